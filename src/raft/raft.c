@@ -100,7 +100,7 @@ static void follow(struct raft *r, struct raft_effects *fx, uint64_t term, uint6
 		r->voted_for = RAFT_NOBODY;
 		r->leader = RAFT_NOBODY;
 		r->verified = r->commit;	/* R6 */
-		r->round_seen = 0;
+		r->round_seen = r->owed = 0;
 		fx->persist = true;
 	}
 	raft_become(r, fx, RAFT_FOLLOWER, now_ms);
@@ -276,11 +276,17 @@ static void answer(struct raft *r, struct raft_effects *fx, uint64_t at)
 	a->round = r->round_seen;
 }
 
-/* R11: the log has again what this node may have acknowledged. */
+/* R11: the log has again what this node may have acknowledged. WHY not by a commit: ours stays at what has come so far,
+ * and the leader's may yet move by an answer of the run before. */
 static void check_recovered(struct raft *r, struct raft_effects *fx)
 {
-	if (r->recovering && r->commit > 0 && r->durable >= r->commit && raft_term_of(r, r->commit) == r->term) {
+	if (!r->recovering)
+		return;
+	bool whole = (r->owed > 0 && r->verified >= r->owed && r->durable >= r->owed) || mutant(RECOVERED_EARLY);
+
+	if (whole && r->commit > 0 && r->durable >= r->commit && raft_term_of(r, r->commit) == r->term) {
 		r->recovering = false;
+		r->owed = 0;
 		fx->persist = true;
 	}
 }
@@ -361,6 +367,8 @@ static void on_append(struct raft *r, const struct raft_msg *m, struct raft_effe
 
 	if (news)
 		r->round_seen = m->round;
+	if (r->recovering && r->owed == 0)
+		r->owed = m->at > m->commit ? m->at : m->commit;	/* older programs tell no end */
 	if (m->index > r->last || (m->index >= r->base && raft_term_of(r, m->index) != m->index_term)) {
 		refuse_append(r, m, fx);
 		return;

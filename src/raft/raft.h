@@ -25,7 +25,7 @@
  *   R9  while two sets of voters are in force both majorities are needed: to elect, commit, confirm a read
  *   R10 a read's round begins after the read: only answers to what was sent later confirm it
  *   R11 a node whose log lost entries (recovering) neither votes nor asks for votes until a leader's
- *       commit of its own term is durable here
+ *       commit of its own term is durable here, and all that this leader had when it first spoke to this run
  */
 #ifndef RAFT_RAFT_H
 #define RAFT_RAFT_H
@@ -91,7 +91,8 @@ struct raft_msg {
 	uint64_t term;
 	uint64_t index, index_term;	/* VOTE: the log's end; APPEND: the entry before the first one;
 					 * APPEND_OK: durable and verified up to, or a hint when refused */
-	uint64_t at;			/* APPEND_OK: verified by this APPEND; refused: the index it named */
+	uint64_t at;			/* APPEND_OK: verified by this APPEND; refused: the index it named;
+					 * APPEND: the end of the leader's log */
 	uint64_t commit;		/* APPEND */
 	uint64_t round;			/* APPEND, and back in APPEND_OK: R10 */
 	bool ok;			/* _OK messages: granted, matched */
@@ -212,6 +213,7 @@ struct raft {
 	struct raft_config *configs;
 	uint32_t nconfigs, configs_cap;
 	bool recovering;		/* R11 */
+	uint64_t owed;			/* R11: it has acknowledged no more of this leader's log; 0: not known yet */
 	bool removed;			/* somebody who knows said so */
 	uint64_t deadline_ms, heard_leader_ms;
 	uint64_t asked_ms;		/* when the last pre-vote was asked for */

@@ -93,12 +93,27 @@ static void check_commit(struct machine *m)
 		w->committed = r->commit;
 }
 
+/* Who may vote has what it ever had of the committed log. Only with luck would an election show that it has not. */
+static void check_kept(struct machine *m)
+{
+	const struct raft *r = &m->node->raft;
+	uint64_t has = r->durable < r->commit ? r->durable : r->commit;
+
+	if (m->had_disk != r->id || has > m->had)
+		m->had = has;
+	m->had_disk = r->id;
+	if (!r->recovering && r->durable < m->had)
+		broken(m->w, "Q3", "n%u may vote with %llu entries, and it had %llu committed ones", m->id,
+		       (unsigned long long)r->durable, (unsigned long long)m->had);
+}
+
 void check_event(struct machine *m)
 {
 	if (!m->node)
 		return;
 	check_leader(m);
 	check_commit(m);
+	check_kept(m);
 }
 
 /* Whoever serves has all that was committed before its term. */

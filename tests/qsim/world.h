@@ -177,6 +177,7 @@ struct machine {
 	bool joins;			/* not of the first voters */
 	bool out;			/* not started again for now */
 	uint64_t life;			/* counts starts */
+	uint64_t had, had_disk;		/* so much of the committed log was durable on that disk */
 	struct sim_event start;
 	struct sim_event doom;		/* it loses power */
 	int64_t last_zxid;		/* of the last result that it told */
