@@ -238,6 +238,9 @@ static void note_sure(struct node *n)
 static void do_effects(struct node *n, const struct raft_effects *fx)
 {
 	if (fx->persist) {
+		if (n->raft.recovering && !n->log.recovering)
+			node_log(n, "the log lacks entries that this node has acknowledged; they are fetched again",
+				 "last=%llu", (unsigned long long)n->raft.last);
 		n->voting = true;
 		note_sure(n);
 		rlog_vote(&n->log, n->raft.term, n->raft.voted_for, n->raft.recovering);
@@ -643,7 +646,8 @@ int node_open(struct disk *d, struct net *net, struct loop *loop, struct clock *
 	}
 	n->raft.id = n->log.disk_id;
 	/* R10: an answer that a leader may still owe to an earlier run is nobody's: no run has another's numbers. */
-	n->seq = n->reads_id = n->admin_seq = (uint64_t)n->log.starts << NODE_RUN_SHIFT;
+	n->first_seq = (uint64_t)n->log.starts << NODE_RUN_SHIFT | rng_next(&rng) >> (64 - NODE_RUN_RANDOM);
+	n->seq = n->reads_id = n->admin_seq = n->first_seq;
 	n->raft.term = n->log.term;
 	n->raft.voted_for = n->log.voted_for;
 	n->raft.recovering = n->log.recovering;

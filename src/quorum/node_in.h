@@ -27,6 +27,7 @@
 #define NODE_ADMIN_MS 60000u
 #define NODE_SHIP_LOG 8u		/* an image is under way: the next one waits for so much more log */
 #define NODE_RUN_SHIFT 44		/* numbers of one run: at 100,000 a second they last five years */
+#define NODE_RUN_RANDOM 40		/* bits of the first one: a copy of a folder counts the same starts again */
 #define ENTRY_HEAD 20u			/* of a DATA entry: origin's disk, its starts, its sequence number */
 
 struct pend {				/* a log entry in memory */
@@ -98,6 +99,7 @@ struct node {
 	struct raft raft;
 	struct raft_store store;
 	struct rlog log;
+	uint64_t first_seq;		/* this run's proposals have the numbers behind it */
 	struct coord *coord;
 	struct sessions sessions;
 	struct peers *peers;

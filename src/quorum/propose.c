@@ -311,8 +311,6 @@ int propose_begin(struct node *n)
 {
 	uint32_t last = 0;
 
-	if (!n->log.accepted)
-		return OK;
 	for (uint32_t i = 0; i < n->norigins; i++)
 		later(n, n->origin[i].disk, n->origin[i].starts, &last);
 	for (uint64_t i = n->cache_first; i <= n->cache_last; i++) {
@@ -341,11 +339,24 @@ bool propose_fresh(struct node *n, const struct pend *e)
 	return true;
 }
 
+/* Did this run propose it? What neither this nor an earlier one did ends the node: its clients would get the answers
+ * to other people's requests. */
+static bool of_this_run(struct node *n, uint64_t disk, uint32_t starts, uint64_t seq)
+{
+	if (disk != n->raft.id || starts < n->log.starts)
+		return false;
+	if (starts == n->log.starts && seq > n->first_seq && seq <= n->seq)
+		return true;
+	n->conf.on_fatal(n->conf.user, "the data folder is an older copy of this node's, and may have forgotten "
+			 "votes. Empty it: the node then joins its quorum as a new voter", E_EXIST);
+	return false;
+}
+
 void propose_applied(struct node *n, const struct pend *e, const struct coord_result *r)
 {
 	uint64_t seq = be64_get(e->p + 12);
 
-	if (be64_get(e->p) != n->raft.id || be32_get(e->p + 8) != n->log.starts)
+	if (!of_this_run(n, be64_get(e->p), be32_get(e->p + 8), seq))
 		return;
 	/* Older ones that still wait were refused on the way, and can no longer be applied. */
 	while (n->props && n->props->seq < seq)
@@ -360,7 +371,9 @@ void propose_after_image(struct node *n)
 	for (uint32_t i = 0; i < n->norigins; i++) {
 		const struct origin *o = &n->origin[i];
 
-		while (n->props && o->disk == n->raft.id && o->starts == n->log.starts && n->props->seq <= o->seq)
+		if (!of_this_run(n, o->disk, o->starts, o->seq))
+			continue;
+		while (n->props && n->props->seq <= o->seq)
 			prop_done(n, prop_take(n, &n->props), E_UNSURE, 0, NULL);
 	}
 	propose_again(n);

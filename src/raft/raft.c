@@ -295,6 +295,8 @@ static void refuse_append(struct raft *r, const struct raft_msg *m, struct raft_
 {
 	struct raft_msg *a = raft_send(r, fx, RAFT_APPEND_OK, m->from);
 
+	if (m->ok && !r->recovering)		/* R11: lost in a way that no start can see, as with an older copy */
+		r->recovering = fx->persist = true;
 	a->at = m->index;
 	a->lost = r->recovering;
 	a->round = r->round_seen;

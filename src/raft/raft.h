@@ -95,7 +95,7 @@ struct raft_msg {
 					 * APPEND: the end of the leader's log */
 	uint64_t commit;		/* APPEND */
 	uint64_t round;			/* APPEND, and back in APPEND_OK: R10 */
-	bool ok;			/* _OK messages: granted, matched */
+	bool ok;			/* _OK messages: granted, matched; APPEND: `index` was acknowledged */
 	bool forced;			/* VOTE: asked for by the leader, so stickiness does not hold */
 	bool removed;			/* PREVOTE_OK: the asker is not a member any more */
 	bool lost;			/* APPEND_OK refused: the sender's log lost what it had acknowledged (R11) */

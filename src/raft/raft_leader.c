@@ -67,6 +67,7 @@ static void send_append(struct raft *r, struct raft_effects *fx, struct raft_pee
 		m->index = 0;
 	}
 	m->index_term = raft_term_of(r, m->index);
+	m->ok = m->index > 0 && m->index <= p->match;
 	m->at = r->last;
 	m->commit = r->commit;
 	m->round = r->round;
