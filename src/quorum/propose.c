@@ -180,13 +180,21 @@ void propose_turn(struct node *n)
 
 static struct intake *intake_of(struct node *n, uint64_t disk)
 {
+	const struct raft_config *c = raft_config(&n->raft);
+	uint32_t at = 0;
+
 	for (uint32_t i = 0; i < n->nintake; i++)
 		if (n->intake[i].disk == disk)
 			return &n->intake[i];
-	if (n->nintake == RAFT_MEMBERS_MAX || !raft_config_find(raft_config(&n->raft), disk))
+	if (!raft_config_find(c, disk))
 		return NULL;
-	n->intake[n->nintake] = (struct intake){ .disk = disk };
-	return &n->intake[n->nintake++];
+	if (n->nintake < RAFT_MEMBERS_MAX)
+		at = n->nintake++;
+	else
+		while (raft_config_find(c, n->intake[at].disk))		/* one of them has left since */
+			at++;
+	n->intake[at] = (struct intake){ .disk = disk };
+	return &n->intake[at];
 }
 
 static void refuse(struct node *n, uint64_t to, uint64_t seq, int err)
