@@ -88,6 +88,9 @@ static void more_buckets(struct coord *c)
 	mem_free(old);
 }
 
+/* The permissions that these ids have; not all of them when some of `enough` are among those found. */
+static uint32_t acl_grants(const struct coord_acl *a, uint32_t enough, struct bytes ids);
+
 struct coord_acl *acl_get(struct coord *c, struct bytes list)
 {
 	struct bytes open = coord_acl_bytes(NULL);
@@ -112,6 +115,7 @@ struct coord_acl *acl_get(struct coord *c, struct bytes list)
 	a->hash = h;
 	a->len = (uint32_t)list.len;
 	memcpy(a->p, list.p, a->len);
+	a->to_anyone = acl_grants(a, 0, BYTES_NULL);
 	a->chain = *b;
 	*b = a;
 	return a;
@@ -316,7 +320,7 @@ static bool has(const struct ids *s, const struct coord_id *wants)
 }
 
 /* WHY ids in order: a batch may ask for thousands of long lists, by many ids, and every replica judges it. */
-uint32_t acl_grants(const struct coord_acl *a, uint32_t enough, struct bytes ids)
+static uint32_t acl_grants(const struct coord_acl *a, uint32_t enough, struct bytes ids)
 {
 	struct bytes l = coord_acl_bytes(a);
 	struct coord_id few[FEW];
@@ -342,4 +346,18 @@ uint32_t acl_grants(const struct coord_acl *a, uint32_t enough, struct bytes ids
 bool coord_allows(const struct coord_acl *a, unsigned perm, struct bytes ids)
 {
 	return acl_grants(a, perm, ids) & perm;
+}
+
+uint64_t coord_request(struct coord *c)
+{
+	return ++c->batches;
+}
+
+bool coord_allows_in(uint64_t request, struct coord_acl *a, unsigned perm, struct bytes ids)
+{
+	if (a && a->judged != request) {
+		a->judged = request;
+		a->granted = acl_grants(a, 0, ids);
+	}
+	return !a || (a->granted & perm);
 }

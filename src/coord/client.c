@@ -19,7 +19,7 @@ struct batch {
 	int64_t session, attached;
 	struct coord_rules rules;
 	struct bytes ids;
-	uint64_t number;		/* of this batch: see coord_acl.judged */
+	uint64_t number;		/* of coord_request() */
 };
 
 /* The names at the root that belong to the system, made or not; what lies under a secret one no client reads. */
@@ -140,16 +140,7 @@ static bool belongs_to_system(const struct batch *b, const struct znode *n, stru
 
 static bool may(const struct batch *b, const struct znode *n, unsigned perm)
 {
-	struct coord_acl *a = n->acl;
-
-	if (!a || (b->rules.flags & COORD_SKIP_ACL))
-		return true;
-	/* WHY kept: a batch of many ops on long lists of rights must not stop every replica for minutes. */
-	if (a->judged != b->number) {
-		a->judged = b->number;
-		a->granted = acl_grants(a, 0, b->ids);
-	}
-	return a->granted & perm;
+	return (b->rules.flags & COORD_SKIP_ACL) || coord_allows_in(b->number, n->acl, perm, b->ids);
 }
 
 uint64_t client_bytes(const struct coord *c, const struct coord_rules *rules)
@@ -416,7 +407,7 @@ int client_check(struct mp_reader *m)
 
 void client_apply(struct coord *c, int64_t session, struct mp_reader *m, struct coord_result *ret)
 {
-	struct batch b = { .c = c, .session = session, .number = ++c->batches };
+	struct batch b = { .c = c, .session = session, .number = coord_request(c) };
 	struct coord_op op;
 
 	get_head(m, &b);

@@ -80,7 +80,8 @@ struct coord_acl {
 	struct coord_acl *chain;
 	uint64_t hash;
 	uint32_t refs, len;
-	uint32_t granted;		/* to the client of batch `judged`: found out once a batch */
+	uint32_t granted;		/* to the client of request `judged`: found out once a request */
+	uint32_t to_anyone;
 	uint64_t judged;
 	uint8_t p[];
 };
@@ -160,6 +161,7 @@ struct coord_change {
 	enum coord_op_kind what;	/* the step itself, in the order of steps: CREATE, SET, DELETE, SET_ACL */
 	const struct coord_acl *acl, *parent_acl;	/* of the node and its parent at that step */
 	bool secret;			/* clients may not read it, so they may not hear of it */
+	bool again;			/* an earlier step of this entry has the same `node` */
 };
 
 /* Everything in it lives until the next coord_apply(). */
@@ -262,6 +264,10 @@ bool coord_id_next(struct bytes *list, struct coord_id *ret);
 struct bytes coord_acl_bytes(const struct coord_acl *a);
 /* Whether ids hold perm by the list (NULL: everybody does). ZooKeeperServer.checkACL of 3.9.5. */
 bool coord_allows(const struct coord_acl *a, unsigned perm, struct bytes ids);
+/* The same for a request of many ops, which long lists must not make slow: each is judged once for all that name the
+ * same number of coord_request(), and the same ids. */
+bool coord_allows_in(uint64_t request, struct coord_acl *a, unsigned perm, struct bytes ids);
+uint64_t coord_request(struct coord *c);
 /* An address with optional /bits, as ZooKeeper's scheme ip takes it. */
 bool coord_ip_ok(struct str expr);
 /* Clients may not read it, whoever they are. */

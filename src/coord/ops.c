@@ -118,11 +118,14 @@ void ops_set_quietly(struct coord *c, struct znode *n, struct bytes value)
 
 void ops_set(struct coord *c, struct znode *n, struct str path, struct bytes value)
 {
+	bool again = n->mzxid == c->zxid;
+
 	ops_set_quietly(c, n, value);
 	n->version = (int32_t)((uint32_t)n->version + 1);
 	n->mzxid = c->zxid;
 	n->mtime_ms = c->time_ms;
 	changed(c, COORD_SET, path, n);
+	c->changes[c->nchanges - 1].again = again;
 }
 
 void ops_set_acl(struct coord *c, struct znode *n, struct str path, struct coord_acl *acl)

@@ -14,6 +14,7 @@
 #define QUOTA_ROOT "/zookeeper/quota"
 #define LIMITS "zookeeper_limits"
 #define STATS "zookeeper_stats"
+#define TEXT_MAX 256			/* what is read of either, for each op: four numbers with their names */
 
 struct track {
 	int64_t count, bytes, count_hard, bytes_hard;	/* -1: not given */
@@ -67,7 +68,8 @@ static bool binding(struct coord *c, struct str path, struct binding *ret)
 
 static void parse(const struct znode *n, struct track *ret)
 {
-	const char *p = (const char *)n->value, *end = p + (n->value_len > 0 ? n->value_len : 0);
+	int32_t len = n->value_len < TEXT_MAX ? n->value_len : TEXT_MAX;
+	const char *p = (const char *)n->value, *end = p + (len > 0 ? len : 0);
 
 	*ret = (struct track){ -1, -1, -1, -1 };
 	while (p < end) {

@@ -72,8 +72,6 @@ int32_t ops_sequence(const struct znode *parent, char digits[12]);
 struct coord_acl *acl_get(struct coord *c, struct bytes list);	/* a reference; NULL: world:anyone, everything */
 void acl_put(struct coord *c, struct coord_acl *a);
 bool acl_list_ok(struct bytes list);
-/* The permissions that these ids have; not all of them when some of `enough` are among those found. */
-uint32_t acl_grants(const struct coord_acl *a, uint32_t enough, struct bytes ids);
 
 void entry_head(struct buf *b, uint32_t fields, enum coord_kind kind, int64_t session, int64_t time_ms);
 

@@ -7,9 +7,7 @@
 
 bool feed_public(bool secret, const struct coord_acl *acl)
 {
-	static const uint8_t nobody[4];
-
-	return !secret && coord_allows(acl, PERM_READ, (struct bytes){ nobody, sizeof nobody });
+	return !secret && (!acl || (acl->to_anyone & PERM_READ));
 }
 
 void feed_init(struct feed *f, int64_t floor)
@@ -36,16 +34,44 @@ void feed_release(struct feed *f)
 	f->ring = NULL;
 }
 
-void feed_add(struct feed *f, int64_t zxid, const struct coord_change *v, uint32_t n)
+/* Path and value go to `at`; returns where they end. */
+static char *copy_change(struct feed_change *c, const struct coord_change *x, char *at)
 {
-	size_t bytes = n * sizeof(struct feed_change);
+	const struct znode *z = x->node;
 
-	if (n == 0)
-		return;
-	for (uint32_t i = 0; i < n; i++) {
-		bytes += (size_t)v[i].path.len;
+	memcpy(at, x->path.p, (size_t)x->path.len);
+	*c = (struct feed_change){ .deleted = x->deleted, .secret = !feed_public(x->secret, x->acl),
+				   .path = { at, x->path.len }, .value = BYTES_NULL };
+	at += x->path.len;
+	if (!z)
+		return at;
+	c->value = (struct bytes){ (uint8_t *)at, z->value_len };
+	if (z->value_len > 0) {
+		memcpy(at, z->value, (size_t)z->value_len);
+		at += z->value_len;
+	}
+	c->version = z->version;
+	c->czxid = z->czxid;
+	c->mzxid = z->mzxid;
+	c->owner = coord_owner(z);
+	return at;
+}
+
+/* WHY a node once: each step shows its last value, and a megabyte of small steps before a large one is gigabytes. */
+void feed_add(struct feed *f, int64_t zxid, const struct coord_change *v, uint32_t steps)
+{
+	size_t bytes = 0;
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < steps; i++) {
+		if (v[i].again)
+			continue;
+		n++;
+		bytes += sizeof(struct feed_change) + (size_t)v[i].path.len;
 		bytes += v[i].node && v[i].node->value_len > 0 ? (size_t)v[i].node->value_len : 0;
 	}
+	if (n == 0)
+		return;
 	if (f->next - f->first == f->cap) {
 		struct feed_entry *ring = mem_alloc(f->cap * 2 * sizeof *ring);
 
@@ -58,26 +84,10 @@ void feed_add(struct feed *f, int64_t zxid, const struct coord_change *v, uint32
 	struct feed_change *c = mem_alloc(bytes);
 	char *at = (char *)(c + n);
 
-	for (uint32_t i = 0; i < n; i++) {
-		const struct znode *z = v[i].node;
-
-		memcpy(at, v[i].path.p, (size_t)v[i].path.len);
-		c[i] = (struct feed_change){ .deleted = v[i].deleted, .secret = !feed_public(v[i].secret, v[i].acl),
-					     .path = { at, v[i].path.len }, .value = BYTES_NULL };
-		at += v[i].path.len;
-		if (!z)
-			continue;
-		c[i].value = (struct bytes){ (uint8_t *)at, z->value_len };
-		if (z->value_len > 0) {
-			memcpy(at, z->value, (size_t)z->value_len);
-			at += z->value_len;
-		}
-		c[i].version = z->version;
-		c[i].czxid = z->czxid;
-		c[i].mzxid = z->mzxid;
-		c[i].owner = coord_owner(z);
-	}
-	f->ring[f->next++ & (f->cap - 1)] = (struct feed_entry){ zxid, n, (uint32_t)bytes, c };
+	for (uint32_t i = 0, k = 0; i < steps; i++)
+		if (!v[i].again)
+			at = copy_change(&c[k++], &v[i], at);
+	f->ring[f->next++ & (f->cap - 1)] = (struct feed_entry){ zxid, n, bytes, c };
 	f->bytes += bytes;
 	while (f->bytes > FEED_BYTES_MAX && f->next - f->first > 1)
 		drop_first(f);

@@ -21,7 +21,8 @@ struct feed_change {
 
 struct feed_entry {
 	int64_t zxid;
-	uint32_t n, bytes;
+	uint32_t n;
+	uint64_t bytes;
 	struct feed_change *v;		/* with paths and values behind it, one block */
 };
 
@@ -37,7 +38,7 @@ struct feed {
 bool feed_public(bool secret, const struct coord_acl *acl);
 void feed_init(struct feed *f, int64_t floor);
 void feed_release(struct feed *f);
-void feed_add(struct feed *f, int64_t zxid, const struct coord_change *v, uint32_t n);
+void feed_add(struct feed *f, int64_t zxid, const struct coord_change *v, uint32_t steps);
 /* The first entry with a zxid above from; false: it may have been dropped, take a snapshot. */
 bool feed_seek(const struct feed *f, int64_t from, uint64_t *ret_seq);
 /* NULL: seq is not there (yet, or any more). */

@@ -157,8 +157,8 @@ void node_accept(struct node *n, int fd);
 /*
  * The entry (coord_encode_*; its time is replaced, N4) is copied. Waits for a leader for a while when
  * there is none. E_AGAIN at once: there has been none for long, or too much is waiting; E_NOSPC: this
- * node leads, its disk is nearly full, and the entry does not free (ends a session, deletes). Then
- * done() is not called. q NULL: nobody waits.
+ * node leads, its disk is nearly full, and the entry does not free (ends a session, deletes); E_LIMIT: the
+ * log could not read it back. Then done() is not called. q NULL: nobody waits.
  */
 int node_propose(struct node *n, const uint8_t *entry, uint32_t len, bool frees,
 		 struct node_req *q) MUST_CHECK;

@@ -49,6 +49,8 @@ static int queue(struct node *n, const uint8_t *entry, uint32_t len, bool frees,
 {
 	bool leads = n->raft.role == RAFT_LEADER;
 
+	if (len > RLOG_ENTRY_MAX - ENTRY_HEAD)
+		return E_LIMIT;
 	if (n->raft.leader == RAFT_NOBODY && node_now_ms(n) - n->led_ms > NODE_PATIENCE_MS)
 		return E_AGAIN;
 	if (n->nprops >= NODE_QUEUE_MAX || n->props_bytes + len > NODE_QUEUE_BYTES)

@@ -16,6 +16,7 @@ struct reading {
 	struct arena arena;
 	const uint8_t *p;
 	uint32_t len;
+	uint64_t number;		/* of coord_request() */
 	bool keeps_body;		/* with a code other than OK too */
 };
 
@@ -50,11 +51,11 @@ static void put_stat_of(struct buf *b, const struct znode *n)
 	zk_put_stat(b, &s);
 }
 
-static bool may(const struct zk_conn *c, const struct znode *n, unsigned perm)
+static bool may(const struct reading *r, const struct znode *n, unsigned perm)
 {
 	if (coord_secret(n))
 		return false;
-	return (c->z->conf.rules.flags & COORD_SKIP_ACL) || coord_allows(n->acl, perm, zk_ids(c));
+	return (r->c->z->conf.rules.flags & COORD_SKIP_ACL) || coord_allows_in(r->number, n->acl, perm, zk_ids(r->c));
 }
 
 static enum coord_code get_path(struct reading *r, struct zk_path_watch_request *q)
@@ -78,7 +79,7 @@ static enum coord_code node_for(struct reading *r, struct str path, unsigned per
 	*ret = find(r->c->z, path);
 	if (!*ret)
 		return missing(r->c->z, path);
-	return may(r->c, *ret, perm) ? ZK_OK : ZK_NO_AUTH;
+	return may(r, *ret, perm) ? ZK_OK : ZK_NO_AUTH;
 }
 
 static enum coord_code exists(struct reading *r)
@@ -92,7 +93,7 @@ static enum coord_code exists(struct reading *r)
 		return ZK_BAD_ARGUMENTS;
 	const struct znode *n = find(r->c->z, q.path);
 
-	if (n ? !may(r->c, n, PERM_READ) : missing(r->c->z, q.path) == ZK_NO_AUTH)
+	if (n ? !may(r, n, PERM_READ) : missing(r->c->z, q.path) == ZK_NO_AUTH)
 		return ZK_NO_AUTH;
 	if (q.watch)				/* also for a node that is to come */
 		zk_watch_add(r->c, r->c->z->data, q.path, ZK_WATCH_ONCE);
@@ -196,7 +197,7 @@ static enum coord_code get_acl(struct reading *r)
 	if (n->system)
 		put_acl(r->out, (struct bytes){ readers, sizeof readers - 1 }, false);
 	else
-		put_acl(r->out, coord_acl_bytes(n->acl), !may(r->c, n, PERM_ADMIN));
+		put_acl(r->out, coord_acl_bytes(n->acl), !may(r, n, PERM_ADMIN));
 	put_stat_of(r->out, n);
 	return ZK_OK;
 }
@@ -483,7 +484,8 @@ static enum coord_code dispatch(struct reading *r, int32_t type)
 bool zk_read(struct zk_conn *c, int32_t xid, int32_t type, const uint8_t *body, uint32_t len, uint64_t max)
 {
 	struct buf b;
-	struct reading r = { .c = c, .out = &b, .p = body, .len = len };
+	struct reading r = { .c = c, .out = &b, .p = body, .len = len,
+			     .number = coord_request(node_coord(c->z->node)) };
 
 	arena_init(&r.arena, 4096, ARENA_MAX);
 	jute_begin_reply(&b, max < ZK_REPLY_MAX ? max : ZK_REPLY_MAX, xid, zk_zxid(c->z), ZK_OK);

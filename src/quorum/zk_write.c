@@ -8,6 +8,7 @@
 
 #define ARENA_MAX (64u << 20)
 #define ACL_MAX 1024			/* elements of one list of rights; finding equal ones costs their square */
+#define EXPANDED_MAX (4u << 20)		/* bytes of ids that "auth" stands for in one request */
 #define TTL_MAX INT64_C(0xffffffffff)
 
 /* CreateMode.fromFlag */
@@ -19,6 +20,7 @@ struct batch {
 	struct arena arena;
 	struct buf ops;
 	uint32_t n;
+	uint64_t expanded;
 };
 
 bool zk_is_write(int32_t type)
@@ -69,6 +71,9 @@ static bool expand(struct batch *b, uint32_t perms, struct buf *out, uint32_t *n
 	for (uint32_t i = 0; i < k && coord_id_next(&l, &id); i++) {
 		if (!zk_scheme_authenticates(id.scheme))
 			continue;
+		b->expanded += (uint64_t)id.id.len;
+		if (b->expanded > EXPANDED_MAX)
+			return false;
 		put_ace(out, &(struct coord_ace){ perms, id });
 		(*n)++;
 	}
