@@ -241,7 +241,7 @@ static enum coord_code set(struct batch *b, const struct coord_op *op, struct co
 	if (over_quota(b, op->path, more, 0))
 		return ZK_QUOTA_EXCEEDED;
 	if (op->version != -1 && op->version != n->version && !mutant(CLIENT_VERSION_UNCHECKED))
-		return ZK_BAD_VERSION;
+		return op->flags & COORD_ZXID ? ZK_RECONFIG_IN_PROGRESS : ZK_BAD_VERSION;
 	struct str path = ops_keep(c, op->path, 0);
 	struct bytes value = op->value;
 
@@ -327,6 +327,8 @@ static enum coord_code erase(struct batch *b, const struct coord_op *op)
 	if (n->first)
 		return ZK_NOT_EMPTY;
 	if (op->kind == COORD_REAP && n->kind != ZNODE_CONTAINER && n->kind != ZNODE_TTL)
+		return ZK_BAD_VERSION;
+	if (op->kind == COORD_REAP && op->due_zxid > 0 && n->mzxid > op->due_zxid)
 		return ZK_BAD_VERSION;
 	struct str path = ops_keep(c, op->path, 0);
 

@@ -56,8 +56,8 @@ enum coord_flag {
 /* ZooKeeper's error codes (KeeperException.Code of 3.9.5). */
 enum coord_code {
 	ZK_OK = 0, ZK_SYSTEM_ERROR = -1, ZK_RUNTIME_INCONSISTENCY = -2, ZK_MARSHALLING = -5,
-	ZK_UNIMPLEMENTED = -6, ZK_BAD_ARGUMENTS = -8, ZK_NO_QUORUM = -13, ZK_NO_NODE = -101,
-	ZK_NO_AUTH = -102, ZK_BAD_VERSION = -103, ZK_EPHEMERAL_PARENT = -108, ZK_NODE_EXISTS = -110,
+	ZK_UNIMPLEMENTED = -6, ZK_BAD_ARGUMENTS = -8, ZK_NO_QUORUM = -13, ZK_RECONFIG_IN_PROGRESS = -14,
+	ZK_NO_NODE = -101, ZK_NO_AUTH = -102, ZK_BAD_VERSION = -103, ZK_EPHEMERAL_PARENT = -108, ZK_NODE_EXISTS = -110,
 	ZK_NOT_EMPTY = -111, ZK_SESSION_EXPIRED = -112, ZK_INVALID_ACL = -114, ZK_AUTH_FAILED = -115,
 	ZK_SESSION_MOVED = -118, ZK_NOT_READ_ONLY = -119, ZK_NO_WATCHER = -121,
 	ZK_RECONFIG_DISABLED = -123, ZK_SASL_REQUIRED = -124, ZK_QUOTA_EXCEEDED = -125,
@@ -72,7 +72,10 @@ struct coord_op {
 	struct bytes value;
 	int32_t version;		/* -1: any; SET_ACL: of the ACL */
 	struct bytes acl;		/* of clients: a list as in struct coord_acl */
-	int64_t ttl_ms;
+	union {
+		int64_t ttl_ms;
+		int64_t due_zxid;	/* REAP: a node that was made or set after it stays; 0: any goes */
+	};
 };
 
 /* A list of rights: jute's vector of ACL {int perms, Id {ustring scheme, ustring id}}, as on the wire. */

@@ -15,7 +15,8 @@ static bool due(const struct znode *n, int64_t now_ms)
 
 static bool propose(struct zk *z, struct str path)
 {
-	struct coord_op op = { .kind = COORD_REAP, .path = path, .value = BYTES_NULL, .acl = BYTES_NULL };
+	struct coord_op op = { .kind = COORD_REAP, .path = path, .value = BYTES_NULL, .acl = BYTES_NULL,
+			       .due_zxid = coord_zxid(node_coord(z->node)) };
 	struct bytes nobody = { (const uint8_t *)"\0\0\0\0", 4 };
 	struct buf ops, b;
 

@@ -271,6 +271,7 @@ static int one(struct batch *b, int32_t *type, bool in_multi, const uint8_t *p, 
 
 static void reconfig(struct batch *b, const struct zk_reconfig_request *q)
 {
+	const struct znode *from = coord_find(node_coord(b->c->z->node), STR(ZK_CONFIG_NODE));
 	struct buf text;
 
 	buf_init(&text, 1 << 16);
@@ -280,7 +281,8 @@ static void reconfig(struct batch *b, const struct zk_reconfig_request *q)
 		fail(b, code);
 	else
 		put(b, &(struct coord_op){ .kind = COORD_SET, .flags = COORD_ZXID, .path = STR(ZK_CONFIG_NODE),
-					   .value = { text.p, (int32_t)text.len }, .version = -1, .acl = BYTES_NULL });
+					   .value = { text.p, (int32_t)text.len }, .version = from->version,
+					   .acl = BYTES_NULL });
 	buf_release(&text);
 }
 
