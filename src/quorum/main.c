@@ -413,6 +413,7 @@ static bool check(struct settings *s, char *why)
 
 	s->observer = strcmp(arg_set.observer, "true") == 0;
 	s->force = strcmp(arg_set.force, "true") == 0;
+	z->no_brokers = z->from_zoo && !arg_set.listen[0];
 	if (zk_main_check(arg_zk, why) != OK)
 		return false;
 	if (z->from_zoo && zk_main_member(arg_zk, s->observer && arg_set.join[0], arg_set.node_id,

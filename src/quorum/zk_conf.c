@@ -496,7 +496,7 @@ static uint16_t port_of(const char *address)
 
 void zk_conf_fill(const struct zk_conf *c, struct zk_config *ret)
 {
-	unsigned flags = COORD_COUNT_ALL | (c->from_zoo ? 0u : COORD_RESERVE);
+	unsigned flags = COORD_COUNT_ALL | (c->no_brokers ? 0u : COORD_RESERVE);
 
 	flags |= (c->enforce_quota ? COORD_ENFORCE_QUOTA : 0u) | (c->skip_acl ? COORD_SKIP_ACL : 0u);
 	*ret = (struct zk_config){

@@ -26,7 +26,8 @@ struct zk_conf {
 	char dynamic_file[ZK_CONF_TEXT];	/* where it keeps the servers; to be read as it is */
 	struct zk_conf_server servers[ZK_CONF_SERVERS];	/* the members of an ensemble, by rising id */
 	uint32_t nservers;
-	bool from_zoo;			/* a ZooKeeper of its own: no names are reserved for brokers */
+	bool from_zoo;			/* a zoo.cfg was read */
+	bool no_brokers;		/* and there is no native port: no names are reserved for them */
 	uint64_t tick_ms, session_ms_min, session_ms_max, frame_max, conns_per_host, outstanding_max, reap_ms;
 	uint64_t nodes_max, bytes_max;
 	bool extended_types, enforce_quota, skip_acl, reconfig, sasl_required, read_only;
