@@ -18,6 +18,7 @@
 #define TICK_US 200000
 #define SOON_US 1000
 #define REOPEN_US 200000		/* at least so long between two new sessions */
+#define ZXID_LEAP (INT64_C(1) << 31)	/* --force-new-quorum lies between, and nothing tells what it gave up */
 #define AWAY_US 3000000			/* without a session for so long: somebody has to be told */
 #define SETTLE_US 500000		/* an image waits this long for its new partitions to serve */
 #define REPUBLISH_US 500000		/* after an image that could not be published */
@@ -535,7 +536,7 @@ static void on_topics(void *ctx, int err, int64_t zxid, const struct q_node *v, 
 	if (err == OK && n > 0)
 		now = (struct agent_topics){ v[0].version, v[0].mzxid };
 	if ((err == OK && zxid < heard(a)) ||
-	    (was->mzxid != 0 && (now.version < was->version ||
+	    (was->mzxid != 0 && (now.version < was->version || now.mzxid - was->mzxid >= ZXID_LEAP ||
 				 (now.version == was->version && now.mzxid != was->mzxid)))) {
 		went_back(a);
 		return;

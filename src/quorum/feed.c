@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "quorum/node.h"
 
 bool feed_public(bool secret, const struct coord_acl *acl)
 {
@@ -12,7 +13,7 @@ bool feed_public(bool secret, const struct coord_acl *acl)
 
 void feed_init(struct feed *f, int64_t floor)
 {
-	*f = (struct feed){ .cap = 1024, .floor = floor };
+	*f = (struct feed){ .cap = 1024, .floor = floor, .last = floor };
 	f->ring = mem_alloc(f->cap * sizeof *f->ring);
 }
 
@@ -63,6 +64,12 @@ void feed_add(struct feed *f, int64_t zxid, const struct coord_change *v, uint32
 	size_t bytes = 0;
 	uint32_t n = 0;
 
+	if (zxid - f->last >= NODE_ZXID_LEAP) {		/* what somebody was told before it may be lost */
+		while (f->first < f->next)
+			drop_first(f);
+		f->floor = zxid;
+	}
+	f->last = zxid;
 	for (uint32_t i = 0; i < steps; i++) {
 		if (v[i].again)
 			continue;

@@ -31,7 +31,7 @@ struct feed {
 	uint32_t cap;
 	uint64_t first, next;		/* seqs */
 	uint64_t bytes;
-	int64_t floor;
+	int64_t floor, last;		/* last: zxid of the newest entry, with changes or without */
 };
 
 /* Everybody may read what has these rights and is (not) the system's secret. */

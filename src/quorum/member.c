@@ -173,7 +173,7 @@ int member_propose(struct node *n, const struct raft_config *c)
 static void tell_self(struct node *n)
 {
 	struct peer_hello h = { .node = n->conf.id, .disk = n->raft.id, .empty = n->raft.last == 0,
-				.voters = n->voters_sum };
+				.voters = n->voters_sum, .generation = raft_generation(n->raft.term) };
 
 	memcpy(h.cluster_id, n->log.cluster_id, sizeof h.cluster_id);
 	if (n->conf.address)
@@ -297,6 +297,11 @@ int member_hello(void *user, const struct peer_hello *h, char *why, size_t cap)
 	if (mine[0] && h->cluster_id[0] && strcmp(mine, h->cluster_id) != 0) {
 		snprintf(why, cap, "node %u belongs to cluster %s, node %u to cluster %s", h->node, h->cluster_id,
 			 n->conf.id, mine);
+		return E_FOREIGN;
+	}
+	if (!h->empty && n->raft.last > 0 && h->generation != raft_generation(n->raft.term)) {
+		snprintf(why, cap, "--force-new-quorum parted nodes %u and %u: empty the folder of the one that was "
+			 "left out", h->node, n->conf.id);
 		return E_FOREIGN;
 	}
 	if (h->empty && n->raft.last == 0 && h->voters != n->voters_sum && h->voters != 0 && n->voters_sum != 0) {

@@ -25,6 +25,7 @@
 #include "quorum/rlog.h"
 #include "raft/raft.h"
 
+#define NODE_ZXID_LEAP (INT64_C(1) << 32)	/* so many or more are left out where a quorum gave entries up */
 #define NODE_LISTENERS_MAX 4
 #define NODE_MEMBERS_MAX 16		/* voters (old and new ones of a change) and learners */
 #define NODE_ADDRESS_MAX 256		/* bytes of HOST:PORT with its 0 */

@@ -59,6 +59,7 @@ struct peer_hello {
 	bool empty;			/* has no log: belongs to no quorum yet */
 	uint64_t run;			/* random, of this process; peers_self() sets it */
 	uint64_t voters;		/* checksum of the members that it was told to begin with */
+	uint64_t generation;		/* raft.h R12; the first, 0, is not sent */
 };
 
 struct peers;

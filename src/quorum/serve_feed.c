@@ -210,8 +210,7 @@ void serve_subscribe(struct conn *c, uint32_t id, struct mp_reader *m)
 		refuse(c, id, E_BAD);
 		return;
 	}
-	/* Of an older epoch (main_alone.c): what was told then may be lost. */
-	bool resumes = from > 0 && from <= now && from >> 32 == now >> 32 && feed_seek(&s->feed, from, &c->seq);
+	bool resumes = from > 0 && from <= now && feed_seek(&s->feed, from, &c->seq);
 
 	if (!resumes && !fits(c)) {
 		refuse(c, id, E_LIMIT);

@@ -426,6 +426,8 @@ static int on_msg(struct raft *r, const struct raft_msg *m, struct raft_effects 
 	/* A pre-vote names a term that nobody has yet; its grant names it back. */
 	bool future = m->type == RAFT_PREVOTE || (m->type == RAFT_PREVOTE_OK && m->ok);
 
+	if (r->term > 0 && raft_generation(m->term) != raft_generation(r->term))
+		return E_FOREIGN;		/* R12 */
 	int err = m->type == RAFT_APPEND ? check_append(r, m) : OK;
 
 	if (err)

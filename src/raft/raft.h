@@ -26,6 +26,8 @@
  *   R10 a read's round begins after the read: only answers to what was sent later confirm it
  *   R11 a node whose log lost entries (recovering) neither votes nor asks for votes until a leader's
  *       commit of its own term is durable here, and all that this leader had when it first spoke to this run
+ *   R12 the upper half of a term is its generation, which only an operator changes, who lets a minority go on. Logs
+ *       of two generations have committed different entries: their nodes do not listen to each other
  */
 #ifndef RAFT_RAFT_H
 #define RAFT_RAFT_H
@@ -47,6 +49,13 @@
 #define RAFT_WINDOW_BYTES (8u << 20)	/* and their bytes */
 #define RAFT_CAUGHT_UP 64		/* a learner that is no more entries behind may become a voter */
 #define RAFT_NOBODY 0			/* no member has this number */
+
+#define RAFT_GENERATION_SHIFT 32
+
+static inline uint64_t raft_generation(uint64_t term)
+{
+	return term >> RAFT_GENERATION_SHIFT;
+}
 
 enum raft_role { RAFT_FOLLOWER, RAFT_PRECANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
 
@@ -243,7 +252,7 @@ uint64_t raft_term_of(const struct raft *r, uint64_t index);
 bool raft_serves(const struct raft *r);
 
 /* E_BAD: not an event; E_AGAIN: see the events; E_DAMAGED: a leader contradicts what is committed, or
- * there are two in one term. Then r has not changed. */
+ * there are two in one term; E_FOREIGN: a message of another generation. Then r has not changed. */
 int raft_step(struct raft *r, const struct raft_event *ev, struct raft_effects *fx) MUST_CHECK;
 
 /* ---- configurations ---- */
