@@ -263,12 +263,10 @@ int main_alone(struct loop_os *os_loop, struct disk *d, const struct node_config
 	d->calls->close(d, file);
 	a = (struct alone){ .loop = loop_os_port(os_loop) };
 	one.on_log = on_log;
+	one.parting = true;
 	/* WHY with a net: it is then noted that a damaged log lacks entries; after -n this node may still go back to
 	 * the others. */
 	err = node_open(d, net, a.loop, clock_os(), &one, &a.n, why, cap);
-
-	if (err == E_DAMAGED)			/* the vote: it is made from the log once the owner accepts that */
-		err = node_open(d, NULL, a.loop, clock_os(), &one, &a.n, why, cap);
 	if (err)
 		return err;
 	node_role(a.n, &a.role);

@@ -628,7 +628,8 @@ int node_open(struct disk *d, struct net *net, struct loop *loop, struct clock *
 	rng_init(&rng, conf->seed + 2);
 	struct rlog_config rc = { .dir = conf->dir, .cluster_id = conf->cluster_id,
 				  .cluster_given = conf->cluster_given, .node_id = conf->id, .disk_id = conf->disk_id,
-				  .salt = (uint32_t)rng_next(&rng) | 1, .importing = conf->importing };
+				  .salt = (uint32_t)rng_next(&rng) | 1, .importing = conf->importing,
+				  .parting = conf->parting };
 	struct raft_options opt = { .beat_ms = conf->beat_ms ? conf->beat_ms : RAFT_BEAT_MS,
 				    .elect_ms = conf->elect_ms ? conf->elect_ms : RAFT_ELECT_MS,
 				    .seed = conf->seed, .store = &n->store };

@@ -73,6 +73,7 @@ struct node_config {
 	/* Why this node may not begin a new quorum, as when there is data that should be imported first: then it is
 	 * told by on_fatal() instead. NULL: it may. */
 	const char *no_founding;
+	bool parting;			/* it is never started, but made the only member (rlog.h K15) */
 	bool importing;			/* only node_import() will be called; the folder has to be empty */
 	bool observer;			/* join as a learner for good: follows, never votes */
 	const char *peer_subjects;	/* net speaks TLS, and these are nodes (subject.h); NULL: it does not */

@@ -483,8 +483,10 @@ static int check_vote(struct rlog *l, const struct rlog_load *load, char *why, s
 		 "vote twice in a term. %s", l->dir, (unsigned long long)l->term, (unsigned long long)l->last_term,
 		 peers ? "Empty the folder: the node then joins its quorum as a new voter"
 		 : "This node is alone: make the file " RLOG_ACCEPT " in it, and the vote is made from the log");
-	if (peers || !accepted(l))
+	if (peers ? !l->parting : !accepted(l))
 		return E_DAMAGED;
+	l->vote_held = peers;
+	l->recovering |= peers;
 	l->term = l->last_term;
 	l->voted_for = 0;
 	l->repaired = true;
@@ -527,8 +529,9 @@ int rlog_recover(struct rlog *l, const struct rlog_load *load, char *why, size_t
 		if (err == E_DAMAGED && (has_peers(l, load) || accepted(l))) {
 			snprintf(l->damage, sizeof l->damage, "%.250s", why);
 			/* Nothing of it can be mended before the vote. */
-			err = l->vote_lost && has_peers(l, load) ? check_vote(l, load, why, cap)
-				: set_aside(l, &f, i, good, joins, has_peers(l, load));
+			err = l->vote_lost && has_peers(l, load) ? check_vote(l, load, why, cap) : OK;
+			if (!err)
+				err = set_aside(l, &f, i, good, joins, has_peers(l, load));
 			break;
 		}
 	}

@@ -524,7 +524,7 @@ int rlog_open(struct rlog *l, struct disk *d, const struct rlog_config *conf, co
 	      const struct rlog_events *ev, void *user, char *why, size_t why_cap)
 {
 	*l = (struct rlog){ .disk = d, .ev = ev, .user = user, .file = -1, .old_file = -1, .lock = -1,
-			    .node_id = conf->node_id };
+			    .node_id = conf->node_id, .parting = conf->parting };
 	buf_init(&l->gather, GATHER_MAX);
 	why[0] = 0;
 	if (strlen(conf->dir) >= RLOG_DIR_MAX) {

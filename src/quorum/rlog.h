@@ -35,6 +35,8 @@
  *   K13 one process has the folder at a time
  *   K14 a segment takes entries of the folder's salt only, and none behind a gap: a start would take them for a torn
  *       tail
+ *   K15 a node with peers whose vote is lost is opened only to part from them, and the file stays as it is until
+ *       rlog_vote() writes the term of that
  *
  * All integers are big-endian. Layouts: docs/quorum.md.
  */
@@ -109,6 +111,7 @@ struct rlog_config {
 	uint64_t disk_id;		/* for a new folder */
 	uint32_t salt;			/* the same: random, not 0 (K11) */
 	bool importing;			/* K9: the folder may know no cluster yet; see rlog_unmark() */
+	bool parting;			/* K15 */
 };
 
 /* Entries read back for a peer that is behind. */
@@ -149,6 +152,7 @@ struct rlog {
 	uint64_t term, voted_for;
 	bool recovering;
 	bool vote_lost;			/* at a start: the file is damaged */
+	bool parting, vote_held;	/* K15 */
 	uint32_t starts;		/* of this folder's processes, this one counted */
 	struct rlog_seg *seg;
 	uint32_t nseg, seg_cap;

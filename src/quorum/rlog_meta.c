@@ -200,6 +200,8 @@ static int vote_write(struct rlog *l)
 
 int rlog_vote_now(struct rlog *l)
 {
+	if (l->vote_held)		/* K15 */
+		return OK;
 	int err = vote_write(l);
 
 	if (err)
