@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -469,34 +468,4 @@ struct disk *disk_os_new(struct loop_os *loop, int threads)
 		loop_os_watch(loop, d->event_fd, on_done, d);
 	}
 	return &d->disk;
-}
-
-/* ---- owners ---- */
-
-struct disk_owner disk_os_owner(const char *dir)
-{
-	char up[PATH_MAX];
-	struct stat st;
-
-	if (stat(dir, &st) != 0) {
-		snprintf(up, sizeof up, "%s", dir);
-		if (stat(dirname(up), &st) != 0)
-			return (struct disk_owner){ geteuid(), getegid() };
-	}
-	return (struct disk_owner){ st.st_uid, st.st_gid };
-}
-
-int disk_os_give(const char *dir, struct disk_owner to)
-{
-	DIR *d = geteuid() == 0 ? opendir(dir) : NULL;
-	int err = OK;
-
-	if (!d)
-		return OK;
-	for (struct dirent *e; (e = readdir(d)) != NULL;)
-		if (strcmp(e->d_name, "..") != 0 &&
-		    fchownat(dirfd(d), e->d_name, to.uid, to.gid, AT_SYMLINK_NOFOLLOW) != 0)
-			err = os_err(errno);
-	closedir(d);
-	return err;
 }

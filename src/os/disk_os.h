@@ -11,13 +11,6 @@
 
 /* loop NULL: submit() must not be used. threads: requests in flight at once (fdatasyncs). */
 struct disk *disk_os_new(struct loop_os *loop, int threads);
-/* A command that root gives must not leave files that the daemon of another user cannot open: who has the folder, or
- * the one that it will be made in; and afterwards it and its files given to them. Nothing unless root asks. */
-struct disk_owner {
-	uint32_t uid, gid;
-};
-struct disk_owner disk_os_owner(const char *dir);
-int disk_os_give(const char *dir, struct disk_owner to) MUST_CHECK;
 /* E_NOSPC, E_NOENT ... from an errno. */
 int os_err(int errno_value);
 

@@ -5,10 +5,14 @@
 #include "os/priv_os.h"
 
 #include <errno.h>
+#include <grp.h>
+#include <libgen.h>
+#include <limits.h>
 #include <linux/audit.h>
 #include <linux/capability.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
+#include <pwd.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -18,6 +22,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -197,4 +202,26 @@ int priv_confine(const char *who, unsigned rights)
 	if (drop_capabilities() != OK || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
 		return E_PERM;
 	return filter(who, rights);
+}
+
+int priv_become_owner(const char *path, char *why, size_t cap)
+{
+	char copy[PATH_MAX], *at = copy;
+	struct stat st;
+
+	if (geteuid() != 0)
+		return OK;
+	snprintf(copy, sizeof copy, "%s", path);
+	for (; lstat(at, &st) != 0; at = dirname(at))
+		if (errno != ENOENT || strcmp(at, ".") == 0)
+			return OK;		/* who opens it says what is wrong */
+	if (st.st_uid == 0 && (stat(at, &st) != 0 || st.st_uid == 0))	/* only root's own links are followed */
+		return OK;
+	const struct passwd *pw = getpwuid(st.st_uid);
+	gid_t gid = pw ? pw->pw_gid : st.st_gid;
+
+	if ((pw ? initgroups(pw->pw_name, gid) : setgroups(0, NULL)) == 0 && setgid(gid) == 0 && setuid(st.st_uid) == 0)
+		return OK;
+	snprintf(why, cap, "cannot become user %u, who owns %.300s: %s", (unsigned)st.st_uid, at, strerror(errno));
+	return E_PERM;
 }

@@ -9,6 +9,8 @@
 #ifndef OS_PRIV_OS_H
 #define OS_PRIV_OS_H
 
+#include <stddef.h>
+
 #include "base/err.h"
 
 enum priv_right {
@@ -19,5 +21,9 @@ enum priv_right {
 /* who: for the log line. OK; E_VERSION: this kernel, machine or build (sanitizers) has no filter, the
  * rest is done; E_PERM. */
 int priv_confine(const char *who, unsigned rights) MUST_CHECK;
+
+/* Root becomes the owner of path, or of the nearest folder above it that is there: what it writes then is the daemon's,
+ * and no link that the daemon's user has made leads to root's files. Others stay who they are. E_PERM: why. */
+int priv_become_owner(const char *path, char *why, size_t cap) MUST_CHECK;
 
 #endif

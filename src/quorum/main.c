@@ -3,7 +3,6 @@
  */
 #include <ctype.h>
 #include <errno.h>
-#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -226,6 +225,10 @@ static bool load_file(const char *path, char *why)
 		for (end = eq; end > p && isspace((unsigned char)end[-1]);)
 			end--;
 		ok = set(p, (size_t)(end - p), value, inner);
+		if (ok && strcmp(arg_set.force, "false") != 0) {	/* each start would do it, on each node */
+			snprintf(inner, WHY, "force-new-quorum is done once: give it on the command line");
+			ok = false;
+		}
 		if (!ok)
 			snprintf(why, WHY, "%.200s:%u: %.200s", path, number, inner);
 	}
@@ -640,25 +643,17 @@ static int once(const struct settings *s, bool only_check, char *why)
 	const struct zk_conf *z = zk_main_conf(arg_zk);
 	char cluster_id[UUID_TEXT + 1];
 	struct node_config conf = node_settings(s, cluster_id);
-	char meta[PATH_MAX];			/* the folder itself may be root's, as a volume that is mounted there */
 	struct zk_config front;
 
-	snprintf(meta, sizeof meta, "%s/meta", conf.dir);
-	struct disk_owner owner = disk_os_owner(s->force ? meta : conf.dir);
 	loop = loop_os_new();
 	struct disk *disk = disk_os_new(loop, 4);
-	zk_conf_fill(z, &front);
-	int err = s->force ? main_alone(loop, disk, &conf, only_check, why, WHY) :
-		main_import(loop, disk, &conf, arg_set.import,
-			    arg_set.import_logs[0] ? arg_set.import_logs : z->data_log_dir, &front.rules, only_check,
-			    why, WHY);
-	int given = disk_os_give(conf.dir, owner);
 
-	if (!err && given) {
-		snprintf(why, WHY, "%s: its files cannot be given to their owner: %s", conf.dir, err_text(given));
-		err = given;
-	}
-	return err;
+	if (s->force)
+		return main_alone(loop, disk, &conf, only_check, why, WHY);
+	zk_conf_fill(z, &front);
+	return main_import(loop, disk, &conf, arg_set.import,
+			   arg_set.import_logs[0] ? arg_set.import_logs : z->data_log_dir, &front.rules, only_check,
+			   why, WHY);
 }
 
 static int run(const struct settings *s, char *why)

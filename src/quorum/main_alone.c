@@ -20,6 +20,7 @@
 #include "os/log_os.h"
 #include "os/loop_os.h"
 #include "os/net_os.h"
+#include "os/priv_os.h"
 #include "quorum/node_in.h"
 
 #define PATIENCE_US 2000000u		/* for an answer of another member */
@@ -220,8 +221,8 @@ static void say(const struct alone *a, bool only_check)
 			printf("%s%u", sep, a->role.members[i].id);
 			sep = ", ";
 		}
-	puts(a->role.nmembers == 1 ? "" : ") before you start them: they join it.\nOne that has neither --voters nor "
-	     "--join would begin a quorum of its own: give it --join.");
+	puts(a->role.nmembers == 1 ? "" : ") before you start them: they join it.\nThose without --voters that "
+	     "name this node need --join with its peer address.");
 }
 
 static int check(const struct alone *a, char *why, size_t cap)
@@ -261,6 +262,9 @@ int main_alone(struct loop_os *os_loop, struct disk *d, const struct node_config
 	if (err)
 		return err;
 	d->calls->close(d, file);
+	err = priv_become_owner(path, why, cap);	/* the folder itself may be root's, as a volume is */
+	if (err)
+		return err;
 	a = (struct alone){ .loop = loop_os_port(os_loop) };
 	one.on_log = on_log;
 	one.parting = true;

@@ -8,6 +8,7 @@
 #include "os/clock_os.h"
 #include "os/log_os.h"
 #include "os/loop_os.h"
+#include "os/priv_os.h"
 #include "quorum/zk_import.h"
 #include "wire/codec.h"
 
@@ -62,8 +63,10 @@ static int write_tree(struct loop_os *os_loop, struct disk *d, struct node_confi
 	struct node *n;
 
 	conf->importing = true;
-	int err = node_open(d, NULL, w.loop, clock_os(), conf, &n, why, cap);
+	int err = priv_become_owner(conf->dir, why, cap);
 
+	if (!err)
+		err = node_open(d, NULL, w.loop, clock_os(), conf, &n, why, cap);
 	if (err) {
 		coord_free(tree);
 		return err;

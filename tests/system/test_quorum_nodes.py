@@ -239,13 +239,6 @@ def test_a_damaged_log_is_fetched_again_from_the_others():
     q.finish()
 
 
-def state(x):
-    try:
-        return x.status()["state"]
-    except OSError:                              # it is starting
-        return None
-
-
 def owner(path):
     st = os.stat(path)
     return st.st_uid, st.st_gid
@@ -283,8 +276,18 @@ def test_one_node_goes_on_when_the_majority_is_lost():
     status, said = a.once(*force)
     assert status == 1 and f"{meta}: " in said, said
     os.rename(meta + "-", meta)
+    with open(q.dir + "/conf", "w") as f:
+        f.write("force-new-quorum=true\n")
+    status, said = a.once("-c", q.dir + "/conf")
+    assert status == 2 and "on the command line" in said, said
+    os.chmod(q.dir, 0o755)
+    os.chmod(a.dir, 0o777)
     for name in os.listdir(a.dir):               # the folder itself may be a volume, of root
         os.chown(os.path.join(a.dir, name), *daemon)
+    if os.geteuid() == 0:                        # the daemon's user cannot make root write elsewhere
+        os.symlink(q.dir + "/conf", a.dir + "/vote.new")
+        assert a.once(*force, "-n")[0] == 1 and os.path.getsize(q.dir + "/conf") == 22
+        os.unlink(a.dir + "/vote.new")
     status, said = a.once(*force)
     assert status == 0 and "is the only member" in said and "(2, 3)" in said, said
     assert {owner(os.path.join(a.dir, name)) for name in os.listdir(a.dir)} == {daemon}     # whoever asked
@@ -296,7 +299,7 @@ def test_one_node_goes_on_when_the_majority_is_lost():
     assert len(a.q("ls", "/").splitlines()) >= 20
     shutil.move(old, c.dir)                      # one of the others as it was: it changes nothing, and is told
     c.start()
-    wait_for("the old disk is out", lambda: state(c) == "outside")
+    wait_for("the old disk is told", lambda: "--force-new-quorum parted nodes 3 and 1" in c.text())
     assert a.status()["state"] == "leader" and [n for n, _ in a.status()["members"]] == [1]
     c.kill()
     shutil.rmtree(c.dir)
