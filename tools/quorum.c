@@ -76,7 +76,9 @@ static void fail(struct tree *t, int err)
 
 	snprintf(what, sizeof what, "%s %s: %s", t->what, t->path, children ? "it has children" : err_text(err));
 	cli_error(what, err == E_CONFLICT ? "The node has another version; see moldau quorum get." :
-		  children ? "Delete these first; see moldau quorum ls." : NULL, NULL);
+		  children ? "Delete these first; see moldau quorum ls." :
+		  err == E_NOENT && cli_has(t->q->c, "create") ? "Its parent has to be made first." :
+		  err == E_BAD ? "A path does not end in /, and has no empty part, . or .. in it." : NULL, NULL);
 	stop(t, status_of(err));
 }
 

@@ -16,6 +16,7 @@
 #define MEMBERS_MAX 16
 #define STATE_LEADER 2
 #define LOOK_US 2000000u
+#define STATUS_US 5000000u		/* a frozen node keeps the state of the others waiting so long */
 
 struct member {
 	int64_t id, match;
@@ -306,24 +307,49 @@ static int nobody(const struct quorum *q)
 	}
 	cli_error("no node of the quorum answers", asked,
 		  "Name its nodes with --quorum HOST:PORT,...; moldau dev prints them in its line \"quorum\".\n"
-		  "  Where they speak TLS, --tls-certificate, --tls-key and --tls-ca are needed.");
+		  "  These are their --listen addresses, not those for ZooKeeper clients.\n"
+		  "  Where they speak TLS, --tls-certificate, --tls-key and --tls-ca are needed, of their authority.");
 	return CLI_UNREACHABLE;
+}
+
+/* CLI_OK: those that answered are of one cluster, and one of them knows a leader. */
+static int health(const struct ask *v, int n)
+{
+	const struct ask *first = NULL;
+	bool led = false;
+
+	for (int i = 0; i < n; i++) {
+		if (v[i].err || !v[i].status.cluster_id[0])
+			continue;
+		first = first ? first : &v[i];
+		led |= v[i].status.leader >= 0;
+		if (strcmp(first->status.cluster_id, v[i].status.cluster_id) != 0) {
+			char why[512];
+
+			snprintf(why, sizeof why, "%.150s is of %s, %.150s of %s", first->address,
+				 first->status.cluster_id, v[i].address, v[i].status.cluster_id);
+			cli_error("these nodes belong to different clusters", why,
+				  "If one has lost its disk: \"Lost disks\" in moldau-quorum(8).");
+			return CLI_FAILED;
+		}
+	}
+	return led ? CLI_OK : CLI_UNREACHABLE;
 }
 
 int quorum_status(struct quorum *q)
 {
 	static struct ask v[QUORUM_NODES_MAX];
-	int answered = ask_all(q, v, q->timeout_us);
+	int answered = ask_all(q, v, cli_has(q->c, "timeout") ? q->timeout_us : STATUS_US);
 
 	if (cli_json(q->c))
 		print_json(v, q->n);
 	else if (answered > 0)
 		print_table(v, q->n);
-	if (answered == q->n)
-		return CLI_OK;
-	if (answered > 0)
-		return CLI_FAILED;
-	return nobody(q);
+	if (answered == 0)
+		return nobody(q);
+	int st = health(v, q->n);
+
+	return st == CLI_OK && answered < q->n ? CLI_FAILED : st;
 }
 
 static const struct {

@@ -580,6 +580,15 @@ void member_tick(struct node *n, uint64_t now_ms)
 
 /* ---- status ---- */
 
+/* A frozen node keeps its connections: the leader, which expects answers, goes by these. */
+static bool is_reached(const struct node *n, uint32_t place, uint64_t disk)
+{
+	bool silent = n->raft.role == RAFT_LEADER &&
+		node_now_ms(n) - n->raft.peer[place].heard_ms >= 2 * n->raft.opt.elect_ms;
+
+	return disk == n->raft.id || (n->peers && peers_up(n->peers, disk) && !silent);
+}
+
 void node_role(const struct node *n, struct node_role *ret)
 {
 	const struct raft_config *c = raft_config(&n->raft);
@@ -599,7 +608,7 @@ void node_role(const struct node *n, struct node_role *ret)
 			.id = c->m[i].node, .disk_id = c->m[i].id, .voter = c->m[i].flags & RAFT_VOTER,
 			.leaving = c->m[i].flags == RAFT_OLD, .learner = c->m[i].flags & RAFT_LEARNER,
 			.self = c->m[i].id == n->raft.id, .leader = c->m[i].id == n->raft.leader,
-			.connected = c->m[i].id == n->raft.id || (n->peers && peers_up(n->peers, c->m[i].id)),
+			.connected = is_reached(n, i, c->m[i].id),
 			.match = n->raft.role != RAFT_LEADER ? 0
 				: c->m[i].id == n->raft.id ? n->raft.durable : n->raft.peer[i].match,
 		};

@@ -33,6 +33,11 @@ static int start_remove(struct node *n, uint32_t node, uint64_t disk, char *why,
 	struct raft_config next;
 	uint32_t voters = 0, alive = 0;
 
+	if (!m && n->admit.on && n->admit.id == node) {		/* it has not come yet, and is waited for no more */
+		n->admit.on = false;
+		member_changed(n);
+		return OK;
+	}
 	if (!m) {
 		snprintf(why, cap, "there is no member with the number %u", node);
 		return E_NOENT;
@@ -89,8 +94,12 @@ static int start_add(struct node *n, uint32_t node, struct str address, bool obs
 		if (c->m[i].node == node && strlen(member_address(n, c->m[i].id)) == (size_t)address.len &&
 		    memcmp(member_address(n, c->m[i].id), address.p, (size_t)address.len) == 0)
 			return OK;		/* it is, or is becoming one: the end is waited for */
+	if (!n->conf.address) {
+		snprintf(why, cap, "node %u has no port for other nodes: start it with peer-listen first", n->conf.id);
+		return E_BAD;
+	}
 	if (n->admit.on) {
-		snprintf(why, cap, "node %u is being added", n->admit.id);
+		snprintf(why, cap, "node %u is being added; \"remove %u\" gives that up", n->admit.id, n->admit.id);
 		return E_AGAIN;
 	}
 	if (address.len < 3 || address.len >= NODE_ADDRESS_MAX || !memchr(address.p, ':', (size_t)address.len)) {

@@ -175,7 +175,7 @@ struct node {
 	uint64_t dropped, repeated;
 };
 
-static inline uint64_t node_now_ms(struct node *n)
+static inline uint64_t node_now_ms(const struct node *n)
 {
 	return n->clock->mono_us(n->clock) / 1000;
 }

@@ -179,6 +179,16 @@ static bool accepted(struct rlog *l)
 	return l->accepted;
 }
 
+/* For the log of a node that goes on: what is damaged, without what its owner would have to do otherwise. */
+static void note_damage(struct rlog *l, const char *why)
+{
+	size_t n = strlen(why), advice = sizeof ": " WAYS_OUT - 1;
+
+	if (n >= advice && strcmp(why + n - advice, ": " WAYS_OUT) == 0)
+		n -= advice;
+	snprintf(l->damage, sizeof l->damage, "%.*s", n < 250 ? (int)n : 250, why);
+}
+
 /* K12: has it lost entries that it had? */
 static bool is_short(const struct rlog *l)
 {
@@ -470,7 +480,7 @@ static int check_short(struct rlog *l, const struct rlog_load *load, char *why, 
 	if (!l->recovering && !accepted(l))
 		return E_DAMAGED;
 	l->repaired = true;
-	snprintf(l->damage, sizeof l->damage, "%.250s", why);
+	note_damage(l, why);
 	return OK;
 }
 
@@ -490,7 +500,7 @@ static int check_vote(struct rlog *l, const struct rlog_load *load, char *why, s
 	l->term = l->last_term;
 	l->voted_for = 0;
 	l->repaired = true;
-	snprintf(l->damage, sizeof l->damage, "%.250s", why);
+	note_damage(l, why);
 	return OK;
 }
 
@@ -515,7 +525,7 @@ int rlog_recover(struct rlog *l, const struct rlog_load *load, char *why, size_t
 		err = has_peers(l, load) ? OK : E_DAMAGED;
 		l->recovering |= err == OK;
 		l->repaired |= err == OK;
-		snprintf(l->damage, sizeof l->damage, "%.250s", why);
+		note_damage(l, why);
 	}
 	for (uint32_t i = 0; !err && i < f.nlog; i++) {
 		uint64_t good = 0;
@@ -527,7 +537,7 @@ int rlog_recover(struct rlog *l, const struct rlog_load *load, char *why, size_t
 			break;
 		}
 		if (err == E_DAMAGED && (has_peers(l, load) || accepted(l))) {
-			snprintf(l->damage, sizeof l->damage, "%.250s", why);
+			note_damage(l, why);
 			/* Nothing of it can be mended before the vote. */
 			err = l->vote_lost && has_peers(l, load) ? check_vote(l, load, why, cap) : OK;
 			if (!err)

@@ -2,6 +2,7 @@
 import json
 import os
 import shutil
+import signal
 import subprocess
 import tempfile
 
@@ -112,6 +113,28 @@ def test_members(nodes):
         return r.returncode == 0
     wait_for("it is refused", remove, 20)
     wait_for("still a member", lambda: follower not in [m["node"] for m in (nodes.leader() or before)["members"]], 20)
+
+
+def test_status_fails_when_the_quorum_is_not_well(nodes):
+    nodes.start(4)				# a quorum of its own
+    wait_for("two clusters", lambda: "different clusters" in nodes.run("status").stderr)
+    assert nodes.run("status").returncode == 1
+    frozen = [nodes.procs[i] for i in (2, 3)]
+    try:
+        frozen[1].send_signal(signal.SIGSTOP)
+        wait_for("3 is not reached", lambda: any(s.get("state") == "leader" and not s["members"][2]["connected"]
+                                                 for s in nodes.json("status", nodes=[1, 2])))
+        frozen[0].send_signal(signal.SIGSTOP)
+        wait_for("no leader", lambda: nodes.run("status", nodes=[1]).returncode == 3)
+    finally:
+        for p in frozen:
+            p.send_signal(signal.SIGCONT)
+
+
+def test_a_mistyped_add_is_given_up(nodes):
+    wait_for("it is in the way", lambda: '"remove 7"' in nodes.run("add", 7, "127.0.0.1:1", timeout=1).stderr)
+    assert nodes.run("remove", 7).returncode == 0
+    assert "is being added" not in nodes.run("add", 8, "127.0.0.1:1", timeout=1).stderr
 
 
 def test_nobody_there():
