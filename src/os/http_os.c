@@ -81,15 +81,15 @@ static void got(struct evhttp_request *req, void *arg)
 		type = under(p, req, &b);
 	else
 		p->on_get(p->ctx, &b);
-	if (!type) {
+	if (!type && b.len == 0) {
 		evhttp_send_error(req, HTTP_NOTFOUND, NULL);
 	} else if (b.len > SMALL && unread_bytes > UNREAD_MAX) {
 		evhttp_send_error(req, HTTP_SERVUNAVAIL, NULL);
 	} else if (b.bad || !put_page(out, &b)) {
 		evhttp_send_error(req, HTTP_INTERNAL, NULL);
 	} else {
-		evhttp_add_header(evhttp_request_get_output_headers(req), "Content-Type", type);
-		evhttp_send_reply(req, HTTP_OK, "OK", out);
+		evhttp_add_header(evhttp_request_get_output_headers(req), "Content-Type", type ? type : "text/plain");
+		evhttp_send_reply(req, type ? HTTP_OK : HTTP_NOTFOUND, type ? "OK" : "Not Found", out);
 	}
 	evbuffer_free(out);
 	buf_release(&b);

@@ -25,6 +25,7 @@
 #include "os/tls_os.h"
 #include "quorum/main_alone.h"
 #include "quorum/main_import.h"
+#include "quorum/main_metrics.h"
 #include "quorum/main_tls.h"
 #include "quorum/main_zk.h"
 #include "quorum/serve.h"
@@ -543,56 +544,11 @@ static void on_term(void *ctx, int signo)
 	d->loop->calls->timer_set(d->loop, &d->drain, DRAIN_US);
 }
 
-static void metric(struct buf *b, const char *name, const char *type, uint64_t v)
-{
-	char line[256];
-	int n = snprintf(line, sizeof line, "# TYPE moldau_quorum_%s %s\nmoldau_quorum_%s %llu\n", name, type, name,
-			 (unsigned long long)v);
-
-	buf_put(b, line, (size_t)n);
-}
-
 static void on_metrics(void *ctx, struct buf *b)
 {
 	struct daemon *d = ctx;
-	struct node_stats st;
 
-	node_stats(d->node, &st);
-	metric(b, "leader", "gauge", st.leads);
-	metric(b, "term", "gauge", st.term);
-	metric(b, "commit_index", "gauge", st.commit);
-	metric(b, "applied_index", "gauge", st.applied);
-	metric(b, "zxid", "gauge", (uint64_t)coord_zxid(node_coord(d->node)));
-	metric(b, "nodes", "gauge", coord_nodes(node_coord(d->node)));
-	metric(b, "sessions", "gauge", coord_sessions(node_coord(d->node)));
-	metric(b, "connections", "gauge", serve_connections(d->serve));
-	metric(b, "log_segments", "gauge", st.log_segments);
-	metric(b, "proposals_total", "counter", st.proposals);
-	metric(b, "log_syncs_total", "counter", st.syncs);
-	metric(b, "snapshots_total", "counter", st.snapshots);
-	metric(b, "elections_won_total", "counter", st.elections);
-	metric(b, "forwarded_proposals_total", "counter", st.forwarded);
-	metric(b, "repeated_proposals_total", "counter", st.repeated);
-	metric(b, "read_barriers_total", "counter", st.reads);
-	metric(b, "images_sent_total", "counter", st.snapshots_sent);
-	metric(b, "images_received_total", "counter", st.snapshots_received);
-	metric(b, "dropped_peer_messages_total", "counter", st.dropped_messages);
-	metric(b, "torn_bytes_at_start", "gauge", st.torn_bytes);
-	if (arg_tls.tls)
-		metric(b, "certificate_expires_seconds", "gauge", (uint64_t)tls_os_expires(arg_tls.tls));
-	if (zk_main_front(arg_zk)) {
-		struct zk_stats z;
-
-		zk_stats(zk_main_front(arg_zk), &z);
-		metric(b, "zookeeper_connections", "gauge", z.connections);
-		metric(b, "zookeeper_outstanding_requests", "gauge", z.outstanding);
-		metric(b, "zookeeper_watches", "gauge", z.watches);
-		metric(b, "zookeeper_requests_total", "counter", z.received);
-		metric(b, "zookeeper_answers_total", "counter", z.sent);
-		metric(b, "zookeeper_rejected_connections_total", "counter", z.rejected);
-		metric(b, "zookeeper_failed_authentications_total", "counter", z.auth_failed);
-		metric(b, "zookeeper_throttled_requests_total", "counter", z.throttled);
-	}
+	main_metrics(d->node, d->serve, zk_main_front(arg_zk), arg_tls.tls, b);
 }
 
 static struct node_config node_settings(const struct settings *s, char *cluster_id)

@@ -19,6 +19,7 @@
 #include "os/log_os.h"
 #include "os/net_os.h"
 #include "os/tls_os.h"
+#include "quorum/node_in.h"
 
 #define FRAMES_MAX (128u << 20)		/* bytes of requests in memory at once, apart from the brokers' */
 #define UNREAD_MAX (256u << 20)		/* bytes of answers that clients have not read yet, for each port */
@@ -28,6 +29,7 @@
 struct zk_main {
 	struct zk_conf conf;
 	struct zk *zk;
+	struct node *node;
 	struct net *net, *secure_net;
 	struct tls_os *tls;
 	int fd, secure_fd;
@@ -225,6 +227,23 @@ static uint64_t folder_bytes(const char *path)
 	return sum;
 }
 
+/* Of the newest snapshot, if there is one: its zxid in hex, or when it was written. */
+static void snapshot_info(struct zk_main *m, bool time, char *ret, size_t cap)
+{
+	struct rlog *l = &m->node->log;
+	struct rlog_image what;
+	struct stat st;
+	int file;
+
+	if (rlog_snapshot_file(l, &file, &what) != OK)
+		return;
+	if (!time)
+		snprintf(ret, cap, "%llx", (unsigned long long)what.zxid);
+	else if (fstat(file, &st) == 0)
+		snprintf(ret, cap, "%lld", (long long)st.st_mtime);
+	l->disk->calls->close(l->disk, file);
+}
+
 static uint64_t open_files(void)
 {
 	DIR *d = opendir("/proc/self/fd");
@@ -248,6 +267,8 @@ static void system_info(void *user, const char *what, char *ret, size_t cap)
 	uname(&u);
 	if (strcmp(what, "data.bytes") == 0) {
 		snprintf(ret, cap, "%llu", (unsigned long long)folder_bytes(m->data_dir));
+	} else if (strncmp(what, "snapshot.", 9) == 0) {
+		snapshot_info(m, strcmp(what, "snapshot.time") == 0, ret, cap);
 	} else if (strcmp(what, "host.name") == 0) {
 		snprintf(ret, cap, "%s", u.nodename);
 	} else if (strcmp(what, "os.name") == 0) {
@@ -336,6 +357,7 @@ int zk_main_serve(struct zk_main *m, struct loop_os *loop, struct node *node, co
 	conf.on_log = on_log;
 	conf.system_info = system_info;
 	conf.user = m;
+	m->node = node;
 	m->net = net_os_new(loop, FRAMES_MAX);
 	net_os_unread_max(m->net, UNREAD_MAX);
 	m->zk = zk_new(node, loop_os_port(loop), clock_os(), &conf);

@@ -1,7 +1,7 @@
 /*
  * zk_admin.c - the admin commands of ZooKeeper's HTTP server: names and fields of JSON as 3.9.5 (admin/Commands.java).
  *
- * Commands that change what ZooKeeper alone has (set_trace_mask, restore, snapshot streams) say that they do not exist.
+ * Commands for what ZooKeeper alone has answer with an error that says what to do instead.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -361,6 +361,16 @@ static void zabstate(struct page *g)
 	field(g, "zabstate", node_ready(g->z->node) ? "broadcast" : "election");
 }
 
+static void last_snapshot(struct page *g)
+{
+	char zxid[32] = "ffffffffffffffff", seconds[32] = "-1";
+
+	g->z->conf.system_info(g->z->conf.user, "snapshot.zxid", zxid, sizeof zxid);
+	g->z->conf.system_info(g->z->conf.user, "snapshot.time", seconds, sizeof seconds);
+	field(g, "zxid", zxid);
+	mntr_field(g, "timestamp", seconds);
+}
+
 static void nothing(struct page *g)
 {
 	(void)g;
@@ -380,13 +390,16 @@ static const struct command {
 	{ "get_trace_mask", "gtmk", NULL, trace_mask, false },
 	{ "hash", NULL, NULL, hash, true },
 	{ "is_read_only", "isro", NULL, is_read_only, true },
+	{ "last_snapshot", "lsnp", NULL, last_snapshot, true },
 	{ "leader", "lead", NULL, leader, true },
 	{ "monitor", "mntr", NULL, monitor, false },
+	{ "observer_connection_stat_reset", "orst", NULL, nothing, true },
 	{ "observers", "obsr", NULL, observers, true },
 	{ "ruok", NULL, NULL, nothing, true },
 	{ "server_stats", "srvr", NULL, server_stats, true },
 	{ "stat_reset", "srst", NULL, nothing, true },
 	{ "stats", "stat", NULL, stats, true },
+	{ "system_properties", "sysp", NULL, environment, false },
 	{ "voting_view", NULL, NULL, voting_view, true },
 	{ "watch_summary", "wchs", NULL, watch_summary, true },
 	{ "watches", "wchc", NULL, watches, true },
@@ -406,6 +419,25 @@ static const struct command *find(const char *name)
 	return NULL;
 }
 
+static const char *not_served(struct page *g, const char *name)
+{
+	static const struct { const char *name, *why; } rows[] = {
+		{ "initial_configuration", "Not served, as it may hold secrets: see the command configuration" },
+		{ "restore", "Not served: see Backup and --import-zookeeper in moldau-quorum(8)" },
+		{ "set_trace_mask", "Not served: there is no trace mask" },
+		{ "snapshot", "Not served: see Backup in moldau-quorum(8)" },
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
+		if (strcmp(rows[i].name, name) == 0) {
+			zk_print(g->b, "{");
+			field(g, "command", name);
+			field(g, "error", rows[i].why);
+			zk_print(g->b, "\n}\n");
+		}
+	return NULL;			/* a script that saves a snapshot has to fail */
+}
+
 const char *zk_admin(struct zk *z, const char *name, struct buf *b)
 {
 	struct page g = { z, b, true };
@@ -418,7 +450,7 @@ const char *zk_admin(struct zk *z, const char *name, struct buf *b)
 	const struct command *c = find(name);
 
 	if (!c)
-		return NULL;
+		return not_served(&g, name);
 	zk_print(b, "{");
 	if (c->needs_quorum && !zk_server_state(z)) {
 		field(&g, "command", c->name);

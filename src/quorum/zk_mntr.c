@@ -139,6 +139,38 @@ static void summary(const struct zk *z, const char *name, bool quantiles,
 	}
 }
 
+/* What a server of an ensemble tells besides, and its leader: alerts for lost followers hang on these. */
+static void ensemble(const struct zk *z, void (*on)(void *ctx, const char *name, const char *value), void *ctx)
+{
+	uint64_t voters = 0, followers = 0, observers = 0;
+	struct node_role r;
+	char value[32];
+
+	node_role(z->node, &r);
+	if (r.nmembers < 2)
+		return;
+	for (uint32_t i = 0; i < r.nmembers; i++) {
+		const struct node_member *m = &r.members[i];
+
+		voters += m->voter;
+		followers += !m->self && m->connected && m->voter;
+		observers += !m->self && m->connected && m->learner;
+	}
+	const struct { const char *name; uint64_t v; bool of_leader; } numbers[] = {
+		{ "quorum_size", voters, false }, { "learners", followers + observers, true },
+		{ "synced_followers", followers, true }, { "synced_non_voting_followers", 0, true },
+		{ "synced_observers", observers, true }, { "pending_syncs", 0, true },
+	};
+
+	on(ctx, "peer_state", !node_ready(z->node) ? "looking - election" : r.state == NODE_LEADER ?
+	   "leading - broadcast" : r.state == NODE_LEARNER ? "observing - broadcast" : "following - broadcast");
+	for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+		format(value, sizeof value, numbers[i].v);
+		if (r.state == NODE_LEADER || !numbers[i].of_leader)
+			on(ctx, numbers[i].name, value);
+	}
+}
+
 void zk_mntr(const struct zk *z, void (*on)(void *ctx, const char *name, const char *value), void *ctx)
 {
 	char value[256];
@@ -152,4 +184,5 @@ void zk_mntr(const struct zk *z, void (*on)(void *ctx, const char *name, const c
 			memcpy(value, "0", 2);
 		on(ctx, rows[i].name, value);
 	}
+	ensemble(z, on, ctx);
 }

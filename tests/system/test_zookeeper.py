@@ -466,14 +466,18 @@ def test_admin_commands():
     assert get("monitor")["ephemerals_count"] == 1 and get("mntr")["server_state"] == "standalone"
     assert get("conf")["tick_time"] == 2000 and get("isro")["read_only"] is False
     assert get("stats")["connections"][0]["session_id"] == z.client_id[0] and get("srvr")["node_count"] == 6
-    for name in ("crst", "srst", "dirs", "envi", "gtmk", "hash", "leader", "observers", "voting_view", "zabstate"):
+    for name in ("crst", "srst", "dirs", "envi", "gtmk", "hash", "leader", "observers", "voting_view", "zabstate", "sysp", "orst"):
         assert get(name)["error"] is None, name
     with urllib.request.urlopen(f"http://127.0.0.1:{port}/commands", timeout=10) as r:
         assert b"/commands/ruok" in r.read()
-    for bad in ("commands/nosuch", "other"):
+    assert get("lsnp")["timestamp"] == -1
+    subprocess.run([os.path.join(BUILD, "moldau"), "quorum", "snapshot", "--quorum", f"127.0.0.1:{s.native}"], check=True)
+    assert int(get("lsnp")["zxid"], 16) == z.last_zxid and abs(get("lsnp")["timestamp"] - time.time()) < 600
+    for bad in ("commands/nosuch", "other", "commands/snapshot"):
         with pytest.raises(urllib.error.HTTPError) as e:
             urllib.request.urlopen(f"http://127.0.0.1:{port}/{bad}", timeout=10)
         assert e.value.code == 404
+    assert "see Backup" in json.load(e.value)["error"]
     s.finish()
 
 
