@@ -492,6 +492,8 @@ static bool quorum_lines(struct dev *d)
 		if (d->zookeeper_port) {
 			arg(q, "--zookeeper-listen");
 			arg(q, "127.0.0.1:%d", d->zookeeper_port + i);
+			arg(q, "--zookeeper-words");
+			arg(q, "*");
 		}
 	}
 	return true;

@@ -35,6 +35,7 @@
 #define HANDOVER_TURNS 50		/* leadership is handed over within 0.5 s, or left to an election */
 #define DRAIN_TURNS 200			/* 2 s: a disk that takes longer is left to recovery */
 #define WHY 512
+#define IGNORED "these settings of ZooKeeper change nothing here"
 
 #define PEERS_MAX 7
 
@@ -408,6 +409,14 @@ static bool imports(void)
 	return arg_set.import[0] && strcmp(arg_set.import, "none") != 0;
 }
 
+/* Beside ZooKeeper's own files, never among them: on the disk of its log, unless ours is in its dataDir already. */
+static void choose_folder(const struct zk_conf *z)
+{
+	snprintf(arg_set.data_dir, sizeof arg_set.data_dir, "%.380s/moldau", z->data_dir);
+	if (z->data_log_dir[0] && access(arg_set.data_dir, F_OK) != 0 && errno == ENOENT)
+		snprintf(arg_set.data_dir, sizeof arg_set.data_dir, "%.380s/moldau", z->data_log_dir);
+}
+
 static bool check(struct settings *s, char *why)
 {
 	struct zk_conf *z = zk_main_conf(arg_zk);
@@ -426,8 +435,8 @@ static bool check(struct settings *s, char *why)
 		return false;
 	if (peer_port > 0 && !arg_set.peer_listen[0])
 		snprintf(arg_set.peer_listen, sizeof arg_set.peer_listen, ":%u", peer_port);
-	if (arg_set.data_dir[0] == 0 && z->data_dir[0] != 0)	/* beside ZooKeeper's own files, never among them */
-		snprintf(arg_set.data_dir, sizeof arg_set.data_dir, "%.380s/moldau", z->data_dir);
+	if (arg_set.data_dir[0] == 0 && z->data_dir[0] != 0)
+		choose_folder(z);
 	if (arg_set.data_dir[0] == 0)
 		snprintf(why, WHY, "data-dir is not set: the folder of log and snapshots");
 	else if (stat(arg_set.data_dir, &st) == 0 && !S_ISDIR(st.st_mode))
@@ -438,6 +447,8 @@ static bool check(struct settings *s, char *why)
 		snprintf(why, WHY, "listen wants HOST:PORT, not \"%s\"", arg_set.listen);
 	else if (arg_set.metrics[0] && !has_port(arg_set.metrics))
 		snprintf(why, WHY, "metrics wants HOST:PORT, not \"%s\"", arg_set.metrics);
+	else if (z->admin[0] && !z->listen[0] && !z->secure[0])
+		snprintf(why, WHY, "zookeeper-admin goes with zookeeper-listen or zookeeper-tls-listen");
 	else if (!number(arg_set.node_id, INT32_MAX, &s->node_id))
 		snprintf(why, WHY, "node-id wants a number, not \"%s\"", arg_set.node_id);
 	else if (!number(arg_set.snapshot_bytes, UINT64_MAX / 2, &s->snapshot_bytes))
@@ -649,6 +660,8 @@ static int run(const struct settings *s, char *why)
 		 cluster_id[0] ? cluster_id : "unknown", arg_set.node_id, arg_set.listen, (unsigned long long)st.term,
 		 (unsigned long long)st.torn_bytes);
 	log_os("quorum", LOG_OS_INFO, "started", text, NULL);
+	if (zk_main_conf(arg_zk)->ignored[0])
+		log_os("quorum", LOG_OS_INFO, IGNORED, zk_main_conf(arg_zk)->ignored, NULL);
 	if (is_every(s->address))
 		log_os("quorum", LOG_OS_WARN, "nodes that join cannot reach this one", s->address, "Set peer-address.");
 	if (arg_set.listen[0])
@@ -719,6 +732,8 @@ int main(int argc, char **argv)
 		return 2;
 	}
 	bool one_shot = imports() || settings.force;
+	if (only_check && zk_main_conf(arg_zk)->ignored[0])
+		printf("moldau-quorum: " IGNORED ": %s\n", zk_main_conf(arg_zk)->ignored);
 	if (only_check && !one_shot)
 		return puts("moldau-quorum: the settings are good") < 0;
 	if (arg_set.log_output[0] && !one_shot && log_os_open(arg_set.log_output) != OK) {

@@ -54,6 +54,7 @@ static const struct row {
 	FLAG_ROW("zookeeper-enforce-quota", "enforceQuota", enforce_quota, "true: hard quotas refuse"),
 	FLAG_ROW("zookeeper-skip-acl", "skipACL", skip_acl, "true: rights are not looked at"),
 	FLAG_ROW("zookeeper-sasl-required", "sessionRequireClientSASLAuth", sasl_required, "true: only SASL users"),
+	FLAG_ROW(NULL, "admin.enableServer", admin_enabled, NULL),
 	FLAG_ROW(NULL, "reconfigEnabled", reconfig, NULL),
 	FLAG_ROW(NULL, "quorumListenOnAllIPs", listen_all, NULL),
 	TEXT_ROW(NULL, "dynamicConfigFile", dynamic_file, NULL),
@@ -70,10 +71,10 @@ static const char *const harmless[] = {
 	"localSessionsUpgradingEnabled", "electionAlg", "version", "leaderServes", "cnxTimeout",
 	"authProvider.1", "authProvider.sasl", "authProvider.x509", "requireClientAuthScheme", "serverCnxnFactory",
 	"ssl.authProvider", "ssl.hostnameVerification", "ssl.clientHostnameVerification", "clientPortListenBacklog",
-	"admin.enableServer", "admin.commandURL", "snapshot.trust.empty",
+	"admin.commandURL", "snapshot.trust.empty",
 	"log4j.configuration", "file.encoding", "java.awt.headless", "root.logger", "log.dir", "log.file",
 	"jmx.log4j.disable", "peerType", "kerberos.removeHostFromPrincipal", "kerberos.removeRealmFromPrincipal",
-	"ssl.keyStore.password", "ssl.trustStore.password", "metricsProvider.className",
+	"ssl.keyStore.password", "ssl.trustStore.password",
 };
 
 static void *member(struct zk_conf *c, const struct row *r)
@@ -134,8 +135,10 @@ int zk_conf_set(struct zk_conf *c, const char *name, size_t n, const char *value
 
 		while (want && k < n && (want[k] == name[k] || (want[k] == '-' && name[k] == '.')))
 			k++;
-		if (want && k == n && want[k] == 0)
-			return take(c, &rows[i], rows[i].name, value, why);
+		if (!want || k != n || want[k] != 0)
+			continue;
+		c->admin_enabled |= rows[i].at == offsetof(struct zk_conf, admin);
+		return take(c, &rows[i], rows[i].name, value, why);
 	}
 	return 0;
 }
@@ -293,6 +296,23 @@ static int zoo_ports(struct zk_conf *c, const char *name, const char *value, cha
 	return 1;
 }
 
+static int not_used(struct zk_conf *c, const char *name, char *why)
+{
+	size_t at = strlen(c->ignored);
+
+	for (size_t i = 0; i < sizeof harmless / sizeof harmless[0]; i++)
+		if (strcmp(harmless[i], name) == 0) {
+			snprintf(c->ignored + at, sizeof c->ignored - at, "%s%s", at > 0 ? ", " : "", name);
+			return OK;
+		}
+	bool tls = strcmp(name, "sslQuorum") == 0 || strncmp(name, "ssl.quorum.", 11) == 0;
+
+	snprintf(why, ZK_CONF_WHY, "%.100s has no meaning here: take the line out, %s", name,
+		 strncmp(name, "metricsProvider.", 16) == 0 ? "and give --metrics HOST:PORT" :
+		 tls ? "and give --tls-certificate, --tls-key and --tls-ca" : "or see moldau-quorum.conf(5)");
+	return E_BAD;
+}
+
 int zk_conf_zoo(struct zk_conf *c, const char *name, const char *value, char *why)
 {
 	name = plain(name);
@@ -327,11 +347,7 @@ int zk_conf_zoo(struct zk_conf *c, const char *name, const char *value, char *wh
 	for (size_t i = 0; i < ROWS; i++)
 		if (rows[i].zoo && strcmp(rows[i].zoo, name) == 0)
 			return take(c, &rows[i], name, value, why) < 0 ? E_BAD : OK;
-	for (size_t i = 0; i < sizeof harmless / sizeof harmless[0]; i++)
-		if (strcmp(harmless[i], name) == 0)
-			return OK;
-	snprintf(why, ZK_CONF_WHY, "%.200s has no meaning here: take the line out, or see moldau-quorum(8)", name);
-	return E_BAD;
+	return not_used(c, name, why);
 }
 
 static int add_user(struct zk_conf *c, const char *name, size_t n, const char *password, size_t m, char *why)
@@ -449,11 +465,14 @@ void zk_conf_init(struct zk_conf *c)
 	*c = (struct zk_conf){
 		.tick_ms = 2000, .frame_max = 0xfffff, .conns_per_host = 60, .outstanding_max = 1000, .reap_ms = 60000,
 		.nodes_max = 1000000, .bytes_max = 1u << 30, .client_auth = "need", .words = "srvr, isro",
+		.admin_enabled = true,
 	};
 }
 
 int zk_conf_check(struct zk_conf *c, char *why)
 {
+	if (!c->admin_enabled)
+		c->admin[0] = 0;
 	if (c->admin[0] && !port_in(c->admin))		/* admin.serverAddress alone */
 		memcpy(c->admin + strlen(c->admin), ADMIN_PORT, sizeof ADMIN_PORT);
 	if (c->session_ms_min == 0)

@@ -31,6 +31,8 @@ struct zk_conf {
 	uint64_t tick_ms, session_ms_min, session_ms_max, frame_max, conns_per_host, outstanding_max, reap_ms;
 	uint64_t nodes_max, bytes_max;
 	bool extended_types, enforce_quota, skip_acl, reconfig, sasl_required, read_only;
+	bool admin_enabled;		/* admin.enableServer */
+	char ignored[2 * ZK_CONF_TEXT];	/* names of zoo.cfg that were given and change nothing, for the log */
 	bool listen_all;		/* quorumListenOnAllIPs */
 };
 
