@@ -366,10 +366,12 @@ def copy_quorum(pair):
     pair.start_quorum()
 
 
-def restore_quorum(pair):
+def restore_quorum(pair, force=False):
     pair.end(pair.quorum)
     shutil.rmtree(f"{pair.dir}/quorum")
     os.rename(f"{pair.dir}/quorum-copy", f"{pair.dir}/quorum")
+    if force:
+        subprocess.run([*pair.quorum.args, "--force-new-quorum", "true"], check=True)
     pair.start_quorum()
 
 
@@ -391,6 +393,23 @@ def test_a_quorum_restored_from_a_copy_costs_no_records(pair, topics):
     assert all(os.path.getsize(f"{logs}/{x}/{0:020}.log") > 0 for x in stray)
     wait_for("the rest is served", lambda: ends(pair, "kept", 2) == [0, 0], 30)
     assert pair.metrics()["moldau_partition_table_resets_total"] == 1
+
+
+def test_a_forced_quorum_costs_no_records_whatever_others_did_to_it(pair):
+    """Its zxids and the version of /topics are both ahead when the broker comes back."""
+    pair.start()
+    pair.moldau("topics", "create", "kept")
+    copy_quorum(pair)
+    pair.moldau("topics", "create", "lost", "--partitions", "2")
+    write_records(pair, "lost", 2, 20)
+    agent = pair.pids("agent")[0]
+    os.kill(agent, signal.SIGSTOP)
+    restore_quorum(pair, force=True)
+    for _ in range(3):
+        assert pair.q("set", "/topics", "").startswith("ok")
+    os.kill(agent, signal.SIGCONT)
+    wait_for("they are put aside", lambda: "were put aside" in pair.log(), 30)
+    assert pair.moldau("topics", "create", "new") and pair.metrics()["moldau_partition_table_resets_total"] == 1
 
 
 def test_a_quorum_restored_from_a_copy_gives_no_producer_id_twice(pair):

@@ -344,6 +344,101 @@ def test_what_is_lost_with_a_restore_is_older_than_all_that_comes(nodes):
     q.finish()
 
 
+def test_a_copy_that_is_restored_twice_gives_no_zxid_twice():
+    q = Quorum(1)
+    a, zxids = q.nodes[1], []
+    a.stop()
+    copy = shutil.move(a.dir, a.dir + "-copy")
+    for _ in range(2):
+        shutil.copytree(copy, a.dir)
+        assert a.once("--force-new-quorum", "true")[0] == 0
+        a.start()
+        zxids.append(int(re.search(r"zxid=(\d+)", q.leader().q("create", "/t", "x"))[1]))
+        a.stop()
+        shutil.rmtree(a.dir)
+    assert zxids[0] < zxids[1]
+    q.finish()
+
+
+def test_a_majority_that_was_given_up_and_comes_back_changes_nothing():
+    """raft.h R12"""
+    q = Quorum(3)
+    a, b, c = q.nodes.values()
+    q.same("/")
+    for x in a, b, c:
+        x.kill()
+    assert a.once("--force-new-quorum", "true")[0] == 0
+    for x in a, b, c:
+        x.start()
+    assert q.leader(among=[b, c]).q("create", "/old", "x").startswith("ok")
+    wait_for("they are told", lambda: all("--force-new-quorum parted" in x.text() for x in (b, c)))
+    assert a.q("create", "/new", "x").startswith("ok") and "/old" not in a.q("ls", "/")
+    q.finish()
+
+
+def test_a_look_at_a_node_without_its_vote_does_not_give_it_one():
+    """rlog.h K15"""
+    q = Quorum(3)
+    a = q.nodes[1]
+    assert a.q("create", "/before", "x").startswith("ok")
+    q.same("/")
+    for x in q.nodes.values():
+        x.stop()
+    os.truncate(a.dir + "/vote", 10)
+    open(a.dir + "/accept-loss", "w").close()
+    assert a.once("--force-new-quorum", "true", "-n")[0] == 0
+    assert os.path.getsize(a.dir + "/vote") == 10 and "could vote twice" in a.once()[1]
+    assert a.once("--force-new-quorum", "true")[0] == 0
+    a.start()
+    assert q.leader().q("create", "/after", "x").startswith("ok") and "/before" in a.q("ls", "/")
+    q.finish()
+
+
+def test_an_older_copy_of_a_folder_in_a_living_quorum_ends_its_node():
+    q = Quorum(3)
+    q.same("/")
+    b = q.followers()[0]
+    b.stop()
+    copy = shutil.copytree(b.dir, b.dir + "-copy")
+    b.start()
+    assert b.q("create", "/since", "x").startswith("ok")
+    b.stop()
+    shutil.rmtree(b.dir)
+    shutil.move(copy, b.dir)
+    b.start()
+    assert b.proc.wait(20) == 3 and "an older copy" in b.text()
+    q.finish()
+
+
+def test_more_disks_than_members_write_through_one_leader():
+    q = Quorum(1)
+    x = q.add(2, "--join", q.nodes[1].peer_address, "--observer", "true")
+    for i in range(17):
+        assert x.q("create", f"/n{i}", "x").startswith("ok")
+        x.kill()
+        shutil.rmtree(x.dir)
+        x.start()
+    q.same("/")
+    q.finish()
+
+
+def test_a_leader_counts_the_followers_that_answer():
+    ports = {i: free_port() for i in (1, 2, 3)}
+    q = Quorum(3, "--zookeeper-words", "*",
+               prepare=lambda x: x.options.extend(["--zookeeper-listen", f"127.0.0.1:{ports[x.number]}"]))
+
+    def counts(n, among):
+        lead = q.leader(among=among)
+        return lead.metric("voters_reached") == n + 1 and \
+            f"zk_synced_followers\t{n}\n" in zkwire.word("127.0.0.1", ports[lead.number], "mntr")
+    a, b, c = q.nodes.values()
+    wait_for("two", lambda: counts(2, [a, b, c]))
+    c.proc.send_signal(signal.SIGSTOP)
+    wait_for("one", lambda: counts(1, [a, b]))
+    c.proc.send_signal(signal.SIGCONT)
+    q.finish()
+
+
 SLOW_DISK = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>

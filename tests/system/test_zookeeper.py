@@ -356,6 +356,27 @@ def test_zoo_cfg():
         assert r.returncode == 2 and "group.1 has no meaning here" in r.stderr and ":9:" in r.stderr
 
 
+def test_no_line_of_a_zoo_cfg_is_ignored_in_silence(tmp_path):
+    port, admin = free_port(), free_port()
+    (tmp_path / "zoo.cfg").write_text(f"dataDir={tmp_path}\ndataLogDir={tmp_path}/fast\nclientPort={port}\nforceSync=no\n"
+                                      f"clientPortAddress=127.0.0.1\nadmin.enableServer=false\nadmin.serverPort={admin}\n")
+    p = subprocess.Popen([os.path.join(BUILD, "moldau-quorum"), "--zookeeper-config", tmp_path / "zoo.cfg", "--listen",
+                          f"127.0.0.1:{free_port()}"], stderr=subprocess.PIPE, text=True)
+    z = KazooClient(f"127.0.0.1:{port}")
+    try:
+        z.start(30)
+        with pytest.raises(exceptions.NoAuthError):     # brokers can come
+            z.create("/users")
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection(("127.0.0.1", admin))
+    finally:
+        z.stop()
+        z.close()
+        p.terminate()
+    assert "forceSync" in p.communicate(timeout=20)[1] and p.returncode == 0
+    assert (tmp_path / "fast/moldau/meta").exists()
+
+
 def test_an_ensemble_with_a_dynamic_file():
     """As ZooKeeper leaves it after a reconfig: the servers, their roles and client ports are in a file of their own."""
     with tempfile.TemporaryDirectory() as d:
@@ -369,7 +390,8 @@ def test_an_ensemble_with_a_dynamic_file():
             with open(f"{d}/{i}/myid", "w") as f:
                 f.write(f"{i}\n")
             with open(f"{d}/{i}.cfg", "w") as f:
-                f.write(f"dataDir={d}/{i}\nquorumListenOnAllIPs=true\ndynamicConfigFile={d}/zoo.dynamic\n")
+                f.write(f"dataDir={d}/{i}\nquorumListenOnAllIPs=true\nreconfigEnabled=true\nskipACL=yes\n"
+                        f"dynamicConfigFile={d}/zoo.dynamic\n")
             procs.append(subprocess.Popen([os.path.join(BUILD, "moldau-quorum"), "--zookeeper-config", f"{d}/{i}.cfg",
                                            "--allow-plaintext", "true"]))
         client = free_port()
@@ -391,6 +413,10 @@ def test_an_ensemble_with_a_dynamic_file():
         for z in (three, four):
             z.sync("/of-all")
             assert z.get("/of-all")[0] == b"x"
+        both = {i: z.reconfig_async(f"server.{i}=127.0.0.1:{i}:1:observer", None, None, -1) for i, z in ((8, one), (9, three))}
+        done = {i for i, r in both.items() if r.wait(30) and r.successful()}
+        one.sync("/")
+        assert done and done == {i for i in both if b"server.%d=" % i in one.get("/zookeeper/config")[0]}
         for z in (one, three, four):
             z.stop()
             z.close()

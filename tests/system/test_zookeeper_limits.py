@@ -94,6 +94,33 @@ def test_no_request_holds_the_loop(server):
     in_time(honest.stop(), PATIENCE_S)
 
 
+def test_many_steps_on_one_node_keep_its_value_once(server):
+    c = Client(server)
+    steps = [(SET, x.s4("/") + x.buf(bytes(n)) + x.i4(-1)) for n in [0] * 2000 + [500000]]
+    assert c.ask(MULTI, multi(steps)) == 0
+    with open(f"/proc/{server.proc.pid}/status") as f:
+        assert next(int(line.split()[1]) for line in f if line.startswith("VmHWM")) < 300000    # KiB; it was a gigabyte
+
+
+def test_a_small_request_makes_no_huge_entry(server):
+    c = Client(server)
+    assert c.ask(AUTH, x.i4(0) + x.s4("digest") + x.buf(b"u" * 16000 + b":p"), -4) == 0
+    assert c.ask(CREATE, create("/a", x.i4(700) + b"".join(x.i4(i) + x.s4("auth") + x.s4("") for i in range(700)))) == -114
+
+
+@pytest.mark.parametrize("server", [("--zookeeper-enforce-quota", "true")], indirect=True)
+def test_long_texts_are_not_read_for_each_op(server):
+    c, quota = Client(server), "/zookeeper/quota/q"
+    assert c.ask(CREATE, create("/i", x.i4(1) + x.i4(31) + x.s4("ip") + x.s4("0" * 1000000 + "1.1.1.1"))) == 0
+    for path in "/q", quota, quota + "/zookeeper_limits", quota + "/zookeeper_stats":
+        assert c.ask(CREATE, create(path)) == 0
+    assert c.ask(SET, x.s4(quota + "/zookeeper_limits") + x.buf(b"a," * 500000) + x.i4(-1)) == 0
+    honest = Honest(server)
+    assert c.ask(MULTI_READ, multi([(GET, x.s4("/i") + b"\0")] * 4000)) == 0
+    assert c.ask(MULTI, multi([(SET, x.s4("/q") + x.buf(b"") + x.i4(-1))] * 1000)) == 0
+    in_time(honest.stop(), PATIENCE_S)
+
+
 def test_large_writes_of_many_take_turns(server):
     crowd, honest = [Client(server) for _ in range(50)], Honest(server)
     large = multi([(SET, x.s4("/") + x.buf(b"") + x.i4(-1))] * 20000)

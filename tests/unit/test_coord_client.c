@@ -85,6 +85,23 @@ static void system_creates(struct coord *c, const char *path)
 	buf_release(&ops);
 }
 
+Test(coord_client, a_ttl_node_that_was_set_while_its_end_was_under_way_stays)
+{
+	struct coord *c = coord_new(KEY);
+	int64_t s = open_client(c);
+	struct coord_op make = op(COORD_CREATE, "/t", LIST(everybody)), reap = op(COORD_REAP, "/t", BYTES_NULL);
+
+	make.flags = COORD_TTL;
+	make.ttl_ms = 1;
+	cr_assert_eq(batch(c, s, NULL, LIST(nobody), &make, 1).code, ZK_OK);
+	reap.due_zxid = zxid;
+	cr_assert_eq(one(c, s, NULL, LIST(nobody), COORD_SET, "/t", BYTES_NULL), ZK_OK);
+	cr_expect_eq(batch(c, 0, NULL, LIST(nobody), &reap, 1).code, ZK_BAD_VERSION);
+	reap.due_zxid = zxid;
+	cr_expect_eq(batch(c, 0, NULL, LIST(nobody), &reap, 1).code, ZK_OK);
+	coord_free(c);
+}
+
 Test(coord_client, what_the_system_made_stays_C6)
 {
 	struct coord *c = coord_new(KEY);

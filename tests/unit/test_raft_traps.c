@@ -538,6 +538,31 @@ Test(trap, t27_a_log_that_lost_entries_does_not_vote_until_it_has_them_again)
 	done(w);
 }
 
+Test(trap, t27_a_loss_that_no_start_saw_is_told_by_the_leader)
+{
+	struct rw *w = led(3);
+
+	rw_propose(w, 0, 50);
+	rw_run(w, 100);
+	rw_crash(w, 1);
+	w->node[1].last = w->node[1].durable = 10;
+	rw_start(w, 1);
+	rw_run(w, 1000);
+	cr_expect(rw_leader(w) == 0 && w->node[1].last == w->node[0].last && !w->node[1].r.recovering);
+	done(w);
+}
+
+Test(trap, r12_another_generation_is_not_listened_to)
+{
+	struct rw *w = led(3);
+	struct raft_effects fx;
+
+	cr_expect_eq(tell(w, 0, (struct raft_msg){ .type = RAFT_APPEND, .from = 3,
+		.term = UINT64_C(1) << RAFT_GENERATION_SHIFT }, &fx), E_FOREIGN);
+	cr_expect_eq(rw_leader(w), 0);
+	done(w);
+}
+
 Test(trap, t28_a_leader_whose_disk_does_not_move_hands_over)
 {
 	struct rw *w = led(3);
