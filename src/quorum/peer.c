@@ -82,7 +82,7 @@ static void push(struct peers *p, struct net_conn *c, struct buf *b)
 
 static void put_hello(struct buf *b, const struct peer_hello *h)
 {
-	mp_put_array(b, h->generation ? 9 : 8);
+	mp_put_array(b, 9);
 	mp_put_int(b, PEER_PROTOCOL);
 	mp_put_str(b, str_of(h->cluster_id));
 	mp_put_int(b, h->node);
@@ -91,8 +91,7 @@ static void put_hello(struct buf *b, const struct peer_hello *h)
 	mp_put_bool(b, h->empty);
 	mp_put_int(b, (int64_t)h->voters);
 	mp_put_int(b, (int64_t)h->run);
-	if (h->generation)
-		mp_put_int(b, (int64_t)h->generation);
+	mp_put_int(b, (int64_t)h->generation);
 }
 
 static bool copy(char *to, size_t cap, struct str s)
@@ -113,7 +112,7 @@ static int get_hello(struct mp_reader *m, struct peer_hello *h)
 
 	if (mp_ok(m) && protocol != PEER_PROTOCOL)
 		return E_VERSION;
-	bool ok = (fields == 8 || fields == 9) && copy(h->cluster_id, sizeof h->cluster_id, mp_str(m));
+	bool ok = fields == 9 && copy(h->cluster_id, sizeof h->cluster_id, mp_str(m));
 	int64_t node = mp_int(m);
 
 	h->node = (uint32_t)node;
@@ -122,7 +121,7 @@ static int get_hello(struct mp_reader *m, struct peer_hello *h)
 	h->empty = mp_bool(m);
 	h->voters = (uint64_t)mp_int(m);
 	h->run = (uint64_t)mp_int(m);
-	h->generation = fields == 9 ? (uint64_t)mp_int(m) : 0;
+	h->generation = (uint64_t)mp_int(m);
 	return ok && mp_ok(m) && node >= 0 && node <= INT32_MAX && h->disk != 0 ? OK : E_BAD;
 }
 

@@ -27,7 +27,7 @@
 #include "io/net.h"
 #include "wire/mp.h"
 
-#define PEER_PROTOCOL 3
+#define PEER_PROTOCOL 4
 #define PEER_LINKS_MAX 32
 #define PEER_ADDRESS_MAX 256
 #define PEER_QUEUE_MAX (64u << 20)	/* bytes */
@@ -59,7 +59,7 @@ struct peer_hello {
 	bool empty;			/* has no log: belongs to no quorum yet */
 	uint64_t run;			/* random, of this process; peers_self() sets it */
 	uint64_t voters;		/* checksum of the members that it was told to begin with */
-	uint64_t generation;		/* raft.h R12; the first, 0, is not sent */
+	uint64_t generation;		/* raft.h R12 */
 };
 
 struct peers;

@@ -370,7 +370,7 @@ static void on_append(struct raft *r, const struct raft_msg *m, struct raft_effe
 	if (news)
 		r->round_seen = m->round;
 	if (r->recovering && r->owed == 0)
-		r->owed = m->at > m->commit ? m->at : m->commit;	/* older programs tell no end */
+		r->owed = m->at;
 	if (m->index > r->last || (m->index >= r->base && raft_term_of(r, m->index) != m->index_term)) {
 		refuse_append(r, m, fx);
 		return;
