@@ -219,6 +219,8 @@ void rlog_vote_retry(struct rlog *l);
 void rlog_vote(struct rlog *l, uint64_t term, uint64_t voted_for, bool recovering);
 /* The same, waited for, of what is known already: at start, and at a stop when no other is under way. */
 int rlog_vote_now(struct rlog *l) MUST_CHECK;
+/* The vote is not this node's last one: from now on a start finds it lost. The caller ends. */
+void rlog_disown_vote(struct rlog *l);
 /* Reads entries from f->index on (it is in the log, and written), about `bytes`, at least one. f->buf is
  * the caller's to free after done(). E_NOENT: not in the log any more; E_CRC: damaged. */
 void rlog_fetch(struct rlog *l, struct rlog_fetch *f, uint64_t index, uint32_t bytes);

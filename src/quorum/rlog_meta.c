@@ -213,6 +213,12 @@ int rlog_vote_now(struct rlog *l)
 	return err ? err : l->disk->calls->sync_dir(l->disk, l->dir);
 }
 
+void rlog_disown_vote(struct rlog *l)
+{
+	if (l->disk->calls->unlink(l->disk, l->vote.path) == OK)
+		(void)l->disk->calls->sync_dir(l->disk, l->dir);
+}
+
 static void vote_start(struct rlog *l);
 
 static void on_vote_dir(struct disk_op *op, int err)

@@ -407,6 +407,7 @@ def test_an_older_copy_of_a_folder_in_a_living_quorum_ends_its_node():
     shutil.move(copy, b.dir)
     b.start()
     assert b.proc.wait(20) == 3 and "an older copy" in b.text()
+    assert "Empty the folder" in b.once()[1]     # an init system starts it again
     q.finish()
 
 
