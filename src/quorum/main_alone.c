@@ -133,6 +133,7 @@ static void on_durable(void *user, uint64_t index, uint64_t term)
 	if (index != a->index)
 		return;
 	a->written = true;
+	a->n->log.has_peers = false;
 	rlog_vote(&a->n->log, term, a->n->raft.id, false);	/* not before: a next try has to tell the loss */
 }
 

@@ -211,16 +211,32 @@ static void arm(struct node *n, uint64_t at_ms)
 	n->loop->calls->timer_set(n->loop, &n->timer, at_ms > now ? (at_ms - now) * 1000 : 0);
 }
 
+static bool others_vote(const struct node *n)
+{
+	const struct raft_config *c = raft_config(&n->raft);
+
+	for (uint32_t i = 0; i < c->n; i++)
+		if ((c->m[i].flags & (RAFT_VOTER | RAFT_OLD)) && c->m[i].id != n->log.disk_id)
+			return true;
+	return false;
+}
+
 /* Do others vote, who have what this node's log may lose? */
 static bool may_recover(void *user)
 {
 	struct node *n = user;
-	const struct raft_config *c = raft_config(&n->raft);
-	bool others = c->n == 0 && (n->conf.nvoters > 1 || n->conf.njoin > 0);
+	bool joins = raft_config(&n->raft)->n == 0 && (n->conf.nvoters > 1 || n->conf.njoin > 0);
 
-	for (uint32_t i = 0; i < c->n; i++)
-		others |= (c->m[i].flags & (RAFT_VOTER | RAFT_OLD)) && c->m[i].id != n->log.disk_id;
-	return n->net && others;
+	return n->net && (joins || n->log.has_peers || others_vote(n));
+}
+
+/* rlog.h K16: alone again only when that is committed, in a log that is whole. True: it has changed. */
+static bool note_peers(struct node *n)
+{
+	bool was = n->log.has_peers;
+
+	n->log.has_peers = others_vote(n) || (was && (n->raft.nconfigs != 1 || n->raft.recovering));
+	return n->log.has_peers != was;
 }
 
 /* rlog.h K12. Alone, what is durable here is as good as committed. */
@@ -237,7 +253,7 @@ static void note_sure(struct node *n)
 /* raft.h R2: hard state, truncation, entries, messages, commit, reads, timeout. */
 static void do_effects(struct node *n, const struct raft_effects *fx)
 {
-	if (fx->persist) {
+	if (note_peers(n) || fx->persist) {
 		if (n->raft.recovering && !n->log.recovering)
 			node_log(n, "the log lacks entries that this node has acknowledged; they are fetched again",
 				 "last=%llu", (unsigned long long)n->raft.last);

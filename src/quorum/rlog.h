@@ -37,6 +37,7 @@
  *       tail
  *   K15 a node with peers whose vote is lost is opened only to part from them, and the file stays as it is until
  *       rlog_vote() writes the term of that
+ *   K16 the vote tells that others vote before the log does: what is in front of damage may be of a time alone
  *
  * All integers are big-endian. Layouts: docs/quorum.md.
  */
@@ -151,6 +152,7 @@ struct rlog {
 	uint32_t salt;			/* K11 */
 	uint64_t term, voted_for;
 	bool recovering;
+	bool has_peers;			/* K16; node.c sets it before rlog_vote() */
 	bool vote_lost;			/* at a start: the file is damaged */
 	bool parting, vote_held;	/* K15 */
 	uint32_t starts;		/* of this folder's processes, this one counted */

@@ -15,6 +15,7 @@
 #define VOTE_REST_2 8u			/* of format 2: K12 is not told */
 #define VOTE_BYTES (RLOG_SEGMENT_HEAD + VOTE_REST + 4)
 #define RECOVERING 1u
+#define HAS_PEERS 2u
 
 static int write_meta(struct rlog *l)
 {
@@ -176,7 +177,7 @@ static void vote_bytes(const struct rlog *l, uint8_t *p)
 {
 	rlog_put_head(l, p, "MQVT", l->voted_for, l->term, 0, 0);
 	be32_put(p + RLOG_SEGMENT_HEAD, l->starts);
-	be32_put(p + RLOG_SEGMENT_HEAD + 4, l->recovering ? RECOVERING : 0);
+	be32_put(p + RLOG_SEGMENT_HEAD + 4, (l->recovering ? RECOVERING : 0) | (l->has_peers ? HAS_PEERS : 0));
 	be64_put(p + RLOG_SEGMENT_HEAD + 8, l->sure);
 	be32_put(p + RLOG_SEGMENT_HEAD + VOTE_REST, crc32c(0, p + RLOG_SEGMENT_HEAD, VOTE_REST));
 }
@@ -320,6 +321,7 @@ int rlog_load_vote(struct rlog *l, char *why, size_t cap)
 		l->term = be64_get(p + 46);
 		l->starts = be32_get(p + RLOG_SEGMENT_HEAD);
 		l->recovering = be32_get(p + RLOG_SEGMENT_HEAD + 4) & RECOVERING;
+		l->has_peers = be32_get(p + RLOG_SEGMENT_HEAD + 4) & HAS_PEERS;
 		l->sure = rest == VOTE_REST ? be64_get(p + RLOG_SEGMENT_HEAD + 8) : 0;
 	} else {
 		l->vote_lost = err == E_DAMAGED || err == E_CRC;

@@ -440,6 +440,33 @@ def test_a_leader_counts_the_followers_that_answer():
     q.finish()
 
 
+def rot(x, files, near, off=0):
+    """One bit flips, off bytes from where these are in the last of such files that has them."""
+    for name in sorted((n for n in os.listdir(x.dir) if n.startswith(files)), reverse=True):
+        with open(os.path.join(x.dir, name), "r+b") as f:
+            data = f.read()
+            if near in data:
+                f.seek(data.index(near) + off)
+                return f.write(bytes([data[f.tell()] ^ 1]))
+    raise AssertionError(f"{near} is nowhere")
+
+
+def test_damage_from_a_time_alone_does_not_make_a_node_alone():
+    """rlog.h K16"""
+    q = Quorum(1)
+    a = q.nodes[1]
+    a.q("create", "/early", "x")
+    for i in 2, 3:
+        q.add(i, "--join", a.peer_address)
+    q.settled([1, 2, 3])
+    a.kill()
+    rot(a, "log-", b"/early")
+    a.start()
+    q.settled([1, 2, 3], 20)
+    assert "/early" in q.same("/") and "accept-loss" not in a.text()
+    q.finish()
+
+
 SLOW_DISK = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>
