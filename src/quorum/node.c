@@ -284,7 +284,7 @@ static void do_effects(struct node *n, const struct raft_effects *fx)
 int node_step(struct node *n, struct raft_event *ev)
 {
 	struct raft_effects fx;
-	uint64_t leader = n->raft.leader;
+	uint64_t leader = n->raft.leader, term = n->raft.term;
 
 	ev->now_ms = node_now_ms(n);
 	int err = raft_step(&n->raft, ev, &fx);
@@ -297,7 +297,7 @@ int node_step(struct node *n, struct raft_event *ev)
 	do_effects(n, &fx);
 	if (n->served || (n->raft.leader != RAFT_NOBODY && n->raft.leader != n->raft.id))
 		n->led_ms = ev->now_ms;
-	if (n->raft.leader != leader) {
+	if (n->raft.leader != leader || n->raft.term != term) {	/* who is elected again has forgotten them too */
 		propose_again(n);
 		read_again(n);
 	}

@@ -467,6 +467,25 @@ def test_damage_from_a_time_alone_does_not_make_a_node_alone():
     q.finish()
 
 
+def test_an_observer_reads_on_when_the_same_leader_is_elected_again():
+    q = Quorum(2)
+    port = free_port()
+    q.add(3, "--join", q.nodes[1].peer_address, "--observer", "true", "--zookeeper-listen", f"127.0.0.1:{port}")
+    wait_for("it serves", lambda: "Mode: observer" in zkwire.word("127.0.0.1", port, "srvr"))
+    a = q.leader()
+    b = q.nodes[3 - a.number]
+    reader, writer = (zkwire.Wire("127.0.0.1", port, 0, bytes(16), 30000) for _ in range(2))
+    b.kill()
+    reader.s.sendall(struct.pack(">iiii1s", 13, 1, 9, 1, b"/"))      # sync
+    writer.s.sendall(struct.pack(">iii", 8, 1, -11))                 # closeSession: the leader's log is the longer one
+    while a.status()["state"] == "leader":
+        pass                                     # back before the observer misses it
+    b.start()
+    reader.frame()                               # answered, or closed on a slow machine; it hung
+    q.same("/")
+    q.finish()
+
+
 SLOW_DISK = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>
