@@ -83,7 +83,8 @@ static bool window_open(const struct raft_peer *p)
 	return p->nflight < RAFT_FLIGHT_MAX && p->flight_bytes < RAFT_WINDOW_BYTES;
 }
 
-/* Entries for p, if some are due. True: there may be more of them. */
+/* Entries for p, if some are due. True: there may be more of them. None is sent again for silence, which a slow link
+ * would never get out of: what was lost shows when the heartbeat behind it is refused. */
 static bool send_entries(struct raft *r, struct raft_effects *fx, struct raft_peer *p, uint64_t now_ms)
 {
 	if (p->pace == RAFT_IMAGE || p->fetching)
@@ -251,9 +252,6 @@ void raft_leader_timeout(struct raft *r, struct raft_effects *fx, uint64_t now_m
 			p->heard_ms = now_ms;
 		if (p->id == r->id || now_ms - p->heard_ms < r->opt.elect_ms)
 			alive |= 1u << i;
-		/* What was not answered for long is sent again. */
-		if (now_ms - p->heard_ms > 2 * r->opt.beat_ms && p->pace != RAFT_IMAGE)
-			raft_peer_reset(p, p->match > 0 ? p->match + 1 : p->next);
 	}
 	if (!raft_config_quorum(c, alive)) {		/* T14: check-quorum [Raft 6.2] */
 		r->leader = RAFT_NOBODY;
