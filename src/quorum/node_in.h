@@ -76,6 +76,8 @@ struct ship {				/* leader: an image under way to a peer */
 	struct rlog_image what;
 	int file;
 	uint64_t sent, acked;
+	uint64_t summed;		/* bytes from its beginning on of which crc is */
+	uint32_t crc;
 	bool reading, cut;
 	uint64_t since_ms;
 	uint8_t *buf;

@@ -310,6 +310,7 @@ static int drop_segments(struct rlog *l, uint64_t from)
 {
 	int err = OK;
 
+	l->cuts++;
 	while (!err && l->nseg > 0 && l->seg[l->nseg - 1].first >= from) {
 		close_file(l);
 		err = l->disk->calls->unlink(l->disk, l->seg[l->nseg - 1].path);
@@ -422,7 +423,7 @@ static void on_fetched(struct disk_op *op, int err)
 	if (f->from != UINT32_MAX) {
 		fetch_end(f, OK);
 	} else if (expect > f->index || op->ret_len < f->cap) {
-		fetch_end(f, E_NOENT);		/* it was cut meanwhile */
+		fetch_end(f, f->cuts != f->l->cuts ? E_NOENT : E_CRC);	/* cut meanwhile, or a length is rotten */
 	} else {				/* one entry is larger than what was read, or the mark was far away */
 		f->off += at;
 		if (at == 0) {
@@ -448,6 +449,7 @@ void rlog_fetch(struct rlog *l, struct rlog_fetch *f, uint64_t index, uint32_t b
 	while (i > 0 && l->seg[i - 1].first > index)
 		i--;
 	f->l = l;
+	f->cuts = l->cuts;
 	f->index = index;
 	f->cap = bytes;
 	f->buf = mem_alloc(bytes);

@@ -122,6 +122,7 @@ struct rlog_fetch {
 	uint64_t index;
 	uint8_t *buf;
 	uint32_t cap, salt;
+	uint64_t cuts;			/* of the log, when it began */
 	uint32_t from, len;		/* whole, good entries from `index` on are buf[from, len), without salt */
 	uint64_t off;
 	int file;
@@ -172,6 +173,7 @@ struct rlog {
 	bool busy, dir_dirty, cut_dirty, dead, full;
 	struct disk_op op;
 	uint64_t bytes_since_snapshot;
+	uint64_t cuts;			/* how often written entries were taken back */
 	struct {
 		bool on, again;		/* again: it changed while it was being written */
 		bool waits;		/* on, and the disk was full: rlog_retry() writes it */

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/be.h"
+#include "base/crc32c.h"
 #include "base/mem.h"
 #include "quorum/node_in.h"
 
@@ -61,6 +62,22 @@ static void send_piece(struct ship *s, uint64_t off, const uint8_t *p, uint32_t 
 	(void)peers_send(s->n->peers, s->peer, &b);
 }
 
+/* No peer would ever take it. A start goes back to the snapshot before it, or to the other nodes. */
+static void rotten(struct node *n, int err)
+{
+	rlog_fatal(&n->log, "reading the snapshot back for a peer", err);
+}
+
+/* False: with the len bytes that were just read the file is not what its head says. */
+static bool sum_piece(struct ship *s, uint32_t len)
+{
+	if (s->summed == s->sent) {
+		s->crc = crc32c(s->crc, s->buf, len);
+		s->summed += len;
+	}
+	return len > 0 && (s->summed < s->what.bytes || s->crc == s->what.crc);
+}
+
 static void more(struct ship *s);
 
 static void on_read(struct disk_op *op, int err)
@@ -70,7 +87,11 @@ static void on_read(struct disk_op *op, int err)
 	struct node *n = s->n;
 
 	s->reading = false;
-	if (s->cut || err || op->ret_len == 0) {
+	if (!s->cut && !err && !sum_piece(s, op->ret_len)) {
+		rotten(n, E_CRC);
+		return;
+	}
+	if (s->cut || err) {
 		bool tell = !s->cut;
 
 		end(s);
@@ -104,6 +125,8 @@ void ship_start(struct node *n, uint64_t peer)
 	s = find(n, RAFT_NOBODY);
 	int err = s ? rlog_snapshot_file(&n->log, &s->file, &s->what) : E_LIMIT;
 
+	if (err == E_CRC || err == E_DAMAGED || err == E_NOENT)
+		rotten(n, err);
 	if (err || raft_term_of(&n->raft, s->what.index) != s->what.term) {
 		if (!err)
 			n->disk->calls->close(n->disk, s->file);

@@ -486,6 +486,29 @@ def test_an_observer_reads_on_when_the_same_leader_is_elected_again():
     q.finish()
 
 
+@pytest.mark.parametrize("files", ["snap-", "log-"])
+def test_a_leader_that_reads_back_rot_ends_and_is_mended(files):
+    """Trap 27. It sent the snapshot for ever, and read an entry with a wrong length again and again."""
+    q = Quorum(3, "--election-timeout-ms", "2000")
+    q.same("/")
+    b, c = q.followers()
+    b.kill()
+    for i in range(3):
+        assert c.q("create", f"/n{i}", "x").startswith("ok")
+        assert files == "log-" or c.admin(SNAPSHOT)[0] == 0
+    st = c.status()
+    assert c.admin(TRANSFER, c.number)[0] == 0   # it has none of them in memory
+    if files == "snap-":
+        rot(c, files, b"n2")
+    else:
+        rot(c, files, struct.pack(">QQ", st["last"] - 3, st["term"]), -4)
+    b.start()
+    assert c.proc.wait(20) == 3 and "back for a peer" in c.text()
+    c.start()
+    assert "/n2" in q.same("/")
+    q.finish()
+
+
 SLOW_DISK = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>
