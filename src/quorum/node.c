@@ -671,6 +671,8 @@ int node_open(struct disk *d, struct net *net, struct loop *loop, struct clock *
 	if (n->log.repaired)
 		node_log(n, n->log.accepted ? "the log is damaged; what is lost is given up, as " RLOG_ACCEPT " says"
 			 : "the log is damaged; what is lost is fetched from the other nodes", "%s", n->log.damage);
+	else if (n->log.damage[0])
+		node_log(n, "old log is damaged and set aside; the snapshot has all of it", "%s", n->log.damage);
 	if (net)
 		n->peers = peers_new(net, loop, clock, conf->seed + 1, conf->peer_subjects, &peer_events, n);
 	loop->calls->turn_hook(loop, on_turn, n);

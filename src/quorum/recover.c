@@ -240,7 +240,7 @@ static int drop_stale(struct rlog *l, const struct found *f)
 	for (uint32_t i = f->nlog; !err && i-- > 0;) {
 		snprintf(path, sizeof path, "%s/log-%020llu", l->dir, (unsigned long long)f->log[i]);
 		err = l->disk->calls->unlink(l->disk, path);
-		if (!err)
+		if (!err || err == E_NOENT)		/* it may have been set aside just now */
 			err = l->disk->calls->sync_dir(l->disk, l->dir);
 	}
 	while (l->nseg > 0)
@@ -302,6 +302,28 @@ static int set_aside(struct rlog *l, const struct found *f, uint32_t i, uint64_t
 		rlog_seg_drop(l, l->nseg - 1);
 	if (!err && !joins && !mutant(SEGMENT_GAP))
 		end_segment(l);
+	return err;
+}
+
+/* Nothing of segment i is needed: the snapshot has it all. With peers the snapshot's last entry has to be in a later
+ * one, for K8. */
+static bool is_covered(const struct rlog *l, const struct found *f, uint32_t i, bool peers)
+{
+	return i + 1 < f->nlog && f->log[i + 1] <= l->snaps[0] + !peers;
+}
+
+/* The segments that were read so far, oldest first. The older snapshot is of no use without them. */
+static int set_covered_aside(struct rlog *l)
+{
+	char to[RLOG_PATH_MAX];
+	int err = OK;
+
+	l->snaps[1] = 0;
+	while (!err && l->nseg > 0) {
+		snprintf(to, sizeof to, "%s/damaged-log-%020llu", l->dir, (unsigned long long)l->seg[0].first);
+		err = l->disk->calls->rename(l->disk, l->seg[0].path, to);
+		rlog_seg_drop(l, 0);
+	}
 	return err;
 }
 
@@ -504,6 +526,33 @@ static int check_vote(struct rlog *l, const struct rlog_load *load, char *why, s
 	return OK;
 }
 
+static int load_log(struct rlog *l, const struct found *f, const struct rlog_load *load, char *why, size_t cap)
+{
+	int err = OK;
+
+	for (uint32_t i = 0; !err && i < f->nlog; i++) {
+		uint64_t good = 0;
+		bool joins = false;
+
+		err = load_segment(l, f->log[i], i + 1 == f->nlog, load, &good, &joins, why, cap);
+		if (err == E_CONFLICT)
+			return drop_stale(l, f);
+		if (err != E_DAMAGED)
+			continue;
+		bool peers = has_peers(l, load);
+
+		note_damage(l, why);
+		if (is_covered(l, f, i, peers)) {
+			err = set_covered_aside(l);
+		} else if (peers || accepted(l)) {
+			/* Nothing of it can be mended before the vote. */
+			err = l->vote_lost && peers ? check_vote(l, load, why, cap) : OK;
+			return err ? err : set_aside(l, f, i, good, joins, peers);
+		}
+	}
+	return err;
+}
+
 int rlog_recover(struct rlog *l, const struct rlog_load *load, char *why, size_t cap)
 {
 	struct found f = { 0 };
@@ -527,24 +576,8 @@ int rlog_recover(struct rlog *l, const struct rlog_load *load, char *why, size_t
 		l->repaired |= err == OK;
 		note_damage(l, why);
 	}
-	for (uint32_t i = 0; !err && i < f.nlog; i++) {
-		uint64_t good = 0;
-		bool joins = false;
-
-		err = load_segment(l, f.log[i], i + 1 == f.nlog, load, &good, &joins, why, cap);
-		if (err == E_CONFLICT) {
-			err = drop_stale(l, &f);
-			break;
-		}
-		if (err == E_DAMAGED && (has_peers(l, load) || accepted(l))) {
-			note_damage(l, why);
-			/* Nothing of it can be mended before the vote. */
-			err = l->vote_lost && has_peers(l, load) ? check_vote(l, load, why, cap) : OK;
-			if (!err)
-				err = set_aside(l, &f, i, good, joins, has_peers(l, load));
-			break;
-		}
-	}
+	if (!err)
+		err = load_log(l, &f, load, why, cap);
 	if (!err && is_short(l))
 		err = check_short(l, load, why, cap);
 	if (!err && l->accepted)

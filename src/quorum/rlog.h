@@ -16,7 +16,8 @@
  *   K3  at start only the tail of the last segment may be cut, at its first bad entry, and only when
  *       no later bytes prove that this entry had been durable (each entry tells the durable index of
  *       its time). Everything else that is bad is refused (E_DAMAGED), or, when there are peers to fetch it
- *       from, or its owner accepts the loss, set aside; with peers the node is `recovering` then (raft.h R11), durably
+ *       from, or its owner accepts the loss, set aside; with peers the node is `recovering` then (raft.h R11),
+ *       durably. Segments of which the snapshot has everything are set aside without any of that
  *   K4  a snapshot counts once file and folder are synced; two are kept, and the log from the older on
  *   K5  a folder of another cluster, node or newer format is refused, naming both
  *   K6  no entry of a term is written, and no snapshot that ends in it counts, before the term is durable

@@ -60,6 +60,9 @@ class Server:
         r = subprocess.run([QTOOL, f"127.0.0.1:{self.native}", *map(str, args)], capture_output=True, text=True, timeout=30)
         return r.stdout.strip()
 
+    def snapshot(self):
+        subprocess.run([os.path.join(BUILD, "moldau"), "quorum", "snapshot", "--quorum", f"127.0.0.1:{self.native}"], check=True)
+
     def kill(self):
         self.proc.kill()
         self.proc.wait()
@@ -497,7 +500,7 @@ def test_admin_commands():
     with urllib.request.urlopen(f"http://127.0.0.1:{port}/commands", timeout=10) as r:
         assert b"/commands/ruok" in r.read()
     assert get("lsnp")["timestamp"] == -1
-    subprocess.run([os.path.join(BUILD, "moldau"), "quorum", "snapshot", "--quorum", f"127.0.0.1:{s.native}"], check=True)
+    s.snapshot()
     assert int(get("lsnp")["zxid"], 16) == z.last_zxid and abs(get("lsnp")["timestamp"] - time.time()) < 600
     for bad in ("commands/nosuch", "other", "commands/snapshot"):
         with pytest.raises(urllib.error.HTTPError) as e:

@@ -102,6 +102,21 @@ def test_many_steps_on_one_node_keep_its_value_once(server):
         assert next(int(line.split()[1]) for line in f if line.startswith("VmHWM")) < 300000    # KiB; it was a gigabyte
 
 
+def test_rot_in_a_segment_that_the_snapshot_has_costs_nothing(server):
+    """rlog.h K3"""
+    c = Client(server)
+    for _ in range(19):
+        assert c.ask(SET, x.s4("/") + x.buf(bytes(1000000)) + x.i4(-1)) == 0
+    server.snapshot()
+    assert c.ask(CREATE, create("/late")) == 0
+    server.kill()
+    with open(f"{server.dir}/data/log-{1:020}", "r+b") as f:
+        f.seek(5000)
+        f.write(b"!")
+    server.start()
+    assert Client(server).ask(EXISTS, x.s4("/late") + b"\0") == 0
+
+
 def test_a_small_request_makes_no_huge_entry(server):
     c = Client(server)
     assert c.ask(AUTH, x.i4(0) + x.s4("digest") + x.buf(b"u" * 16000 + b":p"), -4) == 0
