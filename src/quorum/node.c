@@ -337,6 +337,15 @@ static void on_voted(void *user)
 	n->nheld = 0;
 }
 
+static void answer_image(struct node *n, int err, const char *why)
+{
+	struct node_admin *a = n->image;
+
+	n->image = NULL;
+	if (a)
+		a->done(a, err, why);
+}
+
 static void on_snapshot(void *user, uint64_t index)
 {
 	struct node *n = user;
@@ -345,12 +354,7 @@ static void on_snapshot(void *user, uint64_t index)
 	n->snapshots++;
 	if (n->log.snaps[1] > 0)
 		raft_compact(&n->raft, n->log.snaps[1]);
-	if (n->image) {
-		struct node_admin *a = n->image;
-
-		n->image = NULL;
-		a->done(a, OK, "");
-	}
+	answer_image(n, OK, "");
 }
 
 static void on_image(void *user, int err)
@@ -389,11 +393,14 @@ static int on_turn(void *ctx)
 	}
 	/* WHY later: who gets an image needs the log behind it (T30: not for ever). */
 	uint64_t enough = n->snapshot_log_bytes * (ship_busy(n) ? NODE_SHIP_LOG : 1);
+	bool due = n->applied > n->log.snaps[0] && (n->image || n->log.bytes_since_snapshot > enough);
 
-	if (!n->log.snap.on && n->applied > n->log.snaps[0] && (n->image || n->log.bytes_since_snapshot > enough))
+	if (due && !n->log.snap.on)
 		node_save_image(n);
 	bool more = rlog_snapshot_turn(&n->log);
 
+	if (due && !n->log.snap.on)
+		answer_image(n, E_NOSPC, "the snapshot cannot be written: is the disk full?");
 	rlog_flush(&n->log);
 	return more;
 }

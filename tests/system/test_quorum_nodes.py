@@ -509,6 +509,14 @@ def test_a_leader_that_reads_back_rot_ends_and_is_mended(files):
     q.finish()
 
 
+def test_a_snapshot_that_cannot_be_written_is_refused():
+    q = Quorum(1)
+    a = q.nodes[1]
+    os.symlink("/dev/full", a.dir + "/snap.new")
+    assert "cannot be written" in a.ask(9, 1, SNAPSHOT, -1, "", False, seconds=20)[3]
+    q.finish()
+
+
 SLOW_DISK = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>
