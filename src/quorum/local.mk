@@ -1,5 +1,5 @@
 NODE_SOURCES = %D%/rlog.c %D%/rlog.h %D%/rlog_meta.c %D%/rlog_snap.c %D%/recover.c \
-	%D%/node.c %D%/node.h %D%/node_in.h %D%/image.c %D%/propose.c %D%/member.c %D%/member_admin.c \
+	%D%/node.c %D%/node.h %D%/node_in.h %D%/cache.c %D%/image.c %D%/propose.c %D%/member.c %D%/member_admin.c \
 	%D%/message.c %D%/ship.c %D%/peer.c %D%/peer.h %D%/sessions.c %D%/sessions.h %D%/subject.c %D%/subject.h
 ZK_SOURCES = %D%/zk.h %D%/zk_int.h %D%/zk_conn.c %D%/zk_request.c %D%/zk_write.c %D%/zk_read.c %D%/zk_watch.c \
 	%D%/zk_auth.c %D%/zk_word.c %D%/zk_mntr.c %D%/zk_reap.c %D%/zk_reconfig.c %D%/zk_admin.c %D%/zk_conf.c %D%/zk_conf.h

@@ -182,14 +182,20 @@ static inline uint64_t node_now_ms(const struct node *n)
 	return n->clock->mono_us(n->clock) / 1000;
 }
 
-/* node.c */
-int node_step(struct node *n, struct raft_event *ev) MUST_CHECK;
+/* cache.c */
 /* An entry from the leader or to be proposed; in the cache from node_step()'s append on. */
 struct pend *node_pend(uint16_t type, int64_t zxid, const uint8_t *p, uint32_t len);
 /* NULL: not in memory. */
 struct pend *node_cached(const struct node *n, uint64_t index);
 /* The log in memory begins anew behind `index`. */
 void node_cache_begin(struct node *n, uint64_t index);
+/* e is the next entry, and the cache's from now on. */
+void cache_add(struct node *n, struct pend *e);
+void cache_cut(struct node *n, uint64_t from);
+/* What is applied and every peer has, or what is above the limit, is not kept. */
+void cache_trim(struct node *n);
+/* node.c */
+int node_step(struct node *n, struct raft_event *ev) MUST_CHECK;
 void node_log(struct node *n, const char *msg, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 bool node_has_space(struct node *n);
 /* image.c */
