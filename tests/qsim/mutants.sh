@@ -26,7 +26,7 @@ list() {
 	SEGMENT_GAP             34     300     Q10
 	COMMIT_UNVERIFIED       1      300     Q4 Q2
 	FOLDER_UNSYNCED         10     300     Q3 Q4
-	LINK_STALE              2618   2700    Q10
+	LINK_STALE              1957   2700    Q10
 	SNAPSHOT_UNSYNCED       34     600     Q10 Q9 Q4
 	VOTE_NOT_AWAITED        51     1200    Q1
 	REPEATED_APPLIED        28     600     Q5

@@ -48,6 +48,9 @@ static const char *run_seed(uint64_t seed, uint64_t *ret_hash, char *ret_detail,
 		clients_calm(w);
 		zclients_calm(w);
 		run_until(w, FAULTS_US + CALM_US);
+		/* Nobody may have led until TCP gave a dead link up; a leader waits 2 s for the disk that was lost. */
+		if (w->lost >= 0 && w->led_us + REPLACE_US > w->sim.now_us)
+			run_until(w, w->led_us + REPLACE_US);
 	}
 	if (!w->broken)
 		check_end(w);

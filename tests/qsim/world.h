@@ -37,6 +37,7 @@
 #define NAMES (PATHS + CLIENTS + ZCLIENTS)	/* with each client's ephemeral one */
 #define DIR "/q"
 #define FAULTS_US 22000000u		/* the phase with faults */
+#define REPLACE_US 4000000u
 #define CALM_US 12000000u		/* and the one without, in which everything must go well */
 
 #define COUNTERS(X) \
