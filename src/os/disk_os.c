@@ -386,9 +386,13 @@ static void *thread_main(void *arg)
 		op->err = err;
 		*d->done_tail = op;
 		d->done_tail = &op->next;
-		uint64_t one = 1;
-		if (write(d->event_fd, &one, sizeof one) < 0)
+		/* Who is woken would find the lock taken, and sleep again. This thread looks for more right after. */
+		d->idle++;
+		pthread_mutex_unlock(&d->mu);
+		if (eventfd_write(d->event_fd, 1) < 0)
 			must(errno == EAGAIN);
+		pthread_mutex_lock(&d->mu);
+		d->idle--;
 	}
 	return NULL;
 }
@@ -437,8 +441,8 @@ static void d_submit(struct disk *port, struct disk_op *op)
 	d->todo_tail = &op->next;
 	if (d->idle == 0 && d->started < d->threads)
 		thread_start(d);
-	pthread_cond_signal(&d->more);
 	pthread_mutex_unlock(&d->mu);
+	pthread_cond_signal(&d->more);
 }
 
 static const struct disk_calls calls = {
