@@ -2,18 +2,26 @@
 #include "base/mem.h"
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 
+#define SMALL_BYTES 1024u		/* glibc keeps such blocks at hand for malloc(), and calloc() passes them by */
+
 static _Atomic uint64_t live;
 
 void *mem_alloc(size_t bytes)
 {
-	void *p = calloc(1, bytes ? bytes : 1);
+	bool small = bytes <= SMALL_BYTES;
+	void *p = small ? malloc(bytes ? bytes : 1) : calloc(1, bytes);
 
 	must(p != NULL);
+	if (small) {
+		__asm__("" : "+r"(p), "+r"(bytes));	/* or the compiler makes calloc() of the two again */
+		memset(p, 0, bytes);
+	}
 	atomic_fetch_add_explicit(&live, 1, memory_order_relaxed);
 	return p;
 }

@@ -105,7 +105,8 @@ static void hash_add(struct coord *c, struct znode *n)
 
 struct znode *tree_make(struct coord *c, struct znode *parent, struct str name, uint64_t hash, struct bytes value)
 {
-	struct znode *n = mem_alloc(sizeof *n + (size_t)name.len);
+	size_t bytes = offsetof(struct znode, name) + (size_t)name.len;		/* the name begins in the padding */
+	struct znode *n = mem_alloc(bytes > sizeof *n ? bytes : sizeof *n);
 
 	n->parent = parent;
 	n->name_len = (uint16_t)name.len;
