@@ -386,11 +386,13 @@ static void on_append(struct raft *r, const struct raft_msg *m, struct raft_effe
 	if (mutant(COMMIT_UNVERIFIED))
 		commit = m->commit < r->last ? m->commit : r->last;
 
+	bool only_commit = m->n == 0 && m->ok && !news && commit > r->commit;	/* an answer would tell nothing */
+
 	if (commit > r->commit)
 		raft_commit_to(r, commit, fx);
 	check_recovered(r, fx);
 	/* What is not synced yet is answered when it is; a heartbeat and a new round at once. */
-	if (m->n == 0 || news || r->durable >= at)
+	if (!only_commit && (m->n == 0 || news || r->durable >= at))
 		answer(r, fx, at);
 }
 
