@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "quorum/node_in.h"
 
+#define GATHER_US 2000u
 #define SPACE_CHECK_US 500000u
 
 void node_log(struct node *n, const char *msg, const char *fmt, ...)
@@ -64,6 +65,8 @@ static void apply_to(struct node *n, uint64_t commit)
 			apply_data(n, e);
 		else if (e->type == RAFT_CONFIG)
 			member_applied(n, e->p, e->len);
+		if (n->applied % RAFT_BATCH_MAX == 0)	/* after a start: the tree grows into the memory of the log */
+			cache_trim(n);
 	}
 	read_applied(n);
 	cache_trim(n);
@@ -80,7 +83,6 @@ static void tell_role(struct node *n)
 	n->served = serves;
 	if (serves) {
 		n->elections++;
-		n->nintake = 0;
 		propose_again(n);
 	} else {
 		read_lost_lead(n);
@@ -182,6 +184,8 @@ static void do_effects(struct node *n, const struct raft_effects *fx)
 		note_sure(n);
 		rlog_vote(&n->log, n->raft.term, n->raft.voted_for, n->raft.recovering);
 	}
+	if (fx->role_changed)
+		n->nintake = 0;
 	if (fx->truncate_from > 0) {
 		cache_cut(n, fx->truncate_from);
 		rlog_truncate(&n->log, fx->truncate_from, raft_term_of(&n->raft, fx->truncate_from - 1));
@@ -294,6 +298,30 @@ static const struct rlog_events log_events = { on_durable, on_voted, on_snapshot
 
 /* ---- the end of a turn ---- */
 
+static void on_gathered(struct loop_timer *t)
+{
+	((struct node *)t->user)->group_last = 0;
+}
+
+/* While a group is under way the leader gathers the next one, for a moment at most: each costs every node two messages
+ * and a sync, however small it is. Over slow links and disks groups still overlap. A read does not wait. */
+static bool is_gathering(struct node *n)
+{
+	const struct raft *r = &n->raft;
+
+	if (!n->served || !n->log.has_peers || r->last == n->group_last)
+		return false;
+	if (r->commit < n->group_last && r->round_wanted == r->round) {
+		if (!n->gathering)
+			n->loop->calls->timer_set(n->loop, &n->gathered, GATHER_US);
+		return n->gathering = true;
+	}
+	if (n->gathering)
+		n->loop->calls->timer_stop(n->loop, &n->gathered);
+	n->group_last = r->last;
+	return n->gathering = false;
+}
+
 /* What was proposed in it goes out as one group: to the disk, and to each peer. */
 static int on_turn(void *ctx)
 {
@@ -304,7 +332,9 @@ static int on_turn(void *ctx)
 		return 0;
 	propose_turn(n);
 	read_turn(n);
-	fx.more = n->raft.role == RAFT_LEADER;
+	bool gathers = is_gathering(n);
+
+	fx.more = n->raft.role == RAFT_LEADER && !gathers;
 	while (fx.more) {
 		int err = raft_step(&n->raft, &(struct raft_event){ .type = RAFT_EV_FLUSH,
 			.now_ms = node_now_ms(n) }, &fx);
@@ -322,7 +352,8 @@ static int on_turn(void *ctx)
 
 	if (due && !n->log.snap.on)
 		answer_image(n, E_NOSPC, "the snapshot cannot be written: is the disk full?");
-	rlog_flush(&n->log);
+	if (!gathers || n->log.written < n->group_last)
+		rlog_flush(&n->log);
 	return more;
 }
 
@@ -540,6 +571,7 @@ static struct node *node_new(struct disk *d, struct net *net, struct loop *loop,
 	n->waiting_tail = &n->waiting;
 	n->timer = (struct loop_timer){ .fire = on_timer, .user = n };
 	n->tick = (struct loop_timer){ .fire = on_tick, .user = n };
+	n->gathered = (struct loop_timer){ .fire = on_gathered, .user = n };
 	n->store.fit = message_fit;
 	sessions_init(&n->sessions, loop, clock, n->coord, end_session, n);
 	return n;
@@ -616,6 +648,7 @@ void node_close(struct node *n)
 	if (n->started) {
 		n->loop->calls->timer_stop(n->loop, &n->timer);
 		n->loop->calls->timer_stop(n->loop, &n->tick);
+		n->loop->calls->timer_stop(n->loop, &n->gathered);
 	}
 	propose_fail(n, E_UNSURE);
 	read_fail(n);
@@ -639,7 +672,7 @@ void node_listen(struct node *n, const struct node_listener *l)
 
 void node_start(struct node *n)
 {
-	n->started = true;
+	n->started = n->log.by_turns = true;
 	n->led_ms = node_now_ms(n);
 	if (n->peers)
 		peers_start(n->peers);

@@ -123,7 +123,9 @@ struct node {
 	bool served, started, in_turn, flush_due;
 	uint64_t armed_ms;		/* when `timer` fires; 0: it does not */
 	uint64_t led_ms;		/* when somebody last led, as far as this node knows */
-	struct loop_timer timer, tick;
+	struct loop_timer timer, tick, gathered;
+	uint64_t group_last;		/* leader: the last entry that was given to disk and peers */
+	bool gathering;			/* later ones wait, and `gathered` is set */
 	/* proposals */
 	struct prop *props, **props_tail, *unsent;
 	uint32_t nprops;

@@ -222,7 +222,7 @@ static void take_one(struct node *n, struct intake *in, uint32_t starts, uint64_
 	in->hold = 0;
 	if (seq <= in->seq)
 		return;			/* it is in the log already */
-	if (!n->served || n->raft.transfer_to != RAFT_NOBODY) {
+	if (n->raft.role != RAFT_LEADER || n->raft.transfer_to != RAFT_NOBODY) {
 		in->hold = seq;
 		refuse(n, in->disk, seq, E_AGAIN);
 		return;

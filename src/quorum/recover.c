@@ -43,7 +43,8 @@ int rlog_check_head(const struct rlog *l, const uint8_t *p, const char magic[4])
 	return OK;
 }
 
-int rlog_read_all(struct disk *d, const char *path, uint8_t **ret, uint64_t *ret_len)
+/* All from byte `from` on. */
+static int read_rest(struct disk *d, const char *path, uint64_t from, uint8_t **ret, uint64_t *ret_len)
 {
 	uint64_t size = 0, at = 0;
 	int file, err = d->calls->open(d, path, DISK_RDONLY, &file);
@@ -51,12 +52,13 @@ int rlog_read_all(struct disk *d, const char *path, uint8_t **ret, uint64_t *ret
 	if (err)
 		return err;
 	err = d->calls->size(d, file, &size);
+	size -= from < size ? from : size;
 	uint8_t *p = err ? NULL : mem_alloc(size);
 
 	while (!err && at < size) {
 		size_t got = 0;
 
-		err = d->calls->pread(d, file, p + at, size - at, at, &got);
+		err = d->calls->pread(d, file, p + at, size - at, from + at, &got);
 		if (got == 0)
 			break;
 		at += got;
@@ -69,6 +71,11 @@ int rlog_read_all(struct disk *d, const char *path, uint8_t **ret, uint64_t *ret
 	*ret = p;
 	*ret_len = at;
 	return OK;
+}
+
+int rlog_read_all(struct disk *d, const char *path, uint8_t **ret, uint64_t *ret_len)
+{
+	return read_rest(d, path, 0, ret, ret_len);
 }
 
 struct found {
@@ -212,14 +219,22 @@ static bool was_durable(const uint8_t *p, uint64_t len, uint32_t salt, uint64_t 
 	return false;
 }
 
-static int cut(struct rlog *l, const char *path, uint64_t at, uint64_t len)
+/* K17 */
+static uint64_t without_zeros(const uint8_t *p, uint64_t len)
+{
+	while (len > 0 && p[len - 1] == 0)
+		len--;
+	return len;
+}
+
+static int cut(struct rlog *l, const char *path, const uint8_t *p, uint64_t at, uint64_t len)
 {
 	int file, err = l->disk->calls->open(l->disk, path, 0, &file);
 
 	if (err)
 		return err;
 	if (at < len) {
-		l->cut_bytes += len - at;
+		l->cut_bytes += without_zeros(p + at, len - at);
 		err = l->disk->calls->truncate(l->disk, file, at);
 	}
 	/* WHY always: a process that was killed leaves entries in the page cache only, and from now on
@@ -295,7 +310,7 @@ static int set_aside(struct rlog *l, const struct found *f, uint32_t i, uint64_t
 		if (!err)
 			err = copy_aside(l, to, p, len);
 		if (!err)
-			err = cut(l, path, good, len);
+			err = cut(l, path, p, good, len);
 		mem_free(p);
 	}
 	if (good == 0 && l->nseg > 0 && l->seg[l->nseg - 1].first == f->log[i])
@@ -377,7 +392,7 @@ static int load_entries(struct rlog *l, const char *path, const uint8_t *p, uint
 			 "is lost: " WAYS_OUT, path, (unsigned long long)expect - 1, (unsigned long long)l->snaps[0]);
 		return E_DAMAGED;
 	}
-	err = last ? cut(l, path, at, len) : OK;
+	err = last ? cut(l, path, p, at, len) : OK;
 	if (!err && last && expect != l->last + 1 && !mutant(SEGMENT_GAP))
 		end_segment(l);
 	return err;
@@ -438,8 +453,14 @@ static int load_segment(struct rlog *l, uint64_t first, bool last, const struct 
 static int write_again_in(struct rlog *l, const struct rlog_seg *s)
 {
 	uint8_t *p = NULL;
-	uint64_t len = 0, at = RLOG_SEGMENT_HEAD, index = s->first;
-	int file, err = rlog_read_all(l->disk, s->path, &p, &len);
+	uint64_t len = 0, from = 0, at = RLOG_SEGMENT_HEAD, index = s->first;
+
+	for (uint32_t i = 0; i < s->nmarks && s->mark[i].index <= l->proved; i++) {
+		from = s->mark[i].off;
+		index = s->mark[i].index;
+		at = 0;
+	}
+	int file, err = read_rest(l->disk, s->path, from, &p, &len);
 
 	if (err)
 		return err;
@@ -451,7 +472,7 @@ static int write_again_in(struct rlog *l, const struct rlog_seg *s)
 		at = 0;				/* its head was not synced either */
 	err = at < len ? l->disk->calls->open(l->disk, s->path, 0, &file) : OK;
 	if (!err && at < len) {
-		err = rlog_put(l, file, p + at, len - at, at);
+		err = rlog_put(l, file, p + at, len - at, from + at);
 		if (!err)
 			err = l->disk->calls->sync(l->disk, file);
 		l->disk->calls->close(l->disk, file);

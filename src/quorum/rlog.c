@@ -12,6 +12,9 @@
 #include "base/mutant.h"
 
 #define GATHER_MAX ((size_t)1 << 30)
+#define ZERO_FROM (32u << 10)		/* a shorter segment has no zeros behind its entries */
+#define ZERO_MAX (256u << 10)		/* of them at a time */
+#define ZERO_PIECE 4096u		/* the kernel may keep what one call wrote as one page, and write all of it */
 #define WRITE_MAX (1u << 20)		/* the port's limit of one pwritev */
 
 /* [0] crc of the rest and the payload, with the salt (K11) [4] payload bytes [8] index [16] term [24] zxid [32] type
@@ -158,7 +161,7 @@ static int roll(struct rlog *l, uint64_t first)
 		return err;
 	}
 	l->disk->calls->reserve(l->disk, l->file, 0, RLOG_SEGMENT_BYTES);
-	l->file_bytes = sizeof head;
+	l->file_bytes = l->zeroed = sizeof head;
 	l->dir_dirty = true;
 	l->ended = false;
 	return OK;
@@ -177,7 +180,7 @@ static void synced(struct rlog *l)
 		l->durable = l->syncing;
 		l->ev->on_durable(l->user, l->syncing, l->syncing_term);
 	}
-	if (!l->dead)
+	if (!l->dead && !l->by_turns)
 		rlog_flush(l);
 }
 
@@ -230,6 +233,27 @@ static void refused(struct rlog *l, const char *what, int err)
 		rlog_fatal(l, what, err);
 }
 
+/* K17. WHY: a sync of a file that has grown writes its length and new blocks too, which takes as long again. Large
+ * groups do not notice that, and would be written twice. */
+static void zero_ahead(struct rlog *l, uint64_t group)
+{
+	if (l->file_bytes < l->zeroed || l->file_bytes < ZERO_FROM || l->file_bytes >= RLOG_SEGMENT_BYTES ||
+	    group > ZERO_MAX / 8)
+		return;
+	uint64_t n = l->file_bytes / 2 < ZERO_MAX ? l->file_bytes / 2 : ZERO_MAX;
+	uint8_t *zeros = mem_alloc(ZERO_PIECE);
+	int err = OK;
+
+	l->zeroed = l->file_bytes + n < RLOG_SEGMENT_BYTES ? l->file_bytes + n : RLOG_SEGMENT_BYTES;
+	for (uint64_t at = l->file_bytes; !err && at < l->zeroed; at += n) {
+		n = ZERO_PIECE - at % ZERO_PIECE;
+		err = rlog_put(l, l->file, zeros, n < l->zeroed - at ? n : l->zeroed - at, at);
+	}
+	mem_free(zeros);
+	if (err && err != E_NOSPC)
+		rlog_fatal(l, "writing the log", err);
+}
+
 void rlog_flush(struct rlog *l)
 {
 	if (l->busy || l->dead || l->vote.on || l->full)
@@ -260,6 +284,9 @@ void rlog_flush(struct rlog *l)
 	mark_gathered(l);
 	l->file_bytes += l->gather.len;
 	l->bytes_since_snapshot += l->gather.len;
+	zero_ahead(l, l->gather.len);
+	if (l->dead)
+		return;
 	if (l->gather.cap > 4u << 20)
 		buf_release(&l->gather);
 	buf_reset(&l->gather);
@@ -338,7 +365,7 @@ static int cut_file(struct rlog *l, uint64_t from)
 
 	while (s->nmarks > 0 && s->mark[s->nmarks - 1].off >= off)
 		s->nmarks--;
-	l->file_bytes = off;
+	l->file_bytes = l->zeroed = off;
 	l->cut_dirty = true;
 	l->ended = s->salt != l->salt || next != from;		/* K14 */
 	return err;
@@ -389,7 +416,7 @@ void rlog_truncate(struct rlog *l, uint64_t from, uint64_t term)
 static void fetch_end(struct rlog_fetch *f, int err)
 {
 	f->l->disk->calls->close(f->l->disk, f->file);
-	f->done(f, err);
+	f->done(f, err == E_CRC && f->cuts != f->l->cuts ? E_NOENT : err);	/* it was cut meanwhile */
 }
 
 static void fetch_read(struct rlog_fetch *f);
@@ -423,7 +450,7 @@ static void on_fetched(struct disk_op *op, int err)
 	if (f->from != UINT32_MAX) {
 		fetch_end(f, OK);
 	} else if (expect > f->index || op->ret_len < f->cap) {
-		fetch_end(f, f->cuts != f->l->cuts ? E_NOENT : E_CRC);	/* cut meanwhile, or a length is rotten */
+		fetch_end(f, E_CRC);		/* a length is rotten */
 	} else {				/* one entry is larger than what was read, or the mark was far away */
 		f->off += at;
 		if (at == 0) {

@@ -39,6 +39,8 @@
  *   K15 a node with peers whose vote is lost is opened only to part from them, and the file stays as it is until
  *       rlog_vote() writes the term of that
  *   K16 the vote tells that others vote before the log does: what is in front of damage may be of a time alone
+ *   K17 only the last segment has zeros behind its entries, which a start cuts off as it does a torn tail: they never
+ *       reach beyond RLOG_SEGMENT_BYTES, and entries have before the next segment begins
  *
  * All integers are big-endian. Layouts: docs/quorum.md.
  */
@@ -164,6 +166,7 @@ struct rlog {
 	bool ended;			/* it takes no more entries (K14) */
 	int old_file;			/* closed when the sync in flight is done; -1: none */
 	uint64_t file_bytes, marked_bytes;
+	uint64_t zeroed;		/* K17: the file is so long, if that is more than file_bytes */
 	uint64_t last, last_term;	/* gathered */
 	uint64_t written, written_term;	/* in the file */
 	uint64_t syncing, syncing_term;	/* in flight */
@@ -171,6 +174,7 @@ struct rlog {
 	uint64_t proved;		/* at a start: the log itself tells that it had been durable up to here */
 	uint64_t sure;			/* K12; node.c raises it */
 	struct buf gather;
+	bool by_turns;			/* its owner calls rlog_flush() in each turn: the end of a sync does not */
 	bool busy, dir_dirty, cut_dirty, dead, full;
 	struct disk_op op;
 	uint64_t bytes_since_snapshot;

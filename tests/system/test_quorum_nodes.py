@@ -239,6 +239,11 @@ def test_a_damaged_log_is_fetched_again_from_the_others():
     q.finish()
 
 
+def lose_tail(log):
+    with open(log, "r+b") as f:
+        f.truncate(len(f.read().rstrip(b"\0")) - 1000)
+
+
 def owner(path):
     st = os.stat(path)
     return st.st_uid, st.st_gid
@@ -517,6 +522,35 @@ def test_a_snapshot_that_cannot_be_written_is_refused():
     q.finish()
 
 
+def test_a_transfer_fails_no_write():
+    """What came before the new leader's first commit was refused, and then overtaken by later ones."""
+    q = Quorum(3)
+    assert q.leader().q("create", "/load", "x").startswith("ok")
+    loads = [Load(x, "/load", 1000000) for x in q.alive()]
+    for _ in range(10):
+        t = time.monotonic()
+        wait_for("all write", lambda: all(x.after(t) for x in loads))
+        q.leader().admin(TRANSFER)
+    for x in loads:
+        x.stop()
+    assert [x.errors for x in loads] == [[], [], []]
+    q.finish()
+
+
+def test_zeros_ahead_of_the_log_are_no_torn_tail():
+    """rlog.h K17"""
+    q = Quorum(1)
+    a = q.nodes[1]
+    for i in range(5):
+        assert a.q("create", f"/n{i}", "x" * 10000).startswith("ok")
+    a.kill()
+    with open(f"{a.dir}/log-{1:020}", "rb") as f:
+        assert f.read().endswith(bytes(1000))
+    a.start()
+    assert "/n4" in q.same("/") and a.metric("torn_bytes_at_start") == 0
+    q.finish()
+
+
 SLOW_DISK = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -588,7 +622,7 @@ def test_a_damaged_node_that_did_not_come_to_go_on_alone_is_still_damaged():
         x.stop()
     a = q.nodes[1]
     log = max(os.path.join(a.dir, n) for n in os.listdir(a.dir) if n.startswith("log-"))
-    os.truncate(log, os.path.getsize(log) - 1000)
+    lose_tail(log)
     check = ("--force-new-quorum", "true", "-n")
     assert "is given up" in a.once(*check)[1]
     size = os.path.getsize(log)
@@ -611,7 +645,7 @@ def test_a_power_loss_that_took_what_all_had_synced():
         x.stop()
     for x in q.nodes.values():
         log = max(os.path.join(x.dir, n) for n in os.listdir(x.dir) if n.startswith("log-"))
-        os.truncate(log, os.path.getsize(log) - 1000)
+        lose_tail(log)
         if x.number != 2:                        # who reads the manual first starts none
             x.start()
     wait_for("they say so", lambda: all("the log is damaged" in q.nodes[n].text() for n in (1, 3)))
