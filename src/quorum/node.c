@@ -726,6 +726,11 @@ bool node_ready(const struct node *n)
 			     peers_up(n->peers, n->raft.leader) && raft_config_find(raft_config(&n->raft), n->raft.id));
 }
 
+uint64_t node_alone_ms(const struct node *n)
+{
+	return node_ready(n) ? 0 : node_now_ms(n) - n->led_ms;
+}
+
 struct coord *node_coord(struct node *n)
 {
 	return n->coord;

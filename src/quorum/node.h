@@ -175,6 +175,8 @@ void node_set_closing(struct node *n, int64_t session, bool proposed);
 bool node_serves(const struct node *n);
 /* Proposals and reads have somebody to go to: this node is a member and knows a leader that serves. */
 bool node_ready(const struct node *n);
+/* For how long it has known of no leader. */
+uint64_t node_alone_ms(const struct node *n);
 struct coord *node_coord(struct node *n);
 /* The wall clock for entries: never goes back. */
 int64_t node_time_ms(struct node *n);

@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "quorum/subject.h"
 
+#define ALONE_MS 1000u			/* without a leader for longer than an election takes */
 #define TIMEOUT_MS_MIN 100u
 #define TIMEOUT_MS_MAX 600000u
 #define TIMEOUT_MS_GUEST 30000u		/* V5: who leaves sessions behind has few of them */
@@ -458,6 +459,11 @@ static void do_beat(struct conn *c, uint32_t id)
 {
 	struct buf b;
 
+	/* Cut off, or removed: no leader hears of this beat, and the session would end unnoticed. */
+	if (node_alone_ms(c->s->node) > ALONE_MS && !mutant(ALONE_BEATS)) {
+		c->s->net->calls->abort(c->net);
+		return;
+	}
 	serve_answer(&b, QF_BEAT, 4, id, OK);
 	mp_put_int(&b, c->subscribed && !c->behind ? c->cursor : 0);
 	serve_reply(c, &b);

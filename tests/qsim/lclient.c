@@ -185,7 +185,10 @@ void lclients_end(struct world *w)
 {
 	for (uint32_t i = 0; w->lclients && i < LCLIENTS; i++) {
 		const struct lclient *c = &w->lclients->c[i];
+		const struct session *s = check_session(w, c->session);
 
+		if (c->q && q_state(c->q) == Q_READY && s && s->gone && w->sim.now_us - s->gone_us > 2 * AT_ONCE_US)
+			broken(w, "Q10", "client %u is not told that its session is over", i);
 		if (c->q && !c->watched && w->sim.now_us - c->since_us > AT_ONCE_US)
 			broken(w, "Q10", "the liveness connection of client %u is not watched", i);
 	}

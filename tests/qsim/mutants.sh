@@ -54,6 +54,7 @@ zookeeper() {
 }
 liveness() {
 	cat <<-END
+	ALONE_BEATS             1      100     Q10
 	OLD_HOLDER_ENDS         9      30      Q14
 	CLOSING_IS_OVER         289    3000    Q14
 	LATE_ATTACH             6723   6800    Q14
