@@ -7,33 +7,33 @@ list() {
 	cat <<-END
 	BATCH_HALF_DONE         1      30      Q6
 	VERSION_UNCHECKED       1      30      Q6
-	READ_UNAPPLIED          5      30      Q6
+	READ_UNAPPLIED          3      30      Q6
 	READ_NOT_ASKED          1      30      Q6
 	SESSION_EARLY           7      30      Q7
 	EPHEMERAL_OUTLIVES      1      30      Q8
 	IMAGE_FORGETS_SESSIONS  1      30      Q9 Q4
 	IMAGE_FORGETS_TIME      1      30      Q4
-	VOTE_STALE_LOG          8      30      Q1 Q3
-	VOTE_TWICE              11     30      Q1
+	VOTE_STALE_LOG          15     30      Q1 Q3
+	VOTE_TWICE              32     100     Q1
 	VOTE_UNSYNCED           1      30      Q9
-	TAIL_UNCHECKED          6      30      Q4
+	TAIL_UNCHECKED          8      30      Q4
 	LOG_UNSYNCED            1      30      Q10 Q3
 	DAMAGE_CUT              191    300     Q10 Q3 Q1 Q4
-	READ_UNCONFIRMED        60     100     Q6
+	READ_UNCONFIRMED        46     100     Q6
 	LEARNER_COUNTS          79     150     Q10 Q3
-	LOST_STILL_COUNTS       79     900     Q10 Q3
-	IMAGE_UNSYNCED          256    600     Q10 Q9 Q4
+	LOST_STILL_COUNTS       786    900     Q10 Q3
+	IMAGE_UNSYNCED          280    600     Q10 Q9 Q4
 	SEGMENT_GAP             34     300     Q10
-	COMMIT_UNVERIFIED       1      300     Q4 Q2
+	COMMIT_UNVERIFIED       15     300     Q4 Q2
 	FOLDER_UNSYNCED         10     300     Q3 Q4
-	LINK_STALE              1957   2700    Q10
-	SNAPSHOT_UNSYNCED       34     600     Q10 Q9 Q4
-	VOTE_NOT_AWAITED        51     1200    Q1
+	LINK_STALE              1497   2700    Q10
+	SNAPSHOT_UNSYNCED       11     600     Q10 Q9 Q4
+	VOTE_NOT_AWAITED        338    1200    Q1
 	REPEATED_APPLIED        28     600     Q5
-	IMAGE_FORGETS_ORIGINS   20     600     Q4 Q5
-	STRANGER_UNANSWERED     14     600     Q10
-	TRUSTS_CACHE            431    2000    Q10 Q3 Q1
-	RECOVERED_EARLY         62     300     Q3
+	IMAGE_FORGETS_ORIGINS   46     600     Q4 Q5
+	STRANGER_UNANSWERED     112    600     Q10
+	TRUSTS_CACHE            25     2000    Q10 Q3 Q1
+	RECOVERED_EARLY         8      300     Q3
 	END
 }
 zookeeper() {
@@ -41,24 +41,24 @@ zookeeper() {
 	WATCH_STAYS             1      30      Q11
 	TOLD_TWICE              1      30      Q11
 	ANSWER_FIRST            1      30      Q5 Q11
-	MISSED_UNTOLD           2      30      Q11
-	WATCH_EARLY             46     100     Q11
-	RESET_KEEPS             414    600     Q11
-	OLD_STAYS               1      30      Q12
+	MISSED_UNTOLD           4      30      Q11
+	WATCH_EARLY             13     100     Q11
+	RESET_KEEPS             558    600     Q11
+	OLD_STAYS               2      30      Q12
 	READ_OVERTAKES          1      30      Q13
 	WRITE_EARLY             6      30      Q13
-	SYNC_LOCAL              1      30      Q6
-	ALONE_KEEPS             42     300     Q12 Q7
-	LEARNER_LOST            86     1000    Q10
+	SYNC_LOCAL              3      30      Q6
+	ALONE_KEEPS             35     300     Q12 Q7
+	LEARNER_LOST            65     1000    Q10
 	END
 }
 liveness() {
 	cat <<-END
-	ALONE_BEATS             1      100     Q10
+	ALONE_BEATS             55     100     Q10
 	OLD_HOLDER_ENDS         9      30      Q14
-	CLOSING_IS_OVER         289    3000    Q14
-	LATE_ATTACH             6723   6800    Q14
-	OLD_END_RESENT          10523  10600   Q7
+	CLOSING_IS_OVER         40     3000    Q14
+	LATE_ATTACH             4473   6800    Q14
+	OLD_END_RESENT          18617  18700   Q7
 	END
 }
 liveness | MODE=--liveness "$(dirname "$0")/../sim/each_mutant.sh" "$run" || exit 1
