@@ -609,12 +609,12 @@ static void publish(struct agent *a)
 	heard_save(a);
 }
 
-/* The image that clients are answered from names this broker: a moment after the quorum took its registration. */
+/* The image that clients are answered from names this broker: the quorum took its registration, and a worker's. */
 static bool serving(const struct agent *a)
 {
 	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
 
-	return a->published && !a->dirty && a->registered && self && self->registered;
+	return a->published && !a->dirty && a->registered && self && meta_broker_alive(self);
 }
 
 /* End of a turn: slots and leaders, then one image for all that changed in it. */
