@@ -1,5 +1,6 @@
 """Several moldau-quorum processes on loopback, for system tests: start, kill, freeze, status, members, and what every
 test ends with."""
+import atexit
 import os
 import re
 import shutil
@@ -89,6 +90,7 @@ class Node:
 
     def start(self):
         self.proc = subprocess.Popen(self.command(), stderr=open(self.log, "ab"))
+        atexit.register(self.proc.kill)     # a test that fails does not get to finish()
         self.starts += 1
 
     def once(self, *more):
