@@ -84,7 +84,7 @@ static char *trim(char *p)
 	return p;
 }
 
-int zk_main_read(struct zk_main *m, const char *path, char *why)
+static int read_settings(struct zk_main *m, const char *path, char *why)
 {
 	char *text = slurp(path, why), *rest = text, *line;
 	unsigned number = 0;
@@ -108,13 +108,23 @@ int zk_main_read(struct zk_main *m, const char *path, char *why)
 			snprintf(why, ZK_CONF_WHY, "%.200s:%u: %.250s", path, number, inner);
 	}
 	mem_free(text);
+	return err;
+}
+
+int zk_main_read(struct zk_main *m, const char *path, char *why)
+{
+	char dynamic[ZK_CONF_TEXT];
+	int err = read_settings(m, path, why);
+
 	if (err || !m->conf.dynamic_file[0])
 		return err;
-	char next[ZK_CONF_TEXT];
-
-	memcpy(next, m->conf.dynamic_file, sizeof next);
+	memcpy(dynamic, m->conf.dynamic_file, sizeof dynamic);
 	m->conf.dynamic_file[0] = 0;
-	return zk_main_read(m, next, why);
+	err = read_settings(m, dynamic, why);
+	if (err || !m->conf.dynamic_file[0])
+		return err;
+	snprintf(why, ZK_CONF_WHY, "%.300s is a dynamicConfigFile and names one itself: take that line out", dynamic);
+	return E_BAD;
 }
 
 int zk_main_check(struct zk_main *m, char *why)

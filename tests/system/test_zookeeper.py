@@ -357,6 +357,10 @@ def test_zoo_cfg():
             f.write("group.1=1:2:3\n")
         r = subprocess.run([os.path.join(BUILD, "moldau-quorum"), "-n", "--zookeeper-config", cfg], capture_output=True, text=True)
         assert r.returncode == 2 and "group.1 has no meaning here" in r.stderr and ":9:" in r.stderr
+        with open(cfg, "w") as f:
+            f.write(f"dataDir={d}\nclientPort={port}\ndynamicConfigFile={cfg}\n")
+        r = subprocess.run([os.path.join(BUILD, "moldau-quorum"), "-n", "--zookeeper-config", cfg], capture_output=True, text=True)
+        assert r.returncode == 2 and "is a dynamicConfigFile and names one itself" in r.stderr
 
 
 def test_no_line_of_a_zoo_cfg_is_ignored_in_silence(tmp_path):
