@@ -339,6 +339,11 @@ static int tree_command(struct quorum *q)
 		cli_error("a node that is made has no version yet", NULL, "Leave --create or --version out.");
 		return CLI_USAGE;
 	}
+	if (strcmp(c->args[0], "delete") == 0 &&
+	    (strcmp(c->args[1], "/zookeeper/quota") == 0 || strcmp(c->args[1], "/zookeeper/config") == 0)) {
+		cli_error("this node is not deleted, as ZooKeeper clients need it", c->args[1], NULL);
+		return CLI_FAILED;
+	}
 	t = (struct tree){ .q = q, .what = c->args[0], .path = c->args[1] };
 	t.version = (int32_t)cli_number(c, "version", -1, -1, INT32_MAX);
 	t.left = cli_number(c, "count", 0, 0, INT64_MAX);

@@ -74,6 +74,8 @@ def test_tree(nodes):
     assert [x["path"] for x in nodes.json("ls", "/a")] == ["/a/b"]
     r = nodes.run("delete", "/a")
     assert r.returncode == 1 and "it has children" in r.stderr
+    r = nodes.run("delete", "/zookeeper/quota")
+    assert r.returncode == 1 and "ZooKeeper clients need it" in r.stderr
     watch = subprocess.Popen([MOLDAU, "quorum", "watch", "/a", "--count", "1", "--output", "json", "--quorum",
                               nodes.native[2]], stdout=subprocess.PIPE, text=True)
     first = [json.loads(watch.stdout.readline()) for _ in range(2)]
