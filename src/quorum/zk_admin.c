@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "quorum/zk_int.h"
 
 struct page {
@@ -127,23 +128,30 @@ static void dirs(struct page *g)
 	zk_print(g->b, "%s", bytes);
 }
 
+static void put_expiries(struct page *g)
+{
+	uint32_t n;
+	struct zk_expiry *v = zk_expiries(g->z, &n);
+
+	key(g, "expiry_time_to_session_ids");
+	zk_print(g->b, "{");
+	for (uint32_t i = 0; i < n && !g->b->bad; i++) {
+		if (i > 0 && v[i].wall_ms == v[i - 1].wall_ms)
+			zk_print(g->b, ", ");
+		else
+			zk_print(g->b, "%s\n    \"%" PRId64 "\" : [ ", i > 0 ? " ]," : "", v[i].wall_ms);
+		zk_print(g->b, "%" PRId64, v[i].session);
+	}
+	zk_print(g->b, n > 0 ? " ] }" : " }");
+	mem_free(v);
+}
+
 static void dump(struct page *g)
 {
 	struct coord *t = node_coord(g->z->node);
 	char path[COORD_PATH_MAX + 1];
-	int64_t base = g->z->clock->wall_ms(g->z->clock) - (int64_t)(g->z->clock->mono_us(g->z->clock) / 1000);
 
-	key(g, "expiry_time_to_session_ids");
-	zk_print(g->b, "{");
-	g->first = true;
-	for (struct coord_session *x = coord_session_next(t, NULL); x && !g->b->bad; x = coord_session_next(t, x))
-		if (x->client) {
-			comma(g);
-			zk_print(g->b, "    \"%" PRId64 "\" : [ %" PRId64 " ]",
-				base + (int64_t)(x->soft.deadline_us / 1000), x->id);
-		}
-	zk_print(g->b, " }");
-	g->first = false;
+	put_expiries(g);
 	key(g, "session_id_to_ephemeral_paths");
 	zk_print(g->b, "{");
 	g->first = true;
@@ -338,11 +346,19 @@ static void observers(struct page *g)
 	int64_t n = 0;
 
 	node_role(g->z->node, &r);
-	for (uint32_t i = 0; i < r.nmembers; i++)
-		n += r.members[i].learner;
-	number(g, "synced_observers", n);
 	key(g, "observers");
-	zk_print(g->b, "[ ]");
+	zk_print(g->b, "[");
+	for (uint32_t i = 0; i < r.nmembers && r.state == NODE_LEADER; i++) {
+		const struct node_member *m = &r.members[i];
+
+		if (!m->learner || !m->connected)
+			continue;
+		zk_print(g->b, "%s\n    { \"remote_socket_address\" : ", n++ > 0 ? "," : "");
+		json_text(g->b, m->address, strlen(m->address));
+		zk_print(g->b, ", \"sid\" : %u }", m->id);
+	}
+	zk_print(g->b, " ]");
+	number(g, "synced_observers", n);
 }
 
 static void zabstate(struct page *g)

@@ -593,8 +593,12 @@ static void on_applied(void *user, int64_t zxid, const struct coord_result *r)
 
 static void on_lead(void *user, bool leads)
 {
-	if (leads)
-		zk_reconfig_lead(user);
+	struct zk *z = user;
+
+	if (!leads)
+		return;
+	z->led_us = z->clock->mono_us(z->clock);
+	zk_reconfig_lead(z);
 }
 
 /* Another tree: nobody can say what happened between the two. Clients come back and set their watches again. */

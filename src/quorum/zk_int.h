@@ -126,6 +126,10 @@ struct zk_summary {			/* of times in ms */
 	uint32_t by_bits[40];		/* how many had so many bits */
 };
 
+struct zk_expiry {
+	int64_t wall_ms, session;
+};
+
 struct zk {
 	struct node *node;
 	struct loop *loop;
@@ -140,6 +144,7 @@ struct zk {
 	struct zk_stats st;
 	struct zk_summary reads, updates;
 	uint64_t started_us, ready_us;	/* ready: when it was known last that there is a quorum */
+	uint64_t led_us;		/* when it began to lead last */
 	bool draining;
 	struct watch_table *data, *child;
 	int64_t *heard;			/* sessions of this turn: one keep-alive each */
@@ -224,6 +229,9 @@ void zk_reap_start(struct zk *z);
 bool zk_word(struct zk_conn *c, uint32_t word);
 /* leader, follower, observer, standalone, read-only; NULL: there is no quorum. */
 const char *zk_server_state(const struct zk *z);
+/* When the sessions of clients end if they are silent, the soonest first; for mem_free(). One that this node has not
+ * heard of since its start has its whole timeout, as if the node began to lead now (sessions.h E2). */
+struct zk_expiry *zk_expiries(const struct zk *z, uint32_t *ret_n);
 void zk_reset_conns(struct zk *z);
 void zk_reset_stats(struct zk *z);
 uint64_t zk_znodes(const struct zk *z);			/* as ZooKeeper counts: the root has two names */

@@ -160,6 +160,7 @@ static void ensemble(const struct zk *z, void (*on)(void *ctx, const char *name,
 		{ "quorum_size", voters, false }, { "learners", followers + observers, true },
 		{ "synced_followers", followers, true }, { "synced_non_voting_followers", 0, true },
 		{ "synced_observers", observers, true }, { "pending_syncs", 0, true },
+		{ "leader_uptime", (z->clock->mono_us(z->clock) - z->led_us) / 1000, true },
 	};
 
 	on(ctx, "peer_state", !node_ready(z->node) ? "looking - election" : r.state == NODE_LEADER ?

@@ -2,10 +2,12 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/be.h"
+#include "base/mem.h"
 #include "quorum/zk_int.h"
 
 #define TEXT_MAX (16u << 20)
@@ -196,25 +198,53 @@ static void put_time(struct buf *b, int64_t ms)
 		 (int)days + 1, (int)(s % 86400 / 3600), (int)(s % 3600 / 60), (int)(s % 60), (int)y);
 }
 
+static int by_expiry(const void *a, const void *b)
+{
+	const struct zk_expiry *x = a, *y = b;
+
+	if (x->wall_ms != y->wall_ms)
+		return x->wall_ms < y->wall_ms ? -1 : 1;
+	return (x->session > y->session) - (x->session < y->session);
+}
+
+struct zk_expiry *zk_expiries(const struct zk *z, uint32_t *ret_n)
+{
+	struct coord *t = node_coord(z->node);
+	int64_t now_us = (int64_t)z->clock->mono_us(z->clock), wall_ms = z->clock->wall_ms(z->clock);
+	uint32_t n = 0;
+
+	for (struct coord_session *x = coord_session_next(t, NULL); x; x = coord_session_next(t, x))
+		n += x->client;
+	struct zk_expiry *v = mem_alloc((n + 1) * sizeof *v), *at = v;
+
+	for (struct coord_session *x = coord_session_next(t, NULL); x; x = coord_session_next(t, x)) {
+		int64_t left_ms = x->soft.deadline_us ? ((int64_t)x->soft.deadline_us - now_us) / 1000 : x->timeout_ms;
+
+		if (x->client)
+			*at++ = (struct zk_expiry){ wall_ms + left_ms, x->id };
+	}
+	qsort(v, n, sizeof *v, by_expiry);
+	*ret_n = n;
+	return v;
+}
+
 /* Each session is a set of its own: deadlines are not rounded to ticks here. */
 static void put_dump(const struct zk *z, struct buf *b)
 {
 	struct coord *t = node_coord(z->node);
-	uint32_t n = 0, with = 0;
-	uint64_t now = z->clock->mono_us(z->clock);
+	uint32_t n, with = 0;
+	struct zk_expiry *v = zk_expiries(z, &n);
 	int64_t wall = z->clock->wall_ms(z->clock);
 	char path[COORD_PATH_MAX + 1];
 
-	for (struct coord_session *x = coord_session_next(t, NULL); x; x = coord_session_next(t, x)) {
-		n += x->client;
-		with += x->client && x->eph_first;
-	}
 	zk_print(b, "SessionTracker dump:\nSession Sets (%u)/(%u):\n", n, n);
-	for (struct coord_session *x = coord_session_next(t, NULL); x && !b->bad; x = coord_session_next(t, x))
-		if (x->client) {
-			put_time(b, wall + ((int64_t)x->soft.deadline_us - (int64_t)now) / 1000);
-			zk_print(b, "\t0x%" PRIx64 "\n", (uint64_t)x->id);
-		}
+	for (uint32_t i = 0; i < n && !b->bad; i++) {
+		put_time(b, v[i].wall_ms);
+		zk_print(b, "\t0x%" PRIx64 "\n", (uint64_t)v[i].session);
+	}
+	mem_free(v);
+	for (struct coord_session *x = coord_session_next(t, NULL); x; x = coord_session_next(t, x))
+		with += x->client && x->eph_first;
 	zk_print(b, "ephemeral nodes dump:\nSessions with Ephemerals (%u):\n", with);
 	for (struct coord_session *x = coord_session_next(t, NULL); x; x = coord_session_next(t, x)) {
 		if (!x->client || !x->eph_first)

@@ -1,4 +1,5 @@
 """Three and more real moldau-quorum processes: founding, fail-over, freeze, catching up, members, lost and damaged disks."""
+import json
 import os
 import random
 import re
@@ -8,6 +9,7 @@ import socket
 import struct
 import subprocess
 import time
+import urllib.request
 
 import pytest
 
@@ -442,6 +444,46 @@ def test_a_leader_counts_the_followers_that_answer():
     c.proc.send_signal(signal.SIGSTOP)
     wait_for("one", lambda: counts(1, [a, b]))
     c.proc.send_signal(signal.SIGCONT)
+    q.finish()
+
+
+def with_admin_commands():
+    """Options for a node, its port for ZooKeeper clients, and what asks it for a command."""
+    port, admin = free_port(), free_port()
+
+    def command(name):
+        with urllib.request.urlopen(f"http://127.0.0.1:{admin}/commands/{name}", timeout=10) as r:
+            return json.load(r)
+    return ["--zookeeper-listen", f"127.0.0.1:{port}", "--zookeeper-admin", f"127.0.0.1:{admin}"], port, command
+
+
+def test_dump_names_each_session_that_an_image_brought():
+    """They all have the same deadline on the leader, and none yet on another node."""
+    (first, port, of_leader), (second, _, of_observer) = with_admin_commands(), with_admin_commands()
+    q = Quorum(1, *first)
+    x = q.add(2, "--join", q.nodes[1].peer_address, "--observer", "true", *second)
+    sessions = sorted(zkwire.Wire("127.0.0.1", port, 0, bytes(16), 40000).session for _ in range(5))
+    for node, command in ((q.nodes[1], of_leader), (x, of_observer)):
+        assert node.q("create", f"/{node.number}", "x").startswith("ok")
+        assert node.admin(SNAPSHOT)[0] == 0
+        node.stop()
+        node.start()
+        assert node.q("create", f"/{node.number}/again", "x").startswith("ok")
+        sets = command("dump")["expiry_time_to_session_ids"]
+        assert sorted(sum(sets.values(), [])) == sessions
+        assert all(0 < int(ms) / 1000 - time.time() < 41 for ms in sets)
+    q.finish()
+
+
+def test_a_leader_names_the_observers_that_answer():
+    options, _, command = with_admin_commands()
+    began = time.monotonic()
+    q = Quorum(1, *options)
+    x = q.add(2, "--join", q.nodes[1].peer_address, "--observer", "true")
+    wait_for("the observer", lambda: command("observers")["observers"] == [{"remote_socket_address": x.peer_address, "sid": 2}])
+    x.kill()
+    wait_for("none", lambda: command("observers")["synced_observers"] == 0)
+    assert 0 < command("monitor")["leader_uptime"] < (time.monotonic() - began) * 1000
     q.finish()
 
 
