@@ -12,7 +12,7 @@
 
 #include "base/crc32c.h"
 #include "broker/host.h"
-#include "broker/super.h"
+#include "broker/supervisor/super.h"
 #include "config.h"
 #include "os/log_os.h"
 #include "os/proc_os.h"

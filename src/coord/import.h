@@ -3,7 +3,7 @@
  *
  * Is: the formats of snapshot.* and log.* (FileSnap, FileTxnLog of 3.9.5) over memory, and ZooKeeper's rules of replay
  * (DataTree.processTxn). A snapshot is fuzzy: it was written while transactions went on, so it may hold effects of
- * some that the log brings again. Is not: finding, reading and unpacking files (quorum/zk_import.c).
+ * some that the log brings again. Is not: finding, reading and unpacking files (quorum/zookeeper/zk_import.c).
  *
  * Kept: values, rights, every field of Stat, the next sequence numbers, containers, TTL nodes, quotas (their counts are
  * made anew), sessions with ZooKeeper's own passwords and with their ephemerals. Not kept: /zookeeper/config, which

@@ -1,6 +1,6 @@
 /*
  * steps.c - what the storage process does step by step: sync jobs, rolling, retention, reserve. It decides nothing
- * about when: src/broker/storage.c does. Checkpoints: checkpoint.c.
+ * about when: src/broker/storage/storage.c does. Checkpoints: checkpoint.c.
  */
 #include "base/assert.h"
 #include "base/mem.h"

@@ -28,7 +28,7 @@
 #include "quorum/main_metrics.h"
 #include "quorum/main_tls.h"
 #include "quorum/main_zk.h"
-#include "quorum/serve.h"
+#include "quorum/native/serve.h"
 
 #define FRAMES_MAX (256u << 20)		/* bytes of requests that are in memory at once */
 #define DRAIN_US 10000u

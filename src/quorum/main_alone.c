@@ -21,7 +21,7 @@
 #include "os/loop_os.h"
 #include "os/net_os.h"
 #include "os/priv_os.h"
-#include "quorum/node_in.h"
+#include "quorum/node/node_in.h"
 
 #define PATIENCE_US 2000000u		/* for an answer of another member */
 #define GENERATIONS 65536u		/* the next is one of so many: two who went on alone must not meet either */

@@ -2,7 +2,7 @@
 #ifndef QUORUM_MAIN_ALONE_H
 #define QUORUM_MAIN_ALONE_H
 
-#include "quorum/node.h"
+#include "quorum/node/node.h"
 
 struct loop_os;
 

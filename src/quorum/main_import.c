@@ -9,7 +9,7 @@
 #include "os/log_os.h"
 #include "os/loop_os.h"
 #include "os/priv_os.h"
-#include "quorum/zk_import.h"
+#include "quorum/zookeeper/zk_import.h"
 #include "wire/codec.h"
 
 struct writing {

@@ -3,7 +3,7 @@
 #define QUORUM_MAIN_IMPORT_H
 
 #include "coord/coord.h"
-#include "quorum/node.h"
+#include "quorum/node/node.h"
 
 struct loop_os;
 

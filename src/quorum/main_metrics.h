@@ -2,8 +2,8 @@
 #ifndef QUORUM_MAIN_METRICS_H
 #define QUORUM_MAIN_METRICS_H
 
-#include "quorum/serve.h"
-#include "quorum/zk.h"
+#include "quorum/native/serve.h"
+#include "quorum/zookeeper/zk.h"
 
 struct tls_os;
 

@@ -19,7 +19,7 @@
 #include "os/log_os.h"
 #include "os/net_os.h"
 #include "os/tls_os.h"
-#include "quorum/node_in.h"
+#include "quorum/node/node_in.h"
 
 #define FRAMES_MAX (128u << 20)		/* bytes of requests in memory at once, apart from the brokers' */
 #define UNREAD_MAX (256u << 20)		/* bytes of answers that clients have not read yet, for each port */

@@ -2,7 +2,7 @@
 #ifndef QUORUM_MAIN_ZK_H
 #define QUORUM_MAIN_ZK_H
 
-#include "quorum/zk_conf.h"
+#include "quorum/zookeeper/zk_conf.h"
 
 struct loop_os;
 

@@ -11,8 +11,8 @@
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/mem.h"
-#include "quorum/serve.h"
-#include "quorum/zk.h"
+#include "quorum/native/serve.h"
+#include "quorum/zookeeper/zk.h"
 #include "sim/sim_net.h"
 
 #define FRAME_MAX 65536u

@@ -541,7 +541,7 @@ void check_end(struct world *w)
 		broken(w, "Q10", "n%d, whose disk was lost, is not a voter again", w->lost);
 	for (uint64_t i = 0; i < w->nsessions; i++) {
 		const struct session *s = &w->sessions[i];
-		/* A new leader may give it the whole time again (quorum/sessions.h, E2). */
+		/* A new leader may give it the whole time again (quorum/node/sessions.h, E2). */
 		uint64_t since = s->touched_us > w->led_us ? s->touched_us : w->led_us;
 
 		if (!s->gone && w->sim.now_us - since > 2 * s->timeout_ms * 1000ull + 2000000)

@@ -6,7 +6,7 @@
 
 #include "base/be.h"
 #include "base/mem.h"
-#include "quorum/rlog.h"
+#include "quorum/log/rlog.h"
 
 enum kind { K_KILL, K_LOSS, K_LOSS_ALL, K_FREEZE, K_DRIFT, K_CUT, K_FLAP, K_HEAL, K_DISK, K_WIPE, K_ROT, K_N };
 

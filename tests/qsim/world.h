@@ -20,9 +20,9 @@
 
 #include "../sim/heap.h"
 #include "base/rng.h"
-#include "quorum/node_in.h"
-#include "quorum/serve.h"
-#include "quorum/zk.h"
+#include "quorum/node/node_in.h"
+#include "quorum/native/serve.h"
+#include "quorum/zookeeper/zk.h"
 #include "sim/sim.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_net.h"

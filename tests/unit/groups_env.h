@@ -8,7 +8,7 @@
 #include "worker_env.h"
 
 #include "broker/forward.h"
-#include "broker/groups.h"
+#include "broker/coordinator/groups.h"
 #include "wire/batch.h"
 #include "wire/kafka_error.h"
 

@@ -276,7 +276,7 @@ static bool on_wire(const struct rw *w, enum raft_msg_type type, uint64_t from, 
 	return false;
 }
 
-/* An image that was lost is noticed by who sends it, as quorum/ship.c does. */
+/* An image that was lost is noticed by who sends it, as quorum/node/ship.c does. */
 static void images_again(struct rw *w, uint32_t i)
 {
 	struct raft *r = &w->node[i].r;

@@ -5,7 +5,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "quorum/rlog.h"
+#include "quorum/log/rlog.h"
 #include "sim/sim.h"
 #include "sim/sim_disk.h"
 

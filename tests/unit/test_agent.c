@@ -4,7 +4,7 @@
  */
 #include "worker_env.h"
 
-#include "broker/agent.h"
+#include "broker/agent/agent.h"
 #include "meta/block.h"
 #include "wire/kafka_error.h"
 #include "wire/mp.h"

@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 
 #include "base/conf.h"
-#include "broker/agent.h"
+#include "broker/agent/agent.h"
 #include "log/log.h"
 #include "memdisk.h"
 #include "testbatch.h"

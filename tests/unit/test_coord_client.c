@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "coord/coord.h"
-#include "quorum/zk_conf.h"
+#include "quorum/zookeeper/zk_conf.h"
 
 #define KEY ((struct sip_key){ 1, 2 })
 

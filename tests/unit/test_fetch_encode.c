@@ -1,7 +1,7 @@
 /* test_fetch_encode.c - the hand-written encoder of Fetch answers against the tables of the schema. */
 #include "worker_env.h"
 
-#include "broker/fetch.h"
+#include "broker/worker/api/fetch.h"
 #include "wire/kafka_gen.h"
 #include "wire/wire.h"
 #include "wire/kafka_error.h"

@@ -5,7 +5,7 @@
 
 #include "base/be.h"
 #include "base/mem.h"
-#include "quorum/node_in.h"
+#include "quorum/node/node_in.h"
 #include "sim/sim.h"
 #include "sim/sim_net.h"
 

@@ -1,7 +1,7 @@
 /* test_sessions.c - deadlines of sessions (sessions.h E1-E4) over a clock that the test moves. */
 #include <criterion/criterion.h>
 
-#include "quorum/sessions.h"
+#include "quorum/node/sessions.h"
 
 #define KEY ((struct sip_key){ 1, 2 })
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "coord/tree.h"
-#include "quorum/zk_int.h"
+#include "quorum/zookeeper/zk_int.h"
 
 #define PIECE 6u			/* letters: shorter ones never collide */
 #define PLACES 12u

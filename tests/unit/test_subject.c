@@ -1,7 +1,7 @@
 /* test_subject.c - which certificates are on a list of names. */
 #include <criterion/criterion.h>
 
-#include "quorum/subject.h"
+#include "quorum/node/subject.h"
 
 Test(subject, lists)
 {

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "broker/super.h"
+#include "broker/supervisor/super.h"
 #include "ipc/bell.h"
 
 #define HANG 10000

@@ -1,10 +1,10 @@
 /* test_worker.c - a worker over ports in memory: frames in, frames out. Trap numbers: docs on Kafka's semantics. */
 #include "worker_fetch.h"
 
-#include "broker/api.h"
+#include "broker/worker/api/api.h"
 #include "broker/forward.h"
-#include "broker/relay.h"
-#include "broker/topic_create.h"
+#include "broker/worker/relay.h"
+#include "broker/worker/api/topic_create.h"
 #include "wire/batch.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"

@@ -1,7 +1,7 @@
 /* test_worker_reads.c - ListOffsets and Fetch where data is cold, deleted, large or asked for in odd ways. */
 #include "worker_fetch.h"
 
-#include "broker/fetch_session.h"
+#include "broker/worker/api/fetch_session.h"
 #include "wire/codec.h"
 #include "wire/kafka_error.h"
 

@@ -7,7 +7,7 @@
 
 #include "base/be.h"
 #include "base/mem.h"
-#include "quorum/zk.h"
+#include "quorum/zookeeper/zk.h"
 #include "sim/sim_net.h"
 #include "wire/jute.h"
 

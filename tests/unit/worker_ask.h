@@ -4,7 +4,7 @@
 
 #include "worker_env.h"
 
-#include "broker/api.h"
+#include "broker/worker/api/api.h"
 #include "wire/batch.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_gen.h"

@@ -13,7 +13,7 @@
 #include "base/buf.h"
 #include "broker/forward.h"
 #include "broker/role.h"
-#include "broker/worker.h"
+#include "broker/worker/worker.h"
 #include "fake_image.h"
 #include "ipc/bell.h"
 #include "memdisk.h"

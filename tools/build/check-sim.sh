@@ -16,7 +16,7 @@ world() {
 	for v in "$@"; do
 		f=src/$(echo ${v%%:*})/local.mk v=${v#*:}
 		want="$want${want:+ }\$($v)"
-		one "$f" $v | tr ' ' '\n' | grep -vE '^%D%/[a-z_]+\.[ch]$' | grep . && { echo "$f: $v has foreign files"; bad=1; }
+		one "$f" $v | tr ' ' '\n' | grep -vE '^%D%/[a-z_/]+\.[ch]$' | grep . && { echo "$f: $v has foreign files"; bad=1; }
 		sed -n '/^src_.*_a_SOURCES/p' "$f" | grep -v "^$object" | grep -qF "\$($v)" || {
 			echo "$f: no archive of a daemon is made of $v"; bad=1; }
 	done

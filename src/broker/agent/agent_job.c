@@ -1,0 +1,514 @@
+/*
+ * agent_job.c - requests that workers and groups forward to the agent; see agent.h, forward.h.
+ *
+ *   queued -> decided -> (batch at the quorum -> committed -> waiting for the image) -> answered
+ *                 ^---- conflict: decided again on newer state, but for what the quorum took without our being told
+ *
+ * J1: one batch is on its way at a time, of the queue's first. J2: an answer leaves only when the image
+ * shows what it says, or its time is over. What needs no batch is answered at once, whoever waits.
+ */
+#include "base/assert.h"
+#include "base/be.h"
+#include "base/mem.h"
+#include "broker/agent/agent.h"
+#include "broker/forward.h"
+#include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
+
+#define FRAME_MAX (FORWARD_AGENT_MAX + FORWARD_HEAD_MAX)
+#define ARENA_CHUNK (64u << 10)
+#define REQUEST_MAX ((size_t)16 << 20)	/* decoded */
+#define ARENA_MAX ((size_t)1 << 30)	/* of what is decided on it; see control_full() */
+#define ANSWER_MAX (64u << 20)
+#define DEADLINE_US (UINT64_C(10) * 1000000)
+#define RETRY_US 20000
+#define TURN_US 50000			/* then others have their turn, and the supervisor sees that we live */
+#define HEAD_BYTES 12			/* id, version, listener, peer length */
+
+enum job_state { JOB_QUEUED, JOB_COMMITTING, JOB_WAITING };
+
+struct peer {
+	struct agent *a;
+	struct net_conn *conn;
+	struct peer *next;
+};
+
+struct job {
+	struct job *next;
+	struct agent *a;
+	struct peer *peer;		/* NULL: gone, nobody wants the answer */
+	enum job_state state;
+	uint64_t id;
+	uint8_t *frame;
+	const struct kafka_api *api;
+	int16_t version;
+	int32_t correlation;
+	struct arena arena;		/* the request */
+	struct arena made;		/* what was decided on it, the last time */
+	void *req, *res;
+	struct control x;
+	uint64_t deadline_us, retry_us;
+	bool decided;			/* res is what would be answered */
+	bool full;			/* the quorum's disk has no room for the batch */
+	bool unsure;			/* a batch was sent, and the quorum may have taken it */
+	uint64_t ids;			/* struct control */
+	int64_t zxid;			/* of the batch */
+	int64_t block;			/* first producer id of a claimed block */
+};
+
+static void job_free(struct job *j)
+{
+	j->a->env->net->calls->frame_free(j->a->env->net, j->frame);
+	arena_release(&j->arena);
+	arena_release(&j->made);
+	mem_free(j);
+}
+
+static void release_mem(void *p)
+{
+	mem_free(p);
+}
+
+static void send_answer(struct job *j, uint8_t status, bool body)
+{
+	struct buf b;
+	size_t n;
+
+	if (!j->peer)
+		return;
+	buf_init(&b, ANSWER_MAX);
+	buf_be32(&b, 0);
+	buf_be64(&b, j->id);
+	buf_u8(&b, status);
+	if (body) {
+		buf_be32(&b, (uint32_t)j->correlation);
+		if (kafka_response_header_version(j->api, j->version) == 1)
+			buf_u8(&b, 0);
+		if (wire_encode(j->api->response, j->version, j->res, &b) != OK || b.bad) {
+			b.bad = false;
+			b.len = 13;
+			b.p[12] = FORWARD_CLOSE;
+		}
+	}
+	be32_put(b.p, (uint32_t)b.len - 4);
+	uint8_t *p = buf_steal(&b, &n);
+	struct net_piece piece = { .kind = NET_MEM, .mem = p, .len = n, .release = release_mem, .release_ctx = p };
+
+	j->a->env->net->calls->send(j->peer->conn, &piece, 1);
+}
+
+/* ---- deciding ---- */
+
+static void init_producer_id(struct job *j)
+{
+	struct agent *a = j->a;
+	const struct init_producer_id_request *q = j->req;
+	struct init_producer_id_response *r = j->res;
+
+	wire_init(&wire_init_producer_id_response, r);
+	r->producer_id = -1;
+	r->producer_epoch = -1;
+	if (q->transactional_id.len >= 0) {
+		/* The transaction coordinator does not exist yet; a retriable code would make clients wait for ever. */
+		r->error_code = q->transactional_id.len == 0 ? KAFKA_INVALID_REQUEST : KAFKA_UNSUPPORTED_VERSION;
+		return;
+	}
+	if ((q->producer_id == -1) != (q->producer_epoch == -1)) {	/* trap 91 */
+		r->error_code = KAFKA_INVALID_REQUEST;
+		return;
+	}
+	if (a->ids_next == a->ids_end) {
+		control_producer_block(&j->x, &j->block);
+		return;
+	}
+	r->producer_id = a->ids_next++;
+	r->producer_epoch = 0;
+}
+
+static void begin(struct job *j)
+{
+	struct agent *a = j->a;
+
+	arena_reset(&j->made);
+	j->decided = true;
+	j->block = -1;
+	j->x = (struct control){
+		.m = a->m, .conf = a->env->conf, .node = a->env->node_id, .version = j->version,
+		.replicas_max = 1,	/* brokers do not copy records from each other yet */
+		.rng = &a->env->rng, .now_ms = a->env->clock->wall_ms(a->env->clock), .ids = j->ids, .arena = &j->made,
+	};
+}
+
+/* Decides on the mirror as it is: fills j->res and j->x.ops. */
+static void decide(struct job *j)
+{
+	begin(j);
+	switch (j->api->key) {
+	case KAFKA_CREATE_TOPICS:
+		control_create_topics(&j->x, j->req, j->res);
+		break;
+	case KAFKA_DELETE_TOPICS:
+		control_delete_topics(&j->x, j->req, j->res);
+		break;
+	case KAFKA_CREATE_PARTITIONS:
+		control_create_partitions(&j->x, j->req, j->res);
+		break;
+	case KAFKA_DESCRIBE_CONFIGS:
+		control_describe_configs(&j->x, j->req, j->res);
+		break;
+	case KAFKA_INCREMENTAL_ALTER_CONFIGS:
+		control_incremental_alter_configs(&j->x, j->req, j->res);
+		break;
+	case KAFKA_ALTER_CONFIGS:
+		control_alter_configs(&j->x, j->req, j->res);
+		break;
+	case KAFKA_INIT_PRODUCER_ID:
+		init_producer_id(j);
+		break;
+	}
+}
+
+static bool served(int16_t key)
+{
+	return key == KAFKA_CREATE_TOPICS || key == KAFKA_DELETE_TOPICS || key == KAFKA_CREATE_PARTITIONS ||
+	       key == KAFKA_DESCRIBE_CONFIGS || key == KAFKA_INCREMENTAL_ALTER_CONFIGS ||
+	       key == KAFKA_ALTER_CONFIGS || key == KAFKA_INIT_PRODUCER_ID;
+}
+
+static void pop(struct agent *a)
+{
+	a->queue = a->queue->next;
+	if (!a->queue)
+		a->queue_end = &a->queue;
+}
+
+/* The queue's first was taken by the quorum; its answer waits for the image of this zxid. */
+static void taken(struct job *j, int64_t zxid)
+{
+	struct agent *a = j->a;
+
+	pop(a);
+	j->state = JOB_WAITING;
+	j->zxid = zxid;
+	j->next = a->waiting;
+	a->waiting = j;
+}
+
+static void on_committed(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
+{
+	struct job *j = ctx;
+	struct agent *a = j->a;
+
+	(void)v, (void)n;
+	must(a->queue == j);	/* J1 */
+	if (err != OK) {		/* another was faster, or the connection broke: decide again */
+		j->state = JOB_QUEUED;
+		j->full = err == E_NOSPC;
+		j->unsure |= err == E_CLOSED || err == E_UNSURE;
+		j->retry_us = agent_now_us(a) + RETRY_US;
+		return;
+	}
+	if (j->block >= 0) {
+		a->ids_next = j->block;
+		a->ids_end = j->block + CONTROL_PRODUCER_BLOCK;
+		((struct init_producer_id_response *)j->res)->producer_id = a->ids_next++;
+		((struct init_producer_id_response *)j->res)->producer_epoch = 0;
+	}
+	taken(j, zxid);
+}
+
+/* A batch of which nobody could tell was taken after all: to decide again would find our own work in the way. */
+static bool was_taken(const struct job *j)
+{
+	switch (j->unsure ? j->api->key : -1) {
+	case KAFKA_CREATE_TOPICS: return control_created(j->a->m, j->res);
+	case KAFKA_DELETE_TOPICS: return control_deleted(j->a->m, j->res);
+	case KAFKA_CREATE_PARTITIONS: return control_grown(j->a->m, j->req, j->res);
+	default: return false;
+	}
+}
+
+static void commit(struct job *j)
+{
+	struct q_op *v = mem_alloc(j->x.ops_n * sizeof *v);
+
+	for (uint32_t i = 0; i < j->x.ops_n; i++) {
+		const struct meta_op *o = &j->x.ops[i];
+
+		v[i] = (struct q_op){ .kind = (enum q_op_kind)o->kind, .path = o->path, .value = o->value,
+				      .version = o->version };
+	}
+	j->state = JOB_COMMITTING;
+	q_multi(j->a->q, v, j->x.ops_n, on_committed, j);
+	mem_free(v);
+}
+
+#define REFUSE_EACH(type, list) do { \
+	struct type##_response *r = j->res; \
+	for (int32_t i = 0; i < r->list##_n; i++) \
+		if (r->list[i].error_code == KAFKA_NONE) { \
+			r->list[i].error_code = code; \
+			r->list[i].error_message = why; \
+		} \
+	return true; \
+} while (0)
+
+/* Says of each thing asked for that it was not done in time. False: the API has no place for words. */
+static bool not_done(struct job *j)
+{
+	int16_t code = j->full ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_REQUEST_TIMED_OUT;
+	struct str why = j->state == JOB_WAITING ? STR("The change was made, but this broker cannot show it yet.") :
+			 j->full ? STR("The disk of the metadata quorum is full.") :
+				   STR("The metadata quorum did not confirm the change in time.");
+
+	switch (j->api->key) {
+	case KAFKA_CREATE_TOPICS: REFUSE_EACH(create_topics, topics);
+	case KAFKA_DELETE_TOPICS: REFUSE_EACH(delete_topics, responses);
+	case KAFKA_CREATE_PARTITIONS: REFUSE_EACH(create_partitions, results);
+	case KAFKA_INCREMENTAL_ALTER_CONFIGS: REFUSE_EACH(incremental_alter_configs, responses);
+	case KAFKA_ALTER_CONFIGS: REFUSE_EACH(alter_configs, responses);
+	default: return false;
+	}
+}
+
+/* Answers what did not come to its end; a batch that is on its way may still be done. */
+static void give_up(struct job *j)
+{
+	if (!j->peer)
+		return;
+	if (!j->decided && j->a->synced && j->api->key != KAFKA_INIT_PRODUCER_ID)
+		decide(j);
+	bool said = j->decided && (j->x.ops_n == 0 || not_done(j));
+
+	send_answer(j, said ? FORWARD_ANSWER : FORWARD_LATER, said);
+	j->peer = NULL;
+}
+
+/* The queue's first; true: it is done with and the next may come. */
+static bool go_on(struct job *j)
+{
+	struct agent *a = j->a;
+	uint64_t now = agent_now_us(a);
+
+	if (j->state != JOB_QUEUED)
+		return false;
+	bool over = now > j->deadline_us || j->full;
+
+	if (!over && (now < j->retry_us || !a->synced || !a->published))
+		return false;
+	if (!over && was_taken(j)) {
+		taken(j, a->dirty ? a->m->zxid : a->image_zxid);
+		return true;
+	}
+	if (!over)
+		decide(j);
+	if (!over && j->x.ops_n > 0) {
+		if (!a->q || q_state(a->q) != Q_READY)
+			return false;
+		commit(j);
+		return false;
+	}
+	pop(a);
+	if (over)
+		give_up(j);
+	else
+		send_answer(j, FORWARD_ANSWER, true);
+	job_free(j);
+	return true;
+}
+
+/* A topic that it made does not serve yet; replicas that cannot be opened concern no other request. */
+static bool is_opening(const struct job *j)
+{
+	const struct create_topics_response *t = j->res;
+	const struct create_partitions_response *p = j->res;
+
+	if (j->api->key == KAFKA_CREATE_TOPICS)
+		for (int32_t i = 0; i < t->topics_n; i++)
+			if (t->topics[i].error_code == KAFKA_NONE && agent_topic_pending(j->a, t->topics[i].name))
+				return true;
+	if (j->api->key == KAFKA_CREATE_PARTITIONS)
+		for (int32_t i = 0; i < p->results_n; i++)
+			if (p->results[i].error_code == KAFKA_NONE && agent_topic_pending(j->a, p->results[i].name))
+				return true;
+	return false;
+}
+
+static void enqueue(struct job ***end, struct job *j)
+{
+	j->next = NULL;
+	**end = j;
+	*end = &j->next;
+}
+
+/* It needs nothing of the quorum, so it does not wait behind what does: the quorum may be away. */
+static bool is_at_hand(const struct job *j)
+{
+	const struct agent *a = j->a;
+
+	return a->synced && a->published && (j->api->key == KAFKA_DESCRIBE_CONFIGS ||
+					     (j->api->key == KAFKA_INIT_PRODUCER_ID && a->ids_next != a->ids_end));
+}
+
+static void answer_at_hand(struct agent *a)
+{
+	struct job *j = a->at_hand;
+
+	if (j->peer && is_at_hand(j) && j->api->key == KAFKA_DESCRIBE_CONFIGS) {
+		if (!j->decided)
+			begin(j);
+		j->x.m = a->m;
+		if (!control_describe_some(&j->x, j->req, j->res))
+			return;
+	}
+	a->at_hand = j->next;
+	if (!a->at_hand)
+		a->at_hand_end = &a->at_hand;
+	if (!is_at_hand(j)) {		/* the one before it took the last id */
+		enqueue(&a->queue_end, j);
+		return;
+	}
+	if (j->peer) {
+		if (!j->decided)
+			decide(j);
+		send_answer(j, FORWARD_ANSWER, true);
+	}
+	job_free(j);
+}
+
+bool agent_jobs(struct agent *a)
+{
+	uint64_t now = agent_now_us(a), end = now + TURN_US;
+
+	/* Of each kind at least one, whatever time the others took. */
+	while (a->at_hand && agent_now_us(a) <= end)
+		answer_at_hand(a);
+	for (struct job *j = a->queue; j; j = j->next)
+		if (j->peer && now > j->deadline_us) {
+			give_up(j);
+			if (agent_now_us(a) > end)
+				break;
+		}
+	while (a->queue && go_on(a->queue) && agent_now_us(a) <= end)
+		;
+	for (struct job **at = &a->waiting; *at;) {
+		struct job *j = *at;
+
+		if ((a->image_zxid < j->zxid || is_opening(j)) && now < j->deadline_us) {	/* J2 */
+			at = &j->next;
+			continue;
+		}
+		*at = j->next;
+		if (a->image_zxid < j->zxid)
+			(void)not_done(j);
+		send_answer(j, FORWARD_ANSWER, true);
+		job_free(j);
+	}
+	if (a->queue && a->queue->state == JOB_QUEUED && a->queue->retry_us > now)
+		a->env->loop->calls->timer_set(a->env->loop, &a->soon, RETRY_US);
+	return agent_now_us(a) > end;
+}
+
+/* ---- frames ---- */
+
+/* The request's header and body; false: it makes no sense. */
+static bool parse(struct job *j, const uint8_t *p, size_t len)
+{
+	struct request_header h;
+	size_t used = 0;
+
+	if (len < 8)
+		return false;
+	j->api = kafka_api((int16_t)be16_get(p));
+	j->version = (int16_t)be16_get(p + 2);
+	if (!j->api || !served(j->api->key) || j->version < j->api->min || j->version > j->api->max)
+		return false;
+	if (wire_decode_some(&wire_request_header, kafka_request_header_version(j->api, j->version), p, len, &j->arena,
+			     &h, &used) != OK)
+		return false;
+	j->correlation = h.correlation_id;
+	j->req = arena_alloc(&j->arena, j->api->request->size);
+	j->res = arena_alloc(&j->arena, j->api->response->size);
+	return j->req && j->res &&
+	       wire_decode_some(j->api->request, j->version, p + used, len - used, &j->arena, j->req, NULL) == OK;
+}
+
+static uint64_t deadline(const struct job *j)
+{
+	int32_t ms = 0;
+
+	if (j->api->key == KAFKA_CREATE_TOPICS)
+		ms = ((struct create_topics_request *)j->req)->timeout_ms;
+	if (j->api->key == KAFKA_DELETE_TOPICS)
+		ms = ((struct delete_topics_request *)j->req)->timeout_ms;
+	if (j->api->key == KAFKA_CREATE_PARTITIONS)
+		ms = ((struct create_partitions_request *)j->req)->timeout_ms;
+	uint64_t us = ms > 0 ? (uint64_t)ms * 1000 : DEADLINE_US;
+
+	return agent_now_us(j->a) + (us < DEADLINE_US ? us : DEADLINE_US);
+}
+
+static void on_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t len)
+{
+	struct peer *p = user;
+	struct agent *a = p->a;
+	struct job *j = mem_alloc(sizeof *j);
+	uint32_t skip = len >= HEAD_BYTES ? HEAD_BYTES + (uint32_t)be16_get(frame + 10) : len;
+
+	j->a = a;
+	j->peer = p;
+	j->frame = frame;
+	arena_init(&j->arena, ARENA_CHUNK, REQUEST_MAX);
+	arena_init(&j->made, ARENA_CHUNK, ARENA_MAX);
+	if (len < HEAD_BYTES || frame[8] != FORWARD_VERSION || skip > len) {
+		job_free(j);
+		a->env->net->calls->abort(c);	/* not one of ours */
+		return;
+	}
+	j->id = be64_get(frame);
+	if (!parse(j, frame + skip, len - skip)) {
+		send_answer(j, FORWARD_CLOSE, false);
+		job_free(j);
+		return;
+	}
+	j->deadline_us = deadline(j);
+	j->ids = rng_next(&a->env->rng);
+	enqueue(is_at_hand(j) ? &a->at_hand_end : &a->queue_end, j);
+}
+
+static void forget(struct job *j, const struct peer *p)
+{
+	for (; j; j = j->next)
+		if (j->peer == p)
+			j->peer = NULL;
+}
+
+static void on_close(void *user, struct net_conn *c, int err)
+{
+	struct peer *p = user;
+	struct peer **at = &p->a->peers;
+
+	(void)c, (void)err;
+	forget(p->a->at_hand, p);
+	forget(p->a->queue, p);
+	forget(p->a->waiting, p);
+	while (*at != p)
+		at = &(*at)->next;
+	*at = p->next;
+	mem_free(p);
+}
+
+static const struct net_events peer_events = { .on_frame = on_frame, .on_close = on_close };
+
+void agent_peer_adopt(struct agent *a, int fd)
+{
+	struct peer *p = mem_alloc(sizeof *p);
+
+	p->a = a;
+	if (a->env->net->calls->adopt(a->env->net, fd, &peer_events, p, FRAME_MAX, &p->conn) != OK) {
+		mem_free(p);
+		return;
+	}
+	p->next = a->peers;
+	a->peers = p;
+}

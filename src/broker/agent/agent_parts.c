@@ -1,0 +1,202 @@
+/* agent_parts.c - replicas hosted by this broker: slots of the table, leadership; see agent.h. */
+#include "base/assert.h"
+#include "base/text.h"
+#include "broker/agent/agent.h"
+#include "log/log.h"
+
+#define FRESH_US 500000			/* longer than a replica takes to open */
+
+static bool hosted(const struct meta_part *p, int32_t node)
+{
+	for (int32_t i = 0; i < p->replicas.n; i++)
+		if (p->replicas.v[i] == node)
+			return true;
+	return false;
+}
+
+/* The cluster has no such replica here. A node of the tree that makes no sense is left out of the mirror, and is no
+ * reason to take records away. */
+static bool is_gone(const struct agent *a, const struct meta_topic *t, int32_t partition)
+{
+	if (!t || t->version < 0)
+		return !t;
+	return partition >= t->parts_n ||
+	       (t->parts[partition].version >= 0 && !hosted(&t->parts[partition], a->env->node_id));
+}
+
+static void open_slot(struct agent *a, const struct meta_topic *t, int32_t idx)
+{
+	struct meta_part *p = &t->parts[idx];
+	struct part_key key = { .topic_id = t->id, .partition = idx };
+	uint32_t slot;
+
+	memcpy(key.topic, t->name, strlen(t->name) + 1);
+	int rc = part_slot_open(a->env->table, &key, &slot);
+
+	if (rc != OK && rc != E_EXIST) {
+		if (a->unhosted++ == 0 && !a->unhosted_told)
+			agent_log(a, LOG_ERROR, "no room for a partition in the table: nobody is served from it",
+				  t->name, rc == E_LIMIT ? "See partitions.max." :
+				  "The file system of run.dir is full.");
+		return;
+	}
+	p->slot = slot;
+	a->dirty = true;		/* the image names it */
+	if (part_slot_state(a->env->table, slot) == PART_OPENING)
+		bell_mark(a->env->bells, PROC_STORAGE, slot);
+}
+
+/* As the replica has it: a recovery may have lost the newest one. */
+static int32_t epoch_of(const struct agent *a, const struct meta_topic *t, uint32_t slot)
+{
+	struct part_view v;
+
+	return part_view(a->env->table, slot, &t->id, &v) == OK ? v.leader_epoch : -1;
+}
+
+/* false: look again soon. */
+static bool settle(struct agent *a, const struct meta_topic *t, int32_t idx)
+{
+	struct meta_part *p = &t->parts[idx];
+
+	if (p->version < 0 || !hosted(p, a->env->node_id))
+		return true;
+	if (p->slot == UINT32_MAX)
+		open_slot(a, t, idx);
+	if (p->slot == UINT32_MAX)
+		return true;
+	switch (part_slot_state(a->env->table, p->slot)) {
+	case PART_OPENING:
+		return false;
+	case PART_ONLINE:
+		break;
+	case PART_FREE:
+	case PART_OFFLINE:
+	case PART_DELETING:
+		return true;
+	}
+	if (p->leader != a->env->node_id || epoch_of(a, t, p->slot) >= p->leader_epoch)
+		return true;
+	int rc = part_become_leader(a->env->table, p->slot, p->leader_epoch);
+
+	return rc == OK || rc == E_FENCED;	/* not when the disk is full: one day it no longer is */
+}
+
+void agent_parts(struct agent *a)
+{
+	uint64_t now = agent_now_us(a);
+	bool none = a->fresh == 0;
+
+	a->pending = a->fresh = a->unhosted = 0;
+	for (uint32_t i = 0; i < a->m->topics_n; i++) {
+		const struct meta_topic *t = a->m->topics[i];
+
+		if (t->version < 0)
+			continue;
+		for (int32_t k = 0; k < t->parts_n; k++) {
+			struct meta_part *p = &t->parts[k];
+
+			if (settle(a, t, k)) {
+				p->pending_us = 0;
+				continue;
+			}
+			if (p->pending_us == 0)
+				p->pending_us = now;
+			a->pending++;
+			a->fresh += now - p->pending_us < FRESH_US;
+		}
+	}
+	a->unhosted_told = a->unhosted > 0;
+	if (none)
+		a->fresh_since_us = now;
+}
+
+bool agent_topic_pending(const struct agent *a, struct str name)
+{
+	const struct meta_topic *t = a->pending > 0 ? meta_topic(a->m, name) : NULL;
+
+	for (int32_t i = 0; t && i < t->parts_n; i++)
+		if (t->parts[i].pending_us != 0)
+			return true;
+	return false;
+}
+
+void agent_parts_gone(struct agent *a)
+{
+	struct part_table *table = a->env->table;
+
+	for (uint32_t slot = 0; slot < part_slots_end(table); slot++) {
+		enum part_state s = part_slot_state(table, slot);
+		struct part_key key;
+
+		if (s == PART_FREE || s == PART_DELETING)
+			continue;
+		part_slot_key(table, slot, &key);
+		const struct meta_topic *t = meta_topic(a->m, str_of(key.topic));
+
+		if (!is_gone(a, t, key.partition) && (t->version < 0 || uuid_eq(&t->id, &key.topic_id)))
+			continue;
+		part_slot_delete(table, slot);
+		bell_mark(a->env->bells, PROC_STORAGE, slot);
+	}
+}
+
+/* What this broker has a replica of by now is left to the storage process, whatever topic the folder is of. */
+static bool is_stray(struct agent *a, const char *name, struct str *topic, int32_t *partition)
+{
+	return log_folder_is(name, topic, partition) && topic->len <= META_NAME_MAX &&
+	       is_gone(a, meta_topic(a->m, *topic), *partition);
+}
+
+/* As Kafka does: they get another name and stay. If the topic is there again one day, so are its records. */
+static bool put_aside(struct agent *a, const char *name, struct log_path *ret)
+{
+	char text[META_NAME_MAX + 1] = "";
+	struct disk *d = a->env->disk;
+	struct str topic = STR_NULL;
+	struct log_path from;
+	int32_t partition;
+	struct uuid id;
+
+	if (!is_stray(a, name, &topic, &partition))
+		return false;
+	log_path_init(&from, a->env->log_dir);
+	log_path_add(&from, "/");
+	log_path_add(&from, name);
+	if (log_topic_id_read(d, from.s, &id) != OK)
+		return false;		/* not one of ours */
+	memcpy(text, topic.p, (size_t)topic.len);
+	log_path_aside(ret, a->env->log_dir, text, partition, &id, LOG_STRAY);
+	return d->calls->rename(d, from.s, ret->s) == OK;
+}
+
+bool agent_strays(struct agent *a)
+{
+	char line[LOG_PATH_MAX + 40];
+	struct log_path to, first;
+	uint32_t n = 0;
+	struct buf b;
+
+	for (uint32_t i = 0; i < part_slots_end(a->env->table); i++)
+		if (part_slot_state(a->env->table, i) == PART_DELETING)
+			return false;	/* the storage process is just there */
+	if (log_list(a->env->disk, a->env->log_dir, &b) != OK)
+		return true;
+	for (size_t at = 0; at < b.len; at += strlen((char *)b.p + at) + 1) {
+		bell_beat(a->env->bells, agent_now_us(a) / 1000);
+		if (put_aside(a, (char *)b.p + at, &to) && n++ == 0)
+			first = to;
+	}
+	buf_release(&b);
+	if (n == 0)
+		return true;
+	struct text t = text_open(line, sizeof line);
+
+	text_add(&t, "folders=");
+	text_i64(&t, n);
+	text_add(&t, " first=");
+	text_add(&t, first.s);
+	agent_log(a, LOG_WARN, "replicas that the cluster no longer has here were put aside", line,
+		  "Delete the folders when nobody misses their records.");
+	return true;
+}

@@ -1,0 +1,98 @@
+/* groups_topic.c - the groups process asks the agent for __consumer_offsets on first use (trap 77). */
+#include <string.h>
+
+#include "base/be.h"
+#include "broker/forward.h"
+#include "broker/coordinator/groups.h"
+
+#define ANSWER_MAX ((uint32_t)1 << 20)
+
+static void agent_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t len)
+{
+	struct gproc *p = user;
+
+	(void)c;
+	(void)len;			/* the image tells when it is there */
+	p->env->net->calls->frame_free(p->env->net, frame);
+}
+
+static void agent_closed(void *user, struct net_conn *c, int err)
+{
+	struct gproc *p = user;
+
+	(void)c;
+	(void)err;
+	p->agent = NULL;
+	p->agent_up = false;
+}
+
+static void send_create(struct gproc *p)
+{
+	/* Replicas and settings are the controller's to choose for this topic. */
+	struct create_topics_request_creatable_topic t = {
+		.name = STR("__consumer_offsets"), .num_partitions = p->partitions, .replication_factor = -1,
+	};
+	struct create_topics_request m;
+	struct buf b;
+
+	wire_init(&wire_create_topics_request, &m);
+	m.topics = &t;
+	m.topics_n = 1;
+	m.timeout_ms = 30000;
+	buf_init(&b, 4096);
+	buf_be32(&b, 0);
+	buf_be64(&b, ++p->agent_id);
+	buf_u8(&b, FORWARD_VERSION);
+	buf_u8(&b, 0);
+	buf_be16(&b, 6);
+	buf_put(&b, "groups", 6);
+	buf_be16(&b, KAFKA_CREATE_TOPICS);
+	buf_be16(&b, 5);
+	buf_be32(&b, 0);
+	buf_be16(&b, 0);		/* client id "" */
+	buf_u8(&b, 0);			/* no header tags */
+	if (wire_encode(&wire_create_topics_request, 5, &m, &b) == OK && !b.bad) {
+		size_t len;
+		uint8_t *at_p = buf_steal(&b, &len);
+		struct net_piece piece = { .kind = NET_MEM, .mem = at_p, .len = len,
+					   .release = mem_free, .release_ctx = at_p };
+
+		be32_put(at_p, (uint32_t)(len - 4));
+		p->env->net->calls->send(p->agent, &piece, 1);
+	}
+	buf_release(&b);
+}
+
+static void agent_connected(void *user, struct net_conn *c, int err)
+{
+	struct gproc *p = user;
+
+	(void)c;
+	if (err)
+		return;			/* agent_closed() follows */
+	p->agent_up = true;
+	send_create(p);
+}
+
+void groups_create_topic(struct gproc *p)
+{
+	static const struct net_events ev = { .on_frame = agent_frame, .on_close = agent_closed,
+					      .on_connect = agent_connected };
+	uint64_t now = p->env->clock->mono_us(p->env->clock);
+	char address[300] = "unix:";
+	size_t n = strlen(p->env->run_dir);
+
+	if (!p->im || (p->create_us && now - p->create_us < 1000000) || n > 250)
+		return;
+	p->create_us = now;
+	if (p->agent_up) {
+		send_create(p);
+		return;
+	}
+	if (p->agent)
+		return;
+	memcpy(address + 5, p->env->run_dir, n);
+	memcpy(address + 5 + n, "/agent.sock", 12);
+	if (p->env->net->calls->connect(p->env->net, address, &ev, p, ANSWER_MAX, &p->agent) != OK)
+		p->agent = NULL;
+}

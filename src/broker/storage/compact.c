@@ -1,0 +1,262 @@
+/*
+ * compact.c - the storage process compacts topics with cleanup.policy=compact: which log, when, and what its records
+ * are (part/part.h, wire/compact.h). One log at a time; another thread reads and writes, so that syncs go on.
+ *
+ * The offsets of groups are compacted by their coordinator (groups_compact.c).
+ */
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/conf.h"
+#include "base/mem.h"
+#include "broker/part_conf.h"
+#include "broker/storage/storage.h"
+#include "wire/codec.h"
+#include "wire/compact.h"
+
+#define LOOK_US 2000			/* in one turn, at partitions that may be due */
+#define PAUSE_US 1000			/* between such turns, and where a partition is locked */
+#define FULL_US 300000000	/* WHY so long: what is tried takes room from appends meanwhile */
+#define PLAIN_MAX ((uint64_t)1 << 30)
+
+struct seen {				/* of a slot */
+	struct uuid topic;
+	uint64_t rests;			/* active segment + 1, when nothing can be done until there is another one, */
+	uint32_t dirty_ppm;		/* or another min.cleanable.dirty.ratio than this */
+	uint64_t full_until_us;		/* there was no room for it */
+	bool bad;			/* the log cannot be compacted; it was logged */
+};
+
+struct compactor {
+	struct part_filter filter;	/* first member: the filter */
+	struct storage *st;
+	struct loop_timer timer;
+	struct work work;
+	bool working;
+	uint32_t at;			/* slot */
+	struct part_compaction *round;	/* NULL: none */
+	uint64_t began_us;
+	struct compact keys;
+	struct codec *codec;
+	struct seen *seen;
+	uint32_t n;
+};
+
+static int meet(struct part_filter *f, const uint8_t *batch, uint32_t bytes)
+{
+	return compact_meet(&((struct compactor *)f)->keys, batch, bytes);
+}
+
+static int keep(struct part_filter *f, const uint8_t *batch, uint32_t bytes, bool last, const uint8_t **ret,
+		size_t *ret_len)
+{
+	struct compact *keys = &((struct compactor *)f)->keys;
+	int err = compact_keep(keys, batch, bytes, ret, ret_len);
+
+	if (err == OK && *ret_len == 0 && last)
+		compact_empty(keys, batch, ret, ret_len);
+	return err;
+}
+
+static void again_in(struct compactor *c, uint64_t us)
+{
+	c->st->env->loop->calls->timer_set(c->st->env->loop, &c->timer, us);
+}
+
+static struct seen *seen_of(struct compactor *c, uint32_t slot)
+{
+	if (slot >= c->n) {
+		c->seen = mem_resize(c->seen, (slot + 64) * sizeof *c->seen);
+		memset(c->seen + c->n, 0, (slot + 64 - c->n) * sizeof *c->seen);
+		c->n = slot + 64;
+	}
+	return &c->seen[slot];
+}
+
+/* ---- a round ---- */
+
+static void work(struct compactor *c)
+{
+	c->working = true;
+	c->st->env->work->submit(c->st->env->work, &c->work);
+}
+
+static void run(struct work *w)
+{
+	struct compactor *c = (struct compactor *)((char *)w - offsetof(struct compactor, work));
+
+	part_compact_work(c->round, &c->filter);
+}
+
+static void begin(struct compactor *c, const struct image_topic *topic, struct part_compaction *round)
+{
+	struct role_env *env = c->st->env;
+	struct compact_rules rules = {
+		.memory_max = (uint64_t)conf_int(env->conf, "log.cleaner.dedupe.buffer.size"),
+		.plain_max = PLAIN_MAX,
+		.now_ms = env->clock->wall_ms(env->clock),
+		.delete_retention_ms = topic->conf.delete_retention_ms,
+	};
+
+	for (int i = 0; i < 2; i++)
+		rules.secret[i] = (struct sip_key){ rng_next(&env->rng), rng_next(&env->rng) };
+	c->codec = codec_new(&CODEC_LIMITS);
+	rules.port = codec_port(c->codec);
+	compact_init(&c->keys, &rules);
+	c->round = round;
+	c->began_us = env->clock->mono_us(env->clock);
+	work(c);
+}
+
+static void say_done(struct compactor *c, const struct part_compact_sums *sums)
+{
+	struct role_env *env = c->st->env;
+	struct part_key key;
+	char line[400];
+
+	part_slot_key(env->table, c->at, &key);
+	snprintf(line, sizeof line, "%s-%d: up to offset %lld, %llu bytes, now %llu, ms=%llu", key.topic, key.partition,
+		 (long long)sums->end, (unsigned long long)sums->before, (unsigned long long)sums->after,
+		 (unsigned long long)(env->clock->mono_us(env->clock) - c->began_us) / 1000);
+	env->log(env, 1, "a log was compacted", line, NULL);
+}
+
+static void end(struct compactor *c, int err)
+{
+	struct storage *st = c->st;
+	struct part_compact_sums sums;
+
+	part_compact_end(c->round, &sums);
+	c->round = NULL;
+	compact_release(&c->keys);
+	codec_free(c->codec);
+	if (err == OK) {
+		say_done(c, &sums);
+		seen_of(c, c->at)->full_until_us = 0;
+		(void)retention_slot(st, c->at, false);	/* takes the files that were left over */
+	} else if (err == E_NOSPC) {
+		if (seen_of(c, c->at)->full_until_us == 0)
+			storage_say(st, c->at, "there is no room to compact a log", err,
+				    "Make room on the disk of log.dirs: it is tried again every five minutes.");
+		seen_of(c, c->at)->full_until_us = st->env->clock->mono_us(st->env->clock) + FULL_US;
+	} else if (err == E_IO || err == E_BAD || err == E_LIMIT) {
+		storage_say(st, c->at, "a log cannot be compacted", err, err == E_LIMIT ?
+			    "Raise log.cleaner.dedupe.buffer.size, or the limit of open files." :
+			    "It grows until the broker is restarted or its oldest records are deleted.");
+		seen_of(c, c->at)->bad = err != E_LIMIT;
+		seen_of(c, c->at)->full_until_us = st->env->clock->mono_us(st->env->clock) + FULL_US;
+		st->unsettled = true;
+	}
+	c->at++;
+}
+
+static void go_on(struct compactor *c)
+{
+	struct role_env *env = c->st->env;
+	uint64_t wake;
+	int err = part_compact_next(env->table, c->round, &wake);
+
+	bell_mark_mask(env->bells, wake, c->at);
+	if (err == E_AGAIN && !c->st->draining) {
+		again_in(c, PAUSE_US);
+	} else if (err == OK && !part_compact_over(c->round)) {
+		work(c);
+	} else {
+		end(c, err);
+		again_in(c, PAUSE_US);
+	}
+}
+
+static void done(struct work *w)
+{
+	struct compactor *c = (struct compactor *)((char *)w - offsetof(struct compactor, work));
+
+	c->working = false;
+	go_on(c);
+}
+
+/* ---- which log ---- */
+
+static void look_at(struct compactor *c, uint32_t slot)
+{
+	struct role_env *env = c->st->env;
+	struct part_compaction *round;
+	struct image_topic topic;
+	struct part_conf conf;
+	struct part_key key;
+	struct part_view v;
+
+	if (part_slot_state(env->table, slot) != PART_ONLINE || !storage_conf(c->st, slot, &conf, &topic) ||
+	    topic.internal || !(topic.conf.cleanup & CLEANUP_COMPACT))
+		return;
+	part_slot_key(env->table, slot, &key);
+	if (part_view(env->table, slot, &key.topic_id, &v) != OK)
+		return;
+	struct seen *s = seen_of(c, slot);
+	struct part_compact_conf when = { topic.conf.min_dirty_ppm, topic.conf.min_compaction_lag_ms,
+					  topic.conf.max_compaction_lag_ms };
+
+	if (!uuid_eq(&s->topic, &key.topic_id)) {
+		*s = (struct seen){ .topic = key.topic_id };
+		part_compact_clear(env->table, slot);
+	}
+	if (s->bad || v.segment_base == 0 || env->clock->mono_us(env->clock) < s->full_until_us ||
+	    (s->rests == v.segment_base + 1 && s->dirty_ppm == topic.conf.min_dirty_ppm))
+		return;
+	s->rests = 0;
+	s->dirty_ppm = topic.conf.min_dirty_ppm;
+	int err = part_compact_begin(env->table, slot, &conf, &when, env->clock->wall_ms(env->clock), &round);
+
+	if (err == OK && round)
+		begin(c, &topic, round);
+	else if (err == OK && when.max_lag_ms == INT64_MAX)
+		s->rests = v.segment_base + 1;
+}
+
+static void next(struct loop_timer *timer)
+{
+	struct compactor *c = timer->user;
+	struct role_env *env = c->st->env;
+	uint64_t until = env->clock->mono_us(env->clock) + LOOK_US;
+
+	if (c->round) {			/* its partition was locked */
+		go_on(c);
+		return;
+	}
+	if (c->st->draining)
+		return;
+	while (!c->round && c->at < part_slots_end(env->table) && env->clock->mono_us(env->clock) < until) {
+		look_at(c, c->at);
+		c->at += c->round == NULL;
+	}
+	if (c->round)
+		return;
+	bool all = c->at >= part_slots_end(env->table);
+
+	c->at = all ? 0 : c->at;
+	again_in(c, all ? (uint64_t)conf_int(env->conf, "log.cleaner.backoff.ms") * 1000 + PAUSE_US : PAUSE_US);
+}
+
+void compact_start(struct storage *st)
+{
+	struct compactor *c = mem_alloc(sizeof *c);
+
+	c->filter = (struct part_filter){ meet, keep };
+	c->st = st;
+	c->timer = (struct loop_timer){ .fire = next, .user = c };
+	c->work = (struct work){ .run = run, .done = done };
+	st->compactor = c;
+	again_in(c, PAUSE_US);
+}
+
+void compact_drain(struct storage *st)
+{
+	if (st->compactor->round)
+		part_compact_stop(st->compactor->round);
+}
+
+bool compact_idle(const struct storage *st)
+{
+	return st->compactor->round == NULL;
+}

@@ -1,0 +1,127 @@
+/*
+ * retention.c - what the storage process takes off the disk: segments that are too old or too many,
+ * their files one after the other; and whether the disk is full.
+ */
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/storage/storage.h"
+
+#define WORK_US 5000			/* in one turn */
+#define PAUSE_US 1000
+#define CROWDED_US 20000		/* until some files have gone */
+#define TRIES 200			/* of a partition that others append to all the time */
+#define FULL_BYTES (1u << 20)		/* less free than this: appends are refused or soon will be */
+
+static void unlink_next(struct storage *st);
+
+static void unlinked(struct disk_op *op, int err)
+{
+	struct storage *st = op->buf;
+
+	st->unlink_failed |= err != OK;	/* it is looked for again at the next run */
+	mem_free(st->unlinking);
+	st->unlinking = NULL;
+	unlink_next(st);
+}
+
+static void unlink_next(struct storage *st)
+{
+	if (st->unlinking || st->n_garbage == 0)
+		return;
+	st->unlinking = st->garbage[--st->n_garbage];
+	st->unlink_op = (struct disk_op){ .what = DISK_UNLINK, .path = st->unlinking, .buf = st, .done = unlinked };
+	st->env->disk->calls->submit(st->env->disk, &st->unlink_op);
+}
+
+static void on_garbage(void *ctx, const char *path)
+{
+	struct storage *st = ctx;
+	bool known = st->unlinking && strcmp(st->unlinking, path) == 0;
+
+	for (int i = 0; i < st->n_garbage && !known; i++)
+		known = strcmp(st->garbage[i], path) == 0;
+	if (!known && st->n_garbage < GARBAGE_MAX)
+		st->garbage[st->n_garbage++] = mem_strdup(path, strlen(path));
+	else if (!known)
+		st->crowded = true;
+}
+
+bool retention_slot(struct storage *st, uint32_t slot, bool by_age)
+{
+	struct part_table *t = st->env->table;
+	int64_t now = st->env->clock->wall_ms(st->env->clock);
+	struct image_topic topic;
+	struct part_conf conf;
+	uint64_t bytes, wake = 0;
+
+	if (part_slot_state(t, slot) != PART_ONLINE || !storage_conf(st, slot, &conf, &topic))
+		return true;
+	struct part_retention keep = {
+		/* WHY: records may be old when they come. Who reads them at once has until the next run for all. */
+		.retention_ms = by_age ? topic.conf.retention_ms : -1,
+		.retention_bytes = by_age || topic.conf.retention_bytes > 0 ? topic.conf.retention_bytes : -1,
+		.del = (topic.conf.cleanup & CLEANUP_DELETE) != 0,
+	};
+	int err = part_roll_if_due(t, slot, &conf, now, &wake);
+
+	bell_mark_mask(st->env->bells, wake, slot);
+	wake = 0;
+	err = part_retain(t, slot, &conf, &keep, now, on_garbage, st, &bytes, &wake);
+	bell_mark_mask(st->env->bells, wake, slot);
+	if (err != OK && err != E_AGAIN && err != E_NOENT)
+		storage_say(st, slot, "retention failed", err, NULL);
+	unlink_next(st);
+	if (err == OK)
+		storage_kept(st, slot, bytes);
+	st->retained = err == OK ? bytes / conf.segment_bytes : 0;
+	return err != E_AGAIN;
+}
+
+void retention_all(struct storage *st)
+{
+	if (st->retaining)
+		return;
+	st->retaining = true;
+	st->retain_at = 0;
+	st->env->loop->calls->timer_set(st->env->loop, &st->retain, 0);
+}
+
+/* Some files of each segment are opened: syncs, for which producers wait, have their turn between. */
+void retention_next(struct loop_timer *timer)
+{
+	struct storage *st = timer->user;
+	struct clock *clock = st->env->clock;
+	uint64_t until = clock->mono_us(clock) + WORK_US;
+	uint32_t end = part_slots_end(st->env->table);
+
+	while (st->retain_at < end && clock->mono_us(clock) < until && !(st->crowded && st->n_garbage > 0)) {
+		st->crowded = false;
+		if (!retention_slot(st, st->retain_at, true) && ++st->retain_tries < TRIES)
+			break;
+		st->retain_tries = 0;
+		/* WHY the same again: small segments may go faster than so many files a run. */
+		st->retain_at += !st->crowded || st->unlink_failed;
+		st->unlink_failed = false;
+	}
+	st->retaining = st->retain_at < end;
+	if (st->retaining)
+		st->env->loop->calls->timer_set(st->env->loop, timer, st->crowded ? CROWDED_US : PAUSE_US);
+}
+
+void retention_watch(struct storage *st)
+{
+	struct role_env *env = st->env;
+	struct disk_space space;
+
+	if (env->disk->calls->space(env->disk, env->log_dir, &space) != OK)
+		return;
+	bool full = space.free_bytes < FULL_BYTES;
+
+	if (full && !st->full)
+		env->log(env, 3, "the disk of the log directory is full: appends are refused, reads go on",
+			 env->log_dir, "Delete topics, shorten retention.ms or retention.bytes, or add space.");
+	else if (!full && st->full)
+		env->log(env, 1, "the disk of the log directory has space again", env->log_dir, NULL);
+	st->full = full;
+}
