@@ -539,9 +539,12 @@ static void on_wake(void *ctx)
 	struct runner *r = ctx;
 	bool all = false;
 
-	if (r->started)
+	/* A mark that arrives after the role's own loop has ended stays set, and the next turn delivers it. */
+	if (r->started) {
 		r->calls->wake(&r->env);
-	/* What the role did not take it does not look at; left there, it would keep the loop awake. */
+		return;
+	}
+	/* A role checks all of its state when it starts. Until then, marks would only keep the loop from sleeping. */
 	while (bell_take(r->env.bells, &all) != UINT32_MAX)
 		;
 }
