@@ -147,3 +147,49 @@ void shm_unmap(const void *mem, size_t bytes)
 {
 	munmap((void *)(uintptr_t)mem, bytes);
 }
+
+/* ---- the port ---- */
+
+static int port_map(struct shm *s, const char *path, size_t bytes, bool create, void **ret_mem, int *ret_handle)
+{
+	(void)s;
+	return shm_map(path, bytes, create, ret_mem, ret_handle);
+}
+
+static int port_grow(struct shm *s, int handle, uint64_t off, uint64_t len)
+{
+	(void)s;
+	return shm_grow(handle, off, len);
+}
+
+static int port_map_ro(struct shm *s, const char *path, const void **ret_mem, size_t *ret_bytes)
+{
+	(void)s;
+	return shm_map_ro(path, ret_mem, ret_bytes);
+}
+
+static void port_unmap(struct shm *s, const void *mem, size_t bytes)
+{
+	(void)s;
+	shm_unmap(mem, bytes);
+}
+
+static int port_write(struct shm *s, const char *path, const void *p, size_t bytes)
+{
+	(void)s;
+	return shm_write(path, p, bytes);
+}
+
+static int port_clear(struct shm *s, const char *path)
+{
+	(void)s;
+	return shm_clear(path);
+}
+
+struct shm *shm_os(void)
+{
+	static const struct shm_calls calls = { port_map, port_grow, port_map_ro, port_unmap, port_write, port_clear };
+	static struct shm port = { &calls };
+
+	return &port;
+}

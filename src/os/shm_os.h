@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "io/shm.h"
 
 /* True: path is a folder on a tmpfs. */
 bool shm_is_tmpfs(const char *path);
@@ -32,5 +33,7 @@ int shm_write(const char *path, const void *p, size_t bytes);
 /* E_NOENT: there is none, or it is empty, as shm_memory() makes it. */
 int shm_map_ro(const char *path, const void **ret_mem, size_t *ret_bytes);
 void shm_unmap(const void *mem, size_t bytes);
+/* The calls above as a port; a handle is a descriptor. */
+struct shm *shm_os(void);
 
 #endif
