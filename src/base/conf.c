@@ -1,4 +1,4 @@
-/* conf.c - the settings table, checks of values, a broker's static settings. */
+/* conf.c - checks of values, a broker's static settings. */
 #include "base/conf.h"
 
 #include <string.h>
@@ -7,98 +7,20 @@
 #include "base/mem.h"
 #include "base/text.h"
 
-const struct conf_def conf_defs[] = {
-#define BROKER(name_, type_, def_, valid_, mode_, doc_) \
-	{ name_, def_, valid_, "", doc_, CONF_##type_, CONF_##mode_ },
-#define TOPIC(name_, type_, def_, valid_, synonyms_, doc_)
-#define FOREIGN(name_)
-#define FOREIGN_TOPIC(name_)
-#include "proto/settings.def"
-#undef BROKER
-#undef TOPIC
-};
-const uint32_t conf_defs_n = sizeof conf_defs / sizeof *conf_defs;
-
-const struct conf_def conf_topic_defs[] = {
-#define BROKER(name_, type_, def_, valid_, mode_, doc_)
-#define TOPIC(name_, type_, def_, valid_, synonyms_, doc_) \
-	{ name_, def_, valid_, synonyms_, doc_, CONF_##type_, CONF_CLUSTER_WIDE },
-#include "proto/settings.def"
-#undef BROKER
-#undef TOPIC
-#undef FOREIGN
-};
-const uint32_t conf_topic_defs_n = sizeof conf_topic_defs / sizeof *conf_topic_defs;
-
-#define BROKER(name_, type_, def_, valid_, mode_, doc_)
-#define TOPIC(name_, type_, def_, valid_, synonyms_, doc_)
-static const char *const foreign[] = {
-#define FOREIGN(name_) name_,
-#include "proto/settings.def"
-#undef FOREIGN
-#undef FOREIGN_TOPIC
-};
-static const char *const foreign_topic[] = {
-#define FOREIGN(name_)
-#define FOREIGN_TOPIC(name_) name_,
-#include "proto/settings.def"
-};
-
 struct old_value {
 	struct old_value *next;
 	char *text;
 };
 
 struct conf {
-	char *value[sizeof conf_defs / sizeof *conf_defs];	/* NULL: the default */
 	struct old_value *old;		/* replaced by a reload; somebody may still look at them */
+	char plugin[CONF_ERR_BYTES];	/* the message about the last Java class that was named; empty: none */
+	char *value[];			/* one for each of conf_defs; NULL: the default */
 };
-
-static const struct conf_def *find(const struct conf_def *v, uint32_t n, struct str name)
-{
-	for (uint32_t i = 0; i < n; i++)
-		if (str_is(name, v[i].name))
-			return &v[i];
-	return NULL;
-}
-
-const struct conf_def *conf_def(struct str name)
-{
-	return find(conf_defs, conf_defs_n, name);
-}
-
-const struct conf_def *conf_topic_def(struct str name)
-{
-	return find(conf_topic_defs, conf_topic_defs_n, name);
-}
-
-static bool begins(struct str s, const char *with)
-{
-	size_t n = strlen(with);
-
-	return s.len > 0 && (size_t)s.len >= n && memcmp(s.p, with, n) == 0;
-}
-
-bool conf_is_foreign(struct str name)
-{
-	for (size_t i = 0; i < sizeof foreign / sizeof *foreign; i++)
-		if (str_is(name, foreign[i]))
-			return true;
-	return begins(name, "listener.name.") || begins(name, "rlmm.config.") ||
-	       begins(name, "rsm.config.") || begins(name, "kafka.");
-}
-
-bool conf_topic_is_foreign(struct str name)
-{
-	for (size_t i = 0; i < sizeof foreign_topic / sizeof *foreign_topic; i++)
-		if (str_is(name, foreign_topic[i]))
-			return true;
-	return false;
-}
 
 static bool blank(char ch)
 {
-	return ch == ' ' || ch == '\t' || ch == '\r' || ch == '\f';
+	return (unsigned char)ch <= ' ';	/* as Java's String.trim() */
 }
 
 struct str conf_trim(struct str s)
@@ -144,8 +66,10 @@ bool conf_parse_double(struct str s, double *ret)
 	s = conf_trim(s);
 	bool minus = s.len > 0 && s.p[0] == '-';
 
-	if (minus)
+	if (minus || (s.len > 0 && s.p[0] == '+'))
 		i++;
+	if (s.len > 0 && memchr("dDfF", s.p[s.len - 1], 4))	/* Java's type suffix */
+		s.len--;
 	for (; i < s.len && ((s.p[i] >= '0' && s.p[i] <= '9') || s.p[i] == '.'); i++) {
 		if (s.p[i] == '.') {
 			if (scale < 0 || (i + 1 < s.len && memchr(s.p + i + 1, '.', (size_t)(s.len - i - 1))))
@@ -347,7 +271,7 @@ int conf_check_value(const struct conf_def *d, struct str value, char *err)
 
 struct conf *conf_open(void)
 {
-	return mem_alloc(sizeof(struct conf));
+	return mem_alloc(sizeof(struct conf) + conf_defs_n * sizeof(char *));
 }
 
 void conf_free(struct conf *c)
@@ -364,30 +288,20 @@ void conf_free(struct conf *c)
 	mem_free(c);
 }
 
-#define NAME_MAX_BYTES 64
-
-static int unknown(struct str name, char *err)
+/* Kafka compares listener names and protocols in upper case. Host names, which follow "://", stay as written. */
+static void normalize_listener_names(const struct conf_def *d, char *value)
 {
-	struct text t = text_open(err, CONF_ERR_BYTES);
-	const char *nearest = NULL;
-	int best = str_far(name);
+	static const char *const settings[] = { "listeners", "advertised.listeners", "listener.security.protocol.map",
+						"inter.broker.listener.name", "controller.listener.names" };
+	bool applies = false, in_name = true;
 
-	for (uint32_t i = 0; i < conf_defs_n; i++) {
-		int n = str_distance(name, str_of(conf_defs[i].name));
-
-		if (n < best) {
-			best = n;
-			nearest = conf_defs[i].name;
-		}
+	for (size_t i = 0; i < sizeof settings / sizeof *settings; i++)
+		applies |= strcmp(d->name, settings[i]) == 0;
+	for (char *p = value; applies && *p; p++) {
+		in_name = *p == ',' || (in_name && *p != '/');
+		if (in_name && *p >= 'a' && *p <= 'z')
+			*p = (char)(*p - 'a' + 'A');
 	}
-	text_add(&t, "unknown setting ");
-	text_str(&t, name);
-	if (nearest) {
-		text_add(&t, "; did you mean ");
-		text_add(&t, nearest);
-		text_add(&t, "?");
-	}
-	return E_NOENT;
 }
 
 int conf_set(struct conf *c, struct str name, struct str value, char *err)
@@ -396,94 +310,52 @@ int conf_set(struct conf *c, struct str name, struct str value, char *err)
 	value = conf_trim(value);
 
 	const struct conf_def *d = conf_def(name);
+	enum conf_class class = conf_classify(name, value, err);
 
-	if (!d) {
-		if (!conf_is_foreign(name))
-			return unknown(name, err);
-		struct text t = text_open(err, CONF_ERR_BYTES);
+	if (class == CONF_CLASS_PLUGIN)
+		memcpy(c->plugin, err, strlen(err) + 1);
+	if (class == CONF_CLASS_UNKNOWN || class == CONF_CLASS_REFUSED)
+		return class == CONF_CLASS_UNKNOWN ? E_NOENT : E_BAD;
+	if (d) {
+		char **slot = &c->value[d - conf_defs];
 
-		text_add(&t, "setting ");
-		text_str(&t, name);
-		text_add(&t, " has no effect in Moldau");
-		if (str_is(name, "controller.quorum.bootstrap.servers") || str_is(name, "controller.quorum.voters") ||
-		    str_is(name, "zookeeper.connect"))
-			text_add(&t, "; the nodes of moldau-quorum are named by quorum.bootstrap");
-		return CONF_IGNORED;
+		if (conf_check_value(d, value, err) != OK)
+			return E_BAD;
+		mem_free(*slot);
+		*slot = mem_strdup(value.p, (size_t)value.len);
+		normalize_listener_names(d, *slot);
 	}
-	int rc = conf_check_value(d, value, err);
+	return class == CONF_CLASS_WORKS ? OK : CONF_IGNORED;
+}
 
-	if (rc != OK)
-		return rc;
-	char **slot = &c->value[d - conf_defs];
+int conf_apply(struct conf *c, const char *file, const struct properties *settings, char *err,
+	       void (*on_warning)(void *ctx, const char *msg), void *ctx)
+{
+	for (uint32_t i = 0; i < settings->n; i++) {
+		const struct property *p = &settings->v[i];
+		char why[CONF_ERR_BYTES];
+		int rc = conf_set(c, str_of(p->name), str_of(p->value), why);
 
-	mem_free(*slot);
-	*slot = mem_strdup(value.p, (size_t)value.len);
+		if (rc == OK)
+			continue;
+		property_message(file, p->line, why, err, CONF_ERR_BYTES);
+		if (rc < 0)
+			return rc;
+		if (on_warning)
+			on_warning(ctx, err);
+	}
 	return OK;
-}
-
-static bool is_comment(struct str line)
-{
-	line = conf_trim(line);
-	return line.len > 0 && (line.p[0] == '#' || line.p[0] == '!');
-}
-
-static int parse_line(struct conf *c, const char *file, int64_t line, struct str s, char *err,
-		      void (*on_warning)(void *ctx, const char *msg), void *ctx)
-{
-	char why[CONF_ERR_BYTES], msg[CONF_ERR_BYTES];
-	int rc = E_BAD;
-
-	s = conf_trim(s);
-	if (s.len == 0 || is_comment(s))
-		return OK;
-	const char *eq = memchr(s.p, '=', (size_t)s.len);
-
-	if (eq) {
-		int32_t n = (int32_t)(eq - s.p);
-
-		rc = conf_set(c, (struct str){ s.p, n }, (struct str){ eq + 1, s.len - n - 1 }, why);
-	} else {
-		struct text t = text_open(why, sizeof why);
-
-		text_add(&t, "not of the form name=value");
-	}
-	struct text t = text_open(rc < 0 ? err : msg, CONF_ERR_BYTES);
-
-	text_add(&t, file);
-	text_add(&t, ":");
-	text_i64(&t, line);
-	text_add(&t, ": ");
-	text_add(&t, rc == OK ? "" : why);
-	if (rc == CONF_IGNORED && on_warning)
-		on_warning(ctx, msg);
-	return rc < 0 ? rc : OK;
 }
 
 int conf_parse(struct conf *c, const char *file, const char *text, size_t len, char *err,
 	       void (*on_warning)(void *ctx, const char *msg), void *ctx)
 {
-	char *joined = mem_alloc(len + 1);
-	size_t n = 0;
-	int64_t line = 0, first = 1;
-	int rc = OK;
+	struct properties settings = { 0 };
+	int rc = properties_parse(&settings, file, text, len, err, CONF_ERR_BYTES);
 
-	for (size_t i = 0; i <= len && rc == OK; i++) {
-		if (i < len && text[i] != '\n') {
-			joined[n++] = text[i];
-			continue;
-		}
-		line++;
-		while (n > 0 && joined[n - 1] == '\r')
-			n--;
-		if (n > 0 && joined[n - 1] == '\\' && i < len && !is_comment((struct str){ joined, (int32_t)n })) {
-			n--;			/* goes on in the next line */
-			continue;
-		}
-		rc = parse_line(c, file, first, (struct str){ joined, (int32_t)n }, err, on_warning, ctx);
-		n = 0;
-		first = line + 1;
-	}
-	mem_free(joined);
+	if (rc == OK)
+		rc = conf_apply(c, file, &settings, err, on_warning, ctx);
+	properties_release(&settings);
 	return rc;
 }
 
@@ -520,14 +392,9 @@ uint32_t conf_reload(struct conf *c, const struct conf *from,
 
 void conf_dump(const struct conf *c, struct buf *b)
 {
-	for (uint32_t i = 0; i < conf_defs_n; i++) {
-		if (!c->value[i])
-			continue;
-		buf_put(b, conf_defs[i].name, strlen(conf_defs[i].name));
-		buf_put(b, "=", 1);
-		buf_put(b, c->value[i], strlen(c->value[i]));
-		buf_put(b, "\n", 1);
-	}
+	for (uint32_t i = 0; i < conf_defs_n; i++)
+		if (c->value[i])
+			property_write(b, conf_defs[i].name, c->value[i]);
 }
 
 static uint32_t idx_of(const char *name)
@@ -613,8 +480,11 @@ static bool protocol_of(struct str map, struct str name, struct str *ret)
 	struct str one;
 
 	for (int32_t at = 0; conf_list_next(map, &at, &one);) {
-		if (one.len > name.len && one.p[name.len] == ':' && memcmp(one.p, name.p, (size_t)name.len) == 0) {
-			*ret = conf_trim((struct str){ one.p + name.len + 1, one.len - name.len - 1 });
+		const char *colon = memchr(one.p, ':', (size_t)one.len);
+		int32_t n = colon ? (int32_t)(colon - one.p) : 0;
+
+		if (colon && str_eq(conf_trim((struct str){ one.p, n }), name)) {
+			*ret = conf_trim((struct str){ colon + 1, one.len - n - 1 });
 			return true;
 		}
 	}
@@ -702,6 +572,17 @@ static int check_protection(const struct conf *c, const struct conf_listener *v,
 	return OK;
 }
 
+/* Without its plugin, a broker that restricts access would restrict it differently than the file says. */
+static int check_plugins(const struct conf *c, const struct conf_listener *v, int n, char *err)
+{
+	const char *authorizer = conf_str(c, "authorizer.class.name");
+	bool secured = authorizer && *authorizer;
+
+	for (int i = 0; i < n; i++)
+		secured |= !str_is(v[i].protocol, "PLAINTEXT");
+	return secured && c->plugin[0] ? refuse(err, c->plugin, STR_NULL) : OK;
+}
+
 const char *conf_log_dir(const struct conf *c)
 {
 	return conf_str(c, conf_is_set(c, "log.dir") && !conf_is_set(c, "log.dirs") ? "log.dir" : "log.dirs");
@@ -725,7 +606,8 @@ int conf_check(const struct conf *c, char *err)
 	struct conf_listener v[CONF_LISTENERS_MAX];
 	int n = conf_listeners(c, v, err);
 
-	if (n < 0 || check_protection(c, v, n, err) != OK || check_log_dir(c, err) != OK)
+	if (n < 0 || check_plugins(c, v, n, err) != OK || check_protection(c, v, n, err) != OK ||
+	    check_log_dir(c, err) != OK)
 		return E_BAD;
 	int64_t node = conf_int(c, "node.id"), broker = conf_int(c, "broker.id");
 

@@ -2,9 +2,9 @@
  * conf.h - settings: one table of all of them (proto/settings.def), values of a broker's file and
  * command line, checks of values.
  *
- * Names, types, defaults and ranges are Kafka's. A name that Kafka knows and that has no meaning
- * here is accepted and reported (CONF_IGNORED); any other unknown name is an error that names the
- * nearest known one. Is not: the dynamic settings of the cluster (meta/settings.h lays them over).
+ * Names, types, defaults and ranges are Kafka's. Every name that Kafka knows has a class (enum conf_class); any
+ * other name is an error that names the nearest known one.
+ * Is not: the dynamic settings of the cluster (meta/settings.h lays them over).
  */
 #ifndef BASE_CONF_H
 #define BASE_CONF_H
@@ -15,6 +15,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/properties.h"
 #include "base/str.h"
 
 enum conf_type {			/* numbers of DescribeConfigs */
@@ -36,6 +37,7 @@ struct conf_def {
 	const char *doc;
 	enum conf_type type;
 	enum conf_mode mode;
+	bool no_effect;			/* checked, stored and described only; doc says why */
 };
 
 extern const struct conf_def conf_defs[];		/* of a broker */
@@ -46,12 +48,21 @@ extern const uint32_t conf_topic_defs_n;
 /* NULL: no such setting. */
 const struct conf_def *conf_def(struct str name);
 const struct conf_def *conf_topic_def(struct str name);
-/* Kafka knows the name and it has no meaning here. */
-bool conf_is_foreign(struct str name);
 /* An old topic setting that is accepted and dropped (message.format.version ...). */
 bool conf_topic_is_foreign(struct str name);
 
 #define CONF_ERR_BYTES 512
+
+enum conf_class {
+	CONF_CLASS_WORKS,
+	CONF_CLASS_NO_EFFECT,
+	CONF_CLASS_PLUGIN,		/* the value names a Java class */
+	CONF_CLASS_REFUSED,
+	CONF_CLASS_UNKNOWN,
+};
+/* The class of a broker setting with this value. Unless it works, why[CONF_ERR_BYTES] gets a message for the user. */
+enum conf_class conf_classify(struct str name, struct str value, char *why);
+
 /* OK, or E_BAD with Kafka's words in err[CONF_ERR_BYTES]. */
 int conf_check_value(const struct conf_def *d, struct str value, char *err);
 /* Without the blanks around it: as a value is checked and has its effect. */
@@ -68,12 +79,17 @@ struct conf;				/* the static settings of one broker */
 
 struct conf *conf_open(void);		/* all defaults */
 void conf_free(struct conf *c);
-/* OK, CONF_IGNORED, E_NOENT (unknown, err names the nearest) or E_BAD (value). */
+/*
+ * OK, CONF_IGNORED, E_NOENT (unknown, err names the nearest) or E_BAD (value). A Java plugin class is CONF_IGNORED
+ * here, and conf_check() refuses it if the broker has TLS, SASL or ACLs.
+ */
 int conf_set(struct conf *c, struct str name, struct str value, char *err);
 /*
- * A properties file: name=value a line, # and ! comments, blank lines, \ at a line's end. Stops at
- * the first error (err begins with "FILE:LINE: "); what is ignored is told to on_warning.
+ * The settings of a file, parsed or as text. Stops at the first error (err begins with "FILE:LINE: "); what is
+ * ignored is told to on_warning.
  */
+int conf_apply(struct conf *c, const char *file, const struct properties *settings, char *err,
+	       void (*on_warning)(void *ctx, const char *msg), void *ctx);
 int conf_parse(struct conf *c, const char *file, const char *text, size_t len, char *err,
 	       void (*on_warning)(void *ctx, const char *msg), void *ctx);
 /* Rules between settings; OK or E_BAD with err. Call after the last conf_set(). */

@@ -1,6 +1,6 @@
 noinst_LIBRARIES += src/base/libbase.a src/base/libmem.a src/base/libmutant.a
 src_base_libbase_a_SOURCES = %D%/arena.c %D%/assert.c %D%/assert.h %D%/err.c %D%/err.h %D%/mutant.h %D%/rng.h \
-	%D%/str.c %D%/str.h %D%/sip.c %D%/sip.h %D%/buf.c %D%/buf.h %D%/be.h \
+	%D%/str.c %D%/str.h %D%/sip.c %D%/sip.h %D%/buf.c %D%/buf.h %D%/be.h %D%/properties.c %D%/properties.h \
 	%D%/crc32c.c %D%/crc32c.h %D%/crc32.c %D%/crc32.h %D%/crc_table.h %D%/adler32.c %D%/adler32.h
 # The one folder's part with state of its own: malloc and the live count.
 src_base_libmem_a_SOURCES = %D%/mem.c %D%/mem.h
@@ -11,7 +11,7 @@ src_base_libmutant_a_SOURCES = %D%/mutant.c
 src_base_libmutant_a_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 # Settings: pure too; proto/settings.def is its table.
 noinst_LIBRARIES += src/base/libconf.a
-src_base_libconf_a_SOURCES = %D%/conf.c %D%/conf.h %D%/text.h
+src_base_libconf_a_SOURCES = %D%/conf.c %D%/conf.h %D%/conf_table.c %D%/text.h
 EXTRA_DIST += proto/settings.def
 PURE_LIBS += src/base/libconf.a
 CONF_LIBS = src/base/libconf.a

@@ -257,8 +257,10 @@ static int16_t check_broker(struct control *x, struct str name, struct str value
 	char err[CONF_ERR_BYTES];
 	const struct conf_def *d = conf_def(name);
 
-	if (!d && conf_is_foreign(name))
-		return KAFKA_NONE;
+	if (!d && conf_classify(name, value, err) == CONF_CLASS_PLUGIN) {
+		*msg = control_text(x, "", str_of(err), "");
+		return KAFKA_INVALID_REQUEST;
+	}
 	if (!d)
 		return KAFKA_NONE;	/* Kafka stores names it does not know, for plug-ins */
 	if (d->mode != CONF_CLUSTER_WIDE) {

@@ -40,7 +40,7 @@ static const struct row rows[] = {
 	{ "log.roll.ms", "0", E_BAD, NULL },
 	{ "max.connections", "0", E_BAD, NULL },
 	{ "max.connections.per.ip", "0", E_BAD, NULL },
-	{ "log.preallocate", "TRUE", OK, NULL },
+	{ "delete.topic.enable", "TRUE", OK, NULL },
 	{ "log.preallocate", "yes", E_BAD,
 	  "Invalid value yes for configuration log.preallocate: Expected value to be either true or false" },
 	{ "log.cleanup.policy", "compact, delete", OK, NULL },
@@ -56,10 +56,11 @@ static const struct row rows[] = {
 	{ "durability", "none", E_BAD, NULL },
 	{ "log.segment.byts", "1", E_NOENT, "unknown setting log.segment.byts; did you mean log.segment.bytes?" },
 	{ "what.is.this.then", "1", E_NOENT, "unknown setting what.is.this.then" },
-	{ "num.io.threads", "8", CONF_IGNORED, "setting num.io.threads has no effect in Moldau" },
+	{ "num.io.threads", "8", CONF_IGNORED,
+	  "setting num.io.threads has no effect in Moldau. The broker runs processes, not thread pools; see workers." },
 	{ "zookeeper.connect", "a:2181", CONF_IGNORED,
-	  "setting zookeeper.connect has no effect in Moldau; "
-	  "the nodes of moldau-quorum are named by quorum.bootstrap" },
+	  "setting zookeeper.connect has no effect in Moldau. "
+	  "The nodes of moldau-quorum are named by quorum.bootstrap." },
 	{ "listener.name.ssl.ssl.keystore.type", "PEM", CONF_IGNORED, NULL },
 };
 
@@ -107,7 +108,7 @@ Test(conf, files)
 	cr_assert(str_is(v[1].adv_host, "b1") && v[1].adv_port == 29092);
 	cr_assert_eq(conf_parse(c, "f", "a=1\n", 4, err, NULL, NULL), E_NOENT);
 	cr_assert_eq(conf_parse(c, "f", "\n\nworkers\n", 10, err, NULL, NULL), E_BAD);
-	cr_assert_str_eq(err, "f:3: not of the form name=value");
+	cr_assert_str_eq(err, "f:3: Invalid value  for configuration workers: Not a number of type INT");
 	cr_assert_eq(conf_set(c, STR("listeners"), STR("PLAINTEXT://x"), err), OK);
 	cr_assert_eq(conf_check(c, err), E_BAD);
 	cr_assert_eq(conf_set(c, STR("listeners"), STR("OTHER://:1"), err), OK);

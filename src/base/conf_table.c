@@ -1,0 +1,196 @@
+/* conf_table.c - the rows of proto/settings.def as arrays, and the class of a setting's name. See conf.h. */
+#include "base/conf.h"
+
+#include <string.h>
+
+#include "base/text.h"
+
+/*
+ * Each array below includes the whole file and takes one kind of row. Every row expands to the selector of its kind,
+ * which is either TAKE or SKIP.
+ */
+#define TAKE(...) __VA_ARGS__,
+#define SKIP(...)
+
+#define BROKER(name, type, def, valid, mode, doc) \
+	BROKER_ROW({ name, def, valid, "", doc, CONF_##type, CONF_##mode, false })
+#define BROKER_NO_EFFECT(name, type, def, valid, mode, doc) \
+	BROKER_ROW({ name, def, valid, "", doc, CONF_##type, CONF_##mode, true })
+#define TOPIC(name, type, def, valid, synonyms, doc) \
+	TOPIC_ROW({ name, def, valid, synonyms, doc, CONF_##type, CONF_CLUSTER_WIDE, false })
+#define TOPIC_NO_EFFECT(name, type, def, valid, synonyms, doc) \
+	TOPIC_ROW({ name, def, valid, synonyms, doc, CONF_##type, CONF_CLUSTER_WIDE, true })
+#define REASON(id, text) REASON_ROW({ #id, text })
+#define PROVIDER(name, doc) NAME_ROW({ name, "", "", CONF_CLASS_WORKS, false })
+#define IGNORED(name, reason) NAME_ROW({ name, #reason, "", CONF_CLASS_NO_EFFECT, false })
+#define IGNORED_TOPIC(name, reason) NAME_ROW({ name, #reason, "", CONF_CLASS_NO_EFFECT, true })
+#define PLUGIN(name, builtin) NAME_ROW({ name, "", builtin, CONF_CLASS_PLUGIN, false })
+#define REFUSED(name, resource, reason) NAME_ROW({ name, #reason, resource, CONF_CLASS_REFUSED, false })
+
+#define BROKER_ROW TAKE
+#define TOPIC_ROW SKIP
+#define REASON_ROW SKIP
+#define NAME_ROW SKIP
+const struct conf_def conf_defs[] = {
+#include "proto/settings.def"
+};
+const uint32_t conf_defs_n = sizeof conf_defs / sizeof *conf_defs;
+
+#undef BROKER_ROW
+#undef TOPIC_ROW
+#define BROKER_ROW SKIP
+#define TOPIC_ROW TAKE
+const struct conf_def conf_topic_defs[] = {
+#include "proto/settings.def"
+};
+const uint32_t conf_topic_defs_n = sizeof conf_topic_defs / sizeof *conf_topic_defs;
+
+#undef TOPIC_ROW
+#undef REASON_ROW
+#define TOPIC_ROW SKIP
+#define REASON_ROW TAKE
+static const struct reason {
+	const char *id, *text;
+} reasons[] = {
+#include "proto/settings.def"
+};
+
+#undef REASON_ROW
+#undef NAME_ROW
+#define REASON_ROW SKIP
+#define NAME_ROW TAKE
+/* Settings whose values are not stored. */
+static const struct name_row {
+	const char *name, *reason;
+	const char *detail;		/* of a plugin: Kafka's own class; of a refused setting: its resource */
+	enum conf_class class;
+	bool topic;
+} names[] = {
+#include "proto/settings.def"
+};
+
+static const struct conf_def *find_def(const struct conf_def *v, uint32_t n, struct str name)
+{
+	for (uint32_t i = 0; i < n; i++)
+		if (str_is(name, v[i].name))
+			return &v[i];
+	return NULL;
+}
+
+const struct conf_def *conf_def(struct str name)
+{
+	return find_def(conf_defs, conf_defs_n, name);
+}
+
+const struct conf_def *conf_topic_def(struct str name)
+{
+	return find_def(conf_topic_defs, conf_topic_defs_n, name);
+}
+
+/* The row with exactly this name, or else one whose prefix matches. */
+static const struct name_row *find_name(struct str name, bool topic)
+{
+	const struct name_row *by_prefix = NULL;
+
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+		const struct name_row *row = &names[i];
+		int32_t last = (int32_t)strlen(row->name) - 1;
+
+		if (row->topic != topic)
+			continue;
+		if (str_is(name, row->name))
+			return row;
+		if (row->name[last] == '*' && name.len >= last && memcmp(name.p, row->name, (size_t)last) == 0)
+			by_prefix = row;
+	}
+	return by_prefix;
+}
+
+bool conf_topic_is_foreign(struct str name)
+{
+	return find_name(name, true) != NULL;
+}
+
+/* Generating the manual page fails on a reason that has no row. */
+static const char *reason_text(const char *id)
+{
+	for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
+		if (strcmp(reasons[i].id, id) == 0)
+			return reasons[i].text;
+	return "";
+}
+
+static void describe_unknown(struct text *t, struct str name)
+{
+	const struct conf_def *of_topic = conf_topic_def(name);
+	struct str nearest = STR_NULL;
+	int best = str_far(name);
+
+	for (uint32_t i = 0; i < conf_defs_n; i++) {
+		int distance = str_distance(name, str_of(conf_defs[i].name));
+
+		if (distance < best) {
+			best = distance;
+			nearest = str_of(conf_defs[i].name);
+		}
+	}
+	if (of_topic && of_topic->synonyms[0]) {
+		int32_t at = 0;
+
+		conf_list_next(str_of(of_topic->synonyms), &at, &nearest);
+	}
+	text_add(t, "unknown setting ");
+	text_str(t, name);
+	if (nearest.len > 0) {
+		text_add(t, "; did you mean ");
+		text_str(t, nearest);
+		text_add(t, "?");
+	}
+}
+
+/* The first class in a list that is not Kafka's own. */
+static bool find_plugin(struct str list, const char *builtin, struct str *ret)
+{
+	for (int32_t at = 0; conf_list_next(list, &at, ret);)
+		if (!str_is(*ret, builtin))
+			return true;
+	return false;
+}
+
+enum conf_class conf_classify(struct str name, struct str value, char *why)
+{
+	struct text t = text_open(why, CONF_ERR_BYTES);
+	const struct conf_def *d = conf_def(name);
+	const struct name_row *row = d ? NULL : find_name(name, false);
+	struct str plugin;
+
+	if (!d && !row) {
+		describe_unknown(&t, name);
+		return CONF_CLASS_UNKNOWN;
+	}
+	if (d ? !d->no_effect : row->class == CONF_CLASS_WORKS)
+		return CONF_CLASS_WORKS;
+	text_add(&t, "setting ");
+	text_str(&t, name);
+	if (row && row->class == CONF_CLASS_REFUSED) {
+		text_add(&t, " is refused: it belongs to a ");
+		text_add(&t, row->detail);
+		text_add(&t, ", not to a broker. ");
+		text_add(&t, reason_text(row->reason));
+		return CONF_CLASS_REFUSED;
+	}
+	if (row && row->class == CONF_CLASS_PLUGIN && find_plugin(value, row->detail, &plugin)) {
+		text_add(&t, " is refused: Moldau cannot load the Java class ");
+		text_str(&t, plugin);
+		text_add(&t, ". Remove the setting.");
+		return CONF_CLASS_PLUGIN;
+	}
+	text_add(&t, " has no effect in Moldau. ");
+	if (d)
+		text_add(&t, d->doc);
+	else if (row->class == CONF_CLASS_PLUGIN)
+		text_add(&t, "Java classes are not loaded.");
+	else
+		text_add(&t, reason_text(row->reason));
+	return CONF_CLASS_NO_EFFECT;
+}

@@ -1,0 +1,349 @@
+/* properties.c - see properties.h. */
+#include "base/properties.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/text.h"
+
+#define REPLACEMENT_CHARACTER 0xfffd
+
+/* ---- encodings ---- */
+
+static void put_code_point(struct buf *b, uint32_t c)
+{
+	static const uint8_t lead[] = { 0, 0xc0, 0xe0, 0xf0 };
+
+	if (c >= 0xd800 && c <= 0xdfff)
+		c = REPLACEMENT_CHARACTER;
+	int more = (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
+
+	buf_u8(b, (uint8_t)(lead[more] | c >> (6 * more)));
+	while (more-- > 0)
+		buf_u8(b, (uint8_t)(0x80 | ((c >> (6 * more)) & 0x3f)));
+}
+
+/* The code point of two UTF-16 units; 0: they are not a surrogate pair. */
+static uint32_t join_surrogates(uint32_t high, uint32_t low)
+{
+	bool pair = (high & 0xfc00) == 0xd800 && (low & 0xfc00) == 0xdc00;
+
+	return pair ? 0x10000 + ((high & 0x3ff) << 10) + (low & 0x3ff) : 0;
+}
+
+/* Copies one character as UTF-8 and returns the bytes that it took. */
+static size_t copy_character(struct buf *out, const uint8_t *p, size_t len)
+{
+	static const uint32_t least[] = { 0, 0, 0x80, 0x800, 0x10000 };
+	size_t n = 1 + (size_t)(p[0] >= 0xc0) + (size_t)(p[0] >= 0xe0) + (size_t)(p[0] >= 0xf0), got = 1;
+	uint32_t c = p[0] & (0x7fu >> n);
+
+	for (; got < n && got < len && (p[got] & 0xc0) == 0x80; got++)
+		c = c << 6 | (p[got] & 0x3fu);
+	bool utf8 = n > 1 && got == n && p[0] < 0xf8 && c >= least[n] && c <= 0x10ffff && (c < 0xd800 || c > 0xdfff);
+
+	put_code_point(out, utf8 ? c : p[0]);
+	return utf8 ? n : 1;
+}
+
+static uint32_t utf16_unit(const uint8_t *p, bool big_endian)
+{
+	return big_endian ? (uint32_t)p[0] << 8 | p[1] : (uint32_t)p[1] << 8 | p[0];
+}
+
+/* Ends the buffer with a 0 and gives its memory to the caller. */
+static char *finish_string(struct buf *b, size_t *ret_len)
+{
+	buf_u8(b, 0);
+	char *s = (char *)buf_steal(b, ret_len);
+
+	--*ret_len;
+	return s;
+}
+
+char *text_file_decode(const char *text, size_t len, size_t *ret_len)
+{
+	const uint8_t *p = (const uint8_t *)text;
+	bool big_endian = len >= 2 && memcmp(p, "\xfe\xff", 2) == 0;
+	struct buf out;
+
+	if (!big_endian && (len < 2 || memcmp(p, "\xff\xfe", 2) != 0)) {
+		size_t mark = len >= 3 && memcmp(p, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+
+		*ret_len = len - mark;
+		return mem_strdup(text + mark, len - mark);
+	}
+	buf_init(&out, 2 * len);
+	for (size_t i = 2; i + 2 <= len; i += 2) {
+		uint32_t unit = utf16_unit(p + i, big_endian);
+		uint32_t pair = i + 4 <= len ? join_surrogates(unit, utf16_unit(p + i + 2, big_endian)) : 0;
+
+		put_code_point(&out, pair ? pair : unit);
+		i += pair ? 2 : 0;
+	}
+	return finish_string(&out, ret_len);
+}
+
+/* ---- escapes ---- */
+
+/* Reads "\uXXXX" at the start of p. */
+static bool read_unicode_escape(const uint8_t *p, size_t len, uint32_t *ret)
+{
+	uint32_t unit = 0;
+
+	if (len < 6 || p[0] != '\\' || p[1] != 'u')
+		return false;
+	for (size_t i = 2; i < 6; i++) {
+		uint32_t digit = p[i] - (uint32_t)'0', letter = (p[i] | 0x20u) - 'a';
+
+		if (digit > 9 && letter > 5)
+			return false;
+		unit = unit << 4 | (digit <= 9 ? digit : letter + 10);
+	}
+	*ret = unit;
+	return true;
+}
+
+/* Returns a new string. *malformed is set if a \u escape is bad. */
+static char *unescape(const uint8_t *p, size_t len, size_t *ret_len, bool *malformed)
+{
+	static const char letters[] = "tnrf", controls[] = "\t\n\r\f";
+	struct buf out;
+	uint32_t unit, low;
+
+	buf_init(&out, 2 * len + 1);
+	for (size_t i = 0; i < len;) {
+		if (read_unicode_escape(p + i, len - i, &unit)) {
+			i += 6;
+			uint32_t pair = read_unicode_escape(p + i, len - i, &low) ? join_surrogates(unit, low) : 0;
+
+			put_code_point(&out, pair ? pair : unit);
+			i += pair ? 6 : 0;
+			continue;
+		}
+		if (p[i] == '\\' && i + 1 < len) {
+			const char *letter = memchr(letters, p[++i], sizeof letters - 1);
+
+			*malformed |= p[i] == 'u';
+			if (letter) {
+				buf_u8(&out, (uint8_t)controls[letter - letters]);
+				i++;
+				continue;
+			}
+		}
+		i += copy_character(&out, p + i, len - i);
+	}
+	return finish_string(&out, ret_len);
+}
+
+static void write_escaped(struct buf *b, const char *s, bool is_name)
+{
+	for (const char *p = s; *p; p++) {
+		bool line_end = *p == '\n' || *p == '\r';
+		bool special = (is_name || p == s) && strchr(" \t\f=:#!", *p);
+
+		if (line_end || special || *p == '\\')
+			buf_u8(b, '\\');
+		buf_u8(b, (uint8_t)(!line_end ? *p : *p == '\n' ? 'n' : 'r'));
+	}
+}
+
+void property_write(struct buf *b, const char *name, const char *value)
+{
+	write_escaped(b, name, true);
+	buf_u8(b, '=');
+	write_escaped(b, value, false);
+	buf_u8(b, '\n');
+}
+
+/* ---- lines ---- */
+
+struct reader {
+	const char *p, *end;
+	uint32_t line;		/* the number of the line at p */
+	struct buf logical;	/* one entry, without line breaks and the indentation of continuation lines */
+	struct buf literal;	/* the same with that indentation */
+	size_t first_len;	/* bytes of both that are on the entry's first line */
+	uint32_t first_line;
+};
+
+static bool is_blank(int c)
+{
+	return c == ' ' || c == '\t' || c == '\f';
+}
+
+/* Takes the next physical line, and returns it without its indentation and line break. */
+static struct str next_line(struct reader *r)
+{
+	while (r->p < r->end && is_blank(*r->p))
+		r->p++;
+	const char *start = r->p;
+
+	while (r->p < r->end && *r->p != '\n' && *r->p != '\r')
+		r->p++;
+	struct str line = { start, (int32_t)(r->p - start) };
+
+	if (r->p < r->end)
+		r->p += r->end - r->p >= 2 && memcmp(r->p, "\r\n", 2) == 0 ? 2 : 1;
+	r->line++;
+	return line;
+}
+
+/* Joins the lines of the next entry. False at the end of the text. */
+static bool next_entry(struct reader *r)
+{
+	buf_reset(&r->logical);
+	buf_reset(&r->literal);
+	while (r->p < r->end) {
+		const char *indented = r->p;
+		struct str line = next_line(r);
+		bool first = r->logical.len == 0;
+		int32_t backslashes = 0;
+
+		if (first && (line.len == 0 || line.p[0] == '#' || line.p[0] == '!'))
+			continue;
+		while (backslashes < line.len && line.p[line.len - 1 - backslashes] == '\\')
+			backslashes++;
+		size_t len = (size_t)(line.len - backslashes % 2);
+
+		if (first) {
+			r->first_line = r->line - 1;
+			r->first_len = len;
+			indented = line.p;
+		}
+		buf_put(&r->logical, line.p, len);
+		buf_put(&r->literal, indented, (size_t)(line.p - indented) + len);
+		if (backslashes % 2 == 0)
+			break;
+	}
+	return r->logical.len > 0;
+}
+
+/* Returns where the value starts. */
+static size_t split_entry(const struct buf *entry, size_t *ret_name_len)
+{
+	const uint8_t *p = entry->p;
+	size_t i = 0;
+	bool separated = false;
+
+	while (i < entry->len && p[i] != '=' && p[i] != ':' && !is_blank(p[i]))
+		i += p[i] == '\\' && i + 1 < entry->len ? 2 : 1;
+	*ret_name_len = i;
+	for (; i < entry->len && (is_blank(p[i]) || (!separated && (p[i] == '=' || p[i] == ':'))); i++)
+		separated |= !is_blank(p[i]);
+	return i;
+}
+
+/* ---- the list ---- */
+
+static void release_entry(struct property *p)
+{
+	mem_free(p->name);
+	mem_free(p->value);
+	mem_free(p->literal);
+}
+
+/* The list takes over the entry's strings. */
+static void add_entry(struct properties *list, const struct property *p)
+{
+	struct property *earlier = properties_find(list, p->name);
+
+	if (earlier) {
+		release_entry(earlier);
+		list->n--;
+		memmove(earlier, earlier + 1, (size_t)(list->v + list->n - earlier) * sizeof *earlier);
+	}
+	list->v = mem_resize(list->v, (list->n + 1) * sizeof *list->v);
+	list->v[list->n++] = *p;
+}
+
+/* False: the entry holds a NUL character. */
+static bool parse_entry(const struct reader *r, struct properties *list)
+{
+	size_t name_end, name_len, value_len, unused;
+	size_t value_at = split_entry(&r->logical, &name_end), literal_at = split_entry(&r->literal, &unused);
+	struct property p = { .line = r->first_line };
+	bool bad_name = false;
+
+	p.name = unescape(r->logical.p, name_end, &name_len, &bad_name);
+	p.value = unescape(r->logical.p + value_at, r->logical.len - value_at, &value_len, &p.malformed);
+	p.literal = mem_strdup((const char *)r->literal.p + literal_at, r->literal.len - literal_at);
+	p.literal_first = r->first_len > literal_at ? r->first_len - literal_at : 0;
+	if (strlen(p.name) != name_len || strlen(p.value) != value_len) {
+		release_entry(&p);
+		return false;
+	}
+	if (p.malformed)
+		property_replace(&p, p.literal, strlen(p.literal));
+	add_entry(list, &p);
+	return true;
+}
+
+int properties_parse(struct properties *list, const char *file, const char *text, size_t len, char *err, size_t cap)
+{
+	char *decoded = text_file_decode(text, len, &len);
+	struct reader r = { .p = decoded, .end = decoded + len, .line = 1 };
+	int rc = OK;
+
+	buf_init(&r.logical, len + 1);
+	buf_init(&r.literal, len + 1);
+	for (uint32_t entries = 0; rc == OK && next_entry(&r); entries++) {
+		if (entries == PROPERTIES_MAX) {
+			property_message(file, r.first_line, "the file has more than 10000 settings", err, cap);
+			rc = E_LIMIT;
+		} else if (!parse_entry(&r, list)) {
+			property_message(file, r.first_line, "the line has a NUL character; save the file as UTF-8",
+					 err, cap);
+			rc = E_BAD;
+		}
+	}
+	buf_release(&r.logical);
+	buf_release(&r.literal);
+	mem_free(decoded);
+	return rc;
+}
+
+void properties_set(struct properties *list, const char *name, size_t name_len, const char *value)
+{
+	size_t len = strlen(value);
+
+	add_entry(list, &(struct property){ .name = mem_strdup(name, name_len), .value = mem_strdup(value, len),
+					    .literal = mem_strdup(value, len), .literal_first = len });
+}
+
+struct property *properties_find(const struct properties *list, const char *name)
+{
+	for (uint32_t i = 0; i < list->n; i++)
+		if (strcmp(list->v[i].name, name) == 0)
+			return &list->v[i];
+	return NULL;
+}
+
+void properties_release(struct properties *list)
+{
+	for (uint32_t i = 0; i < list->n; i++)
+		release_entry(&list->v[i]);
+	mem_free(list->v);
+	*list = (struct properties){ 0 };
+}
+
+void property_replace(struct property *p, const char *value, size_t len)
+{
+	char *copy = mem_strdup(value, len);
+
+	mem_free(p->value);
+	p->value = copy;
+}
+
+void property_message(const char *file, uint32_t line, const char *what, char *ret, size_t cap)
+{
+	struct text t = text_open(ret, cap);
+
+	if (line > 0) {
+		text_add(&t, file);
+		text_add(&t, ":");
+		text_i64(&t, line);
+		text_add(&t, ": ");
+	}
+	text_add(&t, what);
+}
