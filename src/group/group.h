@@ -87,7 +87,6 @@ struct group {
 	enum group_state state, previous;
 	int64_t state_ms;			/* wall clock of the last change; -1: not known */
 	bool stored;				/* the log has a metadata record of it */
-	uint32_t pass;				/* of compaction, in which that was written last */
 	struct str id;
 	struct str protocol_type;		/* null: a simple group that only commits offsets */
 	struct str protocol;			/* null: none chosen */
@@ -131,7 +130,6 @@ struct shard_write {
 	struct str old_id;			/* owned */
 	struct group_call *call;		/* answered with response when the write succeeded */
 	const void *response;
-	bool again;				/* of compaction */
 };
 
 struct shard {
@@ -145,13 +143,9 @@ struct shard {
 	struct timers timers;
 	struct gtimer expiry;
 	struct shard_write w;
-	uint64_t log_bytes, live_bytes;		/* since the last compaction began; of them, what it wrote */
-	uint32_t pass;				/* how many compactions began */
-	uint32_t compact_at;			/* place in groups where the next write of it goes on */
-	bool foreign;				/* the log has records of others, who may need them */
 };
 
-#define GROUP_WRITE_MAX 4000		/* records of one write of expiry or compaction; the rest follows */
+#define GROUP_WRITE_MAX 4000		/* records of one write of expiry; the rest follows */
 #define GROUP_WRITE_BYTES (4u << 20)	/* and bytes, about */
 
 /* ---- group.c ------------------------------------------------------------------------------- */
@@ -202,10 +196,6 @@ const char *group_check(const struct group *g);
 /* A write is begun by the first record of it. given: with the assignments that the leader gives now. */
 void write_group(struct shard *s, const struct group *g, struct str protocol, struct str leader,
 		 const struct gmember *renamed, struct str new_id, bool given);
-/* As it is, with the time of its last change. */
-void write_group_again(struct shard *s, const struct group *g);
-/* Its generation, and nobody in it: for a group that does not settle. */
-void write_group_unsettled(struct shard *s, const struct group *g);
 void write_group_gone(struct shard *s, struct str group);
 void write_offset(struct shard *s, struct str group, const struct offset_commit *o, int64_t now_ms,
 		  int64_t expires_ms);

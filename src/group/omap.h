@@ -14,7 +14,6 @@
 struct goffset {
 	int32_t partition;
 	int32_t leader_epoch;
-	uint32_t pass;				/* of compaction, in which it was written last */
 	int64_t offset;
 	int64_t committed_ms;
 	int64_t expires_ms;			/* -1: by the retention of the broker */

@@ -70,8 +70,8 @@ bool write_full(const struct shard *s)
 	return s->w.n >= GROUP_WRITE_MAX || s->w.bytes.len >= GROUP_WRITE_BYTES;
 }
 
-static void write_group_of(struct shard *s, int64_t state_ms, const struct group *g, struct str protocol,
-			   struct str leader, const struct gmember *renamed, struct str new_id, bool given)
+void write_group(struct shard *s, const struct group *g, struct str protocol, struct str leader,
+		 const struct gmember *renamed, struct str new_id, bool given)
 {
 	struct write_record *r = begin(s);
 	struct buf *b = &s->w.bytes;
@@ -84,7 +84,7 @@ static void write_group_of(struct shard *s, int64_t state_ms, const struct group
 	buf_be32(b, (uint32_t)g->generation);
 	put_text(b, protocol);
 	put_text(b, leader);
-	buf_be64(b, (uint64_t)state_ms);
+	buf_be64(b, (uint64_t)s->wall);
 	buf_be32(b, g->members.n);
 	for (struct gmember *m = g->first; m; m = m->next) {
 		put_text(b, m == renamed ? new_id : m->id);
@@ -97,26 +97,6 @@ static void write_group_of(struct shard *s, int64_t state_ms, const struct group
 		put_bytes(b, given ? m->given : m->assignment);
 	}
 	value_done(s, r);
-}
-
-void write_group(struct shard *s, const struct group *g, struct str protocol, struct str leader,
-		 const struct gmember *renamed, struct str new_id, bool given)
-{
-	write_group_of(s, s->wall, g, protocol, leader, renamed, new_id, given);
-}
-
-void write_group_again(struct shard *s, const struct group *g)
-{
-	write_group_of(s, g->state_ms, g, g->protocol, g->leader ? g->leader->id : STR_NULL, NULL, STR_NULL, false);
-}
-
-void write_group_unsettled(struct shard *s, const struct group *g)
-{
-	struct group nobody = *g;
-
-	nobody.first = NULL;
-	nobody.members.n = 0;
-	write_group(s, &nobody, STR_NULL, STR_NULL, NULL, STR_NULL, false);
 }
 
 void write_group_gone(struct shard *s, struct str group)

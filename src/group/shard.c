@@ -159,10 +159,6 @@ static int replay_group(struct shard *s, struct group *g, struct bytes value)
 
 	if (e)
 		return e;
-	if (!s->loading && !r.members && (g->state == GROUP_PREPARING || g->state == GROUP_COMPLETING)) {
-		g->pass = s->pass;	/* write_group_unsettled(): who is in stays */
-		return OK;
-	}
 	struct record_group walk = r;
 
 	for (int32_t i = 0; i < r.members; i++)		/* all of it is sound before anything changes */
@@ -188,7 +184,6 @@ static int replay_group(struct shard *s, struct group *g, struct bytes value)
 		g->leader = g->first;
 	g->generation = r.generation;
 	g->stored = true;
-	g->pass = s->pass;
 	set_text(&g->protocol_type, r.protocol_type.len > 0 ? r.protocol_type : STR_NULL);
 	set_text(&g->protocol, r.protocol);
 	if (s->loading) {	/* not a move: the group is born in this state */
@@ -203,8 +198,6 @@ int shard_replay(struct shard *s, struct bytes key, struct bytes value)
 	struct record_key k;
 	int e = record_key(key, &k);
 
-	s->log_bytes += (uint64_t)key.len + (value.len > 0 ? (uint64_t)value.len : 0);
-	s->foreign |= !e && k.kind == RECORD_OTHER;
 	if (e || k.kind == RECORD_OTHER)
 		return e;
 	struct group *g = group_find(s, k.group);
@@ -234,7 +227,6 @@ int shard_replay(struct shard *s, struct bytes key, struct bytes value)
 		return e;
 	if (k.kind == RECORD_OFFSET && uuid_is_zero(&o.topic_id))	/* a later topic of this name is another */
 		o.topic_id = s->port->topic_id(s->port, k.topic);
-	o.pass = s->pass;
 	if (!g)
 		g = group_new(s, k.group);
 	if (k.kind == RECORD_GROUP)
@@ -329,9 +321,7 @@ void shard_written(struct shard *s, int16_t error)
 	enum write_then then = w->then;
 	struct group_call *c = w->call;
 
-	if (w->again && !error)
-		s->live_bytes += w->bytes.len;
-	w->on = w->again = false;
+	w->on = false;
 	w->n = 0;
 	w->then = THEN_NOTHING;
 	w->call = NULL;

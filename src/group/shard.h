@@ -17,7 +17,7 @@
  *   G3 a sync answer of a generation carries the assignment that was appended for it.
  *   G4 state moves only along the table of group.c.
  *   G5 the state after replay of the log equals what acknowledged operations said.
- *   G6 the same is true of the log from where a compaction began, once it is complete.
+ *   G6 the same is true of the log after compaction, which keeps the last record of each key.
  *
  * Later: the shape of __transaction_state is the same (shard_kind below); group types besides the
  * classic one hang on struct group's type.
@@ -68,7 +68,6 @@ struct shard_conf {			/* Kafka's setting of each */
 	int32_t metadata_max;		/* offset.metadata.max.bytes, in UTF-16 units as Kafka counts */
 	int64_t retention_ms;		/* offsets.retention.minutes */
 	int64_t check_ms;		/* offsets.retention.check.interval.ms */
-	uint64_t compact_bytes;		/* a shorter log is not compacted */
 };
 
 struct group_call {			/* one request; embedded in the process' own */
@@ -256,18 +255,6 @@ void shard_describe(struct shard *s, struct str group, struct arena *a, struct d
  * write that this call left went well, for there may be more. */
 bool shard_topics_gone(struct shard *s, bool (*exists)(void *ctx, struct str topic,
 						       const struct uuid *topic_id), void *ctx);
-
-/* ---- compaction ------------------------------------------------------------------------------- */
-
-/* The log has much more than what lives, and is worth a compaction. */
-bool shard_compact_due(const struct shard *s);
-/* What lives will be written again; all records before the next one may go when that is done. */
-void shard_compact_begin(struct shard *s);
-/* Leaves a write of the next ones. True: there are none (G6). False: call again a while later, also without a write:
- * a group that rebalances is written when it has settled, or when the next compaction is due. */
-bool shard_compact(struct shard *s);
-/* The outstanding write is one of a compaction. */
-bool shard_compacts(const struct shard *s);
 
 /* ---- facts ----------------------------------------------------------------------------------- */
 

@@ -261,6 +261,8 @@ int log_control_type(const uint8_t *body, uint32_t len, int32_t *ret_coordinator
 struct log_aborted {
 	int64_t producer_id, first_offset, last_offset, last_stable;
 };
+/* The entry as it is stored. */
+void log_txn_encode(const struct log_aborted *a, uint8_t ret[LOG_TXN_ENTRY]);
 int log_txn_put(const struct log_replica *r, uint64_t base, uint32_t n,
 		const struct log_aborted *a) MUST_CHECK;
 /* Entry n; E_RANGE: behind the end. */

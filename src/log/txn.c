@@ -2,20 +2,26 @@
 #include "base/be.h"
 #include "log/log.h"
 
+void log_txn_encode(const struct log_aborted *a, uint8_t ret[LOG_TXN_ENTRY])
+{
+	be16_put(ret, 0);		/* version */
+	be64_put(ret + 2, (uint64_t)a->producer_id);
+	be64_put(ret + 10, (uint64_t)a->first_offset);
+	be64_put(ret + 18, (uint64_t)a->last_offset);
+	be64_put(ret + 26, (uint64_t)a->last_stable);
+}
+
 int log_txn_put(const struct log_replica *r, uint64_t base, uint32_t n, const struct log_aborted *a)
 {
 	struct disk *d = log_files_disk(r->files);
-	uint8_t b[LOG_TXN_ENTRY] = { 0 };	/* version 0 in front */
+	uint8_t b[LOG_TXN_ENTRY];
 	struct disk_piece v = { b, sizeof b };
 	uint32_t handle;
 	int file, err = log_files_get(r, base, LOG_TXN, DISK_CREATE, &file, &handle);
 
 	if (err)
 		return err;
-	be64_put(b + 2, (uint64_t)a->producer_id);
-	be64_put(b + 10, (uint64_t)a->first_offset);
-	be64_put(b + 18, (uint64_t)a->last_offset);
-	be64_put(b + 26, (uint64_t)a->last_stable);
+	log_txn_encode(a, b);
 	err = d->calls->pwritev(d, file, &v, 1, (uint64_t)n * LOG_TXN_ENTRY);
 	log_files_put(r->files, handle);
 	return err;

@@ -10,12 +10,19 @@
  *    exchange leaves the other segments of the group as they were.
  * K3 Killed in the middle of it, the storage process leaves PART_FILES_SWAP: its successor recovers the replica.
  * K4 The last batch of a round stays, if need be without records. Perhaps nothing follows, and who reads to the end of
- *    the log gets there by a batch only.
+ *    the log gets there by a batch only. So does the last batch of an active producer.
+ * K5 Nothing at or after the end of the key map is removed: a tombstone there has not displaced its older values yet.
+ * K6 The batches of an aborted transaction displace nothing and are removed. A marker is removed like a tombstone, from
+ *    the round on that finds no batch of its transaction. The aborted index has an entry exactly while such a batch was
+ *    found, and it is replaced before the segment: a consumer that gets an entry without its marker would skip the
+ *    producer's later transactions.
  */
+#include "part/compact.h"
+
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
-#include "part/table.h"
+#include "part/compact_txn.h"
 
 #define READ_BYTES (1u << 20)		/* at once, or one batch */
 #define WRITE_BYTES (1u << 20)		/* io/disk.h */
@@ -32,8 +39,12 @@ struct part_compaction {
 	int64_t now_ms;
 	struct log_compacted mark;	/* as it is on the disk */
 	struct part_segment *v;
-	bool *txn;			/* v[i] has aborted transactions: they stay in its file */
 	uint32_t n;
+	struct part_segment *all;	/* the whole log, with the active segment: markers are looked for there */
+	uint32_t all_n;
+	struct compact_txns txns;
+	bool txns_scanned;
+	bool has_aborted;		/* the group that was written has an aborted index */
 	uint64_t end;			/* the filter met everything in [mark.clean, end) */
 	bool met, over;
 	uint32_t at, group;		/* segments of the group that work() wrote */
@@ -111,6 +122,14 @@ static bool is_due(struct part_compaction *c, const struct log_replica *lr, cons
 	return dirty > 0 && (late || (double)dirty * 1e6 > (double)total * conf->min_dirty_ppm);
 }
 
+static void remember_segments(struct part_compaction *c, const struct part_pub *pub)
+{
+	c->all = mem_alloc((c->n + 1) * sizeof *c->all);
+	memcpy(c->all, c->v, c->n * sizeof *c->v);
+	c->all[c->n] = (struct part_segment){ .base = pub->w[W_SEG], .next = pub->w[W_END], .bytes = pub->w[W_POS] };
+	c->all_n = c->n + 1;
+}
+
 int part_compact_begin(struct part_table *t, uint32_t slot, const struct part_conf *conf,
 		       const struct part_compact_conf *cc, int64_t now_ms, struct part_compaction **ret)
 {
@@ -124,6 +143,7 @@ int part_compact_begin(struct part_table *t, uint32_t slot, const struct part_co
 	if (!r || !part_online(r))
 		return E_NOENT;
 	c = mem_alloc(sizeof *c);
+	compact_txns_init(&c->txns);
 	c->disk = t->disk;
 	c->slot = slot;
 	c->topic = part_topic_of(r);
@@ -142,6 +162,8 @@ int part_compact_begin(struct part_table *t, uint32_t slot, const struct part_co
 		c->mark.clean = 0;
 	if (!err)
 		err = part_closed(t, &lr, &pub, &c->v, &c->n);
+	if (!err)
+		remember_segments(c, &pub);
 	bool due = !err && is_due(c, &lr, cc, durable(t, r, &c->topic, &pub), atomic_load(&r->log_start));
 	if (!due) {
 		if (err == E_NOENT || (!err && (c->n == 0 || c->v[c->n - 1].next < pub.w[W_SEG])))
@@ -149,15 +171,17 @@ int part_compact_begin(struct part_table *t, uint32_t slot, const struct part_co
 		part_compact_end(c, NULL);
 		return err;
 	}
-	c->txn = mem_alloc(c->n * sizeof *c->txn);
-	for (uint32_t i = 0; i < c->n; i++)
-		c->txn[i] = log_txn_count(&lr, c->v[i].base) > 0;
+	err = compact_txns_copy_producers(&c->txns, t, slot);
+	if (err) {
+		part_compact_end(c, NULL);
+		return err;
+	}
 	c->end = c->v[c->n - 1].next;
 	*ret = c;
 	return OK;
 }
 
-/* ---- reading: from here to part_compact_work() on any thread ------------------------------------- */
+/* ---- reading: from here to part_compact_work_step() on any thread ------------------------------------- */
 
 struct source {				/* a closed segment */
 	int file;
@@ -226,7 +250,51 @@ static int next_batch(struct part_compaction *c, struct source *s, struct log_he
 	return crc32c(0, *ret + 21, h->bytes - 21) == h->crc ? OK : E_BAD;
 }
 
-static int meet_segment(struct part_compaction *c, const struct part_segment *s, struct part_filter *f)
+/* Finds out which transactions with data from offset `from` on were aborted. Their markers may be in later segments. */
+static int scan_transactions(struct part_compaction *c, int64_t from)
+{
+	int err = OK;
+
+	for (uint32_t i = 0; i < c->all_n && !err && (c->all[i].base < c->end || c->txns.open_n > 0); i++) {
+		struct log_walk w;
+		struct source s;
+
+		if (c->all[i].next <= (uint64_t)from)
+			continue;
+		err = atomic_load(&c->stop) ? E_FENCED : source_open(c, &c->all[i], &s);
+		if (err)
+			break;
+		log_walk_init(&w, c->disk, s.file, s.bytes, false);
+		err = compact_txns_scan(&c->txns, &w, from, (int64_t)c->end);
+		c->disk->calls->close(c->disk, s.file);
+	}
+	compact_txns_finish_scan(&c->txns);
+	c->txns_scanned = true;
+	return err;
+}
+
+/* Adds the keys of a batch to the map. If the map is full, that ends the round and sets *ret_full. */
+static int map_batch(struct part_compaction *c, struct part_cleaner *f, const struct log_head *h, const uint8_t *batch,
+		     bool *ret_full)
+{
+	int64_t end = -1;
+	int err = OK;
+
+	if (h->last_offset < c->mark.clean || (h->attributes & LOG_ATTR_CONTROL))
+		return OK;
+	if ((h->attributes & LOG_ATTR_TRANSACTIONAL) && !c->txns_scanned)
+		err = scan_transactions(c, h->base_offset);
+	if (err || compact_txns_is_aborted(&c->txns, h))
+		return err;
+	err = f->map(f, batch, h->bytes, c->mark.clean, &end);
+	if (err == E_LIMIT && end >= 0) {
+		c->end = (uint64_t)end;
+		*ret_full = true;
+	}
+	return err;
+}
+
+static int meet_segment(struct part_compaction *c, const struct part_segment *s, struct part_cleaner *f, bool *ret_full)
 {
 	struct log_head h;
 	struct source from;
@@ -235,27 +303,21 @@ static int meet_segment(struct part_compaction *c, const struct part_segment *s,
 
 	if (err)
 		return err;
-	while ((err = next_batch(c, &from, &h, &p)) == OK) {
-		if (h.last_offset < c->mark.clean)
-			continue;
-		err = f->meet(f, p, h.bytes);
-		if (err == E_LIMIT)
-			c->end = (uint64_t)h.base_offset;
-		if (err)
-			break;
-	}
+	while (!err && (err = next_batch(c, &from, &h, &p)) == OK)
+		err = map_batch(c, f, &h, p, ret_full);
 	c->disk->calls->close(c->disk, from.file);
 	return err == E_RANGE ? OK : err;
 }
 
-static int meet(struct part_compaction *c, struct part_filter *f)
+static int meet(struct part_compaction *c, struct part_cleaner *f)
 {
+	bool full = false;
 	int err = OK;
 
 	for (uint32_t i = 0; i < c->n && !err; i++)
 		if (c->v[i].next > (uint64_t)c->mark.clean)
-			err = meet_segment(c, &c->v[i], f);
-	if (err == E_LIMIT && c->end > (uint64_t)c->mark.clean && c->end > c->v[0].base)
+			err = meet_segment(c, &c->v[i], f, &full);
+	if (full && c->end > (uint64_t)c->mark.clean && c->end > c->v[0].base)
 		err = OK;
 	while (c->n > 0 && c->v[c->n - 1].base >= c->end)
 		c->n--;
@@ -270,7 +332,7 @@ struct sink {				/* the segment that a group becomes */
 	uint64_t index_pos;		/* of the last entry */
 	int64_t max_ts;
 	uint64_t max_at;
-	struct buf out, index;
+	struct buf out, index, aborted;
 };
 
 static int flush(struct part_compaction *c, struct sink *s)
@@ -315,7 +377,24 @@ static int put_batch(struct part_compaction *c, struct sink *s, const uint8_t *p
 	return s->out.len >= WRITE_BYTES ? flush(c, s) : OK;
 }
 
-static int write_segment(struct part_compaction *c, const struct part_segment *from, struct part_filter *f,
+/* What stays of a batch. last: it is the last one that the round rewrites. K4, K5, K6 */
+static int filter_batch(struct part_compaction *c, struct part_cleaner *f, const struct log_head *h, bool last,
+			struct sink *to, const uint8_t **batch, size_t *ret_len)
+{
+	bool marker_needed = compact_txns_track(&c->txns, h, *batch, &to->aborted);
+	unsigned flags = 0;
+
+	*ret_len = h->bytes;
+	if (marker_needed || (uint64_t)h->base_offset >= c->end)
+		return OK;
+	if (last || compact_txns_is_last_of_producer(&c->txns, h))
+		flags |= PART_CLEAN_RETAIN;
+	if (compact_txns_is_aborted(&c->txns, h))
+		flags |= PART_CLEAN_ABORTED;
+	return f->filter(f, *batch, h->bytes, flags, batch, ret_len);
+}
+
+static int write_segment(struct part_compaction *c, const struct part_segment *from, struct part_cleaner *f,
 			 struct sink *to)
 {
 	struct log_head h;
@@ -329,7 +408,8 @@ static int write_segment(struct part_compaction *c, const struct part_segment *f
 	while ((err = next_batch(c, &s, &h, &p)) == OK) {
 		bool last = from == &c->v[c->n - 1] && s.pos == s.bytes;
 
-		err = f->keep(f, p, h.bytes, last, &left, &len);
+		left = p;
+		err = filter_batch(c, f, &h, last, to, &left, &len);
 		c->same &= left == p && len == h.bytes;
 		if (!err && len > 0)
 			err = put_batch(c, to, left, len);
@@ -341,16 +421,16 @@ static int write_segment(struct part_compaction *c, const struct part_segment *f
 }
 
 /* The whole file, on the platter. */
-static int write_index(struct part_compaction *c, const struct sink *s)
+static int write_index(struct part_compaction *c, uint64_t base, const char *suffix, const struct buf *index)
 {
-	struct log_path p = path_of(c, s->base, ".idx", CLEANED);
+	struct log_path p = path_of(c, base, suffix, CLEANED);
 	int file, err = c->disk->calls->open(c->disk, p.s, DISK_CREATE | DISK_TRUNC, &file);
 
 	if (err)
 		return err;
-	for (size_t at = 0; at < s->index.len && !err;) {
-		size_t left = s->index.len - at;
-		struct disk_piece v = { s->index.p + at, left < WRITE_BYTES ? left : WRITE_BYTES };
+	for (size_t at = 0; at < index->len && !err;) {
+		size_t left = index->len - at;
+		struct disk_piece v = { index->p + at, left < WRITE_BYTES ? left : WRITE_BYTES };
 
 		err = c->disk->calls->pwritev(c->disk, file, &v, 1, at);
 		at += v.len;
@@ -367,7 +447,7 @@ static uint32_t group_at(const struct part_compaction *c, uint32_t at)
 	uint64_t bytes = c->v[at].bytes;
 	uint32_t n = 1;
 
-	for (; at + n < c->n && !c->txn[at + n]; n++) {
+	for (; at + n < c->n; n++) {
 		bytes += c->v[at + n].bytes;
 		if (bytes > c->segment_bytes || bytes > UINT32_MAX || c->v[at + n].next - c->v[at].base > INT32_MAX)
 			break;
@@ -375,7 +455,7 @@ static uint32_t group_at(const struct part_compaction *c, uint32_t at)
 	return n;
 }
 
-static int write_group(struct part_compaction *c, struct part_filter *f)
+static int write_group(struct part_compaction *c, struct part_cleaner *f)
 {
 	struct sink to = { .base = c->v[c->at].base, .max_ts = -1, .max_at = c->v[c->at].base };
 	struct log_path p = path_of(c, to.base, ".log", CLEANED);
@@ -385,6 +465,7 @@ static int write_group(struct part_compaction *c, struct part_filter *f)
 		return err;
 	buf_init(&to.out, SIZE_MAX);
 	buf_init(&to.index, UINT32_MAX);
+	buf_init(&to.aborted, SIZE_MAX);
 	c->group = group_at(c, c->at);
 	c->same = c->group == 1;
 	for (uint32_t i = 0; i < c->group && !err; i++)
@@ -402,28 +483,33 @@ static int write_group(struct part_compaction *c, struct part_filter *f)
 								 closed);
 
 		put_entry(&to, &last);
-		err = write_index(c, &to);
+		err = write_index(c, to.base, ".idx", &to.index);
 	}
+	c->has_aborted = to.aborted.len > 0;
+	if (!err && !c->same && c->has_aborted)
+		err = write_index(c, to.base, ".txnindex", &to.aborted);
 	c->written = to.pos;
 	c->max_ts = to.max_ts;
 	buf_release(&to.out);
 	buf_release(&to.index);
+	buf_release(&to.aborted);
 	return err;
 }
 
-void part_compact_work(struct part_compaction *c, struct part_filter *f)
+void part_compact_work_step(struct part_compaction *c, struct part_cleaner *cleaner)
 {
-	c->err = c->met ? write_group(c, f) : meet(c, f);
+	c->err = c->met ? write_group(c, cleaner) : meet(c, cleaner);
 }
 
 /* ---- the exchange ----------------------------------------------------------------------------- */
 
 static void forget_cleaned(struct part_compaction *c, uint64_t base)
 {
-	struct log_path log = path_of(c, base, ".log", CLEANED), idx = path_of(c, base, ".idx", CLEANED);
+	for (int kind = 0; kind < LOG_KIND_N; kind++) {
+		struct log_path p = path_of(c, base, log_suffix[kind], CLEANED);
 
-	(void)c->disk->calls->unlink(c->disk, log.s);
-	(void)c->disk->calls->unlink(c->disk, idx.s);
+		(void)c->disk->calls->unlink(c->disk, p.s);
+	}
 }
 
 /* The segments of the group are still the log's, and what was written is there. */
@@ -458,19 +544,26 @@ static int take_name(struct part_compaction *c, uint64_t base, const char *suffi
 	return c->disk->calls->rename(c->disk, from.s, to.s);
 }
 
+static int remove_file(struct part_compaction *c, uint64_t base, const char *suffix)
+{
+	struct log_path p = path_of(c, base, suffix, "");
+	int err = c->disk->calls->unlink(c->disk, p.s);
+
+	return err == E_NOENT ? OK : err;
+}
+
 /* K2. Under the lock. */
 static int exchange(struct part_table *t, struct part_record *r, struct part_compaction *c,
 		    const struct log_replica *lr)
 {
 	uint64_t base = c->v[c->at].base, gen = atomic_load(&r->seg_gen);
-	struct log_path index = path_of(c, base, ".idx", "");
 
 	if (!mutant(SWAP_UNMARKED))
 		atomic_store(&r->seg_gen, gen | PART_FILES_SWAP);
 	CRASH_POINT(swap_begun);
-	int err = c->disk->calls->unlink(c->disk, index.s);	/* the new log may be as long as the old one */
-	if (err == E_NOENT)
-		err = OK;
+	int err = remove_file(c, base, ".idx");	/* the new log may be as long as the old one */
+	if (!err)			/* K6 */
+		err = c->has_aborted ? take_name(c, base, ".txnindex") : remove_file(c, base, ".txnindex");
 	for (uint32_t i = 1; i < c->group && !err && mutant(SWAP_OTHERS_FIRST); i++)
 		err = part_retire(t, lr, c->v[c->at + i].base);
 	if (!err)
@@ -602,7 +695,8 @@ void part_compact_end(struct part_compaction *c, struct part_compact_sums *ret)
 	if (c->met && c->at < c->n)
 		forget_cleaned(c, c->v[c->at].base);
 	mem_free(c->v);
-	mem_free(c->txn);
+	mem_free(c->all);
+	compact_txns_release(&c->txns);
 	mem_free(c->buf);
 	mem_free(c);
 }

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "wire/batch_walk.h"
 
-#define CAP_MIN 1024u
+#define CAP_MIN 2u			/* slots; one is always free, which ends a search */
 
 struct compact_key {
 	uint64_t a, b;			/* two hashes of it */
@@ -15,7 +15,7 @@ struct compact_key {
 
 void compact_init(struct compact *c, const struct compact_rules *r)
 {
-	*c = (struct compact){ .rules = *r };
+	*c = (struct compact){ .rules = *r, .end = INT64_MAX };
 	buf_init(&c->plain, r->plain_max < SIZE_MAX ? (size_t)r->plain_max : SIZE_MAX);
 	buf_init(&c->body, INT32_MAX);
 	buf_init(&c->out, INT32_MAX);
@@ -72,10 +72,14 @@ static int note(struct compact *c, const struct batch_record *r)
 {
 	struct compact_key k = hash(c, r->key);
 
-	if (c->n * 4 >= c->cap * 3 && grow(c) != OK && c->n * 10 >= c->cap * 9)
-		return E_LIMIT;
-	struct compact_key *at = find(c, &k);
+	if (c->n * 4 >= c->cap * 3 || c->n + 1 >= c->cap)
+		(void)grow(c);
+	struct compact_key *at = c->cap > 0 ? find(c, &k) : NULL;
 
+	if (!at || (at->next == 0 && (c->n + 1) * 10 > c->cap * 9)) {
+		c->end = r->offset;
+		return E_LIMIT;
+	}
 	c->n += at->next == 0;
 	k.next = r->offset + 1;
 	if (k.next > at->next)
@@ -85,7 +89,7 @@ static int note(struct compact *c, const struct batch_record *r)
 
 /* ---- batches ---------------------------------------------------------------------------------- */
 
-/* Its records. E_NOENT: it is of a transaction. C4 */
+/* Its records. */
 static int open_batch(struct compact *c, const uint8_t *batch, size_t len, struct batch_head *h,
 		      struct batch_records *it)
 {
@@ -95,15 +99,13 @@ static int open_batch(struct compact *c, const uint8_t *batch, size_t len, struc
 
 	if (err != OK || h->bytes != len)
 		return E_BAD;
-	if (h->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL))
-		return E_NOENT;
 	err = batch_plain(batch, h, c->rules.port, &c->plain, &plain, &n);
 	if (err == OK)
 		batch_records_init(it, h, plain, n);
 	return err;
 }
 
-int compact_meet(struct compact *c, const uint8_t *batch, size_t len)
+int compact_meet(struct compact *c, const uint8_t *batch, size_t len, int64_t from)
 {
 	struct batch_records it;
 	struct batch_record r;
@@ -111,23 +113,30 @@ int compact_meet(struct compact *c, const uint8_t *batch, size_t len)
 	int err = open_batch(c, batch, len, &h, &it);
 
 	while (err == OK && (err = batch_records_next(&it, &r)) == OK)
-		if (r.key.len >= 0)
+		if (r.key.len >= 0 && r.offset >= from)
 			err = note(c, &r);
 	return err == E_NOENT ? OK : err;
 }
 
-/* C1, C2 */
+static bool is_tombstone(const struct batch_head *h, const struct batch_record *r)
+{
+	return r->value.len < 0 || (h->attributes & BATCH_CONTROL);
+}
+
+/* C1, C2, C4, C5 */
 static bool stays(const struct compact *c, const struct batch_head *h, const struct batch_record *r)
 {
+	if (r->offset >= c->end)
+		return true;
 	if (r->key.len < 0)
 		return false;
-	if (c->cap > 0) {
+	if (c->cap > 0 && !(h->attributes & BATCH_CONTROL)) {
 		struct compact_key k = hash(c, r->key);
 
 		if (r->offset + 1 < find(c, &k)->next)
 			return false;
 	}
-	return r->value.len >= 0 || !(h->attributes & BATCH_DELETE_HORIZON) || c->rules.now_ms < h->base_timestamp;
+	return !is_tombstone(h, r) || !(h->attributes & BATCH_DELETE_HORIZON) || c->rules.now_ms < h->base_timestamp;
 }
 
 /* A record with another distance to the batch's timestamp. */
@@ -171,7 +180,7 @@ static int look(const struct compact *c, const struct batch_head *h, struct batc
 		if (!stays(c, h, &r))
 			continue;
 		ret->records++;
-		ret->marker |= r.value.len < 0;
+		ret->marker |= is_tombstone(h, &r);
 		if (r.timestamp > ret->max_timestamp)
 			ret->max_timestamp = r.timestamp;
 	}
@@ -229,8 +238,9 @@ int compact_keep(struct compact *c, const uint8_t *batch, size_t len, const uint
 	if (err == OK)
 		err = look(c, &h, it, &left);
 	if (err != OK)
-		return err == E_NOENT ? OK : err;
-	bool horizon = left.marker && !(h.attributes & BATCH_DELETE_HORIZON);
+		return err;
+	/* The horizon covers the whole batch, so it waits until all its records have displaced their older values. */
+	bool horizon = left.marker && !(h.attributes & BATCH_DELETE_HORIZON) && batch_last_offset(&h) < c->end;
 
 	if (left.records == h.records && !horizon && h.records > 0)
 		return OK;

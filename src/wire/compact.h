@@ -10,7 +10,9 @@
  *    found it to be the last of its key.
  * C3 What a batch says of its offsets, producer, sequences and leader epoch stays; a batch without records goes, unless
  *    it is the last one (compact_empty()).
- * C4 Batches of transactions neither go nor make others go.
+ * C4 A control batch is treated like a tombstone. The caller passes one only when its transaction has no batch left,
+ *    and leaves out the batches of aborted transactions.
+ * C5 When the key map is full, the record that did not fit and all later ones stay as they are, tombstones included.
  */
 #ifndef WIRE_COMPACT_H
 #define WIRE_COMPACT_H
@@ -33,14 +35,15 @@ struct compact {
 	struct compact_rules rules;
 	struct compact_key *v;		/* open addressing */
 	uint64_t cap, n;		/* cap: a power of two, or 0 */
+	int64_t end;			/* offset of the first record that did not fit; else INT64_MAX */
 	struct buf plain, body, out;
 };
 
 void compact_init(struct compact *c, const struct compact_rules *r);
 void compact_release(struct compact *c);
-/* Notes the keys of a whole batch. E_LIMIT: no room for them all; the round ends in front of this batch, and those that
- * were noted do no harm. E_BAD: its records are damaged. */
-int compact_meet(struct compact *c, const uint8_t *batch, size_t len) MUST_CHECK;
+/* Notes the keys of a data batch from offset `from` on. E_LIMIT with c->end set: the map is full (C5); call it no more.
+ * E_BAD, E_LIMIT: the records are damaged, or too large. */
+int compact_meet(struct compact *c, const uint8_t *batch, size_t len, int64_t from) MUST_CHECK;
 /* What stays of a whole batch: `batch` itself when that is all, *ret_len = 0 when nothing does, else another one, valid
  * until the next call. E_BAD, E_LIMIT: its records are damaged, or too many. */
 int compact_keep(struct compact *c, const uint8_t *batch, size_t len, const uint8_t **ret, size_t *ret_len) MUST_CHECK;

@@ -34,7 +34,7 @@ static int64_t *last_of(struct rounds *r, const struct log_head *h)
 	return txn ? NULL : &r->last[(uint64_t)h->first_timestamp % KEYS];
 }
 
-static int meet(struct part_filter *f, const uint8_t *batch, uint32_t bytes)
+static int meet(struct part_cleaner *f, const uint8_t *batch, uint32_t bytes, int64_t from, int64_t *ret_end)
 {
 	struct rounds *r = (struct rounds *)f;
 	struct log_head h = head_of(batch);
@@ -42,14 +42,17 @@ static int meet(struct part_filter *f, const uint8_t *batch, uint32_t bytes)
 
 	if (h.bytes != bytes)
 		broken(r->p->w, "L1", "compaction met what is no batch", h.bytes, bytes);
-	if (rng_below(&r->p->w->sim.rng, 200) == 0)
+	(void)from;
+	if (rng_below(&r->p->w->sim.rng, 200) == 0) {
+		*ret_end = h.base_offset;
 		return E_LIMIT;
+	}
 	if (last)
 		*last = h.base_offset;
 	return OK;
 }
 
-static int keep(struct part_filter *f, const uint8_t *batch, uint32_t bytes, bool must_stay, const uint8_t **ret,
+static int keep(struct part_cleaner *f, const uint8_t *batch, uint32_t bytes, unsigned flags, const uint8_t **ret,
 		size_t *ret_len)
 {
 	struct rounds *r = (struct rounds *)f;
@@ -58,7 +61,7 @@ static int keep(struct part_filter *f, const uint8_t *batch, uint32_t bytes, boo
 	int64_t *last = last_of(r, &h);
 	uint32_t body = bytes - 61;
 
-	(void)must_stay;		/* the last of a log is the last of its key */
+	(void)flags;			/* the last of a log is the last of its key */
 
 	*ret = batch;
 	*ret_len = bytes;
@@ -124,7 +127,7 @@ void compact_step(struct world *w, struct proc *p, int part)
 		r->p = p;
 		r->part = part;
 		r->topic = w->part[part].topic;
-		r->filter = (struct part_filter){ meet, keep };
+		r->filter = (struct part_cleaner){ meet, keep };
 		r->worked = false;
 		memset(r->last, 0, sizeof r->last);
 		err = part_compact_begin(p->table, w->part[part].slot, &w->conf, &w->compact,
@@ -134,7 +137,7 @@ void compact_step(struct world *w, struct proc *p, int part)
 		return;
 	}
 	if (!r->worked) {
-		part_compact_work(r->now, &r->filter);
+		part_compact_work_step(r->now, &r->filter);
 		r->worked = true;
 		return;
 	}

@@ -17,7 +17,7 @@
 
 #include "base/rng.h"
 #include "heap.h"
-#include "part/part.h"
+#include "part/compact.h"
 #include "sim/sim.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_lock.h"
@@ -110,7 +110,7 @@ struct waiter {				/* a process that waits for a partition to be rung */
 };
 
 struct rounds {				/* of compaction, by the storage process */
-	struct part_filter filter;
+	struct part_cleaner filter;
 	struct proc *p;
 	struct part_compaction *now;	/* NULL: none */
 	bool worked;

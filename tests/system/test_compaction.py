@@ -1,4 +1,5 @@
 """cleanup.policy=compact with an unmodified client: the last record of each key stays, whoever dies and whenever."""
+import pathlib
 import random
 
 import pytest
@@ -73,3 +74,21 @@ def test_a_log_of_which_nothing_stays():
     wait_for("the compaction", lambda: "a log was compacted" in cluster.tail(1000))
     assert read(cluster, "t") == (0, {})
     cluster.stop()
+
+
+def test_committed_offsets_are_compacted():
+    cluster = Cluster("--set", "log.cleaner.backoff.ms=100", "--set", "offsets.topic.num.partitions=1",
+                      "--set", "offsets.topic.segment.bytes=1048576").start()
+    cluster.moldau("topics", "create", "t", "--partitions", "100")
+    settings = {"bootstrap.servers": cluster.bootstrap, "group.id": "g"}
+    c = ck.Consumer(settings)
+    for i in range(250):
+        c.commit(offsets=[ck.TopicPartition("t", p, i) for p in range(100)], asynchronous=False)
+    c.close()
+    wait_for("the compaction", lambda: "__consumer_offsets-0: up to offset" in cluster.tail(1000))
+    assert sum(f.stat().st_size for f in pathlib.Path(cluster.data).rglob("__consumer_offsets-0/*.log")) < 500000
+    cluster.kill9("groups")
+    c = ck.Consumer(settings)
+    assert c.committed([ck.TopicPartition("t", 0)], 30)[0].offset == 249
+    c.close()
+    cluster.finish()

@@ -10,7 +10,6 @@ int main(void)
 	static const char *const names[] = {
 		"COMMIT_BEFORE_WRITE", "COMMIT_ANY_GENERATION", "SYNC_BEFORE_WRITE", "SYNC_ANY_GENERATION",
 		"SAME_GENERATION", "EXPIRE_PARKED", "LOSE_OFFSET",
-		"COMPACT_EARLY",
 	};
 	int n = (int)(sizeof names / sizeof *names), bad = 0;
 	uint64_t counts[SIM_COUNTS] = { 0 };

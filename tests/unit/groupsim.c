@@ -138,11 +138,11 @@ void sim_append(struct sim *t, int16_t error)
 	}
 }
 
-/* A shard that has read the log from this record on. */
-static void load(struct sim *t, uint32_t from)
+/* A shard that has read the log. */
+static void load(struct sim *t)
 {
 	fresh(t);
-	for (uint32_t i = from; i < t->log_n; i++) {
+	for (uint32_t i = 0; i < t->log_n; i++) {
 		struct sim_record *r = &t->log[i];
 		int e = shard_replay(t->s, (struct bytes){ r->p, r->key_len },
 				     (struct bytes){ r->value_len < 0 ? NULL : r->p + r->key_len,
@@ -156,8 +156,7 @@ static void load(struct sim *t, uint32_t from)
 void sim_restart(struct sim *t)
 {
 	shard_free(t->s, GE_NOT_COORDINATOR);
-	load(t, 0);
-	t->compacting = false;
+	load(t);
 }
 
 /* ---- compaction ---- */
@@ -202,16 +201,8 @@ static uint64_t member_sum(struct gmember *m)
 	return sum;
 }
 
-static bool rebalances(struct shard *s, struct str id)
-{
-	const struct group *g = group_find(s, id);
-
-	return g && (g->state == GROUP_PREPARING || g->state == GROUP_COMPLETING);
-}
-
-/* Of everything that clients can be told, and when it expires, for the groups that rebalance at `serves`, or the
- * others. Groups and members have no order. */
-static uint64_t state_sum(struct shard *s, struct shard *serves, bool rebalance)
+/* Of everything that clients can be told, and when it expires. Groups and members have no order. */
+static uint64_t state_sum(struct shard *s)
 {
 	uint64_t all = 0;
 
@@ -219,7 +210,7 @@ static uint64_t state_sum(struct shard *s, struct shard *serves, bool rebalance)
 		const struct group *g = SMAP_OF(n, struct group, by_id);
 		uint64_t sum = 0, members = 0, offsets = 0;
 
-		if (rebalances(serves, g->id) != rebalance || (!g->stored && !g->topics.n))
+		if (!g->stored && !g->topics.n)
 			continue;
 		add(&sum, g->id.p, g->id.len);
 		add(&sum, g->protocol.p, g->protocol.len);
@@ -237,53 +228,40 @@ static uint64_t state_sum(struct shard *s, struct shard *serves, bool rebalance)
 	return all;
 }
 
-/* What the log says from the compaction on is the state; of groups that rebalance, what all of it says: the state is
- * ahead of both. WHY not always all of it: an append that failed may have left an old state there. */
-static bool compacted(struct sim *t)
+static uint64_t log_sum(struct sim *t)
 {
 	struct shard *serves = t->s;
 
-	load(t, 0);
-	struct shard *all = t->s;
-
-	load(t, t->compact_from);
-	bool same = state_sum(t->s, serves, false) == state_sum(serves, serves, false) &&
-		    state_sum(t->s, serves, true) == state_sum(all, serves, true);
+	load(t);
+	uint64_t sum = state_sum(t->s);
 
 	shard_free(t->s, 0);
-	shard_free(all, 0);
 	t->s = serves;
-	return same;
+	return sum;
 }
 
-static void cut(struct sim *t, uint32_t n)
+static bool is_superseded(const struct sim *t, uint32_t i)
 {
-	if (!t->log)
-		return;
-	for (uint32_t i = 0; i < n; i++)
-		mem_free(t->log[i].p);
-	t->log_n -= n;
-	memmove(t->log, t->log + n, t->log_n * sizeof *t->log);
+	for (uint32_t k = i + 1; k < t->log_n; k++)
+		if (t->log[k].key_len == t->log[i].key_len &&
+		    !memcmp(t->log[k].p, t->log[i].p, (size_t)t->log[i].key_len))
+			return true;
+	return false;
 }
 
-bool sim_compact(struct sim *t, int16_t error, const char **ret_broken)
+const char *sim_compact(struct sim *t, bool drop_tombstones)
 {
-	*ret_broken = NULL;
-	if (!t->compacting) {
-		t->compacting = true;
-		t->compact_from = t->log_n;
-		shard_compact_begin(t->s);
+	uint64_t before = log_sum(t);
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < t->log_n; i++) {
+		if (is_superseded(t, i) || (drop_tombstones && t->log[i].value_len < 0))
+			mem_free(t->log[i].p);
+		else
+			t->log[n++] = t->log[i];
 	}
-	if (!shard_compact(t->s)) {
-		if (shard_writing(t->s))
-			sim_append(t, error);
-		return false;
-	}
-	if (!compacted(t))
-		*ret_broken = "G6: a compacted log says something else";
-	cut(t, t->compact_from);
-	t->compacting = false;
-	return true;
+	t->log_n = n;
+	return log_sum(t) == before ? NULL : "G6: a compacted log says something else";
 }
 
 void sim_pass(struct sim *t, int64_t ms)
@@ -601,11 +579,10 @@ static const char *step(struct run *r)
 {
 	struct client *c = &r->c[rng_below(&r->rng, CLIENTS)];
 	unsigned what = rng_below(&r->rng, 22);
-	const char *broken;
 
 	if (what >= 20) {
-		r->counts[4] += sim_compact(&r->t, rng_below(&r->rng, 4) ? 0 : GE_NOT_AVAILABLE, &broken);
-		return broken;
+		r->counts[4]++;
+		return sim_compact(&r->t, what == 20);
 	}
 	if (what == 0) {
 		sim_restart(&r->t);
@@ -645,7 +622,6 @@ const char *sim_random(uint64_t seed, int steps, uint64_t counts[SIM_COUNTS])
 	const char *e = NULL;
 
 	sim_init(&r->t, seed);
-	r->t.conf.compact_bytes = seed % 2 ? 1 << 20 : 0;	/* are groups that rebalance waited for to the end? */
 	sim_ready(&r->t);
 	rng_init(&r->rng, seed);
 	for (int i = 0; i < CLIENTS; i++)

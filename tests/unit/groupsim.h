@@ -41,8 +41,6 @@ struct sim {
 	struct sim_call *calls;
 	struct sim_record *log;
 	uint32_t log_n, log_cap;
-	uint32_t compact_from;		/* where the compaction that goes on began */
-	bool compacting;
 };
 
 void sim_init(struct sim *t, uint64_t seed);
@@ -52,8 +50,8 @@ void sim_free(struct sim *t);
 void sim_restart(struct sim *t);
 /* Ends the outstanding write: 0 = it is in the log. */
 void sim_append(struct sim *t, int16_t error);
-/* Begins a compaction or goes on with it. True: it is complete, and the log was cut. *ret_broken: G6, or NULL. */
-bool sim_compact(struct sim *t, int16_t error, const char **ret_broken);
+/* Keeps the last record of each key, as the log cleaner does. NULL, or G6 if the log now gives another state. */
+const char *sim_compact(struct sim *t, bool drop_tombstones);
 /* Time goes on; what timers write is appended. */
 void sim_pass(struct sim *t, int64_t ms);
 struct sim_call *sim_call(struct sim *t, int16_t version);

@@ -1,4 +1,4 @@
-/* test_compact.c - wire/compact.h: which records stay, C1 to C4. What Kafka's cleaner does: KIP-534, LogCleaner. */
+/* test_compact.c - wire/compact.h: which records stay, C1 to C5. What Kafka's cleaner does: KIP-534, LogCleaner. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
@@ -111,9 +111,9 @@ Test(compact, the_last_record_of_a_key_stays)
 		uint8_t *p = make(one, 4, 10, how, &n), *q = make(two, 1, 14, how, &m);
 		const uint8_t *ret;
 
-		cr_assert_eq(compact_meet(&c, p, n), OK);
+		cr_assert_eq(compact_meet(&c, p, n, 0), OK);
 		cr_expect_str_eq(kept(&c, p, n), "11:b=1 12:a=2", "codec %u", how);
-		cr_assert_eq(compact_meet(&c, q, m), OK);
+		cr_assert_eq(compact_meet(&c, q, m, 0), OK);
 		cr_expect_str_eq(kept(&c, p, n), "12:a=2");
 		cr_assert_eq(compact_keep(&c, q, m, &ret, &len), OK);
 		cr_expect(ret == q && len == m, "untouched");
@@ -141,7 +141,7 @@ Test(compact, a_delete_marker_stays_for_a_while)
 		const uint8_t *ret;
 
 		p = make(v, 3, 0, how, &n);
-		cr_assert_eq(compact_meet(&c, p, n), OK);
+		cr_assert_eq(compact_meet(&c, p, n, 0), OK);
 		cr_assert_eq(compact_keep(&c, p, n, &ret, &m), OK);
 		cr_assert_eq(batch_parse(ret, m, &h), OK);
 		cr_expect(h.attributes & BATCH_DELETE_HORIZON);
@@ -183,23 +183,34 @@ Test(compact, a_batch_without_records_goes)
 	size_t n;
 	uint8_t *p = make(v, 2, 0, BATCH_PLAIN, &n);
 
-	cr_assert_eq(compact_meet(&c, p, n), OK);
+	cr_assert_eq(compact_meet(&c, p, n, 0), OK);
 	cr_expect_str_eq(kept(&c, p, n), "gone");
 	mem_free(p);
 	compact_release(&c);
 }
 
-Test(compact, transactions_stay)
+Test(compact, a_marker_without_data_goes_like_a_tombstone)
 {
-	uint8_t marker[BATCH_MARKER_BYTES];
+	uint8_t marker[BATCH_MARKER_BYTES + 16];
 	struct compact c = start(T0, 1 << 20);
+	struct batch_head h;
 	const uint8_t *ret;
-	size_t n;
+	int32_t epoch;
+	int16_t type;
+	size_t n, m;
 
-	batch_marker(marker, 0, 0, 7, 0, BATCH_COMMIT, 0, T0);
-	cr_assert_eq(compact_meet(&c, marker, sizeof marker), OK);
-	cr_assert_eq(compact_keep(&c, marker, sizeof marker, &ret, &n), OK);
-	cr_expect(ret == marker && n == sizeof marker);
+	batch_marker(marker, 0, 0, 7, 0, BATCH_COMMIT, 9, T0);
+	cr_assert_eq(compact_keep(&c, marker, BATCH_MARKER_BYTES, &ret, &n), OK);
+	memcpy(marker, ret, n);
+	cr_assert_eq(batch_parse(marker, n, &h), OK);
+	cr_expect((h.attributes & BATCH_DELETE_HORIZON) && h.base_timestamp == T0 + KEEP_MS);
+	cr_assert_eq(batch_control_read(marker, &h, &type, &epoch), OK);
+	cr_expect(type == BATCH_COMMIT && epoch == 9);
+	for (int late = 0; late < 2; late++) {
+		c.rules.now_ms = T0 + KEEP_MS - 1 + late;
+		cr_assert_eq(compact_keep(&c, marker, n, &ret, &m), OK);
+		cr_expect_eq(m, late ? 0 : n);
+	}
 	compact_release(&c);
 }
 
@@ -224,7 +235,7 @@ Test(compact, keys_without_room)
 			first = p;
 			m = n;
 		}
-		err = compact_meet(&c, p, n);
+		err = compact_meet(&c, p, n, 0);
 		cr_assert_lt(at, 10000);
 	}
 	cr_expect_eq(err, E_LIMIT);
@@ -248,13 +259,13 @@ Test(compact, damaged_records)
 		uint8_t was = p[i];
 
 		p[i] = 0xff;
-		int err = compact_meet(&c, p, n);
+		int err = compact_meet(&c, p, n, 0);
 		cr_expect(err == OK || err == E_BAD);
 		err = compact_keep(&c, p, n, &ret, &m);
 		cr_expect(err == OK || err == E_BAD);
 		p[i] = was;
 	}
-	cr_expect_eq(compact_meet(&c, p, n - 1), E_BAD);
+	cr_expect_eq(compact_meet(&c, p, n - 1, 0), E_BAD);
 	mem_free(p);
 	compact_release(&c);
 }

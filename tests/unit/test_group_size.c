@@ -454,33 +454,6 @@ Test(group_size, offsets_come_in_any_order_72, .init = soon)
 	sim_free(&t);
 }
 
-/* Each write goes on where the last one was full: all groups are looked at twice, not once for each write. */
-Test(group_size, many_groups_are_compacted_in_one_walk)
-{
-	enum { N = 20000 };
-	struct sim t;
-	const char *broken;
-	uint32_t writes = 0, place = 0;
-
-	sim_init(&t, 1);
-	sim_ready(&t);
-	for (int i = 0; i < N; i++) {
-		char name[16];
-
-		snprintf(name, sizeof name, "%06d", i);
-		sim_commit(&t, 8, name, "", -1, "t", 0, i);
-	}
-	while (!sim_compact(&t, 0, &broken)) {
-		writes++;
-		cr_expect(t.s->compact_at > place || writes == N / GROUP_WRITE_MAX, "write %u", writes);
-		place = t.s->compact_at;
-	}
-	cr_expect_null(broken);
-	cr_expect_eq(writes, N / GROUP_WRITE_MAX);
-	cr_expect_eq(t.log_n, N);
-	sim_free(&t);
-}
-
 /* A group of 100,000 offsets in one topic, and 100,000 groups: each is gone in one go. */
 Test(group_size, much_is_forgotten_at_once, .init = soon)
 {

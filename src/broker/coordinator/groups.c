@@ -20,7 +20,6 @@
 #define TOPICS_US UINT64_C(3000000)	/* until a look for deleted topics, and between two */
 #define ANSWER_SMALL ((uint64_t)64 << 10)	/* is always made */
 #define ANSWERS_MAX ((uint64_t)32 << 20)	/* of larger ones at the same time, or one */
-#define COMPACT_BYTES ((uint64_t)16 << 20)	/* read in a moment */
 #define OFFSETS_TOPIC STR("__consumer_offsets")
 
 static void pump(struct gshard *sh);
@@ -258,8 +257,6 @@ void groups_loaded(struct gshard *sh)
 {
 	sh->state = G_READY;
 	sh->topics_us = now_us(sh->p);
-	sh->compact_us = 0;
-	sh->compact_from = sh->compact_end = -1;
 	clock_in(sh);
 	shard_loaded(sh->s);
 	pump(sh);
@@ -496,7 +493,6 @@ static void pump(struct gshard *sh)
 	while (sh->state == G_READY && !sh->running) {
 		clock_in(sh);
 		if (shard_writing(sh->s)) {
-			bool compacts = shard_compacts(sh->s);
 			int16_t error;
 			int e = append(sh, &error);
 
@@ -509,16 +505,12 @@ static void pump(struct gshard *sh)
 			sh->running = true;
 			shard_written(sh->s, error);
 			sh->running = false;
-			if (error && compacts)
-				groups_compact_later(sh);
 		} else if (shard_next(sh->s) <= (int64_t)(now_us(p) / 1000)) {
 			sh->running = true;
 			shard_tick(sh->s);
 			sh->running = false;
 		} else if (sh->topics_us && now_us(p) >= sh->topics_us) {
 			sh->topics_us = shard_topics_gone(sh->s, topic_there, p->im) ? now_us(p) + TOPICS_US : 0;
-		} else if (now_us(p) >= sh->compact_us) {
-			groups_compact(sh);
 		} else if (sh->wait_first) {
 			struct greq *q = sh->wait_first;
 
@@ -743,7 +735,6 @@ int groups_start(struct role_env *env)
 		.metadata_max = (int32_t)conf_int(c, "offset.metadata.max.bytes"),
 		.retention_ms = conf_int(c, "offsets.retention.minutes") * 60000,
 		.check_ms = conf_int(c, "offsets.retention.check.interval.ms"),
-		.compact_bytes = COMPACT_BYTES,
 	};
 	set_partitions(p, (int32_t)conf_int(c, "offsets.topic.num.partitions"));
 	p->timeout_us = (uint64_t)conf_int(c, "offsets.commit.timeout.ms") * 1000;

@@ -11,8 +11,6 @@
  *   P2 a partition whose leader epoch, slot or truncation generation changed is dropped whole: all its
  *      requests get NOT_COORDINATOR and its state is read from the log again.
  *   P3 records are replayed only after part_append() committed them (G1 of shard.h).
- *   P4 a log loses what a compaction made superfluous only when all that it wrote is on the platter, also where
- *      answers do not wait for that: what was there for days must not go with the last seconds.
  */
 #ifndef BROKER_GROUPS_H
 #define BROKER_GROUPS_H
@@ -92,9 +90,6 @@ struct gshard {				/* one coordinator partition */
 	struct greq *wait_first, *wait_last;	/* a write is stuck: run later */
 	struct greq *held_first, *held_last;	/* answers that wait for the high watermark */
 	uint64_t topics_us;		/* next look for deleted topics; 0: none is due */
-	uint64_t compact_us;		/* next step of a compaction, or look whether one is due */
-	int64_t compact_from;		/* where the one that goes on began; -1: none */
-	int64_t compact_end;		/* all that lives is below it; -1: not yet */
 	bool running;			/* inside an operation: no other may begin */
 };
 
@@ -150,13 +145,6 @@ void groups_free(struct role_env *env);
 
 /* Asks the agent to make __consumer_offsets; at most once a second. */
 void groups_create_topic(struct gproc *p);
-
-/* ---- groups_compact.c ---------------------------------------------------------------------- */
-
-/* It is time, and no write is outstanding. May leave one; sets compact_us. */
-void groups_compact(struct gshard *sh);
-/* An append of it failed: there may be no room. */
-void groups_compact_later(struct gshard *sh);
 
 /* ---- load.c -------------------------------------------------------------------------------- */
 

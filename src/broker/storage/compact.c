@@ -1,8 +1,7 @@
 /*
  * compact.c - the storage process compacts topics with cleanup.policy=compact: which log, when, and what its records
  * are (part/part.h, wire/compact.h). One log at a time; another thread reads and writes, so that syncs go on.
- *
- * The offsets of groups are compacted by their coordinator (groups_compact.c).
+ * Internal topics are compacted like any other, and followers compact their own copies.
  */
 #include <stddef.h>
 #include <stdio.h>
@@ -12,8 +11,8 @@
 #include "base/mem.h"
 #include "broker/part_conf.h"
 #include "broker/storage/storage.h"
+#include "part/cleaner.h"
 #include "wire/codec.h"
-#include "wire/compact.h"
 
 #define LOOK_US 2000			/* in one turn, at partitions that may be due */
 #define PAUSE_US 1000			/* between such turns, and where a partition is locked */
@@ -29,7 +28,6 @@ struct seen {				/* of a slot */
 };
 
 struct compactor {
-	struct part_filter filter;	/* first member: the filter */
 	struct storage *st;
 	struct loop_timer timer;
 	struct work work;
@@ -37,27 +35,12 @@ struct compactor {
 	uint32_t at;			/* slot */
 	struct part_compaction *round;	/* NULL: none */
 	uint64_t began_us;
-	struct compact keys;
+	struct part_record_cleaner cleaner;
+	bool progressed;		/* a round of this pass over the slots completed */
 	struct codec *codec;
 	struct seen *seen;
 	uint32_t n;
 };
-
-static int meet(struct part_filter *f, const uint8_t *batch, uint32_t bytes)
-{
-	return compact_meet(&((struct compactor *)f)->keys, batch, bytes);
-}
-
-static int keep(struct part_filter *f, const uint8_t *batch, uint32_t bytes, bool last, const uint8_t **ret,
-		size_t *ret_len)
-{
-	struct compact *keys = &((struct compactor *)f)->keys;
-	int err = compact_keep(keys, batch, bytes, ret, ret_len);
-
-	if (err == OK && *ret_len == 0 && last)
-		compact_empty(keys, batch, ret, ret_len);
-	return err;
-}
 
 static void again_in(struct compactor *c, uint64_t us)
 {
@@ -86,7 +69,7 @@ static void run(struct work *w)
 {
 	struct compactor *c = (struct compactor *)((char *)w - offsetof(struct compactor, work));
 
-	part_compact_work(c->round, &c->filter);
+	part_compact_work_step(c->round, &c->cleaner.port);
 }
 
 static void begin(struct compactor *c, const struct image_topic *topic, struct part_compaction *round)
@@ -103,7 +86,7 @@ static void begin(struct compactor *c, const struct image_topic *topic, struct p
 		rules.secret[i] = (struct sip_key){ rng_next(&env->rng), rng_next(&env->rng) };
 	c->codec = codec_new(&CODEC_LIMITS);
 	rules.port = codec_port(c->codec);
-	compact_init(&c->keys, &rules);
+	part_record_cleaner_init(&c->cleaner, &rules);
 	c->round = round;
 	c->began_us = env->clock->mono_us(env->clock);
 	work(c);
@@ -129,10 +112,11 @@ static void end(struct compactor *c, int err)
 
 	part_compact_end(c->round, &sums);
 	c->round = NULL;
-	compact_release(&c->keys);
+	compact_release(&c->cleaner.keys);
 	codec_free(c->codec);
 	if (err == OK) {
 		say_done(c, &sums);
+		c->progressed = true;
 		seen_of(c, c->at)->full_until_us = 0;
 		(void)retention_slot(st, c->at, false);	/* takes the files that were left over */
 	} else if (err == E_NOSPC) {
@@ -188,7 +172,7 @@ static void look_at(struct compactor *c, uint32_t slot)
 	struct part_view v;
 
 	if (part_slot_state(env->table, slot) != PART_ONLINE || !storage_conf(c->st, slot, &conf, &topic) ||
-	    topic.internal || !(topic.conf.cleanup & CLEANUP_COMPACT))
+	    !(topic.conf.cleanup & CLEANUP_COMPACT))
 		return;
 	part_slot_key(env->table, slot, &key);
 	if (part_view(env->table, slot, &key.topic_id, &v) != OK)
@@ -200,6 +184,14 @@ static void look_at(struct compactor *c, uint32_t slot)
 	if (!uuid_eq(&s->topic, &key.topic_id)) {
 		*s = (struct seen){ .topic = key.topic_id };
 		part_compact_clear(env->table, slot);
+	}
+	if (when.max_lag_ms < INT64_MAX) {	/* the active segment must not outlive the lag until retention runs */
+		uint64_t wake = 0;
+		int rolled = part_roll_if_due(env->table, slot, &conf, env->clock->wall_ms(env->clock), &wake);
+
+		bell_mark_mask(env->bells, wake, slot);
+		if (rolled != OK)
+			return;
 	}
 	if (s->bad || v.segment_base == 0 || env->clock->mono_us(env->clock) < s->full_until_us ||
 	    (s->rests == v.segment_base + 1 && s->dirty_ppm == topic.conf.min_dirty_ppm))
@@ -235,14 +227,17 @@ static void next(struct loop_timer *timer)
 	bool all = c->at >= part_slots_end(env->table);
 
 	c->at = all ? 0 : c->at;
-	again_in(c, all ? (uint64_t)conf_int(env->conf, "log.cleaner.backoff.ms") * 1000 + PAUSE_US : PAUSE_US);
+	/* A round that filled its key map leaves more to do, so only a pass without work is followed by the backoff. */
+	bool rest = all && !c->progressed;
+
+	c->progressed &= !all;
+	again_in(c, rest ? (uint64_t)conf_int(env->conf, "log.cleaner.backoff.ms") * 1000 + PAUSE_US : PAUSE_US);
 }
 
 void compact_start(struct storage *st)
 {
 	struct compactor *c = mem_alloc(sizeof *c);
 
-	c->filter = (struct part_filter){ meet, keep };
 	c->st = st;
 	c->timer = (struct loop_timer){ .fire = next, .user = c };
 	c->work = (struct work){ .run = run, .done = done };
