@@ -86,7 +86,8 @@ def test_committed_offsets_are_compacted():
         c.commit(offsets=[ck.TopicPartition("t", p, i) for p in range(100)], asynchronous=False)
     c.close()
     wait_for("the compaction", lambda: "__consumer_offsets-0: up to offset" in cluster.tail(1000))
-    assert sum(f.stat().st_size for f in pathlib.Path(cluster.data).rglob("__consumer_offsets-0/*.log")) < 500000
+    first = min(pathlib.Path(cluster.data).rglob("__consumer_offsets-0/*.log"))
+    assert first.stat().st_size < 20000
     cluster.kill9("groups")
     c = ck.Consumer(settings)
     assert c.committed([ck.TopicPartition("t", 0)], 30)[0].offset == 249
