@@ -3,6 +3,7 @@ import pytest
 from _pytest.runner import runtestprotocol
 
 from cluster import Late
+from replicated import ReplicatedCluster
 
 TRIES = 3
 
@@ -27,3 +28,16 @@ def pytest_runtest_protocol(item, nextitem):
         hook.pytest_runtest_logreport(report=report)
     hook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
     return True
+
+
+@pytest.fixture
+def replicated():
+    """Starts a ReplicatedCluster with the given arguments, and finishes it after the test."""
+    clusters = []
+
+    def start(**options):
+        clusters.append(ReplicatedCluster(**options))
+        return clusters[-1].start()
+    yield start
+    for cluster in clusters:
+        cluster.finish()

@@ -1,0 +1,37 @@
+/*
+ * meta_mirror.h - a read-only copy of a cluster's metadata, kept current by the quorum's change feed.
+ *
+ * For programs that observe a cluster from outside, such as launchers. The mirror owns one quorum session. It
+ * reconnects by itself and opens a new session when the old one has expired.
+ */
+#ifndef CLIENT_META_MIRROR_H
+#define CLIENT_META_MIRROR_H
+
+#include "client/quorum.h"
+#include "meta/state.h"
+
+struct meta_mirror;
+
+struct meta_mirror_options {
+	const char *const *addresses;	/* "host:port" of the quorum nodes; copied */
+	int n_addresses;
+	const char *name;		/* shown in the quorum's log; copied */
+	bool brokers_only;		/* do not follow topics and configs */
+	/* Called after each change of what meta_mirror_get() returns. May be NULL; must not close the mirror. */
+	void (*on_change)(void *user);
+	void *user;
+};
+
+/* Returns OK, or E_BAD if there are no addresses or too many. */
+int meta_mirror_open(struct net *net, struct loop *loop, struct clock *clock, const struct meta_mirror_options *options,
+		     struct meta_mirror **ret) MUST_CHECK;
+/* Ends the session and frees the mirror. Accepts NULL. */
+void meta_mirror_close(struct meta_mirror *mirror);
+
+/* The metadata, valid until control returns to the event loop. NULL while the mirror is not connected to the quorum
+ * or is loading a snapshot. Like any copy it may lag; use meta_mirror_client() for a linearizable read. */
+const struct meta *meta_mirror_get(const struct meta_mirror *mirror);
+/* The mirror's session, for reads and writes; valid until control returns to the event loop. */
+struct qclient *meta_mirror_client(const struct meta_mirror *mirror);
+
+#endif

@@ -1,0 +1,232 @@
+"""A replicated cluster for system tests. Its processes are started directly, so nothing restarts them but the test.
+
+    def test_failover(replicated):              # the fixture of conftest.py
+        cluster = replicated(brokers=3, quorum=1, settings={"durability": "all"})
+        cluster.create_topic("t", partitions=6)
+        leader = cluster.leader("t", 0)
+        leader.kill()                           # or freeze() and thaw(), or stop(); wipe() while it is down
+        leader.start()
+        cluster.wait_in_sync("t")
+"""
+import contextlib
+import json
+import os
+import re
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import tempfile
+import urllib.request
+
+from cluster import BUILD, children, free_port, wait_for
+from quorums import Quorum
+
+FATAL_LOG_TEXT = ("AddressSanitizer", "runtime error:", "must:", "ThreadSanitizer")
+
+
+def broker_count(host, port):
+    """The number of brokers in that broker's Metadata response; 0 if it does not respond."""
+    request = struct.pack(">hhih4si", 3, 1, 7, 4, b"test", 0)
+    try:
+        with socket.create_connection((host, port), 1) as s:
+            s.sendall(struct.pack(">i", len(request)) + request)
+            header = s.recv(12, socket.MSG_WAITALL)
+    except OSError:
+        return 0
+    return struct.unpack(">iii", header)[2] if len(header) == 12 else 0
+
+
+class Broker:
+    """Broker `id` listens on 127.0.0.id and is in rack zone-(id mod 3)."""
+
+    def __init__(self, cluster, node_id, settings):
+        self.id = node_id
+        self.host, self.port, self.metrics_port = f"127.0.0.{node_id}", free_port(), free_port()
+        self.address = f"{self.host}:{self.port}"
+        self.rack = f"zone-{node_id % 3}"
+        self.log_dir = f"{cluster.dir}/broker-{node_id}"
+        self.run_dir = f"{cluster.run_root}/{node_id}"
+        self.log_path = f"{cluster.dir}/broker-{node_id}.log"
+        self.settings = {
+            "node.id": node_id, "listeners": f"PLAINTEXT://{self.address}", "broker.rack": self.rack,
+            "log.dirs": self.log_dir, "run.dir": self.run_dir, "workers": 1,
+            "metrics.listeners": f"{self.host}:{self.metrics_port}", "group.initial.rebalance.delay.ms": 0,
+            "quorum.bootstrap": ",".join(node.address for node in cluster.quorum.nodes.values()), **settings,
+        }
+        self.process = None
+        self.frozen = False
+        self.role_kills = 0
+
+    def start(self, wait=True):
+        assert not self.running()
+        command = [os.path.join(BUILD, "moldau-broker")]
+        for name, value in self.settings.items():
+            command += ["--set", f"{name}={value}"]
+        with open(self.log_path, "ab") as log:
+            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=log, start_new_session=True)
+        if wait:
+            self.wait_serving()
+
+    def wait_serving(self, brokers=1):
+        """Waits until its Metadata response lists at least that many brokers."""
+        wait_for(f"broker {self.id} lists {brokers} brokers",
+                 lambda: not self.running() or broker_count(self.host, self.port) >= brokers, 60)
+        assert self.running(), self.log()[-3000:]
+
+    def running(self):
+        return self.process is not None and self.process.poll() is None
+
+    def kill(self):
+        """kill -9 of all its processes at once."""
+        pids = list(children(self.process.pid))
+        os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
+        self.frozen = False
+        wait_for(f"the processes of broker {self.id} are gone", lambda: all(map(has_exited, pids)))
+
+    def kill_role(self, role):
+        """kill -9 of one process, such as "agent", which the broker's supervisor then replaces."""
+        pid = min(pid for pid, command in children(self.process.pid).items() if f"--role {role}" in command)
+        os.kill(pid, signal.SIGKILL)
+        self.role_kills += 1
+        wait_for(f"the {role} of broker {self.id} is replaced", lambda: self.role_restarts() >= self.role_kills)
+
+    def freeze(self):
+        os.killpg(self.process.pid, signal.SIGSTOP)
+        self.frozen = True
+
+    def thaw(self):
+        os.killpg(self.process.pid, signal.SIGCONT)
+        self.frozen = False
+
+    def stop(self):
+        """A controlled shutdown."""
+        self.process.terminate()
+        assert self.process.wait(60) == 0, self.log()[-3000:]
+
+    def wipe(self):
+        """Deletes its volume."""
+        shutil.rmtree(self.log_dir)
+
+    def log(self):
+        with open(self.log_path, errors="replace") as f:
+            return f.read()
+
+    def role_restarts(self):
+        return self.log().count('msg="a process ended and is replaced"')
+
+    def metrics(self):
+        with urllib.request.urlopen(f"http://{self.host}:{self.metrics_port}/metrics", timeout=10) as response:
+            lines = response.read().decode().splitlines()
+        return {name: float(value) for name, value in (x.rsplit(" ", 1) for x in lines if x and x[0] != "#")}
+
+
+def has_exited(pid):
+    """Whether the process and all its threads have ended, and so released their locks and sockets."""
+    try:
+        with open(f"/proc/{pid}/stat") as f:
+            return f.read().rsplit(")", 1)[1].split()[0] == "Z" and len(os.listdir(f"/proc/{pid}/task")) == 1
+    except OSError:
+        return True
+
+
+class ReplicatedCluster:
+    """`brokers` maps ids to Broker objects; `quorum` is a quorums.Quorum."""
+
+    def __init__(self, brokers=3, quorum=1, settings=None):
+        self.dir = tempfile.mkdtemp(prefix="moldau-replicated-")
+        self.run_root = tempfile.mkdtemp(prefix="moldau-replicated-", dir="/dev/shm")
+        self.quorum = Quorum(quorum)
+        self.settings = {"default.replication.factor": min(brokers, 3), **(settings or {})}
+        self.brokers = {i: Broker(self, i, self.settings) for i in range(1, brokers + 1)}
+
+    def start(self):
+        """Starts the brokers that are not running, and waits until each lists all."""
+        for broker in self.brokers.values():
+            if not broker.running():
+                broker.start(wait=False)
+        for broker in self.brokers.values():
+            broker.wait_serving(len(self.brokers))
+        return self
+
+    def add_broker(self):
+        node_id = max(self.brokers) + 1
+        self.brokers[node_id] = Broker(self, node_id, self.settings)
+        self.brokers[node_id].start()
+        return self.brokers[node_id]
+
+    @property
+    def bootstrap(self):
+        return ",".join(broker.address for broker in self.brokers.values())
+
+    def serving(self):
+        return [broker for broker in self.brokers.values() if broker.running() and not broker.frozen]
+
+    def moldau(self, *args, stdin=None, check=True):
+        """Runs the moldau command against a broker that serves."""
+        result = subprocess.run([os.path.join(BUILD, "moldau"), *args, "--bootstrap", self.serving()[0].address],
+                                input=stdin, capture_output=True, text=True, timeout=60, check=False)
+        assert not check or result.returncode == 0, (args, result.stdout, result.stderr)
+        return result
+
+    def create_topic(self, name, partitions=1, replicas=None, configs=None):
+        options = ["--replication-factor", str(replicas)] if replicas else []
+        for key, value in (configs or {}).items():
+            options += ["--config", f"{key}={value}"]
+        self.moldau("topics", "create", name, "--partitions", str(partitions), *options)
+        wait_for(f"every broker knows {name}", lambda: all(self.partitions(name, via) for via in self.serving()))
+
+    def partitions(self, topic, via=None):
+        """One broker's view: a list of {"leader": id, "replicas": [ids], "isr": [ids]}; empty if it has none."""
+        address = (via or self.serving()[0]).address
+        result = subprocess.run(["kcat", "-L", "-J", "-b", address], capture_output=True, text=True, timeout=60,
+                                check=False)
+        topics = json.loads(result.stdout)["topics"] if result.returncode == 0 else []
+        found = [p for t in topics if t["topic"] == topic for p in t["partitions"]]
+        return [{"leader": p["leader"], "replicas": [r["id"] for r in p["replicas"]],
+                 "isr": [r["id"] for r in p["isrs"]]} for p in sorted(found, key=lambda p: p["partition"])]
+
+    def leader(self, topic, partition=0):
+        """Waits until a serving broker leads the partition, and returns it."""
+        def find():
+            leaders = [p["leader"] for p in self.partitions(topic)[partition:partition + 1]]
+            return next((broker for broker in self.serving() if broker.id in leaders), None)
+        return wait_for(f"a leader of {topic}-{partition}", find)
+
+    def wait_in_sync(self, topic, seconds=60):
+        def in_sync():
+            partitions = self.partitions(topic)
+            return partitions and all(sorted(p["isr"]) == sorted(p["replicas"]) for p in partitions)
+        wait_for(f"all replicas of {topic} are in sync", in_sync, seconds)
+
+    def finish(self):
+        """Stops everything, and checks that no process restarted or crashed unless the test killed it."""
+        try:
+            running = [broker for broker in self.brokers.values() if broker.running()]
+            for broker in running:
+                broker.thaw()
+                broker.process.terminate()
+            for broker in running:
+                assert broker.process.wait(60) == 0, broker.log()[-3000:]
+            for broker in (b for b in self.brokers.values() if b.process):
+                log = broker.log()
+                assert not any(text in log for text in FATAL_LOG_TEXT), log[-3000:]
+                assert broker.role_restarts() == broker.role_kills, log[-3000:]
+            for root, _, files in os.walk(self.dir):
+                assert not any(re.fullmatch(r"core(\.\d+)?", name) for name in files), root
+            self.quorum.finish()
+            shutil.rmtree(self.dir)
+        finally:
+            self.kill_all()
+
+    def kill_all(self):
+        """Kills whatever still runs. Logs and data stay in self.dir."""
+        for broker in self.brokers.values():
+            if broker.running():
+                with contextlib.suppress(ProcessLookupError):
+                    broker.kill()
+        for node in self.quorum.alive():
+            node.kill()
+        shutil.rmtree(self.run_root, ignore_errors=True)

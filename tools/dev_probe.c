@@ -1,0 +1,106 @@
+/* dev_probe.c - see dev_probe.h. */
+#include "dev_probe.h"
+
+#include <arpa/inet.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/be.h"
+#include "wire/mp.h"
+#include "wire/quorum_frame.h"
+
+#define TIMEOUT_US 500000
+#define STATUS_BYTES_MAX 8192		/* holds the status of sixteen members with their addresses */
+#define NODE_FOLLOWER 0			/* states in a QF_STATUS response */
+#define NODE_LEADER 2
+
+static struct sockaddr_in loopback_address(int host, int port)
+{
+	return (struct sockaddr_in){ .sin_family = AF_INET, .sin_port = htons((uint16_t)port),
+				     .sin_addr.s_addr = htonl(INADDR_LOOPBACK - 1 + (uint32_t)host) };
+}
+
+static bool receive_all(int fd, uint8_t *p, size_t len)
+{
+	while (len > 0) {
+		ssize_t n = recv(fd, p, len, 0);
+
+		if (n <= 0)
+			return false;
+		p += n;
+		len -= (size_t)n;
+	}
+	return true;
+}
+
+/* Sends one request. Stores at most cap bytes of the response, without its length word, and returns their number. */
+static uint32_t exchange(struct sockaddr_in address, const uint8_t *request, size_t len, uint8_t *ret, uint32_t cap)
+{
+	const struct timeval timeout = { .tv_usec = TIMEOUT_US };
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	uint8_t length[4];
+	uint32_t n = 0;
+
+	if (fd < 0)
+		return 0;
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+	if (connect(fd, (struct sockaddr *)&address, sizeof address) == 0 &&
+	    send(fd, request, len, MSG_NOSIGNAL) == (ssize_t)len && receive_all(fd, length, sizeof length)) {
+		n = be32_get(length) < cap ? be32_get(length) : cap;
+		if (!receive_all(fd, ret, n))
+			n = 0;
+	}
+	close(fd);
+	return n;
+}
+
+bool dev_probe_port_free(int host, int port, int *ret_port)
+{
+	struct sockaddr_in address = loopback_address(host, port);
+	socklen_t len = sizeof address;
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+
+	if (fd < 0)
+		return false;
+	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+	bool ok = bind(fd, (struct sockaddr *)&address, sizeof address) == 0 && listen(fd, 1) == 0 &&
+		  getsockname(fd, (struct sockaddr *)&address, &len) == 0;
+
+	*ret_port = ntohs(address.sin_port);
+	close(fd);
+	return ok;
+}
+
+int dev_probe_broker_count(int host, int port)
+{
+	/* Metadata version 1, correlation id 7, no topics. The response begins with the id and the broker count. */
+	static const uint8_t request[] = {
+		0, 0, 0, 24, 0, 3, 0, 1, 0, 0, 0, 7,
+		0, 10, 'm', 'o', 'l', 'd', 'a', 'u', '-', 'd', 'e', 'v', 0, 0, 0, 0,
+	};
+	uint8_t response[8] = { 0 };
+
+	_Static_assert(sizeof request == 28, "length word");
+	if (exchange(loopback_address(host, port), request, sizeof request, response, sizeof response) !=
+	    sizeof response || be32_get(response) != 7)
+		return 0;
+	return (int32_t)be32_get(response + 4);
+}
+
+bool dev_probe_quorum_has_leader(int port)
+{
+	static const uint8_t request[] = { 0, 0, 0, 3, 0x92, QF_STATUS, 1 };
+	uint8_t response[STATUS_BYTES_MAX];
+	uint32_t len = exchange(loopback_address(1, port), request, sizeof request, response, sizeof response);
+	struct mp_reader reader = mp_of(response, len);
+
+	mp_array(&reader);
+	int64_t type = mp_int(&reader), id = mp_int(&reader), err = mp_int(&reader);
+
+	mp_str(&reader);		/* cluster id */
+	int64_t state = mp_int(&reader), leader = mp_int(&reader);
+
+	return mp_ok(&reader) && type == QF_STATUS && id == 1 && err == 0 &&
+	       (state == NODE_FOLLOWER || state == NODE_LEADER) && leader >= 0;
+}
