@@ -27,7 +27,6 @@ static const struct cli_option options[] = {
 };
 
 #define FETCH_BYTES (4 << 20)
-#define PLAIN_MAX (256u << 20)
 #define OFFSET_OUT_OF_RANGE 1
 #define COMMIT_S 1			/* what was printed in it is printed again after a kill */
 #define IDLE_MS 500
@@ -407,7 +406,6 @@ static int run_in_group(struct consumer *s)
 
 int cmd_consume(int argc, char **argv)
 {
-	static const struct codec_limits limits = { .zstd_window_log = 27, .block_bytes_max = 16u << 20 };
 	struct cli c;
 
 	if (!cli_parse(&c, "moldau consume", "moldau consume TOPIC [OPTION]...\n\n"
@@ -433,8 +431,8 @@ int cmd_consume(int argc, char **argv)
 	s->c = &c;
 	s->topic = c.args[0];
 	s->left = cli_number(&c, "count", -1, 1, INT64_MAX);
-	s->port = codec_new(&limits);
-	buf_init(&s->plain, PLAIN_MAX);
+	s->port = codec_new(&CODEC_LIMITS);
+	buf_init(&s->plain, BATCH_PLAIN_MAX);
 	s->k = kc_open(&c);
 	int st = !s->k ? CLI_UNREACHABLE : cli_has(&c, "group") ? run_in_group(s) : run(s);
 	if (s->k)

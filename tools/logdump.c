@@ -18,7 +18,6 @@ static const struct cli_option options[] = {
 	{ NULL, false, NULL, NULL }
 };
 
-#define PLAIN_MAX (256u << 20)
 
 struct dump {
 	const struct cli *c;
@@ -163,7 +162,7 @@ static int dump_file(struct dump *d, const char *path)
 		struct batch_head h;
 		int err = batch_parse(head, sizeof head, &h);
 
-		if ((err != OK && err != E_SHORT) || h.bytes > PLAIN_MAX)
+		if ((err != OK && err != E_SHORT) || h.bytes > BATCH_PLAIN_MAX)
 			break;
 		mem = mem_resize(mem, h.bytes);
 		memcpy(mem, head, sizeof head);
@@ -187,7 +186,6 @@ static int dump_file(struct dump *d, const char *path)
 
 int cmd_log(int argc, char **argv)
 {
-	static const struct codec_limits limits = { .zstd_window_log = 27, .block_bytes_max = 16u << 20 };
 	struct cli c;
 	int st = CLI_OK;
 
@@ -196,8 +194,8 @@ int cmd_log(int argc, char **argv)
 		return CLI_USAGE;
 	if (cli_verb(&c, &(struct cli_verb){ "dump", 1, 63, "FILE..." }, 1) < 0)
 		return CLI_USAGE;
-	struct dump d = { .c = &c, .port = codec_new(&limits) };
-	buf_init(&d.plain, PLAIN_MAX);
+	struct dump d = { .c = &c, .port = codec_new(&CODEC_LIMITS) };
+	buf_init(&d.plain, BATCH_PLAIN_MAX);
 	for (int i = 1; i < c.n_args; i++)
 		if (dump_file(&d, c.args[i]) != CLI_OK)
 			st = CLI_FAILED;

@@ -349,7 +349,6 @@ static int run(struct producer *p)
 
 int cmd_produce(int argc, char **argv)
 {
-	static const struct codec_limits limits = { .zstd_window_log = 27, .block_bytes_max = 16u << 20 };
 	struct cli c;
 
 	if (!cli_parse(&c, "moldau produce", "moldau produce TOPIC [OPTION]...\n\n"
@@ -371,7 +370,7 @@ int cmd_produce(int argc, char **argv)
 	p->codec = (unsigned)id;
 	p->batch_max = cli_number(&c, "batch", 1000, 1, 1000000);
 	p->id = -1;
-	p->port = codec_new(&limits);
+	p->port = codec_new(&CODEC_LIMITS);
 	p->k = kc_open(&c);
 	int st = p->k ? run(p) : CLI_UNREACHABLE;
 	if (p->k)

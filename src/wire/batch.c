@@ -134,7 +134,7 @@ int walk_open(struct walk *w, const uint8_t *p, const struct batch_head *h, uint
 	if (!port)
 		return E_VERSION;
 	w->port = port;
-	return port->open(port, batch_codec(h), area, len);
+	return port->open(port, batch_codec(h), area, len, plain_max);
 }
 
 void walk_close(struct walk *w)

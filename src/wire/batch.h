@@ -27,6 +27,8 @@
 #define BATCH_CRC_FROM 21		/* the CRC covers attributes to end */
 #define BATCH_ATTRIBUTES_AT 21
 #define BATCH_NO_TIMESTAMP (-1)
+/* The bound of whoever holds the records of a stored batch in memory. Settings allow batches of this size. */
+#define BATCH_PLAIN_MAX ((size_t)INT32_MAX)
 #define BATCH_RECORD_ERRORS 16		/* bad records that are named in one answer */
 
 enum batch_codec {			/* attribute bits 0-2; numbers are Kafka's */
@@ -88,8 +90,9 @@ bool batch_crc_ok(const uint8_t *p, const struct batch_head *h);
  * belongs to one thread. `src` stays the caller's and must live until close().
  */
 struct batch_port {
-	/* E_LIMIT: needs more memory than the port's stated bound; E_BAD; E_VERSION: no such codec. */
-	int (*open)(struct batch_port *port, unsigned codec, const uint8_t *src, size_t len);
+	/* plain_max: the caller's bound for the whole stream; a codec that has to hold a block in memory refuses a
+	 * larger one. E_LIMIT: needs more memory than the port's stated bound; E_BAD; E_VERSION: no such codec. */
+	int (*open)(struct batch_port *port, unsigned codec, const uint8_t *src, size_t len, uint64_t plain_max);
 	/* The next plain bytes, valid until the next call; *ret_len = 0: clean end. E_BAD: damaged or
 	 * cut off, E_LIMIT. Each piece is at most 64 KiB. */
 	int (*next)(struct batch_port *port, const uint8_t **ret, size_t *ret_len);

@@ -14,7 +14,7 @@ int batch_unpack(struct batch_port *port, unsigned codec, const uint8_t *src, si
 	size_t n;
 
 	buf_reset(out);
-	int err = port->open(port, codec, src, len);
+	int err = port->open(port, codec, src, len, out->max);
 
 	while (err == OK && (err = port->next(port, &piece, &n)) == OK && n > 0) {
 		buf_put(out, piece, n);

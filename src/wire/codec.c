@@ -31,6 +31,7 @@ struct codec {
 	unsigned codec;			/* of the open stream */
 	const uint8_t *src;
 	size_t len, pos;
+	uint64_t plain_max;		/* the caller takes no more than this */
 	bool between;			/* at the start of a member, frame or block */
 	bool begun;			/* at least one was read */
 	uint8_t *piece;			/* CODEC_PIECE bytes */
@@ -135,7 +136,7 @@ static int snappy_block(struct codec *c, const uint8_t *p, size_t n)
 	if (snappy_uncompressed_length((const char *)p, n, &plain) != SNAPPY_OK ||
 	    plain > n * SNAPPY_RATIO_MAX)
 		return E_BAD;
-	if (plain > c->lim.block_bytes_max)
+	if (plain > c->plain_max)
 		return E_LIMIT;
 	if (plain > c->block_cap) {
 		size_t cap = plain > XERIAL_BLOCK * 2 ? plain : XERIAL_BLOCK * 2;
@@ -219,13 +220,14 @@ static int open_zstd(struct codec *c)
 	return OK;
 }
 
-static int port_open(struct batch_port *port, unsigned codec, const uint8_t *src, size_t len)
+static int port_open(struct batch_port *port, unsigned codec, const uint8_t *src, size_t len, uint64_t plain_max)
 {
 	struct codec *c = (struct codec *)port;
 
 	c->codec = codec;
 	c->src = src;
 	c->len = len;
+	c->plain_max = plain_max;
 	c->pos = 0;
 	c->between = true;
 	c->begun = false;

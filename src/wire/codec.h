@@ -5,7 +5,7 @@
  * libwire.a). Is not: aware of records.
  *
  * Memory of a codec, all of it allocated on first use and kept (but for big zstd windows):
- *   64 KiB   output piece (snappy: up to block_bytes_max more while a stream has bigger blocks)
+ *   64 KiB   output piece (snappy: a whole block while a stream has bigger ones, up to the caller's bound)
  *   ~40 KiB  gzip window and state
  *   up to 4 MiB + 64 KiB + block: lz4 frame with 4 MiB blocks (64 KiB blocks, as clients send: 192 KiB)
  *   2^window_log + 300 KiB: zstd; a context above CODEC_KEEP bytes is freed when the stream ends
@@ -22,12 +22,10 @@
 
 struct codec_limits {
 	unsigned zstd_window_log;	/* 10-27: greatest window; more is E_LIMIT */
-	uint32_t block_bytes_max;	/* greatest snappy block or raw snappy stream, plain */
 };
 
-/* 27: what Kafka's own readers accept (128 MiB, touched only as far as the data is long); blocks of
- * snappy up to 16 MiB. */
-#define CODEC_LIMITS ((struct codec_limits){ .zstd_window_log = 27, .block_bytes_max = 16u << 20 })
+/* 27: what Kafka's own readers accept (128 MiB, touched only as far as the data is long). */
+#define CODEC_LIMITS ((struct codec_limits){ .zstd_window_log = 27 })
 
 struct codec;
 

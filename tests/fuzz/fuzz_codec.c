@@ -25,7 +25,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	for (int again = 0; again < 2; again++) {
 		const uint8_t *piece;
 		size_t len = 1, sum = 0;
-		int err = port->open(port, p[22] & BATCH_CODEC_MASK, p + BATCH_HEAD, n - BATCH_HEAD);
+		int err = port->open(port, p[22] & BATCH_CODEC_MASK, p + BATCH_HEAD, n - BATCH_HEAD, PLAIN_MAX);
 
 		while (err == OK && len > 0 && sum < PLAIN_MAX &&
 		       (err = port->next(port, &piece, &len)) == OK) {

@@ -259,7 +259,7 @@ static int pull(struct batch_port *port, unsigned codec, const void *src, size_t
 {
 	const uint8_t *p;
 	size_t n = 1;
-	int err = port->open(port, codec, src, len);
+	int err = port->open(port, codec, src, len, 8 << 20);
 
 	*ret_plain = 0;
 	while (err == OK && n > 0 && (err = port->next(port, &p, &n)) == OK) {
@@ -274,7 +274,6 @@ Test(codec, streams)
 {
 	struct codec_limits lim = CODEC_LIMITS;
 	lim.zstd_window_log = 20;
-	lim.block_bytes_max = 1 << 20;
 	struct codec *c = codec_new(&lim);
 	struct batch_port *port = codec_port(c);
 	struct buf b;
@@ -326,6 +325,32 @@ Test(codec, streams)
 	c = codec_new(&lim);
 	cr_assert_eq(pull(codec_port(c), BATCH_ZSTD, "\x28\xb5\x2f\xfd\x00\x88\x01\x00\x00", 9, &n), OK);
 	cr_assert_eq(pull(codec_port(c), BATCH_ZSTD, "\x28\xb5\x2f\xfd\x00\x90\x01\x00\x00", 9, &n), E_LIMIT);
+	codec_free(c);
+	buf_release(&b);
+}
+
+/* librdkafka sends a batch as one raw snappy block, which has to be decompressed as a whole. */
+Test(codec, a_snappy_block_is_bounded_by_the_caller_alone)
+{
+	enum { COPIES = 5 << 16, PLAIN = 1 + COPIES * 64 };	/* 20 MiB */
+	struct codec *c = codec_new(&CODEC_LIMITS);
+	struct batch_port *port = codec_port(c);
+	struct buf b;
+
+	buf_init(&b, 1 << 20);
+	for (uint32_t v = PLAIN; v > 0; v >>= 7)
+		buf_u8(&b, (uint8_t)(v >= 0x80 ? v | 0x80 : v));
+	buf_put(&b, "\x00x", 2);		/* a literal of one byte */
+	for (int i = 0; i < COPIES; i++)
+		buf_put(&b, "\xfe\x01\x00", 3);	/* a copy of 64 bytes at distance 1 */
+	for (int less = 0; less < 2; less++) {
+		const uint8_t *piece;
+		size_t n;
+
+		cr_assert_eq(port->open(port, BATCH_SNAPPY, b.p, b.len, (uint64_t)(PLAIN - less)), OK);
+		cr_expect_eq(port->next(port, &piece, &n), less ? E_LIMIT : OK);
+		port->close(port);
+	}
 	codec_free(c);
 	buf_release(&b);
 }

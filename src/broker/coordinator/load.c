@@ -11,7 +11,6 @@
 #include "wire/codec.h"
 
 #define CHUNK (1u << 20)
-#define PLAIN_MAX ((size_t)64 << 20)
 #define AGAIN_US UINT64_C(10000000)	/* after a load that failed */
 
 struct gload {
@@ -200,7 +199,7 @@ void load_start(struct gshard *sh)
 
 	l->p = sh->p;
 	l->sh = sh;
-	buf_init(&l->plain, PLAIN_MAX);
+	buf_init(&l->plain, BATCH_PLAIN_MAX);
 	sh->load = l;
 	next_chunk(l);
 }

@@ -17,7 +17,6 @@
 #define LOOK_US 2000			/* in one turn, at partitions that may be due */
 #define PAUSE_US 1000			/* between such turns, and where a partition is locked */
 #define FULL_US 300000000	/* WHY so long: what is tried takes room from appends meanwhile */
-#define PLAIN_MAX ((uint64_t)1 << 30)
 
 struct seen {				/* of a slot */
 	struct uuid topic;
@@ -77,7 +76,7 @@ static void begin(struct compactor *c, const struct image_topic *topic, struct p
 	struct role_env *env = c->st->env;
 	struct compact_rules rules = {
 		.memory_max = (uint64_t)conf_int(env->conf, "log.cleaner.dedupe.buffer.size"),
-		.plain_max = PLAIN_MAX,
+		.plain_max = BATCH_PLAIN_MAX,
 		.now_ms = env->clock->wall_ms(env->clock),
 		.delete_retention_ms = topic->conf.delete_retention_ms,
 	};

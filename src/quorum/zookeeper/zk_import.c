@@ -121,7 +121,7 @@ static int unpack(const struct zk_import *im, enum form form, uint8_t **p, uint6
 	struct buf b;
 	const uint8_t *piece = NULL;
 	size_t n = 0, total;
-	int err = im->codec->open(im->codec, form, *p, *len);
+	int err = im->codec->open(im->codec, form, *p, *len, PLAIN_MAX);
 
 	buf_init(&b, PLAIN_MAX);
 	while (!err && (err = im->codec->next(im->codec, &piece, &n)) == OK && n > 0) {

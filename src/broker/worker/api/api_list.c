@@ -23,9 +23,8 @@
 #define EARLIEST_LOCAL (-4)
 #define LAST_TIERED (-5)
 #define PENDING_UPLOAD (-6)
-#define BATCH_BYTES_MAX ((uint64_t)128 << 20)
 #define COLD_TRIES 64
-#define PLAIN_MAX ((uint64_t)1 << 30)
+#define PLAIN_MAX UINT64_MAX		/* a stored batch was within the bounds of its topic when it was appended */
 #define BATCH_HERE (256u << 10)		/* a larger batch is not read and searched in the loop */
 #define BATCHES_MAX ((uint64_t)64 << 20)	/* in memory, of all requests, or one */
 #define TURN_US 1000u			/* of all requests together */
@@ -310,10 +309,8 @@ static bool search(struct list *l, const struct part_view *v)
 		it->a->error_code = KAFKA_NOT_LEADER_OR_FOLLOWER;
 		return true;
 	}
-	if (err != OK || l->range.len > BATCH_BYTES_MAX) {
+	if (err != OK) {
 		it->a->error_code = KAFKA_KAFKA_STORAGE_ERROR;
-		if (err == OK)
-			part_range_release(env->table, &l->range);
 		return true;
 	}
 	if (l->q->w->list_bytes > 0 && l->q->w->list_bytes + l->range.len > BATCHES_MAX) {
