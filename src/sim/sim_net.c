@@ -13,6 +13,7 @@
 #define AGAIN_US_MAX 250000u
 #define GIVE_UP_US 10000000u		/* TCP_USER_TIMEOUT of src/os/net_os.c */
 #define TURNS_MAX 1000			/* of hooks that want to go on */
+#define LOCAL_US_MAX 40u		/* of a frame on a Unix socket */
 #define SHORT_BYTES 96u			/* a stat fits, a value beside it does not */
 
 enum state { DIALING, OPEN, ENDED /* on_close is due */ };
@@ -37,6 +38,8 @@ struct net_conn {
 	enum state state;
 	bool muted, adopted, silent;	/* silent: the other machine lost its power */
 	int err;			/* ENDED */
+	struct sim_host *holder;	/* has a duplicate of the descriptor, so the connection outlives its owner */
+	int duplicate;
 	struct packet *queue, **tail;	/* that come to this end */
 	uint64_t last_at_us, coming;	/* coming: bytes */
 	struct sim_event arrive, closing;
@@ -156,13 +159,23 @@ static void turn_hook(struct loop *l, int (*hook)(void *ctx), void *ctx)
 
 static void stop(struct loop *l, int exit_status)
 {
-	(void)l;
-	(void)exit_status;
+	of_loop(l)->stopped = true;
+	of_loop(l)->exit_status = exit_status;
 }
 
 static const struct loop_calls loop_calls = { timer_set, timer_stop, turn_hook, stop };
 
 /* ---- packets ---- */
+
+static bool is_local(const struct net_conn *c)
+{
+	return c->far != c->host->number && c->host->w->host[c->far].machine == c->host->machine;
+}
+
+static bool is_cut(const struct sim_host *from, const struct sim_host *to)
+{
+	return from->w->faults.cut[from->machine][to->machine];
+}
 
 static uint64_t delay(struct sim_network *w)
 {
@@ -193,7 +206,7 @@ static void put_packet(struct net_conn *to, enum kind kind, const uint8_t *p, ui
 	k->len = len;
 	if (len > 0)
 		memcpy(k->p, p, len);
-	k->at_us = w->sim->now_us + delay(w);
+	k->at_us = w->sim->now_us + (is_local(to) ? 1 + rng_below(&w->sim->rng, LOCAL_US_MAX) : delay(w));
 	if (k->at_us < to->last_at_us)		/* M1 */
 		k->at_us = to->last_at_us;
 	to->last_at_us = k->at_us;
@@ -214,20 +227,49 @@ static void drop_packets(struct net_conn *c)
 	c->tail = &c->queue;
 }
 
+static void link_conn(struct net_conn *c, struct sim_host *h)
+{
+	c->host = h;
+	c->prev = NULL;
+	c->next = h->conns;
+	if (c->next)
+		c->next->prev = c;
+	h->conns = c;
+}
+
+static void unlink_conn(struct net_conn *c)
+{
+	if (c->host->sent == c)
+		c->host->sent = NULL;
+	*(c->prev ? &c->prev->next : &c->host->conns) = c->next;
+	if (c->next)
+		c->next->prev = c->prev;
+}
+
+/* Its owner is done with it. True: it stays open with the holder of its duplicate, who never reads it. */
+static bool move_to_holder(struct net_conn *c)
+{
+	if (!c->holder || c->holder == c->host || !c->other)
+		return false;
+	sim_cancel(c->host->w->sim, &c->closing);
+	unlink_conn(c);
+	link_conn(c, c->holder);
+	c->adopted = false;
+	c->state = OPEN;
+	c->out_len = 0;
+	return true;
+}
+
 static void free_conn(struct net_conn *c)
 {
 	struct sim *s = c->host->w->sim;
 
 	drop_packets(c);
-	if (c->host->sent == c)
-		c->host->sent = NULL;
+	unlink_conn(c);
 	sim_cancel(s, &c->arrive);
 	sim_cancel(s, &c->closing);
 	if (c->other)
 		c->other->other = NULL;
-	*(c->prev ? &c->prev->next : &c->host->conns) = c->next;
-	if (c->next)
-		c->next->prev = c->prev;
 	mem_free(c->in);
 	mem_free(c->out);
 	mem_free(c);
@@ -268,8 +310,9 @@ static void on_closing(struct sim_event *e)
 	if (c->adopted)
 		h->w->run(h->w->ctx, h, tell_close, c);
 	for (struct net_conn *k = h->conns; k; k = k->next)
-		if (k == c) {
-			free_conn(c);
+		if (k == c && c->state == ENDED && !c->closing.queued) {
+			if (!move_to_holder(c))
+				free_conn(c);
 			return;
 		}
 }
@@ -385,7 +428,7 @@ static void on_arrive(struct sim_event *e)
 	struct sim_network *w = h->w;
 	struct packet *k = c->queue;
 
-	if (w->faults.cut[c->far][h->number]) {
+	if (is_cut(&w->host[c->far], h)) {
 		w->counts.held++;
 		sim_at(w->sim, e, AGAIN_US_MIN + rng_below(&w->sim->rng, AGAIN_US_MAX - AGAIN_US_MIN));
 		return;
@@ -407,15 +450,11 @@ static struct net_conn *new_conn(struct sim_host *h, uint32_t far)
 {
 	struct net_conn *c = h->w->mem.alloc(sizeof *c);
 
-	c->host = h;
 	c->far = far;
 	c->tail = &c->queue;
 	c->arrive.run = on_arrive;
 	c->closing.run = on_closing;
-	c->next = h->conns;
-	if (c->next)
-		c->next->prev = c;
-	h->conns = c;
+	link_conn(c, h);
 	return c;
 }
 
@@ -445,9 +484,9 @@ static int connect_to(struct net *n, const char *address, const struct net_event
 		      struct net_conn **ret)
 {
 	struct sim_host *h = of_net(n);
-	uint32_t far = (uint32_t)(address[1] - '0');
+	uint32_t far = h->w->resolve ? h->w->resolve(h->w->ctx, h, address)->number : (uint32_t)(address[1] - '0');
 
-	must(address[0] == 'n' && far < SIM_HOSTS_MAX);
+	must((h->w->resolve || address[0] == 'n') && far < SIM_HOSTS_MAX);
 	struct net_conn *c = new_conn(h, far);
 	struct sim_host *to = &h->w->host[far];
 
@@ -455,8 +494,12 @@ static int connect_to(struct net *n, const char *address, const struct net_event
 	bind(c, ev, user, max_frame);
 	*ret = c;
 	if (!to->up) {			/* the machine answers for the process that is not there, if it can */
-		if (to->dark || h->w->faults.cut[h->number][far])
+		bool unreachable = to->dark || is_cut(h, to);
+
+		if (unreachable && h->w->faults.connect_timeout_us == 0)
 			return OK;
+		if (unreachable)
+			c->last_at_us = h->w->sim->now_us + h->w->faults.connect_timeout_us;
 		h->w->counts.refused++;
 		put_packet(c, PACKET_END, NULL, 0);
 		return OK;
@@ -469,12 +512,27 @@ static int connect_to(struct net *n, const char *address, const struct net_event
 	return OK;
 }
 
+/* As sendfile() does, it ends the connection when the file has become shorter than the range. */
+static void put_file_range(struct net_conn *c, const struct net_piece *piece)
+{
+	struct disk *disk = c->host->disk;
+	uint8_t *bytes = mem_alloc(piece->len);
+	size_t got = 0;
+
+	if (disk->calls->pread(disk, piece->file, bytes, piece->len, piece->off, &got) == OK && got == piece->len)
+		put_bytes(c->host->w, &c->out, &c->out_len, &c->out_cap, bytes, (uint32_t)got);
+	else
+		c->host->net.calls->abort(c);
+	mem_free(bytes);
+}
+
 static void send_pieces(struct net_conn *c, const struct net_piece *v, int n)
 {
 	note_sent(c);
 	for (int i = 0; i < n; i++) {
-		must(v[i].kind == NET_MEM);
-		if (c->state != ENDED)
+		if (c->state != ENDED && v[i].kind == NET_FILE)
+			put_file_range(c, &v[i]);
+		else if (c->state != ENDED)
 			put_bytes(c->host->w, &c->out, &c->out_len, &c->out_cap, v[i].mem, (uint32_t)v[i].len);
 		if (v[i].release)
 			v[i].release(v[i].release_ctx);
@@ -491,7 +549,7 @@ static uint64_t again_us(const struct sim_host *h)
 static void leave(struct net_conn *c)
 {
 	struct sim_network *w = c->host->w;
-	bool reset = sim_chance(w->sim, w->faults.reset_ppm);
+	bool reset = !is_local(c) && sim_chance(w->sim, w->faults.reset_ppm);
 
 	if (c->other && !reset) {
 		put_packet(c->other, PACKET_BYTES, c->out, c->out_len);
@@ -513,7 +571,7 @@ static void over(struct net_conn *c, bool flush)
 	if (flush && c->out_len > 0)
 		leave(c);
 	c->out_len = 0;
-	if (c->other)
+	if (c->other && !c->holder)
 		put_packet(c->other, PACKET_END, NULL, 0);
 	end(c, E_CLOSED);
 }
@@ -563,8 +621,11 @@ static uint16_t peer_port(struct net_conn *c)
 
 static int dup_fd(struct net_conn *c)
 {
-	(void)c;
-	return -1;
+	if (!c->host->holder)
+		return -1;
+	c->holder = c->host->holder;
+	c->duplicate = ++c->host->w->duplicates;
+	return c->duplicate;
 }
 
 static const char *subject(struct net_conn *c)
@@ -605,7 +666,7 @@ void sim_network_init(struct sim_network *w, struct sim *s, const struct sim_fs_
 	for (uint32_t i = 0; i < SIM_HOSTS_MAX; i++)
 		w->host[i] = (struct sim_host){
 			.net = { &net_calls }, .loop = { &loop_calls }, .clock = { mono_us, wall_ms },
-			.w = w, .number = i,
+			.w = w, .number = i, .machine = i % SIM_MACHINES_MAX,
 		};
 }
 
@@ -613,6 +674,7 @@ void sim_host_up(struct sim_host *h)
 {
 	must(!h->up && !h->conns && !h->timers);
 	h->up = true;
+	h->stopped = false;
 	if (h->dark)
 		h->dark_us = h->w->sim->now_us - h->dark_since_us;
 	h->dark = false;
@@ -629,6 +691,8 @@ void sim_host_down(struct sim_host *h, bool silent)
 	while (h->conns) {
 		struct net_conn *c = h->conns, *o = c->other;
 
+		if (move_to_holder(c))
+			continue;
 		if (o) {
 			o->silent = silent;
 			if (!silent)
@@ -646,15 +710,29 @@ void sim_host_freeze(struct sim_host *h, uint64_t us)
 	h->thaw_us = h->w->sim->now_us + us;
 }
 
-void sim_host_turn(struct sim_host *h)
+void sim_host_release_before(struct sim_host *holder, int fd)
 {
-	bool more = true;
+	for (uint32_t i = 0; i < SIM_HOSTS_MAX; i++)
+		for (struct net_conn *c = holder->w->host[i].conns; c; c = c->next) {
+			if (c->holder != holder || c->duplicate >= fd)
+				continue;
+			c->holder = NULL;
+			if (c->host == holder || c->state == ENDED)	/* this was the last descriptor */
+				over(c, false);
+		}
+}
 
-	for (int i = 0; more && i < TURNS_MAX; i++) {
-		more = false;
-		for (uint32_t k = 0; k < h->nhooks; k++)
-			more |= h->hook[k].hook(h->hook[k].ctx) != 0;
-	}
+bool sim_host_run_hooks(struct sim_host *h)
+{
+	bool more = false;
+
+	for (uint32_t k = 0; k < h->nhooks; k++)
+		more |= h->hook[k].hook(h->hook[k].ctx) != 0;
+	return more;
+}
+
+void sim_host_flush(struct sim_host *h)
+{
 	struct net_conn *only = h->sent_more ? NULL : h->sent, *c = only ? only : h->sent_more ? h->conns : NULL;
 
 	h->sent = NULL;
@@ -662,4 +740,11 @@ void sim_host_turn(struct sim_host *h)
 	for (; c; c = only ? NULL : c->next)	/* M2 */
 		if (c->out_len > 0 && c->state == OPEN)
 			leave(c);
+}
+
+void sim_host_turn(struct sim_host *h)
+{
+	for (int i = 0; i < TURNS_MAX && sim_host_run_hooks(h); i++)
+		continue;
+	sim_host_flush(h);
 }

@@ -10,6 +10,9 @@
  *   frozen           its events wait until it thaws, timers too; its kernel still takes connections
  *   cut              what goes from one machine to another waits; each direction for itself
  *
+ * A host is one process. It is alone on its machine unless the world gives several hosts the same `machine`:
+ * connections between those are Unix sockets, which are fast and never reset.
+ *
  * Invariants: M1 frames of one connection arrive in their order. M2 nothing leaves a machine before the turn in
  * which it was sent has ended. M3 on_close comes once, never inside close() or abort(), and last.
  */
@@ -21,7 +24,8 @@
 #include "sim/sim.h"
 #include "sim/sim_disk.h"
 
-#define SIM_HOSTS_MAX 8
+#define SIM_HOSTS_MAX 64
+#define SIM_MACHINES_MAX 16
 #define SIM_HOOKS_MAX 8
 
 struct sim_network;
@@ -32,6 +36,11 @@ struct sim_host {
 	struct clock clock;
 	struct sim_network *w;
 	uint32_t number;			/* its address is "n<number>:1" */
+	uint32_t machine;			/* below SIM_MACHINES_MAX; at first its own number */
+	struct disk *disk;			/* reads the NET_FILE pieces that it sends */
+	struct sim_host *holder;		/* keeps what dup_fd() duplicates; NULL: dup_fd() fails */
+	bool stopped;				/* the process called stop() on its loop ... */
+	int exit_status;			/* ... with this status */
 	bool up, dark;				/* dark: no process, and no power */
 	uint64_t dark_us, dark_since_us;	/* how long it was the last time; since when */
 	uint64_t thaw_us;			/* frozen until then */
@@ -54,7 +63,8 @@ struct sim_net_faults {
 	uint32_t slow_ppm, slow_us_max;		/* a few take much longer */
 	uint32_t reset_ppm;			/* chance per frame that its connection ends */
 	uint32_t full_ppm;			/* chance that there is room for short answers only (answer_max()) */
-	bool cut[SIM_HOSTS_MAX][SIM_HOSTS_MAX];	/* [from][to] */
+	uint32_t connect_timeout_us;		/* of a connect() that gets no response; 0: it waits for ever */
+	bool cut[SIM_MACHINES_MAX][SIM_MACHINES_MAX];	/* [from][to] */
 };
 
 struct sim_net_counts {
@@ -71,7 +81,10 @@ struct sim_network {
 	void (*run)(void *ctx, struct sim_host *h, void (*fn)(void *arg), void *arg);
 	/* A connection came in, from machine number `from`; inside run(). */
 	void (*accept)(void *ctx, struct sim_host *h, int fd, uint32_t from);
+	/* The host that an address names at this moment; NULL: addresses are "n<number>:1". */
+	struct sim_host *(*resolve)(void *ctx, struct sim_host *from, const char *address);
 	void *ctx;
+	int duplicates;				/* descriptors that dup_fd() has returned */
 };
 
 void sim_network_init(struct sim_network *w, struct sim *s, const struct sim_fs_mem *mem);
@@ -82,6 +95,11 @@ void sim_host_down(struct sim_host *h, bool silent);
 void sim_host_freeze(struct sim_host *h, uint64_t us);
 /* The end of a turn: hooks, then what was sent leaves. By run(), after fn(). */
 void sim_host_turn(struct sim_host *h);
+/* The two halves of a turn's end, for a world that does more in between. True: a hook wants another turn. */
+bool sim_host_run_hooks(struct sim_host *h);
+void sim_host_flush(struct sim_host *h);
+/* The holder closes the descriptors that dup_fd() returned before `fd`. */
+void sim_host_release_before(struct sim_host *holder, int fd);
 /* Its clocks run so much too fast from now on. */
 void sim_host_drift(struct sim_host *h, int32_t ppm);
 bool sim_host_frozen(const struct sim_host *h);
