@@ -7,6 +7,7 @@ include tests/unit/local.mk
 include tests/unit/storage.mk
 include tests/sim/local.mk
 include tests/qsim/local.mk
+include tests/csim/local.mk
 include tests/torture/local.mk
 include tests/fuzz/local.mk
 include tests/system/local.mk

@@ -482,7 +482,7 @@ static void ask_to_join(struct node *n, uint64_t now_ms)
 	}
 }
 
-int member_add(struct node *n, uint64_t disk, uint32_t node, struct str address, bool observer)
+int member_admit(struct node *n, uint64_t disk, uint32_t node, struct str address, bool observer)
 {
 	const struct raft_config *c = raft_config(&n->raft);
 	struct raft_member m = { disk, node, RAFT_LEARNER | (observer ? RAFT_OBSERVER : 0) };
@@ -532,7 +532,7 @@ void member_on_join(struct node *n, uint64_t from, const uint8_t *p, uint32_t le
 		}
 		return;
 	}
-	if (member_add(n, from, be32_get(p), address, p[4] != 0) != OK)
+	if (member_admit(n, from, be32_get(p), address, p[4] != 0) != OK)
 		n->dropped++;			/* it asks again */
 }
 

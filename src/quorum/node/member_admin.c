@@ -252,7 +252,7 @@ static void admit_tick(struct node *n, uint64_t now_ms)
 		n->admit.on = false;
 		member_changed(n);
 	} else if (h && strcmp(h->address, n->admit.address) == 0) {
-		if (member_add(n, h->disk, h->node, str_of(n->admit.address), n->admit.observer) != OK)
+		if (member_admit(n, h->disk, h->node, str_of(n->admit.address), n->admit.observer) != OK)
 			n->dropped++;
 	}
 }

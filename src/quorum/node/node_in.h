@@ -254,7 +254,7 @@ void member_open(struct node *n);
 const char *member_address(const struct node *n, uint64_t disk);	/* "": not known */
 const struct peer_hello *member_hello_of(const struct node *n, uint32_t node, bool both);
 int member_propose(struct node *n, const struct raft_config *c);
-int member_add(struct node *n, uint64_t disk, uint32_t node, struct str address, bool observer);
+int member_admit(struct node *n, uint64_t disk, uint32_t node, struct str address, bool observer);
 void member_admin_tick(struct node *n, uint64_t now_ms);
 void member_fail(struct node *n);
 

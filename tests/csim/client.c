@@ -1,0 +1,219 @@
+/* client.c - see client.h. */
+#include "client.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/be.h"
+
+#define FRAME_MAX (16u << 20)
+
+static int16_t version_of(int16_t key)
+{
+	switch (key) {
+	case KAFKA_PRODUCE:
+		return 11;
+	case KAFKA_FETCH:
+		return 16;
+	case KAFKA_METADATA:
+		return 12;
+	case KAFKA_CREATE_TOPICS:
+		return 7;
+	default:
+		must(key == KAFKA_INIT_PRODUCER_ID);
+		return 4;
+	}
+}
+
+void client_set_timer(struct client *c, struct loop_timer *t, uint64_t us)
+{
+	struct loop *loop = &c->process->host->loop;
+
+	loop->calls->timer_set(loop, t, us);
+}
+
+static void stop_deadline(struct client *c)
+{
+	struct loop *loop = &c->process->host->loop;
+
+	loop->calls->timer_stop(loop, &c->deadline);
+}
+
+static void disconnect(struct client *c)
+{
+	if (c->conn)
+		c->process->host->net.calls->abort(c->conn);
+	c->conn = NULL;
+	c->ready = false;
+	c->received = c->sent;
+	stop_deadline(c);
+}
+
+void client_reconnect(struct client *c)
+{
+	disconnect(c);
+	client_set_timer(c, &c->retry, random_between(MS, 150 * MS));
+}
+
+void client_retry(struct client *c, int16_t error)
+{
+	trace(c->name, "gets %s from b%d", kafka_error_name(error), c->broker);
+	if (!kafka_error_retriable(error))
+		violation("CLIENT-OK", "%s gets %s from broker %d", c->name, kafka_error_name(error), c->broker);
+	count(client_errors);
+	client_reconnect(c);
+}
+
+void client_send(struct client *c, int16_t key, const void *request)
+{
+	const struct kafka_api *api = kafka_api(key);
+	int16_t version = version_of(key);
+	struct request_header header = { key, version, ++c->sent, STR("sim") };
+	struct buf b;
+
+	buf_init(&b, FRAME_MAX);
+	buf_be32(&b, 0);
+	must(wire_encode(&wire_request_header, kafka_request_header_version(api, version), &header, &b) == OK);
+	must(wire_encode(api->request, version, request, &b) == OK);
+	be32_put(b.p, (uint32_t)b.len - 4);
+	c->process->host->net.calls->send(c->conn, &(struct net_piece){ .mem = b.p, .len = b.len }, 1);
+	buf_release(&b);
+	if (c->sent == c->received + 1)
+		client_set_timer(c, &c->deadline, c->timeout_us);
+	c->key = key;
+}
+
+/* ---- metadata ---- */
+
+static void connect_to(struct client *c, int32_t broker, bool wants_metadata);
+
+static void request_metadata(struct client *c)
+{
+	struct metadata_request_metadata_request_topic topic = { .name = str_of(c->partition->topic->name) };
+
+	client_send(c, KAFKA_METADATA, &(struct metadata_request){ .topics = &topic, .topics_n = 1 });
+}
+
+static void on_metadata(struct client *c, const struct metadata_response *r)
+{
+	const struct metadata_response_metadata_response_partition *p = NULL;
+	int32_t broker = -1;
+
+	must(r->topics_n == 1);
+	for (int32_t i = 0; i < r->topics[0].partitions_n; i++)
+		if (r->topics[0].partitions[i].partition_index == c->partition->index)
+			p = &r->topics[0].partitions[i];
+	if (p && p->leader_id >= 0 && p->leader_epoch >= c->leader_epoch) {
+		history_check_leader(c->partition, p->leader_epoch, p->leader_id);
+		c->topic_id = r->topics[0].topic_id;
+		c->leader = p->leader_id;
+		c->leader_epoch = p->leader_epoch;
+		broker = c->calls->choose_broker(c, p->replica_nodes, p->replica_nodes_n);
+	}
+	if (broker < 0)
+		client_reconnect(c);
+	else
+		connect_to(c, broker, false);
+}
+
+/* ---- the connection ---- */
+
+static void dispatch_response(struct client *c, const uint8_t *frame, uint32_t len)
+{
+	const struct kafka_api *api = kafka_api(c->key);
+	int16_t version = version_of(c->key);
+	void *response = arena_alloc(&c->arena, api->response->size);
+	struct response_header header;
+	size_t used;
+
+	if (wire_decode_some(&wire_response_header, kafka_response_header_version(api, version), frame, len, &c->arena,
+			     &header, &used) != OK || header.correlation_id != ++c->received ||
+	    wire_decode(api->response, version, frame + used, len - used, &c->arena, response) != OK)
+		violation("CLIENT-OK", "%s gets a malformed %s response from broker %d", c->name, api->name, c->broker);
+	if (c->received == c->sent)
+		stop_deadline(c);
+	else
+		client_set_timer(c, &c->deadline, c->timeout_us);
+	if (c->key == KAFKA_METADATA)
+		on_metadata(c, response);
+	else
+		c->calls->on_response(c, c->key, response);
+	arena_reset(&c->arena);
+}
+
+static void on_frame(void *user, struct net_conn *conn, uint8_t *frame, uint32_t len)
+{
+	struct client *c = user;
+
+	if (conn == c->conn)
+		dispatch_response(c, frame, len);
+	mem_free(frame);
+}
+
+static void on_connect(void *user, struct net_conn *conn, int err)
+{
+	struct client *c = user;
+
+	if (conn != c->conn || err != OK)
+		return;
+	stop_deadline(c);
+	c->ready = !c->wants_metadata;
+	if (c->ready)
+		c->calls->on_ready(c);
+	else
+		request_metadata(c);
+}
+
+static void on_close(void *user, struct net_conn *conn, int err)
+{
+	struct client *c = user;
+
+	(void)err;
+	if (conn != c->conn)
+		return;
+	c->conn = NULL;
+	client_reconnect(c);
+}
+
+static void connect_to(struct client *c, int32_t broker, bool wants_metadata)
+{
+	static const struct net_events events = {
+		.on_frame = on_frame, .on_connect = on_connect, .on_close = on_close,
+	};
+	struct net *net = &c->process->host->net;
+	char address[24];
+
+	disconnect(c);
+	c->broker = broker;
+	c->wants_metadata = wants_metadata;
+	snprintf(address, sizeof address, "b%d:9092", broker);
+	must(net->calls->connect(net, address, &events, c, FRAME_MAX, &c->conn) == OK);
+	client_set_timer(c, &c->deadline, 500 * MS);
+}
+
+static void on_retry(struct loop_timer *t)
+{
+	struct client *c = t->user;
+
+	connect_to(c, (int32_t)random_between(1, world.n_brokers), c->calls->choose_broker != NULL);
+}
+
+static void on_deadline(struct loop_timer *t)
+{
+	struct client *c = t->user;
+
+	count(client_timeouts);
+	trace(c->name, "gets no response from b%d", c->broker);
+	client_reconnect(c);
+}
+
+void client_start(struct client *c, uint64_t delay_us)
+{
+	c->process = &world.clients[random_below(CLIENT_MACHINES)];
+	c->leader_epoch = -1;
+	c->timeout_us = random_between(SECONDS, 5 * SECONDS);
+	c->retry = (struct loop_timer){ .fire = on_retry, .user = c };
+	c->deadline = (struct loop_timer){ .fire = on_deadline, .user = c };
+	arena_init(&c->arena, 4096, FRAME_MAX);
+	client_set_timer(c, &c->retry, delay_us);
+}

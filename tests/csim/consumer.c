@@ -1,0 +1,121 @@
+/* consumer.c - the consumers of one partition: one reads from the leader, the other from any replica. */
+#include <stdio.h>
+
+#include "client.h"
+
+#define CONSUMERS_EACH 2
+
+struct consumer {
+	struct client client;		/* first member */
+	bool any_replica;
+	int64_t position;
+	bool rewind;			/* to the log start, before the next request */
+};
+
+static struct consumer consumers[PARTITIONS_MAX * CONSUMERS_EACH];
+static uint32_t n_consumers;
+
+static void send_fetch(struct client *c)
+{
+	struct consumer *consumer = (struct consumer *)c;
+	struct fetch_request_fetch_partition partition;
+	struct fetch_request_fetch_topic topic = { .topic_id = c->topic_id, .partitions = &partition,
+						   .partitions_n = 1 };
+	struct fetch_request request;
+
+	if (consumer->rewind)
+		consumer->position = c->partition->log_start;
+	consumer->rewind = false;
+	wire_init(&wire_fetch_request_fetch_partition, &partition);
+	partition.partition = c->partition->index;
+	partition.current_leader_epoch = c->leader_epoch;
+	partition.fetch_offset = consumer->position;
+	partition.partition_max_bytes = one_in(4) ? 500 : 1 << 20;
+	wire_init(&wire_fetch_request, &request);
+	request.max_wait_ms = 500;
+	request.min_bytes = 1;
+	request.topics = &topic;
+	request.topics_n = 1;
+	client_send(c, KAFKA_FETCH, &request);
+}
+
+/* A follower that lags may say so, and clients then ask the leader. From the leader it makes them reset. */
+static void on_out_of_range(struct consumer *consumer)
+{
+	struct client *c = &consumer->client;
+
+	if (consumer->position < c->partition->log_start)
+		consumer->position = c->partition->log_start;
+	else if (c->broker == c->leader)
+		violation("READ-STAYS", "%s has read up to offset %lld, which leader %d of epoch %d calls out of range",
+			  c->name, (long long)consumer->position, c->broker, c->leader_epoch);
+	client_reconnect(c);
+}
+
+static void on_fetched(struct client *c, int16_t key, const void *response)
+{
+	struct consumer *consumer = (struct consumer *)c;
+	const struct fetch_response *r = response;
+	const struct fetch_response_partition_data *data = r->responses_n > 0 ? &r->responses[0].partitions[0] : NULL;
+
+	(void)key;
+	if (!data || data->error_code != KAFKA_NONE) {
+		if (data && data->error_code == KAFKA_OFFSET_OUT_OF_RANGE)
+			on_out_of_range(consumer);
+		else
+			client_retry(c, data ? data->error_code : r->error_code);
+		return;
+	}
+	int64_t next = history_check_batches(c->partition, data->records, consumer->position, INT64_MAX, "READ-STAYS",
+					     c->name);
+
+	world.result->counters[C_consumed] += (uint64_t)(next - consumer->position);
+	if (next > consumer->position && c->broker != c->leader)
+		count(follower_reads);
+	consumer->position = next;
+	/* A replica that is cut off from the quorum has no reason to send an error, so clients refresh metadata. */
+	if (one_in(data->records.len > 0 ? 100 : 4))
+		client_reconnect(c);
+	else
+		send_fetch(c);
+}
+
+static int32_t choose_replica(struct client *c, const int32_t *replicas, int32_t n)
+{
+	return ((struct consumer *)c)->any_replica ? replicas[random_below((uint32_t)n)] : c->leader;
+}
+
+void consumers_start(struct partition *p)
+{
+	static const struct client_calls calls = { choose_replica, send_fetch, on_fetched };
+
+	for (uint32_t i = 0; i < CONSUMERS_EACH; i++) {
+		struct consumer *consumer = &consumers[n_consumers++];
+
+		*consumer = (struct consumer){ .client = { .calls = &calls, .partition = p }, .any_replica = i > 0 };
+		snprintf(consumer->client.name, sizeof consumer->client.name, "%s.cons%u", p->name, i);
+		client_start(&consumer->client, 0);
+	}
+}
+
+void consumers_rewind(void)
+{
+	for (uint32_t i = 0; i < n_consumers; i++)
+		consumers[i].rewind = true;
+}
+
+const char *consumers_unfinished(void)
+{
+	static char what[120];
+
+	for (uint32_t i = 0; i < n_consumers; i++) {
+		const struct consumer *consumer = &consumers[i];
+
+		if (consumer->rewind || consumer->position < consumer->client.partition->committed) {
+			snprintf(what, sizeof what, "%s stays at offset %lld", consumer->client.name,
+				 (long long)consumer->position);
+			return what;
+		}
+	}
+	return NULL;
+}

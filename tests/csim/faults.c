@@ -1,0 +1,252 @@
+/*
+ * faults.c - which fault comes when. A seed enables a random subset of the kinds, since some bugs need calm.
+ *
+ * Faults never exceed what the topics promise to survive. An emptied log directory destroys a copy, and so does a
+ * power loss where a topic has durability=replicated; the next such fault waits until that copy is restored.
+ */
+#include <signal.h>
+#include <string.h>
+
+#include "world.h"
+
+static struct {
+	struct sim_event next, heal;
+	uint64_t interval_us;
+	uint32_t enabled;		/* a bit for each entry of `kinds` */
+	uint32_t point_kill_ppm, preempt_ppm, reset_ppm;
+	struct broker *damaged;		/* lost a copy that is not known to be restored */
+	int64_t restored_at[PARTITIONS_MAX];	/* when it holds more than this offset, and every ISR is full */
+} faults;
+
+/* Mostly shorter than the session timeout or a little longer, where the races are. */
+static uint64_t random_duration(void)
+{
+	return random_between(MS, one_in(3) ? 50 * MS : one_in(3) ? 6 * SECONDS : 2 * SECONDS);
+}
+
+/* Leaders are preferred. */
+static struct broker *random_broker(void)
+{
+	const struct partition *p = &world.partitions[random_below(world.n_partitions)];
+
+	if (p->last_epoch >= 0 && one_in(2))
+		return &world.brokers[p->leader_of[p->last_epoch] - 1];
+	return &world.brokers[random_below(world.n_brokers)];
+}
+
+static struct child *random_child(void)
+{
+	struct broker *b = random_broker();
+
+	return &b->children[random_below((uint32_t)b->policy.n)];
+}
+
+/* ---- processes ---- */
+
+static void kill_process(void)
+{
+	struct child *c = random_child();
+
+	if (!c->process.alive)
+		return;
+	count(process_kills);
+	trace(c->process.name, "FAULT: is killed");
+	child_end(c, -SIGKILL);
+}
+
+static void pause_process(void)
+{
+	struct child *c = random_child();
+	uint64_t us = random_duration();
+
+	count(process_pauses);
+	trace(c->process.name, "FAULT: is paused for %llu ms", (unsigned long long)(us / MS));
+	host_pause(c->process.host, us);
+}
+
+static void kill_broker(void)
+{
+	struct broker *b = random_broker();
+
+	if (!b->running)
+		return;
+	count(broker_kills);
+	broker_kill(b, 0, random_duration());
+}
+
+static void pause_broker(void)
+{
+	struct broker *b = random_broker();
+
+	broker_pause(b, random_duration());
+}
+
+static void shut_down_broker(void)
+{
+	struct broker *b = random_broker();
+
+	broker_shut_down(b, random_duration());
+}
+
+static void disturb_quorum(void)
+{
+	struct quorum_node *q = one_in(3) ? &world.nodes[random_below(world.n_nodes)] : quorum_leader();
+	uint64_t us = random_duration();
+
+	count(node_faults);
+	if (one_in(3)) {
+		trace(q->process.name, "FAULT: is paused for %llu ms", (unsigned long long)(us / MS));
+		host_pause(q->process.host, us);
+	} else {
+		quorum_node_kill(q, one_in(2), us);
+	}
+}
+
+/* ---- the network ---- */
+
+static void heal_network(struct sim_event *e)
+{
+	(void)e;
+	trace("network", "heals");
+	memset(world.net.faults.cut, 0, sizeof world.net.faults.cut);
+}
+
+static void cut_between(uint32_t side, uint32_t others, bool both_ways)
+{
+	trace("network", "FAULT: machines %#x cannot reach %#x%s", side, others & ~side, both_ways ? " and back" : "");
+	for (uint32_t a = 0; a < world.n_machines; a++)
+		for (uint32_t b = 0; b < world.n_machines; b++)
+			if (side >> a & 1 && (others & ~side) >> b & 1) {
+				world.net.faults.cut[a][b] = true;
+				world.net.faults.cut[b][a] |= both_ways;
+			}
+}
+
+/* Machines are numbered quorum nodes first, then brokers, then clients. */
+static void partition_network(void)
+{
+	uint32_t nodes = (1u << world.n_nodes) - 1, brokers = ((1u << world.n_brokers) - 1) << world.n_nodes;
+	uint32_t all = (1u << world.n_machines) - 1, one = 1u << random_broker()->host->machine;
+	const uint32_t targets[] = { nodes | brokers, nodes, brokers, random_below(all) };
+
+	count(partitions);
+	if (one_in(4))
+		cut_between(random_below(all), all, true);
+	else if (one_in(6))
+		cut_between(targets[random_below(4)] & ~one, one, false);
+	else
+		cut_between(one, targets[random_below(4)], !one_in(6));
+	sim_at(&world.sim, &faults.heal, random_duration() + random_between(0, 2 * SECONDS));
+}
+
+/* ---- power and disks ---- */
+
+static bool all_copies_restored(void)
+{
+	for (uint32_t i = 0; i < world.n_brokers; i++)
+		if (inspect_isr_incomplete(&world.brokers[i]))
+			return false;
+	/* Its image may still show the ISR from before the loss, so it must also have replicated something new. */
+	for (uint32_t i = 0; faults.damaged && i < world.n_partitions; i++)
+		if (faults.restored_at[i] >= 0 && faults.damaged->replicas[i].verified <= faults.restored_at[i])
+			return false;
+	return true;
+}
+
+/* False: a copy is missing already, so the broker is spared. */
+static bool destroy_copy(struct broker *b, unsigned losses)
+{
+	if (!all_copies_restored())
+		return false;
+	faults.damaged = b;
+	for (uint32_t i = 0; i < world.n_partitions; i++) {
+		faults.restored_at[i] = -1;
+		for (uint32_t k = 0; k < world.n_brokers && b->replicas[i].online; k++)
+			if (world.brokers[k].replicas[i].view.end > faults.restored_at[i])
+				faults.restored_at[i] = world.brokers[k].replicas[i].view.end;
+	}
+	broker_kill(b, losses, random_duration());
+	return true;
+}
+
+static void cut_power(void)
+{
+	if (!world.syncs_required) {
+		world.result->counters[C_power_losses] += destroy_copy(random_broker(), LOSE_POWER);
+		return;
+	}
+	uint32_t all = (1u << (world.n_nodes + world.n_brokers)) - 1;
+	uint32_t machines = one_in(4) ? all : 1u << random_broker()->host->machine;
+
+	if (one_in(2))
+		machines |= random_below(all);
+	world.result->counters[C_total_power_losses] += machines == all;
+	for (uint32_t i = 0; i < world.n_nodes; i++)
+		if (machines >> i & 1)
+			quorum_node_kill(&world.nodes[i], true, random_duration());
+	for (uint32_t i = 0; i < world.n_brokers; i++)
+		if (machines >> world.brokers[i].host->machine & 1) {
+			count(power_losses);
+			broker_kill(&world.brokers[i], LOSE_POWER, random_duration());
+		}
+}
+
+static void empty_log_directory(void)
+{
+	struct broker *b = random_broker();
+
+	if (world.empties_directories && destroy_copy(b, LOSE_LOG_DIR | (one_in(2) ? LOSE_POWER : 0)))
+		count(emptied);
+}
+
+/* ---- the schedule ---- */
+
+static void (*const kinds[])(void) = {
+	empty_log_directory, kill_process, pause_process, kill_broker, pause_broker, shut_down_broker, disturb_quorum,
+	partition_network, cut_power,
+};
+#define KINDS ((uint32_t)(sizeof kinds / sizeof kinds[0]))
+
+/* Faults come in bursts, so that one often hits the recovery from another. */
+static void inject_fault(struct sim_event *e)
+{
+	uint32_t kind = random_below(KINDS);
+
+	while (!(faults.enabled >> kind & 1))
+		kind = random_below(KINDS);
+	kinds[kind]();
+	sim_at(&world.sim, e, random_between(0, one_in(3) ? 30 * MS : 2 * faults.interval_us));
+}
+
+void faults_choose(void)
+{
+	struct sim_net_faults *net = &world.net.faults;
+
+	faults.enabled = random_below(1u << KINDS) | 2u << random_below(KINDS - 1);
+	faults.enabled = (faults.enabled & ~1u) | world.empties_directories;
+	faults.interval_us = random_between(300 * MS, 2 * SECONDS);
+	faults.point_kill_ppm = one_in(3) ? 100 : 0;
+	faults.preempt_ppm = one_in(2) ? (one_in(2) ? 500 : 5000) : 0;
+	faults.reset_ppm = one_in(4) ? 1000 : 0;
+	faults.next.run = inject_fault;
+	faults.heal.run = heal_network;
+	net->delay_us_max = one_in(3) ? 10 * MS : 500;
+	net->slow_ppm = one_in(3) ? 5000 : 0;
+}
+
+void faults_start(void)
+{
+	world.point_kill_ppm = faults.point_kill_ppm;
+	world.preempt_ppm = faults.preempt_ppm;
+	world.net.faults.reset_ppm = faults.reset_ppm;
+	world.net.faults.slow_us_max = 500 * MS;
+	sim_at(&world.sim, &faults.next, random_between(0, faults.interval_us));
+}
+
+void faults_stop(void)
+{
+	world.point_kill_ppm = world.preempt_ppm = 0;
+	world.net.faults.reset_ppm = world.net.faults.slow_us_max = 0;
+	sim_cancel(&world.sim, &faults.next);
+	sim_at(&world.sim, &faults.heal, 0);
+}

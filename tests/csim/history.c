@@ -1,0 +1,89 @@
+/*
+ * history.c - the committed history of each partition, and who led in each epoch.
+ *
+ * A record enters the history when it is first below the high watermark of any replica, acknowledged, or read. From
+ * then on, every other witness must show the same record at that offset.
+ */
+#include "base/assert.h"
+#include "base/be.h"
+#include "wire/batch.h"
+#include "world.h"
+
+uint64_t record_id(uint32_t producer, uint32_t sequence)
+{
+	return (uint64_t)producer << 32 | sequence;
+}
+
+/* Brokers may forget a producer whose batches retention has deleted, and then accept them again. */
+static bool is_expired(const struct partition *p, uint64_t id)
+{
+	for (int64_t offset = 0; offset < p->log_start && offset < p->committed; offset++)
+		if (p->records[offset] == id)
+			return true;
+	return false;
+}
+
+static void append_record(struct partition *p, uint64_t id, const char *witness)
+{
+	uint32_t producer = (uint32_t)(id >> 32), sequence = (uint32_t)id;
+
+	must(producer < PRODUCERS_EACH);
+	if (sequence != p->next_sequence[producer] && !is_expired(p, id))
+		violation("EXACTLY-ONCE", "%s: offset %lld of %s holds record %u of producer %u, whose next one is %u",
+			  witness, (long long)p->committed, p->name, sequence, producer, p->next_sequence[producer]);
+	p->next_sequence[producer] = sequence + 1;
+	if (p->committed == p->capacity) {
+		p->capacity = p->capacity > 0 ? 2 * p->capacity : 1024;
+		p->records = machine_memory.resize(p->records, (size_t)p->capacity * sizeof *p->records);
+	}
+	p->records[p->committed++] = id;
+	sim_mix(&world.sim, id);
+}
+
+void history_check(struct partition *p, int64_t offset, uint64_t id, const char *invariant, const char *witness)
+{
+	if (offset < 0 || offset > p->committed)
+		violation(invariant, "%s: offset %lld of %s counts as committed, but the history ends at %lld", witness,
+			  (long long)offset, p->name, (long long)p->committed);
+	if (offset == p->committed)
+		append_record(p, id, witness);
+	else if (p->records[offset] != id)
+		violation(invariant, "%s: offset %lld of %s holds record %llx, but %llx was committed there", witness,
+			  (long long)offset, p->name, (unsigned long long)id, (unsigned long long)p->records[offset]);
+}
+
+int64_t history_check_batches(struct partition *p, struct bytes batches, int64_t from, int64_t to,
+			      const char *invariant, const char *witness)
+{
+	size_t left = batches.len > 0 ? (size_t)batches.len : 0;
+	const uint8_t *at = batches.p, *batch;
+	struct batch_head header;
+	int err;
+
+	while ((err = batch_next(&at, &left, &header, &batch)) == OK && batch_crc_ok(batch, &header)) {
+		struct batch_records records;
+		struct batch_record r;
+
+		batch_records_init(&records, &header, batch + BATCH_HEAD, header.bytes - BATCH_HEAD);
+		while (batch_records_next(&records, &r) == OK) {
+			if (r.offset < from || r.offset >= to)
+				continue;
+			if (r.offset != from)
+				violation(invariant, "%s: %s continues at offset %lld instead of %lld", witness,
+					  p->name, (long long)r.offset, (long long)from);
+			history_check(p, from++, be64_get(r.value.p), invariant, witness);
+		}
+	}
+	if (err != E_NOENT && err != E_SHORT)
+		violation(invariant, "%s: %s has a damaged batch at offset %lld", witness, p->name, (long long)from);
+	return from;
+}
+
+void history_check_leader(struct partition *p, int32_t epoch, int32_t broker_id)
+{
+	must(epoch >= 0 && epoch < EPOCHS_MAX);
+	if (p->leader_of[epoch] != 0 && p->leader_of[epoch] != broker_id)
+		violation("ONE-LEADER", "brokers %d and %d both lead %s in epoch %d", p->leader_of[epoch], broker_id,
+			  p->name, epoch);
+	p->leader_of[epoch] = broker_id;
+}

@@ -1,0 +1,292 @@
+/* world.c - what a seed chooses, and the phases of a run. See world.h. */
+#include "world.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+
+#define FAULTS_US (15 * SECONDS)
+#define PHASE_TIMEOUT_US (60 * SECONDS)	/* downtimes, TCP timeouts and elections may follow one another */
+#define PROGRESS_US (100 * MS)
+
+struct world world;
+bool tracing;
+
+void trace(const char *who, const char *fmt, ...)
+{
+	va_list ap;
+
+	if (!tracing)
+		return;
+	printf("%10.6f %-14s ", (double)world.sim.now_us / (double)SECONDS, who);
+	va_start(ap, fmt);
+	vprintf(fmt, ap);
+	va_end(ap);
+	printf("\n");
+}
+
+static _Noreturn void end_run(void)
+{
+	world.result->hash = world.sim.hash;
+	(void)fflush(stdout);
+	_exit(0);
+}
+
+void violation(const char *invariant, const char *fmt, ...)
+{
+	struct result *r = world.result;
+	bool first = r->invariant[0] == 0;	/* the dump itself may fail an assertion */
+	va_list ap;
+
+	if (!first)
+		end_run();
+	snprintf(r->invariant, sizeof r->invariant, "%s", invariant);
+	va_start(ap, fmt);
+	vsnprintf(r->detail, sizeof r->detail, fmt, ap);
+	va_end(ap);
+	trace("check", "%s violated: %s", invariant, r->detail);
+	world.point_kill_ppm = world.preempt_ppm = 0;
+	inspect_dump();
+	end_run();
+}
+
+/* Takes the place of base/assert.c, so that a failed assertion is reported with its seed. */
+void must_fail(const char *expr, const char *file, int line)
+{
+	violation("NO-CRASH", "%s:%d: must: %s", file, line, expr);
+}
+
+uint32_t random_below(uint32_t n)
+{
+	return rng_below(&world.sim.rng, n);
+}
+
+uint64_t random_between(uint64_t low, uint64_t high)
+{
+	return low + random_below((uint32_t)(high - low + 1));
+}
+
+bool one_in(uint32_t n)
+{
+	return random_below(n) == 0;
+}
+
+/* ---- machines ---- */
+
+static void *machine_alloc(size_t bytes)
+{
+	struct heap *was = heap_enter(NULL);
+	void *p = mem_alloc(bytes);
+
+	heap_enter(was);
+	return p;
+}
+
+static void *machine_resize(void *p, size_t bytes)
+{
+	struct heap *was = heap_enter(NULL);
+
+	p = mem_resize(p, bytes);
+	heap_enter(was);
+	return p;
+}
+
+const struct sim_fs_mem machine_memory = { machine_alloc, machine_resize };
+
+struct sim_host *world_add_host(uint32_t machine)
+{
+	must(world.n_hosts < SIM_HOSTS_MAX && machine < SIM_MACHINES_MAX);
+	struct sim_host *h = &world.net.host[world.n_hosts++];
+
+	h->machine = machine;
+	return h;
+}
+
+struct sim_fs *world_add_disk(void)
+{
+	static const uint32_t kept_percent[] = { 0, 0, 50, 90 };
+	struct sim_fs *fs = sim_fs_new(&world.sim);
+	struct sim_fs_faults *f = sim_fs_faults(fs);
+
+	sim_fs_mem(fs, &machine_memory);
+	f->sync_us_max = one_in(3) ? 40 * MS : 3 * MS;
+	f->slow_sync = one_in(3) ? 10000 : 0;
+	f->cold = one_in(3) ? 50000 : 0;
+	f->loss_keep_percent = kept_percent[random_below(4)];
+	return fs;
+}
+
+static void run_event(void *ctx, struct sim_host *h, void (*fn)(void *arg), void *arg)
+{
+	(void)ctx;
+	process_run(world.processes[h->number], fn, arg);
+}
+
+static void accept_connection(void *ctx, struct sim_host *h, int fd, uint32_t from)
+{
+	(void)ctx;
+	if (h->number < world.n_nodes)
+		quorum_node_accept(&world.nodes[h->number], fd, from < world.n_nodes);
+	else
+		child_accept(world.processes[h->number]->child, fd);
+}
+
+/* "q<id>:1" is a quorum node, "b<id>:9092" a broker, "unix:/run/<name>.sock" a process of the caller's broker. */
+static struct sim_host *resolve_address(void *ctx, struct sim_host *from, const char *address)
+{
+	static const char unix_prefix[] = "unix:" RUN_DIR "/";
+	uint32_t id = (uint32_t)(address[1] - '0');
+
+	(void)ctx;
+	if (strncmp(address, unix_prefix, sizeof unix_prefix - 1) == 0)
+		return broker_acceptor(world.processes[from->number]->child->broker, address + sizeof unix_prefix - 1);
+	if (address[0] == 'q' && id < world.n_nodes)
+		return world.nodes[id].process.host;
+	must(address[0] == 'b' && id >= 1 && id <= world.n_brokers);
+	return broker_acceptor(&world.brokers[id - 1], NULL);
+}
+
+/* ---- the choices of a seed ---- */
+
+static void choose_topic(struct topic *t, uint32_t number)
+{
+	t->durability = one_in(2) ? PART_QUORUM : PART_ALL;
+	if (!world.syncs_required && (number == 0 || one_in(2)))
+		t->durability = PART_REPLICATED;
+	/* A fault that destroys one copy is only survivable where a second one is required. */
+	uint64_t copies = world.empties_directories || t->durability == PART_REPLICATED ? 2 : 1;
+
+	snprintf(t->name, sizeof t->name, "t%c", (char)('0' + number));
+	t->partitions = (int32_t)random_between(1, PARTITIONS_MAX / TOPICS_MAX);
+	t->replication_factor = one_in(2) ? 3 : (int32_t)random_between(copies, world.n_brokers);
+	t->min_isr = (int32_t)random_between(copies, (uint64_t)t->replication_factor);
+	if (t->min_isr > 2 && one_in(2))
+		t->min_isr = 2;
+	t->replication_factor = t->min_isr = 1;	/* NEEDSWORK: until partitions are replicated */
+	t->segment_ms = one_in(2) ? (int32_t)random_between(200, 3000) : -1;
+	t->retention_ms = t->segment_ms > 0 && one_in(3) ? (int32_t)random_between(1000, 4000) : -1;
+	trace("world", "topic %s: partitions=%d replicas=%d min.insync.replicas=%d durability=%d segment.ms=%d "
+	      "retention.ms=%d", t->name, t->partitions, t->replication_factor, t->min_isr, (int)t->durability,
+	      t->segment_ms, t->retention_ms);
+	for (int32_t i = 0; i < t->partitions; i++) {
+		struct partition *p = &world.partitions[world.n_partitions++];
+
+		*p = (struct partition){ .topic = t, .index = i, .last_epoch = -1 };
+		snprintf(p->name, sizeof p->name, "%s-%d", t->name, i);
+	}
+}
+
+static void choose_brokers(void)
+{
+	unsigned workers = 1 + random_below(2), session_ms = one_in(2) ? 1500 : 3000;
+	unsigned lag_ms = one_in(2) ? 1000 : 5000, hang_ms = one_in(2) ? 1000 : 4000;
+	char settings[400];
+
+	snprintf(settings, sizeof settings, "quorum.bootstrap=%s\nworkers=%u\nbroker.session.timeout.ms=%u\n"
+		 "replica.lag.time.max.ms=%u\nprocess.hang.timeout.ms=%u\nlog.retention.check.interval.ms=500\n"
+		 "auto.create.topics.enable=false\n", world.n_nodes == 1 ? "q0:1" : "q0:1,q1:1,q2:1", workers,
+		 session_ms, lag_ms, hang_ms);
+	trace("world", "nodes=%u brokers=%u workers=%u session=%u lag=%u hang=%u", world.n_nodes, world.n_brokers,
+	      workers, session_ms, lag_ms, hang_ms);
+	for (uint32_t i = 0; i < world.n_brokers; i++)
+		broker_init(&world.brokers[i], (int32_t)i + 1, settings);
+}
+
+static void start_nothing(void *arg)
+{
+	(void)arg;
+}
+
+static void create_world(void)
+{
+	sim_network_init(&world.net, &world.sim, &machine_memory);
+	world.net.run = run_event;
+	world.net.accept = accept_connection;
+	world.net.resolve = resolve_address;
+	world.net.faults.connect_timeout_us = 10 * SECONDS;
+	world.n_nodes = one_in(4) ? 1 : NODES_MAX;
+	world.n_brokers = one_in(2) ? 3 : (uint32_t)random_between(4, BROKERS_MAX);
+	world.n_topics = (uint32_t)random_between(1, TOPICS_MAX);
+	world.empties_directories = one_in(3);
+	world.syncs_required = !one_in(5);
+	world.empties_directories = false;	/* NEEDSWORK: until partitions are replicated */
+	world.syncs_required = true;
+	for (uint32_t i = 0; i < world.n_nodes; i++)
+		quorum_node_init(&world.nodes[i], i);
+	choose_brokers();
+	for (uint32_t i = 0; i < CLIENT_MACHINES; i++) {
+		snprintf(world.clients[i].name, sizeof world.clients[i].name, "clients%u", i);
+		process_init(&world.clients[i], world.n_machines++, NULL);
+		process_start(&world.clients[i], start_nothing, NULL);
+	}
+	for (uint32_t i = 0; i < world.n_topics; i++) {
+		choose_topic(&world.topics[i], i);
+		admin_start(&world.topics[i], i > 0 && one_in(2) ? random_between(0, FAULTS_US / 2) : 0);
+	}
+	faults_choose();
+}
+
+/* ---- phases ---- */
+
+/* NULL when the phase is complete; otherwise what it waits for. */
+static const char *phase_waits_for(void)
+{
+	const char *what = NULL;
+
+	switch (world.phase) {
+	case PHASE_SETUP:
+		return world.topics[0].created ? NULL : "the first topic is not created";
+	case PHASE_FAULTS:
+		return world.sim.now_us - world.phase_since_us >= FAULTS_US ? NULL : "faults";
+	case PHASE_RECOVERY:
+		for (uint32_t i = 0; i < world.n_brokers && !what; i++)
+			what = inspect_isr_incomplete(&world.brokers[i]);
+		return what ? what : producers_unfinished();
+	case PHASE_FINAL_READ:
+		what = producers_unfinished();
+		what = what ? what : inspect_replicas_differ();
+		return what ? what : consumers_unfinished();
+	}
+	return NULL;
+}
+
+static void check_progress(struct sim_event *e)
+{
+	static const char *const names[] = { "setup", "faults", "recovery", "final read" };
+	const char *what = phase_waits_for();
+
+	sim_at(&world.sim, e, PROGRESS_US);
+	if (what && world.sim.now_us - world.phase_since_us > PHASE_TIMEOUT_US)
+		violation("RECOVERS", "60 s into the %s phase: %s", names[world.phase], what);
+	if (what)
+		return;
+	if (world.phase == PHASE_FINAL_READ)
+		end_run();
+	world.phase++;
+	world.phase_since_us = world.sim.now_us;
+	trace("world", "phase: %s", names[world.phase]);
+	if (world.phase == PHASE_FAULTS)
+		faults_start();
+	else if (world.phase == PHASE_RECOVERY)
+		faults_stop();
+	else
+		consumers_rewind();
+}
+
+void world_run(uint64_t seed, struct result *result)
+{
+	struct sim_event progress = { .run = check_progress };
+
+	world.result = result;
+	crash_hook = process_at_point;
+	sim_init(&world.sim, seed);
+	create_world();
+	sim_at(&world.sim, &progress, PROGRESS_US);
+	for (;;)
+		must(sim_step(&world.sim));
+}

@@ -1,0 +1,290 @@
+/*
+ * world.h - the cluster simulator: quorum nodes, brokers and Kafka clients in one thread, from one seed.
+ * docs/simulator.md describes the faults and the checks.
+ *
+ *   run.c        command line; runs each seed in a process of its own
+ *   world.c      what a seed chooses, and the phases of a run
+ *   process.c    one simulated process: its turns, pauses and death
+ *   quorum.c     a quorum node            broker.c    a broker: its supervisor, children, disk and power
+ *   client.c     a Kafka connection that follows metadata; admin.c, producer.c and consumer.c use it
+ *   faults.c     which fault comes when
+ *   history.c    what is committed        inspect.c   compares each replica with it
+ */
+#ifndef CSIM_WORLD_H
+#define CSIM_WORLD_H
+
+#include <stddef.h>
+
+#include "../sim/heap.h"
+#include "broker/runner/runner.h"
+#include "broker/supervisor/super.h"
+#include "quorum/node/node.h"
+#include "sim/sim_lock.h"
+#include "sim/sim_net.h"
+#include "sim/sim_shm.h"
+
+#define NODES_MAX 3
+#define BROKERS_MAX 5			/* broker i has node.id i + 1 */
+#define CHILDREN_MAX 8			/* processes of a broker, without its supervisor */
+#define CLIENT_MACHINES 2
+#define TOPICS_MAX 3
+#define PARTITIONS_MAX 6		/* of all topics */
+#define PRODUCERS_EACH 2		/* of a partition */
+#define EPOCHS_MAX 1024			/* leader epochs of a partition */
+#define LOG_DIR "/data"
+#define RUN_DIR "/run"
+#define TABLE_PATH RUN_DIR "/table"
+#define MS UINT64_C(1000)		/* in microseconds */
+#define SECONDS UINT64_C(1000000)
+
+#define CONTAINER(p, type, member) ((type *)((char *)(p) - offsetof(type, member)))
+
+/* What the runs reached. With --all, none may stay 0. */
+#define COUNTERS(X) \
+	X(acknowledged, "batches acknowledged") X(resent, "batches sent again") \
+	X(consumed, "records consumed") X(verified, "records compared on replicas") \
+	X(client_timeouts, "client requests timed out") X(client_errors, "retriable errors") \
+	X(process_kills, "processes killed") X(point_kills, "  inside a call") \
+	X(broker_kills, "brokers killed") X(shutdowns, "controlled shutdowns") \
+	X(process_pauses, "processes paused") X(preemptions, "  inside a call") \
+	X(broker_pauses, "brokers paused") X(hang_kills, "hung processes replaced") \
+	X(power_losses, "brokers that lost power") X(total_power_losses, "power losses of all machines") \
+	X(partitions, "network partitions") X(node_faults, "quorum nodes killed or paused") \
+	X(emptied, "log directories emptied") X(leader_changes, "leader changes") \
+	X(truncations, "replicas truncated") X(follower_reads, "fetches served by followers")
+
+enum sim_counter {
+#define X(name, text) C_##name,
+	COUNTERS(X)
+#undef X
+	C_N
+};
+
+struct result {				/* of one seed; in memory that its process shares with run.c */
+	char invariant[16];		/* that was violated; empty: none */
+	char detail[400];
+	uint64_t hash;
+	uint64_t counters[C_N];
+};
+
+/* ---- processes and machines ---- */
+
+struct process {
+	char name[24];
+	struct sim_host *host;
+	struct sim_disk disk;
+	struct heap heap;
+	bool alive;
+	uint64_t life;			/* grows when it dies */
+	uint32_t busy_turns;		/* in a row that ended with more to do */
+	struct sim_event turn;
+	struct child *child;		/* NULL: it is no process of a broker */
+};
+
+struct quorum_node {
+	struct process process;
+	uint32_t id;
+	struct sim_fs *fs;
+	struct node *node;
+	struct serve *serve;
+	char cluster_id[UUID_TEXT + 1], address[8];
+	struct sim_event start;
+};
+
+struct child {				/* one process of a broker */
+	struct process process;
+	struct broker *broker;
+	struct runner *runner;		/* in the heap of the process */
+	unsigned proc;			/* of ipc/bell.h */
+	struct sim_lock lock;
+	struct sim_shm shm;
+	struct work_port work;
+	struct work *work_queue;
+	struct sim_event spawn, work_done, term;
+	bool unreaped;			/* it has ended, and the supervisor has not noticed yet */
+	int exit_status;
+};
+
+struct replica {			/* what inspect.c saw last */
+	bool online;
+	struct part_view view;
+	int64_t verified;		/* its records below this offset were compared with the history */
+};
+
+struct broker {
+	int32_t id;
+	struct conf *conf;
+	struct sim_fs *fs;
+	struct sim_tmpfs tmpfs;
+	struct sim_disk disk;		/* for the simulator's own use */
+	uint32_t boots;
+	/* The supervisor: its host holds the agent's liveness connection and refuses what no child accepts. */
+	bool running;
+	struct sim_host *host;
+	struct super policy;
+	struct bell_port bell_port;
+	struct sim_shm pages_shm;
+	void *pages;
+	struct bells *bells;
+	int held_fd;
+	struct sim_event start, tick;
+	uint64_t downtime_us;		/* after the controlled shutdown that is under way */
+	struct child children[CHILDREN_MAX];	/* as in policy.child */
+	/* inspect.c */
+	struct sim_shm shm;
+	struct sim_lock lock;
+	struct part_table *table;
+	struct replica replicas[PARTITIONS_MAX];
+};
+
+/* ---- topics and their committed history ---- */
+
+struct topic {
+	char name[8];
+	int32_t partitions, replication_factor, min_isr;
+	enum part_durability durability;
+	int32_t segment_ms, retention_ms;	/* -1: the default */
+	bool created;
+};
+
+struct partition {
+	struct topic *topic;
+	int32_t index;
+	char name[24];
+	uint64_t *records;		/* record ids by offset: everything that was ever below a high watermark */
+	int64_t committed, capacity;
+	int64_t log_start;		/* the highest that any replica had */
+	uint32_t next_sequence[PRODUCERS_EACH];
+	int32_t last_epoch;		/* the highest that any broker led in; -1: none */
+	int32_t leader_of[EPOCHS_MAX];	/* 0: not known */
+};
+
+/* ---- the world ---- */
+
+enum phase {
+	PHASE_SETUP,			/* until the first topic exists */
+	PHASE_FAULTS,
+	PHASE_RECOVERY,			/* no new faults: until every ISR is full and every producer is served */
+	PHASE_FINAL_READ,		/* no new records: until all replicas are equal and everything was read again */
+};
+
+struct world {
+	struct sim sim;
+	struct sim_network net;
+	struct process *processes[SIM_HOSTS_MAX];	/* by host; NULL: a supervisor */
+	uint32_t n_hosts, n_machines;
+	enum phase phase;
+	uint64_t phase_since_us;
+	struct quorum_node nodes[NODES_MAX];
+	struct broker brokers[BROKERS_MAX];
+	struct process clients[CLIENT_MACHINES];
+	struct topic topics[TOPICS_MAX];
+	struct partition partitions[PARTITIONS_MAX];
+	uint32_t n_nodes, n_brokers, n_topics, n_partitions;
+	bool empties_directories;	/* then every topic keeps two copies of what is committed */
+	bool syncs_required;		/* false: a topic has durability=replicated */
+	uint32_t point_kill_ppm, preempt_ppm;	/* at each crash point and disk call of a broker */
+	struct result *result;
+};
+
+extern struct world world;		/* a process runs one seed */
+extern const struct sim_fs_mem machine_memory;	/* outlives the simulated process that allocates it */
+extern bool tracing;
+
+#define count(name) (world.result->counters[C_##name]++)
+
+/* ---- world.c ---- */
+
+/* Runs the seed, fills the result and ends this process. */
+_Noreturn void world_run(uint64_t seed, struct result *result);
+_Noreturn void violation(const char *invariant, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void trace(const char *who, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+uint32_t random_below(uint32_t n);
+uint64_t random_between(uint64_t low, uint64_t high);
+bool one_in(uint32_t n);
+struct sim_host *world_add_host(uint32_t machine);
+struct sim_fs *world_add_disk(void);
+
+/* ---- process.c ---- */
+
+/* fs may be NULL. */
+void process_init(struct process *p, uint32_t machine, struct sim_fs *fs);
+/* Starts it with fn(arg) as its first event. */
+void process_start(struct process *p, void (*fn)(void *arg), void *arg);
+/* One event of the process. It may be paused or killed inside fn. */
+void process_run(struct process *p, void (*fn)(void *arg), void *arg);
+void process_wake(struct process *p);
+/* power_lost: its peers are not told. */
+void process_end(struct process *p, bool power_lost);
+void host_pause(struct sim_host *h, uint64_t us);
+/* True: the host is paused, and the event was postponed until it continues. */
+bool host_postpones(struct sim_host *h, struct sim_event *e);
+/* A crash point or disk call: the running process may be killed here, or stand still while the others run. */
+void process_at_point(const char *name);
+
+/* ---- quorum.c ---- */
+
+void quorum_node_init(struct quorum_node *q, uint32_t id);
+void quorum_node_accept(struct quorum_node *q, int fd, bool from_peer);
+void quorum_node_kill(struct quorum_node *q, bool power_lost, uint64_t downtime_us);
+/* The node that leads, or any. */
+struct quorum_node *quorum_leader(void);
+
+/* ---- broker.c ---- */
+
+enum broker_loss { LOSE_POWER = 1, LOSE_LOG_DIR = 2 };
+
+/* settings: as in a properties file, the same for all brokers. */
+void broker_init(struct broker *b, int32_t id, const char *settings);
+/* Kills all of its processes, if it runs; losses: enum broker_loss. */
+void broker_kill(struct broker *b, unsigned losses, uint64_t downtime_us);
+void broker_shut_down(struct broker *b, uint64_t downtime_us);
+void broker_pause(struct broker *b, uint64_t us);
+/* Who accepts a connection to a Unix socket ("agent", "groups-0") or, with NULL, to the Kafka listener. */
+struct sim_host *broker_acceptor(struct broker *b, const char *socket);
+void child_accept(struct child *c, int fd);
+/* status: as it exited, or < 0: the signal that killed it. */
+void child_end(struct child *c, int status);
+
+/* ---- admin.c, producer.c, consumer.c ---- */
+
+void admin_start(struct topic *t, uint64_t delay_us);
+void producers_start(struct partition *p);
+/* NULL when every producer had new batches acknowledged in this phase, or has none left to send in the last phase;
+ * otherwise the name of one that has not. */
+const char *producers_unfinished(void);
+void consumers_start(struct partition *p);
+void consumers_rewind(void);
+/* NULL when every consumer has read all that is committed. */
+const char *consumers_unfinished(void);
+
+/* ---- faults.c ---- */
+
+void faults_choose(void);
+void faults_start(void);
+void faults_stop(void);
+
+/* ---- history.c ---- */
+
+uint64_t record_id(uint32_t producer, uint32_t sequence);
+/* The record is committed at this offset, says `witness`; a difference from the history violates `invariant`. */
+void history_check(struct partition *p, int64_t offset, uint64_t id, const char *invariant, const char *witness);
+/* The same for the records of whole batches in [from, to). Returns the offset after the last one, at least `from`. */
+int64_t history_check_batches(struct partition *p, struct bytes batches, int64_t from, int64_t to,
+			      const char *invariant, const char *witness);
+void history_check_leader(struct partition *p, int32_t epoch, int32_t broker_id);
+
+/* ---- inspect.c ---- */
+
+/* Checks the replicas of the broker as a reader without the lock sees them now. */
+void inspect_broker(struct broker *b);
+/* The broker's partition table is about to go away. */
+void inspect_detach(struct broker *b);
+/* NULL when, in the broker's newest image, every partition has a leader and a full ISR; otherwise what is missing. */
+const char *inspect_isr_incomplete(struct broker *b);
+/* NULL when every replica holds exactly the committed records. */
+const char *inspect_replicas_differ(void);
+/* Traces the state of all replicas. */
+void inspect_dump(void);
+
+#endif
