@@ -1,0 +1,91 @@
+#!/bin/sh
+# check-linters.sh [--build DIR] [FILE...] - clang-tidy on C, shellcheck on shell scripts, ruff on Python, and mypy on
+# Python outside tests/. Without FILEs it checks the whole tree. Files listed in linters.exempt are left out.
+# DIR is a build directory in which make has run (default: $MOLDAU_BUILD, or build).
+# Exit status: 0 clean, 1 findings, 2 wrong usage, 77 clean, but ruff could not be installed.
+set -u
+RUFF_VERSION=0.17.5
+# Paths that the static analyzer explores in one function. Its default of 225000 takes several times as long.
+ANALYZER_NODES=10000
+
+top=$(cd "$(dirname "$0")/../.." && pwd -P)
+build=${MOLDAU_BUILD:-$top/build}
+case ${1:-} in
+--build) build=${2:?--build needs a directory}; shift 2 ;;
+-h | --help) sed -n '2,5s/^# //p' "$0"; exit 0 ;;
+esac
+build=$(realpath -m "$build")
+work=$(mktemp -d) || exit 2
+trap 'rm -rf "$work"' EXIT
+
+# Prints the files to check, relative to the top directory.
+list_files() {
+	if [ $# -gt 0 ]; then
+		realpath -e --relative-to="$top" "$@"
+	else
+		(cd "$top" && find check quickstart .ci bench init src tests tools -type f ! -path '*/__pycache__/*')
+	fi
+}
+
+language_of() {
+	case $1 in
+	*.c) echo c ;;
+	*.h) echo header ;;
+	*.sh | *.bash) echo shell ;;
+	*.py) echo python ;;
+	*)
+		case $(head -c 40 "$1" | tr -d '\0' | head -n 1) in
+		'#!'*python*) echo python ;;
+		'#!'*sh) echo shell ;;
+		*) echo other ;;
+		esac ;;
+	esac
+}
+
+# A header is checked through the C files that include it.
+run_clang_tidy() {
+	[ -f "$build/config.h" ] || { echo "$build is not a build directory; give one with --build"; return 1; }
+	headers=$(find bench src tests tools -name '*.h' | grep -vxFf "$work/exempt" | paste -sd '|')
+	xargs -a "$work/c" -P "$(nproc)" -I FILE clang-tidy --quiet --header-filter="(^|/)($headers)\$" FILE -- \
+		-std=gnu11 -w -D_GNU_SOURCE -DSBINDIR='""' -DBINDIR='""' -I"$top" -I"$top/src" -I"$build" -I"$build/src" \
+		-fno-caret-diagnostics -Xclang -analyzer-config -Xclang max-nodes=$ANALYZER_NODES
+}
+
+run_shellcheck() {
+	xargs -a "$work/shell" shellcheck --external-sources --format=gcc
+}
+
+# Debian 12 has no ruff, so it comes from PyPI unless this version is installed already.
+run_ruff() {
+	ruff=ruff
+	if [ "$(ruff --version 2>/dev/null)" != "ruff $RUFF_VERSION" ]; then
+		ruff=$build/ruff-$RUFF_VERSION/bin/ruff
+		[ -x "$ruff" ] || /usr/bin/python3 -m pip install -q --disable-pip-version-check --root-user-action=ignore \
+			--target "$build/ruff-$RUFF_VERSION" "ruff==$RUFF_VERSION" || { ruff_missing=yes; return 0; }
+	fi
+	xargs -a "$work/python" "$ruff" check --quiet --no-cache --output-format=concise
+}
+
+# One file at a time, because scripts without a suffix would all be the module __main__.
+run_mypy() {
+	grep -v '^tests/' "$work/python" | MYPYPATH=tests/system xargs -r -n 1 mypy --cache-dir="$build/mypy-cache" \
+		--disallow-untyped-defs --warn-unused-ignores --ignore-missing-imports --follow-imports=silent \
+		--no-error-summary
+}
+
+list_files "$@" >"$work/all" || exit 2
+cd "$top" || exit 2
+grep -v '^#' tools/build/linters.exempt >"$work/exempt"
+grep -vxFf "$work/exempt" "$work/all" | sort | while read -r file; do
+	[ -f "$file" ] && echo "$file" >>"$work/$(language_of "$file")"
+done
+status=0 ruff_missing=no
+[ ! -f "$work/c" ] || run_clang_tidy || status=1
+[ ! -f "$work/shell" ] || run_shellcheck || status=1
+[ ! -f "$work/python" ] || run_ruff || status=1
+[ ! -f "$work/python" ] || run_mypy || status=1
+if [ $status = 0 ] && [ $ruff_missing = yes ]; then
+	echo "ruff $RUFF_VERSION could not be installed from PyPI; the other linters found nothing"
+	status=77
+fi
+exit $status
