@@ -1,4 +1,4 @@
-# Real processes in network namespaces; ./check runs a minute of it where there are namespaces.
+# Real processes in network namespaces; ./check --long runs a minute of it where there are namespaces.
 check_PROGRAMS += tests/jepsen/moldau-quorum-mutant
 tests_jepsen_moldau_quorum_mutant_SOURCES = src/quorum/main.c src/quorum/main_zk.c src/quorum/main_tls.c \
 	src/quorum/main_import.c src/quorum/main_metrics.c src/quorum/main_alone.c tests/torture/mutant_env.c

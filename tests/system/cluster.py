@@ -1,4 +1,5 @@
 """A cluster under `moldau dev` for tests: start, processes by role, stop, and the checks every system test ends with."""
+import fcntl
 import os
 import random
 import re
@@ -17,6 +18,9 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 given = set()
+# Byte N of this file is locked by the test process that was given port N, until that process ends.
+port_locks = os.open(os.path.join(tempfile.gettempdir(), f"moldau-ports-{os.getuid()}.lock"),
+                     os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
 
 
 def free_port():
@@ -26,6 +30,7 @@ def free_port():
         with socket.socket() as s:
             try:
                 s.bind(("127.0.0.1", port))
+                fcntl.lockf(port_locks, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
             except OSError:
                 continue
         if port not in given:

@@ -1,4 +1,11 @@
-"""A test that was late is run again: a machine may stand still once, but what is too slow is it each time."""
+"""A test that was late is run again: a machine may stand still once, but what is too slow is it each time.
+
+Under pytest-xdist, test files run in parallel. A repeated try, and a test with the mark `alone`, wait until no other
+test of the run is active, and keep the others waiting."""
+import contextlib
+import fcntl
+import os
+
 import pytest
 from _pytest.runner import runtestprotocol
 
@@ -6,6 +13,24 @@ from cluster import Late
 from replicated import ReplicatedCluster
 
 TRIES = 3
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "alone: no other test may run at the same time")
+
+
+@contextlib.contextmanager
+def share_machine(config, alone):
+    """A readers-writer lock among the workers. Waiting inside the gate keeps later tests from overtaking."""
+    if not hasattr(config, "workerinput"):
+        yield
+        return
+    run_dir = os.path.dirname(config.option.basetemp)
+    with open(f"{run_dir}/machine.lock", "w+") as machine:
+        with open(f"{run_dir}/gate.lock", "w") as gate:
+            fcntl.lockf(gate, fcntl.LOCK_EX)
+            fcntl.lockf(machine, fcntl.LOCK_EX if alone else fcntl.LOCK_SH)
+        yield
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -20,7 +45,8 @@ def pytest_runtest_protocol(item, nextitem):
     hook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
     for i in range(TRIES):
         item.late = None
-        reports = runtestprotocol(item, nextitem=nextitem, log=False)
+        with share_machine(item.config, alone=i > 0 or item.get_closest_marker("alone")):
+            reports = runtestprotocol(item, nextitem=nextitem, log=False)
         if not item.late:
             break
         print(f"\n{item.nodeid}, try {i + 1}: {item.late}")

@@ -455,7 +455,7 @@ def test_a_wrong_advertised_address_is_named():
     c = Cluster("--set", f"advertised.listeners=PLAINTEXT://127.0.0.1:{port}").start()
     c.moldau("topics", "create", "t")
     for args in ["produce", "t"], ["consume", "t"], ["groups", "list"]:
-        r = c.moldau(*args, stdin="x\n", check=False)
+        r = c.moldau(*args, "--timeout", "3", stdin="x\n", check=False)
         assert r.returncode == 3, r
         assert f"broker 1 at 127.0.0.1:{port} cannot be reached; see advertised.listeners" in r.stderr
     c.finish()
@@ -516,7 +516,7 @@ def test_a_folder_in_a_folder_is_made():
 
 def test_a_port_in_use_leaves_nothing_behind(cluster, tmp_path):
     def run_folders():
-        return set(glob.glob("/dev/shm/moldau-*"))
+        return set(glob.glob(f"/dev/shm/moldau-{os.getuid()}-*"))
     before = run_folders()
     os.mkdir(tmp_path / "old")
     for folder in "new/data", "old":
