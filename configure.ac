@@ -50,10 +50,13 @@ WARN="-Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototyp
 WARN="$WARN -Wundef -Wvla -Wimplicit-fallthrough -Wformat=2"
 HARDEN="-fno-omit-frame-pointer -fstack-protector-strong -fno-common"
 AS_IF([test "x$enable_werror" = xyes], [WARN="$WARN -Werror"])
+AS_CASE([`$CC -dumpmachine`],
+	[x86_64*], [branch_protection=-fcf-protection],
+	[aarch64*], [branch_protection=-mbranch-protection=standard])
 AS_CASE([$enable_sanitize],
 	[thread], [HARDEN="$HARDEN -fsanitize=thread"],
 	[yes], [HARDEN="$HARDEN -fsanitize=address,undefined -fno-sanitize-recover=undefined"],
-	[HARDEN="$HARDEN -fstack-clash-protection -fcf-protection -D_FORTIFY_SOURCE=2"
+	[HARDEN="$HARDEN -fstack-clash-protection $branch_protection -D_FORTIFY_SOURCE=2"
 	 LDHARDEN="-Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack"])
 AS_IF([test "x$enable_fuzz" = xyes], [HARDEN="$HARDEN -fsanitize=fuzzer-no-link"])
 AC_SUBST([WARN])

@@ -14,6 +14,7 @@
 
 #include "base/be.h"
 #include "base/buf.h"
+#include "os/listen_os.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -119,6 +120,7 @@ static int dial(struct node *n, int64_t deadline)
 
 		if (fd < 0)
 			continue;
+		net_os_hurry_connect(fd, a->ai_next != NULL);
 		if (connect(fd, a->ai_addr, a->ai_addrlen) != 0 && errno != EINPROGRESS)
 			e = errno;
 		else if ((err = wait_fd(fd, POLLOUT, deadline)) != OK ||
@@ -129,6 +131,7 @@ static int dial(struct node *n, int64_t deadline)
 			err = err == E_TIMEOUT ? E_TIMEOUT : E_CLOSED;
 			continue;
 		}
+		net_os_hurry_connect(fd, false);
 		setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
 		n->fd = fd;
 		err = OK;

@@ -328,7 +328,7 @@ int conf_set(struct conf *c, struct str name, struct str value, char *err)
 	return class == CONF_CLASS_WORKS ? OK : CONF_IGNORED;
 }
 
-int conf_apply(struct conf *c, const char *file, const struct properties *settings, char *err,
+int conf_apply(struct conf *c, const struct properties *settings, char *err,
 	       void (*on_warning)(void *ctx, const char *msg), void *ctx)
 {
 	for (uint32_t i = 0; i < settings->n; i++) {
@@ -338,7 +338,7 @@ int conf_apply(struct conf *c, const char *file, const struct properties *settin
 
 		if (rc == OK)
 			continue;
-		property_message(file, p->line, why, err, CONF_ERR_BYTES);
+		property_message(p, why, err, CONF_ERR_BYTES);
 		if (rc < 0)
 			return rc;
 		if (on_warning)
@@ -354,7 +354,7 @@ int conf_parse(struct conf *c, const char *file, const char *text, size_t len, c
 	int rc = properties_parse(&settings, file, text, len, err, CONF_ERR_BYTES);
 
 	if (rc == OK)
-		rc = conf_apply(c, file, &settings, err, on_warning, ctx);
+		rc = conf_apply(c, &settings, err, on_warning, ctx);
 	properties_release(&settings);
 	return rc;
 }

@@ -88,7 +88,7 @@ int conf_set(struct conf *c, struct str name, struct str value, char *err);
  * The settings of a file, parsed or as text. Stops at the first error (err begins with "FILE:LINE: "); what is
  * ignored is told to on_warning.
  */
-int conf_apply(struct conf *c, const char *file, const struct properties *settings, char *err,
+int conf_apply(struct conf *c, const struct properties *settings, char *err,
 	       void (*on_warning)(void *ctx, const char *msg), void *ctx);
 int conf_parse(struct conf *c, const char *file, const char *text, size_t len, char *err,
 	       void (*on_warning)(void *ctx, const char *msg), void *ctx);

@@ -105,7 +105,7 @@ static bool read_unicode_escape(const uint8_t *p, size_t len, uint32_t *ret)
 }
 
 /* Returns a new string. *malformed is set if a \u escape is bad. */
-static char *unescape(const uint8_t *p, size_t len, size_t *ret_len, bool *malformed)
+static char *unescape(const uint8_t *p, size_t len, bool keep_bytes, size_t *ret_len, bool *malformed)
 {
 	static const char letters[] = "tnrf", controls[] = "\t\n\r\f";
 	struct buf out;
@@ -131,7 +131,10 @@ static char *unescape(const uint8_t *p, size_t len, size_t *ret_len, bool *malfo
 				continue;
 			}
 		}
-		i += copy_character(&out, p + i, len - i);
+		if (keep_bytes)
+			buf_u8(&out, p[i++]);
+		else
+			i += copy_character(&out, p + i, len - i);
 	}
 	return finish_string(&out, ret_len);
 }
@@ -159,11 +162,11 @@ void property_write(struct buf *b, const char *name, const char *value)
 /* ---- lines ---- */
 
 struct reader {
-	const char *p, *end;
+	const char *file, *p, *end;
 	uint32_t line;		/* the number of the line at p */
 	struct buf logical;	/* one entry, without line breaks and the indentation of continuation lines */
 	struct buf literal;	/* the same with that indentation */
-	size_t first_len;	/* bytes of both that are on the entry's first line */
+	struct str first;	/* the entry's first line */
 	uint32_t first_line;
 };
 
@@ -208,7 +211,7 @@ static bool next_entry(struct reader *r)
 
 		if (first) {
 			r->first_line = r->line - 1;
-			r->first_len = len;
+			r->first = line;
 			indented = line.p;
 		}
 		buf_put(&r->logical, line.p, len);
@@ -241,6 +244,7 @@ static void release_entry(struct property *p)
 	mem_free(p->name);
 	mem_free(p->value);
 	mem_free(p->literal);
+	mem_free(p->literal_line);
 }
 
 /* The list takes over the entry's strings. */
@@ -262,13 +266,16 @@ static bool parse_entry(const struct reader *r, struct properties *list)
 {
 	size_t name_end, name_len, value_len, unused;
 	size_t value_at = split_entry(&r->logical, &name_end), literal_at = split_entry(&r->literal, &unused);
-	struct property p = { .line = r->first_line };
+	struct property p = { .file = r->file, .line = r->first_line };
 	bool bad_name = false;
 
-	p.name = unescape(r->logical.p, name_end, &name_len, &bad_name);
-	p.value = unescape(r->logical.p + value_at, r->logical.len - value_at, &value_len, &p.malformed);
+	p.name = unescape(r->logical.p, name_end, list->keep_bytes, &name_len, &bad_name);
+	p.value = unescape(r->logical.p + value_at, r->logical.len - value_at, list->keep_bytes, &value_len,
+			   &p.malformed);
 	p.literal = mem_strdup((const char *)r->literal.p + literal_at, r->literal.len - literal_at);
-	p.literal_first = r->first_len > literal_at ? r->first_len - literal_at : 0;
+	size_t line_at = literal_at < (size_t)r->first.len ? literal_at : (size_t)r->first.len;
+
+	p.literal_line = mem_strdup(r->first.p + line_at, (size_t)r->first.len - line_at);
 	if (strlen(p.name) != name_len || strlen(p.value) != value_len) {
 		release_entry(&p);
 		return false;
@@ -282,18 +289,19 @@ static bool parse_entry(const struct reader *r, struct properties *list)
 int properties_parse(struct properties *list, const char *file, const char *text, size_t len, char *err, size_t cap)
 {
 	char *decoded = text_file_decode(text, len, &len);
-	struct reader r = { .p = decoded, .end = decoded + len, .line = 1 };
+	struct reader r = { .file = file, .p = decoded, .end = decoded + len, .line = 1 };
 	int rc = OK;
 
 	buf_init(&r.logical, len + 1);
 	buf_init(&r.literal, len + 1);
 	for (uint32_t entries = 0; rc == OK && next_entry(&r); entries++) {
+		const struct property place = { .file = file, .line = r.first_line };
+
 		if (entries == PROPERTIES_MAX) {
-			property_message(file, r.first_line, "the file has more than 10000 settings", err, cap);
+			property_message(&place, "the file has more than 10000 settings", err, cap);
 			rc = E_LIMIT;
 		} else if (!parse_entry(&r, list)) {
-			property_message(file, r.first_line, "the line has a NUL character; save the file as UTF-8",
-					 err, cap);
+			property_message(&place, "the line has a NUL character; save the file as UTF-8", err, cap);
 			rc = E_BAD;
 		}
 	}
@@ -306,9 +314,10 @@ int properties_parse(struct properties *list, const char *file, const char *text
 void properties_set(struct properties *list, const char *name, size_t name_len, const char *value)
 {
 	size_t len = strlen(value);
+	struct property p = { .name = mem_strdup(name, name_len), .value = mem_strdup(value, len),
+			      .literal = mem_strdup(value, len), .literal_line = mem_strdup(value, len) };
 
-	add_entry(list, &(struct property){ .name = mem_strdup(name, name_len), .value = mem_strdup(value, len),
-					    .literal = mem_strdup(value, len), .literal_first = len });
+	add_entry(list, &p);
 }
 
 struct property *properties_find(const struct properties *list, const char *name)
@@ -335,14 +344,14 @@ void property_replace(struct property *p, const char *value, size_t len)
 	p->value = copy;
 }
 
-void property_message(const char *file, uint32_t line, const char *what, char *ret, size_t cap)
+void property_message(const struct property *p, const char *what, char *ret, size_t cap)
 {
 	struct text t = text_open(ret, cap);
 
-	if (line > 0) {
-		text_add(&t, file);
+	if (p->file) {
+		text_add(&t, p->file);
 		text_add(&t, ":");
-		text_i64(&t, line);
+		text_i64(&t, p->line);
 		text_add(&t, ": ");
 	}
 	text_add(&t, what);

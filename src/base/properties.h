@@ -22,10 +22,13 @@
 /* Entries of one file, repeated ones included. Kafka has fewer than 400 settings. */
 #define PROPERTIES_MAX 10000
 
+#define PROPERTY_MALFORMED "a \\u escape needs four hexadecimal digits, so the value is taken as it is written"
+
 struct property {
 	char *name, *value;
 	char *literal;		/* the value's bytes as written, escapes included; continuation lines are joined */
-	size_t literal_first;	/* bytes of literal that are on the entry's first line */
+	char *literal_line;	/* the same up to the end of the entry's first line, with a backslash there */
+	const char *file;	/* borrowed; NULL: the entry comes from properties_set() */
 	uint32_t line;		/* where the entry starts, from 1 */
 	bool malformed;		/* the value has a bad \u escape, and equals literal */
 };
@@ -34,6 +37,7 @@ struct property {
 struct properties {
 	struct property *v;
 	uint32_t n;
+	bool keep_bytes;	/* set before parsing: bytes that are not UTF-8 stay as they are */
 };
 
 /*
@@ -41,7 +45,7 @@ struct properties {
  * releases the list in either case.
  */
 int properties_parse(struct properties *list, const char *file, const char *text, size_t len, char *err, size_t cap);
-/* Sets one entry, without any unescaping. Its line is 0. */
+/* Sets one entry, without any unescaping. */
 void properties_set(struct properties *list, const char *name, size_t name_len, const char *value);
 /* NULL: there is no such entry. */
 struct property *properties_find(const struct properties *list, const char *name);
@@ -49,10 +53,10 @@ void properties_release(struct properties *list);
 
 /* Replaces an entry's value with a copy of len bytes. */
 void property_replace(struct property *p, const char *value, size_t len);
-/* Appends a line that properties_parse() reads back as this name and value, provided that both are UTF-8. */
+/* Appends a line that properties_parse() reads back as this name and value, if they are UTF-8 or with keep_bytes. */
 void property_write(struct buf *b, const char *name, const char *value);
-/* Writes "FILE:LINE: what" to ret[cap], or only `what` if line is 0. */
-void property_message(const char *file, uint32_t line, const char *what, char *ret, size_t cap);
+/* Writes "FILE:LINE: what" to ret[cap], or only `what` for an entry without a file. */
+void property_message(const struct property *p, const char *what, char *ret, size_t cap);
 
 /* A 0-terminated copy of a text file's contents (mem_free) without a byte order mark; UTF-16 becomes UTF-8. */
 char *text_file_decode(const char *text, size_t len, size_t *ret_len);

@@ -63,7 +63,8 @@ struct host {
 /* Told of each setting that has no effect; NULL: nobody. host_log_warning() logs it. */
 typedef void host_warning(void *ctx, const char *msg);
 void host_log_warning(void *ctx, const char *msg);
-/* Settings of the command line and its file into h->conf, checked; OK, or < 0 with err[CONF_ERR_BYTES]. */
+/* Settings of the command line and its file into h->conf, checked; OK, or < 0 with err[CONF_ERR_BYTES].
+ * on_warning is NULL in a child, whose file is the settings in force: their values are final. */
 int host_settings(struct host *h, host_warning *on_warning, char *err);
 /* The settings in force that a handover list lies beside, instead of those of the command line. */
 int host_settings_in_force(struct host *h, const char *handover, char *err);
@@ -77,6 +78,13 @@ int host_write_settings(const struct conf *c, const char *path);
 int host_check_reload(struct host *h, const char *settings);
 /* Takes over from h->settings what a reload may change. */
 void host_reload(struct host *h);
+
+/* ---- main_preflight.c ---- */
+
+/* Whether this machine allows the paths and addresses of the settings. OK, or E_PERM with err[CONF_ERR_BYTES]. */
+int host_preflight(const struct host *h, host_warning *on_warning, char *err);
+/* The address of h->listeners[index], for net_os_listen(). */
+void host_listener_address(const struct host *h, int index, char *ret, size_t cap);
 
 /* The supervisor: runs until TERM; its exit status. */
 int supervise(struct host *h);

@@ -72,7 +72,7 @@ static int usage(FILE *to)
 {
 	fputs("usage: moldau-broker [-n] [-c FILE] [--set NAME=VALUE]...\n"
 	      "  -n                check the settings and exit\n"
-	      "  -c FILE           the settings: name=value a line, names as in Apache Kafka\n"
+	      "  -c FILE           the settings: a Java properties file, as for Apache Kafka\n"
 	      "  --set NAME=VALUE  a setting that is stronger than the file\n"
 	      "  --version         print the version and exit\n"
 	      "See moldau-broker(8).\n", to);
@@ -156,6 +156,8 @@ int main(int argc, char **argv)
 	st = over ? host_settings_in_force(&h, over, err) : host_settings(&h, on_warning, err);
 	if (st == OK && o.settings)
 		return host_check_reload(&h, o.settings) == OK ? SUPER_DONE : SUPER_USAGE;
+	if (st == OK && !o.role && !over)
+		st = host_preflight(&h, o.check ? say_warning : NULL, err);
 	if (st == OK && !o.check)
 		st = find_dirs(&h, err);
 	if (st < OK) {

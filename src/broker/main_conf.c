@@ -6,14 +6,14 @@
  * file as a start would, keeps the old values of what needs a restart, and writes <run_dir>/settings.new;
  * only if it was content the supervisor puts that in place and tells the others.
  */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/buf.h"
-#include "base/mem.h"
 #include "broker/host.h"
+#include "broker/main_resolve.h"
+#include "os/cpu_os.h"
+#include "os/file_os.h"
 #include "os/listen_os.h"
 #include "os/log_os.h"
 #include "os/net_os.h"
@@ -25,32 +25,19 @@ void host_log_warning(void *ctx, const char *msg)
 	log_os("supervisor", LOG_OS_WARN, msg, NULL, NULL);
 }
 
-static int load_file(struct conf *c, const char *path, host_warning *on_warning, char *err)
+/* Reads back what host_write_settings() wrote. */
+static int load_in_force(struct conf *c, const char *path, char *err)
 {
-	FILE *f = fopen(path, "re");
-	char *text = NULL;
-	size_t len = 0, got;
-	char chunk[4096];
+	struct properties settings = { .keep_bytes = true };
+	int st = file_read_properties(&settings, path, err, CONF_ERR_BYTES);
 
-	if (!f) {
-		snprintf(err, CONF_ERR_BYTES, "cannot read %s: %s", path, strerror(errno));
-		return E_NOENT;
-	}
-	while ((got = fread(chunk, 1, sizeof chunk, f)) > 0) {
-		text = mem_resize(text, len + got);
-		memcpy(text + len, chunk, got);
-		len += got;
-	}
-	bool failed = ferror(f);	/* a folder opens, too */
-	if (failed)
-		snprintf(err, CONF_ERR_BYTES, "cannot read %s: %s", path, strerror(errno));
-	fclose(f);
-	int st = failed ? E_IO : conf_parse(c, path, text ? text : "", len, err, on_warning, NULL);
-	mem_free(text);
+	if (st == OK)
+		st = conf_apply(c, &settings, err, NULL, NULL);
+	properties_release(&settings);
 	return st;
 }
 
-static int set_one(struct conf *c, const char *kv, host_warning *on_warning, char *err)
+static int set_one(struct properties *settings, const char *kv, char *err)
 {
 	const char *eq = strchr(kv, '=');
 
@@ -58,10 +45,10 @@ static int set_one(struct conf *c, const char *kv, host_warning *on_warning, cha
 		snprintf(err, CONF_ERR_BYTES, "--set wants NAME=VALUE, not \"%s\"", kv);
 		return E_BAD;
 	}
-	int st = conf_set(c, (struct str){ kv, (int32_t)(eq - kv) }, str_of(eq + 1), err);
-	if (st == CONF_IGNORED && on_warning)
-		on_warning(NULL, err);
-	return st < 0 ? st : OK;
+	struct str name = conf_trim((struct str){ kv, (int32_t)(eq - kv) });
+
+	properties_set(settings, name.p, (size_t)name.len, eq + 1);
+	return OK;
 }
 
 /* Clients are told this machine's name for a listener on all addresses; children and DescribeConfigs read it as set. */
@@ -81,12 +68,13 @@ static int name_host(struct host *h, char *err)
 /* Counted once: children, and a release that takes over, find the number in the settings in force. */
 static int count_workers(struct host *h, char *err)
 {
-	long n = sysconf(_SC_NPROCESSORS_ONLN);
 	char text[16];
 
 	if (conf_int(h->conf, "workers") != 0)
 		return OK;
-	snprintf(text, sizeof text, "%ld", n < 1 ? 1 : n > PROC_WORKERS_MAX ? PROC_WORKERS_MAX : n);
+	unsigned n = cpu_available();
+
+	snprintf(text, sizeof text, "%u", n > PROC_WORKERS_MAX ? PROC_WORKERS_MAX : n);
 	return conf_set(h->conf, STR("workers"), str_of(text), err);
 }
 
@@ -115,12 +103,49 @@ static int check_quorum(const struct conf *c, char *err)
 	return OK;
 }
 
+static int check_metrics(const struct conf *c, char *err)
+{
+	struct sockaddr_storage a;
+	socklen_t len;
+	struct str one;
+	char at[600];
+	int n = 0;
+
+	for (int32_t i = 0; conf_list_next(str_of(conf_str(c, "metrics.listeners")), &i, &one); n++) {
+		snprintf(at, sizeof at, "%.*s", (int)one.len, one.p);
+		if (n == HOST_METRICS_MAX)
+			snprintf(err, CONF_ERR_BYTES, "metrics.listeners has more than %d addresses", HOST_METRICS_MAX);
+		else if (net_os_resolve(at, RESOLVE_NUMBER, &a, &len) == E_BAD)
+			snprintf(err, CONF_ERR_BYTES, "metrics.listeners is HOST:PORT or :PORT, not %.300s", at);
+		else
+			continue;
+		return E_BAD;
+	}
+	return OK;
+}
+
+/* In Kafka 2.x, host.name kept the broker off the machine's other addresses. */
+static void warn_about_host_name(const struct conf *c, host_warning *on_warning)
+{
+	struct conf_listener v[CONF_LISTENERS_MAX];
+	char unused[CONF_ERR_BYTES];
+	bool binds_all = false;
+
+	for (int n = conf_listeners(c, v, unused); n > 0; n--)
+		binds_all |= v[n - 1].host.len == 0;
+	if (binds_all && conf_is_set(c, "host.name"))
+		on_warning(NULL, "host.name is only the name that clients are told. Unlike in Kafka 2.x it does not "
+				 "restrict binding: the broker listens on all addresses. Name one in listeners.");
+}
+
 static int finish(struct host *h, char *err)
 {
 	int st = conf_check(h->conf, err);
 
 	if (st == OK)
 		st = check_quorum(h->conf, err);
+	if (st == OK)
+		st = check_metrics(h->conf, err);
 	if (st < OK)
 		return st;
 	h->n_listeners = conf_listeners(h->conf, h->listeners, err);
@@ -134,6 +159,7 @@ static int finish(struct host *h, char *err)
 int host_settings(struct host *h, host_warning *on_warning, char *err)
 {
 	static const char *const options[] = { "-c", "--set" };	/* so that the latter is stronger, wherever */
+	struct properties settings = { .keep_bytes = !on_warning };
 	int st = OK;
 
 	for (int pass = 0; pass < 2; pass++)
@@ -141,10 +167,17 @@ int host_settings(struct host *h, host_warning *on_warning, char *err)
 			if (h->argv[i][0] != '-' || strcmp(h->argv[i], "-n") == 0)
 				continue;
 			if (strcmp(h->argv[i], options[pass]) == 0)
-				st = pass == 0 ? load_file(h->conf, h->argv[i + 1], on_warning, err) :
-				     set_one(h->conf, h->argv[i + 1], on_warning, err);
+				st = pass == 0 ? file_read_properties(&settings, h->argv[i + 1], err, CONF_ERR_BYTES) :
+				     set_one(&settings, h->argv[i + 1], err);
 			i++;
 		}
+	if (st == OK && on_warning)
+		st = host_resolve_settings(&settings, on_warning, err);
+	if (st == OK)
+		st = conf_apply(h->conf, &settings, err, on_warning, NULL);
+	properties_release(&settings);
+	if (st == OK && on_warning)
+		warn_about_host_name(h->conf, on_warning);
 	return st == OK ? finish(h, err) : st;
 }
 
@@ -154,7 +187,7 @@ int host_settings_in_force(struct host *h, const char *handover, char *err)
 	char path[600];
 
 	snprintf(path, sizeof path, "%.*s/settings", (int)(slash ? slash - handover : 0), handover);
-	int st = load_file(h->conf, path, NULL, err);
+	int st = load_in_force(h->conf, path, err);
 	return st == OK ? finish(h, err) : st;
 }
 
@@ -163,7 +196,7 @@ void host_follow(struct host *h, const char *settings)
 	struct conf *c = conf_open();
 	char err[CONF_ERR_BYTES];
 
-	if (load_file(c, settings, NULL, err) == OK) {
+	if (load_in_force(c, settings, err) == OK) {
 		(void)log_os_open(conf_str(c, "log.output"));	/* else stderr, which it has from the supervisor */
 		snprintf(h->name, sizeof h->name, "%s", conf_str(c, "host.name") ? conf_str(c, "host.name") : "");
 	}
@@ -202,7 +235,7 @@ int host_check_reload(struct host *h, const char *settings)
 {
 	struct conf *old = conf_open();
 	char err[CONF_ERR_BYTES], path[320];
-	int st = load_file(old, settings, NULL, err);
+	int st = load_in_force(old, settings, err);
 
 	for (int i = 0; i < h->n_listeners && st == OK; i++)
 		if (h->listeners[i].port == 0) {	/* any port: the one that it got is as good as another */
@@ -229,7 +262,7 @@ void host_reload(struct host *h)
 	struct conf *new = conf_open();
 	char err[CONF_ERR_BYTES];
 
-	if (load_file(new, h->settings, NULL, err) == OK)
+	if (load_in_force(new, h->settings, err) == OK)
 		conf_reload(h->conf, new, NULL, NULL);
 	conf_free(new);
 	log_os_least(conf_str(h->conf, "log.level"));

@@ -280,12 +280,12 @@ static bool open_tls(struct child *r)
 {
 	const struct conf *conf = r->h->conf;
 	const char *cert = conf_str(conf, "quorum.tls.certificate"), *key = conf_str(conf, "quorum.tls.key");
-	const char *ca = conf_str(conf, "quorum.tls.ca");
+	const char *ca = conf_str(conf, "quorum.tls.ca"), *password = conf_str(conf, "quorum.tls.key.password");
 	char why[400];
 
 	if (!cert)			/* then there is neither: the settings were checked */
 		return true;
-	if (tls_os_new(cert, key, ca, TLS_CLIENT_NEED, &r->tls, why, sizeof why) != OK) {
+	if (tls_os_new_encrypted(cert, key, password, ca, TLS_CLIENT_NEED, &r->tls, why, sizeof why) != OK) {
 		log_os(r->name, LOG_OS_ERROR, "no TLS with the quorum", why,
 		       "Mend quorum.tls.* or the files that it names.");
 		return false;

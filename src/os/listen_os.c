@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +16,8 @@
 #include "base/mem.h"
 #include "os/net_os.h"
 
+#define HURRIED_CONNECT_MS 1500	/* enough for one lost SYN, which is sent again after a second */
+
 /* WHY: getaddrinfo() takes 99999 for 34463. Names of services are for it to judge. */
 static bool port_ok(const char *port)
 {
@@ -23,18 +26,27 @@ static bool port_ok(const char *port)
 	return port[n] != 0 || (n < 9 && strtoul(port, NULL, 10) <= UINT16_MAX);
 }
 
-int net_os_resolve(const char *address, enum resolve_how how, struct sockaddr_storage *ret, socklen_t *ret_len)
+static bool has_ipv6(void)
+{
+	int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	if (fd >= 0)
+		close(fd);
+	return fd >= 0;
+}
+
+int net_os_resolve_all(const char *address, enum resolve_how how, struct resolved *ret)
 {
 	if (strncmp(address, "unix:", 5) == 0) {
-		struct sockaddr_un *u = (struct sockaddr_un *)ret;
+		struct sockaddr_un *u = (struct sockaddr_un *)&ret->address;
 
 		if (strlen(address + 5) >= sizeof u->sun_path)
 			return E_LIMIT;
 		memset(u, 0, sizeof *u);
 		u->sun_family = AF_UNIX;
 		memcpy(u->sun_path, address + 5, strlen(address + 5) + 1);
-		*ret_len = sizeof *u;
-		return OK;
+		ret->len = sizeof *u;
+		return 1;
 	}
 	const char *colon = strrchr(address, ':');
 	char host[256];
@@ -47,12 +59,56 @@ int net_os_resolve(const char *address, enum resolve_how how, struct sockaddr_st
 	bool brackets = n >= 2 && address[0] == '[' && address[n - 1] == ']';
 	memcpy(host, address + brackets, n - 2 * (size_t)brackets);
 	host[n - 2 * (size_t)brackets] = 0;
+	if (how == RESOLVE_HERE && !host[0])
+		hints.ai_family = has_ipv6() ? AF_INET6 : AF_INET;
 	if (getaddrinfo(host[0] ? host : NULL, colon + 1, &hints, &list) != 0)
 		return E_NOENT;
-	memcpy(ret, list->ai_addr, list->ai_addrlen);
-	*ret_len = list->ai_addrlen;
+	int found = 0;
+
+	for (const struct addrinfo *a = list; a && found < RESOLVED_MAX; a = a->ai_next) {
+		ret[found] = (struct resolved){ .len = a->ai_addrlen };
+		memcpy(&ret[found++].address, a->ai_addr, a->ai_addrlen);
+	}
 	freeaddrinfo(list);
+	return found > 0 ? found : E_NOENT;
+}
+
+int net_os_resolve(const char *address, enum resolve_how how, struct sockaddr_storage *ret, socklen_t *ret_len)
+{
+	struct resolved all[RESOLVED_MAX];
+	int n = net_os_resolve_all(address, how, all);
+
+	if (n < 0)
+		return n;
+	*ret = all[0].address;
+	*ret_len = all[0].len;
 	return OK;
+}
+
+int net_os_bind(const struct sockaddr_storage *address, socklen_t len)
+{
+	int fd = socket(address->ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), one = 1, zero = 0;
+
+	if (fd < 0)
+		return -1;
+	if (address->ss_family != AF_UNIX)
+		setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
+	if (address->ss_family == AF_INET6)	/* whatever net.ipv6.bindv6only says, as Java does */
+		setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof zero);
+	if (bind(fd, (const struct sockaddr *)address, len) == 0)
+		return fd;
+	int error = errno;
+
+	close(fd);
+	errno = error;
+	return -1;
+}
+
+void net_os_hurry_connect(int fd, bool hurry)
+{
+	int ms = hurry ? HURRIED_CONNECT_MS : 0;
+
+	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
 }
 
 struct acceptor {
@@ -107,7 +163,7 @@ int net_os_listen(const char *address, char *ret_why, size_t cap)
 {
 	struct sockaddr_storage a;
 	socklen_t len = 0;
-	int one = 1, err = net_os_resolve(address, RESOLVE_HERE, &a, &len);
+	int err = net_os_resolve(address, RESOLVE_HERE, &a, &len);
 
 	if (err != OK) {
 		snprintf(ret_why, cap, "cannot understand the address %s", address);
@@ -115,10 +171,8 @@ int net_os_listen(const char *address, char *ret_why, size_t cap)
 	}
 	if (a.ss_family == AF_UNIX)
 		unlink(address + 5);
-	int fd = socket(a.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (fd >= 0 && a.ss_family != AF_UNIX)
-		setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
-	if (fd >= 0 && bind(fd, (struct sockaddr *)&a, len) == 0 && listen(fd, 4096) == 0)
+	int fd = net_os_bind(&a, len);
+	if (fd >= 0 && listen(fd, 4096) == 0)
 		return fd;
 	int e = errno;
 	if (e == EADDRINUSE)

@@ -13,9 +13,25 @@ enum resolve_how {
 	RESOLVE_NUMBER,			/* to connect to; a name is E_NOENT. Never waits */
 };
 
-/* "host:port" or "unix:/path". E_LIMIT, E_BAD or E_NOENT. */
+#define RESOLVED_MAX 16
+
+struct resolved {
+	struct sockaddr_storage address;
+	socklen_t len;
+};
+
+/*
+ * The addresses of "host:port" or "unix:/path" in ret[RESOLVED_MAX]. Returns their number, at least 1, or E_LIMIT,
+ * E_BAD or E_NOENT. To listen, an empty host is [::], which covers IPv4 too, or 0.0.0.0 on a machine without IPv6.
+ */
+int net_os_resolve_all(const char *address, enum resolve_how how, struct resolved *ret) MUST_CHECK;
+/* The first of them. OK, or the same errors. */
 int net_os_resolve(const char *address, enum resolve_how how, struct sockaddr_storage *ret,
 		   socklen_t *ret_len) MUST_CHECK;
+/* A socket that is bound to the address and does not listen yet. -1: errno says why. */
+int net_os_bind(const struct sockaddr_storage *address, socklen_t len);
+/* Makes connect() give up soon, for a socket whose host has another address to try. */
+void net_os_hurry_connect(int fd, bool hurry);
 /* A descriptor that is given up when there are no others. */
 int net_os_spare(void);
 /* No descriptor is left: who waits is turned away, or the listening socket would be readable for ever. */

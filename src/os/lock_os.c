@@ -36,6 +36,15 @@ static int64_t now_ns(void)
 	return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
 }
 
+static void spin_hint(void)
+{
+#if defined(__x86_64__) || defined(__i386__)
+	__builtin_ia32_pause();
+#elif defined(__aarch64__)
+	__asm__ volatile("yield");
+#endif
+}
+
 static enum lock_result l_try(struct lock_port *p, struct lock_word *w, struct lock_held **ret)
 {
 	int r = pthread_mutex_trylock(mutex(w));
@@ -44,7 +53,7 @@ static enum lock_result l_try(struct lock_port *p, struct lock_word *w, struct l
 	if (r == EBUSY) {
 		for (int64_t end = now_ns() + SPIN_NS; r == EBUSY && now_ns() < end;) {
 			for (int i = 0; i < 16; i++)
-				__builtin_ia32_pause();
+				spin_hint();
 			r = pthread_mutex_trylock(mutex(w));
 		}
 	}

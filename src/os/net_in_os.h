@@ -8,13 +8,13 @@
 #include <event2/event_struct.h>
 
 #include "os/frames_os.h"
+#include "os/listen_os.h"
 #include "os/net_os.h"
 
 #define SCRATCH_BYTES (128u << 10)
 #define FDS_N 16
 
 struct net_name;
-struct sockaddr_storage;
 struct tls_conn;
 struct tls_os;
 
@@ -24,7 +24,9 @@ struct net_conn {
 	struct net_os *net;
 	struct net_conn *next, *prev;	/* of net->conns */
 	int fd;				/* -1: none yet */
-	struct net_name *name;		/* NAMING: what it waits for */
+	struct net_name *name;		/* the host that is dialled; NULL: it was given as one address */
+	uint32_t address_id;		/* the address of that host that is being tried */
+	uint32_t attempts;		/* addresses of it that were tried */
 	struct tls_conn *tls;		/* NULL: plain */
 	enum conn_state state;
 	bool unix_socket, dialled, muted, listed, draining;
@@ -107,17 +109,21 @@ void net_read_ahead(struct net_conn *c);
 
 /* ---- net_name_os.c ---- */
 
-/* An address as sockets know it. E_AGAIN: its host, *ret_name, is being looked up, and net_named() comes for each
- * connection that waits for it. */
-int net_name_find(struct net_os *n, const char *address, struct net_name **ret_name, struct sockaddr_storage *ret,
-		  unsigned *ret_len) MUST_CHECK;
+/* An address as sockets know it. E_AGAIN: it is a host, *ret_name, to be dialled by net_dial_name(). */
+int net_name_find(struct net_os *n, const char *address, struct net_name **ret_name, struct resolved *ret) MUST_CHECK;
+/* True while the host is being looked up: net_named() then comes for each connection that waits for it. */
+bool net_name_pending(const struct net_name *name);
+/* Begins to connect to the next address of c->name that accepts an attempt. An error: none is left. */
+int net_dial_name(struct net_conn *c) MUST_CHECK;
+/* The address that c was trying failed or was too slow. Later connections try the other addresses first. */
+void net_name_demote(struct net_conn *c);
 
 /* ---- net_open_os.c ---- */
 
-/* Begins to connect. */
-int net_dial(struct net_conn *c, const char *address, const struct sockaddr_storage *a, unsigned len) MUST_CHECK;
-/* What it waited for has this address; len 0: none. */
-void net_named(struct net_conn *c, const char *address, const struct sockaddr_storage *a, unsigned len);
+/* Begins to connect, instead of any earlier attempt. last: there is no other address to try after this one. */
+int net_dial(struct net_conn *c, const char *address, const struct resolved *to, bool last) MUST_CHECK;
+/* The lookup that it waited for is over. */
+void net_named(struct net_conn *c);
 
 /* Something happened to a connection that is connecting, shaking hands or refusing. */
 void net_opening(struct net_conn *c);

@@ -1,7 +1,7 @@
 /*
  * net_name_os.c - hosts by name: each is looked up anew for each connection, by a thread of its own, so that a DNS that
  * does not answer stops neither the loop nor other names. Who had an address before is connected to there when the
- * answer is late or bad.
+ * answer is late or bad. A connection tries each address of its host in turn, those that failed before last.
  */
 #include <string.h>
 
@@ -20,17 +20,69 @@ struct net_name {
 	char *address;
 	bool busy, late;		/* it is being looked up; longer than an answer takes */
 	struct loop_timer patience;
-	struct sockaddr_storage found;	/* by this lookup; the thread's until it is done */
-	struct sockaddr_storage known;	/* by the last good one */
-	socklen_t found_len, known_len;	/* 0: there is none */
+	struct resolved found[RESOLVED_MAX];	/* by this lookup; the thread's until it is done */
+	int found_n;				/* < 0: the lookup failed */
+	struct known_address {
+		struct resolved to;
+		uint32_t id;
+	} known[RESOLVED_MAX];			/* by the last good one, in the order in which they are tried */
+	uint32_t known_n, last_id;
 };
 
 static void look_up(struct work *w)
 {
 	struct net_name *m = (struct net_name *)w;
 
-	if (net_os_resolve(m->address, RESOLVE_NAME, &m->found, &m->found_len) != OK)
-		m->found_len = 0;
+	m->found_n = net_os_resolve_all(m->address, RESOLVE_NAME, m->found);
+}
+
+/* Addresses that the host still has keep their order, and new ones follow. */
+static void merge_found(struct net_name *m)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < m->known_n; i++)
+		for (int k = 0; k < m->found_n; k++) {
+			struct resolved *found = &m->found[k], *known = &m->known[i].to;
+
+			if (found->len == known->len && memcmp(&found->address, &known->address, found->len) == 0) {
+				m->known[kept++] = m->known[i];
+				found->len = 0;
+				break;
+			}
+		}
+	for (int k = 0; k < m->found_n; k++)
+		if (m->found[k].len > 0)
+			m->known[kept++] = (struct known_address){ m->found[k], ++m->last_id };
+	m->known_n = kept;
+}
+
+void net_name_demote(struct net_conn *c)
+{
+	struct net_name *m = c->name;
+
+	for (uint32_t i = 0; m && i + 1 < m->known_n; i++)
+		if (m->known[i].id == c->address_id) {
+			struct known_address failed = m->known[i];
+
+			m->known[i] = m->known[i + 1];
+			m->known[i + 1] = failed;
+		}
+}
+
+int net_dial_name(struct net_conn *c)
+{
+	struct net_name *m = c->name;
+	int err = m && m->known_n == 0 ? E_NOENT : E_CLOSED;
+
+	while (m && err != OK && c->attempts < m->known_n) {
+		c->address_id = m->known[0].id;
+		c->attempts++;
+		err = net_dial(c, m->address, &m->known[0].to, c->attempts == m->known_n);
+		if (err != OK)
+			net_name_demote(c);
+	}
+	return err;
 }
 
 /* For each that waits. More of them may come from the callbacks: those are in front of the list. */
@@ -38,7 +90,7 @@ static void tell(struct net_name *m)
 {
 	for (struct net_conn *c = m->net->conns; c; c = c->next)
 		if (c->state == NAMING && c->name == m)
-			net_named(c, m->address, &m->known, m->known_len);
+			net_named(c);
 }
 
 static void looked_up(struct work *w)
@@ -48,10 +100,8 @@ static void looked_up(struct work *w)
 
 	loop->calls->timer_stop(loop, &m->patience);
 	m->busy = m->late = false;
-	if (m->found_len > 0) {
-		m->known = m->found;
-		m->known_len = m->found_len;
-	}
+	if (m->found_n > 0)
+		merge_found(m);
 	tell(m);
 }
 
@@ -60,7 +110,7 @@ static void is_late(struct loop_timer *t)
 	struct net_name *m = t->user;
 
 	m->late = true;
-	if (m->known_len > 0)
+	if (m->known_n > 0)
 		tell(m);
 }
 
@@ -85,24 +135,28 @@ static struct net_name *name_of(struct net_os *n, const char *address)
 	return m;
 }
 
-int net_name_find(struct net_os *n, const char *address, struct net_name **ret_name, struct sockaddr_storage *ret,
-		  unsigned *ret_len)
+bool net_name_pending(const struct net_name *name)
+{
+	return !name->late || name->known_n == 0;
+}
+
+int net_name_find(struct net_os *n, const char *address, struct net_name **ret_name, struct resolved *ret)
 {
 	struct loop *loop = loop_os_port(n->loop);
-	int err = net_os_resolve(address, RESOLVE_NUMBER, ret, ret_len);
+	struct resolved all[RESOLVED_MAX];
+	int found = net_os_resolve_all(address, RESOLVE_NUMBER, all);
 
-	if (err != E_NOENT)
-		return err;
+	if (found == 1) {
+		*ret = all[0];
+		return OK;
+	}
+	if (found < 0 && found != E_NOENT)
+		return found;
 	struct net_name *m = name_of(n, address);
 	if (!m->busy) {
 		m->busy = true;
 		m->port->submit(m->port, &m->work);
 		loop->calls->timer_set(loop, &m->patience, LATE_US);
-	}
-	if (m->late && m->known_len > 0) {
-		*ret = m->known;
-		*ret_len = m->known_len;
-		return OK;
 	}
 	*ret_name = m;
 	return E_AGAIN;

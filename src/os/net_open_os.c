@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "os/log_os.h"
 #include "os/net_in_os.h"
@@ -54,16 +55,20 @@ void net_name_peer(struct net_conn *c)
 	memcpy(c->peer, "unix", 5);
 	if (getpeername(c->fd, (struct sockaddr *)&a, &len) != 0)
 		return;
-	if (a.ss_family == AF_INET)
+	const struct in6_addr *v6 = &((struct sockaddr_in6 *)&a)->sin6_addr;
+
+	if (a.ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(v6))	/* ACLs and limits know it as IPv4 */
+		inet_ntop(AF_INET, &v6->s6_addr[12], c->peer, sizeof c->peer);
+	else if (a.ss_family == AF_INET)
 		inet_ntop(AF_INET, &((struct sockaddr_in *)&a)->sin_addr, c->peer, sizeof c->peer);
 	else if (a.ss_family == AF_INET6)
-		inet_ntop(AF_INET6, &((struct sockaddr_in6 *)&a)->sin6_addr, c->peer, sizeof c->peer);
+		inet_ntop(AF_INET6, v6, c->peer, sizeof c->peer);
 	else
 		c->unix_socket = true;
 	if (!c->unix_socket)		/* the same place in both kinds */
 		c->peer_port = ntohs(((struct sockaddr_in *)&a)->sin_port);
-	if (!c->unix_socket && !c->dialled)
-		tune(c->fd, false);
+	if (!c->unix_socket)
+		tune(c->fd, c->dialled);
 }
 
 static void opened(struct net_conn *c)
@@ -85,8 +90,17 @@ static void not_opened(struct net_conn *c, int err)
 	net_die(c, err);
 }
 
-int net_dial(struct net_conn *c, const char *address, const struct sockaddr_storage *a, unsigned len)
+int net_dial(struct net_conn *c, const char *address, const struct resolved *to, bool last)
 {
+	const struct sockaddr_storage *a = &to->address;
+
+	net_want_write(c, false);
+	net_want_read(c, false);
+	tls_free(c->tls);
+	c->tls = NULL;
+	if (c->fd >= 0)
+		close(c->fd);
+	c->fd = -1;
 	int fd = socket(a->ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
 	if (fd < 0)
@@ -95,7 +109,9 @@ int net_dial(struct net_conn *c, const char *address, const struct sockaddr_stor
 	c->unix_socket = a->ss_family == AF_UNIX;
 	if (!c->unix_socket)
 		tune(fd, true);
-	if (connect(fd, (const struct sockaddr *)a, len) != 0 && errno != EINPROGRESS && errno != EAGAIN)
+	if (!last)
+		net_os_hurry_connect(fd, true);
+	if (connect(fd, (const struct sockaddr *)a, to->len) != 0 && errno != EINPROGRESS && errno != EAGAIN)
 		return E_CLOSED;
 	if (c->net->tls && !c->unix_socket && !(c->tls = tls_connect(c->net->tls, fd, address)))
 		return E_LIMIT;
@@ -104,9 +120,9 @@ int net_dial(struct net_conn *c, const char *address, const struct sockaddr_stor
 	return OK;
 }
 
-void net_named(struct net_conn *c, const char *address, const struct sockaddr_storage *a, unsigned len)
+void net_named(struct net_conn *c)
 {
-	int err = len > 0 ? net_dial(c, address, a, len) : E_NOENT;
+	int err = net_dial_name(c);
 
 	if (err != OK)
 		not_opened(c, err);
@@ -155,7 +171,9 @@ void net_opening(struct net_conn *c)
 
 	if (c->state == CONNECTING) {
 		if (getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &e, &len) != 0 || e != 0) {
-			not_opened(c, E_CLOSED);
+			net_name_demote(c);
+			if (net_dial_name(c) != OK)
+				not_opened(c, E_CLOSED);
 			return;
 		}
 		net_name_peer(c);

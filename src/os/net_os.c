@@ -56,6 +56,8 @@ void net_die(struct net_conn *c, int err)
 {
 	if (c->state == DEAD)
 		return;
+	if (c->state == CONNECTING)
+		net_name_demote(c);
 	c->state = DEAD;
 	c->close_err = err;
 	net_list(c);
@@ -347,10 +349,9 @@ static int n_adopt(struct net *port, int fd, const struct net_events *ev, void *
 static int n_connect(struct net *port, const char *address, const struct net_events *ev, void *user,
 		     uint32_t max_frame, struct net_conn **ret)
 {
-	struct sockaddr_storage a;
+	struct resolved to;
 	struct net_name *name = NULL;
-	socklen_t len = 0;
-	int err = net_name_find(net_of(port), address, &name, &a, &len);
+	int err = net_name_find(net_of(port), address, &name, &to);
 
 	if (err != OK && err != E_AGAIN)
 		return err;
@@ -359,7 +360,9 @@ static int n_connect(struct net *port, const char *address, const struct net_eve
 	c->state = NAMING;
 	c->name = name;
 	if (err == OK)
-		err = net_dial(c, address, &a, len);
+		err = net_dial(c, address, &to, true);
+	else if (!net_name_pending(name))
+		err = net_dial_name(c);
 	if (err != OK && err != E_AGAIN) {
 		conn_free(c);
 		return err;

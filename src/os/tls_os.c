@@ -17,6 +17,8 @@
 struct tls_os {
 	SSL_CTX *ctx;
 	char *cert, *key, *ca;		/* files; ca may be NULL */
+	char *password;			/* of the key; NULL: OpenSSL asks on the terminal */
+	bool password_asked;
 	enum tls_client_auth client;
 	int64_t expires;
 };
@@ -46,6 +48,36 @@ static int64_t seconds_of(const ASN1_TIME *at)
 	return at && ASN1_TIME_to_tm(at, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
 }
 
+static int supply_password(char *ret, int cap, int writing, void *ctx)
+{
+	struct tls_os *t = ctx;
+	int len = snprintf(ret, (size_t)cap, "%s", t->password);
+
+	(void)writing;
+	t->password_asked = true;
+	return len < cap ? len : -1;
+}
+
+static int load_key(struct tls_os *t, SSL_CTX *ctx, char *why, size_t cap)
+{
+	t->password_asked = false;
+	if (t->password) {
+		SSL_CTX_set_default_passwd_cb(ctx, supply_password);
+		SSL_CTX_set_default_passwd_cb_userdata(ctx, t);
+	}
+	bool loaded = SSL_CTX_use_PrivateKey_file(ctx, t->key, SSL_FILETYPE_PEM) == 1;
+
+	if (loaded && SSL_CTX_check_private_key(ctx) == 1)
+		return OK;
+	bool undecrypted = t->password_asked && ERR_GET_LIB(ERR_peek_last_error()) != ERR_LIB_X509 && !loaded;
+	int err = bad(ctx, "the key", t->key, why, cap);
+
+	if (undecrypted)
+		snprintf(why, cap, "the key %.200s is encrypted, and %s", t->key,
+			 t->password[0] ? "the password is wrong" : "no password is set");
+	return err;
+}
+
 static int load(struct tls_os *t, char *why, size_t cap)
 {
 	SSL_CTX *ctx = SSL_CTX_new(TLS_method());
@@ -58,11 +90,12 @@ static int load(struct tls_os *t, char *why, size_t cap)
 	SSL_CTX_set_session_id_context(ctx, (const unsigned char *)"moldau", 6);
 	if (SSL_CTX_use_certificate_chain_file(ctx, t->cert) != 1)
 		return bad(ctx, "the certificate", t->cert, why, cap);
-	if (SSL_CTX_use_PrivateKey_file(ctx, t->key, SSL_FILETYPE_PEM) != 1 || SSL_CTX_check_private_key(ctx) != 1)
-		return bad(ctx, "the key", t->key, why, cap);
+	if (load_key(t, ctx, why, cap) != OK)
+		return E_BAD;
 	if (t->ca) {
 		if (SSL_CTX_load_verify_locations(ctx, t->ca, NULL) != 1)
 			return bad(ctx, "the file of authorities", t->ca, why, cap);
+		X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
 		SSL_CTX_set_client_CA_list(ctx, SSL_load_client_CA_file(t->ca));
 	}
 	if (t->client != TLS_CLIENT_NONE) {
@@ -97,24 +130,47 @@ int64_t tls_os_expires(const struct tls_os *t)
 	return t->expires;
 }
 
-int tls_os_new(const char *cert, const char *key, const char *ca, enum tls_client_auth client, struct tls_os **ret,
-	       char *why, size_t why_cap)
+void tls_os_free(struct tls_os *t)
 {
-	struct tls_os *t = mem_alloc(sizeof *t);
-
-	*t = (struct tls_os){ .client = client, .cert = mem_strdup(cert, strlen(cert)),
-			      .key = mem_strdup(key, strlen(key)), .ca = ca ? mem_strdup(ca, strlen(ca)) : NULL };
-	int err = load(t, why, why_cap);
-
-	if (err == OK) {
-		*ret = t;
-		return OK;
-	}
+	SSL_CTX_free(t->ctx);
 	mem_free(t->cert);
 	mem_free(t->key);
 	mem_free(t->ca);
+	mem_free(t->password);
 	mem_free(t);
+}
+
+static char *copy_optional(const char *text)
+{
+	return text ? mem_strdup(text, strlen(text)) : NULL;
+}
+
+static int create(const char *cert, const char *key, const char *password, const char *ca,
+		  enum tls_client_auth client, struct tls_os **ret, char *why, size_t why_cap)
+{
+	struct tls_os *t = mem_alloc(sizeof *t);
+
+	*t = (struct tls_os){ .client = client, .cert = copy_optional(cert), .key = copy_optional(key),
+			      .ca = copy_optional(ca), .password = copy_optional(password) };
+	int err = load(t, why, why_cap);
+
+	if (err == OK)
+		*ret = t;
+	else
+		tls_os_free(t);
 	return err;
+}
+
+int tls_os_new(const char *cert, const char *key, const char *ca, enum tls_client_auth client, struct tls_os **ret,
+	       char *why, size_t why_cap)
+{
+	return create(cert, key, NULL, ca, client, ret, why, why_cap);
+}
+
+int tls_os_new_encrypted(const char *cert, const char *key, const char *password, const char *ca,
+			 enum tls_client_auth client, struct tls_os **ret, char *why, size_t why_cap)
+{
+	return create(cert, key, password ? password : "", ca, client, ret, why, why_cap);
 }
 
 static struct tls_conn *conn_new(struct tls_os *t, int fd)

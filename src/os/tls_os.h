@@ -3,7 +3,8 @@
  *
  * A context serves both directions. Who is dialled always has to show a certificate of an authority, for the name or
  * address that was dialled; who calls has to, may or need not, as enum tls_client_auth says. Files are read at the
- * start and by tls_os_reload(), on HUP; connections keep what they began with.
+ * start and by tls_os_reload(), on HUP; connections keep what they began with. Every certificate in the CA file is a
+ * trust anchor, also an intermediate one.
  */
 #ifndef OS_TLS_OS_H
 #define OS_TLS_OS_H
@@ -25,6 +26,10 @@ enum tls_client_auth { TLS_CLIENT_NONE, TLS_CLIENT_WANT, TLS_CLIENT_NEED };
  * not like. */
 int tls_os_new(const char *cert, const char *key, const char *ca, enum tls_client_auth client, struct tls_os **ret,
 	       char *why, size_t why_cap) MUST_CHECK;
+/* The same for a key that may be encrypted. Without the right password (NULL: none) it fails, and never prompts. */
+int tls_os_new_encrypted(const char *cert, const char *key, const char *password, const char *ca,
+			 enum tls_client_auth client, struct tls_os **ret, char *why, size_t why_cap) MUST_CHECK;
+void tls_os_free(struct tls_os *t);
 /* The files again, for connections from now on; when they are bad all stays as it was. Logged as `role`. */
 void tls_os_reload(struct tls_os *t, const char *role);
 /* When the own certificate ends: seconds since 1970. */

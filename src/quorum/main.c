@@ -17,11 +17,13 @@
 #include "config.h"
 #include "os/clock_os.h"
 #include "os/disk_os.h"
+#include "os/file_os.h"
 #include "os/http_os.h"
 #include "os/log_os.h"
 #include "os/loop_os.h"
 #include "os/net_os.h"
 #include "os/proc_os.h"
+#include "os/preflight_os.h"
 #include "os/tls_os.h"
 #include "quorum/main_alone.h"
 #include "quorum/main_import.h"
@@ -81,6 +83,7 @@ static const struct option_row {
 	{ "tls-certificate", "PEM file: this node's certificate chain, for peers, brokers and tools",
 	  arg_tls.certificate, sizeof arg_tls.certificate },
 	{ "tls-key", "PEM file of its key", arg_tls.key, sizeof arg_tls.key },
+	{ "tls-key-password", "its password, if it is encrypted", arg_tls.key_password, sizeof arg_tls.key_password },
 	{ "tls-ca", "PEM file of the authorities of all who connect", arg_tls.ca, sizeof arg_tls.ca },
 	{ "peer-subjects", "subjects of nodes' certificates (OU=moldau-quorum)", arg_tls.peer_subjects,
 	  sizeof arg_tls.peer_subjects },
@@ -194,22 +197,17 @@ static bool set(const char *name, size_t len, const char *value, char *why)
 
 static bool load_file(const char *path, char *why)
 {
-	FILE *f = fopen(path, "re");
-	char line[4096];		/* longer than any value may be */
+	size_t len;
+	char *text = file_read_text(path, &len), *rest = text, *line;
 	unsigned number = 0;
-	bool ok = f != NULL;
+	bool ok = text && strlen(text) == len;
 
-	if (!f)
-		snprintf(why, WHY, "cannot read %s: %s", path, strerror(errno));
-	while (ok && fgets(line, sizeof line, f)) {
+	if (!ok)
+		snprintf(why, WHY, "cannot read %s: %s", path, text ? "it has a NUL character" : strerror(errno));
+	while (ok && (line = strsep(&rest, "\n")) != NULL) {
 		char *p = line, *end = line + strlen(line), *eq, *value, inner[WHY] = "";
 
 		number++;
-		if (end - line == sizeof line - 1 && end[-1] != '\n') {
-			snprintf(why, WHY, "%.300s:%u: the line is too long", path, number);
-			ok = false;
-			break;
-		}
 		while (isspace((unsigned char)*p))
 			p++;
 		while (end > p && isspace((unsigned char)end[-1]))
@@ -234,12 +232,7 @@ static bool load_file(const char *path, char *why)
 		if (!ok)
 			snprintf(why, WHY, "%.200s:%u: %.200s", path, number, inner);
 	}
-	if (f && ferror(f)) {
-		snprintf(why, WHY, "cannot read %s: %s", path, strerror(errno));
-		ok = false;
-	}
-	if (f)
-		fclose(f);
+	mem_free(text);
 	return ok;
 }
 
@@ -468,6 +461,33 @@ static bool check(struct settings *s, char *why)
 	else
 		return check_peers(s, why) && check_tls(s, why);
 	return false;
+}
+
+static void print_message(void *ctx, const char *msg)
+{
+	(void)ctx;
+	fprintf(stderr, "moldau-quorum: %s\n", msg);
+}
+
+/* Whether this machine allows the paths and addresses of the settings. */
+static int check_machine(bool warn, char *why)
+{
+	struct preflight p = { .on_warning = warn ? print_message : NULL };
+
+	preflight_directory(&p, "data-dir", "the data directory", arg_set.data_dir);
+	if (arg_set.listen[0])
+		preflight_listener(&p, "listen", arg_set.listen);
+	if (arg_set.peer_listen[0])
+		preflight_listener(&p, "peer-listen", arg_set.peer_listen);
+	if (arg_set.metrics[0])
+		preflight_listener(&p, "metrics", arg_set.metrics);
+	zk_main_preflight(arg_zk, &p);
+	if (arg_set.log_output[0])
+		preflight_log_output(&p, "log-output", arg_set.log_output);
+	if (arg_set.pid_file[0])
+		preflight_file(&p, "pid-file", arg_set.pid_file);
+	snprintf(why, WHY, "%s", p.why);
+	return p.failed ? E_PERM : OK;
 }
 
 static void on_log(void *user, const char *msg, const char *detail)
@@ -734,6 +754,10 @@ int main(int argc, char **argv)
 	bool one_shot = imports() || settings.force;
 	if (only_check && zk_main_conf(arg_zk)->ignored[0])
 		printf("moldau-quorum: " IGNORED ": %s\n", zk_main_conf(arg_zk)->ignored);
+	if (!one_shot && check_machine(only_check, why) != OK) {
+		print_message(NULL, why);
+		return 1;
+	}
 	if (only_check && !one_shot)
 		return puts("moldau-quorum: the settings are good") < 0;
 	if (arg_set.log_output[0] && !one_shot && log_os_open(arg_set.log_output) != OK) {

@@ -22,21 +22,29 @@ int main_tls_open(struct main_tls *t, char *why, size_t cap)
 		snprintf(why, cap, "tls-certificate, tls-key and tls-ca go together");
 		return E_BAD;
 	}
-	return any ? tls_os_new(t->certificate, t->key, t->ca, TLS_CLIENT_NEED, &t->tls, why, cap) : OK;
+	if (!any)
+		return OK;
+	return tls_os_new_encrypted(t->certificate, t->key, t->key_password, t->ca, TLS_CLIENT_NEED, &t->tls, why, cap);
 }
 
-/* A name that has no address is not: it may get one. */
+static bool is_local(const struct sockaddr_storage *a)
+{
+	if (a->ss_family == AF_INET)
+		return ntohl(((const struct sockaddr_in *)a)->sin_addr.s_addr) >> 24 == 127;
+	return a->ss_family == AF_UNIX ||
+	       (a->ss_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)a)->sin6_addr));
+}
+
+/* Each address of a name may be dialled. A name that has no address is not: it may get one. */
 static bool is_loopback(const char *address)
 {
-	struct sockaddr_storage a;
-	socklen_t len = 0;
+	struct resolved all[RESOLVED_MAX];
+	int n = net_os_resolve_all(address, RESOLVE_HERE, all);
 
-	if (net_os_resolve(address, RESOLVE_HERE, &a, &len) != OK)
-		return false;
-	if (a.ss_family == AF_INET)
-		return ntohl(((struct sockaddr_in *)&a)->sin_addr.s_addr) >> 24 == 127;
-	return a.ss_family == AF_UNIX ||
-	       (a.ss_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&((struct sockaddr_in6 *)&a)->sin6_addr));
+	for (int i = 0; i < n; i++)
+		if (!is_local(&all[i].address))
+			return false;
+	return n > 0;
 }
 
 int main_tls_covers(const struct main_tls *t, const char *name, const char *address, char *why, size_t cap)

@@ -12,7 +12,7 @@
 struct tls_os;
 
 struct main_tls {			/* as set; empty: not */
-	char certificate[400], key[400], ca[400];
+	char certificate[400], key[400], key_password[256], ca[400];
 	char peer_subjects[1024], client_subjects[1024];
 	char allow_plaintext[8];
 	struct tls_os *tls;		/* NULL: plain connections */

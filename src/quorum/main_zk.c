@@ -14,16 +14,17 @@
 
 #include "base/mem.h"
 #include "os/clock_os.h"
+#include "os/file_os.h"
 #include "os/hash_os.h"
 #include "os/http_os.h"
 #include "os/log_os.h"
 #include "os/net_os.h"
+#include "os/preflight_os.h"
 #include "os/tls_os.h"
 #include "quorum/node/node_in.h"
 
 #define FRAMES_MAX (128u << 20)		/* bytes of requests in memory at once, apart from the brokers' */
 #define UNREAD_MAX (256u << 20)		/* bytes of answers that clients have not read yet, for each port */
-#define FILE_MAX (64u << 10)
 #define TELL_US 60000000u		/* between two lines of the log about connections that are refused */
 
 struct zk_main {
@@ -54,22 +55,10 @@ struct zk_conf *zk_main_conf(struct zk_main *m)
 /* The whole of a small text file, 0-terminated; NULL: why says what is wrong. */
 static char *slurp(const char *path, char *why)
 {
-	FILE *f = fopen(path, "re");
-	char *text;
-	size_t n;
+	char *text = file_read_text(path, NULL);
 
-	if (!f) {
+	if (!text)
 		snprintf(why, ZK_CONF_WHY, "cannot read %.300s: %s", path, strerror(errno));
-		return NULL;
-	}
-	text = mem_alloc(FILE_MAX + 1);
-	n = fread(text, 1, FILE_MAX, f);
-	if (n == FILE_MAX || ferror(f)) {
-		snprintf(why, ZK_CONF_WHY, "%.300s is too long, or cannot be read", path);
-		mem_free(text);
-		text = NULL;
-	}
-	fclose(f);
 	return text;
 }
 
@@ -84,30 +73,34 @@ static char *trim(char *p)
 	return p;
 }
 
+static int apply_setting(struct zk_main *m, struct property *p, char *why)
+{
+	char text[ZK_CONF_WHY] = "";
+
+	if (p->malformed)
+		property_message(p, PROPERTY_MALFORMED, text, sizeof text);
+	if (zk_conf_is_path(p->name))
+		(void)file_keep_literal_path(p, p->literal_line, text, sizeof text);
+	if (text[0])
+		fprintf(stderr, "moldau-quorum: %s\n", text);
+	int err = zk_conf_zoo(&m->conf, trim(p->name), trim(p->value), text);
+
+	if (err)
+		property_message(p, text, why, ZK_CONF_WHY);
+	return err;
+}
+
 static int read_settings(struct zk_main *m, const char *path, char *why)
 {
-	char *text = slurp(path, why), *rest = text, *line;
-	unsigned number = 0;
-	int err = text ? OK : E_NOENT;
+	struct properties settings = { 0 };
+	int err = file_read_properties(&settings, path, why, ZK_CONF_WHY);
 
-	while (err == OK && (line = strsep(&rest, "\n"))) {
-		char inner[ZK_CONF_WHY] = "", *p = trim(line), *eq;
-
-		number++;
-		if (*p == 0 || *p == '#' || *p == '!')
-			continue;
-		eq = strchr(p, '=');
-		if (!eq) {
-			snprintf(inner, sizeof inner, "not NAME=VALUE");
-			err = E_BAD;
-		} else {
-			*eq = 0;
-			err = zk_conf_zoo(&m->conf, trim(p), trim(eq + 1), inner);
-		}
-		if (err)
-			snprintf(why, ZK_CONF_WHY, "%.200s:%u: %.250s", path, number, inner);
-	}
-	mem_free(text);
+	/* The type of a key store comes first, because it decides whether its location is accepted. */
+	for (int pass = 0; pass < 2; pass++)
+		for (uint32_t i = 0; i < settings.n && err == OK; i++)
+			if ((strstr(settings.v[i].name, "Store.type") != NULL) == (pass == 0))
+				err = apply_setting(m, &settings.v[i], why);
+	properties_release(&settings);
 	return err;
 }
 
@@ -127,8 +120,25 @@ int zk_main_read(struct zk_main *m, const char *path, char *why)
 	return E_BAD;
 }
 
+/* As in ZooKeeper, the file is stronger than ssl.keyStore.password, and one line break at its end is dropped. */
+static int read_key_password(struct zk_conf *c, char *why)
+{
+	char *text = slurp(c->key_password_file, why);
+	size_t len = text ? strlen(text) : 0;
+
+	if (!text)
+		return E_NOENT;
+	len -= len > 0 && text[len - 1] == '\n';
+	len -= len > 0 && text[len - 1] == '\r';
+	snprintf(c->key_password, sizeof c->key_password, "%.*s", (int)len, text);
+	mem_free(text);
+	return OK;
+}
+
 int zk_main_check(struct zk_main *m, char *why)
 {
+	if (m->conf.key_password_file[0] && read_key_password(&m->conf, why) != OK)
+		return E_NOENT;
 	if (m->conf.users_file[0]) {
 		char *text = slurp(m->conf.users_file, why);
 		int err = text ? zk_conf_users(&m->conf, text, strlen(text), why) : E_NOENT;
@@ -164,7 +174,11 @@ int zk_main_member(struct zk_main *m, bool observes, char *node_id, size_t id_ca
 	text = slurp(path, why);
 	if (!text)
 		return E_NOENT;
-	snprintf(node_id, id_cap, "%.10s", trim(text));
+	const char *id = trim(text);
+
+	while (id[0] == '0' && id[1] != 0)
+		id++;
+	snprintf(node_id, id_cap, "%.10s", id);
 	mem_free(text);
 	for (uint32_t i = 0; i < c->nservers; i++) {
 		const struct zk_conf_server *s = &c->servers[i];
@@ -200,6 +214,21 @@ int zk_main_member(struct zk_main *m, bool observes, char *node_id, size_t id_ca
 	return self ? OK : E_BAD;
 }
 
+void zk_main_preflight(const struct zk_main *m, struct preflight *p)
+{
+	const struct zk_conf *c = &m->conf;
+
+	if (c->listen[0])
+		preflight_listener(p, c->from_zoo ? "clientPort[Address]" : "zookeeper-listen", c->listen);
+	if (c->admin[0])
+		preflight_listener(p, c->from_zoo ? "admin.server{Port,Address}" : "zookeeper-admin", c->admin);
+	if (!c->secure[0])
+		return;
+	preflight_listener(p, c->from_zoo ? "secureClientPort[Address]" : "zookeeper-tls-listen", c->secure);
+	preflight_tls(p, c->from_zoo ? "ssl.keyStore.* and ssl.trustStore.*" : "zookeeper-tls-*", c->cert, c->key,
+		      c->key_password, c->ca[0] ? c->ca : NULL);
+}
+
 int zk_main_listen(struct zk_main *m, char *why)
 {
 	if (m->conf.listen[0]) {
@@ -210,8 +239,8 @@ int zk_main_listen(struct zk_main *m, char *why)
 	if (m->conf.secure[0]) {
 		enum tls_client_auth auth = strcmp(m->conf.client_auth, "need") == 0 ? TLS_CLIENT_NEED
 			: strcmp(m->conf.client_auth, "want") == 0 ? TLS_CLIENT_WANT : TLS_CLIENT_NONE;
-		int err = tls_os_new(m->conf.cert, m->conf.key, m->conf.ca[0] ? m->conf.ca : NULL, auth, &m->tls, why,
-				     ZK_CONF_WHY);
+		int err = tls_os_new_encrypted(m->conf.cert, m->conf.key, m->conf.key_password,
+					       m->conf.ca[0] ? m->conf.ca : NULL, auth, &m->tls, why, ZK_CONF_WHY);
 
 		if (err)
 			return err;

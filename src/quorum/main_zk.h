@@ -5,6 +5,7 @@
 #include "quorum/zookeeper/zk_conf.h"
 
 struct loop_os;
+struct preflight;
 
 struct zk_main;
 
@@ -20,6 +21,8 @@ int zk_main_check(struct zk_main *m, char *why);
  * own one. */
 int zk_main_member(struct zk_main *m, bool observes, char *node_id, size_t id_cap, char *voters, size_t voters_cap,
 		   uint16_t *ret_port, char *why);
+/* Checks the listeners and the TLS files against this machine. */
+void zk_main_preflight(const struct zk_main *m, struct preflight *p);
 /* Ports are taken (first, so that a busy one stops the start); none when nothing is to be listened on. */
 int zk_main_listen(struct zk_main *m, char *why);
 /* Serves; node is open and not started yet. */

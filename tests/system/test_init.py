@@ -1,6 +1,4 @@
 """What an init system does with the daemons: the SysV scripts are run, the systemd units are checked."""
-import ctypes
-import ctypes.util
 import os
 import pwd
 import re
@@ -14,7 +12,8 @@ import time
 import pytest
 
 from cluster import BUILD, children, free_port, wait_for
-from procs import Pair, metadata
+from procs import metadata
+from test_units import UNITS
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCE = os.path.join(HERE, "..", "..", "init")
@@ -160,7 +159,7 @@ def test_sysv_scripts(sysv):
 def units(tmp_path):
     if not shutil.which("systemd-analyze"):
         pytest.skip("no systemd-analyze here: the units were not verified")
-    for name in ("moldau-broker.service", "moldau-quorum.service"):
+    for name in UNITS:
         with open(f"{INIT}/{name}") as f:
             text = f.read()
         text = re.sub(r"(?m)(?<==)\S*/sbin/", os.path.abspath(BUILD) + "/", text)	# where the programs are here
@@ -170,12 +169,12 @@ def units(tmp_path):
 
 
 def test_systemd_units(units):
-    files = [str(units / n) for n in ("moldau-broker.service", "moldau-quorum.service", "moldau.target")]
+    files = [str(units / n) for n in (*UNITS, "moldau.target")]
     r = subprocess.run(["systemd-analyze", "verify", "--man=no", "--recursive-errors=no", *files], capture_output=True,
                        text=True, timeout=60)
     ours = [x for x in (r.stdout + r.stderr).splitlines() if "moldau" in x and "User" not in x]
     assert r.returncode == 0 and not ours, r.stdout + r.stderr
-    for f in files[:2]:
+    for f in files[:-1]:
         r = subprocess.run(["systemd-analyze", "security", "--offline=true", "--threshold=20", "--no-pager", f],
                            capture_output=True, text=True, timeout=60)
         last = [x for x in r.stdout.splitlines() if "Overall exposure level" in x]
@@ -189,47 +188,6 @@ def test_systemd_unit_says_what_the_daemon_needs():
                  "Restart=on-failure", "RestartPreventExitStatus=2 3", "OOMPolicy=continue",
                  "Wants=network-online.target"):
         assert line in text.splitlines(), line
-
-
-def calls_of(group):
-    """The system calls of one of systemd's groups."""
-    r = subprocess.run(["systemd-analyze", "syscall-filter", "--no-pager", group], capture_output=True, text=True, timeout=30)
-    names = [x.strip() for x in r.stdout.splitlines()[1:]]
-    return {c for n in names if n and n[0] != "#" for c in (calls_of(n) if n[0] == "@" else [n])}
-
-
-def allowed_calls(unit):
-    """What SystemCallFilter= leaves a service, as systemd.exec(5) says."""
-    allowed = calls_of("@default")
-    for line in re.findall(r"(?m)^SystemCallFilter=(.*)$", unit):
-        named = {c for n in line.lstrip("~").split() for c in (calls_of(n) if n[0] == "@" else [n])}
-        allowed = allowed - named if line[0] == "~" else allowed | named
-    return allowed
-
-
-def test_the_broker_runs_with_the_system_calls_of_its_unit():
-    name = ctypes.util.find_library("seccomp")
-    if not shutil.which("systemd-analyze") or not name:
-        pytest.skip("no systemd-analyze or libseccomp here: the unit's list of system calls was not tried")
-    lib = ctypes.CDLL(name)
-    lib.seccomp_init.restype = ctypes.c_void_p
-    kill_process, allow = 0x80000000, 0x7fff0000
-    rules = ctypes.c_void_p(lib.seccomp_init(ctypes.c_uint32(kill_process)))
-    for call in allowed_calls(open(f"{INIT}/moldau-broker.service").read()):
-        number = lib.seccomp_syscall_resolve_name(call.encode())
-        if number >= 0:				# else this processor has none
-            assert lib.seccomp_rule_add(rules, ctypes.c_uint32(allow), number, 0) == 0, call
-
-    def confine():
-        if lib.seccomp_load(rules) != 0:
-            os._exit(99)
-    pair = Pair()
-    try:
-        pair.start_quorum().start_broker(preexec_fn=confine)
-        assert "is replaced" not in pair.log()
-        pair.moldau("topics", "create", "t")
-    finally:
-        pair.finish()
 
 
 def test_after_a_rotation_both_daemons_are_told(tmp_path):

@@ -461,7 +461,7 @@ def test_settings_are_checked():
         f.write("#" + "x" * 5000 + "data.dir=/no\nlisten=127.0.0.1:1\n")
         f.flush()
         r = subprocess.run([QUORUM, "-n", "-c", f.name], capture_output=True, text=True)
-        assert r.returncode == 2 and ":1: the line is too long" in r.stderr
+        assert r.returncode == 2 and "data-dir is not set" in r.stderr
     for options, words in (([], "listen is not set"), (["-c", "/"], "cannot read /: Is a directory"),
                            (["--listen", "127.0.0.1:1", "--data-dir", QUORUM], "moldau-quorum is not a folder"),
                            (["--listen", "127.0.0.1:99999"], "listen wants HOST:PORT, not \"127.0.0.1:99999\""),

@@ -226,8 +226,10 @@ def test_off_the_loopback_only_with_tls_or_on_purpose(authority):
                      ["--listen", "127.0.0.1:1", "--peer-listen", "127.0.0.1:2", "--join", address]):
             st, said = check(*args)
             assert st == 2 and address in said and "allow-plaintext" in said and "moldau quorum certs" in said, (args, said)
-            assert check(*args, "--allow-plaintext", "true")[0] == 0
-            assert check(*args, *tls)[0] == 0
+            unbindable = address[0] not in "0[" and args[-2].endswith("listen")
+            for protection in (["--allow-plaintext", "true"], tls):
+                st, said = check(*args, *protection)
+                assert (st == 1 and "an address of this machine" in said) if unbindable else st == 0, (args, said)
     for address in ("127.0.0.1:2191", "127.1.2.3:2191", "localhost:2191", "[::1]:2191"):
         assert check("--listen", address)[0] == 0, address
     for broken, words in ((tls[:4], "go together"), ([*tls[:3], authority.ca, *tls[4:]], "the key"), ([tls[0], "/nowhere", *tls[2:]], "the certificate"),

@@ -74,14 +74,10 @@ static int open_sockets(struct host *h, bool patient)
 	int err = OK;
 
 	for (int i = 0; i < h->n_listeners && err == OK; i++) {
-		struct conf_listener *l = &h->listeners[i];
-
-		snprintf(at, sizeof at, "%.*s:%u", (int)l->host.len, l->host.p, l->port);
+		host_listener_address(h, i, at, sizeof at);
 		err = listen_to(at, patient, FD_LISTENER + i, "listeners");
 	}
 	while (err == OK && list && conf_list_next(str_of(list), &pos, &one)) {
-		if (h->n_metrics == HOST_METRICS_MAX)
-			return fail(E_LIMIT, "metrics.listeners has more than 4 addresses", list, NULL);
 		snprintf(at, sizeof at, "%.*s", (int)one.len, one.p);
 		err = listen_to(at, patient, FD_METRICS + h->n_metrics++, "metrics.listeners");
 	}

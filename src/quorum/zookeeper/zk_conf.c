@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #define ADMIN_PORT ":8080"
 
@@ -25,6 +26,8 @@ static const struct row {
 	ADDRESS_ROW("zookeeper-tls-listen", secure, "HOST[:PORT] for ZooKeeper clients over TLS"),
 	TEXT_ROW("zookeeper-tls-certificate", NULL, cert, "PEM file of the TLS port's certificate chain"),
 	TEXT_ROW("zookeeper-tls-key", NULL, key, "PEM file of its key"),
+	TEXT_ROW("zookeeper-tls-key-password", "ssl.keyStore.password", key_password, "its password, if it has one"),
+	TEXT_ROW(NULL, "ssl.keyStore.passwordPath", key_password_file, NULL),
 	TEXT_ROW("zookeeper-tls-ca", NULL, ca, "PEM file of the authorities whose clients are taken"),
 	TEXT_ROW("zookeeper-tls-client-auth", "ssl.clientAuth", client_auth, "none, want or need (need)"),
 	ADDRESS_ROW("zookeeper-admin", admin, "HOST:PORT of the admin commands over HTTP"),
@@ -74,7 +77,9 @@ static const char *const harmless[] = {
 	"admin.commandURL", "snapshot.trust.empty",
 	"log4j.configuration", "file.encoding", "java.awt.headless", "root.logger", "log.dir", "log.file",
 	"jmx.log4j.disable", "peerType", "kerberos.removeHostFromPrincipal", "kerberos.removeRealmFromPrincipal",
-	"ssl.keyStore.password", "ssl.trustStore.password",
+	"ssl.trustStore.password", "ssl.trustStore.passwordPath", "maxCnxns", "commitLogCount", "snapSizeLimitInKb",
+	"txnLogSizeLimitInKb", "syncEnabled", "tcpKeepAlive", "electionPortBindRetry", "connectToLearnerMasterLimit",
+	"maxResponseCacheSize", "maxGetChildrenResponseCacheSize", "admin.idleTimeout", "snapshot.compression.method",
 };
 
 static void *member(struct zk_conf *c, const struct row *r)
@@ -91,26 +96,42 @@ static bool number(const char *text, uint64_t *ret)
 	return isdigit((unsigned char)text[0]) && *end == 0 && errno == 0 && *ret <= INT64_MAX;
 }
 
+/* As Java reads it: with an optional sign and, in the system properties among these, in hexadecimal too. */
+static bool row_number(const struct row *r, const char *text, uint64_t *ret)
+{
+	bool timeout = r->at == offsetof(struct zk_conf, session_ms_min) ||
+		       r->at == offsetof(struct zk_conf, session_ms_max);
+	bool property = r->at == offsetof(struct zk_conf, frame_max) || r->at == offsetof(struct zk_conf, reap_ms);
+	size_t hex_digits = strncasecmp(text, "0x", 2) == 0 ? strspn(text + 2, "0123456789abcdefABCDEF") : 0;
+
+	if (property && hex_digits > 0 && hex_digits <= 8 && text[2 + hex_digits] == 0) {
+		*ret = strtoull(text, NULL, 16);
+		return true;
+	}
+	return number(timeout && strcmp(text, "-1") == 0 ? "0" : text + (text[0] == '+'), ret);	/* -1: the default */
+}
+
 static int take(struct zk_conf *c, const struct row *r, const char *name, const char *value, char *why)
 {
 	uint64_t v;
 
 	switch (r->type) {
 	case NUMBER:
-		if (!number(value, &v)) {
+		if (!row_number(r, value, &v)) {
 			snprintf(why, ZK_CONF_WHY, "%.100s wants a number, not \"%.200s\"", name, value);
 			return E_BAD;
 		}
 		memcpy(member(c, r), &v, sizeof v);
 		return 1;
 	case FLAG:
-		if (strcmp(value, "true") != 0 && strcmp(value, "false") != 0 && strcmp(value, "yes") != 0 &&
-		    strcmp(value, "no") != 0) {
+		if (strcasecmp(value, "true") != 0 && strcasecmp(value, "false") != 0 && strcmp(value, "yes") != 0 &&
+		    strcasecmp(value, "no") != 0) {
 			snprintf(why, ZK_CONF_WHY, "%.100s wants true or false, not \"%.200s\"", name, value);
 			return E_BAD;
 		}
 		/* ZooKeeper takes no other word than "yes" for this one. */
-		*(bool *)member(c, r) = value[0] == 'y' || (value[0] == 't' && strcmp(name, "skipACL") != 0);
+		*(bool *)member(c, r) = value[0] == 'y' ||
+					(strcasecmp(value, "true") == 0 && strcmp(name, "skipACL") != 0);
 		return 1;
 	case TEXT: case ADDRESS:
 		break;
@@ -184,7 +205,7 @@ static int put_host(char *address, const char *value, char *why)
 		snprintf(why, ZK_CONF_WHY, "the address is too long");
 		return E_BAD;
 	}
-	snprintf(address, ZK_CONF_TEXT, strchr(value, ':') ? "[%s]%s" : "%s%s", value, port);
+	snprintf(address, ZK_CONF_TEXT, value[0] != '[' && strchr(value, ':') ? "[%s]%s" : "%s%s", value, port);
 	return OK;
 }
 
@@ -240,8 +261,8 @@ int zk_conf_server(uint32_t id, const char *spec, struct zk_conf_server *ret)
 	if (p < end) {
 		size_t n = (size_t)(end - p - 1);
 
-		ret->observer = n == 8 && memcmp(p + 1, "observer", 8) == 0;
-		if (!ret->observer && !(n == 11 && memcmp(p + 1, "participant", 11) == 0))
+		ret->observer = n == 8 && strncasecmp(p + 1, "observer", 8) == 0;
+		if (!ret->observer && !(n == 11 && strncasecmp(p + 1, "participant", 11) == 0))
 			return E_BAD;
 	}
 	if (*end == ';') {
@@ -313,6 +334,42 @@ static int not_used(struct zk_conf *c, const char *name, char *why)
 	return E_BAD;
 }
 
+static int put_store_type(struct zk_conf *c, const char *name, const char *value, char *why)
+{
+	if (value[0] && strcasecmp(value, "PEM") != 0) {
+		snprintf(why, ZK_CONF_WHY, "%s: only PEM files can be read here, not %.200s", name, value);
+		return E_BAD;
+	}
+	*(name[4] == 't' ? &c->trust_store_pem : &c->key_store_pem) = value[0] != 0;
+	return OK;
+}
+
+static int put_store_location(struct zk_conf *c, const char *name, const char *value, char *why)
+{
+	bool trust = name[4] == 't';
+	size_t n = strlen(value);
+
+	if (!(trust ? c->trust_store_pem : c->key_store_pem) && (n < 4 || strcasecmp(value + n - 4, ".pem") != 0)) {
+		snprintf(why, ZK_CONF_WHY, "%s: only PEM files can be read here, not \"%.200s\"", name, value);
+		return E_BAD;
+	}
+	snprintf(trust ? c->ca : c->cert, ZK_CONF_TEXT, "%s", value);
+	if (!trust)
+		snprintf(c->key, sizeof c->key, "%s", value);
+	return OK;
+}
+
+bool zk_conf_is_path(const char *name)
+{
+	static const char *const paths[] = { "dataDir", "dataLogDir", "dynamicConfigFile", "ssl.keyStore.location",
+					     "ssl.trustStore.location", "java.security.auth.login.config" };
+
+	for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+		if (strcmp(plain(name), paths[i]) == 0)
+			return true;
+	return false;
+}
+
 int zk_conf_zoo(struct zk_conf *c, const char *name, const char *value, char *why)
 {
 	name = plain(name);
@@ -331,19 +388,13 @@ int zk_conf_zoo(struct zk_conf *c, const char *name, const char *value, char *wh
 		snprintf(strcmp(name, "dataDir") == 0 ? c->data_dir : c->data_log_dir, sizeof c->data_dir, "%s", value);
 		return OK;
 	}
-	if (strcmp(name, "ssl.keyStore.location") == 0 || strcmp(name, "ssl.trustStore.location") == 0) {
-		bool trust = name[4] == 't';
-		size_t n = strlen(value);
-
-		if (n < 4 || strcmp(value + n - 4, ".pem") != 0) {
-			snprintf(why, ZK_CONF_WHY, "%s: only PEM files can be read here, not \"%.200s\"", name, value);
-			return E_BAD;
-		}
-		snprintf(trust ? c->ca : c->cert, ZK_CONF_TEXT, "%s", value);
-		if (!trust)
-			snprintf(c->key, sizeof c->key, "%s", value);
-		return OK;
-	}
+	if (strcmp(name, "ssl.keyStore.location") == 0 || strcmp(name, "ssl.trustStore.location") == 0)
+		return put_store_location(c, name, value, why);
+	if (strcmp(name, "ssl.keyStore.type") == 0 || strcmp(name, "ssl.trustStore.type") == 0)
+		return put_store_type(c, name, value, why);
+	if (strcmp(name, "ssl.clientAuth") == 0)
+		value = strcasecmp(value, "none") == 0 ? "none" : strcasecmp(value, "want") == 0 ? "want" :
+			strcasecmp(value, "need") == 0 || value[0] == 0 ? "need" : value;
 	for (size_t i = 0; i < ROWS; i++)
 		if (rows[i].zoo && strcmp(rows[i].zoo, name) == 0)
 			return take(c, &rows[i], name, value, why) < 0 ? E_BAD : OK;
@@ -447,7 +498,7 @@ int zk_conf_users(struct zk_conf *c, const char *text, size_t len, char *why)
 	if (is_jaas(text))
 		return jaas(c, text, why);
 	for (const char *p = text; *p && err == OK;) {
-		const char *end = p + strcspn(p, "\n"), *eq = memchr(p, '=', (size_t)(end - p));
+		const char *end = p + strcspn(p, "\r\n"), *eq = memchr(p, '=', (size_t)(end - p));
 
 		if (*p != '#' && end > p && !eq) {
 			snprintf(why, ZK_CONF_WHY, "a line of the SASL users is not NAME=PASSWORD");

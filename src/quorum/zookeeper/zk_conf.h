@@ -18,6 +18,9 @@
 struct zk_conf {
 	char listen[ZK_CONF_TEXT], secure[ZK_CONF_TEXT], admin[ZK_CONF_TEXT];	/* HOST:PORT; empty: none */
 	char cert[ZK_CONF_TEXT], key[ZK_CONF_TEXT], ca[ZK_CONF_TEXT];	/* PEM files of the TLS port */
+	char key_password[ZK_CONF_TEXT];
+	char key_password_file[ZK_CONF_TEXT];	/* to be read by the caller into key_password */
+	bool key_store_pem, trust_store_pem;	/* ssl.*Store.type says so, whatever the file is called */
 	char client_auth[16];		/* none, want, need */
 	char words[ZK_CONF_TEXT], super_digest[ZK_CONF_TEXT], super_sasl[ZK_CONF_TEXT];
 	char users_file[ZK_CONF_TEXT];	/* to be read by the caller with zk_conf_users() */
@@ -42,6 +45,8 @@ int zk_conf_set(struct zk_conf *c, const char *name, size_t n, const char *value
 /* One line NAME=VALUE of a zoo.cfg or of a file of Java properties. OK, or E_BAD with words why; a name without a
  * meaning here is refused by name. */
 int zk_conf_zoo(struct zk_conf *c, const char *name, const char *value, char *why);
+/* Whether the value of a name in zoo.cfg is a path. */
+bool zk_conf_is_path(const char *name);
 /* One server of an ensemble: the text behind "server.ID=". E_BAD: it makes no sense. */
 int zk_conf_server(uint32_t id, const char *spec, struct zk_conf_server *ret);
 /* NAME=PASSWORD lines, or a JAAS file with a section Server { ... user_NAME="PASSWORD" ... }. */

@@ -1,0 +1,13 @@
+/* cpu_os.h - how many CPUs this process can keep busy. */
+#ifndef OS_CPU_OS_H
+#define OS_CPU_OS_H
+
+/* The CPUs of the affinity mask, or the cgroup's quota if that is less. At least 1. */
+unsigned cpu_available(void);
+/*
+ * The smallest CPU quota of a cgroup and its ancestors (version 1 or 2), in CPUs rounded up; 0: there is none.
+ * The arguments are the paths of files in the formats of /proc/self/cgroup and /proc/self/mountinfo.
+ */
+unsigned cpu_quota(const char *cgroup_file, const char *mountinfo_file);
+
+#endif

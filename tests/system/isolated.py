@@ -1,0 +1,51 @@
+"""Runs a test in namespaces of its own: it is root there, has only a loopback interface, and may mount."""
+
+import functools
+import os
+import subprocess
+import sys
+import tempfile
+
+import pytest
+
+from cluster import BUILD
+
+UNSHARE = ["unshare", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+
+
+def sh(*commands):
+    for command in commands:
+        subprocess.run(command, shell=True, check=True, timeout=30)
+
+
+def isolated(test):
+    """The test takes no arguments, and starts in an empty directory. Whatever it leaves running ends with it."""
+
+    @functools.wraps(test)
+    def run():
+        if subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode != 0:
+            pytest.skip("user namespaces are not available")
+        code = (
+            f"import isolated, {test.__module__} as module; isolated.sh('ip link set lo up'); "
+            f"module.{test.__name__}.__wrapped__()"
+        )
+        env = dict(
+            os.environ,
+            PYTHONPATH=os.path.dirname(os.path.abspath(__file__)),
+            MOLDAU_BUILD=os.path.abspath(BUILD),
+            PATH=os.environ["PATH"] + ":/usr/sbin:/sbin",
+        )
+        with tempfile.TemporaryDirectory(prefix="moldau-isolated-") as directory:
+            r = subprocess.run(
+                [*UNSHARE, sys.executable, "-B", "-c", code],
+                cwd=directory,
+                env=env,
+                capture_output=True,
+                text=True,
+                errors="replace",
+                timeout=300,
+                check=False,
+            )
+        assert r.returncode == 0, r.stdout[-3000:] + r.stderr[-5000:]
+
+    return run

@@ -1,0 +1,202 @@
+"""Settings files as people and tools write them, and -n against the start."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+from confluent_kafka.admin import AdminClient, ConfigResource
+
+from cluster import BUILD, free_port, wait_for
+from procs import Pair
+
+SAMPLES = Path(__file__).resolve().parents[1] / "fuzz/corpus/properties"
+BROKER, QUORUM = (os.path.abspath(f"{BUILD}/moldau-{name}") for name in ("broker", "quorum"))
+PROVIDERS = """config.providers=env,file,dir,vault
+config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+config.providers.env.param.allowlist.pattern=TEST_.*
+config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider
+config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
+config.providers.dir.param.allowed.paths=secrets
+config.providers.vault.class=com.example.Vault
+"""
+
+
+@pytest.fixture()
+def pair():
+    p = Pair()
+    yield p
+    p.finish()
+
+
+def run(*command, **more):
+    return subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=60, check=False, **more)
+
+
+def write_broker_file(pair, text, encoding="utf-8", without=()):
+    base = "".join(f"{name}={value}\n" for name, value in pair.settings().items() if name not in without)
+    Path(pair.dir, "server.properties").write_bytes((base + text).encode(encoding))
+    return [BROKER, "-c", f"{pair.dir}/server.properties"]
+
+
+def described(pair):
+    admin = AdminClient({"bootstrap.servers": f"127.0.0.1:{pair.port}"})
+    (future,) = admin.describe_configs([ConfigResource("broker", "1")]).values()
+    return {name: entry.value for name, entry in future.result(30).items()}
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "latin-1"])
+def test_java_syntax_reaches_every_process(pair, encoding):
+    text = f"num.partitions: 4\r\nlog.dirs {pair.dir}/caf\\u00e9\\\\\\\r\n    x\r\nbroker.rack = é\\\\n\\n${{x}}\r\n"
+    pair.start_quorum().start_broker(command=write_broker_file(pair, text, encoding))
+    settings = described(pair)
+    assert (settings["num.partitions"], settings["broker.rack"]) == ("4", "é\\n\n${x}")
+    pair.moldau("topics", "create", "t")
+    wait_for("the partitions are in the directory", Path(pair.dir, "café\\x/t-3").is_dir)
+
+
+@pytest.mark.parametrize("name", ["caf\\u00e9", "${env:DATA}", "café"])
+def test_a_path_that_was_taken_literally_keeps_its_data(pair, name):
+    literal = os.fsdecode(f"{pair.dir}/{name}".encode("latin-1"))
+    pair.start(f"log.dirs={literal}").moldau("topics", "create", "t")
+    run(f"{BUILD}/moldau", "produce", "t", "--bootstrap", f"127.0.0.1:{pair.port}", input="kept\n")
+    pair.end(pair.broker)
+    pair.start_broker(command=write_broker_file(pair, f"log.dirs={pair.dir}/{name}\n", "latin-1"))
+    assert "exists under exactly this name" in pair.log(since_start=True)
+    assert pair.moldau("consume", "t", "--from-beginning", "--count", "1") == "kept\n"
+
+
+@pytest.mark.parametrize("literal_has_data", [False, True])
+def test_zoo_cfg_has_the_same_syntax(tmp_path, literal_has_data):
+    text = f"dataDir: caf\\u00e9\r\nclientPortAddress 127.0.\\\r\n  0.1\r\nclientPort={free_port()}\r\n"
+    (tmp_path / "zoo.cfg").write_text(text, "utf-8-sig")
+    if literal_has_data:
+        (tmp_path / "caf\\u00e9/moldau").mkdir(parents=True)
+    with subprocess.Popen(
+        [QUORUM, "--zookeeper-config", "zoo.cfg", "--pid-file", "pid"], cwd=tmp_path, stderr=subprocess.PIPE, text=True
+    ) as node:
+        try:
+            wait_for("it runs", (tmp_path / "pid").exists)
+        finally:
+            node.terminate()
+        assert ("exists under exactly this name" in node.communicate()[1]) == literal_has_data
+    assert [p.name for p in tmp_path.glob("caf*")] == ["caf\\u00e9" if literal_has_data else "café"]
+
+
+def test_placeholders_are_expanded_once(pair):
+    Path(pair.dir, "secrets").mkdir()
+    Path(pair.dir, "secrets/partitions").write_text("7\n")
+    Path(pair.dir, "more").write_text("zone: a\n")
+    text = PROVIDERS + "broker.rack=${env:TEST_REGION}-${file:more:zone}\nnum.partitions=${dir:secrets:partitions}\n"
+    pair.start_quorum().start_broker(
+        command=write_broker_file(pair, text), cwd=pair.dir, env=dict(os.environ, TEST_REGION="${env:HOME}")
+    )
+    settings = described(pair)
+    assert (settings["broker.rack"], settings["num.partitions"]) == ("${env:HOME}-a", "7")
+
+
+@pytest.mark.parametrize(
+    "placeholder, reason",
+    [
+        ("${other:X}", "do not define other"),
+        ("${env:TEST_UNSET}", "is not set"),
+        ("${env:PATH}", "allowlist.pattern excludes"),
+        ("${file:server.properties:x}", "no such key"),
+        ("${dir:secrets/..:server.properties}", "allowed.paths excludes"),
+        ("${dir:secrets:../server.properties}", "not a file name"),
+        ("${vault:a:b}", "Java class com.example.Vault"),
+    ],
+)
+def test_a_placeholder_that_cannot_be_expanded_is_refused_by_name(pair, placeholder, reason):
+    Path(pair.dir, "secrets").mkdir()
+    r = run(*write_broker_file(pair, f"{PROVIDERS}log.dirs={placeholder}\n"), cwd=pair.dir)
+    assert r.returncode == 2 and f"log.dirs: cannot expand {placeholder}" in r.stderr and reason in r.stderr, r.stderr
+
+
+@pytest.mark.parametrize("sample", ["msk", "bitnami", "strimzi"])
+def test_files_of_other_distributions_are_valid(tmp_path, sample):
+    r = run(
+        BROKER,
+        "-n",
+        "-c",
+        SAMPLES / f"{sample}.properties",
+        "--set",
+        "node.id=1",
+        "--set",
+        f"log.dirs={tmp_path}",
+        env=dict(os.environ, RACK="a"),
+    )
+    assert r.returncode == 0 and "has no effect in Moldau" in r.stderr, r.stderr
+
+
+def test_host_name_warns_that_it_does_not_restrict_binding(pair):
+    command = write_broker_file(pair, f"host.name=127.0.0.1\nlisteners=PLAINTEXT://:{pair.port}\n")
+    assert "does not restrict binding" in run(*command, "-n").stderr
+    assert "does not restrict binding" in pair.start_quorum().start_broker(command=command).log()
+
+
+def test_the_default_worker_count_follows_cpu_affinity(pair):
+    pair.start_quorum().start_broker(
+        "workers=0", preexec_fn=lambda: os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])
+    )
+    assert len(pair.pids("worker")) == 1
+
+
+def assert_both_refuse(command, word, cwd):
+    before = set(os.listdir(cwd))
+    check, start = run(*command, "-n", cwd=cwd), run(*command, cwd=cwd)
+    assert check.returncode == start.returncode != 0 and word in check.stderr and word in start.stderr, (check, start)
+    assert set(os.listdir(cwd)) == before, "something was created"
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        "metrics.listeners=9100",
+        "metrics.listeners=:1,:2,:3,:4,:5",
+        "metrics.listeners=:PORT",
+        "metrics.listeners=127.0.0.1:none",
+        "listeners=PLAINTEXT://192.0.2.1:PORT",
+        "listeners=A://0.0.0.0:PORT,B://127.0.0.1:PORT\nlistener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT",
+        "log.dirs=server.properties/x",
+        "log.dirs=/proc/x",
+        "log.dirs=" + "x/" * 130,
+        "run.dir=" + "x" * 100,
+        "run.dir=/dev/shm",
+        "run.dir=",
+        "log.output=missing/log",
+        "log.output=.",
+        "log.output=syslog:/" + "x" * 110,
+        "quorum.tls.certificate=missing.pem\nquorum.tls.key=missing.pem\nquorum.tls.ca=missing.pem",
+    ],
+    ids=lambda lines: lines[:40],
+)
+def test_the_brokers_check_agrees_with_its_start(pair, lines):
+    command = write_broker_file(pair, lines.replace("PORT", str(pair.port)))
+    assert_both_refuse(command, lines.split("=")[0].replace("certificate", ""), pair.dir)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "listen=192.0.2.1:PORT",
+        "metrics=127.0.0.1:PORT",
+        "peer-listen=:PORT",
+        "zookeeper-listen=127.0.0.1:none",
+        "data-dir=quorum.conf/x",
+        "log-output=missing/log",
+        "pid-file=missing/pid",
+        "zookeeper-tls-listen=127.0.0.1:0\nzookeeper-tls-certificate=x\nzookeeper-tls-key=x\nzookeeper-tls-client-auth=none",
+    ],
+    ids=lambda line: line[:30],
+)
+def test_the_quorums_check_agrees_with_its_start(tmp_path, line):
+    text = f"data-dir=data\r\nlisten=127.0.0.1:PORT\r\nallow-plaintext=true\r\n{line}"
+    (tmp_path / "quorum.conf").write_text(text.replace("PORT", str(free_port())), "utf-8-sig")
+    assert_both_refuse([QUORUM, "-c", "quorum.conf"], line.split("=")[0].replace("tls-listen", "tls-"), tmp_path)
+
+
+def test_the_check_passes_while_the_broker_runs(pair):
+    command = write_broker_file(pair, "")
+    pair.start_quorum().start_broker(command=command)
+    assert run(*command, "-n").returncode == 0

@@ -1,0 +1,18 @@
+if HAVE_CRITERION
+check_PROGRAMS += tests/unit/test_settings.tap
+TESTS += tests/unit/test_settings.tap
+tests_unit_test_settings_tap_SOURCES = %D%/test_properties.c %D%/test_setting_values.c %D%/test_cpu_quota.c
+tests_unit_test_settings_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_settings_tap_LDADD = $(QUORUM_LIBS) $(OS_LIBS) src/ipc/libipc.a $(CONF_LIBS) $(BASE_LIBS) \
+	$(CRITERION_LIBS)
+endif
+
+check_PROGRAMS += tests/fuzz/fuzz_properties
+tests_fuzz_fuzz_properties_SOURCES = tests/fuzz/fuzz_properties.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_properties_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/properties"'
+tests_fuzz_fuzz_properties_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_properties_LDADD = $(QUORUM_LIBS) $(CONF_LIBS) $(BASE_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/properties
+if !FUZZ
+TESTS += tests/fuzz/fuzz_properties
+endif
