@@ -31,10 +31,12 @@ include src/raft/local.mk
 include src/coord/local.mk
 include src/meta/local.mk
 include src/group/local.mk
+include src/txn/local.mk
 include src/client/local.mk
 include src/os/local.mk
 include src/quorum/local.mk
 include src/broker/local.mk
+include src/broker/coordinator/local.mk
 include src/sim/local.mk
 include tools/local.mk
 include tests/local.mk

@@ -4,6 +4,7 @@ AM_TESTS_ENVIRONMENT = CRITERION_OUTPUTS=tap:- ; export CRITERION_OUTPUTS ; \
 EXTRA_DIST += %D%/lsan.supp
 include tests/lib/local.mk
 include tests/unit/local.mk
+include tests/unit/txn.mk
 include tests/unit/storage.mk
 include tests/sim/local.mk
 include tests/qsim/local.mk

@@ -11,11 +11,6 @@ src_broker_libworker_a_SOURCES = %D%/worker/worker.c %D%/worker/worker.h %D%/wor
 	%D%/worker/admit.h
 WORKER_LIBS = src/broker/libworker.a
 EXTRA_DIST += proto/counters.def
-noinst_LIBRARIES += src/broker/libgroups.a
-src_broker_libgroups_a_SOURCES = %D%/coordinator/groups.c %D%/coordinator/groups.h %D%/coordinator/groups_topic.c \
-	%D%/coordinator/load.c %D%/coordinator/api_group.c \
-	%D%/coordinator/api_group.h %D%/coordinator/api_offsets.c
-GROUPS_LIBS = src/broker/libgroups.a src/group/libgroup.a
 # What every process of the broker starts with: the supervisor's policy and doing, the roles' host.
 noinst_LIBRARIES += src/broker/libhost.a
 src_broker_libhost_a_SOURCES = %D%/main_role.c %D%/supervisor/main_super.c %D%/supervisor/main_open.c \

@@ -37,6 +37,7 @@ enum group_state {
 };
 
 struct group;
+struct record_key;
 
 struct gmember {
 	struct smap_node by_id;			/* key: id */
@@ -130,6 +131,7 @@ struct shard_write {
 	struct str old_id;			/* owned */
 	struct group_call *call;		/* answered with response when the write succeeded */
 	const void *response;
+	const struct offset_commit_op *txn;	/* the records are this transactional commit; else NULL */
 };
 
 struct shard {
@@ -143,6 +145,7 @@ struct shard {
 	struct timers timers;
 	struct gtimer expiry;
 	struct shard_write w;
+	struct smap pending_keys, pending_producers;	/* txn_offsets.c */
 };
 
 #define GROUP_WRITE_MAX 4000		/* records of one write of expiry; the rest follows */
@@ -207,11 +210,20 @@ void reply_after(struct shard *s, struct group_call *c, const void *response);
 
 /* ---- offsets.c ------------------------------------------------------------------------------ */
 
+/* Applies an OffsetCommit value. Errors as shard_replay(). */
+int offset_replay(struct shard *s, const struct record_key *k, struct bytes value) MUST_CHECK;
 void offset_set(struct group *g, struct str topic, int32_t partition, const struct goffset *o);
 void offset_drop(struct group *g, struct str topic, int32_t partition);
 void offsets_free(struct group *g);
 /* Expiry (trap 74): leaves a write; true: there is more. */
 bool offsets_expire(struct shard *s);
+
+/* ---- txn_offsets.c -------------------------------------------------------------------------- */
+
+/* A record outside of transactions was replayed: discards the pending offsets of its key. */
+void txn_offsets_supersede(struct shard *s, struct bytes record_key);
+void txn_offsets_write_tombstones(struct shard *s, struct str group);
+void txn_offsets_free(struct shard *s);
 
 /* ---- classic.c ------------------------------------------------------------------------------ */
 

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "group/group.h"
+#include "group/records.h"
 
 /* ---- the store ----------------------------------------------------------------------------- */
 
@@ -34,6 +35,24 @@ void offset_set(struct group *g, struct str topic, int32_t partition, const stru
 	*to = *o;
 	to->partition = partition;
 	to->metadata = text_keep(o->metadata.len < 0 ? STR("") : o->metadata);
+}
+
+int offset_replay(struct shard *s, const struct record_key *k, struct bytes value)
+{
+	struct goffset o;
+	int e = record_offset(value, &o);
+
+	if (e)
+		return e;
+	if (uuid_is_zero(&o.topic_id))	/* a later topic of this name is another */
+		o.topic_id = s->port->topic_id(s->port, k->topic);
+	struct group *g = group_find(s, k->group);
+
+	if (!g)
+		g = group_new(s, k->group);
+	if (!mutant(LOSE_OFFSET) || !s->loading || k->partition)
+		offset_set(g, k->topic, k->partition, &o);
+	return OK;
 }
 
 static void topic_free(struct group *g, struct gtopic *t)
@@ -100,10 +119,10 @@ static int16_t commit_allowed(struct group *g, const struct offset_commit_op *op
 			return GE_UNKNOWN_MEMBER;
 		if (op->generation != g->generation && !mutant(COMMIT_ANY_GENERATION))
 			return GE_ILLEGAL_GENERATION;
-	} else {
+	} else if (!op->transactional) {	/* producers before KIP-447 do not name their consumer */
 		return GE_UNKNOWN_MEMBER;
 	}
-	return g->state == GROUP_COMPLETING ? GE_REBALANCING : GE_NONE;
+	return g->state == GROUP_COMPLETING && !op->transactional ? GE_REBALANCING : GE_NONE;
 }
 
 void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op *op)
@@ -115,14 +134,14 @@ void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op
 	if (g)
 		e = commit_allowed(g, op);
 	else if (op->generation >= 0)
-		e = c->version >= 9 ? GE_GROUP_NOT_FOUND : GE_ILLEGAL_GENERATION;
+		e = c->version >= 9 || op->transactional ? GE_GROUP_NOT_FOUND : GE_ILLEGAL_GENERATION;
 	if (e) {
 		s->port->fail(s->port, c, e);
 		return;
 	}
 	struct gmember *m = g && op->member.len > 0 ? member_find(g, op->member) : NULL;
 
-	if (m && !m->join && !m->sync)
+	if (m && !m->join && !m->sync && !op->transactional)
 		timers_set(&s->timers, &m->session, s->mono + m->session_ms);
 	int64_t expires = op->retention_ms < 0 ? -1
 		: op->retention_ms < INT64_MAX - s->wall ? s->wall + op->retention_ms : INT64_MAX;
@@ -137,6 +156,8 @@ void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op
 		else
 			write_offset(s, op->group, o, s->wall, expires);
 	}
+	if (s->w.on && op->transactional)
+		s->w.txn = op;
 	if (mutant(COMMIT_BEFORE_WRITE)) {
 		s->port->reply(s->port, c, op);
 		return;
@@ -226,7 +247,8 @@ void shard_offset_delete(struct shard *s, struct group_call *c, struct offset_de
 			continue;
 		if (SMAP_OF(smap_find(&topics, o->topic), struct gtopic, by_name)->subscribed)
 			o->error = GE_SUBSCRIBED_TO_TOPIC;
-		else if (offset_find(g, o->topic, o->partition))
+		else if (offset_find(g, o->topic, o->partition) ||
+			 shard_offset_pending(s, g->id, o->topic, o->partition))
 			write_offset_gone(s, g->id, o->topic, o->partition);
 	}
 	smap_release(&topics);
@@ -248,6 +270,7 @@ void shard_delete(struct shard *s, struct group_call *c, struct str group)
 		s->port->reply(s->port, c, &busy);
 	} else {
 		offsets_all_gone(s, g);
+		txn_offsets_write_tombstones(s, g->id);
 		write_group_gone(s, g->id);
 		reply_after(s, c, &ok);
 	}
@@ -267,12 +290,12 @@ static int64_t counts_from(const struct group *g, const struct gtopic *t, const 
 	return t->subscribed ? INT64_MAX : o->committed_ms;
 }
 
-static bool expired(const struct shard *s, const struct group *g, const struct gtopic *t,
+static bool expired(struct shard *s, const struct group *g, const struct gtopic *t,
 		    const struct goffset *o)
 {
 	int64_t from = counts_from(g, t, o);
 
-	if (from == INT64_MAX)
+	if (from == INT64_MAX || shard_offset_pending(s, g->id, t->name, o->partition))
 		return false;
 	if (o->expires_ms >= 0)
 		return s->wall >= o->expires_ms;
@@ -324,7 +347,8 @@ bool shard_topics_gone(struct shard *s, bool (*exists)(void *ctx, struct str top
 				if (exists(ctx, t->name, &o->topic_id))
 					continue;
 				gone = true;
-				if (t->missing && !write_full(s))
+				if (t->missing && !write_full(s) &&
+				    !shard_offset_pending(s, g->id, t->name, o->partition))
 					write_offset_gone(s, g->id, t->name, o->partition);
 			}
 			t->missing = gone;

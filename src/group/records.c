@@ -108,13 +108,18 @@ void write_group_gone(struct shard *s, struct str group)
 	key_done(s, r);
 }
 
+void record_put_offset_key(struct buf *b, struct str group, struct str topic, int32_t partition)
+{
+	put_text(b, group);
+	put_text(b, topic);
+	buf_be32(b, (uint32_t)partition);
+}
+
 static void offset_key(struct shard *s, struct write_record *r, struct str group, struct str topic,
 		       int32_t partition)
 {
 	buf_be16(&s->w.bytes, KEY_OFFSET);
-	put_text(&s->w.bytes, group);
-	put_text(&s->w.bytes, topic);
-	buf_be32(&s->w.bytes, (uint32_t)partition);
+	record_put_offset_key(&s->w.bytes, group, topic, partition);
 	key_done(s, r);
 }
 

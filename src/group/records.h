@@ -28,6 +28,9 @@ struct record_member {
 	struct bytes subscription, assignment;
 };
 
+/* The fields of an offset's key, without the record type. */
+void record_put_offset_key(struct buf *b, struct str group, struct str topic, int32_t partition);
+
 /* All: OK, E_BAD, E_VERSION (a newer value). */
 int record_key(struct bytes key, struct record_key *ret) MUST_CHECK;
 int record_offset(struct bytes value, struct goffset *ret) MUST_CHECK;

@@ -2,7 +2,6 @@
 #include "group/shard.h"
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "group/group.h"
 #include "group/records.h"
 
@@ -88,6 +87,8 @@ struct shard *shard_new(const struct shard_conf *conf, struct group_port *port, 
 	s->loading = true;
 	rng_init(&s->rng, seed);
 	smap_init(&s->groups, rng_next(&s->rng));
+	smap_init(&s->pending_keys, s->groups.seed);
+	smap_init(&s->pending_producers, s->groups.seed);
 	buf_init(&s->w.bytes, INT32_MAX);
 	s->w.old_id = STR_NULL;
 	s->expiry.fire = expiry_fire;
@@ -105,6 +106,7 @@ void shard_free(struct shard *s, int16_t error)
 		classic_fail_all(g, error);
 		group_free(g);
 	}
+	txn_offsets_free(s);
 	smap_release(&s->groups);
 	timers_release(&s->timers);
 	buf_release(&s->w.bytes);
@@ -200,6 +202,10 @@ int shard_replay(struct shard *s, struct bytes key, struct bytes value)
 
 	if (e || k.kind == RECORD_OTHER)
 		return e;
+	if (k.kind == RECORD_OFFSET)
+		txn_offsets_supersede(s, key);
+	if (k.kind == RECORD_OFFSET && value.len >= 0)
+		return offset_replay(s, &k, value);
 	struct group *g = group_find(s, k.group);
 
 	if (value.len < 0) {
@@ -221,19 +227,7 @@ int shard_replay(struct shard *s, struct bytes key, struct bytes value)
 		}
 		return OK;
 	}
-	struct goffset o = { 0 };
-
-	if (k.kind == RECORD_OFFSET && (e = record_offset(value, &o)) != OK)
-		return e;
-	if (k.kind == RECORD_OFFSET && uuid_is_zero(&o.topic_id))	/* a later topic of this name is another */
-		o.topic_id = s->port->topic_id(s->port, k.topic);
-	if (!g)
-		g = group_new(s, k.group);
-	if (k.kind == RECORD_GROUP)
-		return replay_group(s, g, value);
-	if (!mutant(LOSE_OFFSET) || !s->loading || k.partition)
-		offset_set(g, k.topic, k.partition, &o);
-	return OK;
+	return replay_group(s, g ? g : group_new(s, k.group), value);
 }
 
 void shard_loaded(struct shard *s)
@@ -283,6 +277,12 @@ uint32_t shard_write_records(const struct shard *s)
 	return s->w.n;
 }
 
+int64_t shard_write_producer(const struct shard *s, int16_t *ret_epoch)
+{
+	*ret_epoch = s->w.txn ? s->w.txn->producer_epoch : -1;
+	return s->w.txn ? s->w.txn->producer_id : -1;
+}
+
 void shard_write_at(const struct shard *s, uint32_t i, struct bytes *key, struct bytes *value)
 {
 	const struct write_record *r = &s->w.v[i];
@@ -315,7 +315,8 @@ void shard_written(struct shard *s, int16_t error)
 		int e;
 
 		shard_write_at(s, i, &key, &value);
-		e = shard_replay(s, key, value);
+		e = w->txn ? shard_replay_transactional(s, w->txn->producer_id, key, value)
+			   : shard_replay(s, key, value);
 		must(!e);		/* our own bytes */
 	}
 	enum write_then then = w->then;
@@ -325,6 +326,7 @@ void shard_written(struct shard *s, int16_t error)
 	w->n = 0;
 	w->then = THEN_NOTHING;
 	w->call = NULL;
+	w->txn = NULL;
 	if (w->bytes.cap > WRITE_KEEP) {
 		buf_release(&w->bytes);
 		mem_free(w->v);

@@ -18,9 +18,6 @@
  *   G4 state moves only along the table of group.c.
  *   G5 the state after replay of the log equals what acknowledged operations said.
  *   G6 the same is true of the log after compaction, which keeps the last record of each key.
- *
- * Later: the shape of __transaction_state is the same (shard_kind below); group types besides the
- * classic one hang on struct group's type.
  */
 #ifndef GROUP_SHARD_H
 #define GROUP_SHARD_H
@@ -101,8 +98,12 @@ void shard_free(struct shard *s, int16_t error);
 /* ---- loading ------------------------------------------------------------------------------- */
 
 /* One record of the log, in order. E_VERSION: a newer value than we know; E_BAD: malformed. Record
- * types of others (transactions, newer groups) are skipped: OK. */
+ * types of others (newer groups) are skipped: OK. */
 int shard_replay(struct shard *s, struct bytes key, struct bytes value) MUST_CHECK;
+/* The same for a record of a transactional batch: an offset stays pending until its producer's marker. */
+int shard_replay_transactional(struct shard *s, int64_t producer_id, struct bytes key, struct bytes value) MUST_CHECK;
+/* A marker is in the log, while loading or later: applies or discards the producer's pending offsets. */
+void shard_end_transaction(struct shard *s, int64_t producer_id, bool commit);
 /* The log was read up to its end: sessions start now. */
 void shard_loaded(struct shard *s);
 
@@ -119,6 +120,8 @@ bool shard_tick(struct shard *s);
 
 bool shard_writing(const struct shard *s);
 uint32_t shard_write_records(const struct shard *s);
+/* The producer whose transaction the write belongs to, or -1. */
+int64_t shard_write_producer(const struct shard *s, int16_t *ret_epoch);
 /* value->len -1: a tombstone. Views until shard_written(). */
 void shard_write_at(const struct shard *s, uint32_t i, struct bytes *key, struct bytes *value);
 /* error: 0, or the coordinator's error for a failed append. The answers that it makes must wait
@@ -204,6 +207,9 @@ struct offset_commit_op {
 	int64_t retention_ms;		/* v2-4; -1: none */
 	struct offset_commit *v;
 	int32_t n;
+	bool transactional;		/* TxnOffsetCommit, by this producer: */
+	int64_t producer_id;
+	int16_t producer_epoch;
 };
 /* port->reply gets the op itself when each item has its error. A whole call's error comes by fail. */
 void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op *op);
@@ -216,6 +222,8 @@ struct offset_found {
 /* topic_id zero: do not compare (a deleted topic of the same name has other offsets). */
 void shard_offset(struct shard *s, struct str group, struct str topic, const struct uuid *topic_id,
 		  int32_t partition, struct offset_found *ret);
+/* Whether an open transaction may still change this offset. */
+bool shard_offset_pending(struct shard *s, struct str group, struct str topic, int32_t partition);
 /* All committed offsets of a group; partitions of one topic in order. */
 void shard_offsets_each(struct shard *s, struct str group,
 			void (*on)(void *ctx, struct str topic, const struct uuid *topic_id,

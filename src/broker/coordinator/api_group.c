@@ -102,7 +102,7 @@ static bool find_must_wait(struct greq *q, int8_t type)
 
 	if (type != 0 || !q->p->im || image_topic_by_name(q->p->im, STR("__consumer_offsets"), &t))
 		return false;
-	groups_create_topic(q->p);
+	groups_create_topic(&q->p->groups);
 	return groups_wait_topic(q->p, q);
 }
 
@@ -433,8 +433,8 @@ static void list_groups(struct greq *q)
 			     .types = { .v = m->types_filter, .n = m->types_filter_n } };
 
 	wire_init(&wire_list_groups_response, &x.a);
-	for (int32_t i = 0; i < q->p->partitions; i++) {
-		struct gshard *sh = &q->p->v[i];
+	for (int32_t i = 0; i < q->p->groups.partitions; i++) {
+		struct gshard *sh = &q->p->groups.shards[i];
 
 		if (sh->state == G_LOADING)	/* the list would be incomplete */
 			x.a.error_code = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;

@@ -157,10 +157,20 @@ typedef struct offset_fetch_response_offset_fetch_response_partitions fetched_pa
 
 struct fetch_all {			/* collects the offsets of a group, one topic after the other */
 	struct greq *q;
+	struct gshard *sh;
 	fetched_group *g;
 	int32_t topics_cap, parts_cap;
 	bool full;
 };
+
+/* KIP-447: a consumer must not start from an offset that an open transaction may replace. */
+static void hide_if_pending(struct greq *q, struct gshard *sh, struct str group, struct str topic, fetched_part *part)
+{
+	if (((const struct offset_fetch_request *)q->msg)->require_stable &&
+	    shard_offset_pending(sh->s, group, topic, part->partition_index))
+		*part = (fetched_part){ .partition_index = part->partition_index, .committed_offset = -1,
+			.committed_leader_epoch = -1, .metadata = STR(""), .error_code = KAFKA_UNSTABLE_OFFSET_COMMIT };
+}
 
 static void fill(fetched_part *to, int32_t partition, const struct offset_found *f)
 {
@@ -201,7 +211,8 @@ static void on_offset(void *ctx, struct str topic, const struct uuid *id, int32_
 		t->partitions_n = 0;
 		return;
 	}
-	fill(&t->partitions[t->partitions_n++], partition, f);
+	fill(&t->partitions[t->partitions_n], partition, f);
+	hide_if_pending(x->q, x->sh, x->g->group_id, topic, &t->partitions[t->partitions_n++]);
 }
 
 /* One topic that was asked for. */
@@ -225,6 +236,8 @@ static bool fetch_topic(struct greq *q, struct gshard *sh, struct str group, str
 			shard_offset(sh->s, group, name, &id, parts[i], &f);
 		fill(&to->partitions[i], parts[i], &f);
 		to->partitions[i].error_code = by_id && e == KAFKA_UNKNOWN_TOPIC_ID ? e : error;
+		if (sh && !(by_id && e))
+			hide_if_pending(q, sh, group, name, &to->partitions[i]);
 	}
 	return true;
 }
@@ -236,7 +249,7 @@ static bool fetch_group(struct greq *q, struct str group, fetched_group *g, bool
 {
 	int16_t e;
 	struct gshard *sh = groups_shard(q->p, group, &e);
-	struct fetch_all x = { .q = q, .g = g };
+	struct fetch_all x = { .q = q, .sh = sh, .g = g };
 
 	wire_init(&wire_offset_fetch_response_offset_fetch_response_group, g);
 	g->group_id = group;

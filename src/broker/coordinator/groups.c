@@ -1,4 +1,4 @@
-/* groups.c - the groups process: peers, partitions, appends, held answers; see groups.h. */
+/* groups.c - the groups process: peers, requests, held answers; see groups.h. */
 #include "broker/coordinator/groups.h"
 
 #include <stdio.h>
@@ -8,32 +8,18 @@
 #include "base/be.h"
 #include "base/conf.h"
 #include "broker/forward.h"
-#include "broker/part_conf.h"
-#include "wire/batch.h"
 #include "wire/codec.h"
 
 #define FRAME_MAX (FORWARD_GROUPS_MAX + FORWARD_HEAD_MAX)
 #define ARENA_MAX ((size_t)256 << 20)
 #define TICK_US UINT64_C(100000)
-#define LOAD_WAIT_US UINT64_C(1000000)	/* then requests get COORDINATOR_LOAD_IN_PROGRESS */
 #define CREATE_WAIT_US UINT64_C(2000000)	/* then FindCoordinator gets COORDINATOR_NOT_AVAILABLE */
-#define TOPICS_US UINT64_C(3000000)	/* until a look for deleted topics, and between two */
 #define ANSWER_SMALL ((uint64_t)64 << 10)	/* is always made */
 #define ANSWERS_MAX ((uint64_t)32 << 20)	/* of larger ones at the same time, or one */
-#define OFFSETS_TOPIC STR("__consumer_offsets")
-
-static void pump(struct gshard *sh);
 
 static uint64_t now_us(struct gproc *p)
 {
 	return p->env->clock->mono_us(p->env->clock);
-}
-
-static void clock_in(struct gshard *sh)
-{
-	struct gproc *p = sh->p;
-
-	shard_now(sh->s, (int64_t)(now_us(p) / 1000), p->env->clock->wall_ms(p->env->clock));
 }
 
 /* ---- requests ------------------------------------------------------------------------------ */
@@ -120,15 +106,6 @@ void groups_barrier(struct greq *q, struct gshard *sh)
 	q->bar[q->bar_n++] = (struct gbarrier){ sh->partition, sh->life, sh->end };
 }
 
-/* The high watermark covers what was appended up to `end`. */
-static bool covered(struct gshard *sh, int64_t end)
-{
-	struct part_view view;
-
-	return part_view(sh->p->env->table, sh->slot, &sh->topic, &view) == OK &&
-	       view.generation == sh->generation && view.high_watermark >= end;
-}
-
 bool groups_room(struct greq *q, uint64_t bytes)
 {
 	if (bytes <= ANSWER_SMALL || q->p->large == 0 || q->p->large + bytes <= ANSWERS_MAX)
@@ -154,16 +131,13 @@ void groups_answer(struct greq *q)
 	}
 	for (; q->bar_n > 0; q->bar_n--) {
 		struct gbarrier *b = &q->bar[q->bar_n - 1];
-		struct gshard *sh = &p->v[b->partition];
+		struct gshard *sh = b->partition < p->groups.partitions ? &p->groups.shards[b->partition] : NULL;
 
-		if (b->life != sh->life) {	/* dropped meanwhile: the client asks again */
+		if (!sh || b->life != sh->life) {	/* dropped meanwhile: the client asks again */
 			send_reply(q, FORWARD_LATER);
 			return;
 		}
-		if (covered(sh, b->end))
-			continue;
-		part_wait(p->env->table, sh->slot);
-		if (covered(sh, b->end))
+		if (coordinator_await_commit(sh, b->end))
 			continue;
 		if (!q->held_us)
 			q->held_us = now_us(p);
@@ -175,7 +149,7 @@ void groups_answer(struct greq *q)
 	send_reply(q, FORWARD_ANSWER);
 }
 
-static void release_held(struct gshard *sh)
+void groups_release_held(struct gshard *sh)
 {
 	struct greq *q = sh->held_first;
 	uint64_t now = now_us(sh->p);
@@ -184,7 +158,7 @@ static void release_held(struct gshard *sh)
 	for (struct greq *next; q; q = next) {
 		next = q->queue;
 		if (now - q->held_us > sh->p->timeout_us && q->bar_n > 0 &&
-		    q->bar[q->bar_n - 1].life == sh->life && !covered(sh, q->bar[q->bar_n - 1].end))
+		    q->bar[q->bar_n - 1].life == sh->life && !coordinator_await_commit(sh, q->bar[q->bar_n - 1].end))
 			send_reply(q, FORWARD_LATER);
 		else
 			groups_answer(q);
@@ -193,74 +167,7 @@ static void release_held(struct gshard *sh)
 		part_unwait(sh->p->env->table, sh->slot);
 }
 
-/* ---- partitions ---------------------------------------------------------------------------- */
-
-static void drop(struct gshard *sh, int16_t error)
-{
-	struct gproc *p = sh->p;
-	struct greq *wait = sh->wait_first;
-	struct shard *s = sh->s;
-
-	if (sh->state == G_ABSENT)
-		return;
-	load_stop(sh);
-	part_unwait(p->env->table, sh->slot);
-	sh->wait_first = sh->wait_last = NULL;
-	sh->s = NULL;
-	sh->state = G_ABSENT;
-	sh->running = false;
-	sh->life++;
-	shard_free(s, error);
-	for (struct greq *next; wait; wait = next) {
-		next = wait->queue;
-		api_group_fail(&p->port, &wait->call.call, error);
-	}
-	release_held(sh);
-}
-
-void groups_read_again(struct gshard *sh)
-{
-	drop(sh, GE_NOT_COORDINATOR);
-	sh->p->im_gen = 0;		/* follow it again */
-}
-
-/* P2: it was cut or recovered, which may have taken records that the state has. */
-static bool another_log(const struct gshard *sh)
-{
-	struct part_view view;
-
-	return part_view(sh->p->env->table, sh->slot, &sh->topic, &view) == OK && view.generation != sh->generation;
-}
-
-static void follow(struct gshard *sh, const struct image_topic *t)
-{
-	struct gproc *p = sh->p;
-	struct image_part part;
-	bool mine = t && image_part(p->im, t, sh->partition, &part) && part.leader == p->env->node_id &&
-		    part.slot != PART_SLOT_NONE;
-
-	if (sh->state != G_ABSENT &&
-	    (!mine || part.leader_epoch != sh->epoch || part.slot != sh->slot || !uuid_eq(&t->id, &sh->topic)))
-		drop(sh, GE_NOT_COORDINATOR);
-	if (!mine || sh->state != G_ABSENT)
-		return;
-	sh->state = G_LOADING;
-	sh->load_us = now_us(p);
-	sh->epoch = part.leader_epoch;
-	sh->slot = part.slot;
-	sh->topic = t->id;
-	sh->s = shard_new(&p->conf, &p->port, rng_next(&p->env->rng), sh->partition, sh->epoch);
-	load_start(sh);
-}
-
-void groups_loaded(struct gshard *sh)
-{
-	sh->state = G_READY;
-	sh->topics_us = now_us(sh->p);
-	clock_in(sh);
-	shard_loaded(sh->s);
-	pump(sh);
-}
+/* ---- the cluster image --------------------------------------------------------------------- */
 
 bool groups_wait_topic(struct gproc *p, struct greq *q)
 {
@@ -289,26 +196,11 @@ static void release_finds(struct gproc *p, bool end)
 	}
 }
 
-/* How many partitions groups are spread over: the topic's own number, whatever the setting says later. */
-static void set_partitions(struct gproc *p, int32_t n)
-{
-	if (n == p->partitions)
-		return;
-	for (int32_t i = 0; i < p->partitions; i++)
-		drop(&p->v[i], GE_NOT_COORDINATOR);	/* after that nothing refers to it */
-	mem_free(p->v);
-	p->partitions = n;
-	p->v = mem_alloc((size_t)n * sizeof *p->v);
-	for (int32_t i = 0; i < n; i++)
-		p->v[i] = (struct gshard){ .p = p, .partition = i };
-}
-
 static void look_at_image(struct gproc *p)
 {
 	struct role_env *env = p->env;
 	uint64_t gen = *bell_word(env->bells, BELL_IMAGE_GEN);
 	struct image *im;
-	struct image_topic t;
 
 	if (p->im && gen == p->im_gen)
 		return;
@@ -318,220 +210,11 @@ static void look_at_image(struct gproc *p)
 		env->image_unmap(env, p->im);
 	p->im = im;
 	p->im_gen = gen;
-	bool there = image_topic_by_name(im, OFFSETS_TOPIC, &t);
-
-	set_partitions(p, there ? t.partitions : (int32_t)conf_int(env->conf, "offsets.topic.num.partitions"));
-	for (int32_t i = 0; i < p->partitions; i++) {
-		if (i % env->groups == env->idx)
-			follow(&p->v[i], there ? &t : NULL);
-		if (!p->v[i].topics_us)
-			p->v[i].topics_us = now_us(p) + TOPICS_US;
-	}
+	coordinator_follow_image(&p->groups);
+	for (int32_t i = 0; i < p->groups.partitions; i++)
+		if (!p->groups.shards[i].topics_us)
+			p->groups.shards[i].topics_us = now_us(p) + GROUPS_TOPICS_US;
 	release_finds(p, false);
-}
-
-struct gshard *groups_shard(struct gproc *p, struct str group, int16_t *ret_error)
-{
-	int32_t n = group_partition(group, p->partitions);
-	struct gshard *sh = &p->v[n];
-
-	*ret_error = sh->state == G_READY ? GE_NONE : sh->state == G_LOADING ? GE_LOAD_IN_PROGRESS
-		: GE_NOT_COORDINATOR;
-	return sh->state == G_READY ? sh : NULL;
-}
-
-static void fail_waiting(struct gshard *sh, int16_t error)
-{
-	struct greq *q = sh->wait_first;
-
-	sh->wait_first = sh->wait_last = NULL;
-	for (struct greq *next; q; q = next) {
-		next = q->queue;
-		api_group_fail(&sh->p->port, &q->call.call, error);
-	}
-}
-
-bool groups_wait_load(struct gproc *p, struct str group, struct greq *q)
-{
-	struct gshard *sh = &p->v[group_partition(group, p->partitions)];
-
-	if (sh->state != G_LOADING || now_us(p) - sh->load_us > LOAD_WAIT_US)
-		return false;
-	groups_run(sh, q);
-	return true;
-}
-
-/* ---- append -------------------------------------------------------------------------------- */
-
-struct out {
-	struct batch_builder b;
-	uint8_t *copy[PART_BATCHES_MAX];
-	uint8_t head[PART_BATCHES_MAX][BATCH_HEAD];
-	struct part_batch v[PART_BATCHES_MAX];
-	int n;
-};
-
-static int finish_batch(struct gproc *p, struct out *o, int64_t now)
-{
-	struct batch_stamp stamp = BATCH_STAMP;
-	const uint8_t *at;
-	size_t len;
-	uint32_t records = (uint32_t)o->b.records;
-
-	stamp.codec = p->compression;
-	if (o->n == PART_BATCHES_MAX)
-		return E_LIMIT;
-	int e = batch_builder_finish(&o->b, &stamp, codec_port(p->codec), &at, &len);
-
-	if (e)
-		return e;
-	uint8_t *copy = mem_alloc(len);
-
-	memcpy(copy, at, len);
-	memcpy(o->head[o->n], copy, BATCH_HEAD);
-	o->copy[o->n] = copy;
-	o->v[o->n] = (struct part_batch){
-		.head = o->head[o->n], .rest = copy + BATCH_HEAD, .rest_len = (uint32_t)(len - BATCH_HEAD),
-		.records = records, .max_timestamp = now, .producer_id = -1, .producer_epoch = -1,
-		.base_sequence = -1, .from_coordinator = true,
-	};
-	o->n++;
-	return OK;
-}
-
-static int build(struct gshard *sh, struct out *o, int64_t now)
-{
-	int e = OK;
-
-	for (uint32_t i = 0; i < shard_write_records(sh->s) && !e; i++) {
-		struct bytes key, value;
-
-		shard_write_at(sh->s, i, &key, &value);
-		e = batch_builder_add(&o->b, now, key, value, NULL, 0);
-		if (e == E_LIMIT && o->b.records > 0) {
-			e = finish_batch(sh->p, o, now);
-			if (!e)
-				e = batch_builder_add(&o->b, now, key, value, NULL, 0);
-		}
-	}
-	return e ? e : finish_batch(sh->p, o, now);
-}
-
-/* 0: Kafka's own limit. Less than a batch's head refuses every record. */
-static size_t batch_bytes(const struct image_conf *c)
-{
-	int64_t max = c->max_message_bytes > 0 ? c->max_message_bytes : 1048588;
-
-	return max > BATCH_HEAD ? (size_t)max : BATCH_HEAD + 1;
-}
-
-/* Appends the outstanding write. E_AGAIN: the lock is taken, try again when rung; E_FENCED: the
- * partition must be dropped; else *ret_error is what the coordinator says of it. */
-static int append(struct gshard *sh, int16_t *ret_error)
-{
-	struct role_env *env = sh->p->env;
-	struct image_topic t;
-	struct part_conf conf;
-	struct part_appended done = { .wake_mask = 0 };
-	struct out o;
-	int64_t now = env->clock->wall_ms(env->clock);
-
-	*ret_error = GE_NONE;
-	if (!image_topic_by_name(sh->p->im, OFFSETS_TOPIC, &t))
-		return E_FENCED;
-	conf = part_conf_of(&t.conf);
-	o.n = 0;
-	batch_builder_init(&o.b, batch_bytes(&t.conf));
-	int e = build(sh, &o, now);
-
-	if (e) {
-		*ret_error = GE_UNKNOWN;	/* one record is larger than max.message.bytes */
-		e = OK;
-	} else {
-		e = part_append(env->table, sh->slot, &sh->topic, sh->epoch, &conf, o.v, o.n, now, &done);
-		bell_mark_mask(env->bells, done.wake_mask, sh->slot);
-		for (int i = 0; e == OK && i < o.n; i++)
-			if (o.v[i].err)
-				e = i ? E_FENCED : o.v[i].err;	/* half a write: read it again */
-		if (e == OK && done.ticket.generation != sh->generation)
-			e = E_FENCED;
-		if (e == OK) {
-			sh->end = done.ticket.end_offset;
-		} else if (e == E_NOSPC || e == E_LIMIT) {
-			*ret_error = GE_NOT_AVAILABLE;
-			e = OK;
-		} else if (e != E_AGAIN) {
-			e = E_FENCED;
-		}
-	}
-	for (int i = 0; i < o.n; i++)
-		mem_free(o.copy[i]);
-	batch_builder_release(&o.b);
-	return e;
-}
-
-static struct uuid topic_id(struct group_port *port, struct str topic)
-{
-	struct gproc *p = (struct gproc *)(void *)((char *)port - offsetof(struct gproc, port));
-	struct image_topic t;
-
-	return image_topic_by_name(p->im, topic, &t) ? t.id : (struct uuid){ { 0 } };
-}
-
-static bool topic_there(void *ctx, struct str topic, const struct uuid *id)
-{
-	struct image_topic t;
-
-	return image_topic_by_name(ctx, topic, &t) && (uuid_is_zero(id) || uuid_eq(id, &t.id));
-}
-
-/* Everything a partition can do now: its write, its timers, the requests that waited. */
-static void pump(struct gshard *sh)
-{
-	struct gproc *p = sh->p;
-
-	while (sh->state == G_READY && !sh->running) {
-		clock_in(sh);
-		if (shard_writing(sh->s)) {
-			int16_t error;
-			int e = append(sh, &error);
-
-			if (e == E_AGAIN)
-				return;
-			if (e) {
-				groups_read_again(sh);
-				return;
-			}
-			sh->running = true;
-			shard_written(sh->s, error);
-			sh->running = false;
-		} else if (shard_next(sh->s) <= (int64_t)(now_us(p) / 1000)) {
-			sh->running = true;
-			shard_tick(sh->s);
-			sh->running = false;
-		} else if (sh->topics_us && now_us(p) >= sh->topics_us) {
-			sh->topics_us = shard_topics_gone(sh->s, topic_there, p->im) ? now_us(p) + TOPICS_US : 0;
-		} else if (sh->wait_first) {
-			struct greq *q = sh->wait_first;
-
-			sh->wait_first = q->queue;
-			if (!sh->wait_first)
-				sh->wait_last = NULL;
-			sh->running = true;
-			api_group_run(q, sh);
-			sh->running = false;
-		} else {
-			return;
-		}
-	}
-}
-
-void groups_run(struct gshard *sh, struct greq *q)
-{
-	q->queue = NULL;
-	*(sh->wait_last ? &sh->wait_last->queue : &sh->wait_first) = q;
-	sh->wait_last = q;
-	pump(sh);
 }
 
 /* ---- peers --------------------------------------------------------------------------------- */
@@ -625,25 +308,6 @@ void groups_peer(struct role_env *env, int fd)
 
 /* ---- turns --------------------------------------------------------------------------------- */
 
-static void each(struct gproc *p, bool all, uint32_t slot)
-{
-	for (int32_t i = 0; i < p->partitions; i++) {
-		struct gshard *sh = &p->v[i];
-
-		if (sh->state == G_ABSENT || (!all && sh->slot != slot))
-			continue;
-		if (sh->state == G_LOADING)
-			load_poll(sh);
-		if (sh->state == G_LOADING && now_us(p) - sh->load_us > LOAD_WAIT_US)
-			fail_waiting(sh, GE_LOAD_IN_PROGRESS);
-		if (sh->state == G_READY && another_log(sh))
-			groups_read_again(sh);
-		if (sh->held_first)
-			release_held(sh);
-		pump(sh);
-	}
-}
-
 void groups_wake(struct role_env *env)
 {
 	struct gproc *p = env->role;
@@ -651,9 +315,9 @@ void groups_wake(struct role_env *env)
 
 	look_at_image(p);
 	for (uint32_t slot; (slot = bell_take(env->bells, &all)) != UINT32_MAX;)
-		each(p, false, slot);
+		coordinator_poll(&p->groups, false, slot);
 	if (all)
-		each(p, true, 0);
+		coordinator_poll(&p->groups, true, 0);
 }
 
 static void tell_crowded(struct gproc *p, uint64_t now)
@@ -679,14 +343,12 @@ static void on_timer(struct loop_timer *t)
 	look_at_image(p);
 	release_finds(p, false);
 	tell_crowded(p, now);
-	each(p, true, 0);
+	coordinator_poll(&p->groups, true, 0);
 	part_files_trim(p->env->table);
-	for (int32_t i = 0; i < p->partitions; i++) {
-		int64_t next = p->v[i].state == G_READY ? shard_next(p->v[i].s) : INT64_MAX;
+	int64_t next = coordinator_next_deadline(&p->groups);
 
-		if (next < (int64_t)((now + at) / 1000))
-			at = next * 1000 > (int64_t)now ? (uint64_t)next * 1000 - now : 1000;
-	}
+	if (next < (int64_t)((now + at) / 1000))
+		at = next * 1000 > (int64_t)now ? (uint64_t)next * 1000 - now : 1000;
 	p->env->loop->calls->timer_set(p->env->loop, t, at < 1000 ? 1000 : at);
 }
 
@@ -695,8 +357,7 @@ void groups_drain(struct role_env *env)
 	struct gproc *p = env->role;
 
 	release_finds(p, true);
-	for (int32_t i = 0; i < p->partitions; i++)
-		drop(&p->v[i], GE_NOT_COORDINATOR);
+	coordinator_drop_all(&p->groups);
 	env->loop->calls->stop(env->loop, 0);
 }
 
@@ -705,13 +366,11 @@ void groups_free(struct role_env *env)
 	struct gproc *p = env->role;
 
 	release_finds(p, true);
-	for (int32_t i = 0; i < p->partitions; i++)
-		drop(&p->v[i], GE_NOT_COORDINATOR);
+	coordinator_release(&p->groups);
 	env->loop->calls->timer_stop(env->loop, &p->timer);
 	if (p->im)
 		env->image_unmap(env, p->im);
 	codec_free(p->codec);
-	mem_free(p->v);
 	mem_free(p);
 	env->role = NULL;
 }
@@ -719,28 +378,11 @@ void groups_free(struct role_env *env)
 int groups_start(struct role_env *env)
 {
 	struct gproc *p = mem_alloc(sizeof *p);
-	struct conf *c = env->conf;
 
 	p->env = env;
 	env->role = p;
-	p->port = (struct group_port){ .reply = api_group_reply, .fail = api_group_fail,
-		.parked = api_group_parked, .topic_id = topic_id };
-	p->conf = (struct shard_conf){
-		.min_session_ms = (int32_t)conf_int(c, "group.min.session.timeout.ms"),
-		.max_session_ms = (int32_t)conf_int(c, "group.max.session.timeout.ms"),
-		.initial_delay_ms = (int32_t)conf_int(c, "group.initial.rebalance.delay.ms"),
-		.new_member_ms = 300000,
-		.max_size = (int32_t)conf_int(c, "group.max.size"),
-		.members_bytes_max = conf_int(c, "groups.memory.bytes"),
-		.metadata_max = (int32_t)conf_int(c, "offset.metadata.max.bytes"),
-		.retention_ms = conf_int(c, "offsets.retention.minutes") * 60000,
-		.check_ms = conf_int(c, "offsets.retention.check.interval.ms"),
-	};
-	set_partitions(p, (int32_t)conf_int(c, "offsets.topic.num.partitions"));
-	p->timeout_us = (uint64_t)conf_int(c, "offsets.commit.timeout.ms") * 1000;
-	p->compression = (unsigned)conf_int(c, "offsets.topic.compression.codec");
-	if (p->compression >= BATCH_CODEC_N)
-		p->compression = BATCH_PLAIN;
+	p->timeout_us = (uint64_t)conf_int(env->conf, "offsets.commit.timeout.ms") * 1000;
+	group_coordinator_init(p);
 	p->codec = codec_new(&CODEC_LIMITS);
 	p->timer = (struct loop_timer){ .fire = on_timer, .user = p };
 	look_at_image(p);

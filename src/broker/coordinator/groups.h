@@ -19,6 +19,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "broker/coordinator/runtime.h"
 #include "broker/role.h"
 #include "group/shard.h"
 #include "meta/image.h"
@@ -70,44 +71,18 @@ struct greq {
 	uint64_t held_us;		/* since when it waits for the high watermark or the topic; 0: it does not */
 };
 
-enum gstate { G_ABSENT, G_LOADING, G_READY };
-
-struct gload;
-
-struct gshard {				/* one coordinator partition */
-	struct gproc *p;
-	int32_t partition;
-	enum gstate state;
-	uint64_t life;			/* +1 each time it is dropped */
-	int32_t epoch;
-	uint32_t slot;
-	struct uuid topic;
-	struct shard *s;
-	struct gload *load;
-	uint64_t load_us;		/* when the load began */
-	uint64_t generation;		/* truncation generation of the log */
-	int64_t end;			/* of the last append: what answers wait for */
-	struct greq *wait_first, *wait_last;	/* a write is stuck: run later */
-	struct greq *held_first, *held_last;	/* answers that wait for the high watermark */
-	uint64_t topics_us;		/* next look for deleted topics; 0: none is due */
-	bool running;			/* inside an operation: no other may begin */
-};
-
 struct gproc {
 	struct role_env *env;
 	struct group_port port;
 	struct shard_conf conf;
 	struct image *im;
 	uint64_t im_gen;
-	int32_t partitions;		/* of the topic; before it is there: what it will have */
-	struct gshard *v;		/* all of them; those of other processes stay absent */
+	struct coordinator groups;	/* on __consumer_offsets */
 	struct codec *codec;
-	unsigned compression;		/* offsets.topic.compression.codec */
 	uint64_t timeout_us;		/* offsets.commit.timeout.ms */
 	struct loop_timer timer;
 	struct net_conn *agent;
 	bool agent_up;
-	uint64_t create_us;		/* when the topic was asked for */
 	struct greq *find_first, *find_last;	/* FindCoordinator before the topic is there */
 	uint64_t agent_id;
 	uint64_t large;			/* bytes of large answers that wait for the log or are being sent */
@@ -116,12 +91,6 @@ struct gproc {
 
 /* ---- groups.c ------------------------------------------------------------------------------ */
 
-/* True: the partition is being read since a moment: q waits for it (api_group_run() comes then). */
-bool groups_wait_load(struct gproc *p, struct str group, struct greq *q);
-/* The partition of a group when it is served here and loaded; else NULL with Kafka's code. */
-struct gshard *groups_shard(struct gproc *p, struct str group, int16_t *ret_error);
-/* Runs q (api_group_run) on its partition, now or after a stuck write. */
-void groups_run(struct gshard *sh, struct greq *q);
 /* The answer waits for what this partition has appended so far. */
 void groups_barrier(struct greq *q, struct gshard *sh);
 #define GROUPS_HEAD 13			/* length, id, status (forward.h) */
@@ -135,25 +104,28 @@ void groups_close(struct greq *q);
 /* True: the topic is being made since a moment: q waits for it (api_group_begin() comes again then). */
 bool groups_wait_topic(struct gproc *p, struct greq *q);
 
-/* Drops the partition's state; its log is read from the beginning, soon. */
-void groups_read_again(struct gshard *sh);
+/* Sends those of the shard's held responses that are committed, or that have waited too long. */
+void groups_release_held(struct gshard *sh);
 
 /* Everything is given back (tests); requests that wait are dropped. */
 void groups_free(struct role_env *env);
 
 /* ---- groups_topic.c ------------------------------------------------------------------------ */
 
-/* Asks the agent to make __consumer_offsets; at most once a second. */
-void groups_create_topic(struct gproc *p);
+/* Asks the agent to create a coordinator's topic; at most once a second. */
+void groups_create_topic(struct coordinator *c);
 
-/* ---- load.c -------------------------------------------------------------------------------- */
+/* ---- group_coordinator.c ------------------------------------------------------------------- */
 
-/* Starts reading the partition's log; groups_loaded() comes later from the loop. */
-void load_start(struct gshard *sh);
-void load_stop(struct gshard *sh);
-/* Goes on after a pause (slot not ready, cold header). */
-void load_poll(struct gshard *sh);
-void groups_loaded(struct gshard *sh);
+#define GROUPS_TOPICS_US UINT64_C(3000000)	/* until a check for deleted topics, and between two */
+
+void group_coordinator_init(struct gproc *p);
+/* True: the partition is being read since a moment: q waits for it (api_group_run() comes then). */
+bool groups_wait_load(struct gproc *p, struct str group, struct greq *q);
+/* The partition of a group when it is served here and loaded; else NULL with Kafka's code. */
+struct gshard *groups_shard(struct gproc *p, struct str group, int16_t *ret_error);
+/* Runs q (api_group_run) on its partition, now or after a stuck write. */
+void groups_run(struct gshard *sh, struct greq *q);
 
 /* ---- api_group.c --------------------------------------------------------------------------- */
 

@@ -1,4 +1,4 @@
-/* groups_topic.c - the groups process asks the agent for __consumer_offsets on first use (trap 77). */
+/* groups_topic.c - the groups process asks the agent for a coordinator's topic on first use (trap 77). */
 #include <string.h>
 
 #include "base/be.h"
@@ -26,19 +26,10 @@ static void agent_closed(void *user, struct net_conn *c, int err)
 	p->agent_up = false;
 }
 
-static void send_create(struct gproc *p)
+static void send_request(struct gproc *p, int16_t key, int16_t version, const void *request)
 {
-	/* Replicas and settings are the controller's to choose for this topic. */
-	struct create_topics_request_creatable_topic t = {
-		.name = STR("__consumer_offsets"), .num_partitions = p->partitions, .replication_factor = -1,
-	};
-	struct create_topics_request m;
 	struct buf b;
 
-	wire_init(&wire_create_topics_request, &m);
-	m.topics = &t;
-	m.topics_n = 1;
-	m.timeout_ms = 30000;
 	buf_init(&b, 4096);
 	buf_be32(&b, 0);
 	buf_be64(&b, ++p->agent_id);
@@ -46,12 +37,12 @@ static void send_create(struct gproc *p)
 	buf_u8(&b, 0);
 	buf_be16(&b, 6);
 	buf_put(&b, "groups", 6);
-	buf_be16(&b, KAFKA_CREATE_TOPICS);
-	buf_be16(&b, 5);
-	buf_be32(&b, 0);
+	buf_be16(&b, (uint16_t)key);
+	buf_be16(&b, (uint16_t)version);	/* a flexible one */
+	buf_be32(&b, (uint32_t)key);	/* as the correlation id, it tells what a response is */
 	buf_be16(&b, 0);		/* client id "" */
 	buf_u8(&b, 0);			/* no header tags */
-	if (wire_encode(&wire_create_topics_request, 5, &m, &b) == OK && !b.bad) {
+	if (wire_encode(kafka_api(key)->request, version, request, &b) == OK && !b.bad) {
 		size_t len;
 		uint8_t *at_p = buf_steal(&b, &len);
 		struct net_piece piece = { .kind = NET_MEM, .mem = at_p, .len = len,
@@ -63,6 +54,22 @@ static void send_create(struct gproc *p)
 	buf_release(&b);
 }
 
+static void send_create(struct coordinator *c)
+{
+	/* Replicas and settings are the controller's to choose for these topics. */
+	struct create_topics_request_creatable_topic t = {
+		.name = str_of(c->ops->topic), .num_partitions = c->partitions, .replication_factor = -1,
+	};
+	struct create_topics_request m;
+
+	wire_init(&wire_create_topics_request, &m);
+	m.topics = &t;
+	m.topics_n = 1;
+	m.timeout_ms = 30000;
+	c->create_wanted = false;
+	send_request(c->p, KAFKA_CREATE_TOPICS, 5, &m);
+}
+
 static void agent_connected(void *user, struct net_conn *c, int err)
 {
 	struct gproc *p = user;
@@ -71,28 +78,36 @@ static void agent_connected(void *user, struct net_conn *c, int err)
 	if (err)
 		return;			/* agent_closed() follows */
 	p->agent_up = true;
-	send_create(p);
+	if (p->groups.create_wanted)
+		send_create(&p->groups);
 }
 
-void groups_create_topic(struct gproc *p)
+static void connect_agent(struct gproc *p)
 {
 	static const struct net_events ev = { .on_frame = agent_frame, .on_close = agent_closed,
 					      .on_connect = agent_connected };
-	uint64_t now = p->env->clock->mono_us(p->env->clock);
 	char address[300] = "unix:";
 	size_t n = strlen(p->env->run_dir);
 
-	if (!p->im || (p->create_us && now - p->create_us < 1000000) || n > 250)
-		return;
-	p->create_us = now;
-	if (p->agent_up) {
-		send_create(p);
-		return;
-	}
-	if (p->agent)
+	if (p->agent || n > 250)
 		return;
 	memcpy(address + 5, p->env->run_dir, n);
 	memcpy(address + 5 + n, "/agent.sock", 12);
 	if (p->env->net->calls->connect(p->env->net, address, &ev, p, ANSWER_MAX, &p->agent) != OK)
 		p->agent = NULL;
+}
+
+void groups_create_topic(struct coordinator *c)
+{
+	struct gproc *p = c->p;
+	uint64_t now = p->env->clock->mono_us(p->env->clock);
+
+	if (!p->im || (c->create_us && now - c->create_us < 1000000))
+		return;
+	c->create_us = now;
+	c->create_wanted = true;
+	if (p->agent_up)
+		send_create(c);
+	else
+		connect_agent(p);
 }

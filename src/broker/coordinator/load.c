@@ -1,6 +1,6 @@
 /*
  * load.c - reads a coordinator partition's log into its state: whole ranges of part_read(), read off
- * the loop, batch by batch to shard_replay(). Never blocks; several partitions load side by side.
+ * the loop, batch by batch to its state machine. Never blocks; several partitions load side by side.
  */
 #include <stdio.h>
 #include <string.h>
@@ -41,15 +41,32 @@ static void refuse(struct gload *l, const char *why)
 	struct gshard *sh = l->sh;
 	struct role_env *env = sh->p->env;
 	struct part_view v;
+	char message[80];
 
 	if (part_view(env->table, sh->slot, &sh->topic, &v) != OK || v.generation != l->view.generation ||
 	    v.log_start > l->at) {
-		groups_read_again(sh);	/* cut, recovered or shortened by retention meanwhile: that is another log */
+		coordinator_reload(sh);	/* cut, recovered or shortened by retention meanwhile: that is another log */
 		return;
 	}
 	l->failed_us = env->clock->mono_us(env->clock);
-	env->log(env, 1, "a partition of __consumer_offsets cannot be loaded", why,
-		 "its groups answer COORDINATOR_LOAD_IN_PROGRESS; look at it with `moldau log dump`");
+	snprintf(message, sizeof message, "a partition of %s cannot be loaded", sh->coordinator->ops->topic);
+	env->log(env, 1, message, why,
+		 "its clients get COORDINATOR_LOAD_IN_PROGRESS; look at it with `moldau log dump`");
+}
+
+static int replay_marker(struct gload *l, const uint8_t *p, const struct batch_head *h)
+{
+	const struct coordinator_ops *ops = l->sh->coordinator->ops;
+	int16_t type;
+	int32_t coordinator_epoch;
+
+	if (!ops->replay_marker || h->records == 0)	/* compaction leaves empty batches */
+		return OK;
+	int err = batch_control_read(p, h, &type, &coordinator_epoch);
+
+	if (err == OK && (type == BATCH_COMMIT || type == BATCH_ABORT))
+		ops->replay_marker(l->sh, h->producer_id, type == BATCH_COMMIT);
+	return err;
 }
 
 /* The records of one batch. One that makes no sense is left out: its group must not take all others along. */
@@ -60,17 +77,17 @@ static int replay_batch(struct gload *l, const uint8_t *p, const struct batch_he
 	const uint8_t *plain;
 	size_t n;
 
-	if (h->attributes & BATCH_CONTROL)
-		return OK;
 	if (!batch_crc_ok(p, h))
 		return E_CRC;
+	if (h->attributes & BATCH_CONTROL)
+		return replay_marker(l, p, h);
 	int e = batch_plain(p, h, codec_port(l->sh->p->codec), &l->plain, &plain, &n);
 
 	if (e)
 		return e;
 	batch_records_init(&it, h, plain, n);
 	while ((e = batch_records_next(&it, &r)) == OK) {
-		e = r.key.len >= 0 ? shard_replay(l->sh->s, r.key, r.value) : OK;
+		e = r.key.len >= 0 ? l->sh->coordinator->ops->replay(l->sh, h, r.key, r.value) : OK;
 		if (e == E_BAD)
 			l->skipped++;
 		else if (e)
@@ -129,11 +146,12 @@ static void on_read(struct disk_op *op, int err)
 static void tell_skipped(const struct gload *l)
 {
 	struct role_env *env = l->sh->p->env;
-	char line[80];
+	char message[80], line[80];
 
 	snprintf(line, sizeof line, "partition=%d records=%llu", l->sh->partition, (unsigned long long)l->skipped);
-	env->log(env, 2, "malformed records of __consumer_offsets were left out", line,
-		 "What they said of a group or an offset is lost; `moldau log dump --records` shows them.");
+	snprintf(message, sizeof message, "malformed records of %s were left out", l->sh->coordinator->ops->topic);
+	env->log(env, 2, message, line,
+		 "What they said is lost; `moldau log dump --records` shows them.");
 }
 
 static void finish(struct gload *l)
@@ -146,7 +164,7 @@ static void finish(struct gload *l)
 	sh->end = l->view.end;
 	sh->load = NULL;
 	load_free(l);
-	groups_loaded(sh);
+	coordinator_loaded(sh);
 }
 
 /* Starts the next read, or pauses until load_poll() comes again. */
@@ -161,7 +179,7 @@ static void next_chunk(struct gload *l)
 	if (v.leader_epoch < sh->epoch)
 		return;			/* the log has not heard of this epoch yet */
 	if (l->started && v.generation != l->view.generation) {
-		groups_read_again(sh);
+		coordinator_reload(sh);
 		return;
 	}
 	if (!l->started) {
@@ -227,5 +245,5 @@ void load_poll(struct gshard *sh)
 	if (!l->failed_us)
 		next_chunk(l);
 	else if (clock->mono_us(clock) - l->failed_us > AGAIN_US)
-		groups_read_again(sh);	/* descriptors may have been short, or the disk away for a moment */
+		coordinator_reload(sh);	/* descriptors may have been short, or the disk away for a moment */
 }

@@ -1,0 +1,7 @@
+if HAVE_CRITERION
+check_PROGRAMS += tests/unit/test_txn.tap
+TESTS += tests/unit/test_txn.tap
+tests_unit_test_txn_tap_SOURCES = %D%/test_txn.c
+tests_unit_test_txn_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_txn_tap_LDADD = src/txn/libtxn.a src/group/libgroup.a src/wire/libwire.a $(BASE_LIBS) $(CRITERION_LIBS)
+endif
