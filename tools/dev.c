@@ -76,11 +76,16 @@ static bool choose_quorum_ports(struct dev *d, const struct cli *c)
 
 	snprintf(path, sizeof path, "%s/quorum.port", d->dir);
 	f = fopen(path, "re");
+	bool unreadable = f == NULL && errno != ENOENT;
+
 	if (f != NULL) {
 		while (n < 2 * QUORUM_MAX && fscanf(f, "%d", &old[n]) == 1)
 			n++;
+		unreadable = ferror(f) != 0;
 		fclose(f);
 	}
+	if (unreadable)
+		return die("cannot read a file", path, strerror(errno));
 	if (n > 0 && n != want) {
 		char text[64];
 

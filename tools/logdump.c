@@ -7,17 +7,18 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "cli.h"
+#include "log_repair.h"
 #include "wire/batch.h"
 #include "wire/codec.h"
 
 /* options: moldau-log.1 */
 static const struct cli_option options[] = {
-	{ "records", false, NULL, "print the records of each batch too" },
+	{ "records", false, NULL, "dump: print the records of each batch too" },
+	{ "apply", false, NULL, "repair: drop the lost offsets; without it they are only listed" },
 	{ "output", true, "FORMAT", "table (default) or json" },
 	{ "help", false, NULL, "this text" },
 	{ NULL, false, NULL, NULL }
 };
-
 
 struct dump {
 	const struct cli *c;
@@ -174,8 +175,14 @@ static int dump_file(struct dump *d, const char *path)
 		pos += h.bytes;
 		got = 0;
 	}
+	int error = ferror(f) ? errno : 0;
+
 	fclose(f);
 	mem_free(mem);
+	if (error) {
+		cli_error("cannot read a file", path, strerror(error));
+		return CLI_FAILED;
+	}
 	if (got == 0)
 		return CLI_OK;
 	char what[128];
@@ -186,14 +193,21 @@ static int dump_file(struct dump *d, const char *path)
 
 int cmd_log(int argc, char **argv)
 {
+	static const struct cli_verb verbs[] = { { "dump", 1, 63, "FILE..." }, { "repair", 1, 1, "DIRECTORY" } };
 	struct cli c;
 	int st = CLI_OK;
 
-	if (!cli_parse(&c, "moldau log", "moldau log dump [OPTION]... FILE...\n\n"
-		       "  moldau log dump --records data/broker/hello-0/*.log", options, argc, argv))
+	if (!cli_parse(&c, "moldau log", "moldau log dump [OPTION]... FILE...\n"
+		       "       moldau log repair [OPTION]... DIRECTORY\n\n"
+		       "  moldau log dump --records data/broker/hello-0/*.log\n"
+		       "  moldau log repair data/broker/hello-0", options, argc, argv))
 		return CLI_USAGE;
-	if (cli_verb(&c, &(struct cli_verb){ "dump", 1, 63, "FILE..." }, 1) < 0)
+	int verb = cli_verb(&c, verbs, 2);
+
+	if (verb < 0)
 		return CLI_USAGE;
+	if (verb == 1)
+		return log_repair_command(&c, c.args[1]);
 	struct dump d = { .c = &c, .port = codec_new(&CODEC_LIMITS) };
 	buf_init(&d.plain, BATCH_PLAIN_MAX);
 	for (int i = 1; i < c.n_args; i++)

@@ -42,7 +42,7 @@ static const struct {
 	{ "consume", cmd_consume, "print the records of a topic" },
 	{ "groups", cmd_groups, "list, describe, delete consumer groups" },
 	{ "quorum", cmd_quorum, "status and members of the coordination service, its tree" },
-	{ "log", cmd_log, "print what is in segment files (log dump FILE...)" },
+	{ "log", cmd_log, "print what is in segment files, or repair a damaged partition" },
 	{ "version", cmd_version, "print the version" },
 };
 

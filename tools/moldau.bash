@@ -34,7 +34,7 @@ _moldau()
 		groups:describe | groups:reset | groups:delete)
 			words=$(moldau groups list --timeout 2 "${at[@]}" 2>/dev/null | awk 'NR > 1 { print $1 }') ;;
 		log:)
-			words=dump ;;
+			words=$'dump\nrepair' ;;
 		log:*)
 			compopt -o default
 			return ;;

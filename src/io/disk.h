@@ -61,6 +61,8 @@ struct disk_space {
 
 struct disk {
 	const struct disk_calls *calls;
+	uint32_t files_max;		/* how many files the process should keep open at most; 0: no limit */
+	void (*on_files_short)(void);	/* may be NULL; to be called when work has to wait because of files_max */
 };
 
 struct disk_calls {
@@ -81,7 +83,8 @@ struct disk_calls {
 	int (*unlink)(struct disk *d, const char *path);	/* small files only */
 	int (*mkdir)(struct disk *d, const char *path);		/* E_EXIST when it is there */
 	int (*rmdir)(struct disk *d, const char *path);
-	/* Calls on_name for each name in the folder but . and .., in no order. */
+	/* Calls on_name for each name in the folder but . and .., in no order. After an error there
+	 * may be more names than were given. */
 	int (*list)(struct disk *d, const char *path,
 		    void (*on_name)(void *ctx, const char *name), void *ctx);
 	int (*space)(struct disk *d, const char *path, struct disk_space *ret);

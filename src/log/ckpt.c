@@ -117,6 +117,11 @@ int log_ckpt_read(struct disk *d, const char *log_dir, struct log_ckpt *ret)
 		file_path(&p, log_dir, i);
 		err[i] = read_one(d, p.s, &c[i]);
 	}
+	for (unsigned i = 0; i < 2; i++)
+		if (err[i] && err[i] != E_NOENT && err[i] != E_BAD && err[i] != E_CRC) {
+			log_ckpt_release(&c[!i]);
+			return err[i];
+		}
 	if (err[0] && err[1])
 		return E_NOENT;
 	best = err[0] ? 1 : err[1] ? 0 : c[1].sequence > c[0].sequence;

@@ -32,7 +32,7 @@ struct list {
 
 struct log_files {
 	struct disk *disk;
-	uint32_t open_max, n_used, cap;
+	uint32_t open_max, n_used, n_pinned, cap;
 	struct entry *v;
 	uint32_t head[HEADS];
 	uint32_t oldest, newest, free;
@@ -106,17 +106,23 @@ static void grow(struct log_files *f, uint32_t more)
 	f->cap += more;
 }
 
-static void make_room(struct log_files *f)
+/* Closes files that nobody uses, oldest first, until fewer than `limit` are open. */
+static void close_idle(struct log_files *f, uint32_t limit)
 {
 	uint32_t next;
 
-	for (uint32_t i = f->oldest; i != NIL && f->n_used >= f->open_max; i = next) {
+	for (uint32_t i = f->oldest; i != NIL && f->n_used >= limit; i = next) {
 		next = f->v[i].newer;
 		if (f->v[i].pins == 0) {
 			unhash(f, i);
 			drop(f, i);
 		}
 	}
+}
+
+static void make_room(struct log_files *f)
+{
+	close_idle(f, f->open_max);
 	if (f->free == NIL)		/* all are pinned */
 		grow(f, f->cap);
 }
@@ -125,6 +131,8 @@ struct log_files *log_files_new(struct disk *d, uint32_t open_max)
 {
 	struct log_files *f = mem_alloc(sizeof *f);
 
+	if (d->files_max > 1 && open_max > d->files_max / 2)	/* the rest is for files that are pinned */
+		open_max = d->files_max / 2;
 	f->disk = d;
 	f->open_max = open_max;
 	f->oldest = f->newest = f->free = NIL;
@@ -171,6 +179,10 @@ int log_files_get(const struct log_replica *r, uint64_t base, enum log_kind kind
 		log_path_segment(&p, base, log_suffix[kind]);
 		int err = f->disk->calls->open(f->disk, p.s, flags, &file);
 
+		if (err == E_LIMIT && f->n_used > f->n_pinned) {	/* out of descriptors: the cache yields */
+			close_idle(f, (f->n_used + f->n_pinned + 1) / 2);
+			err = f->disk->calls->open(f->disk, p.s, flags, &file);
+		}
 		if (err)
 			return err;
 		make_room(f);
@@ -184,16 +196,28 @@ int log_files_get(const struct log_replica *r, uint64_t base, enum log_kind kind
 		lru_out(f, i);
 	}
 	lru_in(f, i);
-	f->v[i].pins++;
+	f->n_pinned += f->v[i].pins++ == 0;
 	*ret_file = f->v[i].file;
 	*ret_handle = i;
 	return OK;
 }
 
+bool log_files_short(struct log_files *f, bool urgent)
+{
+	const struct disk *d = f->disk;
+
+	if (d->files_max == 0 || f->n_pinned < (urgent ? d->files_max / 4 * 3 : d->files_max / 2))
+		return false;
+	if (d->on_files_short)
+		d->on_files_short();
+	return true;
+}
+
 void log_files_put(struct log_files *f, uint32_t handle)
 {
 	must(handle < f->cap && f->v[handle].used && f->v[handle].pins > 0);
-	if (--f->v[handle].pins == 0 && f->v[handle].stale)
+	f->n_pinned -= --f->v[handle].pins == 0;
+	if (f->v[handle].pins == 0 && f->v[handle].stale)
 		drop(f, handle);
 }
 

@@ -100,6 +100,9 @@ struct disk *log_files_disk(struct log_files *f);
 /* Opens or finds; the file stays open until log_files_put(handle). flags: enum disk_flag. */
 int log_files_get(const struct log_replica *r, uint64_t base, enum log_kind kind, unsigned flags,
 		  int *ret_file, uint32_t *ret_handle) MUST_CHECK;
+/* The process has so many files pinned that work which can wait should not pin another. `urgent` work gets a larger
+ * share of the disk port's files_max; appends never ask. */
+bool log_files_short(struct log_files *f, bool urgent);
 void log_files_put(struct log_files *f, uint32_t handle);
 /* Forgets what is cached of a replica with another generation than gen. */
 void log_files_stale(struct log_files *f, uint32_t tag, uint64_t gen);
@@ -297,7 +300,8 @@ struct log_ckpt {			/* in memory; entries sorted by (topic id, partition) */
 #define LOG_CKPT_VERSION 1u
 /* The version of a file that a newer release wrote; 0: there is none. */
 uint32_t log_ckpt_newer(struct disk *d, const char *log_dir);
-/* Newest valid one of `moldau-checkpoint.0` and `.1`; E_NOENT: none is valid; E_VERSION: a newer release was here. */
+/* Newest valid one of `moldau-checkpoint.0` and `.1`; E_NOENT: none is valid; E_VERSION: a newer release was here.
+ * A file that exists and cannot be read is an error. */
 int log_ckpt_read(struct disk *d, const char *log_dir, struct log_ckpt *ret) MUST_CHECK;
 /* Sorts v, writes file (sequence & 1), syncs it. The other file stays as it was. */
 int log_ckpt_write(struct disk *d, const char *log_dir, struct log_ckpt *c) MUST_CHECK;

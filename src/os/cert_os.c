@@ -199,7 +199,7 @@ static int get_ca(const char *dir, struct pair *ca, char *why, size_t cap)
 		return E_BAD;
 	}
 	if (!f)
-		return E_NOENT;
+		return errno == ENOENT ? E_NOENT : fail(E_IO, "cannot read", key, why, cap);
 	ca->cert = PEM_read_X509(f, NULL, NULL, NULL);
 	fclose(f);
 	if (!ca->cert)

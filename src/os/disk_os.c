@@ -274,13 +274,22 @@ static int d_list(struct disk *d, const char *path, void (*on_name)(void *ctx, c
 	int fd = file_open((struct disk_os *)d, path, O_RDONLY | O_DIRECTORY);
 	DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
 
-	if (!dir)
-		return os_err(errno);
-	for (struct dirent *e; (e = readdir(dir)) != NULL;)
+	if (!dir) {
+		int err = os_err(errno);
+
+		if (fd >= 0)
+			close(fd);
+		return err;
+	}
+	/* readdir() returns NULL both at the end and on an error; only errno tells which. */
+	errno = 0;
+	for (struct dirent *e; (e = readdir(dir)) != NULL; errno = 0)
 		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
 			on_name(ctx, e->d_name);
+	int err = errno == ENOENT ? E_IO : os_err(errno);
+
 	closedir(dir);
-	return OK;
+	return err;
 }
 
 static int d_space(struct disk *d, const char *path, struct disk_space *ret)

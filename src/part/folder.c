@@ -24,15 +24,15 @@ static int set_aside(struct part_table *t, const struct log_replica *lr, const s
 	return t->disk->calls->rename(t->disk, folder->s, to.s);
 }
 
-/* It was put aside when its topic was not known, and now it is. */
-static bool brought_back(struct part_table *t, const struct log_replica *lr, const struct log_path *folder,
-			 const struct uuid *id)
+/* It was put aside when its topic was not known, and now it is. E_NOENT: it was not. */
+static int bring_back(struct part_table *t, const struct log_replica *lr, const struct log_path *folder,
+		      const struct uuid *id)
 {
 	struct disk *d = t->disk;
 	struct log_path stray;
 
 	log_path_aside(&stray, t->log_dir, lr->topic, lr->partition, id, LOG_STRAY);
-	return d->calls->rename(d, stray.s, folder->s) == OK;
+	return d->calls->rename(d, stray.s, folder->s);
 }
 
 int part_open_folder(struct part_table *t, struct part_record *r, const struct log_replica *lr, struct log_path *ret,
@@ -53,8 +53,11 @@ int part_open_folder(struct part_table *t, struct part_record *r, const struct l
 		return OK;
 	if (err != E_NOENT && err != E_BAD)
 		return err;
-	if (err == E_NOENT && brought_back(t, lr, ret, &want))
-		return d->calls->sync_dir(d, t->log_dir);
+	if (err == E_NOENT) {
+		err = bring_back(t, lr, ret, &want);
+		if (err != E_NOENT && err != E_EXIST)
+			return err ? err : d->calls->sync_dir(d, t->log_dir);
+	}
 	err = d->calls->mkdir(d, ret->s);
 	if (err && err != E_EXIST)
 		return err;

@@ -135,11 +135,20 @@ int main_import(struct loop_os *loop, struct disk *d, const struct node_config *
 const char *main_import_wanted(struct disk *d, const char *dir, const char *log_dir)
 {
 	static char text[2 * ZK_IMPORT_WHY];
-	const char *where = dir[0] && zk_import_there(d, dir) ? dir :
-		log_dir[0] && zk_import_there(d, log_dir) ? log_dir : NULL;
+	const char *where = dir;
+	int err = dir[0] ? zk_import_find(d, dir) : E_NOENT;
 
-	if (!where)
+	if (err == E_NOENT && log_dir[0]) {
+		where = log_dir;
+		err = zk_import_find(d, log_dir);
+	}
+	if (err == E_NOENT)
 		return NULL;
+	if (err) {
+		snprintf(text, sizeof text, "%.200s cannot be read (%s), and it may hold ZooKeeper data: make it "
+			 "readable, or start with --import-zookeeper none to begin empty", where, err_text(err));
+		return text;
+	}
 	snprintf(text, sizeof text, "%.200s holds a ZooKeeper's data, and a new quorum would begin empty: stop that "
 		 "ZooKeeper and run this node once with --import-zookeeper %.200s; or start it with --import-zookeeper "
 		 "none to begin without them", where, dir);

@@ -16,6 +16,7 @@
 
 #define LOOK_US 2000			/* in one turn, at partitions that may be due */
 #define PAUSE_US 1000			/* between such turns, and where a partition is locked */
+#define MAP_MEMORY_SHARE 8		/* the key map takes no larger part of the memory; more rounds do the rest */
 #define FULL_US 300000000	/* WHY so long: what is tried takes room from appends meanwhile */
 
 struct seen {				/* of a slot */
@@ -74,8 +75,10 @@ static void run(struct work *w)
 static void begin(struct compactor *c, const struct image_topic *topic, struct part_compaction *round)
 {
 	struct role_env *env = c->st->env;
+	uint64_t map_bytes = (uint64_t)conf_int(env->conf, "log.cleaner.dedupe.buffer.size");
+	uint64_t map_share = env->memory_bytes / MAP_MEMORY_SHARE;
 	struct compact_rules rules = {
-		.memory_max = (uint64_t)conf_int(env->conf, "log.cleaner.dedupe.buffer.size"),
+		.memory_max = map_share > 0 && map_share < map_bytes ? map_share : map_bytes,
 		.plain_max = BATCH_PLAIN_MAX,
 		.now_ms = env->clock->wall_ms(env->clock),
 		.delete_retention_ms = topic->conf.delete_retention_ms,

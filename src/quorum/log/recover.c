@@ -136,8 +136,11 @@ static int load_snapshot(struct rlog *l, struct found *f, const struct rlog_load
 		snprintf(path, sizeof path, "%s/snap-%020llu", l->dir, (unsigned long long)f->snap[i]);
 		int err = rlog_read_all(l->disk, path, &p, &len);
 
-		if (!err)
-			err = len < RLOG_SNAP_HEAD ? E_DAMAGED : rlog_check_head(l, p, "MQSN");
+		if (err) {		/* a read that fails says nothing about the contents */
+			snprintf(why, cap, "%s: %s", path, err_text(err));
+			return err;
+		}
+		err = len < RLOG_SNAP_HEAD ? E_DAMAGED : rlog_check_head(l, p, "MQSN");
 		if (!err) {
 			n = rlog_image_bytes(p);
 			if (len != RLOG_SNAP_HEAD + n ||

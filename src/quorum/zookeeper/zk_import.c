@@ -97,21 +97,23 @@ static int list(struct disk *d, const char *dir, struct listing *ret, char *ret_
 		return E_RANGE;
 	int err = d->calls->list(d, ret_path, on_name, ret);
 
-	if (err) {
+	if (err == E_NOENT) {
 		snprintf(ret_path, PATH_CAP, "%s", dir);
 		err = d->calls->list(d, ret_path, on_name, ret);
 	}
 	return err;
 }
 
-bool zk_import_there(struct disk *d, const char *dir)
+int zk_import_find(struct disk *d, const char *dir)
 {
 	struct listing l;
 	char path[PATH_CAP];
-	bool there = list(d, dir, &l, path) == OK && l.snaps.n + l.logs.n > 0;
+	int err = list(d, dir, &l, path);
 
+	if (!err && l.snaps.n + l.logs.n == 0)
+		err = E_NOENT;
 	release(&l);
-	return there;
+	return err;
 }
 
 /* ---- files ---- */

@@ -29,7 +29,7 @@ struct zk_import {
 
 /* E_NOENT, E_DAMAGED, E_VERSION, E_LIMIT, E_EXIST, E_IO with words in why (ZK_IMPORT_WHY bytes). */
 int zk_import(struct disk *d, struct zk_import *im, char *why) MUST_CHECK;
-/* A ZooKeeper has left snapshots or logs in dir. */
-bool zk_import_there(struct disk *d, const char *dir);
+/* OK: a ZooKeeper has left snapshots or logs in dir; E_NOENT: none has; else dir cannot be read. */
+int zk_import_find(struct disk *d, const char *dir) MUST_CHECK;
 
 #endif

@@ -1,0 +1,18 @@
+/*
+ * repair.h - gives up the lost ranges of a log that has no other copy, and keeps everything else.
+ *
+ * A lost range is replaced by batches without records, so every other record keeps its offset, no offset is used twice
+ * and consumers read past the range. A segment that is rewritten stays beside the new one as <name>.damaged. No broker
+ * may use the log meanwhile. An interrupted repair can be run again.
+ */
+#ifndef LOG_REPAIR_H
+#define LOG_REPAIR_H
+
+#include "log/inspect.h"
+
+/* The offset below which the checkpoint entry proves the log durable, given the truncations since. */
+int log_durable_end(const struct log_replica *r, const struct log_ckpt_entry *entry, int64_t *ret) MUST_CHECK;
+/* damage: everything that log_inspect() found, in its order. */
+int log_repair(const struct log_replica *r, const struct log_damage *damage, uint32_t n) MUST_CHECK;
+
+#endif
