@@ -480,7 +480,7 @@ def test_completion(cluster):
     assert complete(cluster, "consume", "cmd-c") == ["cmd-c"]
     assert complete(cluster, "topics", "list", "--output", "j") == ["json"]
     assert complete(cluster, "dev", "--zoo") == ["--zookeeper-port"]
-    assert complete(cluster, "log", "") == ["dump"]
+    assert complete(cluster, "log", "") == ["dump", "repair"]
     assert complete(cluster, "log", "dump", "x") == ["FILES"]
     other = f"127.0.0.1:{free_port()}"          # nobody is there: nothing of the default cluster is offered
     assert complete(cluster, "topics", "delete", "--bootstrap", other, "cmd") == []
