@@ -336,6 +336,16 @@ void properties_release(struct properties *list)
 	*list = (struct properties){ 0 };
 }
 
+const char *property_suspicion(const struct property *p)
+{
+	if (p->malformed)
+		return "a \\u escape needs four hexadecimal digits, so the value is taken as it is written";
+	for (const char *c = p->literal; p->file && *c; c++)
+		if (is_blank(c[0]) && c[1] == '#')
+			return "\"#\" and what follows it are part of the value; a comment needs a line of its own";
+	return NULL;
+}
+
 void property_replace(struct property *p, const char *value, size_t len)
 {
 	char *copy = mem_strdup(value, len);

@@ -22,8 +22,6 @@
 /* Entries of one file, repeated ones included. Kafka has fewer than 400 settings. */
 #define PROPERTIES_MAX 10000
 
-#define PROPERTY_MALFORMED "a \\u escape needs four hexadecimal digits, so the value is taken as it is written"
-
 struct property {
 	char *name, *value;
 	char *literal;		/* the value's bytes as written, escapes included; continuation lines are joined */
@@ -51,6 +49,8 @@ void properties_set(struct properties *list, const char *name, size_t name_len, 
 struct property *properties_find(const struct properties *list, const char *name);
 void properties_release(struct properties *list);
 
+/* A warning about a value that probably does not mean what its author meant; NULL: there is none. */
+const char *property_suspicion(const struct property *p);
 /* Replaces an entry's value with a copy of len bytes. */
 void property_replace(struct property *p, const char *value, size_t len);
 /* Appends a line that properties_parse() reads back as this name and value, if they are UTF-8 or with keep_bytes. */

@@ -210,8 +210,8 @@ int host_resolve_settings(struct properties *settings, host_warning *on_warning,
 			on_warning(NULL, err);
 			continue;
 		}
-		if (p->malformed) {
-			property_message(p, PROPERTY_MALFORMED, err, CONF_ERR_BYTES);
+		if (property_suspicion(p)) {
+			property_message(p, property_suspicion(p), err, CONF_ERR_BYTES);
 			on_warning(NULL, err);
 		}
 		if (expand_value(settings, p, in_file && d && d->type != CONF_PASSWORD, err) != OK)

@@ -77,8 +77,8 @@ static int apply_setting(struct zk_main *m, struct property *p, char *why)
 {
 	char text[ZK_CONF_WHY] = "";
 
-	if (p->malformed)
-		property_message(p, PROPERTY_MALFORMED, text, sizeof text);
+	if (property_suspicion(p))
+		property_message(p, property_suspicion(p), text, sizeof text);
 	if (zk_conf_is_path(p->name))
 		(void)file_keep_literal_path(p, p->literal_line, text, sizeof text);
 	if (text[0])

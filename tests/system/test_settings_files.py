@@ -135,6 +135,15 @@ def test_host_name_warns_that_it_does_not_restrict_binding(pair):
     assert "does not restrict binding" in pair.start_quorum().start_broker(command=command).log()
 
 
+@pytest.mark.parametrize("value, warning", [("a # b", "needs a line"), ("C:\\users", "four hexadecimal")])
+def test_a_value_that_is_probably_a_mistake_gets_a_warning(tmp_path, value, warning):
+    (tmp_path / "broker").write_text(f"node.id=1\nlog.dirs={value}\n")
+    (tmp_path / "zoo").write_text(f"clientPort=2181\ndataDir={value}\n")
+    for command in ([BROKER, "-c", "broker"], [QUORUM, "--zookeeper-config", "zoo"]):
+        r = run(*command, "-n", cwd=tmp_path)
+        assert r.returncode == 0 and ":2: " in r.stderr and warning in r.stderr, r.stderr
+
+
 def test_the_default_worker_count_follows_cpu_affinity(pair):
     pair.start_quorum().start_broker(
         "workers=0", preexec_fn=lambda: os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])
