@@ -15,6 +15,7 @@ AC_PROG_AWK
 PKG_PROG_PKG_CONFIG
 PKG_CHECK_MODULES([EVENT], [libevent >= 2.1])
 PKG_CHECK_MODULES([EVENT_PTHREADS], [libevent_pthreads >= 2.1])
+PKG_CHECK_MODULES([EVENT_OPENSSL], [libevent_openssl >= 2.1])
 PKG_CHECK_MODULES([SSL], [libssl >= 3 libcrypto >= 3])
 PKG_CHECK_MODULES([LZ4], [liblz4])
 PKG_CHECK_MODULES([ZSTD], [libzstd])

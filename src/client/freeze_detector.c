@@ -179,6 +179,14 @@ void freeze_detector_broker_started(struct freeze_detector *detector, int32_t br
 	freeze_detector_update(detector);
 }
 
+void freeze_detector_broker_adopted(struct freeze_detector *detector, int32_t broker_id)
+{
+	*find_or_add_broker(detector, broker_id) = (struct watched_broker){
+		.id = broker_id, .running = true, .has_registered = true, .deadline_us = NEVER,
+	};
+	freeze_detector_update(detector);
+}
+
 void freeze_detector_broker_stopped(struct freeze_detector *detector, int32_t broker_id)
 {
 	struct watched_broker *broker = find_or_add_broker(detector, broker_id);

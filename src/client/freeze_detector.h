@@ -26,8 +26,10 @@ struct freeze_detector *freeze_detector_open(struct meta_mirror *mirror, struct 
 /* Accepts NULL. */
 void freeze_detector_close(struct freeze_detector *detector);
 
-/* The broker's process was started, or was found running. */
+/* The broker's process was started. */
 void freeze_detector_broker_started(struct freeze_detector *detector, int32_t broker_id);
+/* The broker's process was found running, and is known to have registered since its start. */
+void freeze_detector_broker_adopted(struct freeze_detector *detector, int32_t broker_id);
 /* The broker's process has ended, or was asked to. */
 void freeze_detector_broker_stopped(struct freeze_detector *detector, int32_t broker_id);
 /* Call this from the mirror's on_change. */

@@ -2,12 +2,12 @@
 #include "os/hash_os.h"
 
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 
 #include "base/assert.h"
 
-void hash_os(enum hash_kind kind, const void *p, size_t n, uint8_t *ret)
+static const EVP_MD *digest_of(enum hash_kind kind)
 {
-	unsigned len = 0;
 	const EVP_MD *md = NULL;
 
 	switch (kind) {
@@ -21,5 +21,17 @@ void hash_os(enum hash_kind kind, const void *p, size_t n, uint8_t *ret)
 		md = EVP_sha256();
 		break;
 	}
-	must(EVP_Digest(p, n, ret, &len, md, NULL) == 1 && len <= HASH_BYTES_MAX);
+	return md;
+}
+
+void hash_os(enum hash_kind kind, const void *p, size_t n, uint8_t *ret)
+{
+	unsigned len = 0;
+
+	must(EVP_Digest(p, n, ret, &len, digest_of(kind), NULL) == 1 && len <= HASH_BYTES_MAX);
+}
+
+void hash_os_hmac(enum hash_kind kind, const void *key, size_t key_len, const void *p, size_t n, uint8_t *ret)
+{
+	must(HMAC(digest_of(kind), key, (int)key_len, p, n, ret, NULL) != NULL);
 }

@@ -9,5 +9,6 @@
 
 /* ret has room for HASH_BYTES_MAX. A digest that the library does not give ends the process. */
 void hash_os(enum hash_kind kind, const void *p, size_t n, uint8_t *ret);
+void hash_os_hmac(enum hash_kind kind, const void *key, size_t key_len, const void *p, size_t n, uint8_t *ret);
 
 #endif

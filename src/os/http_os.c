@@ -106,27 +106,6 @@ static struct bufferevent *connection(struct event_base *base, void *arg)
 	return b;
 }
 
-/* A server that listens nowhere yet; NULL: out of memory. */
-static struct evhttp *server(struct loop_os *loop, const struct page *page)
-{
-	struct evhttp *http = evhttp_new(loop_os_base(loop));
-
-	if (http == NULL)
-		return NULL;
-	evhttp_set_allowed_methods(http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD);
-	evhttp_set_timeout(http, IDLE_S);
-	evhttp_set_bevcb(http, connection, NULL);
-	evhttp_set_max_headers_size(http, HEAD_MAX);
-	evhttp_set_max_body_size(http, BODY_MAX);
-	struct page *p = mem_alloc(sizeof *p);
-	*p = *page;
-	if (p->on_under)
-		evhttp_set_gencb(http, got, p);
-	else
-		evhttp_set_cb(http, p->path, got, p);
-	return http;
-}
-
 static int spare_fd = -1;		/* of all servers of the process: see net_os_turn_away() */
 
 /* libevent's own way is a warning for each try, for as long as nobody closes anything. */
@@ -137,22 +116,37 @@ static void on_accept_error(struct evconnlistener *l, void *arg)
 		net_os_turn_away(&spare_fd, evconnlistener_get_fd(l));
 }
 
-/* s: of the server's socket, which listens; NULL: it could not. */
-static int accept_on(struct evhttp_bound_socket *s, int otherwise)
+struct evhttp *http_os_accept(struct loop_os *loop, int fd)
 {
-	if (s == NULL)
-		return otherwise;
+	struct evhttp *http = evhttp_new(loop_os_base(loop));
+	struct evhttp_bound_socket *bound = http ? evhttp_accept_socket_with_handle(http, fd) : NULL;
+
+	if (bound == NULL)
+		return NULL;
 	if (spare_fd < 0)
 		spare_fd = net_os_spare();
-	evconnlistener_set_error_cb(evhttp_bound_socket_get_listener(s), on_accept_error);
-	return OK;
+	evconnlistener_set_error_cb(evhttp_bound_socket_get_listener(bound), on_accept_error);
+	evhttp_set_timeout(http, IDLE_S);
+	evhttp_set_max_headers_size(http, HEAD_MAX);
+	return http;
 }
 
 static int serve_fd(struct loop_os *loop, int fd, const struct page *page)
 {
-	struct evhttp *http = server(loop, page);
+	struct evhttp *http = http_os_accept(loop, fd);
 
-	return http != NULL ? accept_on(evhttp_accept_socket_with_handle(http, fd), E_LIMIT) : E_LIMIT;
+	if (http == NULL)
+		return E_LIMIT;
+	evhttp_set_allowed_methods(http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD);
+	evhttp_set_bevcb(http, connection, NULL);
+	evhttp_set_max_body_size(http, BODY_MAX);
+	struct page *p = mem_alloc(sizeof *p);
+	*p = *page;
+	if (p->on_under)
+		evhttp_set_gencb(http, got, p);
+	else
+		evhttp_set_cb(http, p->path, got, p);
+	return OK;
 }
 
 int http_os_serve_fd(struct loop_os *loop, int fd, const char *path, const char *type,

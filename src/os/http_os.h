@@ -19,4 +19,8 @@ int http_os_serve_under(struct loop_os *loop, const char *address, const char *p
 			const char *(*on_get)(void *ctx, const char *name, struct buf *page), void *ctx,
 			char *ret_why, size_t cap);
 
+/* For http_server_os.c: libevent's server on a listening socket, with the limits on headers and idle time that all
+ * servers share. NULL: out of memory. */
+struct evhttp *http_os_accept(struct loop_os *loop, int fd);
+
 #endif

@@ -208,3 +208,22 @@ void net_os_host_name(char *ret, size_t cap)
 		snprintf(ret, cap, "%s", list->ai_canonname);
 	freeaddrinfo(list);
 }
+
+static bool is_local(const struct sockaddr_storage *a)
+{
+	if (a->ss_family == AF_INET)
+		return ntohl(((const struct sockaddr_in *)a)->sin_addr.s_addr) >> 24 == 127;
+	return a->ss_family == AF_UNIX ||
+	       (a->ss_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)a)->sin6_addr));
+}
+
+bool net_os_is_loopback(const char *address)
+{
+	struct resolved all[RESOLVED_MAX];
+	int n = net_os_resolve_all(address, RESOLVE_HERE, all);
+
+	for (int i = 0; i < n; i++)
+		if (!is_local(&all[i].address))
+			return false;
+	return n > 0;
+}

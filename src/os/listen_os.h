@@ -28,6 +28,8 @@ int net_os_resolve_all(const char *address, enum resolve_how how, struct resolve
 /* The first of them. OK, or the same errors. */
 int net_os_resolve(const char *address, enum resolve_how how, struct sockaddr_storage *ret,
 		   socklen_t *ret_len) MUST_CHECK;
+/* Whether every address of "host:port" is a loopback address. A name that has none is not: it may get one. */
+bool net_os_is_loopback(const char *address);
 /* A socket that is bound to the address and does not listen yet. -1: errno says why. */
 int net_os_bind(const struct sockaddr_storage *address, socklen_t len);
 /* Makes connect() give up soon, for a socket whose host has another address to try. */

@@ -125,6 +125,11 @@ void tls_os_reload(struct tls_os *t, const char *role)
 	log_os(role, LOG_OS_INFO, "the certificate was read again", text, NULL);
 }
 
+struct ssl_ctx_st *tls_os_context(const struct tls_os *t)
+{
+	return t->ctx;
+}
+
 int64_t tls_os_expires(const struct tls_os *t)
 {
 	return t->expires;

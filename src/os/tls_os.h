@@ -32,6 +32,8 @@ int tls_os_new_encrypted(const char *cert, const char *key, const char *password
 void tls_os_free(struct tls_os *t);
 /* The files again, for connections from now on; when they are bad all stays as it was. Logged as `role`. */
 void tls_os_reload(struct tls_os *t, const char *role);
+/* OpenSSL's SSL_CTX, for servers that libevent drives. tls_os_reload() replaces it. */
+struct ssl_ctx_st *tls_os_context(const struct tls_os *t);
 /* When the own certificate ends: seconds since 1970. */
 int64_t tls_os_expires(const struct tls_os *t);
 

@@ -1,8 +1,6 @@
 /* main_tls.c - see main_tls.h. */
 #include "quorum/main_tls.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -27,29 +25,10 @@ int main_tls_open(struct main_tls *t, char *why, size_t cap)
 	return tls_os_new_encrypted(t->certificate, t->key, t->key_password, t->ca, TLS_CLIENT_NEED, &t->tls, why, cap);
 }
 
-static bool is_local(const struct sockaddr_storage *a)
-{
-	if (a->ss_family == AF_INET)
-		return ntohl(((const struct sockaddr_in *)a)->sin_addr.s_addr) >> 24 == 127;
-	return a->ss_family == AF_UNIX ||
-	       (a->ss_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)a)->sin6_addr));
-}
-
-/* Each address of a name may be dialled. A name that has no address is not: it may get one. */
-static bool is_loopback(const char *address)
-{
-	struct resolved all[RESOLVED_MAX];
-	int n = net_os_resolve_all(address, RESOLVE_HERE, all);
-
-	for (int i = 0; i < n; i++)
-		if (!is_local(&all[i].address))
-			return false;
-	return n > 0;
-}
-
 int main_tls_covers(const struct main_tls *t, const char *name, const char *address, char *why, size_t cap)
 {
-	if (t->tls || !address || address[0] == 0 || strcmp(t->allow_plaintext, "true") == 0 || is_loopback(address))
+	if (t->tls || !address || address[0] == 0 || strcmp(t->allow_plaintext, "true") == 0 ||
+	    net_os_is_loopback(address))
 		return OK;
 	snprintf(why, cap, "%s %.120s is not on the loopback, and without TLS whoever reaches it could change the "
 		 "cluster: set tls-certificate, tls-key and tls-ca (\"moldau quorum certs\" makes them), or "

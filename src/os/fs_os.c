@@ -1,0 +1,63 @@
+/* fs_os.c - see fs_os.h. */
+#include "os/fs_os.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define OPEN_DIRECTORIES_MAX 16
+
+int fs_replace_file(const char *path, const char *text, unsigned mode)
+{
+	char temporary[PATH_MAX];
+	size_t len = strlen(text);
+
+	if ((size_t)snprintf(temporary, sizeof temporary, "%s.XXXXXX", path) >= sizeof temporary) {
+		errno = ENAMETOOLONG;
+		return E_IO;
+	}
+	int fd = mkostemp(temporary, O_CLOEXEC);
+
+	if (fd < 0)
+		return E_IO;
+	errno = ENOSPC;			/* a short write sets none */
+	bool replaced = write(fd, text, len) == (ssize_t)len && fchmod(fd, mode) == 0 && fsync(fd) == 0 &&
+			rename(temporary, path) == 0;
+	int saved_errno = errno;
+
+	close(fd);
+	if (!replaced) {
+		unlink(temporary);
+		errno = saved_errno;
+		return E_IO;
+	}
+	fd = open(dirname(temporary), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd >= 0) {
+		fsync(fd);
+		close(fd);
+	}
+	return OK;
+}
+
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *position)
+{
+	(void)st;
+	(void)type;
+	(void)position;
+	return remove(path) == 0 || errno == ENOENT ? 0 : -1;
+}
+
+int fs_remove_tree(const char *path)
+{
+	int result = nftw(path, remove_entry, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+
+	return result == 0 || errno == ENOENT ? OK : E_IO;
+}

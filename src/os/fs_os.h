@@ -1,0 +1,14 @@
+/* fs_os.h - blocking operations on whole files and directory trees. On failure they return E_IO and set errno. */
+#ifndef OS_FS_OS_H
+#define OS_FS_OS_H
+
+#include <stddef.h>
+
+#include "base/err.h"
+
+/* Replaces the file atomically and durably by one with exactly this mode. */
+int fs_replace_file(const char *path, const char *text, unsigned mode) MUST_CHECK;
+/* Removes a directory with its contents. Follows no links and enters no other file system. OK if it does not exist. */
+int fs_remove_tree(const char *path);
+
+#endif

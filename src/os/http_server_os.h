@@ -1,0 +1,30 @@
+/*
+ * http_server_os.h - an HTTP server over evhttp that hands whole requests to one handler, with or without TLS.
+ *
+ * The handler may respond at once or in a later turn of the loop. Requests above the size limits never reach it:
+ * evhttp responds with 413 for a body and with 400 for headers.
+ */
+#ifndef OS_HTTP_SERVER_OS_H
+#define OS_HTTP_SERVER_OS_H
+
+#include <stddef.h>
+
+#include "base/err.h"
+#include "io/http.h"
+#include "os/loop_os.h"
+
+#define HTTP_BODY_MAX (256u << 10)	/* bytes of a request's body */
+
+struct http_exchange;			/* one request that has no response yet */
+struct tls_os;
+
+/* The request is valid during the call. The exchange is valid until http_respond(), also if the client has left. */
+typedef void http_handler(void *ctx, const struct http_request *request, struct http_exchange *exchange);
+
+/* Takes over a listening socket, for the life of the process. tls is NULL for plain HTTP. OK or E_LIMIT. */
+int http_server_start(struct loop_os *loop, int fd, struct tls_os *tls, http_handler *on_request,
+		      void *ctx) MUST_CHECK;
+/* Copies the response and ends the exchange. */
+void http_respond(struct http_exchange *exchange, const struct http_response *response);
+
+#endif
