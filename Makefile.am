@@ -37,6 +37,7 @@ include src/os/local.mk
 include src/quorum/local.mk
 include src/broker/local.mk
 include src/broker/coordinator/local.mk
+include src/control/local.mk
 include src/sim/local.mk
 include tools/local.mk
 include tests/local.mk

@@ -18,6 +18,7 @@
 
 #include "base/conf.h"
 #include "cli.h"
+#include "dev_control.h"
 #include "dev_launcher.h"
 #include "dev_probe.h"
 #include "os/listen_os.h"
@@ -41,6 +42,7 @@ struct dev {
 	char dir[PATH_MAX], run_dir[TEXT_MAX];	/* run_dir: of the first broker */
 	int workers;			/* 0: one a core */
 	int port, zookeeper_port;	/* zookeeper_port: of the first node; 0: none */
+	int control_port;		/* 0: no control plane */
 	int ports[2 * QUORUM_MAX];	/* of the quorum: for clients, then for its nodes among each other */
 	unsigned quorum_restarts;
 };
@@ -58,7 +60,7 @@ static bool named(const struct dev *d, const struct cli *c, int port)
 {
 	char text[16];
 	const char *set;
-	bool found = port == d->port ||
+	bool found = port == d->port || port == d->control_port ||
 		(d->zookeeper_port && port >= d->zookeeper_port && port < d->zookeeper_port + d->nodes);
 
 	snprintf(text, sizeof text, ":%d", port);
@@ -455,7 +457,7 @@ static bool is_ready(void *user)
 	for (int id = 1; id <= d->brokers; id++)
 		if (dev_probe_broker_count(id, d->port) < d->brokers)
 			return false;
-	return true;
+	return d->control_port == 0 || dev_control_is_ready(d->control_port);
 }
 
 /* For who looks at the screen; by the name that this program was called by. */
@@ -479,6 +481,8 @@ static void say_ready(void *user)
 
 	if (d->brokers > 0)
 		say_first_steps(d);
+	if (d->control_port)
+		dev_control_print_next_steps(d->dir, d->control_port);
 
 	printf("ready 127.0.0.1:%d\n",
 	       d->brokers > 0 ? d->port : d->zookeeper_port ? d->zookeeper_port : d->ports[0]);
@@ -487,6 +491,8 @@ static void say_ready(void *user)
 		printf("zookeeper %s\n", addresses(NULL, d->zookeeper_port, d->nodes, text, sizeof text));
 	for (int id = 1; d->brokers_given && id <= d->brokers; id++)
 		printf("%s127.0.0.%d:%d%s", id == 1 ? "brokers " : ",", id, d->port, id == d->brokers ? "\n" : "");
+	if (d->control_port)
+		printf("control http://127.0.0.1:%d\n", d->control_port);
 	fflush(stdout);
 }
 
@@ -513,7 +519,7 @@ static bool ports_free(const struct dev *d)
 	for (int id = 1; id <= d->brokers; id++)
 		if (!check_port_free(id, d->port, "choose another --port"))
 			return false;
-	return true;
+	return d->control_port == 0 || check_port_free(1, d->control_port, "choose another --control-port");
 }
 
 /* options: moldau-dev.1 */
@@ -526,6 +532,7 @@ static const struct cli_option options[] = {
 	{ "quorum", true, "N", "nodes of the quorum: 1 (default), 3 or 5" },
 	{ "no-broker", false, NULL, "the quorum only" },
 	{ "zookeeper-port", true, "PORT", "for ZooKeeper clients; the second node's is one higher, ..." },
+	{ "control-port", true, "PORT", "also run the control plane, with Amazon MSK's API; 0: any free port" },
 	{ "help", false, NULL, "this text" },
 	{ NULL, false, NULL, NULL },
 };
@@ -541,7 +548,8 @@ int cmd_dev(int argc, char **argv)
 
 	if (!cli_parse(&c, "moldau dev",
 		       "moldau dev [--dir DIR] [--port P] [--workers W] [--set name=value]...\n"
-		       "                  [--brokers N] [--quorum N] [--no-broker] [--zookeeper-port P]\n\n"
+		       "                  [--brokers N] [--quorum N] [--no-broker] [--zookeeper-port P]\n"
+		       "                  [--control-port P]\n\n"
 		       "  moldau dev --brokers 3 --quorum 3\n"
 		       "  moldau dev --dir data --port 9092 --set metrics.listeners=127.0.0.1:9100",
 		       options, argc, argv))
@@ -556,6 +564,11 @@ int cmd_dev(int argc, char **argv)
 	d.brokers_given = cli_has(&c, "brokers");
 	d.brokers = cli_has(&c, "no-broker") ? 0 : (int)cli_number(&c, "brokers", 1, 1, BROKERS_MAX);
 	d.zookeeper_port = (int)cli_number(&c, "zookeeper-port", 0, 1, 65535 - QUORUM_MAX);
+	d.control_port = (int)cli_number(&c, "control-port", 0, 0, 65535);
+	if (cli_has(&c, "control-port") && d.control_port == 0 && !dev_probe_port_free(1, 0, &d.control_port)) {
+		cli_error("no port for the control plane", strerror(errno), NULL);
+		return CLI_FAILED;
+	}
 	if (d.nodes % 2 == 0) {
 		cli_error("--quorum is 1, 3 or 5",
 			  "an even number survives no more failures than the odd one below it", NULL);
@@ -572,7 +585,8 @@ int cmd_dev(int argc, char **argv)
 	if ((access(dir, F_OK) != 0 && !ports_free(&d)) || !prepare_dir(&d, dir))
 		return CLI_FAILED;
 	d.launcher = dev_launcher_new(&hooks);
-	if (ports_free(&d) && choose_quorum_ports(&d, &c) && quorum_lines(&d) && add_brokers(&d, &c)) {
+	if (ports_free(&d) && choose_quorum_ports(&d, &c) && quorum_lines(&d) && add_brokers(&d, &c) &&
+	    (d.control_port == 0 || dev_control_add(d.launcher, d.dir, d.control_port))) {
 		write_quorum_restarts(&d);
 		status = dev_launcher_run(d.launcher);
 	}

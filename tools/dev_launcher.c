@@ -21,6 +21,7 @@
 #include "os/clock_os.h"
 #include "os/log_os.h"
 #include "os/net_os.h"
+#include "os/spawn_os.h"
 
 #define PROCESSES_MAX 32
 #define ARGS_MAX 160
@@ -39,6 +40,7 @@ static const struct {
 	const char *role;		/* in log lines */
 	uint64_t stop_timeout_ms;	/* from SIGTERM to SIGKILL */
 } kinds[DEV_KIND_N] = {
+	[DEV_CONTROL] = { "moldau-control", "control", 40000 },
 	[DEV_BROKER] = { "moldau-broker", "supervisor", 30000 },
 	[DEV_QUORUM] = { "moldau-quorum", "quorum", 10000 },
 };
@@ -73,21 +75,6 @@ static uint64_t now_ms(void)
 	struct clock *clock = clock_os();
 
 	return clock->mono_us(clock) / 1000;
-}
-
-/* Looks beside this program first, then where daemons are installed. */
-static bool find_program(const char *name, char *ret, size_t cap)
-{
-	char self[PATH_MAX] = "";
-	char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-
-	if (slash) {
-		*slash = 0;
-		if ((size_t)snprintf(ret, cap, "%s/%s", self, name) < cap && access(ret, X_OK) == 0)
-			return true;
-	}
-	snprintf(ret, cap, "%s/%s", SBINDIR, name);
-	return access(ret, X_OK) == 0;
 }
 
 /* ---- starting ---- */
@@ -153,7 +140,7 @@ static bool is_fatal(const struct dev_launcher *launcher, const struct dev_proce
 	if (launcher->ready)
 		return refused_to_start(process) && !(broker && launcher->n_brokers > 1);
 	return refused_to_start(process) || process->early_exits >= EARLY_EXITS_MAX ||
-	       (broker && WIFEXITED(process->wait_status));
+	       (process->kind != DEV_QUORUM && WIFEXITED(process->wait_status));
 }
 
 static void report_fatal_exit(const struct dev_launcher *launcher, const struct dev_process *process)
@@ -312,6 +299,21 @@ static void stop_kind(struct dev_launcher *launcher, enum dev_kind kind)
 	}
 }
 
+/* A control plane that did not exit cleanly has left its clusters running. */
+static void stop_orphaned_clusters(struct dev_launcher *launcher)
+{
+	for (int i = 0; i < launcher->n_processes; i++) {
+		struct dev_process *process = &launcher->processes[i];
+
+		if (process->kind != DEV_CONTROL || process->wait_status == 0 || refused_to_start(process))
+			continue;
+		dev_process_arg(process, "--stop-clusters");
+		start_process(launcher, process);
+		if (process->pid != 0)
+			waitpid(process->pid, NULL, 0);
+	}
+}
+
 /* ---- frozen brokers ---- */
 
 static void on_metadata_change(void *user)
@@ -356,7 +358,7 @@ struct dev_process *dev_launcher_add(struct dev_launcher *launcher, enum dev_kin
 	char path[PATH_MAX];
 
 	must(launcher->n_processes < PROCESSES_MAX);
-	if (!find_program(kinds[kind].program, path, sizeof path)) {
+	if (!spawn_find_program(kinds[kind].program, SBINDIR, path, sizeof path)) {
 		cli_error("a program is missing", kinds[kind].program, "build or install it beside the moldau command");
 		return NULL;
 	}
@@ -415,5 +417,6 @@ int dev_launcher_run(struct dev_launcher *launcher)
 	meta_mirror_close(launcher->mirror);
 	for (int kind = 0; kind < DEV_KIND_N; kind++)
 		stop_kind(launcher, (enum dev_kind)kind);
+	stop_orphaned_clusters(launcher);
 	return status;
 }

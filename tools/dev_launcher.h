@@ -10,7 +10,7 @@
 #include <stdbool.h>
 
 /* In the order in which they are stopped. */
-enum dev_kind { DEV_BROKER, DEV_QUORUM, DEV_KIND_N };
+enum dev_kind { DEV_CONTROL, DEV_BROKER, DEV_QUORUM, DEV_KIND_N };
 
 struct dev_launcher;
 struct dev_process;

@@ -3,9 +3,10 @@ moldau_SOURCES = %D%/main.c %D%/cli.c %D%/cli.h %D%/kclient.c %D%/kclient.h %D%/
 	%D%/dev.c %D%/dev_launcher.c %D%/dev_launcher.h %D%/dev_probe.c %D%/dev_probe.h \
 	%D%/log_repair.c %D%/log_repair.h \
 	%D%/groups.c %D%/groups.h %D%/groups_reset.c %D%/member.c %D%/member.h %D%/produce.c %D%/consume.c %D%/logdump.c %D%/quorum.c %D%/quorum.h %D%/quorum_admin.c %D%/quorum_certs.c
+moldau_SOURCES += %D%/clusters.c %D%/msk_client.c %D%/msk_client.h %D%/dev_control.c %D%/dev_control.h
 moldau_CPPFLAGS = $(AM_CPPFLAGS) -DSBINDIR='"$(sbindir)"'
 moldau_CFLAGS = $(AM_CFLAGS) $(MSGPACK_CFLAGS)
-moldau_LDADD = $(LOG_LIBS) $(CLIENT_LIBS) $(META_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(CONF_LIBS) $(BASE_LIBS) \
+moldau_LDADD = $(CONTROL_LIBS) $(LOG_LIBS) $(CLIENT_LIBS) $(META_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(CONF_LIBS) $(BASE_LIBS) \
 	$(CODEC_LIBS) $(JANSSON_LIBS) $(MSGPACK_LIBS)
 noinst_PROGRAMS += tools/build/wiregen
 tools_build_wiregen_SOURCES = %D%/build/wiregen.c

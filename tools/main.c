@@ -37,6 +37,7 @@ static const struct {
 	const char *help;
 } commands[] = {
 	{ "dev", cmd_dev, "run a whole cluster (quorum and broker) in the foreground" },
+	{ "clusters", cmd_clusters, "create, list, describe, delete clusters through the control plane" },
 	{ "topics", cmd_topics, "list, create, describe, alter, delete topics; add partitions" },
 	{ "produce", cmd_produce, "send lines of the standard input to a topic" },
 	{ "consume", cmd_consume, "print the records of a topic" },

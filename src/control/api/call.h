@@ -1,0 +1,42 @@
+/* call.h - one authenticated API call, as its handler sees it. */
+#ifndef CONTROL_API_CALL_H
+#define CONTROL_API_CALL_H
+
+#include "control/api/target.h"
+#include "control/cluster.h"
+
+enum api_error {
+	API_BAD_REQUEST, API_NOT_FOUND, API_CONFLICT, API_UNKNOWN_OPERATION, API_UNAVAILABLE,
+};
+
+struct call {
+	struct control *control;
+	const char *access_key;
+	struct target target;
+	const char *resource;		/* the first variable segment of the path, usually an ARN; or NULL */
+	bool v2;			/* the path begins with /api/v2 */
+	json_t *input;			/* the validated body, if the route has a shape */
+	struct cluster *cluster;	/* that `resource` names, if the route asks for it */
+
+	int status;			/* of the response; 0 until there is one */
+	const char *error_type;		/* NULL unless the response is an error */
+	json_t *output;			/* NULL: no body */
+};
+
+/* Responds with 200 and takes over the output; with 204 if that is NULL. */
+void call_respond(struct call *call, json_t *output);
+/* parameter becomes invalidParameter and may be NULL. Returns false, for the convenience of checks. */
+bool call_fail(struct call *call, enum api_error error, const char *parameter, const char *format, ...)
+	__attribute__((format(printf, 4, 5)));
+/* Responds with 403. */
+void call_deny(struct call *call, const char *error_type, const char *message);
+/* The first value of a query parameter, or NULL. */
+const char *call_query(const struct call *call, const char *name);
+
+/*
+ * Responds with { member: [...], nextToken }, by the parameters maxResults and nextToken. Takes over `items`, an object
+ * whose keys give the order. A token is the key of the last item, so paging is stable while the list changes.
+ */
+void call_respond_with_page(struct call *call, const char *member, json_t *items);
+
+#endif

@@ -1,0 +1,157 @@
+/* clusters.c - the API calls that describe, list and delete clusters, and list their nodes. */
+#include <stdio.h>
+#include <string.h>
+
+#include "control/api/routes.h"
+#include "control/catalog.h"
+#include "control/operations/operation.h"
+#include "control/record.h"
+
+/* What Kafka's and ZooKeeper's clients may connect to exists from the first ACTIVE until deletion. */
+static bool has_endpoints(const struct cluster *cluster)
+{
+	return cluster_is_in_state(cluster, "ACTIVE");
+}
+
+static json_t *render_software(const struct cluster *cluster)
+{
+	return json_pack("{s:O}", "kafkaVersion", record_get(cluster->record, "spec.kafkaVersion"));
+}
+
+static json_t *render_provisioned(const struct cluster *cluster)
+{
+	json_t *out = json_copy(record_get(cluster->record, "spec"));
+
+	json_object_del(out, "kafkaVersion");
+	json_object_set_new(out, "currentBrokerSoftwareInfo", render_software(cluster));
+	json_object_set_new(out, "customerActionStatus", json_string("NONE"));
+	if (has_endpoints(cluster))
+		json_object_set_new(out, "zookeeperConnectString",
+				    cluster_connect_string(cluster, NODE_QUORUM, PORT_ZOOKEEPER));
+	return out;
+}
+
+static json_t *render_cluster(const struct cluster *cluster, bool v2)
+{
+	const struct operation *active = operation_find_active(cluster);
+	const char *state = record_text(cluster->record, "state");
+	json_t *record = cluster->record, *state_info = record_get(record, "stateInfo");
+
+	if (active && active->type->cluster_state && cluster_is_in_state(cluster, "ACTIVE")) {
+		state = active->type->cluster_state;
+		state_info = record_get(active->record, "cause");
+	}
+	json_t *out = json_pack("{s:s, s:s, s:s, s:O*, s:O, s:O, s:O, s:o*}", "clusterArn", cluster->arn,
+				"clusterName", cluster->name, "state", state, "stateInfo", state_info,
+				"creationTime", record_get(record, "creationTime"),
+				"currentVersion", record_get(record, "currentVersion"),
+				"tags", record_get(record, "tags"),
+				"activeOperationArn", active ? format_operation_arn(active) : NULL);
+
+	if (v2)
+		json_object_update_new(out, json_pack("{s:s, s:o}", "clusterType", "PROVISIONED",
+						      "provisioned", render_provisioned(cluster)));
+	else
+		json_object_update_new(out, render_provisioned(cluster));
+	return out;
+}
+
+void handle_describe_cluster(struct call *call)
+{
+	call_respond(call, json_pack("{s:o}", "clusterInfo", render_cluster(call->cluster, call->v2)));
+}
+
+void handle_list_clusters(struct call *call)
+{
+	const char *prefix = call_query(call, "clusterNameFilter");
+	const char *type = call->v2 ? call_query(call, "clusterTypeFilter") : NULL;
+	bool provisioned = !type || strcmp(type, "PROVISIONED") == 0 || strcmp(type, "ALL") == 0;
+
+	if (!provisioned && strcmp(type, "SERVERLESS") != 0) {
+		call_fail(call, API_BAD_REQUEST, "clusterTypeFilter",
+			  "clusterTypeFilter must be PROVISIONED or SERVERLESS.");
+		return;
+	}
+	json_t *items = json_object();
+
+	for (const struct cluster *cluster = call->control->clusters; cluster && provisioned; cluster = cluster->next)
+		if (!prefix || strncmp(cluster->name, prefix, strlen(prefix)) == 0)
+			json_object_set_new(items, cluster->name, render_cluster(cluster, call->v2));
+	call_respond_with_page(call, "clusterInfoList", items);
+}
+
+void handle_delete_cluster(struct call *call)
+{
+	const char *version = call_query(call, "currentVersion");
+	struct cluster *cluster = call->cluster;
+
+	if (version && strcmp(version, record_text(cluster->record, "currentVersion")) != 0) {
+		call_fail(call, API_BAD_REQUEST, "currentVersion",
+			  "currentVersion is not the cluster's current version. DescribeCluster returns it.");
+		return;
+	}
+	if (!cluster_is_in_state(cluster, "DELETING")) {
+		for (struct operation *op; (op = operation_find_active(cluster)) != NULL;)
+			operation_abort(op, "the cluster is being deleted");
+		cluster_set_state(cluster, "DELETING", NULL, NULL);
+		operation_begin(cluster, &operation_delete, NULL);
+	}
+	call_respond(call, json_pack("{s:s, s:s}", "clusterArn", cluster->arn, "state", "DELETING"));
+}
+
+void handle_get_bootstrap_brokers(struct call *call)
+{
+	if (!has_endpoints(call->cluster))
+		call_fail(call, API_CONFLICT, "clusterArn", "A cluster in state %s has no bootstrap brokers.",
+			  record_text(call->cluster->record, "state"));
+	else
+		call_respond(call, json_pack("{s:o}", "bootstrapBrokerString",
+					     cluster_connect_string(call->cluster, NODE_BROKER, PORT_KAFKA)));
+}
+
+/* The member "moldau" is our extension, which AWS clients drop. */
+static json_t *render_node(const struct node *node)
+{
+	const struct cluster *cluster = node->cluster;
+	const char *resource = strstr(cluster->arn, ":cluster/");
+	json_t *address = record_get(node->record, "address"), *zone = record_get(node->record, "zone");
+	bool is_broker = node->kind == NODE_BROKER;
+	json_t *info = json_pack("{s:f, s:O, s:[O]}", is_broker ? "brokerId" : "zookeeperId", (double)node->id,
+				 "clientVpcIpAddress", address, "endpoints", address);
+	json_t *arn = json_sprintf("%.*s:%s/%s/%d", (int)(resource - cluster->arn), cluster->arn,
+				   record_text(node->record, "kind"), resource + strlen(":cluster/"), node->id);
+	json_t *health = json_pack("{s:s, s:O, s:s, s:o*}", "name", node->name, "zone", zone, "state",
+				   node->serving ? "SERVING" : node->process.running ? "NOT_SERVING" : "STOPPED",
+				   "pid", node->process.pid ? json_integer(node->process.pid) : NULL);
+
+	if (is_broker)
+		json_object_update_new(info, json_pack("{s:O, s:o}", "clientSubnet", zone, "currentBrokerSoftwareInfo",
+						       render_software(cluster)));
+	return json_pack("{s:o, s:O, s:s*, s:O*, s:o, s:o}", "nodeARN", arn,
+			 "addedToClusterTime", record_get(node->record, "addedTime"),
+			 "nodeType", is_broker ? "BROKER" : NULL, "instanceType",
+			 is_broker ? record_get(cluster->record, "spec.brokerNodeGroupInfo.instanceType") : NULL,
+			 is_broker ? "brokerNodeInfo" : "zookeeperNodeInfo", info, "moldau", health);
+}
+
+void handle_list_nodes(struct call *call)
+{
+	json_t *items = json_object();
+	char key[32];
+
+	for (const struct node *node = call->cluster->nodes; node; node = node->next) {
+		snprintf(key, sizeof key, "%s-%06d", record_text(node->record, "kind"), node->id);
+		if (record_get(node->record, "address"))
+			json_object_set_new(items, key, render_node(node));
+	}
+	call_respond_with_page(call, "nodeInfoList", items);
+}
+
+void handle_list_kafka_versions(struct call *call)
+{
+	json_t *items = json_object();
+
+	for (const char *const *version = catalog_versions; *version; version++)
+		json_object_set_new(items, *version, json_pack("{s:s, s:s}", "version", *version, "status", "ACTIVE"));
+	call_respond_with_page(call, "kafkaVersions", items);
+}

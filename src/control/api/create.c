@@ -1,0 +1,191 @@
+/* create.c - CreateCluster and CreateClusterV2. */
+#include <string.h>
+
+#include "control/api/routes.h"
+#include "control/catalog.h"
+#include "control/operations/operation.h"
+#include "control/record.h"
+
+#define NAME_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+#define ACCOUNT_BROKERS_MAX 90		/* MSK's quota */
+#define VOLUME_GIB_DEFAULT 1000
+#define PLAINTEXT_HINT "Pass --encryption-info 'EncryptionInTransit={ClientBroker=PLAINTEXT,InCluster=false}'."
+
+#define OBJECT(name, ...) { name, SHAPE_OBJECT, .members = (const struct shape[]){ __VA_ARGS__, { 0 } } }
+#define TEXT(name) { name, SHAPE_STRING, .max = 2048 }
+#define ONLY_FALSE(name, what) { name, SHAPE_BOOLEAN, .feature = (what), .supported = "false" }
+#define ONLY_VALUE(name, all, value, what) \
+	{ name, SHAPE_STRING, .values = (all), .feature = (what), .supported = (value) }
+#define NOT_BUILT(name, what) { name, SHAPE_OBJECT, .feature = (what) }
+#define DISABLED(name, what) OBJECT(name, ONLY_FALSE("enabled", what))
+#define LOGS(name) OBJECT(name, \
+	OBJECT("cloudWatchLogs", ONLY_FALSE("enabled", "Log delivery to CloudWatch"), TEXT("logGroup")), \
+	OBJECT("firehose", ONLY_FALSE("enabled", "Log delivery to Firehose"), TEXT("deliveryStream")), \
+	OBJECT("s3", ONLY_FALSE("enabled", "Log delivery to S3"), TEXT("bucket"), TEXT("prefix")))
+
+static const struct shape broker_group_shape[] = {
+	{ "instanceType", SHAPE_STRING, .required = true, .min = 5, .max = 32 },
+	{ "clientSubnets", SHAPE_STRINGS, .required = true, .min = 2, .max = 3 },
+	{ "brokerAZDistribution", SHAPE_STRING, .values = "DEFAULT" },
+	{ "securityGroups", SHAPE_STRINGS, .max = 16 },
+	{ "zoneIds", SHAPE_STRINGS, .max = 3 },
+	OBJECT("storageInfo", OBJECT("ebsStorageInfo",
+		{ "volumeSize", SHAPE_INTEGER, .min = 1, .max = 16384 },
+		OBJECT("provisionedThroughput", ONLY_FALSE("enabled", "Provisioned throughput"),
+		       { "volumeThroughput", SHAPE_INTEGER, .max = 1000000 }))),
+	OBJECT("connectivityInfo",
+		ONLY_VALUE("networkType", "IPV4|DUAL", "IPV4", "IPv6"),
+		OBJECT("publicAccess",
+		       ONLY_VALUE("type", "DISABLED|SERVICE_PROVIDED_EIPS", "DISABLED", "Public access")),
+		OBJECT("vpcConnectivity", OBJECT("clientAuthentication",
+			OBJECT("sasl", DISABLED("scram", "VPC connectivity"), DISABLED("iam", "VPC connectivity")),
+			DISABLED("tls", "VPC connectivity")))),
+	{ 0 },
+};
+
+static const struct shape authentication_shape[] = {
+	OBJECT("sasl", DISABLED("scram", "SASL/SCRAM authentication"), DISABLED("iam", "IAM authentication")),
+	OBJECT("tls", ONLY_FALSE("enabled", "TLS authentication"),
+	       NOT_BUILT("certificateAuthorityArnList", "TLS authentication")),
+	OBJECT("unauthenticated", { "enabled", SHAPE_BOOLEAN, .feature = "Authentication", .supported = "true" }),
+	{ 0 },
+};
+
+static const struct shape encryption_shape[] = {
+	NOT_BUILT("encryptionAtRest", "Encryption at rest"),
+	OBJECT("encryptionInTransit", ONLY_VALUE("clientBroker", "TLS|TLS_PLAINTEXT|PLAINTEXT", "PLAINTEXT", "TLS"),
+	       ONLY_FALSE("inCluster", "TLS between brokers")),
+	{ 0 },
+};
+
+static const struct shape monitoring_shape[] = {
+	OBJECT("prometheus", OBJECT("jmxExporter", ONLY_FALSE("enabledInBroker", "Open monitoring")),
+	       OBJECT("nodeExporter", ONLY_FALSE("enabledInBroker", "Open monitoring"))),
+	{ 0 },
+};
+
+static const struct shape logging_shape[] = { LOGS("brokerLogs"), LOGS("authorizerLogs"), { 0 } };
+
+static const struct shape rebalancing_shape[] = {
+	ONLY_VALUE("status", "ACTIVE|PAUSED", "PAUSED", "Intelligent rebalancing"),
+	{ 0 },
+};
+
+#define PROVISIONED_MEMBERS \
+	{ "brokerNodeGroupInfo", SHAPE_OBJECT, .required = true, .members = broker_group_shape }, \
+	{ "kafkaVersion", SHAPE_STRING, .required = true, .min = 1, .max = 128 }, \
+	{ "numberOfBrokerNodes", SHAPE_INTEGER, .required = true, .min = 1, .max = CLUSTER_BROKERS_MAX }, \
+	{ "clientAuthentication", SHAPE_OBJECT, .members = authentication_shape }, \
+	{ "encryptionInfo", SHAPE_OBJECT, .members = encryption_shape }, \
+	{ "openMonitoring", SHAPE_OBJECT, .members = monitoring_shape }, \
+	{ "loggingInfo", SHAPE_OBJECT, .members = logging_shape }, \
+	{ "rebalancing", SHAPE_OBJECT, .members = rebalancing_shape }, \
+	NOT_BUILT("configurationInfo", "A custom configuration"), \
+	ONLY_VALUE("enhancedMonitoring", "DEFAULT|PER_BROKER|PER_TOPIC_PER_BROKER|PER_TOPIC_PER_PARTITION", "DEFAULT", \
+		   "Enhanced monitoring"), \
+	ONLY_VALUE("storageMode", "LOCAL|TIERED", "LOCAL", "Tiered storage")
+
+#define CLUSTER_MEMBERS \
+	{ "clusterName", SHAPE_STRING, .required = true, .min = 1, .max = 64 }, \
+	{ "tags", SHAPE_TAGS, .required = false }
+
+const struct shape create_cluster_shape[] = { CLUSTER_MEMBERS, PROVISIONED_MEMBERS, { 0 } };
+
+const struct shape create_cluster_v2_shape[] = {
+	CLUSTER_MEMBERS,
+	{ "provisioned", SHAPE_OBJECT, .required = true,
+	  .members = (const struct shape[]){ PROVISIONED_MEMBERS, { 0 } } },
+	NOT_BUILT("serverless", "MSK Serverless"),
+	{ 0 },
+};
+
+static bool check_name(struct call *call, const char *name)
+{
+	/* The name is also that of a directory. */
+	if (name[strspn(name, NAME_CHARS)] != 0 || name[0] == '-' || name[0] == '_')
+		return call_fail(call, API_BAD_REQUEST, "clusterName",
+				 "clusterName must begin with a letter or digit and may also contain '-' and '_'.");
+	return true;
+}
+
+static bool check_placement(struct call *call, const json_t *spec)
+{
+	const json_t *subnets = record_get(spec, "brokerNodeGroupInfo.clientSubnets");
+	int64_t brokers = record_int(spec, "numberOfBrokerNodes"), total = brokers;
+	size_t zones = json_array_size(subnets);
+
+	for (size_t i = 0; i < zones; i++)
+		for (size_t k = 0; k < i; k++)
+			if (json_equal(json_array_get(subnets, i), json_array_get(subnets, k)))
+				return call_fail(call, API_BAD_REQUEST, "clientSubnets",
+						 "Each subnet is a zone, so clientSubnets must all differ.");
+	if (zones == 0 || brokers % (int64_t)zones != 0)
+		return call_fail(call, API_BAD_REQUEST, "numberOfBrokerNodes",
+				 "numberOfBrokerNodes must be a multiple of the number of subnets, %zu.", zones);
+	for (const struct cluster *cluster = call->control->clusters; cluster; cluster = cluster->next)
+		total += record_int(cluster->record, "spec.numberOfBrokerNodes");
+	if (total > ACCOUNT_BROKERS_MAX)
+		return call_fail(call, API_BAD_REQUEST, "numberOfBrokerNodes",
+				 "All clusters together may have %d brokers. Delete a cluster first.",
+				 ACCOUNT_BROKERS_MAX);
+	return true;
+}
+
+static bool check_software(struct call *call, const json_t *spec)
+{
+	if (!catalog_has_version(record_text(spec, "kafkaVersion")))
+		return call_fail(call, API_BAD_REQUEST, "kafkaVersion",
+				 "There is no Kafka version %s. ListKafkaVersions lists them.",
+				 record_text(spec, "kafkaVersion"));
+	if (catalog_instance_cpus(record_text(spec, "brokerNodeGroupInfo.instanceType")) == 0)
+		return call_fail(call, API_BAD_REQUEST, "instanceType",
+				 "There is no instance type %s. Use one of MSK's, such as kafka.m5.large.",
+				 record_text(spec, "brokerNodeGroupInfo.instanceType"));
+	return true;
+}
+
+/* Saying nothing asks for TLS, and a cluster must never be less secure than was asked for. */
+static bool check_encryption(struct call *call, const json_t *spec)
+{
+	if (!record_get(spec, "encryptionInfo.encryptionInTransit.clientBroker"))
+		return call_fail(call, API_BAD_REQUEST, "clientBroker",
+				 "TLS, the default of clientBroker, is not supported. " PLAINTEXT_HINT);
+	if (!record_get(spec, "encryptionInfo.encryptionInTransit.inCluster"))
+		return call_fail(call, API_BAD_REQUEST, "inCluster",
+				 "TLS between brokers, the default of inCluster, is not supported. " PLAINTEXT_HINT);
+	return true;
+}
+
+/* A new object: the request's provisioned members over MSK's defaults. */
+static json_t *build_spec(json_t *provisioned)
+{
+	json_t *spec = json_pack("{s:{s:s, s:{s:{s:i}}}, s:s, s:s}", "brokerNodeGroupInfo", "brokerAZDistribution",
+				 "DEFAULT", "storageInfo", "ebsStorageInfo", "volumeSize", VOLUME_GIB_DEFAULT,
+				 "enhancedMonitoring", "DEFAULT", "storageMode", "LOCAL");
+
+	json_object_update_recursive(spec, provisioned);
+	json_object_del(spec, "clusterName");
+	json_object_del(spec, "tags");
+	return spec;
+}
+
+void handle_create_cluster(struct call *call)
+{
+	json_t *provisioned = call->v2 ? record_get(call->input, "provisioned") : call->input;
+	const char *name = record_text(call->input, "clusterName");
+
+	if (!check_name(call, name) || !check_software(call, provisioned) || !check_placement(call, provisioned) ||
+	    !check_encryption(call, provisioned))
+		return;
+	if (cluster_find(call->control, "name", name)) {
+		call_fail(call, API_CONFLICT, "clusterName", "A cluster named %s already exists.", name);
+		return;
+	}
+	json_t *spec = build_spec(provisioned);
+	struct cluster *cluster = cluster_create(call->control, name, spec, record_get(call->input, "tags"));
+
+	json_decref(spec);
+	operation_begin(cluster, &operation_create, NULL);
+	call_respond(call, json_pack("{s:s, s:s, s:s, s:s*}", "clusterArn", cluster->arn, "clusterName", name,
+				     "state", "CREATING", "clusterType", call->v2 ? "PROVISIONED" : NULL));
+}

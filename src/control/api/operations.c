@@ -1,0 +1,108 @@
+/* operations.c - the API calls that describe and list a cluster's operations. */
+#include <stdio.h>
+#include <string.h>
+
+#include "control/api/routes.h"
+#include "control/operations/operation.h"
+#include "control/record.h"
+
+json_t *format_operation_arn(const struct operation *op)
+{
+	const char *arn = op->cluster->arn, *resource = strstr(arn, ":cluster/");
+
+	return json_sprintf("%.*s:cluster-operation/%s/%s", (int)(resource - arn), arn, resource + strlen(":cluster/"),
+			    record_text(op->record, "id"));
+}
+
+/* AWS clients show only the members of MSK's model, which has none for what a healing found and did. So the name of
+ * such a step is followed by its detail. */
+static json_t *render_steps(const struct operation *op)
+{
+	json_t *steps = record_get(op->record, "steps"), *out = json_array();
+
+	for (size_t i = 0; i < json_array_size(steps); i++) {
+		const json_t *step = json_array_get(steps, i);
+		const char *detail = record_get(op->record, "cause") ? record_text(step, "detail") : "";
+		json_t *name = json_sprintf("%s%s%s", record_text(step, "name"), detail[0] ? ": " : "", detail);
+
+		json_array_append_new(out, json_pack("{s:o, s:{s:s}}", "stepName", name, "stepInfo", "stepStatus",
+						     record_text(step, "status")));
+	}
+	return out;
+}
+
+static json_t *render_summary(const struct operation *op, bool v2)
+{
+	return json_pack("{s:s, s:o, s:s, s:o, s:O, s:O*, s:s*}", "clusterArn", op->cluster->arn,
+			 "operationArn", format_operation_arn(op), "operationType", op->type->name, "operationState",
+			 json_sprintf("%s_%s", op->type->state_prefix, record_text(op->record, "status")),
+			 v2 ? "startTime" : "creationTime", record_get(op->record, "startTime"),
+			 "endTime", record_get(op->record, "endTime"), "clusterType", v2 ? "PROVISIONED" : NULL);
+}
+
+/* The member "moldau" is our extension, which AWS clients drop. */
+static json_t *render_operation(const struct operation *op, bool v2)
+{
+	json_t *record = op->record, *out = render_summary(op, v2);
+	json_t *changes = json_pack("{s:o, s:{}, s:{}}", "operationSteps", render_steps(op), "sourceClusterInfo",
+				    "targetClusterInfo");
+
+	if (v2) {
+		json_object_set_new(out, "provisioned", changes);
+	} else {
+		json_object_update_new(out, changes);
+		json_object_set(out, "clientRequestId", record_get(record, "id"));
+	}
+	if (record_get(record, "error"))
+		json_object_set_new(out, "errorInfo",
+				    json_pack("{s:s, s:s}", "errorCode", record_text(record, "error.code"),
+					      "errorString", record_text(record, "error.message")));
+	json_object_set_new(out, "moldau", json_pack("{s:O*, s:O*, s:O*, s:O}", "node", record_get(record, "node"),
+						     "cause", record_get(record, "cause"),
+						     "storageReused", record_get(record, "storageReused"),
+						     "steps", record_get(record, "steps")));
+	return out;
+}
+
+static const struct operation *find_by_arn(const struct control *control, const char *arn)
+{
+	const char *slash = strrchr(arn, '/');
+
+	for (const struct cluster *cluster = control->clusters; cluster && slash; cluster = cluster->next)
+		for (const struct operation *op = cluster->operations; op; op = op->next) {
+			if (strcmp(record_text(op->record, "id"), slash + 1) != 0)
+				continue;
+			json_t *own = format_operation_arn(op);
+			bool same = strcmp(json_string_value(own), arn) == 0;
+
+			json_decref(own);
+			return same ? op : NULL;
+		}
+	return NULL;
+}
+
+void handle_describe_operation(struct call *call)
+{
+	const struct operation *op = find_by_arn(call->control, call->resource);
+
+	if (op)
+		call_respond(call, json_pack("{s:o}", "clusterOperationInfo", render_operation(op, call->v2)));
+	else if (strncmp(call->resource, "arn:", 4) != 0)
+		call_fail(call, API_BAD_REQUEST, "clusterOperationArn",
+			  "clusterOperationArn must be an ARN, as ListClusterOperations returns it.");
+	else
+		call_fail(call, API_NOT_FOUND, "clusterOperationArn", "The operation %.300s does not exist.",
+			  call->resource);
+}
+
+void handle_list_operations(struct call *call)
+{
+	json_t *items = json_object();
+	char key[32];
+
+	for (const struct operation *op = call->cluster->operations; op; op = op->next) {
+		snprintf(key, sizeof key, "%019lld", (long long)(INT64_MAX - record_int(op->record, "sequence")));
+		json_object_set_new(items, key, call->v2 ? render_summary(op, true) : render_operation(op, false));
+	}
+	call_respond_with_page(call, "clusterOperationInfoList", items);	/* newest first */
+}

@@ -1,0 +1,161 @@
+/* server.c - see server.h. */
+#include "control/api/server.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "control/api/idempotency.h"
+#include "control/api/routes.h"
+#include "control/keys.h"
+#include "control/record.h"
+#include "control/store.h"
+
+#define SERVICE "kafka"
+#define COMMIT_TIMEOUT_MS 20000		/* below the 60 s after which the SDKs give up */
+#define TIMEOUT_CHECK_US 1000000
+
+struct held_response {
+	struct held_response *next;
+	struct http_exchange *exchange;
+	struct call call;
+	uint64_t revision, deadline_ms;
+};
+
+struct api_server {
+	struct control *control;
+	struct held_response *held, **held_tail;	/* oldest first */
+	struct loop_timer timer;
+	uint64_t stalled_revision;	/* a mutation has timed out; no other is taken until this is durable */
+};
+
+static void send_response(struct http_exchange *exchange, struct call *call)
+{
+	char request_id[RECORD_UUID_BYTES], *body = call->output ? json_dumps(call->output, JSON_COMPACT) : NULL;
+	const struct http_header headers[] = {
+		{ "x-amzn-RequestId", request_id }, { "Content-Type", "application/json" },
+		{ "x-amzn-ErrorType", call->error_type },
+	};
+	const struct http_response response = {
+		.status = call->status, .headers = headers, .headers_n = call->error_type ? 3 : body ? 2 : 1,
+		.body = body, .body_len = body ? strlen(body) : 0,
+	};
+
+	must(call->status != 0);
+	record_uuid(request_id);
+	http_respond(exchange, &response);
+	free(body);
+	json_decref(call->output);
+}
+
+static bool authenticate(struct call *call, const struct http_request *request, struct sigv4 *auth)
+{
+	struct sigv4_verdict verdict = sigv4_parse(request, auth);
+	const char *secret = verdict.type ? NULL : keys_find_secret(call->control->store, auth->access_key);
+
+	if (!verdict.type && (!secret || http_find_header(request, "X-Amz-Security-Token")))
+		verdict = (struct sigv4_verdict){ "UnrecognizedClientException", secret ?
+			"This access key takes no session token. Unset AWS_SESSION_TOKEN." :
+			"The access key is unknown." };
+	if (!verdict.type)
+		verdict = sigv4_verify(request, auth, secret, clock_os()->wall_ms(clock_os()) / 1000);
+	if (!verdict.type && strcmp(auth->service, SERVICE) != 0)
+		verdict = (struct sigv4_verdict){ "SignatureDoesNotMatch",
+						  "The credential must be scoped to the service '" SERVICE "'." };
+	if (verdict.type)
+		call_deny(call, verdict.type, verdict.message);
+	call->access_key = auth->access_key;
+	return !verdict.type;
+}
+
+static void run_mutation(struct api_server *server, struct call *call, const struct http_request *request,
+			 const struct sigv4 *auth)
+{
+	char key[SIGV4_HEX_BYTES];
+
+	if (!store_is_durable(server->control->store, server->stalled_revision)) {
+		call_fail(call, API_UNAVAILABLE, NULL, "The control plane cannot write its state. See its log.");
+		return;
+	}
+	idempotency_key(request, auth, key);
+	if (idempotency_replay(call, key))
+		return;
+	routes_dispatch(call, request);
+	if (!call->error_type)
+		idempotency_remember(call, key);
+}
+
+static void hold_response(struct api_server *server, struct http_exchange *exchange, const struct call *call)
+{
+	struct held_response *held = mem_alloc(sizeof *held);
+
+	*held = (struct held_response){
+		.exchange = exchange, .call = { .status = call->status, .output = call->output },
+		.revision = store_revision(server->control->store), .deadline_ms = control_now_ms() + COMMIT_TIMEOUT_MS,
+	};
+	*server->held_tail = held;
+	server->held_tail = &held->next;
+	api_server_release_responses(server);
+}
+
+void api_server_handle(void *ctx, const struct http_request *request, struct http_exchange *exchange)
+{
+	struct api_server *server = ctx;
+	struct call call = { .control = server->control };
+	bool is_mutation = strcmp(request->method, "GET") != 0;
+	struct sigv4 auth;
+
+	if (!target_parse(request->target, &call.target)) {
+		call_fail(&call, API_BAD_REQUEST, NULL, "The request's path or query is not percent-encoded UTF-8.");
+	} else if (authenticate(&call, request, &auth)) {
+		if (is_mutation)
+			run_mutation(server, &call, request, &auth);
+		else
+			routes_dispatch(&call, request);
+	}
+	json_decref(call.input);
+	target_release(&call.target);
+	if (is_mutation && !call.error_type)
+		hold_response(server, exchange, &call);
+	else
+		send_response(exchange, &call);
+}
+
+void api_server_release_responses(struct api_server *server)
+{
+	struct loop *loop = server->control->loop;
+
+	for (struct held_response *held; (held = server->held) != NULL;) {
+		bool durable = store_is_durable(server->control->store, held->revision);
+
+		if (!durable && control_now_ms() < held->deadline_ms) {
+			loop->calls->timer_set(loop, &server->timer, TIMEOUT_CHECK_US);
+			return;
+		}
+		if (!durable) {
+			server->stalled_revision = held->revision;
+			call_fail(&held->call, API_UNAVAILABLE, NULL,
+				  "The change is not durable yet, and may still take effect. See the control "
+				  "plane's log.");
+		}
+		server->held = held->next;
+		send_response(held->exchange, &held->call);
+		mem_free(held);
+	}
+	server->held_tail = &server->held;
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+	api_server_release_responses(timer->user);
+}
+
+struct api_server *api_server_open(struct control *control)
+{
+	struct api_server *server = mem_alloc(sizeof *server);
+
+	*server = (struct api_server){ .control = control, .held_tail = &server->held,
+				       .timer = { .fire = on_timer, .user = server } };
+	return server;
+}

@@ -1,0 +1,20 @@
+/*
+ * server.h - the way of a request: signature, idempotency, route, and the response.
+ *
+ * The response to a mutation is held back until the mutation is durable.
+ */
+#ifndef CONTROL_API_SERVER_H
+#define CONTROL_API_SERVER_H
+
+#include "control/control.h"
+#include "os/http_server_os.h"
+
+struct api_server;
+
+struct api_server *api_server_open(struct control *control);
+/* An http_handler; ctx is the server. */
+void api_server_handle(void *ctx, const struct http_request *request, struct http_exchange *exchange);
+/* Call this when the store has committed. */
+void api_server_release_responses(struct api_server *server);
+
+#endif

@@ -1,0 +1,309 @@
+/* sigv4.c - see sigv4.h. */
+#include "control/api/sigv4.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "base/str.h"
+#include "control/api/target.h"
+#include "control/record.h"
+#include "os/hash_os.h"
+
+#define ALGORITHM "AWS4-HMAC-SHA256"
+#define DATE_FORMAT "%Y%m%dT%H%M%SZ"
+#define DAY_CHARS 8
+#define SHA256_BYTES 32
+#define CLOCK_SKEW_MAX_S 300
+#define CANONICAL_MAX (1u << 20)	/* bytes; far above what the limit on headers allows */
+#define NAME_END '\001'			/* stands for '=' while parameters are sorted: it is below all encoded text */
+
+static const struct sigv4_verdict accepted = { NULL, NULL };
+
+static struct sigv4_verdict mismatch(const char *message)
+{
+	return (struct sigv4_verdict){ "SignatureDoesNotMatch", message };
+}
+
+/* ---- the canonical request ---- */
+
+static void put_text(struct buf *out, const char *text, char end)
+{
+	buf_put(out, text, strlen(text));
+	buf_u8(out, (uint8_t)end);
+}
+
+static void hash_to_hex(const void *p, size_t len, char ret[SIGV4_HEX_BYTES])
+{
+	uint8_t digest[HASH_BYTES_MAX];
+
+	hash_os(HASH_SHA256, p, len, digest);
+	record_hex(digest, SHA256_BYTES, ret);
+}
+
+static int compare_parameters(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static char *encode_parameter(const char *name, const char *value)
+{
+	struct buf text;
+	size_t len;
+
+	buf_init(&text, 3 * (strlen(name) + strlen(value)) + 2);
+	target_encode(&text, name, strlen(name), "");
+	buf_u8(&text, NAME_END);
+	target_encode(&text, value, strlen(value), "");
+	buf_u8(&text, 0);
+	return (char *)buf_steal(&text, &len);
+}
+
+/* Parameters are encoded in one way, and sorted by name and then by value. */
+static void put_query(struct buf *out, json_t *query)
+{
+	const char *name;
+	json_t *values;
+	size_t n = 0;
+
+	json_object_foreach(query, name, values)
+		n += json_array_size(values);
+	char **parameters = (char **)mem_alloc((n + 1) * sizeof *parameters);
+
+	n = 0;
+	json_object_foreach(query, name, values)
+		for (size_t i = 0; i < json_array_size(values); i++)
+			parameters[n++] = encode_parameter(name, json_string_value(json_array_get(values, i)));
+	qsort((void *)parameters, n, sizeof *parameters, compare_parameters);
+	for (size_t i = 0; i < n; i++) {
+		if (i > 0)
+			buf_u8(out, '&');
+		for (const char *p = parameters[i]; *p; p++)
+			buf_u8(out, (uint8_t)(*p == NAME_END ? '=' : *p));
+		mem_free(parameters[i]);
+	}
+	mem_free((void *)parameters);
+	buf_u8(out, '\n');
+}
+
+/* Without blanks at the ends, and with one space for each run of blanks. */
+static void put_header_value(struct buf *out, const char *value)
+{
+	for (bool first = true; *(value += strspn(value, " \t")); first = false) {
+		size_t len = strcspn(value, " \t");
+
+		if (!first)
+			buf_u8(out, ' ');
+		buf_put(out, value, len);
+		value += len;
+	}
+}
+
+/* Returns false if the request has no such header. */
+static bool put_header(struct buf *out, const struct http_request *request, const char *name, size_t len)
+{
+	bool found = false;
+
+	buf_put(out, name, len);
+	for (size_t i = 0; i < request->headers_n; i++) {
+		const struct http_header *header = &request->headers[i];
+
+		if (strlen(header->name) != len || strncasecmp(header->name, name, len) != 0)
+			continue;
+		buf_u8(out, found ? ',' : ':');
+		put_header_value(out, header->value);
+		found = true;
+	}
+	buf_u8(out, '\n');
+	return found;
+}
+
+/* The SDKs encode the path, which is encoded on the wire, a second time. curl 7 signs it as it is. */
+static bool hash_canonical_request(const struct http_request *request, const char *signed_headers,
+				   bool encode_path, char ret[SIGV4_HEX_BYTES])
+{
+	size_t path_len = strcspn(request->target, "?");
+	struct target target;
+	struct buf text;
+	bool complete = true;
+
+	if (!target_parse(request->target, &target))
+		return false;
+	buf_init(&text, CANONICAL_MAX);
+	put_text(&text, request->method, '\n');
+	if (encode_path)
+		target_encode(&text, request->target, path_len, "/");
+	else
+		buf_put(&text, request->target, path_len);
+	buf_u8(&text, '\n');
+	put_query(&text, target.query);
+	for (const char *name = signed_headers; complete && *name;) {
+		size_t len = strcspn(name, ";");
+
+		complete = put_header(&text, request, name, len);
+		name += len + (name[len] != 0);
+	}
+	buf_u8(&text, '\n');
+	put_text(&text, signed_headers, '\n');
+	hash_to_hex(request->body, request->body_len, ret);
+	buf_put(&text, ret, SIGV4_HEX_BYTES - 1);
+	complete = complete && !text.bad;
+	hash_to_hex(text.p, text.len, ret);
+	buf_release(&text);
+	target_release(&target);
+	return complete;
+}
+
+static bool compute_signature(const struct http_request *request, const struct sigv4 *auth, const char *secret,
+			      bool encode_path, char ret[SIGV4_HEX_BYTES])
+{
+	char hash[SIGV4_HEX_BYTES], first_key[256], to_sign[400];
+	uint8_t key[HASH_BYTES_MAX], next[HASH_BYTES_MAX];
+	const char *const chain[] = { auth->region, auth->service, "aws4_request", to_sign };
+
+	if (!hash_canonical_request(request, auth->signed_headers, encode_path, hash) ||
+	    (size_t)snprintf(first_key, sizeof first_key, "AWS4%s", secret) >= sizeof first_key)
+		return false;
+	snprintf(to_sign, sizeof to_sign, ALGORITHM "\n%s\n%.8s/%s/%s/aws4_request\n%s", auth->date, auth->date,
+		 auth->region, auth->service, hash);
+	hash_os_hmac(HASH_SHA256, first_key, strlen(first_key), auth->date, DAY_CHARS, key);
+	for (size_t i = 0; i < sizeof chain / sizeof chain[0]; i++) {
+		hash_os_hmac(HASH_SHA256, key, SHA256_BYTES, chain[i], strlen(chain[i]), next);
+		memcpy(key, next, SHA256_BYTES);
+	}
+	record_hex(key, SHA256_BYTES, ret);
+	return true;
+}
+
+/* ---- the Authorization header ---- */
+
+/* Skips blanks and `prefix`, then copies the text up to one of `ends`, and skips that too. */
+static bool take_field(const char **cursor, const char *prefix, const char *ends, char *ret, size_t cap)
+{
+	const char *p = *cursor + strspn(*cursor, " ");
+
+	if (strncmp(p, prefix, strlen(prefix)) != 0)
+		return false;
+	p += strlen(prefix);
+	size_t len = strcspn(p, ends);
+
+	if (len == 0 || len >= cap)
+		return false;
+	memcpy(ret, p, len);
+	ret[len] = 0;
+	*cursor = p + len + (p[len] != 0);
+	return true;
+}
+
+void sigv4_format_date(int64_t time_s, char ret[SIGV4_DATE_BYTES])
+{
+	time_t seconds = (time_t)time_s;
+	struct tm tm;
+
+	if (!gmtime_r(&seconds, &tm) || strftime(ret, SIGV4_DATE_BYTES, DATE_FORMAT, &tm) == 0)
+		ret[0] = 0;
+}
+
+static bool parse_date(const char *text, struct sigv4 *ret)
+{
+	struct tm tm = { 0 };
+
+	if (!text || strlen(text) != SIGV4_DATE_BYTES - 1 || !strptime(text, DATE_FORMAT, &tm))
+		return false;
+	ret->time_s = timegm(&tm);
+	sigv4_format_date(ret->time_s, ret->date);
+	return strcmp(ret->date, text) == 0;
+}
+
+struct sigv4_verdict sigv4_parse(const struct http_request *request, struct sigv4 *ret)
+{
+	const char *p = http_find_header(request, "Authorization");
+	char day[DAY_CHARS + 1], terminator[16], algorithm[32];
+
+	*ret = (struct sigv4){ 0 };
+	if (!p)
+		return (struct sigv4_verdict){ "MissingAuthenticationTokenException",
+					       "The request is not signed. Sign it with AWS Signature Version 4." };
+	if (!take_field(&p, "", " ", algorithm, sizeof algorithm) || strcmp(algorithm, ALGORITHM) != 0 ||
+	    !take_field(&p, "Credential=", "/", ret->access_key, sizeof ret->access_key) ||
+	    !take_field(&p, "", "/", day, sizeof day) || !take_field(&p, "", "/", ret->region, sizeof ret->region) ||
+	    !take_field(&p, "", "/", ret->service, sizeof ret->service) ||
+	    !take_field(&p, "", ",", terminator, sizeof terminator) || strcmp(terminator, "aws4_request") != 0 ||
+	    !take_field(&p, "SignedHeaders=", ",", ret->signed_headers, sizeof ret->signed_headers) ||
+	    !take_field(&p, "Signature=", "", ret->signature, sizeof ret->signature))
+		return (struct sigv4_verdict){ "IncompleteSignatureException",
+					       "The Authorization header is not a valid " ALGORITHM " signature." };
+	if (!parse_date(http_find_header(request, "X-Amz-Date"), ret))
+		return (struct sigv4_verdict){ "IncompleteSignatureException",
+					       "The X-Amz-Date header is missing or not of the form "
+					       "20260131T235959Z." };
+	if (strlen(day) != DAY_CHARS || strncmp(day, ret->date, DAY_CHARS) != 0)
+		return mismatch("The date in the credential scope differs from X-Amz-Date.");
+	return accepted;
+}
+
+static bool is_signed(const struct sigv4 *auth, const char *header)
+{
+	for (const char *name = auth->signed_headers; *name;) {
+		size_t len = strcspn(name, ";");
+
+		if (len == strlen(header) && strncasecmp(name, header, len) == 0)
+			return true;
+		name += len + (name[len] != 0);
+	}
+	return false;
+}
+
+static struct sigv4_verdict check_headers(const struct http_request *request, const struct sigv4 *auth)
+{
+	char body_hash[SIGV4_HEX_BYTES];
+
+	if (!is_signed(auth, "host"))
+		return mismatch("The Host header must be signed.");
+	for (size_t i = 0; i < request->headers_n; i++) {
+		const struct http_header *header = &request->headers[i];
+
+		if (strcasecmp(header->name, "x-amz-content-sha256") == 0) {
+			hash_to_hex(request->body, request->body_len, body_hash);
+			if (strcmp(header->value, body_hash) != 0)
+				return mismatch("X-Amz-Content-Sha256 is not the hash of the body.");
+		} else if (strncasecmp(header->name, "x-amz-", 6) == 0 && !is_signed(auth, header->name)) {
+			return mismatch("Every X-Amz-* header must be signed.");
+		}
+	}
+	return accepted;
+}
+
+struct sigv4_verdict sigv4_verify(const struct http_request *request, const struct sigv4 *auth, const char *secret,
+				  int64_t now_s)
+{
+	struct sigv4_verdict verdict = check_headers(request, auth);
+	char expected[SIGV4_HEX_BYTES];
+
+	if (verdict.type)
+		return verdict;
+	if (llabs(now_s - auth->time_s) > CLOCK_SKEW_MAX_S)
+		return (struct sigv4_verdict){ "InvalidSignatureException",
+			"Signature expired: X-Amz-Date is more than 5 minutes from the server's time. Check "
+			"the clock." };
+	for (int encode_path = 1; encode_path >= 0; encode_path--)
+		if (compute_signature(request, auth, secret, encode_path, expected) &&
+		    secret_eq(expected, auth->signature, SIGV4_HEX_BYTES))
+			return accepted;
+	return mismatch("The signature does not match the request. Check the secret access key.");
+}
+
+bool sigv4_sign(const struct http_request *request, const struct sigv4 *auth, const char *secret,
+		char ret[SIGV4_HEADER_BYTES])
+{
+	char signature[SIGV4_HEX_BYTES];
+
+	if (!compute_signature(request, auth, secret, true, signature))
+		return false;
+	snprintf(ret, SIGV4_HEADER_BYTES,
+		 ALGORITHM " Credential=%s/%.8s/%s/%s/aws4_request, SignedHeaders=%s, Signature=%s",
+		 auth->access_key, auth->date, auth->region, auth->service, auth->signed_headers, signature);
+	return true;
+}

@@ -1,0 +1,98 @@
+/* target.c - see target.h. */
+#include "control/api/target.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "base/mem.h"
+
+static int hex_value(char digit)
+{
+	return isdigit((unsigned char)digit) ? digit - '0' : tolower((unsigned char)digit) - 'a' + 10;
+}
+
+/* A new JSON string, or NULL if the text is malformed. */
+static json_t *decode_component(const char *text, size_t len)
+{
+	char *plain = mem_alloc(len + 1);
+	size_t n = 0, at = 0;
+
+	while (at < len) {
+		if (text[at] != '%') {
+			plain[n++] = text[at++];
+			continue;
+		}
+		if (len - at < 3 || !isxdigit((unsigned char)text[at + 1]) || !isxdigit((unsigned char)text[at + 2]))
+			break;
+		plain[n++] = (char)(hex_value(text[at + 1]) * 16 + hex_value(text[at + 2]));
+		at += 3;
+	}
+	json_t *string = at == len && strlen(plain) == n ? json_string(plain) : NULL;
+
+	mem_free(plain);
+	return string;
+}
+
+static bool add_parameter(json_t *query, const char *text, size_t len)
+{
+	const char *equals = memchr(text, '=', len);
+	size_t name_len = equals ? (size_t)(equals - text) : len;
+	json_t *name = decode_component(text, name_len);
+
+	if (!name)
+		return false;
+	json_t *values = json_object_get(query, json_string_value(name));
+
+	if (!values) {
+		values = json_array();
+		json_object_set_new(query, json_string_value(name), values);
+	}
+	json_decref(name);
+	return json_array_append_new(values, equals ? decode_component(equals + 1, len - name_len - 1)
+						    : json_string("")) == 0;
+}
+
+bool target_parse(const char *text, struct target *ret)
+{
+	struct target target = { json_array(), json_object() };
+	bool valid = *text == '/';
+
+	while (valid && *text == '/') {
+		size_t len = strcspn(++text, "/?");
+
+		valid = json_array_append_new(target.segments, decode_component(text, len)) == 0;
+		text += len;
+	}
+	while (valid && *text) {
+		size_t len = strcspn(++text, "&");
+
+		valid = len == 0 || add_parameter(target.query, text, len);
+		text += len;
+	}
+	if (valid)
+		*ret = target;
+	else
+		target_release(&target);
+	return valid;
+}
+
+void target_release(struct target *target)
+{
+	json_decref(target->segments);
+	json_decref(target->query);
+	*target = (struct target){ 0 };
+}
+
+void target_encode(struct buf *out, const char *text, size_t len, const char *keep)
+{
+	static const char digits[] = "0123456789ABCDEF";
+
+	for (size_t i = 0; i < len; i++) {
+		unsigned char c = (unsigned char)text[i];
+
+		if (isalnum(c) || (c != 0 && (strchr("-._~", c) || strchr(keep, c))))
+			buf_u8(out, c);
+		else
+			buf_put(out, (char[]){ '%', digits[c >> 4], digits[c & 15] }, 3);
+	}
+}

@@ -1,0 +1,95 @@
+/*
+ * cluster.h - a managed cluster and its nodes: the durable record, and what is observed while this process runs.
+ *
+ * The record of a cluster:
+ *   id, name, arn, creationTime, currentVersion, tags
+ *   state, stateInfo   CREATING, ACTIVE, DELETING or FAILED; a running operation overrides ACTIVE (operation.h)
+ *   spec               the members of MSK's ProvisionedRequest, with defaults filled in
+ *   kafkaClusterId     the id that Kafka clients see
+ *   portOffset         added to MSK's port numbers; present once the launcher has allocated addresses
+ *   nodes              [{ kind, id, zone, addedTime, address, volumeServed }]
+ */
+#ifndef CONTROL_CLUSTER_H
+#define CONTROL_CLUSTER_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "control/control.h"
+
+#define CLUSTER_QUORUM_NODES 3
+#define CLUSTER_BROKERS_MAX 60		/* MSK's limit */
+#define CLUSTER_ADDRESS_BYTES 280
+
+enum node_kind { NODE_QUORUM, NODE_BROKER };
+
+enum node_port { PORT_KAFKA = 9092, PORT_QUORUM = 9093, PORT_QUORUM_PEER = 2888, PORT_ZOOKEEPER = 2181 };
+
+struct node_process {			/* as the launcher reports it */
+	bool running;
+	int pid;			/* 0: none, or not meaningful for this launcher */
+	bool failed;			/* it exited with an error or crashed, and was not killed from outside */
+	char exit[64];			/* "exited on signal 9" */
+};
+
+struct node {
+	struct node *next;
+	struct cluster *cluster;
+	json_t *record;			/* part of the cluster's record */
+	enum node_kind kind;
+	int id;
+	char name[32];			/* "broker-2", "quorum-1" */
+	void *launcher_data;
+
+	/* Observed by monitor.c. */
+	struct node_process process;
+	bool serving;			/* a broker is registered and accepted; a quorum node votes and has a leader */
+	bool has_served;		/* since its process started */
+	bool frozen;			/* it runs but sends no heartbeats, or does not respond */
+	bool isolated;			/* a quorum node that responds but cannot reach the leader */
+	bool volume_lost;		/* the volume it runs on was removed or exchanged */
+	uint64_t started_ms;
+	int64_t previous_epoch;		/* of the registration of a broker's previous process */
+
+	/* Kept by operations/heal.c. */
+	int failures;			/* healings without a stable period between them */
+	int failed_starts;		/* in a row, the process failed by itself before it served */
+};
+
+struct cluster {
+	struct cluster *next;
+	struct control *control;
+	json_t *record;
+	const char *id, *name, *arn;	/* in the record */
+	struct node *nodes;		/* quorum nodes, then brokers, each by id */
+	struct operation *operations;	/* newest first */
+	struct monitor *monitor;	/* NULL until addresses are allocated */
+	bool deleted;			/* the reconciler frees it */
+};
+
+/* Adds a cluster in state CREATING, with a quorum and the brokers of `spec` spread over its subnets. */
+struct cluster *cluster_create(struct control *control, const char *name, json_t *spec, json_t *tags);
+/* Adds a cluster whose record is in the store. */
+struct cluster *cluster_load(struct control *control, json_t *record);
+/* Removes the cluster from the store and frees it. Its operations and its monitor must be gone. */
+void cluster_forget(struct cluster *cluster);
+/* Call this after changing the record of the cluster or of one of its nodes. */
+void cluster_save(struct cluster *cluster);
+
+/* The cluster whose record has this value for the string member `key`, or NULL. */
+struct cluster *cluster_find(const struct control *control, const char *key, const char *value);
+struct node *cluster_find_node(const struct cluster *cluster, enum node_kind kind, int id);
+
+bool cluster_is_in_state(const struct cluster *cluster, const char *state);
+/* code and message become stateInfo; they are NULL for none. */
+void cluster_set_state(struct cluster *cluster, const char *state, const char *code, const char *message);
+bool cluster_is_allocated(const struct cluster *cluster);
+
+int cluster_port(const struct cluster *cluster, enum node_port port);
+/* Writes "host:port" and returns ret. */
+const char *node_address(const struct node *node, enum node_port port, char ret[CLUSTER_ADDRESS_BYTES]);
+/* A new string "host:port,..." of the node of this kind with the lowest id in each zone; of all quorum nodes. */
+json_t *cluster_connect_string(const struct cluster *cluster, enum node_kind kind, enum node_port port);
+
+#endif

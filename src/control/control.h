@@ -1,0 +1,33 @@
+/*
+ * control.h - what the parts of moldau-control share.
+ *
+ * api/ validates requests and records what users want. operations/ makes it so, through the launcher, and heals.
+ * Everything runs in one event loop. See docs/control-plane.md.
+ */
+#ifndef CONTROL_CONTROL_H
+#define CONTROL_CONTROL_H
+
+#include <stdint.h>
+
+#include "io/loop.h"
+#include "io/net.h"
+#include "os/clock_os.h"
+
+#define CONTROL_WHY_BYTES 512		/* of the buffers named `why`, which receive the text of an error */
+
+struct control {
+	struct loop *loop;
+	struct net *net;		/* to the quorum nodes of clusters */
+	struct store *store;
+	struct launcher *launcher;
+	const char *region, *account_id;	/* for new ARNs */
+	struct cluster *clusters;
+	struct loop_timer reconcile_timer;
+};
+
+static inline uint64_t control_now_ms(void)
+{
+	return clock_os()->mono_us(clock_os()) / 1000;
+}
+
+#endif

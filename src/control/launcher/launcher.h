@@ -1,0 +1,50 @@
+/*
+ * launcher.h - the interface through which the control plane runs nodes: their addresses, processes and volumes.
+ *
+ * A node keeps its address for life. Nodes outlive the control plane, and a launcher finds them again. No call blocks
+ * for long, and each may be repeated after a crash. Calls that can fail describe the failure in `why`
+ * (CONTROL_WHY_BYTES); E_AGAIN from them means that the work is under way and the call is to be repeated.
+ */
+#ifndef CONTROL_LAUNCHER_LAUNCHER_H
+#define CONTROL_LAUNCHER_LAUNCHER_H
+
+#include "base/err.h"
+#include "control/cluster.h"
+
+enum volume_state {
+	VOLUME_MISSING,
+	VOLUME_UNUSABLE,		/* it exists, but cannot be read and written */
+	VOLUME_BLANK,			/* it does not have the file that identifies a daemon's data */
+	VOLUME_FORMATTED,
+	VOLUME_EXCHANGED,		/* another volume has taken the place of the one that the running node uses */
+};
+
+struct launcher {
+	const struct launcher_calls *calls;
+};
+
+struct launcher_calls {
+	/* Sets `address` in the record of each node and `portOffset` in that of the cluster. */
+	int (*allocate)(struct launcher *l, struct cluster *cluster, char *why);
+	/* Deletes the volumes of a cluster whose nodes have stopped, and whatever else it has. */
+	int (*destroy)(struct launcher *l, struct cluster *cluster, char *why);
+
+	/* Before any of the calls below. Adopts the node's process if it runs. */
+	void (*open_node)(struct launcher *l, struct node *node);
+	void (*close_node)(struct launcher *l, struct node *node);
+
+	/* Starts the node on its volume, with settings_for_node(). OK if it runs already. */
+	int (*start)(struct launcher *l, struct node *node, char *why);
+	/* Asks for a controlled shutdown, or with `force` kills the node. */
+	void (*stop)(struct launcher *l, struct node *node, bool force);
+	void (*poll)(struct launcher *l, struct node *node, struct node_process *ret);
+	/* Where the node's log is, in words for a message; ret has CONTROL_WHY_BYTES. */
+	void (*describe_log)(struct launcher *l, const struct node *node, char *ret);
+
+	enum volume_state (*volume_state)(struct launcher *l, struct node *node);
+	/* Gives a stopped node an empty volume. An old one is set aside and never deleted: on success `why` says where
+	 * it is, or is empty. */
+	int (*create_volume)(struct launcher *l, struct node *node, char *why);
+};
+
+#endif

@@ -1,0 +1,28 @@
+/*
+ * local.h - the launcher that runs nodes as processes of this machine, each at a loopback address of its own.
+ *
+ *   DIRECTORY/clusters/NAME/volumes/broker-1/   the volume, which the daemon locks
+ *                          /set-aside/          volumes that healing has replaced
+ *                          /run/broker-1.pid    locked while the node runs (os/spawn_os.h)
+ *                          /logs/broker-1.log
+ *   DIRECTORY/trash/                            deleted clusters, while their files are being removed
+ */
+#ifndef CONTROL_LAUNCHER_LOCAL_H
+#define CONTROL_LAUNCHER_LOCAL_H
+
+#include "control/launcher/launcher.h"
+#include "io/work.h"
+
+#define LOCAL_DIRECTORY_MAX 200		/* bytes; with the longest names below it, a path fits a daemon's settings */
+
+struct local_options {			/* the strings must outlive the launcher */
+	const char *directory;		/* absolute */
+	const char *broker_program, *quorum_program;
+	struct work_port *work;		/* removes files off the loop */
+};
+
+struct launcher *local_launcher_open(const struct local_options *options);
+/* Shuts down all nodes that run below the directory, brokers first, and waits for them. Needs no launcher. */
+void local_stop_all(const char *directory);
+
+#endif

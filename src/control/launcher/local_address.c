@@ -1,0 +1,85 @@
+/*
+ * local_address.c - loopback addresses for the nodes of the local launcher.
+ *
+ * A cluster gets a block 127.X.Y.0/24: broker n is .n and quorum node n is .200 + n. The block is random, because
+ * installations on one machine do not know of each other, and the addresses of a stopped cluster look free.
+ */
+#include "control/launcher/local_in.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "control/record.h"
+#include "os/net_os.h"
+
+#define QUORUM_HOST_BASE 200
+#define ATTEMPTS 40
+#define ATTEMPTS_PER_OFFSET 10
+/* A Kafka or ZooKeeper that listens on all addresses of the machine takes its port in every block. */
+#define PORT_OFFSET_STEP 10000
+
+static int check_port(const struct node *node, enum node_port port, char *why)
+{
+	char address[CLUSTER_ADDRESS_BYTES];
+	int fd = net_os_listen(node_address(node, port, address), why, CONTROL_WHY_BYTES);
+
+	if (fd < 0)
+		return fd;
+	close(fd);
+	return OK;
+}
+
+int local_check_ports(const struct node *node, char *why)
+{
+	static const enum node_port quorum_ports[] = { PORT_QUORUM, PORT_QUORUM_PEER, PORT_ZOOKEEPER };
+	int err = OK;
+
+	if (node->kind == NODE_BROKER)
+		return check_port(node, PORT_KAFKA, why);
+	for (size_t i = 0; err == OK && i < sizeof quorum_ports / sizeof quorum_ports[0]; i++)
+		err = check_port(node, quorum_ports[i], why);
+	return err;
+}
+
+static bool is_block_taken(const struct cluster *cluster, const char *block)
+{
+	for (const struct cluster *other = cluster->control->clusters; other; other = other->next)
+		if (other != cluster &&
+		    strncmp(record_text(other->nodes->record, "address"), block, strlen(block)) == 0)
+			return true;
+	return false;
+}
+
+static int assign_block(struct cluster *cluster, const char *block, char *why)
+{
+	int err = OK;
+
+	for (struct node *node = cluster->nodes; node && err == OK; node = node->next) {
+		int host = node->id + (node->kind == NODE_QUORUM ? QUORUM_HOST_BASE : 0);
+
+		json_object_set_new(node->record, "address", json_sprintf("%s%d", block, host));
+		err = local_check_ports(node, why);
+	}
+	return err;
+}
+
+int local_allocate_addresses(struct cluster *cluster, char *why)
+{
+	snprintf(why, CONTROL_WHY_BYTES, "no block of loopback addresses is free");
+	for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
+		int offset = attempt / ATTEMPTS_PER_OFFSET * PORT_OFFSET_STEP;
+		uint8_t random[2];
+		char block[16];
+
+		os_random(random, sizeof random);
+		snprintf(block, sizeof block, "127.%d.%d.", 1 + random[0] % 254, random[1]);
+		json_object_set_new(cluster->record, "portOffset", json_integer(offset));
+		if (!is_block_taken(cluster, block) && assign_block(cluster, block, why) == OK)
+			return OK;
+	}
+	json_object_del(cluster->record, "portOffset");
+	for (struct node *node = cluster->nodes; node; node = node->next)
+		json_object_del(node->record, "address");
+	return E_LIMIT;
+}

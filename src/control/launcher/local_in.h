@@ -1,0 +1,41 @@
+/* local_in.h - what the files of the local launcher share. */
+#ifndef CONTROL_LAUNCHER_LOCAL_IN_H
+#define CONTROL_LAUNCHER_LOCAL_IN_H
+
+#include "control/launcher/local.h"
+#include "os/spawn_os.h"
+
+#define LOCAL_PATH_BYTES 400
+
+struct local_launcher {
+	struct launcher launcher;	/* first member */
+	struct local_options options;
+};
+
+struct local_node {
+	struct spawn process;
+	uint64_t volume_device, volume_inode;	/* of the volume that the process runs on */
+};
+
+/* Writes DIRECTORY/clusters/NAME/subdirectory/broker-1<suffix> and returns ret. */
+const char *local_node_path(const struct launcher *l, const struct node *node, const char *subdirectory,
+			    const char *suffix, char ret[LOCAL_PATH_BYTES]);
+/* The directory of a broker's shared memory and sockets. */
+const char *local_run_directory(const struct node *node, char ret[LOCAL_PATH_BYTES]);
+/* Writes "cannot <action> <path>: <errno's text>" and returns E_IO. */
+int local_fail(char *why, const char *action, const char *path);
+
+/* local_address.c */
+int local_allocate_addresses(struct cluster *cluster, char *why) MUST_CHECK;
+/* OK, or why one of the node's ports cannot be bound. */
+int local_check_ports(const struct node *node, char *why) MUST_CHECK;
+
+/* local_volume.c */
+int local_claim_directory(struct launcher *l, const struct cluster *cluster, char *why) MUST_CHECK;
+void local_remember_volume(struct launcher *l, struct node *node);
+enum volume_state local_volume_state(struct launcher *l, struct node *node);
+int local_create_volume(struct launcher *l, struct node *node, char *why) MUST_CHECK;
+int local_destroy(struct launcher *l, struct cluster *cluster, char *why) MUST_CHECK;
+void local_empty_trash(struct launcher *l);
+
+#endif

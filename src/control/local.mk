@@ -1,0 +1,21 @@
+noinst_LIBRARIES += src/control/libcontrol.a
+src_control_libcontrol_a_SOURCES = %D%/control.h %D%/catalog.c %D%/catalog.h %D%/cluster.c %D%/cluster.h \
+	%D%/keys.c %D%/keys.h %D%/monitor.c %D%/monitor.h %D%/options.c %D%/options.h \
+	%D%/quorum_probe.c %D%/quorum_probe.h %D%/record.c %D%/record.h %D%/settings.c %D%/settings.h \
+	%D%/store.c %D%/store.h %D%/store_server.c %D%/store_server.h \
+	%D%/api/call.c %D%/api/call.h %D%/api/clusters.c %D%/api/create.c %D%/api/idempotency.c %D%/api/idempotency.h \
+	%D%/api/operations.c %D%/api/routes.c %D%/api/routes.h %D%/api/server.c %D%/api/server.h \
+	%D%/api/shape.c %D%/api/shape.h %D%/api/sigv4.c %D%/api/sigv4.h %D%/api/tags.c %D%/api/target.c %D%/api/target.h \
+	%D%/launcher/launcher.h %D%/launcher/local.c %D%/launcher/local.h %D%/launcher/local_in.h \
+	%D%/launcher/local_address.c %D%/launcher/local_volume.c \
+	%D%/operations/heal.c %D%/operations/heal.h %D%/operations/lifecycle.c \
+	%D%/operations/operation.c %D%/operations/operation.h %D%/operations/plan.c %D%/operations/plan.h \
+	%D%/operations/reconciler.c %D%/operations/reconciler.h
+src_control_libcontrol_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
+CONTROL_LIBS = src/control/libcontrol.a $(CLIENT_LIBS) $(META_LIBS) $(OS_LIBS) src/ipc/libipc.a $(BASE_LIBS) \
+	$(EVENT_OPENSSL_LIBS) $(JANSSON_LIBS)
+
+sbin_PROGRAMS += moldau-control
+moldau_control_SOURCES = %D%/main.c
+moldau_control_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DSBINDIR='"$(sbindir)"'
+moldau_control_LDADD = $(CONTROL_LIBS)

@@ -1,0 +1,289 @@
+/* main.c - moldau-control: opens the data directory, the state store and the API, and runs the loop. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "config.h"
+#include "control/api/server.h"
+#include "control/keys.h"
+#include "control/launcher/local.h"
+#include "control/operations/reconciler.h"
+#include "control/options.h"
+#include "control/store_server.h"
+#include "os/listen_os.h"
+#include "os/log_os.h"
+#include "os/net_os.h"
+#include "os/preflight_os.h"
+#include "os/proc_os.h"
+#include "os/shm_os.h"
+#include "os/spawn_os.h"
+#include "os/tls_os.h"
+#include "os/work_os.h"
+
+#define EXIT_USAGE 2
+#define FRAMES_MAX (256u << 20)		/* bytes of frames from quorum nodes that are in memory at once */
+#define LOCK_WAIT_MS 2000		/* for a predecessor that was just killed */
+#define LOCK_POLL_MS 20
+
+struct daemon {
+	struct options options;
+	struct control control;
+	struct loop_os *loop;
+	struct api_server *api;
+	struct tls_os *tls;
+	int listen_fd;
+	const char *root_key;		/* NULL until the state is loaded */
+	uint64_t startup_revision;	/* of the store; the API opens when it is durable */
+	bool serving;
+	char directory[PATH_MAX], broker_program[PATH_MAX], quorum_program[PATH_MAX];
+};
+
+static void fail_startup(struct daemon *d, const char *message, const char *detail, const char *hint)
+{
+	log_os("control", LOG_OS_ERROR, message, detail, hint);
+	d->control.loop->calls->stop(d->control.loop, EXIT_FAILURE);
+}
+
+static void format_endpoint(const struct daemon *d, char *ret, size_t cap)
+{
+	const char *listen = d->options.listen;
+	char host[256];
+
+	snprintf(host, sizeof host, "%.*s", (int)(strrchr(listen, ':') - listen), listen);
+	if (!host[0] || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "[::]") == 0)
+		net_os_host_name(host, sizeof host);
+	snprintf(ret, cap, "%s://%s:%u", d->tls ? "https" : "http", host, net_os_port(d->listen_fd));
+}
+
+static void start_serving(struct daemon *d)
+{
+	const char *env_file = d->options.env_file ? d->options.env_file : "aws.env";
+	char endpoint[300];
+
+	d->serving = true;
+	format_endpoint(d, endpoint, sizeof endpoint);
+	if (keys_write_env_file(d->control.store, d->root_key, d->options.region, endpoint, env_file) != OK) {
+		fail_startup(d, "cannot write the access key", env_file, strerror(errno));
+	} else if (http_server_start(d->loop, d->listen_fd, d->tls, api_server_handle, d->api) != OK) {
+		fail_startup(d, "cannot serve the API", endpoint, NULL);
+	} else if (proc_write_pid(d->options.pid_file) != OK) {
+		fail_startup(d, "cannot write pid-file", d->options.pid_file, strerror(errno));
+	} else {
+		log_os("control", LOG_OS_INFO, "serving the MSK API", endpoint, NULL);
+		proc_notify("READY=1");
+	}
+}
+
+static void on_committed(void *ctx)
+{
+	struct daemon *d = ctx;
+
+	if (!d->serving && store_is_durable(d->control.store, d->startup_revision))
+		start_serving(d);
+	api_server_release_responses(d->api);
+	reconciler_wake(&d->control);
+}
+
+static void on_loaded(void *ctx, int err, const char *path)
+{
+	struct daemon *d = ctx;
+
+	if (err == OK)
+		err = reconciler_start(&d->control);
+	if (err != OK) {
+		fail_startup(d, err == E_VERSION ? "a newer release wrote the state" : "the state is damaged", path,
+			     err == E_VERSION ? "Run that release." : "Restore \"store\" in the data directory.");
+		return;
+	}
+	d->root_key = keys_ensure_root(d->control.store);
+	d->startup_revision = store_revision(d->control.store);
+	on_committed(d);
+}
+
+static void on_signal(void *ctx, int signo)
+{
+	struct daemon *d = ctx;
+
+	if (signo == SIGTERM || signo == SIGINT)
+		d->control.loop->calls->stop(d->control.loop, EXIT_SUCCESS);
+	else if (signo == SIGCHLD && d->root_key)
+		reconciler_wake(&d->control);
+	else if (signo == SIGHUP && d->tls)
+		tls_os_reload(d->tls, "control");
+	else if (signo == SIGUSR1 && log_os_reopen() != OK)
+		log_os("control", LOG_OS_ERROR, "cannot reopen the log file", d->options.log_output, NULL);
+}
+
+/* The daemon changes to its data directory, and uses these paths afterwards. The copies live as long as it does. */
+static void make_paths_absolute(struct options *options)
+{
+	bool logs_to_file = strcmp(options->log_output, "stderr") != 0 && strcmp(options->log_output, "syslog") != 0 &&
+			    strncmp(options->log_output, "syslog:", 7) != 0;
+	const char **paths[] = { &options->env_file, &options->tls_certificate, &options->tls_key, &options->pid_file,
+				 logs_to_file ? &options->log_output : NULL };
+	char cwd[PATH_MAX], absolute[2 * PATH_MAX];
+
+	for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+		if (!paths[i] || !*paths[i] || **paths[i] == '/' || !getcwd(cwd, sizeof cwd))
+			continue;
+		snprintf(absolute, sizeof absolute, "%s/%s", cwd, *paths[i]);
+		*paths[i] = mem_strdup(absolute, strlen(absolute));
+	}
+}
+
+static bool check_listener(struct daemon *d, char *why)
+{
+	if (d->options.tls_certificate)
+		return tls_os_new(d->options.tls_certificate, d->options.tls_key, NULL, TLS_CLIENT_NONE, &d->tls, why,
+				  CONTROL_WHY_BYTES) == OK;
+	if (net_os_is_loopback(d->options.listen))
+		return true;
+	snprintf(why, CONTROL_WHY_BYTES,
+		 "listen %.200s is not a loopback address, which needs TLS: set tls-certificate "
+		 "and tls-key", d->options.listen);
+	return false;
+}
+
+/* For -n: what would make the start fail on this machine. */
+static bool check_machine(const struct options *options, char *why)
+{
+	struct preflight checks = { 0 };
+
+	preflight_directory(&checks, "data-dir", "the data directory", options->data_dir);
+	preflight_listener(&checks, "listen", options->listen);
+	preflight_log_output(&checks, "log-output", options->log_output);
+	if (options->pid_file)
+		preflight_file(&checks, "pid-file", options->pid_file);
+	snprintf(why, CONTROL_WHY_BYTES, "%s", checks.why);
+	return !checks.failed;
+}
+
+/* Changes to the data directory and locks it for the life of the process. */
+static bool enter_data_directory(struct daemon *d, char *why)
+{
+	const char *path = d->options.data_dir;
+	int fd = shm_mkdir(path) == OK && realpath(path, d->directory) && chdir(d->directory) == 0 ?
+		 open("lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600) : -1;
+
+	if (fd < 0) {
+		snprintf(why, CONTROL_WHY_BYTES, "cannot use data-dir %.300s: %s", path, strerror(errno));
+		return false;
+	}
+	if (strlen(d->directory) > LOCAL_DIRECTORY_MAX || strchr(d->directory, ',')) {
+		snprintf(why, CONTROL_WHY_BYTES, "the path of data-dir must have at most %d bytes and no comma: %.300s",
+			 LOCAL_DIRECTORY_MAX, d->directory);
+		return false;
+	}
+	for (int waited_ms = 0; flock(fd, LOCK_EX | LOCK_NB) != 0; waited_ms += LOCK_POLL_MS) {
+		if (waited_ms >= LOCK_WAIT_MS) {
+			snprintf(why, CONTROL_WHY_BYTES, "another moldau-control uses %.300s; stop it first",
+				 d->directory);
+			return false;
+		}
+		poll(NULL, 0, LOCK_POLL_MS);
+	}
+	return true;
+}
+
+static bool find_programs(struct daemon *d, char *why)
+{
+	snprintf(why, CONTROL_WHY_BYTES,
+		 "moldau-broker and moldau-quorum must be beside moldau-control or in " SBINDIR);
+	return spawn_find_program("moldau-broker", SBINDIR, d->broker_program, sizeof d->broker_program) &&
+	       spawn_find_program("moldau-quorum", SBINDIR, d->quorum_program, sizeof d->quorum_program);
+}
+
+/* Returns the exit status, or -1 with a message. */
+static int run_daemon(struct daemon *d, char *why)
+{
+	static const int signals[] = { SIGTERM, SIGINT, SIGCHLD, SIGHUP, SIGUSR1 };
+	static const struct store_events events = { .on_loaded = on_loaded, .on_committed = on_committed };
+	struct control *control = &d->control;
+
+	if (!find_programs(d, why) || !enter_data_directory(d, why))
+		return -1;
+	d->listen_fd = net_os_listen(d->options.listen, why, CONTROL_WHY_BYTES);
+	if (d->listen_fd < 0)
+		return -1;
+	d->loop = loop_os_new();
+	for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
+		loop_os_signal(d->loop, signals[i], on_signal, d);
+	proc_hold_signals(false);
+	*control = (struct control){ .loop = loop_os_port(d->loop), .net = net_os_new(d->loop, FRAMES_MAX),
+				     .region = d->options.region, .account_id = d->options.account_id };
+	struct store_server *store_server = store_server_start(control->loop, d->quorum_program, why,
+							       CONTROL_WHY_BYTES);
+
+	if (!store_server)
+		return -1;
+	control->launcher = local_launcher_open(&(struct local_options){ d->directory, d->broker_program,
+									 d->quorum_program, work_os_new(d->loop) });
+	control->store = store_open(control->net, control->loop, STORE_SERVER_ADDRESS, &events, d);
+	d->api = api_server_open(control);
+	int status = loop_os_run(d->loop);
+
+	proc_notify("STOPPING=1");
+	if (strcmp(d->options.stop_clusters_on_exit, "true") == 0)
+		local_stop_all(d->directory);
+	store_server_stop(store_server);
+	if (d->options.pid_file)
+		unlink(d->options.pid_file);
+	log_os("control", LOG_OS_INFO, "stopped", NULL, NULL);
+	return status;
+}
+
+static int stop_clusters(struct daemon *d, char *why)
+{
+	if (!enter_data_directory(d, why))
+		return -1;
+	local_stop_all(d->directory);
+	return EXIT_SUCCESS;
+}
+
+int main(int argc, char **argv)
+{
+	static struct daemon d;
+	char why[CONTROL_WHY_BYTES] = "";
+	struct rlimit files;
+
+	proc_hold_signals(true);
+	if (argc == 2 && strcmp(argv[1], "--help") == 0) {
+		options_print_help(stdout);
+		return EXIT_SUCCESS;
+	}
+	if (argc == 2 && strcmp(argv[1], "--version") == 0)
+		return puts("moldau-control " PACKAGE_VERSION) < 0;
+	bool valid = options_parse(&d.options, argc, argv, why);
+
+	if (valid)
+		make_paths_absolute(&d.options);
+	if (!valid || !check_listener(&d, why) || (d.options.check_only && !check_machine(&d.options, why))) {
+		fprintf(stderr, "moldau-control: %s\nSee moldau-control --help.\n", why);
+		return EXIT_USAGE;
+	}
+	if (d.options.check_only)
+		return puts("moldau-control: the settings are valid") < 0;
+	if (log_os_open(d.options.log_output) != OK) {
+		fprintf(stderr, "moldau-control: log-output: cannot write to %s\n", d.options.log_output);
+		return EXIT_FAILURE;
+	}
+	signal(SIGPIPE, SIG_IGN);
+	if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+		files.rlim_cur = files.rlim_max;
+		setrlimit(RLIMIT_NOFILE, &files);
+	}
+	int status = d.options.stop_clusters ? stop_clusters(&d, why) : run_daemon(&d, why);
+
+	if (status < 0)
+		log_os("control", LOG_OS_ERROR, d.options.stop_clusters ? "cannot stop the clusters" : "cannot start",
+		       why, NULL);
+	return status < 0 ? EXIT_FAILURE : status;
+}

@@ -1,0 +1,233 @@
+/* monitor.c - see monitor.h. */
+#include "control/monitor.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "client/freeze_detector.h"
+#include "client/meta_mirror.h"
+#include "control/launcher/launcher.h"
+#include "control/quorum_probe.h"
+#include "control/record.h"
+
+#define PROBE_INTERVAL_MS 500		/* between status requests and volume checks while all is well */
+#define SILENCE_MS 3000			/* ten election timeouts: the quorum has long gone on without the node */
+#define STARTUP_SILENCE_MS 60000	/* a starting quorum node reads its log before it responds */
+#define ISOLATION_MS 15000
+/* A longer gap between two updates is a stall of this process or the machine. It is not held against a node. */
+#define ELAPSED_MAX_MS 250
+
+struct quorum_watch {
+	struct quorum_probe *probe;
+	unsigned responses;		/* at the last update */
+	bool has_responded;		/* since its process started */
+	uint64_t silent_ms, leaderless_ms;
+};
+
+struct monitor {
+	struct meta_mirror *mirror;
+	struct freeze_detector *detector;
+	struct quorum_watch quorum[CLUSTER_QUORUM_NODES];	/* by id - 1 */
+	uint64_t updated_ms, probed_ms;
+};
+
+static void on_metadata_change(void *user)
+{
+	struct cluster *cluster = user;
+
+	freeze_detector_update(cluster->monitor->detector);
+}
+
+static void on_broker_frozen(void *user, int32_t broker_id)
+{
+	struct cluster *cluster = user;
+	struct control *control = cluster->control;
+
+	cluster_find_node(cluster, NODE_BROKER, broker_id)->frozen = true;
+	control->loop->calls->timer_set(control->loop, &control->reconcile_timer, 0);
+}
+
+static void adopt_node(struct monitor *monitor, struct node *node)
+{
+	struct launcher *launcher = node->cluster->control->launcher;
+
+	launcher->calls->open_node(launcher, node);
+	launcher->calls->poll(launcher, node, &node->process);
+	if (!node->process.running)
+		return;
+	node->started_ms = control_now_ms();
+	/* A node on a volume that has served is not given the long allowance for a start: it may have frozen while
+	 * nobody was watching. */
+	bool established = json_is_true(record_get(node->record, "volumeServed"));
+
+	if (node->kind == NODE_QUORUM)
+		monitor->quorum[node->id - 1].has_responded = established;
+	else if (established)
+		freeze_detector_broker_adopted(monitor->detector, node->id);
+	else
+		freeze_detector_broker_started(monitor->detector, node->id);
+}
+
+void monitor_open(struct cluster *cluster)
+{
+	struct control *control = cluster->control;
+	struct monitor *monitor = mem_alloc(sizeof *monitor);
+	char storage[CLUSTER_QUORUM_NODES][CLUSTER_ADDRESS_BYTES];
+	const char *addresses[CLUSTER_QUORUM_NODES];
+	struct meta_mirror_options options = { .addresses = addresses, .n_addresses = CLUSTER_QUORUM_NODES,
+					       .name = "moldau-control", .on_change = on_metadata_change,
+					       .user = cluster };
+
+	cluster->monitor = monitor;
+	for (int i = 0; i < CLUSTER_QUORUM_NODES; i++) {
+		addresses[i] = node_address(cluster_find_node(cluster, NODE_QUORUM, i + 1), PORT_QUORUM, storage[i]);
+		monitor->quorum[i].probe = quorum_probe_open(control->net, addresses[i]);
+	}
+	int err = meta_mirror_open(control->net, control->loop, clock_os(), &options, &monitor->mirror);
+
+	must(err == OK);
+	monitor->detector = freeze_detector_open(monitor->mirror, control->loop, clock_os(), on_broker_frozen, cluster);
+	for (struct node *node = cluster->nodes; node; node = node->next)
+		adopt_node(monitor, node);
+}
+
+void monitor_close(struct cluster *cluster)
+{
+	struct launcher *launcher = cluster->control->launcher;
+	struct monitor *monitor = cluster->monitor;
+
+	if (!monitor)
+		return;
+	for (struct node *node = cluster->nodes; node; node = node->next)
+		launcher->calls->close_node(launcher, node);
+	for (int i = 0; i < CLUSTER_QUORUM_NODES; i++)
+		quorum_probe_close(monitor->quorum[i].probe);
+	freeze_detector_close(monitor->detector);
+	meta_mirror_close(monitor->mirror);
+	mem_free(monitor);
+	cluster->monitor = NULL;
+}
+
+static void update_quorum_node(struct monitor *monitor, struct node *node, uint64_t elapsed_ms, bool probe_due)
+{
+	struct quorum_watch *watch = &monitor->quorum[node->id - 1];
+	const struct quorum_status *status = quorum_probe_status(watch->probe);
+	bool responded = status->responses != watch->responses;
+
+	watch->responses = status->responses;
+	watch->has_responded |= responded;
+	watch->silent_ms = responded ? 0 : watch->silent_ms + elapsed_ms;
+	node->frozen = watch->silent_ms > (watch->has_responded ? SILENCE_MS : STARTUP_SILENCE_MS);
+	bool votes = status->known && status->role != QUORUM_LEARNER && status->role != QUORUM_NOT_MEMBER;
+
+	node->serving = votes && status->has_leader && watch->silent_ms <= 3 * (uint64_t)PROBE_INTERVAL_MS &&
+			(node->has_served || !status->changing);
+	if (votes && !status->has_leader && monitor_has_majority(node->cluster, node))
+		watch->leaderless_ms += elapsed_ms;
+	else
+		watch->leaderless_ms = 0;
+	node->isolated = watch->leaderless_ms > ISOLATION_MS;
+	if (probe_due || !node->serving)
+		quorum_probe_send(watch->probe);
+}
+
+static void update_broker(struct node *node)
+{
+	const struct meta *meta = meta_mirror_get(node->cluster->monitor->mirror);
+	const struct meta_broker *broker = meta ? meta_broker(meta, node->id) : NULL;
+
+	if (meta)			/* without a quorum, brokers go on as they were */
+		node->serving = broker && meta_broker_alive(broker) && broker->epoch != node->previous_epoch;
+}
+
+static void check_volume(struct node *node)
+{
+	struct launcher *launcher = node->cluster->control->launcher;
+	enum volume_state state = launcher->calls->volume_state(launcher, node);
+	bool has_served = json_is_true(record_get(node->record, "volumeServed"));
+
+	node->volume_lost = state == VOLUME_MISSING || state == VOLUME_EXCHANGED ||
+		(state == VOLUME_BLANK && has_served);
+	if (state == VOLUME_FORMATTED && node->serving && !has_served) {
+		json_object_set_new(node->record, "volumeServed", json_true());
+		cluster_save(node->cluster);
+	}
+}
+
+void monitor_update(struct cluster *cluster)
+{
+	struct launcher *launcher = cluster->control->launcher;
+	struct monitor *monitor = cluster->monitor;
+	uint64_t now = control_now_ms(), elapsed_ms = now - monitor->updated_ms;
+	bool probe_due = now - monitor->probed_ms >= PROBE_INTERVAL_MS;
+
+	monitor->updated_ms = now;
+	if (probe_due)
+		monitor->probed_ms = now;
+	for (struct node *node = cluster->nodes; node; node = node->next) {
+		launcher->calls->poll(launcher, node, &node->process);
+		if (!node->process.running) {
+			node->serving = false;
+			if (node->kind == NODE_BROKER)
+				freeze_detector_broker_stopped(monitor->detector, node->id);
+			continue;
+		}
+		if (node->kind == NODE_BROKER)
+			update_broker(node);
+		else
+			update_quorum_node(monitor, node, elapsed_ms < ELAPSED_MAX_MS ? elapsed_ms : ELAPSED_MAX_MS,
+					   probe_due);
+		if (probe_due || (node->serving && !node->has_served))
+			check_volume(node);
+		node->has_served |= node->serving;
+	}
+}
+
+int monitor_start_node(struct node *node, char *why)
+{
+	struct launcher *launcher = node->cluster->control->launcher;
+	struct monitor *monitor = node->cluster->monitor;
+	int err = launcher->calls->start(launcher, node, why);
+
+	node->serving = node->has_served = node->frozen = node->isolated = node->volume_lost = false;
+	node->started_ms = control_now_ms();
+	launcher->calls->poll(launcher, node, &node->process);
+	if (err != OK)
+		return err;
+	if (node->kind == NODE_BROKER) {
+		const struct meta *meta = meta_mirror_get(monitor->mirror);
+		const struct meta_broker *previous = meta ? meta_broker(meta, node->id) : NULL;
+
+		node->previous_epoch = previous && previous->registered ? previous->epoch : 0;
+		freeze_detector_broker_started(monitor->detector, node->id);
+	} else {
+		struct quorum_watch *watch = &monitor->quorum[node->id - 1];
+
+		quorum_probe_reset(watch->probe);
+		*watch = (struct quorum_watch){ watch->probe,
+						.responses = quorum_probe_status(watch->probe)->responses };
+	}
+	return OK;
+}
+
+void monitor_stop_node(struct node *node, bool force)
+{
+	struct launcher *launcher = node->cluster->control->launcher;
+
+	if (node->kind == NODE_BROKER)
+		freeze_detector_broker_stopped(node->cluster->monitor->detector, node->id);
+	launcher->calls->stop(launcher, node, force);
+}
+
+bool monitor_has_majority(const struct cluster *cluster, const struct node *except)
+{
+	int serving = 0;
+
+	for (const struct node *node = cluster->nodes; node; node = node->next)
+		serving += node->kind == NODE_QUORUM && node != except && node->serving;
+	return serving > CLUSTER_QUORUM_NODES / 2;
+}
+
+const struct meta *monitor_metadata(const struct cluster *cluster)
+{
+	return monitor_has_majority(cluster, NULL) ? meta_mirror_get(cluster->monitor->mirror) : NULL;
+}

@@ -1,0 +1,30 @@
+/*
+ * monitor.h - observes the nodes of one cluster and keeps the observed fields of struct node current.
+ *
+ * Its sources are the launcher, the cluster's metadata and the status of each quorum node. It only observes. Nodes are
+ * started and stopped through it, so that it can tell a new process from the previous one.
+ */
+#ifndef CONTROL_MONITOR_H
+#define CONTROL_MONITOR_H
+
+#include "base/err.h"
+#include "control/cluster.h"
+#include "meta/state.h"
+
+/* Adopts the nodes that run already. The cluster's addresses must be allocated. */
+void monitor_open(struct cluster *cluster);
+/* Leaves the nodes as they are. Does nothing if there is no monitor. */
+void monitor_close(struct cluster *cluster);
+/* The reconciler calls this several times a second. */
+void monitor_update(struct cluster *cluster);
+
+int monitor_start_node(struct node *node, char *why) MUST_CHECK;
+/* The node has stopped when its process.running is false. */
+void monitor_stop_node(struct node *node, bool force);
+
+/* The cluster's metadata, or NULL while no majority of its quorum is known to work. */
+const struct meta *monitor_metadata(const struct cluster *cluster);
+/* Whether a majority of the quorum serves, not counting `except`, which may be NULL. */
+bool monitor_has_majority(const struct cluster *cluster, const struct node *except);
+
+#endif

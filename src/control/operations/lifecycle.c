@@ -1,0 +1,187 @@
+/* lifecycle.c - the operations that create a cluster, resume it after a reboot, and delete it. */
+#include "control/launcher/launcher.h"
+#include "control/monitor.h"
+#include "control/operations/operation.h"
+#include "control/record.h"
+
+#define START_TIMEOUT_S 120
+#define STOP_TIMEOUT_S 120
+#define START_FAILURES_MAX 3		/* of one node while its cluster is being created */
+
+static enum step_result wait_until_serving(struct operation *op, enum node_kind kind)
+{
+	int total = 0, serving = 0;
+
+	for (const struct node *node = op->cluster->nodes; node; node = node->next) {
+		total += node->kind == kind;
+		serving += node->kind == kind && node->serving;
+	}
+	step_set_detail(op, "%d of %d %s serve", serving, total, kind == NODE_BROKER ? "brokers" : "quorum nodes");
+	return serving == total ? STEP_DONE : STEP_WAIT;
+}
+
+static enum step_result kill_nodes(struct operation *op)
+{
+	enum step_result result = STEP_DONE;
+
+	for (struct node *node = op->cluster->nodes; node; node = node->next) {
+		if (!node->process.running)
+			continue;
+		monitor_stop_node(node, true);
+		step_set_detail(op, "waiting for %s to exit", node->name);
+		result = STEP_WAIT;
+	}
+	return result;
+}
+
+/* ---- CREATE ---- */
+
+static enum step_result allocate_addresses(struct operation *op)
+{
+	struct cluster *cluster = op->cluster;
+	struct launcher *launcher = cluster->control->launcher;
+	char why[CONTROL_WHY_BYTES];
+
+	if (cluster_is_allocated(cluster))
+		return STEP_DONE;
+	int err = launcher->calls->allocate(launcher, cluster, why);
+
+	if (err != OK)
+		return err == E_AGAIN ? STEP_WAIT : step_fail(op, "ALLOCATION_FAILED", "%s", why);
+	cluster_save(cluster);
+	monitor_open(cluster);
+	return STEP_DONE;
+}
+
+/* The cluster is not healed before it is ACTIVE, so its creation restarts what dies. */
+static enum step_result ensure_node_runs(struct operation *op, struct node *node)
+{
+	struct launcher *launcher = op->cluster->control->launcher;
+	char why[CONTROL_WHY_BYTES];
+	int err = OK;
+
+	if (node->process.running) {
+		if (node->frozen || node->volume_lost)
+			monitor_stop_node(node, true);
+		return STEP_DONE;
+	}
+	if (node->process.failed && ++node->failed_starts >= START_FAILURES_MAX) {
+		launcher->calls->describe_log(launcher, node, why);
+		return step_fail(op, "NODE_FAILED", "%s %s; see %s", node->name, node->process.exit, why);
+	}
+	if (launcher->calls->volume_state(launcher, node) == VOLUME_MISSING) {
+		json_object_del(node->record, "volumeServed");
+		err = launcher->calls->create_volume(launcher, node, why);
+	}
+	if (err == OK)
+		err = monitor_start_node(node, why);
+	if (err == OK || err == E_AGAIN)
+		return err == OK ? STEP_DONE : STEP_WAIT;
+	return step_fail(op, "NODE_FAILED", "%s: %s", node->name, why);
+}
+
+static enum step_result start_and_wait(struct operation *op, enum node_kind kind)
+{
+	for (struct node *node = op->cluster->nodes; node; node = node->next)
+		if ((node->kind == NODE_QUORUM || kind == NODE_BROKER) && ensure_node_runs(op, node) == STEP_FAILED)
+			return STEP_FAILED;
+	return wait_until_serving(op, kind);
+}
+
+static enum step_result start_quorum(struct operation *op)
+{
+	return start_and_wait(op, NODE_QUORUM);
+}
+
+static enum step_result start_brokers(struct operation *op)
+{
+	return start_and_wait(op, NODE_BROKER);
+}
+
+static void end_create(struct operation *op, bool succeeded)
+{
+	for (struct node *node = op->cluster->nodes; node; node = node->next)
+		node->failed_starts = 0;
+	if (succeeded) {
+		cluster_set_state(op->cluster, "ACTIVE", NULL, NULL);
+		return;
+	}
+	cluster_set_state(op->cluster, "FAILED", record_text(op->record, "error.code"),
+			  record_text(op->record, "error.message"));
+	kill_nodes(op);
+}
+
+const struct operation_type operation_create = {
+	.name = "CREATE", .state_prefix = "CREATE", .on_end = end_create,
+	.steps = (const struct step[]){
+		{ "ALLOCATE", allocate_addresses, START_TIMEOUT_S },
+		{ "START_QUORUM", start_quorum, START_TIMEOUT_S },
+		{ "START_BROKERS", start_brokers, START_TIMEOUT_S },
+		{ 0 },
+	},
+};
+
+/* ---- RESUME_CLUSTER: no node ran when moldau-control started ---- */
+
+/* A node that cannot simply be started is left to healing. */
+static enum step_result restart_nodes(struct operation *op)
+{
+	struct launcher *launcher = op->cluster->control->launcher;
+	char why[CONTROL_WHY_BYTES];
+
+	for (struct node *node = op->cluster->nodes; node; node = node->next)
+		if (launcher->calls->volume_state(launcher, node) == VOLUME_FORMATTED &&
+		    monitor_start_node(node, why) != OK)
+			step_set_detail(op, "%s: %s", node->name, why);
+	return STEP_DONE;
+}
+
+static enum step_result wait_for_quorum(struct operation *op)
+{
+	return wait_until_serving(op, NODE_QUORUM);
+}
+
+static enum step_result wait_for_brokers(struct operation *op)
+{
+	return wait_until_serving(op, NODE_BROKER);
+}
+
+const struct operation_type operation_resume = {
+	.name = "RESUME_CLUSTER", .state_prefix = "UPDATE", .cluster_state = "HEALING", .urgent = true,
+	.steps = (const struct step[]){
+		{ "START_NODES", restart_nodes, 0 },
+		{ "WAIT_FOR_QUORUM", wait_for_quorum, START_TIMEOUT_S },
+		{ "WAIT_FOR_BROKERS", wait_for_brokers, START_TIMEOUT_S },
+		{ 0 },
+	},
+};
+
+/* ---- DELETE ---- */
+
+static enum step_result delete_volumes(struct operation *op)
+{
+	struct launcher *launcher = op->cluster->control->launcher;
+	char why[CONTROL_WHY_BYTES];
+	int err = cluster_is_allocated(op->cluster) ? launcher->calls->destroy(launcher, op->cluster, why) : OK;
+
+	if (err == OK || err == E_AGAIN)
+		return err == OK ? STEP_DONE : STEP_WAIT;
+	return step_fail(op, "DELETE_FAILED", "%s", why);
+}
+
+static void end_delete(struct operation *op, bool succeeded)
+{
+	op->cluster->deleted = succeeded;
+	if (!succeeded)
+		cluster_set_state(op->cluster, "FAILED", record_text(op->record, "error.code"),
+				  record_text(op->record, "error.message"));
+}
+
+const struct operation_type operation_delete = {
+	.name = "DELETE", .state_prefix = "DELETE", .on_end = end_delete,
+	.steps = (const struct step[]){
+		{ "STOP_NODES", kill_nodes, STOP_TIMEOUT_S },
+		{ "DELETE_VOLUMES", delete_volumes, STOP_TIMEOUT_S },
+		{ 0 },
+	},
+};

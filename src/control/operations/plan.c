@@ -1,0 +1,60 @@
+/* plan.c - see plan.h. */
+#include "control/operations/plan.h"
+
+#define FAILURES_WITHOUT_DELAY 3
+#define BACKOFF_MIN_MS UINT64_C(500)
+#define BACKOFF_MAX_MS UINT64_C(30000)
+
+static bool contains_id(const struct meta_ids *ids, int32_t id)
+{
+	for (int32_t i = 0; i < ids->n; i++)
+		if (ids->v[i] == id)
+			return true;
+	return false;
+}
+
+static void add_partition(struct replica_summary *summary, const struct meta *meta, const struct meta_part *part,
+			  int32_t broker_id)
+{
+	const struct meta_broker *leader = part->leader >= 0 ? meta_broker(meta, part->leader) : NULL;
+	bool has_leader = leader && meta_broker_alive(leader), in_sync = contains_id(&part->isr, broker_id);
+
+	summary->total++;
+	summary->lagging += has_leader && !in_sync;
+	summary->offline += !has_leader;
+	summary->not_elsewhere += !has_leader || part->leader == broker_id;
+	summary->sole_in_sync += in_sync && part->isr.n == 1 && part->replicas.n > 1;
+}
+
+struct replica_summary plan_summarize_replicas(const struct meta *meta, int32_t broker_id)
+{
+	struct replica_summary summary = { 0 };
+
+	for (uint32_t t = 0; t < meta->topics_n; t++)
+		for (int32_t p = 0; p < meta->topics[t]->parts_n; p++)
+			if (contains_id(&meta->topics[t]->parts[p].replicas, broker_id))
+				add_partition(&summary, meta, &meta->topics[t]->parts[p], broker_id);
+	return summary;
+}
+
+enum volume_plan plan_volume(const struct volume_facts *facts)
+{
+	bool works = facts->state == VOLUME_FORMATTED || (facts->state == VOLUME_BLANK && !facts->has_served);
+
+	if (!works)
+		return facts->has_majority ? PLAN_NEW_VOLUME : PLAN_WAIT_FOR_MAJORITY;	/* HEAL-2 */
+	if (facts->failed_starts < PLAN_FAILED_STARTS_MAX || !facts->has_served)	/* HEAL-3 */
+		return PLAN_KEEP_VOLUME;
+	if (!facts->has_majority || facts->another_is_filling || facts->partitions_not_elsewhere > 0)
+		return PLAN_KEEP_VOLUME;	/* HEAL-1, HEAL-2 */
+	return PLAN_NEW_VOLUME;
+}
+
+uint64_t plan_backoff_ms(int failures)
+{
+	uint64_t ms = failures > FAILURES_WITHOUT_DELAY ? BACKOFF_MIN_MS : 0;
+
+	for (int n = FAILURES_WITHOUT_DELAY + 1; n < failures && ms < BACKOFF_MAX_MS; n++)
+		ms *= 2;
+	return ms < BACKOFF_MAX_MS ? ms : BACKOFF_MAX_MS;
+}

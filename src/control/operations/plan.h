@@ -1,0 +1,46 @@
+/*
+ * plan.h - the decisions of healing, as pure functions of what was observed.
+ *
+ * Invariants:
+ *   HEAL-1  A broker's working volume is given up only if each of its partitions has a leader elsewhere, and only
+ *           while no other node of the cluster is filling a new volume.
+ *   HEAL-2  A node gets a new volume only while a majority of the quorum serves without it.
+ *   HEAL-3  A volume on which the node has never served is not replaced for its failures: another would not help.
+ */
+#ifndef CONTROL_OPERATIONS_PLAN_H
+#define CONTROL_OPERATIONS_PLAN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "control/launcher/launcher.h"
+#include "meta/state.h"
+
+#define PLAN_FAILED_STARTS_MAX 5	/* this many in a row are blamed on the volume */
+
+/* The partitions that have a replica on one broker. */
+struct replica_summary {
+	int total;
+	int lagging;			/* they have a leader, and this broker is not in their ISR */
+	int offline;			/* they have no leader */
+	int not_elsewhere;		/* no other live broker leads them */
+	int sole_in_sync;		/* they have other replicas, but this broker is the whole ISR */
+};
+
+struct volume_facts {
+	enum volume_state state;
+	bool has_served;		/* the node has served from this volume */
+	int failed_starts;
+	bool has_majority;		/* of the quorum, without this node; for a broker the metadata is known too */
+	bool another_is_filling;
+	int partitions_not_elsewhere;	/* 0 for a quorum node */
+};
+
+enum volume_plan { PLAN_KEEP_VOLUME, PLAN_NEW_VOLUME, PLAN_WAIT_FOR_MAJORITY };
+
+struct replica_summary plan_summarize_replicas(const struct meta *meta, int32_t broker_id);
+enum volume_plan plan_volume(const struct volume_facts *facts);
+/* The delay before a node is started after its n-th failure in a row. */
+uint64_t plan_backoff_ms(int failures);
+
+#endif

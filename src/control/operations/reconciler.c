@@ -1,0 +1,82 @@
+/* reconciler.c - see reconciler.h. */
+#include "control/operations/reconciler.h"
+
+#include "control/monitor.h"
+#include "control/operations/heal.h"
+#include "control/operations/operation.h"
+#include "control/record.h"
+#include "control/store.h"
+
+#define BUSY_INTERVAL_US 20000		/* between passes while an operation runs */
+#define IDLE_INTERVAL_US 200000
+
+static void reconcile_cluster(struct cluster *cluster)
+{
+	if (cluster->monitor)
+		monitor_update(cluster);
+	for (struct operation *op = cluster->operations; op; op = op->next)
+		operation_advance(op);
+	if (!cluster->deleted) {
+		heal_faulty_nodes(cluster);
+		return;
+	}
+	monitor_close(cluster);
+	operation_forget_all(cluster);
+	cluster_forget(cluster);
+}
+
+static void run_pass(struct loop_timer *timer)
+{
+	struct control *control = timer->user;
+	bool busy = false;
+
+	for (const struct cluster *cluster = control->clusters; cluster; cluster = cluster->next)
+		busy |= operation_find_active(cluster) != NULL;
+	/* First, so that an operation that begins in this pass can ask for the next one at once. */
+	control->loop->calls->timer_set(control->loop, timer, busy ? BUSY_INTERVAL_US : IDLE_INTERVAL_US);
+	for (struct cluster *cluster = control->clusters, *next; cluster; cluster = next) {
+		next = cluster->next;
+		reconcile_cluster(cluster);
+	}
+}
+
+static void resume_if_stopped(struct cluster *cluster)
+{
+	if (!cluster_is_in_state(cluster, "ACTIVE"))
+		return;
+	for (const struct node *node = cluster->nodes; node; node = node->next)
+		if (node->process.running)
+			return;
+	for (struct operation *op = cluster->operations; op; op = op->next)
+		if (op->running && (op->type == &operation_resume || op->node))
+			operation_abort(op, "the whole cluster was stopped");
+	operation_begin(cluster, &operation_resume, NULL);
+}
+
+int reconciler_start(struct control *control)
+{
+	const char *id;
+	json_t *record;
+
+	control->reconcile_timer = (struct loop_timer){ .fire = run_pass, .user = control };
+	json_object_foreach(store_records(control->store, STORE_CLUSTERS), id, record)
+		cluster_load(control, record);
+	json_object_foreach(store_records(control->store, STORE_OPERATIONS), id, record) {
+		struct cluster *cluster = cluster_find(control, "id", record_text(record, "clusterId"));
+
+		if (cluster && operation_load(cluster, record) != OK)
+			return E_VERSION;
+	}
+	for (struct cluster *cluster = control->clusters; cluster; cluster = cluster->next) {
+		if (cluster_is_allocated(cluster))
+			monitor_open(cluster);
+		resume_if_stopped(cluster);
+	}
+	reconciler_wake(control);
+	return OK;
+}
+
+void reconciler_wake(struct control *control)
+{
+	control->loop->calls->timer_set(control->loop, &control->reconcile_timer, 0);
+}

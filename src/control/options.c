@@ -1,0 +1,168 @@
+/* options.c - see options.h. */
+#include "control/options.h"
+
+#include <stddef.h>
+#include <string.h>
+
+#include "base/str.h"
+#include "control/control.h"
+#include "os/file_os.h"
+
+#define ACCOUNT_DIGITS 12
+#define REGION_CHARS_MAX 32
+
+#define AT(member) offsetof(struct options, member)
+
+/* options: moldau-control.8 */
+static const struct setting {
+	const char *name;
+	size_t offset;
+	const char *fallback, *help;
+} settings[] = {
+	{ "data-dir", AT(data_dir), NULL, "directory of the state and of the clusters' volumes" },
+	{ "listen", AT(listen), "127.0.0.1:9080", "HOST:PORT of the API; off loopback only with TLS" },
+	{ "tls-certificate", AT(tls_certificate), NULL, "PEM file of the API's certificate chain" },
+	{ "tls-key", AT(tls_key), NULL, "PEM file of its key" },
+	{ "env-file", AT(env_file), NULL, "receives the access key for AWS clients (DATA-DIR/aws.env)" },
+	{ "region", AT(region), "us-east-1", "the region in ARNs" },
+	{ "account-id", AT(account_id), "000000000000", "the account in ARNs" },
+	{ "stop-clusters-on-exit", AT(stop_clusters_on_exit), "false", "true: clusters stop when this daemon does" },
+	{ "pid-file", AT(pid_file), NULL, "receives the process id once the API is served" },
+	{ "log-output", AT(log_output), "stderr", "stderr, syslog or the path of a file" },
+	{ "stop-clusters", 0, NULL, "stop the nodes of all clusters and exit; the daemon must not run" },
+};
+
+#define SETTINGS_N (sizeof settings / sizeof settings[0] - 1)	/* the last row takes no value */
+
+static const char **value_of(struct options *options, const struct setting *setting)
+{
+	return (const char **)((char *)options + setting->offset);
+}
+
+void options_print_help(FILE *to)
+{
+	fputs("usage: moldau-control [-n] [-c FILE] [--NAME VALUE]...\n"
+	      "  -n                        check the settings and exit\n"
+	      "  -c FILE                   settings, one NAME=VALUE a line; options override them\n", to);
+	for (size_t i = 0; i <= SETTINGS_N; i++) {
+		fprintf(to, "  --%-23s %s", settings[i].name, settings[i].help);
+		fprintf(to, settings[i].fallback ? " (%s)\n" : "\n", settings[i].fallback);
+	}
+	fputs("  --version                 print the version and exit\nSee moldau-control(8).\n", to);
+}
+
+/* "data.dir" and "data-dir" are the same setting. */
+static const struct setting *find_setting(const char *name, char *why)
+{
+	const struct setting *nearest = NULL;
+	int best = str_far(str_of(name));
+	char dashed[64];
+
+	snprintf(dashed, sizeof dashed, "%s", name);
+	for (char *dot; (dot = strchr(dashed, '.')) != NULL;)
+		*dot = '-';
+	for (size_t i = 0; i < SETTINGS_N; i++) {
+		int distance = str_distance(str_of(dashed), str_of(settings[i].name));
+
+		if (distance == 0)
+			return &settings[i];
+		if (distance < best) {
+			best = distance;
+			nearest = &settings[i];
+		}
+	}
+	snprintf(why, CONTROL_WHY_BYTES, "unknown setting %.100s%s%s%s", name, nearest ? "; did you mean " : "",
+		 nearest ? nearest->name : "", nearest ? "?" : "");
+	return NULL;
+}
+
+/* Fills in what the command line has left open. */
+static bool apply_file(struct options *options, char *why)
+{
+	char problem[CONTROL_WHY_BYTES];
+
+	for (uint32_t i = options->file.n; i-- > 0;) {
+		struct property *entry = &options->file.v[i];
+		const struct setting *setting = find_setting(entry->name, problem);
+
+		if (!setting) {
+			property_message(entry, problem, why, CONTROL_WHY_BYTES);
+			return false;
+		}
+		for (size_t len = strlen(entry->value); len > 0 && strchr(" \t", entry->value[len - 1]);)
+			entry->value[--len] = 0;
+		if (!*value_of(options, setting) && entry->value[0])
+			*value_of(options, setting) = entry->value;
+	}
+	return true;
+}
+
+static bool consists_of(const char *text, const char *chars, size_t min, size_t max)
+{
+	size_t len = strspn(text, chars);
+
+	return text[len] == 0 && len >= min && len <= max;
+}
+
+static const char *find_problem(const struct options *options)
+{
+	const char *colon = strrchr(options->listen, ':');
+
+	if (!options->data_dir || !options->data_dir[0])
+		return "data-dir is not set: the directory of the state and of the clusters' volumes";
+	if (!colon || !consists_of(colon + 1, "0123456789", 1, 5))
+		return "listen must be HOST:PORT";
+	if (!options->tls_certificate != !options->tls_key)
+		return "tls-certificate and tls-key go together";
+	if (!consists_of(options->region, "abcdefghijklmnopqrstuvwxyz0123456789-", 1, REGION_CHARS_MAX))
+		return "region must consist of lower-case letters, digits and '-', such as us-east-1";
+	if (!consists_of(options->account_id, "0123456789", ACCOUNT_DIGITS, ACCOUNT_DIGITS))
+		return "account-id must have 12 digits";
+	if (strcmp(options->stop_clusters_on_exit, "true") != 0 && strcmp(options->stop_clusters_on_exit, "false") != 0)
+		return "stop-clusters-on-exit must be true or false";
+	return NULL;
+}
+
+static bool read_arguments(struct options *options, int argc, char **argv, const char **ret_file, char *why)
+{
+	for (int i = 1; i < argc; i++) {
+		const char *arg = argv[i];
+		const struct setting *setting;
+
+		if (strcmp(arg, "-n") == 0) {
+			options->check_only = true;
+		} else if (strcmp(arg, "--stop-clusters") == 0) {
+			options->stop_clusters = true;
+		} else if (i + 1 == argc || (strcmp(arg, "-c") != 0 && strncmp(arg, "--", 2) != 0)) {
+			snprintf(why, CONTROL_WHY_BYTES, "%.100s: not an option, or its value is missing", arg);
+			return false;
+		} else if (strcmp(arg, "-c") == 0) {
+			*ret_file = argv[++i];
+		} else {
+			setting = find_setting(arg + 2, why);
+			if (!setting)
+				return false;
+			*value_of(options, setting) = argv[++i];
+		}
+	}
+	return true;
+}
+
+bool options_parse(struct options *options, int argc, char **argv, char *why)
+{
+	const char *file = NULL;
+
+	if (!read_arguments(options, argc, argv, &file, why))
+		return false;
+	if (file && (file_read_properties(&options->file, file, why, CONTROL_WHY_BYTES) != OK ||
+		     !apply_file(options, why)))
+		return false;
+	for (size_t i = 0; i < SETTINGS_N; i++)
+		if (!*value_of(options, &settings[i]))
+			*value_of(options, &settings[i]) = settings[i].fallback;
+	const char *problem = find_problem(options);
+
+	if (problem)
+		snprintf(why, CONTROL_WHY_BYTES, "%s", problem);
+	return !problem;
+}

@@ -1,0 +1,24 @@
+/* options.h - the settings of moldau-control, from its command line and its settings file. See moldau-control(8). */
+#ifndef CONTROL_OPTIONS_H
+#define CONTROL_OPTIONS_H
+
+#include <stdbool.h>
+#include <stdio.h>
+
+#include "base/properties.h"
+
+struct options {			/* a string is NULL if it is not set and has no default */
+	const char *data_dir, *listen, *env_file, *region, *account_id;
+	const char *tls_certificate, *tls_key;
+	const char *pid_file, *log_output;
+	const char *stop_clusters_on_exit;	/* "true" or "false" */
+	bool check_only;		/* -n */
+	bool stop_clusters;		/* --stop-clusters */
+	struct properties file;		/* owns the values that came from -c */
+};
+
+/* Returns false with a message in why (CONTROL_WHY_BYTES). */
+bool options_parse(struct options *options, int argc, char **argv, char *why);
+void options_print_help(FILE *to);
+
+#endif

@@ -1,0 +1,131 @@
+/* quorum_probe.c - see quorum_probe.h. */
+#include "control/quorum_probe.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "wire/mp.h"
+#include "wire/quorum_frame.h"
+
+#define RESPONSE_BYTES_MAX 65536
+#define COUNTERS_N 9			/* integers between `leader` and `changing` in a QF_STATUS response */
+
+struct quorum_probe {
+	struct net *net;
+	char *address;
+	struct net_conn *conn;
+	int open_conns;			/* whose on_close has not run; they keep the probe allocated */
+	bool outstanding, closed;
+	struct quorum_status status;
+};
+
+static void send_request(struct quorum_probe *probe)
+{
+	static const uint8_t request[] = { 0, 0, 0, 3, 0x92, QF_STATUS, 1 };
+	const struct net_piece piece = { .kind = NET_MEM, .mem = request, .len = sizeof request };
+
+	probe->net->calls->send(probe->conn, &piece, 1);
+}
+
+static void on_connect(void *user, struct net_conn *conn, int err)
+{
+	struct quorum_probe *probe = user;
+
+	if (err == OK && conn == probe->conn)
+		send_request(probe);
+}
+
+static void on_frame(void *user, struct net_conn *conn, uint8_t *frame, uint32_t len)
+{
+	struct quorum_probe *probe = user;
+	struct mp_reader reader = mp_of(frame, len);
+
+	mp_array(&reader);
+	int64_t type = mp_int(&reader);
+
+	mp_int(&reader);		/* request id */
+	int64_t err = mp_int(&reader);
+
+	mp_str(&reader);		/* cluster id */
+	int64_t role = mp_int(&reader), leader = mp_int(&reader);
+
+	for (int i = 0; i < COUNTERS_N; i++)
+		mp_int(&reader);
+	bool changing = mp_bool(&reader);
+
+	if (conn == probe->conn) {
+		probe->outstanding = false;
+		if (mp_ok(&reader) && type == QF_STATUS && err == OK && role >= 0 && role <= QUORUM_NOT_MEMBER)
+			probe->status = (struct quorum_status){ true, (enum quorum_role)role, leader >= 0, changing,
+								probe->status.responses + 1 };
+	}
+	probe->net->calls->frame_free(probe->net, frame);
+}
+
+static void free_if_unused(struct quorum_probe *probe)
+{
+	if (!probe->closed || probe->open_conns > 0)
+		return;
+	mem_free(probe->address);
+	mem_free(probe);
+}
+
+static void on_close(void *user, struct net_conn *conn, int err)
+{
+	struct quorum_probe *probe = user;
+
+	(void)err;
+	if (conn == probe->conn) {
+		probe->conn = NULL;
+		quorum_probe_reset(probe);
+	}
+	probe->open_conns--;
+	free_if_unused(probe);
+}
+
+struct quorum_probe *quorum_probe_open(struct net *net, const char *address)
+{
+	struct quorum_probe *probe = mem_alloc(sizeof *probe);
+
+	probe->net = net;
+	probe->address = mem_strdup(address, strlen(address));
+	return probe;
+}
+
+void quorum_probe_close(struct quorum_probe *probe)
+{
+	quorum_probe_reset(probe);
+	probe->closed = true;
+	free_if_unused(probe);
+}
+
+void quorum_probe_send(struct quorum_probe *probe)
+{
+	static const struct net_events events = { .on_frame = on_frame, .on_close = on_close,
+						  .on_connect = on_connect };
+
+	if (probe->outstanding)
+		return;
+	if (probe->conn)
+		send_request(probe);
+	else if (probe->net->calls->connect(probe->net, probe->address, &events, probe, RESPONSE_BYTES_MAX,
+					    &probe->conn) == OK)
+		probe->open_conns++;
+	else
+		probe->conn = NULL;
+	probe->outstanding = probe->conn != NULL;
+}
+
+void quorum_probe_reset(struct quorum_probe *probe)
+{
+	if (probe->conn)
+		probe->net->calls->abort(probe->conn);
+	probe->conn = NULL;
+	probe->outstanding = false;
+	probe->status.known = false;
+}
+
+const struct quorum_status *quorum_probe_status(const struct quorum_probe *probe)
+{
+	return &probe->status;
+}

@@ -1,0 +1,29 @@
+/* quorum_probe.h - asks one quorum node for its status, over a connection that is kept open. */
+#ifndef CONTROL_QUORUM_PROBE_H
+#define CONTROL_QUORUM_PROBE_H
+
+#include <stdbool.h>
+
+#include "io/net.h"
+
+enum quorum_role { QUORUM_FOLLOWER, QUORUM_CANDIDATE, QUORUM_LEADER, QUORUM_LEARNER, QUORUM_NOT_MEMBER };
+
+struct quorum_status {
+	bool known;			/* false until a response arrives, and after the connection closes */
+	enum quorum_role role;
+	bool has_leader;
+	bool changing;			/* a change of members is under way */
+	unsigned responses;		/* counts them */
+};
+
+struct quorum_probe;
+
+struct quorum_probe *quorum_probe_open(struct net *net, const char *address);
+void quorum_probe_close(struct quorum_probe *probe);
+/* Connects if necessary and sends a request, unless one is outstanding. */
+void quorum_probe_send(struct quorum_probe *probe);
+/* Drops the connection, and the status with it. */
+void quorum_probe_reset(struct quorum_probe *probe);
+const struct quorum_status *quorum_probe_status(const struct quorum_probe *probe);
+
+#endif

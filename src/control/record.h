@@ -1,0 +1,29 @@
+/* record.h - helpers for the JSON objects in which the control plane keeps its state and builds its responses. */
+#ifndef CONTROL_RECORD_H
+#define CONTROL_RECORD_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define RECORD_UUID_BYTES 37		/* of 8-4-4-4-12 hex digits and the final 0 */
+
+/* The member at a path such as "a.b.c", or NULL. The object may be NULL. */
+json_t *record_get(const json_t *object, const char *path);
+/* A string member, or "" if there is none. */
+const char *record_text(const json_t *object, const char *path);
+/* An integer member, or 0 if there is none. */
+int64_t record_int(const json_t *object, const char *path);
+
+/* A new JSON string. Bytes that are not UTF-8, as in a path or a truncated message, become '?'. */
+json_t *record_string(const char *text);
+/* The current time as a new JSON string: "2026-11-22T08:30:45.123Z". */
+json_t *record_now(void);
+/* A random UUID of version 4. */
+void record_uuid(char ret[RECORD_UUID_BYTES]);
+/* Lower-case hex digits and a final 0: ret has room for 2 * len + 1 bytes. */
+void record_hex(const void *bytes, size_t len, char *ret);
+/* Random text of upper-case letters and digits: ret has room for len + 1 bytes. */
+void record_random_text(char *ret, size_t len);
+
+#endif

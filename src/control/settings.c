@@ -1,0 +1,52 @@
+/* settings.c - see settings.h. */
+#include "control/settings.h"
+
+#include <stdio.h>
+
+#include "control/catalog.h"
+#include "control/record.h"
+
+static json_t *build_quorum_settings(const struct node *node)
+{
+	char address[CLUSTER_ADDRESS_BYTES], voters[CLUSTER_QUORUM_NODES * (CLUSTER_ADDRESS_BYTES + 16)] = "";
+	json_t *settings = json_object();
+	size_t len = 0;
+
+	for (const struct node *peer = node->cluster->nodes; peer && peer->kind == NODE_QUORUM; peer = peer->next)
+		len += (size_t)snprintf(voters + len, sizeof voters - len, "%s%d@%s", len > 0 ? "," : "", peer->id,
+					node_address(peer, PORT_QUORUM_PEER, address));
+	json_object_set_new(settings, "node-id", json_sprintf("%d", node->id));
+	json_object_set(settings, "cluster-id", record_get(node->cluster->record, "kafkaClusterId"));
+	json_object_set_new(settings, "listen", json_string(node_address(node, PORT_QUORUM, address)));
+	json_object_set_new(settings, "zookeeper-listen", json_string(node_address(node, PORT_ZOOKEEPER, address)));
+	/* This founds a quorum only if all volumes are empty. A node with a new volume joins the existing one. */
+	json_object_set_new(settings, "voters", json_string(voters));
+	return settings;
+}
+
+static json_t *build_broker_settings(const struct node *node, int workers_max)
+{
+	const json_t *group = record_get(node->cluster->record, "spec.brokerNodeGroupInfo");
+	int workers = catalog_instance_cpus(record_text(group, "instanceType")) / 2;
+	size_t zones = json_array_size(record_get(group, "clientSubnets"));
+	char address[CLUSTER_ADDRESS_BYTES];
+	json_t *settings = json_object();
+
+	json_object_set_new(settings, "node.id", json_sprintf("%d", node->id));
+	json_object_set(settings, "cluster.id", record_get(node->cluster->record, "kafkaClusterId"));
+	json_object_set(settings, "broker.rack", record_get(node->record, "zone"));
+	json_object_set_new(settings, "listeners",
+			    json_sprintf("PLAINTEXT://%s", node_address(node, PORT_KAFKA, address)));
+	json_object_set_new(settings, "quorum.bootstrap",
+			    cluster_connect_string(node->cluster, NODE_QUORUM, PORT_QUORUM));
+	json_object_set_new(settings, "workers", json_sprintf("%d", workers < workers_max ? workers : workers_max));
+	/* MSK's defaults. */
+	json_object_set_new(settings, "auto.create.topics.enable", json_string("false"));
+	json_object_set_new(settings, "default.replication.factor", json_sprintf("%zu", zones));
+	return settings;
+}
+
+json_t *settings_for_node(const struct node *node, int workers_max)
+{
+	return node->kind == NODE_BROKER ? build_broker_settings(node, workers_max) : build_quorum_settings(node);
+}

@@ -1,0 +1,11 @@
+/* settings.h - the settings of a cluster's daemons, as far as they do not depend on where a launcher runs them. */
+#ifndef CONTROL_SETTINGS_H
+#define CONTROL_SETTINGS_H
+
+#include "control/cluster.h"
+
+/* A new object of strings, by the names of moldau-broker.conf(5) or moldau-quorum.conf(5). A broker gets one worker
+ * for two virtual CPUs of its instance type, and at most workers_max. */
+json_t *settings_for_node(const struct node *node, int workers_max);
+
+#endif

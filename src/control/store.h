@@ -1,0 +1,41 @@
+/*
+ * store.h - the control plane's state: tables of JSON records in memory, written to a quorum's tree.
+ *
+ * A record is the node /control/<table>/<id>. This process is the only writer. Changes take effect in memory at once;
+ * all changes of a turn of the loop go to the quorum in one atomic batch, which is repeated until it is committed.
+ * Whoever must not act before a change is durable compares revisions.
+ */
+#ifndef CONTROL_STORE_H
+#define CONTROL_STORE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "io/loop.h"
+#include "io/net.h"
+
+enum store_table { STORE_CLUSTERS, STORE_OPERATIONS, STORE_KEYS, STORE_RESPONSES, STORE_TABLES_N };
+
+struct store;
+
+struct store_events {
+	/* Called once. err is OK, or E_VERSION or E_BAD for the record at `path`. */
+	void (*on_loaded)(void *ctx, int err, const char *path);
+	void (*on_committed)(void *ctx);
+};
+
+struct store *store_open(struct net *net, struct loop *loop, const char *address, const struct store_events *events,
+			 void *ctx);
+
+/* An object of all records by id. The store owns it. */
+json_t *store_records(const struct store *s, enum store_table table);
+/* Adds a record, or notes that it was changed in place. The store takes a reference of its own. */
+void store_put(struct store *s, enum store_table table, const char *id, json_t *record);
+void store_delete(struct store *s, enum store_table table, const char *id);
+
+/* Counts the changes made so far. */
+uint64_t store_revision(const struct store *s);
+bool store_is_durable(const struct store *s, uint64_t revision);
+
+#endif
