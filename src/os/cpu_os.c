@@ -53,8 +53,8 @@ static unsigned directory_quota(const char *dir, bool version2)
 	return quota > 0 && period > 0 && quota / period < INT_MAX ? (unsigned)((quota - 1) / period + 1) : 0;
 }
 
-/* The path of the cgroup in the unified hierarchy, or in the one with the cpu controller. */
-static bool find_cgroup(const char *cgroup_file, bool version2, char *ret, size_t cap)
+/* The path of the cgroup in the unified hierarchy, or in the one with the controller. */
+static bool find_cgroup(const char *cgroup_file, const char *controller, bool version2, char *ret, size_t cap)
 {
 	char *text = file_read_text(cgroup_file, NULL), *rest = text;
 	bool found = false;
@@ -63,7 +63,7 @@ static bool find_cgroup(const char *cgroup_file, bool version2, char *ret, size_
 		strsep(&line, ":");
 		const char *controllers = strsep(&line, ":");
 
-		found = line && (version2 ? controllers[0] == 0 : list_contains(controllers, "cpu"));
+		found = line && (version2 ? controllers[0] == 0 : list_contains(controllers, controller));
 		if (found)
 			snprintf(ret, cap, "%s", line);
 	}
@@ -72,7 +72,8 @@ static bool find_cgroup(const char *cgroup_file, bool version2, char *ret, size_
 }
 
 struct quota_search {
-	const char *cgroup_file;
+	const char *cgroup_file, *controller;
+	unsigned (*read_limit)(const char *dir, bool version2);
 	unsigned quota;
 };
 
@@ -82,9 +83,9 @@ static void search_mount(void *ctx, const struct file_mount *mount)
 	bool version2 = strcmp(mount->type, "cgroup2") == 0;
 	char cgroup[PATH_MAX / 2], dir[PATH_MAX];
 
-	if (!version2 && (strcmp(mount->type, "cgroup") != 0 || !list_contains(mount->options, "cpu")))
+	if (!version2 && (strcmp(mount->type, "cgroup") != 0 || !list_contains(mount->options, search->controller)))
 		return;
-	if (!find_cgroup(search->cgroup_file, version2, cgroup, sizeof cgroup))
+	if (!find_cgroup(search->cgroup_file, search->controller, version2, cgroup, sizeof cgroup))
 		return;
 	/* A container sees only a part of the hierarchy: the mount's root is then a prefix of its cgroup. */
 	const char *below = file_path_below(cgroup, mount->root);
@@ -93,13 +94,29 @@ static void search_mount(void *ctx, const struct file_mount *mount)
 		return;
 	for (char *end = dir + strlen(dir); end && end >= dir + strlen(mount->point); end = strrchr(dir, '/')) {
 		*end = 0;
-		search->quota = tighter(search->quota, directory_quota(dir, version2));
+		search->quota = tighter(search->quota, search->read_limit(dir, version2));
 	}
 }
 
 unsigned cpu_quota(const char *cgroup_file, const char *mountinfo_file)
 {
-	struct quota_search search = { .cgroup_file = cgroup_file };
+	struct quota_search search = { cgroup_file, "cpu", directory_quota, 0 };
+
+	file_each_mount(mountinfo_file, search_mount, &search);
+	return search.quota;
+}
+
+static unsigned directory_memory_mib(const char *dir, bool version2)
+{
+	long long unused;
+	long long mib = read_numbers(dir, version2 ? "memory.max" : "memory.limit_in_bytes", &unused) / (1 << 20);
+
+	return mib > 0 && mib < INT_MAX ? (unsigned)mib : 0;
+}
+
+unsigned cgroup_memory_mib(const char *cgroup_file, const char *mountinfo_file)
+{
+	struct quota_search search = { cgroup_file, "memory", directory_memory_mib, 0 };
 
 	file_each_mount(mountinfo_file, search_mount, &search);
 	return search.quota;

@@ -1,4 +1,4 @@
-/* cpu_os.h - how many CPUs this process can keep busy. */
+/* cpu_os.h - how many CPUs this process can keep busy, and the other limits of its cgroup. */
 #ifndef OS_CPU_OS_H
 #define OS_CPU_OS_H
 
@@ -9,5 +9,7 @@ unsigned cpu_available(void);
  * The arguments are the paths of files in the formats of /proc/self/cgroup and /proc/self/mountinfo.
  */
 unsigned cpu_quota(const char *cgroup_file, const char *mountinfo_file);
+/* The same for the memory limit, in MiB. */
+unsigned cgroup_memory_mib(const char *cgroup_file, const char *mountinfo_file);
 
 #endif

@@ -18,6 +18,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "os/limit_os.h"
 
 #define THREADS_MAX 32
 #define STACK_BYTES (64 << 10)
@@ -78,6 +79,8 @@ static int file_open(struct disk_os *d, const char *path, int flags)
 		pthread_mutex_unlock(&d->mu);
 		fd = open(path, flags | O_CLOEXEC, 0640);
 	}
+	if (fd < 0)
+		limit_os_report_errno(errno);
 	return fd;
 }
 
@@ -434,9 +437,12 @@ static void thread_start(struct disk_os *d)
 	must(pthread_attr_init(&a) == 0);
 	pthread_attr_setstacksize(&a, STACK_BYTES);
 	pthread_attr_setdetachstate(&a, PTHREAD_CREATE_DETACHED);
-	must(pthread_create(&t, &a, thread_main, d) == 0);
+	if (pthread_create(&t, &a, thread_main, d) == 0)
+		d->started++;
+	else
+		limit_os_report(LIMIT_OS_THREADS);
 	pthread_attr_destroy(&a);
-	d->started++;
+	must(d->started > 0);		/* the threads that exist take the request */
 }
 
 static void d_submit(struct disk *port, struct disk_op *op)
@@ -461,11 +467,19 @@ static const struct disk_calls calls = {
 	.sync = d_sync, .sync_dir = d_sync_dir, .lock = d_lock, .submit = d_submit,
 };
 
+static void report_file_budget(void)
+{
+	limit_os_report(LIMIT_OS_FILE_BUDGET);
+}
+
 struct disk *disk_os_new(struct loop_os *loop, int threads)
 {
 	struct disk_os *d = mem_alloc(sizeof *d);
+	uint64_t share = limit_os_descriptors() / 2;	/* the other half is for connections */
 
 	d->disk.calls = &calls;
+	d->disk.files_max = share < UINT32_MAX ? (uint32_t)share : UINT32_MAX;
+	d->disk.on_files_short = report_file_budget;
 	d->threads = threads < THREADS_MAX ? threads : THREADS_MAX;
 	d->todo_tail = &d->todo;
 	d->done_tail = &d->done;

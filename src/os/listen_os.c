@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "os/limit_os.h"
 #include "os/net_os.h"
 
 #define HURRIED_CONNECT_MS 1500	/* enough for one lost SYN, which is sent again after a second */
@@ -124,6 +125,7 @@ int net_os_spare(void)
 
 void net_os_turn_away(int *spare, int listen_fd)
 {
+	limit_os_report_errno(errno);
 	if (*spare >= 0)
 		close(*spare);
 	int fd = accept4(listen_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);

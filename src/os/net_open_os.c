@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "os/limit_os.h"
 #include "os/log_os.h"
 #include "os/net_in_os.h"
 #include "os/tls_os.h"
@@ -103,8 +104,10 @@ int net_dial(struct net_conn *c, const char *address, const struct resolved *to,
 	c->fd = -1;
 	int fd = socket(a->ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
-	if (fd < 0)
+	if (fd < 0) {
+		limit_os_report_errno(errno);
 		return errno == EMFILE || errno == ENFILE ? E_LIMIT : E_IO;
+	}
 	net_attach(c, fd);
 	c->unix_socket = a->ss_family == AF_UNIX;
 	if (!c->unix_socket)

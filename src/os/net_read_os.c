@@ -12,6 +12,7 @@
 
 #include "base/be.h"
 #include "base/mem.h"
+#include "os/limit_os.h"
 #include "os/net_in_os.h"
 #include "os/tls_os.h"
 
@@ -101,6 +102,8 @@ static bool feed(struct net_conn *c, const uint8_t **p, uint32_t *len)
 
 static void take_fds(struct net_conn *c, struct msghdr *m)
 {
+	if (m->msg_flags & MSG_CTRUNC)	/* the kernel closed a descriptor that this process has no room for */
+		limit_os_report(LIMIT_OS_DESCRIPTORS);
 	for (struct cmsghdr *h = CMSG_FIRSTHDR(m); h; h = CMSG_NXTHDR(m, h)) {
 		if (h->cmsg_level != SOL_SOCKET || h->cmsg_type != SCM_RIGHTS)
 			continue;

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "os/limit_os.h"
 
 #define STACK_BYTES (1 << 20)	/* what finds names loads plug-ins of the system */
 #define NICE 10				/* a tenth of the loop's share when both want the processor */
@@ -86,7 +87,11 @@ static void submit(struct work_port *port, struct work *w)
 		must(pthread_attr_init(&a) == 0);
 		pthread_attr_setstacksize(&a, STACK_BYTES);
 		pthread_attr_setdetachstate(&a, PTHREAD_CREATE_DETACHED);
-		must(pthread_create(&t, &a, thread_main, p) == 0);
+		int failed = pthread_create(&t, &a, thread_main, p);
+
+		if (failed)
+			limit_os_report(LIMIT_OS_THREADS);
+		must(!failed);
 		pthread_attr_destroy(&a);
 		p->started = true;
 	}

@@ -59,3 +59,17 @@ Test(cpu_quota, version_1_in_a_container)
 	cr_assert_eq(cpu_quota("missing", "mounts"), 0);
 	cr_assert_eq(cpu_quota("cgroup", "missing"), 0);
 }
+
+Test(cpu_quota, the_memory_limit_is_found_the_same_way)
+{
+	write_file("cgroup", "0::/slice/service\n");
+	write_file("mounts", "2 1 0:2 / fs rw - cgroup2 cgroup2 rw\n");
+	write_file("fs/slice/service/memory.max", "max\n");
+	cr_assert_eq(cgroup_memory_mib("cgroup", "mounts"), 0);
+	write_file("fs/slice/memory.max", "268435456\n");
+	cr_assert_eq(cgroup_memory_mib("cgroup", "mounts"), 256);
+	write_file("cgroup", "4:memory:/\n");
+	write_file("mounts", "2 1 0:2 / fs rw - cgroup cgroup rw,memory\n");
+	write_file("fs/memory.limit_in_bytes", "9223372036854771712\n");	/* no limit */
+	cr_assert_eq(cgroup_memory_mib("cgroup", "mounts"), 0);
+}
