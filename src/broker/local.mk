@@ -9,6 +9,7 @@ src_broker_libworker_a_SOURCES = %D%/worker/worker.c %D%/worker/worker.h %D%/wor
 	%D%/worker/api/api_records.c %D%/worker/api/api_producers.c %D%/worker/api/api_topic.c \
 	%D%/worker/api/topic_create.c %D%/worker/api/topic_create.h %D%/counters.h %D%/worker/admit.c \
 	%D%/worker/admit.h
+src_broker_libworker_a_SOURCES += %D%/worker/api/replication.c %D%/worker/api/replication.h
 WORKER_LIBS = src/broker/libworker.a
 EXTRA_DIST += proto/counters.def
 # What every process of the broker starts with: the supervisor's policy and doing, the roles' host.
@@ -18,12 +19,16 @@ src_broker_libhost_a_SOURCES = %D%/main_role.c %D%/supervisor/main_super.c %D%/s
 	%D%/host.h %D%/supervisor/super.c %D%/supervisor/super.h %D%/storage/storage.c %D%/storage/storage.h \
 	%D%/storage/retention.c %D%/storage/compact.c %D%/agent/metrics.c %D%/agent/metrics.h \
 	%D%/runner/runner.c %D%/runner/runner.h %D%/runner/shared.c %D%/runner/shared.h
-HOST_LIBS = src/broker/libhost.a
+HOST_LIBS = src/broker/libhost.a src/broker/libfetcher.a
 # The agent; links part, log, meta, client, ipc, wire, conf.
 noinst_LIBRARIES += src/broker/libagent.a
 src_broker_libagent_a_SOURCES = %D%/agent/agent.c %D%/agent/agent_register.c %D%/agent/agent.h \
 	%D%/agent/agent_parts.c %D%/agent/agent_job.c
-AGENT_LIBS = src/broker/libagent.a
+src_broker_libagent_a_SOURCES += %D%/agent/agent_isr.c %D%/agent/agent_presence.c
+AGENT_LIBS = src/broker/libagent.a src/controller/libcontroller.a
+noinst_LIBRARIES += src/broker/libfetcher.a
+src_broker_libfetcher_a_SOURCES = %D%/fetcher/fetcher.c %D%/fetcher/fetcher.h %D%/fetcher/source.c \
+	%D%/fetcher/replica.c %D%/inter_broker.c %D%/inter_broker.h
 sbin_PROGRAMS += moldau-broker
 moldau_broker_SOURCES = %D%/main.c
 moldau_broker_SOURCES += %D%/main_preflight.c %D%/main_resolve.c %D%/main_resolve.h

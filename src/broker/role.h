@@ -1,5 +1,5 @@
 /*
- * role.h - what a process of the broker is given at its start, and the four roles.
+ * role.h - what a process of the broker is given at its start, and the five roles.
  *
  * A role is a set of callbacks over ports; it includes nothing of src/os. main.c (and the
  * simulator) fill the environment. A role returns from start() at once; the loop runs it.
@@ -73,12 +73,14 @@ int worker_start(struct role_env *env);
 int agent_start(struct role_env *env);
 int groups_start(struct role_env *env);
 int storage_start(struct role_env *env);
+int fetcher_start(struct role_env *env);
 
 /* Called by the loop when the bell rang or the role was nudged. */
 void worker_wake(struct role_env *env);
 void agent_wake(struct role_env *env);
 void groups_wake(struct role_env *env);
 void storage_wake(struct role_env *env);
+void fetcher_wake(struct role_env *env);
 
 /* Worker: a client connection was accepted by, or handed to, this worker. */
 void worker_adopt(struct role_env *env, int fd, int listener_idx);
@@ -94,5 +96,6 @@ void worker_drain(struct role_env *env);
 void agent_drain(struct role_env *env);
 void groups_drain(struct role_env *env);
 void storage_drain(struct role_env *env);
+void fetcher_drain(struct role_env *env);
 
 #endif

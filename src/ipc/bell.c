@@ -14,7 +14,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-#define MAGIC UINT64_C(0x4d4f4c4442454c32)
+#define MAGIC UINT64_C(0x4d4f4c4442454c33)
 #define NOTES PROC_N			/* the page of bell_note() */
 
 struct header {

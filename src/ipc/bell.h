@@ -30,7 +30,8 @@
 #define PROC_AGENT 56
 #define PROC_STORAGE 57
 #define PROC_SUPERVISOR 58
-#define PROC_N 59		/* each is one bit of a 64-bit waiter mask */
+#define PROC_FETCHER 59
+#define PROC_N 60		/* each is one bit of a 64-bit waiter mask */
 
 struct bells;			/* private handle of one process: mapping + who was marked this turn */
 
@@ -105,6 +106,9 @@ enum bell_word {
 	BELL_CLEAN,		/* 1: the storage process wrote a clean checkpoint */
 	BELL_BEHIND,		/* 1: too much is written and not synced: workers begin no Produce */
 	BELL_LEAVING,		/* a bit for each worker that takes no clients: it ends, or has ended */
+	BELL_LEASE_MS,		/* monotonic: until then the quorum counts this broker as alive; by the agent */
+	BELL_HANDOVER,		/* 1: a controlled shutdown has leadership or ISR places to give up; by the agent */
+	BELL_STOPPING,		/* 1: the supervisor asks the agent for a controlled shutdown */
 	BELL_WORDS = 64
 };
 unsigned bell_self(struct bells *b);

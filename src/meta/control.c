@@ -199,45 +199,6 @@ int32_t control_alive(const struct control *x)
 	return n;
 }
 
-/* How many living brokers of the same rack have a smaller id: the round in which a broker's turn comes. */
-static int32_t round_of(const struct meta *m, const struct meta_broker *b)
-{
-	int32_t n = 0;
-
-	for (uint32_t i = 0; i < m->brokers_n && m->brokers[i].id < b->id; i++)
-		n += meta_broker_alive(&m->brokers[i]) && str_eq(str_of(m->brokers[i].rack), str_of(b->rack));
-	return n;
-}
-
-/* One of each rack, then the second of each ...; once a request, for it may place ten thousand partitions. */
-static void order_brokers(struct control *x)
-{
-	const struct meta *m = x->m;
-	int32_t *round = control_alloc(x, m->brokers_n, sizeof *round);
-	int32_t n = 0;
-
-	x->alive = control_alive(x);
-	x->order = control_alloc(x, (size_t)x->alive, sizeof *x->order);
-	for (uint32_t i = 0; i < m->brokers_n; i++)
-		round[i] = meta_broker_alive(&m->brokers[i]) ? round_of(m, &m->brokers[i]) : -1;
-	for (int32_t r = 0; n < x->alive; r++)
-		for (uint32_t i = 0; i < m->brokers_n; i++)
-			if (round[i] == r)
-				x->order[n++] = m->brokers[i].id;
-}
-
-bool control_place(struct control *x, int32_t p, int32_t rf, uint32_t start, struct meta_ids *ret)
-{
-	if (!x->order)
-		order_brokers(x);
-	if (rf > x->alive || rf > META_REPLICAS_MAX || rf < 1)
-		return false;
-	ret->n = rf;
-	for (int32_t i = 0; i < rf; i++)
-		ret->v[i] = x->order[(start + (uint32_t)p + (uint32_t)i) % (uint32_t)x->alive];
-	return true;
-}
-
 int16_t control_check_topic(struct control *x, struct str name, struct str value, struct str *ret_msg)
 {
 	char err[CONF_ERR_BYTES];

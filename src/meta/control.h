@@ -28,7 +28,7 @@ struct control {
 	const struct conf *conf;
 	int32_t node;
 	int16_t version;		/* of the request */
-	int32_t replicas_max;		/* that brokers can keep alike; 0: as many as the format has room for */
+	bool no_replication;		/* !meta_can_replicate() */
 	struct rng *rng;
 	int64_t now_ms;			/* wall clock; producer ids are not below it */
 	uint64_t ids;			/* new topics get their ids from it: the same when a request is decided again */
@@ -38,7 +38,8 @@ struct control {
 	size_t ops_bytes;		/* their paths and values */
 	bool topics_touched;		/* the guard on /topics is in the batch */
 	bool topics_checked;		/* the batch is for the topics as they are */
-	int32_t *order, alive;		/* living brokers as replicas are placed on them; NULL: not asked yet */
+	const struct meta_broker **order;	/* brokers as replicas are placed on them; NULL: not asked yet */
+	int32_t eligible, placeable;	/* its first ones, and all */
 	bool counted;
 	int64_t room;			/* replicas that these brokers can take yet, if counted */
 	int32_t *first, described;	/* DescribeConfigs: the first like each resource; how many are done ... */
@@ -93,9 +94,16 @@ bool control_conf_fits(const struct str *kv, uint32_t pairs);
 /* So much was made for this request that what is left of it is refused: a thing it names may unfold to much. */
 bool control_full(const struct control *x);
 #define CONTROL_TOO_MUCH STR("The request asks for too much at once.")
-/* Rack-aware: replicas of partition p on rf living brokers; false: too few of them. */
-bool control_place(struct control *x, int32_t p, int32_t rf, uint32_t start, struct meta_ids *ret);
 int32_t control_alive(const struct control *x);
+
+/* placement.c: replicas of partition p on rf brokers, spread over racks. Brokers that are down are used only when there
+ * are too few others, and never lead. False: too few brokers. */
+bool control_place(struct control *x, int32_t p, int32_t rf, uint32_t start, struct meta_ids *ret);
+/* Adds a broker in the rack that `replicas` uses least; `turn` varies the choice. False: there is none. */
+bool control_add_replica(struct control *x, uint32_t turn, bool eligible_only, struct meta_ids *replicas);
+/* Brokers that replicas may be placed on: those that serve, and those that did. */
+int32_t control_placeable(struct control *x);
+
 enum control_named { CONTROL_ONCE, CONTROL_FIRST, CONTROL_AGAIN };
 /* For each of n names: alone, the first of several, or a later one; null is always alone. */
 uint8_t *control_named(struct control *x, const struct str *names, int32_t n);

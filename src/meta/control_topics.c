@@ -137,13 +137,12 @@ struct plan {				/* of one new topic */
 	uint32_t pairs;
 };
 
-/* More replicas than brokers can keep alike: the others would be called in sync and hold nothing. */
 static int16_t check_replicas(struct control *x, int32_t n, int16_t code, struct str *msg)
 {
-	if (x->replicas_max == 0 || n <= x->replicas_max)
+	if (!x->no_replication || n <= 1)
 		return KAFKA_NONE;
-	return refuse(msg, code, control_num(x, "Partitions are not replicated yet: the replication factor can be ",
-					     x->replicas_max, " at most, not ", n, "."));
+	return refuse(msg, code, STR("The replication factor can only be 1 until the quorum and all brokers are "
+				     "upgraded to a release with replication."));
 }
 
 /* A partition for which no broker has a place in its table would be listed and never served. WHY our own setting for
@@ -154,7 +153,7 @@ static int16_t take_room(struct control *x, int32_t parts, int32_t rf, struct st
 
 	if (!x->counted) {
 		x->counted = true;
-		x->room = max * control_alive(x);
+		x->room = max * control_placeable(x);
 		for (uint32_t i = 0; i < x->m->topics_n; i++) {
 			const struct meta_topic *t = x->m->topics[i];
 
@@ -186,7 +185,7 @@ static int16_t check_assignment(struct control *x, int32_t p, const int32_t *ids
 				return refuse(msg, KAFKA_INVALID_REPLICA_ASSIGNMENT,
 					      control_num(x, "The manual partition assignment includes the broker ",
 							  ids[i], " more than once.", 0, ""));
-		if (!b || !b->registered)
+		if (!b || (!b->registered && !b->state.present))
 			return refuse(msg, KAFKA_INVALID_REPLICA_ASSIGNMENT,
 				      control_num(x, "The manual partition assignment includes broker ", ids[i],
 						  ", but no such broker is registered.", 0, ""));
@@ -240,7 +239,7 @@ static int16_t plan_manual(struct control *x, const ask_t *t, struct plan *p, st
 static int16_t plan_auto(struct control *x, const ask_t *t, struct plan *p, struct str *msg)
 {
 	bool offsets = str_is(t->name, "__consumer_offsets");
-	int32_t alive = control_alive(x);
+	int32_t alive = control_alive(x), placeable = control_placeable(x);
 
 	if (t->replication_factor < -1 || t->replication_factor == 0)
 		return refuse(msg, KAFKA_INVALID_REPLICATION_FACTOR,
@@ -253,20 +252,20 @@ static int16_t plan_auto(struct control *x, const ask_t *t, struct plan *p, stru
 	p->rf = t->replication_factor > 0 ? t->replication_factor :
 		(int32_t)conf_int(x->conf, offsets ? "offsets.topic.replication.factor" : "default.replication.factor");
 	if (offsets && t->replication_factor < 0 && p->rf > alive && alive > 0)
-		p->rf = alive;
-	if (offsets && t->replication_factor < 0 && x->replicas_max > 0 && p->rf > x->replicas_max)
-		p->rf = x->replicas_max;
-	if (p->rf > alive || p->rf > META_REPLICAS_MAX)
+		p->rf = alive;		/* the controller adds replicas as brokers join */
+	if (offsets && t->replication_factor < 0 && x->no_replication)
+		p->rf = 1;
+	if (p->rf > placeable || p->rf > META_REPLICAS_MAX)
 		return refuse(msg, KAFKA_INVALID_REPLICATION_FACTOR,
 			      control_num(x, "Unable to replicate the partition ", p->rf,
 					  control_num(x, " time(s): The target replication factor of ", p->rf,
-						      " cannot be reached because only ", alive,
+						      " cannot be reached because only ", placeable,
 						      " broker(s) are registered.").p, 0, ""));
 	int16_t rc = check_replicas(x, p->rf, KAFKA_INVALID_REPLICATION_FACTOR, msg);
 	if (rc)
 		return rc;
 	p->replicas = control_alloc(x, (size_t)p->parts, sizeof *p->replicas);
-	uint32_t start = rng_below(x->rng, (uint32_t)alive);
+	uint32_t start = rng_below(x->rng, (uint32_t)placeable);
 
 	for (int32_t i = 0; i < p->parts; i++)
 		must(control_place(x, i, p->rf, start, &p->replicas[i]));
@@ -334,11 +333,38 @@ static void answer_configs(struct control *x, const struct plan *p, answer_t *a)
 	}
 }
 
-static void put_new_part(struct control *x, struct str topic, int32_t p, const struct meta_ids *replicas)
+/* The value of a setting for a topic; p: its plan, if it is being created. */
+static struct str planned_value(struct control *x, struct str topic, const struct plan *p, const char *name, char *room)
 {
-	struct meta_part part = { .replicas = *replicas };
+	enum meta_source source;
+
+	for (uint32_t i = 0; i < p->pairs; i++)
+		if (str_is(p->kv[i * 2], name))
+			return conf_trim(p->kv[i * 2 + 1]);
+	room[0] = 0;
+	(void)meta_topic_value(x->m, x->conf, x->node, topic, p->rf, conf_topic_def(str_of(name)), room, &source);
+	return conf_trim(str_of(room));
+}
+
+/* What all new partitions of a topic have in common. topic: "" for a new one. */
+static struct meta_part part_template(struct control *x, struct str topic, const struct plan *p)
+{
+	char room[META_VALUE_MAX];
+	int64_t min_isr = 1;
+
+	if (p->rf == 1)
+		return (struct meta_part){ .min_isr = 1 };
+	(void)conf_parse_int(planned_value(x, topic, p, "min.insync.replicas", room), &min_isr);
+	return (struct meta_part){ .min_isr = min_isr < p->rf ? (int32_t)min_isr : p->rf,
+				   .synced = !str_is(planned_value(x, topic, p, "durability", room), "replicated") };
+}
+
+static void put_new_part(struct control *x, struct str topic, int32_t p, struct meta_part part,
+			 const struct meta_ids *replicas)
+{
 	struct buf b;
 
+	part.replicas = *replicas;
 	for (int32_t i = 0; i < replicas->n; i++) {
 		const struct meta_broker *o = meta_broker(x->m, replicas->v[i]);
 
@@ -359,8 +385,10 @@ static void put_new_topic(struct control *x, struct str name, const struct plan 
 	buf_init(&b, 4096);
 	meta_put_topic(&b, id, p->parts);
 	control_op(x, META_CREATE, control_path(x, "/topics", name, -1), &b, -1);
+	struct meta_part part = part_template(x, STR(""), p);
+
 	for (int32_t i = 0; i < p->parts; i++)
-		put_new_part(x, name, i, &p->replicas[i]);
+		put_new_part(x, name, i, part, &p->replicas[i]);
 	const struct meta_conf *left = meta_conf(x->m, "topics", name);	/* by one that was deleted as it was set */
 
 	if (p->pairs > 0)
@@ -698,8 +726,10 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 	buf_init(&b, 4096);
 	meta_put_topic(&b, &t->id, a->count);
 	control_op(x, META_SET, control_path(x, "/topics", a->name, -1), &b, t->version);
+	struct meta_part part = part_template(x, a->name, &(struct plan){ .rf = rf });
+
 	for (int32_t i = 0; i < more; i++)
-		put_new_part(x, a->name, t->parts_n + i, &ids[i]);
+		put_new_part(x, a->name, t->parts_n + i, part, &ids[i]);
 	return KAFKA_NONE;
 }
 

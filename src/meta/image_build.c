@@ -123,8 +123,7 @@ static void topic_conf(const struct meta *m, const struct conf *c, int32_t self,
 }
 
 /* The same out of what was kept. A topic's replicas count only for the default of min.insync.replicas. */
-static void topic_conf_kept(struct meta *m, const struct conf *c, int32_t self, struct meta_topic *t,
-			    struct image_conf *r)
+const struct image_conf *meta_topic_conf(struct meta *m, const struct conf *c, int32_t self, struct meta_topic *t)
 {
 	int32_t rf = t->parts[0].replicas.n;
 	bool own = meta_conf(m, "topics", str_of(t->name)) != NULL;
@@ -135,7 +134,7 @@ static void topic_conf_kept(struct meta *m, const struct conf *c, int32_t self, 
 		topic_conf(m, c, self, str_of(t->name), rf, kept);
 		*stamp = m->conf_stamp;
 	}
-	*r = *kept;
+	return kept;
 }
 
 static struct counts count(const struct meta *m)
@@ -252,7 +251,7 @@ static void fill_topics(struct meta *m, const struct conf *c, int32_t self, stru
 
 		o.name = put(b, str_of(t->name));
 		o.internal = meta_topic_internal(str_of(t->name));
-		topic_conf_kept(m, c, self, t, &o.conf);
+		o.conf = *meta_topic_conf(m, c, self, t);
 		if (str_is(str_of(t->name), "__consumer_offsets"))	/* a committed offset is not old by its age */
 			o.conf.cleanup = CLEANUP_COMPACT;
 		if (b->bad)

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "wire/mp.h"
 
 struct meta *meta_open(void)
@@ -58,8 +59,10 @@ void meta_free(struct meta *m)
 		topic_free(m->topics[i]);
 	for (uint32_t i = 0; i < m->confs_n; i++)
 		conf_drop(m->confs[i]);
-	for (uint32_t i = 0; i < m->brokers_n; i++)
+	for (uint32_t i = 0; i < m->brokers_n; i++) {
 		endpoints_free(&m->brokers[i]);
+		mem_free(m->brokers[i].state.rack);
+	}
 	mem_free(m->topics);
 	mem_free(m->confs);
 	mem_free(m->brokers);
@@ -145,7 +148,24 @@ struct meta_broker *meta_broker(const struct meta *m, int32_t id)
 
 bool meta_broker_alive(const struct meta_broker *b)
 {
-	return b->registered && b->workers != 0;
+	return b->registered && b->workers != 0 && (!b->state.present || b->state.epoch == b->epoch);
+}
+
+bool meta_broker_eligible(const struct meta_broker *b)
+{
+	return b && meta_broker_alive(b) && !b->stopping;
+}
+
+bool meta_can_replicate(const struct meta *m)
+{
+	bool controlled = false;
+
+	for (uint32_t i = 0; i < m->brokers_n; i++) {
+		if (m->brokers[i].registered && !m->brokers[i].details.present)
+			return false;
+		controlled |= m->brokers[i].state.present;
+	}
+	return controlled;
 }
 
 bool meta_topic_internal(struct str name)
@@ -246,6 +266,30 @@ static void ids_read(struct mp_reader *r, struct meta_ids *ret)
 		ret->v[i] = (int32_t)mp_int(r);
 }
 
+static void uuid_read(struct mp_reader *r, struct uuid *ret)
+{
+	struct bytes b = mp_bin(r);
+
+	if (b.len == sizeof ret->b)
+		memcpy(ret->b, b.p, sizeof ret->b);
+	else
+		r->bad = true;
+}
+
+static void recovery_read(struct mp_reader *r, struct meta_part *p)
+{
+	int64_t min_isr = mp_int(r);
+
+	r->bad |= min_isr < 1 || min_isr > META_REPLICAS_MAX;
+	p->min_isr = (int32_t)min_isr;
+	p->synced = mp_bool(r);
+	ids_read(r, &p->last_known_elr);
+	ids_read(r, &p->reported);
+	p->longest = (int32_t)mp_int(r);
+	p->longest_end = mp_int(r);
+	uuid_read(r, &p->lost_directory);
+}
+
 static int apply_part(struct meta *m, struct str name, struct str number, const struct meta_change *c)
 {
 	int64_t p;
@@ -253,24 +297,34 @@ static int apply_part(struct meta *m, struct str name, struct str number, const 
 	if (c->deleted || !conf_parse_int(number, &p) || p < 0 || p > 1000000)
 		return c->deleted ? OK : E_BAD;	/* partitions go with their topic */
 	struct mp_reader r = mp_open(c->value);
-	struct meta_part v = { .version = c->version };
-	int rc = format_of(&r);
+	struct meta_part v = { .version = c->version, .min_isr = 1 };
 
-	if (rc != OK)
-		return rc;
+	mp_array(&r);
+	int64_t format = mp_int(&r);
+
+	if (r.bad)
+		return E_BAD;
+	if (format != META_FORMAT && format != META_PART_FORMAT)
+		return E_VERSION;
 	v.leader = (int32_t)mp_int(&r);
 	v.leader_epoch = (int32_t)mp_int(&r);
 	v.partition_epoch = (int32_t)mp_int(&r);
 	ids_read(&r, &v.replicas);
 	ids_read(&r, &v.isr);
 	ids_read(&r, &v.elr);
+	if (format == META_PART_FORMAT)
+		recovery_read(&r, &v);
 	if (r.bad)
 		return E_BAD;
 	struct meta_topic *t = topic_make(m, name);
 
 	parts_grow(t, (int32_t)p + 1);
+	m->leader_changes += t->parts[p].version >= 0 && t->parts[p].leader_epoch != v.leader_epoch;
+	if (p == 0 && t->parts[0].replicas.n != v.replicas.n)
+		t->conf_stamp = 0;	/* the default of min.insync.replicas depends on it */
 	v.slot = t->parts[p].slot;
 	v.pending_us = t->parts[p].pending_us;
+	v.leaderless_us = t->parts[p].leaderless_us;
 	t->parts[p] = v;
 	return OK;
 }
@@ -385,6 +439,73 @@ static int apply_broker(struct meta *m, int32_t id, const struct meta_change *c)
 	return r.bad ? E_BAD : OK;
 }
 
+static void storage_read(struct mp_reader *r, struct meta_storage *ret)
+{
+	struct text path = text_open(ret->path, sizeof ret->path);
+
+	r->bad |= mp_array(r) != 5;
+	uuid_read(r, &ret->directory);
+	text_str(&path, mp_str(r));
+	uuid_read(r, &ret->table);
+	ret->generation = mp_int(r);
+	ret->clean = mp_bool(r);
+}
+
+static int apply_incarnation(struct meta_broker *b, const struct meta_change *c)
+{
+	struct meta_incarnation v = { .present = true };
+	struct mp_reader r = mp_open(c->value);
+
+	b->details = (struct meta_incarnation){ .present = false };
+	if (c->deleted)
+		return OK;
+	int rc = format_of(&r);
+
+	storage_read(&r, &v.storage);
+	v.rebalance_delay_ms = mp_int(&r);
+	v.offsets_replicas = (int32_t)mp_int(&r);
+	v.transactions_replicas = (int32_t)mp_int(&r);
+	if (rc != OK || r.bad)
+		return rc != OK ? rc : E_BAD;
+	b->details = v;
+	return OK;
+}
+
+static int apply_broker_state(struct meta_broker *b, const struct meta_change *c)
+{
+	struct mp_reader r = mp_open(c->value);
+
+	mem_free(b->state.rack);
+	b->state = (struct meta_broker_state){ .present = !c->deleted, .version = c->version };
+	if (c->deleted)
+		return OK;
+	int rc = format_of(&r);
+
+	if (rc != OK)
+		return rc;
+	b->state.epoch = mp_int(&r);
+	b->state.rack = copy(mp_str(&r));
+	storage_read(&r, &b->state.storage);
+	return r.bad ? E_BAD : OK;
+}
+
+static int apply_broker_detail(struct meta *m, struct str number, struct str name, const struct meta_change *c)
+{
+	bool state = str_is(name, "state"), stopping = str_is(name, "stopping");
+	int64_t id;
+
+	if (!state && !stopping && !str_is(name, "incarnation"))
+		return OK;
+	if (!conf_parse_int(number, &id) || id < 0 || id > INT32_MAX)
+		return E_BAD;
+	struct meta_broker *b = broker_make(m, (int32_t)id);
+
+	if (!stopping)
+		return state ? apply_broker_state(b, c) : apply_incarnation(b, c);
+	b->stopping = !c->deleted;
+	return OK;
+}
+
 /* The path's next part behind a slash; null at the end. */
 static struct str part_of(struct str *path)
 {
@@ -408,6 +529,8 @@ static int apply_brokers(struct meta *m, struct str a, struct str b, struct str 
 
 	if (str_is(a, "ids") && b.len > 0)
 		return conf_parse_int(b, &id) ? apply_broker(m, (int32_t)id, c) : E_BAD;
+	if (b.len > 0 && worker.len < 0)
+		return apply_broker_detail(m, a, b, c);
 	if (!str_is(b, "workers") || worker.len <= 0)
 		return OK;
 	if (!conf_parse_int(a, &id) || !conf_parse_int(worker, &n) || n < 0 || n > 63)
@@ -468,16 +591,57 @@ static void put_ids(struct buf *b, const struct meta_ids *v)
 		mp_put_int(b, v->v[i]);
 }
 
+/* Format 1 where it says all, so that brokers without replication can stay in a cluster that has no replicas. */
 void meta_put_part(struct buf *b, const struct meta_part *p)
 {
-	mp_put_array(b, 7);
-	mp_put_int(b, META_FORMAT);
+	bool plain = p->min_isr <= 1 && !p->synced && p->last_known_elr.n == 0 && uuid_is_zero(&p->lost_directory);
+
+	mp_put_array(b, plain ? 7 : 14);
+	mp_put_int(b, plain ? META_FORMAT : META_PART_FORMAT);
 	mp_put_int(b, p->leader);
 	mp_put_int(b, p->leader_epoch);
 	mp_put_int(b, p->partition_epoch);
 	put_ids(b, &p->replicas);
 	put_ids(b, &p->isr);
 	put_ids(b, &p->elr);
+	if (plain)
+		return;
+	mp_put_int(b, p->min_isr > 1 ? p->min_isr : 1);
+	mp_put_bool(b, p->synced);
+	put_ids(b, &p->last_known_elr);
+	put_ids(b, &p->reported);
+	mp_put_int(b, p->longest);
+	mp_put_int(b, p->longest_end);
+	mp_put_bin(b, p->lost_directory.b, 16);
+}
+
+static void put_storage(struct buf *b, const struct meta_storage *s)
+{
+	mp_put_array(b, 5);
+	mp_put_bin(b, s->directory.b, 16);
+	mp_put_str(b, str_of(s->path));
+	mp_put_bin(b, s->table.b, 16);
+	mp_put_int(b, s->generation);
+	mp_put_bool(b, s->clean);
+}
+
+void meta_put_incarnation(struct buf *b, const struct meta_incarnation *v)
+{
+	mp_put_array(b, 5);
+	mp_put_int(b, META_FORMAT);
+	put_storage(b, &v->storage);
+	mp_put_int(b, v->rebalance_delay_ms);
+	mp_put_int(b, v->offsets_replicas);
+	mp_put_int(b, v->transactions_replicas);
+}
+
+void meta_put_broker_state(struct buf *b, int64_t epoch, const char *rack, const struct meta_storage *storage)
+{
+	mp_put_array(b, 4);
+	mp_put_int(b, META_FORMAT);
+	mp_put_int(b, epoch);
+	mp_put_str(b, str_of(rack));
+	put_storage(b, storage);
 }
 
 void meta_put_conf(struct buf *b, const struct str *kv, uint32_t pairs)

@@ -8,10 +8,16 @@
  *   /topics                         changed with each create, so that creators see each other
  *   /topics/<name>                  [1, id, partitions]
  *   /topics/<name>/<p>              [1, leader, leader epoch, partition epoch, [replicas], [isr], [elr]]
+ *                                   or [2, the same, min_isr, synced, [last known elr], [reported], longest,
+ *                                   longest end, lost directory] where one of those differs from its default
  *   /config/topics/<name>           [1, [name, value, name, value ...]]
  *   /config/brokers/<id>|default    the same
  *   /brokers/ids/<id>               [1, incarnation, rack, [listener, host, port, protocol ...]]  ephemeral
  *   /brokers/<id>/workers/<n>       [1, ...]  ephemeral
+ *   /brokers/<id>/incarnation       [1, storage, rebalance delay, offsets replicas, transactions replicas]  ephemeral
+ *   /brokers/<id>/stopping          [1]  ephemeral: in controlled shutdown
+ *   /brokers/<id>/state             [1, accepted epoch, rack, storage]  by the controller
+ *                                   storage: [directory id, path, table id, table generation, clean]
  *   /producer-ids                   [1, next free id]
  *
  * Invariants: M1 topics and configs are sorted by name. M2 an unknown path is ignored, an unknown
@@ -29,8 +35,9 @@
 #include "base/str.h"
 #include "meta/image.h"
 
-#define META_REPLICAS_MAX 8
+#define META_REPLICAS_MAX 16
 #define META_FORMAT 1
+#define META_PART_FORMAT 2		/* the newest of a partition's node */
 #define META_NAME_MAX 249
 #define META_PATH_MAX 320
 #define META_ENDPOINTS_MAX 16
@@ -40,12 +47,31 @@ struct meta_ids {
 	int32_t n;
 };
 
+static inline bool meta_ids_has(const struct meta_ids *ids, int32_t id)
+{
+	for (int32_t i = 0; i < ids->n; i++)
+		if (ids->v[i] == id)
+			return true;
+	return false;
+}
+
 struct meta_part {
 	int32_t leader, leader_epoch, partition_epoch;
 	struct meta_ids replicas, isr, elr;
+	int32_t min_isr;		/* that the high watermark and the ELR go by; 0 counts as 1 */
+	bool synced;			/* the durability class is not `replicated` */
+	/* Left the ISR or the ELR by a restart that may have lost records, while the ISR was below min_isr. */
+	struct meta_ids last_known_elr;
+	/* While there is no leader: those of last_known_elr that told their log end, and the longest log of them. */
+	struct meta_ids reported;
+	int32_t longest;
+	int64_t longest_end;
+	struct uuid lost_directory;	/* not zero: the last copy is in this log directory */
 	int32_t version;		/* of the node; -1: not there yet */
 	uint32_t slot;			/* written by the agent; UINT32_MAX: none */
 	uint64_t pending_us;		/* written by the agent: since when it waits for this replica; 0: it does not */
+	uint64_t leaderless_us;		/* written by the agent: since when there is no leader; 0: there is one */
+	bool reviewed;			/* written by the agent: it may have to propose a change */
 };
 
 struct meta_topic {
@@ -70,6 +96,30 @@ struct meta_endpoint {
 	uint16_t port;
 };
 
+struct meta_storage {			/* what a broker's replicas are stored in; all zero: not known */
+	struct uuid directory;
+	char path[256];
+	/* A partition table lives no longer than the page cache, so the same table means that nothing was lost. */
+	struct uuid table;
+	int64_t generation;
+	bool clean;			/* the table before this one ended with a clean shutdown */
+};
+
+struct meta_incarnation {		/* what a broker tells the controller when it registers */
+	bool present;			/* false: a release without replication */
+	struct meta_storage storage;
+	int64_t rebalance_delay_ms;	/* until it gets back the partitions that prefer it; -1: never */
+	int32_t offsets_replicas, transactions_replicas;	/* configured factors of the internal topics */
+};
+
+struct meta_broker_state {		/* the controller's record of a broker; it outlives registrations */
+	bool present;
+	int32_t version;		/* of the node */
+	int64_t epoch;			/* the registration that was accepted; 0: fenced */
+	char *rack;
+	struct meta_storage storage;	/* of the last accepted registration */
+};
+
 struct meta_broker {
 	int32_t id;
 	bool registered;		/* /brokers/ids/<id> is there */
@@ -81,6 +131,10 @@ struct meta_broker {
 	int ep_n;
 	uint64_t workers;		/* bit per worker node */
 	uint64_t workers_owned;		/* unused bits are 0 */
+	bool stopping;
+	struct meta_incarnation details;
+	struct meta_broker_state state;
+	uint64_t alive_since_ms;	/* written by the controller; 0: not alive */
 };
 
 struct meta {
@@ -95,6 +149,7 @@ struct meta {
 	int32_t producers_version;	/* of /producer-ids; -1: not there */
 	int64_t producers_next;
 	int64_t zxid;
+	uint64_t leader_changes;	/* grows when an existing partition gets another leader epoch */
 	/* Resolving a topic's settings costs some 100 us, so results are kept while nothing they came
 	 * from changed: the stamp grows with each change of a broker's settings. */
 	uint64_t conf_stamp;
@@ -118,8 +173,12 @@ int meta_apply(struct meta *m, const struct meta_change *c) MUST_CHECK;
 struct meta_topic *meta_topic(const struct meta *m, struct str name);
 struct meta_conf *meta_conf(const struct meta *m, const char *kind, struct str name);
 struct meta_broker *meta_broker(const struct meta *m, int32_t id);
-/* Registered and with a living worker. */
+/* Registered, not fenced by the controller, and with a living worker. */
 bool meta_broker_alive(const struct meta_broker *b);
+/* Alive and not in controlled shutdown: it may be given leadership and join an ISR. b may be NULL. */
+bool meta_broker_eligible(const struct meta_broker *b);
+/* A controller is at work, and no registered broker is of a release without replication. */
+bool meta_can_replicate(const struct meta *m);
 bool meta_topic_internal(struct str name);
 /* "" is the cluster's default resource. NULL: not set there. */
 const char *meta_conf_get(const struct meta *m, const char *kind, struct str name, const char *key);
@@ -127,6 +186,8 @@ const char *meta_conf_get(const struct meta *m, const char *kind, struct str nam
 /* Values and paths of nodes. */
 void meta_put_topic(struct buf *b, const struct uuid *id, int32_t parts);
 void meta_put_part(struct buf *b, const struct meta_part *p);
+void meta_put_incarnation(struct buf *b, const struct meta_incarnation *v);
+void meta_put_broker_state(struct buf *b, int64_t epoch, const char *rack, const struct meta_storage *storage);
 void meta_put_conf(struct buf *b, const struct str *kv, uint32_t pairs);
 void meta_put_producers(struct buf *b, int64_t next);
 
@@ -156,6 +217,8 @@ bool meta_topic_value(const struct meta *m, const struct conf *c, int32_t node, 
 
 /* ---- the image (image_build.c) ---- */
 
+/* The resolved settings of a topic whose partition 0 is known; valid until the next call. */
+const struct image_conf *meta_topic_conf(struct meta *m, const struct conf *c, int32_t self, struct meta_topic *t);
 /* The block of image.h; b is an empty buffer. */
 int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cluster_id,
 	       uint64_t gen, struct buf *b) MUST_CHECK;

@@ -34,6 +34,8 @@ struct turn {				/* one call of part_append() */
 	uint64_t hint;			/* of the first batch of this commit */
 	uint32_t appended, duplicates;
 	bool committed;
+	bool replicated;		/* the batches are a leader's: they keep their offsets and epochs */
+	int32_t epoch;			/* of the batch at hand */
 };
 
 static const struct {
@@ -96,7 +98,9 @@ static int check_producer(struct turn *u, struct part_batch *b, struct part_pend
 	if (b->producer_id < 0)
 		return OK;
 	struct part_pending *p = pending(u, b->producer_id);
-	if (b->control || b->base_sequence < 0)
+	if (u->replicated)
+		err = OK;
+	else if (b->control || b->base_sequence < 0)
 		err = b->producer_epoch < p->v.epoch ? E_FENCED : OK;
 	else
 		err = part_sequence(&p->v, b->producer_epoch, b->base_sequence, b->records, &base, &ts);
@@ -122,7 +126,8 @@ static int apply_producer(struct turn *u, struct part_batch *b, struct part_pend
 {
 	struct part_pub *pub = &u->pub;
 	struct part_event e = { .base_offset = b->base_offset, .timestamp = b->max_timestamp, .now_ms = u->now_ms,
-		.high_watermark = (int64_t)atomic_load(&u->r->high_watermark), .seq = b->base_sequence,
+		.high_watermark = u->replicated ? INT64_MAX : (int64_t)atomic_load(&u->r->high_watermark),
+		.seq = b->base_sequence,
 		.count = b->records, .epoch = b->producer_epoch, .transactional = b->transactional,
 		.control = b->control, .coordinator_epoch = -1 };
 	int64_t first = p->v.txn_len == 0 ? p->v.txn_first : -1;
@@ -181,7 +186,6 @@ static int take_batch(struct turn *u, struct part_batch *b, struct part_pending 
 {
 	struct part_pub *pub = &u->pub;
 	uint64_t bytes = LOG_HEAD_BYTES + (uint64_t)b->rest_len, base = pub->w[W_END];
-	int32_t epoch = (int32_t)(pub->w[W_EPOCH] >> 32);
 	int err = index_batch(u, bytes);
 
 	b->base_offset = (int64_t)base;
@@ -189,8 +193,10 @@ static int take_batch(struct turn *u, struct part_batch *b, struct part_pending 
 		err = apply_producer(u, b, p);
 	if (err)
 		return err;
+	if (u->epoch > part_last_epoch(pub))
+		part_epoch_push(u->r, pub, u->epoch, (int64_t)base);
 	be64_put(b->head, base);	/* both lie in front of what the CRC covers */
-	be32_put(b->head + 12, (uint32_t)epoch);
+	be32_put(b->head + 12, (uint32_t)u->epoch);
 	u->t->piece[u->pieces++] = (struct disk_piece){ b->head, LOG_HEAD_BYTES };
 	u->t->piece[u->pieces++] = (struct disk_piece){ b->rest, b->rest_len };
 	if (pub->w[W_POS] == 0)
@@ -382,6 +388,22 @@ static int roll_if_due(struct turn *u, const struct part_batch *b, int i)
 	return OK;
 }
 
+/* Settles the epoch of batch i. A commit adds at most one epoch, since the ring has one entry that readers skip. */
+static int enter_epoch(struct turn *u, int i)
+{
+	const uint8_t *head = u->v[i].head;
+
+	if (u->replicated)
+		u->epoch = (int32_t)be32_get(head + 12);
+	if (u->replicated && (be64_get(head) != u->pub.w[W_END] || u->epoch < part_last_epoch(&u->pub)))
+		return E_RANGE;
+	if (u->epoch <= part_last_epoch(&u->pub))
+		return OK;
+	int err = flush(u, i);
+
+	return err ? err : part_flush_epochs(u->t, u->slot, u->r, &u->old, PART_EPOCHS - 2);
+}
+
 static int append_all(struct turn *u, int n)
 {
 	int err = OK;
@@ -393,13 +415,15 @@ static int append_all(struct turn *u, int n)
 		b->duplicate = false;
 		b->base_offset = b->append_time_ms = -1;
 		b->kafka_error = 0;
+		if (!err)
+			err = enter_epoch(u, i);
 		if (err) {		/* the disk failed: nothing behind it may overtake */
 			refuse(b, err);
 			continue;
 		}
 		uint64_t bytes = LOG_HEAD_BYTES + (uint64_t)b->rest_len;
 
-		if (bytes > u->conf->segment_bytes || bytes > LOG_BATCH_MAX) {	/* or nobody can read it */
+		if ((bytes > u->conf->segment_bytes && !u->replicated) || bytes > LOG_BATCH_MAX) {	/* unreadable */
 			refuse(b, E_LIMIT);
 			b->kafka_error = 18;	/* RECORD_LIST_TOO_LARGE */
 			continue;
@@ -426,16 +450,18 @@ static int append_all(struct turn *u, int n)
 			err = late ? late : err;
 		}
 	}
-	return err ? err : flush(u, n);
+	int last = flush(u, n);		/* what was gathered before an error is still good */
+
+	return err ? err : last;
 }
 
-int part_append(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
-		int32_t expect_epoch, const struct part_conf *conf, struct part_batch *v, int n,
-		int64_t now_ms, struct part_appended *ret)
+static int append(struct turn u, const struct uuid *topic_id, int32_t expect_epoch, int n)
 {
-	struct part_record *r = part_record(t, slot);
-	struct turn u = { .t = t, .slot = slot, .r = r, .conf = conf, .v = v, .ret = ret,
-		.now_ms = now_ms };
+	struct part_table *t = u.t;
+	struct part_record *r = u.r;
+	const struct part_conf *conf = u.conf;
+	struct part_appended *ret = u.ret;
+	uint32_t slot = u.slot;
 	struct lock_held *held;
 	uint32_t ids = 0;
 	int err;
@@ -445,7 +471,7 @@ int part_append(struct part_table *t, uint32_t slot, const struct uuid *topic_id
 	if (!r || !part_is(r, topic_id))
 		return E_NOENT;
 	for (int i = 0; i < n; i++)
-		ids += v[i].producer_id >= 0;
+		ids += u.v[i].producer_id >= 0;
 	part_stock(t, ids);
 	err = part_hold(t, slot, r, &held, &u.old, &ret->wake_mask);
 	if (err)
@@ -458,7 +484,11 @@ int part_append(struct part_table *t, uint32_t slot, const struct uuid *topic_id
 		goto out;
 	u.pub = u.old;
 	err = E_FENCED;
-	if (expect_epoch >= 0 && expect_epoch != (int32_t)(u.old.w[W_EPOCH] >> 32))
+	uint64_t role = atomic_load(&r->role);
+
+	u.epoch = part_leader_epoch(role, &u.old);
+	if (u.replicated ? !part_follows(r, expect_epoch) :
+			   part_role_kind(role) == PART_FOLLOWER || (expect_epoch >= 0 && expect_epoch != u.epoch))
 		goto out;
 	u.lr = part_files(t, slot, r);
 	if (atomic_load_explicit(&r->durability, memory_order_relaxed) != conf->durability)
@@ -473,4 +503,24 @@ int part_append(struct part_table *t, uint32_t slot, const struct uuid *topic_id
 out:
 	part_unlock(t, r, held, &ret->wake_mask);
 	return err;
+}
+
+int part_append(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
+		int32_t expect_epoch, const struct part_conf *conf, struct part_batch *v, int n,
+		int64_t now_ms, struct part_appended *ret)
+{
+	struct turn u = { .t = t, .slot = slot, .r = part_record(t, slot), .conf = conf, .v = v, .ret = ret,
+		.now_ms = now_ms };
+
+	return append(u, topic_id, expect_epoch, n);
+}
+
+int part_append_replicated(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t leader_epoch,
+			   const struct part_conf *conf, struct part_batch *v, int n, int64_t now_ms,
+			   struct part_appended *ret)
+{
+	struct turn u = { .t = t, .slot = slot, .r = part_record(t, slot), .conf = conf, .v = v, .ret = ret,
+		.now_ms = now_ms, .replicated = true };
+
+	return append(u, topic_id, leader_epoch, n);
 }

@@ -30,14 +30,17 @@ int part_synced(struct part_table *t, uint32_t slot, uint64_t gen, int64_t offse
 		goto out;
 	err = OK;
 	atomic_store_explicit(&r->durability, conf->durability, memory_order_relaxed);
-	if ((uint64_t)offset > atomic_load(&r->synced))
+	bool grew = (uint64_t)offset > atomic_load(&r->synced);
+
+	if (grew)
 		atomic_store(&r->synced, (uint64_t)offset);
 	/* Only a job that began after the segment was made can have got behind its base, and such
 	 * a job synced the folder too. */
 	if ((uint64_t)offset > pub.w[W_SEG] && pub.w[W_SEG] > atomic_load(&r->synced_base))
 		atomic_store(&r->synced_base, pub.w[W_SEG]);
 	CRASH_POINT(synced_stored);
-	if (part_advance(t, r, &pub))
+	/* The fetcher of a follower reports the durable offset to the leader. */
+	if (part_advance(t, r, &pub) || (grew && part_role_kind(atomic_load(&r->role)) == PART_FOLLOWER))
 		wake = atomic_load(&r->wait_hw);
 out:
 	part_unlock(t, r, held, ret_wake);
@@ -82,82 +85,26 @@ void part_offline(struct part_table *t, uint32_t slot, uint64_t *ret_wake)
 
 /* ---- leadership ------------------------------------------------------------------------------- */
 
-static int write_epochs(struct part_table *t, uint32_t slot, struct part_record *r,
-			const struct log_epoch *v, uint32_t n)
+int part_flush_epochs(struct part_table *t, uint32_t slot, struct part_record *r, const struct part_pub *pub,
+		      uint32_t unwritten_max)
 {
+	uint32_t count = (uint32_t)pub->w[W_EPOCH], n;
+	struct log_epoch *v;
 	struct log_path p;
-	int err;
 
+	if (count - atomic_load(&r->epochs_written) <= unwritten_max)
+		return OK;
+	int err = part_epochs(t, slot, r, &v, &n);
+
+	if (err)
+		return err == E_BAD ? OK : err;		/* recovery makes it new from the batches */
 	atomic_store(&r->epochs_synced, 0);
 	log_path_folder(&p, t->log_dir, part_name(t, slot), atomic_load(&r->partition));
 	err = log_epochs_write(t->disk, p.s, v, n, false);
 	atomic_store(&r->epochs_synced, 0);	/* the file that was there may have been synced meanwhile */
-	return err;
-}
-
-int part_epochs_rewrite(struct part_table *t, uint32_t slot, struct part_record *r)
-{
-	struct log_epoch *v;
-	uint32_t n;
-	int err = part_epochs(t, slot, r, &v, &n);
-
-	if (!err) {
-		err = write_epochs(t, slot, r, v, n);
-		mem_free(v);
-	}
-	return err == E_BAD ? OK : err;		/* recovery makes it new from the batches */
-}
-
-/* The file first; after a kill in between repair writes it again from what is committed. */
-static int lead(struct part_table *t, uint32_t slot, struct part_record *r, struct part_pub *pub,
-		int32_t epoch)
-{
-	int64_t end = (int64_t)pub->w[W_END];
-	struct log_epoch *v;
-	uint32_t n;
-	int err = part_epochs(t, slot, r, &v, &n);
-
-	if (err == E_BAD || err == E_CRC) {	/* recovery makes it new from the batches */
-		v = mem_alloc(sizeof *v);
-		n = 0;
-	} else if (err) {
-		return err;
-	} else {
-		v = mem_resize(v, (n + 1) * sizeof *v);
-	}
-	v[n++] = (struct log_epoch){ epoch, end };
-	atomic_fetch_or(&r->intent, PART_INTENT_EPOCHS);
-	err = write_epochs(t, slot, r, v, n);
 	mem_free(v);
-	if (err)			/* the file may have been replaced all the same: repair looks */
-		return err;
-	CRASH_POINT(epoch_written);
-	part_epoch_push(r, pub, epoch, end);
-	part_commit(r, pub);
-	STEP_ORDER();
-	atomic_fetch_and(&r->intent, ~PART_INTENT_EPOCHS);
-	return OK;
-}
-
-int part_become_leader(struct part_table *t, uint32_t slot, int32_t epoch)
-{
-	struct part_record *r = part_record(t, slot);
-	struct lock_held *held;
-	struct part_pub pub;
-	uint64_t wake = 0;
-	int err;
-
-	must(epoch >= 0);
-	err = part_hold(t, slot, r, &held, &pub, &wake);
-	if (err) {
-		part_tell(t, slot, wake);
-		return err;
-	}
-	int32_t now = (uint32_t)pub.w[W_EPOCH] == 0 ? -1 : (int32_t)(pub.w[W_EPOCH] >> 32);
-
-	err = epoch < now ? E_FENCED : epoch == now ? OK : lead(t, slot, r, &pub, epoch);
-	part_unlock(t, r, held, &wake);
-	part_tell(t, slot, wake);
+	if (!err)
+		atomic_store(&r->epochs_written, count);
 	return err;
 }
 
@@ -205,50 +152,46 @@ static int cut_place(struct part_table *t, uint32_t slot, struct part_record *r,
 	return OK;
 }
 
+static void lower_word(_Atomic uint64_t *word, uint64_t most)
+{
+	if (atomic_load(word) > most)
+		atomic_store(word, most);
+}
+
+/* From here on only a recovery can finish it: who finds the lock dead sends it there. */
+static void publish_truncation(struct part_record *r, struct part_pub *pub)
+{
+	atomic_fetch_or(&r->intent, PART_INTENT_REBUILD);
+	part_move_life(r, PART_ONLINE, PART_OPENING);
+	CRASH_POINT(truncate_intent);
+	part_clear_hints(r);
+	if (!mutant(CUT_KEEPS_GENERATION))
+		part_generation_made(r, ++pub->w[W_GENERATION]);
+	lower_word(&r->high_watermark, pub->w[W_END]);
+	lower_word(&r->last_stable, pub->w[W_END]);
+	lower_word(&r->synced, pub->w[W_END]);
+	lower_word(&r->synced_base, pub->w[W_SEG]);
+	part_commit(r, pub);
+	CRASH_POINT(truncate_published);
+}
+
+/* The recovery that follows removes the epochs after the new end from their file, once the truncation is durable. */
 static int truncate_locked(struct part_table *t, uint32_t slot, struct part_record *r, struct part_pub pub,
 			   int32_t epoch, uint64_t offset)
 {
-	struct log_epoch *v = NULL;
-	uint32_t n = 0;
-	int err;
-
-	if (epoch < (int32_t)(pub.w[W_EPOCH] >> 32) && (uint32_t)pub.w[W_EPOCH] != 0)
+	if (epoch < part_leader_epoch(atomic_load(&r->role), &pub))
 		return E_FENCED;
 	if (offset > pub.w[W_END] || offset < atomic_load(&r->local_log_start))
 		return E_RANGE;
 	if (offset == pub.w[W_END])
 		return OK;
-	err = part_epochs(t, slot, r, &v, &n);
-	if (!err)
-		err = cut_place(t, slot, r, &pub, offset);
-	if (err) {
-		mem_free(v);
+	int err = cut_place(t, slot, r, &pub, offset);
+
+	if (err)
 		return err;
-	}
-	/* From here on only a recovery can finish it: who finds the lock dead sends it there. */
-	atomic_store(&r->intent, PART_INTENT_REBUILD);
-	part_move_life(r, PART_ONLINE, PART_OPENING);
-	CRASH_POINT(truncate_intent);
-	while (n > 0 && v[n - 1].start >= (int64_t)pub.w[W_END] && n > 1)
-		n--;
-	part_clear_hints(r);
-	if (!mutant(CUT_KEEPS_GENERATION))
-		part_generation_made(r, ++pub.w[W_GENERATION]);
-	if (atomic_load(&r->high_watermark) > pub.w[W_END])
-		atomic_store(&r->high_watermark, pub.w[W_END]);
-	if (atomic_load(&r->last_stable) > pub.w[W_END])
-		atomic_store(&r->last_stable, pub.w[W_END]);
-	if (atomic_load(&r->synced) > pub.w[W_END])
-		atomic_store(&r->synced, pub.w[W_END]);
-	if (atomic_load(&r->synced_base) > pub.w[W_SEG])
-		atomic_store(&r->synced_base, pub.w[W_SEG]);
-	part_commit(r, &pub);
-	CRASH_POINT(truncate_published);
+	publish_truncation(r, &pub);
 	err = part_cut_files(t, slot, r, &pub);
 	CRASH_POINT(truncate_cut);
-	if (!err)
-		err = write_epochs(t, slot, r, v, n);
-	mem_free(v);
 	return err;
 }
 
@@ -273,5 +216,125 @@ int part_truncate(struct part_table *t, uint32_t slot, int32_t epoch, int64_t of
 		part_fail(r);
 	part_unlock(t, r, held, ret_wake);
 	*ret_wake |= part_wakes(r, true);
+	return err;
+}
+
+/* ---- follower --------------------------------------------------------------------------------- */
+
+static bool survives_reset(const char *name)
+{
+	return strcmp(name, "partition.metadata") == 0 || strcmp(name, "truncation-checkpoint") == 0;
+}
+
+static int unlink_log_files(struct part_table *t, const char *directory)
+{
+	struct buf names;
+	int err = log_list(t->disk, directory, &names);
+
+	if (err)
+		return err;
+	for (size_t at = 0; at < names.len && !err; at += strlen((char *)names.p + at) + 1) {
+		struct log_path p;
+
+		if (survives_reset((char *)names.p + at))
+			continue;
+		log_path_init(&p, directory);
+		log_path_add(&p, "/");
+		log_path_add(&p, (char *)names.p + at);
+		err = t->disk->calls->unlink(t->disk, p.s);
+		if (t->progress)
+			t->progress(t->progress_ctx);
+	}
+	buf_release(&names);
+	return err ? err : t->disk->calls->sync_dir(t->disk, directory);
+}
+
+int part_clear_log(struct part_table *t, uint32_t slot, struct part_record *r, struct part_pub *pub)
+{
+	struct log_cut everything = { (int64_t)pub->w[W_GENERATION] + 1, 0 };
+	struct log_path directory;
+	uint32_t handle;
+	int file;
+
+	pub->w[W_END] = pub->w[W_SEG] = atomic_load(&r->reset_offset);
+	/* First, so that after a power loss no checkpoint vouches for whichever segments are left. */
+	log_path_folder(&directory, t->log_dir, part_name(t, slot), atomic_load(&r->partition));
+	int err = log_cuts_write(t->disk, directory.s, &everything, 1);
+
+	if (!err)
+		err = t->disk->calls->sync_dir(t->disk, directory.s);
+	if (!err)
+		err = unlink_log_files(t, directory.s);
+	part_files_changed(t, r);
+	struct log_replica lr = part_files(t, slot, r);
+
+	if (!err)
+		err = log_files_get(&lr, pub->w[W_SEG], LOG_SEGMENT, DISK_CREATE, &file, &handle);
+	if (err)
+		return err;
+	log_files_put(t->files, handle);
+	part_files_changed(t, r);
+	atomic_store(&r->log_start, pub->w[W_SEG]);
+	atomic_store(&r->local_log_start, pub->w[W_SEG]);
+	atomic_store(&r->last_stable, pub->w[W_SEG]);
+	atomic_store(&r->high_watermark, pub->w[W_SEG]);
+	return OK;
+}
+
+static void publish_reset(struct part_record *r, struct part_pub *pub, uint64_t offset)
+{
+	pub->w[W_END] = pub->w[W_SEG] = offset;
+	pub->w[W_POS] = pub->w[W_INDEX] = 0;
+	atomic_store(&r->reset_offset, offset);		/* the recovery needs it even if the commit is never made */
+	atomic_store(&r->intent, PART_INTENT_REBUILD | PART_INTENT_RESET);
+	publish_truncation(r, pub);
+}
+
+int part_follow_truncate(struct part_table *t, uint32_t slot, int32_t leader_epoch, int64_t offset, bool reset)
+{
+	struct part_record *r = part_record(t, slot);
+	struct lock_held *held;
+	struct part_pub pub;
+	uint64_t wake = 0;
+	int err = offset < 0 ? E_RANGE : part_hold(t, slot, r, &held, &pub, &wake);
+
+	if (!err) {
+		if (!part_follows(r, leader_epoch))
+			err = E_FENCED;
+		else if (reset || (uint64_t)offset < atomic_load(&r->local_log_start))
+			publish_reset(r, &pub, (uint64_t)offset);
+		else
+			err = truncate_locked(t, slot, r, pub, leader_epoch, (uint64_t)offset);
+		part_unlock(t, r, held, &wake);
+		wake |= part_wakes_others(t, r);
+	}
+	part_tell(t, slot, wake);
+	return err;
+}
+
+int part_follow_offsets(struct part_table *t, uint32_t slot, int32_t leader_epoch, int64_t high_watermark,
+			int64_t log_start)
+{
+	struct part_record *r = part_record(t, slot);
+	struct lock_held *held;
+	struct part_pub pub;
+	uint64_t wake = 0;
+	int err = high_watermark < 0 || log_start < 0 ? E_RANGE : part_hold(t, slot, r, &held, &pub, &wake);
+
+	if (!err) {
+		uint64_t committed = (uint64_t)high_watermark < pub.w[W_END] ? (uint64_t)high_watermark : pub.w[W_END];
+		uint64_t start = (uint64_t)log_start < committed ? (uint64_t)log_start : committed;
+
+		err = part_follows(r, leader_epoch) ? OK : E_FENCED;
+		if (!err && part_advance_to(t, r, &pub, committed))
+			wake |= atomic_load(&r->wait_hw) & ~(UINT64_C(1) << t->self);
+		if (!err && start > atomic_load(&r->log_start)) {
+			atomic_store(&r->log_start, start);
+			atomic_store(&r->local_log_start, start);
+			wake |= part_wakes_others(t, r);
+		}
+		part_unlock(t, r, held, &wake);
+	}
+	part_tell(t, slot, wake);
 	return err;
 }

@@ -35,6 +35,8 @@ static int copy_producers(struct part_table *t, uint32_t slot, struct part_recor
 	/* Entries of markers that were never committed must not get in front of the snapshot. L4 */
 	struct log_replica lr = part_files(t, slot, r);
 
+	if (!err)			/* recovery does not look for epochs in front of a snapshot */
+		err = part_flush_epochs(t, slot, r, ret_pub, 0);
 	if (!err)
 		err = log_txn_cut(&lr, ret_pub->w[W_SEG], (uint32_t)ret_pub->w[W_ABORTED]);
 	if (!err && atomic_load(&r->syncing_aborted) && !mutant(ABORTED_UNTOLD))	/* L8 */
@@ -212,6 +214,22 @@ static bool has_turn(struct part_table *t, uint32_t slot)
 	return true;
 }
 
+/* Keeps leader-epoch-checkpoint current, so that recovery has little to find in the batches. */
+static int flush_epochs(struct part_table *t, uint32_t slot, struct part_record *r)
+{
+	struct lock_held *held;
+	struct part_pub pub;
+	uint64_t wake = 0;
+	int err = part_hold(t, slot, r, &held, &pub, &wake);
+
+	if (!err) {
+		err = part_flush_epochs(t, slot, r, &pub, 0);
+		part_unlock(t, r, held, &wake);
+	}
+	part_tell(t, slot, wake);
+	return err;
+}
+
 /* A snapshot lies at or below what is synced, or recovery would know producers of lost batches. WHY it is written at
  * one checkpoint and may get its name at a later one: while others append, something is always not synced. */
 static int snapshot(struct part_table *t, uint32_t slot, struct part_record *r, bool now)
@@ -224,7 +242,9 @@ static int snapshot(struct part_table *t, uint32_t slot, struct part_record *r, 
 	part_peek(r, &pub, &c);
 	before = pub.w[W_SNAPSHOT];
 	log_path_folder(&folder, t->log_dir, part_name(t, slot), atomic_load(&r->partition));
-	if (before < pub.w[W_END] && (now || atomic_load(&r->snapshot_end) == 0)) {
+	if ((uint32_t)pub.w[W_EPOCH] != atomic_load(&r->epochs_written))
+		err = flush_epochs(t, slot, r);
+	if (!err && before < pub.w[W_END] && (now || atomic_load(&r->snapshot_end) == 0)) {
 		bool due = snapshot_due(t, slot, r, &pub);
 
 		if (now || (due && has_turn(t, slot)))

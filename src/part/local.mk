@@ -1,5 +1,5 @@
 PART_SOURCES = %D%/part.h %D%/record.h %D%/table.h %D%/part.c %D%/index.c %D%/lock.c %D%/producer.c %D%/roll.c \
-	%D%/append.c %D%/read.c %D%/snapshot.c %D%/change.c %D%/recover.c %D%/reap.c %D%/steps.c %D%/again.c \
+	%D%/append.c %D%/read.c %D%/snapshot.c %D%/change.c %D%/role.c %D%/role.h %D%/recover.c %D%/reap.c %D%/steps.c %D%/again.c \
 	%D%/checkpoint.c %D%/closed.c %D%/folder.c %D%/compact.c %D%/compact.h %D%/compact_txn.c %D%/compact_txn.h \
 	%D%/cleaner.h
 noinst_LIBRARIES += src/part/libpart.a

@@ -120,13 +120,29 @@ int64_t part_stable(struct part_record *r, const struct part_pub *pub, uint64_t 
 
 bool part_advance(struct part_table *t, struct part_record *r, const struct part_pub *pub)
 {
-	uint64_t end = pub->w[W_END], hw = atomic_load(&r->high_watermark);
-	uint64_t synced = atomic_load(&r->synced), to = end;
+	uint64_t role = atomic_load(&r->role), synced = atomic_load(&r->synced), to = pub->w[W_END];
+
+	switch (part_role_kind(role)) {
+	case PART_SOLE:
+		if (atomic_load_explicit(&r->durability, memory_order_relaxed) != PART_REPLICATED && synced < to &&
+		    !mutant(EARLY_HIGH_WATERMARK))
+			to = synced;
+		break;
+	case PART_LEADER:
+		to = part_committable(t, r, role, to);
+		break;
+	case PART_FOLLOWER:
+		to = 0;
+		break;
+	}
+	return part_advance_to(t, r, pub, to);
+}
+
+bool part_advance_to(struct part_table *t, struct part_record *r, const struct part_pub *pub, uint64_t to)
+{
+	uint64_t hw = atomic_load(&r->high_watermark);
 	uint64_t stable_was = (uint64_t)part_stable(r, pub, hw), stable;
 
-	if (atomic_load_explicit(&r->durability, memory_order_relaxed) != PART_REPLICATED &&
-	    !mutant(EARLY_HIGH_WATERMARK))
-		to = synced < end ? synced : end;
 	if (to < hw)
 		to = hw;	/* never back: truncation alone lowers it, explicitly */
 	stable = to;
@@ -199,7 +215,7 @@ int part_cut_files(struct part_table *t, uint32_t slot, struct part_record *r,
 /* 4.5 of the protocol. Idempotent: a repairer that is killed leaves it to the next one. */
 static void repair(struct part_table *t, uint32_t slot, struct part_record *r, uint64_t *wake)
 {
-	uint64_t intent = atomic_load_explicit(&r->intent, memory_order_relaxed), left = 0, bytes;
+	uint64_t intent = atomic_load_explicit(&r->intent, memory_order_relaxed), bytes;
 	struct part_pub pub;
 	uint32_t handle;
 	int file, err = OK;
@@ -232,13 +248,6 @@ static void repair(struct part_table *t, uint32_t slot, struct part_record *r, u
 			}
 			log_files_put(t->files, handle);
 		}
-		if (!err && (intent & PART_INTENT_EPOCHS) && !mutant(EPOCHS_NOT_REPAIRED)) {
-			err = part_epochs_rewrite(t, slot, r);
-			if (err == E_NOSPC) {	/* no reason to go offline: the next repair tries again */
-				left = PART_INTENT_EPOCHS;
-				err = OK;
-			}
-		}
 		CRASH_POINT(repair_cut);
 		if (err == E_LIMIT)	/* this process has no descriptors left: the storage process will see to it */
 			part_move_life(r, PART_ONLINE, PART_OPENING);
@@ -248,7 +257,7 @@ static void repair(struct part_table *t, uint32_t slot, struct part_record *r, u
 			part_advance(t, r, &pub);
 	}
 	if (!(intent & PART_INTENT_REBUILD))
-		atomic_store_explicit(&r->intent, left, memory_order_relaxed);
+		atomic_store_explicit(&r->intent, 0, memory_order_relaxed);
 	CRASH_POINT(repair_end);
 	*wake |= part_wakes(r, true);	/* the dead one may have committed without telling */
 }

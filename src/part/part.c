@@ -24,7 +24,8 @@ void part_places(const struct part_limits *lim, struct part_places *ret)
 	ret->names = ret->owners + round_up((uint64_t)lim->producers * sizeof(uint64_t));
 	ret->records = ret->names + round_up((uint64_t)lim->parts * PART_NAME_BYTES);
 	ret->producers = ret->records + round_up((uint64_t)lim->parts * sizeof(struct part_record));
-	ret->bytes = ret->producers + round_up((uint64_t)lim->producers * sizeof(struct part_producer));
+	ret->followers = ret->producers + round_up((uint64_t)lim->producers * sizeof(struct part_producer));
+	ret->bytes = ret->followers + round_up((uint64_t)lim->parts * sizeof(struct part_followers));
 }
 
 uint64_t part_table_bytes(const struct part_limits *lim)
@@ -290,8 +291,9 @@ static void fill_key(struct part_table *t, uint32_t slot, struct part_record *r,
 	r->future = key->future;
 	atomic_store(&r->commit_before, atomic_load(&r->commit));
 	atomic_store(&r->syncing, 0);
-	for (int i = 0; i < PART_REPLICAS_MAX; i++)
-		atomic_store(&r->replicas[i].id, -1);
+	atomic_store(&r->role, part_role_word(key->replicated ? PART_FOLLOWER : PART_SOLE, -1, 0, 0));
+	atomic_store(&r->partition_epoch, -1);
+	atomic_store(&r->suspect, 0);
 	r->cold_crc = cold_crc(t, slot, r);
 }
 

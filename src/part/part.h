@@ -19,7 +19,6 @@
 #include "io/lock.h"
 
 #define PART_SLOT_NONE UINT32_MAX
-#define PART_REPLICAS_MAX 8
 #define PART_BATCHES_MAX 256	/* of one part_append() */
 #define PART_SYNC_FILES 8	/* segment files of one sync job */
 
@@ -86,6 +85,7 @@ struct part_key {
 	char topic[250];		/* name, 0-terminated; the folder is <topic>-<partition> */
 	int32_t dir;			/* log directory index; 0 today */
 	bool future;			/* a move between directories; false today */
+	bool replicated;		/* part_slot_open() only: it starts as a follower (role.h) */
 };
 
 /* Allocates a slot in state OPENING (agent only); E_LIMIT: table full; E_EXIST with *ret the slot. */
@@ -106,13 +106,14 @@ int part_slot_reap(struct part_table *t, uint32_t slot) MUST_CHECK;
 /* Storage only, after a start: the same of folders whose slot was lost with its table before they were gone. */
 int part_sweep(struct part_table *t) MUST_CHECK;
 
-/* Leadership as the controller gave it: writes the epoch history when the epoch grows. */
+/* The leader epoch of a partition with one replica; role.h has the others. An epoch enters the history with its first
+ * batch. */
 int part_become_leader(struct part_table *t, uint32_t slot, int32_t epoch) MUST_CHECK;
 
 /* ---- append ------------------------------------------------------------------------------- */
 
 enum part_durability {			/* setting `durability` */
-	PART_REPLICATED,		/* Kafka's rule: memory of every ISR member; here: high watermark = end */
+	PART_REPLICATED,		/* Kafka's rule: memory of every ISR member */
 	PART_QUORUM,			/* fsynced on min.insync.replicas members before the high watermark moves */
 	PART_ALL,			/* fsynced on every ISR member */
 };
@@ -185,7 +186,9 @@ struct part_view {			/* a consistent copy of the published state, taken without 
 	int64_t last_stable;		/* last stable offset */
 	int64_t end;			/* log end offset */
 	int64_t synced;			/* everything below is on the platter */
-	int32_t leader_epoch;
+	int32_t leader_epoch;		/* of a leader its own; of a follower that of its last batch */
+	int32_t last_epoch;		/* of the last batch; -1: none */
+	bool leads;
 	int64_t max_timestamp;
 	uint64_t segment_base;
 	uint64_t segment_bytes;		/* committed length of the active segment */
@@ -200,6 +203,7 @@ void part_unwait(struct part_table *t, uint32_t slot);
 /* The same for whoever waits for the log's end and not for the high watermark: the storage
  * process of partitions that must be synced (set once; woken at each commit), replica fetches. */
 void part_wait_end(struct part_table *t, uint32_t slot);
+void part_unwait_end(struct part_table *t, uint32_t slot);
 
 struct part_range {			/* whole batches in one segment file, for sendfile */
 	int file;			/* of the disk port; give back by part_range_release() */

@@ -24,7 +24,7 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
 {
 	struct part_record *r = part_record(t, slot);
 	struct part_pub p;
-	uint64_t c, hw, synced, log_start, local_start;
+	uint64_t c, hw, synced, log_start, local_start, role;
 
 	if (!r || !here(r, topic_id))
 		return E_NOENT;
@@ -34,6 +34,7 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
 		synced = atomic_load(&r->synced);
 		log_start = atomic_load(&r->log_start);
 		local_start = atomic_load(&r->local_log_start);
+		role = atomic_load(&r->role);
 		part_peek(r, &p, &c);
 	} while (!mutant(READER_NO_RECHECK) && atomic_load(&r->commit) != c);
 	if (!here(r, topic_id))
@@ -51,7 +52,9 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
 		.last_stable = part_stable(r, &p, hw),
 		.end = (int64_t)p.w[W_END],
 		.synced = (int64_t)(synced < p.w[W_END] ? synced : p.w[W_END]),
-		.leader_epoch = (int32_t)(p.w[W_EPOCH] >> 32),
+		.leader_epoch = part_leader_epoch(role, &p),
+		.last_epoch = part_last_epoch(&p),
+		.leads = part_role_kind(role) != PART_FOLLOWER,
 		.max_timestamp = (int64_t)p.w[W_MAX_TS],
 		.segment_base = p.w[W_SEG],
 		.segment_bytes = p.w[W_POS],
@@ -86,6 +89,11 @@ void part_unwait(struct part_table *t, uint32_t slot)
 void part_wait_end(struct part_table *t, uint32_t slot)
 {
 	set_bit(t, slot, true, true);
+}
+
+void part_unwait_end(struct part_table *t, uint32_t slot)
+{
+	set_bit(t, slot, true, false);
 }
 
 /* ---- finding a place -------------------------------------------------------------------------- */
@@ -632,32 +640,41 @@ int part_aborted(struct part_table *t, uint32_t slot, const struct part_view *vi
 
 /* ---- leader epochs ---------------------------------------------------------------------------- */
 
+/* v: ascending, without the epoch of a leader that has appended nothing yet, which begins at the log end. */
+static struct part_epoch_end find_epoch_end(const struct log_epoch *v, uint32_t n, int32_t current, int64_t log_end,
+					    int32_t epoch)
+{
+	uint32_t i = n;
+
+	if (epoch == -1 || epoch > current)
+		return (struct part_epoch_end){ -1, -1 };
+	if (epoch == current)
+		return (struct part_epoch_end){ epoch, log_end };
+	while (i > 0 && v[i - 1].epoch > epoch)
+		i--;
+	return (struct part_epoch_end){ i > 0 ? v[i - 1].epoch : epoch, i < n ? v[i].start : log_end };
+}
+
 int part_epoch_end(struct part_table *t, uint32_t slot, int32_t epoch, struct part_epoch_end *ret)
 {
 	struct part_record *r = part_record(t, slot);
-	struct log_epoch *v;
+	struct log_epoch recent[PART_EPOCHS], *all;
 	struct part_pub pub;
-	uint64_t c;
-	uint32_t n, i;
-	int err;
 
 	if (!r || !part_online(r))
 		return E_NOENT;
-	err = part_epochs(t, slot, r, &v, &n);
+	uint32_t n = part_recent_epochs(r, &pub, recent);
+	int32_t current = part_leader_epoch(atomic_load(&r->role), &pub);
+
+	if ((uint32_t)pub.w[W_EPOCH] <= n || epoch >= recent[0].epoch || epoch == -1) {
+		*ret = find_epoch_end(recent, n, current, (int64_t)pub.w[W_END], epoch);
+		return OK;
+	}
+	int err = part_epochs(t, slot, r, &all, &n);
+
 	if (err)
 		return err;
-	part_peek(r, &pub, &c);
-	*ret = (struct part_epoch_end){ -1, -1 };
-	if (n > 0 && epoch != -1 && epoch <= v[n - 1].epoch) {
-		for (i = 0; i < n && v[i].epoch <= epoch; i++)
-			;
-		if (i == n)			/* the latest one */
-			*ret = (struct part_epoch_end){ epoch, (int64_t)pub.w[W_END] };
-		else if (i == 0)		/* older than all known */
-			*ret = (struct part_epoch_end){ epoch, v[0].start };
-		else
-			*ret = (struct part_epoch_end){ v[i - 1].epoch, v[i].start };
-	}
-	mem_free(v);
+	*ret = find_epoch_end(all, n, current, (int64_t)pub.w[W_END], epoch);
+	mem_free(all);
 	return OK;
 }

@@ -7,6 +7,7 @@
  *   names         256 bytes per partition: topic name, 0-terminated
  *   records       1 KiB per partition
  *   producers     256 bytes per producer slot
+ *   followers     768 bytes per partition; usable only for those that have led other replicas
  *
  * No pointers; everything is found by index. The areas lie at fixed places of a sparse mapping and
  * are made usable in extents. Each field below says who writes it, under what, and why a reader
@@ -21,9 +22,10 @@
 
 #include "io/lock.h"
 #include "part/part.h"
+#include "part/role.h"
 
 #define PART_MAGIC 0x444c4f4du		/* "MOLD" */
-#define PART_LAYOUT 4u			/* changes with any change below */
+#define PART_LAYOUT 5u			/* changes with any change below */
 #define PART_PROCS 64			/* one bit each of the waiter masks */
 #define PART_NAME_BYTES 256
 #define PART_HINTS 16
@@ -46,7 +48,7 @@ enum part_word {
 	W_SEG_MAX_AT,			/* base offset of the batch that has it */
 	W_MAX_TS,			/* largest timestamp of the log */
 	W_INDEX,			/* entries of its index << 32 | position of the last one */
-	W_EPOCH,			/* leader epoch << 32 | epochs ever put into the ring */
+	W_EPOCH,			/* epoch of the last batch << 32 | epochs ever put into the ring */
 	W_GENERATION,			/* truncation generation */
 	W_TXN_OPEN,			/* open transactions */
 	W_TXN_DONE,			/* largest offset of a marker that ended one; -1 none */
@@ -70,17 +72,51 @@ struct part_pub {
 #define PART_LINK_TXN (UINT32_C(1) << 31)	/* of a link: one there or below may have a transaction open */
 #define PART_INTENT_MOVED 32			/* from this bit on: another producer slot + 1 */
 #define PART_PRODUCERS_MAX (UINT32_C(1) << 29)	/* so that it has room there, and links too */
-#define PART_INTENT_EPOCHS (UINT64_C(1) << 61)	/* the epoch file is being written */
+#define PART_INTENT_RESET (UINT64_C(1) << 61)	/* with REBUILD: no segment stays */
 #define PART_INTENT_FILES (UINT64_C(1) << 62)	/* files are being made or removed */
 #define PART_INTENT_REBUILD (UINT64_C(1) << 63)	/* truncation: only recovery can finish it */
-#define PART_INTENT_FLAGS (PART_INTENT_EPOCHS | PART_INTENT_FILES | PART_INTENT_REBUILD)
+#define PART_INTENT_FLAGS (PART_INTENT_RESET | PART_INTENT_FILES | PART_INTENT_REBUILD)
 
-struct part_replica {			/* for replication: another replica's progress */
-	_Atomic int32_t id;		/* -1: none */
-	_Atomic uint32_t flags;
-	_Atomic int64_t end;
-	_Atomic int64_t caught_up_ms;
+/* A follower as its leader knows it, in one leader epoch. The lock owner writes offsets and identity; each offset is
+ * true by itself. The times and `target` decide only when the ISR shrinks, so a Fetch stores them without the lock. */
+struct part_follower {
+	_Atomic int32_t id;		/* -1: the entry is free */
+	_Atomic uint32_t broker_epoch;	/* low half, of the incarnation that reported the offsets */
+	_Atomic int64_t end, durable, log_start;	/* -1: not reported yet */
+	_Atomic int64_t target;		/* the leader's log end when it caught up last */
+	_Atomic uint32_t caught_up_ms, fetched_ms;	/* low half of the monotonic clock */
 };
+
+struct part_followers {
+	struct part_follower v[PART_FOLLOWERS_MAX];
+	uint8_t pad[48];
+};
+_Static_assert(sizeof(struct part_followers) == 768, "layout 5");
+
+/* The role word: leader epoch + 1 << 32 | min_isr << 24 | enum part_role_kind << 16 | ISR as a mask of followers. */
+static inline uint64_t part_role_word(enum part_role_kind kind, int32_t epoch, int32_t min_isr, uint32_t in_sync)
+{
+	return (uint64_t)((uint32_t)epoch + 1) << 32 | (uint64_t)(uint8_t)min_isr << 24 | (uint64_t)kind << 16 |
+	       in_sync;
+}
+static inline enum part_role_kind part_role_kind(uint64_t role)
+{
+	uint8_t kind = (uint8_t)(role >> 16);
+
+	return kind <= PART_FOLLOWER ? (enum part_role_kind)kind : PART_FOLLOWER;
+}
+static inline int32_t part_role_epoch(uint64_t role)
+{
+	return (int32_t)((uint32_t)(role >> 32) - 1);
+}
+static inline int32_t part_role_min_isr(uint64_t role)
+{
+	return (uint8_t)(role >> 24) > 0 ? (uint8_t)(role >> 24) : 1;
+}
+static inline uint32_t part_role_in_sync(uint64_t role)
+{
+	return (uint32_t)role & ((1u << PART_FOLLOWERS_MAX) - 1);
+}
 
 struct part_record {
 	/* PART_MAGIC, PART_LAYOUT. Written by part_slot_open() when the slot is used the first time. */
@@ -152,7 +188,24 @@ struct part_record {
 		_Atomic int64_t epoch;
 		_Atomic int64_t start;
 	} epochs[PART_EPOCHS];
-	struct part_replica replicas[PART_REPLICAS_MAX];
+	/* The role word. The lock owner replaces it with one store, so readers need no lock. Written with the key
+	 * too. */
+	_Atomic uint64_t role;
+	/* Lock owner, after `role`: of the metadata that the role was taken from. */
+	_Atomic int32_t partition_epoch;
+	/* Lock owner: mask of followers that gate the high watermark while they join the ISR, and the offset that they
+	 * must have secured to be added. The offset is stored first. */
+	_Atomic uint32_t joining;
+	_Atomic int64_t join_offset;
+	/* 1 by a recovery that lost records of a replicated partition; 0 by the agent. */
+	_Atomic uint32_t suspect;
+	/* A hint; see part_set_follower_reads(). Set by any worker, cleared with a new leader epoch. */
+	_Atomic uint32_t follower_reads;
+	/* Lock owner, after writing leader-epoch-checkpoint: how many of W_EPOCH's count the file has. */
+	_Atomic uint32_t epochs_written;
+	/* Lock owner, before PART_INTENT_RESET: where the empty log begins. */
+	_Atomic uint64_t reset_offset;
+	uint8_t pad3[144];
 	/* Largest truncation generation that was ever published, or nearly; lock owner, before the commit.
 	 * It is outside the state, so that a state that is damaged does not take it along. */
 	_Atomic uint64_t generation_made;
@@ -171,15 +224,15 @@ struct part_record {
 	_Atomic uint64_t snapshot_end, snapshot_generation;
 	uint8_t pad2[16];
 };
-_Static_assert(sizeof(struct part_record) == 1024, "layout 4");
-_Static_assert(offsetof(struct part_record, lock) == 48, "layout 4");
-_Static_assert(offsetof(struct part_record, commit) == 128, "layout 4");
-_Static_assert(offsetof(struct part_record, wait_hw) == 192, "layout 4");
-_Static_assert(offsetof(struct part_record, state) == 256, "layout 4");
-_Static_assert(offsetof(struct part_record, hints) == 512, "layout 4");
-_Static_assert(offsetof(struct part_record, epochs) == 640, "layout 4");
-_Static_assert(offsetof(struct part_record, replicas) == 768, "layout 4");
-_Static_assert(offsetof(struct part_record, generation_made) == 960, "layout 4");
+_Static_assert(sizeof(struct part_record) == 1024, "layout 5");
+_Static_assert(offsetof(struct part_record, lock) == 48, "layout 5");
+_Static_assert(offsetof(struct part_record, commit) == 128, "layout 5");
+_Static_assert(offsetof(struct part_record, wait_hw) == 192, "layout 5");
+_Static_assert(offsetof(struct part_record, state) == 256, "layout 5");
+_Static_assert(offsetof(struct part_record, hints) == 512, "layout 5");
+_Static_assert(offsetof(struct part_record, epochs) == 640, "layout 5");
+_Static_assert(offsetof(struct part_record, role) == 768, "layout 5");
+_Static_assert(offsetof(struct part_record, generation_made) == 960, "layout 5");
 
 /* ---- producers -------------------------------------------------------------------------------- */
 
@@ -217,7 +270,7 @@ struct part_producer {
 	uint32_t child[2];		/* in the partition's tree: links, index + 1; 0: none */
 	struct part_producer_version v[2];
 };
-_Static_assert(sizeof(struct part_producer) == 256, "layout 4");
+_Static_assert(sizeof(struct part_producer) == 256, "layout 5");
 
 /* owners[]: 0 free; STOCK | process; USED | partition slot. Taken from free by compare-and-swap;
  * stock -> used under the partition's lock by the process that has it; used -> free under the lock. */
@@ -253,7 +306,7 @@ struct part_count_line {		/* written by one process, relaxed; read by anybody */
 
 /* Where the areas lie. */
 struct part_places {
-	uint64_t counts, owners, names, records, producers, bytes;
+	uint64_t counts, owners, names, records, producers, followers, bytes;
 };
 void part_places(const struct part_limits *lim, struct part_places *ret);
 

@@ -571,10 +571,12 @@ static int settle(struct recovery *k, bool cut)
 	for (uint32_t i = 0; i < k->snapshot.n && !err; i++)
 		if (k->snapshot.v[i] > k->end)
 			err = unlink_in(k, k->snapshot.v[i], ".producers");
-	while (k->epochs > 0 && k->epoch[k->epochs - 1].start > (int64_t)k->end) {
+	while (k->epochs > 0 && k->epoch[k->epochs - 1].start >= (int64_t)k->end) {
 		k->epochs--;
 		k->epochs_changed = true;
 	}
+	if (!err && k->epochs_changed && cut)	/* no power loss may bring back batches without their epochs */
+		err = k->t->disk->calls->sync_dir(k->t->disk, k->folder.s);
 	if (!err && k->epochs_changed)
 		err = log_epochs_write(k->t->disk, k->folder.s, k->epoch, k->epochs, true);
 	/* Also when a segment went: if a power loss brings it back, the one before would end at its base. L2 */
@@ -599,6 +601,17 @@ static void publish_producers(struct recovery *k)
 		if (idx != NIL)
 			part_version_put(k->t, k->r, part_producer_at(k->t, idx), &k->set.v[i].v);
 	}
+}
+
+/* Only the sole replica of a partition knows that all it has is committed. */
+static uint64_t recovered_high_watermark(const struct recovery *k)
+{
+	uint64_t known = k->ckpt ? (uint64_t)k->ckpt->high_watermark : 0, start = atomic_load(&k->r->log_start);
+
+	if (part_role_kind(atomic_load(&k->r->role)) == PART_SOLE || mutant(RECOVERY_COMMITS_ALL))
+		return k->end;
+	known = known > start ? known : start;
+	return known < k->end ? known : k->end;
 }
 
 static void publish(struct recovery *k, struct part_pub *pub, bool fresh)
@@ -641,12 +654,13 @@ static void publish(struct recovery *k, struct part_pub *pub, bool fresh)
 	atomic_store(&r->synced_base, k->base);
 	atomic_store(&r->reserved, 0);
 	atomic_store(&r->epochs_synced, 0);
+	atomic_store(&r->epochs_written, (uint32_t)pub->w[W_EPOCH]);
 	atomic_store(&r->snapshot_end, 0);
 	part_files_changed(k->t, r);
 	CRASH_POINT(recover_publish);
 	part_commit(r, pub);
 	if (fresh) {
-		atomic_store(&r->high_watermark, k->end);
+		atomic_store(&r->high_watermark, recovered_high_watermark(k));
 	} else if (k->txn_open > 0 && !mutant(STABLE_OUTLIVES_CUT)) {
 		/* A marker went, and the transaction that it ended is open again. T12 */
 		uint64_t first = part_first_unstable(k->t, r, atomic_load(&r->commit), k->end);
@@ -660,6 +674,23 @@ static void publish(struct recovery *k, struct part_pub *pub, bool fresh)
 		       PART_ONLINE);
 }
 
+/* known: the record has a state of this replica. */
+static int find_segments(struct recovery *k, bool known)
+{
+	int err = part_open_folder(k->t, k->r, &k->lr, &k->folder, &k->folder_made);
+
+	k->made = k->folder_made;
+	if (!err)
+		err = load_checkpoint(k);
+	if (!err)
+		err = list_files(k);
+	if (!err)
+		err = load_epochs(k);
+	if (!err)
+		err = known ? OK : drop_empty(k);	/* the record may name an empty one */
+	return err ? err : first_segment(k);
+}
+
 int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record *r, bool clean, int64_t now_ms)
 {
 	/* The clean mark speaks of the files as this broker found them, not of what was appended since. */
@@ -669,11 +700,11 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 	struct recovery k = { .t = t, .slot = slot, .r = r, .clean = clean && found, .now_ms = now_ms };
 	struct part_pub pub = { .w = { 0 } }, was;
 	bool cut = (atomic_load(&r->intent) & PART_INTENT_REBUILD) != 0;
-	uint64_t limit = UINT64_MAX, id[2] = { atomic_load(&r->topic_id[0]), atomic_load(&r->topic_id[1]) };
-	struct uuid topic;
+	bool reset = (atomic_load(&r->intent) & PART_INTENT_RESET) != 0;
+	uint64_t limit = UINT64_MAX;
+	struct uuid topic = part_topic_of(r);
 	int err = OK;
 
-	memcpy(&topic, id, sizeof topic);
 	atomic_fetch_and(&r->seg_gen, ~PART_FILES_SWAP);	/* K3 */
 	part_files_changed(t, r);
 	k.lr = part_files(t, slot, r);
@@ -689,37 +720,29 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 		if (was.w[W_GENERATION] >= k.generation)
 			k.generation = was.w[W_GENERATION] + !cut;
 		if (cut) {		/* a truncation was published; finish it first */
+			err = reset ? part_clear_log(t, slot, r, &was) : part_cut_files(t, slot, r, &was);
 			limit = was.w[W_END];
 			if (k.recovery_point > limit)
 				k.recovery_point = limit;
-			err = part_cut_files(t, slot, r, &was);
 			k.lr = part_files(t, slot, r);
 		}
 	} else {
 		cut = false;
+		was.w[W_END] = UINT64_MAX;
 		/* A damaged record may not tell its generation; the checkpoint may be older, or lost. T14 */
 		if (k.generation <= atomic_load(&r->generation_made))
 			k.generation = atomic_load(&r->generation_made) + 1;
 	}
 	if (!err)
-		err = part_open_folder(t, r, &k.lr, &k.folder, &k.folder_made);
-	k.made = k.folder_made;
-	if (!err)
-		err = load_checkpoint(&k);
-	if (!err)
-		err = list_files(&k);
-	if (!err)
-		err = load_epochs(&k);
-	if (!err)
-		err = known ? OK : drop_empty(&k);	/* the record may name an empty one */
-	if (!err)
-		err = first_segment(&k);
+		err = find_segments(&k, known);
 	if (!err)
 		err = walk_segments(&k, limit);
 	if (!err && (uint64_t)k.replay_from > k.end)	/* a snapshot of what is no more */
 		err = walk_segments(&k, k.end);
 	if (!err && k.end < k.segment.v[0])
 		k.end = k.segment.v[0];
+	if (!err && known && k.end < was.w[W_END])
+		part_mark_suspect(r);
 	if (!err)
 		err = settle(&k, cut);
 	pub.w[W_GENERATION] = k.generation;

@@ -195,7 +195,7 @@ void part_epoch_push(struct part_record *r, struct part_pub *pub, int32_t e, int
 	pub->w[W_EPOCH] = (uint64_t)(uint32_t)e << 32 | (n + 1);
 }
 
-static uint32_t ring(struct part_record *r, struct part_pub *pub, struct log_epoch *v)
+uint32_t part_recent_epochs(struct part_record *r, struct part_pub *pub, struct log_epoch v[PART_EPOCHS])
 {
 	uint64_t c;
 	uint32_t n, k;
@@ -221,7 +221,7 @@ int part_epochs(struct part_table *t, uint32_t slot, struct part_record *r,
 {
 	struct log_epoch near[PART_EPOCHS], *v;
 	struct part_pub pub;
-	uint32_t k = ring(r, &pub, near), n = 0;
+	uint32_t k = part_recent_epochs(r, &pub, near), n = 0;
 
 	if ((uint32_t)pub.w[W_EPOCH] <= k) {
 		v = mem_alloc((k + 1) * sizeof *v);

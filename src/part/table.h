@@ -151,6 +151,8 @@ void part_commit(struct part_record *r, struct part_pub *pub);
 /* Under the lock, after a commit or a sync: high watermark by durability class, last stable offset.
  * True: one of them moved. */
 bool part_advance(struct part_table *t, struct part_record *r, const struct part_pub *pub);
+/* The same with the high watermark given, as a follower has it from its leader. */
+bool part_advance_to(struct part_table *t, struct part_record *r, const struct part_pub *pub, uint64_t to);
 /* Last stable offset for a view with this high watermark. */
 int64_t part_stable(struct part_record *r, const struct part_pub *pub, uint64_t hw);
 /* Whoever has to hear of a commit or of a new high watermark. */
@@ -168,8 +170,37 @@ void part_fail(struct part_record *r);
 int part_cut_files(struct part_table *t, uint32_t slot, struct part_record *r,
 		   const struct part_pub *pub) MUST_CHECK;
 
-/* Under the lock: the epoch file again, as the record has it. */
-int part_epochs_rewrite(struct part_table *t, uint32_t slot, struct part_record *r) MUST_CHECK;
+/* ---- change.c --------------------------------------------------------------------------------- */
+
+/* Under the lock: writes the epoch file if it lacks more than `unwritten_max` of the record's epochs. */
+int part_flush_epochs(struct part_table *t, uint32_t slot, struct part_record *r, const struct part_pub *pub,
+		      uint32_t unwritten_max) MUST_CHECK;
+/* Under the lock: removes all segments of a log that was reset, and makes the empty one, which pub then names. */
+int part_clear_log(struct part_table *t, uint32_t slot, struct part_record *r, struct part_pub *pub) MUST_CHECK;
+
+/* ---- role.c ----------------------------------------------------------------------------------- */
+
+/* Under the lock, of a leader with followers: the offset below which the log may count as committed. */
+uint64_t part_committable(struct part_table *t, struct part_record *r, uint64_t role, uint64_t end);
+/* Under the lock: the replica may lack committed records. See part_clear_suspect(). */
+void part_mark_suspect(struct part_record *r);
+static inline int32_t part_last_epoch(const struct part_pub *pub)
+{
+	return (int32_t)(pub->w[W_EPOCH] >> 32);
+}
+/* The epoch that a leader stamps on batches; of a follower, that of its last batch. */
+static inline int32_t part_leader_epoch(uint64_t role, const struct part_pub *pub)
+{
+	int32_t last = part_last_epoch(pub);
+
+	return part_role_kind(role) != PART_FOLLOWER && part_role_epoch(role) > last ? part_role_epoch(role) : last;
+}
+static inline bool part_follows(struct part_record *r, int32_t leader_epoch)
+{
+	uint64_t role = atomic_load(&r->role);
+
+	return part_role_kind(role) == PART_FOLLOWER && part_role_epoch(role) == leader_epoch;
+}
 
 /* ---- folder.c --------------------------------------------------------------------------------- */
 
@@ -311,6 +342,8 @@ struct log_index_entry part_closing_entry(uint64_t base, uint64_t end, uint64_t 
 					  int64_t now_ms);
 /* Under the lock, before the commit that counts it: epoch e starts at offset start. */
 void part_epoch_push(struct part_record *r, struct part_pub *pub, int32_t e, int64_t start);
+/* Without the lock: the newest epochs, which the record has, ascending; *ret_pub is the state that counts them. */
+uint32_t part_recent_epochs(struct part_record *r, struct part_pub *ret_pub, struct log_epoch ret[PART_EPOCHS]);
 /* Without the lock: all epochs known, ascending; *ret_v is mem_alloc'd. */
 int part_epochs(struct part_table *t, uint32_t slot, struct part_record *r,
 		struct log_epoch **ret_v, uint32_t *ret_n) MUST_CHECK;

@@ -25,6 +25,7 @@
 #include "os/proc_os.h"
 #include "os/preflight_os.h"
 #include "os/tls_os.h"
+#include "quorum/controller/service.h"
 #include "quorum/main_alone.h"
 #include "quorum/main_import.h"
 #include "quorum/main_metrics.h"
@@ -110,6 +111,7 @@ struct daemon {
 	struct loop *loop;
 	struct node *node;
 	struct serve *serve;
+	struct controller_service *controller;
 	struct loop_timer drain;
 	struct node_admin handover;
 	bool others;
@@ -490,6 +492,12 @@ static int check_machine(bool warn, char *why)
 	return p.failed ? E_PERM : OK;
 }
 
+static void on_controller_log(void *user, const char *msg, const char *detail)
+{
+	(void)user;
+	log_os("controller", LOG_OS_INFO, msg, detail, NULL);
+}
+
 static void on_log(void *user, const char *msg, const char *detail)
 {
 	(void)user;
@@ -669,6 +677,7 @@ static int run(const struct settings *s, char *why)
 	struct serve_config sc = { .cluster_id = cluster_id, .on_log = on_log, .random = os_random,
 				   .subjects = arg_tls.tls ? arg_tls.client_subjects : NULL };
 	d.serve = serve_new(d.node, net, d.loop, clock_os(), &sc);
+	d.controller = controller_service_new(d.node, d.loop, clock_os(), on_controller_log, NULL);
 	if (arg_set.metrics[0] && http_os_serve(d.os_loop, arg_set.metrics, "/metrics", "text/plain; version=0.0.4",
 						on_metrics, &d, why, WHY) < 0)
 		return E_BAD;

@@ -288,6 +288,8 @@ static void exit_supervisor(struct broker *b)
 	sim_at(&world.sim, &b->start, b->downtime_us);
 }
 
+static void apply_effects(struct broker *b);
+
 static void apply_effect(struct broker *b, const struct super_fx *fx)
 {
 	struct child *c = &b->children[fx->child < 0 ? 0 : fx->child];
@@ -309,6 +311,11 @@ static void apply_effect(struct broker *b, const struct super_fx *fx)
 		for (int i = 0; i < b->policy.n; i++)
 			bell_mark_all(b->bells, b->children[i].proc);
 		bell_flush(b->bells);
+		break;
+	case SUPER_DRAIN:
+		atomic_store(bell_word(b->bells, BELL_DRAINING), 1);
+		super_term(&b->policy, now_ms(b));
+		apply_effects(b);
 		break;
 	case SUPER_EXIT:
 		exit_supervisor(b);
@@ -354,6 +361,7 @@ static void on_tick(struct sim_event *e)
 				 atomic_load(&life->ready) == atomic_load(&life->generation),
 		};
 	}
+	b->policy.handover = atomic_load(bell_word(b->bells, BELL_HANDOVER)) != 0;
 	super_tick(&b->policy, now_ms(b), seen);
 	apply_effects(b);
 }
@@ -417,9 +425,10 @@ void broker_shut_down(struct broker *b, uint64_t downtime_us)
 	count(shutdowns);
 	trace_broker(b, "FAULT: gets SIGTERM");
 	b->downtime_us = downtime_us;
-	atomic_store(bell_word(b->bells, BELL_DRAINING), 1);
-	super_term(&b->policy, now_ms(b));
-	apply_effects(b);
+	atomic_store(bell_word(b->bells, BELL_STOPPING), 1);
+	bell_nudge(b->bells, PROC_AGENT);
+	bell_flush(b->bells);
+	super_leave(&b->policy, now_ms(b));
 }
 
 void broker_pause(struct broker *b, uint64_t us)

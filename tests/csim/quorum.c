@@ -1,4 +1,5 @@
 /* quorum.c - a quorum node with its native server, opened as in src/quorum/main.c. */
+#include "quorum/controller/service.h"
 #include <stdio.h>
 
 #include "quorum/native/serve.h"
@@ -46,6 +47,7 @@ static void open_node(void *arg)
 	if (err != OK)
 		on_fatal(q, why, err);
 	q->serve = serve_new(q->node, &h->net, &h->loop, &h->clock, &serve);
+	(void)controller_service_new(q->node, &h->loop, &h->clock, on_log, q);
 	node_start(q->node);
 }
 

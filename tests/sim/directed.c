@@ -350,27 +350,6 @@ static bool whole(struct rig *g)
 
 /* ---- schedules ---- */
 
-static void leads_six(struct rig *g, struct proc *p)
-{
-	lead(g, p, 6);
-}
-
-/* Killed between the epoch file and the commit: the leader epoch never began, and batches of the old one follow. */
-static void epoch_half_begun(struct rig *g)
-{
-	lead(g, &g->storage, 5);
-	append(g, 7, 0, 1, 200);
-	killed_at(g, &g->storage, "epoch_written", leads_six);
-	append(g, 7, 1, 1, 200);
-	struct log_epoch *v = NULL;
-	uint32_t n = 0;
-
-	must(log_epochs_read(&g->worker.disk.disk, FOLDER, &v, &n) == OK);
-	if (n != 1 || v[0].epoch != 5)
-		g->broken = "repair";
-	mem_free(v);
-}
-
 static void syncs(struct rig *g, struct proc *p)
 {
 	sync_all(g, p);
@@ -701,7 +680,6 @@ static const struct {
 	void (*play)(struct rig *g);
 	uint64_t seeds;			/* what a power loss keeps is chance */
 } schedules[] = {
-	{ "EPOCHS_NOT_REPAIRED", "repair", epoch_half_begun, 1 },
 	{ "SYNC_NOT_TOLD", "W7", synced_and_gone, 1 },
 	{ "STABLE_OUTLIVES_CUT", "T12", marker_cut, 1 },
 	{ "CHECKPOINT_OUTLIVES_CUT", "L1", checkpoint_older_than_cut, 50 },

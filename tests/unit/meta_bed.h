@@ -16,7 +16,7 @@ struct bed {
 	struct rng rng;
 	struct arena arena;
 	struct control x;
-	int32_t replicas_max;		/* as struct control */
+	bool no_replication;		/* as struct control */
 	int64_t zxid;
 };
 
@@ -74,7 +74,7 @@ static inline void close_bed(struct bed *b)
 static inline struct control *ask(struct bed *b, int16_t version)
 {
 	b->x = (struct control){ .m = b->m, .conf = b->conf, .node = 1, .version = version, .rng = &b->rng,
-				 .ids = rng_next(&b->rng), .arena = &b->arena, .replicas_max = b->replicas_max };
+				 .ids = rng_next(&b->rng), .arena = &b->arena, .no_replication = b->no_replication };
 	return &b->x;
 }
 

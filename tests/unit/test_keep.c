@@ -494,6 +494,7 @@ Test(keep, thousands_of_producers_do_not_go_under_one_lock)
 	for (int i = 0; i < ALL; i++)
 		put(&w, i, 0, 1, 1000, 10);
 	sync_all(&w);
+	cr_assert_eq(part_checkpoint(w.t, false), OK);	/* the epoch file takes memory of the test's disk */
 	watch_lock(&w);
 	cr_assert_eq(part_checkpoint(w.t, true), OK);
 	cr_assert_not(watch.grew);

@@ -65,14 +65,14 @@ Test(meta, no_replicas_that_brokers_cannot_copy)
 	struct bed b;
 
 	open_bed(&b, 3);
-	b.replicas_max = 1;
+	b.no_replication = true;
 	cr_assert_eq(create(&b, "a", 1, 2, NULL, NULL), KAFKA_INVALID_REPLICATION_FACTOR);
 	cr_assert_eq(create(&b, "a", 3, 1, NULL, NULL), KAFKA_NONE);
 	control_create_topics(ask(&b, 7), &q, &r);
 	cr_assert_eq(r.topics[0].error_code, KAFKA_INVALID_REPLICA_ASSIGNMENT);
 	cr_assert_eq(create(&b, "__consumer_offsets", 4, -1, NULL, NULL), KAFKA_NONE);
 	cr_assert_eq(meta_topic(b.m, STR("__consumer_offsets"))->parts[3].replicas.n, 1);
-	b.replicas_max = 0;
+	b.no_replication = false;
 	cr_assert_eq(create(&b, "b", 1, 2, NULL, NULL), KAFKA_NONE);
 	close_bed(&b);
 }

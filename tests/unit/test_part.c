@@ -499,8 +499,10 @@ Test(part, epochs_and_truncation)		/* traps 53, 63, 86 */
 			cr_assert(e.epoch == c[i].epoch && e.end_offset == c[i].end, "%d: %d %lld",
 				  c[i].ask, e.epoch, (long long)e.end_offset);
 		}
-		if (round == 0)
+		if (round == 0) {
 			restart(&w);
+			cr_assert_eq(part_become_leader(w.t, w.slot, 19), OK);	/* it has no batch yet */
+		}
 	}
 	struct part_view v = view(&w);
 	cr_assert_eq(part_truncate(w.t, w.slot, 18, 7, &wake), E_FENCED);
@@ -513,7 +515,7 @@ Test(part, epochs_and_truncation)		/* traps 53, 63, 86 */
 	cr_assert_eq(part_epoch_end(w.t, w.slot, 9, &e), OK);
 	cr_assert(e.epoch == 9 && e.end_offset == 13);
 	cr_assert_eq(part_epoch_end(w.t, w.slot, 10, &e), OK);
-	cr_assert_eq(e.epoch, -1);
+	cr_assert(e.epoch == 9 && e.end_offset == 13);	/* it still leads in epoch 19 */
 	struct part_batch b;			/* producers went back with the log */
 	cr_assert_eq(append(&w, &(struct testbatch){ 5, 0, 14, 1, 1, 9, false, 0 }, 1, &b), OK);
 	cr_assert_eq(b.err, E_RANGE);

@@ -37,8 +37,8 @@ static void start_all(uint64_t now)
 Test(super, starts_every_role_once)
 {
 	start_all(1000);
-	cr_assert_eq(s.n, 5);
-	cr_assert_eq(count(SUPER_SPAWN), 5);
+	cr_assert_eq(s.n, 6);
+	cr_assert_eq(count(SUPER_SPAWN), 6);
 	super_tick(&s, 1050, beats);
 	cr_assert_eq(s.n_fx, 0);
 	cr_assert_eq(s.child[0].proc, PROC_AGENT);
@@ -91,7 +91,7 @@ static int tick_until(uint64_t now, int child)
 Test(super, a_stale_heartbeat_is_killed_once)
 {
 	start_all(1000);
-	for (int i = 0; i < 5; i++)
+	for (int i = 0; i < 6; i++)
 		beats[i].beat_ms = 20000;
 	beats[3].beat_ms = 5000;
 	cr_assert_eq(tick_until(5000 + HANG, 3), 0);
@@ -110,7 +110,7 @@ Test(super, who_waits_for_a_disk_is_not_killed)
 	int told = 0;
 
 	start_all(1000);
-	for (int i = 0; i < 5; i++)
+	for (int i = 0; i < 6; i++)
 		beats[i].beat_ms = 90000;
 	beats[3].beat_ms = 5000;
 	beats[3].waits = true;
@@ -129,7 +129,7 @@ Test(super, who_waits_for_a_disk_is_not_killed)
 Test(super, silence_from_the_start_is_a_hang)
 {
 	start_all(1000);
-	for (int i = 0; i < 5; i++)
+	for (int i = 0; i < 6; i++)
 		beats[i].beat_ms = i == 1 || i == 4 ? 0 : 1000 + 20 * HANG;
 	cr_assert_eq(tick_until(900 + HANG, 4), 0);
 	cr_assert_eq(tick_until(1100 + HANG, 4), 1);
@@ -153,10 +153,11 @@ Test(super, a_child_that_is_unfit_ends_the_broker)
 {
 	start_all(1000);
 	super_exited(&s, 0, 1100, SUPER_UNFIT);
-	cr_assert_eq(count(SUPER_TERM), 3);
+	cr_assert_eq(count(SUPER_TERM), 4);
 	super_exited(&s, 2, 1101, 0);
 	super_exited(&s, 3, 1102, 0);
 	super_exited(&s, 4, 1103, 0);
+	super_exited(&s, 5, 1103, 0);
 	super_exited(&s, 1, 1104, 0);
 	cr_assert(has(SUPER_EXIT, -1));
 	cr_assert_eq(s.status, SUPER_UNFIT);
@@ -168,10 +169,10 @@ Test(super, a_child_without_room_ends_only_a_start)
 {
 	start_all(1000);
 	super_exited(&s, 0, 1100, SUPER_DENIED);
-	cr_assert_eq(count(SUPER_TERM), 3);
+	cr_assert_eq(count(SUPER_TERM), 4);
 	cr_assert_eq(s.status, SUPER_FAILED);
 	start_all(1000);
-	for (int i = 0; i < 5; i++)
+	for (int i = 0; i < 6; i++)
 		beats[i] = (struct super_seen){ .beat_ms = 1050, .ready = true };
 	super_tick(&s, 1050, beats);
 	super_exited(&s, 0, 1100, -9);
@@ -186,17 +187,17 @@ Test(super, a_reset_kills_all_wipes_once_and_starts_all)
 {
 	start_all(1000);
 	super_reset(&s, 2000);
-	cr_assert_eq(count(SUPER_KILL), 5);
+	cr_assert_eq(count(SUPER_KILL), 6);
 	super_tick(&s, 2010, beats);
 	cr_assert_eq(count(SUPER_SPAWN), 0);
 	super_reset(&s, 2020);				/* asked twice */
 	cr_assert_eq(s.n_fx, 0);
-	for (int i = 0; i < 5; i++) {
+	for (int i = 0; i < 6; i++) {
 		super_exited(&s, i, 2030, -9);
-		cr_assert_eq(count(SUPER_WIPE), i == 4);
+		cr_assert_eq(count(SUPER_WIPE), i == 5);
 	}
 	super_tick(&s, 2040, beats);
-	cr_assert_eq(count(SUPER_SPAWN), 5);
+	cr_assert_eq(count(SUPER_SPAWN), 6);
 	cr_assert_eq(s.restarts[SUPER_WORKER], 0u);
 	cr_assert_eq(s.resets, 1u);
 }
@@ -205,12 +206,12 @@ Test(super, a_reset_kills_all_wipes_once_and_starts_all)
 Test(super, a_reset_when_nobody_lives)
 {
 	start_all(1000);
-	for (int i = 0; i < 5; i++)
+	for (int i = 0; i < 6; i++)
 		super_exited(&s, i, 1010, -11);
 	super_reset(&s, 1020);
 	cr_assert_eq(count(SUPER_WIPE), 1);
 	super_tick(&s, 1030, beats);
-	cr_assert_eq(count(SUPER_SPAWN), 5);
+	cr_assert_eq(count(SUPER_SPAWN), 6);
 }
 
 /* The roll ends as it would have, for all are new then; and who was killed before is asked to stop again. */
@@ -220,7 +221,7 @@ Test(super, a_reset_in_the_middle_of_a_roll)
 	int rolled = 0;
 
 	start_all(now);
-	for (int i = 0; i < 5; i++)
+	for (int i = 0; i < 6; i++)
 		beats[i] = (struct super_seen){ .beat_ms = UINT32_MAX, .ready = true };
 	super_roll(&s);
 	super_tick(&s, now += 50, beats);
@@ -228,7 +229,7 @@ Test(super, a_reset_in_the_middle_of_a_roll)
 	while (count(SUPER_KILL) == 0)		/* it does not go */
 		super_tick(&s, now += 50, beats);
 	super_reset(&s, now);
-	for (int i = 0; i < 5; i++)
+	for (int i = 0; i < 6; i++)
 		super_exited(&s, i, now, -9);
 	for (int i = 0; i < 20; i++) {
 		super_tick(&s, now += 50, beats);
@@ -269,7 +270,7 @@ Test(super, a_roll_replaces_one_at_a_time)
 			super_exited(&s, down, now, 0);
 	}
 	cr_assert_eq(rolled, 1);
-	cr_assert_eq(asked, 4);
+	cr_assert_eq(asked, 5);
 	cr_assert_eq(s.restarts[SUPER_WORKER], 1u);
 	cr_assert_eq(s.restarts[SUPER_STORAGE], 0u);
 	cr_assert_eq(s.rolling, -1);
@@ -279,7 +280,7 @@ Test(super, a_roll_replaces_one_at_a_time)
 Test(super, a_spare_waits_while_every_child_serves)
 {
 	start_all(1000);
-	for (int i = 0; i < 5; i++) {
+	for (int i = 0; i < 6; i++) {
 		super_tick(&s, 1050, beats);
 		cr_assert_eq(count(SUPER_SPARE), 0);
 		beats[i] = (struct super_seen){ .beat_ms = 1050, .ready = true };
@@ -308,15 +309,16 @@ Test(super, a_spare_waits_while_every_child_serves)
 	cr_assert_eq(count(SUPER_SPARE), 0);
 }
 
-/* Workers and groups first, then storage (which writes the clean checkpoint), then the agent. */
+/* Workers, groups and the fetcher first, then storage (which writes the clean checkpoint), then the agent. */
 Test(super, term_stops_in_stages)
 {
 	start_all(1000);
 	super_term(&s, 2000);
-	cr_assert_eq(count(SUPER_TERM), 3);
+	cr_assert_eq(count(SUPER_TERM), 4);
 	cr_assert(has(SUPER_TERM, 2) && has(SUPER_TERM, 3) && has(SUPER_TERM, 4));
 	super_exited(&s, 2, 2001, -9);
 	super_exited(&s, 3, 2002, -9);
+	super_exited(&s, 5, 2002, -9);
 	cr_assert_eq(count(SUPER_TERM), 0);
 	super_exited(&s, 4, 2003, -9);
 	cr_assert(has(SUPER_TERM, 1));
@@ -336,7 +338,26 @@ Test(super, term_escalates_to_kill)
 	super_tick(&s, 21999, beats);
 	cr_assert_eq(count(SUPER_KILL), 0);
 	super_tick(&s, 22000, beats);
-	cr_assert_eq(count(SUPER_KILL), 3);
+	cr_assert_eq(count(SUPER_KILL), 4);
 	super_tick(&s, 22100, beats);
 	cr_assert_eq(count(SUPER_KILL), 0);
+}
+
+Test(super, a_controlled_shutdown_waits_for_the_handover_but_not_for_ever)
+{
+	start_all(1000);
+	s.handover = true;
+	super_leave(&s, 2000);
+	super_tick(&s, 2050, beats);
+	cr_assert_eq(s.n_fx, 0);
+	s.handover = false;
+	super_tick(&s, 2100, beats);
+	cr_assert(has(SUPER_DRAIN, -1));
+	start_all(1000);
+	s.handover = true;
+	super_leave(&s, 2000);
+	super_tick(&s, 11999, beats);
+	cr_assert_eq(count(SUPER_DRAIN), 0);
+	super_tick(&s, 12000, beats);
+	cr_assert_eq(count(SUPER_DRAIN), 1);
 }

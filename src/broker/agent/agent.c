@@ -38,6 +38,29 @@ uint64_t agent_now_us(const struct agent *a)
 	return a->env->clock->mono_us(a->env->clock);
 }
 
+const char *agent_count_text(char *ret, size_t cap, const char *label, uint32_t n)
+{
+	struct text t = text_open(ret, cap);
+
+	text_add(&t, label);
+	text_i64(&t, n);
+	return ret;
+}
+
+void agent_send_batch(struct agent *a, const struct control *x, q_multi_done *done, void *ctx)
+{
+	struct q_op *v = mem_alloc(x->ops_n * sizeof *v);
+
+	for (uint32_t i = 0; i < x->ops_n; i++) {
+		const struct meta_op *o = &x->ops[i];
+
+		v[i] = (struct q_op){ .kind = (enum q_op_kind)o->kind, .path = o->path, .value = o->value,
+				      .version = o->version };
+	}
+	q_multi(a->q, v, x->ops_n, done, ctx);
+	mem_free(v);
+}
+
 void agent_fail(struct agent *a, enum super_status why, const char *msg, const char *detail, const char *hint)
 {
 	if (a->failed)
@@ -167,7 +190,8 @@ static void heard_load(struct agent *a)
 	struct saved_heard s;
 
 	load(a, "/agent.zxid", &s, sizeof s);
-	if (s.table != atomic_load(bell_word(a->env->bells, BELL_TABLE_GEN)) || !uuid_eq(&s.dir_id, &a->dir_id))
+	if (s.table != atomic_load(bell_word(a->env->bells, BELL_TABLE_GEN)) ||
+	    !uuid_eq(&s.dir_id, &a->storage.directory))
 		return;
 	a->heard = s.zxid > a->heard ? s.zxid : a->heard;
 	a->topics = s.topics;
@@ -175,10 +199,43 @@ static void heard_load(struct agent *a)
 
 static void heard_save(struct agent *a)
 {
-	struct saved_heard s = { heard(a), atomic_load(bell_word(a->env->bells, BELL_TABLE_GEN)), a->dir_id,
+	struct saved_heard s = { heard(a), atomic_load(bell_word(a->env->bells, BELL_TABLE_GEN)), a->storage.directory,
 				 a->topics };
 
 	save(a, "/agent.zxid", &s, sizeof s);
+}
+
+/* Asked before a table is made: the storage process removes the mark when it starts. */
+static bool was_shut_down_cleanly(struct agent *a)
+{
+	struct log_ckpt c;
+
+	if (atomic_load(bell_word(a->env->bells, BELL_TABLE_GEN)) != 0 ||
+	    log_ckpt_read(a->env->disk, a->env->log_dir, &c) != OK)
+		return false;
+	bool clean = c.clean;
+
+	log_ckpt_release(&c);
+	return clean;
+}
+
+/* before: meta.properties as it was before the table was opened. A table keeps its id for the agents that follow. */
+static void identify_storage(struct agent *a, const struct log_dir_meta *before, bool clean)
+{
+	struct meta_storage *s = &a->storage;
+	int64_t generation = (int64_t)atomic_load(bell_word(a->env->bells, BELL_TABLE_GEN));
+
+	load(a, "/agent.storage", s, sizeof *s);
+	if (generation == (int64_t)before->table_generation && s->generation == generation &&
+	    uuid_eq(&s->directory, &before->dir_id))
+		return;
+	*s = (struct meta_storage){ .directory = before->dir_id, .generation = generation,
+				    .clean = clean && generation != (int64_t)before->table_generation };
+	struct text path = text_open(s->path, sizeof s->path);
+
+	text_add(&path, a->env->log_dir);
+	random_uuid(&a->env->rng, &s->table);
+	save(a, "/agent.storage", s, sizeof *s);
 }
 
 /* meta.properties is ours, or is made; the table is opened. cluster null: the quorum was not heard yet, so
@@ -233,6 +290,8 @@ static bool open_storage(struct agent *a, const struct uuid *cluster)
 	id.dir_id = meta.dir_id;
 	id.generation = meta.table_generation;
 	uuid_text(&meta.cluster_id, a->cluster_id);
+	bool clean = cluster && was_shut_down_cleanly(a);
+
 	rc = env->table_open(env, &id, cluster != NULL);
 	if (rc == E_AGAIN)
 		return false;		/* made when the quorum says that the folder is its cluster's */
@@ -245,7 +304,7 @@ static bool open_storage(struct agent *a, const struct uuid *cluster)
 		return false;
 	}
 	a->table_open = true;
-	a->dir_id = meta.dir_id;
+	identify_storage(a, &meta, clean);
 	heard_load(a);
 	return true;
 }
@@ -401,7 +460,8 @@ static void on_state(void *user, enum q_state s)
 		timer(a, &a->tick, 0);
 		break;
 	case Q_EXPIRED:
-		a->registered = a->registering = false;
+		a->registered = a->registering = a->stopping_announced = false;
+		a->isr.zxid = 0;
 		a->workers_mine = a->workers_asked = 0;
 		if (q_why(a->q) == E_FOREIGN || q_why(a->q) == E_VERSION)
 			refused(a, q_why(a->q));
@@ -567,6 +627,7 @@ static void on_tick(struct loop_timer *t)
 
 	a->look = true;
 	watch_session(a);
+	agent_renew_lease(a);
 	bell_beat(a->env->bells, agent_now_us(a) / 1000);
 	if (a->q && q_state(a->q) == Q_READY && !a->failed) {
 		ask_topics(a);
@@ -603,6 +664,7 @@ static void publish(struct agent *a)
 	a->publish_us = 0;
 	a->dirty = false;
 	a->published = true;
+	a->leader_changes = a->m->leader_changes;
 	a->image_zxid = a->m->zxid;	/* J2 */
 	if (current(a))
 		a->topics = (struct agent_topics){ a->m->topics_version, a->m->topics_mzxid };
@@ -628,13 +690,19 @@ static int turn(void *ctx)
 		a->gone = false;
 		agent_parts_gone(a);
 	}
-	if (a->dirty || a->fresh > 0 || (a->look && a->pending + a->unhosted > 0))
+	if (a->dirty || a->fresh > 0 || (a->look && a->pending + a->unhosted > 0)) {
 		agent_parts(a);
+		a->isr.wanted = true;
+	}
 	a->look = false;
 	uint64_t now = agent_now_us(a);
-	if (a->dirty && now >= a->publish_us && (a->fresh == 0 || now - a->fresh_since_us > SETTLE_US))
+	bool urgent = a->published && a->leader_changes != a->m->leader_changes;
+
+	if (a->dirty && now >= a->publish_us && (a->fresh == 0 || urgent || now - a->fresh_since_us > SETTLE_US))
 		publish(a);
-	if (a->fresh > 0)
+	agent_review_isrs(a);
+	agent_hand_over(a);
+	if (a->fresh > 0 || a->look)
 		timer(a, &a->soon, SOON_US);
 	if (!a->ready_told && serving(a)) {
 		a->ready_told = true;
@@ -663,13 +731,9 @@ int agent_start(struct role_env *env)
 		agent_log(a, LOG_ERROR, "the listeners make no sense", err, NULL);
 		return E_BAD;
 	}
-	/* Clients whose new topics are not made for it are not told why. */
-	if (conf_int(env->conf, "default.replication.factor") > 1)
-		agent_log(a, LOG_WARN, "topics that are made without a replication factor of their own are refused",
-			  "partitions are not replicated yet", "Set default.replication.factor to 1.");
 	random_uuid(&env->rng, &a->incarnation);
 	a->tick.fire = on_tick;
-	a->soon.fire = on_soon;
+	a->soon.fire = a->isr.timer.fire = on_soon;
 	a->reopen.fire = on_reopen;
 	a->tick.user = a->soon.user = a->reopen.user = a;
 	env->loop->calls->turn_hook(env->loop, turn, a);
@@ -686,7 +750,7 @@ void agent_wake(struct role_env *env)
 	bool all = false;
 
 	while (bell_take(env->bells, &all) != UINT32_MAX)
-		;
+		a->isr.wanted = true;	/* a follower has caught up, or a log has failed */
 	a->look = true;			/* storage finished slots */
 }
 

@@ -1,7 +1,7 @@
 /*
  * agent.h - the agent of a broker, inside: its state, shared by agent.c (quorum, mirror, image),
- * agent_register.c (this broker in the quorum), agent_parts.c (replicas hosted here) and agent_job.c (requests
- * forwarded to it).
+ * agent_register.c (this broker in the quorum), agent_parts.c (replicas hosted here), agent_isr.c (changes that it
+ * proposes for them), agent_presence.c (lease and controlled shutdown) and agent_job.c (requests forwarded to it).
  *
  * Way of a change: the quorum's feed -> mirror (meta/state.h) -> slots of the partition table and their
  * leaders -> image -> everybody. Nothing else changes what the broker believes. Requests make batches
@@ -29,6 +29,15 @@ struct agent_topics {			/* the node /topics */
 	int64_t mzxid;			/* 0: not known */
 };
 
+struct agent_isr {			/* agent_isr.c */
+	bool wanted;			/* a scan: something may have changed */
+	bool in_flight;
+	uint64_t scanned_us, not_before_us;
+	int64_t zxid;			/* of the last batch; no scan before the mirror has it */
+	uint32_t shrunk, unclean;	/* by the batch in flight */
+	struct loop_timer timer;
+};
+
 struct agent {
 	struct role_env *env;
 	struct qclient *q;
@@ -38,7 +47,7 @@ struct agent {
 	bool anew;			/* of a new session, whose snapshot counts whatever was before */
 	char cluster_id[64];
 	bool table_open;
-	struct uuid dir_id;		/* of the log folder */
+	struct meta_storage storage;	/* of the log directory and the table */
 	bool synced;			/* the mirror is a state that the cluster had */
 	bool dirty;			/* changed since the last image */
 	bool gone;			/* something may have been deleted: look for slots to free */
@@ -64,6 +73,13 @@ struct agent {
 	uint32_t unhosted;		/* those that have no slot */
 	bool unhosted_told;
 	uint64_t fresh_since_us;	/* since when there are any */
+	uint32_t reviewed;		/* hosted partitions that agent_isr.c looks at */
+	uint32_t movable;		/* those of which a controlled shutdown moves leadership or ISR place */
+	uint32_t lost, lost_logged;	/* those whose last copy is in another log directory */
+	uint64_t leader_changes;	/* of the mirror, when the last image was published */
+	uint64_t renewed_ms;		/* last call of agent_renew_lease() */
+	bool stopping_announced;
+	struct agent_isr isr;
 	bool look;			/* the others may have changed */
 	uint64_t publish_us;		/* an image could not be published: when to try again; 0: it could */
 	struct uuid incarnation;
@@ -80,7 +96,13 @@ struct agent {
 
 /* ---- agent_parts.c ---- */
 
-/* Slots and leaders as the mirror says; sets a->pending, a->fresh and a->unhosted. */
+enum agent_trust {			/* how far the mirror speaks of what this broker has now */
+	AGENT_OTHER_DIRECTORY,		/* not at all: no replica is opened */
+	AGENT_OTHER_TABLE,		/* records may be missing: replicated partitions get no role */
+	AGENT_TRUSTED,
+};
+enum agent_trust agent_trust(const struct agent *a);
+/* Slots and roles as the mirror says; sets a->pending and the other counts of hosted partitions. */
 void agent_parts(struct agent *a);
 /* A partition of this topic does not lead or serve yet. */
 bool agent_topic_pending(const struct agent *a, struct str name);
@@ -88,6 +110,18 @@ bool agent_topic_pending(const struct agent *a, struct str name);
 void agent_parts_gone(struct agent *a);
 /* Puts aside the folders of replicas that went while this broker was down. False: ask again later. */
 bool agent_strays(struct agent *a);
+
+/* ---- agent_isr.c ---- */
+
+/* At the end of each turn, after agent_parts(). */
+void agent_review_isrs(struct agent *a);
+
+/* ---- agent_presence.c ---- */
+
+/* At each tick. */
+void agent_renew_lease(struct agent *a);
+/* At the end of each turn. */
+void agent_hand_over(struct agent *a);
 
 /* ---- agent_job.c ---- */
 
@@ -106,5 +140,8 @@ void agent_register(struct agent *a);
 void agent_fail(struct agent *a, enum super_status why, const char *msg, const char *detail, const char *hint);
 void agent_log(struct agent *a, int level, const char *msg, const char *detail, const char *hint);
 uint64_t agent_now_us(const struct agent *a);
+/* "<label><n>" in ret, which is returned. */
+const char *agent_count_text(char *ret, size_t cap, const char *label, uint32_t n);
+void agent_send_batch(struct agent *a, const struct control *x, q_multi_done *done, void *ctx);
 
 #endif

@@ -134,7 +134,7 @@ static void begin(struct job *j)
 	j->block = -1;
 	j->x = (struct control){
 		.m = a->m, .conf = a->env->conf, .node = a->env->node_id, .version = j->version,
-		.replicas_max = 1,	/* brokers do not copy records from each other yet */
+		.no_replication = !meta_can_replicate(a->m),
 		.rng = &a->env->rng, .now_ms = a->env->clock->wall_ms(a->env->clock), .ids = j->ids, .arena = &j->made,
 	};
 }
@@ -230,17 +230,8 @@ static bool was_taken(const struct job *j)
 
 static void commit(struct job *j)
 {
-	struct q_op *v = mem_alloc(j->x.ops_n * sizeof *v);
-
-	for (uint32_t i = 0; i < j->x.ops_n; i++) {
-		const struct meta_op *o = &j->x.ops[i];
-
-		v[i] = (struct q_op){ .kind = (enum q_op_kind)o->kind, .path = o->path, .value = o->value,
-				      .version = o->version };
-	}
 	j->state = JOB_COMMITTING;
-	q_multi(j->a->q, v, j->x.ops_n, on_committed, j);
-	mem_free(v);
+	agent_send_batch(j->a, &j->x, on_committed, j);
 }
 
 #define REFUSE_EACH(type, list) do { \

@@ -3,15 +3,13 @@
 #include "base/text.h"
 #include "broker/agent/agent.h"
 #include "log/log.h"
+#include "part/role.h"
 
 #define FRESH_US 500000			/* longer than a replica takes to open */
 
 static bool hosted(const struct meta_part *p, int32_t node)
 {
-	for (int32_t i = 0; i < p->replicas.n; i++)
-		if (p->replicas.v[i] == node)
-			return true;
-	return false;
+	return meta_ids_has(&p->replicas, node);
 }
 
 /* The cluster has no such replica here. A node of the tree that makes no sense is left out of the mirror, and is no
@@ -27,7 +25,7 @@ static bool is_gone(const struct agent *a, const struct meta_topic *t, int32_t p
 static void open_slot(struct agent *a, const struct meta_topic *t, int32_t idx)
 {
 	struct meta_part *p = &t->parts[idx];
-	struct part_key key = { .topic_id = t->id, .partition = idx };
+	struct part_key key = { .topic_id = t->id, .partition = idx, .replicated = p->replicas.n > 1 };
 	uint32_t slot;
 
 	memcpy(key.topic, t->name, strlen(t->name) + 1);
@@ -46,21 +44,48 @@ static void open_slot(struct agent *a, const struct meta_topic *t, int32_t idx)
 		bell_mark(a->env->bells, PROC_STORAGE, slot);
 }
 
-/* As the replica has it: a recovery may have lost the newest one. */
-static int32_t epoch_of(const struct agent *a, const struct meta_topic *t, uint32_t slot)
+enum agent_trust agent_trust(const struct agent *a)
 {
-	struct part_view v;
+	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
 
-	return part_view(a->env->table, slot, &t->id, &v) == OK ? v.leader_epoch : -1;
+	if (!self || uuid_is_zero(&self->state.storage.directory))
+		return AGENT_TRUSTED;
+	if (!uuid_eq(&self->state.storage.directory, &a->storage.directory))
+		return AGENT_OTHER_DIRECTORY;
+	return uuid_eq(&self->state.storage.table, &a->storage.table) ? AGENT_TRUSTED : AGENT_OTHER_TABLE;
+}
+
+static int assign_role(struct agent *a, const struct meta_part *p, enum part_durability durability)
+{
+	int32_t self = a->env->node_id;
+	struct part_role now = part_get_role(a->env->table, p->slot);
+	struct part_assignment to = { .min_isr = p->min_isr, .role = {
+		.kind = p->leader == self ? PART_LEADER : PART_FOLLOWER,
+		.leader_epoch = p->leader_epoch, .partition_epoch = p->partition_epoch, .durability = durability } };
+
+	if (p->leader == self && p->replicas.n == 1)
+		return now.kind == PART_SOLE && now.leader_epoch == p->leader_epoch ? OK :
+		       part_become_leader(a->env->table, p->slot, p->leader_epoch);
+	if (now.kind == to.role.kind && now.leader_epoch == p->leader_epoch && now.durability == durability &&
+	    now.partition_epoch == p->partition_epoch)
+		return OK;
+	for (int32_t i = 0; i < p->replicas.n && to.role.kind == PART_LEADER; i++) {
+		if (p->replicas.v[i] == self)
+			continue;
+		to.in_sync |= (uint32_t)meta_ids_has(&p->isr, p->replicas.v[i]) << to.followers_n;
+		to.followers[to.followers_n++] = p->replicas.v[i];
+	}
+	return part_assign_role(a->env->table, p->slot, &to, agent_now_us(a) / 1000);
 }
 
 /* false: look again soon. */
-static bool settle(struct agent *a, const struct meta_topic *t, int32_t idx)
+static bool settle(struct agent *a, struct meta_topic *t, int32_t idx, enum agent_trust trust)
 {
 	struct meta_part *p = &t->parts[idx];
 
-	if (p->version < 0 || !hosted(p, a->env->node_id))
+	if (p->version < 0 || !hosted(p, a->env->node_id) || trust == AGENT_OTHER_DIRECTORY)
 		return true;
+	p->reviewed = p->replicas.n > 1 || p->leader < 0;
 	if (p->slot == UINT32_MAX)
 		open_slot(a, t, idx);
 	if (p->slot == UINT32_MAX)
@@ -75,28 +100,82 @@ static bool settle(struct agent *a, const struct meta_topic *t, int32_t idx)
 	case PART_DELETING:
 		return true;
 	}
-	if (p->leader != a->env->node_id || epoch_of(a, t, p->slot) >= p->leader_epoch)
+	if (trust != AGENT_TRUSTED && (p->replicas.n > 1 || p->leader < 0))
 		return true;
-	int rc = part_become_leader(a->env->table, p->slot, p->leader_epoch);
+	int rc = assign_role(a, p, meta_topic_conf(a->m, a->env->conf, a->env->node_id, t)->durability);
 
+	p->reviewed |= rc == E_FENCED;
 	return rc == OK || rc == E_FENCED;	/* not when the disk is full: one day it no longer is */
+}
+
+static bool is_movable(const struct agent *a, const struct meta_part *p)
+{
+	int32_t self = a->env->node_id;
+
+	for (int32_t i = 0; i < p->isr.n && p->leader == self; i++)
+		if (p->isr.v[i] != self && meta_broker_eligible(meta_broker(a->m, p->isr.v[i])))
+			return true;
+	return p->leader != self && meta_ids_has(&p->isr, self);
+}
+
+static bool is_lost(const struct agent *a, const struct meta_part *p)
+{
+	return !uuid_is_zero(&p->lost_directory) && !uuid_eq(&p->lost_directory, &a->storage.directory) &&
+	       meta_ids_has(&p->last_known_elr, a->env->node_id);
+}
+
+static void log_lost_directory(struct agent *a, const struct meta_topic *t, int32_t idx)
+{
+	char detail[LOG_PATH_MAX + 400], hint[200], id[UUID_TEXT + 1];
+	struct text d = text_open(detail, sizeof detail), h = text_open(hint, sizeof hint);
+
+	text_add(&d, "log.dirs=");
+	text_add(&d, a->env->log_dir);
+	text_add(&d, " expected_directory_id=");
+	uuid_text(&t->parts[idx].lost_directory, id);
+	text_add(&d, id);
+	text_add(&d, " first_partition=");
+	text_add(&d, t->name);
+	text_add(&d, "-");
+	text_i64(&d, idx);
+	text_add(&h, "Mount the original volume and restart the broker, or give the records up with `moldau brokers "
+		     "accept-loss ");
+	text_i64(&h, a->env->node_id);
+	text_add(&h, "`.");
+	agent_log(a, LOG_ERROR, "partitions are offline: their last copy was in another log directory", detail, hint);
+}
+
+static void count_reviewed(struct agent *a, struct meta_topic *t, int32_t idx, uint64_t now)
+{
+	struct meta_part *p = &t->parts[idx];
+
+	a->reviewed++;
+	a->movable += is_movable(a, p);
+	if (p->leader >= 0 || p->leaderless_us == 0)
+		p->leaderless_us = p->leader >= 0 ? 0 : now;
+	if (is_lost(a, p) && a->lost++ == 0 && a->lost_logged == 0)
+		log_lost_directory(a, t, idx);
 }
 
 void agent_parts(struct agent *a)
 {
 	uint64_t now = agent_now_us(a);
 	bool none = a->fresh == 0;
+	enum agent_trust trust = agent_trust(a);
 
-	a->pending = a->fresh = a->unhosted = 0;
+	a->pending = a->fresh = a->unhosted = a->reviewed = a->movable = a->lost = 0;
 	for (uint32_t i = 0; i < a->m->topics_n; i++) {
-		const struct meta_topic *t = a->m->topics[i];
+		struct meta_topic *t = a->m->topics[i];
 
 		if (t->version < 0)
 			continue;
 		for (int32_t k = 0; k < t->parts_n; k++) {
 			struct meta_part *p = &t->parts[k];
+			bool settled = settle(a, t, k, trust);
 
-			if (settle(a, t, k)) {
+			if (p->reviewed)
+				count_reviewed(a, t, k, now);
+			if (settled) {
 				p->pending_us = 0;
 				continue;
 			}
@@ -107,6 +186,7 @@ void agent_parts(struct agent *a)
 		}
 	}
 	a->unhosted_told = a->unhosted > 0;
+	a->lost_logged = a->lost;
 	if (none)
 		a->fresh_since_us = now;
 }

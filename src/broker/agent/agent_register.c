@@ -2,6 +2,7 @@
  * agent_register.c - this broker and its workers in the quorum: ephemeral nodes of the agent's session.
  *
  *   /brokers/ids/<node.id>              the broker: incarnation, rack, advertised listeners
+ *   /brokers/<node.id>/incarnation      with it: its storage, and the settings that the controller needs
  *   /brokers/<node.id>/workers/<n>      each worker whose beat is fresh, made anew with each process of it
  */
 #include <stdatomic.h>
@@ -12,6 +13,7 @@
 #include "broker/agent/agent.h"
 #include "wire/mp.h"
 
+#define RIVAL_WAIT_US 18000000		/* the other session may have a longer timeout than our default */
 #define ASKED_US 3000000		/* as for a session (agent.c) */
 
 static struct str self_path(struct agent *a, const char *before, const char *after, int worker, char *room, size_t n)
@@ -29,10 +31,12 @@ static struct str self_path(struct agent *a, const char *before, const char *aft
 static void on_registered(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n);
 
 /* Another session holds our node: of a broker that ended just now, or of one that lives and has the same node.id. As
- * Kafka does (DUPLICATE_BROKER_REGISTRATION), it is left alone, and this broker ends when it does not go away. */
+ * Kafka does (DUPLICATE_BROKER_REGISTRATION), it is left alone, and this broker ends when it does not go away.
+ * One with our log directory is this broker before a restart, and is waited for as long as it takes. */
 static bool has_rival(struct agent *a, const struct meta_broker *old)
 {
-	uint64_t patience_us = (uint64_t)conf_int(a->env->conf, "broker.session.timeout.ms") * 2000;
+	uint64_t patience_us = !conf_is_set(a->env->conf, "broker.session.timeout.ms") ? RIVAL_WAIT_US :
+			       (uint64_t)conf_int(a->env->conf, "broker.session.timeout.ms") * 2000;
 	uint64_t now = agent_now_us(a);
 	const char *hint = "Give each broker a node.id of its own, or stop the other one.";
 	char line[300] = "";
@@ -49,7 +53,8 @@ static bool has_rival(struct agent *a, const struct meta_broker *old)
 		a->rival_us = now;
 		agent_log(a, LOG_WARN, "a broker with this node.id is registered; waiting for its session to end",
 			  line, NULL);
-	} else if (now - a->rival_us > patience_us) {
+	} else if (now - a->rival_us > patience_us &&
+		   !uuid_eq(&old->details.storage.directory, &a->storage.directory)) {
 		agent_fail(a, SUPER_UNFIT, "another broker has this node.id and is alive", line, hint);
 	}
 	return true;
@@ -70,20 +75,37 @@ static void watch_registration(struct agent *a)
 		  "It is asked again and again; see the log of moldau-quorum, and whether its disk is full.");
 }
 
+static void put_incarnation(const struct agent *a, struct buf *b)
+{
+	const struct conf *c = a->env->conf;
+	struct meta_incarnation v = {
+		.storage = a->storage,
+		.rebalance_delay_ms = conf_bool(c, "auto.leader.rebalance.enable") ?
+				      conf_int(c, "leader.imbalance.check.interval.seconds") * 1000 : -1,
+		.offsets_replicas = (int32_t)conf_int(c, "offsets.topic.replication.factor"),
+		.transactions_replicas = (int32_t)conf_int(c, "transaction.state.log.replication.factor"),
+	};
+
+	buf_init(b, 4096);
+	meta_put_incarnation(b, &v);
+}
+
 static void register_broker(struct agent *a)
 {
 	const struct meta_broker *old = meta_broker(a->m, a->env->node_id);
 	const char *rack = conf_str(a->env->conf, "broker.rack"), *host = conf_str(a->env->conf, "host.name");
 	uint8_t pw[16];
-	char path[64];
-	struct q_op op;
-	struct buf b;
+	char path[64], details_path[64];
+	struct q_op op[4];
+	struct buf b, details;
+	uint32_t n = 0;
+	bool ours = old && old->registered && old->owner != 0 && old->owner == q_session(a->q, pw);
 
-	if (old && old->registered && old->owner != 0 && old->owner == q_session(a->q, pw)) {
+	if (ours && uuid_eq(&old->details.storage.table, &a->storage.table)) {
 		a->registered = true;
 		return;
 	}
-	if (has_rival(a, old))
+	if (!ours && has_rival(a, old))
 		return;
 	buf_init(&b, 65536);
 	mp_put_array(&b, 4);
@@ -100,11 +122,20 @@ static void register_broker(struct agent *a)
 		mp_put_str(&b, l->protocol);
 	}
 	struct str self = self_path(a, "/brokers/ids/", "", -1, path, sizeof path);
+	struct str beside = self_path(a, "/brokers/", "/incarnation", -1, details_path, sizeof details_path);
 
-	op = (struct q_op){ .kind = Q_CREATE, .flags = Q_EPHEMERAL, .path = self, .value = { b.p, (int32_t)b.len },
-			    .version = -1 };
+	put_incarnation(a, &details);
+	if (ours)			/* the table was rebuilt within the session: that is a new incarnation */
+		op[n++] = (struct q_op){ .kind = Q_DELETE, .path = self, .value = BYTES_NULL, .version = -1 };
+	if (ours && old->details.present)
+		op[n++] = (struct q_op){ .kind = Q_DELETE, .path = beside, .value = BYTES_NULL, .version = -1 };
+	op[n++] = (struct q_op){ .kind = Q_CREATE, .flags = Q_EPHEMERAL, .path = self, .value = { b.p, (int32_t)b.len },
+				 .version = -1 };
+	op[n++] = (struct q_op){ .kind = Q_CREATE, .flags = Q_EPHEMERAL, .path = beside,
+				 .value = { details.p, (int32_t)details.len }, .version = -1 };
 	a->registering = true;
-	q_multi(a->q, &op, 1, on_registered, a);
+	q_multi(a->q, op, n, on_registered, a);
+	buf_release(&details);
 	buf_release(&b);
 }
 

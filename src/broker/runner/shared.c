@@ -97,6 +97,7 @@ static int publish_image(struct role_env *env, const void *block, size_t bytes)
 	for (int i = 0; i < env->groups; i++)
 		bell_nudge(env->bells, PROC_GROUPS + (unsigned)i);
 	bell_nudge(env->bells, PROC_STORAGE);
+	bell_nudge(env->bells, PROC_FETCHER);
 	return OK;
 }
 

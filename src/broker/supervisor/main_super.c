@@ -213,6 +213,11 @@ static void act(struct keeper *k)
 			log_os("supervisor", LOG_OS_INFO, "every process was replaced", NULL, NULL);
 			proc_notify("READY=1");
 			break;
+		case SUPER_DRAIN:
+			atomic_store(bell_word(k->bells, BELL_DRAINING), 1);
+			super_term(&k->policy, now_ms());
+			act(k);
+			break;
 		case SUPER_EXIT:
 			k->end = true;
 			break;
@@ -334,9 +339,10 @@ static void take_signals(struct keeper *k)
 			if (k->policy.draining)
 				break;
 			proc_notify("STOPPING=1");
-			atomic_store(bell_word(k->bells, BELL_DRAINING), 1);
-			super_term(&k->policy, now_ms());
-			act(k);
+			atomic_store(bell_word(k->bells, BELL_STOPPING), 1);
+			bell_nudge(k->bells, PROC_AGENT);
+			bell_flush(k->bells);
+			super_leave(&k->policy, now_ms());
 			break;
 		case SIGHUP:
 			keeper_reload(k, now_ms(), false);
@@ -371,6 +377,7 @@ static void tick(struct keeper *k)
 				proc_waits(k->pid[i]);
 		all &= seen[i].ready;
 	}
+	k->policy.handover = atomic_load(bell_word(k->bells, BELL_HANDOVER)) != 0;
 	super_tick(&k->policy, now, seen);
 	act(k);
 	if (atomic_exchange(bell_word(k->bells, BELL_RESET), 0) != 0) {

@@ -7,6 +7,7 @@
 #define BACKOFF_MAX_MS 1000
 #define STABLE_MS 5000
 #define TERM_GRACE_MS 20000
+#define LEAVE_MS 10000		/* for a controlled shutdown */
 #define SPARE_PAUSE_MS 1000	/* after one that ended: it may be for want of memory */
 #define STORAGE_PATIENCE 8u	/* it waits for disks and serves nobody: so many times hang_ms */
 
@@ -31,6 +32,7 @@ void super_init(struct super *s, int workers, int groups, uint64_t hang_ms)
 		add(s, SUPER_GROUPS, i, PROC_GROUPS + (unsigned)i);
 	for (int i = 0; i < workers; i++)
 		add(s, SUPER_WORKER, i, (unsigned)i);
+	add(s, SUPER_FETCHER, 0, PROC_FETCHER);
 }
 
 const char *super_role_name(enum super_role r)
@@ -46,6 +48,8 @@ const char *super_role_name(enum super_role r)
 		return "worker";
 	case SUPER_SELF:
 		return "supervisor";
+	case SUPER_FETCHER:
+		return "fetcher";
 	case SUPER_ROLES:
 		break;
 	}
@@ -55,7 +59,7 @@ const char *super_role_name(enum super_role r)
 /* While draining: who may be told to stop in this stage. */
 static bool in_stage(const struct super_child *c, int stage)
 {
-	bool front = c->role == SUPER_WORKER || c->role == SUPER_GROUPS;
+	bool front = c->role == SUPER_WORKER || c->role == SUPER_GROUPS || c->role == SUPER_FETCHER;
 
 	return stage == 0 ? front : stage == 1 ? c->role == SUPER_STORAGE : c->role == SUPER_AGENT;
 }
@@ -188,6 +192,10 @@ void super_tick(struct super *s, uint64_t now_ms, const struct super_seen *seen)
 		drain_step(s, now_ms);
 		return;
 	}
+	if (s->leave_until_ms != 0 && (!s->handover || now_ms >= s->leave_until_ms)) {
+		fx(s, SUPER_DRAIN, -1);
+		return;
+	}
 	for (int i = 0; i < s->n && !s->resetting; i++) {
 		struct super_child *c = &s->child[i];
 
@@ -264,6 +272,13 @@ void super_spare_lost(struct super *s, uint64_t now_ms)
 {
 	s->spare = false;
 	s->spare_at_ms = now_ms + SPARE_PAUSE_MS;
+}
+
+void super_leave(struct super *s, uint64_t now_ms)
+{
+	s->n_fx = 0;
+	if (s->leave_until_ms == 0)
+		s->leave_until_ms = now_ms + LEAVE_MS;
 }
 
 void super_term(struct super *s, uint64_t now_ms)

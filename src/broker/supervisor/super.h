@@ -6,6 +6,7 @@
  * keeps dying within 5 s of its start.
  *
  *   serving --super_term(), or a child says that starting again will not help--> draining --> end
+ *   serving --super_leave()--> leaving --leadership is handed over, or a timeout--> draining
  *   serving --super_reset()--> resetting (all are killed) --all are dead: WIPE--> serving
  *   serving --super_roll()--> one child after the other is stopped and started again --> serving
  *
@@ -23,7 +24,7 @@
 #define SUPER_CHILDREN_MAX 64
 
 /* The supervisor is no child of itself; it has a row of its own among the restarts. */
-enum super_role { SUPER_AGENT, SUPER_STORAGE, SUPER_GROUPS, SUPER_WORKER, SUPER_SELF, SUPER_ROLES };
+enum super_role { SUPER_AGENT, SUPER_STORAGE, SUPER_GROUPS, SUPER_WORKER, SUPER_SELF, SUPER_FETCHER, SUPER_ROLES };
 
 /* How a process of the broker ends; moldau-broker(8), exit status. */
 enum super_status {
@@ -43,6 +44,7 @@ enum super_fx_kind {
 	SUPER_WAITS,			/* a disk does not answer this child; told once */
 	SUPER_WIPE,			/* no child lives: the partition table is thrown away */
 	SUPER_ROLLED,			/* the last child of a roll serves */
+	SUPER_DRAIN,			/* leaving is over: the host calls super_term() */
 	SUPER_EXIT,
 };
 
@@ -74,6 +76,8 @@ struct super {
 	uint64_t tick_ms;		/* of the last tick */
 	uint64_t awake_ms;		/* silence before this is the machine's fault, not a child's */
 	bool draining, resetting;
+	uint64_t leave_until_ms;	/* not 0: in controlled shutdown, at most until then */
+	bool handover;			/* set by the host before each tick: BELL_HANDOVER */
 	bool served;			/* every child did, once */
 	int drain_stage;		/* workers and groups first, then storage, then agent */
 	int rolling;			/* child that is being replaced, or -1 */
@@ -91,6 +95,8 @@ const char *super_role_name(enum super_role r);
 void super_tick(struct super *s, uint64_t now_ms, const struct super_seen *seen);	/* by child */
 /* status: as it exited, or < 0: the signal that killed it. */
 void super_exited(struct super *s, int child, uint64_t now_ms, int status);
+/* Controlled shutdown: everything serves on while the agent hands leadership over. */
+void super_leave(struct super *s, uint64_t now_ms);
 void super_term(struct super *s, uint64_t now_ms);
 /* The spare ended before it became a child, or must not become one any more. */
 void super_spare_lost(struct super *s, uint64_t now_ms);

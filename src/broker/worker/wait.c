@@ -182,6 +182,8 @@ void wait_add(struct waits *w, struct waiter *wt, uint32_t slot)
 		ws->waiters->prev = wt;
 	ws->waiters = wt;
 	part_wait(w->table, slot);	/* W2 */
+	if (wt->log_end && ws->end_waiters++ == 0)
+		part_wait_end(w->table, slot);
 }
 
 void wait_remove(struct waits *w, struct waiter *wt)
@@ -199,6 +201,8 @@ void wait_remove(struct waits *w, struct waiter *wt)
 	if (wt->next)
 		wt->next->prev = wt->prev;
 	wt->ws = NULL;
+	if (wt->log_end && --ws->end_waiters == 0)
+		part_unwait_end(w->table, ws->slot);
 	if (!ws->waiters)
 		part_unwait(w->table, ws->slot);
 	wait_slot_settle(w, ws);

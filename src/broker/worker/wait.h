@@ -33,6 +33,7 @@ struct wait_timer {			/* embedded; zero before first use */
 struct waiter {				/* embedded; zero before first use */
 	struct wait_slot *ws;		/* NULL: not waiting */
 	struct waiter *prev, *next;
+	bool log_end;			/* it waits for appends too, not only for the high watermark */
 	/* The partition changed (or may have): look again. */
 	void (*wake)(struct waiter *wt);
 };
@@ -44,6 +45,7 @@ struct wait_slot {
 	struct wait_slot *chain;	/* of the hash */
 	struct wait_slot *next_dirty;
 	struct waiter *waiters;
+	uint32_t end_waiters;		/* how many of them have log_end */
 	struct waiter *cursor;		/* next one of a running wait_fire() */
 	struct append *head, **tail;	/* appends in order, not in the log yet */
 };

@@ -15,6 +15,7 @@
 #define TICK_US 100000			/* heartbeat, retries, image */
 #define RECHECK_TICKS 10		/* every waiter is checked once a second, in case a wakeup was lost */
 #define IDLE_TICKS 100			/* looks for idle connections every ten seconds */
+#define LEADER_SELECTOR "org.apache.kafka.common.replica.LeaderSelector"
 #define DRAIN_US 10000000		/* then what is still open is cut */
 #define FETCH_MAX ((int64_t)1 << 30)	/* a frame is below 2 GiB, with one batch over it and what stands between */
 #define DECODED_MIN ((size_t)2 << 20)	/* decoded form of one request: at least, and */
@@ -184,6 +185,9 @@ static void conf_load(struct worker *w)
 	struct conf *c = w->env->conf;
 	int64_t idle_ms = conf_int(c, "connections.max.idle.ms");
 	int64_t fetch_max = conf_int(c, "fetch.max.bytes");
+	int64_t session_ms = conf_int(c, "broker.session.timeout.ms");
+	int64_t wait_ms = conf_int(c, "replica.fetch.wait.max.ms");
+	const char *selector = conf_str(c, "replica.selector.class");
 
 	w->conf = (struct worker_conf){
 		.max_frame = (uint32_t)conf_int(c, "socket.request.max.bytes"),
@@ -192,6 +196,8 @@ static void conf_load(struct worker *w)
 		.offsets_partitions = (int32_t)conf_int(c, "offsets.topic.num.partitions"),
 		.idle_us = idle_ms > 0 ? (uint64_t)idle_ms * 1000 : 0,
 		.auto_create = conf_bool(c, "auto.create.topics.enable"),
+		.follower_reads = !selector || !str_is(str_of(selector), LEADER_SELECTOR),
+		.follower_silence_ms = (uint32_t)(session_ms > 2 * wait_ms ? session_ms : 2 * wait_ms),
 		.describe_max = (int32_t)conf_int(c, "max.request.partition.size.limit"),
 	};
 	w->limits = (struct image_limits){

@@ -5,6 +5,7 @@
 #include "broker/worker/api/fetch_session.h"
 #include "broker/worker/relay.h"
 #include "broker/worker/worker.h"
+#include "part/role.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -126,6 +127,13 @@ static bool in(const int32_t *v, int32_t n, int32_t id)
 	return false;
 }
 
+/* The image names this broker as the leader, but the agent could not tell the replica yet. */
+static bool awaits_role(struct worker *w, const struct image_part *p)
+{
+	return p->replicas_n > 1 && part_get_role(w->env->table, p->slot).kind == PART_FOLLOWER &&
+	       part_slot_state(w->env->table, p->slot) != PART_OFFLINE;
+}
+
 void api_find(struct worker *w, struct str name, const struct uuid *id, int32_t partition,
 	      int32_t epoch, struct api_place *ret)
 {
@@ -150,7 +158,7 @@ void api_find(struct worker *w, struct str name, const struct uuid *id, int32_t 
 		ret->error = KAFKA_FENCED_LEADER_EPOCH;
 	else if (epoch != -1 && epoch > ret->part.leader_epoch)
 		ret->error = KAFKA_UNKNOWN_LEADER_EPOCH;
-	else if (ret->part.leader != self || ret->part.slot == PART_SLOT_NONE)
+	else if (ret->part.leader != self || ret->part.slot == PART_SLOT_NONE || awaits_role(w, &ret->part))
 		ret->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
 	else
 		ret->error = KAFKA_NONE;

@@ -6,6 +6,9 @@
  *     a cold batch header              -> warm it, look again
  *     else park: a waiter per partition, a deadline -> ready list -> look again at the turn hook
  *
+ * A follower's Fetch also tells its log end, which is recorded once. With max_bytes = 0 it reads nothing and tells its
+ * durable offset instead.
+ *
  * Nothing of the data passes through this process: the answer holds file ranges (P6), and a range that is
  * not in the page cache is brought there off the loop before the answer leaves (P8).
  */
@@ -15,6 +18,7 @@
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/fetch.h"
 #include "broker/worker/api/fetch_session.h"
+#include "broker/worker/api/replication.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -36,6 +40,7 @@ struct fetch {
 	int32_t replica_id;		/* -1: a consumer */
 	struct fetch_want **wants;
 	struct fetch_got *got;
+	bool *recorded;			/* a follower's progress, by partition; NULL: a consumer */
 	struct fetch_wait *waits;
 	uint32_t n;
 	uint64_t min_bytes, max_bytes;
@@ -176,10 +181,26 @@ static bool is_replica(const struct api_place *p, int32_t id)
 	return false;
 }
 
+/* [KIP-392] A consumer that names its rack may read from a follower, as long as that is in sync. */
+static bool may_read_follower(const struct fetch *f, const struct api_place *p)
+{
+	int32_t self = f->q->w->env->node_id;
+
+	if (f->replica_id >= 0 || f->m->rack_id.len <= 0 || !p->known || p->part.slot == PART_SLOT_NONE ||
+	    p->part.leader == self)
+		return false;
+	for (int32_t i = 0; i < p->part.isr_n; i++)
+		if (p->part.isr[i] == self)
+			return true;
+	return false;
+}
+
 static void find(struct fetch *f, const struct fetch_want *want, struct api_place *place)
 {
 	api_find(f->q->w, want->topic, f->by_id ? &want->topic_id : NULL, want->partition,
 		 want->leader_epoch, place);
+	if (place->error == KAFKA_NOT_LEADER_OR_FOLLOWER && may_read_follower(f, place))
+		place->error = KAFKA_NONE;
 	if (f->by_id && uuid_is_zero(&want->topic_id))
 		place->error = KAFKA_UNKNOWN_TOPIC_ID;
 	if (place->error == KAFKA_NONE && f->replica_id >= 0 && !is_replica(place, f->replica_id))
@@ -263,6 +284,74 @@ static int64_t limit_of(const struct fetch *f, const struct part_view *v)
 	return f->replica_id >= 0 ? v->end : f->committed ? v->last_stable : v->high_watermark;
 }
 
+/* After a busy lock the worker is woken for the slot, and a parked request comes here again. False: an error is set. */
+static bool record_progress(struct fetch *f, uint32_t i)
+{
+	struct fetch_want *want = f->wants[i];
+	struct fetch_got *g = &f->got[i];
+	struct worker *w = f->q->w;
+	struct part_progress progress = {
+		.id = f->replica_id, .leader_epoch = want->leader_epoch,
+		.broker_epoch = f->m->replica_state.replica_epoch,
+		.offset = want->offset, .durable = f->m->max_bytes == 0, .log_start = want->log_start,
+	};
+	bool first;
+
+	if (f->recorded[i] || want->leader_epoch < 0 || part_get_role(w->env->table, g->slot).kind == PART_SOLE) {
+		f->recorded[i] = true;
+		return true;
+	}
+	int err = replication_record_progress(w, g->slot, &progress, &first);
+
+	f->recorded[i] = err == OK;
+	if (first)
+		want->told_high_watermark = -1;		/* the response names it, and the follower reports again */
+	if (err == OK || (err == E_AGAIN && !progress.durable))
+		return true;
+	set_error(f, g, err == E_AGAIN ? KAFKA_REPLICA_NOT_AVAILABLE : KAFKA_NOT_LEADER_OR_FOLLOWER);
+	return false;
+}
+
+/* A follower has to learn this without waiting for records. */
+static bool follower_has_news(const struct fetch *f, uint32_t i, const struct part_view *v)
+{
+	const struct fetch_want *want = f->wants[i];
+
+	return f->s && (want->told_log_start != v->log_start || want->told_high_watermark < 0 ||
+			(want->told_high_watermark != v->high_watermark &&
+			 part_has_follower_reads(f->q->w->env->table, f->got[i].slot)));
+}
+
+static void serve_follower(struct fetch *f, uint32_t i, const struct part_view *v)
+{
+	const struct fetch_want *want = f->wants[i];
+	struct fetch_got *g = &f->got[i];
+
+	if (want->offset > v->end || (want->offset < v->log_start && f->m->max_bytes != 0)) {
+		set_error(f, g, KAFKA_OFFSET_OUT_OF_RANGE);
+		g->log_start = v->log_start;		/* where the follower starts again */
+	} else if (record_progress(f, i) && f->m->max_bytes != 0) {
+		f->at_once |= follower_has_news(f, i, v);
+		read_range(f, want, g, v);
+	}
+}
+
+static void serve_consumer(struct fetch *f, uint32_t i, const struct part_view *v)
+{
+	const struct fetch_want *want = f->wants[i];
+	struct fetch_got *g = &f->got[i];
+
+	if (want->offset < v->log_start || want->offset > v->end) {	/* trap 51; only the leader can tell */
+		set_error(f, g, v->leads ? KAFKA_OFFSET_OUT_OF_RANGE : KAFKA_NOT_LEADER_OR_FOLLOWER);
+		return;
+	}
+	g->read_replica = replication_read_replica(f->q, g->slot, f->m->rack_id, want->offset);
+	g->redirected = g->read_replica >= 0;
+	f->at_once |= g->redirected;
+	if (!g->redirected)
+		read_range(f, want, g, v);
+}
+
 static void look_at(struct fetch *f, uint32_t i)
 {
 	const struct fetch_want *want = f->wants[i];
@@ -293,12 +382,14 @@ static void look_at(struct fetch *f, uint32_t i)
 	g->last_stable = v.last_stable;
 	g->log_start = v.log_start;
 	g->limit = limit_of(f, &v);
-	if (diverges(f, want, g))
+	if (!v.leads && place.part.leader == w->env->node_id)
+		set_error(f, g, KAFKA_NOT_LEADER_OR_FOLLOWER);
+	else if (v.leads && diverges(f, want, g))
 		return;
-	if (want->offset < v.log_start || want->offset > v.end)	/* trap 51 */
-		set_error(f, g, KAFKA_OFFSET_OUT_OF_RANGE);
+	else if (f->replica_id >= 0)
+		serve_follower(f, i, &v);
 	else
-		read_range(f, want, g, &v);
+		serve_consumer(f, i, &v);
 }
 
 /* ---- the answer ----------------------------------------------------------------------------- */
@@ -306,7 +397,7 @@ static void look_at(struct fetch *f, uint32_t i)
 /* Trap 54: does the client learn something new from this partition? */
 static bool is_news(struct fetch_want *want, const struct fetch_got *g)
 {
-	bool news = g->range.len > 0 || g->error != KAFKA_NONE || g->diverging_end >= 0 ||
+	bool news = g->range.len > 0 || g->error != KAFKA_NONE || g->diverging_end >= 0 || g->redirected ||
 		    want->told_high_watermark != g->high_watermark ||
 		    want->told_log_start != g->log_start;
 
@@ -443,6 +534,8 @@ static bool changed(struct fetch *f, uint32_t i)
 	if (place.error != KAFKA_NONE || place.part.slot != g->slot ||
 	    part_view(f->q->w->env->table, g->slot, &g->topic_id, &v) != OK)
 		return true;
+	if (f->replica_id >= 0 && (!f->recorded[i] || follower_has_news(f, i, &v)))
+		return true;
 	return limit_of(f, &v) > g->limit || v.log_start > f->wants[i]->offset || v.end < f->wants[i]->offset;
 }
 
@@ -520,9 +613,10 @@ static void park(struct fetch *f)
 	f->parked = true;
 	q->on_gone = on_gone;
 	for (uint32_t i = 0; i < f->n; i++) {
-		f->waits[i] = (struct fetch_wait){ .f = f, .i = i, .wt.wake = on_wake };
+		f->waits[i] = (struct fetch_wait){ .f = f, .i = i, .wt = { .wake = on_wake,
+									   .log_end = f->replica_id >= 0 } };
 		wait_add(&w->waits, &f->waits[i].wt, f->got[i].slot);
-		if (changed(f, i))	/* between the look and the bit (W2) */
+		if ((!f->recorded || f->recorded[i]) && changed(f, i))	/* between the look and the bit (W2) */
 			ready_push(f);
 	}
 }
@@ -638,7 +732,9 @@ void api_fetch(struct req *q)
 		return;
 	}
 	f->got = error == KAFKA_NONE ? arena_array(&q->arena, f->n + 1, sizeof *f->got) : NULL;
-	if (!f->got) {
+	if (f->got && f->replica_id >= 0)
+		f->recorded = arena_array(&q->arena, f->n + 1, sizeof *f->recorded);
+	if (!f->got || (f->replica_id >= 0 && !f->recorded)) {
 		let_go(f);
 		req_close(q);
 		return;

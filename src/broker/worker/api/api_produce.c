@@ -17,6 +17,7 @@
 #include "broker/worker/append.h"
 #include "broker/part_conf.h"
 #include "broker/worker/api/produce_check.h"
+#include "broker/worker/api/replication.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -207,7 +208,7 @@ static void set_not_leader(struct part_op *p)
 
 	p->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
 	api_find(p->op->q->w, STR(""), &p->a.topic_id, p->index, -1, &place);
-	if (!place.known)
+	if (!place.known || place.part.leader == p->op->q->w->env->node_id)	/* no hint that leads back here */
 		return;
 	p->leader = place.part.leader;
 	p->leader_epoch = place.part.leader_epoch;
@@ -230,7 +231,12 @@ static bool acknowledged(struct part_op *p)
 		set_not_leader(p);
 		return true;
 	}
-	return v.high_watermark >= p->a.ret.ticket.end_offset;	/* trap 42 */
+	if (v.high_watermark >= p->a.ret.ticket.end_offset)	/* trap 42 */
+		return true;
+	if (v.leads && v.leader_epoch == p->a.epoch && !(p->waiting && replication_is_isolated(w, p->slot)))
+		return false;
+	set_not_leader(p);
+	return true;
 }
 
 /* The ISR shrank below the minimum after the append (trap 41). */
@@ -404,6 +410,8 @@ static bool find_place(struct part_op *p, struct str name, const struct uuid *id
 		p->leader_epoch = place->part.leader_epoch;
 	}
 	p->error = place->error;
+	if (p->error == KAFKA_NONE && place->part.replicas_n > 1 && replication_is_isolated(q->w, place->part.slot))
+		p->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
 	if (p->error == KAFKA_NONE && p->op->m->acks == -1 && too_few_replicas(place))
 		p->error = KAFKA_NOT_ENOUGH_REPLICAS;	/* trap 41 */
 	return p->error == KAFKA_NONE;

@@ -2,11 +2,13 @@
  * api_records.c - DeleteRecords: moves the start of logs (trap 85).
  *
  * Only the start of the log moves here; the storage process removes the segments below it. A
- * partition whose lock is taken is tried again until the request's time is over.
+ * partition whose lock is taken, or whose in-sync followers have not moved their start yet, is tried again until the
+ * request's time is over.
  */
 #include <stddef.h>
 
 #include "broker/worker/api/api.h"
+#include "broker/worker/api/replication.h"
 #include "broker/worker/api/topic_create.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
@@ -37,27 +39,29 @@ static int16_t delete_error(struct worker *w, const struct api_place *place, int
 	}
 }
 
-/* E_AGAIN: the lock is taken. */
-static int move_start(struct worker *w, const struct api_place *place, int64_t offset, int64_t *ret_low)
+/* E_AGAIN: the lock is taken, or a follower is behind. */
+static int move_start(struct worker *w, const struct api_place *place, int64_t *offset, int64_t *ret_low)
 {
 	uint32_t slot = place->part.slot;
 	struct part_view v;
 	uint64_t wake = 0;
 	int err = part_view(w->env->table, slot, &place->topic.id, &v);
 
+	if (err == OK && *offset == TO_HIGH_WATERMARK)
+		*offset = v.high_watermark;
 	if (err == OK)
-		err = part_set_log_start(w->env->table, slot,
-					 offset == TO_HIGH_WATERMARK ? v.high_watermark : offset, &wake);
+		err = part_set_log_start(w->env->table, slot, *offset, &wake);
 	worker_wake_mask(w, wake, slot);
 	if (err == OK)
 		err = part_view(w->env->table, slot, &place->topic.id, &v);
-	if (err == OK)
-		*ret_low = v.log_start;
-	return err;
+	if (err != OK)
+		return err;
+	*ret_low = replication_low_watermark(w, slot, v.log_start);
+	return *ret_low < *offset ? E_AGAIN : OK;
 }
 
 /* False: to be tried again. */
-static bool one(struct deletes *d, struct str topic, const struct delete_records_request_delete_records_partition *p,
+static bool one(struct deletes *d, struct str topic, struct delete_records_request_delete_records_partition *p,
 		part_answer *a)
 {
 	struct worker *w = d->q->w;
@@ -72,7 +76,7 @@ static bool one(struct deletes *d, struct str topic, const struct delete_records
 		a->error_code = KAFKA_POLICY_VIOLATION;
 	if (a->error_code != KAFKA_NONE)
 		return true;
-	int err = move_start(w, &place, p->offset, &a->low_watermark);
+	int err = move_start(w, &place, &p->offset, &a->low_watermark);
 	if (err == E_AGAIN && worker_now_us(w) < d->until_us)
 		return false;
 	if (err != OK)

@@ -19,6 +19,7 @@ struct fetch_want {			/* one partition a client wants to read */
 	int32_t leader_epoch;		/* -1: do not check (trap 52) */
 	int32_t last_epoch;		/* last_fetched_epoch, -1: none (trap 53) */
 	int64_t offset;
+	int64_t log_start;		/* of a follower */
 	uint32_t max_bytes;
 	/* In a session: what the client was told last. */
 	int64_t told_high_watermark, told_log_start;
@@ -37,6 +38,8 @@ struct fetch_got {			/* what became of it */
 	int32_t diverging_epoch;	/* with diverging_end >= 0 */
 	int64_t diverging_end;		/* -1: does not diverge */
 	int32_t leader, leader_epoch;	/* with errors 6 and 74 (trap 60); leader -1: not given */
+	bool redirected;		/* the consumer is to read from read_replica */
+	int32_t read_replica;
 	struct part_range range;	/* len 0: no records */
 };
 

@@ -90,7 +90,7 @@ static void part(struct out *o, const struct fetch_answer *a, const struct fetch
 	else
 		buf_be32(b, UINT32_MAX);
 	if (o->version >= 11)
-		buf_be32(b, UINT32_MAX);	/* no preferred replica: only one can be read */
+		buf_be32(b, g->redirected ? (uint32_t)g->read_replica : UINT32_MAX);
 	count(o, (uint32_t)g->range.len);
 	if (g->range.len > 0) {
 		reply_add_file(o->r, &g->range);

@@ -44,6 +44,7 @@ static void take_over(struct fetch_want *have, const struct fetch_want *w)
 	have->leader_epoch = w->leader_epoch;
 	have->last_epoch = w->last_epoch;
 	have->offset = w->offset;
+	have->log_start = w->log_start;
 	have->max_bytes = w->max_bytes;
 }
 
@@ -365,6 +366,7 @@ void fetch_want_of(const struct fetch_request_fetch_topic *t, const struct fetch
 		.leader_epoch = p->current_leader_epoch < 0 ? -1 : p->current_leader_epoch,
 		.last_epoch = p->last_fetched_epoch,
 		.offset = p->fetch_offset,
+		.log_start = p->log_start_offset,
 		.max_bytes = p->partition_max_bytes > 0 ? (uint32_t)p->partition_max_bytes : 0,
 	};
 }

@@ -1,0 +1,230 @@
+/*
+ * agent_isr.c - changes of partitions that only this broker can know to be due: followers that lag or have caught up,
+ * logs that failed, and log ends for an election.
+ *
+ * One conditional batch is in flight at a time. Nothing is remembered of it: whether it succeeds or not, the next scan
+ * starts from the mirror and the partition table again.
+ */
+#include "broker/agent/agent.h"
+#include "controller/partition.h"
+#include "part/role.h"
+
+#define SCAN_US 1000000			/* between scans that nothing asked for */
+#define RESCAN_US 2000			/* at least, between two scans */
+#define CONFLICT_US 10000		/* for the feed to bring what the batch conflicted with */
+#define JOIN_TIMEOUT_MS 2000		/* a joining follower holds back the high watermark no longer than this */
+#define UNCLEAN_DELAY_US 1000000	/* for the reports of log ends to arrive first */
+#define BATCH_PARTITIONS 5000
+#define ARENA_CHUNK (16u << 10)
+#define ARENA_MAX ((size_t)64 << 20)
+
+struct scan {
+	struct agent *a;
+	struct control x;
+	uint64_t now_us;
+	uint32_t lag_max_ms;
+	struct meta_ids checked;	/* brokers whose record the batch checks */
+	uint32_t changed, shrunk, unclean;
+	bool again;			/* soon: something is about to become due */
+};
+
+/* FENCE-1. False: the batch has no room for another check. */
+static bool check_broker(struct scan *s, const struct meta_broker *b)
+{
+	if (meta_ids_has(&s->checked, b->id))
+		return true;
+	s->again |= s->checked.n == META_REPLICAS_MAX;
+	if (s->checked.n == META_REPLICAS_MAX)
+		return false;
+	s->checked.v[s->checked.n++] = b->id;
+	control_op(&s->x, META_CHECK, partition_broker_state_path(&s->x, b->id), NULL, b->state.version);
+	return true;
+}
+
+/* The follower's broker if it may join: the progress must be that of its accepted incarnation [KIP-903]. */
+static const struct meta_broker *joinable_broker(const struct scan *s, const struct part_follower_view *f)
+{
+	const struct meta_broker *b = meta_broker(s->a->m, f->id);
+
+	return meta_broker_eligible(b) && b->state.present && f->broker_epoch == (uint32_t)b->epoch ? b : NULL;
+}
+
+static void review_followers(struct scan *s, struct meta_part *p)
+{
+	struct part_table *table = s->a->env->table;
+	struct part_follower_view v[PART_FOLLOWERS_MAX];
+	struct meta_ids isr = { .v = { p->leader }, .n = 1 };
+	uint32_t n = part_get_followers(table, p->slot, s->now_us / 1000, v);
+	bool differs = false;
+
+	for (const struct part_follower_view *f = v; f < v + n; f++) {
+		const struct meta_broker *b = f->in_sync ? NULL : joinable_broker(s, f);
+		bool member = f->in_sync && f->lag_ms <= s->lag_max_ms;
+
+		if (!f->in_sync && !f->joining && b && f->caught_up && f->silent_ms < JOIN_TIMEOUT_MS) {
+			int err = part_begin_join(table, p->slot, f->id);
+
+			s->again |= err == OK || err == E_AGAIN;
+		} else if (!f->in_sync && f->joining) {
+			member = b && f->caught_up && check_broker(s, b);
+			if (!member && (!b || f->lag_ms > JOIN_TIMEOUT_MS))
+				p->partition_epoch++;	/* ISR-4: only a new partition epoch ends the attempt */
+			s->again = true;
+		}
+		if (member)
+			isr.v[isr.n++] = f->id;
+		differs |= member != f->in_sync;
+		s->shrunk += f->in_sync && !member;
+	}
+	if (differs)
+		partition_set_isr(p, &isr);
+}
+
+/* A minimum rises only when the ISR meets it, so that a partition that gains replicas does not stall meanwhile. */
+static void review_settings(struct meta_part *p, const struct image_conf *conf)
+{
+	int32_t min_isr = conf->min_isr < p->replicas.n ? conf->min_isr : p->replicas.n;
+	struct meta_ids isr = p->isr;
+
+	p->synced = conf->durability != PART_REPLICATED;
+	if (min_isr == p->min_isr || (min_isr > p->min_isr && isr.n < min_isr))
+		return;
+	p->min_isr = min_isr;
+	partition_set_isr(p, &isr);
+}
+
+static void review_leaderless(struct scan *s, struct meta_part *p, const struct image_conf *conf, int64_t log_end)
+{
+	struct agent *a = s->a;
+	int32_t self = a->env->node_id;
+	bool has_copy = uuid_is_zero(&p->lost_directory) || uuid_eq(&p->lost_directory, &a->storage.directory);
+
+	if (has_copy && meta_ids_has(&p->last_known_elr, self) && !meta_ids_has(&p->reported, self)) {
+		partition_report_log_end(p, self, log_end);
+	} else if (conf->unclean_election && s->now_us - p->leaderless_us >= UNCLEAN_DELAY_US &&
+		   partition_clean_leader(p, a->m) < 0 && partition_unclean_leader(p, a->m) == self) {
+		partition_elect_unclean(p, self);
+		s->unclean++;
+	}
+}
+
+static void review_failed_replica(struct scan *s, struct meta_part *p)
+{
+	int32_t self = s->a->env->node_id;
+
+	if (meta_ids_has(&p->isr, self) || meta_ids_has(&p->elr, self) || meta_ids_has(&p->reported, self)) {
+		partition_mark_unclean(p, self);
+	} else if (part_get_role(s->a->env->table, p->slot).suspect) {
+		part_clear_suspect(s->a->env->table, p->slot);
+		s->a->look = true;
+	}
+}
+
+static void review_partition(struct scan *s, struct meta_topic *t, struct meta_part *p)
+{
+	struct role_env *env = s->a->env;
+	struct part_role role = part_get_role(env->table, p->slot);
+	struct part_view view;
+
+	if (p->slot == UINT32_MAX || role.suspect || part_slot_state(env->table, p->slot) == PART_OFFLINE) {
+		if (p->replicas.n > 1 || role.suspect)
+			review_failed_replica(s, p);
+		return;
+	}
+	if (part_view(env->table, p->slot, &t->id, &view) != OK)
+		return;
+	if (view.last_epoch > p->leader_epoch) {	/* the quorum was restored from an older copy */
+		p->leader_epoch = view.last_epoch + 1;
+		return;
+	}
+	if (role.leader_epoch != p->leader_epoch || role.partition_epoch != p->partition_epoch)
+		return;
+	const struct image_conf *conf = meta_topic_conf(s->a->m, env->conf, env->node_id, t);
+
+	if (p->leader < 0) {
+		review_leaderless(s, p, conf, view.end);
+	} else if (role.kind == PART_LEADER) {
+		review_followers(s, p);
+		review_settings(p, conf);
+	}
+}
+
+static void review_partitions(struct scan *s)
+{
+	const struct meta *m = s->a->m;
+
+	for (uint32_t i = 0; i < m->topics_n; i++) {
+		struct meta_topic *t = m->topics[i];
+
+		for (int32_t k = 0; k < t->parts_n && t->version >= 0 && s->changed < BATCH_PARTITIONS; k++) {
+			if (!t->parts[k].reviewed)
+				continue;
+			struct meta_part p = t->parts[k];
+
+			review_partition(s, t, &p);
+			s->changed += partition_propose(&s->x, t, k, &p);
+		}
+	}
+}
+
+static void on_batch_done(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
+{
+	struct agent *a = ctx;
+	char line[64];
+
+	(void)v, (void)n;
+	a->isr.in_flight = false;
+	a->isr.not_before_us = agent_now_us(a) + (err == OK ? 0 : CONFLICT_US);
+	a->isr.wanted = true;
+	if (err != OK)
+		return;
+	a->isr.zxid = zxid;
+	if (a->isr.shrunk > 0)
+		agent_log(a, LOG_WARN, "followers lag and were removed from the ISR",
+			  agent_count_text(line, sizeof line, "replicas=", a->isr.shrunk),
+			  "Check their brokers, disks and network; see replica.lag.time.max.ms.");
+	if (a->isr.unclean > 0)
+		agent_log(a, LOG_WARN, "unclean leader election: committed records may be lost",
+			  agent_count_text(line, sizeof line, "partitions=", a->isr.unclean),
+			  "See unclean.leader.election.enable.");
+}
+
+static bool may_propose(const struct agent *a)
+{
+	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
+
+	return !a->isr.in_flight && a->m->zxid >= a->isr.zxid && a->q && q_state(a->q) == Q_READY && a->registered &&
+	       self && meta_broker_alive(self) && agent_trust(a) == AGENT_TRUSTED;
+}
+
+void agent_review_isrs(struct agent *a)
+{
+	uint64_t now = agent_now_us(a);
+	struct arena arena;
+
+	a->isr.wanted |= now - a->isr.scanned_us >= SCAN_US;
+	if (a->reviewed == 0 || !a->isr.wanted || !may_propose(a))
+		return;
+	if (now < a->isr.not_before_us) {
+		a->env->loop->calls->timer_set(a->env->loop, &a->isr.timer, a->isr.not_before_us - now);
+		return;
+	}
+	int64_t lag_max_ms = conf_int(a->env->conf, "replica.lag.time.max.ms");
+	struct scan s = { .a = a, .x = { .m = a->m, .arena = &arena }, .now_us = now,
+			  .lag_max_ms = lag_max_ms < INT32_MAX ? (uint32_t)lag_max_ms : INT32_MAX };
+
+	arena_init(&arena, ARENA_CHUNK, ARENA_MAX);
+	review_partitions(&s);
+	a->isr.scanned_us = now;
+	a->isr.not_before_us = agent_now_us(a) + RESCAN_US;
+	a->isr.wanted = s.again;
+	if (s.changed > 0) {
+		a->isr.in_flight = true;
+		a->isr.shrunk = s.shrunk;
+		a->isr.unclean = s.unclean;
+		agent_send_batch(a, &s.x, on_batch_done, a);
+	} else if (s.again) {
+		a->env->loop->calls->timer_set(a->env->loop, &a->isr.timer, RESCAN_US);
+	}
+	arena_release(&arena);
+}

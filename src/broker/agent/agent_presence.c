@@ -1,0 +1,63 @@
+/*
+ * agent_presence.c - what the agent tells the other processes of its standing in the cluster: the lease that lets
+ * leaders acknowledge, and how far a controlled shutdown has come.
+ */
+#include <stdatomic.h>
+
+#include "base/text.h"
+#include "broker/agent/agent.h"
+
+#define PATH_BYTES 64
+
+static bool has_session(const struct agent *a)
+{
+	return a->q && q_state(a->q) == Q_READY && a->registered;
+}
+
+void agent_renew_lease(struct agent *a)
+{
+	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
+	uint64_t now_ms = agent_now_us(a) / 1000, since_ms = now_ms - a->renewed_ms;
+	uint64_t timeout_ms = (uint64_t)conf_int(a->env->conf, "broker.session.timeout.ms");
+
+	a->renewed_ms = now_ms;
+	/* After a pause of this process the session only seems to be there; the next tick knows. */
+	if (has_session(a) && self && meta_broker_alive(self) && since_ms < timeout_ms)
+		atomic_store(bell_word(a->env->bells, BELL_LEASE_MS), now_ms + timeout_ms);
+}
+
+static void on_stopping_announced(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
+{
+	struct agent *a = ctx;
+
+	(void)zxid, (void)v, (void)n;
+	a->stopping_announced = err == OK || err == E_EXIST;
+}
+
+static void announce_stopping(struct agent *a)
+{
+	static const uint8_t value[] = { 0x91, META_FORMAT };
+	char path[PATH_BYTES];
+	struct text t = text_open(path, sizeof path);
+
+	text_add(&t, "/brokers/");
+	text_i64(&t, a->env->node_id);
+	text_add(&t, "/stopping");
+	struct q_op op = { .kind = Q_CREATE, .flags = Q_EPHEMERAL, .path = str_of(path),
+			   .value = { value, sizeof value }, .version = -1 };
+
+	a->stopping_announced = true;
+	q_multi(a->q, &op, 1, on_stopping_announced, a);
+}
+
+void agent_hand_over(struct agent *a)
+{
+	struct bells *bells = a->env->bells;
+	bool connected = has_session(a) || agent_now_us(a) / 1000 < atomic_load(bell_word(bells, BELL_LEASE_MS));
+	bool useful = a->movable > 0 && connected && conf_bool(a->env->conf, "controlled.shutdown.enable");
+
+	if (useful && atomic_load(bell_word(bells, BELL_STOPPING)) != 0 && has_session(a) && !a->stopping_announced)
+		announce_stopping(a);
+	if (useful || !a->dirty)	/* workers have the image that names the new leaders before they are stopped */
+		atomic_store(bell_word(bells, BELL_HANDOVER), useful);
+}

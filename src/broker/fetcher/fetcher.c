@@ -1,0 +1,255 @@
+/* fetcher.c - which replicas are followed from which brokers, and the process' turns. See fetcher.h. */
+#include "broker/fetcher/fetcher.h"
+
+#include <stdatomic.h>
+
+#include "base/conf.h"
+#include "broker/inter_broker.h"
+#include "broker/part_conf.h"
+
+#define TICK_US 1000000			/* everything is checked this often, in case a wakeup was lost */
+#define RESPONSE_HEADERS_BYTES (16 << 20)	/* of a Fetch response, beside its records */
+#define ARENA_CHUNK (16u << 10)
+#define ARENA_MAX ((size_t)1 << 30)
+
+uint64_t fetcher_now_us(const struct fetcher *f)
+{
+	return f->env->clock->mono_us(f->env->clock);
+}
+
+void fetcher_wake_at(struct fetcher *f, uint64_t us)
+{
+	if (f->timer_us != 0 && f->timer_us <= us)
+		return;
+	uint64_t now = fetcher_now_us(f);
+
+	f->timer_us = us;
+	f->env->loop->calls->timer_set(f->env->loop, &f->timer, us > now ? us - now : 0);
+}
+
+struct replica *fetcher_find_replica(struct source *s, const struct uuid *topic_id, int32_t partition)
+{
+	struct fetcher *f = s->fetcher;
+	struct image_topic topic;
+	struct image_part part;
+
+	if (!image_topic_by_id(f->image, topic_id, &topic) || !image_part(f->image, &topic, partition, &part) ||
+	    part.slot >= f->replicas_n || f->replicas[part.slot].source != s)
+		return NULL;
+	return &f->replicas[part.slot];
+}
+
+/* ---- sources ---- */
+
+static void disconnect(struct source *s)
+{
+	kafka_client_free(s->records);
+	kafka_client_free(s->reports);
+	s->records = s->reports = NULL;
+	s->fetching = s->reporting = false;
+	s->session_id = s->session_epoch = 0;
+	s->fetch_after_us = s->report_after_us = s->backoff_us = 0;
+}
+
+/* A new registration may have another address, and the old connections may lead to a host that is gone. */
+static void connect_source(struct source *s, bool self_changed)
+{
+	struct role_env *env = s->fetcher->env;
+	int64_t largest = conf_int(env->conf, "socket.request.max.bytes");
+	struct image_broker b;
+
+	if (!image_broker_by_id(s->fetcher->image, s->id, &b) || (b.epoch == s->epoch && !self_changed))
+		return;
+	disconnect(s);
+	s->epoch = b.epoch;
+	largest = (largest > s->fetcher->response_bytes ? largest : s->fetcher->response_bytes) +
+		RESPONSE_HEADERS_BYTES;
+	uint32_t bytes_max = largest < INT32_MAX ? (uint32_t)largest : INT32_MAX;
+
+	s->records = inter_broker_client(env, s->fetcher->image, s->id, "moldau-fetcher", bytes_max);
+	s->reports = inter_broker_client(env, s->fetcher->image, s->id, "moldau-fetcher", bytes_max);
+	if (!s->records)
+		env->log(env, 3, "a leader does not advertise the listener that brokers replicate over",
+			 inter_broker_listener(env), "Give all brokers the listener of inter.broker.listener.name.");
+}
+
+static struct source *find_source(struct fetcher *f, int32_t id)
+{
+	struct source *s = f->sources;
+
+	while (s && s->id != id)
+		s = s->next;
+	if (s)
+		return s;
+	s = mem_alloc(sizeof *s);
+	*s = (struct source){ .next = f->sources, .fetcher = f, .id = id };
+	f->sources = s;
+	return s;
+}
+
+static void drop_unused_sources(struct fetcher *f)
+{
+	for (struct source **at = &f->sources; *at;) {
+		struct source *s = *at;
+
+		if (s->slots_n > 0) {
+			at = &s->next;
+			continue;
+		}
+		*at = s->next;
+		disconnect(s);
+		mem_free(s->slots);
+		mem_free(s);
+	}
+}
+
+/* ---- the image ---- */
+
+static struct replica *replica_at(struct fetcher *f, uint32_t slot)
+{
+	if (slot >= f->replicas_n) {
+		uint32_t n = slot + slot / 2 + 16;
+
+		f->replicas = mem_resize(f->replicas, n * sizeof *f->replicas);
+		memset(f->replicas + f->replicas_n, 0, (n - f->replicas_n) * sizeof *f->replicas);
+		f->replicas_n = n;
+	}
+	return &f->replicas[slot];
+}
+
+static void follow(struct fetcher *f, const struct image_topic *topic, int32_t partition, const struct image_part *part)
+{
+	struct source *s = find_source(f, part->leader);
+	struct replica *r = replica_at(f, part->slot);
+
+	if (r->source == s && r->leader_epoch == part->leader_epoch && r->partition == partition &&
+	    uuid_eq(&r->topic_id, &topic->id)) {
+		s->lost--;
+	} else {
+		*r = (struct replica){ .source = s, .slot = part->slot, .topic_id = topic->id, .partition = partition,
+				       .leader_epoch = part->leader_epoch, .leader_high_watermark = -1,
+				       .reported_durable = -1 };
+		s->gained = true;
+		part_wait(f->env->table, r->slot);
+	}
+	r->conf = part_conf_of(&topic->conf);
+	r->image_gen = f->image_gen;
+	if (s->slots_n == s->slots_cap) {
+		s->slots_cap = s->slots_cap * 2 + 16;
+		s->slots = mem_resize(s->slots, s->slots_cap * sizeof *s->slots);
+	}
+	s->slots[s->slots_n++] = part->slot;
+}
+
+static void follow_image(struct fetcher *f)
+{
+	struct image_topic topic;
+	struct image_part part;
+
+	for (struct source *s = f->sources; s; s = s->next) {
+		s->lost = s->slots_n;
+		s->slots_n = 0;
+	}
+	for (uint32_t i = 0; i < image_topics(f->image); i++) {
+		image_topic_at(f->image, i, &topic);
+		for (int32_t k = 0; image_part(f->image, &topic, k, &part); k++)
+			if (part.slot != PART_SLOT_NONE && part.leader >= 0 && part.leader != f->env->node_id)
+				follow(f, &topic, k, &part);
+	}
+	for (struct replica *r = f->replicas; r && r < f->replicas + f->replicas_n; r++)
+		if (r->source && r->image_gen != f->image_gen) {
+			r->source = NULL;
+			part_unwait(f->env->table, r->slot);
+		}
+	drop_unused_sources(f);
+}
+
+static void refresh_image(struct fetcher *f)
+{
+	struct role_env *env = f->env;
+	uint64_t gen = atomic_load(bell_word(env->bells, BELL_IMAGE_GEN));
+	struct image_broker self;
+	struct image *image;
+
+	if (gen == f->image_gen || env->image_map(env, &image) != OK)
+		return;
+	if (f->image)
+		env->image_unmap(env, f->image);
+	f->image = image;
+	f->image_gen = gen;
+	int64_t epoch = image_broker_by_id(image, env->node_id, &self) ? self.epoch : 0;
+	bool self_changed = epoch != f->broker_epoch;
+
+	f->broker_epoch = epoch;
+	follow_image(f);
+	for (struct source *s = f->sources; s; s = s->next) {
+		connect_source(s, self_changed);
+		if (s->gained || s->lost > 0)
+			source_restart_fetch(s);
+		s->gained = false;
+		s->report_due = true;	/* the durability class may be another one */
+	}
+}
+
+/* ---- turns ---- */
+
+static int on_turn(void *ctx)
+{
+	struct fetcher *f = ctx;
+
+	for (struct source *s = f->sources; s && f->broker_epoch != 0; s = s->next)
+		source_send_requests(s);
+	return 0;
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+	struct fetcher *f = timer->user;
+
+	f->timer_us = 0;
+	refresh_image(f);
+	part_files_trim(f->env->table);
+	for (struct source *s = f->sources; s; s = s->next)
+		s->report_due = true;
+	fetcher_wake_at(f, fetcher_now_us(f) + TICK_US);
+}
+
+void fetcher_wake(struct role_env *env)
+{
+	struct fetcher *f = env->role;
+	bool all = false;
+
+	refresh_image(f);
+	for (uint32_t slot; (slot = bell_take(env->bells, &all)) != UINT32_MAX;) {
+		if (slot >= f->replicas_n || !f->replicas[slot].source)
+			continue;
+		f->replicas[slot].source->report_due = true;
+		replica_adopt_offsets(f, &f->replicas[slot]);
+	}
+	for (struct source *s = f->sources; s && all; s = s->next)
+		s->report_due = true;
+}
+
+void fetcher_drain(struct role_env *env)
+{
+	env->loop->calls->stop(env->loop, 0);
+}
+
+int fetcher_start(struct role_env *env)
+{
+	struct fetcher *f = mem_alloc(sizeof *f);
+
+	env->role = f;
+	f->env = env;
+	f->wait_ms = (int32_t)conf_int(env->conf, "replica.fetch.wait.max.ms");
+	f->partition_bytes = (int32_t)conf_int(env->conf, "replica.fetch.max.bytes");
+	f->response_bytes = (int32_t)conf_int(env->conf, "replica.fetch.response.max.bytes");
+	f->timeout_ms = (uint32_t)conf_int(env->conf, "replica.socket.timeout.ms");
+	f->backoff_max_us = (uint64_t)conf_int(env->conf, "replica.fetch.backoff.ms") * 1000;
+	f->timer = (struct loop_timer){ .fire = on_timer, .user = f };
+	arena_init(&f->arena, ARENA_CHUNK, ARENA_MAX);
+	env->loop->calls->turn_hook(env->loop, on_turn, f);
+	on_timer(&f->timer);
+	env->ready(env);
+	return OK;
+}

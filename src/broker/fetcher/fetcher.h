@@ -1,0 +1,102 @@
+/*
+ * fetcher.h - the fetcher process: copies the leaders' logs into this broker's follower replicas. (Entry points are in
+ * role.h.)
+ *
+ * There are two connections to each leader. One carries an incremental Fetch of all partitions that it leads, which
+ * waits there for records. The other reports durable offsets, as a Fetch with max_bytes = 0.
+ *
+ *   FETCH-1  one Fetch is outstanding on a connection, and a response is applied only to the leader epoch, truncation
+ *            generation and log end that its request named;
+ *   FETCH-2  a high watermark is adopted, and a durable offset reported, only after the leader has found no divergence.
+ */
+#ifndef BROKER_FETCHER_FETCHER_H
+#define BROKER_FETCHER_FETCHER_H
+
+#include "base/mem.h"
+#include "broker/role.h"
+#include "client/kafka.h"
+#include "meta/image.h"
+#include "part/role.h"
+#include "wire/batch.h"
+#include "wire/kafka_gen.h"
+
+struct source;
+
+struct replica {			/* a follower replica; one for each slot of the table */
+	struct source *source;		/* NULL: the slot is not followed */
+	uint32_t slot;
+	struct uuid topic_id;
+	int32_t partition, leader_epoch;
+	struct part_conf conf;
+	uint64_t image_gen;		/* that listed it last */
+	bool in_session;		/* the leader's session has it, with the next three */
+	int64_t offset, log_start;
+	uint64_t generation;
+	bool verified;			/* FETCH-2 */
+	int64_t leader_high_watermark, leader_log_start;	/* to be adopted; -1: nothing is */
+	int64_t reported_durable;
+	uint64_t retry_us, backoff_us;
+	bool warned;
+};
+
+struct source {				/* a broker that leads partitions which this one follows */
+	struct source *next;
+	struct fetcher *fetcher;
+	int32_t id;
+	int64_t epoch;			/* of its registration */
+	struct kafka_client *records, *reports;	/* NULL: it has no address */
+	uint32_t *slots;		/* grouped by topic */
+	uint32_t slots_n, slots_cap;
+	uint32_t rotation;		/* of the slot that a full Fetch names first */
+	int32_t session_id, session_epoch;	/* epoch 0: the next Fetch is a full one */
+	bool fetching, reporting;
+	bool report_due;
+	bool gained;			/* partitions, by the image being read */
+	uint32_t lost;			/* how many of its partitions that image has not listed so far */
+	uint64_t fetch_after_us, report_after_us, backoff_us;
+	uint64_t failing_since_us;	/* 0: the last Fetch succeeded */
+	bool warned;
+};
+
+struct fetcher {
+	struct role_env *env;
+	struct image *image;
+	uint64_t image_gen;
+	int64_t broker_epoch;		/* of this broker; 0: not registered */
+	struct replica *replicas;	/* by slot */
+	uint32_t replicas_n;
+	struct source *sources;
+	struct loop_timer timer;
+	uint64_t timer_us;		/* when it fires; 0: not armed */
+	struct arena arena;		/* of the request being built */
+	int32_t wait_ms, partition_bytes, response_bytes;
+	uint32_t timeout_ms;
+	uint64_t backoff_max_us;
+	struct part_batch batches[PART_BATCHES_MAX];	/* of one append */
+	uint8_t headers[PART_BATCHES_MAX][BATCH_HEAD];
+};
+
+/* ---- fetcher.c ---- */
+
+uint64_t fetcher_now_us(const struct fetcher *f);
+/* The sources are served again no later than then. */
+void fetcher_wake_at(struct fetcher *f, uint64_t us);
+/* The replica that a response names, if it is followed from this source; otherwise NULL. */
+struct replica *fetcher_find_replica(struct source *s, const struct uuid *topic_id, int32_t partition);
+
+/* ---- source.c ---- */
+
+/* Sends whichever of the two requests is due. */
+void source_send_requests(struct source *s);
+/* Drops the outstanding Fetch, so that the next one names all partitions at once. */
+void source_restart_fetch(struct source *s);
+
+/* ---- replica.c ---- */
+
+/* True, with its view: the replica can be fetched for now. Otherwise it has a time to try again. */
+bool replica_is_ready(struct fetcher *f, struct replica *r, struct part_view *ret);
+void replica_apply_response(struct fetcher *f, struct replica *r, const struct fetch_response_partition_data *data);
+/* Stores what the leader said of high watermark and log start, if that is still to do. */
+void replica_adopt_offsets(struct fetcher *f, struct replica *r);
+
+#endif

@@ -1,0 +1,254 @@
+/* replica.c - what one partition of a Fetch response does to a follower's log. See fetcher.h. */
+#include "base/be.h"
+#include "base/crc32c.h"
+#include "base/mutant.h"
+#include "base/text.h"
+#include "broker/fetcher/fetcher.h"
+#include "wire/kafka_error.h"
+
+#define BACKOFF_MIN_US 2000
+#define BATCH_EPOCH_AT 12
+#define BATCH_CRC_AT 17
+#define BATCH_LAST_DELTA_AT 23
+#define BATCH_RECORDS_AT 57
+
+struct appender {			/* batches of one response on their way into the log */
+	struct fetcher *f;
+	struct replica *r;
+	int n;
+	int64_t end;			/* of the log with the gathered batches */
+	int32_t epoch;			/* of its last batch */
+};
+
+static void back_off(struct fetcher *f, struct replica *r)
+{
+	r->backoff_us = r->backoff_us < BACKOFF_MIN_US ? BACKOFF_MIN_US : r->backoff_us * 2;
+	if (r->backoff_us > f->backoff_max_us && f->backoff_max_us >= BACKOFF_MIN_US)
+		r->backoff_us = f->backoff_max_us;
+	r->retry_us = fetcher_now_us(f) + r->backoff_us;
+}
+
+static void log_replica(struct fetcher *f, const struct replica *r, int level, const char *msg, const char *label,
+			int64_t value, const char *hint)
+{
+	struct part_key key;
+	char line[400];
+	struct text t = text_open(line, sizeof line);
+
+	part_slot_key(f->env->table, r->slot, &key);
+	text_add(&t, key.topic);
+	text_add(&t, "-");
+	text_i64(&t, r->partition);
+	text_add(&t, " leader=");
+	text_i64(&t, r->source->id);
+	text_add(&t, label);
+	text_i64(&t, value);
+	f->env->log(f->env, level, msg, line, hint);
+}
+
+bool replica_is_ready(struct fetcher *f, struct replica *r, struct part_view *ret)
+{
+	if (r->retry_us != 0 && fetcher_now_us(f) < r->retry_us)
+		return false;
+	r->retry_us = 0;
+	if (part_view(f->env->table, r->slot, &r->topic_id, ret) == OK) {
+		struct part_role role = part_get_role(f->env->table, r->slot);
+
+		if (role.kind == PART_FOLLOWER && role.leader_epoch == r->leader_epoch)
+			return true;
+	}
+	back_off(f, r);
+	return false;
+}
+
+void replica_adopt_offsets(struct fetcher *f, struct replica *r)
+{
+	if (r->leader_high_watermark >= 0 &&
+	    part_follow_offsets(f->env->table, r->slot, r->leader_epoch, r->leader_high_watermark,
+				r->leader_log_start) != E_AGAIN)
+		r->leader_high_watermark = -1;
+}
+
+/* ---- truncation ---- */
+
+static void truncate_log(struct fetcher *f, struct replica *r, int64_t offset, bool reset)
+{
+	r->verified = false;
+	r->reported_durable = r->leader_high_watermark = -1;
+	if (part_follow_truncate(f->env->table, r->slot, r->leader_epoch, offset, reset) == OK) {
+		log_replica(f, r, 1, reset ? "replica restarts at the leader's log start" : "replica truncated",
+			    " offset=", offset, NULL);
+		r->backoff_us = 0;
+	}
+	bell_mark(f->env->bells, PROC_STORAGE, r->slot);
+	back_off(f, r);
+}
+
+/* [KIP-101, KIP-279] The logs agree up to where the leader's epoch ends in the one in which it ends first. */
+static void truncate_diverged(struct fetcher *f, struct replica *r, const struct part_view *v, int32_t epoch,
+			      int64_t leader_end)
+{
+	struct part_epoch_end own;
+
+	if (part_epoch_end(f->env->table, r->slot, epoch, &own) != OK) {
+		back_off(f, r);
+		return;
+	}
+	int64_t own_end = own.end_offset < 0 ? v->end : own.end_offset;
+	int64_t offset = own_end < leader_end ? own_end : leader_end;
+
+	if (mutant(TRUNCATES_TO_HIGH_WATERMARK) && v->high_watermark < offset)
+		offset = v->high_watermark;
+	truncate_log(f, r, offset, false);
+}
+
+/* ---- appending ---- */
+
+static int flush_batches(struct appender *a)
+{
+	struct role_env *env = a->f->env;
+	uint64_t storage = UINT64_C(1) << PROC_STORAGE;
+	struct part_appended done;
+	int n = a->n;
+
+	if (n == 0)
+		return OK;
+	a->n = 0;
+	int err = part_append_replicated(env->table, a->r->slot, &a->r->topic_id, a->r->leader_epoch, &a->r->conf,
+					 a->f->batches, n, env->clock->wall_ms(env->clock), &done);
+
+	if (a->r->conf.durability == PART_REPLICATED && (done.wake_mask & storage)) {	/* nobody waits for the sync */
+		bell_note(env->bells, a->r->slot);
+		done.wake_mask &= ~storage;
+	}
+	bell_mark_mask(env->bells, done.wake_mask & ~(UINT64_C(1) << env->proc), a->r->slot);
+	for (int i = 0; i < n && err == OK; i++)
+		err = a->f->batches[i].err;
+	return err;
+}
+
+static int gather_batch(struct appender *a, const uint8_t *batch, const struct batch_head *h)
+{
+	memcpy(a->f->headers[a->n], batch, BATCH_HEAD);
+	a->f->batches[a->n] = (struct part_batch){
+		.head = a->f->headers[a->n], .rest = batch + BATCH_HEAD, .rest_len = h->bytes - BATCH_HEAD,
+		.records = (uint32_t)h->last_offset_delta + 1, .max_timestamp = h->max_timestamp,
+		.producer_id = h->producer_id, .producer_epoch = h->producer_epoch, .base_sequence = h->base_sequence,
+		.transactional = (h->attributes & BATCH_TRANSACTIONAL) != 0,
+		.control = (h->attributes & BATCH_CONTROL) != 0,
+	};
+	if (h->bytes == BATCH_HEAD)
+		a->f->batches[a->n].rest = a->f->headers[a->n];		/* `batch` may not last */
+	a->end = batch_last_offset(h) + 1;
+	a->epoch = h->leader_epoch;
+	return ++a->n == PART_BATCHES_MAX ? flush_batches(a) : OK;
+}
+
+/*
+ * Compaction leaves gaps in the leader's offsets, and recovery takes a gap in the newest segments for a torn write. So
+ * a gap is stored as a batch without records, which Kafka's cleaner leaves behind too and clients skip.
+ */
+static int fill_gap(struct appender *a, int64_t until, int32_t epoch)
+{
+	int err = OK;
+
+	while (a->end < until && err == OK) {
+		int64_t offsets = until - a->end < INT32_MAX ? until - a->end : INT32_MAX;
+		uint8_t batch[BATCH_HEAD];
+		struct batch_head h;
+
+		memset(batch, 0xff, sizeof batch);	/* no timestamps, no producer */
+		be64_put(batch, (uint64_t)a->end);
+		be32_put(batch + BATCH_LEN_AT - 4, BATCH_HEAD - BATCH_LEN_AT);
+		be32_put(batch + BATCH_EPOCH_AT, (uint32_t)(a->epoch >= 0 ? a->epoch : epoch));
+		batch[BATCH_MAGIC_AT] = 2;
+		be16_put(batch + BATCH_ATTRIBUTES_AT, 0);
+		be32_put(batch + BATCH_LAST_DELTA_AT, (uint32_t)(offsets - 1));
+		be32_put(batch + BATCH_RECORDS_AT, 0);
+		be32_put(batch + BATCH_CRC_AT,
+			 crc32c(0, batch + BATCH_ATTRIBUTES_AT, BATCH_HEAD - BATCH_ATTRIBUTES_AT));
+		err = batch_parse(batch, sizeof batch, &h);
+		if (err == OK)
+			err = gather_batch(a, batch, &h);
+	}
+	return err;
+}
+
+/* E_RANGE with *ret_base: the first batch begins before the log end, as after a log start within a batch. */
+static int append_records(struct appender *a, struct bytes records, int64_t *ret_base)
+{
+	size_t left = records.len > 0 ? (size_t)records.len : 0;
+	const uint8_t *next = records.p, *batch;
+	struct batch_head h;
+	int err = OK;
+
+	while (err == OK && left > 0 && (err = batch_next(&next, &left, &h, &batch)) == OK) {
+		if (!batch_crc_ok(batch, &h) || h.leader_epoch > a->r->leader_epoch || h.leader_epoch < a->epoch ||
+		    batch_last_offset(&h) < a->end) {
+			err = E_CRC;
+		} else if (h.base_offset < a->end && h.records == 0) {
+			err = fill_gap(a, batch_last_offset(&h) + 1, h.leader_epoch);
+		} else if (h.base_offset < a->end) {
+			*ret_base = a->end == a->r->offset ? h.base_offset : -1;
+			err = E_RANGE;
+		} else {
+			err = fill_gap(a, h.base_offset, h.leader_epoch);
+			err = err == OK ? gather_batch(a, batch, &h) : err;
+		}
+	}
+	int flushed = flush_batches(a);
+
+	return flushed != OK ? flushed : err == E_SHORT ? OK : err;
+}
+
+static void apply_records(struct fetcher *f, struct replica *r, const struct part_view *v,
+			  const struct fetch_response_partition_data *data)
+{
+	struct appender a = { .f = f, .r = r, .end = v->end, .epoch = v->last_epoch };
+	int64_t base = -1;
+	int err = append_records(&a, data->records, &base);
+
+	if (base >= 0) {
+		truncate_log(f, r, base, false);
+		return;
+	}
+	if (err != OK && err != E_AGAIN) {	/* a busy lock: the next Fetch brings the same records */
+		back_off(f, r);
+		if (!r->warned && r->backoff_us >= f->backoff_max_us && err != E_FENCED && err != E_NOENT) {
+			r->warned = true;
+			log_replica(f, r, 3, "records of the leader cannot be stored", " offset=", v->end,
+				    err_text(err));
+		}
+		return;
+	}
+	r->backoff_us = 0;
+	r->warned = false;
+	if (data->records.len <= 0) {	/* the leader may have forgotten this replica's progress */
+		r->reported_durable = -1;
+		r->source->report_due = true;
+	}
+	if (data->high_watermark <= v->high_watermark && data->log_start_offset <= v->log_start)
+		return;
+	r->leader_high_watermark = data->high_watermark;
+	r->leader_log_start = data->log_start_offset;
+	replica_adopt_offsets(f, r);
+}
+
+void replica_apply_response(struct fetcher *f, struct replica *r, const struct fetch_response_partition_data *data)
+{
+	struct part_view v;
+
+	if (!replica_is_ready(f, r, &v) || v.generation != r->generation || v.end != r->offset) {	/* FETCH-1 */
+		r->verified = false;
+	} else if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE && data->log_start_offset >= 0) {
+		truncate_log(f, r, data->log_start_offset, true);
+	} else if (data->error_code != KAFKA_NONE) {
+		r->verified = false;
+		back_off(f, r);
+	} else if (data->diverging_epoch.end_offset >= 0) {
+		r->verified = false;
+		truncate_diverged(f, r, &v, data->diverging_epoch.epoch, data->diverging_epoch.end_offset);
+	} else {
+		apply_records(f, r, &v, data);
+	}
+}

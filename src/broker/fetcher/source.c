@@ -1,0 +1,257 @@
+/* source.c - the requests to one leader: Fetch with its session [KIP-227], and reports of durable offsets. */
+#include <stdatomic.h>
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "broker/fetcher/fetcher.h"
+#include "wire/kafka_error.h"
+
+#define FETCH_VERSION 16
+#define BACKOFF_MIN_US 5000
+#define BEHIND_US 10000			/* between looks at whether the disk has caught up */
+#define WARN_AFTER_US 5000000		/* a leader that has died is replaced long before */
+
+struct builder {
+	struct fetch_request m;
+	struct fetch_request_fetch_partition *partitions;	/* the next free ones */
+	int32_t *forgotten;
+};
+
+static void begin_request(struct source *s, struct builder *b)
+{
+	struct fetcher *f = s->fetcher;
+
+	arena_reset(&f->arena);
+	wire_init(&wire_fetch_request, &b->m);
+	b->m.replica_state.replica_id = f->env->node_id;
+	b->m.replica_state.replica_epoch = f->broker_epoch;
+	b->m.topics = arena_array(&f->arena, s->slots_n, sizeof *b->m.topics);
+	b->m.forgotten_topics_data = arena_array(&f->arena, s->slots_n, sizeof *b->m.forgotten_topics_data);
+	b->partitions = arena_array(&f->arena, s->slots_n, sizeof *b->partitions);
+	b->forgotten = arena_array(&f->arena, s->slots_n, sizeof *b->forgotten);
+	must(b->m.topics && b->m.forgotten_topics_data && b->partitions && b->forgotten);
+}
+
+static struct fetch_request_fetch_partition *add_partition(struct builder *b, const struct replica *r, int64_t offset)
+{
+	struct fetch_request_fetch_partition *p = b->partitions++;
+
+	if (b->m.topics_n == 0 || !uuid_eq(&b->m.topics[b->m.topics_n - 1].topic_id, &r->topic_id))
+		b->m.topics[b->m.topics_n++] = (struct fetch_request_fetch_topic){ .topic_id = r->topic_id,
+										   .partitions = p };
+	b->m.topics[b->m.topics_n - 1].partitions_n++;
+	wire_init(&wire_fetch_request_fetch_partition, p);
+	p->partition = r->partition;
+	p->current_leader_epoch = r->leader_epoch;
+	p->fetch_offset = offset;
+	return p;
+}
+
+static void forget_partition(struct builder *b, const struct replica *r)
+{
+	struct fetch_request_forgotten_topic *v = b->m.forgotten_topics_data;
+	int32_t *n = &b->m.forgotten_topics_data_n;
+
+	if (*n == 0 || !uuid_eq(&v[*n - 1].topic_id, &r->topic_id))
+		v[(*n)++] = (struct fetch_request_forgotten_topic){ .topic_id = r->topic_id,
+								    .partitions = b->forgotten };
+	v[*n - 1].partitions_n++;
+	*b->forgotten++ = r->partition;
+}
+
+/* ---- records ---- */
+
+static void back_off(struct source *s, int err)
+{
+	struct fetcher *f = s->fetcher;
+	uint64_t now = fetcher_now_us(f);
+
+	s->backoff_us = s->backoff_us < BACKOFF_MIN_US ? BACKOFF_MIN_US : s->backoff_us * 2;
+	s->backoff_us = s->backoff_us < f->backoff_max_us ? s->backoff_us : f->backoff_max_us;
+	s->fetch_after_us = now + s->backoff_us;
+	s->session_epoch = 0;
+	if (s->failing_since_us == 0)
+		s->failing_since_us = now;
+	if (s->warned || now - s->failing_since_us < WARN_AFTER_US)
+		return;
+	s->warned = true;
+	f->env->log(f->env, 2, err == E_CLOSED ?
+		    "a leader cannot be reached, so its partitions are not replicated here" :
+		    "a leader refuses Fetch requests, so its partitions are not replicated here",
+		    kafka_client_address(s->records), "Check that broker, its advertised.listeners and the network.");
+}
+
+static void on_records(void *ctx, int err, const void *response)
+{
+	const struct fetch_response *m = response;
+	struct source *s = ctx;
+	struct fetcher *f = s->fetcher;
+
+	s->fetching = false;
+	if (err != OK || m->error_code != KAFKA_NONE) {
+		back_off(s, err);
+		return;
+	}
+	s->backoff_us = s->failing_since_us = 0;
+	s->warned = false;
+	s->session_id = m->session_id;
+	s->session_epoch = m->session_id == 0 ? 0 : s->session_epoch == INT32_MAX ? 1 : s->session_epoch + 1;
+	for (uint32_t i = 0; i < s->slots_n; i++) {	/* a partition that the response leaves out is in order */
+		struct replica *r = &f->replicas[s->slots[i]];
+
+		s->report_due |= r->in_session && !r->verified;
+		r->verified = r->in_session;
+	}
+	for (int32_t t = 0; t < m->responses_n; t++)
+		for (int32_t i = 0; i < m->responses[t].partitions_n; i++) {
+			const struct fetch_response_partition_data *data = &m->responses[t].partitions[i];
+			struct replica *r = fetcher_find_replica(s, &m->responses[t].topic_id, data->partition_index);
+
+			if (r && r->in_session)
+				replica_apply_response(f, r, data);
+			bell_beat(f->env->bells, fetcher_now_us(f) / 1000);
+		}
+}
+
+/* Adds the replica to the request if the leader's session does not have it as it is now. False: it is left out. */
+static bool request_replica(struct source *s, struct builder *b, struct replica *r)
+{
+	bool known = r->in_session && s->session_epoch != 0;
+	struct part_view v;
+
+	r->in_session = replica_is_ready(s->fetcher, r, &v);
+	if (!r->in_session) {
+		if (known)
+			forget_partition(b, r);
+		r->verified = false;
+		return false;
+	}
+	r->verified &= r->generation == v.generation;
+	if (known && r->verified && r->offset == v.end && r->log_start == v.log_start)
+		return true;
+	struct fetch_request_fetch_partition *p = add_partition(b, r, v.end);
+
+	p->last_fetched_epoch = v.end > v.log_start ? v.last_epoch : -1;
+	p->log_start_offset = v.log_start;
+	p->partition_max_bytes = s->fetcher->partition_bytes;
+	r->offset = v.end;
+	r->log_start = v.log_start;
+	r->generation = v.generation;
+	return true;
+}
+
+static void send_fetch(struct source *s, uint64_t now)
+{
+	struct fetcher *f = s->fetcher;
+	uint64_t until = now + (uint64_t)f->wait_ms * 1000;
+	bool any = false, unverified = false;
+	struct builder b;
+
+	begin_request(s, &b);
+	for (uint32_t i = 0; i < s->slots_n; i++) {
+		/* Without a session the leader serves partitions in this order, so each has its turn to be first. */
+		struct replica *r = &f->replicas[s->slots[(i + s->rotation) % s->slots_n]];
+
+		if (request_replica(s, &b, r)) {
+			any = true;
+			unverified |= !r->verified;
+		} else if (r->retry_us < until) {
+			until = r->retry_us;
+		}
+	}
+	s->rotation += s->session_epoch == 0;
+	if (!any) {
+		s->session_epoch = 0;
+		s->fetch_after_us = until;
+		return;
+	}
+	b.m.max_wait_ms = unverified || until <= now ? 0 : (int32_t)((until - now + 999) / 1000);
+	b.m.min_bytes = 1;
+	b.m.max_bytes = f->response_bytes > 0 ? f->response_bytes : 1;
+	b.m.session_id = s->session_id;
+	b.m.session_epoch = s->session_epoch;
+	s->fetching = true;
+	kafka_client_send(s->records, KAFKA_FETCH, FETCH_VERSION, &b.m, f->timeout_ms + (uint32_t)b.m.max_wait_ms,
+			  on_records, s);
+}
+
+void source_restart_fetch(struct source *s)
+{
+	if (s->fetching)
+		kafka_client_cancel(s->records);
+	s->fetching = false;
+	s->session_epoch = 0;
+	s->fetch_after_us = 0;
+}
+
+/* ---- durable offsets ---- */
+
+static void on_reported(void *ctx, int err, const void *response)
+{
+	const struct fetch_response *m = response;
+	struct source *s = ctx;
+
+	s->reporting = false;
+	if (err != OK || m->error_code != KAFKA_NONE) {
+		for (uint32_t i = 0; i < s->slots_n; i++)
+			s->fetcher->replicas[s->slots[i]].reported_durable = -1;
+		s->report_due = true;
+		s->report_after_us = fetcher_now_us(s->fetcher) + BACKOFF_MIN_US + s->backoff_us;
+		return;
+	}
+	for (int32_t t = 0; t < m->responses_n; t++)
+		for (int32_t i = 0; i < m->responses[t].partitions_n; i++) {
+			const struct fetch_response_partition_data *data = &m->responses[t].partitions[i];
+			struct replica *r = data->error_code == KAFKA_NONE ? NULL :
+					    fetcher_find_replica(s, &m->responses[t].topic_id, data->partition_index);
+
+			if (r)
+				r->reported_durable = -1;
+			s->report_due |= data->error_code == KAFKA_REPLICA_NOT_AVAILABLE;	/* its lock was busy */
+		}
+}
+
+static void send_report(struct source *s)
+{
+	struct fetcher *f = s->fetcher;
+	struct builder b;
+
+	s->report_due = false;
+	begin_request(s, &b);
+	for (uint32_t i = 0; i < s->slots_n; i++) {
+		struct replica *r = &f->replicas[s->slots[i]];
+		struct part_view v;
+
+		if (!r->verified || r->conf.durability == PART_REPLICATED || !replica_is_ready(f, r, &v) ||
+		    v.generation != r->generation || v.synced <= r->reported_durable)
+			continue;
+		r->reported_durable = mutant(REPORTS_END_AS_DURABLE) ? v.end : v.synced;
+		(void)add_partition(&b, r, r->reported_durable);
+	}
+	if (b.m.topics_n == 0)
+		return;
+	b.m.max_bytes = 0;
+	s->reporting = true;
+	kafka_client_send(s->reports, KAFKA_FETCH, FETCH_VERSION, &b.m, f->timeout_ms, on_reported, s);
+}
+
+void source_send_requests(struct source *s)
+{
+	struct fetcher *f = s->fetcher;
+	uint64_t now = fetcher_now_us(f);
+
+	if (!s->records)
+		return;
+	if (!s->fetching && atomic_load_explicit(bell_word(f->env->bells, BELL_BEHIND), memory_order_relaxed))
+		s->fetch_after_us = now + BEHIND_US;
+	if (!s->fetching && now >= s->fetch_after_us)
+		send_fetch(s, now);
+	if (!s->fetching)
+		fetcher_wake_at(f, s->fetch_after_us);
+	if (s->reporting || !s->report_due)
+		return;
+	if (now >= s->report_after_us)
+		send_report(s);
+	else
+		fetcher_wake_at(f, s->report_after_us);
+}

@@ -1,0 +1,70 @@
+/* replication.c - see replication.h. */
+#include "broker/worker/api/replication.h"
+
+#include "broker/worker/worker.h"
+
+int replication_record_progress(struct worker *w, uint32_t slot, const struct part_progress *progress, bool *ret_first)
+{
+	uint64_t wake;
+	unsigned flags;
+	int err = part_record_progress(w->env->table, slot, progress, worker_now_us(w) / 1000, &flags, &wake);
+
+	*ret_first = (flags & PART_PROGRESS_FIRST) != 0;
+	if (flags & PART_PROGRESS_JOINS)
+		wake |= UINT64_C(1) << PROC_AGENT;
+	/* By marks also for this worker: its waiters may finish requests, and the caller is in the middle of one. */
+	bell_mark_mask(w->env->bells, wake, slot);
+	return err;
+}
+
+static bool serves_rack(struct req *q, int32_t id, struct str rack)
+{
+	struct image_endpoint endpoint;
+	struct image_broker b;
+
+	return image_broker_by_id(q->w->im, id, &b) && !b.fenced && str_eq(b.rack, rack) &&
+	       api_endpoint(q, &b, &endpoint);
+}
+
+int32_t replication_read_replica(struct req *q, uint32_t slot, struct str rack, int64_t offset)
+{
+	struct part_table *table = q->w->env->table;
+	struct part_follower_view v[PART_FOLLOWERS_MAX];
+
+	if (rack.len <= 0 || !q->w->conf.follower_reads || serves_rack(q, q->w->env->node_id, rack))
+		return -1;
+	uint32_t n = part_get_followers(table, slot, worker_now_us(q->w) / 1000, v);
+
+	for (uint32_t i = 0; i < n; i++)
+		if (v[i].in_sync && v[i].log_start <= offset && offset <= v[i].end && serves_rack(q, v[i].id, rack)) {
+			part_set_follower_reads(table, slot);
+			return v[i].id;
+		}
+	return -1;
+}
+
+bool replication_is_isolated(struct worker *w, uint32_t slot)
+{
+	struct part_follower_view v[PART_FOLLOWERS_MAX];
+	uint64_t now_ms = worker_now_us(w) / 1000;
+
+	if (now_ms < atomic_load_explicit(bell_word(w->env->bells, BELL_LEASE_MS), memory_order_relaxed))
+		return false;
+	uint32_t n = part_get_followers(w->env->table, slot, now_ms, v);
+
+	for (uint32_t i = 0; i < n; i++)
+		if (v[i].in_sync && v[i].silent_ms > w->conf.follower_silence_ms)
+			return true;
+	return false;
+}
+
+int64_t replication_low_watermark(struct worker *w, uint32_t slot, int64_t own)
+{
+	struct part_follower_view v[PART_FOLLOWERS_MAX];
+	uint32_t n = part_get_followers(w->env->table, slot, worker_now_us(w) / 1000, v);
+
+	for (uint32_t i = 0; i < n; i++)
+		if (v[i].in_sync && v[i].log_start < own)
+			own = v[i].log_start;
+	return own;
+}

@@ -1,0 +1,18 @@
+/* replication.h - what request handlers need to know of a partition's followers. */
+#ifndef BROKER_WORKER_API_REPLICATION_H
+#define BROKER_WORKER_API_REPLICATION_H
+
+#include "broker/worker/api/api.h"
+#include "part/role.h"
+
+/* Records what a follower's Fetch says; errors of part_record_progress(). *ret_first: PART_PROGRESS_FIRST. */
+int replication_record_progress(struct worker *w, uint32_t slot, const struct part_progress *progress,
+				bool *ret_first) MUST_CHECK;
+/* [KIP-392] An in-sync follower in `rack` that has `offset`, if this leader is in another rack; otherwise -1. */
+int32_t replication_read_replica(struct req *q, uint32_t slot, struct str rack, int64_t offset);
+/* The quorum and a member of the ISR have both been silent for so long that another broker may lead by now. */
+bool replication_is_isolated(struct worker *w, uint32_t slot);
+/* The smallest log start offset of this replica, which has `own`, and its in-sync followers. */
+int64_t replication_low_watermark(struct worker *w, uint32_t slot, int64_t own);
+
+#endif

@@ -1,0 +1,45 @@
+/*
+ * kafka.h - an asynchronous client of one Kafka listener, over the net and loop ports: for calls between brokers.
+ *
+ * It connects when there is a request to send, and pipelines requests. The caller names each request's version. When
+ * the connection fails or a request times out, every outstanding request fails; retrying is up to the caller.
+ */
+#ifndef CLIENT_KAFKA_H
+#define CLIENT_KAFKA_H
+
+#include "base/str.h"
+#include "io/clock.h"
+#include "io/loop.h"
+#include "io/net.h"
+
+#define KAFKA_CLIENT_ADDRESS_MAX 300
+
+struct kafka_client;
+
+struct kafka_client_options {
+	struct net *net;
+	struct loop *loop;
+	struct clock *clock;
+	const char *client_id;		/* must outlive the client */
+	uint32_t response_bytes_max;
+};
+
+/*
+ * err: OK, E_CLOSED (the connection failed or timed out), E_BAD (the response is malformed) or E_LIMIT. response is
+ * NULL unless err is OK, and valid only during the call. Never runs inside kafka_client_send(). It may call any
+ * function of the client.
+ */
+typedef void kafka_response_fn(void *ctx, int err, const void *response);
+
+struct kafka_client *kafka_client_new(const struct kafka_client_options *options, struct str host, uint16_t port);
+/* Outstanding requests are dropped without their callbacks. c may be NULL. */
+void kafka_client_free(struct kafka_client *c);
+/* The same, but the client stays usable: the next request opens a new connection. */
+void kafka_client_cancel(struct kafka_client *c);
+/* "host:port" */
+const char *kafka_client_address(const struct kafka_client *c);
+/* request: the generated struct of this API; it is encoded before the call returns. */
+void kafka_client_send(struct kafka_client *c, int16_t api_key, int16_t version, const void *request,
+		       uint32_t timeout_ms, kafka_response_fn *on_response, void *ctx);
+
+#endif

@@ -1,0 +1,222 @@
+/* controller.c - see controller.h. */
+#include "controller/controller.h"
+
+#include "base/mutant.h"
+#include "controller/partition.h"
+
+#define STATE_VALUE_MAX 65536
+
+enum loss {
+	LOSS_NONE,
+	LOSS_UNSYNCED,			/* records that were not durable */
+	LOSS_ROLLED_BACK,		/* the directory is an older copy */
+	LOSS_DIRECTORY,
+};
+
+struct planner {
+	struct control *x;
+	const struct meta *m;
+	uint64_t now_ms;
+	struct controller_plan *plan;
+};
+
+static enum loss loss_of(const struct meta_broker *b)
+{
+	const struct meta_storage *was = &b->state.storage, *now = &b->details.storage;
+
+	if (!b->registered || !b->details.present || uuid_is_zero(&was->directory))
+		return LOSS_NONE;
+	if (!uuid_eq(&was->directory, &now->directory))
+		return mutant(DIRECTORY_NOT_COMPARED) ? LOSS_NONE : LOSS_DIRECTORY;
+	if (uuid_eq(&was->table, &now->table) || (now->clean && now->generation == was->generation + 1))
+		return LOSS_NONE;
+	return now->generation < was->generation ? LOSS_ROLLED_BACK : LOSS_UNSYNCED;
+}
+
+/* ---- partitions ---- */
+
+static void apply_loss(struct meta_part *p, const struct meta_broker *b, enum loss loss)
+{
+	/* A sole replica stays the best copy there is, as long as it is the same directory. */
+	if (loss == LOSS_NONE || (p->replicas.n == 1 && loss != LOSS_DIRECTORY))
+		return;
+	if (loss != LOSS_UNSYNCED && partition_drop_candidate(p, b->id))
+		return;
+	partition_mark_unclean(p, b->id);
+	if (loss == LOSS_DIRECTORY && uuid_is_zero(&p->lost_directory))
+		p->lost_directory = b->state.storage.directory;
+}
+
+/* All at once, so that members that fail together all stay eligible. */
+static void remove_dead_members(struct meta_part *p, const struct meta *m)
+{
+	struct meta_ids alive = { .n = 0 };
+
+	for (int32_t i = 0; i < p->isr.n; i++) {
+		const struct meta_broker *b = meta_broker(m, p->isr.v[i]);
+
+		if (b && meta_broker_alive(b))
+			alive.v[alive.n++] = b->id;
+	}
+	if (alive.n < p->isr.n)
+		partition_set_isr(p, &alive);
+}
+
+/* A stopping leader stays until another member can take over. */
+static void remove_stopping_members(struct meta_part *p, const struct meta *m)
+{
+	struct meta_ids staying = { .n = 0 };
+
+	if (p->leader >= 0 && !meta_broker_eligible(meta_broker(m, p->leader))) {
+		int32_t successor = partition_clean_leader(p, m);
+
+		if (meta_broker_eligible(meta_broker(m, successor)))
+			partition_elect(p, successor);
+	}
+	for (int32_t i = 0; i < p->isr.n; i++)
+		if (p->isr.v[i] == p->leader || meta_broker_eligible(meta_broker(m, p->isr.v[i])))
+			staying.v[staying.n++] = p->isr.v[i];
+	if (staying.n < p->isr.n)
+		partition_set_isr(p, &staying);
+}
+
+static void restore_preferred_leader(struct planner *k, struct meta_part *p)
+{
+	if (p->leader < 0 || p->leader == p->replicas.v[0] || !meta_ids_has(&p->isr, p->replicas.v[0]))
+		return;
+	const struct meta_broker *b = meta_broker(k->m, p->replicas.v[0]);
+
+	if (!meta_broker_eligible(b) || b->details.rebalance_delay_ms < 0)
+		return;
+	uint64_t due_ms = b->alive_since_ms + (uint64_t)b->details.rebalance_delay_ms;
+
+	if (k->now_ms >= due_ms)
+		partition_elect(p, b->id);
+	else if (k->plan->again_ms == 0 || due_ms < k->plan->again_ms)
+		k->plan->again_ms = due_ms;
+}
+
+static int32_t configured_replicas(const struct meta_topic *t, const struct meta_broker *leader)
+{
+	if (str_is(str_of(t->name), "__consumer_offsets"))
+		return leader->details.offsets_replicas;
+	return str_is(str_of(t->name), "__transaction_state") ? leader->details.transactions_replicas : 0;
+}
+
+static void grow_internal_partition(struct planner *k, const struct meta_topic *t, int32_t index, struct meta_part *p)
+{
+	const struct meta_broker *leader = meta_broker(k->m, p->leader);
+
+	if (!meta_broker_eligible(leader))
+		return;
+	while (p->replicas.n < configured_replicas(t, leader) &&
+	       control_add_replica(k->x, (uint32_t)index, true, &p->replicas))
+		continue;
+}
+
+static void plan_partition(struct planner *k, const struct meta_topic *t, int32_t index, bool grows)
+{
+	const struct meta_part *now = &t->parts[index];
+	struct meta_part p = *now;
+
+	/* A sole replica keeps its leadership while its broker is away; Metadata shows the partition as offline. */
+	if (p.replicas.n > 1)
+		remove_dead_members(&p, k->m);
+	for (int32_t i = 0; i < p.replicas.n; i++) {
+		const struct meta_broker *b = meta_broker(k->m, p.replicas.v[i]);
+
+		if (b && b->state.present && b->state.epoch == 0)	/* FENCE-2 */
+			apply_loss(&p, b, loss_of(b));
+	}
+	partition_expire_reports(&p, k->m);
+	if (p.leader < 0 && partition_clean_leader(&p, k->m) >= 0)
+		partition_elect(&p, partition_clean_leader(&p, k->m));
+	if (p.replicas.n > 1) {
+		remove_stopping_members(&p, k->m);
+		restore_preferred_leader(k, &p);
+	}
+	if (grows)
+		grow_internal_partition(k, t, index, &p);
+	if (!partition_propose(k->x, t, index, &p))
+		return;
+	k->plan->changed++;
+	k->plan->elected += p.leader >= 0 && p.leader != now->leader;
+	k->plan->leaderless += p.leader < 0 && now->leader >= 0;
+}
+
+/* False: the batch is full. */
+static bool plan_partitions(struct planner *k, bool directory_lost)
+{
+	bool can_replicate = meta_can_replicate(k->m);
+
+	for (uint32_t i = 0; i < k->m->topics_n; i++) {
+		const struct meta_topic *t = k->m->topics[i];
+		bool grows = can_replicate && meta_topic_internal(str_of(t->name));
+
+		for (int32_t index = 0; index < t->parts_n && t->version >= 0; index++) {
+			const struct meta_part *p = &t->parts[index];
+
+			if (p->version < 0 || (p->replicas.n == 1 && p->leader >= 0 && !grows && !directory_lost))
+				continue;
+			if (k->plan->changed == CONTROLLER_BATCH_PARTITIONS)
+				return false;
+			plan_partition(k, t, index, grows);
+		}
+	}
+	return true;
+}
+
+/* ---- brokers ---- */
+
+static void propose_state(struct planner *k, const struct meta_broker *b, enum controller_event_kind kind)
+{
+	bool fences = kind == CONTROLLER_FENCED;
+	struct buf value;
+
+	buf_init(&value, STATE_VALUE_MAX);
+	meta_put_broker_state(&value, fences ? 0 : b->epoch, fences ? b->state.rack : b->rack,
+			      fences || !b->details.present ? &b->state.storage : &b->details.storage);
+	control_op(k->x, b->state.present ? META_SET : META_CREATE, partition_broker_state_path(k->x, b->id), &value,
+		   b->state.present ? b->state.version : -1);
+	k->plan->events[k->plan->events_n++] = (struct controller_event){ kind, b->id };
+}
+
+static void plan_broker(struct planner *k, const struct meta_broker *b, bool partitions_done)
+{
+	bool fenced = !b->state.present || b->state.epoch == 0;
+	enum loss loss = loss_of(b);
+
+	if (b->registered && b->state.present && b->state.epoch == b->epoch)
+		return;
+	if (!b->registered || (loss != LOSS_NONE && !fenced)) {
+		if (!fenced)
+			propose_state(k, b, CONTROLLER_FENCED);
+	} else if (loss == LOSS_NONE) {
+		if (b->details.present || b->state.present)
+			propose_state(k, b, CONTROLLER_ACCEPTED);
+	} else if (partitions_done) {
+		propose_state(k, b, loss == LOSS_UNSYNCED ? CONTROLLER_ACCEPTED_UNCLEAN : CONTROLLER_ACCEPTED_REPLACED);
+	}
+}
+
+void controller_plan(struct control *x, struct meta *m, uint64_t now_ms, struct controller_plan *ret)
+{
+	struct planner k = { .x = x, .m = m, .now_ms = now_ms, .plan = ret };
+	bool directory_lost = false;
+
+	x->m = m;
+	*ret = (struct controller_plan){ .events = control_alloc(x, m->brokers_n, sizeof *ret->events) };
+	for (uint32_t i = 0; i < m->brokers_n; i++) {
+		struct meta_broker *b = &m->brokers[i];
+
+		if (!meta_broker_alive(b))
+			b->alive_since_ms = 0;
+		else if (b->alive_since_ms == 0)
+			b->alive_since_ms = now_ms;
+		directory_lost |= loss_of(b) == LOSS_DIRECTORY;
+	}
+	bool partitions_done = plan_partitions(&k, directory_lost);
+
+	for (uint32_t i = 0; i < m->brokers_n; i++)
+		plan_broker(&k, &m->brokers[i], partitions_done);
+}

@@ -1,0 +1,216 @@
+/* partition.c - see partition.h. */
+#include "controller/partition.h"
+
+#include "base/assert.h"
+#include "base/mutant.h"
+
+#define VALUE_MAX 4096			/* bytes of a partition's node */
+
+static void add_id(struct meta_ids *ids, int32_t id)
+{
+	if (!meta_ids_has(ids, id) && ids->n < META_REPLICAS_MAX)
+		ids->v[ids->n++] = id;
+}
+
+static void remove_id(struct meta_ids *ids, int32_t id)
+{
+	int32_t n = 0;
+
+	for (int32_t i = 0; i < ids->n; i++)
+		if (ids->v[i] != id)
+			ids->v[n++] = ids->v[i];
+	ids->n = n;
+}
+
+static bool same_ids(const struct meta_ids *a, const struct meta_ids *b)
+{
+	return a->n == b->n && memcmp(a->v, b->v, (size_t)a->n * sizeof a->v[0]) == 0;
+}
+
+static bool is_alive(const struct meta *m, int32_t id)
+{
+	const struct meta_broker *b = meta_broker(m, id);
+
+	return b && meta_broker_alive(b);
+}
+
+static void clear_reports(struct meta_part *p)
+{
+	p->reported.n = 0;
+	p->longest = 0;
+	p->longest_end = 0;
+}
+
+void partition_set_isr(struct meta_part *p, const struct meta_ids *isr)
+{
+	for (int32_t i = 0; i < p->isr.n; i++)
+		add_id(&p->elr, p->isr.v[i]);
+	p->isr = *isr;
+	for (int32_t i = 0; i < isr->n; i++) {
+		remove_id(&p->elr, isr->v[i]);
+		remove_id(&p->last_known_elr, isr->v[i]);
+	}
+	if (isr->n > 0 && isr->n >= p->min_isr)		/* the high watermark moves on without them */
+		p->elr.n = p->last_known_elr.n = 0;
+	if (!meta_ids_has(isr, p->leader))
+		p->leader = -1;
+}
+
+void partition_remove_from_isr(struct meta_part *p, int32_t id)
+{
+	struct meta_ids isr = p->isr;
+
+	remove_id(&isr, id);
+	partition_set_isr(p, &isr);
+}
+
+void partition_add_to_isr(struct meta_part *p, int32_t id)
+{
+	struct meta_ids isr = p->isr;
+
+	add_id(&isr, id);
+	partition_set_isr(p, &isr);
+}
+
+bool partition_is_candidate(const struct meta_part *p, int32_t id)
+{
+	return meta_ids_has(&p->isr, id) || meta_ids_has(&p->elr, id) || meta_ids_has(&p->last_known_elr, id);
+}
+
+void partition_mark_unclean(struct meta_part *p, int32_t id)
+{
+	partition_remove_from_isr(p, id);
+	if (meta_ids_has(&p->elr, id) && !mutant(UNCLEAN_STAYS_ELIGIBLE)) {
+		remove_id(&p->elr, id);
+		add_id(&p->last_known_elr, id);
+	}
+	if (meta_ids_has(&p->reported, id))
+		clear_reports(p);
+}
+
+bool partition_drop_candidate(struct meta_part *p, int32_t id)
+{
+	if (!partition_is_candidate(p, id))
+		return true;
+	if (p->isr.n + p->elr.n + p->last_known_elr.n == 1)
+		return false;
+	partition_mark_unclean(p, id);
+	remove_id(&p->last_known_elr, id);
+	return true;
+}
+
+void partition_report_log_end(struct meta_part *p, int32_t id, int64_t end)
+{
+	must(p->leader < 0 && meta_ids_has(&p->last_known_elr, id));
+	if (p->reported.n == 0 || end > p->longest_end) {
+		p->longest = id;
+		p->longest_end = end;
+	}
+	add_id(&p->reported, id);
+}
+
+void partition_expire_reports(struct meta_part *p, const struct meta *m)
+{
+	for (int32_t i = 0; i < p->reported.n; i++)
+		if (!is_alive(m, p->reported.v[i]))
+			clear_reports(p);
+}
+
+/* The first living replica of `among` in the order of preference; one that is stopping only if there is no other. */
+static int32_t first_alive(const struct meta_part *p, const struct meta *m, const struct meta_ids *among)
+{
+	int32_t stopping = -1;
+
+	for (int32_t i = 0; i < p->replicas.n; i++) {
+		int32_t id = p->replicas.v[i];
+
+		if (!meta_ids_has(among, id) || !is_alive(m, id))
+			continue;
+		if (!meta_broker(m, id)->stopping)
+			return id;
+		if (stopping < 0)
+			stopping = id;
+	}
+	return stopping;
+}
+
+static bool reports_suffice(const struct meta_part *p)
+{
+	int32_t candidates = p->elr.n + p->last_known_elr.n;
+
+	if (p->reported.n == 0)
+		return false;
+	if (mutant(ONE_REPORT_ELECTS))
+		return true;
+	/* Without syncs ELECT-2 does not hold, so a member of the ELR is worth waiting for. */
+	return (p->synced || p->elr.n == 0) && (p->reported.n >= p->min_isr || p->reported.n == candidates);
+}
+
+int32_t partition_clean_leader(const struct meta_part *p, const struct meta *m)
+{
+	if (p->isr.n > 0)
+		return first_alive(p, m, &p->isr);
+	int32_t eligible = first_alive(p, m, &p->elr);
+
+	if (eligible >= 0)
+		return eligible;
+	return reports_suffice(p) && is_alive(m, p->longest) ? p->longest : -1;
+}
+
+int32_t partition_unclean_leader(const struct meta_part *p, const struct meta *m)
+{
+	int32_t clean = partition_clean_leader(p, m);
+
+	if (clean >= 0)
+		return clean;
+	return p->reported.n > 0 && is_alive(m, p->longest) ? p->longest : first_alive(p, m, &p->replicas);
+}
+
+void partition_elect(struct meta_part *p, int32_t id)
+{
+	must(partition_is_candidate(p, id));
+	partition_add_to_isr(p, id);
+	p->leader = id;
+	p->lost_directory = (struct uuid){ { 0 } };
+	clear_reports(p);
+}
+
+void partition_elect_unclean(struct meta_part *p, int32_t id)
+{
+	p->isr = (struct meta_ids){ .v = { id }, .n = 1 };
+	p->elr.n = p->last_known_elr.n = 0;
+	partition_elect(p, id);
+}
+
+static bool same_state(const struct meta_part *a, const struct meta_part *b)
+{
+	return a->leader == b->leader && a->leader_epoch == b->leader_epoch &&
+	       a->partition_epoch == b->partition_epoch &&
+	       a->min_isr == b->min_isr && a->synced == b->synced && same_ids(&a->replicas, &b->replicas) &&
+	       same_ids(&a->isr, &b->isr) && same_ids(&a->elr, &b->elr) &&
+	       same_ids(&a->last_known_elr, &b->last_known_elr) && same_ids(&a->reported, &b->reported) &&
+	       uuid_eq(&a->lost_directory, &b->lost_directory);
+}
+
+bool partition_propose(struct control *x, const struct meta_topic *t, int32_t index, const struct meta_part *next)
+{
+	const struct meta_part *now = &t->parts[index];
+	struct buf value;
+
+	if (same_state(now, next))
+		return false;
+	struct meta_part p = *next;
+
+	p.partition_epoch = now->partition_epoch + 1;
+	p.leader_epoch += p.leader != now->leader;
+	control_check_topics(x);	/* a new topic of the same name has the same versions */
+	buf_init(&value, VALUE_MAX);
+	meta_put_part(&value, &p);
+	control_op(x, META_SET, control_path(x, "/topics", str_of(t->name), index), &value, now->version);
+	return true;
+}
+
+struct str partition_broker_state_path(struct control *x, int32_t id)
+{
+	return control_num(x, "/brokers/", id, "/state", 0, "");
+}

@@ -1,0 +1,46 @@
+/*
+ * partition.h - every transition of one partition's leader, ISR and ELR.
+ *
+ * Pure. Each function changes a copy of the mirror's partition; partition_propose() turns the difference into a
+ * conditional write. The controller uses them for what follows from the state of brokers, and a broker's agent for what
+ * only it can know: the lag of its followers and the state of its own logs.
+ *
+ * The candidates of a partition are ISR, ELR and last known ELR together. docs/internals/replication.md shows why
+ *   ELECT-1  a member of the ISR or the ELR has every committed record;
+ *   ELECT-2  of any min_isr candidates, the one with the longest log has every committed record.
+ */
+#ifndef CONTROLLER_PARTITION_H
+#define CONTROLLER_PARTITION_H
+
+#include "meta/control.h"
+
+/* Members that leave while the ISR is below min_isr enter the ELR [KIP-966]. A leader that leaves is deposed. */
+void partition_set_isr(struct meta_part *p, const struct meta_ids *isr);
+void partition_remove_from_isr(struct meta_part *p, int32_t id);
+void partition_add_to_isr(struct meta_part *p, int32_t id);
+bool partition_is_candidate(const struct meta_part *p, int32_t id);
+
+/* The replica may have lost records that were not durable yet. */
+void partition_mark_unclean(struct meta_part *p, int32_t id);
+/* The replica may have lost any record. False, and no change, if it is the last candidate. */
+bool partition_drop_candidate(struct meta_part *p, int32_t id);
+/* A member of the last known ELR tells where its log ends, while there is no leader. */
+void partition_report_log_end(struct meta_part *p, int32_t id, int64_t end);
+/* Forgets the reports unless all who made them are still alive. */
+void partition_expire_reports(struct meta_part *p, const struct meta *m);
+
+/* The broker that can lead without losing committed records, or -1. */
+int32_t partition_clean_leader(const struct meta_part *p, const struct meta *m);
+/* The living replica that is likely to lose least, or -1. */
+int32_t partition_unclean_leader(const struct meta_part *p, const struct meta *m);
+/* id: a member of the ISR, or what partition_clean_leader() returned. */
+void partition_elect(struct meta_part *p, int32_t id);
+/* Whatever the replica lacks is given up. */
+void partition_elect_unclean(struct meta_part *p, int32_t id);
+
+/* Adds the write of `next` to the batch, with the epochs advanced. False: nothing differs from the mirror. */
+bool partition_propose(struct control *x, const struct meta_topic *t, int32_t index, const struct meta_part *next);
+/* The path of /brokers/<id>/state. */
+struct str partition_broker_state_path(struct control *x, int32_t id);
+
+#endif

@@ -1,0 +1,215 @@
+/* service.c - see service.h. */
+#include "quorum/controller/service.h"
+
+#include "base/text.h"
+#include "controller/controller.h"
+
+#define ARENA_CHUNK (16u << 10)
+#define BATCH_BYTES_MAX ((size_t)64 << 20)
+#define RETRY_US 100000			/* after the log refused a batch */
+#define RELOAD_US 5000000		/* while the tree has nodes of a newer release */
+
+struct controller_service {
+	struct node_req request;	/* first member: its callback gets the service */
+	struct node *node;
+	struct loop *loop;
+	struct clock *clock;
+	controller_log_fn *on_log;
+	void *user;
+	bool leads, in_flight, warned;
+	struct meta *mirror;		/* NULL: it is loaded from the tree before the next plan */
+	struct arena arena;		/* of the batch in flight */
+	struct controller_plan plan;
+	struct loop_timer timer;
+};
+
+static void log_line(struct controller_service *s, const char *msg, const char *detail)
+{
+	if (s->on_log)
+		s->on_log(s->user, msg, detail);
+}
+
+static void plan_after(struct controller_service *s, uint64_t us)
+{
+	if (s->leads && !s->in_flight)
+		s->loop->calls->timer_set(s->loop, &s->timer, us);
+}
+
+static void drop_mirror(struct controller_service *s)
+{
+	meta_free(s->mirror);
+	s->mirror = NULL;
+}
+
+static int apply_node(struct meta *m, struct str path, const struct znode *n)
+{
+	struct meta_change c = { .deleted = !n, .path = path, .value = BYTES_NULL };
+
+	if (n && !n->system)		/* a ZooKeeper application's */
+		return OK;
+	if (n) {
+		c.value = (struct bytes){ n->value, n->value_len };
+		c.version = n->version;
+		c.czxid = n->czxid;
+		c.mzxid = n->mzxid;
+		c.owner = coord_owner(n);
+	}
+	return meta_apply(m, &c);
+}
+
+/* Malformed nodes are left out. False: a newer release wrote one, so nothing may be decided. */
+static bool load_subtree(struct controller_service *s, struct str top_path)
+{
+	const struct znode *top = coord_find(node_coord(s->node), top_path);
+	char room[COORD_PATH_MAX + 1];
+
+	for (const struct znode *n = top && top->system ? top : NULL; n; n = coord_next(top, n)) {
+		if (apply_node(s->mirror, coord_path(n, room), n) != E_VERSION)
+			continue;
+		if (!s->warned)
+			log_line(s, "the controller is paused: a newer release wrote metadata; upgrade this node",
+				 NULL);
+		s->warned = true;
+		return false;
+	}
+	return true;
+}
+
+static void log_plan(struct controller_service *s)
+{
+	static const char *const messages[] = {
+		[CONTROLLER_FENCED] = "broker fenced",
+		[CONTROLLER_ACCEPTED] = "broker accepted",
+		[CONTROLLER_ACCEPTED_UNCLEAN] = "broker accepted after an unclean restart",
+		[CONTROLLER_ACCEPTED_REPLACED] = "broker accepted with another log directory",
+	};
+	char line[128];
+
+	for (uint32_t i = 0; i < s->plan.events_n; i++) {
+		struct text t = text_open(line, sizeof line);
+
+		text_add(&t, "broker=");
+		text_i64(&t, s->plan.events[i].broker);
+		log_line(s, messages[s->plan.events[i].kind], line);
+	}
+	if (s->plan.changed == 0)
+		return;
+	struct text t = text_open(line, sizeof line);
+
+	text_add(&t, "partitions=");
+	text_i64(&t, s->plan.changed);
+	text_add(&t, " new_leaders=");
+	text_i64(&t, s->plan.elected);
+	text_add(&t, " without_leader=");
+	text_i64(&t, s->plan.leaderless);
+	log_line(s, "partitions updated", line);
+}
+
+static void on_batch_done(struct node_req *request, int err, int64_t zxid, const struct coord_result *r)
+{
+	struct controller_service *s = (struct controller_service *)request;
+
+	(void)zxid;
+	s->in_flight = false;
+	if (err == OK && r->err == OK)
+		log_plan(s);
+	plan_after(s, err == OK && (r->err == OK || r->err == E_CONFLICT) ? 0 : RETRY_US);
+}
+
+static int propose_batch(struct controller_service *s, const struct control *x)
+{
+	struct buf ops, entry;
+
+	buf_init(&ops, BATCH_BYTES_MAX);
+	buf_init(&entry, BATCH_BYTES_MAX);
+	mp_put_array(&ops, x->ops_n);
+	for (uint32_t i = 0; i < x->ops_n; i++)
+		coord_encode_op(&ops, &(struct coord_op){ .kind = (enum coord_op_kind)x->ops[i].kind,
+			.path = x->ops[i].path, .value = x->ops[i].value, .version = x->ops[i].version });
+	coord_encode_multi(&entry, node_time_ms(s->node), 0, ops.p, (uint32_t)ops.len);
+	/* As an entry that frees space: a failover must not wait for a nearly full disk. */
+	int err = ops.bad || entry.bad ? E_LIMIT :
+		  node_propose(s->node, entry.p, (uint32_t)entry.len, true, &s->request);
+
+	buf_release(&ops);
+	buf_release(&entry);
+	return err;
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+	struct controller_service *s = timer->user;
+	struct control x = { .arena = &s->arena };
+	uint64_t now_ms = s->clock->mono_us(s->clock) / 1000 + 1;
+
+	if (!s->leads || s->in_flight)
+		return;
+	if (!s->mirror) {
+		s->mirror = meta_open();
+		if (!load_subtree(s, STR("/brokers")) || !load_subtree(s, STR("/topics"))) {
+			drop_mirror(s);
+			plan_after(s, RELOAD_US);
+			return;
+		}
+	}
+	arena_reset(&s->arena);
+	controller_plan(&x, s->mirror, now_ms, &s->plan);
+	if (x.ops_n > 0 && propose_batch(s, &x) == OK)
+		s->in_flight = true;
+	else if (x.ops_n > 0)
+		plan_after(s, RETRY_US);
+	else if (s->plan.again_ms != 0)
+		plan_after(s, (s->plan.again_ms - now_ms) * 1000);
+}
+
+static bool has_prefix(struct str path, struct str prefix)
+{
+	return path.len >= prefix.len && str_eq((struct str){ path.p, prefix.len }, prefix);
+}
+
+static void on_applied(void *user, int64_t zxid, const struct coord_result *r)
+{
+	struct controller_service *s = user;
+	bool changed = false;
+
+	(void)zxid;
+	for (uint32_t i = 0; s->leads && r->kind != COORD_CLIENT && i < r->nchanges; i++) {
+		const struct coord_change *c = &r->changes[i];
+
+		if (!has_prefix(c->path, STR("/topics")) && !has_prefix(c->path, STR("/brokers")))
+			continue;
+		changed = true;
+		/* The mirror would keep the old version of a node that it cannot read, and every batch would
+		 * conflict. */
+		if (s->mirror && apply_node(s->mirror, c->path, c->deleted ? NULL : c->node) != OK)
+			drop_mirror(s);
+	}
+	if (changed)
+		plan_after(s, 0);
+}
+
+static void on_lead(void *user, bool leads)
+{
+	struct controller_service *s = user;
+
+	s->leads = leads;
+	drop_mirror(s);
+	plan_after(s, 0);
+}
+
+static void on_reset(void *user)
+{
+	drop_mirror(user);
+}
+
+struct controller_service *controller_service_new(struct node *node, struct loop *loop, struct clock *clock,
+						  controller_log_fn *on_log, void *user)
+{
+	struct controller_service *s = mem_alloc(sizeof *s);
+
+	*s = (struct controller_service){ .request.done = on_batch_done, .node = node, .loop = loop, .clock = clock,
+					  .on_log = on_log, .user = user, .timer = { .fire = on_timer, .user = s } };
+	arena_init(&s->arena, ARENA_CHUNK, BATCH_BYTES_MAX);
+	node_listen(node, &(struct node_listener){ on_lead, on_applied, on_reset, s });
+	return s;
+}

@@ -1,0 +1,258 @@
+"""Replication and failover, with librdkafka's default settings."""
+import glob
+import itertools
+import os
+import threading
+import time
+
+from cluster import wait_for
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+
+
+class SteadyProducer:
+    """An idempotent producer that sends ascending numbers to each partition until it is stopped."""
+
+    def __init__(self, cluster, topic, partitions):
+        self.producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
+        self.topic, self.partitions = topic, partitions
+        self.acknowledged, self.errors = 0, []
+        self.sent = {p: [] for p in range(partitions)}
+        self.stopping = threading.Event()
+        self.thread = threading.Thread(target=self.run, daemon=True)
+        self.thread.start()
+
+    def delivered(self, error, _):
+        self.acknowledged += 1
+        if error:
+            self.errors.append(error)
+
+    def run(self):
+        for n in itertools.count():
+            if self.stopping.is_set():
+                return
+            self.sent[n % self.partitions].append(b"%d" % n)
+            self.producer.produce(self.topic, b"%d" % n, partition=n % self.partitions, on_delivery=self.delivered)
+            self.producer.poll(0)
+            time.sleep(0.002)
+
+    def wait_for_progress(self):
+        """Waits until all that was sent so far, and some more, is acknowledged."""
+        target = sum(map(len, self.sent.values())) + 20 * self.partitions
+        wait_for("acknowledgements", lambda: self.acknowledged >= target, 60)
+
+    def finish(self):
+        self.stopping.set()
+        self.thread.join()
+        assert self.producer.flush(60) == 0
+        assert self.errors == []
+        return self.sent
+
+
+def send(cluster, topic, records, **settings):
+    """Sends (key, value) pairs to partition 0; returns the error of each."""
+    producer, errors = Producer({"bootstrap.servers": cluster.bootstrap, **settings}), []
+    for key, value in records:
+        producer.produce(topic, value, key, partition=0, on_delivery=lambda error, _: errors.append(error))
+    assert producer.flush(60) == 0
+    return errors
+
+
+def numbered(first, end):
+    return [(None, b"%d" % n) for n in range(first, end)]
+
+
+def read_messages(cluster, topic, partitions=1, **settings):
+    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "reader", "enable.auto.commit": False,
+                         "enable.partition.eof": True, "auto.offset.reset": "earliest", "check.crcs": True, **settings})
+    consumer.assign([TopicPartition(topic, p, -2) for p in range(partitions)])
+    found, ended, deadline = {p: [] for p in range(partitions)}, set(), time.monotonic() + 60
+    while len(ended) < partitions:
+        assert time.monotonic() < deadline, f"only partitions {ended} were read to their end"
+        message = consumer.poll(1)
+        if message is not None and message.error():
+            assert message.error().code() == KafkaError._PARTITION_EOF, message.error()
+            ended.add(message.partition())
+        elif message is not None:
+            found[message.partition()].append(message)
+    consumer.close()
+    return found
+
+
+def read(cluster, topic, partitions=1, **settings):
+    return {p: [m.value() for m in v] for p, v in read_messages(cluster, topic, partitions, **settings).items()}
+
+
+def log_bytes(broker, topic, partition=0):
+    """The segments of a replica, joined; None while one of them is being removed."""
+    data = b""
+    for path in sorted(glob.glob(f"{broker.log_dir}/{topic}-{partition}/*.log")):
+        try:
+            with open(path, "rb") as f:
+                data += f.read()
+        except FileNotFoundError:
+            return None
+    return data
+
+
+def wait_for_equal_logs(cluster, topic, partitions=1):
+    for p in range(partitions):
+        wait_for(f"the replicas of {topic}-{p} are equal",
+                 lambda p=p: len({log_bytes(b, topic, p) for b in cluster.brokers.values()}) == 1)
+
+
+def wait_for_isr(cluster, topic, *brokers):
+    wanted = sorted(broker.id for broker in brokers)
+    wait_for(f"the ISR is {wanted}", lambda: [sorted(p["isr"]) for p in cluster.partitions(topic)] == [wanted])
+
+
+def followers(cluster, leader):
+    return [broker for broker in cluster.brokers.values() if broker is not leader]
+
+
+def test_no_record_is_lost_when_brokers_are_killed_frozen_stopped_and_wiped(replicated):
+    cluster = replicated(settings={"leader.imbalance.check.interval.seconds": 1})
+    cluster.create_topic("t", partitions=6)
+    producer = SteadyProducer(cluster, "t", 6)
+    one, two, three = cluster.brokers.values()
+
+    def lose_volume():
+        three.kill()
+        three.wipe()
+
+    for fail, recover in [(one.kill, one.start), (two.freeze, two.thaw), (one.stop, one.start),
+                          (lose_volume, three.start), (lambda: two.kill_role("fetcher"), lambda: None),
+                          (lambda: two.kill_role("agent"), lambda: None)]:
+        producer.wait_for_progress()
+        fail()
+        producer.wait_for_progress()
+        recover()
+        wait_for("all brokers are listed", lambda: all(cluster.partitions("t", b) for b in cluster.serving()))
+        cluster.wait_in_sync("t")
+    wait_for("preferred leaders", lambda: all(p["leader"] == p["replicas"][0] for p in cluster.partitions("t")))
+    sent = producer.finish()
+    wait_for("all is read", lambda: read(cluster, "t", 6) == sent)
+    wait_for_equal_logs(cluster, "t", 6)
+
+
+def test_writes_stop_below_min_insync_replicas_and_only_an_eligible_replica_leads(replicated):
+    cluster = replicated()
+    cluster.create_topic("t")
+    leader = cluster.leader("t")
+    stale, eligible = followers(cluster, leader)
+    stale.kill()
+    wait_for_isr(cluster, "t", leader, eligible)
+    assert send(cluster, "t", numbered(0, 100)) == [None] * 100
+    eligible.kill()
+    wait_for_isr(cluster, "t", leader)
+    assert send(cluster, "t", numbered(0, 1), retries=0)[0].code() == KafkaError.NOT_ENOUGH_REPLICAS
+    assert send(cluster, "t", [(None, b"never committed")], acks=1) == [None]
+    leader.kill()
+    stale.start()
+    wait_for("no leader", lambda: [p["leader"] for p in cluster.partitions("t")] == [-1])
+    eligible.start()
+    wait_for_isr(cluster, "t", stale, eligible)
+    assert send(cluster, "t", numbered(100, 200)) == [None] * 100
+    leader.start()
+    cluster.wait_in_sync("t")
+    wait_for_equal_logs(cluster, "t")
+    assert "replica truncated" in leader.log()
+    assert read(cluster, "t") == {0: [value for _, value in numbered(0, 200)]}
+
+
+def test_an_empty_directory_is_not_taken_for_the_last_copy(replicated):
+    cluster = replicated(brokers=1)
+    broker = cluster.brokers[1]
+    cluster.create_topic("t")
+    assert send(cluster, "t", numbered(0, 10)) == [None] * 10
+    broker.stop()
+    os.rename(broker.log_dir, broker.log_dir + ".unmounted")
+    broker.start()
+    wait_for("the message", lambda: "moldau brokers accept-loss 1" in broker.log())
+    assert f"log.dirs={broker.log_dir} " in broker.log()
+    assert [p["leader"] for p in cluster.partitions("t")] == [-1]
+    broker.stop()
+    broker.wipe()
+    os.rename(broker.log_dir + ".unmounted", broker.log_dir)
+    broker.start()
+    cluster.leader("t")
+    assert read(cluster, "t") == {0: [value for _, value in numbered(0, 10)]}
+
+
+def test_an_isolated_leader_stops_acknowledging(replicated):
+    cluster = replicated()
+    cluster.create_topic("t")
+    leader = cluster.leader("t")
+    node = cluster.quorum.alive()[0]
+    settings = {"bootstrap.servers": leader.address, "acks": 1, "message.timeout.ms": 1000}
+    node.kill()
+    time.sleep(2)  # longer than the session timeout
+    assert send(cluster, "t", numbered(0, 10)) == [None] * 10  # followers vouch for the leader
+    for follower in followers(cluster, leader):
+        follower.freeze()
+    wait_for("a refusal", lambda: send(cluster, "t", numbered(0, 1), **settings)[0] is not None)
+    node.start()
+    for follower in followers(cluster, leader):
+        follower.thaw()
+    assert send(cluster, "t", numbered(10, 20)) == [None] * 10
+    cluster.wait_in_sync("t")
+
+
+def test_a_consumer_reads_from_the_follower_in_its_zone(replicated):
+    cluster = replicated()
+    cluster.create_topic("t")
+    follower = followers(cluster, cluster.leader("t"))[0]
+    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "client.rack": follower.rack})
+    consumer.assign([TopicPartition("t", 0, 0)])
+    for n in range(5):
+        assert send(cluster, "t", numbered(n, n + 1)) == [None]
+        assert consumer.poll(30).value() == b"%d" % n
+    consumer.close()
+    assert sum(value for name, value in follower.metrics().items() if "bytesout" in name.lower().replace("_", "")) > 0
+
+
+def test_a_new_replica_copies_a_compacted_log_and_one_whose_start_was_deleted(replicated):
+    cluster = replicated(settings={"log.cleaner.backoff.ms": 100, "log.retention.check.interval.ms": 500})
+    cluster.create_topic("compacted", configs={"cleanup.policy": "compact", "segment.ms": 100,
+                                               "min.cleanable.dirty.ratio": 0.01})
+    cluster.create_topic("short", configs={"segment.bytes": 1 << 20, "retention.bytes": 1 << 20})
+    for batch in range(6):
+        assert not any(send(cluster, "compacted", [(b"%d" % (batch % 2 * batch), b"%d" % batch)]))
+    assert not any(send(cluster, "short", [(None, b"%d" % n + b"x" * 10_000) for n in range(500)]))
+    wait_for("compaction", lambda: read(cluster, "compacted") == {0: [b"1", b"3", b"4", b"5"]}, 60)
+    wait_for("retention", lambda: all(not os.path.exists(f"{b.log_dir}/short-0/{0:020}.log") for b in cluster.serving()))
+    new = cluster.brokers[1]
+    new.kill()
+    new.wipe()
+    new.start()
+    cluster.wait_in_sync("compacted")
+    cluster.wait_in_sync("short")
+    for other in followers(cluster, new):
+        other.stop()
+    new.stop()  # so that what is read has been through a recovery
+    new.start()
+    assert cluster.leader("compacted") is new and cluster.leader("short") is new
+    messages = read_messages(cluster, "compacted", **{"bootstrap.servers": new.address})[0]
+    assert [(m.offset(), m.value()) for m in messages] == [(1, b"1"), (3, b"3"), (4, b"4"), (5, b"5")]
+    messages = read_messages(cluster, "short", **{"bootstrap.servers": new.address})[0]
+    assert messages[0].offset() > 0 and messages[-1].offset() == 499
+    assert all(m.value().startswith(b"%dx" % m.offset()) for m in messages)
+
+
+def test_committed_offsets_gain_replicas_and_survive_their_coordinator(replicated):
+    cluster = replicated(brokers=1, settings={"offsets.topic.num.partitions": 3})
+    cluster.create_topic("t")
+
+    def member():
+        return Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False})
+
+    first = member()
+    first.commit(offsets=[TopicPartition("t", 0, 7)], asynchronous=False)
+    first.close()
+    cluster.add_broker()
+    cluster.add_broker()
+    wait_for("three replicas", lambda: [len(p["isr"]) for p in cluster.partitions("__consumer_offsets")] == [3] * 3)
+    cluster.brokers[1].kill()
+    second = member()
+    assert second.committed([TopicPartition("t", 0)], timeout=60)[0].offset == 7
+    second.commit(offsets=[TopicPartition("t", 0, 8)], asynchronous=False)
+    second.close()
