@@ -12,6 +12,7 @@ include tests/csim/local.mk
 include tests/torture/local.mk
 include tests/fuzz/local.mk
 include tests/unit/settings.mk
+include tests/unit/control.mk
 include tests/system/local.mk
 include tests/fresh/local.mk
 include tests/interop/local.mk

@@ -137,15 +137,10 @@ bool cluster_is_allocated(const struct cluster *cluster)
 	return record_get(cluster->record, "portOffset") != NULL;
 }
 
-int cluster_port(const struct cluster *cluster, enum node_port port)
-{
-	return (int)port + (int)record_int(cluster->record, "portOffset");
-}
-
 const char *node_address(const struct node *node, enum node_port port, char ret[CLUSTER_ADDRESS_BYTES])
 {
 	snprintf(ret, CLUSTER_ADDRESS_BYTES, "%s:%d", record_text(node->record, "address"),
-		 cluster_port(node->cluster, port));
+		 (int)port + (int)record_int(node->cluster->record, "portOffset"));
 	return ret;
 }
 

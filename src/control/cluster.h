@@ -86,7 +86,6 @@ bool cluster_is_in_state(const struct cluster *cluster, const char *state);
 void cluster_set_state(struct cluster *cluster, const char *state, const char *code, const char *message);
 bool cluster_is_allocated(const struct cluster *cluster);
 
-int cluster_port(const struct cluster *cluster, enum node_port port);
 /* Writes "host:port" and returns ret. */
 const char *node_address(const struct node *node, enum node_port port, char ret[CLUSTER_ADDRESS_BYTES]);
 /* A new string "host:port,..." of the node of this kind with the lowest id in each zone; of all quorum nodes. */

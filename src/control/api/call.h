@@ -13,7 +13,7 @@ struct call {
 	struct control *control;
 	const char *access_key;
 	struct target target;
-	const char *resource;		/* the first variable segment of the path, usually an ARN; or NULL */
+	const char *resource;		/* the first variable segment of the path, usually an ARN; or "" */
 	bool v2;			/* the path begins with /api/v2 */
 	json_t *input;			/* the validated body, if the route has a shape */
 	struct cluster *cluster;	/* that `resource` names, if the route asks for it */

@@ -85,7 +85,7 @@ static const struct route routes[] = {
 
 static bool match_path(const char *pattern, const json_t *segments, const char **ret_resource)
 {
-	const char *resource = NULL;
+	const char *resource = "";
 	size_t i = 0;
 
 	for (; *pattern && i < json_array_size(segments); i++) {
@@ -94,7 +94,7 @@ static bool match_path(const char *pattern, const json_t *segments, const char *
 
 		if (*pattern != '*' && (strlen(segment) != len || strncmp(pattern, segment, len) != 0))
 			return false;
-		if (*pattern == '*' && !resource)
+		if (*pattern == '*' && !resource[0])
 			resource = segment;
 		pattern += len;
 	}

@@ -1,0 +1,19 @@
+if HAVE_CRITERION
+check_PROGRAMS += tests/unit/test_control.tap
+TESTS += tests/unit/test_control.tap
+tests_unit_test_control_tap_SOURCES = %D%/test_sigv4.c %D%/test_heal_plan.c
+tests_unit_test_control_tap_CPPFLAGS = $(AM_CPPFLAGS) -DRECORDED='"$(abs_srcdir)/tests/golden/sigv4/requests.jsonl"'
+tests_unit_test_control_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_control_tap_LDADD = $(CONTROL_LIBS) $(CRITERION_LIBS)
+endif
+EXTRA_DIST += tests/golden/sigv4
+
+check_PROGRAMS += tests/fuzz/fuzz_control
+tests_fuzz_fuzz_control_SOURCES = tests/fuzz/fuzz_control.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_control_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/control"'
+tests_fuzz_fuzz_control_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_control_LDADD = $(CONTROL_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/control
+if !FUZZ
+TESTS += tests/fuzz/fuzz_control
+endif
