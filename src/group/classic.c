@@ -544,7 +544,7 @@ static bool join_crowded(struct shard *s, const struct group *g, const struct jo
 	return crowded(s, m, protos_bytes(op->protos, op->protos_n) - (m ? protos_bytes(m->protos, m->protos_n) : 0));
 }
 
-void shard_join(struct shard *s, struct group_call *c, const struct join_op *op)
+void classic_join(struct shard *s, struct group_call *c, const struct join_op *op)
 {
 	must(!s->w.on);
 	bool unknown = op->member.len <= 0;
@@ -643,7 +643,7 @@ static int16_t sync_allowed(const struct group *g, const struct sync_op *op)
 	return g->state == GROUP_PREPARING ? GE_REBALANCING : GE_NONE;
 }
 
-void shard_sync(struct shard *s, struct group_call *c, const struct sync_op *op)
+void classic_sync(struct shard *s, struct group_call *c, const struct sync_op *op)
 {
 	must(!s->w.on);
 	struct group *g = group_find(s, op->group);
@@ -709,7 +709,7 @@ void classic_synced(struct shard *s, struct group *g, int32_t generation, int16_
 
 /* ---- Heartbeat ----------------------------------------------------------------------------- */
 
-void shard_heartbeat(struct shard *s, struct group_call *c, const struct heartbeat_op *op)
+void classic_heartbeat(struct shard *s, struct group_call *c, const struct heartbeat_op *op)
 {
 	must(!s->w.on);
 	struct group *g = group_find(s, op->group);
@@ -754,7 +754,7 @@ static int16_t leave_one(struct group *g, const struct leave_member *l)
 	return e;
 }
 
-void shard_leave(struct shard *s, struct group_call *c, struct leave_op *op)
+void classic_leave(struct shard *s, struct group_call *c, struct leave_op *op)
 {
 	must(!s->w.on);
 	struct group *g = group_find(s, op->group);
@@ -780,11 +780,11 @@ void shard_leave(struct shard *s, struct group_call *c, struct leave_op *op)
 
 /* ---- load and unload ------------------------------------------------------------------------ */
 
-void classic_loaded(struct group *g)
+void classic_loaded(struct group *g, bool converted)
 {
 	for (struct gmember *m = g->first; m; m = m->next)
 		session_restart(m, m->session_ms);
-	if (g->members.n > (uint32_t)g->s->conf->max_size)
+	if (converted || g->members.n > (uint32_t)g->s->conf->max_size)
 		prepare(g);
 }
 

@@ -45,7 +45,6 @@ struct group *group_new(struct shard *s, struct str id)
 	struct group *g = mem_alloc(sizeof *g);
 
 	g->s = s;
-	g->type = GROUP_CLASSIC;
 	g->state = g->previous = GROUP_EMPTY;
 	g->state_ms = s->loading ? -1 : s->wall;
 	g->id = text_keep(id);
@@ -59,19 +58,38 @@ struct group *group_new(struct shard *s, struct str id)
 	return g;
 }
 
-void group_free(struct group *g)
+void group_reset_classic(struct group *g)
 {
-	struct shard *s = g->s;
-
+	classic_fail_all(g, GE_REBALANCING);
 	while (g->first)
 		member_remove(g, g->first);
 	for (struct smap_node *n = smap_each(&g->pending, NULL), *next; n; n = next) {
 		next = smap_each(&g->pending, n);
 		pending_remove(g, SMAP_OF(n, struct gpending, by_id));
 	}
+	timers_stop(&g->s->timers, &g->join_timer);
+	timers_stop(&g->s->timers, &g->sync_timer);
+	text_drop(&g->protocol_type);
+	text_drop(&g->protocol);
+	g->generation = 0;
+	g->leader = NULL;
+	g->stored = g->unassigned = g->initial = false;
+	g->state = g->previous = GROUP_EMPTY;
+	g->state_ms = g->s->loading ? -1 : g->s->wall;
+}
+
+bool group_is_empty(const struct group *g)
+{
+	return g->consumer ? consumer_member_count(g) == 0 : g->state == GROUP_EMPTY;
+}
+
+void group_free(struct group *g)
+{
+	struct shard *s = g->s;
+
+	group_reset_classic(g);
+	consumer_free(g);
 	offsets_free(g);
-	timers_stop(&s->timers, &g->join_timer);
-	timers_stop(&s->timers, &g->sync_timer);
 	must(!g->votes.n);
 	smap_release(&g->votes);
 	smap_release(&g->members);
@@ -80,14 +98,12 @@ void group_free(struct group *g)
 	smap_release(&g->topics);
 	smap_del(&s->groups, &g->by_id);
 	text_drop(&g->id);
-	text_drop(&g->protocol_type);
-	text_drop(&g->protocol);
 	mem_free(g);
 }
 
 void group_forget(struct group *g)
 {
-	if (g->state == GROUP_EMPTY && !g->stored && !g->pending.n && !g->topics.n && !g->s->w.on)
+	if (g->state == GROUP_EMPTY && !g->consumer && !g->stored && !g->pending.n && !g->topics.n && !g->s->w.on)
 		group_free(g);
 }
 
@@ -101,7 +117,7 @@ void group_move(struct group *g, enum group_state to)
 
 const char *group_state_name(const struct group *g)
 {
-	return states[g->state].name;
+	return g->consumer ? consumer_state_name(g) : states[g->state].name;
 }
 
 /* ---- protocols ----------------------------------------------------------------------------- */
@@ -275,6 +291,8 @@ static void mark_all(const struct smap *topics, bool subscribed)
 void group_mark_subscribed(const struct group *g, const struct smap *topics)
 {
 	mark_all(topics, false);
+	if (g->consumer && !consumer_mark_subscribed(g, topics))
+		mark_all(topics, true);
 	if (!str_is(g->protocol_type, "consumer"))
 		return;
 	for (struct gmember *m = g->first; m; m = m->next)

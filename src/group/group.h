@@ -1,8 +1,8 @@
 /*
  * group.h - one group and its members, as the files of this folder share them.
  *
- * A group has a type; only the classic one exists today, the others hang on the same object
- * (blueprint: convertible online), so everything that is the classic protocol's own is named so.
+ * A group has committed offsets and the state of the classic protocol, which is drawn below. A consumer group
+ * (consumer_state.h) is the same object with a `consumer` part; its classic part stays Empty.
  *
  *        +--------- a member joins ----------+
  *        |                                   v
@@ -25,8 +25,6 @@
 #include "group/smap.h"
 #include "group/timers.h"
 
-enum group_type { GROUP_CLASSIC };
-
 enum group_state {
 	GROUP_EMPTY,
 	GROUP_PREPARING,
@@ -38,6 +36,7 @@ enum group_state {
 
 struct group;
 struct record_key;
+struct wire_type;
 
 struct gmember {
 	struct smap_node by_id;			/* key: id */
@@ -84,7 +83,7 @@ struct gtopic {
 struct group {
 	struct smap_node by_id;
 	struct shard *s;
-	enum group_type type;
+	struct consumer_group *consumer;	/* NULL: a classic group */
 	enum group_state state, previous;
 	int64_t state_ms;			/* wall clock of the last change; -1: not known */
 	bool stored;				/* the log has a metadata record of it */
@@ -131,6 +130,8 @@ struct shard_write {
 	struct str old_id;			/* owned */
 	struct group_call *call;		/* answered with response when the write succeeded */
 	const void *response;
+	void (*resume)(struct shard *s, struct group_call *c, void *op);	/* instead of the response */
+	void *resume_op;
 	const struct offset_commit_op *txn;	/* the records are this transactional commit; else NULL */
 };
 
@@ -159,6 +160,10 @@ void text_drop(struct str *t);
 struct group *group_find(struct shard *s, struct str id);
 struct group *group_new(struct shard *s, struct str id);
 void group_free(struct group *g);		/* parked calls must be answered before */
+/* Ends the classic protocol's state: parked calls are told to rejoin; the offsets stay. */
+void group_reset_classic(struct group *g);
+/* It has no members of either protocol. */
+bool group_is_empty(const struct group *g);
 /* Frees it if nobody knows of it: it came with a member id that was given out and not used. */
 void group_forget(struct group *g);
 void group_move(struct group *g, enum group_state to);
@@ -203,6 +208,12 @@ void write_group_gone(struct shard *s, struct str group);
 void write_offset(struct shard *s, struct str group, const struct offset_commit *o, int64_t now_ms,
 		  int64_t expires_ms);
 void write_offset_gone(struct shard *s, struct str group, struct str topic, int32_t partition);
+/* A record whose key is a group id and, unless it is null, a member id. value_type NULL: a tombstone. */
+void write_message(struct shard *s, int16_t type, struct str group, struct str member,
+		   const struct wire_type *value_type, int16_t version, const void *value);
+/* Continues the call with resume() when the write is done, or at once when there is none. If it fails, so does c. */
+void write_resume(struct shard *s, struct group_call *c, void *op,
+		  void (*resume)(struct shard *s, struct group_call *c, void *op));
 /* The rest follows in another write: what the process appends at once has an end. */
 bool write_full(const struct shard *s);
 /* Answers c with response when the write is done, or at once when there is none. */
@@ -225,12 +236,32 @@ void txn_offsets_supersede(struct shard *s, struct bytes record_key);
 void txn_offsets_write_tombstones(struct shard *s, struct str group);
 void txn_offsets_free(struct shard *s);
 
+/* ---- consumer_*.c: for a group that has a consumer part --------------------------------------- */
+
+int consumer_replay(struct shard *s, const struct record_key *k, struct bytes value) MUST_CHECK;
+/* Starts the members' timers after the load. */
+void consumer_loaded(struct group *g);
+/* Removes the consumer part, if there is one. */
+void consumer_free(struct group *g);
+void consumer_write_group_gone(const struct group *g);
+uint32_t consumer_member_count(const struct group *g);
+const char *consumer_state_name(const struct group *g);
+/* Marks those of topics (struct gtopic) that a member reads. False: that is not known yet. */
+bool consumer_mark_subscribed(const struct group *g, const struct smap *topics);
+/* Kafka's error code for a commit with this member and epoch. */
+int16_t consumer_check_commit(const struct group *g, int16_t version, const struct offset_commit_op *op);
+
 /* ---- classic.c ------------------------------------------------------------------------------ */
 
+/* The operations of shard.h, for a group that is not a consumer group. */
+void classic_join(struct shard *s, struct group_call *c, const struct join_op *op);
+void classic_sync(struct shard *s, struct group_call *c, const struct sync_op *op);
+void classic_heartbeat(struct shard *s, struct group_call *c, const struct heartbeat_op *op);
+void classic_leave(struct shard *s, struct group_call *c, struct leave_op *op);
 void classic_synced(struct shard *s, struct group *g, int32_t generation, int16_t error);
 void classic_static_done(struct shard *s, int16_t error);
-/* Sessions of members after the load. */
-void classic_loaded(struct group *g);
+/* Starts the members' sessions after the load, or after a conversion, which also needs a rebalance. */
+void classic_loaded(struct group *g, bool converted);
 /* Everybody who is parked gets `error`. */
 void classic_fail_all(struct group *g, int16_t error);
 

@@ -131,7 +131,9 @@ void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op
 	struct group *g = group_find(s, op->group);
 	int16_t e = GE_NONE;
 
-	if (g)
+	if (g && g->consumer)
+		e = consumer_check_commit(g, c->version, op);
+	else if (g)
 		e = commit_allowed(g, op);
 	else if (op->generation >= 0)
 		e = c->version >= 9 || op->transactional ? GE_GROUP_NOT_FOUND : GE_ILLEGAL_GENERATION;
@@ -205,6 +207,14 @@ void shard_offsets_each(struct shard *s, struct str group,
 
 /* ---- delete -------------------------------------------------------------------------------- */
 
+static void write_deletion(const struct group *g)
+{
+	if (g->consumer)
+		consumer_write_group_gone(g);
+	else
+		write_group_gone(g->s, g->id);
+}
+
 /* The topics of a request, marked if members read them. False: the arena is full. */
 static bool mark_asked(const struct group *g, struct group_call *c, const struct offset_delete_op *op,
 		       struct smap *topics)
@@ -266,12 +276,12 @@ void shard_delete(struct shard *s, struct group_call *c, struct str group)
 
 	if (!g) {
 		s->port->reply(s->port, c, &unknown);
-	} else if (g->state != GROUP_EMPTY) {
+	} else if (!group_is_empty(g)) {
 		s->port->reply(s->port, c, &busy);
 	} else {
 		offsets_all_gone(s, g);
 		txn_offsets_write_tombstones(s, g->id);
-		write_group_gone(s, g->id);
+		write_deletion(g);
 		reply_after(s, c, &ok);
 	}
 }
@@ -281,7 +291,9 @@ void shard_delete(struct shard *s, struct group_call *c, struct str group)
 /* From when the retention counts; INT64_MAX: the offset stays (trap 74). */
 static int64_t counts_from(const struct group *g, const struct gtopic *t, const struct goffset *o)
 {
-	if (g->protocol_type.len <= 0)
+	if (g->consumer && t->subscribed)
+		return INT64_MAX;
+	if (!g->consumer && g->protocol_type.len <= 0)
 		return o->committed_ms;
 	if (g->state == GROUP_EMPTY)	/* a consumer without a group, or an administrator, may have committed since */
 		return g->state_ms > o->committed_ms ? g->state_ms : o->committed_ms;
@@ -318,8 +330,8 @@ static void group_expire(struct shard *s, const struct group *g)
 				left = true;
 		}
 	}
-	if (!left && g->state == GROUP_EMPTY && !g->pending.n)
-		write_group_gone(s, g->id);
+	if (!left && group_is_empty(g) && !g->pending.n)
+		write_deletion(g);
 }
 
 bool offsets_expire(struct shard *s)

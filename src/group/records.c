@@ -9,8 +9,9 @@
 #include "base/mutant.h"
 #include "group/group.h"
 #include "group/records.h"
+#include "wire/wire.h"
 
-enum { KEY_OFFSET_OLD = 0, KEY_OFFSET = 1, KEY_GROUP = 2 };
+enum { KEY_OFFSET_OLD = 0, KEY_OFFSET = 1, KEY_GROUP = RECORD_CLASSIC_GROUP };
 
 /* ---- write --------------------------------------------------------------------------------- */
 
@@ -106,6 +107,26 @@ void write_group_gone(struct shard *s, struct str group)
 	buf_be16(&s->w.bytes, KEY_GROUP);
 	put_text(&s->w.bytes, group);
 	key_done(s, r);
+}
+
+void write_message(struct shard *s, int16_t type, struct str group, struct str member,
+		   const struct wire_type *value_type, int16_t version, const void *value)
+{
+	struct write_record *r = begin(s);
+	struct buf *b = &s->w.bytes;
+
+	buf_be16(b, (uint16_t)type);
+	put_text(b, group);
+	if (member.len >= 0)
+		put_text(b, member);
+	key_done(s, r);
+	if (!value_type)
+		return;
+	buf_be16(b, (uint16_t)version);
+	int err = wire_encode(value_type, version, value, b);
+
+	must(!err);			/* every string in it has been a string of Kafka's protocol */
+	value_done(s, r);
 }
 
 void record_put_offset_key(struct buf *b, struct str group, struct str topic, int32_t partition)
@@ -264,6 +285,18 @@ int record_key(struct bytes key, struct record_key *ret)
 		ret->kind = RECORD_GROUP;
 		ret->group = get_text(&r);
 		return r.bad || ret->group.len < 0 ? E_BAD : OK;
+	case RECORD_CONSUMER_EPOCH:
+	case RECORD_CONSUMER_ASSIGNMENT_EPOCH:
+		ret->kind = RECORD_CONSUMER;
+		ret->group = get_text(&r);
+		return r.bad || ret->group.len < 0 ? E_BAD : OK;
+	case RECORD_CONSUMER_MEMBER:
+	case RECORD_CONSUMER_TARGET:
+	case RECORD_CONSUMER_CURRENT:
+		ret->kind = RECORD_CONSUMER;
+		ret->group = get_text(&r);
+		ret->member = get_text(&r);
+		return r.bad || ret->group.len < 0 || ret->member.len < 0 ? E_BAD : OK;
 	default:
 		ret->kind = RECORD_OTHER;
 		return OK;

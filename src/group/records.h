@@ -4,12 +4,21 @@
 
 #include "group/group.h"
 
-enum record_kind { RECORD_OFFSET, RECORD_GROUP, RECORD_OTHER };
+enum record_kind { RECORD_OFFSET, RECORD_GROUP, RECORD_CONSUMER, RECORD_OTHER };
+
+enum record_type {			/* Kafka's numbers; 0 and 1 are offsets */
+	RECORD_CLASSIC_GROUP = 2,
+	RECORD_CONSUMER_EPOCH = 3,
+	RECORD_CONSUMER_MEMBER = 5,
+	RECORD_CONSUMER_ASSIGNMENT_EPOCH = 6,
+	RECORD_CONSUMER_TARGET = 7,
+	RECORD_CONSUMER_CURRENT = 8,
+};
 
 struct record_key {
 	int16_t type;
 	enum record_kind kind;
-	struct str group, topic;
+	struct str group, topic, member;
 	int32_t partition;
 };
 

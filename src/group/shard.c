@@ -191,6 +191,9 @@ static int replay_group(struct shard *s, struct group *g, struct bytes value)
 	if (s->loading) {	/* not a move: the group is born in this state */
 		g->state = g->previous = g->first ? GROUP_STABLE : GROUP_EMPTY;
 		g->state_ms = r.state_ms;
+	} else if (g->state == GROUP_EMPTY && g->first) {	/* it was a consumer group */
+		g->state = GROUP_STABLE;
+		classic_loaded(g, true);
 	}
 	return OK;
 }
@@ -202,6 +205,8 @@ int shard_replay(struct shard *s, struct bytes key, struct bytes value)
 
 	if (e || k.kind == RECORD_OTHER)
 		return e;
+	if (k.kind == RECORD_CONSUMER)
+		return consumer_replay(s, &k, value);
 	if (k.kind == RECORD_OFFSET)
 		txn_offsets_supersede(s, key);
 	if (k.kind == RECORD_OFFSET && value.len >= 0)
@@ -211,20 +216,10 @@ int shard_replay(struct shard *s, struct bytes key, struct bytes value)
 	if (value.len < 0) {
 		if (g && k.kind == RECORD_OFFSET)
 			offset_drop(g, k.topic, k.partition);
-		else if (g && !s->loading)
-			group_free(g);		/* its offsets went before */
-		else if (g) {
-			/* In a compacted log offsets may be older than the tombstone: only the group goes. */
-			while (g->first)
-				member_remove(g, g->first);
-			text_drop(&g->protocol_type);
-			text_drop(&g->protocol);
-			g->generation = 0;
-			g->leader = NULL;
-			g->stored = false;
-			g->state = g->previous = GROUP_EMPTY;
-			g->state_ms = -1;
-		}
+		else if (g && !s->loading && !g->topics.n)
+			group_free(g);
+		else if (g)	/* offsets outlast a change of protocol, and in a compacted log may be older */
+			group_reset_classic(g);
 		return OK;
 	}
 	return replay_group(s, g ? g : group_new(s, k.group), value);
@@ -237,10 +232,14 @@ void shard_loaded(struct shard *s)
 		struct group *g = SMAP_OF(n, struct group, by_id);
 
 		next = smap_each(&s->groups, n);
-		if (!g->stored && !g->topics.n)
+		if (g->consumer) {
+			group_reset_classic(g);
+			consumer_loaded(g);
+		} else if (!g->stored && !g->topics.n) {
 			group_free(g);		/* what its tombstones left */
-		else
-			classic_loaded(g);
+		} else {
+			classic_loaded(g, false);
+		}
 	}
 	timers_set(&s->timers, &s->expiry, s->mono + s->conf->check_ms);
 }
@@ -303,6 +302,21 @@ void reply_after(struct shard *s, struct group_call *c, const void *response)
 	s->w.response = response;
 }
 
+#define RESUMES_MAX 16			/* an operation needs five; more would mean that it never ends */
+
+void write_resume(struct shard *s, struct group_call *c, void *op,
+		  void (*resume)(struct shard *s, struct group_call *c, void *op))
+{
+	if (!s->w.on) {
+		resume(s, c, op);
+		return;
+	}
+	must(!s->w.call);
+	s->w.call = c;
+	s->w.resume = resume;
+	s->w.resume_op = op;
+}
+
 #define WRITE_KEEP ((size_t)1 << 20)	/* bytes that a shard holds for its next write; a larger one gives them back */
 
 void shard_written(struct shard *s, int16_t error)
@@ -321,12 +335,14 @@ void shard_written(struct shard *s, int16_t error)
 	}
 	enum write_then then = w->then;
 	struct group_call *c = w->call;
+	void (*resume)(struct shard *, struct group_call *, void *) = w->resume;
 
 	w->on = false;
 	w->n = 0;
 	w->then = THEN_NOTHING;
 	w->call = NULL;
 	w->txn = NULL;
+	w->resume = NULL;
 	if (w->bytes.cap > WRITE_KEEP) {
 		buf_release(&w->bytes);
 		mem_free(w->v);
@@ -336,6 +352,10 @@ void shard_written(struct shard *s, int16_t error)
 	buf_reset(&w->bytes);
 	if (c && error)
 		s->port->fail(s->port, c, error);
+	else if (resume && ++c->resumes > RESUMES_MAX)
+		s->port->fail(s->port, c, GE_UNKNOWN);
+	else if (resume)
+		resume(s, c, w->resume_op);
 	else if (c)
 		s->port->reply(s->port, c, w->response);
 	switch (then) {
@@ -356,10 +376,11 @@ void shard_each(struct shard *s, void (*on)(void *ctx, const struct group_about 
 {
 	for (struct smap_node *n = NULL; (n = smap_each(&s->groups, n)) != NULL;) {
 		const struct group *g = SMAP_OF(n, struct group, by_id);
+		struct str protocol_type = g->protocol_type.len < 0 ? STR("") : g->protocol_type;
 
 		on(ctx, &(struct group_about){
-			.id = g->id, .protocol_type = g->protocol_type.len < 0 ? STR("") : g->protocol_type,
-			.state = group_state_name(g), .type = "classic" });
+			.id = g->id, .protocol_type = g->consumer ? STR("consumer") : protocol_type,
+			.state = group_state_name(g), .type = g->consumer ? "consumer" : "classic" });
 	}
 }
 
@@ -368,7 +389,7 @@ void shard_describe(struct shard *s, struct str group, struct arena *a, struct d
 	const struct group *g = group_find(s, group);
 
 	*ret = (struct describe_answer){ .state = "Dead", .protocol_type = STR(""), .protocol = STR("") };
-	if (!g) {
+	if (!g || g->consumer) {
 		ret->error = GE_GROUP_NOT_FOUND;
 		return;
 	}

@@ -55,6 +55,17 @@ enum group_error {
 	GE_UNKNOWN_TOPIC_ID = 100,
 };
 
+struct consumer_timeouts {
+	int32_t session_ms, heartbeat_ms;
+};
+
+struct consumer_conf {			/* group.consumer.* */
+	struct consumer_timeouts timeouts;
+	int32_t max_size;
+	bool uniform_enabled, range_enabled, range_is_default;	/* assignors */
+	bool may_upgrade, may_downgrade;			/* migration.policy */
+};
+
 struct shard_conf {			/* Kafka's setting of each */
 	int32_t min_session_ms;		/* group.min.session.timeout.ms */
 	int32_t max_session_ms;		/* group.max.session.timeout.ms */
@@ -65,6 +76,7 @@ struct shard_conf {			/* Kafka's setting of each */
 	int32_t metadata_max;		/* offset.metadata.max.bytes, in UTF-16 units as Kafka counts */
 	int64_t retention_ms;		/* offsets.retention.minutes */
 	int64_t check_ms;		/* offsets.retention.check.interval.ms */
+	struct consumer_conf consumer;
 };
 
 struct group_call {			/* one request; embedded in the process' own */
@@ -72,6 +84,13 @@ struct group_call {			/* one request; embedded in the process' own */
 	struct str client_id;		/* as in the request header; null: "" */
 	struct str client_host;		/* "/127.0.0.1" */
 	struct arena *arena;		/* answers are built here; lives until reply() or fail() */
+	int resumes;			/* zero at first; the writes that it has continued after */
+};
+
+struct group_topic {			/* a view, valid during the operation */
+	struct str name;
+	struct uuid id;
+	int32_t partitions;
 };
 
 struct group_port {
@@ -83,6 +102,18 @@ struct group_port {
 	void (*parked)(struct group_port *p, struct group_call *c);
 	/* The id that a topic has now; zero: there is none. Values of OffsetCommit below 4 do not name it. */
 	struct uuid (*topic_id)(struct group_port *p, struct str topic);
+	/* Only consumer groups (consumer.h) use the next six. */
+	bool (*topic_by_name)(struct group_port *p, struct str name, struct group_topic *ret);
+	bool (*topic_by_id)(struct group_port *p, const struct uuid *id, struct group_topic *ret);
+	/* Changes whenever a topic is created, deleted or gets more partitions. */
+	uint64_t (*topics_version)(struct group_port *p);
+	/* NULL: the expression is valid; else why not, in text that lives as long as the call. */
+	const char *(*check_regex)(struct group_port *p, struct group_call *c, struct str expression);
+	/* Reports each topic that the expression matches and that the caller may see. */
+	void (*match_topics)(struct group_port *p, struct group_call *c, struct str expression, void *ctx,
+			     void (*on_match)(void *ctx, struct str topic));
+	/* Overrides the broker's timeouts with the group's own settings. May be NULL. */
+	void (*group_timeouts)(struct group_port *p, struct str group, struct consumer_timeouts *timeouts);
 	int64_t members_bytes;		/* kept by the shards: what their members' protocols and assignments take */
 	uint64_t crowded;		/* joins that were refused since they would take more than members_bytes_max */
 };
@@ -98,7 +129,7 @@ void shard_free(struct shard *s, int16_t error);
 /* ---- loading ------------------------------------------------------------------------------- */
 
 /* One record of the log, in order. E_VERSION: a newer value than we know; E_BAD: malformed. Record
- * types of others (newer groups) are skipped: OK. */
+ * types of others (share and streams groups) are skipped: OK. */
 int shard_replay(struct shard *s, struct bytes key, struct bytes value) MUST_CHECK;
 /* The same for a record of a transactional batch: an offset stays pending until its producer's marker. */
 int shard_replay_transactional(struct shard *s, int64_t producer_id, struct bytes key, struct bytes value) MUST_CHECK;
