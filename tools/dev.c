@@ -10,7 +10,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -21,6 +20,7 @@
 #include "dev_control.h"
 #include "dev_launcher.h"
 #include "dev_probe.h"
+#include "os/cpu_os.h"
 #include "os/listen_os.h"
 #include "os/shm_os.h"
 
@@ -392,6 +392,8 @@ static bool add_broker(struct dev *d, const struct cli *c, int id)
 		BROKER_SET(broker, "workers=%d", d->workers);
 	if (d->brokers_given)
 		BROKER_SET(broker, "broker.rack=zone-%d", id % ZONES);
+	if (d->brokers > 1)
+		BROKER_SET(broker, "default.replication.factor=%d", d->brokers < ZONES ? d->brokers : ZONES);
 	for (int i = 0; (set = cli_values(c, "set", i)) != NULL; i++)
 		add_user_setting(broker, id, set);
 	return true;
@@ -415,11 +417,9 @@ static bool add_brokers(struct dev *d, const struct cli *c)
 /* Several brokers on one machine divide its cores among them. */
 static int default_workers(int brokers)
 {
-	cpu_set_t cpus;
-
-	if (brokers <= 1 || sched_getaffinity(0, sizeof cpus, &cpus) != 0)
+	if (brokers <= 1)
 		return 0;
-	int workers = (CPU_COUNT(&cpus) + brokers - 1) / brokers;
+	int workers = ((int)cpu_available() + brokers - 1) / brokers;
 
 	return workers < WORKERS_MAX ? workers : WORKERS_MAX;
 }

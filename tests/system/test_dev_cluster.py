@@ -50,6 +50,9 @@ def test_each_broker_has_its_address_and_zone(dev):
     admin = KafkaAdminClient(bootstrap_servers=cluster.bootstrap)
     brokers = sorted((b["node_id"], b["host"], b["port"], b["rack"]) for b in admin.describe_cluster()["brokers"])
     assert brokers == [(i, f"127.0.0.{i}", cluster.port, f"zone-{i % 3}") for i in range(1, 5)]
+    cluster.moldau("topics", "create", "t")
+    [partition] = wait_for("the topic", lambda: admin.describe_topics(["t"])[0]["partitions"])
+    assert sorted(i % 3 for i in partition["replicas"]) == [0, 1, 2]
     admin.close()
     with urllib.request.urlopen(f"http://127.0.0.4:{metrics}/metrics", timeout=30) as response:
         assert b"moldau_" in response.read()
@@ -57,7 +60,7 @@ def test_each_broker_has_its_address_and_zone(dev):
 
 @pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "frozen"])
 def test_a_broker_is_restarted(dev, fault):
-    cluster = dev("--brokers", "3", "--set", "broker.session.timeout.ms=1500")
+    cluster = dev("--brokers", "3")
     before = supervisors(cluster)
     for kills in (1, 2):
         victim = supervisors(cluster)[2]
@@ -111,7 +114,7 @@ def test_wrong_options_are_refused(tmp_path, args, message):
 
 def test_a_broker_that_is_started_directly_survives_each_fault(replicated):
     cluster = replicated(brokers=3)
-    cluster.create_topic("t", partitions=3, replicas=1)
+    cluster.create_topic("t", partitions=3)
     broker = cluster.brokers[3]
     broker.kill_role("agent")
     broker.freeze()

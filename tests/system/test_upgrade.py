@@ -1,9 +1,11 @@
 """Data directories that release 4e074fa wrote (tests/golden/4e074fa) open whole."""
 import json
 import os
+import shutil
 import tarfile
 
 import pytest
+from confluent_kafka.admin import AdminClient
 from kafka.errors import KafkaError
 
 from cluster import Cluster, wait_for
@@ -59,3 +61,20 @@ def test_an_idempotent_producer_continues(old):
     assert produce_sequence(cluster.port, "idempotent", producer_id, sent + 1)[0] == OUT_OF_ORDER_SEQUENCE_NUMBER
     assert produce_sequence(cluster.port, "idempotent", producer_id, sent) == (0, sent)
     assert wait_for("a producer id", lambda: init_producer_id(cluster.port)) > producer_id
+
+
+def test_the_offsets_topic_grows_to_three_replicas_when_brokers_join(old):
+    cluster, expected = old
+    cluster.args += ["--brokers", "3"]
+    cluster.start(60)
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+
+    def replicated():
+        partitions = admin.list_topics(timeout=30).topics["__consumer_offsets"].partitions.values()
+        return partitions and all(sorted(p.isrs) == [1, 2, 3] for p in partitions)
+    wait_for("three replicas in sync", replicated, 60)
+    assert_whole(cluster, expected)
+    cluster.stop()
+    shutil.rmtree(f"{cluster.data}/broker")     # the new replicas must be enough
+    cluster.start(60)
+    assert_offsets(cluster, expected)
