@@ -62,6 +62,8 @@ enum conf_class {
 };
 /* The class of a broker setting with this value. Unless it works, why[CONF_ERR_BYTES] gets a message for the user. */
 enum conf_class conf_classify(struct str name, struct str value, char *why);
+/* Whether that class is CONF_CLASS_PLUGIN. Cheap enough for requests with very many names. */
+bool conf_is_plugin(struct str name, struct str value);
 
 /* OK, or E_BAD with Kafka's words in err[CONF_ERR_BYTES]. */
 int conf_check_value(const struct conf_def *d, struct str value, char *err);

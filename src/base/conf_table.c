@@ -94,10 +94,11 @@ static const struct name_row *find_name(struct str name, bool topic)
 
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
 		const struct name_row *row = &names[i];
+
+		if (row->topic != topic || name.len <= 0 || name.p[0] != row->name[0])
+			continue;
 		int32_t last = (int32_t)strlen(row->name) - 1;
 
-		if (row->topic != topic)
-			continue;
 		if (str_is(name, row->name))
 			return row;
 		if (row->name[last] == '*' && name.len >= last && memcmp(name.p, row->name, (size_t)last) == 0)
@@ -155,6 +156,14 @@ static bool find_plugin(struct str list, const char *builtin, struct str *ret)
 		if (!str_is(*ret, builtin))
 			return true;
 	return false;
+}
+
+bool conf_is_plugin(struct str name, struct str value)
+{
+	const struct name_row *row = find_name(name, false);
+	struct str plugin;
+
+	return row && row->class == CONF_CLASS_PLUGIN && find_plugin(value, row->detail, &plugin);
 }
 
 enum conf_class conf_classify(struct str name, struct str value, char *why)

@@ -257,7 +257,8 @@ static int16_t check_broker(struct control *x, struct str name, struct str value
 	char err[CONF_ERR_BYTES];
 	const struct conf_def *d = conf_def(name);
 
-	if (!d && conf_classify(name, value, err) == CONF_CLASS_PLUGIN) {
+	if (!d && conf_is_plugin(name, value)) {
+		(void)conf_classify(name, value, err);
 		*msg = control_text(x, "", str_of(err), "");
 		return KAFKA_INVALID_REQUEST;
 	}

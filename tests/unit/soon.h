@@ -2,11 +2,14 @@
 #ifndef UNIT_SOON_H
 #define UNIT_SOON_H
 
+#include <stdlib.h>
 #include <sys/resource.h>
 
 /* Ends the test with SIGXCPU after ten seconds of the processor. Not of the clock: a busy machine takes its time. */
 static inline void soon(void)
 {
+	if (getenv("MOLDAU_EMULATED"))	/* tests/arm64/run */
+		return;
 	setrlimit(RLIMIT_CPU, &(struct rlimit){ .rlim_cur = 10, .rlim_max = 11 });
 }
 
