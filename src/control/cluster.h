@@ -44,13 +44,16 @@ struct node {
 
 	/* Observed by monitor.c. */
 	struct node_process process;
-	bool serving;			/* a broker is registered and accepted; a quorum node votes and has a leader */
+	bool serving;			/* a broker is accepted and reachable; a quorum node votes and has a leader */
 	bool has_served;		/* since its process started */
 	bool frozen;			/* it runs but sends no heartbeats, or does not respond */
-	bool isolated;			/* a quorum node that responds but cannot reach the leader */
+	bool unreachable;		/* a broker takes no connections; a quorum node cannot reach the leader */
 	bool volume_lost;		/* the volume it runs on was removed or exchanged */
 	uint64_t started_ms;
 	int64_t previous_epoch;		/* of the registration of a broker's previous process */
+	uint64_t not_serving_ms;	/* for how long a running broker has not served although the quorum works */
+	struct port_probe *probe;	/* of a broker that has registered since its start, else NULL */
+	uint64_t probed_ms;
 
 	/* Kept by operations/heal.c. */
 	int failures;			/* healings without a stable period between them */

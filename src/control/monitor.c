@@ -6,6 +6,7 @@
 #include "client/freeze_detector.h"
 #include "client/meta_mirror.h"
 #include "control/launcher/launcher.h"
+#include "control/port_probe.h"
 #include "control/quorum_probe.h"
 #include "control/record.h"
 
@@ -13,6 +14,11 @@
 #define SILENCE_MS 3000			/* ten election timeouts: the quorum has long gone on without the node */
 #define STARTUP_SILENCE_MS 60000	/* a starting quorum node reads its log before it responds */
 #define ISOLATION_MS 15000
+#define CONNECT_INTERVAL_MS 1000	/* between attempts to connect to a broker */
+#define CONNECT_FAILURES_MAX 4
+/* For a broker that stays registered without a working worker. Its own supervisor has long had its chance by then. */
+#define NOT_SERVING_MS 30000
+#define STARTUP_NOT_SERVING_MS 600000
 /* A longer gap between two updates is a stall of this process or the machine. It is not held against a node. */
 #define ELAPSED_MAX_MS 250
 
@@ -97,8 +103,10 @@ void monitor_close(struct cluster *cluster)
 
 	if (!monitor)
 		return;
-	for (struct node *node = cluster->nodes; node; node = node->next)
+	for (struct node *node = cluster->nodes; node; node = node->next) {
+		port_probe_close(node->probe);
 		launcher->calls->close_node(launcher, node);
+	}
 	for (int i = 0; i < CLUSTER_QUORUM_NODES; i++)
 		quorum_probe_close(monitor->quorum[i].probe);
 	freeze_detector_close(monitor->detector);
@@ -125,18 +133,40 @@ static void update_quorum_node(struct monitor *monitor, struct node *node, uint6
 		watch->leaderless_ms += elapsed_ms;
 	else
 		watch->leaderless_ms = 0;
-	node->isolated = watch->leaderless_ms > ISOLATION_MS;
+	node->unreachable = watch->leaderless_ms > ISOLATION_MS;
 	if (probe_due || !node->serving)
 		quorum_probe_send(watch->probe);
 }
 
-static void update_broker(struct node *node)
+static void probe_listener(struct node *node)
+{
+	char address[CLUSTER_ADDRESS_BYTES];
+
+	if (node->probe && control_now_ms() - node->probed_ms < CONNECT_INTERVAL_MS)
+		return;
+	if (!node->probe)
+		node->probe = port_probe_open(node->cluster->control->net, node_address(node, PORT_KAFKA, address));
+	node->probed_ms = control_now_ms();
+	node->unreachable = port_probe_attempt(node->probe) >= CONNECT_FAILURES_MAX;
+}
+
+static void update_broker(struct node *node, uint64_t elapsed_ms)
 {
 	const struct meta *meta = meta_mirror_get(node->cluster->monitor->mirror);
-	const struct meta_broker *broker = meta ? meta_broker(meta, node->id) : NULL;
 
-	if (meta)			/* without a quorum, brokers go on as they were */
-		node->serving = broker && meta_broker_alive(broker) && broker->epoch != node->previous_epoch;
+	if (!meta)			/* without a quorum, brokers go on as they were */
+		return;
+	const struct meta_broker *broker = meta_broker(meta, node->id);
+	bool alive = broker && meta_broker_alive(broker) && broker->epoch != node->previous_epoch;
+
+	if (alive && !broker->stopping)
+		probe_listener(node);
+	node->serving = alive && node->probe && port_probe_has_succeeded(node->probe);
+	if (node->serving || !monitor_has_majority(node->cluster, NULL))
+		node->not_serving_ms = 0;
+	else
+		node->not_serving_ms += elapsed_ms;
+	node->frozen |= node->not_serving_ms > (node->has_served ? NOT_SERVING_MS : STARTUP_NOT_SERVING_MS);
 }
 
 static void check_volume(struct node *node)
@@ -160,6 +190,8 @@ void monitor_update(struct cluster *cluster)
 	uint64_t now = control_now_ms(), elapsed_ms = now - monitor->updated_ms;
 	bool probe_due = now - monitor->probed_ms >= PROBE_INTERVAL_MS;
 
+	if (elapsed_ms > ELAPSED_MAX_MS)
+		elapsed_ms = ELAPSED_MAX_MS;
 	monitor->updated_ms = now;
 	if (probe_due)
 		monitor->probed_ms = now;
@@ -172,10 +204,9 @@ void monitor_update(struct cluster *cluster)
 			continue;
 		}
 		if (node->kind == NODE_BROKER)
-			update_broker(node);
+			update_broker(node, elapsed_ms);
 		else
-			update_quorum_node(monitor, node, elapsed_ms < ELAPSED_MAX_MS ? elapsed_ms : ELAPSED_MAX_MS,
-					   probe_due);
+			update_quorum_node(monitor, node, elapsed_ms, probe_due);
 		if (probe_due || (node->serving && !node->has_served))
 			check_volume(node);
 		node->has_served |= node->serving;
@@ -188,8 +219,11 @@ int monitor_start_node(struct node *node, char *why)
 	struct monitor *monitor = node->cluster->monitor;
 	int err = launcher->calls->start(launcher, node, why);
 
-	node->serving = node->has_served = node->frozen = node->isolated = node->volume_lost = false;
+	node->serving = node->has_served = node->frozen = node->unreachable = node->volume_lost = false;
 	node->started_ms = control_now_ms();
+	node->not_serving_ms = 0;
+	port_probe_close(node->probe);
+	node->probe = NULL;
 	launcher->calls->poll(launcher, node, &node->process);
 	if (err != OK)
 		return err;

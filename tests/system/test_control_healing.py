@@ -9,7 +9,7 @@ from pathlib import Path
 
 from cluster import children, wait_for
 from control_plane import ControlPlane, ManagedCluster, create_request, is_running, summary
-from isolated import isolated
+from isolated import isolated, sh
 
 RECORDS = "".join(f"record {i}\n" for i in range(100))
 
@@ -133,6 +133,37 @@ def test_a_quorum_node_gets_a_new_volume_only_while_a_majority_lives():
         assert summary(cluster.next_healing("quorum-1"))[2] is False
         cluster.wait()
         assert has_records(cluster, "t") and brokers.items() < cluster.pids().items()
+
+
+@isolated
+def test_an_unreachable_broker_is_fenced_and_is_healed_only_when_it_can_be_reached():
+    with ControlPlane() as plane:
+        cluster = plane.create("demo")
+        address = cluster.bootstrap().split(",")[1].split(":")[0]
+        sh("nft 'add table ip cut; add chain ip cut in { type filter hook input priority 0; }; "
+           f"add rule ip cut in ip daddr {address} drop'")
+        failed = cluster.next_healing("broker-2", "UPDATE_FAILED")
+        assert summary(failed) == ("HEAL_BROKER", "UNREACHABLE", True)
+        assert failed["errorInfo"]["errorString"] == "broker-2 takes no connections"
+        sh("nft delete table ip cut")
+        cluster.next_healing("broker-2")
+        assert {op["moldau"].get("node") for op in cluster.wait().operations()} == {None, "broker-2"}
+
+
+@isolated
+def test_a_last_copy_comes_back_with_its_volume():
+    with ControlPlane() as plane:
+        cluster = plane.create("demo")
+        fill_topic(cluster, "single", replica_assignment=[[2]])
+        cluster.volume("broker-2").rename("unmounted")
+        wait_for("the partition is offline on a new volume", lambda: "CATCH_UP: 0 of 1 replicas in sync" in str(
+            cluster.next_healing("broker-2", "UPDATE_IN_PROGRESS")["operationSteps"]))
+        plane.process.send_signal(signal.SIGSTOP)  # so that it does not act between the two
+        cluster.volume("broker-2").rename("new")
+        os.rename("unmounted", cluster.volume("broker-2"))
+        plane.process.send_signal(signal.SIGCONT)
+        assert summary(cluster.next_healing("broker-2")) == ("HEAL_BROKER", "VOLUME_LOST", True)
+        assert has_records(cluster, "single")
 
 
 @isolated

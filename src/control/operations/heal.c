@@ -42,9 +42,9 @@ static struct fault diagnose_node(const struct node *node)
 	} else if (node->frozen) {
 		fault.code = "UNRESPONSIVE";
 		what = node->kind == NODE_BROKER ? "stopped sending heartbeats" : "stopped responding";
-	} else if (node->isolated) {
+	} else if (node->unreachable) {
 		fault.code = "UNREACHABLE";
-		what = "cannot reach the quorum's leader";
+		what = node->kind == NODE_BROKER ? "takes no connections" : "cannot reach the quorum's leader";
 	}
 	if (fault.code)
 		snprintf(fault.message, sizeof fault.message, "%s %s%s%s", node->name, what, log[0] ? "; see " : "",
@@ -68,8 +68,8 @@ static enum step_result fence_node(struct operation *op)
 		step_set_detail(op, "the old process is gone");
 		return STEP_DONE;
 	}
-	if (node->kind == NODE_BROKER && node->serving && meta && step_elapsed_ms(op) < LAST_COPY_WAIT_MS &&
-	    plan_summarize_replicas(meta, node->id).sole_in_sync > 0) {
+	if (node->kind == NODE_BROKER && node->volume_lost && node->serving && meta &&
+	    step_elapsed_ms(op) < LAST_COPY_WAIT_MS && plan_summarize_replicas(meta, node->id).sole_in_sync > 0) {
 		step_set_detail(op, "waiting for followers to copy what only this broker has");
 		return STEP_WAIT;
 	}

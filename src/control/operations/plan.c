@@ -5,19 +5,11 @@
 #define BACKOFF_MIN_MS UINT64_C(500)
 #define BACKOFF_MAX_MS UINT64_C(30000)
 
-static bool contains_id(const struct meta_ids *ids, int32_t id)
-{
-	for (int32_t i = 0; i < ids->n; i++)
-		if (ids->v[i] == id)
-			return true;
-	return false;
-}
-
 static void add_partition(struct replica_summary *summary, const struct meta *meta, const struct meta_part *part,
 			  int32_t broker_id)
 {
 	const struct meta_broker *leader = part->leader >= 0 ? meta_broker(meta, part->leader) : NULL;
-	bool has_leader = leader && meta_broker_alive(leader), in_sync = contains_id(&part->isr, broker_id);
+	bool has_leader = leader && meta_broker_alive(leader), in_sync = meta_ids_has(&part->isr, broker_id);
 
 	summary->total++;
 	summary->lagging += has_leader && !in_sync;
@@ -32,7 +24,7 @@ struct replica_summary plan_summarize_replicas(const struct meta *meta, int32_t 
 
 	for (uint32_t t = 0; t < meta->topics_n; t++)
 		for (int32_t p = 0; p < meta->topics[t]->parts_n; p++)
-			if (contains_id(&meta->topics[t]->parts[p].replicas, broker_id))
+			if (meta_ids_has(&meta->topics[t]->parts[p].replicas, broker_id))
 				add_partition(&summary, meta, &meta->topics[t]->parts[p], broker_id);
 	return summary;
 }
