@@ -19,7 +19,7 @@ struct kafka_client *inter_broker_client(struct role_env *env, const struct imag
 	struct image_endpoint endpoint;
 	struct image_broker b;
 
-	if (!image_broker_by_id(image, broker, &b) ||
+	if (!image_broker_by_id(image, broker, &b) || b.epoch == 0 ||
 	    !image_endpoint(image, &b, str_of(inter_broker_listener(env)), &endpoint))
 		return NULL;
 	return kafka_client_new(&options, endpoint.host, endpoint.port);

@@ -107,7 +107,7 @@ static void grow_internal_partition(struct planner *k, const struct meta_topic *
 {
 	const struct meta_broker *leader = meta_broker(k->m, p->leader);
 
-	if (!meta_broker_eligible(leader))
+	if (!meta_broker_eligible(leader) || (p->adding | p->removing) != 0)
 		return;
 	while (p->replicas.n < configured_replicas(t, leader) &&
 	       control_add_replica(k->x, (uint32_t)index, true, &p->replicas))
@@ -131,6 +131,7 @@ static void plan_partition(struct planner *k, const struct meta_topic *t, int32_
 	partition_expire_reports(&p, k->m);
 	if (p.leader < 0 && partition_clean_leader(&p, k->m) >= 0)
 		partition_elect(&p, partition_clean_leader(&p, k->m));
+	partition_finish_reassignment(&p);
 	if (p.replicas.n > 1) {
 		remove_stopping_members(&p, k->m);
 		restore_preferred_leader(k, &p);
@@ -174,7 +175,7 @@ static void propose_state(struct planner *k, const struct meta_broker *b, enum c
 	struct buf value;
 
 	buf_init(&value, STATE_VALUE_MAX);
-	meta_put_broker_state(&value, fences ? 0 : b->epoch, fences ? b->state.rack : b->rack,
+	meta_put_broker_state(&value, b, fences ? 0 : b->epoch,
 			      fences || !b->details.present ? &b->state.storage : &b->details.storage);
 	control_op(k->x, b->state.present ? META_SET : META_CREATE, partition_broker_state_path(k->x, b->id), &value,
 		   b->state.present ? b->state.version : -1);

@@ -163,7 +163,14 @@ int32_t partition_unclean_leader(const struct meta_part *p, const struct meta *m
 
 	if (clean >= 0)
 		return clean;
-	return p->reported.n > 0 && is_alive(m, p->longest) ? p->longest : first_alive(p, m, &p->replicas);
+	if (p->reported.n > 0 && is_alive(m, p->longest))
+		return p->longest;
+	struct meta_ids others = p->replicas;
+
+	/* An outdated copy has more than the directory that replaced the last one. */
+	for (int32_t i = 0; i < p->last_known_elr.n && !uuid_is_zero(&p->lost_directory); i++)
+		remove_id(&others, p->last_known_elr.v[i]);
+	return first_alive(p, m, &others) >= 0 ? first_alive(p, m, &others) : first_alive(p, m, &p->replicas);
 }
 
 void partition_elect(struct meta_part *p, int32_t id)
@@ -182,6 +189,97 @@ void partition_elect_unclean(struct meta_part *p, int32_t id)
 	partition_elect(p, id);
 }
 
+struct meta_ids partition_select_replicas(const struct meta_part *p, unsigned mask)
+{
+	struct meta_ids ids = { .n = 0 };
+
+	for (int32_t i = 0; i < p->replicas.n; i++)
+		if (mask >> i & 1)
+			ids.v[ids.n++] = p->replicas.v[i];
+	return ids;
+}
+
+static struct meta_ids intersect_ids(const struct meta_ids *a, const struct meta_ids *b)
+{
+	struct meta_ids both = { .n = 0 };
+
+	for (int32_t i = 0; i < a->n; i++)
+		if (meta_ids_has(b, a->v[i]))
+			both.v[both.n++] = a->v[i];
+	return both;
+}
+
+/* At least one of `kept` is in the ISR. */
+static void keep_replicas(struct meta_part *p, const struct meta_ids *kept)
+{
+	struct meta_ids isr = intersect_ids(kept, &p->isr);
+
+	p->replicas = *kept;
+	p->adding = p->removing = 0;
+	p->min_isr = p->min_isr < kept->n ? p->min_isr : kept->n;
+	p->synced &= kept->n > 1;
+	partition_set_isr(p, &isr);
+	p->elr = intersect_ids(&p->elr, kept);
+	p->last_known_elr = intersect_ids(&p->last_known_elr, kept);
+	if (p->leader < 0)
+		p->leader = isr.v[0];
+}
+
+bool partition_reassign(struct meta_part *p, const struct meta_ids *target)
+{
+	struct meta_ids settled = partition_select_replicas(p, ~(unsigned)p->adding), all = *target;
+	uint16_t adding = 0, removing = 0;
+
+	for (int32_t i = 0; i < target->n; i++)
+		adding |= (uint16_t)(!meta_ids_has(&settled, target->v[i]) << i);
+	for (int32_t i = 0; i < p->replicas.n; i++) {
+		if (meta_ids_has(target, p->replicas.v[i]))
+			continue;
+		if (all.n == META_REPLICAS_MAX)
+			return false;
+		removing |= (uint16_t)(1u << all.n);
+		all.v[all.n++] = p->replicas.v[i];
+	}
+	p->replicas = all;
+	p->adding = adding;
+	p->removing = removing;
+	return true;
+}
+
+bool partition_cancel_reassignment(struct meta_part *p)
+{
+	struct meta_ids before = partition_select_replicas(p, ~(unsigned)p->adding);
+
+	if (intersect_ids(&before, &p->isr).n > 0) {
+		keep_replicas(p, &before);
+		return true;
+	}
+	for (int32_t i = 0; i < p->replicas.n; i++)
+		if ((p->adding >> i & 1) && partition_is_candidate(p, p->replicas.v[i]))
+			return false;
+	p->replicas = before;
+	p->adding = p->removing = 0;
+	return true;
+}
+
+void partition_finish_reassignment(struct meta_part *p)
+{
+	if ((p->adding | p->removing) == 0 || p->leader < 0)
+		return;
+	struct meta_ids target = partition_select_replicas(p, ~(unsigned)p->removing);
+	struct meta_ids added = partition_select_replicas(p, p->adding);
+	int32_t in_sync = intersect_ids(&target, &p->isr).n;
+
+	if (intersect_ids(&added, &p->isr).n == added.n && in_sync > 0 && (in_sync >= p->min_isr ||
+									   in_sync == target.n))
+		keep_replicas(p, &target);
+}
+
+static bool gains_replica(const struct meta_part *now, const struct meta_part *next)
+{
+	return intersect_ids(&next->replicas, &now->replicas).n < next->replicas.n;
+}
+
 static bool same_state(const struct meta_part *a, const struct meta_part *b)
 {
 	return a->leader == b->leader && a->leader_epoch == b->leader_epoch &&
@@ -189,7 +287,7 @@ static bool same_state(const struct meta_part *a, const struct meta_part *b)
 	       a->min_isr == b->min_isr && a->synced == b->synced && same_ids(&a->replicas, &b->replicas) &&
 	       same_ids(&a->isr, &b->isr) && same_ids(&a->elr, &b->elr) &&
 	       same_ids(&a->last_known_elr, &b->last_known_elr) && same_ids(&a->reported, &b->reported) &&
-	       uuid_eq(&a->lost_directory, &b->lost_directory);
+	       uuid_eq(&a->lost_directory, &b->lost_directory) && a->adding == b->adding && a->removing == b->removing;
 }
 
 bool partition_propose(struct control *x, const struct meta_topic *t, int32_t index, const struct meta_part *next)
@@ -203,6 +301,8 @@ bool partition_propose(struct control *x, const struct meta_topic *t, int32_t in
 
 	p.partition_epoch = now->partition_epoch + 1;
 	p.leader_epoch += p.leader != now->leader;
+	if (gains_replica(now, next))	/* agents delete no replica on a mirror that is older than /topics */
+		control_touch_topics(x);
 	control_check_topics(x);	/* a new topic of the same name has the same versions */
 	buf_init(&value, VALUE_MAX);
 	meta_put_part(&value, &p);

@@ -38,6 +38,15 @@ void partition_elect(struct meta_part *p, int32_t id);
 /* Whatever the replica lacks is given up. */
 void partition_elect_unclean(struct meta_part *p, int32_t id);
 
+/* Begins to move the partition to `target`, instead of any reassignment under way. False: too many replicas. */
+bool partition_reassign(struct meta_part *p, const struct meta_ids *target);
+/* Returns to the replicas from before the reassignment. False, and no change, if none of those is in sync. */
+bool partition_cancel_reassignment(struct meta_part *p);
+/* Removes the old replicas if the new ones are in sync and enough of them are. */
+void partition_finish_reassignment(struct meta_part *p);
+/* The replicas whose bit is set in `mask`. */
+struct meta_ids partition_select_replicas(const struct meta_part *p, unsigned mask);
+
 /* Adds the write of `next` to the batch, with the epochs advanced. False: nothing differs from the mirror. */
 bool partition_propose(struct control *x, const struct meta_topic *t, int32_t index, const struct meta_part *next);
 /* The path of /brokers/<id>/state. */

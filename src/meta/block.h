@@ -12,7 +12,7 @@
 #include "meta/image.h"
 
 #define BLOCK_MAGIC 0x4d4f4c44494d4731u	/* "MOLDIMG1" */
-#define BLOCK_VERSION 3
+#define BLOCK_VERSION 4
 
 struct block_text {
 	uint32_t at;
@@ -32,8 +32,11 @@ struct block_topic {
 struct block_part {
 	int32_t leader, leader_epoch, partition_epoch;
 	uint32_t slot;
-	uint32_t ids;			/* index into the numbers: replicas, isr, elr */
-	uint16_t replicas_n, isr_n, elr_n, pad;
+	uint32_t ids;			/* index into the numbers: replicas, isr, elr, last known elr */
+	uint8_t replicas_n, isr_n, elr_n, last_known_elr_n;
+	uint8_t adding_n;
+	uint8_t throttled;		/* enum image_throttle */
+	uint16_t pad;
 };
 
 struct block_broker {

@@ -162,7 +162,7 @@ void control_touch_topics(struct control *x)
 
 void control_check_topics(struct control *x)
 {
-	if (!x->topics_checked)
+	if (!x->topics_checked && !x->topics_touched)
 		control_op(x, META_CHECK, STR("/topics"), NULL, x->m->topics_version);
 	x->topics_checked = true;
 }

@@ -691,7 +691,7 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 			      control_text(x, "The topic ", a->name,
 					   control_num(x, " currently has ", t->parts_n, " partition(s); ",
 						       a->count, " would not be an increase.").p));
-	int32_t more = a->count - t->parts_n, rf = t->parts[0].replicas.n;
+	int32_t more = a->count - t->parts_n, rf = meta_replication_factor(&t->parts[0]);
 
 	*total += more;
 	if (*total > PARTITIONS_A_REQUEST)

@@ -41,7 +41,7 @@ static bool contents_ok(const struct image *im)
 		const struct block_part *p = &im->parts[i];
 
 		if (p->ids > h->numbers_n ||
-		    (uint32_t)p->replicas_n + p->isr_n + p->elr_n > h->numbers_n - p->ids)
+		    (uint32_t)p->replicas_n + p->isr_n + p->elr_n + p->last_known_elr_n > h->numbers_n - p->ids)
 			return false;
 	}
 	for (uint32_t i = 0; i < h->brokers_n; i++) {
@@ -199,6 +199,8 @@ bool image_part(const struct image *im, const struct image_topic *t, int32_t par
 		.slot = p->slot, .replicas = ids, .isr = ids + p->replicas_n,
 		.elr = ids + p->replicas_n + p->isr_n,
 		.replicas_n = p->replicas_n, .isr_n = p->isr_n, .elr_n = p->elr_n,
+		.last_known_elr = ids + p->replicas_n + p->isr_n + p->elr_n, .last_known_elr_n = p->last_known_elr_n,
+		.adding_n = p->adding_n, .throttled = p->throttled,
 	};
 	return true;
 }

@@ -47,6 +47,12 @@ struct image_conf {			/* a topic's effective settings; names and units as Kafka'
 struct image_limits {			/* of this broker, all workers together */
 	uint32_t conns;			/* max.connections */
 	uint32_t conns_per_ip;		/* max.connections.per.ip */
+	uint64_t leader_rate, follower_rate;	/* *.replication.throttled.rate, bytes a second; 0: no limit */
+};
+
+enum image_throttle {			/* this broker's replica is named in *.replication.throttled.replicas */
+	THROTTLE_LEADER = 1,
+	THROTTLE_FOLLOWER = 2,
 };
 
 struct image_topic {
@@ -63,9 +69,25 @@ struct image_part {
 	int32_t leader_epoch;
 	int32_t partition_epoch;
 	uint32_t slot;			/* in the part table of this broker; UINT32_MAX: no replica here */
-	const int32_t *replicas, *isr, *elr;
-	int32_t replicas_n, isr_n, elr_n;
+	const int32_t *replicas, *isr, *elr, *last_known_elr;
+	int32_t replicas_n, isr_n, elr_n, last_known_elr_n;
+	int32_t adding_n;		/* replicas that a reassignment is still filling */
+	unsigned throttled;		/* enum image_throttle */
 };
+
+static inline bool image_in_sync(const struct image_part *p, int32_t id)
+{
+	for (int32_t i = 0; i < p->isr_n; i++)
+		if (p->isr[i] == id)
+			return true;
+	return false;
+}
+
+/* min.insync.replicas as it counts for this partition. */
+static inline int32_t image_min_isr(const struct image_topic *t, const struct image_part *p)
+{
+	return t->conf.min_isr < p->replicas_n - p->adding_n ? t->conf.min_isr : p->replicas_n - p->adding_n;
+}
 
 struct image_endpoint {
 	struct str listener, host;
@@ -74,7 +96,7 @@ struct image_endpoint {
 
 struct image_broker {
 	int32_t id;
-	int64_t epoch;
+	int64_t epoch;			/* 0: it is down */
 	struct str rack;		/* null: none */
 	bool fenced;
 	uint32_t first;			/* handle for image_endpoint() */

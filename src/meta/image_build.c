@@ -125,7 +125,7 @@ static void topic_conf(const struct meta *m, const struct conf *c, int32_t self,
 /* The same out of what was kept. A topic's replicas count only for the default of min.insync.replicas. */
 const struct image_conf *meta_topic_conf(struct meta *m, const struct conf *c, int32_t self, struct meta_topic *t)
 {
-	int32_t rf = t->parts[0].replicas.n;
+	int32_t rf = meta_replication_factor(&t->parts[0]);
 	bool own = meta_conf(m, "topics", str_of(t->name)) != NULL;
 	struct image_conf *kept = own ? &t->conf : &m->plain[rf];
 	uint64_t *stamp = own ? &t->conf_stamp : &m->plain_stamp[rf];
@@ -135,6 +135,11 @@ const struct image_conf *meta_topic_conf(struct meta *m, const struct conf *c, i
 		*stamp = m->conf_stamp;
 	}
 	return kept;
+}
+
+static bool is_known(const struct meta_broker *b)
+{
+	return b->registered || b->state.present;
 }
 
 static struct counts count(const struct meta *m)
@@ -149,10 +154,11 @@ static struct counts count(const struct meta *m)
 		n.topics++;
 		n.parts += (uint32_t)t->parts_n;
 		for (int32_t p = 0; p < t->parts_n; p++)
-			n.numbers += (uint32_t)(t->parts[p].replicas.n + t->parts[p].isr.n + t->parts[p].elr.n);
+			n.numbers += (uint32_t)(t->parts[p].replicas.n + t->parts[p].isr.n + t->parts[p].elr.n +
+						t->parts[p].last_known_elr.n);
 	}
 	for (uint32_t i = 0; i < m->brokers_n; i++)
-		if (m->brokers[i].registered) {
+		if (is_known(&m->brokers[i])) {
 			n.brokers++;
 			n.endpoints += (uint32_t)m->brokers[i].ep_n;
 		}
@@ -204,13 +210,62 @@ static void fill_parts(struct buf *b, const struct block_head *h, const struct m
 		v[i] = (struct block_part){
 			.leader = p->leader, .leader_epoch = p->leader_epoch,
 			.partition_epoch = p->partition_epoch, .slot = p->slot, .ids = *numbers_n,
-			.replicas_n = (uint16_t)p->replicas.n, .isr_n = (uint16_t)p->isr.n,
-			.elr_n = (uint16_t)p->elr.n,
+			.replicas_n = (uint8_t)p->replicas.n, .isr_n = (uint8_t)p->isr.n,
+			.elr_n = (uint8_t)p->elr.n, .last_known_elr_n = (uint8_t)p->last_known_elr.n,
+			.adding_n = (uint8_t)__builtin_popcount(p->adding),
 		};
 		put_ids(numbers, numbers_n, &p->replicas);
 		put_ids(numbers, numbers_n, &p->isr);
 		put_ids(numbers, numbers_n, &p->elr);
+		put_ids(numbers, numbers_n, &p->last_known_elr);
 	}
+}
+
+/* list: "*", or "partition:broker, ..."; NULL: none. */
+static void mark_throttled(struct block_part *v, int32_t n, int32_t self, const char *list, enum image_throttle side)
+{
+	struct str one;
+
+	for (int32_t at = 0; list && conf_list_next(str_of(list), &at, &one);) {
+		const char *colon = memchr(one.p, ':', (size_t)one.len);
+		int32_t split = colon ? (int32_t)(colon - one.p) : 0;
+		int64_t partition, broker;
+
+		for (int32_t i = 0; i < n && str_is(one, "*"); i++)
+			v[i].throttled |= (uint8_t)side;
+		if (colon && conf_parse_int((struct str){ one.p, split }, &partition) && partition >= 0 &&
+		    partition < n &&
+		    conf_parse_int((struct str){ colon + 1, one.len - split - 1 }, &broker) && broker == self)
+			v[partition].throttled |= (uint8_t)side;
+	}
+}
+
+static void fill_throttles(const struct meta *m, struct buf *b, const struct block_head *h, const struct meta_topic *t,
+			   uint32_t first)
+{
+	struct block_part *v = (struct block_part *)(void *)(b->p + h->parts) + first;
+	struct str name = str_of(t->name);
+
+	if (h->limits.leader_rate != 0)
+		mark_throttled(v, t->parts_n, h->self,
+			       meta_conf_get(m, "topics", name, "leader.replication.throttled.replicas"),
+				       THROTTLE_LEADER);
+	if (h->limits.follower_rate != 0)
+		mark_throttled(v, t->parts_n, h->self,
+			       meta_conf_get(m, "topics", name, "follower.replication.throttled.replicas"),
+			       THROTTLE_FOLLOWER);
+}
+
+static uint64_t throttle_rate(const struct meta *m, const struct conf *c, int32_t self, const char *name)
+{
+	const struct conf_def *def = conf_def(str_of(name));
+	struct meta_value v[META_CHAIN_MAX];
+	int64_t rate;
+
+	if (!def || meta_broker_chain(m, c, self, def, v) == 0 || !conf_parse_int(str_of(v[0].value), &rate) ||
+	    rate == INT64_MAX)
+		return 0;
+	return rate > 0 ? (uint64_t)rate : 1;
 }
 
 static void sort_ids(const struct block_topic *t, uint32_t *v, uint32_t n)
@@ -259,6 +314,7 @@ static void fill_topics(struct meta *m, const struct conf *c, int32_t self, stru
 		((struct block_topic *)(void *)(b->p + h->topics))[n] = o;
 		((uint32_t *)(void *)(b->p + h->by_id))[n] = n;
 		fill_parts(b, h, t, parts, &numbers);
+		fill_throttles(m, b, h, t, parts);
 		parts += (uint32_t)t->parts_n;
 		n++;
 	}
@@ -273,10 +329,10 @@ static void fill_brokers(const struct meta *m, struct buf *b, struct block_head 
 	for (uint32_t i = 0; i < m->brokers_n; i++) {
 		const struct meta_broker *o = &m->brokers[i];
 
-		if (!o->registered)
+		if (!is_known(o))
 			continue;
 		struct block_broker v = {
-			.epoch = o->epoch, .id = o->id, .fenced = !meta_broker_alive(o),
+			.epoch = o->registered ? o->epoch : 0, .id = o->id, .fenced = !meta_broker_alive(o),
 			.first = eps, .endpoints = (uint32_t)o->ep_n,
 		};
 		v.rack = put(b, str_of(o->rack));
@@ -307,6 +363,8 @@ int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cl
 		.numbers_n = n.numbers, .brokers_n = n.brokers, .endpoints_n = n.endpoints,
 		.limits.conns = own_number(m, c, self, "max.connections"),
 		.limits.conns_per_ip = own_number(m, c, self, "max.connections.per.ip"),
+		.limits.leader_rate = throttle_rate(m, c, self, "leader.replication.throttled.rate"),
+		.limits.follower_rate = throttle_rate(m, c, self, "follower.replication.throttled.rate"),
 	};
 
 	room(b, 1, sizeof h);

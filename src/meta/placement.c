@@ -3,7 +3,7 @@
 
 static struct str rack_of(const struct meta_broker *b)
 {
-	return str_of(b->registered ? b->rack : b->state.rack);
+	return str_of(b->rack);
 }
 
 /* How many eligible brokers of the same rack have a smaller id. */

@@ -59,10 +59,8 @@ void meta_free(struct meta *m)
 		topic_free(m->topics[i]);
 	for (uint32_t i = 0; i < m->confs_n; i++)
 		conf_drop(m->confs[i]);
-	for (uint32_t i = 0; i < m->brokers_n; i++) {
+	for (uint32_t i = 0; i < m->brokers_n; i++)
 		endpoints_free(&m->brokers[i]);
-		mem_free(m->brokers[i].state.rack);
-	}
 	mem_free(m->topics);
 	mem_free(m->confs);
 	mem_free(m->brokers);
@@ -288,6 +286,9 @@ static void recovery_read(struct mp_reader *r, struct meta_part *p)
 	p->longest = (int32_t)mp_int(r);
 	p->longest_end = mp_int(r);
 	uuid_read(r, &p->lost_directory);
+	p->adding = (uint16_t)mp_int(r);
+	p->removing = (uint16_t)mp_int(r);
+	r->bad |= ((p->adding | p->removing) >> p->replicas.n) != 0 || (p->adding & p->removing) != 0;
 }
 
 static int apply_part(struct meta *m, struct str name, struct str number, const struct meta_change *c)
@@ -320,7 +321,9 @@ static int apply_part(struct meta *m, struct str name, struct str number, const 
 
 	parts_grow(t, (int32_t)p + 1);
 	m->leader_changes += t->parts[p].version >= 0 && t->parts[p].leader_epoch != v.leader_epoch;
-	if (p == 0 && t->parts[0].replicas.n != v.replicas.n)
+	m->replica_changes += t->parts[p].version >= 0 &&
+			      memcmp(&t->parts[p].replicas, &v.replicas, sizeof v.replicas) != 0;
+	if (p == 0 && meta_replication_factor(&t->parts[0]) != meta_replication_factor(&v))
 		t->conf_stamp = 0;	/* the default of min.insync.replicas depends on it */
 	v.slot = t->parts[p].slot;
 	v.pending_us = t->parts[p].pending_us;
@@ -403,40 +406,44 @@ static char *copy(struct str s)
 	return s.len < 0 ? NULL : mem_strdup(s.p, (size_t)s.len);
 }
 
+static int address_read(struct mp_reader *r, struct meta_broker *b)
+{
+	endpoints_free(b);
+	b->rack = copy(mp_str(r));
+	uint32_t n = mp_array(r);
+
+	r->bad |= n % 4 != 0 || n / 4 > META_ENDPOINTS_MAX;
+	for (uint32_t i = 0; i < n / 4 && !r->bad; i++) {
+		struct meta_endpoint *e = &b->ep[b->ep_n++];
+
+		e->listener = copy(mp_str(r));
+		e->host = copy(mp_str(r));
+		e->port = (uint16_t)mp_int(r);
+		e->protocol = copy(mp_str(r));
+		r->bad |= !e->listener || !e->host || !e->protocol;
+	}
+	if (r->bad)
+		endpoints_free(b);
+	return r->bad ? E_BAD : OK;
+}
+
 static int apply_broker(struct meta *m, int32_t id, const struct meta_change *c)
 {
 	struct meta_broker *b = broker_make(m, id);
 
 	b->registered = false;
-	endpoints_free(b);
 	if (c->deleted)
 		return OK;
 	struct mp_reader r = mp_open(c->value);
 	int rc = format_of(&r);
-	struct bytes inc = mp_bin(&r);
 
 	if (rc != OK)
 		return rc;
-	b->rack = copy(mp_str(&r));
-	uint32_t n = mp_array(&r);
-
-	if (r.bad || inc.len != 16 || n % 4 || n / 4 > META_ENDPOINTS_MAX)
-		return E_BAD;
-	memcpy(b->incarnation.b, inc.p, 16);
-	for (uint32_t i = 0; i < n / 4 && !r.bad; i++) {
-		struct meta_endpoint *e = &b->ep[b->ep_n++];
-
-		e->listener = copy(mp_str(&r));
-		e->host = copy(mp_str(&r));
-		e->port = (uint16_t)mp_int(&r);
-		e->protocol = copy(mp_str(&r));
-		if (!e->listener || !e->host || !e->protocol)
-			return E_BAD;
-	}
+	uuid_read(&r, &b->incarnation);
 	b->epoch = c->czxid;
 	b->owner = c->owner;
-	b->registered = !r.bad;
-	return r.bad ? E_BAD : OK;
+	b->registered = address_read(&r, b) == OK;
+	return b->registered ? OK : E_BAD;
 }
 
 static void storage_read(struct mp_reader *r, struct meta_storage *ret)
@@ -475,7 +482,6 @@ static int apply_broker_state(struct meta_broker *b, const struct meta_change *c
 {
 	struct mp_reader r = mp_open(c->value);
 
-	mem_free(b->state.rack);
 	b->state = (struct meta_broker_state){ .present = !c->deleted, .version = c->version };
 	if (c->deleted)
 		return OK;
@@ -484,9 +490,8 @@ static int apply_broker_state(struct meta_broker *b, const struct meta_change *c
 	if (rc != OK)
 		return rc;
 	b->state.epoch = mp_int(&r);
-	b->state.rack = copy(mp_str(&r));
 	storage_read(&r, &b->state.storage);
-	return r.bad ? E_BAD : OK;
+	return r.bad ? E_BAD : b->registered ? OK : address_read(&r, b);
 }
 
 static int apply_broker_detail(struct meta *m, struct str number, struct str name, const struct meta_change *c)
@@ -594,9 +599,10 @@ static void put_ids(struct buf *b, const struct meta_ids *v)
 /* Format 1 where it says all, so that brokers without replication can stay in a cluster that has no replicas. */
 void meta_put_part(struct buf *b, const struct meta_part *p)
 {
-	bool plain = p->min_isr <= 1 && !p->synced && p->last_known_elr.n == 0 && uuid_is_zero(&p->lost_directory);
+	bool plain = p->min_isr <= 1 && !p->synced && p->last_known_elr.n == 0 && uuid_is_zero(&p->lost_directory) &&
+		     (p->adding | p->removing) == 0;
 
-	mp_put_array(b, plain ? 7 : 14);
+	mp_put_array(b, plain ? 7 : 16);
 	mp_put_int(b, plain ? META_FORMAT : META_PART_FORMAT);
 	mp_put_int(b, p->leader);
 	mp_put_int(b, p->leader_epoch);
@@ -613,6 +619,8 @@ void meta_put_part(struct buf *b, const struct meta_part *p)
 	mp_put_int(b, p->longest);
 	mp_put_int(b, p->longest_end);
 	mp_put_bin(b, p->lost_directory.b, 16);
+	mp_put_int(b, p->adding);
+	mp_put_int(b, p->removing);
 }
 
 static void put_storage(struct buf *b, const struct meta_storage *s)
@@ -635,13 +643,21 @@ void meta_put_incarnation(struct buf *b, const struct meta_incarnation *v)
 	mp_put_int(b, v->transactions_replicas);
 }
 
-void meta_put_broker_state(struct buf *b, int64_t epoch, const char *rack, const struct meta_storage *storage)
+void meta_put_broker_state(struct buf *b, const struct meta_broker *broker, int64_t epoch,
+			   const struct meta_storage *storage)
 {
-	mp_put_array(b, 4);
+	mp_put_array(b, 5);
 	mp_put_int(b, META_FORMAT);
 	mp_put_int(b, epoch);
-	mp_put_str(b, str_of(rack));
 	put_storage(b, storage);
+	mp_put_str(b, str_of(broker->rack));
+	mp_put_array(b, (uint32_t)broker->ep_n * 4);
+	for (int i = 0; i < broker->ep_n; i++) {
+		mp_put_str(b, str_of(broker->ep[i].listener));
+		mp_put_str(b, str_of(broker->ep[i].host));
+		mp_put_int(b, broker->ep[i].port);
+		mp_put_str(b, str_of(broker->ep[i].protocol));
+	}
 }
 
 void meta_put_conf(struct buf *b, const struct str *kv, uint32_t pairs)

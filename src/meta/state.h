@@ -9,14 +9,15 @@
  *   /topics/<name>                  [1, id, partitions]
  *   /topics/<name>/<p>              [1, leader, leader epoch, partition epoch, [replicas], [isr], [elr]]
  *                                   or [2, the same, min_isr, synced, [last known elr], [reported], longest,
- *                                   longest end, lost directory] where one of those differs from its default
+ *                                   longest end, lost directory, adding, removing] unless all of those have their
+ *                                   defaults
  *   /config/topics/<name>           [1, [name, value, name, value ...]]
  *   /config/brokers/<id>|default    the same
  *   /brokers/ids/<id>               [1, incarnation, rack, [listener, host, port, protocol ...]]  ephemeral
  *   /brokers/<id>/workers/<n>       [1, ...]  ephemeral
  *   /brokers/<id>/incarnation       [1, storage, rebalance delay, offsets replicas, transactions replicas]  ephemeral
  *   /brokers/<id>/stopping          [1]  ephemeral: in controlled shutdown
- *   /brokers/<id>/state             [1, accepted epoch, rack, storage]  by the controller
+ *   /brokers/<id>/state             [1, accepted epoch, storage, rack, [listener, host, ...]]  by the controller
  *                                   storage: [directory id, path, table id, table generation, clean]
  *   /producer-ids                   [1, next free id]
  *
@@ -67,12 +68,19 @@ struct meta_part {
 	int32_t longest;
 	int64_t longest_end;
 	struct uuid lost_directory;	/* not zero: the last copy is in this log directory */
+	uint16_t adding, removing;	/* by a reassignment under way; bit i stands for replicas.v[i] */
 	int32_t version;		/* of the node; -1: not there yet */
 	uint32_t slot;			/* written by the agent; UINT32_MAX: none */
 	uint64_t pending_us;		/* written by the agent: since when it waits for this replica; 0: it does not */
 	uint64_t leaderless_us;		/* written by the agent: since when there is no leader; 0: there is one */
 	bool reviewed;			/* written by the agent: it may have to propose a change */
 };
+
+/* Without the replicas that a reassignment is still filling. */
+static inline int32_t meta_replication_factor(const struct meta_part *p)
+{
+	return p->replicas.n - __builtin_popcount(p->adding);
+}
 
 struct meta_topic {
 	char *name;
@@ -116,7 +124,6 @@ struct meta_broker_state {		/* the controller's record of a broker; it outlives 
 	bool present;
 	int32_t version;		/* of the node */
 	int64_t epoch;			/* the registration that was accepted; 0: fenced */
-	char *rack;
 	struct meta_storage storage;	/* of the last accepted registration */
 };
 
@@ -126,7 +133,7 @@ struct meta_broker {
 	int64_t epoch;			/* its czxid */
 	int64_t owner;			/* session */
 	struct uuid incarnation;
-	char *rack;
+	char *rack;			/* and the endpoints: of its last registration, if it has none now */
 	struct meta_endpoint ep[META_ENDPOINTS_MAX];
 	int ep_n;
 	uint64_t workers;		/* bit per worker node */
@@ -150,6 +157,7 @@ struct meta {
 	int64_t producers_next;
 	int64_t zxid;
 	uint64_t leader_changes;	/* grows when an existing partition gets another leader epoch */
+	uint64_t replica_changes;	/* the same for other replicas */
 	/* Resolving a topic's settings costs some 100 us, so results are kept while nothing they came
 	 * from changed: the stamp grows with each change of a broker's settings. */
 	uint64_t conf_stamp;
@@ -187,7 +195,8 @@ const char *meta_conf_get(const struct meta *m, const char *kind, struct str nam
 void meta_put_topic(struct buf *b, const struct uuid *id, int32_t parts);
 void meta_put_part(struct buf *b, const struct meta_part *p);
 void meta_put_incarnation(struct buf *b, const struct meta_incarnation *v);
-void meta_put_broker_state(struct buf *b, int64_t epoch, const char *rack, const struct meta_storage *storage);
+void meta_put_broker_state(struct buf *b, const struct meta_broker *broker, int64_t epoch,
+			   const struct meta_storage *storage);
 void meta_put_conf(struct buf *b, const struct str *kv, uint32_t pairs);
 void meta_put_producers(struct buf *b, int64_t next);
 

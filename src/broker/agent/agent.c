@@ -686,8 +686,10 @@ static int turn(void *ctx)
 
 	if (!a->synced || !a->table_open || a->failed)
 		return !a->failed && agent_jobs(a);
+	a->gone |= a->replica_changes != a->m->replica_changes;
 	if (a->gone && current(a)) {	/* first: one of the same name waits for its folder */
 		a->gone = false;
+		a->replica_changes = a->m->replica_changes;
 		agent_parts_gone(a);
 	}
 	if (a->dirty || a->fresh > 0 || (a->look && a->pending + a->unhosted > 0)) {

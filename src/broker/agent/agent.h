@@ -77,6 +77,8 @@ struct agent {
 	uint32_t movable;		/* those of which a controlled shutdown moves leadership or ISR place */
 	uint32_t lost, lost_logged;	/* those whose last copy is in another log directory */
 	uint64_t leader_changes;	/* of the mirror, when the last image was published */
+	uint64_t replica_changes;	/* of the mirror, when slots were freed last */
+	bool deleting;			/* a slot may still be DELETING */
 	uint64_t renewed_ms;		/* last call of agent_renew_lease() */
 	bool stopping_announced;
 	struct agent_isr isr;

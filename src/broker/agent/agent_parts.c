@@ -78,13 +78,35 @@ static int assign_role(struct agent *a, const struct meta_part *p, enum part_dur
 	return part_assign_role(a->env->table, p->slot, &to, agent_now_us(a) / 1000);
 }
 
+static bool is_being_deleted(struct agent *a, const struct meta_topic *t, int32_t idx)
+{
+	struct part_key key;
+
+	a->deleting = false;
+	for (uint32_t slot = 0; slot < part_slots_end(a->env->table); slot++) {
+		if (part_slot_state(a->env->table, slot) != PART_DELETING)
+			continue;
+		a->deleting = true;
+		part_slot_key(a->env->table, slot, &key);
+		if (key.partition == idx && uuid_eq(&key.topic_id, &t->id))
+			return true;
+	}
+	return false;
+}
+
 /* false: look again soon. */
 static bool settle(struct agent *a, struct meta_topic *t, int32_t idx, enum agent_trust trust)
 {
 	struct meta_part *p = &t->parts[idx];
 
-	if (p->version < 0 || !hosted(p, a->env->node_id) || trust == AGENT_OTHER_DIRECTORY)
+	if (p->version < 0 || trust == AGENT_OTHER_DIRECTORY)
 		return true;
+	if (!hosted(p, a->env->node_id)) {
+		p->slot = UINT32_MAX;
+		return true;
+	}
+	if (p->slot == UINT32_MAX && a->deleting && p->partition_epoch > 0 && is_being_deleted(a, t, idx))
+		return false;		/* moved away and back: the old directory has to go first */
 	p->reviewed = p->replicas.n > 1 || p->leader < 0;
 	if (p->slot == UINT32_MAX)
 		open_slot(a, t, idx);
@@ -209,6 +231,7 @@ void agent_parts_gone(struct agent *a)
 		enum part_state s = part_slot_state(table, slot);
 		struct part_key key;
 
+		a->deleting |= s == PART_DELETING;
 		if (s == PART_FREE || s == PART_DELETING)
 			continue;
 		part_slot_key(table, slot, &key);
@@ -216,6 +239,7 @@ void agent_parts_gone(struct agent *a)
 
 		if (!is_gone(a, t, key.partition) && (t->version < 0 || uuid_eq(&t->id, &key.topic_id)))
 			continue;
+		a->deleting = true;
 		part_slot_delete(table, slot);
 		bell_mark(a->env->bells, PROC_STORAGE, slot);
 	}

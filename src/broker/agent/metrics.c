@@ -12,6 +12,8 @@
 #include "base/conf.h"
 #include "broker/counters.h"
 #include "broker/supervisor/super.h"
+#include "meta/image.h"
+#include "part/role.h"
 
 struct row {
 	const char *name, *labels, *help;
@@ -154,9 +156,71 @@ static void partitions(struct role_env *env, struct buf *b)
 	value(b, "kafka_server_replicamanager_offlinereplicacount", "", states[PART_OFFLINE]);
 }
 
+struct replication_gauges {
+	uint64_t leaders, under_replicated, under_min_isr, at_min_isr, reassigning, offline, max_lag;
+};
+
+static void count_partition(struct role_env *env, const struct image *im, const struct image_topic *t,
+			    const struct image_part *p, struct replication_gauges *g)
+{
+	struct part_follower_view followers[PART_FOLLOWERS_MAX];
+	struct image_broker leader;
+	struct part_view v;
+
+	g->offline += !image_broker_by_id(im, p->leader, &leader) || leader.fenced;
+	if (p->leader != env->node_id)
+		return;
+	g->leaders++;
+	g->under_replicated += p->isr_n < p->replicas_n - p->adding_n;
+	g->under_min_isr += p->isr_n < image_min_isr(t, p);
+	g->at_min_isr += p->isr_n == image_min_isr(t, p);
+	g->reassigning += p->adding_n > 0;
+	if (p->replicas_n == 1 || part_view(env->table, p->slot, &t->id, &v) != OK)
+		return;
+	for (uint32_t i = part_get_followers(env->table, p->slot, 0, followers); i-- > 0;)
+		if (followers[i].end >= 0 && v.end - followers[i].end > (int64_t)g->max_lag)
+			g->max_lag = (uint64_t)(v.end - followers[i].end);
+}
+
+static void replication(struct role_env *env, struct buf *b)
+{
+	struct replication_gauges g = { 0 };
+	struct image_topic t;
+	struct image_part p;
+	struct image *im;
+
+	if (env->table == NULL || env->image_map(env, &im) != OK)
+		return;
+	for (uint32_t i = 0; i < image_topics(im); i++) {
+		image_topic_at(im, i, &t);
+		for (int32_t k = 0; image_part(im, &t, k, &p); k++)
+			count_partition(env, im, &t, &p, &g);
+	}
+	env->image_unmap(env, im);
+	const struct { const char *name, *help; uint64_t v; } gauges[] = {
+		{ "kafka_server_replicamanager_leadercount", "Partitions that this broker leads", g.leaders },
+		{ "kafka_server_replicamanager_underreplicatedpartitions", "Those with a replica out of sync",
+		  g.under_replicated },
+		{ "kafka_server_replicamanager_underminisrpartitioncount", "Those below min.insync.replicas",
+		  g.under_min_isr },
+		{ "kafka_server_replicamanager_atminisrpartitioncount", "Those just at min.insync.replicas",
+		  g.at_min_isr },
+		{ "kafka_server_replicamanager_reassigningpartitions", "Those that are gaining a replica",
+		  g.reassigning },
+		{ "kafka_controller_kafkacontroller_offlinepartitionscount",
+		  "Partitions of the cluster without a live leader; every broker reports it", g.offline },
+		{ "moldau_replication_max_lag_records", "Largest lag of a follower of this broker", g.max_lag },
+	};
+	for (size_t i = 0; i < sizeof gauges / sizeof gauges[0]; i++) {
+		head(b, gauges[i].name, "gauge", gauges[i].help);
+		value(b, gauges[i].name, "", gauges[i].v);
+	}
+}
+
 void metrics_text(struct role_env *env, struct buf *page)
 {
 	counters(env, page);
 	processes(env, page);
 	partitions(env, page);
+	replication(env, page);
 }

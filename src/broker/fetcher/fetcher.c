@@ -58,7 +58,7 @@ static void connect_source(struct source *s, bool self_changed)
 	int64_t largest = conf_int(env->conf, "socket.request.max.bytes");
 	struct image_broker b;
 
-	if (!image_broker_by_id(s->fetcher->image, s->id, &b) || (b.epoch == s->epoch && !self_changed))
+	if (!image_broker_by_id(s->fetcher->image, s->id, &b) || b.epoch == 0 || (b.epoch == s->epoch && !self_changed))
 		return;
 	disconnect(s);
 	s->epoch = b.epoch;
@@ -133,6 +133,7 @@ static void follow(struct fetcher *f, const struct image_topic *topic, int32_t p
 		part_wait(f->env->table, r->slot);
 	}
 	r->conf = part_conf_of(&topic->conf);
+	r->throttled = (part->throttled & THROTTLE_FOLLOWER) && !image_in_sync(part, f->env->node_id);
 	r->image_gen = f->image_gen;
 	if (s->slots_n == s->slots_cap) {
 		s->slots_cap = s->slots_cap * 2 + 16;
@@ -181,6 +182,7 @@ static void refresh_image(struct fetcher *f)
 	bool self_changed = epoch != f->broker_epoch;
 
 	f->broker_epoch = epoch;
+	f->rate = image_limits(image).follower_rate;
 	follow_image(f);
 	for (struct source *s = f->sources; s; s = s->next) {
 		connect_source(s, self_changed);

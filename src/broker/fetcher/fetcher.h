@@ -28,6 +28,7 @@ struct replica {			/* a follower replica; one for each slot of the table */
 	struct uuid topic_id;
 	int32_t partition, leader_epoch;
 	struct part_conf conf;
+	bool throttled;			/* it is not in sync, and follower.replication.throttled.replicas has it */
 	uint64_t image_gen;		/* that listed it last */
 	bool in_session;		/* the leader's session has it, with the next three */
 	int64_t offset, log_start;
@@ -72,6 +73,8 @@ struct fetcher {
 	int32_t wait_ms, partition_bytes, response_bytes;
 	uint32_t timeout_ms;
 	uint64_t backoff_max_us;
+	uint64_t rate;			/* of throttled replicas together, bytes a second */
+	_Atomic uint64_t throttle;	/* broker/throttle.h */
 	struct part_batch batches[PART_BATCHES_MAX];	/* of one append */
 	uint8_t headers[PART_BATCHES_MAX][BATCH_HEAD];
 };

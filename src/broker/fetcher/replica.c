@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "base/text.h"
 #include "broker/fetcher/fetcher.h"
+#include "broker/throttle.h"
 #include "wire/kafka_error.h"
 
 #define BACKOFF_MIN_US 2000
@@ -208,6 +209,8 @@ static void apply_records(struct fetcher *f, struct replica *r, const struct par
 	int64_t base = -1;
 	int err = append_records(&a, data->records, &base);
 
+	if (r->throttled && data->records.len > 0)
+		throttle_charge(&f->throttle, f->rate, (uint64_t)data->records.len, fetcher_now_us(f));
 	if (base >= 0) {
 		truncate_log(f, r, base, false);
 		return;

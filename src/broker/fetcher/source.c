@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "broker/fetcher/fetcher.h"
+#include "broker/throttle.h"
 #include "wire/kafka_error.h"
 
 #define FETCH_VERSION 16
@@ -119,6 +120,8 @@ static bool request_replica(struct source *s, struct builder *b, struct replica 
 	bool known = r->in_session && s->session_epoch != 0;
 	struct part_view v;
 
+	if (r->throttled && throttle_open_at(&s->fetcher->throttle) > r->retry_us)
+		r->retry_us = throttle_open_at(&s->fetcher->throttle);
 	r->in_session = replica_is_ready(s->fetcher, r, &v);
 	if (!r->in_session) {
 		if (known)

@@ -201,7 +201,8 @@ static void conf_load(struct worker *w)
 		.describe_max = (int32_t)conf_int(c, "max.request.partition.size.limit"),
 	};
 	w->limits = (struct image_limits){
-		(uint32_t)conf_int(c, "max.connections"), (uint32_t)conf_int(c, "max.connections.per.ip")
+		.conns = (uint32_t)conf_int(c, "max.connections"), .conns_per_ip = (uint32_t)conf_int(c,
+			"max.connections.per.ip")
 	};
 }
 

@@ -43,8 +43,11 @@ static bool fill_part(struct req *q, const struct image_topic *t, int32_t idx, p
 	a->isr_nodes_n = n.isr_n;
 	a->eligible_leader_replicas = n.elr;
 	a->eligible_leader_replicas_n = n.elr_n;
-	a->last_known_elr = n.elr;
-	a->last_known_elr_n = 0;
+	a->last_known_elr = arena_array(&q->arena, (size_t)p.last_known_elr_n + 1, sizeof *a->last_known_elr);
+	if (!a->last_known_elr)
+		return false;
+	for (a->last_known_elr_n = 0; a->last_known_elr_n < p.last_known_elr_n; a->last_known_elr_n++)
+		a->last_known_elr[a->last_known_elr_n] = p.last_known_elr[a->last_known_elr_n];
 	a->offline_replicas = n.offline;
 	a->offline_replicas_n = n.offline_n;
 	return true;

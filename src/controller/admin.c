@@ -1,0 +1,339 @@
+/* admin.c - see admin.h. Error codes are those of Kafka's ReplicationControlManager. */
+#include "controller/admin.h"
+
+#include "controller/partition.h"
+#include "wire/kafka_error.h"
+
+#define ELECTION_PREFERRED 0
+#define ELECTION_UNCLEAN 1
+
+typedef struct elect_leaders_response_replica_election_result election_topic;
+typedef struct alter_partition_reassignments_request_reassignable_topic reassigned_topic;
+typedef struct list_partition_reassignments_response_ongoing_topic_reassignment listed_topic;
+
+/* The partitions that a request has named so far: a second write to one would conflict with the first. */
+struct named {
+	struct control *x;
+	struct control_set topics;
+	int32_t *first;			/* for each topic of the request, the first entry with its name */
+	bool **partitions;		/* by that entry */
+};
+
+static void *new_array(struct control *x, int32_t n, size_t size)
+{
+	return control_alloc(x, n > 0 ? (size_t)n : 0, size);
+}
+
+static struct named track_names(struct control *x, const struct str *names, int32_t n)
+{
+	struct named named = { .x = x, .partitions = (bool **)new_array(x, n, sizeof(bool *)) };
+
+	named.first = control_set(x, names, n > 0 ? n : 0, &named.topics);
+	return named;
+}
+
+static int16_t refuse(struct str *ret_message, int16_t code, struct str message)
+{
+	*ret_message = message;
+	return code;
+}
+
+/* entry: the topic's place in the request. */
+static int16_t check_partition(struct named *named, int32_t entry, const struct meta_topic *t, int32_t index,
+			       struct str *ret_message)
+{
+	bool **seen = &named->partitions[named->first[entry]];
+
+	if (!t || t->version < 0 || index < 0 || index >= t->parts_n || t->parts[index].version < 0)
+		return refuse(ret_message, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+			      STR("This server does not host this topic-partition."));
+	if (control_full(named->x))
+		return refuse(ret_message, KAFKA_INVALID_REQUEST, CONTROL_TOO_MUCH);
+	if (!*seen)
+		*seen = new_array(named->x, t->parts_n, sizeof **seen);
+	if ((*seen)[index])
+		return refuse(ret_message, KAFKA_INVALID_REQUEST, STR("The request names this partition twice."));
+	(*seen)[index] = true;
+	return KAFKA_NONE;
+}
+
+/* ---- ElectLeaders ---- */
+
+static int16_t elect_preferred(const struct meta *m, struct meta_part *p)
+{
+	if (p->leader == p->replicas.v[0])
+		return KAFKA_ELECTION_NOT_NEEDED;
+	if (!meta_ids_has(&p->isr, p->replicas.v[0]) || !meta_broker_eligible(meta_broker(m, p->replicas.v[0])))
+		return KAFKA_PREFERRED_LEADER_NOT_AVAILABLE;
+	partition_elect(p, p->replicas.v[0]);
+	return KAFKA_NONE;
+}
+
+static int16_t elect_any(const struct meta *m, struct meta_part *p)
+{
+	const struct meta_broker *leader = meta_broker(m, p->leader);
+	int32_t clean = partition_clean_leader(p, m), unclean = partition_unclean_leader(p, m);
+
+	if (leader && meta_broker_alive(leader))
+		return KAFKA_ELECTION_NOT_NEEDED;
+	if (unclean < 0 || p->leader >= 0)
+		return KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE;
+	if (clean >= 0)
+		partition_elect(p, clean);
+	else
+		partition_elect_unclean(p, unclean);
+	return KAFKA_NONE;
+}
+
+static int16_t elect(struct control *x, int8_t type, const struct meta_topic *t, int32_t index)
+{
+	struct meta_part p = t->parts[index];
+	int16_t error = type == ELECTION_PREFERRED ? elect_preferred(x->m, &p) : elect_any(x->m, &p);
+
+	if (error == KAFKA_NONE)
+		(void)partition_propose(x, t, index, &p);
+	return error;
+}
+
+static void elect_in_all_topics(struct control *x, int8_t type, struct elect_leaders_response *ret)
+{
+	ret->replica_election_results = control_alloc(x, x->m->topics_n, sizeof(election_topic));
+	for (uint32_t i = 0; i < x->m->topics_n; i++) {
+		const struct meta_topic *t = x->m->topics[i];
+		election_topic *out = &ret->replica_election_results[ret->replica_election_results_n++];
+
+		out->topic = control_text(x, "", str_of(t->name), "");
+		out->partition_result = new_array(x, t->parts_n, sizeof *out->partition_result);
+		for (int32_t k = 0; k < t->parts_n && t->version >= 0 && !control_full(x); k++) {
+			int16_t error = t->parts[k].version < 0 ? KAFKA_ELECTION_NOT_NEEDED : elect(x, type, t, k);
+
+			if (error != KAFKA_ELECTION_NOT_NEEDED)
+				out->partition_result[out->partition_result_n++] =
+					(struct elect_leaders_response_partition_result){ k, error, STR_NULL };
+		}
+	}
+}
+
+void admin_elect_leaders(struct control *x, const struct elect_leaders_request *q, struct elect_leaders_response *ret)
+{
+	struct str *names = new_array(x, q->topic_partitions_n, sizeof *names);
+
+	wire_init(&wire_elect_leaders_response, ret);
+	if (q->election_type != ELECTION_PREFERRED && q->election_type != ELECTION_UNCLEAN) {
+		ret->error_code = KAFKA_INVALID_REQUEST;
+		return;
+	}
+	if (q->topic_partitions_n < 0) {
+		elect_in_all_topics(x, q->election_type, ret);
+		return;
+	}
+	for (int32_t i = 0; i < q->topic_partitions_n; i++)
+		names[i] = q->topic_partitions[i].topic;
+	struct named named = track_names(x, names, q->topic_partitions_n);
+
+	ret->replica_election_results = new_array(x, q->topic_partitions_n, sizeof(election_topic));
+	for (int32_t i = 0; i < q->topic_partitions_n; i++) {
+		const struct elect_leaders_request_topic_partitions *asked = &q->topic_partitions[i];
+		const struct meta_topic *t = meta_topic(x->m, asked->topic);
+		election_topic *out = &ret->replica_election_results[ret->replica_election_results_n++];
+
+		out->topic = asked->topic;
+		out->partition_result = new_array(x, asked->partitions_n, sizeof *out->partition_result);
+		for (int32_t k = 0; k < asked->partitions_n; k++) {
+			struct elect_leaders_response_partition_result *r =
+				&out->partition_result[out->partition_result_n++];
+
+			*r = (struct elect_leaders_response_partition_result){ asked->partitions[k], 0, STR_NULL };
+			r->error_code = check_partition(&named, i, t, r->partition_id, &r->error_message);
+			if (r->error_code == KAFKA_NONE)
+				r->error_code = elect(x, q->election_type, t, r->partition_id);
+		}
+	}
+}
+
+/* ---- reassignments ---- */
+
+static int16_t read_target(struct control *x, const int32_t *ids, int32_t n, struct meta_ids *ret,
+			   struct str *ret_message)
+{
+	if (n < 1 || n > META_REPLICAS_MAX)
+		return refuse(ret_message, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+			      control_num(x, "A partition needs from 1 to ", META_REPLICAS_MAX, " replicas.", 0, ""));
+	for (ret->n = 0; ret->n < n; ret->n++) {
+		const struct meta_broker *b = meta_broker(x->m, ids[ret->n]);
+		bool known = b && (b->registered || b->state.present);
+
+		if (!known || meta_ids_has(ret, ids[ret->n]))
+			return refuse(ret_message, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+				      control_num(x, "The manual partition assignment includes broker ", ids[ret->n],
+						  known ? " more than once." : ", but no such broker is registered.",
+							  0, ""));
+		ret->v[ret->n] = ids[ret->n];
+	}
+	return KAFKA_NONE;
+}
+
+static int16_t cancel_reassignment(struct meta_part *p, struct str *ret_message)
+{
+	if ((p->adding | p->removing) == 0)
+		return refuse(ret_message, KAFKA_NO_REASSIGNMENT_IN_PROGRESS,
+			      STR("No partition reassignment is in progress."));
+	if (!partition_cancel_reassignment(p))
+		return refuse(ret_message, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+			      STR("Unable to revert the assignment: only new replicas are in sync."));
+	return KAFKA_NONE;
+}
+
+static int16_t begin_reassignment(struct control *x, struct meta_part *p, const int32_t *ids, int32_t n,
+				  bool may_change_factor, struct str *ret_message)
+{
+	struct meta_ids target;
+	int32_t factor = p->replicas.n - __builtin_popcount(p->removing);
+	int16_t error = read_target(x, ids, n, &target, ret_message);
+
+	if (error != KAFKA_NONE)
+		return error;
+	if (x->no_replication)
+		return refuse(ret_message, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+			      STR("Upgrade the quorum and all brokers to a release with replication first."));
+	if (!may_change_factor && n != factor)
+		return refuse(ret_message, KAFKA_INVALID_REPLICATION_FACTOR,
+			      control_num(x, "The replication factor is changed from ", factor, " to ", n, "."));
+	if (!partition_reassign(p, &target))
+		return refuse(ret_message, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+			      control_num(x, "Old and new replicas together are more than ", META_REPLICAS_MAX,
+					  ": move the partition in two steps.", 0, ""));
+	return KAFKA_NONE;
+}
+
+void admin_alter_reassignments(struct control *x, const struct alter_partition_reassignments_request *q,
+			       struct alter_partition_reassignments_response *ret)
+{
+	struct str *names = new_array(x, q->topics_n, sizeof *names);
+
+	for (int32_t i = 0; i < q->topics_n; i++)
+		names[i] = q->topics[i].name;
+	struct named named = track_names(x, names, q->topics_n);
+
+	wire_init(&wire_alter_partition_reassignments_response, ret);
+	ret->error_message = STR_NULL;
+	ret->allow_replication_factor_change = q->allow_replication_factor_change;
+	ret->responses = new_array(x, q->topics_n, sizeof *ret->responses);
+	for (const reassigned_topic *asked = q->topics; ret->responses_n < q->topics_n; asked++) {
+		const struct meta_topic *t = meta_topic(x->m, asked->name);
+		int32_t entry = ret->responses_n++;
+		struct alter_partition_reassignments_response_reassignable_topic_response *out = &ret->responses[entry];
+
+		out->name = asked->name;
+		out->partitions = new_array(x, asked->partitions_n, sizeof *out->partitions);
+		for (int32_t k = 0; k < asked->partitions_n; k++) {
+			int32_t index = asked->partitions[k].partition_index, n = asked->partitions[k].replicas_n;
+			struct str message = STR_NULL;
+			int16_t error = check_partition(&named, entry, t, index, &message);
+
+			if (error == KAFKA_NONE) {
+				struct meta_part p = t->parts[index];
+
+				error = n < 0 ? cancel_reassignment(&p, &message) :
+					begin_reassignment(x, &p, asked->partitions[k].replicas, n,
+							   q->allow_replication_factor_change, &message);
+				if (error == KAFKA_NONE)
+					(void)partition_propose(x, t, index, &p);
+			}
+			out->partitions[k].partition_index = index;
+			out->partitions[k].error_code = error;
+			out->partitions[k].error_message = message;
+			out->partitions_n++;
+		}
+	}
+}
+
+static int32_t *copy_replicas(struct control *x, const struct meta_part *p, unsigned mask, int32_t *ret_n)
+{
+	struct meta_ids ids = partition_select_replicas(p, mask);
+	int32_t *v = new_array(x, ids.n, sizeof *v);
+
+	memcpy(v, ids.v, (size_t)ids.n * sizeof *v);
+	*ret_n = ids.n;
+	return v;
+}
+
+/* indexes NULL: all n partitions of the topic. */
+static void list_topic(struct control *x, const struct meta_topic *t, const int32_t *indexes, int32_t n,
+		       struct list_partition_reassignments_response *ret)
+{
+	listed_topic *out = &ret->topics[ret->topics_n];
+
+	for (int32_t k = 0; k < n && !control_full(x); k++) {
+		int32_t index = indexes ? indexes[k] : k;
+
+		if (index < 0 || index >= t->parts_n || (t->parts[index].adding | t->parts[index].removing) == 0)
+			continue;
+		if (!out->partitions) {
+			*out = (listed_topic){ .name = control_text(x, "", str_of(t->name), ""),
+					       .partitions = new_array(x, n - k, sizeof *out->partitions) };
+			ret->topics_n++;
+		}
+		const struct meta_part *p = &t->parts[index];
+		struct list_partition_reassignments_response_ongoing_partition_reassignment *r =
+			&out->partitions[out->partitions_n++];
+
+		r->partition_index = index;
+		r->replicas = copy_replicas(x, p, ~0u, &r->replicas_n);
+		r->adding_replicas = copy_replicas(x, p, p->adding, &r->adding_replicas_n);
+		r->removing_replicas = copy_replicas(x, p, p->removing, &r->removing_replicas_n);
+	}
+}
+
+void admin_list_reassignments(struct control *x, const struct list_partition_reassignments_request *q,
+			      struct list_partition_reassignments_response *ret)
+{
+	wire_init(&wire_list_partition_reassignments_response, ret);
+	ret->error_message = STR_NULL;
+	ret->topics = new_array(x, (q->topics_n < 0 ? (int32_t)x->m->topics_n : q->topics_n) + 1, sizeof *ret->topics);
+	for (uint32_t i = 0; q->topics_n < 0 && i < x->m->topics_n; i++)
+		list_topic(x, x->m->topics[i], NULL, x->m->topics[i]->parts_n, ret);
+	for (int32_t i = 0; i < q->topics_n; i++) {
+		const struct meta_topic *t = meta_topic(x->m, q->topics[i].name);
+
+		if (t)
+			list_topic(x, t, q->topics[i].partition_indexes, q->topics[i].partition_indexes_n, ret);
+	}
+}
+
+/* ---- UnregisterBroker ---- */
+
+static int64_t count_candidacies(const struct meta *m, int32_t id)
+{
+	int64_t n = 0;
+
+	for (uint32_t i = 0; i < m->topics_n; i++)
+		for (int32_t k = 0; k < m->topics[i]->parts_n; k++)
+			n += partition_is_candidate(&m->topics[i]->parts[k], id);
+	return n;
+}
+
+void admin_unregister_broker(struct control *x, const struct unregister_broker_request *q,
+			     struct unregister_broker_response *ret)
+{
+	const struct meta_broker *b = meta_broker(x->m, q->broker_id);
+	int64_t needed = count_candidacies(x->m, q->broker_id);
+
+	wire_init(&wire_unregister_broker_response, ret);
+	ret->error_message = STR_NULL;
+	if (!b || (!b->registered && !b->state.present)) {
+		ret->error_code = refuse(&ret->error_message, KAFKA_BROKER_ID_NOT_REGISTERED,
+					 control_num(x, "Broker ID ", q->broker_id, " is not currently registered", 0,
+						     ""));
+	} else if (b->registered) {
+		ret->error_code = refuse(&ret->error_message, KAFKA_INVALID_REQUEST,
+					 control_num(x, "Broker ", b->id, " is running: stop it first.", 0, ""));
+	} else if (needed > 0) {
+		ret->error_code = refuse(&ret->error_message, KAFKA_INVALID_REQUEST,
+					 control_num(x, "Broker ", b->id, " holds an eligible copy of ", needed,
+						     " partition(s): start and drain it, or delete their topics."));
+	} else {
+		control_check_topics(x);
+		control_op(x, META_DELETE, partition_broker_state_path(x, b->id), NULL, b->state.version);
+	}
+}

@@ -1,0 +1,19 @@
+/*
+ * admin.h - administrators' requests about leaders, replicas and brokers, decided as in meta/control.h: request and
+ * mirror give a response and one conditional batch. The controller finishes what they begin.
+ */
+#ifndef CONTROLLER_ADMIN_H
+#define CONTROLLER_ADMIN_H
+
+#include "meta/control.h"
+
+void admin_elect_leaders(struct control *x, const struct elect_leaders_request *q, struct elect_leaders_response *ret);
+void admin_alter_reassignments(struct control *x, const struct alter_partition_reassignments_request *q,
+			       struct alter_partition_reassignments_response *ret);
+void admin_list_reassignments(struct control *x, const struct list_partition_reassignments_request *q,
+			      struct list_partition_reassignments_response *ret);
+/* Only a broker that is down, and that no partition counts on, can be forgotten. */
+void admin_unregister_broker(struct control *x, const struct unregister_broker_request *q,
+			     struct unregister_broker_response *ret);
+
+#endif
