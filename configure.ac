@@ -21,6 +21,7 @@ PKG_CHECK_MODULES([LZ4], [liblz4])
 PKG_CHECK_MODULES([ZSTD], [libzstd])
 PKG_CHECK_MODULES([ZLIB], [zlib])
 PKG_CHECK_MODULES([JANSSON], [jansson])
+PKG_CHECK_MODULES([PCRE2], [libpcre2-8])
 PKG_CHECK_MODULES([MSGPACK], [msgpack], [],
 	[PKG_CHECK_MODULES([MSGPACK], [msgpack-c])])
 AC_CHECK_HEADER([snappy-c.h], [], [AC_MSG_ERROR([snappy-c.h not found: install libsnappy-dev])])

@@ -32,11 +32,16 @@ static void help(const struct cli *c, const char *synopsis, FILE *to)
 		fprintf(to, "\nexamples:%s\n", examples + 1);
 }
 
-/* An option's name; Kafka's tools call --bootstrap so, too. */
+/* An option's name; Kafka's tools have other ones for --bootstrap and --command-config. */
 static const struct cli_option *find(const struct cli *c, const char *name, size_t len)
 {
 	if (str_is((struct str){ name, (int32_t)len }, "bootstrap-server"))
 		len = strlen("bootstrap");
+	if (str_is((struct str){ name, (int32_t)len }, "producer.config") ||
+	    str_is((struct str){ name, (int32_t)len }, "consumer.config")) {
+		name = "command-config";
+		len = strlen(name);
+	}
 	for (const struct cli_option *o = c->options; o->name; o++)
 		if (strlen(o->name) == len && memcmp(o->name, name, len) == 0)
 			return o;

@@ -14,7 +14,9 @@
 
 #include "base/be.h"
 #include "base/buf.h"
+#include "client_config.h"
 #include "os/listen_os.h"
+#include "os/tls_os.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -31,11 +33,15 @@ struct node {
 	char host[256];
 	int port;
 	int fd;			/* -1: not connected */
+	struct tls_conn *tls;	/* NULL: none */
+	int64_t renew_ms;	/* when its SASL session is about to end; 0: never */
 };
 
 struct kc {
 	struct node boot, nodes[NODES_MAX];
 	int n_nodes;
+	struct client_config config;
+	char refusal[400];	/* why a call failed with E_PERM */
 	const struct node *away;	/* the broker that the last call could not connect to */
 	int timeout_ms;
 	int64_t away_ms;	/* since when kc_again() waits; 0: it does not */
@@ -64,11 +70,26 @@ static int wait_fd(int fd, short what, int64_t deadline)
 	return n > 0 ? OK : n == 0 ? E_TIMEOUT : errno == EINTR ? OK : E_CLOSED;
 }
 
-static int send_all(int fd, const uint8_t *p, size_t n, int64_t deadline)
+/* As send() and recv(). */
+static ssize_t transfer(const struct node *to, void *p, size_t n, bool sending)
+{
+	struct iovec v = { p, n };
+
+	if (!to->tls)
+		return sending ? send(to->fd, p, n, MSG_NOSIGNAL | MSG_DONTWAIT) : recv(to->fd, p, n, MSG_DONTWAIT);
+	void (*before)(int) = signal(SIGPIPE, SIG_IGN);
+	int64_t got = sending ? tls_write(to->tls, &v, 1, NULL, 0) : tls_read(to->tls, &v, 1);
+
+	signal(SIGPIPE, before);
+	errno = got == 0 ? EAGAIN : ECONNRESET;
+	return got > 0 ? (ssize_t)got : -1;
+}
+
+static int send_all(const struct node *to, uint8_t *p, size_t n, int64_t deadline)
 {
 	while (n > 0) {
-		int err = wait_fd(fd, POLLOUT, deadline);
-		ssize_t got = err == OK ? send(fd, p, n, MSG_NOSIGNAL | MSG_DONTWAIT) : -1;
+		int err = wait_fd(to->fd, POLLOUT, deadline);
+		ssize_t got = err == OK ? transfer(to, p, n, true) : -1;
 
 		if (err != OK)
 			return err;
@@ -87,11 +108,12 @@ static bool is_ended(const struct kc *k)
 	return k->ended && *k->ended;
 }
 
-static int recv_all(const struct kc *k, int fd, uint8_t *p, size_t n, int64_t deadline)
+static int recv_all(const struct kc *k, const struct node *from, uint8_t *p, size_t n, int64_t deadline)
 {
 	while (n > 0) {
-		int err = is_ended(k) ? E_CLOSED : wait_fd(fd, POLLIN, deadline);
-		ssize_t got = err == OK ? recv(fd, p, n, MSG_DONTWAIT) : -1;
+		bool buffered = from->tls && tls_pending(from->tls);
+		int err = is_ended(k) ? E_CLOSED : buffered ? OK : wait_fd(from->fd, POLLIN, deadline);
+		ssize_t got = err == OK ? transfer(from, p, n, false) : -1;
 
 		if (err != OK)
 			return err;
@@ -150,9 +172,91 @@ static struct node *node_of(struct kc *k, int32_t id)
 
 static void hang_up(struct node *n)
 {
+	if (n->tls)
+		tls_shared(n->tls);	/* no close_notify: writing to a closed socket would raise SIGPIPE */
+	tls_free(n->tls);
 	if (n->fd >= 0)
 		close(n->fd);
+	n->tls = NULL;
 	n->fd = -1;
+}
+
+/* A whole frame into k->answer. */
+static int recv_frame(struct kc *k, const struct node *n, int64_t deadline, uint32_t *ret_len)
+{
+	uint8_t head[4];
+	int err = recv_all(k, n, head, sizeof head, deadline);
+
+	if (err != OK)
+		return err;
+	*ret_len = be32_get(head);
+	if (*ret_len == 0 || *ret_len > ANSWER_MAX)
+		return E_BAD;
+	k->answer = mem_resize(k->answer, *ret_len);
+	return recv_all(k, n, k->answer, *ret_len, deadline);
+}
+
+static int start_tls(struct kc *k, struct node *n, int64_t deadline)
+{
+	char address[sizeof n->host + 16];
+	bool write = false;
+	int done = 0, err = OK;
+
+	snprintf(address, sizeof address, "%s:%d", n->host, n->port);
+	n->tls = tls_connect(k->config.tls, n->fd, address);
+	if (!n->tls)
+		return E_LIMIT;
+	void (*before)(int) = signal(SIGPIPE, SIG_IGN);
+
+	while (err == OK && (done = tls_handshake(n->tls, &write)) == 0)
+		err = wait_fd(n->fd, write ? POLLOUT : POLLIN, deadline);
+	signal(SIGPIPE, before);
+	return done < 0 ? E_CLOSED : err;
+}
+
+static int log_in(struct kc *k, struct node *n, int64_t deadline)
+{
+	struct sasl_credential credential = client_config_credential(&k->config, n->host);
+	struct buf request;
+	uint32_t len = 0;
+	int err = E_AGAIN;
+
+	buf_init(&request, ANSWER_MAX);
+	struct sasl_client *login = sasl_client_begin(&credential, &request);
+
+	while (err == E_AGAIN) {
+		err = send_all(n, request.p, request.len, deadline);
+		buf_reset(&request);
+		if (err == OK)
+			err = recv_frame(k, n, deadline, &len);
+		if (err == OK)
+			err = sasl_client_step(login, (struct bytes){ k->answer, (int32_t)len }, &request);
+	}
+	snprintf(k->refusal, sizeof k->refusal, "the login failed: %s", sasl_client_error(login));
+	n->renew_ms = sasl_client_lifetime_ms(login) > 0 ? now_ms() + sasl_client_lifetime_ms(login) / 4 * 3 : 0;
+	sasl_client_free(login);
+	buf_release(&request);
+	return err;
+}
+
+/* Closes a connection that failed. In TLS 1.3, a refused client certificate shows only after the handshake. */
+static int give_up(struct kc *k, struct node *n, int err)
+{
+	if (n->tls && tls_why(n->tls)) {
+		snprintf(k->refusal, sizeof k->refusal, "TLS failed: %s", tls_why(n->tls));
+		err = E_PERM;
+	}
+	hang_up(n);
+	return err;
+}
+
+static int secure(struct kc *k, struct node *n, int64_t deadline)
+{
+	int err = k->config.tls ? start_tls(k, n, deadline) : OK;
+
+	if (err == OK && k->config.sasl)
+		err = log_in(k, n, deadline);
+	return err == OK ? OK : give_up(k, n, err);
 }
 
 /* Brokers close connections that are idle for long. Between two calls nothing is on its way: what can be read is the
@@ -161,17 +265,17 @@ static bool is_over(const struct node *n)
 {
 	struct pollfd p = { .fd = n->fd, .events = POLLIN };
 
-	return n->fd >= 0 && poll(&p, 1, 0) > 0;
+	return n->fd >= 0 && (poll(&p, 1, 0) > 0 || (n->renew_ms != 0 && now_ms() > n->renew_ms));
 }
 
-static void put_header(struct buf *b, int16_t key, int version, int32_t corr)
+static void put_header(struct buf *b, int16_t key, int version, int32_t corr, const char *client_id)
 {
 	buf_be32(b, 0);
 	buf_be16(b, (uint16_t)key);
 	buf_be16(b, (uint16_t)version);
 	buf_be32(b, (uint32_t)corr);
-	buf_be16(b, sizeof CLIENT_ID - 1);
-	buf_put(b, CLIENT_ID, sizeof CLIENT_ID - 1);
+	buf_be16(b, (uint16_t)strlen(client_id));
+	buf_put(b, client_id, strlen(client_id));
 	if (kafka_request_header_version(kafka_api(key), (int16_t)version) >= 2)
 		buf_u8(b, 0);
 }
@@ -182,44 +286,38 @@ int kc_call(struct kc *k, int32_t id, int16_t key, int version, const struct wir
 	struct node *n = id == KC_ANY ? &k->boot : node_of(k, id);
 	int64_t deadline = now_ms() + k->timeout_ms;
 	struct buf b;
-	uint8_t head[4];
+	uint32_t len = 0;
 
 	if (is_over(n))
 		hang_up(n);
-	int err = n->fd >= 0 ? OK : dial(n, deadline);
+	bool fresh = n->fd < 0;
+	int err = fresh ? dial(n, deadline) : OK;
 
 	k->away = err != OK ? n : NULL;
+	if (err == OK && fresh)
+		err = secure(k, n, deadline);
 	if (err != OK)
 		return err;
 	buf_init(&b, ANSWER_MAX);
-	put_header(&b, key, version, ++k->corr);
+	put_header(&b, key, version, ++k->corr, k->config.client_id ? k->config.client_id : CLIENT_ID);
 	err = wire_encode(req_type, (int16_t)version, req, &b);
 	if (err == OK && b.bad)
 		err = E_LIMIT;
 	if (err == OK) {
 		be32_put(b.p, (uint32_t)b.len - 4);
-		err = send_all(n->fd, b.p, b.len, deadline);
+		err = send_all(n, b.p, b.len, deadline);
 	}
 	buf_release(&b);
 	if (err != OK || !resp)
 		goto out;
-	err = recv_all(k, n->fd, head, 4, deadline);
-	uint32_t len = be32_get(head);
+	err = recv_frame(k, n, deadline, &len);
 	uint32_t skip = 4 + (kafka_response_header_version(kafka_api(key), (int16_t)version) >= 1);
-	if (err == OK && (len < skip || len > ANSWER_MAX))
-		err = E_BAD;
-	if (err != OK)
-		goto out;
-	k->answer = mem_resize(k->answer, len);
-	err = recv_all(k, n->fd, k->answer, len, deadline);
-	if (err == OK && (be32_get(k->answer) != (uint32_t)k->corr || (skip == 5 && k->answer[4] != 0)))
+	if (err == OK && (len < skip || be32_get(k->answer) != (uint32_t)k->corr || (skip == 5 && k->answer[4] != 0)))
 		err = E_BAD;
 	if (err == OK)
 		err = wire_decode(resp_type, (int16_t)version, k->answer + skip, len - skip, &k->arena, resp);
 out:
-	if (err != OK)
-		hang_up(n);
-	return err;
+	return err == OK ? OK : give_up(k, n, err);
 }
 
 bool kc_again(struct kc *k, int err, int16_t code)
@@ -294,8 +392,11 @@ static void split_address(const char *at, struct node *ret)
 struct kc *kc_open(const struct cli *c)
 {
 	const char *env = getenv("MOLDAU_BOOTSTRAP");
-	const char *at = cli_value(c, "bootstrap", env && *env ? env : "127.0.0.1:9092");
 	struct kc *k = mem_alloc(sizeof *k);
+
+	client_config_read(c, &k->config);
+	const char *at = cli_value(c, "bootstrap", k->config.bootstrap ? k->config.bootstrap :
+				   env && *env ? env : "127.0.0.1:9092");
 
 	arena_init(&k->arena, 64 << 10, 1u << 30);
 	k->timeout_ms = (int)cli_number(c, "timeout", 30, 1, 3600) * 1000;
@@ -305,15 +406,19 @@ struct kc *kc_open(const struct cli *c)
 	int err = dial(&k->boot, now_ms() + k->timeout_ms);
 	bool there = err == OK;
 	if (there)
+		err = secure(k, &k->boot, now_ms() + k->timeout_ms);
+	if (err == OK)
 		err = negotiate(k);
 	if (err == OK)
 		return k;
-	char what[400];
+	char what[800];
 	snprintf(what, sizeof what, "cannot talk to a broker at %s:%d: %s", k->boot.host, k->boot.port,
-		 err == E_NOENT ? "no such host" : err != E_CLOSED ? err_text(err) : there ?
+		 err == E_PERM ? k->refusal : err == E_NOENT ? "no such host" : err != E_CLOSED ? err_text(err) :
+		 there ?
 		 "it closed the connection" : "connection refused");
-	cli_error(what, NULL, there ?
-		  "Is that the port for Kafka clients? Name another one with --bootstrap HOST:PORT." :
+	cli_error(what, NULL, err == E_PERM ? "Check the file of --command-config." : there ?
+		  "Is that the port for Kafka clients? Name another one with --bootstrap HOST:PORT. "
+		  "A port with TLS needs --command-config." :
 		  "Is the cluster running (moldau dev)? Name another broker with --bootstrap HOST:PORT.");
 	kc_close(k);
 	return NULL;
@@ -325,6 +430,7 @@ void kc_close(struct kc *k)
 	for (int i = 0; i < k->n_nodes; i++)
 		hang_up(&k->nodes[i]);
 	arena_release(&k->arena);
+	client_config_release(&k->config);
 	mem_free(k->answer);
 	mem_free(k);
 }
@@ -421,9 +527,11 @@ int kc_fail(struct kc *k, const char *what, int err)
 			  err_text(err), NULL);
 		return CLI_UNREACHABLE;
 	}
-	snprintf(line, sizeof line, "%s: %s", what, err == E_CLOSED ?
+	snprintf(line, sizeof line, "%s: %s", what, err == E_PERM ? k->refusal : err == E_CLOSED ?
 		 "the broker closed the connection" : err_text(err));
-	cli_error(line, NULL, err == E_CLOSED || err == E_TIMEOUT ?
+	cli_error(line, NULL, err == E_CLOSED && !k->config.sasl ?
+		  "Try again; if it stays, look at the broker's log. A port with SASL needs --command-config." :
+		  err == E_CLOSED || err == E_TIMEOUT ?
 		  "Try again; if it stays, look at the broker's log." : NULL);
 	return err == E_CLOSED || err == E_TIMEOUT ? CLI_UNREACHABLE : CLI_FAILED;
 }
@@ -444,6 +552,10 @@ static const char *next_step(int16_t code)
 		return "Try again; if it stays, look at the broker's log.";
 	case KAFKA_GROUP_ID_NOT_FOUND:
 		return "\"moldau groups list\" shows what there is.";
+	case KAFKA_TOPIC_AUTHORIZATION_FAILED:
+	case KAFKA_GROUP_AUTHORIZATION_FAILED:
+	case KAFKA_CLUSTER_AUTHORIZATION_FAILED:
+		return "The broker's log names the missing permission; \"moldau acls add\" grants it.";
 	case KAFKA_NON_EMPTY_GROUP:
 		return "End them first; \"moldau groups describe\" shows where they are.";
 	default:

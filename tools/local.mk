@@ -36,3 +36,5 @@ lint: all tests/sim/run$(EXEEXT) tests/qsim/run$(EXEEXT)
 	$(srcdir)/%D%/build/check-shape.sh $(srcdir)
 	CC="$(CC)" $(srcdir)/%D%/build/selftest.sh $(srcdir)
 .PHONY: lint
+moldau_SOURCES += %D%/client_config.c %D%/client_config.h %D%/admin_command.c %D%/admin_command.h %D%/acls.c \
+	%D%/users.c %D%/quotas.c %D%/configs.c

@@ -15,6 +15,7 @@ struct old_value {
 struct conf {
 	struct old_value *old;		/* replaced by a reload; somebody may still look at them */
 	char plugin[CONF_ERR_BYTES];	/* the message about the last Java class that was named; empty: none */
+	struct properties of_listeners;	/* listener.name.*, with names in lower case */
 	char *value[];			/* one for each of conf_defs; NULL: the default */
 };
 
@@ -280,6 +281,7 @@ void conf_free(struct conf *c)
 		return;
 	for (uint32_t i = 0; i < conf_defs_n; i++)
 		mem_free(c->value[i]);
+	properties_release(&c->of_listeners);
 	for (struct old_value *o = c->old, *next; o; o = next) {
 		next = o->next;
 		mem_free(o->text);
@@ -304,6 +306,40 @@ static void normalize_listener_names(const struct conf_def *d, char *value)
 	}
 }
 
+static void lower_case(char *text)
+{
+	for (; *text; text++)
+		if (*text >= 'A' && *text <= 'Z')
+			*text = (char)(*text - 'A' + 'a');
+}
+
+static void set_for_listener(struct conf *c, struct str name, struct str value)
+{
+	char *key = mem_strdup(name.p, (size_t)name.len), *text = mem_strdup(value.p, (size_t)value.len);
+
+	lower_case(key);
+	properties_set(&c->of_listeners, key, (size_t)name.len, text);
+	mem_free(key);
+	mem_free(text);
+}
+
+const char *conf_listener_str(const struct conf *c, struct str listener, const char *mechanism, const char *name)
+{
+	char key[CONF_ERR_BYTES];
+	struct text t = text_open(key, sizeof key);
+
+	text_add(&t, "listener.name.");
+	text_str(&t, listener);
+	text_add(&t, ".");
+	text_add(&t, mechanism ? mechanism : "");
+	text_add(&t, mechanism ? "." : "");
+	text_add(&t, name);
+	lower_case(key);
+	const struct property *p = properties_find(&c->of_listeners, key);
+
+	return p ? p->value : NULL;
+}
+
 int conf_set(struct conf *c, struct str name, struct str value, char *err)
 {
 	name = conf_trim(name);
@@ -324,6 +360,8 @@ int conf_set(struct conf *c, struct str name, struct str value, char *err)
 		mem_free(*slot);
 		*slot = mem_strdup(value.p, (size_t)value.len);
 		normalize_listener_names(d, *slot);
+	} else if (class == CONF_CLASS_WORKS && conf_listener_setting(name).len > 0) {
+		set_for_listener(c, name, value);
 	}
 	return class == CONF_CLASS_WORKS ? OK : CONF_IGNORED;
 }
@@ -364,11 +402,25 @@ static bool same_text(const char *a, const char *b)
 	return a == b || (a && b && strcmp(a, b) == 0);
 }
 
+static bool same_properties(const struct properties *a, const struct properties *b)
+{
+	for (uint32_t i = 0; a->n == b->n && i < a->n; i++) {
+		const struct property *other = properties_find(b, a->v[i].name);
+
+		if (!other || !same_text(other->value, a->v[i].value))
+			return false;
+	}
+	return a->n == b->n;
+}
+
 uint32_t conf_reload(struct conf *c, const struct conf *from,
 		     void (*on_difference)(void *ctx, const struct conf_def *d, bool taken), void *ctx)
 {
+	static const struct conf_def of_listeners = { .name = "listener.name.*" };
 	uint32_t n = 0;
 
+	if (on_difference && !same_properties(&c->of_listeners, &from->of_listeners))
+		on_difference(ctx, &of_listeners, false);
 	for (uint32_t i = 0; i < conf_defs_n; i++) {
 		bool takes = conf_defs[i].mode != CONF_READ_ONLY;
 
@@ -395,6 +447,8 @@ void conf_dump(const struct conf *c, struct buf *b)
 	for (uint32_t i = 0; i < conf_defs_n; i++)
 		if (c->value[i])
 			property_write(b, conf_defs[i].name, c->value[i]);
+	for (uint32_t i = 0; i < c->of_listeners.n; i++)
+		property_write(b, c->of_listeners.v[i].name, c->of_listeners.v[i].value);
 }
 
 static uint32_t idx_of(const char *name)
@@ -570,6 +624,20 @@ static int check_protection(const struct conf *c, const struct conf_listener *v,
 		return E_BAD;
 	}
 	return OK;
+}
+
+int conf_inter_broker_listener(const struct conf *c, const struct conf_listener *v, int n)
+{
+	struct str name = str_of(conf_str(c, "inter.broker.listener.name"));
+	struct str protocol = str_of(conf_str(c, "security.inter.broker.protocol"));
+
+	for (int i = 0; i < n; i++)
+		if (str_eq(v[i].name, name.len > 0 ? name : protocol))
+			return i;
+	for (int i = 0; name.len <= 0 && i < n; i++)
+		if (str_eq(v[i].protocol, protocol))
+			return i;
+	return 0;
 }
 
 /* Without its plugin, a broker that restricts access would restrict it differently than the file says. */

@@ -125,4 +125,11 @@ struct conf_listener {
 /* Number of listeners, or E_BAD with err. */
 int conf_listeners(const struct conf *c, struct conf_listener *v, char *err);
 
+/* Index of the listener over which brokers talk to each other. */
+int conf_inter_broker_listener(const struct conf *c, const struct conf_listener *v, int n);
+/* The value of listener.name.LISTENER.[MECHANISM.]NAME; NULL: not set. mechanism may be NULL. */
+const char *conf_listener_str(const struct conf *c, struct str listener, const char *mechanism, const char *name);
+/* Of such a name, NAME if it is a setting that a listener can have of its own; otherwise null. */
+struct str conf_listener_setting(struct str name);
+
 #endif

@@ -166,11 +166,32 @@ bool conf_is_plugin(struct str name, struct str value)
 	return row && row->class == CONF_CLASS_PLUGIN && find_plugin(value, row->detail, &plugin);
 }
 
+static bool has_prefix(struct str s, struct str prefix)
+{
+	return s.len >= prefix.len && str_eq((struct str){ s.p, prefix.len }, prefix);
+}
+
+struct str conf_listener_setting(struct str name)
+{
+	const struct str prefix = STR("listener.name.");
+
+	for (int32_t at = prefix.len + 2; has_prefix(name, prefix) && at < name.len; at++) {
+		struct str rest = { name.p + at, name.len - at };
+		bool applies = has_prefix(rest, STR("ssl.")) || has_prefix(rest, STR("sasl.")) ||
+			       str_is(rest, "connections.max.reauth.ms") || str_is(rest, "principal.builder.class");
+
+		if (name.p[at - 1] == '.' && applies && (conf_def(rest) || find_name(rest, false)))
+			return rest;
+	}
+	return STR_NULL;
+}
+
 enum conf_class conf_classify(struct str name, struct str value, char *why)
 {
 	struct text t = text_open(why, CONF_ERR_BYTES);
-	const struct conf_def *d = conf_def(name);
-	const struct name_row *row = d ? NULL : find_name(name, false);
+	struct str of_listener = conf_listener_setting(name), plain = of_listener.len > 0 ? of_listener : name;
+	const struct conf_def *d = conf_def(plain);
+	const struct name_row *row = d ? NULL : find_name(plain, false);
 	struct str plugin;
 
 	if (!d && !row) {

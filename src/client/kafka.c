@@ -1,6 +1,7 @@
 /* kafka.c - see kafka.h. */
 #include "client/kafka.h"
 
+#include "auth/sasl_client.h"
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/mem.h"
@@ -27,7 +28,8 @@ struct link {
 	struct kafka_client *client;	/* NULL: abandoned */
 	struct net *net;
 	struct net_conn *conn;
-	bool connected;
+	struct sasl_client *login;	/* NULL: none was begun */
+	bool connected;			/* and logged in */
 };
 
 struct kafka_client {
@@ -109,19 +111,62 @@ static void on_timer(struct loop_timer *timer)
 	free_pending(p);
 }
 
+/* Leaves the buffer empty. */
+static void send_frame(struct link *link, struct buf *frame)
+{
+	size_t len;
+	uint8_t *bytes = buf_steal(frame, &len);
+	struct net_piece piece = { .kind = NET_MEM, .mem = bytes, .len = len, .release = mem_free,
+				   .release_ctx = bytes };
+
+	link->net->calls->send(link->conn, &piece, 1);
+}
+
 static void send_unsent(struct kafka_client *c)
 {
-	for (struct pending *p = c->first; p; p = p->next) {
-		size_t len;
+	for (struct pending *p = c->first; p; p = p->next)
+		if (p->frame.len > 0)
+			send_frame(c->link, &p->frame);
+}
 
-		if (p->frame.len == 0)
-			continue;
-		uint8_t *bytes = buf_steal(&p->frame, &len);
-		struct net_piece piece = { .kind = NET_MEM, .mem = bytes, .len = len, .release = mem_free,
-					   .release_ctx = bytes };
+static void begin_login(struct kafka_client *c)
+{
+	struct sasl_credential credential;
+	int err = c->options.security ? c->options.security->get_credential(c->options.security_ctx, &credential) :
+		E_NOENT;
+	struct buf request;
 
-		c->link->net->calls->send(c->link->conn, &piece, 1);
+	if (err == E_NOENT) {
+		c->link->connected = true;
+		send_unsent(c);
+	} else if (err != OK) {
+		fail_all(c, E_CLOSED);
+	} else {
+		buf_init(&request, REQUEST_BYTES_MAX);
+		c->link->login = sasl_client_begin(&credential, &request);
+		send_frame(c->link, &request);
 	}
+}
+
+static void continue_login(struct kafka_client *c, struct bytes response)
+{
+	struct link *link = c->link;
+	struct buf request;
+
+	buf_init(&request, REQUEST_BYTES_MAX);
+	int err = sasl_client_step(link->login, response, &request);
+
+	if (err == E_AGAIN) {
+		send_frame(link, &request);
+	} else if (err == OK) {
+		link->connected = true;
+		send_unsent(c);
+	} else {
+		c->options.security->on_login_failed(c->options.security_ctx, c->address,
+						     sasl_client_error(link->login));
+		fail_all(c, E_CLOSED);
+	}
+	buf_release(&request);
 }
 
 static int decode_response(const struct pending *p, const uint8_t *frame, uint32_t len, struct arena *arena, void **ret)
@@ -148,6 +193,11 @@ static void on_frame(void *user, struct net_conn *conn, uint8_t *frame, uint32_t
 	void *response = NULL;
 
 	(void)conn;
+	if (c && link->login && !link->connected) {
+		continue_login(c, (struct bytes){ frame, (int32_t)len });
+		link->net->calls->frame_free(link->net, frame);
+		return;
+	}
 	arena_init(&arena, ARENA_CHUNK, ARENA_MAX);
 	int err = p ? decode_response(p, frame, len, &arena, &response) : E_BAD;
 
@@ -169,9 +219,8 @@ static void on_connect(void *user, struct net_conn *conn, int err)
 	struct link *link = user;
 
 	(void)conn;
-	link->connected = err == OK;
-	if (link->connected && link->client)
-		send_unsent(link->client);
+	if (err == OK && link->client)
+		begin_login(link->client);
 }
 
 static void on_close(void *user, struct net_conn *conn, int err)
@@ -183,6 +232,7 @@ static void on_close(void *user, struct net_conn *conn, int err)
 		link->client->link = NULL;
 		fail_all(link->client, err == E_LIMIT ? E_LIMIT : E_CLOSED);
 	}
+	sasl_client_free(link->login);
 	mem_free(link);
 }
 
@@ -190,8 +240,12 @@ static int open_link(struct kafka_client *c)
 {
 	static const struct net_events events = { .on_frame = on_frame, .on_connect = on_connect,
 						  .on_close = on_close };
-	struct link *link = mem_alloc(sizeof *link);
 	struct net *net = c->options.net;
+	struct net_tls *tls = NULL;
+
+	if (c->options.security && c->options.security->get_tls(c->options.security_ctx, &tls) != OK)
+		return E_CLOSED;
+	struct link *link = mem_alloc(sizeof *link);
 
 	*link = (struct link){ .client = c, .net = net };
 	if (net->calls->connect(net, c->address, &events, link, c->options.response_bytes_max, &link->conn) != OK) {
@@ -199,7 +253,7 @@ static int open_link(struct kafka_client *c)
 		return E_CLOSED;
 	}
 	c->link = link;
-	return OK;
+	return !tls || net->calls->start_tls(link->conn, tls, c->address) == OK ? OK : E_CLOSED;
 }
 
 static int encode_request(const struct kafka_client *c, struct pending *p, const void *request)

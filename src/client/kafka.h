@@ -16,12 +16,25 @@
 
 struct kafka_client;
 
+struct sasl_credential;			/* auth/sasl_client.h */
+
+/* How connections are secured. Both functions are asked for each new connection, since certificates and keys change. */
+struct kafka_client_security {
+	/* OK, and *ret_tls NULL for a connection without TLS; or an error that fails the requests. */
+	int (*get_tls)(void *ctx, struct net_tls **ret_tls);
+	/* OK; E_NOENT: no login is needed; or an error that fails the requests. */
+	int (*get_credential)(void *ctx, struct sasl_credential *ret);
+	void (*on_login_failed)(void *ctx, const char *address, const char *why);
+};
+
 struct kafka_client_options {
 	struct net *net;
 	struct loop *loop;
 	struct clock *clock;
 	const char *client_id;		/* must outlive the client */
 	uint32_t response_bytes_max;
+	const struct kafka_client_security *security;	/* NULL: plaintext, and no login */
+	void *security_ctx;
 };
 
 /*

@@ -23,6 +23,7 @@
 #define NET_TLS_LENGTH 0x1603u		/* upper half of the length that a TLS client's first bytes make */
 
 struct net_conn;			/* of the port */
+struct net_tls;				/* certificates and trusted CAs; of the port */
 
 enum net_piece_kind {
 	NET_MEM,			/* mem; freed by release() when sent or dropped */
@@ -100,6 +101,10 @@ struct net_calls {
 	/* Subject of the peer's verified certificate (RFC 2253); NULL: none, or no TLS. Known with the first frame. */
 	const char *(*subject)(struct net_conn *c);
 	void (*frame_free)(struct net *n, uint8_t *frame);
+	/* Directly after adopt() (address NULL) or connect(): this connection speaks TLS. The simulator has neither
+	 * this call nor the next. */
+	int (*start_tls)(struct net_conn *c, struct net_tls *tls, const char *address);
+	void (*set_max_frame)(struct net_conn *c, uint32_t max_frame);
 };
 
 #endif

@@ -6,6 +6,7 @@
 
 #include <event2/event.h>
 #include <event2/event_struct.h>
+#include <sys/queue.h>
 
 #include "os/frames_os.h"
 #include "os/listen_os.h"
@@ -28,6 +29,11 @@ struct net_conn {
 	uint32_t address_id;		/* the address of that host that is being tried */
 	uint32_t attempts;		/* addresses of it that were tried */
 	struct tls_conn *tls;		/* NULL: plain */
+	struct tls_os *dial_tls;	/* start_tls() on a connection that is being made ... */
+	char *dial_address;		/* ... and the name that the certificate must have */
+	bool paced;			/* its handshake takes turns with others */
+	bool queued;			/* in net->handshakes */
+	TAILQ_ENTRY(net_conn) handshake_link;
 	enum conn_state state;
 	bool unix_socket, dialled, muted, listed, draining;
 	const struct net_events *ev;
@@ -73,6 +79,7 @@ struct net_os {
 	struct tls_os *tls;
 	const char *tls_role;		/* in the log */
 	uint32_t refused, refused_tick, refused_lines;	/* not logged; when the last one was; logged in that tick */
+	TAILQ_HEAD(, net_conn) handshakes;	/* paced ones that can go on, oldest first */
 	uint64_t frame_limit;
 	struct frames frames;
 	struct net_conn *conns;
@@ -127,6 +134,10 @@ void net_named(struct net_conn *c);
 
 /* Something happened to a connection that is connecting, shaking hands or refusing. */
 void net_opening(struct net_conn *c);
+/* The port's start_tls(). */
+int net_start_tls(struct net_conn *c, struct net_tls *tls, const char *address);
+/* At the end of a turn: continues queued handshakes for a short while. True: some are left. */
+bool net_run_handshakes(struct net_os *n);
 /* Fills c->peer from the socket. */
 void net_name_peer(struct net_conn *c);
 /* TLS failed: whoever runs this program is told why. */

@@ -8,12 +8,15 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/mem.h"
+#include "os/clock_os.h"
 #include "os/limit_os.h"
 #include "os/log_os.h"
 #include "os/net_in_os.h"
 #include "os/tls_os.h"
 
 #define REFUSED_LINES 10		/* in the log a second */
+#define HANDSHAKES_US 500		/* of a turn; about one signature with a 2048-bit RSA key */
 #define GIVE_UP_MS 10000		/* TCP_USER_TIMEOUT */
 
 void net_tls_refused(struct net_conn *c)
@@ -167,6 +170,45 @@ static void shake(struct net_conn *c)
 	}
 }
 
+/* A burst of new clients must not keep the loop from those that are connected. */
+static void queue_handshake(struct net_conn *c)
+{
+	net_want_read(c, false);
+	net_want_write(c, false);
+	if (!c->queued)
+		TAILQ_INSERT_TAIL(&c->net->handshakes, c, handshake_link);
+	c->queued = true;
+}
+
+bool net_run_handshakes(struct net_os *n)
+{
+	struct clock *clock = clock_os();
+	uint64_t end_us = TAILQ_EMPTY(&n->handshakes) ? 0 : clock->mono_us(clock) + HANDSHAKES_US;
+
+	for (struct net_conn *c; (c = TAILQ_FIRST(&n->handshakes));) {
+		TAILQ_REMOVE(&n->handshakes, c, handshake_link);
+		c->queued = false;
+		if (c->state == SHAKING)
+			shake(c);
+		if (clock->mono_us(clock) >= end_us)
+			break;
+	}
+	return !TAILQ_EMPTY(&n->handshakes);
+}
+
+int net_start_tls(struct net_conn *c, struct net_tls *tls, const char *address)
+{
+	if (address) {
+		c->dial_tls = (struct tls_os *)tls;
+		c->dial_address = mem_strdup(address, strlen(address));
+		return OK;
+	}
+	c->tls = tls_accept((struct tls_os *)tls, c->fd);
+	c->state = SHAKING;
+	c->paced = true;
+	return c->tls ? OK : E_LIMIT;
+}
+
 void net_opening(struct net_conn *c)
 {
 	int e = 0;
@@ -181,9 +223,19 @@ void net_opening(struct net_conn *c)
 		}
 		net_name_peer(c);
 		c->state = SHAKING;
+		if (c->dial_tls) {
+			tls_free(c->tls);	/* that of the whole instance */
+			c->tls = tls_connect(c->dial_tls, c->fd, c->dial_address);
+			if (!c->tls) {
+				not_opened(c, E_LIMIT);
+				return;
+			}
+		}
 	}
 	if (c->state == REFUSING)
 		throw_away(c);
+	else if (c->paced)
+		queue_handshake(c);
 	else if (c->tls)
 		shake(c);
 	else

@@ -126,6 +126,9 @@ static void conn_free(struct net_conn *c)
 	net_want_write(c, false);
 	pieces_drop(c);
 	tls_free(c->tls);
+	mem_free(c->dial_address);
+	if (c->queued)
+		TAILQ_REMOVE(&n->handshakes, c, handshake_link);
 	for (int i = 0; i < c->n_fds; i++)
 		close(c->fds[i]);
 	if (c->fd >= 0)
@@ -271,6 +274,7 @@ static void on_writable(evutil_socket_t fd, short what, void *arg)
 static int turn_end(void *ctx)
 {
 	struct net_os *n = ctx;
+	bool handshakes_left = net_run_handshakes(n);
 	struct net_conn *todo = n->turn;
 
 	n->turn = NULL;
@@ -298,7 +302,7 @@ static int turn_end(void *ctx)
 		}
 	}
 	/* What was delivered here is for the hooks of the next turn, which must not wait. */
-	return n->turn != NULL || n->delivered;
+	return n->turn != NULL || n->delivered || handshakes_left;
 }
 
 /* ---- the port ---- */
@@ -524,12 +528,22 @@ void net_os_tls(struct net *port, struct tls_os *tls, const char *role)
 	net_of(port)->tls_role = role;
 }
 
+void net_os_log_as(struct net *port, const char *role)
+{
+	net_of(port)->tls_role = role;
+}
+
+static void n_set_max_frame(struct net_conn *c, uint32_t max_frame)
+{
+	c->max_frame = max_frame;
+}
+
 static const struct net_calls calls = {
 	.adopt = n_adopt, .connect = n_connect, .send = n_send, .send_fd = n_send_fd,
 	.take_fd = n_take_fd, .dup_fd = n_dup_fd, .mute = n_mute, .unmute = n_unmute, .close = n_close,
 	.abort = n_abort, .queued_bytes = n_queued, .answer_max = n_answer_max, .busy = n_busy,
 	.peer = n_peer, .peer_port = n_peer_port,
-	.subject = n_subject, .frame_free = frame_free,
+	.subject = n_subject, .frame_free = frame_free, .start_tls = net_start_tls, .set_max_frame = n_set_max_frame,
 };
 
 struct net *net_os_new(struct loop_os *loop, uint64_t frame_limit)
@@ -540,6 +554,7 @@ struct net *net_os_new(struct loop_os *loop, uint64_t frame_limit)
 	n->loop = loop;
 	frames_init(&n->frames, loop_os_port(loop), guard_freed, n);
 	n->frame_limit = frame_limit;
+	TAILQ_INIT(&n->handshakes);
 	loop_os_flush_hook(loop, turn_end, n);
 	guard_init(n);
 	return &n->net;

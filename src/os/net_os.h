@@ -22,6 +22,8 @@ struct tls_os;
 /* All connections over IP that this instance adopts or makes from now on go over TLS. What was refused, here or by the
  * other side, is logged as `role`, ten lines a second at most. */
 void net_os_tls(struct net *n, struct tls_os *tls, const char *role);
+/* The role under which refusals of connections with start_tls() are logged. */
+void net_os_log_as(struct net *n, const char *role);
 /* How long an unfinished frame may stand still, and a queue that its peer does not read; 30 s and 600 s are
  * the defaults. Whole seconds. */
 void net_os_patience(struct net *n, uint64_t read_ms, uint64_t write_ms);

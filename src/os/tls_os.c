@@ -19,6 +19,7 @@ struct tls_os {
 	char *cert, *key, *ca;		/* files; ca may be NULL */
 	char *password;			/* of the key; NULL: OpenSSL asks on the terminal */
 	bool password_asked;
+	bool any_host;			/* the name in a server's certificate is not checked */
 	enum tls_client_auth client;
 	int64_t expires;
 };
@@ -145,6 +146,18 @@ void tls_os_free(struct tls_os *t)
 	mem_free(t);
 }
 
+struct tls_os *tls_os_install(struct tls_os *t, SSL_CTX *ctx, bool verify_host)
+{
+	if (!t)
+		t = mem_alloc(sizeof *t);
+	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
+			 SSL_MODE_RELEASE_BUFFERS);
+	SSL_CTX_free(t->ctx);
+	t->ctx = ctx;
+	t->any_host = !verify_host;
+	return t;
+}
+
 static char *copy_optional(const char *text)
 {
 	return text ? mem_strdup(text, strlen(text)) : NULL;
@@ -212,10 +225,13 @@ struct tls_conn *tls_connect(struct tls_os *t, int fd, const char *address)
 	snprintf(host, sizeof host, "%.*s", (int)(brackets ? n - 2 : n), address + brackets);
 	SSL_set_connect_state(c->ssl);
 	SSL_set_verify(c->ssl, SSL_VERIFY_PEER, NULL);
-	if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(c->ssl), host) == 1)
+	if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(c->ssl), host) == 1) {
+		if (t->any_host)
+			X509_VERIFY_PARAM_set1_ip(SSL_get0_param(c->ssl), NULL, 0);
 		return c;
+	}
 	ERR_clear_error();
-	if (SSL_set1_host(c->ssl, host) != 1 || SSL_set_tlsext_host_name(c->ssl, host) != 1) {
+	if ((!t->any_host && SSL_set1_host(c->ssl, host) != 1) || SSL_set_tlsext_host_name(c->ssl, host) != 1) {
 		tls_free(c);
 		return NULL;
 	}

@@ -19,6 +19,7 @@
 
 struct tls_os;				/* certificate, key, authorities */
 struct tls_conn;
+struct ssl_ctx_st;
 
 enum tls_client_auth { TLS_CLIENT_NONE, TLS_CLIENT_WANT, TLS_CLIENT_NEED };
 
@@ -29,7 +30,14 @@ int tls_os_new(const char *cert, const char *key, const char *ca, enum tls_clien
 /* The same for a key that may be encrypted. Without the right password (NULL: none) it fails, and never prompts. */
 int tls_os_new_encrypted(const char *cert, const char *key, const char *password, const char *ca,
 			 enum tls_client_auth client, struct tls_os **ret, char *why, size_t why_cap) MUST_CHECK;
+/* For keystore_os.h: `t`, or a new context if it is NULL, takes over an SSL_CTX for its future connections. */
+struct tls_os *tls_os_install(struct tls_os *t, struct ssl_ctx_st *ctx, bool verify_host);
 void tls_os_free(struct tls_os *t);
+/* The context as the net port's start_tls() takes it. */
+static inline struct net_tls *tls_os_port(struct tls_os *t)
+{
+	return (struct net_tls *)t;
+}
 /* The files again, for connections from now on; when they are bad all stays as it was. Logged as `role`. */
 void tls_os_reload(struct tls_os *t, const char *role);
 /* OpenSSL's SSL_CTX, for servers that libevent drives. tls_os_reload() replaces it. */

@@ -61,7 +61,7 @@ static const struct row rows[] = {
 	{ "zookeeper.connect", "a:2181", CONF_IGNORED,
 	  "setting zookeeper.connect has no effect in Moldau. "
 	  "The nodes of moldau-quorum are named by quorum.bootstrap." },
-	{ "listener.name.ssl.ssl.keystore.type", "PEM", CONF_IGNORED, NULL },
+	{ "listener.name.ssl.num.network.threads", "3", CONF_IGNORED, NULL },
 };
 
 Test(conf, values)

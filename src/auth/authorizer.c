@@ -1,0 +1,218 @@
+/* authorizer.c - see authorizer.h. */
+#include "auth/authorizer.h"
+
+#include "auth/encoding.h"
+#include "auth/policy.h"
+#include "base/conf.h"
+#include "base/text.h"
+
+#define ARN_MAX (2 * AUTH_NAME_MAX)
+#define BIT(operation) (1 << (operation))
+
+/* ---- ACLs ---- */
+
+struct verdict {
+	bool has_acls;			/* the resource has some, for whichever principal */
+	bool allowed, denied;
+};
+
+static bool covers_operation(const struct acl *acl, enum acl_operation wanted)
+{
+	int has = acl->operation;
+
+	if (has == ACL_ALL || has == (int)wanted)
+		return true;
+	if (acl->permission != ACL_ALLOW)
+		return false;
+	if (wanted == ACL_DESCRIBE)
+		return has == ACL_READ || has == ACL_WRITE || has == ACL_DELETE || has == ACL_ALTER;
+	return wanted == ACL_DESCRIBE_CONFIGS && has == ACL_ALTER_CONFIGS;
+}
+
+static bool has_pattern(const struct auth_state *s, uint32_t at, const struct acl *key)
+{
+	return at < s->acls_n && s->acls[at].resource == key->resource && s->acls[at].pattern == key->pattern &&
+	       str_eq(s->acls[at].name, key->name);
+}
+
+/* Applies the ACLs of one resource pattern. */
+static void judge_pattern(const struct auth_state *s, const struct identity *who, struct acl key,
+			  enum acl_operation operation, struct verdict *v)
+{
+	const struct str principals[] = { who->principal, STR("User:*") };
+
+	key.principal = key.host = STR_NULL;
+	if (!has_pattern(s, auth_seek_acl(s, &key), &key))
+		return;
+	v->has_acls = true;
+	for (size_t i = 0; i < 2; i++) {
+		key.principal = principals[i];
+		for (uint32_t at = auth_seek_acl(s, &key);
+		     has_pattern(s, at, &key) && str_eq(s->acls[at].principal, key.principal); at++) {
+			const struct acl *acl = &s->acls[at];
+
+			if (!covers_operation(acl, operation) || !network_contains(&acl->network, &who->address))
+				continue;
+			v->allowed |= acl->permission == ACL_ALLOW;
+			v->denied |= acl->permission == ACL_DENY;
+		}
+	}
+}
+
+/* The wildcard and every prefix of the name; with `exact`, also the literal name. */
+static struct verdict judge(const struct auth_state *s, const struct identity *who, enum acl_operation operation,
+			    enum acl_resource resource, struct str name, bool exact)
+{
+	struct acl key = { .resource = (int8_t)resource, .pattern = ACL_LITERAL, .name = STR("*") };
+	struct verdict v = { 0 };
+
+	judge_pattern(s, who, key, operation, &v);
+	key.name = name;
+	if (exact)
+		judge_pattern(s, who, key, operation, &v);
+	key.pattern = ACL_PREFIXED;
+	for (key.name.len = 1; key.name.len <= name.len && key.name.len <= AUTH_NAME_MAX; key.name.len++)
+		if (s->prefix_lengths[key.name.len / 64] >> key.name.len % 64 & 1)
+			judge_pattern(s, who, key, operation, &v);
+	return v;
+}
+
+static bool is_granted(const struct authorizer *a, struct verdict v)
+{
+	return !v.denied && (v.allowed || (!v.has_acls && a->allow_if_no_acl));
+}
+
+/* ---- IAM ---- */
+
+const char *authorizer_iam_action(enum acl_operation operation, enum acl_resource resource)
+{
+	static const char *const actions[ACL_TRANSACTIONAL_ID + 1][ACL_TWO_PHASE_COMMIT + 1] = {
+		[ACL_CLUSTER] = {
+			[ACL_DESCRIBE] = "kafka-cluster:DescribeCluster",
+			[ACL_ALTER] = "kafka-cluster:AlterCluster",
+			[ACL_DESCRIBE_CONFIGS] = "kafka-cluster:DescribeClusterDynamicConfiguration",
+			[ACL_ALTER_CONFIGS] = "kafka-cluster:AlterClusterDynamicConfiguration",
+			[ACL_IDEMPOTENT_WRITE] = "kafka-cluster:WriteDataIdempotently",
+		},
+		[ACL_TOPIC] = {
+			[ACL_CREATE] = "kafka-cluster:CreateTopic",
+			[ACL_DESCRIBE] = "kafka-cluster:DescribeTopic",
+			[ACL_ALTER] = "kafka-cluster:AlterTopic",
+			[ACL_DELETE] = "kafka-cluster:DeleteTopic",
+			[ACL_DESCRIBE_CONFIGS] = "kafka-cluster:DescribeTopicDynamicConfiguration",
+			[ACL_ALTER_CONFIGS] = "kafka-cluster:AlterTopicDynamicConfiguration",
+			[ACL_READ] = "kafka-cluster:ReadData",
+			[ACL_WRITE] = "kafka-cluster:WriteData",
+		},
+		[ACL_GROUP] = {
+			[ACL_DESCRIBE] = "kafka-cluster:DescribeGroup",
+			[ACL_READ] = "kafka-cluster:AlterGroup",
+			[ACL_DELETE] = "kafka-cluster:DeleteGroup",
+		},
+		[ACL_TRANSACTIONAL_ID] = {
+			[ACL_DESCRIBE] = "kafka-cluster:DescribeTransactionalId",
+			[ACL_WRITE] = "kafka-cluster:AlterTransactionalId",
+		},
+	};
+
+	return resource <= ACL_TRANSACTIONAL_ID ? actions[resource][operation] : NULL;
+}
+
+/* arn:aws:kafka:REGION:ACCOUNT:topic/CLUSTER-NAME/UUID/NAME, and the same for groups and transactional ids. */
+static void write_resource_arn(struct text *t, struct str cluster_arn, enum acl_resource resource, struct str name)
+{
+	for (int i = 0; i < 5; i++) {
+		text_str(t, str_next_field(&cluster_arn, ':'));
+		text_add(t, ":");
+	}
+	(void)str_skip_prefix(&cluster_arn, "cluster");
+	text_add(t, resource == ACL_TOPIC ? "topic" : resource == ACL_GROUP ? "group" : "transactional-id");
+	text_str(t, cluster_arn);
+	text_add(t, "/");
+	text_str(t, name);
+}
+
+static bool policy_permits(const struct authorizer *a, const struct identity *who, enum acl_operation operation,
+			   enum acl_resource resource, struct str name)
+{
+	const struct access_key *key = auth_find_access_key(a->state, who->access_key);
+	const char *action = authorizer_iam_action(operation, resource);
+	char arn[ARN_MAX];
+	struct text t = text_open(arn, sizeof arn);
+
+	if (!key || !action || a->cluster_arn.len <= 0)
+		return false;
+	if (resource == ACL_CLUSTER)
+		return policy_allows(key->policy, str_of(action), a->cluster_arn);
+	write_resource_arn(&t, a->cluster_arn, resource, name);
+	/* A truncated ARN could escape a Deny. */
+	return t.len + 1 < sizeof arn &&
+	       policy_allows(key->policy, str_of(action), (struct str){ arn, (int32_t)t.len });
+}
+
+bool authorizer_allows_connect(const struct authorizer *a, const struct access_key *key)
+{
+	return a->cluster_arn.len > 0 && policy_allows(key->policy, STR("kafka-cluster:Connect"), a->cluster_arn);
+}
+
+/* ---- all identities ---- */
+
+bool authorizer_allows(const struct authorizer *a, const struct identity *who, enum acl_operation operation,
+		       enum acl_resource resource, struct str name)
+{
+	if (who->kind == IDENTITY_BROKER || operation == ACL_CLUSTER_ACTION)
+		return who->kind == IDENTITY_BROKER;
+	if (who->kind == IDENTITY_ACCESS_KEY)
+		return policy_permits(a, who, operation, resource, name);
+	if (!a->acls || who->super_user)
+		return true;
+	return is_granted(a, judge(a->state, who, operation, resource, name, true));
+}
+
+bool authorizer_allows_some_write(const struct authorizer *a, const struct identity *who)
+{
+	const struct auth_state *s = a->state;
+
+	if (who->kind == IDENTITY_ACCESS_KEY) {
+		const struct access_key *key = auth_find_access_key(s, who->access_key);
+
+		return key && policy_names_action(key->policy, STR("kafka-cluster:WriteData"));
+	}
+	/* Only the wildcard matches the empty name, so this stands for every topic without ACLs of its own. */
+	if (authorizer_allows(a, who, ACL_WRITE, ACL_TOPIC, STR("")))
+		return true;
+	for (uint32_t i = 0; i < s->acls_n && s->acls[i].resource == ACL_TOPIC; i++) {
+		const struct acl *acl = &s->acls[i];
+
+		if (acl->permission == ACL_ALLOW && covers_operation(acl, ACL_WRITE) &&
+		    (str_eq(acl->principal, who->principal) || str_is(acl->principal, "User:*")) &&
+		    is_granted(a, judge(s, who, ACL_WRITE, ACL_TOPIC, acl->name, acl->pattern == ACL_LITERAL)))
+			return true;
+	}
+	return false;
+}
+
+int32_t authorizer_operations(const struct authorizer *a, const struct identity *who, enum acl_resource resource,
+			      struct str name)
+{
+	int32_t applicable = BIT(ACL_DESCRIBE) | BIT(ACL_DESCRIBE_CONFIGS) | BIT(ACL_ALTER_CONFIGS), allowed = 0;
+
+	if (resource == ACL_TOPIC)
+		applicable |= BIT(ACL_READ) | BIT(ACL_WRITE) | BIT(ACL_CREATE) | BIT(ACL_DELETE) | BIT(ACL_ALTER);
+	else if (resource == ACL_GROUP)
+		applicable |= BIT(ACL_READ) | BIT(ACL_DELETE);
+	else
+		applicable |= BIT(ACL_CREATE) | BIT(ACL_ALTER) | BIT(ACL_CLUSTER_ACTION) | BIT(ACL_IDEMPOTENT_WRITE);
+	for (enum acl_operation operation = ACL_READ; operation <= ACL_IDEMPOTENT_WRITE; operation++)
+		if ((applicable & BIT(operation)) && authorizer_allows(a, who, operation, resource, name))
+			allowed |= BIT(operation);
+	return allowed;
+}
+
+bool authorizer_is_super_user(struct str super_users, struct str principal)
+{
+	while (super_users.len > 0)
+		if (str_eq(conf_trim(str_next_field(&super_users, ';')), principal))
+			return true;
+	return false;
+}

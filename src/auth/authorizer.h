@@ -1,0 +1,57 @@
+/*
+ * authorizer.h - may this identity perform this operation on this resource?
+ *
+ *   a broker             may do everything
+ *   ClusterAction        is for brokers alone, whatever ACLs, policies and super.users say
+ *   an IAM access key    is judged by its policy alone, as in MSK
+ *   everybody else       by Kafka's rules: super users, then Deny, then Allow, then allow.everyone.if.no.acl.found;
+ *                        without ACLs (no authorizer.class.name) everything is allowed
+ */
+#ifndef AUTH_AUTHORIZER_H
+#define AUTH_AUTHORIZER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "auth/state.h"
+
+enum identity_kind {
+	IDENTITY_ANONYMOUS,
+	IDENTITY_CERTIFICATE,
+	IDENTITY_STATIC_USER,		/* a user_NAME entry of sasl.jaas.config */
+	IDENTITY_STORED_USER,		/* a user of /users, by SCRAM or PLAIN */
+	IDENTITY_TOKEN,			/* a JSON Web Token */
+	IDENTITY_ACCESS_KEY,
+	IDENTITY_BROKER,
+};
+
+struct identity {
+	enum identity_kind kind;
+	struct str principal;		/* "User:alice"; a broker is "Broker:1" */
+	struct str access_key;		/* its id, for IDENTITY_ACCESS_KEY */
+	struct ip_address address;
+	bool super_user;
+};
+
+struct authorizer {
+	const struct auth_state *state;
+	bool acls;			/* they are enforced */
+	bool allow_if_no_acl;
+	struct str cluster_arn;		/* arn:aws:kafka:REGION:ACCOUNT:cluster/NAME/UUID; null: no IAM */
+};
+
+bool authorizer_allows(const struct authorizer *a, const struct identity *who, enum acl_operation operation,
+		       enum acl_resource resource, struct str name);
+/* Whether there is a topic, existing or not, that it may write to: enough for an idempotent producer [KIP-679]. */
+bool authorizer_allows_some_write(const struct authorizer *a, const struct identity *who);
+/* The allowed operations that apply to this type of resource, one bit for each enum acl_operation [KIP-430]. */
+int32_t authorizer_operations(const struct authorizer *a, const struct identity *who, enum acl_resource resource,
+			      struct str name);
+/* Whether the identity's policy has kafka-cluster:Connect. */
+bool authorizer_allows_connect(const struct authorizer *a, const struct access_key *key);
+/* The kafka-cluster:* action that stands for an operation; NULL: there is none. */
+const char *authorizer_iam_action(enum acl_operation operation, enum acl_resource resource);
+/* super_users: principals separated by semicolons, or null. */
+bool authorizer_is_super_user(struct str super_users, struct str principal);
+
+#endif

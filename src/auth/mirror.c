@@ -1,0 +1,111 @@
+/* mirror.c - see mirror.h. */
+#include "auth/mirror.h"
+
+#include "auth/encoding.h"
+#include "auth/records.h"
+#include "base/mem.h"
+#include "wire/mp.h"
+
+struct auth_node {
+	int32_t version, path_len, value_len;
+	char data[];			/* the path, then the value */
+};
+
+static struct str node_path(const struct auth_node *n)
+{
+	return (struct str){ n->data, n->path_len };
+}
+
+bool auth_mirror_covers(struct str path)
+{
+	for (enum auth_directory d = 0; d < AUTH_DIRECTORY_N; d++) {
+		struct str rest = path;
+
+		if (str_skip_prefix(&rest, auth_directory_path(d).p) && (rest.len == 0 || rest.p[0] == '/'))
+			return true;
+	}
+	return false;
+}
+
+static uint32_t find_position(const struct auth_mirror *m, struct str path)
+{
+	uint32_t low = 0, high = m->n;
+
+	while (low < high) {
+		uint32_t middle = low + (high - low) / 2;
+
+		if (str_cmp(node_path(m->nodes[middle]), path) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+static int check_value(struct str path, struct bytes value)
+{
+	union { struct acl acl; struct auth_user user; struct auth_quota quota; struct access_key key; } record;
+	struct mp_reader r = mp_open(value);
+	struct bytes broker_key;
+	bool valid = true;
+
+	if (mp_array(&r) > 0 && mp_int(&r) > AUTH_FORMAT)
+		return E_VERSION;
+	if (str_is(path, AUTH_BROKER_KEY_PATH))
+		valid = auth_decode_broker_key(value, &broker_key);
+	else if (str_skip_prefix(&path, "/acls/"))
+		valid = auth_decode_acl(value, &record.acl);
+	else if (str_skip_prefix(&path, "/users/"))
+		valid = auth_decode_user(value, &record.user);
+	else if (str_skip_prefix(&path, "/quotas/"))
+		valid = auth_decode_quota(value, &record.quota);
+	else if (str_skip_prefix(&path, "/tokens/key-"))
+		valid = auth_decode_access_key(value, &record.key);
+	return valid ? OK : E_BAD;
+}
+
+int auth_mirror_apply(struct auth_mirror *m, struct str path, struct bytes value, int32_t version)
+{
+	uint32_t at = find_position(m, path);
+
+	if (at < m->n && str_eq(node_path(m->nodes[at]), path)) {
+		mem_free(m->nodes[at]);
+		memmove(m->nodes + at, m->nodes + at + 1, (--m->n - at) * sizeof(struct auth_node *));
+	}
+	if (value.len < 0)
+		return OK;
+	if (m->n == m->cap) {
+		m->cap = m->cap ? m->cap * 2 : 16;
+		m->nodes = mem_resize(m->nodes, m->cap * sizeof(struct auth_node *));
+	}
+	struct auth_node *node = mem_alloc(sizeof *node + (size_t)path.len + (size_t)value.len);
+
+	*node = (struct auth_node){ version, path.len, value.len };
+	memcpy(node->data, path.p, (size_t)path.len);
+	if (value.len > 0)
+		memcpy(node->data + path.len, value.p, (size_t)value.len);
+	memmove(m->nodes + at + 1, m->nodes + at, (m->n++ - at) * sizeof(struct auth_node *));
+	m->nodes[at] = node;
+	return check_value(path, value);
+}
+
+void auth_mirror_encode(const struct auth_mirror *m, struct buf *snapshot)
+{
+	mp_put_array(snapshot, m->n);
+	for (uint32_t i = 0; i < m->n; i++) {
+		const struct auth_node *node = m->nodes[i];
+
+		mp_put_array(snapshot, 3);
+		mp_put_str(snapshot, node_path(node));
+		mp_put_int(snapshot, node->version);
+		mp_put_bin(snapshot, node->data + node->path_len, (uint32_t)node->value_len);
+	}
+}
+
+void auth_mirror_release(struct auth_mirror *m)
+{
+	for (uint32_t i = 0; i < m->n; i++)
+		mem_free(m->nodes[i]);
+	mem_free(m->nodes);
+	*m = (struct auth_mirror){ 0 };
+}

@@ -1,0 +1,179 @@
+/* state.c - see state.h. */
+#include "auth/state.h"
+
+#include <stdlib.h>
+
+#include "auth/encoding.h"
+#include "base/mem.h"
+#include "wire/mp.h"
+
+typedef int compare_fn(const void *a, const void *b);
+
+int auth_compare_acls(const void *a, const void *b)
+{
+	const struct acl *x = a, *y = b;
+	int order = x->resource != y->resource ? x->resource - y->resource : x->pattern - y->pattern;
+
+	if (order == 0)
+		order = str_cmp(x->name, y->name);
+	if (order == 0)
+		order = str_cmp(x->principal, y->principal);
+	if (order == 0)
+		order = str_cmp(x->host, y->host);
+	if (order == 0)
+		order = x->operation != y->operation ? x->operation - y->operation : x->permission - y->permission;
+	return order;
+}
+
+int auth_compare_quotas(const void *a, const void *b)
+{
+	const struct quota_name *x = ((const struct auth_quota *)a)->entity;
+	const struct quota_name *y = ((const struct auth_quota *)b)->entity;
+
+	for (int i = 0; i < QUOTA_ENTITY_N; i++) {
+		int order = x[i].present && y[i].present ? str_cmp(x[i].name, y[i].name) : x[i].present - y[i].present;
+
+		if (order != 0)
+			return order;
+	}
+	return 0;
+}
+
+/* Users and access keys both start with the name that they are sorted by. */
+static int compare_names(const void *a, const void *b)
+{
+	return str_cmp(*(const struct str *)a, *(const struct str *)b);
+}
+
+static uint32_t lower_bound(const void *key, const void *v, uint32_t n, size_t size, compare_fn *compare)
+{
+	uint32_t low = 0;
+
+	while (low < n) {
+		uint32_t middle = low + (n - low) / 2;
+
+		if (compare((const char *)v + middle * size, key) < 0)
+			low = middle + 1;
+		else
+			n = middle;
+	}
+	return low;
+}
+
+static const void *find(const void *key, const void *v, uint32_t n, size_t size, compare_fn *compare)
+{
+	uint32_t at = lower_bound(key, v, n, size, compare);
+
+	return at < n && compare((const char *)v + at * size, key) == 0 ? (const char *)v + at * size : NULL;
+}
+
+const struct auth_user *auth_find_user(const struct auth_state *s, struct str name)
+{
+	return find(&name, s->users, s->users_n, sizeof *s->users, compare_names);
+}
+
+const struct access_key *auth_find_access_key(const struct auth_state *s, struct str id)
+{
+	return find(&id, s->keys, s->keys_n, sizeof *s->keys, compare_names);
+}
+
+const struct auth_quota *auth_find_quota(const struct auth_state *s, const struct auth_quota *entity)
+{
+	return find(entity, s->quotas, s->quotas_n, sizeof *s->quotas, auth_compare_quotas);
+}
+
+uint32_t auth_seek_acl(const struct auth_state *s, const struct acl *key)
+{
+	return lower_bound(key, s->acls, s->acls_n, sizeof *s->acls, auth_compare_acls);
+}
+
+/* The capacity is the next power of two, so it need not be stored. */
+static void *append(void *v, uint32_t *n, const void *record, size_t size)
+{
+	if ((*n & (*n - 1)) == 0)
+		v = mem_resize(v, (*n ? (size_t)*n * 2 : 1) * size);
+	memcpy((char *)v + (*n)++ * size, record, size);
+	return v;
+}
+
+static void add_node(struct auth_state *s, struct auth_origin origin, struct bytes value)
+{
+	struct str path = origin.path;
+	struct acl acl;
+	struct auth_user user;
+	struct auth_quota quota;
+	struct access_key key;
+
+	for (enum auth_directory d = 0; d < AUTH_DIRECTORY_N; d++)
+		if (str_eq(path, auth_directory_path(d)))
+			s->directory_versions[d] = origin.version;
+	if (str_is(path, AUTH_BROKER_KEY_PATH)) {
+		(void)auth_decode_broker_key(value, &s->broker_key);
+	} else if (str_skip_prefix(&path, "/acls/") && auth_decode_acl(value, &acl)) {
+		acl.origin = origin;
+		s->acls = append(s->acls, &s->acls_n, &acl, sizeof acl);
+		if (acl.pattern == ACL_PREFIXED)
+			s->prefix_lengths[acl.name.len / 64] |= UINT64_C(1) << acl.name.len % 64;
+	} else if (str_skip_prefix(&path, "/users/") && auth_decode_user(value, &user)) {
+		user.origin = origin;
+		s->users = append(s->users, &s->users_n, &user, sizeof user);
+	} else if (str_skip_prefix(&path, "/quotas/") && auth_decode_quota(value, &quota)) {
+		quota.origin = origin;
+		s->quotas = append(s->quotas, &s->quotas_n, &quota, sizeof quota);
+	} else if (str_skip_prefix(&path, "/tokens/key-") && auth_decode_access_key(value, &key)) {
+		key.origin = origin;
+		s->keys = append(s->keys, &s->keys_n, &key, sizeof key);
+	}
+}
+
+static void sort(void *v, uint32_t n, size_t size, compare_fn *compare)
+{
+	if (n > 1)
+		qsort(v, n, size, compare);
+}
+
+struct auth_state *auth_state_load(struct bytes snapshot)
+{
+	if (snapshot.len <= 0)
+		return NULL;
+	struct auth_state *s = mem_alloc(sizeof *s);
+
+	s->snapshot = (uint8_t *)mem_strdup((const char *)snapshot.p, (size_t)snapshot.len);
+	s->broker_key = BYTES_NULL;
+	for (int d = 0; d < AUTH_DIRECTORY_N; d++)
+		s->directory_versions[d] = -1;
+	struct mp_reader r = mp_of(s->snapshot, (size_t)snapshot.len);
+
+	for (uint32_t n = mp_array(&r); n > 0 && mp_ok(&r); n--) {
+		struct auth_origin origin;
+
+		r.bad |= mp_array(&r) != 3;
+		origin.path = mp_str(&r);
+		origin.version = (int32_t)mp_int(&r);
+		struct bytes value = mp_bin(&r);
+
+		if (mp_ok(&r))
+			add_node(s, origin, value);
+	}
+	if (!mp_end(&r)) {
+		auth_state_free(s);
+		return NULL;
+	}
+	sort(s->acls, s->acls_n, sizeof *s->acls, auth_compare_acls);
+	sort(s->users, s->users_n, sizeof *s->users, compare_names);
+	sort(s->quotas, s->quotas_n, sizeof *s->quotas, auth_compare_quotas);
+	sort(s->keys, s->keys_n, sizeof *s->keys, compare_names);
+	return s;
+}
+
+void auth_state_free(struct auth_state *s)
+{
+	if (!s)
+		return;
+	mem_free(s->acls);
+	mem_free(s->users);
+	mem_free(s->quotas);
+	mem_free(s->keys);
+	mem_free(s->snapshot);
+	mem_free(s);
+}

@@ -1,0 +1,35 @@
+/* state.h - the users, ACLs, quotas and keys of a cluster at one moment: immutable, and sorted for look-up. */
+#ifndef AUTH_STATE_H
+#define AUTH_STATE_H
+
+#include <stdint.h>
+
+#include "auth/records.h"
+
+struct auth_state {
+	struct acl *acls;		/* by resource type, pattern type, name, principal; then the rest */
+	struct auth_user *users;	/* by name */
+	struct auth_quota *quotas;	/* by entity */
+	struct access_key *keys;	/* by id */
+	uint32_t acls_n, users_n, quotas_n, keys_n;
+	struct bytes broker_key;	/* null: the cluster has none yet */
+	int32_t directory_versions[AUTH_DIRECTORY_N];	/* -1: the directory does not exist */
+	uint64_t prefix_lengths[AUTH_NAME_MAX / 64 + 1];	/* bit n: a prefixed ACL has a name of n bytes */
+	uint8_t *snapshot;		/* what the records point into */
+};
+
+/* Loads a snapshot of mirror.h, which it copies. Malformed nodes are left out. NULL: this is no snapshot. */
+struct auth_state *auth_state_load(struct bytes snapshot);
+void auth_state_free(struct auth_state *s);
+
+/* NULL: there is none. */
+const struct auth_user *auth_find_user(const struct auth_state *s, struct str name);
+const struct access_key *auth_find_access_key(const struct auth_state *s, struct str id);
+const struct auth_quota *auth_find_quota(const struct auth_state *s, const struct auth_quota *entity);
+/* Index of the first ACL that does not sort before `key`. Null names sort before all others. */
+uint32_t auth_seek_acl(const struct auth_state *s, const struct acl *key);
+/* The sort order of ACLs and of quota entities. */
+int auth_compare_acls(const void *a, const void *b);
+int auth_compare_quotas(const void *a, const void *b);
+
+#endif

@@ -1,0 +1,96 @@
+/* admin_command.c - see admin_command.h. */
+#include "admin_command.h"
+
+#include <ctype.h>
+
+#include "base/assert.h"
+#include "wire/kafka_api.h"
+
+#define COLUMNS_MAX 8
+
+int admin_command_run(const struct admin_command *command, int argc, char **argv)
+{
+	struct cli c;
+
+	if (!cli_parse(&c, command->program, command->synopsis, command->options, argc, argv))
+		return CLI_USAGE;
+	int verb = cli_verb(&c, command->verbs, command->verbs_n);
+
+	if (verb < 0)
+		return CLI_USAGE;
+	struct kc *k = kc_open(&c);
+
+	if (!k)
+		return CLI_UNREACHABLE;
+	int status = command->run[verb](k, &c);
+
+	kc_close(k);
+	return status;
+}
+
+int admin_command_call(struct kc *k, int32_t node, int16_t key, const void *request, void *response, const char *what)
+{
+	const struct kafka_api *api = kafka_api(key);
+	int version = kc_version(k, key, api->max);
+
+	if (version < api->min) {
+		cli_error(what, "the broker does not serve this request", NULL);
+		return CLI_FAILED;
+	}
+	int err = kc_call(k, node, key, version, api->request, request, api->response, response);
+
+	return err == OK ? CLI_OK : kc_fail(k, what, err);
+}
+
+void *admin_command_alloc(struct kc *k, size_t n, size_t size)
+{
+	void *p = arena_array(kc_arena(k), n + 1, size);
+
+	must(p != NULL);
+	return p;
+}
+
+int admin_command_usage(const char *what, const char *detail)
+{
+	cli_error(what, detail, NULL);
+	return CLI_USAGE;
+}
+
+void admin_command_set(json_t *object, const char *key, struct str text)
+{
+	cli_json_bytes(object, key, (const uint8_t *)text.p, text.len);
+}
+
+static void add_cell(struct cli_table *table, const json_t *value)
+{
+	if (json_is_string(value))
+		cli_table_cell(table, "%s", json_string_value(value));
+	else if (json_is_number(value))
+		cli_table_cell(table, "%.15g", json_number_value(value));
+	else
+		cli_table_cell(table, "-");
+}
+
+void admin_command_print(const struct cli *c, json_t *rows, const char *const *keys)
+{
+	char names[COLUMNS_MAX][32] = { 0 };
+	const char *headers[COLUMNS_MAX];
+	int columns = 0;
+
+	if (cli_json(c)) {
+		cli_print_json(rows, JSON_INDENT(2));
+		return;
+	}
+	for (; keys[columns]; columns++) {
+		for (size_t i = 0; keys[columns][i]; i++)
+			names[columns][i] = (char)toupper((unsigned char)keys[columns][i]);
+		headers[columns] = names[columns];
+	}
+	struct cli_table *table = cli_table_new(columns, headers);
+
+	for (size_t row = 0; row < json_array_size(rows); row++)
+		for (int i = 0; i < columns; i++)
+			add_cell(table, json_object_get(json_array_get(rows, row), keys[i]));
+	cli_table_print(table, stdout);
+	json_decref(rows);
+}

@@ -1,0 +1,193 @@
+/* client_config.c - see client_config.h. */
+#include "client_config.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "auth/encoding.h"
+#include "base/mem.h"
+#include "os/crypto_os.h"
+#include "os/file_os.h"
+#include "os/keystore_os.h"
+#include "os/tls_os.h"
+
+#define TOKEN_URL "sasl.oauthbearer.token.endpoint.url"
+
+static void __attribute__((noreturn)) refuse(const char *why, const char *hint)
+{
+	cli_error("the client properties cannot be used", why, hint);
+	exit(CLI_USAGE);
+}
+
+static const char *get_property(const void *properties, const char *name)
+{
+	const struct property *p = properties_find(properties, name);
+
+	return p ? p->value : NULL;
+}
+
+static struct str get_trimmed(const struct client_config *config, const char *name)
+{
+	const char *value = get_property(&config->properties, name);
+
+	return value ? conf_trim(str_of(value)) : STR_NULL;
+}
+
+static bool is_known(const struct property *p)
+{
+	static const char *const names[] = {
+		"bootstrap.servers", "client.id", "security.protocol", "sasl.mechanism", "sasl.mechanisms",
+		"sasl.jaas.config", "sasl.username", "sasl.password", TOKEN_URL, "ssl.ca.location", "ssl.cipher.suites",
+		"ssl.enabled.protocols", "ssl.endpoint.identification.algorithm", "ssl.key.password",
+		"ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.keystore.location", "ssl.keystore.password",
+		"ssl.keystore.type", "ssl.truststore.certificates", "ssl.truststore.location",
+		"ssl.truststore.password",
+		"ssl.truststore.type",
+	};
+
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+		if (strcmp(p->name, names[i]) == 0)
+			return true;
+	/* Classes whose work is built in. */
+	return strstr(p->name, ".callback.handler.class") &&
+	       (strstr(p->value, ".IAMClientCallbackHandler") || strstr(p->value, ".OAuthBearerLoginCallbackHandler"));
+}
+
+static void read_tls(struct client_config *config)
+{
+	struct tls_settings settings;
+	char why[CONF_ERR_BYTES];
+
+	if (tls_settings_read(get_property, &config->properties, &settings, why) != OK)
+		refuse(why, NULL);
+	if (!settings.truststore && !settings.trusted_pem)
+		settings.truststore = get_property(&config->properties, "ssl.ca.location");
+	if (keystore_os_load(&settings, false, &config->tls, why, sizeof why) != OK)
+		refuse(why, NULL);
+}
+
+static void read_sasl(struct client_config *config)
+{
+	struct str name = get_trimmed(config, "sasl.mechanism"), jaas = get_trimmed(config, "sasl.jaas.config");
+	const char *why = jaas.len > 0 ? jaas_parse(jaas, &config->jaas) : NULL;
+
+	config->mechanism = sasl_mechanism_find(name.len > 0 ? name : get_trimmed(config, "sasl.mechanisms"));
+	if (config->mechanism >= SASL_BROKER)
+		refuse("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM", NULL);
+	if (why)
+		refuse("sasl.jaas.config is invalid", why);
+	if (config->mechanism == SASL_AWS_MSK_IAM && config->jaas.n > 0)
+		refuse("options of IAMLoginModule, such as awsProfileName, are not supported",
+		       "Remove them, and set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.");
+	config->sasl = true;
+}
+
+void client_config_read(const struct cli *c, struct client_config *ret)
+{
+	const char *path = cli_value(c, "command-config", getenv("MOLDAU_COMMAND_CONFIG"));
+	char why[CONF_ERR_BYTES];
+	struct str first;
+	int32_t at = 0;
+
+	*ret = (struct client_config){ 0 };
+	if (!path || !*path)
+		return;
+	if (file_read_properties(&ret->properties, path, why, sizeof why) != OK)
+		refuse(why, NULL);
+	for (uint32_t i = 0; i < ret->properties.n; i++)
+		if (!is_known(&ret->properties.v[i]))
+			(void)fprintf(stderr, "moldau: %s:%u: this setting has no effect here\n", path,
+				      ret->properties.v[i].line);
+	struct str protocol = get_trimmed(ret, "security.protocol");
+	bool sasl_ssl = str_is_nocase(protocol, "SASL_SSL");
+
+	if (sasl_ssl || str_is_nocase(protocol, "SSL"))
+		read_tls(ret);
+	if (sasl_ssl || str_is_nocase(protocol, "SASL_PLAINTEXT"))
+		read_sasl(ret);
+	if (!ret->tls && !ret->sasl && protocol.len >= 0 && !str_is_nocase(protocol, "PLAINTEXT"))
+		refuse("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", NULL);
+	ret->client_id = get_property(&ret->properties, "client.id");
+	if (ret->client_id && strlen(ret->client_id) > INT16_MAX)
+		refuse("client.id is too long", NULL);
+	if (conf_list_next(get_trimmed(ret, "bootstrap.servers"), &at, &first))
+		ret->bootstrap = mem_strdup(first.p, (size_t)first.len);
+}
+
+static struct str get_login_option(const struct client_config *config, const char *option, const char *setting)
+{
+	struct str value = jaas_value(&config->jaas, "", str_of(option));
+
+	if (value.len < 0)
+		value = get_trimmed(config, setting);
+	if (value.len <= 0)
+		refuse("the mechanism needs a user name and a password",
+		       "Set sasl.jaas.config=...LoginModule required username=\"NAME\" password=\"SECRET\";");
+	return value;
+}
+
+/* The file is read for each login, since whoever writes it may have renewed the token. */
+static struct str read_token(struct client_config *config)
+{
+	struct str url = get_trimmed(config, TOKEN_URL);
+
+	if (!str_skip_prefix(&url, "file:"))
+		refuse("OAUTHBEARER needs " TOKEN_URL "=file:PATH", "The command does not ask an identity provider.");
+	char *path = mem_strdup(url.p, (size_t)url.len);
+
+	mem_free(config->token);
+	config->token = file_read_text(path, NULL);
+	if (!config->token)
+		refuse(path, strerror(errno));
+	mem_free(path);
+	return conf_trim(str_of(config->token));
+}
+
+static struct str get_variable(const char *name, struct str fallback)
+{
+	const char *value = getenv(name);
+
+	return value && *value ? str_of(value) : fallback;
+}
+
+static void read_access_key(struct client_config *config, struct sasl_credential *ret)
+{
+	time_t now = time(NULL);
+	struct tm tm;
+
+	(void)strftime(config->date, sizeof config->date, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &tm));
+	ret->date = str_of(config->date);
+	ret->user = get_variable("AWS_ACCESS_KEY_ID", STR_NULL);
+	ret->secret = get_variable("AWS_SECRET_ACCESS_KEY", STR_NULL);
+	ret->session_token = get_variable("AWS_SESSION_TOKEN", STR_NULL);
+	ret->region = get_variable("AWS_REGION", get_variable("AWS_DEFAULT_REGION", STR("us-east-1")));
+	if (ret->user.len < 0 || ret->secret.len < 0)
+		refuse("AWS_MSK_IAM needs an access key", "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.");
+}
+
+struct sasl_credential client_config_credential(struct client_config *config, const char *host)
+{
+	struct sasl_credential credential = { crypto_os(), config->mechanism, .host = str_of(host) };
+
+	if (config->mechanism == SASL_AWS_MSK_IAM) {
+		read_access_key(config, &credential);
+	} else if (config->mechanism == SASL_OAUTHBEARER) {
+		credential.secret = read_token(config);
+	} else {
+		credential.user = get_login_option(config, "username", "sasl.username");
+		credential.secret = get_login_option(config, "password", "sasl.password");
+	}
+	return credential;
+}
+
+void client_config_release(struct client_config *config)
+{
+	if (config->tls)
+		tls_os_free(config->tls);
+	properties_release(&config->properties);
+	jaas_release(&config->jaas);
+	mem_free(config->bootstrap);
+	mem_free(config->token);
+}

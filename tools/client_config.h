@@ -1,0 +1,36 @@
+/*
+ * client_config.h - a Kafka client's properties file (--command-config): how the command reaches a secured listener.
+ *
+ * It reads the security settings of Kafka's Java clients, and librdkafka's sasl.username and sasl.password.
+ */
+#ifndef TOOLS_CLIENT_CONFIG_H
+#define TOOLS_CLIENT_CONFIG_H
+
+#include <stdbool.h>
+
+#include "auth/jaas.h"
+#include "auth/sasl_client.h"
+#include "base/properties.h"
+#include "cli.h"
+
+struct tls_os;
+
+struct client_config {
+	struct tls_os *tls;		/* NULL: no TLS */
+	bool sasl;
+	char *bootstrap;		/* the first of bootstrap.servers; NULL: not set */
+	const char *client_id;		/* NULL: not set */
+
+	enum sasl_mechanism mechanism;
+	struct properties properties;
+	struct jaas jaas;
+	char *token, date[20];
+};
+
+/* Without a file, it is that of a PLAINTEXT listener. A wrong file ends the program with CLI_USAGE. */
+void client_config_read(const struct cli *c, struct client_config *ret);
+/* For one login to this host. It is valid until the next call. A missing credential ends the program. */
+struct sasl_credential client_config_credential(struct client_config *config, const char *host);
+void client_config_release(struct client_config *config);
+
+#endif

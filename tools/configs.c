@@ -1,0 +1,168 @@
+/* configs.c - moldau configs describe | set | reset: settings of brokers and topics. man/moldau-configs.1 */
+#include "admin_command.h"
+#include "auth/encoding.h"
+
+/* options: moldau-configs.1 */
+static const struct cli_option options[] = {
+	{ "broker", true, "ID", "the settings of this broker" },
+	{ "broker-defaults", false, NULL, "the settings that hold for all brokers" },
+	{ "topic", true, "NAME", "the settings of this topic" },
+	{ "all", false, NULL, "describe: also those that have their default value" },
+	CLI_COMMON
+};
+
+#define NAMES_MAX 63			/* cli.h: words of a line */
+#define RESOURCE_TOPIC 2
+#define RESOURCE_BROKER 4
+#define OPERATION_SET 0
+#define OPERATION_DELETE 1
+#define SOURCE_DEFAULT 5
+
+struct resource {
+	int8_t type;
+	struct str name;
+	int32_t node;			/* that must be asked */
+};
+
+static const char *const columns[] = { "name", "value", "source", NULL };
+
+static int find_resource(struct kc *k, const struct cli *c, struct resource *ret)
+{
+	struct metadata_response m;
+
+	if (cli_has(c, "broker") + cli_has(c, "broker-defaults") + cli_has(c, "topic") != 1)
+		return admin_command_usage("give exactly one of --broker, --broker-defaults and --topic", NULL);
+	*ret = (struct resource){ cli_has(c, "topic") ? RESOURCE_TOPIC : RESOURCE_BROKER,
+				  str_of(cli_value(c, "topic", cli_value(c, "broker", ""))), KC_ANY };
+	if (!cli_has(c, "broker"))
+		return CLI_OK;
+	ret->node = (int32_t)cli_number(c, "broker", 0, 0, INT32_MAX);
+	int err = kc_metadata(k, NULL, &m);
+
+	if (err != OK)
+		return kc_fail(k, "cannot find the broker", err);
+	for (int32_t i = 0; i < m.brokers_n; i++)
+		if (m.brokers[i].node_id == ret->node)
+			return CLI_OK;
+	cli_error("no running broker has this id", cli_value(c, "broker", ""), NULL);
+	return CLI_FAILED;
+}
+
+static void add_row(json_t *rows, const struct describe_configs_response_describe_configs_resource_result *setting)
+{
+	static const char *const sources[] = { "unknown", "topic", "broker", "broker defaults", "file", "default" };
+	bool known = setting->config_source >= 0 && setting->config_source <= SOURCE_DEFAULT;
+	json_t *row = json_object();
+
+	admin_command_set(row, "name", setting->name);
+	admin_command_set(row, "value", setting->value);
+	admin_command_set(row, "source", str_of(sources[known ? setting->config_source : 0]));
+	json_object_set_new(row, "read_only", json_boolean(setting->read_only));
+	json_object_set_new(row, "sensitive", json_boolean(setting->is_sensitive));
+	json_array_append_new(rows, row);
+}
+
+/* The settings that the arguments name; without any, those that differ from their defaults. */
+static int print_settings(struct kc *k, const struct cli *c, const struct resource *resource)
+{
+	struct str names[NAMES_MAX];
+	struct describe_configs_request_describe_configs_resource asked = {
+		.resource_type = resource->type, .resource_name = resource->name, .configuration_keys = names,
+		.configuration_keys_n = c->n_args > 1 ? c->n_args - 1 : -1,
+	};
+	struct describe_configs_request q = { .resources = &asked, .resources_n = 1 };
+	struct describe_configs_response r;
+
+	for (int i = 1; i < c->n_args; i++) {
+		struct str argument = str_of(c->args[i]);
+
+		names[i - 1] = str_next_field(&argument, '=');
+	}
+	int status = admin_command_call(k, resource->node, KAFKA_DESCRIBE_CONFIGS, &q, &r,
+					"cannot describe the settings");
+
+	if (status != CLI_OK)
+		return status;
+	if (r.results_n != 1)
+		return kc_fail(k, "cannot describe the settings", E_BAD);
+	if (r.results[0].error_code != 0)
+		return kc_refused("cannot describe the settings", r.results[0].error_code, r.results[0].error_message);
+	json_t *rows = json_array();
+
+	for (int32_t i = 0; i < r.results[0].configs_n; i++)
+		if (c->n_args > 1 || cli_has(c, "all") || r.results[0].configs[i].config_source != SOURCE_DEFAULT)
+			add_row(rows, &r.results[0].configs[i]);
+	admin_command_print(c, rows, columns);
+	return CLI_OK;
+}
+
+static int describe_settings(struct kc *k, const struct cli *c)
+{
+	struct resource resource;
+	int status = find_resource(k, c, &resource);
+
+	return status == CLI_OK ? print_settings(k, c, &resource) : status;
+}
+
+static int alter_settings(struct kc *k, const struct cli *c, int8_t operation)
+{
+	struct incremental_alter_configs_request_alterable_config changes[NAMES_MAX];
+	struct incremental_alter_configs_response r;
+	struct resource resource;
+
+	for (int i = 1; i < c->n_args; i++) {
+		changes[i - 1].config_operation = operation;
+		changes[i - 1].value = str_of(c->args[i]);
+		changes[i - 1].name = str_next_field(&changes[i - 1].value, '=');
+		if ((changes[i - 1].value.len >= 0) != (operation == OPERATION_SET))
+			return admin_command_usage(operation == OPERATION_SET ? "set takes NAME=VALUE" :
+						   "reset takes names",
+						   c->args[i]);
+	}
+	int status = find_resource(k, c, &resource);
+
+	if (status != CLI_OK)
+		return status;
+	struct incremental_alter_configs_request_alter_configs_resource altered = {
+		.resource_type = resource.type, .resource_name = resource.name, .configs = changes,
+		.configs_n = c->n_args - 1,
+	};
+	struct incremental_alter_configs_request q = { .resources = &altered, .resources_n = 1 };
+
+	status = admin_command_call(k, resource.node, KAFKA_INCREMENTAL_ALTER_CONFIGS, &q, &r,
+				    "cannot change the settings");
+	if (status == CLI_OK && r.responses_n > 0 && r.responses[0].error_code != 0)
+		return kc_refused("cannot change the settings", r.responses[0].error_code,
+				  r.responses[0].error_message);
+	return status == CLI_OK ? print_settings(k, c, &resource) : status;
+}
+
+static int set_settings(struct kc *k, const struct cli *c)
+{
+	return alter_settings(k, c, OPERATION_SET);
+}
+
+static int reset_settings(struct kc *k, const struct cli *c)
+{
+	return alter_settings(k, c, OPERATION_DELETE);
+}
+
+int cmd_configs(int argc, char **argv)
+{
+	static const struct cli_verb verbs[] = {
+		{ "describe", 0, NAMES_MAX, "[NAME]..." }, { "set", 1, NAMES_MAX, "NAME=VALUE..." },
+		{ "reset", 1, NAMES_MAX, "NAME..." },
+	};
+	static int (*const run[])(struct kc *k, const struct cli *c) = { describe_settings, set_settings,
+									 reset_settings };
+	static const struct admin_command command = {
+		"moldau configs",
+		"moldau configs describe|set|reset [NAME[=VALUE]]... [OPTION]...\n\n"
+		"  moldau configs describe --broker 1 --all\n"
+		"  moldau configs set --broker-defaults log.retention.ms=86400000\n"
+		"  moldau configs reset --topic orders retention.ms",
+		options, verbs, sizeof verbs / sizeof *verbs, run,
+	};
+
+	return admin_command_run(&command, argc, argv);
+}
