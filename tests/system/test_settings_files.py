@@ -1,13 +1,15 @@
 """Settings files as people and tools write them, and -n against the start."""
 
 import os
+import re
 import subprocess
 from pathlib import Path
 
 import pytest
+from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, ConfigResource
 
-from cluster import BUILD, free_port, wait_for
+from cluster import BUILD, free_port, preload, wait_for
 from procs import Pair
 
 SAMPLES = Path(__file__).resolve().parents[1] / "fuzz/corpus/properties"
@@ -209,3 +211,55 @@ def test_the_check_passes_while_the_broker_runs(pair):
     command = write_broker_file(pair, "")
     pair.start_quorum().start_broker(command=command)
     assert run(*command, "-n").returncode == 0
+
+
+def test_every_setting_that_is_said_to_work_is_read():
+    top = Path(__file__).resolve().parents[2]
+    table = (top / "proto/settings.def").read_text()
+    code = "".join(path.read_text() for path in (top / "src").rglob("*.[ch]"))
+    topic_rows = re.findall(r'(?m)^TOPIC\("([^"]+)", .*, "([^"]*)",$', table)
+    synonyms = {name.split("*")[0] for _, names in topic_rows for name in names.split(",")}
+    working = set(re.findall(r'(?m)^BROKER\("([^"]+)"', table)) - synonyms | {name for name, _ in topic_rows}
+    assert len(working) > 50 and not [name for name in working if f'"{name}"' not in code]
+
+
+SLOW_SYNC = r"""
+#include <sys/syscall.h>
+#include <unistd.h>
+int fdatasync(int fd)
+{
+    while (access("stalled", F_OK) == 0)
+        usleep(10000);
+    return (int)syscall(SYS_fdatasync, fd);
+}
+"""
+
+
+@pytest.mark.parametrize(
+    "setting, acks, waits",
+    [
+        ("log.flush.interval.messages=1", 1, True),
+        ("log.flush.interval.ms=0", 1, True),
+        ("log.flush.interval.messages=1000", -1, True),
+        ("log.flush.interval.messages=1000", 1, False),
+        ("num.partitions=1", -1, False),
+    ],
+)
+def test_flush_settings_make_responses_wait_for_a_sync(pair, setting, acks, waits):
+    library = preload(pair.dir, SLOW_SYNC, "moldau-broker")
+    if not library:
+        pytest.skip("no library can be preloaded into this build")
+    pair.start_quorum()
+    pair.start_broker("durability=replicated", setting, cwd=pair.dir, env=dict(os.environ, LD_PRELOAD=library))
+    pair.moldau("topics", "create", "t")
+    producer = Producer({"bootstrap.servers": f"127.0.0.1:{pair.port}", "acks": acks})
+    errors = []
+    producer.produce("t", b"first", on_delivery=lambda error, _: errors.append(error))
+    assert producer.flush(30) == 0
+    Path(pair.dir, "stalled").touch()
+    try:
+        producer.produce("t", b"second", on_delivery=lambda error, _: errors.append(error))
+        assert producer.flush(1 if waits else 20) == waits
+    finally:
+        Path(pair.dir, "stalled").unlink()
+    assert producer.flush(30) == 0 and errors == [None, None]
