@@ -41,12 +41,15 @@ struct image_conf {			/* a topic's effective settings; names and units as Kafka'
 	uint8_t cleanup;		/* enum image_cleanup */
 	uint8_t durability;		/* enum part_durability */
 	uint8_t unclean_election;
-	uint8_t pad[7];
+	uint8_t sync_each_append;	/* flush.messages=1 or flush.ms=0: acks=1 waits for the sync too */
+	uint8_t pad[6];
 };
 
 struct image_limits {			/* of this broker, all workers together */
 	uint32_t conns;			/* max.connections */
 	uint32_t conns_per_ip;		/* max.connections.per.ip */
+	uint64_t cleaner_map_bytes;	/* log.cleaner.dedupe.buffer.size */
+	uint64_t cleaner_backoff_ms;	/* log.cleaner.backoff.ms */
 	uint64_t leader_rate, follower_rate;	/* *.replication.throttled.rate, bytes a second; 0: no limit */
 };
 

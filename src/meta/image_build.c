@@ -36,13 +36,18 @@ static int64_t number(const struct meta *m, const struct conf *c, int32_t self, 
 }
 
 /* A setting of this broker that is an int and has a default. */
-static uint32_t own_number(const struct meta *m, const struct conf *c, int32_t self, const char *name)
+static uint64_t own_long(const struct meta *m, const struct conf *c, int32_t self, const char *name)
 {
 	struct meta_value v[META_CHAIN_MAX];
 	int64_t n = 0;
 
 	must(meta_broker_chain(m, c, self, conf_def(str_of(name)), v) > 0);
-	return conf_parse_int(str_of(v[0].value), &n) ? (uint32_t)n : 0;
+	return conf_parse_int(str_of(v[0].value), &n) ? (uint64_t)n : 0;
+}
+
+static uint32_t own_number(const struct meta *m, const struct conf *c, int32_t self, const char *name)
+{
+	return (uint32_t)own_long(m, c, self, name);
 }
 
 /* Position of a text setting's value in a list of words. */
@@ -85,6 +90,22 @@ static uint8_t cleanup(const struct meta *m, const struct conf *c, int32_t self,
 	return bits;
 }
 
+/*
+ * Kafka's flush settings limit what may be unsynced. Every durability class but "replicated" syncs without delay and
+ * so keeps any such limit. With a limit of nothing, Kafka syncs on every replica before it responds.
+ */
+static void apply_flush_limits(int64_t messages, int64_t ms, struct image_conf *r)
+{
+	enum { REPLICATED, QUORUM, ALL };	/* enum part_durability */
+	bool limited = (messages > 0 && messages < INT64_MAX) || (ms >= 0 && ms < INT64_MAX);
+
+	r->sync_each_append = messages == 1 || ms == 0;
+	if (r->sync_each_append)
+		r->durability = ALL;
+	else if (limited && r->durability == REPLICATED)
+		r->durability = QUORUM;
+}
+
 static void topic_conf(const struct meta *m, const struct conf *c, int32_t self, struct str t, int32_t rf,
 		       struct image_conf *r)
 {
@@ -113,6 +134,7 @@ static void topic_conf(const struct meta *m, const struct conf *c, int32_t self,
 	r->index_interval_bytes = (int32_t)number(m, c, self, t, rf, "index.interval.bytes");
 	r->timestamp_type = word(m, c, self, t, "message.timestamp.type", stamps, 2);
 	r->durability = word(m, c, self, t, "durability", classes, 3);
+	apply_flush_limits(number(m, c, self, t, rf, "flush.messages"), number(m, c, self, t, rf, "flush.ms"), r);
 	r->compression = word(m, c, self, t, "compression.type", codecs, 6);
 	if (r->compression < 5 && level[r->compression])
 		r->compression_level = (int32_t)number(m, c, self, t, rf, level[r->compression]);
@@ -363,6 +385,8 @@ int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cl
 		.numbers_n = n.numbers, .brokers_n = n.brokers, .endpoints_n = n.endpoints,
 		.limits.conns = own_number(m, c, self, "max.connections"),
 		.limits.conns_per_ip = own_number(m, c, self, "max.connections.per.ip"),
+		.limits.cleaner_map_bytes = own_long(m, c, self, "log.cleaner.dedupe.buffer.size"),
+		.limits.cleaner_backoff_ms = own_long(m, c, self, "log.cleaner.backoff.ms"),
 		.limits.leader_rate = throttle_rate(m, c, self, "leader.replication.throttled.rate"),
 		.limits.follower_rate = throttle_rate(m, c, self, "follower.replication.throttled.rate"),
 	};

@@ -40,6 +40,7 @@ struct part_op {			/* one partition of one request */
 	int64_t base_offset, append_time_ms, log_start;
 	int32_t leader, leader_epoch;	/* answered with error 6 */
 	bool log_append_time;
+	bool sync_each_append;
 	bool waiting;			/* for the high watermark */
 };
 
@@ -202,6 +203,11 @@ static void maybe_finish(struct produce *op)
 
 /* ---- acks=-1 -------------------------------------------------------------------------------- */
 
+static bool waits_for_commit(const struct part_op *p)
+{
+	return p->op->m->acks == -1 || (p->op->m->acks == 1 && p->sync_each_append);
+}
+
 static void set_not_leader(struct part_op *p)
 {
 	struct api_place place;
@@ -361,7 +367,7 @@ static void on_appended(struct append *a)
 	mem_free(p->checked.recoded);
 	p->checked.recoded = NULL;
 	op->appending--;
-	if (p->error == KAFKA_NONE && op->m->acks == -1)
+	if (p->error == KAFKA_NONE && waits_for_commit(p))
 		wait_for_ack(p);
 	maybe_finish(op);
 }
@@ -412,7 +418,8 @@ static bool find_place(struct part_op *p, struct str name, const struct uuid *id
 	p->error = place->error;
 	if (p->error == KAFKA_NONE && place->part.replicas_n > 1 && replication_is_isolated(q->w, place->part.slot))
 		p->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-	if (p->error == KAFKA_NONE && p->op->m->acks == -1 && too_few_replicas(place))
+	p->sync_each_append = p->error == KAFKA_NONE && place->topic.conf.sync_each_append;
+	if (p->error == KAFKA_NONE && waits_for_commit(p) && too_few_replicas(place))
 		p->error = KAFKA_NOT_ENOUGH_REPLICAS;	/* trap 41 */
 	return p->error == KAFKA_NONE;
 }
