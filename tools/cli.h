@@ -94,6 +94,7 @@ int cmd_topics(int argc, char **argv);
 int cmd_produce(int argc, char **argv);
 int cmd_consume(int argc, char **argv);
 int cmd_groups(int argc, char **argv);
+int cmd_transactions(int argc, char **argv);
 int cmd_configs(int argc, char **argv);
 int cmd_acls(int argc, char **argv);
 int cmd_users(int argc, char **argv);

@@ -42,6 +42,7 @@ static const struct {
 	{ "produce", cmd_produce, "send lines of the standard input to a topic" },
 	{ "consume", cmd_consume, "print the records of a topic" },
 	{ "groups", cmd_groups, "list, describe, delete consumer groups" },
+	{ "transactions", cmd_transactions, "list and describe transactions, find and abort hanging ones" },
 	{ "configs", cmd_configs, "describe and change the settings of brokers and topics" },
 	{ "acls", cmd_acls, "list, add, remove ACLs" },
 	{ "users", cmd_users, "list, set, delete SCRAM users" },

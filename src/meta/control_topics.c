@@ -238,7 +238,11 @@ static int16_t plan_manual(struct control *x, const ask_t *t, struct plan *p, st
 
 static int16_t plan_auto(struct control *x, const ask_t *t, struct plan *p, struct str *msg)
 {
-	bool offsets = str_is(t->name, "__consumer_offsets");
+	bool offsets = str_is(t->name, "__consumer_offsets"), transactions = str_is(t->name, "__transaction_state");
+	const char *partitions = offsets ? "offsets.topic.num.partitions" :
+				 transactions ? "transaction.state.log.num.partitions" : "num.partitions";
+	const char *factor = offsets ? "offsets.topic.replication.factor" :
+			     transactions ? "transaction.state.log.replication.factor" : "default.replication.factor";
 	int32_t alive = control_alive(x), placeable = control_placeable(x);
 
 	if (t->replication_factor < -1 || t->replication_factor == 0)
@@ -247,13 +251,11 @@ static int16_t plan_auto(struct control *x, const ask_t *t, struct plan *p, stru
 	if (t->num_partitions < -1 || t->num_partitions == 0)
 		return refuse(msg, KAFKA_INVALID_PARTITIONS,
 			      STR("Number of partitions was set to an invalid non-positive value."));
-	p->parts = t->num_partitions > 0 ? t->num_partitions :
-		   (int32_t)conf_int(x->conf, offsets ? "offsets.topic.num.partitions" : "num.partitions");
-	p->rf = t->replication_factor > 0 ? t->replication_factor :
-		(int32_t)conf_int(x->conf, offsets ? "offsets.topic.replication.factor" : "default.replication.factor");
-	if (offsets && t->replication_factor < 0 && p->rf > alive && alive > 0)
+	p->parts = t->num_partitions > 0 ? t->num_partitions : (int32_t)conf_int(x->conf, partitions);
+	p->rf = t->replication_factor > 0 ? t->replication_factor : (int32_t)conf_int(x->conf, factor);
+	if ((offsets || transactions) && t->replication_factor < 0 && p->rf > alive && alive > 0)
 		p->rf = alive;		/* the controller adds replicas as brokers join */
-	if (offsets && t->replication_factor < 0 && x->no_replication)
+	if ((offsets || transactions) && t->replication_factor < 0 && x->no_replication)
 		p->rf = 1;
 	if (p->rf > placeable || p->rf > META_REPLICAS_MAX)
 		return refuse(msg, KAFKA_INVALID_REPLICATION_FACTOR,
@@ -274,7 +276,7 @@ static int16_t plan_auto(struct control *x, const ask_t *t, struct plan *p, stru
 
 static int16_t plan_configs(struct control *x, const ask_t *t, struct plan *p, struct str *msg)
 {
-	p->kv = control_alloc(x, (size_t)(t->configs_n > 0 ? t->configs_n : 0) * 2 + 8, sizeof *p->kv);
+	p->kv = control_alloc(x, (size_t)(t->configs_n > 0 ? t->configs_n : 0) * 2 + 10, sizeof *p->kv);
 	for (int32_t i = 0; i < t->configs_n; i++) {
 		int16_t rc = control_check_topic(x, t->configs[i].name, t->configs[i].value, msg);
 
@@ -302,6 +304,17 @@ static int16_t plan_configs(struct control *x, const ask_t *t, struct plan *p, s
 
 		memcpy(p->kv, v, sizeof v);
 		p->pairs = 3;
+	}
+	if (str_is(t->name, "__transaction_state") && t->configs_n <= 0) {
+		struct str v[10] = {
+			STR("cleanup.policy"), STR("compact"), STR("compression.type"), STR("uncompressed"),
+			STR("segment.bytes"), str_of(conf_str(x->conf, "transaction.state.log.segment.bytes")),
+			STR("min.insync.replicas"), str_of(conf_str(x->conf, "transaction.state.log.min.isr")),
+			STR("unclean.leader.election.enable"), STR("false"),
+		};
+
+		memcpy(p->kv, v, sizeof v);
+		p->pairs = 5;
 	}
 	return KAFKA_NONE;
 }
@@ -683,6 +696,10 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 		return refuse(msg, KAFKA_INVALID_PARTITIONS,
 			      STR("The number of partitions of __consumer_offsets cannot be changed: groups would lose "
 				  "their offsets."));
+	if (str_is(a->name, "__transaction_state"))
+		return refuse(msg, KAFKA_INVALID_PARTITIONS,
+			      STR("The number of partitions of __transaction_state cannot be changed: open "
+				  "transactions would lose their coordinators."));
 	if (a->count == t->parts_n)
 		return refuse(msg, KAFKA_INVALID_PARTITIONS,
 			      control_num(x, "Topic already has ", t->parts_n, " partition(s).", 0, ""));
