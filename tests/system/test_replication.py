@@ -6,6 +6,7 @@ import threading
 import time
 
 from cluster import wait_for
+from replicated import broker_count
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
 
@@ -187,9 +188,12 @@ def test_an_isolated_leader_stops_acknowledging(replicated):
     node.kill()
     time.sleep(2)  # longer than the session timeout
     assert send(cluster, "t", numbered(0, 10)) == [None] * 10  # followers vouch for the leader
+    assert broker_count(leader.host, leader.port) == 3
     for follower in followers(cluster, leader):
         follower.freeze()
     wait_for("a refusal", lambda: send(cluster, "t", numbered(0, 1), **settings)[0] is not None)
+    # Its metadata may be out of date, and clients would keep asking it for as long as it responds.
+    wait_for("Metadata is refused", lambda: broker_count(leader.host, leader.port) == 0)
     node.start()
     for follower in followers(cluster, leader):
         follower.thaw()

@@ -1,17 +1,60 @@
 /*
  * agent_presence.c - what the agent tells the other processes of its standing in the cluster: the lease that lets
- * leaders acknowledge, and how far a controlled shutdown has come.
+ * leaders acknowledge, whether the broker is isolated, and how far a controlled shutdown has come.
  */
 #include <stdatomic.h>
 
 #include "base/text.h"
 #include "broker/agent/agent.h"
+#include "part/role.h"
 
 #define PATH_BYTES 64
 
 static bool has_session(const struct agent *a)
 {
 	return a->q && q_state(a->q) == Q_READY && a->registered;
+}
+
+/* Whether this broker has in-sync followers, and no follower of any partition has fetched within silence_ms. */
+static bool all_followers_silent(const struct agent *a, uint64_t now_ms, uint64_t silence_ms)
+{
+	struct part_follower_view v[PART_FOLLOWERS_MAX];
+	bool expected = false;
+
+	for (uint32_t i = 0; i < a->m->topics_n; i++) {
+		const struct meta_topic *t = a->m->topics[i];
+
+		for (const struct meta_part *p = t->parts; p < t->parts + t->parts_n; p++) {
+			if (p->leader != a->env->node_id || p->replicas.n < 2 || p->slot == UINT32_MAX)
+				continue;
+			uint32_t n = part_get_followers(a->env->table, p->slot, now_ms, v);
+
+			for (uint32_t k = 0; k < n; k++) {
+				if (v[k].silent_ms <= silence_ms)
+					return false;
+				expected |= v[k].in_sync;
+			}
+		}
+	}
+	return expected;
+}
+
+/* A broker that hears from neither the quorum nor its followers has probably been replaced as a leader, and cannot
+ * learn by whom. While only the quorum is away its followers keep fetching, and it serves as usual. */
+static void update_isolation(struct agent *a, uint64_t now_ms, uint64_t timeout_ms)
+{
+	struct bells *bells = a->env->bells;
+	uint64_t wait_ms = (uint64_t)conf_int(a->env->conf, "replica.fetch.wait.max.ms");
+	bool isolated = a->table_open && now_ms >= atomic_load(bell_word(bells, BELL_LEASE_MS)) &&
+			all_followers_silent(a, now_ms, timeout_ms > 2 * wait_ms ? timeout_ms : 2 * wait_ms);
+
+	if (atomic_exchange(bell_word(bells, BELL_ISOLATED), isolated) == isolated)
+		return;
+	if (isolated)
+		agent_log(a, LOG_WARN, "this broker is isolated: it disconnects clients so that they try other brokers",
+			  "neither the quorum nor any follower responds", "Check the network and the other hosts.");
+	else
+		agent_log(a, LOG_INFO, "this broker is no longer isolated", NULL, NULL);
 }
 
 void agent_renew_lease(struct agent *a)
@@ -24,6 +67,7 @@ void agent_renew_lease(struct agent *a)
 	/* After a pause of this process the session only seems to be there; the next tick knows. */
 	if (has_session(a) && self && meta_broker_alive(self) && since_ms < timeout_ms)
 		atomic_store(bell_word(a->env->bells, BELL_LEASE_MS), now_ms + timeout_ms);
+	update_isolation(a, now_ms, timeout_ms);
 }
 
 static void on_stopping_announced(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)

@@ -1,6 +1,8 @@
 /* api.c - see api.h. */
 #include "broker/worker/api/api.h"
 
+#include <stdatomic.h>
+
 #include "base/assert.h"
 #include "broker/worker/api/fetch_session.h"
 #include "broker/worker/relay.h"
@@ -71,12 +73,24 @@ static uint32_t throttle(const struct req *q)
 	return 0;
 }
 
+bool api_broker_is_isolated(struct worker *w)
+{
+	return atomic_load_explicit(bell_word(w->env->bells, BELL_ISOLATED), memory_order_relaxed) != 0;
+}
+
+/* Whether the response tells a client where leaders or coordinators are, or that this broker still coordinates. */
+static bool directs_client(const struct kafka_api *api)
+{
+	return api->key == API_KEY_METADATA || api->key == API_KEY_FIND_COORDINATOR ||
+	       api->key == API_KEY_DESCRIBE_TOPIC_PARTITIONS || api->served_by == API_GROUPS;
+}
+
 void api_dispatch(struct req *q)
 {
 	struct worker *w = q->w;
 
 	count_add(w, counter_of(q->api->key), 1);
-	if (!authorize(q)) {
+	if (!authorize(q) || (api_broker_is_isolated(w) && directs_client(q->api))) {
 		req_close(q);
 		return;
 	}

@@ -17,6 +17,7 @@
 #define API_KEY_FETCH 1
 #define API_KEY_LIST_OFFSETS 2
 #define API_KEY_METADATA 3
+#define API_KEY_FIND_COORDINATOR 10
 #define API_KEY_API_VERSIONS 18
 #define API_KEY_CREATE_TOPICS 19
 #define API_KEY_DELETE_RECORDS 21
@@ -32,6 +33,9 @@ void api_dispatch(struct req *q);
 /* ApiVersions of a version above ours: error 35 in the shape of version 0 (trap 1). */
 void api_versions_too_new(struct req *q);
 void api_conn_gone(struct conn *c);
+/* An isolated broker closes a connection instead of responding with what is probably out of date. An error code would
+ * not do: clients ask the same broker again for as long as its connection stays open. */
+bool api_broker_is_isolated(struct worker *w);
 
 /* Kafka's code for an error of part.h at an edge that serves records. */
 int16_t api_part_error(struct worker *w, uint32_t slot, int err);
