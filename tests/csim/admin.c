@@ -49,6 +49,8 @@ static void on_created(struct client *c, int16_t key, const void *response)
 	}
 	trace(c->name, "the topic exists");
 	t->created = true;
+	if (t == &world.topics[0] && world.commits_offsets)
+		group_start();
 	for (uint32_t i = 0; i < world.n_partitions; i++)
 		if (world.partitions[i].topic == t) {
 			producers_start(&world.partitions[i]);

@@ -76,8 +76,11 @@ static void boot(struct broker *b)
 	struct disk *d = &b->disk.disk;
 	char id[32];
 	struct disk_piece piece = { id, (size_t)snprintf(id, sizeof id, "boot-%d-%u\n", b->id, ++b->boots) };
+	struct sim_fs_faults *faults = sim_fs_faults(b->fs);
 	int file;
 
+	faults->nospc = faults->eio_write = faults->eio_sync = 0;
+	b->disk_failed = false;
 	for (size_t i = 0; i < sizeof dirs / sizeof dirs[0]; i++)
 		(void)d->calls->mkdir(d, dirs[i]);
 	must(d->calls->sync_dir(d, "/") == OK);
@@ -225,8 +228,9 @@ static void release_child(struct child *c, bool power_lost)
 void child_end(struct child *c, int status)
 {
 	struct broker *b = c->broker;
+	bool bad_disk = b->disk_failed || sim_fs_faults(b->fs)->nospc > 0;
 
-	if (status > 0 || (status == 0 && !b->policy.draining))
+	if ((status > 0 && !bad_disk) || (status == 0 && !b->policy.draining))
 		violation("NO-CRASH", "%s exits with status %d", c->process.name, status);
 	release_child(c, false);
 	c->exit_status = status;
@@ -262,8 +266,7 @@ void child_accept(struct child *c, int fd)
 
 static void stop_supervisor(struct broker *b, bool power_lost)
 {
-	if (b->running)
-		inspect_broker(b);
+	inspect_broker(b);
 	inspect_detach(b);
 	for (int i = 0; i < b->policy.n; i++) {
 		b->children[i].unreaped = false;
@@ -288,9 +291,8 @@ static void exit_supervisor(struct broker *b)
 	sim_at(&world.sim, &b->start, b->downtime_us);
 }
 
-static void apply_effects(struct broker *b);
-
-static void apply_effect(struct broker *b, const struct super_fx *fx)
+/* True: the policy has a new list of effects. */
+static bool apply_effect(struct broker *b, const struct super_fx *fx)
 {
 	struct child *c = &b->children[fx->child < 0 ? 0 : fx->child];
 
@@ -315,8 +317,7 @@ static void apply_effect(struct broker *b, const struct super_fx *fx)
 	case SUPER_DRAIN:
 		atomic_store(bell_word(b->bells, BELL_DRAINING), 1);
 		super_term(&b->policy, now_ms(b));
-		apply_effects(b);
-		break;
+		return true;
 	case SUPER_EXIT:
 		exit_supervisor(b);
 		break;
@@ -326,12 +327,13 @@ static void apply_effect(struct broker *b, const struct super_fx *fx)
 	case SUPER_ROLLED:
 		break;
 	}
+	return false;
 }
 
 static void apply_effects(struct broker *b)
 {
-	for (int i = 0; i < b->policy.n_fx && b->running; i++)
-		apply_effect(b, &b->policy.fx[i]);
+	for (int i = 0; i < b->policy.n_fx && b->running;)
+		i = apply_effect(b, &b->policy.fx[i]) ? 0 : i + 1;
 }
 
 static void on_tick(struct sim_event *e)
@@ -389,6 +391,7 @@ static void on_start(struct sim_event *e)
 	bell_format(b->pages, bytes, limits.parts);
 	b->bells = bell_attach(b->pages, bytes, PROC_SUPERVISOR, &b->bell_port);
 	b->running = true;
+	b->downtime_us = 100 * MS;	/* as systemd waits, should it end by itself */
 	init_policy(b);
 	sim_at(&world.sim, &b->tick, 0);
 }

@@ -17,6 +17,11 @@ static int16_t version_of(int16_t key)
 		return 16;
 	case KAFKA_METADATA:
 		return 12;
+	case KAFKA_FIND_COORDINATOR:
+		return 3;
+	case KAFKA_LIST_OFFSETS:
+	case KAFKA_OFFSET_COMMIT:
+	case KAFKA_OFFSET_FETCH:
 	case KAFKA_CREATE_TOPICS:
 		return 7;
 	default:
@@ -85,8 +90,6 @@ void client_send(struct client *c, int16_t key, const void *request)
 
 /* ---- metadata ---- */
 
-static void connect_to(struct client *c, int32_t broker, bool wants_metadata);
-
 static void request_metadata(struct client *c)
 {
 	struct metadata_request_metadata_request_topic topic = { .name = str_of(c->partition->topic->name) };
@@ -113,7 +116,7 @@ static void on_metadata(struct client *c, const struct metadata_response *r)
 	if (broker < 0)
 		client_reconnect(c);
 	else
-		connect_to(c, broker, false);
+		client_connect(c, broker);
 }
 
 /* ---- the connection ---- */
@@ -175,7 +178,7 @@ static void on_close(void *user, struct net_conn *conn, int err)
 	client_reconnect(c);
 }
 
-static void connect_to(struct client *c, int32_t broker, bool wants_metadata)
+void client_connect(struct client *c, int32_t broker)
 {
 	static const struct net_events events = {
 		.on_frame = on_frame, .on_connect = on_connect, .on_close = on_close,
@@ -185,7 +188,7 @@ static void connect_to(struct client *c, int32_t broker, bool wants_metadata)
 
 	disconnect(c);
 	c->broker = broker;
-	c->wants_metadata = wants_metadata;
+	c->wants_metadata = false;
 	snprintf(address, sizeof address, "b%d:9092", broker);
 	must(net->calls->connect(net, address, &events, c, FRAME_MAX, &c->conn) == OK);
 	client_set_timer(c, &c->deadline, 500 * MS);
@@ -195,7 +198,8 @@ static void on_retry(struct loop_timer *t)
 {
 	struct client *c = t->user;
 
-	connect_to(c, (int32_t)random_between(1, world.n_brokers), c->calls->choose_broker != NULL);
+	client_connect(c, (int32_t)random_between(1, world.n_brokers));
+	c->wants_metadata = c->calls->choose_broker != NULL;
 }
 
 static void on_deadline(struct loop_timer *t)

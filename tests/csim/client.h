@@ -42,6 +42,8 @@ struct client {
 
 /* c->calls, c->name and c->partition are set. */
 void client_start(struct client *c, uint64_t delay_us);
+/* Replaces the connection with one to this broker. */
+void client_connect(struct client *c, int32_t broker);
 void client_send(struct client *c, int16_t key, const void *request);
 /* Drops the connection and what is in flight on it, and starts again. */
 void client_reconnect(struct client *c);

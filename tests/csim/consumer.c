@@ -8,7 +8,7 @@
 struct consumer {
 	struct client client;		/* first member */
 	bool any_replica;
-	int64_t position;
+	int64_t position, read_until;
 	bool rewind;			/* to the log start, before the next request */
 };
 
@@ -34,6 +34,8 @@ static void send_fetch(struct client *c)
 	wire_init(&wire_fetch_request, &request);
 	request.max_wait_ms = 500;
 	request.min_bytes = 1;
+	if (consumer->any_replica)	/* followers serve only who names a rack; no broker is in this one */
+		request.rack_id = STR("elsewhere");
 	request.topics = &topic;
 	request.topics_n = 1;
 	client_send(c, KAFKA_FETCH, &request);
@@ -52,13 +54,11 @@ static void on_out_of_range(struct consumer *consumer)
 	client_reconnect(c);
 }
 
-static void on_fetched(struct client *c, int16_t key, const void *response)
+static void on_fetched(struct client *c, const struct fetch_response *r)
 {
 	struct consumer *consumer = (struct consumer *)c;
-	const struct fetch_response *r = response;
 	const struct fetch_response_partition_data *data = r->responses_n > 0 ? &r->responses[0].partitions[0] : NULL;
 
-	(void)key;
 	if (!data || data->error_code != KAFKA_NONE) {
 		if (data && data->error_code == KAFKA_OFFSET_OUT_OF_RANGE)
 			on_out_of_range(consumer);
@@ -72,10 +72,54 @@ static void on_fetched(struct client *c, int16_t key, const void *response)
 	world.result->counters[C_consumed] += (uint64_t)(next - consumer->position);
 	if (next > consumer->position && c->broker != c->leader)
 		count(follower_reads);
+	if (next > consumer->position && next > consumer->read_until)
+		consumer->read_until = next;
 	consumer->position = next;
 	/* A replica that is cut off from the quorum has no reason to send an error, so clients refresh metadata. */
 	if (one_in(data->records.len > 0 ? 100 : 4))
 		client_reconnect(c);
+	else
+		send_fetch(c);
+}
+
+static void request_end_offset(struct client *c)
+{
+	struct list_offsets_request_list_offsets_partition partition = { c->partition->index, c->leader_epoch, -1, 1 };
+	struct list_offsets_request_list_offsets_topic topic = { str_of(c->partition->topic->name), &partition, 1 };
+
+	client_send(c, KAFKA_LIST_OFFSETS,
+		    &(struct list_offsets_request){ .replica_id = -1, .topics = &topic, .topics_n = 1 });
+}
+
+/* [KIP-207] A new leader must not report a high watermark that it knows to be too low. */
+static void on_end_offset(struct client *c, const struct list_offsets_response *r)
+{
+	const struct list_offsets_response_list_offsets_partition_response *end = &r->topics[0].partitions[0];
+	const struct consumer *consumer = (struct consumer *)c;
+
+	if (end->error_code != KAFKA_NONE) {
+		client_retry(c, end->error_code);
+		return;
+	}
+	if (end->offset < consumer->read_until)
+		violation("READ-STAYS", "%s has read up to offset %lld, but leader %d of epoch %d ends at %lld",
+			  c->name, (long long)consumer->read_until, c->broker, c->leader_epoch, (long long)end->offset);
+	count(end_offsets);
+	send_fetch(c);
+}
+
+static void on_response(struct client *c, int16_t key, const void *response)
+{
+	if (key == KAFKA_FETCH)
+		on_fetched(c, response);
+	else
+		on_end_offset(c, response);
+}
+
+static void on_ready(struct client *c)
+{
+	if (c->broker == c->leader && one_in(2))
+		request_end_offset(c);
 	else
 		send_fetch(c);
 }
@@ -87,7 +131,7 @@ static int32_t choose_replica(struct client *c, const int32_t *replicas, int32_t
 
 void consumers_start(struct partition *p)
 {
-	static const struct client_calls calls = { choose_replica, send_fetch, on_fetched };
+	static const struct client_calls calls = { choose_replica, on_ready, on_response };
 
 	for (uint32_t i = 0; i < CONSUMERS_EACH; i++) {
 		struct consumer *consumer = &consumers[n_consumers++];

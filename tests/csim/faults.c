@@ -10,10 +10,12 @@
 #include "world.h"
 
 static struct {
-	struct sim_event next, heal;
+	struct sim_event next, heal, repair;
 	uint64_t interval_us;
 	uint32_t enabled;		/* a bit for each entry of `kinds` */
 	uint32_t point_kill_ppm, preempt_ppm, reset_ppm;
+	bool reactive;			/* faults also follow changes of leaders and ISRs at once */
+	struct broker *target;		/* of the next fault; NULL: any */
 	struct broker *damaged;		/* lost a copy that is not known to be restored */
 	int64_t restored_at[PARTITIONS_MAX];	/* when it holds more than this offset, and every ISR is full */
 } faults;
@@ -29,6 +31,8 @@ static struct broker *random_broker(void)
 {
 	const struct partition *p = &world.partitions[random_below(world.n_partitions)];
 
+	if (faults.target)
+		return faults.target;
 	if (p->last_epoch >= 0 && one_in(2))
 		return &world.brokers[p->leader_of[p->last_epoch] - 1];
 	return &world.brokers[random_below(world.n_brokers)];
@@ -199,11 +203,43 @@ static void empty_log_directory(void)
 		count(emptied);
 }
 
+/* Space is freed, and a machine whose disk has failed is rebooted. */
+static void repair_disks(struct sim_event *e)
+{
+	(void)e;
+	for (uint32_t i = 0; i < world.n_brokers; i++) {
+		struct broker *b = &world.brokers[i];
+		struct sim_fs_faults *f = sim_fs_faults(b->fs);
+
+		f->nospc = f->eio_write = f->eio_sync = 0;
+		if (b->disk_failed)
+			broker_kill(b, LOSE_POWER, random_duration());
+	}
+}
+
+static void disturb_disk(void)
+{
+	struct broker *b = random_broker();
+	struct sim_fs_faults *f = sim_fs_faults(b->fs);
+	bool fails = world.syncs_required && one_in(2);
+
+	trace("disks", "FAULT: the disk of b%d %s", b->id, fails ? "fails" : "is full");
+	if (fails) {
+		count(failed_disks);
+		b->disk_failed = true;
+		*(one_in(2) ? &f->eio_write : &f->eio_sync) = 200000;
+	} else {
+		count(full_disks);
+		f->nospc = one_in(2) ? 1000000 : 200000;
+	}
+	sim_at(&world.sim, &faults.repair, random_duration());
+}
+
 /* ---- the schedule ---- */
 
 static void (*const kinds[])(void) = {
 	empty_log_directory, kill_process, pause_process, kill_broker, pause_broker, shut_down_broker, disturb_quorum,
-	partition_network, cut_power,
+	partition_network, cut_power, disturb_disk,
 };
 #define KINDS ((uint32_t)(sizeof kinds / sizeof kinds[0]))
 
@@ -215,7 +251,19 @@ static void inject_fault(struct sim_event *e)
 	while (!(faults.enabled >> kind & 1))
 		kind = random_below(KINDS);
 	kinds[kind]();
+	faults.target = NULL;
 	sim_at(&world.sim, e, random_between(0, one_in(3) ? 30 * MS : 2 * faults.interval_us));
+}
+
+void faults_on_change(const struct meta_part *part)
+{
+	if (world.phase != PHASE_FAULTS || !faults.reactive || !one_in(2 * world.n_partitions))
+		return;
+	int32_t id = part->leader >= 0 && one_in(2) ? part->leader :
+		     part->replicas.v[random_below((uint32_t)part->replicas.n)];
+
+	faults.target = &world.brokers[id - 1];
+	sim_at(&world.sim, &faults.next, random_between(0, one_in(2) ? MS : 30 * MS));
 }
 
 void faults_choose(void)
@@ -228,6 +276,8 @@ void faults_choose(void)
 	faults.point_kill_ppm = one_in(3) ? 100 : 0;
 	faults.preempt_ppm = one_in(2) ? (one_in(2) ? 500 : 5000) : 0;
 	faults.reset_ppm = one_in(4) ? 1000 : 0;
+	faults.reactive = one_in(2);
+	faults.repair.run = repair_disks;
 	faults.next.run = inject_fault;
 	faults.heal.run = heal_network;
 	net->delay_us_max = one_in(3) ? 10 * MS : 500;
@@ -249,4 +299,5 @@ void faults_stop(void)
 	world.net.faults.reset_ppm = world.net.faults.slow_us_max = 0;
 	sim_cancel(&world.sim, &faults.next);
 	sim_at(&world.sim, &faults.heal, 0);
+	sim_at(&world.sim, &faults.repair, 0);
 }

@@ -14,8 +14,7 @@ uint64_t record_id(uint32_t producer, uint32_t sequence)
 	return (uint64_t)producer << 32 | sequence;
 }
 
-/* Brokers may forget a producer whose batches retention has deleted, and then accept them again. */
-static bool is_expired(const struct partition *p, uint64_t id)
+bool history_has_expired(const struct partition *p, uint64_t id)
 {
 	for (int64_t offset = 0; offset < p->log_start && offset < p->committed; offset++)
 		if (p->records[offset] == id)
@@ -28,7 +27,7 @@ static void append_record(struct partition *p, uint64_t id, const char *witness)
 	uint32_t producer = (uint32_t)(id >> 32), sequence = (uint32_t)id;
 
 	must(producer < PRODUCERS_EACH);
-	if (sequence != p->next_sequence[producer] && !is_expired(p, id))
+	if (sequence != p->next_sequence[producer] && !history_has_expired(p, id))
 		violation("EXACTLY-ONCE", "%s: offset %lld of %s holds record %u of producer %u, whose next one is %u",
 			  witness, (long long)p->committed, p->name, sequence, producer, p->next_sequence[producer]);
 	p->next_sequence[producer] = sequence + 1;

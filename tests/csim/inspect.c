@@ -9,9 +9,11 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "meta/image.h"
+#include "part/role.h"
 #include "world.h"
 
 #define READ_BYTES 65536
+#define OFFSETS_REPLICAS 3		/* the default of offsets.topic.replication.factor */
 
 static void attach_table(struct broker *b)
 {
@@ -34,15 +36,15 @@ void inspect_detach(struct broker *b)
 	memset(b->replicas, 0, sizeof b->replicas);
 }
 
-/* Compares the records below the high watermark with the history. */
-static void verify_records(struct broker *b, struct partition *p, struct replica *r, uint32_t slot)
+/* Compares the records below `until` with the history. */
+static void verify_records(struct broker *b, struct partition *p, struct replica *r, uint32_t slot, int64_t until)
 {
 	static uint8_t bytes[READ_BYTES];
 	struct disk *d = &b->disk.disk;
 	char witness[32];
 
 	snprintf(witness, sizeof witness, "broker %d", b->id);
-	while (r->verified < r->view.high_watermark) {
+	while (r->verified < until) {
 		struct part_range range;
 		size_t len = 0;
 
@@ -51,12 +53,12 @@ static void verify_records(struct broker *b, struct partition *p, struct replica
 			return;
 		must(range.len == 0 || d->calls->pread(d, range.file, bytes, range.len, range.off, &len) == OK);
 		part_range_release(b->table, &range);
-		int64_t next = history_check_batches(p, (struct bytes){ bytes, (int32_t)len }, r->verified,
-						     r->view.high_watermark, "REPLICAS-AGREE", witness);
+		int64_t next = history_check_batches(p, (struct bytes){ bytes, (int32_t)len }, r->verified, until,
+						     "REPLICAS-AGREE", witness);
 
 		if (next == r->verified)
-			violation("REPLICAS-AGREE", "broker %d has no record at offset %lld of %s, below its high "
-				  "watermark %lld", b->id, (long long)next, p->name, (long long)r->view.high_watermark);
+			violation("REPLICAS-AGREE", "broker %d has no record at offset %lld of %s", b->id,
+				  (long long)next, p->name);
 		world.result->counters[C_verified] += (uint64_t)(next - r->verified);
 		r->verified = next;
 	}
@@ -78,6 +80,44 @@ static void check_leader(struct broker *b, struct partition *p, const struct par
 			  (long long)p->committed);
 }
 
+/* A replica gets a role only after the controller has accounted for what its broker may have lost. */
+static bool is_eligible(struct broker *b, const struct partition *p, uint32_t slot)
+{
+	const struct meta_part *part = quorum_partition(p);
+
+	return part && part_get_role(b->table, slot).leader_epoch >= 0 &&
+	       (meta_ids_has(&part->isr, b->id) || meta_ids_has(&part->elr, b->id));
+}
+
+/* Called when the history has grown: its last record must be durable on min.insync.replicas brokers. */
+static void check_durability(const struct partition *p)
+{
+	int32_t copies = 0;
+
+	for (uint32_t k = 0; k < world.n_brokers; k++)
+		copies += world.brokers[k].ever_synced[p - world.partitions] >= p->committed;
+	if (copies < p->topic->min_isr && p->topic->durability != PART_REPLICATED)
+		violation("DURABLE", "offset %lld of %s is committed with %d durable copies instead of %d",
+			  (long long)p->committed - 1, p->name, copies, p->topic->min_isr);
+}
+
+static void check_records(struct broker *b, struct partition *p, struct replica *r, uint32_t slot)
+{
+	int64_t *ever_synced = &b->ever_synced[p - world.partitions], committed = p->committed;
+
+	if (r->view.synced > *ever_synced)
+		*ever_synced = r->view.synced;
+	verify_records(b, p, r, slot, r->view.high_watermark);
+	if (p->committed > committed)
+		check_durability(p);
+	if (!is_eligible(b, p, slot))
+		return;
+	if (r->view.end < p->committed)
+		violation("ISR-COMPLETE", "broker %d is in the ISR or ELR of %s with a log that ends at %lld, but %lld "
+			  "records are committed", b->id, p->name, (long long)r->view.end, (long long)p->committed);
+	verify_records(b, p, r, slot, p->committed);
+}
+
 static void inspect_replica(struct broker *b, struct partition *p, uint32_t slot, const struct uuid *topic_id)
 {
 	struct replica *r = &b->replicas[p - world.partitions];
@@ -87,11 +127,12 @@ static void inspect_replica(struct broker *b, struct partition *p, uint32_t slot
 		r->online = false;
 		return;
 	}
-	if (!r->online) {
+	if (r->view.generation == 0) {
 		trace(p->name, "b%d is online: start=%lld end=%lld hw=%lld epoch=%d", b->id, (long long)v.log_start,
 		      (long long)v.end, (long long)v.high_watermark, v.leader_epoch);
 	} else if (v.end < r->view.end) {
 		count(truncations);
+		b->ever_synced[p - world.partitions] = v.synced;
 		trace(p->name, "b%d truncates from %lld to %lld", b->id, (long long)r->view.end, (long long)v.end);
 	}
 	if (!r->online || v.generation != r->view.generation || r->verified < v.log_start)
@@ -103,8 +144,8 @@ static void inspect_replica(struct broker *b, struct partition *p, uint32_t slot
 	if (v.log_start > 0 && p->topic->retention_ms < 0)
 		violation("ACKED-STAYS", "broker %d starts %s at offset %lld, but the topic has no retention limit",
 			  b->id, p->name, (long long)v.log_start);
-	verify_records(b, p, r, slot);
-	if (v.leader_epoch >= 0)
+	check_records(b, p, r, slot);
+	if (v.leads && v.leader_epoch >= 0)
 		check_leader(b, p, &v);
 }
 
@@ -129,23 +170,16 @@ void inspect_broker(struct broker *b)
 
 /* ---- the cluster image ---- */
 
-struct assignment {			/* of a partition, copied from an image */
-	int32_t leader, leader_epoch, replicas_n, isr_n;
-	char text[120];
-};
-
-static int format_ids(char *to, size_t cap, const char *label, const int32_t *ids, int32_t n)
+static void copy_ids(struct meta_ids *to, const int32_t *ids, int32_t n)
 {
-	int len = snprintf(to, cap, " %s=", label);
-
-	for (int32_t i = 0; i < n; i++)
-		len += snprintf(to + len, cap - (size_t)len, "%d", ids[i]);
-	return len;
+	for (to->n = 0; to->n < n; to->n++)
+		to->v[to->n] = ids[to->n];
 }
 
-static struct assignment read_assignment(struct broker *b, const struct partition *p)
+/* The partition as the broker's newest image has it; without replicas when it has none. */
+static struct meta_part read_image(struct broker *b, const char *name, int32_t index)
 {
-	struct assignment a = { .leader = -1, .text = "unknown" };
+	struct meta_part ret = { .leader = -1, .leader_epoch = -1 };
 	struct shm *shm = &b->shm.port;
 	struct image_topic topic;
 	struct image_part part;
@@ -155,36 +189,39 @@ static struct assignment read_assignment(struct broker *b, const struct partitio
 	size_t bytes;
 
 	if (!b->running)
-		return a;
+		return ret;
 	snprintf(path, sizeof path, RUN_DIR "/image-%llu",
 		 (unsigned long long)atomic_load(bell_word(b->bells, BELL_IMAGE_GEN)));
 	if (shm->calls->map_ro(shm, path, &block, &bytes) != OK)
-		return a;
+		return ret;
 	must(image_open(block, bytes, &im) == OK);
-	if (image_topic_by_name(im, str_of(p->topic->name), &topic) && image_part(im, &topic, p->index, &part)) {
-		a = (struct assignment){ part.leader, part.leader_epoch, part.replicas_n, part.isr_n, "" };
-		int len = snprintf(a.text, sizeof a.text, "leader=%d epoch=%d", part.leader, part.leader_epoch);
-
-		len += format_ids(a.text + len, sizeof a.text - (size_t)len, "replicas", part.replicas,
-				  part.replicas_n);
-		len += format_ids(a.text + len, sizeof a.text - (size_t)len, "isr", part.isr, part.isr_n);
-		format_ids(a.text + len, sizeof a.text - (size_t)len, "elr", part.elr, part.elr_n);
+	if (image_topic_by_name(im, str_of(name), &topic) && image_part(im, &topic, index, &part)) {
+		ret.leader = part.leader;
+		ret.leader_epoch = part.leader_epoch;
+		copy_ids(&ret.replicas, part.replicas, part.replicas_n);
+		copy_ids(&ret.isr, part.isr, part.isr_n);
+		copy_ids(&ret.elr, part.elr, part.elr_n);
 	}
 	image_close(im);
 	shm->calls->unmap(shm, block, bytes);
-	return a;
+	return ret;
 }
 
 const char *inspect_isr_incomplete(struct broker *b)
 {
 	static char what[200];
 
-	for (uint32_t i = 0; i < world.n_partitions; i++) {
-		const struct partition *p = &world.partitions[i];
-		struct assignment a = read_assignment(b, p);
+	for (uint32_t i = 0; i < world.n_partitions + (world.commits_offsets ? OFFSETS_PARTITIONS : 0); i++) {
+		const struct partition *p = i < world.n_partitions ? &world.partitions[i] : NULL;
+		const char *name = p ? p->topic->name : "__consumer_offsets";
+		int32_t index = p ? p->index : (int32_t)(i - world.n_partitions);
+		struct meta_part a = read_image(b, name, index);
+		char text[120];
 
-		if (a.leader < 0 || a.isr_n < a.replicas_n || !p->topic->created) {
-			snprintf(what, sizeof what, "broker %d sees %s as %s", b->id, p->name, a.text);
+		if (a.leader < 0 || a.isr.n != (p ? p->topic->replication_factor : OFFSETS_REPLICAS) ||
+		    (p && !p->topic->created)) {
+			format_partition(&a, text, sizeof text);
+			snprintf(what, sizeof what, "broker %d sees %s-%d as %s", b->id, name, index, text);
 			return what;
 		}
 	}
@@ -202,7 +239,8 @@ const char *inspect_replicas_differ(void)
 		for (uint32_t k = 0; k < world.n_brokers; k++) {
 			const struct replica *r = &world.brokers[k].replicas[i];
 
-			equal += r->online && r->view.end == p->committed && r->verified == p->committed;
+			equal += r->online && r->view.end == p->committed && r->verified == p->committed &&
+				 r->view.high_watermark == p->committed;
 		}
 		if (equal != p->topic->replication_factor) {
 			snprintf(what, sizeof what, "%d of %d replicas of %s hold exactly the committed records", equal,
@@ -222,12 +260,15 @@ void inspect_dump(void)
 		for (uint32_t k = 0; k < world.n_brokers; k++) {
 			struct broker *b = &world.brokers[k];
 			const struct part_view *v = &b->replicas[i].view;
+			struct meta_part part = read_image(b, p->topic->name, p->index);
+			char text[120];
 
-			trace(p->name, "  b%d image: %s", b->id, read_assignment(b, p).text);
+			format_partition(&part, text, sizeof text);
+			trace(p->name, "  b%d image: %s", b->id, text);
 			if (b->replicas[i].online)
-				trace(p->name, "     log: epoch=%d start=%lld hw=%lld synced=%lld end=%lld",
-				      v->leader_epoch, (long long)v->log_start, (long long)v->high_watermark,
-				      (long long)v->synced, (long long)v->end);
+				trace(p->name, "     log: %s epoch=%d start=%lld hw=%lld synced=%lld end=%lld",
+				      v->leads ? "leads" : "follows", v->leader_epoch, (long long)v->log_start,
+				      (long long)v->high_watermark, (long long)v->synced, (long long)v->end);
 		}
 	}
 }

@@ -1,9 +1,13 @@
 check_PROGRAMS += tests/csim/run
 tests_csim_run_SOURCES = %D%/run.c %D%/world.c %D%/world.h %D%/process.c %D%/quorum.c %D%/broker.c %D%/client.c \
-	%D%/client.h %D%/admin.c %D%/producer.c %D%/consumer.c %D%/faults.c %D%/history.c %D%/inspect.c \
-	tests/sim/heap.c tests/sim/heap.h
+	%D%/client.h %D%/admin.c %D%/producer.c %D%/consumer.c %D%/group.c %D%/faults.c %D%/history.c \
+	%D%/inspect.c tests/sim/heap.c tests/sim/heap.h
+# These sources of the daemons are compiled again, with their planted bugs; so are those of libpartm.a.
+tests_csim_run_SOURCES += $(src_broker_libfetcher_a_SOURCES) $(src_controller_libcontroller_a_SOURCES)
 tests_csim_run_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 # Not libmem: heap.c takes its place.
 tests_csim_run_LDADD = src/sim/libsim.a $(HOST_LIBS) $(AGENT_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) src/part/libpartm.a \
 	$(QUORUM_LIBS) $(META_LIBS) $(CLIENT_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(CONF_LIBS) \
 	src/base/libmutant.a src/base/libbase.a $(CODEC_LIBS) $(MSGPACK_LIBS)
+TESTS += tests/csim/run tests/csim/mutants.sh
+dist_noinst_SCRIPTS += tests/csim/mutants.sh

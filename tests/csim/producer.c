@@ -104,12 +104,15 @@ static void on_produced(struct producer *p, const struct produce_response *r)
 	if (result->current_leader.leader_id >= 0)
 		history_check_leader(c->partition, result->current_leader.leader_epoch,
 				     result->current_leader.leader_id);
-	if (result->error_code != KAFKA_NONE) {
+	bool forgotten = result->error_code == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER &&
+			 history_has_expired(c->partition, record_id(p->number, batch->sequence));
+
+	if (result->error_code != KAFKA_NONE && !forgotten) {
 		client_retry(c, result->error_code);
 		return;
 	}
 	count(acknowledged);
-	for (uint32_t i = 0; i < batch->records; i++)
+	for (uint32_t i = 0; i < batch->records && !forgotten; i++)
 		history_check(c->partition, result->base_offset + i, record_id(p->number, batch->sequence + i),
 			      "ACKED-STAYS", c->name);
 	p->recovered_acks += batch->phase == PHASE_RECOVERY;

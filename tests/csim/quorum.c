@@ -1,7 +1,9 @@
-/* quorum.c - a quorum node with its native server, opened as in src/quorum/main.c. */
-#include "quorum/controller/service.h"
+/* quorum.c - a quorum node with its native server and its controller, opened as in src/quorum/main.c. */
 #include <stdio.h>
 
+#include "base/assert.h"
+#include "base/text.h"
+#include "quorum/controller/service.h"
 #include "quorum/native/serve.h"
 #include "world.h"
 
@@ -16,6 +18,84 @@ static void on_log(void *user, const char *msg, const char *detail)
 {
 	trace(((struct quorum_node *)user)->process.name, "%s %s", msg, detail ? detail : "");
 }
+
+/* ---- the committed metadata ---- */
+
+const struct meta_part *quorum_partition(const struct partition *p)
+{
+	const struct meta_topic *t = meta_topic(world.meta, str_of(p->topic->name));
+
+	return t && p->index < t->parts_n && t->parts[p->index].version >= 0 ? &t->parts[p->index] : NULL;
+}
+
+static void add_ids(struct text *t, const char *label, const struct meta_ids *ids)
+{
+	if (ids->n > 0)
+		text_add(t, label);
+	for (int32_t i = 0; i < ids->n; i++)
+		text_i64(t, ids->v[i]);
+}
+
+void format_partition(const struct meta_part *part, char *ret, size_t cap)
+{
+	struct text t = text_open(ret, cap);
+
+	text_add(&t, "leader=");
+	text_i64(&t, part->leader);
+	text_add(&t, " epoch=");
+	text_i64(&t, part->leader_epoch);
+	add_ids(&t, " replicas=", &part->replicas);
+	add_ids(&t, " isr=", &part->isr);
+	add_ids(&t, " elr=", &part->elr);
+	add_ids(&t, " last_known_elr=", &part->last_known_elr);
+	add_ids(&t, " reported=", &part->reported);
+}
+
+static void note_partition_changes(void)
+{
+	static struct meta_part before[PARTITIONS_MAX];
+	char text[200];
+
+	for (uint32_t i = 0; i < world.n_partitions; i++) {
+		const struct meta_part *now = quorum_partition(&world.partitions[i]);
+
+		if (!now || (now->version == before[i].version && before[i].replicas.n > 0))
+			continue;
+		format_partition(now, text, sizeof text);
+		trace(world.partitions[i].name, "quorum: %s", text);
+		if (meta_ids_has(&before[i].elr, now->leader))
+			count(elr_elections);
+		if (meta_ids_has(&before[i].last_known_elr, now->leader))
+			count(log_elections);
+		before[i] = *now;
+		faults_on_change(now);
+	}
+}
+
+/* Follows whichever node applies an entry first. */
+static void on_applied(void *user, int64_t zxid, const struct coord_result *r)
+{
+	(void)user;
+	if (zxid <= world.meta->zxid)
+		return;
+	struct heap *was = heap_enter(NULL);
+
+	for (const struct coord_change *c = r->changes; c < r->changes + r->nchanges; c++) {
+		struct meta_change change = { .deleted = !c->node, .path = c->path, .value = BYTES_NULL };
+
+		if (c->node) {
+			change.value = (struct bytes){ c->node->value, c->node->value_len };
+			change.version = c->node->version;
+			change.czxid = c->node->czxid;
+		}
+		must(meta_apply(world.meta, &change) == OK);
+	}
+	world.meta->zxid = zxid;
+	note_partition_changes();
+	heap_enter(was);
+}
+
+/* ---- a node ---- */
 
 static void fill_random(void *p, uint32_t len)
 {
@@ -48,6 +128,7 @@ static void open_node(void *arg)
 		on_fatal(q, why, err);
 	q->serve = serve_new(q->node, &h->net, &h->loop, &h->clock, &serve);
 	(void)controller_service_new(q->node, &h->loop, &h->clock, on_log, q);
+	node_listen(q->node, &(struct node_listener){ .on_applied = on_applied });
 	node_start(q->node);
 }
 

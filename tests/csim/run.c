@@ -107,7 +107,7 @@ static bool print_counters(const uint64_t *totals)
 int main(int argc, char **argv)
 {
 	struct result *r = mmap(NULL, sizeof *r, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	struct options o = { .seeds = 20, .from = 1 };
+	struct options o = { .seeds = 100, .from = 1 };
 	uint64_t totals[C_N] = { 0 }, passed = 0, failed = 0;
 	bool found = false;
 

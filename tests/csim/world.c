@@ -167,7 +167,6 @@ static void choose_topic(struct topic *t, uint32_t number)
 	t->min_isr = (int32_t)random_between(copies, (uint64_t)t->replication_factor);
 	if (t->min_isr > 2 && one_in(2))
 		t->min_isr = 2;
-	t->replication_factor = t->min_isr = 1;	/* NEEDSWORK: until partitions are replicated */
 	t->segment_ms = one_in(2) ? (int32_t)random_between(200, 3000) : -1;
 	t->retention_ms = t->segment_ms > 0 && one_in(3) ? (int32_t)random_between(1000, 4000) : -1;
 	trace("world", "topic %s: partitions=%d replicas=%d min.insync.replicas=%d durability=%d segment.ms=%d "
@@ -185,12 +184,16 @@ static void choose_brokers(void)
 {
 	unsigned workers = 1 + random_below(2), session_ms = one_in(2) ? 1500 : 3000;
 	unsigned lag_ms = one_in(2) ? 1000 : 5000, hang_ms = one_in(2) ? 1000 : 4000;
+	unsigned rebalance_s = one_in(2) ? 1 : 5;
 	char settings[400];
 
 	snprintf(settings, sizeof settings, "quorum.bootstrap=%s\nworkers=%u\nbroker.session.timeout.ms=%u\n"
 		 "replica.lag.time.max.ms=%u\nprocess.hang.timeout.ms=%u\nlog.retention.check.interval.ms=500\n"
-		 "auto.create.topics.enable=false\n", world.n_nodes == 1 ? "q0:1" : "q0:1,q1:1,q2:1", workers,
-		 session_ms, lag_ms, hang_ms);
+		 "auto.create.topics.enable=false\noffsets.topic.num.partitions=%d\n"
+		 "leader.imbalance.check.interval.seconds=%u\n"
+		 "log.roll.ms=1000\nlog.cleaner.backoff.ms=500\n",	/* __consumer_offsets is compacted */
+		 world.n_nodes == 1 ? "q0:1" : "q0:1,q1:1,q2:1", workers, session_ms, lag_ms, hang_ms,
+		 OFFSETS_PARTITIONS, rebalance_s);
 	trace("world", "nodes=%u brokers=%u workers=%u session=%u lag=%u hang=%u", world.n_nodes, world.n_brokers,
 	      workers, session_ms, lag_ms, hang_ms);
 	for (uint32_t i = 0; i < world.n_brokers; i++)
@@ -209,13 +212,13 @@ static void create_world(void)
 	world.net.accept = accept_connection;
 	world.net.resolve = resolve_address;
 	world.net.faults.connect_timeout_us = 10 * SECONDS;
+	world.meta = meta_open();
 	world.n_nodes = one_in(4) ? 1 : NODES_MAX;
 	world.n_brokers = one_in(2) ? 3 : (uint32_t)random_between(4, BROKERS_MAX);
 	world.n_topics = (uint32_t)random_between(1, TOPICS_MAX);
 	world.empties_directories = one_in(3);
 	world.syncs_required = !one_in(5);
-	world.empties_directories = false;	/* NEEDSWORK: until partitions are replicated */
-	world.syncs_required = true;
+	world.commits_offsets = one_in(2);
 	for (uint32_t i = 0; i < world.n_nodes; i++)
 		quorum_node_init(&world.nodes[i], i);
 	choose_brokers();
@@ -246,7 +249,8 @@ static const char *phase_waits_for(void)
 	case PHASE_RECOVERY:
 		for (uint32_t i = 0; i < world.n_brokers && !what; i++)
 			what = inspect_isr_incomplete(&world.brokers[i]);
-		return what ? what : producers_unfinished();
+		what = what ? what : producers_unfinished();
+		return what ? what : group_unfinished();
 	case PHASE_FINAL_READ:
 		what = producers_unfinished();
 		what = what ? what : inspect_replicas_differ();
@@ -285,8 +289,8 @@ void world_run(uint64_t seed, struct result *result)
 	world.result = result;
 	crash_hook = process_at_point;
 	sim_init(&world.sim, seed);
+	sim_at(&world.sim, &progress, PROGRESS_US);	/* allocates the event queue outside of any process */
 	create_world();
-	sim_at(&world.sim, &progress, PROGRESS_US);
 	for (;;)
 		must(sim_step(&world.sim));
 }

@@ -6,7 +6,7 @@
  *   world.c      what a seed chooses, and the phases of a run
  *   process.c    one simulated process: its turns, pauses and death
  *   quorum.c     a quorum node            broker.c    a broker: its supervisor, children, disk and power
- *   client.c     a Kafka connection that follows metadata; admin.c, producer.c and consumer.c use it
+ *   client.c     a Kafka connection that follows metadata; admin.c, producer.c, consumer.c and group.c use it
  *   faults.c     which fault comes when
  *   history.c    what is committed        inspect.c   compares each replica with it
  */
@@ -18,6 +18,7 @@
 #include "../sim/heap.h"
 #include "broker/runner/runner.h"
 #include "broker/supervisor/super.h"
+#include "meta/state.h"
 #include "quorum/node/node.h"
 #include "sim/sim_lock.h"
 #include "sim/sim_net.h"
@@ -30,6 +31,7 @@
 #define TOPICS_MAX 3
 #define PARTITIONS_MAX 6		/* of all topics */
 #define PRODUCERS_EACH 2		/* of a partition */
+#define OFFSETS_PARTITIONS 2		/* of __consumer_offsets */
 #define EPOCHS_MAX 1024			/* leader epochs of a partition */
 #define LOG_DIR "/data"
 #define RUN_DIR "/run"
@@ -51,7 +53,10 @@
 	X(power_losses, "brokers that lost power") X(total_power_losses, "power losses of all machines") \
 	X(partitions, "network partitions") X(node_faults, "quorum nodes killed or paused") \
 	X(emptied, "log directories emptied") X(leader_changes, "leader changes") \
-	X(truncations, "replicas truncated") X(follower_reads, "fetches served by followers")
+	X(truncations, "replicas truncated") X(follower_reads, "fetches served by followers") \
+	X(offset_commits, "offsets committed") X(end_offsets, "end offsets listed") \
+	X(full_disks, "disks full") X(failed_disks, "disks with I/O errors") \
+	X(elr_elections, "leaders elected from the ELR") X(log_elections, "leaders elected by log length")
 
 enum sim_counter {
 #define X(name, text) C_##name,
@@ -118,6 +123,7 @@ struct broker {
 	struct sim_tmpfs tmpfs;
 	struct sim_disk disk;		/* for the simulator's own use */
 	uint32_t boots;
+	bool disk_failed;		/* writes or syncs returned I/O errors since it booted */
 	/* The supervisor: its host holds the agent's liveness connection and refuses what no child accepts. */
 	bool running;
 	struct sim_host *host;
@@ -135,6 +141,7 @@ struct broker {
 	struct sim_lock lock;
 	struct part_table *table;
 	struct replica replicas[PARTITIONS_MAX];
+	int64_t ever_synced[PARTITIONS_MAX];	/* the highest durable offset since its last truncation */
 };
 
 /* ---- topics and their committed history ---- */
@@ -176,12 +183,14 @@ struct world {
 	enum phase phase;
 	uint64_t phase_since_us;
 	struct quorum_node nodes[NODES_MAX];
+	struct meta *meta;		/* the metadata that the quorum has committed */
 	struct broker brokers[BROKERS_MAX];
 	struct process clients[CLIENT_MACHINES];
 	struct topic topics[TOPICS_MAX];
 	struct partition partitions[PARTITIONS_MAX];
 	uint32_t n_nodes, n_brokers, n_topics, n_partitions;
 	bool empties_directories;	/* then every topic keeps two copies of what is committed */
+	bool commits_offsets;		/* there is a consumer group, and so __consumer_offsets */
 	bool syncs_required;		/* false: a topic has durability=replicated */
 	uint32_t point_kill_ppm, preempt_ppm;	/* at each crash point and disk call of a broker */
 	struct result *result;
@@ -230,6 +239,11 @@ void quorum_node_kill(struct quorum_node *q, bool power_lost, uint64_t downtime_
 /* The node that leads, or any. */
 struct quorum_node *quorum_leader(void);
 
+/* What the quorum has committed for the partition; NULL: it does not exist yet. */
+const struct meta_part *quorum_partition(const struct partition *p);
+/* Writes leader, epoch, replicas, ISR and ELR. */
+void format_partition(const struct meta_part *part, char *ret, size_t cap);
+
 /* ---- broker.c ---- */
 
 enum broker_loss { LOSE_POWER = 1, LOSE_LOG_DIR = 2 };
@@ -246,7 +260,7 @@ void child_accept(struct child *c, int fd);
 /* status: as it exited, or < 0: the signal that killed it. */
 void child_end(struct child *c, int status);
 
-/* ---- admin.c, producer.c, consumer.c ---- */
+/* ---- admin.c, producer.c, consumer.c, group.c ---- */
 
 void admin_start(struct topic *t, uint64_t delay_us);
 void producers_start(struct partition *p);
@@ -257,12 +271,16 @@ void consumers_start(struct partition *p);
 void consumers_rewind(void);
 /* NULL when every consumer has read all that is committed. */
 const char *consumers_unfinished(void);
+void group_start(void);
+const char *group_unfinished(void);
 
 /* ---- faults.c ---- */
 
 void faults_choose(void);
 void faults_start(void);
 void faults_stop(void);
+/* The quorum has changed the leader or the ISR of a partition: a good moment for a fault. */
+void faults_on_change(const struct meta_part *part);
 
 /* ---- history.c ---- */
 
@@ -272,6 +290,8 @@ void history_check(struct partition *p, int64_t offset, uint64_t id, const char 
 /* The same for the records of whole batches in [from, to). Returns the offset after the last one, at least `from`. */
 int64_t history_check_batches(struct partition *p, struct bytes batches, int64_t from, int64_t to,
 			      const char *invariant, const char *witness);
+/* Retention has deleted the record. Brokers may then have forgotten its batch, and not recognise a retry of it. */
+bool history_has_expired(const struct partition *p, uint64_t id);
 void history_check_leader(struct partition *p, int32_t epoch, int32_t broker_id);
 
 /* ---- inspect.c ---- */

@@ -1,0 +1,21 @@
+#!/bin/sh
+# mutants.sh [RUN] - the cluster simulator must find each bug that is planted in replication.
+# Columns: the bug, a seed that shows it, how many seeds to search when that one no longer does, the invariants.
+run=${1:-tests/csim/run}
+here=$(dirname "$0")
+list() {
+	cat <<-END
+	ONE_DURABLE_COPY             2    100   DURABLE
+	REPORTS_END_AS_DURABLE       2    100   DURABLE
+	COMMITS_BELOW_MIN_ISR        1    100   ISR-COMPLETE
+	JOINING_NOT_COUNTED          42   1000  ISR-COMPLETE
+	RECOVERY_COMMITS_ALL         1    100   ISR-COMPLETE REPLICAS-AGREE
+	TRUNCATES_TO_HIGH_WATERMARK  87   2000  ISR-COMPLETE ACKED-STAYS
+	JOINS_AT_HIGH_WATERMARK      1114 3000  ISR-COMPLETE
+	TRUNCATES_BELOW_LOG_START    1681 5000  ISR-COMPLETE
+	UNCLEAN_STAYS_ELIGIBLE       3    200   ISR-COMPLETE ACKED-STAYS
+	ONE_REPORT_ELECTS            3    1000  ISR-COMPLETE ACKED-STAYS
+	DIRECTORY_NOT_COMPARED       12   300   ISR-COMPLETE ACKED-STAYS
+	END
+}
+list | "$here/../sim/each_mutant.sh" "$run"
