@@ -299,6 +299,39 @@ Test(agent, an_old_registration_has_its_time_after_an_outage)
 	cr_assert(e.stopped, "another broker has this node.id");
 }
 
+/* Elections in the quorum extend the old session without the agent noticing. */
+Test(agent, a_broker_with_a_new_volume_waits_for_the_session_at_its_own_address)
+{
+	char err[CONF_ERR_BYTES];
+
+	up();
+	cr_assert_eq(conf_set(a.conf, STR("host.name"), STR("host"), err), OK);
+	show_broker(5);
+	pass(60000);
+	cr_assert(!e.stopped);
+}
+
+static void pass_with_a_living_worker(uint64_t ms)
+{
+	bell_beat(e.env.bells, e.now_us / 1000);
+	pass(ms);
+}
+
+/* A delete that was sent on a broken connection can be applied after the node was created again. */
+Test(agent, a_worker_node_that_disappears_is_created_again)
+{
+	struct q_change gone = { .deleted = true, .node.path = STR("/brokers/1/workers/0") };
+
+	up_and_registered();
+	pass_with_a_living_worker(300);
+	take_batches();
+	pass_with_a_living_worker(300);
+	cr_assert_eq(q.n, 0);
+	q.ev->on_changes(q.user, ++q.zxid, &gone, 1);
+	pass_with_a_living_worker(300);
+	cr_assert_eq(q.n, 1);
+}
+
 Test(agent, a_quorum_that_does_not_register_the_broker_is_told_once)
 {
 	up();

@@ -30,9 +30,24 @@ static struct str self_path(struct agent *a, const char *before, const char *aft
 
 static void on_registered(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n);
 
+static struct str advertised_host(const struct agent *a, const struct conf_listener *l)
+{
+	const char *host = conf_str(a->env->conf, "host.name");
+
+	return l->adv_host.len > 0 ? l->adv_host : host ? str_of(host) : STR("localhost");
+}
+
+/* This broker before a restart had its log directory or, if the volume was replaced, its address. */
+static bool is_former_self(const struct agent *a, const struct meta_broker *old)
+{
+	return uuid_eq(&old->details.storage.directory, &a->storage.directory) ||
+	       (old->ep_n > 0 && a->listeners_n > 0 && old->ep[0].port == a->listeners[0].adv_port &&
+		str_eq(str_of(old->ep[0].host), advertised_host(a, &a->listeners[0])));
+}
+
 /* Another session holds our node: of a broker that ended just now, or of one that lives and has the same node.id. As
  * Kafka does (DUPLICATE_BROKER_REGISTRATION), it is left alone, and this broker ends when it does not go away.
- * One with our log directory is this broker before a restart, and is waited for as long as it takes. */
+ * Its own former session is waited for as long as it takes, since each election in the quorum extends it. */
 static bool has_rival(struct agent *a, const struct meta_broker *old)
 {
 	uint64_t patience_us = !conf_is_set(a->env->conf, "broker.session.timeout.ms") ? RIVAL_WAIT_US :
@@ -53,8 +68,7 @@ static bool has_rival(struct agent *a, const struct meta_broker *old)
 		a->rival_us = now;
 		agent_log(a, LOG_WARN, "a broker with this node.id is registered; waiting for its session to end",
 			  line, NULL);
-	} else if (now - a->rival_us > patience_us &&
-		   !uuid_eq(&old->details.storage.directory, &a->storage.directory)) {
+	} else if (now - a->rival_us > patience_us && !is_former_self(a, old)) {
 		agent_fail(a, SUPER_UNFIT, "another broker has this node.id and is alive", line, hint);
 	}
 	return true;
@@ -93,7 +107,7 @@ static void put_incarnation(const struct agent *a, struct buf *b)
 static void register_broker(struct agent *a)
 {
 	const struct meta_broker *old = meta_broker(a->m, a->env->node_id);
-	const char *rack = conf_str(a->env->conf, "broker.rack"), *host = conf_str(a->env->conf, "host.name");
+	const char *rack = conf_str(a->env->conf, "broker.rack");
 	uint8_t pw[16];
 	char path[64], details_path[64];
 	struct q_op op[4];
@@ -117,7 +131,7 @@ static void register_broker(struct agent *a)
 		const struct conf_listener *l = &a->listeners[i];
 
 		mp_put_str(&b, l->name);
-		mp_put_str(&b, l->adv_host.len > 0 ? l->adv_host : host ? str_of(host) : STR("localhost"));
+		mp_put_str(&b, advertised_host(a, l));
 		mp_put_int(&b, l->adv_port);
 		mp_put_str(&b, l->protocol);
 	}
@@ -173,15 +187,17 @@ static void register_worker(struct agent *a, int i, bool alive)
 	char path[64];
 	uint32_t n = 0;
 
-	bool mine = (a->workers_mine & bit) != 0;
+	/* The mirror decides: a batch that was sent on a broken connection may be applied after the later ones. */
+	bool listed = self && (self->workers & bit);
+	bool current = listed && (a->workers_mine & bit) && a->worker_gen[i] == generation;
 
-	if ((a->workers_asked & bit) || (alive == mine && (!alive || a->worker_gen[i] == generation)))
+	if ((a->workers_asked & bit) || (alive ? current : !listed))
 		return;
 	struct str at = self_path(a, "/brokers/", "/workers/", i, path, sizeof path);
 	struct worker_ask *w = mem_alloc(sizeof *w);
 
 	*w = (struct worker_ask){ a, i, alive, generation };
-	if (!alive || (self && (self->workers & bit)))
+	if (listed)
 		op[n++] = (struct q_op){ .kind = Q_DELETE, .path = at, .value = BYTES_NULL, .version = -1 };
 	if (alive)
 		op[n++] = (struct q_op){ .kind = Q_CREATE, .flags = Q_EPHEMERAL, .path = at,
