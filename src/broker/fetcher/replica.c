@@ -86,12 +86,13 @@ static void truncate_log(struct fetcher *f, struct replica *r, int64_t offset, b
 }
 
 /* [KIP-101, KIP-279] The logs agree up to where the leader's epoch ends in the one in which it ends first. */
-static void truncate_diverged(struct fetcher *f, struct replica *r, const struct part_view *v, int32_t epoch,
-			      int64_t leader_end)
+static void truncate_diverged(struct fetcher *f, struct replica *r, const struct part_view *v,
+			      const struct fetch_response_partition_data *data)
 {
+	int64_t leader_end = data->diverging_epoch.end_offset;
 	struct part_epoch_end own;
 
-	if (part_epoch_end(f->env->table, r->slot, epoch, &own) != OK) {
+	if (part_epoch_end(f->env->table, r->slot, data->diverging_epoch.epoch, &own) != OK) {
 		back_off(f, r);
 		return;
 	}
@@ -100,7 +101,11 @@ static void truncate_diverged(struct fetcher *f, struct replica *r, const struct
 
 	if (mutant(TRUNCATES_TO_HIGH_WATERMARK) && v->high_watermark < offset)
 		offset = v->high_watermark;
-	truncate_log(f, r, offset, false);
+	/* A power loss can cost the leader the epochs of expired records. The offset is then too low, and a member of
+	 * the ISR or the ELR must not end below what is committed. It needs nothing before the leader's log start. */
+	bool expired = offset < data->log_start_offset && !mutant(TRUNCATES_BELOW_LOG_START);
+
+	truncate_log(f, r, expired ? data->log_start_offset : offset, expired);
 }
 
 /* ---- appending ---- */
@@ -250,7 +255,7 @@ void replica_apply_response(struct fetcher *f, struct replica *r, const struct f
 		back_off(f, r);
 	} else if (data->diverging_epoch.end_offset >= 0) {
 		r->verified = false;
-		truncate_diverged(f, r, &v, data->diverging_epoch.epoch, data->diverging_epoch.end_offset);
+		truncate_diverged(f, r, &v, data);
 	} else {
 		apply_records(f, r, &v, data);
 	}
