@@ -167,8 +167,9 @@ static void choose_topic(struct topic *t, uint32_t number)
 	t->min_isr = (int32_t)random_between(copies, (uint64_t)t->replication_factor);
 	if (t->min_isr > 2 && one_in(2))
 		t->min_isr = 2;
-	t->segment_ms = one_in(2) ? (int32_t)random_between(200, 3000) : -1;
-	t->retention_ms = t->segment_ms > 0 && one_in(3) ? (int32_t)random_between(1000, 4000) : -1;
+	t->segment_ms = one_in(2) ? (int32_t)random_between(100, one_in(2) ? 500 : 3000) : -1;
+	t->retention_ms = t->segment_ms > 0 && one_in(2) ?
+			  (int32_t)random_between(100, one_in(2) ? 500 : 4000) : -1;
 	trace("world", "topic %s: partitions=%d replicas=%d min.insync.replicas=%d durability=%d segment.ms=%d "
 	      "retention.ms=%d", t->name, t->partitions, t->replication_factor, t->min_isr, (int)t->durability,
 	      t->segment_ms, t->retention_ms);

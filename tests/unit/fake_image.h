@@ -43,7 +43,7 @@ static inline struct image_conf fi_conf(void)
 struct image_limits image_limits(const struct image *im)
 {
 	(void)im;
-	return (struct image_limits){ INT32_MAX, INT32_MAX };
+	return (struct image_limits){ .conns = INT32_MAX, .conns_per_ip = INT32_MAX };
 }
 
 uint64_t image_gen(const struct image *im) { return (uint64_t)im->zxid; }
