@@ -22,6 +22,7 @@
 #include "os/clock_os.h"
 #include "os/disk_os.h"
 #include "os/http_os.h"
+#include "os/limit_os.h"
 #include "os/lock_os.h"
 #include "os/log_os.h"
 #include "os/net_os.h"
@@ -322,7 +323,7 @@ static void fill_env(struct child *r, unsigned proc)
 	env->work = strcmp(role, "worker") == 0 || env->proc == PROC_STORAGE ? work_os_new(r->loop) : NULL;
 	env->lock = lock_os();
 	env->clock = clock_os();
-	env->memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+	env->memory_bytes = env->proc == PROC_STORAGE ? limit_os_memory() : 0;
 	env->workers = h->workers;
 	env->groups = h->groups;
 	env->node_id = (int32_t)conf_int(h->conf, conf_is_set(h->conf, "node.id") ||
@@ -433,6 +434,7 @@ int run_child(struct host *h)
 	if (!r->run.calls)
 		return SUPER_DONE;
 	take_name(r, proc);
+	limit_os_log_as(r->name);
 	(void)log_os_open(conf_str(h->conf, "log.output"));	/* the supervisor could; else its stderr is ours */
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGINT, SIG_IGN);

@@ -77,6 +77,7 @@ static int try_batch(const struct log_scan *at, uint64_t pos, const struct log_h
 		return OK;
 	one.pos = pos;
 	one.end = pos + h->bytes;
+	one.next_offset++;		/* the damaged bytes held at least one offset */
 	one.dense = false;
 	one.on_batch = NULL;
 	int err = log_scan(&one);

@@ -273,7 +273,8 @@ int log_txn_get(const struct log_replica *r, uint64_t base, uint32_t n,
 		struct log_aborted *ret) MUST_CHECK;
 /* Takes away what stands behind the first n entries: markers of commits that never were. */
 int log_txn_cut(const struct log_replica *r, uint64_t base, uint32_t n) MUST_CHECK;
-uint32_t log_txn_count(const struct log_replica *r, uint64_t base);
+/* Entries by the length of the file; 0 when there is none. */
+int log_txn_count(const struct log_replica *r, uint64_t base, uint32_t *ret_n) MUST_CHECK;
 
 /* ---- checkpoint of a log directory (ckpt.c) --------------------------------------------------- */
 

@@ -50,19 +50,21 @@ int log_txn_get(const struct log_replica *r, uint64_t base, uint32_t n, struct l
 	return OK;
 }
 
-uint32_t log_txn_count(const struct log_replica *r, uint64_t base)
+int log_txn_count(const struct log_replica *r, uint64_t base, uint32_t *ret_n)
 {
 	struct disk *d = log_files_disk(r->files);
 	uint64_t bytes = 0;
 	uint32_t handle;
-	int file;
+	int file, err = log_files_get(r, base, LOG_TXN, 0, &file, &handle);
 
-	if (log_files_get(r, base, LOG_TXN, 0, &file, &handle))
-		return 0;
-	if (d->calls->size(d, file, &bytes))
-		bytes = 0;
+	*ret_n = 0;
+	if (err)
+		return err == E_NOENT ? OK : err;
+	err = d->calls->size(d, file, &bytes);
 	log_files_put(r->files, handle);
-	return (uint32_t)(bytes / LOG_TXN_ENTRY);
+	if (!err)
+		*ret_n = (uint32_t)(bytes / LOG_TXN_ENTRY);
+	return err;
 }
 
 int log_txn_cut(const struct log_replica *r, uint64_t base, uint32_t n)

@@ -44,6 +44,7 @@ static const struct {
 } kafka_codes[] = {
 	{ E_RANGE, 45 },		/* OUT_OF_ORDER_SEQUENCE_NUMBER */
 	{ E_FENCED, 47 },		/* INVALID_PRODUCER_EPOCH */
+	{ E_UNSURE, 59 },		/* UNKNOWN_PRODUCER_ID */
 	{ E_NOSPC, 56 },		/* KAFKA_STORAGE_ERROR */
 	{ E_IO, 56 },
 	{ E_LIMIT, 56 },		/* no descriptors, no memory: there may be some soon */
@@ -88,6 +89,21 @@ static void keep_pending(struct turn *u, struct part_pending *p)
 		u->pendings++;
 }
 
+/* For a producer that the partition does not know. EVICT-2 */
+static int admit_producer(struct turn *u, const struct part_batch *b)
+{
+	uint32_t without_slot = 1;
+
+	if (!u->replicated && part_may_be_forgotten(u->r, b)) {
+		part_tally(u->t, PC_UNVERIFIED, 1);
+		return E_UNSURE;
+	}
+	for (uint32_t i = 0; i < u->pendings; i++)
+		without_slot += u->t->pending[i].idx == NIL;
+	/* A transaction that is not remembered would not hold back the last stable offset. */
+	return b->transactional && without_slot > u->t->stock_n ? E_LIMIT : OK;
+}
+
 /* OK: append it. E_EXIST: a duplicate, answered in b. */
 static int check_producer(struct turn *u, struct part_batch *b, struct part_pending **ret)
 {
@@ -104,6 +120,8 @@ static int check_producer(struct turn *u, struct part_batch *b, struct part_pend
 		err = b->producer_epoch < p->v.epoch ? E_FENCED : OK;
 	else
 		err = part_sequence(&p->v, b->producer_epoch, b->base_sequence, b->records, &base, &ts);
+	if (!err && p->v.epoch < 0 && !b->control && b->base_sequence >= 0)
+		err = admit_producer(u, b);
 	if (err == E_EXIST && mutant(DUPLICATE_APPENDED))
 		err = OK;
 	if (err == E_EXIST) {
@@ -277,12 +295,14 @@ static int put_producers(struct turn *u)
 		if (p->idx != NIL)
 			continue;
 		p->idx = part_producer_link(t, u->slot, u->r, p->id);
-		if (p->idx == NIL && part_producer_evict(t, u->slot, u->r))
+		if (p->idx == NIL && part_is_crowded(t, u->slot) && part_producer_evict(t, u->slot, u->r))
 			p->idx = part_producer_link(t, u->slot, u->r, p->id);
 		/* The slab is full of producers that are all busy elsewhere: this one is not
-		 * remembered and its retries are not de-duplicated; it is served all the same. */
+		 * remembered and its retries are refused; it is served all the same. */
 		if (p->idx != NIL)
 			part_version_put(t, u->r, part_producer_at(t, p->idx), &p->v);
+		else
+			part_forget_producer(u->r, p->id, &p->v);
 	}
 	return OK;
 }
@@ -432,6 +452,8 @@ static int append_all(struct turn *u, int n)
 		if (bad) {
 			if (bad != E_EXIST)
 				refuse(b, bad);
+			if (bad == E_LIMIT)	/* it is sent again, and nothing may overtake it */
+				err = bad;
 			continue;
 		}
 		uint64_t seg = u->pub.w[W_SEG];
@@ -439,7 +461,9 @@ static int append_all(struct turn *u, int n)
 		err = roll_if_due(u, b, i);
 		if (!err && p && u->pub.w[W_SEG] != seg)	/* the roll committed: look it up again */
 			bad = check_producer(u, b, &p);
-		must(bad == OK);
+		must(bad == OK || bad == E_UNSURE || bad == E_LIMIT);	/* that commit may have evicted it */
+		if (bad)
+			err = E_LIMIT;
 		if (!err)
 			err = take_batch(u, b, p);
 		if (err)
@@ -472,7 +496,7 @@ static int append(struct turn u, const struct uuid *topic_id, int32_t expect_epo
 		return E_NOENT;
 	for (int i = 0; i < n; i++)
 		ids += u.v[i].producer_id >= 0;
-	part_stock(t, ids);
+	part_stock(t, slot, ids);
 	err = part_hold(t, slot, r, &held, &u.old, &ret->wake_mask);
 	if (err)
 		return err;

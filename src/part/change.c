@@ -175,7 +175,7 @@ static void publish_truncation(struct part_record *r, struct part_pub *pub)
 	CRASH_POINT(truncate_published);
 }
 
-/* The recovery that follows removes the epochs after the new end from their file, once the truncation is durable. */
+/* Only publishes it. The recovery that follows makes it durable, then truncates the files and the epoch history. */
 static int truncate_locked(struct part_table *t, uint32_t slot, struct part_record *r, struct part_pub pub,
 			   int32_t epoch, uint64_t offset)
 {
@@ -190,9 +190,7 @@ static int truncate_locked(struct part_table *t, uint32_t slot, struct part_reco
 	if (err)
 		return err;
 	publish_truncation(r, &pub);
-	err = part_cut_files(t, slot, r, &pub);
-	CRASH_POINT(truncate_cut);
-	return err;
+	return OK;
 }
 
 int part_truncate(struct part_table *t, uint32_t slot, int32_t epoch, int64_t offset,

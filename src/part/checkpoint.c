@@ -24,6 +24,7 @@ static int copy_producers(struct part_table *t, uint32_t slot, struct part_recor
 		return err;
 	}
 	c = atomic_load(&r->commit);
+	ret->n += part_forgotten_as_producer(r, &ret->v[0]);
 	for (struct part_walk w = part_walk(t, r); (p = part_walk_next(t, &w)) && !err;) {
 		struct part_producer_version *v = part_version(p, c);
 
@@ -260,6 +261,12 @@ static int snapshot(struct part_table *t, uint32_t slot, struct part_record *r, 
 	}
 	/* Busy, deleted, or cut meanwhile (a recovery takes unnamed files away): next time. */
 	return err == E_AGAIN || err == E_NOENT || err == E_FENCED ? OK : err;
+}
+
+int part_snapshot_now(struct part_table *t, uint32_t slot)
+{
+	t->snapshots = t->snapshots_from = 0;	/* the next checkpoint sets its own budget */
+	return snapshot(t, slot, part_record(t, slot), false);
 }
 
 /* Of a replica that cannot be asked now, since it waits for its recovery, the last checkpoint still tells

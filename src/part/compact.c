@@ -1,5 +1,5 @@
 /*
- * compact.c - closed segments are written again without the records that later ones made stale (part.h).
+ * compact.c - closed segments are written again without the records that later ones made stale (compact.h).
  *
  * K1 Only what is closed, on the platter, below the last stable offset, the checkpoint's recovery point and the newest
  *    snapshot of the producers is written again; and `holes` of the compaction checkpoint is on the platter before the
@@ -22,7 +22,9 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "log/inspect.h"
 #include "part/compact_txn.h"
+#include "part/damage.h"
 
 #define READ_BYTES (1u << 20)		/* at once, or one batch */
 #define WRITE_BYTES (1u << 20)		/* io/disk.h */
@@ -54,6 +56,7 @@ struct part_compaction {
 	struct part_compact_sums sums;
 	_Atomic bool stop;
 	int err;			/* of work() */
+	uint64_t reading;		/* the segment that work() opened last */
 	uint8_t *buf;
 	size_t cap;
 };
@@ -122,6 +125,20 @@ static bool is_due(struct part_compaction *c, const struct log_replica *lr, cons
 	return dirty > 0 && (late || (double)dirty * 1e6 > (double)total * conf->min_dirty_ppm);
 }
 
+/* A segment file may have vanished since anybody read there. */
+static int check_gaps(struct part_table *t, const struct part_compaction *c, const struct log_replica *lr)
+{
+	for (const struct part_segment *s = c->v; s < c->v + c->n; s++) {
+		int err = log_check_gap(lr, s->base, s->bytes, s->next, s->next);
+
+		if (err == E_DAMAGED)
+			part_suspect_damage(t, c->slot, (int64_t)s->next - 1);
+		if (err)
+			return err == E_DAMAGED ? E_AGAIN : err;
+	}
+	return OK;
+}
+
 static void remember_segments(struct part_compaction *c, const struct part_pub *pub)
 {
 	c->all = mem_alloc((c->n + 1) * sizeof *c->all);
@@ -142,6 +159,16 @@ int part_compact_begin(struct part_table *t, uint32_t slot, const struct part_co
 	*ret = NULL;
 	if (!r || !part_online(r))
 		return E_NOENT;
+	if (part_damage_state(t, slot) != PART_INTACT)	/* a rewrite would make lost offsets look compacted */
+		return E_AGAIN;
+	/* K1. Checkpoints write only a few snapshots each, so many small partitions would wait for minutes. */
+	part_peek(r, &pub, &commit);
+	if (pub.w[W_SNAPSHOT] < pub.w[W_SEG]) {
+		int failed = part_snapshot_now(t, slot);
+
+		if (failed)
+			return failed;
+	}
 	c = mem_alloc(sizeof *c);
 	compact_txns_init(&c->txns);
 	c->disk = t->disk;
@@ -171,7 +198,9 @@ int part_compact_begin(struct part_table *t, uint32_t slot, const struct part_co
 		part_compact_end(c, NULL);
 		return err;
 	}
-	err = compact_txns_copy_producers(&c->txns, t, slot);
+	err = check_gaps(t, c, &lr);
+	if (!err)
+		err = compact_txns_copy_producers(&c->txns, t, slot);
 	if (err) {
 		part_compact_end(c, NULL);
 		return err;
@@ -181,7 +210,7 @@ int part_compact_begin(struct part_table *t, uint32_t slot, const struct part_co
 	return OK;
 }
 
-/* ---- reading: from here to part_compact_work_step() on any thread ------------------------------------- */
+/* ---- reading: from here to part_compact_work() on any thread ------------------------------------- */
 
 struct source {				/* a closed segment */
 	int file;
@@ -204,6 +233,7 @@ static int source_open(struct part_compaction *c, const struct part_segment *s, 
 	struct log_path p = path_of(c, s->base, ".log", "");
 
 	*ret = (struct source){ .bytes = s->bytes };
+	c->reading = s->base;
 	return c->disk->calls->open(c->disk, p.s, DISK_RDONLY, &ret->file);
 }
 
@@ -496,7 +526,7 @@ static int write_group(struct part_compaction *c, struct part_cleaner *f)
 	return err;
 }
 
-void part_compact_work_step(struct part_compaction *c, struct part_cleaner *cleaner)
+void part_compact_work(struct part_compaction *c, struct part_cleaner *cleaner)
 {
 	c->err = c->met ? write_group(c, cleaner) : meet(c, cleaner);
 }
@@ -663,6 +693,8 @@ int part_compact_next(struct part_table *t, struct part_compaction *c, uint64_t 
 
 	*ret_wake = 0;
 	must(!c->over);
+	if (err == E_BAD || err == E_IO)
+		part_suspect_damage(t, c->slot, (int64_t)c->reading);
 	if (!err && !c->met) {
 		if (!mutant(HOLES_UNMARKED))	/* K1 */
 			err = write_mark(t, c, (int64_t)c->v[c->n - 1].next, c->mark.clean);

@@ -1,5 +1,13 @@
 /*
- * compact.h - the interface between a compaction round (part/part.h) and the code that understands records.
+ * compact.h - compaction of closed segments (cleanup.policy=compact). Offsets stay, with holes in between.
+ *
+ * A round of one partition maps the keys that came since the last one, then rewrites the log, a group of segments at a
+ * time:
+ *
+ *     begin();  do { work(); } while (next() == OK && !over());  end()
+ *
+ * begin, next and end belong to the storage process' loop. work() may run on another thread: it touches only segment
+ * files, files of its own, and the cleaner.
  *
  * src/part decides everything that follows from batch headers and the producer state: where a round ends, which batches
  * belong to aborted transactions, which markers have no data left and which batches must survive. The cleaner
@@ -25,7 +33,30 @@ struct part_cleaner {
 		      size_t *ret_len);
 };
 
-/* Does the next step of a round: builds the key map, or rewrites one group of segments. It may run on any thread. */
-void part_compact_work_step(struct part_compaction *c, struct part_cleaner *cleaner);
+struct part_compact_conf {
+	uint32_t min_dirty_ppm;		/* min.cleanable.dirty.ratio */
+	int64_t min_lag_ms, max_lag_ms;	/* min.compaction.lag.ms, max.compaction.lag.ms */
+};
+struct part_compaction;
+struct part_compact_sums {
+	uint64_t before, after;		/* bytes of the segments that were written again */
+	int64_t end;			/* the log was compacted up to here */
+};
+/* *ret NULL: none is due. E_AGAIN: the same, but what was closed lately does not count yet. E_NOENT: not ONLINE. */
+int part_compact_begin(struct part_table *t, uint32_t slot, const struct part_conf *conf,
+		       const struct part_compact_conf *c, int64_t now_ms, struct part_compaction **ret) MUST_CHECK;
+/* Builds the key map, or rewrites one group of segments. */
+void part_compact_work(struct part_compaction *c, struct part_cleaner *cleaner);
+/* Puts in place what work() wrote. E_AGAIN: the lock is taken, call it again. Others end the round, which begins anew
+ * another time: E_BAD the log has a damaged batch; E_LIMIT not even the first new record has room in the map;
+ * E_NOSPC; E_IO; E_FENCED the log changed meanwhile; E_NOENT the replica went. */
+int part_compact_next(struct part_table *t, struct part_compaction *c, uint64_t *ret_wake) MUST_CHECK;
+bool part_compact_over(const struct part_compaction *c);
+/* From any thread: work() returns soon, and the next next() tells E_FENCED. */
+void part_compact_stop(struct part_compaction *c);
+/* Frees it. ret may be NULL. */
+void part_compact_end(struct part_compaction *c, struct part_compact_sums *ret);
+/* Without a round: takes away what one wrote that was killed. */
+void part_compact_clear(struct part_table *t, uint32_t slot);
 
 #endif

@@ -294,6 +294,9 @@ static void fill_key(struct part_table *t, uint32_t slot, struct part_record *r,
 	atomic_store(&r->role, part_role_word(key->replicated ? PART_FOLLOWER : PART_SOLE, -1, 0, 0));
 	atomic_store(&r->partition_epoch, -1);
 	atomic_store(&r->suspect, 0);
+	atomic_store(&r->damage, 0);
+	atomic_store(&r->unreadable, 0);
+	r->forgotten = (struct part_forgotten){ .id_end = 0 };
 	r->cold_crc = cold_crc(t, slot, r);
 }
 
@@ -452,5 +455,5 @@ void part_counts(struct part_table *t, struct part_counts *ret)
 		.appends = sum[PC_APPENDS], .append_bytes = sum[PC_BYTES], .rebuilt = sum[PC_REBUILT],
 		.long_files = sum[PC_LONG], .producers_evicted = sum[PC_EVICTED], .busy = sum[PC_BUSY],
 		.lost_locks = sum[PC_LOST], .recovered = sum[PC_RECOVERED], .scanned_files = sum[PC_SCANNED_FILES],
-		.scanned_bytes = sum[PC_SCANNED_BYTES] };
+		.scanned_bytes = sum[PC_SCANNED_BYTES], .unverified = sum[PC_UNVERIFIED] };
 }

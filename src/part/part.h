@@ -98,7 +98,8 @@ void part_slot_delete(struct part_table *t, uint32_t slot);	/* -> DELETING (agen
 /* Slots ever used are below this. */
 uint32_t part_slots_end(struct part_table *t);
 
-/* Storage only: creates or recovers the files of an OPENING slot -> ONLINE (OFFLINE on E_IO).
+/* Storage only: creates or recovers the files of an OPENING slot -> ONLINE (OFFLINE on E_IO, which
+ * includes damage (part/damage.h), and on E_PERM).
  * trusted_clean: a clean shutdown was recorded, so tails are not scanned. now_ms: wall clock. */
 int part_slot_recover(struct part_table *t, uint32_t slot, bool trusted_clean, int64_t now_ms) MUST_CHECK;
 /* Storage only: removes the files of a DELETING slot and frees it, a little with each call; call again on E_AGAIN. */
@@ -162,7 +163,8 @@ struct part_appended {
  * Appends batches of one partition in order in one write and one commit. expect_epoch: leader
  * epoch the caller read in the image, or -1. Returns
  *   OK        each batch has its own err: OK, duplicates, sequence errors (45), old producer
- *             epochs (47), a batch above the segment size (18)
+ *             epochs (47), a possible retry of an evicted producer (59), a batch above the segment
+ *             size (18)
  *   E_AGAIN   the lock is taken: the caller's bit is in the append-busy mask; park and retry when rung
  *   E_FENCED  another leader epoch (74 / 6); E_NOENT: the slot is not ONLINE or holds another replica
  *   E_NOSPC   disk full, nothing was committed (56 with a message); E_IO: directory offline (56)
@@ -222,7 +224,8 @@ struct part_range {			/* whole batches in one segment file, for sendfile */
  * local_log_start or above the end. Never reads cold data bytes in the caller: only indexes and
  * batch headers. E_AGAIN: what is needed is not in the page cache; ret says which bytes (file, off,
  * len): ask for DISK_WARM, release, call again. E_FENCED: the log was truncated since the view was
- * taken: take a new one. On OK and E_AGAIN ret must be released.
+ * taken: take a new one. E_IO: the data is damaged, missing or unreadable (part/damage.h). On OK and E_AGAIN
+ * ret must be released.
  */
 int part_read(struct part_table *t, uint32_t slot, const struct part_view *view, int64_t offset,
 	      int64_t limit_offset, uint32_t max_bytes, bool min_one, struct part_range *ret) MUST_CHECK;
@@ -325,49 +328,6 @@ int part_retain(struct part_table *t, uint32_t slot, const struct part_conf *con
 		void (*on_garbage)(void *ctx, const char *path), void *ctx, uint64_t *ret_bytes,
 		uint64_t *ret_wake) MUST_CHECK;
 
-/* ---- compaction (cleanup.policy=compact) ----
- *
- * Closed segments lose records that later ones of the same key made stale; offsets stay, with holes in between. A round
- * of one partition reads what came since the last one, then writes the whole log again, a group of segments at a time:
- *
- *     begin();  do { work(); } while (next() == OK && !over());  end()
- *
- * begin, next and end belong to the storage process' loop. work() may run on another thread: it touches only the files
- * of closed segments, files of its own, and the filter. What a record is, the filter knows (wire/compact.h).
- */
-struct part_filter {
-	/* A whole batch that came since the last round. E_LIMIT: no room for it; the round covers what is in front. */
-	int (*meet)(struct part_filter *f, const uint8_t *batch, uint32_t bytes);
-	/* What stays of a batch: itself, *ret_len = 0, or another one, valid until the next call. last: something has
-	 * to (K4). */
-	int (*keep)(struct part_filter *f, const uint8_t *batch, uint32_t bytes, bool last, const uint8_t **ret,
-		    size_t *ret_len);
-};
-struct part_compact_conf {
-	uint32_t min_dirty_ppm;		/* min.cleanable.dirty.ratio */
-	int64_t min_lag_ms, max_lag_ms;	/* min.compaction.lag.ms, max.compaction.lag.ms */
-};
-struct part_compaction;
-struct part_compact_sums {
-	uint64_t before, after;		/* bytes of the segments that were written again */
-	int64_t end;			/* the log was compacted up to here */
-};
-/* *ret NULL: none is due. E_AGAIN: the same, but what was closed lately does not count yet. E_NOENT: not ONLINE. */
-int part_compact_begin(struct part_table *t, uint32_t slot, const struct part_conf *conf,
-		       const struct part_compact_conf *c, int64_t now_ms, struct part_compaction **ret) MUST_CHECK;
-void part_compact_work(struct part_compaction *c, struct part_filter *f);
-/* Puts in place what work() wrote. E_AGAIN: the lock is taken, call it again. Others end the round, which begins anew
- * another time: E_BAD the log has a damaged batch; E_LIMIT not even the first new batch has room in the filter;
- * E_NOSPC; E_IO; E_FENCED the log changed meanwhile; E_NOENT the replica went. */
-int part_compact_next(struct part_table *t, struct part_compaction *c, uint64_t *ret_wake) MUST_CHECK;
-bool part_compact_over(const struct part_compaction *c);
-/* From any thread: work() returns soon, and the next next() tells E_FENCED. */
-void part_compact_stop(struct part_compaction *c);
-/* Frees it. ret may be NULL. */
-void part_compact_end(struct part_compaction *c, struct part_compact_sums *ret);
-/* Without a round: takes away what one wrote that was killed. */
-void part_compact_clear(struct part_table *t, uint32_t slot);
-
 /* Reserves blocks behind the active segment's end: twice what was appended since the last call, 64 MiB
  * at most; gives the reserve back when nothing was. Call every 100 ms or so for slots that are
  * appended to, and until a call finds nothing appended. */
@@ -406,6 +366,7 @@ struct part_counts {			/* sums over the table since it was made */
 	uint64_t rebuilt;		/* records sent to recovery because they failed a check */
 	uint64_t long_files;		/* files longer than committed without a death: must stay 0 */
 	uint64_t producers_evicted;	/* live producers pushed out because the slab was full */
+	uint64_t unverified;		/* batches refused because they may be retries of such a producer */
 	uint64_t busy;			/* lock was taken, request parked */
 	uint64_t lost_locks;		/* seen for good: only a new table helps */
 	uint64_t recovered;		/* replicas made from their files */

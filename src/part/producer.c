@@ -14,7 +14,6 @@
 
 #define PROBE_MAX 8192u		/* slots looked at for a free one per call: 64 KiB of owners[] */
 #define LOOKS 256u		/* producers looked at under one lock, about, to find who can go */
-#define EVICT_PARTS 64u		/* partitions asked for an idle producer per call */
 
 struct part_producer *part_producer_at(struct part_table *t, uint32_t idx)
 {
@@ -236,29 +235,6 @@ void part_stock_free(struct part_table *t, uint32_t n)
 		search(t, n);
 }
 
-void part_stock(struct part_table *t, uint32_t n)
-{
-	part_stock_free(t, n);
-	/* The slab is full: somebody's oldest idle producer goes, wherever it is. One lock at a
-	 * time. Whoever still finds no slot pushes out one of its own partition (append.c). */
-	for (uint32_t i = 0; i < EVICT_PARTS && t->stock_n < n; i++) {
-		uint32_t end = part_slots_end(t), slot;
-		struct part_record *r;
-		struct lock_held *held;
-		uint64_t wake = 0;
-
-		if (end == 0)
-			return;
-		slot = t->evict_cursor++ % end;
-		r = part_record(t, slot);
-		if (!part_online(r) || part_lock(t, slot, r, &held, &wake))
-			continue;
-		(void)part_producer_evict(t, slot, r);
-		part_unlock(t, r, held, &wake);
-		part_tell(t, slot, wake);	/* of that partition, not of the one that is short */
-	}
-}
-
 void part_stock_reclaim(struct part_table *t)
 {
 	uint32_t all = grown(t);
@@ -383,6 +359,8 @@ uint64_t part_producers_expire(struct part_table *t, uint32_t slot, struct part_
 	uint32_t went = 0;
 	int bits = 0, depth = 0;
 
+	if ((int64_t)r->forgotten.seen * 1000 < before)
+		r->forgotten = (struct part_forgotten){ .id_end = 0 };
 	while (r->producers_n >> bits > LOOKS)
 		bits++;
 	while (depth < bits && went < 2 * LOOKS && (p = linked(t, slot, *link))) {
@@ -479,23 +457,26 @@ bool part_producer_evict(struct part_table *t, uint32_t slot, struct part_record
 {
 	uint64_t c = atomic_load(&r->commit);
 	uint32_t *best = NULL;
-	int64_t best_ts = INT64_MAX;
+	int64_t best_offset = INT64_MAX;
 	struct part_producer *p;
 
 	for (struct part_walk w = walk_some(t, slot, r); (p = part_walk_next(t, &w));) {
 		struct part_producer_version *v = part_version(p, c);
-		int64_t ts = v ? last_seen(v) : INT64_MIN;
+		/* Offsets give the exact order; the clock has whole seconds, and timestamps are the client's. */
+		int64_t offset = v ? v->last_base : INT64_MIN;
 
 		/* A version of the commit being built is not idle. */
 		if (p->v[0].tag == c + 1 || p->v[1].tag == c + 1 || !idle(v))
 			continue;
-		if (ts < best_ts || !best) {
-			best_ts = ts;
+		if (offset < best_offset || !best) {
+			best_offset = offset;
 			best = w.link;
 		}
 	}
 	if (!best)
 		return false;
+	p = linked(t, slot, *best);
+	part_forget_producer(r, p->id, part_version(p, c));
 	unlink_at(t, slot, r, best, true);
 	part_tally(t, PC_EVICTED, 1);
 	return true;
@@ -619,6 +600,19 @@ int part_sequence(const struct part_producer_version *prev, int16_t epoch, int32
 			return E_EXIST;
 		}
 	return seq == seq_add(prev->newest.seq, prev->newest.count) ? OK : E_RANGE;
+}
+
+int64_t part_version_max_timestamp(const struct part_producer_version *v)
+{
+	int64_t max = v->last_ts;
+
+	for (int i = 0; i + 1 < v->n; i++) {
+		if (v->older[i].ts_back == TS_FAR)
+			return INT64_MAX;
+		if (v->last_ts + v->older[i].ts_back > max)
+			max = v->last_ts + v->older[i].ts_back;
+	}
+	return max;
 }
 
 void part_version_init(struct part_producer_version *v)

@@ -7,6 +7,8 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "log/inspect.h"
+#include "part/damage.h"
 #include "part/table.h"
 
 #define FEW_HOPS 4		/* from batch to batch is as cheap as a look-up in the index */
@@ -122,9 +124,9 @@ static int enter(struct place *p, uint64_t base, uint64_t next_base)
 {
 	int err = log_files_get(&p->lr, base, LOG_SEGMENT, 0, &p->file, &p->handle);
 
+	p->base = base;
 	if (err)
 		return err;
-	p->base = base;
 	p->next_base = next_base;
 	p->active = base == p->pub.w[W_SEG];
 	p->hints = 0;
@@ -325,7 +327,9 @@ static int range_end(struct place *p, struct log_walk *w, uint64_t from, const s
 	}
 	if (err == OK)
 		*ret_behind = h;
-	return err == E_AGAIN || err == E_RANGE ? OK : err;
+	if (err == E_BAD && !changed(p))	/* what is before it is served */
+		part_suspect_damage(p->t, p->slot, (int64_t)*ret_next - 1);
+	return err == E_AGAIN || err == E_RANGE || err == E_BAD ? OK : err;
 }
 
 static int read_once(struct place *p, uint64_t offset, uint64_t limit, uint32_t max_bytes,
@@ -351,12 +355,17 @@ static int read_once(struct place *p, uint64_t offset, uint64_t limit, uint32_t 
 	}
 	if (err == E_AGAIN)
 		return cold(p, pos, ret);
+	if (err == E_RANGE && !p->active) {	/* DMG-2 */
+		int lost = mutant(GAP_SKIPPED) ? OK : log_check_gap(&p->lr, base, p->bytes, offset, next);
+
+		err = lost ? lost : err;
+	}
 	if (err == E_RANGE && !p->active && next < limit) {
 		/* Compaction may leave the end of a segment empty: the answer is in the next one. */
 		leave(p);
 		return read_once(p, next, limit, max_bytes, min_one, ret);
 	}
-	if (err == E_BAD)
+	if (err == E_BAD || (!err && (uint64_t)h.last_offset >= next))
 		err = E_IO;
 	if (err || (uint64_t)h.last_offset >= limit || (h.bytes > max_bytes && !min_one))
 		goto empty;
@@ -388,9 +397,21 @@ static void place_init(struct place *p, struct part_table *t, uint32_t slot, str
 	p->r = r;
 	p->lr = part_files(t, slot, r);	/* the file generation first, then the state */
 	p->active = false;
+	p->base = 0;
 	p->passed = -1;
 	p->go_on = 0;
 	part_peek(r, &p->pub, &c);
+}
+
+/* What a read at `offset` returns for the error of an attempt in which no file changed. DMG-2 */
+static int read_error(struct place *p, int64_t offset, int err)
+{
+	if (err == OK || err == E_AGAIN || err == E_FENCED || err == E_LIMIT)
+		return err;
+	if (offset < (int64_t)atomic_load(&p->r->local_log_start))
+		return E_RANGE;		/* retention was faster */
+	part_suspect_damage(p->t, p->slot, offset);
+	return E_IO;
 }
 
 int part_read(struct part_table *t, uint32_t slot, const struct part_view *view, int64_t offset,
@@ -405,11 +426,14 @@ int part_read(struct part_table *t, uint32_t slot, const struct part_view *view,
 		return E_NOENT;
 	if (offset < view->local_log_start || offset > view->end)
 		return E_RANGE;
-	if (offset >= limit_offset || offset == view->end) {
+	/* A range pins its file until it is sent. Without descriptors to spare, the next fetch gets this partition. */
+	if (offset >= limit_offset || offset == view->end || log_files_short(t->files, min_one)) {
 		*ret = (struct part_range){ .file = -1, .first_offset = offset,
 			.next_offset = offset, .handle = NIL, .warm = true };
 		return OK;
 	}
+	if (!part_avoid_damage(r, offset, &limit_offset))
+		return E_IO;
 	for (int i = 0; i < TRIES; i++) {
 		place_init(&p, t, slot, r);
 		if (p.pub.w[W_GENERATION] != view->generation || !part_online(r))
@@ -430,9 +454,7 @@ int part_read(struct part_table *t, uint32_t slot, const struct part_view *view,
 			return come_again(&p, ret);
 		err = E_FENCED;
 	}
-	if (err == E_NOENT || (err == E_RANGE && offset < (int64_t)atomic_load(&r->local_log_start)))
-		err = E_RANGE;		/* retention was faster */
-	return err;
+	return read_error(&p, offset, err);
 }
 
 void part_range_release(struct part_table *t, struct part_range *r)
@@ -576,7 +598,8 @@ int part_find_time(struct part_table *t, uint32_t slot, const struct part_view *
 		if (!changed(&p)) {
 			if (err == OK || err == E_AGAIN)
 				*ret_batch = found;
-			return err == E_NOENT ? E_FENCED : err;
+			err = read_error(&p, (int64_t)p.base > offset ? (int64_t)p.base : offset, err);
+			return err == E_RANGE ? E_FENCED : err;
 		}
 		if ((err == OK || err == E_AGAIN) && found.handle != NIL)
 			part_range_release(t, &found);
@@ -592,13 +615,14 @@ int part_find_time(struct part_table *t, uint32_t slot, const struct part_view *
 static int aborted_in(struct place *p, uint64_t base, uint64_t from, uint64_t to,
 		      struct part_aborted *v, uint32_t max, uint32_t *n)
 {
-	uint32_t count = base == p->pub.w[W_SEG] ? (uint32_t)p->pub.w[W_ABORTED] :
-			 log_txn_count(&p->lr, base);
+	uint32_t count = (uint32_t)p->pub.w[W_ABORTED];
 	struct log_aborted a;
+	int err = base == p->pub.w[W_SEG] ? OK : log_txn_count(&p->lr, base, &count);
 
+	if (err)
+		return err;
 	for (uint32_t i = 0; i < count; i++) {
-		int err = log_txn_get(&p->lr, base, i, &a);
-
+		err = log_txn_get(&p->lr, base, i, &a);
 		if (err)
 			return err == E_RANGE ? OK : err;
 		if (a.last_offset < (int64_t)from || a.first_offset >= (int64_t)to)

@@ -25,7 +25,7 @@
 #include "part/role.h"
 
 #define PART_MAGIC 0x444c4f4du		/* "MOLD" */
-#define PART_LAYOUT 5u			/* changes with any change below */
+#define PART_LAYOUT 6u			/* changes with any change below */
 #define PART_PROCS 64			/* one bit each of the waiter masks */
 #define PART_NAME_BYTES 256
 #define PART_HINTS 16
@@ -91,7 +91,7 @@ struct part_followers {
 	struct part_follower v[PART_FOLLOWERS_MAX];
 	uint8_t pad[48];
 };
-_Static_assert(sizeof(struct part_followers) == 768, "layout 5");
+_Static_assert(sizeof(struct part_followers) == 768, "layout 6");
 
 /* The role word: leader epoch + 1 << 32 | min_isr << 24 | enum part_role_kind << 16 | ISR as a mask of followers. */
 static inline uint64_t part_role_word(enum part_role_kind kind, int32_t epoch, int32_t min_isr, uint32_t in_sync)
@@ -117,6 +117,14 @@ static inline uint32_t part_role_in_sync(uint64_t role)
 {
 	return (uint32_t)role & ((1u << PART_FOLLOWERS_MAX) - 1);
 }
+
+/* Upper bounds of the producers that a partition has lost for lack of slots. EVICT-2 */
+struct part_forgotten {
+	uint64_t id_end;		/* largest id + 1; 0: there is none */
+	int64_t max_timestamp;		/* of their last batches */
+	int32_t max_epoch;
+	uint32_t seen;			/* when one of them appended last, in seconds since 1970 */
+};
 
 struct part_record {
 	/* PART_MAGIC, PART_LAYOUT. Written by part_slot_open() when the slot is used the first time. */
@@ -205,7 +213,15 @@ struct part_record {
 	_Atomic uint32_t epochs_written;
 	/* Lock owner, before PART_INTENT_RESET: where the empty log begins. */
 	_Atomic uint64_t reset_offset;
-	uint8_t pad3[144];
+	/* enum part_damage_state, moved by compare-and-swap; a recovery starts it anew. The offsets are stored before
+	 * it, and say where to look; once it is confirmed, which offsets are lost. */
+	_Atomic uint32_t damage;
+	_Atomic uint64_t damage_first, damage_end;
+	/* Offset + 1 of a fetch whose bytes the disk could not deliver; 0: none. Taken by the next reader there. */
+	_Atomic uint64_t unreadable;
+	/* Lock owner, before the producer is unlinked. */
+	struct part_forgotten forgotten;
+	uint8_t pad3[88];
 	/* Largest truncation generation that was ever published, or nearly; lock owner, before the commit.
 	 * It is outside the state, so that a state that is damaged does not take it along. */
 	_Atomic uint64_t generation_made;
@@ -224,15 +240,15 @@ struct part_record {
 	_Atomic uint64_t snapshot_end, snapshot_generation;
 	uint8_t pad2[16];
 };
-_Static_assert(sizeof(struct part_record) == 1024, "layout 5");
-_Static_assert(offsetof(struct part_record, lock) == 48, "layout 5");
-_Static_assert(offsetof(struct part_record, commit) == 128, "layout 5");
-_Static_assert(offsetof(struct part_record, wait_hw) == 192, "layout 5");
-_Static_assert(offsetof(struct part_record, state) == 256, "layout 5");
-_Static_assert(offsetof(struct part_record, hints) == 512, "layout 5");
-_Static_assert(offsetof(struct part_record, epochs) == 640, "layout 5");
-_Static_assert(offsetof(struct part_record, role) == 768, "layout 5");
-_Static_assert(offsetof(struct part_record, generation_made) == 960, "layout 5");
+_Static_assert(sizeof(struct part_record) == 1024, "layout 6");
+_Static_assert(offsetof(struct part_record, lock) == 48, "layout 6");
+_Static_assert(offsetof(struct part_record, commit) == 128, "layout 6");
+_Static_assert(offsetof(struct part_record, wait_hw) == 192, "layout 6");
+_Static_assert(offsetof(struct part_record, state) == 256, "layout 6");
+_Static_assert(offsetof(struct part_record, hints) == 512, "layout 6");
+_Static_assert(offsetof(struct part_record, epochs) == 640, "layout 6");
+_Static_assert(offsetof(struct part_record, role) == 768, "layout 6");
+_Static_assert(offsetof(struct part_record, generation_made) == 960, "layout 6");
 
 /* ---- producers -------------------------------------------------------------------------------- */
 
@@ -270,7 +286,7 @@ struct part_producer {
 	uint32_t child[2];		/* in the partition's tree: links, index + 1; 0: none */
 	struct part_producer_version v[2];
 };
-_Static_assert(sizeof(struct part_producer) == 256, "layout 5");
+_Static_assert(sizeof(struct part_producer) == 256, "layout 6");
 
 /* owners[]: 0 free; STOCK | process; USED | partition slot. Taken from free by compare-and-swap;
  * stock -> used under the partition's lock by the process that has it; used -> free under the lock. */
@@ -298,7 +314,7 @@ _Static_assert(sizeof(struct part_header) <= 4096, "one page");
 
 enum part_count {
 	PC_REPAIRS, PC_TORN, PC_DROPPED, PC_DEDUPS, PC_APPENDS, PC_BYTES, PC_REBUILT, PC_LONG,
-	PC_EVICTED, PC_BUSY, PC_RECOVERED, PC_SCANNED_FILES, PC_SCANNED_BYTES, PC_LOST, PC_N = 16
+	PC_EVICTED, PC_BUSY, PC_RECOVERED, PC_SCANNED_FILES, PC_SCANNED_BYTES, PC_LOST, PC_UNVERIFIED, PC_N = 16
 };
 struct part_count_line {		/* written by one process, relaxed; read by anybody */
 	_Atomic uint64_t n[PC_N];

@@ -5,53 +5,15 @@
  * something has to be rebuilt (index, producers since the newest snapshot); behind it every batch
  * is checked with its CRC, and the log ends at the first bad one: a torn tail. Runs under the
  * record's lock with life OPENING; a kill in between leaves OPENING, and it all happens again.
+ * A log that would end below what was durable is damaged, and its files stay as they are (DMG-1 of damage.h).
  */
 #include "part/recover.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
-
-struct numbers {			/* of files, ascending */
-	uint64_t *v;
-	uint32_t n, cap;
-};
-
-struct recovery {
-	struct part_table *t;
-	uint32_t slot;
-	struct part_record *r;
-	bool clean;
-	int64_t now_ms;
-	struct log_replica lr;
-	struct log_path folder;
-	struct numbers segment, snapshot;
-	const struct log_ckpt_entry *ckpt;
-	uint64_t recovery_point;
-	uint64_t holes;			/* in front of it compaction may have made some */
-	uint64_t log_start;		/* as far as it was told: the log may begin later */
-	uint64_t generation;		/* of the replica once it is recovered */
-	struct log_cut cut[LOG_CUTS_MAX];
-	uint32_t cuts;
-	bool walk_all;			/* the epoch history has to be found in the batches */
-	int64_t replay_from;		/* producers are known up to here */
-	int64_t replayed, hole;		/* end of the last batch that was replayed; end of the last hole since */
-	struct part_set set;
-	uint64_t txn_open;
-	struct log_epoch *epoch;
-	uint32_t epochs;
-	bool epochs_changed, made, folder_made;
-	bool unlinked;			/* and the folder not synced since */
-	/* of the segment that is being walked: */
-	uint64_t base, first_pos;
-	uint32_t index_n, index_pos, aborted;
-	bool index_changed;
-	int64_t first_ts, max_ts;
-	uint64_t max_at;
-	int64_t log_max_ts;
-	int32_t last_epoch;		/* of the batches walked so far; -1: none */
-	uint64_t end, pos;		/* result: log end, bytes of the last segment */
-	int err;			/* of a callback */
-};
+#include "log/inspect.h"
+#include "part/damage.h"
+#include "part/recover_in.h"
 
 static void add_number(struct numbers *s, uint64_t x)
 {
@@ -83,7 +45,10 @@ static void meet_file(struct recovery *k, const char *name)
 	uint64_t x;
 
 	if (strcmp(name, LOG_COMPACTED) == 0) {	/* damaged: any closed segment may have holes */
-		k->holes = log_compacted_read(k->t->disk, k->folder.s, &c) ? UINT64_MAX - 1 : (uint64_t)c.holes;
+		int err = log_compacted_read(k->t->disk, k->folder.s, &c);
+
+		k->holes = err ? UINT64_MAX - 1 : (uint64_t)c.holes;
+		k->err = err == E_BAD ? OK : err;
 	} else if (log_name_is(name, ".log", &x)) {
 		add_number(&k->segment, x);
 	} else if (log_name_is(name, ".producers", &x)) {
@@ -112,7 +77,7 @@ static int list_files(struct recovery *k)
 	buf_release(&b);
 	log_sort_bases(k->segment.v, k->segment.n);
 	log_sort_bases(k->snapshot.v, k->snapshot.n);
-	return OK;
+	return k->err;
 }
 
 /* ---- batches met ------------------------------------------------------------------------------ */
@@ -172,6 +137,8 @@ static void on_batch(void *ctx, const struct log_head *h, uint64_t pos, const ui
 		k->index_pos = (uint32_t)pos;
 		k->err = k->err ? k->err : err;
 	}
+	k->last_pos = pos;
+	k->last_offset = (uint64_t)h->base_offset;
 	if (pos == 0)
 		k->first_ts = h->max_timestamp;
 	if (h->max_timestamp > k->max_ts) {
@@ -185,6 +152,50 @@ static void on_batch(void *ctx, const struct log_head *h, uint64_t pos, const ui
 		k->hole = h->base_offset;
 	k->replayed = h->last_offset + 1;
 	replay_producer(k, h, body, body_len);
+}
+
+/* ---- damage ----------------------------------------------------------------------------------- */
+
+/* The log cannot be followed from this offset on, although it was durable. DMG-1 */
+static int lost(struct recovery *k, uint64_t offset)
+{
+	part_note_damage(k->r, offset, k->durable);
+	return E_IO;
+}
+
+/* The walk has stopped, and whatever follows is about to be truncated. */
+static int check_end(struct recovery *k, int file, uint64_t bytes)
+{
+	struct log_scan last = { .disk = k->t->disk, .file = file, .pos = k->last_pos, .end = k->pos, .epoch = -1,
+		.segment_base = k->base, .buf = part_scan_buffer(k->t) };
+
+	if (mutant(DAMAGE_TRUNCATES))
+		return OK;
+	if (k->end < k->durable)
+		return lost(k, k->end);
+	if (k->end > k->durable || k->pos == bytes || k->last_pos == UINT64_MAX)
+		return OK;
+	/* Only the header of the last durable batch was read. If its length is damaged, the "tail" is part of it. */
+	int err = log_scan(&last);
+
+	return err || last.pos == k->pos ? err : lost(k, k->last_offset);
+}
+
+/* A closed segment ends before the next one starts. The rest of the log is served even if files are missing there. */
+static int check_gap(struct recovery *k, uint64_t bytes, uint64_t next_base)
+{
+	int err = k->end < next_base && next_base > k->log_start ?
+		  log_check_gap(&k->lr, k->base, bytes, k->end, next_base) : OK;
+
+	if (err == OK)
+		k->end = next_base;
+	if (err != E_DAMAGED)
+		return err;
+	if (part_damage_state(k->t, k->slot) == PART_INTACT)
+		part_note_damage(k->r, k->end, next_base);
+	if (next_base > (uint64_t)k->replay_from)
+		k->hole = (int64_t)next_base;
+	return OK;
 }
 
 /* ---- one segment ------------------------------------------------------------------------------ */
@@ -213,6 +224,7 @@ static uint64_t walk_from(struct recovery *k, int file, uint64_t bytes, uint64_t
 	k->first_ts = k->max_ts = -1;
 	k->max_at = k->base;
 	k->first_pos = 0;
+	k->last_pos = UINT64_MAX;
 	if (k->walk_all || need <= k->base)
 		return next;
 	log_index_find(&k->lr, k->base, log_index_count(&k->lr, k->base),
@@ -275,17 +287,19 @@ static int trim_side_files(struct recovery *k)
 
 /* Markers in front of the replay are in the aborted index already, and on the platter (L4). What is
  * behind them may be torn, or zeros, or of a marker that went into the next segment: a power loss undid the cut. */
-static void count_aborted(struct recovery *k, uint64_t next_base)
+static int count_aborted(struct recovery *k, uint64_t next_base)
 {
-	uint32_t n = log_txn_count(&k->lr, k->base);
 	int64_t last = (int64_t)k->base - 1;
 	struct log_aborted a;
+	uint32_t n;
+	int err = log_txn_count(&k->lr, k->base, &n);
 
 	for (k->aborted = 0; k->aborted < n; k->aborted++, last = a.last_offset)
-		if (log_txn_get(&k->lr, k->base, k->aborted, &a) || a.last_offset >= k->replay_from ||
+		if ((err = log_txn_get(&k->lr, k->base, k->aborted, &a)) != OK || a.last_offset >= k->replay_from ||
 		    a.last_offset <= last || a.first_offset >= a.last_offset ||
 		    (uint64_t)a.last_offset >= next_base)
 			break;
+	return err == E_RANGE || err == E_BAD ? OK : err;
 }
 
 /* Only such a segment may have holes: compaction works on what is durable. Elsewhere a hole is what a
@@ -325,7 +339,7 @@ static int walk(struct recovery *k, int file, uint64_t bytes, uint64_t next, uin
 			 * ours to cut. */
 			k->pos = s.pos;
 			k->end = (uint64_t)s.next_offset;
-			return k->end == next_base ? k->err : E_IO;
+			return k->end == next_base || k->err ? k->err : lost(k, k->end);
 		}
 		s.end = bytes;
 		s.skip_crc = mutant(RECOVERY_SKIPS_CRC);
@@ -343,7 +357,7 @@ static int walk(struct recovery *k, int file, uint64_t bytes, uint64_t next, uin
 }
 
 /* An exchange of files was cut: behind k->pos lies what the next segments, which are still there, have too. K2 */
-static bool is_overtaken(const struct recovery *k, int file, uint64_t bytes, uint64_t next_base)
+static bool is_overtaken(struct recovery *k, int file, uint64_t bytes, uint64_t next_base)
 {
 	struct log_walk w;
 	struct log_head h;
@@ -351,7 +365,11 @@ static bool is_overtaken(const struct recovery *k, int file, uint64_t bytes, uin
 	if (!was_compacted(k, next_base) || k->end > next_base || mutant(SWAP_CUTS))
 		return false;
 	log_walk_init(&w, k->t->disk, file, bytes, false);
-	return log_walk_head(&w, k->pos, &h) == OK && (uint64_t)h.base_offset >= next_base;
+	int err = log_walk_head(&w, k->pos, &h);
+
+	if (err && err != E_BAD && err != E_RANGE)
+		k->err = err;
+	return err == OK && (uint64_t)h.base_offset >= next_base;
 }
 
 static int recover_segment(struct recovery *k, uint32_t i, bool *ret_stop)
@@ -372,22 +390,29 @@ static int recover_segment(struct recovery *k, uint32_t i, bool *ret_stop)
 	if (next_base <= k->recovery_point && next_base <= (uint64_t)k->replay_from && !k->walk_all &&
 	    log_index_last(&k->lr, k->base, log_index_count(&k->lr, k->base), &e) && e.pos == bytes &&
 	    k->base + e.rel <= next_base) {
-		k->end = next_base;
+		k->end = k->base + e.rel;
+		err = check_gap(k, bytes, next_base);
 		k->pos = bytes;
 		k->max_ts = e.max_ts;
 		if (e.max_ts > k->log_max_ts)
 			k->log_max_ts = e.max_ts;
-		if (!k->clean)		/* T15, as below */
+		if (!err && !k->clean)	/* T15, as below */
 			err = k->t->disk->calls->truncate(k->t->disk, file, bytes);
 		goto out;
 	}
 	next = walk_from(k, file, bytes, next_base);
-	count_aborted(k, next_base);
-	err = walk(k, file, bytes, next, next_base);
+	err = count_aborted(k, next_base);
+	if (!err)
+		err = walk(k, file, bytes, next, next_base);
 	if (err)
 		goto out;
 	*ret_stop = k->end != next_base && (k->pos < bytes || !may_have_holes(k, next_base)) &&
 		    !is_overtaken(k, file, bytes, next_base);
+	err = k->err;
+	if (!err)
+		err = *ret_stop || last ? check_end(k, file, bytes) : check_gap(k, bytes, next_base);
+	if (err)
+		goto out;
 	if (k->pos < bytes)
 		part_tally(k->t, PC_TORN, 1);
 	/* Also when nothing is to be cut: blocks may be reserved behind its end, and behind that of a closed one
@@ -447,7 +472,7 @@ static void forget_holes(struct recovery *k)
 }
 
 /* The newest good snapshot at or below limit. */
-static void load_producers(struct recovery *k, uint64_t limit)
+static int load_producers(struct recovery *k, uint64_t limit)
 {
 	part_set_release(&k->set);
 	k->txn_open = 0;
@@ -455,9 +480,13 @@ static void load_producers(struct recovery *k, uint64_t limit)
 	for (uint32_t i = k->snapshot.n; i-- > 0;) {
 		if (k->snapshot.v[i] > limit)
 			continue;
-		if (!mutant(DEDUP_FORGOTTEN) &&
-		    part_snapshot_read(k->t, k->folder.s, (int64_t)k->snapshot.v[i], &k->set))
+		int err = mutant(DEDUP_FORGOTTEN) ? OK :
+			  part_snapshot_read(k->t, k->folder.s, (int64_t)k->snapshot.v[i], &k->set);
+
+		if (err == E_BAD || err == E_NOENT)
 			continue;
+		if (err)
+			return err;
 		k->replay_from = (int64_t)k->snapshot.v[i];
 		break;
 	}
@@ -466,6 +495,7 @@ static void load_producers(struct recovery *k, uint64_t limit)
 	forget_gap(k);
 	for (uint32_t i = 0; i < k->set.n; i++)
 		k->txn_open += k->set.v[i].v.txn_first >= 0 && k->set.v[i].v.txn_len == 0;
+	return OK;
 }
 
 static int first_segment(struct recovery *k)
@@ -476,6 +506,8 @@ static int first_segment(struct recovery *k)
 
 	if (k->segment.n > 0)
 		return OK;
+	if (k->durable > k->log_start && !mutant(DAMAGE_TRUNCATES))
+		return lost(k, k->log_start);
 	err = log_files_get(&k->lr, base, LOG_SEGMENT, DISK_CREATE | DISK_TRUNC, &file, &handle);
 	if (err)
 		return err;
@@ -519,9 +551,8 @@ static int walk_segments(struct recovery *k, uint64_t snapshot_limit)
 {
 	bool stop = false;
 	uint32_t i;
-	int err = OK;
+	int err = load_producers(k, snapshot_limit);
 
-	load_producers(k, snapshot_limit);
 	k->log_max_ts = -1;
 	k->last_epoch = -1;
 	for (i = 0; i < k->segment.n && !err && !stop; i++)
@@ -553,10 +584,33 @@ static int load_checkpoint(struct recovery *k)
 			continue;
 		if (k->recovery_point > (uint64_t)k->cut[i].end)
 			k->recovery_point = (uint64_t)k->cut[i].end;
-		if (k->generation <= (uint64_t)k->cut[i].generation)
+		if (k->generation + k->announced <= (uint64_t)k->cut[i].generation)
 			k->generation = (uint64_t)k->cut[i].generation + 1;
 	}
 	return OK;
+}
+
+/* Before a file is truncated: after a power loss, a log that ends below its recovery point would count as damaged. */
+static int announce_truncation(struct recovery *k, uint64_t end)
+{
+	struct disk *d = k->t->disk;
+	struct log_compacted mark;
+
+	log_path_folder(&k->folder, k->t->log_dir, k->lr.topic, k->lr.partition);
+	int err = log_cuts_read(d, k->folder.s, k->cut, &k->cuts);
+
+	if (err && err != E_NOENT && err != E_BAD)
+		return err;
+	log_cuts_add(k->cut, &k->cuts, (struct log_cut){ (int64_t)k->generation, err == E_BAD ? 0 : (int64_t)end });
+	k->announced = true;
+	err = log_cuts_write(d, k->folder.s, k->cut, k->cuts);
+	if (!err)
+		err = log_compacted_read(d, k->folder.s, &mark);
+	if (!err && mark.clean > (int64_t)end) {	/* what is appended there now has not been compacted */
+		mark.clean = (int64_t)end;
+		err = log_compacted_write(d, k->folder.s, &mark);
+	}
+	return err && err != E_NOENT && err != E_BAD ? err : d->calls->sync_dir(d, k->folder.s);
 }
 
 /* cut: the log got a smaller end than some checkpoint may know of. */
@@ -588,92 +642,6 @@ static int settle(struct recovery *k, bool cut)
 	return err;
 }
 
-/* Producers from private memory into slots; those that find no slot are the oldest of a full slab. */
-static void publish_producers(struct recovery *k)
-{
-	part_producers_drop_all(k->t, k->slot, k->r);
-	for (uint32_t i = 0; i < k->set.n; i++) {
-		uint32_t idx;
-
-		if (k->t->stock_n == 0)
-			part_stock_free(k->t, 1);
-		idx = part_producer_link(k->t, k->slot, k->r, k->set.v[i].id);
-		if (idx != NIL)
-			part_version_put(k->t, k->r, part_producer_at(k->t, idx), &k->set.v[i].v);
-	}
-}
-
-/* Only the sole replica of a partition knows that all it has is committed. */
-static uint64_t recovered_high_watermark(const struct recovery *k)
-{
-	uint64_t known = k->ckpt ? (uint64_t)k->ckpt->high_watermark : 0, start = atomic_load(&k->r->log_start);
-
-	if (part_role_kind(atomic_load(&k->r->role)) == PART_SOLE || mutant(RECOVERY_COMMITS_ALL))
-		return k->end;
-	known = known > start ? known : start;
-	return known < k->end ? known : k->end;
-}
-
-static void publish(struct recovery *k, struct part_pub *pub, bool fresh)
-{
-	struct part_record *r = k->r;
-	uint64_t start = k->segment.v[0];
-
-	if (mutant(ONLINE_EARLY))
-		part_set_life(r, PART_ONLINE);
-	publish_producers(k);
-	pub->w[W_END] = k->end;
-	pub->w[W_POS] = k->pos;
-	pub->w[W_SEG] = k->base;
-	pub->w[W_SEG_FIRST_TS] = (uint64_t)k->first_ts;
-	pub->w[W_SEG_MAX_TS] = (uint64_t)k->max_ts;
-	pub->w[W_SEG_MAX_AT] = k->max_at;
-	pub->w[W_SEG_MADE] = (uint64_t)k->now_ms;
-	pub->w[W_MAX_TS] = (uint64_t)k->log_max_ts;
-	pub->w[W_INDEX] = (uint64_t)k->index_n << 32 | k->index_pos;
-	pub->w[W_TXN_OPEN] = k->txn_open;
-	pub->w[W_TXN_DONE] = PART_NO_OFFSET;
-	pub->w[W_ABORTED] = k->aborted;
-	pub->w[W_SNAPSHOT] = (uint64_t)k->replay_from;
-	pub->w[W_EPOCH] = (uint64_t)UINT32_MAX << 32;
-	for (uint32_t i = k->epochs > PART_EPOCHS ? k->epochs - PART_EPOCHS : 0; i < k->epochs; i++) {
-		if (i + PART_EPOCHS == k->epochs || i == 0)	/* the count tells that there are more */
-			pub->w[W_EPOCH] = i;
-		part_epoch_push(r, pub, k->epoch[i].epoch, k->epoch[i].start);
-	}
-	if (fresh) {
-		start = k->log_start > start ? k->log_start : start;
-		start = start < k->end ? start : k->end;
-		atomic_store(&r->log_start, start);
-		atomic_store(&r->local_log_start, start);
-		atomic_store(&r->last_stable, 0);
-		atomic_store(&r->high_watermark, 0);
-	}
-	part_clear_hints(r);
-	atomic_store(&r->synced, k->end);
-	atomic_store(&r->synced_base, k->base);
-	atomic_store(&r->reserved, 0);
-	atomic_store(&r->epochs_synced, 0);
-	atomic_store(&r->epochs_written, (uint32_t)pub->w[W_EPOCH]);
-	atomic_store(&r->snapshot_end, 0);
-	part_files_changed(k->t, r);
-	CRASH_POINT(recover_publish);
-	part_commit(r, pub);
-	if (fresh) {
-		atomic_store(&r->high_watermark, recovered_high_watermark(k));
-	} else if (k->txn_open > 0 && !mutant(STABLE_OUTLIVES_CUT)) {
-		/* A marker went, and the transaction that it ended is open again. T12 */
-		uint64_t first = part_first_unstable(k->t, r, atomic_load(&r->commit), k->end);
-
-		if (first < atomic_load(&r->last_stable))
-			atomic_store(&r->last_stable, first);
-	}
-	(void)part_advance(k->t, r, pub);
-	atomic_store(&r->intent, 0);
-	part_move_life(r, mutant(DELETION_FORGOTTEN) ? (enum part_state)atomic_load(&r->life) : PART_OPENING,
-		       PART_ONLINE);
-}
-
 /* known: the record has a state of this replica. */
 static int find_segments(struct recovery *k, bool known)
 {
@@ -682,6 +650,8 @@ static int find_segments(struct recovery *k, bool known)
 	k->made = k->folder_made;
 	if (!err)
 		err = load_checkpoint(k);
+	if (k->durable < k->recovery_point)
+		k->durable = k->recovery_point;
 	if (!err)
 		err = list_files(k);
 	if (!err)
@@ -705,6 +675,7 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 	struct uuid topic = part_topic_of(r);
 	int err = OK;
 
+	atomic_store(&r->damage, PART_INTACT);
 	atomic_fetch_and(&r->seg_gen, ~PART_FILES_SWAP);	/* K3 */
 	part_files_changed(t, r);
 	k.lr = part_files(t, slot, r);
@@ -720,11 +691,15 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 		if (was.w[W_GENERATION] >= k.generation)
 			k.generation = was.w[W_GENERATION] + !cut;
 		if (cut) {		/* a truncation was published; finish it first */
-			err = reset ? part_clear_log(t, slot, r, &was) : part_cut_files(t, slot, r, &was);
+			err = reset ? part_clear_log(t, slot, r, &was) : announce_truncation(&k, was.w[W_END]);
+			if (!err && !reset)
+				err = part_cut_files(t, slot, r, &was);
 			limit = was.w[W_END];
 			if (k.recovery_point > limit)
 				k.recovery_point = limit;
 			k.lr = part_files(t, slot, r);
+		} else {
+			k.durable = atomic_load(&r->synced);
 		}
 	} else {
 		cut = false;
@@ -735,6 +710,9 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 	}
 	if (!err)
 		err = find_segments(&k, known);
+	/* After a crash, retention may have moved the log start since the checkpoint. */
+	if (!err && !cut && (known || (k.clean && k.ckpt)) && k.segment.v[0] > k.log_start)
+		part_note_damage(r, k.log_start, k.segment.v[0]);
 	if (!err)
 		err = walk_segments(&k, limit);
 	if (!err && (uint64_t)k.replay_from > k.end)	/* a snapshot of what is no more */
@@ -749,7 +727,7 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 	if (!err)
 		part_generation_made(r, k.generation);
 	if (!err)
-		publish(&k, &pub, !cut);
+		part_recovery_publish(&k, &pub, !cut);
 	part_set_release(&k.set);
 	mem_free(k.epoch);
 	mem_free(k.segment.v);
@@ -770,7 +748,7 @@ int part_slot_recover(struct part_table *t, uint32_t slot, bool trusted_clean, i
 	if (err)
 		return err;
 	err = part_recover_locked(t, slot, r, trusted_clean, now_ms);
-	if (err == E_IO)
+	if (err == E_IO || err == E_PERM)
 		part_fail(r);
 	part_tally(t, PC_RECOVERED, err == OK);
 	part_unlock(t, r, held, &wake);

@@ -11,6 +11,7 @@
 
 #define SNAP_MAGIC 0x52504c4du	/* "MLPR" */
 #define SNAP_VERSION 1u
+#define SNAP_VERSION_FORGOTTEN 2u	/* has an entry with PART_FORGOTTEN_ID */
 #define SNAP_MAX ((size_t)3 << 30)	/* bytes: the largest producers.max, and more */
 
 struct file_head {
@@ -94,6 +95,8 @@ int part_snapshot_put(struct part_table *t, const char *folder, int64_t end, con
 		struct file_entry e = { .id = s->v[i].id, .v = s->v[i].v };
 
 		e.v.tag = 0;
+		if (e.id == PART_FORGOTTEN_ID)
+			h.version = SNAP_VERSION_FORGOTTEN;
 		memcpy(b + sizeof h + i * sizeof e, &e, sizeof e);
 	}
 	h.crc = crc32c(crc32c(0, &h, sizeof h), b + sizeof h, bytes - sizeof h);
@@ -130,7 +133,7 @@ int part_snapshot_read(struct part_table *t, const char *folder, int64_t end, st
 	memcpy(&h, b.p, sizeof h);
 	crc = h.crc;
 	h.crc = 0;
-	if (h.magic != SNAP_MAGIC || h.version != SNAP_VERSION || h.end != end ||
+	if (h.magic != SNAP_MAGIC || h.version < SNAP_VERSION || h.version > SNAP_VERSION_FORGOTTEN || h.end != end ||
 	    b.len != sizeof h + (uint64_t)h.n * sizeof(struct file_entry) ||
 	    crc != crc32c(crc32c(0, &h, sizeof h), b.p + sizeof h, b.len - sizeof h))
 		goto out;

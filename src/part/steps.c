@@ -13,9 +13,10 @@
 
 static int sync_file(struct part_table *t, struct log_replica *lr, uint64_t base, struct part_sync *j)
 {
+	if (j->n_files == 0 && log_files_short(t->files, false))	/* when other syncs have finished */
+		return E_LIMIT;
 	int err = log_files_get(lr, base, LOG_SEGMENT, 0, &j->file[j->n_files], &j->handle[j->n_files]);
 
-	(void)t;
 	if (!err)
 		j->n_files++;
 	return err;

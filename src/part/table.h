@@ -58,6 +58,7 @@ struct part_table {
 	uint32_t stock[PART_BATCHES_MAX];	/* producer slots owned by this process */
 	uint32_t stock_n;
 	uint32_t evict_cursor, evict_path;
+	uint32_t evict_largest;		/* the slot with the most producers that this process has seen */
 	struct part_pending pending[PART_BATCHES_MAX];
 	struct disk_piece piece[2 * PART_BATCHES_MAX];
 	struct log_ckpt ckpt;		/* what part_checkpoint_load() read, or the one written last */
@@ -254,9 +255,7 @@ _Atomic uint64_t *part_owner(struct part_table *t, uint32_t idx);
 uint32_t part_producer_find(struct part_table *t, uint32_t slot, struct part_record *r, int64_t id);
 /* The version that counts at commit c, or NULL. */
 struct part_producer_version *part_version(struct part_producer *p, uint64_t c);
-/* Before the lock: gets n slots into the stock, by growth or eviction of idle ones. */
-void part_stock(struct part_table *t, uint32_t n);
-/* The same from what is free, without eviction: may be called under a lock. */
+/* Gets n slots into the stock from what is free, without eviction: may be called under a lock. */
 void part_stock_free(struct part_table *t, uint32_t n);
 /* Under the lock: a slot for id from the stock, linked, without a version; NIL: stock is empty. */
 uint32_t part_producer_link(struct part_table *t, uint32_t slot, struct part_record *r, int64_t id);
@@ -269,7 +268,7 @@ void part_producers_repair(struct part_table *t, uint32_t slot, struct part_reco
  * the free pool. from: 0, then what the last call returned, until that is 0: then all were looked at. */
 uint64_t part_producers_expire(struct part_table *t, uint32_t slot, struct part_record *r, int64_t before,
 			       uint64_t from);
-/* Under the lock: of some idle ones the one with the oldest timestamp goes to the stock; false: none. */
+/* Under the lock: of some idle ones the one that appended longest ago goes to the stock; false: none. */
 bool part_producer_evict(struct part_table *t, uint32_t slot, struct part_record *r);
 void part_producers_drop_all(struct part_table *t, uint32_t slot, struct part_record *r);
 /* Under the lock: smallest first offset of an open transaction or of one whose marker is at or above hw, which from
@@ -295,6 +294,29 @@ struct part_event {			/* what a batch does to its producer */
 /* v: the previous version, or zeroed with epoch -1 for a new producer. *open: open transactions. */
 void part_version_apply(struct part_producer_version *v, const struct part_event *e, uint64_t *open);
 void part_version_init(struct part_producer_version *v);
+/* The largest timestamp of the batches that it knows. */
+int64_t part_version_max_timestamp(const struct part_producer_version *v);
+
+/* ---- evict.c ---------------------------------------------------------------------------------- */
+
+#define PART_FORGOTTEN_ID (-2)		/* in a snapshot: the entry that holds struct part_forgotten */
+/* Before the lock, for an append to `slot`: gets n slots into the stock, by growth or eviction of idle ones. */
+void part_stock(struct part_table *t, uint32_t slot, uint32_t n);
+/* The partition is among those with the most producers. */
+bool part_is_crowded(struct part_table *t, uint32_t slot);
+/* Under the lock: the producer loses its slot, or finds none. v may be NULL. */
+void part_forget_producer(struct part_record *r, int64_t id, const struct part_producer_version *v);
+/* Under the lock: the entry for a snapshot; false if none is needed. */
+bool part_forgotten_as_producer(const struct part_record *r, struct part_pending *ret);
+/* Under the lock: the batch of an unknown producer could be a retry. */
+bool part_may_be_forgotten(const struct part_record *r, const struct part_batch *b);
+
+/* damage.c, under the lock: the durable offsets from `first` on, up to `end` at most, are lost. */
+void part_note_damage(struct part_record *r, uint64_t first, uint64_t end);
+/* damage.c: false if a read at `offset` has to fail; otherwise *limit is lowered to where known damage starts. */
+bool part_avoid_damage(struct part_record *r, int64_t offset, int64_t *limit);
+/* checkpoint.c, storage process: writes a producer snapshot that is due without waiting for its turn. */
+int part_snapshot_now(struct part_table *t, uint32_t slot) MUST_CHECK;
 
 /* ---- snapshot.c ------------------------------------------------------------------------------- */
 

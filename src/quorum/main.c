@@ -19,6 +19,7 @@
 #include "os/disk_os.h"
 #include "os/file_os.h"
 #include "os/http_os.h"
+#include "os/limit_os.h"
 #include "os/log_os.h"
 #include "os/loop_os.h"
 #include "os/net_os.h"
@@ -775,6 +776,7 @@ int main(int argc, char **argv)
 	}
 	log_os_number((unsigned)settings.node_id);
 	signal(SIGPIPE, SIG_IGN);
+	limit_os_log_as("quorum");
 	struct rlimit rl;
 	if (getrlimit(RLIMIT_NOFILE, &rl) == 0) {
 		rl.rlim_cur = rl.rlim_max;

@@ -33,6 +33,16 @@ static void called(struct disk *d, const char *what)
 		fs->call_hook(fs->call_ctx, what);
 }
 
+static bool read_fails(struct disk *d)
+{
+	struct sim_fs *fs = self(d)->fs;
+
+	if (self(d)->reliable || !sim_chance(fs->sim, fs->faults.eio_read))
+		return false;
+	fs->counts.failed_reads++;
+	return true;
+}
+
 static struct sim_handle *handle(struct disk *d, int file)
 {
 	must(file >= 0 && (uint32_t)file < self(d)->n_handles);
@@ -60,6 +70,8 @@ static int d_open(struct disk *d, const char *path, unsigned flags, int *ret_fil
 	uint32_t i = 0;
 
 	called(d, "open");
+	if (read_fails(d))
+		return E_IO;
 	n = fs_lookup(fs->names, path);
 	if (n && n->dir)
 		return E_BAD;
@@ -106,6 +118,8 @@ static void d_close(struct disk *d, int file)
 static int d_size(struct disk *d, int file, uint64_t *ret)
 {
 	called(d, "size");
+	if (read_fails(d))
+		return E_IO;
 	*ret = handle(d, file)->node->size;
 	return OK;
 }
@@ -173,6 +187,8 @@ static int d_pread(struct disk *d, int file, void *buf, size_t len, uint64_t off
 	uint64_t left;
 
 	called(d, "pread");
+	if (read_fails(d))
+		return E_IO;
 	left = off < n->size ? n->size - off : 0;
 	*ret_len = len < left ? len : left;
 	if (*ret_len > 0)
@@ -270,12 +286,16 @@ static int d_list(struct disk *d, const char *path, void (*on_name)(void *ctx, c
 	dir = fs_lookup(fs->names, path);
 	if (!dir || !dir->dir)
 		return E_NOENT;
+	bool fails = read_fails(d);
+
 	for (struct name *n = fs->names, *next; n; n = next) {
 		next = n->next;
+		if (fails && rng_below(&fs->sim->rng, 4) == 0)
+			break;
 		if (fs_in_folder(n->path, path))
 			on_name(ctx, n->path + strlen(path) + 1);
 	}
-	return OK;
+	return fails ? E_IO : OK;
 }
 
 static int d_space(struct disk *d, const char *path, struct disk_space *ret)

@@ -23,11 +23,12 @@ struct sim_fs;
 
 struct sim_fs_counts {			/* how often each fault bit; printed by the runner */
 	uint64_t losses, lost_writes, kept_writes, torn_writes, lost_names, kept_names;
-	uint64_t short_writes, nospc, eio, failed_syncs, syncs, slow_syncs, cold, reserves;
+	uint64_t short_writes, nospc, eio, failed_syncs, syncs, slow_syncs, cold, reserves, failed_reads;
 };
 
 struct sim_fs_faults {			/* chances in ppm per call; set by the seed's swarm options */
 	uint32_t eio_write, eio_sync, nospc, short_write, slow_sync, cold;
+	uint32_t eio_read;		/* of open, size, pread and list; a listing fails after some of its names */
 	uint64_t capacity_bytes;	/* 0: endless */
 	uint64_t sync_us_min, sync_us_max;
 	uint32_t loss_keep_percent;	/* of unsynced writes at a power loss: 0 all lost, 100 all kept */
@@ -71,6 +72,7 @@ struct sim_disk {
 	uint64_t (*stands)(void *ctx);
 	void (*finish)(void *ctx, struct disk_op *op, int err);
 	void *ctx;
+	bool reliable;			/* no read fails: for checkers */
 	bool warmed;			/* nothing is cold: the process has just waited for a DISK_WARM */
 };
 

@@ -137,7 +137,7 @@ void compact_step(struct world *w, struct proc *p, int part)
 		return;
 	}
 	if (!r->worked) {
-		part_compact_work_step(r->now, &r->filter);
+		part_compact_work(r->now, &r->filter);
 		r->worked = true;
 		return;
 	}

@@ -682,7 +682,7 @@ static const struct {
 } schedules[] = {
 	{ "SYNC_NOT_TOLD", "W7", synced_and_gone, 1 },
 	{ "STABLE_OUTLIVES_CUT", "T12", marker_cut, 1 },
-	{ "CHECKPOINT_OUTLIVES_CUT", "L1", checkpoint_older_than_cut, 50 },
+	{ "CHECKPOINT_OUTLIVES_CUT", "W5", checkpoint_older_than_cut, 50 },
 	{ "SNAPSHOT_OUTLIVES_CUT", "W2", snapshot_of_what_was_cut, 1 },
 	{ "INDEX_NOT_SYNCED", "L6", index_of_what_was_cut, 50 },
 	{ "GAP_IGNORED", "W6", snapshot_before_retired, 1 },

@@ -7,9 +7,13 @@ check_PROGRAMS += tests/sim/directed
 tests_sim_directed_SOURCES = %D%/directed.c %D%/heap.c %D%/heap.h tests/unit/testbatch.h
 tests_sim_directed_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 tests_sim_directed_LDADD = src/sim/libsim.a src/part/libpartm.a src/base/libmutant.a src/base/libbase.a
-TESTS += tests/sim/run tests/sim/directed
+check_PROGRAMS += tests/sim/damage
+tests_sim_damage_SOURCES = %D%/damage.c %D%/heap.c %D%/heap.h tests/unit/testbatch.h
+tests_sim_damage_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
+tests_sim_damage_LDADD = $(tests_sim_run_LDADD)
+TESTS += tests/sim/run tests/sim/directed tests/sim/damage tests/sim/unreadable.sh
 TESTS += tests/sim/mutants.sh tests/sim/regressions.sh
-dist_noinst_SCRIPTS += tests/sim/mutants.sh tests/sim/regressions.sh tests/sim/each_mutant.sh
+dist_noinst_SCRIPTS += tests/sim/mutants.sh tests/sim/regressions.sh tests/sim/each_mutant.sh tests/sim/unreadable.sh
 EXTRA_DIST += tests/sim/regressions.txt
 # For the lint that compares: whatever is linked beside the archives under test.
 SIM_OBJECTS = $(tests_sim_run_OBJECTS) src/sim/libsim.a

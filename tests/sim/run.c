@@ -108,7 +108,9 @@ static bool report(void)
 		zero |= v == 0;
 	}
 	printf("\n");
-	return zero;
+	if (unreadable)
+		printf("  %-42s%12llu\n", "disk: reads that failed", (unsigned long long)disk.failed_reads);
+	return zero || (unreadable && disk.failed_reads == 0);
 }
 
 /* A run is a function of its seed alone, and neighbours are not alike. */
@@ -142,6 +144,8 @@ int main(int argc, char **argv)
 			want = argv[++i];
 		} else if (strcmp(argv[i], "--compact") == 0) {
 			compacting = true;
+		} else if (strcmp(argv[i], "--unreadable") == 0) {
+			unreadable = true;
 		} else if (strcmp(argv[i], "--trace") == 0) {
 			tracing = true;
 		} else if (strcmp(argv[i], "--points") == 0) {
@@ -150,7 +154,7 @@ int main(int argc, char **argv)
 			all = true;
 		} else {
 			fprintf(stderr, "usage: run [--seeds N] [--from S] [--mutant NAME] [--want LIST] [--compact] "
-				"[--trace] [--points] [--all]\n");
+				"[--unreadable] [--trace] [--points] [--all]\n");
 			return 2;
 		}
 	}

@@ -51,8 +51,11 @@ static bool take(struct world *w, struct proc *p, int part, const struct part_vi
 {
 	int64_t offset = at >= 0 ? at : r->first_offset;
 	size_t n;
+
+	p->disk.reliable = true;
 	int err = p->disk.disk.calls->pread(&p->disk.disk, r->file, b, 61 + BODY_MAX, r->off + pos, &n);
 
+	p->disk.reliable = false;
 	if (err != OK || n < 61 || log_head_parse(b, h) != OK || h->bytes > n || h->bytes > r->len - pos) {
 		if (cut_meanwhile(w, p, part, v, offset))
 			return false;
@@ -173,7 +176,7 @@ static bool read_all(struct world *w, struct proc *p, int part, const struct par
 		if (err == E_FENCED || err == E_NOENT || (err == E_RANGE && at < w->part[part].start))
 			return false;
 		if (err != OK || r.len == 0) {
-			if (err != E_IO || sim_fs_counts(w->fs)->eio == 0)
+			if (err != E_IO || sim_fs_counts(w->fs)->failed_reads == 0)
 				broken(w, "W5", "read", err, at);
 			if (err == OK)
 				part_range_release(p->table, &r);
@@ -355,7 +358,7 @@ void read_somewhere(struct world *w, struct proc *p, int part)
 	}
 	if (err == E_RANGE && at >= t->start && uuid_eq(&topic, &t->topic))
 		broken(w, "W5", "read out of range", at, v.log_start);
-	if (err == E_IO && sim_fs_counts(w->fs)->eio == 0)
+	if (err == E_IO && sim_fs_counts(w->fs)->failed_reads == 0)
 		broken(w, "W5", "read", err, at);
 	if (err != OK)
 		return;

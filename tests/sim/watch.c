@@ -166,12 +166,13 @@ void watch_point(struct world *w)
 	w->watching = false;
 }
 
-/* Under the lock an append allocates nothing. T4 */
+/* Under the lock an append allocates nothing, unless a roll fails and it has to list the files. T4 */
 void watch_append(struct world *w, struct proc *p, const char *point)
 {
 	if (strcmp(point, "locked") == 0)
 		p->allocs = p->heap.allocs;
-	if (strcmp(point, "before_release") == 0 && p->allocs != UINT64_MAX && p->heap.allocs != p->allocs)
+	if (strcmp(point, "before_release") == 0 && p->allocs != UINT64_MAX && p->heap.allocs != p->allocs &&
+	    sim_fs_counts(w->fs)->failed_reads == 0)
 		broken(w, "T4", "memory was allocated under the lock of an append", (long long)p->heap.allocs,
 		       (long long)p->allocs);
 }
@@ -336,7 +337,8 @@ static void check_files(struct world *w, uint32_t slot, int part)
 			continue;
 		check_index(w, &f, &pub, f.base[i]);
 		peek(&f, f.base[i], ".log", &bytes, &reserved);
-		if (reserved > 0 && f.base[i] != pub.w[W_SEG] && !w->part[part].leaks)
+		if (reserved > 0 && f.base[i] != pub.w[W_SEG] && !w->part[part].leaks &&
+		    sim_fs_counts(w->fs)->failed_reads == 0)
 			broken(w, "T15", "a closed segment holds reserved blocks", (long long)f.base[i],
 			       (long long)reserved);
 	}

@@ -15,7 +15,8 @@ bool accept(struct world *w, int err, const char *what)
 		return true;
 	bool may = err == E_AGAIN || err == E_NOENT || err == E_FENCED ||
 		   (err == E_NOSPC && (c->nospc > 0 || c->short_writes > 0)) ||
-		   (err == E_IO && (f->eio_write || f->eio_sync || c->eio > 0 || c->failed_syncs > 0));
+		   (err == E_IO && (c->failed_reads > 0 || f->eio_write || f->eio_sync || c->eio > 0 ||
+				     c->failed_syncs > 0));
 	if (!may)
 		broken(w, "W5", what, err, 0);
 	return false;
@@ -109,7 +110,7 @@ static void restart(struct producer *d)
 static void refused(struct world *w, struct producer *d, struct out *o, const struct part_batch *b,
 		    uint64_t generation)
 {
-	if (b->err == E_RANGE || b->err == E_FENCED) {
+	if (b->err == E_RANGE || b->err == E_FENCED || b->err == E_UNSURE) {
 		bool gone = w->loose || w->keep.del || w->part[d->part].start > 0;
 
 		for (int i = 0; i < d->n && &d->out[i] != o; i++)
@@ -121,6 +122,8 @@ static void refused(struct world *w, struct producer *d, struct out *o, const st
 			restart(d);
 		else
 			producer_reconnect(w, d);
+	} else if (b->err == E_LIMIT && w->loose) {	/* evicted by the commit before it: it is sent again */
+		count(C_evict);
 	} else if (b->err == E_NOSPC) {
 		count(C_nospc);
 		accept(w, b->err, "append");
@@ -597,7 +600,10 @@ static void stop(struct world *w, struct proc *p)
 
 static void start(struct world *w, struct proc *p)
 {
-	accept(w, part_checkpoint_load(p->table, &p->clean), "checkpoint load");
+	int err = part_checkpoint_load(p->table, &p->clean);
+
+	if (!accept(w, err, "checkpoint load") && err == E_IO && unreadable)
+		return;			/* the process ends, and the next one tries again */
 	for (uint32_t i = 0; i < part_slots_end(p->table); i++)
 		if (part_slot_check(p->table, i) == E_DAMAGED)
 			trace(w, p, "damaged", "slot %u", i);

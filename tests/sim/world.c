@@ -19,7 +19,7 @@
 #define POINTS 96
 
 uint64_t counted[C_N];
-bool tracing, compacting;
+bool tracing, compacting, unreadable;
 
 static struct point {
 	const char *name;
@@ -539,6 +539,7 @@ static void choose(struct world *w)
 	f->eio_write = swarm(w, 10, 300);
 	f->eio_sync = swarm(w, 10, 20000);
 	f->short_write = swarm(w, 10, 3000);
+	f->eio_read = unreadable ? 100 + rng_below(r, 8000) : 0;
 	w->kill_ppm = rng_below(r, 4) == 0 ? 0 : 100 + rng_below(r, 6000);
 	w->preempt_ppm = rng_below(r, 4) == 0 ? 0 : 1000 + rng_below(r, 20000);
 	w->truncate_percent = rng_below(r, 4) == 0 ? 100 : 15;
@@ -617,6 +618,7 @@ struct world *world_new(uint64_t seed)
 	for (int i = 0; i < PARTS; i++)
 		world_topic_new(w, i);
 	sim_disk_init(&w->eye, w->fs);
+	w->eye.reliable = true;
 	must(w->eye.disk.calls->mkdir(&w->eye.disk, DIR) == OK &&
 	     w->eye.disk.calls->sync_dir(&w->eye.disk, "") == OK);
 	watch_new(w);
@@ -631,7 +633,7 @@ void world_calm(struct world *w)
 	struct sim_fs_faults *f = sim_fs_faults(w->fs);
 
 	trace(w, NULL, "calm", "no faults from here on");
-	f->eio_write = f->eio_sync = f->short_write = 0;
+	f->eio_write = f->eio_sync = f->short_write = f->eio_read = 0;
 	f->capacity_bytes = 0;
 	if (w->reboot_us != 0)
 		mend(w);

@@ -193,6 +193,7 @@ struct world {
 
 extern uint64_t counted[C_N];
 extern bool tracing;
+extern bool unreadable;			/* --unreadable: reads and listings fail */
 extern bool compacting;			/* --compact */
 
 static inline void count(enum counter c)

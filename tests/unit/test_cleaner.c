@@ -262,7 +262,7 @@ static bool compact_once(struct model *m, uint32_t map_slots, uint32_t fail_in)
 	m->w.disk->fail_in = fail_in;
 	m->w.disk->fail_err = E_IO;
 	while (!err && !part_compact_over(round)) {
-		part_compact_work_step(round, &cleaner.port);
+		part_compact_work(round, &cleaner.port);
 		err = part_compact_next(m->w.t, round, &wake);
 	}
 	m->w.disk->fail_in = 0;

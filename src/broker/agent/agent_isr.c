@@ -7,6 +7,7 @@
  */
 #include "broker/agent/agent.h"
 #include "controller/partition.h"
+#include "part/damage.h"
 #include "part/role.h"
 
 #define SCAN_US 1000000			/* between scans that nothing asked for */
@@ -120,12 +121,48 @@ static void review_failed_replica(struct scan *s, struct meta_part *p)
 	}
 }
 
+/*
+ * A damaged replica gives way to any other candidate, and is then copied from the leader again. False: it is the last
+ * in-sync copy and serves what it has.
+ */
+static bool review_damaged_replica(struct scan *s, struct meta_part *p, const struct part_role *role)
+{
+	struct role_env *env = s->a->env;
+	bool online = part_slot_state(env->table, p->slot) == PART_ONLINE;
+	uint64_t wake = 0;
+
+	if (partition_is_candidate(p, env->node_id)) {
+		if (online && p->leader == env->node_id && p->isr.n == 1)
+			return false;
+		return partition_drop_candidate(p, env->node_id) || !online;
+	}
+	if (p->leader < 0)
+		return true;
+	if (online) {
+		part_offline(env->table, p->slot, &wake);
+		bell_mark_mask(env->bells, wake, p->slot);
+		s->again = true;
+	} else if (p->leader_epoch <= role->leader_epoch) {
+		p->leader_epoch++;	/* or the leader could add it to the ISR for what it fetched before */
+	} else {
+		part_request_discard(env->table, p->slot);
+		bell_mark(env->bells, PROC_STORAGE, p->slot);
+		s->a->pending++;	/* it needs a role when it is open again */
+	}
+	return true;
+}
+
 static void review_partition(struct scan *s, struct meta_topic *t, struct meta_part *p)
 {
 	struct role_env *env = s->a->env;
 	struct part_role role = part_get_role(env->table, p->slot);
 	struct part_view view;
+	enum part_damage_state damage = part_damage_state(env->table, p->slot);
 
+	if (damage >= PART_DAMAGE_CONFIRMED && review_damaged_replica(s, p, &role))
+		return;
+	if (damage == PART_DAMAGE_FOUND)	/* the storage process reports it in a moment */
+		return;
 	if (p->slot == UINT32_MAX || role.suspect || part_slot_state(env->table, p->slot) == PART_OFFLINE) {
 		if (p->replicas.n > 1 || role.suspect)
 			review_failed_replica(s, p);

@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "broker/agent/agent.h"
 #include "log/log.h"
+#include "part/damage.h"
 #include "part/role.h"
 
 #define FRESH_US 500000			/* longer than a replica takes to open */
@@ -117,8 +118,9 @@ static bool settle(struct agent *a, struct meta_topic *t, int32_t idx, enum agen
 		return false;
 	case PART_ONLINE:
 		break;
-	case PART_FREE:
 	case PART_OFFLINE:
+		return part_damage_state(a->env->table, p->slot) != PART_DAMAGE_DISCARD;
+	case PART_FREE:
 	case PART_DELETING:
 		return true;
 	}

@@ -69,7 +69,7 @@ static void run(struct work *w)
 {
 	struct compactor *c = (struct compactor *)((char *)w - offsetof(struct compactor, work));
 
-	part_compact_work_step(c->round, &c->cleaner.port);
+	part_compact_work(c->round, &c->cleaner.port);
 }
 
 static void begin(struct compactor *c, const struct image_topic *topic, struct part_compaction *round)

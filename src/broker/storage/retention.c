@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "broker/storage/storage.h"
+#include "part/damage.h"
 
 #define WORK_US 5000			/* in one turn */
 #define PAUSE_US 1000
@@ -63,6 +64,8 @@ bool retention_slot(struct storage *st, uint32_t slot, bool by_age)
 		.retention_bytes = by_age || topic.conf.retention_bytes > 0 ? topic.conf.retention_bytes : -1,
 		.del = (topic.conf.cleanup & CLEANUP_DELETE) != 0,
 	};
+	if (by_age)
+		part_check_active_segment(t, slot);
 	int err = part_roll_if_due(t, slot, &conf, now, &wake);
 
 	bell_mark_mask(st->env->bells, wake, slot);

@@ -21,6 +21,7 @@
 #include "base/mem.h"
 #include "broker/part_conf.h"
 #include "broker/storage/storage.h"
+#include "part/damage.h"
 
 #define TICK_US 500000
 #define CHECKPOINT_TICKS 10		/* 5 s */
@@ -53,6 +54,7 @@ struct slot {
 	uint64_t seg, pos;		/* end of the log when last looked at */
 	uint64_t unsynced;		/* bytes up to there that no finished sync covers */
 	uint64_t covered;		/* by the sync in flight */
+	uint64_t checked_tick;		/* checkpoint interval + 1 in which its active segment was looked for */
 	uint64_t kept_seg;		/* active segment when retention by size was applied last */
 	uint64_t rest_until_us;		/* not before that again */
 };
@@ -351,25 +353,50 @@ static void reap_next(struct loop_timer *timer)
 	reap_soon(st);
 }
 
+static void recover(struct storage *st, uint32_t slot)
+{
+	struct role_env *env = st->env;
+	struct slot *s = slot_of(st, slot);
+	struct part_counts before, after;
+	struct part_key key;
+	struct part_view v;
+	char line[400];
+
+	part_counts(env->table, &before);
+	int err = part_slot_recover(env->table, slot, st->clean_start, env->clock->wall_ms(env->clock));
+
+	if (part_damage_state(env->table, slot) == PART_DAMAGE_FOUND) {
+		damage_look(st, slot);
+	} else if (err != OK && err != E_AGAIN && !s->warned) {
+		s->warned = true;
+		storage_say(st, slot, "a replica could not be opened", err,
+			    err == E_IO || err == E_PERM ? "Its files are kept. Check the disk and the permissions of "
+			    "log.dirs, then restart the broker." : NULL);
+	}
+	part_counts(env->table, &after);
+	part_slot_key(env->table, slot, &key);
+	if (after.torn_tails == before.torn_tails || part_view(env->table, slot, &key.topic_id, &v) != OK)
+		return;
+	snprintf(line, sizeof line, "%s-%d: end_offset=%lld", key.topic, key.partition, (long long)v.end);
+	env->log(env, 2, "an incomplete write after the last durable checkpoint was truncated", line, NULL);
+}
+
 static void look_at(struct storage *st, uint32_t slot)
 {
 	struct role_env *env = st->env;
 	struct slot *s = slot_of(st, slot);
-	int err;
 
 	if (s->job && s->job->telling) {	/* whatever became of the replica: the job has to end */
 		sync_finish(s->job);
 		s = slot_of(st, slot);
 	}
+	if (part_slot_state(env->table, slot) == PART_ONLINE || part_slot_state(env->table, slot) == PART_OFFLINE)
+		damage_look(st, slot);
 	switch (part_slot_state(env->table, slot)) {
 	case PART_OPENING:
 		st->unsettled = true;
 		alive(env);		/* thousands may be opened in one turn, each with files to make */
-		err = part_slot_recover(env->table, slot, st->clean_start, env->clock->wall_ms(env->clock));
-		if (err != OK && err != E_AGAIN && !s->warned) {
-			s->warned = true;
-			storage_say(st, slot, "a replica could not be opened", err, NULL);
-		}
+		recover(st, slot);
 		bell_nudge(env->bells, PROC_AGENT);
 		for (int i = 0; i < env->workers; i++)
 			bell_mark(env->bells, (unsigned)i, slot);
@@ -436,6 +463,10 @@ static bool look_at_active(struct storage *st, uint32_t slot)
 	struct part_conf conf;
 	uint64_t pos = s->pos, seg = s->seg;
 
+	if (s->checked_tick != st->ticks / CHECKPOINT_TICKS + 1) {
+		s->checked_tick = st->ticks / CHECKPOINT_TICKS + 1;
+		part_check_active_segment(st->env->table, slot);
+	}
 	if (part_slot_state(st->env->table, slot) != PART_ONLINE || !storage_conf(st, slot, &conf, &topic)) {
 		if (!s->job)
 			synced(st, s, s->unsynced);
@@ -514,6 +545,27 @@ static void look_at_table(struct storage *st)
 	env->reset(env, line);
 }
 
+static void report_evictions(struct storage *st)
+{
+	struct role_env *env = st->env;
+	uint64_t now = env->clock->mono_us(env->clock);
+	struct part_counts c;
+	char line[120];
+
+	part_counts(env->table, &c);
+	uint64_t evicted = c.producers_evicted - st->evictions.producers_evicted;
+	uint64_t refused = c.unverified - st->evictions.unverified;
+
+	if (evicted + refused == 0 || (st->evictions_us != 0 && now - st->evictions_us < WATCH_US))
+		return;
+	snprintf(line, sizeof line, "evicted=%llu refused_batches=%llu", (unsigned long long)evicted,
+		 (unsigned long long)refused);
+	env->log(env, 2, "producer states are evicted; a batch that may be a retry of one is refused", line,
+		 "Raise producers.max, lower producer.id.expiration.ms, or let applications reuse their producers.");
+	st->evictions = c;
+	st->evictions_us = now;
+}
+
 static void tick(struct loop_timer *timer)
 {
 	struct storage *st = timer->user;
@@ -526,6 +578,9 @@ static void tick(struct loop_timer *timer)
 	part_files_trim(env->table);
 	look_at_table(st);
 	retention_watch(st);
+	report_evictions(st);
+	if (st->im && !st->unsettled)	/* the replicas of the start are open */
+		scrub_if_due(st);
 	if (++st->ticks % CHECKPOINT_TICKS == 0) {
 		int err = part_checkpoint(env->table, false);
 
@@ -542,7 +597,7 @@ static bool idle(struct storage *st)
 	for (uint32_t i = 0; i < st->n_slots; i++)
 		if (st->slots[i].job)
 			return false;
-	return !st->unlinking && compact_idle(st);
+	return !st->unlinking && compact_idle(st) && scrub_idle(st);
 }
 
 static bool topic_exists(void *ctx, const struct uuid *topic_id)
@@ -651,8 +706,10 @@ int storage_start(struct role_env *env)
 	atomic_store(bell_word(env->bells, BELL_BEHIND), 0);
 	int err = part_checkpoint_load(env->table, &st->clean_start);
 	if (err != OK && err != E_NOENT) {
-		env->log(env, 3, "the checkpoint of the log directory cannot be used", err_text(err), NULL);
-		if (err == E_FOREIGN || err == E_VERSION)
+		env->log(env, 3, "the checkpoint of the log directory cannot be used", err_text(err),
+			 err == E_IO || err == E_PERM ? "Check the disk and the permissions of moldau-checkpoint.* in "
+			 "log.dirs. If a file cannot be read any more, remove it." : NULL);
+		if (err != E_NOSPC)	/* it was read; only the clean mark could not be removed */
 			return err;
 	}
 	for (uint32_t i = 0; i < part_slots_end(env->table); i++)

@@ -1,4 +1,5 @@
-/* storage.h - what the files of the storage process share: storage.c, retention.c, compact.c. Only they include it. */
+/* storage.h - what the files of the storage process share: storage.c, retention.c, compact.c, damage.c, scrub.c.
+ * Only they include it. */
 #ifndef BROKER_STORAGE_H
 #define BROKER_STORAGE_H
 
@@ -8,6 +9,7 @@
 #define GARBAGE_MAX 256			/* deleted files that wait for their unlink; others wait for these */
 
 struct slot;				/* storage.c */
+struct scrubber;			/* scrub.c */
 struct compactor;			/* compact.c */
 
 struct storage {
@@ -42,6 +44,10 @@ struct storage {
 	char *unlinking;		/* NULL: none */
 	struct disk_op unlink_op;
 	struct compactor *compactor;
+	struct scrubber *scrubber;	/* NULL: not started */
+	int discard_error;		/* that was logged last */
+	struct part_counts evictions;	/* when they were logged last, */
+	uint64_t evictions_us;		/* and when that was */
 };
 
 /* Settings of the topic that a slot belongs to; false: not in the image. */
@@ -57,7 +63,14 @@ bool retention_slot(struct storage *st, uint32_t slot, bool by_age);
 void retention_all(struct storage *st);
 void retention_next(struct loop_timer *timer);
 
-/* Compaction of clients' topics, from now on until drain; idle: it has ended what it was at. */
+/* Does what a replica's damage state asks for (part/damage.h). */
+void damage_look(struct storage *st, uint32_t slot);
+
+/* Starts a background check of the stored records when one is due. idle: no read of it is in flight. */
+void scrub_if_due(struct storage *st);
+bool scrub_idle(const struct storage *st);
+
+/* Compaction of topics, from now on until drain; idle: it has ended what it was at. */
 void compact_start(struct storage *st);
 void compact_drain(struct storage *st);
 bool compact_idle(const struct storage *st);

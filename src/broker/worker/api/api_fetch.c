@@ -21,6 +21,7 @@
 #include "broker/worker/api/replication.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
+#include "part/damage.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
 #include "wire/wire.h"
@@ -119,6 +120,8 @@ void fetch_run_ready(struct worker *w)
 struct warm {
 	struct disk_op op;
 	struct fetch *f;
+	uint32_t slot;
+	int64_t offset;			/* of the fetch */
 	struct part_range hold;		/* of a cold header; file -1: the reply holds its own */
 };
 
@@ -130,8 +133,10 @@ static void on_warm(struct disk_op *op, int err)
 
 	if (wm->hold.file >= 0)
 		part_range_release(w->env->table, &wm->hold);
-	if (err != OK)
+	if (err != OK) {
 		f->failed = true;
+		part_report_unreadable(w->env->table, wm->slot, wm->offset);
+	}
 	if (--f->warming > 0)
 		return;
 	if (!f->reply && !f->q->conn) {
@@ -154,14 +159,15 @@ static void on_warm(struct disk_op *op, int err)
 }
 
 /* False: no memory left for it. */
-static bool warm_up(struct fetch *f, const struct part_range *range, bool hold)
+static bool warm_up(struct fetch *f, const struct fetch_want *want, const struct fetch_got *g, bool hold)
 {
+	const struct part_range *range = &g->range;
 	struct warm *wm = arena_alloc(&f->q->arena, sizeof *wm);
 	struct disk *disk = f->q->w->env->disk;
 
 	if (!wm)
 		return false;
-	*wm = (struct warm){ .f = f, .hold = *range };
+	*wm = (struct warm){ .f = f, .slot = g->slot, .offset = want->offset, .hold = *range };
 	if (!hold)
 		wm->hold.file = -1;
 	wm->op = (struct disk_op){ .what = DISK_WARM, .file = range->file, .off = range->off,
@@ -259,7 +265,7 @@ static void read_range(struct fetch *f, const struct fetch_want *want, struct fe
 		/* WHY not all: of a thousand partitions it is a GB, and what others want from the disk waits for it. */
 		if (f->again && f->cold >= f->max_bytes) {
 			part_range_release(f->q->w->env->table, &g->range);
-		} else if (warm_up(f, &g->range, true)) {
+		} else if (warm_up(f, want, g, true)) {
 			f->again = true;
 			f->cold += g->range.len;
 		} else {		/* the client asks again, with an arena of its own */
@@ -352,6 +358,14 @@ static void serve_consumer(struct fetch *f, uint32_t i, const struct part_view *
 		read_range(f, want, g, v);
 }
 
+/* Clients retry a storage error silently. That is right while another replica can take over, and endless otherwise. */
+static void expose_damage(struct fetch *f, struct fetch_got *g, const struct api_place *place)
+{
+	if (g->error == KAFKA_KAFKA_STORAGE_ERROR && place->part.isr_n <= 1 &&
+	    part_damage_state(f->q->w->env->table, g->slot) == PART_DAMAGE_CONFIRMED)
+		g->error = KAFKA_CORRUPT_MESSAGE;
+}
+
 static void look_at(struct fetch *f, uint32_t i)
 {
 	const struct fetch_want *want = f->wants[i];
@@ -376,6 +390,7 @@ static void look_at(struct fetch *f, uint32_t i)
 	int err = part_view(w->env->table, g->slot, &place.topic.id, &v);
 	if (err != OK) {
 		set_error(f, g, api_part_error(w, g->slot, err));
+		expose_damage(f, g, &place);
 		return;
 	}
 	g->high_watermark = v.high_watermark;
@@ -390,6 +405,7 @@ static void look_at(struct fetch *f, uint32_t i)
 		serve_follower(f, i, &v);
 	else
 		serve_consumer(f, i, &v);
+	expose_damage(f, g, &place);
 }
 
 /* ---- the answer ----------------------------------------------------------------------------- */
@@ -503,7 +519,7 @@ static void finish(struct fetch *f)
 		else if (f->got[i].leader >= 0 && f->replica_id < 0)	/* brokers know each other (trap 60) */
 			add_endpoint(f, f->got[i].leader, &e);
 		if (f->got[i].range.len > 0 && !f->got[i].range.warm)
-			warm_up(f, &f->got[i].range, false);
+			warm_up(f, f->wants[i], &f->got[i], false);
 	}
 	a.endpoints = e.at;
 	a.endpoint_ids = e.ids;

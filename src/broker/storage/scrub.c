@@ -1,0 +1,156 @@
+/*
+ * scrub.c - reads all durable records in the background and checks their CRCs, so that damage is found while another
+ * replica still has them. Fetches send files without looking at the records, and nobody reads a follower's log.
+ *
+ * A pass starts with the broker and again a week after the last one ended, at log.scrub.bytes.per.second. It takes the
+ * active segments of all partitions first, since those were being written when the broker stopped.
+ */
+#include <stddef.h>
+
+#include "base/conf.h"
+#include "base/mem.h"
+#include "broker/storage/storage.h"
+#include "part/damage.h"
+#include "wire/batch.h"
+
+#define CHUNK_BYTES (1U << 20)
+#define STEP_US 1000			/* at least, between two reads */
+#define SLOTS_PER_STEP 256
+#define PASS_INTERVAL_US (UINT64_C(7) * 24 * 3600 * 1000000)
+
+struct scrubber {
+	struct storage *st;
+	struct loop_timer timer;
+	struct disk_op op;
+	uint64_t next_pass_us;		/* UINT64_MAX during a pass */
+	bool busy;			/* op is in flight */
+	bool closed_segments;		/* the second half of a pass */
+	uint32_t slot;
+	bool entered;			/* the fields below are those of `slot` */
+	struct uuid topic_id;
+	int64_t at, end;
+	struct part_range range;
+	uint8_t *buf;
+};
+
+static uint64_t now_us(const struct storage *st)
+{
+	return st->env->clock->mono_us(st->env->clock);
+}
+
+static void continue_in(struct scrubber *s, uint64_t us)
+{
+	s->st->env->loop->calls->timer_set(s->st->env->loop, &s->timer, us);
+}
+
+static void next_slot(struct scrubber *s)
+{
+	s->slot++;
+	s->entered = false;
+}
+
+/* Moves s->at past the intact batches. False: something else follows. */
+static bool check_batches(struct scrubber *s, const uint8_t *p, size_t len)
+{
+	const uint8_t *batch;
+	struct batch_head h;
+	int err;
+
+	while ((err = batch_next(&p, &len, &h, &batch)) == OK && batch_crc_ok(batch, &h) &&
+	       batch_last_offset(&h) >= s->at)
+		s->at = batch_last_offset(&h) + 1;
+	return err == E_NOENT;
+}
+
+static void on_read(struct disk_op *op, int err)
+{
+	struct scrubber *s = (struct scrubber *)((char *)op - offsetof(struct scrubber, op));
+	struct role_env *env = s->st->env;
+	uint64_t rate = (uint64_t)conf_int(env->conf, "log.scrub.bytes.per.second");
+
+	s->busy = false;
+	part_range_release(env->table, &s->range);
+	if (err || (op->what == DISK_READ && (!check_batches(s, s->buf, op->ret_len) || op->ret_len < op->len))) {
+		/* It is confirmed from the files, so a truncation in the meantime does no harm. */
+		part_suspect_damage(env->table, s->slot, s->at);
+		damage_look(s->st, s->slot);
+		next_slot(s);
+	}
+	mem_free(s->buf);
+	s->buf = NULL;
+	continue_in(s, STEP_US + (op->what == DISK_READ && rate > 0 ? op->len * UINT64_C(1000000) / rate : 0));
+}
+
+/* Starts the next read of the slot. False: there is nothing more to check in it. */
+static bool read_chunk(struct scrubber *s)
+{
+	struct role_env *env = s->st->env;
+	struct part_key key;
+	struct part_view v;
+
+	part_slot_key(env->table, s->slot, &key);
+	if (part_view(env->table, s->slot, s->entered ? &s->topic_id : &key.topic_id, &v) != OK ||
+	    part_damage_state(env->table, s->slot) != PART_INTACT)
+		return false;
+	if (!s->entered) {
+		s->entered = true;
+		s->topic_id = key.topic_id;
+		s->at = s->closed_segments ? 0 : (int64_t)v.segment_base;
+		s->end = s->closed_segments ? (int64_t)v.segment_base : v.synced;
+	}
+	if (s->at < v.local_log_start)
+		s->at = v.local_log_start;
+	int err = part_read(env->table, s->slot, &v, s->at, s->end < v.synced ? s->end : v.synced, CHUNK_BYTES, true,
+			    &s->range);
+
+	if (err == E_IO)
+		damage_look(s->st, s->slot);
+	if (err != E_AGAIN && (err != OK || s->range.len == 0))
+		return false;
+	s->buf = err == OK ? mem_resize(NULL, s->range.len) : NULL;
+	s->op = (struct disk_op){ .what = err == OK ? DISK_READ : DISK_WARM, .file = s->range.file, .off = s->range.off,
+				  .len = (uint32_t)s->range.len, .buf = s->buf, .done = on_read };
+	s->busy = true;
+	env->disk->calls->submit(env->disk, &s->op);
+	return true;
+}
+
+static void step(struct loop_timer *timer)
+{
+	struct scrubber *s = timer->user;
+	struct part_table *table = s->st->env->table;
+
+	if (s->st->draining)
+		return;
+	for (int i = 0; i < SLOTS_PER_STEP && s->slot < part_slots_end(table); i++, next_slot(s))
+		if (part_slot_state(table, s->slot) == PART_ONLINE && read_chunk(s))
+			return;
+	bool finished = s->slot >= part_slots_end(table);
+
+	if (finished) {
+		s->slot = 0;
+		s->closed_segments = !s->closed_segments;
+	}
+	if (finished && !s->closed_segments)
+		s->next_pass_us = now_us(s->st) + PASS_INTERVAL_US;
+	else
+		continue_in(s, STEP_US);
+}
+
+void scrub_if_due(struct storage *st)
+{
+	if (!st->scrubber) {
+		st->scrubber = mem_alloc(sizeof *st->scrubber);
+		st->scrubber->st = st;
+		st->scrubber->timer = (struct loop_timer){ .fire = step, .user = st->scrubber };
+	}
+	if (now_us(st) < st->scrubber->next_pass_us || conf_int(st->env->conf, "log.scrub.bytes.per.second") == 0)
+		return;
+	st->scrubber->next_pass_us = UINT64_MAX;
+	continue_in(st->scrubber, STEP_US);
+}
+
+bool scrub_idle(const struct storage *st)
+{
+	return !st->scrubber || !st->scrubber->busy;
+}

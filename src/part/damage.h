@@ -1,0 +1,47 @@
+/*
+ * damage.h - a replica that has lost durable records, or cannot read them.
+ *
+ * DMG-1 Recovery truncates nothing below the durable end. If the end of the log is affected, the replica goes OFFLINE
+ *       with its files unchanged; damage further back leaves it ONLINE.
+ * DMG-2 A read never skips lost offsets and never reports them as out of range: it fails with E_IO.
+ * DMG-3 A reader only suspects damage. The storage process confirms it from the files, so a read that failed once does
+ *       not cost a replica.
+ * DMG-4 The files of a damaged replica are set aside only on the agent's request, and are never deleted.
+ */
+#ifndef PART_DAMAGE_H
+#define PART_DAMAGE_H
+
+#include "part/part.h"
+
+enum part_damage_state {
+	PART_INTACT,
+	PART_DAMAGE_SUSPECTED,		/* by a reader */
+	PART_DAMAGE_FOUND,		/* by recovery; not logged yet */
+	PART_DAMAGE_CONFIRMED,
+	PART_DAMAGE_DISCARD,		/* OFFLINE; another replica is in sync, so this one may start again empty */
+};
+
+struct part_damage {
+	int64_t first_offset, end_offset;	/* end_offset is -1 if the files cannot be read */
+	int err;				/* why they cannot be read */
+	uint64_t segment, pos, bytes;		/* the damaged bytes; bytes is 0 if data is missing */
+};
+
+/* None of these takes the partition's lock, except part_discard_damaged(). */
+enum part_damage_state part_damage_state(struct part_table *t, uint32_t slot);
+/* Reading at `offset` failed. The storage process is woken. */
+void part_suspect_damage(struct part_table *t, uint32_t slot, int64_t offset);
+/* The same for a range that part_read() returned and the disk could not deliver. The next read at `offset` fails. */
+void part_report_unreadable(struct part_table *t, uint32_t slot, int64_t offset);
+
+/* Storage, for SUSPECTED and FOUND: examines the files. True: the state is CONFIRMED, and *ret is the first damage. */
+bool part_confirm_damage(struct part_table *t, uint32_t slot, struct part_damage *ret);
+/* Storage: if the active segment has vanished or shrunk, appends to it would be lost: the replica goes OFFLINE. */
+void part_check_active_segment(struct part_table *t, uint32_t slot);
+
+/* Agent, for CONFIRMED, once the replica is neither in the ISR nor eligible and the partition has another leader. */
+void part_request_discard(struct part_table *t, uint32_t slot);
+/* Storage, for DISCARD: renames the directory to *-damaged and makes the slot OPENING. E_AGAIN: the lock is busy. */
+int part_discard_damaged(struct part_table *t, uint32_t slot) MUST_CHECK;
+
+#endif

@@ -1,0 +1,55 @@
+/* recover_in.h - the state of one recovery, shared by recover.c and recover_publish.c. */
+#ifndef PART_RECOVER_IN_H
+#define PART_RECOVER_IN_H
+
+#include "part/table.h"
+
+struct numbers {			/* of files, ascending */
+	uint64_t *v;
+	uint32_t n, cap;
+};
+
+struct recovery {
+	struct part_table *t;
+	uint32_t slot;
+	struct part_record *r;
+	bool clean;
+	int64_t now_ms;
+	struct log_replica lr;
+	struct log_path folder;
+	struct numbers segment, snapshot;
+	const struct log_ckpt_entry *ckpt;
+	uint64_t recovery_point;
+	uint64_t durable;		/* nothing below it may be truncated; at least the recovery point */
+	uint64_t holes;			/* in front of it compaction may have made some */
+	uint64_t log_start;		/* as far as it was told: the log may begin later */
+	uint64_t generation;		/* of the replica once it is recovered */
+	struct log_cut cut[LOG_CUTS_MAX];
+	uint32_t cuts;
+	bool announced;			/* the newest of them is the truncation that this recovery finishes */
+	bool walk_all;			/* the epoch history has to be found in the batches */
+	int64_t replay_from;		/* producers are known up to here */
+	int64_t replayed, hole;		/* end of the last batch that was replayed; end of the last hole since */
+	struct part_set set;
+	uint64_t txn_open;
+	struct log_epoch *epoch;
+	uint32_t epochs;
+	bool epochs_changed, made, folder_made;
+	bool unlinked;			/* and the folder not synced since */
+	/* of the segment that is being walked: */
+	uint64_t base, first_pos;
+	uint64_t last_pos, last_offset;	/* of its last batch; last_pos is UINT64_MAX before the first */
+	uint32_t index_n, index_pos, aborted;
+	bool index_changed;
+	int64_t first_ts, max_ts;
+	uint64_t max_at;
+	int64_t log_max_ts;
+	int32_t last_epoch;		/* of the batches walked so far; -1: none */
+	uint64_t end, pos;		/* result: log end, bytes of the last segment */
+	int err;			/* of a callback */
+};
+
+/* Makes what was recovered the state of the record, and the replica ONLINE. fresh: it was no truncation. */
+void part_recovery_publish(struct recovery *k, struct part_pub *pub, bool fresh);
+
+#endif
