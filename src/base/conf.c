@@ -14,7 +14,7 @@ struct old_value {
 
 struct conf {
 	struct old_value *old;		/* replaced by a reload; somebody may still look at them */
-	char plugin[CONF_ERR_BYTES];	/* the message about the last Java class that was named; empty: none */
+	char skipped[CONF_ERR_BYTES];	/* the message about the last Java class or bad value that was skipped */
 	struct properties of_listeners;	/* listener.name.*, with names in lower case */
 	char *value[];			/* one for each of conf_defs; NULL: the default */
 };
@@ -349,7 +349,7 @@ int conf_set(struct conf *c, struct str name, struct str value, char *err)
 	enum conf_class class = conf_classify(name, value, err);
 
 	if (class == CONF_CLASS_PLUGIN)
-		memcpy(c->plugin, err, strlen(err) + 1);
+		memcpy(c->skipped, err, strlen(err) + 1);
 	if (class == CONF_CLASS_UNKNOWN || class == CONF_CLASS_REFUSED)
 		return class == CONF_CLASS_UNKNOWN ? E_NOENT : E_BAD;
 	if (d) {
@@ -366,6 +366,22 @@ int conf_set(struct conf *c, struct str name, struct str value, char *err)
 	return class == CONF_CLASS_WORKS ? OK : CONF_IGNORED;
 }
 
+/* Release 0.1.0 accepted any value for names with these prefixes, and its files must keep running. */
+static bool was_unchecked(const char *name)
+{
+	static const char *const prefixes[] = {
+		"auto.leader.", "connection.failed.", "connections.max.reauth.", "controlled.shutdown.",
+		"group.consumer.", "group.coordinator.", "leader.imbalance.", "listener.name.", "max.connection.",
+		"num.replica.", "quota.", "replica.fetch.", "replica.selector.", "replica.socket.", "sasl.",
+		"security.", "ssl.", "transaction.abort.", "transaction.partition.", "transaction.remove.",
+	};
+
+	for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+		if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
+			return true;
+	return false;
+}
+
 int conf_apply(struct conf *c, const struct properties *settings, char *err,
 	       void (*on_warning)(void *ctx, const char *msg), void *ctx)
 {
@@ -376,6 +392,13 @@ int conf_apply(struct conf *c, const struct properties *settings, char *err,
 
 		if (rc == OK)
 			continue;
+		if (rc == E_BAD && p->file && was_unchecked(p->name)) {
+			struct text t = { why, strlen(why), sizeof why };
+
+			property_message(p, why, c->skipped, sizeof c->skipped);
+			text_add(&t, ". The default is used.");
+			rc = CONF_IGNORED;
+		}
 		property_message(p, why, err, CONF_ERR_BYTES);
 		if (rc < 0)
 			return rc;
@@ -640,15 +663,15 @@ int conf_inter_broker_listener(const struct conf *c, const struct conf_listener 
 	return 0;
 }
 
-/* Without its plugin, a broker that restricts access would restrict it differently than the file says. */
-static int check_plugins(const struct conf *c, const struct conf_listener *v, int n, char *err)
+/* Without a setting that was skipped, a broker that restricts access may do so differently than the file says. */
+static int check_skipped(const struct conf *c, const struct conf_listener *v, int n, char *err)
 {
 	const char *authorizer = conf_str(c, "authorizer.class.name");
 	bool secured = authorizer && *authorizer;
 
 	for (int i = 0; i < n; i++)
 		secured |= !str_is(v[i].protocol, "PLAINTEXT");
-	return secured && c->plugin[0] ? refuse(err, c->plugin, STR_NULL) : OK;
+	return secured && c->skipped[0] ? refuse(err, c->skipped, STR_NULL) : OK;
 }
 
 const char *conf_log_dir(const struct conf *c)
@@ -674,7 +697,7 @@ int conf_check(const struct conf *c, char *err)
 	struct conf_listener v[CONF_LISTENERS_MAX];
 	int n = conf_listeners(c, v, err);
 
-	if (n < 0 || check_plugins(c, v, n, err) != OK || check_protection(c, v, n, err) != OK ||
+	if (n < 0 || check_skipped(c, v, n, err) != OK || check_protection(c, v, n, err) != OK ||
 	    check_log_dir(c, err) != OK)
 		return E_BAD;
 	int64_t node = conf_int(c, "node.id"), broker = conf_int(c, "broker.id");

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -207,7 +208,9 @@ static bool load_file(const char *path, char *why)
 
 	if (!ok)
 		snprintf(why, WHY, "cannot read %s: %s", path, text ? "it has a NUL character" : strerror(errno));
-	while (ok && (line = strsep(&rest, "\n")) != NULL) {
+	const char *line_end = ok && strchr(text, '\n') ? "\n" : "\r";
+
+	while (ok && (line = strsep(&rest, line_end)) != NULL) {
 		char *p = line, *end = line + strlen(line), *eq, *value, inner[WHY] = "";
 
 		number++;
@@ -228,7 +231,7 @@ static bool load_file(const char *path, char *why)
 		for (end = eq; end > p && isspace((unsigned char)end[-1]);)
 			end--;
 		ok = set(p, (size_t)(end - p), value, inner);
-		if (ok && strcmp(arg_set.force, "false") != 0) {	/* each start would do it, on each node */
+		if (ok && strcasecmp(arg_set.force, "false") != 0) {	/* each start would do it, on each node */
 			snprintf(inner, WHY, "force-new-quorum is done once: give it on the command line");
 			ok = false;
 		}
@@ -420,8 +423,8 @@ static bool check(struct settings *s, char *why)
 	struct stat st;
 	struct uuid id;
 
-	s->observer = strcmp(arg_set.observer, "true") == 0;
-	s->force = strcmp(arg_set.force, "true") == 0;
+	s->observer = strcasecmp(arg_set.observer, "true") == 0;
+	s->force = strcasecmp(arg_set.force, "true") == 0;
 	z->no_brokers = z->from_zoo && !arg_set.listen[0];
 	if (zk_main_check(arg_zk, why) != OK)
 		return false;
@@ -451,9 +454,9 @@ static bool check(struct settings *s, char *why)
 		snprintf(why, WHY, "snapshot-log-bytes wants a number, not \"%s\"", arg_set.snapshot_bytes);
 	else if (arg_set.cluster_id[0] && !uuid_parse(str_of(arg_set.cluster_id), &id))
 		snprintf(why, WHY, "cluster-id wants 22 characters of base64url, not \"%s\"", arg_set.cluster_id);
-	else if (!s->observer && strcmp(arg_set.observer, "false") != 0)
+	else if (!s->observer && strcasecmp(arg_set.observer, "false") != 0)
 		snprintf(why, WHY, "observer wants true or false, not \"%s\"", arg_set.observer);
-	else if (!s->force && strcmp(arg_set.force, "false") != 0)
+	else if (!s->force && strcasecmp(arg_set.force, "false") != 0)
 		snprintf(why, WHY, "force-new-quorum wants true or false, not \"%s\"", arg_set.force);
 	else if (s->force && imports())
 		snprintf(why, WHY, "force-new-quorum and import-zookeeper: one of the two");

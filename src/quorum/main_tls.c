@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "os/listen_os.h"
 #include "os/net_os.h"
@@ -12,7 +13,7 @@ int main_tls_open(struct main_tls *t, char *why, size_t cap)
 {
 	bool any = t->certificate[0] || t->key[0] || t->ca[0], all = t->certificate[0] && t->key[0] && t->ca[0];
 
-	if (strcmp(t->allow_plaintext, "true") != 0 && strcmp(t->allow_plaintext, "false") != 0) {
+	if (strcasecmp(t->allow_plaintext, "true") != 0 && strcasecmp(t->allow_plaintext, "false") != 0) {
 		snprintf(why, cap, "allow-plaintext wants true or false, not \"%s\"", t->allow_plaintext);
 		return E_BAD;
 	}
@@ -27,7 +28,7 @@ int main_tls_open(struct main_tls *t, char *why, size_t cap)
 
 int main_tls_covers(const struct main_tls *t, const char *name, const char *address, char *why, size_t cap)
 {
-	if (t->tls || !address || address[0] == 0 || strcmp(t->allow_plaintext, "true") == 0 ||
+	if (t->tls || !address || address[0] == 0 || strcasecmp(t->allow_plaintext, "true") == 0 ||
 	    net_os_is_loopback(address))
 		return OK;
 	snprintf(why, cap, "%s %.120s is not on the loopback, and without TLS whoever reaches it could change the "

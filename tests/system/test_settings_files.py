@@ -202,7 +202,7 @@ def test_the_brokers_check_agrees_with_its_start(pair, lines):
     ids=lambda line: line[:30],
 )
 def test_the_quorums_check_agrees_with_its_start(tmp_path, line):
-    text = f"data-dir=data\r\nlisten=127.0.0.1:PORT\r\nallow-plaintext=true\r\n{line}"
+    text = f"data-dir=data\r\nlisten=127.0.0.1:PORT\r\nallow-plaintext=True\r\n{line}"
     (tmp_path / "quorum.conf").write_text(text.replace("PORT", str(free_port())), "utf-8-sig")
     assert_both_refuse([QUORUM, "-c", "quorum.conf"], line.split("=")[0].replace("tls-listen", "tls-"), tmp_path)
 

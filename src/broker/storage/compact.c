@@ -72,10 +72,18 @@ static void run(struct work *w)
 	part_compact_work(c->round, &c->cleaner.port);
 }
 
+static uint64_t backoff_us(const struct compactor *c)
+{
+	uint64_t ms = c->st->im ? image_limits(c->st->im).cleaner_backoff_ms
+				: (uint64_t)conf_int(c->st->env->conf, "log.cleaner.backoff.ms");
+
+	return (ms < UINT32_MAX ? ms : UINT32_MAX) * 1000;
+}
+
 static void begin(struct compactor *c, const struct image_topic *topic, struct part_compaction *round)
 {
 	struct role_env *env = c->st->env;
-	uint64_t map_bytes = (uint64_t)conf_int(env->conf, "log.cleaner.dedupe.buffer.size");
+	uint64_t map_bytes = image_limits(c->st->im).cleaner_map_bytes;
 	uint64_t map_share = env->memory_bytes / MAP_MEMORY_SHARE;
 	struct compact_rules rules = {
 		.memory_max = map_share > 0 && map_share < map_bytes ? map_share : map_bytes,
@@ -233,7 +241,7 @@ static void next(struct loop_timer *timer)
 	bool rest = all && !c->progressed;
 
 	c->progressed &= !all;
-	again_in(c, rest ? (uint64_t)conf_int(env->conf, "log.cleaner.backoff.ms") * 1000 + PAUSE_US : PAUSE_US);
+	again_in(c, rest ? backoff_us(c) + PAUSE_US : PAUSE_US);
 }
 
 void compact_start(struct storage *st)
