@@ -9,3 +9,4 @@ EXTRA_DIST += tools/build/settings-man.awk
 	$(AM_V_GEN)$(MKDIR_P) %D% && $(AWK) -f $(srcdir)/tools/build/settings-man.awk $(srcdir)/proto/settings.def >$@
 dist_man_MANS += %D%/moldau-acls.1 %D%/moldau-users.1 %D%/moldau-quotas.1 %D%/moldau-configs.1
 dist_man_MANS += %D%/moldau-transactions.1
+dist_man_MANS += %D%/moldau-brokers.1 %D%/moldau-health.1 %D%/moldau-rebalance.1

@@ -90,6 +90,9 @@ void cli_json_bytes(struct json_t *o, const char *name, const uint8_t *p, int32_
 
 int cmd_dev(int argc, char **argv);
 int cmd_clusters(int argc, char **argv);
+int cmd_health(int argc, char **argv);
+int cmd_brokers(int argc, char **argv);
+int cmd_rebalance(int argc, char **argv);
 int cmd_topics(int argc, char **argv);
 int cmd_produce(int argc, char **argv);
 int cmd_consume(int argc, char **argv);

@@ -7,7 +7,7 @@ moldau_SOURCES = %D%/main.c %D%/cli.c %D%/cli.h %D%/kclient.c %D%/kclient.h %D%/
 moldau_SOURCES += %D%/clusters.c %D%/msk_client.c %D%/msk_client.h %D%/dev_control.c %D%/dev_control.h
 moldau_CPPFLAGS = $(AM_CPPFLAGS) -DSBINDIR='"$(sbindir)"'
 moldau_CFLAGS = $(AM_CFLAGS) $(MSGPACK_CFLAGS)
-moldau_LDADD = $(CONTROL_LIBS) $(LOG_LIBS) $(CLIENT_LIBS) $(META_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(CONF_LIBS) $(BASE_LIBS) \
+moldau_LDADD = $(CONTROL_LIBS) $(LOG_LIBS) $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(CONF_LIBS) $(BASE_LIBS) \
 	$(CODEC_LIBS) $(JANSSON_LIBS) $(MSGPACK_LIBS)
 noinst_PROGRAMS += tools/build/wiregen
 tools_build_wiregen_SOURCES = %D%/build/wiregen.c
@@ -39,3 +39,4 @@ lint: all tests/sim/run$(EXEEXT) tests/qsim/run$(EXEEXT)
 .PHONY: lint
 moldau_SOURCES += %D%/client_config.c %D%/client_config.h %D%/admin_command.c %D%/admin_command.h %D%/acls.c \
 	%D%/users.c %D%/quotas.c %D%/configs.c
+moldau_SOURCES += %D%/cluster_admin.c %D%/cluster_admin.h %D%/brokers.c %D%/health.c %D%/rebalance.c

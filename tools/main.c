@@ -38,6 +38,9 @@ static const struct {
 } commands[] = {
 	{ "dev", cmd_dev, "run a whole cluster (quorum and broker) in the foreground" },
 	{ "clusters", cmd_clusters, "create, list, describe, delete clusters through the control plane" },
+	{ "health", cmd_health, "say whether the cluster is healthy, and what is wrong" },
+	{ "brokers", cmd_brokers, "list, drain, unregister brokers" },
+	{ "rebalance", cmd_rebalance, "spread replicas and leaders evenly over the brokers" },
 	{ "topics", cmd_topics, "list, create, describe, alter, delete topics; add partitions" },
 	{ "produce", cmd_produce, "send lines of the standard input to a topic" },
 	{ "consume", cmd_consume, "print the records of a topic" },

@@ -9,7 +9,8 @@ src_broker_libworker_a_SOURCES = %D%/worker/worker.c %D%/worker/worker.h %D%/wor
 	%D%/worker/api/api_records.c %D%/worker/api/api_producers.c %D%/worker/api/api_topic.c \
 	%D%/worker/api/topic_create.c %D%/worker/api/topic_create.h %D%/counters.h %D%/worker/admit.c \
 	%D%/worker/admit.h
-src_broker_libworker_a_SOURCES += %D%/worker/api/replication.c %D%/worker/api/replication.h
+src_broker_libworker_a_SOURCES += %D%/worker/api/replication.c %D%/worker/api/replication.h \
+	%D%/worker/api/api_log_dirs.c %D%/throttle.h
 WORKER_LIBS = src/broker/libworker.a
 EXTRA_DIST += proto/counters.def
 # What every process of the broker starts with: the supervisor's policy and doing, the roles' host.
@@ -24,7 +25,8 @@ HOST_LIBS = src/broker/libhost.a src/broker/libfetcher.a
 noinst_LIBRARIES += src/broker/libagent.a
 src_broker_libagent_a_SOURCES = %D%/agent/agent.c %D%/agent/agent_register.c %D%/agent/agent.h \
 	%D%/agent/agent_parts.c %D%/agent/agent_job.c
-src_broker_libagent_a_SOURCES += %D%/agent/agent_isr.c %D%/agent/agent_presence.c
+src_broker_libagent_a_SOURCES += %D%/agent/agent_isr.c %D%/agent/agent_presence.c %D%/agent/describe_quorum.c \
+	%D%/agent/describe_quorum.h
 AGENT_LIBS = src/broker/libagent.a src/controller/libcontroller.a
 noinst_LIBRARIES += src/broker/libfetcher.a
 src_broker_libfetcher_a_SOURCES = %D%/fetcher/fetcher.c %D%/fetcher/fetcher.h %D%/fetcher/source.c \

@@ -1,7 +1,7 @@
 noinst_LIBRARIES += src/control/libcontrol.a
 src_control_libcontrol_a_SOURCES = %D%/control.h %D%/catalog.c %D%/catalog.h %D%/cluster.c %D%/cluster.h \
 	%D%/keys.c %D%/keys.h %D%/monitor.c %D%/monitor.h %D%/options.c %D%/options.h \
-	%D%/quorum_probe.c %D%/quorum_probe.h %D%/record.c %D%/record.h %D%/settings.c %D%/settings.h \
+	%D%/record.c %D%/record.h %D%/settings.c %D%/settings.h \
 	%D%/port_probe.c %D%/port_probe.h %D%/store.c %D%/store.h %D%/store_server.c %D%/store_server.h \
 	%D%/api/call.c %D%/api/call.h %D%/api/clusters.c %D%/api/create.c %D%/api/idempotency.c %D%/api/idempotency.h \
 	%D%/api/operations.c %D%/api/routes.c %D%/api/routes.h %D%/api/server.c %D%/api/server.h \

@@ -4,10 +4,10 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "client/freeze_detector.h"
+#include "client/quorum_probe.h"
 #include "client/meta_mirror.h"
 #include "control/launcher/launcher.h"
 #include "control/port_probe.h"
-#include "control/quorum_probe.h"
 #include "control/record.h"
 
 #define PROBE_INTERVAL_MS 500		/* between status requests and volume checks while all is well */

@@ -110,6 +110,7 @@ enum bell_word {
 	BELL_HANDOVER,		/* 1: a controlled shutdown has leadership or ISR places to give up; by the agent */
 	BELL_STOPPING,		/* 1: the supervisor asks the agent for a controlled shutdown */
 	BELL_ISOLATED,		/* 1: cut off from the quorum and from all followers; by the agent */
+	BELL_LEADER_THROTTLE,	/* broker/throttle.h, for leader.replication.throttled.rate */
 	BELL_WORDS = 64
 };
 unsigned bell_self(struct bells *b);

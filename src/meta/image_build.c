@@ -280,11 +280,11 @@ static void fill_throttles(const struct meta *m, struct buf *b, const struct blo
 
 static uint64_t throttle_rate(const struct meta *m, const struct conf *c, int32_t self, const char *name)
 {
-	const struct conf_def *def = conf_def(str_of(name));
 	struct meta_value v[META_CHAIN_MAX];
 	int64_t rate;
 
-	if (!def || meta_broker_chain(m, c, self, def, v) == 0 || !conf_parse_int(str_of(v[0].value), &rate) ||
+	if (meta_broker_chain(m, c, self, conf_def(str_of(name)), v) == 0 || !conf_parse_int(str_of(v[0].value),
+											     &rate) ||
 	    rate == INT64_MAX)
 		return 0;
 	return rate > 0 ? (uint64_t)rate : 1;

@@ -63,6 +63,31 @@ int part_closed(struct part_table *t, const struct log_replica *lr, const struct
 	return OK;
 }
 
+int part_log_bytes(struct part_table *t, uint32_t slot, uint64_t *ret)
+{
+	struct part_record *r = part_record(t, slot);
+	struct log_replica lr = part_files(t, slot, r);
+	struct part_pub pub;
+	const uint64_t *bases;
+	uint64_t commit;
+	uint32_t n, handle;
+
+	part_peek(r, &pub, &commit);
+	int file, err = log_segments(&lr, &bases, &n);
+
+	*ret = pub.w[W_POS];
+	for (uint32_t i = 0; !err && i < n && bases[i] < pub.w[W_SEG]; i++) {
+		uint64_t bytes;
+
+		if (log_files_get(&lr, bases[i], LOG_SEGMENT, 0, &file, &handle) != OK)
+			continue;	/* deleted since it was listed */
+		err = t->disk->calls->size(t->disk, file, &bytes);
+		*ret += err ? 0 : bytes;
+		log_files_put(t->files, handle);
+	}
+	return err;
+}
+
 int64_t part_segment_since(const struct part_segment *s)
 {
 	return s->max_ts < 0 ? s->closed : s->max_ts;

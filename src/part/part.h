@@ -199,6 +199,8 @@ struct part_view {			/* a consistent copy of the published state, taken without 
 /* E_NOENT: not ONLINE or another replica in the slot; E_DAMAGED. */
 int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
 	      struct part_view *ret) MUST_CHECK;
+/* The size of an ONLINE replica's segments; a system call for each. */
+int part_log_bytes(struct part_table *t, uint32_t slot, uint64_t *ret) MUST_CHECK;
 /* Sets this process' bit in the fetch/acks waiter mask; the caller re-reads the view after it. */
 void part_wait(struct part_table *t, uint32_t slot);
 void part_unwait(struct part_table *t, uint32_t slot);

@@ -68,7 +68,7 @@ const struct kafka_api kafka_apis[] = {
 	LIVE(34, ALTER_REPLICA_LOG_DIRS, "AlterReplicaLogDirs", alter_replica_log_dirs,
 	     NONE, ALTER, CLUSTER, REQUEST)
 	LIVE(35, DESCRIBE_LOG_DIRS, "DescribeLogDirs", describe_log_dirs,
-	     NONE, DESCRIBE, CLUSTER, REQUEST)
+	     WORKER, DESCRIBE, CLUSTER, REQUEST)
 	LIVE(36, SASL_AUTHENTICATE, "SaslAuthenticate", sasl_authenticate, NONE, NONE, NONE, NONE)
 	LIVE(37, CREATE_PARTITIONS, "CreatePartitions", create_partitions,
 	     AGENT, ALTER, TOPIC, CONTROLLER)
@@ -81,13 +81,13 @@ const struct kafka_api kafka_apis[] = {
 	LIVE(41, DESCRIBE_DELEGATION_TOKEN, "DescribeDelegationToken", describe_delegation_token,
 	     NONE, DESCRIBE_TOKENS, BY_REQUEST, REQUEST)
 	LIVE(42, DELETE_GROUPS, "DeleteGroups", delete_groups, GROUPS, DELETE, GROUP, REQUEST)
-	LIVE(43, ELECT_LEADERS, "ElectLeaders", elect_leaders, NONE, ALTER, CLUSTER, REQUEST)
+	LIVE(43, ELECT_LEADERS, "ElectLeaders", elect_leaders, AGENT, ALTER, CLUSTER, REQUEST)
 	LIVE(44, INCREMENTAL_ALTER_CONFIGS, "IncrementalAlterConfigs", incremental_alter_configs,
 	     AGENT, ALTER_CONFIGS, BY_REQUEST, REQUEST)
 	LIVE(45, ALTER_PARTITION_REASSIGNMENTS, "AlterPartitionReassignments", alter_partition_reassignments,
-	     NONE, ALTER, CLUSTER, REQUEST)
+	     AGENT, ALTER, CLUSTER, REQUEST)
 	LIVE(46, LIST_PARTITION_REASSIGNMENTS, "ListPartitionReassignments", list_partition_reassignments,
-	     NONE, DESCRIBE, CLUSTER, REQUEST)
+	     AGENT, DESCRIBE, CLUSTER, REQUEST)
 	LIVE(47, OFFSET_DELETE, "OffsetDelete", offset_delete, GROUPS, DELETE, GROUP, REQUEST)
 	LIVE(48, DESCRIBE_CLIENT_QUOTAS, "DescribeClientQuotas", describe_client_quotas,
 	     NONE, DESCRIBE_CONFIGS, CLUSTER, REQUEST)
@@ -103,7 +103,7 @@ const struct kafka_api kafka_apis[] = {
 	LIVE(54, END_QUORUM_EPOCH, "EndQuorumEpoch", end_quorum_epoch,
 	     NONE, CLUSTER_ACTION, CLUSTER, NONE)
 	LIVE(55, DESCRIBE_QUORUM, "DescribeQuorum", describe_quorum,
-	     NONE, DESCRIBE, CLUSTER, REQUEST)
+	     AGENT, DESCRIBE, CLUSTER, REQUEST)
 	LIVE(56, ALTER_PARTITION, "AlterPartition", alter_partition,
 	     NONE, CLUSTER_ACTION, CLUSTER, NONE)
 	LIVE(57, UPDATE_FEATURES, "UpdateFeatures", update_features, NONE, ALTER, CLUSTER, REQUEST)
@@ -119,7 +119,7 @@ const struct kafka_api kafka_apis[] = {
 	LIVE(63, BROKER_HEARTBEAT, "BrokerHeartbeat", broker_heartbeat,
 	     NONE, CLUSTER_ACTION, CLUSTER, NONE)
 	LIVE(64, UNREGISTER_BROKER, "UnregisterBroker", unregister_broker,
-	     NONE, ALTER, CLUSTER, REQUEST)
+	     AGENT, ALTER, CLUSTER, REQUEST)
 	LIVE(65, DESCRIBE_TRANSACTIONS, "DescribeTransactions", describe_transactions,
 	     NONE, DESCRIBE, TRANSACTIONAL_ID, REQUEST)
 	LIVE(66, LIST_TRANSACTIONS, "ListTransactions", list_transactions,

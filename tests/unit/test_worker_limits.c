@@ -254,7 +254,8 @@ Test(worker_limits, connections_are_limited)
 	for (int per_ip = 0; per_ip < 2; per_ip++) {
 		struct net_conn *c[3];
 
-		w->limits = (struct image_limits){ per_ip ? INT32_MAX : 2, per_ip ? 2 : INT32_MAX };
+		w->limits = (struct image_limits){ .conns = per_ip ? INT32_MAX : 2,
+						   .conns_per_ip = per_ip ? 2 : INT32_MAX };
 		w->refused_log_us = e.now_us;		/* said just now */
 		for (int i = 0; i < 3; i++)
 			c[i] = env_client(&e);

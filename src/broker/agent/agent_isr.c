@@ -84,7 +84,7 @@ static void review_followers(struct scan *s, struct meta_part *p)
 /* A minimum rises only when the ISR meets it, so that a partition that gains replicas does not stall meanwhile. */
 static void review_settings(struct meta_part *p, const struct image_conf *conf)
 {
-	int32_t min_isr = conf->min_isr < p->replicas.n ? conf->min_isr : p->replicas.n;
+	int32_t min_isr = conf->min_isr < meta_replication_factor(p) ? conf->min_isr : meta_replication_factor(p);
 	struct meta_ids isr = p->isr;
 
 	p->synced = conf->durability != PART_REPLICATED;

@@ -11,7 +11,9 @@
 #include "base/be.h"
 #include "base/mem.h"
 #include "broker/agent/agent.h"
+#include "broker/agent/describe_quorum.h"
 #include "broker/forward.h"
+#include "controller/admin.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -53,12 +55,14 @@ struct job {
 	bool unsure;			/* a batch was sent, and the quorum may have taken it */
 	uint64_t ids;			/* struct control */
 	int64_t zxid;			/* of the batch */
+	struct quorum_inquiry *inquiry;	/* DescribeQuorum */
 	int64_t block;			/* first producer id of a claimed block */
 };
 
 static void job_free(struct job *j)
 {
 	j->a->env->net->calls->frame_free(j->a->env->net, j->frame);
+	quorum_inquiry_free(j->inquiry);
 	arena_release(&j->arena);
 	arena_release(&j->made);
 	mem_free(j);
@@ -165,14 +169,19 @@ static void decide(struct job *j)
 	case KAFKA_INIT_PRODUCER_ID:
 		init_producer_id(j);
 		break;
+	case KAFKA_ELECT_LEADERS:
+		admin_elect_leaders(&j->x, j->req, j->res);
+		break;
+	case KAFKA_ALTER_PARTITION_REASSIGNMENTS:
+		admin_alter_reassignments(&j->x, j->req, j->res);
+		break;
+	case KAFKA_LIST_PARTITION_REASSIGNMENTS:
+		admin_list_reassignments(&j->x, j->req, j->res);
+		break;
+	case KAFKA_UNREGISTER_BROKER:
+		admin_unregister_broker(&j->x, j->req, j->res);
+		break;
 	}
-}
-
-static bool served(int16_t key)
-{
-	return key == KAFKA_CREATE_TOPICS || key == KAFKA_DELETE_TOPICS || key == KAFKA_CREATE_PARTITIONS ||
-	       key == KAFKA_DESCRIBE_CONFIGS || key == KAFKA_INCREMENTAL_ALTER_CONFIGS ||
-	       key == KAFKA_ALTER_CONFIGS || key == KAFKA_INIT_PRODUCER_ID;
 }
 
 static void pop(struct agent *a)
@@ -244,6 +253,26 @@ static void commit(struct job *j)
 	return true; \
 } while (0)
 
+#define REFUSE_ALL(type) do { \
+	struct type##_response *r = j->res; \
+	r->error_code = code; \
+	r->error_message = why; \
+	return true; \
+} while (0)
+
+/* Version 0 has no error for the whole response. */
+static void refuse_elections(struct elect_leaders_response *r, int16_t code, struct str why)
+{
+	for (int32_t i = 0; i < r->replica_election_results_n; i++)
+		for (int32_t k = 0; k < r->replica_election_results[i].partition_result_n; k++) {
+			struct elect_leaders_response_partition_result *p =
+				&r->replica_election_results[i].partition_result[k];
+
+			if (p->error_code == KAFKA_NONE)
+				*p = (struct elect_leaders_response_partition_result){ p->partition_id, code, why };
+		}
+}
+
 /* Says of each thing asked for that it was not done in time. False: the API has no place for words. */
 static bool not_done(struct job *j)
 {
@@ -258,6 +287,11 @@ static bool not_done(struct job *j)
 	case KAFKA_CREATE_PARTITIONS: REFUSE_EACH(create_partitions, results);
 	case KAFKA_INCREMENTAL_ALTER_CONFIGS: REFUSE_EACH(incremental_alter_configs, responses);
 	case KAFKA_ALTER_CONFIGS: REFUSE_EACH(alter_configs, responses);
+	case KAFKA_ALTER_PARTITION_REASSIGNMENTS: REFUSE_ALL(alter_partition_reassignments);
+	case KAFKA_UNREGISTER_BROKER: REFUSE_ALL(unregister_broker);
+	case KAFKA_ELECT_LEADERS:
+		refuse_elections(j->res, code, why);
+		return true;
 	default: return false;
 	}
 }
@@ -338,6 +372,7 @@ static bool is_at_hand(const struct job *j)
 	const struct agent *a = j->a;
 
 	return a->synced && a->published && (j->api->key == KAFKA_DESCRIBE_CONFIGS ||
+					     j->api->key == KAFKA_LIST_PARTITION_REASSIGNMENTS ||
 					     (j->api->key == KAFKA_INIT_PRODUCER_ID && a->ids_next != a->ids_end));
 }
 
@@ -384,14 +419,17 @@ bool agent_jobs(struct agent *a)
 		;
 	for (struct job **at = &a->waiting; *at;) {
 		struct job *j = *at;
+		bool inquiring = j->inquiry && !quorum_inquiry_is_complete(j->inquiry);
 
-		if ((a->image_zxid < j->zxid || is_opening(j)) && now < j->deadline_us) {	/* J2 */
+		if ((a->image_zxid < j->zxid || is_opening(j) || inquiring) && now < j->deadline_us) {	/* J2 */
 			at = &j->next;
 			continue;
 		}
 		*at = j->next;
 		if (a->image_zxid < j->zxid)
 			(void)not_done(j);
+		if (j->inquiry)
+			quorum_inquiry_respond(j->inquiry, j->req, j->res);
 		send_answer(j, FORWARD_ANSWER, true);
 		job_free(j);
 	}
@@ -412,7 +450,7 @@ static bool parse(struct job *j, const uint8_t *p, size_t len)
 		return false;
 	j->api = kafka_api((int16_t)be16_get(p));
 	j->version = (int16_t)be16_get(p + 2);
-	if (!j->api || !served(j->api->key) || j->version < j->api->min || j->version > j->api->max)
+	if (!j->api || j->api->served_by != API_AGENT || j->version < j->api->min || j->version > j->api->max)
 		return false;
 	if (wire_decode_some(&wire_request_header, kafka_request_header_version(j->api, j->version), p, len, &j->arena,
 			     &h, &used) != OK)
@@ -460,6 +498,13 @@ static void on_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t le
 	if (!parse(j, frame + skip, len - skip)) {
 		send_answer(j, FORWARD_CLOSE, false);
 		job_free(j);
+		return;
+	}
+	if (j->api->key == KAFKA_DESCRIBE_QUORUM) {
+		j->inquiry = quorum_inquiry_start(a->env);
+		j->deadline_us = agent_now_us(a) + DESCRIBE_QUORUM_WAIT_US;
+		j->next = a->waiting;
+		a->waiting = j;
 		return;
 	}
 	j->deadline_us = deadline(j);

@@ -21,6 +21,7 @@ static void (*handler(int16_t key))(struct req *q)
 	case API_KEY_API_VERSIONS: return api_versions;
 	case API_KEY_OFFSET_FOR_LEADER_EPOCH: return api_offset_for_leader_epoch;
 	case API_KEY_DELETE_RECORDS: return api_delete_records;
+	case API_KEY_DESCRIBE_LOG_DIRS: return api_describe_log_dirs;
 	case API_KEY_DESCRIBE_CLUSTER: return api_describe_cluster;
 	case API_KEY_DESCRIBE_PRODUCERS: return api_describe_producers;
 	case API_KEY_LIST_CONFIG_RESOURCES: return api_list_config_resources;

@@ -22,6 +22,7 @@
 #define API_KEY_CREATE_TOPICS 19
 #define API_KEY_DELETE_RECORDS 21
 #define API_KEY_OFFSET_FOR_LEADER_EPOCH 23
+#define API_KEY_DESCRIBE_LOG_DIRS 35
 #define API_KEY_DESCRIBE_CLUSTER 60
 #define API_KEY_DESCRIBE_PRODUCERS 61
 #define API_KEY_LIST_CONFIG_RESOURCES 74
@@ -74,6 +75,7 @@ void api_list_offsets(struct req *q);
 void api_offset_for_leader_epoch(struct req *q);
 void api_metadata(struct req *q);
 void api_versions(struct req *q);
+void api_describe_log_dirs(struct req *q);
 void api_describe_cluster(struct req *q);
 void api_delete_records(struct req *q);
 void api_describe_producers(struct req *q);

@@ -195,10 +195,7 @@ static bool may_read_follower(const struct fetch *f, const struct api_place *p)
 	if (f->replica_id >= 0 || f->m->rack_id.len <= 0 || !p->known || p->part.slot == PART_SLOT_NONE ||
 	    p->part.leader == self)
 		return false;
-	for (int32_t i = 0; i < p->part.isr_n; i++)
-		if (p->part.isr[i] == self)
-			return true;
-	return false;
+	return image_in_sync(&p->part, self);
 }
 
 static void find(struct fetch *f, const struct fetch_want *want, struct api_place *place)
@@ -328,7 +325,7 @@ static bool follower_has_news(const struct fetch *f, uint32_t i, const struct pa
 			 part_has_follower_reads(f->q->w->env->table, f->got[i].slot)));
 }
 
-static void serve_follower(struct fetch *f, uint32_t i, const struct part_view *v)
+static void serve_follower(struct fetch *f, uint32_t i, const struct part_view *v, bool throttled)
 {
 	const struct fetch_want *want = f->wants[i];
 	struct fetch_got *g = &f->got[i];
@@ -338,7 +335,11 @@ static void serve_follower(struct fetch *f, uint32_t i, const struct part_view *
 		g->log_start = v->log_start;		/* where the follower starts again */
 	} else if (record_progress(f, i) && f->m->max_bytes != 0) {
 		f->at_once |= follower_has_news(f, i, v);
+		if (throttled && !replication_may_send(f->q->w))
+			return;
 		read_range(f, want, g, v);
+		if (throttled)
+			replication_count_sent(f->q->w, g->range.len);
 	}
 }
 
@@ -402,7 +403,7 @@ static void look_at(struct fetch *f, uint32_t i)
 	else if (v.leads && diverges(f, want, g))
 		return;
 	else if (f->replica_id >= 0)
-		serve_follower(f, i, &v);
+		serve_follower(f, i, &v, replication_is_throttled(&place, f->replica_id));
 	else
 		serve_consumer(f, i, &v);
 	expose_damage(f, g, &place);
@@ -736,6 +737,10 @@ void api_fetch(struct req *q)
 		.replica_id = q->version >= 15 ? m->replica_state.replica_id : m->replica_id,
 		.max_bytes = m->max_bytes > 0 ? (uint64_t)m->max_bytes : 0,
 	};
+	if (f->replica_id < 0 && api_broker_is_isolated(w)) {
+		req_close(q);
+		return;
+	}
 	q->op = f;
 	if (f->max_bytes > w->conf.fetch_max_bytes)
 		f->max_bytes = w->conf.fetch_max_bytes;

@@ -248,11 +248,7 @@ static bool acknowledged(struct part_op *p)
 /* The ISR shrank below the minimum after the append (trap 41). */
 static bool too_few_replicas(const struct api_place *place)
 {
-	int32_t min = place->topic.conf.min_isr;
-
-	if (min > place->part.replicas_n)
-		min = place->part.replicas_n;
-	return place->part.isr_n < min;
+	return place->part.isr_n < image_min_isr(&place->topic, &place->part);
 }
 
 static void stop_waiting(struct part_op *p)

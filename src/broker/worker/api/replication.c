@@ -1,6 +1,7 @@
 /* replication.c - see replication.h. */
 #include "broker/worker/api/replication.h"
 
+#include "broker/throttle.h"
 #include "broker/worker/worker.h"
 
 int replication_record_progress(struct worker *w, uint32_t slot, const struct part_progress *progress, bool *ret_first)
@@ -15,6 +16,21 @@ int replication_record_progress(struct worker *w, uint32_t slot, const struct pa
 	/* By marks also for this worker: its waiters may finish requests, and the caller is in the middle of one. */
 	bell_mark_mask(w->env->bells, wake, slot);
 	return err;
+}
+
+bool replication_is_throttled(const struct api_place *place, int32_t follower)
+{
+	return (place->part.throttled & THROTTLE_LEADER) && !image_in_sync(&place->part, follower);
+}
+
+bool replication_may_send(struct worker *w)
+{
+	return worker_now_us(w) >= throttle_open_at(bell_word(w->env->bells, BELL_LEADER_THROTTLE));
+}
+
+void replication_count_sent(struct worker *w, uint64_t bytes)
+{
+	throttle_charge(bell_word(w->env->bells, BELL_LEADER_THROTTLE), w->limits.leader_rate, bytes, worker_now_us(w));
 }
 
 static bool serves_rack(struct req *q, int32_t id, struct str rack)

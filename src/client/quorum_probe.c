@@ -1,14 +1,15 @@
 /* quorum_probe.c - see quorum_probe.h. */
-#include "control/quorum_probe.h"
+#include "client/quorum_probe.h"
 
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "wire/mp.h"
 #include "wire/quorum_frame.h"
 
 #define RESPONSE_BYTES_MAX 65536
-#define COUNTERS_N 9			/* integers between `leader` and `changing` in a QF_STATUS response */
+#define COUNTERS_N 7			/* integers between `commit` and `changing` in a QF_STATUS response */
 
 struct quorum_probe {
 	struct net *net;
@@ -35,29 +36,56 @@ static void on_connect(void *user, struct net_conn *conn, int err)
 		send_request(probe);
 }
 
+static void read_member(struct mp_reader *reader, struct quorum_member *ret)
+{
+	struct text address = text_open(ret->address, sizeof ret->address);
+
+	mp_array(reader);
+	ret->id = (int32_t)mp_int(reader);
+	text_str(&address, mp_str(reader));
+	ret->voter = mp_bool(reader);
+	mp_bool(reader);		/* learner */
+	mp_bool(reader);		/* leaving */
+	ret->reachable = mp_bool(reader);	/* self */
+	mp_bool(reader);		/* leader */
+	ret->reachable |= mp_bool(reader);
+	ret->match = mp_int(reader);
+}
+
+static bool read_status(struct mp_reader *reader, struct quorum_status *ret)
+{
+	mp_array(reader);
+	int64_t type = mp_int(reader);
+
+	mp_int(reader);			/* request id */
+	int64_t err = mp_int(reader);
+
+	mp_str(reader);			/* cluster id */
+	int64_t role = mp_int(reader);
+
+	ret->role = (enum quorum_role)role;
+	ret->leader = (int32_t)mp_int(reader);
+	ret->has_leader = ret->leader >= 0;
+	ret->term = mp_int(reader);
+	ret->commit = mp_int(reader);
+	for (int i = 0; i < COUNTERS_N; i++)
+		mp_int(reader);
+	ret->changing = mp_bool(reader);
+	for (uint32_t n = mp_array(reader); ret->members_n < n && ret->members_n < QUORUM_MEMBERS_MAX;)
+		read_member(reader, &ret->members[ret->members_n++]);
+	return mp_ok(reader) && type == QF_STATUS && err == OK && role >= 0 && role <= QUORUM_NOT_MEMBER;
+}
+
 static void on_frame(void *user, struct net_conn *conn, uint8_t *frame, uint32_t len)
 {
 	struct quorum_probe *probe = user;
 	struct mp_reader reader = mp_of(frame, len);
-
-	mp_array(&reader);
-	int64_t type = mp_int(&reader);
-
-	mp_int(&reader);		/* request id */
-	int64_t err = mp_int(&reader);
-
-	mp_str(&reader);		/* cluster id */
-	int64_t role = mp_int(&reader), leader = mp_int(&reader);
-
-	for (int i = 0; i < COUNTERS_N; i++)
-		mp_int(&reader);
-	bool changing = mp_bool(&reader);
+	struct quorum_status status = { .known = true, .responses = probe->status.responses + 1 };
 
 	if (conn == probe->conn) {
 		probe->outstanding = false;
-		if (mp_ok(&reader) && type == QF_STATUS && err == OK && role >= 0 && role <= QUORUM_NOT_MEMBER)
-			probe->status = (struct quorum_status){ true, (enum quorum_role)role, leader >= 0, changing,
-								probe->status.responses + 1 };
+		if (read_status(&reader, &status))
+			probe->status = status;
 	}
 	probe->net->calls->frame_free(probe->net, frame);
 }
@@ -114,6 +142,11 @@ void quorum_probe_send(struct quorum_probe *probe)
 	else
 		probe->conn = NULL;
 	probe->outstanding = probe->conn != NULL;
+}
+
+bool quorum_probe_is_outstanding(const struct quorum_probe *probe)
+{
+	return probe->outstanding;
 }
 
 void quorum_probe_reset(struct quorum_probe *probe)

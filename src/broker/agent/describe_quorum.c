@@ -1,0 +1,130 @@
+/* describe_quorum.c - see describe_quorum.h. */
+#include "broker/agent/describe_quorum.h"
+
+#include "base/conf.h"
+#include "client/quorum_probe.h"
+#include "wire/kafka_error.h"
+
+typedef struct describe_quorum_response_replica_state replica_state;
+
+struct quorum_inquiry {
+	struct role_env *env;
+	struct quorum_probe *probes[QUORUM_MEMBERS_MAX];
+	uint32_t probes_n;
+	struct describe_quorum_response_topic_data topic;
+	struct describe_quorum_response_partition_data partition;
+	replica_state voters[QUORUM_MEMBERS_MAX], observers[QUORUM_MEMBERS_MAX];
+	struct describe_quorum_response_node nodes[QUORUM_MEMBERS_MAX];
+	struct describe_quorum_response_listener listeners[QUORUM_MEMBERS_MAX];
+};
+
+struct quorum_inquiry *quorum_inquiry_start(struct role_env *env)
+{
+	struct quorum_inquiry *inquiry = mem_alloc(sizeof *inquiry);
+	struct str list = str_of(conf_str(env->conf, "quorum.bootstrap")), one;
+
+	inquiry->env = env;
+	for (int32_t at = 0; inquiry->probes_n < QUORUM_MEMBERS_MAX && conf_list_next(list, &at, &one);) {
+		char *address = mem_strdup(one.p, (size_t)one.len);
+		struct quorum_probe *probe = quorum_probe_open(env->net, address);
+
+		mem_free(address);
+		inquiry->probes[inquiry->probes_n++] = probe;
+		quorum_probe_send(probe);
+	}
+	return inquiry;
+}
+
+void quorum_inquiry_free(struct quorum_inquiry *inquiry)
+{
+	for (uint32_t i = 0; inquiry && i < inquiry->probes_n; i++)
+		quorum_probe_close(inquiry->probes[i]);
+	mem_free(inquiry);
+}
+
+/* Of the newest term, and the leader's if it has responded. NULL: no node has. */
+static const struct quorum_status *best_status(const struct quorum_inquiry *inquiry)
+{
+	const struct quorum_status *best = NULL;
+
+	for (uint32_t i = 0; i < inquiry->probes_n; i++) {
+		const struct quorum_status *s = quorum_probe_status(inquiry->probes[i]);
+
+		if (s->known && (!best || s->term > best->term || (s->term == best->term && s->role == QUORUM_LEADER)))
+			best = s;
+	}
+	return best;
+}
+
+bool quorum_inquiry_is_complete(const struct quorum_inquiry *inquiry)
+{
+	const struct quorum_status *best = best_status(inquiry);
+	bool outstanding = false;
+
+	for (uint32_t i = 0; i < inquiry->probes_n; i++)
+		outstanding |= quorum_probe_is_outstanding(inquiry->probes[i]);
+	return !outstanding || (best && best->role == QUORUM_LEADER);
+}
+
+static struct describe_quorum_response_listener parse_listener(const char *address)
+{
+	const char *colon = strrchr(address, ':');
+	int64_t port = 0;
+
+	if (!colon || !conf_parse_int(str_of(colon + 1), &port))
+		colon = address + strlen(address);
+	return (struct describe_quorum_response_listener){ STR("CONTROLLER"), { address, (int32_t)(colon - address) },
+							   (uint16_t)port };
+}
+
+static void describe_members(struct quorum_inquiry *inquiry, const struct quorum_status *s)
+{
+	struct describe_quorum_response_partition_data *p = &inquiry->partition;
+	int64_t now_ms = inquiry->env->clock->wall_ms(inquiry->env->clock);
+
+	for (uint32_t i = 0; i < s->members_n; i++) {
+		const struct quorum_member *m = &s->members[i];
+		bool measured = s->role == QUORUM_LEADER;
+
+		*(m->voter ? &p->current_voters[p->current_voters_n++] : &p->observers[p->observers_n++]) =
+			(replica_state){
+				.replica_id = m->id,
+				.log_end_offset = measured ? m->match : -1,
+				.last_fetch_timestamp = m->reachable ? now_ms : -1,
+				.last_caught_up_timestamp = m->reachable && measured && m->match >= s->commit ?
+				now_ms : -1,
+			};
+		inquiry->listeners[i] = parse_listener(m->address);
+		inquiry->nodes[i] = (struct describe_quorum_response_node){ m->id, &inquiry->listeners[i], 1 };
+	}
+}
+
+void quorum_inquiry_respond(struct quorum_inquiry *inquiry, const struct describe_quorum_request *q,
+			    struct describe_quorum_response *ret)
+{
+	const struct quorum_status *s = best_status(inquiry);
+
+	wire_init(&wire_describe_quorum_response, ret);
+	if (q->topics_n != 1 || q->topics[0].partitions_n != 1 || q->topics[0].partitions[0].partition_index != 0 ||
+	    !str_is(q->topics[0].topic_name, "__cluster_metadata")) {
+		ret->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+		return;
+	}
+	inquiry->partition = (struct describe_quorum_response_partition_data){
+		.error_code = s && s->has_leader ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER,
+		.error_message = s && s->has_leader ? STR_NULL : STR("The metadata quorum has no leader."),
+		.leader_id = s ? s->leader : -1,
+		.leader_epoch = s ? (int32_t)s->term : -1,
+		.high_watermark = s ? s->commit : -1,
+		.current_voters = inquiry->voters,
+		.observers = inquiry->observers,
+	};
+	inquiry->topic = (struct describe_quorum_response_topic_data){ q->topics[0].topic_name, &inquiry->partition,
+								       1 };
+	if (s)
+		describe_members(inquiry, s);
+	ret->topics = &inquiry->topic;
+	ret->topics_n = 1;
+	ret->nodes = inquiry->nodes;
+	ret->nodes_n = s ? (int32_t)s->members_n : 0;
+}

@@ -1,0 +1,129 @@
+/* api_log_dirs.c - DescribeLogDirs: the size of each replica here, in steps that leave time for other requests. */
+#include <stddef.h>
+
+#include "broker/worker/api/api.h"
+#include "broker/worker/worker.h"
+#include "wire/kafka_error.h"
+#include "wire/kafka_gen.h"
+
+#define STEP_US 2000
+
+typedef struct describe_log_dirs_response_describe_log_dirs_topic topic_result;
+typedef struct describe_log_dirs_response_describe_log_dirs_partition partition_result;
+
+struct describer {
+	struct describe_log_dirs_response response;
+	struct describe_log_dirs_response_describe_log_dirs_result directory;
+	int32_t topic, partition;	/* the next one to measure */
+};
+
+static bool is_hosted(struct worker *w, const struct image_topic *t, int32_t index)
+{
+	struct image_part p;
+
+	return image_part(w->im, t, index, &p) && p.slot != PART_SLOT_NONE &&
+	       part_slot_state(w->env->table, p.slot) == PART_ONLINE;
+}
+
+/* indexes NULL: all n partitions of the topic. False: the arena is full. */
+static bool add_topic(struct req *q, struct describer *d, const struct image_topic *t, const int32_t *indexes,
+		      int32_t n)
+{
+	topic_result *out = &d->directory.topics[d->directory.topics_n];
+	char *name = arena_alloc(&q->arena, (size_t)t->name.len + 1);
+
+	*out = (topic_result){ .name = { name, t->name.len },
+			       .partitions = arena_array(&q->arena, (size_t)n + 1, sizeof(partition_result)) };
+	if (!name || !out->partitions)
+		return false;
+	memcpy(name, t->name.p, (size_t)t->name.len);	/* the image may be replaced between two steps */
+	for (int32_t k = 0; k < n; k++)
+		if (is_hosted(q->w, t, indexes ? indexes[k] : k))
+			out->partitions[out->partitions_n++].partition_index = indexes ? indexes[k] : k;
+	d->directory.topics_n += out->partitions_n > 0;
+	return true;
+}
+
+static bool list_replicas(struct req *q, struct describer *d, const struct describe_log_dirs_request *m)
+{
+	uint32_t n = m->topics_n < 0 ? image_topics(q->w->im) : (uint32_t)m->topics_n;
+	struct image_topic t;
+	bool ok = true;
+
+	d->directory.topics = arena_array(&q->arena, n + 1, sizeof(topic_result));
+	for (uint32_t i = 0; d->directory.topics && ok && i < n; i++) {
+		if (m->topics_n < 0) {
+			image_topic_at(q->w->im, i, &t);
+			ok = add_topic(q, d, &t, NULL, t.partitions);
+		} else if (m->topics[i].partitions_n > 0 && image_topic_by_name(q->w->im, m->topics[i].topic, &t)) {
+			ok = add_topic(q, d, &t, m->topics[i].partitions, m->topics[i].partitions_n);
+		}
+	}
+	return d->directory.topics && ok;
+}
+
+static void measure_replica(struct worker *w, struct str topic, partition_result *out)
+{
+	struct api_place place;
+	uint64_t bytes = 0;
+
+	api_find(w, topic, NULL, out->partition_index, -1, &place);
+	if (place.known && part_log_bytes(w->env->table, place.part.slot, &bytes) == OK)
+		out->partition_size = (int64_t)bytes;
+}
+
+static void measure_some(struct wait_timer *timer)
+{
+	struct req *q = (struct req *)((char *)timer - offsetof(struct req, timer));
+	struct describer *d = q->op;
+	uint64_t until_us = worker_now_us(q->w) + STEP_US;
+
+	for (; q->conn && d->topic < d->directory.topics_n; d->topic++, d->partition = 0) {
+		topic_result *t = &d->directory.topics[d->topic];
+
+		for (; d->partition < t->partitions_n; d->partition++) {
+			if (worker_now_us(q->w) > until_us) {
+				wait_timer_set(&q->w->waits, &q->timer, worker_now_us(q->w) + 1);
+				return;
+			}
+			measure_replica(q->w, t->name, &t->partitions[d->partition]);
+		}
+	}
+	if (q->conn)
+		req_answer(q, &wire_describe_log_dirs_response, &d->response);
+	else
+		req_no_answer(q);
+}
+
+void api_describe_log_dirs(struct req *q)
+{
+	struct describe_log_dirs_request *m = req_decode(q, &wire_describe_log_dirs_request, sizeof *m);
+	struct role_env *env = q->w->env;
+	struct disk_space space;
+
+	if (!m)
+		return;
+	struct describer *d = arena_alloc(&q->arena, sizeof *d);
+
+	if (d) {
+		wire_init(&wire_describe_log_dirs_response, &d->response);
+		wire_init(&wire_describe_log_dirs_response_describe_log_dirs_result, &d->directory);
+	}
+	if (!d || !list_replicas(q, d, m)) {
+		req_close(q);
+		return;
+	}
+	d->response.throttle_time_ms = (int32_t)q->throttle_ms;
+	d->response.results = &d->directory;
+	d->response.results_n = 1;
+	d->directory.log_dir = str_of(env->log_dir);
+	if (env->disk->calls->space(env->disk, env->log_dir, &space) == OK) {
+		d->directory.total_bytes = (int64_t)space.total_bytes;
+		d->directory.usable_bytes = (int64_t)space.free_bytes;
+	} else {
+		d->directory.error_code = KAFKA_KAFKA_STORAGE_ERROR;
+	}
+	q->op = d;
+	q->timer.fire = measure_some;
+	measure_some(&q->timer);
+}

@@ -1,0 +1,380 @@
+/*
+ * rebalance.c - see rebalance.h.
+ *
+ *   AWAIT -> SURVEY -> (SUBMIT | POLL | MEASURE)* -> ELECT -> (a drain: VERIFY -> SUBMIT ...) -> END
+ */
+#include "controller/rebalance.h"
+
+#include "base/text.h"
+#include "controller/planner.h"
+#include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
+
+#define WAVE_MOVES 200			/* under way at a time */
+#define POLL_MS 50
+#define RETRY_MS 200
+#define POLLS_PER_MEASUREMENT 20
+#define REQUEST_TIMEOUT_MS 5000
+
+enum step { AWAIT, SURVEY, SUBMIT, POLL, MEASURE, ELECT, VERIFY, END };
+
+struct rebalance {
+	struct rebalance_options options;
+	int32_t *drained;
+	enum step step;
+	bool failed_call;
+	struct survey survey, verification;
+	struct rebalance_move *moves;
+	struct rebalance_progress progress;
+	uint32_t submitted, submitting, polls, measured_broker;
+	uint64_t measured_bytes;
+	char error[SURVEY_ERROR_MAX];
+	struct alter_partition_reassignments_request_reassignable_topic topics[WAVE_MOVES];
+	struct alter_partition_reassignments_request_reassignable_partition partitions[WAVE_MOVES];
+	union {
+		struct alter_partition_reassignments_request alter;
+		struct list_partition_reassignments_request list;
+		struct describe_log_dirs_request sizes;
+		struct elect_leaders_request elect;
+	} request;
+};
+
+struct rebalance *rebalance_new(const struct rebalance_options *options)
+{
+	struct rebalance *r = mem_alloc(sizeof *r);
+
+	r->options = *options;
+	r->drained = mem_alloc((options->drained_n + 1) * sizeof *r->drained);
+	for (uint32_t i = 0; i < options->drained_n; i++)
+		r->drained[i] = options->drained[i];
+	survey_init(&r->survey, true);
+	survey_init(&r->verification, false);
+	return r;
+}
+
+void rebalance_free(struct rebalance *r)
+{
+	if (!r)
+		return;
+	survey_release(&r->survey);
+	survey_release(&r->verification);
+	mem_free(r->moves);
+	mem_free(r->drained);
+	mem_free(r);
+}
+
+const struct rebalance_progress *rebalance_progress(const struct rebalance *r)
+{
+	return &r->progress;
+}
+
+const char *rebalance_error(const struct rebalance *r)
+{
+	return r->error[0] ? r->error : NULL;
+}
+
+static void fail(struct rebalance *r, const char *what, int16_t code, struct str message)
+{
+	survey_report_refusal(r->error, what, code, message);
+	r->step = END;
+}
+
+/* ---- the plan ---- */
+
+static bool is_drained(const struct rebalance *r, int32_t id)
+{
+	for (uint32_t i = 0; i < r->options.drained_n; i++)
+		if (r->drained[i] == id)
+			return true;
+	return false;
+}
+
+static void keep_moves(struct rebalance *r, const struct planner_partition *plan)
+{
+	mem_free(r->moves);
+	r->moves = mem_alloc((r->survey.partitions_n + 1) * sizeof *r->moves);
+	r->progress = (struct rebalance_progress){ .moves = r->moves };
+	r->submitted = 0;
+	for (uint32_t i = 0; i < r->survey.partitions_n; i++) {
+		const struct survey_partition *p = &r->survey.partitions[i];
+		struct rebalance_move move = { .partition = p, .target = plan[i].target };
+
+		if (memcmp(move.target.v, p->replicas.v, (size_t)p->replicas.n * sizeof(int32_t)) == 0)
+			continue;
+		for (int32_t k = 0; k < move.target.n; k++)
+			move.bytes += meta_ids_has(&p->replicas, move.target.v[k]) ? 0 : p->bytes;
+		r->moves[r->progress.moves_n++] = move;
+		r->progress.bytes += move.bytes;
+	}
+}
+
+static void report_stuck(struct rebalance *r, const struct survey_partition *p)
+{
+	struct text t = text_open(r->error, sizeof r->error);
+
+	text_add(&t, "topic ");
+	text_str(&t, p->topic);
+	text_add(&t, " has ");
+	text_i64(&t, p->replicas.n);
+	text_add(&t, " replicas a partition, and too few live brokers would be left for them");
+}
+
+static void make_plan(struct rebalance *r)
+{
+	const struct survey *s = &r->survey;
+	struct planner_broker *brokers = mem_alloc((s->brokers_n + 1) * sizeof *brokers);
+	struct planner_partition *plan = mem_alloc((s->partitions_n + 1) * sizeof *plan);
+	uint32_t stuck;
+	int32_t topic = 0;
+
+	for (uint32_t i = 0; i < s->brokers_n; i++)
+		brokers[i] = (struct planner_broker){
+			.id = s->brokers[i].id, .rack = s->brokers[i].rack,
+			.use = is_drained(r, s->brokers[i].id) ? PLANNER_DRAINED :
+			       s->brokers[i].alive ? PLANNER_AVAILABLE : PLANNER_DOWN,
+		};
+	for (uint32_t i = 0; i < s->partitions_n; i++) {
+		topic += i > 0 && s->partitions[i].topic.p != s->partitions[i - 1].topic.p;
+		plan[i] = (struct planner_partition){ .topic = topic, .bytes = s->partitions[i].bytes,
+						      .replicas = s->partitions[i].replicas };
+	}
+	if (planner_plan(brokers, s->brokers_n, plan, s->partitions_n, r->options.balance, &stuck) == OK)
+		keep_moves(r, plan);
+	else
+		report_stuck(r, &s->partitions[stuck]);
+	r->step = r->error[0] || r->options.dry_run ? END : r->progress.moves_n > 0 ? SUBMIT : ELECT;
+	mem_free(brokers);
+	mem_free(plan);
+}
+
+/* A topic that was created during a drain may have replicas on the drained brokers: they need another round. */
+static void verify_drain(struct rebalance *r)
+{
+	r->step = END;
+	for (uint32_t i = 0; i < r->verification.brokers_n; i++)
+		if (r->verification.brokers[i].replicas > 0 && is_drained(r, r->verification.brokers[i].id))
+			r->step = AWAIT;
+	survey_release(&r->verification);
+	survey_init(&r->verification, false);
+	if (r->step == END)
+		return;
+	r->progress = (struct rebalance_progress){ .moves = NULL };
+	survey_release(&r->survey);
+	survey_init(&r->survey, true);
+}
+
+/* ---- requests ---- */
+
+static void build_wave(struct rebalance *r)
+{
+	struct alter_partition_reassignments_request *q = &r->request.alter;
+	uint32_t room = WAVE_MOVES - (r->submitted - r->progress.moves_done);
+
+	*q = (struct alter_partition_reassignments_request){ .timeout_ms = REQUEST_TIMEOUT_MS, .topics = r->topics };
+	for (r->submitting = 0; r->submitting < room && r->submitted + r->submitting < r->progress.moves_n;
+	     r->submitting++) {
+		struct rebalance_move *move = &r->moves[r->submitted + r->submitting];
+
+		if (q->topics_n == 0 || q->topics[q->topics_n - 1].name.p != move->partition->topic.p) {
+			q->topics[q->topics_n].name = move->partition->topic;
+			q->topics[q->topics_n].partitions = &r->partitions[r->submitting];
+			q->topics[q->topics_n++].partitions_n = 0;
+		}
+		r->partitions[r->submitting].partition_index = move->partition->index;
+		r->partitions[r->submitting].replicas = move->target.v;
+		r->partitions[r->submitting].replicas_n = move->target.n;
+		q->topics[q->topics_n - 1].partitions_n++;
+	}
+}
+
+/* False: the step has no call to make and has passed on to another. */
+static bool describe_call(struct rebalance *r, struct survey_call *ret)
+{
+	*ret = (struct survey_call){ .request = &r->request };
+	switch (r->step) {
+	case SURVEY:
+		if (survey_next(&r->survey, ret))
+			return true;
+		make_plan(r);
+		return false;
+	case VERIFY:
+		if (survey_next(&r->verification, ret))
+			return true;
+		verify_drain(r);
+		return false;
+	case AWAIT:
+	case POLL:
+		r->request.list = (struct list_partition_reassignments_request){ .timeout_ms = REQUEST_TIMEOUT_MS,
+										 .topics_n = -1 };
+		ret->key = KAFKA_LIST_PARTITION_REASSIGNMENTS;
+		ret->delay_ms = r->step == POLL || r->progress.awaited > 0 ? POLL_MS : 0;
+		return true;
+	case SUBMIT:
+		build_wave(r);
+		ret->key = KAFKA_ALTER_PARTITION_REASSIGNMENTS;
+		ret->version = 1;
+		return true;
+	case MEASURE:
+		while (r->measured_broker < r->survey.brokers_n && !r->survey.brokers[r->measured_broker].alive)
+			r->measured_broker++;
+		if (r->measured_broker == r->survey.brokers_n) {
+			if (r->measured_bytes > r->progress.bytes_done)
+				r->progress.bytes_done = r->measured_bytes;
+			r->step = POLL;
+			return false;
+		}
+		r->request.sizes = (struct describe_log_dirs_request){ .topics_n = -1 };
+		ret->broker = &r->survey.brokers[r->measured_broker];
+		ret->key = KAFKA_DESCRIBE_LOG_DIRS;
+		ret->version = 4;
+		return true;
+	case ELECT:
+		r->request.elect = (struct elect_leaders_request){ .topic_partitions_n = -1,
+								   .timeout_ms = REQUEST_TIMEOUT_MS };
+		ret->key = KAFKA_ELECT_LEADERS;
+		ret->version = 2;
+		return true;
+	case END:
+		break;
+	}
+	return false;
+}
+
+bool rebalance_next(struct rebalance *r, struct survey_call *ret)
+{
+	while (r->step != END)
+		if (describe_call(r, ret)) {
+			ret->delay_ms = r->failed_call ? RETRY_MS : ret->delay_ms;
+			return true;
+		}
+	return false;
+}
+
+/* ---- responses ---- */
+
+static const struct rebalance_move *find_move(const struct rebalance *r, struct str topic, int32_t index)
+{
+	const struct survey_partition *p = survey_find_partition(&r->survey, topic, index);
+
+	for (uint32_t low = 0, high = p ? r->submitted : 0; low < high;) {
+		uint32_t middle = low + (high - low) / 2;
+
+		if (r->moves[middle].partition == p)
+			return &r->moves[middle];
+		if (r->moves[middle].partition < p)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return NULL;
+}
+
+static void take_awaited(struct rebalance *r, const struct list_partition_reassignments_response *m)
+{
+	r->progress.awaited = 0;
+	for (int32_t i = 0; i < m->topics_n; i++)
+		r->progress.awaited += (uint32_t)m->topics[i].partitions_n;
+	if (r->progress.awaited == 0)
+		r->step = SURVEY;
+	else if (r->options.dry_run)
+		fail(r, "cannot plan now", KAFKA_REASSIGNMENT_IN_PROGRESS, STR("try again when it has finished"));
+}
+
+static void take_poll(struct rebalance *r, const struct list_partition_reassignments_response *m)
+{
+	uint64_t bytes = 0;
+	uint32_t under_way = 0;
+
+	for (uint32_t i = 0; i < r->submitted; i++)
+		bytes += r->moves[i].bytes;
+	for (int32_t i = 0; i < m->topics_n; i++)
+		for (int32_t k = 0; k < m->topics[i].partitions_n; k++) {
+			const struct rebalance_move *move =
+				find_move(r, m->topics[i].name, m->topics[i].partitions[k].partition_index);
+
+			under_way += move != NULL;
+			bytes -= move ? move->bytes : 0;
+		}
+	r->progress.moves_done = r->submitted - under_way;
+	r->progress.bytes_done = bytes > r->progress.bytes_done ? bytes : r->progress.bytes_done;
+	if (r->progress.moves_done == r->progress.moves_n) {
+		r->step = ELECT;
+	} else if (r->submitted < r->progress.moves_n && under_way <= WAVE_MOVES / 2) {
+		r->step = SUBMIT;
+	} else if (++r->polls % POLLS_PER_MEASUREMENT == 0) {
+		r->step = MEASURE;
+		r->measured_broker = 0;
+		r->measured_bytes = 0;
+	}
+}
+
+static void take_copied_bytes(struct rebalance *r, const struct describe_log_dirs_response *m)
+{
+	int32_t broker = r->survey.brokers[r->measured_broker++].id;
+
+	for (int32_t i = 0; m && m->results_n == 1 && i < m->results[0].topics_n; i++) {
+		const struct describe_log_dirs_response_describe_log_dirs_topic *t = &m->results[0].topics[i];
+
+		for (int32_t k = 0; k < t->partitions_n; k++) {
+			const struct rebalance_move *move = find_move(r, t->name, t->partitions[k].partition_index);
+			uint64_t bytes = (uint64_t)t->partitions[k].partition_size;
+
+			if (move && !meta_ids_has(&move->partition->replicas, broker))
+				r->measured_bytes += bytes < move->partition->bytes ? bytes : move->partition->bytes;
+		}
+	}
+}
+
+/* False: the code ends this response, because the call is to be repeated or the rebalance has failed. */
+static bool accept_code(struct rebalance *r, const char *what, int16_t code, struct str message)
+{
+	if (code == KAFKA_REQUEST_TIMED_OUT || code == KAFKA_NOT_CONTROLLER)
+		r->failed_call = true;
+	else if (code != KAFKA_NONE)
+		fail(r, what, code, message);
+	return code == KAFKA_NONE;
+}
+
+static void take_submitted(struct rebalance *r, const struct alter_partition_reassignments_response *m)
+{
+	if (!accept_code(r, "cannot reassign partitions", m->error_code, m->error_message))
+		return;
+	for (int32_t i = 0; i < m->responses_n; i++)
+		for (int32_t k = 0; k < m->responses[i].partitions_n; k++) {
+			int16_t code = m->responses[i].partitions[k].error_code;
+
+			if (code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&	/* deleted since the survey */
+			    !accept_code(r, "cannot reassign a partition", code,
+					 m->responses[i].partitions[k].error_message))
+				return;
+		}
+	r->submitted += r->submitting;
+	r->step = POLL;
+}
+
+static void take_survey(struct rebalance *r, struct survey *s, const void *response)
+{
+	if (survey_take(s, response))
+		return;
+	memcpy(r->error, s->error, sizeof r->error);
+	r->step = END;
+}
+
+void rebalance_take(struct rebalance *r, const void *response)
+{
+	const struct list_partition_reassignments_response *list = response;
+
+	r->failed_call = response == NULL;
+	if (r->step == SURVEY || r->step == VERIFY)
+		take_survey(r, r->step == SURVEY ? &r->survey : &r->verification, response);
+	else if (r->step == MEASURE)
+		take_copied_bytes(r, response);
+	else if (!response)
+		return;
+	else if (r->step == SUBMIT)
+		take_submitted(r, response);
+	else if (r->step == ELECT)	/* the controller does later what cannot be done now */
+		r->step = r->options.drained_n > 0 ? VERIFY : END;
+	else if (accept_code(r, "cannot list reassignments", list->error_code, list->error_message))
+		(r->step == AWAIT ? take_awaited : take_poll)(r, list);
+}

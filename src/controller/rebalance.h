@@ -1,0 +1,45 @@
+/*
+ * rebalance.h - balances a cluster or drains brokers as a client: surveys, plans, submits reassignments in waves, and
+ * waits for them. Driven like a survey (survey.h).
+ *
+ * It keeps nothing that a new one could not find out: after an interruption, start again. That one waits for the
+ * reassignments under way, and plans from what they leave.
+ */
+#ifndef CONTROLLER_REBALANCE_H
+#define CONTROLLER_REBALANCE_H
+
+#include "controller/survey.h"
+
+struct rebalance_options {
+	bool balance;			/* false: only the replicas of drained brokers move */
+	bool dry_run;			/* it ends when the plan is made */
+	const int32_t *drained;		/* broker ids; copied */
+	uint32_t drained_n;
+};
+
+struct rebalance_move {
+	const struct survey_partition *partition;
+	struct meta_ids target;
+	uint64_t bytes;			/* to be copied */
+};
+
+struct rebalance_progress {
+	const struct rebalance_move *moves;	/* the current plan */
+	uint32_t moves_n, moves_done;
+	uint64_t bytes, bytes_done;
+	uint32_t awaited;		/* reassignments of someone else that have to finish first */
+};
+
+struct rebalance;
+
+struct rebalance *rebalance_new(const struct rebalance_options *options);
+void rebalance_free(struct rebalance *r);
+/* False: it has ended; see rebalance_error(). */
+bool rebalance_next(struct rebalance *r, struct survey_call *ret);
+/* response NULL: the call failed; it is repeated after a delay. When to give up is the caller's decision. */
+void rebalance_take(struct rebalance *r, const void *response);
+const struct rebalance_progress *rebalance_progress(const struct rebalance *r);
+/* NULL: none. */
+const char *rebalance_error(const struct rebalance *r);
+
+#endif

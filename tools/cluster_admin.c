@@ -1,0 +1,172 @@
+/* cluster_admin.c - see cluster_admin.h. */
+#include "cluster_admin.h"
+
+#include <time.h>
+#include <unistd.h>
+
+#include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
+
+#define IDS_TEXT_MAX (META_REPLICAS_MAX * 12)
+
+const char *format_size(char text[SIZE_TEXT_MAX], int64_t bytes)
+{
+	static const char *const units[] = { "KiB", "MiB", "GiB", "TiB", "PiB", "EiB" };
+	double size = (double)bytes / 1024;
+	size_t unit = 0;
+
+	for (; size >= 1000; size /= 1024)
+		unit++;
+	if (bytes < 1000)
+		snprintf(text, SIZE_TEXT_MAX, bytes < 0 ? "-" : "%d B", (int)bytes);
+	else
+		snprintf(text, SIZE_TEXT_MAX, "%.1f %s", size, units[unit]);
+	return text;
+}
+
+json_t *ids_to_json(const struct meta_ids *ids)
+{
+	json_t *list = json_array();
+
+	for (int32_t i = 0; i < ids->n; i++)
+		json_array_append_new(list, json_integer(ids->v[i]));
+	return list;
+}
+
+json_t *str_to_json(struct str s)
+{
+	json_t *text = s.len < 0 ? NULL : json_stringn(s.p, (size_t)s.len);
+
+	return text ? text : json_null();
+}
+
+/* *ret_response: NULL if the call failed and that can be tolerated; valid until the next call. */
+static int make_call(struct kc *k, const struct survey_call *call, const void **ret_response)
+{
+	const struct kafka_api *api = kafka_api(call->key);
+	struct metadata_response addresses;
+	int err = OK;
+
+	*ret_response = NULL;
+	if (kc_version(k, call->key, call->version) != call->version)
+		return kc_fail(k, api->name, E_VERSION);
+	usleep(call->delay_ms * 1000);
+	arena_reset(kc_arena(k));
+	if (call->key == KAFKA_DESCRIBE_CLUSTER)	/* the client learns where the brokers are */
+		err = kc_metadata(k, "__consumer_offsets", &addresses);
+	void *response = arena_alloc(kc_arena(k), api->response->size);
+
+	if (err == OK)
+		err = kc_call(k, call->broker ? call->broker->id : KC_ANY, call->key, call->version, api->request,
+			      call->request, api->response, response);
+	if (err == OK)
+		*ret_response = response;
+	return call->broker || kc_again(k, err, KAFKA_NONE) || err == OK ? CLI_OK : kc_fail(k, api->name, err);
+}
+
+int cluster_survey(struct kc *k, bool with_sizes, struct survey *ret)
+{
+	struct survey_call call;
+	const void *response;
+
+	survey_init(ret, with_sizes);
+	while (survey_next(ret, &call)) {
+		int status = make_call(k, &call, &response);
+
+		if (status != CLI_OK)
+			return status;
+		if (!survey_take(ret, response)) {
+			cli_error(ret->error, NULL, NULL);
+			return CLI_FAILED;
+		}
+	}
+	return CLI_OK;
+}
+
+static const char *format_ids(char text[IDS_TEXT_MAX], const struct meta_ids *ids)
+{
+	int at = 0;
+
+	text[0] = 0;
+	for (int32_t i = 0; i < ids->n; i++)
+		at += snprintf(text + at, (size_t)(IDS_TEXT_MAX - at), "%s%d", i ? "," : "", ids->v[i]);
+	return text;
+}
+
+static void print_plan_table(const struct rebalance_progress *p)
+{
+	struct cli_table *t = cli_table_new(5, (const char *const[]){ "TOPIC", "PARTITION", "FROM", "TO", ">COPY" });
+	char ids[IDS_TEXT_MAX], size[SIZE_TEXT_MAX];
+
+	for (const struct rebalance_move *m = p->moves; m < p->moves + p->moves_n; m++) {
+		cli_table_cell(t, "%.*s", (int)m->partition->topic.len, m->partition->topic.p);
+		cli_table_cell(t, "%d", m->partition->index);
+		cli_table_cell(t, "%s", format_ids(ids, &m->partition->replicas));
+		cli_table_cell(t, "%s", format_ids(ids, &m->target));
+		cli_table_cell(t, "%s", format_size(size, (int64_t)m->bytes));
+	}
+	cli_table_print(t, stdout);
+}
+
+static void print_result(const struct cli *c, const struct rebalance_progress *p, bool dry_run)
+{
+	char size[SIZE_TEXT_MAX];
+
+	if (cli_json(c)) {
+		json_t *moves = json_array();
+
+		for (const struct rebalance_move *m = p->moves; m < p->moves + p->moves_n; m++)
+			json_array_append_new(moves, json_pack("{so si so so sI}",
+				"topic", str_to_json(m->partition->topic), "partition", (int)m->partition->index,
+				"from", ids_to_json(&m->partition->replicas), "to", ids_to_json(&m->target),
+				"bytes", (json_int_t)m->bytes));
+		cli_print_json(json_pack("{sb sI so}", "dry_run", dry_run, "bytes", (json_int_t)p->bytes, "moves",
+					 moves),
+			       JSON_INDENT(2));
+	} else if (p->moves_n == 0) {
+		puts("nothing to move");
+	} else {
+		if (dry_run)
+			print_plan_table(p);
+		printf("%s %u partitions, copying %s\n", dry_run ? "would reassign" : "reassigned", p->moves_n,
+		       format_size(size, (int64_t)p->bytes));
+	}
+}
+
+static void print_progress(const struct rebalance_progress *p)
+{
+	char done[SIZE_TEXT_MAX], all[SIZE_TEXT_MAX];
+
+	if (p->awaited > 0)
+		fprintf(stderr, "waiting for %u reassignments that are under way\n", p->awaited);
+	else if (p->moves_n > 0)
+		fprintf(stderr, "%u of %u partitions, %s of %s\n", p->moves_done, p->moves_n,
+			format_size(done, (int64_t)p->bytes_done), format_size(all, (int64_t)p->bytes));
+}
+
+int cluster_rebalance(struct kc *k, const struct cli *c, const struct rebalance_options *options)
+{
+	struct rebalance *r = rebalance_new(options);
+	time_t shown = time(NULL);
+	struct survey_call call;
+	const void *response;
+	int status = CLI_OK;
+
+	while (rebalance_next(r, &call) && (status = make_call(k, &call, &response)) == CLI_OK) {
+		rebalance_take(r, response);
+		if (time(NULL) - shown >= 2) {
+			shown = time(NULL);
+			print_progress(rebalance_progress(r));
+		}
+	}
+	if (status == CLI_OK && rebalance_error(r)) {
+		cli_error(rebalance_error(r), NULL, "See `moldau brokers list` and `moldau health`.");
+		status = CLI_FAILED;
+	} else if (status == CLI_OK) {
+		print_result(c, rebalance_progress(r), options->dry_run);
+	} else if (rebalance_progress(r)->moves_n > 0) {
+		fputs("Moves that have begun go on. Run the command again for the others.\n", stderr);
+	}
+	rebalance_free(r);
+	return status;
+}
