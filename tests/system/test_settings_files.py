@@ -263,3 +263,12 @@ def test_flush_settings_make_responses_wait_for_a_sync(pair, setting, acks, wait
     finally:
         Path(pair.dir, "stalled").unlink()
     assert producer.flush(30) == 0 and errors == [None, None]
+
+
+def test_the_cleaners_settings_change_at_run_time(pair):
+    pair.start("log.cleaner.backoff.ms=100")
+    admin = AdminClient({"bootstrap.servers": f"127.0.0.1:{pair.port}"})
+    change = {"log.cleaner.backoff.ms": "200", "log.cleaner.dedupe.buffer.size": "1048576"}
+    (future,) = admin.alter_configs([ConfigResource("broker", "1", set_config=change)]).values()
+    future.result(30)
+    wait_for("both are in force", lambda: change.items() <= described(pair).items())
