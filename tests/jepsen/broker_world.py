@@ -1,0 +1,155 @@
+"""Three hosts of world.py, each with a quorum node and a broker, configured as docs/hosts.md describes."""
+import ctypes
+import json
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+
+import world
+from cluster import BUILD, children, wait_for
+from replicated import broker_count, has_exited
+
+KAFKA_PORT = 9092
+CLONE_NEWNS = 0x20000
+world.DISK_MB = 1024        # sparse; logs are preallocated
+
+
+def hide_mounts():
+    """Moves this process to a mount namespace of its own, if it may. A mount namespace that another program created
+    meanwhile would otherwise copy the hosts' disks, and keep them mounted through a power loss."""
+    if ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0:
+        world.sh("mount", "--make-rprivate", "/", ok=False)
+
+
+class BrokerHost(world.Host):
+    """`proc` is the quorum node, as in world.Host, and `broker` is the broker's supervisor."""
+
+    def __init__(self, hosts_world, number):
+        super().__init__(hosts_world, number)
+        self.broker = None
+        self.log_dir = f"{self.folder}/broker"
+        self.run_dir = f"{hosts_world.run_root}/{number}"       # stands for the host's /run/moldau
+
+    def conf(self, daemon):
+        return f"{self.folder}.{daemon}.conf"
+
+    def write_conf(self, settings):
+        hosts, issue = self.world.hosts, self.world.issue_certificate
+        quorum = {
+            "node.id": self.number, "data.dir": f"{self.folder}/quorum", "listen": f"{self.ip}:{world.NATIVE}",
+            "voters": ",".join(f"{h.number}@{h.ip}:{world.PEER}" for h in hosts),
+            **{f"tls.{name}": path for name, path in issue(f"quorum-{self.number}", "node", self.ip).items()},
+        }
+        broker = {
+            "node.id": self.number, "broker.rack": f"zone-{self.number}",
+            "listeners": f"PLAINTEXT://{self.ip}:{KAFKA_PORT}", "default.replication.factor": 3,
+            "quorum.bootstrap": ",".join(f"{h.ip}:{world.NATIVE}" for h in hosts),
+            **{f"quorum.tls.{name}": path for name, path in issue(f"broker-{self.number}", "client").items()},
+            "log.dirs": self.log_dir, "run.dir": f"{self.run_dir}/broker", "workers": 2, **settings,
+        }
+        for daemon, lines in ("quorum", quorum), ("broker", broker):
+            with open(self.conf(daemon), "w") as f:
+                f.writelines(f"{name}={value}\n" for name, value in lines.items())
+
+    def inside_host(self, *command):
+        return ["nsenter", f"--net=/run/netns/{self.ns}", *command]
+
+    def init_script(self, daemon, verb):
+        """Starts the daemon's init script and returns its process."""
+        defaults = f"{self.folder}.{daemon}.default"
+        with open(defaults, "w") as f:
+            f.write(f"DAEMON={os.path.abspath(BUILD)}/moldau-{daemon}\nCONF={self.conf(daemon)}\n"
+                    f"RUNDIR={self.run_dir}\nDAEMON_USER=root\nLOG={self.log}\n")
+        return subprocess.Popen(self.inside_host("sh", f"{BUILD}/init/moldau-{daemon}.init", verb),
+                                env={**os.environ, "DEFAULTS": defaults}, stdout=subprocess.DEVNULL)
+
+    def spawn(self, daemon):
+        with open(self.log, "ab") as log:
+            return subprocess.Popen(self.inside_host(f"{BUILD}/moldau-{daemon}", "-c", self.conf(daemon)), stderr=log,
+                                    start_new_session=True)
+
+    def start(self):
+        """Connects the host and starts whichever daemon the test has ended."""
+        self.cable(True)
+        os.makedirs(self.run_dir, exist_ok=True)
+        self.proc = self.proc or self.spawn("quorum")
+        self.broker = self.broker or self.spawn("broker")
+
+    def check_daemons(self):
+        for process in self.proc, self.broker:
+            assert process is None or process.poll() is None, f"a daemon of host {self.number} exited by itself"
+
+    def signal_broker(self, signo):
+        os.killpg(self.broker.pid, signo)
+
+    def stop_broker(self):
+        self.broker.terminate()
+        assert self.broker.wait(60) == 0, f"broker {self.number} did not shut down cleanly"
+        self.broker = None
+
+    def kill_broker(self):
+        if self.broker and self.broker.poll() is None:
+            pids = list(children(self.broker.pid))
+            self.signal_broker(signal.SIGKILL)
+            self.broker.wait()
+            wait_for("the broker's processes are gone", lambda: all(map(has_exited, pids)))
+        self.broker = None
+
+    def kill_quorum_node(self):
+        super().kill()
+        self.proc = None
+
+    def kill(self):
+        """Ends the host: its processes, and what it held in memory."""
+        self.kill_broker()
+        self.kill_quorum_node()
+        shutil.rmtree(self.run_dir, ignore_errors=True)
+
+    def partitions(self):
+        """This broker's view: {(topic, partition): (leader, number of in-sync replicas)}."""
+        result = subprocess.run(["kcat", "-L", "-J", "-m", "2", "-b", f"{self.ip}:{KAFKA_PORT}"], capture_output=True,
+                                text=True, check=False)
+        topics = json.loads(result.stdout)["topics"] if result.returncode == 0 else []
+        return {(t["topic"], p["partition"]): (p["leader"], len(p["isrs"]))
+                for t in topics for p in t["partitions"]}
+
+
+class BrokerWorld(world.World):
+    def __init__(self, settings):
+        super().__init__(0)
+        self.run_root = tempfile.mkdtemp(prefix="moldau-jepsen-", dir="/dev/shm")
+        self.hosts = [BrokerHost(self, number) for number in (1, 2, 3)]
+        self.bootstrap = ",".join(f"{h.ip}:{KAFKA_PORT}" for h in self.hosts)
+        for host in self.hosts:
+            host.write_conf(settings)
+        for name, path in self.issue_certificate("operator", "client").items():
+            os.environ[f"MOLDAU_TLS_{name.upper()}"] = path     # for moldau()
+
+    def issue_certificate(self, name, kind, *addresses):
+        pki = f"{self.dir}/pki"
+        world.sh(f"{BUILD}/moldau", "quorum", "certs", pki, kind, name, *addresses)
+        return {"certificate": f"{pki}/{name}.pem", "key": f"{pki}/{name}.key", "ca": f"{pki}/ca.pem"}
+
+    def run_init_scripts(self, daemon, verb):
+        statuses = [script.wait() for script in [host.init_script(daemon, verb) for host in self.hosts]]
+        assert not any(statuses), f"moldau-{daemon} {verb}: exit statuses {statuses}"
+
+    def wait_healthy(self):
+        """Until every broker lists all three, and three in-sync replicas of every partition."""
+        def healthy(host):
+            host.check_daemons()
+            return broker_count(host.ip, KAFKA_PORT) == 3 and all(
+                leader > 0 and in_sync == 3 for leader, in_sync in host.partitions().values())
+        wait_for("all replicas are in sync", lambda: all(map(healthy, self.hosts)), 120)
+
+    def quorum_leader(self):
+        def find():
+            nodes = json.JSONDecoder().raw_decode(self.moldau("status", "--output", "json")[1])[0]
+            return next((h for h, node in zip(self.hosts, nodes, strict=True) if node.get("state") == "leader"), None)
+        return wait_for("a leader of the quorum", find)
+
+    def remove(self):
+        super().remove()
+        shutil.rmtree(self.run_root, ignore_errors=True)
