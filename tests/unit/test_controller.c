@@ -1,0 +1,223 @@
+/* test_controller.c - elections and reassignments on a mirror; tests/csim runs the same code under faults. */
+#include "controller/admin.h"
+#include "controller/controller.h"
+#include "controller/partition.h"
+#include "meta_bed.h"
+
+#define IDS(...) ((struct meta_ids){ { __VA_ARGS__ }, sizeof((int32_t[]){ __VA_ARGS__ }) / sizeof(int32_t) })
+#define ASSERT_IDS(have, ...) cr_assert(equal_ids(have, IDS(__VA_ARGS__)))
+
+static bool equal_ids(struct meta_ids a, struct meta_ids b)
+{
+	return a.n == b.n && memcmp(a.v, b.v, a.n * sizeof a.v[0]) == 0;
+}
+
+static struct meta_part *partition(struct bed *b, int32_t index)
+{
+	return &meta_topic(b->m, STR("t"))->parts[index];
+}
+
+/* Returns the number of batches. */
+static int run_controller(struct bed *b)
+{
+	struct controller_plan plan;
+
+	for (int batches = 0;; batches++) {
+		controller_plan(ask(b, 0), b->m, 1000, &plan);
+		if (b->x.ops_n == 0)
+			return batches;
+		commit(b);
+	}
+}
+
+static void write_partition(struct bed *b, const struct meta_part *p)
+{
+	cr_assert(partition_propose(ask(b, 0), meta_topic(b->m, STR("t")), 0, p));
+	commit(b);
+}
+
+/* Six brokers; partition 0 of topic t is on 1, 3 and 5. */
+static void open_cluster(struct bed *b, int32_t partitions)
+{
+	open_bed(b, 6);
+	b->zxid = 1;
+	run_controller(b);
+	cr_assert_eq(create(b, "t", partitions, 3, NULL, NULL), KAFKA_NONE);
+	struct meta_part p = *partition(b, 0);
+
+	p.replicas = p.isr = IDS(1, 3, 5);
+	p.leader = 1;
+	p.min_isr = 2;
+	p.synced = true;
+	p.leader_epoch++;
+	write_partition(b, &p);
+}
+
+static void kill_broker(struct bed *b, int id)
+{
+	char path[64];
+
+	snprintf(path, sizeof path, "/brokers/ids/%d", id);
+	apply(b, true, str_of(path), BYTES_NULL, 0);
+}
+
+static void join_isr(struct bed *b, int32_t id)
+{
+	struct meta_part p = *partition(b, 0);
+
+	partition_add_to_isr(&p, id);
+	write_partition(b, &p);
+	run_controller(b);
+}
+
+/* target.n < 0 cancels. */
+static int16_t reassign(struct bed *b, struct meta_ids target, bool may_change_factor)
+{
+	struct alter_partition_reassignments_request_reassignable_partition p = { 0, target.v, target.n };
+	struct alter_partition_reassignments_request_reassignable_topic t = { STR("t"), &p, 1 };
+	struct alter_partition_reassignments_request q = { 1000, may_change_factor, &t, 1 };
+	struct alter_partition_reassignments_response r;
+
+	admin_alter_reassignments(ask(b, 1), &q, &r);
+	commit(b);
+	run_controller(b);
+	return r.responses[0].partitions[0].error_code;
+}
+
+static int16_t request_election(struct bed *b, int8_t type)
+{
+	int32_t index = 0;
+	struct elect_leaders_request_topic_partitions t = { STR("t"), &index, 1 };
+	struct elect_leaders_request q = { type, &t, 1, 1000 };
+	struct elect_leaders_response r;
+
+	admin_elect_leaders(ask(b, 2), &q, &r);
+	commit(b);
+	return r.replica_election_results[0].partition_result[0].error_code;
+}
+
+Test(controller, placement_spreads_replicas_over_racks_and_leaders_over_brokers)
+{
+	int leaders[7] = { 0 };
+	struct bed b;
+
+	open_bed(&b, 6);
+	cr_assert_eq(create(&b, "t", 60, 3, NULL, NULL), KAFKA_NONE);
+	for (int32_t i = 0; i < 60; i++) {
+		const int32_t *v = partition(&b, i)->replicas.v;
+
+		cr_assert_eq(1 << (v[0] - 1) / 2 | 1 << (v[1] - 1) / 2 | 1 << (v[2] - 1) / 2, 7);
+		leaders[v[0]]++;
+	}
+	for (int id = 1; id <= 6; id++)
+		cr_assert_eq(leaders[id], 10);
+	close_bed(&b);
+}
+
+Test(controller, a_failover_is_one_batch)
+{
+	struct bed b;
+
+	open_cluster(&b, 3000);
+	kill_broker(&b, 1);
+	cr_assert_eq(run_controller(&b), 1);
+	for (int32_t i = 0; i < 3000; i++) {
+		cr_assert(partition(&b, i)->leader > 1);
+		cr_assert_not(meta_ids_has(&partition(&b, i)->isr, 1));
+	}
+	close_bed(&b);
+}
+
+Test(controller, only_a_request_elects_a_replica_that_fell_behind)
+{
+	struct bed b;
+
+	open_cluster(&b, 1);
+	struct meta_part p = *partition(&b, 0);
+
+	partition_remove_from_isr(&p, 5);
+	write_partition(&b, &p);
+	kill_broker(&b, 1);
+	kill_broker(&b, 3);
+	run_controller(&b);
+	cr_assert_eq(partition(&b, 0)->leader, -1);
+	ASSERT_IDS(partition(&b, 0)->elr, 1, 3);
+	cr_assert_eq(request_election(&b, 0), KAFKA_PREFERRED_LEADER_NOT_AVAILABLE);
+	cr_assert_eq(request_election(&b, 1), KAFKA_NONE);
+	cr_assert_eq(partition(&b, 0)->leader, 5);
+	cr_assert_eq(partition(&b, 0)->elr.n, 0);
+	cr_assert_eq(request_election(&b, 1), KAFKA_ELECTION_NOT_NEEDED);
+	close_bed(&b);
+}
+
+Test(controller, after_a_power_loss_the_longest_log_of_min_isr_reports_leads)
+{
+	struct bed b;
+
+	open_cluster(&b, 1);
+	struct meta_part p = *partition(&b, 0);
+
+	partition_set_isr(&p, &(struct meta_ids){ .n = 0 });
+	for (int32_t i = 0; i < 3; i++)
+		partition_mark_unclean(&p, p.replicas.v[i]);
+	partition_report_log_end(&p, 1, 10);
+	cr_assert_eq(partition_clean_leader(&p, b.m), -1);
+	partition_report_log_end(&p, 5, 12);
+	cr_assert_eq(partition_clean_leader(&p, b.m), 5);
+	close_bed(&b);
+}
+
+Test(controller, old_replicas_leave_when_all_new_ones_are_in_sync)
+{
+	struct bed b;
+
+	open_cluster(&b, 1);
+	cr_assert_eq(reassign(&b, IDS(2, 4, 5), false), KAFKA_NONE);
+	join_isr(&b, 2);
+	ASSERT_IDS(partition(&b, 0)->replicas, 2, 4, 5, 1, 3);
+	join_isr(&b, 4);
+	ASSERT_IDS(partition(&b, 0)->replicas, 2, 4, 5);
+	ASSERT_IDS(partition(&b, 0)->isr, 2, 4, 5);
+	cr_assert_eq(partition(&b, 0)->leader, 2);
+	close_bed(&b);
+}
+
+Test(controller, a_reassignment_is_cancelled_unless_only_new_replicas_are_in_sync)
+{
+	struct meta_ids cancel = { .n = -1 };
+	struct bed b;
+
+	open_cluster(&b, 1);
+	cr_assert_eq(reassign(&b, cancel, true), KAFKA_NO_REASSIGNMENT_IN_PROGRESS);
+	cr_assert_eq(reassign(&b, IDS(1, 4, 6), true), KAFKA_NONE);
+	join_isr(&b, 4);
+	cr_assert_eq(reassign(&b, cancel, true), KAFKA_NONE);
+	ASSERT_IDS(partition(&b, 0)->replicas, 1, 3, 5);
+	ASSERT_IDS(partition(&b, 0)->isr, 1, 3, 5);
+
+	cr_assert_eq(reassign(&b, IDS(2, 4, 6), true), KAFKA_NONE);
+	join_isr(&b, 4);
+	for (int id = 1; id <= 5; id += 2)
+		kill_broker(&b, id);
+	run_controller(&b);
+	cr_assert_eq(reassign(&b, cancel, true), KAFKA_INVALID_REPLICA_ASSIGNMENT);
+	cr_assert_eq(partition(&b, 0)->leader, 4);
+	close_bed(&b);
+}
+
+Test(controller, bad_assignments_change_nothing)
+{
+	struct bed b;
+
+	open_cluster(&b, 1);
+	cr_assert_eq(reassign(&b, IDS(1, 1, 3), true), KAFKA_INVALID_REPLICA_ASSIGNMENT);
+	cr_assert_eq(reassign(&b, IDS(1, 3, 9), true), KAFKA_INVALID_REPLICA_ASSIGNMENT);
+	cr_assert_eq(reassign(&b, (struct meta_ids){ .n = 0 }, true), KAFKA_INVALID_REPLICA_ASSIGNMENT);
+	cr_assert_eq(reassign(&b, IDS(3), false), KAFKA_INVALID_REPLICATION_FACTOR);
+	ASSERT_IDS(partition(&b, 0)->replicas, 1, 3, 5);
+	cr_assert_eq(reassign(&b, IDS(3), true), KAFKA_NONE);
+	ASSERT_IDS(partition(&b, 0)->replicas, 3);
+	cr_assert_eq(partition(&b, 0)->leader, 3);
+	cr_assert_eq(partition(&b, 0)->min_isr, 1);
+	close_bed(&b);
+}
