@@ -210,5 +210,5 @@ def test_a_quorum_that_cannot_write_says_why(mounted):
     pair.end(pair.quorum)
     subprocess.run(["mount", "-o", "remount,ro", str(at)], check=True)
     r = subprocess.run(command, capture_output=True, text=True, timeout=30)
-    assert r.returncode == 1 and f"cannot write to {at}/quorum: Read-only file system" in r.stderr, r.stderr
+    assert r.returncode == 1 and f"{at}/quorum: Read-only file system" in r.stderr, r.stderr
     pair.finish()

@@ -303,7 +303,7 @@ void keeper_wipe(struct keeper *k)
 void keeper_leave(struct keeper *k)
 {
 	static const char *const files[] = { "table", "table.id", "pages", "agent.sock", "agent.session", "agent.zxid",
-					     "settings", "settings.new", "pages.new", "lock" };
+					     "agent.storage", "settings", "settings.new", "pages.new", "lock" };
 	char path[600];
 
 	for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {

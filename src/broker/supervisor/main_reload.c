@@ -37,7 +37,7 @@ void keeper_reload(struct keeper *k, uint64_t now_ms, bool upgrade)
 	struct timespec t;
 	int n = 0;
 
-	if (k->policy.draining)
+	if (super_is_stopping(&k->policy))
 		return;
 	/* The checker may have read what was written before; and one upgrade follows the other. */
 	if (k->checker || (upgrade && (!k->served || k->policy.rolling >= 0 || k->policy.resetting))) {
@@ -101,7 +101,8 @@ void keeper_checked(struct keeper *k, int status)
 	char path[320];
 
 	k->checker = 0;
-	if (k->policy.draining)		/* TERM came meanwhile: who takes over now would not know of it */
+	/* TERM came meanwhile: who takes over now would not know of it */
+	if (super_is_stopping(&k->policy))
 		return;
 	snprintf(path, sizeof path, "%s.new", k->h->settings);
 	if (k->upgrade) {

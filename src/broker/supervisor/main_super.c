@@ -336,7 +336,7 @@ static void take_signals(struct keeper *k)
 		switch (si.ssi_signo) {
 		case SIGTERM:
 		case SIGINT:
-			if (k->policy.draining)
+			if (super_is_stopping(&k->policy))
 				break;
 			proc_notify("STOPPING=1");
 			atomic_store(bell_word(k->bells, BELL_STOPPING), 1);

@@ -97,6 +97,10 @@ void super_tick(struct super *s, uint64_t now_ms, const struct super_seen *seen)
 void super_exited(struct super *s, int child, uint64_t now_ms, int status);
 /* Controlled shutdown: everything serves on while the agent hands leadership over. */
 void super_leave(struct super *s, uint64_t now_ms);
+static inline bool super_is_stopping(const struct super *s)
+{
+	return s->draining || s->leave_until_ms != 0;
+}
 void super_term(struct super *s, uint64_t now_ms);
 /* The spare ended before it became a child, or must not become one any more. */
 void super_spare_lost(struct super *s, uint64_t now_ms);
