@@ -539,7 +539,7 @@ static const struct cli_option options[] = {
 
 int cmd_dev(int argc, char **argv)
 {
-	struct dev d = { 0 };
+	static struct dev d;		/* the launcher lives until the process exits */
 	const struct dev_launcher_hooks hooks = {
 		.is_ready = is_ready, .on_ready = say_ready, .on_quorum_restart = on_quorum_restart, .user = &d,
 	};

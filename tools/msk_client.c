@@ -14,6 +14,7 @@
 #define DEFAULT_ENDPOINT "http://127.0.0.1:9080"
 #define RESPONSE_BYTES_MAX (64u << 20)
 #define TARGET_BYTES_MAX (1u << 20)
+#define RESPONSE_TIMEOUT_S 30
 #define RETRY_FOR_S 3			/* enough for moldau-control to be restarted */
 #define RETRY_INTERVAL_MS 200
 
@@ -82,7 +83,9 @@ static int send_signed(const struct msk_client *client, struct http_request requ
 		return E_BAD;
 	}
 	buf_reset(ret_body);
-	return http_client_call(&client->endpoint, &request, client->timeout_s, ret_body, why, cap);
+	int timeout_s = client->timeout_s < RESPONSE_TIMEOUT_S ? client->timeout_s : RESPONSE_TIMEOUT_S;
+
+	return http_client_call(&client->endpoint, &request, timeout_s, ret_body, why, cap);
 }
 
 static int interpret_response(int status, const struct buf *body, const char *why, json_t **ret)

@@ -41,7 +41,7 @@ struct daemon {
 	struct tls_os *tls;
 	int listen_fd;
 	const char *root_key;		/* NULL until the state is loaded */
-	uint64_t startup_revision;	/* of the store; the API opens when it is durable */
+	uint64_t startup_revision;	/* of the store; the API opens when the key is durable */
 	bool serving;
 	char directory[PATH_MAX], broker_program[PATH_MAX], quorum_program[PATH_MAX];
 };
@@ -96,15 +96,16 @@ static void on_loaded(void *ctx, int err, const char *path)
 {
 	struct daemon *d = ctx;
 
-	if (err == OK)
+	if (err == OK) {
+		d->root_key = keys_ensure_root(d->control.store);
+		d->startup_revision = store_revision(d->control.store);
 		err = reconciler_start(&d->control);
+	}
 	if (err != OK) {
 		fail_startup(d, err == E_VERSION ? "a newer release wrote the state" : "the state is damaged", path,
 			     err == E_VERSION ? "Run that release." : "Restore \"store\" in the data directory.");
 		return;
 	}
-	d->root_key = keys_ensure_root(d->control.store);
-	d->startup_revision = store_revision(d->control.store);
 	on_committed(d);
 }
 

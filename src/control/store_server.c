@@ -66,4 +66,5 @@ void store_server_stop(struct store_server *server)
 	spawn_signal(&server->process, SIGTERM);
 	for (int ms = 0; ms < STOP_TIMEOUT_MS && spawn_poll(&server->process); ms += STOP_POLL_MS)
 		poll(NULL, 0, STOP_POLL_MS);
+	mem_free(server);
 }

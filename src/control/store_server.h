@@ -19,7 +19,7 @@ struct store_server;
 
 /* Stops the loop with status 1 if the quorum keeps exiting. NULL: the directory is unusable, as why says. */
 struct store_server *store_server_start(struct loop *loop, const char *program, char *why, size_t cap);
-/* Shuts the quorum down cleanly and waits for it. */
+/* Shuts the quorum down cleanly, waits for it and frees the server. */
 void store_server_stop(struct store_server *server);
 
 #endif

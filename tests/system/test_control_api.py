@@ -151,7 +151,8 @@ def test_clusters_are_described_listed_tagged_and_deleted():
         msk = plane.msk
         group = {"InstanceType": "kafka.m7g.xlarge", "ClientSubnets": zones, "SecurityGroups": ["sg-1"]}
         arn = msk.create_cluster_v2(ClusterName="shop", Tags={"env": "test"}, Provisioned={
-            "BrokerNodeGroupInfo": group, "KafkaVersion": "3.9.x", "NumberOfBrokerNodes": 4, "EncryptionInfo": PLAINTEXT,
+            "BrokerNodeGroupInfo": group, "KafkaVersion": "3.9.x", "NumberOfBrokerNodes": 4,
+            "EncryptionInfo": PLAINTEXT,
         })["ClusterArn"]
         shop = ManagedCluster(plane, arn).wait()
         other = plane.create("other")
@@ -225,7 +226,8 @@ def test_off_loopback_the_api_needs_tls_and_the_command_verifies_it():
         assert r.returncode == 2 and "needs TLS" in r.stderr and not os.path.exists("none")
     sh("ip address add 192.0.2.1/32 dev lo", "ip address add 192.0.2.2/32 dev lo",
        f"{BUILD}/moldau quorum certs pki node api 192.0.2.1")
-    with ControlPlane("--listen", "0.0.0.0:9080", "--tls-certificate", "pki/api.pem", "--tls-key", "pki/api.key") as plane:
+    tls = ("--tls-certificate", "pki/api.pem", "--tls-key", "pki/api.key")
+    with ControlPlane("--listen", "0.0.0.0:9080", *tls) as plane:
         assert plane.url.startswith("https://")
         plane.env.update(AWS_ENDPOINT_URL="https://192.0.2.1:9080", AWS_CA_BUNDLE="pki/ca.pem")
         created = plane.clusters("create", "demo")

@@ -167,6 +167,23 @@ def test_a_last_copy_comes_back_with_its_volume():
 
 
 @isolated
+def test_healing_goes_on_while_the_store_cannot_be_written():
+    sh("mkdir -p data/control/store", "mount -t tmpfs -o size=96m,mode=700 tmpfs data/control/store")
+    with ControlPlane() as plane:
+        cluster = plane.create("demo")
+        sh(f"fallocate -l {shutil.disk_usage('data/control/store').free - (8 << 20)} data/control/store/filler")
+        for node in ("broker-1", "broker-2", "broker-3"):
+            cluster.signal(node, signal.SIGKILL)
+            cluster.next_healing(node)
+        wait_for("the log says why", lambda: "the disk is full" in Path("log").read_text())
+        os.unlink("data/control/store/filler")
+        plane.msk.tag_resource(ResourceArn=cluster.arn, Tags={"durable": "now"})
+        plane.kill()
+        plane.start()
+        assert [op["operationState"] for op in cluster.operations()][1:] == ["UPDATE_COMPLETE"] * 3
+
+
+@isolated
 def test_a_cluster_that_cannot_start_fails_with_the_reason_and_can_be_deleted():
     with ControlPlane() as plane:
         Path(plane.dir, "clusters").write_text("not a directory")

@@ -2,7 +2,6 @@ if HAVE_CRITERION
 check_PROGRAMS += tests/unit/test_control.tap
 TESTS += tests/unit/test_control.tap
 tests_unit_test_control_tap_SOURCES = %D%/test_sigv4.c %D%/test_heal_plan.c
-tests_unit_test_control_tap_CPPFLAGS = $(AM_CPPFLAGS) -DRECORDED='"$(abs_srcdir)/tests/golden/sigv4/requests.jsonl"'
 tests_unit_test_control_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_control_tap_LDADD = $(CONTROL_LIBS) $(CRITERION_LIBS)
 endif

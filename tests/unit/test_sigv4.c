@@ -1,6 +1,7 @@
 /* test_sigv4.c - signatures that real clients made, altered copies of them, and seeded random targets. */
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/rng.h"
@@ -41,9 +42,13 @@ static bool read_recorded(FILE *file, struct recorded *r)
 
 static void for_each_recorded(void (*check)(struct recorded *r))
 {
-	FILE *file = fopen(RECORDED, "re");
+	const char *srcdir = getenv("srcdir");
+	char path[4096];
 	struct recorded r;
 	int n = 0;
+
+	snprintf(path, sizeof path, "%s/tests/golden/sigv4/requests.jsonl", srcdir ? srcdir : ".");
+	FILE *file = fopen(path, "re");
 
 	cr_assert_not_null(file);
 	for (; read_recorded(file, &r); n++) {

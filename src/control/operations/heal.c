@@ -177,7 +177,9 @@ static enum step_result wait_until_serving(struct operation *op)
 static enum step_result wait_until_in_sync(struct operation *op)
 {
 	const struct meta *meta = monitor_metadata(op->cluster);
+	struct launcher *launcher = op->cluster->control->launcher;
 	enum step_result result = wait_until_serving(op);
+	char log[CONTROL_WHY_BYTES];
 
 	if (result != STEP_DONE || !meta)
 		return result == STEP_FAILED ? STEP_FAILED : STEP_WAIT;
@@ -185,10 +187,13 @@ static enum step_result wait_until_in_sync(struct operation *op)
 
 	step_set_detail(op, "%d of %d replicas in sync", replicas.total - replicas.lagging - replicas.offline,
 			replicas.total);
-	if (replicas.lagging == 0 && replicas.offline > 0 && step_elapsed_ms(op) > OFFLINE_WAIT_MS)
-		return step_fail(op, "PARTITIONS_OFFLINE", "%s is back, but %d of its partitions have no leader; "
-				 "\"moldau health\" names them", op->node->name, replicas.offline);
-	return replicas.lagging + replicas.offline == 0 ? STEP_DONE : STEP_WAIT;
+	if (replicas.lagging + replicas.offline == 0)
+		return STEP_DONE;
+	if (replicas.lagging > 0 || step_elapsed_ms(op) <= OFFLINE_WAIT_MS)
+		return STEP_WAIT;
+	launcher->calls->describe_log(launcher, op->node, log);
+	return step_fail(op, "PARTITIONS_OFFLINE", "%s is back, but %d of its partitions have no leader; see %s",
+			 op->node->name, replicas.offline, log);
 }
 
 const struct operation_type operation_heal_broker = {
