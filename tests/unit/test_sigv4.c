@@ -35,7 +35,9 @@ static bool read_recorded(FILE *file, struct recorded *r)
 
 		cr_assert_eq(json_unpack(json_array_get(headers, i), "[ss]", &header->name, &header->value), 0);
 	}
-	cr_assert_null(sigv4_parse(&r->request, &r->auth).type);
+	struct sigv4_verdict verdict = sigv4_parse(&r->request, &r->auth);
+
+	cr_assert_null(verdict.type);
 	r->secret = r->auth.access_key[1] == 'K' ? "dummy-secret-for-tests" : "dummy/second-secret";
 	return true;
 }
