@@ -15,8 +15,10 @@ const char *format_size(char text[SIZE_TEXT_MAX], int64_t bytes)
 	double size = (double)bytes / 1024;
 	size_t unit = 0;
 
-	for (; size >= 1000; size /= 1024)
+	while (size >= 1000) {
+		size /= 1024;
 		unit++;
+	}
 	if (bytes < 1000)
 		snprintf(text, SIZE_TEXT_MAX, bytes < 0 ? "-" : "%d B", (int)bytes);
 	else

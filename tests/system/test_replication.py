@@ -223,7 +223,8 @@ def test_a_new_replica_copies_a_compacted_log_and_one_whose_start_was_deleted(re
         assert not any(send(cluster, "compacted", [(b"%d" % (batch % 2 * batch), b"%d" % batch)]))
     assert not any(send(cluster, "short", [(None, b"%d" % n + b"x" * 10_000) for n in range(500)]))
     wait_for("compaction", lambda: read(cluster, "compacted") == {0: [b"1", b"3", b"4", b"5"]}, 60)
-    wait_for("retention", lambda: all(not os.path.exists(f"{b.log_dir}/short-0/{0:020}.log") for b in cluster.serving()))
+    first_segment = f"short-0/{0:020}.log"
+    wait_for("retention", lambda: all(not os.path.exists(f"{b.log_dir}/{first_segment}") for b in cluster.serving()))
     new = cluster.brokers[1]
     new.kill()
     new.wipe()
