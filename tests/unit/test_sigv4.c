@@ -30,7 +30,7 @@ static bool read_recorded(FILE *file, struct recorded *r)
 		record_text(r->json, "method"), record_text(r->json, "target"), r->headers, json_array_size(headers),
 		record_text(r->json, "body"), strlen(record_text(r->json, "body")),
 	};
-	for (size_t i = 0; i < json_array_size(headers); i++) {
+	for (size_t i = 0; i < r->request.headers_n; i++) {
 		struct http_header *header = &r->headers[i];
 
 		cr_assert_eq(json_unpack(json_array_get(headers, i), "[ss]", &header->name, &header->value), 0);
@@ -46,7 +46,7 @@ static void for_each_recorded(void (*check)(struct recorded *r))
 {
 	const char *srcdir = getenv("srcdir");
 	char path[4096];
-	struct recorded r;
+	struct recorded r = { 0 };
 	int n = 0;
 
 	snprintf(path, sizeof path, "%s/tests/golden/sigv4/requests.jsonl", srcdir ? srcdir : ".");
