@@ -625,30 +625,6 @@ int conf_listeners(const struct conf *c, struct conf_listener *v, char *err)
 	return n > 0 ? n : refuse(err, "listeners is empty", STR_NULL);
 }
 
-/* What is to keep clients out, and cannot: to serve everybody instead would be worse than not to start. */
-static int check_protection(const struct conf *c, const struct conf_listener *v, int n, char *err)
-{
-	struct text t = text_open(err, CONF_ERR_BYTES);
-	const char *authorizer = conf_str(c, "authorizer.class.name");
-
-	for (int i = 0; i < n; i++) {
-		if (str_is(v[i].protocol, "PLAINTEXT"))
-			continue;
-		text_add(&t, "listener ");
-		text_str(&t, v[i].name);
-		text_add(&t, " is to speak ");
-		text_str(&t, v[i].protocol);
-		text_add(&t, ": clients are served by PLAINTEXT only, there is no TLS and no SASL for them yet");
-		return E_BAD;
-	}
-	if (authorizer && *authorizer) {
-		text_add(&t, "authorizer.class.name is set, and there are no ACLs yet: every client that reaches the "
-			     "broker may do everything; take the line out if that is meant");
-		return E_BAD;
-	}
-	return OK;
-}
-
 int conf_inter_broker_listener(const struct conf *c, const struct conf_listener *v, int n)
 {
 	struct str name = str_of(conf_str(c, "inter.broker.listener.name"));
@@ -697,8 +673,7 @@ int conf_check(const struct conf *c, char *err)
 	struct conf_listener v[CONF_LISTENERS_MAX];
 	int n = conf_listeners(c, v, err);
 
-	if (n < 0 || check_skipped(c, v, n, err) != OK || check_protection(c, v, n, err) != OK ||
-	    check_log_dir(c, err) != OK)
+	if (n < 0 || check_skipped(c, v, n, err) != OK || check_log_dir(c, err) != OK)
 		return E_BAD;
 	int64_t node = conf_int(c, "node.id"), broker = conf_int(c, "broker.id");
 

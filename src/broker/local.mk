@@ -11,7 +11,10 @@ src_broker_libworker_a_SOURCES = %D%/worker/worker.c %D%/worker/worker.h %D%/wor
 	%D%/worker/admit.h
 src_broker_libworker_a_SOURCES += %D%/worker/api/replication.c %D%/worker/api/replication.h \
 	%D%/worker/api/api_log_dirs.c %D%/throttle.h
-WORKER_LIBS = src/broker/libworker.a
+src_broker_libworker_a_SOURCES += %D%/worker/session.c %D%/worker/session.h %D%/worker/throttle.c \
+	%D%/worker/throttle.h %D%/worker/api/guard.c %D%/worker/api/guard.h %D%/worker/api/guard_rules.c \
+	%D%/worker/api/guard_rules.h %D%/worker/api/api_security.c %D%/security.c %D%/security.h
+WORKER_LIBS = src/broker/libworker.a $(AUTH_LIBS)
 EXTRA_DIST += proto/counters.def
 # What every process of the broker starts with: the supervisor's policy and doing, the roles' host.
 noinst_LIBRARIES += src/broker/libhost.a
@@ -20,6 +23,7 @@ src_broker_libhost_a_SOURCES = %D%/main_role.c %D%/supervisor/main_super.c %D%/s
 	%D%/host.h %D%/supervisor/super.c %D%/supervisor/super.h %D%/storage/storage.c %D%/storage/storage.h \
 	%D%/storage/retention.c %D%/storage/compact.c %D%/storage/damage.c %D%/storage/scrub.c %D%/agent/metrics.c %D%/agent/metrics.h \
 	%D%/runner/runner.c %D%/runner/runner.h %D%/runner/shared.c %D%/runner/shared.h
+src_broker_libhost_a_SOURCES += %D%/main_security.c %D%/main_security.h %D%/main_jwks.c %D%/main_jwks.h
 HOST_LIBS = src/broker/libhost.a src/broker/libfetcher.a
 # The agent; links part, log, meta, client, ipc, wire, conf.
 noinst_LIBRARIES += src/broker/libagent.a
@@ -27,6 +31,7 @@ src_broker_libagent_a_SOURCES = %D%/agent/agent.c %D%/agent/agent_register.c %D%
 	%D%/agent/agent_parts.c %D%/agent/agent_job.c
 src_broker_libagent_a_SOURCES += %D%/agent/agent_isr.c %D%/agent/agent_presence.c %D%/agent/describe_quorum.c \
 	%D%/agent/describe_quorum.h
+src_broker_libagent_a_SOURCES += %D%/agent/agent_security.c
 AGENT_LIBS = src/broker/libagent.a src/controller/libcontroller.a
 noinst_LIBRARIES += src/broker/libfetcher.a
 src_broker_libfetcher_a_SOURCES = %D%/fetcher/fetcher.c %D%/fetcher/fetcher.h %D%/fetcher/source.c \
@@ -36,4 +41,4 @@ moldau_broker_SOURCES = %D%/main.c
 moldau_broker_SOURCES += %D%/main_preflight.c %D%/main_resolve.c %D%/main_resolve.h
 moldau_broker_LDADD = $(HOST_LIBS) $(AGENT_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) $(PART_LIBS) $(META_LIBS) \
 	$(CLIENT_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(OS_LIBS) $(CONF_LIBS) $(BASE_LIBS) \
-	$(CODEC_LIBS)
+	$(CODEC_LIBS) $(EVENT_OPENSSL_LIBS)

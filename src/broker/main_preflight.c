@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "broker/host.h"
+#include "broker/main_security.h"
 #include "os/preflight_os.h"
 
 #define SOCKET_NAME_BYTES sizeof "/worker-00.sock"	/* the longest in the run directory */
@@ -81,5 +82,5 @@ int host_preflight(const struct host *h, host_warning *on_warning, char *err)
 		preflight_tls(&p, "quorum.tls.*", certificate, conf_str(h->conf, "quorum.tls.key"),
 			      conf_str(h->conf, "quorum.tls.key.password"), conf_str(h->conf, "quorum.tls.ca"));
 	snprintf(err, CONF_ERR_BYTES, "%s", p.why);
-	return p.failed ? E_PERM : OK;
+	return p.failed ? E_PERM : security_preflight(h->conf, on_warning ? on_warning : host_log_warning, err);
 }

@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "broker/host.h"
 #include "broker/agent/metrics.h"
+#include "broker/main_security.h"
 #include "broker/runner/runner.h"
 #include "broker/supervisor/super.h"
 #include "os/clock_os.h"
@@ -464,6 +465,7 @@ int run_child(struct host *h)
 			return SUPER_DENIED;
 		open_metrics(r);
 	}
+	security_open(&r->run.env, r->loop, r->name);
 	runner_start(&r->run);
 	return loop_os_run(r->loop);
 }

@@ -18,6 +18,7 @@
 
 struct conf;				/* base/conf.h */
 struct image;
+struct security;			/* broker/security.h */
 
 struct role_listener {			/* one entry of `listeners` */
 	const char *name;		/* "PLAINTEXT" */
@@ -35,6 +36,7 @@ struct role_env {
 	struct clock *clock;
 	struct rng rng;
 	struct bells *bells;
+	struct security *security;	/* NULL: every client may do everything */
 	struct part_table *table;	/* NULL in the agent until it has made or attached it */
 	unsigned proc;			/* enum of ipc/bell.h */
 	int idx;			/* worker or groups number */

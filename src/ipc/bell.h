@@ -111,6 +111,7 @@ enum bell_word {
 	BELL_STOPPING,		/* 1: the supervisor asks the agent for a controlled shutdown */
 	BELL_ISOLATED,		/* 1: cut off from the quorum and from all followers; by the agent */
 	BELL_LEADER_THROTTLE,	/* broker/throttle.h, for leader.replication.throttled.rate */
+	BELL_SECURITY_GEN,	/* newest users, ACLs, quotas and keys (broker/security.h); by the agent */
 	BELL_WORDS = 64
 };
 unsigned bell_self(struct bells *b);

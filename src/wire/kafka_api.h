@@ -1,6 +1,6 @@
 /*
- * kafka_api.h - one row per API key: names, versions, message types, who serves it, which right it
- * needs, which quota it counts against.
+ * kafka_api.h - one row per API key: names, versions, message types, who serves it, which quota it
+ * counts against. The permissions that it needs are in broker/worker/api/guard_rules.c.
  *
  * Versions come from a profile: the ranges of one Kafka release. What the schema can read beyond
  * them (older versions, an unstable newest one) is neither served nor advertised.
@@ -18,21 +18,6 @@
 /* Which process of a broker answers. */
 enum api_server { API_NONE, API_WORKER, API_AGENT, API_GROUPS };
 
-/*
- * The right a principal needs before the request is looked at; what is named inside (each topic of
- * a Produce) is checked by the handler with the same operation. OP_NONE: no right is needed.
- */
-enum api_operation {
-	OP_NONE, OP_READ, OP_WRITE, OP_CREATE, OP_DELETE, OP_ALTER, OP_DESCRIBE, OP_CLUSTER_ACTION,
-	OP_DESCRIBE_CONFIGS, OP_ALTER_CONFIGS, OP_IDEMPOTENT_WRITE, OP_CREATE_TOKENS,
-	OP_DESCRIBE_TOKENS,
-};
-
-enum api_resource {
-	RES_NONE, RES_TOPIC, RES_GROUP, RES_CLUSTER, RES_TRANSACTIONAL_ID, RES_DELEGATION_TOKEN,
-	RES_USER, RES_BY_REQUEST,	/* topic, group or cluster: the request says which */
-};
-
 enum api_quota {
 	QUOTA_NONE,			/* never delayed */
 	QUOTA_REQUEST,			/* request time only */
@@ -48,8 +33,6 @@ struct kafka_api {
 	int16_t advertised_min;		/* in ApiVersions answers, up to max */
 	int16_t flexible;		/* first flexible version; INT16_MAX: none */
 	enum api_server served_by;	/* API_NONE: not served yet, and not advertised */
-	enum api_operation operation;
-	enum api_resource resource;
 	enum api_quota quota;
 	const struct wire_type *request, *response;	/* NULL: the key is reserved */
 };

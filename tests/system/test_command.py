@@ -46,7 +46,7 @@ def cluster():
     ("topics create x -p 3", "did you mean --partitions"), ("topics alter x --partitions 6", "is for create, add-partitions"),
     ("topics describe x --config a=b", "is for create, alter"), ("consume x -f", "did you mean --from-beginning"),
     ("quorum get / --quorum foo", "HOST:PORT"), ("dev extra", "takes no arguments"), ("dev --set nonsense", "NAME=VALUE"), ("dev --set log.retention.hour=1", "log.retention.hours"),
-    ("dev --set num.partitions=x", "num.partitions"), ("dev --set authorizer.class.name=x", "no ACLs"), ("dev --workers 99", "from 1 to 48"),
+    ("dev --set num.partitions=x", "num.partitions"), ("dev --set authorizer.class.name=x", "cannot be loaded"), ("dev --workers 99", "from 1 to 48"),
     ("dev --set listeners=PLAINTEXT://127.0.0.1:9095", "--port"), ("dev --port 9095 --set listeners=PLAINTEXT://127.0.0.2:9095", "--port"),
 ])
 def test_a_slip_is_explained_and_nothing_is_done(args, said, tmp_path):

@@ -599,7 +599,7 @@ def test_wrong_settings_and_missing_rights_are_refused(pair):
     refused(pair, "workers=many", status=2, words=["workers"])
     refused(pair, f"log.dirs={pair.dir}/a,{pair.dir}/b", status=2, words=["log.dirs names more than one folder", "cannot be spread"])
     refused(pair, f"listeners=SASL_PLAINTEXT://127.0.0.1:{pair.port}", status=2, words=["SASL_PLAINTEXT", "PLAINTEXT only"])
-    refused(pair, "authorizer.class.name=Any", status=2, words=["there are no ACLs yet"])
+    refused(pair, "authorizer.class.name=Any", status=2, words=["cannot be loaded"])
     refused(pair, "quorum.bootstrap=127.0.0.1", status=2, words=["quorum.bootstrap is HOST:PORT", "not 127.0.0.1"])
     refused(pair, "quorum.bootstrap=", status=2, words=["quorum.bootstrap names no node"])
     refused(pair, "quorum.tls.ca=/ca.pem", status=2, words=["quorum.tls.key and quorum.tls.ca go together"])

@@ -139,10 +139,6 @@ Test(conf, listeners_of_kafkas_controllers_are_left_out)
 
 /* Settings that each make sense, and together do not. */
 static const struct { const char *text, *why; } refused[] = {
-	{ "listeners=SASL_SSL://:9092", "listener SASL_SSL is to speak SASL_SSL" },
-	{ "listeners=PLAINTEXT://:9092,OUT://:9093\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SSL",
-	  "listener OUT is to speak SSL" },
-	{ "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "there are no ACLs yet" },
 	{ "log.dirs=/a,/b", "more than one folder" },
 	{ "log.dirs=", "log.dirs is empty" },
 	{ "log.dir=/a,/b", "more than one folder" },

@@ -327,7 +327,10 @@ static void session_save(struct agent *a, bool clear)
 
 static void quorum_open(struct agent *a)
 {
-	static const struct str prefixes[] = { STR("/topics"), STR("/config"), STR("/brokers"), STR("/producer-ids") };
+	static const struct str prefixes[] = {
+		STR("/topics"), STR("/config"), STR("/brokers"), STR("/producer-ids"),
+		STR("/users"), STR("/acls"), STR("/quotas"), STR("/tokens"),
+	};
 	struct role_env *env = a->env;
 	const char *addresses[ADDRESSES_MAX];
 	char name[48];
@@ -363,7 +366,7 @@ static void quorum_open(struct agent *a)
 			   "See quorum.bootstrap.");
 		return;
 	}
-	q_subscribe(a->q, prefixes, 4, 0);
+	q_subscribe(a->q, prefixes, sizeof prefixes / sizeof *prefixes, 0);
 }
 
 static void on_reopen(struct loop_timer *t)
@@ -491,6 +494,7 @@ static void adopt(struct agent *a)
 	a->heard = heard(a);
 	meta_free(a->m);
 	a->m = a->loading;
+	agent_security_adopt(a);
 	a->loading = NULL;
 	a->whole = a->anew = false;
 	a->synced = a->dirty = a->gone = true;
@@ -509,7 +513,7 @@ static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint3
 			.version = v[i].node.version, .czxid = v[i].node.czxid, .mzxid = v[i].node.mzxid,
 			.owner = v[i].node.owner,
 		};
-		int rc = meta_apply(m, &c);
+		int rc = auth_mirror_covers(c.path) ? agent_security_apply(a, &c) : meta_apply(m, &c);
 
 		a->gone |= v[i].deleted;
 		if (rc == OK)
@@ -535,6 +539,7 @@ static void on_snapshot_begin(void *user, int64_t zxid)
 	(void)zxid;
 	meta_free(a->loading);
 	a->loading = meta_open();
+	auth_mirror_release(&a->security.loading);
 	a->whole = false;
 }
 
@@ -631,8 +636,10 @@ static void on_tick(struct loop_timer *t)
 	bell_beat(a->env->bells, agent_now_us(a) / 1000);
 	if (a->q && q_state(a->q) == Q_READY && !a->failed) {
 		ask_topics(a);
-		if (a->synced)
+		if (a->synced) {
+			agent_security_create_key(a);
 			agent_register(a);
+		}
 	}
 	if (!a->tidy && a->published && !a->gone && !a->dirty && !a->failed && current(a))
 		a->tidy = agent_strays(a);
@@ -647,8 +654,10 @@ static void publish(struct agent *a)
 	uint64_t gen = atomic_load(bell_word(a->env->bells, BELL_IMAGE_GEN)) + 1;
 
 	buf_init(&b, IMAGE_MAX);
-	int rc = meta_image(a->m, a->env->conf, a->env->node_id, str_of(a->cluster_id), gen, &b);
+	int rc = agent_security_publish(a);
 
+	if (rc == OK)
+		rc = meta_image(a->m, a->env->conf, a->env->node_id, str_of(a->cluster_id), gen, &b);
 	if (rc == OK)
 		rc = a->env->image_publish(a->env, b.p, b.len);
 	buf_release(&b);

@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "auth/mirror.h"
 #include "broker/role.h"
 #include "broker/supervisor/super.h"
 #include "client/quorum.h"
@@ -36,6 +37,12 @@ struct agent_isr {			/* agent_isr.c */
 	int64_t zxid;			/* of the last batch; no scan before the mirror has it */
 	uint32_t shrunk, unclean;	/* by the batch in flight */
 	struct loop_timer timer;
+};
+
+struct agent_security {
+	struct auth_mirror mirror, loading;	/* they go with agent.m and agent.loading */
+	bool changed;			/* since it was last published */
+	bool creating_key;
 };
 
 struct agent {
@@ -82,6 +89,7 @@ struct agent {
 	uint64_t renewed_ms;		/* last call of agent_renew_lease() */
 	bool stopping_announced;
 	struct agent_isr isr;
+	struct agent_security security;
 	bool look;			/* the others may have changed */
 	uint64_t publish_us;		/* an image could not be published: when to try again; 0: it could */
 	struct uuid incarnation;
@@ -124,6 +132,19 @@ void agent_review_isrs(struct agent *a);
 void agent_renew_lease(struct agent *a);
 /* At the end of each turn. */
 void agent_hand_over(struct agent *a);
+
+/* ---- agent_security.c ---- */
+
+/* A change of the feed below a security directory; errors as meta_apply(). */
+int agent_security_apply(struct agent *a, const struct meta_change *c);
+/* The snapshot that was loaded takes the mirror's place. */
+void agent_security_adopt(struct agent *a);
+/* Before the cluster image is published. */
+int agent_security_publish(struct agent *a);
+/* While there is a session: a secured cluster gets its broker key. */
+void agent_security_create_key(struct agent *a);
+/* Decides a request for which admin_serves() is true; fills the response and x->ops. */
+void agent_security_decide(struct agent *a, struct control *x, int16_t key, const void *request, void *response);
 
 /* ---- agent_job.c ---- */
 

@@ -7,6 +7,7 @@
  * J1: one batch is on its way at a time, of the queue's first. J2: an answer leaves only when the image
  * shows what it says, or its time is over. What needs no batch is answered at once, whoever waits.
  */
+#include "auth/admin.h"
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/mem.h"
@@ -181,6 +182,8 @@ static void decide(struct job *j)
 	case KAFKA_UNREGISTER_BROKER:
 		admin_unregister_broker(&j->x, j->req, j->res);
 		break;
+	default:
+		agent_security_decide(j->a, &j->x, j->api->key, j->req, j->res);
 	}
 }
 
@@ -292,7 +295,9 @@ static bool not_done(struct job *j)
 	case KAFKA_ELECT_LEADERS:
 		refuse_elections(j->res, code, why);
 		return true;
-	default: return false;
+	default:
+		admin_fail(j->api->key, j->res, code, why);
+		return admin_serves(j->api->key);
 	}
 }
 
@@ -451,6 +456,8 @@ static bool parse(struct job *j, const uint8_t *p, size_t len)
 	j->api = kafka_api((int16_t)be16_get(p));
 	j->version = (int16_t)be16_get(p + 2);
 	if (!j->api || j->api->served_by != API_AGENT || j->version < j->api->min || j->version > j->api->max)
+		return false;
+	if (admin_serves(j->api->key) && !j->a->env->security)
 		return false;
 	if (wire_decode_some(&wire_request_header, kafka_request_header_version(j->api, j->version), p, len, &j->arena,
 			     &h, &used) != OK)

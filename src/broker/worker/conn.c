@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/be.h"
 #include "broker/worker/api/api.h"
+#include "broker/worker/api/guard.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 #include "wire/wire.h"
@@ -72,6 +73,15 @@ void req_drop_frame(struct req *q)
 	frame_give(q);
 }
 
+void req_replace_body(struct req *q, const uint8_t *body, uint32_t len)
+{
+	must(len <= q->body_len);
+	memcpy(q->frame + (q->frame_len - q->body_len), body, len);
+	q->conn->frame_bytes -= q->body_len - len;
+	q->frame_len -= q->body_len - len;
+	q->body_len = len;
+}
+
 int req_keep_small(struct req *q)
 {
 	if (q->frame_len > KEEP_MAX)
@@ -123,6 +133,7 @@ static void conn_free(struct conn *c)
 		c->next->prev = c->prev;
 	w->conns_n--;
 	admit_give(w, &c->admit);
+	session_release(&c->session);
 	atomic_store_explicit(&bell_load(w->env->bells, w->env->proc)->conns, w->conns_n,
 			      memory_order_relaxed);
 	count_add(w, COUNT_CONNECTIONS_CLOSED, 1);
@@ -135,6 +146,12 @@ static void conn_close(struct conn *c)
 		return;
 	c->closing = true;
 	c->w->env->net->calls->close(c->nc);
+}
+
+void conn_abort(struct conn *c)
+{
+	c->closing = true;
+	c->w->env->net->calls->abort(c->nc);
 }
 
 static void mute(struct conn *c)
@@ -237,7 +254,7 @@ static void req_done(struct req *q, struct reply *r, bool close)
 	}
 	must(!q->done);			/* C3 */
 	q->done = true;
-	q->close = close;
+	q->close |= close;
 	q->reply = r;
 	c->frame_bytes -= q->frame_len;
 	if (c->first != q) {		/* C5 */
@@ -261,7 +278,9 @@ void req_no_answer(struct req *q)
 
 void req_reply(struct req *q, struct reply *r)
 {
-	req_done(q, r, false);
+	if (q->guard && q->conn)
+		r = guard_response(q, r);
+	req_done(q, r, r == NULL);
 }
 
 void req_close(struct req *q)
@@ -279,7 +298,7 @@ struct reply *req_reply_begin(struct req *q)
 	return r;
 }
 
-void req_answer(struct req *q, const struct wire_type *type, const void *obj)
+struct reply *req_encode_reply(struct req *q, const struct wire_type *type, const void *obj)
 {
 	struct reply *r = req_reply_begin(q);
 
@@ -287,10 +306,19 @@ void req_answer(struct req *q, const struct wire_type *type, const void *obj)
 		q->w->env->log(q->w->env, 3, "an answer could not be encoded", q->api->name,
 			       "the connection is closed; this is a bug");
 		reply_drop(r);
-		req_close(q);
-		return;
+		return NULL;
 	}
-	req_reply(q, r);
+	return r;
+}
+
+void req_answer(struct req *q, const struct wire_type *type, const void *obj)
+{
+	struct reply *r = req_encode_reply(q, type, obj);
+
+	if (r)
+		req_reply(q, r);
+	else
+		req_close(q);
 }
 
 /* ---- frames --------------------------------------------------------------------------------- */
@@ -368,9 +396,9 @@ static void refuse(struct conn *c, uint8_t *frame)
 static void conn_take(struct conn *c, uint8_t *frame, uint32_t len)
 {
 	struct worker *w = c->w;
-	struct header h;
+	struct header h = { .key = KAFKA_SASL_AUTHENTICATE, .client_id = STR("") };
 
-	if (header_read(frame, len, &h) != OK) {
+	if (c->session.phase != SESSION_BARE_EXCHANGE && header_read(frame, len, &h) != OK) {
 		refuse(c, frame);
 		return;
 	}
@@ -505,8 +533,6 @@ void conn_adopt(struct worker *w, int fd, int listener)
 
 	c->w = w;
 	c->listener = listener;
-	c->auth = CONN_OPEN;
-	c->principal = STR("User:ANONYMOUS");
 	c->mute_timer.fire = on_throttle_over;
 	if (w->env->net->calls->adopt(w->env->net, fd, &events, c, w->conf.max_frame, &c->nc) != OK) {
 		mem_free(c);
@@ -526,6 +552,8 @@ void conn_adopt(struct worker *w, int fd, int listener)
 	atomic_store_explicit(&bell_load(w->env->bells, w->env->proc)->conns, w->conns_n,
 			      memory_order_relaxed);
 	count_add(w, COUNT_CONNECTIONS, 1);
+	if (!session_open(c))
+		conn_abort(c);
 }
 
 void conn_resume(struct conn *c)

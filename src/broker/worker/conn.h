@@ -33,6 +33,7 @@
 #include "base/str.h"
 #include "broker/worker/admit.h"
 #include "broker/worker/reply.h"
+#include "broker/worker/session.h"
 #include "broker/worker/wait.h"
 #include "io/net.h"
 
@@ -40,16 +41,11 @@ struct kafka_api;
 struct wire_type;
 struct worker;
 
-enum conn_auth {
-	CONN_OPEN,			/* a listener without authentication */
-};
-
 struct conn {
 	struct worker *w;
 	struct net_conn *nc;		/* NULL after on_close */
 	int listener;			/* of env->listeners */
-	enum conn_auth auth;
-	struct str principal;		/* "User:ANONYMOUS" */
+	struct session session;
 	uint64_t mute_until_us;		/* throttled; 0: not */
 	struct wait_timer mute_timer;
 	struct req *first, *last;	/* C1 */
@@ -81,6 +77,8 @@ struct req {
 	struct arena arena;
 	uint64_t start_us;
 	uint32_t throttle_ms;		/* set before the answer is encoded */
+	struct guard_pending *guard;	/* NULL: the response is sent as the handler made it */
+	struct uuid readable_topic;	/* the last one that guard_fetch() allowed */
 	uint32_t unpacked;		/* bytes of its batches that were unpacked in the loop */
 	struct wait_timer timer;	/* the handler's deadline */
 	/* The client went away while the handler waited. NULL: the handler goes on by itself (C2);
@@ -88,8 +86,9 @@ struct req {
 	void (*on_gone)(struct req *q);
 	void *op;			/* the handler's own, in the arena */
 	struct req *next;		/* spare list; of the connection, in order */
+	bool close;			/* the connection, after the response; a handler may set it */
 	/* finished, but earlier ones of the connection are not: */
-	bool done, close;
+	bool done;
 	struct reply *reply;		/* NULL: none */
 };
 
@@ -100,6 +99,8 @@ void conn_close_idle(struct worker *w, uint64_t since_us);
 void conn_resume(struct conn *c);
 /* The worker is ready now: what came before is taken (C4). */
 void conn_resume_all(struct worker *w);
+/* Closes at once; responses that were not sent yet are dropped. */
+void conn_abort(struct conn *c);
 /* Closes when nothing is in processing, else after the answer. */
 void conn_drain(struct conn *c);
 
@@ -108,10 +109,14 @@ void conn_drain(struct conn *c);
 void *req_decode(struct req *q, const struct wire_type *type, size_t bytes);
 /* For requests that wait: a small one is copied into the arena, and its frame goes back to the pool. */
 int req_keep_small(struct req *q);
+/* Overwrites the body in its frame with one that is not longer. */
+void req_replace_body(struct req *q, const uint8_t *body, uint32_t len);
 /* Nothing that lies in the frame is needed any more. */
 void req_drop_frame(struct req *q);
 /* Correlation id and header tags: where the body of an answer starts. */
 struct reply *req_reply_begin(struct req *q);
+/* NULL: it cannot be encoded, which is logged. */
+struct reply *req_encode_reply(struct req *q, const struct wire_type *type, const void *obj);
 void req_answer(struct req *q, const struct wire_type *type, const void *obj);
 void req_reply(struct req *q, struct reply *r);
 void req_no_answer(struct req *q);

@@ -112,6 +112,7 @@ static void on_tick(struct loop_timer *t)
 	w->im_unread = 0;
 	worker_image(w);
 	behind_refresh(w);
+	session_check_all(w);
 	append_retry(w);
 	part_files_trim(w->env->table);
 	if (++w->ticks % RECHECK_TICKS == 0)
@@ -262,6 +263,7 @@ void worker_free(struct role_env *env)
 		mem_free(q);
 	}
 	reply_spares_free(w);
+	arena_release(&w->guard_arena);
 	mem_free(w->append_v);
 	mem_free(w);
 	env->role = NULL;

@@ -45,6 +45,11 @@ struct worker_conf {			/* broker settings, read at the start */
 	int32_t describe_max;		/* max.request.partition.size.limit */
 };
 
+struct audit_limit {			/* of session_log() */
+	uint64_t second;
+	uint32_t lines, suppressed;	/* in that second; since the last line */
+};
+
 struct worker {
 	struct role_env *env;
 	struct worker_conf conf;
@@ -56,6 +61,9 @@ struct worker {
 	struct conn *conns;
 	uint32_t conns_n;
 	uint64_t refused_log_us;	/* when a refused connection was last logged */
+	struct audit_limit audit;
+	uint64_t login_check_us;	/* when session_check_all() next looks for slow logins */
+	struct arena guard_arena;	/* scratch memory of guard.c */
 	size_t decoded_max;		/* of one request, see worker_image() */
 	size_t arena_max;		/* of the request and what its answer is made of */
 	struct req *spare_reqs;

@@ -5,7 +5,9 @@
 
 #include "base/assert.h"
 #include "broker/worker/api/fetch_session.h"
+#include "broker/worker/api/guard.h"
 #include "broker/worker/relay.h"
+#include "broker/worker/throttle.h"
 #include "broker/worker/worker.h"
 #include "part/role.h"
 #include "wire/kafka_api.h"
@@ -26,6 +28,11 @@ static void (*handler(int16_t key))(struct req *q)
 	case API_KEY_DESCRIBE_PRODUCERS: return api_describe_producers;
 	case API_KEY_LIST_CONFIG_RESOURCES: return api_list_config_resources;
 	case API_KEY_DESCRIBE_TOPIC_PARTITIONS: return api_describe_topic_partitions;
+	case KAFKA_SASL_HANDSHAKE: return api_sasl_handshake;
+	case KAFKA_SASL_AUTHENTICATE: return api_sasl_authenticate;
+	case KAFKA_DESCRIBE_ACLS:
+	case KAFKA_DESCRIBE_USER_SCRAM_CREDENTIALS:
+	case KAFKA_DESCRIBE_CLIENT_QUOTAS: return api_describe_security;
 	default: return NULL;
 	}
 }
@@ -55,25 +62,6 @@ bool api_serves(const struct kafka_api *api, int16_t version)
 	return false;
 }
 
-/*
- * May this connection's principal do what the API's row says? Every listener is open today and the
- * cluster has no ACLs: everybody may do everything, which is Kafka's answer without an authorizer.
- */
-static bool authorize(const struct req *q)
-{
-	return q->conn->auth == CONN_OPEN;
-}
-
-/*
- * Milliseconds that this connection is to be left unread after the answer (trap 10). The cluster has no
- * quota settings yet, so nobody uses too much; conn.c carries out whatever is said here.
- */
-static uint32_t throttle(const struct req *q)
-{
-	(void)q;
-	return 0;
-}
-
 bool api_broker_is_isolated(struct worker *w)
 {
 	return atomic_load_explicit(bell_word(w->env->bells, BELL_ISOLATED), memory_order_relaxed) != 0;
@@ -86,16 +74,10 @@ static bool directs_client(const struct kafka_api *api)
 	       api->key == API_KEY_DESCRIBE_TOPIC_PARTITIONS || api->served_by == API_GROUPS;
 }
 
-void api_dispatch(struct req *q)
+static void route(struct req *q)
 {
 	struct worker *w = q->w;
 
-	count_add(w, counter_of(q->api->key), 1);
-	if (!authorize(q) || (api_broker_is_isolated(w) && directs_client(q->api))) {
-		req_close(q);
-		return;
-	}
-	q->throttle_ms = throttle(q);
 	switch (q->api->served_by) {
 	case API_WORKER:
 		handler(q->api->key)(q);
@@ -110,6 +92,22 @@ void api_dispatch(struct req *q)
 		req_close(q);
 		break;
 	}
+}
+
+void api_dispatch(struct req *q)
+{
+	struct worker *w = q->w;
+
+	count_add(w, counter_of(q->api->key), 1);
+	if (!session_permits(q) || (api_broker_is_isolated(w) && directs_client(q->api))) {
+		req_close(q);
+		return;
+	}
+	struct throttle_timer timer = throttle_begin(q);
+
+	if (guard_request(q))
+		route(q);
+	throttle_end(w, timer);
 }
 
 void api_conn_gone(struct conn *c)

@@ -1,8 +1,8 @@
 /*
- * api.h - which request goes where, and the two places that may stand in its way: rights and quotas.
+ * api.h - which request goes where.
  *
- * The one call site of authorize() and the one place that throttles are in api_dispatch(); both read
- * operation, resource and quota class from the table in wire/kafka_api.h.
+ * api_dispatch() is the one way to a handler: it checks the session (session.h), charges quotas (throttle.h) and
+ * applies the API's rule of authorization (guard.h).
  */
 #ifndef BROKER_API_H
 #define BROKER_API_H
@@ -64,10 +64,6 @@ struct api_nodes {
 };
 bool api_nodes(struct req *q, const struct image_part *p, struct api_nodes *ret);
 
-/* Bits of the operations a principal may do, by their numbers in Kafka's AclOperation; without ACLs
- * everybody may do everything the resource knows. */
-#define API_TOPIC_OPERATIONS 3576	/* read, write, create, delete, alter, describe, describe and alter configs */
-
 /* Handlers, one a served API. Each finishes the request now or later (conn.h, C3). */
 void api_produce(struct req *q);
 void api_fetch(struct req *q);
@@ -77,6 +73,7 @@ void api_metadata(struct req *q);
 void api_versions(struct req *q);
 void api_describe_log_dirs(struct req *q);
 void api_describe_cluster(struct req *q);
+void api_describe_security(struct req *q);
 void api_delete_records(struct req *q);
 void api_describe_producers(struct req *q);
 void api_list_config_resources(struct req *q);

@@ -18,7 +18,9 @@
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/fetch.h"
 #include "broker/worker/api/fetch_session.h"
+#include "broker/worker/api/guard.h"
 #include "broker/worker/api/replication.h"
+#include "broker/worker/throttle.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 #include "part/damage.h"
@@ -206,6 +208,7 @@ static void find(struct fetch *f, const struct fetch_want *want, struct api_plac
 		place->error = KAFKA_NONE;
 	if (f->by_id && uuid_is_zero(&want->topic_id))
 		place->error = KAFKA_UNKNOWN_TOPIC_ID;
+	guard_fetch(f->q, f->replica_id >= 0, f->by_id ? STR_NULL : want->topic, place);
 	if (place->error == KAFKA_NONE && f->replica_id >= 0 && !is_replica(place, f->replica_id))
 		place->error = want->leader_epoch >= 0 ? KAFKA_UNKNOWN_LEADER_EPOCH :
 							 KAFKA_NOT_LEADER_OR_FOLLOWER; /* trap 57 */
@@ -497,6 +500,8 @@ static void finish(struct fetch *f)
 	struct req *q = f->q;
 	struct worker *w = q->w;
 	struct endpoints e = { 0 };
+
+	throttle_fetch(q, f->bytes);
 	struct fetch_answer a = {
 		.version = q->version, .throttle_ms = q->throttle_ms, .committed = f->committed,
 		.wants = f->wants, .got = f->got, .n = f->n,
@@ -742,8 +747,8 @@ void api_fetch(struct req *q)
 		return;
 	}
 	q->op = f;
-	if (f->max_bytes > w->conf.fetch_max_bytes)
-		f->max_bytes = w->conf.fetch_max_bytes;
+	f->max_bytes = throttle_fetch_limit(q, f->max_bytes < w->conf.fetch_max_bytes ? f->max_bytes :
+								     w->conf.fetch_max_bytes);
 	f->min_bytes = m->min_bytes > 0 ? (uint64_t)m->min_bytes : 0;
 	if (f->min_bytes > f->max_bytes)
 		f->min_bytes = f->max_bytes;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "broker/worker/api/api.h"
+#include "broker/worker/api/guard.h"
 #include "broker/worker/relay.h"
 #include "broker/worker/api/topic_create.h"
 #include "broker/worker/worker.h"
@@ -11,7 +12,6 @@
 #include "wire/kafka_gen.h"
 #include "wire/wire.h"
 
-#define CLUSTER_OPERATIONS 8096	/* create, alter, describe, cluster action, configs, idempotent write */
 #define NO_OPERATIONS INT32_MIN
 
 typedef struct metadata_response_metadata_response_topic topic_answer;
@@ -117,14 +117,26 @@ static bool fill_part(struct req *q, const struct image_topic *t, int32_t idx, p
 	return true;
 }
 
+static int32_t topic_operations(struct req *q, const struct metadata_request *m, struct str name)
+{
+	return m->include_topic_authorized_operations ? guard_operations(q, ACL_TOPIC, name) : NO_OPERATIONS;
+}
+
+/* Kafka tells none of them to a client that may not describe the cluster. */
+static int32_t cluster_operations(struct req *q)
+{
+	int32_t operations = guard_operations(q, ACL_CLUSTER, STR(ACL_CLUSTER_NAME));
+
+	return operations & (1 << ACL_DESCRIBE) ? operations : 0;
+}
+
 static bool fill_topic(struct req *q, const struct image_topic *t, const struct metadata_request *m,
 		       topic_answer *a)
 {
 	a->name = t->name;
 	a->topic_id = t->id;
 	a->is_internal = t->internal;
-	a->topic_authorized_operations = m->include_topic_authorized_operations ? API_TOPIC_OPERATIONS :
-						NO_OPERATIONS;
+	a->topic_authorized_operations = topic_operations(q, m, t->name);
 	a->partitions = arena_array(&q->arena, (size_t)t->partitions + 1, sizeof(part_answer));
 	if (!a->partitions)
 		return false;
@@ -139,13 +151,16 @@ static bool fill_topic(struct req *q, const struct image_topic *t, const struct 
 static int16_t unknown_topic(struct req *q, const struct metadata_request *m, struct str name)
 {
 	struct worker *w = q->w;
+	bool create = w->conf.auto_create && (q->version < 4 || m->allow_auto_topic_creation);
 
+	if (create && !guard_allows_listing(q, ACL_CREATE, ACL_CLUSTER, STR(ACL_CLUSTER_NAME)) &&
+	    !guard_allows(q, ACL_CREATE, ACL_TOPIC, name))
+		return KAFKA_TOPIC_AUTHORIZATION_FAILED;
 	if (!topic_name_ok(name))
 		return KAFKA_INVALID_TOPIC_EXCEPTION;
 	if (!w->im)
 		return KAFKA_LEADER_NOT_AVAILABLE;
-	if (w->conf.auto_create && (q->version < 4 || m->allow_auto_topic_creation) &&
-	    !topic_is_internal(name))
+	if (create && !topic_is_internal(name))
 		topic_create(w, name);
 	return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 }
@@ -172,8 +187,12 @@ static bool fill_asked(struct req *q, const struct metadata_request *m, struct m
 		if (twice)
 			continue;
 		a->topics_n++;
-		if (im && (by_id ? image_topic_by_id(im, &ask->topic_id, &t) :
-				   image_topic_by_name(im, ask->name, &t))) {
+		bool found = im && (by_id ? image_topic_by_id(im, &ask->topic_id, &t) :
+					    image_topic_by_name(im, ask->name, &t));
+		bool denied = (found || !by_id) &&
+			!guard_allows(q, ACL_DESCRIBE, ACL_TOPIC, found ? t.name : ask->name);
+
+		if (found && !denied) {
 			if (many && shown[t.first]) {	/* a short request must not make an answer without end */
 				a->topics_n--;
 				continue;
@@ -185,10 +204,12 @@ static bool fill_asked(struct req *q, const struct metadata_request *m, struct m
 			continue;
 		}
 		ta->name = by_id ? STR_NULL : ask->name;
-		ta->topic_authorized_operations = m->include_topic_authorized_operations && !by_id ?
-						  API_TOPIC_OPERATIONS : NO_OPERATIONS;
-		if (by_id) {
+		ta->topic_authorized_operations = by_id || denied ? NO_OPERATIONS : topic_operations(q, m, ask->name);
+		if (by_id)
 			ta->topic_id = ask->topic_id;
+		if (denied) {
+			ta->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+		} else if (by_id) {
 			ta->error_code = KAFKA_UNKNOWN_TOPIC_ID;	/* trap 23 */
 		} else {
 			ta->is_internal = topic_is_internal(ask->name);
@@ -210,7 +231,8 @@ static bool fill_all(struct req *q, const struct metadata_request *m, struct met
 		struct image_topic t;
 
 		image_topic_at(im, i, &t);
-		if (!fill_topic(q, &t, m, &a->topics[a->topics_n++]))
+		if (guard_allows_listing(q, ACL_DESCRIBE, ACL_TOPIC, t.name) &&
+		    !fill_topic(q, &t, m, &a->topics[a->topics_n++]))
 			return false;
 	}
 	return true;
@@ -253,7 +275,7 @@ void api_metadata(struct req *q)
 	wire_init(&wire_metadata_response, &a);
 	a.throttle_time_ms = (int32_t)q->throttle_ms;
 	if (m->include_cluster_authorized_operations)
-		a.cluster_authorized_operations = CLUSTER_OPERATIONS;
+		a.cluster_authorized_operations = cluster_operations(q);
 	if (ids_too_early(q, m))
 		ok = fill_invalid(q, m, &a);
 	else if (!fill_brokers(q, &a))
@@ -404,7 +426,7 @@ static bool fill_cluster(struct req *q, const struct describe_cluster_request *m
 		a->controller_id = image_controller(im);
 	}
 	if (m->include_cluster_authorized_operations)
-		a->cluster_authorized_operations = CLUSTER_OPERATIONS;
+		a->cluster_authorized_operations = cluster_operations(q);
 	return true;
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "broker/worker/api/api.h"
+#include "broker/worker/api/guard.h"
 #include "broker/worker/api/topic_create.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_error.h"
@@ -72,7 +73,7 @@ static bool fill_topic(struct page *p, const struct image_topic *t, int32_t from
 	ta->name = t->name;
 	ta->topic_id = t->id;
 	ta->is_internal = t->internal;
-	ta->topic_authorized_operations = API_TOPIC_OPERATIONS;
+	ta->topic_authorized_operations = guard_operations(p->q, ACL_TOPIC, t->name);
 	ta->partitions = arena_array(&p->q->arena, (size_t)(n > 0 ? n : 0) + 1, sizeof *ta->partitions);
 	if (!ta->partitions)
 		return false;
@@ -97,7 +98,7 @@ static bool next_topic(struct page *p, struct str name, const struct image_topic
 	ta->name = name;
 	ta->error_code = topic_name_ok(name) ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_INVALID_TOPIC_EXCEPTION;
 	ta->is_internal = topic_is_internal(name);
-	ta->topic_authorized_operations = API_TOPIC_OPERATIONS;
+	ta->topic_authorized_operations = guard_operations(p->q, ACL_TOPIC, name);
 	return true;
 }
 
@@ -122,7 +123,8 @@ static bool fill_all(struct page *p, const request *m)
 		return false;
 	for (uint32_t i = 0; i < n && !p->a->next_cursor; i++) {
 		image_topic_at(im, i, &t);
-		if (!before_cursor(m, t.name) && !next_topic(p, t.name, &t, m))
+		if (!before_cursor(m, t.name) && guard_allows_listing(p->q, ACL_DESCRIBE, ACL_TOPIC, t.name) &&
+		    !next_topic(p, t.name, &t, m))
 			return false;
 	}
 	return true;
@@ -143,7 +145,12 @@ static bool fill_asked(struct page *p, request *m)
 
 		if (before_cursor(m, name) || (i > 0 && str_eq(name, m->topics[i - 1].name)))
 			continue;
-		if (!next_topic(p, name, known ? &t : NULL, m))
+		if (!guard_allows(p->q, ACL_DESCRIBE, ACL_TOPIC, name))
+			p->a->topics[p->a->topics_n++] = (topic_answer){
+				.error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED, .name = name,
+				.topic_authorized_operations = INT32_MIN,
+			};
+		else if (!next_topic(p, name, known ? &t : NULL, m))
 			return false;
 	}
 	return true;

@@ -1,0 +1,88 @@
+/* agent_security.c - users, ACLs, quotas and keys in the agent: their mirror, its publication, and changes to them. */
+#include "auth/admin.h"
+#include "auth/encoding.h"
+#include "broker/agent/agent.h"
+#include "broker/security.h"
+
+#define KEY_VALUE_MAX 64
+
+int agent_security_apply(struct agent *a, const struct meta_change *c)
+{
+	struct bytes value = c->deleted ? BYTES_NULL : c->value.len < 0 ? (struct bytes){ NULL, 0 } : c->value;
+
+	a->security.changed = true;
+	return auth_mirror_apply(a->loading ? &a->security.loading : &a->security.mirror, c->path, value, c->version);
+}
+
+void agent_security_adopt(struct agent *a)
+{
+	auth_mirror_release(&a->security.mirror);
+	a->security.mirror = a->security.loading;
+	a->security.loading = (struct auth_mirror){ 0 };
+	a->security.changed = true;
+}
+
+int agent_security_publish(struct agent *a)
+{
+	if (!a->env->security || !a->security.changed)
+		return OK;
+	int err = security_publish(a->env, &a->security.mirror);
+
+	a->security.changed = err != OK;
+	return err;
+}
+
+/* If another broker was faster, the feed brings its key. */
+static void on_key_created(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
+{
+	(void)err, (void)zxid, (void)v, (void)n;
+	((struct agent *)ctx)->security.creating_key = false;
+}
+
+static void adopt_writes(struct control *x, const struct admin *from)
+{
+	x->ops = control_alloc(x, from->writes_n, sizeof *x->ops);
+	x->ops_n = x->ops_cap = from->writes_n;
+	for (uint32_t i = 0; i < from->writes_n; i++) {
+		const struct admin_write *w = &from->writes[i];
+
+		x->ops[i] = (struct meta_op){ .kind = (enum meta_op_kind)w->kind, .path = w->path, .value = w->value,
+					      .version = w->version };
+	}
+}
+
+void agent_security_create_key(struct agent *a)
+{
+	const struct security *security = a->env->security;
+	struct arena arena;
+	struct buf value;
+
+	if (!security || !security->settings.secured || security->state->broker_key.len > 0 ||
+	    a->security.creating_key ||
+	    agent_security_publish(a) != OK || security->state->broker_key.len > 0)
+		return;
+	arena_init(&arena, 4096, 1 << 20);
+	struct admin batch = { .state = security->state, .arena = &arena };
+	struct control x = { .arena = &arena };
+
+	buf_init(&value, KEY_VALUE_MAX);
+	auth_encode_broker_key(security->crypto, &value);
+	admin_begin_batch(&batch, AUTH_TOKENS, 1);
+	admin_put(&batch, AUTH_BROKER_KEY_PATH, &value, NULL);
+	adopt_writes(&x, &batch);
+	a->security.creating_key = true;
+	agent_send_batch(a, &x, on_key_created, a);
+	arena_release(&arena);
+}
+
+void agent_security_decide(struct agent *a, struct control *x, int16_t key, const void *request, void *response)
+{
+	const struct security *security = a->env->security;
+	struct admin decision = {
+		.state = security->state, .crypto = security->crypto, .arena = x->arena,
+		.acls = security->settings.acls,
+	};
+
+	admin_decide(&decision, key, request, response);
+	adopt_writes(x, &decision);
+}

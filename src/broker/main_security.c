@@ -1,0 +1,250 @@
+/* main_security.c - see main_security.h. */
+#include "broker/main_security.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "auth/encoding.h"
+#include "base/assert.h"
+#include "base/mem.h"
+#include "broker/main_jwks.h"
+#include "broker/security.h"
+#include "os/crypto_os.h"
+#include "os/file_os.h"
+#include "os/keystore_os.h"
+#include "os/log_os.h"
+#include "os/net_os.h"
+#include "os/shm_os.h"
+#include "os/tls_os.h"
+
+#define POLL_US 1000000
+#define POLL_MISSING_KEYS_US 100000	/* while the first download of a key set is awaited */
+#define WHY_BYTES 400
+
+/* Changes when a file is rewritten, renamed into place or reached through a changed link. */
+struct file_stamp {
+	uint64_t inode, size, changed_ns;
+};
+
+struct watched_tls {
+	const struct listener_security *listener;
+	bool server;
+	struct tls_os *context;
+	struct net_tls **published;
+	struct file_stamp keystore, truststore;
+};
+
+struct watched_jwks {
+	char path[JWKS_PATH_BYTES];
+	struct jwks **published;
+	struct file_stamp stamp;
+};
+
+struct security_host {
+	struct security security;
+	struct role_env *env;
+	struct watched_tls tls[CONF_LISTENERS_MAX + 1];
+	struct watched_jwks jwks[CONF_LISTENERS_MAX];
+	int tls_n, jwks_n;
+	struct loop_timer poll;
+};
+
+/* Whether the file differs from *stamp, which is brought up to date. */
+static bool restamp(const char *path, struct file_stamp *stamp)
+{
+	struct file_stamp now = { 0 }, before = *stamp;
+	struct stat st;
+
+	if (path && stat(path, &st) == 0)
+		now = (struct file_stamp){ st.st_ino, (uint64_t)st.st_size,
+					   (uint64_t)st.st_ctim.tv_sec * 1000000000 + (uint64_t)st.st_ctim.tv_nsec };
+	*stamp = now;
+	return now.inode != before.inode || now.size != before.size || now.changed_ns != before.changed_ns;
+}
+
+static struct jwks *read_jwks(const char *path, char *why)
+{
+	size_t len = 0;
+	char *text = file_read_text(path, &len);
+	struct jwks *keys = text ? jwks_parse((struct str){ text, (int32_t)len }) : NULL;
+
+	if (!keys)
+		(void)snprintf(why, WHY_BYTES, "%.200s cannot be used: %s", path,
+			       text ? "it is no JSON Web Key Set with an RSA or EC signing key" : strerror(errno));
+	mem_free(text);
+	return keys;
+}
+
+/* ---- at the start ---- */
+
+static bool check_listener_files(const struct listener_security *l, char *why)
+{
+	const char *jwks_file = jwks_local_path(l->jwks_url);
+	struct tls_os *context = NULL;
+	char detail[WHY_BYTES / 2];
+
+	if (jwks_file) {
+		struct jwks *keys = read_jwks(jwks_file, why);
+
+		if (!keys)
+			return false;
+		jwks_free(keys);
+	}
+	if (!l->tls)
+		return true;
+	if (keystore_os_load(&l->tls_settings, true, &context, why, WHY_BYTES) != OK)
+		return false;
+	tls_os_free(context);
+	struct principal_map *rules = principal_map_compile(str_of(l->mapping_rules), detail, sizeof detail);
+
+	if (!rules)
+		(void)snprintf(why, WHY_BYTES, "ssl.principal.mapping.rules is invalid: %s", detail);
+	principal_map_free(rules);
+	return rules != NULL;
+}
+
+static void warn_about_listener(const struct listener_security *l, void (*on_warning)(void *ctx, const char *msg))
+{
+	const char *keystore = l->tls ? l->tls_settings.keystore : NULL;
+	char text[WHY_BYTES];
+	struct stat st;
+
+	if (!l->tls && (l->mechanisms[SASL_PLAIN] || l->mechanisms[SASL_OAUTHBEARER])) {
+		(void)snprintf(text, sizeof text, "listener %.*s takes passwords or tokens without TLS; use SASL_SSL",
+			       (int)l->name.len, l->name.p);
+		on_warning(NULL, text);
+	}
+	if (keystore && stat(keystore, &st) == 0 && (st.st_mode & S_IROTH)) {
+		(void)snprintf(text, sizeof text, "every user can read the key store %.200s; run chmod o-r on it",
+			       keystore);
+		on_warning(NULL, text);
+	}
+}
+
+int security_preflight(const struct conf *conf, void (*on_warning)(void *ctx, const char *msg), char *err)
+{
+	struct security_settings *settings = mem_alloc(sizeof *settings);
+	int rc = security_settings_read(conf, settings, err);
+	char why[WHY_BYTES];
+
+	for (int i = 0; rc == OK && i < settings->listeners_n; i++) {
+		const struct listener_security *l = &settings->listeners[i];
+
+		warn_about_listener(l, on_warning);
+		if (check_listener_files(l, why))
+			continue;
+		(void)snprintf(err, CONF_ERR_BYTES, "listener %.*s: %s", (int)l->name.len, l->name.p, why);
+		rc = E_BAD;
+	}
+	if (rc == OK && settings->secured && !conf_is_set(conf, "quorum.tls.certificate"))
+		on_warning(NULL,
+			   "the quorum is reached without TLS: whoever can connect to its port can read credentials "
+				 "and change ACLs; set quorum.tls.certificate, quorum.tls.key and quorum.tls.ca");
+	security_settings_release(settings);
+	mem_free(settings);
+	return rc;
+}
+
+/* ---- while a role runs ---- */
+
+static void load_tls(struct role_env *env, struct watched_tls *w, bool first)
+{
+	const struct tls_settings *settings = &w->listener->tls_settings;
+	bool changed = restamp(settings->keystore, &w->keystore);
+	char why[WHY_BYTES];
+
+	changed |= restamp(settings->truststore, &w->truststore);
+	if (!changed && !first)
+		return;
+	if (keystore_os_load(settings, w->server, &w->context, why, sizeof why) != OK) {
+		env->log(env, LOG_OS_ERROR, w->context ? "the previous certificates stay in use" :
+							 "TLS connections are refused", why,
+			 "Replace the file; it is read again within a second.");
+		return;
+	}
+	*w->published = tls_os_port(w->context);
+	(void)snprintf(why, sizeof why, "listener=%.*s", (int)w->listener->name.len, w->listener->name.p);
+	if (!first)
+		env->log(env, LOG_OS_INFO, "the certificates were reloaded", why, NULL);
+}
+
+static void load_jwks(struct role_env *env, struct watched_jwks *w)
+{
+	char why[WHY_BYTES];
+
+	if (!restamp(w->path, &w->stamp))
+		return;
+	struct jwks *keys = read_jwks(w->path, why);
+
+	if (!keys) {
+		env->log(env, LOG_OS_ERROR, "the JSON Web Key Set was not reloaded", why, NULL);
+		return;
+	}
+	jwks_free(*w->published);
+	*w->published = keys;
+}
+
+static void load_files(struct security_host *h, bool first)
+{
+	bool keys_missing = false;
+
+	for (int i = 0; i < h->tls_n; i++)
+		load_tls(h->env, &h->tls[i], first);
+	for (int i = 0; i < h->jwks_n; i++) {
+		load_jwks(h->env, &h->jwks[i]);
+		keys_missing |= !*h->jwks[i].published;
+	}
+	if (h->tls_n + h->jwks_n > 0)
+		h->env->loop->calls->timer_set(h->env->loop, &h->poll, keys_missing ? POLL_MISSING_KEYS_US : POLL_US);
+}
+
+static void on_poll(struct loop_timer *t)
+{
+	load_files(t->user, false);
+}
+
+static void watch_listener(struct security_host *h, int i)
+{
+	const struct listener_security *l = &h->security.settings.listeners[i];
+	struct security_listener *loaded = &h->security.listeners[i];
+	char why[WHY_BYTES];
+
+	if (l->tls) {
+		h->tls[h->tls_n++] = (struct watched_tls){ .listener = l, .server = true, .published = &loaded->tls };
+		loaded->principals = principal_map_compile(str_of(l->mapping_rules), why, sizeof why);
+	}
+	if (l->jwks_url) {
+		struct watched_jwks *w = &h->jwks[h->jwks_n++];
+
+		jwks_path(h->env->run_dir, l->jwks_url, w->path);
+		w->published = &loaded->jwks;
+	}
+}
+
+void security_open(struct role_env *env, struct loop_os *loop, const char *role)
+{
+	struct security_host *h = mem_alloc(sizeof *h);
+	struct security *s = &h->security;
+	char err[CONF_ERR_BYTES];
+
+	must(security_settings_read(env->conf, &s->settings, err) == OK);	/* the supervisor has checked them */
+	const struct listener_security *inter_broker = &s->settings.listeners[s->settings.inter_broker];
+
+	h->env = env;
+	h->poll = (struct loop_timer){ .fire = on_poll, .user = h };
+	s->crypto = crypto_os();
+	s->shm = shm_os();
+	security_init(s);
+	env->security = s;
+	net_os_log_as(env->net, role);
+	for (int i = 0; i < s->settings.listeners_n; i++)
+		if (env->proc < PROC_WORKERS_MAX)
+			watch_listener(h, i);
+		else if (env->proc == PROC_AGENT)
+			jwks_keep_downloading(env, loop, &s->settings.listeners[i]);
+	if (inter_broker->tls && env->proc >= PROC_WORKERS_MAX && env->proc != PROC_STORAGE)
+		h->tls[h->tls_n++] = (struct watched_tls){ .listener = inter_broker, .published = &s->broker_tls };
+	load_files(h, true);
+}

@@ -1,0 +1,55 @@
+/*
+ * security.h - what a process of the broker knows about security: its settings, its TLS contexts, and the cluster's
+ * users, ACLs, quotas and keys.
+ *
+ * The agent publishes the latter as the file `security` in the run directory and then increments BELL_SECURITY_GEN.
+ * It does so before it publishes the cluster image of the same changes. Other processes load their own copy.
+ *
+ * env->security is NULL in the simulator and in unit tests, where every client may do everything.
+ */
+#ifndef BROKER_SECURITY_H
+#define BROKER_SECURITY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "auth/authorizer.h"
+#include "auth/mirror.h"
+#include "auth/principal_map.h"
+#include "auth/quota.h"
+#include "auth/settings.h"
+#include "broker/role.h"
+#include "io/shm.h"
+
+struct security_listener {		/* the host replaces these when their files change */
+	struct net_tls *tls;		/* NULL on a TLS listener: its key store cannot be read now */
+	struct principal_map *principals;
+	struct jwks *jwks;
+};
+
+struct security {
+	/* Set by the host. */
+	struct security_settings settings;
+	struct security_listener listeners[CONF_LISTENERS_MAX];	/* in workers */
+	struct net_tls *broker_tls;	/* for connections to other brokers, if their listener has TLS */
+	const struct crypto *crypto;
+	struct shm *shm;
+
+	struct auth_state *state;	/* never NULL; replaced by security_refresh() and security_publish() */
+	struct authorizer authorizer;
+	uint64_t generation;		/* of the state; 0: nothing was loaded yet, and it is empty */
+	char broker_name[16];		/* for inter_broker.c: the node id as text ... */
+	uint64_t next_login_log_us;	/* ... and when a failed login may be logged again */
+	struct quota_table *quotas;	/* NULL until a quota is first used */
+};
+
+/* After the host has set its part. */
+void security_init(struct security *s);
+/* Loads the newest published state, if it is not the current one; true if it did. */
+bool security_refresh(struct role_env *env);
+/* For the agent: publishes its mirror, and makes it the current state. */
+int security_publish(struct role_env *env, const struct auth_mirror *mirror) MUST_CHECK;
+/* The rate limiters that all workers share. */
+struct quota_table *security_quota_table(struct role_env *env);
+
+#endif

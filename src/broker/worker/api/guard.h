@@ -1,0 +1,31 @@
+/*
+ * guard.h - authorization of requests, in the worker that holds the client's connection.
+ *
+ * guard_request() applies the API's rule (guard_rules.h) before the request is handled or forwarded, and
+ * guard_response() completes the response. So the agent and the coordinators only ever receive what is allowed.
+ */
+#ifndef BROKER_WORKER_API_GUARD_H
+#define BROKER_WORKER_API_GUARD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "auth/records.h"
+#include "broker/worker/conn.h"
+
+struct api_place;
+
+/* False: the request was finished here. Otherwise its body may have lost the entries that are denied. */
+bool guard_request(struct req *q);
+/* For a request with q->guard set: the reply to send instead, or NULL if the connection must be closed. */
+struct reply *guard_response(struct req *q, struct reply *r);
+
+/* For handlers with GUARD_BY_HANDLER. A denial is logged, unless the entry is only being listed. */
+bool guard_allows(struct req *q, enum acl_operation operation, enum acl_resource resource, struct str name);
+bool guard_allows_listing(struct req *q, enum acl_operation operation, enum acl_resource resource, struct str name);
+/* The bits of a response's authorized_operations. */
+int32_t guard_operations(struct req *q, enum acl_resource resource, struct str name);
+/* Replaces the place of a Fetch partition with an error unless the client may read it. name: null for a topic id. */
+void guard_fetch(struct req *q, bool as_replica, struct str name, struct api_place *place);
+
+#endif

@@ -1,0 +1,436 @@
+/* session.c - see session.h. */
+#include "broker/worker/session.h"
+
+#include "auth/encoding.h"
+#include "auth/sasl_server.h"
+#include "base/text.h"
+#include "broker/security.h"
+#include "broker/worker/throttle.h"
+#include "broker/worker/worker.h"
+#include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
+
+#define LOGIN_TIMEOUT_US (UINT64_C(30) * 1000000)
+#define LIFETIME_MAX_MS (INT64_C(3650) * 24 * 3600 * 1000)	/* fits in microseconds, and in Java's nanoseconds */
+#define LOG_LINES_PER_SECOND 10
+#define LEVEL_WARN 2
+#define TOKEN_MAX 16384			/* bytes of one of our own SASL messages */
+
+/* Of one SaslAuthenticate request, in its arena. */
+struct login_step {
+	struct work work;		/* first member: the callbacks get &work */
+	struct req *q;
+	struct sasl_server *exchange;
+};
+
+static const struct listener_security *listener_of(const struct conn *c)
+{
+	return &c->w->env->security->settings.listeners[c->listener];
+}
+
+void session_log(struct conn *c, const char *message, const char *what, const char *hint)
+{
+	struct worker *w = c->w;
+	uint64_t second = worker_now_us(w) / 1000000;
+	char detail[700];
+	struct text t = text_open(detail, sizeof detail);
+
+	if (second != w->audit.second)
+		w->audit = (struct audit_limit){ .second = second, .suppressed = w->audit.suppressed };
+	if (++w->audit.lines > LOG_LINES_PER_SECOND) {
+		w->audit.suppressed++;
+		return;
+	}
+	text_add(&t, "listener=");
+	text_str(&t, listener_of(c)->name);
+	text_add(&t, " host=");
+	text_add(&t, w->env->net->calls->peer(c->nc));
+	text_add(&t, " suppressed=");
+	text_i64(&t, w->audit.suppressed);
+	text_add(&t, " ");
+	text_add(&t, what);
+	for (size_t i = 0; i < t.len; i++)
+		if ((unsigned char)detail[i] < ' ' || detail[i] == 0x7f)
+			detail[i] = '?';
+	w->audit.suppressed = 0;
+	w->env->log(w->env, LEVEL_WARN, message, detail, hint);
+}
+
+/* ---- the identity ---- */
+
+static void establish(struct conn *c, enum identity_kind kind, struct bytes name, struct bytes access_key)
+{
+	struct session *s = &c->session;
+	struct str type = kind == IDENTITY_BROKER ? STR("Broker:") : STR("User:");
+	int32_t principal_len = type.len + name.len;
+	struct buf names;
+	size_t len;
+
+	buf_init(&names, (size_t)4 * AUTH_NAME_MAX);
+	buf_put_str(&names, type);
+	buf_put_str(&names, str_of_bytes(name));
+	buf_put_str(&names, str_of_bytes(access_key));
+	mem_free(s->names);
+	s->names = mem_strdup((const char *)names.p, len = names.len);
+	buf_release(&names);
+	s->identity.kind = kind;
+	s->identity.principal = (struct str){ s->names, principal_len };
+	s->identity.access_key = (struct str){ s->names + principal_len, (int32_t)len - principal_len };
+	s->identity.super_user = authorizer_is_super_user(c->w->env->security->settings.super_users,
+							  s->identity.principal);
+	s->phase = SESSION_ESTABLISHED;
+	s->deadline_us = 0;
+	c->w->env->net->calls->set_max_frame(c->nc, c->w->conf.max_frame);
+}
+
+static bool establish_without_sasl(struct conn *c)
+{
+	const char *subject = c->w->env->net->calls->subject(c->nc);
+	const struct principal_map *rules = c->w->env->security->listeners[c->listener].principals;
+	struct buf name;
+
+	buf_init(&name, AUTH_NAME_MAX);
+	if (!subject)
+		buf_put_str(&name, STR("ANONYMOUS"));
+	bool ok = !subject || principal_map_apply(rules, str_of(subject), &name);
+
+	if (ok) {
+		establish(c, subject ? IDENTITY_CERTIFICATE : IDENTITY_ANONYMOUS, bytes_of_buf(&name), BYTES_NULL);
+	} else {
+		count_add(c->w, COUNT_LOGINS_FAILED, 1);
+		session_log(c, "no rule of ssl.principal.mapping.rules gives a name for the certificate", subject,
+			    NULL);
+	}
+	buf_release(&name);
+	return ok;
+}
+
+static void free_exchange(struct sasl_server *exchange)
+{
+	if (exchange)
+		sasl_server_release(exchange);
+	mem_free(exchange);
+}
+
+void session_release(struct session *s)
+{
+	free_exchange(s->exchange);
+	mem_free(s->names);
+}
+
+static bool is_revoked(const struct security *security, const struct identity *who)
+{
+	struct str name = who->principal;
+
+	if (who->kind == IDENTITY_STORED_USER)
+		return str_skip_prefix(&name, "User:") && !auth_find_user(security->state, name);
+	if (who->kind != IDENTITY_ACCESS_KEY)
+		return false;
+	const struct access_key *key = auth_find_access_key(security->state, who->access_key);
+
+	return !key || !authorizer_allows_connect(&security->authorizer, key);
+}
+
+static void refresh_credentials(struct worker *w)
+{
+	if (!security_refresh(w->env))
+		return;
+	for (struct conn *c = w->conns; c; c = c->next)
+		if (!c->closing && is_revoked(w->env->security, &c->session.identity)) {
+			session_log(c, "a connection is closed because its credential was revoked", c->session.names,
+				    NULL);
+			conn_abort(c);
+		}
+}
+
+bool session_open(struct conn *c)
+{
+	struct role_env *env = c->w->env;
+	const struct net_calls *net = env->net->calls;
+
+	if (!env->security) {
+		c->session.phase = SESSION_ESTABLISHED;
+		return true;
+	}
+	const struct listener_security *l = listener_of(c);
+	struct net_tls *tls = env->security->listeners[c->listener].tls;
+
+	refresh_credentials(c->w);
+	(void)ip_address_parse(str_of(net->peer(c->nc)), &c->session.identity.address);
+	if (!throttle_admits_connection(c) || (l->tls && (!tls || net->start_tls(c->nc, tls, NULL) != OK)))
+		return false;
+	if (l->sasl) {
+		c->session.deadline_us = worker_now_us(c->w) + LOGIN_TIMEOUT_US;
+		net->set_max_frame(c->nc, l->login_bytes_max);
+	}
+	return true;
+}
+
+void session_check_all(struct worker *w)
+{
+	uint64_t now = worker_now_us(w);
+
+	if (!w->env->security)
+		return;
+	refresh_credentials(w);
+	if (!w->env->security->settings.secured || now < w->login_check_us)
+		return;
+	w->login_check_us = now + 1000000;
+	for (struct conn *c = w->conns; c; c = c->next)
+		if (!c->session.logged_in && c->session.deadline_us != 0 && now > c->session.deadline_us)
+			conn_abort(c);
+}
+
+bool session_permits(struct req *q)
+{
+	struct conn *c = q->conn;
+	struct session *s = &c->session;
+	struct security *security = q->w->env->security;
+	int16_t key = q->api->key;
+
+	if (!security)
+		return true;
+	refresh_credentials(q->w);
+	/* Without the cluster's ACLs, allow.everyone.if.no.acl.found would let everybody in. */
+	if (c->closing || (security->settings.secured && security->generation == 0))
+		return false;
+	if (s->phase == SESSION_NEW && !listener_of(c)->sasl && !establish_without_sasl(c))
+		return false;
+	if (s->phase == SESSION_EXCHANGE || s->phase == SESSION_BARE_EXCHANGE)
+		return key == KAFKA_SASL_AUTHENTICATE;
+	if (key == KAFKA_SASL_HANDSHAKE || key == KAFKA_SASL_AUTHENTICATE || key == KAFKA_API_VERSIONS)
+		return true;
+	if (s->phase == SESSION_ESTABLISHED && (s->deadline_us == 0 || q->start_us < s->deadline_us))
+		return true;
+	if (s->logged_in) {
+		session_log(c, "a connection is closed because its session has expired", s->names, NULL);
+		return false;
+	}
+	count_add(q->w, COUNT_LOGINS_FAILED, 1);
+	session_log(c, "a request came before the SASL login", q->api->name,
+		    "Set the client's security.protocol to this listener's protocol.");
+	return false;
+}
+
+/* ---- SaslHandshake ---- */
+
+static int16_t check_handshake(const struct req *q, enum sasl_mechanism m)
+{
+	const struct session *s = &q->conn->session;
+
+	if (!q->w->env->security)
+		return KAFKA_ILLEGAL_SASL_STATE;
+	const struct listener_security *l = listener_of(q->conn);
+
+	if (!l->sasl && !(m == SASL_BROKER && l->mechanisms[m]))
+		return KAFKA_ILLEGAL_SASL_STATE;
+	if (m == SASL_MECHANISM_N || !l->mechanisms[m])
+		return KAFKA_UNSUPPORTED_SASL_MECHANISM;
+	return s->logged_in && (m != s->mechanism || q->version == 0) ? KAFKA_ILLEGAL_SASL_STATE : KAFKA_NONE;
+}
+
+void api_sasl_handshake(struct req *q)
+{
+	struct sasl_handshake_request *m = req_decode(q, &wire_sasl_handshake_request, sizeof *m);
+	struct str offered[SASL_MECHANISM_N];
+	struct sasl_handshake_response r = { .mechanisms = offered };
+
+	if (!m)
+		return;
+	struct conn *c = q->conn;
+	enum sasl_mechanism mechanism = sasl_mechanism_find(m->mechanism);
+
+	r.error_code = check_handshake(q, mechanism);
+	for (enum sasl_mechanism i = 0; r.error_code != KAFKA_ILLEGAL_SASL_STATE && i < SASL_BROKER; i++)
+		if (listener_of(c)->mechanisms[i])
+			offered[r.mechanisms_n++] = str_of(sasl_mechanism_name(i));
+	if (r.error_code == KAFKA_NONE) {
+		c->session.exchange = mem_alloc(sizeof *c->session.exchange);
+		sasl_server_init(c->session.exchange, q->w->env->security->crypto, mechanism);
+		c->session.phase = q->version == 0 ? SESSION_BARE_EXCHANGE : SESSION_EXCHANGE;
+	} else if (r.error_code == KAFKA_UNSUPPORTED_SASL_MECHANISM) {
+		char name[40];
+		struct text t = text_open(name, sizeof name);
+
+		text_str(&t, m->mechanism);
+		count_add(q->w, COUNT_LOGINS_FAILED, 1);
+		session_log(c, "a client asked for a SASL mechanism that is not enabled", name, NULL);
+		q->close = true;
+	}
+	req_answer(q, &wire_sasl_handshake_response, &r);
+}
+
+/* ---- SaslAuthenticate ---- */
+
+static void send_token(struct req *q, bool bare, struct bytes token, int64_t lifetime_ms)
+{
+	struct sasl_authenticate_response r = {
+		.error_message = STR_NULL, .auth_bytes = token, .session_lifetime_ms = lifetime_ms,
+	};
+
+	if (!bare) {
+		req_answer(q, &wire_sasl_authenticate_response, &r);
+		return;
+	}
+	struct reply *reply = reply_new(q->w);
+
+	buf_put_str(&reply->buf, str_of_bytes(token));
+	req_reply(q, reply);
+}
+
+static void send_error(struct req *q, int16_t code, struct str message)
+{
+	struct sasl_authenticate_response r = { .error_code = code, .error_message = message };
+
+	req_answer(q, &wire_sasl_authenticate_response, &r);
+}
+
+/* The client learns no more than Kafka's clients do: not whether the name exists. */
+static void on_failure_delay_over(struct wait_timer *t)
+{
+	struct req *q = (struct req *)((char *)t - offsetof(struct req, timer));
+
+	if (!q->conn || q->conn->session.phase == SESSION_BARE_EXCHANGE) {
+		req_close(q);
+		return;
+	}
+	q->close = true;
+	send_error(q, KAFKA_SASL_AUTHENTICATION_FAILED,
+		   STR("Authentication failed: invalid credentials. The broker's log has the reason."));
+}
+
+static void refuse_login(struct req *q, const struct sasl_server *exchange, const char *why)
+{
+	char what[400];
+	struct text t = text_open(what, sizeof what);
+
+	text_add(&t, "mechanism=");
+	text_add(&t, sasl_mechanism_name(exchange->mechanism));
+	text_add(&t, " reason=(");
+	text_add(&t, why);
+	text_add(&t, ") user=");
+	text_str(&t, str_of_bytes(bytes_of_buf(&exchange->name)));
+	count_add(q->w, COUNT_LOGINS_FAILED, 1);
+	session_log(q->conn, "a login was refused", what, NULL);
+	q->timer.fire = on_failure_delay_over;
+	wait_timer_set(&q->w->waits, &q->timer,
+		       worker_now_us(q->w) + (uint64_t)q->w->env->security->settings.failed_login_delay_ms * 1000);
+}
+
+/* 0: it has no end. */
+static int64_t session_lifetime_ms(struct req *q, const struct sasl_server *exchange)
+{
+	int64_t limit = listener_of(q->conn)->reauth_ms[exchange->mechanism];
+	int64_t left = exchange->expires_ms - worker_wall_ms(q->w);
+
+	if (exchange->expires_ms != 0 && (limit == 0 || left < limit))
+		limit = left > 0 ? left : 1;
+	return limit < LIFETIME_MAX_MS ? limit : LIFETIME_MAX_MS;
+}
+
+static const char *check_new_identity(const struct conn *c, const struct sasl_server *exchange)
+{
+	struct str name = str_of_bytes(bytes_of_buf(&exchange->name)), before = c->session.identity.principal;
+
+	(void)str_next_field(&before, ':');
+	if (c->session.logged_in && !str_eq(before, name))
+		return "re-authentication must not change the principal";
+	/* The credential was copied at the start of the exchange. */
+	if (exchange->kind == IDENTITY_STORED_USER && !auth_find_user(c->w->env->security->state, name))
+		return "the user was deleted";
+	return NULL;
+}
+
+/* Takes over the exchange. */
+static void finish_login(struct req *q, struct sasl_server *exchange, enum sasl_result result, struct bytes token)
+{
+	struct conn *c = q->conn;
+	bool bare = c->session.phase == SESSION_BARE_EXCHANGE;
+	const char *why = result == SASL_SUCCESS ? check_new_identity(c, exchange) : exchange->why;
+
+	if (result != SASL_SUCCESS || why) {
+		refuse_login(q, exchange, why);
+		free_exchange(exchange);
+		return;
+	}
+	int64_t lifetime_ms = session_lifetime_ms(q, exchange);
+
+	establish(c, exchange->kind, bytes_of_buf(&exchange->name), bytes_of_buf(&exchange->access_key));
+	c->session.logged_in = true;
+	c->session.mechanism = exchange->mechanism;
+	if (lifetime_ms > 0)
+		c->session.deadline_us = worker_now_us(q->w) + (uint64_t)lifetime_ms * 1000;
+	count_add(q->w, COUNT_LOGINS, 1);
+	free_exchange(exchange);
+	send_token(q, bare, token, lifetime_ms);
+}
+
+static void hash_password(struct work *work)
+{
+	sasl_server_hash_password(((struct login_step *)work)->exchange);
+}
+
+static void on_password_hashed(struct work *work)
+{
+	struct login_step *step = (struct login_step *)work;
+
+	if (step->q->conn) {
+		finish_login(step->q, step->exchange, sasl_server_finish_password(step->exchange),
+			     (struct bytes){ NULL, 0 });
+		return;
+	}
+	free_exchange(step->exchange);
+	req_no_answer(step->q);
+}
+
+static void take_token(struct req *q, struct login_step *step, struct bytes token)
+{
+	struct conn *c = q->conn;
+	struct security *security = q->w->env->security;
+	const struct sasl_context context = {
+		security->crypto, &security->authorizer, listener_of(c), security->listeners[c->listener].jwks,
+		worker_wall_ms(q->w),
+	};
+	struct sasl_server *exchange = c->session.exchange;
+	struct buf out;
+
+	buf_init(&out, TOKEN_MAX);
+	enum sasl_result result = sasl_server_step(exchange, &context, str_of_bytes(token), &out);
+
+	if (result != SASL_CONTINUE)
+		c->session.exchange = NULL;
+	if (result == SASL_CONTINUE) {
+		send_token(q, c->session.phase == SESSION_BARE_EXCHANGE, bytes_of_buf(&out), 0);
+	} else if (result == SASL_HASH_PASSWORD) {
+		*step = (struct login_step){ { .run = hash_password, .done = on_password_hashed }, q, exchange };
+		q->w->env->work->submit(q->w->env->work, &step->work);
+	} else {
+		finish_login(q, exchange, result, bytes_of_buf(&out));
+	}
+	buf_release(&out);
+}
+
+void api_sasl_authenticate(struct req *q)
+{
+	struct session *s = &q->conn->session;
+	struct login_step *step = arena_alloc(&q->arena, sizeof *step);
+	struct bytes token = { q->body, (int32_t)q->body_len };
+
+	if (!step) {
+		req_close(q);
+		return;
+	}
+	if (s->phase != SESSION_BARE_EXCHANGE) {
+		struct sasl_authenticate_request *m = req_decode(q, &wire_sasl_authenticate_request, sizeof *m);
+
+		if (!m)
+			return;
+		token = m->auth_bytes;
+	}
+	if (s->exchange) {
+		take_token(q, step, token);
+		return;
+	}
+	q->close = s->phase != SESSION_ESTABLISHED;
+	send_error(q, KAFKA_ILLEGAL_SASL_STATE, STR("SaslAuthenticate must follow a successful SaslHandshake."));
+}

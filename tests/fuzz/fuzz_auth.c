@@ -1,0 +1,132 @@
+/*
+ * fuzz_auth.c - everything in src/auth that parses foreign bytes. The first byte selects the parser; SASL messages of
+ * one exchange are separated by line feeds. No input of the corpus has a valid credential, so no login may succeed.
+ */
+#include "auth/encoding.h"
+#include "auth/mirror.h"
+#include "auth/policy.h"
+#include "auth/principal_map.h"
+#include "auth/sasl_client.h"
+#include "auth/sasl_server.h"
+#include "base/assert.h"
+#include "os/crypto_os.h"
+
+#define ROOM ((size_t)1 << 20)
+#define NOW_MS INT64_C(1795343452000)	/* the corpus' IAM signatures are of this moment */
+
+int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
+
+/* The real function would take all of the time. */
+static void cheap_pbkdf2(enum digest d, struct bytes password, struct bytes salt, int32_t iterations, uint8_t *ret)
+{
+	(void)iterations;
+	crypto_os()->hmac(d, password, salt, ret);
+}
+
+/* Takes a signature of one byte, so that the claims are parsed too. */
+static bool lenient_verify(enum signature_scheme scheme, enum digest d, const struct public_key *key, struct bytes data,
+			   struct bytes signature)
+{
+	return crypto_os()->verify(scheme, d, key, data, signature) || signature.len == 1;
+}
+
+static void fuzz_server(const struct crypto *crypto, enum sasl_mechanism mechanism, struct str input, struct buf *out)
+{
+	struct auth_user user = { STR("user"), .credentials = { { 4096, bytes_of_str(STR("salt")), { 1 }, { 2 } } } };
+	struct access_key key = { STR("AKID"), STR("unguessed"), STR("arn"), STR_NULL, .policy = { NULL, 0 } };
+	const struct auth_state state = { .users = &user, .users_n = 1, .keys = &key, .keys_n = 1 };
+	const struct authorizer authorizer = { &state, .cluster_arn = STR("arn") };
+	const struct listener_security listener = {
+		.mechanisms[SASL_AWS_MSK_IAM] = true, .jwt = { STR("issuer"), STR("a,b"), "sub", 30 },
+	};
+	struct jwks *keys = jwks_parse(STR("{\"keys\":[{\"kty\":\"EC\",\"x\":\"AQ\",\"y\":\"AQ\"},"
+					   "{\"kty\":\"RSA\",\"kid\":\"k\",\"n\":\"AQ\",\"e\":\"AQAB\"}]}"));
+	const struct sasl_context context = { crypto, &authorizer, &listener, keys, NOW_MS };
+	enum sasl_result result = SASL_CONTINUE;
+	struct sasl_server s;
+
+	sasl_server_init(&s, crypto, mechanism);
+	while (result == SASL_CONTINUE && input.len >= 0)
+		result = sasl_server_step(&s, &context, str_next_field(&input, '\n'), out);
+	if (result == SASL_HASH_PASSWORD) {
+		sasl_server_hash_password(&s);
+		result = sasl_server_finish_password(&s);
+	}
+	must(result != SASL_SUCCESS || s.kind == IDENTITY_TOKEN);
+	must(result != SASL_FAILURE || s.why);
+	sasl_server_release(&s);
+	jwks_free(keys);
+}
+
+static void fuzz_client(const struct crypto *crypto, struct str input, struct buf *out)
+{
+	const struct sasl_credential credential = { crypto, SASL_SCRAM_SHA_256, STR("user"), .secret = STR("secret") };
+	struct sasl_client *c = sasl_client_begin(&credential, out);
+	int err = E_AGAIN;
+
+	while (err == E_AGAIN && input.len >= 0)
+		err = sasl_client_step(c, bytes_of_str(str_next_field(&input, '\n')), out);
+	must(err != OK);
+	sasl_client_free(c);
+}
+
+static void fuzz_node(struct str input, struct buf *out)
+{
+	struct auth_mirror mirror = { 0 };
+	struct str path = str_next_field(&input, '\n');
+
+	auth_state_free(auth_state_load(bytes_of_str(input)));
+	int err = auth_mirror_apply(&mirror, path, bytes_of_str(input), 0);
+
+	auth_mirror_encode(&mirror, out);
+	struct auth_state *state = auth_state_load(bytes_of_buf(out));
+
+	must(state && (err == OK || state->acls_n + state->users_n + state->quotas_n + state->keys_n == 0));
+	if (input.len > 0)
+		(void)policy_allows(bytes_of_str(input), STR("kafka-cluster:Connect"), STR("arn"));
+	auth_state_free(state);
+	auth_mirror_release(&mirror);
+}
+
+static void fuzz_settings(struct str input, struct buf *out)
+{
+	char why[200];
+	struct principal_map *rules = principal_map_compile(input, why, sizeof why);
+	struct network network;
+	struct jaas jaas;
+
+	(void)principal_map_apply(rules, STR("CN=a,OU=b"), out);
+	principal_map_free(rules);
+	(void)jaas_parse(input, &jaas);
+	jaas_release(&jaas);
+	jwks_free(jwks_parse(input));
+	(void)network_parse(input, &network);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
+{
+	struct crypto crypto = *crypto_os();
+	char why[200];
+	struct buf out;
+
+	if (n == 0 || n > ROOM / 2)
+		return 0;
+	struct str input = { (const char *)p + 1, (int32_t)n - 1 };
+
+	crypto.pbkdf2 = cheap_pbkdf2;
+	crypto.verify = lenient_verify;
+	buf_init(&out, ROOM);
+	if (p[0] >= '0' && p[0] < '0' + SASL_MECHANISM_N)
+		fuzz_server(&crypto, (enum sasl_mechanism)(p[0] - '0'), input, &out);
+	else if (p[0] == 'c')
+		fuzz_client(&crypto, input, &out);
+	else if (p[0] == 'n')
+		fuzz_node(input, &out);
+	else if (p[0] != 'p')
+		fuzz_settings(input, &out);
+	else if (policy_compile(input, &out, why, sizeof why) == OK)
+		(void)policy_allows(bytes_of_buf(&out), STR("kafka-cluster:ReadData"),
+				    STR("arn:aws:kafka:r:a:topic/c/u/t"));
+	buf_release(&out);
+	return 0;
+}

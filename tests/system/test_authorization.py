@@ -1,0 +1,125 @@
+"""ACLs: every served API against the table that Apache Kafka confirms, Kafka's rules, and the brokers' own identity."""
+import pytest
+
+import secured
+from authorization_table import CLUSTER, EXPECTED, LOGIN_APIS, TOPIC, USERS, Table, error_codes
+from cluster import wait_for
+from kafka_schema import Connection
+from secured import round_trip
+
+SECURITY_DISABLED, UNKNOWN_TOPIC, LOGIN_FAILED, UNSUPPORTED_MECHANISM = 54, 3, 58, 33
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    yield from secured.serve()
+
+
+def login(cluster, user):
+    return cluster.connect("ADMIN").login(user, USERS[user])
+
+
+def fetch_codes(connection, topic, replica_id=-1):
+    topics = [{"topic": topic, "partitions": [{"partition_max_bytes": 1000}]}]
+    return error_codes(connection.call("Fetch", 12, replica_id=replica_id, topics=topics))
+
+
+def test_every_api(cluster):
+    table = Table(cluster.address("ADMIN"))
+    assert set(table.served) - LOGIN_APIS <= set(EXPECTED), "a served API needs a row in authorization_table.py"
+    table.check_all()
+
+
+def test_patterns_denials_and_hosts(cluster):
+    for topic in ("team-a", "team-b", "teams"):
+        cluster.create_topic(topic)
+    with login(cluster, "nobody") as c:
+        def readable():
+            return [topic for topic in ("team-a", "team-b", "teams") if not fetch_codes(c, topic)]
+
+        def acls(verb, *args):
+            return cluster.json("acls", verb, *args)
+        assert readable() == []
+        assert "request=Fetch operation=Read principal=User:nobody resource=Topic:team" in wait_for(
+            "a denial is logged", lambda: not readable() and "resource=Topic:team" in cluster.log() and cluster.log())
+        prefixed = ("--topic", "team-", "--resource-pattern-type", "prefixed", "--operation", "Read")
+        acls("add", "--allow-principal", "User:nobody", "--host", "10.0.0.0/8", *prefixed)
+        assert readable() == []
+        acls("add", "--allow-principal", "User:nobody", "--host", "127.0.0.0/8", *prefixed)
+        assert readable() == ["team-a", "team-b"]
+        assert sorted(t["name"] for t in c.call("Metadata", 12, topics=None)["topics"]) == ["team-a", "team-b"]
+        acls("add", "--deny-principal", "User:*", "--topic", "team-b", "--operation", "all")
+        assert readable() == ["team-a"]
+        assert len(acls("list", "--topic", "team-b", "--resource-pattern-type", "match")) == 3
+        assert acls("remove", "--topic", "team-b") == [{
+            "resource_type": "Topic", "name": "team-b", "pattern_type": "literal", "principal": "User:*", "host": "*",
+            "operation": "All", "permission": "Deny"}]
+        assert readable() == ["team-a", "team-b"]
+        assert len(acls("remove", "--allow-principal", "User:nobody")) == 2
+        assert readable() == []
+    result = cluster.moldau("acls", "add", "--allow-principal", "alice", "--cluster", "--operation", "Alter", check=False)
+    assert result.returncode == 1 and "no colon" in result.stderr
+
+
+def test_topics_are_created_automatically_only_with_permission(cluster):
+    with login(cluster, "half") as c:
+        def code():
+            return c.call("Metadata", 12, topics=[{"name": "automatic"}])["topics"][0]["error_code"]
+        cluster.moldau("acls", "add", "--allow-principal", "User:half", "--topic", "automatic", "--operation", "Write")
+        assert code() == TOPIC
+        cluster.moldau("acls", "add", "--allow-principal", "User:half", "--topic", "automatic", "--operation", "Create")
+        assert code() == UNKNOWN_TOPIC
+        wait_for("the topic", lambda: code() == 0)
+
+
+def test_a_denied_write_without_acks_closes_the_connection(cluster):
+    with login(cluster, "nobody") as c:
+        c.send("Produce", 9, {"acks": 0, "topic_data": [{"name": "x", "partition_data": [{"records": None}]}]})
+        assert c.socket.recv(1) == b""
+
+
+def test_only_brokers_fetch_as_replicas():
+    for own in secured.serve(settings={"allow.everyone.if.no.acl.found": "true"}):
+        own.create_topic("t")
+        for connection in (login(own, "nobody"), login(own, "admin"), Connection(own.brokers[1].address)):
+            with connection as c:
+                assert not fetch_codes(c, "t") and fetch_codes(c, "t", replica_id=1) == {TOPIC}
+        with login(own, "nobody") as c:
+            markers = [{"topics": [{"name": "t", "partition_indexes": [0]}]}]
+            response = c.call("WriteTxnMarkers", 1, markers=markers)
+            assert response is None or error_codes(response) == {CLUSTER}
+        with own.connect("SCRAM") as c:
+            assert c.call("SaslHandshake", 1, mechanism="MOLDAU-BROKER")["error_code"] == UNSUPPORTED_MECHANISM
+        with own.connect("REPLICATION") as c:
+            assert c.call("Metadata", 12) is None
+        with own.connect("REPLICATION") as c:
+            nonce = c.authenticate("MOLDAU-BROKER", b"n,,n=2,r=abc")["auth_bytes"].split(b",")[0]
+            guess = b"c=biws," + nonce + b",p=" + b"A" * 43 + b"="
+            assert c.call("SaslAuthenticate", 2, auth_bytes=guess)["error_code"] == LOGIN_FAILED
+
+
+@pytest.mark.parametrize("listener", ["REPLICATION", "TLS", "PLAINTEXT"])
+def test_replication_and_failover(listener):
+    settings = {"inter.broker.listener.name": listener, "workers": 1, "sasl.enabled.mechanisms": "SCRAM-SHA-512"}
+    for own in secured.serve(brokers=3, settings=settings):
+        own.moldau("users", "set", "alice", stdin="secret")
+        own.grant("alice", "t")
+        own.wait_in_sync("t")
+        own.brokers[1].kill_role("agent")
+        leader = own.leader("t")
+        leader.kill()
+        own.leader("t")
+        round_trip(own.librdkafka("SCRAM", sasl_mechanism="SCRAM-SHA-512", sasl_username="alice", sasl_password="secret"),
+                   "t", [bytes(200000)] * 5)
+        leader.start()
+        own.wait_in_sync("t")
+        assert "access was denied" not in own.log()
+
+
+def test_without_an_authorizer(replicated):
+    plain = replicated(brokers=1)
+    with Connection(plain.brokers[1].address) as c:
+        response = c.call("DescribeAcls", 3, resource_type_filter=1, operation=1, permission_type=1)
+        assert response["error_code"] == SECURITY_DISABLED
+    plain.moldau("users", "set", "prepared", stdin="secret")
+    assert "prepared" in plain.moldau("users", "list").stdout

@@ -1,0 +1,235 @@
+"""Logins by every SASL mechanism with real clients; wrong, expired and revoked credentials; re-authentication."""
+import http.server
+import json
+import struct
+import threading
+import time
+
+import confluent_kafka
+import kafka
+import pytest
+
+import secured
+from cluster import free_port, wait_for
+from secured import CLUSTER_ARN, Issuer, base64url, bearer, iam_token, round_trip, write_private
+
+FAILED, UNSUPPORTED_MECHANISM, ILLEGAL_STATE, TOPIC_DENIED = 58, 33, 34, 29
+CONNECT = (True, ["kafka-cluster:Connect"], [CLUSTER_ARN])
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    yield from secured.serve(settings={"listener.name.scram.scram-sha-256.connections.max.reauth.ms": 1000})
+
+
+def login_error(settings):
+    """The first error that librdkafka reports."""
+    errors = []
+    client = confluent_kafka.Producer({**settings, "error_cb": errors.append, "log_level": 0})
+    wait_for("an error", lambda: client.poll(0.05) is not None and errors)
+    return errors[0]
+
+
+def login_code(cluster, listener, mechanism, token):
+    with cluster.connect(listener) as c:
+        code = c.authenticate(mechanism, token)["error_code"]
+        assert (c.call("Metadata", 12, topics=[]) is None) == (code != 0)
+        return code
+
+
+@pytest.mark.parametrize("mechanism", ["SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN"])
+def test_passwords(cluster, mechanism):
+    user, topic = f"u,={mechanism}".lower() if mechanism == "PLAIN" else f"u-{mechanism}", f"t-{mechanism}"
+    cluster.moldau("users", "set", user, stdin="pässword\n")
+    cluster.grant(user, topic)
+    settings = cluster.librdkafka("SCRAM", sasl_mechanism=mechanism, sasl_username=user, sasl_password="pässword")
+    round_trip(settings, topic)
+    # kafka-python sends the messages of the exchange without Kafka headers.
+    producer = kafka.KafkaProducer(bootstrap_servers=cluster.address("SCRAM"), security_protocol="SASL_SSL",
+                                   ssl_context=cluster.ca.context(), sasl_mechanism=mechanism, api_version=(2, 5, 0),
+                                   sasl_plain_username=user, sasl_plain_password="pässword")
+    assert producer.send(topic, b"x").get(30).offset == 2
+    producer.close()
+    wrong, unknown = (login_error({**settings, **change}) for change in ({"sasl.password": "x"}, {"sasl.username": "x"}))
+    assert wrong.code() == unknown.code() == confluent_kafka.KafkaError._AUTHENTICATION
+    assert f"mechanism={mechanism} reason=(wrong password) user={user}" in cluster.log()
+
+
+def test_users_command(cluster):
+    def listing(*names):
+        return [(u["mechanism"], u["iterations"]) for u in cluster.json("users", "list", *names) if u["user"] == "a=b,c"]
+
+    def logs_in(password, mechanism="SCRAM-SHA-512"):
+        properties = cluster.properties("scram", {
+            "security.protocol": "SASL_SSL", "ssl.truststore.location": cluster.ca.certificate,
+            "sasl.mechanism": mechanism, "sasl.jaas.config": f"Module required username='a=b,c' password=\"{password}\";"})
+        result = cluster.command("SCRAM", properties, "topics", "list")
+        assert result.returncode == 0 or "the login failed" in result.stderr, result.stderr
+        return result.returncode == 0
+    cluster.moldau("users", "set", "a=b,c", stdin="first")
+    cluster.moldau("users", "set", "a=b,c", "--mechanism", "SCRAM-SHA-512", "--iterations", "8192", stdin="second")
+    assert listing() == listing("a=b,c") == [("SCRAM-SHA-256", 4096), ("SCRAM-SHA-512", 8192)]
+    assert logs_in("second") and not logs_in("first") and logs_in("first", "SCRAM-SHA-256")
+    cluster.moldau("users", "delete", "a=b,c")
+    assert not listing() and not logs_in("second")
+    assert cluster.moldau("users", "delete", "a=b,c", check=False).returncode == 1
+
+
+def test_deleting_a_user_closes_its_connections(cluster):
+    cluster.moldau("users", "set", "leaver", stdin="secret")
+    with cluster.connect("SCRAM").login("leaver", "secret") as c:
+        cluster.moldau("users", "delete", "leaver")
+        assert c.socket.recv(1) == b""
+
+
+def test_requests_out_of_order(cluster):
+    with cluster.connect("SCRAM") as c:
+        response = c.call("SaslHandshake", 1, mechanism="GSSAPI")
+        assert response == {"error_code": UNSUPPORTED_MECHANISM, "mechanisms": ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]}
+    with cluster.connect("SCRAM") as c:
+        assert c.call("SaslAuthenticate", 2, auth_bytes=b"\0a\0b")["error_code"] == ILLEGAL_STATE
+    with cluster.connect("SCRAM") as c:
+        assert c.call("SaslHandshake", 1, mechanism="PLAIN")["error_code"] == 0
+        assert c.call("Metadata", 12) is None
+    with cluster.connect("ADMIN") as c:
+        c.socket.sendall(struct.pack(">i", 524289))
+        assert c.socket.recv(1) == b"", "a large request before the login"
+    with cluster.connect("ADMIN").login("nobody", "nobody-secret") as c:
+        assert c.authenticate("PLAIN", b"\0admin\0admin-secret")["error_code"] == FAILED, "another principal"
+    assert login_code(cluster, "ADMIN", "PLAIN", b"admin\0nobody\0nobody-secret") == FAILED
+
+
+def test_an_unknown_user_looks_like_a_known_one(cluster):
+    def challenge(user):
+        with cluster.connect("SCRAM") as c:
+            return c.authenticate("SCRAM-SHA-512", f"n,,n={user},r=abc".encode())["auth_bytes"].split(b",")[1:]
+    cluster.moldau("users", "set", "known", stdin="secret")
+    assert challenge("unknown") == challenge("unknown") != challenge("other")
+    assert list(map(len, challenge("unknown"))) == list(map(len, challenge("known")))
+
+
+def test_the_command_outlasts_its_session(cluster):
+    cluster.moldau("users", "set", "patient", stdin="secret")
+    cluster.grant("patient", "slow")
+    properties = cluster.properties("patient", {
+        "security.protocol": "SASL_SSL", "ssl.ca.location": cluster.ca.certificate, "sasl.mechanism": "SCRAM-SHA-256",
+        "sasl.username": "patient", "sasl.password": "secret"})
+    late = threading.Timer(2.5, lambda: cluster.moldau("produce", "slow", stdin="late\n"))
+    late.start()
+    result = cluster.command("SCRAM", properties, "consume", "slow", "--from-beginning", "--count", "1")
+    late.join()
+    assert (result.stdout, result.stderr) == ("late\n", "")
+
+
+# ---- OAUTHBEARER
+
+def test_json_web_tokens(cluster):
+    cluster.grant("carol", "oauth")
+    token = cluster.issuer.token("carol", aud=["other", secured.AUDIENCE])
+    round_trip(cluster.librdkafka("OAUTH", sasl_mechanism="OAUTHBEARER", oauth_cb=lambda _: (token, time.time() + 600)),
+               "oauth")
+    header, claims, signature = token.split(".")
+    refused = {
+        "expired": cluster.issuer.token("carol", exp=int(time.time()) - 5),
+        "without expiry": cluster.issuer.token("carol", exp=None),
+        "early": cluster.issuer.token("carol", nbf=int(time.time()) + 300),
+        "audience": cluster.issuer.token("carol", aud="other"),
+        "issuer": cluster.issuer.token("carol", iss="other"),
+        "no subject": cluster.issuer.token(""),
+        "unknown key": cluster.issuer.token("carol", {"kid": "two"}),
+        "symmetric": cluster.issuer.token("carol", {"alg": "HS256"}),
+        "unsigned": base64url(b'{"alg":"none"}') + f".{claims}.",
+        "other claims": f"{header}.{cluster.issuer.token('admin').split('.')[1]}.{signature}",
+    }
+    assert {why: login_code(cluster, "OAUTH", "OAUTHBEARER", bearer(t)) for why, t in refused.items()} == \
+        dict.fromkeys(refused, FAILED)
+
+
+def test_a_session_ends_with_its_token_unless_it_is_renewed(cluster):
+    with cluster.connect("OAUTH") as renewed, cluster.connect("OAUTH") as left:
+        token = bearer(cluster.issuer.token("carol", exp=time.time() + 3))
+        for c in (renewed, left):
+            assert 0 < c.authenticate("OAUTHBEARER", token)["session_lifetime_ms"] <= 3000
+        assert renewed.authenticate("OAUTHBEARER", bearer(cluster.issuer.token("carol")))["error_code"] == 0
+        wait_for("the session ends", lambda: left.call("Metadata", 12, topics=[]) is None)
+        assert renewed.call("Metadata", 12, topics=[]) is not None
+
+
+def test_key_sets_are_downloaded_and_rotated(tmp_path):
+    first, second = Issuer(tmp_path), Issuer(tmp_path, "two")
+    write_private(f"{tmp_path}/keys", first.key_set)
+
+    class Handler(http.server.SimpleHTTPRequestHandler):
+        def __init__(self, *args):
+            super().__init__(*args, directory=str(tmp_path))
+    with http.server.HTTPServer(("127.0.0.1", free_port()), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        for own in secured.serve(settings={"sasl.oauthbearer.jwks.endpoint.refresh.ms": 1000,
+                                           "sasl.oauthbearer.jwks.endpoint.url": f"http://127.0.0.1:{server.server_port}/keys"}):
+            def accepts(issuer, own=own):
+                return login_code(own, "OAUTH", "OAUTHBEARER", bearer(issuer.token("carol"))) == 0
+            wait_for("the first key", lambda: accepts(first))
+            assert not accepts(second)
+            write_private(f"{tmp_path}/keys", second.key_set)
+            wait_for("the second key", lambda: accepts(second) and not accepts(first))
+            write_private(f"{tmp_path}/keys", "not a key set")
+            wait_for("a warning", lambda own=own: "cannot be downloaded" in own.log())
+            wait_for("the second key stays", lambda: accepts(second))
+        server.shutdown()
+
+
+# ---- IAM
+
+def resources(kind, name):
+    return [CLUSTER_ARN.replace(":cluster/", f":{kind}/") + f"/{name}"]
+
+
+def test_iam_in_both_forms(cluster):
+    cluster.put_access_key("AKIDWRITER", "se/cret", [
+        CONNECT, (True, ["kafka-cluster:*Topic", "kafka-cluster:*Data"], resources("topic", "iam-*")),
+        (True, ["kafka-cluster:*Group"], resources("group", "*")), (False, ["*"], resources("topic", "iam-denied"))])
+    properties = cluster.properties("iam", {
+        "security.protocol": "SASL_SSL", "ssl.truststore.location": cluster.ca.certificate, "sasl.mechanism": "AWS_MSK_IAM",
+        "sasl.jaas.config": "software.amazon.msk.auth.iam.IAMLoginModule required;",
+        "sasl.client.callback.handler.class": "software.amazon.msk.auth.iam.IAMClientCallbackHandler"})
+
+    def create(topic, secret="se/cret"):
+        return cluster.command("IAM", properties, "topics", "create", topic, env={
+            "AWS_ACCESS_KEY_ID": "AKIDWRITER", "AWS_SECRET_ACCESS_KEY": secret, "AWS_SESSION_TOKEN": ""})
+    wait_for("the key arrives", lambda: create("iam-orders").returncode == 0)
+    assert all("TOPIC_AUTHORIZATION_FAILED" in create(topic).stderr for topic in ("iam-denied", "other"))
+    assert "operation=kafka-cluster:CreateTopic" in cluster.log()
+    assert create("iam-x", "wrong").returncode == 3
+    round_trip(cluster.librdkafka("IAM", sasl_mechanism="OAUTHBEARER",
+                                  oauth_cb=lambda _: (iam_token("AKIDWRITER", "se/cret"), time.time() + 900)), "iam-orders")
+
+
+def test_iam_keys_that_are_wrong_expired_or_revoked(cluster):
+    def code(key_id, secret="secret", age=0):
+        return login_code(cluster, "IAM", "OAUTHBEARER", bearer(iam_token(key_id, secret, age)))
+    describe = (True, ["kafka-cluster:DescribeTopic"], ["*"])
+    cluster.put_access_key("AKIDOLD", "secret", [CONNECT], expires_ms=1000)
+    cluster.put_access_key("AKIDELSEWHERE", "secret", [(True, ["kafka-cluster:*"], [CLUSTER_ARN + "-other"])])
+    cluster.put_access_key("AKIDREADER", "secret", [CONNECT, describe])
+    wait_for("the keys arrive", lambda: code("AKIDREADER") == 0)
+    assert {code("AKIDOLD"), code("AKIDELSEWHERE"), code("AKIDNONE"), code("AKIDREADER", "wrong"),
+            code("AKIDREADER", age=1300), code("AKIDREADER", age=-400)} == {FAILED}
+    with cluster.connect("IAM") as c:
+        def metadata_code():
+            return c.call("Metadata", 12, topics=[{"name": "x"}], allow_auto_topic_creation=False)["topics"][0]["error_code"]
+        assert c.authenticate("OAUTHBEARER", bearer(iam_token("AKIDREADER", "secret")))["error_code"] == 0
+        assert metadata_code() != TOPIC_DENIED
+        cluster.put_access_key("AKIDREADER", "secret", [CONNECT], replace=True)
+        wait_for("the new policy applies", lambda: metadata_code() == TOPIC_DENIED)
+        cluster.change_tree(3, cluster.access_key_path("AKIDREADER"), None)
+        assert c.socket.recv(1) == b""
+
+
+def test_secrets_are_not_shown(cluster):
+    cluster.moldau("users", "set", "watched", stdin="canary-password")
+    assert login_code(cluster, "SCRAM", "PLAIN", b"\0watched\0canary-wrong") == FAILED
+    assert login_code(cluster, "SCRAM", "PLAIN", b"\0line\r\x1b[2Jbreak\0x") == FAILED
+    settings = cluster.json("configs", "describe", "--broker", "1", "--all")
+    shown = cluster.log() + json.dumps(settings) + json.dumps(cluster.brokers[1].metrics())
+    assert not any(secret in shown for secret in ("canary", "admin-secret", "\r", "\x1b"))
+    assert {s["name"] for s in settings if s["sensitive"]} >= {"sasl.jaas.config", "ssl.keystore.password"}

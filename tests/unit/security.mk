@@ -1,0 +1,21 @@
+# Authentication and authorization.
+if HAVE_CRITERION
+check_PROGRAMS += tests/unit/test_auth.tap tests/unit/test_guard_rules.tap
+TESTS += tests/unit/test_auth.tap tests/unit/test_guard_rules.tap
+tests_unit_test_auth_tap_SOURCES = tests/unit/test_auth.c
+tests_unit_test_auth_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_auth_tap_LDADD = $(AUTH_LIBS) $(OS_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
+tests_unit_test_guard_rules_tap_SOURCES = tests/unit/test_guard_rules.c
+tests_unit_test_guard_rules_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_guard_rules_tap_LDADD = $(WORKER_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
+endif
+
+check_PROGRAMS += tests/fuzz/fuzz_auth
+tests_fuzz_fuzz_auth_SOURCES = tests/fuzz/fuzz_auth.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_auth_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/auth"'
+tests_fuzz_fuzz_auth_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_auth_LDADD = $(AUTH_LIBS) $(OS_LIBS) $(BASE_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/auth
+if !FUZZ
+TESTS += tests/fuzz/fuzz_auth
+endif
