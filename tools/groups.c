@@ -23,7 +23,7 @@ static const struct cli_option options[] = {
 #define GROUPS_MAX 63			/* cli.h: words of a line */
 
 struct listed {				/* a group; what an answer holds lives until the next call only */
-	char *group, *state, *protocol;
+	char *group, *state, *protocol, *type;
 };
 
 static char *copy(struct str s)
@@ -40,7 +40,7 @@ static int list_of(struct kc *k, int32_t node, struct listed **v, uint32_t *n)
 
 	snprintf(what, sizeof what, "cannot list the groups of broker %d", node);
 	wire_init(&wire_list_groups_request, &q);
-	int err = kc_call(k, node, KAFKA_LIST_GROUPS, kc_version(k, KAFKA_LIST_GROUPS, 4),
+	int err = kc_call(k, node, KAFKA_LIST_GROUPS, kc_version(k, KAFKA_LIST_GROUPS, 5),
 			  &wire_list_groups_request, &q, &wire_list_groups_response, &r);
 	if (err != OK)
 		return kc_fail(k, what, err);
@@ -49,7 +49,7 @@ static int list_of(struct kc *k, int32_t node, struct listed **v, uint32_t *n)
 	*v = mem_resize(*v, (*n + (size_t)r.groups_n + 1) * sizeof **v);
 	for (int32_t i = 0; i < r.groups_n; i++)
 		(*v)[(*n)++] = (struct listed){ copy(r.groups[i].group_id), copy(r.groups[i].group_state),
-						copy(r.groups[i].protocol_type) };
+						copy(r.groups[i].protocol_type), copy(r.groups[i].group_type) };
 	return CLI_OK;
 }
 
@@ -88,13 +88,14 @@ static void forget(struct listed *v, uint32_t n)
 		mem_free(v[i].group);
 		mem_free(v[i].state);
 		mem_free(v[i].protocol);
+		mem_free(v[i].type);
 	}
 	mem_free(v);
 }
 
 static int list(struct kc *k, const struct cli *c)
 {
-	struct cli_table *t = cli_table_new(3, (const char *const[]){ "GROUP", "STATE", "PROTOCOL" });
+	struct cli_table *t = cli_table_new(4, (const char *const[]){ "GROUP", "STATE", "PROTOCOL", "TYPE" });
 	json_t *j = json_array();
 	struct listed *v;
 	uint32_t n;
@@ -104,8 +105,9 @@ static int list(struct kc *k, const struct cli *c)
 		cli_table_cell(t, "%s", v[i].group);
 		cli_table_cell(t, "%s", v[i].state);
 		cli_table_cell(t, "%s", v[i].protocol);
-		json_array_append_new(j, json_pack("{ss ss ss}", "group", v[i].group, "state", v[i].state,
-						   "protocol_type", v[i].protocol));
+		cli_table_cell(t, "%s", v[i].type);
+		json_array_append_new(j, json_pack("{ss ss ss ss}", "group", v[i].group, "state", v[i].state,
+						   "protocol_type", v[i].protocol, "type", v[i].type));
 	}
 	forget(v, n);
 	if (status != CLI_OK && n == 0) {
@@ -303,18 +305,19 @@ static int describe_one(struct kc *k, const char *group, struct cli_table *m, st
 			  &wire_describe_groups_request, &q, &wire_describe_groups_response, &r);
 	if (err != OK || r.groups_n != 1)
 		return kc_fail(k, "cannot describe the group", err != OK ? err : E_BAD);
-	struct describe_groups_response_described_group *g = &r.groups[0];
+	struct describe_groups_response_described_group *g = &r.groups[0], consumer;
 	if (g->error_code != 0)
 		return kc_refused(group, g->error_code, STR_NULL);
-	if (str_is(g->group_state, "Dead"))	/* what older versions say of one that is not there */
-		return kc_refused(group, 69, STR_NULL);
+	struct progress *v = NULL;
+	uint32_t n = 0;
+	if (!str_is(g->group_state, "Dead"))	/* which stands for any group that is not a classic one */
+		add_assigned(k, g, &v, &n);
+	else if ((status = groups_describe_consumer(k, node, group, g = &consumer, &v, &n)) != CLI_OK)
+		return status;
 	json_t *members = json_array(), *offsets = json_array();
 	for (int32_t i = 0; i < g->members_n || i == 0; i++)
 		show_member(group, g, i, m, members);
 	json_t *state = json_stringn(g->group_state.p, (size_t)g->group_state.len);
-	struct progress *v = NULL;
-	uint32_t n = 0;
-	add_assigned(k, g, &v, &n);
 	status = groups_committed(k, node, group, &v, &n);
 	show_progress(k, group, v, n, t, offsets);
 	json_array_append_new(all, json_pack("{ss so so so}", "group", group, "state", state, "members", members,

@@ -29,5 +29,9 @@ int groups_commit(struct kc *k, int32_t node, const struct groups_who *who, cons
 		  int64_t offset, int16_t *ret_code) MUST_CHECK;
 
 int groups_reset(struct kc *k, const struct cli *c);
+/* groups_consumer.c: a group of the consumer protocol in the shape of a classic one, valid until the next call, and its
+ * members' partitions. Returns an exit code. */
+int groups_describe_consumer(struct kc *k, int32_t node, const char *group,
+			     struct describe_groups_response_described_group *ret, struct progress **v, uint32_t *n);
 
 #endif

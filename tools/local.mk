@@ -2,7 +2,7 @@ bin_PROGRAMS += moldau
 moldau_SOURCES = %D%/main.c %D%/cli.c %D%/cli.h %D%/kclient.c %D%/kclient.h %D%/topics.c \
 	%D%/dev.c %D%/dev_launcher.c %D%/dev_launcher.h %D%/dev_probe.c %D%/dev_probe.h \
 	%D%/log_repair.c %D%/log_repair.h \
-	%D%/transactions.c %D%/transactions.h %D%/transactions_producers.c \
+	%D%/groups_consumer.c %D%/transactions.c %D%/transactions.h %D%/transactions_producers.c \
 	%D%/groups.c %D%/groups.h %D%/groups_reset.c %D%/member.c %D%/member.h %D%/produce.c %D%/consume.c %D%/logdump.c %D%/quorum.c %D%/quorum.h %D%/quorum_admin.c %D%/quorum_certs.c
 moldau_SOURCES += %D%/clusters.c %D%/msk_client.c %D%/msk_client.h %D%/dev_control.c %D%/dev_control.h
 moldau_CPPFLAGS = $(AM_CPPFLAGS) -DSBINDIR='"$(sbindir)"'

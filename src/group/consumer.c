@@ -3,6 +3,7 @@
 #include "group/consumer_state.h"
 #include "wire/kafka_error.h"
 
+#define FIRST_EPOCH 1			/* of a group without members, as in Kafka */
 #define REMOVAL_RETRY_MS 1000		/* if the write that removes an expired member fails */
 
 typedef struct consumer_group_heartbeat_request heartbeat_request;
@@ -86,7 +87,7 @@ bool consumer_update_member(struct shard *s, struct str group, struct str member
 	if (m && consumer_same_metadata(m, metadata))
 		return false;
 	if (!m || !same_subscription(&m->metadata, metadata))
-		consumer_write_epoch(s, group, cg ? cg->epoch + 1 : 1, cg ? cg->metadata_hash : 0);
+		consumer_write_epoch(s, group, (cg ? cg->epoch : FIRST_EPOCH) + 1, cg ? cg->metadata_hash : 0);
 	consumer_write_member(s, group, member, metadata);
 	return true;
 }
@@ -243,8 +244,8 @@ static struct refusal identify_member(const struct group *g, const heartbeat_req
 	bool is_static = r->instance_id.len >= 0;
 
 	*ret = is_static ? consumer_member_by_instance(g, r->instance_id) : consumer_member_find(g, r->member_id);
-	if (g && !g->consumer && g->first)
-		return (struct refusal){ KAFKA_GROUP_ID_NOT_FOUND, "The group is not a consumer group." };
+	if (!g || !g->consumer)
+		return (struct refusal){ KAFKA_GROUP_ID_NOT_FOUND, "There is no such consumer group." };
 	if (!*ret)
 		return (struct refusal){ KAFKA_UNKNOWN_MEMBER_ID, "The member is not in the group." };
 	if (!str_eq((*ret)->id, r->member_id))

@@ -44,6 +44,9 @@ static const struct {
 } kafka_codes[] = {
 	{ E_RANGE, 45 },		/* OUT_OF_ORDER_SEQUENCE_NUMBER */
 	{ E_FENCED, 47 },		/* INVALID_PRODUCER_EPOCH */
+	{ E_CONFLICT, 48 },		/* INVALID_TXN_STATE */
+	{ E_BAD, 48 },
+	{ E_PERM, 52 },			/* TRANSACTION_COORDINATOR_FENCED */
 	{ E_UNSURE, 59 },		/* UNKNOWN_PRODUCER_ID */
 	{ E_NOSPC, 56 },		/* KAFKA_STORAGE_ERROR */
 	{ E_IO, 56 },
@@ -94,7 +97,7 @@ static int admit_producer(struct turn *u, const struct part_batch *b)
 {
 	uint32_t without_slot = 1;
 
-	if (!u->replicated && part_may_be_forgotten(u->r, b)) {
+	if (!u->replicated && !b->from_coordinator && part_may_be_forgotten(u->r, b)) {
 		part_tally(u->t, PC_UNVERIFIED, 1);
 		return E_UNSURE;
 	}
@@ -102,6 +105,39 @@ static int admit_producer(struct turn *u, const struct part_batch *b)
 		without_slot += u->t->pending[i].idx == NIL;
 	/* A transaction that is not remembered would not hold back the last stable offset. */
 	return b->transactional && without_slot > u->t->stock_n ? E_LIMIT : OK;
+}
+
+static bool txn_is_open(const struct part_producer_version *v)
+{
+	return v->txn_first >= 0 && v->txn_len == 0;
+}
+
+static int check_marker(const struct part_batch *b, const struct part_producer_version *v)
+{
+	int32_t coordinator_epoch = -1;
+
+	if (b->producer_epoch < v->epoch)
+		return E_FENCED;
+	/* KIP-1228: such a marker has a higher epoch than its transaction, so this is a late copy of the last one. */
+	if (b->epoch_per_txn && txn_is_open(v) && b->producer_epoch == v->epoch && v->epoch != INT16_MAX)
+		return E_FENCED;
+	(void)log_control_type(b->rest, b->rest_len, &coordinator_epoch);
+	return coordinator_epoch < v->coordinator_epoch ? E_PERM : OK;
+}
+
+/* For a client's batch that is neither a duplicate nor of an old epoch. sequence_err is OK or E_RANGE. */
+static int check_transaction(struct part_batch *b, const struct part_producer_version *v, int sequence_err)
+{
+	if (!b->transactional && txn_is_open(v))
+		return E_BAD;
+	if (!b->needs_open_txn || (txn_is_open(v) && b->producer_epoch == v->epoch))
+		return sequence_err;
+	/* Before the sequence, because the batch that this one follows may be waiting for the same verification. */
+	if (!b->verified || b->marker_count != v->markers) {
+		b->marker_count = v->markers;
+		return E_CONFLICT;
+	}
+	return b->epoch_per_txn && v->n == 0 && b->base_sequence != 0 ? E_RANGE : sequence_err;
 }
 
 /* OK: append it. E_EXIST: a duplicate, answered in b. */
@@ -116,10 +152,13 @@ static int check_producer(struct turn *u, struct part_batch *b, struct part_pend
 	struct part_pending *p = pending(u, b->producer_id);
 	if (u->replicated)
 		err = OK;
-	else if (b->control || b->base_sequence < 0)
+	else if (b->control)
+		err = check_marker(b, &p->v);
+	else if (b->base_sequence < 0 || b->from_coordinator)
 		err = b->producer_epoch < p->v.epoch ? E_FENCED : OK;
-	else
-		err = part_sequence(&p->v, b->producer_epoch, b->base_sequence, b->records, &base, &ts);
+	else if ((err = part_sequence(&p->v, b->producer_epoch, b->base_sequence, b->records, &base, &ts)) == OK ||
+		 err == E_RANGE)
+		err = check_transaction(b, &p->v, err);
 	if (!err && p->v.epoch < 0 && !b->control && b->base_sequence >= 0)
 		err = admit_producer(u, b);
 	if (err == E_EXIST && mutant(DUPLICATE_APPENDED))
@@ -139,12 +178,21 @@ static int check_producer(struct turn *u, struct part_batch *b, struct part_pend
 	return err;
 }
 
+/* Every transaction that began below this offset has ended before the commit being built. Readers of the aborted index
+ * stop at the first entry whose value reaches the end of their range. */
+static int64_t stable_before(struct turn *u)
+{
+	uint64_t commit = atomic_load(&u->r->commit), high_watermark = atomic_load(&u->r->high_watermark);
+	uint64_t first = part_first_unstable(u->t, u->r, commit, high_watermark);
+
+	return (int64_t)(first < u->old.w[W_END] ? first : u->old.w[W_END]);
+}
+
 /* What the batch does to its producer, and the entry of an aborted transaction. */
 static int apply_producer(struct turn *u, struct part_batch *b, struct part_pending *p)
 {
 	struct part_pub *pub = &u->pub;
 	struct part_event e = { .base_offset = b->base_offset, .timestamp = b->max_timestamp, .now_ms = u->now_ms,
-		.high_watermark = u->replicated ? INT64_MAX : (int64_t)atomic_load(&u->r->high_watermark),
 		.seq = b->base_sequence,
 		.count = b->records, .epoch = b->producer_epoch, .transactional = b->transactional,
 		.control = b->control, .coordinator_epoch = -1 };
@@ -154,7 +202,7 @@ static int apply_producer(struct turn *u, struct part_batch *b, struct part_pend
 		int type = log_control_type(b->rest, b->rest_len, &e.coordinator_epoch);
 
 		if (type == 0 && first >= 0) {
-			struct log_aborted a = { b->producer_id, first, b->base_offset, first };
+			struct log_aborted a = { b->producer_id, first, b->base_offset, stable_before(u) };
 			int err = log_txn_put(&u->lr, pub->w[W_SEG], (uint32_t)pub->w[W_ABORTED], &a);
 
 			if (err)
@@ -461,8 +509,7 @@ static int append_all(struct turn *u, int n)
 		err = roll_if_due(u, b, i);
 		if (!err && p && u->pub.w[W_SEG] != seg)	/* the roll committed: look it up again */
 			bad = check_producer(u, b, &p);
-		must(bad == OK || bad == E_UNSURE || bad == E_LIMIT);	/* that commit may have evicted it */
-		if (bad)
+		if (bad)		/* that commit evicted its producer */
 			err = E_LIMIT;
 		if (!err)
 			err = take_batch(u, b, p);

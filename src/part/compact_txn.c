@@ -122,7 +122,8 @@ static bool close_transaction(struct compact_txns *x, const struct log_head *mar
 
 	if (p->v.txn_first < 0)
 		return false;
-	*ret = (struct log_aborted){ marker->producer_id, p->v.txn_first, marker->base_offset, p->v.txn_first };
+	*ret = (struct log_aborted){ marker->producer_id, p->v.txn_first, marker->base_offset,
+				     x->open_n == 1 ? p->v.txn_first : 0 };	/* a lower bound will do */
 	p->v.txn_first = -1;
 	x->open_n--;
 	return true;

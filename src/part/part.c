@@ -193,6 +193,7 @@ void part_table_free(struct part_table *t)
 	mem_free(t->scan_buf);
 	mem_free(t->last_read);
 	mem_free(t->log_dir);
+	mem_free(t->abort_gaps);
 	mem_free(t);
 }
 

@@ -140,6 +140,11 @@ struct part_batch {			/* one record batch v2 that passed batch_check() */
 	int32_t base_sequence;
 	bool transactional, control;
 	bool from_coordinator;		/* written by the broker itself (internal topics) */
+	bool epoch_per_txn;		/* its producer has transaction version 2 (KIP-890) */
+	/* A client's transactional batch begins a transaction only if its coordinator agreed, and no marker of its
+	 * producer came since. Otherwise it gets E_CONFLICT, and marker_count is set for the next attempt. */
+	bool needs_open_txn, verified;
+	uint8_t marker_count;
 	/* out: */
 	int err;			/* OK, or see part_append() */
 	int16_t kafka_error;		/* the protocol's code for err */

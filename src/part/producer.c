@@ -649,7 +649,7 @@ static void push_down(struct part_producer_version *v, const struct part_event *
 	} else {
 		keep = 0;
 	}
-	v->n = (uint16_t)(keep + 1);
+	v->n = (uint8_t)(keep + 1);
 }
 
 void part_version_apply(struct part_producer_version *v, const struct part_event *e, uint64_t *open)
@@ -663,6 +663,7 @@ void part_version_apply(struct part_producer_version *v, const struct part_event
 		if (e->epoch > v->epoch)
 			v->n = 0;
 		v->epoch = e->epoch;
+		v->markers++;
 		v->coordinator_epoch = e->coordinator_epoch;
 		v->last_ts = e->timestamp > v->last_ts ? e->timestamp : v->last_ts;
 		return;
@@ -676,9 +677,9 @@ void part_version_apply(struct part_producer_version *v, const struct part_event
 	v->last_base = e->base_offset;
 	v->last_ts = e->timestamp;
 	if (e->transactional && (v->txn_first < 0 || v->txn_len != 0)) {
-		/* An ended one counts on until its marker is below the high watermark. */
-		if (v->txn_first < 0 || v->txn_first + v->txn_len < e->high_watermark)
-			v->txn_first = e->base_offset;
+		/* Also when the previous marker is above our high watermark, as it can be on a new leader: an abort
+		 * must not reach back into the transaction before it. The coordinator saw that marker committed. */
+		v->txn_first = e->base_offset;
 		v->txn_len = 0;
 		(*open)++;
 	}

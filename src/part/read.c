@@ -612,54 +612,110 @@ int part_find_time(struct part_table *t, uint32_t slot, const struct part_view *
 
 /* ---- aborted transactions --------------------------------------------------------------------- */
 
-static int aborted_in(struct place *p, uint64_t base, uint64_t from, uint64_t to,
-		      struct part_aborted *v, uint32_t max, uint32_t *n)
-{
-	uint32_t count = (uint32_t)p->pub.w[W_ABORTED];
-	struct log_aborted a;
-	int err = base == p->pub.w[W_SEG] ? OK : log_txn_count(&p->lr, base, &count);
+struct abort_search {
+	int64_t from, to;
+	struct part_aborted *v;
+	uint32_t max, n;
+	uint64_t first_marker;		/* the lowest one from `from` on; PART_NO_OFFSET: none was seen */
+	bool complete;
+};
 
-	if (err)
-		return err;
-	for (uint32_t i = 0; i < count; i++) {
-		err = log_txn_get(&p->lr, base, i, &a);
+/* The first entry whose marker is at or after `from`. */
+static int find_aborted(struct place *p, uint64_t base, uint32_t count, int64_t from, uint32_t *ret)
+{
+	struct log_aborted a;
+	uint32_t low = 0;
+
+	for (uint32_t high = count; low < high;) {
+		uint32_t middle = low + (high - low) / 2;
+		int err = log_txn_get(&p->lr, base, middle, &a);
+
 		if (err)
-			return err == E_RANGE ? OK : err;
-		if (a.last_offset < (int64_t)from || a.first_offset >= (int64_t)to)
-			continue;
-		if (*n == max)
-			return E_LIMIT;
-		v[(*n)++] = (struct part_aborted){ a.producer_id, a.first_offset };
+			return err;
+		if (a.last_offset < from)
+			low = middle + 1;
+		else
+			high = middle;
 	}
+	*ret = low;
 	return OK;
 }
 
-/* A marker lies behind the records it aborts, perhaps segments behind: all of them are asked. */
+static int aborted_in(struct place *p, uint64_t base, struct abort_search *s)
+{
+	uint32_t count = (uint32_t)p->pub.w[W_ABORTED], i = 0;
+	struct log_aborted a;
+	int err = base == p->pub.w[W_SEG] ? OK : log_txn_count(&p->lr, base, &count);
+
+	if (!err && (int64_t)base < s->from)
+		err = find_aborted(p, base, count, s->from, &i);
+	for (; !err && !s->complete && i < count && (err = log_txn_get(&p->lr, base, i, &a)) == OK; i++) {
+		if (s->first_marker == PART_NO_OFFSET)
+			s->first_marker = (uint64_t)a.last_offset;
+		s->complete = a.last_stable >= s->to;
+		if (a.first_offset >= s->to)
+			continue;
+		if (s->n == s->max)
+			return E_LIMIT;
+		s->v[s->n++] = (struct part_aborted){ a.producer_id, a.first_offset };
+	}
+	return err == E_RANGE ? E_FENCED : err;	/* the index was truncated or replaced meanwhile */
+}
+
+static struct part_abort_gap *abort_gap(struct place *p, uint64_t from)
+{
+	if (!p->t->abort_gaps)
+		p->t->abort_gaps = mem_alloc(PART_ABORT_GAPS * sizeof *p->t->abort_gaps);
+	struct part_abort_gap *gap = &p->t->abort_gaps[p->slot % PART_ABORT_GAPS];
+	struct part_key key;
+
+	part_slot_key(p->t, p->slot, &key);
+	if (!uuid_eq(&gap->topic_id, &key.topic_id) || gap->partition != key.partition ||
+	    gap->generation != p->pub.w[W_GENERATION] || from < gap->from || from > gap->until)
+		*gap = (struct part_abort_gap){ key.topic_id, key.partition, p->pub.w[W_GENERATION], from, from };
+	return gap;
+}
+
+static int search_aborted(struct place *p, struct abort_search *s)
+{
+	struct part_abort_gap *gap = (uint64_t)s->from < p->pub.w[W_SEG] ? abort_gap(p, (uint64_t)s->from) : NULL;
+	uint64_t base, next;
+	int err = OK;
+
+	for (uint64_t at = gap ? gap->until : (uint64_t)s->from; !err && !s->complete && at < p->pub.w[W_END];
+	     at = next) {
+		err = segment_of(p, at, &base, &next);
+		if (!err)
+			err = aborted_in(p, base, s);
+	}
+	if (changed(p))
+		return E_FENCED;
+	if (!err && gap)
+		gap->until = s->first_marker < p->pub.w[W_END] ? s->first_marker : p->pub.w[W_END];
+	return err;
+}
+
+/* A marker lies after the records that it aborts, perhaps in a later segment. */
 int part_aborted(struct part_table *t, uint32_t slot, const struct part_view *view, int64_t from,
 		 int64_t to, struct part_aborted *v, uint32_t max, uint32_t *ret_n)
 {
 	struct part_record *r = part_record(t, slot);
-	uint64_t base, next;
 	struct place p;
-	uint32_t n = 0;
-	int err;
+	int err = E_FENCED;
 
 	if (!r)
 		return E_NOENT;
-	place_init(&p, t, slot, r);
-	if (p.pub.w[W_GENERATION] != view->generation || !part_online(r))
-		return E_FENCED;
-	for (uint64_t at = (uint64_t)from; at < p.pub.w[W_END]; at = next) {
-		err = segment_of(&p, at, &base, &next);
+	for (int i = 0; i < TRIES && err == E_FENCED; i++) {
+		struct abort_search s = { .from = from, .to = to, .v = v, .max = max, .first_marker = PART_NO_OFFSET };
+
+		place_init(&p, t, slot, r);
+		if (p.pub.w[W_GENERATION] != view->generation || !part_online(r))
+			return E_FENCED;
+		err = search_aborted(&p, &s);
 		if (!err)
-			err = aborted_in(&p, base, (uint64_t)from, (uint64_t)to, v, max, &n);
-		if (err)
-			return err;
+			*ret_n = s.n;
 	}
-	if (changed(&p))
-		return E_FENCED;
-	*ret_n = n;
-	return OK;
+	return err;
 }
 
 /* ---- leader epochs ---------------------------------------------------------------------------- */

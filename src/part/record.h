@@ -265,7 +265,8 @@ struct part_producer_version {
 	uint32_t txn_len;		/* 0: still open; else the marker is at txn_first + txn_len */
 	int32_t coordinator_epoch;	/* of the last marker; -1 */
 	int16_t epoch;
-	uint16_t n;			/* batches known, 0 .. 5 */
+	uint8_t n;			/* batches known, 0 .. 5 */
+	uint8_t markers;		/* counts its markers, and wraps (part_batch.marker_count) */
 	struct {
 		int32_t seq;		/* first sequence */
 		uint32_t count;		/* records */

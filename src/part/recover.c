@@ -102,7 +102,7 @@ static void replay_producer(struct recovery *k, const struct log_head *h, const 
 			    uint32_t body_len)
 {
 	struct part_event e = { .base_offset = h->base_offset, .timestamp = h->max_timestamp, .now_ms = k->now_ms,
-		.high_watermark = INT64_MAX, .seq = h->base_sequence,
+		.seq = h->base_sequence,
 		.count = (uint32_t)(h->last_offset - h->base_offset) + 1, .epoch = h->producer_epoch,
 		.transactional = (h->attributes & LOG_ATTR_TRANSACTIONAL) != 0,
 		.control = (h->attributes & LOG_ATTR_CONTROL) != 0, .coordinator_epoch = -1 };
@@ -112,7 +112,8 @@ static void replay_producer(struct recovery *k, const struct log_head *h, const 
 	struct part_pending *p = part_set_get(&k->set, h->producer_id);
 	if (e.control && log_control_type(body, body_len, &e.coordinator_epoch) == 0 &&
 	    p->v.txn_first >= 0 && p->v.txn_len == 0) {
-		struct log_aborted a = { h->producer_id, p->v.txn_first, h->base_offset, p->v.txn_first };
+		struct log_aborted a = { h->producer_id, p->v.txn_first, h->base_offset,
+					 k->txn_open == 1 ? p->v.txn_first : 0 };	/* a lower bound will do */
 		int err = log_txn_put(&k->lr, k->base, k->aborted++, &a);
 
 		k->err = k->err ? k->err : err;

@@ -35,6 +35,15 @@ struct part_last_read {			/* where a read of this process ended */
 	struct log_head head;		/* of the batch at pos; bytes 0: not known */
 };
 
+/* Offsets of a replica at which no aborted transaction ends, so that reads need not look at those segments again. */
+struct part_abort_gap {
+	struct uuid topic_id;
+	int32_t partition;
+	uint64_t generation;
+	uint64_t from, until;
+};
+#define PART_ABORT_GAPS 4096
+
 struct part_table {
 	uint8_t *mem;
 	struct part_header *h;
@@ -71,6 +80,7 @@ struct part_table {
 	uint32_t snapshots_next;	/* the same of the next one */
 	uint8_t *scan_buf;		/* LOG_SCAN_BUFFER bytes, made when first needed */
 	struct part_index *index;	/* index.c; of who opens slots */
+	struct part_abort_gap *abort_gaps;	/* by slot, PART_ABORT_GAPS of them; NULL until the first is needed */
 };
 
 /* index.c: NIL when there is none. Find: the slot of a replica that is there; free: one that nobody has. */
@@ -284,7 +294,6 @@ int part_sequence(const struct part_producer_version *prev, int16_t epoch, int32
 struct part_event {			/* what a batch does to its producer */
 	int64_t base_offset, timestamp;
 	int64_t now_ms;			/* when it is appended, or read again by a recovery */
-	int64_t high_watermark;
 	int32_t seq;
 	uint32_t count;
 	int16_t epoch;

@@ -42,26 +42,6 @@ Test(groups_proc, first_use_makes_the_topic)
 	down(&w);
 }
 
-/* There are no transactions yet: clients say so and end, librdkafka (versions 0 to 2) only when it is denied. */
-Test(groups_proc, who_wants_transactions_is_told)
-{
-	struct find_coordinator_request m;
-	struct find_coordinator_response a;
-	struct gw w;
-
-	up(&w, "0");
-	wire_init(&wire_find_coordinator_request, &m);
-	m.key = STR("id");
-	m.key_type = 1;
-	for (int16_t v = 1; v <= 3; v++) {
-		ask(&w, KAFKA_FIND_COORDINATOR, v, &m);
-		cr_assert(answer(&w, KAFKA_FIND_COORDINATOR, v, &a));
-		cr_expect_eq(a.error_code, v < 3 ? KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED : KAFKA_INVALID_REQUEST);
-		cr_expect(str_is(a.error_message, "This broker does not serve transactions yet."));
-	}
-	down(&w);
-}
-
 /* Whoever waits for the topic when its client, or the process, goes away. */
 Test(groups_proc, nobody_waits_for_the_topic_any_more)
 {

@@ -4,4 +4,9 @@ TESTS += tests/unit/test_txn.tap
 tests_unit_test_txn_tap_SOURCES = %D%/test_txn.c
 tests_unit_test_txn_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_txn_tap_LDADD = src/txn/libtxn.a src/group/libgroup.a src/wire/libwire.a $(BASE_LIBS) $(CRITERION_LIBS)
+check_PROGRAMS += tests/unit/test_consumer_group.tap
+TESTS += tests/unit/test_consumer_group.tap
+tests_unit_test_consumer_group_tap_SOURCES = %D%/test_consumer_group.c
+tests_unit_test_consumer_group_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_consumer_group_tap_LDADD = src/group/libgroup.a src/wire/libwire.a $(BASE_LIBS) $(CRITERION_LIBS)
 endif

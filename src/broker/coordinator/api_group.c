@@ -8,10 +8,9 @@
 
 #include "base/assert.h"
 #include "broker/coordinator/api_group.h"
+#include "broker/coordinator/api_txn.h"
 #include "group/smap.h"
 #include "wire/kafka_error.h"
-
-#define GROUP_OPERATIONS 3400	/* READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS as bits */
 
 /* ---- frames -------------------------------------------------------------------------------- */
 
@@ -55,12 +54,17 @@ void *api_grown(struct greq *q, void *old, int32_t n, int32_t *cap, size_t size)
 
 /* ---- FindCoordinator ------------------------------------------------------------------------ */
 
+/* NULL: there is none of this key type. */
+static struct coordinator *coordinator_of(struct gproc *p, int8_t type)
+{
+	return type == 0 ? &p->groups : type == 1 ? &p->txn.coordinator : NULL;
+}
+
 static void find_one(struct greq *q, int8_t type, struct str key,
 		     struct find_coordinator_response_coordinator *c)
 {
 	struct gproc *p = q->p;
-	struct image_topic t;
-	struct image_part part;
+	const struct coordinator *coordinator = coordinator_of(p, type);
 	struct image_broker b;
 	struct image_endpoint e;
 	const char *listener = q->listener < p->env->n_listeners ? p->env->listeners[q->listener].name : "";
@@ -69,20 +73,15 @@ static void find_one(struct greq *q, int8_t type, struct str key,
 	c->key = key;
 	c->node_id = c->port = -1;
 	c->host = STR("");
-	if (type != 0) {
-		/* WHY: librdkafka, which asks in version 2 at most, asks again for ever unless it is denied. */
-		c->error_code = type == 1 && q->version < 3 ? KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED :
-							      KAFKA_INVALID_REQUEST;
-		c->error_message = type == 1 ? STR("This broker does not serve transactions yet.")
-			: STR("This broker has no coordinator of this type.");
+	if (!coordinator) {
+		c->error_code = KAFKA_INVALID_REQUEST;
+		c->error_message = STR("This broker has no coordinator of this type.");
 		return;
 	}
 	c->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
 	if (!p->im)
 		return;
-	if (image_topic_by_name(p->im, STR("__consumer_offsets"), &t) &&
-	    image_part(p->im, &t, group_partition(key, t.partitions), &part) && part.leader >= 0 &&
-	    image_broker_by_id(p->im, part.leader, &b) &&
+	if (image_broker_by_id(p->im, coordinator_leader(coordinator, key), &b) &&
 	    image_endpoint(p->im, &b, str_of(listener), &e)) {
 		c->error_code = KAFKA_NONE;
 		c->error_message = q->version >= 4 ? STR("") : STR("NONE");	/* as Kafka says it */
@@ -98,11 +97,12 @@ static void find_one(struct greq *q, int8_t type, struct str key,
  */
 static bool find_must_wait(struct greq *q, int8_t type)
 {
+	struct coordinator *coordinator = coordinator_of(q->p, type);
 	struct image_topic t;
 
-	if (type != 0 || !q->p->im || image_topic_by_name(q->p->im, STR("__consumer_offsets"), &t))
+	if (!coordinator || !q->p->im || image_topic_by_name(q->p->im, str_of(coordinator->ops->topic), &t))
 		return false;
-	groups_create_topic(&q->p->groups);
+	groups_create_topic(coordinator);
 	return groups_wait_topic(q->p, q);
 }
 
@@ -276,8 +276,7 @@ static struct str cat(struct greq *q, const char *before, struct str id, const c
 	return (struct str){ p, (int32_t)(a + b + c) };
 }
 
-/* Moves each name to the front once; how many there are. */
-static int32_t distinct(struct greq *q, struct str *name, int32_t n)
+int32_t api_distinct(struct greq *q, struct str *name, int32_t n)
 {
 	struct smap_node *v = api_room(q, n, sizeof *v);
 	struct smap seen;
@@ -346,7 +345,7 @@ static void describe_groups(struct greq *q)
 {
 	struct describe_groups_request *m = q->msg;
 	struct describe_groups_response a;
-	int32_t n = distinct(q, m->groups, m->groups_n);
+	int32_t n = api_distinct(q, m->groups, m->groups_n);
 	uint64_t bytes = 0;
 
 	wire_init(&wire_describe_groups_response, &a);
@@ -363,8 +362,8 @@ static void describe_groups(struct greq *q)
 struct filter {				/* a request's list may be long, what is asked of it are a few constants */
 	const struct str *v;
 	int32_t n;
-	const char *name[8];		/* that were looked for, and whether they are in it */
-	bool in[8];
+	const char *name[12];		/* that were looked for, and whether they are in it */
+	bool in[12];
 	int names;
 };
 
@@ -471,7 +470,7 @@ static void delete_begin(struct greq *q)
 {
 	struct delete_groups_request *m = q->msg;
 	struct delete_groups_response *a = api_room(q, 1, sizeof *a);
-	int32_t n = distinct(q, m->groups_names, m->groups_names_n);
+	int32_t n = api_distinct(q, m->groups_names, m->groups_names_n);
 
 	if (a) {
 		wire_init(&wire_delete_groups_response, a);
@@ -520,6 +519,8 @@ static struct str group_of(const struct greq *q)
 		return ((const struct offset_commit_request *)q->msg)->group_id;
 	case KAFKA_OFFSET_DELETE:
 		return ((const struct offset_delete_request *)q->msg)->group_id;
+	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
+		return ((const struct consumer_group_heartbeat_request *)q->msg)->group_id;
 	case KAFKA_OFFSET_FETCH: {
 		const struct offset_fetch_request *m = q->msg;
 
@@ -544,6 +545,9 @@ void api_group_begin(struct greq *q)
 	case KAFKA_DESCRIBE_GROUPS:
 		describe_groups(q);
 		return;
+	case KAFKA_CONSUMER_GROUP_DESCRIBE:
+		api_consumer_describe(q);
+		return;
 	case KAFKA_LIST_GROUPS:
 		list_groups(q);
 		return;
@@ -556,6 +560,7 @@ void api_group_begin(struct greq *q)
 	case KAFKA_LEAVE_GROUP:
 	case KAFKA_OFFSET_COMMIT:
 	case KAFKA_OFFSET_DELETE:
+	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
 		break;
 	default:
 		groups_close(q);
@@ -595,6 +600,12 @@ void api_group_run(struct greq *q, struct gshard *sh)
 		return;
 	case KAFKA_OFFSET_COMMIT:
 		api_commit_run(q, sh);
+		return;
+	case KAFKA_TXN_OFFSET_COMMIT:
+		api_txn_commit_run(q, sh);
+		return;
+	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
+		api_consumer_heartbeat_run(q, sh);
 		return;
 	case KAFKA_OFFSET_FETCH:	/* it waited for the load */
 		api_offset_fetch(q);
@@ -672,6 +683,12 @@ void api_group_reply(struct group_port *port, struct group_call *c, const void *
 	case KAFKA_OFFSET_COMMIT:
 		api_commit_reply(q, response, KAFKA_NONE);
 		return;
+	case KAFKA_TXN_OFFSET_COMMIT:
+		api_txn_commit_reply(q, KAFKA_NONE);
+		return;
+	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
+		api_answer(q, response);
+		return;
 	case KAFKA_OFFSET_DELETE:
 		api_delete_offsets_reply(q, response, KAFKA_NONE);
 		return;
@@ -707,6 +724,12 @@ void api_group_fail(struct group_port *port, struct group_call *c, int16_t error
 	case KAFKA_OFFSET_COMMIT:
 		/* A record above the limit of the log has a code of its own here. */
 		api_commit_reply(q, NULL, error == GE_UNKNOWN ? GE_INVALID_COMMIT_SIZE : error);
+		return;
+	case KAFKA_TXN_OFFSET_COMMIT:
+		api_txn_commit_reply(q, error);
+		return;
+	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
+		api_consumer_heartbeat_fail(q, error);
 		return;
 	case KAFKA_OFFSET_FETCH:	/* gives the partition's code itself */
 		api_offset_fetch(q);

@@ -4,10 +4,16 @@
 
 #include "broker/coordinator/groups.h"
 
+#define GROUP_OPERATIONS 3400	/* READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS as bits */
+
 /* Room for n (at least one) elements in the request's arena; NULL: it is full, and api_answer() will close. */
 void *api_room(struct greq *q, int32_t n, size_t size);
 /* The array, moved to a larger place when it is full; NULL: the arena is. */
 void *api_grown(struct greq *q, void *old, int32_t n, int32_t *cap, size_t size);
+/* Moves each name to the front once; how many there are. */
+int32_t api_distinct(struct greq *q, struct str *name, int32_t n);
+/* Completes a topic's name or id from the cluster image. Returns Kafka's error code for the partition. */
+int16_t api_resolve_topic(struct greq *q, struct str *name, struct uuid *id, int32_t partition);
 /* Encodes the response and hands it to groups_answer(); closes the connection when parts of it had no room. */
 void api_answer(struct greq *q, const void *response);
 
@@ -17,5 +23,11 @@ void api_commit_reply(struct greq *q, const struct offset_commit_op *op, int16_t
 void api_offset_fetch(struct greq *q);
 void api_delete_offsets_run(struct greq *q, struct gshard *sh);
 void api_delete_offsets_reply(struct greq *q, const struct offset_delete_op *op, int16_t error);
+
+/* api_consumer.c */
+void api_consumer_init(struct gproc *p);
+void api_consumer_heartbeat_run(struct greq *q, struct gshard *sh);
+void api_consumer_heartbeat_fail(struct greq *q, int16_t error);
+void api_consumer_describe(struct greq *q);
 
 #endif

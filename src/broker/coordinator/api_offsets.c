@@ -2,12 +2,13 @@
 #include <string.h>
 
 #include "broker/coordinator/api_group.h"
+#include "group/consumer.h"
 #include "group/smap.h"
 #include "wire/kafka_error.h"
 
 /* ---- OffsetCommit, OffsetDelete -------------------------------------------------------------- */
 
-static int16_t resolve(struct greq *q, struct str *name, struct uuid *id, int32_t partition)
+int16_t api_resolve_topic(struct greq *q, struct str *name, struct uuid *id, int32_t partition)
 {
 	struct image_topic t;
 	bool by_id = !uuid_is_zero(id);
@@ -49,7 +50,7 @@ void api_commit_run(struct greq *q, struct gshard *sh)
 			*o = (struct offset_commit){ .topic = m->topics[i].name, .topic_id = m->topics[i].topic_id,
 				.partition = r->partition_index, .offset = r->committed_offset,
 				.leader_epoch = r->committed_leader_epoch, .metadata = r->committed_metadata };
-			o->error = resolve(q, &o->topic, &o->topic_id, o->partition);
+			o->error = api_resolve_topic(q, &o->topic, &o->topic_id, o->partition);
 		}
 	shard_commit(sh->s, &q->call.call, op);
 }
@@ -60,7 +61,7 @@ static int16_t refused(struct greq *q, const struct offset_commit_request_offset
 {
 	struct str name = t->name;
 	struct uuid id = t->topic_id;
-	int16_t e = q->p->im ? resolve(q, &name, &id, partition) : KAFKA_NONE;
+	int16_t e = q->p->im ? api_resolve_topic(q, &name, &id, partition) : KAFKA_NONE;
 
 	return e != KAFKA_NONE ? e : error;
 }
@@ -116,7 +117,7 @@ void api_delete_offsets_run(struct greq *q, struct gshard *sh)
 
 			*o = (struct offset_commit){ .topic = m->topics[i].name,
 				.partition = m->topics[i].partitions[k].partition_index };
-			o->error = resolve(q, &o->topic, &o->topic_id, o->partition);
+			o->error = api_resolve_topic(q, &o->topic, &o->topic_id, o->partition);
 		}
 	shard_offset_delete(sh->s, &q->call.call, op);
 }
@@ -188,7 +189,7 @@ static void on_offset(void *ctx, struct str topic, const struct uuid *id, int32_
 
 	if (x->full)
 		return;
-	int16_t e = resolve(x->q, &name, &now, 0);
+	int16_t e = api_resolve_topic(x->q, &name, &now, 0);
 
 	if (e ? x->q->version >= 10 : !uuid_is_zero(id) && !uuid_eq(id, &now))
 		return;			/* from version 10 on topics are named by id only */
@@ -219,7 +220,7 @@ static void on_offset(void *ctx, struct str topic, const struct uuid *id, int32_
 static bool fetch_topic(struct greq *q, struct gshard *sh, struct str group, struct str name, struct uuid id,
 			const int32_t *parts, int32_t n, int16_t error, fetched_topic *to)
 {
-	int16_t e = resolve(q, &name, &id, 0);
+	int16_t e = api_resolve_topic(q, &name, &id, 0);
 	bool by_id = q->version >= 10;
 
 	wire_init(&wire_offset_fetch_response_offset_fetch_response_topics, to);
@@ -303,6 +304,19 @@ static bool reshape(struct greq *q, const fetched_group *g, struct offset_fetch_
 	return a->topics != NULL;
 }
 
+/* A member of a consumer group names itself and its epoch (version 9 and later). */
+static bool refuse_member(struct greq *q, const struct offset_fetch_request_offset_fetch_request_group *r,
+			  fetched_group *g)
+{
+	wire_init(&wire_offset_fetch_response_offset_fetch_response_group, g);
+	g->group_id = r->group_id;
+	struct gshard *sh = groups_shard(q->p, r->group_id, &g->error_code);
+
+	if (sh)
+		g->error_code = shard_consumer_check_fetch(sh->s, r->group_id, r->member_id, r->member_epoch);
+	return g->error_code != KAFKA_NONE;
+}
+
 /* All offsets of a group are answered once: a short request must not make an answer that is longer than all groups. */
 static bool fetch_groups(struct greq *q, fetched_group *g, int32_t *ret_n)
 {
@@ -319,7 +333,10 @@ static bool fetch_groups(struct greq *q, fetched_group *g, int32_t *ret_n)
 			continue;
 		if (r->topics_n < 0)
 			smap_add(&seen, &all[i], r->group_id);
-		ok = fetch_group(q, r->group_id, &g[(*ret_n)++], r->topics_n < 0, r->topics_n, r->topics, NULL);
+		if (refuse_member(q, r, &g[*ret_n]))
+			(*ret_n)++;
+		else
+			ok = fetch_group(q, r->group_id, &g[(*ret_n)++], r->topics_n < 0, r->topics_n, r->topics, NULL);
 	}
 	smap_release(&seen);
 	return ok;

@@ -1,6 +1,6 @@
 /* group_coordinator.c - runs the pure group coordinator (group/shard.h) on __consumer_offsets. */
 #include "base/conf.h"
-#include "broker/coordinator/groups.h"
+#include "broker/coordinator/api_group.h"
 
 static uint64_t now_us(const struct gproc *p)
 {
@@ -182,6 +182,7 @@ void group_coordinator_init(struct gproc *p)
 		.retention_ms = conf_int(c, "offsets.retention.minutes") * 60000,
 		.check_ms = conf_int(c, "offsets.retention.check.interval.ms"),
 	};
+	api_consumer_init(p);
 	coordinator_init(&p->groups, p, &ops);
 	if (compression >= 0 && compression < BATCH_CODEC_N)
 		p->groups.compression = (unsigned)compression;

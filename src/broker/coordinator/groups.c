@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/conf.h"
+#include "broker/coordinator/api_txn.h"
 #include "broker/forward.h"
 #include "wire/codec.h"
 
@@ -210,7 +211,10 @@ static void look_at_image(struct gproc *p)
 		env->image_unmap(env, p->im);
 	p->im = im;
 	p->im_gen = gen;
+	p->topics_version = 0;
 	coordinator_follow_image(&p->groups);
+	coordinator_follow_image(&p->txn.coordinator);
+	txn_completion_retry(p);	/* their partitions may have new leaders */
 	for (int32_t i = 0; i < p->groups.partitions; i++)
 		if (!p->groups.shards[i].topics_us)
 			p->groups.shards[i].topics_us = now_us(p) + GROUPS_TOPICS_US;
@@ -230,6 +234,8 @@ static int parse(struct greq *q, const uint8_t *f, uint32_t len)
 	q->id = be64_get(f);
 	q->listener = f[9];
 	uint32_t peer = be16_get(f + 10);
+
+	q->internal = peer == 0;
 	const uint8_t *k = f + 12 + peer;
 	uint32_t left = len - 12 - peer;
 
@@ -279,7 +285,8 @@ static void peer_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t 
 	}
 	bell_beat(p->env->bells, now_us(p) / 1000);	/* a turn may have hundreds of them */
 	look_at_image(p);
-	api_group_begin(q);
+	if (!api_txn_begin(q))
+		api_group_begin(q);
 }
 
 static void peer_closed(void *user, struct net_conn *c, int err)
@@ -315,9 +322,13 @@ void groups_wake(struct role_env *env)
 
 	look_at_image(p);
 	for (uint32_t slot; (slot = bell_take(env->bells, &all)) != UINT32_MAX;)
-		coordinator_poll(&p->groups, false, slot);
-	if (all)
+		if (!coordinator_poll(&p->groups, false, slot) && !coordinator_poll(&p->txn.coordinator, false, slot))
+			part_unwait(env->table, slot);	/* a marker that still waits for it asks again below */
+	if (all) {
 		coordinator_poll(&p->groups, true, 0);
+		coordinator_poll(&p->txn.coordinator, true, 0);
+	}
+	txn_markers_poll(p);
 }
 
 static void tell_crowded(struct gproc *p, uint64_t now)
@@ -344,6 +355,7 @@ static void on_timer(struct loop_timer *t)
 	release_finds(p, false);
 	tell_crowded(p, now);
 	coordinator_poll(&p->groups, true, 0);
+	txn_process_tick(p);
 	part_files_trim(p->env->table);
 	int64_t next = coordinator_next_deadline(&p->groups);
 
@@ -357,6 +369,7 @@ void groups_drain(struct role_env *env)
 	struct gproc *p = env->role;
 
 	release_finds(p, true);
+	txn_process_stop(p);
 	coordinator_drop_all(&p->groups);
 	env->loop->calls->stop(env->loop, 0);
 }
@@ -366,6 +379,8 @@ void groups_free(struct role_env *env)
 	struct gproc *p = env->role;
 
 	release_finds(p, true);
+	txn_process_stop(p);
+	coordinator_release(&p->txn.coordinator);
 	coordinator_release(&p->groups);
 	env->loop->calls->timer_stop(env->loop, &p->timer);
 	if (p->im)
@@ -383,6 +398,7 @@ int groups_start(struct role_env *env)
 	env->role = p;
 	p->timeout_us = (uint64_t)conf_int(env->conf, "offsets.commit.timeout.ms") * 1000;
 	group_coordinator_init(p);
+	txn_process_init(p);
 	p->codec = codec_new(&CODEC_LIMITS);
 	p->timer = (struct loop_timer){ .fire = on_timer, .user = p };
 	look_at_image(p);

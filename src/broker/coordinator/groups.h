@@ -20,6 +20,7 @@
 
 #include "base/buf.h"
 #include "broker/coordinator/runtime.h"
+#include "broker/coordinator/txn_call.h"
 #include "broker/role.h"
 #include "group/shard.h"
 #include "meta/image.h"
@@ -56,6 +57,7 @@ struct greq {
 	int16_t version;
 	int32_t correlation;
 	int listener;
+	bool internal;			/* a worker's own request, not a client's */
 	uint8_t *frame;			/* of the net port; what is decoded are views of it */
 	struct arena arena;
 	bool full;			/* the arena was: parts are missing, nothing is answered */
@@ -77,14 +79,15 @@ struct gproc {
 	struct shard_conf conf;
 	struct image *im;
 	uint64_t im_gen;
+	uint64_t topics_version;	/* api_consumer.c: a hash of the topics of im; 0: not computed */
 	struct coordinator groups;	/* on __consumer_offsets */
+	struct txn_process txn;
 	struct codec *codec;
 	uint64_t timeout_us;		/* offsets.commit.timeout.ms */
 	struct loop_timer timer;
 	struct net_conn *agent;
 	bool agent_up;
 	struct greq *find_first, *find_last;	/* FindCoordinator before the topic is there */
-	uint64_t agent_id;
 	uint64_t large;			/* bytes of large answers that wait for the log or are being sent */
 	uint64_t crowded, crowded_us;	/* joins refused for memory when it was last logged, and when that was */
 };
@@ -114,6 +117,8 @@ void groups_free(struct role_env *env);
 
 /* Asks the agent to create a coordinator's topic; at most once a second. */
 void groups_create_topic(struct coordinator *c);
+/* Asks the agent for a producer id; txn_process_add_producer_id() follows. False: not connected yet. */
+bool groups_request_producer_id(struct gproc *p);
 
 /* ---- group_coordinator.c ------------------------------------------------------------------- */
 

@@ -1,4 +1,4 @@
-/* groups_topic.c - the groups process asks the agent for a coordinator's topic on first use (trap 77). */
+/* groups_topic.c - the groups process asks the agent for its topics on first use (trap 77), and for producer ids. */
 #include <string.h>
 
 #include "base/be.h"
@@ -6,13 +6,30 @@
 #include "broker/coordinator/groups.h"
 
 #define ANSWER_MAX ((uint32_t)1 << 20)
+#define INIT_PRODUCER_ID_VERSION 4
+#define RESPONSE_HEADER_BYTES 5
+
+/* -1: the response has none. */
+static int64_t producer_id_of(const uint8_t *response, uint32_t len)
+{
+	struct init_producer_id_response r;
+	struct arena unused;
+
+	arena_init(&unused, 256, 0);
+	bool decoded = len > RESPONSE_HEADER_BYTES &&
+		       wire_decode(&wire_init_producer_id_response, INIT_PRODUCER_ID_VERSION,
+				   response + RESPONSE_HEADER_BYTES, len - RESPONSE_HEADER_BYTES, &unused, &r) == OK;
+
+	return decoded && r.error_code == 0 ? r.producer_id : -1;
+}
 
 static void agent_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t len)
 {
 	struct gproc *p = user;
 
 	(void)c;
-	(void)len;			/* the image tells when it is there */
+	if (len >= 9 && be64_get(frame) == KAFKA_INIT_PRODUCER_ID)	/* of a topic, the image tells */
+		txn_process_add_producer_id(p, frame[8] == FORWARD_ANSWER ? producer_id_of(frame + 9, len - 9) : -1);
 	p->env->net->calls->frame_free(p->env->net, frame);
 }
 
@@ -24,6 +41,7 @@ static void agent_closed(void *user, struct net_conn *c, int err)
 	(void)err;
 	p->agent = NULL;
 	p->agent_up = false;
+	p->txn.producer_ids_requested = 0;
 }
 
 static void send_request(struct gproc *p, int16_t key, int16_t version, const void *request)
@@ -32,14 +50,14 @@ static void send_request(struct gproc *p, int16_t key, int16_t version, const vo
 
 	buf_init(&b, 4096);
 	buf_be32(&b, 0);
-	buf_be64(&b, ++p->agent_id);
+	buf_be64(&b, (uint64_t)key);	/* as the id, it tells what a reply is */
 	buf_u8(&b, FORWARD_VERSION);
 	buf_u8(&b, 0);
 	buf_be16(&b, 6);
 	buf_put(&b, "groups", 6);
 	buf_be16(&b, (uint16_t)key);
 	buf_be16(&b, (uint16_t)version);	/* a flexible one */
-	buf_be32(&b, (uint32_t)key);	/* as the correlation id, it tells what a response is */
+	buf_be32(&b, 0);
 	buf_be16(&b, 0);		/* client id "" */
 	buf_u8(&b, 0);			/* no header tags */
 	if (wire_encode(kafka_api(key)->request, version, request, &b) == OK && !b.bad) {
@@ -80,6 +98,9 @@ static void agent_connected(void *user, struct net_conn *c, int err)
 	p->agent_up = true;
 	if (p->groups.create_wanted)
 		send_create(&p->groups);
+	if (p->txn.coordinator.create_wanted)
+		send_create(&p->txn.coordinator);
+	coordinator_poll(&p->txn.coordinator, true, 0);		/* calls may wait for a producer id */
 }
 
 static void connect_agent(struct gproc *p)
@@ -110,4 +131,18 @@ void groups_create_topic(struct coordinator *c)
 		send_create(c);
 	else
 		connect_agent(p);
+}
+
+bool groups_request_producer_id(struct gproc *p)
+{
+	struct init_producer_id_request m;
+
+	if (!p->agent_up) {
+		connect_agent(p);
+		return false;
+	}
+	wire_init(&wire_init_producer_id_request, &m);
+	m.transactional_id = STR_NULL;
+	send_request(p, KAFKA_INIT_PRODUCER_ID, INIT_PRODUCER_ID_VERSION, &m);
+	return true;
 }

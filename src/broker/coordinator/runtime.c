@@ -336,7 +336,7 @@ int64_t coordinator_next_deadline(const struct coordinator *c)
 {
 	int64_t earliest = INT64_MAX;
 
-	for (int32_t i = 0; i < c->partitions; i++) {
+	for (int32_t i = 0; c->ops->next_deadline && i < c->partitions; i++) {
 		int64_t deadline = c->shards[i].state == G_READY ? c->ops->next_deadline(&c->shards[i]) : INT64_MAX;
 
 		if (deadline < earliest)

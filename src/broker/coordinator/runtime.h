@@ -50,7 +50,7 @@ struct coordinator_ops {
 	bool (*step)(struct gshard *sh);
 	/* The partition may have changed, or time has passed. Also called while the shard loads. */
 	void (*poll)(struct gshard *sh);
-	/* The monotonic millisecond at which step() has a timer to run, or INT64_MAX. */
+	/* The monotonic millisecond at which step() has a timer to run, or INT64_MAX. NULL: polls are enough. */
 	int64_t (*next_deadline)(const struct gshard *sh);
 };
 
@@ -87,6 +87,10 @@ struct gshard {				/* one partition of a coordinator's topic */
 	struct greq *wait_first, *wait_last;	/* requests that have not run yet */
 	struct greq *held_first, *held_last;	/* responses that wait for the high watermark */
 	uint64_t topics_us;		/* next check for deleted topics; 0: none is due */
+	uint32_t marker_counts[64];	/* api_txn_offsets.c */
+
+	/* The transaction coordinator's: */
+	struct txn_runtime *txn;
 };
 
 void coordinator_init(struct coordinator *c, struct gproc *p, const struct coordinator_ops *ops);

@@ -183,8 +183,12 @@ bool relay_error(struct req *q)
 		req_answer(q, &wire_init_producer_id_response, &a);
 		return true;
 	}
+	case 25: TOP(add_offsets_to_txn); return true;
+	case 26: TOP(end_txn); return true;
 	case 42: delete_groups(q); return true;
 	case 47: TOP(offset_delete); return true;
+	case 66: TOP(list_transactions); return true;
+	case 68: TOP(consumer_group_heartbeat); return true;
 	default: return false;
 	}
 }

@@ -177,11 +177,64 @@ public class KafkaClient {
                 got.add(List.of(r.partition(), r.offset()));
     }
 
-    static void group(String assignor) throws Exception {
-        Object[] extra = { "group.id", GROUP, "session.timeout.ms", 10000, "heartbeat.interval.ms", 300,
-            "partition.assignment.strategy", assignor };
+    static Object[] classic(String assignor) {
+        return new Object[] { "group.id", GROUP, "session.timeout.ms", 10000, "heartbeat.interval.ms", 300,
+            "partition.assignment.strategy", "org.apache.kafka.clients.consumer." + assignor };
+    }
+
+    static void deleteGroup() throws Exception {
+        until("the group is gone", () -> {
+            try {
+                get(admin.deleteConsumerGroups(List.of(GROUP)).all());
+                return true;
+            } catch (ExecutionException e) {
+                return false;       // the last member has not left yet
+            }
+        });
+    }
+
+    // An aborted and a committed transaction with offsets, after which a second producer fences the first.
+    static void transactions() throws Exception {
+        String topic = TOPIC + "-txn";
+        TopicPartition partition = new TopicPartition(topic, 0);
+        StringSerializer text = new StringSerializer();
+        get(admin.createTopics(List.of(new NewTopic(topic, 1, (short) 1))).all());
+        try (KafkaProducer<String, String> p = new KafkaProducer<>(conf("transactional.id", topic), text, text);
+             KafkaProducer<String, String> next = new KafkaProducer<>(conf("transactional.id", topic), text, text);
+             KafkaConsumer<String, String> c = consumer("group.id", topic, "isolation.level", "read_committed")) {
+            p.initTransactions();
+            for (int i = 0; i < 20; i++) {
+                p.beginTransaction();
+                p.send(new ProducerRecord<>(topic, "value-" + i)).get(60, TimeUnit.SECONDS);
+                p.sendOffsetsToTransaction(Map.of(partition, new OffsetAndMetadata(i)), c.groupMetadata());
+                if (i % 2 == 0)
+                    p.commitTransaction();
+                else
+                    p.abortTransaction();
+            }
+            same(c.committed(Set.of(partition)).get(partition).offset(), 18L);
+            p.beginTransaction();
+            p.send(new ProducerRecord<>(topic, "fenced")).get(60, TimeUnit.SECONDS);
+            next.initTransactions();
+            try {
+                p.commitTransaction();
+                throw new AssertionError("a fenced producer committed");
+            } catch (org.apache.kafka.common.errors.ProducerFencedException expected) {
+                c.assign(List.of(partition));
+            }
+            c.seekToBeginning(List.of(partition));
+            List<String> got = new ArrayList<>();
+            until("the end of the log", () -> {
+                c.poll(Duration.ofMillis(50)).forEach(r -> got.add(r.value()));
+                return c.position(partition) == 42;
+            });
+            same(got, IntStream.range(0, 10).mapToObj(i -> "value-" + 2 * i).collect(Collectors.toList()));
+        }
+    }
+
+    static void group(Object[] first, Object[] second) throws Exception {
         Set<List<Object>> got = new HashSet<>();
-        KafkaConsumer<String, String> a = consumer(extra), b = consumer(extra);
+        KafkaConsumer<String, String> a = consumer(first), b = consumer(second);
         a.subscribe(List.of(TOPIC));
         until("all for one", () -> { turn(got, List.of(a)); return a.assignment().size() == 4; });
         b.subscribe(List.of(TOPIC));
@@ -289,18 +342,23 @@ public class KafkaClient {
             record(1, null, "v", "a", "1".getBytes(), "a", "2".getBytes(), "null", null, "empty", new byte[0]))));
         step("idempotent", () -> produce(batch("once", 1000), "enable.idempotence", true, "batch.size", 1000));
         step("consume", KafkaClient::consume);
-        step("group", () -> group("org.apache.kafka.clients.consumer.RangeAssignor"));
+        step("transactions", KafkaClient::transactions);
+        step("group", () -> group(classic("RangeAssignor"), classic("RangeAssignor")));
         step("group-cooperative", () -> {
-            until("the group is gone", () -> {
-                try {
-                    get(admin.deleteConsumerGroups(List.of(GROUP)).all());
-                    return true;
-                } catch (ExecutionException e) {
-                    return false;       // the last member has not left yet
-                }
-            });
-            group("org.apache.kafka.clients.consumer.CooperativeStickyAssignor");
+            deleteGroup();
+            group(classic("CooperativeStickyAssignor"), classic("CooperativeStickyAssignor"));
         });
+        if (System.getProperty("version", "").startsWith("4")) {
+            Object[] consumerProtocol = { "group.id", GROUP, "group.protocol", "consumer" };
+            step("group-consumer", () -> {
+                deleteGroup();
+                group(consumerProtocol, consumerProtocol);
+            });
+            step("group-conversion", () -> {    // the second member converts the group, and back when it leaves
+                deleteGroup();
+                group(classic("CooperativeStickyAssignor"), consumerProtocol);
+            });
+        }
         step("offsets", KafkaClient::offsets);
         step("delete-records", KafkaClient::deleteRecords);
         step("delete-group", () -> get(admin.deleteConsumerGroups(List.of(GROUP)).all()));

@@ -164,6 +164,48 @@ def _():
     a.close()
 
 
+@step("group-consumer")
+def _():
+    if ck.libversion()[1] < 0x020C0000:
+        raise Skip("this version has no group.protocol=consumer")
+    conf = {**B, "group.id": group + "-848", "group.protocol": "consumer", "auto.offset.reset": "earliest"}
+    a, b = ck.Consumer(conf), ck.Consumer({**conf, "group.instance.id": "b"})
+    got = set()
+
+    def turn(*consumers):
+        for c in consumers:
+            got.update((m.partition(), m.offset()) for m in c.consume(200, 0.05) if not m.error())
+    a.subscribe([topic])
+    until("all for one", lambda: turn(a) or len(a.assignment()) == 4)
+    b.subscribe([f"^{topic[:-1]}[0-9a-f]"])
+    until("two each", lambda: turn(a, b) or len(a.assignment()) == len(b.assignment()) == 2)
+    until("every record", lambda: turn(a, b) or len(got) == len(made))
+    d = admin.describe_consumer_groups([conf["group.id"]])[conf["group.id"]].result(30)
+    same((len(d.members), d.type.name, d.partition_assignor), (2, "CONSUMER", "uniform"))
+    a.close()
+    until("the rest goes to the one that is left", lambda: turn(b) or len(b.assignment()) == 4)
+    b.close()
+
+
+@step("transactions")
+def _():
+    name = topic + "-txn"
+    all_of(admin.create_topics([cka.NewTopic(name, 1, 1)]))
+    p = ck.Producer({**B, "transactional.id": name})
+    c = ck.Consumer({**B, "group.id": name, "enable.auto.commit": False})
+    p.init_transactions(30)
+    for i in range(5):
+        p.begin_transaction()
+        p.produce(name, str(i))
+        p.flush(30)
+        p.send_offsets_to_transaction([ck.TopicPartition(name, 0, i)], c.consumer_group_metadata(), 30)
+        (p.abort_transaction if i % 2 else p.commit_transaction)(30)
+    same(c.committed([ck.TopicPartition(name, 0)], 30)[0].offset, 4)
+    c.assign([ck.TopicPartition(name, 0, 0)])
+    same([m.value() for m in c.consume(3, 30)], [b"0", b"2", b"4"])
+    c.close()
+
+
 @step("offsets")
 def _():
     c = ck.Consumer({**B, "group.id": group, "enable.auto.commit": False})

@@ -206,6 +206,18 @@ def _():
     has(out, r"^ProducerId\s+ProducerEpoch", r"^\d+\s+0\s+-1\s+\d+\s+\d+\s+None")
 
 
+@step("transactions")       # kafka-producer-perf-test, kafka-transactions
+def _():
+    t = topic + "-txn"
+    tool("TopicCommand", "--create", "--topic", t)
+    has(tool("ProducerPerformance", "--topic", t, "--num-records", "1000", "--record-size", "100", "--throughput", "-1",
+             "--transactional-id", t, "--transaction-duration-ms", "10"), "1000 records sent")
+    has(tool("TransactionsCommand", "list"), rf"^{t}\s+1\s+\d+\s+CompleteCommit")
+    tool("TransactionsCommand", "forceTerminateTransaction", "--transactionalId", t)
+    has(tool("TransactionsCommand", "describe", "--transactional-id", t), rf"{t}\s+\d+\s+\d+\s+Empty")
+    same(len(tool("TransactionsCommand", "find-hanging", "--broker-id", "1").splitlines()), 1)
+
+
 @step("delete-records")     # kafka-delete-records
 def _():
     path = os.path.join(work, "offsets.json")

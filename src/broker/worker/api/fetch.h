@@ -41,6 +41,8 @@ struct fetch_got {			/* what became of it */
 	bool redirected;		/* the consumer is to read from read_replica */
 	int32_t read_replica;
 	struct part_range range;	/* len 0: no records */
+	const struct part_aborted *aborted;	/* transactions with records in the range */
+	uint32_t aborted_n;
 };
 
 struct fetch_answer {

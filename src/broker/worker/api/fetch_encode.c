@@ -63,11 +63,22 @@ static void part_tags(struct out *o, const struct fetch_got *g)
 	}
 }
 
-/* Aborted transactions: none, or null where Kafka did not come to look for them. */
+/* Aborted transactions are null where Kafka did not come to look for them. */
 static bool looked_for_aborted(const struct fetch_answer *a, const struct fetch_got *g)
 {
 	return g->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION || g->error == KAFKA_UNKNOWN_TOPIC_ID ||
 	       (a->committed && g->error == KAFKA_NONE && g->diverging_end < 0);
+}
+
+static void aborted_transactions(struct out *o, const struct fetch_got *g)
+{
+	count(o, g->aborted_n);
+	for (uint32_t i = 0; i < g->aborted_n; i++) {
+		buf_be64(&o->r->buf, (uint64_t)g->aborted[i].producer_id);
+		buf_be64(&o->r->buf, (uint64_t)g->aborted[i].first_offset);
+		if (o->flex)
+			uvarint(&o->r->buf, 0);
+	}
 }
 
 static void part(struct out *o, const struct fetch_answer *a, const struct fetch_want *w,
@@ -84,7 +95,7 @@ static void part(struct out *o, const struct fetch_answer *a, const struct fetch
 	if (o->version >= 5)
 		buf_be64(b, (uint64_t)g->log_start);
 	if (looked_for_aborted(a, g))
-		count(o, 0);
+		aborted_transactions(o, g);
 	else if (o->flex)
 		uvarint(b, 0);
 	else

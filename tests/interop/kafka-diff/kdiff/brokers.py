@@ -84,6 +84,7 @@ class Kafka:
             "log.dirs": os.path.join(self.dir, "data"),
             "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
             "transaction.state.log.num.partitions": "1",
+            "group.consumer.assignment.interval.ms": "0", "group.consumer.assignor.offload.enable": "false",
             "share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
             **SETTINGS}
         with open(self.conf, "w") as f:

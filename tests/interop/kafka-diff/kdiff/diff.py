@@ -13,7 +13,7 @@ IDS = {		# field -> kind: values are numbered in the order in which they appear
     "sessionId": "session", "port": "port", "topicIds": "topic-id", "brokerEpoch": "broker-epoch",
 }
 READS = ("Metadata", "DescribeConfigs", "DescribeTopicPartitions")	# answered from what Kafka's broker has applied
-TIMES = ("logAppendTimeMs", "timestamp", "maxTimestamp")
+TIMES = ("logAppendTimeMs", "timestamp", "maxTimestamp", "transactionStartTimeMs")
 
 
 class Both:

@@ -31,7 +31,7 @@ def internal_error(case, api, version, path, kafka, moldau):
 EXPLAINED = [
     Rule("apis-not-served", "APIs that Moldau does not serve yet are not advertised, so that no client tries them",
          lambda case, api, version, path, k, m: m == "<none>" and re.search(r"apiKeys\[\d+\]$", path)),
-    Rule("features-not-served", "A feature is listed only where its protocol is served: transactions, KIP-848, share "
+    Rule("features-not-served", "A feature is listed only where its protocol is served: share "
          "and streams groups, ELR and KRaft are not yet",
          lambda case, api, version, path, k, m: m == "<none>" and re.match(r"(supported|finalized)Features\[", path)),
     Rule("null-is-minus-one", "Kafka reads every negative array count as null; Moldau closes the connection on any but -1",
@@ -96,8 +96,17 @@ EXPLAINED = [
          lambda case, api, version, path, k, m: str(m) == "Cannot update these configs dynamically: [listeners]"),
     Rule("own-documentation", "The documentation of settings is Moldau's own text",
          lambda case, api, version, path, k, m: path.endswith(".documentation") and k and m),
-    Rule("transactions", "Transactions are not served yet: INVALID_TXN_STATE for data, UNSUPPORTED_VERSION for ids",
-         lambda case, api, version, path, k, m: "transactional id given" in case),
+    Rule("producer-ids", "Each broker chooses its own producer ids, which the fetched batches carry",
+         lambda case, api, version, path, k, m: path.endswith(".producerIdOfBatch") and min(k, m) >= 0),
+    Rule("transaction-produce-details", "A transactional write that is refused has no error message, and has the log "
+         "start offset if its epoch is old",
+         lambda case, api, version, path, k, m: api == "Produce" and case in ("not added", "after the end", "previous epoch")
+         and path.endswith(("errorMessage", "logStartOffset"))),
+    Rule("commit-after-abort", "A commit of a transaction that was aborted, as by its timeout, gets PRODUCER_FENCED, from "
+         "which applications recover; under transaction version 2 Kafka says INVALID_TXN_STATE",
+         lambda case, api, version, path, k, m: case == "the other outcome after commit=False" and (k, m) == (48, 90)),
+    Rule("consumer-group-texts", "The error messages about consumer groups are Moldau's own; the codes are Kafka's",
+         lambda case, api, version, path, k, m: api.startswith("ConsumerGroup") and path.endswith("rrorMessage") and k and m),
     Rule("older-versions", "OffsetCommit 1, which Kafka 4 dropped, is served and not advertised: old clients send it unasked",
          lambda case, api, version, path, k, m: case.startswith("key 8 v1 below the range")),
 ]

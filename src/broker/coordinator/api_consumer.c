@@ -1,0 +1,176 @@
+/* api_consumer.c - ConsumerGroupHeartbeat and ConsumerGroupDescribe (KIP-848), and the topics that such groups see. */
+#include <stdio.h>
+
+#include "base/conf.h"
+#include "base/sip.h"
+#include "broker/coordinator/api_group.h"
+#include "broker/coordinator/pattern.h"
+#include "group/consumer.h"
+#include "wire/kafka_error.h"
+
+#define REGEX_MESSAGE_BYTES (PATTERN_ERROR_BYTES + 80)
+
+/* ---- requests ---- */
+
+void api_consumer_heartbeat_run(struct greq *q, struct gshard *sh)
+{
+	struct consumer_heartbeat_op *op = api_room(q, 1, sizeof *op);
+
+	if (!op) {
+		groups_close(q);
+		return;
+	}
+	op->request = q->msg;
+	shard_consumer_heartbeat(sh->s, &q->call.call, op);
+}
+
+void api_consumer_heartbeat_fail(struct greq *q, int16_t error)
+{
+	struct consumer_group_heartbeat_response response;
+
+	wire_init(&wire_consumer_group_heartbeat_response, &response);
+	response.error_code = error;
+	api_answer(q, &response);
+}
+
+void api_consumer_describe(struct greq *q)
+{
+	struct consumer_group_describe_request *m = q->msg;
+	int32_t n = api_distinct(q, m->group_ids, m->group_ids_n);
+	struct consumer_group_describe_response response = { .groups_n = n };
+
+	response.groups = api_room(q, n, sizeof *response.groups);
+	for (int32_t i = 0; !q->full && i < n; i++) {
+		struct consumer_group_describe_response_described_group *g = &response.groups[i];
+
+		wire_init(&wire_consumer_group_describe_response_described_group, g);
+		g->group_id = m->group_ids[i];
+		struct gshard *sh = groups_shard(q->p, g->group_id, &g->error_code);
+
+		if (!sh)
+			continue;
+		groups_barrier(q, sh);
+		q->full |= shard_consumer_describe(sh->s, g->group_id, &q->arena, g) != OK;
+		if (m->include_authorized_operations && !g->error_code)
+			g->authorized_operations = GROUP_OPERATIONS;
+	}
+	api_answer(q, &response);
+}
+
+/* ---- the port ---- */
+
+static struct gproc *process_of(struct group_port *port)
+{
+	return (struct gproc *)(void *)((char *)port - offsetof(struct gproc, port));
+}
+
+static bool topic_by_name(struct group_port *port, struct str name, struct group_topic *ret)
+{
+	struct image_topic t;
+
+	if (!image_topic_by_name(process_of(port)->im, name, &t))
+		return false;
+	*ret = (struct group_topic){ t.name, t.id, t.partitions };
+	return true;
+}
+
+static bool topic_by_id(struct group_port *port, const struct uuid *id, struct group_topic *ret)
+{
+	struct image_topic t;
+
+	if (!image_topic_by_id(process_of(port)->im, id, &t))
+		return false;
+	*ret = (struct group_topic){ t.name, t.id, t.partitions };
+	return true;
+}
+
+/* Most new images only move leaders, and must not make every group look at its topics again. */
+static uint64_t topics_version(struct group_port *port)
+{
+	static const struct sip_key key;
+	struct gproc *p = process_of(port);
+	struct image_topic t;
+
+	if (p->topics_version != 0)
+		return p->topics_version;
+	struct sip hash = sip_begin(&key);
+
+	for (uint32_t i = 0; i < image_topics(p->im); i++) {
+		image_topic_at(p->im, i, &t);
+		sip_more(&hash, &t.id, sizeof t.id);
+		sip_more(&hash, &t.partitions, sizeof t.partitions);
+	}
+	return p->topics_version = sip_end(hash) | 1;
+}
+
+static const char *check_regex(struct group_port *port, struct group_call *c, struct str expression)
+{
+	char why[PATTERN_ERROR_BYTES];
+	struct pattern *pattern = pattern_compile(expression, why);
+	char *message = pattern ? NULL : arena_alloc(c->arena, REGEX_MESSAGE_BYTES);
+
+	(void)port;
+	if (pattern) {
+		pattern_free(pattern);
+		return NULL;
+	}
+	if (!message)
+		return "SubscribedTopicRegex is not a valid regular expression.";
+	snprintf(message, REGEX_MESSAGE_BYTES, "SubscribedTopicRegex is not a valid regular expression: %s.", why);
+	return message;
+}
+
+static void match_topics(struct group_port *port, struct group_call *c, struct str expression, void *ctx,
+			 void (*on_match)(void *ctx, struct str topic))
+{
+	struct gproc *p = process_of(port);
+	struct pattern *pattern = pattern_compile(expression, NULL);
+	struct image_topic t;
+
+	(void)c;
+	for (uint32_t i = 0; pattern && i < image_topics(p->im); i++) {
+		image_topic_at(p->im, i, &t);
+		if (!t.internal && pattern_matches(pattern, t.name))
+			on_match(ctx, t.name);
+	}
+	if (pattern && pattern_exhausted(pattern))
+		p->env->log(p->env, 2, "a group's regular expression is too expensive: it may miss topics", NULL,
+			    "Avoid nested repetitions such as (.*)* in the subscription.");
+	pattern_free(pattern);
+}
+
+/* ---- settings ---- */
+
+/* The position of a name in a list of assignors, which may also give Kafka's class names; -1: it is absent. */
+static int position_in(const char *list, const char *name, const char *class_name)
+{
+	const char *found = strstr(list, name);
+
+	if (!found)
+		found = strstr(list, class_name);
+	return found ? (int)(found - list) : -1;
+}
+
+void api_consumer_init(struct gproc *p)
+{
+	struct conf *c = p->env->conf;
+	const char *policy = conf_str(c, "group.consumer.migration.policy");
+	int uniform = position_in(conf_str(c, "group.consumer.assignors"), "uniform", "UniformAssignor");
+	int range = position_in(conf_str(c, "group.consumer.assignors"), "range", "RangeAssignor");
+
+	p->conf.consumer = (struct consumer_conf){
+		.timeouts = { .session_ms = (int32_t)conf_int(c, "group.consumer.session.timeout.ms"),
+			      .heartbeat_ms = (int32_t)conf_int(c, "group.consumer.heartbeat.interval.ms") },
+		.max_size = (int32_t)conf_int(c, "group.consumer.max.size"),
+		.uniform_enabled = uniform >= 0 || range < 0,
+		.range_enabled = range >= 0,
+		.range_is_default = range >= 0 && (uniform < 0 || range < uniform),
+		.may_upgrade = strcmp(policy, "bidirectional") == 0 || strcmp(policy, "upgrade") == 0,
+		.may_downgrade = strcmp(policy, "bidirectional") == 0 || strcmp(policy, "downgrade") == 0,
+	};
+	p->port.topic_by_name = topic_by_name;
+	p->port.topic_by_id = topic_by_id;
+	p->port.topics_version = topics_version;
+	p->port.check_regex = check_regex;
+	p->port.match_topics = match_topics;
+}
