@@ -8,58 +8,63 @@ list() {
 	cat <<-END
 	COMMIT_SKIPS            1      300     T1
 	COMMIT_BEFORE_STATE     1      300     T14 T7
-	ONE_STATE_SLOT          2      300     T5
-	COMMIT_BEFORE_WRITE     2       300     T2
+	ONE_STATE_SLOT          1       300     T5
+	COMMIT_BEFORE_WRITE     5       300     T2
 	REPAIR_NO_CUT           7       300     T2
 	REPAIR_NOT_CONSISTENT   3      300     W5
 	APPEND_ALLOCATES        1      300     T4
 	LOAD_UNCHECKED          2       300     T5
-	START_GOES_BACK         1395    1500    T6
+	START_GOES_BACK         187     1500    T6
 	WATERMARK_BEFORE_COMMIT 1      300     T7
 	ONLINE_EARLY            1      300     T7
 	ROLL_KEEPS_GENERATION   1      300     T8
 	HINTS_NOT_CLEARED       1      300     T9
-	LINK_WITHOUT_INTENT     11      300     T10
-	MOVED_FORGOTTEN         107     300     T10
-	REPAIR_KEEPS_VERSIONS   9       300     W2
+	LINK_WITHOUT_INTENT     4       300     T10
+	MOVED_FORGOTTEN         23      300     T10
+	REPAIR_KEEPS_VERSIONS   16      300     W2
 	EARLY_HIGH_WATERMARK    2      300     T11
-	REPAIR_NO_ADVANCE       97      300     T11
+	REPAIR_NO_ADVANCE       36      300     T11
 	STABLE_IGNORES_OPEN     2      300     T12
 	DELETE_FREES            1      300     T13
 	CUT_KEEPS_GENERATION    2      300     T14
-	GENERATION_NOT_KEPT     3279    6000    T14
+	GENERATION_NOT_KEPT     520     6000    T14
 	ROLL_KEEPS_RESERVE      1      300     T15
-	RESERVE_OUTLIVES_ROLL   29      300     T15
+	RESERVE_OUTLIVES_ROLL   94      300     T15
 	ONE_VERSION             4       300     W2
-	HOLES_ALLOWED           766     12000   L1
-	READER_NO_RECHECK       97      4000    W4 W5 W9 L1
+	HOLES_ALLOWED           321     12000   L1
+	READER_NO_RECHECK       93      4000    W4 W5 W9 L1
 	DEDUP_FORGOTTEN         16     300     W2
-	CLEAN_FOR_EVER          7345    20000   W1 W3
+	CLEAN_FOR_EVER          3304    20000   W1 W3
 	WAKE_FORGOTTEN          2      300     W7
 	BUSY_FORGOTTEN          4      300     W7
-	RECOVERY_SKIPS_CRC      1       300     L1
+	RECOVERY_SKIPS_CRC      3       300     L1
 	FOLDER_NOT_SYNCED       1       300     W1 W3
-	FILES_BEFORE_STATE      351     5000    W1 W3
+	FILES_BEFORE_STATE      2924    5000    W1 W3
 	SNAPSHOT_EARLY          1      300     L4
-	ABORTED_NOT_SYNCED      14      300     W9
-	ABORTED_NOT_CUT         1744    6000    W9
+	ABORTED_NOT_SYNCED      8       300     W9
+	ABORTED_NOT_CUT         588     6000    W9
 	INDEX_NOT_CUT           21      300     L6
-	TAIL_NOT_WRITTEN        33      300     L1 W1 W3
-	INDEX_UNCOMMITTED       1893    5000    L6
+	TAIL_NOT_WRITTEN        23      300     L1 W1 W3
+	INDEX_UNCOMMITTED       36      5000    L6
 	END
 }
 compacted() {
 	cat <<-END
-	SWAP_UNMARKED           896     5000    T8 W5 L1
-	SWAP_OTHERS_FIRST       635     5000    L1 W1 W3
-	SWAP_CUTS               635     5000    L1 W1 W3
-	HOLES_UNMARKED          4590    9000    W1 W3
+	SWAP_UNMARKED           1818    5000    T8 W5 L1
+	SWAP_OTHERS_FIRST       279     5000    L1 W1 W3
+	SWAP_CUTS               279     5000    L1 W1 W3
+	HOLES_UNMARKED          351     9000    W1 W3
 	END
 }
 list | "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
 compacted | MODE=--compact "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
+damaged='DAMAGE_TRUNCATES GAP_SKIPPED'
+for mutant in $damaged; do
+	"$(dirname "$run")/damage" 300 "$mutant" | grep -q ': DMG-[12]' || { echo "MISSED: $mutant"; exit 1; }
+done
 cd "$(dirname "$0")/../.." || exit 1
 for mutant in $(sed -n 's/.*[^a-z_]mutant(\([A-Z_]*\)).*/\1/p' src/part/*.c src/log/*.c | sort -u); do
+	case " $damaged " in *" $mutant "*) continue ;; esac
 	{ list; compacted; } | grep -q "^$mutant " || grep -q "\"$mutant\"" tests/sim/directed.c ||
-		grep -q "$mutant" tests/torture/*.sh || { echo "UNSOUGHT: $mutant"; exit 1; }
+		grep -q "$mutant" tests/torture/*.sh tests/csim/mutants.sh || { echo "UNSOUGHT: $mutant"; exit 1; }
 done

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/crc32c.h"
+#include "part/damage.h"
 #include "world.h"
 
 bool accept(struct world *w, int err, const char *what)
@@ -558,6 +559,8 @@ static bool life(struct world *w, struct proc *p, int part)
 		int err = part_slot_recover(p->table, t->slot, p->clean, w->sim.clock.wall_ms(&w->sim.clock));
 
 		trace(w, p, "recover", "%d: %d", part, err);
+		if (part_damage_state(p->table, t->slot) == PART_DAMAGE_FOUND)	/* only damage.c damages records */
+			broken(w, "W1", "recovery misses durable records", part, err);
 		accept(w, err, "recover");
 		count(C_reopen);
 		return true;

@@ -93,3 +93,24 @@ def test_committed_offsets_are_compacted():
     assert c.committed([ck.TopicPartition("t", 0)], 30)[0].offset == 249
     c.close()
     cluster.finish()
+
+
+def test_many_small_partitions_keep_their_compaction_lag():
+    """Compaction needs a producer snapshot of each partition, and checkpoints write only eight at a time."""
+    partitions = 100
+    cluster = Cluster("--set", "log.cleaner.backoff.ms=100").start()
+    cluster.moldau("topics", "create", "t", "--partitions", str(partitions), "--config", "cleanup.policy=compact",
+                   "--config", "max.compaction.lag.ms=1000")
+    p = ck.Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
+    for value in (b"stale-value", b"new"):
+        for i in range(partitions):
+            p.produce("t", key=b"k", value=value, partition=i)
+    assert p.flush(60) == 0
+
+    def is_compacted():
+        try:
+            return not any(b"stale-value" in f.read_bytes() for f in pathlib.Path(cluster.data).rglob("t-*/*.log"))
+        except FileNotFoundError:
+            return False
+    wait_for("no partition has the old value", is_compacted, 45)
+    cluster.finish()
