@@ -352,7 +352,7 @@ static void fill_env(struct child *r, unsigned proc)
 static void confine(struct child *r)
 {
 	const char *role = r->run.calls->name;
-	unsigned rights = strcmp(role, "agent") == 0 ? PRIV_INET | PRIV_ACCEPT :
+	unsigned rights = strcmp(role, "agent") == 0 || strcmp(role, "groups") == 0 ? PRIV_INET | PRIV_ACCEPT :
 			  strcmp(role, "fetcher") == 0 ? PRIV_INET : strcmp(role, "storage") == 0 ? 0 : PRIV_ACCEPT;
 
 	if (!conf_bool(r->h->conf, "sandbox"))

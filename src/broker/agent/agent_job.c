@@ -113,12 +113,7 @@ static void init_producer_id(struct job *j)
 	wire_init(&wire_init_producer_id_response, r);
 	r->producer_id = -1;
 	r->producer_epoch = -1;
-	if (q->transactional_id.len >= 0) {
-		/* The transaction coordinator does not exist yet; a retriable code would make clients wait for ever. */
-		r->error_code = q->transactional_id.len == 0 ? KAFKA_INVALID_REQUEST : KAFKA_UNSUPPORTED_VERSION;
-		return;
-	}
-	if ((q->producer_id == -1) != (q->producer_epoch == -1)) {	/* trap 91 */
+	if (q->transactional_id.len >= 0 || (q->producer_id == -1) != (q->producer_epoch == -1)) {	/* trap 91 */
 		r->error_code = KAFKA_INVALID_REQUEST;
 		return;
 	}

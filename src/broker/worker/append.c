@@ -1,12 +1,15 @@
 /* append.c - see append.h. */
 #include "broker/worker/append.h"
 
+#include "broker/worker/txn_verify.h"
 #include "broker/worker/worker.h"
 
 #define WRITE_MAX ((uint64_t)1 << 20)	/* of one write (P1) */
 
 void append_submit(struct worker *w, struct append *a)
 {
+	if (a->batch.transactional && txn_verify_hold(w, a))
+		return;
 	struct wait_slot *ws = wait_slot(&w->waits, a->slot);
 
 	a->next = NULL;
@@ -85,7 +88,10 @@ static void run_slot(struct worker *w, uint32_t slot)
 			a->batch = w->append_v[i];
 			a->err = err;
 			a->ret = ret;
-			a->done(a);
+			if (err == OK && a->batch.err == E_CONFLICT)
+				txn_verify_begin(w, a);
+			else
+				a->done(a);
 		}
 		wake(w, &conf, ret.wake_mask, slot);
 	}
@@ -101,6 +107,7 @@ void append_run(struct worker *w)
 		wait_slot_settle(&w->waits, ws);
 		run_slot(w, slot);
 	}
+	txn_verify_flush(w);
 }
 
 void append_retry(struct worker *w)

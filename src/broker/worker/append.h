@@ -23,6 +23,12 @@ struct append {				/* embedded by the caller; its until done() */
 	uint8_t head[BATCH_HEAD];
 	int err;			/* of the call; OK: look at batch.err */
 	struct part_appended ret;	/* valid when err is OK */
+	/* For a transactional batch (txn_verify.h); the caller sets the first three: */
+	struct str transactional_id;
+	int32_t partition;
+	int16_t produce_version;
+	int16_t verify_attempts;
+	int32_t verify_idx;		/* of its result in the coordinator's response */
 	void (*done)(struct append *a);
 };
 

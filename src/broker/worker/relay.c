@@ -8,6 +8,7 @@
 #include "base/be.h"
 #include "broker/worker/api/api.h"
 #include "broker/forward.h"
+#include "broker/worker/txn_verify.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 
@@ -211,14 +212,18 @@ static void on_close(void *user, struct net_conn *nc, int err)
 
 	(void)nc;
 	(void)err;
+	bool was_up = r->up;
+
 	r->nc = NULL;
 	r->up = false;
+	if (was_up && r == r->w->groups[0])
+		txn_verify_on_response(r->w, NULL, 0);
 	for (struct call *c = r->first, *next; c; c = next) {
 		next = c->next;
 		if (c->sent && !ask_again(c))
 			fail(c);
 	}
-	if (r->pending > 0)
+	if (r->pending > 0 || (r->own && r == r->w->groups[0]))
 		try_later(r);
 }
 
@@ -272,6 +277,8 @@ static void on_frame(void *user, struct net_conn *nc, uint8_t *frame, uint32_t l
 			fail(c);
 			break;
 		}
+	} else if (!c && frame[8] == FORWARD_ANSWER && r == r->w->groups[0]) {
+		txn_verify_on_response(r->w, frame + 9, len - 9);
 	}
 	net->calls->frame_free(net, frame);
 }
@@ -417,6 +424,11 @@ static struct str first_string(const struct req *q)
 	if (n > (size_t)(end - p))
 		return STR_NULL;
 	return (struct str){ (const char *)p, (int32_t)n };
+}
+
+bool relay_names_transaction(const struct req *q)
+{
+	return q->api->key == KAFKA_INIT_PRODUCER_ID && first_string(q).len >= 0;
 }
 
 struct relay *relay_route(struct worker *w, struct req *q)

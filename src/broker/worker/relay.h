@@ -23,9 +23,12 @@ struct relay *relay_new(struct worker *w, const char *name, uint32_t max);
 void relay_free(struct relay *r);
 /* Takes over the request; it is finished when the answer comes. */
 void relay_request(struct relay *r, struct req *q);
-/* A request of our own: header and body, without a length word. The answer is dropped. Waits for the
+/* A request of our own: header and body, without a length word. The agent's answer is dropped; that of
+ * the groups process goes to txn_verify_on_response(). Waits for the
  * peer if it is not connected (yet); false: too many wait already. */
 bool relay_own(struct relay *r, const uint8_t *frame, uint32_t len);
+/* Whether an InitProducerId request has a transactional id: then the transaction coordinator serves it. */
+bool relay_names_transaction(const struct req *q);
 /* The coordinator process that owns the group of a request. */
 struct relay *relay_route(struct worker *w, struct req *q);
 

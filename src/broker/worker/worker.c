@@ -9,6 +9,7 @@
 #include "broker/worker/api/fetch_session.h"
 #include "broker/forward.h"
 #include "broker/worker/relay.h"
+#include "broker/worker/txn_verify.h"
 #include "wire/codec.h"
 #include "wire/kafka_api.h"
 
@@ -246,6 +247,7 @@ void worker_free(struct role_env *env)
 
 	must(w->conns_n == 0);
 	env->loop->calls->timer_stop(env->loop, &w->tick);
+	txn_verify_release(w);
 	for (int i = 0; i < env->groups; i++)
 		relay_free(w->groups[i]);
 	relay_free(w->agent);

@@ -80,6 +80,8 @@ struct worker {
 	unsigned ticks;
 	struct relay *agent;
 	struct relay *groups[PROC_GROUPS_MAX];
+	struct verification *verifications;	/* txn_verify.c; those that are not sent yet come first */
+	uint32_t verification_correlation;
 	struct loop_timer tick;		/* heartbeat, image, retries of what was parked on a lock */
 	_Atomic uint64_t *counters;
 	bool draining;

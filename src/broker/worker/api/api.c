@@ -83,7 +83,7 @@ static void route(struct req *q)
 		handler(q->api->key)(q);
 		break;
 	case API_AGENT:
-		relay_request(w->agent, q);
+		relay_request(relay_names_transaction(q) ? w->groups[0] : w->agent, q);
 		break;
 	case API_GROUPS:
 		relay_request(relay_route(w, q), q);

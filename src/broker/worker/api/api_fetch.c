@@ -251,6 +251,22 @@ static uint64_t counts(const struct fetch_want *want, const struct fetch_got *g)
 	return g->range.next_offset < g->limit && want->max_bytes > g->range.len ? want->max_bytes : g->range.len;
 }
 
+/* What a read_committed consumer must skip in the range. */
+static int find_aborted(struct fetch *f, const struct fetch_want *want, struct fetch_got *g, const struct part_view *v)
+{
+	struct part_table *table = f->q->w->env->table;
+	struct part_aborted *found = NULL;
+	int err = E_LIMIT;
+
+	for (uint32_t max = 0; err == E_LIMIT; max = max ? max * 8 : 16) {
+		if (max > 0 && !(found = arena_array(&f->q->arena, max, sizeof *found)))
+			break;
+		err = part_aborted(table, g->slot, v, want->offset, g->range.next_offset, found, max, &g->aborted_n);
+	}
+	g->aborted = found;
+	return err;
+}
+
 static void read_range(struct fetch *f, const struct fetch_want *want, struct fetch_got *g,
 		       const struct part_view *v)
 {
@@ -275,6 +291,9 @@ static void read_range(struct fetch *f, const struct fetch_want *want, struct fe
 		g->range.len = 0;
 		return;
 	}
+	if (err == OK && f->committed && f->replica_id < 0 && g->range.len > 0 &&
+	    (err = find_aborted(f, want, g, v)) != OK)
+		part_range_release(f->q->w->env->table, &g->range);
 	if (err != OK) {
 		g->range.len = 0;
 		set_error(f, g, api_part_error(f->q->w, g->slot, err));

@@ -326,30 +326,34 @@ static int16_t versions_error(struct req *q, const struct api_versions_request *
 }
 
 /*
- * The one feature that says how this cluster behaves today: the level of Kafka 4.4. The others
- * (group.version, transaction.version, ...) are at level 0 here: their supported range would be 0..0, and a
- * finalized level of 0 is left out (trap 5). metadata.version has a minimum above 0, so old clients may see it.
+ * The features that say how this cluster behaves: the metadata level of Kafka 4.4, transactions with an epoch each
+ * (KIP-890) and consumer groups (KIP-848). The others are at level 0, which is left out (trap 5). Old clients fail on
+ * a supported range that begins at 0, so they are not shown one.
  */
 #define METADATA_VERSION_MIN 7
 #define METADATA_VERSION 33
 
 static void fill_features(struct req *q, struct api_versions_response *a)
 {
-	static struct api_versions_response_supported_feature_key supported = {
-		.name = { "metadata.version", 16 },
-		.min_version = METADATA_VERSION_MIN, .max_version = METADATA_VERSION,
+	static struct api_versions_response_supported_feature_key supported[] = {
+		{ .name = { "metadata.version", 16 }, .min_version = METADATA_VERSION_MIN,
+		  .max_version = METADATA_VERSION },
+		{ .name = { "transaction.version", 19 }, .min_version = 0, .max_version = 2 },
+		{ .name = { "group.version", 13 }, .min_version = 0, .max_version = 1 },
 	};
-	static struct api_versions_response_finalized_feature_key finalized = {
-		.name = { "metadata.version", 16 },
-		.max_version_level = METADATA_VERSION, .min_version_level = METADATA_VERSION,
+	static struct api_versions_response_finalized_feature_key finalized[] = {
+		{ .name = { "metadata.version", 16 }, .max_version_level = METADATA_VERSION,
+		  .min_version_level = METADATA_VERSION },
+		{ .name = { "transaction.version", 19 }, .max_version_level = 2, .min_version_level = 2 },
+		{ .name = { "group.version", 13 }, .max_version_level = 1, .min_version_level = 1 },
 	};
 
-	a->supported_features = &supported;
-	a->supported_features_n = 1;
+	a->supported_features = supported;
+	a->supported_features_n = q->version >= 4 ? (int32_t)(sizeof supported / sizeof *supported) : 1;
 	if (!q->w->im)
 		return;
-	a->finalized_features = &finalized;
-	a->finalized_features_n = 1;
+	a->finalized_features = finalized;
+	a->finalized_features_n = sizeof finalized / sizeof *finalized;
 	a->finalized_features_epoch = image_zxid(q->w->im);
 }
 

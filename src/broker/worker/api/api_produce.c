@@ -395,6 +395,11 @@ static void begin_append(struct part_op *p, const struct api_place *place)
 	p->a.topic_id = place->topic.id;
 	p->a.done = on_appended;
 	p->a.conf = part_conf_of(&place->topic.conf);
+	p->a.transactional_id = p->op->m->transactional_id;
+	p->a.partition = p->index;
+	p->a.produce_version = p->op->q->version;
+	p->a.batch.epoch_per_txn = p->op->q->version >= 12;
+	p->a.batch.needs_open_txn = p->a.batch.transactional;
 	p->op->appending++;
 	append_submit(w, &p->a);
 }

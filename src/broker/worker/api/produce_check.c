@@ -119,9 +119,8 @@ static bool take_verdict(struct req *q, const struct batch_rules *rules, const s
 		refused(q, c, ret);
 		return false;
 	}
-	if (c->head.attributes & BATCH_TRANSACTIONAL) {
-		/* No transaction can be open here, so none matches (trap 44). */
-		ret->error = KAFKA_INVALID_TXN_STATE;
+	if ((c->head.attributes & BATCH_TRANSACTIONAL) && c->head.producer_id < 0) {
+		ret->error = KAFKA_INVALID_TXN_STATE;	/* no transaction has that producer */
 		return false;
 	}
 	part_batch_in(batch, head, records.p, rules, c);
