@@ -124,7 +124,7 @@ check_PROGRAMS += tests/unit/test_agent.tap
 TESTS += tests/unit/test_agent.tap
 tests_unit_test_agent_tap_SOURCES = %D%/test_agent.c %D%/worker_env.h %D%/fake_image.h
 tests_unit_test_agent_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
-tests_unit_test_agent_tap_LDADD = $(AGENT_LIBS) src/meta/libmeta.a $(tests_unit_test_worker_tap_LDADD)
+tests_unit_test_agent_tap_LDADD = $(AGENT_LIBS) $(CLIENT_LIBS) src/meta/libmeta.a $(tests_unit_test_worker_tap_LDADD)
 endif
 
 if HAVE_CRITERION
@@ -132,7 +132,7 @@ check_PROGRAMS += tests/unit/test_agent_parts.tap
 TESTS += tests/unit/test_agent_parts.tap
 tests_unit_test_agent_parts_tap_SOURCES = %D%/test_agent_parts.c %D%/memdisk.h %D%/testbatch.h
 tests_unit_test_agent_parts_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
-tests_unit_test_agent_parts_tap_LDADD = $(AGENT_LIBS) $(WORKER_LIBS) $(PART_LIBS) $(META_LIBS) src/ipc/libipc.a \
+tests_unit_test_agent_parts_tap_LDADD = $(AGENT_LIBS) $(CLIENT_LIBS) $(WORKER_LIBS) $(PART_LIBS) $(META_LIBS) src/ipc/libipc.a \
 	src/wire/libcodec.a src/wire/libwire.a $(CONF_LIBS) $(BASE_LIBS) $(CODEC_LIBS) $(CRITERION_LIBS)
 endif
 
