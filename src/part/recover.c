@@ -711,8 +711,8 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 	}
 	if (!err)
 		err = find_segments(&k, known);
-	/* After a crash, retention may have moved the log start since the checkpoint. */
-	if (!err && !cut && (known || (k.clean && k.ckpt)) && k.segment.v[0] > k.log_start)
+	/* After a crash, only an intact record knows how far retention has moved the log start. */
+	if (!err && !cut && (was.w[W_END] != UINT64_MAX || (k.clean && k.ckpt)) && k.segment.v[0] > k.log_start)
 		part_note_damage(r, k.log_start, k.segment.v[0]);
 	if (!err)
 		err = walk_segments(&k, limit);

@@ -1,4 +1,4 @@
-"""Durable records are damaged, missing or unreadable: the files stay, the log says so, and a replica or a repair helps."""
+"""Durable records are damaged, missing or unreadable: the files stay, the log says so, a replica or a repair helps."""
 import json
 import os
 import pathlib
@@ -42,8 +42,9 @@ def produce(bootstrap, first=0, count=RECORDS):
 
 def consume(bootstrap, start=0):
     """The offsets that are read until the end or the first error, and that error."""
-    c = ck.Consumer({"bootstrap.servers": bootstrap, "group.id": "none", "enable.auto.commit": False, "check.crcs": True,
-                     "enable.partition.eof": True, "auto.offset.reset": "error", "fetch.wait.max.ms": 50})
+    c = ck.Consumer({"bootstrap.servers": bootstrap, "group.id": "none", "enable.auto.commit": False,
+                     "check.crcs": True, "enable.partition.eof": True, "auto.offset.reset": "error",
+                     "fetch.wait.max.ms": 50})
     c.assign([ck.TopicPartition("t", 0, start)])
     offsets = []
     while (m := c.poll(30)) is not None and not m.error():
@@ -161,7 +162,7 @@ def test_damaged_replicas_are_copied_from_the_leader(replicated):
     produce(cluster.bootstrap)
 
     def wait_until_refilled(broker, times):
-        wait_for("the damaged files are set aside", lambda: broker.log().count("damaged replica was set aside") == times)
+        wait_for("its files are set aside", lambda: broker.log().count("damaged replica was set aside") == times)
         wait_for("it has the records", lambda: sum(p.stat().st_size for p in segments(broker.log_dir)) > RECORDS * 1000)
         cluster.wait_in_sync("t")
 
