@@ -42,6 +42,7 @@ include src/broker/coordinator/local.mk
 include src/control/local.mk
 include src/sim/local.mk
 include tools/local.mk
+include src/control/console/local.mk
 include tests/local.mk
 include bench/local.mk
 include man/local.mk

@@ -44,6 +44,13 @@ CODEC_LIBS="$LZ4_LIBS $ZSTD_LIBS $ZLIB_LIBS $SNAPPY_LIBS"
 AC_SUBST([CODEC_CFLAGS])
 AC_SUBST([CODEC_LIBS])
 
+# The console's two libraries are built into moldau-control.
+AC_ARG_VAR([MITHRIL_JS], [path of mithril.js])
+AC_ARG_VAR([CHART_JS], [path of chart.min.js, version 3])
+: "${MITHRIL_JS:=/usr/lib/nodejs/mithril/mithril.js}" "${CHART_JS:=/usr/share/javascript/chart.js/chart.min.js}"
+AS_IF([test -f "$MITHRIL_JS"], [], [AC_MSG_ERROR([mithril.js not found: install node-mithril, or set MITHRIL_JS])])
+AS_IF([test -f "$CHART_JS"], [], [AC_MSG_ERROR([chart.min.js not found: install libjs-chart.js, or set CHART_JS])])
+
 AC_ARG_ENABLE([sanitize], AS_HELP_STRING([--enable-sanitize@<:@=thread@:>@],
 	[build with ASan and UBSan, or with TSan]))
 AC_ARG_ENABLE([werror], AS_HELP_STRING([--enable-werror], [warnings are errors (CI)]))

@@ -89,6 +89,7 @@ void cli_json_bytes(struct json_t *o, const char *name, const uint8_t *p, int32_
 	{ NULL, false, NULL, NULL }
 
 int cmd_dev(int argc, char **argv);
+int cmd_console(int argc, char **argv);
 int cmd_clusters(int argc, char **argv);
 int cmd_health(int argc, char **argv);
 int cmd_brokers(int argc, char **argv);

@@ -42,6 +42,7 @@ struct dev {
 	char dir[PATH_MAX], run_dir[TEXT_MAX];	/* run_dir: of the first broker */
 	int workers;			/* 0: one a core */
 	int port, zookeeper_port;	/* zookeeper_port: of the first node; 0: none */
+	int metrics_port;		/* of all brokers, for the console; 0: none */
 	int control_port;		/* 0: no control plane */
 	int ports[2 * QUORUM_MAX];	/* of the quorum: for clients, then for its nodes among each other */
 	unsigned quorum_restarts;
@@ -372,6 +373,20 @@ static void add_user_setting(struct dev_process *broker, int id, const char *set
 	dev_process_arg(broker, "%.*s%s", (int)at, text, setting);
 }
 
+/* For the console's charts: the port of the user's metrics.listeners, or else a free one. 0: none. */
+static int choose_metrics_port(const struct cli *c)
+{
+	const char *set, *listeners = NULL;
+	int port = 0;
+
+	for (int i = 0; (set = cli_values(c, "set", i)) != NULL; i++)
+		if (sets(set, "metrics.listeners"))
+			listeners = set;
+	if (!listeners)
+		return dev_probe_port_free(1, 0, &port) ? port : 0;
+	return strrchr(listeners, ':') ? (int)strtol(strrchr(listeners, ':') + 1, NULL, 10) : 0;
+}
+
 #define BROKER_SET(broker, ...) (dev_process_arg(broker, "--set"), dev_process_arg(broker, __VA_ARGS__))
 
 static bool add_broker(struct dev *d, const struct cli *c, int id)
@@ -394,6 +409,8 @@ static bool add_broker(struct dev *d, const struct cli *c, int id)
 		BROKER_SET(broker, "broker.rack=zone-%d", id % ZONES);
 	if (d->brokers > 1)
 		BROKER_SET(broker, "default.replication.factor=%d", d->brokers < ZONES ? d->brokers : ZONES);
+	if (d->metrics_port)
+		BROKER_SET(broker, "metrics.listeners=127.0.0.%d:%d", id, d->metrics_port);
 	for (int i = 0; (set = cli_values(c, "set", i)) != NULL; i++)
 		add_user_setting(broker, id, set);
 	return true;
@@ -581,12 +598,14 @@ int cmd_dev(int argc, char **argv)
 	d.workers = (int)cli_number(&c, "workers", default_workers(d.brokers), 1, WORKERS_MAX);
 	if (!check_settings(&c, &d))
 		return CLI_USAGE;
+	d.metrics_port = d.control_port ? choose_metrics_port(&c) : 0;
 	/* No folder is made for a port that is in use; of one that is there prepare_dir() tells who has it. */
 	if ((access(dir, F_OK) != 0 && !ports_free(&d)) || !prepare_dir(&d, dir))
 		return CLI_FAILED;
 	d.launcher = dev_launcher_new(&hooks);
 	if (ports_free(&d) && choose_quorum_ports(&d, &c) && quorum_lines(&d) && add_brokers(&d, &c) &&
-	    (d.control_port == 0 || dev_control_add(d.launcher, d.dir, d.control_port))) {
+	    (d.control_port == 0 || dev_control_add(d.launcher, d.dir, d.control_port,
+						    &(struct dev_brokers){ d.brokers, d.port, d.metrics_port }))) {
 		write_quorum_restarts(&d);
 		status = dev_launcher_run(d.launcher);
 	}

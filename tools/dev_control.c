@@ -8,13 +8,31 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "control/console/link.h"
 #include "os/http_client_os.h"
 
 #define PROBE_TIMEOUT_S 1
 #define PROBE_BYTES_MAX 4096
 #define SHELL_SAFE "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_./+-"
 
-bool dev_control_add(struct dev_launcher *launcher, const char *dir, int port)
+static void add_broker_arguments(struct dev_process *control, const struct dev_brokers *brokers)
+{
+	char storage[512];
+	struct text list = text_open(storage, sizeof storage);
+
+	for (int id = 1; id <= brokers->n; id++) {
+		text_add(&list, id == 1 ? "127.0.0." : ",127.0.0.");
+		text_i64(&list, id);
+		text_add(&list, ":");
+		text_i64(&list, brokers->port);
+	}
+	dev_process_arg(control, "--dev-brokers");
+	dev_process_arg(control, "%s", storage);
+	dev_process_arg(control, "--dev-metrics-port");
+	dev_process_arg(control, "%d", brokers->metrics_port);
+}
+
+bool dev_control_add(struct dev_launcher *launcher, const char *dir, int port, const struct dev_brokers *brokers)
 {
 	struct dev_process *control = dev_launcher_add(launcher, DEV_CONTROL, 0);
 
@@ -28,6 +46,8 @@ bool dev_control_add(struct dev_launcher *launcher, const char *dir, int port)
 	dev_process_arg(control, "%s/aws.env", dir);
 	dev_process_arg(control, "--stop-clusters-on-exit");
 	dev_process_arg(control, "true");
+	if (brokers->n > 0)
+		add_broker_arguments(control, brokers);
 	return true;
 }
 
@@ -65,6 +85,25 @@ static void quote_directory(const char *dir, char *ret, size_t cap)
 	text_add(&word, "'");
 }
 
+static void print_console_link(const char *dir, int port)
+{
+	char path[PATH_MAX + 16], key[LINK_KEY_MAX + 1], secret[LINK_KEY_MAX + 1], token[LINK_TOKEN_BYTES];
+
+	snprintf(path, sizeof path, "%s/aws.env", dir);
+	FILE *file = fopen(path, "re");
+
+	if (!file)
+		return;
+	if (fscanf(file, "export AWS_ACCESS_KEY_ID=%128s export AWS_SECRET_ACCESS_KEY=%128s", key, secret) == 2) {
+		link_make_token(key, secret, token);
+		fprintf(stderr,
+			"  Open the console (the link works once, for %d minutes; \"%s console\" prints another):\n"
+			"    http://127.0.0.1:%d/#token=%s\n\n", LINK_LIFETIME_MINUTES, program_invocation_name, port,
+			token);
+	}
+	fclose(file);
+}
+
 void dev_control_print_next_steps(const char *dir, int port)
 {
 	char word[PATH_MAX];
@@ -83,4 +122,5 @@ void dev_control_print_next_steps(const char *dir, int port)
 		"    msk list-cluster-operations --cluster-arn \"$ARN\"\n"
 		"  Without the AWS CLI: . %1$s/aws.env && %3$s clusters create demo\n\n",
 		word, port, program_invocation_name);
+	print_console_link(dir, port);
 }

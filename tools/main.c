@@ -41,6 +41,7 @@ static const struct {
 	{ "health", cmd_health, "say whether the cluster is healthy, and what is wrong" },
 	{ "brokers", cmd_brokers, "list, drain, unregister brokers" },
 	{ "rebalance", cmd_rebalance, "spread replicas and leaders evenly over the brokers" },
+	{ "console", cmd_console, "print a link that signs in to the web console" },
 	{ "topics", cmd_topics, "list, create, describe, alter, delete topics; add partitions" },
 	{ "produce", cmd_produce, "send lines of the standard input to a topic" },
 	{ "consume", cmd_consume, "print the records of a topic" },

@@ -24,7 +24,8 @@
 
 enum node_kind { NODE_QUORUM, NODE_BROKER };
 
-enum node_port { PORT_KAFKA = 9092, PORT_QUORUM = 9093, PORT_QUORUM_PEER = 2888, PORT_ZOOKEEPER = 2181 };
+enum node_port { PORT_KAFKA = 9092, PORT_QUORUM = 9093, PORT_QUORUM_PEER = 2888, PORT_ZOOKEEPER = 2181,
+		 PORT_METRICS = 9404, PORT_OPEN_MONITORING = 11001 };
 
 struct node_process {			/* as the launcher reports it */
 	bool running;

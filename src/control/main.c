@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "config.h"
 #include "control/api/server.h"
+#include "control/console/console.h"
 #include "control/keys.h"
 #include "control/launcher/local.h"
 #include "control/operations/reconciler.h"
@@ -38,6 +39,7 @@ struct daemon {
 	struct control control;
 	struct loop_os *loop;
 	struct api_server *api;
+	struct console *console;
 	struct tls_os *tls;
 	int listen_fd;
 	const char *root_key;		/* NULL until the state is loaded */
@@ -66,13 +68,18 @@ static void format_endpoint(const struct daemon *d, char *ret, size_t cap)
 static void start_serving(struct daemon *d)
 {
 	const char *env_file = d->options.env_file ? d->options.env_file : "aws.env";
+	const struct console_options console = {
+		&d->control, d->loop, d->tls != NULL, net_os_port(d->listen_fd), d->options.dev_brokers,
+		(uint16_t)strtol(d->options.dev_metrics_port, NULL, 10),
+	};
 	char endpoint[300];
 
 	d->serving = true;
+	d->console = console_open(&console, d->api);
 	format_endpoint(d, endpoint, sizeof endpoint);
 	if (keys_write_env_file(d->control.store, d->root_key, d->options.region, endpoint, env_file) != OK) {
 		fail_startup(d, "cannot write the access key", env_file, strerror(errno));
-	} else if (http_server_start(d->loop, d->listen_fd, d->tls, api_server_handle, d->api) != OK) {
+	} else if (http_server_start(d->loop, d->listen_fd, d->tls, console_handle, d->console) != OK) {
 		fail_startup(d, "cannot serve the API", endpoint, NULL);
 	} else if (proc_write_pid(d->options.pid_file) != OK) {
 		fail_startup(d, "cannot write pid-file", d->options.pid_file, strerror(errno));

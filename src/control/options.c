@@ -2,6 +2,7 @@
 #include "control/options.h"
 
 #include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/str.h"
@@ -29,6 +30,8 @@ static const struct setting {
 	{ "stop-clusters-on-exit", AT(stop_clusters_on_exit), "false", "true: clusters stop when this daemon does" },
 	{ "pid-file", AT(pid_file), NULL, "receives the process id once the API is served" },
 	{ "log-output", AT(log_output), "stderr", "stderr, syslog or the path of a file" },
+	{ "dev-brokers", AT(dev_brokers), NULL, "HOST:PORT,... of the brokers of moldau dev, for the console" },
+	{ "dev-metrics-port", AT(dev_metrics_port), "0", "the port of their /metrics; 0: none" },
 	{ "stop-clusters", 0, NULL, "stop the nodes of all clusters and exit; the daemon must not run" },
 };
 
@@ -112,6 +115,9 @@ static const char *find_problem(const struct options *options)
 		return "data-dir is not set: the directory of the state and of the clusters' volumes";
 	if (!colon || !consists_of(colon + 1, "0123456789", 1, 5))
 		return "listen must be HOST:PORT";
+	if (!consists_of(options->dev_metrics_port, "0123456789", 1, 5) ||
+	    strtol(options->dev_metrics_port, NULL, 10) > UINT16_MAX)
+		return "dev-metrics-port must be a number from 0 to 65535";
 	if (!options->tls_certificate != !options->tls_key)
 		return "tls-certificate and tls-key go together";
 	if (!consists_of(options->region, "abcdefghijklmnopqrstuvwxyz0123456789-", 1, REGION_CHARS_MAX))

@@ -12,6 +12,7 @@ struct options {			/* a string is NULL if it is not set and has no default */
 	const char *tls_certificate, *tls_key;
 	const char *pid_file, *log_output;
 	const char *stop_clusters_on_exit;	/* "true" or "false" */
+	const char *dev_brokers, *dev_metrics_port;
 	bool check_only;		/* -n */
 	bool stop_clusters;		/* --stop-clusters */
 	struct properties file;		/* owns the values that came from -c */

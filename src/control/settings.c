@@ -24,6 +24,21 @@ static json_t *build_quorum_settings(const struct node *node)
 	return settings;
 }
 
+bool settings_has_open_monitoring(const struct cluster *cluster)
+{
+	return json_is_true(record_get(cluster->record, "spec.openMonitoring.prometheus.jmxExporter.enabledInBroker"));
+}
+
+static json_t *build_metrics_listeners(const struct node *node)
+{
+	char own[CLUSTER_ADDRESS_BYTES], open[CLUSTER_ADDRESS_BYTES];
+
+	node_address(node, PORT_METRICS, own);
+	if (!settings_has_open_monitoring(node->cluster))
+		return json_string(own);
+	return json_sprintf("%s,%s", own, node_address(node, PORT_OPEN_MONITORING, open));
+}
+
 static json_t *build_broker_settings(const struct node *node, int workers_max)
 {
 	const json_t *group = record_get(node->cluster->record, "spec.brokerNodeGroupInfo");
@@ -37,6 +52,7 @@ static json_t *build_broker_settings(const struct node *node, int workers_max)
 	json_object_set(settings, "broker.rack", record_get(node->record, "zone"));
 	json_object_set_new(settings, "listeners",
 			    json_sprintf("PLAINTEXT://%s", node_address(node, PORT_KAFKA, address)));
+	json_object_set_new(settings, "metrics.listeners", build_metrics_listeners(node));
 	json_object_set_new(settings, "quorum.bootstrap",
 			    cluster_connect_string(node->cluster, NODE_QUORUM, PORT_QUORUM));
 	json_object_set_new(settings, "workers", json_sprintf("%d", workers < workers_max ? workers : workers_max));

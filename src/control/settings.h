@@ -7,5 +7,7 @@
 /* A new object of strings, by the names of moldau-broker.conf(5) or moldau-quorum.conf(5). A broker gets one worker
  * for two virtual CPUs of its instance type, and at most workers_max. */
 json_t *settings_for_node(const struct node *node, int workers_max);
+/* Whether brokers serve /metrics at MSK's port too. They always do at PORT_METRICS, for the console. */
+bool settings_has_open_monitoring(const struct cluster *cluster);
 
 #endif

@@ -6,6 +6,7 @@ src_os_libos_a_SOURCES = %D%/loop_os.c %D%/loop_os.h %D%/clock_os.c %D%/clock_os
 src_os_libos_a_SOURCES += %D%/limit_os.c %D%/limit_os.h
 src_os_libos_a_SOURCES += %D%/cpu_os.c %D%/cpu_os.h %D%/file_os.c %D%/file_os.h %D%/preflight_os.c %D%/preflight_os.h
 src_os_libos_a_SOURCES += %D%/fs_os.c %D%/fs_os.h %D%/spawn_os.c %D%/spawn_os.h
+src_os_libos_a_SOURCES += %D%/http_get_os.c %D%/http_get_os.h
 # Programs that use these two also link $(EVENT_OPENSSL_LIBS).
 src_os_libos_a_SOURCES += %D%/http_server_os.c %D%/http_server_os.h %D%/http_client_os.c %D%/http_client_os.h
 src_os_libos_a_CPPFLAGS = $(AM_CPPFLAGS) $(EVENT_CFLAGS) $(SSL_CFLAGS)

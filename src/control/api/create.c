@@ -59,8 +59,8 @@ static const struct shape encryption_shape[] = {
 };
 
 static const struct shape monitoring_shape[] = {
-	OBJECT("prometheus", OBJECT("jmxExporter", ONLY_FALSE("enabledInBroker", "Open monitoring")),
-	       OBJECT("nodeExporter", ONLY_FALSE("enabledInBroker", "Open monitoring"))),
+	OBJECT("prometheus", OBJECT("jmxExporter", { "enabledInBroker", SHAPE_BOOLEAN, .required = false }),
+	       OBJECT("nodeExporter", ONLY_FALSE("enabledInBroker", "The node exporter"))),
 	{ 0 },
 };
 

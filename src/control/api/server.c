@@ -69,6 +69,7 @@ static bool authenticate(struct call *call, const struct http_request *request, 
 	return !verdict.type;
 }
 
+/* auth is NULL for a session of the console. */
 static void run_mutation(struct api_server *server, struct call *call, const struct http_request *request,
 			 const struct sigv4 *auth)
 {
@@ -78,11 +79,12 @@ static void run_mutation(struct api_server *server, struct call *call, const str
 		call_fail(call, API_UNAVAILABLE, NULL, "The control plane cannot write its state. See its log.");
 		return;
 	}
-	idempotency_key(request, auth, key);
-	if (idempotency_replay(call, key))
+	if (auth)
+		idempotency_key(request, auth, key);
+	if (auth && idempotency_replay(call, key))
 		return;
 	routes_dispatch(call, request);
-	if (!call->error_type)
+	if (auth && !call->error_type)
 		idempotency_remember(call, key);
 }
 
@@ -99,18 +101,18 @@ static void hold_response(struct api_server *server, struct http_exchange *excha
 	api_server_release_responses(server);
 }
 
-void api_server_handle(void *ctx, const struct http_request *request, struct http_exchange *exchange)
+void api_server_handle_session(struct api_server *server, const char *access_key, const struct http_request *request,
+			       struct http_exchange *exchange)
 {
-	struct api_server *server = ctx;
-	struct call call = { .control = server->control };
+	struct call call = { .control = server->control, .access_key = access_key };
 	bool is_mutation = strcmp(request->method, "GET") != 0;
 	struct sigv4 auth;
 
 	if (!target_parse(request->target, &call.target)) {
 		call_fail(&call, API_BAD_REQUEST, NULL, "The request's path or query is not percent-encoded UTF-8.");
-	} else if (authenticate(&call, request, &auth)) {
+	} else if (access_key || authenticate(&call, request, &auth)) {
 		if (is_mutation)
-			run_mutation(server, &call, request, &auth);
+			run_mutation(server, &call, request, access_key ? NULL : &auth);
 		else
 			routes_dispatch(&call, request);
 	}
@@ -120,6 +122,11 @@ void api_server_handle(void *ctx, const struct http_request *request, struct htt
 		hold_response(server, exchange, &call);
 	else
 		send_response(exchange, &call);
+}
+
+void api_server_handle(void *ctx, const struct http_request *request, struct http_exchange *exchange)
+{
+	api_server_handle_session(ctx, NULL, request, exchange);
 }
 
 void api_server_release_responses(struct api_server *server)

@@ -14,6 +14,9 @@ struct api_server;
 struct api_server *api_server_open(struct control *control);
 /* An http_handler; ctx is the server. */
 void api_server_handle(void *ctx, const struct http_request *request, struct http_exchange *exchange);
+/* The same for a request of the console, whose session has proved the access key. It is not signed, and not retried. */
+void api_server_handle_session(struct api_server *server, const char *access_key, const struct http_request *request,
+			       struct http_exchange *exchange);
 /* Call this when the store has committed. */
 void api_server_release_responses(struct api_server *server);
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "control/record.h"
+#include "control/settings.h"
 #include "os/net_os.h"
 
 #define QUORUM_HOST_BASE 200
@@ -33,9 +34,11 @@ static int check_port(const struct node *node, enum node_port port, char *why)
 int local_check_ports(const struct node *node, char *why)
 {
 	static const enum node_port quorum_ports[] = { PORT_QUORUM, PORT_QUORUM_PEER, PORT_ZOOKEEPER };
-	int err = OK;
+	int err = node->kind == NODE_BROKER ? check_port(node, PORT_METRICS, why) : OK;
 
-	if (node->kind == NODE_BROKER)
+	if (node->kind == NODE_BROKER && err == OK && settings_has_open_monitoring(node->cluster))
+		err = check_port(node, PORT_OPEN_MONITORING, why);
+	if (node->kind == NODE_BROKER && err == OK)
 		return check_port(node, PORT_KAFKA, why);
 	for (size_t i = 0; err == OK && i < sizeof quorum_ports / sizeof quorum_ports[0]; i++)
 		err = check_port(node, quorum_ports[i], why);

@@ -1,0 +1,36 @@
+/*
+ * access.h - what an access key may do through the console.
+ *
+ * The console reaches brokers with an identity that may do everything, so it applies the key's policy itself, with the
+ * actions and resources of MSK's IAM access control.
+ */
+#ifndef CONTROL_CONSOLE_ACCESS_H
+#define CONTROL_CONSOLE_ACCESS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "control/control.h"
+
+struct access {
+	const struct control *control;
+	const char *key;
+	const char *cluster_arn;
+};
+
+/* An action on the resources that a JSON message names. */
+struct access_rule {
+	const char *action;		/* "kafka-cluster:ReadData"; NULL: no rule */
+	const char *kind;		/* "topic" or "group"; NULL: the cluster */
+	const char *path;		/* to the names, through objects and arrays: "topics.name" */
+};
+
+bool access_verify_secret(const struct control *control, const char *key, const char *secret);
+/* Whether the key may take the action on the cluster itself. */
+bool access_allows(const struct access *access, const char *action);
+/* Whether the key may take the action on all that the message names. If not, why (CONTROL_WHY_BYTES) says which. */
+bool access_check(const struct access *access, const struct access_rule *rule, json_t *message, char *why);
+/* Removes from the innermost array of the rule's path the elements on which the key may not take the action. */
+void access_filter(const struct access *access, const struct access_rule *rule, json_t *message);
+
+#endif

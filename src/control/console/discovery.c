@@ -1,0 +1,58 @@
+/* discovery.c - see discovery.h. */
+#include "control/console/discovery.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "control/cluster.h"
+#include "control/console/access.h"
+#include "control/console/link.h"
+#include "control/console/response.h"
+#include "control/record.h"
+#include "control/settings.h"
+
+#define SCHEME "Bearer "
+
+static bool authenticate(const struct control *control, const struct http_request *request,
+			 char ret_key[LINK_KEY_MAX + 1])
+{
+	const char *header = http_find_header(request, "Authorization");
+	const char *colon = header && strncasecmp(header, SCHEME, strlen(SCHEME)) == 0 ? strchr(header, ':') : NULL;
+
+	if (!colon)
+		return false;
+	header += strlen(SCHEME);
+	snprintf(ret_key, LINK_KEY_MAX + 1, "%.*s", (int)(colon - header), header);
+	return access_verify_secret(control, ret_key, colon + 1);
+}
+
+static json_t *render_target(const struct node *node)
+{
+	char address[CLUSTER_ADDRESS_BYTES];
+
+	return json_pack("{s:[s], s:{s:s, s:o, s:O}}", "targets", node_address(node, PORT_OPEN_MONITORING, address),
+			 "labels", "cluster", node->cluster->name, "broker", json_sprintf("%d", node->id),
+			 "zone", record_get(node->record, "zone"));
+}
+
+void discovery_handle(const struct control *control, const struct http_request *request,
+		      struct http_exchange *exchange)
+{
+	char key[LINK_KEY_MAX + 1];
+
+	if (!authenticate(control, request, key)) {
+		response_fail(exchange, 403, "Send an access key as \"Authorization: Bearer KEY_ID:SECRET\".");
+		return;
+	}
+	json_t *targets = json_array();
+
+	for (const struct cluster *cluster = control->clusters; cluster; cluster = cluster->next) {
+		if (!cluster_is_in_state(cluster, "ACTIVE") || !settings_has_open_monitoring(cluster) ||
+		    !access_allows(&(struct access){ control, key, cluster->arn }, "kafka:ListNodes"))
+			continue;
+		for (const struct node *node = cluster->nodes; node; node = node->next)
+			if (node->kind == NODE_BROKER && record_get(node->record, "address"))
+				json_array_append_new(targets, render_target(node));
+	}
+	response_send_json(exchange, 200, targets, NULL);
+}

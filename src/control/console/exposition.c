@@ -1,0 +1,90 @@
+/* exposition.c - see exposition.h. */
+#include "control/console/exposition.h"
+
+#include <math.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PRODUCE_BUCKET "moldau_request_duration_seconds_bucket{request=\"Produce\",le=\""
+#define NUMBER_MAX 1e18
+
+static const struct {
+	const char *name;
+	const char *prefix;		/* of the line: with a space, the series without labels; with '{', all others */
+} measures[MEASURES_N] = {
+	[MEASURE_BYTES_IN] = { "bytesIn", "kafka_server_brokertopicmetrics_bytesin_total " },
+	[MEASURE_BYTES_OUT] = { "bytesOut", "kafka_server_brokertopicmetrics_bytesout_total " },
+	[MEASURE_RECORDS_IN] = { "recordsIn", "kafka_server_brokertopicmetrics_messagesin_total " },
+	[MEASURE_DISK_BYTES] = { "diskBytes", "moldau_log_size_bytes " },
+	[MEASURE_UNDER_REPLICATED] = { "underReplicated", "kafka_server_replicamanager_underreplicatedpartitions " },
+	[MEASURE_LEADERS] = { "leaders", "kafka_server_replicamanager_leadercount " },
+	[MEASURE_REPLICAS] = { "replicas", "kafka_server_replicamanager_partitioncount " },
+	[MEASURE_CONNECTIONS] = { "connections", "kafka_server_socket_server_metrics_connection_count{" },
+	[MEASURE_LAG] = { "lag", "kafka_consumergroup_lag_sum{" },
+};
+
+const char *exposition_measure_name(enum measure measure)
+{
+	return measures[measure].name;
+}
+
+static bool starts_with(const char *line, size_t len, const char *prefix)
+{
+	return len > strlen(prefix) && memcmp(line, prefix, strlen(prefix)) == 0;
+}
+
+/* The number at the start of the text; NaN if there is none. */
+static double read_number(const char *text, size_t len)
+{
+	char copy[40] = "", *end;
+
+	memcpy(copy, text, len < sizeof copy ? len : sizeof copy - 1);
+	double number = strtod(copy, &end);
+
+	return end == copy ? NAN : number;
+}
+
+static void parse_line(const char *line, size_t len, struct exposition *ret)
+{
+	const char *space = memrchr(line, ' ', len);
+	double value = space ? read_number(space, (size_t)(line + len - space)) : NAN;
+	struct histogram *histogram = &ret->produce_seconds;
+
+	if (!(value >= 0 && value < NUMBER_MAX))
+		return;
+	for (int i = 0; i < MEASURES_N; i++)
+		if (starts_with(line, len, measures[i].prefix))
+			ret->values[i] += value;
+	if (!starts_with(line, len, PRODUCE_BUCKET) || histogram->n == EXPOSITION_BUCKETS_MAX)
+		return;
+	double bound = read_number(line + strlen(PRODUCE_BUCKET), len - strlen(PRODUCE_BUCKET));
+
+	if (bound > (histogram->n > 0 ? histogram->bounds[histogram->n - 1] : 0)) {
+		histogram->bounds[histogram->n] = bound;
+		histogram->counts[histogram->n++] = value;
+	}
+}
+
+void exposition_parse(const char *text, size_t len, struct exposition *ret)
+{
+	*ret = (struct exposition){ 0 };
+	for (const char *end; len > 0 && (end = memchr(text, '\n', len)) != NULL; text = end + 1) {
+		parse_line(text, (size_t)(end - text), ret);
+		len -= (size_t)(end - text) + 1;
+	}
+}
+
+double histogram_quantile(const struct histogram *histogram, double quantile)
+{
+	double rank = histogram->n > 0 ? quantile * histogram->counts[histogram->n - 1] : 0, bound = 0, below = 0;
+
+	for (int i = 0; rank > 0 && i < histogram->n; i++) {
+		if (histogram->counts[i] >= rank)
+			return isinf(histogram->bounds[i]) ? bound :
+			       bound + (histogram->bounds[i] - bound) * (rank - below) / (histogram->counts[i] - below);
+		bound = histogram->bounds[i];
+		below = histogram->counts[i];
+	}
+	return NAN;
+}

@@ -1,0 +1,35 @@
+/* exposition.h - reads the numbers that the console charts from a broker's /metrics. */
+#ifndef CONTROL_CONSOLE_EXPOSITION_H
+#define CONTROL_CONSOLE_EXPOSITION_H
+
+#include <stddef.h>
+
+enum measure {
+	MEASURE_BYTES_IN, MEASURE_BYTES_OUT, MEASURE_RECORDS_IN,
+	MEASURE_COUNTERS_N,		/* those before are counters, the others gauges */
+	MEASURE_DISK_BYTES = MEASURE_COUNTERS_N, MEASURE_UNDER_REPLICATED, MEASURE_LEADERS, MEASURE_REPLICAS,
+	MEASURE_CONNECTIONS, MEASURE_LAG,
+	MEASURES_N
+};
+
+#define EXPOSITION_BUCKETS_MAX 32
+
+struct histogram {
+	double bounds[EXPOSITION_BUCKETS_MAX];	/* rising; the last is infinite */
+	double counts[EXPOSITION_BUCKETS_MAX];	/* cumulative */
+	int n;
+};
+
+struct exposition {
+	double values[MEASURES_N];	/* summed over labels */
+	struct histogram produce_seconds;
+};
+
+/* The name of a measure in the console's JSON. */
+const char *exposition_measure_name(enum measure measure);
+/* Lines that are unknown or malformed are skipped. */
+void exposition_parse(const char *text, size_t len, struct exposition *ret);
+/* Interpolates as Prometheus does. NaN if the histogram is empty. */
+double histogram_quantile(const struct histogram *histogram, double quantile);
+
+#endif

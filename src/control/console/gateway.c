@@ -1,0 +1,192 @@
+/* gateway.c - see gateway.h. */
+#include "control/console/gateway.h"
+
+#include "control/console/access.h"
+#include "control/console/records.h"
+#include "control/console/response.h"
+#include "control/console/source.h"
+#include "control/console/summary.h"
+#include "control/console/wire_json.h"
+#include "control/record.h"
+#include "wire/kafka_api.h"
+
+#define CALLS_MAX 128
+#define READ_TIMEOUT_MS 5000
+#define WRITE_TIMEOUT_MS 20000		/* above the timeout_ms of the requests */
+#define RESPONSE_BYTES_MAX (64u << 20)
+#define ARENA_CHUNK (16u << 10)
+#define ARENA_MAX ((size_t)16 << 20)
+#define CONFIG_RESOURCE_TOPIC 2
+
+struct call_type {
+	const char *name;
+	int16_t key, version;		/* a version that names topics, which policies do too */
+	uint32_t timeout_ms;
+	struct access_rule needs[2];	/* of the request */
+	struct access_rule shows;	/* of the response */
+	const char *fixed;		/* members of the request that the page cannot choose, as JSON */
+	json_t *(*render)(const void *response, const json_t *call);	/* NULL: wire_to_json() */
+};
+
+#define CLUSTER(action) { "kafka-cluster:" action, NULL, NULL }
+#define TOPIC(action, path) { "kafka-cluster:" action, "topic", path }
+#define GROUP(action, path) { "kafka-cluster:" action, "group", path }
+#define READS(name, key, version) name, KAFKA_##key, version, READ_TIMEOUT_MS
+#define WRITES(name, key, version) name, KAFKA_##key, version, WRITE_TIMEOUT_MS
+#define NO_AUTO_CREATE "{\"allow_auto_topic_creation\":false}"
+#define TIMEOUT "{\"timeout_ms\":15000}"
+
+static const struct call_type call_types[] = {
+	{ READS("Metadata", METADATA, 9), .shows = TOPIC("DescribeTopic", "topics.name"), .fixed = NO_AUTO_CREATE },
+	{ READS("TopicSummary", METADATA, 9), .shows = TOPIC("DescribeTopic", "topics.name"), .fixed = NO_AUTO_CREATE,
+	  .render = summary_render_topics },
+	{ READS("DescribeLogDirs", DESCRIBE_LOG_DIRS, 4), .shows = TOPIC("DescribeTopic", "results.topics.name") },
+	{ READS("TopicSizes", DESCRIBE_LOG_DIRS, 4), .shows = TOPIC("DescribeTopic", "topics.name"),
+	  .render = summary_render_sizes },
+	{ READS("ListOffsets", LIST_OFFSETS, 7), { TOPIC("DescribeTopic", "topics.name") },
+	  .fixed = "{\"replica_id\":-1}" },
+	{ READS("Fetch", FETCH, 12), { TOPIC("ReadData", "topics.topic") }, .render = records_render_fetch,
+	  .fixed = "{\"replica_id\":-1,\"max_wait_ms\":0,\"max_bytes\":4194304,"
+		   "\"session_id\":0,\"session_epoch\":-1}" },
+	{ WRITES("Produce", PRODUCE, 9), { TOPIC("WriteData", "topic_data.name") },
+	  .fixed = "{\"transactional_id\":null,\"acks\":-1,\"timeout_ms\":15000}" },
+	{ WRITES("CreateTopics", CREATE_TOPICS, 7), { TOPIC("CreateTopic", "topics.name") }, .fixed = TIMEOUT },
+	{ WRITES("DeleteTopics", DELETE_TOPICS, 5), { TOPIC("DeleteTopic", "topic_names") }, .fixed = TIMEOUT },
+	{ WRITES("CreatePartitions", CREATE_PARTITIONS, 3), { TOPIC("AlterTopic", "topics.name") }, .fixed = TIMEOUT },
+	{ READS("DescribeConfigs", DESCRIBE_CONFIGS, 4),
+	  { TOPIC("DescribeTopicDynamicConfiguration", "resources.resource_name") }, .fixed = NULL },
+	{ WRITES("IncrementalAlterConfigs", INCREMENTAL_ALTER_CONFIGS, 1),
+	  { TOPIC("AlterTopicDynamicConfiguration", "resources.resource_name") }, .fixed = NULL },
+	{ READS("ListGroups", LIST_GROUPS, 5), .shows = GROUP("DescribeGroup", "groups.group_id") },
+	{ READS("DescribeGroups", DESCRIBE_GROUPS, 5), { GROUP("DescribeGroup", "groups") }, .fixed = NULL },
+	{ READS("OffsetFetch", OFFSET_FETCH, 8), { GROUP("DescribeGroup", "groups.group_id") },
+	  .shows = TOPIC("DescribeTopic", "groups.topics.name") },
+	{ WRITES("OffsetCommit", OFFSET_COMMIT, 8),
+	  { GROUP("AlterGroup", "group_id"), TOPIC("ReadData", "topics.name") },
+	  .fixed = "{\"generation_id_or_member_epoch\":-1,\"member_id\":\"\"}" },
+	{ WRITES("DeleteGroups", DELETE_GROUPS, 2), { GROUP("DeleteGroup", "groups_names") }, .fixed = NULL },
+};
+
+struct gateway_call {
+	struct gateway *gateway;
+	const struct call_type *type;
+	struct http_exchange *exchange;
+	json_t *input;
+	struct kafka_client *client;
+	struct access access;		/* its strings are in `input` */
+};
+
+static const struct call_type *find_call_type(const char *name)
+{
+	for (size_t i = 0; i < sizeof call_types / sizeof call_types[0]; i++)
+		if (strcmp(call_types[i].name, name) == 0)
+			return &call_types[i];
+	return NULL;
+}
+
+static void on_response(void *ctx, int err, const void *response)
+{
+	struct gateway_call *call = ctx;
+	const struct call_type *type = call->type;
+
+	if (err == OK) {
+		json_t *output = type->render ? type->render(response, call->input) :
+				 wire_to_json(kafka_api(type->key)->response, type->version, response);
+
+		access_filter(&call->access, &type->shows, output);
+		response_send_json(call->exchange, 200, output, NULL);
+	} else {
+		response_fail(call->exchange, 200, "The broker at %s %s.", kafka_client_address(call->client),
+			      err == E_LIMIT ? "sent more than the console can show" : "did not respond");
+	}
+	call->gateway->calls--;
+	kafka_client_free(call->client);
+	json_decref(call->input);
+	mem_free(call);
+}
+
+static void set_fixed_members(const struct call_type *type, json_t *request)
+{
+	json_t *resources = json_object_get(request, "resources");
+
+	if (type->fixed)
+		json_object_update_new(request, json_loads(type->fixed, 0, NULL));
+	for (size_t i = 0; i < json_array_size(resources); i++)
+		json_object_set_new(json_array_get(resources, i), "resource_type", json_integer(CONFIG_RESOURCE_TOPIC));
+}
+
+static bool is_allowed(const struct gateway_call *call, json_t *request, char *why)
+{
+	static const struct access_rule connect = CLUSTER("Connect");
+
+	return access_check(&call->access, &connect, request, why) &&
+	       access_check(&call->access, &call->type->needs[0], request, why) &&
+	       access_check(&call->access, &call->type->needs[1], request, why);
+}
+
+/* Returns false after responding. */
+static bool send_call(struct gateway_call *call, const struct source *source, struct arena *arena)
+{
+	const struct call_type *type = call->type;
+	json_t *request = json_object_get(call->input, "request"), *broker = json_object_get(call->input, "broker");
+	char why[CONTROL_WHY_BYTES];
+	const char *field;
+
+	set_fixed_members(type, request);
+	const void *message = wire_from_json(kafka_api(type->key)->request, type->version, request, arena, &field);
+
+	if (!message) {
+		response_fail(call->exchange, 400, "The value of %.100s is not valid.", field);
+		return false;
+	}
+	if (!is_allowed(call, request, why)) {
+		response_fail(call->exchange, 403, "%s", why);
+		return false;
+	}
+	call->client = source_connect(source, json_is_integer(broker) ? json_integer_value(broker) : SOURCE_ANY_BROKER,
+				      RESPONSE_BYTES_MAX);
+	if (!call->client) {
+		response_fail(call->exchange, 200, "No broker is serving this request right now.");
+		return false;
+	}
+	kafka_client_send(call->client, type->key, type->version, message, type->timeout_ms, on_response, call);
+	return true;
+}
+
+static void start_call(struct gateway *gateway, const struct call_type *type, const struct source *source,
+		       json_t *input, struct http_exchange *exchange)
+{
+	struct gateway_call *call = mem_alloc(sizeof *call);
+	struct arena arena;
+
+	json_object_set_new(input, "arn", json_string(source->arn));
+	*call = (struct gateway_call){ gateway, type, exchange, input, .access = {
+		gateway->options->control, record_text(input, "key"), record_text(input, "arn") } };
+	arena_init(&arena, ARENA_CHUNK, ARENA_MAX);
+	if (send_call(call, source, &arena)) {
+		gateway->calls++;
+		json_incref(input);
+	} else {
+		mem_free(call);
+	}
+	arena_release(&arena);
+}
+
+void gateway_handle(struct gateway *gateway, const char *key, const struct http_request *request,
+		    struct http_exchange *exchange)
+{
+	json_t *input = json_loadb(request->body, request->body_len, 0, NULL);
+	const struct call_type *type = find_call_type(record_text(input, "call"));
+	struct source source;
+
+	json_object_set_new(input, "key", json_string(key));
+	if (!type)
+		response_fail(exchange, 400, "The body must be a JSON object whose member \"call\" names a call.");
+	else if (!source_find(gateway->options, record_text(input, "cluster"), &source))
+		response_fail(exchange, 200, "The cluster %.100s does not exist.", record_text(input, "cluster"));
+	else if (gateway->calls >= CALLS_MAX)
+		response_fail(exchange, 503, "The console is waiting for too many brokers. Try again.");
+	else
+		start_call(gateway, type, &source, input, exchange);
+	json_decref(input);
+}

@@ -1,0 +1,22 @@
+/*
+ * gateway.h - sends one Kafka request of the page to one broker, if the session's access key allows it.
+ *
+ * The body is { cluster, broker, call, request, options }. `call` names a row of the table in gateway.c, which fixes
+ * the API, its version and the permissions that it needs; nothing else can be sent. `request` and the response are as
+ * in wire_json.h. Finding leaders and coordinators is up to the page. Each call has a connection of its own, so none
+ * waits behind another.
+ */
+#ifndef CONTROL_CONSOLE_GATEWAY_H
+#define CONTROL_CONSOLE_GATEWAY_H
+
+#include "control/console/environment.h"
+
+struct gateway {
+	const struct console_options *options;
+	int calls;			/* in flight */
+};
+
+void gateway_handle(struct gateway *gateway, const char *key, const struct http_request *request,
+		    struct http_exchange *exchange);
+
+#endif

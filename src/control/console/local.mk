@@ -1,0 +1,21 @@
+src_control_libcontrol_a_SOURCES += %D%/access.c %D%/access.h %D%/assets.h %D%/console.c %D%/console.h \
+	%D%/discovery.c %D%/discovery.h %D%/environment.h %D%/exposition.c %D%/exposition.h %D%/gateway.c %D%/gateway.h \
+	%D%/link.c %D%/link.h %D%/records.c %D%/records.h %D%/response.c %D%/response.h %D%/sampler.c %D%/sampler.h \
+	%D%/session.c %D%/session.h %D%/source.c %D%/source.h %D%/summary.c %D%/summary.h %D%/wire_json.c %D%/wire_json.h
+moldau_SOURCES += tools/console.c
+moldau_control_LDADD += src/wire/libcodec.a $(CODEC_LIBS) src/wire/libwire.a $(BASE_LIBS)
+
+# The page is served as it is written: ES modules, without a bundler. tsc only checks them.
+CONSOLE_PAGE = $(srcdir)/%D%/page/index.html $(srcdir)/%D%/page/logo.svg $(srcdir)/%D%/page/style.css \
+	$(srcdir)/%D%/page/api.js $(srcdir)/%D%/page/charts.js $(srcdir)/%D%/page/cluster.js \
+	$(srcdir)/%D%/page/create.js $(srcdir)/%D%/page/fleet.js $(srcdir)/%D%/page/format.js \
+	$(srcdir)/%D%/page/forms.js $(srcdir)/%D%/page/groups.js $(srcdir)/%D%/page/kafka.js \
+	$(srcdir)/%D%/page/main.js $(srcdir)/%D%/page/overview.js $(srcdir)/%D%/page/reader.js \
+	$(srcdir)/%D%/page/records.js $(srcdir)/%D%/page/settings.js $(srcdir)/%D%/page/state.js \
+	$(srcdir)/%D%/page/timeline.js $(srcdir)/%D%/page/topics.js $(srcdir)/%D%/page/ui.js
+EXTRA_DIST += $(CONSOLE_PAGE) %D%/page/tsconfig.json %D%/page/types.d.ts tools/build/embed.sh
+nodist_moldau_control_SOURCES = %D%/assets_gen.c
+CLEANFILES += %D%/assets_gen.c
+%D%/assets_gen.c: $(CONSOLE_PAGE) $(MITHRIL_JS) $(CHART_JS) $(srcdir)/tools/build/embed.sh
+	$(AM_V_GEN)$(MKDIR_P) %D% && \
+		$(SHELL) $(srcdir)/tools/build/embed.sh $(CONSOLE_PAGE) $(MITHRIL_JS) $(CHART_JS) >$@.tmp && mv $@.tmp $@

@@ -1,0 +1,52 @@
+// Calls to the control plane, and the session. See console.h.
+
+const CSRF_ITEM = 'moldau-csrf';
+
+/** @type {{ known: boolean, user?: { accessKeyId: string, region: string, version: string, devBrokers?: string } }} */
+export const session = { known: false };
+
+/** @returns {Promise<any>} */
+export async function request(method, path, input) {
+  const headers = { 'Content-Type': 'application/json', 'X-Moldau-CSRF': localStorage.getItem(CSRF_ITEM) ?? '' };
+  const response = await fetch(`/console${path}`, { method, headers, body: input && JSON.stringify(input) })
+    .catch(() => { throw new Error('The control plane does not respond.'); });
+  if (response.status === 401) session.user = undefined;
+  if (response.status === 413) throw new Error('The console sends at most 256 KiB in one request.');
+  const output = await response.json().catch(() => ({}));
+  if (!response.ok || output.failure) throw new Error(output.failure ?? output.message ?? `HTTP ${response.status}`);
+  return output;
+}
+
+export async function loadSession() {
+  const user = await request('GET', '/session');
+  session.user = user.accessKeyId ? user : undefined;
+}
+
+export async function signIn(credentials) {
+  const { csrf, ...user } = await request('POST', '/session', credentials);
+  localStorage.setItem(CSRF_ITEM, csrf);
+  session.user = user;
+}
+
+export async function signOut() {
+  await request('DELETE', '/session');
+  localStorage.removeItem(CSRF_ITEM);
+  session.user = undefined;
+}
+
+/** A template tag that percent-encodes the values. */
+export const url = (parts, ...values) => String.raw(parts, ...values.map(encodeURIComponent));
+
+export const msk = (method, path, input) => request(method, `/msk${path}`, input);
+
+/** All pages of an MSK list. */
+export async function mskList(path, member) {
+  const items = [];
+  let token = '';
+  do {
+    const page = await msk('GET', token ? path + url`?nextToken=${token}` : path);
+    items.push(...page[member]);
+    token = page.nextToken;
+  } while (token);
+  return items;
+}

@@ -1,0 +1,92 @@
+// The form that creates a cluster.
+
+import { msk, mskList, url } from './api.js';
+import { clustersQuery } from './fleet.js';
+import { count, number, parsePairs } from './format.js';
+import { checkbox, field, input, numberInput, select, submitter, textarea } from './forms.js';
+import { local, navigate, query } from './state.js';
+import { card, copyable, facts, heading, icon, notice } from './ui.js';
+
+const SIZES = ['large', 'xlarge', '2xlarge', '4xlarge', '8xlarge', '12xlarge', '16xlarge'];
+export const INSTANCE_TYPES = ['kafka.t3.small',
+  ...['kafka.m5', 'kafka.m7g', 'express.m7g'].flatMap((family) => SIZES.map((size) => `${family}.${size}`)),
+  'kafka.m5.24xlarge'];
+
+/** Newest first. */
+export const versionsQuery = () => query(['versions'], async () =>
+  (await mskList('/v1/kafka-versions', 'kafkaVersions')).map(({ version }) => version)
+    .sort((a, b) => b.localeCompare(a, 'en', { numeric: true })), Infinity);
+
+const zonesOf = (values) => values.zones.split(',').map((zone) => zone.trim()).filter(Boolean);
+
+function buildRequest(values) {
+  return {
+    clusterName: values.name,
+    kafkaVersion: values.version,
+    numberOfBrokerNodes: Number(values.perZone) * zonesOf(values).length,
+    brokerNodeGroupInfo: {
+      instanceType: values.type, clientSubnets: zonesOf(values),
+      storageInfo: { ebsStorageInfo: { volumeSize: Number(values.storage) } },
+    },
+    encryptionInfo: { encryptionInTransit: { clientBroker: 'PLAINTEXT', inCluster: false } },
+    openMonitoring: { prometheus: { jmxExporter: { enabledInBroker: values.monitoring } } },
+  };
+}
+
+/** The same request for the AWS CLI, whose names begin with a capital. */
+function cliCommand(values) {
+  const json = JSON.stringify(buildRequest(values), null, 1)
+    .replace(/^( +")(.)(\w*":)/gm, (_, start, first, rest) => start + first.toUpperCase() + rest);
+  return `aws kafka create-cluster --endpoint-url ${location.origin} --cli-input-json '${json.replaceAll("'", "'\\''")}'`;
+}
+
+function summaryCard(values, status) {
+  const zones = zonesOf(values).slice(0, 3);
+  const perZone = Math.max(0, Math.trunc(Number(values.perZone)) || 0);
+  const brokers = () => Array.from({ length: Math.min(perZone, 20) }, () => icon('cluster'));
+  return card('Summary', m('.card-body.stack',
+    m('.sketch', zones.map((zone) => m('.zone', m('h3', zone), m('div', brokers())))),
+    facts([
+      ['Brokers', `${perZone * zones.length} × ${values.type}`],
+      ['Storage', `${number(perZone * zones.length * Number(values.storage))} GiB in total`],
+      ['Replication', `${count(zones.length, 'replica')} by default, one in each zone`],
+      ['Quorum', '3 nodes, included'],
+    ]),
+    status.error && notice('bad', status.error),
+    m('button.button.primary', { type: 'submit', disabled: status.busy }, 'Create cluster'),
+    m('details', m('summary.muted', 'The same with the AWS CLI'), copyable(cliCommand(values)))));
+}
+
+export function createPage() {
+  const values = local('create', () => ({
+    name: '', version: '', zones: 'zone-a, zone-b, zone-c', perZone: '1', type: 'kafka.m5.large', storage: '100',
+    monitoring: false, tags: '',
+  }));
+  const status = local('status', () => ({ busy: false, error: '' }));
+  const versions = versionsQuery().data ?? [];
+  values.version ||= versions[0] ?? '';
+  const onsubmit = submitter(status, async () => {
+    const tags = Object.fromEntries(parsePairs(values.tags));
+    const created = await msk('POST', '/v1/clusters', { ...buildRequest(values), tags });
+    clustersQuery().data = undefined;
+    navigate(url`/clusters/${created.clusterName}`);
+  });
+  return [
+    heading([['/', 'Clusters']], 'Create a cluster'),
+    m('form.create', { onsubmit }, m('.stack',
+      card('General', m('.card-body.columns',
+        field('Name', input(values, 'name', {
+          required: true, maxlength: 64, pattern: '[a-zA-Z0-9][a-zA-Z0-9_\\-]*', oncreate: ({ dom }) => dom.focus(),
+        }), 'Letters, digits, "-" and "_".'),
+        field('Kafka version', select(values, 'version', versions), 'Clients of all versions can connect.'))),
+      card('Brokers', m('.card-body.columns',
+        field('Zones', input(values, 'zones', { required: true }), 'Two or three names, separated by commas.'),
+        field('Brokers in each zone', numberInput(values, 'perZone', { max: 30 })),
+        field('Type', select(values, 'type', INSTANCE_TYPES), 'Sets the number of worker processes.'),
+        field('Storage of each broker (GiB)', numberInput(values, 'storage', { max: 16384 })))),
+      card('More options', m('.card-body.stack',
+        checkbox(values, 'monitoring', 'Open monitoring', 'Prometheus metrics on port 11001 of each broker.'),
+        field('Tags', textarea(values, 'tags', { rows: 2, placeholder: 'team=payments' }), 'One on each line.')))),
+    summaryCard(values, status)),
+  ];
+}

@@ -1,0 +1,199 @@
+// What the page does in Kafka's protocol, through the gateway. Field names are those of proto/kafka/.
+
+import { request } from './api.js';
+import { fromHex, sum } from './format.js';
+
+export const LATEST = -1;
+export const EARLIEST = -2;
+
+function findError(value) {
+  if (typeof value !== 'object' || value === null) return undefined;
+  if (value.error) return value.error_message || value.error.text;
+  for (const member of Object.values(value)) {
+    const error = findError(member);
+    if (error) return error;
+  }
+  return undefined;
+}
+
+/** Errors in the response are left to the caller. Without a broker, any that serves is asked. */
+export const send = (cluster, call, message, broker, options) =>
+  request('POST', '/kafka', { cluster, broker, call, request: message, options });
+
+/** Throws the first error in the response. */
+export async function call(cluster, name, message, broker) {
+  const response = await send(cluster, name, message, broker);
+  const error = findError(response);
+  if (error) throw new Error(error);
+  return response;
+}
+
+/** @returns {Map<any, any[]>} */
+export function groupBy(items, keyOf) {
+  const groups = new Map();
+  for (const item of items) (groups.get(keyOf(item)) ?? groups.set(keyOf(item), []).get(keyOf(item))).push(item);
+  return groups;
+}
+
+export const byName = (nameOf) => (a, b) => Number(nameOf(a) > nameOf(b)) - Number(nameOf(a) < nameOf(b));
+export const partitionKey = ({ topic, partition }) => `${topic}/${partition}`;
+
+export const loadBrokers = async (cluster) => (await call(cluster, 'Metadata', { topics: [] })).brokers;
+
+/** The responses of those brokers that give one, each with its `broker`. */
+async function callEachBroker(cluster, name, message) {
+  const responses = await Promise.all((await loadBrokers(cluster)).map(({ node_id: broker }) =>
+    call(cluster, name, message, broker).then((response) => ({ ...response, broker }), (error) => ({ error }))));
+  if (responses.length > 0 && responses.every(({ error }) => error)) throw responses[0].error;
+  return responses.filter(({ error }) => !error);
+}
+
+export const loadTopics = async (cluster) =>
+  (await call(cluster, 'TopicSummary', { topics: null })).topics.sort(byName((topic) => topic.name));
+
+/** Bytes of all replicas, by topic. */
+export async function loadTopicSizes(cluster) {
+  const entries = (await callEachBroker(cluster, 'TopicSizes', { topics: null })).flatMap(({ topics }) => topics);
+  return new Map([...groupBy(entries, ({ name }) => name)].map(([name, all]) => [name, sum(all.map((e) => e.bytes))]));
+}
+
+/** Bytes of the largest replica, by partition. */
+export async function loadPartitionSizes(cluster, topic, partitions) {
+  const sizes = new Map();
+  for (const { results } of await callEachBroker(cluster, 'DescribeLogDirs', { topics: [{ topic, partitions }] })) {
+    for (const replica of results.flatMap((directory) => directory.topics).flatMap((entry) => entry.partitions)) {
+      sizes.set(replica.partition_index, Math.max(replica.partition_size, sizes.get(replica.partition_index) ?? 0));
+    }
+  }
+  return sizes;
+}
+
+/** The partitions of those topics that exist. */
+export async function loadPartitions(cluster, names) {
+  const { topics } = await send(cluster, 'Metadata', { topics: names.map((name) => ({ name })) });
+  return topics.flatMap(({ name, partitions }) => partitions.map((entry) => ({
+    topic: name, partition: entry.partition_index, leader: entry.leader_id, replicas: entry.replica_nodes,
+    isr: entry.isr_nodes,
+  })).sort((a, b) => a.partition - b.partition));
+}
+
+export const byLeader = (partitions) => [...groupBy(partitions.filter(({ leader }) => leader >= 0), (p) => p.leader)];
+
+const byTopic = (partitions, render) =>
+  [...groupBy(partitions, ({ topic }) => topic)].map(([name, own]) => ({ name, partitions: own.map(render) }));
+
+/** Offsets by partitionKey(). A partition whose leader does not give one is left out; -1 means after the last record. */
+export async function listOffsets(cluster, partitions, timestamp) {
+  const offsets = new Map();
+  await Promise.all(byLeader(partitions).map(async ([leader, own]) => {
+    const topics = byTopic(own, ({ partition }) => ({ partition_index: partition, timestamp }));
+    const response = await send(cluster, 'ListOffsets', { topics }, leader).catch(() => ({ topics: [] }));
+    for (const { name: topic, partitions: results } of response.topics) {
+      for (const { partition_index: partition, offset, error } of results) {
+        if (!error) offsets.set(partitionKey({ topic, partition }), offset);
+      }
+    }
+  }));
+  return offsets;
+}
+
+/** The partitions of a topic, with `start` and `end` where those are known. */
+export async function loadTopic(cluster, name) {
+  const partitions = await loadPartitions(cluster, [name]);
+  const [starts, ends] = await Promise.all([EARLIEST, LATEST].map((time) => listOffsets(cluster, partitions, time)));
+  return partitions.map((p) => ({ ...p, start: starts.get(partitionKey(p)), end: ends.get(partitionKey(p)) }));
+}
+
+/** Murmur2, as Java's default partitioner applies it to a key. */
+export function partitionForKey(key, partitions) {
+  const MIX = 0x5bd1e995;
+  const view = new DataView(key.buffer);
+  const whole = key.length & ~3;
+  let hash = 0x9747b28c ^ key.length;
+  for (let at = 0; at < whole; at += 4) {
+    const word = Math.imul(view.getInt32(at, true), MIX);
+    hash = Math.imul(hash, MIX) ^ Math.imul(word ^ (word >>> 24), MIX);
+  }
+  for (let at = whole; at < key.length; at++) hash ^= key[at] << (8 * (at - whole));
+  if (whole < key.length) hash = Math.imul(hash, MIX);
+  hash = Math.imul(hash ^ (hash >>> 13), MIX);
+  return ((hash ^ (hash >>> 15)) & 0x7fffffff) % partitions;
+}
+
+/** Resolves to the record's offset. */
+export async function produce(cluster, { topic, partition, leader }, record) {
+  if (leader < 0) throw new Error(`Partition ${partition} has no leader.`);
+  const message = { topic_data: [{ name: topic, partition_data: [{ index: partition, records: [record] }] }] };
+  return (await call(cluster, 'Produce', message, leader)).responses[0].partition_responses[0].base_offset;
+}
+
+export async function loadGroups(cluster) {
+  return (await callEachBroker(cluster, 'ListGroups', {})).flatMap(({ groups, broker }) =>
+    groups.map((group) => ({ id: group.group_id, state: group.group_state, type: group.group_type, broker })))
+    .sort(byName((group) => group.id));
+}
+
+/** The partitions in a ConsumerProtocolAssignment; none if the bytes are something else. */
+function parseAssignment(hex) {
+  const view = new DataView(fromHex(hex).buffer);
+  const partitions = [];
+  let at = 2;
+  const advance = (length) => (at += length) - length;
+  try {
+    for (let topics = view.getUint32(advance(4)); topics > 0; topics--) {
+      const length = view.getUint16(advance(2));
+      const topic = new TextDecoder().decode(new Uint8Array(view.buffer, advance(length), length));
+      for (let n = view.getUint32(advance(4)); n > 0; n--) partitions.push({ topic, partition: view.getInt32(advance(4)) });
+    }
+    return partitions;
+  } catch {
+    return [];
+  }
+}
+
+async function loadMembers(cluster, groups, broker) {
+  const response = await call(cluster, 'DescribeGroups', { groups: groups.map(({ id }) => id) }, broker);
+  return new Map(response.groups.map((group) => [group.group_id, group.members.map((member) => ({
+    ...member, partitions: group.protocol_type === 'consumer' ? parseAssignment(member.member_assignment) : [],
+  }))]));
+}
+
+async function describeAtCoordinator(cluster, groups, broker) {
+  const [members, fetched] = await Promise.all([
+    loadMembers(cluster, groups, broker),
+    call(cluster, 'OffsetFetch', { groups: groups.map(({ id }) => ({ group_id: id, topics: null })) }, broker),
+  ]);
+  return groups.map((group) => {
+    const partitions = new Map();
+    for (const { name: topic, partitions: own } of fetched.groups.find((g) => g.group_id === group.id).topics) {
+      for (const { partition_index: partition, committed_offset: committed } of own) {
+        if (committed >= 0) partitions.set(partitionKey({ topic, partition }), { topic, partition, committed });
+      }
+    }
+    for (const member of members.get(group.id) ?? []) {
+      for (const p of member.partitions) partitions.set(partitionKey(p), { ...p, ...partitions.get(partitionKey(p)), member });
+    }
+    return { ...group, members: members.get(group.id) ?? [], partitions: [...partitions.values()] };
+  });
+}
+
+/** These entries of loadGroups(), with members, and with offsets and lag for each partition. */
+export async function describeGroups(cluster, groups) {
+  const described = (await Promise.all([...groupBy(groups, ({ broker }) => broker)].map(([broker, own]) =>
+    describeAtCoordinator(cluster, own, broker)))).flat();
+  const all = described.flatMap((group) => group.partitions);
+  const ends = await listOffsets(cluster, await loadPartitions(cluster, [...new Set(all.map((p) => p.topic))]), LATEST);
+  for (const p of all) {
+    p.end = ends.get(partitionKey(p));
+    p.lag = p.committed === undefined ? undefined : Math.max(0, p.end - p.committed);
+  }
+  return described.map((group) => ({
+    ...group, topics: [...new Set(group.partitions.map((p) => p.topic))].sort(),
+    lag: sum(group.partitions.map((p) => p.lag ?? 0)),
+  }));
+}
+
+export const commitOffsets = (cluster, group, partitions) => call(cluster, 'OffsetCommit', {
+  group_id: group.id,
+  topics: byTopic(partitions, ({ partition, target }) => ({ partition_index: partition, committed_offset: target })),
+}, group.broker);

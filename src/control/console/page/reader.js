@@ -1,0 +1,167 @@
+// Reads the records of a topic a page at a time, merged by time across partitions.
+//
+// Kafka reads only forwards, so "newest first" reads windows of offsets that step back from the end.
+
+import { byLeader, listOffsets, loadTopic, partitionKey, send } from './kafka.js';
+
+const PAGE_RECORDS = 50;
+const KEPT_WHILE_TAILING = 200;
+const PREVIEW_BYTES = 512;
+const SEARCH_WINDOW = 20000;
+const WINDOW_MAX = 1 << 30;
+const FETCH_BYTES = 1 << 20;
+
+/** The records in the cursors' ranges [next, end), as far as one response from each leader has them. */
+async function fetchOnce(cluster, topic, cursors, options) {
+  const responses = await Promise.all(byLeader(cursors).map(([leader, own]) => send(cluster, 'Fetch', {
+    topics: [{ topic, partitions: own.map(({ partition, next }) => (
+      { partition, fetch_offset: next, partition_max_bytes: Math.ceil(FETCH_BYTES / own.length) })) }],
+  }, leader, { ...options, ends: Object.fromEntries(own.map(({ partition, end }) => [partition, end])) })));
+  const failed = responses.find(({ error }) => error);
+  if (failed) throw new Error(failed.error.text);
+  return responses.flatMap(({ partitions }) => partitions);
+}
+
+/** One record with up to `bytesMax` of its key and value. @returns {Promise<KafkaRecord>} */
+export async function loadRecord(cluster, topic, { partition, offset }, bytesMax) {
+  const cursor = { ...(await loadTopic(cluster, topic))[partition], next: offset, end: offset + 1 };
+  const record = (await fetchOnce(cluster, topic, [cursor], { limit: 1, bytesMax }))[0]?.records[0];
+  if (!record) throw new Error('This record cannot be read any more.');
+  return { ...record, partition };
+}
+
+export class Reader {
+  /** @type {KafkaRecord[]} */
+  records = [];
+  /** @type {Set<string>} */
+  problems = new Set();
+  /** @type {any[] | undefined} */
+  cursors;
+  scanned = 0;
+  skipped = 0;
+  busy = false;
+  stopped = false;
+
+  /**
+   * @param {{ from: string, at: number, partition?: number, key?: string, contains?: string }} selection
+   *   `from` is newest, oldest, offset or time; `at` is that offset or time.
+   */
+  constructor(cluster, topic, selection) {
+    this.cluster = cluster;
+    this.topic = topic;
+    this.selection = selection;
+    this.backwards = selection.from === 'newest';
+    this.searching = Boolean(selection.key || selection.contains);
+  }
+
+  get finished() {
+    return Boolean(this.cursors?.every((cursor) => cursor.done && cursor.buffer.length === 0));
+  }
+
+  async loadPartitions() {
+    const { partition } = this.selection;
+    const all = (await loadTopic(this.cluster, this.topic)).filter((p) => (partition ?? p.partition) === p.partition);
+    const known = all.filter(({ start, end }) => start !== undefined && end !== undefined);
+    if (known.length < all.length) this.problems.add('Some partitions have no leader that responds.');
+    this.share = Math.min(PAGE_RECORDS, 5 + Math.ceil(2 * PAGE_RECORDS / (known.length || 1)));
+    return known;
+  }
+
+  async open() {
+    const { from, at } = this.selection;
+    const partitions = await this.loadPartitions();
+    const byTime = from === 'time' ? await listOffsets(this.cluster, partitions, at) : new Map();
+    this.tails = new Map(partitions.map(({ partition, end }) => [partition, end]));
+    return partitions.map((p) => {
+      const timed = byTime.get(partitionKey(p)) ?? -1;
+      const next = { oldest: p.start, offset: Math.max(at, p.start), time: timed < 0 ? p.end : timed }[from] ?? p.end;
+      const window = this.searching ? SEARCH_WINDOW : this.share;
+      return this.settle({ ...p, next, window, windowStart: p.end, buffer: [], pending: [] });
+    });
+  }
+
+  /** Makes what a cursor has read available, and moves it to the next window when one is complete. */
+  settle(cursor) {
+    if (!this.backwards) {
+      cursor.buffer.push(...cursor.pending.splice(0));
+    } else if (cursor.next >= cursor.end) {
+      const sparse = !this.searching && cursor.pending.length === 0 && cursor.windowStart < cursor.end;
+      if (sparse) cursor.window = Math.min(4 * cursor.window, WINDOW_MAX);
+      cursor.buffer = cursor.buffer.concat(cursor.pending.splice(0).reverse());
+      cursor.end = cursor.windowStart;
+      cursor.next = cursor.windowStart = Math.max(cursor.start, cursor.end - cursor.window);
+    }
+    cursor.done = cursor.next >= cursor.end;
+    return cursor;
+  }
+
+  async advance(cursors) {
+    const { key, contains } = this.selection;
+    const limit = this.searching && this.backwards ? 500 : this.share;
+    const results = await fetchOnce(this.cluster, this.topic, cursors, { key, contains, limit, bytesMax: PREVIEW_BYTES });
+    const byPartition = new Map(cursors.map((cursor) => [cursor.partition, cursor]));
+    let progressed = false;
+    for (const { partition, records, next, scanned, error, unreadable } of results) {
+      const cursor = byPartition.get(partition);
+      if (error || unreadable) this.problems.add(`Partition ${partition}: ${error?.text ?? unreadable}`);
+      progressed ||= error || next > cursor.next;
+      cursor.pending.push(...records.map((record) => ({ ...record, partition })));
+      cursor.next = error ? cursor.end : next;
+      this.scanned += scanned;
+    }
+    // Compaction can leave offsets without a record at the end of a range.
+    if (!progressed) for (const cursor of cursors) cursor.next = cursor.end;
+  }
+
+  /** Takes records in order for as long as no partition could still have an earlier one. A search takes all. */
+  merge(cursors, wanted) {
+    const sign = this.backwards ? -1 : 1;
+    while (this.records.length < wanted) {
+      if (!this.searching && cursors.some((cursor) => !cursor.done && cursor.buffer.length === 0)) return;
+      const ready = cursors.filter((cursor) => cursor.buffer.length > 0);
+      if (ready.length === 0) return;
+      const first = ready.reduce((a, b) => (sign * (b.buffer[0].timestamp - a.buffer[0].timestamp) < 0 ? b : a));
+      this.records.push(first.buffer.shift());
+    }
+  }
+
+  async run(work) {
+    if (this.busy) return;
+    Object.assign(this, { busy: true, stopped: false });
+    await work().catch((error) => this.problems.add(error.message));
+    this.busy = false;
+    m.redraw();
+  }
+
+  loadPage() {
+    return this.run(async () => {
+      const cursors = this.cursors ??= await this.open();
+      const wanted = this.records.length + PAGE_RECORDS;
+      for (this.merge(cursors, wanted); this.records.length < wanted && !this.finished && !this.stopped;) {
+        const hungry = cursors.filter((cursor) => !cursor.done && cursor.buffer.length === 0);
+        await this.advance(hungry);
+        hungry.forEach((cursor) => this.settle(cursor));
+        this.merge(cursors, wanted);
+        m.redraw();
+      }
+    });
+  }
+
+  /** Puts the records that have arrived in front. If more arrive than can be shown, only the newest are read. */
+  loadNew() {
+    return this.run(async () => {
+      const tails = this.tails ?? new Map();
+      const window = this.searching ? SEARCH_WINDOW : this.share ?? 0;
+      this.problems.clear();
+      const cursors = (await this.loadPartitions()).map((p) => {
+        const seen = Math.max(tails.get(p.partition) ?? p.end, p.start);
+        this.skipped += Math.max(0, p.end - window - seen);
+        return { ...p, next: Math.max(seen, p.end - window), pending: [] };
+      });
+      for (let behind; (behind = cursors.filter(({ next, end }) => next < end)).length > 0;) await this.advance(behind);
+      for (const { partition, end } of cursors) tails.set(partition, end);
+      const arrived = cursors.flatMap(({ pending }) => pending.reverse()).sort((a, b) => b.timestamp - a.timestamp);
+      this.records = [...arrived, ...this.records].slice(0, KEPT_WHILE_TAILING);
+    });
+  }
+}

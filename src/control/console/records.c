@@ -1,0 +1,281 @@
+/* records.c - see records.h. */
+#include "control/console/records.h"
+
+#include <stdio.h>
+
+#include "control/console/wire_json.h"
+#include "control/record.h"
+#include "os/clock_os.h"
+#include "os/http_server_os.h"
+#include "wire/codec.h"
+#include "wire/kafka_gen.h"
+
+#define LIMIT_MAX 500
+#define LIST_FIELD_MAX (16 << 10)		/* bytes of a key or value among several records */
+#define SINGLE_FIELD_MAX (16 << 20)
+#define HEADERS_MAX 100
+#define HEADER_FIELD_MAX 4096
+#define PLAIN_BATCH_MAX ((size_t)64 << 20)	/* of a decompressed batch */
+/* The loop also heals clusters, so the work for one response is bounded. The page goes on from `next`. */
+#define SCAN_BYTES_MAX ((size_t)16 << 20)
+#define RENDERED_BYTES_MAX ((size_t)4 << 20)
+
+struct scan {
+	int64_t limit, bytes_max;
+	const char *key, *contains;	/* NULL: any */
+	struct codec *codec;
+	struct buf plain;
+	size_t scanned_bytes, rendered_bytes;
+};
+
+struct cursor {				/* in one partition */
+	int64_t next, end, scanned;
+	json_t *records;
+	bool stopped;
+};
+
+json_t *records_text_to_json(struct str text)
+{
+	if (text.len < 0)
+		return json_null();
+	json_t *json = json_stringn(text.len > 0 ? text.p : "", (size_t)text.len);
+
+	if (json)
+		return json;
+	char *copy = mem_strdup(text.p, (size_t)text.len);
+
+	json = record_string(copy);
+	mem_free(copy);
+	return json;
+}
+
+json_t *records_hex_to_json(struct bytes bytes)
+{
+	if (bytes.len < 0)
+		return json_null();
+	char *hex = mem_alloc(2 * (size_t)bytes.len + 1);
+
+	record_hex(bytes.p, (size_t)bytes.len, hex);
+	json_t *json = json_stringn_nocheck(hex, 2 * (size_t)bytes.len);
+
+	mem_free(hex);
+	return json;
+}
+
+bool records_hex_from_json(const json_t *json, struct arena *arena, struct bytes *ret)
+{
+	static const char digits[] = "0123456789abcdef";
+	const char *hex = json_string_value(json);
+	size_t len = json_string_length(json) / 2;
+	uint8_t *bytes = arena_alloc(arena, len + 1);
+
+	if (!hex || !bytes || hex[2 * len] || strspn(hex, digits) != 2 * len)
+		return false;
+	for (size_t i = 0; i < len; i++)
+		bytes[i] = (uint8_t)((strchr(digits, hex[2 * i]) - digits) * 16 +
+				     (strchr(digits, hex[2 * i + 1]) - digits));
+	*ret = (struct bytes){ bytes, (int32_t)len };
+	return true;
+}
+
+static bool read_field(const json_t *json, struct arena *arena, struct bytes *ret)
+{
+	const json_t *text = json_object_get(json, "text");
+
+	*ret = BYTES_NULL;
+	if (json_is_string(text))
+		*ret = (struct bytes){ (const uint8_t *)json_string_value(text), (int32_t)json_string_length(text) };
+	return !json || json_is_null(json) || json_is_string(text) ||
+	       records_hex_from_json(json_object_get(json, "hex"), arena, ret);
+}
+
+static bool add_record(struct batch_builder *builder, const json_t *record, struct arena *arena)
+{
+	const json_t *list = json_object_get(record, "headers");
+	size_t n = json_array_size(list);
+	struct batch_header *headers = arena_array(arena, n + 1, sizeof *headers);
+	struct bytes key, value;
+
+	for (size_t i = 0; headers && i < n; i++) {
+		headers[i].key = str_of(record_text(json_array_get(list, i), "key"));
+		if (!read_field(json_object_get(json_array_get(list, i), "value"), arena, &headers[i].value))
+			return false;
+	}
+	return headers && json_is_object(record) && read_field(json_object_get(record, "key"), arena, &key) &&
+	       read_field(json_object_get(record, "value"), arena, &value) &&
+	       batch_builder_add(builder, (int64_t)clock_os()->wall_ms(clock_os()), key, value, headers,
+				 (int32_t)n) == OK;
+}
+
+bool records_from_json(const json_t *json, struct arena *arena, struct bytes *ret)
+{
+	struct batch_builder builder;
+	const uint8_t *batch = NULL;
+	size_t len = 0;
+	bool valid = true;
+
+	batch_builder_init(&builder, 4 * (size_t)HTTP_BODY_MAX);
+	for (size_t i = 0; valid && i < json_array_size(json); i++)
+		valid = add_record(&builder, json_array_get(json, i), arena);
+	valid = valid && batch_builder_finish(&builder, &BATCH_STAMP, NULL, &batch, &len) == OK;
+	uint8_t *copy = valid ? arena_alloc(arena, len) : NULL;
+
+	if (copy)
+		*ret = (struct bytes){ memcpy(copy, batch, len), (int32_t)len };
+	batch_builder_release(&builder);
+	return copy != NULL;
+}
+
+/* NULL unless the first `len` bytes, less a character that the limit splits, are printable UTF-8. */
+static json_t *render_printable(struct bytes field, int32_t len)
+{
+	for (int32_t i = 0; i < len; i++)
+		if ((field.p[i] < ' ' && field.p[i] != '\t' && field.p[i] != '\n' && field.p[i] != '\r') ||
+		    field.p[i] == 0x7f)
+			return NULL;
+	for (int i = 0; i < 3 && len > 0 && len < field.len && (field.p[len] & 0xc0) == 0x80; i++)
+		len--;
+	return json_stringn(len > 0 ? (const char *)field.p : "", (size_t)len);
+}
+
+static json_t *render_field(struct scan *scan, struct bytes field, int64_t bytes_max)
+{
+	if (field.len < 0)
+		return json_null();
+	int32_t len = field.len < bytes_max ? field.len : (int32_t)bytes_max;
+	json_t *text = render_printable(field, len);
+
+	scan->rendered_bytes += (size_t)len + 100;
+	return json_pack("{s:i, s:o, s:b}", "size", field.len, text ? "text" : "hex",
+			 text ? text : records_hex_to_json((struct bytes){ field.p, len }),
+			 "truncated", len < field.len);
+}
+
+static json_t *render_record(struct scan *scan, const struct batch_head *head, struct batch_record *record)
+{
+	json_t *headers = json_array();
+	int32_t header_count = record->headers;
+	struct batch_header header;
+
+	while (json_array_size(headers) < HEADERS_MAX && batch_header_next(record, &header) == OK) {
+		header.key.len = header.key.len < HEADER_FIELD_MAX ? header.key.len : HEADER_FIELD_MAX;
+		scan->rendered_bytes += (size_t)header.key.len;
+		json_array_append_new(headers, json_pack("{s:o, s:o}", "key", records_text_to_json(header.key), "value",
+							 render_field(scan, header.value, HEADER_FIELD_MAX)));
+	}
+	return json_pack("{s:I, s:I, s:o, s:o, s:o, s:i, s:s, s:b}", "offset", (json_int_t)record->offset,
+			 "timestamp", (json_int_t)record->timestamp,
+			 "key", render_field(scan, record->key, scan->bytes_max),
+			 "value", render_field(scan, record->value, scan->bytes_max), "headers", headers,
+			 "headerCount", header_count, "compression", codec_name(batch_codec(head)),
+			 "transactional", (head->attributes & BATCH_TRANSACTIONAL) != 0);
+}
+
+static bool field_contains(struct bytes field, const char *text)
+{
+	return field.len > 0 && memmem(field.p, (size_t)field.len, text, strlen(text));
+}
+
+static bool record_matches(const struct scan *scan, const struct batch_record *record)
+{
+	if (scan->key && !str_is((struct str){ (const char *)record->key.p, record->key.len }, scan->key))
+		return false;
+	return !scan->contains || field_contains(record->key, scan->contains) ||
+	       field_contains(record->value, scan->contains);
+}
+
+static int scan_batch(struct scan *scan, struct cursor *cursor, const struct batch_head *head, const uint8_t *batch)
+{
+	struct batch_records records;
+	struct batch_record record;
+	const uint8_t *plain;
+	size_t len;
+	int err = batch_plain(batch, head, codec_port(scan->codec), &scan->plain, &plain, &len);
+
+	if (err != OK)
+		return err;
+	scan->scanned_bytes += len;
+	batch_records_init(&records, head, plain, len);
+	while ((err = batch_records_next(&records, &record)) == OK && record.offset < cursor->end) {
+		if (record.offset < cursor->next)
+			continue;
+		cursor->stopped = (int64_t)json_array_size(cursor->records) == scan->limit ||
+				  scan->rendered_bytes > RENDERED_BYTES_MAX;
+		if (cursor->stopped)
+			break;
+		if (record_matches(scan, &record))
+			json_array_append_new(cursor->records, render_record(scan, head, &record));
+		cursor->next = record.offset + 1;
+		cursor->scanned++;
+	}
+	return err == E_NOENT ? OK : err;
+}
+
+static json_t *render_partition(struct scan *scan, const struct fetch_response_partition_data *data,
+				struct cursor *cursor)
+{
+	const uint8_t *at = data->records.p, *batch;
+	size_t left = data->records.len > 0 ? (size_t)data->records.len : 0;
+	json_t *unreadable = NULL;
+	struct batch_head head;
+
+	while (!cursor->stopped && !unreadable && cursor->next < cursor->end && scan->scanned_bytes < SCAN_BYTES_MAX &&
+	       batch_next(&at, &left, &head, &batch) == OK) {
+		int64_t after = batch_last_offset(&head) + 1;
+		int err = head.attributes & BATCH_CONTROL ? OK : scan_batch(scan, cursor, &head, batch);
+
+		if (err != OK)
+			unreadable = json_sprintf("Offsets %lld to %lld are not shown: their batch is %s.",
+						  (long long)head.base_offset, (long long)after - 1,
+						  err == E_LIMIT ? "larger than 64 MiB" : "damaged");
+		if (!cursor->stopped && after > cursor->next)
+			cursor->next = after < cursor->end ? after : cursor->end;
+	}
+	return json_pack("{s:i, s:o*, s:o*, s:o, s:I, s:I}", "partition", data->partition_index,
+			 "error", wire_error_to_json(data->error_code), "unreadable", unreadable,
+			 "records", cursor->records, "next", (json_int_t)cursor->next,
+			 "scanned", (json_int_t)cursor->scanned);
+}
+
+static int64_t clamp(int64_t value, int64_t max)
+{
+	return value < 1 || value > max ? max : value;
+}
+
+static struct cursor open_cursor(const json_t *call, int32_t partition)
+{
+	const json_t *asked = json_object_get(json_array_get(record_get(call, "request.topics"), 0), "partitions");
+	struct cursor cursor = { .end = INT64_MAX, .records = json_array() };
+	char path[48];
+
+	for (size_t i = 0; i < json_array_size(asked); i++)
+		if (record_int(json_array_get(asked, i), "partition") == partition)
+			cursor.next = record_int(json_array_get(asked, i), "fetch_offset");
+	snprintf(path, sizeof path, "options.ends.%d", partition);
+	if (record_get(call, path))
+		cursor.end = record_int(call, path);
+	return cursor;
+}
+
+json_t *records_render_fetch(const void *response, const json_t *call)
+{
+	const struct fetch_response *fetch = response;
+	struct scan scan = { .limit = clamp(record_int(call, "options.limit"), LIMIT_MAX),
+			     .key = json_string_value(record_get(call, "options.key")),
+			     .contains = json_string_value(record_get(call, "options.contains")),
+			     .codec = codec_new(&CODEC_LIMITS) };
+	json_t *partitions = json_array();
+
+	scan.bytes_max = clamp(record_int(call, "options.bytesMax"),
+			       scan.limit == 1 ? SINGLE_FIELD_MAX : LIST_FIELD_MAX);
+	buf_init(&scan.plain, PLAIN_BATCH_MAX);
+	for (int32_t i = 0; fetch->responses_n > 0 && i < fetch->responses[0].partitions_n; i++) {
+		const struct fetch_response_partition_data *data = &fetch->responses[0].partitions[i];
+		struct cursor cursor = open_cursor(call, data->partition_index);
+
+		json_array_append_new(partitions, render_partition(&scan, data, &cursor));
+	}
+	buf_release(&scan.plain);
+	codec_free(scan.codec);
+	return json_pack("{s:o*, s:o}", "error", wire_error_to_json(fetch->error_code), "partitions", partitions);
+}

@@ -1,0 +1,34 @@
+/*
+ * records.h - record batches as JSON.
+ *
+ * A key, a value or a header's value is null or { size, text } or { size, hex }. It is text if it is UTF-8 without
+ * control characters other than white space. text or hex may be a prefix; then "truncated" is true.
+ */
+#ifndef CONTROL_CONSOLE_RECORDS_H
+#define CONTROL_CONSOLE_RECORDS_H
+
+#include <jansson.h>
+
+#include "base/mem.h"
+#include "base/str.h"
+
+/* New values; null for null. Bytes of a text that are not UTF-8 become '?'. */
+json_t *records_text_to_json(struct str text);
+json_t *records_hex_to_json(struct bytes bytes);
+bool records_hex_from_json(const json_t *json, struct arena *arena, struct bytes *ret);
+
+/* One batch, in the arena, from [{ key, value, headers: [{ key, value }] }]. */
+bool records_from_json(const json_t *json, struct arena *arena, struct bytes *ret);
+
+/*
+ * A new object { partitions: [{ partition, error, records, next, scanned }] } from the Fetch response to a call, whose
+ * "request" names one topic. `next` is the offset to go on from. The call's "options":
+ *   ends       { partition: offset }: records from there on are left out
+ *   limit      records of each partition, at most 500
+ *   bytesMax   of each key and value; more than 16 KiB only with limit 1
+ *   key        only records with exactly this key
+ *   contains   only records whose key or value holds this text
+ */
+json_t *records_render_fetch(const void *response, const json_t *call);
+
+#endif

@@ -1,0 +1,216 @@
+/* sampler.c - see sampler.h. */
+#include "control/console/sampler.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "control/console/exposition.h"
+#include "os/http_get_os.h"
+
+#define INTERVAL_US 5000000
+#define SAMPLES_MAX 720			/* one hour */
+#define SCRAPE_TIMEOUT_S 4		/* below the interval */
+#define SCRAPE_BYTES_MAX (16u << 20)
+#define SCRAPE_TARGET "/metrics?partitions=false&topics=false"
+
+struct sample {
+	int64_t time_ms;
+	double values[MEASURES_N];	/* NaN: unknown */
+	double produce_p50, produce_p99;
+};
+
+struct broker_history {
+	struct history *history;
+	int id;
+	uint64_t scraped_ms;		/* 0: the last scrape failed */
+	struct exposition latest;
+	double values[MEASURES_N];	/* `latest`, with rates for counters */
+};
+
+struct history {			/* of one cluster */
+	struct history *next;
+	char arn[SOURCE_ARN_BYTES];
+	bool exists;			/* it was seen in this round */
+	int scrapes;			/* in flight; they refer to this structure */
+	struct sample current;		/* of this round */
+	struct histogram produce_seconds;	/* of the requests since the previous round */
+	struct broker_history brokers[CLUSTER_BROKERS_MAX];
+	uint64_t count;			/* of all samples so far */
+	struct sample samples[SAMPLES_MAX];
+};
+
+struct sampler {
+	const struct console_options *options;
+	struct history *histories;
+	struct loop_timer timer;
+};
+
+static struct history *find_history(const struct sampler *sampler, const char *arn)
+{
+	struct history *history = sampler->histories;
+
+	while (history && strcmp(history->arn, arn) != 0)
+		history = history->next;
+	return history;
+}
+
+static void add_new_requests(struct histogram *sum, const struct histogram *now, const struct histogram *before)
+{
+	if (now->n == 0 || now->n != before->n || (sum->n > 0 && sum->n != now->n) ||
+	    now->counts[now->n - 1] < before->counts[now->n - 1])
+		return;
+	sum->n = now->n;
+	for (int i = 0; i < now->n; i++) {
+		sum->bounds[i] = now->bounds[i];
+		sum->counts[i] += now->counts[i] - before->counts[i];
+	}
+}
+
+static void add_scrape(struct broker_history *broker, const struct exposition *now)
+{
+	struct history *history = broker->history;
+	uint64_t now_ms = control_now_ms();
+	double seconds = broker->scraped_ms && now_ms > broker->scraped_ms ?
+			 (double)(now_ms - broker->scraped_ms) / 1000 : NAN;
+
+	for (int i = 0; i < MEASURES_N; i++) {
+		double value = now->values[i], before = broker->latest.values[i], *sum = &history->current.values[i];
+
+		if (i < MEASURE_COUNTERS_N)	/* a counter that has fallen began again at 0 */
+			value = (value >= before ? value - before : value) / seconds;
+		broker->values[i] = value;
+		if (!isnan(value))
+			*sum = isnan(*sum) ? value : *sum + value;
+	}
+	if (broker->scraped_ms)
+		add_new_requests(&history->produce_seconds, &now->produce_seconds, &broker->latest.produce_seconds);
+	broker->latest = *now;
+	broker->scraped_ms = now_ms;
+}
+
+static void finish_scrape(struct history *history)
+{
+	if (--history->scrapes > 0)
+		return;
+	history->current.produce_p50 = histogram_quantile(&history->produce_seconds, 0.5);
+	history->current.produce_p99 = histogram_quantile(&history->produce_seconds, 0.99);
+	history->samples[history->count++ % SAMPLES_MAX] = history->current;
+}
+
+static void on_scraped(void *ctx, int status, const char *body, size_t len)
+{
+	struct broker_history *broker = ctx;
+	struct exposition now;
+
+	if (status == 200) {
+		exposition_parse(body, len, &now);
+		add_scrape(broker, &now);
+	} else {
+		broker->scraped_ms = 0;
+	}
+	finish_scrape(broker->history);
+}
+
+static void begin_round(const struct sampler *sampler, const struct source *source, struct history *history)
+{
+	struct source_broker found;
+
+	history->current.time_ms = (int64_t)clock_os()->wall_ms(clock_os());
+	for (int i = 0; i < MEASURES_N; i++)
+		history->current.values[i] = NAN;
+	history->produce_seconds = (struct histogram){ 0 };
+	history->scrapes = 1;
+	for (int i = 0; i < CLUSTER_BROKERS_MAX; i++) {
+		struct broker_history *broker = &history->brokers[i];
+		bool reachable = source_broker_at(source, i, &found) && found.serving && found.metrics_port;
+
+		if (!reachable || broker->id != found.id)
+			*broker = (struct broker_history){ .history = history, .id = reachable ? found.id : -1 };
+		if (!reachable)
+			continue;
+		history->scrapes++;
+		http_get(sampler->options->loop, &(struct http_get){ found.host, found.metrics_port, SCRAPE_TARGET,
+								     SCRAPE_TIMEOUT_S, SCRAPE_BYTES_MAX, on_scraped,
+								     broker });
+	}
+	finish_scrape(history);
+}
+
+static void sample_cluster(struct sampler *sampler, const char *name)
+{
+	struct source source;
+
+	if (!source_find(sampler->options, name, &source))
+		return;
+	struct history *history = find_history(sampler, source.arn);
+
+	if (!history) {
+		history = mem_alloc(sizeof *history);
+		snprintf(history->arn, sizeof history->arn, "%s", source.arn);
+		history->next = sampler->histories;
+		sampler->histories = history;
+	}
+	history->exists = true;
+	if (history->scrapes == 0)
+		begin_round(sampler, &source, history);
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+	struct sampler *sampler = timer->user;
+	struct control *control = sampler->options->control;
+
+	control->loop->calls->timer_set(control->loop, timer, INTERVAL_US);
+	sample_cluster(sampler, SOURCE_DEV_NAME);
+	for (const struct cluster *cluster = control->clusters; cluster; cluster = cluster->next)
+		sample_cluster(sampler, cluster->name);
+	for (struct history **link = &sampler->histories, *history; (history = *link) != NULL;) {
+		if (history->exists || history->scrapes > 0) {
+			history->exists = false;
+			link = &history->next;
+		} else {
+			*link = history->next;
+			mem_free(history);
+		}
+	}
+}
+
+struct sampler *sampler_open(const struct console_options *options)
+{
+	struct sampler *sampler = mem_alloc(sizeof *sampler);
+
+	*sampler = (struct sampler){ .options = options, .timer = { .fire = on_timer, .user = sampler } };
+	options->control->loop->calls->timer_set(options->control->loop, &sampler->timer, INTERVAL_US);
+	return sampler;
+}
+
+/* json_real() returns NULL for NaN, so what is unknown is left out. */
+static json_t *render_values(json_t *out, const double values[MEASURES_N])
+{
+	for (int i = 0; i < MEASURES_N; i++)
+		json_object_set_new(out, exposition_measure_name((enum measure)i), json_real(values[i]));
+	return out;
+}
+
+json_t *sampler_render(const struct sampler *sampler, const struct source *source, int64_t since_ms)
+{
+	const struct history *history = find_history(sampler, source->arn);
+	json_t *samples = json_array(), *brokers = json_array();
+	uint64_t count = history ? history->count : 0;
+
+	for (uint64_t i = count > SAMPLES_MAX ? count - SAMPLES_MAX : 0; i < count; i++) {
+		const struct sample *sample = &history->samples[i % SAMPLES_MAX];
+
+		if (sample->time_ms > since_ms)
+			json_array_append_new(samples, render_values(
+				json_pack("{s:I, s:o*, s:o*}", "time", (json_int_t)sample->time_ms,
+					  "produceP50", json_real(sample->produce_p50),
+					  "produceP99", json_real(sample->produce_p99)), sample->values));
+	}
+	for (int i = 0; history && i < CLUSTER_BROKERS_MAX; i++)
+		if (history->brokers[i].scraped_ms)
+			json_array_append_new(brokers, render_values(json_pack("{s:i}", "id", history->brokers[i].id),
+								     history->brokers[i].values));
+	return json_pack("{s:o, s:o}", "samples", samples, "brokers", brokers);
+}

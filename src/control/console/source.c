@@ -1,0 +1,79 @@
+/* source.c - see source.h. */
+#include "control/console/source.h"
+
+#include <stdio.h>
+
+#include "base/conf.h"
+#include "control/record.h"
+
+#define CLIENT_ID "moldau-console"
+
+bool source_find(const struct console_options *options, const char *name, struct source *ret)
+{
+	const struct control *control = options->control;
+
+	*ret = (struct source){ .options = options, .cluster = cluster_find(control, "name", name) };
+	if (ret->cluster)
+		snprintf(ret->arn, sizeof ret->arn, "%s", ret->cluster->arn);
+	else
+		snprintf(ret->arn, sizeof ret->arn, "arn:aws:kafka:%s:%s:cluster/" SOURCE_DEV_NAME "/local",
+			 control->region, control->account_id);
+	return ret->cluster || (options->dev_brokers && strcmp(name, SOURCE_DEV_NAME) == 0);
+}
+
+static bool split_address(struct str address, char *ret_host, size_t cap, uint16_t *ret_port)
+{
+	const char *colon = memrchr(address.p, ':', (size_t)address.len);
+	int64_t port;
+
+	if (!colon || !conf_parse_int((struct str){ colon + 1, (int32_t)(address.p + address.len - colon - 1) }, &port))
+		return false;
+	snprintf(ret_host, cap, "%.*s", (int)(colon - address.p), address.p);
+	*ret_port = (uint16_t)port;
+	return true;
+}
+
+static bool find_dev_broker(const struct console_options *options, int index, struct source_broker *ret)
+{
+	struct str address;
+	int32_t at = 0;
+
+	*ret = (struct source_broker){ .id = index + 1, .serving = true, .metrics_port = options->dev_metrics_port };
+	do {
+		if (!conf_list_next(str_of(options->dev_brokers), &at, &address))
+			return false;
+	} while (index-- > 0);
+	return split_address(address, ret->host, sizeof ret->host, &ret->port);
+}
+
+bool source_broker_at(const struct source *source, int index, struct source_broker *ret)
+{
+	char address[CLUSTER_ADDRESS_BYTES];
+
+	if (!source->cluster)
+		return find_dev_broker(source->options, index, ret);
+	for (const struct node *node = source->cluster->nodes; node; node = node->next) {
+		if (node->kind != NODE_BROKER || !record_get(node->record, "address") || index-- > 0)
+			continue;
+		*ret = (struct source_broker){ .id = node->id, .serving = node->serving };
+		return split_address(str_of(node_address(node, PORT_METRICS, address)), ret->host, sizeof ret->host,
+				     &ret->metrics_port) &&
+		       split_address(str_of(node_address(node, PORT_KAFKA, address)), ret->host, sizeof ret->host,
+				     &ret->port);
+	}
+	return false;
+}
+
+struct kafka_client *source_connect(const struct source *source, int64_t broker_id, uint32_t response_bytes_max)
+{
+	const struct control *control = source->options->control;
+	const struct kafka_client_options options = { .net = control->net, .loop = control->loop, .clock = clock_os(),
+						      .client_id = CLIENT_ID,
+						      .response_bytes_max = response_bytes_max };
+	struct source_broker broker;
+
+	for (int i = 0; source_broker_at(source, i, &broker); i++)
+		if (broker_id == SOURCE_ANY_BROKER ? broker.serving : broker.id == broker_id)
+			return kafka_client_new(&options, str_of(broker.host), broker.port);
+	return NULL;
+}

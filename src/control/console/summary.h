@@ -1,0 +1,12 @@
+/* summary.h - responses about all partitions, reduced to one entry for each topic, so that the page stays fast. */
+#ifndef CONTROL_CONSOLE_SUMMARY_H
+#define CONTROL_CONSOLE_SUMMARY_H
+
+#include <jansson.h>
+
+/* From Metadata: { topics: [{ name, internal, partitions, replicas, underReplicated, offline }] }. */
+json_t *summary_render_topics(const void *response, const json_t *call);
+/* From DescribeLogDirs: { topics: [{ name, bytes }] }. A name repeats if the topic is in several directories. */
+json_t *summary_render_sizes(const void *response, const json_t *call);
+
+#endif

@@ -1,0 +1,148 @@
+/* wire_json.c - see wire_json.h. The recursion follows the schemas, whose depth is fixed. */
+#include "control/console/wire_json.h"
+
+#include "control/console/records.h"
+#include "wire/kafka_error.h"
+#include "wire/wire_obj.h"
+
+/* NOLINTBEGIN(misc-no-recursion) */
+
+struct reader {
+	int version;
+	struct arena *arena;
+	const char *field;		/* the one that is being read */
+};
+
+json_t *wire_error_to_json(int code)
+{
+	return code == 0 ? NULL : json_pack("{s:s, s:s}", "name", kafka_error_name(code), "text",
+					    kafka_error_text(code));
+}
+
+static json_t *value_to_json(const struct wire_field *field, int version, const uint8_t *value)
+{
+	if (field->kind == WIRE_BOOL)
+		return json_boolean(wire_number(field, value));
+	if (field->kind <= WIRE_INT64)
+		return json_integer(wire_number(field, value));
+	if (field->kind == WIRE_STRING)
+		return records_text_to_json(*(const struct str *)value);
+	if (field->kind == WIRE_BYTES)
+		return records_hex_to_json(*(const struct bytes *)value);
+	if (field->kind != WIRE_STRUCT)
+		return NULL;
+	if ((field->flags & (WIRE_NULLABLE | WIRE_ARRAY)) == WIRE_NULLABLE)
+		value = wire_pointer(value);
+	return value ? wire_to_json(field->sub, version, value) : json_null();
+}
+
+static json_t *array_to_json(const struct wire_field *field, int version, const uint8_t *object)
+{
+	const uint8_t *elements = wire_pointer(object + field->at);
+	json_t *out = json_array();
+
+	for (int32_t i = 0; i < wire_count(field, object); i++)
+		json_array_append_new(out, value_to_json(field, version, elements + (size_t)i * wire_elem_size(field)));
+	return out;
+}
+
+json_t *wire_to_json(const struct wire_type *type, int version, const void *message)
+{
+	const struct wire_plan *plan = wire_plan(type, version);
+	const uint8_t *object = message;
+	json_t *out = json_object();
+
+	for (int i = 0; i < plan->n + plan->ntags; i++) {
+		const struct wire_field *field = &type->fields[plan->ops[i].field];
+
+		/* Jansson ignores a member that is NULL. */
+		json_object_set_new_nocheck(out, field->name, field->flags & WIRE_ARRAY ?
+					    array_to_json(field, version, object) :
+					    value_to_json(field, version, object + field->at));
+	}
+	json_object_set_new(out, "error",
+			    wire_error_to_json((int)json_integer_value(json_object_get(out, "error_code"))));
+	return out;
+}
+
+static bool read_structure(struct reader *reader, const struct wire_type *type, json_t *json, uint8_t *object);
+
+static bool read_value(struct reader *reader, const struct wire_field *field, json_t *json, uint8_t *value)
+{
+	if (field->kind <= WIRE_INT64) {
+		int64_t number = field->kind == WIRE_BOOL ? json_is_true(json) : json_integer_value(json);
+
+		wire_set_number(field, value, number);
+		return (field->kind == WIRE_BOOL ? json_is_boolean(json) : json_is_integer(json)) &&
+		       wire_number(field, value) == number;
+	}
+	if (field->kind == WIRE_STRING) {
+		*(struct str *)value = str_of(json_string_value(json));
+		return json_is_string(json) || (json_is_null(json) && (field->flags & WIRE_NULLABLE));
+	}
+	if (field->kind == WIRE_BYTES)
+		return records_hex_from_json(json, reader->arena, (struct bytes *)value);
+	if (field->kind == WIRE_RECORDS)
+		return records_from_json(json, reader->arena, (struct bytes *)value);
+	return field->kind == WIRE_STRUCT && (field->flags & WIRE_ARRAY) &&
+	       read_structure(reader, field->sub, json, value);
+}
+
+static bool read_array(struct reader *reader, const struct wire_field *field, json_t *json, uint8_t *object)
+{
+	size_t n = json_array_size(json), size = wire_elem_size(field);
+	uint8_t *elements = arena_array(reader->arena, n + 1, size);
+
+	if (json_is_null(json)) {
+		wire_set_count(field, object, -1);
+		return field->flags & WIRE_NULLABLE;
+	}
+	if (!json_is_array(json) || !elements)
+		return false;
+	memcpy(object + field->at, (const void *)&elements, sizeof elements);
+	wire_set_count(field, object, (int32_t)n);
+	for (size_t i = 0; i < n; i++)
+		if (!read_value(reader, field, json_array_get(json, i), elements + i * size))
+			return false;
+	return true;
+}
+
+static const struct wire_field *find_field(const struct wire_type *type, int version, const char *name)
+{
+	const struct wire_plan *plan = wire_plan(type, version);
+
+	for (int i = 0; i < plan->n; i++)
+		if (strcmp(type->fields[plan->ops[i].field].name, name) == 0)
+			return &type->fields[plan->ops[i].field];
+	return NULL;
+}
+
+static bool read_structure(struct reader *reader, const struct wire_type *type, json_t *json, uint8_t *object)
+{
+	const char *name;
+	json_t *member;
+
+	wire_init(type, object);
+	json_object_foreach(json, name, member) {
+		const struct wire_field *field = find_field(type, reader->version, name);
+
+		reader->field = name;
+		if (!field || !(field->flags & WIRE_ARRAY ? read_array(reader, field, member, object) :
+				read_value(reader, field, member, object + field->at)))
+			return false;
+	}
+	return json_is_object(json);
+}
+
+/* NOLINTEND(misc-no-recursion) */
+
+void *wire_from_json(const struct wire_type *type, int version, json_t *json, struct arena *arena,
+		     const char **ret_field)
+{
+	struct reader reader = { version, arena, "request" };
+	uint8_t *message = arena_alloc(arena, type->size);
+	bool valid = message && read_structure(&reader, type, json, message);
+
+	*ret_field = reader.field;
+	return valid ? message : NULL;
+}

@@ -1,0 +1,25 @@
+/*
+ * wire_json.h - Kafka messages as JSON, with the field names of proto/kafka/.
+ *
+ * Bytes are hexadecimal strings. A structure whose error_code is not 0 also gets "error": { name, text }. Records in a
+ * request are the list that records_from_json() takes. Records in a response, and uuids, are left out.
+ */
+#ifndef CONTROL_CONSOLE_WIRE_JSON_H
+#define CONTROL_CONSOLE_WIRE_JSON_H
+
+#include <jansson.h>
+
+#include "wire/wire.h"
+
+/* A new object. */
+json_t *wire_to_json(const struct wire_type *type, int version, const void *message);
+/*
+ * The message, in the arena; its strings are views of the JSON. Fields that are not given have their defaults. NULL:
+ * *ret_field names a member that this version lacks, or whose value does not fit.
+ */
+void *wire_from_json(const struct wire_type *type, int version, json_t *json, struct arena *arena,
+		     const char **ret_field);
+/* A new object { name, text }, or NULL for code 0. */
+json_t *wire_error_to_json(int code);
+
+#endif

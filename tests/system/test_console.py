@@ -1,0 +1,62 @@
+"""The console in a real browser. A test fails if the browser's own console shows an error."""
+
+import signal
+
+from confluent_kafka import Consumer
+
+from browser import Browser
+from cluster import wait_for
+from control_plane import ControlPlane, ManagedCluster
+from isolated import isolated
+
+MARKUP = "<img src=x onerror=alert(1)><script>document.title='owned'</script> &amp;"
+
+
+@isolated
+def test_the_life_of_a_cluster():
+    with ControlPlane() as plane, Browser(plane) as browser:
+        browser.open("/")
+        browser.see("Secret access key")
+        browser.sign_in()
+        assert "token" not in browser.driver.current_url
+
+        browser.click("Create cluster")
+        browser.fill(name="shop", tags=f"owner={MARKUP}".replace("'", ""))
+        browser.click("Create cluster")
+        browser.see("6 of 6 serving")
+        assert browser.texts(".zone h3") == ["zone-a", "zone-b", "zone-c"]
+        cluster = ManagedCluster(plane, plane.msk.list_clusters()["ClusterInfoList"][0]["ClusterArn"]).wait()
+        browser.see(cluster.bootstrap(), ".copyable")
+
+        browser.click("Topics")
+        browser.click("Create topic")
+        browser.submit("Create", name="orders", partitions="3")
+        browser.click("Produce record")
+        browser.submit("Produce", key="<b>key</b>", value=MARKUP, headers="<i>name</i>=<u>value</u>")
+        browser.see(MARKUP, ".record-value")
+        browser.act("//tr[contains(@class, 'record')]", lambda row: row.click())
+        browser.see("<i>name</i>: <u>value</u>", ".detail")
+        assert browser.texts(".detail pre")[:2] == ["<b>key</b>", MARKUP]
+        assert browser.texts("main :is(img, script, b, i, u)") == []
+        consumer = Consumer({"bootstrap.servers": cluster.bootstrap(), "group.id": "g", "auto.offset.reset": "earliest"})
+        consumer.subscribe(["orders"])
+        record = wait_for("the record", lambda: consumer.poll(1), 60)
+        consumer.close()
+        assert (record.value(), record.headers()) == (MARKUP.encode(), [("<i>name</i>", b"<u>value</u>")])
+
+        browser.click("shop")
+        browser.see("6 of 6 serving")
+        killed = cluster.pid("broker-2")
+        cluster.signal("broker-2", signal.SIGKILL)
+        browser.see("Heal broker-2 Completed", ".timeline summary")
+        browser.see("signal 9", ".timeline")
+        browser.see("Serving", "[data-node=broker-2]")
+        assert cluster.pid("broker-2") != killed
+
+        browser.click("Settings")
+        browser.click("Delete cluster")
+        browser.submit("Delete", confirmation="shop")
+        browser.see("Create your first cluster")
+        assert plane.msk.list_clusters()["ClusterInfoList"] == []
+        browser.click("Sign out")
+        browser.see("Secret access key")
