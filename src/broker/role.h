@@ -16,6 +16,9 @@
 #include "ipc/bell.h"
 #include "part/part.h"
 
+/* Exit status of a role after which the whole broker stops, to be started again by whoever runs it. */
+#define ROLE_EXIT_DIRECTORY_LOST 6
+
 struct conf;				/* base/conf.h */
 struct image;
 struct security;			/* broker/security.h */

@@ -1,10 +1,12 @@
 """`moldau dev --brokers N`: addresses, zones, and the restart of brokers that die or freeze."""
 import os
 import re
+import shutil
 import signal
 import subprocess
 import time
 import urllib.request
+from pathlib import Path
 
 import pytest
 from kafka import KafkaAdminClient
@@ -71,6 +73,18 @@ def test_a_broker_is_restarted(dev, fault):
     after = supervisors(cluster)
     assert (after[1], after[3]) == (before[1], before[3])
     assert cluster.tail(1000).count(FROZEN) == (2 if fault == signal.SIGSTOP else 0)
+
+
+def test_a_broker_whose_directory_is_deleted_is_refilled(dev):
+    cluster = dev("--brokers", "3")
+    cluster.moldau("topics", "create", "t")
+    cluster.moldau("produce", "t", stdin="kept\n")
+    segment = Path(cluster.data, "broker-2/t-0/00000000000000000000.log")
+    wait_for("a copy", lambda: segment.exists() and b"kept" in segment.read_bytes())
+    shutil.rmtree(Path(cluster.data, "broker-2").rename(f"{cluster.dir}/deleted"), ignore_errors=True)
+    cluster.kills["supervisor"] = 1
+    wait_for("a new copy", lambda: segment.exists() and b"kept" in segment.read_bytes(), 60)
+    assert "the log directory was removed" in cluster.tail(1000)
 
 
 def test_no_broker_is_killed_for_a_stalled_quorum(dev):

@@ -21,10 +21,12 @@
 #include "base/mem.h"
 #include "broker/part_conf.h"
 #include "broker/storage/storage.h"
+#include "log/log.h"
 #include "part/damage.h"
 
 #define TICK_US 500000
 #define CHECKPOINT_TICKS 10		/* 5 s */
+#define DIRECTORY_TICKS 6		/* 3 s; moldau-control notices a lost volume sooner, and records the cause */
 #define ACTIVE_US 100000		/* between two looks at active slots */
 #define REAP_US 1000			/* between two steps of removing replicas: others have their turn */
 #define REST_US 400			/* between two looks at all segments, for each: some 20 times what it takes */
@@ -566,6 +568,27 @@ static void report_evictions(struct storage *st)
 	st->evictions_us = now;
 }
 
+/* Writes to the open files of a deleted directory still succeed, so this broker would stay in sync and count as a
+ * durable copy. It stops instead, and its next start deals with the empty directory. A single miss is tolerated. */
+static void check_log_directory(struct storage *st)
+{
+	struct role_env *env = st->env;
+	struct log_dir_meta meta;
+	int err = log_dir_meta_read(env->disk, env->log_dir, &meta);
+
+	if (err == OK && uuid_is_zero(&st->directory_id))
+		st->directory_id = meta.dir_id;
+	bool missing = err == OK ? !uuid_eq(&meta.dir_id, &st->directory_id) :
+				   err == E_NOENT && !uuid_is_zero(&st->directory_id);
+
+	if (missing && st->directory_missing) {
+		env->log(env, 3, "the log directory was removed or replaced: the broker stops", env->log_dir,
+			 "Restore the directory, or start on an empty one, which other replicas then refill.");
+		env->loop->calls->stop(env->loop, ROLE_EXIT_DIRECTORY_LOST);
+	}
+	st->directory_missing = missing;
+}
+
 static void tick(struct loop_timer *timer)
 {
 	struct storage *st = timer->user;
@@ -573,6 +596,8 @@ static void tick(struct loop_timer *timer)
 
 	bell_beat(env->bells, env->clock->mono_us(env->clock) / 1000);
 	image_refresh(st);
+	if (st->ticks % DIRECTORY_TICKS == 0)
+		check_log_directory(st);
 	if (st->unsettled || st->ticks % CHECKPOINT_TICKS == 0)
 		look_at_all(st);
 	part_files_trim(env->table);
@@ -733,6 +758,7 @@ int storage_start(struct role_env *env)
 	compact_start(st);
 	part_counts(env->table, &st->watched);
 	st->watched_us = env->clock->mono_us(env->clock);
+	check_log_directory(st);
 	env->loop->calls->timer_set(env->loop, &st->tick, TICK_US);
 	env->loop->calls->turn_hook(env->loop, turn, st);
 	env->ready(env);

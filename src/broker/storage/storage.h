@@ -46,6 +46,8 @@ struct storage {
 	struct compactor *compactor;
 	struct scrubber *scrubber;	/* NULL: not started */
 	int discard_error;		/* that was logged last */
+	struct uuid directory_id;	/* of the log directory when it was first checked; zero: not yet */
+	bool directory_missing;		/* at the last check */
 	struct part_counts evictions;	/* when they were logged last, */
 	uint64_t evictions_us;		/* and when that was */
 };

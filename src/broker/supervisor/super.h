@@ -21,6 +21,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "broker/role.h"
+
 #define SUPER_CHILDREN_MAX 64
 
 /* The supervisor is no child of itself; it has a row of its own among the restarts. */
@@ -34,7 +36,7 @@ enum super_status {
 	SUPER_UNFIT = 3,		/* data of another broker, cluster or newer release: the broker ends */
 	SUPER_OTHER_LAYOUT = 5,		/* a checker's: this release cannot take over while the broker runs */
 	SUPER_DENIED = 4,		/* a child's: rights or room are missing; who never served ends with FAILED */
-	SUPER_LOST = 6,			/* a child's, as the supervisor sees it: run.dir is gone; ends with FAILED */
+	SUPER_LOST = ROLE_EXIT_DIRECTORY_LOST,	/* a child's: run.dir or log.dirs is gone; ends with FAILED */
 };
 
 enum super_fx_kind {
