@@ -80,12 +80,12 @@ void smap_del(struct smap *m, struct smap_node *n)
 	m->n--;
 }
 
-uint32_t smap_place(const struct smap *m, const struct smap_node *n)
+static uint32_t smap_place(const struct smap *m, const struct smap_node *n)
 {
 	return (uint32_t)(n->hash & (m->slots - 1));
 }
 
-struct smap_node *smap_from(const struct smap *m, uint32_t place)
+static struct smap_node *smap_from(const struct smap *m, uint32_t place)
 {
 	for (uint32_t i = place; i < m->slots; i++)
 		if (m->slot[i])

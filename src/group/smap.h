@@ -38,8 +38,5 @@ void smap_del(struct smap *m, struct smap_node *n);
 /* The node after prev (NULL: the first) or NULL. Removing `prev` before the call is not allowed;
  * take the next one first. */
 struct smap_node *smap_each(const struct smap *m, const struct smap_node *prev);
-/* For a walk in pieces: where a node is, and the first one there or behind. Places change when the map grows. */
-uint32_t smap_place(const struct smap *m, const struct smap_node *n);
-struct smap_node *smap_from(const struct smap *m, uint32_t place);
 
 #endif
