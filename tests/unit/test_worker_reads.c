@@ -2,6 +2,7 @@
 #include "worker_fetch.h"
 
 #include "broker/worker/api/fetch_session.h"
+#include "part/role.h"
 #include "wire/codec.h"
 #include "wire/kafka_error.h"
 
@@ -84,6 +85,23 @@ static int open_after_delete(struct we *e, uint32_t slot)
 	for (int i = 0; i < MD_NODES; i++)
 		n += e->disk->node[i].used && !e->disk->node[i].linked;
 	return n;
+}
+
+/* A reassignment has left one replica, and the image is ahead of its role: a follower's high watermark may lag. */
+Test(worker_reads, a_follower_that_is_about_to_be_the_only_replica_lists_nothing)
+{
+	struct part_assignment follow = { .role = { .kind = PART_FOLLOWER, .leader_epoch = 3 } };
+	struct we e;
+	listed v;
+
+	we_up(&e);
+	begin();
+	struct net_conn *c = env_client(&e);
+
+	cr_assert_eq(part_assign_role(e.env.table, e.im.t[0].slot[0], &follow, 0), OK);
+	list(&e, c, -1, 1, &v);
+	cr_assert_eq(v.error_code, KAFKA_NOT_LEADER_OR_FOLLOWER);
+	end(&e);
 }
 
 Test(worker_reads, earliest_of_cold_data_keeps_no_file)

@@ -143,7 +143,7 @@ static bool in(const int32_t *v, int32_t n, int32_t id)
 /* The image names this broker as the leader, but the agent could not tell the replica yet. */
 static bool awaits_role(struct worker *w, const struct image_part *p)
 {
-	return p->replicas_n > 1 && part_get_role(w->env->table, p->slot).kind == PART_FOLLOWER &&
+	return part_get_role(w->env->table, p->slot).kind == PART_FOLLOWER &&
 	       part_slot_state(w->env->table, p->slot) != PART_OFFLINE;
 }
 
