@@ -6,6 +6,7 @@ include tests/lib/local.mk
 include tests/unit/local.mk
 include tests/unit/txn.mk
 include tests/unit/storage.mk
+include tests/unit/fetcher.mk
 include tests/sim/local.mk
 include tests/qsim/local.mk
 include tests/csim/local.mk

@@ -17,6 +17,9 @@ static int16_t version_of(int16_t key)
 		return 16;
 	case KAFKA_METADATA:
 		return 12;
+	case KAFKA_ALTER_PARTITION_REASSIGNMENTS:
+	case KAFKA_ELECT_LEADERS:
+		return 1;
 	case KAFKA_FIND_COORDINATOR:
 		return 3;
 	case KAFKA_LIST_OFFSETS:

@@ -96,9 +96,9 @@ static void check_durability(const struct partition *p)
 
 	for (uint32_t k = 0; k < world.n_brokers; k++)
 		copies += world.brokers[k].ever_synced[p - world.partitions] >= p->committed;
-	if (copies < p->topic->min_isr && p->topic->durability != PART_REPLICATED)
+	if (copies < p->min_isr && p->topic->durability != PART_REPLICATED)
 		violation("DURABLE", "offset %lld of %s is committed with %d durable copies instead of %d",
-			  (long long)p->committed - 1, p->name, copies, p->topic->min_isr);
+			  (long long)p->committed - 1, p->name, copies, p->min_isr);
 }
 
 static void check_records(struct broker *b, struct partition *p, struct replica *r, uint32_t slot)
@@ -145,7 +145,7 @@ static void inspect_replica(struct broker *b, struct partition *p, uint32_t slot
 		violation("ACKED-STAYS", "broker %d starts %s at offset %lld, but the topic has no retention limit",
 			  b->id, p->name, (long long)v.log_start);
 	check_records(b, p, r, slot);
-	if (v.leads && v.leader_epoch >= 0)
+	if (v.leads && part_get_role(b->table, slot).leader_epoch >= 0)
 		check_leader(b, p, &v);
 }
 
@@ -155,15 +155,16 @@ void inspect_broker(struct broker *b)
 		return;
 	if (!b->table)
 		attach_table(b);
-	for (uint32_t slot = 0; slot < part_slots_end(b->table); slot++) {
-		struct part_key key;
+	for (uint32_t i = 0; i < world.n_partitions; i++) {
+		struct partition *p = &world.partitions[i];
+		const struct meta_topic *t = meta_topic(world.meta, str_of(p->topic->name));
+		uint32_t slot = t ? part_slot_find(b->table, &t->id, p->index) : PART_SLOT_NONE;
 
-		part_slot_key(b->table, slot, &key);
-		for (uint32_t i = 0; i < world.n_partitions; i++) {
-			struct partition *p = &world.partitions[i];
-
-			if (key.partition == p->index && strcmp(key.topic, p->topic->name) == 0)
-				inspect_replica(b, p, slot, &key.topic_id);
+		if (slot != PART_SLOT_NONE && part_slot_state(b->table, slot) != PART_DELETING) {
+			inspect_replica(b, p, slot, &t->id);
+		} else if (b->replicas[i].view.generation != 0) {
+			trace(p->name, "b%d deletes its replica", b->id);
+			b->replicas[i] = (struct replica){ .online = false };
 		}
 	}
 }
@@ -218,8 +219,7 @@ const char *inspect_isr_incomplete(struct broker *b)
 		struct meta_part a = read_image(b, name, index);
 		char text[120];
 
-		if (a.leader < 0 || a.isr.n != (p ? p->topic->replication_factor : OFFSETS_REPLICAS) ||
-		    (p && !p->topic->created)) {
+		if (a.leader < 0 || a.isr.n != (p ? a.replicas.n : OFFSETS_REPLICAS) || (p && !p->topic->created)) {
 			format_partition(&a, text, sizeof text);
 			snprintf(what, sizeof what, "broker %d sees %s-%d as %s", b->id, name, index, text);
 			return what;
@@ -234,17 +234,20 @@ const char *inspect_replicas_differ(void)
 
 	for (uint32_t i = 0; i < world.n_partitions; i++) {
 		const struct partition *p = &world.partitions[i];
-		int32_t equal = 0;
+		const struct meta_part *part = quorum_partition(p);
 
-		for (uint32_t k = 0; k < world.n_brokers; k++) {
-			const struct replica *r = &world.brokers[k].replicas[i];
+		if ((part->adding | part->removing) != 0)
+			return "a reassignment does not end";
+		for (const struct broker *b = world.brokers; b < world.brokers + world.n_brokers; b++) {
+			const struct replica *r = &b->replicas[i];
+			bool assigned = meta_ids_has(&part->replicas, b->id);
+			bool equal = r->online && r->view.end == p->committed && r->verified == p->committed &&
+				     r->view.high_watermark == p->committed;
 
-			equal += r->online && r->view.end == p->committed && r->verified == p->committed &&
-				 r->view.high_watermark == p->committed;
-		}
-		if (equal != p->topic->replication_factor) {
-			snprintf(what, sizeof what, "%d of %d replicas of %s hold exactly the committed records", equal,
-				 p->topic->replication_factor, p->name);
+			if (assigned ? equal : !r->online)
+				continue;
+			snprintf(what, sizeof what, "the replica of %s on broker %d %s", p->name, b->id,
+				 assigned ? "does not hold exactly the committed records" : "is not deleted");
 			return what;
 		}
 	}

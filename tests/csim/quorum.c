@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/text.h"
+#include "controller/partition.h"
 #include "quorum/controller/service.h"
 #include "quorum/native/serve.h"
 #include "world.h"
@@ -38,6 +39,8 @@ static void add_ids(struct text *t, const char *label, const struct meta_ids *id
 
 void format_partition(const struct meta_part *part, char *ret, size_t cap)
 {
+	struct meta_ids adding = partition_select_replicas(part, part->adding);
+	struct meta_ids removing = partition_select_replicas(part, part->removing);
 	struct text t = text_open(ret, cap);
 
 	text_add(&t, "leader=");
@@ -45,6 +48,8 @@ void format_partition(const struct meta_part *part, char *ret, size_t cap)
 	text_add(&t, " epoch=");
 	text_i64(&t, part->leader_epoch);
 	add_ids(&t, " replicas=", &part->replicas);
+	add_ids(&t, " adding=", &adding);
+	add_ids(&t, " removing=", &removing);
 	add_ids(&t, " isr=", &part->isr);
 	add_ids(&t, " elr=", &part->elr);
 	add_ids(&t, " last_known_elr=", &part->last_known_elr);
@@ -67,6 +72,10 @@ static void note_partition_changes(void)
 			count(elr_elections);
 		if (meta_ids_has(&before[i].last_known_elr, now->leader))
 			count(log_elections);
+		if ((before[i].adding | before[i].removing) != 0 && (now->adding | now->removing) == 0)
+			count(reassignments);
+		if (now->replicas.n < world.partitions[i].min_isr)
+			world.partitions[i].min_isr = now->replicas.n;
 		before[i] = *now;
 		faults_on_change(now);
 	}

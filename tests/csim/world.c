@@ -11,7 +11,7 @@
 #include "base/mutant.h"
 
 #define FAULTS_US (15 * SECONDS)
-#define PHASE_TIMEOUT_US (60 * SECONDS)	/* downtimes, TCP timeouts and elections may follow one another */
+#define PHASE_TIMEOUT_US (25 * SECONDS)	/* more than a downtime and a TCP timeout, less than a request timeout */
 #define PROGRESS_US (100 * MS)
 
 struct world world;
@@ -176,7 +176,7 @@ static void choose_topic(struct topic *t, uint32_t number)
 	for (int32_t i = 0; i < t->partitions; i++) {
 		struct partition *p = &world.partitions[world.n_partitions++];
 
-		*p = (struct partition){ .topic = t, .index = i, .last_epoch = -1 };
+		*p = (struct partition){ .topic = t, .index = i, .min_isr = t->min_isr, .last_epoch = -1 };
 		snprintf(p->name, sizeof p->name, "%s-%d", t->name, i);
 	}
 }
@@ -232,6 +232,8 @@ static void create_world(void)
 		choose_topic(&world.topics[i], i);
 		admin_start(&world.topics[i], i > 0 && one_in(2) ? random_between(0, FAULTS_US / 2) : 0);
 	}
+	if (one_in(2))
+		operator_start();
 	faults_choose();
 }
 
@@ -267,7 +269,7 @@ static void check_progress(struct sim_event *e)
 
 	sim_at(&world.sim, e, PROGRESS_US);
 	if (what && world.sim.now_us - world.phase_since_us > PHASE_TIMEOUT_US)
-		violation("RECOVERS", "60 s into the %s phase: %s", names[world.phase], what);
+		violation("RECOVERS", "25 s into the %s phase: %s", names[world.phase], what);
 	if (what)
 		return;
 	if (world.phase == PHASE_FINAL_READ)

@@ -6,7 +6,8 @@
  *   world.c      what a seed chooses, and the phases of a run
  *   process.c    one simulated process: its turns, pauses and death
  *   quorum.c     a quorum node            broker.c    a broker: its supervisor, children, disk and power
- *   client.c     a Kafka connection that follows metadata; admin.c, producer.c, consumer.c and group.c use it
+ *   client.c     a Kafka connection that follows metadata;
+ *                admin.c, producer.c, consumer.c, group.c and operator.c use it
  *   faults.c     which fault comes when
  *   history.c    what is committed        inspect.c   compares each replica with it
  */
@@ -56,7 +57,8 @@
 	X(truncations, "replicas truncated") X(follower_reads, "fetches served by followers") \
 	X(offset_commits, "offsets committed") X(end_offsets, "end offsets listed") \
 	X(full_disks, "disks full") X(failed_disks, "disks with I/O errors") \
-	X(elr_elections, "leaders elected from the ELR") X(log_elections, "leaders elected by log length")
+	X(elr_elections, "leaders elected from the ELR") X(log_elections, "leaders elected by log length") \
+	X(reassignments, "reassignments ended")
 
 enum sim_counter {
 #define X(name, text) C_##name,
@@ -162,6 +164,7 @@ struct partition {
 	int64_t committed, capacity;
 	int64_t log_start;		/* the highest that any replica had */
 	uint32_t next_sequence[PRODUCERS_EACH];
+	int32_t min_isr;		/* the topic's, unless a reassignment has left fewer replicas */
 	int32_t last_epoch;		/* the highest that any broker led in; -1: none */
 	int32_t leader_of[EPOCHS_MAX];	/* 0: not known */
 };
@@ -260,7 +263,7 @@ void child_accept(struct child *c, int fd);
 /* status: as it exited, or < 0: the signal that killed it. */
 void child_end(struct child *c, int status);
 
-/* ---- admin.c, producer.c, consumer.c, group.c ---- */
+/* ---- admin.c, producer.c, consumer.c, group.c, operator.c ---- */
 
 void admin_start(struct topic *t, uint64_t delay_us);
 void producers_start(struct partition *p);
@@ -271,6 +274,7 @@ void consumers_start(struct partition *p);
 void consumers_rewind(void);
 /* NULL when every consumer has read all that is committed. */
 const char *consumers_unfinished(void);
+void operator_start(void);
 void group_start(void);
 const char *group_unfinished(void);
 

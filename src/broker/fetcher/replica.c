@@ -103,7 +103,7 @@ static void truncate_diverged(struct fetcher *f, struct replica *r, const struct
 		offset = v->high_watermark;
 	/* A power loss can cost the leader the epochs of expired records. The offset is then too low, and a member of
 	 * the ISR or the ELR must not end below what is committed. It needs nothing before the leader's log start. */
-	bool expired = offset < data->log_start_offset && !mutant(TRUNCATES_BELOW_LOG_START);
+	bool expired = offset < data->log_start_offset;
 
 	truncate_log(f, r, expired ? data->log_start_offset : offset, expired);
 }
