@@ -12,7 +12,7 @@
 #include "meta/image.h"
 
 #define BLOCK_MAGIC 0x4d4f4c44494d4731u	/* "MOLDIMG1" */
-#define BLOCK_VERSION 4
+#define BLOCK_VERSION 5
 
 struct block_text {
 	uint32_t at;
@@ -54,6 +54,11 @@ struct block_endpoint {
 	uint32_t pad;
 };
 
+struct block_group {			/* one that has settings; in order of key */
+	struct block_text key;
+	struct image_group conf;
+};
+
 struct block_head {
 	uint64_t magic;
 	uint32_t version;
@@ -64,8 +69,8 @@ struct block_head {
 	int32_t self, controller;
 	struct block_text cluster_id;
 	struct image_limits limits;
-	uint32_t topics_n, parts_n, numbers_n, brokers_n, endpoints_n, pad;
-	uint64_t topics, by_id, parts, numbers, brokers, endpoints;
+	uint32_t topics_n, parts_n, numbers_n, brokers_n, endpoints_n, groups_n;
+	uint64_t topics, by_id, parts, numbers, brokers, endpoints, groups;
 };
 
 #endif

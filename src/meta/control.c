@@ -181,7 +181,7 @@ bool control_conf_fits(const struct str *kv, uint32_t pairs)
 void control_put_conf(struct control *x, const char *kind, struct str name, const struct str *kv, uint32_t pairs)
 {
 	const struct meta_conf *old = meta_conf(x->m, kind, name);
-	struct str path = control_path(x, strcmp(kind, "topics") == 0 ? "/config/topics" : "/config/brokers",
+	struct str path = control_path(x, control_text(x, "/config/", str_of(kind), "").p,
 				       name.len == 0 ? STR("default") : name, -1);
 	struct buf b;
 

@@ -125,4 +125,17 @@ int16_t control_check_topic(struct control *x, struct str name, struct str value
 /* Rules between the settings of a topic; kv: name, value, name, value ... */
 int16_t control_check_together(struct control *x, const struct str *kv, uint32_t pairs, struct str *ret_msg);
 
+/* ---- control_group.c ---- */
+
+#define CONTROL_GROUP_SETTINGS 2
+
+/* The key under which a group's settings are stored, or Kafka's error code. */
+int16_t control_group_key(struct control *x, struct str group, struct str *ret_key, struct str *ret_msg);
+/* The value of a group's setting number idx, and where it comes from (up to META_CHAIN_MAX + 1 places). NULL: there is
+ * no such number. */
+const char *control_group_setting(struct control *x, struct str key, int idx, struct conf_def *ret_def,
+				  struct meta_value *ret_chain, int *ret_n);
+/* Checks all settings of a group: name, value, name, value ... */
+int16_t control_check_group(struct control *x, const struct str *kv, uint32_t pairs, struct str *ret_msg);
+
 #endif

@@ -4,7 +4,7 @@
 #include "meta/control.h"
 #include "wire/kafka_error.h"
 
-enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 };
+enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4, RESOURCE_GROUP = 32 };
 #define DESCRIBED_AT_ONCE 100
 #define DESCRIBED_BYTES ((size_t)48 << 20)	/* of an answer; then the rest of it is refused */
 enum { OP_SET, OP_DELETE, OP_APPEND, OP_SUBTRACT };
@@ -152,6 +152,23 @@ static void describe_broker(struct control *x, const struct describe_configs_req
 	}
 }
 
+static void describe_group(struct control *x, const struct describe_configs_request *q,
+			   const struct describe_configs_request_describe_configs_resource *r,
+			   struct describe_configs_response_describe_configs_result *a)
+{
+	struct meta_value v[META_CHAIN_MAX + 1];
+	struct conf_def d;
+	struct str key;
+	const char *value;
+	int n;
+
+	a->error_code = control_group_key(x, r->resource_name, &key, &a->error_message);
+	a->configs = control_alloc(x, CONTROL_GROUP_SETTINGS, sizeof *a->configs);
+	for (int i = 0; !a->error_code && (value = control_group_setting(x, key, i, &d, v, &n)) != NULL; i++)
+		if (wanted(r, d.name))
+			show(x, q, &d, v, n, value, &a->configs[a->configs_n++]);
+}
+
 static void describe(struct control *x, const struct describe_configs_request *q,
 		     const struct describe_configs_request_describe_configs_resource *r,
 		     struct describe_configs_response_describe_configs_result *a)
@@ -167,6 +184,8 @@ static void describe(struct control *x, const struct describe_configs_request *q
 		describe_topic(x, q, r, a);
 	} else if (a->resource_type == RESOURCE_BROKER) {
 		describe_broker(x, q, r, a);
+	} else if (a->resource_type == RESOURCE_GROUP) {
+		describe_group(x, q, r, a);
 	} else {
 		a->error_code = KAFKA_INVALID_REQUEST;
 		a->error_message = control_num(x, "Unsupported resource type: ", a->resource_type, "", 0, "");
@@ -276,9 +295,10 @@ static int16_t check_broker(struct control *x, struct str name, struct str value
 }
 
 /* value: of the setting now; null: it is not set. */
-static int16_t change_one(struct control *x, bool topic, struct change c, struct str *value, struct str *msg)
+static int16_t change_one(struct control *x, int8_t type, struct change c, struct str *value, struct str *msg)
 {
-	const struct conf_def *d = def_of(topic, c.name);
+	bool topic = type == RESOURCE_TOPIC;
+	const struct conf_def *d = type == RESOURCE_GROUP ? NULL : def_of(topic, c.name);
 	int16_t rc;
 
 	if (c.op < OP_SET || c.op > OP_SUBTRACT) {
@@ -302,7 +322,8 @@ static int16_t change_one(struct control *x, bool topic, struct change c, struct
 		c.value = list_merge(x, value->len >= 0 ? *value : str_of(d->def ? d->def : ""), c.value,
 				     c.op == OP_APPEND);
 	}
-	rc = topic ? control_check_topic(x, c.name, c.value, msg) : check_broker(x, c.name, c.value, msg);
+	rc = topic ? control_check_topic(x, c.name, c.value, msg) :
+	     type == RESOURCE_BROKER ? check_broker(x, c.name, c.value, msg) : KAFKA_NONE;
 	if (rc == KAFKA_NONE && !(topic && conf_topic_is_foreign(c.name)))
 		*value = c.value;
 	return rc;
@@ -343,13 +364,15 @@ static int16_t alter(struct control *x, int8_t type, struct str name, const stru
 		     bool replace, bool validate_only, struct str *msg)
 {
 	bool topic = type == RESOURCE_TOPIC;
-	const char *kind = topic ? "topics" : "brokers";
-	const struct meta_conf *old = replace ? NULL : meta_conf(x->m, kind, name);
-	int32_t had = old ? (int32_t)old->kv_n : 0, all = had + (n > 0 ? n : 0);
-	int16_t rc = control_full(x) ? refuse_rest(msg) : check_resource(x, type, name, msg);
+	const char *kind = topic ? "topics" : type == RESOURCE_GROUP ? "groups" : "brokers";
+	int16_t rc = control_full(x) ? refuse_rest(msg) :
+		     type == RESOURCE_GROUP ? control_group_key(x, name, &name, msg) :
+		     check_resource(x, type, name, msg);
 
 	if (rc != KAFKA_NONE)
 		return rc;
+	const struct meta_conf *old = replace ? NULL : meta_conf(x->m, kind, name);
+	int32_t had = old ? (int32_t)old->kv_n : 0, all = had + (n > 0 ? n : 0);
 	struct str *key = control_alloc(x, (size_t)all, sizeof *key);
 	struct str *kv = control_alloc(x, (size_t)all * 2, sizeof *kv);	/* name, value, name, value ... */
 	uint32_t pairs = 0;
@@ -369,7 +392,7 @@ static int16_t alter(struct control *x, int8_t type, struct str name, const stru
 		named[first[i]] = true;
 	}
 	for (int32_t i = had; rc == KAFKA_NONE && i < all; i++)
-		rc = change_one(x, topic, v[i - had], &kv[first[i] * 2 + 1], msg);
+		rc = change_one(x, type, v[i - had], &kv[first[i] * 2 + 1], msg);
 	for (int32_t i = 0; i < all; i++)
 		if (kv[i * 2 + 1].len >= 0) {
 			kv[pairs * 2] = key[i];
@@ -377,6 +400,8 @@ static int16_t alter(struct control *x, int8_t type, struct str name, const stru
 		}
 	if (rc == KAFKA_NONE && topic)
 		rc = control_check_together(x, kv, pairs, msg);
+	if (rc == KAFKA_NONE && type == RESOURCE_GROUP)
+		rc = control_check_group(x, kv, pairs, msg);
 	if (rc == KAFKA_NONE && !control_conf_fits(kv, pairs)) {
 		*msg = CONTROL_CONF_TOO_LONG;
 		rc = KAFKA_INVALID_CONFIG;

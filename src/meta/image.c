@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "meta/block.h"
+#include "meta/group_config.h"
 
 struct image {
 	const uint8_t *p;
@@ -14,6 +15,7 @@ struct image {
 	const int32_t *numbers;
 	const struct block_broker *brokers;
 	const struct block_endpoint *endpoints;
+	const struct block_group *groups;
 };
 
 static bool fits(const struct block_head *h, uint64_t at, uint64_t n, uint64_t size)
@@ -54,6 +56,9 @@ static bool contents_ok(const struct image *im)
 		if (!text_ok(h, im->endpoints[i].listener) || !text_ok(h, im->endpoints[i].host) ||
 		    im->endpoints[i].port > 65535)
 			return false;
+	for (uint32_t i = 0; i < h->groups_n; i++)
+		if (!text_ok(h, im->groups[i].key))
+			return false;
 	return text_ok(h, h->cluster_id);
 }
 
@@ -70,7 +75,8 @@ int image_open(const void *block, size_t bytes, struct image **ret)
 	    !fits(h, h->topics, h->topics_n, sizeof *im.topics) || !fits(h, h->by_id, h->topics_n, 4) ||
 	    !fits(h, h->parts, h->parts_n, sizeof *im.parts) || !fits(h, h->numbers, h->numbers_n, 4) ||
 	    !fits(h, h->brokers, h->brokers_n, sizeof *im.brokers) ||
-	    !fits(h, h->endpoints, h->endpoints_n, sizeof *im.endpoints))
+	    !fits(h, h->endpoints, h->endpoints_n, sizeof *im.endpoints) ||
+	    !fits(h, h->groups, h->groups_n, sizeof *im.groups))
 		return E_BAD;
 	im.topics = (const void *)(im.p + h->topics);
 	im.by_id = (const void *)(im.p + h->by_id);
@@ -78,6 +84,7 @@ int image_open(const void *block, size_t bytes, struct image **ret)
 	im.numbers = (const void *)(im.p + h->numbers);
 	im.brokers = (const void *)(im.p + h->brokers);
 	im.endpoints = (const void *)(im.p + h->endpoints);
+	im.groups = (const void *)(im.p + h->groups);
 	if (!contents_ok(&im))
 		return E_BAD;
 	*ret = mem_alloc(sizeof **ret);
@@ -248,4 +255,24 @@ bool image_endpoint(const struct image *im, const struct image_broker *b, struct
 		}
 	}
 	return false;
+}
+
+struct image_group image_group(const struct image *im, struct str group)
+{
+	char room[GROUP_CONFIG_KEY_MAX];
+	struct str key = im->h->groups_n > 0 ? group_config_key(group, room) : STR_NULL;
+
+	for (uint32_t low = 0, high = im->h->groups_n; low < high;) {
+		uint32_t middle = low + (high - low) / 2;
+		const struct block_group *g = &im->groups[middle];
+		int order = str_cmp(key, (struct str){ (const char *)im->p + g->key.at, g->key.len });
+
+		if (order == 0)
+			return g->conf;
+		if (order < 0)
+			high = middle;
+		else
+			low = middle + 1;
+	}
+	return (struct image_group){ 0, 0 };
 }

@@ -105,6 +105,10 @@ struct image_broker {
 	uint32_t first;			/* handle for image_endpoint() */
 };
 
+struct image_group {			/* a consumer group's own settings; 0: the broker's applies */
+	int32_t session_ms, heartbeat_ms;
+};
+
 /* Checks a block once (E_BAD, E_VERSION); the handle borrows it. Free with image_close(). */
 int image_open(const void *block, size_t bytes, struct image **ret) MUST_CHECK;
 void image_close(struct image *im);
@@ -130,5 +134,6 @@ bool image_broker_by_id(const struct image *im, int32_t id, struct image_broker 
 /* The endpoint of a broker on the listener the client came in by; false: it has none (trap 19). */
 bool image_endpoint(const struct image *im, const struct image_broker *b, struct str listener,
 		    struct image_endpoint *ret);
+struct image_group image_group(const struct image *im, struct str group);
 
 #endif

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "meta/block.h"
+#include "meta/group_config.h"
 #include "meta/state.h"
 
 struct counts {
@@ -375,6 +376,36 @@ static void fill_brokers(const struct meta *m, struct buf *b, struct block_head 
 	}
 }
 
+/* Null: these are not a group's settings. */
+static struct str group_key(const struct meta_conf *c)
+{
+	return strncmp(c->key, "groups/", 7) == 0 && c->kv_n > 0 ? str_of(c->key + 7) : STR_NULL;
+}
+
+static int32_t group_setting(const struct meta *m, struct str key, const char *name)
+{
+	const char *text = meta_conf_get(m, "groups", key, name);
+	int64_t ms;
+
+	return text && conf_parse_int(conf_trim(str_of(text)), &ms) && ms > 0 && ms <= INT32_MAX ? (int32_t)ms : 0;
+}
+
+static void fill_groups(const struct meta *m, struct buf *b, const struct block_head *h)
+{
+	for (uint32_t i = 0, n = 0; i < m->confs_n; i++) {
+		struct str key = group_key(m->confs[i]);
+
+		if (key.len < 0)
+			continue;
+		struct block_group g = { put(b, key), { group_setting(m, key, GROUP_CONFIG_SESSION),
+							group_setting(m, key, GROUP_CONFIG_HEARTBEAT) } };
+
+		if (b->bad)
+			return;
+		((struct block_group *)(void *)(b->p + h->groups))[n++] = g;
+	}
+}
+
 int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cluster_id, uint64_t gen,
 	       struct buf *b)
 {
@@ -398,10 +429,14 @@ int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cl
 	h.numbers = room(b, n.numbers, 4);
 	h.brokers = room(b, n.brokers, sizeof(struct block_broker));
 	h.endpoints = room(b, n.endpoints, sizeof(struct block_endpoint));
+	for (uint32_t i = 0; i < m->confs_n; i++)
+		h.groups_n += group_key(m->confs[i]).len >= 0;
+	h.groups = room(b, h.groups_n, sizeof(struct block_group));
 	if (b->bad)
 		return E_LIMIT;
 	fill_topics(m, c, self, b, &h);
 	fill_brokers(m, b, &h);
+	fill_groups(m, b, &h);
 	h.cluster_id = put(b, cluster_id);
 	align(b);
 	if (b->bad)

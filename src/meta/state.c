@@ -343,7 +343,7 @@ static void conf_changed(struct meta *m, struct str key)
 
 		if (t)
 			t->conf_stamp = 0;
-	} else {
+	} else if (key.len < 7 || memcmp(key.p, "groups/", 7) != 0) {
 		m->conf_stamp++;
 	}
 }

@@ -13,6 +13,7 @@
  *                                   defaults
  *   /config/topics/<name>           [1, [name, value, name, value ...]]
  *   /config/brokers/<id>|default    the same
+ *   /config/groups/<key>            the same; group_config.h has the key
  *   /brokers/ids/<id>               [1, incarnation, rack, [listener, host, port, protocol ...]]  ephemeral
  *   /brokers/<id>/workers/<n>       [1, ...]  ephemeral
  *   /brokers/<id>/incarnation       [1, storage, rebalance delay, offsets replicas, transactions replicas]  ephemeral

@@ -159,8 +159,9 @@ def test_pipelined_writes_keep_their_order(broker, topic):
     raw = Connection(broker.bootstrap, topic)
     p = raw.init()
     for sequence in range(5):
-        raw.send(0, 12, raw.produce_body(p, sequence, topic, b"%d" % sequence))
-    assert [struct.unpack_from(">hq", raw.receive(), len(topic) + 7) for _ in range(5)] == [(0, i) for i in range(5)]
+        raw.send("Produce", 12, raw.produce_request(p, sequence, topic, b"%d" % sequence))
+    for offset in range(5):     # the error code and the base offset follow the topic and the partition
+        assert struct.unpack_from(">hq", raw.receive_frame(), len(topic) + 12) == (0, offset)
     assert raw.end(5, p, commit=True)[0] == 0
 
 

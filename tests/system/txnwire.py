@@ -1,20 +1,11 @@
 """Transaction requests written by hand, for what no client does on purpose: late and repeated ones."""
-import socket
 import struct
 import time
 
+import kafka_schema
+from kafka_schema import varint
+
 RETRIABLE = (3, 6, 14, 15, 16, 19, 51)
-
-
-def varint(n):
-    out = b""
-    while n >= 0x80:
-        out, n = out + bytes([n & 0x7F | 0x80]), n >> 7
-    return out + bytes([n])
-
-
-def string(text):
-    return b"\0" if text is None else varint(len(text) + 1) + text.encode()
 
 
 def crc32c(data):
@@ -34,80 +25,68 @@ def batch(value, producer, sequence):
     return struct.pack(">qiibI", 0, len(covered) + 9, -1, 2, crc32c(covered)) + covered
 
 
-class Connection:
-    """Every request is in a flexible version and names one partition. A producer is (id, epoch)."""
+def first_error(value):
+    """The first error code other than 0 anywhere in a response, or 0."""
+    items = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
+    return next(filter(None, (v if str(name).endswith("error_code") else first_error(v) for name, v in items)), 0)
+
+
+class Connection(kafka_schema.Connection):
+    """Every request is about partition 0 of a topic. A producer is (id, epoch). Most methods return an error code."""
 
     def __init__(self, address, transactional_id="raw"):
-        host, port = address.split(":")
-        self.socket = socket.create_connection((host, int(port)), 30)
-        self.id = string(transactional_id)
+        super().__init__(address)
+        self.id = transactional_id
 
-    def send(self, key, version, body):
-        frame = struct.pack(">hhih", key, version, 1, 0) + b"\0" + body + b"\0"
-        self.socket.sendall(struct.pack(">i", len(frame)) + frame)
-
-    def receive(self):
-        data = b""
-        while len(data) < 4 or len(data) < 4 + int.from_bytes(data[:4], "big"):
-            size = 4 if len(data) < 4 else 4 + int.from_bytes(data[:4], "big")
-            more = self.socket.recv(size - len(data))
-            assert more, "the broker closed the connection"
-            data += more
-        return data[9:]
-
-    def call(self, key, version, body, error_at):
-        """Retries temporary errors. Returns the error code and the response."""
+    def retry(self, api, version, **values):
+        """Repeats a request after temporary errors. Returns the error code and the response."""
         deadline = time.monotonic() + 30
         while True:
-            self.send(key, version, body)
-            response = self.receive()
-            error = struct.unpack_from(">h", response, error_at)[0]
-            if error not in RETRIABLE or time.monotonic() > deadline:
-                return error, response
+            response = self.call(api, version, **values)
+            assert response, "the broker closed the connection"
+            if first_error(response) not in RETRIABLE or time.monotonic() > deadline:
+                return first_error(response), response
             time.sleep(0.02)
 
-    def coordinator(self):
-        error, response = self.call(10, 3, self.id + b"\1", 4)
-        assert error == 0
-        return struct.unpack_from(">i", response, 6 + max(response[6], 1))[0]
+    def identity(self, producer, prefix=""):
+        return {prefix + "transactional_id": self.id, prefix + "producer_id": producer[0],
+                prefix + "producer_epoch": producer[1]}
 
     def init(self, timeout_ms=60000):
-        self.coordinator()
-        error, response = self.call(22, 5, self.id + struct.pack(">iqh", timeout_ms, -1, -1), 4)
+        assert self.retry("FindCoordinator", 3, key=self.id, key_type=1)[0] == 0
+        error, response = self.retry("InitProducerId", 5, transaction_timeout_ms=timeout_ms, **self.identity((-1, -1)))
         assert error == 0
-        return struct.unpack_from(">qh", response, 6)
+        return response["producer_id"], response["producer_epoch"]
 
     def add(self, producer, topic):
-        topics = b"\2" + string(topic) + b"\2" + struct.pack(">i", 0) + b"\0"
-        return self.call(24, 3, self.id + struct.pack(">qh", *producer) + topics, -5)[0]
+        return self.retry("AddPartitionsToTxn", 3, v3_and_below_topics=[{"name": topic, "partitions": [0]}],
+                          **self.identity(producer, "v3_and_below_"))[0]
 
-    def produce_body(self, producer, sequence, topic, value):
-        records = batch(value, producer, sequence)
-        return (self.id + struct.pack(">hi", -1, 10000) + b"\2" + string(topic) + b"\2" + struct.pack(">i", 0) +
-                varint(len(records) + 1) + records + b"\0\0")
+    def produce_request(self, producer, sequence, topic, value):
+        return {"transactional_id": self.id, "acks": -1, "timeout_ms": 10000, "topic_data": [
+            {"name": topic, "partition_data": [{"index": 0, "records": batch(value, producer, sequence)}]}]}
 
     def produce(self, version, producer, sequence, topic, value):
-        return self.call(0, version, self.produce_body(producer, sequence, topic, value), len(topic) + 7)[0]
+        return self.retry("Produce", version, **self.produce_request(producer, sequence, topic, value))[0]
 
     def end(self, version, producer, commit):
         """Returns the error code and the producer to go on with."""
-        error, response = self.call(26, version, self.id + struct.pack(">qh?", *producer, commit), 4)
-        return error, struct.unpack_from(">qh", response, 6) if version >= 5 else producer
+        error, response = self.retry("EndTxn", version, committed=commit, **self.identity(producer))
+        return error, (response["producer_id"], response["producer_epoch"]) if version >= 5 else producer
 
     def commit_offset(self, version, producer, group, topic, offset):
-        partition = struct.pack(">iqi", 0, offset, -1) + string("") + b"\0"
-        body = (self.id + string(group) + struct.pack(">qhi", *producer, -1) + string("") + string(None) +
-                b"\2" + string(topic) + b"\2" + partition + b"\0")
-        self.call(10, 3, string(group) + b"\0", 4)
-        return self.call(28, version, body, -5)[0]
+        self.retry("FindCoordinator", 3, key=group)
+        return self.retry("TxnOffsetCommit", version, group_id=group, **self.identity(producer), topics=[
+            {"name": topic, "partitions": [{"partition_index": 0, "committed_offset": offset}]}])[0]
 
     def stable_offset(self, group, topic):
         """The error code and the offset of an OffsetFetch with require_stable."""
-        body = string(group) + b"\2" + string(topic) + b"\2" + struct.pack(">i", 0) + b"\0\1"
-        response = self.call(9, 7, body, -3)[1]
-        return struct.unpack_from(">h", response, -7)[0], struct.unpack_from(">q", response, len(topic) + 11)[0]
+        error, response = self.retry("OffsetFetch", 7, group_id=group, require_stable=True,
+                                     topics=[{"name": topic, "partition_indexes": [0]}])
+        return error, response["topics"][0]["partitions"][0]["committed_offset"]
 
     def marker(self, producer, topic, commit, coordinator_epoch):
-        body = (b"\2" + struct.pack(">qh?", *producer, commit) + b"\2" + string(topic) + b"\2" +
-                struct.pack(">ibib", 0, 0, coordinator_epoch, 2) + b"\0")
-        return self.call(27, 2, body, -6)[0]
+        return self.retry("WriteTxnMarkers", 2, markers=[{
+            "producer_id": producer[0], "producer_epoch": producer[1], "transaction_result": commit,
+            "coordinator_epoch": coordinator_epoch, "transaction_version": 2,
+            "topics": [{"name": topic, "partition_indexes": [0]}]}])[0]

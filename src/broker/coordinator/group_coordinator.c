@@ -155,12 +155,26 @@ static const struct coordinator_ops ops = {
 
 /* ---- setup ---- */
 
+static struct gproc *process_of(struct group_port *port)
+{
+	return (struct gproc *)(void *)((char *)port - offsetof(struct gproc, port));
+}
+
 static struct uuid topic_id(struct group_port *port, struct str topic)
 {
-	struct gproc *p = (struct gproc *)(void *)((char *)port - offsetof(struct gproc, port));
 	struct image_topic t;
 
-	return image_topic_by_name(p->im, topic, &t) ? t.id : (struct uuid){ { 0 } };
+	return image_topic_by_name(process_of(port)->im, topic, &t) ? t.id : (struct uuid){ { 0 } };
+}
+
+static void group_timeouts(struct group_port *port, struct str group, struct consumer_timeouts *timeouts)
+{
+	struct image_group own = image_group(process_of(port)->im, group);
+
+	if (own.session_ms > 0)
+		timeouts->session_ms = own.session_ms;
+	if (own.heartbeat_ms > 0)
+		timeouts->heartbeat_ms = own.heartbeat_ms;
 }
 
 void group_coordinator_init(struct gproc *p)
@@ -170,6 +184,7 @@ void group_coordinator_init(struct gproc *p)
 
 	p->port = (struct group_port){
 		.reply = api_group_reply, .fail = api_group_fail, .parked = api_group_parked, .topic_id = topic_id,
+		.group_timeouts = group_timeouts,
 	};
 	p->conf = (struct shard_conf){
 		.min_session_ms = (int32_t)conf_int(c, "group.min.session.timeout.ms"),

@@ -88,9 +88,9 @@ EXPLAINED = [
          lambda case, api, version, path, k, m: str(k).startswith("This most likely occurs because of a request being")),
     Rule("cordoned-text", "Kafka's text about too few brokers speaks of cordoned log directories, which Moldau has not",
          lambda case, api, version, path, k, m: path.endswith("errorMessage") and "directories cordoned" in str(k)),
-    Rule("config-resources", "Settings of client metrics, groups and loggers are not served yet: INVALID_REQUEST says so",
+    Rule("config-resources", "Settings of client metrics and loggers are not served yet: INVALID_REQUEST says so",
          lambda case, api, version, path, k, m: api == "DescribeConfigs" and case in (
-             "a client metrics resource", "an empty client metrics resource", "a group", "an empty group",
+             "a client metrics resource", "an empty client metrics resource",
              "a logger of another broker", "a logger, empty name")),
     Rule("listeners-at-start", "Listeners are read at the start only; Kafka lets those of one broker be changed while it runs",
          lambda case, api, version, path, k, m: str(m) == "Cannot update these configs dynamically: [listeners]"),

@@ -1,0 +1,32 @@
+/* group_config.h - the dynamic settings of consumer groups, stored at /config/groups/<key>. */
+#ifndef META_GROUP_CONFIG_H
+#define META_GROUP_CONFIG_H
+
+#include "base/str.h"
+
+#define GROUP_CONFIG_SESSION "consumer.session.timeout.ms"
+#define GROUP_CONFIG_HEARTBEAT "consumer.heartbeat.interval.ms"
+#define GROUP_CONFIG_KEY_MAX 300	/* so that its path fits META_PATH_MAX */
+
+/* The name of a group's node: its id, with every byte but letters, digits, "-" and "_" as %XX. Null: too long. */
+static inline struct str group_config_key(struct str group, char room[GROUP_CONFIG_KEY_MAX])
+{
+	int32_t len = 0;
+
+	for (int32_t i = 0; i < group.len; i++) {
+		unsigned char c = (unsigned char)group.p[i];
+		bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
+			     c == '_';
+
+		if (len + (plain ? 1 : 3) > GROUP_CONFIG_KEY_MAX)
+			return STR_NULL;
+		room[len++] = plain ? group.p[i] : (char)'%';
+		if (!plain) {
+			room[len++] = "0123456789ABCDEF"[c >> 4];
+			room[len++] = "0123456789ABCDEF"[c & 15];
+		}
+	}
+	return (struct str){ room, len };
+}
+
+#endif
