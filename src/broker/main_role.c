@@ -16,7 +16,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/host.h"
-#include "broker/agent/metrics.h"
+#include "broker/agent/scrape.h"
 #include "broker/main_security.h"
 #include "broker/runner/runner.h"
 #include "broker/supervisor/super.h"
@@ -48,6 +48,7 @@ struct peer_worker {			/* a connection to another worker, to hand clients over *
 
 struct child {
 	struct runner run;		/* first member: callbacks get &run.env */
+	struct scraper scraper;
 	struct host *h;
 	struct loop_os *loop;
 	struct bell_port bell_port;
@@ -235,17 +236,18 @@ static void close_doors(struct child *r)
 
 /* ---- /metrics ---- */
 
-static void on_metrics(void *ctx, struct buf *page)
+static void on_metrics(void *ctx, const char *query, struct http_os_request *request)
 {
-	metrics_text(ctx, page);
+	scrape_start(ctx, query, http_os_respond, request);
 }
 
 /* By the agent: it lives as long as the broker does and serves no clients. */
 static void open_metrics(struct child *r)
 {
+	r->scraper.env = &r->run.env;
 	for (int fd = FD_METRICS; fd < FD_METRICS + HOST_METRICS_MAX && fcntl(fd, F_GETFD) >= 0; fd++)
 		if (http_os_serve_fd(r->loop, fd, "/metrics", "text/plain; version=0.0.4", on_metrics,
-				     &r->run.env) != OK)
+				     &r->scraper) != OK)
 			env_log(&r->run.env, LOG_OS_ERROR, "the metrics page cannot be served", NULL, NULL);
 }
 

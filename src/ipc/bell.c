@@ -13,6 +13,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "ipc/topic_traffic.h"
 
 #define MAGIC UINT64_C(0x4d4f4c4442454c33)
 #define NOTES PROC_N			/* the page of bell_note() */
@@ -40,6 +41,7 @@ struct page {
 struct bells {
 	struct header *h;
 	struct bell_port *port;
+	struct traffic_table traffic;	/* after the pages */
 	unsigned self;
 	uint64_t marked;		/* procs to ring at bell_flush() */
 };
@@ -56,9 +58,19 @@ static size_t header_bytes(void)
 	return (sizeof(struct header) + 63) & ~(size_t)63;
 }
 
+static uint32_t traffic_cells(uint32_t slots)
+{
+	uint32_t n = TRAFFIC_PROBES;
+
+	while (n < TRAFFIC_CELLS_MAX && n / 2 < slots)
+		n *= 2;
+	return n;
+}
+
 size_t bell_bytes(uint32_t slots)
 {
-	return header_bytes() + (size_t)(PROC_N + 1) * page_words(slots) * 8;
+	return header_bytes() + (size_t)(PROC_N + 1) * page_words(slots) * 8 +
+	       traffic_cells(slots) * sizeof(struct traffic_cell);
 }
 
 void bell_format(void *mem, size_t bytes, uint32_t slots)
@@ -95,7 +107,14 @@ struct bells *bell_attach(void *mem, size_t bytes, unsigned self, struct bell_po
 	must(self < PROC_N);
 	b->self = self;
 	b->port = port;
+	b->traffic.n = traffic_cells(b->h->slots);
+	b->traffic.cells = (struct traffic_cell *)((uint8_t *)mem + bell_bytes(b->h->slots)) - b->traffic.n;
 	return b;
+}
+
+struct traffic_table bell_traffic(struct bells *b)
+{
+	return b->traffic;
 }
 
 static struct page *page_of(struct bells *b, unsigned proc)

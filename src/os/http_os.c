@@ -25,7 +25,13 @@ struct page {
 	const char *type, *path;
 	void (*on_get)(void *ctx, struct buf *page);
 	const char *(*on_under)(void *ctx, const char *name, struct buf *page);
+	void (*on_request)(void *ctx, const char *query, struct http_os_request *request);
 	void *ctx;
+};
+
+struct http_os_request {
+	struct evhttp_request *req;
+	const char *type;
 };
 
 static uint64_t unread_bytes;		/* of all servers of the process */
@@ -64,14 +70,44 @@ static const char *under(const struct page *p, struct evhttp_request *req, struc
 	return p->on_under(p->ctx, path[n] ? path + n + 1 : "", b);
 }
 
+static void send_page(struct evhttp_request *req, const char *type, struct buf *b)
+{
+	struct evbuffer *out = evhttp_request_get_output_buffer(req);
+
+	if (!type && b->len == 0) {
+		evhttp_send_error(req, HTTP_NOTFOUND, NULL);
+	} else if (b->len > SMALL && unread_bytes > UNREAD_MAX) {
+		evhttp_send_error(req, HTTP_SERVUNAVAIL, NULL);
+	} else if (b->bad || !put_page(out, b)) {
+		evhttp_send_error(req, HTTP_INTERNAL, NULL);
+	} else {
+		evhttp_add_header(evhttp_request_get_output_headers(req), "Content-Type", type ? type : "text/plain");
+		evhttp_send_reply(req, type ? HTTP_OK : HTTP_NOTFOUND, type ? "OK" : "Not Found", NULL);
+	}
+}
+
+void http_os_respond(void *request, struct buf *page)
+{
+	struct http_os_request *r = request;
+
+	if (page)
+		send_page(r->req, r->type, page);
+	else
+		evhttp_send_error(r->req, HTTP_SERVUNAVAIL, NULL);
+	mem_free(r);
+}
+
 static void got(struct evhttp_request *req, void *arg)
 {
 	struct page *p = arg;
-	struct evbuffer *out = evbuffer_new();
 	struct buf b;
 
-	if (out == NULL) {
-		evhttp_send_error(req, HTTP_INTERNAL, NULL);
+	if (p->on_request) {
+		const char *query = evhttp_uri_get_query(evhttp_request_get_evhttp_uri(req));
+		struct http_os_request *request = mem_alloc(sizeof *request);
+
+		*request = (struct http_os_request){ req, p->type };
+		p->on_request(p->ctx, query ? query : "", request);
 		return;
 	}
 	buf_init(&b, PAGE_MAX);
@@ -81,17 +117,7 @@ static void got(struct evhttp_request *req, void *arg)
 		type = under(p, req, &b);
 	else
 		p->on_get(p->ctx, &b);
-	if (!type && b.len == 0) {
-		evhttp_send_error(req, HTTP_NOTFOUND, NULL);
-	} else if (b.len > SMALL && unread_bytes > UNREAD_MAX) {
-		evhttp_send_error(req, HTTP_SERVUNAVAIL, NULL);
-	} else if (b.bad || !put_page(out, &b)) {
-		evhttp_send_error(req, HTTP_INTERNAL, NULL);
-	} else {
-		evhttp_add_header(evhttp_request_get_output_headers(req), "Content-Type", type ? type : "text/plain");
-		evhttp_send_reply(req, type ? HTTP_OK : HTTP_NOTFOUND, type ? "OK" : "Not Found", out);
-	}
-	evbuffer_free(out);
+	send_page(req, type, &b);
 	buf_release(&b);
 }
 
@@ -150,9 +176,9 @@ static int serve_fd(struct loop_os *loop, int fd, const struct page *page)
 }
 
 int http_os_serve_fd(struct loop_os *loop, int fd, const char *path, const char *type,
-		     void (*on_get)(void *ctx, struct buf *page), void *ctx)
+		     void (*on_request)(void *ctx, const char *query, struct http_os_request *request), void *ctx)
 {
-	return serve_fd(loop, fd, &(struct page){ .path = path, .type = type, .on_get = on_get, .ctx = ctx });
+	return serve_fd(loop, fd, &(struct page){ .path = path, .type = type, .on_request = on_request, .ctx = ctx });
 }
 
 static int serve(struct loop_os *loop, const char *address, const struct page *page, char *ret_why, size_t cap)

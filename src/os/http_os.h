@@ -9,9 +9,13 @@
  * get 404, other methods 405. < 0: the address cannot be used, as ret_why says. For the life of the process. */
 int http_os_serve(struct loop_os *loop, const char *address, const char *path, const char *type,
 		  void (*on_get)(void *ctx, struct buf *page), void *ctx, char *ret_why, size_t cap);
-/* The same on a socket that listens already; it is the callee's. */
+/* The same on a socket that listens already; it is the callee's. on_request gets the query, or "", and has
+ * http_os_respond() called, at once or later. */
+struct http_os_request;
 int http_os_serve_fd(struct loop_os *loop, int fd, const char *path, const char *type,
-		     void (*on_get)(void *ctx, struct buf *page), void *ctx);
+		     void (*on_request)(void *ctx, const char *query, struct http_os_request *request), void *ctx);
+/* Takes the page's contents and ends the request, a struct http_os_request. page NULL: 503. */
+void http_os_respond(void *request, struct buf *page);
 
 /* Serves all pages at and below `path`; on_get gets what follows "path/" (not the query) and returns the content type,
  * NULL: 404, with the page if it wrote one. */

@@ -303,12 +303,16 @@ Test(net, a_silent_dns_stops_nobody, .timeout = 20)
 #define PAGE_BYTES 65536
 #define AT_ONCE (1u << 20)
 
-static void on_get(void *ctx, struct buf *page)
+static void on_get(void *ctx, const char *query, struct http_os_request *request)
 {
 	static const uint8_t zeros[PAGE_BYTES];
+	struct buf page;
 
 	(void)ctx;
-	buf_put(page, zeros, sizeof zeros);
+	(void)query;
+	buf_init(&page, PAGE_BYTES);
+	buf_put(&page, zeros, sizeof zeros);
+	http_os_respond(request, &page);
 }
 
 /* Who reads no page may not send without end either: evhttp would keep it all. */

@@ -1,4 +1,5 @@
 /* conn.c - see conn.h. */
+#include "broker/latency.h"
 #include "broker/worker/conn.h"
 
 #include <stddef.h>
@@ -242,6 +243,19 @@ static void first_end(struct conn *c)
 		throttle(c, throttle_ms);
 }
 
+/* Fetch is measured by its handler, which knows consumers from followers. */
+static void observe_latency(const struct req *q)
+{
+	int16_t key = q->api->key;
+
+	if (key != KAFKA_FETCH)
+		latency_observe(q->w->counters, key == KAFKA_PRODUCE ? LATENCY_PRODUCE :
+				key == KAFKA_LIST_OFFSETS ? LATENCY_LIST_OFFSETS :
+				key == KAFKA_METADATA ? LATENCY_METADATA :
+				key == KAFKA_OFFSET_COMMIT ? LATENCY_OFFSET_COMMIT : LATENCY_OTHER,
+				worker_now_us(q->w) - q->start_us);
+}
+
 /* The handler is through with it. */
 static void req_done(struct req *q, struct reply *r, bool close)
 {
@@ -253,6 +267,8 @@ static void req_done(struct req *q, struct reply *r, bool close)
 		return;
 	}
 	must(!q->done);			/* C3 */
+	if (q->api)
+		observe_latency(q);
 	q->done = true;
 	q->close |= close;
 	q->reply = r;

@@ -15,6 +15,7 @@
 #include <stddef.h>
 
 #include "base/assert.h"
+#include "broker/latency.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/fetch.h"
 #include "broker/worker/api/fetch_session.h"
@@ -22,6 +23,7 @@
 #include "broker/worker/api/replication.h"
 #include "broker/worker/throttle.h"
 #include "broker/worker/worker.h"
+#include "ipc/topic_traffic.h"
 #include "wire/kafka_api.h"
 #include "part/damage.h"
 #include "wire/kafka_error.h"
@@ -543,6 +545,8 @@ static void finish(struct fetch *f)
 			f->got[i].leader = -1;
 		else if (f->got[i].leader >= 0 && f->replica_id < 0)	/* brokers know each other (trap 60) */
 			add_endpoint(f, f->got[i].leader, &e);
+		if (f->got[i].range.len > 0 && f->replica_id < 0)
+			traffic_add(w->env->bells, &f->got[i].topic_id, TRAFFIC_BYTES_OUT, f->got[i].range.len);
 		if (f->got[i].range.len > 0 && !f->got[i].range.warm)
 			warm_up(f, f->wants[i], &f->got[i], false);
 	}
@@ -553,8 +557,11 @@ static void finish(struct fetch *f)
 	struct reply *r = req_reply_begin(q);
 	fetch_encode(&a, r);
 	let_go(f);
-	count_add(w, COUNT_BYTES_OUT, f->bytes);
-	count_add(w, COUNT_FETCH_TIME_US, worker_now_us(w) - q->start_us);
+	uint64_t elapsed_us = worker_now_us(w) - q->start_us;
+
+	count_add(w, f->replica_id < 0 ? COUNT_BYTES_OUT : COUNT_REPLICATION_BYTES_OUT, f->bytes);
+	count_add(w, COUNT_FETCH_TIME_US, elapsed_us);
+	latency_observe(w->counters, f->replica_id < 0 ? LATENCY_FETCH_CONSUMER : LATENCY_FETCH_FOLLOWER, elapsed_us);
 	if (f->warming > 0) {
 		count_add(w, COUNT_FETCH_COLD, 1);
 		f->reply = r;

@@ -19,6 +19,7 @@
 #include "broker/worker/api/produce_check.h"
 #include "broker/worker/api/replication.h"
 #include "broker/worker/worker.h"
+#include "ipc/topic_traffic.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
@@ -352,6 +353,8 @@ static void take_result(struct part_op *p)
 		return;
 	count_add(w, COUNT_MESSAGES_IN, b->records);
 	count_add(w, COUNT_BYTES_IN, p->checked.bytes);
+	traffic_add(w->env->bells, &p->a.topic_id, TRAFFIC_RECORDS_IN, b->records);
+	traffic_add(w->env->bells, &p->a.topic_id, TRAFFIC_BYTES_IN, p->checked.bytes);
 }
 
 static void on_appended(struct append *a)

@@ -1,0 +1,61 @@
+# Alerts for targets with the labels "cluster" and "broker", which the control plane's service discovery sets.
+groups:
+  - name: moldau
+    rules:
+      - alert: MoldauBrokerDown
+        expr: up{job="moldau"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.broker }} of {{ $labels.cluster }} does not respond, and has not been healed."
+      - alert: MoldauOfflinePartitions
+        expr: max by (cluster) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.cluster }} have no leader. Run moldau health."
+      - alert: MoldauQuorumUnreachable
+        expr: max by (cluster) (moldau_quorum_lease) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No broker of {{ $labels.cluster }} reaches the quorum, so leaders cannot be elected."
+      - alert: MoldauUnderMinIsr
+        expr: sum by (cluster) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.cluster }} refuse writes with acks=all."
+      - alert: MoldauUnderReplicated
+        expr: sum by (cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.cluster }} have a replica out of sync."
+      - alert: MoldauOfflineReplicas
+        expr: kafka_server_replicamanager_offlinereplicacount > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.broker }} of {{ $labels.cluster }} cannot use {{ $value }} replicas. See its log."
+      - alert: MoldauProcessesRestarting
+        expr: sum by (cluster, broker) (increase(moldau_process_restarts_total[15m])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "Processes of broker {{ $labels.broker }} of {{ $labels.cluster }} keep dying. See its log."
+      - alert: MoldauSlowProduce
+        expr: >
+          histogram_quantile(0.99,
+            sum by (cluster, le) (rate(moldau_request_duration_seconds_bucket{request="Produce"}[5m]))) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "One in 100 produce requests to {{ $labels.cluster }} takes more than half a second."
+      - alert: MoldauConsumerLagGrowing
+        expr: >
+          max by (cluster, consumergroup, topic) (kafka_consumergroup_lag_sum) > 10000
+          and max by (cluster, consumergroup, topic) (deriv(kafka_consumergroup_lag_sum[10m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} keeps falling behind in {{ $labels.topic }}."

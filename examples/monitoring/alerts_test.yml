@@ -1,0 +1,37 @@
+# promtool test rules alerts_test.yml
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: a broker that is healed at once alerts nobody; one that stays down does
+    interval: 1m
+    input_series:
+      - {series: 'up{job="moldau", cluster="shop", broker="1"}', values: 1 0 1 1 0 0 0}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: MoldauBrokerDown, exp_alerts: []}
+      - eval_time: 6m
+        alertname: MoldauBrokerDown
+        exp_alerts:
+          - exp_labels: {job: moldau, cluster: shop, broker: "1", severity: warning}
+            exp_annotations: {summary: "Broker 1 of shop does not respond, and has not been healed."}
+  - name: offline partitions, which every broker reports, are counted once
+    interval: 1m
+    input_series:
+      - {series: 'kafka_controller_kafkacontroller_offlinepartitionscount{cluster="shop", broker="1"}', values: 2 2 2}
+      - {series: 'kafka_controller_kafkacontroller_offlinepartitionscount{cluster="shop", broker="2"}', values: 2 2 2}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: MoldauOfflinePartitions
+        exp_alerts:
+          - exp_labels: {cluster: shop, severity: critical}
+            exp_annotations: {summary: "2 partitions of shop have no leader. Run moldau health."}
+  - name: a large lag alerts only while it grows
+    interval: 1m
+    input_series:
+      - {series: 'kafka_consumergroup_lag_sum{cluster="shop", consumergroup="slow", topic="t"}', values: 20000+100x30}
+      - {series: 'kafka_consumergroup_lag_sum{cluster="shop", consumergroup="fast", topic="t"}', values: 90000-100x30}
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: MoldauConsumerLagGrowing
+        exp_alerts:
+          - exp_labels: {cluster: shop, consumergroup: slow, topic: t, severity: warning}
+            exp_annotations: {summary: "Group slow keeps falling behind in t."}

@@ -1,0 +1,296 @@
+/* group_lag.c - see group_lag.h. */
+#include "broker/agent/group_lag.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "broker/agent/prometheus.h"
+#include "broker/inter_broker.h"
+#include "wire/kafka_gen.h"
+
+#define CLIENT_ID "moldau-metrics"
+#define TIMEOUT_MS 1000			/* of each of the three steps */
+#define RESPONSE_BYTES_MAX (100u << 20)
+#define ARENA_CHUNK (64u << 10)
+#define ARENA_MAX ((size_t)256 << 20)
+#define LATEST (-1)
+
+struct position {			/* of one group in one partition */
+	struct str group, topic;
+	int32_t partition, leader;
+	int64_t committed, end;		/* end is -1 until it is known */
+};
+
+struct leader_call {
+	struct survey *survey;
+	struct kafka_client *client;
+	int32_t leader;
+};
+
+struct survey {
+	struct role_env *env;
+	struct kafka_client *coordinator;
+	struct arena arena;
+	struct position *positions;
+	size_t n;
+	int steps;			/* that are not finished */
+	bool complete, by_partition;
+	struct buf *page;
+	void (*on_done)(void *ctx);
+	void *ctx;
+};
+
+static int compare_by_leader(const void *a, const void *b)
+{
+	const struct position *x = a, *y = b;
+	int order = (x->leader > y->leader) - (x->leader < y->leader);
+
+	order = order ? order : str_cmp(x->topic, y->topic);
+	return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static int compare_by_group(const void *a, const void *b)
+{
+	const struct position *x = a, *y = b;
+	int order = str_cmp(x->group, y->group);
+
+	order = order ? order : str_cmp(x->topic, y->topic);
+	return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static int64_t lag_of(const struct position *position)
+{
+	return position->end > position->committed ? position->end - position->committed : 0;
+}
+
+static void begin_series(struct buf *page, const char *name, const struct position *position)
+{
+	prometheus_begin(page, name);
+	prometheus_label(page, "consumergroup", position->group);
+	prometheus_label(page, "topic", position->topic);
+}
+
+static void render_partitions(const struct survey *survey)
+{
+	prometheus_family(survey->page, "kafka_consumergroup_lag", "gauge", "High watermark less the committed offset");
+	for (const struct position *p = survey->positions; p < survey->positions + survey->n; p++) {
+		if (p->end < 0)
+			continue;
+		begin_series(survey->page, "kafka_consumergroup_lag", p);
+		prometheus_label_number(survey->page, "partition", p->partition);
+		prometheus_end(survey->page, lag_of(p));
+	}
+	prometheus_family(survey->page, "kafka_consumergroup_current_offset", "gauge", "The committed offset");
+	for (const struct position *p = survey->positions; p < survey->positions + survey->n; p++) {
+		begin_series(survey->page, "kafka_consumergroup_current_offset", p);
+		prometheus_label_number(survey->page, "partition", p->partition);
+		prometheus_end(survey->page, p->committed);
+	}
+}
+
+static void render_sums(struct survey *survey)
+{
+	const struct position *end = survey->positions + survey->n;
+
+	prometheus_family(survey->page, "kafka_consumergroup_lag_sum", "gauge", "Lag in all partitions of a topic");
+	for (const struct position *first = survey->positions, *p = first; first < end; first = p) {
+		bool known = true;
+		int64_t sum = 0;
+
+		for (; p < end && str_eq(p->group, first->group) && str_eq(p->topic, first->topic); p++) {
+			known &= p->end >= 0;
+			sum += lag_of(p);
+		}
+		survey->complete &= known;
+		if (known) {
+			begin_series(survey->page, "kafka_consumergroup_lag_sum", first);
+			prometheus_end(survey->page, sum);
+		}
+	}
+}
+
+static void finish_step(struct survey *survey)
+{
+	if (--survey->steps > 0)
+		return;
+	if (survey->n > 0) {
+		qsort(survey->positions, survey->n, sizeof *survey->positions, compare_by_group);
+		if (survey->by_partition)
+			render_partitions(survey);
+		render_sums(survey);
+	}
+	prometheus_family(survey->page, "moldau_consumergroup_lag_complete", "gauge",
+			  "0 if a coordinator or leader did not respond, so that some lag is missing from this page");
+	prometheus_begin(survey->page, "moldau_consumergroup_lag_complete");
+	prometheus_end(survey->page, survey->complete);
+	survey->on_done(survey->ctx);
+	kafka_client_free(survey->coordinator);
+	arena_release(&survey->arena);
+	mem_free(survey);
+}
+
+/* For all groups that have committed in the partition. They are adjacent. */
+static void set_end(struct survey *survey, const struct position *key)
+{
+	struct position *p = bsearch(key, survey->positions, survey->n, sizeof *key, compare_by_leader);
+
+	while (p && p > survey->positions && compare_by_leader(p - 1, key) == 0)
+		p--;
+	for (; p && p < survey->positions + survey->n && compare_by_leader(p, key) == 0; p++)
+		p->end = key->end;
+}
+
+static void on_ends(void *ctx, int err, const void *response)
+{
+	const struct list_offsets_response *offsets = response;
+	struct leader_call call = *(struct leader_call *)ctx;
+
+	for (int32_t t = 0; err == OK && t < offsets->topics_n; t++)
+		for (int32_t i = 0; i < offsets->topics[t].partitions_n; i++)
+			if (offsets->topics[t].partitions[i].error_code == 0)
+				set_end(call.survey, &(struct position){
+					.leader = call.leader, .topic = offsets->topics[t].name,
+					.partition = offsets->topics[t].partitions[i].partition_index,
+					.end = offsets->topics[t].partitions[i].offset });
+	kafka_client_free(call.client);
+	finish_step(call.survey);
+}
+
+static void ask_leader(struct survey *survey, const struct image *image, const struct position *first, size_t n)
+{
+	struct list_offsets_request request = { .replica_id = -1 };
+	struct list_offsets_request_list_offsets_partition *next = arena_array(&survey->arena, n, sizeof *next);
+	struct leader_call *call = arena_alloc(&survey->arena, sizeof *call);
+
+	request.topics = arena_array(&survey->arena, n, sizeof *request.topics);
+	if (!next || !call || !request.topics)
+		return;
+	*call = (struct leader_call){ survey, inter_broker_client(survey->env, image, first->leader, CLIENT_ID,
+								  RESPONSE_BYTES_MAX), first->leader };
+	if (!call->client)
+		return;
+	for (const struct position *p = first; p < first + n; p++) {
+		if (p == first || !str_eq(p->topic, p[-1].topic))
+			request.topics[request.topics_n++] = (struct list_offsets_request_list_offsets_topic){
+				.name = p->topic, .partitions = next };
+		else if (p->partition == p[-1].partition)
+			continue;
+		*next++ = (struct list_offsets_request_list_offsets_partition){
+			.partition_index = p->partition, .current_leader_epoch = -1, .timestamp = LATEST,
+			.max_num_offsets = 1 };
+		request.topics[request.topics_n - 1].partitions_n++;
+	}
+	survey->steps++;
+	kafka_client_send(call->client, KAFKA_LIST_OFFSETS, 7, &request, TIMEOUT_MS, on_ends, call);
+}
+
+static struct str copy_text(struct survey *survey, struct str text)
+{
+	char *copy = arena_alloc(&survey->arena, (size_t)text.len + 1);
+
+	return copy ? (struct str){ memcpy(copy, text.len > 0 ? text.p : "", (size_t)text.len), text.len } : STR_NULL;
+}
+
+/* Offsets of topics that no longer exist are left out. */
+static void add_positions(struct survey *survey, const struct image *image,
+			  const struct offset_fetch_response_offset_fetch_response_group *group)
+{
+	struct str id = copy_text(survey, group->group_id);
+	struct image_topic topic;
+	struct image_part part;
+
+	survey->complete &= group->error_code == 0;
+	for (int32_t t = 0; t < group->topics_n; t++) {
+		struct str name = copy_text(survey, group->topics[t].name);
+
+		if (!id.p || !name.p || !image_topic_by_name(image, name, &topic))
+			continue;
+		for (int32_t i = 0; i < group->topics[t].partitions_n; i++) {
+			int32_t partition = group->topics[t].partitions[i].partition_index;
+			int64_t committed = group->topics[t].partitions[i].committed_offset;
+
+			if (committed >= 0 && image_part(image, &topic, partition, &part))
+				survey->positions[survey->n++] =
+					(struct position){ id, name, partition, part.leader, committed, -1 };
+		}
+	}
+}
+
+static void on_committed_offsets(void *ctx, int err, const void *response)
+{
+	const struct offset_fetch_response *fetched = response;
+	struct survey *survey = ctx;
+	struct image *image;
+	size_t n = 1;
+
+	for (int32_t g = 0; err == OK && g < fetched->groups_n; g++)
+		for (int32_t t = 0; t < fetched->groups[g].topics_n; t++)
+			n += (size_t)fetched->groups[g].topics[t].partitions_n;
+	survey->positions = arena_array(&survey->arena, n, sizeof *survey->positions);
+	if (err != OK || !survey->positions || survey->env->image_map(survey->env, &image) != OK) {
+		survey->complete = false;
+		finish_step(survey);
+		return;
+	}
+	for (int32_t g = 0; g < fetched->groups_n; g++)
+		add_positions(survey, image, &fetched->groups[g]);
+	qsort(survey->positions, survey->n, sizeof *survey->positions, compare_by_leader);
+	for (size_t first = 0, end = 0; first < survey->n; first = end) {
+		while (end < survey->n && survey->positions[end].leader == survey->positions[first].leader)
+			end++;
+		ask_leader(survey, image, &survey->positions[first], end - first);
+	}
+	survey->env->image_unmap(survey->env, image);
+	finish_step(survey);
+}
+
+static void on_groups(void *ctx, int err, const void *response)
+{
+	const struct list_groups_response *listed = response;
+	struct offset_fetch_request request = { .groups_n = err == OK ? listed->groups_n : 0 };
+	struct survey *survey = ctx;
+
+	request.groups = arena_array(&survey->arena, (size_t)request.groups_n + 1, sizeof *request.groups);
+	survey->complete = err == OK && listed->error_code == 0 && request.groups;
+	if (request.groups_n == 0 || !request.groups) {
+		finish_step(survey);
+		return;
+	}
+	for (int32_t i = 0; i < request.groups_n; i++) {
+		wire_init(&wire_offset_fetch_request_offset_fetch_request_group, &request.groups[i]);
+		request.groups[i].group_id = listed->groups[i].group_id;
+		request.groups[i].topics_n = -1;
+	}
+	kafka_client_send(survey->coordinator, KAFKA_OFFSET_FETCH, 8, &request, TIMEOUT_MS, on_committed_offsets,
+			  survey);
+}
+
+static bool coordinates_groups(const struct role_env *env, const struct image *image)
+{
+	struct image_topic topic;
+	struct image_part part;
+
+	if (!image_topic_by_name(image, STR("__consumer_offsets"), &topic))
+		return false;
+	for (int32_t i = 0; image_part(image, &topic, i, &part); i++)
+		if (part.leader == env->node_id)
+			return true;
+	return false;
+}
+
+void group_lag_render(struct role_env *env, const struct image *image, bool by_partition, struct buf *page,
+		      void (*on_done)(void *ctx), void *ctx)
+{
+	struct survey *survey = mem_alloc(sizeof *survey);
+
+	*survey = (struct survey){ .env = env, .steps = 1, .complete = !coordinates_groups(env, image),
+				   .by_partition = by_partition, .page = page, .on_done = on_done, .ctx = ctx };
+	arena_init(&survey->arena, ARENA_CHUNK, ARENA_MAX);
+	if (!survey->complete)
+		survey->coordinator = inter_broker_client(env, image, env->node_id, CLIENT_ID, RESPONSE_BYTES_MAX);
+	if (survey->coordinator)
+		kafka_client_send(survey->coordinator, KAFKA_LIST_GROUPS, 3, &(struct list_groups_request){ 0 },
+				  TIMEOUT_MS, on_groups, survey);
+	else
+		finish_step(survey);
+}

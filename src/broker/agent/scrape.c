@@ -1,0 +1,224 @@
+/* scrape.c - see scrape.h. */
+#include "broker/agent/scrape.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "broker/agent/group_lag.h"
+#include "broker/agent/metrics.h"
+#include "broker/agent/prometheus.h"
+#include "broker/latency.h"
+#include "ipc/topic_traffic.h"
+
+#define RUNNING_MAX 16
+#define PAGE_BYTES_MAX ((size_t)256 << 20)
+#define MEASURING_US 50000		/* for the sizes of closed segments; the agent also sends heartbeats */
+
+struct scrape {
+	struct scraper *scraper;
+	const struct image *image;	/* NULL: none is published yet */
+	bool by_topic, by_partition;
+	struct buf page;
+	void (*on_page)(void *ctx, struct buf *page);
+	void *ctx;
+};
+
+static void render_gauge(struct buf *page, const char *name, const char *help, int64_t value)
+{
+	prometheus_family(page, name, "gauge", help);
+	prometheus_begin(page, name);
+	prometheus_end(page, value);
+}
+
+static void render_histogram(struct role_env *env, enum latency_class class, const char *request, struct buf *page)
+{
+	uint64_t words[LATENCY_WORDS] = { 0 }, count = 0;
+	char bound[16];
+
+	for (unsigned worker = 0; worker < PROC_WORKERS_MAX; worker++) {
+		_Atomic uint64_t *own = latency_histogram(bell_counters(env->bells, worker), class);
+
+		for (int i = 0; i < LATENCY_WORDS; i++)
+			words[i] += atomic_load_explicit(&own[i], memory_order_relaxed);
+	}
+	for (int i = 0; i <= LATENCY_BOUNDS; i++) {
+		if (i < LATENCY_BOUNDS)
+			snprintf(bound, sizeof bound, "%g", latency_bound_us(i) / 1e6);
+		count += words[i];
+		prometheus_begin(page, "moldau_request_duration_seconds_bucket");
+		prometheus_label(page, "request", str_of(request));
+		prometheus_label(page, "le", str_of(i < LATENCY_BOUNDS ? bound : "+Inf"));
+		prometheus_end(page, (int64_t)count);
+	}
+	prometheus_begin(page, "moldau_request_duration_seconds_sum");
+	prometheus_label(page, "request", str_of(request));
+	prometheus_end_seconds(page, words[LATENCY_SUM]);
+	prometheus_begin(page, "moldau_request_duration_seconds_count");
+	prometheus_label(page, "request", str_of(request));
+	prometheus_end(page, (int64_t)count);
+}
+
+static void render_latencies(struct role_env *env, struct buf *page)
+{
+	static const char *const requests[LATENCY_CLASSES_N] = {
+		"Produce", "FetchConsumer", "FetchFollower", "ListOffsets", "Metadata", "OffsetCommit", "Other",
+	};
+
+	prometheus_family(page, "moldau_request_duration_seconds", "histogram",
+			  "Time from a request's arrival to its response, with waiting for replicas or records");
+	for (int i = 0; i < LATENCY_CLASSES_N; i++)
+		render_histogram(env, (enum latency_class)i, requests[i], page);
+}
+
+/* Runs the statement that follows for each of a topic's cells. */
+#define FOR_EACH_CELL(index, table, key) \
+	for (uint32_t probe = 0, index; index = traffic_index(table, key, probe), probe < TRAFFIC_PROBES; probe++) \
+		if (atomic_load_explicit(&(table).cells[index].key, memory_order_acquire) == (key))
+
+/* A metrics_detail_fn: the series of a topic follow the broker's total, as in Kafka. */
+static void render_topic_traffic(void *ctx, enum counter counter, const char *name, struct buf *page)
+{
+	const struct scrape *scrape = ctx;
+	struct traffic_table table = bell_traffic(scrape->scraper->env->bells);
+	enum traffic_kind kind = counter == COUNT_MESSAGES_IN ? TRAFFIC_RECORDS_IN : counter == COUNT_BYTES_IN ?
+				 TRAFFIC_BYTES_IN : counter == COUNT_BYTES_OUT ? TRAFFIC_BYTES_OUT : TRAFFIC_KINDS_N;
+	struct image_topic topic;
+
+	if (kind == TRAFFIC_KINDS_N || !scrape->image || !scrape->by_topic)
+		return;
+	for (uint32_t i = 0; i < image_topics(scrape->image); i++) {
+		image_topic_at(scrape->image, i, &topic);
+		uint64_t key = traffic_key(&topic.id), sum = 0;
+		bool seen = false;
+
+		FOR_EACH_CELL(index, table, key) {
+			sum += atomic_load_explicit(&table.cells[index].counts[kind], memory_order_relaxed);
+			seen = true;
+		}
+		if (!seen)
+			continue;
+		prometheus_begin(page, name);
+		prometheus_label(page, "topic", topic.name);
+		prometheus_end(page, (int64_t)sum);
+	}
+}
+
+/* The agent publishes the images, so no worker knows a topic that is newer than this one. */
+static void free_cells_of_deleted_topics(struct role_env *env, const struct image *image)
+{
+	struct traffic_table table = bell_traffic(env->bells);
+	bool *in_use = mem_alloc(table.n * sizeof *in_use), *claimed = mem_alloc(table.n * sizeof *claimed);
+	struct image_topic topic;
+
+	/* First, so that a cell which a worker claims meanwhile is left alone. */
+	for (uint32_t i = 0; i < table.n; i++)
+		claimed[i] = atomic_load(&table.cells[i].key) != 0;
+	for (uint32_t i = 0; i < image_topics(image); i++) {
+		image_topic_at(image, i, &topic);
+		uint64_t key = traffic_key(&topic.id);
+
+		FOR_EACH_CELL(index, table, key)
+			in_use[index] = true;
+	}
+	for (uint32_t i = 0; i < table.n; i++) {
+		if (!claimed[i] || in_use[i])
+			continue;
+		for (int kind = 0; kind < TRAFFIC_KINDS_N; kind++)
+			atomic_store(&table.cells[i].counts[kind], 0);
+		atomic_store(&table.cells[i].key, 0);
+	}
+	mem_free(in_use);
+	mem_free(claimed);
+}
+
+static void render_sizes(struct scrape *scrape)
+{
+	struct role_env *env = scrape->scraper->env;
+	uint64_t deadline_us = env->clock->mono_us(env->clock) + MEASURING_US;
+	struct image_topic topic;
+	struct image_part part;
+	int64_t total = 0;
+
+	if (scrape->by_partition)
+		prometheus_family(&scrape->page, "kafka_log_log_size", "gauge", "Bytes in the segments of a replica");
+	for (uint32_t i = 0; i < image_topics(scrape->image); i++) {
+		image_topic_at(scrape->image, i, &topic);
+		for (int32_t p = 0; image_part(scrape->image, &topic, p, &part); p++) {
+			int64_t bytes = log_sizes_get(&scrape->scraper->sizes, env, &topic, p, part.slot, deadline_us);
+
+			total += bytes > 0 ? bytes : 0;
+			if (bytes < 0 || !scrape->by_partition)
+				continue;
+			prometheus_begin(&scrape->page, "kafka_log_log_size");
+			prometheus_label(&scrape->page, "topic", topic.name);
+			prometheus_label_number(&scrape->page, "partition", p);
+			prometheus_end(&scrape->page, bytes);
+		}
+	}
+	render_gauge(&scrape->page, "moldau_log_size_bytes", "Bytes in the segments of all replicas here", total);
+}
+
+static void render_cluster_state(struct role_env *env, const struct image *image, struct buf *page)
+{
+	uint64_t lease_ms = atomic_load(bell_word(env->bells, BELL_LEASE_MS));
+	bool leased = lease_ms > env->clock->mono_us(env->clock) / 1000;
+	struct image_broker broker;
+	int64_t fenced = 0;
+
+	for (uint32_t i = 0; i < image_brokers(image); i++) {
+		image_broker_at(image, i, &broker);
+		fenced += broker.fenced;
+	}
+	render_gauge(page, "moldau_quorum_lease", "1 while the quorum is known to count this broker as alive", leased);
+	render_gauge(page, "kafka_controller_kafkacontroller_activecontrollercount",
+		     "1 on the broker that clients are told is the controller, while it reaches the quorum",
+		     leased && image_controller(image) == env->node_id);
+	render_gauge(page, "kafka_controller_kafkacontroller_activebrokercount",
+		     "Live brokers; every broker reports it", image_brokers(image) - fenced);
+	render_gauge(page, "kafka_controller_kafkacontroller_fencedbrokercount",
+		     "Brokers that are down; every broker reports it", fenced);
+	render_gauge(page, "kafka_controller_kafkacontroller_globaltopiccount", "Topics; every broker reports it",
+		     image_topics(image));
+	render_gauge(page, "kafka_controller_kafkacontroller_globalpartitioncount",
+		     "Partitions; every broker reports it", image_parts(image));
+}
+
+static void finish_scrape(void *ctx)
+{
+	struct scrape *scrape = ctx;
+
+	scrape->scraper->running--;
+	scrape->on_page(scrape->ctx, &scrape->page);
+	buf_release(&scrape->page);
+	mem_free(scrape);
+}
+
+void scrape_start(struct scraper *scraper, const char *query, void (*on_page)(void *ctx, struct buf *page), void *ctx)
+{
+	struct role_env *env = scraper->env;
+	struct image *image = NULL;
+
+	if (scraper->running == RUNNING_MAX) {
+		on_page(ctx, NULL);
+		return;
+	}
+	struct scrape *scrape = mem_alloc(sizeof *scrape);
+
+	if (!env->table || env->image_map(env, &image) != OK)
+		image = NULL;
+	*scrape = (struct scrape){ scraper, image, !strstr(query, "topics=false"), !strstr(query, "partitions=false"),
+				   .on_page = on_page, .ctx = ctx };
+	scraper->running++;
+	buf_init(&scrape->page, PAGE_BYTES_MAX);
+	metrics_text(env, &scrape->page, render_topic_traffic, scrape);
+	render_latencies(env, &scrape->page);
+	if (!image) {
+		finish_scrape(scrape);
+		return;
+	}
+	free_cells_of_deleted_topics(env, image);
+	render_cluster_state(env, image, &scrape->page);
+	render_sizes(scrape);
+	group_lag_render(env, image, scrape->by_partition, &scrape->page, finish_scrape, scrape);
+	env->image_unmap(env, image);
+}
