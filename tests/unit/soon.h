@@ -2,6 +2,7 @@
 #ifndef UNIT_SOON_H
 #define UNIT_SOON_H
 
+#include <criterion/criterion.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 
@@ -9,7 +10,7 @@
 static inline void soon(void)
 {
 	if (getenv("MOLDAU_EMULATED"))	/* tests/arm64/run */
-		return;
+		cr_skip_test("an emulator is too slow for this test");
 	setrlimit(RLIMIT_CPU, &(struct rlimit){ .rlim_cur = 10, .rlim_max = 11 });
 }
 
