@@ -53,7 +53,7 @@ static void on_created(struct client *c, int16_t key, const void *response)
 		group_start();
 	for (uint32_t i = 0; i < world.n_partitions; i++)
 		if (world.partitions[i].topic == t) {
-			producers_start(&world.partitions[i]);
+			(t->transactional ? transactions_start : producers_start)(&world.partitions[i]);
 			consumers_start(&world.partitions[i]);
 		}
 }

@@ -12,7 +12,9 @@ static int16_t version_of(int16_t key)
 {
 	switch (key) {
 	case KAFKA_PRODUCE:
-		return 11;
+		return world.transaction_version == 1 ? 11 : 12;
+	case KAFKA_END_TXN:
+		return world.transaction_version == 1 ? 3 : 5;
 	case KAFKA_FETCH:
 		return 16;
 	case KAFKA_METADATA:
@@ -20,6 +22,7 @@ static int16_t version_of(int16_t key)
 	case KAFKA_ALTER_PARTITION_REASSIGNMENTS:
 	case KAFKA_ELECT_LEADERS:
 		return 1;
+	case KAFKA_ADD_PARTITIONS_TO_TXN:
 	case KAFKA_FIND_COORDINATOR:
 		return 3;
 	case KAFKA_LIST_OFFSETS:
@@ -86,12 +89,32 @@ void client_send(struct client *c, int16_t key, const void *request)
 	be32_put(b.p, (uint32_t)b.len - 4);
 	c->process->host->net.calls->send(c->conn, &(struct net_piece){ .mem = b.p, .len = b.len }, 1);
 	buf_release(&b);
+	process_wake(c->process);	/* the caller may be a client on another machine */
 	if (c->sent == c->received + 1)
 		client_set_timer(c, &c->deadline, c->timeout_us);
 	c->key = key;
 }
 
+void client_produce(struct client *c, struct str transactional_id, struct bytes batch)
+{
+	struct produce_request_partition_produce_data data = { c->partition->index, batch };
+	struct produce_request_topic_produce_data topic = {
+		.name = str_of(c->partition->topic->name), .partition_data = &data, .partition_data_n = 1,
+	};
+
+	client_send(c, KAFKA_PRODUCE, &(struct produce_request){
+		.transactional_id = transactional_id, .acks = -1, .timeout_ms = 3000, .topic_data = &topic,
+		.topic_data_n = 1,
+	});
+}
+
 /* ---- metadata ---- */
+
+int32_t client_choose_leader(struct client *c, const int32_t *replicas, int32_t n)
+{
+	(void)replicas, (void)n;
+	return c->leader;
+}
 
 static void request_metadata(struct client *c)
 {
@@ -210,7 +233,8 @@ static void on_deadline(struct loop_timer *t)
 	struct client *c = t->user;
 
 	count(client_timeouts);
-	trace(c->name, "gets no response from b%d", c->broker);
+	trace(c->name, "gets no response from b%d to %s", c->broker,
+	      c->sent == c->received ? "its connect" : kafka_api(c->key)->name);
 	client_reconnect(c);
 }
 

@@ -45,6 +45,10 @@ void client_start(struct client *c, uint64_t delay_us);
 /* Replaces the connection with one to this broker. */
 void client_connect(struct client *c, int32_t broker);
 void client_send(struct client *c, int16_t key, const void *request);
+/* One batch for c->partition, with acks=all. */
+void client_produce(struct client *c, struct str transactional_id, struct bytes batch);
+/* For client_calls.choose_broker. */
+int32_t client_choose_leader(struct client *c, const int32_t *replicas, int32_t n);
 /* Drops the connection and what is in flight on it, and starts again. */
 void client_reconnect(struct client *c);
 /* The same after an error code, which is a violation unless clients retry it. */

@@ -34,6 +34,7 @@ static void send_fetch(struct client *c)
 	wire_init(&wire_fetch_request, &request);
 	request.max_wait_ms = 500;
 	request.min_bytes = 1;
+	request.isolation_level = (int8_t)c->partition->topic->transactional;
 	if (consumer->any_replica)	/* followers serve only who names a rack; no broker is in this one */
 		request.rack_id = STR("elsewhere");
 	request.topics = &topic;
@@ -69,6 +70,8 @@ static void on_fetched(struct client *c, const struct fetch_response *r)
 	int64_t next = history_check_batches(c->partition, data->records, consumer->position, INT64_MAX, "READ-STAYS",
 					     c->name);
 
+	if (c->partition->topic->transactional)
+		transactions_check_fetch(c->partition, data, consumer->position, next, c->name);
 	world.result->counters[C_consumed] += (uint64_t)(next - consumer->position);
 	if (next > consumer->position && c->broker != c->leader)
 		count(follower_reads);

@@ -22,7 +22,7 @@ bool history_has_expired(const struct partition *p, uint64_t id)
 	return false;
 }
 
-static void append_record(struct partition *p, uint64_t id, const char *witness)
+static void check_sequence(struct partition *p, uint64_t id, const char *witness)
 {
 	uint32_t producer = (uint32_t)(id >> 32), sequence = (uint32_t)id;
 
@@ -31,6 +31,14 @@ static void append_record(struct partition *p, uint64_t id, const char *witness)
 		violation("EXACTLY-ONCE", "%s: offset %lld of %s holds record %u of producer %u, whose next one is %u",
 			  witness, (long long)p->committed, p->name, sequence, producer, p->next_sequence[producer]);
 	p->next_sequence[producer] = sequence + 1;
+}
+
+static void append_record(struct partition *p, uint64_t id, const char *witness)
+{
+	if (p->topic->transactional)
+		transactions_on_committed(p, id);
+	else
+		check_sequence(p, id, witness);
 	if (p->committed == p->capacity) {
 		p->capacity = p->capacity > 0 ? 2 * p->capacity : 1024;
 		p->records = machine_memory.resize(p->records, (size_t)p->capacity * sizeof *p->records);
@@ -49,6 +57,17 @@ void history_check(struct partition *p, int64_t offset, uint64_t id, const char 
 	else if (p->records[offset] != id)
 		violation(invariant, "%s: offset %lld of %s holds record %llx, but %llx was committed there", witness,
 			  (long long)offset, p->name, (unsigned long long)id, (unsigned long long)p->records[offset]);
+}
+
+static uint64_t id_of(const uint8_t *batch, const struct batch_head *header, const struct batch_record *r)
+{
+	int32_t coordinator_epoch;
+	int16_t type;
+
+	if (!(header->attributes & BATCH_CONTROL))
+		return be64_get(r->value.p);
+	must(batch_control_read(batch, header, &type, &coordinator_epoch) == OK);
+	return type == BATCH_COMMIT ? RECORD_COMMIT_MARKER : RECORD_ABORT_MARKER;
 }
 
 int64_t history_check_batches(struct partition *p, struct bytes batches, int64_t from, int64_t to,
@@ -70,7 +89,7 @@ int64_t history_check_batches(struct partition *p, struct bytes batches, int64_t
 			if (r.offset != from)
 				violation(invariant, "%s: %s continues at offset %lld instead of %lld", witness,
 					  p->name, (long long)r.offset, (long long)from);
-			history_check(p, from++, be64_get(r.value.p), invariant, witness);
+			history_check(p, from++, id_of(batch, &header, &r), invariant, witness);
 		}
 	}
 	if (err != E_NOENT && err != E_SHORT)

@@ -13,7 +13,7 @@
 #include "world.h"
 
 #define READ_BYTES 65536
-#define OFFSETS_REPLICAS 3		/* the default of offsets.topic.replication.factor */
+#define INTERNAL_REPLICAS 3		/* by default, of __consumer_offsets and __transaction_state */
 
 static void attach_table(struct broker *b)
 {
@@ -208,24 +208,30 @@ static struct meta_part read_image(struct broker *b, const char *name, int32_t i
 	return ret;
 }
 
-const char *inspect_isr_incomplete(struct broker *b)
+static const char *isr_incomplete(struct broker *b, const char *name, int32_t index, int32_t replicas_min)
 {
 	static char what[200];
+	struct meta_part part = read_image(b, name, index);
+	char text[120];
 
-	for (uint32_t i = 0; i < world.n_partitions + (world.commits_offsets ? OFFSETS_PARTITIONS : 0); i++) {
-		const struct partition *p = i < world.n_partitions ? &world.partitions[i] : NULL;
-		const char *name = p ? p->topic->name : "__consumer_offsets";
-		int32_t index = p ? p->index : (int32_t)(i - world.n_partitions);
-		struct meta_part a = read_image(b, name, index);
-		char text[120];
+	if (part.leader >= 0 && part.isr.n == part.replicas.n && part.replicas.n >= replicas_min)
+		return NULL;
+	format_partition(&part, text, sizeof text);
+	snprintf(what, sizeof what, "broker %d sees %s-%d as %s", b->id, name, index, text);
+	return what;
+}
 
-		if (a.leader < 0 || a.isr.n != (p ? a.replicas.n : OFFSETS_REPLICAS) || (p && !p->topic->created)) {
-			format_partition(&a, text, sizeof text);
-			snprintf(what, sizeof what, "broker %d sees %s-%d as %s", b->id, name, index, text);
-			return what;
-		}
-	}
-	return NULL;
+const char *inspect_isr_incomplete(struct broker *b)
+{
+	const char *what = NULL;
+
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions && !what; p++)
+		what = p->topic->created ? isr_incomplete(b, p->topic->name, p->index, 1) : "a topic is not created";
+	for (int32_t i = 0; i < INTERNAL_PARTITIONS && world.commits_offsets && !what; i++)
+		what = isr_incomplete(b, "__consumer_offsets", i, INTERNAL_REPLICAS);
+	for (int32_t i = 0; i < INTERNAL_PARTITIONS && world.transaction_version > 0 && !what; i++)
+		what = isr_incomplete(b, "__transaction_state", i, INTERNAL_REPLICAS);
+	return what;
 }
 
 const char *inspect_replicas_differ(void)

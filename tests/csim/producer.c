@@ -38,7 +38,6 @@ static uint32_t n_producers;
 
 static void send_batch(struct producer *p, struct pending_batch *batch)
 {
-	struct partition *part = p->client.partition;
 	struct batch_stamp stamp = BATCH_STAMP;
 	struct batch_builder builder;
 	uint8_t value[VALUE_BYTES_MAX] = { 0 };
@@ -55,14 +54,7 @@ static void send_batch(struct producer *p, struct pending_batch *batch)
 				       (struct bytes){ value, i % 7 == 0 ? VALUE_BYTES_MAX : 8 }, NULL, 0) == OK);
 	}
 	must(batch_builder_finish(&builder, &stamp, NULL, &bytes, &len) == OK);
-	struct produce_request_partition_produce_data data = { part->index, { bytes, (int32_t)len } };
-	struct produce_request_topic_produce_data topic = {
-		.name = str_of(part->topic->name), .partition_data = &data, .partition_data_n = 1,
-	};
-
-	client_send(&p->client, KAFKA_PRODUCE, &(struct produce_request){
-		.transactional_id = STR_NULL, .acks = -1, .timeout_ms = 3000, .topic_data = &topic, .topic_data_n = 1,
-	});
+	client_produce(&p->client, STR_NULL, (struct bytes){ bytes, (int32_t)len });
 	batch_builder_release(&builder);
 	if (batch->sent)
 		count(resent);
@@ -152,15 +144,9 @@ static void on_ready(struct client *c)
 	client_send(c, KAFKA_INIT_PRODUCER_ID, &request);
 }
 
-static int32_t choose_leader(struct client *c, const int32_t *replicas, int32_t n)
-{
-	(void)replicas, (void)n;
-	return c->leader;
-}
-
 void producers_start(struct partition *part)
 {
-	static const struct client_calls calls = { choose_leader, on_ready, on_response };
+	static const struct client_calls calls = { client_choose_leader, on_ready, on_response };
 
 	for (uint32_t i = 0; i < PRODUCERS_EACH; i++) {
 		struct producer *p = &producers[n_producers++];

@@ -170,6 +170,11 @@ static void choose_topic(struct topic *t, uint32_t number)
 	t->segment_ms = one_in(2) ? (int32_t)random_between(100, one_in(2) ? 500 : 3000) : -1;
 	t->retention_ms = t->segment_ms > 0 && one_in(2) ?
 			  (int32_t)random_between(100, one_in(2) ? 500 : 4000) : -1;
+	t->transactional = world.transaction_version > 0 && number == world.n_topics - 1;
+	if (t->transactional) {
+		t->partitions = TRANSACTION_PARTITIONS;
+		t->retention_ms = -1;
+	}
 	trace("world", "topic %s: partitions=%d replicas=%d min.insync.replicas=%d durability=%d segment.ms=%d "
 	      "retention.ms=%d", t->name, t->partitions, t->replication_factor, t->min_isr, (int)t->durability,
 	      t->segment_ms, t->retention_ms);
@@ -186,15 +191,15 @@ static void choose_brokers(void)
 	unsigned workers = 1 + random_below(2), session_ms = one_in(2) ? 1500 : 3000;
 	unsigned lag_ms = one_in(2) ? 1000 : 5000, hang_ms = one_in(2) ? 1000 : 4000;
 	unsigned rebalance_s = one_in(2) ? 1 : 5;
-	char settings[400];
+	char settings[500];
 
 	snprintf(settings, sizeof settings, "quorum.bootstrap=%s\nworkers=%u\nbroker.session.timeout.ms=%u\n"
 		 "replica.lag.time.max.ms=%u\nprocess.hang.timeout.ms=%u\nlog.retention.check.interval.ms=500\n"
 		 "auto.create.topics.enable=false\noffsets.topic.num.partitions=%d\n"
-		 "leader.imbalance.check.interval.seconds=%u\n"
+		 "transaction.state.log.num.partitions=%d\nleader.imbalance.check.interval.seconds=%u\n"
 		 "log.roll.ms=1000\nlog.cleaner.backoff.ms=500\n",	/* __consumer_offsets is compacted */
 		 world.n_nodes == 1 ? "q0:1" : "q0:1,q1:1,q2:1", workers, session_ms, lag_ms, hang_ms,
-		 OFFSETS_PARTITIONS, rebalance_s);
+		 INTERNAL_PARTITIONS, INTERNAL_PARTITIONS, rebalance_s);
 	trace("world", "nodes=%u brokers=%u workers=%u session=%u lag=%u hang=%u", world.n_nodes, world.n_brokers,
 	      workers, session_ms, lag_ms, hang_ms);
 	for (uint32_t i = 0; i < world.n_brokers; i++)
@@ -219,6 +224,7 @@ static void create_world(void)
 	world.n_topics = (uint32_t)random_between(1, TOPICS_MAX);
 	world.empties_directories = one_in(3);
 	world.syncs_required = !one_in(5);
+	world.transaction_version = one_in(2) ? 0 : 1 + random_below(2);
 	world.commits_offsets = one_in(2);
 	for (uint32_t i = 0; i < world.n_nodes; i++)
 		quorum_node_init(&world.nodes[i], i);
@@ -253,9 +259,11 @@ static const char *phase_waits_for(void)
 		for (uint32_t i = 0; i < world.n_brokers && !what; i++)
 			what = inspect_isr_incomplete(&world.brokers[i]);
 		what = what ? what : producers_unfinished();
+		what = what ? what : transactions_unfinished();
 		return what ? what : group_unfinished();
 	case PHASE_FINAL_READ:
 		what = producers_unfinished();
+		what = what ? what : transactions_unfinished();
 		what = what ? what : inspect_replicas_differ();
 		return what ? what : consumers_unfinished();
 	}

@@ -7,7 +7,7 @@
  *   process.c    one simulated process: its turns, pauses and death
  *   quorum.c     a quorum node            broker.c    a broker: its supervisor, children, disk and power
  *   client.c     a Kafka connection that follows metadata;
- *                admin.c, producer.c, consumer.c, group.c and operator.c use it
+ *                admin.c, producer.c, consumer.c, transactions.c, group.c and operator.c use it
  *   faults.c     which fault comes when
  *   history.c    what is committed        inspect.c   compares each replica with it
  */
@@ -24,6 +24,7 @@
 #include "sim/sim_lock.h"
 #include "sim/sim_net.h"
 #include "sim/sim_shm.h"
+#include "wire/kafka_gen.h"
 
 #define NODES_MAX 3
 #define BROKERS_MAX 5			/* broker i has node.id i + 1 */
@@ -32,7 +33,10 @@
 #define TOPICS_MAX 3
 #define PARTITIONS_MAX 6		/* of all topics */
 #define PRODUCERS_EACH 2		/* of a partition */
-#define OFFSETS_PARTITIONS 2		/* of __consumer_offsets */
+#define INTERNAL_PARTITIONS 2		/* of __consumer_offsets and of __transaction_state */
+#define TRANSACTION_PARTITIONS 2	/* of the topic that transactions write to */
+#define RECORD_COMMIT_MARKER UINT64_MAX	/* in place of a record id */
+#define RECORD_ABORT_MARKER (UINT64_MAX - 1)
 #define EPOCHS_MAX 1024			/* leader epochs of a partition */
 #define LOG_DIR "/data"
 #define RUN_DIR "/run"
@@ -58,7 +62,8 @@
 	X(offset_commits, "offsets committed") X(end_offsets, "end offsets listed") \
 	X(full_disks, "disks full") X(failed_disks, "disks with I/O errors") \
 	X(elr_elections, "leaders elected from the ELR") X(log_elections, "leaders elected by log length") \
-	X(reassignments, "reassignments ended")
+	X(reassignments, "reassignments ended") X(transactions, "transactions ended") \
+	X(transactional_reads, "records read as read_committed")
 
 enum sim_counter {
 #define X(name, text) C_##name,
@@ -153,7 +158,7 @@ struct topic {
 	int32_t partitions, replication_factor, min_isr;
 	enum part_durability durability;
 	int32_t segment_ms, retention_ms;	/* -1: the default */
-	bool created;
+	bool transactional, created;
 };
 
 struct partition {
@@ -193,6 +198,7 @@ struct world {
 	struct partition partitions[PARTITIONS_MAX];
 	uint32_t n_nodes, n_brokers, n_topics, n_partitions;
 	bool empties_directories;	/* then every topic keeps two copies of what is committed */
+	uint32_t transaction_version;	/* 1 or 2: the last topic is transactional; 0: none is */
 	bool commits_offsets;		/* there is a consumer group, and so __consumer_offsets */
 	bool syncs_required;		/* false: a topic has durability=replicated */
 	uint32_t point_kill_ppm, preempt_ppm;	/* at each crash point and disk call of a broker */
@@ -263,7 +269,7 @@ void child_accept(struct child *c, int fd);
 /* status: as it exited, or < 0: the signal that killed it. */
 void child_end(struct child *c, int status);
 
-/* ---- admin.c, producer.c, consumer.c, group.c, operator.c ---- */
+/* ---- admin.c, producer.c, consumer.c, transactions.c, group.c, operator.c ---- */
 
 void admin_start(struct topic *t, uint64_t delay_us);
 void producers_start(struct partition *p);
@@ -274,6 +280,13 @@ void consumers_start(struct partition *p);
 void consumers_rewind(void);
 /* NULL when every consumer has read all that is committed. */
 const char *consumers_unfinished(void);
+void transactions_start(struct partition *p);
+/* A record or marker has entered the history of a transactional topic. */
+void transactions_on_committed(const struct partition *p, uint64_t id);
+/* A read_committed consumer got the records in [from, to) with this response. */
+void transactions_check_fetch(const struct partition *p, const struct fetch_response_partition_data *data, int64_t from,
+			      int64_t to, const char *witness);
+const char *transactions_unfinished(void);
 void operator_start(void);
 void group_start(void);
 const char *group_unfinished(void);
