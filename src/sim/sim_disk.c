@@ -84,6 +84,8 @@ static int d_open(struct disk *d, const char *path, unsigned flags, int *ret_fil
 	struct inode *node = n ? n->node : NULL;
 	if (!node) {
 		node = fs->mem.alloc(sizeof *node);
+		node->reliable = fs->faults.reliable_prefix &&
+				 strncmp(path, fs->faults.reliable_prefix, strlen(fs->faults.reliable_prefix)) == 0;
 		node->next = fs->inodes;
 		fs->inodes = node;
 		fs_name_add(fs, &fs->names, path, node, 0);
@@ -144,8 +146,13 @@ static int d_pwritev(struct disk *d, int file, const struct disk_piece *v, int c
 	must(!h->rdonly);
 	called(d, "pwritev");
 	h = handle(d, file);		/* the hook may have made room for more */
-	for (int i = 0; i < cnt; i++)
+	for (int i = 0; i < cnt; i++) {
+		if (h->node->reliable)
+			write_piece(fs, h->node, off + total, v[i].p, v[i].len);
 		total += v[i].len;
+	}
+	if (h->node->reliable)
+		return OK;
 	allowed = total;
 	if (sim_chance(fs->sim, fs->faults.eio_write)) {
 		fs->counts.eio++;

@@ -26,6 +26,7 @@ struct inode {
 	uint8_t *dur;			/* what is on the platter */
 	uint64_t dur_size, dur_cap;
 	struct change *first, *last;
+	bool reliable;			/* see sim_fs_faults.reliable_prefix */
 	uint64_t reserved;		/* blocks are held up to here; counts when behind the size */
 };
 

@@ -480,6 +480,7 @@ void broker_init(struct broker *b, int32_t id, const char *settings)
 	b->host->clock_us = random_between(SECONDS, 1000 * SECONDS);	/* no two machines booted at the same time */
 	b->host->skew_ms = -(int64_t)(b->host->clock_us / MS);
 	b->fs = world_add_disk();
+	sim_fs_faults(b->fs)->reliable_prefix = RUN_DIR "/";	/* a tmpfs on real machines */
 	sim_fs_on_call(b->fs, on_disk_call, NULL);
 	sim_fs_on_write(b->fs, on_disk_write, NULL);
 	sim_disk_init(&b->disk, b->fs);
