@@ -3,28 +3,21 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli.h"
+#include "clusters.h"
 #include "control/record.h"
-#include "msk_client.h"
 
 #define POLL_INTERVAL_MS 50
 #define OPERATIONS_SHOWN 10
 #define ALL_PAGES "?maxResults=100"
 
-struct command {
-	const struct cli *cli;
-	struct msk_client client;
-	const char *name;		/* the argument: a cluster's name or ARN */
-};
-
-static int report_missing(const struct command *cmd)
+static int report_missing(const struct clusters_command *cmd)
 {
 	cli_error("there is no such cluster", cmd->name, "\"moldau clusters list\" shows the clusters.");
 	return CLI_FAILED;
 }
 
 /* *ret is a new ClusterInfo, or NULL if the cluster does not exist. */
-static int fetch_cluster(const struct command *cmd, const char *arn, json_t **ret)
+static int fetch_cluster(const struct clusters_command *cmd, const char *arn, json_t **ret)
 {
 	json_t *response = NULL;
 	int status = msk_call(&cmd->client, "GET", msk_target("/v1/clusters/", arn, ""), NULL, &response);
@@ -34,8 +27,7 @@ static int fetch_cluster(const struct command *cmd, const char *arn, json_t **re
 	return status;
 }
 
-/* *ret is the new ClusterInfo of the cluster that the argument names. */
-static int find_cluster(const struct command *cmd, json_t **ret)
+int clusters_find(const struct clusters_command *cmd, json_t **ret)
 {
 	json_t *candidates = NULL;
 	int status;
@@ -66,10 +58,10 @@ static const json_t *find_open_step(const json_t *operation)
 	return NULL;
 }
 
-static int print_progress(const struct command *cmd, const json_t *cluster, char *previous, size_t cap)
+int clusters_show_progress(const struct clusters_command *cmd, const char *arn, char *previous, size_t cap,
+			   json_t **ret)
 {
 	json_t *response = NULL;
-	const char *arn = record_text(cluster, "activeOperationArn");
 	char line[256];
 
 	if (!arn[0])
@@ -83,19 +75,22 @@ static int print_progress(const struct command *cmd, const json_t *cluster, char
 		fprintf(stderr, "  %s\n", line);
 		snprintf(previous, cap, "%s", line);
 	}
+	if (ret)
+		*ret = json_incref(record_get(response, "clusterOperationInfo"));
 	json_decref(response);
 	return status;
 }
 
 /* Shows the steps until the cluster has left `state`. *ret is its new ClusterInfo, or NULL if it is gone. */
-static int wait_while_in_state(const struct command *cmd, const char *arn, const char *state, json_t **ret)
+static int wait_while_in_state(const struct clusters_command *cmd, const char *arn, const char *state, json_t **ret)
 {
 	time_t deadline = time(NULL) + cmd->client.timeout_s;
 	char previous[256] = "";
 	int status;
 
 	while ((status = fetch_cluster(cmd, arn, ret)) == CLI_OK && strcmp(record_text(*ret, "state"), state) == 0) {
-		status = print_progress(cmd, *ret, previous, sizeof previous);
+		status = clusters_show_progress(cmd, record_text(*ret, "activeOperationArn"), previous, sizeof previous,
+						NULL);
 		json_decref(*ret);
 		*ret = NULL;
 		if (status != CLI_OK)
@@ -181,7 +176,7 @@ static void print_description(const json_t *cluster)
 	print_operations(record_get(cluster, "clusterOperationInfoList"));
 }
 
-static int add_list(const struct command *cmd, json_t *cluster, const char *suffix, const char *member)
+static int add_list(const struct clusters_command *cmd, json_t *cluster, const char *suffix, const char *member)
 {
 	json_t *list = NULL;
 	int status = msk_list(&cmd->client, msk_target("/v1/clusters/", record_text(cluster, "clusterArn"), suffix),
@@ -192,7 +187,7 @@ static int add_list(const struct command *cmd, json_t *cluster, const char *suff
 }
 
 /* Adds the bootstrap string, the nodes and the operations to the ClusterInfo, and prints it. */
-static int show_cluster(const struct command *cmd, json_t *cluster)
+static int show_cluster(const struct clusters_command *cmd, json_t *cluster)
 {
 	json_t *bootstrap = NULL;
 	int status = CLI_OK;
@@ -212,10 +207,10 @@ static int show_cluster(const struct command *cmd, json_t *cluster)
 	return status;
 }
 
-static int describe_cluster(const struct command *cmd)
+static int describe_cluster(const struct clusters_command *cmd)
 {
 	json_t *cluster;
-	int status = find_cluster(cmd, &cluster);
+	int status = clusters_find(cmd, &cluster);
 
 	if (status == CLI_OK)
 		status = show_cluster(cmd, cluster);
@@ -225,7 +220,7 @@ static int describe_cluster(const struct command *cmd)
 
 /* ---- list, create, delete ---- */
 
-static int list_clusters(const struct command *cmd)
+static int list_clusters(const struct clusters_command *cmd)
 {
 	static const char *const heads[] = { "NAME", "STATE", ">BROKERS", "TYPE", "VERSION", "CREATED" };
 	json_t *clusters = NULL;
@@ -255,7 +250,7 @@ static int list_clusters(const struct command *cmd)
 }
 
 /* A new CreateClusterRequest, or NULL if an argument is not UTF-8. */
-static json_t *build_create_request(const struct command *cmd)
+static json_t *build_create_request(const struct clusters_command *cmd)
 {
 	const struct cli *c = cmd->cli;
 	json_t *subnets = json_array();
@@ -275,7 +270,7 @@ static json_t *build_create_request(const struct command *cmd)
 			 "inCluster", 0);
 }
 
-static int create_cluster(const struct command *cmd)
+static int create_cluster(const struct clusters_command *cmd)
 {
 	json_t *request = build_create_request(cmd), *response = NULL, *cluster = NULL;
 
@@ -297,11 +292,11 @@ static int create_cluster(const struct command *cmd)
 	return status;
 }
 
-static int delete_cluster(const struct command *cmd)
+static int delete_cluster(const struct clusters_command *cmd)
 {
 	json_t *cluster, *response = NULL, *remaining = NULL;
 	bool wait = !cli_has(cmd->cli, "no-wait");
-	int status = find_cluster(cmd, &cluster);
+	int status = clusters_find(cmd, &cluster);
 	const char *arn = record_text(cluster, "clusterArn");
 
 	if (status == CLI_OK)
@@ -325,11 +320,11 @@ static const struct cli_option options[] = {
 	{ "zones", true, "A,B,C", "create: two or three zones (default zone-a,zone-b,zone-c)" },
 	{ "instance-type", true, "TYPE", "create: one of MSK's (default kafka.m5.large)" },
 	{ "kafka-version", true, "VERSION", "create: one of MSK's (default 4.1.x.kraft)" },
-	{ "no-wait", false, NULL, "create, delete: return once the request is accepted" },
+	{ "no-wait", false, NULL, "return once the request is accepted" },
 	{ "endpoint-url", true, "URL", "the control plane (default $AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" },
 	{ "ca-bundle", true, "FILE", "the CA of an https endpoint (default $AWS_CA_BUNDLE, or the system's)" },
 	{ "output", true, "FORMAT", "table (default) or json" },
-	{ "timeout", true, "SECONDS", "how long to wait for an operation (default 120)" },
+	{ "timeout", true, "SECONDS", "how long to wait for an operation (default 120 for create and delete)" },
 	{ "help", false, NULL, "this text" },
 	{ NULL, false, NULL, NULL },
 };
@@ -338,22 +333,30 @@ int cmd_clusters(int argc, char **argv)
 {
 	static const struct cli_verb verbs[] = {
 		{ "create", 1, 1, "NAME" }, { "list", 0, 0, "" }, { "describe", 1, 1, "NAME" },
-		{ "delete", 1, 1, "NAME" },
+		{ "delete", 1, 1, "NAME" }, { "scale", 2, 2, "NAME BROKERS" }, { "set-type", 2, 2, "NAME TYPE" },
+		{ "set-version", 2, 2, "NAME VERSION" }, { "set-storage", 2, 2, "NAME GIB" },
+		{ "set-monitoring", 2, 2, "NAME on|off" }, { "set-rebalancing", 2, 2, "NAME on|off" },
+		{ "configure", 2, 2, "NAME FILE" }, { "reboot", 2, 2, "NAME BROKER" }, { "upgrade", 1, 1, "NAME" },
 	};
-	static int (*const run[])(const struct command *cmd) = {
-		create_cluster, list_clusters, describe_cluster, delete_cluster,
+	static int (*const run[])(const struct clusters_command *cmd) = {
+		create_cluster, list_clusters, describe_cluster, delete_cluster, clusters_scale, clusters_set_type,
+		clusters_set_version, clusters_set_storage, clusters_set_monitoring, clusters_set_rebalancing,
+		clusters_configure, clusters_reboot, clusters_upgrade,
 	};
 	struct cli c;
 
-	if (!cli_parse(&c, "moldau clusters", "moldau clusters create|list|describe|delete [NAME] [OPTION]...\n\n"
-		       "  . data/aws.env\n  moldau clusters create demo --brokers 3\n  moldau clusters describe demo",
+	if (!cli_parse(&c, "moldau clusters", "moldau clusters create|list|describe|delete|scale|set-type|set-version|"
+		       "set-storage|set-monitoring|set-rebalancing|configure|reboot|upgrade [NAME] [VALUE] "
+		       "[OPTION]...\n\n"
+		       "  . data/aws.env\n  moldau clusters create demo --brokers 3\n  moldau clusters describe demo\n"
+		       "  moldau clusters scale demo 6\n  moldau clusters configure demo server.properties",
 		       options, argc, argv))
 		return CLI_USAGE;
 	int verb = cli_verb(&c, verbs, (int)(sizeof verbs / sizeof verbs[0]));
 
 	if (verb < 0)
 		return CLI_USAGE;
-	struct command cmd = { .cli = &c, .name = c.n_args > 1 ? c.args[1] : "" };
+	struct clusters_command cmd = { .cli = &c, .name = c.n_args > 1 ? c.args[1] : "" };
 
 	(void)cli_json(&c);		/* refuses a wrong --output before anything is changed */
 	int status = msk_client_init(&cmd.client, &c);

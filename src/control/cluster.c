@@ -15,59 +15,73 @@
 
 static const char *const kind_names[] = { [NODE_QUORUM] = "quorum", [NODE_BROKER] = "broker" };
 
+static struct node *append_node(struct cluster *cluster, json_t *record)
+{
+	struct node *node = mem_alloc(sizeof *node), **tail = &cluster->nodes;
+
+	node->cluster = cluster;
+	node->record = record;
+	node->kind = strcmp(record_text(record, "kind"), "broker") == 0 ? NODE_BROKER : NODE_QUORUM;
+	node->id = (int)record_int(record, "id");
+	snprintf(node->name, sizeof node->name, "%s-%d", kind_names[node->kind], node->id);
+	while (*tail)
+		tail = &(*tail)->next;
+	*tail = node;
+	return node;
+}
+
 struct cluster *cluster_load(struct control *control, json_t *record)
 {
 	struct cluster *cluster = mem_alloc(sizeof *cluster);
 	json_t *nodes = record_get(record, "nodes");
-	struct node **tail = &cluster->nodes;
 
 	*cluster = (struct cluster){
 		.next = control->clusters, .control = control, .record = record, .id = record_text(record, "id"),
 		.name = record_text(record, "name"), .arn = record_text(record, "arn"),
 	};
 	control->clusters = cluster;
-	for (size_t i = 0; i < json_array_size(nodes); i++) {
-		struct node *node = mem_alloc(sizeof *node);
-
-		node->cluster = cluster;
-		node->record = json_array_get(nodes, i);
-		node->kind = strcmp(record_text(node->record, "kind"), "broker") == 0 ? NODE_BROKER : NODE_QUORUM;
-		node->id = (int)record_int(node->record, "id");
-		snprintf(node->name, sizeof node->name, "%s-%d", kind_names[node->kind], node->id);
-		*tail = node;
-		tail = &node->next;
-	}
+	for (size_t i = 0; i < json_array_size(nodes); i++)
+		append_node(cluster, json_array_get(nodes, i));
 	return cluster;
 }
 
-static void add_node_records(json_t *nodes, enum node_kind kind, int64_t count, const json_t *zones)
+static json_t *add_node_record(json_t *nodes, enum node_kind kind, int id, const json_t *zones)
 {
-	for (int i = 0; i < count; i++) {
-		json_t *zone = json_array_get(zones, (size_t)i % json_array_size(zones));
+	json_t *zone = json_array_get(zones, (size_t)(id - 1) % json_array_size(zones));
+	json_t *record = json_pack("{s:s, s:i, s:O, s:o}", "kind", kind_names[kind], "id", id, "zone", zone,
+				   "addedTime", record_now());
 
-		json_array_append_new(nodes, json_pack("{s:s, s:i, s:O, s:o}", "kind", kind_names[kind], "id", i + 1,
-						       "zone", zone, "addedTime", record_now()));
-	}
+	json_array_append_new(nodes, record);
+	return record;
+}
+
+static json_t *new_version(void)
+{
+	char version[VERSION_CHARS + 2] = "K";
+
+	record_random_text(version + 1, VERSION_CHARS);
+	return json_string(version);
 }
 
 struct cluster *cluster_create(struct control *control, const char *name, json_t *spec, json_t *tags)
 {
 	const json_t *zones = record_get(spec, "brokerNodeGroupInfo.clientSubnets");
-	char id[RECORD_UUID_BYTES], kafka_id[UUID_TEXT + 1], version[VERSION_CHARS + 2] = "K";
+	char id[RECORD_UUID_BYTES], kafka_id[UUID_TEXT + 1];
 	json_t *nodes = json_array();
 	struct uuid random_id;
 
 	record_uuid(id);
-	record_random_text(version + 1, VERSION_CHARS);
 	os_random(&random_id, sizeof random_id);
 	random_id.b[0] &= 0x7f;		/* as in Kafka, the text never begins with '-' */
 	uuid_text(&random_id, kafka_id);
-	add_node_records(nodes, NODE_QUORUM, CLUSTER_QUORUM_NODES, zones);
-	add_node_records(nodes, NODE_BROKER, record_int(spec, "numberOfBrokerNodes"), zones);
+	for (int i = 1; i <= CLUSTER_QUORUM_NODES; i++)
+		add_node_record(nodes, NODE_QUORUM, i, zones);
+	for (int i = 1; i <= record_int(spec, "numberOfBrokerNodes"); i++)
+		add_node_record(nodes, NODE_BROKER, i, zones);
 	json_t *arn = json_sprintf("arn:aws:kafka:%s:%s:cluster/%s/%s-1", control->region, control->account_id, name,
 				   id);
-	json_t *record = json_pack("{s:s, s:s, s:o, s:o, s:s, s:o, s:s, s:O, s:s, s:o}", "id", id, "name", name,
-				   "arn", arn, "creationTime", record_now(), "currentVersion", version,
+	json_t *record = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:s, s:O, s:s, s:o}", "id", id, "name", name,
+				   "arn", arn, "creationTime", record_now(), "currentVersion", new_version(),
 				   "tags", tags ? json_incref(tags) : json_object(), "state", "CREATING", "spec", spec,
 				   "kafkaClusterId", kafka_id, "nodes", nodes);
 
@@ -97,6 +111,56 @@ void cluster_forget(struct cluster *cluster)
 void cluster_save(struct cluster *cluster)
 {
 	store_put(cluster->control->store, STORE_CLUSTERS, cluster->id, cluster->record);
+}
+
+void cluster_advance_version(struct cluster *cluster)
+{
+	json_object_set_new(cluster->record, "currentVersion", new_version());
+	cluster_save(cluster);
+}
+
+int cluster_count_brokers(const struct cluster *cluster)
+{
+	return (int)json_array_size(record_get(cluster->record, "nodes")) - CLUSTER_QUORUM_NODES;
+}
+
+struct node *cluster_add_broker(struct cluster *cluster)
+{
+	json_t *record = add_node_record(record_get(cluster->record, "nodes"), NODE_BROKER,
+					 cluster_count_brokers(cluster) + 1,
+					 record_get(cluster->record, "spec.brokerNodeGroupInfo.clientSubnets"));
+
+	cluster_save(cluster);
+	return append_node(cluster, record);
+}
+
+void cluster_remove_node(struct node *node)
+{
+	struct node **link = &node->cluster->nodes;
+	size_t index = 0;
+
+	for (; *link != node; link = &(*link)->next)
+		index++;
+	*link = node->next;
+	json_array_remove(record_get(node->cluster->record, "nodes"), index);
+	cluster_save(node->cluster);
+	mem_free(node);
+}
+
+bool node_has_flag(const struct node *node, const char *flag)
+{
+	return json_is_true(record_get(node->record, flag));
+}
+
+void node_set_flag(struct node *node, const char *flag, bool value)
+{
+	if (node_has_flag(node, flag) == value)
+		return;
+	if (value)
+		json_object_set_new(node->record, flag, json_true());
+	else
+		json_object_del(node->record, flag);
+	cluster_save(node->cluster);
 }
 
 struct cluster *cluster_find(const struct control *control, const char *key, const char *value)

@@ -7,7 +7,7 @@
  *   spec               the members of MSK's ProvisionedRequest, with defaults filled in
  *   kafkaClusterId     the id that Kafka clients see
  *   portOffset         added to MSK's port numbers; present once the launcher has allocated addresses
- *   nodes              [{ kind, id, zone, addedTime, address, volumeServed }]
+ *   nodes              [{ kind, id, zone, addedTime, address }], with the flags volumeServed, stale and transient
  */
 #ifndef CONTROL_CLUSTER_H
 #define CONTROL_CLUSTER_H
@@ -80,6 +80,18 @@ struct cluster *cluster_load(struct control *control, json_t *record);
 void cluster_forget(struct cluster *cluster);
 /* Call this after changing the record of the cluster or of one of its nodes. */
 void cluster_save(struct cluster *cluster);
+
+/* Gives the cluster a new currentVersion. */
+void cluster_advance_version(struct cluster *cluster);
+
+int cluster_count_brokers(const struct cluster *cluster);
+/* Adds the broker with the next id. It has no address yet. */
+struct node *cluster_add_broker(struct cluster *cluster);
+/* Frees a node that nothing refers to any more. */
+void cluster_remove_node(struct node *node);
+bool node_has_flag(const struct node *node, const char *flag);
+/* Saves the cluster if that is a change. */
+void node_set_flag(struct node *node, const char *flag, bool value);
 
 /* The cluster whose record has this value for the string member `key`, or NULL. */
 struct cluster *cluster_find(const struct control *control, const char *key, const char *value);

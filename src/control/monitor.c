@@ -52,8 +52,9 @@ static void on_broker_frozen(void *user, int32_t broker_id)
 	control->loop->calls->timer_set(control->loop, &control->reconcile_timer, 0);
 }
 
-static void adopt_node(struct monitor *monitor, struct node *node)
+void monitor_add_node(struct node *node)
 {
+	struct monitor *monitor = node->cluster->monitor;
 	struct launcher *launcher = node->cluster->control->launcher;
 
 	launcher->calls->open_node(launcher, node);
@@ -93,20 +94,25 @@ void monitor_open(struct cluster *cluster)
 	must(err == OK);
 	monitor->detector = freeze_detector_open(monitor->mirror, control->loop, clock_os(), on_broker_frozen, cluster);
 	for (struct node *node = cluster->nodes; node; node = node->next)
-		adopt_node(monitor, node);
+		monitor_add_node(node);
+}
+
+void monitor_remove_node(struct node *node)
+{
+	struct launcher *launcher = node->cluster->control->launcher;
+
+	port_probe_close(node->probe);
+	launcher->calls->close_node(launcher, node);
 }
 
 void monitor_close(struct cluster *cluster)
 {
-	struct launcher *launcher = cluster->control->launcher;
 	struct monitor *monitor = cluster->monitor;
 
 	if (!monitor)
 		return;
-	for (struct node *node = cluster->nodes; node; node = node->next) {
-		port_probe_close(node->probe);
-		launcher->calls->close_node(launcher, node);
-	}
+	for (struct node *node = cluster->nodes; node; node = node->next)
+		monitor_remove_node(node);
 	for (int i = 0; i < CLUSTER_QUORUM_NODES; i++)
 		quorum_probe_close(monitor->quorum[i].probe);
 	freeze_detector_close(monitor->detector);
@@ -227,6 +233,7 @@ int monitor_start_node(struct node *node, char *why)
 	launcher->calls->poll(launcher, node, &node->process);
 	if (err != OK)
 		return err;
+	node_set_flag(node, "stale", false);
 	if (node->kind == NODE_BROKER) {
 		const struct meta *meta = meta_mirror_get(monitor->mirror);
 		const struct meta_broker *previous = meta ? meta_broker(meta, node->id) : NULL;

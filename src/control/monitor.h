@@ -18,6 +18,10 @@ void monitor_close(struct cluster *cluster);
 /* The reconciler calls this several times a second. */
 void monitor_update(struct cluster *cluster);
 
+/* For a broker that was added to the cluster, and one that has stopped and is about to be removed. */
+void monitor_add_node(struct node *node);
+void monitor_remove_node(struct node *node);
+
 int monitor_start_node(struct node *node, char *why) MUST_CHECK;
 /* The node has stopped when its process.running is false. */
 void monitor_stop_node(struct node *node, bool force);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "control/catalog.h"
+#include "control/configuration.h"
 #include "control/record.h"
 
 static json_t *build_quorum_settings(const struct node *node)
@@ -59,6 +60,8 @@ static json_t *build_broker_settings(const struct node *node, int workers_max)
 	/* MSK's defaults. */
 	json_object_set_new(settings, "auto.create.topics.enable", json_string("false"));
 	json_object_set_new(settings, "default.replication.factor", json_sprintf("%zu", zones));
+	json_object_update_new(settings, configuration_static_settings(record_get(node->cluster->record, "spec")));
+	configuration_add_volume_size(record_get(node->cluster->record, "spec"), settings);
 	return settings;
 }
 

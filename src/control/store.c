@@ -24,7 +24,7 @@
 #define PATH_BYTES 160
 
 static const char *const table_paths[STORE_TABLES_N] = {
-	ROOT "/clusters", ROOT "/operations", ROOT "/keys", ROOT "/responses",
+	ROOT "/clusters", ROOT "/operations", ROOT "/keys", ROOT "/responses", ROOT "/configurations",
 };
 
 struct store {

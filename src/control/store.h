@@ -15,7 +15,8 @@
 #include "io/loop.h"
 #include "io/net.h"
 
-enum store_table { STORE_CLUSTERS, STORE_OPERATIONS, STORE_KEYS, STORE_RESPONSES, STORE_TABLES_N };
+enum store_table { STORE_CLUSTERS, STORE_OPERATIONS, STORE_KEYS, STORE_RESPONSES, STORE_CONFIGURATIONS,
+		   STORE_TABLES_N };
 
 struct store;
 

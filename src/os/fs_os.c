@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fts.h>
 #include <ftw.h>
 #include <libgen.h>
 #include <limits.h>
@@ -60,4 +61,19 @@ int fs_remove_tree(const char *path)
 	int result = nftw(path, remove_entry, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
 
 	return result == 0 || errno == ENOENT ? OK : E_IO;
+}
+
+uint64_t fs_tree_bytes(const char *path)
+{
+	char *roots[] = { (char *)(uintptr_t)path, NULL };
+	FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
+	uint64_t bytes = 0;
+
+	if (!walk)
+		return 0;
+	for (const FTSENT *entry; (entry = fts_read(walk)) != NULL;)
+		if (entry->fts_info == FTS_F)
+			bytes += (uint64_t)entry->fts_statp->st_blocks * S_BLKSIZE;
+	fts_close(walk);
+	return bytes;
 }

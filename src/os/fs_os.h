@@ -3,6 +3,7 @@
 #define OS_FS_OS_H
 
 #include <stddef.h>
+#include <stdint.h>
 
 #include "base/err.h"
 
@@ -10,5 +11,7 @@
 int fs_replace_file(const char *path, const char *text, unsigned mode) MUST_CHECK;
 /* Removes a directory with its contents. Follows no links and enters no other file system. OK if it does not exist. */
 int fs_remove_tree(const char *path);
+/* The disk space of the files in a directory tree, as far as they can be read. */
+uint64_t fs_tree_bytes(const char *path);
 
 #endif

@@ -31,7 +31,7 @@ def isolated(test):
         )
         env = dict(
             os.environ,
-            PYTHONPATH=os.path.dirname(os.path.abspath(__file__)),
+            PYTHONPATH=f"{os.path.dirname(os.path.abspath(__file__))}:{os.getenv('PYTHONPATH', '')}".rstrip(":"),
             MOLDAU_BUILD=os.path.abspath(BUILD),
             PATH=os.environ["PATH"] + ":/usr/sbin:/sbin",
         )

@@ -21,6 +21,7 @@ static const struct {
 	[API_NOT_FOUND] = { 404, "NotFoundException" },
 	[API_CONFLICT] = { 409, "ConflictException" },
 	[API_UNKNOWN_OPERATION] = { 404, "UnknownOperationException" },
+	[API_TOPIC_EXISTS] = { 409, "TopicExistsException" },
 	[API_UNAVAILABLE] = { 503, "ServiceUnavailableException" },
 };
 

@@ -15,7 +15,11 @@ static bool has_endpoints(const struct cluster *cluster)
 
 static json_t *render_software(const struct cluster *cluster)
 {
-	return json_pack("{s:O}", "kafkaVersion", record_get(cluster->record, "spec.kafkaVersion"));
+	const json_t *spec = record_get(cluster->record, "spec");
+
+	return json_pack("{s:O, s:O*, s:O*}", "kafkaVersion", record_get(spec, "kafkaVersion"),
+			 "configurationArn", record_get(spec, "configurationInfo.arn"),
+			 "configurationRevision", record_get(spec, "configurationInfo.revision"));
 }
 
 static json_t *render_provisioned(const struct cluster *cluster)
@@ -23,6 +27,8 @@ static json_t *render_provisioned(const struct cluster *cluster)
 	json_t *out = json_copy(record_get(cluster->record, "spec"));
 
 	json_object_del(out, "kafkaVersion");
+	json_object_del(out, "configurationInfo");
+	json_object_del(out, "serverProperties");
 	json_object_set_new(out, "currentBrokerSoftwareInfo", render_software(cluster));
 	json_object_set_new(out, "customerActionStatus", json_string("NONE"));
 	if (has_endpoints(cluster))

@@ -23,6 +23,19 @@
 	OBJECT("firehose", ONLY_FALSE("enabled", "Log delivery to Firehose"), TEXT("deliveryStream")), \
 	OBJECT("s3", ONLY_FALSE("enabled", "Log delivery to S3"), TEXT("bucket"), TEXT("prefix")))
 
+const struct shape throughput_shape[] = {
+	ONLY_FALSE("enabled", "Provisioned throughput"), { "volumeThroughput", SHAPE_INTEGER, .max = 1000000 }, { 0 },
+};
+
+const struct shape connectivity_shape[] = {
+	ONLY_VALUE("networkType", "IPV4|DUAL", "IPV4", "IPv6"),
+	OBJECT("publicAccess", ONLY_VALUE("type", "DISABLED|SERVICE_PROVIDED_EIPS", "DISABLED", "Public access")),
+	OBJECT("vpcConnectivity", OBJECT("clientAuthentication",
+		OBJECT("sasl", DISABLED("scram", "VPC connectivity"), DISABLED("iam", "VPC connectivity")),
+		DISABLED("tls", "VPC connectivity"))),
+	{ 0 },
+};
+
 static const struct shape broker_group_shape[] = {
 	{ "instanceType", SHAPE_STRING, .required = true, .min = 5, .max = 32 },
 	{ "clientSubnets", SHAPE_STRINGS, .required = true, .min = 2, .max = 3 },
@@ -31,15 +44,8 @@ static const struct shape broker_group_shape[] = {
 	{ "zoneIds", SHAPE_STRINGS, .max = 3 },
 	OBJECT("storageInfo", OBJECT("ebsStorageInfo",
 		{ "volumeSize", SHAPE_INTEGER, .min = 1, .max = 16384 },
-		OBJECT("provisionedThroughput", ONLY_FALSE("enabled", "Provisioned throughput"),
-		       { "volumeThroughput", SHAPE_INTEGER, .max = 1000000 }))),
-	OBJECT("connectivityInfo",
-		ONLY_VALUE("networkType", "IPV4|DUAL", "IPV4", "IPv6"),
-		OBJECT("publicAccess",
-		       ONLY_VALUE("type", "DISABLED|SERVICE_PROVIDED_EIPS", "DISABLED", "Public access")),
-		OBJECT("vpcConnectivity", OBJECT("clientAuthentication",
-			OBJECT("sasl", DISABLED("scram", "VPC connectivity"), DISABLED("iam", "VPC connectivity")),
-			DISABLED("tls", "VPC connectivity")))),
+		{ "provisionedThroughput", SHAPE_OBJECT, .members = throughput_shape })),
+	{ "connectivityInfo", SHAPE_OBJECT, .members = connectivity_shape },
 	{ 0 },
 };
 
@@ -58,18 +64,15 @@ static const struct shape encryption_shape[] = {
 	{ 0 },
 };
 
-static const struct shape monitoring_shape[] = {
+const struct shape monitoring_shape[] = {
 	OBJECT("prometheus", OBJECT("jmxExporter", { "enabledInBroker", SHAPE_BOOLEAN, .required = false }),
 	       OBJECT("nodeExporter", ONLY_FALSE("enabledInBroker", "The node exporter"))),
 	{ 0 },
 };
 
-static const struct shape logging_shape[] = { LOGS("brokerLogs"), LOGS("authorizerLogs"), { 0 } };
+const struct shape logging_shape[] = { LOGS("brokerLogs"), LOGS("authorizerLogs"), { 0 } };
 
-static const struct shape rebalancing_shape[] = {
-	ONLY_VALUE("status", "ACTIVE|PAUSED", "PAUSED", "Intelligent rebalancing"),
-	{ 0 },
-};
+const struct shape rebalancing_shape[] = { { "status", SHAPE_STRING, .values = "ACTIVE|PAUSED" }, { 0 } };
 
 #define PROVISIONED_MEMBERS \
 	{ "brokerNodeGroupInfo", SHAPE_OBJECT, .required = true, .members = broker_group_shape }, \
@@ -80,9 +83,8 @@ static const struct shape rebalancing_shape[] = {
 	{ "openMonitoring", SHAPE_OBJECT, .members = monitoring_shape }, \
 	{ "loggingInfo", SHAPE_OBJECT, .members = logging_shape }, \
 	{ "rebalancing", SHAPE_OBJECT, .members = rebalancing_shape }, \
-	NOT_BUILT("configurationInfo", "A custom configuration"), \
-	ONLY_VALUE("enhancedMonitoring", "DEFAULT|PER_BROKER|PER_TOPIC_PER_BROKER|PER_TOPIC_PER_PARTITION", "DEFAULT", \
-		   "Enhanced monitoring"), \
+	{ "configurationInfo", SHAPE_OBJECT, .members = configuration_info_shape }, \
+	{ "enhancedMonitoring", SHAPE_STRING, .values = ENHANCED_MONITORING_VALUES }, \
 	ONLY_VALUE("storageMode", "LOCAL|TIERED", "LOCAL", "Tiered storage")
 
 #define CLUSTER_MEMBERS \
@@ -108,27 +110,34 @@ static bool check_name(struct call *call, const char *name)
 	return true;
 }
 
+bool create_check_broker_count(struct call *call, const char *parameter, const json_t *spec, int64_t brokers)
+{
+	size_t zones = json_array_size(record_get(spec, "brokerNodeGroupInfo.clientSubnets"));
+	int64_t total = brokers;
+
+	if (zones == 0 || brokers % (int64_t)zones != 0)
+		return call_fail(call, API_BAD_REQUEST, parameter,
+				 "%s must be a multiple of the number of subnets, %zu.",
+				 parameter, zones);
+	for (const struct cluster *cluster = call->control->clusters; cluster; cluster = cluster->next)
+		total += cluster == call->cluster ? 0 : record_int(cluster->record, "spec.numberOfBrokerNodes");
+	if (total > ACCOUNT_BROKERS_MAX)
+		return call_fail(call, API_BAD_REQUEST, parameter,
+				 "All clusters together may have %d brokers. Delete a cluster first.",
+				 ACCOUNT_BROKERS_MAX);
+	return true;
+}
+
 static bool check_placement(struct call *call, const json_t *spec)
 {
 	const json_t *subnets = record_get(spec, "brokerNodeGroupInfo.clientSubnets");
-	int64_t brokers = record_int(spec, "numberOfBrokerNodes"), total = brokers;
-	size_t zones = json_array_size(subnets);
 
-	for (size_t i = 0; i < zones; i++)
+	for (size_t i = 0; i < json_array_size(subnets); i++)
 		for (size_t k = 0; k < i; k++)
 			if (json_equal(json_array_get(subnets, i), json_array_get(subnets, k)))
 				return call_fail(call, API_BAD_REQUEST, "clientSubnets",
 						 "Each subnet is a zone, so clientSubnets must all differ.");
-	if (zones == 0 || brokers % (int64_t)zones != 0)
-		return call_fail(call, API_BAD_REQUEST, "numberOfBrokerNodes",
-				 "numberOfBrokerNodes must be a multiple of the number of subnets, %zu.", zones);
-	for (const struct cluster *cluster = call->control->clusters; cluster; cluster = cluster->next)
-		total += record_int(cluster->record, "spec.numberOfBrokerNodes");
-	if (total > ACCOUNT_BROKERS_MAX)
-		return call_fail(call, API_BAD_REQUEST, "numberOfBrokerNodes",
-				 "All clusters together may have %d brokers. Delete a cluster first.",
-				 ACCOUNT_BROKERS_MAX);
-	return true;
+	return create_check_broker_count(call, "numberOfBrokerNodes", spec, record_int(spec, "numberOfBrokerNodes"));
 }
 
 static bool check_software(struct call *call, const json_t *spec)
@@ -181,7 +190,12 @@ void handle_create_cluster(struct call *call)
 		call_fail(call, API_CONFLICT, "clusterName", "A cluster named %s already exists.", name);
 		return;
 	}
-	json_t *spec = build_spec(provisioned);
+	json_t *spec = build_spec(provisioned), *configuration = record_get(provisioned, "configurationInfo");
+
+	if (configuration && !configurations_resolve(call, configuration, spec)) {
+		json_decref(spec);
+		return;
+	}
 	struct cluster *cluster = cluster_create(call->control, name, spec, record_get(call->input, "tags"));
 
 	json_decref(spec);

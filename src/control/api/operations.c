@@ -47,6 +47,8 @@ static json_t *render_operation(const struct operation *op, bool v2)
 	json_t *changes = json_pack("{s:o, s:{}, s:{}}", "operationSteps", render_steps(op), "sourceClusterInfo",
 				    "targetClusterInfo");
 
+	json_object_update(record_get(changes, "sourceClusterInfo"), record_get(record, "source"));
+	json_object_update(record_get(changes, "targetClusterInfo"), record_get(record, "target"));
 	if (v2) {
 		json_object_set_new(out, "provisioned", changes);
 	} else {

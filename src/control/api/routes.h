@@ -11,6 +11,11 @@ void routes_dispatch(struct call *call, const struct http_request *request);
 
 /* create.c */
 extern const struct shape create_cluster_shape[], create_cluster_v2_shape[];
+extern const struct shape throughput_shape[], connectivity_shape[], monitoring_shape[], logging_shape[],
+	rebalancing_shape[];
+#define ENHANCED_MONITORING_VALUES "DEFAULT|PER_BROKER|PER_TOPIC_PER_BROKER|PER_TOPIC_PER_PARTITION"
+/* Whether a cluster with this spec, or call->cluster, may have so many brokers. If not, the call has failed. */
+bool create_check_broker_count(struct call *call, const char *parameter, const json_t *spec, int64_t brokers);
 void handle_create_cluster(struct call *call);
 
 /* clusters.c */
@@ -27,6 +32,53 @@ struct operation;
 json_t *format_operation_arn(const struct operation *op);
 void handle_describe_operation(struct call *call);
 void handle_list_operations(struct call *call);
+
+/* configurations.c */
+extern const struct shape create_configuration_shape[], update_configuration_shape[], configuration_info_shape[];
+/* Puts the revision that `info` names into the spec. False: there is none, and the call has failed. */
+bool configurations_resolve(struct call *call, json_t *info, json_t *spec);
+void handle_create_configuration(struct call *call);
+void handle_delete_configuration(struct call *call);
+void handle_describe_configuration(struct call *call);
+void handle_describe_configuration_revision(struct call *call);
+void handle_list_configuration_revisions(struct call *call);
+void handle_list_configurations(struct call *call);
+void handle_update_configuration(struct call *call);
+
+/* updates.c */
+extern const struct shape update_count_shape[], update_type_shape[], update_cluster_configuration_shape[],
+	update_version_shape[], update_monitoring_shape[], update_broker_storage_shape[], update_storage_shape[],
+	update_connectivity_shape[], update_rebalancing_shape[], reboot_shape[], upgrade_shape[];
+/* Whether call->cluster can be updated now, and has the input's currentVersion. If not, the call has failed. */
+bool updates_check_cluster(struct call *call);
+void updates_respond(struct call *call, const struct operation *op);
+void handle_reboot_broker(struct call *call);
+void handle_update_broker_count(struct call *call);
+void handle_update_broker_type(struct call *call);
+void handle_update_cluster_configuration(struct call *call);
+void handle_update_broker_storage(struct call *call);
+void handle_update_kafka_version(struct call *call);
+void handle_update_connectivity(struct call *call);
+void handle_update_monitoring(struct call *call);
+void handle_update_rebalancing(struct call *call);
+void handle_update_storage(struct call *call);
+void handle_upgrade_software(struct call *call);
+void handle_get_compatible_versions(struct call *call);
+
+/* topics.c */
+extern const struct shape create_topic_shape[], update_topic_shape[];
+void handle_create_topic(struct call *call);
+void handle_delete_topic(struct call *call);
+void handle_describe_topic(struct call *call);
+void handle_describe_topic_partitions(struct call *call);
+void handle_list_topics(struct call *call);
+void handle_update_topic(struct call *call);
+
+/* cluster_policy.c */
+extern const struct shape put_cluster_policy_shape[];
+void handle_delete_cluster_policy(struct call *call);
+void handle_get_cluster_policy(struct call *call);
+void handle_put_cluster_policy(struct call *call);
 
 /* tags.c */
 extern const struct shape tag_resource_shape[];

@@ -122,6 +122,21 @@ static bool check_supported(const struct shape *shape, const json_t *value, cons
 
 static bool check_members(const struct shape *members, json_t *object, const char *path, struct shape_error *error);
 
+/* NOLINTNEXTLINE(misc-no-recursion): see check_value(). */
+static bool check_objects(const struct shape *shape, json_t *array, struct shape_error *error)
+{
+	int64_t n = (int64_t)json_array_size(array);
+	bool valid = json_is_array(array) && n >= shape->min && n <= shape->max;
+
+	for (size_t i = 0; valid && i < json_array_size(array); i++) {
+		valid = json_is_object(json_array_get(array, i));
+		if (valid && !check_members(shape->members, json_array_get(array, i), "", error))
+			return false;
+	}
+	return valid || refuse(error, shape->name, "%s must be a list of %lld to %lld objects.", shape->name,
+			       (long long)shape->min, (long long)shape->max);
+}
+
 /* NOLINTNEXTLINE(misc-no-recursion): the depth is that of the shape's table. */
 static bool check_value(const struct shape *shape, json_t *value, const char *parent, struct shape_error *error)
 {
@@ -136,6 +151,13 @@ static bool check_value(const struct shape *shape, json_t *value, const char *pa
 			return refuse(error, shape->name, "%s must be an object.", shape->name);
 		snprintf(path, sizeof path, "%s%s.", parent, shape->name);
 		return check_members(shape->members, value, path, error);
+	case SHAPE_OBJECTS:
+		return check_objects(shape, value, error);
+	case SHAPE_TEXT:
+		return (json_is_string(value) && (int64_t)json_string_length(value) >= shape->min &&
+			(int64_t)json_string_length(value) <= shape->max) ||
+		       refuse(error, shape->name, "%s must be a string of %lld to %lld bytes.", shape->name,
+			      (long long)shape->min, (long long)shape->max);
 	case SHAPE_STRING:
 		return check_string(shape, json_string_value(value), error);
 	case SHAPE_INTEGER:

@@ -9,9 +9,11 @@
 enum shape_type {
 	SHAPE_OBJECT,			/* members */
 	SHAPE_STRING,			/* min to max characters; one of `values` if that is set */
+	SHAPE_TEXT,			/* min to max bytes, line breaks included */
 	SHAPE_INTEGER,			/* min to max */
 	SHAPE_BOOLEAN,
 	SHAPE_STRINGS,			/* an array of min to max strings */
+	SHAPE_OBJECTS,			/* an array of min to max objects with these members */
 	SHAPE_TAGS,			/* an object of strings, within MSK's limits for tags */
 };
 

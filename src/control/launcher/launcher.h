@@ -28,6 +28,9 @@ struct launcher_calls {
 	int (*allocate)(struct launcher *l, struct cluster *cluster, char *why);
 	/* Deletes the volumes of a cluster whose nodes have stopped, and whatever else it has. */
 	int (*destroy)(struct launcher *l, struct cluster *cluster, char *why);
+	/* The same two for one broker, which is added to a cluster or removed from it. */
+	int (*allocate_node)(struct launcher *l, struct node *node, char *why);
+	int (*destroy_node)(struct launcher *l, struct node *node, char *why);
 
 	/* Before any of the calls below. Adopts the node's process if it runs. */
 	void (*open_node)(struct launcher *l, struct node *node);
@@ -42,6 +45,7 @@ struct launcher_calls {
 	void (*describe_log)(struct launcher *l, const struct node *node, char *ret);
 
 	enum volume_state (*volume_state)(struct launcher *l, struct node *node);
+	uint64_t (*volume_used_bytes)(struct launcher *l, struct node *node);
 	/* Gives a stopped node an empty volume. An old one is set aside and never deleted: on success `why` says where
 	 * it is, or is empty. */
 	int (*create_volume)(struct launcher *l, struct node *node, char *why);

@@ -184,6 +184,8 @@ struct launcher *local_launcher_open(const struct local_options *options)
 		.allocate = allocate_cluster, .destroy = local_destroy, .open_node = open_node,
 		.close_node = close_node, .start = start_node, .stop = stop_node, .poll = poll_node,
 		.describe_log = describe_log, .volume_state = local_volume_state, .create_volume = local_create_volume,
+		.allocate_node = local_allocate_node, .destroy_node = local_destroy_node,
+		.volume_used_bytes = local_volume_used_bytes,
 	};
 	struct local_launcher *local = mem_alloc(sizeof *local);
 

@@ -86,3 +86,13 @@ int local_allocate_addresses(struct cluster *cluster, char *why)
 		json_object_del(node->record, "address");
 	return E_LIMIT;
 }
+
+int local_allocate_node(struct launcher *l, struct node *node, char *why)
+{
+	const char *other = record_text(node->cluster->nodes->record, "address");
+
+	(void)l;
+	json_object_set_new(node->record, "address",
+			    json_sprintf("%.*s.%d", (int)(strrchr(other, '.') - other), other, node->id));
+	return local_check_ports(node, why);
+}

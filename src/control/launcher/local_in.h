@@ -27,6 +27,7 @@ int local_fail(char *why, const char *action, const char *path);
 
 /* local_address.c */
 int local_allocate_addresses(struct cluster *cluster, char *why) MUST_CHECK;
+int local_allocate_node(struct launcher *l, struct node *node, char *why) MUST_CHECK;
 /* OK, or why one of the node's ports cannot be bound. */
 int local_check_ports(const struct node *node, char *why) MUST_CHECK;
 
@@ -36,6 +37,8 @@ void local_remember_volume(struct launcher *l, struct node *node);
 enum volume_state local_volume_state(struct launcher *l, struct node *node);
 int local_create_volume(struct launcher *l, struct node *node, char *why) MUST_CHECK;
 int local_destroy(struct launcher *l, struct cluster *cluster, char *why) MUST_CHECK;
+int local_destroy_node(struct launcher *l, struct node *node, char *why) MUST_CHECK;
+uint64_t local_volume_used_bytes(struct launcher *l, struct node *node);
 void local_empty_trash(struct launcher *l);
 
 #endif

@@ -137,3 +137,24 @@ int local_destroy(struct launcher *l, struct cluster *cluster, char *why)
 	local_empty_trash(l);
 	return OK;
 }
+
+int local_destroy_node(struct launcher *l, struct node *node, char *why)
+{
+	char path[LOCAL_PATH_BYTES], trash[LOCAL_PATH_BYTES];
+
+	fs_remove_tree(local_run_directory(node, path));
+	unlink(local_node_path(l, node, "run", ".pid", path));
+	snprintf(trash, sizeof trash, "%s/trash/%s-%s-%lld", options_of(l)->directory, node->cluster->id, node->name,
+		 (long long)clock_os()->wall_ms(clock_os()));
+	if (path_exists(local_node_path(l, node, "volumes", "", path)) && move_directory(path, trash, why) != OK)
+		return errno == ENOENT ? E_AGAIN : E_IO;
+	local_empty_trash(l);
+	return OK;
+}
+
+uint64_t local_volume_used_bytes(struct launcher *l, struct node *node)
+{
+	char path[LOCAL_PATH_BYTES];
+
+	return fs_tree_bytes(local_node_path(l, node, "volumes", "", path));
+}

@@ -248,7 +248,7 @@ void heal_faulty_nodes(struct cluster *cluster)
 	for (struct node *node = cluster->nodes; node; node = node->next) {
 		struct fault fault = diagnose_node(node);
 
-		if (fault.code && !operation_find_for_node(node))
+		if (fault.code && !operation_find_for_node(node) && !node_has_flag(node, "transient"))
 			begin_healing(node, &fault);
 	}
 }

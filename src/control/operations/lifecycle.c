@@ -1,7 +1,7 @@
 /* lifecycle.c - the operations that create a cluster, resume it after a reboot, and delete it. */
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
-#include "control/operations/operation.h"
+#include "control/operations/update.h"
 #include "control/record.h"
 
 #define START_TIMEOUT_S 120
@@ -53,8 +53,7 @@ static enum step_result allocate_addresses(struct operation *op)
 	return STEP_DONE;
 }
 
-/* The cluster is not healed before it is ACTIVE, so its creation restarts what dies. */
-static enum step_result ensure_node_runs(struct operation *op, struct node *node)
+enum step_result lifecycle_ensure_node_runs(struct operation *op, struct node *node)
 {
 	struct launcher *launcher = op->cluster->control->launcher;
 	char why[CONTROL_WHY_BYTES];
@@ -83,7 +82,8 @@ static enum step_result ensure_node_runs(struct operation *op, struct node *node
 static enum step_result start_and_wait(struct operation *op, enum node_kind kind)
 {
 	for (struct node *node = op->cluster->nodes; node; node = node->next)
-		if ((node->kind == NODE_QUORUM || kind == NODE_BROKER) && ensure_node_runs(op, node) == STEP_FAILED)
+		if ((node->kind == NODE_QUORUM || kind == NODE_BROKER) &&
+		    lifecycle_ensure_node_runs(op, node) == STEP_FAILED)
 			return STEP_FAILED;
 	return wait_until_serving(op, kind);
 }
@@ -117,6 +117,7 @@ const struct operation_type operation_create = {
 		{ "ALLOCATE", allocate_addresses, START_TIMEOUT_S },
 		{ "START_QUORUM", start_quorum, START_TIMEOUT_S },
 		{ "START_BROKERS", start_brokers, START_TIMEOUT_S },
+		{ "APPLY_SETTINGS", update_apply_settings, START_TIMEOUT_S },
 		{ 0 },
 	},
 };

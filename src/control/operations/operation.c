@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "control/operations/update.h"
 #include "control/record.h"
 #include "control/store.h"
 #include "os/log_os.h"
@@ -15,9 +16,14 @@
 
 static const struct operation_type *const types[] = {
 	&operation_create, &operation_delete, &operation_resume, &operation_heal_broker, &operation_heal_quorum_node,
+	&operation_add_brokers, &operation_remove_brokers, &operation_update_type, &operation_update_version,
+	&operation_update_configuration, &operation_update_monitoring, &operation_update_broker_storage,
+	&operation_update_storage, &operation_update_connectivity, &operation_update_rebalancing,
+	&operation_upgrade_software, &operation_reboot, &operation_create_topic, &operation_update_topic,
+	&operation_delete_topic,
 };
 
-static void save_record(struct operation *op)
+void operation_save(struct operation *op)
 {
 	store_put(op->cluster->control->store, STORE_OPERATIONS, record_text(op->record, "id"), op->record);
 }
@@ -31,11 +37,26 @@ static void log_event(const struct operation *op, enum log_level level, const ch
 	log_os("control", level, event, detail, NULL);
 }
 
+void operation_release_state(struct operation *op)
+{
+	if (op->state)
+		op->release_state(op->state);
+	op->state = NULL;
+}
+
+void operation_forget_node(const struct node *node)
+{
+	for (struct operation *op = node->cluster->operations; op; op = op->next)
+		if (op->node == node)
+			op->node = NULL;
+}
+
 static void forget_operation(struct operation **link)
 {
 	struct operation *op = *link;
 
 	*link = op->next;
+	operation_release_state(op);
 	store_delete(op->cluster->control->store, STORE_OPERATIONS, record_text(op->record, "id"));
 	mem_free(op);
 }
@@ -98,7 +119,7 @@ struct operation *operation_begin(struct cluster *cluster, const struct operatio
 				   "status", "IN_PROGRESS", "steps", steps, "node", node ? node->name : NULL);
 	struct operation *op = insert_operation(cluster, type, record);
 
-	save_record(op);
+	operation_save(op);
 	json_decref(record);
 	op->revision = store_revision(control->store);
 	trim_history(cluster);
@@ -123,7 +144,7 @@ static void set_status(struct operation *op, json_t *record, const char *status,
 {
 	json_object_set_new(record, "status", json_string(status));
 	json_object_set_new(record, time_member, record_now());
-	save_record(op);
+	operation_save(op);
 }
 
 static void end_operation(struct operation *op, bool succeeded)
@@ -132,6 +153,7 @@ static void end_operation(struct operation *op, bool succeeded)
 		set_status(op, find_current_step(op), "FAILED", "endTime");
 	set_status(op, op->record, succeeded ? "COMPLETE" : "FAILED", "endTime");
 	op->running = false;
+	operation_release_state(op);
 	log_event(op, succeeded ? LOG_OS_INFO : LOG_OS_WARN, succeeded ? "operation completed" : "operation failed",
 		  record_text(op->record, "error.message"));
 }
@@ -169,6 +191,7 @@ void operation_advance(struct operation *op)
 		if (step && result == STEP_DONE)
 			set_status(op, step, "COMPLETED", "endTime");
 		op->step_started_ms = 0;
+		operation_release_state(op);
 		op->revision = store_revision(store);
 		if (result == STEP_DONE && find_current_step(op))
 			continue;
@@ -176,6 +199,19 @@ void operation_advance(struct operation *op)
 		if (op->type->on_end)
 			op->type->on_end(op, result == STEP_DONE);
 	}
+}
+
+void operation_start_over(struct operation *op)
+{
+	json_t *steps = record_get(op->record, "steps");
+
+	for (size_t i = 0; i < json_array_size(steps); i++)
+		json_array_set_new(steps, i, json_pack("{s:s, s:s}", "name", record_text(json_array_get(steps, i),
+											 "name"),
+						       "status", "PENDING"));
+	op->step_started_ms = 0;
+	operation_release_state(op);
+	operation_save(op);
 }
 
 void operation_abort(struct operation *op, const char *message)

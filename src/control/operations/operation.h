@@ -26,6 +26,8 @@ struct operation {
 	struct node *node;		/* the one that it is about, or NULL */
 	bool running;
 	uint64_t step_started_ms;	/* in this process; 0: the current step has not been called yet */
+	void *state;			/* of the current step, in this process; may be NULL */
+	void (*release_state)(void *state);
 	uint64_t revision;		/* of the store, which must be durable before the current step is called */
 };
 
@@ -56,6 +58,11 @@ int operation_load(struct cluster *cluster, json_t *record);
 /* Removes all operations of the cluster from memory and from the store. */
 void operation_forget_all(struct cluster *cluster);
 
+/* Call this after changing the record. */
+void operation_save(struct operation *op);
+/* No operation refers to the node afterwards. */
+void operation_forget_node(const struct node *node);
+
 /* Calls steps until one waits or the operation ends. */
 void operation_advance(struct operation *op);
 /* Ends a running operation as failed, where it stands. */
@@ -72,5 +79,11 @@ void step_set_detail(struct operation *op, const char *format, ...) __attribute_
 enum step_result step_fail(struct operation *op, const char *code, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 uint64_t step_elapsed_ms(const struct operation *op);
+/* For steps: frees op->state, which also happens when the step ends. */
+void operation_release_state(struct operation *op);
+/* For steps: the first step comes next, and the caller returns STEP_WAIT. */
+void operation_start_over(struct operation *op);
+/* lifecycle.c, for steps: starts a node that healing does not look after yet, and again if it dies. */
+enum step_result lifecycle_ensure_node_runs(struct operation *op, struct node *node);
 
 #endif

@@ -48,7 +48,7 @@ static void resume_if_stopped(struct cluster *cluster)
 		if (node->process.running)
 			return;
 	for (struct operation *op = cluster->operations; op; op = op->next)
-		if (op->running && (op->type == &operation_resume || op->node))
+		if (op->running && op->type->urgent)
 			operation_abort(op, "the whole cluster was stopped");
 	operation_begin(cluster, &operation_resume, NULL);
 }

@@ -1,0 +1,371 @@
+/* updates.c - the API calls that change a running cluster. Each validates, and begins an update. */
+#include <string.h>
+
+#include "base/conf.h"
+#include "control/api/routes.h"
+#include "control/catalog.h"
+#include "control/launcher/launcher.h"
+#include "control/monitor.h"
+#include "control/operations/update.h"
+#include "control/record.h"
+
+#define VOLUME_PATH "brokerNodeGroupInfo.storageInfo.ebsStorageInfo"
+#define FILL_MAX 0.8			/* of a volume, after a change that leaves less room */
+#define GIB (1024.0 * 1024 * 1024)
+
+#define CURRENT_VERSION { "currentVersion", SHAPE_STRING, .required = true, .min = 1, .max = 128 }
+#define VOLUME_SIZE { "volumeSizeGB", SHAPE_INTEGER, .min = 1, .max = 16384 }
+#define THROUGHPUT { "provisionedThroughput", SHAPE_OBJECT, .members = throughput_shape }
+
+const struct shape update_count_shape[] = {
+	CURRENT_VERSION,
+	{ "targetNumberOfBrokerNodes", SHAPE_INTEGER, .required = true, .min = 1, .max = CLUSTER_BROKERS_MAX },
+	{ 0 },
+};
+const struct shape update_type_shape[] = {
+	CURRENT_VERSION, { "targetInstanceType", SHAPE_STRING, .required = true, .min = 5, .max = 32 }, { 0 },
+};
+const struct shape update_cluster_configuration_shape[] = {
+	CURRENT_VERSION, { "configurationInfo", SHAPE_OBJECT, .required = true, .members = configuration_info_shape },
+	{ 0 },
+};
+const struct shape update_version_shape[] = {
+	CURRENT_VERSION, { "targetKafkaVersion", SHAPE_STRING, .required = true, .min = 1, .max = 128 },
+	{ "configurationInfo", SHAPE_OBJECT, .members = configuration_info_shape }, { 0 },
+};
+const struct shape update_monitoring_shape[] = {
+	CURRENT_VERSION, { "enhancedMonitoring", SHAPE_STRING, .values = ENHANCED_MONITORING_VALUES },
+	{ "openMonitoring", SHAPE_OBJECT, .members = monitoring_shape },
+	{ "loggingInfo", SHAPE_OBJECT, .members = logging_shape }, { 0 },
+};
+const struct shape update_broker_storage_shape[] = {
+	CURRENT_VERSION,
+	{ "targetBrokerEBSVolumeInfo", SHAPE_OBJECTS, .required = true, .min = 1, .max = 1,
+	  .members = (const struct shape[]){
+		{ "kafkaBrokerNodeId", SHAPE_STRING, .required = true, .values = "All|ALL" }, VOLUME_SIZE, THROUGHPUT,
+		{ 0 } } },
+	{ 0 },
+};
+const struct shape update_storage_shape[] = {
+	CURRENT_VERSION, VOLUME_SIZE, THROUGHPUT,
+	{ "storageMode", SHAPE_STRING, .values = "LOCAL|TIERED", .feature = "Tiered storage", .supported = "LOCAL" },
+	{ 0 },
+};
+const struct shape update_connectivity_shape[] = {
+	CURRENT_VERSION, { "connectivityInfo", SHAPE_OBJECT, .required = true, .members = connectivity_shape },
+	{ "zookeeperAccess", SHAPE_OBJECT, .feature = "Changing the access to ZooKeeper" }, { 0 },
+};
+const struct shape update_rebalancing_shape[] = {
+	CURRENT_VERSION, { "rebalancing", SHAPE_OBJECT, .required = true, .members = rebalancing_shape }, { 0 },
+};
+const struct shape reboot_shape[] = { { "brokerIds", SHAPE_STRINGS, .required = true, .min = 1, .max = 1 }, { 0 } };
+const struct shape upgrade_shape[] = { CURRENT_VERSION, { 0 } };
+
+bool updates_check_cluster(struct call *call)
+{
+	const struct operation *running = update_find_running(call->cluster);
+	const json_t *version = record_get(call->input, "currentVersion");
+
+	if (!cluster_is_in_state(call->cluster, "ACTIVE"))
+		return call_fail(call, API_BAD_REQUEST, "clusterArn", "A cluster in state %s cannot be updated.",
+				 record_text(call->cluster->record, "state"));
+	if (running)
+		return call_fail(call, API_BAD_REQUEST, "clusterArn",
+				 "The cluster is %s: wait until its operation %s has ended.",
+					 running->type->cluster_state,
+				 running->type->name);
+	if (version && !json_equal(version, record_get(call->cluster->record, "currentVersion")))
+		return call_fail(call, API_BAD_REQUEST, "currentVersion",
+				 "currentVersion is not the cluster's current version. DescribeCluster returns it.");
+	return true;
+}
+
+void updates_respond(struct call *call, const struct operation *op)
+{
+	call_respond(call, json_pack("{s:s, s:o}", "clusterArn", call->cluster->arn,
+				     "clusterOperationArn", format_operation_arn(op)));
+}
+
+static json_t *current_spec(const struct call *call)
+{
+	return record_get(call->cluster->record, "spec");
+}
+
+/* Begins an update that sets the members of `target`, which it takes over, in the spec or its object at `path`. */
+static struct operation *begin_with_members(struct call *call, const struct operation_type *type, const char *path,
+					    json_t *target)
+{
+	json_t *spec = json_deep_copy(current_spec(call)), *object = path ? record_get(spec, path) : spec;
+	json_t *source = json_object(), *value;
+	const char *name;
+
+	json_object_foreach(target, name, value) {
+		json_object_set(source, name, json_object_get(object, name));
+		json_object_set_new(object, name, json_deep_copy(value));
+	}
+	struct operation *op = update_begin(call->cluster, type, spec, source, target);
+
+	updates_respond(call, op);
+	return op;
+}
+
+/* A new object: the input without currentVersion. */
+static json_t *requested_members(const struct call *call)
+{
+	json_t *members = json_copy(call->input);
+
+	json_object_del(members, "currentVersion");
+	return members;
+}
+
+static void restart_all(struct operation *op, bool quorum_too)
+{
+	for (struct node *node = op->cluster->nodes; node; node = node->next)
+		if (node->kind == NODE_BROKER || quorum_too)
+			update_add_restart(op, node);
+}
+
+/* ---- count ---- */
+
+/* Sets the bytes on all brokers' volumes together, and on the fullest. */
+static void measure_volumes(const struct cluster *cluster, double *ret_total, double *ret_largest)
+{
+	struct launcher *launcher = cluster->control->launcher;
+
+	*ret_total = *ret_largest = 0;
+	for (struct node *node = cluster->nodes; node; node = node->next) {
+		double bytes = node->kind == NODE_BROKER ? (double)launcher->calls->volume_used_bytes(launcher, node) :
+			0;
+
+		*ret_total += bytes;
+		*ret_largest = bytes > *ret_largest ? bytes : *ret_largest;
+	}
+}
+
+static bool check_fewer_brokers(struct call *call, int64_t brokers)
+{
+	const struct meta *meta = monitor_metadata(call->cluster);
+	double volume_gib = (double)record_int(current_spec(call), VOLUME_PATH ".volumeSize"), total, largest;
+
+	if (!meta)
+		return call_fail(call, API_UNAVAILABLE, NULL, "The cluster's quorum does not serve.");
+	for (uint32_t t = 0; t < meta->topics_n; t++)
+		for (int32_t p = 0; p < meta->topics[t]->parts_n; p++)
+			if (meta_replication_factor(&meta->topics[t]->parts[p]) > brokers)
+				return call_fail(call, API_BAD_REQUEST, "targetNumberOfBrokerNodes",
+						 "Topic %s has %d replicas a partition, which needs as many brokers.",
+						 meta->topics[t]->name,
+							 meta_replication_factor(&meta->topics[t]->parts[p]));
+	measure_volumes(call->cluster, &total, &largest);
+	if (total / GIB > FILL_MAX * volume_gib * (double)brokers)
+		return call_fail(call, API_BAD_REQUEST, "targetNumberOfBrokerNodes",
+				 "The cluster's %.1f GiB would fill %d volumes by more than %.0f %%. Grow them first.",
+				 total / GIB, (int)brokers, FILL_MAX * 100);
+	return true;
+}
+
+void handle_update_broker_count(struct call *call)
+{
+	int64_t target = record_int(call->input, "targetNumberOfBrokerNodes");
+	int64_t now = cluster_count_brokers(call->cluster);
+
+	if (!updates_check_cluster(call) ||
+	    !create_check_broker_count(call, "targetNumberOfBrokerNodes", current_spec(call), target) ||
+	    (target < now && !check_fewer_brokers(call, target)))
+		return;
+	if (target == now) {
+		call_fail(call, API_BAD_REQUEST, "targetNumberOfBrokerNodes", "The cluster has %d brokers already.",
+			  (int)now);
+		return;
+	}
+	struct operation *op = begin_with_members(call, target > now ? &operation_add_brokers :
+						  &operation_remove_brokers,
+						  NULL, json_pack("{s:I}", "numberOfBrokerNodes", (json_int_t)target));
+	json_t *ids = json_array();
+
+	for (int64_t id = (target < now ? target : now) + 1; id <= (target < now ? now : target); id++)
+		json_array_append_new(ids, json_real((double)id));
+	json_object_set_new(record_get(op->record, "target"), "brokerCountUpdateInfo",
+			    json_pack("{s:o}", target > now ? "createdBrokerIds" : "deletedBrokerIds", ids));
+}
+
+/* ---- restarts ---- */
+
+void handle_update_broker_type(struct call *call)
+{
+	const char *type = record_text(call->input, "targetInstanceType");
+
+	if (!updates_check_cluster(call))
+		return;
+	if (catalog_instance_cpus(type) == 0)
+		call_fail(call, API_BAD_REQUEST, "targetInstanceType",
+			  "There is no instance type %s. Use one of MSK's, such as kafka.m5.large.", type);
+	else if (strcmp(type, record_text(current_spec(call), "brokerNodeGroupInfo.instanceType")) == 0)
+		call_fail(call, API_BAD_REQUEST, "targetInstanceType", "The brokers are of type %s already.", type);
+	else
+		begin_with_members(call, &operation_update_type, "brokerNodeGroupInfo",
+				   json_pack("{s:s}", "instanceType", type));
+}
+
+void handle_reboot_broker(struct call *call)
+{
+	const char *text = json_string_value(json_array_get(record_get(call->input, "brokerIds"), 0));
+	int64_t id;
+
+	if (!updates_check_cluster(call))
+		return;
+	if (!conf_parse_int(str_of(text), &id) || id < 1 || id > cluster_count_brokers(call->cluster))
+		call_fail(call, API_BAD_REQUEST, "brokerIds", "The cluster has the brokers 1 to %d.",
+			  cluster_count_brokers(call->cluster));
+	else
+		update_add_restart(begin_with_members(call, &operation_reboot, NULL, json_object()),
+				   cluster_find_node(call->cluster, NODE_BROKER, (int)id));
+}
+
+void handle_upgrade_software(struct call *call)
+{
+	if (updates_check_cluster(call))
+		restart_all(begin_with_members(call, &operation_upgrade_software, NULL, json_object()), true);
+}
+
+/* The input's configurationInfo, if any, and the version, unless it is NULL. NULL: the call has failed. */
+static struct operation *begin_with_configuration(struct call *call, const struct operation_type *type,
+						  json_t *version)
+{
+	json_t *old = current_spec(call), *spec = json_deep_copy(old), *info = record_get(call->input,
+											  "configurationInfo");
+
+	if (info && !configurations_resolve(call, info, spec)) {
+		json_decref(spec);
+		return NULL;
+	}
+	json_object_set(spec, "kafkaVersion", version ? version : record_get(old, "kafkaVersion"));
+	json_t *source = json_pack("{s:O*, s:O*}", "kafkaVersion", version ? record_get(old, "kafkaVersion") : NULL,
+				   "configurationInfo", info ? record_get(old, "configurationInfo") : NULL);
+	struct operation *op = update_begin(call->cluster, type, spec, source,
+					    json_pack("{s:O*, s:O*}", "kafkaVersion", version, "configurationInfo",
+						      info));
+
+	updates_respond(call, op);
+	return op;
+}
+
+void handle_update_cluster_configuration(struct call *call)
+{
+	if (updates_check_cluster(call))
+		begin_with_configuration(call, &operation_update_configuration, NULL);
+}
+
+/* A new array of the versions that follow this one. */
+static json_t *list_later_versions(const char *version)
+{
+	json_t *later = json_array();
+	bool passed = false;
+
+	for (const char *const *v = catalog_versions; *v; v++) {
+		if (passed)
+			json_array_append_new(later, json_string(*v));
+		passed |= strcmp(*v, version) == 0;
+	}
+	return later;
+}
+
+void handle_update_kafka_version(struct call *call)
+{
+	json_t *version = record_get(call->input, "targetKafkaVersion");
+	json_t *later = list_later_versions(record_text(current_spec(call), "kafkaVersion"));
+	bool compatible = false;
+
+	for (size_t i = 0; i < json_array_size(later); i++)
+		compatible |= json_equal(json_array_get(later, i), version) != 0;
+	json_decref(later);
+	if (!updates_check_cluster(call))
+		return;
+	if (!compatible) {
+		call_fail(call, API_BAD_REQUEST, "targetKafkaVersion",
+			  "targetKafkaVersion must be a later version. GetCompatibleKafkaVersions lists them.");
+		return;
+	}
+	struct operation *op = begin_with_configuration(call, &operation_update_version, version);
+
+	if (op)
+		restart_all(op, false);
+}
+
+void handle_get_compatible_versions(struct call *call)
+{
+	const char *arn = call_query(call, "clusterArn");
+	const struct cluster *cluster = arn ? cluster_find(call->control, "arn", arn) : NULL;
+
+	if (arn && !cluster) {
+		call_fail(call, API_NOT_FOUND, "clusterArn", "The cluster %.300s does not exist.", arn);
+		return;
+	}
+	json_t *list = json_array();
+
+	for (const char *const *v = catalog_versions; *v; v++)
+		if (!cluster || strcmp(*v, record_text(cluster->record, "spec.kafkaVersion")) == 0)
+			json_array_append_new(list, json_pack("{s:s, s:o}", "sourceVersion", *v,
+							      "targetVersions", list_later_versions(*v)));
+	call_respond(call, json_pack("{s:o}", "compatibleKafkaVersions", list));
+}
+
+void handle_update_monitoring(struct call *call)
+{
+	if (updates_check_cluster(call))
+		begin_with_members(call, &operation_update_monitoring, NULL, requested_members(call));
+}
+
+void handle_update_connectivity(struct call *call)
+{
+	if (updates_check_cluster(call))
+		begin_with_members(call, &operation_update_connectivity, "brokerNodeGroupInfo",
+				   requested_members(call));
+}
+
+void handle_update_rebalancing(struct call *call)
+{
+	if (updates_check_cluster(call))
+		begin_with_members(call, &operation_update_rebalancing, NULL, requested_members(call));
+}
+
+/* ---- storage ---- */
+
+static json_t *render_volumes(int64_t gib)
+{
+	return json_pack("{s:[{s:s, s:I}]}", "brokerEBSVolumeInfo", "kafkaBrokerNodeId", "All", "volumeSizeGB",
+			 (json_int_t)gib);
+}
+
+static void resize_volumes(struct call *call, const struct operation_type *type, const json_t *request)
+{
+	int64_t old = record_int(current_spec(call), VOLUME_PATH ".volumeSize");
+	int64_t gib = record_get(request, "volumeSizeGB") ? record_int(request, "volumeSizeGB") : old;
+	double total, largest = 0;
+
+	if (!updates_check_cluster(call))
+		return;
+	if (gib < old)
+		measure_volumes(call->cluster, &total, &largest);
+	if (largest / GIB > FILL_MAX * (double)gib) {
+		call_fail(call, API_BAD_REQUEST, "volumeSizeGB",
+			  "A broker has %.1f GiB, which is more than %.0f %% of volumeSizeGB.", largest / GIB,
+			  FILL_MAX * 100);
+		return;
+	}
+	json_t *spec = json_deep_copy(current_spec(call));
+
+	json_object_set_new(record_get(spec, VOLUME_PATH), "volumeSize", json_integer(gib));
+	updates_respond(call, update_begin(call->cluster, type, spec, render_volumes(old), render_volumes(gib)));
+}
+
+void handle_update_broker_storage(struct call *call)
+{
+	resize_volumes(call, &operation_update_broker_storage,
+		       json_array_get(record_get(call->input, "targetBrokerEBSVolumeInfo"), 0));
+}
+
+void handle_update_storage(struct call *call)
+{
+	resize_volumes(call, &operation_update_storage, call->input);
+}

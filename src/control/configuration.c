@@ -1,0 +1,141 @@
+/* configuration.c - see configuration.h. */
+#include "control/configuration.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "auth/encoding.h"
+#include "base/conf.h"
+#include "control/control.h"
+#include "control/record.h"
+
+/* MSK's list, by name or prefix, and Moldau's own. None names a file, an address or a credential. */
+static const char *const allowed[] = {
+	"allow.everyone.if.no.acl.found", "auto.create.topics.enable", "auto.leader.rebalance.enable",
+	"broker.session.timeout.ms", "compression.", "connections.max.idle.ms", "default.replication.factor",
+	"delete.topic.enable", "durability", "fetch.max.bytes", "group.", "leader.imbalance.", "log.cleaner.",
+	"log.cleanup.policy", "log.flush.", "log.index.", "log.message.", "log.retention.", "log.roll.", "log.segment.",
+	"max.connections", "max.connections.per.ip", "max.incremental.fetch.session.cache.slots", "message.max.bytes",
+	"min.insync.replicas", "num.io.threads", "num.network.threads", "num.partitions",
+	"num.recovery.threads.per.data.dir", "num.replica.fetchers", "offsets.", "producer.id.expiration.ms",
+		"replica.",
+	"socket.", "transaction.", "transactional.id.expiration.ms", "unclean.leader.election.enable",
+	"zookeeper.connection.timeout.ms", "zookeeper.session.timeout.ms", "zookeeper.set.acl",
+};
+
+static bool is_allowed(const char *name)
+{
+	for (size_t i = 0; i < sizeof allowed / sizeof allowed[0]; i++) {
+		size_t len = strlen(allowed[i]);
+
+		if (strncmp(name, allowed[i], len) == 0 && (name[len] == 0 || allowed[i][len - 1] == '.'))
+			return true;
+	}
+	return false;
+}
+
+static json_t *parse_json(const char *text, size_t len, char *why)
+{
+	json_t *object = json_loadb(text, len, 0, NULL), *value;
+	const char *name;
+	bool valid = json_is_object(object);
+
+	json_object_foreach(object, name, value)
+		valid &= json_is_string(value);
+	if (valid)
+		return object;
+	json_decref(object);
+	snprintf(why, CONTROL_WHY_BYTES, "It is not a JSON object of strings.");
+	return NULL;
+}
+
+static json_t *parse_properties(const char *text, size_t len, char *why)
+{
+	struct properties list = { 0 };
+	json_t *object = NULL;
+
+	if (properties_parse(&list, "properties", text, len, why, CONTROL_WHY_BYTES) == OK)
+		object = json_object();
+	for (uint32_t i = 0; object && i < list.n; i++)
+		json_object_set_new(object, list.v[i].name, record_string(list.v[i].value));
+	properties_release(&list);
+	return object;
+}
+
+json_t *configuration_decode(const char *base64, char *why)
+{
+	char text[CONFIGURATION_TEXT_MAX + 1];
+	int32_t len = base64_decode(BASE64_STANDARD, str_of(base64), (uint8_t *)text, CONFIGURATION_TEXT_MAX);
+
+	if (len < 0) {
+		snprintf(why, CONTROL_WHY_BYTES, "It must be the base64 of at most %d bytes.", CONFIGURATION_TEXT_MAX);
+		return NULL;
+	}
+	text[len] = 0;
+	return (text[strspn(text, " \t\r\n")] == '{' ? parse_json : parse_properties)(text, (size_t)len, why);
+}
+
+bool configuration_check(json_t *properties, char *why)
+{
+	_Static_assert(CONF_ERR_BYTES <= CONTROL_WHY_BYTES, "a setting's error fits a message");
+	struct conf *conf = conf_open();
+	const char *name;
+	json_t *value;
+	int err = OK;
+
+	json_object_foreach(properties, name, value) {
+		err = conf_set(conf, str_of(name), str_of(json_string_value(value)), why);
+		if (err >= 0 && !is_allowed(name)) {
+			snprintf(why, CONTROL_WHY_BYTES, "%.200s cannot be set by a configuration.", name);
+			err = E_BAD;
+		}
+		if (err < 0)
+			break;
+	}
+	conf_free(conf);
+	return err >= 0;
+}
+
+static json_t *select_settings(const json_t *spec, bool dynamic)
+{
+	json_t *selected = json_object(), *value;
+	const char *name;
+
+	json_object_foreach(record_get(spec, "serverProperties"), name, value) {
+		const struct conf_def *def = conf_def(str_of(name));
+
+		if (def && (def->mode == CONF_CLUSTER_WIDE) == dynamic)	/* without a definition it has no effect */
+			json_object_set(selected, name, value);
+	}
+	return selected;
+}
+
+json_t *configuration_static_settings(const json_t *spec)
+{
+	return select_settings(spec, false);
+}
+
+void configuration_add_volume_size(const json_t *spec, json_t *settings)
+{
+	int64_t gib = record_int(spec, "brokerNodeGroupInfo.storageInfo.ebsStorageInfo.volumeSize");
+
+	if (conf_def(STR("log.dirs.max.bytes")))
+		json_object_set_new(settings, "log.dirs.max.bytes", json_sprintf("%lld", (long long)gib << 30));
+}
+
+json_t *configuration_dynamic_changes(const json_t *before, const json_t *after)
+{
+	json_t *old = select_settings(before, true), *changes = select_settings(after, true), *value;
+	const char *name;
+
+	configuration_add_volume_size(before, old);
+	configuration_add_volume_size(after, changes);
+	json_object_foreach(old, name, value) {
+		if (!json_object_get(changes, name))
+			json_object_set_new(changes, name, json_null());
+		else if (json_equal(value, json_object_get(changes, name)))
+			json_object_del(changes, name);
+	}
+	json_decref(old);
+	return changes;
+}

@@ -1,0 +1,178 @@
+/* broker_steps.c - see broker_steps.h. */
+#include "control/operations/broker_steps.h"
+
+#include "control/broker_client.h"
+#include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
+
+#define RETRY_MS 200
+#define MIB (1024.0 * 1024)
+
+struct caller {				/* the state of a step */
+	struct operation *op;
+	struct kafka_client *client;
+	int broker;			/* that the client connects to */
+	bool outstanding;
+	uint64_t due_ms;		/* of the next call */
+	/* step_call_broker() */
+	response_error_fn *error_of;
+	bool responded;
+	char error[SURVEY_ERROR_MAX];
+	/* step_rebalance() */
+	struct rebalance *rebalance;
+	bool delayed;
+};
+
+static void release_caller(void *state)
+{
+	struct caller *caller = state;
+
+	kafka_client_free(caller->client);
+	rebalance_free(caller->rebalance);
+	mem_free(caller);
+}
+
+static struct caller *get_caller(struct operation *op)
+{
+	if (!op->state) {
+		struct caller *caller = mem_alloc(sizeof *caller);
+
+		caller->op = op;
+		op->state = caller;
+		op->release_state = release_caller;
+	}
+	return op->state;
+}
+
+/* broker 0: any. False: it does not serve. */
+static bool connect_to(struct caller *caller, int broker)
+{
+	const struct node *node = caller->op->cluster->nodes;
+
+	while (node && !(node->kind == NODE_BROKER && node->serving && (broker == 0 || node->id == broker)))
+		node = node->next;
+	if (node && (!caller->client || caller->broker != node->id)) {
+		kafka_client_free(caller->client);
+		caller->client = broker_client_open(node);
+		caller->broker = node->id;
+	}
+	return node != NULL;
+}
+
+static void end_call(struct caller *caller)
+{
+	struct control *control = caller->op->cluster->control;
+
+	caller->outstanding = false;
+	control->loop->calls->timer_set(control->loop, &control->reconcile_timer, 0);
+}
+
+static void on_response(void *ctx, int err, const void *response)
+{
+	struct caller *caller = ctx;
+	struct str message = STR_NULL;
+	int16_t code = KAFKA_NETWORK_EXCEPTION;
+
+	if (err == OK)
+		code = caller->error_of(response, &message);
+	caller->responded = code != KAFKA_NETWORK_EXCEPTION && code != KAFKA_REQUEST_TIMED_OUT &&
+			    code != KAFKA_NOT_CONTROLLER;
+	caller->due_ms = control_now_ms() + RETRY_MS;
+	if (caller->responded && code != KAFKA_NONE)
+		survey_report_refusal(caller->error, "the broker refused", code, message);
+	end_call(caller);
+}
+
+enum step_result step_call_broker(struct operation *op, int16_t key, int16_t version, const void *request,
+				  response_error_fn *error_of)
+{
+	struct caller *caller = get_caller(op);
+
+	if (caller->responded) {
+		enum step_result result = caller->error[0] ? step_fail(op, "REFUSED", "%s", caller->error) : STEP_DONE;
+
+		operation_release_state(op);
+		return result;
+	}
+	if (caller->outstanding || control_now_ms() < caller->due_ms)
+		return STEP_WAIT;
+	if (!connect_to(caller, 0)) {
+		step_set_detail(op, "waiting for a broker to serve");
+		return STEP_WAIT;
+	}
+	caller->outstanding = true;
+	caller->error_of = error_of;
+	kafka_client_send(caller->client, key, version, request, BROKER_CALL_TIMEOUT_MS + 1000, on_response, caller);
+	return STEP_WAIT;
+}
+
+/* ---- settings ---- */
+
+static int16_t alter_configs_error(const void *response, struct str *ret_message)
+{
+	const struct incremental_alter_configs_response *r = response;
+
+	if (r->responses_n != 1)
+		return KAFKA_UNKNOWN_SERVER_ERROR;
+	*ret_message = r->responses[0].error_message;
+	return r->responses[0].error_code;
+}
+
+enum step_result step_alter_configs(struct operation *op, const char *topic, json_t *changes)
+{
+	if (json_object_size(changes) == 0)
+		return STEP_DONE;
+	struct incremental_alter_configs_request *request = build_alter_configs_request(topic, changes);
+	enum step_result result = step_call_broker(op, KAFKA_INCREMENTAL_ALTER_CONFIGS, 1, request,
+						   alter_configs_error);
+
+	mem_free(request);
+	return result;
+}
+
+/* ---- rebalance ---- */
+
+static void on_rebalance_response(void *ctx, int err, const void *response)
+{
+	struct caller *caller = ctx;
+
+	rebalance_take(caller->rebalance, err == OK ? response : NULL);
+	end_call(caller);
+}
+
+static void report_progress(struct operation *op, const struct rebalance_progress *p)
+{
+	if (p->awaited > 0)
+		step_set_detail(op, "waiting for %u reassignments that are under way", p->awaited);
+	else
+		step_set_detail(op, "%u of %u partitions moved, %.1f of %.1f MiB copied", p->moves_done, p->moves_n,
+				(double)p->bytes_done / MIB, (double)p->bytes / MIB);
+}
+
+enum step_result step_rebalance(struct operation *op, const struct rebalance_options *options)
+{
+	struct caller *caller = get_caller(op);
+	struct survey_call call;
+
+	if (!caller->rebalance)
+		caller->rebalance = rebalance_new(options);
+	if (caller->outstanding || control_now_ms() < caller->due_ms)
+		return STEP_WAIT;
+	bool more = rebalance_next(caller->rebalance, &call);
+	const char *error = rebalance_error(caller->rebalance);
+
+	report_progress(op, rebalance_progress(caller->rebalance));
+	if (!more)
+		return error ? step_fail(op, "REBALANCE_FAILED", "%s", error) : STEP_DONE;
+	caller->delayed = call.delay_ms > 0 && !caller->delayed;
+	if (caller->delayed) {
+		caller->due_ms = control_now_ms() + call.delay_ms;
+	} else if (connect_to(caller, call.broker ? call.broker->id : 0)) {
+		caller->outstanding = true;
+		kafka_client_send(caller->client, call.key, call.version, call.request, BROKER_CALL_TIMEOUT_MS,
+				  on_rebalance_response, caller);
+	} else {
+		rebalance_take(caller->rebalance, NULL);
+	}
+	return STEP_WAIT;
+}

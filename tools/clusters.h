@@ -1,0 +1,30 @@
+/* clusters.h - what the files of `moldau clusters` share. Functions return the exit status, and print their errors. */
+#ifndef TOOLS_CLUSTERS_H
+#define TOOLS_CLUSTERS_H
+
+#include "msk_client.h"
+
+struct clusters_command {
+	const struct cli *cli;
+	struct msk_client client;
+	const char *name;		/* the argument: a cluster's name or ARN */
+};
+
+/* *ret is the new ClusterInfo of the cluster that the argument names. */
+int clusters_find(const struct clusters_command *cmd, json_t **ret);
+/* Prints the operation's current step unless it is in `previous` already. *ret, if wanted, is its new description. */
+int clusters_show_progress(const struct clusters_command *cmd, const char *arn, char *previous, size_t cap,
+			   json_t **ret);
+
+/* clusters_update.c */
+int clusters_scale(const struct clusters_command *cmd);
+int clusters_set_type(const struct clusters_command *cmd);
+int clusters_set_version(const struct clusters_command *cmd);
+int clusters_set_storage(const struct clusters_command *cmd);
+int clusters_set_monitoring(const struct clusters_command *cmd);
+int clusters_set_rebalancing(const struct clusters_command *cmd);
+int clusters_configure(const struct clusters_command *cmd);
+int clusters_reboot(const struct clusters_command *cmd);
+int clusters_upgrade(const struct clusters_command *cmd);
+
+#endif
