@@ -15,6 +15,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "auth/settings.h"
 #include "base/conf.h"
 #include "cli.h"
 #include "dev_control.h"
@@ -350,8 +351,11 @@ static bool check_settings(const struct cli *c, const struct dev *d)
 		else if (d->brokers > 1)
 			ok = check_shared_setting(set);
 	}
-	if (ok && conf_check(conf, why) != OK)
+	struct security_settings security = { 0 };
+
+	if (ok && (conf_check(conf, why) != OK || security_settings_read(conf, &security, why) != OK))
 		ok = die("the settings of the broker do not fit", why, NULL);
+	security_settings_release(&security);
 	ok = ok && (d->brokers == 0 || check_listeners(conf, d->port));
 	conf_free(conf);
 	return ok;

@@ -8,6 +8,8 @@
  *             | the Kafka request frame (header + body, without its own length word)
  *   reply     u32 length | u64 id | u8 status | the Kafka response frame (without its length word)
  *
+ * On a secured broker, the peer text of a client's request is followed by a 0 and the client's identity (security.h).
+ *
  * status: 0 answer; 1 no answer is to be sent (the worker closes the client's connection);
  * 2 the peer cannot serve now (the worker answers the API's own retriable error).
  */
@@ -21,7 +23,7 @@
  * with it what others wait for. */
 #define FORWARD_AGENT_MAX (UINT32_C(16) << 20)
 #define FORWARD_GROUPS_MAX (UINT32_C(128) << 20)
-#define FORWARD_HEAD_MAX 1024		/* what is before it in a frame */
+#define FORWARD_HEAD_MAX 4096		/* what is before it in a frame */
 
 enum forward_status { FORWARD_ANSWER = 0, FORWARD_CLOSE = 1, FORWARD_LATER = 2 };
 

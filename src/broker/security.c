@@ -6,6 +6,7 @@
 #include "auth/encoding.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "wire/mp.h"
 
 #define PATH_BYTES 600
 #define LEVEL_ERROR 3
@@ -77,6 +78,37 @@ int security_publish(struct role_env *env, const struct auth_mirror *mirror)
 			   atomic_fetch_add(bell_word(env->bells, BELL_SECURITY_GEN), 1) + 1);
 	buf_release(&snapshot);
 	return err;
+}
+
+void security_encode_identity(const struct identity *who, struct buf *out)
+{
+	mp_put_int(out, who->kind);
+	mp_put_bool(out, who->super_user);
+	mp_put_str(out, who->principal);
+	mp_put_str(out, who->access_key);
+	mp_put_bin(out, &who->address, sizeof who->address);
+}
+
+bool security_allows(struct role_env *env, struct bytes identity, enum acl_operation operation,
+		     enum acl_resource resource, struct str name)
+{
+	struct mp_reader r = mp_open(identity);
+	struct identity who;
+
+	if (!env->security || !env->security->settings.secured)
+		return true;
+	who.kind = (enum identity_kind)mp_int(&r);
+	who.super_user = mp_bool(&r);
+	who.principal = mp_str(&r);
+	who.access_key = mp_str(&r);
+	struct bytes address = mp_bin(&r);
+
+	if (!mp_end(&r) || address.len != sizeof who.address)
+		return false;
+	memcpy(&who.address, address.p, sizeof who.address);
+	(void)security_refresh(env);
+	return env->security->generation != 0 &&
+	       authorizer_allows(&env->security->authorizer, &who, operation, resource, name);
 }
 
 struct quota_table *security_quota_table(struct role_env *env)

@@ -49,6 +49,11 @@ void security_init(struct security *s);
 bool security_refresh(struct role_env *env);
 /* For the agent: publishes its mirror, and makes it the current state. */
 int security_publish(struct role_env *env, const struct auth_mirror *mirror) MUST_CHECK;
+/* The identity that goes with a forwarded request. */
+void security_encode_identity(const struct identity *who, struct buf *out);
+/* For the process that receives it. On a secured broker, an empty or malformed identity is allowed nothing. */
+bool security_allows(struct role_env *env, struct bytes identity, enum acl_operation operation,
+		     enum acl_resource resource, struct str name);
 /* The rate limiters that all workers share. */
 struct quota_table *security_quota_table(struct role_env *env);
 

@@ -1,24 +1,30 @@
 /* tls_os.c - see tls_os.h. */
 #include "os/tls_os.h"
 
+#include <errno.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/buf.h"
 #include "base/mem.h"
 #include "os/log_os.h"
 
 #define RECORD 16384			/* bytes of one TLS record: pieces are gathered up to it */
+#define BULK_BYTES (8 * RECORD)		/* read or encrypted at once; they stay in the second-level cache */
+#define SEALED_MAX (2 * BULK_BYTES)	/* of those as records, with room for the protocol's own */
 
 struct tls_os {
 	SSL_CTX *ctx;
 	char *cert, *key, *ca;		/* files; ca may be NULL */
 	char *password;			/* of the key; NULL: OpenSSL asks on the terminal */
 	bool password_asked;
+	bool bulk;			/* from tls_os_install() */
 	bool any_host;			/* the name in a server's certificate is not checked */
 	enum tls_client_auth client;
 	int64_t expires;
@@ -27,6 +33,13 @@ struct tls_os {
 struct tls_conn {
 	SSL *ssl;
 	char *subject;
+	bool bulk;
+	bool drained;			/* the last read found no whole record */
+	bool gathering;			/* tls_write_pieces() is encrypting */
+	int fd;
+	struct buf sealed;		/* records that the socket has not taken yet, from sealed_at on */
+	size_t sealed_at;
+	int64_t sealed_plain;		/* bytes of the caller that they stand for */
 	char why[200];			/* "": nothing was refused */
 };
 
@@ -155,6 +168,7 @@ struct tls_os *tls_os_install(struct tls_os *t, SSL_CTX *ctx, bool verify_host)
 	SSL_CTX_free(t->ctx);
 	t->ctx = ctx;
 	t->any_host = !verify_host;
+	t->bulk = true;
 	return t;
 }
 
@@ -191,12 +205,56 @@ int tls_os_new_encrypted(const char *cert, const char *key, const char *password
 	return create(cert, key, password ? password : "", ca, client, ret, why, why_cap);
 }
 
+/* While records are being gathered or wait for the socket, whatever OpenSSL writes must go behind them. */
+static int write_or_gather(BIO *bio, const char *p, int len)
+{
+	struct tls_conn *c = BIO_get_data(bio);
+
+	BIO_clear_retry_flags(bio);
+	if (c->gathering || c->sealed.len > 0) {
+		buf_put(&c->sealed, p, (size_t)len);
+		return c->sealed.bad ? -1 : len;
+	}
+	ssize_t sent = send(c->fd, p, (size_t)len, MSG_DONTWAIT | MSG_NOSIGNAL);
+
+	if (sent < 0 && (errno == EAGAIN || errno == EINTR))
+		BIO_set_retry_write(bio);
+	return (int)sent;
+}
+
+static long control_gatherer(BIO *bio, int command, long number, void *pointer)
+{
+	(void)bio, (void)number, (void)pointer;
+	return command == BIO_CTRL_FLUSH;
+}
+
+static bool use_bulk_io(struct tls_conn *c, int fd)
+{
+	static BIO_METHOD *method;
+
+	if (!method && (method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "gather"))) {
+		BIO_meth_set_write(method, write_or_gather);
+		BIO_meth_set_ctrl(method, control_gatherer);
+	}
+	BIO *out = method ? BIO_new(method) : NULL;
+
+	if (!out)
+		return false;
+	c->bulk = true;
+	c->fd = fd;
+	buf_init(&c->sealed, SEALED_MAX);
+	BIO_set_data(out, c);
+	BIO_set_init(out, 1);
+	SSL_set0_wbio(c->ssl, out);
+	return true;
+}
+
 static struct tls_conn *conn_new(struct tls_os *t, int fd)
 {
 	struct tls_conn *c = mem_alloc(sizeof *c);
 
 	c->ssl = SSL_new(t->ctx);
-	if (!c->ssl || SSL_set_fd(c->ssl, fd) != 1) {
+	if (!c->ssl || SSL_set_fd(c->ssl, fd) != 1 || (t->bulk && !use_bulk_io(c, fd))) {
 		tls_free(c);
 		return NULL;
 	}
@@ -246,6 +304,7 @@ void tls_free(struct tls_conn *c)
 		SSL_shutdown(c->ssl);		/* says goodbye; nobody waits for the answer */
 	SSL_free(c->ssl);
 	ERR_clear_error();
+	buf_release(&c->sealed);
 	OPENSSL_free(c->subject);
 	mem_free(c);
 }
@@ -284,6 +343,10 @@ int tls_handshake(struct tls_conn *c, bool *ret_write)
 	int got = SSL_do_handshake(c->ssl), e = SSL_get_error(c->ssl, got);
 
 	*ret_write = e == SSL_ERROR_WANT_WRITE;
+	if (got == 1 && c->bulk) {	/* only now: a handshake that stalls must not hold a large buffer */
+		SSL_set_read_ahead(c->ssl, 1);
+		SSL_set_default_read_buffer_len(c->ssl, BULK_BYTES / 2);
+	}
 	if (got == 1)
 		return 1;
 	if (e == SSL_ERROR_WANT_READ || e == SSL_ERROR_WANT_WRITE) {
@@ -315,6 +378,7 @@ int64_t tls_read(struct tls_conn *c, const struct iovec *v, int k)
 			size_t n = v[i].iov_len - at;
 			int got = SSL_read(c->ssl, (char *)v[i].iov_base + at, n > INT32_MAX ? INT32_MAX : (int)n);
 
+			c->drained = got <= 0;
 			if (got <= 0) {
 				int64_t err = outcome(c, got);
 
@@ -350,9 +414,75 @@ int64_t tls_write(struct tls_conn *c, const struct iovec *v, int k, const struct
 	return sent > 0 ? sent : outcome(c, sent);
 }
 
+bool tls_writes_in_bulk(const struct tls_conn *c)
+{
+	return c->bulk;
+}
+
+/* Returns the bytes copied, or E_IO. */
+static int64_t copy_pieces(const struct net_piece *v, uint32_t n, uint64_t skip, uint8_t *ret)
+{
+	size_t len = 0;
+
+	for (uint32_t i = 0; i < n && len < BULK_BYTES; i++, skip = 0) {
+		size_t take = v[i].len - skip < BULK_BYTES - len ? (size_t)(v[i].len - skip) : BULK_BYTES - len;
+
+		if (take > 0 && v[i].kind == NET_MEM)
+			memcpy(ret + len, v[i].mem + skip, take);
+		else if (take > 0 && pread(v[i].file, ret + len, take, (off_t)(v[i].off + skip)) != (ssize_t)take)
+			return E_IO;
+		len += take;
+	}
+	return (int64_t)len;
+}
+
+static int seal_pieces(struct tls_conn *c, const struct net_piece *v, uint32_t n, uint64_t skip)
+{
+	uint8_t plain[BULK_BYTES];
+	int64_t len = copy_pieces(v, n, skip, plain);
+	int got = 1;
+
+	c->gathering = true;
+	for (int64_t at = 0; at < len && got > 0; at += got)
+		got = SSL_write(c->ssl, plain + at, (int)(len - at));
+	c->gathering = false;
+	c->sealed_plain = len;
+	if (got <= 0)
+		ERR_clear_error();
+	return len < 0 || got <= 0 ? E_IO : OK;
+}
+
+/* The caller's bytes count as taken only when all of their records have left. Until then it waits for the socket. */
+int64_t tls_write_pieces(struct tls_conn *c, const struct net_piece *v, uint32_t n, uint64_t skip)
+{
+	static struct buf spare;	/* of this process: only a connection whose socket is full keeps a buffer */
+
+	if (c->sealed.len == 0) {
+		if (spare.cap > 0)
+			c->sealed = spare;
+		spare = (struct buf){ 0 };
+		if (seal_pieces(c, v, n, skip) != OK)
+			return E_IO;
+	}
+	ssize_t sent = send(c->fd, c->sealed.p + c->sealed_at, c->sealed.len - c->sealed_at,
+			    MSG_DONTWAIT | MSG_NOSIGNAL);
+
+	if (sent < 0)
+		return errno == EAGAIN || errno == EINTR ? 0 : E_IO;
+	c->sealed_at += (size_t)sent;
+	if (c->sealed_at < c->sealed.len)
+		return 0;
+	buf_release(&spare);
+	spare = c->sealed;
+	buf_reset(&spare);
+	buf_init(&c->sealed, SEALED_MAX);
+	c->sealed_at = 0;
+	return c->sealed_plain;
+}
+
 bool tls_pending(const struct tls_conn *c)
 {
-	return SSL_pending(c->ssl) > 0;
+	return SSL_pending(c->ssl) > 0 || (c->bulk && !c->drained && SSL_has_pending(c->ssl));
 }
 
 /* As Java writes names (X500Principal), which is how rights and principals are kept: other attributes than these by

@@ -59,7 +59,11 @@ int64_t tls_read(struct tls_conn *c, const struct iovec *v, int k);
 /* Bytes of v (or of file [off, off + len) when k is 0) that were taken; 0: the socket is full; < 0: it is broken. After
  * a 0 the same bytes come first again. */
 int64_t tls_write(struct tls_conn *c, const struct iovec *v, int k, const struct net_piece *file, uint64_t skip);
-/* Decrypted bytes wait in memory, of which the socket does not tell. */
+/* The same for a whole queue, of whose first piece `skip` bytes were sent: several records with one system call. Only
+ * for connections for which tls_writes_in_bulk() is true, which those of keystore_os.h are. */
+bool tls_writes_in_bulk(const struct tls_conn *c);
+int64_t tls_write_pieces(struct tls_conn *c, const struct net_piece *v, uint32_t n, uint64_t skip);
+/* Bytes wait in memory, of which the socket does not tell. */
 bool tls_pending(const struct tls_conn *c);
 /* Subject of the other side's verified certificate, as RFC 2253 writes it; NULL: it has shown none. */
 const char *tls_subject(struct tls_conn *c);

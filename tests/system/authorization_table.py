@@ -1,5 +1,7 @@
 """Every API as a user without permissions, and as one with half of them. tests/system/test_authorization.py runs this
 against Moldau, and tests/interop/authorization against Apache Kafka, so both must give the codes of the table."""
+import kafka.record.default_records
+
 from cluster import wait_for
 from kafka_schema import APIS, Codec, Connection
 
@@ -35,11 +37,19 @@ PER_RESOURCE = {
     "ConsumerGroupDescribe",
 }
 
+
+def batch(value, count=1):
+    builder = kafka.record.default_records.DefaultRecordBatchBuilder(2, 0, False, -1, -1, -1, 1 << 30)
+    for offset in range(count):
+        builder.append(offset, None, None, value, [])
+    return bytes(builder.build())
+
+
 NAME_FIELDS = {"name", "topic", "topic_names", "resource_name", "group_id", "groups", "group_ids", "groups_names", "key",
                "coordinator_keys", "transactional_id", "transactional_ids", "v3_and_below_transactional_id",
                "subscribed_topic_names"}
 FIXED = {"acks": 1, "timeout_ms": 5000, "resource_type": 2, "replica_id": -1, "validate_only": True,
-         "num_partitions": 1, "replication_factor": 1, "count": 2, "assignments": [], "configs": [], "records": None,
+         "num_partitions": 1, "replication_factor": 1, "count": 2, "assignments": [], "configs": [], "records": batch(b"x"),
          "forgotten_topics_data": [], "partition_max_bytes": 1000, "timestamp": -1, "configuration_keys": None,
          "states_filter": [], "types_filter": [], "state_filters": [], "producer_id_filters": [], "resource_types": [],
          "resource_type_filter": 1, "operation": 3, "permission_type": 3, "principal": "User:x", "host": "*",
@@ -136,6 +146,7 @@ class Table:
         for api, version in self.each(PER_RESOURCE):
             with self.connect("half") as c:
                 response = c.call(api, version, **request(api, version, ["open", "secret"], self.ids))
+            assert response, (api, version)
             permitted, denied = (entries_about(response, name, self.ids[name]) for name in ("open", "secret"))
             assert len(permitted) == 1 and not error_codes(permitted) & DENIALS, (api, version, response)
             assert len(denied) == 1 and len(error_codes(denied) & DENIALS) == 1, (api, version, response)

@@ -193,8 +193,8 @@ class Connection:
         try:
             self.send(api_name, version, values)
             codec.data = self.receive_frame()
-        except TimeoutError:
-            raise
+        except TimeoutError as e:
+            raise TimeoutError(f"{api_name} v{version}") from e
         except OSError:
             return None
         codec.at = 4 + (codec.flexible and api_name != "ApiVersions")

@@ -1,4 +1,5 @@
 """ACLs: every served API against the table that Apache Kafka confirms, Kafka's rules, and the brokers' own identity."""
+import confluent_kafka
 import pytest
 
 import secured
@@ -72,6 +73,27 @@ def test_topics_are_created_automatically_only_with_permission(cluster):
         wait_for("the topic", lambda: code() == 0)
 
 
+def test_a_regular_expression_matches_only_what_the_member_may_describe(cluster):
+    for topic in ("log-public", "log-private"):
+        cluster.create_topic(topic)
+    cluster.moldau("acls", "add", "--allow-principal", "User:half", "--consumer", "--topic", "log-public", "--group", "logs")
+    cluster.moldau("acls", "add", "--allow-principal", "User:nobody", "--operation", "Describe", "--group", "logs")
+    with login(cluster, "half") as member, login(cluster, "admin") as admin, login(cluster, "nobody") as outsider:
+        def assigned():
+            member.call("FindCoordinator", 3, key="logs")
+            member.call("ConsumerGroupHeartbeat", 1, group_id="logs", member_id="m" * 22, rebalance_timeout_ms=60000,
+                        subscribed_topic_regex="log-.*", topic_partitions=[])
+            members = admin.call("ConsumerGroupDescribe", 0, group_ids=["logs"])["groups"][0]["members"]
+            return sorted(t["topic_name"] for m in members for t in m["target_assignment"]["topic_partitions"])
+        assert wait_for("an assignment", assigned) == ["log-public"]
+        assert error_codes(outsider.call("ConsumerGroupDescribe", 0, group_ids=["logs"])) == {TOPIC}
+        cluster.moldau("acls", "add", "--allow-principal", "User:half", "--operation", "Read", "--topic", "log-private")
+        wait_for("the new permission applies", lambda: assigned() == ["log-private", "log-public"])
+        response = member.call("ConsumerGroupHeartbeat", 1, group_id="logs", member_id="n" * 22,
+                               subscribed_topic_names=["log-public", "other"])
+        assert response["error_code"] == TOPIC
+
+
 def test_a_denied_write_without_acks_closes_the_connection(cluster):
     with login(cluster, "nobody") as c:
         c.send("Produce", 9, {"acks": 0, "topic_data": [{"name": "x", "partition_data": [{"records": None}]}]})
@@ -100,19 +122,29 @@ def test_only_brokers_fetch_as_replicas():
 
 @pytest.mark.parametrize("listener", ["REPLICATION", "TLS", "PLAINTEXT"])
 def test_replication_and_failover(listener):
-    settings = {"inter.broker.listener.name": listener, "workers": 1, "sasl.enabled.mechanisms": "SCRAM-SHA-512"}
+    settings = {"inter.broker.listener.name": listener, "workers": 1, "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+                "transaction.state.log.num.partitions": 1}
     for own in secured.serve(brokers=3, settings=settings):
         own.moldau("users", "set", "alice", stdin="secret")
         own.grant("alice", "t")
+        own.moldau("topics", "add-partitions", "t", "--partitions", "3")
         own.wait_in_sync("t")
         own.brokers[1].kill_role("agent")
         leader = own.leader("t")
         leader.kill()
         own.leader("t")
-        round_trip(own.librdkafka("SCRAM", sasl_mechanism="SCRAM-SHA-512", sasl_username="alice", sasl_password="secret"),
-                   "t", [bytes(200000)] * 5)
+        client = own.librdkafka("SCRAM", sasl_mechanism="SCRAM-SHA-512", sasl_username="alice", sasl_password="secret")
+        round_trip(client, "t", [bytes(200000)] * 5)
         leader.start()
         own.wait_in_sync("t")
+        own.moldau("acls", "add", "--allow-principal", "User:alice", "--producer", "--transactional-id", "tx")
+        producer = confluent_kafka.Producer({**client, "transactional.id": "tx"})
+        producer.init_transactions(60)
+        for _ in range(2):  # the second begins only when the markers of the first are written
+            producer.begin_transaction()
+            for partition in range(3):
+                producer.produce("t", b"x", partition=partition)
+            producer.commit_transaction(60)
         assert "access was denied" not in own.log()
 
 

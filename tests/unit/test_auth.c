@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "auth/admin.h"
-#include "auth/aws_signature.h"
 #include "auth/encoding.h"
 #include "auth/iam.h"
 #include "auth/mirror.h"

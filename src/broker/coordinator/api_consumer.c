@@ -1,10 +1,12 @@
 /* api_consumer.c - ConsumerGroupHeartbeat and ConsumerGroupDescribe (KIP-848), and the topics that such groups see. */
+#include <stdatomic.h>
 #include <stdio.h>
 
 #include "base/conf.h"
 #include "base/sip.h"
 #include "broker/coordinator/api_group.h"
 #include "broker/coordinator/pattern.h"
+#include "broker/security.h"
 #include "group/consumer.h"
 #include "wire/kafka_error.h"
 
@@ -85,10 +87,9 @@ static bool topic_by_id(struct group_port *port, const struct uuid *id, struct g
 }
 
 /* Most new images only move leaders, and must not make every group look at its topics again. */
-static uint64_t topics_version(struct group_port *port)
+static uint64_t hash_topics(struct gproc *p)
 {
 	static const struct sip_key key;
-	struct gproc *p = process_of(port);
 	struct image_topic t;
 
 	if (p->topics_version != 0)
@@ -101,6 +102,14 @@ static uint64_t topics_version(struct group_port *port)
 		sip_more(&hash, &t.partitions, sizeof t.partitions);
 	}
 	return p->topics_version = sip_end(hash) | 1;
+}
+
+/* What a regular expression matches depends on the ACLs too. */
+static uint64_t topics_version(struct group_port *port)
+{
+	struct gproc *p = process_of(port);
+
+	return hash_topics(p) + 2 * atomic_load(bell_word(p->env->bells, BELL_SECURITY_GEN));
 }
 
 static const char *check_regex(struct group_port *port, struct group_call *c, struct str expression)
@@ -125,12 +134,13 @@ static void match_topics(struct group_port *port, struct group_call *c, struct s
 {
 	struct gproc *p = process_of(port);
 	struct pattern *pattern = pattern_compile(expression, NULL);
+	struct bytes identity = ((struct gcall *)c)->q->identity;	/* as in Kafka, of the member that is asking */
 	struct image_topic t;
 
-	(void)c;
 	for (uint32_t i = 0; pattern && i < image_topics(p->im); i++) {
 		image_topic_at(p->im, i, &t);
-		if (!t.internal && pattern_matches(pattern, t.name))
+		if (!t.internal && pattern_matches(pattern, t.name) &&
+		    security_allows(p->env, identity, ACL_DESCRIBE, ACL_TOPIC, t.name))
 			on_match(ctx, t.name);
 	}
 	if (pattern && pattern_exhausted(pattern))

@@ -256,9 +256,14 @@ static int parse(struct greq *q, const uint8_t *f, uint32_t len)
 		return E_LIMIT;
 	host[0] = '/';
 	memcpy(host + 1, f + 12, peer);
+	const char *end = memchr(host + 1, 0, peer);
+	int32_t host_len = end ? (int32_t)(end - host) : (int32_t)peer + 1;
+
+	if (end)
+		q->identity = (struct bytes){ (const uint8_t *)end + 1, (int32_t)peer - host_len };
 	q->call = (struct gcall){ .q = q, .call = {
 		.version = q->version, .client_id = h.client_id.len < 0 ? STR("") : h.client_id,
-		.client_host = { host, (int32_t)peer + 1 }, .arena = &q->arena } };
+		.client_host = { host, host_len }, .arena = &q->arena } };
 	/* Bytes behind the body are no error, as in Kafka. */
 	return wire_decode_some(q->api->request, q->version, k + used, left - used, &q->arena, q->msg, NULL);
 }

@@ -57,6 +57,7 @@ struct greq {
 	int16_t version;
 	int32_t correlation;
 	int listener;
+	struct bytes identity;		/* of the client, for security_allows(); in the arena */
 	bool internal;			/* a worker's own request, not a client's */
 	uint8_t *frame;			/* of the net port; what is decoded are views of it */
 	struct arena arena;

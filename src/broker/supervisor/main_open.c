@@ -137,13 +137,13 @@ static int open_bells(void)
 }
 
 /* Images of processes that are gone. */
-static void sweep_images(const char *run_dir)
+static void sweep_files(const char *run_dir, const char *prefix)
 {
 	DIR *d = opendir(run_dir);
 	struct dirent *e;
 
 	while (d && (e = readdir(d)) != NULL)
-		if (strncmp(e->d_name, "image-", 6) == 0)
+		if (strncmp(e->d_name, prefix, strlen(prefix)) == 0)
 			unlinkat(dirfd(d), e->d_name, 0);
 	if (d)
 		closedir(d);
@@ -218,7 +218,7 @@ static int open_pages(struct keeper *k)
 		/* Its session ends with it: the quorum saw the liveness connection close. */
 		snprintf(path, sizeof path, "%.280s/agent.session", k->h->run_dir);
 		unlink(path);
-		sweep_images(k->h->run_dir);
+		sweep_files(k->h->run_dir, "image-");
 	}
 	if (k->h->no_tmpfs)
 		return OK;
@@ -292,7 +292,7 @@ int keeper_open(struct keeper *k)
 void keeper_wipe(struct keeper *k)
 {
 	(void)shm_clear(k->h->table);
-	sweep_images(k->h->run_dir);
+	sweep_files(k->h->run_dir, "image-");
 	atomic_store(bell_word(k->bells, BELL_TABLE_GEN), 0);
 	atomic_store(bell_word(k->bells, BELL_IMAGE_GEN), 0);	/* images name slots of the old table */
 	atomic_store(bell_word(k->bells, BELL_RESET), 0);	/* asked once more, by one who was about to be killed */
@@ -303,7 +303,9 @@ void keeper_wipe(struct keeper *k)
 void keeper_leave(struct keeper *k)
 {
 	static const char *const files[] = { "table", "table.id", "pages", "agent.sock", "agent.session", "agent.zxid",
-					     "agent.storage", "settings", "settings.new", "pages.new", "lock" };
+					     "agent.storage", "settings", "settings.new", "pages.new", "security",
+					     "quotas",
+					     "lock" };
 	char path[600];
 
 	for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
@@ -315,6 +317,7 @@ void keeper_leave(struct keeper *k)
 			 i < k->h->workers ? i : i - k->h->workers);
 		unlink(path);
 	}
-	sweep_images(k->h->run_dir);
+	sweep_files(k->h->run_dir, "image-");
+	sweep_files(k->h->run_dir, "jwks-");
 	rmdir(k->h->run_dir);
 }

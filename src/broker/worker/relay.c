@@ -8,6 +8,7 @@
 #include "base/be.h"
 #include "broker/worker/api/api.h"
 #include "broker/forward.h"
+#include "broker/security.h"
 #include "broker/worker/txn_verify.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
@@ -79,10 +80,10 @@ static struct call *find_call(struct relay *r, uint64_t id)
 
 /* ---- sending -------------------------------------------------------------------------------- */
 
-static void send_frame(struct relay *r, uint64_t id, int listener, const char *peer,
+static void send_frame(struct relay *r, uint64_t id, int listener, struct str peer,
 		       const uint8_t *frame, uint32_t len)
 {
-	uint16_t peer_len = (uint16_t)strlen(peer);
+	uint16_t peer_len = (uint16_t)peer.len;
 	uint32_t n = 8 + 1 + 1 + 2 + peer_len + len;
 	uint8_t *p = mem_resize(NULL, (size_t)n + 4);
 
@@ -91,7 +92,7 @@ static void send_frame(struct relay *r, uint64_t id, int listener, const char *p
 	p[12] = FORWARD_VERSION;
 	p[13] = (uint8_t)listener;
 	be16_put(p + 14, peer_len);
-	memcpy(p + 16, peer, peer_len);
+	memcpy(p + 16, peer.p, peer_len);
 	memcpy(p + 16 + peer_len, frame, len);
 	struct net_piece piece = { .kind = NET_MEM, .mem = p, .len = (uint64_t)n + 4,
 				   .release = mem_free, .release_ctx = p };
@@ -102,9 +103,19 @@ static void send_call(struct call *c)
 {
 	struct req *q = c->q;
 	struct net *net = q->w->env->net;
+	struct str peer = str_of(net->calls->peer(q->conn->nc));
+	struct buf identified;
 
+	buf_init(&identified, FORWARD_HEAD_MAX - 16);
+	if (q->w->env->security && q->w->env->security->settings.secured) {
+		buf_put(&identified, peer.p, (size_t)peer.len + 1);
+		security_encode_identity(&q->conn->session.identity, &identified);
+		must(!identified.bad);	/* two names of AUTH_NAME_MAX fit */
+		peer = (struct str){ (const char *)identified.p, (int32_t)identified.len };
+	}
 	c->sent = true;
-	send_frame(c->r, c->id, q->conn->listener, net->calls->peer(q->conn->nc), q->frame, q->frame_len);
+	send_frame(c->r, c->id, q->conn->listener, peer, q->frame, q->frame_len);
+	buf_release(&identified);
 }
 
 /* ---- failing -------------------------------------------------------------------------------- */
@@ -165,7 +176,7 @@ static void on_connect(void *user, struct net_conn *nc, int err)
 	r->retry_us = 0;
 	for (struct own *o = r->own, *next; o; o = next) {
 		next = o->next;
-		send_frame(r, ++r->next_id, 0, "", o->frame, o->len);
+		send_frame(r, ++r->next_id, 0, STR(""), o->frame, o->len);
 		mem_free(o);
 	}
 	r->own = NULL;
@@ -331,7 +342,7 @@ void relay_request(struct relay *r, struct req *q)
 bool relay_own(struct relay *r, const uint8_t *frame, uint32_t len)
 {
 	if (r->up) {
-		send_frame(r, ++r->next_id, 0, "", frame, len);
+		send_frame(r, ++r->next_id, 0, STR(""), frame, len);
 		return true;
 	}
 	if (r->own_n == OWN_MAX)

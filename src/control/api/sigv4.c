@@ -6,13 +6,14 @@
 #include <string.h>
 #include <time.h>
 
+#include "auth/aws_signature.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "control/api/target.h"
 #include "control/record.h"
+#include "os/crypto_os.h"
 #include "os/hash_os.h"
 
-#define ALGORITHM "AWS4-HMAC-SHA256"
 #define DATE_FORMAT "%Y%m%dT%H%M%SZ"
 #define DAY_CHARS 8
 #define SHA256_BYTES 32
@@ -121,9 +122,11 @@ static bool put_header(struct buf *out, const struct http_request *request, cons
 }
 
 /* The SDKs encode the path, which is encoded on the wire, a second time. curl 7 signs it as it is. */
-static bool hash_canonical_request(const struct http_request *request, const char *signed_headers,
-				   bool encode_path, char ret[SIGV4_HEX_BYTES])
+static bool compute_signature(const struct http_request *request, const struct sigv4 *auth, const char *secret,
+			      bool encode_path, char ret[SIGV4_HEX_BYTES])
 {
+	const struct aws_scope scope = { str_of(auth->date), str_of(auth->region), str_of(auth->service) };
+	const char *signed_headers = auth->signed_headers;
 	size_t path_len = strcspn(request->target, "?");
 	struct target target;
 	struct buf text;
@@ -150,31 +153,11 @@ static bool hash_canonical_request(const struct http_request *request, const cha
 	hash_to_hex(request->body, request->body_len, ret);
 	buf_put(&text, ret, SIGV4_HEX_BYTES - 1);
 	complete = complete && !text.bad;
-	hash_to_hex(text.p, text.len, ret);
+	if (complete)
+		aws_signature(crypto_os(), str_of(secret), &scope, (struct bytes){ text.p, (int32_t)text.len }, ret);
 	buf_release(&text);
 	target_release(&target);
 	return complete;
-}
-
-static bool compute_signature(const struct http_request *request, const struct sigv4 *auth, const char *secret,
-			      bool encode_path, char ret[SIGV4_HEX_BYTES])
-{
-	char hash[SIGV4_HEX_BYTES], first_key[256], to_sign[400];
-	uint8_t key[HASH_BYTES_MAX], next[HASH_BYTES_MAX];
-	const char *const chain[] = { auth->region, auth->service, "aws4_request", to_sign };
-
-	if (!hash_canonical_request(request, auth->signed_headers, encode_path, hash) ||
-	    (size_t)snprintf(first_key, sizeof first_key, "AWS4%s", secret) >= sizeof first_key)
-		return false;
-	snprintf(to_sign, sizeof to_sign, ALGORITHM "\n%s\n%.8s/%s/%s/aws4_request\n%s", auth->date, auth->date,
-		 auth->region, auth->service, hash);
-	hash_os_hmac(HASH_SHA256, first_key, strlen(first_key), auth->date, DAY_CHARS, key);
-	for (size_t i = 0; i < sizeof chain / sizeof chain[0]; i++) {
-		hash_os_hmac(HASH_SHA256, key, SHA256_BYTES, chain[i], strlen(chain[i]), next);
-		memcpy(key, next, SHA256_BYTES);
-	}
-	record_hex(key, SHA256_BYTES, ret);
-	return true;
 }
 
 /* ---- the Authorization header ---- */
@@ -226,7 +209,7 @@ struct sigv4_verdict sigv4_parse(const struct http_request *request, struct sigv
 	if (!p)
 		return (struct sigv4_verdict){ "MissingAuthenticationTokenException",
 					       "The request is not signed. Sign it with AWS Signature Version 4." };
-	if (!take_field(&p, "", " ", algorithm, sizeof algorithm) || strcmp(algorithm, ALGORITHM) != 0 ||
+	if (!take_field(&p, "", " ", algorithm, sizeof algorithm) || strcmp(algorithm, AWS_ALGORITHM) != 0 ||
 	    !take_field(&p, "Credential=", "/", ret->access_key, sizeof ret->access_key) ||
 	    !take_field(&p, "", "/", day, sizeof day) || !take_field(&p, "", "/", ret->region, sizeof ret->region) ||
 	    !take_field(&p, "", "/", ret->service, sizeof ret->service) ||
@@ -234,7 +217,7 @@ struct sigv4_verdict sigv4_parse(const struct http_request *request, struct sigv
 	    !take_field(&p, "SignedHeaders=", ",", ret->signed_headers, sizeof ret->signed_headers) ||
 	    !take_field(&p, "Signature=", "", ret->signature, sizeof ret->signature))
 		return (struct sigv4_verdict){ "IncompleteSignatureException",
-					       "The Authorization header is not a valid " ALGORITHM " signature." };
+					       "The Authorization header is not a valid " AWS_ALGORITHM " signature." };
 	if (!parse_date(http_find_header(request, "X-Amz-Date"), ret))
 		return (struct sigv4_verdict){ "IncompleteSignatureException",
 					       "The X-Amz-Date header is missing or not of the form "
@@ -303,7 +286,7 @@ bool sigv4_sign(const struct http_request *request, const struct sigv4 *auth, co
 	if (!compute_signature(request, auth, secret, true, signature))
 		return false;
 	snprintf(ret, SIGV4_HEADER_BYTES,
-		 ALGORITHM " Credential=%s/%.8s/%s/%s/aws4_request, SignedHeaders=%s, Signature=%s",
+		 AWS_ALGORITHM " Credential=%s/%.8s/%s/%s/aws4_request, SignedHeaders=%s, Signature=%s",
 		 auth->access_key, auth->date, auth->region, auth->service, auth->signed_headers, signature);
 	return true;
 }

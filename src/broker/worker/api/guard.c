@@ -460,6 +460,30 @@ static void hide_configs(struct req *q, struct create_topics_response *r)
 	}
 }
 
+static bool may_see_assignment(struct req *q, const struct consumer_group_describe_response_assignment *a)
+{
+	for (int32_t i = 0; i < a->topic_partitions_n; i++)
+		if (!guard_allows(q, ACL_DESCRIBE, ACL_TOPIC, a->topic_partitions[i].topic_name))
+			return false;
+	return true;
+}
+
+static void hide_assigned_topics(struct req *q, struct consumer_group_describe_response *r)
+{
+	for (int32_t i = 0; i < r->groups_n; i++) {
+		struct consumer_group_describe_response_described_group *g = &r->groups[i];
+
+		for (int32_t m = 0; m < g->members_n; m++)
+			if (!may_see_assignment(q, &g->members[m].assignment) ||
+			    !may_see_assignment(q, &g->members[m].target_assignment))
+				*g = (struct consumer_group_describe_response_described_group){
+					.error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED, .group_id = g->group_id,
+					.error_message = STR("The group has topics that the client may not describe."),
+					.authorized_operations = INT32_MIN,
+				};
+	}
+}
+
 static void append_copy(struct pass *p, struct reflect parent, const char *array, struct reflect entry)
 {
 	struct reflect copy = reflect_append(parent, array, p->arena);
@@ -520,6 +544,8 @@ static void complete_response(struct pass *p, struct reflect response, struct by
 	}
 	if (p->rule->flags & GUARD_HIDE_CONFIGS)
 		hide_configs(p->q, response.object);
+	if (p->rule->flags & GUARD_HIDE_ASSIGNED)
+		hide_assigned_topics(p->q, response.object);
 	if (encoded_denied.len == 0)
 		return;
 	struct reflect denied = decode(p->arena, response.type, p->q->version, encoded_denied);

@@ -86,7 +86,7 @@ static const struct guard_rule rules[] = {
 	{ KAFKA_DESCRIBE_GROUPS, .levels = {
 		ANY_REQUEST, EACH("groups", "groups", NULL, "group_id", NEEDS(DESCRIBE, GROUP, NULL)) },
 	  .listing = { NULL, "groups", GROUP(DESCRIBE) } },
-	{ KAFKA_CONSUMER_GROUP_DESCRIBE, .levels = {
+	{ KAFKA_CONSUMER_GROUP_DESCRIBE, .flags = GUARD_HIDE_ASSIGNED, .levels = {
 		ANY_REQUEST, EACH("group_ids", "groups", NULL, "group_id", NEEDS(DESCRIBE, GROUP, NULL)) },
 	  .listing = { NULL, "groups", GROUP(DESCRIBE) } },
 	{ KAFKA_DELETE_GROUPS, .levels = {

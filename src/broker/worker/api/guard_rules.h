@@ -58,6 +58,7 @@ enum guard_flag {
 	GUARD_ATOMIC = 1 << 2,		/* one denied entry fails all others, with OPERATION_NOT_ATTEMPTED */
 	GUARD_MIRROR_ALL = 1 << 3,	/* the levels below the error code are mirrored too */
 	GUARD_HIDE_CONFIGS = 1 << 4,	/* CreateTopics: a new topic's settings need DescribeConfigs */
+	GUARD_HIDE_ASSIGNED = 1 << 5,	/* ConsumerGroupDescribe: a group's topics need Describe */
 };
 
 struct guard_rule {
