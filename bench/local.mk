@@ -11,3 +11,4 @@ if HAVE_NGHTTP2
 bench_coord_gen_SOURCES += %D%/coord/etcd.c
 bench_coord_gen_CPPFLAGS += -DHAVE_NGHTTP2
 endif
+EXTRA_DIST += %D%/tls

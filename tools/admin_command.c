@@ -50,12 +50,6 @@ void *admin_command_alloc(struct kc *k, size_t n, size_t size)
 	return p;
 }
 
-int admin_command_usage(const char *what, const char *detail)
-{
-	cli_error(what, detail, NULL);
-	return CLI_USAGE;
-}
-
 void admin_command_set(json_t *object, const char *key, struct str text)
 {
 	cli_json_bytes(object, key, (const uint8_t *)text.p, text.len);

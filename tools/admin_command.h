@@ -21,10 +21,15 @@ int admin_command_run(const struct admin_command *command, int argc, char **argv
 int admin_command_call(struct kc *k, int32_t node, int16_t key, const void *request, void *response, const char *what);
 /* n zeroed elements that live as long as the client. */
 void *admin_command_alloc(struct kc *k, size_t n, size_t size);
-/* Prints the error and returns CLI_USAGE. */
-int admin_command_usage(const char *what, const char *detail);
 void admin_command_set(json_t *object, const char *key, struct str text);
 /* Prints an array of objects as JSON, or as a table with the columns `keys`, which ends with NULL. Frees it. */
 void admin_command_print(const struct cli *c, json_t *rows, const char *const *keys);
+
+/* Prints the error and returns the exit status. */
+static inline int admin_command_usage(const char *what, const char *detail)
+{
+	cli_error(what, detail, NULL);
+	return CLI_USAGE;
+}
 
 #endif

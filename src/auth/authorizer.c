@@ -18,7 +18,7 @@ struct verdict {
 
 static bool covers_operation(const struct acl *acl, enum acl_operation wanted)
 {
-	int has = acl->operation;
+	int has = (uint8_t)acl->operation;
 
 	if (has == ACL_ALL || has == (int)wanted)
 		return true;

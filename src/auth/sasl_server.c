@@ -48,15 +48,12 @@ static const struct auth_user *find_user(const struct sasl_server *s, const stru
 static void take_credential(struct sasl_server *s, const struct sasl_context *x, const struct scram_credential *c)
 {
 	struct bytes key = x->authorizer->state->broker_key;
+	uint8_t seed[DIGEST_BYTES_MAX];
 
+	x->crypto->hmac(DIGEST_SHA256, key.len > 0 ? key : (struct bytes){ NULL, 0 }, bytes_of_str(STR("decoy")), seed);
+	x->crypto->hmac(s->scram.digest, (struct bytes){ seed, digest_bytes(DIGEST_SHA256) }, bytes_of_buf(&s->name),
+			s->salt);
 	s->known = c && c->iterations > 0;
-	x->crypto->hmac(s->scram.digest, key.len > 0 ? key : (struct bytes){ NULL, 0 }, bytes_of_str(STR("decoy")),
-			s->salt);
-	uint8_t decoy_key[AUTH_BROKER_KEY_BYTES];
-
-	memcpy(decoy_key, s->salt, sizeof decoy_key);
-	x->crypto->hmac(s->scram.digest, (struct bytes){ decoy_key, sizeof decoy_key }, bytes_of_buf(&s->name),
-			s->salt);
 	s->credential = (struct scram_credential){ .iterations = SCRAM_ITERATIONS_MIN, .salt.len = DECOY_SALT_BYTES };
 	if (s->known) {
 		s->credential = *c;

@@ -266,6 +266,18 @@ static struct str list_merge(struct control *x, struct str a, struct str b, bool
 	return (struct str){ t.p, (int32_t)t.len };
 }
 
+/* Kafka reloads a store when its location is set again. That works here too: changed files are always reloaded. */
+static bool repeats_store_location(const struct control *x, struct str name, struct str setting, struct str value)
+{
+	const char *key = str_is(setting, "ssl.keystore.location") ? "ssl.keystore.location" :
+			  str_is(setting, "ssl.truststore.location") ? "ssl.truststore.location" : NULL;
+	int32_t prefix = STR("listener.name.").len;
+	struct str listener = { name.p + prefix, name.len - prefix - setting.len - 1 };
+	const char *own = key ? conf_listener_str(x->conf, listener, NULL, key) : NULL;
+
+	return key && str_is(value, own ? own : conf_str(x->conf, key));
+}
+
 static const struct conf_def *def_of(bool topic, struct str name)
 {
 	return topic ? conf_topic_def(name) : conf_def(name);
@@ -279,6 +291,13 @@ static int16_t check_broker(struct control *x, struct str name, struct str value
 	if (!d && conf_is_plugin(name, value)) {
 		(void)conf_classify(name, value, err);
 		*msg = control_text(x, "", str_of(err), "");
+		return KAFKA_INVALID_REQUEST;
+	}
+	struct str of_listener = conf_listener_setting(name);
+
+	if (of_listener.len > 0 && value.len >= 0 && !repeats_store_location(x, name, of_listener, value)) {
+		*msg = control_text(x, "Cannot update these configs dynamically: [", name,
+				    "]. To renew a certificate, replace its file.");
 		return KAFKA_INVALID_REQUEST;
 	}
 	if (!d)

@@ -103,6 +103,7 @@ struct reflect_array reflect_array(struct reflect r, const char *name)
 
 struct reflect reflect_at(struct reflect_array a, int32_t i)
 {
+	must(a.field != NULL);
 	void *element = a.elements + (size_t)i * wire_elem_size(a.field);
 
 	if (a.field->kind == WIRE_STRUCT)

@@ -45,11 +45,13 @@ def batch(value, count=1):
     return bytes(builder.build())
 
 
-NAME_FIELDS = {"name", "topic", "topic_names", "resource_name", "group_id", "groups", "group_ids", "groups_names", "key",
+NAME_FIELDS = {"name", "topic", "topic_names", "resource_name", "group_id", "groups", "group_ids", "groups_names",
+               "key",
                "coordinator_keys", "transactional_id", "transactional_ids", "v3_and_below_transactional_id",
                "subscribed_topic_names"}
 FIXED = {"acks": 1, "timeout_ms": 5000, "resource_type": 2, "replica_id": -1, "validate_only": True,
-         "num_partitions": 1, "replication_factor": 1, "count": 2, "assignments": [], "configs": [], "records": batch(b"x"),
+         "num_partitions": 1, "replication_factor": 1, "count": 2, "assignments": [], "configs": [],
+         "records": batch(b"x"),
          "forgotten_topics_data": [], "partition_max_bytes": 1000, "timestamp": -1, "configuration_keys": None,
          "states_filter": [], "types_filter": [], "state_filters": [], "producer_id_filters": [], "resource_types": [],
          "resource_type_filter": 1, "operation": 3, "permission_type": 3, "principal": "User:x", "host": "*",
@@ -118,7 +120,8 @@ class Table:
             wait_for("a coordinator", lambda: not error_codes(admin.call("FindCoordinator", 3, key="open")), 60)
             commit = {"topics": [{"name": n, "partitions": [{"committed_offset": 0}]} for n in self.ids]}
             for group in self.ids:
-                wait_for("a commit", lambda g=group: not error_codes(admin.call("OffsetCommit", 8, group_id=g, **commit)))
+                wait_for("a commit",
+                         lambda g=group: not error_codes(admin.call("OffsetCommit", 8, group_id=g, **commit)))
 
     def connect(self, user):
         return Connection(self.address).login(user, USERS[user])

@@ -108,7 +108,8 @@ class Codec:
     def encode(self, values, structure=""):
         fields = self.fields(structure)
         data = b"".join(self.encode_field(f, values.get(f.name, f.default)) for f in fields if f.tag is None)
-        tagged = [(f.tag, self.encode_field(f, values[f.name])) for f in fields if f.tag is not None and f.name in values]
+        tagged = [(f.tag, self.encode_field(f, values[f.name])) for f in fields
+                  if f.tag is not None and f.name in values]
         tags = varint(len(tagged)) + b"".join(varint(tag) + varint(len(v)) + v for tag, v in tagged)
         return data + (tags if self.flexible else b"")
 
@@ -172,13 +173,13 @@ class Connection:
         self.socket.sendall(struct.pack(">i", len(frame)) + frame)
 
     def receive(self, n):
-        data = b""
+        data = bytearray()
         while len(data) < n:
             more = self.socket.recv(n - len(data))
             if not more:
                 raise ConnectionResetError
             data += more
-        return data
+        return bytes(data)
 
     def receive_frame(self):
         return self.receive(struct.unpack(">i", self.receive(4))[0])

@@ -99,7 +99,8 @@ def iam_token(key_id, secret, age=0):
         "X-Amz-SignedHeaders": "host"})
     request = f"GET\n/\n{query}\nhost:{host}\n\nhost\n{hashlib.sha256().hexdigest()}"
     key = f"AWS4{secret}".encode()
-    for part in [*scope, f"AWS4-HMAC-SHA256\n{date}\n{'/'.join(scope)}\n{hashlib.sha256(request.encode()).hexdigest()}"]:
+    for part in [*scope,
+                 f"AWS4-HMAC-SHA256\n{date}\n{'/'.join(scope)}\n{hashlib.sha256(request.encode()).hexdigest()}"]:
         key = hmac.digest(key, part.encode(), "sha256")
     return base64url(f"https://{host}/?{query}&X-Amz-Signature={key.hex()}&User-Agent=test".encode())
 
@@ -128,7 +129,8 @@ class SecuredCluster(ReplicatedCluster):
         self.common = {
             "listener.security.protocol.map": ",".join(["PLAINTEXT:PLAINTEXT", *map(":".join, PROTOCOLS.items())]),
             "inter.broker.listener.name": "REPLICATION", "workers": 2, "offsets.topic.num.partitions": 1,
-            "ssl.keystore.location": self.ca.issue("broker", "/CN=broker"), "ssl.truststore.location": self.ca.certificate,
+            "ssl.keystore.location": self.ca.issue("broker", "/CN=broker"),
+            "ssl.truststore.location": self.ca.certificate,
             "ssl.client.auth": "required", "ssl.principal.mapping.rules": "RULE:^CN=(.*?),OU=Services$/$1/L,DEFAULT",
             "listener.name.admin.sasl.enabled.mechanisms": "PLAIN",
             "listener.name.admin.plain.sasl.jaas.config": f"{PLAIN_MODULE} {users};",

@@ -58,7 +58,8 @@ def test_patterns_denials_and_hosts(cluster):
         assert readable() == ["team-a", "team-b"]
         assert len(acls("remove", "--allow-principal", "User:nobody")) == 2
         assert readable() == []
-    result = cluster.moldau("acls", "add", "--allow-principal", "alice", "--cluster", "--operation", "Alter", check=False)
+    result = cluster.moldau("acls", "add", "--allow-principal", "alice", "--cluster", "--operation", "Alter",
+                            check=False)
     assert result.returncode == 1 and "no colon" in result.stderr
 
 
@@ -76,7 +77,8 @@ def test_topics_are_created_automatically_only_with_permission(cluster):
 def test_a_regular_expression_matches_only_what_the_member_may_describe(cluster):
     for topic in ("log-public", "log-private"):
         cluster.create_topic(topic)
-    cluster.moldau("acls", "add", "--allow-principal", "User:half", "--consumer", "--topic", "log-public", "--group", "logs")
+    cluster.moldau("acls", "add", "--allow-principal", "User:half", "--consumer", "--topic", "log-public", "--group",
+                   "logs")
     cluster.moldau("acls", "add", "--allow-principal", "User:nobody", "--operation", "Describe", "--group", "logs")
     with login(cluster, "half") as member, login(cluster, "admin") as admin, login(cluster, "nobody") as outsider:
         def assigned():

@@ -1,6 +1,7 @@
 """Logins by every SASL mechanism with real clients; wrong, expired and revoked credentials; re-authentication."""
 import http.server
 import json
+import os
 import struct
 import threading
 import time
@@ -50,19 +51,22 @@ def test_passwords(cluster, mechanism):
                                    sasl_plain_username=user, sasl_plain_password="pässword")
     assert producer.send(topic, b"x").get(30).offset == 2
     producer.close()
-    wrong, unknown = (login_error({**settings, **change}) for change in ({"sasl.password": "x"}, {"sasl.username": "x"}))
+    wrong, unknown = (login_error({**settings, **change})
+                      for change in ({"sasl.password": "x"}, {"sasl.username": "x"}))
     assert wrong.code() == unknown.code() == confluent_kafka.KafkaError._AUTHENTICATION
     assert f"mechanism={mechanism} reason=(wrong password) user={user}" in cluster.log()
 
 
 def test_users_command(cluster):
     def listing(*names):
-        return [(u["mechanism"], u["iterations"]) for u in cluster.json("users", "list", *names) if u["user"] == "a=b,c"]
+        return [(u["mechanism"], u["iterations"]) for u in cluster.json("users", "list", *names)
+                if u["user"] == "a=b,c"]
 
     def logs_in(password, mechanism="SCRAM-SHA-512"):
         properties = cluster.properties("scram", {
             "security.protocol": "SASL_SSL", "ssl.truststore.location": cluster.ca.certificate,
-            "sasl.mechanism": mechanism, "sasl.jaas.config": f"Module required username='a=b,c' password=\"{password}\";"})
+            "sasl.mechanism": mechanism,
+            "sasl.jaas.config": f"Module required username='a=b,c' password=\"{password}\";"})
         result = cluster.command("SCRAM", properties, "topics", "list")
         assert result.returncode == 0 or "the login failed" in result.stderr, result.stderr
         return result.returncode == 0
@@ -85,7 +89,8 @@ def test_deleting_a_user_closes_its_connections(cluster):
 def test_requests_out_of_order(cluster):
     with cluster.connect("SCRAM") as c:
         response = c.call("SaslHandshake", 1, mechanism="GSSAPI")
-        assert response == {"error_code": UNSUPPORTED_MECHANISM, "mechanisms": ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]}
+        assert response == {"error_code": UNSUPPORTED_MECHANISM,
+                            "mechanisms": ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]}
     with cluster.connect("SCRAM") as c:
         assert c.call("SaslAuthenticate", 2, auth_bytes=b"\0a\0b")["error_code"] == ILLEGAL_STATE
     with cluster.connect("SCRAM") as c:
@@ -97,6 +102,24 @@ def test_requests_out_of_order(cluster):
     with cluster.connect("ADMIN").login("nobody", "nobody-secret") as c:
         assert c.authenticate("PLAIN", b"\0admin\0admin-secret")["error_code"] == FAILED, "another principal"
     assert login_code(cluster, "ADMIN", "PLAIN", b"admin\0nobody\0nobody-secret") == FAILED
+
+
+def test_logins_and_acls_work_while_the_quorum_is_down():
+    for own in secured.serve():
+        own.moldau("users", "set", "alice", stdin="secret")
+        own.grant("alice", "t")
+        node = own.quorum.leader()
+        node.kill()
+        own.brokers[1].kill_role("worker")
+        for _ in range(4):
+            with own.connect("SCRAM").login("alice", "secret") as c:
+                topics = c.call("Metadata", 12, topics=[{"name": "t"}, {"name": "other"}])["topics"]
+                assert [t["error_code"] for t in topics] == [0, TOPIC_DENIED]
+        node.start()
+        own.brokers[1].stop()
+        assert not os.path.exists(own.brokers[1].run_dir + "/security")
+        own.brokers[1].start()
+        assert login_code(own, "SCRAM", "PLAIN", b"\0alice\0secret") == 0
 
 
 def test_an_unknown_user_looks_like_a_known_one(cluster):
@@ -164,8 +187,9 @@ def test_key_sets_are_downloaded_and_rotated(tmp_path):
             super().__init__(*args, directory=str(tmp_path))
     with http.server.HTTPServer(("127.0.0.1", free_port()), Handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        for own in secured.serve(settings={"sasl.oauthbearer.jwks.endpoint.refresh.ms": 1000,
-                                           "sasl.oauthbearer.jwks.endpoint.url": f"http://127.0.0.1:{server.server_port}/keys"}):
+        settings = {"sasl.oauthbearer.jwks.endpoint.refresh.ms": 1000,
+                    "sasl.oauthbearer.jwks.endpoint.url": f"http://127.0.0.1:{server.server_port}/keys"}
+        for own in secured.serve(settings=settings):
             def accepts(issuer, own=own):
                 return login_code(own, "OAUTH", "OAUTHBEARER", bearer(issuer.token("carol"))) == 0
             wait_for("the first key", lambda: accepts(first))
@@ -189,7 +213,8 @@ def test_iam_in_both_forms(cluster):
         CONNECT, (True, ["kafka-cluster:*Topic", "kafka-cluster:*Data"], resources("topic", "iam-*")),
         (True, ["kafka-cluster:*Group"], resources("group", "*")), (False, ["*"], resources("topic", "iam-denied"))])
     properties = cluster.properties("iam", {
-        "security.protocol": "SASL_SSL", "ssl.truststore.location": cluster.ca.certificate, "sasl.mechanism": "AWS_MSK_IAM",
+        "security.protocol": "SASL_SSL", "ssl.truststore.location": cluster.ca.certificate,
+        "sasl.mechanism": "AWS_MSK_IAM",
         "sasl.jaas.config": "software.amazon.msk.auth.iam.IAMLoginModule required;",
         "sasl.client.callback.handler.class": "software.amazon.msk.auth.iam.IAMClientCallbackHandler"})
 
@@ -201,7 +226,8 @@ def test_iam_in_both_forms(cluster):
     assert "operation=kafka-cluster:CreateTopic" in cluster.log()
     assert create("iam-x", "wrong").returncode == 3
     round_trip(cluster.librdkafka("IAM", sasl_mechanism="OAUTHBEARER",
-                                  oauth_cb=lambda _: (iam_token("AKIDWRITER", "se/cret"), time.time() + 900)), "iam-orders")
+                                  oauth_cb=lambda _: (iam_token("AKIDWRITER", "se/cret"), time.time() + 900)),
+               "iam-orders")
 
 
 def test_iam_keys_that_are_wrong_expired_or_revoked(cluster):
@@ -216,13 +242,20 @@ def test_iam_keys_that_are_wrong_expired_or_revoked(cluster):
             code("AKIDREADER", age=1300), code("AKIDREADER", age=-400)} == {FAILED}
     with cluster.connect("IAM") as c:
         def metadata_code():
-            return c.call("Metadata", 12, topics=[{"name": "x"}], allow_auto_topic_creation=False)["topics"][0]["error_code"]
+            return c.call("Metadata", 12, topics=[{"name": "x"}],
+                          allow_auto_topic_creation=False)["topics"][0]["error_code"]
         assert c.authenticate("OAUTHBEARER", bearer(iam_token("AKIDREADER", "secret")))["error_code"] == 0
         assert metadata_code() != TOPIC_DENIED
         cluster.put_access_key("AKIDREADER", "secret", [CONNECT], replace=True)
         wait_for("the new policy applies", lambda: metadata_code() == TOPIC_DENIED)
         cluster.change_tree(3, cluster.access_key_path("AKIDREADER"), None)
         assert c.socket.recv(1) == b""
+
+
+@pytest.mark.parametrize("name", ["ssl.key.password", "listener.name.scram.ssl.keystore.password", "super.users"])
+def test_security_settings_cannot_be_changed_through_the_cluster(cluster, name):
+    result = cluster.moldau("configs", "set", "--broker", "1", f"{name}=canary", check=False)
+    assert result.returncode == 1 and name in result.stderr and "canary" not in result.stderr, result
 
 
 def test_secrets_are_not_shown(cluster):

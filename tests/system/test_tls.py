@@ -8,6 +8,7 @@ import kafka
 import pytest
 
 import secured
+from authorization_table import batch
 from cluster import BUILD, run, wait_for
 from kafka_schema import Connection
 from secured import Authority, read, round_trip, write_private
@@ -31,6 +32,19 @@ def test_a_certificate_is_mapped_to_its_user(cluster):
     cluster.grant("billing", "mapped")
     values = [os.urandom(size) for size in (1, 16383, 16384, 70000, 900000) * 4]
     round_trip(cluster.librdkafka("TLS", ssl_certificate_location=pem, ssl_key_location=pem), "mapped", values)
+
+
+def test_a_slow_reader_gets_every_byte(cluster):
+    cluster.create_topic("large")
+    records = [batch(os.urandom(1000), 900) for _ in range(12)]
+    with cluster.connect("TLS", cluster.ca.issue("admin", "/OU=Services/CN=admin")) as c:
+        for one in records:
+            c.call("Produce", 9, transactional_id=None, acks=-1, timeout_ms=30000,
+                   topic_data=[{"name": "large", "partition_data": [{"records": one}]}])
+        c.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)  # so that the broker's socket fills
+        response = c.call("Fetch", 12, topics=[{"topic": "large", "partitions": [{"partition_max_bytes": 1 << 25}]}])
+    fetched, size = response["responses"][0]["partitions"][0]["records"], len(records[0])
+    assert [fetched[at + 16:at + size] for at in range(0, len(fetched), size)] == [one[16:] for one in records]
 
 
 def test_the_default_rule_gives_the_whole_subject(cluster):
@@ -90,6 +104,8 @@ def test_a_replaced_certificate_is_used_without_a_restart(cluster):
         wait_for("the bad file is reported", lambda: "the previous certificates stay in use" in cluster.log())
         assert names() == {"broker"}
         cluster.ca.issue("broker", "/CN=renewed")
+        cluster.moldau("configs", "set", "--broker", "1",  # as one does with Kafka; it is not needed
+                       "listener.name.scram.ssl.keystore.location=" + cluster.common["ssl.keystore.location"])
         wait_for("the new certificate", lambda: names() == {"renewed"})
         assert established.call("ApiVersions", 0)["error_code"] == 0
 
@@ -124,8 +140,10 @@ def test_every_form_of_key_store(tmp_path):
     encrypted = run("openssl", "pkcs8", "-topk8", "-in", pem, "-passout", "pass:secret")
     chain = read(f"{tmp_path}/broker.crt")
     for settings in (
-        {"ssl.keystore.location": f"{tmp_path}/broker.p12", "ssl.keystore.password": "secret", "ssl.keystore.type": "JKS"},
-        {"ssl.keystore.location": write_private(f"{tmp_path}/encrypted.pem", chain + encrypted), "ssl.key.password": "secret"},
+        {"ssl.keystore.location": f"{tmp_path}/broker.p12", "ssl.keystore.password": "secret",
+         "ssl.keystore.type": "JKS"},
+        {"ssl.keystore.location": write_private(f"{tmp_path}/encrypted.pem", chain + encrypted),
+         "ssl.key.password": "secret"},
         {"ssl.keystore.key": encrypted.replace("\n", " "), "ssl.key.password": "secret",
          "ssl.keystore.certificate.chain": chain.replace("\n", "\\\n")},
         {"listener.name.ssl.ssl.keystore.location": pem, "ssl.keystore.location": "/missing",
@@ -166,7 +184,8 @@ def test_what_cannot_work_is_refused_by_name(tmp_path, settings, words):
 
 
 def test_unused_security_settings_are_not_checked(tmp_path):
-    names = ("ssl.client.auth", "ssl.keystore.location", "ssl.keystore.type", "sasl.enabled.mechanisms", "sasl.jaas.config",
+    names = ("ssl.client.auth", "ssl.keystore.location", "ssl.keystore.type", "sasl.enabled.mechanisms",
+             "sasl.jaas.config",
              "connections.max.reauth.ms", "allow.everyone.if.no.acl.found", "security.inter.broker.protocol",
              "listener.name.plaintext.ssl.client.auth", "connection.failed.authentication.delay.ms")
     result = check_settings(tmp_path, {"listeners": "PLAINTEXT://127.0.0.1:0", **dict.fromkeys(names, "nonsense")})

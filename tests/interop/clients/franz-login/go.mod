@@ -1,0 +1,5 @@
+module moldau.tests/franz-login
+
+go 1.24
+
+require github.com/twmb/franz-go v1.22.3
