@@ -12,7 +12,8 @@ tests_torture_kill9_SOURCES = %D%/kill9.c
 tests_torture_kill9_LDADD = $(TEST_LIBS) $(BASE_LIBS)
 # The broker with crash points and planted bugs, for kill9 --mutant.
 check_PROGRAMS += tests/torture/moldau-broker-mutant
-tests_torture_moldau_broker_mutant_SOURCES = src/broker/main.c %D%/mutant_env.c
+tests_torture_moldau_broker_mutant_SOURCES = src/broker/main.c src/broker/main_preflight.c src/broker/main_resolve.c \
+	%D%/mutant_env.c
 tests_torture_moldau_broker_mutant_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 tests_torture_moldau_broker_mutant_LDADD = $(HOST_LIBS) $(AGENT_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) \
 	src/part/libpartm.a src/base/libmutant.a $(META_LIBS) $(CLIENT_LIBS) src/ipc/libipc.a src/wire/libwire.a \
