@@ -119,8 +119,7 @@ void configuration_add_volume_size(const json_t *spec, json_t *settings)
 {
 	int64_t gib = record_int(spec, "brokerNodeGroupInfo.storageInfo.ebsStorageInfo.volumeSize");
 
-	if (conf_def(STR("log.dirs.max.bytes")))
-		json_object_set_new(settings, "log.dirs.max.bytes", json_sprintf("%lld", (long long)gib << 30));
+	json_object_set_new(settings, "log.dirs.max.bytes", json_sprintf("%lld", (long long)gib << 30));
 }
 
 json_t *configuration_dynamic_changes(const json_t *before, const json_t *after)

@@ -112,6 +112,7 @@ enum bell_word {
 	BELL_ISOLATED,		/* 1: cut off from the quorum and from all followers; by the agent */
 	BELL_LEADER_THROTTLE,	/* broker/throttle.h, for leader.replication.throttled.rate */
 	BELL_SECURITY_GEN,	/* newest users, ACLs, quotas and keys (broker/security.h); by the agent */
+	BELL_OVER_LIMIT,	/* 1: the logs exceed log.dirs.max.bytes; by the storage process */
 	BELL_WORDS = 64
 };
 unsigned bell_self(struct bells *b);

@@ -279,16 +279,16 @@ static void fill_throttles(const struct meta *m, struct buf *b, const struct blo
 			       THROTTLE_FOLLOWER);
 }
 
-static uint64_t throttle_rate(const struct meta *m, const struct conf *c, int32_t self, const char *name)
+/* 0: there is none. */
+static uint64_t byte_limit(const struct meta *m, const struct conf *c, int32_t self, const char *name)
 {
 	struct meta_value v[META_CHAIN_MAX];
-	int64_t rate;
+	int64_t limit;
 
-	if (meta_broker_chain(m, c, self, conf_def(str_of(name)), v) == 0 || !conf_parse_int(str_of(v[0].value),
-											     &rate) ||
-	    rate == INT64_MAX)
+	if (meta_broker_chain(m, c, self, conf_def(str_of(name)), v) == 0 ||
+	    !conf_parse_int(str_of(v[0].value), &limit) || limit < 0 || limit == INT64_MAX)
 		return 0;
-	return rate > 0 ? (uint64_t)rate : 1;
+	return limit > 0 ? (uint64_t)limit : 1;
 }
 
 static void sort_ids(const struct block_topic *t, uint32_t *v, uint32_t n)
@@ -418,8 +418,9 @@ int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cl
 		.limits.conns_per_ip = own_number(m, c, self, "max.connections.per.ip"),
 		.limits.cleaner_map_bytes = own_long(m, c, self, "log.cleaner.dedupe.buffer.size"),
 		.limits.cleaner_backoff_ms = own_long(m, c, self, "log.cleaner.backoff.ms"),
-		.limits.leader_rate = throttle_rate(m, c, self, "leader.replication.throttled.rate"),
-		.limits.follower_rate = throttle_rate(m, c, self, "follower.replication.throttled.rate"),
+		.limits.log_bytes = byte_limit(m, c, self, "log.dirs.max.bytes"),
+		.limits.leader_rate = byte_limit(m, c, self, "leader.replication.throttled.rate"),
+		.limits.follower_rate = byte_limit(m, c, self, "follower.replication.throttled.rate"),
 	};
 
 	room(b, 1, sizeof h);

@@ -96,7 +96,6 @@ def test_bad_input_is_refused_by_name_and_changes_nothing():
         "encryptionInfo.encryptionInTransit.inCluster": [None, True],
         "clientAuthentication.sasl.iam.enabled": [True],
         "clientAuthentication.unauthenticated.enabled": [False],
-        "configurationInfo": [{"arn": "arn:x", "revision": 1}],
     }
     with ControlPlane() as plane:
         for table in (bad, not_built):

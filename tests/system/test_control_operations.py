@@ -156,6 +156,9 @@ def test_what_cannot_work_is_refused_and_healing_goes_on_during_an_upgrade():
         assert refused(cluster, "update_storage", StorageMode="TIERED")[2] == "storageMode"
         assert refusal(msk.update_storage, ClusterArn=cluster.arn, CurrentVersion="old")[2] == "currentVersion"
         assert cluster.info()["CurrentVersion"] == version
+        update(cluster, "update_broker_storage",
+               TargetBrokerEBSVolumeInfo=[{"KafkaBrokerNodeId": "All", "VolumeSizeGB": 2}])
+        wait_for("the limit", lambda: setting(cluster, "log.dirs.max.bytes") == str(2 << 30))
         compatible, = msk.get_compatible_kafka_versions(ClusterArn=cluster.arn)["CompatibleKafkaVersions"]
         assert "3.9.x" in compatible["TargetVersions"]
 
@@ -165,7 +168,7 @@ def test_what_cannot_work_is_refused_and_healing_goes_on_during_an_upgrade():
         cluster.next_healing("broker-6")
         cluster.wait()
         assert restarted(pids, cluster.pids()) == sorted(pids)
-        assert cluster.operations()[1]["operationState"] == "UPDATE_COMPLETE"
+        assert all(op["operationState"].endswith("COMPLETE") for op in cluster.operations())
 
 
 @pytest.mark.skipif(not IS_CURRENT, reason="this botocore lacks the operations")

@@ -606,6 +606,8 @@ static void tick(struct loop_timer *timer)
 	report_evictions(st);
 	if (st->im && !st->unsettled)	/* the replicas of the start are open */
 		scrub_if_due(st);
+	if (st->im)
+		usage_step(st);
 	if (++st->ticks % CHECKPOINT_TICKS == 0) {
 		int err = part_checkpoint(env->table, false);
 

@@ -45,6 +45,8 @@ struct storage {
 	struct disk_op unlink_op;
 	struct compactor *compactor;
 	struct scrubber *scrubber;	/* NULL: not started */
+	uint32_t usage_slot;		/* usage.c: the next to measure, */
+	uint64_t usage_bytes;		/* and the sum so far */
 	int discard_error;		/* that was logged last */
 	struct uuid directory_id;	/* of the log directory when it was first checked; zero: not yet */
 	bool directory_missing;		/* at the last check */
@@ -71,6 +73,9 @@ void damage_look(struct storage *st, uint32_t slot);
 /* Starts a background check of the stored records when one is due. idle: no read of it is in flight. */
 void scrub_if_due(struct storage *st);
 bool scrub_idle(const struct storage *st);
+
+/* Measures some more replicas against log.dirs.max.bytes. */
+void usage_step(struct storage *st);
 
 /* Compaction of topics, from now on until drain; idle: it has ended what it was at. */
 void compact_start(struct storage *st);

@@ -373,6 +373,11 @@ static void on_appended(struct append *a)
 
 /* ---- the request ---------------------------------------------------------------------------- */
 
+static bool is_volume_full(const struct worker *w)
+{
+	return w->limits.log_bytes > 0 && atomic_load(bell_word(w->env->bells, BELL_OVER_LIMIT)) != 0;
+}
+
 static bool internal_refused(const struct req *q, const struct image_topic *t)
 {
 	return t->internal && !str_is(q->client_id, "__admin_client");	/* trap 26 */
@@ -425,6 +430,10 @@ static bool find_place(struct part_op *p, struct str name, const struct uuid *id
 	p->sync_each_append = p->error == KAFKA_NONE && place->topic.conf.sync_each_append;
 	if (p->error == KAFKA_NONE && waits_for_commit(p) && too_few_replicas(place))
 		p->error = KAFKA_NOT_ENOUGH_REPLICAS;	/* trap 41 */
+	if (p->error == KAFKA_NONE && !place->topic.internal && is_volume_full(q->w)) {
+		p->error = KAFKA_POLICY_VIOLATION;
+		p->checked.message = "the broker's volume is full (log.dirs.max.bytes): grow it, or delete records";
+	}
 	return p->error == KAFKA_NONE;
 }
 
