@@ -64,7 +64,7 @@ void admin_delete(struct admin *x, const struct auth_origin *existing)
 							 existing->version };
 }
 
-bool admin_is_read_only(int16_t key)
+static bool admin_is_read_only(int16_t key)
 {
 	return key == KAFKA_DESCRIBE_ACLS || key == KAFKA_DESCRIBE_USER_SCRAM_CREDENTIALS ||
 	       key == KAFKA_DESCRIBE_CLIENT_QUOTAS;

@@ -35,9 +35,8 @@ struct admin {
 	uint32_t writes_n;
 };
 
-/* Whether admin_decide() serves this API, and whether its requests never write. */
+/* Whether admin_decide() serves this API. */
 bool admin_serves(int16_t key);
-bool admin_is_read_only(int16_t key);
 void admin_decide(struct admin *x, int16_t key, const void *request, void *response);
 /* Replaces every success in a decided response with an error: the batch was not committed. */
 void admin_fail(int16_t key, void *response, int16_t code, struct str message);

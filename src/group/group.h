@@ -223,7 +223,6 @@ void reply_after(struct shard *s, struct group_call *c, const void *response);
 
 /* Applies an OffsetCommit value. Errors as shard_replay(). */
 int offset_replay(struct shard *s, const struct record_key *k, struct bytes value) MUST_CHECK;
-void offset_set(struct group *g, struct str topic, int32_t partition, const struct goffset *o);
 void offset_drop(struct group *g, struct str topic, int32_t partition);
 void offsets_free(struct group *g);
 /* Expiry (trap 74): leaves a write; true: there is more. */

@@ -20,7 +20,7 @@ static struct goffset *offset_find(const struct group *g, struct str topic, int3
 	return t ? omap_find(&t->offsets, partition) : NULL;
 }
 
-void offset_set(struct group *g, struct str topic, int32_t partition, const struct goffset *o)
+static void offset_set(struct group *g, struct str topic, int32_t partition, const struct goffset *o)
 {
 	struct gtopic *t = topic_find(g, topic);
 

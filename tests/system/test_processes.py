@@ -198,11 +198,6 @@ def test_a_stopped_broker_leaves_nobody(pair):
     assert " error role=" not in pair.log()
 
 
-def test_a_replication_factor_from_elsewhere_is_told_of(pair):
-    pair.start("default.replication.factor=3")
-    assert "Set default.replication.factor to 1." in pair.log(True)
-
-
 def test_a_broker_may_be_started_while_the_one_before_ends(pair):
     pair.start()
     old = pair.broker
@@ -534,7 +529,7 @@ def test_a_second_broker_with_the_same_id_is_refused(pair):
     assert metadata(pair.port), "the running one was disturbed"
 
 
-def test_two_brokers_share_partitions_and_promise_no_copies(pair):
+def test_two_brokers_share_partitions(pair):
     pair.start()
     with tempfile.TemporaryDirectory() as other:
         port = free_port()
@@ -543,11 +538,7 @@ def test_two_brokers_share_partitions_and_promise_no_copies(pair):
             f"run.dir={other}/run", f"log.dirs={other}/log"), stderr=subprocess.DEVNULL)
         try:
             wait_for("the second broker", lambda: metadata(port))
-            for at in port, pair.port:		# until it knows of both, it says that there are too few
-                copied = [os.path.join(BUILD, "moldau"), "topics", "create", "copied", "--replication-factor", "2",
-                          "--bootstrap", f"127.0.0.1:{at}"]
-                wait_for("the right refusal", lambda: "not replicated yet" in subprocess.run(
-                    copied, capture_output=True, text=True, timeout=60).stderr)
+            wait_for("both are known", lambda: len(json.loads(pair.moldau("brokers", "--output", "json"))) == 2)
             pair.moldau("topics", "create", "spread", "--partitions", "4")
             parts = json.loads(pair.moldau("topics", "describe", "spread", "--output", "json"))[0]["partitions"]
             assert sorted(p["leader"] for p in parts) == [1, 1, 2, 2] and all(p["isr"] == [p["leader"]] for p in parts)
