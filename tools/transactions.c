@@ -174,6 +174,7 @@ static int find_coordinator(struct kc *k, const char *id, int32_t *ret, int16_t 
 
 int transactions_describe(struct kc *k, const char *id, int32_t *ret_coordinator, const described_transaction **ret)
 {
+	static const described_transaction unknown = { .error_code = KAFKA_TRANSACTIONAL_ID_NOT_FOUND };
 	struct str wanted = str_of(id);
 	struct describe_transactions_request request = { .transactional_ids = &wanted, .transactional_ids_n = 1 };
 	struct describe_transactions_response response = { 0 };
@@ -192,7 +193,7 @@ int transactions_describe(struct kc *k, const char *id, int32_t *ret_coordinator
 		if (err == OK && response.transaction_states[0].error_code != KAFKA_TRANSACTIONAL_ID_NOT_FOUND)
 			code = response.transaction_states[0].error_code;
 	} while (kc_again(k, err, code));
-	*ret = response.transaction_states;
+	*ret = response.transaction_states_n == 1 ? response.transaction_states : &unknown;
 	if (err != OK)
 		return kc_fail(k, "cannot describe the transaction", err);
 	return code ? kc_refused(id, code, STR_NULL) : CLI_OK;

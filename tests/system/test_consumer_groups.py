@@ -42,7 +42,8 @@ class Member:
         return sum(len(topic["partitions"]) for topic in self.fields["topic_partitions"])
 
     def leave(self):
-        assert self.connection.call("ConsumerGroupHeartbeat", 1, **{**self.fields, "member_epoch": -1})["error_code"] == 0
+        self.fields["member_epoch"] = -1
+        assert self.connection.call("ConsumerGroupHeartbeat", 1, **self.fields)["error_code"] == 0
 
 
 def groups(cluster, *args):
@@ -87,8 +88,9 @@ def test_a_group_has_its_own_timeouts(broker):
     def alter(**values):
         configs = [{"name": "consumer." + name.replace("_", "."), "value": str(v)} for name, v in values.items()]
         with Connection(broker.bootstrap) as c:
-            return c.call("IncrementalAlterConfigs", 1, resources=[
-                {"resource_type": GROUP_RESOURCE, "resource_name": group, "configs": configs}])["responses"][0]["error_code"]
+            response = c.call("IncrementalAlterConfigs", 1, resources=[
+                {"resource_type": GROUP_RESOURCE, "resource_name": group, "configs": configs}])
+        return response["responses"][0]["error_code"]
     assert alter(session_timeout_ms=60001) == alter(session_timeout_ms=500) == alter(other=1) == INVALID_CONFIG
     assert alter(session_timeout_ms=500, heartbeat_interval_ms=50) == 0
     with Connection(broker.bootstrap) as c:

@@ -19,7 +19,8 @@ class Workers:
     """Three client processes, each started again when it ends."""
 
     def __init__(self, cluster):
-        self.command = [sys.executable, os.path.join(os.path.dirname(__file__), "transfer_worker.py"), cluster.bootstrap]
+        program = os.path.join(os.path.dirname(__file__), "transfer_worker.py")
+        self.command = [sys.executable, program, cluster.bootstrap]
         self.log = os.path.join(cluster.dir, "workers.log")
         self.processes = {}
         self.stopping = threading.Event()

@@ -9,4 +9,9 @@ TESTS += tests/unit/test_consumer_group.tap
 tests_unit_test_consumer_group_tap_SOURCES = %D%/test_consumer_group.c
 tests_unit_test_consumer_group_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_consumer_group_tap_LDADD = src/group/libgroup.a src/wire/libwire.a $(BASE_LIBS) $(CRITERION_LIBS)
+check_PROGRAMS += tests/unit/test_part_txn.tap
+TESTS += tests/unit/test_part_txn.tap
+tests_unit_test_part_txn_tap_SOURCES = %D%/test_part_txn.c %D%/partworld.h %D%/memdisk.h %D%/testbatch.h
+tests_unit_test_part_txn_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion -Wno-unused-function
+tests_unit_test_part_txn_tap_LDADD = $(PART_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
 endif

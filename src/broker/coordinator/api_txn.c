@@ -39,7 +39,10 @@ static void submit_for_client(struct greq *q, const struct txn_call *call)
 	*kept = *call;
 	kept->owner = q;
 	kept->wait_us = TXN_CLIENT_WAIT_US;
-	txn_submit(q->p, kept);
+	if (kept->id.len <= 0)		/* on any broker, as in Kafka */
+		txn_call_fail(kept, KAFKA_INVALID_REQUEST);
+	else
+		txn_submit(q->p, kept);
 }
 
 /* ---- InitProducerId, AddOffsetsToTxn, EndTxn ---- */
@@ -59,15 +62,11 @@ static void on_initialized(struct txn_call *call)
 static void init_producer_id(struct greq *q)
 {
 	const struct init_producer_id_request *m = q->msg;
-	struct txn_call call = {
-		.kind = TXN_CALL_INIT, .id = m->transactional_id, .producer = { m->producer_id, m->producer_epoch },
-		.timeout_ms = m->transaction_timeout_ms, .owner = q, .done = on_initialized,
-	};
 
-	if (call.id.len <= 0)		/* on any broker, as in Kafka */
-		txn_call_fail(&call, KAFKA_INVALID_REQUEST);
-	else
-		submit_for_client(q, &call);
+	submit_for_client(q, &(struct txn_call){
+		.kind = TXN_CALL_INIT, .id = m->transactional_id, .producer = { m->producer_id, m->producer_epoch },
+		.timeout_ms = m->transaction_timeout_ms, .done = on_initialized,
+	});
 }
 
 static void on_offsets_added(struct txn_call *call)

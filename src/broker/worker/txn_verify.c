@@ -79,6 +79,10 @@ static void refuse(struct append *a, int16_t error)
 	a->ret = (struct part_appended){ .log_start = -1 };
 	a->batch.err = E_BAD;
 	a->batch.kafka_error = produce_error(a, error);
+	a->refusal = a->batch.kafka_error == KAFKA_NOT_ENOUGH_REPLICAS ?
+		"the transaction coordinator cannot confirm the transaction at the moment" : kafka_error_text(error);
+	if (error == KAFKA_TRANSACTION_ABORTABLE)
+		a->refusal = "the partition is not in an open transaction of this producer";
 	a->done(a);
 }
 

@@ -338,6 +338,8 @@ static void take_result(struct part_op *p)
 	p->log_start = p->a.ret.log_start;
 	if (b->err != OK) {
 		p->error = b->kafka_error;
+		if (p->a.refusal)
+			p->checked.message = p->a.refusal;
 		if (p->error == KAFKA_NOT_LEADER_OR_FOLLOWER)
 			set_not_leader(p);
 		if (p->error == KAFKA_RECORD_LIST_TOO_LARGE)

@@ -346,6 +346,34 @@ func version() string {
 	return "?"
 }
 
+// Commits every other transaction, and reads what was committed.
+func transactions(adm *kadm.Client) error {
+	name := topic + "-txn"
+	if _, err := adm.CreateTopic(ctx, 1, 1, nil, name); err != nil {
+		return err
+	}
+	cl, err := client(kgo.TransactionalID(name), kgo.DefaultProduceTopic(name), kgo.ConsumeTopics(name),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	for i := range 5 {
+		if err := errors.Join(cl.BeginTransaction(), cl.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(i))).FirstErr(),
+			cl.EndTransaction(ctx, kgo.TransactionEndTry(i%2 == 0))); err != nil {
+			return err
+		}
+	}
+	got := ""
+	for len(got) < 3 && ctx.Err() == nil {
+		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got += string(r.Value) })
+	}
+	if _, epoch, _ := cl.ProducerID(ctx); got != "024" || epoch != 5 {
+		return fmt.Errorf("read %q with epoch %d", got, epoch)
+	}
+	return nil
+}
+
 func main() {
 	fmt.Println("version", version())
 	cl, err := client()
@@ -414,6 +442,7 @@ func main() {
 		}
 		return twoMembers(adm, kgo.CooperativeStickyBalancer())
 	})
+	step("transactions", func() error { return transactions(adm) })
 	step("offsets", func() error { return offsets(adm) })
 	step("delete-records", func() error {
 		var os kadm.Offsets

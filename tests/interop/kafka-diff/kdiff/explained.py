@@ -98,10 +98,9 @@ EXPLAINED = [
          lambda case, api, version, path, k, m: path.endswith(".documentation") and k and m),
     Rule("producer-ids", "Each broker chooses its own producer ids, which the fetched batches carry",
          lambda case, api, version, path, k, m: path.endswith(".producerIdOfBatch") and min(k, m) >= 0),
-    Rule("transaction-produce-details", "A transactional write that is refused has no error message, and has the log "
-         "start offset if its epoch is old",
-         lambda case, api, version, path, k, m: api == "Produce" and case in ("not added", "after the end", "previous epoch")
-         and path.endswith(("errorMessage", "logStartOffset"))),
+    Rule("old-epoch-log-start", "A transactional write that is refused for its old epoch gets the log start offset too",
+         lambda case, api, version, path, k, m: api == "Produce" and case in ("after the end", "previous epoch")
+         and path.endswith("logStartOffset")),
     Rule("commit-after-abort", "A commit of a transaction that was aborted, as by its timeout, gets PRODUCER_FENCED, from "
          "which applications recover; under transaction version 2 Kafka says INVALID_TXN_STATE",
          lambda case, api, version, path, k, m: case == "the other outcome after commit=False" and (k, m) == (48, 90)),

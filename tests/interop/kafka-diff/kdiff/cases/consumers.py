@@ -49,10 +49,12 @@ def refusals(d):
     m = Member(d, 1, d.unique("g"), "a")
     for case, fields in (("empty group", {"groupId": ""}), ("empty member", {"memberId": ""}),
                          ("empty instance", {"instanceId": ""}), ("empty rack", {"rackId": ""}),
-                         ("no rebalance timeout", {"rebalanceTimeoutMs": -1}), ("no partitions", {"topicPartitions": None}),
+                         ("no rebalance timeout", {"rebalanceTimeoutMs": -1}),
+                         ("no partitions", {"topicPartitions": None}),
                          ("no subscription", {"subscribedTopicNames": None}), ("epoch -3", {"memberEpoch": -3}),
                          ("static leave without instance", {"memberEpoch": -2}),
-                         ("unknown assignor", {"serverAssignor": "other"}), ("bad regex", {"subscribedTopicRegex": "("}),
+                         ("unknown assignor", {"serverAssignor": "other"}),
+                         ("bad regex", {"subscribedTopicRegex": "("}),
                          ("unknown group", {"memberEpoch": 1}), ("leaves an unknown group", {"memberEpoch": -1})):
         m.join(case, "t", **fields)
     describe(d, "unknown group", "no-such-group")

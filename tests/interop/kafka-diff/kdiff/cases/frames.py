@@ -69,6 +69,8 @@ def everywhere(d):
                 d.raw(f"{api} v{v}: a byte is missing", [sized(whole[:-1])], shape=(api, v))
             if api == "ListGroups":
                 continue		# its groups are other suites'
+            if api == "AddPartitionsToTxn" and v >= 4:
+                continue		# Kafka never responds to an empty list of transactions
             fields = {"acks": 1} if api == "Produce" else {}	# else there would be no answer
             tags = {"_tags": {"99": "0102"}, "_header": {"_tags": {"98": "03"}}}
             d.ask("defaults", api, v, fields)

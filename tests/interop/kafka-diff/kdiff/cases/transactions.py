@@ -36,8 +36,8 @@ class Transaction:
 
     def commit_offset(self, case, version, group, topic, offset=5, **more):
         name = {"topicId": self.d.id_of(topic)} if version >= 6 else {"name": topic}
-        self.d.ask(case, "TxnOffsetCommit", version, self.body(groupId=group, topics=[
-            {**name, "partitions": [{"partitionIndex": 0, "committedOffset": offset, "committedMetadata": ""}]}], **more))
+        self.d.ask(case, "TxnOffsetCommit", version, self.body(groupId=group, **more, topics=[
+            {**name, "partitions": [{"partitionIndex": 0, "committedOffset": offset, "committedMetadata": ""}]}]))
 
     def describe(self, case):
         self.d.ask(case, "DescribeTransactions", 0, {"transactionalIds": [self.id]})

@@ -1,0 +1,83 @@
+/*
+ * fuzz_coordinator.c - any records into the group and the transaction coordinator, which then have to run.
+ *
+ * The input is a list of records: a byte of flags, a byte each for the lengths of key and value, the key, the value.
+ */
+#include "base/assert.h"
+#include "group/consumer.h"
+#include "txn/txn.h"
+
+enum { TOMBSTONE = 1, TRANSACTIONAL = 2, COMMIT_FOLLOWS = 4, FOR_TRANSACTIONS = 8 };
+
+int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
+
+static struct uuid topic_id(struct group_port *port, struct str topic)
+{
+	(void)port, (void)topic;
+	return (struct uuid){ { 1 } };
+}
+
+static bool topic_by_id(struct group_port *port, const struct uuid *id, struct group_topic *ret)
+{
+	(void)port;
+	*ret = (struct group_topic){ STR("t"), *id, 4 };
+	return true;
+}
+
+static void replay(struct shard *groups, struct txn_shard *transactions, const uint8_t *p, size_t n)
+{
+	for (size_t len; n >= 3 && (len = 3u + p[1] + p[2]) <= n; p += len, n -= len) {
+		struct bytes key = { p + 3, p[1] };
+		struct bytes value = p[0] & TOMBSTONE ? BYTES_NULL : (struct bytes){ p + 3 + p[1], p[2] };
+		int64_t producer = p[0] >> 6;
+		int err = p[0] & FOR_TRANSACTIONS ? txn_replay(transactions, key, value) :
+			  p[0] & TRANSACTIONAL ? shard_replay_transactional(groups, producer, key, value) :
+			  shard_replay(groups, key, value);
+
+		must(err == OK || err == E_BAD || err == E_VERSION || err == E_LIMIT);
+		if (p[0] & COMMIT_FOLLOWS)
+			shard_end_transaction(groups, producer, true);
+	}
+}
+
+/* Lets every session, transaction and id expire. */
+static void run(struct shard *groups, struct txn_shard *transactions)
+{
+	struct txn_info prepared;
+
+	shard_loaded(groups);
+	txn_loaded(transactions, 0);
+	for (int64_t now = 1; now <= 4; now++) {
+		shard_now(groups, now << 32, now << 32);
+		while (shard_tick(groups))
+			shard_written(groups, GE_NONE);
+		txn_set_time(transactions, now << 32, now << 32);
+		txn_tick(transactions);
+		if (txn_write_records(transactions) > 0)
+			txn_written(transactions, true, now);
+		while (txn_take_prepared(transactions, &prepared)) {
+			txn_complete(transactions, prepared.id);
+			txn_written(transactions, true, now);
+		}
+	}
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
+{
+	static const struct shard_conf conf = {
+		.max_size = 100, .retention_ms = 1000, .check_ms = 1000, .members_bytes_max = 1 << 20,
+		.consumer = { .timeouts = { 1000, 100 }, .max_size = 100, .may_downgrade = true },
+	};
+	struct group_port port = { .topic_id = topic_id, .topic_by_id = topic_by_id };
+	struct txn_env env = { .id_expiration_ms = 1000 };
+	uint64_t live = mem_live();
+	struct shard *groups = shard_new(&conf, &port, 1, 0, 0);
+	struct txn_shard *transactions = txn_shard_new(&env, 1);
+
+	replay(groups, transactions, p, n);
+	run(groups, transactions);
+	shard_free(groups, GE_NOT_COORDINATOR);
+	txn_shard_free(transactions);
+	must(port.members_bytes == 0 && env.memory_bytes == 0 && mem_live() == live);
+	return 0;
+}
