@@ -230,7 +230,6 @@ static int read_mechanisms(const struct scope *s, struct listener_security *l)
 				      "SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and AWS_MSK_IAM");
 		l->mechanisms[m] = any = true;
 	}
-	l->mechanisms[SASL_OAUTHBEARER] |= l->mechanisms[SASL_AWS_MSK_IAM];
 	return any ? OK : refuse(s->err, "SASL needs sasl.enabled.mechanisms", STR(""), "");
 }
 
@@ -244,10 +243,15 @@ static int read_sasl(struct scope s, struct listener_security *l)
 	l->login_bytes_max = (uint32_t)bytes;
 	for (enum sasl_mechanism m = 0; m < SASL_BROKER; m++) {
 		s.mechanism = sasl_mechanism_name(m);
+		/* AWS's signers use OAUTHBEARER. Unless it is listed too, it takes their tokens only. */
+		bool implied = m == SASL_OAUTHBEARER && !l->mechanisms[m] && l->mechanisms[SASL_AWS_MSK_IAM];
+
+		l->mechanisms[m] |= implied;
 		if (!l->mechanisms[m])
 			continue;
 		if (read_number(&s, "connections.max.reauth.ms", 0, INT64_MAX, &l->reauth_ms[m]) != OK ||
-		    (m == SASL_PLAIN && read_plain(&s, l) != OK) || (m == SASL_OAUTHBEARER && read_oauth(&s, l) != OK))
+		    (m == SASL_PLAIN && read_plain(&s, l) != OK) ||
+		    (m == SASL_OAUTHBEARER && !implied && read_oauth(&s, l) != OK))
 			return E_BAD;
 	}
 	return OK;

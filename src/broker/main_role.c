@@ -21,6 +21,7 @@
 #include "broker/runner/runner.h"
 #include "broker/supervisor/super.h"
 #include "os/clock_os.h"
+#include "os/crypto_os.h"
 #include "os/disk_os.h"
 #include "os/http_os.h"
 #include "os/limit_os.h"
@@ -448,6 +449,7 @@ int run_child(struct host *h)
 			close(i);
 		else if (fcntl(i, F_GETFD) >= 0)
 			fcntl(i, F_SETFD, FD_CLOEXEC);
+	crypto_os_skip_cleanup();
 	confine(r);
 	r->loop = loop_os_new();
 	fill_env(r, proc);

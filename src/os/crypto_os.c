@@ -134,6 +134,11 @@ static bool verify_signature(enum signature_scheme scheme, enum digest d, const 
 	return ok;
 }
 
+void crypto_os_skip_cleanup(void)
+{
+	must(OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL) == 1);
+}
+
 const struct crypto *crypto_os(void)
 {
 	static const struct crypto port = { compute_hash, compute_hmac, compute_pbkdf2, fill_random, verify_signature };

@@ -44,6 +44,10 @@ def read(path):
         return f.read()
 
 
+def openssl(*args, stdin=b""):
+    return subprocess.run(["openssl", *args], input=stdin, capture_output=True, check=True, timeout=60).stdout
+
+
 class Authority:
     def __init__(self, directory, name="ca"):
         self.dir, self.name = directory, name
@@ -68,21 +72,34 @@ class Authority:
 
 
 class Issuer:
-    """Signs JSON Web Tokens with RS256."""
+    """Signs JSON Web Tokens."""
 
-    def __init__(self, directory, key_id="one"):
-        self.key, self.key_id = f"{directory}/issuer-{key_id}.key", key_id
-        run("openssl", "genrsa", "-out", self.key, "2048")
-        modulus = bytes.fromhex(run("openssl", "rsa", "-in", self.key, "-noout", "-modulus").split("=")[1])
-        self.key_set = json.dumps({"keys": [{"kty": "RSA", "kid": key_id, "n": base64url(modulus), "e": "AQAB"}]})
+    def __init__(self, directory, key_id="one", algorithm="RS256"):
+        self.key, self.key_id, self.algorithm = f"{directory}/issuer-{key_id}.key", key_id, algorithm
+        if algorithm.startswith("ES"):
+            curve, self.size = {"ES256": ("P-256", 32), "ES384": ("P-384", 48), "ES512": ("P-521", 66)}[algorithm]
+            run("openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", f"ec_paramgen_curve:{curve}", "-out", self.key)
+            point = openssl("pkey", "-in", self.key, "-pubout", "-outform", "DER")[-2 * self.size:]
+            key = {"kty": "EC", "crv": curve, "x": base64url(point[:self.size]), "y": base64url(point[self.size:])}
+        else:
+            run("openssl", "genrsa", "-out", self.key, "2048")
+            modulus = bytes.fromhex(run("openssl", "rsa", "-in", self.key, "-noout", "-modulus").split("=")[1])
+            key = {"kty": "RSA", "n": base64url(modulus), "e": "AQAB"}
+        self.key_set = json.dumps({"keys": [{"kid": key_id, **key}]})
+
+    def sign(self, data):
+        pss = ["-sigopt", "rsa_padding_mode:pss", "-sigopt", "rsa_pss_saltlen:digest"] * (self.algorithm[0] == "P")
+        signature = openssl("dgst", f"-sha{self.algorithm[2:]}", "-sign", self.key, *pss, stdin=data)
+        if not self.algorithm.startswith("ES"):
+            return signature
+        numbers = openssl("asn1parse", "-inform", "DER", stdin=signature).splitlines()[1:]
+        return b"".join(int(line.rsplit(b":", 1)[1], 16).to_bytes(self.size, "big") for line in numbers)
 
     def token(self, subject, header=None, **claims):
         claims = {"sub": subject, "iss": ISSUER, "aud": AUDIENCE, "exp": int(time.time()) + 600, **claims}
-        parts = ({"alg": "RS256", "kid": self.key_id, **(header or {})}, claims)
+        parts = ({"alg": self.algorithm, "kid": self.key_id, **(header or {})}, claims)
         signed = ".".join(base64url(json.dumps(part).encode()) for part in parts)
-        signature = subprocess.run(["openssl", "dgst", "-sha256", "-sign", self.key], input=signed.encode(),
-                                   capture_output=True, check=True).stdout
-        return f"{signed}.{base64url(signature)}"
+        return f"{signed}.{base64url(self.sign(signed.encode()))}"
 
 
 def bearer(token):

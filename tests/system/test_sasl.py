@@ -2,6 +2,7 @@
 import http.server
 import json
 import os
+import ssl
 import struct
 import threading
 import time
@@ -151,6 +152,7 @@ def test_json_web_tokens(cluster):
     token = cluster.issuer.token("carol", aud=["other", secured.AUDIENCE])
     round_trip(cluster.librdkafka("OAUTH", sasl_mechanism="OAUTHBEARER", oauth_cb=lambda _: (token, time.time() + 600)),
                "oauth")
+    assert login_code(cluster, "IAM", "OAUTHBEARER", bearer(token)) == FAILED, "that listener is for IAM only"
     header, claims, signature = token.split(".")
     refused = {
         "expired": cluster.issuer.token("carol", exp=int(time.time()) - 5),
@@ -168,6 +170,17 @@ def test_json_web_tokens(cluster):
         dict.fromkeys(refused, FAILED)
 
 
+def test_signature_algorithms_and_a_replaced_key_file(cluster):
+    issuers = [Issuer(cluster.dir, name, name) for name in ("RS512", "PS256", "ES256", "ES384", "ES512")]
+    keys = [key for issuer in (cluster.issuer, *issuers) for key in json.loads(issuer.key_set)["keys"]]
+    write_private(cluster.key_set, json.dumps({"keys": keys}))
+    for issuer in issuers:
+        token, other = issuer.token("carol"), issuer.token("admin")
+        wait_for(issuer.algorithm, lambda t=token: login_code(cluster, "OAUTH", "OAUTHBEARER", bearer(t)) == 0)
+        forged = other.rsplit(".", 1)[0] + "." + token.rsplit(".", 1)[1]
+        assert login_code(cluster, "OAUTH", "OAUTHBEARER", bearer(forged)) == FAILED
+
+
 def test_a_session_ends_with_its_token_unless_it_is_renewed(cluster):
     with cluster.connect("OAUTH") as renewed, cluster.connect("OAUTH") as left:
         token = bearer(cluster.issuer.token("carol", exp=time.time() + 3))
@@ -178,7 +191,10 @@ def test_a_session_ends_with_its_token_unless_it_is_renewed(cluster):
         assert renewed.call("Metadata", 12, topics=[]) is not None
 
 
-def test_key_sets_are_downloaded_and_rotated(tmp_path):
+def test_key_sets_are_downloaded_and_rotated(tmp_path, monkeypatch):
+    ca, context = secured.Authority(tmp_path), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(ca.issue("server", "/CN=server"))
+    monkeypatch.setenv("SSL_CERT_FILE", ca.certificate)
     first, second = Issuer(tmp_path), Issuer(tmp_path, "two")
     write_private(f"{tmp_path}/keys", first.key_set)
 
@@ -186,9 +202,10 @@ def test_key_sets_are_downloaded_and_rotated(tmp_path):
         def __init__(self, *args):
             super().__init__(*args, directory=str(tmp_path))
     with http.server.HTTPServer(("127.0.0.1", free_port()), Handler) as server:
+        server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         settings = {"sasl.oauthbearer.jwks.endpoint.refresh.ms": 1000,
-                    "sasl.oauthbearer.jwks.endpoint.url": f"http://127.0.0.1:{server.server_port}/keys"}
+                    "sasl.oauthbearer.jwks.endpoint.url": f"https://127.0.0.1:{server.server_port}/keys"}
         for own in secured.serve(settings=settings):
             def accepts(issuer, own=own):
                 return login_code(own, "OAUTH", "OAUTHBEARER", bearer(issuer.token("carol"))) == 0
