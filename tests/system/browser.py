@@ -47,7 +47,8 @@ class Browser:
             if failure:
                 print(self.driver.current_url, self.text("body"), self.errors(), sep="\n")
             else:
-                assert self.errors() == []
+                errors = self.errors()
+                assert not errors, errors
         finally:
             self.driver.quit()
 

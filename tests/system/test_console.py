@@ -45,7 +45,12 @@ def test_the_life_of_a_cluster():
         assert (record.value(), record.headers()) == (MARKUP.encode(), [("<i>name</i>", b"<u>value</u>")])
 
         browser.click("shop")
-        browser.see("6 of 6 serving")
+        browser.click("Scale")
+        browser.submit("Apply", brokers="6")
+        browser.see("Increase broker count Completed", ".timeline summary")
+        browser.see("9 of 9 serving")
+        assert cluster.info()["NumberOfBrokerNodes"] == 6
+
         killed = cluster.pid("broker-2")
         cluster.signal("broker-2", signal.SIGKILL)
         browser.see("Heal broker-2 Completed", ".timeline summary")

@@ -7,6 +7,15 @@ tests_unit_test_control_tap_LDADD = $(CONTROL_LIBS) $(CRITERION_LIBS)
 endif
 EXTRA_DIST += tests/golden/sigv4
 
+check_PROGRAMS += tests/fuzz/fuzz_console
+tests_fuzz_fuzz_console_SOURCES = tests/fuzz/fuzz_console.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_console_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/console"'
+tests_fuzz_fuzz_console_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_console_LDADD = $(CONTROL_LIBS) src/wire/libcodec.a $(CODEC_LIBS) src/wire/libwire.a $(BASE_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/console
+if !FUZZ
+TESTS += tests/fuzz/fuzz_console
+endif
 check_PROGRAMS += tests/fuzz/fuzz_control
 tests_fuzz_fuzz_control_SOURCES = tests/fuzz/fuzz_control.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_control_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/control"'

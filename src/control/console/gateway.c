@@ -59,12 +59,17 @@ static const struct call_type call_types[] = {
 	  { TOPIC("AlterTopicDynamicConfiguration", "resources.resource_name") }, .fixed = NULL },
 	{ READS("ListGroups", LIST_GROUPS, 5), .shows = GROUP("DescribeGroup", "groups.group_id") },
 	{ READS("DescribeGroups", DESCRIBE_GROUPS, 5), { GROUP("DescribeGroup", "groups") }, .fixed = NULL },
+	{ READS("ConsumerGroupDescribe", CONSUMER_GROUP_DESCRIBE, 0), { GROUP("DescribeGroup", "group_ids") },
+	  .shows = TOPIC("DescribeTopic", "groups.members.assignment.topic_partitions.topic_name") },
 	{ READS("OffsetFetch", OFFSET_FETCH, 8), { GROUP("DescribeGroup", "groups.group_id") },
 	  .shows = TOPIC("DescribeTopic", "groups.topics.name") },
 	{ WRITES("OffsetCommit", OFFSET_COMMIT, 8),
 	  { GROUP("AlterGroup", "group_id"), TOPIC("ReadData", "topics.name") },
 	  .fixed = "{\"generation_id_or_member_epoch\":-1,\"member_id\":\"\"}" },
 	{ WRITES("DeleteGroups", DELETE_GROUPS, 2), { GROUP("DeleteGroup", "groups_names") }, .fixed = NULL },
+	{ READS("DescribeAcls", DESCRIBE_ACLS, 3), { CLUSTER("DescribeCluster") }, .fixed = NULL },
+	{ WRITES("CreateAcls", CREATE_ACLS, 3), { CLUSTER("AlterCluster") }, .fixed = NULL },
+	{ WRITES("DeleteAcls", DELETE_ACLS, 3), { CLUSTER("AlterCluster") }, .fixed = NULL },
 };
 
 struct gateway_call {

@@ -12,9 +12,11 @@ CONSOLE_PAGE = $(srcdir)/%D%/page/index.html $(srcdir)/%D%/page/logo.svg $(srcdi
 	$(srcdir)/%D%/page/forms.js $(srcdir)/%D%/page/groups.js $(srcdir)/%D%/page/kafka.js \
 	$(srcdir)/%D%/page/main.js $(srcdir)/%D%/page/overview.js $(srcdir)/%D%/page/reader.js \
 	$(srcdir)/%D%/page/records.js $(srcdir)/%D%/page/settings.js $(srcdir)/%D%/page/state.js \
-	$(srcdir)/%D%/page/timeline.js $(srcdir)/%D%/page/topics.js $(srcdir)/%D%/page/ui.js
+	$(srcdir)/%D%/page/timeline.js $(srcdir)/%D%/page/topics.js $(srcdir)/%D%/page/ui.js \
+	$(srcdir)/%D%/page/acls.js $(srcdir)/%D%/page/chevron.svg $(srcdir)/%D%/page/configurations.js \
+	$(srcdir)/%D%/page/updates.js
 EXTRA_DIST += $(CONSOLE_PAGE) %D%/page/tsconfig.json %D%/page/types.d.ts tools/build/embed.sh
-EXTRA_DIST += examples/monitoring
+EXTRA_DIST += examples/monitoring bench/console
 nodist_moldau_control_SOURCES = %D%/assets_gen.c
 CLEANFILES += %D%/assets_gen.c
 %D%/assets_gen.c: $(CONSOLE_PAGE) $(MITHRIL_JS) $(CHART_JS) $(srcdir)/tools/build/embed.sh

@@ -22,13 +22,13 @@ const CHARTS = [
 
 /** The samples of the last `ms`, and the latest values of each broker. See sampler.h. */
 function samplesQuery(cluster, ms) {
-  const result = query(['samples', cluster, ms], async () => {
-    const known = result?.data?.samples ?? [];
-    const { samples, brokers } = await request('POST', '/samples', { cluster, since: known.at(-1)?.time ?? Date.now() - ms });
+  return query(['samples', cluster, ms], async (previous) => {
+    const known = previous?.samples ?? [];
+    const since = known.at(-1)?.time ?? Date.now() - ms;
+    const { samples, brokers } = await request('POST', '/samples', { cluster, since });
     const all = [...known, ...samples];
     return { brokers, samples: all.filter(({ time }) => time >= all.at(-1).time - ms) };
   }, 2500);
-  return result;
 }
 
 /** The latest sample, with the values of each broker. */

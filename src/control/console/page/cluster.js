@@ -1,12 +1,13 @@
 // The views below /clusters/NAME.
 
+import { aclsView } from './acls.js';
 import { metricsView } from './charts.js';
 import { clusterHref, clustersQuery } from './fleet.js';
 import { groupPage, groupsView } from './groups.js';
 import { hasBrokers, overviewView } from './overview.js';
 import { settingsView } from './settings.js';
 import { parameter } from './state.js';
-import { timelineView } from './timeline.js';
+import { progressView, timelineView } from './timeline.js';
 import { topicPage, topicsView } from './topics.js';
 import { card, empty, heading, link, loaded, notice, stateBadge, tabs } from './ui.js';
 
@@ -19,6 +20,7 @@ const TABS = [
   { name: 'topics', title: 'Topics', view: (cluster) => topicsView(cluster.clusterName), data: true },
   { name: 'groups', title: 'Consumer groups', view: (cluster) => groupsView(cluster.clusterName), data: true },
   { name: 'metrics', title: 'Metrics', view: (cluster) => metricsView(cluster.clusterName), data: true },
+  { name: 'access', title: 'Access', view: (cluster) => aclsView(cluster.clusterName), data: true },
   { name: 'activity', title: 'Activity', view: activityView, managed: true },
   { name: 'settings', title: 'Settings', view: settingsView, managed: true },
 ];
@@ -39,6 +41,7 @@ function render(cluster, [section = '', topic, topicTab]) {
     heading(crumbs.slice(0, 1), cluster.title, stateBadge(cluster.state)),
     tabs(offered.map(({ name, title }) => [name, title, clusterHref(cluster) + (name && `/${name}`)]), section),
     cluster.stateInfo && notice(cluster.state === 'FAILED' ? 'bad' : 'busy', cluster.stateInfo.message),
+    cluster.activeOperationArn && cluster.state !== 'DELETING' && progressView(cluster),
     current.data && !hasBrokers(cluster) ?
       m('.card', empty('cluster', 'No brokers are serving', 'This view is available while the cluster is active.')) :
       current.view(cluster),

@@ -1,6 +1,7 @@
 // The form that creates a cluster.
 
 import { msk, mskList, url } from './api.js';
+import { configurationsQuery } from './configurations.js';
 import { clustersQuery } from './fleet.js';
 import { count, number, parsePairs } from './format.js';
 import { checkbox, field, input, numberInput, select, submitter, textarea } from './forms.js';
@@ -13,13 +14,14 @@ export const INSTANCE_TYPES = ['kafka.t3.small',
   'kafka.m5.24xlarge'];
 
 /** Newest first. */
-export const versionsQuery = () => query(['versions'], async () =>
+const versionsQuery = () => query(['versions'], async () =>
   (await mskList('/v1/kafka-versions', 'kafkaVersions')).map(({ version }) => version)
     .sort((a, b) => b.localeCompare(a, 'en', { numeric: true })), Infinity);
 
 const zonesOf = (values) => values.zones.split(',').map((zone) => zone.trim()).filter(Boolean);
 
 function buildRequest(values) {
+  const configuration = configurationsQuery().data?.find(({ arn }) => arn === values.configuration);
   return {
     clusterName: values.name,
     kafkaVersion: values.version,
@@ -29,6 +31,7 @@ function buildRequest(values) {
       storageInfo: { ebsStorageInfo: { volumeSize: Number(values.storage) } },
     },
     encryptionInfo: { encryptionInTransit: { clientBroker: 'PLAINTEXT', inCluster: false } },
+    configurationInfo: configuration && { arn: configuration.arn, revision: configuration.latestRevision.revision },
     openMonitoring: { prometheus: { jmxExporter: { enabledInBroker: values.monitoring } } },
   };
 }
@@ -49,7 +52,7 @@ function summaryCard(values, status) {
     facts([
       ['Brokers', `${perZone * zones.length} × ${values.type}`],
       ['Storage', `${number(perZone * zones.length * Number(values.storage))} GiB in total`],
-      ['Replication', `${count(zones.length, 'replica')} by default, one in each zone`],
+      ['Replication', `${count(zones.length, 'replica')}, one in each zone`],
       ['Quorum', '3 nodes, included'],
     ]),
     status.error && notice('bad', status.error),
@@ -60,10 +63,12 @@ function summaryCard(values, status) {
 export function createPage() {
   const values = local('create', () => ({
     name: '', version: '', zones: 'zone-a, zone-b, zone-c', perZone: '1', type: 'kafka.m5.large', storage: '100',
-    monitoring: false, tags: '',
+    configuration: '', monitoring: false, tags: '',
   }));
   const status = local('status', () => ({ busy: false, error: '' }));
   const versions = versionsQuery().data ?? [];
+  const configurations = (configurationsQuery().data ?? []).map(({ arn, name, latestRevision }) =>
+    [arn, `${name}, revision ${latestRevision.revision}`]);
   values.version ||= versions[0] ?? '';
   const onsubmit = submitter(status, async () => {
     const tags = Object.fromEntries(parsePairs(values.tags));
@@ -85,6 +90,7 @@ export function createPage() {
         field('Type', select(values, 'type', INSTANCE_TYPES), 'Sets the number of worker processes.'),
         field('Storage of each broker (GiB)', numberInput(values, 'storage', { max: 16384 })))),
       card('More options', m('.card-body.stack',
+        field('Configuration', select(values, 'configuration', [['', 'Default'], ...configurations])),
         checkbox(values, 'monitoring', 'Open monitoring', 'Prometheus metrics on port 11001 of each broker.'),
         field('Tags', textarea(values, 'tags', { rows: 2, placeholder: 'team=payments' }), 'One on each line.')))),
     summaryCard(values, status)),

@@ -47,7 +47,7 @@ export function fleetPage() {
       clusters.length > 0 && [m('.toolbar', searchBox('Search by name or tag')),
         pagedTable(COLUMNS, clusters.filter((cluster) => matchesSearch(searchText(cluster))))],
       !clusters.some(({ clusterArn }) => clusterArn) && empty('cluster', 'Create your first cluster',
-        'Three brokers in three zones, replicated and self-healing. It is ready in about a second.',
+        'Three brokers in three zones, replicated and self-healing. It is ready in seconds.',
         link('/create', 'Get started', { class: 'button' })),
     ])),
   ];

@@ -151,11 +151,26 @@ function parseAssignment(hex) {
   }
 }
 
-async function loadMembers(cluster, groups, broker) {
+async function loadConsumerMembers(cluster, groups, broker) {
+  const response = await call(cluster, 'ConsumerGroupDescribe', { group_ids: groups.map(({ id }) => id) }, broker);
+  return response.groups.map((group) => [group.group_id, group.members.map((member) => ({
+    ...member, partitions: member.assignment.topic_partitions.flatMap(({ topic_name: topic, partitions }) =>
+      partitions.map((partition) => ({ topic, partition }))),
+  }))]);
+}
+
+async function loadClassicMembers(cluster, groups, broker) {
   const response = await call(cluster, 'DescribeGroups', { groups: groups.map(({ id }) => id) }, broker);
-  return new Map(response.groups.map((group) => [group.group_id, group.members.map((member) => ({
+  return response.groups.map((group) => [group.group_id, group.members.map((member) => ({
     ...member, partitions: group.protocol_type === 'consumer' ? parseAssignment(member.member_assignment) : [],
-  }))]));
+  }))]);
+}
+
+/** @returns {Promise<Map<string, any[]>>} */
+async function loadMembers(cluster, groups, broker) {
+  const lists = await Promise.all([...groupBy(groups, ({ type }) => type.toLowerCase())].map(([type, own]) =>
+    (type === 'consumer' ? loadConsumerMembers : loadClassicMembers)(cluster, own, broker)));
+  return new Map(lists.flat());
 }
 
 async function describeAtCoordinator(cluster, groups, broker) {

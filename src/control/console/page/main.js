@@ -2,6 +2,7 @@
 
 import { loadSession, session, signIn, signOut } from './api.js';
 import { clusterPage, notFoundPage } from './cluster.js';
+import { configurationPage, configurationsPage } from './configurations.js';
 import { createPage } from './create.js';
 import { clusterHref, clustersQuery, fleetPage } from './fleet.js';
 import { dialogView, field, input, submitter } from './forms.js';
@@ -41,8 +42,8 @@ function signInPage() {
     field('Secret access key',
       input(credentials, 'secretAccessKey', { required: true, type: 'password', autocomplete: 'current-password' })),
     m('button.button.primary', { type: 'submit', disabled: signInStatus.busy }, 'Sign in')),
-  m('p.muted', 'The first key is in ', m('code', 'aws.env'), ' in the data directory. ', m('code', 'moldau console'),
-    ' prints a link that signs you in.'));
+  m('p.muted', 'The first key is in ', m('code', 'aws.env'), ' in the data directory.', m('br'),
+    m('code', 'moldau console'), ' prints a link that signs you in.'));
 }
 
 function pathSegments() {
@@ -53,8 +54,8 @@ function pathSegments() {
   }
 }
 
-/** @param {string[]} segments */
-function sidebar(user, [section, name]) {
+function sidebar(user, segments) {
+  const [section, name] = segments;
   const item = (href, content, current) => link(href, content, { 'aria-current': String(current) });
   return m('aside.sidebar',
     link('/', brand(), { class: 'brand' }),
@@ -62,16 +63,18 @@ function sidebar(user, [section, name]) {
       item('/', [icon('cluster'), 'Clusters'], !name && section !== 'configurations'),
       m('.fleet', clustersQuery().data?.map((cluster) => item(clusterHref(cluster),
         [m('span.dot', { class: toneOf(cluster.state) }), m('span.clipped', cluster.title)],
-        section === 'clusters' && name === cluster.clusterName)))),
+        section === 'clusters' && name === cluster.clusterName))),
+      item('/configurations', [icon('settings'), 'Configurations'], section === 'configurations')),
     m('footer',
       m('.account', m('.clipped', { title: user.accessKeyId }, user.accessKeyId), `${user.region} · ${user.version}`),
       iconButton('theme', 'Switch between light and dark', toggleTheme),
       iconButton('exit', 'Sign out', () => signOut().then(m.redraw, (error) => toast(error.message)))));
 }
 
-/** @param {string[]} segments */
-function route([section, name, ...rest]) {
+function route(segments) {
+  const [section, name, ...rest] = segments;
   if (section === 'clusters' && name) return clusterPage(name, rest);
+  if (section === 'configurations') return name ? configurationPage(name, notFoundPage) : configurationsPage();
   if (section === 'create') return createPage();
   return !section || section === 'clusters' ? fleetPage() : notFoundPage('page');
 }

@@ -7,7 +7,8 @@ import { groupBy, loadBrokers } from './kafka.js';
 import { local, query } from './state.js';
 import { timelineView } from './timeline.js';
 import { topicsQuery } from './topics.js';
-import { card, copyable, icon, link, loaded, segments, stateBadge, tiles, toneOf } from './ui.js';
+import { button, card, copyable, icon, iconButton, link, loaded, segments, stateBadge, tiles, toneOf } from './ui.js';
+import { openCountDialog, openRebootDialog } from './updates.js';
 
 /** The members of GetBootstrapBrokers, with the settings that a Java client needs for each. */
 const LISTENERS = {
@@ -30,13 +31,15 @@ async function loadDevNodes(cluster) {
   });
 }
 
-function nodeView(node, sample) {
+function nodeView(cluster, node, sample) {
   const isBroker = node.brokerId !== undefined;
   const load = sample.brokers.find(({ id }) => id === node.brokerId) ?? {};
   const figure = (title, value) => m('div', m('dt', title), m('dd', value));
   return m('.node', { class: `${toneOf(node.state)} ${isBroker ? 'broker' : 'quorum'}`, 'data-node': node.name },
     m('header', icon(isBroker ? 'cluster' : 'quorum'),
       m('div', m('strong', node.name), m('.address', { title: node.pid ? `Process ${node.pid}` : '' }, node.address)),
+      isBroker && cluster.state === 'ACTIVE' &&
+        iconButton('reload', `Reboot ${node.name}`, () => openRebootDialog(cluster, node)),
       stateBadge(node.state)),
     isBroker && m('dl', figure('Leaders', number(load.leaders)), figure('Replicas', number(load.replicas)),
       figure('Disk', bytes(load.diskBytes)), figure('In', byteRate(load.bytesIn))));
@@ -47,8 +50,11 @@ function topologyCard(cluster, sample) {
     () => (cluster.clusterArn ? loadManagedNodes : loadDevNodes)(cluster), 700);
   const serving = nodes.data?.filter(({ state }) => state === 'SERVING').length;
   return card('Nodes', loaded(nodes, (all) => m('.zones', [...groupBy(all, ({ zone }) => zone)].map(([zone, own]) =>
-    m('.zone', m('h3', zone), own.map((node) => nodeView(node, sample)))))),
-  nodes.data && m('span.muted', `${serving} of ${nodes.data.length} serving`));
+    m('.zone', m('h3', zone), own.map((node) => nodeView(cluster, node, sample)))))),
+  [
+    nodes.data && m('span.muted', `${serving} of ${nodes.data.length} serving`),
+    cluster.state === 'ACTIVE' && button('Scale', () => openCountDialog(cluster), { class: 'small' }),
+  ]);
 }
 
 function connectCard(cluster) {
@@ -59,7 +65,7 @@ function connectCard(cluster) {
   const offered = Object.keys(LISTENERS).filter((name) => strings.data?.[name]);
   const chosen = offered.includes(choice.listener) ? choice.listener : offered[0];
   const zookeeper = cluster.provisioned?.zookeeperConnectString;
-  const entry = (title, text) => m('.field', m('span.field-title', title), copyable(text));
+  const entry = (title, text) => m('.field.unwrapped', m('span.field-title', title), copyable(text));
   return card('Connect', loaded(strings, (all) => chosen && m('.card-body.stack',
     entry('Bootstrap servers', all[chosen]),
     entry('client.properties', [`bootstrap.servers=${all[chosen]}`, ...LISTENERS[chosen].settings].join('\n')),

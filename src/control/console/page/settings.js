@@ -1,10 +1,14 @@
 // A managed cluster's properties, and the dialogs that change them.
 
 import { msk, url } from './api.js';
+import { configurationHref } from './configurations.js';
 import { NONE, number, parsePairs, timestamp } from './format.js';
 import { confirmDeletion, field, openDialog, textarea } from './forms.js';
 import { navigate } from './state.js';
-import { button, card, copyable } from './ui.js';
+import { button, card, copyable, link } from './ui.js';
+import {
+  openConfigurationDialog, openCountDialog, openMonitoringDialog, openStorageDialog, openTypeDialog, openVersionDialog,
+} from './updates.js';
 
 function openTagsDialog(cluster) {
   const old = cluster.tags ?? {};
@@ -34,6 +38,11 @@ function confirmClusterDeletion(cluster) {
   });
 }
 
+function configurationLink({ configurationArn: arn, configurationRevision: revision }) {
+  const name = arn?.split('/')[1];
+  return name ? link(`${configurationHref(name)}?revision=${revision}`, `${name}, revision ${revision}`) : 'Default';
+}
+
 const row = (title, value, action) => m('.setting', m('.setting-title', title), m('.setting-value', value), action);
 
 /** @param {Cluster} cluster */
@@ -41,15 +50,22 @@ export function settingsView(cluster) {
   const spec = cluster.provisioned;
   const group = spec.brokerNodeGroupInfo;
   const tags = Object.entries(cluster.tags ?? {}).map(([name, value]) => m('span.chip', m('bdi', name), '=', m('bdi', value)));
+  const monitored = Boolean(spec.openMonitoring?.prometheus?.jmxExporter?.enabledInBroker);
+  const busy = cluster.state !== 'ACTIVE';
+  const changeable = (title, value, open) => row(title, value, button('Change', () => open(cluster),
+    { 'aria-label': `Change ${title.toLowerCase()}`, disabled: busy, title: busy ? 'The cluster must be active.' : '' }));
   return [
     card('Capacity', [
-      row('Brokers', `${spec.numberOfBrokerNodes} in ${group.clientSubnets.join(', ')}`),
-      row('Broker type', group.instanceType),
-      row('Storage', `${number(group.storageInfo.ebsStorageInfo.volumeSize)} GiB for each broker`),
+      changeable('Brokers', `${spec.numberOfBrokerNodes} in ${group.clientSubnets.join(', ')}`, openCountDialog),
+      changeable('Broker type', group.instanceType, openTypeDialog),
+      changeable('Storage', `${number(group.storageInfo.ebsStorageInfo.volumeSize)} GiB for each broker`,
+        openStorageDialog),
     ]),
     card('Software', [
-      row('Kafka version', spec.currentBrokerSoftwareInfo.kafkaVersion),
-      row('Open monitoring', spec.openMonitoring?.prometheus?.jmxExporter?.enabledInBroker ? 'On, at port 11001' : 'Off'),
+      changeable('Kafka version', spec.currentBrokerSoftwareInfo.kafkaVersion, openVersionDialog),
+      changeable('Configuration', configurationLink(spec.currentBrokerSoftwareInfo), openConfigurationDialog),
+      changeable('Open monitoring', monitored ? 'On, at port 11001' : 'Off',
+        () => openMonitoringDialog(cluster, !monitored)),
     ]),
     card('Identity', [
       row('ARN', copyable(cluster.clusterArn)),

@@ -8,8 +8,9 @@ let frame = 0;
 async function reload(entry) {
   Object.assign(entry, { loading: true, stale: false });
   try {
-    Object.assign(entry, { data: await entry.load(), error: undefined });
+    Object.assign(entry, { data: await entry.load(entry.data), error: undefined });
   } catch (error) {
+    if (error.name !== 'Error') reportError(error); // a defect of the page
     entry.error = error;
   }
   Object.assign(entry, { loading: false, loadedAt: Date.now() });
@@ -35,7 +36,7 @@ export function beginFrame() {
  * The latest result of `load`, which runs again every `everyMs` for as long as views ask for this key.
  * @template T
  * @param {unknown[]} key
- * @param {() => Promise<T>} load
+ * @param {(previous: any) => Promise<T>} load
  * @returns {Query<T>}
  */
 export function query(key, load, everyMs = 3000) {

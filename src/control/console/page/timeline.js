@@ -27,6 +27,14 @@ const stepView = (step) => m('li', marker(step.status),
   m('div', sentence(step.name), step.detail && m('span.muted', ` · ${step.detail}`)),
   m('span.muted', step.startTime && elapsed(step.startTime, step.endTime)));
 
+/** What the operation changes, as "3 → 6". */
+function describeChange({ sourceClusterInfo: source, targetClusterInfo: target }) {
+  const summarize = (info = {}) => info.numberOfBrokerNodes ?? info.instanceType ?? info.kafkaVersion ??
+    (info.brokerEBSVolumeInfo && `${info.brokerEBSVolumeInfo[0].volumeSizeGB} GiB`) ??
+    (info.configurationInfo && `${info.configurationInfo.arn.split('/')[1]}, revision ${info.configurationInfo.revision}`);
+  return summarize(target) && m('p.muted', `${summarize(source) ?? 'default'} → ${summarize(target)}`);
+}
+
 function operationView(operation, open) {
   const { cause, steps, storageReused } = operation.moldau;
   const { tone, title } = outcome(operation.operationState);
@@ -35,11 +43,25 @@ function operationView(operation, open) {
   return m('li', marker(operation.operationState), m('details', { open: open || tone === 'busy' },
     m('summary',
       m('div', m('strong', titleOf(operation)), ' ', badge(title, tone),
-        cause && m('p.muted', cause.message.replace(/\.?$/, '.'), storage)),
+        cause ? m('p.muted', cause.message.replace(/\.?$/, '.'), storage) : describeChange(operation)),
       m('span.muted', relativeTime(operation.creationTime), ` · ${elapsed(operation.creationTime, operation.endTime)}`)),
     tone === 'busy' && m('progress', { max: steps.length, value: done, 'aria-label': 'Steps done' }),
     m('ol.steps', steps.map(stepView)),
     operation.errorInfo && notice('bad', operation.errorInfo.errorString)));
+}
+
+const loadOperations = (cluster, maxResults, token) =>
+  msk('GET', url`/v1/clusters/${cluster.clusterArn}/operations?maxResults=${maxResults}&nextToken=${token}`);
+
+/** One line about the operation that is running, for the top of every view of the cluster. */
+export function progressView(cluster) {
+  const { data } = query(['running', cluster.clusterArn], () => loadOperations(cluster, 10, ''), 700);
+  const operation = data?.clusterOperationInfoList.find(({ endTime }) => !endTime);
+  const steps = operation?.moldau.steps ?? [];
+  const at = steps.findIndex(({ status }) => status === 'IN_PROGRESS');
+  return at >= 0 && m('.notice.busy', { role: 'status' }, marker('IN_PROGRESS'), m('div', m('strong', titleOf(operation)),
+    `: step ${at + 1} of ${steps.length}, ${sentence(steps[at].name).toLowerCase()}`,
+    steps[at].detail && ` (${steps[at].detail})`));
 }
 
 /** The newest `first` operations, of which `opened` show their steps. With `extensible`, older ones can be added. */
@@ -48,7 +70,7 @@ export function timelineView(cluster, { first, opened, extensible }) {
   const load = async () => {
     const operations = [];
     for (let token = ''; token !== undefined && operations.length <= state.shown;) {
-      const page = await msk('GET', url`/v1/clusters/${cluster.clusterArn}/operations?maxResults=${first + 1}&nextToken=${token}`);
+      const page = await loadOperations(cluster, first + 1, token);
       operations.push(...page.clusterOperationInfoList);
       token = page.nextToken;
     }

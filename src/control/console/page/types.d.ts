@@ -30,7 +30,7 @@ interface KafkaRecord {
 interface Cluster {
   clusterName: string; title: string; state: string; clusterArn?: string; currentVersion?: string;
   creationTime?: string; stateInfo?: { code: string; message: string }; tags?: Record<string, string>;
-  provisioned?: any;
+  activeOperationArn?: string; provisioned?: any;
 }
 
 interface Column<Row> {

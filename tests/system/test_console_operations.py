@@ -1,0 +1,50 @@
+"""Configurations and changes to a cluster through the console, in a real browser."""
+
+from browser import Browser
+from control_plane import ControlPlane
+from isolated import isolated
+
+
+def change(browser, setting, operation, **values):
+    browser.click("Settings")
+    browser.click(f"Change {setting}")
+    browser.submit("Apply", **values)
+    browser.see(f"{operation} Completed", ".timeline > li:first-child summary")
+
+
+@isolated
+def test_configurations_and_changes():
+    with ControlPlane() as plane, Browser(plane) as browser:
+        zones = {"InstanceType": "kafka.m5.large", "ClientSubnets": ["a", "b"]}
+        cluster = plane.create("shop", NumberOfBrokerNodes=2, BrokerNodeGroupInfo=zones, Tags={"old": "1", "a=b": "c "})
+        browser.sign_in()
+        browser.click("Configurations")
+        browser.click("Create configuration")
+        browser.submit("Create", name="tuned", text="num.partitions=2\nlog.retention.hours=1")
+        browser.click("New revision")
+        browser.submit("Save", text="log.retention.hours=1\nnum.partitions=4")
+        browser.see("  log.retention.hours=1\n− num.partitions=2\n+ num.partitions=4", ".diff")
+
+        browser.click("shop")
+        change(browser, "configuration", "Update cluster configuration")
+        change(browser, "storage", "Update storage", storage="2000")
+        browser.see("1000 GiB → 2000 GiB", ".timeline")
+        change(browser, "broker type", "Update broker type", type="kafka.m7g.large")
+        change(browser, "kafka version", "Update cluster kafka version", version="3.7.x")
+        change(browser, "open monitoring", "Update monitoring")
+        before = cluster.pid("broker-2")
+        browser.click("Reboot broker-2")
+        browser.submit("Reboot")
+        browser.see("Reboot node Completed", ".timeline summary")
+        assert cluster.pid("broker-2") != before
+        browser.click("Settings")
+        browser.click("Edit tags")
+        browser.submit("Save", tags="a=b=c \nnew=<b>2</b>")
+        browser.see("new=<b>2</b>")
+
+        info = cluster.info()
+        software, group = info["CurrentBrokerSoftwareInfo"], info["BrokerNodeGroupInfo"]
+        assert (software["ConfigurationRevision"], software["KafkaVersion"]) == (2, "3.7.x")
+        assert (group["InstanceType"], group["StorageInfo"]["EbsStorageInfo"]["VolumeSize"]) == ("kafka.m7g.large", 2000)
+        assert info["OpenMonitoring"]["Prometheus"]["JmxExporter"]["EnabledInBroker"]
+        assert info["Tags"] == {"a=b": "c ", "new": "<b>2</b>"}

@@ -1,0 +1,133 @@
+"""The console's server, without a browser: signing in, what a request must prove, and bad input."""
+
+import hashlib
+import hmac
+import http.client
+import json
+import random
+import time
+
+from browser import sign_in_link
+from control_plane import PORT, ControlPlane
+from isolated import isolated
+
+
+class Page:
+    """Sends what the page sends. A header that is given as None is left out."""
+
+    def __init__(self):
+        self.headers = {"Host": f"127.0.0.1:{PORT}", "Origin": f"http://127.0.0.1:{PORT}"}
+
+    def send(self, method, path, body=None, **headers):
+        connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=60)
+        given = {**self.headers, **{name.replace("_", "-"): value for name, value in headers.items()}}
+        connection.request(method, path, body if isinstance(body, bytes | None) else json.dumps(body),
+                           {name: value for name, value in given.items() if value is not None})
+        self.response = connection.getresponse()
+        text = self.response.read()
+        connection.close()
+        self.body = json.loads(text) if self.response.getheader("Content-Type") == "application/json" else text
+        return self.response.status
+
+    def sign_in(self, **credentials):
+        status = self.send("POST", "/console/session", credentials)
+        if status == 200:
+            self.headers["Cookie"] = self.response.getheader("Set-Cookie").split(";")[0]
+            self.headers["X-Moldau-CSRF"] = self.body["csrf"]
+        return status
+
+    def kafka(self, call, request, cluster="_dev", **members):
+        return self.send("POST", "/console/kafka", {"cluster": cluster, "call": call, "request": request, **members})
+
+
+def new_token(plane, **variables):
+    return sign_in_link(plane, **variables).split("#token=")[1]
+
+
+def token_issued_at(plane, offset_s):
+    claims = f"{plane.env['AWS_ACCESS_KEY_ID']}.{int((time.time() + offset_s) * 1000)}.NONCE."
+    mac = hmac.new(plane.env["AWS_SECRET_ACCESS_KEY"].encode(), f"moldau console sign-in {claims}".encode(), hashlib.sha256)
+    return claims + mac.hexdigest()[:32]
+
+
+@isolated
+def test_a_link_works_once_and_a_request_must_prove_its_session_and_origin():
+    with ControlPlane() as plane:
+        page, token, unused = Page(), new_token(plane), new_token(plane)
+        assert page.send("GET", "/clusters/a/topics") == 200 and b"<script" in page.body
+        assert "default-src 'none'" in page.response.getheader("Content-Security-Policy")
+        for host in ("example.com", "127.0.0.1.example.com:9080", "localhost.example.com"):
+            assert page.send("GET", "/", Host=host, Origin=None) == 403
+        assert page.send("GET", "/", Host="localhost:1", Origin=None) == 200
+        assert page.send("GET", "/console/assets/../session") == 404
+
+        for bad in ("", ".", token[:-1], token + "0", "x" * 5000, new_token(plane, AWS_SECRET_ACCESS_KEY="wrong"),
+                    token_issued_at(plane, -1801), token_issued_at(plane, 3600)):
+            assert page.sign_in(link=bad) == 403
+        key, secret = plane.env["AWS_ACCESS_KEY_ID"], plane.env["AWS_SECRET_ACCESS_KEY"]
+        for wrong in ("", secret[:-1], secret + "A"):
+            assert page.sign_in(accessKeyId=key, secretAccessKey=wrong) == 403
+        assert Page().sign_in(accessKeyId=key, secretAccessKey=secret) == 200
+        assert Page().sign_in(link=token_issued_at(plane, 0)) == 200
+        assert page.sign_in(link=token) == 200
+        assert "HttpOnly; SameSite=Strict" in page.response.getheader("Set-Cookie")
+        assert Page().sign_in(link=token) == 403
+
+        clusters = "/console/msk/v1/clusters"
+        assert (page.send("GET", clusters), page.body) == (200, {"clusterInfoList": []})
+        assert page.send("GET", "/console/session") == 200 and "csrf" not in page.body
+        for missing in ({"Cookie": None}, {"X_Moldau_CSRF": None}, {"X_Moldau_CSRF": "A" * 40}):
+            assert page.send("GET", clusters, **missing) == 401
+            assert page.send("POST", "/console/kafka", {}, **missing) == 401
+        for origin in (None, "null", "http://127.0.0.1:9081", "https://127.0.0.1:9080"):
+            assert page.send("POST", clusters, {}, Origin=origin) == 403
+        assert page.send("GET", "/v1/clusters") == 403
+        assert page.send("DELETE", "/console/session") == 200
+        assert page.send("GET", clusters) == 401
+
+        plane.stop()
+        plane.start()
+        assert page.sign_in(link=unused) == 403
+
+
+def mutate(value, rng):
+    """The value with one part replaced by something else."""
+    if isinstance(value, dict | list) and value and rng.random() < 0.85:
+        at = rng.choice(list(value) if isinstance(value, dict) else range(len(value)))
+        copy = value.copy()
+        copy[at] = mutate(value[at], rng)
+        return copy
+    return rng.choice([None, True, -1, 2**31, 2**63 - 1, 0.5, "", "zz", "é" * 20_000, [], [None], [[]], {}, {"x": 1}])
+
+
+@isolated
+def test_the_gateway_sends_only_its_own_calls_and_survives_bad_input():
+    with ControlPlane(dev=True) as plane:
+        page = Page()
+        page.sign_in(link=new_token(plane))
+        record = {"key": {"hex": "00ff"}, "value": {"text": "v"}, "headers": [{"key": "h", "value": None}]}
+        calls = {
+            "CreateTopics": {"topics": [{"name": "t", "num_partitions": 1, "replication_factor": 1}]},
+            "Produce": {"topic_data": [{"name": "t", "partition_data": [{"index": 0, "records": [record]}]}]},
+            "Fetch": {"topics": [{"topic": "t", "partitions": [
+                {"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1000}]}]},
+            "DescribeConfigs": {"resources": [{"resource_name": "t", "configuration_keys": ["retention.ms"]}]},
+            "Metadata": {"topics": [{"name": "absent"}], "allow_auto_topic_creation": True},
+        }
+        for call, request in calls.items():
+            assert page.kafka(call, request) == 200 and "failure" not in page.body
+        assert page.kafka("TopicSummary", {"topics": None}) == 200
+        assert [topic["name"] for topic in page.body["topics"]] == ["t"]
+        assert page.kafka("Fetch", {**calls["Fetch"], "replica_id": 1}) == 200
+        assert page.body["partitions"][0]["records"][0]["key"] == {"size": 2, "hex": "00ff", "truncated": False}
+        assert page.kafka("UnregisterBroker", {"broker_id": 1}) == 400
+        assert page.kafka("Fetch", {"topics": [{"topic_id": "AAAAAAAAAAAAAAAAAAAAAQ"}]}) == 400
+        assert page.kafka("Metadata", {}, broker=7) == 200 and "No broker" in page.body["failure"]
+        assert page.send("POST", "/console/kafka", b"[" * 100_000) == 400
+
+        rng = random.Random(1)
+        for _ in range(400):
+            call = rng.choice(list(calls)[1:])
+            body = {"cluster": "_dev", "call": call, "request": calls[call], "options": {"limit": 1, "ends": {"0": 1}}}
+            assert page.send("POST", "/console/kafka", mutate(body, rng)) in (200, 400)
+        assert page.send("GET", "/console/session") == 200 and "accessKeyId" in page.body
