@@ -254,7 +254,7 @@ static int64_t join_offset(struct part_record *r, const struct part_pub *pub)
 
 	if (part_last_epoch(pub) == part_role_epoch(atomic_load(&r->role)))
 		epoch_start = atomic_load(&r->epochs[((uint32_t)pub->w[W_EPOCH] - 1) % PART_EPOCHS].start);
-	return high_watermark > epoch_start || mutant(JOINS_AT_HIGH_WATERMARK) ? high_watermark : epoch_start;
+	return high_watermark > epoch_start ? high_watermark : epoch_start;
 }
 
 /* A follower of a busy partition never has the log end. It keeps up when it reaches what was the log end before. */
