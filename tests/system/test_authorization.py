@@ -1,4 +1,6 @@
 """ACLs: every served API against the table that Apache Kafka confirms, Kafka's rules, and the brokers' own identity."""
+import struct
+
 import confluent_kafka
 import pytest
 
@@ -8,7 +10,7 @@ from cluster import wait_for
 from kafka_schema import Connection
 from secured import round_trip
 
-SECURITY_DISABLED, UNKNOWN_TOPIC, LOGIN_FAILED, UNSUPPORTED_MECHANISM = 54, 3, 58, 33
+SECURITY_DISABLED, UNKNOWN_TOPIC, LOGIN_FAILED, UNSUPPORTED_MECHANISM, POLICY_VIOLATION = 54, 3, 58, 33, 44
 
 
 @pytest.fixture(scope="module")
@@ -100,6 +102,20 @@ def test_a_denied_write_without_acks_closes_the_connection(cluster):
     with login(cluster, "nobody") as c:
         c.send("Produce", 9, {"acks": 0, "topic_data": [{"name": "x", "partition_data": [{"records": None}]}]})
         assert c.socket.recv(1) == b""
+
+
+def test_the_largest_requests(cluster):
+    def acls(n):
+        return [{"resource_type": 2, "resource_name": f"bulk-{i}", "principal": "User:bulk", "host": "*",
+                 "operation": 3,
+                 "permission_type": 3} for i in range(n)]
+    with login(cluster, "admin") as admin, login(cluster, "nobody") as nobody:
+        assert error_codes(admin.call("CreateAcls", 3, creations=acls(10001))) == {POLICY_VIOLATION}
+        assert error_codes(nobody.call("CreateAcls", 3, creations=acls(10000))) == {CLUSTER}
+        assert not error_codes(admin.call("CreateAcls", 3, creations=acls(10000)))
+        assert len(cluster.json("acls", "remove", "--allow-principal", "User:bulk")) == 10000
+        nobody.send_frame(struct.pack(">hhihii", 2, 1, 7, 0, -1, 900000) + bytes(6 * 900000))  # ListOffsets
+        assert nobody.socket.recv(1) == b""
 
 
 def test_only_brokers_fetch_as_replicas():

@@ -12,7 +12,8 @@
 #include "wire/reflect.h"
 
 #define SCRATCH_CHUNK 16384
-#define SCRATCH_MAX ((size_t)256 << 20)	/* of one decoded request or response */
+#define SCRATCH_MAX ((size_t)256 << 20)	/* of one decoded response */
+#define FORWARDED_EXTRA ((size_t)16 << 20)	/* the agent and the coordinators decode more than a worker does */
 #define CONFIG_TYPE_TOPIC 2
 #define CONFIG_TYPE_GROUP 32
 #define KEY_TYPE_GROUP 0
@@ -291,11 +292,18 @@ static int16_t filter_entries(struct pass *p, int level, struct reflect parent, 
 
 /* ---- the request ---- */
 
-static struct arena *open_scratch(struct worker *w)
+static struct arena *open_scratch(struct worker *w, size_t max)
 {
 	if (w->guard_arena.max == 0)
-		arena_init(&w->guard_arena, SCRATCH_CHUNK, SCRATCH_MAX);
+		arena_init(&w->guard_arena, SCRATCH_CHUNK, max);
+	w->guard_arena.max = max;
 	return &w->guard_arena;
+}
+
+/* Room for the request and its mirror. A client without permissions must not cost more than the handler would. */
+static size_t request_scratch_bytes(const struct req *q)
+{
+	return 2 * q->w->decoded_max + (q->api->served_by == API_WORKER ? 0 : FORWARDED_EXTRA);
 }
 
 static struct reflect decode(struct arena *arena, const struct wire_type *type, int16_t version, struct bytes encoded)
@@ -365,7 +373,7 @@ static bool needs_check(const struct req *q, const struct guard_rule *rule)
 /* False: the request was finished. */
 static bool check_request(struct req *q, const struct guard_rule *rule, struct bytes *ret_denied)
 {
-	struct pass p = { .q = q, .rule = rule, .arena = open_scratch(q->w) };
+	struct pass p = { .q = q, .rule = rule, .arena = open_scratch(q->w, request_scratch_bytes(q)) };
 	struct reflect response = reflect_of(q->api->response, q->version,
 					     arena_alloc(p.arena, q->api->response->size));
 	enum outcome outcome = OUTCOME_CLOSE;
@@ -557,7 +565,7 @@ static void complete_response(struct pass *p, struct reflect response, struct by
 
 struct reply *guard_response(struct req *q, struct reply *r)
 {
-	struct pass p = { .q = q, .rule = q->guard->rule, .arena = open_scratch(q->w) };
+	struct pass p = { .q = q, .rule = q->guard->rule, .arena = open_scratch(q->w, SCRATCH_MAX) };
 	size_t header = 8 + (size_t)kafka_response_header_version(q->api, q->version);
 	struct reflect response = { 0 };
 	struct reply *completed = NULL;
