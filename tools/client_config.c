@@ -88,8 +88,6 @@ void client_config_read(const struct cli *c, struct client_config *ret)
 {
 	const char *path = cli_value(c, "command-config", getenv("MOLDAU_COMMAND_CONFIG"));
 	char why[CONF_ERR_BYTES];
-	struct str first;
-	int32_t at = 0;
 
 	*ret = (struct client_config){ 0 };
 	if (!path || !*path)
@@ -112,8 +110,10 @@ void client_config_read(const struct cli *c, struct client_config *ret)
 	ret->client_id = get_property(&ret->properties, "client.id");
 	if (ret->client_id && strlen(ret->client_id) > INT16_MAX)
 		refuse("client.id is too long", NULL);
-	if (conf_list_next(get_trimmed(ret, "bootstrap.servers"), &at, &first))
-		ret->bootstrap = mem_strdup(first.p, (size_t)first.len);
+	struct str servers = get_trimmed(ret, "bootstrap.servers");
+
+	if (servers.len > 0)
+		ret->bootstrap = mem_strdup(servers.p, (size_t)servers.len);
 }
 
 static struct str get_login_option(const struct client_config *config, const char *option, const char *setting)

@@ -18,7 +18,7 @@ struct tls_os;
 struct client_config {
 	struct tls_os *tls;		/* NULL: no TLS */
 	bool sasl;
-	char *bootstrap;		/* the first of bootstrap.servers; NULL: not set */
+	char *bootstrap;		/* bootstrap.servers; NULL: not set */
 	const char *client_id;		/* NULL: not set */
 
 	enum sasl_mechanism mechanism;

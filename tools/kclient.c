@@ -14,6 +14,7 @@
 
 #include "base/be.h"
 #include "base/buf.h"
+#include "base/conf.h"
 #include "client_config.h"
 #include "os/listen_os.h"
 #include "os/tls_os.h"
@@ -367,9 +368,13 @@ static int negotiate(struct kc *k)
 	return err;
 }
 
-/* HOST, HOST:PORT or [HOST]:PORT; ends the program when it is none of these, as a list is. */
-static void split_address(const char *at, struct node *ret)
+/* HOST, HOST:PORT or [HOST]:PORT; ends the program when it is none of these. */
+static void split_address(struct str address, struct node *ret)
 {
+	char text[sizeof ret->host + 16];
+	const char *at = text;
+
+	snprintf(text, sizeof text, "%.*s", (int)address.len, address.p);
 	const char *colon = strrchr(at, ':');
 	size_t len = colon ? (size_t)(colon - at) : strlen(at);
 	char *end = NULL;
@@ -379,20 +384,47 @@ static void split_address(const char *at, struct node *ret)
 		at++;
 		len -= 2;
 	}
-	if (len == 0 || len >= sizeof ret->host || strpbrk(at, ",/") || (end && (*end || end == colon + 1)) ||
-	    port < 1 || port > 65535) {
-		cli_error("--bootstrap is HOST:PORT, a port from 1 to 65535", at,
-			  "Name one broker; it knows the others.");
+	if (len == 0 || len >= sizeof ret->host || (size_t)address.len >= sizeof text || strchr(at, '/') ||
+	    (end && (*end || end == colon + 1)) || port < 1 || port > 65535) {
+		cli_error("--bootstrap is HOST:PORT, a port from 1 to 65535", text,
+			  "Separate several brokers with commas.");
 		exit(CLI_USAGE);
 	}
 	snprintf(ret->host, sizeof ret->host, "%.*s", (int)len, at);
 	ret->port = (int)port;
 }
 
+/* Tries the brokers of a comma-separated list in order, each with an equal share of the timeout, so that a frozen one
+ * does not hide the others. The error and *ret_connected are those of the last one tried. */
+static int connect_bootstrap(struct kc *k, const char *brokers, bool *ret_connected)
+{
+	struct str list = { brokers, (int32_t)strlen(brokers) }, address;
+	int count = 0, timeout_ms = k->timeout_ms, err = E_CLOSED;
+
+	for (int32_t at = 0; conf_list_next(list, &at, &address); count++)
+		split_address(address, &k->boot);
+	if (count == 0)
+		split_address((struct str){ "", 0 }, &k->boot);
+	k->timeout_ms = count > 1 ? timeout_ms / count : timeout_ms;
+	for (int32_t at = 0; err != OK && err != E_PERM && conf_list_next(list, &at, &address);) {
+		hang_up(&k->boot);
+		split_address(address, &k->boot);
+		err = dial(&k->boot, now_ms() + k->timeout_ms);
+		*ret_connected = err == OK;
+		if (err == OK)
+			err = secure(k, &k->boot, now_ms() + k->timeout_ms);
+		if (err == OK)
+			err = negotiate(k);
+	}
+	k->timeout_ms = timeout_ms;
+	return err;
+}
+
 struct kc *kc_open(const struct cli *c)
 {
 	const char *env = getenv("MOLDAU_BOOTSTRAP");
 	struct kc *k = mem_alloc(sizeof *k);
+	bool there = false;
 
 	client_config_read(c, &k->config);
 	const char *at = cli_value(c, "bootstrap", k->config.bootstrap ? k->config.bootstrap :
@@ -402,13 +434,8 @@ struct kc *kc_open(const struct cli *c)
 	k->timeout_ms = (int)cli_number(c, "timeout", 30, 1, 3600) * 1000;
 	k->boot.fd = -1;
 	k->boot.id = KC_ANY;
-	split_address(at, &k->boot);
-	int err = dial(&k->boot, now_ms() + k->timeout_ms);
-	bool there = err == OK;
-	if (there)
-		err = secure(k, &k->boot, now_ms() + k->timeout_ms);
-	if (err == OK)
-		err = negotiate(k);
+	int err = connect_bootstrap(k, at, &there);
+
 	if (err == OK)
 		return k;
 	char what[800];

@@ -39,7 +39,7 @@ def cluster():
     ("quorum remove", "usage: moldau quorum remove ID"), ("quorum remove one", "is a number"), ("quorum get a", "begins with /"),
     ("quorum set /a", "usage: moldau quorum set PATH VALUE"), ("version x", 'unexpected argument "x"'),
     ("topics list --bootstrap 127.0.0.1:abc", "a port from 1 to 65535"), ("topics list --bootstrap :9092", "is HOST:PORT"),
-    ("topics list --bootstrap h1:9092,h2:9092", "Name one broker"), ("topics list --bootstrap PLAINTEXT://h1:9092", "is HOST:PORT"),
+    ("topics list --bootstrap h1:9092,h2:0", "a port from 1 to 65535"), ("topics list --bootstrap PLAINTEXT://h1:9092", "is HOST:PORT"),
     ("consume x --partition 0 --offset 3 --from-beginning", "Leave --offset or"), ("quorum set /a b --create --version 3", "Leave --create or"),
     ("quorum get /a --tls-ca ca.pem", "go together"),
     ("topics list --bootstrap [::1]:0", "a port from 1 to 65535"), ("topics list --ouptut json", "did you mean --output"),
@@ -143,6 +143,13 @@ def test_who_hangs_up_is_told_from_who_is_not_there(cluster):
     for port, said in (quorum, "closed the connection"), (free_port(), "connection refused"):
         r = moldau("topics", "list", "--bootstrap", f"127.0.0.1:{port}")
         assert r.returncode == 3 and said in r.stderr
+
+
+def test_a_bootstrap_list_is_tried_until_a_broker_responds(cluster):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        brokers = f"127.0.0.1:{free_port()}, 127.0.0.1:{silent.getsockname()[1]},{cluster.bootstrap}"
+        r = moldau("topics", "list", "--timeout", "9", "--bootstrap", brokers)
+    assert r.returncode == 0, r.stderr
 
 
 def test_a_group_shows_who_has_what(cluster):
