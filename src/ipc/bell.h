@@ -4,7 +4,7 @@
  * One page set per process of the broker ("proc"), in a shared mapping made by the supervisor:
  * a heartbeat word, an asleep flag and a dirty set over partition slots (a bitmap set by atomic OR,
  * so that it survives a kill at any point). All operations are sequentially consistent
- * (store-then-load on both sides; docs/table.md, doorbells).
+ * (store-then-load on both sides; docs/internals/table.md, doorbells).
  *
  *   waiter      sets its bit in the partition's waiter mask, THEN re-reads what it waits for;
  *               if that holds already it marks the slot dirty for itself.

@@ -2,7 +2,7 @@
  * ckpt.c - the checkpoint of a log directory: two files written in turn, each with its checksum.
  *
  * A power loss in the middle of a write leaves the other file, which is older but whole: recovery
- * then scans a little more. Little-endian; layout in docs/storage-format.md.
+ * then scans a little more. Little-endian; layout in docs/internals/storage-format.md.
  */
 #include "base/assert.h"
 #include "base/crc32c.h"

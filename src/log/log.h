@@ -2,7 +2,7 @@
  * log.h - the files of one partition replica: names, open files, segments, index, recovery scan.
  *
  * Knows nothing of the shared table: what is committed is told by the caller (src/part). Formats
- * are in docs/storage-format.md: segments are Kafka's byte for byte, `leader-epoch-checkpoint` and
+ * are in docs/internals/storage-format.md: segments are Kafka's byte for byte, `leader-epoch-checkpoint` and
  * `partition.metadata` are Kafka's text; index, producer snapshot and checkpoint are our own and
  * can always be rebuilt.
  *

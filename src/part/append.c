@@ -1,7 +1,7 @@
 /*
  * append.c - batches into a partition: one write and one commit for a whole turn's gathering.
  *
- * The order of steps is that of docs/table.md, "append"; what each death in between leaves is
+ * The order of steps is that of docs/internals/table.md, "append"; what each death in between leaves is
  * repaired by lock.c. Nothing here allocates, waits for a device or sends.
  */
 #include "base/assert.h"

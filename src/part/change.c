@@ -2,7 +2,7 @@
  * change.c - changes by others than the appender: leadership, syncs, log start, truncation.
  *
  * Each takes the record's lock. Truncation runs in the opposite order of an append: the smaller
- * end is published first, the files are cut after it (docs/table.md).
+ * end is published first, the files are cut after it (docs/internals/table.md).
  */
 #include "base/assert.h"
 #include "base/mem.h"

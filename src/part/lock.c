@@ -1,7 +1,7 @@
 /*
  * lock.c - the record's lock, its repair, and the commit word.
  *
- * Invariants T1 .. T6 of docs/table.md. The order of the stores here is the protocol; between any
+ * Invariants T1 .. T6 of docs/internals/table.md. The order of the stores here is the protocol; between any
  * two of them the process may be killed (CRASH_POINT).
  */
 #include "base/assert.h"

@@ -5,7 +5,7 @@
  * Any process of the broker may append to any partition: the truth of a partition is its 1 KiB
  * record in the table, its bytes are in Kafka's segment files. Hostile bytes are parsed and checked
  * (wire/batch.h) before they get here. Critical sections do not parse, allocate, send or wake.
- * See docs/table.md for the protocol and the invariants T1..Tn.
+ * See docs/internals/table.md for the protocol and the invariants T1..Tn.
  */
 #ifndef PART_PART_H
 #define PART_PART_H

@@ -11,7 +11,7 @@
  *
  * No pointers; everything is found by index. The areas lie at fixed places of a sparse mapping and
  * are made usable in extents. Each field below says who writes it, under what, and why a reader
- * may trust it. "Lock" is the record's robust lock. docs/table.md has the protocol.
+ * may trust it. "Lock" is the record's robust lock. docs/internals/table.md has the protocol.
  */
 #ifndef PART_RECORD_H
 #define PART_RECORD_H

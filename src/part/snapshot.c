@@ -2,7 +2,7 @@
  * snapshot.c - the producers of a partition in private memory, and as a file beside the log.
  *
  * `<20 digits>.producers`: what is known of every producer at that end offset, the last five
- * batches of each included. Little-endian; docs/storage-format.md.
+ * batches of each included. Little-endian; docs/internals/storage-format.md.
  */
 #include "base/assert.h"
 #include "base/crc32c.h"

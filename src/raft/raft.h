@@ -11,7 +11,7 @@
  * the own log leave FOLLOWER, and of the one before it until it is committed; learners and nodes without a
  * configuration follow.
  *
- * Invariants (T n: the trap of docs/quorum.md that it answers)
+ * Invariants (T n: the trap of docs/internals/quorum.md that it answers)
  *   R1  at most one leader in a term; a node that sees two says so (E_DAMAGED) and stops
  *   R2  term and vote are durable before a message that tells of them leaves (the caller's duty:
  *       effects are done in the order of the struct)

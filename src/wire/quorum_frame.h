@@ -1,5 +1,5 @@
 /*
- * quorum_frame.h - the frames of moldau-quorum's native protocol (docs/quorum-protocol.md).
+ * quorum_frame.h - the frames of moldau-quorum's native protocol (docs/internals/quorum-protocol.md).
  *
  * A frame is one msgpack array. Requests: [type, id, ...]; answers: [type, id, err, ...] in the order
  * of the requests of a connection; pushes have no id. err is a negative enum err or 0.

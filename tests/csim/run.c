@@ -1,6 +1,6 @@
 /*
- * run.c - the command line of the cluster simulator (docs/simulator.md). Each seed runs in a forked process, so that a
- * crash or an endless loop is reported with its seed like any other violation.
+ * run.c - the command line of the cluster simulator (docs/internals/simulator.md). Each seed runs in a forked
+ * process, so that a crash or an endless loop is reported with its seed like any other violation.
  */
 #include <getopt.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /*
  * world.h - the cluster simulator: quorum nodes, brokers and Kafka clients in one thread, from one seed.
- * docs/simulator.md describes the faults and the checks.
+ * docs/internals/simulator.md describes the faults and the checks.
  *
  *   run.c        command line; runs each seed in a process of its own
  *   world.c      what a seed chooses, and the phases of a run

@@ -1,4 +1,4 @@
-/* check.c - what was promised. See docs/simulator.md, "the quorum", for the invariants Q1 .. Q14. */
+/* check.c - what was promised. See docs/internals/simulator.md, "the quorum", for the invariants Q1 .. Q14. */
 #include "world.h"
 
 #include <stdio.h>

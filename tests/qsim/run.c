@@ -7,7 +7,7 @@
  * run then.
  * Ends with "N passed, N failed". --trace: one line an event. --all: each counter must have been reached.
  * --want: ends with the first seed that breaks one of these invariants, and tells it; for mutants.
- * docs/simulator.md
+ * docs/internals/simulator.md
  */
 #include <stdio.h>
 #include <stdlib.h>

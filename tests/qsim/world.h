@@ -11,7 +11,7 @@
  * lclient.c  clients with liveness connections, over the network: with `liveness` only
  * check.c    what was promised: the invariants Q1 .. Q14
  *
- * The code under test is all of a node behind node.h, with src/raft and src/coord. docs/simulator.md
+ * The code under test is all of a node behind node.h, with src/raft and src/coord. docs/internals/simulator.md
  */
 #ifndef QSIM_WORLD_H
 #define QSIM_WORLD_H

@@ -4,8 +4,8 @@
  *
  *   directed      plays all; a line for each, then "N passed, N failed"
  *
- * Each schedule names what it shows (docs/simulator.md, docs/table.md): with its bug this must be broken, without it
- * not.
+ * Each schedule names what it shows (docs/internals/simulator.md, docs/internals/table.md): with its bug this
+ * must be broken, without it not.
  */
 #include <setjmp.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
  * process killed there, others run there. --all: each counter and each point must have been reached.
  * --compact: logs are compacted too. --want: ends with the first seed that breaks one of these invariants, and tells
  * it; for mutants.
- * docs/simulator.md
+ * docs/internals/simulator.md
  */
 #include <stdio.h>
 #include <stdlib.h>

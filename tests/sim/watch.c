@@ -1,5 +1,5 @@
 /*
- * watch.c - the table and the files are compared with the protocol of docs/table.md.
+ * watch.c - the table and the files are compared with the protocol of docs/internals/table.md.
  *
  * watch_point() looks at every point of every call: what must hold for a reader at any time (T1, T6,
  * T7, T11, T13, T14). watch_rest() looks between two calls, at the partitions whose lock is free:

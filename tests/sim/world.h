@@ -8,7 +8,7 @@
  * scan.c     what is read is compared with what the clients know (W1 .. W4, W7, L1)
  * watch.c    the table and the files are compared with the protocol (T1 .. T14, L4 .. L6)
  *
- * The code under test is that of src/part and src/log. docs/simulator.md says what is modelled.
+ * The code under test is that of src/part and src/log. docs/internals/simulator.md says what is modelled.
  */
 #ifndef SIM_WORLD_H
 #define SIM_WORLD_H

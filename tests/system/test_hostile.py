@@ -1,6 +1,6 @@
 """Hostile requests over the network: every API key, frames by Kafka's own classes cut, mutated and with wrong lengths.
 
-No process may die, none may grow beyond its bound (docs/testing.md), and an honest client is served afterwards. What
+No process may die, none may grow beyond its bound (docs/internals/testing.md), and an honest client is served afterwards. What
 hostile clients cost an honest one beside them is measured by tests/torture/hostile.
 MOLDAU_HOSTILE=N: N times as many frames."""
 import os
@@ -17,7 +17,7 @@ from cluster import Cluster, wait_for
 BATCHES = os.path.join(os.path.dirname(__file__), "..", "golden", "batches")
 GOLDEN = os.path.join(os.path.dirname(__file__), "..", "golden", "wire", "vectors.txt")
 TIMES = int(os.environ.get("MOLDAU_HOSTILE", "1"))
-MEMORY_MIB = 288                    # private memory of a process: docs/testing.md
+MEMORY_MIB = 288                    # private memory of a process: docs/internals/testing.md
 
 # key: (name, first version served, last, first flexible one), as Apache Kafka 4.4 documents them.
 SERVED = {

@@ -8,7 +8,7 @@
  * honest client produces a record and fetches it again, over connections to every worker, all the time.
  * The attacker has the lowest priority: what it costs the others is what the broker does about it.
  * Ends with: every answer to the honest client was right and in time; same process ids; memory within
- * the bound of docs/testing.md; no core, no sanitizer report. Exit 0, 1 (a violation), 2 (cannot run).
+ * the bound of docs/internals/testing.md; no core, no sanitizer report. Exit 0, 1 (a violation), 2 (cannot run).
  */
 #include <getopt.h>
 #include <pthread.h>
@@ -38,7 +38,7 @@
 #define TRIES 3				/* an attack is measured again when it looks bad */
 #define WINDOWS_MAX 256
 #define IDLE_MAX 4000
-/* docs/testing.md: what a worker may hold beside the shared tables. */
+/* docs/internals/testing.md: what a worker may hold beside the shared tables. */
 #define WORKER_MIB 288
 
 enum phase { NONE, QUIET, HOSTILE };
@@ -375,7 +375,7 @@ static void finish(void)
 	if (G.honest_failed)
 		violation("requests of the honest client that failed", "honest client", (long long)G.honest_failed);
 	if (G.worker_kib > WORKER_MIB * 1024)
-		violation("KiB of private memory of a process, above what docs/testing.md states", "memory",
+		violation("KiB of private memory of a process, above what docs/internals/testing.md states", "memory",
 			  (long long)G.worker_kib);
 	printf("%llu honest requests, %llu failed; most private memory of a process: %llu KiB at the start, %llu KiB "
 	       "under attack, %d MiB allowed\n", (unsigned long long)G.honest_ops, (unsigned long long)G.honest_failed,

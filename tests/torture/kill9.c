@@ -12,7 +12,7 @@
  * 5 M acknowledgements, or no lock repair, torn tail or de-duplicated retry). --mutant runs the
  * broker built with planted bugs, which dies at crash points besides.
  *
- * Exit 0: no violation; 1: some; 2: the test could not run. See docs/testing.md.
+ * Exit 0: no violation; 1: some; 2: the test could not run. See docs/internals/testing.md.
  */
 #include <errno.h>
 #include <getopt.h>

@@ -1,6 +1,6 @@
 /*
  * test_raft_traps.c - the traps that implementations of Raft fell into, each a test. The names begin with the
- * trap's number in docs/quorum.md, which also says where the traps of the layers above are tested.
+ * trap's number in docs/internals/quorum.md, which also says where the traps of the layers above are tested.
  */
 #include <criterion/criterion.h>
 #include <string.h>

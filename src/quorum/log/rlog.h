@@ -42,7 +42,7 @@
  *   K17 only the last segment has zeros behind its entries, which a start cuts off as it does a torn tail: they never
  *       reach beyond RLOG_SEGMENT_BYTES, and entries have before the next segment begins
  *
- * All integers are big-endian. Layouts: docs/quorum.md.
+ * All integers are big-endian. Layouts: docs/internals/quorum.md.
  */
 #ifndef QUORUM_RLOG_H
 #define QUORUM_RLOG_H

@@ -8,7 +8,7 @@
  * Invariants
  *   N1  done(OK) of a proposal comes after its entry was applied by this node: a client reads its own writes
  *   N2  proposals of one node are applied in the order in which they were made, each at most once, over
- *       any change of leaders (origin and sequence number are in the entry; docs/quorum.md)
+ *       any change of leaders (origin and sequence number are in the entry; docs/internals/quorum.md)
  *   N3  a read's barrier passes only after this node has applied everything that was acknowledged to
  *       anybody before node_read() was called
  *   N4  the time of an entry is the wall clock of the leader that logged it

@@ -4,7 +4,7 @@
  *
  * The first frame of a connection is HELLO, answered by WELCOME: protocol, cluster, node, disk. Only after both
  * does anything else count, so a stranger's bytes never reach the layers above. A frame is a type byte and a
- * body; HELLO and WELCOME are msgpack, docs/quorum.md has the others.
+ * body; HELLO and WELCOME are msgpack, docs/internals/quorum.md has the others.
  *
  *   link:  WAITING --dial--> DIALING --connected--> GREETING --WELCOME ok--> OPEN
  *             ^---------- closed, refused, too slow; backoff with jitter ---------'
