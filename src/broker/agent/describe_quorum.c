@@ -105,6 +105,8 @@ void quorum_inquiry_respond(struct quorum_inquiry *inquiry, const struct describ
 	const struct quorum_status *s = best_status(inquiry);
 
 	wire_init(&wire_describe_quorum_response, ret);
+	if (q->topics_n == 0)
+		return;
 	if (q->topics_n != 1 || q->topics[0].partitions_n != 1 || q->topics[0].partitions[0].partition_index != 0 ||
 	    !str_is(q->topics[0].topic_name, "__cluster_metadata")) {
 		ret->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
