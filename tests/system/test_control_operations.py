@@ -203,7 +203,8 @@ def test_topics_and_the_cluster_policy():
 
         policy = json.dumps({"Statement": [{"Effect": "Allow", "Action": "kafka:*"}]}, indent=1)
         msk.put_cluster_policy(ClusterArn=cluster.arn, Policy=policy)
-        assert refusal(msk.put_cluster_policy, ClusterArn=cluster.arn, Policy=policy.replace("Allow", "Deny"))[:2] == BAD
+        denying = policy.replace("Allow", "Deny")
+        assert refusal(msk.put_cluster_policy, ClusterArn=cluster.arn, Policy=denying)[:2] == BAD
         assert msk.get_cluster_policy(ClusterArn=cluster.arn)["Policy"] == policy
         msk.delete_cluster_policy(ClusterArn=cluster.arn)
         assert refusal(msk.get_cluster_policy, ClusterArn=cluster.arn)[0] == 404

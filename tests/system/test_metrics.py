@@ -68,7 +68,8 @@ def test_lag_is_exact_for_groups_without_members_and_absent_when_unknown(replica
     assert series(cluster, 'kafka_consumergroup_lag_sum{consumergroup="plain"') == {',topic="t"}': 38}
     for broker in cluster.brokers.values():
         page = get(f"http://{broker.host}:{broker.metrics_port}/metrics")
-        checked = subprocess.run([PROGRAMS / "promtool", "check", "metrics"], input=page, capture_output=True, check=False)
+        checked = subprocess.run([PROGRAMS / "promtool", "check", "metrics"], input=page, capture_output=True,
+                                 check=False)
         # Status 3 is advice on style, which Kafka's names do not follow.
         assert checked.returncode in (0, 3), checked.stderr
 
@@ -99,7 +100,8 @@ def test_traffic_sizes_and_latencies(replicated):
     buckets = list(series(cluster, 'moldau_request_duration_seconds_bucket{request="Produce"').values())
     requests = series(cluster, 'kafka_network_requestmetrics_requests_total{request="Produce"}')[""]
     assert buckets == sorted(buckets) and buckets[-1] == requests > 0
-    wait_for("one controller", lambda: series(cluster, "kafka_controller_kafkacontroller_activecontrollercount")[""] == 1)
+    wait_for("one controller",
+             lambda: series(cluster, "kafka_controller_kafkacontroller_activecontrollercount")[""] == 1)
 
     cluster.moldau("topics", "delete", "small")
     cluster.create_topic("small", partitions=2)
