@@ -106,6 +106,17 @@ EXPLAINED = [
          lambda case, api, version, path, k, m: case == "the other outcome after commit=False" and (k, m) == (48, 90)),
     Rule("consumer-group-texts", "The error messages about consumer groups are Moldau's own; the codes are Kafka's",
          lambda case, api, version, path, k, m: api.startswith("ConsumerGroup") and path.endswith("rrorMessage") and k and m),
+    Rule("acl-filter-unknown", "Kafka closes the connection on a DescribeAcls filter with UNKNOWN fields; Moldau responds "
+         "with an error",
+         lambda case, api, version, path, k, m: api == "DescribeAcls" and case.startswith("defaults")),
+    Rule("log-directory", "Each broker reports the path and the free space of its own log directory",
+         lambda case, api, version, path, k, m: api == "DescribeLogDirs" and path.endswith((".logDir", ".usableBytes"))),
+    Rule("sasl-state-text", "The message about a SaslAuthenticate without a handshake is Moldau's own; the code is Kafka's",
+         lambda case, api, version, path, k, m: api == "SaslAuthenticate" and path.endswith("rrorMessage") and k and m),
+    Rule("null-for-no-error", "Without an error, AlterPartitionReassignments and DescribeUserScramCredentials have a null "
+         "errorMessage; Kafka's is empty",
+         lambda case, api, version, path, k, m: api in ("AlterPartitionReassignments", "DescribeUserScramCredentials")
+         and path == "errorMessage" and (k, m) == ("", None)),
     Rule("older-versions", "OffsetCommit 1, which Kafka 4 dropped, is served and not advertised: old clients send it unasked",
          lambda case, api, version, path, k, m: case.startswith("key 8 v1 below the range")),
 ]
