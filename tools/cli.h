@@ -91,6 +91,7 @@ void cli_json_bytes(struct json_t *o, const char *name, const uint8_t *p, int32_
 int cmd_dev(int argc, char **argv);
 int cmd_console(int argc, char **argv);
 int cmd_clusters(int argc, char **argv);
+int cmd_access_keys(int argc, char **argv);
 int cmd_health(int argc, char **argv);
 int cmd_brokers(int argc, char **argv);
 int cmd_rebalance(int argc, char **argv);

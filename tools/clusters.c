@@ -166,7 +166,9 @@ static void print_description(const json_t *cluster)
 		{ "name", "clusterName" }, { "state", "state" }, { "reason", "stateInfo.message" },
 		{ "arn", "clusterArn" }, { "version", "currentBrokerSoftwareInfo.kafkaVersion" },
 		{ "type", "brokerNodeGroupInfo.instanceType" }, { "bootstrap", "bootstrapBrokerString" },
-		{ "zookeeper", "zookeeperConnectString" },
+		{ "tls", "bootstrapBrokerStringTls" }, { "scram", "bootstrapBrokerStringSaslScram" },
+		{ "iam", "bootstrapBrokerStringSaslIam" }, { "zookeeper", "zookeeperConnectString" },
+		{ "zk-tls", "zookeeperConnectStringTls" },
 	};
 
 	for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++)
@@ -186,13 +188,20 @@ static int add_list(const struct clusters_command *cmd, json_t *cluster, const c
 	return status;
 }
 
-/* Adds the bootstrap string, the nodes and the operations to the ClusterInfo, and prints it. */
+static bool has_bootstrap_brokers(const json_t *cluster)
+{
+	const char *state = record_text(cluster, "state");
+
+	return strcmp(state, "CREATING") != 0 && strcmp(state, "DELETING") != 0 && strcmp(state, "FAILED") != 0;
+}
+
+/* Adds the bootstrap strings, the nodes and the operations to the ClusterInfo, and prints it. */
 static int show_cluster(const struct clusters_command *cmd, json_t *cluster)
 {
 	json_t *bootstrap = NULL;
 	int status = CLI_OK;
 
-	if (record_get(cluster, "zookeeperConnectString"))	/* only then has it bootstrap brokers */
+	if (has_bootstrap_brokers(cluster))
 		status = msk_call(&cmd->client, "GET", msk_target("/v1/clusters/", record_text(cluster, "clusterArn"),
 								  "/bootstrap-brokers"), NULL, &bootstrap);
 	json_object_update_new(cluster, bootstrap);
@@ -263,11 +272,10 @@ static json_t *build_create_request(const struct clusters_command *cmd)
 	}
 	json_int_t brokers = cli_number(c, "brokers", (int64_t)json_array_size(subnets), 1, 1000);
 
-	return json_pack("{s:s, s:s, s:I, s:{s:s, s:o}, s:{s:{s:s, s:b}}}", "clusterName", cmd->name,
+	return json_pack("{s:s, s:s, s:I, s:{s:s, s:o}}", "clusterName", cmd->name,
 			 "kafkaVersion", cli_value(c, "kafka-version", "4.1.x.kraft"), "numberOfBrokerNodes", brokers,
 			 "brokerNodeGroupInfo", "instanceType", cli_value(c, "instance-type", "kafka.m5.large"),
-			 "clientSubnets", subnets, "encryptionInfo", "encryptionInTransit", "clientBroker", "PLAINTEXT",
-			 "inCluster", 0);
+			 "clientSubnets", subnets);
 }
 
 static int create_cluster(const struct clusters_command *cmd)
@@ -276,6 +284,10 @@ static int create_cluster(const struct clusters_command *cmd)
 
 	if (!request) {
 		cli_error("an argument is not valid UTF-8", NULL, NULL);
+		return CLI_USAGE;
+	}
+	if (!clusters_add_security(cmd->cli, true, request)) {
+		json_decref(request);
 		return CLI_USAGE;
 	}
 	int status = msk_call(&cmd->client, "POST", json_string("/v1/clusters"), request, &response);
@@ -320,6 +332,9 @@ static const struct cli_option options[] = {
 	{ "zones", true, "A,B,C", "create: two or three zones (default zone-a,zone-b,zone-c)" },
 	{ "instance-type", true, "TYPE", "create: one of MSK's (default kafka.m5.large)" },
 	{ "kafka-version", true, "VERSION", "create: one of MSK's (default 4.1.x.kraft)" },
+	{ "encryption", true, "MODE", "create, set-security: plaintext, tls or both (default tls with --auth)" },
+	{ "auth", true, "A,B", "create, set-security: some of scram, iam, tls and none" },
+	{ "client-ca", true, "ARN", "create, set-security: a CA from import-ca, for --auth tls; may be repeated" },
 	{ "no-wait", false, NULL, "return once the request is accepted" },
 	{ "endpoint-url", true, "URL", "the control plane (default $AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" },
 	{ "ca-bundle", true, "FILE", "the CA of an https endpoint (default $AWS_CA_BUNDLE, or the system's)" },
@@ -337,17 +352,18 @@ int cmd_clusters(int argc, char **argv)
 		{ "set-version", 2, 2, "NAME VERSION" }, { "set-storage", 2, 2, "NAME GIB" },
 		{ "set-monitoring", 2, 2, "NAME on|off" }, { "set-rebalancing", 2, 2, "NAME on|off" },
 		{ "configure", 2, 2, "NAME FILE" }, { "reboot", 2, 2, "NAME BROKER" }, { "upgrade", 1, 1, "NAME" },
+		{ "set-security", 1, 1, "NAME" }, { "import-ca", 1, 1, "FILE" },
 	};
 	static int (*const run[])(const struct clusters_command *cmd) = {
 		create_cluster, list_clusters, describe_cluster, delete_cluster, clusters_scale, clusters_set_type,
 		clusters_set_version, clusters_set_storage, clusters_set_monitoring, clusters_set_rebalancing,
-		clusters_configure, clusters_reboot, clusters_upgrade,
+		clusters_configure, clusters_reboot, clusters_upgrade, clusters_set_security, clusters_import_ca,
 	};
 	struct cli c;
 
 	if (!cli_parse(&c, "moldau clusters", "moldau clusters create|list|describe|delete|scale|set-type|set-version|"
-		       "set-storage|set-monitoring|set-rebalancing|configure|reboot|upgrade [NAME] [VALUE] "
-		       "[OPTION]...\n\n"
+		       "set-storage|set-monitoring|set-rebalancing|configure|reboot|upgrade|set-security|"
+		       "import-ca [NAME] [VALUE] [OPTION]...\n\n"
 		       "  . data/aws.env\n  moldau clusters create demo --brokers 3\n  moldau clusters describe demo\n"
 		       "  moldau clusters scale demo 6\n  moldau clusters configure demo server.properties",
 		       options, argc, argv))

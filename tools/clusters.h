@@ -26,5 +26,13 @@ int clusters_set_rebalancing(const struct clusters_command *cmd);
 int clusters_configure(const struct clusters_command *cmd);
 int clusters_reboot(const struct clusters_command *cmd);
 int clusters_upgrade(const struct clusters_command *cmd);
+/* Takes over the request, which is NULL if an argument was not UTF-8. path follows the cluster's. */
+int clusters_run_update(const struct clusters_command *cmd, const char *method, const char *path, json_t *request);
+
+/* clusters_security.c */
+/* Adds the members that --encryption, --auth and --client-ca stand for. Returns false if one is not valid. */
+bool clusters_add_security(const struct cli *c, bool creating, json_t *request);
+int clusters_set_security(const struct clusters_command *cmd);
+int clusters_import_ca(const struct clusters_command *cmd);
 
 #endif

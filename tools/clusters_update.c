@@ -54,8 +54,7 @@ static int report_outcome(const struct clusters_command *cmd, json_t *operation)
 	return CLI_FAILED;
 }
 
-/* Takes over the request, which is NULL if an argument was not UTF-8. */
-static int run_update(const struct clusters_command *cmd, const char *path, json_t *request)
+int clusters_run_update(const struct clusters_command *cmd, const char *method, const char *path, json_t *request)
 {
 	json_t *cluster = NULL, *response = NULL, *operation = NULL;
 	int status = request ? clusters_find(cmd, &cluster) : CLI_USAGE;
@@ -65,8 +64,8 @@ static int run_update(const struct clusters_command *cmd, const char *path, json
 	if (status == CLI_OK && !record_get(request, "brokerIds"))
 		json_object_set(request, "currentVersion", record_get(cluster, "currentVersion"));
 	if (status == CLI_OK)
-		status = msk_call(&cmd->client, "PUT", msk_target("/v1/clusters/", record_text(cluster, "clusterArn"),
-								  path),
+		status = msk_call(&cmd->client, method,
+				  msk_target("/v1/clusters/", record_text(cluster, "clusterArn"), path),
 				  json_incref(request), &response);
 	if (status == CLI_OK && response)
 		status = follow_operation(cmd, record_text(response, "clusterOperationArn"), &operation);
@@ -77,6 +76,11 @@ static int run_update(const struct clusters_command *cmd, const char *path, json
 	json_decref(cluster);
 	json_decref(request);
 	return status;
+}
+
+static int run_update(const struct clusters_command *cmd, const char *path, json_t *request)
+{
+	return clusters_run_update(cmd, "PUT", path, request);
 }
 
 static int update_number(const struct clusters_command *cmd, const char *path, const char *member)

@@ -44,6 +44,8 @@ bool dev_control_add(struct dev_launcher *launcher, const char *dir, int port, c
 	dev_process_arg(control, "127.0.0.1:%d", port);
 	dev_process_arg(control, "--env-file");
 	dev_process_arg(control, "%s/aws.env", dir);
+	dev_process_arg(control, "--ca-file");
+	dev_process_arg(control, "%s/ca.pem", dir);
 	dev_process_arg(control, "--stop-clusters-on-exit");
 	dev_process_arg(control, "true");
 	if (brokers->n > 0)

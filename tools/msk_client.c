@@ -107,7 +107,8 @@ static int interpret_response(int status, const struct buf *body, const char *wh
 			  "Start it with ./quickstart or \"moldau dev --control-port 9080\", or check --endpoint-url.");
 	else if (!is_missing)
 		cli_error("the control plane refused the request", message[0] ? message : text,
-			  status == 403 ? "Load the aws.env file of this control plane." : NULL);
+			  status == 403 && strcmp(record_text(output, "__type"), "AccessDeniedException") != 0 ?
+			  "Load the aws.env file of this control plane." : NULL);
 	json_decref(output);
 	*ret = NULL;
 	return is_missing ? CLI_OK : status == E_CLOSED ? CLI_UNREACHABLE : CLI_FAILED;

@@ -12,6 +12,7 @@
 
 struct meta_mirror {
 	struct net *net;
+	struct net_tls *tls;
 	struct loop *loop;
 	struct clock *clock;
 	char *addresses[ADDRESSES_MAX];
@@ -104,7 +105,7 @@ static void open_session(struct meta_mirror *mirror)
 	const struct str prefixes[] = { STR("/brokers"), STR("/topics"), STR("/config") };
 	const struct q_options options = {
 		.addresses = (const char *const *)mirror->addresses, .n_addresses = mirror->n_addresses,
-		.session_timeout_ms = SESSION_TIMEOUT_MS, .name = mirror->name, .liveness_fd = -1,
+		.session_timeout_ms = SESSION_TIMEOUT_MS, .name = mirror->name, .liveness_fd = -1, .tls = mirror->tls,
 	};
 	int err = q_open(mirror->net, mirror->loop, mirror->clock, &options, &events, mirror, &mirror->client);
 
@@ -131,7 +132,7 @@ int meta_mirror_open(struct net *net, struct loop *loop, struct clock *clock, co
 	*mirror = (struct meta_mirror){
 		.net = net, .loop = loop, .clock = clock, .n_addresses = options->n_addresses,
 		.name = mem_strdup(options->name, strlen(options->name)), .brokers_only = options->brokers_only,
-		.on_change = options->on_change, .user = options->user,
+		.on_change = options->on_change, .user = options->user, .tls = options->tls,
 		.reopen = { .fire = on_reopen, .user = mirror },
 	};
 	for (int i = 0; i < options->n_addresses; i++)

@@ -16,6 +16,7 @@ struct meta_mirror_options {
 	const char *const *addresses;	/* "host:port" of the quorum nodes; copied */
 	int n_addresses;
 	const char *name;		/* shown in the quorum's log; copied */
+	struct net_tls *tls;		/* as in struct q_options */
 	bool brokers_only;		/* do not follow topics and configs */
 	/* Called after each change of what meta_mirror_get() returns. May be NULL; must not close the mirror. */
 	void (*on_change)(void *user);

@@ -21,6 +21,7 @@
 #include "base/be.h"
 #include "base/buf.h"
 #include "base/mem.h"
+#include "client/dial.h"
 #include "wire/mp.h"
 #include "wire/quorum_frame.h"
 
@@ -44,6 +45,7 @@ struct call {
 
 struct qclient {
 	struct net *net;
+	struct net_tls *tls;
 	struct loop *loop;
 	struct clock *clock;
 	struct q_events ev;
@@ -380,7 +382,7 @@ static void live_connect(struct qclient *q)
 {
 	if (q->live_next)
 		live_leave(q);
-	if (q->net->calls->connect(q->net, q->address[q->at], &net_events, q, QF_FRAME_MAX, &q->live_next) == OK) {
+	if (dial(q->net, q->tls, q->address[q->at], &net_events, q, QF_FRAME_MAX, &q->live_next) == OK) {
 		q->conns++;
 	} else {
 		q->live_next = NULL;
@@ -652,8 +654,7 @@ static void connect_next(struct qclient *q)
 {
 	if (q->conn || q->gone || q->state != Q_CONNECTING)
 		return;
-	if (q->net->calls->connect(q->net, q->address[q->at], &net_events, q, QF_FRAME_MAX,
-				   &q->conn) == OK) {
+	if (dial(q->net, q->tls, q->address[q->at], &net_events, q, QF_FRAME_MAX, &q->conn) == OK) {
 		q->conns++;
 		q->heard_us = q->clock->mono_us(q->clock);
 		q->loop->calls->timer_set(q->loop, &q->beat, beat_us(q));	/* a host without power says nothing */
@@ -672,11 +673,7 @@ int q_open(struct net *net, struct loop *loop, struct clock *clock, const struct
 		return E_BAD;
 	struct qclient *q = mem_alloc(sizeof *q);
 
-	q->net = net;
-	q->loop = loop;
-	q->clock = clock;
-	q->ev = *ev;
-	q->user = user;
+	*q = (struct qclient){ .net = net, .tls = opt->tls, .loop = loop, .clock = clock, .ev = *ev, .user = user };
 	q->n_addresses = opt->n_addresses;
 	for (int i = 0; i < q->n_addresses; i++)
 		q->address[i] = mem_strdup(opt->addresses[i], strlen(opt->addresses[i]));

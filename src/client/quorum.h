@@ -90,6 +90,7 @@ struct q_options {
 	int64_t session_id;		/* re-attach: 0 = a new session */
 	uint8_t password[16];
 	int liveness_fd;		/* -1, or a connected descriptor that somebody else holds open */
+	struct net_tls *tls;		/* NULL: whatever the net instance does by itself */
 };
 
 int q_open(struct net *net, struct loop *loop, struct clock *clock, const struct q_options *opt,

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "client/dial.h"
 #include "wire/mp.h"
 #include "wire/quorum_frame.h"
 
@@ -13,6 +14,7 @@
 
 struct quorum_probe {
 	struct net *net;
+	struct net_tls *tls;
 	char *address;
 	struct net_conn *conn;
 	int open_conns;			/* whose on_close has not run; they keep the probe allocated */
@@ -120,6 +122,11 @@ struct quorum_probe *quorum_probe_open(struct net *net, const char *address)
 	return probe;
 }
 
+void quorum_probe_use_tls(struct quorum_probe *probe, struct net_tls *tls)
+{
+	probe->tls = tls;
+}
+
 void quorum_probe_close(struct quorum_probe *probe)
 {
 	quorum_probe_reset(probe);
@@ -136,8 +143,7 @@ void quorum_probe_send(struct quorum_probe *probe)
 		return;
 	if (probe->conn)
 		send_request(probe);
-	else if (probe->net->calls->connect(probe->net, probe->address, &events, probe, RESPONSE_BYTES_MAX,
-					    &probe->conn) == OK)
+	else if (dial(probe->net, probe->tls, probe->address, &events, probe, RESPONSE_BYTES_MAX, &probe->conn) == OK)
 		probe->open_conns++;
 	else
 		probe->conn = NULL;

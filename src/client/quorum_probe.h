@@ -34,6 +34,8 @@ struct quorum_status {
 struct quorum_probe;
 
 struct quorum_probe *quorum_probe_open(struct net *net, const char *address);
+/* For a probe whose net instance has no TLS of its own. */
+void quorum_probe_use_tls(struct quorum_probe *probe, struct net_tls *tls);
 void quorum_probe_close(struct quorum_probe *probe);
 /* Connects if necessary and sends a request, unless one is outstanding. */
 void quorum_probe_send(struct quorum_probe *probe);

@@ -7,7 +7,10 @@
  *   spec               the members of MSK's ProvisionedRequest, with defaults filled in
  *   kafkaClusterId     the id that Kafka clients see
  *   portOffset         added to MSK's port numbers; present once the launcher has allocated addresses
- *   nodes              [{ kind, id, zone, addedTime, address }], with the flags volumeServed, stale and transient
+ *   nodes              [{ kind, id, zone, addedTime, address, certificateRenewalMs }], with the flags volumeServed,
+ *                      stale and transient
+ *   authority          the cluster's CA with its private key (certificates.h)
+ *   scramSecrets       ARNs (secrets.h)
  */
 #ifndef CONTROL_CLUSTER_H
 #define CONTROL_CLUSTER_H
@@ -24,8 +27,11 @@
 
 enum node_kind { NODE_QUORUM, NODE_BROKER };
 
-enum node_port { PORT_KAFKA = 9092, PORT_QUORUM = 9093, PORT_QUORUM_PEER = 2888, PORT_ZOOKEEPER = 2181,
-		 PORT_METRICS = 9404, PORT_OPEN_MONITORING = 11001 };
+enum node_port {
+	PORT_KAFKA = 9092, PORT_REPLICATION = 9093, PORT_KAFKA_TLS = 9094, PORT_KAFKA_SCRAM = 9096,
+	PORT_KAFKA_IAM = 9098, PORT_METRICS = 9404, PORT_OPEN_MONITORING = 11001,
+	PORT_QUORUM = 9093, PORT_QUORUM_PEER = 2888, PORT_ZOOKEEPER = 2181, PORT_ZOOKEEPER_TLS = 2182,
+};
 
 struct node_process {			/* as the launcher reports it */
 	bool running;
@@ -56,6 +62,8 @@ struct node {
 	struct port_probe *probe;	/* of a broker that has registered since its start, else NULL */
 	uint64_t probed_ms;
 
+	uint64_t renewal_retry_ms;	/* kept by certificates.c */
+
 	/* Kept by operations/heal.c. */
 	int failures;			/* healings without a stable period between them */
 	int failed_starts;		/* in a row, the process failed by itself before it served */
@@ -69,6 +77,7 @@ struct cluster {
 	struct node *nodes;		/* quorum nodes, then brokers, each by id */
 	struct operation *operations;	/* newest first */
 	struct monitor *monitor;	/* NULL until addresses are allocated */
+	struct credentials *credentials;	/* likewise */
 	bool deleted;			/* the reconciler frees it */
 };
 

@@ -7,6 +7,7 @@
 #ifndef CONTROL_CONTROL_H
 #define CONTROL_CONTROL_H
 
+#include <jansson.h>
 #include <stdint.h>
 
 #include "io/loop.h"
@@ -21,7 +22,10 @@ struct control {
 	struct store *store;
 	struct launcher *launcher;
 	const char *region, *account_id;	/* for new ARNs */
+	int64_t certificate_lifetime_s;
 	struct cluster *clusters;
+	json_t *compiled_policies;	/* by access key; filled by keys.c */
+	uint64_t credential_changes;	/* counted by credentials.c */
 	struct loop_timer reconcile_timer;
 };
 

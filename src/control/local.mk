@@ -3,6 +3,10 @@ src_control_libcontrol_a_SOURCES = %D%/control.h %D%/catalog.c %D%/catalog.h %D%
 	%D%/keys.c %D%/keys.h %D%/monitor.c %D%/monitor.h %D%/options.c %D%/options.h \
 	%D%/record.c %D%/record.h %D%/settings.c %D%/settings.h \
 	%D%/port_probe.c %D%/port_probe.h %D%/store.c %D%/store.h %D%/store_server.c %D%/store_server.h \
+	%D%/certificates.c %D%/certificates.h %D%/credentials.c %D%/credentials.h %D%/listeners.c %D%/listeners.h \
+	%D%/secrets.c %D%/secrets.h %D%/api/security.c %D%/api/security.h %D%/launcher/local_certificates.c \
+	%D%/audit.c %D%/audit.h %D%/api/access_keys.c %D%/api/authorities.c %D%/api/credential_routes.h \
+	%D%/api/permissions.c %D%/api/permissions.h %D%/api/scram_secrets.c %D%/api/secrets_manager.c %D%/api/sts.c \
 	%D%/api/call.c %D%/api/call.h %D%/api/clusters.c %D%/api/create.c %D%/api/idempotency.c %D%/api/idempotency.h \
 	%D%/api/operations.c %D%/api/routes.c %D%/api/routes.h %D%/api/server.c %D%/api/server.h \
 	%D%/api/shape.c %D%/api/shape.h %D%/api/sigv4.c %D%/api/sigv4.h %D%/api/tags.c %D%/api/target.c %D%/api/target.h \

@@ -13,12 +13,14 @@
 #include "base/mem.h"
 #include "config.h"
 #include "control/api/server.h"
+#include "control/certificates.h"
 #include "control/console/console.h"
 #include "control/keys.h"
 #include "control/launcher/local.h"
 #include "control/operations/reconciler.h"
 #include "control/options.h"
 #include "control/store_server.h"
+#include "os/fs_os.h"
 #include "os/listen_os.h"
 #include "os/log_os.h"
 #include "os/net_os.h"
@@ -72,12 +74,16 @@ static void start_serving(struct daemon *d)
 		&d->control, d->loop, d->tls != NULL, net_os_port(d->listen_fd), d->options.dev_brokers,
 		(uint16_t)strtol(d->options.dev_metrics_port, NULL, 10),
 	};
+	const char *ca_file = d->options.ca_file ? d->options.ca_file : "ca.pem";
+	json_t *authority = certificates_server_authority(&d->control);
 	char endpoint[300];
 
 	d->serving = true;
 	d->console = console_open(&console, d->api);
 	format_endpoint(d, endpoint, sizeof endpoint);
-	if (keys_write_env_file(d->control.store, d->root_key, d->options.region, endpoint, env_file) != OK) {
+	if (fs_replace_file(ca_file, json_string_value(authority), 0644) != OK) {
+		fail_startup(d, "cannot write the CA certificate", ca_file, strerror(errno));
+	} else if (keys_write_env_file(d->control.store, d->root_key, d->options.region, endpoint, env_file) != OK) {
 		fail_startup(d, "cannot write the access key", env_file, strerror(errno));
 	} else if (http_server_start(d->loop, d->listen_fd, d->tls, console_handle, d->console) != OK) {
 		fail_startup(d, "cannot serve the API", endpoint, NULL);
@@ -87,6 +93,7 @@ static void start_serving(struct daemon *d)
 		log_os("control", LOG_OS_INFO, "serving the MSK API", endpoint, NULL);
 		proc_notify("READY=1");
 	}
+	json_decref(authority);
 }
 
 static void on_committed(void *ctx)
@@ -105,6 +112,7 @@ static void on_loaded(void *ctx, int err, const char *path)
 
 	if (err == OK) {
 		d->root_key = keys_ensure_root(d->control.store);
+		certificates_ensure_server_authority(&d->control);
 		d->startup_revision = store_revision(d->control.store);
 		err = reconciler_start(&d->control);
 	}
@@ -136,7 +144,7 @@ static void make_paths_absolute(struct options *options)
 	bool logs_to_file = strcmp(options->log_output, "stderr") != 0 && strcmp(options->log_output, "syslog") != 0 &&
 			    strncmp(options->log_output, "syslog:", 7) != 0;
 	const char **paths[] = { &options->env_file, &options->tls_certificate, &options->tls_key, &options->pid_file,
-				 logs_to_file ? &options->log_output : NULL };
+				 &options->ca_file, logs_to_file ? &options->log_output : NULL };
 	char cwd[PATH_MAX], absolute[2 * PATH_MAX];
 
 	for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
@@ -226,7 +234,10 @@ static int run_daemon(struct daemon *d, char *why)
 		loop_os_signal(d->loop, signals[i], on_signal, d);
 	proc_hold_signals(false);
 	*control = (struct control){ .loop = loop_os_port(d->loop), .net = net_os_new(d->loop, FRAMES_MAX),
-				     .region = d->options.region, .account_id = d->options.account_id };
+				     .region = d->options.region, .account_id = d->options.account_id,
+				     .compiled_policies = json_object(),
+				     .certificate_lifetime_s = strtol(d->options.certificate_lifetime_s, NULL, 10) };
+	net_os_log_as(control->net, "control");
 	struct store_server *store_server = store_server_start(control->loop, d->quorum_program, why,
 							       CONTROL_WHY_BYTES);
 

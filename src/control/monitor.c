@@ -6,6 +6,7 @@
 #include "client/freeze_detector.h"
 #include "client/quorum_probe.h"
 #include "client/meta_mirror.h"
+#include "control/credentials.h"
 #include "control/launcher/launcher.h"
 #include "control/port_probe.h"
 #include "control/record.h"
@@ -85,9 +86,12 @@ void monitor_open(struct cluster *cluster)
 					       .user = cluster };
 
 	cluster->monitor = monitor;
+	credentials_open(cluster);
+	options.tls = credentials_tls(cluster);
 	for (int i = 0; i < CLUSTER_QUORUM_NODES; i++) {
 		addresses[i] = node_address(cluster_find_node(cluster, NODE_QUORUM, i + 1), PORT_QUORUM, storage[i]);
 		monitor->quorum[i].probe = quorum_probe_open(control->net, addresses[i]);
+		quorum_probe_use_tls(monitor->quorum[i].probe, options.tls);
 	}
 	int err = meta_mirror_open(control->net, control->loop, clock_os(), &options, &monitor->mirror);
 
@@ -117,6 +121,7 @@ void monitor_close(struct cluster *cluster)
 		quorum_probe_close(monitor->quorum[i].probe);
 	freeze_detector_close(monitor->detector);
 	meta_mirror_close(monitor->mirror);
+	credentials_close(cluster);
 	mem_free(monitor);
 	cluster->monitor = NULL;
 }
@@ -151,7 +156,8 @@ static void probe_listener(struct node *node)
 	if (node->probe && control_now_ms() - node->probed_ms < CONNECT_INTERVAL_MS)
 		return;
 	if (!node->probe)
-		node->probe = port_probe_open(node->cluster->control->net, node_address(node, PORT_KAFKA, address));
+		node->probe = port_probe_open(node->cluster->control->net,
+					      node_address(node, PORT_REPLICATION, address));
 	node->probed_ms = control_now_ms();
 	node->unreachable = port_probe_attempt(node->probe) >= CONNECT_FAILURES_MAX;
 }
@@ -201,6 +207,7 @@ void monitor_update(struct cluster *cluster)
 	monitor->updated_ms = now;
 	if (probe_due)
 		monitor->probed_ms = now;
+	credentials_update(cluster, meta_mirror_client(monitor->mirror));
 	for (struct node *node = cluster->nodes; node; node = node->next) {
 		launcher->calls->poll(launcher, node, &node->process);
 		if (!node->process.running) {

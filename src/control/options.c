@@ -27,6 +27,8 @@ static const struct setting {
 	{ "env-file", AT(env_file), NULL, "receives the access key for AWS clients (DATA-DIR/aws.env)" },
 	{ "region", AT(region), "us-east-1", "the region in ARNs" },
 	{ "account-id", AT(account_id), "000000000000", "the account in ARNs" },
+	{ "ca-file", AT(ca_file), NULL, "receives the CA that clients of clusters trust (DATA-DIR/ca.pem)" },
+	{ "certificate-lifetime-s", AT(certificate_lifetime_s), "31536000", "of the certificates of nodes" },
 	{ "stop-clusters-on-exit", AT(stop_clusters_on_exit), "false", "true: clusters stop when this daemon does" },
 	{ "pid-file", AT(pid_file), NULL, "receives the process id once the API is served" },
 	{ "log-output", AT(log_output), "stderr", "stderr, syslog or the path of a file" },
@@ -118,6 +120,9 @@ static const char *find_problem(const struct options *options)
 	if (!consists_of(options->dev_metrics_port, "0123456789", 1, 5) ||
 	    strtol(options->dev_metrics_port, NULL, 10) > UINT16_MAX)
 		return "dev-metrics-port must be a number from 0 to 65535";
+	if (!consists_of(options->certificate_lifetime_s, "0123456789", 1, 8) ||
+	    strtol(options->certificate_lifetime_s, NULL, 10) < 10)
+		return "certificate-lifetime-s must be a number from 10 to 99999999";
 	if (!options->tls_certificate != !options->tls_key)
 		return "tls-certificate and tls-key go together";
 	if (!consists_of(options->region, "abcdefghijklmnopqrstuvwxyz0123456789-", 1, REGION_CHARS_MAX))

@@ -10,6 +10,7 @@
 struct options {			/* a string is NULL if it is not set and has no default */
 	const char *data_dir, *listen, *env_file, *region, *account_id;
 	const char *tls_certificate, *tls_key;
+	const char *ca_file, *certificate_lifetime_s;
 	const char *pid_file, *log_output;
 	const char *stop_clusters_on_exit;	/* "true" or "false" */
 	const char *dev_brokers, *dev_metrics_port;

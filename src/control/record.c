@@ -45,7 +45,11 @@ json_t *record_string(const char *text)
 
 json_t *record_now(void)
 {
-	int64_t ms = clock_os()->wall_ms(clock_os());
+	return record_time(clock_os()->wall_ms(clock_os()));
+}
+
+json_t *record_time(int64_t ms)
+{
 	time_t seconds = (time_t)(ms / 1000);
 	struct tm tm;
 	char text[32];

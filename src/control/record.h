@@ -19,6 +19,8 @@ int64_t record_int(const json_t *object, const char *path);
 json_t *record_string(const char *text);
 /* The current time as a new JSON string: "2026-11-22T08:30:45.123Z". */
 json_t *record_now(void);
+/* The same for a time in ms since 1970. */
+json_t *record_time(int64_t ms);
 /* A random UUID of version 4. */
 void record_uuid(char ret[RECORD_UUID_BYTES]);
 /* Lower-case hex digits and a final 0: ret has room for 2 * len + 1 bytes. */

@@ -5,6 +5,7 @@
 
 #include "control/catalog.h"
 #include "control/configuration.h"
+#include "control/listeners.h"
 #include "control/record.h"
 
 static json_t *build_quorum_settings(const struct node *node)
@@ -19,7 +20,7 @@ static json_t *build_quorum_settings(const struct node *node)
 	json_object_set_new(settings, "node-id", json_sprintf("%d", node->id));
 	json_object_set(settings, "cluster-id", record_get(node->cluster->record, "kafkaClusterId"));
 	json_object_set_new(settings, "listen", json_string(node_address(node, PORT_QUORUM, address)));
-	json_object_set_new(settings, "zookeeper-listen", json_string(node_address(node, PORT_ZOOKEEPER, address)));
+	listeners_add_settings(node, settings);
 	/* This founds a quorum only if all volumes are empty. A node with a new volume joins the existing one. */
 	json_object_set_new(settings, "voters", json_string(voters));
 	return settings;
@@ -45,14 +46,12 @@ static json_t *build_broker_settings(const struct node *node, int workers_max)
 	const json_t *group = record_get(node->cluster->record, "spec.brokerNodeGroupInfo");
 	int workers = catalog_instance_cpus(record_text(group, "instanceType")) / 2;
 	size_t zones = json_array_size(record_get(group, "clientSubnets"));
-	char address[CLUSTER_ADDRESS_BYTES];
 	json_t *settings = json_object();
 
 	json_object_set_new(settings, "node.id", json_sprintf("%d", node->id));
 	json_object_set(settings, "cluster.id", record_get(node->cluster->record, "kafkaClusterId"));
 	json_object_set(settings, "broker.rack", record_get(node->record, "zone"));
-	json_object_set_new(settings, "listeners",
-			    json_sprintf("PLAINTEXT://%s", node_address(node, PORT_KAFKA, address)));
+	listeners_add_settings(node, settings);
 	json_object_set_new(settings, "metrics.listeners", build_metrics_listeners(node));
 	json_object_set_new(settings, "quorum.bootstrap",
 			    cluster_connect_string(node->cluster, NODE_QUORUM, PORT_QUORUM));

@@ -25,6 +25,7 @@
 
 static const char *const table_paths[STORE_TABLES_N] = {
 	ROOT "/clusters", ROOT "/operations", ROOT "/keys", ROOT "/responses", ROOT "/configurations",
+	ROOT "/authorities", ROOT "/secrets",
 };
 
 struct store {

@@ -15,7 +15,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/mem.h"
+
 #define SKEW_S 300
+#define DAY_S INT64_C(86400)
 #define CA_DAYS 3650
 #define SAN_MAX 4096
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -75,19 +78,19 @@ static bool random_serial(X509 *cert)
 }
 
 /* A key and an unsigned certificate for it. */
-static bool begin(struct pair *p, const char *unit, const char *name, int days)
+static bool begin(struct pair *p, const char *unit, const char *name, int64_t lifetime_s)
 {
 	p->key = EVP_EC_gen("P-256");
 	p->cert = X509_new();
 	return p->key && p->cert && X509_set_version(p->cert, X509_VERSION_3) == 1 && random_serial(p->cert) &&
 	       X509_gmtime_adj(X509_getm_notBefore(p->cert), -SKEW_S) &&
-	       X509_time_adj_ex(X509_getm_notAfter(p->cert), days, 0, NULL) &&
+	       X509_time_adj_ex(X509_getm_notAfter(p->cert), (int)(lifetime_s / DAY_S), lifetime_s % DAY_S, NULL) &&
 	       X509_set_pubkey(p->cert, p->key) == 1 && names(p->cert, unit, name);
 }
 
-static bool make_ca(struct pair *ca)
+static bool make_ca(struct pair *ca, const char *name)
 {
-	return begin(ca, "moldau", "moldau authority", CA_DAYS) &&
+	return begin(ca, "moldau", name, CA_DAYS * DAY_S) &&
 	       X509_set_issuer_name(ca->cert, X509_get_subject_name(ca->cert)) == 1 &&
 	       extension(ca->cert, ca->cert, NID_basic_constraints, "critical,CA:TRUE") &&
 	       extension(ca->cert, ca->cert, NID_key_usage, "critical,keyCertSign,cRLSign") &&
@@ -135,9 +138,9 @@ static int cut_days(const X509 *ca, const char *dir, int *days, char *why, size_
 	return OK;
 }
 
-static bool sign(struct pair *p, const struct pair *ca, const struct cert_wish *w, const char *san)
+static bool sign(struct pair *p, const struct pair *ca, const struct cert_wish *w, const char *san, int64_t lifetime_s)
 {
-	return begin(p, w->unit, w->name, w->days) &&
+	return begin(p, w->unit, w->name, lifetime_s) &&
 	       X509_set_issuer_name(p->cert, X509_get_subject_name(ca->cert)) == 1 &&
 	       extension(p->cert, ca->cert, NID_basic_constraints, "critical,CA:FALSE") &&
 	       extension(p->cert, ca->cert, NID_key_usage, "critical,digitalSignature") &&
@@ -239,15 +242,74 @@ int cert_os_issue(const char *dir, struct cert_wish *w, bool *ret_new_ca, char *
 
 	if (err == E_NOENT) {
 		*ret_new_ca = true;
-		err = make_ca(&ca) ? put_pair(dir, "ca", &ca, why, cap)
-				   : fail(E_BAD, "no authority for", dir, why, cap);
+		err = make_ca(&ca, "moldau authority") ? put_pair(dir, "ca", &ca, why, cap)
+						       : fail(E_BAD, "no authority for", dir, why, cap);
 	}
 	if (err == OK)
 		err = cut_days(ca.cert, dir, &w->days, why, cap);
 	if (err == OK)
-		err = sign(&p, &ca, w, san) ? put_pair(dir, w->name, &p, why, cap)
-					    : fail(E_BAD, "cannot sign", w->name, why, cap);
+		err = sign(&p, &ca, w, san, w->days * DAY_S) ? put_pair(dir, w->name, &p, why, cap)
+							     : fail(E_BAD, "cannot sign", w->name, why, cap);
 	pair_free(&p);
 	pair_free(&ca);
 	return err;
+}
+
+/* p->key may be NULL. */
+static char *format_pem(const struct pair *p)
+{
+	BIO *out = BIO_new(BIO_s_mem());
+	bool ok = out && (!p->key || PEM_write_bio_PrivateKey(out, p->key, NULL, NULL, 0, NULL, NULL) == 1) &&
+		  PEM_write_bio_X509(out, p->cert) == 1;
+	char *data = NULL;
+	long len = ok ? BIO_get_mem_data(out, &data) : 0;
+	char *text = len > 0 ? mem_strdup(data, (size_t)len) : NULL;
+
+	BIO_free(out);
+	return text;
+}
+
+/* The empty password keeps OpenSSL from asking on the terminal when a block claims to be encrypted. */
+static bool parse_pem(const char *pem, bool with_key, struct pair *ret)
+{
+	static char password[] = "";
+	BIO *in = BIO_new_mem_buf(pem, -1);
+
+	if (in && with_key)
+		ret->key = PEM_read_bio_PrivateKey(in, NULL, NULL, password);
+	if (in)
+		ret->cert = PEM_read_bio_X509(in, NULL, NULL, password);
+	BIO_free(in);
+	return ret->cert && (ret->key || !with_key);
+}
+
+char *cert_os_create_authority(const char *name)
+{
+	struct pair ca = { NULL, NULL };
+	char *text = make_ca(&ca, name) ? format_pem(&ca) : NULL;
+
+	pair_free(&ca);
+	return text;
+}
+
+char *cert_os_sign(const char *authority, const struct cert_wish *w, int64_t lifetime_s)
+{
+	struct pair ca = { NULL, NULL }, p = { NULL, NULL };
+	char san[SAN_MAX] = "", why[200];
+	bool ok = alternatives(w, san, why, sizeof why) && parse_pem(authority, true, &ca) &&
+		  sign(&p, &ca, w, san, lifetime_s);
+	char *text = ok ? format_pem(&p) : NULL;
+
+	pair_free(&p);
+	pair_free(&ca);
+	return text;
+}
+
+char *cert_os_extract_authority(const char *pem)
+{
+	struct pair ca = { NULL, NULL };
+	char *text = parse_pem(pem, false, &ca) && X509_check_ca(ca.cert) != 0 ? format_pem(&ca) : NULL;
+
+	pair_free(&ca);
+	return text;
 }

@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "base/err.h"
 
@@ -23,5 +24,15 @@ struct cert_wish {
 
 /* OK; *ret_new_ca: the authority was made as well. < 0: why. */
 int cert_os_issue(const char *dir, struct cert_wish *w, bool *ret_new_ca, char *why, size_t cap) MUST_CHECK;
+
+/*
+ * The same without files. An identity is PEM text with a private key and its certificate, and serves as both a
+ * certificate file and a key file. Each call returns text for mem_free(), or NULL.
+ */
+char *cert_os_create_authority(const char *name);
+/* A new identity that the identity `authority` has signed. w->days is not used. */
+char *cert_os_sign(const char *authority, const struct cert_wish *w, int64_t lifetime_s);
+/* The first certificate in the text, without anything else. NULL: there is none, or it is not a CA's. */
+char *cert_os_extract_authority(const char *pem);
 
 #endif

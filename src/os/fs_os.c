@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #define OPEN_DIRECTORIES_MAX 16
@@ -46,6 +47,28 @@ int fs_replace_file(const char *path, const char *text, unsigned mode)
 		close(fd);
 	}
 	return OK;
+}
+
+int fs_append_line(const char *path, const char *line, size_t max_bytes)
+{
+	const struct iovec parts[] = { { (void *)line, strlen(line) }, { (void *)"\n", 1 } };
+	char previous[PATH_MAX];
+	struct stat st;
+
+	snprintf(previous, sizeof previous, "%s.1", path);
+	if (stat(path, &st) == 0 && (size_t)st.st_size >= max_bytes && rename(path, previous) != 0)
+		return E_IO;
+	int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+
+	if (fd < 0)
+		return E_IO;
+	errno = ENOSPC;			/* a short write sets none */
+	bool written = writev(fd, parts, 2) == (ssize_t)parts[0].iov_len + 1;
+	int saved_errno = errno;
+
+	close(fd);
+	errno = saved_errno;
+	return written ? OK : E_IO;
 }
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *position)

@@ -9,6 +9,8 @@
 
 /* Replaces the file atomically and durably by one with exactly this mode. */
 int fs_replace_file(const char *path, const char *text, unsigned mode) MUST_CHECK;
+/* Appends the line and a line break, without a sync. The file gets mode 0600, and at max_bytes the name PATH.1. */
+int fs_append_line(const char *path, const char *line, size_t max_bytes) MUST_CHECK;
 /* Removes a directory with its contents. Follows no links and enters no other file system. OK if it does not exist. */
 int fs_remove_tree(const char *path);
 /* The disk space of the files in a directory tree, as far as they can be read. */

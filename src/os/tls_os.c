@@ -320,6 +320,8 @@ static void explain(struct tls_conn *c, unsigned long e)
 	long verified = SSL_get_verify_result(c->ssl);
 	const char *words = ERR_reason_error_string(e);
 
+	if (SSL_is_server(c->ssl) && BIO_number_read(SSL_get_rbio(c->ssl)) == 0)
+		return;			/* a health check, which only connects */
 	if (verified != X509_V_OK)
 		words = X509_verify_cert_error_string(verified);
 	else if (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST ||

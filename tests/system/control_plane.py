@@ -4,15 +4,20 @@ Use it inside an @isolated test: there is no network but loopback there, and wha
 """
 
 import glob
+import http.client
 import json
 import os
 import shlex
 import signal
 import subprocess
+import urllib.parse
 from pathlib import Path
 
 import boto3
 import botocore.config
+from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 from confluent_kafka.admin import AdminClient, NewTopic
 
@@ -98,12 +103,32 @@ class ControlPlane:
         self.process.kill()
         self.process.wait()
 
-    def client(self, **changes):
-        return boto3.client("kafka", **{
+    def client(self, service="kafka", **changes):
+        return boto3.client(service, **{
             "endpoint_url": self.url, "region_name": self.env["AWS_DEFAULT_REGION"],
             "aws_access_key_id": self.env["AWS_ACCESS_KEY_ID"],
             "aws_secret_access_key": self.env["AWS_SECRET_ACCESS_KEY"],
             "config": botocore.config.Config(retries={"max_attempts": 6}), **changes})
+
+    def request(self, method, target, body=None, key=None):
+        """(status, JSON) of a signed call that Debian's boto3 does not know. key: as create_key() returns it."""
+        data = json.dumps(body).encode() if body is not None else b""
+        request = AWSRequest(method, self.url + target, data=data)
+        credentials = ((key["accessKeyId"], key["secretAccessKey"]) if key else
+                       (self.env["AWS_ACCESS_KEY_ID"], self.env["AWS_SECRET_ACCESS_KEY"]))
+        SigV4Auth(Credentials(*credentials), "kafka", "us-east-1").add_auth(request)
+        connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=60)
+        connection.request(method, target, data, dict(request.headers))
+        response = connection.getresponse()
+        result = response.status, json.loads(response.read() or "{}")
+        connection.close()
+        return result
+
+    def create_key(self, name, statements):
+        Path("policy.json").write_text(json.dumps({"Version": "2012-10-17", "Statement": statements}, indent=1))
+        r = self.run(f"{BUILD}/moldau", "access-keys", "create", name, "--policy", "policy.json", "--output", "json")
+        assert r.returncode == 0, r.stderr
+        return json.loads(r.stdout)
 
     def run(self, *command, **variables):
         return subprocess.run(command, env={**os.environ, **self.env, **variables}, capture_output=True, text=True,
@@ -126,6 +151,7 @@ class ManagedCluster:
     def __init__(self, plane, arn):
         self.plane, self.arn = plane, arn
         self.dir = f"{plane.dir}/clusters/{arn.split('/')[1]}"
+        self.quoted_arn = urllib.parse.quote(arn, safe="")
         self.seen = set()
 
     def info(self):
@@ -175,7 +201,9 @@ class ManagedCluster:
 
     def quorum_leader(self):
         addresses = self.info()["ZookeeperConnectString"].replace(":2181", ":9093")
-        status = self.plane.run(f"{BUILD}/moldau", "quorum", "status", "--quorum", addresses, "--output", "json")
+        identity, ca = f"{self.dir}/tls/quorum-1.pem", f"{self.dir}/tls/quorum-1.ca.pem"
+        status = self.plane.run(f"{BUILD}/moldau", "quorum", "status", "--quorum", addresses, "--output", "json",
+                                "--tls-certificate", identity, "--tls-key", identity, "--tls-ca", ca)
         return f"quorum-{json.loads(status.stdout)[0]['leader']}"
 
     def create_topic(self, name, partitions, **options):

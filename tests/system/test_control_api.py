@@ -85,17 +85,14 @@ def test_bad_input_is_refused_by_name_and_changes_nothing():
         "brokerNodeGroupInfo.storageInfo.ebsStorageInfo.volumeSize": [0, 16385],
         "brokerNodeGroupInfo.connectivityInfo.publicAccess.type": ["SERVICE_PROVIDED_EIPS"],
         "encryptionInfo.encryptionInTransit.clientBroker": ["WHATEVER"],
-        "encryptionInfo.encryptionAtRest": [{"dataVolumeKMSKeyId": "key"}],
+        "clientAuthentication": [{"unauthenticated": {"enabled": False}}],
         "loggingInfo.brokerLogs.s3.enabled": [True],
         "storageMode": ["TIERED"],
         "tags": [{str(i): "" for i in range(51)}, {"k": 1}, {"": "v"}, {"aws:k": "v"}],
         "noSuchMember": [1],
     }
     not_built = {
-        "encryptionInfo.encryptionInTransit.clientBroker": [None, "TLS", "TLS_PLAINTEXT"],
-        "encryptionInfo.encryptionInTransit.inCluster": [None, True],
-        "clientAuthentication.sasl.iam.enabled": [True],
-        "clientAuthentication.unauthenticated.enabled": [False],
+        "encryptionInfo.encryptionAtRest": [{"dataVolumeKMSKeyId": "key"}],
     }
     with ControlPlane() as plane:
         for table in (bad, not_built):
@@ -195,7 +192,7 @@ def test_clusters_are_described_listed_tagged_and_deleted():
             "clusterOperationInfo"]
         assert listed.items() < described.items() and "startTime" in listed
         assert [step["stepName"] for step in described["provisioned"]["operationSteps"]] == [
-            "ALLOCATE", "START_QUORUM", "START_BROKERS"]
+            "ALLOCATE", "START_QUORUM", "START_BROKERS", "APPLY_SETTINGS"]
 
         odd = {"a b": "<b>", "c/d+e&f": "", "é": "ü"}
         for _ in range(2):  # the same calls within a second are not retries

@@ -8,6 +8,7 @@
 
 #include "base/conf.h"
 #include "base/mem.h"
+#include "control/keys.h"
 #include "control/record.h"
 
 #define PAGE_ITEMS_MAX 100
@@ -23,6 +24,9 @@ static const struct {
 	[API_UNKNOWN_OPERATION] = { 404, "UnknownOperationException" },
 	[API_TOPIC_EXISTS] = { 409, "TopicExistsException" },
 	[API_UNAVAILABLE] = { 503, "ServiceUnavailableException" },
+	[API_INVALID_PARAMETER] = { 400, "InvalidParameterException" },
+	[API_SECRET_NOT_FOUND] = { 400, "ResourceNotFoundException" },
+	[API_SECRET_EXISTS] = { 400, "ResourceExistsException" },
 };
 
 static void set_response(struct call *call, int status, const char *error_type, json_t *output)
@@ -60,6 +64,25 @@ bool call_fail(struct call *call, enum api_error error, const char *parameter, c
 void call_deny(struct call *call, const char *error_type, const char *message)
 {
 	set_error(call, 403, error_type, NULL, message);
+}
+
+void call_note_resource(struct call *call, const char *resource)
+{
+	snprintf(call->audited_resource, sizeof call->audited_resource, "%s", resource);
+}
+
+bool call_authorize(struct call *call, const char *action, const char *resource)
+{
+	char message[1024];
+
+	snprintf(call->action, sizeof call->action, "%s", action);
+	call_note_resource(call, resource);
+	if (keys_allow(call->control, call->access_key, action, resource))
+		return true;
+	snprintf(message, sizeof message, "The policy of this access key does not allow %s on %.600s.", action,
+		 resource);
+	call_deny(call, "AccessDeniedException", message);
+	return false;
 }
 
 const char *call_query(const struct call *call, const char *name)

@@ -7,7 +7,11 @@
 
 enum api_error {
 	API_BAD_REQUEST, API_NOT_FOUND, API_CONFLICT, API_UNKNOWN_OPERATION, API_UNAVAILABLE, API_TOPIC_EXISTS,
+	API_INVALID_PARAMETER, API_SECRET_NOT_FOUND, API_SECRET_EXISTS,	/* of Secrets Manager */
 };
+
+#define CALL_ACTION_BYTES 64
+#define CALL_RESOURCE_BYTES 512
 
 struct call {
 	struct control *control;
@@ -17,6 +21,7 @@ struct call {
 	bool v2;			/* the path begins with /api/v2 */
 	json_t *input;			/* the validated body, if the route has a shape */
 	struct cluster *cluster;	/* that `resource` names, if the route asks for it */
+	char action[CALL_ACTION_BYTES], audited_resource[CALL_RESOURCE_BYTES];	/* for the audit log; or "" */
 
 	int status;			/* of the response; 0 until there is one */
 	const char *error_type;		/* NULL unless the response is an error */
@@ -30,6 +35,10 @@ bool call_fail(struct call *call, enum api_error error, const char *parameter, c
 	__attribute__((format(printf, 4, 5)));
 /* Responds with 403. */
 void call_deny(struct call *call, const char *error_type, const char *message);
+/* Whether the key's policy allows this. If not, responds with 403. */
+bool call_authorize(struct call *call, const char *action, const char *resource);
+/* Names what the call has created, for the audit log. */
+void call_note_resource(struct call *call, const char *resource);
 /* The first value of a query parameter, or NULL. */
 const char *call_query(const struct call *call, const char *name);
 

@@ -4,6 +4,8 @@
 
 #include "control/api/routes.h"
 #include "control/catalog.h"
+#include "control/certificates.h"
+#include "control/listeners.h"
 #include "control/operations/operation.h"
 #include "control/record.h"
 
@@ -32,8 +34,7 @@ static json_t *render_provisioned(const struct cluster *cluster)
 	json_object_set_new(out, "currentBrokerSoftwareInfo", render_software(cluster));
 	json_object_set_new(out, "customerActionStatus", json_string("NONE"));
 	if (has_endpoints(cluster))
-		json_object_set_new(out, "zookeeperConnectString",
-				    cluster_connect_string(cluster, NODE_QUORUM, PORT_ZOOKEEPER));
+		listeners_add_connect_strings(cluster, NODE_QUORUM, out);
 	return out;
 }
 
@@ -107,12 +108,15 @@ void handle_delete_cluster(struct call *call)
 
 void handle_get_bootstrap_brokers(struct call *call)
 {
-	if (!has_endpoints(call->cluster))
+	if (!has_endpoints(call->cluster)) {
 		call_fail(call, API_CONFLICT, "clusterArn", "A cluster in state %s has no bootstrap brokers.",
 			  record_text(call->cluster->record, "state"));
-	else
-		call_respond(call, json_pack("{s:o}", "bootstrapBrokerString",
-					     cluster_connect_string(call->cluster, NODE_BROKER, PORT_KAFKA)));
+		return;
+	}
+	json_t *out = json_pack("{s:{s:o}}", "moldau", "caCertificate", certificates_server_authority(call->control));
+
+	listeners_add_connect_strings(call->cluster, NODE_BROKER, out);
+	call_respond(call, out);
 }
 
 /* The member "moldau" is our extension, which AWS clients drop. */

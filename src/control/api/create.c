@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "control/api/routes.h"
+#include "control/api/security.h"
 #include "control/catalog.h"
 #include "control/operations/operation.h"
 #include "control/record.h"
@@ -9,7 +10,6 @@
 #define NAME_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 #define ACCOUNT_BROKERS_MAX 90		/* MSK's quota */
 #define VOLUME_GIB_DEFAULT 1000
-#define PLAINTEXT_HINT "Pass --encryption-info 'EncryptionInTransit={ClientBroker=PLAINTEXT,InCluster=false}'."
 
 #define OBJECT(name, ...) { name, SHAPE_OBJECT, .members = (const struct shape[]){ __VA_ARGS__, { 0 } } }
 #define TEXT(name) { name, SHAPE_STRING, .max = 2048 }
@@ -46,21 +46,6 @@ static const struct shape broker_group_shape[] = {
 		{ "volumeSize", SHAPE_INTEGER, .min = 1, .max = 16384 },
 		{ "provisionedThroughput", SHAPE_OBJECT, .members = throughput_shape })),
 	{ "connectivityInfo", SHAPE_OBJECT, .members = connectivity_shape },
-	{ 0 },
-};
-
-static const struct shape authentication_shape[] = {
-	OBJECT("sasl", DISABLED("scram", "SASL/SCRAM authentication"), DISABLED("iam", "IAM authentication")),
-	OBJECT("tls", ONLY_FALSE("enabled", "TLS authentication"),
-	       NOT_BUILT("certificateAuthorityArnList", "TLS authentication")),
-	OBJECT("unauthenticated", { "enabled", SHAPE_BOOLEAN, .feature = "Authentication", .supported = "true" }),
-	{ 0 },
-};
-
-static const struct shape encryption_shape[] = {
-	NOT_BUILT("encryptionAtRest", "Encryption at rest"),
-	OBJECT("encryptionInTransit", ONLY_VALUE("clientBroker", "TLS|TLS_PLAINTEXT|PLAINTEXT", "PLAINTEXT", "TLS"),
-	       ONLY_FALSE("inCluster", "TLS between brokers")),
 	{ 0 },
 };
 
@@ -153,18 +138,6 @@ static bool check_software(struct call *call, const json_t *spec)
 	return true;
 }
 
-/* Saying nothing asks for TLS, and a cluster must never be less secure than was asked for. */
-static bool check_encryption(struct call *call, const json_t *spec)
-{
-	if (!record_get(spec, "encryptionInfo.encryptionInTransit.clientBroker"))
-		return call_fail(call, API_BAD_REQUEST, "clientBroker",
-				 "TLS, the default of clientBroker, is not supported. " PLAINTEXT_HINT);
-	if (!record_get(spec, "encryptionInfo.encryptionInTransit.inCluster"))
-		return call_fail(call, API_BAD_REQUEST, "inCluster",
-				 "TLS between brokers, the default of inCluster, is not supported. " PLAINTEXT_HINT);
-	return true;
-}
-
 /* A new object: the request's provisioned members over MSK's defaults. */
 static json_t *build_spec(json_t *provisioned)
 {
@@ -172,6 +145,7 @@ static json_t *build_spec(json_t *provisioned)
 				 "DEFAULT", "storageInfo", "ebsStorageInfo", "volumeSize", VOLUME_GIB_DEFAULT,
 				 "enhancedMonitoring", "DEFAULT", "storageMode", "LOCAL");
 
+	security_add_defaults(spec);
 	json_object_update_recursive(spec, provisioned);
 	json_object_del(spec, "clusterName");
 	json_object_del(spec, "tags");
@@ -184,7 +158,7 @@ void handle_create_cluster(struct call *call)
 	const char *name = record_text(call->input, "clusterName");
 
 	if (!check_name(call, name) || !check_software(call, provisioned) || !check_placement(call, provisioned) ||
-	    !check_encryption(call, provisioned))
+	    !security_check_spec(call, provisioned))
 		return;
 	if (cluster_find(call->control, "name", name)) {
 		call_fail(call, API_CONFLICT, "clusterName", "A cluster named %s already exists.", name);

@@ -3,6 +3,10 @@
 
 #include <string.h>
 
+#include "control/api/credential_routes.h"
+#include "control/api/permissions.h"
+#include "control/api/security.h"
+
 struct route {
 	const char *name, *method;
 	const char *path;		/* a segment "*" is variable */
@@ -33,6 +37,22 @@ static const struct route routes[] = {
 	{ "ListTagsForResource", "GET", "/v1/tags/*", handle_list_tags, "resourceArn", NULL },
 	{ "TagResource", "POST", "/v1/tags/*", handle_tag_resource, "resourceArn", tag_resource_shape },
 	{ "UntagResource", "DELETE", "/v1/tags/*", handle_untag_resource, "resourceArn", NULL },
+	{ "UpdateSecurity", "PATCH", "/v1/clusters/*/security", handle_update_security, "clusterArn",
+	  update_security_shape },
+	{ "BatchAssociateScramSecret", "POST", "/v1/clusters/*/scram-secrets", handle_associate_secrets, "clusterArn",
+	  scram_secrets_shape },
+	{ "BatchDisassociateScramSecret", "PATCH", "/v1/clusters/*/scram-secrets", handle_disassociate_secrets,
+	  "clusterArn", scram_secrets_shape },
+	{ "ListScramSecrets", "GET", "/v1/clusters/*/scram-secrets", handle_list_scram_secrets, "clusterArn", NULL },
+	/* Moldau's own paths for what other AWS services do, by the names of those services' actions. */
+	{ "iam:CreateAccessKey", "POST", "/moldau/v1/access-keys", handle_create_access_key, NULL,
+	  create_access_key_shape },
+	{ "iam:ListAccessKeys", "GET", "/moldau/v1/access-keys", handle_list_access_keys, NULL, NULL },
+	{ "iam:DeleteAccessKey", "DELETE", "/moldau/v1/access-keys/*", handle_delete_access_key, NULL, NULL },
+	{ "acm-pca:ImportCertificateAuthorityCertificate", "POST", "/moldau/v1/certificate-authorities",
+	  handle_import_authority, NULL, import_authority_shape },
+	{ "acm-pca:ListCertificateAuthorities", "GET", "/moldau/v1/certificate-authorities", handle_list_authorities,
+	  NULL, NULL },
 	{ "CreateConfiguration", "POST", "/v1/configurations", handle_create_configuration, NULL,
 	  create_configuration_shape },
 	{ "DeleteConfiguration", "DELETE", "/v1/configurations/*", handle_delete_configuration, NULL, NULL },
@@ -78,10 +98,6 @@ static const struct route routes[] = {
 	/* Not in MSK's API. */
 	{ "UpgradeSoftware", "PUT", "/v1/clusters/*/software", handle_upgrade_software, "clusterArn", upgrade_shape },
 
-	{ "BatchAssociateScramSecret", "POST", "/v1/clusters/*/scram-secrets", REFUSED },
-	{ "BatchDisassociateScramSecret", "PATCH", "/v1/clusters/*/scram-secrets", REFUSED },
-	{ "ListScramSecrets", "GET", "/v1/clusters/*/scram-secrets", REFUSED },
-	{ "UpdateSecurity", "PATCH", "/v1/clusters/*/security", REFUSED },
 	{ "CreateReplicator", "POST", "/replication/v1/replicators", REFUSED },
 	{ "CreateVpcConnection", "POST", "/v1/vpc-connection", REFUSED },
 	{ "DeleteReplicator", "DELETE", "/replication/v1/replicators/*", REFUSED },
@@ -139,10 +155,13 @@ static void run_route(const struct route *route, struct call *call, const struct
 		call_fail(call, API_BAD_REQUEST, NULL, "%s is not supported by this installation.", route->name);
 		return;
 	}
-	if (route->cluster_parameter && !resolve_cluster(call, route->cluster_parameter))
-		return;
 	if (route->input)
 		call->input = shape_parse(route->input, request->body, request->body_len, &error);
+	/* First, so that a refusal does not tell whether the cluster exists. */
+	if (!permissions_check(call, route->name))
+		return;
+	if (route->cluster_parameter && !resolve_cluster(call, route->cluster_parameter))
+		return;
 	if (route->input && !call->input)
 		call_fail(call, API_BAD_REQUEST, error.parameter, "%s", error.message);
 	else

@@ -8,6 +8,7 @@
 
 #include "auth/encoding.h"
 #include "base/mem.h"
+#include "control/api/permissions.h"
 #include "control/api/routes.h"
 #include "control/configuration.h"
 #include "control/monitor.h"
@@ -107,7 +108,8 @@ void handle_list_topics(struct call *call)
 		const struct meta_topic *t = meta->topics[i];
 		int out_of_sync = 0;
 
-		if (t->version < 0 || (prefix && strncmp(t->name, prefix, strlen(prefix)) != 0))
+		if (t->version < 0 || (prefix && strncmp(t->name, prefix, strlen(prefix)) != 0) ||
+		    !permissions_allow_topic(call, "kafka-cluster:DescribeTopic", t->name))
 			continue;
 		json_t *item = render_identity(call->cluster, t->name);
 

@@ -5,7 +5,6 @@
 
 #include "base/str.h"
 #include "control/keys.h"
-#include "control/record.h"
 
 struct walk {
 	const struct access *access;
@@ -22,9 +21,7 @@ bool access_verify_secret(const struct control *control, const char *key, const 
 
 static bool key_allows(const struct access *access, const char *action, const char *resource)
 {
-	const json_t *key = json_object_get(store_records(access->control->store, STORE_KEYS), access->key);
-
-	return action && resource && json_is_true(record_get(key, "root"));
+	return action && resource && keys_allow(access->control, access->key, action, resource);
 }
 
 bool access_allows(const struct access *access, const char *action)

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "config.h"
+#include "control/audit.h"
 #include "control/console/access.h"
 #include "control/console/link.h"
 #include "control/console/response.h"
@@ -161,6 +162,8 @@ static void sign_in(struct sessions *sessions, const struct http_request *reques
 	} else if (!access_verify_secret(sessions->options->control, key, record_text(input, "secretAccessKey"))) {
 		refusal = "The access key or its secret is wrong.";
 	}
+	audit_record(&(struct audit_event){ .access_key = refusal ? NULL : key, .via = "console", .action = "SignIn",
+					    .error = refusal ? "AccessDeniedException" : NULL });
 	if (refusal) {
 		log_os("control", LOG_OS_INFO, "console sign-in refused", refusal, NULL);
 		response_fail(exchange, 403, "%s", refusal);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/conf.h"
+#include "control/credentials.h"
 #include "control/record.h"
 
 #define CLIENT_ID "moldau-console"
@@ -58,7 +59,7 @@ bool source_broker_at(const struct source *source, int index, struct source_brok
 		*ret = (struct source_broker){ .id = node->id, .serving = node->serving };
 		return split_address(str_of(node_address(node, PORT_METRICS, address)), ret->host, sizeof ret->host,
 				     &ret->metrics_port) &&
-		       split_address(str_of(node_address(node, PORT_KAFKA, address)), ret->host, sizeof ret->host,
+		       split_address(str_of(node_address(node, PORT_REPLICATION, address)), ret->host, sizeof ret->host,
 				     &ret->port);
 	}
 	return false;
@@ -72,8 +73,13 @@ struct kafka_client *source_connect(const struct source *source, int64_t broker_
 						      .response_bytes_max = response_bytes_max };
 	struct source_broker broker;
 
-	for (int i = 0; source_broker_at(source, i, &broker); i++)
-		if (broker_id == SOURCE_ANY_BROKER ? broker.serving : broker.id == broker_id)
+	for (int i = 0; source_broker_at(source, i, &broker); i++) {
+		if (broker_id == SOURCE_ANY_BROKER ? !broker.serving : broker.id != broker_id)
+			continue;
+		if (!source->cluster)
 			return kafka_client_new(&options, str_of(broker.host), broker.port);
+		return cluster_kafka_client(cluster_find_node(source->cluster, NODE_BROKER, broker.id), CLIENT_ID,
+					    response_bytes_max);
+	}
 	return NULL;
 }

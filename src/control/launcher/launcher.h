@@ -36,10 +36,12 @@ struct launcher_calls {
 	void (*open_node)(struct launcher *l, struct node *node);
 	void (*close_node)(struct launcher *l, struct node *node);
 
-	/* Starts the node on its volume, with settings_for_node(). OK if it runs already. */
+	/* Starts the node on its volume, with settings_for_node() and its certificates. OK if it runs already. */
 	int (*start)(struct launcher *l, struct node *node, char *why);
 	/* Asks for a controlled shutdown, or with `force` kills the node. */
 	void (*stop)(struct launcher *l, struct node *node, bool force);
+	/* Gives a serving node new certificates without a restart, and calls certificates_note_issued(). */
+	int (*renew_certificates)(struct launcher *l, struct node *node, char *why);
 	void (*poll)(struct launcher *l, struct node *node, struct node_process *ret);
 	/* Where the node's log is, in words for a message; ret has CONTROL_WHY_BYTES. */
 	void (*describe_log)(struct launcher *l, const struct node *node, char *ret);

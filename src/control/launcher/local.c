@@ -83,6 +83,7 @@ static json_t *build_arguments(struct launcher *l, const struct node *node)
 			    json_string_nocheck(local_node_path(l, node, "volumes", "", path)));
 	if (is_broker)
 		json_object_set_new(settings, "run.dir", json_string(local_run_directory(node, path)));
+	local_add_certificate_settings(l, node, settings);
 	json_object_foreach(settings, name, value) {
 		size_t cap = strlen(name) + json_string_length(value) + 2;
 		char *assignment = mem_alloc(cap);
@@ -96,7 +97,7 @@ static json_t *build_arguments(struct launcher *l, const struct node *node)
 	return arguments;
 }
 
-static int create_parent_directory(const char *path, char *why)
+int local_create_parent_directory(const char *path, char *why)
 {
 	char copy[LOCAL_PATH_BYTES];
 
@@ -137,9 +138,11 @@ static int start_node(struct launcher *l, struct node *node, char *why)
 	int err = local_check_ports(node, why);
 
 	if (err == OK)
-		err = create_parent_directory(local_node_path(l, node, "run", ".pid", pid_file), why);
+		err = local_create_parent_directory(local_node_path(l, node, "run", ".pid", pid_file), why);
 	if (err == OK)
-		err = create_parent_directory(local_node_path(l, node, "logs", ".log", log_file), why);
+		err = local_create_parent_directory(local_node_path(l, node, "logs", ".log", log_file), why);
+	if (err == OK)
+		err = local_prepare_certificates(l, node, why);
 	return err == OK ? spawn_node(l, node, pid_file, log_file, why) : err;
 }
 
@@ -184,6 +187,7 @@ struct launcher *local_launcher_open(const struct local_options *options)
 		.allocate = allocate_cluster, .destroy = local_destroy, .open_node = open_node,
 		.close_node = close_node, .start = start_node, .stop = stop_node, .poll = poll_node,
 		.describe_log = describe_log, .volume_state = local_volume_state, .create_volume = local_create_volume,
+		.renew_certificates = local_renew_certificates,
 		.allocate_node = local_allocate_node, .destroy_node = local_destroy_node,
 		.volume_used_bytes = local_volume_used_bytes,
 	};

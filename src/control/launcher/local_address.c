@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "control/listeners.h"
 #include "control/record.h"
 #include "control/settings.h"
 #include "os/net_os.h"
@@ -33,15 +34,15 @@ static int check_port(const struct node *node, enum node_port port, char *why)
 
 int local_check_ports(const struct node *node, char *why)
 {
-	static const enum node_port quorum_ports[] = { PORT_QUORUM, PORT_QUORUM_PEER, PORT_ZOOKEEPER };
-	int err = node->kind == NODE_BROKER ? check_port(node, PORT_METRICS, why) : OK;
+	bool is_broker = node->kind == NODE_BROKER;
+	int err = check_port(node, is_broker ? PORT_METRICS : PORT_QUORUM, why);
 
-	if (node->kind == NODE_BROKER && err == OK && settings_has_open_monitoring(node->cluster))
-		err = check_port(node, PORT_OPEN_MONITORING, why);
-	if (node->kind == NODE_BROKER && err == OK)
-		return check_port(node, PORT_KAFKA, why);
-	for (size_t i = 0; err == OK && i < sizeof quorum_ports / sizeof quorum_ports[0]; i++)
-		err = check_port(node, quorum_ports[i], why);
+	if (err == OK && (!is_broker || settings_has_open_monitoring(node->cluster)))
+		err = check_port(node, is_broker ? PORT_OPEN_MONITORING : PORT_QUORUM_PEER, why);
+	for (enum listener_kind which = 0; err == OK && which < LISTENER_N; which++)
+		if (listener_types[which].kind == node->kind &&
+		    listeners_is_open(record_get(node->cluster->record, "spec"), which))
+			err = check_port(node, listener_types[which].port, why);
 	return err;
 }
 

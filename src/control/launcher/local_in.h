@@ -24,6 +24,13 @@ const char *local_node_path(const struct launcher *l, const struct node *node, c
 const char *local_run_directory(const struct node *node, char ret[LOCAL_PATH_BYTES]);
 /* Writes "cannot <action> <path>: <errno's text>" and returns E_IO. */
 int local_fail(char *why, const char *action, const char *path);
+int local_create_parent_directory(const char *path, char *why) MUST_CHECK;
+
+/* local_certificates.c */
+/* Before a start: writes the node's certificates unless it has good ones. */
+int local_prepare_certificates(struct launcher *l, struct node *node, char *why) MUST_CHECK;
+int local_renew_certificates(struct launcher *l, struct node *node, char *why) MUST_CHECK;
+void local_add_certificate_settings(const struct launcher *l, const struct node *node, json_t *settings);
 
 /* local_address.c */
 int local_allocate_addresses(struct cluster *cluster, char *why) MUST_CHECK;

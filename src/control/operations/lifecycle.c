@@ -1,4 +1,5 @@
 /* lifecycle.c - the operations that create a cluster, resume it after a reboot, and delete it. */
+#include "control/credentials.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/update.h"
@@ -95,7 +96,9 @@ static enum step_result start_quorum(struct operation *op)
 
 static enum step_result start_brokers(struct operation *op)
 {
-	return start_and_wait(op, NODE_BROKER);
+	enum step_result result = start_and_wait(op, NODE_BROKER);
+
+	return result == STEP_DONE && !credentials_are_current(op->cluster) ? STEP_WAIT : result;
 }
 
 static void end_create(struct operation *op, bool succeeded)

@@ -19,6 +19,7 @@ static const struct operation_type *const types[] = {
 	&operation_add_brokers, &operation_remove_brokers, &operation_update_type, &operation_update_version,
 	&operation_update_configuration, &operation_update_monitoring, &operation_update_broker_storage,
 	&operation_update_storage, &operation_update_connectivity, &operation_update_rebalancing,
+	&operation_update_security,
 	&operation_upgrade_software, &operation_reboot, &operation_create_topic, &operation_update_topic,
 	&operation_delete_topic,
 };

@@ -1,6 +1,7 @@
 /* reconciler.c - see reconciler.h. */
 #include "control/operations/reconciler.h"
 
+#include "control/certificates.h"
 #include "control/monitor.h"
 #include "control/operations/heal.h"
 #include "control/operations/operation.h"
@@ -17,6 +18,7 @@ static void reconcile_cluster(struct cluster *cluster)
 	for (struct operation *op = cluster->operations; op; op = op->next)
 		operation_advance(op);
 	if (!cluster->deleted) {
+		certificates_renew(cluster);
 		heal_faulty_nodes(cluster);
 		return;
 	}

@@ -118,6 +118,7 @@ const struct operation_type operation_update_broker_storage = UPDATE("INCREASE_B
 const struct operation_type operation_update_storage = UPDATE("UPDATE_STORAGE", live_steps);
 const struct operation_type operation_update_connectivity = UPDATE("UPDATE_CONNECTIVITY", restart_steps);
 const struct operation_type operation_update_rebalancing = UPDATE("UPDATE_REBALANCING", rebalance_steps);
+const struct operation_type operation_update_security = UPDATE("UPDATE_SECURITY", restart_steps);
 const struct operation_type operation_upgrade_software = UPDATE("UPGRADE_SOFTWARE", restart_steps);
 const struct operation_type operation_reboot = {
 	.name = "REBOOT_NODE", .state_prefix = "REBOOT", .cluster_state = "REBOOTING_BROKER", .steps = restart_steps,

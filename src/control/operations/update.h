@@ -14,7 +14,8 @@
 
 extern const struct operation_type operation_update_type, operation_update_version, operation_update_configuration,
 	operation_update_monitoring, operation_update_broker_storage, operation_update_storage,
-	operation_update_connectivity, operation_update_rebalancing, operation_upgrade_software, operation_reboot;
+	operation_update_connectivity, operation_update_rebalancing, operation_upgrade_software, operation_reboot,
+	operation_update_security;
 /* scale.c */
 extern const struct operation_type operation_add_brokers, operation_remove_brokers;
 /* topics.c; the record has `topic` and `request`, the API call's input with its configs decoded. They are no

@@ -1,0 +1,86 @@
+/* access_keys.c - creates, lists and revokes access keys. These calls are Moldau's own. */
+#include <string.h>
+
+#include "auth/policy.h"
+#include "control/api/credential_routes.h"
+#include "control/keys.h"
+#include "control/record.h"
+
+#define KEYS_MAX 500			/* with the largest policies, they still fit one batch of a quorum */
+#define LIFETIME_S_MAX (INT64_C(3650) * 86400)
+#define NAME_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+=,.@_-"
+
+const struct shape create_access_key_shape[] = {
+	{ "name", SHAPE_STRING, .required = true, .min = 1, .max = 64 },
+	{ "policy", SHAPE_TEXT, .required = true, .max = POLICY_JSON_MAX },
+	{ "lifetimeSeconds", SHAPE_INTEGER, .min = 1, .max = LIFETIME_S_MAX },
+	{ 0 },
+};
+
+static json_t *render_key(const struct control *control, const char *id)
+{
+	const json_t *key = json_object_get(store_records(control->store, STORE_KEYS), id);
+	int64_t expires_ms = record_int(key, "expiresMs");
+
+	return json_pack("{s:s, s:o, s:O, s:o*, s:s, s:O*}", "accessKeyId", id,
+			 "arn", keys_format_principal(control, id), "creationTime", record_get(key, "creationTime"),
+			 "expirationTime", expires_ms ? record_time(expires_ms) : NULL,
+			 "status", keys_find_secret(control->store, id) ? "ACTIVE" : "EXPIRED",
+			 "policy", record_get(key, "policy"));
+}
+
+static bool check_policy(struct call *call, const char *policy)
+{
+	char why[CONTROL_WHY_BYTES];
+	struct buf compiled;
+
+	buf_init(&compiled, KEYS_COMPILED_POLICY_MAX);
+	int err = policy_compile(str_of(policy), &compiled, why, sizeof why);
+
+	buf_release(&compiled);
+	return err == OK || call_fail(call, API_BAD_REQUEST, "policy", "The policy is not valid: %s.", why);
+}
+
+void handle_create_access_key(struct call *call)
+{
+	const char *name = record_text(call->input, "name"), *policy = record_text(call->input, "policy");
+	int64_t lifetime_s = record_int(call->input, "lifetimeSeconds");
+	struct control *control = call->control;
+
+	if (name[strspn(name, NAME_CHARS)] != 0) {
+		call_fail(call, API_BAD_REQUEST, "name", "name may contain letters, digits and +=,.@_-");
+	} else if (json_object_size(store_records(control->store, STORE_KEYS)) >= KEYS_MAX) {
+		call_fail(call, API_BAD_REQUEST, NULL, "There may be %d access keys. Revoke one first.", KEYS_MAX);
+	} else if (check_policy(call, policy)) {
+		int64_t expires_ms = lifetime_s ? clock_os()->wall_ms(clock_os()) + lifetime_s * 1000 : 0;
+		const char *id = keys_create(control, name, policy, expires_ms);
+		json_t *out = render_key(control, id);
+
+		json_object_set_new(out, "secretAccessKey", json_string(keys_find_secret(control->store, id)));
+		call_note_resource(call, id);
+		call_respond(call, out);
+	}
+}
+
+void handle_list_access_keys(struct call *call)
+{
+	json_t *items = json_object(), *key;
+	const char *id;
+
+	json_object_foreach(store_records(call->control->store, STORE_KEYS), id, key)
+		json_object_set_new(items, id, render_key(call->control, id));
+	call_respond_with_page(call, "accessKeys", items);
+}
+
+void handle_delete_access_key(struct call *call)
+{
+	if (!json_object_get(store_records(call->control->store, STORE_KEYS), call->resource)) {
+		call_fail(call, API_NOT_FOUND, "accessKeyId", "The access key %.100s does not exist.", call->resource);
+		return;
+	}
+	json_t *out = render_key(call->control, call->resource);
+
+	json_object_set_new(out, "status", json_string("REVOKED"));
+	keys_revoke(call->control, call->resource);
+	call_respond(call, out);
+}

@@ -1,0 +1,76 @@
+/* authorities.c - imports and lists the CAs of client certificates. They take the place of AWS Private CA's. */
+#include <string.h>
+
+#include "auth/encoding.h"
+#include "base/mem.h"
+#include "control/api/credential_routes.h"
+#include "control/record.h"
+#include "control/store.h"
+#include "os/cert_os.h"
+#include "os/crypto_os.h"
+
+#define AUTHORITIES_MAX 200
+#define CERTIFICATE_BYTES_MAX 8192
+#define ID_BYTES 16			/* of the certificate's hash */
+
+const struct shape import_authority_shape[] = {
+	{ "certificate", SHAPE_TEXT, .required = true, .max = CERTIFICATE_BYTES_MAX },
+	{ 0 },
+};
+
+static json_t *render_authority(const json_t *record)
+{
+	return json_pack("{s:O, s:O, s:O}", "arn", record_get(record, "arn"), "creationTime",
+			 record_get(record, "creationTime"), "certificate", record_get(record, "certificate"));
+}
+
+/* The ARN follows from the certificate, so importing it again changes nothing. */
+static void import_certificate(struct call *call, const char *pem)
+{
+	struct control *control = call->control;
+	json_t *records = store_records(control->store, STORE_AUTHORITIES);
+	uint8_t digest[DIGEST_BYTES_MAX];
+	char id[2 * ID_BYTES + 1];
+
+	crypto_os()->hash(DIGEST_SHA256, bytes_of_str(str_of(pem)), digest);
+	record_hex(digest, ID_BYTES, id);
+	if (!json_object_get(records, id) && json_object_size(records) > AUTHORITIES_MAX) {
+		call_fail(call, API_BAD_REQUEST, NULL, "There may be %d certificate authorities.", AUTHORITIES_MAX);
+		return;
+	}
+	if (!json_object_get(records, id)) {
+		json_t *arn = json_sprintf("arn:aws:acm-pca:%s:%s:certificate-authority/%s", control->region,
+					   control->account_id, id);
+		json_t *record = json_pack("{s:o, s:s, s:o}", "arn", arn, "certificate", pem, "creationTime",
+					   record_now());
+
+		store_put(control->store, STORE_AUTHORITIES, id, record);
+		json_decref(record);
+	}
+	call_note_resource(call, record_text(json_object_get(records, id), "arn"));
+	call_respond(call, render_authority(json_object_get(records, id)));
+}
+
+void handle_import_authority(struct call *call)
+{
+	const char *text = record_text(call->input, "certificate"), *first = strstr(text, "-----BEGIN");
+	char *pem = first && !strstr(first + 1, "-----BEGIN") ? cert_os_extract_authority(text) : NULL;
+
+	if (pem)
+		import_certificate(call, pem);
+	else
+		call_fail(call, API_BAD_REQUEST, "certificate",
+			  "certificate must be one CA certificate in PEM, without a key or other certificates.");
+	mem_free(pem);
+}
+
+void handle_list_authorities(struct call *call)
+{
+	json_t *items = json_object(), *record;
+	const char *id;
+
+	json_object_foreach(store_records(call->control->store, STORE_AUTHORITIES), id, record)
+		if (record_get(record, "arn"))
+			json_object_set_new(items, id, render_authority(record));
+	call_respond_with_page(call, "certificateAuthorities", items);
+}

@@ -1,0 +1,82 @@
+/* permissions.c - see permissions.h. An operation without a row here needs kafka:NAME on the ARN in its path. */
+#include "control/api/permissions.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "control/keys.h"
+#include "control/record.h"
+
+#define CLUSTER_MARK ":cluster/"
+#define TOPIC_SEGMENT 4			/* of /v1/clusters/ARN/topics/NAME */
+
+/* The control plane reaches brokers with an identity that may do everything, so these need what a Kafka client does. */
+static const struct topic_rule {
+	const char *operation, *actions[2];
+} topic_rules[] = {
+	{ "ListTopics", { NULL } },	/* its handler leaves out topics without DescribeTopic */
+	{ "CreateTopic", { "kafka-cluster:CreateTopic" } },
+	{ "DeleteTopic", { "kafka-cluster:DeleteTopic" } },
+	{ "DescribeTopic", { "kafka-cluster:DescribeTopic", "kafka-cluster:DescribeTopicDynamicConfiguration" } },
+	{ "DescribeTopicPartitions", { "kafka-cluster:DescribeTopic" } },
+	{ "UpdateTopic", { "kafka-cluster:AlterTopic", "kafka-cluster:AlterTopicDynamicConfiguration" } },
+};
+
+static json_t *format_topic_arn(const char *cluster_arn, const char *topic)
+{
+	const char *mark = strstr(cluster_arn, CLUSTER_MARK);
+
+	if (!mark)
+		return json_string(cluster_arn);
+	return json_sprintf("%.*s:topic/%s/%s", (int)(mark - cluster_arn), cluster_arn, mark + strlen(CLUSTER_MARK),
+			    topic);
+}
+
+bool permissions_allow_topic(const struct call *call, const char *action, const char *topic)
+{
+	json_t *arn = format_topic_arn(call->resource, topic);
+	bool allowed = keys_allow(call->control, call->access_key, action, json_string_value(arn));
+
+	json_decref(arn);
+	return allowed;
+}
+
+static bool check_topic_rule(struct call *call, const struct topic_rule *rule)
+{
+	const char *in_path = json_string_value(json_array_get(call->target.segments, TOPIC_SEGMENT));
+	json_t *arn = format_topic_arn(call->resource, in_path ? in_path : record_text(call->input, "topicName"));
+	bool allowed = call_authorize(call, "kafka-cluster:Connect", call->resource);
+
+	for (size_t i = 0; allowed && i < 2 && rule->actions[i]; i++)
+		allowed = call_authorize(call, rule->actions[i], json_string_value(arn));
+	json_decref(arn);
+	return allowed;
+}
+
+/* As in AWS, what is about to be created has "*" for its id, and a listing has "*" for its ARN. */
+static json_t *format_resource(const struct call *call, const char *operation)
+{
+	const struct control *control = call->control;
+	bool is_cluster = strncmp(operation, "CreateCluster", strlen("CreateCluster")) == 0;
+
+	if (is_cluster || strcmp(operation, "CreateConfiguration") == 0)
+		return json_sprintf("arn:aws:kafka:%s:%s:%s/%s/*", control->region, control->account_id,
+				    is_cluster ? "cluster" : "configuration",
+				    record_text(call->input, is_cluster ? "clusterName" : "name"));
+	return json_string(call->resource[0] ? call->resource : "*");
+}
+
+bool permissions_check(struct call *call, const char *operation)
+{
+	char action[CALL_ACTION_BYTES];
+
+	for (size_t i = 0; i < sizeof topic_rules / sizeof topic_rules[0]; i++)
+		if (strcmp(topic_rules[i].operation, operation) == 0)
+			return check_topic_rule(call, &topic_rules[i]);
+	snprintf(action, sizeof action, "%s%s", strchr(operation, ':') ? "" : "kafka:", operation);
+	json_t *resource = format_resource(call, operation);
+	bool allowed = call_authorize(call, action, json_string_value(resource));
+
+	json_decref(resource);
+	return allowed;
+}

@@ -1,0 +1,12 @@
+/* permissions.h - the actions and resources by which a key's policy decides about the operations of routes.c. */
+#ifndef CONTROL_API_PERMISSIONS_H
+#define CONTROL_API_PERMISSIONS_H
+
+#include "control/api/call.h"
+
+/* Fails the call unless its key may use the operation. The cluster need not be resolved, nor the input valid. */
+bool permissions_check(struct call *call, const char *operation);
+/* Whether the call's key may take an action such as "kafka-cluster:DescribeTopic" on a topic of the call's cluster. */
+bool permissions_allow_topic(const struct call *call, const char *action, const char *topic);
+
+#endif

@@ -1,0 +1,88 @@
+/* scram_secrets.c - BatchAssociateScramSecret, BatchDisassociateScramSecret and ListScramSecrets. */
+#include "control/api/credential_routes.h"
+#include "control/credentials.h"
+#include "control/record.h"
+#include "control/secrets.h"
+
+#define BATCH_MAX 10			/* both are MSK's limits */
+#define CLUSTER_USERS_MAX 1000
+
+const struct shape scram_secrets_shape[] = {
+	{ "secretArnList", SHAPE_STRINGS, .required = true, .min = 1, .max = BATCH_MAX },
+	{ 0 },
+};
+
+/* Each returns NULL, or a new UnprocessedScramSecret. */
+typedef json_t *change_fn(struct cluster *cluster, json_t *associated, json_t *arn);
+
+static json_t *refuse_secret(json_t *arn, const char *code, const char *message)
+{
+	return json_pack("{s:O, s:s, s:s}", "secretArn", arn, "errorCode", code, "errorMessage", message);
+}
+
+static json_t *associate_secret(struct cluster *cluster, json_t *associated, json_t *arn)
+{
+	const json_t *secret = secrets_find(cluster->control, json_string_value(arn));
+
+	if (!secret || !json_equal(record_get(secret, "arn"), arn))
+		return refuse_secret(arn, "InvalidSecretArn", "There is no secret with this ARN.");
+	if (secrets_find_association(cluster, json_string_value(arn)) >= 0)
+		return NULL;
+	if (!record_get(secret, "user"))
+		return refuse_secret(arn, "InvalidSecretValue", "The secret's value must be " SECRETS_USER_FORM ".");
+	if (secrets_find_by_user(cluster, record_text(secret, "user.name")))
+		return refuse_secret(arn, "DuplicateUsername", "Another secret of the cluster has this username.");
+	if (json_array_size(associated) >= CLUSTER_USERS_MAX)
+		return refuse_secret(arn, "LimitExceeded", "A cluster may have 1000 secrets.");
+	json_array_append(associated, arn);
+	return NULL;
+}
+
+static json_t *disassociate_secret(struct cluster *cluster, json_t *associated, json_t *arn)
+{
+	int index = secrets_find_association(cluster, json_string_value(arn));
+
+	if (index < 0)
+		return refuse_secret(arn, "InvalidSecretArn", "The secret is not associated with the cluster.");
+	json_array_remove(associated, (size_t)index);
+	return NULL;
+}
+
+static void change_secrets(struct call *call, change_fn *change)
+{
+	const json_t *arns = record_get(call->input, "secretArnList");
+	struct cluster *cluster = call->cluster;
+	json_t *unprocessed = json_array();
+
+	if (!record_get(cluster->record, "scramSecrets"))
+		json_object_set_new(cluster->record, "scramSecrets", json_array());
+	for (size_t i = 0; i < json_array_size(arns); i++) {
+		json_t *refusal = change(cluster, record_get(cluster->record, "scramSecrets"), json_array_get(arns, i));
+
+		if (refusal)
+			json_array_append_new(unprocessed, refusal);
+	}
+	cluster_save(cluster);
+	credentials_note_change(call->control);
+	call_respond(call, json_pack("{s:s, s:o}", "clusterArn", cluster->arn, "unprocessedScramSecrets", unprocessed));
+}
+
+void handle_associate_secrets(struct call *call)
+{
+	change_secrets(call, associate_secret);
+}
+
+void handle_disassociate_secrets(struct call *call)
+{
+	change_secrets(call, disassociate_secret);
+}
+
+void handle_list_scram_secrets(struct call *call)
+{
+	const json_t *arns = record_get(call->cluster->record, "scramSecrets");
+	json_t *items = json_object();
+
+	for (size_t i = 0; i < json_array_size(arns); i++)
+		json_object_set(items, json_string_value(json_array_get(arns, i)), json_array_get(arns, i));
+	call_respond_with_page(call, "secretArnList", items);
+}

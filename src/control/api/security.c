@@ -1,0 +1,135 @@
+/* security.c - see security.h. */
+#include "control/api/security.h"
+
+#include <string.h>
+
+#include "control/api/routes.h"
+#include "control/certificates.h"
+#include "control/listeners.h"
+#include "control/operations/update.h"
+#include "control/record.h"
+
+#define CLIENT_AUTHORITIES_MAX 10
+#define CLIENT_BROKER "encryptionInfo.encryptionInTransit.clientBroker"
+
+static const struct shape switch_shape[] = { { "enabled", SHAPE_BOOLEAN, .required = false }, { 0 } };
+
+static const struct shape sasl_shape[] = {
+	{ "scram", SHAPE_OBJECT, .members = switch_shape },
+	{ "iam", SHAPE_OBJECT, .members = switch_shape },
+	{ 0 },
+};
+
+static const struct shape tls_shape[] = {
+	{ "enabled", SHAPE_BOOLEAN, .required = false },
+	{ "certificateAuthorityArnList", SHAPE_STRINGS, .max = CLIENT_AUTHORITIES_MAX },
+	{ 0 },
+};
+
+const struct shape authentication_shape[] = {
+	{ "sasl", SHAPE_OBJECT, .members = sasl_shape },
+	{ "tls", SHAPE_OBJECT, .members = tls_shape },
+	{ "unauthenticated", SHAPE_OBJECT, .members = switch_shape },
+	{ 0 },
+};
+
+static const struct shape in_transit_shape[] = {
+	{ "clientBroker", SHAPE_STRING, .values = "TLS|TLS_PLAINTEXT|PLAINTEXT" },
+	{ "inCluster", SHAPE_BOOLEAN, .required = false },
+	{ 0 },
+};
+
+const struct shape encryption_shape[] = {
+	{ "encryptionAtRest", SHAPE_OBJECT, .feature = "Encryption at rest" },
+	{ "encryptionInTransit", SHAPE_OBJECT, .members = in_transit_shape },
+	{ 0 },
+};
+
+const struct shape update_security_shape[] = {
+	{ "currentVersion", SHAPE_STRING, .required = true, .min = 1, .max = 128 },
+	{ "clientAuthentication", SHAPE_OBJECT, .members = authentication_shape },
+	{ "encryptionInfo", SHAPE_OBJECT, .members = encryption_shape },
+	{ 0 },
+};
+
+void security_add_defaults(json_t *spec)
+{
+	json_object_set_new(spec, "encryptionInfo",
+			    json_pack("{s:{s:s, s:b}}", "encryptionInTransit", "clientBroker", "TLS", "inCluster", 1));
+}
+
+static bool check_authorities(struct call *call, const json_t *spec)
+{
+	const json_t *arns = record_get(spec, "clientAuthentication.tls.certificateAuthorityArnList");
+	const char *hint = "\"moldau clusters import-ca FILE\" imports a CA and prints its ARN.";
+
+	if (!listeners_accept_certificates(spec))
+		return true;
+	if (json_array_size(arns) == 0)
+		return call_fail(call, API_BAD_REQUEST, "certificateAuthorityArnList",
+				 "TLS authentication needs certificateAuthorityArnList. %s", hint);
+	for (size_t i = 0; i < json_array_size(arns); i++) {
+		const char *arn = json_string_value(json_array_get(arns, i));
+
+		if (!certificates_find_client_authority(call->control, arn))
+			return call_fail(call, API_BAD_REQUEST, "certificateAuthorityArnList",
+					 "The certificate authority %s does not exist. %s", arn, hint);
+	}
+	return true;
+}
+
+bool security_check_spec(struct call *call, const json_t *spec)
+{
+	const char *mode = record_text(spec, CLIENT_BROKER);
+	bool anonymous = listeners_accept_unauthenticated(spec), authenticates = listeners_authenticate(spec);
+
+	if (!anonymous && !authenticates)
+		return call_fail(call, API_BAD_REQUEST, "clientAuthentication",
+				 "No client could connect. Enable sasl.scram, sasl.iam, tls or unauthenticated.");
+	if (authenticates && strcmp(mode, "PLAINTEXT") == 0)
+		return call_fail(call, API_BAD_REQUEST, "clientBroker",
+				 "Authentication needs TLS. Set " CLIENT_BROKER " to TLS.");
+	if (!anonymous && strcmp(mode, "TLS_PLAINTEXT") == 0)
+		return call_fail(call, API_BAD_REQUEST, "clientBroker",
+				 "Plaintext clients cannot authenticate. Set " CLIENT_BROKER " to TLS, or "
+				 "clientAuthentication.unauthenticated.enabled to true.");
+	return check_authorities(call, spec);
+}
+
+static json_t *select_members(const json_t *spec)
+{
+	return json_pack("{s:o*, s:o*}", "clientAuthentication",
+			 json_deep_copy(record_get(spec, "clientAuthentication")),
+			 "encryptionInfo", json_deep_copy(record_get(spec, "encryptionInfo")));
+}
+
+static bool check_change(struct call *call, const json_t *before, const json_t *after)
+{
+	if (listeners_encrypt_replication(before) != listeners_encrypt_replication(after))
+		return call_fail(call, API_BAD_REQUEST, "inCluster", "inCluster cannot be changed after the creation.");
+	if (!listeners_accept_unauthenticated(before) && listeners_accept_unauthenticated(after) &&
+	    !record_get(call->input, "clientAuthentication.unauthenticated.enabled"))
+		return call_fail(call, API_BAD_REQUEST, "clientAuthentication",
+				 "This turns off the last way to log in. To open the cluster to everybody, also set "
+				 "clientAuthentication.unauthenticated.enabled to true.");
+	if (json_equal(before, after))
+		return call_fail(call, API_BAD_REQUEST, NULL,
+				 "The request does not include any updates to the security setting of the cluster.");
+	return security_check_spec(call, after);
+}
+
+/* What the request leaves out stays as it is. */
+void handle_update_security(struct call *call)
+{
+	if (!updates_check_cluster(call))
+		return;
+	const json_t *before = record_get(call->cluster->record, "spec");
+	json_t *after = json_deep_copy(before), *changes = select_members(call->input);
+
+	json_object_update_recursive(after, changes);
+	json_decref(changes);
+	if (check_change(call, before, after))
+		updates_respond(call, update_begin(call->cluster, &operation_update_security, json_incref(after),
+						   select_members(before), select_members(after)));
+	json_decref(after);
+}

@@ -1,0 +1,150 @@
+/* certificates.c - see certificates.h. */
+#include "control/certificates.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "control/launcher/launcher.h"
+#include "control/record.h"
+#include "control/store.h"
+#include "os/cert_os.h"
+#include "os/log_os.h"
+
+#define SERVER_AUTHORITY_ID "server"
+#define RETRY_MS 60000
+/* The defaults of the quorum's peer-subjects and client-subjects. */
+#define UNIT_QUORUM "moldau-quorum"
+#define UNIT_SYSTEM "moldau-system"
+
+static json_t *take_text(char *pem)
+{
+	must(pem != NULL);
+	json_t *string = json_string(pem);
+
+	mem_free(pem);
+	return string;
+}
+
+static const char *server_identity(const struct control *control)
+{
+	return record_text(store_records(control->store, STORE_AUTHORITIES), SERVER_AUTHORITY_ID ".identity");
+}
+
+void certificates_ensure_server_authority(struct control *control)
+{
+	char name[] = "Moldau CA 12345678";
+
+	if (server_identity(control)[0])
+		return;
+	record_random_text(strrchr(name, ' ') + 1, 8);	/* a trust store may hold several installations' */
+	json_t *record = json_pack("{s:o}", "identity", take_text(cert_os_create_authority(name)));
+
+	store_put(control->store, STORE_AUTHORITIES, SERVER_AUTHORITY_ID, record);
+	json_decref(record);
+}
+
+json_t *certificates_server_authority(const struct control *control)
+{
+	return take_text(cert_os_extract_authority(server_identity(control)));
+}
+
+json_t *certificates_create_cluster_authority(const char *cluster_id)
+{
+	char name[64];
+
+	snprintf(name, sizeof name, "cluster %s", cluster_id);
+	return take_text(cert_os_create_authority(name));
+}
+
+char *certificates_issue(const struct node *node, enum node_certificate which)
+{
+	const struct control *control = node->cluster->control;
+	const char *authority = record_text(node->cluster->record, "authority");
+	const char *host = record_text(node->record, "address");
+	struct cert_wish wish = { .name = node->name, .unit = node->kind == NODE_QUORUM ? UNIT_QUORUM : UNIT_SYSTEM,
+				  .hosts = &host, .nhosts = 1 };
+
+	if (which == CERTIFICATE_SERVER) {
+		authority = server_identity(control);
+		wish.unit = node->cluster->name;
+	}
+	char *pem = which == CERTIFICATE_CLUSTER_CA ? cert_os_extract_authority(authority) :
+						      cert_os_sign(authority, &wish, control->certificate_lifetime_s);
+
+	must(pem != NULL);
+	return pem;
+}
+
+char *certificates_issue_for_control(const struct cluster *cluster)
+{
+	const struct cert_wish wish = { .name = "moldau-control", .unit = UNIT_SYSTEM };
+	char *pem = cert_os_sign(record_text(cluster->record, "authority"), &wish,
+				 cluster->control->certificate_lifetime_s);
+
+	must(pem != NULL);
+	return pem;
+}
+
+const char *const *certificates_setting_names(const struct node *node, enum node_certificate which)
+{
+	static const char *const names[][CERTIFICATE_N][4] = {
+		[NODE_QUORUM] = {
+			[CERTIFICATE_CLUSTER_CA] = { "tls-ca" },
+			[CERTIFICATE_INTERNAL] = { "tls-certificate", "tls-key" },
+			[CERTIFICATE_SERVER] = { "zookeeper-tls-certificate", "zookeeper-tls-key" },
+		},
+		[NODE_BROKER] = {
+			[CERTIFICATE_CLUSTER_CA] = { "quorum.tls.ca",
+						     "listener.name.replication.ssl.truststore.location" },
+			[CERTIFICATE_INTERNAL] = { "quorum.tls.certificate", "quorum.tls.key",
+						   "listener.name.replication.ssl.keystore.location" },
+			[CERTIFICATE_SERVER] = { "ssl.keystore.location" },
+		},
+	};
+
+	return names[node->kind][which];
+}
+
+int64_t certificates_next_renewal_ms(const struct control *control)
+{
+	return clock_os()->wall_ms(clock_os()) + control->certificate_lifetime_s * 1000 / 3;
+}
+
+bool certificates_are_due(const struct node *node)
+{
+	return clock_os()->wall_ms(clock_os()) >= record_int(node->record, "certificateRenewalMs");
+}
+
+void certificates_note_issued(struct node *node)
+{
+	json_object_set_new(node->record, "certificateRenewalMs",
+			    json_integer(certificates_next_renewal_ms(node->cluster->control)));
+	cluster_save(node->cluster);
+}
+
+/* A node that does not serve may not handle signals yet. If its certificates have expired, it is healed. */
+void certificates_renew(struct cluster *cluster)
+{
+	struct launcher *launcher = cluster->control->launcher;
+	char why[CONTROL_WHY_BYTES];
+
+	for (struct node *node = cluster->nodes; node; node = node->next) {
+		if (!node->serving || !certificates_are_due(node) || control_now_ms() < node->renewal_retry_ms)
+			continue;
+		if (launcher->calls->renew_certificates(launcher, node, why) == OK)
+			continue;
+		node->renewal_retry_ms = control_now_ms() + RETRY_MS;
+		log_os("control", LOG_OS_ERROR, "cannot renew the certificates of a node", why,
+		       "Remove the cause; the renewal is tried again every minute.");
+	}
+}
+
+json_t *certificates_find_client_authority(const struct control *control, const char *arn)
+{
+	const char *slash = strrchr(arn, '/');
+	json_t *record = slash ? json_object_get(store_records(control->store, STORE_AUTHORITIES), slash + 1) : NULL;
+
+	return record && strcmp(record_text(record, "arn"), arn) == 0 ? record : NULL;
+}

@@ -1,0 +1,282 @@
+/*
+ * credentials.c - see credentials.h.
+ *
+ * A pass lists /tokens and then /users, and after each listing writes in one batch what differs from the store. A pass
+ * that fails is simply repeated.
+ */
+#include "control/credentials.h"
+
+#include <string.h>
+
+#include "auth/encoding.h"
+#include "auth/records.h"
+#include "auth/sasl_client.h"
+#include "base/assert.h"
+#include "base/mem.h"
+#include "control/certificates.h"
+#include "control/keys.h"
+#include "control/listeners.h"
+#include "control/record.h"
+#include "control/secrets.h"
+#include "os/crypto_os.h"
+#include "os/keystore_os.h"
+#include "os/log_os.h"
+#include "os/tls_os.h"
+
+#define RECHECK_MS 30000		/* undoes changes that were made through Kafka's API */
+#define RETRY_MS 50
+/* Clients and connections may outlive their cluster, by their timeout at most. */
+#define RETIREMENT_US (600 * UINT64_C(1000000))
+#define ACCESS_KEY_PREFIX "/tokens/key-"
+
+struct credentials {
+	struct cluster *cluster;	/* NULL once it is closed */
+	struct tls_os *tls;
+	int64_t renewal_ms;		/* of the certificate, since 1970 */
+	bool encrypts_replication;
+	bool has_broker_key;
+	uint8_t broker_key[AUTH_BROKER_KEY_BYTES];
+	struct loop_timer retirement;
+
+	struct qclient *quorum;		/* during a pass; NULL between passes */
+	enum auth_directory directory;	/* that the pass works on */
+	uint64_t writing, written;	/* values of wanted_version() */
+	uint64_t next_pass_ms, next_recheck_ms;
+};
+
+struct batch {
+	struct q_op *ops;
+	uint32_t n;
+};
+
+static void issue_certificate(struct credentials *c)
+{
+	char *identity = certificates_issue_for_control(c->cluster), why[CONTROL_WHY_BYTES];
+	char *authority = certificates_issue(c->cluster->nodes, CERTIFICATE_CLUSTER_CA);
+	const struct tls_settings settings = { .key_pem = identity, .chain_pem = identity, .trusted_pem = authority,
+					       .tls13 = true, .verify_host = true };
+	int err = keystore_os_load(&settings, false, &c->tls, why, sizeof why);
+
+	must(err == OK);
+	c->renewal_ms = certificates_next_renewal_ms(c->cluster->control);
+	mem_free(identity);
+	mem_free(authority);
+}
+
+void credentials_open(struct cluster *cluster)
+{
+	struct credentials *c = mem_alloc(sizeof *c);
+
+	c->cluster = cluster;
+	c->encrypts_replication = listeners_encrypt_replication(record_get(cluster->record, "spec"));
+	issue_certificate(c);
+	cluster->credentials = c;
+}
+
+static void free_credentials(struct loop_timer *timer)
+{
+	struct credentials *c = timer->user;
+
+	tls_os_free(c->tls);
+	mem_free(c);
+}
+
+void credentials_close(struct cluster *cluster)
+{
+	struct credentials *c = cluster->credentials;
+	struct loop *loop = cluster->control->loop;
+
+	c->cluster = NULL;
+	c->has_broker_key = false;
+	c->retirement = (struct loop_timer){ .fire = free_credentials, .user = c };
+	loop->calls->timer_set(loop, &c->retirement, RETIREMENT_US);
+	cluster->credentials = NULL;
+}
+
+struct net_tls *credentials_tls(const struct cluster *cluster)
+{
+	return tls_os_port(cluster->credentials->tls);
+}
+
+/* ---- users and keys ---- */
+
+void credentials_note_change(struct control *control)
+{
+	control->credential_changes++;
+	control->loop->calls->timer_set(control->loop, &control->reconcile_timer, 0);
+}
+
+static bool uses_access_keys(const struct cluster *cluster)
+{
+	return listeners_is_open(record_get(cluster->record, "spec"), LISTENER_IAM);
+}
+
+/* Changes whenever the quorum should hold something else. Never 0. */
+static uint64_t wanted_version(const struct cluster *cluster)
+{
+	return 2 * (cluster->control->credential_changes + 1) + uses_access_keys(cluster);
+}
+
+bool credentials_are_current(const struct cluster *cluster)
+{
+	return cluster->credentials->has_broker_key && cluster->credentials->written == wanted_version(cluster);
+}
+
+static void end_pass(struct credentials *c, bool succeeded)
+{
+	c->quorum = NULL;
+	c->written = succeeded ? c->writing : 0;
+	c->next_pass_ms = succeeded && c->has_broker_key ? 0 : control_now_ms() + RETRY_MS;
+	c->next_recheck_ms = control_now_ms() + RECHECK_MS;
+}
+
+static void list_directory(struct credentials *c, enum auth_directory directory);
+
+static void on_written(void *ctx, int err, int64_t zxid, const struct q_op_result *results, uint32_t n)
+{
+	struct credentials *c = ctx;
+
+	(void)zxid;
+	(void)results;
+	(void)n;
+	if (err == OK && c->directory == AUTH_TOKENS)
+		list_directory(c, AUTH_USERS);
+	else
+		end_pass(c, err == OK);
+}
+
+static bool is_ours(enum auth_directory directory, const struct q_node *node)
+{
+	struct str path = node->path;
+
+	return directory == AUTH_USERS ? secrets_own_user(node->value) : str_skip_prefix(&path, ACCESS_KEY_PREFIX);
+}
+
+static struct bytes value_of(const json_t *string)
+{
+	return (struct bytes){ (const uint8_t *)json_string_value(string), (int32_t)json_string_length(string) };
+}
+
+/* nodes: the directory and its children, or none. wanted: values by path. The batch refers to both. */
+static struct batch plan_writes(enum auth_directory directory, const struct q_node *nodes, uint32_t n, json_t *wanted)
+{
+	static const uint8_t directory_value[] = { 0x91, AUTH_FORMAT };
+	struct batch batch = { mem_alloc((n + json_object_size(wanted) + 1) * sizeof *batch.ops), 0 };
+	json_t *existing = json_object(), *value;
+	const char *path;
+
+	if (n == 0 && json_object_size(wanted) > 0)
+		batch.ops[batch.n++] = (struct q_op){ Q_CREATE, 0, auth_directory_path(directory),
+						      { directory_value, sizeof directory_value }, -1 };
+	for (uint32_t i = 1; i < n; i++) {
+		const struct q_node *node = &nodes[i];
+
+		value = json_object_getn(wanted, node->path.p, (size_t)node->path.len);
+		json_object_setn_new_nocheck(existing, node->path.p, (size_t)node->path.len, json_true());
+		if (value && !str_eq(str_of_bytes(value_of(value)), str_of_bytes(node->value)))
+			batch.ops[batch.n++] = (struct q_op){ Q_SET, 0, node->path, value_of(value), node->version };
+		else if (!value && is_ours(directory, node))
+			batch.ops[batch.n++] = (struct q_op){ Q_DELETE, 0, node->path, .version = node->version };
+	}
+	json_object_foreach(wanted, path, value)
+		if (!json_object_get(existing, path))
+			batch.ops[batch.n++] = (struct q_op){ Q_CREATE, 0, str_of(path), value_of(value), -1 };
+	json_decref(existing);
+	return batch;
+}
+
+static void find_broker_key(struct credentials *c, const struct q_node *nodes, uint32_t n)
+{
+	struct bytes key;
+
+	for (uint32_t i = 0; i < n; i++) {
+		if (!str_is(nodes[i].path, AUTH_BROKER_KEY_PATH) || !auth_decode_broker_key(nodes[i].value, &key))
+			continue;
+		memcpy(c->broker_key, key.p, sizeof c->broker_key);
+		c->has_broker_key = true;
+	}
+}
+
+static void on_listed(void *ctx, int err, int64_t zxid, const struct q_node *nodes, uint32_t n)
+{
+	struct credentials *c = ctx;
+
+	if (err != OK && err != E_NOENT) {
+		end_pass(c, false);
+		return;
+	}
+	json_t *wanted = c->directory == AUTH_USERS ? secrets_encode_users(c->cluster) :
+			 uses_access_keys(c->cluster) ? keys_encode_for_brokers(c->cluster->control) : json_object();
+	struct batch batch = plan_writes(c->directory, nodes, n, wanted);
+
+	find_broker_key(c, nodes, n);
+	if (batch.n > 0)
+		q_multi(c->quorum, batch.ops, batch.n, on_written, c);
+	else
+		on_written(c, OK, zxid, NULL, 0);
+	mem_free(batch.ops);
+	json_decref(wanted);
+}
+
+static void list_directory(struct credentials *c, enum auth_directory directory)
+{
+	c->directory = directory;
+	q_get(c->quorum, auth_directory_path(directory), true, on_listed, c);
+}
+
+void credentials_update(struct cluster *cluster, struct qclient *quorum)
+{
+	struct credentials *c = cluster->credentials;
+	uint64_t now = control_now_ms();
+
+	if (clock_os()->wall_ms(clock_os()) >= c->renewal_ms)
+		issue_certificate(c);
+	if (c->quorum || q_state(quorum) != Q_READY || now < c->next_pass_ms ||
+	    (credentials_are_current(cluster) && now < c->next_recheck_ms))
+		return;
+	c->quorum = quorum;
+	c->writing = wanted_version(cluster);
+	list_directory(c, AUTH_TOKENS);
+}
+
+/* ---- calls to brokers ---- */
+
+static int get_tls(void *ctx, struct net_tls **ret_tls)
+{
+	struct credentials *c = ctx;
+
+	*ret_tls = c->encrypts_replication ? tls_os_port(c->tls) : NULL;
+	return c->cluster ? OK : E_CLOSED;
+}
+
+static int get_credential(void *ctx, struct sasl_credential *ret)
+{
+	struct credentials *c = ctx;
+
+	*ret = (struct sasl_credential){ crypto_os(), SASL_BROKER, .user = STR("moldau-control"),
+					 .secret = { (const char *)c->broker_key, sizeof c->broker_key } };
+	return c->has_broker_key ? OK : E_AGAIN;
+}
+
+static void on_login_failed(void *ctx, const char *address, const char *why)
+{
+	json_t *detail = json_sprintf("%s: %s", address, why);
+
+	(void)ctx;
+	log_os("control", LOG_OS_WARN, "the login to a broker failed", json_string_value(detail), NULL);
+	json_decref(detail);
+}
+
+struct kafka_client *cluster_kafka_client(const struct node *broker, const char *client_id, uint32_t response_bytes_max)
+{
+	static const struct kafka_client_security security = { get_tls, get_credential, on_login_failed };
+	const struct cluster *cluster = broker->cluster;
+	const struct kafka_client_options options = {
+		.net = cluster->control->net, .loop = cluster->control->loop, .clock = clock_os(),
+		.client_id = client_id, .response_bytes_max = response_bytes_max, .security = &security,
+		.security_ctx = cluster->credentials,
+	};
+
+	return kafka_client_new(&options, str_of(record_text(broker->record, "address")),
+				(uint16_t)(PORT_REPLICATION + record_int(cluster->record, "portOffset")));
+}

@@ -1,0 +1,160 @@
+/* listeners.c - see listeners.h. */
+#include "control/listeners.h"
+
+#include <string.h>
+
+#include "control/certificates.h"
+#include "control/record.h"
+
+#define AUTHORIZER "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+const struct listener_type listener_types[LISTENER_N] = {
+	[LISTENER_PLAINTEXT] = { NODE_BROKER, PORT_KAFKA, "bootstrapBrokerString", "CLIENT", "PLAINTEXT" },
+	[LISTENER_TLS] = { NODE_BROKER, PORT_KAFKA_TLS, "bootstrapBrokerStringTls", "CLIENT_SECURE", "SSL" },
+	[LISTENER_SCRAM] = { NODE_BROKER, PORT_KAFKA_SCRAM, "bootstrapBrokerStringSaslScram", "CLIENT_SASL_SCRAM",
+			     "SASL_SSL" },
+	[LISTENER_IAM] = { NODE_BROKER, PORT_KAFKA_IAM, "bootstrapBrokerStringSaslIam", "CLIENT_IAM", "SASL_SSL" },
+	[LISTENER_REPLICATION] = { NODE_BROKER, PORT_REPLICATION, NULL, "REPLICATION", "SASL_SSL" },
+	[LISTENER_ZOOKEEPER] = { NODE_QUORUM, PORT_ZOOKEEPER, "zookeeperConnectString", NULL, NULL },
+	[LISTENER_ZOOKEEPER_TLS] = { NODE_QUORUM, PORT_ZOOKEEPER_TLS, "zookeeperConnectStringTls", NULL, NULL },
+};
+
+static bool has_scram(const json_t *spec)
+{
+	return json_is_true(record_get(spec, "clientAuthentication.sasl.scram.enabled"));
+}
+
+static bool has_iam(const json_t *spec)
+{
+	return json_is_true(record_get(spec, "clientAuthentication.sasl.iam.enabled"));
+}
+
+/* MSK's API had the list before it had `enabled`. */
+bool listeners_accept_certificates(const json_t *spec)
+{
+	const json_t *tls = record_get(spec, "clientAuthentication.tls"), *enabled = record_get(tls, "enabled");
+
+	return enabled ? json_is_true(enabled) : json_array_size(record_get(tls, "certificateAuthorityArnList")) > 0;
+}
+
+bool listeners_authenticate(const json_t *spec)
+{
+	return has_scram(spec) || has_iam(spec) || listeners_accept_certificates(spec);
+}
+
+bool listeners_accept_unauthenticated(const json_t *spec)
+{
+	const json_t *enabled = record_get(spec, "clientAuthentication.unauthenticated.enabled");
+
+	return enabled ? json_is_true(enabled) : !listeners_authenticate(spec);
+}
+
+bool listeners_encrypt_replication(const json_t *spec)
+{
+	return !json_is_false(record_get(spec, "encryptionInfo.encryptionInTransit.inCluster"));
+}
+
+/* ZooKeeper clients could read topic names and ACLs, so a cluster with any authentication has no port for them. */
+bool listeners_is_open(const json_t *spec, enum listener_kind which)
+{
+	const char *mode = record_text(spec, "encryptionInfo.encryptionInTransit.clientBroker");
+	bool plaintext = strstr(mode, "PLAINTEXT") != NULL, tls = strcmp(mode, "PLAINTEXT") != 0;
+	bool anonymous = listeners_accept_unauthenticated(spec);
+	const bool open[LISTENER_N] = {
+		[LISTENER_PLAINTEXT] = plaintext && anonymous,
+		[LISTENER_TLS] = tls && (anonymous || listeners_accept_certificates(spec)),
+		[LISTENER_SCRAM] = tls && has_scram(spec),
+		[LISTENER_IAM] = tls && has_iam(spec),
+		[LISTENER_REPLICATION] = true,
+		[LISTENER_ZOOKEEPER] = plaintext && anonymous && !listeners_authenticate(spec),
+		[LISTENER_ZOOKEEPER_TLS] = tls && anonymous && !listeners_authenticate(spec),
+	};
+
+	return open[which];
+}
+
+static void set_text(json_t *settings, const char *name, const char *value)
+{
+	json_object_set_new(settings, name, json_string(value));
+}
+
+/* Takes over the item. */
+static void append_item(json_t *settings, const char *name, const char *separator, json_t *item)
+{
+	const char *before = json_string_value(json_object_get(settings, name));
+
+	json_object_set_new(settings, name, json_sprintf("%s%s%s", before ? before : "", before ? separator : "",
+							 json_string_value(item)));
+	json_decref(item);
+}
+
+static void add_client_authorities(const struct cluster *cluster, const json_t *spec, json_t *settings)
+{
+	const json_t *arns = record_get(spec, "clientAuthentication.tls.certificateAuthorityArnList");
+
+	set_text(settings, "listener.name.client_secure.ssl.client.auth",
+		 listeners_accept_unauthenticated(spec) ? "requested" : "required");
+	for (size_t i = 0; i < json_array_size(arns); i++) {
+		const char *arn = json_string_value(json_array_get(arns, i));
+		const json_t *authority = certificates_find_client_authority(cluster->control, arn);
+
+		append_item(settings, "listener.name.client_secure.ssl.truststore.certificates", "",
+			    json_string(record_text(authority, "certificate")));
+	}
+}
+
+static void add_broker_settings(const struct node *node, const json_t *spec, json_t *settings)
+{
+	char address[CLUSTER_ADDRESS_BYTES];
+
+	for (enum listener_kind which = 0; which <= LISTENER_REPLICATION; which++) {
+		const struct listener_type *type = &listener_types[which];
+		bool unencrypted = which == LISTENER_REPLICATION && !listeners_encrypt_replication(spec);
+
+		if (!listeners_is_open(spec, which))
+			continue;
+		append_item(settings, "listeners", ",",
+			    json_sprintf("%s://%s", type->name, node_address(node, type->port, address)));
+		append_item(settings, "listener.security.protocol.map", ",",
+			    json_sprintf("%s:%s", type->name, unencrypted ? "SASL_PLAINTEXT" : type->protocol));
+	}
+	set_text(settings, "inter.broker.listener.name", listener_types[LISTENER_REPLICATION].name);
+	/* As in MSK, ACLs always work, and a resource without any is open to whoever may connect. */
+	set_text(settings, "authorizer.class.name", AUTHORIZER);
+	set_text(settings, "allow.everyone.if.no.acl.found", "true");
+	if (listeners_accept_certificates(spec))
+		add_client_authorities(node->cluster, spec, settings);
+	if (has_scram(spec))
+		set_text(settings, "listener.name.client_sasl_scram.sasl.enabled.mechanisms", "SCRAM-SHA-512");
+	if (has_iam(spec)) {
+		set_text(settings, "listener.name.client_iam.sasl.enabled.mechanisms", "AWS_MSK_IAM");
+		set_text(settings, "sasl.iam.cluster.arn", node->cluster->arn);
+	}
+}
+
+void listeners_add_settings(const struct node *node, json_t *settings)
+{
+	const json_t *spec = record_get(node->cluster->record, "spec");
+	char address[CLUSTER_ADDRESS_BYTES];
+
+	if (node->kind == NODE_BROKER) {
+		add_broker_settings(node, spec, settings);
+		return;
+	}
+	if (listeners_is_open(spec, LISTENER_ZOOKEEPER))
+		set_text(settings, "zookeeper-listen", node_address(node, PORT_ZOOKEEPER, address));
+	if (listeners_is_open(spec, LISTENER_ZOOKEEPER_TLS)) {
+		set_text(settings, "zookeeper-tls-listen", node_address(node, PORT_ZOOKEEPER_TLS, address));
+		set_text(settings, "zookeeper-tls-client-auth", "none");
+	}
+}
+
+void listeners_add_connect_strings(const struct cluster *cluster, enum node_kind kind, json_t *response)
+{
+	for (enum listener_kind which = 0; which < LISTENER_N; which++) {
+		const struct listener_type *type = &listener_types[which];
+
+		if (type->kind == kind && type->member && listeners_is_open(record_get(cluster->record, "spec"), which))
+			json_object_set_new(response, type->member, cluster_connect_string(cluster, kind, type->port));
+	}
+}

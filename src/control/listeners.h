@@ -1,0 +1,40 @@
+/*
+ * listeners.h - which ports a cluster opens, and how each is secured, by the encryptionInfo and clientAuthentication
+ * of its spec. A listener that was not asked for is not open.
+ */
+#ifndef CONTROL_LISTENERS_H
+#define CONTROL_LISTENERS_H
+
+#include "control/cluster.h"
+
+enum listener_kind {
+	LISTENER_PLAINTEXT, LISTENER_TLS, LISTENER_SCRAM, LISTENER_IAM,
+	LISTENER_REPLICATION,		/* for brokers and the control plane, which know the cluster's broker key */
+	LISTENER_ZOOKEEPER, LISTENER_ZOOKEEPER_TLS,
+	LISTENER_N,
+};
+
+struct listener_type {
+	enum node_kind kind;
+	enum node_port port;
+	const char *member;		/* of its connect string in MSK's responses; NULL: none */
+	const char *name, *protocol;	/* in a broker's settings */
+};
+
+extern const struct listener_type listener_types[LISTENER_N];
+
+bool listeners_is_open(const json_t *spec, enum listener_kind which);
+bool listeners_encrypt_replication(const json_t *spec);
+/* Whether clients may log in with a certificate. */
+bool listeners_accept_certificates(const json_t *spec);
+/* Whether any way to log in is turned on. */
+bool listeners_authenticate(const json_t *spec);
+/* Whether clients need no credential: if the spec says so, or says nothing and turns on no way to log in. */
+bool listeners_accept_unauthenticated(const json_t *spec);
+
+/* Adds the settings of the node's listeners, but for the paths of certificates. */
+void listeners_add_settings(const struct node *node, json_t *settings);
+/* Adds the connect strings of the open listeners of this kind of node to a response. */
+void listeners_add_connect_strings(const struct cluster *cluster, enum node_kind kind, json_t *response);
+
+#endif
