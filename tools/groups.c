@@ -12,10 +12,10 @@
 static const struct cli_option options[] = {
 	{ "topic", true, "TOPIC", "reset: of this topic, all its partitions; may be given several times" },
 	{ "to-earliest", false, NULL, "reset: to the oldest record" },
-	{ "to-latest", false, NULL, "reset: behind the newest record" },
+	{ "to-latest", false, NULL, "reset: after the newest record" },
 	{ "to-offset", true, "N", "reset: to this offset" },
 	{ "to-datetime", true, "TIME", "reset: to the first record from then on, as 2026-12-23T10:30:00 (UTC)" },
-	{ "shift-by", true, "N", "reset: from what is committed N records on, or back when N is negative" },
+	{ "shift-by", true, "N", "reset: N records after the committed offset; negative: before it" },
 	{ "dry-run", false, NULL, "reset: only show what would be committed" },
 	CLI_COMMON
 };

@@ -18,14 +18,14 @@
 /* options: moldau-quorum.1 */
 static const struct cli_option options[] = {
 	{ "quorum", true, "HOST:PORT,...", "nodes of the quorum (default 127.0.0.1:9093, or $MOLDAU_QUORUM)" },
-	{ "create", false, NULL, "set: make the node, which must not be there" },
+	{ "create", false, NULL, "set: create the node, which must not exist" },
 	{ "version", true, "N", "set, delete: only when the node has this version" },
 	{ "observer", false, NULL, "add: the node follows and never votes" },
 	{ "count", true, "N", "watch: end after N changes" },
 	{ "tls-certificate", true, "FILE", "PEM: TLS with this certificate (or $MOLDAU_TLS_CERTIFICATE)" },
 	{ "tls-key", true, "FILE", "PEM: its key (or $MOLDAU_TLS_KEY)" },
-	{ "tls-ca", true, "FILE", "PEM: the nodes' authority (or $MOLDAU_TLS_CA)" },
-	{ "days", true, "N", "certs: how long a certificate is good (default 825)" },
+	{ "tls-ca", true, "FILE", "PEM: the nodes' CA (or $MOLDAU_TLS_CA)" },
+	{ "days", true, "N", "certs: how long a certificate is valid (default 825)" },
 	{ "output", true, "FORMAT", "table (default) or json" },
 	{ "timeout", true, "SECONDS", "how long to wait for the quorum (default 30)" },
 	{ "help", false, NULL, "this text" },
