@@ -1,7 +1,7 @@
 /*
  * mem.h - memory: the only caller of malloc in our code, arenas for requests, live counts.
  *
- * Is not: a general allocator. Three patterns are meant (docs/architecture.md, memory):
+ * Is not: a general allocator. Three patterns are meant (docs/internals/architecture.md, memory):
  * pools sized at start, an arena per request, and long-lived nodes of pure state machines
  * that take their memory from mem_alloc() under a named tag. Tests compare mem_live() at
  * teardown, which is this house's leak check.

@@ -1,6 +1,6 @@
 /*
  * records.c - Kafka's records of __consumer_offsets: written as 4.4 writes them, read in every
- * version (kafka.md 5.6 has the table; docs/storage.md names ours).
+ * version (see proto/record.wire).
  *
  * A key is an int16 record type and its fields, a value an int16 version and its fields. Written:
  * OffsetCommit value 4 (1 with an explicit expiry), GroupMetadata value 3. Read: all below 5.
