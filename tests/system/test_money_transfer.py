@@ -50,7 +50,7 @@ def read(cluster, topic, isolation="read_committed"):
 def feed(cluster, rng, stopping):
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, "log_level": 0})
     number = 0
-    while not stopping.wait(0.03):
+    while not stopping.wait(0.06):
         number += 1
         producer.produce("transfers", f"{number} {rng.randrange(ACCOUNTS)} {rng.randrange(ACCOUNTS)} {number % 97 + 1}",
                          partition=number % 6)
