@@ -501,7 +501,7 @@ static bool types_known(const struct list_config_resources_request *m)
 	return true;
 }
 
-/* Groups, client metrics and loggers have no settings here: none of them is listed. */
+/* Client metrics and loggers have no settings here. Groups may have some, but are not listed. */
 static bool fill_resources(struct req *q, const struct list_config_resources_request *m,
 			   struct list_config_resources_response *a)
 {
