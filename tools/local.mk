@@ -35,6 +35,7 @@ lint: all tests/sim/run$(EXEEXT) tests/qsim/run$(EXEEXT)
 		$(QSIM_OBJECTS:%=$(abs_builddir)/%)
 	$(srcdir)/%D%/build/check-single-use.sh $(srcdir)
 	$(srcdir)/%D%/build/check-manual.sh $(srcdir)
+	$(srcdir)/%D%/build/check-links.sh $(srcdir)
 	$(srcdir)/%D%/build/check-shape.sh $(srcdir)
 	CC="$(CC)" $(srcdir)/%D%/build/selftest.sh $(srcdir)
 .PHONY: lint
