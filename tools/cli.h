@@ -81,7 +81,7 @@ void cli_json_bytes(struct json_t *o, const char *name, const uint8_t *p, int32_
 
 /* The options every subcommand that talks to a cluster has. */
 #define CLI_COMMON \
-	{ "bootstrap", true, "HOST:PORT", "brokers, separated by commas (default 127.0.0.1:9092, or $MOLDAU_BOOTSTRAP)" }, \
+	{ "bootstrap", true, "HOST:PORT", "comma-separated brokers (default 127.0.0.1:9092, or $MOLDAU_BOOTSTRAP)" }, \
 	{ "command-config", true, "FILE", "client properties for TLS and SASL (default $MOLDAU_COMMAND_CONFIG)" }, \
 	{ "output", true, "FORMAT", "table (default) or json" }, \
 	{ "timeout", true, "SECONDS", "how long to wait for the cluster (default 30)" }, \
