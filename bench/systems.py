@@ -1,0 +1,187 @@
+"""Moldau and Apache Kafka, each with three brokers and three quorum nodes on this machine, for the benchmarks."""
+import contextlib
+import os
+import shlex
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+
+from cluster import children, free_port, wait_for
+from kafka.protocol.metadata import MetadataResponse
+
+BROKERS = (1, 2, 3)
+
+
+def progress(text: str) -> None:
+    print(text, file=sys.stderr, flush=True)
+
+
+class System:
+    """A cluster whose broker i listens on 127.0.0.i."""
+    name = ""
+
+    def __init__(self, parent: str | None) -> None:
+        self.dir = tempfile.mkdtemp(prefix=f"bench-{self.name}-", dir=parent)
+        self.port = free_port()
+        self.bootstrap = ",".join(f"127.0.0.{i}:{self.port}" for i in BROKERS)
+        self.processes: list[subprocess.Popen[bytes]] = []
+
+    def spawn(self, command: list[str]) -> subprocess.Popen[bytes]:
+        with open(f"{self.dir}/log", "ab") as log:
+            process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                       start_new_session=True)
+        self.processes.append(process)
+        return process
+
+    def metadata(self, broker: int) -> tuple[int, list[tuple[int, int]]]:
+        """Its number of brokers, and the leader and ISR size of each partition of users' topics."""
+        request = struct.pack(">hhih5si", 3, 1, 0, 5, b"bench", -1)
+        try:
+            with socket.create_connection((f"127.0.0.{broker}", self.port), 1) as s, s.makefile("rb") as stream:
+                s.sendall(struct.pack(">i", len(request)) + request)
+                response = MetadataResponse[1].decode(stream.read(struct.unpack(">i", stream.read(4))[0])[4:])
+        except (OSError, ValueError, struct.error):
+            return 0, []
+        return len(response.brokers), [(p[2], len(p[4])) for t in response.topics if not t[2] for p in t[3]]
+
+    def wait_healthy(self, partitions: int) -> None:
+        def healthy(broker: int) -> bool:
+            count, states = self.metadata(broker)
+            return count == len(BROKERS) and [isr for _, isr in states] == [len(BROKERS)] * partitions
+        wait_for(f"{self.name} has all brokers in sync", lambda: all(map(healthy, BROKERS)), 180)
+
+    def pids(self) -> list[int]:
+        return [pid for p in self.processes if p.poll() is None for pid in (p.pid, *children(p.pid))]
+
+    def start(self) -> float:
+        """Starts the cluster, and returns the seconds that this took."""
+        raise NotImplementedError
+
+    def broker_pid(self, broker: int) -> int:
+        """The leader of the broker's process group."""
+        raise NotImplementedError
+
+    def stays_down(self, broker: int) -> contextlib.AbstractContextManager[None]:
+        """A broker that is killed in this context is started again at its end, and no sooner."""
+        raise NotImplementedError
+
+    def remove(self) -> None:
+        for process in self.processes:
+            if process.poll() is None:
+                self.end(process)
+        shutil.rmtree(self.dir, ignore_errors=True)
+
+    def end(self, process: subprocess.Popen[bytes]) -> None:
+        process.kill()
+        process.wait()
+
+
+class Moldau(System):
+    """`moldau dev`, which kills and restarts a frozen broker."""
+    name = "moldau"
+
+    def __init__(self, parent: str | None, build: str) -> None:
+        super().__init__(parent)
+        self.program = os.path.join(build, "moldau")
+
+    def start(self) -> float:
+        began = time.monotonic()
+        self.launcher = self.spawn([self.program, "dev", "--dir", f"{self.dir}/data", "--port", str(self.port),
+                                    "--brokers", "3", "--quorum", "3"])
+        self.wait_healthy(partitions=0)
+        return time.monotonic() - began
+
+    def time_create_cluster(self) -> float:
+        """From CreateCluster on a running control plane until the cluster is ACTIVE."""
+        data = f"{self.dir}/managed"
+        plane = self.spawn([self.program, "dev", "--dir", data, "--port", str(free_port()), "--control-port", "0"])
+        wait_for("the control plane", lambda: os.path.exists(f"{data}/aws.env"))
+        with open(f"{data}/aws.env") as f:
+            credentials = dict(shlex.split(line)[1].split("=", 1) for line in f if line.startswith("export "))
+        began = time.monotonic()
+        result = subprocess.run([self.program, "clusters", "create", "bench", "--brokers", "3"], env=credentials,
+                                capture_output=True, text=True, check=False)
+        seconds = time.monotonic() - began
+        self.end(plane)
+        if result.returncode != 0:
+            raise RuntimeError(result.stderr)
+        return seconds
+
+    def broker_pid(self, broker: int) -> int:
+        return next(pid for pid, command in children(self.launcher.pid).items() if f" node.id={broker} " in command)
+
+    @contextlib.contextmanager
+    def stays_down(self, broker: int) -> Iterator[None]:
+        """Pauses the launcher. It would bring the broker back in milliseconds, and that would hide a slow failover."""
+        self.launcher.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.launcher.send_signal(signal.SIGCONT)
+
+    def end(self, process: subprocess.Popen[bytes]) -> None:
+        process.terminate()
+        process.wait()
+
+
+class Kafka(System):
+    """Three brokers and three KRaft controllers with Kafka's defaults, and the heap and collector of its scripts."""
+    name = "kafka"
+
+    def __init__(self, parent: str | None, class_path: str) -> None:
+        super().__init__(parent)
+        self.java = ["java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+                     "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", class_path]
+        self.nodes: dict[int, subprocess.Popen[bytes]] = {}
+
+    def start(self) -> float:
+        """Creating is formatting the directories and starting the nodes, until each broker lists all."""
+        began, port = time.monotonic(), free_port()
+        roles = {i: ("broker", f"PLAINTEXT://127.0.0.{i}:{self.port}") for i in BROKERS}
+        roles |= {10 + i: ("controller", f"CONTROLLER://127.0.0.{i}:{port}") for i in BROKERS}
+        voters = ",".join(f"{10 + i}@127.0.0.{i}:{port}" for i in BROKERS)
+        for node, (role, listener) in roles.items():
+            with open(f"{self.dir}/{node}.properties", "w") as f:
+                f.write(f"process.roles={role}\nnode.id={node}\nlisteners={listener}\nlog.dirs={self.dir}/{node}\n"
+                        f"controller.listener.names=CONTROLLER\ncontroller.quorum.voters={voters}\n"
+                        f"broker.rack=zone-{node % 3}\n")
+        for process in [self.spawn([*self.java, "kafka.tools.StorageTool", "format", "-t", "bW9sZGF1LWZhaWxvdmVyLg",
+                                    "-c", f"{self.dir}/{node}.properties"]) for node in roles]:
+            if process.wait() != 0:
+                raise RuntimeError("Kafka could not format its directories")
+        for node in roles:
+            self.start_node(node)
+        self.wait_healthy(partitions=0)
+        return time.monotonic() - began
+
+    def start_node(self, node: int) -> None:
+        self.nodes[node] = self.spawn([*self.java, "kafka.Kafka", f"{self.dir}/{node}.properties"])
+
+    def broker_pid(self, broker: int) -> int:
+        return self.nodes[broker].pid
+
+    @contextlib.contextmanager
+    def stays_down(self, broker: int) -> Iterator[None]:
+        yield
+        self.nodes[broker].wait()
+        self.start_node(broker)
+
+
+def cpu_seconds(pids: list[int]) -> float:
+    total = 0
+    for pid in pids:
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{thread}/schedstat") as f:
+                total += int(f.read().split()[0])
+    return total / 1e9
+
+
+def pss_bytes(pid: int) -> int:
+    with open(f"/proc/{pid}/smaps_rollup") as f:
+        return next(int(line.split()[1]) for line in f if line.startswith("Pss:")) * 1024
