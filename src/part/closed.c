@@ -73,9 +73,11 @@ int part_log_bytes(struct part_table *t, uint32_t slot, uint64_t *ret)
 	uint32_t n, handle;
 
 	part_peek(r, &pub, &commit);
+	*ret = pub.w[W_POS];
+	if (pub.w[W_SEG] == 0)		/* the only segment */
+		return OK;
 	int file, err = log_segments(&lr, &bases, &n);
 
-	*ret = pub.w[W_POS];
 	for (uint32_t i = 0; !err && i < n && bases[i] < pub.w[W_SEG]; i++) {
 		uint64_t bytes;
 

@@ -1,6 +1,7 @@
 """Headless Chromium on the console of a ControlPlane. Use it inside an @isolated test, where there is only loopback."""
 
 import os
+import time
 
 from selenium import webdriver
 from selenium.common.exceptions import ElementNotInteractableException, StaleElementReferenceException
@@ -12,13 +13,24 @@ from selenium.webdriver.support.select import Select
 from cluster import BUILD, wait_for
 
 FLAGS = [
-    "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--window-size=1440,1000",
-    "--no-first-run", "--no-proxy-server", "--disable-background-networking", "--disable-component-update",
-    "--disable-sync", "--disable-default-apps", "--disable-domain-reliability", "--disable-breakpad",
+    "--headless=new",
+    "--no-sandbox",
+    "--disable-gpu",
+    "--disable-dev-shm-usage",
+    "--window-size=1440,1000",
+    "--no-first-run",
+    "--no-proxy-server",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    "--disable-default-apps",
+    "--disable-domain-reliability",
+    "--disable-breakpad",
     "--disable-features=AutofillServerCommunication,OptimizationHints,MediaRouter,NetworkTimeServiceQuerying",
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
 ]
-TIMEOUT_S = 60
+TIMEOUT_S = 90
+POLL_S = 0.15  # each look lays out the page, on the cores that the cluster needs
 
 
 def sign_in_link(plane, **variables):
@@ -37,6 +49,7 @@ class Browser:
         for flag in [*FLAGS, f"--user-data-dir={os.path.abspath('chromium')}"]:
             options.add_argument(flag)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        options.add_argument("--force-prefers-reduced-motion")  # animations would be drawn by the CPU
         self.driver = webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
 
     def __enter__(self):
@@ -76,7 +89,11 @@ class Browser:
         return [[cell.strip() for cell in row.split("\t")] for row in self.texts(selector)]
 
     def see(self, text, selector="body"):
-        wait_for(f"{selector} shows {text!r}", lambda: text in self.text(selector), TIMEOUT_S)
+        def is_shown():
+            time.sleep(POLL_S)
+            return text in self.text(selector)
+
+        wait_for(f"{selector} shows {text!r}", is_shown, TIMEOUT_S)
 
     def act(self, xpath, action):
         def attempt():
@@ -88,13 +105,17 @@ class Browser:
             except (StaleElementReferenceException, ElementNotInteractableException):
                 return False
             return bool(found)
+
         wait_for(xpath, attempt, TIMEOUT_S)
 
     def click(self, name):
-        self.act(f"//*[self::a or self::button][normalize-space()='{name}' or @aria-label='{name}']", lambda e: e.click())
+        self.act(
+            f"//*[self::a or self::button][normalize-space()='{name}' or @aria-label='{name}']", lambda e: e.click()
+        )
 
     def fill(self, **values):
         """By the controls' names. A select takes the text of an option, a checkbox True to toggle it."""
+
         def enter(element, value):
             if element.tag_name == "select":
                 Select(element).select_by_visible_text(value)
@@ -102,6 +123,7 @@ class Browser:
                 element.click()
             else:
                 element.send_keys(Keys.CONTROL, "a", Keys.NULL, Keys.DELETE, value)
+
         for name, value in values.items():
             self.act(f"//*[@name='{name}']", lambda element, value=value: enter(element, value))
 

@@ -21,12 +21,13 @@ def test_the_life_of_a_cluster():
         assert "token" not in browser.driver.current_url
 
         browser.click("Create cluster")
-        browser.fill(name="shop", tags=f"owner={MARKUP}".replace("'", ""))
+        browser.fill(name="shop", tags="owner=<i>me</i>")
         browser.click("Create cluster")
         browser.see("6 of 6 serving")
         assert browser.texts(".zone h3") == ["zone-a", "zone-b", "zone-c"]
         cluster = ManagedCluster(plane, plane.msk.list_clusters()["ClusterInfoList"][0]["ClusterArn"]).wait()
-        browser.see(cluster.bootstrap(), ".copyable")
+        strings = plane.request("GET", f"/v1/clusters/{cluster.quoted_arn}/bootstrap-brokers")[1]
+        browser.see(strings["bootstrapBrokerStringTls"], ".copyable")
 
         browser.click("Topics")
         browser.click("Create topic")
@@ -38,7 +39,15 @@ def test_the_life_of_a_cluster():
         browser.see("<i>name</i>: <u>value</u>", ".detail")
         assert browser.texts(".detail pre")[:2] == ["<b>key</b>", MARKUP]
         assert browser.texts("main :is(img, script, b, i, u)") == []
-        consumer = Consumer({"bootstrap.servers": cluster.bootstrap(), "group.id": "g", "auto.offset.reset": "earliest"})
+        consumer = Consumer(
+            {
+                "bootstrap.servers": strings["bootstrapBrokerStringTls"],
+                "security.protocol": "SSL",
+                "ssl.ca.pem": strings["moldau"]["caCertificate"],
+                "group.id": "g",
+                "auto.offset.reset": "earliest",
+            }
+        )
         consumer.subscribe(["orders"])
         record = wait_for("the record", lambda: consumer.poll(1), 60)
         consumer.close()
@@ -59,6 +68,7 @@ def test_the_life_of_a_cluster():
         assert cluster.pid("broker-2") != killed
 
         browser.click("Settings")
+        browser.see("owner=<i>me</i>")
         browser.click("Delete cluster")
         browser.submit("Delete", confirmation="shop")
         browser.see("Create your first cluster")

@@ -40,7 +40,9 @@ def produce(topic, records, **settings):
 
 
 def numbered(numbers):
-    return [{"key": f"k{i % 7}", "value": f"v{i}", "partition": i % 3, "timestamp": START_MS + 1000 * i} for i in numbers]
+    return [
+        {"key": f"k{i % 7}", "value": f"v{i}", "partition": i % 3, "timestamp": START_MS + 1000 * i} for i in numbers
+    ]
 
 
 def see_values(browser, numbers):
@@ -58,8 +60,11 @@ def browse_and_tail(browser):
     browser.fill(**{"from": "Oldest"})
     see_values(browser, range(50))
     browser.fill(match="Key equals", q="k3" + Keys.ENTER)
-    wait_for("all records of a key", lambda: sorted(browser.texts(".record-value")) == sorted(
-        f"v{i}" for i in range(3, 120, 7)), 60)
+    wait_for(
+        "all records of a key",
+        lambda: sorted(browser.texts(".record-value")) == sorted(f"v{i}" for i in range(3, 120, 7)),
+        60,
+    )
     browser.open("/clusters/_dev/topics/t?from=offset&at=37&partition=1")
     see_values(browser, [112, 115, 118])
     browser.open(f"/clusters/_dev/topics/t?from=time&at={datetime.fromtimestamp(START_MS / 1000 + 116).isoformat()}")
@@ -77,7 +82,12 @@ def show_odd_records(browser):
     produce("odd", [{"value": value} for value in values])
     browser.open("/clusters/_dev/topics/odd?from=oldest")
     browser.see("4 records")
-    assert [text[:15] for text in browser.texts(".record-value")] == ["binary 00 01 02", "é" * 15, "null", values[3][:15]]
+    assert [text[:15] for text in browser.texts(".record-value")] == [
+        "binary 00 01 02",
+        "é" * 15,
+        "null",
+        values[3][:15],
+    ]
     details = ["0000f0  f0 f1", "800 kB, of which the start is shown", "tombstone", '"id": 12345678901234567890,\n']
     for offset, detail in enumerate(details):
         browser.click(f"Record 0/{offset}")
@@ -93,8 +103,10 @@ def change_a_topic(browser):
     keys = ["a", "ab", "abc", "abcd", "schlüssel-1"]
     chosen = browser.driver.execute_async_script(
         "import('/console/assets/kafka.js').then(({ partitionForKey }) =>"
-        "  arguments[1](arguments[0].map((key) => partitionForKey(new TextEncoder().encode(key), 1009))))", keys)
-    assert chosen == [(murmur2(key.encode()) & 0x7fffffff) % 1009 for key in keys]
+        "  arguments[1](arguments[0].map((key) => partitionForKey(new TextEncoder().encode(key), 1009))))",
+        keys,
+    )
+    assert chosen == [(murmur2(key.encode()) & 0x7FFFFFFF) % 1009 for key in keys]
     browser.click("Settings")
     browser.click("Edit retention.ms")
     browser.submit("Save", value="7200000")
@@ -127,8 +139,11 @@ def reset_a_group(browser):
 def test_records_topics_groups_and_charts():
     with ControlPlane(dev=True) as plane, Browser(plane) as browser:
         create_topics(t=3, odd=1)
-        browser.driver.get(wait_for("the link", lambda: next(
-            (word for word in Path("log").read_text().split() if "#token=" in word), None)))
+        browser.driver.get(
+            wait_for(
+                "the link", lambda: next((word for word in Path("log").read_text().split() if "#token=" in word), None)
+            )
+        )
         browser.see("moldau dev")
         browse_and_tail(browser)
         show_odd_records(browser)

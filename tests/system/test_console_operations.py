@@ -45,6 +45,9 @@ def test_configurations_and_changes():
         info = cluster.info()
         software, group = info["CurrentBrokerSoftwareInfo"], info["BrokerNodeGroupInfo"]
         assert (software["ConfigurationRevision"], software["KafkaVersion"]) == (2, "3.7.x")
-        assert (group["InstanceType"], group["StorageInfo"]["EbsStorageInfo"]["VolumeSize"]) == ("kafka.m7g.large", 2000)
+        assert (group["InstanceType"], group["StorageInfo"]["EbsStorageInfo"]["VolumeSize"]) == (
+            "kafka.m7g.large",
+            2000,
+        )
         assert info["OpenMonitoring"]["Prometheus"]["JmxExporter"]["EnabledInBroker"]
         assert info["Tags"] == {"a=b": "c ", "new": "<b>2</b>"}

@@ -21,8 +21,12 @@ class Page:
     def send(self, method, path, body=None, **headers):
         connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=60)
         given = {**self.headers, **{name.replace("_", "-"): value for name, value in headers.items()}}
-        connection.request(method, path, body if isinstance(body, bytes | None) else json.dumps(body),
-                           {name: value for name, value in given.items() if value is not None})
+        connection.request(
+            method,
+            path,
+            body if isinstance(body, bytes | None) else json.dumps(body),
+            {name: value for name, value in given.items() if value is not None},
+        )
         self.response = connection.getresponse()
         text = self.response.read()
         connection.close()
@@ -46,7 +50,9 @@ def new_token(plane, **variables):
 
 def token_issued_at(plane, offset_s):
     claims = f"{plane.env['AWS_ACCESS_KEY_ID']}.{int((time.time() + offset_s) * 1000)}.NONCE."
-    mac = hmac.new(plane.env["AWS_SECRET_ACCESS_KEY"].encode(), f"moldau console sign-in {claims}".encode(), hashlib.sha256)
+    mac = hmac.new(
+        plane.env["AWS_SECRET_ACCESS_KEY"].encode(), f"moldau console sign-in {claims}".encode(), hashlib.sha256
+    )
     return claims + mac.hexdigest()[:32]
 
 
@@ -61,8 +67,16 @@ def test_a_link_works_once_and_a_request_must_prove_its_session_and_origin():
         assert page.send("GET", "/", Host="localhost:1", Origin=None) == 200
         assert page.send("GET", "/console/assets/../session") == 404
 
-        for bad in ("", ".", token[:-1], token + "0", "x" * 5000, new_token(plane, AWS_SECRET_ACCESS_KEY="wrong"),
-                    token_issued_at(plane, -1801), token_issued_at(plane, 3600)):
+        for bad in (
+            "",
+            ".",
+            token[:-1],
+            token + "0",
+            "x" * 5000,
+            new_token(plane, AWS_SECRET_ACCESS_KEY="wrong"),
+            token_issued_at(plane, -1801),
+            token_issued_at(plane, 3600),
+        ):
             assert page.sign_in(link=bad) == 403
         key, secret = plane.env["AWS_ACCESS_KEY_ID"], plane.env["AWS_SECRET_ACCESS_KEY"]
         for wrong in ("", secret[:-1], secret + "A"):
@@ -109,8 +123,11 @@ def test_the_gateway_sends_only_its_own_calls_and_survives_bad_input():
         calls = {
             "CreateTopics": {"topics": [{"name": "t", "num_partitions": 1, "replication_factor": 1}]},
             "Produce": {"topic_data": [{"name": "t", "partition_data": [{"index": 0, "records": [record]}]}]},
-            "Fetch": {"topics": [{"topic": "t", "partitions": [
-                {"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1000}]}]},
+            "Fetch": {
+                "topics": [
+                    {"topic": "t", "partitions": [{"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1000}]}
+                ]
+            },
             "DescribeConfigs": {"resources": [{"resource_name": "t", "configuration_keys": ["retention.ms"]}]},
             "Metadata": {"topics": [{"name": "absent"}], "allow_auto_topic_creation": True},
         }

@@ -1,6 +1,7 @@
 /* gateway.c - see gateway.h. */
 #include "control/console/gateway.h"
 
+#include "control/audit.h"
 #include "control/console/access.h"
 #include "control/console/records.h"
 #include "control/console/response.h"
@@ -67,6 +68,10 @@ static const struct call_type call_types[] = {
 	  { GROUP("AlterGroup", "group_id"), TOPIC("ReadData", "topics.name") },
 	  .fixed = "{\"generation_id_or_member_epoch\":-1,\"member_id\":\"\"}" },
 	{ WRITES("DeleteGroups", DELETE_GROUPS, 2), { GROUP("DeleteGroup", "groups_names") }, .fixed = NULL },
+	{ READS("DescribeUserScramCredentials", DESCRIBE_USER_SCRAM_CREDENTIALS, 0), { CLUSTER("DescribeCluster") },
+	  .fixed = NULL },
+	{ WRITES("AlterUserScramCredentials", ALTER_USER_SCRAM_CREDENTIALS, 0), { CLUSTER("AlterCluster") },
+	  .fixed = NULL },
 	{ READS("DescribeAcls", DESCRIBE_ACLS, 3), { CLUSTER("DescribeCluster") }, .fixed = NULL },
 	{ WRITES("CreateAcls", CREATE_ACLS, 3), { CLUSTER("AlterCluster") }, .fixed = NULL },
 	{ WRITES("DeleteAcls", DELETE_ACLS, 3), { CLUSTER("AlterCluster") }, .fixed = NULL },
@@ -123,10 +128,15 @@ static void set_fixed_members(const struct call_type *type, json_t *request)
 static bool is_allowed(const struct gateway_call *call, json_t *request, char *why)
 {
 	static const struct access_rule connect = CLUSTER("Connect");
+	bool allowed = access_check(&call->access, &connect, request, why) &&
+		       access_check(&call->access, &call->type->needs[0], request, why) &&
+		       access_check(&call->access, &call->type->needs[1], request, why);
 
-	return access_check(&call->access, &connect, request, why) &&
-	       access_check(&call->access, &call->type->needs[0], request, why) &&
-	       access_check(&call->access, &call->type->needs[1], request, why);
+	audit_record(&(struct audit_event){
+		.access_key = call->access.key, .via = "console", .action = call->type->name,
+		.resource = call->access.cluster_arn, .error = allowed ? NULL : "AccessDeniedException",
+		.is_harmless_read = call->type->timeout_ms == READ_TIMEOUT_MS });
+	return allowed;
 }
 
 /* Returns false after responding. */

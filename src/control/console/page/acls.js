@@ -11,16 +11,32 @@ const CLUSTER = 4;
 const PREFIXED = 4;
 const RESOURCES = { 2: 'Topic', 3: 'Group', 4: 'Cluster', 5: 'Transactional id', 6: 'Delegation token', 7: 'User' };
 const OPERATIONS = {
-  2: 'All', 3: 'Read', 4: 'Write', 5: 'Create', 6: 'Delete', 7: 'Alter', 8: 'Describe', 9: 'ClusterAction',
-  10: 'DescribeConfigs', 11: 'AlterConfigs', 12: 'IdempotentWrite', 13: 'CreateTokens', 14: 'DescribeTokens',
+  2: 'All',
+  3: 'Read',
+  4: 'Write',
+  5: 'Create',
+  6: 'Delete',
+  7: 'Alter',
+  8: 'Describe',
+  9: 'ClusterAction',
+  10: 'DescribeConfigs',
+  11: 'AlterConfigs',
+  12: 'IdempotentWrite',
+  13: 'CreateTokens',
+  14: 'DescribeTokens',
 };
 const OPERATIONS_OF = { 2: [3, 4, 5, 6, 7, 8, 10, 11, 2], 3: [3, 6, 8, 2], 4: [8, 5, 7, 10, 11, 12, 2], 5: [4, 8, 2] };
 
 /** Null if the brokers have no authorizer. */
 async function loadAcls(cluster) {
   const response = await send(cluster, 'DescribeAcls', {
-    resource_type_filter: ANY, resource_name_filter: null, pattern_type_filter: ANY, principal_filter: null,
-    host_filter: null, operation: ANY, permission_type: ANY,
+    resource_type_filter: ANY,
+    resource_name_filter: null,
+    pattern_type_filter: ANY,
+    principal_filter: null,
+    host_filter: null,
+    operation: ANY,
+    permission_type: ANY,
   });
   if (response.error?.name === 'SECURITY_DISABLED') return null;
   if (response.error) throw new Error(response.error_message || response.error.text);
@@ -28,28 +44,76 @@ async function loadAcls(cluster) {
 }
 
 function openCreateDialog(cluster) {
-  const values = { principal: 'User:', host: '*', permission: '3', operation: '3', type: '2', pattern: '3', resource: '' };
-  const onchange = ({ target }) => Object.assign(values, { type: target.value, operation: OPERATIONS_OF[target.value][0] });
+  const values = {
+    principal: 'User:',
+    host: '*',
+    permission: '3',
+    operation: '3',
+    type: '2',
+    pattern: '3',
+    resource: '',
+  };
+  const onchange = ({ target }) =>
+    Object.assign(values, { type: target.value, operation: OPERATIONS_OF[target.value][0] });
   const ofCluster = () => Number(values.type) === CLUSTER;
   openDialog({
-    title: 'Add an ACL', action: 'Add',
+    title: 'Add an ACL',
+    action: 'Add',
     body: () => [
-      m('.columns',
+      m(
+        '.columns',
         field('Principal', input(values, 'principal', { required: true }), 'User:* is everyone.'),
         field('From host', input(values, 'host', { required: true }), 'An IP address, or * for all.'),
-        field('Resource', select(values, 'type', Object.keys(OPERATIONS_OF).map((n) => [n, RESOURCES[n]]), { onchange })),
-        field('Operation', select(values, 'operation', OPERATIONS_OF[values.type].map((n) => [n, OPERATIONS[n]]))),
-        !ofCluster() && field('Match', select(values, 'pattern', [['3', 'This name'], ['4', 'Names with this prefix']])),
+        field(
+          'Resource',
+          select(
+            values,
+            'type',
+            Object.keys(OPERATIONS_OF).map((n) => [n, RESOURCES[n]]),
+            { onchange },
+          ),
+        ),
+        field(
+          'Operation',
+          select(
+            values,
+            'operation',
+            OPERATIONS_OF[values.type].map((n) => [n, OPERATIONS[n]]),
+          ),
+        ),
+        !ofCluster() &&
+          field(
+            'Match',
+            select(values, 'pattern', [
+              ['3', 'This name'],
+              ['4', 'Names with this prefix'],
+            ]),
+          ),
         !ofCluster() && field('Name', input(values, 'resource', { required: true }), '* is every name.'),
-        field('Permission', select(values, 'permission', [['3', 'Allow'], ['2', 'Deny']]))),
+        field(
+          'Permission',
+          select(values, 'permission', [
+            ['3', 'Allow'],
+            ['2', 'Deny'],
+          ]),
+        ),
+      ),
       m('p.hint', 'Once a resource has an ACL, clients that no ACL allows lose their access to it.'),
     ],
     submit: async () => {
-      await call(cluster, 'CreateAcls', { creations: [{
-        resource_type: Number(values.type), resource_name: ofCluster() ? 'kafka-cluster' : values.resource,
-        resource_pattern_type: ofCluster() ? 3 : Number(values.pattern), principal: values.principal, host: values.host,
-        operation: Number(values.operation), permission_type: Number(values.permission),
-      }] });
+      await call(cluster, 'CreateAcls', {
+        creations: [
+          {
+            resource_type: Number(values.type),
+            resource_name: ofCluster() ? 'kafka-cluster' : values.resource,
+            resource_pattern_type: ofCluster() ? 3 : Number(values.pattern),
+            principal: values.principal,
+            host: values.host,
+            operation: Number(values.operation),
+            permission_type: Number(values.permission),
+          },
+        ],
+      });
       return 'Added the ACL.';
     },
   });
@@ -61,15 +125,32 @@ const permissionText = (acl) => (acl.permission_type === ALLOW ? 'Allow' : 'Deny
 
 function openRemoveDialog(cluster, acl) {
   openDialog({
-    title: 'Remove an ACL', action: 'Remove', danger: true,
-    body: () => m('p', `${permissionText(acl)} ${OPERATIONS[acl.operation]} on `, m('bdi', resourceText(acl)), ' for ',
-      m('bdi', acl.principal), '.'),
+    title: 'Remove an ACL',
+    action: 'Remove',
+    danger: true,
+    body: () =>
+      m(
+        'p',
+        `${permissionText(acl)} ${OPERATIONS[acl.operation]} on `,
+        m('bdi', resourceText(acl)),
+        ' for ',
+        m('bdi', acl.principal),
+        '.',
+      ),
     submit: async () => {
-      await call(cluster, 'DeleteAcls', { filters: [{
-        resource_type_filter: acl.resource_type, resource_name_filter: acl.resource_name,
-        pattern_type_filter: acl.pattern_type, principal_filter: acl.principal, host_filter: acl.host,
-        operation: acl.operation, permission_type: acl.permission_type,
-      }] });
+      await call(cluster, 'DeleteAcls', {
+        filters: [
+          {
+            resource_type_filter: acl.resource_type,
+            resource_name_filter: acl.resource_name,
+            pattern_type_filter: acl.pattern_type,
+            principal_filter: acl.principal,
+            host_filter: acl.host,
+            operation: acl.operation,
+            permission_type: acl.permission_type,
+          },
+        ],
+      });
       return 'Removed the ACL.';
     },
   });
@@ -79,20 +160,38 @@ export function aclsView(cluster) {
   const result = query(['acls', cluster], () => loadAcls(cluster));
   /** @type {Column<any>[]} */
   const columns = [
-    { title: 'Principal', cell: (acl) => m('.clipped', { title: acl.principal }, acl.principal),
-      sortBy: (acl) => acl.principal },
+    {
+      title: 'Principal',
+      cell: (acl) => m('.clipped', { title: acl.principal }, acl.principal),
+      sortBy: (acl) => acl.principal,
+    },
     { title: 'Permission', cell: (acl) => badge(permissionText(acl), acl.permission_type === ALLOW ? 'good' : 'bad') },
     { title: 'Operation', cell: (acl) => OPERATIONS[acl.operation] },
     { title: 'Resource', cell: (acl) => m('bdi', resourceText(acl)), sortBy: resourceText, wide: true },
     { title: 'Host', cell: (acl) => acl.host, optional: true },
     { title: '', cell: (acl) => button('Remove', () => openRemoveDialog(cluster, acl), { class: 'small' }) },
   ];
-  return m('section.card',
-    m('header', m('h2', 'Access control lists'), result.data && m('.actions', result.data.length > 0 &&
-      searchBox('Search ACLs'), button([icon('plus'), 'Add ACL'], () => openCreateDialog(cluster)))),
+  return m(
+    'section.card',
+    m(
+      'header',
+      m('h2', 'Access control lists'),
+      result.data &&
+        m(
+          '.actions',
+          result.data.length > 0 && searchBox('Search ACLs'),
+          button([icon('plus'), 'Add ACL'], () => openCreateDialog(cluster)),
+        ),
+    ),
     loaded(result, (acls) => {
-      if (!acls) return empty('lock', 'ACLs are off', 'These brokers have no authorizer, so every client may do everything.');
-      return acls.length === 0 ? empty('lock', 'No ACLs', 'An ACL allows or denies a principal an operation.') :
-        pagedTable(columns, acls.filter((acl) => matchesSearch(`${acl.principal} ${resourceText(acl)}`)));
-    }));
+      if (!acls)
+        return empty('lock', 'ACLs are off', 'These brokers have no authorizer, so every client may do everything.');
+      return acls.length === 0
+        ? empty('lock', 'No ACLs', 'An ACL allows or denies a principal an operation.')
+        : pagedTable(
+            columns,
+            acls.filter((acl) => matchesSearch(`${acl.principal} ${resourceText(acl)}`)),
+          );
+    }),
+  );
 }

@@ -8,8 +8,11 @@ export const session = { known: false };
 /** @returns {Promise<any>} */
 export async function request(method, path, input) {
   const headers = { 'Content-Type': 'application/json', 'X-Moldau-CSRF': localStorage.getItem(CSRF_ITEM) ?? '' };
-  const response = await fetch(`/console${path}`, { method, headers, body: input && JSON.stringify(input) })
-    .catch(() => { throw new Error('The control plane does not respond.'); });
+  const response = await fetch(`/console${path}`, { method, headers, body: input && JSON.stringify(input) }).catch(
+    () => {
+      throw new Error('The control plane does not respond.');
+    },
+  );
   if (response.status === 401) session.user = undefined;
   if (response.status === 413) throw new Error('The console sends at most 256 KiB in one request.');
   const output = await response.json().catch(() => ({}));

@@ -7,14 +7,34 @@ import { loaded, segments } from './ui.js';
 
 const HOUR_MS = 3600000;
 const RECENT_MS = 15000;
-const RANGES = [['5', '5 min'], ['', '15 min'], ['60', '1 hour']];
+const RANGES = [
+  ['5', '5 min'],
+  ['', '15 min'],
+  ['60', '1 hour'],
+];
 const seconds = (value) => duration(value === undefined ? value : 1000 * value);
 
 // `least` is the lowest top of the axis, so that a flat line at zero has sensible ticks.
 const CHARTS = [
-  { title: 'Throughput', format: byteRate, least: 1000, series: [['bytesIn', 'In'], ['bytesOut', 'Out']] },
+  {
+    title: 'Throughput',
+    format: byteRate,
+    least: 1000,
+    series: [
+      ['bytesIn', 'In'],
+      ['bytesOut', 'Out'],
+    ],
+  },
   { title: 'Records produced per second', format: compact, least: 4, series: [['recordsIn', 'Now']] },
-  { title: 'Produce latency', format: seconds, least: 0.001, series: [['produceP50', 'p50'], ['produceP99', 'p99']] },
+  {
+    title: 'Produce latency',
+    format: seconds,
+    least: 0.001,
+    series: [
+      ['produceP50', 'p50'],
+      ['produceP99', 'p99'],
+    ],
+  },
   { title: 'Consumer lag of all groups', format: compact, least: 4, series: [['lag', 'Now']] },
   { title: 'Disk used by logs', format: bytes, least: 1000, series: [['diskBytes', 'Now']] },
   { title: 'Under-replicated partitions', format: compact, least: 4, series: [['underReplicated', 'Now']] },
@@ -22,13 +42,17 @@ const CHARTS = [
 
 /** The samples of the last `ms`, and the latest values of each broker. See sampler.h. */
 function samplesQuery(cluster, ms) {
-  return query(['samples', cluster, ms], async (previous) => {
-    const known = previous?.samples ?? [];
-    const since = known.at(-1)?.time ?? Date.now() - ms;
-    const { samples, brokers } = await request('POST', '/samples', { cluster, since });
-    const all = [...known, ...samples];
-    return { brokers, samples: all.filter(({ time }) => time >= all.at(-1).time - ms) };
-  }, 2500);
+  return query(
+    ['samples', cluster, ms],
+    async (previous) => {
+      const known = previous?.samples ?? [];
+      const since = known.at(-1)?.time ?? Date.now() - ms;
+      const { samples, brokers } = await request('POST', '/samples', { cluster, since });
+      const all = [...known, ...samples];
+      return { brokers, samples: all.filter(({ time }) => time >= all.at(-1).time - ms) };
+    },
+    2500,
+  );
 }
 
 /** The latest sample, with the values of each broker. */
@@ -44,16 +68,31 @@ function chartOptions({ format, least }, start, end) {
   const step = [60000, 180000, 600000].find((size) => (end - start) / size <= 6) ?? 600000;
   const roundTimes = Array.from({ length: 7 }, (_, i) => ({ value: (Math.ceil(start / step) + i) * step }));
   return {
-    animation: false, maintainAspectRatio: false, parsing: false,
+    animation: false,
+    maintainAspectRatio: false,
+    parsing: false,
     interaction: { mode: 'nearest', axis: 'x', intersect: false },
     elements: { point: { radius: 0 }, line: { borderWidth: 1.75 } },
     scales: {
-      x: { type: 'linear', min: start, max: end, grid: { display: false, borderColor: cssColor('border') },
-        afterBuildTicks: (axis) => { axis.ticks = roundTimes.filter(({ value }) => value <= end); },
-        ticks: { ...ticks, callback: (time) => clock(time).slice(0, 5) } },
-      y: { min: 0, suggestedMax: least, grid: { color: cssColor('border'), drawBorder: false, drawTicks: false },
-        afterFit: (axis) => { axis.width = 68; },
-        ticks: { ...ticks, padding: 8, maxTicksLimit: 5, callback: (value) => format(value) } },
+      x: {
+        type: 'linear',
+        min: start,
+        max: end,
+        grid: { display: false, borderColor: cssColor('border') },
+        afterBuildTicks: (axis) => {
+          axis.ticks = roundTimes.filter(({ value }) => value <= end);
+        },
+        ticks: { ...ticks, callback: (time) => clock(time).slice(0, 5) },
+      },
+      y: {
+        min: 0,
+        suggestedMax: least,
+        grid: { color: cssColor('border'), drawBorder: false, drawTicks: false },
+        afterFit: (axis) => {
+          axis.width = 68;
+        },
+        ticks: { ...ticks, padding: 8, maxTicksLimit: 5, callback: (value) => format(value) },
+      },
     },
     plugins: {
       legend: { display: false },
@@ -69,14 +108,19 @@ function draw(canvas, definition, samples, ms) {
   const end = samples.at(-1)?.time ?? Math.floor(Date.now() / 5000) * 5000;
   const drawn = [end, ms, samples.length, cssColor('border')].join();
   if (charts.get(canvas)?.drawn === drawn) return;
-  const chart = charts.get(canvas)?.chart ?? new Chart(canvas, { type: 'line', options: { maintainAspectRatio: false } });
+  const chart =
+    charts.get(canvas)?.chart ?? new Chart(canvas, { type: 'line', options: { maintainAspectRatio: false } });
   chart.options = chartOptions(definition, end - ms, end);
-  chart.data = { datasets: definition.series.map(([name], i) => ({
-    data: samples.map((sample) => ({ x: sample.time, y: sample[name] ?? NaN })),
-    // A value between two gaps has no line.
-    pointRadius: samples.map((_, at) => (samples[at - 1]?.[name] ?? samples[at + 1]?.[name]) === undefined ? 2 : 0),
-    borderColor: cssColor(`series-${i}`), backgroundColor: `${cssColor(`series-${i}`)}1c`, fill: true,
-  })) };
+  chart.data = {
+    datasets: definition.series.map(([name], i) => ({
+      data: samples.map((sample) => ({ x: sample.time, y: sample[name] ?? NaN })),
+      // A value between two gaps has no line.
+      pointRadius: samples.map((_, at) => ((samples[at - 1]?.[name] ?? samples[at + 1]?.[name]) === undefined ? 2 : 0)),
+      borderColor: cssColor(`series-${i}`),
+      backgroundColor: `${cssColor(`series-${i}`)}1c`,
+      fill: true,
+    })),
+  };
   chart.update('none');
   charts.set(canvas, { chart, drawn });
 }
@@ -87,19 +131,42 @@ function chartCard(definition, samples, ms) {
     charts.get(dom)?.chart.destroy();
     charts.delete(dom);
   };
-  return m('section.card.chart',
-    m('header', m('h2', definition.title), m('.actions', definition.series.map(([name, title], i) =>
-      m('span.series', { class: `series-${i}` }, title, m('strong', definition.format(samples.at(-1)?.[name])))))),
-    m('.plot', m('canvas', { role: 'img', 'aria-label': definition.title, oncreate: update, onupdate: update, onremove })));
+  return m(
+    'section.card.chart',
+    m(
+      'header',
+      m('h2', definition.title),
+      m(
+        '.actions',
+        definition.series.map(([name, title], i) =>
+          m('span.series', { class: `series-${i}` }, title, m('strong', definition.format(samples.at(-1)?.[name]))),
+        ),
+      ),
+    ),
+    m(
+      '.plot',
+      m('canvas', { role: 'img', 'aria-label': definition.title, oncreate: update, onupdate: update, onremove }),
+    ),
+  );
 }
 
 export function metricsView(cluster) {
   const range = RANGES.find(([value]) => value === parameter('minutes'))?.[0] ?? '';
   const ms = Number(range || 15) * 60000;
   return [
-    m('.toolbar.bare', m('span.muted', 'Sampled every 5 seconds, since the control plane started.'),
-      m('.actions', segments(RANGES, range, (minutes) => setParameters({ minutes })))),
+    m(
+      '.toolbar.bare',
+      m('span.muted', 'Sampled every 5 seconds, since the control plane started.'),
+      m(
+        '.actions',
+        segments(RANGES, range, (minutes) => setParameters({ minutes })),
+      ),
+    ),
     loaded(samplesQuery(cluster, HOUR_MS), ({ samples }) =>
-      m('.charts', CHARTS.map((definition) => chartCard(definition, samples, ms)))),
+      m(
+        '.charts',
+        CHARTS.map((definition) => chartCard(definition, samples, ms)),
+      ),
+    ),
   ];
 }

@@ -10,6 +10,7 @@ import { parameter } from './state.js';
 import { progressView, timelineView } from './timeline.js';
 import { topicPage, topicsView } from './topics.js';
 import { card, empty, heading, link, loaded, notice, stateBadge, tabs } from './ui.js';
+import { usersView } from './users.js';
 
 const activityView = (cluster) =>
   card('Operations and healings', timelineView(cluster, { first: 20, opened: 3, extensible: true }));
@@ -20,18 +21,29 @@ const TABS = [
   { name: 'topics', title: 'Topics', view: (cluster) => topicsView(cluster.clusterName), data: true },
   { name: 'groups', title: 'Consumer groups', view: (cluster) => groupsView(cluster.clusterName), data: true },
   { name: 'metrics', title: 'Metrics', view: (cluster) => metricsView(cluster.clusterName), data: true },
-  { name: 'access', title: 'Access', view: (cluster) => aclsView(cluster.clusterName), data: true },
+  {
+    name: 'access',
+    title: 'Access',
+    view: (cluster) => [usersView(cluster), aclsView(cluster.clusterName)],
+    data: true,
+  },
   { name: 'activity', title: 'Activity', view: activityView, managed: true },
   { name: 'settings', title: 'Settings', view: settingsView, managed: true },
 ];
 
 export const notFoundPage = (what) => [
   heading([], 'Not found'),
-  m('.card', empty('search', `No such ${what}`, 'It may have been deleted.', link('/', 'All clusters', { class: 'button' }))),
+  m(
+    '.card',
+    empty('search', `No such ${what}`, 'It may have been deleted.', link('/', 'All clusters', { class: 'button' })),
+  ),
 ];
 
 function render(cluster, [section = '', topic, topicTab]) {
-  const crumbs = [['/', 'Clusters'], [clusterHref(cluster), cluster.title]];
+  const crumbs = [
+    ['/', 'Clusters'],
+    [clusterHref(cluster), cluster.title],
+  ];
   if (section === 'topics' && topic) return topicPage(cluster.clusterName, crumbs, topic, topicTab);
   if (section === 'group') return groupPage(cluster.clusterName, crumbs, parameter('id'));
   const offered = TABS.filter((tab) => cluster.clusterArn || !tab.managed);
@@ -39,16 +51,20 @@ function render(cluster, [section = '', topic, topicTab]) {
   if (!current) return notFoundPage('page');
   return [
     heading(crumbs.slice(0, 1), cluster.title, stateBadge(cluster.state)),
-    tabs(offered.map(({ name, title }) => [name, title, clusterHref(cluster) + (name && `/${name}`)]), section),
+    tabs(
+      offered.map(({ name, title }) => [name, title, clusterHref(cluster) + (name && `/${name}`)]),
+      section,
+    ),
     cluster.stateInfo && notice(cluster.state === 'FAILED' ? 'bad' : 'busy', cluster.stateInfo.message),
     cluster.activeOperationArn && cluster.state !== 'DELETING' && progressView(cluster),
-    current.data && !hasBrokers(cluster) ?
-      m('.card', empty('cluster', 'No brokers are serving', 'This view is available while the cluster is active.')) :
-      current.view(cluster),
+    current.data && !hasBrokers(cluster)
+      ? m('.card', empty('cluster', 'No brokers are serving', 'This view is available while the cluster is active.'))
+      : current.view(cluster),
   ];
 }
 
-export const clusterPage = (name, rest) => loaded(clustersQuery(), (clusters) => {
-  const cluster = clusters.find(({ clusterName }) => clusterName === name);
-  return cluster ? render(cluster, rest) : notFoundPage('cluster');
-});
+export const clusterPage = (name, rest) =>
+  loaded(clustersQuery(), (clusters) => {
+    const cluster = clusters.find(({ clusterName }) => clusterName === name);
+    return cluster ? render(cluster, rest) : notFoundPage('cluster');
+  });

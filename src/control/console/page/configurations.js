@@ -6,12 +6,25 @@ import { count, NONE } from './format.js';
 import { confirmDeletion, field, input, openDialog, select, textarea } from './forms.js';
 import { navigate, parameter, query, setParameters } from './state.js';
 import {
-  button, card, copyable, empty, heading, icon, link, loaded, matchesSearch, pagedTable, relativeTime, searchBox, table,
+  button,
+  card,
+  copyable,
+  empty,
+  heading,
+  icon,
+  link,
+  loaded,
+  matchesSearch,
+  pagedTable,
+  relativeTime,
+  searchBox,
+  table,
 } from './ui.js';
 
 const EXAMPLE = 'auto.create.topics.enable=false\nlog.retention.hours=168\nnum.partitions=6\n';
 
-export const configurationsQuery = () => query(['configurations'], () => mskList('/v1/configurations', 'configurations'));
+export const configurationsQuery = () =>
+  query(['configurations'], () => mskList('/v1/configurations', 'configurations'));
 export const configurationHref = (name) => url`/configurations/${name}`;
 
 const encode = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''));
@@ -20,17 +33,34 @@ const softwareOf = (cluster) => cluster.provisioned?.currentBrokerSoftwareInfo ?
 const usersOf = (arn) => (clustersQuery().data ?? []).filter((cluster) => softwareOf(cluster).configurationArn === arn);
 
 /** The text of a revision; without an ARN, the empty one. */
-export const textQuery = (arn, revision) => query(['revision', arn, revision], async () =>
-  (arn ? decode((await msk('GET', url`/v1/configurations/${arn}/revisions/${revision}`)).serverProperties) : ''), Infinity);
+export const textQuery = (arn, revision) =>
+  query(
+    ['revision', arn, revision],
+    async () =>
+      arn ? decode((await msk('GET', url`/v1/configurations/${arn}/revisions/${revision}`)).serverProperties) : '',
+    Infinity,
+  );
 
 /** The order of settings means nothing, so lines are compared as sets. A removed line comes before its replacement. */
 export function diffView(before, after) {
-  const [old, now] = [before, after].map((text) => new Set(text.split('\n').map((line) => line.trim()).filter(Boolean)));
+  const [old, now] = [before, after].map(
+    (text) =>
+      new Set(
+        text
+          .split('\n')
+          .map((line) => line.trim())
+          .filter(Boolean),
+      ),
+  );
   const nameOf = (line) => line.split(/[=:\s]/)[0];
   const lines = [...new Set([...old, ...now])].sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
   if (lines.length === 0) return m('p.muted', 'No settings.');
-  return m('pre.diff', lines.map((line) =>
-    (!now.has(line) ? m('del.bad', `− ${line}`) : !old.has(line) ? m('ins.good', `+ ${line}`) : m('span', `  ${line}`))));
+  return m(
+    'pre.diff',
+    lines.map((line) =>
+      !now.has(line) ? m('del.bad', `− ${line}`) : !old.has(line) ? m('ins.good', `+ ${line}`) : m('span', `  ${line}`),
+    ),
+  );
 }
 
 const editor = (values) => [
@@ -41,10 +71,14 @@ const editor = (values) => [
 function openCreateDialog() {
   const values = { name: '', description: '', text: EXAMPLE };
   openDialog({
-    title: 'Create a configuration', action: 'Create',
+    title: 'Create a configuration',
+    action: 'Create',
     body: () => [
-      field('Name', input(values, 'name', { required: true, maxlength: 64, pattern: '[a-zA-Z0-9][a-zA-Z0-9\\-]*' }),
-        'Letters, digits and "-".'),
+      field(
+        'Name',
+        input(values, 'name', { required: true, maxlength: 64, pattern: '[a-zA-Z0-9][a-zA-Z0-9\\-]*' }),
+        'Letters, digits and "-".',
+      ),
       editor(values),
     ],
     submit: async () => {
@@ -60,12 +94,18 @@ function openCreateDialog() {
 function openRevisionDialog(configuration, text) {
   const values = { description: '', text };
   openDialog({
-    title: 'New revision', action: 'Save',
-    body: () => [editor(values), m('p.hint', 'Clusters keep their revision until you apply this one in their settings.')],
+    title: 'New revision',
+    action: 'Save',
+    body: () => [
+      editor(values),
+      m('p.hint', 'Clusters keep their revision until you apply this one in their settings.'),
+    ],
     ready: () => values.text !== text,
     submit: async () => {
-      const { latestRevision } = await msk('PUT', url`/v1/configurations/${configuration.arn}`,
-        { description: values.description, serverProperties: encode(values.text) });
+      const { latestRevision } = await msk('PUT', url`/v1/configurations/${configuration.arn}`, {
+        description: values.description,
+        serverProperties: encode(values.text),
+      });
       setParameters({ revision: '', base: '' });
       return `Saved revision ${latestRevision.revision}.`;
     },
@@ -73,38 +113,80 @@ function openRevisionDialog(configuration, text) {
 }
 
 const clusterLinks = (clusters) =>
-  (clusters.length > 0 ? clusters.map((cluster, i) => [i > 0 && ', ', link(clusterHref(cluster), cluster.title)]) : NONE);
+  clusters.length > 0 ? clusters.map((cluster, i) => [i > 0 && ', ', link(clusterHref(cluster), cluster.title)]) : NONE;
 
 export function configurationsPage() {
   /** @type {Column<any>[]} */
   const columns = [
-    { title: 'Configuration', cell: (c) => [link(configurationHref(c.name), c.name), m('.subtitle', c.description)],
-      sortBy: (c) => c.name, wide: true },
+    {
+      title: 'Configuration',
+      cell: (c) => [link(configurationHref(c.name), c.name), m('.subtitle', c.description)],
+      sortBy: (c) => c.name,
+      wide: true,
+    },
     { title: 'Used by', cell: (c) => clusterLinks(usersOf(c.arn)), optional: true },
     { title: 'Revision', cell: (c) => c.latestRevision.revision, numeric: true },
-    { title: 'Changed', cell: (c) => relativeTime(c.latestRevision.creationTime),
-      sortBy: (c) => c.latestRevision.creationTime, numeric: true },
+    {
+      title: 'Changed',
+      cell: (c) => relativeTime(c.latestRevision.creationTime),
+      sortBy: (c) => c.latestRevision.creationTime,
+      numeric: true,
+    },
   ];
   return [
-    heading([], 'Configurations', null, button([icon('plus'), 'Create configuration'], openCreateDialog, { class: 'primary' })),
-    m('section.card', loaded(configurationsQuery(), (all) => (all.length === 0 ?
-      empty('settings', 'No configurations', 'A configuration is a set of broker settings that clusters can share.') :
-      [m('.toolbar', searchBox('Search configurations')), pagedTable(columns, all.filter((c) => matchesSearch(c.name)))]))),
+    heading(
+      [],
+      'Configurations',
+      null,
+      button([icon('plus'), 'Create configuration'], openCreateDialog, { class: 'primary' }),
+    ),
+    m(
+      'section.card',
+      loaded(configurationsQuery(), (all) =>
+        all.length === 0
+          ? empty(
+              'settings',
+              'No configurations',
+              'A configuration is a set of broker settings that clusters can share.',
+            )
+          : [
+              m('.toolbar', searchBox('Search configurations')),
+              pagedTable(
+                columns,
+                all.filter((c) => matchesSearch(c.name)),
+              ),
+            ],
+      ),
+    ),
   ];
 }
 
 function revisionsCard({ arn, latestRevision }, shown) {
-  const revisions = query(['revisions', arn, latestRevision.revision],
-    async () => (await mskList(url`/v1/configurations/${arn}/revisions`, 'revisions')).reverse(), Infinity);
-  const chooser = ({ revision }) => button(`Revision ${revision}`, () => setParameters({ revision, base: '' }),
-    { class: revision === shown ? 'small primary' : 'small' });
-  const users = ({ revision }) => usersOf(arn).filter((cluster) => softwareOf(cluster).configurationRevision === revision);
-  return card('Revisions', loaded(revisions, (all) => table([
-    { title: 'Revision', cell: chooser },
-    { title: 'Description', cell: (r) => r.description || NONE, wide: true },
-    { title: 'Used by', cell: (r) => clusterLinks(users(r)) },
-    { title: 'Created', cell: (r) => relativeTime(r.creationTime), numeric: true, optional: true },
-  ], all)));
+  const revisions = query(
+    ['revisions', arn, latestRevision.revision],
+    async () => (await mskList(url`/v1/configurations/${arn}/revisions`, 'revisions')).reverse(),
+    Infinity,
+  );
+  const chooser = (revision) =>
+    button(`Revision ${revision}`, () => setParameters({ revision, base: '' }), {
+      class: revision === shown ? 'small primary' : 'small',
+    });
+  const users = (revision) =>
+    usersOf(arn).filter((cluster) => softwareOf(cluster).configurationRevision === revision);
+  return card(
+    'Revisions',
+    loaded(revisions, (all) =>
+      table(
+        [
+          { title: 'Revision', cell: (r) => chooser(r.revision) },
+          { title: 'Description', cell: (r) => r.description || NONE, wide: true },
+          { title: 'Used by', cell: (r) => clusterLinks(users(r.revision)) },
+          { title: 'Created', cell: (r) => relativeTime(r.creationTime), numeric: true, optional: true },
+        ],
+        all,
+      ),
+    ),
+  );
 }
 
 function configurationView(configuration) {
@@ -118,24 +200,39 @@ function configurationView(configuration) {
     await msk('DELETE', url`/v1/configurations/${arn}`);
     navigate('/configurations');
   };
-  const compare = select({ base }, 'base', numbers.map((n) => [n, n === shown ? 'No comparison' : `Compared with ${n}`]),
-    { 'aria-label': 'Comparison', onchange: (event) => setParameters({ base: event.target.value }) });
+  const compare = select(
+    { base },
+    'base',
+    numbers.map((n) => [n, n === shown ? 'No comparison' : `Compared with ${n}`]),
+    { 'aria-label': 'Comparison', onchange: (event) => setParameters({ base: event.target.value }) },
+  );
   return [
     heading([['/configurations', 'Configurations']], name, null, [
-      button('Delete', () => confirmDeletion('configuration', name, 'All of its revisions are deleted.', remove),
-        { class: 'danger', disabled: users.length > 0, title: `Used by ${count(users.length, 'cluster')}.` }),
-      button([icon('plus'), 'New revision'], () => openRevisionDialog(configuration, text.data),
-        { class: 'primary', disabled: text.data === undefined }),
+      button('Delete', () => confirmDeletion('configuration', name, 'All of its revisions are deleted.', remove), {
+        class: 'danger',
+        disabled: users.length > 0,
+        title: `Used by ${count(users.length, 'cluster')}.`,
+      }),
+      button([icon('plus'), 'New revision'], () => openRevisionDialog(configuration, text.data), {
+        class: 'primary',
+        disabled: text.data === undefined,
+      }),
     ]),
-    card(`Revision ${shown}`,
-      m('.card-body', loaded(textQuery(arn, base), (before) => loaded(text, (after) => diffView(before, after)))),
-      numbers.length > 1 && compare),
+    card(
+      `Revision ${shown}`,
+      m(
+        '.card-body',
+        loaded(textQuery(arn, base), (before) => loaded(text, (after) => diffView(before, after))),
+      ),
+      numbers.length > 1 && compare,
+    ),
     revisionsCard(configuration, shown),
     card('ARN', m('.card-body', copyable(arn))),
   ];
 }
 
-export const configurationPage = (name, notFound) => loaded(configurationsQuery(), (all) => {
-  const configuration = all.find((entry) => entry.name === name);
-  return configuration ? configurationView(configuration) : notFound('configuration');
-});
+export const configurationPage = (name, notFound) =>
+  loaded(configurationsQuery(), (all) => {
+    const configuration = all.find((entry) => entry.name === name);
+    return configuration ? configurationView(configuration) : notFound('configuration');
+  });

@@ -5,20 +5,33 @@ import { configurationsQuery } from './configurations.js';
 import { clustersQuery } from './fleet.js';
 import { count, number, parsePairs } from './format.js';
 import { checkbox, field, input, numberInput, select, submitter, textarea } from './forms.js';
+import { describeSecurity, securityFields, securityRequest, securityValues } from './security.js';
 import { local, navigate, query } from './state.js';
 import { card, copyable, facts, heading, icon, notice } from './ui.js';
 
 const SIZES = ['large', 'xlarge', '2xlarge', '4xlarge', '8xlarge', '12xlarge', '16xlarge'];
-export const INSTANCE_TYPES = ['kafka.t3.small',
+export const INSTANCE_TYPES = [
+  'kafka.t3.small',
   ...['kafka.m5', 'kafka.m7g', 'express.m7g'].flatMap((family) => SIZES.map((size) => `${family}.${size}`)),
-  'kafka.m5.24xlarge'];
+  'kafka.m5.24xlarge',
+];
 
 /** Newest first. */
-const versionsQuery = () => query(['versions'], async () =>
-  (await mskList('/v1/kafka-versions', 'kafkaVersions')).map(({ version }) => version)
-    .sort((a, b) => b.localeCompare(a, 'en', { numeric: true })), Infinity);
+const versionsQuery = () =>
+  query(
+    ['versions'],
+    async () =>
+      (await mskList('/v1/kafka-versions', 'kafkaVersions'))
+        .map(({ version }) => version)
+        .sort((a, b) => b.localeCompare(a, 'en', { numeric: true })),
+    Infinity,
+  );
 
-const zonesOf = (values) => values.zones.split(',').map((zone) => zone.trim()).filter(Boolean);
+const zonesOf = (values) =>
+  values.zones
+    .split(',')
+    .map((zone) => zone.trim())
+    .filter(Boolean);
 
 function buildRequest(values) {
   const configuration = configurationsQuery().data?.find(({ arn }) => arn === values.configuration);
@@ -27,10 +40,11 @@ function buildRequest(values) {
     kafkaVersion: values.version,
     numberOfBrokerNodes: Number(values.perZone) * zonesOf(values).length,
     brokerNodeGroupInfo: {
-      instanceType: values.type, clientSubnets: zonesOf(values),
+      instanceType: values.type,
+      clientSubnets: zonesOf(values),
       storageInfo: { ebsStorageInfo: { volumeSize: Number(values.storage) } },
     },
-    encryptionInfo: { encryptionInTransit: { clientBroker: 'PLAINTEXT', inCluster: false } },
+    ...securityRequest(values),
     configurationInfo: configuration && { arn: configuration.arn, revision: configuration.latestRevision.revision },
     openMonitoring: { prometheus: { jmxExporter: { enabledInBroker: values.monitoring } } },
   };
@@ -38,37 +52,59 @@ function buildRequest(values) {
 
 /** The same request for the AWS CLI, whose names begin with a capital. */
 function cliCommand(values) {
-  const json = JSON.stringify(buildRequest(values), null, 1)
-    .replace(/^( +")(.)(\w*":)/gm, (_, start, first, rest) => start + first.toUpperCase() + rest);
-  return `aws kafka create-cluster --endpoint-url ${location.origin} --cli-input-json '${json.replaceAll("'", "'\\''")}'`;
+  const json = JSON.stringify(buildRequest(values), null, 1).replace(
+    /^( +")(.)(\w*":)/gm,
+    (_, start, first, rest) => start + first.toUpperCase() + rest,
+  );
+  const quoted = `'${json.replaceAll("'", "'\\''")}'`;
+  return `aws kafka create-cluster --endpoint-url ${location.origin} --cli-input-json ${quoted}`;
 }
 
 function summaryCard(values, status) {
   const zones = zonesOf(values).slice(0, 3);
   const perZone = Math.max(0, Math.trunc(Number(values.perZone)) || 0);
   const brokers = () => Array.from({ length: Math.min(perZone, 20) }, () => icon('cluster'));
-  return card('Summary', m('.card-body.stack',
-    m('.sketch', zones.map((zone) => m('.zone', m('h3', zone), m('div', brokers())))),
-    facts([
-      ['Brokers', `${perZone * zones.length} × ${values.type}`],
-      ['Storage', `${number(perZone * zones.length * Number(values.storage))} GiB in total`],
-      ['Replication', `${count(zones.length, 'replica')}, one in each zone`],
-      ['Quorum', '3 nodes, included'],
-    ]),
-    status.error && notice('bad', status.error),
-    m('button.button.primary', { type: 'submit', disabled: status.busy }, 'Create cluster'),
-    m('details', m('summary.muted', 'The same with the AWS CLI'), copyable(cliCommand(values)))));
+  return card(
+    'Summary',
+    m(
+      '.card-body.stack',
+      m(
+        '.sketch',
+        zones.map((zone) => m('.zone', m('h3', zone), m('div', brokers()))),
+      ),
+      facts([
+        ['Brokers', `${perZone * zones.length} × ${values.type}`],
+        ['Storage', `${number(perZone * zones.length * Number(values.storage))} GiB in total`],
+        ['Replication', `${count(zones.length, 'replica')}, one in each zone`],
+        ['Clients', describeSecurity(values)],
+        ['Quorum', '3 nodes, included'],
+      ]),
+      status.error && notice('bad', status.error),
+      m('button.button.primary', { type: 'submit', disabled: status.busy }, 'Create cluster'),
+      m('details', m('summary.muted', 'The same with the AWS CLI'), copyable(cliCommand(values))),
+    ),
+  );
 }
 
 export function createPage() {
   const values = local('create', () => ({
-    name: '', version: '', zones: 'zone-a, zone-b, zone-c', perZone: '1', type: 'kafka.m5.large', storage: '100',
-    configuration: '', monitoring: false, tags: '',
+    name: '',
+    version: '',
+    zones: 'zone-a, zone-b, zone-c',
+    perZone: '1',
+    type: 'kafka.m5.large',
+    storage: '100',
+    configuration: '',
+    monitoring: false,
+    tags: '',
+    ...securityValues({}),
   }));
   const status = local('status', () => ({ busy: false, error: '' }));
   const versions = versionsQuery().data ?? [];
-  const configurations = (configurationsQuery().data ?? []).map(({ arn, name, latestRevision }) =>
-    [arn, `${name}, revision ${latestRevision.revision}`]);
+  const configurations = (configurationsQuery().data ?? []).map(({ arn, name, latestRevision }) => [
+    arn,
+    `${name}, revision ${latestRevision.revision}`,
+  ]);
   values.version ||= versions[0] ?? '';
   const onsubmit = submitter(status, async () => {
     const tags = Object.fromEntries(parsePairs(values.tags));
@@ -78,21 +114,50 @@ export function createPage() {
   });
   return [
     heading([['/', 'Clusters']], 'Create a cluster'),
-    m('form.create', { onsubmit }, m('.stack',
-      card('General', m('.card-body.columns',
-        field('Name', input(values, 'name', {
-          required: true, maxlength: 64, pattern: '[a-zA-Z0-9][a-zA-Z0-9_\\-]*', oncreate: ({ dom }) => dom.focus(),
-        }), 'Letters, digits, "-" and "_".'),
-        field('Kafka version', select(values, 'version', versions), 'Clients of all versions can connect.'))),
-      card('Brokers', m('.card-body.columns',
-        field('Zones', input(values, 'zones', { required: true }), 'Two or three names, separated by commas.'),
-        field('Brokers in each zone', numberInput(values, 'perZone', { max: 30 })),
-        field('Type', select(values, 'type', INSTANCE_TYPES), 'Sets the number of worker processes.'),
-        field('Storage of each broker (GiB)', numberInput(values, 'storage', { max: 16384 })))),
-      card('More options', m('.card-body.stack',
-        field('Configuration', select(values, 'configuration', [['', 'Default'], ...configurations])),
-        checkbox(values, 'monitoring', 'Open monitoring', 'Prometheus metrics on port 11001 of each broker.'),
-        field('Tags', textarea(values, 'tags', { rows: 2, placeholder: 'team=payments' }), 'One on each line.')))),
-    summaryCard(values, status)),
+    m(
+      'form.create',
+      { onsubmit },
+      m(
+        '.stack',
+        card(
+          'General',
+          m(
+            '.card-body.columns',
+            field(
+              'Name',
+              input(values, 'name', {
+                required: true,
+                maxlength: 64,
+                pattern: '[a-zA-Z0-9][a-zA-Z0-9_\\-]*',
+                oncreate: ({ dom }) => dom.focus(),
+              }),
+              'Letters, digits, "-" and "_".',
+            ),
+            field('Kafka version', select(values, 'version', versions), 'Clients of all versions can connect.'),
+          ),
+        ),
+        card(
+          'Brokers',
+          m(
+            '.card-body.columns',
+            field('Zones', input(values, 'zones', { required: true }), 'Two or three names, separated by commas.'),
+            field('Brokers in each zone', numberInput(values, 'perZone', { max: 30 })),
+            field('Type', select(values, 'type', INSTANCE_TYPES), 'Sets the number of worker processes.'),
+            field('Storage of each broker (GiB)', numberInput(values, 'storage', { max: 16384 })),
+          ),
+        ),
+        card('Security', m('.card-body.stack', securityFields(values))),
+        card(
+          'More options',
+          m(
+            '.card-body.stack',
+            field('Configuration', select(values, 'configuration', [['', 'Default'], ...configurations])),
+            checkbox(values, 'monitoring', 'Open monitoring', 'Prometheus metrics on port 11001 of each broker.'),
+            field('Tags', textarea(values, 'tags', { rows: 2, placeholder: 'team=payments' }), 'One on each line.'),
+          ),
+        ),
+      ),
+      summaryCard(values, status),
+    ),
   ];
 }

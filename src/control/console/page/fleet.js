@@ -4,7 +4,18 @@ import { mskList, session, url } from './api.js';
 import { latestSample } from './charts.js';
 import { byteRate, bytes, NONE } from './format.js';
 import { query } from './state.js';
-import { empty, heading, icon, link, loaded, matchesSearch, pagedTable, relativeTime, searchBox, stateBadge } from './ui.js';
+import {
+  empty,
+  heading,
+  icon,
+  link,
+  loaded,
+  matchesSearch,
+  pagedTable,
+  relativeTime,
+  searchBox,
+  stateBadge,
+} from './ui.js';
 
 /** @returns {Promise<Cluster[]>} */
 async function loadClusters() {
@@ -22,33 +33,58 @@ export const brokerCount = (cluster) =>
 function describe({ provisioned }) {
   if (!provisioned) return 'Started by moldau dev; not managed by the control plane';
   const { instanceType, clientSubnets } = provisioned.brokerNodeGroupInfo;
-  return `${instanceType} · ${clientSubnets.length} zones · Kafka ${provisioned.currentBrokerSoftwareInfo.kafkaVersion}`;
+  const { kafkaVersion } = provisioned.currentBrokerSoftwareInfo;
+  return `${instanceType} · ${clientSubnets.length} zones · Kafka ${kafkaVersion}`;
 }
 
 /** @type {Column<Cluster>[]} */
 const COLUMNS = [
-  { title: 'Cluster', cell: (c) => [link(clusterHref(c), c.title), m('.subtitle', describe(c))], sortBy: (c) => c.title,
-    wide: true },
-  { title: 'State', cell: (c) => m('span', { title: c.stateInfo?.message ?? '' }, stateBadge(c.state)),
-    sortBy: (c) => c.state },
+  {
+    title: 'Cluster',
+    cell: (c) => [link(clusterHref(c), c.title), m('.subtitle', describe(c))],
+    sortBy: (c) => c.title,
+    wide: true,
+  },
+  {
+    title: 'State',
+    cell: (c) => m('span', { title: c.stateInfo?.message ?? '' }, stateBadge(c.state)),
+    sortBy: (c) => c.state,
+  },
   { title: 'Brokers', cell: brokerCount, sortBy: brokerCount, numeric: true },
   { title: 'Produced', cell: (c) => byteRate(latestSample(c.clusterName).bytesIn), numeric: true, optional: true },
   { title: 'Consumed', cell: (c) => byteRate(latestSample(c.clusterName).bytesOut), numeric: true, optional: true },
   { title: 'Disk used', cell: (c) => bytes(latestSample(c.clusterName).diskBytes), numeric: true, optional: true },
-  { title: 'Created', cell: (c) => (c.creationTime ? relativeTime(c.creationTime) : NONE),
-    sortBy: (c) => c.creationTime ?? '', numeric: true, optional: true },
+  {
+    title: 'Created',
+    cell: (c) => (c.creationTime ? relativeTime(c.creationTime) : NONE),
+    sortBy: (c) => c.creationTime ?? '',
+    numeric: true,
+    optional: true,
+  },
 ];
 
 export function fleetPage() {
   const searchText = (c) => [c.title, ...Object.entries(c.tags ?? {}).map((tag) => tag.join('='))].join(' ');
   return [
     heading([], 'Clusters', null, link('/create', [icon('plus'), 'Create cluster'], { class: 'button primary' })),
-    m('section.card', loaded(clustersQuery(), (clusters) => [
-      clusters.length > 0 && [m('.toolbar', searchBox('Search by name or tag')),
-        pagedTable(COLUMNS, clusters.filter((cluster) => matchesSearch(searchText(cluster))))],
-      !clusters.some(({ clusterArn }) => clusterArn) && empty('cluster', 'Create your first cluster',
-        'Three brokers in three zones, replicated and self-healing. It is ready in seconds.',
-        link('/create', 'Get started', { class: 'button' })),
-    ])),
+    m(
+      'section.card',
+      loaded(clustersQuery(), (clusters) => [
+        clusters.length > 0 && [
+          m('.toolbar', searchBox('Search by name or tag')),
+          pagedTable(
+            COLUMNS,
+            clusters.filter((cluster) => matchesSearch(searchText(cluster))),
+          ),
+        ],
+        !clusters.some(({ clusterArn }) => clusterArn) &&
+          empty(
+            'cluster',
+            'Create your first cluster',
+            'Three brokers in three zones, replicated and self-healing. It is ready in seconds.',
+            link('/create', 'Get started', { class: 'button' }),
+          ),
+      ]),
+    ),
   ];
 }

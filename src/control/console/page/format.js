@@ -21,7 +21,12 @@ export const bytes = orNone((value) => {
 export const byteRate = orNone((value) => `${bytes(value)}/s`);
 
 export const duration = orNone((ms) => {
-  const units = /** @type {const} */ ([[86400000, 'd'], [3600000, 'h'], [60000, 'min'], [1000, 's']]);
+  const units = /** @type {const} */ ([
+    [86400000, 'd'],
+    [3600000, 'h'],
+    [60000, 'min'],
+    [1000, 's'],
+  ]);
   const [size, unit] = units.find(([least]) => ms >= least) ?? [1, 'ms'];
   return `${rounded(ms / size)} ${unit}`;
 });
@@ -48,7 +53,10 @@ export function ago(time) {
 
 /** "UPDATE_BROKER_COUNT" and "PreparingRebalance" as the start of a sentence. */
 export function sentence(name) {
-  const words = name.replace(/([a-z])([A-Z])/g, '$1 $2').replaceAll('_', ' ').toLowerCase();
+  const words = name
+    .replace(/([a-z])([A-Z])/g, '$1 $2')
+    .replaceAll('_', ' ')
+    .toLowerCase();
   return words.charAt(0).toUpperCase() + words.slice(1);
 }
 
@@ -60,9 +68,12 @@ export function fromHex(hex) {
 
 /** Lines of NAME=VALUE as pairs. Blank lines are skipped. */
 export function parsePairs(text) {
-  return text.split('\n').filter((line) => line.trim()).map((line) => {
-    const at = line.indexOf('=');
-    if (at < 1) throw new Error(`"${line}" must have the form name=value.`);
-    return [line.slice(0, at).trim(), line.slice(at + 1).trim()];
-  });
+  return text
+    .split('\n')
+    .filter((line) => line.trim())
+    .map((line) => {
+      const at = line.indexOf('=');
+      if (at < 1) throw new Error(`"${line}" must have the form name=value.`);
+      return [line.slice(0, at).trim(), line.slice(at + 1).trim()];
+    });
 }

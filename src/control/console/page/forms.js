@@ -7,7 +7,9 @@ export const field = (title, control, hint) =>
   m('label.field', m('span.field-title', title), control, hint && m('span.hint', hint));
 
 function bind(values, name) {
-  const store = (event) => { values[name] = event.target.value; };
+  const store = (event) => {
+    values[name] = event.target.value;
+  };
   return { name, value: values[name], oninput: store, onchange: store };
 }
 
@@ -22,14 +24,28 @@ export const textarea = (values, name, attributes = {}) =>
 
 /** An option is a value, or [value, title]. */
 export const select = (values, name, options, attributes = {}) =>
-  m('select', { ...bind(values, name), ...attributes }, options.map((option) => {
-    const [value, title] = Array.isArray(option) ? option : [option, option];
-    return m('option', { value }, title);
-  }));
+  m(
+    'select',
+    { ...bind(values, name), ...attributes },
+    options.map((option) => {
+      const [value, title] = Array.isArray(option) ? option : [option, option];
+      return m('option', { value }, title);
+    }),
+  );
 
-export const checkbox = (values, name, title, hint) => m('label.check',
-  m('input', { type: 'checkbox', name, checked: values[name], onchange: () => { values[name] = !values[name]; } }),
-  m('span', title, hint && m('span.hint', hint)));
+export const checkbox = (values, name, title, hint) =>
+  m(
+    'label.check',
+    m('input', {
+      type: 'checkbox',
+      name,
+      checked: values[name],
+      onchange: () => {
+        values[name] = !values[name];
+      },
+    }),
+    m('span', title, hint && m('span.hint', hint)),
+  );
 
 /** A handler of a form's submit event that keeps `status.busy` and `status.error`. */
 export const submitter = (status, submit) => async (event) => {
@@ -54,7 +70,9 @@ export function openDialog(options) {
   current = { ...options };
 }
 
-addEventListener('popstate', () => { current = undefined; });
+addEventListener('popstate', () => {
+  current = undefined;
+});
 
 export function dialogView() {
   const dialog = current;
@@ -63,24 +81,41 @@ export function dialogView() {
     toast(await dialog.submit());
     if (current === dialog) document.querySelector('dialog')?.close();
   });
-  const onclose = () => { current = undefined; };
-  return m('dialog', { 'aria-label': dialog.title, oncreate: ({ dom }) => dom.showModal(), onclose },
-    m('form', { onsubmit },
+  const onclose = () => {
+    current = undefined;
+  };
+  return m(
+    'dialog',
+    { 'aria-label': dialog.title, oncreate: ({ dom }) => dom.showModal(), onclose },
+    m(
+      'form',
+      { onsubmit },
       m('h2', dialog.title),
       m('.stack', dialog.body(), dialog.error && notice('bad', dialog.error)),
-      m('footer.actions',
+      m(
+        'footer.actions',
         button('Cancel', (event) => event.target.closest('dialog').close()),
-        m('button.button', {
-          type: 'submit', class: dialog.danger ? 'danger-solid' : 'primary',
-          disabled: dialog.busy || dialog.ready?.() === false,
-        }, dialog.busy ? 'Working…' : dialog.action))));
+        m(
+          'button.button',
+          {
+            type: 'submit',
+            class: dialog.danger ? 'danger-solid' : 'primary',
+            disabled: dialog.busy || dialog.ready?.() === false,
+          },
+          dialog.busy ? 'Working…' : dialog.action,
+        ),
+      ),
+    ),
+  );
 }
 
 /** Asks for the name to be typed before `remove` runs. */
 export function confirmDeletion(kind, name, consequence, remove) {
   const values = { confirmation: '' };
   openDialog({
-    title: `Delete ${kind}`, action: 'Delete', danger: true,
+    title: `Delete ${kind}`,
+    action: 'Delete',
+    danger: true,
     body: () => [m('p', consequence), field(['Type ', m('code', name), ' to confirm'], input(values, 'confirmation'))],
     ready: () => values.confirmation === name,
     submit: async () => {

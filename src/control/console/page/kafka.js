@@ -42,8 +42,14 @@ export const loadBrokers = async (cluster) => (await call(cluster, 'Metadata', {
 
 /** The responses of those brokers that give one, each with its `broker`. */
 async function callEachBroker(cluster, name, message) {
-  const responses = await Promise.all((await loadBrokers(cluster)).map(({ node_id: broker }) =>
-    call(cluster, name, message, broker).then((response) => ({ ...response, broker }), (error) => ({ error }))));
+  const responses = await Promise.all(
+    (await loadBrokers(cluster)).map(({ node_id: broker }) =>
+      call(cluster, name, message, broker).then(
+        (response) => ({ ...response, broker }),
+        (error) => ({ error }),
+      ),
+    ),
+  );
   if (responses.length > 0 && responses.every(({ error }) => error)) throw responses[0].error;
   return responses.filter(({ error }) => !error);
 }
@@ -71,29 +77,43 @@ export async function loadPartitionSizes(cluster, topic, partitions) {
 /** The partitions of those topics that exist. */
 export async function loadPartitions(cluster, names) {
   const { topics } = await send(cluster, 'Metadata', { topics: names.map((name) => ({ name })) });
-  return topics.flatMap(({ name, partitions }) => partitions.map((entry) => ({
-    topic: name, partition: entry.partition_index, leader: entry.leader_id, replicas: entry.replica_nodes,
-    isr: entry.isr_nodes,
-  })).sort((a, b) => a.partition - b.partition));
+  return topics.flatMap(({ name, partitions }) =>
+    partitions
+      .map((entry) => ({
+        topic: name,
+        partition: entry.partition_index,
+        leader: entry.leader_id,
+        replicas: entry.replica_nodes,
+        isr: entry.isr_nodes,
+      }))
+      .sort((a, b) => a.partition - b.partition),
+  );
 }
 
-export const byLeader = (partitions) => [...groupBy(partitions.filter(({ leader }) => leader >= 0), (p) => p.leader)];
+export const byLeader = (partitions) => [
+  ...groupBy(
+    partitions.filter(({ leader }) => leader >= 0),
+    (p) => p.leader,
+  ),
+];
 
 const byTopic = (partitions, render) =>
   [...groupBy(partitions, ({ topic }) => topic)].map(([name, own]) => ({ name, partitions: own.map(render) }));
 
-/** Offsets by partitionKey(). A partition whose leader does not give one is left out; -1 means after the last record. */
+/** Offsets by partitionKey(). A partition whose leader does not give one is left out; -1: no such record. */
 export async function listOffsets(cluster, partitions, timestamp) {
   const offsets = new Map();
-  await Promise.all(byLeader(partitions).map(async ([leader, own]) => {
-    const topics = byTopic(own, ({ partition }) => ({ partition_index: partition, timestamp }));
-    const response = await send(cluster, 'ListOffsets', { topics }, leader).catch(() => ({ topics: [] }));
-    for (const { name: topic, partitions: results } of response.topics) {
-      for (const { partition_index: partition, offset, error } of results) {
-        if (!error) offsets.set(partitionKey({ topic, partition }), offset);
+  await Promise.all(
+    byLeader(partitions).map(async ([leader, own]) => {
+      const topics = byTopic(own, ({ partition }) => ({ partition_index: partition, timestamp }));
+      const response = await send(cluster, 'ListOffsets', { topics }, leader).catch(() => ({ topics: [] }));
+      for (const { name: topic, partitions: results } of response.topics) {
+        for (const { partition_index: partition, offset, error } of results) {
+          if (!error) offsets.set(partitionKey({ topic, partition }), offset);
+        }
       }
-    }
-  }));
+    }),
+  );
   return offsets;
 }
 
@@ -128,8 +148,10 @@ export async function produce(cluster, { topic, partition, leader }, record) {
 }
 
 export async function loadGroups(cluster) {
-  return (await callEachBroker(cluster, 'ListGroups', {})).flatMap(({ groups, broker }) =>
-    groups.map((group) => ({ id: group.group_id, state: group.group_state, type: group.group_type, broker })))
+  return (await callEachBroker(cluster, 'ListGroups', {}))
+    .flatMap(({ groups, broker }) =>
+      groups.map((group) => ({ id: group.group_id, state: group.group_state, type: group.group_type, broker })),
+    )
     .sort(byName((group) => group.id));
 }
 
@@ -143,7 +165,8 @@ function parseAssignment(hex) {
     for (let topics = view.getUint32(advance(4)); topics > 0; topics--) {
       const length = view.getUint16(advance(2));
       const topic = new TextDecoder().decode(new Uint8Array(view.buffer, advance(length), length));
-      for (let n = view.getUint32(advance(4)); n > 0; n--) partitions.push({ topic, partition: view.getInt32(advance(4)) });
+      for (let n = view.getUint32(advance(4)); n > 0; n--)
+        partitions.push({ topic, partition: view.getInt32(advance(4)) });
     }
     return partitions;
   } catch {
@@ -153,23 +176,35 @@ function parseAssignment(hex) {
 
 async function loadConsumerMembers(cluster, groups, broker) {
   const response = await call(cluster, 'ConsumerGroupDescribe', { group_ids: groups.map(({ id }) => id) }, broker);
-  return response.groups.map((group) => [group.group_id, group.members.map((member) => ({
-    ...member, partitions: member.assignment.topic_partitions.flatMap(({ topic_name: topic, partitions }) =>
-      partitions.map((partition) => ({ topic, partition }))),
-  }))]);
+  return response.groups.map((group) => [
+    group.group_id,
+    group.members.map((member) => ({
+      ...member,
+      partitions: member.assignment.topic_partitions.flatMap(({ topic_name: topic, partitions }) =>
+        partitions.map((partition) => ({ topic, partition })),
+      ),
+    })),
+  ]);
 }
 
 async function loadClassicMembers(cluster, groups, broker) {
   const response = await call(cluster, 'DescribeGroups', { groups: groups.map(({ id }) => id) }, broker);
-  return response.groups.map((group) => [group.group_id, group.members.map((member) => ({
-    ...member, partitions: group.protocol_type === 'consumer' ? parseAssignment(member.member_assignment) : [],
-  }))]);
+  return response.groups.map((group) => [
+    group.group_id,
+    group.members.map((member) => ({
+      ...member,
+      partitions: group.protocol_type === 'consumer' ? parseAssignment(member.member_assignment) : [],
+    })),
+  ]);
 }
 
 /** @returns {Promise<Map<string, any[]>>} */
 async function loadMembers(cluster, groups, broker) {
-  const lists = await Promise.all([...groupBy(groups, ({ type }) => type.toLowerCase())].map(([type, own]) =>
-    (type === 'consumer' ? loadConsumerMembers : loadClassicMembers)(cluster, own, broker)));
+  const lists = await Promise.all(
+    [...groupBy(groups, ({ type }) => type.toLowerCase())].map(([type, own]) =>
+      (type === 'consumer' ? loadConsumerMembers : loadClassicMembers)(cluster, own, broker),
+    ),
+  );
   return new Map(lists.flat());
 }
 
@@ -186,7 +221,8 @@ async function describeAtCoordinator(cluster, groups, broker) {
       }
     }
     for (const member of members.get(group.id) ?? []) {
-      for (const p of member.partitions) partitions.set(partitionKey(p), { ...p, ...partitions.get(partitionKey(p)), member });
+      for (const p of member.partitions)
+        partitions.set(partitionKey(p), { ...p, ...partitions.get(partitionKey(p)), member });
     }
     return { ...group, members: members.get(group.id) ?? [], partitions: [...partitions.values()] };
   });
@@ -194,8 +230,11 @@ async function describeAtCoordinator(cluster, groups, broker) {
 
 /** These entries of loadGroups(), with members, and with offsets and lag for each partition. */
 export async function describeGroups(cluster, groups) {
-  const described = (await Promise.all([...groupBy(groups, ({ broker }) => broker)].map(([broker, own]) =>
-    describeAtCoordinator(cluster, own, broker)))).flat();
+  const described = (
+    await Promise.all(
+      [...groupBy(groups, ({ broker }) => broker)].map(([broker, own]) => describeAtCoordinator(cluster, own, broker)),
+    )
+  ).flat();
   const all = described.flatMap((group) => group.partitions);
   const ends = await listOffsets(cluster, await loadPartitions(cluster, [...new Set(all.map((p) => p.topic))]), LATEST);
   for (const p of all) {
@@ -203,12 +242,22 @@ export async function describeGroups(cluster, groups) {
     p.lag = p.committed === undefined ? undefined : Math.max(0, p.end - p.committed);
   }
   return described.map((group) => ({
-    ...group, topics: [...new Set(group.partitions.map((p) => p.topic))].sort(),
+    ...group,
+    topics: [...new Set(group.partitions.map((p) => p.topic))].sort(),
     lag: sum(group.partitions.map((p) => p.lag ?? 0)),
   }));
 }
 
-export const commitOffsets = (cluster, group, partitions) => call(cluster, 'OffsetCommit', {
-  group_id: group.id,
-  topics: byTopic(partitions, ({ partition, target }) => ({ partition_index: partition, committed_offset: target })),
-}, group.broker);
+export const commitOffsets = (cluster, group, partitions) =>
+  call(
+    cluster,
+    'OffsetCommit',
+    {
+      group_id: group.id,
+      topics: byTopic(partitions, ({ partition, target }) => ({
+        partition_index: partition,
+        committed_offset: target,
+      })),
+    },
+    group.broker,
+  );

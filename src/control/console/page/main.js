@@ -15,7 +15,8 @@ const credentials = { accessKeyId: '', secretAccessKey: '' };
 const signInStatus = { busy: false, error: '' };
 
 function applyTheme() {
-  document.documentElement.dataset.theme = localStorage.getItem(THEME_ITEM) ?? (systemIsDark.matches ? 'dark' : 'light');
+  document.documentElement.dataset.theme =
+    localStorage.getItem(THEME_ITEM) ?? (systemIsDark.matches ? 'dark' : 'light');
   m.redraw();
 }
 
@@ -35,15 +36,31 @@ function signInPage() {
     credentials.secretAccessKey = '';
   });
   document.title = 'Sign in · Moldau';
-  return m('main.sign-in', m('.brand', brand()), m('form.card.stack', { onsubmit },
-    m('h1', 'Sign in'),
-    signInStatus.error && notice('bad', signInStatus.error),
-    field('Access key ID', input(credentials, 'accessKeyId', { required: true, autocomplete: 'username' })),
-    field('Secret access key',
-      input(credentials, 'secretAccessKey', { required: true, type: 'password', autocomplete: 'current-password' })),
-    m('button.button.primary', { type: 'submit', disabled: signInStatus.busy }, 'Sign in')),
-  m('p.muted', 'The first key is in ', m('code', 'aws.env'), ' in the data directory.', m('br'),
-    m('code', 'moldau console'), ' prints a link that signs you in.'));
+  return m(
+    'main.sign-in',
+    m('.brand', brand()),
+    m(
+      'form.card.stack',
+      { onsubmit },
+      m('h1', 'Sign in'),
+      signInStatus.error && notice('bad', signInStatus.error),
+      field('Access key ID', input(credentials, 'accessKeyId', { required: true, autocomplete: 'username' })),
+      field(
+        'Secret access key',
+        input(credentials, 'secretAccessKey', { required: true, type: 'password', autocomplete: 'current-password' }),
+      ),
+      m('button.button.primary', { type: 'submit', disabled: signInStatus.busy }, 'Sign in'),
+    ),
+    m(
+      'p.muted',
+      'The first key is in ',
+      m('code', 'aws.env'),
+      ' in the data directory.',
+      m('br'),
+      m('code', 'moldau console'),
+      ' prints a link that signs you in.',
+    ),
+  );
 }
 
 function pathSegments() {
@@ -57,18 +74,32 @@ function pathSegments() {
 function sidebar(user, segments) {
   const [section, name] = segments;
   const item = (href, content, current) => link(href, content, { 'aria-current': String(current) });
-  return m('aside.sidebar',
+  return m(
+    'aside.sidebar',
     link('/', brand(), { class: 'brand' }),
-    m('nav', { 'aria-label': 'Main' },
+    m(
+      'nav',
+      { 'aria-label': 'Main' },
       item('/', [icon('cluster'), 'Clusters'], !name && section !== 'configurations'),
-      m('.fleet', clustersQuery().data?.map((cluster) => item(clusterHref(cluster),
-        [m('span.dot', { class: toneOf(cluster.state) }), m('span.clipped', cluster.title)],
-        section === 'clusters' && name === cluster.clusterName))),
-      item('/configurations', [icon('settings'), 'Configurations'], section === 'configurations')),
-    m('footer',
+      m(
+        '.fleet',
+        clustersQuery().data?.map((cluster) =>
+          item(
+            clusterHref(cluster),
+            [m('span.dot', { class: toneOf(cluster.state) }), m('span.clipped', cluster.title)],
+            section === 'clusters' && name === cluster.clusterName,
+          ),
+        ),
+      ),
+      item('/configurations', [icon('settings'), 'Configurations'], section === 'configurations'),
+    ),
+    m(
+      'footer',
       m('.account', m('.clipped', { title: user.accessKeyId }, user.accessKeyId), `${user.region} · ${user.version}`),
       iconButton('theme', 'Switch between light and dark', toggleTheme),
-      iconButton('exit', 'Sign out', () => signOut().then(m.redraw, (error) => toast(error.message)))));
+      iconButton('exit', 'Sign out', () => signOut().then(m.redraw, (error) => toast(error.message))),
+    ),
+  );
 }
 
 function route(segments) {
@@ -83,11 +114,14 @@ function view() {
   beginFrame();
   if (!session.user) return session.known ? signInPage() : null;
   const segments = pathSegments();
-  return m('.layout',
+  return m(
+    '.layout',
     m('button.button.skip', { onclick: () => document.querySelector('main')?.focus() }, 'Skip to content'),
     sidebar(session.user, segments),
     m('main', { tabindex: -1 }, m('.content', route(segments))),
-    dialogView(), toastView());
+    dialogView(),
+    toastView(),
+  );
 }
 
 /** The token of a sign-in link is in the fragment, which browsers do not send, and is removed from the history. */
@@ -106,7 +140,8 @@ async function start() {
 
 addEventListener('keydown', (event) => {
   const search = document.querySelector('.search input');
-  if (event.key !== '/' || !(search instanceof HTMLElement) || document.activeElement?.matches('input, textarea')) return;
+  if (event.key !== '/' || !(search instanceof HTMLElement) || document.activeElement?.matches('input, textarea'))
+    return;
   event.preventDefault();
   search.focus();
 });

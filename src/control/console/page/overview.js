@@ -4,20 +4,30 @@ import { msk, mskList, session, url } from './api.js';
 import { latestSample } from './charts.js';
 import { byteRate, bytes, compact, count, number, sum } from './format.js';
 import { groupBy, loadBrokers } from './kafka.js';
+import { KEYSTORE_SETTINGS, LISTENERS, securityValues } from './security.js';
 import { local, query } from './state.js';
 import { timelineView } from './timeline.js';
 import { topicsQuery } from './topics.js';
-import { button, card, copyable, icon, iconButton, link, loaded, segments, stateBadge, tiles, toneOf } from './ui.js';
+import {
+  button,
+  card,
+  copyable,
+  icon,
+  iconButton,
+  link,
+  loaded,
+  saveFile,
+  segments,
+  stateBadge,
+  tiles,
+  toneOf,
+} from './ui.js';
 import { openCountDialog, openRebootDialog } from './updates.js';
-
-/** The members of GetBootstrapBrokers, with the settings that a Java client needs for each. */
-const LISTENERS = {
-  bootstrapBrokerString: { title: 'Plaintext', settings: ['security.protocol=PLAINTEXT'] },
-};
 
 async function loadManagedNodes(cluster) {
   return (await mskList(url`/v1/clusters/${cluster.clusterArn}/nodes`, 'nodeInfoList')).map((node) => ({
-    ...node.moldau, brokerId: node.brokerNodeInfo?.brokerId,
+    ...node.moldau,
+    brokerId: node.brokerNodeInfo?.brokerId,
     address: (node.brokerNodeInfo ?? node.zookeeperNodeInfo).endpoints[0],
   }));
 }
@@ -26,8 +36,13 @@ async function loadDevNodes(cluster) {
   const alive = await loadBrokers(cluster.clusterName);
   return (session.user?.devBrokers ?? '').split(',').map((address, i) => {
     const broker = alive.find(({ node_id: id }) => id === i + 1);
-    return { name: `broker-${i + 1}`, brokerId: i + 1, address, zone: broker?.rack ?? 'This machine',
-      state: broker ? 'SERVING' : 'STOPPED' };
+    return {
+      name: `broker-${i + 1}`,
+      brokerId: i + 1,
+      address,
+      zone: broker?.rack ?? 'This machine',
+      state: broker ? 'SERVING' : 'STOPPED',
+    };
   });
 }
 
@@ -35,43 +50,106 @@ function nodeView(cluster, node, sample) {
   const isBroker = node.brokerId !== undefined;
   const load = sample.brokers.find(({ id }) => id === node.brokerId) ?? {};
   const figure = (title, value) => m('div', m('dt', title), m('dd', value));
-  return m('.node', { class: `${toneOf(node.state)} ${isBroker ? 'broker' : 'quorum'}`, 'data-node': node.name },
-    m('header', icon(isBroker ? 'cluster' : 'quorum'),
+  return m(
+    '.node',
+    { class: `${toneOf(node.state)} ${isBroker ? 'broker' : 'quorum'}`, 'data-node': node.name },
+    m(
+      'header',
+      icon(isBroker ? 'cluster' : 'quorum'),
       m('div', m('strong', node.name), m('.address', { title: node.pid ? `Process ${node.pid}` : '' }, node.address)),
-      isBroker && cluster.state === 'ACTIVE' &&
+      isBroker &&
+        cluster.state === 'ACTIVE' &&
         iconButton('reload', `Reboot ${node.name}`, () => openRebootDialog(cluster, node)),
-      stateBadge(node.state)),
-    isBroker && m('dl', figure('Leaders', number(load.leaders)), figure('Replicas', number(load.replicas)),
-      figure('Disk', bytes(load.diskBytes)), figure('In', byteRate(load.bytesIn))));
+      stateBadge(node.state),
+    ),
+    isBroker &&
+      m(
+        'dl',
+        figure('Leaders', number(load.leaders)),
+        figure('Replicas', number(load.replicas)),
+        figure('Disk', bytes(load.diskBytes)),
+        figure('In', byteRate(load.bytesIn)),
+      ),
+  );
 }
 
 function topologyCard(cluster, sample) {
-  const nodes = query(['nodes', cluster.clusterName],
-    () => (cluster.clusterArn ? loadManagedNodes : loadDevNodes)(cluster), 700);
+  const nodes = query(
+    ['nodes', cluster.clusterName],
+    () => (cluster.clusterArn ? loadManagedNodes : loadDevNodes)(cluster),
+    700,
+  );
   const serving = nodes.data?.filter(({ state }) => state === 'SERVING').length;
-  return card('Nodes', loaded(nodes, (all) => m('.zones', [...groupBy(all, ({ zone }) => zone)].map(([zone, own]) =>
-    m('.zone', m('h3', zone), own.map((node) => nodeView(cluster, node, sample)))))),
-  [
-    nodes.data && m('span.muted', `${serving} of ${nodes.data.length} serving`),
-    cluster.state === 'ACTIVE' && button('Scale', () => openCountDialog(cluster), { class: 'small' }),
-  ]);
+  return card(
+    'Nodes',
+    loaded(nodes, (all) =>
+      m(
+        '.zones',
+        [...groupBy(all, ({ zone }) => zone)].map(([zone, own]) =>
+          m(
+            '.zone',
+            m('h3', zone),
+            own.map((node) => nodeView(cluster, node, sample)),
+          ),
+        ),
+      ),
+    ),
+    [
+      nodes.data && m('span.muted', `${serving} of ${nodes.data.length} serving`),
+      cluster.state === 'ACTIVE' && button('Scale', () => openCountDialog(cluster), { class: 'small' }),
+    ],
+  );
 }
 
 function connectCard(cluster) {
   const choice = local('connect', () => ({ listener: '' }));
-  const strings = query(['bootstrap', cluster.clusterName], async () => (cluster.clusterArn ?
-    msk('GET', url`/v1/clusters/${cluster.clusterArn}/bootstrap-brokers`) :
-    { bootstrapBrokerString: session.user?.devBrokers }), 10000);
+  const strings = query(
+    ['bootstrap', cluster.clusterName, cluster.state],
+    async () =>
+      cluster.clusterArn
+        ? msk('GET', url`/v1/clusters/${cluster.clusterArn}/bootstrap-brokers`)
+        : { bootstrapBrokerString: session.user?.devBrokers },
+    10000,
+  );
   const offered = Object.keys(LISTENERS).filter((name) => strings.data?.[name]);
   const chosen = offered.includes(choice.listener) ? choice.listener : offered[0];
-  const zookeeper = cluster.provisioned?.zookeeperConnectString;
+  const zookeeper = cluster.provisioned?.zookeeperConnectString ?? cluster.provisioned?.zookeeperConnectStringTls;
+  const needsKeystore = chosen === 'bootstrapBrokerStringTls' && !securityValues(cluster.provisioned).anonymous;
   const entry = (title, text) => m('.field.unwrapped', m('span.field-title', title), copyable(text));
-  return card('Connect', loaded(strings, (all) => chosen && m('.card-body.stack',
-    entry('Bootstrap servers', all[chosen]),
-    entry('client.properties', [`bootstrap.servers=${all[chosen]}`, ...LISTENERS[chosen].settings].join('\n')),
-    zookeeper && entry('ZooKeeper', zookeeper))),
-  offered.length > 1 &&
-    segments(offered.map((name) => [name, LISTENERS[name].title]), chosen, (name) => { choice.listener = name; }));
+  return card(
+    'Connect',
+    loaded(
+      strings,
+      (all) =>
+        chosen &&
+        m(
+          '.card-body.stack',
+          entry('Bootstrap servers', all[chosen]),
+          entry(
+            'client.properties',
+            [
+              `bootstrap.servers=${all[chosen]}`,
+              ...LISTENERS[chosen].settings,
+              ...(needsKeystore ? KEYSTORE_SETTINGS : []),
+            ].join('\n'),
+          ),
+          chosen !== 'bootstrapBrokerString' &&
+            m(
+              'div',
+              button('Download ca.pem', () => saveFile('ca.pem', all.moldau.caCertificate), { class: 'small' }),
+            ),
+          zookeeper && entry('ZooKeeper', zookeeper),
+        ),
+    ),
+    offered.length > 1 &&
+      segments(
+        offered.map((name) => [name, LISTENERS[name].title]),
+        chosen,
+        (name) => {
+          choice.listener = name;
+        },
+      ),
+  );
 }
 
 function loadTiles(cluster, sample) {
@@ -83,8 +161,14 @@ function loadTiles(cluster, sample) {
     ['Consumed', byteRate(sample.bytesOut), `lag of ${compact(sample.lag)} records`],
     ['Topics', number(topics?.length), topics && count(sum(topics.map((topic) => topic.partitions)), 'partition')],
     ['Disk used', bytes(sample.diskBytes), 'with all replicas'],
-    offline ? ['Offline', number(offline), 'partitions without a leader', 'bad'] :
-      ['Under-replicated', number(behind), behind === 0 ? 'all partitions are in sync' : 'partitions', behind && 'busy'],
+    offline
+      ? ['Offline', number(offline), 'partitions without a leader', 'bad']
+      : [
+          'Under-replicated',
+          number(behind),
+          behind === 0 ? 'all partitions are in sync' : 'partitions',
+          behind && 'busy',
+        ],
   ]);
 }
 
@@ -97,9 +181,15 @@ export function overviewView(cluster) {
   return [
     hasBrokers(cluster) && loadTiles(cluster, sample),
     topologyCard(cluster, sample),
-    m('.halves',
+    m(
+      '.halves',
       hasBrokers(cluster) && connectCard(cluster),
-      cluster.clusterArn && card('Recent activity', timelineView(cluster, { first: 4, opened: 1, extensible: false }),
-        link(url`/clusters/${cluster.clusterName}/activity`, 'View all'))),
+      cluster.clusterArn &&
+        card(
+          'Recent activity',
+          timelineView(cluster, { first: 4, opened: 1, extensible: false }),
+          link(url`/clusters/${cluster.clusterName}/activity`, 'View all'),
+        ),
+    ),
   ];
 }

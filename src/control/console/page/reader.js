@@ -13,10 +13,28 @@ const FETCH_BYTES = 1 << 20;
 
 /** The records in the cursors' ranges [next, end), as far as one response from each leader has them. */
 async function fetchOnce(cluster, topic, cursors, options) {
-  const responses = await Promise.all(byLeader(cursors).map(([leader, own]) => send(cluster, 'Fetch', {
-    topics: [{ topic, partitions: own.map(({ partition, next }) => (
-      { partition, fetch_offset: next, partition_max_bytes: Math.ceil(FETCH_BYTES / own.length) })) }],
-  }, leader, { ...options, ends: Object.fromEntries(own.map(({ partition, end }) => [partition, end])) })));
+  const responses = await Promise.all(
+    byLeader(cursors).map(([leader, own]) =>
+      send(
+        cluster,
+        'Fetch',
+        {
+          topics: [
+            {
+              topic,
+              partitions: own.map(({ partition, next }) => ({
+                partition,
+                fetch_offset: next,
+                partition_max_bytes: Math.ceil(FETCH_BYTES / own.length),
+              })),
+            },
+          ],
+        },
+        leader,
+        { ...options, ends: Object.fromEntries(own.map(({ partition, end }) => [partition, end])) },
+      ),
+    ),
+  );
   const failed = responses.find(({ error }) => error);
   if (failed) throw new Error(failed.error.text);
   return responses.flatMap(({ partitions }) => partitions);
@@ -63,7 +81,7 @@ export class Reader {
     const all = (await loadTopic(this.cluster, this.topic)).filter((p) => (partition ?? p.partition) === p.partition);
     const known = all.filter(({ start, end }) => start !== undefined && end !== undefined);
     if (known.length < all.length) this.problems.add('Some partitions have no leader that responds.');
-    this.share = Math.min(PAGE_RECORDS, 5 + Math.ceil(2 * PAGE_RECORDS / (known.length || 1)));
+    this.share = Math.min(PAGE_RECORDS, 5 + Math.ceil((2 * PAGE_RECORDS) / (known.length || 1)));
     return known;
   }
 
@@ -98,7 +116,12 @@ export class Reader {
   async advance(cursors) {
     const { key, contains } = this.selection;
     const limit = this.searching && this.backwards ? 500 : this.share;
-    const results = await fetchOnce(this.cluster, this.topic, cursors, { key, contains, limit, bytesMax: PREVIEW_BYTES });
+    const results = await fetchOnce(this.cluster, this.topic, cursors, {
+      key,
+      contains,
+      limit,
+      bytesMax: PREVIEW_BYTES,
+    });
     const byPartition = new Map(cursors.map((cursor) => [cursor.partition, cursor]));
     let progressed = false;
     for (const { partition, records, next, scanned, error, unreadable } of results) {
@@ -135,7 +158,7 @@ export class Reader {
 
   loadPage() {
     return this.run(async () => {
-      const cursors = this.cursors ??= await this.open();
+      const cursors = (this.cursors ??= await this.open());
       const wanted = this.records.length + PAGE_RECORDS;
       for (this.merge(cursors, wanted); this.records.length < wanted && !this.finished && !this.stopped;) {
         const hungry = cursors.filter((cursor) => !cursor.done && cursor.buffer.length === 0);
@@ -151,7 +174,7 @@ export class Reader {
   loadNew() {
     return this.run(async () => {
       const tails = this.tails ?? new Map();
-      const window = this.searching ? SEARCH_WINDOW : this.share ?? 0;
+      const window = this.searching ? SEARCH_WINDOW : (this.share ?? 0);
       this.problems.clear();
       const cursors = (await this.loadPartitions()).map((p) => {
         const seen = Math.max(tails.get(p.partition) ?? p.end, p.start);

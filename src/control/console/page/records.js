@@ -5,7 +5,19 @@ import { field, input, openDialog, select, textarea } from './forms.js';
 import { loadPartitions, partitionForKey, produce } from './kafka.js';
 import { loadRecord, Reader } from './reader.js';
 import { local, parameter, query, setParameters } from './state.js';
-import { badge, button, columnClass, copyButton, empty, icon, iconButton, loaded, notice, toast } from './ui.js';
+import {
+  badge,
+  button,
+  columnClass,
+  copyButton,
+  empty,
+  icon,
+  iconButton,
+  loaded,
+  notice,
+  saveFile,
+  toast,
+} from './ui.js';
 
 const TAIL_INTERVAL_MS = 700;
 const DETAIL_BYTES = 64 << 10;
@@ -13,10 +25,13 @@ const DOWNLOAD_BYTES = 16 << 20;
 const DUMP_BYTES = 4096;
 const JSON_TOKEN = /"(?:[^"\\]|\\.)*"(?:\s*:)?|\{\s*\}|\[\s*\]|[{}[\],]|[^\s{}[\],"]+/g;
 
-const browser = () => local('records', () => ({
-  form: Object.fromEntries(['from', 'at', 'partition', 'match', 'q'].map((name) => [name, parameter(name)])),
-  reader: /** @type {Reader | undefined} */ (undefined), tailing: false, expanded: '',
-}));
+const browser = () =>
+  local('records', () => ({
+    form: Object.fromEntries(['from', 'at', 'partition', 'match', 'q'].map((name) => [name, parameter(name)])),
+    reader: /** @type {Reader | undefined} */ (undefined),
+    tailing: false,
+    expanded: '',
+  }));
 
 /** Indents without parsing numbers, which would round large ones. Undefined unless the text is JSON. */
 function highlightJson(text) {
@@ -26,7 +41,7 @@ function highlightJson(text) {
     return undefined;
   }
   let depth = 0;
-  const newline = (change) => `\n${'  '.repeat(Math.min(depth += change, 32))}`;
+  const newline = (change) => `\n${'  '.repeat(Math.min((depth += change), 32))}`;
   return text.match(JSON_TOKEN).map((token) => {
     if (token === '{' || token === '[') return token + newline(1);
     if (token === '}' || token === ']') return newline(-1) + token;
@@ -37,10 +52,12 @@ function highlightJson(text) {
 }
 
 function hexDump(hex) {
-  return (hex.slice(0, 2 * DUMP_BYTES).match(/.{1,32}/g) ?? []).map((row, i) => {
-    const text = Array.from(fromHex(row), (byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : '.'));
-    return `${(16 * i).toString(16).padStart(6, '0')}  ${row.replace(/../g, '$& ').padEnd(48)} ${text.join('')}`;
-  }).join('\n');
+  return (hex.slice(0, 2 * DUMP_BYTES).match(/.{1,32}/g) ?? [])
+    .map((row, i) => {
+      const text = Array.from(fromHex(row), (byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : '.'));
+      return `${(16 * i).toString(16).padStart(6, '0')}  ${row.replace(/../g, '$& ').padEnd(48)} ${text.join('')}`;
+    })
+    .join('\n');
 }
 
 /** @param {Field} data */
@@ -53,10 +70,7 @@ function preview(data) {
 async function download(cluster, topic, record, part) {
   const data = (await loadRecord(cluster, topic, record, DOWNLOAD_BYTES))[part];
   if (data.truncated) throw new Error('The console downloads at most 16 MiB. Use "moldau consume".');
-  const href = URL.createObjectURL(new Blob([data.text ?? fromHex(data.hex)], { type: 'application/octet-stream' }));
-  const name = `${topic}-${record.partition}-${record.offset}.${part}`;
-  Object.assign(document.createElement('a'), { href, download: name }).click();
-  URL.revokeObjectURL(href);
+  saveFile(`${topic}-${record.partition}-${record.offset}.${part}`, data.text ?? fromHex(data.hex));
 }
 
 function partView(cluster, topic, record, part, title) {
@@ -64,24 +78,46 @@ function partView(cluster, topic, record, part, title) {
   if (!data) return null;
   const cut = data.truncated || (data.hex !== undefined && data.size > DUMP_BYTES);
   const save = () => download(cluster, topic, record, part).catch((error) => toast(error.message));
-  return m('.part',
-    m('header', m('h3', title), m('span.muted', bytes(data.size), cut && ', of which the start is shown'),
-      m('.actions', !data.truncated && copyButton(data.text ?? data.hex), button('Download', save, { class: 'small' }))),
-    m('pre', data.hex !== undefined ? hexDump(data.hex) : highlightJson(data.text) ?? data.text));
+  return m(
+    '.part',
+    m(
+      'header',
+      m('h3', title),
+      m('span.muted', bytes(data.size), cut && ', of which the start is shown'),
+      m('.actions', !data.truncated && copyButton(data.text ?? data.hex), button('Download', save, { class: 'small' })),
+    ),
+    m('pre', data.hex !== undefined ? hexDump(data.hex) : (highlightJson(data.text) ?? data.text)),
+  );
 }
 
 function detailView(cluster, topic, { partition, offset }) {
   const load = () => loadRecord(cluster, topic, { partition, offset }, DETAIL_BYTES);
-  return m('.stack', loaded(query(['record', cluster, topic, partition, offset], load, Infinity), (record) => [
-    partView(cluster, topic, record, 'key', 'Key'),
-    partView(cluster, topic, record, 'value', 'Value') ?? m('p.muted', 'The value is null: this is a tombstone.'),
-    record.headerCount > 0 && m('.part',
-      m('header', m('h3', 'Headers'), record.headers.length < record.headerCount &&
-        m('span.muted', `the first ${record.headers.length} of ${number(record.headerCount)}`)),
-      m('pre', record.headers.map(({ key, value }) => [m('bdi.json-name', key), ': ', preview(value), '\n']))),
-    m('p.muted', `Compression: ${record.compression}.`,
-      record.transactional && ' Written in a transaction, which may have been aborted.'),
-  ]));
+  return m(
+    '.stack',
+    loaded(query(['record', cluster, topic, partition, offset], load, Infinity), (record) => [
+      partView(cluster, topic, record, 'key', 'Key'),
+      partView(cluster, topic, record, 'value', 'Value') ?? m('p.muted', 'The value is null: this is a tombstone.'),
+      record.headerCount > 0 &&
+        m(
+          '.part',
+          m(
+            'header',
+            m('h3', 'Headers'),
+            record.headers.length < record.headerCount &&
+              m('span.muted', `the first ${record.headers.length} of ${number(record.headerCount)}`),
+          ),
+          m(
+            'pre',
+            record.headers.map(({ key, value }) => [m('bdi.json-name', key), ': ', preview(value), '\n']),
+          ),
+        ),
+      m(
+        'p.muted',
+        `Compression: ${record.compression}.`,
+        record.transactional && ' Written in a transaction, which may have been aborted.',
+      ),
+    ]),
+  );
 }
 
 /** @type {Column<KafkaRecord>[]} */
@@ -91,8 +127,12 @@ const COLUMNS = [
   { title: 'Offset', cell: (record) => number(record.offset), numeric: true },
   { title: 'Key', cell: (record) => m('.record-key', preview(record.key)) },
   { title: 'Value', cell: (record) => m('.record-value', preview(record.value)), wide: true },
-  { title: 'Size', cell: (record) => bytes((record.key?.size ?? 0) + (record.value?.size ?? 0)), numeric: true,
-    optional: true },
+  {
+    title: 'Size',
+    cell: (record) => bytes((record.key?.size ?? 0) + (record.value?.size ?? 0)),
+    numeric: true,
+    optional: true,
+  },
 ];
 
 function recordRows(cluster, topic, record) {
@@ -101,10 +141,15 @@ function recordRows(cluster, topic, record) {
   const expanded = state.expanded === id;
   const onclick = () => Object.assign(state, { expanded: expanded ? '' : id, tailing: false });
   return [
-    m('tr.record', { onclick, class: expanded ? 'expanded' : '' },
-      m('td.toggle', m('button.icon-button', { 'aria-label': `Record ${id}`, 'aria-expanded': String(expanded) },
-        icon('chevron'))),
-      COLUMNS.map((column) => m('td', { class: columnClass(column) }, column.cell(record)))),
+    m(
+      'tr.record',
+      { onclick, class: expanded ? 'expanded' : '' },
+      m(
+        'td.toggle',
+        m('button.icon-button', { 'aria-label': `Record ${id}`, 'aria-expanded': String(expanded) }, icon('chevron')),
+      ),
+      COLUMNS.map((column) => m('td', { class: columnClass(column) }, column.cell(record))),
+    ),
     expanded && m('tr.detail', m('td', { colspan: COLUMNS.length + 1 }, detailView(cluster, topic, record))),
   ];
 }
@@ -119,7 +164,8 @@ function restart() {
 
 function openReader(cluster, topic, form) {
   const reader = new Reader(cluster, topic, {
-    from: form.from || 'newest', at: Math.max(0, (form.from === 'time' ? Date.parse(form.at) : parseInt(form.at, 10)) || 0),
+    from: form.from || 'newest',
+    at: Math.max(0, (form.from === 'time' ? Date.parse(form.at) : parseInt(form.at, 10)) || 0),
     partition: form.partition === '' ? undefined : Number(form.partition),
     [form.match === 'key' ? 'key' : 'contains']: form.q || undefined,
   });
@@ -142,46 +188,121 @@ function toolbar(partitions) {
     if (state.tailing) Object.assign(form, { from: '', at: '' });
     if (state.tailing) restart();
   };
-  return m('.toolbar',
-    select(form, 'from', [['', 'Newest'], ['oldest', 'Oldest'], ['offset', 'From offset'], ['time', 'From time']],
-      applying('from', 'Start', { at: '' })),
-    form.from === 'offset' && input(form, 'at', { type: 'number', min: 0, placeholder: '0', ...applying('at', 'Offset') }),
+  return m(
+    '.toolbar',
+    select(
+      form,
+      'from',
+      [
+        ['', 'Newest'],
+        ['oldest', 'Oldest'],
+        ['offset', 'From offset'],
+        ['time', 'From time'],
+      ],
+      applying('from', 'Start', { at: '' }),
+    ),
+    form.from === 'offset' &&
+      input(form, 'at', { type: 'number', min: 0, placeholder: '0', ...applying('at', 'Offset') }),
     form.from === 'time' && input(form, 'at', { type: 'datetime-local', step: 1, ...applying('at', 'Time') }),
-    select(form, 'partition', [['', 'All partitions'], ...partitions.map((p) => [p.partition, `Partition ${p.partition}`])],
-      applying('partition', 'Partition')),
-    select(form, 'match', [['', 'Contains'], ['key', 'Key equals']], applying('match', 'Kind of search')),
-    m('label.search', icon('search'),
-      input(form, 'q', { type: 'search', placeholder: 'Search records', ...applying('q', 'Search records') })),
-    m('.actions', iconButton('reload', 'Reload', restart),
-      button(state.tailing ? [icon('pause'), 'Pause'] : [icon('play'), 'Tail'], toggleTail)));
+    select(
+      form,
+      'partition',
+      [['', 'All partitions'], ...partitions.map((p) => [p.partition, `Partition ${p.partition}`])],
+      applying('partition', 'Partition'),
+    ),
+    select(
+      form,
+      'match',
+      [
+        ['', 'Contains'],
+        ['key', 'Key equals'],
+      ],
+      applying('match', 'Kind of search'),
+    ),
+    m(
+      'label.search',
+      icon('search'),
+      input(form, 'q', { type: 'search', placeholder: 'Search records', ...applying('q', 'Search records') }),
+    ),
+    m(
+      '.actions',
+      iconButton('reload', 'Reload', restart),
+      button(state.tailing ? [icon('pause'), 'Pause'] : [icon('play'), 'Tail'], toggleTail),
+    ),
+  );
 }
 
 function statusView(reader, tailing) {
   const read = count(reader.records.length, 'record') + (reader.searching ? ` found in ${number(reader.scanned)}` : '');
   if (tailing) {
-    return m('footer.pager', m('span', badge('Live', 'good'), ` ${read}`,
-      reader.skipped > 0 && `. ${number(reader.skipped)} more arrived too fast to be shown.`));
+    return m(
+      'footer.pager',
+      m(
+        'span',
+        badge('Live', 'good'),
+        ` ${read}`,
+        reader.skipped > 0 && `. ${number(reader.skipped)} more arrived too fast to be shown.`,
+      ),
+    );
   }
-  return m('footer.pager', m('span', reader.busy ? `Reading… ${read}` : read), m('.actions', reader.busy ?
-    button('Stop', () => { reader.stopped = true; }) : !reader.finished && button('Load more', () => reader.loadPage())));
+  return m(
+    'footer.pager',
+    m('span', reader.busy ? `Reading… ${read}` : read),
+    m(
+      '.actions',
+      reader.busy
+        ? button('Stop', () => {
+            reader.stopped = true;
+          })
+        : !reader.finished && button('Load more', () => reader.loadPage()),
+    ),
+  );
 }
 
 export function recordsView(cluster, topic, partitions) {
   const state = browser();
-  const reader = state.reader ??= openReader(cluster, topic, state.form);
+  const reader = (state.reader ??= openReader(cluster, topic, state.form));
   const { tailing } = state;
   if (tailing) query(['tail', cluster, topic], () => reader.loadNew(), TAIL_INTERVAL_MS);
-  const nothing = tailing ? ['Waiting for records', 'They appear here as they arrive.'] :
-    ['No records', reader.searching || state.form.from ? 'No record matches this selection.' :
-      'Produce one, or tail the topic to see records as they arrive.'];
-  return m('section.card', { onremove: () => { reader.stopped = true; } },
+  const nothing = tailing
+    ? ['Waiting for records', 'They appear here as they arrive.']
+    : [
+        'No records',
+        reader.searching || state.form.from
+          ? 'No record matches this selection.'
+          : 'Produce one, or tail the topic to see records as they arrive.',
+      ];
+  return m(
+    'section.card',
+    {
+      onremove: () => {
+        reader.stopped = true;
+      },
+    },
     toolbar(partitions),
     [...reader.problems].slice(0, 3).map((problem) => notice('bad', problem)),
-    reader.records.length > 0 ? m('.scroll', m('table.records',
-      m('thead', m('tr', m('td'), COLUMNS.map((column) => m('th', { class: columnClass(column) }, column.title)))),
-      m('tbody', reader.records.map((record) => recordRows(cluster, topic, record))))) :
-      (tailing || !reader.busy) && empty('topic', nothing[0], nothing[1]),
-    statusView(reader, tailing));
+    reader.records.length > 0
+      ? m(
+          '.scroll',
+          m(
+            'table.records',
+            m(
+              'thead',
+              m(
+                'tr',
+                m('td'),
+                COLUMNS.map((column) => m('th', { class: columnClass(column) }, column.title)),
+              ),
+            ),
+            m(
+              'tbody',
+              reader.records.map((record) => recordRows(cluster, topic, record)),
+            ),
+          ),
+        )
+      : (tailing || !reader.busy) && empty('topic', nothing[0], nothing[1]),
+    statusView(reader, tailing),
+  );
 }
 
 function encodeField(text, encoding) {
@@ -199,7 +320,8 @@ async function produceRecord(cluster, topic, values) {
   const target = partitions[values.partition === '' ? chosen : values.partition];
   if (!target) throw new Error('The topic does not exist any more.');
   const offset = await produce(cluster, target, {
-    key: key.length ? { hex: toHex(key) } : null, value: encodeField(values.value, values.encoding),
+    key: key.length ? { hex: toHex(key) } : null,
+    value: encodeField(values.value, values.encoding),
     headers: parsePairs(values.headers).map(([name, text]) => ({ key: name, value: { text } })),
   });
   if (!browser().tailing) browser().reader = undefined;
@@ -209,13 +331,26 @@ async function produceRecord(cluster, topic, values) {
 export function openProduceDialog(cluster, topic, partitions) {
   const values = { key: '', value: '', encoding: 'text', headers: '', partition: '' };
   openDialog({
-    title: 'Produce a record', action: 'Produce',
+    title: 'Produce a record',
+    action: 'Produce',
     body: () => [
       field('Key', input(values, 'key', { placeholder: 'No key', class: 'mono' })),
       field('Value', textarea(values, 'value', { rows: 7, disabled: values.encoding === 'null' })),
-      m('.columns',
-        field('Value is', select(values, 'encoding', [['text', 'Text'], ['hex', 'Hexadecimal'], ['null', 'Null (tombstone)']])),
-        field('Partition', select(values, 'partition', [['', 'By key, or any'], ...partitions.map((p) => p.partition)]))),
+      m(
+        '.columns',
+        field(
+          'Value is',
+          select(values, 'encoding', [
+            ['text', 'Text'],
+            ['hex', 'Hexadecimal'],
+            ['null', 'Null (tombstone)'],
+          ]),
+        ),
+        field(
+          'Partition',
+          select(values, 'partition', [['', 'By key, or any'], ...partitions.map((p) => p.partition)]),
+        ),
+      ),
       field('Headers', textarea(values, 'headers', { rows: 2, placeholder: 'name=value' }), 'One on each line.'),
     ],
     submit: () => produceRecord(cluster, topic, values),

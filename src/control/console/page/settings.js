@@ -4,18 +4,30 @@ import { msk, url } from './api.js';
 import { configurationHref } from './configurations.js';
 import { NONE, number, parsePairs, timestamp } from './format.js';
 import { confirmDeletion, field, openDialog, textarea } from './forms.js';
+import { describeSecurity, securityValues } from './security.js';
 import { navigate } from './state.js';
 import { button, card, copyable, link } from './ui.js';
 import {
-  openConfigurationDialog, openCountDialog, openMonitoringDialog, openStorageDialog, openTypeDialog, openVersionDialog,
+  openConfigurationDialog,
+  openCountDialog,
+  openMonitoringDialog,
+  openSecurityDialog,
+  openStorageDialog,
+  openTypeDialog,
+  openVersionDialog,
 } from './updates.js';
 
 function openTagsDialog(cluster) {
   const old = cluster.tags ?? {};
-  const values = { tags: Object.entries(old).map((tag) => tag.join('=')).join('\n') };
+  const values = {
+    tags: Object.entries(old)
+      .map((tag) => tag.join('='))
+      .join('\n'),
+  };
   const path = url`/v1/tags/${cluster.clusterArn}`;
   openDialog({
-    title: 'Edit tags', action: 'Save',
+    title: 'Edit tags',
+    action: 'Save',
     body: () => field('Tags', textarea(values, 'tags', { rows: 6, placeholder: 'team=payments' }), 'One on each line.'),
     submit: async () => {
       // A tag whose line is unchanged stays as it is, also if its name holds "=" or its value ends in a space.
@@ -49,31 +61,58 @@ const row = (title, value, action) => m('.setting', m('.setting-title', title), 
 export function settingsView(cluster) {
   const spec = cluster.provisioned;
   const group = spec.brokerNodeGroupInfo;
-  const tags = Object.entries(cluster.tags ?? {}).map(([name, value]) => m('span.chip', m('bdi', name), '=', m('bdi', value)));
+  const tags = Object.entries(cluster.tags ?? {}).map(([name, value]) =>
+    m('span.chip', m('bdi', name), '=', m('bdi', value)),
+  );
   const monitored = Boolean(spec.openMonitoring?.prometheus?.jmxExporter?.enabledInBroker);
   const busy = cluster.state !== 'ACTIVE';
-  const changeable = (title, value, open) => row(title, value, button('Change', () => open(cluster),
-    { 'aria-label': `Change ${title.toLowerCase()}`, disabled: busy, title: busy ? 'The cluster must be active.' : '' }));
+  const changeable = (title, value, open) =>
+    row(
+      title,
+      value,
+      button('Change', () => open(cluster), {
+        'aria-label': `Change ${title.toLowerCase()}`,
+        disabled: busy,
+        title: busy ? 'The cluster must be active.' : '',
+      }),
+    );
   return [
     card('Capacity', [
       changeable('Brokers', `${spec.numberOfBrokerNodes} in ${group.clientSubnets.join(', ')}`, openCountDialog),
       changeable('Broker type', group.instanceType, openTypeDialog),
-      changeable('Storage', `${number(group.storageInfo.ebsStorageInfo.volumeSize)} GiB for each broker`,
-        openStorageDialog),
+      changeable(
+        'Storage',
+        `${number(group.storageInfo.ebsStorageInfo.volumeSize)} GiB for each broker`,
+        openStorageDialog,
+      ),
     ]),
     card('Software', [
       changeable('Kafka version', spec.currentBrokerSoftwareInfo.kafkaVersion, openVersionDialog),
       changeable('Configuration', configurationLink(spec.currentBrokerSoftwareInfo), openConfigurationDialog),
-      changeable('Open monitoring', monitored ? 'On, at port 11001' : 'Off',
-        () => openMonitoringDialog(cluster, !monitored)),
+      changeable('Security', describeSecurity(securityValues(spec)), openSecurityDialog),
+      changeable('Open monitoring', monitored ? 'On, at port 11001' : 'Off', () =>
+        openMonitoringDialog(cluster, !monitored),
+      ),
     ]),
     card('Identity', [
       row('ARN', copyable(cluster.clusterArn)),
       row('Created', timestamp(cluster.creationTime).slice(0, -4)),
-      row('Tags', tags.length > 0 ? tags : NONE, button('Edit', () => openTagsDialog(cluster), { 'aria-label': 'Edit tags' })),
+      row(
+        'Tags',
+        tags.length > 0 ? tags : NONE,
+        button('Edit', () => openTagsDialog(cluster), { 'aria-label': 'Edit tags' }),
+      ),
     ]),
-    m('section.card', row('Delete this cluster', m('span.muted', 'With all of its topics and records.'),
-      button('Delete cluster', () => confirmClusterDeletion(cluster),
-        { class: 'danger', disabled: cluster.state === 'DELETING' }))),
+    m(
+      'section.card',
+      row(
+        'Delete this cluster',
+        m('span.muted', 'With all of its topics and records.'),
+        button('Delete cluster', () => confirmClusterDeletion(cluster), {
+          class: 'danger',
+          disabled: cluster.state === 'DELETING',
+        }),
+      ),
+    ),
   ];
 }

@@ -23,15 +23,23 @@ function titleOf({ operationType, moldau }) {
   return operationType.includes('_') ? sentence(operationType) : `${sentence(operationType)} cluster`;
 }
 
-const stepView = (step) => m('li', marker(step.status),
-  m('div', sentence(step.name), step.detail && m('span.muted', ` · ${step.detail}`)),
-  m('span.muted', step.startTime && elapsed(step.startTime, step.endTime)));
+const stepView = (step) =>
+  m(
+    'li',
+    marker(step.status),
+    m('div', sentence(step.name), step.detail && m('span.muted', ` · ${step.detail}`)),
+    m('span.muted', step.startTime && elapsed(step.startTime, step.endTime)),
+  );
 
 /** What the operation changes, as "3 → 6". */
 function describeChange({ sourceClusterInfo: source, targetClusterInfo: target }) {
-  const summarize = (info = {}) => info.numberOfBrokerNodes ?? info.instanceType ?? info.kafkaVersion ??
+  const summarize = (info = {}) =>
+    info.numberOfBrokerNodes ??
+    info.instanceType ??
+    info.kafkaVersion ??
     (info.brokerEBSVolumeInfo && `${info.brokerEBSVolumeInfo[0].volumeSizeGB} GiB`) ??
-    (info.configurationInfo && `${info.configurationInfo.arn.split('/')[1]}, revision ${info.configurationInfo.revision}`);
+    (info.configurationInfo &&
+      `${info.configurationInfo.arn.split('/')[1]}, revision ${info.configurationInfo.revision}`);
   return summarize(target) && m('p.muted', `${summarize(source) ?? 'default'} → ${summarize(target)}`);
 }
 
@@ -39,15 +47,34 @@ function operationView(operation, open) {
   const { cause, steps, storageReused } = operation.moldau;
   const { tone, title } = outcome(operation.operationState);
   const done = steps.filter((step) => step.status === 'COMPLETED').length;
-  const storage = storageReused === undefined ? '' : storageReused ? ' Its storage was reused.' : ' It got new storage.';
-  return m('li', marker(operation.operationState), m('details', { open: open || tone === 'busy' },
-    m('summary',
-      m('div', m('strong', titleOf(operation)), ' ', badge(title, tone),
-        cause ? m('p.muted', cause.message.replace(/\.?$/, '.'), storage) : describeChange(operation)),
-      m('span.muted', relativeTime(operation.creationTime), ` · ${elapsed(operation.creationTime, operation.endTime)}`)),
-    tone === 'busy' && m('progress', { max: steps.length, value: done, 'aria-label': 'Steps done' }),
-    m('ol.steps', steps.map(stepView)),
-    operation.errorInfo && notice('bad', operation.errorInfo.errorString)));
+  const storage =
+    storageReused === undefined ? '' : storageReused ? ' Its storage was reused.' : ' It got new storage.';
+  return m(
+    'li',
+    marker(operation.operationState),
+    m(
+      'details',
+      { open: open || tone === 'busy' },
+      m(
+        'summary',
+        m(
+          'div',
+          m('strong', titleOf(operation)),
+          ' ',
+          badge(title, tone),
+          cause ? m('p.muted', cause.message.replace(/\.?$/, '.'), storage) : describeChange(operation),
+        ),
+        m(
+          'span.muted',
+          relativeTime(operation.creationTime),
+          ` · ${elapsed(operation.creationTime, operation.endTime)}`,
+        ),
+      ),
+      tone === 'busy' && m('progress', { max: steps.length, value: done, 'aria-label': 'Steps done' }),
+      m('ol.steps', steps.map(stepView)),
+      operation.errorInfo && notice('bad', operation.errorInfo.errorString),
+    ),
+  );
 }
 
 const loadOperations = (cluster, maxResults, token) =>
@@ -59,9 +86,20 @@ export function progressView(cluster) {
   const operation = data?.clusterOperationInfoList.find(({ endTime }) => !endTime);
   const steps = operation?.moldau.steps ?? [];
   const at = steps.findIndex(({ status }) => status === 'IN_PROGRESS');
-  return at >= 0 && m('.notice.busy', { role: 'status' }, marker('IN_PROGRESS'), m('div', m('strong', titleOf(operation)),
-    `: step ${at + 1} of ${steps.length}, ${sentence(steps[at].name).toLowerCase()}`,
-    steps[at].detail && ` (${steps[at].detail})`));
+  return (
+    at >= 0 &&
+    m(
+      '.notice.busy',
+      { role: 'status' },
+      marker('IN_PROGRESS'),
+      m(
+        'div',
+        m('strong', titleOf(operation)),
+        `: step ${at + 1} of ${steps.length}, ${sentence(steps[at].name).toLowerCase()}`,
+        steps[at].detail && ` (${steps[at].detail})`,
+      ),
+    )
+  );
 }
 
 /** The newest `first` operations, of which `opened` show their steps. With `extensible`, older ones can be added. */
@@ -77,8 +115,20 @@ export function timelineView(cluster, { first, opened, extensible }) {
     return operations;
   };
   return loaded(query(['operations', cluster.clusterArn, first], load, 1000), (operations) => [
-    m('ol.timeline', operations.slice(0, state.shown).map((operation, i) => operationView(operation, i < opened))),
-    extensible && operations.length > state.shown &&
-      m('footer.pager', m('.actions', button('Show older', () => { state.shown += first; }))),
+    m(
+      'ol.timeline',
+      operations.slice(0, state.shown).map((operation, i) => operationView(operation, i < opened)),
+    ),
+    extensible &&
+      operations.length > state.shown &&
+      m(
+        'footer.pager',
+        m(
+          '.actions',
+          button('Show older', () => {
+            state.shown += first;
+          }),
+        ),
+      ),
   ]);
 }

@@ -7,15 +7,33 @@ import { call, loadBrokers, loadPartitionSizes, loadTopic, loadTopics, loadTopic
 import { openProduceDialog, recordsView } from './records.js';
 import { local, navigate, query } from './state.js';
 import {
-  badge, button, empty, heading, icon, link, loaded, matchesSearch, pagedTable, searchBox, table, tabs, tiles,
+  badge,
+  button,
+  empty,
+  heading,
+  icon,
+  link,
+  loaded,
+  matchesSearch,
+  pagedTable,
+  searchBox,
+  table,
+  tabs,
+  tiles,
 } from './ui.js';
 
 const SOURCE_TOPIC = 1;
 const OPERATION_SET = 0;
 const OPERATION_DELETE = 1;
 const NEVER = '9223372036854775807';
-const RETENTIONS = [['', 'Cluster default'], ['3600000', '1 hour'], ['86400000', '1 day'], ['604800000', '7 days'],
-  ['2592000000', '30 days'], ['-1', 'Forever']];
+const RETENTIONS = [
+  ['', 'Cluster default'],
+  ['3600000', '1 hour'],
+  ['86400000', '1 day'],
+  ['604800000', '7 days'],
+  ['2592000000', '30 days'],
+  ['-1', 'Forever'],
+];
 
 export const topicHref = (cluster, topic) => url`/clusters/${cluster}/topics/${topic}`;
 export const topicsQuery = (cluster) => query(['topics', cluster], () => loadTopics(cluster), 5000);
@@ -26,12 +44,25 @@ function healthBadge(offline, underReplicated) {
 }
 
 async function createTopic(cluster, values) {
-  const settings = new Map([['retention.ms', values.retention], ['cleanup.policy', values.cleanup]]
-    .filter(([, value]) => value).concat(parsePairs(values.settings)).map(([name, value]) => [name, value]));
-  await call(cluster, 'CreateTopics', { topics: [{
-    name: values.name, num_partitions: Number(values.partitions), replication_factor: Number(values.replicas),
-    configs: [...settings].map(([name, value]) => ({ name, value })),
-  }] });
+  const settings = new Map(
+    [
+      ['retention.ms', values.retention],
+      ['cleanup.policy', values.cleanup],
+    ]
+      .filter(([, value]) => value)
+      .concat(parsePairs(values.settings))
+      .map(([name, value]) => [name, value]),
+  );
+  await call(cluster, 'CreateTopics', {
+    topics: [
+      {
+        name: values.name,
+        num_partitions: Number(values.partitions),
+        replication_factor: Number(values.replicas),
+        configs: [...settings].map(([name, value]) => ({ name, value })),
+      },
+    ],
+  });
   navigate(topicHref(cluster, values.name));
   return `Created the topic ${values.name}.`;
 }
@@ -40,16 +71,29 @@ function openCreateDialog(cluster) {
   const values = { name: '', partitions: '6', replicas: '-1', retention: '', cleanup: '', settings: '' };
   const factors = () => (query(['brokers', cluster], () => loadBrokers(cluster)).data ?? []).map((_, i) => i + 1);
   openDialog({
-    title: 'Create a topic', action: 'Create',
+    title: 'Create a topic',
+    action: 'Create',
     body: () => [
-      field('Name', input(values, 'name', { required: true, maxlength: 249, pattern: '[a-zA-Z0-9._\\-]+' }),
-        'Letters, digits, ".", "_" and "-".'),
-      m('.columns',
+      field(
+        'Name',
+        input(values, 'name', { required: true, maxlength: 249, pattern: '[a-zA-Z0-9._\\-]+' }),
+        'Letters, digits, ".", "_" and "-".',
+      ),
+      m(
+        '.columns',
         field('Partitions', numberInput(values, 'partitions')),
         field('Replication factor', select(values, 'replicas', [['-1', 'Cluster default'], ...factors()])),
         field('Retention', select(values, 'retention', RETENTIONS)),
-        field('Cleanup', select(values, 'cleanup', [['', 'Cluster default'], ['delete', 'Delete old records'],
-          ['compact', 'Compact by key'], ['compact,delete', 'Compact and delete']]))),
+        field(
+          'Cleanup',
+          select(values, 'cleanup', [
+            ['', 'Cluster default'],
+            ['delete', 'Delete old records'],
+            ['compact', 'Compact by key'],
+            ['compact,delete', 'Compact and delete'],
+          ]),
+        ),
+      ),
       field('Other settings', textarea(values, 'settings', { rows: 2, placeholder: 'min.insync.replicas=2' })),
     ],
     submit: () => createTopic(cluster, values),
@@ -58,34 +102,56 @@ function openCreateDialog(cluster) {
 
 export function topicsView(cluster) {
   const options = local('topics', () => ({ internal: false }));
-  const sizes = query(['sizes', cluster], () => loadTopicSizes(cluster), 5000).data;
+  // Sizes cost the brokers more than the list does, so they come after it.
+  const sizes = topicsQuery(cluster).data && query(['sizes', cluster], () => loadTopicSizes(cluster), 15000).data;
   const create = button([icon('plus'), 'Create topic'], () => openCreateDialog(cluster), { class: 'primary' });
   /** @type {Column<any>[]} */
   const columns = [
     { title: 'Topic', cell: ({ name }) => link(topicHref(cluster, name), name), sortBy: (t) => t.name, wide: true },
-    { title: 'Replicas', cell: (t) => healthBadge(t.offline, t.underReplicated),
-      sortBy: (t) => -t.offline - t.underReplicated },
+    {
+      title: 'Replicas',
+      cell: (t) => healthBadge(t.offline, t.underReplicated),
+      sortBy: (t) => -t.offline - t.underReplicated,
+    },
     { title: 'Partitions', cell: (t) => number(t.partitions), sortBy: (t) => t.partitions, numeric: true },
     { title: 'Replication factor', cell: (t) => t.replicas, sortBy: (t) => t.replicas, numeric: true, optional: true },
-    { title: 'Size on disk', cell: (t) => bytes(sizes?.get(t.name)), sortBy: (t) => sizes?.get(t.name) ?? 0, numeric: true },
+    {
+      title: 'Size on disk',
+      cell: (t) => bytes(sizes?.get(t.name)),
+      sortBy: (t) => sizes?.get(t.name) ?? 0,
+      numeric: true,
+    },
   ];
-  return m('section.card',
+  return m(
+    'section.card',
     m('.toolbar', searchBox('Search topics'), checkbox(options, 'internal', 'Internal topics'), m('.actions', create)),
     loaded(topicsQuery(cluster), (all) => {
       const topics = all.filter((topic) => options.internal || !topic.internal);
-      return topics.length > 0 ? pagedTable(columns, topics.filter(({ name }) => matchesSearch(name))) :
-        empty('topic', 'No topics yet', 'Create one here, or with any Kafka client.');
-    }));
+      return topics.length > 0
+        ? pagedTable(
+            columns,
+            topics.filter(({ name }) => matchesSearch(name)),
+          )
+        : empty('topic', 'No topics yet', 'Create one here, or with any Kafka client.');
+    }),
+  );
 }
 
 function openPartitionsDialog(cluster, topic, current) {
   const values = { count: String(current + 1) };
   openDialog({
-    title: 'Add partitions', action: 'Add partitions',
-    body: () => field('Partitions in total', numberInput(values, 'count', { min: current + 1 }),
-      `There are ${current} now. Keys will map to other partitions, and partitions cannot be removed.`),
+    title: 'Add partitions',
+    action: 'Add partitions',
+    body: () =>
+      field(
+        'Partitions in total',
+        numberInput(values, 'count', { min: current + 1 }),
+        `There are ${current} now. Keys will map to other partitions, and partitions cannot be removed.`,
+      ),
     submit: async () => {
-      await call(cluster, 'CreatePartitions', { topics: [{ name: topic, count: Number(values.count), assignments: null }] });
+      await call(cluster, 'CreatePartitions', {
+        topics: [{ name: topic, count: Number(values.count), assignments: null }],
+      });
       return `The topic has ${values.count} partitions.`;
     },
   });
@@ -93,23 +159,46 @@ function openPartitionsDialog(cluster, topic, current) {
 
 function partitionsView(cluster, topic, partitions, sizes) {
   const replica = (p) => (id) => {
-    const [kind, title] = id === p.leader ? ['leader', 'leader'] : p.isr.includes(id) ? ['', 'in sync'] : ['behind', 'not in sync'];
+    const [kind, title] =
+      id === p.leader ? ['leader', 'leader'] : p.isr.includes(id) ? ['', 'in sync'] : ['behind', 'not in sync'];
     return m('span.replica', { class: kind, title: `Broker ${id}: ${title}` }, id);
   };
   /** @type {Column<any>[]} */
   const columns = [
     { title: 'Partition', cell: (p) => p.partition, sortBy: (p) => p.partition },
-    { title: 'Leader', cell: (p) => (p.leader < 0 ? badge('Offline', 'bad') : `Broker ${p.leader}`), sortBy: (p) => p.leader },
+    {
+      title: 'Leader',
+      cell: (p) => (p.leader < 0 ? badge('Offline', 'bad') : `Broker ${p.leader}`),
+      sortBy: (p) => p.leader,
+    },
     { title: 'Replicas', cell: (p) => p.replicas.map(replica(p)), wide: true },
     { title: 'Start offset', cell: (p) => number(p.start), numeric: true, optional: true },
     { title: 'End offset', cell: (p) => number(p.end), sortBy: (p) => p.end, numeric: true },
-    { title: 'Size', cell: (p) => bytes(sizes?.get(p.partition)), sortBy: (p) => sizes?.get(p.partition), numeric: true },
+    {
+      title: 'Size',
+      cell: (p) => bytes(sizes?.get(p.partition)),
+      sortBy: (p) => sizes?.get(p.partition),
+      numeric: true,
+    },
   ];
   const add = button([icon('plus'), 'Add partitions'], () => openPartitionsDialog(cluster, topic, partitions.length));
-  return m('section.card',
-    m('.toolbar', m('span.legend', m('span.replica.leader', 'n'), 'leader', m('span.replica', 'n'), 'in sync',
-      m('span.replica.behind', 'n'), 'not in sync'), m('.actions', add)),
-    pagedTable(columns, partitions));
+  return m(
+    'section.card',
+    m(
+      '.toolbar',
+      m(
+        'span.legend',
+        m('span.replica.leader', 'n'),
+        'leader',
+        m('span.replica', 'n'),
+        'in sync',
+        m('span.replica.behind', 'n'),
+        'not in sync',
+      ),
+      m('.actions', add),
+    ),
+    pagedTable(columns, partitions),
+  );
 }
 
 /** "604800000" of retention.ms as "7 d". */
@@ -122,18 +211,24 @@ function explainValue({ name, value }) {
 function openSettingDialog(cluster, topic, setting) {
   const values = { value: setting.value ?? '', inherit: false };
   openDialog({
-    title: setting.name, action: 'Save',
+    title: setting.name,
+    action: 'Save',
     body: () => [
       m('p.muted', setting.documentation),
-      field('Value', input(values, 'value', { class: 'mono', disabled: values.inherit }),
-        explainValue({ ...setting, ...values })),
+      field(
+        'Value',
+        input(values, 'value', { class: 'mono', disabled: values.inherit }),
+        explainValue({ ...setting, ...values }),
+      ),
       setting.config_source === SOURCE_TOPIC && checkbox(values, 'inherit', 'Use the default again'),
     ],
     submit: async () => {
-      const change = values.inherit ? { config_operation: OPERATION_DELETE, value: null } :
-        { config_operation: OPERATION_SET, value: values.value };
-      await call(cluster, 'IncrementalAlterConfigs',
-        { resources: [{ resource_name: topic, configs: [{ name: setting.name, ...change }] }] });
+      const change = values.inherit
+        ? { config_operation: OPERATION_DELETE, value: null }
+        : { config_operation: OPERATION_SET, value: values.value };
+      await call(cluster, 'IncrementalAlterConfigs', {
+        resources: [{ resource_name: topic, configs: [{ name: setting.name, ...change }] }],
+      });
       return `Saved ${setting.name}.`;
     },
   });
@@ -141,7 +236,10 @@ function openSettingDialog(cluster, topic, setting) {
 
 function settingsQuery(cluster, topic) {
   const message = { resources: [{ resource_name: topic, configuration_keys: null }], include_documentation: true };
-  return query(['settings', cluster, topic], async () => (await call(cluster, 'DescribeConfigs', message)).results[0].configs);
+  return query(
+    ['settings', cluster, topic],
+    async () => (await call(cluster, 'DescribeConfigs', message)).results[0].configs,
+  );
 }
 
 function settingsView(cluster, topic) {
@@ -149,15 +247,35 @@ function settingsView(cluster, topic) {
   /** @type {Column<any>[]} */
   const columns = [
     { title: 'Setting', cell: (s) => m('span.mono', { title: s.documentation ?? '' }, s.name) },
-    { title: 'Value', cell: (s) => [m('span.mono', s.value || NONE), m('span.muted', ` ${explainValue(s)}`)], wide: true },
-    { title: 'Source', cell: (s) => (isOwn(s) ? m('span.chip.accent', 'This topic') : m('span.muted', 'Default')),
-      optional: true },
-    { title: '', cell: (s) => !s.read_only && button('Edit', () => openSettingDialog(cluster, topic, s),
-      { class: 'small', 'aria-label': `Edit ${s.name}` }) },
+    {
+      title: 'Value',
+      cell: (s) => [m('span.mono', s.value || NONE), m('span.muted', ` ${explainValue(s)}`)],
+      wide: true,
+    },
+    {
+      title: 'Source',
+      cell: (s) => (isOwn(s) ? m('span.chip.accent', 'This topic') : m('span.muted', 'Default')),
+      optional: true,
+    },
+    {
+      title: '',
+      cell: (s) =>
+        !s.read_only &&
+        button('Edit', () => openSettingDialog(cluster, topic, s), { class: 'small', 'aria-label': `Edit ${s.name}` }),
+    },
   ];
-  return m('section.card', m('.toolbar', searchBox('Search settings')), loaded(settingsQuery(cluster, topic), (all) =>
-    table(columns, all.filter(({ name }) => matchesSearch(name))
-      .sort((a, b) => Number(isOwn(b)) - Number(isOwn(a)) || a.name.localeCompare(b.name)))));
+  return m(
+    'section.card',
+    m('.toolbar', searchBox('Search settings')),
+    loaded(settingsQuery(cluster, topic), (all) =>
+      table(
+        columns,
+        all
+          .filter(({ name }) => matchesSearch(name))
+          .sort((a, b) => Number(isOwn(b)) - Number(isOwn(a)) || a.name.localeCompare(b.name)),
+      ),
+    ),
+  );
 }
 
 function confirmTopicDeletion(cluster, topic) {
@@ -168,7 +286,12 @@ function confirmTopicDeletion(cluster, topic) {
 }
 
 function topicContent(cluster, topic, tab, partitions) {
-  const load = () => loadPartitionSizes(cluster, topic, partitions.map((p) => p.partition));
+  const load = () =>
+    loadPartitionSizes(
+      cluster,
+      topic,
+      partitions.map((p) => p.partition),
+    );
   const sizes = query(['partition sizes', cluster, topic], load).data;
   const setting = (name) => settingsQuery(cluster, topic).data?.find((entry) => entry.name === name);
   const retention = setting('retention.ms');
@@ -179,13 +302,25 @@ function topicContent(cluster, topic, tab, partitions) {
       ['Records', number(sum(partitions.map((p) => p.end - p.start))), 'between start and end offsets'],
       ['Size', bytes(sizes && sum([...sizes.values()])), 'without replication'],
       ['Partitions', number(partitions.length), `${count(partitions[0].replicas.length, 'replica')} each`],
-      ['Retention', cleanup === 'compact' ? 'by key' : retention ? explainValue(retention) || `${retention.value} ms` : NONE,
-        cleanup && `cleanup policy: ${cleanup}`],
+      [
+        'Retention',
+        cleanup === 'compact' ? 'by key' : retention ? explainValue(retention) || `${retention.value} ms` : NONE,
+        cleanup && `cleanup policy: ${cleanup}`,
+      ],
     ]),
-    tabs([['', 'Records', href], ['partitions', 'Partitions', `${href}/partitions`],
-      ['settings', 'Settings', `${href}/settings`]], tab),
-    tab === 'partitions' ? partitionsView(cluster, topic, partitions, sizes) :
-      tab === 'settings' ? settingsView(cluster, topic) : recordsView(cluster, topic, partitions),
+    tabs(
+      [
+        ['', 'Records', href],
+        ['partitions', 'Partitions', `${href}/partitions`],
+        ['settings', 'Settings', `${href}/settings`],
+      ],
+      tab,
+    ),
+    tab === 'partitions'
+      ? partitionsView(cluster, topic, partitions, sizes)
+      : tab === 'settings'
+        ? settingsView(cluster, topic)
+        : recordsView(cluster, topic, partitions),
   ];
 }
 
@@ -193,13 +328,20 @@ export function topicPage(cluster, crumbs, topic, tab = '') {
   const known = query(['topic', cluster, topic], () => loadTopic(cluster, topic), 1500);
   const all = known.data ?? [];
   return [
-    heading([...crumbs, [url`/clusters/${cluster}/topics`, 'Topics']], topic, all.length > 0 &&
-      healthBadge(all.filter((p) => p.leader < 0).length, all.filter((p) => p.isr.length < p.replicas.length).length),
-    all.length > 0 && [
-      button('Delete', () => confirmTopicDeletion(cluster, topic), { class: 'danger' }),
-      button([icon('plus'), 'Produce record'], () => openProduceDialog(cluster, topic, all), { class: 'primary' }),
-    ]),
-    loaded(known, (partitions) => (partitions.length > 0 ? topicContent(cluster, topic, tab, partitions) :
-      m('.card', empty('search', 'No such topic', 'It does not exist, or your access key may not describe it.')))),
+    heading(
+      [...crumbs, [url`/clusters/${cluster}/topics`, 'Topics']],
+      topic,
+      all.length > 0 &&
+        healthBadge(all.filter((p) => p.leader < 0).length, all.filter((p) => p.isr.length < p.replicas.length).length),
+      all.length > 0 && [
+        button('Delete', () => confirmTopicDeletion(cluster, topic), { class: 'danger' }),
+        button([icon('plus'), 'Produce record'], () => openProduceDialog(cluster, topic, all), { class: 'primary' }),
+      ],
+    ),
+    loaded(known, (partitions) =>
+      partitions.length > 0
+        ? topicContent(cluster, topic, tab, partitions)
+        : m('.card', empty('search', 'No such topic', 'It does not exist, or your access key may not describe it.')),
+    ),
   ];
 }

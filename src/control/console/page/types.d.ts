@@ -1,6 +1,9 @@
 // The parts of Mithril and Chart.js that the page uses, and the shapes that several modules share.
 
-interface Vnode { tag: unknown; dom?: Element }
+interface Vnode {
+  tag: unknown;
+  dom?: Element;
+}
 declare const m: {
   (selector: string | object, ...attributesAndChildren: unknown[]): Vnode;
   mount(root: Element | null, component: object): void;
@@ -16,30 +19,54 @@ declare class Chart {
 }
 
 /** What query() keeps. After a failed reload, `data` is the last good value. */
-interface Query<T> { data?: T; error?: Error }
+interface Query<T> {
+  data?: T;
+  error?: Error;
+}
 
 /** A key, a value or a header's value; see records.h. */
 type Field = { size: number; text?: string; hex?: string; truncated: boolean } | null;
 
 interface KafkaRecord {
-  partition: number; offset: number; timestamp: number; key: Field; value: Field;
-  headers: { key: string; value: Field }[]; headerCount: number; compression: string; transactional: boolean;
+  partition: number;
+  offset: number;
+  timestamp: number;
+  key: Field;
+  value: Field;
+  headers: { key: string; value: Field }[];
+  headerCount: number;
+  compression: string;
+  transactional: boolean;
 }
 
 /** A managed cluster as DescribeClusterV2 returns it, or the brokers of `moldau dev`, which have no ARN. */
 interface Cluster {
-  clusterName: string; title: string; state: string; clusterArn?: string; currentVersion?: string;
-  creationTime?: string; stateInfo?: { code: string; message: string }; tags?: Record<string, string>;
-  activeOperationArn?: string; provisioned?: any;
+  clusterName: string;
+  title: string;
+  state: string;
+  clusterArn?: string;
+  currentVersion?: string;
+  creationTime?: string;
+  stateInfo?: { code: string; message: string };
+  tags?: Record<string, string>;
+  activeOperationArn?: string;
+  provisioned?: any;
 }
 
 interface Column<Row> {
-  title: string; cell: (row: Row) => unknown; numeric?: boolean; wide?: boolean; optional?: boolean;
+  title: string;
+  cell: (row: Row) => unknown;
+  numeric?: boolean;
+  wide?: boolean;
+  optional?: boolean;
   sortBy?: (row: Row) => string | number;
 }
 
 interface DialogOptions {
-  title: string; action: string; danger?: boolean; body: () => unknown;
+  title: string;
+  action: string;
+  danger?: boolean;
+  body: () => unknown;
   /** Resolves to the message that confirms it. */
   submit: () => Promise<string>;
   ready?: () => boolean;

@@ -27,15 +27,11 @@ const ICONS = {
   lock: 'M5 11h14v9H5zM8 11V8a4 4 0 018 0v3',
 };
 
-const TONES = {
-  good: ['ACTIVE', 'SERVING', 'STABLE', 'RUNNING'],
-  bad: ['FAILED', 'STOPPED', 'DEAD'],
-  idle: ['EMPTY'],
-};
+const TONES = { good: ['ACTIVE', 'SERVING', 'STABLE', 'RUNNING'], bad: ['FAILED', 'STOPPED', 'DEAD'], idle: ['EMPTY'] };
 
 /** @param {keyof typeof ICONS} name */
-export const icon = (name) => m('svg.icon', { viewBox: '0 0 24 24', 'aria-hidden': 'true' },
-  m('path', { d: ICONS[name] }));
+export const icon = (name) =>
+  m('svg.icon', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, m('path', { d: ICONS[name] }));
 
 export function link(href, content, attributes = {}) {
   const onclick = (event) => {
@@ -66,25 +62,47 @@ export const empty = (name, title, text, action) =>
 export const card = (title, content, actions) =>
   m('section.card', m('header', m('h2', title), m('.actions', actions)), content);
 
-export const tiles = (rows) => m('.tiles', rows.map(([title, value, note, tone]) =>
-  m('.tile', m('.tile-title', title), m('.tile-value', { class: tone ?? '' }, value), m('.tile-note', note))));
+export const tiles = (rows) =>
+  m(
+    '.tiles',
+    rows.map(([title, value, note, tone]) =>
+      m('.tile', m('.tile-title', title), m('.tile-value', { class: tone ?? '' }, value), m('.tile-note', note)),
+    ),
+  );
 
 export const facts = (rows) =>
-  m('dl.facts', rows.filter(Boolean).map(([name, value]) => [m('dt', name), m('dd', value)]));
+  m(
+    'dl.facts',
+    rows.filter(Boolean).map(([name, value]) => [m('dt', name), m('dd', value)]),
+  );
 
 /** `crumbs` are [href, title] of the views above this one. */
 export function heading(crumbs, title, extras, actions) {
   document.title = `${title} · Moldau`;
-  return m('header.heading',
-    m('nav.crumbs', { 'aria-label': 'Breadcrumb' }, crumbs.map(([href, text]) => [link(href, text), icon('chevron')])),
-    m('.heading-row', m('h1', title), extras, m('.actions', actions)));
+  return m(
+    'header.heading',
+    m(
+      'nav.crumbs',
+      { 'aria-label': 'Breadcrumb' },
+      crumbs.map(([href, text]) => [link(href, text), icon('chevron')]),
+    ),
+    m('.heading-row', m('h1', title), extras, m('.actions', actions)),
+  );
 }
 
-export const tabs = (rows, current) => m('nav.tabs', rows.map(([name, title, href]) =>
-  link(href, title, { 'aria-current': String(name === current) })));
+export const tabs = (rows, current) =>
+  m(
+    'nav.tabs',
+    rows.map(([name, title, href]) => link(href, title, { 'aria-current': String(name === current) })),
+  );
 
-export const segments = (options, current, choose) => m('.segments', options.map(([value, title]) =>
-  m('button', { type: 'button', 'aria-pressed': String(value === current), onclick: () => choose(value) }, title)));
+export const segments = (options, current, choose) =>
+  m(
+    '.segments',
+    options.map(([value, title]) =>
+      m('button', { type: 'button', 'aria-pressed': String(value === current), onclick: () => choose(value) }, title),
+    ),
+  );
 
 /**
  * @template T
@@ -114,15 +132,36 @@ export function toast(text) {
 
 export const toastView = () => m('.toasts', { role: 'status' }, toastText && m('.toast', toastText));
 
-export const copyButton = (text) => iconButton('copy', 'Copy', () =>
-  navigator.clipboard.writeText(text).then(() => toast('Copied.'), () => toast('The browser refused to copy.')));
+export const copyButton = (text) =>
+  iconButton('copy', 'Copy', () =>
+    navigator.clipboard.writeText(text).then(
+      () => toast('Copied.'),
+      () => toast('The browser refused to copy.'),
+    ),
+  );
+
+export function saveFile(name, contents) {
+  const href = URL.createObjectURL(new Blob([contents], { type: 'application/octet-stream' }));
+  Object.assign(document.createElement('a'), { href, download: name }).click();
+  URL.revokeObjectURL(href);
+}
 
 export const copyable = (text) => m('.copyable', m('pre', text), copyButton(text));
 
-export const searchBox = (placeholder) => m('label.search', icon('search'), m('input', {
-  type: 'search', name: 'search', placeholder, 'aria-label': placeholder, value: parameter('q'),
-  oninput: (event) => setParameters({ q: event.target.value, page: '' }),
-}), m('kbd', '/'));
+export const searchBox = (placeholder) =>
+  m(
+    'label.search',
+    icon('search'),
+    m('input', {
+      type: 'search',
+      name: 'search',
+      placeholder,
+      'aria-label': placeholder,
+      value: parameter('q'),
+      oninput: (event) => setParameters({ q: event.target.value, page: '' }),
+    }),
+    m('kbd', '/'),
+  );
 
 export const matchesSearch = (text) => text.toLowerCase().includes(parameter('q').toLowerCase());
 
@@ -132,8 +171,11 @@ function columnHeader(column) {
   const order = { [column.title]: 'ascending', [`-${column.title}`]: 'descending' }[parameter('sort')] ?? 'none';
   const descending = order === 'none' ? column.numeric : order === 'ascending';
   const onclick = () => setParameters({ sort: (descending ? '-' : '') + column.title, page: '' });
-  return m('th', { scope: 'col', class: columnClass(column), 'aria-sort': order },
-    column.sortBy ? m('button', { type: 'button', onclick }, column.title) : column.title);
+  return m(
+    'th',
+    { scope: 'col', class: columnClass(column), 'aria-sort': order },
+    column.sortBy ? m('button', { type: 'button', onclick }, column.title) : column.title,
+  );
 }
 
 /**
@@ -141,10 +183,23 @@ function columnHeader(column) {
  * @param {Column<Row>[]} columns
  * @param {Row[]} rows
  */
-export const table = (columns, rows) => m('.scroll', m('table',
-  m('thead', m('tr', columns.map(columnHeader))),
-  m('tbody', rows.map((row) => m('tr', columns.map((column) =>
-    m('td', { class: columnClass(column) }, column.cell(row))))))));
+export const table = (columns, rows) =>
+  m(
+    '.scroll',
+    m(
+      'table',
+      m('thead', m('tr', columns.map(columnHeader))),
+      m(
+        'tbody',
+        rows.map((row) =>
+          m(
+            'tr',
+            columns.map((column) => m('td', { class: columnClass(column) }, column.cell(row))),
+          ),
+        ),
+      ),
+    ),
+  );
 
 const currentPage = (rows) =>
   Math.max(1, Math.min(Math.trunc(Number(parameter('page'))) || 1, Math.ceil(rows.length / PAGE_ROWS)));
@@ -155,7 +210,9 @@ export const pageOf = (rows) => rows.slice((currentPage(rows) - 1) * PAGE_ROWS, 
 function sortRows(columns, rows) {
   const sortBy = columns.find((column) => column.title === parameter('sort').replace(/^-/, ''))?.sortBy;
   const sign = parameter('sort').startsWith('-') ? -1 : 1;
-  return sortBy ? [...rows].sort((a, b) => sign * (Number(sortBy(a) > sortBy(b)) - Number(sortBy(a) < sortBy(b)))) : rows;
+  return sortBy
+    ? [...rows].sort((a, b) => sign * (Number(sortBy(a) > sortBy(b)) - Number(sortBy(a) < sortBy(b))))
+    : rows;
 }
 
 /**
@@ -171,8 +228,11 @@ export function pagedTable(columns, rows) {
   const turn = (title, to, disabled) => button(title, () => setParameters({ page: to }), { disabled });
   return [
     table(columns, pageOf(sortRows(columns, rows))),
-    rows.length > PAGE_ROWS && m('footer.pager',
-      m('span', `${number((page - 1) * PAGE_ROWS + 1)}–${number(last)} of ${number(rows.length)}`),
-      m('.actions', turn('Previous', page - 1, page === 1), turn('Next', page + 1, last === rows.length))),
+    rows.length > PAGE_ROWS &&
+      m(
+        'footer.pager',
+        m('span', `${number((page - 1) * PAGE_ROWS + 1)}–${number(last)} of ${number(rows.length)}`),
+        m('.actions', turn('Previous', page - 1, page === 1), turn('Next', page + 1, last === rows.length)),
+      ),
   ];
 }

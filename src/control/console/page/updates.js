@@ -6,11 +6,12 @@ import { INSTANCE_TYPES } from './create.js';
 import { clusterHref } from './fleet.js';
 import { count } from './format.js';
 import { field, numberInput, openDialog, select } from './forms.js';
+import { securityFields, securityRequest, securityValues } from './security.js';
 import { navigate, query } from './state.js';
 import { loaded } from './ui.js';
 
 const BROKERS_MAX = 60;
-export const ROLLING = 'Brokers restart one at a time, after their leaders have moved.';
+const ROLLING = 'Brokers restart one at a time, after their leaders have moved.';
 
 /**
  * `input` gives the request's body. The cluster's version is that of the moment at which the dialog opened, so a change
@@ -19,9 +20,10 @@ export const ROLLING = 'Brokers restart one at a time, after their leaders have 
  * @param {{ title: string, path: string, body: () => unknown, input: () => object, ready?: () => boolean,
  *   action?: string, method?: string, versioned?: boolean }} update
  */
-export function openUpdateDialog(cluster, { path, input, action = 'Apply', method = 'PUT', versioned = true, ...rest }) {
+function openUpdateDialog(cluster, { path, input, action = 'Apply', method = 'PUT', versioned = true, ...rest }) {
   openDialog({
-    ...rest, action,
+    ...rest,
+    action,
     submit: async () => {
       const currentVersion = versioned ? cluster.currentVersion : undefined;
       await msk(method, url`/v1/clusters/${cluster.clusterArn}` + path, { currentVersion, ...input() });
@@ -35,13 +37,19 @@ export function openCountDialog(cluster) {
   const now = cluster.provisioned.numberOfBrokerNodes;
   const zones = cluster.provisioned.brokerNodeGroupInfo.clientSubnets.length;
   const values = { brokers: String(Math.min(now + zones, BROKERS_MAX)) };
-  const explain = (change) => (change >= 0 ? 'Partitions then move to the new brokers, unless rebalancing is paused.' :
-    `The last ${count(-change, 'broker')} hand over their partitions and are removed.`);
+  const explain = (change) =>
+    change >= 0
+      ? 'Partitions then move to the new brokers, unless rebalancing is paused.'
+      : `The last ${count(-change, 'broker')} hand over their partitions and are removed.`;
   openUpdateDialog(cluster, {
-    title: 'Change the number of brokers', path: '/nodes/count',
+    title: 'Change the number of brokers',
+    path: '/nodes/count',
     body: () => [
-      field('Brokers', numberInput(values, 'brokers', { min: zones, max: BROKERS_MAX, step: zones }),
-        `There are ${now} now. The number is a multiple of the ${zones} zones.`),
+      field(
+        'Brokers',
+        numberInput(values, 'brokers', { min: zones, max: BROKERS_MAX, step: zones }),
+        `There are ${now} now. The number is a multiple of the ${zones} zones.`,
+      ),
       m('p.muted', explain(Number(values.brokers) - now), ' Clients keep their bootstrap servers.'),
     ],
     ready: () => Number(values.brokers) !== now,
@@ -53,7 +61,8 @@ export function openTypeDialog(cluster) {
   const now = cluster.provisioned.brokerNodeGroupInfo.instanceType;
   const values = { type: now };
   openUpdateDialog(cluster, {
-    title: 'Change the broker type', path: '/nodes/type',
+    title: 'Change the broker type',
+    path: '/nodes/type',
     body: () => field('Type', select(values, 'type', INSTANCE_TYPES), ROLLING),
     ready: () => values.type !== now,
     input: () => ({ targetInstanceType: values.type }),
@@ -64,7 +73,8 @@ export function openStorageDialog(cluster) {
   const now = cluster.provisioned.brokerNodeGroupInfo.storageInfo.ebsStorageInfo.volumeSize;
   const values = { storage: String(now) };
   openUpdateDialog(cluster, {
-    title: 'Change the storage', path: '/storage',
+    title: 'Change the storage',
+    path: '/storage',
     body: () => field('Storage of each broker (GiB)', numberInput(values, 'storage', { max: 16384 })),
     ready: () => Number(values.storage) !== now,
     input: () => ({ volumeSizeGB: Number(values.storage) }),
@@ -73,15 +83,20 @@ export function openStorageDialog(cluster) {
 
 export function openVersionDialog(cluster) {
   const values = { version: '' };
-  const load = async () => (await msk('GET', url`/v1/compatible-kafka-versions?clusterArn=${cluster.clusterArn}`))
-    .compatibleKafkaVersions[0].targetVersions.reverse();
+  const load = async () =>
+    (
+      await msk('GET', url`/v1/compatible-kafka-versions?clusterArn=${cluster.clusterArn}`)
+    ).compatibleKafkaVersions[0].targetVersions.reverse();
   openUpdateDialog(cluster, {
-    title: 'Change the Kafka version', path: '/version',
-    body: () => loaded(query(['later versions', cluster.clusterArn], load, Infinity), (versions) => {
-      values.version ||= versions[0] ?? '';
-      return values.version ? field('Version', select(values, 'version', versions), ROLLING) :
-        m('p', 'This cluster has the latest version.');
-    }),
+    title: 'Change the Kafka version',
+    path: '/version',
+    body: () =>
+      loaded(query(['later versions', cluster.clusterArn], load, Infinity), (versions) => {
+        values.version ||= versions[0] ?? '';
+        return values.version
+          ? field('Version', select(values, 'version', versions), ROLLING)
+          : m('p', 'This cluster has the latest version.');
+      }),
     ready: () => values.version !== '',
     input: () => ({ targetKafkaVersion: values.version }),
   });
@@ -97,31 +112,70 @@ export function openConfigurationDialog(cluster) {
     const latest = all.find(({ arn }) => arn === values.arn)?.latestRevision.revision ?? 0;
     values.revision ||= String(latest);
     return [
-      m('.columns',
-        field('Configuration', select(values, 'arn', all.map(({ arn, name }) => [arn, name]), { onchange })),
-        field('Revision', select(values, 'revision', Array.from({ length: latest }, (_, i) => latest - i)))),
+      m(
+        '.columns',
+        field(
+          'Configuration',
+          select(
+            values,
+            'arn',
+            all.map(({ arn, name }) => [arn, name]),
+            { onchange },
+          ),
+        ),
+        field(
+          'Revision',
+          select(
+            values,
+            'revision',
+            Array.from({ length: latest }, (_, i) => latest - i),
+          ),
+        ),
+      ),
       loaded(textQuery(configurationArn, configurationRevision), (before) =>
-        loaded(textQuery(values.arn, values.revision), (after) => diffView(before, after))),
+        loaded(textQuery(values.arn, values.revision), (after) => diffView(before, after)),
+      ),
       m('p.hint', 'Dynamic settings apply at once. For others, brokers restart one at a time.'),
     ];
   };
   openUpdateDialog(cluster, {
-    title: 'Apply a configuration', path: '/configuration',
+    title: 'Apply a configuration',
+    path: '/configuration',
     body: () => loaded(configurationsQuery(), choices),
-    ready: () => values.revision !== '' &&
-      (values.arn !== configurationArn || Number(values.revision) !== configurationRevision),
+    ready: () =>
+      values.revision !== '' && (values.arn !== configurationArn || Number(values.revision) !== configurationRevision),
     input: () => ({ configurationInfo: { arn: values.arn, revision: Number(values.revision) } }),
   });
 }
 
-export const openMonitoringDialog = (cluster, enabledInBroker) => openUpdateDialog(cluster, {
-  title: `Turn open monitoring ${enabledInBroker ? 'on' : 'off'}`, path: '/monitoring',
-  body: () => m('p', `Port 11001 of each broker ${enabledInBroker ? 'will serve' : 'stops serving'} metrics. ${ROLLING}`),
-  input: () => ({ openMonitoring: { prometheus: { jmxExporter: { enabledInBroker } } } }),
-});
+export function openSecurityDialog(cluster) {
+  const values = securityValues(cluster.provisioned);
+  const before = JSON.stringify(values);
+  openUpdateDialog(cluster, {
+    title: 'Change the security',
+    path: '/security',
+    method: 'PATCH',
+    body: () => [securityFields(values), m('p.hint', `${ROLLING} Clients of a listener that closes are cut off.`)],
+    ready: () => JSON.stringify(values) !== before,
+    input: () => securityRequest(values),
+  });
+}
 
-export const openRebootDialog = (cluster, node) => openUpdateDialog(cluster, {
-  title: `Reboot ${node.name}`, action: 'Reboot', path: '/reboot-broker', versioned: false,
-  body: () => m('p', 'Its leaders move to other brokers first. It keeps its address and its storage.'),
-  input: () => ({ brokerIds: [String(node.brokerId)] }),
-});
+export const openMonitoringDialog = (cluster, enabledInBroker) =>
+  openUpdateDialog(cluster, {
+    title: `Turn open monitoring ${enabledInBroker ? 'on' : 'off'}`,
+    path: '/monitoring',
+    body: () =>
+      m('p', `Port 11001 of each broker ${enabledInBroker ? 'will serve' : 'stops serving'} metrics. ${ROLLING}`),
+    input: () => ({ openMonitoring: { prometheus: { jmxExporter: { enabledInBroker } } } }),
+  });
+
+export const openRebootDialog = (cluster, node) =>
+  openUpdateDialog(cluster, {
+    title: `Reboot ${node.name}`,
+    action: 'Reboot',
+    path: '/reboot-broker',
+    versioned: false,
+    body: () => m('p', 'Its leaders move to other brokers first. It keeps its address and its storage.'),
+    input: () => ({ brokerIds: [String(node.brokerId)] }),
+  });

@@ -1,0 +1,97 @@
+// How clients connect to a cluster: the choices when it is created or changed, and the settings that clients need.
+
+import { mskList } from './api.js';
+import { checkbox, field, select } from './forms.js';
+import { query } from './state.js';
+
+const ENCRYPTIONS = { TLS: 'TLS', TLS_PLAINTEXT: 'TLS and plaintext', PLAINTEXT: 'Plaintext' };
+const TRUST = ['ssl.truststore.type=PEM', 'ssl.truststore.location=ca.pem'];
+
+/** By the members of GetBootstrapBrokers; the settings are those of the Java client. */
+export const LISTENERS = {
+  bootstrapBrokerStringSaslIam: {
+    title: 'IAM',
+    settings: [
+      'security.protocol=SASL_SSL',
+      ...TRUST,
+      'sasl.mechanism=AWS_MSK_IAM',
+      'sasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required;',
+      'sasl.client.callback.handler.class=software.amazon.msk.auth.iam.IAMClientCallbackHandler',
+    ],
+  },
+  bootstrapBrokerStringSaslScram: {
+    title: 'SCRAM',
+    settings: [
+      'security.protocol=SASL_SSL',
+      ...TRUST,
+      'sasl.mechanism=SCRAM-SHA-512',
+      'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required ' +
+        'username="USER" password="PASSWORD";',
+    ],
+  },
+  bootstrapBrokerStringTls: { title: 'TLS', settings: ['security.protocol=SSL', ...TRUST] },
+  bootstrapBrokerString: { title: 'Plaintext', settings: ['security.protocol=PLAINTEXT'] },
+};
+
+export const KEYSTORE_SETTINGS = ['ssl.keystore.type=PEM', 'ssl.keystore.location=client.pem'];
+
+/** The form's values for a cluster's spec; for an empty one, MSK's defaults. */
+export function securityValues(spec) {
+  const { clientAuthentication: given, encryptionInfo } = spec;
+  const authorities = given?.tls?.certificateAuthorityArnList ?? [];
+  const scram = Boolean(given?.sasl?.scram?.enabled);
+  const iam = Boolean(given?.sasl?.iam?.enabled);
+  const certificates = Boolean(given?.tls?.enabled ?? authorities.length);
+  return {
+    encryption: encryptionInfo?.encryptionInTransit?.clientBroker ?? 'TLS',
+    scram,
+    iam,
+    certificates,
+    authorities,
+    anonymous: given?.unauthenticated?.enabled ?? !(scram || iam || certificates),
+  };
+}
+
+export function securityRequest({ encryption, anonymous, scram, iam, certificates, authorities }) {
+  return {
+    encryptionInfo: { encryptionInTransit: { clientBroker: encryption } },
+    clientAuthentication: {
+      unauthenticated: { enabled: anonymous },
+      sasl: { scram: { enabled: scram }, iam: { enabled: iam } },
+      tls: { enabled: certificates, certificateAuthorityArnList: certificates ? authorities : undefined },
+    },
+  };
+}
+
+export function describeSecurity(values) {
+  const ways = { iam: 'IAM', scram: 'SCRAM', certificates: 'certificates', anonymous: 'unauthenticated' };
+  return `${ENCRYPTIONS[values.encryption]}; ${Object.keys(ways)
+    .filter((way) => values[way])
+    .map((way) => ways[way])
+    .join(', ')}`;
+}
+
+function authorityChoices(values) {
+  const load = () => mskList('/moldau/v1/certificate-authorities', 'certificateAuthorities');
+  const { data, error } = query(['authorities'], load);
+  if (!data?.length) return m('p.hint', error?.message ?? 'First import a CA with "moldau clusters import-ca FILE".');
+  return data.map(({ arn }) => {
+    const checked = values.authorities.includes(arn);
+    const onchange = () => {
+      values.authorities = checked ? values.authorities.filter((other) => other !== arn) : [...values.authorities, arn];
+    };
+    return m('label.check.nested', m('input', { type: 'checkbox', checked, onchange }), m('span.mono', arn));
+  });
+}
+
+export const securityFields = (values) => [
+  field('Encryption between clients and brokers', select(values, 'encryption', Object.entries(ENCRYPTIONS))),
+  m(
+    '.columns',
+    checkbox(values, 'anonymous', 'Unauthenticated', 'Anyone who reaches a broker.'),
+    checkbox(values, 'scram', 'SASL/SCRAM', 'User names and passwords.'),
+    checkbox(values, 'iam', 'IAM', 'Access keys and their policies.'),
+    checkbox(values, 'certificates', 'Client certificates', 'Signed by a CA that you imported.'),
+  ),
+  values.certificates && authorityChoices(values),
+];
