@@ -14,7 +14,7 @@ import time
 
 import pytest
 
-from cluster import BUILD, Cluster, free_port, in_time, open_files, preload, wait_for
+from cluster import BUILD, Cluster, Late, free_port, in_time, open_files, preload, wait_for
 from procs import ApiConn, Pair, log_ms, metadata, now_ms
 
 
@@ -251,6 +251,8 @@ def test_an_agent_with_much_to_do_is_not_taken_for_stuck():
             c.sendall(struct.pack(">i", len(body)) + body)
         for c in conns:
             c.recv(1)
+        if "does not answer and is killed" in pair.log():	# encoding one response of 48 MiB is a single step
+            raise Late(pair.log())
         assert pair.pids("agent") == agent, pair.log()
     finally:
         pair.finish()

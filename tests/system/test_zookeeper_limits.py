@@ -274,6 +274,9 @@ def test_watches_of_many_are_limited_together(server):
     crowd = [Client(server) for _ in range(16)]
     n = 0
     for k, c in enumerate(crowd):
+        for idle in crowd:              # no session may expire on a slow machine; the server has closed some
+            with contextlib.suppress(ConnectionError):
+                idle.ask(PING, b"", -2)
         for i in range(14):             # 1.8 MB each time, with what a watch takes
             body = b"".join(x.s4(f"/{k}-{i}-{j:05}-" + "x" * 60) for j in range(11000))
             c.send(SET_WATCHES, x.i8(2 ** 62) + x.i4(0) + x.i4(11000) + body + x.i4(0), -8)
