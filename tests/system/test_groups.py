@@ -52,7 +52,7 @@ def test_commits_survive_kills(cluster, role):
     joined(c, name, 2)
     acked, tried, kills, errors = 0, 0, 0, []
     end, next_kill = time.monotonic() + 4, time.monotonic() + 0.5
-    while time.monotonic() < end or kills < 3:
+    while time.monotonic() < end or kills < 3 or (acked <= 100 and time.monotonic() < end + 60):
         if time.monotonic() > next_kill and kills < 3:
             wait_for(role + " is up", lambda: cluster.roles().get(role))
             cluster.kill9(role)

@@ -591,7 +591,7 @@ def test_wrong_settings_and_missing_rights_are_refused(pair):
     refused(pair, "log.retention.hour=3", status=2, words=["unknown setting log.retention.hour", "did you mean log.retention.hours?"])
     refused(pair, "workers=many", status=2, words=["workers"])
     refused(pair, f"log.dirs={pair.dir}/a,{pair.dir}/b", status=2, words=["log.dirs names more than one folder", "cannot be spread"])
-    refused(pair, f"listeners=SASL_PLAINTEXT://127.0.0.1:{pair.port}", status=2, words=["SASL_PLAINTEXT", "PLAINTEXT only"])
+    refused(pair, f"listeners=SSL://127.0.0.1:{pair.port}", status=2, words=["listener SSL", "ssl.keystore.location"])
     refused(pair, "authorizer.class.name=Any", status=2, words=["cannot be loaded"])
     refused(pair, "quorum.bootstrap=127.0.0.1", status=2, words=["quorum.bootstrap is HOST:PORT", "not 127.0.0.1"])
     refused(pair, "quorum.bootstrap=", status=2, words=["quorum.bootstrap names no node"])

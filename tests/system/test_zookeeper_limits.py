@@ -385,8 +385,13 @@ def test_pages_that_nobody_reads_are_limited():
         k.sendall(f"GET /commands/{page} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
         return k
     before = memory_mb(s.proc.pid)
+    start = time.monotonic()
     crowd = [get("dump") for _ in range(40)]
-    assert b" 200 OK" in get("ruok").recv(100)
+    response = get("ruok").recv(100)
+    if (seconds := time.monotonic() - start) >= 30:     # the server closes connections that it has not read by then
+        s.finish()
+        in_time(seconds, 30)
+    assert b" 200 OK" in response
     assert memory_mb(s.proc.pid) - before < 120
     for k in crowd:
         k.close()
