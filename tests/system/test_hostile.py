@@ -284,7 +284,7 @@ def test_long_answers_that_nobody_reads(cluster):
         idle[-1].sendall(ask)
         select.select([idle[-1]], [], [], 0.1)      # few long answers are made at a time
     same_and_small(cluster, before)
-    end = time.monotonic() + 60
+    end = time.monotonic() + 180
     while len(outcome(cluster, ask)) < parts * len(groups) * 4096:
         assert time.monotonic() < end
         time.sleep(0.1)

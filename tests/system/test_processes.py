@@ -882,7 +882,7 @@ def test_a_damaged_table_is_made_anew_and_nothing_is_lost(pair, what):
     pair.start()
     pair.moldau("topics", "create", "t", "--partitions", "40")
     write_records(pair, "t", 40, 400)
-    pids = pair.pids()
+    pids, agent = pair.pids(), pair.pids("agent")[0]
     with open(f"{pair.run_dir}/table", "r+b") as f:
         head = f.read(16)
         if what == "records":
@@ -894,7 +894,8 @@ def test_a_damaged_table_is_made_anew_and_nothing_is_lost(pair, what):
             f.seek(0)
             f.write(b"\0" * 16)
     if what == "header-then-agent":	# it must not make a new table beside the one that the others use
-        os.kill(pair.pids("agent")[0], signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):	# another process may have noticed the damage first
+            os.kill(agent, signal.SIGKILL)
     if what == "records":		# seen by whoever appends
         try:
             write_records_in_any_way(pair, "t", 40)
