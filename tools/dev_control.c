@@ -122,7 +122,8 @@ void dev_control_print_next_steps(const char *dir, int port)
 		"    until msk get-bootstrap-brokers --cluster-arn \"$ARN\"; do sleep 1; done\n"
 		"    kill -9 \"$(cat %1$s/control/clusters/demo/run/broker-2.pid)\"\n"
 		"    msk list-cluster-operations --cluster-arn \"$ARN\"\n"
-		"  Without the AWS CLI: . %1$s/aws.env && %3$s clusters create demo\n\n",
+		"  Without the AWS CLI: . %1$s/aws.env && %3$s clusters create demo\n"
+		"  Without --encryption-info a cluster has TLS, and its clients must trust %1$s/ca.pem.\n\n",
 		word, port, program_invocation_name);
 	print_console_link(dir, port);
 }

@@ -95,6 +95,7 @@ static void run_call(struct call *call, struct evhttp_connection *connection, co
 		     int timeout_s)
 {
 	struct evhttp_request *req = evhttp_request_new(on_response, call);
+	char length[24];
 
 	must(req != NULL);
 	evhttp_connection_set_timeout(connection, timeout_s);
@@ -102,8 +103,11 @@ static void run_call(struct call *call, struct evhttp_connection *connection, co
 	for (size_t i = 0; i < request->headers_n; i++)
 		evhttp_add_header(evhttp_request_get_output_headers(req), request->headers[i].name,
 				  request->headers[i].value);
-	if (request->body_len > 0)
+	if (request->body_len > 0) {	/* evhttp adds the length only to a POST or a PUT */
+		snprintf(length, sizeof length, "%zu", request->body_len);
+		evhttp_add_header(evhttp_request_get_output_headers(req), "Content-Length", length);
 		evbuffer_add(evhttp_request_get_output_buffer(req), request->body, request->body_len);
+	}
 	if (evhttp_make_request(connection, req, method_code(request->method), request->target) == 0)
 		event_base_dispatch(call->base);
 }

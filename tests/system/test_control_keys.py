@@ -16,8 +16,8 @@ def client_of(plane, key, service="kafka"):
 
 
 def access_keys(plane, *arguments, key=None):
-    variables = {"AWS_ACCESS_KEY_ID": key["accessKeyId"], "AWS_SECRET_ACCESS_KEY": key["secretAccessKey"]} if key else {}
-    return plane.run(f"{BUILD}/moldau", "access-keys", *arguments, "--output", "json", **variables)
+    variables = key and {"AWS_ACCESS_KEY_ID": key["accessKeyId"], "AWS_SECRET_ACCESS_KEY": key["secretAccessKey"]}
+    return plane.run(f"{BUILD}/moldau", "access-keys", *arguments, "--output", "json", **(variables or {}))
 
 
 @isolated
@@ -81,3 +81,16 @@ def test_policies_name_resources_and_keys_expire():
         brief = json.loads(access_keys(plane, "create", "brief", "--full-access", "--lifetime", "1").stdout)
         wait_for("the key expires", lambda: plane.request("GET", "/v1/clusters", key=brief)[0] == 403)
         assert {k["arn"]: k["status"] for k in json.loads(access_keys(plane, "list").stdout)}[brief["arn"]] == "EXPIRED"
+
+
+@isolated
+def test_the_example_of_the_manual_works_under_moldau_dev():
+    page = (Path(__file__).parents[2] / "docs/managed-security.md").read_text()
+    example = page.split("```sh\n")[1].split("```")[0]
+    with ControlPlane(dev=True) as plane:
+        r = plane.run("bash", "-e", "-c", example + "moldau clusters set-security secure --auth iam",
+                      PATH=f"{BUILD}:/usr/bin:/bin")
+        assert r.returncode == 0 and "UPDATE_SECURITY: UPDATE_COMPLETE" in r.stdout, r.stderr
+        described = json.loads(plane.clusters("describe", "secure", "--output", "json").stdout)
+        assert [name for name in described if name.startswith("bootstrap")] == ["bootstrapBrokerStringSaslIam"]
+        assert described["moldau"]["caCertificate"] == Path("data/ca.pem").read_text()

@@ -146,7 +146,8 @@ def test_scram_users_follow_their_secrets():
         assert [s["ErrorCode"] for s in response["UnprocessedScramSecrets"]] == [
             "DuplicateUsername", "InvalidSecretValue", "InvalidSecretArn"]
         for value in ("text", '{"username": "bob", "password": "x"}'):
-            assert refusal(secrets.put_secret_value, SecretId=alice, SecretString=value)[1] == "InvalidParameterException"
+            code = refusal(secrets.put_secret_value, SecretId=alice, SecretString=value)[1]
+            assert code == "InvalidParameterException"
         assert refusal(secrets.create_secret, Name="junk")[1] == "ResourceExistsException"
 
         value = '{"username": "alice", "password": "second-password"}'
