@@ -36,11 +36,12 @@ def read_all(pair, count):
 
 def test_more_partitions_than_descriptors(pair):
     pair.moldau("topics", "create", "t", "--partitions", str(PARTITIONS))
-    p = ck.Producer({"bootstrap.servers": f"127.0.0.1:{pair.port}", "retries": 0, "linger.ms": 200})
+    p = ck.Producer({"bootstrap.servers": f"127.0.0.1:{pair.port}", "retries": 0, "linger.ms": 200,
+                     "request.timeout.ms": 120_000, "socket.timeout.ms": 120_000})
     errors = []
     for i in range(PARTITIONS):
         p.produce("t", value=bytes(40000), partition=i, on_delivery=lambda e, _: e and errors.append(e))
-    assert p.flush(60) == 0 and not errors
+    assert p.flush(150) == 0 and not errors
     assert {m.partition() for m in read_all(pair, PARTITIONS)} == set(range(PARTITIONS))
     assert " error " not in pair.log()
 

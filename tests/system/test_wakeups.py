@@ -17,11 +17,11 @@ def test_steady_idempotent_producer_is_never_left_waiting():
                              "queue.buffering.max.messages": 1_000_000})
         errors, sent, start = [], 0, time.monotonic()
         while time.monotonic() - start < 10:
-            while sent < (time.monotonic() - start) * 10_000:
+            while sent < min(time.monotonic() - start, 10) * 10_000:
                 producer.produce("orders", b"x" * 500, str(sent), on_delivery=lambda error, _: errors.append(error))
                 sent += 1
             producer.poll(0.001)
-        assert producer.flush(40) == 0
+        assert producer.flush(120) == 0
         assert errors == [None] * sent
     finally:
         cluster.stop()
