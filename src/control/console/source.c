@@ -24,7 +24,7 @@ bool source_find(const struct console_options *options, const char *name, struct
 
 static bool split_address(struct str address, char *ret_host, size_t cap, uint16_t *ret_port)
 {
-	const char *colon = memrchr(address.p, ':', (size_t)address.len);
+	const char *colon = address.len > 0 ? memrchr(address.p, ':', (size_t)address.len) : NULL;
 	int64_t port;
 
 	if (!colon || !conf_parse_int((struct str){ colon + 1, (int32_t)(address.p + address.len - colon - 1) }, &port))
