@@ -47,3 +47,4 @@ include tests/local.mk
 include bench/local.mk
 include man/local.mk
 include init/local.mk
+include packaging/local.mk

@@ -1,0 +1,17 @@
+# The container image; see docs/install.md. packaging/image/build makes the same image without a container engine.
+FROM debian:12 AS build
+COPY tools/build/install-packages.sh tools/build/packages.txt /tmp/
+RUN sh /tmp/install-packages.sh build image
+COPY . /src
+WORKDIR /src/build-image
+RUN autoreconf -fi .. && ../configure CFLAGS=-O2 && make -j"$(nproc)" && ../packaging/image/make-rootfs . /rootfs
+
+FROM scratch
+COPY --from=build /rootfs /
+USER 10001:10001
+ENV PATH=/usr/bin
+WORKDIR /var/lib/moldau
+VOLUME /var/lib/moldau
+EXPOSE 9092 29092
+ENTRYPOINT ["moldau-entrypoint"]
+CMD ["moldau", "dev"]
