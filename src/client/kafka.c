@@ -253,7 +253,8 @@ static int open_link(struct kafka_client *c)
 		return E_CLOSED;
 	}
 	c->link = link;
-	return !tls || net->calls->start_tls(link->conn, tls, c->address) == OK ? OK : E_CLOSED;
+	/* Also without TLS: the agent's instance would use that of the quorum. */
+	return !net->calls->start_tls || net->calls->start_tls(link->conn, tls, c->address) == OK ? OK : E_CLOSED;
 }
 
 static int encode_request(const struct kafka_client *c, struct pending *p, const void *request)

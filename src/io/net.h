@@ -101,8 +101,8 @@ struct net_calls {
 	/* Subject of the peer's verified certificate (RFC 2253); NULL: none, or no TLS. Known with the first frame. */
 	const char *(*subject)(struct net_conn *c);
 	void (*frame_free)(struct net *n, uint8_t *frame);
-	/* Directly after adopt() (address NULL) or connect(): this connection speaks TLS. The simulator has neither
-	 * this call nor the next. */
+	/* Directly after adopt() (address NULL) or connect(): this connection speaks TLS. After connect(), tls NULL
+	 * means plaintext, whatever the instance uses. The simulator has neither this call nor the next. */
 	int (*start_tls)(struct net_conn *c, struct net_tls *tls, const char *address);
 	void (*set_max_frame)(struct net_conn *c, uint32_t max_frame);
 };

@@ -223,10 +223,10 @@ void net_opening(struct net_conn *c)
 		}
 		net_name_peer(c);
 		c->state = SHAKING;
-		if (c->dial_tls) {
+		if (c->dial_address) {
 			tls_free(c->tls);	/* that of the whole instance */
-			c->tls = tls_connect(c->dial_tls, c->fd, c->dial_address);
-			if (!c->tls) {
+			c->tls = c->dial_tls ? tls_connect(c->dial_tls, c->fd, c->dial_address) : NULL;
+			if (c->dial_tls && !c->tls) {
 				not_opened(c, E_LIMIT);
 				return;
 			}

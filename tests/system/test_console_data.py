@@ -13,6 +13,7 @@ from browser import Browser
 from cluster import wait_for
 from control_plane import ControlPlane
 from isolated import isolated
+from test_metrics import commit
 
 CLIENT = {"bootstrap.servers": "127.0.0.1:9092"}
 START_MS = 1_790_000_000_000
@@ -118,7 +119,7 @@ def change_a_topic(browser):
 
 def reset_a_group(browser):
     consumer = Consumer({**CLIENT, "group.id": GROUP})
-    consumer.commit(offsets=[TopicPartition("t", p, 40) for p in range(3)], asynchronous=False)
+    commit(CLIENT["bootstrap.servers"], GROUP, "t", dict.fromkeys(range(3), 40))
     browser.click("Consumer groups")
     wait_for("the group's lag", lambda: [(row[0], row[-1]) for row in browser.rows()] == [(GROUP, "3")])
     browser.click(GROUP)

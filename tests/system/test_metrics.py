@@ -10,7 +10,7 @@ import urllib.request
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, TopicPartition
 
 from cluster import BUILD, wait_for
 from control_plane import ControlPlane
@@ -48,7 +48,16 @@ def series(cluster, prefix):
 
 def commit(bootstrap, group, topic, offsets):
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group})
-    consumer.commit(offsets=[TopicPartition(topic, p, offset) for p, offset in offsets.items()], asynchronous=False)
+
+    def is_committed():
+        try:
+            return consumer.commit(offsets=[TopicPartition(topic, *o) for o in offsets.items()], asynchronous=False)
+        except KafkaException as error:
+            if "COORDINATOR" not in error.args[0].name():
+                raise
+            return None
+
+    wait_for("a coordinator that has loaded", is_committed, 60)
     consumer.close()
 
 

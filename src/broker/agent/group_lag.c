@@ -113,7 +113,7 @@ static void finish_step(struct survey *survey)
 {
 	if (--survey->steps > 0)
 		return;
-	if (survey->n > 0) {
+	if (survey->positions && survey->n > 0) {
 		qsort(survey->positions, survey->n, sizeof *survey->positions, compare_by_group);
 		if (survey->by_partition)
 			render_partitions(survey);

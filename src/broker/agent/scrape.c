@@ -70,10 +70,10 @@ static void render_latencies(struct role_env *env, struct buf *page)
 		render_histogram(env, (enum latency_class)i, requests[i], page);
 }
 
-/* Runs the statement that follows for each of a topic's cells. */
-#define FOR_EACH_CELL(index, table, key) \
-	for (uint32_t probe = 0, index; index = traffic_index(table, key, probe), probe < TRAFFIC_PROBES; probe++) \
-		if (atomic_load_explicit(&(table).cells[index].key, memory_order_acquire) == (key))
+/* Runs the statement that follows for each of a topic's cells, whose index is `cell`. */
+#define FOR_EACH_CELL(table, key) \
+	for (uint32_t probe = 0, cell; cell = traffic_index(table, key, probe), probe < TRAFFIC_PROBES; probe++) \
+		if (atomic_load_explicit(&(table).cells[cell].key, memory_order_acquire) == (key))
 
 /* A metrics_detail_fn: the series of a topic follow the broker's total, as in Kafka. */
 static void render_topic_traffic(void *ctx, enum counter counter, const char *name, struct buf *page)
@@ -91,8 +91,8 @@ static void render_topic_traffic(void *ctx, enum counter counter, const char *na
 		uint64_t key = traffic_key(&topic.id), sum = 0;
 		bool seen = false;
 
-		FOR_EACH_CELL(index, table, key) {
-			sum += atomic_load_explicit(&table.cells[index].counts[kind], memory_order_relaxed);
+		FOR_EACH_CELL(table, key) {
+			sum += atomic_load_explicit(&table.cells[cell].counts[kind], memory_order_relaxed);
 			seen = true;
 		}
 		if (!seen)
@@ -117,8 +117,8 @@ static void free_cells_of_deleted_topics(struct role_env *env, const struct imag
 		image_topic_at(image, i, &topic);
 		uint64_t key = traffic_key(&topic.id);
 
-		FOR_EACH_CELL(index, table, key)
-			in_use[index] = true;
+		FOR_EACH_CELL(table, key)
+			in_use[cell] = true;
 	}
 	for (uint32_t i = 0; i < table.n; i++) {
 		if (!claimed[i] || in_use[i])
