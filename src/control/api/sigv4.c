@@ -142,6 +142,7 @@ static bool compute_signature(const struct http_request *request, const struct s
 		buf_put(&text, request->target, path_len);
 	buf_u8(&text, '\n');
 	put_query(&text, target.query);
+	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): it takes str_of()'s test for one of auth */
 	for (const char *name = signed_headers; complete && *name;) {
 		size_t len = strcspn(name, ";");
 
