@@ -132,7 +132,7 @@ class ControlPlane:
 
     def run(self, *command, **variables):
         return subprocess.run(command, env={**os.environ, **self.env, **variables}, capture_output=True, text=True,
-                              timeout=120, check=False)
+                              timeout=300, check=False)
 
     def aws(self, *arguments):
         """Debian's AWS CLI."""

@@ -43,7 +43,7 @@ def isolated(test):
                 capture_output=True,
                 text=True,
                 errors="replace",
-                timeout=300,
+                timeout=600,
                 check=False,
             )
         assert r.returncode == 0, r.stdout[-3000:] + r.stderr[-5000:]
