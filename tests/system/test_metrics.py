@@ -18,7 +18,7 @@ from isolated import isolated
 
 EXAMPLES = Path(__file__).parents[2] / "examples/monitoring"
 PROGRAMS = Path(BUILD).absolute() / "prometheus/usr/bin"
-TRAFFIC = "kafka_server_brokertopicmetrics_"
+TRAFFIC, BY_TOPIC = "kafka_server_brokertopicmetrics_", "moldau_topic_"
 ODD_GROUP = 'a "quoted" \\ group\nwith ü'
 ODD_LABEL = r'a \"quoted\" \\ group\nwith ü'
 
@@ -97,10 +97,12 @@ def test_traffic_sizes_and_latencies(replicated):
     cluster.moldau("produce", "rolled", stdin=("y" * 9999 + "\n") * 300)
     cluster.moldau("consume", "small", "--from-beginning", "--count", "5")
 
-    assert series(cluster, TRAFFIC + "messagesin_total") == {"": 305, '{topic="small"}': 5, '{topic="rolled"}': 300}
-    produced = series(cluster, TRAFFIC + "bytesin_total")
+    assert series(cluster, TRAFFIC + "messagesin_total") == {"": 305}
+    assert series(cluster, BY_TOPIC + "messagesin_total") == {'{topic="small"}': 5, '{topic="rolled"}': 300}
+    produced = series(cluster, TRAFFIC + "bytesin_total") | series(cluster, BY_TOPIC + "bytesin_total")
     small = produced['{topic="small"}']
-    assert series(cluster, TRAFFIC + "bytesout_total") == {"": small, '{topic="small"}': small, '{topic="rolled"}': 0}
+    assert series(cluster, TRAFFIC + "bytesout_total") == {"": small}
+    assert series(cluster, BY_TOPIC + "bytesout_total") == {'{topic="small"}': small, '{topic="rolled"}': 0}
     sizes = {',partition="0"}': 3 * produced['{topic="rolled"}']}
     wait_for("the size of three replicas", lambda: series(cluster, 'kafka_log_log_size{topic="rolled"') == sizes)
     assert series(cluster, "moldau_log_size_bytes") == {"": 3 * produced[""]}
@@ -115,7 +117,7 @@ def test_traffic_sizes_and_latencies(replicated):
     cluster.moldau("topics", "delete", "small")
     cluster.create_topic("small", partitions=2)
     cluster.moldau("produce", "small", stdin="x\n")
-    wait_for("a new count", lambda: series(cluster, TRAFFIC + 'messagesin_total{topic="small"}') == {"": 1})
+    wait_for("a new count", lambda: series(cluster, BY_TOPIC + 'messagesin_total{topic="small"}') == {"": 1})
     broker = cluster.brokers[1]
     assert b"topic=" not in get(f"http://{broker.host}:{broker.metrics_port}/metrics?partitions=false&topics=false")
 

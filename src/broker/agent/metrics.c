@@ -42,7 +42,7 @@ static void value(struct buf *b, const char *name, const char *labels, uint64_t 
 	buf_put(b, line, (size_t)n < sizeof line ? (size_t)n : sizeof line - 1);
 }
 
-static void counters(struct role_env *env, struct buf *b, metrics_detail_fn *add_detail, void *ctx)
+static void counters(struct role_env *env, struct buf *b)
 {
 	for (unsigned i = 0; i < COUNTERS_N; i++) {
 		uint64_t sum = 0;
@@ -52,7 +52,6 @@ static void counters(struct role_env *env, struct buf *b, metrics_detail_fn *add
 		if (i == 0 || strcmp(rows[i].name, rows[i - 1].name) != 0)
 			head(b, rows[i].name, "counter", rows[i].help);
 		value(b, rows[i].name, rows[i].labels, sum);
-		add_detail(ctx, (enum counter)i, rows[i].name, b);
 	}
 }
 
@@ -218,9 +217,9 @@ static void replication(struct role_env *env, struct buf *b)
 	}
 }
 
-void metrics_text(struct role_env *env, struct buf *page, metrics_detail_fn *add_detail, void *ctx)
+void metrics_text(struct role_env *env, struct buf *page)
 {
-	counters(env, page, add_detail, ctx);
+	counters(env, page);
 	processes(env, page);
 	partitions(env, page);
 	replication(env, page);

@@ -6,10 +6,7 @@
 #include "broker/counters.h"
 #include "broker/role.h"
 
-/* Called after the total of each counter, to add series of the same name. */
-typedef void metrics_detail_fn(void *ctx, enum counter counter, const char *name, struct buf *page);
-
 /* Only reads shared memory; any process may call it. */
-void metrics_text(struct role_env *env, struct buf *page, metrics_detail_fn *add_detail, void *ctx);
+void metrics_text(struct role_env *env, struct buf *page);
 
 #endif

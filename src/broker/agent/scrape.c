@@ -75,17 +75,16 @@ static void render_latencies(struct role_env *env, struct buf *page)
 	for (uint32_t probe = 0, cell; cell = traffic_index(table, key, probe), probe < TRAFFIC_PROBES; probe++) \
 		if (atomic_load_explicit(&(table).cells[cell].key, memory_order_acquire) == (key))
 
-/* A metrics_detail_fn: the series of a topic follow the broker's total, as in Kafka. */
-static void render_topic_traffic(void *ctx, enum counter counter, const char *name, struct buf *page)
+/* These have names of their own, so that a sum over the brokers' totals counts nothing twice. */
+static void render_topic_traffic(struct scrape *scrape, enum traffic_kind kind, const char *name, const char *help)
 {
-	const struct scrape *scrape = ctx;
 	struct traffic_table table = bell_traffic(scrape->scraper->env->bells);
-	enum traffic_kind kind = counter == COUNT_MESSAGES_IN ? TRAFFIC_RECORDS_IN : counter == COUNT_BYTES_IN ?
-				 TRAFFIC_BYTES_IN : counter == COUNT_BYTES_OUT ? TRAFFIC_BYTES_OUT : TRAFFIC_KINDS_N;
+	struct buf *page = &scrape->page;
 	struct image_topic topic;
 
-	if (kind == TRAFFIC_KINDS_N || !scrape->image || !scrape->by_topic)
+	if (!scrape->by_topic)
 		return;
+	prometheus_family(page, name, "counter", help);
 	for (uint32_t i = 0; i < image_topics(scrape->image); i++) {
 		image_topic_at(scrape->image, i, &topic);
 		uint64_t key = traffic_key(&topic.id), sum = 0;
@@ -210,7 +209,7 @@ void scrape_start(struct scraper *scraper, const char *query, void (*on_page)(vo
 				   .on_page = on_page, .ctx = ctx };
 	scraper->running++;
 	buf_init(&scrape->page, PAGE_BYTES_MAX);
-	metrics_text(env, &scrape->page, render_topic_traffic, scrape);
+	metrics_text(env, &scrape->page);
 	render_latencies(env, &scrape->page);
 	if (!image) {
 		finish_scrape(scrape);
@@ -218,6 +217,9 @@ void scrape_start(struct scraper *scraper, const char *query, void (*on_page)(vo
 	}
 	free_cells_of_deleted_topics(env, image);
 	render_cluster_state(env, image, &scrape->page);
+	render_topic_traffic(scrape, TRAFFIC_RECORDS_IN, "moldau_topic_messagesin_total", "Records appended");
+	render_topic_traffic(scrape, TRAFFIC_BYTES_IN, "moldau_topic_bytesin_total", "Bytes appended");
+	render_topic_traffic(scrape, TRAFFIC_BYTES_OUT, "moldau_topic_bytesout_total", "Bytes sent to consumers");
 	render_sizes(scrape);
 	group_lag_render(env, image, scrape->by_partition, &scrape->page, finish_scrape, scrape);
 	env->image_unmap(env, image);
