@@ -13,6 +13,9 @@ dist-hook:
 	chmod -R u+w "$(distdir)"
 	find "$(distdir)" -name __pycache__ -prune -exec rm -rf {} +
 
+# "make uninstall" keeps the settings.
+override distuninstallcheck_listfiles = find . -type f ! -path '*/etc/moldau/*.conf' -print
+
 lint: lint-dist
 lint-dist:
 	$(file >dist-files.txt,check $(DISTFILES))
