@@ -43,8 +43,11 @@ def test_a_slow_reader_gets_every_byte(cluster):
                    topic_data=[{"name": "large", "partition_data": [{"records": one}]}])
         c.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)  # so that the broker's socket fills
         response = c.call("Fetch", 12, topics=[{"topic": "large", "partitions": [{"partition_max_bytes": 1 << 25}]}])
-    fetched, size = response["responses"][0]["partitions"][0]["records"], len(records[0])
-    assert [fetched[at + 16:at + size] for at in range(0, len(fetched), size)] == [one[16:] for one in records]
+    fetched, at = response["responses"][0]["partitions"][0]["records"], 0
+    for one in records:  # their sizes vary with the timestamps inside
+        assert fetched[at + 16:at + len(one)] == one[16:]
+        at += len(one)
+    assert at == len(fetched)
 
 
 def test_the_default_rule_gives_the_whole_subject(cluster):
