@@ -41,11 +41,11 @@ static rd_kafka_t *open_client(rd_kafka_type_t type, const char *const *settings
 	rd_kafka_conf_t *conf = rd_kafka_conf_new();
 	char error[512] = "";
 
-	for (; *settings && !error[0]; settings += 2)
-		rd_kafka_conf_set(conf, settings[0], settings[1], error, sizeof error);
+	while (*settings && rd_kafka_conf_set(conf, settings[0], settings[1], error, sizeof error) == RD_KAFKA_CONF_OK)
+		settings += 2;
 	if (type == RD_KAFKA_PRODUCER)
 		rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
-	rd_kafka_t *client = error[0] ? NULL : rd_kafka_new(type, conf, error, sizeof error);
+	rd_kafka_t *client = *settings ? NULL : rd_kafka_new(type, conf, error, sizeof error);
 
 	if (!client) {
 		fprintf(stderr, "load: %s\n", error);
