@@ -1,11 +1,12 @@
 # What the tarball holds besides the files that other rules name. check-dist.sh fails if a tracked file is left out.
-DIST_PATTERNS = src/*/*.h src/*/*/*.h tools/build/*.sh tests/system/*.py tests/fresh/* bench/*.java bench/*.py
+DIST_PATTERNS = src/*/*.h src/*/*/*.h tools/build/*.sh tests/system/*.py tests/fresh/* bench/*.java bench/*.py \
+	tests/scenario/*.txt tests/scenario/*.sh tests/jepsen/*.py tests/jepsen/*.sh
 EXTRA_DIST += $(patsubst $(srcdir)/%,%,$(wildcard $(DIST_PATTERNS:%=$(srcdir)/%)))
 EXTRA_DIST += .ci .clang-tidy .gitignore HACKING.md quickstart ruff.toml docs examples packaging \
 	tools/build/linters.exempt tools/build/packages.txt \
 	bench/coordination bench/failover bench/failover-clients bench/operations bench/transactions \
 	bench/versus-kafka bench/versus-kafka-client \
-	tests/arm64 tests/golden tests/kazoo tests/zkfuzz
+	tests/arm64 tests/golden tests/jepsen/replication tests/jepsen/run tests/kazoo tests/zkfuzz
 
 # The script "check" cannot be in EXTRA_DIST: make would take it for its own target and run the tests.
 dist-hook:

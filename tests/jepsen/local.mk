@@ -6,4 +6,3 @@ tests_jepsen_moldau_quorum_mutant_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 tests_jepsen_moldau_quorum_mutant_LDADD = src/quorum/libnodem.a $(QUORUM_LIBS) src/wire/libcodec.a src/base/libmutant.a \
 	$(OS_LIBS) src/ipc/libipc.a $(BASE_LIBS) $(CODEC_LIBS)
 dist_noinst_SCRIPTS += %D%/mutants.sh
-EXTRA_DIST += tests/jepsen

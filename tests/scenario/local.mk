@@ -9,4 +9,3 @@ tests_scenario_raft_mutants_SOURCES = $(tests_scenario_raft_SOURCES)
 tests_scenario_raft_mutants_CPPFLAGS = $(tests_scenario_raft_CPPFLAGS) -DMUTANTS
 tests_scenario_raft_mutants_LDADD = src/quorum/libnodem.a src/base/libmutant.a $(BASE_LIBS)
 TESTS += tests/scenario/raft.sh tests/scenario/mutants.sh
-EXTRA_DIST += %D%

@@ -10,6 +10,7 @@ names=$(tr -s ' \t' '\n' <"$list" | awk -v prefix="$srcdir/" '
 	NF')
 for name in $names; do
 	[ -e "$srcdir/$name" ] || [ -e "$name" ] || { echo "$name is listed for the tarball but does not exist"; status=1; }
+	[ ! -e "$name/.dirstamp" ] || { echo "$name receives build output: list its files, not the directory"; status=1; }
 done
 git -c safe.directory="$(realpath "$srcdir")" -C "$srcdir" ls-files | NAMES=$names awk '
 	BEGIN { split(ENVIRON["NAMES"], names, "\n"); for (i in names) listed[names[i]] }
