@@ -15,6 +15,8 @@ src_broker_libworker_a_SOURCES += %D%/worker/api/replication.c %D%/worker/api/re
 src_broker_libworker_a_SOURCES += %D%/worker/session.c %D%/worker/session.h %D%/worker/throttle.c \
 	%D%/worker/throttle.h %D%/worker/api/guard.c %D%/worker/api/guard.h %D%/worker/api/guard_rules.c \
 	%D%/worker/api/guard_rules.h %D%/worker/api/api_security.c %D%/security.c %D%/security.h
+src_broker_libworker_a_SOURCES += %D%/worker/api/fetch_convert.c %D%/worker/api/fetch_convert.h \
+	%D%/worker/api/fetch_endpoints.c
 WORKER_LIBS = src/broker/libworker.a $(AUTH_LIBS)
 EXTRA_DIST += proto/counters.def
 # What every process of the broker starts with: the supervisor's policy and doing, the roles' host.

@@ -40,6 +40,7 @@ static void show(struct control *x, const struct describe_configs_request *q, co
 	s->value = value && !secret ? control_text(x, "", conf_trim(str_of(value)), "") : STR_NULL;
 	s->read_only = d->mode != CONF_CLUSTER_WIDE;
 	s->config_source = (int8_t)(n > 0 ? v[0].source : META_DEFAULT);
+	s->is_default = x->version == 0 && s->config_source == META_DEFAULT;
 	s->is_sensitive = secret;
 	s->config_type = (int8_t)d->type;
 	s->documentation = q->include_documentation ? str_of(d->doc) : STR_NULL;

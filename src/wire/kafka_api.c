@@ -2,31 +2,31 @@
  * kafka_api.c - the rows of kafka_api.h, by key.
  *
  * LIVE takes the versions from the schema (proto/kafka), whose ranges are those of Kafka 4.4;
- * RANGE says where a release serves others.
+ * FROM_0 adds the versions that Kafka 4 dropped, for old clients, and RANGE names its own.
  */
 #include "wire/kafka_api.h"
 
-#define RANGE(num, NAME, text, type, lo, hi, advertised, by, quota_class) \
-	[num] = { num, text, lo, hi, advertised, KAFKA_##NAME##_FLEXIBLE, API_##by, \
+#define RANGE(num, NAME, text, type, lo, hi, by, quota_class) \
+	[num] = { num, text, lo, hi, KAFKA_##NAME##_FLEXIBLE, API_##by, \
 		  QUOTA_##quota_class, &wire_##type##_request, &wire_##type##_response },
 #define LIVE(num, NAME, text, type, by, quota_class) \
-	RANGE(num, NAME, text, type, KAFKA_##NAME##_MIN, KAFKA_##NAME##_MAX, KAFKA_##NAME##_MIN, \
-	      by, quota_class)
+	RANGE(num, NAME, text, type, KAFKA_##NAME##_MIN, KAFKA_##NAME##_MAX, by, quota_class)
+#define FROM_0(num, NAME, text, type, by, quota_class) \
+	RANGE(num, NAME, text, type, 0, KAFKA_##NAME##_MAX, by, quota_class)
 #define RESERVED(num, text) \
-	[num] = { num, text, 0, -1, 0, INT16_MAX, API_NONE, QUOTA_NONE, NULL, NULL },
+	[num] = { num, text, 0, -1, INT16_MAX, API_NONE, QUOTA_NONE, NULL, NULL },
 
 const struct kafka_api kafka_apis[] = {
-	/* Advertised from 0: old clients compress only if they see it (KAFKA-18659). */
-	RANGE(0, PRODUCE, "Produce", produce, 3, 13, 0, WORKER, PRODUCE)
-	LIVE(1, FETCH, "Fetch", fetch, WORKER, FETCH)
-	LIVE(2, LIST_OFFSETS, "ListOffsets", list_offsets, WORKER, REQUEST)
+	FROM_0(0, PRODUCE, "Produce", produce, WORKER, PRODUCE)
+	FROM_0(1, FETCH, "Fetch", fetch, WORKER, FETCH)
+	FROM_0(2, LIST_OFFSETS, "ListOffsets", list_offsets, WORKER, REQUEST)
 	LIVE(3, METADATA, "Metadata", metadata, WORKER, REQUEST)
 	RESERVED(4, "LeaderAndIsr")
 	RESERVED(5, "StopReplica")
 	RESERVED(6, "UpdateMetadata")
 	RESERVED(7, "ControlledShutdown")
-	/* Sarama before 1.37 sends version 1 unasked (tests/interop/sarama-old); its own commit times are not kept. */
-	RANGE(8, OFFSET_COMMIT, "OffsetCommit", offset_commit, 1, 10, 2, GROUPS, REQUEST)
+	/* Version 0 of these two meant offsets in ZooKeeper. The commit times of version 1 are not kept. */
+	RANGE(8, OFFSET_COMMIT, "OffsetCommit", offset_commit, 1, 10, GROUPS, REQUEST)
 	LIVE(9, OFFSET_FETCH, "OffsetFetch", offset_fetch, GROUPS, REQUEST)
 	LIVE(10, FIND_COORDINATOR, "FindCoordinator", find_coordinator, GROUPS, REQUEST)
 	LIVE(11, JOIN_GROUP, "JoinGroup", join_group, GROUPS, REQUEST)
@@ -37,24 +37,24 @@ const struct kafka_api kafka_apis[] = {
 	LIVE(16, LIST_GROUPS, "ListGroups", list_groups, GROUPS, REQUEST)
 	LIVE(17, SASL_HANDSHAKE, "SaslHandshake", sasl_handshake, WORKER, NONE)
 	LIVE(18, API_VERSIONS, "ApiVersions", api_versions, WORKER, NONE)
-	LIVE(19, CREATE_TOPICS, "CreateTopics", create_topics, AGENT, CONTROLLER)
-	LIVE(20, DELETE_TOPICS, "DeleteTopics", delete_topics, AGENT, CONTROLLER)
+	FROM_0(19, CREATE_TOPICS, "CreateTopics", create_topics, AGENT, CONTROLLER)
+	FROM_0(20, DELETE_TOPICS, "DeleteTopics", delete_topics, AGENT, CONTROLLER)
 	LIVE(21, DELETE_RECORDS, "DeleteRecords", delete_records, WORKER, REQUEST)
 	/* Version 6 (two-phase commit) is not stable in 4.4. */
-	RANGE(22, INIT_PRODUCER_ID, "InitProducerId", init_producer_id, 0, 5, 0, AGENT, REQUEST)
-	LIVE(23, OFFSET_FOR_LEADER_EPOCH, "OffsetForLeaderEpoch", offset_for_leader_epoch, WORKER, REQUEST)
+	RANGE(22, INIT_PRODUCER_ID, "InitProducerId", init_producer_id, 0, 5, AGENT, REQUEST)
+	FROM_0(23, OFFSET_FOR_LEADER_EPOCH, "OffsetForLeaderEpoch", offset_for_leader_epoch, WORKER, REQUEST)
 	LIVE(24, ADD_PARTITIONS_TO_TXN, "AddPartitionsToTxn", add_partitions_to_txn, GROUPS, REQUEST)
 	LIVE(25, ADD_OFFSETS_TO_TXN, "AddOffsetsToTxn", add_offsets_to_txn, GROUPS, REQUEST)
 	LIVE(26, END_TXN, "EndTxn", end_txn, GROUPS, REQUEST)
 	LIVE(27, WRITE_TXN_MARKERS, "WriteTxnMarkers", write_txn_markers, GROUPS, NONE)
 	LIVE(28, TXN_OFFSET_COMMIT, "TxnOffsetCommit", txn_offset_commit, GROUPS, REQUEST)
-	LIVE(29, DESCRIBE_ACLS, "DescribeAcls", describe_acls, WORKER, REQUEST)
-	LIVE(30, CREATE_ACLS, "CreateAcls", create_acls, AGENT, REQUEST)
-	LIVE(31, DELETE_ACLS, "DeleteAcls", delete_acls, AGENT, REQUEST)
-	LIVE(32, DESCRIBE_CONFIGS, "DescribeConfigs", describe_configs, AGENT, REQUEST)
+	FROM_0(29, DESCRIBE_ACLS, "DescribeAcls", describe_acls, WORKER, REQUEST)
+	FROM_0(30, CREATE_ACLS, "CreateAcls", create_acls, AGENT, REQUEST)
+	FROM_0(31, DELETE_ACLS, "DeleteAcls", delete_acls, AGENT, REQUEST)
+	FROM_0(32, DESCRIBE_CONFIGS, "DescribeConfigs", describe_configs, AGENT, REQUEST)
 	LIVE(33, ALTER_CONFIGS, "AlterConfigs", alter_configs, AGENT, REQUEST)
 	LIVE(34, ALTER_REPLICA_LOG_DIRS, "AlterReplicaLogDirs", alter_replica_log_dirs, NONE, REQUEST)
-	LIVE(35, DESCRIBE_LOG_DIRS, "DescribeLogDirs", describe_log_dirs, WORKER, REQUEST)
+	FROM_0(35, DESCRIBE_LOG_DIRS, "DescribeLogDirs", describe_log_dirs, WORKER, REQUEST)
 	LIVE(36, SASL_AUTHENTICATE, "SaslAuthenticate", sasl_authenticate, WORKER, NONE)
 	LIVE(37, CREATE_PARTITIONS, "CreatePartitions", create_partitions, AGENT, CONTROLLER)
 	LIVE(38, CREATE_DELEGATION_TOKEN, "CreateDelegationToken", create_delegation_token, NONE, REQUEST)

@@ -30,7 +30,6 @@ struct kafka_api {
 	int16_t key;
 	const char *name;		/* "Produce" */
 	int16_t min, max;		/* served; max < min: the key is reserved */
-	int16_t advertised_min;		/* in ApiVersions answers, up to max */
 	int16_t flexible;		/* first flexible version; INT16_MAX: none */
 	enum api_server served_by;	/* API_NONE: not served yet, and not advertised */
 	enum api_quota quota;

@@ -1,7 +1,7 @@
 # Pure: batches and message sets (and, added by their own block, the schema codec).
 noinst_LIBRARIES += src/wire/libwire.a
 src_wire_libwire_a_SOURCES = %D%/batch.c %D%/batch.h %D%/batch_read.c %D%/batch_build.c %D%/batch_walk.h \
-	%D%/compact.c %D%/compact.h %D%/msgset.c %D%/msgset.h
+	%D%/compact.c %D%/compact.h %D%/msgset.c %D%/msgset.h %D%/downconvert.c %D%/downconvert.h
 PURE_LIBS += src/wire/libwire.a
 
 # The schema codec: hand-written part, and what wiregen makes of proto/.

@@ -14,6 +14,7 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "wire/codec.h"
+#include "wire/downconvert.h"
 #include "wire/msgset.h"
 
 #define MAX (4u << 20)
@@ -70,6 +71,26 @@ static void check(const uint8_t *p, size_t n, struct batch_port *port)
 	}
 }
 
+/* Whatever the batches are, what is made of them for old consumers is a well-formed message set. */
+static void downconvert(const uint8_t *p, size_t n, struct batch_port *port)
+{
+	struct buf scratch, out;
+	struct msgset_message message;
+	struct downconvert options = { .magic = (int8_t)(n % 2), .max_bytes = MAX, .port = port, .scratch = &scratch };
+
+	buf_init(&scratch, MAX);
+	buf_init(&out, MAX);
+	int err = downconvert_batches(&options, p, n, &out);
+	const uint8_t *at = out.p;
+	size_t left = out.len;
+
+	must(err != E_AGAIN);
+	while (left > 0)
+		must(msgset_next(&at, &left, &message) == OK && message.magic == options.magic);
+	buf_release(&scratch);
+	buf_release(&out);
+}
+
 static void convert(const uint8_t *p, size_t n, struct batch_port *port)
 {
 	static const struct batch_rules rules = { .batch_bytes_max = 1 << 20, .plain_bytes_max = MAX };
@@ -95,6 +116,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		(void)batch_crc_ok(at, &h);
 	check(p, n, codec_port(c));
 	convert(p, n, codec_port(c));
+	downconvert(p, n, codec_port(c));
 	if (n >= BATCH_HEAD && n < INT32_MAX) {
 		uint8_t *q = mem_alloc(n);
 
@@ -103,6 +125,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		if (q[16] == 2) {
 			be32_put(q + 17, crc32c(0, q + 21, n - 21));
 			check(q, n, codec_port(c));
+			downconvert(q, n, codec_port(c));
 		} else {
 			be32_put(q + 12, crc32_ieee(0, q + 16, n - 16));
 			convert(q, n, codec_port(c));

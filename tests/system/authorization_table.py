@@ -111,7 +111,6 @@ class Table:
             keys = admin.call("ApiVersions", 3, client_software_name="test", client_software_version="1")["api_keys"]
             names = {api.key: api.name for api in APIS.values()}
             self.served = {names[k["api_key"]]: range(k["min_version"], k["max_version"] + 1) for k in keys}
-            self.served["Produce"] = range(3, self.served["Produce"].stop)  # 0 to 2 are only advertised
             topics = [{"name": n, "num_partitions": 1, "replication_factor": 1} for n in ("open", "secret")]
             self.ids = {t["name"]: t["topic_id"] for t in admin.call("CreateTopics", 7, topics=topics)["topics"]}
             acls = [{"resource_type": kind, "resource_name": "open", "principal": "User:half", "host": "*",

@@ -19,14 +19,14 @@ GOLDEN = os.path.join(os.path.dirname(__file__), "..", "golden", "wire", "vector
 TIMES = int(os.environ.get("MOLDAU_HOSTILE", "1"))
 MEMORY_MIB = 288                    # private memory of a process: docs/internals/testing.md
 
-# key: (name, first version served, last, first flexible one), as Apache Kafka 4.4 documents them.
+# key: (name, first version served, last, first flexible one): those of Apache Kafka 4.4, and older ones.
 SERVED = {
-    0: ("Produce", 3, 13, 9), 1: ("Fetch", 4, 18, 12), 2: ("ListOffsets", 1, 11, 6), 3: ("Metadata", 0, 13, 9),
-    8: ("OffsetCommit", 2, 10, 8), 9: ("OffsetFetch", 1, 10, 6), 10: ("FindCoordinator", 0, 6, 3),
+    0: ("Produce", 0, 13, 9), 1: ("Fetch", 0, 18, 12), 2: ("ListOffsets", 0, 11, 6), 3: ("Metadata", 0, 13, 9),
+    8: ("OffsetCommit", 1, 10, 8), 9: ("OffsetFetch", 1, 10, 6), 10: ("FindCoordinator", 0, 6, 3),
     11: ("JoinGroup", 0, 9, 6), 12: ("Heartbeat", 0, 4, 4), 13: ("LeaveGroup", 0, 5, 4), 14: ("SyncGroup", 0, 5, 4),
     15: ("DescribeGroups", 0, 6, 5), 16: ("ListGroups", 0, 5, 3), 18: ("ApiVersions", 0, 5, 3),
-    19: ("CreateTopics", 2, 7, 5), 20: ("DeleteTopics", 1, 6, 4), 21: ("DeleteRecords", 0, 2, 2),
-    22: ("InitProducerId", 0, 5, 2), 23: ("OffsetForLeaderEpoch", 2, 4, 4), 32: ("DescribeConfigs", 1, 4, 4),
+    19: ("CreateTopics", 0, 7, 5), 20: ("DeleteTopics", 0, 6, 4), 21: ("DeleteRecords", 0, 2, 2),
+    22: ("InitProducerId", 0, 5, 2), 23: ("OffsetForLeaderEpoch", 0, 4, 4), 32: ("DescribeConfigs", 0, 4, 4),
     33: ("AlterConfigs", 0, 2, 2), 37: ("CreatePartitions", 0, 3, 2), 42: ("DeleteGroups", 0, 3, 2),
     44: ("IncrementalAlterConfigs", 0, 1, 1), 47: ("OffsetDelete", 0, 0, 99), 60: ("DescribeCluster", 0, 2, 0),
 }

@@ -27,7 +27,7 @@ endif
 
 if HAVE_CRITERION
 check_PROGRAMS += tests/unit/codec.tap
-tests_unit_codec_tap_SOURCES = %D%/test_codec.c %D%/goldenbatch.h
+tests_unit_codec_tap_SOURCES = %D%/test_codec.c %D%/test_downconvert.c %D%/goldenbatch.h
 tests_unit_codec_tap_CPPFLAGS = $(AM_CPPFLAGS) -I$(srcdir)/%D% $(CRITERION_CFLAGS) $(CODEC_CFLAGS)
 tests_unit_codec_tap_LDADD = src/wire/libcodec.a src/wire/libwire.a $(BASE_LIBS) $(CODEC_LIBS) \
 	$(CRITERION_LIBS)

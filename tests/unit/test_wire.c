@@ -293,9 +293,8 @@ Test(kafka_api, special_rows)
 {
 	const struct kafka_api *produce = kafka_api(KAFKA_PRODUCE), *v = kafka_api(KAFKA_API_VERSIONS);
 
-	cr_assert_eq(produce->advertised_min, 0);
-	cr_assert(!kafka_api_serves(produce, 2));
-	cr_assert(kafka_api_serves(produce, 3));
+	cr_assert(!kafka_api_serves(produce, -1));
+	cr_assert(kafka_api_serves(produce, 0));
 	cr_assert(kafka_api_serves(produce, 13));
 	cr_assert(!kafka_api_serves(produce, 14));
 	cr_assert_eq(kafka_api(KAFKA_INIT_PRODUCER_ID)->max, 5);

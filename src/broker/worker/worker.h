@@ -89,6 +89,7 @@ struct worker {
 	bool behind;			/* BELL_BEHIND as last seen: no Produce is begun */
 	uint64_t drain_until_us;
 	uint64_t list_bytes;		/* of batches that ListOffsets has in memory */
+	uint64_t conversion_bytes;	/* of batches that fetch_convert.c has in memory */
 	uint64_t list_until_us;		/* so long ListOffsets may go on in this turn; 0: none has begun */
 };
 

@@ -18,6 +18,7 @@
 #include "broker/latency.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/fetch.h"
+#include "broker/worker/api/fetch_convert.h"
 #include "broker/worker/api/fetch_session.h"
 #include "broker/worker/api/guard.h"
 #include "broker/worker/api/replication.h"
@@ -119,6 +120,25 @@ void fetch_run_ready(struct worker *w)
 	}
 }
 
+static void read_again(struct req *q)
+{
+	struct fetch *f = q->op;
+
+	f->reply = NULL;
+	f->waits = NULL;		/* park() sets the deadline again */
+	look(f);
+}
+
+static void send_reply(struct fetch *f, struct reply *r)
+{
+	if (f->q->version >= FETCH_FIRST_BATCH_VERSION || r->files_n == 0)
+		req_reply(f->q, r);
+	else
+		fetch_convert_and_reply(&(struct fetch_conversion){
+			.q = f->q, .reply = r, .wants = f->wants, .got = f->got, .n = f->n, .max_bytes = f->max_bytes,
+			.read_again = read_again });
+}
+
 /* ---- cold data ------------------------------------------------------------------------------ */
 
 struct warm {
@@ -159,7 +179,7 @@ static void on_warm(struct disk_op *op, int err)
 		req_close(f->q);
 		return;
 	}
-	req_reply(f->q, f->reply);
+	send_reply(f, f->reply);
 }
 
 /* False: no memory left for it. */
@@ -272,8 +292,9 @@ static int find_aborted(struct fetch *f, const struct fetch_want *want, struct f
 static void read_range(struct fetch *f, const struct fetch_want *want, struct fetch_got *g,
 		       const struct part_view *v)
 {
-	bool first = f->bytes == 0;	/* trap 47 */
 	uint64_t left = f->max_bytes > f->bytes ? f->max_bytes - f->bytes : 0;
+	/* Trap 47. Before version 3, consumers do not rotate their partitions to give each a turn at being first. */
+	bool first = f->bytes == 0 || (f->q->version < 3 && left > 0);
 	uint32_t room = left < want->max_bytes ? (uint32_t)left : want->max_bytes;
 
 	if (want->offset >= g->limit || (!first && room == 0))
@@ -447,35 +468,6 @@ static bool is_news(struct fetch_want *want, const struct fetch_got *g)
 	return news;
 }
 
-struct endpoints {
-	struct image_endpoint *at;
-	int32_t *ids;
-	struct str *racks;
-	uint32_t n;
-};
-
-static void add_endpoint(struct fetch *f, int32_t id, struct endpoints *e)
-{
-	struct image_broker b;
-	struct image_endpoint at;
-
-	for (uint32_t i = 0; i < e->n; i++)
-		if (e->ids[i] == id)
-			return;
-	if (!image_broker_by_id(f->q->w->im, id, &b) || !api_endpoint(f->q, &b, &at))
-		return;
-	if (!e->at) {
-		e->at = arena_array(&f->q->arena, f->n, sizeof *e->at);
-		e->ids = arena_array(&f->q->arena, f->n, sizeof *e->ids);
-		e->racks = arena_array(&f->q->arena, f->n, sizeof *e->racks);
-	}
-	if (!e->at || !e->ids || !e->racks)
-		return;
-	e->at[e->n] = at;
-	e->ids[e->n] = id;
-	e->racks[e->n++] = b.rack;
-}
-
 static void session_answer(struct fetch *f, struct fetch_answer *a)
 {
 	struct worker *w = f->q->w;
@@ -520,7 +512,7 @@ static void finish(struct fetch *f)
 {
 	struct req *q = f->q;
 	struct worker *w = q->w;
-	struct endpoints e = { 0 };
+	struct fetch_endpoints e = { 0 };
 
 	throttle_fetch(q, f->bytes);
 	struct fetch_answer a = {
@@ -544,7 +536,7 @@ static void finish(struct fetch *f)
 		if (q->version < 16)
 			f->got[i].leader = -1;
 		else if (f->got[i].leader >= 0 && f->replica_id < 0)	/* brokers know each other (trap 60) */
-			add_endpoint(f, f->got[i].leader, &e);
+			fetch_add_endpoint(q, f->got[i].leader, f->n, &e);
 		if (f->got[i].range.len > 0 && f->replica_id < 0)
 			traffic_add(w->env->bells, &f->got[i].topic_id, TRAFFIC_BYTES_OUT, f->got[i].range.len);
 		if (f->got[i].range.len > 0 && !f->got[i].range.warm)
@@ -567,7 +559,7 @@ static void finish(struct fetch *f)
 		f->reply = r;
 		return;
 	}
-	req_reply(q, r);
+	send_reply(f, r);
 }
 
 /* ---- waiting -------------------------------------------------------------------------------- */
@@ -775,6 +767,8 @@ void api_fetch(struct req *q)
 	q->op = f;
 	f->max_bytes = throttle_fetch_limit(q, f->max_bytes < w->conf.fetch_max_bytes ? f->max_bytes :
 								     w->conf.fetch_max_bytes);
+	if (q->version < FETCH_FIRST_BATCH_VERSION && f->max_bytes > FETCH_CONVERT_MAX_BYTES)
+		f->max_bytes = FETCH_CONVERT_MAX_BYTES;
 	f->min_bytes = m->min_bytes > 0 ? (uint64_t)m->min_bytes : 0;
 	if (f->min_bytes > f->max_bytes)
 		f->min_bytes = f->max_bytes;

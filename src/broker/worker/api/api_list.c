@@ -41,6 +41,8 @@ struct item {
 	int64_t passed;			/* ... and none of it is younger than this */
 	int64_t youngest;		/* largest timestamp that is looked for; perhaps its record was deleted */
 	uint32_t tries;			/* cold headers met */
+	int32_t max_offsets;		/* version 0: how many the response may list */
+	int64_t log_start, log_end;	/* as its client may see them */
 	bool twice, again;		/* again: answered with the one before it */
 	part_answer *a;
 };
@@ -363,6 +365,8 @@ static bool one(struct list *l)
 	}
 	l->limit = l->m->replica_id >= 0 ? v.end :
 		   l->m->isolation_level == 1 ? v.last_stable : v.high_watermark;
+	it->log_start = v.log_start;
+	it->log_end = l->limit;
 	l->none = not_yet(l, l->slot, &v);
 	switch (it->ts) {
 	case LATEST:
@@ -399,15 +403,41 @@ static bool turn_over(struct list *l)
 	return true;
 }
 
+/*
+ * Version 0 lists offsets at which to begin, the latest first. Kafka lists the starts of segments; here the first one
+ * is exact, and the start of the log follows it.
+ */
+static bool list_old_style_offsets(struct list *l)
+{
+	for (uint32_t i = 0; i < l->n; i++) {
+		struct item *it = &l->items[i];
+		part_answer *a = it->a;
+		int64_t first = a->offset >= 0 ? a->offset : it->log_end;
+
+		set(l, it, -1, -1, -1);
+		if (a->error_code != KAFKA_NONE || it->max_offsets <= 0)
+			continue;
+		a->old_style_offsets = arena_array(&l->q->arena, 2, sizeof *a->old_style_offsets);
+		if (!a->old_style_offsets)
+			return false;
+		a->old_style_offsets[a->old_style_offsets_n++] = first;
+		if (it->max_offsets > 1 && it->log_start < first)
+			a->old_style_offsets[a->old_style_offsets_n++] = it->log_start;
+	}
+	return true;
+}
+
 static void run(struct list *l)
 {
 	for (; l->next < l->n && l->q->conn; step(l))
 		if (turn_over(l) || !one(l))
 			return;
-	if (l->q->conn)
-		req_answer(l->q, &wire_list_offsets_response, &l->a);
-	else
+	if (!l->q->conn)
 		req_no_answer(l->q);
+	else if (l->q->version == 0 && !list_old_style_offsets(l))
+		req_close(l->q);
+	else
+		req_answer(l->q, &wire_list_offsets_response, &l->a);
 }
 
 /* ---- the request ---------------------------------------------------------------------------- */
@@ -494,7 +524,7 @@ static bool make(struct list *l)
 			l->items[l->n++] = (struct item){
 				.topic = ta->name, .partition = p->partition_index, .ts = p->timestamp,
 				.epoch = p->current_leader_epoch, .passed = -1, .youngest = INT64_MAX,
-				.a = &ta->partitions[i],
+				.max_offsets = p->max_num_offsets, .a = &ta->partitions[i],
 			};
 		}
 	}

@@ -378,7 +378,7 @@ void api_versions(struct req *q)
 		if (!api_serves(api, api->max))
 			continue;
 		a.api_keys[a.api_keys_n++] = (struct api_versions_response_api_version){
-			.api_key = api->key, .max_version = api->max, .min_version = api->advertised_min,
+			.api_key = api->key, .max_version = api->max, .min_version = api->min,
 		};
 	}
 	if (a.error_code == KAFKA_NONE)

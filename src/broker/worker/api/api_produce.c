@@ -69,7 +69,9 @@ static bool fill_part(struct produce *op, const struct part_op *p, part_answer *
 	struct arena *arena = &op->q->arena;
 
 	a->index = p->index;
-	a->error_code = p->error;
+	/* Old producers do not know the storage error, and would not retry it. */
+	a->error_code = p->error == KAFKA_KAFKA_STORAGE_ERROR && op->q->version < 3 ? KAFKA_NOT_LEADER_OR_FOLLOWER :
+										      p->error;
 	a->base_offset = p->base_offset;
 	a->log_append_time_ms = p->append_time_ms;
 	a->log_start_offset = p->log_start;

@@ -41,6 +41,7 @@ struct fetch_got {			/* what became of it */
 	bool redirected;		/* the consumer is to read from read_replica */
 	int32_t read_replica;
 	struct part_range range;	/* len 0: no records */
+	bool has_records;		/* fetch_encode() gave the range to the reply */
 	const struct part_aborted *aborted;	/* transactions with records in the range */
 	uint32_t aborted_n;
 };
@@ -59,6 +60,18 @@ struct fetch_answer {
 	const struct str *endpoint_racks;
 	uint32_t endpoints_n;
 };
+
+struct req;
+
+struct fetch_endpoints {
+	struct image_endpoint *at;
+	int32_t *ids;
+	struct str *racks;
+	uint32_t n;
+};
+
+/* Adds broker `id` unless it is there already. The arrays get room for `max` in the request's arena. */
+void fetch_add_endpoint(struct req *q, int32_t id, uint32_t max, struct fetch_endpoints *e);
 
 /* Appends the body to the reply; file ranges go over to it. Writes what wire_encode() of a
  * fetch_response would write if the records were in memory (tests compare both). */

@@ -91,14 +91,15 @@ static void part(struct out *o, const struct fetch_answer *a, const struct fetch
 	buf_be16(b, (uint16_t)(g->error == KAFKA_KAFKA_STORAGE_ERROR && o->version <= 5 ?
 			       KAFKA_NOT_LEADER_OR_FOLLOWER : g->error));
 	buf_be64(b, (uint64_t)g->high_watermark);
-	buf_be64(b, (uint64_t)g->last_stable);
+	if (o->version >= 4)
+		buf_be64(b, (uint64_t)g->last_stable);
 	if (o->version >= 5)
 		buf_be64(b, (uint64_t)g->log_start);
-	if (looked_for_aborted(a, g))
+	if (o->version >= 4 && looked_for_aborted(a, g))
 		aborted_transactions(o, g);
 	else if (o->flex)
 		uvarint(b, 0);
-	else
+	else if (o->version >= 4)
 		buf_be32(b, UINT32_MAX);
 	if (o->version >= 11)
 		buf_be32(b, g->redirected ? (uint32_t)g->read_replica : UINT32_MAX);
@@ -106,6 +107,7 @@ static void part(struct out *o, const struct fetch_answer *a, const struct fetch
 	if (g->range.len > 0) {
 		reply_add_file(o->r, &g->range);
 		g->range.len = 0;
+		g->has_records = true;
 	}
 	if (o->flex)
 		part_tags(o, g);
@@ -175,7 +177,8 @@ void fetch_encode(const struct fetch_answer *a, struct reply *r)
 	struct out o = { .r = r, .version = a->version, .flex = a->version >= 12 };
 	uint32_t topics = 0, parts;
 
-	buf_be32(&r->buf, a->throttle_ms);
+	if (a->version >= 1)
+		buf_be32(&r->buf, a->throttle_ms);
 	if (a->version >= 7) {
 		buf_be16(&r->buf, (uint16_t)a->error);
 		buf_be32(&r->buf, (uint32_t)a->session_id);

@@ -7,6 +7,7 @@
 #include "part/batch_in.h"
 #include "wire/codec.h"
 #include "wire/kafka_error.h"
+#include "wire/msgset.h"
 
 #define PLAIN_MIN ((uint64_t)64 << 20)	/* a batch may unpack to this much, or ... */
 #define PLAIN_FACTOR 16			/* ... this many times max.message.bytes: bounds work (trap 36) */
@@ -155,6 +156,12 @@ static void count_unpacked(struct req *q, uint32_t bytes)
 	q->w->unpacked += bytes;
 }
 
+/* The formats before Kafka 0.11, which only Produce 0-2 may carry. They are converted off the loop. */
+static bool is_message_set(const struct req *q, struct bytes records)
+{
+	return q->version < 3 && records.len > BATCH_MAGIC_AT && records.p[BATCH_MAGIC_AT] < 2;
+}
+
 bool produce_check(struct req *q, const struct image_topic *t, struct bytes records,
 		   uint8_t head[BATCH_HEAD], struct part_batch *batch, struct produce_checked *ret)
 {
@@ -165,6 +172,8 @@ bool produce_check(struct req *q, const struct image_topic *t, struct bytes reco
 	bool packed = codec_of(records) != BATCH_PLAIN;
 
 	*ret = (struct produce_checked){ 0 };
+	if (is_message_set(q, records))
+		return false;
 	if (packed) {
 		if (records.len > (int32_t)TURN_PACKED || enough(q))
 			return false;
@@ -194,12 +203,34 @@ bool produce_check(struct req *q, const struct image_topic *t, struct bytes reco
 	return true;
 }
 
+/* Replaces b->records with a batch. False: b->checked has the verdict against them. */
+static bool convert_message_set(struct produce_big *b, struct codec *codec)
+{
+	uint64_t max = b->rules.plain_bytes_max < INT32_MAX ? b->rules.plain_bytes_max : INT32_MAX;
+	struct batch_builder builder;
+	const uint8_t *batch;
+	size_t len;
+
+	batch_builder_init(&builder, (size_t)max);
+	b->checked.verdict = msgset_convert(b->records.p, (size_t)b->records.len, &b->rules, codec_port(codec),
+					    &builder, &batch, &len);
+	if (b->checked.verdict == BATCH_OK) {
+		buf_init(&b->converted, len);
+		buf_put(&b->converted, batch, len);
+		b->records = (struct bytes){ b->converted.p, (int32_t)len };
+	}
+	batch_builder_release(&builder);
+	return b->checked.verdict == BATCH_OK;
+}
+
 /* On the other thread. */
 static void big_run(struct work *work)
 {
 	struct produce_big *b = (struct produce_big *)((char *)work - offsetof(struct produce_big, work));
 	struct codec *codec = b->q->w->work_codec;
 
+	if (is_message_set(b->q, b->records) && !convert_message_set(b, codec))
+		return;
 	if (batch_check(b->records.p, (size_t)b->records.len, &b->rules, codec_port(codec), &b->checked) != BATCH_OK ||
 	    !wants_recode(&b->conf, &b->checked))
 		return;
@@ -212,13 +243,18 @@ static void big_done(struct work *work)
 	struct produce_big *b = (struct produce_big *)((char *)work - offsetof(struct produce_big, work));
 
 	if (take_verdict(b->q, &b->rules, &b->checked, b->records, b->head, b->batch, b->ret)) {
-		if (b->recode_err != OK)
+		if (b->recode_err != OK) {
 			recode_failed(b->ret, b->recode_err);
-		else if (b->recoded.p)
+		} else if (b->recoded.p) {
 			take_recoded(b->q->w, &b->recoded, b->head, b->batch, b->ret);
+		} else if (b->converted.p) {
+			memcpy(b->converted.p, b->head, BATCH_HEAD);
+			take_recoded(b->q->w, &b->converted, b->head, b->batch, b->ret);
+		}
 		b->ret->bytes = BATCH_HEAD + b->batch->rest_len;
 	}
 	buf_release(&b->recoded);
+	buf_release(&b->converted);
 	b->done(b);
 }
 

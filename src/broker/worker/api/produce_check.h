@@ -38,6 +38,7 @@ struct produce_big {			/* a check on the work port's thread */
 	struct produce_checked *ret;
 	struct batch_rules rules;
 	struct batch_checked checked;
+	struct buf converted;		/* `records`, if the producer sent a message set */
 	struct buf recoded;
 	int recode_err;
 	void (*done)(struct produce_big *b);	/* *ret is filled in, *batch when it has no error */

@@ -117,6 +117,7 @@ EXPLAINED = [
          "errorMessage; Kafka's is empty",
          lambda case, api, version, path, k, m: api in ("AlterPartitionReassignments", "DescribeUserScramCredentials")
          and path == "errorMessage" and (k, m) == ("", None)),
-    Rule("older-versions", "OffsetCommit 1, which Kafka 4 dropped, is served and not advertised: old clients send it unasked",
-         lambda case, api, version, path, k, m: case.startswith("key 8 v1 below the range")),
+    Rule("older-versions", "The versions that Kafka 4 dropped are served and advertised, for clients older than Kafka 2.1",
+         lambda case, api, version, path, k, m: (path.endswith("].minVersion") and path.startswith("apiKeys") and m < k)
+         or re.match(r"key (0|1|2|8|19|20|23|29|30|31|32|34|35) v\d below the range", case)),
 ]
