@@ -1,4 +1,4 @@
-"""Moldau and Apache Kafka, each with three brokers and three quorum nodes on this machine, for the benchmarks."""
+"""Moldau and Apache Kafka, each with one or three brokers and as many quorum nodes, for the benchmarks."""
 import contextlib
 import os
 import shlex
@@ -11,9 +11,11 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from typing import Any
 
 from cluster import children, free_port, wait_for
-from kafka.protocol.metadata import MetadataResponse
+from kafka.protocol.admin import CreateTopicsRequest
+from kafka.protocol.metadata import MetadataRequest, MetadataResponse
 
 BROKERS = (1, 2, 3)
 
@@ -22,14 +24,20 @@ def progress(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
 
 
+def decode_metadata(body: bytes) -> tuple[int, list[tuple[int, int]]]:
+    response = MetadataResponse[4].decode(body)
+    return len(response.brokers), [(p[2], len(p[4])) for t in response.topics if not t[2] for p in t[3]]
+
+
 class System:
     """A cluster whose broker i listens on 127.0.0.i."""
     name = ""
 
-    def __init__(self, parent: str | None) -> None:
+    def __init__(self, parent: str | None, brokers: int) -> None:
+        self.brokers = BROKERS[:brokers]
         self.dir = tempfile.mkdtemp(prefix=f"bench-{self.name}-", dir=parent)
         self.port = free_port()
-        self.bootstrap = ",".join(f"127.0.0.{i}:{self.port}" for i in BROKERS)
+        self.bootstrap = ",".join(f"127.0.0.{i}:{self.port}" for i in self.brokers)
         self.processes: list[subprocess.Popen[bytes]] = []
 
     def spawn(self, command: list[str]) -> subprocess.Popen[bytes]:
@@ -39,22 +47,38 @@ class System:
         self.processes.append(process)
         return process
 
-    def metadata(self, broker: int) -> tuple[int, list[tuple[int, int]]]:
-        """Its number of brokers, and the leader and ISR size of each partition of users' topics."""
-        request = struct.pack(">hhih5si", 3, 1, 0, 5, b"bench", -1)
+    def call(self, broker: int, request: Any, timeout: float) -> bytes:
+        """Sends a request of kafka-python's over a new connection, and returns the body of the response."""
+        frame = struct.pack(">hhih5s", request.API_KEY, request.API_VERSION, 0, 5, b"bench") + request.encode()
+        with socket.create_connection((f"127.0.0.{broker}", self.port), timeout) as s, s.makefile("rb") as stream:
+            s.sendall(struct.pack(">i", len(frame)) + frame)
+            return stream.read(struct.unpack(">i", stream.read(4))[0])[4:]
+
+    def create_topics(self, names: list[str], partitions: int, configs: dict[str, str] | None = None) -> None:
+        """In one request, with a replica on each broker."""
+        topics = [(name, partitions, len(self.brokers), [], list((configs or {}).items())) for name in names]
+        request = CreateTopicsRequest[3](topics, 60_000, False)
+        for name, code, message in request.RESPONSE_TYPE.decode(self.call(1, request, 90)).topic_errors:
+            if code != 0:
+                raise RuntimeError(f"{self.name} could not create {name}: error {code}, {message}")
+
+    def metadata(self, broker: int, topics: list[str] | None = None) -> tuple[int, list[tuple[int, int]]]:
+        """Its number of brokers, and the leader and ISR size of each partition of these, or all users', topics."""
         try:
-            with socket.create_connection((f"127.0.0.{broker}", self.port), 1) as s, s.makefile("rb") as stream:
-                s.sendall(struct.pack(">i", len(request)) + request)
-                response = MetadataResponse[1].decode(stream.read(struct.unpack(">i", stream.read(4))[0])[4:])
+            return decode_metadata(self.call(broker, MetadataRequest[4](topics, False), 1))
         except (OSError, ValueError, struct.error):
             return 0, []
-        return len(response.brokers), [(p[2], len(p[4])) for t in response.topics if not t[2] for p in t[3]]
 
     def wait_healthy(self, partitions: int) -> None:
         def healthy(broker: int) -> bool:
             count, states = self.metadata(broker)
-            return count == len(BROKERS) and [isr for _, isr in states] == [len(BROKERS)] * partitions
-        wait_for(f"{self.name} has all brokers in sync", lambda: all(map(healthy, BROKERS)), 180)
+            return count == len(self.brokers) and [isr for _, isr in states] == [count] * partitions
+        wait_for(f"{self.name} has all brokers in sync", lambda: all(map(healthy, self.brokers)), 180)
+
+    def log_tail(self) -> str:
+        with contextlib.suppress(OSError), open(f"{self.dir}/log", errors="replace") as log:
+            return "".join(log.readlines()[-15:])
+        return ""
 
     def pids(self) -> list[int]:
         return [pid for p in self.processes if p.poll() is None for pid in (p.pid, *children(p.pid))]
@@ -86,14 +110,14 @@ class Moldau(System):
     """`moldau dev`, which kills and restarts a frozen broker."""
     name = "moldau"
 
-    def __init__(self, parent: str | None, build: str) -> None:
-        super().__init__(parent)
+    def __init__(self, parent: str | None, build: str, brokers: int = 3) -> None:
+        super().__init__(parent, brokers)
         self.program = os.path.join(build, "moldau")
 
     def start(self) -> float:
         began = time.monotonic()
         self.launcher = self.spawn([self.program, "dev", "--dir", f"{self.dir}/data", "--port", str(self.port),
-                                    "--brokers", "3", "--quorum", "3"])
+                                    "--brokers", str(len(self.brokers)), "--quorum", str(len(self.brokers))])
         self.wait_healthy(partitions=0)
         return time.monotonic() - began
 
@@ -131,11 +155,11 @@ class Moldau(System):
 
 
 class Kafka(System):
-    """Three brokers and three KRaft controllers with Kafka's defaults, and the heap and collector of its scripts."""
+    """Kafka's defaults, and the heap and collector of its scripts. A single broker is its own KRaft controller."""
     name = "kafka"
 
-    def __init__(self, parent: str | None, class_path: str) -> None:
-        super().__init__(parent)
+    def __init__(self, parent: str | None, class_path: str, brokers: int = 3) -> None:
+        super().__init__(parent, brokers)
         self.java = ["java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
                      "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", class_path]
         self.nodes: dict[int, subprocess.Popen[bytes]] = {}
@@ -146,11 +170,13 @@ class Kafka(System):
         roles = {i: ("broker", f"PLAINTEXT://127.0.0.{i}:{self.port}") for i in BROKERS}
         roles |= {10 + i: ("controller", f"CONTROLLER://127.0.0.{i}:{port}") for i in BROKERS}
         voters = ",".join(f"{10 + i}@127.0.0.{i}:{port}" for i in BROKERS)
+        if len(self.brokers) == 1:
+            roles, voters = {1: ("broker,controller", f"{roles[1][1]},{roles[11][1]}")}, f"1@127.0.0.1:{port}"
         for node, (role, listener) in roles.items():
             with open(f"{self.dir}/{node}.properties", "w") as f:
                 f.write(f"process.roles={role}\nnode.id={node}\nlisteners={listener}\nlog.dirs={self.dir}/{node}\n"
                         f"controller.listener.names=CONTROLLER\ncontroller.quorum.voters={voters}\n"
-                        f"broker.rack=zone-{node % 3}\n")
+                        f"broker.rack=zone-{node % 3}\noffsets.topic.replication.factor={len(self.brokers)}\n")
         for process in [self.spawn([*self.java, "kafka.tools.StorageTool", "format", "-t", "bW9sZGF1LWZhaWxvdmVyLg",
                                     "-c", f"{self.dir}/{node}.properties"]) for node in roles]:
             if process.wait() != 0:
