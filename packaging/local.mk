@@ -5,7 +5,7 @@ EXTRA_DIST += $(patsubst $(srcdir)/%,%,$(wildcard $(DIST_PATTERNS:%=$(srcdir)/%)
 EXTRA_DIST += .ci .clang-tidy .gitignore HACKING.md quickstart ruff.toml docs examples packaging \
 	tools/build/linters.exempt tools/build/packages.txt \
 	bench/coordination bench/failover bench/failover-clients bench/operations bench/transactions \
-	bench/versus-kafka bench/versus-kafka-client \
+	bench/growth bench/versus-kafka bench/versus-kafka-client \
 	tests/arm64 tests/golden tests/jepsen/replication tests/jepsen/run tests/kazoo tests/zkfuzz
 
 # The script "check" cannot be in EXTRA_DIST: make would take it for its own target and run the tests.

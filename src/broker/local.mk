@@ -29,6 +29,7 @@ src_broker_libhost_a_SOURCES = %D%/main_role.c %D%/supervisor/main_super.c %D%/s
 src_broker_libhost_a_SOURCES += %D%/main_security.c %D%/main_security.h %D%/main_jwks.c %D%/main_jwks.h
 src_broker_libhost_a_SOURCES += %D%/latency.h %D%/agent/scrape.c %D%/agent/scrape.h %D%/agent/group_lag.c \
 	%D%/agent/group_lag.h %D%/agent/log_sizes.c %D%/agent/log_sizes.h %D%/agent/prometheus.c %D%/agent/prometheus.h
+src_broker_libhost_a_SOURCES += %D%/storage/create.c %D%/storage/health.c
 HOST_LIBS = src/broker/libhost.a src/broker/libfetcher.a
 # The agent; links part, log, meta, client, ipc, wire, conf.
 noinst_LIBRARIES += src/broker/libagent.a

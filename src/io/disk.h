@@ -40,12 +40,13 @@ enum disk_what {
 	DISK_READ,			/* pread that may wait: buf, len, off; ret_len */
 	DISK_WARM,			/* bring [off, off + len) into the page cache */
 	DISK_UNLINK,			/* unlink of path */
+	DISK_SYNC_ALL,			/* the whole file system of the directory path; E_VERSION: it cannot do that */
 };
 
 struct disk_op {
 	enum disk_what what;
 	int file;			/* SYNC, READ, WARM */
-	const char *path;		/* SYNC_DIR, UNLINK */
+	const char *path;		/* SYNC_DIR, UNLINK, SYNC_ALL */
 	uint64_t off;
 	void *buf;
 	uint32_t len;
@@ -63,6 +64,7 @@ struct disk {
 	const struct disk_calls *calls;
 	uint32_t files_max;		/* how many files the process should keep open at most; 0: no limit */
 	void (*on_files_short)(void);	/* may be NULL; to be called when work has to wait because of files_max */
+	uint32_t sync_all_from;		/* DISK_SYNC_ALL is cheaper than this many syncs; 0: the port lacks it */
 };
 
 struct disk_calls {

@@ -144,6 +144,25 @@ static int by_place(const void *a, const void *b)
 	return order(&x->topic_id, x->partition, &y->topic_id, y->partition);
 }
 
+/* Most entries are in the order of the last checkpoint: only those after the sorted prefix are sorted and merged. */
+static void sort_entries(struct log_ckpt_entry *v, uint32_t n)
+{
+	uint32_t sorted = 1;
+
+	while (sorted < n && by_place(&v[sorted - 1], &v[sorted]) <= 0)
+		sorted++;
+	if (sorted >= n)
+		return;
+	uint32_t rest_n = n - sorted;
+	struct log_ckpt_entry *rest = mem_alloc(rest_n * sizeof *rest);
+
+	memcpy(rest, v + sorted, rest_n * sizeof *rest);
+	log_sort(rest, rest_n, sizeof *rest, by_place);
+	while (rest_n > 0)
+		v[--n] = sorted > 0 && by_place(&v[sorted - 1], &rest[rest_n - 1]) > 0 ? v[--sorted] : rest[--rest_n];
+	mem_free(rest);
+}
+
 int log_ckpt_write(struct disk *d, const char *log_dir, struct log_ckpt *c)
 {
 	struct file_head h = { .magic = CKPT_MAGIC, .version = LOG_CKPT_VERSION, .sequence = c->sequence,
@@ -153,7 +172,7 @@ int log_ckpt_write(struct disk *d, const char *log_dir, struct log_ckpt *c)
 	struct log_path p;
 	int file, err;
 
-	log_sort(c->v, c->n, sizeof *c->v, by_place);
+	sort_entries(c->v, c->n);
 	h.crc = crc32c(crc32c(0, &h, sizeof h), c->v, (size_t)bytes);
 	file_path(&p, log_dir, c->sequence);
 	err = d->calls->open(d, p.s, DISK_CREATE, &file);

@@ -130,6 +130,9 @@ int log_small_name(struct disk *d, const char *path) MUST_CHECK;
 /* partition.metadata */
 int log_topic_id_read(struct disk *d, const char *folder, struct uuid *ret) MUST_CHECK;
 int log_topic_id_write(struct disk *d, const char *folder, const struct uuid *id) MUST_CHECK;
+/* In a new directory, in place and without a sync. */
+int log_topic_id_create(struct disk *d, const char *directory, const struct uuid *id) MUST_CHECK;
+int log_topic_id_sync(struct disk *d, const char *directory) MUST_CHECK;
 
 struct log_epoch {
 	int32_t epoch;

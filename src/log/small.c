@@ -193,16 +193,53 @@ int log_topic_id_read(struct disk *d, const char *folder, struct uuid *ret)
 	return err;
 }
 
-int log_topic_id_write(struct disk *d, const char *folder, const struct uuid *id)
+static void format_topic_id(const struct uuid *id, struct log_path *ret)
 {
 	char text[UUID_TEXT + 1];
+
+	uuid_text(id, text);
+	log_path_init(ret, "version: 0\ntopic_id: ");
+	log_path_add(ret, text);
+}
+
+int log_topic_id_write(struct disk *d, const char *folder, const struct uuid *id)
+{
 	struct log_path p, body;
 
 	beside(&p, folder, "partition.metadata");
-	uuid_text(id, text);
-	log_path_init(&body, "version: 0\ntopic_id: ");
-	log_path_add(&body, text);
+	format_topic_id(id, &body);
 	return small_write(d, p.s, body.s, body.len, true);
+}
+
+int log_topic_id_create(struct disk *d, const char *directory, const struct uuid *id)
+{
+	struct log_path p, body;
+	int file;
+
+	beside(&p, directory, "partition.metadata");
+	format_topic_id(id, &body);
+	int err = d->calls->open(d, p.s, DISK_CREATE | DISK_EXCL, &file);
+
+	if (err)
+		return err;
+	err = d->calls->pwritev(d, file, &(struct disk_piece){ body.s, body.len }, 1, 0);
+	d->calls->close(d, file);
+	return err;
+}
+
+int log_topic_id_sync(struct disk *d, const char *directory)
+{
+	struct log_path p;
+	int file;
+
+	beside(&p, directory, "partition.metadata");
+	int err = d->calls->open(d, p.s, 0, &file);
+
+	if (err)
+		return err;
+	err = d->calls->sync(d, file);
+	d->calls->close(d, file);
+	return err;
 }
 
 /* ---- files of pairs --------------------------------------------------------------------------- */

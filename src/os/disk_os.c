@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -24,6 +26,7 @@
 #define STACK_BYTES (64 << 10)
 #define GARBAGE_BYTES (1u << 20)
 #define SPARES 8			/* descriptors that connections do not get */
+#define SYNC_ALL_FROM 384
 #define CLOSE 0				/* among enum disk_what: from d_close() only */
 
 _Static_assert(sizeof(struct disk_piece) == sizeof(struct iovec), "disk_piece is an iovec");
@@ -324,6 +327,31 @@ static int d_sync_dir(struct disk *d, const char *path)
 	return err;
 }
 
+/* Elsewhere, as on FUSE, syncfs() may succeed without reaching the device. */
+static bool has_durable_syncfs(int fd)
+{
+	struct statfs s;
+
+	if (fstatfs(fd, &s) != 0)
+		return false;
+	uint32_t type = (uint32_t)s.f_type;
+
+	return type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC || type == TMPFS_MAGIC;
+}
+
+/* The fsync() flushes the device's cache: ext4 without a journal writes some metadata after the flush of syncfs(). */
+static int sync_file_system(struct disk_os *d, const char *path)
+{
+	int fd = file_open(d, path, O_RDONLY | O_DIRECTORY);
+
+	if (fd < 0)
+		return os_err(errno);
+	int err = !has_durable_syncfs(fd) ? E_VERSION : syncfs(fd) == 0 && fsync(fd) == 0 ? OK : os_err(errno);
+
+	file_close(d, fd);
+	return err;
+}
+
 /* A file system without locks keeps nobody out. */
 static int d_lock(struct disk *d, const char *path, int *ret_file)
 {
@@ -370,6 +398,8 @@ static int op_run(struct disk_os *d, struct disk_op *op)
 	}
 	case DISK_UNLINK:
 		return d_unlink(&d->disk, op->path);
+	case DISK_SYNC_ALL:
+		return sync_file_system(d, op->path);
 	}
 	return E_BAD;
 }
@@ -480,6 +510,7 @@ struct disk *disk_os_new(struct loop_os *loop, int threads)
 	d->disk.calls = &calls;
 	d->disk.files_max = share < UINT32_MAX ? (uint32_t)share : UINT32_MAX;
 	d->disk.on_files_short = report_file_budget;
+	d->disk.sync_all_from = SYNC_ALL_FROM;
 	d->threads = threads < THREADS_MAX ? threads : THREADS_MAX;
 	d->todo_tail = &d->todo;
 	d->done_tail = &d->done;

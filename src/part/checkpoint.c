@@ -8,6 +8,8 @@
 #define MORE_PRODUCERS 1024u		/* than there were before the lock was taken */
 #define SNAPSHOTS_MAX 8u		/* written by one checkpoint: each waits for the disk some times */
 
+enum entry_fate { ENTRY_NO_SLOT, ENTRY_DELETED, ENTRY_KEPT };	/* of an entry of the last checkpoint */
+
 /* Copies the producers under the lock; *ret_pub: the state that they belong to. */
 static int copy_producers(struct part_table *t, uint32_t slot, struct part_record *r,
 			  struct part_set *ret, struct part_pub *ret_pub)
@@ -242,6 +244,9 @@ static int snapshot(struct part_table *t, uint32_t slot, struct part_record *r, 
 
 	part_peek(r, &pub, &c);
 	before = pub.w[W_SNAPSHOT];
+	if (before >= pub.w[W_END] && atomic_load(&r->snapshot_end) == 0 &&
+	    (uint32_t)pub.w[W_EPOCH] == atomic_load(&r->epochs_written))
+		return OK;
 	log_path_folder(&folder, t->log_dir, part_name(t, slot), atomic_load(&r->partition));
 	if ((uint32_t)pub.w[W_EPOCH] != atomic_load(&r->epochs_written))
 		err = flush_epochs(t, slot, r);
@@ -271,8 +276,7 @@ int part_snapshot_now(struct part_table *t, uint32_t slot)
 
 /* Of a replica that cannot be asked now, since it waits for its recovery, the last checkpoint still tells
  * the truth: without its entry every byte would be checked, and log start and generation go back. T14 */
-static bool entry_of(struct part_table *t, uint32_t slot, struct log_ckpt_entry *ret, bool *ret_synced,
-		     bool *seen)
+static bool add_entry(struct part_table *t, uint32_t slot, struct log_ckpt *c, uint8_t *fates)
 {
 	struct part_record *r = part_record(t, slot);
 	enum part_state s = part_slot_state(t, slot);
@@ -281,35 +285,37 @@ static bool entry_of(struct part_table *t, uint32_t slot, struct log_ckpt_entry 
 	const struct log_ckpt_entry *was = log_ckpt_find(&t->ckpt, &id, partition);
 	struct part_view v;
 
-	*ret_synced = true;
-	if (was && s != PART_FREE)
-		seen[was - t->ckpt.v] = true;
+	if (was && s != PART_FREE && fates[was - t->ckpt.v] != ENTRY_KEPT)
+		fates[was - t->ckpt.v] = s == PART_DELETING ? ENTRY_DELETED : ENTRY_KEPT;
 	if (s == PART_FREE || s == PART_DELETING)
 		return false;
-	if (s != PART_ONLINE || part_view(t, slot, &id, &v)) {
-		if (!was)
-			return false;
-		*ret = *was;
-		return true;
-	}
-	*ret = (struct log_ckpt_entry){ .topic_id = id, .partition = partition,
+	if (s != PART_ONLINE || part_view(t, slot, &id, &v))
+		return was != NULL;
+	c->v[was ? (uint32_t)(was - t->ckpt.v) : c->n++] = (struct log_ckpt_entry){
+		.topic_id = id, .partition = partition,
 		.leader_epoch = v.leader_epoch, .recovery_point = v.synced, .log_start = v.log_start,
 		.local_log_start = v.local_log_start, .high_watermark = v.high_watermark,
 		.generation = v.generation, .segment_base = v.segment_base,
 		.segment_bytes = v.segment_bytes };
-	*ret_synced = v.synced >= v.end;
+	c->clean &= v.synced >= v.end;
 	return true;
 }
 
 /* Replicas without a slot: after a start with a new table, until their topics are known. T14 */
-static void keep_others(struct part_table *t, struct log_ckpt *c, const bool *seen)
+static void keep_others(struct part_table *t, struct log_ckpt *c, const uint8_t *fates)
 {
-	for (uint32_t i = 0; i < t->ckpt.n; i++) {
-		if (seen[i] || (t->keeps && !t->keeps(t->keeps_ctx, &t->ckpt.v[i].topic_id)))
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < c->n; i++) {
+		uint8_t fate = i < t->ckpt.n ? fates[i] : ENTRY_KEPT;
+
+		if (fate == ENTRY_DELETED ||
+		    (fate == ENTRY_NO_SLOT && t->keeps && !t->keeps(t->keeps_ctx, &c->v[i].topic_id)))
 			continue;
-		c->v[c->n++] = t->ckpt.v[i];
-		c->clean = false;	/* who is written to behind this is not known here */
+		c->v[n++] = c->v[i];
+		c->clean &= fate != ENTRY_NO_SLOT;	/* who is written to behind this is not known here */
 	}
+	c->n = n;
 }
 
 int part_checkpoint(struct part_table *t, bool clean)
@@ -317,23 +323,22 @@ int part_checkpoint(struct part_table *t, bool clean)
 	uint32_t end = part_slots_end(t);
 	struct log_ckpt c = { .cluster_id = t->h->id.cluster_id, .node_id = t->h->id.node_id,
 		.sequence = t->ckpt_sequence + 1, .clean = clean };
-	bool *seen = mem_alloc(t->ckpt.n + 1);
+	uint8_t *fates = mem_alloc(t->ckpt.n + 1);
 	int err = OK;
 
 	c.v = mem_alloc((end + t->ckpt.n + 1) * sizeof *c.v);
+	for (; c.n < t->ckpt.n; c.n++)	/* they are updated in place, and so stay sorted */
+		c.v[c.n] = t->ckpt.v[c.n];
 	t->snapshots_from = t->snapshots_next;
 	t->snapshots = t->snapshots_next = 0;
 	for (uint32_t i = 0; i < end; i++) {
-		bool synced;
 		int bad = OK;
 
 		if (t->progress)
 			t->progress(t->progress_ctx);
 		/* The recovery point before the snapshot: it may only be too small. */
-		if (!entry_of(t, i, &c.v[c.n], &synced, seen))
+		if (!add_entry(t, i, &c, fates))
 			continue;
-		c.n++;
-		c.clean &= synced;
 		if (part_online(part_record(t, i)))
 			bad = snapshot(t, i, part_record(t, i), clean);
 		if (bad && t->failed)
@@ -341,8 +346,8 @@ int part_checkpoint(struct part_table *t, bool clean)
 		if (bad && mutant(CHECKPOINT_STOPS))
 			err = bad;
 	}
-	keep_others(t, &c, seen);
-	mem_free(seen);
+	keep_others(t, &c, fates);
+	mem_free(fates);
 	if (!err)
 		err = log_ckpt_write(t->disk, t->log_dir, &c);
 	if (err) {

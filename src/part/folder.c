@@ -1,4 +1,5 @@
 /* folder.c - the folder of a replica: found, made, or taken from whoever has its name. */
+#include "part/create.h"
 #include "part/table.h"
 
 /* A folder of the same name but another topic: the old topic's reaper, or an operator, takes it. E_AGAIN: that replica
@@ -49,8 +50,8 @@ int part_open_folder(struct part_table *t, struct part_record *r, const struct l
 		if (!err)
 			err = E_NOENT;
 	}
-	if (err == OK)
-		return OK;
+	if (err == OK)			/* CREATE-1: whoever created it may have died before the sync */
+		return part_slot_is_new(t, lr->tag) ? log_topic_id_sync(d, ret->s) : OK;
 	if (err != E_NOENT && err != E_BAD)
 		return err;
 	if (err == E_NOENT) {

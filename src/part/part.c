@@ -394,6 +394,24 @@ uint32_t part_slots_end(struct part_table *t)
 	return atomic_load_explicit(&t->h->parts_end, memory_order_acquire);
 }
 
+uint64_t part_slot_stamp(struct part_table *t, uint32_t slot)
+{
+	struct part_record *r = part_record(t, slot);
+	uint64_t hash = 0;
+
+	if (!r || !part_online(r))
+		return 0;
+	const uint64_t words[] = { atomic_load(&r->commit), atomic_load(&r->high_watermark), atomic_load(&r->synced),
+				   atomic_load(&r->log_start), atomic_load(&r->local_log_start), atomic_load(&r->role),
+				   atomic_load(&r->damage) };
+
+	for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+		hash = (hash ^ words[i]) * UINT64_C(0x9e3779b97f4a7c15);
+		hash ^= hash >> 29;
+	}
+	return hash | 1;
+}
+
 int part_slot_check(struct part_table *t, uint32_t slot)
 {
 	struct part_record *r = part_record(t, slot);

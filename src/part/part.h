@@ -97,6 +97,8 @@ void part_slot_key(struct part_table *t, uint32_t slot, struct part_key *ret);
 void part_slot_delete(struct part_table *t, uint32_t slot);	/* -> DELETING (agent only) */
 /* Slots ever used are below this. */
 uint32_t part_slots_end(struct part_table *t);
+/* A hash of all that the storage process acts on or checkpoints of an ONLINE slot. 0: it is in another state. */
+uint64_t part_slot_stamp(struct part_table *t, uint32_t slot);
 
 /* Storage only: creates or recovers the files of an OPENING slot -> ONLINE (OFFLINE on E_IO, which
  * includes damage (part/damage.h), and on E_PERM).

@@ -5,6 +5,8 @@
 #include "base/mem.h"
 #include "sim/sim_fs.h"
 
+#define SYNC_ALL_FROM 12			/* low, so that small clusters use both ways */
+
 struct sim_handle {
 	struct inode *node;
 	bool rdonly;
@@ -338,6 +340,24 @@ static int d_sync_dir(struct disk *d, const char *path)
 	return OK;
 }
 
+static int sync_all(struct disk *d)
+{
+	struct sim_fs *fs = self(d)->fs;
+	bool fails = sim_chance(fs->sim, fs->faults.eio_sync);
+
+	called(d, "sync");
+	fs->counts.syncs++;
+	fs->counts.failed_syncs += fails;
+	if (fails)
+		return E_IO;
+	for (struct inode *n = fs->inodes; n; n = n->next)
+		fs_inode_sync(fs, n);
+	for (struct entry_change *c = fs->changes; c; c = c->next)
+		c->sure = true;
+	fs_entries_settle(fs, "/");
+	return OK;
+}
+
 /* Nobody else runs there. */
 static int d_lock(struct disk *d, const char *path, int *ret_file)
 {
@@ -393,6 +413,9 @@ static void op_finish(struct sim_event *e)
 	case DISK_UNLINK:
 		err = d_unlink(d, op->path);
 		break;
+	case DISK_SYNC_ALL:
+		err = sync_all(d);
+		break;
 	}
 	if (port->finish)
 		port->finish(port->ctx, op, err);
@@ -429,7 +452,7 @@ static const struct disk_calls calls = {
 
 void sim_disk_init(struct sim_disk *d, struct sim_fs *fs)
 {
-	*d = (struct sim_disk){ .disk = { &calls }, .fs = fs };
+	*d = (struct sim_disk){ .disk = { .calls = &calls, .sync_all_from = SYNC_ALL_FROM }, .fs = fs };
 }
 
 bool sim_disk_open(const struct sim_disk *d, uint32_t i)

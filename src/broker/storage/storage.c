@@ -27,6 +27,8 @@
 #define TICK_US 500000
 #define CHECKPOINT_TICKS 10		/* 5 s */
 #define DIRECTORY_TICKS 6		/* 3 s; moldau-control notices a lost volume sooner, and records the cause */
+#define LARGE_TABLE 1024		/* slots; above this, what has not changed is rarely checked */
+#define RECHECK_CHECKPOINTS 24		/* 2 min */
 #define ACTIVE_US 100000		/* between two looks at active slots */
 #define REAP_US 1000			/* between two steps of removing replicas: others have their turn */
 #define REST_US 400			/* between two looks at all segments, for each: some 20 times what it takes */
@@ -34,8 +36,6 @@
 #define BEHIND_SHARE 16			/* of the machine's memory may be written and not synced ... */
 #define BEHIND_MIN ((uint64_t)64 << 20)	/* ... within these bounds */
 #define BEHIND_MAX ((uint64_t)1 << 30)
-#define WATCH_US 60000000u		/* damage and repairs are counted over this time */
-#define DAMAGED_MAX 16u			/* records that fail their checks in it: memory is being overwritten */
 
 struct job {				/* one partition's sync in flight */
 	struct storage *st;
@@ -51,8 +51,10 @@ struct slot {
 	bool again;			/* appended while the job ran */
 	bool watched;			/* part_wait_end() was called */
 	bool warned;
+	bool creating;			/* create.c has it */
 	bool active;			/* in storage.active */
 	uint8_t looks;			/* at it as an active one, since it had unsynced bytes */
+	uint64_t stamp;			/* part_slot_stamp() at the last periodic check */
 	uint64_t seg, pos;		/* end of the log when last looked at */
 	uint64_t unsynced;		/* bytes up to there that no finished sync covers */
 	uint64_t covered;		/* by the sync in flight */
@@ -337,7 +339,8 @@ static void reap_next(struct loop_timer *timer)
 	uint32_t end = part_slots_end(t);
 
 	st->reaping = false;
-	while (st->reap_at < end && (part_slot_state(t, st->reap_at) != PART_DELETING || slot_of(st, st->reap_at)->job))
+	while (st->reap_at < end && (part_slot_state(t, st->reap_at) != PART_DELETING ||
+				     slot_of(st, st->reap_at)->job || slot_of(st, st->reap_at)->creating))
 		st->reap_at++;
 	if (st->reap_at < end) {
 		st->reap_at += reap(st, st->reap_at) != E_AGAIN;
@@ -383,11 +386,37 @@ static void recover(struct storage *st, uint32_t slot)
 	env->log(env, 2, "an incomplete write after the last durable checkpoint was truncated", line, NULL);
 }
 
+static void announce_opened(struct role_env *env, uint32_t slot)
+{
+	bell_nudge(env->bells, PROC_AGENT);
+	for (int i = 0; i < env->workers; i++)
+		bell_mark(env->bells, (unsigned)i, slot);
+	for (int i = 0; i < env->groups; i++)
+		bell_mark(env->bells, PROC_GROUPS + (unsigned)i, slot);
+}
+
+void storage_created(struct storage *st, uint32_t slot, bool online)
+{
+	slot_of(st, slot)->creating = false;
+	if (!online && part_slot_state(st->env->table, slot) == PART_OPENING) {
+		alive(st->env);
+		recover(st, slot);
+	}
+	announce_opened(st->env, slot);
+	if (part_slot_state(st->env->table, slot) == PART_OPENING)
+		st->unsettled = true;
+	else
+		look_at(st, slot);
+}
+
 static void look_at(struct storage *st, uint32_t slot)
 {
 	struct role_env *env = st->env;
 	struct slot *s = slot_of(st, slot);
 
+	s->creating = s->creating || create_enqueue(st, slot);
+	if (s->creating)
+		return;
 	if (s->job && s->job->telling) {	/* whatever became of the replica: the job has to end */
 		sync_finish(s->job);
 		s = slot_of(st, slot);
@@ -399,11 +428,7 @@ static void look_at(struct storage *st, uint32_t slot)
 		st->unsettled = true;
 		alive(env);		/* thousands may be opened in one turn, each with files to make */
 		recover(st, slot);
-		bell_nudge(env->bells, PROC_AGENT);
-		for (int i = 0; i < env->workers; i++)
-			bell_mark(env->bells, (unsigned)i, slot);
-		for (int i = 0; i < env->groups; i++)
-			bell_mark(env->bells, PROC_GROUPS + (unsigned)i, slot);
+		announce_opened(env, slot);
 		if (part_slot_state(env->table, slot) != PART_ONLINE)
 			return;
 		__attribute__((fallthrough));
@@ -437,6 +462,33 @@ static void look_at_all(struct storage *st)
 		if (i % 64 == 0)
 			alive(st->env);
 	}
+}
+
+/* In case a wakeup was lost. Of a large table, the slots that have changed and a rotating share of the others. */
+static void check_changed_slots(struct storage *st)
+{
+	uint32_t end = part_slots_end(st->env->table);
+	uint64_t share = st->ticks / CHECKPOINT_TICKS % RECHECK_CHECKPOINTS;
+
+	st->unsettled = false;
+	for (uint32_t i = 0; i < end; i++) {
+		uint64_t stamp = part_slot_stamp(st->env->table, i);
+		struct slot *s = slot_of(st, i);
+
+		if (stamp != s->stamp)
+			st->quiet_checkpoints = 0;
+		else if (stamp != 0 && !s->job && end > LARGE_TABLE && i % RECHECK_CHECKPOINTS != share)
+			continue;
+		s->stamp = stamp;
+		look_at(st, i);
+		alive(st->env);
+	}
+}
+
+/* Twice after a change, so that both files are current. */
+static bool is_checkpoint_due(struct storage *st)
+{
+	return st->quiet_checkpoints++ % RECHECK_CHECKPOINTS < 2 || part_slots_end(st->env->table) <= LARGE_TABLE;
 }
 
 /* ---- active slots ---- */
@@ -517,77 +569,7 @@ static void look_later(struct storage *st)
 	st->env->loop->calls->timer_set(st->env->loop, &st->look, ACTIVE_US);
 }
 
-/* ---- the table, and what comes by the clock ---- */
-
-/* Some damage is mended record by record; when there is too much of it, nothing in the table is believed. */
-static void look_at_table(struct storage *st)
-{
-	struct role_env *env = st->env;
-	uint64_t now = env->clock->mono_us(env->clock);
-	struct part_counts c;
-	char line[200];
-
-	if (part_table_check(env->table) != OK) {
-		env->reset(env, "its header was overwritten");
-		return;
-	}
-	part_counts(env->table, &c);
-	if (now - st->watched_us > WATCH_US) {
-		st->watched = c;
-		st->watched_us = now;
-		return;
-	}
-	uint64_t repairs = c.lock_repairs - st->watched.lock_repairs, damaged = c.rebuilt - st->watched.rebuilt;
-	uint64_t lost = c.lost_locks - st->watched.lost_locks;
-
-	if (repairs <= (uint64_t)conf_int(env->conf, "table.repairs.max") && damaged <= DAMAGED_MAX && lost == 0)
-		return;
-	snprintf(line, sizeof line, "within a minute repairs=%llu damaged_records=%llu lost_locks=%llu",
-		 (unsigned long long)repairs, (unsigned long long)damaged, (unsigned long long)lost);
-	env->reset(env, line);
-}
-
-static void report_evictions(struct storage *st)
-{
-	struct role_env *env = st->env;
-	uint64_t now = env->clock->mono_us(env->clock);
-	struct part_counts c;
-	char line[120];
-
-	part_counts(env->table, &c);
-	uint64_t evicted = c.producers_evicted - st->evictions.producers_evicted;
-	uint64_t refused = c.unverified - st->evictions.unverified;
-
-	if (evicted + refused == 0 || (st->evictions_us != 0 && now - st->evictions_us < WATCH_US))
-		return;
-	snprintf(line, sizeof line, "evicted=%llu refused_batches=%llu", (unsigned long long)evicted,
-		 (unsigned long long)refused);
-	env->log(env, 2, "producer states are evicted; a batch that may be a retry of one is refused", line,
-		 "Raise producers.max, lower producer.id.expiration.ms, or let applications reuse their producers.");
-	st->evictions = c;
-	st->evictions_us = now;
-}
-
-/* Writes to the open files of a deleted directory still succeed, so this broker would stay in sync and count as a
- * durable copy. It stops instead, and its next start deals with the empty directory. A single miss is tolerated. */
-static void check_log_directory(struct storage *st)
-{
-	struct role_env *env = st->env;
-	struct log_dir_meta meta;
-	int err = log_dir_meta_read(env->disk, env->log_dir, &meta);
-
-	if (err == OK && uuid_is_zero(&st->directory_id))
-		st->directory_id = meta.dir_id;
-	bool missing = err == OK ? !uuid_eq(&meta.dir_id, &st->directory_id) :
-				   err == E_NOENT && !uuid_is_zero(&st->directory_id);
-
-	if (missing && st->directory_missing) {
-		env->log(env, 3, "the log directory was removed or replaced: the broker stops", env->log_dir,
-			 "Restore the directory, or start on an empty one, which other replicas then refill.");
-		env->loop->calls->stop(env->loop, ROLE_EXIT_DIRECTORY_LOST);
-	}
-	st->directory_missing = missing;
-}
+/* ---- what comes by the clock ---- */
 
 static void tick(struct loop_timer *timer)
 {
@@ -597,22 +579,24 @@ static void tick(struct loop_timer *timer)
 	bell_beat(env->bells, env->clock->mono_us(env->clock) / 1000);
 	image_refresh(st);
 	if (st->ticks % DIRECTORY_TICKS == 0)
-		check_log_directory(st);
-	if (st->unsettled || st->ticks % CHECKPOINT_TICKS == 0)
-		look_at_all(st);
+		health_check_directory(st);
+	if (st->unsettled || st->ticks % CHECKPOINT_TICKS == CHECKPOINT_TICKS - 1)
+		check_changed_slots(st);
 	part_files_trim(env->table);
-	look_at_table(st);
+	health_check_table(st);
 	retention_watch(st);
-	report_evictions(st);
+	health_report_evictions(st);
 	if (st->im && !st->unsettled)	/* the replicas of the start are open */
 		scrub_if_due(st);
 	if (st->im)
 		usage_step(st);
-	if (++st->ticks % CHECKPOINT_TICKS == 0) {
+	if (++st->ticks % CHECKPOINT_TICKS == 0 && is_checkpoint_due(st)) {
 		int err = part_checkpoint(env->table, false);
 
-		if (err != OK)
+		if (err != OK) {
+			st->quiet_checkpoints = 0;
 			env->log(env, 3, "checkpoint failed", err_text(err), NULL);
+		}
 	}
 	if (st->ticks % st->retention_ticks == 0)
 		retention_all(st);
@@ -624,7 +608,7 @@ static bool idle(struct storage *st)
 	for (uint32_t i = 0; i < st->n_slots; i++)
 		if (st->slots[i].job)
 			return false;
-	return !st->unlinking && compact_idle(st) && scrub_idle(st);
+	return !st->unlinking && compact_idle(st) && scrub_idle(st) && create_idle(st);
 }
 
 static bool topic_exists(void *ctx, const struct uuid *topic_id)
@@ -675,7 +659,12 @@ void storage_wake(struct role_env *env)
 	bool all = false;
 
 	image_refresh(st);
-	all = gen != st->im_gen;	/* durability may be another one */
+	if (gen != st->im_gen) {	/* durability may be another one, which concerns slots with unsynced records */
+		for (uint32_t slot; (slot = bell_take_noted(env->bells)) != UINT32_MAX;)
+			look_at(st, slot);
+		for (uint32_t i = 0; i < st->active_n; i++)
+			look_at(st, st->active[i]);
+	}
 	for (uint32_t slot; (slot = bell_take(env->bells, &all)) != UINT32_MAX;)
 		look_at(st, slot);
 	if (all)
@@ -758,9 +747,10 @@ int storage_start(struct role_env *env)
 	st->sweeping = true;
 	reap_soon(st);
 	compact_start(st);
+	create_start(st);
 	part_counts(env->table, &st->watched);
 	st->watched_us = env->clock->mono_us(env->clock);
-	check_log_directory(st);
+	health_check_directory(st);
 	env->loop->calls->timer_set(env->loop, &st->tick, TICK_US);
 	env->loop->calls->turn_hook(env->loop, turn, st);
 	env->ready(env);

@@ -11,6 +11,7 @@
 struct slot;				/* storage.c */
 struct scrubber;			/* scrub.c */
 struct compactor;			/* compact.c */
+struct creator;				/* create.c */
 
 struct storage {
 	struct role_env *env;
@@ -44,6 +45,8 @@ struct storage {
 	char *unlinking;		/* NULL: none */
 	struct disk_op unlink_op;
 	struct compactor *compactor;
+	struct creator *creator;	/* NULL: the replicas of the start are being opened */
+	uint32_t quiet_checkpoints;	/* that were due since a slot last changed */
 	struct scrubber *scrubber;	/* NULL: not started */
 	uint32_t usage_slot;		/* usage.c: the next to measure, */
 	uint64_t usage_bytes;		/* and the sum so far */
@@ -61,6 +64,13 @@ void storage_kept(struct storage *st, uint32_t slot, uint64_t bytes);
 /* Logs an error of a replica. */
 void storage_say(struct storage *st, uint32_t slot, const char *what, int err, const char *hint);
 
+/* False: the slot is no new replica. Otherwise it belongs to create.c until that calls storage_created(). */
+bool create_enqueue(struct storage *st, uint32_t slot);
+void create_start(struct storage *st);
+bool create_idle(const struct storage *st);
+/* online false: it could not be created in a batch, and is opened like any other. */
+void storage_created(struct storage *st, uint32_t slot, bool online);
+
 /* What is too much leaves the log and, by_age, what is too old. False: the partition was locked, ask again. */
 bool retention_slot(struct storage *st, uint32_t slot, bool by_age);
 /* The same of all, one after the other in the turns that follow. */
@@ -73,6 +83,12 @@ void damage_look(struct storage *st, uint32_t slot);
 /* Starts a background check of the stored records when one is due. idle: no read of it is in flight. */
 void scrub_if_due(struct storage *st);
 bool scrub_idle(const struct storage *st);
+
+/* Each tick. The first requests a new table if this one is too damaged. */
+void health_check_table(struct storage *st);
+void health_report_evictions(struct storage *st);
+/* Stops the broker if its log directory is gone. */
+void health_check_directory(struct storage *st);
 
 /* Measures some more replicas against log.dirs.max.bytes. */
 void usage_step(struct storage *st);
