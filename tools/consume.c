@@ -8,11 +8,12 @@
 #include <unistd.h>
 
 #include "base/buf.h"
-#include "kclient.h"
 #include "member.h"
+#include "route.h"
 #include "wire/batch.h"
 #include "wire/codec.h"
 #include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
 
 /* options: moldau-consume.1 */
 static const struct cli_option options[] = {
@@ -33,7 +34,8 @@ static const struct cli_option options[] = {
 #define LOOK_S 5			/* partitions may be added meanwhile */
 
 struct part {
-	int32_t id, leader;
+	int32_t id;
+	struct route route;
 	int64_t next, end;		/* end: high watermark seen last; -1: not yet */
 	int64_t committed;		/* --group */
 };
@@ -119,15 +121,15 @@ static int take(struct consumer *s, struct part *p, struct bytes records)
 	return OK;
 }
 
-static int out_of_range(struct consumer *s, const struct part *p)
+static int out_of_range(struct consumer *s, struct part *p)
 {
 	char what[128], range[128];
 	int64_t first = -1, end = -1;
 	int16_t code;
 
 	snprintf(what, sizeof what, "partition %d has no offset %lld", p->id, (long long)p->next);
-	bool known = kc_list_offset(s->k, p->leader, str_of(s->topic), p->id, -2, &code, &first) == OK && code == 0 &&
-		     kc_list_offset(s->k, p->leader, str_of(s->topic), p->id, -1, &code, &end) == OK && code == 0;
+	bool known = route_list_offset(s->k, &p->route, -2, &code, &first) == OK && code == 0 &&
+		     route_list_offset(s->k, &p->route, -1, &code, &end) == OK && code == 0;
 
 	snprintf(range, sizeof range, "its records have the offsets %lld to %lld", (long long)first,
 		 (long long)end - 1);
@@ -137,19 +139,28 @@ static int out_of_range(struct consumer *s, const struct part *p)
 	return CLI_FAILED;
 }
 
+static int refuse(const struct part *p, const char *what, int16_t code)
+{
+	char line[64];
+
+	if (code != KAFKA_LEADER_NOT_AVAILABLE)
+		return kc_refused(what, code, STR_NULL);
+	snprintf(line, sizeof line, "partition %d has no leader", p->id);
+	cli_error(line, "the broker that has it is away",
+		  "\"moldau topics describe\" shows which; --partition N reads another one.");
+	return CLI_FAILED;
+}
+
 static int offset_of(struct consumer *s, struct part *p, int64_t timestamp)
 {
 	int16_t code;
 	char what[64];
-	int err;
+	int err = route_list_offset(s->k, &p->route, timestamp, &code, &p->next);
 
-	do {
-		err = kc_list_offset(s->k, p->leader, str_of(s->topic), p->id, timestamp, &code, &p->next);
-	} while (kc_again(s->k, err, err == OK ? code : 0));
 	snprintf(what, sizeof what, "cannot list the offsets of partition %d", p->id);
 	if (err != OK)
 		return kc_fail(s->k, what, err);
-	return code != 0 ? kc_refused(what, code, STR_NULL) : CLI_OK;
+	return code != 0 ? refuse(p, what, code) : CLI_OK;
 }
 
 static int fetch(struct consumer *s, struct part *p, int32_t wait_ms)
@@ -178,21 +189,13 @@ static int fetch(struct consumer *s, struct part *p, int32_t wait_ms)
 	fp.last_fetched_epoch = -1;
 	fp.log_start_offset = -1;
 	fp.partition_max_bytes = FETCH_BYTES;
-	struct fetch_response_partition_data *d = NULL;
 	int16_t code;
-	int err;
 
-	do {
-		arena_reset(kc_arena(s->k));
-		err = kc_call(s->k, p->leader, KAFKA_FETCH, kc_version(s->k, KAFKA_FETCH, 11), &wire_fetch_request,
-			      &q, &wire_fetch_response, &r);
-		code = err == OK ? r.error_code : 0;
-		if (err == OK && code == 0) {
-			d = r.responses_n == 1 && r.responses[0].partitions_n == 1 ? r.responses[0].partitions : NULL;
-			err = d ? OK : E_BAD;
-			code = d ? d->error_code : 0;
-		}
-	} while (kc_again(s->k, err, code));
+	arena_reset(kc_arena(s->k));
+	int err = route_call(s->k, &p->route, KAFKA_FETCH, 11, &q, &r, &code);
+
+	if (err == OK && code == 0 && (r.responses_n != 1 || r.responses[0].partitions_n != 1))
+		err = E_BAD;
 	if (err != OK)
 		return kc_fail(s->k, "cannot fetch", err);
 	if (code == OFFSET_OUT_OF_RANGE && !cli_has(s->c, "offset")) {
@@ -202,7 +205,9 @@ static int fetch(struct consumer *s, struct part *p, int32_t wait_ms)
 	if (code == OFFSET_OUT_OF_RANGE)
 		return out_of_range(s, p);
 	if (code != 0)
-		return kc_refused("cannot fetch", code, STR_NULL);
+		return refuse(p, "cannot fetch", code);
+	const struct fetch_response_partition_data *d = r.responses[0].partitions;
+
 	p->end = d->high_watermark;
 	err = take(s, p, d->records);
 	return err == OK ? CLI_OK : kc_fail(s->k, "a record batch cannot be read", err);
@@ -226,16 +231,20 @@ static int start_of(struct consumer *s, struct part *p)
 	return p->next >= 0 ? CLI_OK : offset_of(s, p, whole ? -2 : -1);
 }
 
+static struct part new_part(const struct consumer *s, const struct metadata_response_metadata_response_partition *mp)
+{
+	return (struct part){ mp->partition_index, route_to_partition(s->topic, mp->partition_index, mp->leader_id),
+			      0, -1, -1 };
+}
+
 static int find_parts(struct consumer *s)
 {
 	struct metadata_response m;
 	int64_t only = cli_number(s->c, "partition", -1, 0, INT32_MAX);
-	int err = kc_metadata(s->k, s->topic, &m), st = CLI_OK;
+	int st = route_describe_topic(s->k, s->topic, &m);
 
-	if (err != OK)
-		return kc_fail(s->k, "cannot find the topic", err);
-	if (m.topics_n != 1 || m.topics[0].error_code != 0)
-		return kc_refused(s->topic, m.topics_n == 1 ? m.topics[0].error_code : (int16_t)3, STR_NULL);
+	if (st != CLI_OK)
+		return st;
 	if (s->known == 0)
 		s->known = m.topics[0].partitions_n;
 	mem_free(s->part);
@@ -244,17 +253,8 @@ static int find_parts(struct consumer *s)
 	for (int32_t i = 0; i < m.topics[0].partitions_n; i++) {
 		struct metadata_response_metadata_response_partition *mp = &m.topics[0].partitions[i];
 
-		if (!is_mine(s, mp->partition_index, only))
-			continue;
-		if (mp->leader_id < 0) {
-			char what[64];
-
-			snprintf(what, sizeof what, "partition %d has no leader", mp->partition_index);
-			cli_error(what, "the broker that has it is away",
-				  "\"moldau topics describe\" shows which; --partition N reads another one.");
-			return CLI_FAILED;
-		}
-		s->part[s->n++] = (struct part){ mp->partition_index, mp->leader_id, 0, -1, -1 };
+		if (is_mine(s, mp->partition_index, only))
+			s->part[s->n++] = new_part(s, mp);
 	}
 	if (s->n == 0 && !s->member) {
 		char range[64];
@@ -310,11 +310,11 @@ static void add_parts(struct consumer *s)
 		return;
 	for (int32_t i = 0; i < m.topics[0].partitions_n; i++) {
 		const struct metadata_response_metadata_response_partition *mp = &m.topics[0].partitions[i];
-		struct part p = { mp->partition_index, mp->leader_id, 0, -1, -1 };
+		struct part p = new_part(s, mp);
 		int16_t code;
 
-		if (reads(s, p.id) || p.leader < 0 ||
-		    kc_list_offset(s->k, p.leader, str_of(s->topic), p.id, -2, &code, &p.next) != OK || code != 0)
+		if (reads(s, p.id) || mp->leader_id < 0 ||
+		    route_list_offset(s->k, &p.route, -2, &code, &p.next) != OK || code != 0)
 			continue;
 		s->part = mem_resize(s->part, ((size_t)s->n + 1) * sizeof *s->part);
 		s->part[s->n++] = p;

@@ -2,7 +2,6 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "groups.h"
@@ -31,25 +30,40 @@ static char *copy(struct str s)
 	return mem_strdup(s.len > 0 ? s.p : "", s.len > 0 ? (size_t)s.len : 0);
 }
 
-/* The groups that one broker coordinates, behind the *n that are in *v. */
-static int list_of(struct kc *k, int32_t node, struct listed **v, uint32_t *n)
+static void forget(struct listed *v, uint32_t n)
 {
-	struct list_groups_request q;
-	struct list_groups_response r;
-	char what[64];
+	for (uint32_t i = 0; i < n; i++) {
+		mem_free(v[i].group);
+		mem_free(v[i].state);
+		mem_free(v[i].protocol);
+		mem_free(v[i].type);
+	}
+	mem_free(v);
+}
 
-	snprintf(what, sizeof what, "cannot list the groups of broker %d", node);
-	wire_init(&wire_list_groups_request, &q);
-	int err = kc_call(k, node, KAFKA_LIST_GROUPS, kc_version(k, KAFKA_LIST_GROUPS, 5),
-			  &wire_list_groups_request, &q, &wire_list_groups_response, &r);
-	if (err != OK)
-		return kc_fail(k, what, err);
-	if (r.error_code != 0)
-		return kc_refused(what, r.error_code, STR_NULL);
-	*v = mem_resize(*v, (*n + (size_t)r.groups_n + 1) * sizeof **v);
-	for (int32_t i = 0; i < r.groups_n; i++)
-		(*v)[(*n)++] = (struct listed){ copy(r.groups[i].group_id), copy(r.groups[i].group_state),
-						copy(r.groups[i].protocol_type), copy(r.groups[i].group_type) };
+struct listing {
+	struct listed *v;
+	uint32_t n;
+};
+
+static void reset_listing(void *user)
+{
+	struct listing *all = user;
+
+	forget(all->v, all->n);
+	*all = (struct listing){ 0 };
+}
+
+static int add_to_listing(void *user, int32_t broker, const void *response)
+{
+	const struct list_groups_response *r = response;
+	struct listing *all = user;
+
+	(void)broker;
+	all->v = mem_resize(all->v, (all->n + (size_t)r->groups_n + 1) * sizeof *all->v);
+	for (int32_t i = 0; i < r->groups_n; i++)
+		all->v[all->n++] = (struct listed){ copy(r->groups[i].group_id), copy(r->groups[i].group_state),
+						    copy(r->groups[i].protocol_type), copy(r->groups[i].group_type) };
 	return CLI_OK;
 }
 
@@ -61,36 +75,19 @@ static int by_group(const void *a, const void *b)
 /* Those of all brokers, by name. */
 static int list_all(struct kc *k, struct listed **v, uint32_t *n)
 {
-	struct metadata_response m;
-	int err = kc_metadata(k, "", &m), status = CLI_OK;
+	struct list_groups_request q;
+	struct list_groups_response r;
+	struct listing all = { 0 };
 
-	*v = NULL;
-	*n = 0;
-	if (err != OK)
-		return kc_fail(k, "cannot list groups", err);
-	int32_t brokers = m.brokers_n, *ids = mem_alloc(((size_t)brokers + 1) * sizeof *ids);
-	for (int32_t i = 0; i < brokers; i++)
-		ids[i] = m.brokers[i].node_id;
-	for (int32_t i = 0; i < brokers; i++) {
-		int st = list_of(k, ids[i], v, n);
+	wire_init(&wire_list_groups_request, &q);
+	int status = route_call_all(k, &(struct route_broadcast){ "groups", KAFKA_LIST_GROUPS, 5, &q, &r,
+								  add_to_listing, reset_listing, &all });
 
-		status = st != CLI_OK ? st : status;
-	}
+	*v = all.v;
+	*n = all.n;
 	if (*n > 1)
 		qsort(*v, *n, sizeof **v, by_group);
-	mem_free(ids);
 	return status;
-}
-
-static void forget(struct listed *v, uint32_t n)
-{
-	for (uint32_t i = 0; i < n; i++) {
-		mem_free(v[i].group);
-		mem_free(v[i].state);
-		mem_free(v[i].protocol);
-		mem_free(v[i].type);
-	}
-	mem_free(v);
 }
 
 static int list(struct kc *k, const struct cli *c)
@@ -121,34 +118,6 @@ static int list(struct kc *k, const struct cli *c)
 		cli_table_print(t, stdout);
 	}
 	return status;
-}
-
-int groups_coordinator(struct kc *k, const char *group, int32_t *ret_node)
-{
-	struct find_coordinator_request q;
-	struct find_coordinator_response r;
-
-	wire_init(&wire_find_coordinator_request, &q);
-	q.key = str_of(group);
-	for (int try = 0; try < 50; try++) {
-		struct metadata_response m;
-		int err = kc_metadata(k, "", &m);
-
-		(void)err;
-		err = kc_call(k, KC_ANY, KAFKA_FIND_COORDINATOR, kc_version(k, KAFKA_FIND_COORDINATOR, 2),
-			      &wire_find_coordinator_request, &q, &wire_find_coordinator_response, &r);
-		if (err != OK)
-			return -kc_fail(k, "cannot find the coordinator", err);
-		if (r.error_code == 0) {
-			*ret_node = r.node_id;
-			return CLI_OK;
-		}
-		if (r.error_code != 15)
-			break;
-		struct timespec pause = { 0, 200000000 };
-		nanosleep(&pause, NULL);
-	}
-	return -kc_refused("cannot find the coordinator", r.error_code, r.error_message);
 }
 
 struct progress *groups_progress(struct progress **v, uint32_t *n, struct str topic, int32_t partition)
@@ -185,23 +154,21 @@ static void add_assigned(struct kc *k, const struct describe_groups_response_des
 	}
 }
 
-int groups_committed(struct kc *k, int32_t node, const char *group, struct progress **v, uint32_t *n)
+int groups_committed(struct kc *k, struct route *group, struct progress **v, uint32_t *n)
 {
 	struct offset_fetch_request q;
 	struct offset_fetch_response r;
-	int err;
+	int16_t code;
 
 	wire_init(&wire_offset_fetch_request, &q);
-	q.group_id = str_of(group);
+	q.group_id = str_of(group->key);
 	q.topics_n = -1;
-	do {
-		err = kc_call(k, node, KAFKA_OFFSET_FETCH, kc_version(k, KAFKA_OFFSET_FETCH, 7),
-			      &wire_offset_fetch_request, &q, &wire_offset_fetch_response, &r);
-	} while (kc_again(k, err, err == OK ? r.error_code : 0));
+	int err = route_call(k, group, KAFKA_OFFSET_FETCH, 7, &q, &r, &code);
+
 	if (err != OK)
 		return kc_fail(k, "cannot look up the committed offsets", err);
-	if (r.error_code != 0)
-		return kc_refused("cannot look up the committed offsets", r.error_code, STR_NULL);
+	if (code != 0)
+		return kc_refused("cannot look up the committed offsets", code, STR_NULL);
 	for (int32_t i = 0; i < r.topics_n; i++)
 		for (int32_t p = 0; p < r.topics[i].partitions_n; p++)
 			groups_progress(v, n, r.topics[i].name, r.topics[i].partitions[p].partition_index)->offset =
@@ -244,14 +211,18 @@ static void number_cell(struct cli_table *t, int64_t n)
 static void show_progress(struct kc *k, const char *group, struct progress *v, uint32_t n, struct cli_table *t,
 			  json_t *to)
 {
+	int32_t unreachable = KC_ANY;	/* a leader that has used up the timeout is not waited for again */
+
 	groups_leaders(k, v, n);
 	for (uint32_t i = 0; i < n; i++) {
 		struct progress *c = &v[i];
+		struct route route = route_to_partition(c->topic, c->partition, c->leader);
 		int16_t code = 0;
 
-		if (c->leader == KC_ANY || kc_list_offset(k, c->leader, str_of(c->topic), c->partition, -1, &code,
-							  &c->end) != OK || code != 0)
-			c->end = -1;
+		route.skip_offline = true;
+		if (c->leader != KC_ANY && c->leader != unreachable &&
+		    route_list_offset(k, &route, -1, &code, &c->end) != OK)
+			unreachable = route.node;
 		int64_t lag = c->end < 0 || c->offset < 0 ? -1 : c->end > c->offset ? c->end - c->offset : 0;
 
 		cli_table_cell(t, "%s", group);
@@ -293,32 +264,30 @@ static int describe_one(struct kc *k, const char *group, struct cli_table *m, st
 	struct describe_groups_request q;
 	struct describe_groups_response r;
 	struct str id = str_of(group);
-	int32_t node = 0;
-	int status = groups_coordinator(k, group, &node);
+	struct route route = route_to_group(group);
+	int16_t code;
+	int status;
 
-	if (status < 0)
-		return -status;
 	wire_init(&wire_describe_groups_request, &q);
 	q.groups = &id;
 	q.groups_n = 1;
-	int err = kc_call(k, node, KAFKA_DESCRIBE_GROUPS, kc_version(k, KAFKA_DESCRIBE_GROUPS, 5),
-			  &wire_describe_groups_request, &q, &wire_describe_groups_response, &r);
+	int err = route_call(k, &route, KAFKA_DESCRIBE_GROUPS, 5, &q, &r, &code);
+	if (code != 0)
+		return kc_refused(group, code, STR_NULL);
 	if (err != OK || r.groups_n != 1)
 		return kc_fail(k, "cannot describe the group", err != OK ? err : E_BAD);
 	struct describe_groups_response_described_group *g = &r.groups[0], consumer;
-	if (g->error_code != 0)
-		return kc_refused(group, g->error_code, STR_NULL);
 	struct progress *v = NULL;
 	uint32_t n = 0;
 	if (!str_is(g->group_state, "Dead"))	/* which stands for any group that is not a classic one */
 		add_assigned(k, g, &v, &n);
-	else if ((status = groups_describe_consumer(k, node, group, g = &consumer, &v, &n)) != CLI_OK)
+	else if ((status = groups_describe_consumer(k, &route, g = &consumer, &v, &n)) != CLI_OK)
 		return status;
 	json_t *members = json_array(), *offsets = json_array();
 	for (int32_t i = 0; i < g->members_n || i == 0; i++)
 		show_member(group, g, i, m, members);
 	json_t *state = json_stringn(g->group_state.p, (size_t)g->group_state.len);
-	status = groups_committed(k, node, group, &v, &n);
+	status = groups_committed(k, &route, &v, &n);
 	show_progress(k, group, v, n, t, offsets);
 	json_array_append_new(all, json_pack("{ss so so so}", "group", group, "state", state, "members", members,
 		"offsets", offsets));
@@ -366,20 +335,17 @@ static int delete(struct kc *k, const struct cli *c)
 		struct delete_groups_request q;
 		struct delete_groups_response r;
 		struct str id = str_of(c->args[a]);
-		int32_t node = 0;
-		int st = groups_coordinator(k, c->args[a], &node);
+		struct route route = route_to_group(c->args[a]);
+		int16_t code;
 
-		if (st < 0)
-			return -st;
 		wire_init(&wire_delete_groups_request, &q);
 		q.groups_names = &id;
 		q.groups_names_n = 1;
-		int err = kc_call(k, node, KAFKA_DELETE_GROUPS, kc_version(k, KAFKA_DELETE_GROUPS, 2),
-				  &wire_delete_groups_request, &q, &wire_delete_groups_response, &r);
-		if (err != OK || r.results_n != 1)
+		int err = route_call(k, &route, KAFKA_DELETE_GROUPS, 2, &q, &r, &code);
+		if (err != OK || (code == 0 && r.results_n != 1))
 			return kc_fail(k, "cannot delete the group", err != OK ? err : E_BAD);
-		if (r.results[0].error_code != 0) {
-			status = kc_refused(c->args[a], r.results[0].error_code, STR_NULL);
+		if (code != 0) {
+			status = kc_refused(c->args[a], code, STR_NULL);
 		} else if (cli_json(c)) {
 			json_t *o = json_object();
 

@@ -17,25 +17,24 @@ static void add_assigned(const struct consumer_group_describe_response_member *m
 	}
 }
 
-int groups_describe_consumer(struct kc *k, int32_t node, const char *group,
+int groups_describe_consumer(struct kc *k, struct route *group,
 			     struct describe_groups_response_described_group *ret, struct progress **v, uint32_t *n)
 {
-	struct str id = str_of(group);
+	struct str id = str_of(group->key);
 	struct consumer_group_describe_request request = { .group_ids = &id, .group_ids_n = 1 };
 	struct consumer_group_describe_response response;
-	int version = kc_version(k, KAFKA_CONSUMER_GROUP_DESCRIBE, 0);
+	int16_t code;
 
-	if (version < 0)
-		return kc_refused(group, KAFKA_GROUP_ID_NOT_FOUND, STR_NULL);
-	int err = kc_call(k, node, KAFKA_CONSUMER_GROUP_DESCRIBE, version, &wire_consumer_group_describe_request,
-			  &request, &wire_consumer_group_describe_response, &response);
+	if (kc_version(k, KAFKA_CONSUMER_GROUP_DESCRIBE, 0) < 0)
+		return kc_refused(group->key, KAFKA_GROUP_ID_NOT_FOUND, STR_NULL);
+	int err = route_call(k, group, KAFKA_CONSUMER_GROUP_DESCRIBE, 0, &request, &response, &code);
 
+	if (code)
+		return kc_refused(group->key, code, STR_NULL);
 	if (err != OK || response.groups_n != 1)
 		return kc_fail(k, "cannot describe the group", err != OK ? err : E_BAD);
 	const struct consumer_group_describe_response_described_group *g = response.groups;
 
-	if (g->error_code)
-		return kc_refused(group, g->error_code, STR_NULL);
 	*ret = (struct describe_groups_response_described_group){
 		.group_state = g->group_state, .members_n = g->members_n,
 		.members = arena_array(kc_arena(k), (size_t)g->members_n + 1, sizeof *ret->members),

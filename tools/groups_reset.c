@@ -70,12 +70,8 @@ static int choose(struct kc *k, const struct cli *c, struct progress **v, uint32
 	const char *topic;
 
 	for (int i = 0; (topic = cli_values(c, "topic", i)) != NULL; i++) {
-		int err = kc_metadata(k, topic, &m), status = CLI_OK;
+		int status = route_describe_topic(k, topic, &m);
 
-		if (err != OK)
-			status = kc_fail(k, "cannot look at the topic", err);
-		else if (m.topics_n != 1 || m.topics[0].error_code != 0)
-			status = kc_refused(topic, m.topics_n == 1 ? m.topics[0].error_code : (int16_t)3, STR_NULL);
 		if (status != CLI_OK) {
 			mem_free(chosen);
 			return status;
@@ -99,13 +95,14 @@ static int choose(struct kc *k, const struct cli *c, struct progress **v, uint32
 static int64_t target(struct kc *k, const struct reset *how, const struct progress *p)
 {
 	int64_t first = 0, end = 0, at = -1;
+	struct route route = route_to_partition(p->topic, p->partition, p->leader);
 	int16_t code = 0;
-	int err = kc_list_offset(k, p->leader, str_of(p->topic), p->partition, EARLIEST, &code, &first);
+	int err = route_list_offset(k, &route, EARLIEST, &code, &first);
 
 	if (err == OK && code == 0)
-		err = kc_list_offset(k, p->leader, str_of(p->topic), p->partition, LATEST, &code, &end);
+		err = route_list_offset(k, &route, LATEST, &code, &end);
 	if (err == OK && code == 0 && how->way == TO_DATETIME)
-		err = kc_list_offset(k, p->leader, str_of(p->topic), p->partition, how->number, &code, &at);
+		err = route_list_offset(k, &route, how->number, &code, &at);
 	if (err != OK)
 		return -kc_fail(k, "cannot look up an offset", err);
 	if (code != 0)
@@ -128,8 +125,8 @@ static int64_t target(struct kc *k, const struct reset *how, const struct progre
 	return at < 0 || at > end ? end : at < first ? first : at;
 }
 
-int groups_commit(struct kc *k, int32_t node, const struct groups_who *who, const char *topic, int32_t partition,
-		  int64_t offset, int16_t *ret_code)
+int groups_commit(struct kc *k, struct route *group, const struct groups_who *who, const char *topic,
+		  int32_t partition, int64_t offset, int16_t *ret_code)
 {
 	struct offset_commit_request_offset_commit_request_partition one = { .partition_index = partition,
 		.committed_offset = offset, .committed_leader_epoch = -1, .commit_timestamp = -1 };
@@ -139,29 +136,26 @@ int groups_commit(struct kc *k, int32_t node, const struct groups_who *who, cons
 	struct offset_commit_response r;
 
 	wire_init(&wire_offset_commit_request, &q);
-	q.group_id = str_of(who->group);
+	q.group_id = str_of(group->key);
 	q.member_id = str_of(who->member);
 	q.generation_id_or_member_epoch = who->generation;
 	q.topics = &t;
 	q.topics_n = 1;
-	int err = kc_call(k, node, KAFKA_OFFSET_COMMIT, kc_version(k, KAFKA_OFFSET_COMMIT, 8),
-			  &wire_offset_commit_request, &q, &wire_offset_commit_response, &r);
-	if (err == OK && (r.topics_n != 1 || r.topics[0].partitions_n != 1))
-		err = E_BAD;
-	*ret_code = err == OK ? r.topics[0].partitions[0].error_code : 0;
-	return err;
+	int err = route_call(k, group, KAFKA_OFFSET_COMMIT, 8, &q, &r, ret_code);
+
+	return err == OK && *ret_code == 0 && (r.topics_n != 1 || r.topics[0].partitions_n != 1) ? E_BAD : err;
 }
 
-static int commit(struct kc *k, int32_t node, const char *group, const struct progress *p, int64_t offset)
+static int commit(struct kc *k, struct route *group, const struct progress *p, int64_t offset)
 {
-	const struct groups_who nobody = { group, "", -1 };
+	const struct groups_who nobody = { "", -1 };
 	int16_t code;
-	int err = groups_commit(k, node, &nobody, p->topic, p->partition, offset, &code);
+	int err = groups_commit(k, group, &nobody, p->topic, p->partition, offset, &code);
 
 	if (err != OK)
 		return kc_fail(k, "cannot commit the offset", err);
 	return code == 0 ? CLI_OK :
-	       kc_refused(group, code, code == KAFKA_UNKNOWN_MEMBER_ID ?
+	       kc_refused(group->key, code, code == KAFKA_UNKNOWN_MEMBER_ID ?
 			  STR("the group has members: stop them first, or they go on from where they are") : STR_NULL);
 }
 
@@ -170,15 +164,12 @@ int groups_reset(struct kc *k, const struct cli *c)
 	const char *group = c->args[1];
 	struct progress *v = NULL;
 	struct reset how = { .way = TO_EARLIEST };
-	int32_t node = 0;
+	struct route route = route_to_group(group);
 	uint32_t n = 0;
 
 	if (!read_way(c, &how))
 		return CLI_USAGE;
-	int status = groups_coordinator(k, group, &node);
-	if (status < 0)
-		return -status;
-	status = groups_committed(k, node, group, &v, &n);
+	int status = groups_committed(k, &route, &v, &n);
 	if (status == CLI_OK)
 		status = choose(k, c, &v, &n);
 	groups_leaders(k, v, n);
@@ -192,7 +183,7 @@ int groups_reset(struct kc *k, const struct cli *c)
 	for (uint32_t i = 0; i < n && status == CLI_OK; i++) {
 		int64_t to = target(k, &how, &v[i]);
 
-		status = to < 0 ? (int)-to : cli_has(c, "dry-run") ? CLI_OK : commit(k, node, group, &v[i], to);
+		status = to < 0 ? (int)-to : cli_has(c, "dry-run") ? CLI_OK : commit(k, &route, &v[i], to);
 		if (status != CLI_OK)
 			break;
 		cli_table_cell(t, "%s", group);

@@ -35,16 +35,18 @@ struct node {
 	int port;
 	int fd;			/* -1: not connected */
 	struct tls_conn *tls;	/* NULL: none */
+	bool listed;		/* in the last Metadata response */
 	int64_t renew_ms;	/* when its SASL session is about to end; 0: never */
 };
 
 struct kc {
 	struct node boot, nodes[NODES_MAX];
 	int n_nodes;
+	struct node *any;	/* where KC_ANY goes */
 	struct client_config config;
 	char refusal[400];	/* why a call failed with E_PERM */
 	const struct node *away;	/* the broker that the last call could not connect to */
-	int timeout_ms;
+	int timeout_ms, call_limit_ms;
 	int64_t away_ms;	/* since when kc_again() waits; 0: it does not */
 	bool away_told;
 	const volatile sig_atomic_t *ended;	/* kc_until(); NULL: nothing ends a wait but its time */
@@ -281,24 +283,54 @@ static void put_header(struct buf *b, int16_t key, int version, int32_t corr, co
 		buf_u8(b, 0);
 }
 
-int kc_call(struct kc *k, int32_t id, int16_t key, int version, const struct wire_type *req_type,
-	    const void *req, const struct wire_type *resp_type, void *resp)
+/* Sends KC_ANY to the next listed broker other than `failed`, and after the last to the bootstrap address again. */
+static void avoid_node(struct kc *k, const struct node *failed)
 {
-	struct node *n = id == KC_ANY ? &k->boot : node_of(k, id);
-	int64_t deadline = now_ms() + k->timeout_ms;
-	struct buf b;
-	uint32_t len = 0;
+	struct node *n = k->any == &k->boot ? k->nodes : k->any + 1;
 
+	while (n < k->nodes + k->n_nodes && (!n->listed || n == failed))
+		n++;
+	k->any = k->n_nodes > 1 && n < k->nodes + k->n_nodes ? n : &k->boot;
+}
+
+static int connect_node(struct kc *k, struct node *n, int64_t deadline)
+{
 	if (is_over(n))
 		hang_up(n);
 	bool fresh = n->fd < 0;
 	int err = fresh ? dial(n, deadline) : OK;
 
 	k->away = err != OK ? n : NULL;
-	if (err == OK && fresh)
-		err = secure(k, n, deadline);
+	return err == OK && fresh ? secure(k, n, deadline) : err;
+}
+
+/* Nothing has been sent yet, so another broker can be tried whatever the request is. */
+static int connect_any(struct kc *k, int64_t deadline)
+{
+	const struct node *first = k->any;
+	int err = connect_node(k, k->any, deadline);
+
+	for (int tried = 0; err == E_CLOSED && tried < k->n_nodes; tried++) {
+		avoid_node(k, NULL);
+		if (k->any == first)
+			break;
+		err = connect_node(k, k->any, deadline);
+	}
+	return err;
+}
+
+int kc_call(struct kc *k, int32_t id, int16_t key, int version, const struct wire_type *req_type,
+	    const void *req, const struct wire_type *resp_type, void *resp)
+{
+	bool limited = k->call_limit_ms > 0 && k->call_limit_ms < k->timeout_ms;
+	int64_t deadline = now_ms() + (limited ? k->call_limit_ms : k->timeout_ms);
+	int err = id == KC_ANY ? connect_any(k, deadline) : connect_node(k, node_of(k, id), deadline);
+	struct node *n = id == KC_ANY ? k->any : node_of(k, id);
+	struct buf b;
+	uint32_t len = 0;
+
 	if (err != OK)
-		return err;
+		goto out;
 	buf_init(&b, ANSWER_MAX);
 	put_header(&b, key, version, ++k->corr, k->config.client_id ? k->config.client_id : CLIENT_ID);
 	err = wire_encode(req_type, (int16_t)version, req, &b);
@@ -318,6 +350,8 @@ int kc_call(struct kc *k, int32_t id, int16_t key, int version, const struct wir
 	if (err == OK)
 		err = wire_decode(resp_type, (int16_t)version, k->answer + skip, len - skip, &k->arena, resp);
 out:
+	if (err == E_TIMEOUT)		/* the bootstrap address may be that broker's too */
+		avoid_node(k, n);
 	return err == OK ? OK : give_up(k, n, err);
 }
 
@@ -434,6 +468,7 @@ struct kc *kc_open(const struct cli *c)
 	k->timeout_ms = (int)cli_number(c, "timeout", 30, 1, 3600) * 1000;
 	k->boot.fd = -1;
 	k->boot.id = KC_ANY;
+	k->any = &k->boot;
 	int err = connect_bootstrap(k, at, &there);
 
 	if (err == OK)
@@ -472,6 +507,11 @@ int32_t kc_patience_ms(const struct kc *k)
 	return k->timeout_ms - k->timeout_ms / 4;
 }
 
+void kc_limit_calls(struct kc *k, int timeout_ms)
+{
+	k->call_limit_ms = timeout_ms;
+}
+
 int kc_version(struct kc *k, int16_t key, int want)
 {
 	if (key < 0 || key >= KEYS_MAX || k->max[key] < 0)
@@ -492,6 +532,8 @@ int kc_metadata(struct kc *k, const char *topic, struct metadata_response *ret)
 	q.allow_auto_topic_creation = false;
 	int err = kc_call(k, KC_ANY, KAFKA_METADATA, kc_version(k, KAFKA_METADATA, 9),
 			  &wire_metadata_request, &q, &wire_metadata_response, ret);
+	for (int i = 0; err == OK && i < k->n_nodes; i++)
+		k->nodes[i].listed = false;
 	for (int32_t i = 0; err == OK && i < ret->brokers_n; i++) {
 		struct node *n = node_of(k, ret->brokers[i].node_id);
 
@@ -502,6 +544,7 @@ int kc_metadata(struct kc *k, const char *topic, struct metadata_response *ret)
 			n->fd = -1;
 		}
 		n->id = ret->brokers[i].node_id;
+		n->listed = true;
 		n->port = ret->brokers[i].port;
 		snprintf(n->host, sizeof n->host, "%.*s", (int)ret->brokers[i].host.len,
 			 ret->brokers[i].host.p);
@@ -509,36 +552,9 @@ int kc_metadata(struct kc *k, const char *topic, struct metadata_response *ret)
 	return err;
 }
 
-int kc_list_offset(struct kc *k, int32_t leader, struct str topic, int32_t partition, int64_t timestamp,
-		   int16_t *ret_code, int64_t *ret)
+bool kc_knows_brokers(const struct kc *k)
 {
-	struct list_offsets_request q;
-	struct list_offsets_response r;
-	struct list_offsets_request_list_offsets_topic t;
-	struct list_offsets_request_list_offsets_partition lp;
-
-	wire_init(&wire_list_offsets_request, &q);
-	memset(&t, 0, sizeof t);
-	memset(&lp, 0, sizeof lp);
-	q.replica_id = -1;
-	q.topics = &t;
-	q.topics_n = 1;
-	t.name = topic;
-	t.partitions = &lp;
-	t.partitions_n = 1;
-	lp.partition_index = partition;
-	lp.current_leader_epoch = -1;
-	lp.timestamp = timestamp;
-	lp.max_num_offsets = 1;
-	int err = kc_call(k, leader, KAFKA_LIST_OFFSETS, kc_version(k, KAFKA_LIST_OFFSETS, 5),
-			  &wire_list_offsets_request, &q, &wire_list_offsets_response, &r);
-	if (err != OK)
-		return err;
-	if (r.topics_n != 1 || r.topics[0].partitions_n != 1)
-		return E_BAD;
-	*ret_code = r.topics[0].partitions[0].error_code;
-	*ret = r.topics[0].partitions[0].offset;
-	return OK;
+	return k->n_nodes > 0;
 }
 
 int kc_fail(struct kc *k, const char *what, int err)

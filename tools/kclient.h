@@ -18,7 +18,7 @@
 
 struct kc;
 
-#define KC_ANY (-1)			/* any broker: the bootstrap connection */
+#define KC_ANY (-1)			/* any broker: the bootstrap connection, or a known broker once that has failed */
 
 /* Connects to --bootstrap of the command line. NULL: the error was printed; exit CLI_UNREACHABLE. */
 struct kc *kc_open(const struct cli *c);
@@ -27,6 +27,8 @@ void kc_close(struct kc *k);
 struct arena *kc_arena(struct kc *k);
 /* How long a broker may take with what it has to ask others for: a little less than we wait, so that it can say why. */
 int32_t kc_patience_ms(const struct kc *k);
+/* Calls time out after at most this long from now on; 0: after --timeout. */
+void kc_limit_calls(struct kc *k, int timeout_ms);
 /* The newest version of an API that both sides know, at most `want`; -1: the broker lacks it. */
 int kc_version(struct kc *k, int16_t key, int want);
 
@@ -48,9 +50,8 @@ void kc_until(struct kc *k, const volatile sig_atomic_t *ended);
 
 /* Metadata of one topic (or of all: name NULL); remembers the brokers' addresses. */
 int kc_metadata(struct kc *k, const char *topic, struct metadata_response *ret) MUST_CHECK;
-/* The offset of a timestamp (-1: the end, -2: the start), asked of the partition's leader. *ret_code: Kafka's error. */
-int kc_list_offset(struct kc *k, int32_t leader, struct str topic, int32_t partition, int64_t timestamp,
-		   int16_t *ret_code, int64_t *ret) MUST_CHECK;
+/* Whether a Metadata response has listed any. */
+bool kc_knows_brokers(const struct kc *k);
 /* Prints why a call failed; returns the exit code. */
 int kc_fail(struct kc *k, const char *what, int err);
 /* "36 TOPIC_ALREADY_EXISTS" with the broker's message when there is one; returns CLI_FAILED. */

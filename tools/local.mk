@@ -1,5 +1,5 @@
 bin_PROGRAMS += moldau
-moldau_SOURCES = %D%/main.c %D%/cli.c %D%/cli.h %D%/kclient.c %D%/kclient.h %D%/topics.c \
+moldau_SOURCES = %D%/main.c %D%/cli.c %D%/cli.h %D%/kclient.c %D%/kclient.h %D%/route.c %D%/route.h %D%/topics.c \
 	%D%/dev.c %D%/dev_launcher.c %D%/dev_launcher.h %D%/dev_probe.c %D%/dev_probe.h \
 	%D%/log_repair.c %D%/log_repair.h \
 	%D%/groups_consumer.c %D%/transactions.c %D%/transactions.h %D%/transactions_producers.c \

@@ -20,7 +20,8 @@ struct member {
 	struct kc *k;
 	const char *group, *topic;
 	char *id;			/* "": none yet */
-	int32_t node, generation;	/* of the coordinator; KC_ANY: not known */
+	struct route route;		/* to the coordinator */
+	int32_t generation;
 	int64_t beat_ms;
 	int32_t *parts;
 	int n;
@@ -56,8 +57,8 @@ struct member *member_new(struct kc *k, const char *group, const char *topic)
 {
 	struct member *m = mem_alloc(sizeof *m);
 
-	*m = (struct member){ .k = k, .group = group, .topic = topic, .id = copy(STR("")), .node = KC_ANY,
-			      .generation = -1 };
+	*m = (struct member){ .k = k, .group = group, .topic = topic, .id = copy(STR("")),
+			      .route = route_to_group(group), .generation = -1 };
 	return m;
 }
 
@@ -65,34 +66,24 @@ struct member *member_new(struct kc *k, const char *group, const char *topic)
 
 static int find(struct member *m)
 {
-	struct find_coordinator_request q;
-	struct find_coordinator_response r;
-	struct metadata_response all;
-	int err = kc_metadata(m->k, "", &all);	/* where the brokers are */
+	int16_t code;
+	int err = route_refresh(m->k, &m->route, &code);
 
-	wire_init(&wire_find_coordinator_request, &q);
-	q.key = str_of(m->group);
-	if (err == OK)
-		err = kc_call(m->k, KC_ANY, KAFKA_FIND_COORDINATOR, kc_version(m->k, KAFKA_FIND_COORDINATOR, 2),
-			      &wire_find_coordinator_request, &q, &wire_find_coordinator_response, &r);
-	if (err == OK && r.error_code != 0)
-		return E_CLOSED;		/* as if it were away: it may be soon */
-	m->node = err == OK ? r.node_id : KC_ANY;
-	return err;
+	return code != 0 ? E_CLOSED : err;	/* as if it were away: it may be soon */
 }
 
 static int call(struct member *m, int16_t key, int want, const struct wire_type *req_type, const void *req,
 		const struct wire_type *resp_type, void *resp)
 {
-	int err = m->node == KC_ANY ? find(m) : OK;
+	int err = m->route.node == KC_ANY ? find(m) : OK;
 
 	if (err == OK) {
-		err = kc_call(m->k, m->node, key, kc_version(m->k, key, want), req_type, req, resp_type, resp);
+		err = kc_call(m->k, m->route.node, key, kc_version(m->k, key, want), req_type, req, resp_type, resp);
 		if (err == E_TIMEOUT)	/* others may take minutes to join: while the broker can be found, go on */
 			(void)kc_again(m->k, OK, 0);
 	}
 	if (err != OK)
-		m->node = KC_ANY;
+		m->route.node = KC_ANY;
 	return err == E_TIMEOUT ? E_CLOSED : err;
 }
 
@@ -103,7 +94,7 @@ static bool again(struct member *m, int err, int16_t code)
 	bool elsewhere = code == KAFKA_NOT_COORDINATOR || code == KAFKA_COORDINATOR_NOT_AVAILABLE;
 
 	if (elsewhere)
-		m->node = KC_ANY;
+		m->route.node = KC_ANY;
 	return kc_again(m->k, err, elsewhere || code == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ? code : 0);
 }
 
@@ -379,7 +370,7 @@ int member_join(struct member *m, const int32_t **ret, int *ret_n)
 	m->committed_n = 0;
 	*ret = m->parts;
 	*ret_n = m->n;
-	return groups_committed(m->k, m->node, m->group, &m->committed, &m->committed_n);
+	return groups_committed(m->k, &m->route, &m->committed, &m->committed_n);
 }
 
 int64_t member_committed(struct member *m, int32_t partition)
@@ -420,15 +411,10 @@ int member_beat(struct member *m, bool *ret_again)
 
 int member_commit(struct member *m, int32_t partition, int64_t offset)
 {
-	const struct groups_who who = { m->group, m->id, m->generation };
+	const struct groups_who who = { m->id, m->generation };
 	int16_t code;
-	int err;
+	int err = groups_commit(m->k, &m->route, &who, m->topic, partition, offset, &code);
 
-	do {
-		err = m->node == KC_ANY ? find(m) : OK;
-		err = err ? err : groups_commit(m->k, m->node, &who, m->topic, partition, offset, &code);
-		code = err == OK ? code : 0;
-	} while (again(m, err, code));
 	if (err != OK)
 		return kc_fail(m->k, "cannot commit the offset", err);
 	return code == 0 || left_behind(code) ? CLI_OK : kc_refused("cannot commit the offset", code, STR_NULL);

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/be.h"
-#include "kclient.h"
+#include "route.h"
 #include "wire/batch.h"
 #include "wire/codec.h"
 #include "wire/kafka_api.h"
@@ -33,7 +33,9 @@ struct producer {
 	const struct cli *c;
 	const char *topic;
 	struct uuid topic_id;
-	int32_t parts, *leader;		/* of each partition, as sequence and b */
+	int32_t parts;
+	struct route *route;		/* of each partition, as sequence and b */
+	time_t refreshed;		/* when all routes were */
 	int64_t id;			/* with acks=all: the broker drops what it has already; -1: it does not */
 	int16_t epoch;
 	int32_t *sequence;		/* of the next record */
@@ -71,15 +73,45 @@ static uint32_t murmur2(const uint8_t *p, size_t n)
 	return h ^ h >> 15;
 }
 
+static void set_leaders(struct producer *p, const struct metadata_response *m)
+{
+	p->refreshed = time(NULL);
+	for (int32_t i = 0; m->topics_n == 1 && i < m->topics[0].partitions_n; i++) {
+		int32_t id = m->topics[0].partitions[i].partition_index;
+
+		if (id >= 0 && id < p->parts)
+			p->route[id].node = m->topics[0].partitions[i].leader_id;
+	}
+}
+
+/* With acks=0 no error tells of a new leader, so the leaders are looked up every second. */
+static void refresh_leaders(struct producer *p)
+{
+	struct metadata_response m;
+
+	if (time(NULL) != p->refreshed && kc_metadata(p->k, p->topic, &m) == OK)
+		set_leaders(p, &m);
+}
+
+static int send_once(struct producer *p, struct route *route, const struct produce_request *q,
+		     struct produce_response *r, int16_t *ret_code)
+{
+	int err = route_resolve(p->k, route, ret_code);
+
+	if (err != OK || *ret_code != 0)
+		return err;
+	return route_call_once(p->k, route->node, KAFKA_PRODUCE, 9, q, r, ret_code);
+}
+
 /* Again and again while the broker or the partition's leader is away. */
 static int send_batch(struct producer *p, int32_t part, struct bytes batch)
 {
 	struct produce_request q;
-	struct produce_response r;
+	struct produce_response r = { 0 };
 	struct produce_request_topic_produce_data t;
 	struct produce_request_partition_produce_data d;
 	const struct produce_response_partition_produce_response *a = NULL;
-	int err;
+	int16_t code;
 
 	wire_init(&wire_produce_request, &q);
 	memset(&t, 0, sizeof t);
@@ -94,18 +126,19 @@ static int send_batch(struct producer *p, int32_t part, struct bytes batch)
 	t.partition_data_n = 1;
 	d.index = part;
 	d.records = batch;
-	do {
-		err = kc_call(p->k, p->leader[part], KAFKA_PRODUCE, kc_version(p->k, KAFKA_PRODUCE, 9),
-			      &wire_produce_request, &q, &wire_produce_response, p->acks == 0 ? NULL : &r);
-		if (err == OK && p->acks != 0) {
-			a = r.responses_n == 1 ? r.responses[0].partition_responses : NULL;
-			err = a && r.responses[0].partition_responses_n == 1 ? OK : E_BAD;
-		}
-	} while ((p->id >= 0 || p->acks != -1) && kc_again(p->k, err, err == OK && a ? a->error_code : 0));
-	if (err != OK)
-		return kc_fail(p->k, "cannot produce", err);
-	if (a && a->error_code != 0 && a->error_code != KAFKA_DUPLICATE_SEQUENCE_NUMBER)
-		return kc_refused("the records were refused", a->error_code, a->error_message);
+	if (p->acks == 0)
+		refresh_leaders(p);
+	int err = p->id < 0 && p->acks == -1 ? send_once(p, &p->route[part], &q, &r, &code) :
+		  route_call(p->k, &p->route[part], KAFKA_PRODUCE, 9, &q, p->acks == 0 ? NULL : &r, &code);
+
+	if (err == OK && r.responses_n == 1 && r.responses[0].partition_responses_n == 1) {
+		a = r.responses[0].partition_responses;
+		code = a->error_code;
+	}
+	if (err != OK || (!a && code == 0 && p->acks != 0))
+		return kc_fail(p->k, "cannot produce", err != OK ? err : E_BAD);
+	if (code != 0 && code != KAFKA_DUPLICATE_SEQUENCE_NUMBER)
+		return kc_refused("the records were refused", code, a ? a->error_message : STR_NULL);
 	return CLI_OK;
 }
 
@@ -211,41 +244,24 @@ static int introduce(struct producer *p)
 
 static int find_topic(struct producer *p)
 {
-	for (int try = 0; try < 50; try++) {
-		struct metadata_response m;
-		int err = kc_metadata(p->k, p->topic, &m);
+	struct metadata_response m;
+	int status = route_describe_topic(p->k, p->topic, &m);
 
-		if (err != OK)
-			return kc_fail(p->k, "cannot find the topic", err);
-		int16_t code = m.topics_n == 1 ? m.topics[0].error_code : (int16_t)KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-		if (code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION || (code != 0 && !kafka_error_retriable(code)))
-			return kc_refused(p->topic, code, STR_NULL);
-		bool ready = code == 0 && m.topics[0].partitions_n > 0;
-		for (int32_t i = 0; ready && i < m.topics[0].partitions_n; i++)
-			ready = m.topics[0].partitions[i].leader_id >= 0;
-		if (!ready) {
-			struct timespec pause = { 0, 100000000 };
-
-			nanosleep(&pause, NULL);
-			continue;
-		}
-		p->parts = m.topics[0].partitions_n;
-		p->leader = mem_alloc((size_t)p->parts * sizeof *p->leader);
-		p->sequence = mem_alloc((size_t)p->parts * sizeof *p->sequence);
-		p->b = mem_alloc((size_t)p->parts * sizeof *p->b);
-		for (int32_t i = 0; i < p->parts; i++) {
-			int32_t id = m.topics[0].partitions[i].partition_index;
-
-			batch_builder_init(&p->b[i], BATCH_BYTES);
-			if (id < 0 || id >= p->parts)
-				return kc_fail(p->k, "cannot find the topic", E_BAD);
-			p->leader[id] = m.topics[0].partitions[i].leader_id;
-		}
-		arena_reset(kc_arena(p->k));
-		return CLI_OK;
+	if (status != CLI_OK)
+		return status;
+	if (m.topics[0].partitions_n <= 0)
+		return kc_fail(p->k, "cannot find the topic", E_BAD);
+	p->parts = m.topics[0].partitions_n;
+	p->route = mem_alloc((size_t)p->parts * sizeof *p->route);
+	p->sequence = mem_alloc((size_t)p->parts * sizeof *p->sequence);
+	p->b = mem_alloc((size_t)p->parts * sizeof *p->b);
+	for (int32_t i = 0; i < p->parts; i++) {
+		batch_builder_init(&p->b[i], BATCH_BYTES);
+		p->route[i] = route_to_partition(p->topic, i, KC_ANY);
 	}
-	cli_error("the topic has partitions without a leader", p->topic, "Try again in a moment.");
-	return CLI_FAILED;
+	set_leaders(p, &m);
+	arena_reset(kc_arena(p->k));
+	return CLI_OK;
 }
 
 /* ---- the standard input ---- */
@@ -343,7 +359,7 @@ static int run(struct producer *p)
 		batch_builder_release(&p->b[i]);
 	mem_free(p->b);
 	mem_free(p->sequence);
-	mem_free(p->leader);
+	mem_free(p->route);
 	return st;
 }
 

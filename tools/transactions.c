@@ -1,4 +1,5 @@
 /* transactions.c - moldau transactions list | describe | terminate. See man/moldau-transactions.1. */
+#include "route.h"
 #include "transactions.h"
 
 #include <jansson.h>
@@ -55,37 +56,36 @@ static char *copy_text(struct str text)
 	return mem_strdup(text.len > 0 ? text.p : "", text.len > 0 ? (size_t)text.len : 0);
 }
 
-static int list_on_broker(struct kc *k, int32_t broker, const char *state, struct transaction_list *list)
-{
-	struct str filter = str_of(state);
-	struct list_transactions_request request;
-	struct list_transactions_response response;
-	char what[64];
-	int err;
+struct listing {
+	struct transaction_list *list;
+	const char *state;
+};
 
-	snprintf(what, sizeof what, "cannot list the transactions of broker %d", broker);
-	wire_init(&wire_list_transactions_request, &request);
-	request.state_filters = &filter;
-	request.state_filters_n = state != NULL;
-	do
-		err = kc_call(k, broker, KAFKA_LIST_TRANSACTIONS, kc_version(k, KAFKA_LIST_TRANSACTIONS, 0),
-			      &wire_list_transactions_request, &request, &wire_list_transactions_response, &response);
-	while (kc_again(k, err, (int16_t)(err == OK ? response.error_code : 0)));
-	if (err != OK)
-		return kc_fail(k, what, err);
-	if (response.error_code)
-		return kc_refused(what, response.error_code, STR_NULL);
-	if (response.unknown_state_filters_n > 0) {
-		cli_error("there is no such transaction state", state,
+static void reset_listing(void *user)
+{
+	struct listing *listing = user;
+
+	transactions_list_release(listing->list);
+	*listing->list = (struct transaction_list){ 0 };
+}
+
+static int add_to_listing(void *user, int32_t broker, const void *message)
+{
+	const struct list_transactions_response *response = message;
+	struct listing *listing = user;
+	struct transaction_list *list = listing->list;
+
+	if (response->unknown_state_filters_n > 0) {
+		cli_error("there is no such transaction state", listing->state,
 			  "Use Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort.");
 		return CLI_USAGE;
 	}
-	list->v = mem_resize(list->v, (list->n + (size_t)response.transaction_states_n + 1) * sizeof *list->v);
-	for (int32_t i = 0; i < response.transaction_states_n; i++)
+	list->v = mem_resize(list->v, (list->n + (size_t)response->transaction_states_n + 1) * sizeof *list->v);
+	for (int32_t i = 0; i < response->transaction_states_n; i++)
 		list->v[list->n++] = (struct listed_transaction){
-			.id = copy_text(response.transaction_states[i].transactional_id),
-			.state = copy_text(response.transaction_states[i].transaction_state),
-			.producer_id = response.transaction_states[i].producer_id, .coordinator = broker,
+			.id = copy_text(response->transaction_states[i].transactional_id),
+			.state = copy_text(response->transaction_states[i].transaction_state),
+			.producer_id = response->transaction_states[i].producer_id, .coordinator = broker,
 		};
 	return CLI_OK;
 }
@@ -97,18 +97,17 @@ static int by_id(const void *a, const void *b)
 
 int transactions_list_all(struct kc *k, const char *state, struct transaction_list *ret)
 {
-	struct metadata_response metadata;
-	int err = kc_metadata(k, "", &metadata), status = CLI_OK;
+	struct str filter = str_of(state);
+	struct list_transactions_request request;
+	struct list_transactions_response response;
+	struct listing listing = { ret, state };
 
-	if (err != OK)
-		return kc_fail(k, "cannot list transactions", err);
-	int32_t n = metadata.brokers_n, *brokers = mem_alloc(((size_t)n + 1) * sizeof *brokers);
+	wire_init(&wire_list_transactions_request, &request);
+	request.state_filters = &filter;
+	request.state_filters_n = state != NULL;
+	int status = route_call_all(k, &(struct route_broadcast){ "transactions", KAFKA_LIST_TRANSACTIONS, 0, &request,
+								  &response, add_to_listing, reset_listing, &listing });
 
-	for (int32_t i = 0; i < n; i++)
-		brokers[i] = metadata.brokers[i].node_id;
-	for (int32_t i = 0; i < n && status == CLI_OK; i++)
-		status = list_on_broker(k, brokers[i], state, ret);
-	mem_free(brokers);
 	if (ret->n > 1)
 		qsort(ret->v, ret->n, sizeof *ret->v, by_id);
 	return status;
@@ -153,50 +152,23 @@ static int list(struct kc *k, const struct cli *c)
 
 /* ---- describe ---- */
 
-/* *ret_code: Kafka's error, if the result is OK. */
-static int find_coordinator(struct kc *k, const char *id, int32_t *ret, int16_t *ret_code)
-{
-	struct find_coordinator_request request;
-	struct find_coordinator_response response;
-	struct metadata_response metadata;
-	int err = kc_metadata(k, "", &metadata);	/* for the brokers' addresses */
-
-	wire_init(&wire_find_coordinator_request, &request);
-	request.key = str_of(id);
-	request.key_type = 1;
-	if (err == OK)
-		err = kc_call(k, KC_ANY, KAFKA_FIND_COORDINATOR, kc_version(k, KAFKA_FIND_COORDINATOR, 3),
-			      &wire_find_coordinator_request, &request, &wire_find_coordinator_response, &response);
-	*ret = err == OK ? response.node_id : -1;
-	*ret_code = (int16_t)(err == OK ? response.error_code : 0);
-	return err;
-}
-
 int transactions_describe(struct kc *k, const char *id, int32_t *ret_coordinator, const described_transaction **ret)
 {
 	static const described_transaction unknown = { .error_code = KAFKA_TRANSACTIONAL_ID_NOT_FOUND };
 	struct str wanted = str_of(id);
 	struct describe_transactions_request request = { .transactional_ids = &wanted, .transactional_ids_n = 1 };
-	struct describe_transactions_response response = { 0 };
+	struct describe_transactions_response response;
+	struct route route = route_to_transaction(id);
 	int16_t code;
-	int err;
+	int err = route_call(k, &route, KAFKA_DESCRIBE_TRANSACTIONS, 0, &request, &response, &code);
 
-	do {
-		err = find_coordinator(k, id, ret_coordinator, &code);
-		if (err != OK || code)
-			continue;
-		err = kc_call(k, *ret_coordinator, KAFKA_DESCRIBE_TRANSACTIONS,
-			      kc_version(k, KAFKA_DESCRIBE_TRANSACTIONS, 0), &wire_describe_transactions_request,
-			      &request, &wire_describe_transactions_response, &response);
-		if (err == OK && response.transaction_states_n != 1)
-			err = E_BAD;
-		if (err == OK && response.transaction_states[0].error_code != KAFKA_TRANSACTIONAL_ID_NOT_FOUND)
-			code = response.transaction_states[0].error_code;
-	} while (kc_again(k, err, code));
-	*ret = response.transaction_states_n == 1 ? response.transaction_states : &unknown;
+	if (err == OK && code == 0 && response.transaction_states_n != 1)
+		err = E_BAD;
+	*ret_coordinator = route.node;
+	*ret = err == OK && response.transaction_states_n == 1 ? response.transaction_states : &unknown;
 	if (err != OK)
 		return kc_fail(k, "cannot describe the transaction", err);
-	return code ? kc_refused(id, code, STR_NULL) : CLI_OK;
+	return code && code != KAFKA_TRANSACTIONAL_ID_NOT_FOUND ? kc_refused(id, code, STR_NULL) : CLI_OK;
 }
 
 /* The same, but an unknown id is an error. */
@@ -294,21 +266,16 @@ static int terminate(struct kc *k, const struct cli *c)
 	struct init_producer_id_response response = { 0 };
 	int32_t coordinator;
 	int16_t code;
-	int err, status = describe_known(k, id, &coordinator, &t);
+	int status = describe_known(k, id, &coordinator, &t);
 
 	if (status != CLI_OK)
 		return status;
 	wire_init(&wire_init_producer_id_request, &request);
 	request.transactional_id = str_of(id);
 	request.transaction_timeout_ms = t->transaction_timeout_ms;
-	do {
-		err = find_coordinator(k, id, &coordinator, &code);
-		if (err != OK || code)
-			continue;
-		err = kc_call(k, coordinator, KAFKA_INIT_PRODUCER_ID, kc_version(k, KAFKA_INIT_PRODUCER_ID, 4),
-			      &wire_init_producer_id_request, &request, &wire_init_producer_id_response, &response);
-		code = (int16_t)(err == OK ? response.error_code : 0);
-	} while (kc_again(k, err, code));
+	struct route route = route_to_transaction(id);
+	int err = route_call(k, &route, KAFKA_INIT_PRODUCER_ID, 4, &request, &response, &code);
+
 	if (err != OK)
 		return kc_fail(k, "cannot terminate the transaction", err);
 	if (code)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "route.h"
 #include "transactions.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -60,35 +61,56 @@ static int refuse_partition(const struct location *at, int16_t code)
 	return kc_refused(what, code, STR_NULL);
 }
 
-/* For n partitions of one topic and one leader. */
-static int describe_producers(struct kc *k, const struct location *v, size_t n, struct producer_list *list)
+/* For n partitions of one topic, which the route's broker is thought to lead. Adds nothing unless all respond. */
+static int add_producers(struct kc *k, struct route *route, const struct location *v, size_t n,
+			 struct producer_list *list, int16_t *ret_code)
 {
-	if (v->leader < 0)
-		return refuse_partition(v, KAFKA_LEADER_NOT_AVAILABLE);
 	struct describe_producers_request_topic_request topic = { str_of(v->topic), mem_alloc(n * sizeof(int32_t)),
 								  (int32_t)n };
 	struct describe_producers_request request = { .topics = &topic, .topics_n = 1 };
 	struct describe_producers_response response;
-	int status = CLI_OK;
 
 	for (size_t i = 0; i < n; i++)
 		topic.partition_indexes[i] = v[i].partition;
-	int err = kc_call(k, v->leader, KAFKA_DESCRIBE_PRODUCERS, kc_version(k, KAFKA_DESCRIBE_PRODUCERS, 0),
-			  &wire_describe_producers_request, &request, &wire_describe_producers_response, &response);
+	int err = n == 1 ? route_call(k, route, KAFKA_DESCRIBE_PRODUCERS, 0, &request, &response, ret_code) :
+			   route_call_once(k, route->node, KAFKA_DESCRIBE_PRODUCERS, 0, &request, &response, ret_code);
 
 	mem_free(topic.partition_indexes);
-	if (err != OK || response.topics_n != 1)
-		return kc_fail(k, "cannot describe the producers", err != OK ? err : E_BAD);
+	if (err != OK || *ret_code != 0 || response.topics_n != 1)
+		return err != OK || *ret_code != 0 ? err : E_BAD;
 	for (int32_t i = 0; i < response.topics[0].partitions_n; i++) {
 		const struct describe_producers_response_partition_response *p = &response.topics[0].partitions[i];
 		struct location at = *v;
 
 		at.partition = p->partition_index;
-		if (p->error_code)
-			status = refuse_partition(&at, p->error_code);
+		at.leader = route->node;
 		list->v = mem_resize(list->v, (list->n + (size_t)p->active_producers_n + 1) * sizeof *list->v);
 		for (int32_t j = 0; j < p->active_producers_n; j++)
 			list->v[list->n++] = (struct producer){ at, p->active_producers[j] };
+	}
+	return OK;
+}
+
+/*
+ * For n partitions of one topic and one leader: all at once, and if that fails each by itself, following its leader.
+ * Takes the exit code so far and returns it. After one error, no leader is waited for.
+ */
+static int describe_producers(struct kc *k, const struct location *v, size_t n, struct producer_list *list, int status)
+{
+	struct route route = route_to_partition(v->topic, v->partition, v->leader);
+	int16_t code;
+
+	if (n > 1 && v->leader >= 0 && add_producers(k, &route, v, n, list, &code) == OK && code == 0)
+		return status;
+	for (const struct location *at = v; at < v + n; at++) {
+		route = route_to_partition(at->topic, at->partition, at->leader);
+		route.skip_offline = status != CLI_OK;
+		int err = add_producers(k, &route, at, 1, list, &code);
+
+		if (err != OK)
+			return kc_fail(k, "cannot describe the producers", err);
+		if (code)
+			status = refuse_partition(at, code);
 	}
 	return status;
 }
@@ -128,9 +150,7 @@ static int collect_producers(struct kc *k, const struct cli *c, struct producer_
 	for (size_t at = 0, end; at < n && status != CLI_UNREACHABLE; at = end) {
 		for (end = at + 1; end < n && by_topic_and_leader(&v[at], &v[end]) == 0;)
 			end++;
-		int one = describe_producers(k, &v[at], end - at, ret);
-
-		status = one != CLI_OK ? one : status;
+		status = describe_producers(k, &v[at], end - at, ret, status);
 	}
 	mem_free(v);
 	if (ret->n > 1)
@@ -253,13 +273,12 @@ static int write_abort_marker(struct kc *k, const struct producer *p)
 	};
 	struct write_txn_markers_request request = { .markers = &marker, .markers_n = 1 };
 	struct write_txn_markers_response r;
-	int err = kc_call(k, p->at.leader, KAFKA_WRITE_TXN_MARKERS, kc_version(k, KAFKA_WRITE_TXN_MARKERS, 1),
-			  &wire_write_txn_markers_request, &request, &wire_write_txn_markers_response, &r);
+	struct route route = route_to_partition(p->at.topic, partition, p->at.leader);
+	int16_t code;
+	int err = route_call(k, &route, KAFKA_WRITE_TXN_MARKERS, 1, &request, &r, &code);
 
-	if (err != OK || r.markers_n != 1 || r.markers[0].topics_n != 1 || r.markers[0].topics[0].partitions_n != 1)
+	if (err != OK || (code == 0 && r.markers_n != 1))
 		return kc_fail(k, "cannot abort the transaction", err != OK ? err : E_BAD);
-	int16_t code = r.markers[0].topics[0].partitions[0].error_code;
-
 	return code ? refuse_partition(&p->at, code) : CLI_OK;
 }
 

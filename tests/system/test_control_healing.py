@@ -1,7 +1,6 @@
 """How moldau-control recovers from its own death and from a reboot, and what healing does to volumes."""
 
 import glob
-import json
 import os
 import shutil
 import signal
@@ -82,9 +81,7 @@ def test_clusters_serve_without_the_control_plane_and_come_back_with_it():
         plane.start()
         cluster.wait()
         assert [op["operationType"] for op in cluster.operations()][4:] == ["RESUME_CLUSTER"]
-        # After a power loss the election waits for the replicas' reports, which follow their registration.
-        wait_for("a leader", lambda: json.loads(cluster.moldau("topics", "describe", "t", "--output", "json"))[0]
-                 ["partitions"][0]["leader"] in (1, 2, 3))
+        assert cluster.operations()[-1]["moldau"]["steps"][-1]["detail"] == "all partitions have a leader"
         assert has_records(cluster, "t") and cluster.bootstrap() == bootstrap and plane.env == keys
 
 

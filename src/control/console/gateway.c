@@ -1,6 +1,8 @@
 /* gateway.c - see gateway.h. */
 #include "control/console/gateway.h"
 
+#include <stdio.h>
+
 #include "control/audit.h"
 #include "control/console/access.h"
 #include "control/console/records.h"
@@ -94,10 +96,17 @@ static const struct call_type *find_call_type(const char *name)
 	return NULL;
 }
 
+/* The page repeats such a call if that is safe. */
+static void fail_without_response(struct http_exchange *exchange, const char *why)
+{
+	response_send_json(exchange, 200, json_pack("{s:o, s:b}", "failure", record_string(why), "noResponse", 1), NULL);
+}
+
 static void on_response(void *ctx, int err, const void *response)
 {
 	struct gateway_call *call = ctx;
 	const struct call_type *type = call->type;
+	char why[CONTROL_WHY_BYTES];
 
 	if (err == OK) {
 		json_t *output = type->render ? type->render(response, call->input) :
@@ -105,9 +114,12 @@ static void on_response(void *ctx, int err, const void *response)
 
 		access_filter(&call->access, &type->shows, output);
 		response_send_json(call->exchange, 200, output, NULL);
+	} else if (err == E_LIMIT) {
+		response_fail(call->exchange, 200, "The broker at %s sent more than the console can show.",
+			      kafka_client_address(call->client));
 	} else {
-		response_fail(call->exchange, 200, "The broker at %s %s.", kafka_client_address(call->client),
-			      err == E_LIMIT ? "sent more than the console can show" : "did not respond");
+		snprintf(why, sizeof why, "The broker at %s did not respond.", kafka_client_address(call->client));
+		fail_without_response(call->exchange, why);
 	}
 	call->gateway->calls--;
 	kafka_client_free(call->client);
@@ -161,7 +173,7 @@ static bool send_call(struct gateway_call *call, const struct source *source, st
 	call->client = source_connect(source, json_is_integer(broker) ? json_integer_value(broker) : SOURCE_ANY_BROKER,
 				      RESPONSE_BYTES_MAX);
 	if (!call->client) {
-		response_fail(call->exchange, 200, "No broker is serving this request right now.");
+		fail_without_response(call->exchange, "No broker is serving this request right now.");
 		return false;
 	}
 	kafka_client_send(call->client, type->key, type->version, message, type->timeout_ms, on_response, call);

@@ -15,8 +15,8 @@ struct reader {
 
 json_t *wire_error_to_json(int code)
 {
-	return code == 0 ? NULL : json_pack("{s:s, s:s}", "name", kafka_error_name(code), "text",
-					    kafka_error_text(code));
+	return code == 0 ? NULL : json_pack("{s:s, s:s, s:b}", "name", kafka_error_name(code), "text",
+					    kafka_error_text(code), "retriable", kafka_error_retriable(code));
 }
 
 static json_t *value_to_json(const struct wire_field *field, int version, const uint8_t *value)

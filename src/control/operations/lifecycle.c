@@ -2,11 +2,13 @@
 #include "control/credentials.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
+#include "control/operations/plan.h"
 #include "control/operations/update.h"
 #include "control/record.h"
 
 #define START_TIMEOUT_S 120
 #define STOP_TIMEOUT_S 120
+#define LEADERS_WAIT_MS 30000		/* a partition that stays offline must not keep its cluster from being ACTIVE */
 #define START_FAILURES_MAX 3		/* of one node while its cluster is being created */
 
 static enum step_result wait_until_serving(struct operation *op, enum node_kind kind)
@@ -150,12 +152,25 @@ static enum step_result wait_for_brokers(struct operation *op)
 	return wait_until_serving(op, NODE_BROKER);
 }
 
+static enum step_result wait_for_leaders(struct operation *op)
+{
+	const struct meta *meta = monitor_metadata(op->cluster);
+	int offline = meta ? plan_count_offline(meta) : -1;
+
+	if (offline > 0)
+		step_set_detail(op, "%d partitions have no leader", offline);
+	else if (offline == 0)
+		step_set_detail(op, "all partitions have a leader");
+	return offline == 0 || step_elapsed_ms(op) >= LEADERS_WAIT_MS ? STEP_DONE : STEP_WAIT;
+}
+
 const struct operation_type operation_resume = {
 	.name = "RESUME_CLUSTER", .state_prefix = "UPDATE", .cluster_state = "HEALING", .urgent = true,
 	.steps = (const struct step[]){
 		{ "START_NODES", restart_nodes, 0 },
 		{ "WAIT_FOR_QUORUM", wait_for_quorum, START_TIMEOUT_S },
 		{ "WAIT_FOR_BROKERS", wait_for_brokers, START_TIMEOUT_S },
+		{ "WAIT_FOR_LEADERS", wait_for_leaders, 0 },
 		{ 0 },
 	},
 };

@@ -5,11 +5,17 @@
 #define BACKOFF_MIN_MS UINT64_C(500)
 #define BACKOFF_MAX_MS UINT64_C(30000)
 
+static bool has_live_leader(const struct meta *meta, const struct meta_part *part)
+{
+	const struct meta_broker *leader = part->leader >= 0 ? meta_broker(meta, part->leader) : NULL;
+
+	return leader && meta_broker_alive(leader);
+}
+
 static void add_partition(struct replica_summary *summary, const struct meta *meta, const struct meta_part *part,
 			  int32_t broker_id)
 {
-	const struct meta_broker *leader = part->leader >= 0 ? meta_broker(meta, part->leader) : NULL;
-	bool has_leader = leader && meta_broker_alive(leader), in_sync = meta_ids_has(&part->isr, broker_id);
+	bool has_leader = has_live_leader(meta, part), in_sync = meta_ids_has(&part->isr, broker_id);
 
 	summary->total++;
 	summary->lagging += has_leader && !in_sync;
@@ -27,6 +33,16 @@ struct replica_summary plan_summarize_replicas(const struct meta *meta, int32_t 
 			if (meta_ids_has(&meta->topics[t]->parts[p].replicas, broker_id))
 				add_partition(&summary, meta, &meta->topics[t]->parts[p], broker_id);
 	return summary;
+}
+
+int plan_count_offline(const struct meta *meta)
+{
+	int offline = 0;
+
+	for (uint32_t t = 0; t < meta->topics_n; t++)
+		for (int32_t p = 0; p < meta->topics[t]->parts_n; p++)
+			offline += !has_live_leader(meta, &meta->topics[t]->parts[p]);
+	return offline;
 }
 
 enum volume_plan plan_volume(const struct volume_facts *facts)

@@ -39,6 +39,8 @@ struct volume_facts {
 enum volume_plan { PLAN_KEEP_VOLUME, PLAN_NEW_VOLUME, PLAN_WAIT_FOR_MAJORITY };
 
 struct replica_summary plan_summarize_replicas(const struct meta *meta, int32_t broker_id);
+/* The partitions of the cluster that no live broker leads. */
+int plan_count_offline(const struct meta *meta);
 enum volume_plan plan_volume(const struct volume_facts *facts);
 /* The delay before a node is started after its n-th failure in a row. */
 uint64_t plan_backoff_ms(int failures);

@@ -16,8 +16,9 @@ export async function request(method, path, input) {
   if (response.status === 401) session.user = undefined;
   if (response.status === 413) throw new Error('The console sends at most 256 KiB in one request.');
   const output = await response.json().catch(() => ({}));
-  if (!response.ok || output.failure) throw new Error(output.failure ?? output.message ?? `HTTP ${response.status}`);
-  return output;
+  if (response.ok && !output.failure) return output;
+  const error = new Error(output.failure ?? output.message ?? `HTTP ${response.status}`);
+  throw Object.assign(error, { noResponse: output.noResponse });
 }
 
 export async function loadSession() {

@@ -3,7 +3,15 @@
 import { url } from './api.js';
 import { count, NONE, number, sum } from './format.js';
 import { confirmDeletion, field, input, numberInput, openDialog, select } from './forms.js';
-import { call, commitOffsets, describeGroups, listOffsets, loadGroups, loadTopic, partitionKey } from './kafka.js';
+import {
+  commitOffsets,
+  deleteGroup,
+  describeGroups,
+  listOffsets,
+  loadGroups,
+  loadTopic,
+  partitionKey,
+} from './kafka.js';
 import { navigate, query } from './state.js';
 import { topicHref } from './topics.js';
 import {
@@ -140,7 +148,7 @@ function groupActions(cluster, group) {
     title: group.members.length > 0 ? 'Stop its consumers first.' : '',
   };
   const remove = async () => {
-    await call(cluster, 'DeleteGroups', { groups_names: [group.id] }, group.broker);
+    await deleteGroup(cluster, group);
     navigate(url`/clusters/${cluster}/groups`);
   };
   return [

@@ -5,16 +5,40 @@ import { fromHex, sum } from './format.js';
 
 export const LATEST = -1;
 export const EARLIEST = -2;
+const RETRY_PAUSE_MS = 250;
+const WRITE_RETRY_MS = 30000;
+const MAY_BE_STORED = ['REQUEST_TIMED_OUT', 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'];
 
 function findError(value) {
   if (typeof value !== 'object' || value === null) return undefined;
-  if (value.error) return value.error_message || value.error.text;
+  if (value.error) return { ...value.error, text: value.error_message || value.error.text };
   for (const member of Object.values(value)) {
     const error = findError(member);
     if (error) return error;
   }
   return undefined;
 }
+
+/** An error that may pass, such as a change of leader. */
+export const transient = (message) => Object.assign(new Error(message), { retriable: true });
+
+/** Repeats `attempt`, which looks up the broker that it needs, while it fails with an error that may pass. */
+export async function retrying(attempt, timeoutMs = WRITE_RETRY_MS) {
+  for (const deadline = Date.now() + timeoutMs; ; ) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!error.retriable || Date.now() >= deadline) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, RETRY_PAUSE_MS));
+  }
+}
+
+/** For a request that may be sent twice, a broker that does not respond is an error that may pass. */
+export const repeatable = (promise) =>
+  promise.catch((error) => {
+    throw error.noResponse ? transient(error.message) : error;
+  });
 
 /** Errors in the response are left to the caller. Without a broker, any that serves is asked. */
 export const send = (cluster, call, message, broker, options) =>
@@ -24,7 +48,7 @@ export const send = (cluster, call, message, broker, options) =>
 export async function call(cluster, name, message, broker) {
   const response = await send(cluster, name, message, broker);
   const error = findError(response);
-  if (error) throw new Error(error);
+  if (error) throw error.retriable ? transient(error.text) : new Error(error.text);
   return response;
 }
 
@@ -141,11 +165,17 @@ export function partitionForKey(key, partitions) {
 }
 
 /** Resolves to the record's offset. */
-export async function produce(cluster, { topic, partition, leader }, record) {
-  if (leader < 0) throw new Error(`Partition ${partition} has no leader.`);
-  const message = { topic_data: [{ name: topic, partition_data: [{ index: partition, records: [record] }] }] };
-  return (await call(cluster, 'Produce', message, leader)).responses[0].partition_responses[0].base_offset;
-}
+export const produce = (cluster, topic, partition, record) =>
+  retrying(async () => {
+    const target = (await repeatable(loadPartitions(cluster, [topic])))[partition];
+    if (!target) throw new Error('The topic does not exist any more.');
+    if (target.leader < 0) throw transient(`Partition ${partition} has no leader.`);
+    const message = { topic_data: [{ name: topic, partition_data: [{ index: partition, records: [record] }] }] };
+    const result = (await send(cluster, 'Produce', message, target.leader)).responses[0].partition_responses[0];
+    if (!result.error) return result.base_offset;
+    const text = result.error_message || result.error.text;
+    throw result.error.retriable && !MAY_BE_STORED.includes(result.error.name) ? transient(text) : new Error(text);
+  });
 
 export async function loadGroups(cluster) {
   return (await callEachBroker(cluster, 'ListGroups', {}))
@@ -248,16 +278,18 @@ export async function describeGroups(cluster, groups) {
   }));
 }
 
+/** Sends to the broker that coordinates the group now. */
+const callCoordinator = (cluster, group, name, message) =>
+  retrying(async () => {
+    const { broker } = (await repeatable(loadGroups(cluster))).find(({ id }) => id === group.id) ?? group;
+    return repeatable(call(cluster, name, message, broker));
+  });
+
+export const deleteGroup = (cluster, group) =>
+  callCoordinator(cluster, group, 'DeleteGroups', { groups_names: [group.id] });
+
 export const commitOffsets = (cluster, group, partitions) =>
-  call(
-    cluster,
-    'OffsetCommit',
-    {
-      group_id: group.id,
-      topics: byTopic(partitions, ({ partition, target }) => ({
-        partition_index: partition,
-        committed_offset: target,
-      })),
-    },
-    group.broker,
-  );
+  callCoordinator(cluster, group, 'OffsetCommit', {
+    group_id: group.id,
+    topics: byTopic(partitions, ({ partition, target }) => ({ partition_index: partition, committed_offset: target })),
+  });

@@ -2,7 +2,17 @@
 //
 // Kafka reads only forwards, so "newest first" reads windows of offsets that step back from the end.
 
-import { byLeader, listOffsets, loadTopic, partitionKey, send } from './kafka.js';
+import {
+  byLeader,
+  listOffsets,
+  loadPartitions,
+  loadTopic,
+  partitionKey,
+  repeatable,
+  retrying,
+  send,
+  transient,
+} from './kafka.js';
 
 const PAGE_RECORDS = 50;
 const KEPT_WHILE_TAILING = 200;
@@ -10,6 +20,22 @@ const PREVIEW_BYTES = 512;
 const SEARCH_WINDOW = 20000;
 const WINDOW_MAX = 1 << 30;
 const FETCH_BYTES = 1 << 20;
+const FETCH_RETRY_MS = 15000;
+const OPEN_RETRY_MS = 5000; // the other partitions are shown when one stays offline
+
+/** Retries `attempt` while its result is not `complete`, and then settles for the last one. */
+async function retryUntil(complete, attempt, timeoutMs) {
+  let result;
+  const check = async () => {
+    if (!complete((result = await repeatable(attempt())))) throw transient('');
+  };
+  await retrying(check, timeoutMs).catch((error) => {
+    if (!result || !error.retriable) throw error;
+  });
+  return result;
+}
+
+const hasOffsets = ({ start, end }) => start !== undefined && end !== undefined;
 
 /** The records in the cursors' ranges [next, end), as far as one response from each leader has them. */
 async function fetchOnce(cluster, topic, cursors, options) {
@@ -40,10 +66,26 @@ async function fetchOnce(cluster, topic, cursors, options) {
   return responses.flatMap(({ partitions }) => partitions);
 }
 
+/** fetchOnce(), which follows the cursors' partitions to their new leaders. */
+function fetchFromLeaders(cluster, topic, cursors, options) {
+  let attempts = 0;
+  const attempt = async () => {
+    if (attempts++ > 0) {
+      const current = await loadPartitions(cluster, [topic]);
+      if (current.length === 0) throw new Error('The topic does not exist any more.');
+      for (const cursor of cursors)
+        if (current[cursor.partition]?.leader >= 0) cursor.leader = current[cursor.partition].leader;
+    }
+    return fetchOnce(cluster, topic, cursors, options);
+  };
+  const complete = (results) => results.length === cursors.length && !results.some(({ error }) => error?.retriable);
+  return retryUntil(complete, attempt, FETCH_RETRY_MS);
+}
+
 /** One record with up to `bytesMax` of its key and value. @returns {Promise<KafkaRecord>} */
 export async function loadRecord(cluster, topic, { partition, offset }, bytesMax) {
   const cursor = { ...(await loadTopic(cluster, topic))[partition], next: offset, end: offset + 1 };
-  const record = (await fetchOnce(cluster, topic, [cursor], { limit: 1, bytesMax }))[0]?.records[0];
+  const record = (await fetchFromLeaders(cluster, topic, [cursor], { limit: 1, bytesMax }))[0]?.records[0];
   if (!record) throw new Error('This record cannot be read any more.');
   return { ...record, partition };
 }
@@ -76,10 +118,12 @@ export class Reader {
     return Boolean(this.cursors?.every((cursor) => cursor.done && cursor.buffer.length === 0));
   }
 
-  async loadPartitions() {
+  async loadPartitions(timeoutMs = 0) {
     const { partition } = this.selection;
-    const all = (await loadTopic(this.cluster, this.topic)).filter((p) => (partition ?? p.partition) === p.partition);
-    const known = all.filter(({ start, end }) => start !== undefined && end !== undefined);
+    const load = async () =>
+      (await loadTopic(this.cluster, this.topic)).filter((p) => (partition ?? p.partition) === p.partition);
+    const all = await retryUntil((partitions) => partitions.every(hasOffsets), load, timeoutMs);
+    const known = all.filter(hasOffsets);
     if (known.length < all.length) this.problems.add('Some partitions have no leader that responds.');
     this.share = Math.min(PAGE_RECORDS, 5 + Math.ceil((2 * PAGE_RECORDS) / (known.length || 1)));
     return known;
@@ -87,7 +131,7 @@ export class Reader {
 
   async open() {
     const { from, at } = this.selection;
-    const partitions = await this.loadPartitions();
+    const partitions = await this.loadPartitions(OPEN_RETRY_MS);
     const byTime = from === 'time' ? await listOffsets(this.cluster, partitions, at) : new Map();
     this.tails = new Map(partitions.map(({ partition, end }) => [partition, end]));
     return partitions.map((p) => {
@@ -116,7 +160,7 @@ export class Reader {
   async advance(cursors) {
     const { key, contains } = this.selection;
     const limit = this.searching && this.backwards ? 500 : this.share;
-    const results = await fetchOnce(this.cluster, this.topic, cursors, {
+    const results = await fetchFromLeaders(this.cluster, this.topic, cursors, {
       key,
       contains,
       limit,

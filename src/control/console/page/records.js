@@ -319,7 +319,7 @@ async function produceRecord(cluster, topic, values) {
   const chosen = key.length ? partitionForKey(key, partitions.length) : Math.floor(Math.random() * partitions.length);
   const target = partitions[values.partition === '' ? chosen : values.partition];
   if (!target) throw new Error('The topic does not exist any more.');
-  const offset = await produce(cluster, target, {
+  const offset = await produce(cluster, topic, target.partition, {
     key: key.length ? { hex: toHex(key) } : null,
     value: encodeField(values.value, values.encoding),
     headers: parsePairs(values.headers).map(([name, text]) => ({ key: name, value: { text } })),
