@@ -18,7 +18,7 @@
 
 struct kc;
 
-#define KC_ANY (-1)			/* any broker: the bootstrap connection, or a known broker once that has failed */
+#define KC_ANY (-1)			/* any broker: the bootstrap connection, or another once that has failed */
 
 /* Connects to --bootstrap of the command line. NULL: the error was printed; exit CLI_UNREACHABLE. */
 struct kc *kc_open(const struct cli *c);

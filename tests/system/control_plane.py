@@ -22,6 +22,7 @@ from botocore.exceptions import ClientError
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from cluster import BUILD, children, wait_for
+from kafka_schema import Connection
 
 PORT = 9080
 PLAINTEXT = {"EncryptionInTransit": {"ClientBroker": "PLAINTEXT", "InCluster": False}}
@@ -208,7 +209,13 @@ class ManagedCluster:
 
     def create_topic(self, name, partitions, **options):
         admin = AdminClient({"bootstrap.servers": self.bootstrap()})
-        admin.create_topics([NewTopic(name, partitions, **options)])[name].result(30)
+        admin.create_topics([NewTopic(name, partitions, **options)])[name].result(60)
+
+        def is_known(address):
+            with Connection(address) as connection:
+                response = connection.call("Metadata", 12, topics=[{"name": name}], allow_auto_topic_creation=False)
+            return response and response["topics"][0]["partitions"]
+        wait_for(f"the brokers know {name}", lambda: all(map(is_known, self.bootstrap().split(","))), 60)
 
     def moldau(self, *arguments, stdin=None):
         return subprocess.run([f"{BUILD}/moldau", *arguments, "--bootstrap", self.bootstrap().split(",")[0]],

@@ -196,10 +196,11 @@ class ReplicatedCluster:
         return wait_for(f"a leader of {topic}-{partition}", find)
 
     def wait_in_sync(self, topic, seconds=60):
-        def in_sync():
-            partitions = self.partitions(topic)
+        """Waits until every serving broker reports it, so that none acts on an older view afterwards."""
+        def in_sync(via):
+            partitions = self.partitions(topic, via)
             return partitions and all(sorted(p["isr"]) == sorted(p["replicas"]) for p in partitions)
-        wait_for(f"all replicas of {topic} are in sync", in_sync, seconds)
+        wait_for(f"all replicas of {topic} are in sync", lambda: all(map(in_sync, self.serving())), seconds)
 
     def finish(self):
         """Stops everything, and checks that no process restarted or crashed unless the test killed it."""

@@ -145,7 +145,10 @@ def test_replication_and_failover(listener):
     for own in secured.serve(brokers=3, settings=settings):
         own.moldau("users", "set", "alice", stdin="secret")
         own.grant("alice", "t")
+        own.moldau("acls", "add", "--allow-principal", "User:alice", "--producer", "--transactional-id", "tx")
         own.moldau("topics", "add-partitions", "t", "--partitions", "3")
+        wait_for("every broker has these changes",
+                 lambda own=own: all(len(own.partitions("t", via)) == 3 for via in own.serving()))
         own.wait_in_sync("t")
         own.brokers[1].kill_role("agent")
         leader = own.leader("t")
@@ -155,7 +158,6 @@ def test_replication_and_failover(listener):
         round_trip(client, "t", [bytes(200000)] * 5)
         leader.start()
         own.wait_in_sync("t")
-        own.moldau("acls", "add", "--allow-principal", "User:alice", "--producer", "--transactional-id", "tx")
         producer = confluent_kafka.Producer({**client, "transactional.id": "tx"})
         producer.init_transactions(60)
         for _ in range(2):  # the second begins only when the markers of the first are written

@@ -74,6 +74,7 @@ def test_clusters_serve_without_the_control_plane_and_come_back_with_it():
         assert {node for node, pid in cluster.pids().items() if pid == pids[node]} == {
             "broker-1", "quorum-2", "quorum-3"}
 
+        plane.msk.tag_resource(ResourceArn=cluster.arn, Tags={"healings": "durable"})
         plane.kill()
         cluster.kill_all()
         for shared_memory in glob.glob(f"/dev/shm/moldau-*-{cluster.arn.split('/')[2][:36]}-*"):

@@ -69,9 +69,11 @@ def test_a_cluster_grows_changes_and_shrinks_under_load():
 
         grown = update(cluster, "update_broker_count", TargetNumberOfBrokerNodes=6)
         assert [grown[side + "ClusterInfo"]["NumberOfBrokerNodes"] for side in ("Source", "Target")] == [3, 6]
-        replicas = [broker["replicas"] for broker in brokers(cluster)]
-        assert len(replicas) == 6
-        assert max(replicas) - min(replicas) <= 1
+
+        def is_balanced():
+            replicas = [broker["replicas"] for broker in brokers(cluster)]
+            return len(replicas) == 6 and max(replicas) - min(replicas) <= 1
+        wait_for("six balanced brokers", is_balanced)
         load.wait_for_progress()
 
         pids = cluster.pids()
@@ -98,7 +100,7 @@ def test_a_cluster_grows_changes_and_shrinks_under_load():
         plane.kill()
         validate_responses(plane.start().msk)
         finish(cluster, arn)
-        assert [broker["id"] for broker in brokers(cluster)] == [1, 2, 3]
+        wait_for("three brokers", lambda: [broker["id"] for broker in brokers(cluster)] == [1, 2, 3])
         assert not cluster.volume("broker-4").exists()
         load.wait_for_progress()
         load.finish()
@@ -112,7 +114,8 @@ def test_a_configuration_rolls_and_one_that_cannot_start_is_rolled_back():
         msk = validate_responses(plane.msk)
         first = configure(plane, "first", "num.partitions=5\nmessage.max.bytes=2000000\n")
         cluster = plane.create("demo", ConfigurationInfo=first)
-        assert (setting(cluster, "num.partitions"), setting(cluster, "message.max.bytes")) == ("5", "2000000")
+        wait_for("the settings",
+                 lambda: (setting(cluster, "num.partitions"), setting(cluster, "message.max.bytes")) == ("5", "2000000"))
         assert setting(cluster, "unclean.leader.election.enable") == "false"
         assert refusal(msk.delete_configuration, Arn=first["Arn"])[:2] == BAD
         for text in "num.partitions=none", "no.such.setting=1", "log.dirs=/tmp", "listeners=PLAINTEXT://:1":
@@ -126,7 +129,7 @@ def test_a_configuration_rolls_and_one_that_cannot_start_is_rolled_back():
                ConfigurationInfo={**first, "Revision": 2})
         assert cluster.info()["CurrentBrokerSoftwareInfo"] == {
             "KafkaVersion": "3.9.x", "ConfigurationArn": first["Arn"], "ConfigurationRevision": 2}
-        assert setting(cluster, "offsets.retention.minutes", 3) == "60"
+        wait_for("the setting", lambda: setting(cluster, "offsets.retention.minutes", 3) == "60")
         wait_for("the reset", lambda: setting(cluster, "message.max.bytes") == "1048588")
 
         pids, before = cluster.pids(), cluster.info()
@@ -146,6 +149,8 @@ def test_what_cannot_work_is_refused_and_healing_goes_on_during_an_upgrade():
         msk = validate_responses(plane.msk)
         cluster = plane.create("demo", NumberOfBrokerNodes=6)
         cluster.create_topic("wide", 2, replication_factor=4)
+        wait_for("the control plane knows it",
+                 lambda: plane.request("GET", f"/v1/clusters/{cluster.quoted_arn}/topics/wide")[0] == 200)
         version = cluster.info()["CurrentVersion"]
         for count in 3, 6, 7:
             assert refused(cluster, "update_broker_count", TargetNumberOfBrokerNodes=count) == (
@@ -193,8 +198,8 @@ def test_topics_and_the_cluster_policy():
         assert refusal(msk.create_topic, **create)[:2] == (409, "TopicExistsException")
         msk.update_topic(**topic, PartitionCount=3, Configs=encode('{"cleanup.policy": "compact"}'))
         wait_for("the growth", lambda: settled()["PartitionCount"] == 3)
-        assert json.loads(base64.b64decode(settled()["Configs"])) == {
-            "retention.ms": "1000000", "cleanup.policy": "compact"}
+        wait_for("the settings", lambda: json.loads(base64.b64decode(settled()["Configs"])) == {
+            "retention.ms": "1000000", "cleanup.policy": "compact"})
         assert refusal(msk.update_topic, **topic, PartitionCount=1) == (*BAD, "partitionCount")
         assert [sorted(p["Isr"]) for p in msk.describe_topic_partitions(**topic)["Partitions"]] == [[1, 2, 3]] * 3
         msk.delete_topic(**topic)

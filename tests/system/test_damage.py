@@ -9,6 +9,7 @@ import pytest
 
 from cluster import BUILD, preload, wait_for
 from procs import Pair
+from test_replication import wait_for_equal_logs
 
 ck = pytest.importorskip("confluent_kafka")
 
@@ -169,6 +170,7 @@ def test_damaged_replicas_are_copied_from_the_leader(replicated):
     follower = next(b for b in cluster.brokers.values() if b is not cluster.leader("t"))
     for times, fault in enumerate(FAULTS.values(), 1):
         cluster.wait_in_sync("t")
+        wait_for_equal_logs(cluster, "t")
         follower.stop()
         fault(follower.log_dir)
         follower.start()
@@ -181,6 +183,4 @@ def test_damaged_replicas_are_copied_from_the_leader(replicated):
     os.truncate(segments(leader.log_dir)[1], 0)
     assert consume(cluster.bootstrap) == (list(range(RECORDS)), None)
     wait_until_refilled(leader, times + 1)
-    for broker in cluster.brokers.values():
-        assert b"".join(p.read_bytes() for p in segments(broker.log_dir)) == \
-            b"".join(p.read_bytes() for p in segments(follower.log_dir))
+    wait_for_equal_logs(cluster, "t")

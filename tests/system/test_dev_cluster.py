@@ -48,7 +48,7 @@ def dev():
 def test_each_broker_has_its_address_and_zone(dev):
     metrics = free_port()
     cluster = dev("--brokers", "4", "--quorum", "3", "--set", f"metrics.listeners=127.0.0.1:{metrics}")
-    assert all_list(cluster, 4)
+    wait_for("all brokers serve", lambda: all_list(cluster, 4))
     admin = KafkaAdminClient(bootstrap_servers=cluster.bootstrap)
     brokers = sorted((b["node_id"], b["host"], b["port"], b["rack"]) for b in admin.describe_cluster()["brokers"])
     assert brokers == [(i, f"127.0.0.{i}", cluster.port, f"zone-{i % 3}") for i in range(1, 5)]
@@ -77,6 +77,7 @@ def test_a_broker_is_restarted(dev, fault):
 
 def test_a_broker_whose_directory_is_deleted_is_refilled(dev):
     cluster = dev("--brokers", "3")
+    wait_for("all brokers serve", lambda: all_list(cluster, 3))
     cluster.moldau("topics", "create", "t")
     cluster.moldau("produce", "t", stdin="kept\n")
     segment = Path(cluster.data, "broker-2/t-0/00000000000000000000.log")

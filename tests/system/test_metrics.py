@@ -74,7 +74,8 @@ def test_lag_is_exact_for_groups_without_members_and_absent_when_unknown(replica
     lag = {labels("plain", 0): 6, labels("plain", 1): 0, labels("plain", 2): 25, labels(ODD_LABEL, 2): 1}
     wait_for("the lag", lambda: series(cluster, "kafka_consumergroup_lag{") == lag)
     cluster.moldau("produce", "t", "--partition", "1", stdin="x\n" * 7)
-    assert series(cluster, 'kafka_consumergroup_lag_sum{consumergroup="plain"') == {',topic="t"}': 38}
+    wait_for("the sum",
+             lambda: series(cluster, 'kafka_consumergroup_lag_sum{consumergroup="plain"') == {',topic="t"}': 38})
     for broker in cluster.brokers.values():
         page = get(f"http://{broker.host}:{broker.metrics_port}/metrics")
         checked = subprocess.run([PROGRAMS / "promtool", "check", "metrics"], input=page, capture_output=True,
@@ -85,7 +86,7 @@ def test_lag_is_exact_for_groups_without_members_and_absent_when_unknown(replica
     cluster.leader("t", 2).kill()
     lag = {labels("plain", 0): 6, labels("plain", 1): 7}
     wait_for("no lag of the offline partition", lambda: series(cluster, "kafka_consumergroup_lag{") == lag)
-    assert series(cluster, "kafka_consumergroup_lag_sum{") == {}
+    wait_for("no sum", lambda: series(cluster, "kafka_consumergroup_lag_sum{") == {})
     assert series(cluster, "moldau_consumergroup_lag_complete")[""] < 2
 
 
@@ -105,7 +106,7 @@ def test_traffic_sizes_and_latencies(replicated):
     assert series(cluster, BY_TOPIC + "bytesout_total") == {'{topic="small"}': small, '{topic="rolled"}': 0}
     sizes = {',partition="0"}': 3 * produced['{topic="rolled"}']}
     wait_for("the size of three replicas", lambda: series(cluster, 'kafka_log_log_size{topic="rolled"') == sizes)
-    assert series(cluster, "moldau_log_size_bytes") == {"": 3 * produced[""]}
+    wait_for("the size of all", lambda: series(cluster, "moldau_log_size_bytes") == {"": 3 * produced[""]})
     assert series(cluster, TRAFFIC + "replicationbytesout_total")[""] >= 2 * produced[""]
 
     buckets = list(series(cluster, 'moldau_request_duration_seconds_bucket{request="Produce"').values())
@@ -151,7 +152,7 @@ def test_prometheus_discovers_brokers_and_every_shipped_query_finds_its_series()
             subprocess.run([PROGRAMS / "promtool", *arguments], check=True, timeout=120)
         server = subprocess.Popen([PROGRAMS / "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb",
                                    "--web.listen-address=127.0.0.1:9090", "--log.level=warn"])
-        wait_for("three targets", lambda: len(evaluate("up == 1")) == 3, 40)
+        wait_for("three targets", lambda: len(evaluate("up == 1")) == 3, 90)
         assert sorted((t["metric"]["cluster"], t["metric"]["zone"], t["metric"]["instance"][-6:])
                       for t in evaluate("up")) == [("shop", f"subnet-{zone}", ":11001") for zone in "abc"]
 

@@ -47,13 +47,13 @@ def read(cluster, topic, isolation="read_committed"):
     return [tuple(line.split()) for line in lines.splitlines()]
 
 
-def feed(cluster, rng, stopping):
+def feed(cluster, rng, stopping, acknowledged):
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, "log_level": 0})
     number = 0
     while not stopping.wait(0.06):
         number += 1
         producer.produce("transfers", f"{number} {rng.randrange(ACCOUNTS)} {rng.randrange(ACCOUNTS)} {number % 97 + 1}",
-                         partition=number % 6)
+                         partition=number % 6, on_delivery=lambda error, _: error or acknowledged.append(True))
     producer.flush(60)
 
 
@@ -77,8 +77,8 @@ def test_transfers_keep_their_sum(replicated):
     cluster = replicated(settings={"transaction.state.log.num.partitions": 3, "offsets.topic.num.partitions": 3})
     for topic in "transfers", "ledger":
         cluster.create_topic(topic, partitions=6)
-    stopping = threading.Event()
-    feeder = threading.Thread(target=feed, args=(cluster, random.Random(seed), stopping))
+    stopping, fed = threading.Event(), []
+    feeder = threading.Thread(target=feed, args=(cluster, random.Random(seed), stopping, fed))
     feeder.start()
     workers = Workers(cluster)
     try:
@@ -90,6 +90,7 @@ def test_transfers_keep_their_sum(replicated):
             time.sleep(rng.uniform(0.2, 1.2))
         stopping.set()
         feeder.join()
+        wait_for("every transfer can be read", lambda: len(read(cluster, "transfers")) >= len(fed), 60)
         transfers = read(cluster, "transfers")
         wait_for("every transfer is booked", lambda: len(read(cluster, "ledger")) >= 2 * len(transfers), 120)
     finally:

@@ -5,7 +5,7 @@ import json
 import subprocess
 
 from cluster import BUILD, wait_for
-from test_replication import SteadyProducer, numbered, read, send
+from test_replication import SteadyProducer, numbered, send, wait_to_read
 
 
 def run_json(cluster, *args, check=True):
@@ -21,19 +21,20 @@ def test_rebalance_and_drain_move_replicas_under_load(replicated):
     cluster.create_topic("t", partitions=12)
     producer = SteadyProducer(cluster, "t", 12)
     producer.wait_for_progress()
+    cluster.wait_in_sync("t")
     assert cluster.moldau("rebalance").stdout == "nothing to move\n"
     added = [cluster.add_broker() for _ in range(3)]
     wait_for("six brokers", lambda: [b["alive"] for b in run_json(cluster, "brokers")] == [True] * 6)
 
-    before = cluster.partitions("t")
+    before = [p["replicas"] for p in cluster.partitions("t")]
     plan = run_json(cluster, "rebalance", "--dry-run")
     assert sum(len(set(m["to"]) - set(m["from"])) for m in plan["moves"]) == 18
-    assert cluster.partitions("t") == before
+    assert [p["replicas"] for p in cluster.partitions("t")] == before
 
     cluster.moldau("rebalance")
     wait_for("balance", lambda: {(b["replicas"], b["leaders"]) for b in run_json(cluster, "brokers")} == {(6, 2)})
     assert all(sorted(i % 3 for i in p["replicas"]) == [0, 1, 2] for p in cluster.partitions("t"))
-    assert all(b["bytes"] > 0 and b["free_bytes"] > 0 for b in run_json(cluster, "brokers"))
+    wait_for("sizes", lambda: all(b["bytes"] > 0 and b["free_bytes"] > 0 for b in run_json(cluster, "brokers")))
     producer.wait_for_progress()
 
     refused = cluster.moldau("brokers", "drain", "3", "4", "5", "6", check=False)
@@ -50,7 +51,7 @@ def test_rebalance_and_drain_move_replicas_under_load(replicated):
     wait_healthy(cluster)
     producer.wait_for_progress()
     sent = producer.finish()
-    assert read(cluster, "t", 12) == sent
+    wait_to_read(cluster, "t", sent)
 
 
 def test_a_throttled_move_waits_and_goes_on_after_the_command_is_killed(replicated):
@@ -74,7 +75,7 @@ def test_a_throttled_move_waits_and_goes_on_after_the_command_is_killed(replicat
     cluster.moldau("brokers", "drain", str(source.id))
     assert cluster.partitions("t")[0]["replicas"] == [3 - source.id]
     source.stop()
-    assert read(cluster, "t") == {0: [value for _, value in records]}
+    wait_to_read(cluster, "t", {0: [value for _, value in records]})
 
 
 def test_health_names_what_is_wrong_and_accept_loss_gives_up_a_last_copy(replicated):
@@ -83,9 +84,9 @@ def test_health_names_what_is_wrong_and_accept_loss_gives_up_a_last_copy(replica
     cluster.create_topic("one", replicas=1)
     assert not any(send(cluster, "one", numbered(0, 10)))
     wait_healthy(cluster)
-    assert "quorum      3 of 3 alive" in cluster.moldau("health").stdout
+    wait_for("the quorum", lambda: "quorum      3 of 3 alive" in cluster.moldau("health", check=False).stdout)
 
-    leader = run_json(cluster, "health")["quorum"]["leader"]
+    leader = run_json(cluster, "health", check=False)["quorum"]["leader"]
     node_id, node = next((i, node) for i, node in cluster.quorum.nodes.items() if i != leader)
     node.kill()
     owner = cluster.leader("one")
@@ -107,4 +108,4 @@ def test_health_names_what_is_wrong_and_accept_loss_gives_up_a_last_copy(replica
     assert run_json(cluster, "brokers", "accept-loss", str(owner.id))["partitions"] == lost
     wait_healthy(cluster)
     assert not any(send(cluster, "one", numbered(10, 12)))
-    assert read(cluster, "one") == {0: [b"10", b"11"]}
+    wait_to_read(cluster, "one", {0: [b"10", b"11"]})

@@ -83,6 +83,11 @@ def read(cluster, topic, partitions=1, **settings):
     return {p: [m.value() for m in v] for p, v in read_messages(cluster, topic, partitions, **settings).items()}
 
 
+def wait_to_read(cluster, topic, expected):
+    """A new leader's high watermark may be behind for a moment, and then a consumer sees an earlier end."""
+    wait_for(f"all of {topic} is read", lambda: read(cluster, topic, len(expected)) == expected, 60)
+
+
 def log_bytes(broker, topic, partition=0):
     """The segments of a replica, joined; None while one of them is being removed."""
     data = b""
@@ -131,7 +136,7 @@ def test_no_record_is_lost_when_brokers_are_killed_frozen_stopped_and_wiped(repl
         cluster.wait_in_sync("t")
     wait_for("preferred leaders", lambda: all(p["leader"] == p["replicas"][0] for p in cluster.partitions("t")))
     sent = producer.finish()
-    wait_for("all is read", lambda: read(cluster, "t", 6) == sent)
+    wait_to_read(cluster, "t", sent)
     wait_for_equal_logs(cluster, "t", 6)
 
 
@@ -156,8 +161,8 @@ def test_writes_stop_below_min_insync_replicas_and_only_an_eligible_replica_lead
     leader.start()
     cluster.wait_in_sync("t")
     wait_for_equal_logs(cluster, "t")
-    assert "replica truncated" in leader.log()
-    assert read(cluster, "t") == {0: [value for _, value in numbered(0, 200)]}
+    wait_for("the truncation is logged", lambda: "replica truncated" in leader.log())
+    wait_to_read(cluster, "t", {0: [value for _, value in numbered(0, 200)]})
 
 
 def test_an_empty_directory_is_not_taken_for_the_last_copy(replicated):
@@ -170,13 +175,13 @@ def test_an_empty_directory_is_not_taken_for_the_last_copy(replicated):
     broker.start()
     wait_for("the message", lambda: "moldau brokers accept-loss 1" in broker.log())
     assert f"log.dirs={broker.log_dir} " in broker.log()
-    assert [p["leader"] for p in cluster.partitions("t")] == [-1]
+    wait_for("no leader", lambda: [p["leader"] for p in cluster.partitions("t")] == [-1])
     broker.stop()
     broker.wipe()
     os.rename(broker.log_dir + ".unmounted", broker.log_dir)
     broker.start()
     cluster.leader("t")
-    assert read(cluster, "t") == {0: [value for _, value in numbered(0, 10)]}
+    wait_to_read(cluster, "t", {0: [value for _, value in numbered(0, 10)]})
 
 
 def test_an_isolated_leader_stops_acknowledging(replicated):

@@ -80,7 +80,7 @@ def test_aborts_across_segments_and_a_restart(broker, topic):
     wait_for("the committed records", lambda: read(broker, topic) == wanted)
     broker.stop()
     broker.start()
-    assert read(broker, topic) == wanted
+    wait_for("the same records", lambda: read(broker, topic) == wanted)
 
 
 def test_a_new_producer_fences_the_old_one(broker, topic):
@@ -195,4 +195,4 @@ def test_command_aborts_a_hanging_transaction(broker, topic):
     assert (hanging["topic"], hanging["partition"], hanging["start_offset"]) == (topic, 0, 0)
     assert read(broker, topic) == []
     broker.moldau("transactions", "abort", topic, "--partition", "0", "--start-offset", "0")
-    assert read(broker, topic) == ["blocked"]
+    expect(broker, topic, ["blocked"])

@@ -99,7 +99,8 @@ static const struct call_type *find_call_type(const char *name)
 /* The page repeats such a call if that is safe. */
 static void fail_without_response(struct http_exchange *exchange, const char *why)
 {
-	response_send_json(exchange, 200, json_pack("{s:o, s:b}", "failure", record_string(why), "noResponse", 1), NULL);
+	response_send_json(exchange, 200, json_pack("{s:o, s:b}", "failure", record_string(why), "noResponse", 1),
+			   NULL);
 }
 
 static void on_response(void *ctx, int err, const void *response)

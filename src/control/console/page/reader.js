@@ -23,7 +23,10 @@ const FETCH_BYTES = 1 << 20;
 const FETCH_RETRY_MS = 15000;
 const OPEN_RETRY_MS = 5000; // the other partitions are shown when one stays offline
 
-/** Retries `attempt` while its result is not `complete`, and then settles for the last one. */
+/**
+ * Retries `attempt` while its result is not `complete`, and then settles for the last one.
+ * @returns {Promise<any>}
+ */
 async function retryUntil(complete, attempt, timeoutMs) {
   let result;
   const check = async () => {
