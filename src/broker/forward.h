@@ -9,6 +9,7 @@
  *   reply     u32 length | u64 id | u8 status | the Kafka response frame (without its length word)
  *
  * On a secured broker, the peer text of a client's request is followed by a 0 and the client's identity (security.h).
+ * The peer text of a telemetry request is "address port software-name software-version" instead.
  *
  * status: 0 answer; 1 no answer is to be sent (the worker closes the client's connection);
  * 2 the peer cannot serve now (the worker answers the API's own retriable error).

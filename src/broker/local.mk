@@ -16,7 +16,7 @@ src_broker_libworker_a_SOURCES += %D%/worker/session.c %D%/worker/session.h %D%/
 	%D%/worker/throttle.h %D%/worker/api/guard.c %D%/worker/api/guard.h %D%/worker/api/guard_rules.c \
 	%D%/worker/api/guard_rules.h %D%/worker/api/api_security.c %D%/security.c %D%/security.h
 src_broker_libworker_a_SOURCES += %D%/worker/api/fetch_convert.c %D%/worker/api/fetch_convert.h \
-	%D%/worker/api/fetch_endpoints.c
+	%D%/worker/api/fetch_endpoints.c %D%/worker/api/api_versions.c
 WORKER_LIBS = src/broker/libworker.a $(AUTH_LIBS)
 EXTRA_DIST += proto/counters.def
 # What every process of the broker starts with: the supervisor's policy and doing, the roles' host.
@@ -28,7 +28,7 @@ src_broker_libhost_a_SOURCES = %D%/main_role.c %D%/supervisor/main_super.c %D%/s
 	%D%/runner/runner.c %D%/runner/runner.h %D%/runner/shared.c %D%/runner/shared.h
 src_broker_libhost_a_SOURCES += %D%/main_security.c %D%/main_security.h %D%/main_jwks.c %D%/main_jwks.h
 src_broker_libhost_a_SOURCES += %D%/latency.h %D%/agent/scrape.c %D%/agent/scrape.h %D%/agent/group_lag.c \
-	%D%/agent/group_lag.h %D%/agent/log_sizes.c %D%/agent/log_sizes.h %D%/agent/prometheus.c %D%/agent/prometheus.h
+	%D%/agent/group_lag.h %D%/agent/log_sizes.c %D%/agent/log_sizes.h
 src_broker_libhost_a_SOURCES += %D%/storage/create.c %D%/storage/health.c
 HOST_LIBS = src/broker/libhost.a src/broker/libfetcher.a
 # The agent; links part, log, meta, client, ipc, wire, conf.
@@ -37,8 +37,9 @@ src_broker_libagent_a_SOURCES = %D%/agent/agent.c %D%/agent/agent_register.c %D%
 	%D%/agent/agent_parts.c %D%/agent/agent_job.c
 src_broker_libagent_a_SOURCES += %D%/agent/agent_isr.c %D%/agent/agent_presence.c %D%/agent/describe_quorum.c \
 	%D%/agent/describe_quorum.h
-src_broker_libagent_a_SOURCES += %D%/agent/agent_security.c
-AGENT_LIBS = src/broker/libagent.a src/controller/libcontroller.a
+src_broker_libagent_a_SOURCES += %D%/agent/agent_security.c %D%/agent/telemetry.c %D%/agent/telemetry.h \
+	%D%/agent/prometheus.c %D%/agent/prometheus.h
+AGENT_LIBS = src/broker/libagent.a src/controller/libcontroller.a src/broker/libgroups.a $(PCRE2_LIBS)
 noinst_LIBRARIES += src/broker/libfetcher.a
 src_broker_libfetcher_a_SOURCES = %D%/fetcher/fetcher.c %D%/fetcher/fetcher.h %D%/fetcher/source.c \
 	%D%/fetcher/replica.c %D%/inter_broker.c %D%/inter_broker.h

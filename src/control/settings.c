@@ -60,6 +60,9 @@ static json_t *build_broker_settings(const struct node *node, int workers_max)
 	json_object_set_new(settings, "auto.create.topics.enable", json_string("false"));
 	json_object_set_new(settings, "default.replication.factor", json_sprintf("%zu", zones));
 	json_object_update_new(settings, configuration_static_settings(record_get(node->cluster->record, "spec")));
+	/* Every name in the catalog begins with major.minor. */
+	json_object_set_new(settings, "kafka.version",
+			    json_sprintf("%.3s", record_text(node->cluster->record, "spec.kafkaVersion")));
 	configuration_add_volume_size(record_get(node->cluster->record, "spec"), settings);
 	return settings;
 }

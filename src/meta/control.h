@@ -23,12 +23,22 @@ struct meta_op {
 	int32_t version;		/* SET, DELETE, CHECK; -1: any */
 };
 
+enum config_resource {
+	RESOURCE_TOPIC = 2,
+	RESOURCE_BROKER = 4,
+	RESOURCE_BROKER_LOGGER = 8,
+	RESOURCE_CLIENT_METRICS = 16,
+	RESOURCE_GROUP = 32,
+};
+
 struct control {
 	const struct meta *m;
 	const struct conf *conf;
 	int32_t node;
 	int16_t version;		/* of the request */
 	bool no_replication;		/* !meta_can_replicate() */
+	bool (*is_pattern)(struct str expression);	/* whether a regular expression is valid; NULL: all are */
+	uint32_t new_subscriptions;	/* to client metrics, in this request so far */
 	struct rng *rng;
 	int64_t now_ms;			/* wall clock; producer ids are not below it */
 	uint64_t ids;			/* new topics get their ids from it: the same when a request is decided again */
@@ -63,6 +73,10 @@ void control_incremental_alter_configs(struct control *x, const struct increment
 				       struct incremental_alter_configs_response *res);
 void control_alter_configs(struct control *x, const struct alter_configs_request *q,
 			   struct alter_configs_response *res);
+void control_list_config_resources(struct control *x, const struct list_config_resources_request *q,
+				   struct list_config_resources_response *res);
+void control_update_features(struct control *x, const struct update_features_request *q,
+			     struct update_features_response *res);
 /*
  * When nobody knows whether the quorum took a batch: does the mirror show what its answer says? A batch is taken as a
  * whole, so all of it was. Settings need no such question: to set them twice is to set them once.

@@ -2,9 +2,10 @@
  * ConfigurationControlManager). */
 #include "base/text.h"
 #include "meta/control.h"
+#include "meta/subscription.h"
 #include "wire/kafka_error.h"
 
-enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4, RESOURCE_GROUP = 32 };
+#define SOURCE_CLIENT_METRICS 7		/* DescribeConfigs: DYNAMIC_CLIENT_METRICS_CONFIG */
 #define DESCRIBED_AT_ONCE 100
 #define DESCRIBED_BYTES ((size_t)48 << 20)	/* of an answer; then the rest of it is refused */
 enum { OP_SET, OP_DELETE, OP_APPEND, OP_SUBTRACT };
@@ -170,6 +171,24 @@ static void describe_group(struct control *x, const struct describe_configs_requ
 			show(x, q, &d, v, n, value, &a->configs[a->configs_n++]);
 }
 
+static void describe_subscription(struct control *x, const struct describe_configs_request *q,
+				  const struct describe_configs_request_describe_configs_resource *r,
+				  struct describe_configs_response_describe_configs_result *a)
+{
+	struct str key;
+
+	a->error_code = subscription_key(x, r->resource_name, &key, &a->error_message);
+	a->configs = control_alloc(x, SUBSCRIPTION_SETTINGS_N, sizeof *a->configs);
+	for (int i = 0; !a->error_code && i < SUBSCRIPTION_SETTINGS_N; i++) {
+		const struct conf_def *d = &subscription_settings[i];
+		const char *own = meta_conf_get(x->m, SUBSCRIPTION_KIND, key, d->name);
+		struct meta_value v = { d->name, own, (enum meta_source)SOURCE_CLIENT_METRICS, 1 };
+
+		if (wanted(r, d->name))
+			show(x, q, d, &v, own != NULL, own ? own : d->def, &a->configs[a->configs_n++]);
+	}
+}
+
 static void describe(struct control *x, const struct describe_configs_request *q,
 		     const struct describe_configs_request_describe_configs_resource *r,
 		     struct describe_configs_response_describe_configs_result *a)
@@ -187,6 +206,8 @@ static void describe(struct control *x, const struct describe_configs_request *q
 		describe_broker(x, q, r, a);
 	} else if (a->resource_type == RESOURCE_GROUP) {
 		describe_group(x, q, r, a);
+	} else if (a->resource_type == RESOURCE_CLIENT_METRICS) {
+		describe_subscription(x, q, r, a);
 	} else {
 		a->error_code = KAFKA_INVALID_REQUEST;
 		a->error_message = control_num(x, "Unsupported resource type: ", a->resource_type, "", 0, "");
@@ -279,9 +300,12 @@ static bool repeats_store_location(const struct control *x, struct str name, str
 	return key && str_is(value, own ? own : conf_str(x->conf, key));
 }
 
-static const struct conf_def *def_of(bool topic, struct str name)
+static const struct conf_def *def_of(int8_t type, struct str name)
 {
-	return topic ? conf_topic_def(name) : conf_def(name);
+	for (int i = 0; type == RESOURCE_CLIENT_METRICS && i < SUBSCRIPTION_SETTINGS_N; i++)
+		if (str_is(name, subscription_settings[i].name))
+			return &subscription_settings[i];
+	return type == RESOURCE_TOPIC ? conf_topic_def(name) : type == RESOURCE_BROKER ? conf_def(name) : NULL;
 }
 
 static int16_t check_broker(struct control *x, struct str name, struct str value, struct str *msg)
@@ -318,7 +342,7 @@ static int16_t check_broker(struct control *x, struct str name, struct str value
 static int16_t change_one(struct control *x, int8_t type, struct change c, struct str *value, struct str *msg)
 {
 	bool topic = type == RESOURCE_TOPIC;
-	const struct conf_def *d = type == RESOURCE_GROUP ? NULL : def_of(topic, c.name);
+	const struct conf_def *d = def_of(type, c.name);
 	int16_t rc;
 
 	if (c.op < OP_SET || c.op > OP_SUBTRACT) {
@@ -384,9 +408,11 @@ static int16_t alter(struct control *x, int8_t type, struct str name, const stru
 		     bool replace, bool validate_only, struct str *msg)
 {
 	bool topic = type == RESOURCE_TOPIC;
-	const char *kind = topic ? "topics" : type == RESOURCE_GROUP ? "groups" : "brokers";
+	const char *kind = topic ? "topics" : type == RESOURCE_GROUP ? "groups" :
+			   type == RESOURCE_CLIENT_METRICS ? SUBSCRIPTION_KIND : "brokers";
 	int16_t rc = control_full(x) ? refuse_rest(msg) :
 		     type == RESOURCE_GROUP ? control_group_key(x, name, &name, msg) :
+		     type == RESOURCE_CLIENT_METRICS ? subscription_key(x, name, &name, msg) :
 		     check_resource(x, type, name, msg);
 
 	if (rc != KAFKA_NONE)
@@ -422,6 +448,8 @@ static int16_t alter(struct control *x, int8_t type, struct str name, const stru
 		rc = control_check_together(x, kv, pairs, msg);
 	if (rc == KAFKA_NONE && type == RESOURCE_GROUP)
 		rc = control_check_group(x, kv, pairs, msg);
+	if (rc == KAFKA_NONE && type == RESOURCE_CLIENT_METRICS)
+		rc = subscription_check(x, name, kv, pairs, msg);
 	if (rc == KAFKA_NONE && !control_conf_fits(kv, pairs)) {
 		*msg = CONTROL_CONF_TOO_LONG;
 		rc = KAFKA_INVALID_CONFIG;

@@ -16,6 +16,7 @@
 
 #include "base/err.h"
 #include "base/str.h"
+#include "wire/kafka_feature.h"
 
 struct image;				/* handle on a checked block */
 
@@ -45,6 +46,12 @@ struct image_conf {			/* a topic's effective settings; names and units as Kafka'
 	uint8_t pad[6];
 };
 
+struct image_features {
+	int16_t lowered[FEATURES_N];	/* see wire/kafka_feature.h */
+	uint8_t has_subscriptions;	/* to client metrics */
+	uint8_t pad[5];
+};
+
 struct image_limits {			/* of this broker, all workers together */
 	uint32_t conns;			/* max.connections */
 	uint32_t conns_per_ip;		/* max.connections.per.ip */
@@ -52,6 +59,7 @@ struct image_limits {			/* of this broker, all workers together */
 	uint64_t cleaner_backoff_ms;	/* log.cleaner.backoff.ms */
 	uint64_t log_bytes;		/* log.dirs.max.bytes; 0: no limit */
 	uint64_t leader_rate, follower_rate;	/* *.replication.throttled.rate, bytes a second; 0: no limit */
+	struct image_features features;	/* of the cluster */
 };
 
 enum image_throttle {			/* this broker's replica is named in *.replication.throttled.replicas */

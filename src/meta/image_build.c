@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "meta/block.h"
 #include "meta/group_config.h"
+#include "meta/subscription.h"
 #include "meta/state.h"
 
 struct counts {
@@ -423,6 +424,9 @@ int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cl
 		.limits.follower_rate = byte_limit(m, c, self, "follower.replication.throttled.rate"),
 	};
 
+	for (enum feature feature = 0; feature < FEATURES_N; feature++)
+		h.limits.features.lowered[feature] = meta_lowered_feature(m, feature);
+	h.limits.features.has_subscriptions = subscription_count(m) > 0;
 	room(b, 1, sizeof h);
 	h.topics = room(b, n.topics, sizeof(struct block_topic));
 	h.by_id = room(b, n.topics, 4);

@@ -14,6 +14,8 @@
  *   /config/topics/<name>           [1, [name, value, name, value ...]]
  *   /config/brokers/<id>|default    the same
  *   /config/groups/<key>            the same; group_config.h has the key
+ *   /config/client-metrics/<key>    the same, with keys like those of groups
+ *   /config/features/default        the same: the lowered levels of features
  *   /brokers/ids/<id>               [1, incarnation, rack, [listener, host, port, protocol ...]]  ephemeral
  *   /brokers/<id>/workers/<n>       [1, ...]  ephemeral
  *   /brokers/<id>/incarnation       [1, storage, rebalance delay, offsets replicas, transactions replicas]  ephemeral
@@ -191,6 +193,8 @@ bool meta_can_replicate(const struct meta *m);
 bool meta_topic_internal(struct str name);
 /* "" is the cluster's default resource. NULL: not set there. */
 const char *meta_conf_get(const struct meta *m, const char *kind, struct str name, const char *key);
+/* The stored level of a feature, or FEATURE_NOT_LOWERED. */
+int16_t meta_lowered_feature(const struct meta *m, enum feature feature);
 
 /* Values and paths of nodes. */
 void meta_put_topic(struct buf *b, const struct uuid *id, int32_t parts);

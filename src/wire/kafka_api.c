@@ -53,7 +53,7 @@ const struct kafka_api kafka_apis[] = {
 	FROM_0(31, DELETE_ACLS, "DeleteAcls", delete_acls, AGENT, REQUEST)
 	FROM_0(32, DESCRIBE_CONFIGS, "DescribeConfigs", describe_configs, AGENT, REQUEST)
 	LIVE(33, ALTER_CONFIGS, "AlterConfigs", alter_configs, AGENT, REQUEST)
-	LIVE(34, ALTER_REPLICA_LOG_DIRS, "AlterReplicaLogDirs", alter_replica_log_dirs, NONE, REQUEST)
+	FROM_0(34, ALTER_REPLICA_LOG_DIRS, "AlterReplicaLogDirs", alter_replica_log_dirs, WORKER, REQUEST)
 	FROM_0(35, DESCRIBE_LOG_DIRS, "DescribeLogDirs", describe_log_dirs, WORKER, REQUEST)
 	LIVE(36, SASL_AUTHENTICATE, "SaslAuthenticate", sasl_authenticate, WORKER, NONE)
 	LIVE(37, CREATE_PARTITIONS, "CreatePartitions", create_partitions, AGENT, CONTROLLER)
@@ -80,7 +80,7 @@ const struct kafka_api kafka_apis[] = {
 	LIVE(54, END_QUORUM_EPOCH, "EndQuorumEpoch", end_quorum_epoch, NONE, NONE)
 	LIVE(55, DESCRIBE_QUORUM, "DescribeQuorum", describe_quorum, AGENT, REQUEST)
 	LIVE(56, ALTER_PARTITION, "AlterPartition", alter_partition, NONE, NONE)
-	LIVE(57, UPDATE_FEATURES, "UpdateFeatures", update_features, NONE, REQUEST)
+	LIVE(57, UPDATE_FEATURES, "UpdateFeatures", update_features, AGENT, REQUEST)
 	LIVE(58, ENVELOPE, "Envelope", envelope, NONE, NONE)
 	LIVE(59, FETCH_SNAPSHOT, "FetchSnapshot", fetch_snapshot, NONE, NONE)
 	LIVE(60, DESCRIBE_CLUSTER, "DescribeCluster", describe_cluster, WORKER, REQUEST)
@@ -94,10 +94,10 @@ const struct kafka_api kafka_apis[] = {
 	LIVE(68, CONSUMER_GROUP_HEARTBEAT, "ConsumerGroupHeartbeat", consumer_group_heartbeat, GROUPS, REQUEST)
 	LIVE(69, CONSUMER_GROUP_DESCRIBE, "ConsumerGroupDescribe", consumer_group_describe, GROUPS, REQUEST)
 	LIVE(70, CONTROLLER_REGISTRATION, "ControllerRegistration", controller_registration, NONE, NONE)
-	LIVE(71, GET_TELEMETRY_SUBSCRIPTIONS, "GetTelemetrySubscriptions", get_telemetry_subscriptions, NONE, REQUEST)
-	LIVE(72, PUSH_TELEMETRY, "PushTelemetry", push_telemetry, NONE, REQUEST)
+	LIVE(71, GET_TELEMETRY_SUBSCRIPTIONS, "GetTelemetrySubscriptions", get_telemetry_subscriptions, AGENT, REQUEST)
+	LIVE(72, PUSH_TELEMETRY, "PushTelemetry", push_telemetry, AGENT, REQUEST)
 	LIVE(73, ASSIGN_REPLICAS_TO_DIRS, "AssignReplicasToDirs", assign_replicas_to_dirs, NONE, NONE)
-	LIVE(74, LIST_CONFIG_RESOURCES, "ListConfigResources", list_config_resources, WORKER, REQUEST)
+	LIVE(74, LIST_CONFIG_RESOURCES, "ListConfigResources", list_config_resources, AGENT, REQUEST)
 	LIVE(75, DESCRIBE_TOPIC_PARTITIONS, "DescribeTopicPartitions", describe_topic_partitions, WORKER, REQUEST)
 	LIVE(76, SHARE_GROUP_HEARTBEAT, "ShareGroupHeartbeat", share_group_heartbeat, NONE, REQUEST)
 	LIVE(77, SHARE_GROUP_DESCRIBE, "ShareGroupDescribe", share_group_describe, NONE, REQUEST)
@@ -131,18 +131,6 @@ const struct kafka_api *kafka_api(int16_t key)
 bool kafka_api_serves(const struct kafka_api *api, int16_t version)
 {
 	return api->served_by != API_NONE && api->min <= version && version <= api->max;
-}
-
-const struct kafka_profile *kafka_profile(struct str name)
-{
-	static const struct kafka_profile profiles[] = {
-		{ "4.4", kafka_apis, sizeof kafka_apis / sizeof *kafka_apis },
-	};
-
-	for (uint32_t i = 0; i < sizeof profiles / sizeof *profiles; i++)
-		if (str_is(name, profiles[i].name))
-			return &profiles[i];
-	return NULL;
 }
 
 int kafka_request_header_version(const struct kafka_api *api, int16_t version)

@@ -2,8 +2,7 @@
  * kafka_api.h - one row per API key: names, versions, message types, who serves it, which quota it
  * counts against. The permissions that it needs are in broker/worker/api/guard_rules.c.
  *
- * Versions come from a profile: the ranges of one Kafka release. What the schema can read beyond
- * them (older versions, an unstable newest one) is neither served nor advertised.
+ * The versions are all that is served. kafka_release.h has those that a broker advertises.
  */
 #ifndef WIRE_KAFKA_API_H
 #define WIRE_KAFKA_API_H
@@ -36,7 +35,7 @@ struct kafka_api {
 	const struct wire_type *request, *response;	/* NULL: the key is reserved */
 };
 
-/* The rows of profile 4.4, by key: kafka_apis[k].key == k. */
+/* The rows, by key: kafka_apis[k].key == k. */
 extern const struct kafka_api kafka_apis[];
 extern const uint32_t kafka_apis_n;
 
@@ -44,15 +43,6 @@ extern const uint32_t kafka_apis_n;
 const struct kafka_api *kafka_api(int16_t key);
 /* Whether some process of a broker serves this version. */
 bool kafka_api_serves(const struct kafka_api *api, int16_t version);
-
-/* A set of version ranges: one Kafka release. */
-struct kafka_profile {
-	const char *name;		/* "4.4" */
-	const struct kafka_api *apis;
-	uint32_t n;
-};
-/* NULL: no profile of this name. */
-const struct kafka_profile *kafka_profile(struct str name);
 
 /* Version of the request header (1 or 2) and of the response header (0 or 1). */
 int kafka_request_header_version(const struct kafka_api *api, int16_t version);

@@ -8,6 +8,8 @@ PURE_LIBS += src/wire/libwire.a
 src_wire_libwire_a_SOURCES += %D%/mp.c %D%/mp.h %D%/jute.c %D%/jute.h
 src_wire_libwire_a_SOURCES += %D%/wire.c %D%/wire.h %D%/wire_value.c %D%/reflect.c %D%/reflect.h %D%/wire_obj.h %D%/cursor.h \
 	%D%/kafka_api.c %D%/kafka_api.h %D%/kafka_error.c %D%/kafka_error.h
+src_wire_libwire_a_SOURCES += %D%/kafka_release.c %D%/kafka_release.h %D%/otlp.c %D%/otlp.h \
+	%D%/kafka_feature.c %D%/kafka_feature.h
 nodist_src_wire_libwire_a_SOURCES = %D%/kafka_gen.c %D%/kafka_gen.h %D%/record_gen.c %D%/record_gen.h \
 	%D%/zk_gen.c %D%/zk_gen.h
 KAFKA_WIRE = proto/kafka/core.wire proto/kafka/produce.wire proto/kafka/fetch.wire \

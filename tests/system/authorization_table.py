@@ -26,7 +26,7 @@ EXPECTED = {
     "DescribeQuorum": {CLUSTER}, "UpdateFeatures": {CLUSTER}, "DescribeCluster": set(), "DescribeProducers": {TOPIC},
     "UnregisterBroker": {CLUSTER}, "DescribeTransactions": {TRANSACTION}, "ListTransactions": set(),
     "ConsumerGroupHeartbeat": {GROUP}, "ConsumerGroupDescribe": {GROUP}, "ListConfigResources": {CLUSTER},
-    "DescribeTopicPartitions": {TOPIC},
+    "DescribeTopicPartitions": {TOPIC}, "AlterReplicaLogDirs": {CLUSTER},
 }
 LOGIN_APIS = {"ApiVersions", "SaslHandshake", "SaslAuthenticate"}
 # Those that take a list of resources, and decide for each.

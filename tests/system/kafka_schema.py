@@ -82,6 +82,7 @@ class Codec:
     def __init__(self, api, side, version):
         self.structures, self.version, self.flexible = api.sides[side], version, version in api.flexible
         self.data, self.at = b"", 0
+        self.reads_tags = api.name == "ApiVersions"     # its features; other tagged fields are skipped
 
     def fields(self, structure):
         return [f for f in self.structures[structure] if self.version in f.versions]
@@ -148,8 +149,12 @@ class Codec:
     def decode(self, structure=""):
         values = {f.name: self.decode_field(f) for f in self.fields(structure) if f.tag is None}
         for _ in range(self.take_varint() if self.flexible else 0):
-            self.take_varint()
-            self.take(self.take_varint())
+            tag, size = self.take_varint(), self.take_varint()
+            known = [f for f in self.fields(structure) if self.reads_tags and f.tag == tag]
+            if known:
+                values[known[0].name] = self.decode_field(known[0])
+            else:
+                self.take(size)
         return values
 
 

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "wire/kafka_api.h"
+#include "wire/kafka_release.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
 #include "wire/mp.h"
@@ -305,8 +306,21 @@ Test(kafka_api, special_rows)
 	cr_assert_eq(kafka_response_header_version(produce, 8), 0);
 	cr_assert_eq(kafka_response_header_version(produce, 9), 1);
 	cr_assert_eq(kafka_request_header_version(kafka_api(KAFKA_SASL_HANDSHAKE), 1), 1);
-	cr_assert_eq(kafka_profile(STR("4.4"))->n, kafka_apis_n);
-	cr_assert_null(kafka_profile(STR("0.8")));
+}
+
+Test(kafka_release, the_latest_has_every_served_version_and_none_loses_any)
+{
+	for (int16_t key = 0; key < (int16_t)kafka_apis_n; key++) {
+		if (kafka_apis[key].served_by != API_NONE && (key < 83 || key > 87))	/* those are between brokers */
+			cr_assert_geq(kafka_release_max_version(KAFKA_RELEASE_LATEST, key), kafka_apis[key].max,
+				      "%d", key);
+		for (int release = KAFKA_RELEASE_OLDEST; release < KAFKA_RELEASE_LATEST; release++)
+			cr_assert_leq(kafka_release_max_version(release, key),
+				      kafka_release_max_version(release + 1, key));
+	}
+	cr_assert_eq(kafka_release_parse(STR("3.9.x.kraft")), 39);
+	cr_assert_eq(kafka_release_parse(STR("3.10")), -1);
+	cr_assert_eq(kafka_release_parse(STR("0.8")), -1);
 }
 
 Test(kafka_error, names)

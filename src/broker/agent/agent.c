@@ -388,7 +388,8 @@ static void made_folder(void *ctx, int err, int64_t zxid, const struct q_op_resu
 static void make_folders(struct agent *a)
 {
 	static const char *const paths[] = { "/topics", "/config", "/config/topics", "/config/brokers",
-					     "/config/groups", "/brokers", "/brokers/ids" };
+					     "/config/groups", "/config/client-metrics", "/config/features",
+					     "/brokers", "/brokers/ids" };
 	static const uint8_t empty[] = { 0x91, META_FORMAT };
 	char room[2][64];
 

@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "auth/mirror.h"
+#include "broker/agent/telemetry.h"
 #include "broker/role.h"
 #include "broker/supervisor/super.h"
 #include "client/quorum.h"
@@ -90,6 +91,7 @@ struct agent {
 	bool stopping_announced;
 	struct agent_isr isr;
 	struct agent_security security;
+	struct telemetry telemetry;
 	bool look;			/* the others may have changed */
 	uint64_t publish_us;		/* an image could not be published: when to try again; 0: it could */
 	struct uuid incarnation;

@@ -46,6 +46,7 @@ struct job {
 	const struct kafka_api *api;
 	int16_t version;
 	int32_t correlation;
+	struct telemetry_caller caller;	/* points into the frame */
 	struct arena arena;		/* the request */
 	struct arena made;		/* what was decided on it, the last time */
 	void *req, *res;
@@ -134,7 +135,7 @@ static void begin(struct job *j)
 	j->block = -1;
 	j->x = (struct control){
 		.m = a->m, .conf = a->env->conf, .node = a->env->node_id, .version = j->version,
-		.no_replication = !meta_can_replicate(a->m),
+		.no_replication = !meta_can_replicate(a->m), .is_pattern = telemetry_is_pattern,
 		.rng = &a->env->rng, .now_ms = a->env->clock->wall_ms(a->env->clock), .ids = j->ids, .arena = &j->made,
 	};
 }
@@ -176,6 +177,18 @@ static void decide(struct job *j)
 		break;
 	case KAFKA_UNREGISTER_BROKER:
 		admin_unregister_broker(&j->x, j->req, j->res);
+		break;
+	case KAFKA_LIST_CONFIG_RESOURCES:
+		control_list_config_resources(&j->x, j->req, j->res);
+		break;
+	case KAFKA_UPDATE_FEATURES:
+		control_update_features(&j->x, j->req, j->res);
+		break;
+	case KAFKA_GET_TELEMETRY_SUBSCRIPTIONS:
+		telemetry_get_subscriptions(&j->x, &j->caller, j->req, j->res);
+		break;
+	case KAFKA_PUSH_TELEMETRY:
+		telemetry_push(&j->a->telemetry, &j->x, &j->caller, j->req, j->res);
 		break;
 	default:
 		agent_security_decide(j->a, &j->x, j->api->key, j->req, j->res);
@@ -287,6 +300,7 @@ static bool not_done(struct job *j)
 	case KAFKA_ALTER_CONFIGS: REFUSE_EACH(alter_configs, responses);
 	case KAFKA_ALTER_PARTITION_REASSIGNMENTS: REFUSE_ALL(alter_partition_reassignments);
 	case KAFKA_UNREGISTER_BROKER: REFUSE_ALL(unregister_broker);
+	case KAFKA_UPDATE_FEATURES: REFUSE_ALL(update_features);
 	case KAFKA_ELECT_LEADERS:
 		refuse_elections(j->res, code, why);
 		return true;
@@ -373,6 +387,9 @@ static bool is_at_hand(const struct job *j)
 
 	return a->synced && a->published && (j->api->key == KAFKA_DESCRIBE_CONFIGS ||
 					     j->api->key == KAFKA_LIST_PARTITION_REASSIGNMENTS ||
+					     j->api->key == KAFKA_LIST_CONFIG_RESOURCES ||
+					     j->api->key == KAFKA_GET_TELEMETRY_SUBSCRIPTIONS ||
+					     j->api->key == KAFKA_PUSH_TELEMETRY ||
 					     (j->api->key == KAFKA_INIT_PRODUCER_ID && a->ids_next != a->ids_end));
 }
 
@@ -458,6 +475,7 @@ static bool parse(struct job *j, const uint8_t *p, size_t len)
 			     &h, &used) != OK)
 		return false;
 	j->correlation = h.correlation_id;
+	j->caller.client_id = h.client_id;
 	j->req = arena_alloc(&j->arena, j->api->request->size);
 	j->res = arena_alloc(&j->arena, j->api->response->size);
 	return j->req && j->res &&
@@ -497,6 +515,8 @@ static void on_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t le
 		return;
 	}
 	j->id = be64_get(frame);
+	j->caller.peer = (struct str){ (const char *)frame + HEAD_BYTES, (int32_t)(skip - HEAD_BYTES) };
+	j->caller.now_us = agent_now_us(a);
 	if (!parse(j, frame + skip, len - skip)) {
 		send_answer(j, FORWARD_CLOSE, false);
 		job_free(j);

@@ -2,6 +2,7 @@
 #include "broker/agent/prometheus.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 
 #include "base/text.h"
@@ -110,4 +111,13 @@ void prometheus_end_seconds(struct buf *page, uint64_t us)
 	snprintf(text, sizeof text, "%" PRIu64 ".%06" PRIu64 "\n", us / 1000000, us % 1000000);
 	put(page, has_labels(page) ? "} " : " ");
 	put(page, text);
+}
+
+void prometheus_end_double(struct buf *page, double value)
+{
+	char text[40];
+
+	snprintf(text, sizeof text, "%.15g\n", value);
+	put(page, has_labels(page) ? "} " : " ");
+	put(page, isnan(value) ? "NaN\n" : isinf(value) ? (value > 0 ? "+Inf\n" : "-Inf\n") : text);
 }

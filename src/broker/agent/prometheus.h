@@ -11,6 +11,7 @@ void prometheus_begin(struct buf *page, const char *name);
 void prometheus_label(struct buf *page, const char *name, struct str value);
 void prometheus_label_number(struct buf *page, const char *name, int64_t value);
 void prometheus_end(struct buf *page, int64_t value);
+void prometheus_end_double(struct buf *page, double value);
 void prometheus_end_seconds(struct buf *page, uint64_t us);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "broker/agent/agent.h"
 #include "broker/agent/group_lag.h"
 #include "broker/agent/metrics.h"
 #include "broker/agent/prometheus.h"
@@ -221,6 +222,9 @@ void scrape_start(struct scraper *scraper, const char *query, void (*on_page)(vo
 	render_topic_traffic(scrape, TRAFFIC_BYTES_IN, "moldau_topic_bytesin_total", "Bytes appended");
 	render_topic_traffic(scrape, TRAFFIC_BYTES_OUT, "moldau_topic_bytesout_total", "Bytes sent to consumers");
 	render_sizes(scrape);
+	if (env->role && scrape->by_topic)
+		telemetry_render(&((struct agent *)env->role)->telemetry, env->clock->mono_us(env->clock),
+				 &scrape->page);
 	group_lag_render(env, image, scrape->by_partition, &scrape->page, finish_scrape, scrape);
 	env->image_unmap(env, image);
 }

@@ -1,7 +1,8 @@
 /*
  * scrape.h - the whole /metrics page: the totals of metrics.h, latencies, topics, partitions and the lag of groups.
  *
- * The query "partitions=false" leaves out the series of single partitions, and "topics=false" the traffic by topic.
+ * The query "partitions=false" leaves out the series of single partitions, and "topics=false" the traffic by topic
+ * and what clients pushed.
  */
 #ifndef BROKER_AGENT_SCRAPE_H
 #define BROKER_AGENT_SCRAPE_H

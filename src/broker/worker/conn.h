@@ -46,6 +46,7 @@ struct conn {
 	struct net_conn *nc;		/* NULL after on_close */
 	int listener;			/* of env->listeners */
 	struct session session;
+	char software[64];		/* "name version" from ApiVersions, perhaps truncated */
 	uint64_t mute_until_us;		/* throttled; 0: not */
 	struct wait_timer mute_timer;
 	struct req *first, *last;	/* C1 */

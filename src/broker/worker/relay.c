@@ -4,6 +4,8 @@
 #include <stddef.h>
 #include <string.h>
 
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "base/be.h"
 #include "broker/worker/api/api.h"
@@ -105,9 +107,14 @@ static void send_call(struct call *c)
 	struct net *net = q->w->env->net;
 	struct str peer = str_of(net->calls->peer(q->conn->nc));
 	struct buf identified;
+	char client[160];
 
 	buf_init(&identified, FORWARD_HEAD_MAX - 16);
-	if (q->w->env->security && q->w->env->security->settings.secured) {
+	if (q->api->key == KAFKA_GET_TELEMETRY_SUBSCRIPTIONS || q->api->key == KAFKA_PUSH_TELEMETRY) {
+		snprintf(client, sizeof client, "%s %u %s", peer.p, net->calls->peer_port(q->conn->nc),
+			 q->conn->software);
+		peer = str_of(client);
+	} else if (q->w->env->security && q->w->env->security->settings.secured) {
 		buf_put(&identified, peer.p, (size_t)peer.len + 1);
 		security_encode_identity(&q->conn->session.identity, &identified);
 		must(!identified.bad);	/* two names of AUTH_NAME_MAX fit */

@@ -12,6 +12,7 @@
 #include "broker/worker/txn_verify.h"
 #include "wire/codec.h"
 #include "wire/kafka_api.h"
+#include "wire/kafka_release.h"
 
 #define TICK_US 100000			/* heartbeat, retries, image */
 #define RECHECK_TICKS 10		/* every waiter is checked once a second, in case a wakeup was lost */
@@ -200,6 +201,7 @@ static void conf_load(struct worker *w)
 		.auto_create = conf_bool(c, "auto.create.topics.enable"),
 		.follower_reads = !selector || !str_is(str_of(selector), LEADER_SELECTOR),
 		.follower_silence_ms = (uint32_t)(session_ms > 2 * wait_ms ? session_ms : 2 * wait_ms),
+		.release = kafka_release_parse(str_of(conf_str(c, "kafka.version"))),
 		.describe_max = (int32_t)conf_int(c, "max.request.partition.size.limit"),
 	};
 	w->limits = (struct image_limits){

@@ -42,6 +42,7 @@ struct worker_conf {			/* broker settings, read at the start */
 	bool auto_create;		/* auto.create.topics.enable */
 	bool follower_reads;		/* replica.selector.class */
 	uint32_t follower_silence_ms;	/* after which a leader without a lease takes itself for isolated */
+	int release;			/* kafka.version, as in wire/kafka_release.h */
 	int32_t describe_max;		/* max.request.partition.size.limit */
 };
 

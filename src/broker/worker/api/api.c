@@ -26,7 +26,7 @@ static void (*handler(int16_t key))(struct req *q)
 	case API_KEY_DESCRIBE_LOG_DIRS: return api_describe_log_dirs;
 	case API_KEY_DESCRIBE_CLUSTER: return api_describe_cluster;
 	case API_KEY_DESCRIBE_PRODUCERS: return api_describe_producers;
-	case API_KEY_LIST_CONFIG_RESOURCES: return api_list_config_resources;
+	case KAFKA_ALTER_REPLICA_LOG_DIRS: return api_alter_replica_log_dirs;
 	case API_KEY_DESCRIBE_TOPIC_PARTITIONS: return api_describe_topic_partitions;
 	case KAFKA_SASL_HANDSHAKE: return api_sasl_handshake;
 	case KAFKA_SASL_AUTHENTICATE: return api_sasl_authenticate;
@@ -105,7 +105,7 @@ void api_dispatch(struct req *q)
 	}
 	struct throttle_timer timer = throttle_begin(q);
 
-	if (guard_request(q))
+	if (guard_request(q) && !api_refuse_if_disabled(q))
 		route(q);
 	throttle_end(w, timer);
 }

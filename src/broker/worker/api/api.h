@@ -25,7 +25,6 @@
 #define API_KEY_DESCRIBE_LOG_DIRS 35
 #define API_KEY_DESCRIBE_CLUSTER 60
 #define API_KEY_DESCRIBE_PRODUCERS 61
-#define API_KEY_LIST_CONFIG_RESOURCES 74
 #define API_KEY_DESCRIBE_TOPIC_PARTITIONS 75
 
 /* Is this version served here (on a listener for clients)? */
@@ -33,6 +32,8 @@ bool api_serves(const struct kafka_api *api, int16_t version);
 void api_dispatch(struct req *q);
 /* ApiVersions of a version above ours: error 35 in the shape of version 0 (trap 1). */
 void api_versions_too_new(struct req *q);
+/* Finishes a request whose feature an administrator has disabled. False: it is to be served. */
+bool api_refuse_if_disabled(struct req *q);
 void api_conn_gone(struct conn *c);
 /* An isolated broker closes a connection instead of responding with what is probably out of date. An error code would
  * not do: clients ask the same broker again for as long as its connection stays open. */
@@ -76,7 +77,7 @@ void api_describe_cluster(struct req *q);
 void api_describe_security(struct req *q);
 void api_delete_records(struct req *q);
 void api_describe_producers(struct req *q);
-void api_list_config_resources(struct req *q);
+void api_alter_replica_log_dirs(struct req *q);
 void api_describe_topic_partitions(struct req *q);
 
 #endif

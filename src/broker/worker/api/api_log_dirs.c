@@ -2,6 +2,7 @@
 #include <stddef.h>
 
 #include "broker/worker/api/api.h"
+#include "broker/worker/api/guard.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
@@ -126,4 +127,63 @@ void api_describe_log_dirs(struct req *q)
 	q->op = d;
 	q->timer.fire = measure_some;
 	measure_some(&q->timer);
+}
+
+/* A broker has one log directory, so a replica is either in the wanted one already or cannot get there. */
+static int16_t check_replica_directory(struct req *q, struct str path, struct str topic, int32_t partition)
+{
+	struct worker *w = q->w;
+	struct api_place place;
+
+	if (!str_is(path, w->env->log_dir))
+		return KAFKA_LOG_DIR_NOT_FOUND;
+	api_find(w, topic, NULL, partition, -1, &place);
+	return place.known && place.part.slot != PART_SLOT_NONE ? KAFKA_NONE : KAFKA_REPLICA_NOT_AVAILABLE;
+}
+
+static bool add_directory_results(struct req *q, const struct alter_replica_log_dirs_request_alter_replica_log_dir *dir,
+				  bool allowed, struct alter_replica_log_dirs_response *response)
+{
+	for (int32_t t = 0; t < dir->topics_n; t++) {
+		const struct alter_replica_log_dirs_request_alter_replica_log_dir_topic *in = &dir->topics[t];
+		struct alter_replica_log_dirs_response_alter_replica_log_dir_topic_result *out =
+			&response->results[response->results_n++];
+
+		out->topic_name = in->name;
+		out->partitions_n = in->partitions_n;
+		out->partitions = arena_array(&q->arena, (size_t)in->partitions_n + 1, sizeof *out->partitions);
+		if (!out->partitions)
+			return false;
+		for (int32_t i = 0; i < in->partitions_n; i++) {
+			out->partitions[i].partition_index = in->partitions[i];
+			out->partitions[i].error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+			if (allowed)
+				out->partitions[i].error_code = check_replica_directory(q, dir->path, in->name,
+											in->partitions[i]);
+		}
+	}
+	return true;
+}
+
+void api_alter_replica_log_dirs(struct req *q)
+{
+	struct alter_replica_log_dirs_request *m = req_decode(q, &wire_alter_replica_log_dirs_request, sizeof *m);
+	struct alter_replica_log_dirs_response response;
+	size_t topics = 0;
+
+	if (!m)
+		return;
+	wire_init(&wire_alter_replica_log_dirs_response, &response);
+	response.throttle_time_ms = (int32_t)q->throttle_ms;
+	for (int32_t i = 0; i < m->dirs_n; i++)
+		topics += (size_t)m->dirs[i].topics_n;
+	response.results = arena_array(&q->arena, topics + 1, sizeof *response.results);
+	bool ok = response.results != NULL, allowed = guard_allows(q, ACL_ALTER, ACL_CLUSTER, STR(ACL_CLUSTER_NAME));
+
+	for (int32_t i = 0; ok && i < m->dirs_n; i++)
+		ok = add_directory_results(q, &m->dirs[i], allowed, &response);
+	if (ok)
+		req_answer(q, &wire_alter_replica_log_dirs_response, &response);
+	else
+		req_close(q);
 }

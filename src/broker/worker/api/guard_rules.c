@@ -26,6 +26,8 @@ static const struct guard_rule rules[] = {
 	{ KAFKA_SASL_HANDSHAKE, .flags = GUARD_OPEN },
 	{ KAFKA_SASL_AUTHENTICATE, .flags = GUARD_OPEN },
 	{ KAFKA_DESCRIBE_CLUSTER, .flags = GUARD_OPEN },
+	{ KAFKA_GET_TELEMETRY_SUBSCRIPTIONS, .flags = GUARD_OPEN },
+	{ KAFKA_PUSH_TELEMETRY, .flags = GUARD_OPEN },
 
 	/* Records. */
 	{ KAFKA_PRODUCE, .unset = { "base_offset" }, .levels = {
@@ -123,6 +125,7 @@ static const struct guard_rule rules[] = {
 		REQUEST(CLUSTER(ALTER)), MIRROR("topics", "responses", NULL, NULL), PARTITIONS } },
 	{ KAFKA_LIST_PARTITION_REASSIGNMENTS, .levels = { REQUEST(CLUSTER(DESCRIBE)) } },
 	{ KAFKA_DESCRIBE_LOG_DIRS, .levels = { REQUEST(CLUSTER(DESCRIBE)) } },
+	{ KAFKA_ALTER_REPLICA_LOG_DIRS, .flags = GUARD_BY_HANDLER },
 	{ KAFKA_DESCRIBE_QUORUM, .levels = { REQUEST(CLUSTER(DESCRIBE)) } },
 	{ KAFKA_UPDATE_FEATURES, .levels = { REQUEST(CLUSTER(ALTER)) } },
 	{ KAFKA_UNREGISTER_BROKER, .levels = { REQUEST(CLUSTER(ALTER)) } },
