@@ -40,6 +40,7 @@ include src/quorum/local.mk
 include src/broker/local.mk
 include src/broker/coordinator/local.mk
 include src/control/local.mk
+include src/control/kubernetes/local.mk
 include src/sim/local.mk
 include tools/local.mk
 include src/control/console/local.mk

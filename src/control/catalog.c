@@ -48,3 +48,8 @@ int catalog_instance_cpus(const char *name)
 	}
 	return 0;
 }
+
+int catalog_instance_memory_gib(const char *name)
+{
+	return strcmp(name, "kafka.t3.small") == 0 ? 2 : 4 * catalog_instance_cpus(name);
+}

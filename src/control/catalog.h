@@ -10,5 +10,7 @@ extern const char *const catalog_versions[];
 bool catalog_has_version(const char *name);
 /* The virtual CPUs of an instance type such as "kafka.m5.large"; 0: there is no such type. */
 int catalog_instance_cpus(const char *name);
+/* Its memory; 0: there is no such type. */
+int catalog_instance_memory_gib(const char *name);
 
 #endif

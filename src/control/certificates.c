@@ -62,13 +62,14 @@ char *certificates_issue(const struct node *node, enum node_certificate which)
 {
 	const struct control *control = node->cluster->control;
 	const char *authority = record_text(node->cluster->record, "authority");
-	const char *host = record_text(node->record, "address");
+	const char *hosts[] = { record_text(node->record, "address"), record_text(node->record, "publicHost") };
 	struct cert_wish wish = { .name = node->name, .unit = node->kind == NODE_QUORUM ? UNIT_QUORUM : UNIT_SYSTEM,
-				  .hosts = &host, .nhosts = 1 };
+				  .hosts = hosts, .nhosts = 1 };
 
 	if (which == CERTIFICATE_SERVER) {
 		authority = server_identity(control);
 		wish.unit = node->cluster->name;
+		wish.nhosts += hosts[1][0] != 0;
 	}
 	char *pem = which == CERTIFICATE_CLUSTER_CA ? cert_os_extract_authority(authority) :
 						      cert_os_sign(authority, &wish, control->certificate_lifetime_s);
@@ -133,7 +134,9 @@ void certificates_renew(struct cluster *cluster)
 	for (struct node *node = cluster->nodes; node; node = node->next) {
 		if (!node->serving || !certificates_are_due(node) || control_now_ms() < node->renewal_retry_ms)
 			continue;
-		if (launcher->calls->renew_certificates(launcher, node, why) == OK)
+		int err = launcher->calls->renew_certificates(launcher, node, why);
+
+		if (err == OK || err == E_AGAIN)
 			continue;
 		node->renewal_retry_ms = control_now_ms() + RETRY_MS;
 		log_os("control", LOG_OS_ERROR, "cannot renew the certificates of a node", why,

@@ -205,6 +205,13 @@ bool cluster_is_allocated(const struct cluster *cluster)
 
 const char *node_address(const struct node *node, enum node_port port, char ret[CLUSTER_ADDRESS_BYTES])
 {
+	char member[32];
+
+	if (node_port_is_public(port)) {
+		snprintf(member, sizeof member, "publicAddresses.%d", (int)port);
+		snprintf(ret, CLUSTER_ADDRESS_BYTES, "%s", record_text(node->record, member));
+		return ret;
+	}
 	snprintf(ret, CLUSTER_ADDRESS_BYTES, "%s:%d", record_text(node->record, "address"),
 		 (int)port + (int)record_int(node->cluster->record, "portOffset"));
 	return ret;
@@ -226,14 +233,14 @@ json_t *cluster_connect_string(const struct cluster *cluster, enum node_kind kin
 
 	buf_init(&text, (size_t)CLUSTER_BROKERS_MAX * CLUSTER_ADDRESS_BYTES);
 	for (const struct node *node = cluster->nodes; node; node = node->next) {
-		if (node->kind != kind || (kind == NODE_BROKER && !is_first_in_zone(node)))
+		if (node->kind != kind || (kind == NODE_BROKER && !is_first_in_zone(node)) ||
+		    !node_address(node, port, address)[0])
 			continue;
 		if (text.len > 0)
 			buf_u8(&text, ',');
-		node_address(node, port, address);
 		buf_put(&text, address, strlen(address));
 	}
-	json_t *string = json_stringn((const char *)text.p, text.len);
+	json_t *string = json_stringn(text.p ? (const char *)text.p : "", text.len);
 
 	buf_release(&text);
 	return string;

@@ -7,6 +7,7 @@
  *   spec               the members of MSK's ProvisionedRequest, with defaults filled in
  *   kafkaClusterId     the id that Kafka clients see
  *   portOffset         added to MSK's port numbers; present once the launcher has allocated addresses
+ *   launcher           the identity of the launcher that did, unless that is the local one
  *   nodes              [{ kind, id, zone, addedTime, address, certificateRenewalMs }], with the flags volumeServed,
  *                      stale and transient
  *   authority          the cluster's CA with its private key (certificates.h)
@@ -30,8 +31,14 @@ enum node_kind { NODE_QUORUM, NODE_BROKER };
 enum node_port {
 	PORT_KAFKA = 9092, PORT_REPLICATION = 9093, PORT_KAFKA_TLS = 9094, PORT_KAFKA_SCRAM = 9096,
 	PORT_KAFKA_IAM = 9098, PORT_METRICS = 9404, PORT_OPEN_MONITORING = 11001,
+	PORT_PUBLIC_TLS = 9194, PORT_PUBLIC_SCRAM = 9196, PORT_PUBLIC_IAM = 9198,
 	PORT_QUORUM = 9093, PORT_QUORUM_PEER = 2888, PORT_ZOOKEEPER = 2181, PORT_ZOOKEEPER_TLS = 2182,
 };
+
+static inline bool node_port_is_public(enum node_port port)
+{
+	return port >= PORT_PUBLIC_TLS && port <= PORT_PUBLIC_IAM;
+}
 
 struct node_process {			/* as the launcher reports it */
 	bool running;
@@ -51,12 +58,14 @@ struct node {
 
 	/* Observed by monitor.c. */
 	struct node_process process;
+	char obstacle[CONTROL_WHY_BYTES];	/* what its start or stop waits for in this pass, or "" */
 	bool serving;			/* a broker is accepted and reachable; a quorum node votes and has a leader */
 	bool has_served;		/* since its process started */
 	bool frozen;			/* it runs but sends no heartbeats, or does not respond */
 	bool unreachable;		/* a broker takes no connections; a quorum node cannot reach the leader */
 	bool volume_lost;		/* the volume it runs on was removed or exchanged */
 	uint64_t started_ms;
+	uint64_t frozen_due_ms;		/* when a broker without a registration counts as frozen; 0: it does not */
 	int64_t previous_epoch;		/* of the registration of a broker's previous process */
 	uint64_t not_serving_ms;	/* for how long a running broker has not served although the quorum works */
 	struct port_probe *probe;	/* of a broker that has registered since its start, else NULL */
@@ -78,6 +87,7 @@ struct cluster {
 	struct operation *operations;	/* newest first */
 	struct monitor *monitor;	/* NULL until addresses are allocated */
 	struct credentials *credentials;	/* likewise */
+	uint64_t maintained_ms;		/* kept by the reconciler */
 	bool deleted;			/* the reconciler frees it */
 };
 
@@ -111,7 +121,7 @@ bool cluster_is_in_state(const struct cluster *cluster, const char *state);
 void cluster_set_state(struct cluster *cluster, const char *state, const char *code, const char *message);
 bool cluster_is_allocated(const struct cluster *cluster);
 
-/* Writes "host:port" and returns ret. */
+/* Writes "host:port" and returns ret. That of a public port is empty until the launcher has assigned it. */
 const char *node_address(const struct node *node, enum node_port port, char ret[CLUSTER_ADDRESS_BYTES]);
 /* A new string "host:port,..." of the node of this kind with the lowest id in each zone; of all quorum nodes. */
 json_t *cluster_connect_string(const struct cluster *cluster, enum node_kind kind, enum node_port port);

@@ -21,6 +21,7 @@ struct control {
 	struct net *net;		/* to the quorum nodes of clusters */
 	struct store *store;
 	struct launcher *launcher;
+	struct election *election;	/* NULL: there is no other replica */
 	const char *region, *account_id;	/* for new ARNs */
 	int64_t certificate_lifetime_s;
 	struct cluster *clusters;

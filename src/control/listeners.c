@@ -1,6 +1,7 @@
 /* listeners.c - see listeners.h. */
 #include "control/listeners.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "control/certificates.h"
@@ -14,6 +15,12 @@ const struct listener_type listener_types[LISTENER_N] = {
 	[LISTENER_SCRAM] = { NODE_BROKER, PORT_KAFKA_SCRAM, "bootstrapBrokerStringSaslScram", "CLIENT_SASL_SCRAM",
 			     "SASL_SSL" },
 	[LISTENER_IAM] = { NODE_BROKER, PORT_KAFKA_IAM, "bootstrapBrokerStringSaslIam", "CLIENT_IAM", "SASL_SSL" },
+	[LISTENER_PUBLIC_TLS] = { NODE_BROKER, PORT_PUBLIC_TLS, "bootstrapBrokerStringPublicTls", "PUBLIC_SECURE",
+				  "SSL" },
+	[LISTENER_PUBLIC_SCRAM] = { NODE_BROKER, PORT_PUBLIC_SCRAM, "bootstrapBrokerStringPublicSaslScram",
+				    "PUBLIC_SASL_SCRAM", "SASL_SSL" },
+	[LISTENER_PUBLIC_IAM] = { NODE_BROKER, PORT_PUBLIC_IAM, "bootstrapBrokerStringPublicSaslIam", "PUBLIC_IAM",
+				  "SASL_SSL" },
 	[LISTENER_REPLICATION] = { NODE_BROKER, PORT_REPLICATION, NULL, "REPLICATION", "SASL_SSL" },
 	[LISTENER_ZOOKEEPER] = { NODE_QUORUM, PORT_ZOOKEEPER, "zookeeperConnectString", NULL, NULL },
 	[LISTENER_ZOOKEEPER_TLS] = { NODE_QUORUM, PORT_ZOOKEEPER_TLS, "zookeeperConnectStringTls", NULL, NULL },
@@ -49,6 +56,12 @@ bool listeners_accept_unauthenticated(const json_t *spec)
 	return enabled ? json_is_true(enabled) : !listeners_authenticate(spec);
 }
 
+bool listeners_are_public(const json_t *spec)
+{
+	return strcmp(record_text(spec, "brokerNodeGroupInfo.connectivityInfo.publicAccess.type"),
+		      "SERVICE_PROVIDED_EIPS") == 0;
+}
+
 bool listeners_encrypt_replication(const json_t *spec)
 {
 	return !json_is_false(record_get(spec, "encryptionInfo.encryptionInTransit.inCluster"));
@@ -60,11 +73,15 @@ bool listeners_is_open(const json_t *spec, enum listener_kind which)
 	const char *mode = record_text(spec, "encryptionInfo.encryptionInTransit.clientBroker");
 	bool plaintext = strstr(mode, "PLAINTEXT") != NULL, tls = strcmp(mode, "PLAINTEXT") != 0;
 	bool anonymous = listeners_accept_unauthenticated(spec);
+	bool is_public = tls && !anonymous && listeners_are_public(spec);
 	const bool open[LISTENER_N] = {
 		[LISTENER_PLAINTEXT] = plaintext && anonymous,
 		[LISTENER_TLS] = tls && (anonymous || listeners_accept_certificates(spec)),
 		[LISTENER_SCRAM] = tls && has_scram(spec),
 		[LISTENER_IAM] = tls && has_iam(spec),
+		[LISTENER_PUBLIC_TLS] = is_public && listeners_accept_certificates(spec),
+		[LISTENER_PUBLIC_SCRAM] = is_public && has_scram(spec),
+		[LISTENER_PUBLIC_IAM] = is_public && has_iam(spec),
 		[LISTENER_REPLICATION] = true,
 		[LISTENER_ZOOKEEPER] = plaintext && anonymous && !listeners_authenticate(spec),
 		[LISTENER_ZOOKEEPER_TLS] = tls && anonymous && !listeners_authenticate(spec),
@@ -103,6 +120,23 @@ static void add_client_authorities(const struct cluster *cluster, const json_t *
 	}
 }
 
+/* A public listener is secured like the one that it mirrors. */
+static void add_public_settings(json_t *settings)
+{
+	const char *const client = "listener.name.client_";
+	json_t *copies = json_object(), *value;
+	char public_name[128];
+	const char *name;
+
+	json_object_foreach(settings, name, value) {
+		if (strncmp(name, client, strlen(client)) != 0)
+			continue;
+		snprintf(public_name, sizeof public_name, "listener.name.public_%s", name + strlen(client));
+		json_object_set(copies, public_name, value);
+	}
+	json_object_update_new(settings, copies);
+}
+
 static void add_broker_settings(const struct node *node, const json_t *spec, json_t *settings)
 {
 	char address[CLUSTER_ADDRESS_BYTES];
@@ -130,6 +164,8 @@ static void add_broker_settings(const struct node *node, const json_t *spec, jso
 		set_text(settings, "listener.name.client_iam.sasl.enabled.mechanisms", "AWS_MSK_IAM");
 		set_text(settings, "sasl.iam.cluster.arn", node->cluster->arn);
 	}
+	if (listeners_are_public(spec))
+		add_public_settings(settings);
 }
 
 void listeners_add_settings(const struct node *node, json_t *settings)

@@ -9,6 +9,7 @@
 
 enum listener_kind {
 	LISTENER_PLAINTEXT, LISTENER_TLS, LISTENER_SCRAM, LISTENER_IAM,
+	LISTENER_PUBLIC_TLS, LISTENER_PUBLIC_SCRAM, LISTENER_PUBLIC_IAM,
 	LISTENER_REPLICATION,		/* for brokers and the control plane, which know the cluster's broker key */
 	LISTENER_ZOOKEEPER, LISTENER_ZOOKEEPER_TLS,
 	LISTENER_N,
@@ -24,6 +25,8 @@ struct listener_type {
 extern const struct listener_type listener_types[LISTENER_N];
 
 bool listeners_is_open(const json_t *spec, enum listener_kind which);
+/* Whether the listeners that authenticate are also open to clients outside. */
+bool listeners_are_public(const json_t *spec);
 bool listeners_encrypt_replication(const json_t *spec);
 /* Whether clients may log in with a certificate. */
 bool listeners_accept_certificates(const json_t *spec);

@@ -15,11 +15,15 @@
 #include "control/api/server.h"
 #include "control/certificates.h"
 #include "control/console/console.h"
+#include "control/election.h"
 #include "control/keys.h"
+#include "control/kubernetes/launcher.h"
 #include "control/launcher/local.h"
 #include "control/operations/reconciler.h"
 #include "control/options.h"
+#include "control/record.h"
 #include "control/store_server.h"
+#include "os/forward_os.h"
 #include "os/fs_os.h"
 #include "os/listen_os.h"
 #include "os/log_os.h"
@@ -35,6 +39,8 @@
 #define FRAMES_MAX (256u << 20)		/* bytes of frames from quorum nodes that are in memory at once */
 #define LOCK_WAIT_MS 2000		/* for a predecessor that was just killed */
 #define LOCK_POLL_MS 20
+#define LAUNCHER_POLL_US 50000
+#define RESIGN_US 100000		/* for the end of the session to reach the store */
 
 struct daemon {
 	struct options options;
@@ -43,7 +49,11 @@ struct daemon {
 	struct api_server *api;
 	struct console *console;
 	struct tls_os *tls;
-	int listen_fd;
+	int listen_fd;			/* with several replicas, -1 until requests can be served or forwarded */
+	struct tls_os *store_tls;
+	struct forwarder *forwarder;	/* to the leader, while this replica stands by */
+	struct loop_timer start_timer, exit_timer;
+	char replica_address[64];
 	const char *root_key;		/* NULL until the state is loaded */
 	uint64_t startup_revision;	/* of the store; the API opens when the key is durable */
 	bool serving;
@@ -67,6 +77,25 @@ static void format_endpoint(const struct daemon *d, char *ret, size_t cap)
 	snprintf(ret, cap, "%s://%s:%u", d->tls ? "https" : "http", host, net_os_port(d->listen_fd));
 }
 
+static bool ensure_listening(struct daemon *d)
+{
+	char why[CONTROL_WHY_BYTES];
+
+	if (d->listen_fd < 0)
+		d->listen_fd = net_os_listen(d->options.listen, why, sizeof why);
+	if (d->listen_fd < 0)
+		fail_startup(d, "cannot serve the API", why, NULL);
+	return d->listen_fd >= 0;
+}
+
+static void publish_credentials(struct daemon *d, json_t *authority)
+{
+	kubernetes_launcher_publish(d->control.launcher,
+				    json_pack("{s:s, s:s, s:s, s:O}", "AWS_ACCESS_KEY_ID", d->root_key,
+					      "AWS_SECRET_ACCESS_KEY", keys_find_secret(d->control.store, d->root_key),
+					      "AWS_DEFAULT_REGION", d->options.region, "ca.pem", authority));
+}
+
 static void start_serving(struct daemon *d)
 {
 	const char *env_file = d->options.env_file ? d->options.env_file : "aws.env";
@@ -79,6 +108,10 @@ static void start_serving(struct daemon *d)
 	char endpoint[300];
 
 	d->serving = true;
+	if (d->forwarder)
+		forwarder_close(d->forwarder);
+	if (options_use_kubernetes(&d->options))
+		publish_credentials(d, authority);
 	d->console = console_open(&console, d->api);
 	format_endpoint(d, endpoint, sizeof endpoint);
 	if (fs_replace_file(ca_file, json_string_value(authority), 0644) != OK) {
@@ -100,16 +133,36 @@ static void on_committed(void *ctx)
 {
 	struct daemon *d = ctx;
 
-	if (!d->serving && store_is_durable(d->control.store, d->startup_revision))
+	if (!d->serving && store_is_durable(d->control.store, d->startup_revision) && ensure_listening(d))
 		start_serving(d);
 	api_server_release_responses(d->api);
 	reconciler_wake(&d->control);
+}
+
+/* Another launcher would find none of a cluster's nodes, and heal them all on new volumes. */
+static bool check_launcher(struct daemon *d)
+{
+	const char *id;
+	json_t *record;
+
+	json_object_foreach(store_records(d->control.store, STORE_CLUSTERS), id, record) {
+		const char *identity = record_text(record, "launcher");
+
+		if (!record_get(record, "portOffset") || strcmp(identity, d->control.launcher->identity) == 0)
+			continue;
+		fail_startup(d, "the state has clusters of another launcher", identity[0] ? identity : "local",
+			     "Restore launcher, kubernetes-namespace and kubernetes-installation.");
+		return false;
+	}
+	return true;
 }
 
 static void on_loaded(void *ctx, int err, const char *path)
 {
 	struct daemon *d = ctx;
 
+	if (err == OK && !check_launcher(d))
+		return;
 	if (err == OK) {
 		d->root_key = keys_ensure_root(d->control.store);
 		certificates_ensure_server_authority(&d->control);
@@ -124,12 +177,89 @@ static void on_loaded(void *ctx, int err, const char *path)
 	on_committed(d);
 }
 
+static const struct store_events store_events = { .on_loaded = on_loaded, .on_committed = on_committed };
+
+static void on_standby(void *ctx, const char *leader_address)
+{
+	struct daemon *d = ctx;
+
+	if (!ensure_listening(d))
+		return;
+	if (!d->forwarder) {
+		log_os("control", LOG_OS_INFO, "standing by, and forwarding to the leader", leader_address, NULL);
+		d->forwarder = forwarder_open(d->loop, d->listen_fd);
+	}
+	/* A predecessor at this address leads until its session expires. */
+	forwarder_set_target(d->forwarder, strcmp(leader_address, d->replica_address) == 0 ? "" : leader_address);
+}
+
+static void on_elected(void *ctx, struct qclient *client, const char *path)
+{
+	struct daemon *d = ctx;
+
+	log_os("control", LOG_OS_INFO, "elected as the leader", d->replica_address, NULL);
+	if (d->forwarder)		/* the previous leader's successor at its address may forward to this one */
+		forwarder_set_target(d->forwarder, "");
+	d->control.store = store_open_elected(client, path, d->control.loop, &store_events, d);
+	d->api = api_server_open(&d->control);
+}
+
+static void on_deposed(void *ctx)
+{
+	fail_startup(ctx, "no longer the leader", "the state store has not confirmed this replica in time",
+		     "Restart this process; it then stands by.");
+}
+
+/* Waits until the launcher knows which nodes run. */
+static void open_store(struct loop_timer *timer)
+{
+	struct daemon *d = timer->user;
+	struct control *control = &d->control;
+	const char *ip = d->options.replica_ip;
+
+	if (options_use_kubernetes(&d->options) && !kubernetes_launcher_is_ready(control->launcher)) {
+		control->loop->calls->timer_set(control->loop, timer, LAUNCHER_POLL_US);
+	} else if (d->options.store) {
+		snprintf(d->replica_address, sizeof d->replica_address, strchr(ip, ':') ? "[%s]%s" : "%s%s", ip,
+			 strrchr(d->options.listen, ':'));
+		control->election = election_open(&(struct election_options){
+			control->net, control->loop, tls_os_port(d->store_tls), d->options.store, d->replica_address,
+			{ on_standby, on_elected, on_deposed }, d });
+	} else {
+		control->store = store_open(control->net, control->loop, STORE_SERVER_ADDRESS, &store_events, d);
+		d->api = api_server_open(control);
+	}
+}
+
+static void stop_loop(struct loop_timer *timer)
+{
+	struct loop *loop = timer->user;
+
+	loop->calls->stop(loop, EXIT_SUCCESS);
+}
+
+static void shut_down(struct daemon *d)
+{
+	d->exit_timer.fire = stop_loop;
+	d->exit_timer.user = d->control.loop;
+	if (!d->control.election) {
+		stop_loop(&d->exit_timer);
+		return;
+	}
+	if (d->control.store)
+		store_stop(d->control.store);
+	election_close(d->control.election);
+	d->control.loop->calls->timer_set(d->control.loop, &d->exit_timer, RESIGN_US);
+}
+
 static void on_signal(void *ctx, int signo)
 {
 	struct daemon *d = ctx;
 
+	if (signo == SIGHUP && d->store_tls)
+		tls_os_reload(d->store_tls, "control");
 	if (signo == SIGTERM || signo == SIGINT)
-		d->control.loop->calls->stop(d->control.loop, EXIT_SUCCESS);
+		shut_down(d);
 	else if (signo == SIGCHLD && d->root_key)
 		reconciler_wake(&d->control);
 	else if (signo == SIGHUP && d->tls)
@@ -144,7 +274,9 @@ static void make_paths_absolute(struct options *options)
 	bool logs_to_file = strcmp(options->log_output, "stderr") != 0 && strcmp(options->log_output, "syslog") != 0 &&
 			    strncmp(options->log_output, "syslog:", 7) != 0;
 	const char **paths[] = { &options->env_file, &options->tls_certificate, &options->tls_key, &options->pid_file,
-				 &options->ca_file, logs_to_file ? &options->log_output : NULL };
+				 &options->ca_file, &options->store_tls_certificate, &options->store_tls_key,
+				 &options->store_tls_ca, &options->kubernetes.kubeconfig,
+				 logs_to_file ? &options->log_output : NULL };
 	char cwd[PATH_MAX], absolute[2 * PATH_MAX];
 
 	for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
@@ -217,17 +349,37 @@ static bool find_programs(struct daemon *d, char *why)
 	       spawn_find_program("moldau-quorum", SBINDIR, d->quorum_program, sizeof d->quorum_program);
 }
 
+static struct launcher *open_launcher(struct daemon *d, char *why)
+{
+	const struct options *o = &d->options;
+
+	if (!options_use_kubernetes(o))
+		return local_launcher_open(&(struct local_options){ d->directory, d->broker_program, d->quorum_program,
+								    work_os_new(d->loop) });
+	return kubernetes_launcher_open(d->loop, &(struct kubernetes_options){
+		.kubeconfig = o->kubernetes.kubeconfig, .namespace = o->kubernetes.namespace,
+		.installation = o->kubernetes.installation, .image = o->kubernetes.image,
+		.storage_class = o->kubernetes.storage_class,
+		.zone_label = strcmp(o->kubernetes.zone_label, "none") == 0 ? NULL : o->kubernetes.zone_label,
+		.request_resources = strcmp(o->kubernetes.resources, "true") == 0,
+		.pod_spec = json_loads(o->kubernetes.pod_spec, 0, NULL),
+		.public_service = o->kubernetes.public_service, .public_host = o->kubernetes.public_host,
+		.public_annotations = json_loads(o->kubernetes.public_annotations, 0, NULL) }, why);
+}
+
 /* Returns the exit status, or -1 with a message. */
 static int run_daemon(struct daemon *d, char *why)
 {
 	static const int signals[] = { SIGTERM, SIGINT, SIGCHLD, SIGHUP, SIGUSR1 };
-	static const struct store_events events = { .on_loaded = on_loaded, .on_committed = on_committed };
 	struct control *control = &d->control;
+	struct store_server *store_server = NULL;
 
 	if (!find_programs(d, why) || !enter_data_directory(d, why))
 		return -1;
-	d->listen_fd = net_os_listen(d->options.listen, why, CONTROL_WHY_BYTES);
-	if (d->listen_fd < 0)
+	d->listen_fd = d->options.store ? -1 : net_os_listen(d->options.listen, why, CONTROL_WHY_BYTES);
+	if (d->options.store ? tls_os_new(d->options.store_tls_certificate, d->options.store_tls_key,
+					  d->options.store_tls_ca, TLS_CLIENT_NONE, &d->store_tls, why,
+					  CONTROL_WHY_BYTES) != OK : d->listen_fd < 0)
 		return -1;
 	d->loop = loop_os_new();
 	for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
@@ -238,21 +390,23 @@ static int run_daemon(struct daemon *d, char *why)
 				     .compiled_policies = json_object(),
 				     .certificate_lifetime_s = strtol(d->options.certificate_lifetime_s, NULL, 10) };
 	net_os_log_as(control->net, "control");
-	struct store_server *store_server = store_server_start(control->loop, d->quorum_program, why,
-							       CONTROL_WHY_BYTES);
-
-	if (!store_server)
+	control->launcher = open_launcher(d, why);
+	if (!control->launcher)
 		return -1;
-	control->launcher = local_launcher_open(&(struct local_options){ d->directory, d->broker_program,
-									 d->quorum_program, work_os_new(d->loop) });
-	control->store = store_open(control->net, control->loop, STORE_SERVER_ADDRESS, &events, d);
-	d->api = api_server_open(control);
+	if (!d->options.store) {
+		store_server = store_server_start(control->loop, d->quorum_program, why, CONTROL_WHY_BYTES);
+		if (!store_server)
+			return -1;
+	}
+	d->start_timer = (struct loop_timer){ .fire = open_store, .user = d };
+	open_store(&d->start_timer);
 	int status = loop_os_run(d->loop);
 
 	proc_notify("STOPPING=1");
 	if (strcmp(d->options.stop_clusters_on_exit, "true") == 0)
 		local_stop_all(d->directory);
-	store_server_stop(store_server);
+	if (store_server)
+		store_server_stop(store_server);
 	if (d->options.pid_file)
 		unlink(d->options.pid_file);
 	log_os("control", LOG_OS_INFO, "stopped", NULL, NULL);

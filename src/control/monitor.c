@@ -1,6 +1,8 @@
 /* monitor.c - see monitor.h. */
 #include "control/monitor.h"
 
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "base/mem.h"
 #include "client/freeze_detector.h"
@@ -49,7 +51,9 @@ static void on_broker_frozen(void *user, int32_t broker_id)
 	struct cluster *cluster = user;
 	struct control *control = cluster->control;
 
-	cluster_find_node(cluster, NODE_BROKER, broker_id)->frozen = true;
+	/* The process may have exited, and then the one that has replaced it must not be killed. */
+	cluster_find_node(cluster, NODE_BROKER, broker_id)->frozen_due_ms = control_now_ms() +
+									    control->launcher->exit_report_ms;
 	control->loop->calls->timer_set(control->loop, &control->reconcile_timer, 0);
 }
 
@@ -166,6 +170,7 @@ static void update_broker(struct node *node, uint64_t elapsed_ms)
 {
 	const struct meta *meta = meta_mirror_get(node->cluster->monitor->mirror);
 
+	node->frozen |= node->frozen_due_ms > 0 && control_now_ms() >= node->frozen_due_ms;
 	if (!meta)			/* without a quorum, brokers go on as they were */
 		return;
 	const struct meta_broker *broker = meta_broker(meta, node->id);
@@ -209,6 +214,7 @@ void monitor_update(struct cluster *cluster)
 		monitor->probed_ms = now;
 	credentials_update(cluster, meta_mirror_client(monitor->mirror));
 	for (struct node *node = cluster->nodes; node; node = node->next) {
+		node->obstacle[0] = 0;
 		launcher->calls->poll(launcher, node, &node->process);
 		if (!node->process.running) {
 			node->serving = false;
@@ -234,7 +240,8 @@ int monitor_start_node(struct node *node, char *why)
 
 	node->serving = node->has_served = node->frozen = node->unreachable = node->volume_lost = false;
 	node->started_ms = control_now_ms();
-	node->not_serving_ms = 0;
+	node->not_serving_ms = node->frozen_due_ms = 0;
+	snprintf(node->obstacle, sizeof node->obstacle, "%s", err == E_AGAIN ? why : "");
 	port_probe_close(node->probe);
 	node->probe = NULL;
 	launcher->calls->poll(launcher, node, &node->process);
@@ -245,7 +252,7 @@ int monitor_start_node(struct node *node, char *why)
 		const struct meta *meta = meta_mirror_get(monitor->mirror);
 		const struct meta_broker *previous = meta ? meta_broker(meta, node->id) : NULL;
 
-		node->previous_epoch = previous && previous->registered ? previous->epoch : 0;
+		node->previous_epoch = previous && previous->registered && !launcher->is_remote ? previous->epoch : 0;
 		freeze_detector_broker_started(monitor->detector, node->id);
 	} else {
 		struct quorum_watch *watch = &monitor->quorum[node->id - 1];

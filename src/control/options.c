@@ -11,6 +11,9 @@
 
 #define ACCOUNT_DIGITS 12
 #define REGION_CHARS_MAX 32
+#define DNS_LABEL_CHARS_MAX 63
+#define HOST_CHARS_MAX 253
+#define LOWER_CASE_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
 
 #define AT(member) offsetof(struct options, member)
 
@@ -34,6 +37,23 @@ static const struct setting {
 	{ "log-output", AT(log_output), "stderr", "stderr, syslog or the path of a file" },
 	{ "dev-brokers", AT(dev_brokers), NULL, "HOST:PORT,... of the brokers of moldau dev, for the console" },
 	{ "dev-metrics-port", AT(dev_metrics_port), "0", "the port of their /metrics; 0: none" },
+	{ "store", AT(store), NULL, "HOST:PORT,... of a quorum that holds the state of several replicas" },
+	{ "store-tls-certificate", AT(store_tls_certificate), NULL, "PEM file of the certificate for that quorum" },
+	{ "store-tls-key", AT(store_tls_key), NULL, "PEM file of its key" },
+	{ "store-tls-ca", AT(store_tls_ca), NULL, "PEM file of that quorum's CA" },
+	{ "replica-ip", AT(replica_ip), NULL, "the IP address at which the other replicas reach this one" },
+	{ "launcher", AT(launcher), "local", "where nodes run: local or kubernetes" },
+	{ "kubeconfig", AT(kubernetes.kubeconfig), NULL, "file with the API server (the pod's service account)" },
+	{ "kubernetes-namespace", AT(kubernetes.namespace), NULL, "of all clusters (the credential's own)" },
+	{ "kubernetes-installation", AT(kubernetes.installation), "moldau", "the label of this daemon's objects" },
+	{ "kubernetes-image", AT(kubernetes.image), NULL, "the container image of nodes" },
+	{ "kubernetes-storage-class", AT(kubernetes.storage_class), NULL, "of volumes (the default class)" },
+	{ "kubernetes-zone-label", AT(kubernetes.zone_label), "topology.kubernetes.io/zone", "of subnets; or none" },
+	{ "kubernetes-resources", AT(kubernetes.resources), "true", "false: pods request no CPU or memory" },
+	{ "kubernetes-pod-spec", AT(kubernetes.pod_spec), "{}", "JSON that is merged into each pod's spec" },
+	{ "kubernetes-public-service", AT(kubernetes.public_service), "LoadBalancer", "public access; or NodePort" },
+	{ "kubernetes-public-host", AT(kubernetes.public_host), NULL, "where clients reach node ports" },
+	{ "kubernetes-public-annotations", AT(kubernetes.public_annotations), "{}", "JSON, for public Services" },
 	{ "stop-clusters", 0, NULL, "stop the nodes of all clusters and exit; the daemon must not run" },
 };
 
@@ -47,13 +67,13 @@ static const char **value_of(struct options *options, const struct setting *sett
 void options_print_help(FILE *to)
 {
 	fputs("usage: moldau-control [-n] [-c FILE] [--NAME VALUE]...\n"
-	      "  -n                        check the settings and exit\n"
-	      "  -c FILE                   settings, one NAME=VALUE a line; options override them\n", to);
+	      "  -n                              check the settings and exit\n"
+	      "  -c FILE                         settings, one NAME=VALUE a line; options override them\n", to);
 	for (size_t i = 0; i <= SETTINGS_N; i++) {
-		fprintf(to, "  --%-23s %s", settings[i].name, settings[i].help);
+		fprintf(to, "  --%-29s %s", settings[i].name, settings[i].help);
 		fprintf(to, settings[i].fallback ? " (%s)\n" : "\n", settings[i].fallback);
 	}
-	fputs("  --version                 print the version and exit\nSee moldau-control(8).\n", to);
+	fputs("  --version                       print the version and exit\nSee moldau-control(8).\n", to);
 }
 
 /* "data.dir" and "data-dir" are the same setting. */
@@ -109,6 +129,78 @@ static bool consists_of(const char *text, const char *chars, size_t min, size_t 
 	return text[len] == 0 && len >= min && len <= max;
 }
 
+static bool is_printable(const char *text)
+{
+	for (const char *c = text; *c; c++)
+		if (*c <= ' ' || *c > '~')
+			return false;
+	return text[0] != 0;
+}
+
+static bool is_either(const char *text, const char *first, const char *second)
+{
+	return strcmp(text, first) == 0 || strcmp(text, second) == 0;
+}
+
+static bool is_json_object(const char *text)
+{
+	json_t *value = json_loads(text, 0, NULL);
+	bool valid = json_is_object(value);
+
+	json_decref(value);
+	return valid;
+}
+
+static bool is_dns_label(const char *text)
+{
+	return consists_of(text, LOWER_CASE_AND_DIGITS "-", 1, DNS_LABEL_CHARS_MAX) && text[0] != '-' &&
+	       text[strlen(text) - 1] != '-';
+}
+
+bool options_use_kubernetes(const struct options *options)
+{
+	return strcmp(options->launcher, "kubernetes") == 0;
+}
+
+static const char *find_kubernetes_problem(const struct options *options)
+{
+	const char *host = options->kubernetes.public_host;
+
+	if (!options->kubernetes.image || !is_printable(options->kubernetes.image))
+		return "kubernetes-image must name the container image of nodes";
+	if (!is_dns_label(options->kubernetes.installation) ||
+	    (options->kubernetes.namespace && !is_dns_label(options->kubernetes.namespace)))
+		return "kubernetes-installation and kubernetes-namespace take at most 63 of a-z, 0-9 and inner '-'";
+	if (!is_printable(options->kubernetes.zone_label) ||
+	    (options->kubernetes.storage_class && !is_printable(options->kubernetes.storage_class)))
+		return "kubernetes-zone-label and kubernetes-storage-class must be names";
+	if (!is_either(options->kubernetes.resources, "true", "false"))
+		return "kubernetes-resources must be true or false";
+	if (!is_json_object(options->kubernetes.pod_spec) || !is_json_object(options->kubernetes.public_annotations))
+		return "kubernetes-pod-spec and kubernetes-public-annotations must be JSON objects";
+	if (!is_either(options->kubernetes.public_service, "LoadBalancer", "NodePort"))
+		return "kubernetes-public-service must be LoadBalancer or NodePort";
+	if (strcmp(options->kubernetes.public_service, "NodePort") == 0 &&
+	    (!host || !consists_of(host, LOWER_CASE_AND_DIGITS "-.:", 1, HOST_CHARS_MAX)))
+		return "with NodePort, kubernetes-public-host must be the name or address at which clients reach nodes";
+	if (options->stop_clusters || strcmp(options->stop_clusters_on_exit, "true") == 0)
+		return "clusters on Kubernetes cannot be stopped by stop-clusters or stop-clusters-on-exit";
+	return NULL;
+}
+
+static const char *find_launcher_problem(const struct options *options)
+{
+	if (!is_either(options->launcher, "local", "kubernetes"))
+		return "launcher must be local or kubernetes";
+	if (!options_use_kubernetes(options))
+		return options->store ? "store needs launcher kubernetes: replicas cannot share local processes" : NULL;
+	if (options->store && (!options->store_tls_certificate || !options->store_tls_key || !options->store_tls_ca))
+		return "store needs store-tls-certificate, store-tls-key and store-tls-ca";
+	if (options->store && (!options->replica_ip || !consists_of(options->replica_ip, "0123456789abcdef.:", 2, 45)))
+		return "with store, replica-ip must be the IP address of this replica";
+	return find_kubernetes_problem(options);
+}
+
 static const char *find_problem(const struct options *options)
 {
 	const char *colon = strrchr(options->listen, ':');
@@ -125,13 +217,13 @@ static const char *find_problem(const struct options *options)
 		return "certificate-lifetime-s must be a number from 10 to 99999999";
 	if (!options->tls_certificate != !options->tls_key)
 		return "tls-certificate and tls-key go together";
-	if (!consists_of(options->region, "abcdefghijklmnopqrstuvwxyz0123456789-", 1, REGION_CHARS_MAX))
+	if (!consists_of(options->region, LOWER_CASE_AND_DIGITS "-", 1, REGION_CHARS_MAX))
 		return "region must consist of lower-case letters, digits and '-', such as us-east-1";
 	if (!consists_of(options->account_id, "0123456789", ACCOUNT_DIGITS, ACCOUNT_DIGITS))
 		return "account-id must have 12 digits";
 	if (strcmp(options->stop_clusters_on_exit, "true") != 0 && strcmp(options->stop_clusters_on_exit, "false") != 0)
 		return "stop-clusters-on-exit must be true or false";
-	return NULL;
+	return find_launcher_problem(options);
 }
 
 static bool read_arguments(struct options *options, int argc, char **argv, const char **ret_file, char *why)

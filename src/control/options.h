@@ -14,6 +14,12 @@ struct options {			/* a string is NULL if it is not set and has no default */
 	const char *pid_file, *log_output;
 	const char *stop_clusters_on_exit;	/* "true" or "false" */
 	const char *dev_brokers, *dev_metrics_port;
+	const char *store, *store_tls_certificate, *store_tls_key, *store_tls_ca, *replica_ip;
+	const char *launcher;		/* "local" or "kubernetes" */
+	struct {
+		const char *kubeconfig, *namespace, *installation, *image, *storage_class, *zone_label, *resources;
+		const char *pod_spec, *public_service, *public_host, *public_annotations;
+	} kubernetes;
 	bool check_only;		/* -n */
 	bool stop_clusters;		/* --stop-clusters */
 	struct properties file;		/* owns the values that came from -c */
@@ -21,6 +27,7 @@ struct options {			/* a string is NULL if it is not set and has no default */
 
 /* Returns false with a message in why (CONTROL_WHY_BYTES). */
 bool options_parse(struct options *options, int argc, char **argv, char *why);
+bool options_use_kubernetes(const struct options *options);
 void options_print_help(FILE *to);
 
 #endif

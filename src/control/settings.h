@@ -9,5 +9,7 @@
 json_t *settings_for_node(const struct node *node, int workers_max);
 /* Whether brokers serve /metrics at MSK's port too. They always do at PORT_METRICS, for the console. */
 bool settings_has_open_monitoring(const struct cluster *cluster);
+/* A new array: the settings as arguments of the node's program. */
+json_t *settings_to_arguments(const struct node *node, json_t *settings);
 
 #endif

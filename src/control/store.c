@@ -32,6 +32,7 @@ struct store {
 	struct net *net;
 	struct loop *loop;
 	char *address;
+	const char *leader_path;	/* NULL: the client is the store's own */
 	struct store_events events;
 	void *ctx;
 	struct qclient *client;
@@ -40,7 +41,7 @@ struct store {
 	json_t *changed[STORE_TABLES_N];	/* id -> revision of its last change that is not committed */
 	json_t *existing;		/* the set of paths that are in the tree */
 	int listed;			/* tables that `existing` is current for */
-	bool loaded, busy;
+	bool loaded, busy, stopped;
 	int last_error;			/* logged already */
 	uint64_t revision, writing, durable;
 };
@@ -59,7 +60,8 @@ static void retry_after_error(struct store *s, int err)
 {
 	if (err != s->last_error)
 		log_os("control", LOG_OS_WARN, "the state store is unavailable; retrying", err_text(err),
-		       "See store/quorum.log in the data directory, and whether its disk is full.");
+		       s->leader_path ? "See the logs of its nodes, and whether their disks are full." :
+					"See store/quorum.log in the data directory, and whether its disk is full.");
 	s->last_error = err;
 	s->listed = 0;
 	json_object_clear(s->existing);
@@ -158,12 +160,17 @@ static void add_write(struct store *s, struct batch *batch, const char *path, co
 
 static void write_changes(struct store *s)
 {
-	size_t capacity = 1;
+	size_t capacity = 2;
 
 	for (int table = 0; table < STORE_TABLES_N; table++)
 		capacity += 1 + json_object_size(s->changed[table]);
 	struct batch batch = { .ops = mem_alloc(capacity * sizeof *batch.ops) };
 
+	if (s->leader_path)		/* ELECT-1 */
+		batch.ops[batch.n++] = (struct q_op){
+			.kind = Q_CHECK, .version = -1,
+			.path = str_of(mem_strdup(s->leader_path, strlen(s->leader_path))),
+		};
 	add_write(s, &batch, ROOT, json_null());	/* always, so that the batch is never empty */
 	for (int table = 0; table < STORE_TABLES_N; table++) {
 		char path[PATH_BYTES];
@@ -201,9 +208,9 @@ static void sync_tree(struct loop_timer *timer)
 {
 	struct store *s = timer->user;
 
-	if (s->busy)
+	if (s->busy || s->stopped)
 		return;
-	if (!s->client || q_state(s->client) == Q_EXPIRED)
+	if (!s->leader_path && (!s->client || q_state(s->client) == Q_EXPIRED))
 		connect_client(s);
 	if (s->listed < STORE_TABLES_N) {
 		s->busy = true;
@@ -228,6 +235,22 @@ struct store *store_open(struct net *net, struct loop *loop, const char *address
 	}
 	schedule_sync(s, 0);
 	return s;
+}
+
+struct store *store_open_elected(struct qclient *client, const char *leader_path, struct loop *loop,
+				 const struct store_events *events, void *ctx)
+{
+	struct store *s = store_open(NULL, loop, "", events, ctx);
+
+	s->client = client;
+	s->leader_path = leader_path;
+	return s;
+}
+
+void store_stop(struct store *s)
+{
+	s->stopped = true;
+	s->last_error = E_CLOSED;	/* what its pending calls end with */
 }
 
 json_t *store_records(const struct store *s, enum store_table table)

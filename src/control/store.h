@@ -18,6 +18,7 @@
 enum store_table { STORE_CLUSTERS, STORE_OPERATIONS, STORE_KEYS, STORE_RESPONSES, STORE_CONFIGURATIONS,
 		   STORE_AUTHORITIES, STORE_SECRETS, STORE_TABLES_N };
 
+struct qclient;
 struct store;
 
 struct store_events {
@@ -28,6 +29,11 @@ struct store_events {
 
 struct store *store_open(struct net *net, struct loop *loop, const char *address, const struct store_events *events,
 			 void *ctx);
+/* The same on the session of an elected replica (election.h). Batches are written only while `leader_path` exists. */
+struct store *store_open_elected(struct qclient *client, const char *leader_path, struct loop *loop,
+				 const struct store_events *events, void *ctx);
+/* Nothing is read or written any more. */
+void store_stop(struct store *s);
 
 /* An object of all records by id. The store owns it. */
 json_t *store_records(const struct store *s, enum store_table table);

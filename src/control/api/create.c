@@ -29,7 +29,7 @@ const struct shape throughput_shape[] = {
 
 const struct shape connectivity_shape[] = {
 	ONLY_VALUE("networkType", "IPV4|DUAL", "IPV4", "IPv6"),
-	OBJECT("publicAccess", ONLY_VALUE("type", "DISABLED|SERVICE_PROVIDED_EIPS", "DISABLED", "Public access")),
+	OBJECT("publicAccess", { "type", SHAPE_STRING, .values = "DISABLED|SERVICE_PROVIDED_EIPS" }),
 	OBJECT("vpcConnectivity", OBJECT("clientAuthentication",
 		OBJECT("sasl", DISABLED("scram", "VPC connectivity"), DISABLED("iam", "VPC connectivity")),
 		DISABLED("tls", "VPC connectivity"))),

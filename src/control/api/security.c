@@ -5,6 +5,7 @@
 
 #include "control/api/routes.h"
 #include "control/certificates.h"
+#include "control/launcher/launcher.h"
 #include "control/listeners.h"
 #include "control/operations/update.h"
 #include "control/record.h"
@@ -78,6 +79,18 @@ static bool check_authorities(struct call *call, const json_t *spec)
 	return true;
 }
 
+static bool check_public_access(struct call *call, const json_t *spec)
+{
+	if (!listeners_are_public(spec))
+		return true;
+	if (!call->control->launcher->is_remote)
+		return call_fail(call, API_BAD_REQUEST, "type", "Public access is supported only on Kubernetes.");
+	if (listeners_accept_unauthenticated(spec) || !listeners_encrypt_replication(spec))
+		return call_fail(call, API_BAD_REQUEST, "type", "Public access needs authentication, no "
+				 "unauthenticated access, and inCluster encryption.");
+	return true;
+}
+
 bool security_check_spec(struct call *call, const json_t *spec)
 {
 	const char *mode = record_text(spec, CLIENT_BROKER);
@@ -93,7 +106,7 @@ bool security_check_spec(struct call *call, const json_t *spec)
 		return call_fail(call, API_BAD_REQUEST, "clientBroker",
 				 "Plaintext clients cannot authenticate. Set " CLIENT_BROKER " to TLS, or "
 				 "clientAuthentication.unauthenticated.enabled to true.");
-	return check_authorities(call, spec);
+	return check_public_access(call, spec) && check_authorities(call, spec);
 }
 
 static json_t *select_members(const json_t *spec)

@@ -3,6 +3,7 @@
 
 #include "base/conf.h"
 #include "control/api/routes.h"
+#include "control/api/security.h"
 #include "control/catalog.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
@@ -133,7 +134,7 @@ static void measure_volumes(const struct cluster *cluster, double *ret_total, do
 	struct launcher *launcher = cluster->control->launcher;
 
 	*ret_total = *ret_largest = 0;
-	for (struct node *node = cluster->nodes; node; node = node->next) {
+	for (struct node *node = cluster->nodes; node && launcher->calls->volume_used_bytes; node = node->next) {
 		double bytes = node->kind == NODE_BROKER ? (double)launcher->calls->volume_used_bytes(launcher, node) :
 			0;
 
@@ -318,9 +319,14 @@ void handle_update_monitoring(struct call *call)
 
 void handle_update_connectivity(struct call *call)
 {
-	if (updates_check_cluster(call))
+	json_t *spec = json_deep_copy(current_spec(call));
+
+	json_object_set(record_get(spec, "brokerNodeGroupInfo"), "connectivityInfo",
+			record_get(call->input, "connectivityInfo"));
+	if (updates_check_cluster(call) && security_check_spec(call, spec))
 		begin_with_members(call, &operation_update_connectivity, "brokerNodeGroupInfo",
 				   requested_members(call));
+	json_decref(spec);
 }
 
 void handle_update_rebalancing(struct call *call)
@@ -345,6 +351,10 @@ static void resize_volumes(struct call *call, const struct operation_type *type,
 
 	if (!updates_check_cluster(call))
 		return;
+	if (gib < old && !call->control->launcher->calls->volume_used_bytes) {
+		call_fail(call, API_BAD_REQUEST, "volumeSizeGB", "A volume on Kubernetes cannot shrink.");
+		return;
+	}
 	if (gib < old)
 		measure_volumes(call->cluster, &total, &largest);
 	if (largest / GIB > FILL_MAX * (double)gib) {

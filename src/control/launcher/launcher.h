@@ -21,7 +21,15 @@ enum volume_state {
 
 struct launcher {
 	const struct launcher_calls *calls;
+	const char *identity;		/* `launcher` in the record of its clusters; "" for the local one */
+	/* Nodes run on other machines and are restarted there. A new process may register before start() returns OK,
+	 * and a node that cannot be reached from here may be well. */
+	bool is_remote;
+	uint32_t timeout_factor;	/* for the timeouts of steps */
+	uint32_t exit_report_ms;	/* how long poll() may go on reporting a process that has ended */
 };
+
+typedef bool node_predicate(const struct node *node);
 
 struct launcher_calls {
 	/* Sets `address` in the record of each node and `portOffset` in that of the cluster. */
@@ -38,7 +46,7 @@ struct launcher_calls {
 
 	/* Starts the node on its volume, with settings_for_node() and its certificates. OK if it runs already. */
 	int (*start)(struct launcher *l, struct node *node, char *why);
-	/* Asks for a controlled shutdown, or with `force` kills the node. */
+	/* Asks for a controlled shutdown, or with `force` kills the node. Also ends a start that is under way. */
 	void (*stop)(struct launcher *l, struct node *node, bool force);
 	/* Gives a serving node new certificates without a restart, and calls certificates_note_issued(). */
 	int (*renew_certificates)(struct launcher *l, struct node *node, char *why);
@@ -47,10 +55,17 @@ struct launcher_calls {
 	void (*describe_log)(struct launcher *l, const struct node *node, char *ret);
 
 	enum volume_state (*volume_state)(struct launcher *l, struct node *node);
+	/* NULL if volumes cannot be measured. Those cannot shrink either. */
 	uint64_t (*volume_used_bytes)(struct launcher *l, struct node *node);
 	/* Gives a stopped node an empty volume. An old one is set aside and never deleted: on success `why` says where
 	 * it is, or is empty. */
 	int (*create_volume)(struct launcher *l, struct node *node, char *why);
+
+	/* These may be NULL. */
+	/* Gives a running node the volume size and the public addresses of a changed spec. */
+	int (*prepare_node)(struct launcher *l, struct node *node, char *why);
+	/* Called once a second for a cluster that is being created or is active. */
+	void (*maintain)(struct launcher *l, struct cluster *cluster, node_predicate *is_in_sync);
 };
 
 #endif

@@ -74,25 +74,17 @@ static void close_node(struct launcher *l, struct node *node)
 /* A new array of the node's arguments, after the program's path. */
 static json_t *build_arguments(struct launcher *l, const struct node *node)
 {
-	json_t *settings = settings_for_node(node, (int)cpu_available()), *arguments = json_array(), *value;
+	json_t *settings = settings_for_node(node, (int)cpu_available());
 	bool is_broker = node->kind == NODE_BROKER;
 	char path[LOCAL_PATH_BYTES];
-	const char *name;
 
 	json_object_set_new(settings, is_broker ? "log.dirs" : "data-dir",
 			    json_string_nocheck(local_node_path(l, node, "volumes", "", path)));
 	if (is_broker)
 		json_object_set_new(settings, "run.dir", json_string(local_run_directory(node, path)));
 	local_add_certificate_settings(l, node, settings);
-	json_object_foreach(settings, name, value) {
-		size_t cap = strlen(name) + json_string_length(value) + 2;
-		char *assignment = mem_alloc(cap);
+	json_t *arguments = settings_to_arguments(node, settings);
 
-		snprintf(assignment, cap, "%s=%s", name, json_string_value(value));
-		json_array_append_new(arguments, is_broker ? json_string("--set") : json_sprintf("--%s", name));
-		json_array_append_new(arguments, is_broker ? json_string_nocheck(assignment) : json_incref(value));
-		mem_free(assignment);
-	}
 	json_decref(settings);
 	return arguments;
 }
@@ -193,7 +185,7 @@ struct launcher *local_launcher_open(const struct local_options *options)
 	};
 	struct local_launcher *local = mem_alloc(sizeof *local);
 
-	*local = (struct local_launcher){ { &calls }, *options };
+	*local = (struct local_launcher){ { &calls, .identity = "", .timeout_factor = 1 }, *options };
 	local_empty_trash(&local->launcher);
 	return &local->launcher;
 }

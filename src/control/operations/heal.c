@@ -241,6 +241,22 @@ static void begin_healing(struct node *node, const struct fault *fault)
 	log_os("control", LOG_OS_WARN, "healing a node", detail, NULL);
 }
 
+/*
+ * If several remote nodes cannot be reached, the fault may be in this process's network or DNS, and killing them would
+ * stop a cluster that serves. A frozen broker is different: the cluster's own quorum has found that.
+ */
+static bool is_fault_in_doubt(const struct node *node)
+{
+	if (!node->cluster->control->launcher->is_remote || !node->process.running || node->volume_lost)
+		return false;
+	if (node->kind == NODE_QUORUM)
+		return !monitor_has_majority(node->cluster, node);
+	for (const struct node *other = node->cluster->nodes; other && !node->frozen; other = other->next)
+		if (other != node && (other->unreachable || operation_find_for_node(other)))
+			return true;
+	return false;
+}
+
 void heal_faulty_nodes(struct cluster *cluster)
 {
 	if (!cluster_is_in_state(cluster, "ACTIVE"))
@@ -248,7 +264,8 @@ void heal_faulty_nodes(struct cluster *cluster)
 	for (struct node *node = cluster->nodes; node; node = node->next) {
 		struct fault fault = diagnose_node(node);
 
-		if (fault.code && !operation_find_for_node(node) && !node_has_flag(node, "transient"))
+		if (fault.code && !operation_find_for_node(node) && !node_has_flag(node, "transient") &&
+		    !is_fault_in_doubt(node))
 			begin_healing(node, &fault);
 	}
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "control/launcher/launcher.h"
 #include "control/operations/update.h"
 #include "control/record.h"
 #include "control/store.h"
@@ -159,6 +160,16 @@ static void end_operation(struct operation *op, bool succeeded)
 		  record_text(op->record, "error.message"));
 }
 
+/* What the launcher waits for, such as a pod that cannot be scheduled, says more than the step's own detail. */
+static void report_obstacle(struct operation *op)
+{
+	for (const struct node *node = op->cluster->nodes; node; node = node->next)
+		if (node->obstacle[0] && (op->node ? node == op->node : !operation_find_for_node(node))) {
+			step_set_detail(op, "%s: %s", node->name, node->obstacle);
+			return;
+		}
+}
+
 static enum step_result run_step(struct operation *op, json_t *record)
 {
 	const struct step *step = op->type->steps;
@@ -172,9 +183,12 @@ static enum step_result run_step(struct operation *op, json_t *record)
 	if (!record_get(record, "startTime"))
 		set_status(op, record, "IN_PROGRESS", "startTime");
 	enum step_result result = step->run(op);
+	uint32_t timeout_s = step->timeout_s * op->cluster->control->launcher->timeout_factor;
 
-	if (result == STEP_WAIT && step->timeout_s > 0 && step_elapsed_ms(op) > step->timeout_s * UINT64_C(1000))
-		return step_fail(op, "TIMEOUT", "%s did not finish in %u s: %s", step->name, step->timeout_s,
+	if (result == STEP_WAIT)
+		report_obstacle(op);
+	if (result == STEP_WAIT && timeout_s > 0 && step_elapsed_ms(op) > timeout_s * UINT64_C(1000))
+		return step_fail(op, "TIMEOUT", "%s did not finish in %u s: %s", step->name, timeout_s,
 				 record_text(record, "detail"));
 	return result;
 }

@@ -2,14 +2,37 @@
 #include "control/operations/reconciler.h"
 
 #include "control/certificates.h"
+#include "control/election.h"
+#include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/heal.h"
 #include "control/operations/operation.h"
+#include "control/operations/plan.h"
 #include "control/record.h"
 #include "control/store.h"
 
 #define BUSY_INTERVAL_US 20000		/* between passes while an operation runs */
 #define IDLE_INTERVAL_US 200000
+#define MAINTAIN_INTERVAL_MS 1000
+
+static bool is_in_sync(const struct node *node)
+{
+	const struct meta *meta = monitor_metadata(node->cluster);
+
+	return meta && (node->kind == NODE_QUORUM || plan_summarize_replicas(meta, node->id).lagging == 0);
+}
+
+static void maintain_cluster(struct cluster *cluster)
+{
+	struct launcher *launcher = cluster->control->launcher;
+
+	if (!launcher->calls->maintain || !cluster->monitor ||
+	    control_now_ms() - cluster->maintained_ms < MAINTAIN_INTERVAL_MS ||
+	    !(cluster_is_in_state(cluster, "CREATING") || cluster_is_in_state(cluster, "ACTIVE")))
+		return;
+	cluster->maintained_ms = control_now_ms();
+	launcher->calls->maintain(launcher, cluster, is_in_sync);
+}
 
 static void reconcile_cluster(struct cluster *cluster)
 {
@@ -20,6 +43,7 @@ static void reconcile_cluster(struct cluster *cluster)
 	if (!cluster->deleted) {
 		certificates_renew(cluster);
 		heal_faulty_nodes(cluster);
+		maintain_cluster(cluster);
 		return;
 	}
 	monitor_close(cluster);
@@ -32,6 +56,8 @@ static void run_pass(struct loop_timer *timer)
 	struct control *control = timer->user;
 	bool busy = false;
 
+	if (control->election && !election_is_leader(control->election))
+		return;			/* ELECT-2 */
 	for (const struct cluster *cluster = control->clusters; cluster; cluster = cluster->next)
 		busy |= operation_find_active(cluster) != NULL;
 	/* First, so that an operation that begins in this pass can ask for the next one at once. */

@@ -15,6 +15,7 @@
 
 #define STOP_TIMEOUT_MS 60000		/* then it is killed */
 #define START_ERROR_MS 5000		/* for which the launcher may fail to start it */
+#define START_TIMEOUT_MS 600000		/* for which it may be at work on that */
 #define FAILED_STARTS_MAX 2
 
 static bool is_listed_for_restart(const struct operation *op, const struct node *node)
@@ -97,7 +98,7 @@ static enum step_result start_owned_node(struct operation *op)
 		return give_up_node(op, node->process.exit);
 	int err = monitor_start_node(node, why);
 
-	if (err != OK && err != E_AGAIN && step_elapsed_ms(op) > START_ERROR_MS)
+	if (err != OK && step_elapsed_ms(op) > (err == E_AGAIN ? START_TIMEOUT_MS : START_ERROR_MS))
 		return give_up_node(op, why);
 	report(op, " is starting", node);
 	return STEP_WAIT;

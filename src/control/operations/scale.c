@@ -125,8 +125,7 @@ static enum step_result stop_brokers(struct operation *op)
 		if (operation_find_for_node(node))
 			operation_abort(operation_find_for_node(node), "the broker is being removed");
 		node_set_flag(node, "transient", true);
-		if (node->process.running)
-			monitor_stop_node(node, step_elapsed_ms(op) > STOP_TIMEOUT_MS);
+		monitor_stop_node(node, step_elapsed_ms(op) > STOP_TIMEOUT_MS);
 		if (node->process.running || (broker && broker->registered)) {
 			step_set_detail(op, "waiting for %s to stop", node->name);
 			result = STEP_WAIT;
@@ -171,8 +170,11 @@ static enum step_result remove_brokers(struct operation *op)
 	operation_release_state(op);
 	int err = launcher->calls->destroy_node(launcher, node, why);
 
+	if (err == E_AGAIN)
+		step_set_detail(op, "%s", why);
 	if (err != OK)
 		return err == E_AGAIN ? STEP_WAIT : step_fail(op, "DELETE_FAILED", "%s", why);
+	step_set_detail(op, "%s is deleted", node->name);
 	operation_forget_node(node);
 	monitor_remove_node(node);
 	cluster_remove_node(node);

@@ -5,9 +5,12 @@
 #include <string.h>
 
 #include "control/configuration.h"
+#include "control/launcher/launcher.h"
 #include "control/operations/broker_steps.h"
 #include "control/record.h"
 #include "control/settings.h"
+
+#define PREPARE_TIMEOUT_MS 600000
 
 struct operation *update_find_running(const struct cluster *cluster)
 {
@@ -98,8 +101,37 @@ void update_end(struct operation *op, bool succeeded)
 		cluster_advance_version(op->cluster);
 }
 
+/* A change that the launcher cannot make is taken back. No node has been restarted for it yet. */
+static enum step_result prepare_brokers(struct operation *op)
+{
+	struct launcher *launcher = op->cluster->control->launcher;
+	enum step_result result = STEP_DONE;
+	char why[CONTROL_WHY_BYTES];
+
+	step_set_detail(op, "the volumes and addresses are ready");
+	for (struct node *node = op->cluster->nodes; node && launcher->calls->prepare_node; node = node->next) {
+		int err = node->kind == NODE_BROKER ? launcher->calls->prepare_node(launcher, node, why) : OK;
+
+		if (err == OK)
+			continue;
+		step_set_detail(op, "%s: %s", node->name, why);
+		result = STEP_WAIT;
+		if (err != E_AGAIN || step_elapsed_ms(op) > PREPARE_TIMEOUT_MS) {
+			json_object_set(op->cluster->record, "spec", record_get(op->record, "specBefore"));
+			cluster_save(op->cluster);
+			return step_fail(op, "PREPARATION_FAILED", "%s: %s", node->name, why);
+		}
+	}
+	return result;
+}
+
 static const struct step restart_steps[] = { { "RESTART_NODES", update_restart_nodes, 0 }, { 0 } };
-static const struct step live_steps[] = { { "APPLY_SETTINGS", update_apply_settings, 0 }, { 0 } };
+static const struct step live_steps[] = {
+	{ "PREPARE_BROKERS", prepare_brokers, 0 }, { "APPLY_SETTINGS", update_apply_settings, 0 }, { 0 },
+};
+static const struct step connectivity_steps[] = {
+	{ "PREPARE_BROKERS", prepare_brokers, 0 }, { "RESTART_NODES", update_restart_nodes, 0 }, { 0 },
+};
 /* The restarts come first, so that their rollback has no dynamic setting to undo. */
 static const struct step settings_steps[] = {
 	{ "RESTART_NODES", update_restart_nodes, 0 }, { "APPLY_SETTINGS", update_apply_settings, 0 }, { 0 },
@@ -116,7 +148,7 @@ const struct operation_type operation_update_configuration = UPDATE("UPDATE_CLUS
 const struct operation_type operation_update_monitoring = UPDATE("UPDATE_MONITORING", restart_steps);
 const struct operation_type operation_update_broker_storage = UPDATE("INCREASE_BROKER_STORAGE", live_steps);
 const struct operation_type operation_update_storage = UPDATE("UPDATE_STORAGE", live_steps);
-const struct operation_type operation_update_connectivity = UPDATE("UPDATE_CONNECTIVITY", restart_steps);
+const struct operation_type operation_update_connectivity = UPDATE("UPDATE_CONNECTIVITY", connectivity_steps);
 const struct operation_type operation_update_rebalancing = UPDATE("UPDATE_REBALANCING", rebalance_steps);
 const struct operation_type operation_update_security = UPDATE("UPDATE_SECURITY", restart_steps);
 const struct operation_type operation_upgrade_software = UPDATE("UPGRADE_SOFTWARE", restart_steps);

@@ -1,0 +1,72 @@
+{{- $control := dict "root" . "component" "control" "port" 9080 }}
+{{- $store := list }}
+{{- range until 3 }}
+{{- $store = append $store (print (include "moldau.storeHost" (dict "root" $ "index" .)) ":9093") }}
+{{- end }}
+{{- $podSpec := merge (deepCopy .Values.nodes.podSpec) (dict "imagePullSecrets" .Values.imagePullSecrets) }}
+{{- $settings := dict
+  "data-dir" "/var/lib/moldau/control" "listen" ":9080"
+  "tls-certificate" "/etc/moldau/api/tls.crt" "tls-key" "/etc/moldau/api/tls.key"
+  "store" (join "," $store) "store-tls-ca" "/etc/moldau/store/ca.crt"
+  "store-tls-certificate" "/etc/moldau/store/control.pem" "store-tls-key" "/etc/moldau/store/control.pem"
+  "launcher" "kubernetes" "kubernetes-installation" .Release.Name "kubernetes-image" .Values.image
+  "kubernetes-storage-class" .Values.storageClass "kubernetes-zone-label" .Values.zoneLabel
+  "kubernetes-resources" (toString .Values.nodes.requestResources) "kubernetes-pod-spec" (toJson $podSpec)
+  "kubernetes-public-service" .Values.publicAccess.serviceType "kubernetes-public-host" .Values.publicAccess.host
+  "kubernetes-public-annotations" (toJson .Values.publicAccess.annotations) }}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "moldau.selector" $control | nindent 4 }}
+spec:
+  selector: {{- include "moldau.selector" $control | nindent 4 }}
+  ports:
+    - {name: https, port: 9080}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ .Release.Name }}-control
+  labels: {{- include "moldau.selector" $control | nindent 4 }}
+spec:
+  replicas: {{ .Values.control.replicas }}
+  selector:
+    matchLabels: {{- include "moldau.selector" $control | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "moldau.selector" $control | nindent 8 }}
+    spec:
+      {{- include "moldau.podSpec" $control | nindent 6 }}
+      serviceAccountName: {{ .Release.Name }}-control
+      containers:
+        - {{ include "moldau.container" $control | nindent 10 | trim }}
+          resources: {{ toJson .Values.control.resources }}
+          env:
+            - name: POD_IP
+              valueFrom:
+                fieldRef: {fieldPath: status.podIP}
+            - {name: MOLDAU_RELOAD_DIRECTORY, value: /etc/moldau/api}
+          args:
+            - moldau-control
+            - --replica-ip
+            - $(POD_IP)
+            {{- range $name, $value := mergeOverwrite $settings .Values.control.settings }}
+            {{- /* Helm reads the numbers of a values file as floats, and would print large ones with an exponent. */}}
+            {{- with kindIs "float64" $value | ternary (int64 $value) $value | toString }}
+            - --{{ $name }}
+            - {{ replace "$" "$$" . | quote }}
+            {{- end }}
+            {{- end }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/moldau}
+            - {name: api-tls, mountPath: /etc/moldau/api}
+            - {name: store-tls, mountPath: /etc/moldau/store}
+      volumes:
+        - {name: data, emptyDir: {}}
+        - name: api-tls
+          secret: {secretName: {{ .Release.Name }}-api-tls, defaultMode: 288}
+        - name: store-tls
+          secret: {secretName: {{ .Release.Name }}-store-tls, defaultMode: 288}
+---
+{{ include "moldau.budget" $control }}

@@ -1,0 +1,111 @@
+/* api.c - see api.h. */
+#include "control/kubernetes/api.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "control/control.h"
+#include "control/record.h"
+#include "os/file_os.h"
+
+#define RESPONSE_BYTES_MAX (64u << 20)
+#define RETRY_AFTER_MAX_S 60
+#define BACKOFF_MIN_MS UINT64_C(200)
+#define BACKOFF_DOUBLINGS_MAX 5
+
+const struct kube_kind_info kube_kinds[KUBE_KINDS_N] = {
+	[KUBE_POD] = { "Pod", "v1", "pods" },
+	[KUBE_STATEFUL_SET] = { "StatefulSet", "apps/v1", "statefulsets" },
+	[KUBE_SERVICE] = { "Service", "v1", "services" },
+	[KUBE_CLAIM] = { "PersistentVolumeClaim", "v1", "persistentvolumeclaims" },
+	[KUBE_SECRET] = { "Secret", "v1", "secrets" },
+	[KUBE_BUDGET] = { "PodDisruptionBudget", "policy/v1", "poddisruptionbudgets" },
+};
+
+struct exchange {
+	struct kube_api *api;
+	struct kube_request request;	/* only the callbacks stay valid */
+};
+
+static void on_line(void *ctx, const char *line, size_t len)
+{
+	struct exchange *exchange = ctx;
+	json_t *event = json_loadb(line, len, JSON_ALLOW_NUL, NULL);
+
+	exchange->request.on_event(exchange->request.ctx, event);
+	json_decref(event);
+}
+
+static void on_response(void *ctx, const struct curl_response *response)
+{
+	struct exchange *exchange = ctx;
+	json_t *body = json_loadb(response->body, response->body_len, JSON_ALLOW_NUL, NULL);
+	uint64_t pause_s = response->retry_after_s < RETRY_AFTER_MAX_S ? response->retry_after_s : RETRY_AFTER_MAX_S;
+	char error[CONTROL_WHY_BYTES];
+
+	if (response->status == 429 || pause_s > 0)
+		exchange->api->throttled_until_ms = control_now_ms() + 1000 * (pause_s > 0 ? pause_s : 1);
+	if (response->status == 0)
+		snprintf(error, sizeof error, "the Kubernetes API server is unreachable: %s", response->error);
+	else
+		snprintf(error, sizeof error, "the Kubernetes API server responded %d: %s", response->status,
+			 record_text(body, "message"));
+	exchange->request.on_done(exchange->request.ctx, response->status, body, error);
+	json_decref(body);
+	mem_free(exchange);
+}
+
+/* Text for mem_free(), or NULL. Without a credential that cannot be read, the request fails and is retried. */
+static char *read_credential(const struct kube_api *api, const char *member)
+{
+	const char *text = record_text(api->access, member);
+	char key[32];
+
+	snprintf(key, sizeof key, "%sFile", member);
+	if (record_get(api->access, key))
+		return file_read_text(record_text(api->access, key), NULL);
+	return mem_strdup(text, strlen(text));
+}
+
+void kube_api_send(struct kube_api *api, const struct kube_request *request)
+{
+	const struct kube_kind_info *kind = &kube_kinds[request->kind];
+	struct exchange *exchange = mem_alloc(sizeof *exchange);
+	json_t *url = json_sprintf("%s/%s/%s/namespaces/%s/%s%s", record_text(api->access, "server"),
+				   strchr(kind->api_version, '/') ? "apis" : "api", kind->api_version, api->namespace,
+				   kind->plural, request->suffix);
+	char *body = request->body ? json_dumps(request->body, JSON_COMPACT) : NULL;
+	char *token = read_credential(api, "token"), *ca = read_credential(api, "ca");
+	char *certificate = read_credential(api, "certificate"), *key = read_credential(api, "key");
+	bool is_patch = strcmp(request->method, "PATCH") == 0;
+
+	if (token)
+		token[strcspn(token, " \r\n")] = 0;
+	*exchange = (struct exchange){ api, *request };
+	curl_os_send(api->curl, &(struct curl_request){
+		.method = request->method, .url = json_string_value(url), .body = body,
+		.content_type = is_patch ? "application/strategic-merge-patch+json" : "application/json",
+		.bearer_token = token, .ca_pem = ca, .certificate_pem = certificate, .key_pem = key,
+		.timeout_s = request->timeout_s, .body_bytes_max = RESPONSE_BYTES_MAX,
+		.on_line = request->on_event ? on_line : NULL }, on_response, exchange);
+	mem_free(token);
+	mem_free(ca);
+	mem_free(certificate);
+	mem_free(key);
+	free(body);
+	json_decref(url);
+}
+
+/* 401: a token is being rotated. 404 and 409: the cache is behind. */
+bool kube_status_is_transient(int status)
+{
+	return status == 0 || status == 401 || status == 404 || status == 408 || status == 409 || status == 429 ||
+	       status >= 500;
+}
+
+uint64_t kube_backoff_ms(int failures)
+{
+	return BACKOFF_MIN_MS << (failures > BACKOFF_DOUBLINGS_MAX ? BACKOFF_DOUBLINGS_MAX : failures - 1);
+}

@@ -1,0 +1,206 @@
+/* launcher.c - see launcher.h. This file has what concerns whole clusters. */
+#include "control/kubernetes/launcher_in.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "control/kubernetes/kubeconfig.h"
+#include "control/kubernetes/pod_status.h"
+#include "control/record.h"
+#include "os/log_os.h"
+
+#define TIMEOUT_FACTOR 5		/* a pod may wait for a new machine, its image and its volume */
+#define EXIT_REPORT_MS 3000		/* the kubelet looks at its containers once a second */
+#define PUBLISH_INTERVAL_US 1000000
+#define WARNING_INTERVAL_MS 60000
+
+static int allocate_node(struct launcher *l, struct node *node, char *why)
+{
+	char name[MANIFEST_NAME_BYTES];
+
+	why[0] = 0;
+	json_object_set_new(node->record, "address", json_sprintf("%s.%s.svc", manifest_name(node, "", name),
+								  kubernetes_of(l)->objects.api.namespace));
+	return OK;
+}
+
+static int allocate_cluster(struct launcher *l, struct cluster *cluster, char *why)
+{
+	for (struct node *node = cluster->nodes; node; node = node->next)
+		allocate_node(l, node, why);
+	json_object_set_new(cluster->record, "portOffset", json_integer(0));
+	json_object_set_new(cluster->record, "launcher", json_string(l->identity));
+	return OK;
+}
+
+/* Deletes the objects of one kind of the cluster, or of one node. */
+static int delete_all_of_kind(struct kube_objects *objects, enum kube_kind kind, const struct cluster *cluster,
+			      const struct node *node, char *why)
+{
+	const char *name;
+	json_t *object;
+	int result = OK;
+
+	json_object_foreach(objects->caches[kind].objects, name, object) {
+		const json_t *labels = record_get(object, "metadata.labels");
+
+		if (result != E_IO && strcmp(record_text(labels, LABEL_CLUSTER_ID), cluster->id) == 0 &&
+		    (!node || strcmp(record_text(labels, LABEL_NODE), node->name) == 0))
+			result = kube_delete(objects, kind, name, KUBE_DEFAULT_GRACE, why);
+	}
+	return result;
+}
+
+static int delete_objects(struct launcher *l, const struct cluster *cluster, const struct node *node, char *why)
+{
+	static const enum kube_kind order[] = { KUBE_STATEFUL_SET, KUBE_POD, KUBE_BUDGET, KUBE_SERVICE, KUBE_SECRET,
+						KUBE_CLAIM };
+	struct kube_objects *objects = &kubernetes_of(l)->objects;
+	char prefix[MANIFEST_NAME_BYTES];
+	int err = OK;
+
+	for (size_t i = 0; i < sizeof order / sizeof order[0] && err == OK; i++)
+		err = delete_all_of_kind(objects, order[i], cluster, node, why);
+	if (err != OK || kube_objects_are_settled(objects, node ? manifest_name(node, "", prefix) :
+								  manifest_prefix(cluster, prefix)))
+		return err;
+	snprintf(why, CONTROL_WHY_BYTES, "waiting for the Kubernetes API server");
+	return E_AGAIN;
+}
+
+static int destroy_node(struct launcher *l, struct node *node, char *why)
+{
+	kubernetes_stop(l, node, true);
+	return delete_objects(l, node->cluster, node, why);
+}
+
+static int destroy_cluster(struct launcher *l, struct cluster *cluster, char *why)
+{
+	for (struct node *node = cluster->nodes; node; node = node->next)
+		kubernetes_stop(l, node, true);
+	return delete_objects(l, cluster, NULL, why);
+}
+
+static void open_node(struct launcher *l, struct node *node)
+{
+	node->launcher_data = mem_alloc(sizeof(struct kubernetes_node));
+	kubernetes_adopt_volume(l, node);
+	kubernetes_adopt_pod(l, node);
+}
+
+static void close_node(struct launcher *l, struct node *node)
+{
+	struct kubernetes_node *state = node->launcher_data;
+
+	(void)l;
+	json_decref(state->certificates);
+	mem_free(state);
+	node->launcher_data = NULL;
+}
+
+static void describe_log(struct launcher *l, const struct node *node, char *ret)
+{
+	char pod[MANIFEST_NAME_BYTES];
+
+	snprintf(ret, CONTROL_WHY_BYTES, "kubectl logs -n %s %s", kubernetes_of(l)->objects.api.namespace,
+		 manifest_name(node, "-0", pod));
+}
+
+static int prepare_node(struct launcher *l, struct node *node, char *why)
+{
+	int err = kubernetes_ensure_access(l, node, why);
+
+	return err == OK ? kubernetes_expand_volume(l, node, why) : err;
+}
+
+static void warn_if_refused(struct kubernetes_launcher *k, int err, const char *why)
+{
+	if (err != E_IO || (k->warned_ms > 0 && control_now_ms() - k->warned_ms < WARNING_INTERVAL_MS))
+		return;
+	k->warned_ms = control_now_ms();
+	log_os("control", LOG_OS_WARN, "cannot write a Kubernetes object; retrying", why, NULL);
+}
+
+/* A pod counts for the disruption budget once its node has caught up, so that a drain waits for that. */
+static void maintain_node(struct launcher *l, struct node *node, node_predicate *is_in_sync)
+{
+	struct kubernetes_launcher *k = kubernetes_of(l);
+	const struct kubernetes_node *state = node->launcher_data;
+	const json_t *pod = kubernetes_find_pod(l, node);
+	char why[CONTROL_WHY_BYTES];
+
+	if (state->stop != STOP_NONE || !pod)
+		return;
+	bool ready = node->serving && (pod_has_condition(pod, CONDITION_IN_SYNC) || is_in_sync(node));
+
+	warn_if_refused(k, kube_set_condition(&k->objects, record_text(pod, "metadata.name"), CONDITION_IN_SYNC, ready,
+					      why), why);
+	warn_if_refused(k, kubernetes_ensure_access(l, node, why), why);
+}
+
+static void maintain_cluster(struct launcher *l, struct cluster *cluster, node_predicate *is_in_sync)
+{
+	struct kubernetes_launcher *k = kubernetes_of(l);
+	char why[CONTROL_WHY_BYTES];
+
+	for (enum node_kind kind = NODE_QUORUM; kind <= NODE_BROKER; kind++) {
+		json_t *budget = manifest_budget(&k->options, cluster, kind);
+
+		warn_if_refused(k, kube_ensure(&k->objects, KUBE_BUDGET, budget, why), why);
+	}
+	for (struct node *node = cluster->nodes; node; node = node->next)
+		maintain_node(l, node, is_in_sync);
+}
+
+static void publish_credentials(struct loop_timer *timer)
+{
+	struct kubernetes_launcher *k = timer->user;
+	char why[CONTROL_WHY_BYTES];
+
+	warn_if_refused(k, kube_ensure(&k->objects, KUBE_SECRET, json_incref(k->credentials), why), why);
+	k->loop->calls->timer_set(k->loop, timer, PUBLISH_INTERVAL_US);
+}
+
+void kubernetes_launcher_publish(struct launcher *l, json_t *credentials)
+{
+	struct kubernetes_launcher *k = kubernetes_of(l);
+
+	k->credentials = manifest_credentials(&k->options, credentials);
+	json_decref(credentials);
+	k->publish_timer = (struct loop_timer){ .fire = publish_credentials, .user = k };
+	publish_credentials(&k->publish_timer);
+}
+
+bool kubernetes_launcher_is_ready(const struct launcher *l)
+{
+	return kube_objects_are_listed(&((const struct kubernetes_launcher *)l)->objects);
+}
+
+struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kubernetes_options *options, char *why)
+{
+	static const struct launcher_calls calls = {
+		.allocate = allocate_cluster, .destroy = destroy_cluster, .allocate_node = allocate_node,
+		.destroy_node = destroy_node, .open_node = open_node, .close_node = close_node,
+		.start = kubernetes_start, .stop = kubernetes_stop, .poll = kubernetes_poll,
+		.renew_certificates = kubernetes_renew_certificates, .describe_log = describe_log,
+		.volume_state = kubernetes_volume_state, .create_volume = kubernetes_create_volume,
+		.prepare_node = prepare_node, .maintain = maintain_cluster,
+	};
+	json_t *access = kubeconfig_load(options->kubeconfig, why);
+
+	if (!access)
+		return NULL;
+	struct kubernetes_launcher *k = mem_alloc(sizeof *k);
+	const char *namespace = options->namespace ? options->namespace : record_text(access, "namespace");
+
+	k->launcher = (struct launcher){ .calls = &calls, .identity = k->identity, .is_remote = true,
+					 .timeout_factor = TIMEOUT_FACTOR, .exit_report_ms = EXIT_REPORT_MS };
+	k->options = *options;
+	k->loop = loop_os_port(loop);
+	k->objects.api = (struct kube_api){ .curl = curl_os_new(loop), .access = access,
+					    .namespace = namespace[0] ? namespace : "default" };
+	snprintf(k->identity, sizeof k->identity, "kubernetes %s/%s", k->objects.api.namespace, options->installation);
+	kube_objects_start(&k->objects, k->loop, options->installation);
+	return &k->launcher;
+}

@@ -1,0 +1,59 @@
+/* launcher_in.h - what the files of the Kubernetes launcher share. */
+#ifndef CONTROL_KUBERNETES_LAUNCHER_IN_H
+#define CONTROL_KUBERNETES_LAUNCHER_IN_H
+
+#include "control/kubernetes/manifests.h"
+#include "control/kubernetes/objects.h"
+
+#define KUBE_UID_BYTES 64
+
+struct kubernetes_launcher {
+	struct launcher launcher;	/* first member */
+	struct kubernetes_options options;
+	struct kube_objects objects;
+	char identity[160];
+	struct loop *loop;
+	struct loop_timer publish_timer;
+	json_t *credentials;
+	uint64_t warned_ms;
+};
+
+enum stop_request { STOP_NONE, STOP_CONTROLLED, STOP_FORCED };
+
+struct kubernetes_node {
+	/* The run (pod_status.h) that counts as the node's process, or last did. */
+	char pod_uid[KUBE_UID_BYTES];
+	int64_t run;
+	struct node_process process;
+
+	enum stop_request stop;
+	char terminating_uid[KUBE_UID_BYTES];
+	uint64_t terminating_ms;	/* since when that pod has been seen terminating */
+	bool fenced;			/* its removal has been logged */
+	json_t *certificates;		/* the manifest of a Secret that is being written, or NULL */
+};
+
+static inline struct kubernetes_launcher *kubernetes_of(struct launcher *l)
+{
+	return (struct kubernetes_launcher *)l;
+}
+
+/* pods.c */
+json_t *kubernetes_find_pod(struct launcher *l, const struct node *node);
+void kubernetes_adopt_pod(struct launcher *l, struct node *node);
+int kubernetes_start(struct launcher *l, struct node *node, char *why);
+void kubernetes_stop(struct launcher *l, struct node *node, bool force);
+void kubernetes_poll(struct launcher *l, struct node *node, struct node_process *ret);
+
+/* access.c */
+/* The node's Services, its public addresses and its certificates. */
+int kubernetes_ensure_access(struct launcher *l, struct node *node, char *why);
+int kubernetes_renew_certificates(struct launcher *l, struct node *node, char *why);
+
+/* volumes.c */
+void kubernetes_adopt_volume(struct launcher *l, struct node *node);
+enum volume_state kubernetes_volume_state(struct launcher *l, struct node *node);
+int kubernetes_create_volume(struct launcher *l, struct node *node, char *why);
+int kubernetes_expand_volume(struct launcher *l, struct node *node, char *why);
+
+#endif

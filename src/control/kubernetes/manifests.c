@@ -1,0 +1,232 @@
+/* manifests.c - see manifests.h. */
+#include "control/kubernetes/manifests.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "auth/encoding.h"
+#include "base/assert.h"
+#include "control/kubernetes/api.h"
+#include "control/kubernetes/pod_template.h"
+#include "control/listeners.h"
+#include "control/record.h"
+#include "os/hash_os.h"
+
+#define ANNOTATION_DIGEST "moldau/manifest"
+#define SLUG_CHARS 24			/* with the rest, within the 52 that the name of a StatefulSet may have */
+#define QUORUM_VOLUME_GIB 10
+#define SECRET_BYTES_MAX (1u << 20)
+
+/* The cluster's name as a DNS label that begins with a letter. */
+static const char *format_slug(const struct cluster *cluster, char ret[SLUG_CHARS + 1])
+{
+	snprintf(ret, SLUG_CHARS + 1, "%s%s", cluster->name[0] <= '9' ? "c" : "", cluster->name);
+	for (char *c = ret; *c; c++)
+		*c = (char)(*c == '_' ? '-' : ascii_lower(*c));
+	for (size_t len = strlen(ret); ret[len - 1] == '-';)
+		ret[--len] = 0;
+	return ret;
+}
+
+const char *manifest_prefix(const struct cluster *cluster, char ret[MANIFEST_NAME_BYTES])
+{
+	char slug[SLUG_CHARS + 1];
+
+	snprintf(ret, MANIFEST_NAME_BYTES, "%s-%.8s-", format_slug(cluster, slug), cluster->id);
+	return ret;
+}
+
+const char *manifest_name(const struct node *node, const char *suffix, char ret[MANIFEST_NAME_BYTES])
+{
+	size_t len = strlen(manifest_prefix(node->cluster, ret));
+
+	snprintf(ret + len, MANIFEST_NAME_BYTES - len, "%s%s", node->name, suffix);
+	return ret;
+}
+
+const char *manifest_claim_name(const struct node *node, int64_t volume, char ret[MANIFEST_NAME_BYTES])
+{
+	char suffix[32];
+
+	snprintf(suffix, sizeof suffix, "-data-%lld", (long long)volume);
+	return manifest_name(node, suffix, ret);
+}
+
+void manifest_digest(const json_t *value, char ret[MANIFEST_DIGEST_BYTES])
+{
+	char *text = json_dumps(value, JSON_COMPACT | JSON_SORT_KEYS);
+	uint8_t digest[HASH_BYTES_MAX];
+
+	must(text != NULL);
+	hash_os(HASH_SHA256, text, strlen(text), digest);
+	record_hex(digest, MANIFEST_DIGEST_BYTES / 2, ret);
+	free(text);
+}
+
+static json_t *annotate_with_digest(json_t *object, const char *annotation)
+{
+	char digest[MANIFEST_DIGEST_BYTES];
+
+	manifest_digest(object, digest);
+	json_object_set_new(record_get(object, "metadata.annotations"), annotation, json_string(digest));
+	return object;
+}
+
+bool manifest_is_applied(const json_t *manifest, const json_t *object)
+{
+	return json_equal(record_get(manifest, "metadata.annotations." ANNOTATION_DIGEST),
+			  record_get(object, "metadata.annotations." ANNOTATION_DIGEST)) &&
+	       record_int(manifest, "spec.replicas") == record_int(object, "spec.replicas");
+}
+
+/* cluster and node may be NULL. */
+static json_t *build_labels(const struct kubernetes_options *options, const struct cluster *cluster,
+			    const struct node *node)
+{
+	char slug[SLUG_CHARS + 1];
+
+	return json_pack("{s:s, s:s, s:s, s:s*, s:s*, s:s*, s:O*}", "app.kubernetes.io/name", "moldau",
+			 LABEL_MANAGER, MANAGER, LABEL_INSTALLATION, options->installation,
+			 "moldau/cluster", cluster ? format_slug(cluster, slug) : NULL,
+			 LABEL_CLUSTER_ID, cluster ? cluster->id : NULL, LABEL_NODE, node ? node->name : NULL,
+			 LABEL_ROLE, node ? record_get(node->record, "kind") : NULL);
+}
+
+static json_t *build_selector(const struct node *node)
+{
+	return json_pack("{s:s, s:s}", LABEL_CLUSTER_ID, node->cluster->id, LABEL_NODE, node->name);
+}
+
+/* Takes over labels, annotations (which may be NULL) and contents. */
+static json_t *build_object(enum kube_kind kind, const char *name, json_t *labels, json_t *annotations,
+			    json_t *contents)
+{
+	json_t *object = json_pack("{s:s, s:s, s:{s:s, s:o, s:o}, s:o}", "apiVersion", kube_kinds[kind].api_version,
+				   "kind", kube_kinds[kind].name, "metadata", "name", name, "labels", labels,
+				   "annotations", annotations ? annotations : json_object(),
+				   kind == KUBE_SECRET ? "data" : "spec", contents);
+
+	return annotate_with_digest(object, ANNOTATION_DIGEST);
+}
+
+/* OnDelete: the control plane decides when a pod is replaced. */
+json_t *manifest_stateful_set(const struct kubernetes_options *options, const struct node *node)
+{
+	char name[MANIFEST_NAME_BYTES];
+	json_t *template = json_pack("{s:{s:o, s:{}}, s:o}", "metadata", "labels",
+				     build_labels(options, node->cluster, node), "annotations",
+				     "spec", pod_template_spec(options, node));
+	json_t *spec = json_pack("{s:i, s:s, s:s, s:{s:s}, s:{s:o}, s:o}", "replicas", 1,
+				 "serviceName", manifest_name(node, "", name), "podManagementPolicy", "Parallel",
+				 "updateStrategy", "type", "OnDelete", "selector", "matchLabels", build_selector(node),
+				 "template", annotate_with_digest(template, ANNOTATION_TEMPLATE));
+
+	return build_object(KUBE_STATEFUL_SET, name, build_labels(options, node->cluster, node), NULL, spec);
+}
+
+static void add_port(json_t *ports, enum node_port port)
+{
+	json_array_append_new(ports, json_pack("{s:o, s:i}", "name", json_sprintf("tcp-%d", (int)port), "port", port));
+}
+
+/* The ports do not depend on the cluster's settings, so that a Service stays right during a rolling change. A node is
+ * reachable before it is ready, since it needs its peers to become so. */
+json_t *manifest_service(const struct kubernetes_options *options, const struct node *node, bool is_public)
+{
+	char name[MANIFEST_NAME_BYTES];
+	json_t *ports = json_array();
+
+	for (enum listener_kind which = 0; which < LISTENER_N; which++)
+		if (listener_types[which].kind == node->kind &&
+		    node_port_is_public(listener_types[which].port) == is_public)
+			add_port(ports, listener_types[which].port);
+	if (!is_public) {
+		add_port(ports, node->kind == NODE_BROKER ? PORT_METRICS : PORT_QUORUM);
+		add_port(ports, node->kind == NODE_BROKER ? PORT_OPEN_MONITORING : PORT_QUORUM_PEER);
+	}
+	json_t *spec = json_pack("{s:s, s:o, s:o, s:b}", "type", is_public ? options->public_service : "ClusterIP",
+				 "selector", build_selector(node), "ports", ports, "publishNotReadyAddresses", 1);
+
+	return build_object(KUBE_SERVICE, manifest_name(node, is_public ? "-public" : "", name),
+			    build_labels(options, node->cluster, node),
+			    is_public ? json_deep_copy(options->public_annotations) : NULL, spec);
+}
+
+int64_t manifest_volume_gib(const struct node *node)
+{
+	if (node->kind == NODE_QUORUM)
+		return QUORUM_VOLUME_GIB;
+	return record_int(node->cluster->record, "spec.brokerNodeGroupInfo.storageInfo.ebsStorageInfo.volumeSize");
+}
+
+json_t *manifest_claim(const struct kubernetes_options *options, const struct node *node, int64_t volume)
+{
+	char name[MANIFEST_NAME_BYTES];
+	json_t *spec = json_pack("{s:[s], s:s*, s:{s:{s:o}}}", "accessModes", "ReadWriteOnce", "storageClassName",
+				 options->storage_class, "resources", "requests", "storage",
+				 json_sprintf("%lldGi", (long long)manifest_volume_gib(node)));
+
+	return build_object(KUBE_CLAIM, manifest_claim_name(node, volume, name),
+			    build_labels(options, node->cluster, node), NULL, spec);
+}
+
+double manifest_parse_quantity(const char *text)
+{
+	static const char prefixes[] = "KMGTP";
+	char *unit;
+	double bytes = strtod(text, &unit);
+	const char *prefix = *unit ? strchr(prefixes, *unit == 'k' ? 'K' : *unit) : NULL;
+
+	for (const char *p = prefixes; prefix && p <= prefix; p++)
+		bytes *= unit[1] == 'i' ? 1024 : 1000;
+	return prefix || !*unit ? bytes : 0;
+}
+
+static void add_secret_value(json_t *data, const char *key, const char *text)
+{
+	struct buf encoded;
+
+	buf_init(&encoded, SECRET_BYTES_MAX);
+	base64_append(&encoded, BASE64_STANDARD, bytes_of_str(str_of(text)));
+	json_object_set_new(data, key, json_stringn((const char *)encoded.p, encoded.len));
+	buf_release(&encoded);
+}
+
+json_t *manifest_certificates(const struct kubernetes_options *options, const struct node *node,
+			      char *const pem[CERTIFICATE_N], const char *hosts)
+{
+	char name[MANIFEST_NAME_BYTES];
+	json_t *data = json_object();
+
+	for (enum node_certificate which = 0; which < CERTIFICATE_N; which++)
+		add_secret_value(data, pod_certificate_files[which], pem[which]);
+	return build_object(KUBE_SECRET, manifest_name(node, "", name), build_labels(options, node->cluster, node),
+			    json_pack("{s:s}", ANNOTATION_HOSTS, hosts), data);
+}
+
+json_t *manifest_credentials(const struct kubernetes_options *options, json_t *values)
+{
+	char name[MANIFEST_NAME_BYTES];
+	json_t *data = json_object(), *value;
+	const char *key;
+
+	json_object_foreach(values, key, value)
+		add_secret_value(data, key, json_string_value(value));
+	snprintf(name, sizeof name, "%s-credentials", options->installation);
+	return build_object(KUBE_SECRET, name, build_labels(options, NULL, NULL), NULL, data);
+}
+
+/* maxUnavailable would not count a node that is stopped, because its StatefulSet then has no replica. */
+json_t *manifest_budget(const struct kubernetes_options *options, const struct cluster *cluster, enum node_kind kind)
+{
+	const char *role = kind == NODE_BROKER ? "broker" : "quorum";
+	int nodes = kind == NODE_BROKER ? cluster_count_brokers(cluster) : CLUSTER_QUORUM_NODES;
+	char name[MANIFEST_NAME_BYTES];
+	size_t len = strlen(manifest_prefix(cluster, name));
+
+	snprintf(name + len, sizeof name - len, "%s", role);
+	return build_object(KUBE_BUDGET, name, build_labels(options, cluster, NULL), NULL,
+			    json_pack("{s:i, s:{s:{s:s, s:s}}}", "minAvailable", nodes - 1, "selector", "matchLabels",
+				      LABEL_CLUSTER_ID, cluster->id, LABEL_ROLE, role));
+}

@@ -1,0 +1,52 @@
+/*
+ * manifests.h - the Kubernetes objects of clusters and nodes, as new JSON values. Nothing here has an effect.
+ *
+ * For node broker-1 of cluster "Demo", whose id begins with 1a2b3c4d:
+ *   demo-1a2b3c4d-broker-1          a StatefulSet of one pod, its Service and the Secret with its certificates
+ *   demo-1a2b3c4d-broker-1-data-N   the claim of its Nth volume
+ *   demo-1a2b3c4d-broker-1-public   the Service for clients outside
+ *   demo-1a2b3c4d-broker            the disruption budget of all brokers
+ */
+#ifndef CONTROL_KUBERNETES_MANIFESTS_H
+#define CONTROL_KUBERNETES_MANIFESTS_H
+
+#include "control/certificates.h"
+#include "control/kubernetes/launcher.h"
+
+#define LABEL_MANAGER "app.kubernetes.io/managed-by"
+#define MANAGER "moldau-control"
+#define LABEL_INSTALLATION "moldau/installation"
+#define LABEL_CLUSTER_ID "moldau/cluster-id"
+#define LABEL_NODE "moldau/node"
+#define ANNOTATION_TEMPLATE "moldau/template"	/* of a pod: the digest of its template */
+#define ANNOTATION_HOSTS "moldau/hosts"		/* of a Secret: what its certificates are for */
+#define CONDITION_IN_SYNC "moldau/in-sync"	/* the readiness gate of a pod */
+#define CONTAINER_NAME "moldau"
+
+#define MANIFEST_NAME_BYTES 96
+#define MANIFEST_DIGEST_BYTES 17
+
+/* These write a name and return ret. The prefix is that of all names of the cluster. */
+const char *manifest_prefix(const struct cluster *cluster, char ret[MANIFEST_NAME_BYTES]);
+const char *manifest_name(const struct node *node, const char *suffix, char ret[MANIFEST_NAME_BYTES]);
+const char *manifest_claim_name(const struct node *node, int64_t volume, char ret[MANIFEST_NAME_BYTES]);
+
+json_t *manifest_stateful_set(const struct kubernetes_options *options, const struct node *node);
+json_t *manifest_service(const struct kubernetes_options *options, const struct node *node, bool is_public);
+json_t *manifest_claim(const struct kubernetes_options *options, const struct node *node, int64_t volume);
+/* hosts becomes ANNOTATION_HOSTS. */
+json_t *manifest_certificates(const struct kubernetes_options *options, const struct node *node,
+			      char *const pem[CERTIFICATE_N], const char *hosts);
+json_t *manifest_budget(const struct kubernetes_options *options, const struct cluster *cluster, enum node_kind kind);
+/* The Secret INSTALLATION-credentials, from an object of strings. */
+json_t *manifest_credentials(const struct kubernetes_options *options, json_t *values);
+
+/* The size of the node's volume. */
+int64_t manifest_volume_gib(const struct node *node);
+/* The bytes of a quantity such as "1000Gi"; 0 if it is none. */
+double manifest_parse_quantity(const char *text);
+void manifest_digest(const json_t *value, char ret[MANIFEST_DIGEST_BYTES]);
+/* Whether the object was last written from this manifest. */
+bool manifest_is_applied(const json_t *manifest, const json_t *object);
+
+#endif

@@ -1,0 +1,225 @@
+/* objects.c - see objects.h. */
+#include "control/kubernetes/objects.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "control/kubernetes/manifests.h"
+#include "control/kubernetes/pod_status.h"
+#include "control/record.h"
+
+#define IN_FLIGHT_MAX 8
+#define WRITE_TIMEOUT_S 30
+#define CACHE_DELAY_MS 5000		/* for a write to show in the cache; then it is repeated */
+#define FORGET_MS 30000
+#define NAME_BYTES 256
+
+/* The last request about one object. */
+struct kube_write {
+	struct kube_write *next;
+	struct kube_objects *objects;
+	enum kube_kind kind;
+	char name[NAME_BYTES];
+	char version[KUBE_VERSION_BYTES];	/* of the cached object when it was sent; empty: there was none */
+	char digest[MANIFEST_DIGEST_BYTES];	/* of its body */
+	bool in_flight;
+	int failures;			/* in a row */
+	int err;			/* of the last failure */
+	char error[CONTROL_WHY_BYTES];
+	uint64_t retry_ms;
+};
+
+void kube_objects_start(struct kube_objects *objects, struct loop *loop, const char *installation)
+{
+	snprintf(objects->selector, sizeof objects->selector,
+		 LABEL_MANAGER "%%3D" MANAGER "," LABEL_INSTALLATION "%%3D%s", installation);
+	for (enum kube_kind kind = 0; kind < KUBE_KINDS_N; kind++)
+		kube_cache_start(&objects->caches[kind], &objects->api, loop, kind, objects->selector);
+}
+
+bool kube_objects_are_listed(const struct kube_objects *objects)
+{
+	for (enum kube_kind kind = 0; kind < KUBE_KINDS_N; kind++)
+		if (!objects->caches[kind].objects)
+			return false;
+	return true;
+}
+
+json_t *kube_find(const struct kube_objects *objects, enum kube_kind kind, const char *name)
+{
+	return json_object_get(objects->caches[kind].objects, name);
+}
+
+bool kube_is_terminating(const json_t *object)
+{
+	return record_text(object, "metadata.deletionTimestamp")[0] != 0;
+}
+
+static const char *cached_version(const struct kube_write *write)
+{
+	return record_text(kube_find(write->objects, write->kind, write->name), "metadata.resourceVersion");
+}
+
+/* Whether its outcome may not be in the cache yet. */
+static bool is_pending(const struct kube_write *write)
+{
+	return write->in_flight ||
+	       (control_now_ms() < write->retry_ms && strcmp(cached_version(write), write->version) == 0);
+}
+
+bool kube_objects_are_settled(const struct kube_objects *objects, const char *prefix)
+{
+	for (enum kube_kind kind = 0; kind < KUBE_KINDS_N; kind++)
+		if (objects->caches[kind].error[0])
+			return false;
+	for (const struct kube_write *write = objects->writes; write; write = write->next)
+		if (strncmp(write->name, prefix, strlen(prefix)) == 0 && is_pending(write))
+			return false;
+	return true;
+}
+
+static struct kube_write *find_write(struct kube_objects *objects, enum kube_kind kind, const char *name)
+{
+	struct kube_write **link = &objects->writes;
+
+	for (struct kube_write *write; (write = *link) != NULL;) {
+		if (!write->in_flight && control_now_ms() > write->retry_ms + FORGET_MS) {
+			*link = write->next;
+			mem_free(write);
+		} else if (write->kind == kind && strcmp(write->name, name) == 0) {
+			return write;
+		} else {
+			link = &write->next;
+		}
+	}
+	*link = mem_alloc(sizeof **link);
+	**link = (struct kube_write){ .objects = objects, .kind = kind, .retry_ms = control_now_ms() };
+	snprintf((*link)->name, NAME_BYTES, "%s", name);
+	return *link;
+}
+
+static void on_written(void *ctx, int status, json_t *body, const char *error)
+{
+	struct kube_write *write = ctx;
+	bool succeeded = status / 100 == 2, exists = strcmp(record_text(body, "reason"), "AlreadyExists") == 0;
+
+	write->in_flight = false;
+	write->objects->in_flight--;
+	write->failures = succeeded ? 0 : write->failures + 1;
+	write->retry_ms = control_now_ms() + (succeeded ? CACHE_DELAY_MS : kube_backoff_ms(write->failures));
+	write->err = kube_status_is_transient(status) ? E_AGAIN : E_IO;
+	snprintf(write->error, sizeof write->error, "%s",
+		 exists ? "it exists without this installation's labels" : error);
+}
+
+/* Sends the request unless an earlier one is to be awaited. Takes over the body. Never returns OK. */
+static int submit(struct kube_objects *objects, enum kube_kind kind, const char *name, const char *method, json_t *body,
+		  char *why)
+{
+	struct kube_write *write = find_write(objects, kind, name);
+	const char *outage = objects->caches[kind].error;
+	char digest[MANIFEST_DIGEST_BYTES], suffix[NAME_BYTES + 16] = "";
+
+	manifest_digest(body, digest);
+	if (!write->in_flight && write->failures > 0 && strcmp(digest, write->digest) != 0) {
+		write->failures = 0;	/* the failure was that of another request */
+		write->retry_ms = control_now_ms();
+	}
+	if (!is_pending(write) && !outage[0] && objects->in_flight < IN_FLIGHT_MAX &&
+	    control_now_ms() >= objects->api.throttled_until_ms) {
+		if (strcmp(method, "POST") != 0)
+			snprintf(suffix, sizeof suffix, "/%s%s", name, strcmp(method, "PATCH") == 0 ? "/status" : "");
+		snprintf(write->version, sizeof write->version, "%s", cached_version(write));
+		memcpy(write->digest, digest, sizeof digest);
+		write->in_flight = true;
+		objects->in_flight++;
+		kube_api_send(&objects->api, &(struct kube_request){ method, kind, suffix, body, WRITE_TIMEOUT_S,
+								     .on_done = on_written, .ctx = write });
+	}
+	json_decref(body);
+	bool has_failed = write->failures > 0 && strcmp(digest, write->digest) == 0;
+
+	snprintf(why, CONTROL_WHY_BYTES, "%s %.100s: %.380s", kube_kinds[kind].name, name,
+		 outage[0] ? outage : has_failed ? write->error : "waiting for the Kubernetes API server");
+	return has_failed && !outage[0] ? write->err : E_AGAIN;
+}
+
+static int wait_for_deletion(const struct kube_objects *objects, enum kube_kind kind, const char *name, char *why)
+{
+	const char *outage = objects->caches[kind].error;
+
+	snprintf(why, CONTROL_WHY_BYTES, "%s %.100s is being deleted%s%.340s", kube_kinds[kind].name, name,
+		 outage[0] ? "; " : "", outage);
+	return E_AGAIN;
+}
+
+/* What others have added to the cached object stays, and so do the members of spec that the server has filled in. */
+static json_t *merge_manifest(const json_t *cached, json_t *manifest)
+{
+	json_t *merged = json_deep_copy(cached);
+
+	json_object_update_recursive(record_get(merged, "metadata"), record_get(manifest, "metadata"));
+	json_object_update(record_get(merged, "spec"), record_get(manifest, "spec"));
+	if (record_get(manifest, "data"))
+		json_object_set(merged, "data", record_get(manifest, "data"));
+	return merged;
+}
+
+int kube_ensure(struct kube_objects *objects, enum kube_kind kind, json_t *manifest, char *why)
+{
+	const char *name = record_text(manifest, "metadata.name");
+	const json_t *cached = kube_find(objects, kind, name);
+	int err = OK;
+
+	if (!cached)
+		err = submit(objects, kind, name, "POST", json_incref(manifest), why);
+	else if (kube_is_terminating(cached))
+		err = wait_for_deletion(objects, kind, name, why);
+	else if (!manifest_is_applied(manifest, cached))
+		err = submit(objects, kind, name, "PUT", merge_manifest(cached, manifest), why);
+	json_decref(manifest);
+	return err;
+}
+
+int kube_set_number(struct kube_objects *objects, enum kube_kind kind, const char *name, const char *member, int value,
+		    char *why)
+{
+	const json_t *cached = kube_find(objects, kind, name);
+
+	if (!cached || record_int(record_get(cached, "spec"), member) == value)
+		return OK;
+	json_t *changed = json_deep_copy(cached);
+
+	json_object_set_new(record_get(changed, "spec"), member, json_integer(value));
+	return submit(objects, kind, name, "PUT", changed, why);
+}
+
+int kube_set_condition(struct kube_objects *objects, const char *pod, const char *type, bool value, char *why)
+{
+	const json_t *cached = kube_find(objects, KUBE_POD, pod);
+
+	if (!cached || pod_has_condition(cached, type) == value)
+		return OK;
+	return submit(objects, KUBE_POD, pod, "PATCH",
+		      json_pack("{s:{s:s}, s:{s:[{s:s, s:s}]}}", "metadata", "resourceVersion",
+				record_text(cached, "metadata.resourceVersion"), "status", "conditions", "type", type,
+				"status", value ? "True" : "False"), why);
+}
+
+int kube_delete(struct kube_objects *objects, enum kube_kind kind, const char *name, int grace_s, char *why)
+{
+	const json_t *cached = kube_find(objects, kind, name);
+
+	if (!cached)
+		return OK;
+	if (kube_is_terminating(cached) &&
+	    (grace_s == KUBE_DEFAULT_GRACE || grace_s >= record_int(cached, "metadata.deletionGracePeriodSeconds")))
+		return wait_for_deletion(objects, kind, name, why);
+	json_t *options = json_pack("{s:{s:s}, s:s}", "preconditions", "resourceVersion",
+				    record_text(cached, "metadata.resourceVersion"), "propagationPolicy", "Background");
+
+	if (grace_s != KUBE_DEFAULT_GRACE)
+		json_object_set_new(options, "gracePeriodSeconds", json_integer(grace_s));
+	return submit(objects, kind, name, "DELETE", options, why);
+}

@@ -1,0 +1,46 @@
+/*
+ * objects.h - the Kubernetes objects of one installation: reading them from the caches, and changing them.
+ *
+ * A call that changes something is repeated until it returns OK, which means that the cache shows the result. E_AGAIN:
+ * a request is under way or will be retried. E_IO: the server has refused it. With both, why (CONTROL_WHY_BYTES) says
+ * more. Nothing is sent but in these calls.
+ *
+ * KUBE-1  Only objects with this installation's labels are changed. The caches hold no others, an object that is not
+ *         there is only ever created, and every other request names the cached resource version as a precondition.
+ */
+#ifndef CONTROL_KUBERNETES_OBJECTS_H
+#define CONTROL_KUBERNETES_OBJECTS_H
+
+#include "control/kubernetes/cache.h"
+
+#define KUBE_DEFAULT_GRACE (-1)
+
+struct kube_objects {
+	struct kube_api api;
+	struct kube_cache caches[KUBE_KINDS_N];
+	char selector[256];
+	struct kube_write *writes;
+	int in_flight;
+};
+
+/* `api` must be set. */
+void kube_objects_start(struct kube_objects *objects, struct loop *loop, const char *installation);
+bool kube_objects_are_listed(const struct kube_objects *objects);
+/* Whether the caches are current, and show all that was written to objects whose names begin like this. */
+bool kube_objects_are_settled(const struct kube_objects *objects, const char *prefix);
+
+/* Valid until the next turn of the loop. NULL: there is none. */
+json_t *kube_find(const struct kube_objects *objects, enum kube_kind kind, const char *name);
+bool kube_is_terminating(const json_t *object);
+
+/* Creates the object, or gives it the manifest's annotations, data and members of spec. Takes over the manifest. */
+int kube_ensure(struct kube_objects *objects, enum kube_kind kind, json_t *manifest, char *why);
+/* Sets a number in spec, such as replicas. OK if there is no such object. */
+int kube_set_number(struct kube_objects *objects, enum kube_kind kind, const char *name, const char *member, int value,
+		    char *why);
+/* Sets a condition of a pod. */
+int kube_set_condition(struct kube_objects *objects, const char *pod, const char *type, bool value, char *why);
+/* OK once the object is gone. A grace period can only be shortened. */
+int kube_delete(struct kube_objects *objects, enum kube_kind kind, const char *name, int grace_s, char *why);
+
+#endif

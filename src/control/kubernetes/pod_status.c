@@ -1,0 +1,84 @@
+/* pod_status.c - see pod_status.h. */
+#include "control/kubernetes/pod_status.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "control/kubernetes/manifests.h"
+#include "control/record.h"
+
+#define SIGNAL_STATUS_BASE 128		/* container runtimes add the signal's number to this */
+
+static const json_t *find_entry(const json_t *list, const char *key, const char *value)
+{
+	for (size_t i = 0; i < json_array_size(list); i++)
+		if (strcmp(record_text(json_array_get(list, i), key), value) == 0)
+			return json_array_get(list, i);
+	return NULL;
+}
+
+/* An admission webhook may have added other containers. */
+static const json_t *find_container(const json_t *pod)
+{
+	return find_entry(record_get(pod, "status.containerStatuses"), "name", CONTAINER_NAME);
+}
+
+int64_t pod_latest_run(const json_t *pod)
+{
+	const json_t *container = find_container(pod);
+	bool has_started = record_get(container, "state.running") || record_get(container, "state.terminated") ||
+			   record_get(container, "lastState.terminated");
+
+	return has_started ? record_int(container, "restartCount") + 1 : 0;
+}
+
+bool pod_is_in_run(const json_t *pod, int64_t run)
+{
+	return record_get(find_container(pod), "state.running") && pod_latest_run(pod) == run;
+}
+
+void pod_describe_exit(const json_t *pod, struct node_process *ret)
+{
+	const json_t *container = find_container(pod), *end = record_get(container, "state.terminated");
+
+	if (!end)
+		end = record_get(container, "lastState.terminated");
+	int status = (int)record_int(end, "exitCode"), signo = status - SIGNAL_STATUS_BASE;
+
+	*ret = (struct node_process){ 0 };
+	if (!end || record_get(pod, "metadata.deletionTimestamp")) {
+		snprintf(ret->exit, sizeof ret->exit, "lost its pod, which was deleted");
+	} else if (strcmp(record_text(end, "reason"), "OOMKilled") == 0) {
+		snprintf(ret->exit, sizeof ret->exit, "was killed for exceeding its memory limit");
+	} else if (signo > 0) {
+		snprintf(ret->exit, sizeof ret->exit, "exited on signal %d", signo);
+		ret->failed = signo == SIGABRT || signo == SIGSEGV || signo == SIGBUS;
+	} else {
+		snprintf(ret->exit, sizeof ret->exit, "exited with status %d", status);
+		ret->failed = status != 0;
+	}
+}
+
+void pod_describe_wait(const json_t *pod, char *ret)
+{
+	const json_t *scheduled = find_entry(record_get(pod, "status.conditions"), "type", "PodScheduled");
+	const json_t *waiting = record_get(find_container(pod), "state.waiting");
+	const char *name = record_text(pod, "metadata.name"), *message = record_text(waiting, "message");
+
+	if (strcmp(record_text(scheduled, "status"), "False") == 0)
+		snprintf(ret, CONTROL_WHY_BYTES, "pod %s cannot be scheduled: %s", name,
+			 record_text(scheduled, "message"));
+	else if (waiting)
+		snprintf(ret, CONTROL_WHY_BYTES, "pod %s is in %s%s%s", name, record_text(waiting, "reason"),
+			 message[0] ? ": " : "", message);
+	else
+		snprintf(ret, CONTROL_WHY_BYTES, "pod %s is starting", name);
+}
+
+bool pod_has_condition(const json_t *pod, const char *type)
+{
+	const json_t *condition = find_entry(record_get(pod, "status.conditions"), "type", type);
+
+	return strcmp(record_text(condition, "status"), "True") == 0;
+}

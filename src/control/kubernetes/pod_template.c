@@ -1,0 +1,171 @@
+/* pod_template.c - see pod_template.h. */
+#include "control/kubernetes/pod_template.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/buf.h"
+#include "control/catalog.h"
+#include "control/listeners.h"
+#include "control/record.h"
+#include "control/settings.h"
+
+#define USER_ID 10001			/* the image's */
+#define VOLUME_PATH "/var/lib/moldau"
+#define DATA_PATH VOLUME_PATH "/data"	/* the top of a volume may hold lost+found */
+#define RUN_PATH "/run/moldau"
+#define TLS_PATH "/etc/moldau/tls"
+#define GRACE_S 60
+#define ARGUMENT_BYTES_MAX (1u << 20)
+
+const char *const pod_certificate_files[CERTIFICATE_N] = { "cluster-ca.pem", "internal.pem", "server.pem" };
+
+static json_t *build_any_address(enum node_port port)
+{
+	return json_sprintf(":%d", (int)port);
+}
+
+/* The node's address is that of its Service, which the pod does not have: it advertises one and listens on any. */
+static void listen_on_any_address(const struct node *node, json_t *settings)
+{
+	const json_t *spec = record_get(node->cluster->record, "spec");
+	char listeners[LISTENER_N * 48] = "";
+	size_t len = 0;
+
+	if (node->kind == NODE_QUORUM) {
+		json_object_set_new(settings, "listen", build_any_address(PORT_QUORUM));
+		json_object_set_new(settings, "peer-listen", build_any_address(PORT_QUORUM_PEER));
+		if (listeners_is_open(spec, LISTENER_ZOOKEEPER))
+			json_object_set_new(settings, "zookeeper-listen", build_any_address(PORT_ZOOKEEPER));
+		if (listeners_is_open(spec, LISTENER_ZOOKEEPER_TLS))
+			json_object_set_new(settings, "zookeeper-tls-listen", build_any_address(PORT_ZOOKEEPER_TLS));
+		return;
+	}
+	for (enum listener_kind which = 0; which < LISTENER_N; which++)
+		if (listener_types[which].kind == NODE_BROKER && listeners_is_open(spec, which))
+			len += (size_t)snprintf(listeners + len, sizeof listeners - len, "%s%s://:%d",
+						len > 0 ? "," : "", listener_types[which].name,
+						(int)listener_types[which].port);
+	json_object_set(settings, "advertised.listeners", json_object_get(settings, "listeners"));
+	json_object_set_new(settings, "listeners", json_string(listeners));
+	json_object_set_new(settings, "metrics.listeners", settings_has_open_monitoring(node->cluster) ?
+			    json_sprintf(":%d,:%d", PORT_METRICS, PORT_OPEN_MONITORING) :
+			    build_any_address(PORT_METRICS));
+}
+
+/* The kubelet would replace $(NAME) by a variable; it reads $$ as $. */
+static void append_argument(json_t *arguments, const char *text)
+{
+	struct buf escaped;
+
+	buf_init(&escaped, ARGUMENT_BYTES_MAX);
+	for (; *text; text++)
+		buf_put(&escaped, *text == '$' ? "$$" : text, *text == '$' ? 2 : 1);
+	json_array_append_new(arguments, json_stringn(escaped.p ? (const char *)escaped.p : "", escaped.len));
+	buf_release(&escaped);
+}
+
+static json_t *build_arguments(const struct kubernetes_options *options, const struct node *node)
+{
+	bool is_broker = node->kind == NODE_BROKER;
+	json_t *settings = settings_for_node(node, options->request_resources ? INT_MAX : 1), *text;
+	json_t *arguments = json_pack("[s]", is_broker ? "moldau-broker" : "moldau-quorum");
+
+	listen_on_any_address(node, settings);
+	json_object_set_new(settings, is_broker ? "log.dirs" : "data-dir", json_string(DATA_PATH));
+	if (is_broker)
+		json_object_set_new(settings, "run.dir", json_string(RUN_PATH "/broker"));
+	for (enum node_certificate which = 0; which < CERTIFICATE_N; which++)
+		for (const char *const *name = certificates_setting_names(node, which); *name; name++)
+			json_object_set_new(settings, *name,
+					    json_sprintf(TLS_PATH "/%s", pod_certificate_files[which]));
+	json_t *plain = settings_to_arguments(node, settings);
+	size_t i;
+
+	json_array_foreach(plain, i, text)
+		append_argument(arguments, json_string_value(text));
+	json_decref(plain);
+	json_decref(settings);
+	return arguments;
+}
+
+/* CPU has no limit: throttling would add latency, and the number of workers bounds it already. */
+static json_t *build_resources(const struct kubernetes_options *options, const struct node *node)
+{
+	const char *type = record_text(node->cluster->record, "spec.brokerNodeGroupInfo.instanceType");
+
+	if (!options->request_resources)
+		return json_object();
+	if (node->kind == NODE_QUORUM)
+		return json_pack("{s:{s:s, s:s}}", "requests", "cpu", "250m", "memory", "256Mi");
+	json_t *memory = json_sprintf("%dGi", catalog_instance_memory_gib(type));
+
+	return json_pack("{s:{s:o, s:O}, s:{s:o}}", "requests", "cpu", json_sprintf("%d", catalog_instance_cpus(type)),
+			 "memory", memory, "limits", "memory", memory);
+}
+
+static json_t *build_probe(const struct node *node, int period_s, int failures)
+{
+	return json_pack("{s:{s:i}, s:i, s:i, s:i}", "tcpSocket", "port",
+			 node->kind == NODE_BROKER ? PORT_REPLICATION : PORT_QUORUM, "periodSeconds", period_s,
+			 "timeoutSeconds", period_s, "failureThreshold", failures);
+}
+
+static json_t *build_mount(const char *name, const char *path)
+{
+	return json_pack("{s:s, s:s}", "name", name, "mountPath", path);
+}
+
+/* The probes are patient: a node that recovers a large log must not be killed, and healing is faster anyway. */
+static json_t *build_container(const struct kubernetes_options *options, const struct node *node)
+{
+	return json_pack("{s:s, s:s, s:o, s:[{s:s, s:s}], s:o, s:o, s:o, s:o, s:[o, o, o], s:s,"
+			 " s:{s:b, s:b, s:{s:[s]}}}",
+			 "name", CONTAINER_NAME, "image", options->image, "args", build_arguments(options, node),
+			 "env", "name", "MOLDAU_RELOAD_DIRECTORY", "value", TLS_PATH,
+			 "resources", build_resources(options, node), "startupProbe", build_probe(node, 2, 1800),
+			 "readinessProbe", build_probe(node, 5, 2), "livenessProbe", build_probe(node, 10, 6),
+			 "volumeMounts", build_mount("data", VOLUME_PATH), build_mount("run", RUN_PATH),
+			 build_mount("tls", TLS_PATH), "terminationMessagePolicy", "FallbackToLogsOnError",
+			 "securityContext", "allowPrivilegeEscalation", 0, "readOnlyRootFilesystem", 1,
+			 "capabilities", "drop", "ALL");
+}
+
+static json_t *build_volumes(const struct node *node)
+{
+	char claim[MANIFEST_NAME_BYTES], secret[MANIFEST_NAME_BYTES];
+
+	return json_pack("[{s:s, s:{s:s}}, {s:s, s:{s:s}}, {s:s, s:{s:s, s:i}}]",
+			 "name", "data", "persistentVolumeClaim", "claimName",
+			 manifest_claim_name(node, record_int(node->record, "volume"), claim),
+			 "name", "run", "emptyDir", "medium", "Memory",
+			 "name", "tls", "secret", "secretName", manifest_name(node, "", secret), "defaultMode", 0440);
+}
+
+static json_t *build_affinity(const struct node *node)
+{
+	return json_pack("{s:{s:[{s:i, s:{s:s, s:{s:{s:s, s:O}}}}]}}", "podAntiAffinity",
+			 "preferredDuringSchedulingIgnoredDuringExecution", "weight", 100, "podAffinityTerm",
+			 "topologyKey", "kubernetes.io/hostname", "labelSelector", "matchLabels",
+			 LABEL_CLUSTER_ID, node->cluster->id, LABEL_ROLE, record_get(node->record, "kind"));
+}
+
+json_t *pod_template_spec(const struct kubernetes_options *options, const struct node *node)
+{
+	json_t *spec = json_pack("{s:[o], s:o, s:o, s:[{s:s}], s:i, s:b, s:b, s:{s:b, s:i, s:i, s:i, s:s, s:{s:s}}}",
+				 "containers", build_container(options, node), "volumes", build_volumes(node),
+				 "affinity", build_affinity(node), "readinessGates", "conditionType", CONDITION_IN_SYNC,
+				 "terminationGracePeriodSeconds", GRACE_S, "automountServiceAccountToken", 0,
+				 "enableServiceLinks", 0, "securityContext", "runAsNonRoot", 1, "runAsUser", USER_ID,
+				 "runAsGroup", USER_ID, "fsGroup", USER_ID, "fsGroupChangePolicy", "OnRootMismatch",
+				 "seccompProfile", "type", "RuntimeDefault");
+	json_t *overrides = json_deep_copy(options->pod_spec);
+
+	if (options->zone_label)
+		json_object_set_new(spec, "nodeSelector",
+				    json_pack("{s:O}", options->zone_label, record_get(node->record, "zone")));
+	json_object_update_recursive(spec, overrides);
+	json_decref(overrides);
+	return spec;
+}

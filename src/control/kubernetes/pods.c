@@ -1,0 +1,156 @@
+/*
+ * pods.c - the processes of the Kubernetes launcher.
+ *
+ * Kubernetes restarts containers and replaces pods by itself, also while no control plane runs. A node's process is one
+ * run of its container. When that ends, the node counts as stopped until it is started, which adopts the next run if
+ * its pod has the current template. A stopped node's StatefulSet has no replica.
+ *
+ * KUBE-2  A pod is removed without its kubelet's confirmation only when that is overdue and the cluster no longer
+ *         counts on the node: a broker's registration, and with it its lease, has ended; a quorum node does not
+ *         respond. The replacement has the same ReadWriteOnce claim, so it starts only after the volume has left the
+ *         old machine.
+ */
+#include "control/kubernetes/launcher_in.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "control/kubernetes/pod_status.h"
+#include "control/record.h"
+#include "os/log_os.h"
+
+#define KILL_GRACE_S 1			/* 0 would not wait for the kubelet */
+/* After the grace period. By then Kubernetes has noticed a lost machine (50 s), and puts the replacement elsewhere. */
+#define CONFIRMATION_MS 60000
+
+json_t *kubernetes_find_pod(struct launcher *l, const struct node *node)
+{
+	char name[MANIFEST_NAME_BYTES];
+
+	return kube_find(&kubernetes_of(l)->objects, KUBE_POD, manifest_name(node, "-0", name));
+}
+
+static bool is_own_pod(const struct kubernetes_node *state, const json_t *pod)
+{
+	return pod && strcmp(state->pod_uid, record_text(pod, "metadata.uid")) == 0;
+}
+
+static void adopt_run(struct kubernetes_node *state, const json_t *pod)
+{
+	snprintf(state->pod_uid, sizeof state->pod_uid, "%s", record_text(pod, "metadata.uid"));
+	state->run = pod_latest_run(pod);
+	state->process = (struct node_process){ .running = true };
+}
+
+void kubernetes_adopt_pod(struct launcher *l, struct node *node)
+{
+	struct kubernetes_node *state = node->launcher_data;
+	const json_t *pod = kubernetes_find_pod(l, node);
+
+	state->process = (struct node_process){ .exit = "is not running" };
+	if (pod_latest_run(pod) > 0)
+		adopt_run(state, pod);
+}
+
+/* KUBE-2 */
+static void fence_if_overdue(struct launcher *l, struct node *node, const json_t *pod)
+{
+	struct kube_objects *objects = &kubernetes_of(l)->objects;
+	struct kubernetes_node *state = node->launcher_data;
+	const char *uid = record_text(pod, "metadata.uid"), *name = record_text(pod, "metadata.name");
+	uint64_t grace_ms = 1000 * (uint64_t)record_int(pod, "metadata.deletionGracePeriodSeconds");
+	char why[CONTROL_WHY_BYTES];
+
+	/* During an outage of the API server, no kubelet can confirm anything. */
+	if (strcmp(state->terminating_uid, uid) != 0 || objects->caches[KUBE_POD].error[0]) {
+		snprintf(state->terminating_uid, sizeof state->terminating_uid, "%s", uid);
+		state->terminating_ms = control_now_ms();
+		state->fenced = false;
+	}
+	if (node->serving || control_now_ms() - state->terminating_ms < grace_ms + CONFIRMATION_MS)
+		return;
+	if (!state->fenced)
+		log_os("control", LOG_OS_WARN, "removing a pod whose kubelet does not respond", name, NULL);
+	state->fenced = true;
+	kube_delete(objects, KUBE_POD, name, 0, why);
+}
+
+static void continue_stop(struct launcher *l, struct node *node)
+{
+	struct kube_objects *objects = &kubernetes_of(l)->objects;
+	const struct kubernetes_node *state = node->launcher_data;
+	const json_t *pod = kubernetes_find_pod(l, node);
+	char name[MANIFEST_NAME_BYTES];
+
+	if (kube_set_number(objects, KUBE_STATEFUL_SET, manifest_name(node, "", name), "replicas", 0,
+			    node->obstacle) != OK || !pod)
+		return;
+	kube_delete(objects, KUBE_POD, record_text(pod, "metadata.name"),
+		    state->stop == STOP_FORCED ? KILL_GRACE_S : KUBE_DEFAULT_GRACE, node->obstacle);
+	if (kube_is_terminating(pod))
+		fence_if_overdue(l, node, pod);
+}
+
+void kubernetes_stop(struct launcher *l, struct node *node, bool force)
+{
+	struct kubernetes_node *state = node->launcher_data;
+
+	(void)l;
+	state->stop = force || state->stop == STOP_FORCED ? STOP_FORCED : STOP_CONTROLLED;
+}
+
+void kubernetes_poll(struct launcher *l, struct node *node, struct node_process *ret)
+{
+	struct kubernetes_node *state = node->launcher_data;
+	const json_t *pod = kubernetes_find_pod(l, node);
+
+	if (state->process.running && !(is_own_pod(state, pod) && pod_is_in_run(pod, state->run)))
+		pod_describe_exit(is_own_pod(state, pod) ? pod : NULL, &state->process);
+	if (state->stop != STOP_NONE)
+		continue_stop(l, node);
+	*ret = state->process;
+}
+
+static int adopt_next_run(struct launcher *l, struct node *node, char *why)
+{
+	struct kube_objects *objects = &kubernetes_of(l)->objects;
+	struct kubernetes_node *state = node->launcher_data;
+	char name[MANIFEST_NAME_BYTES];
+	const json_t *set = kube_find(objects, KUBE_STATEFUL_SET, manifest_name(node, "", name));
+	const json_t *pod = kubernetes_find_pod(l, node);
+	const char *outage = objects->caches[KUBE_POD].error;
+
+	if (outage[0]) {
+		snprintf(why, CONTROL_WHY_BYTES, "%s", outage);
+	} else if (!pod || record_int(set, "status.observedGeneration") < record_int(set, "metadata.generation")) {
+		snprintf(why, CONTROL_WHY_BYTES, "StatefulSet %s has no pod yet; its events say why", name);
+	} else if (kube_is_terminating(pod) ||
+		   !json_equal(record_get(pod, "metadata.annotations." ANNOTATION_TEMPLATE),
+			       record_get(set, "spec.template.metadata.annotations." ANNOTATION_TEMPLATE))) {
+		if (kube_is_terminating(pod))
+			fence_if_overdue(l, node, pod);
+		return kube_delete(objects, KUBE_POD, record_text(pod, "metadata.name"), KUBE_DEFAULT_GRACE, why);
+	} else if (pod_latest_run(pod) > (is_own_pod(state, pod) ? state->run : 0)) {
+		adopt_run(state, pod);
+		return OK;
+	} else {
+		pod_describe_wait(pod, why);
+	}
+	return E_AGAIN;
+}
+
+int kubernetes_start(struct launcher *l, struct node *node, char *why)
+{
+	struct kubernetes_launcher *k = kubernetes_of(l);
+	struct kubernetes_node *state = node->launcher_data;
+
+	if (state->process.running)
+		return OK;
+	state->stop = STOP_NONE;
+	state->process = (struct node_process){ .exit = "is not running" };
+	int err = kubernetes_ensure_access(l, node, why);
+
+	if (err == OK)
+		err = kube_ensure(&k->objects, KUBE_STATEFUL_SET, manifest_stateful_set(&k->options, node), why);
+	return err == OK ? adopt_next_run(l, node, why) : err;
+}

@@ -1,0 +1,82 @@
+/*
+ * volumes.c - the claims of the Kubernetes launcher.
+ *
+ * A node's claims are numbered. Healing makes the next one and leaves the old one until the node is deleted.
+ */
+#include "control/kubernetes/launcher_in.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "control/record.h"
+
+#define GIB 1073741824.0
+
+static json_t *find_claim(struct launcher *l, const struct node *node, int64_t volume)
+{
+	char name[MANIFEST_NAME_BYTES];
+
+	return kube_find(&kubernetes_of(l)->objects, KUBE_CLAIM, manifest_claim_name(node, volume, name));
+}
+
+static void use_volume(struct node *node, int64_t volume)
+{
+	json_object_set_new(node->record, "volume", json_integer(volume));
+	json_object_del(node->record, "volumeServed");
+	cluster_save(node->cluster);
+}
+
+/* A previous moldau-control may have made the next claim and not lived to record it. */
+void kubernetes_adopt_volume(struct launcher *l, struct node *node)
+{
+	while (find_claim(l, node, record_int(node->record, "volume") + 1))
+		use_volume(node, record_int(node->record, "volume") + 1);
+}
+
+/* The contents of a volume cannot be seen from here. It is formatted if a node has served on it. */
+enum volume_state kubernetes_volume_state(struct launcher *l, struct node *node)
+{
+	const json_t *claim = find_claim(l, node, record_int(node->record, "volume"));
+
+	if (!claim || kube_is_terminating(claim))
+		return VOLUME_MISSING;
+	if (strcmp(record_text(claim, "status.phase"), "Lost") == 0)
+		return VOLUME_UNUSABLE;
+	return node->serving || node_has_flag(node, "volumeServed") ? VOLUME_FORMATTED : VOLUME_BLANK;
+}
+
+int kubernetes_create_volume(struct launcher *l, struct node *node, char *why)
+{
+	struct kubernetes_launcher *k = kubernetes_of(l);
+	int64_t volume = record_int(node->record, "volume");
+	const json_t *old = find_claim(l, node, volume);
+
+	if (!find_claim(l, node, volume + 1))
+		return kube_ensure(&k->objects, KUBE_CLAIM, manifest_claim(&k->options, node, volume + 1), why);
+	why[0] = 0;
+	if (old && !kube_is_terminating(old))
+		snprintf(why, CONTROL_WHY_BYTES, "the old one is kept in claim %s", record_text(old, "metadata.name"));
+	use_volume(node, volume + 1);
+	return OK;
+}
+
+int kubernetes_expand_volume(struct launcher *l, struct node *node, char *why)
+{
+	struct kubernetes_launcher *k = kubernetes_of(l);
+	int64_t volume = record_int(node->record, "volume");
+	const json_t *claim = find_claim(l, node, volume);
+	double bytes = (double)manifest_volume_gib(node) * GIB;
+
+	if (!claim)			/* healing makes one of the right size */
+		return OK;
+	if (manifest_parse_quantity(record_text(claim, "spec.resources.requests.storage")) < bytes) {
+		json_t *manifest = manifest_claim(&k->options, node, volume);
+
+		json_object_del(record_get(manifest, "spec"), "storageClassName");	/* it may have changed */
+		return kube_ensure(&k->objects, KUBE_CLAIM, manifest, why);
+	}
+	if (manifest_parse_quantity(record_text(claim, "status.capacity.storage")) >= bytes)
+		return OK;
+	snprintf(why, CONTROL_WHY_BYTES, "claim %s is being expanded", record_text(claim, "metadata.name"));
+	return E_AGAIN;
+}

@@ -1,0 +1,176 @@
+"""What a cloud gives Kubernetes, simulated: machines with kubelets, zonal volumes, DNS and load balancers.
+
+A volume is attached to one pod at a time. All machines share this network namespace and its kube-proxy.
+"""
+
+import contextlib
+import http.client
+import itertools
+import os
+import shutil
+import signal
+import ssl
+import threading
+import time
+import traceback
+from pathlib import Path
+
+from kube import HOST, ApiError, sh
+from pod import Pod, now
+
+ZONE = "topology.kubernetes.io/zone"
+ZONES = ["zone-a", "zone-b", "zone-c"]
+CAPACITY = {"cpu": "16", "memory": "64Gi", "pods": "110"}
+
+
+class Machines(threading.Thread):
+    """Two machines in each zone, and "system" for the chart's own pods."""
+
+    def __init__(self, kube):
+        super().__init__(daemon=True)
+        self.kube, self.pods, self.claims, self.hosts = kube, {}, [], set()
+        self.lost, self.failure, self.stopping = set(), None, False
+        self.lock, self.heartbeat_at, self.balancers = threading.Lock(), 0, itertools.count(1)
+        self.zones = {"system": "system", **{f"{zone}-{n}": zone for zone in ZONES for n in (1, 2)}}
+        os.mkdir("logs")
+        kube.call("POST", "storageclasses", {
+            "metadata": {"name": "standard", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
+            "provisioner": "test/directory", "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": True})
+        for name, zone in self.zones.items():
+            kube.call("POST", "nodes", {"metadata": {"name": name, "labels": {ZONE: zone, "kubernetes.io/hostname": name}}})
+            kube.call("POST", "leases", {"metadata": {"name": name}}, "kube-node-lease")
+            self.report_ready(name)
+        self.start()
+
+    def report_ready(self, name):
+        self.kube.call("PATCH", f"nodes/{name}/status", {"status": {
+            "capacity": CAPACITY, "allocatable": CAPACITY, "addresses": [{"type": "InternalIP", "address": HOST}],
+            "conditions": [{"type": "Ready", "status": "True", "lastHeartbeatTime": now()}]}})
+
+    def find(self, name):
+        with self.lock:
+            return next(pod for pod in self.pods.values() if pod.name == name and pod.is_running())
+
+    def disconnect(self, machine):
+        """Its containers go on running, and keep their volumes."""
+        with self.lock:
+            self.lost.add(machine)
+            for pod in (pod for pod in self.pods.values() if pod.node == machine):
+                sh(f"ip link set {pod.link} down")
+
+    def power_off(self, machine):
+        with self.lock:
+            for pod in (pod for pod in self.pods.values() if pod.node == machine):
+                pod.signal(signal.SIGKILL)
+
+    def stop(self):
+        self.stopping = True
+        self.join()
+        for pod in self.pods.values():
+            pod.signal(signal.SIGKILL)
+
+    def run(self):
+        try:
+            while not self.stopping:
+                with self.lock:
+                    for step in (self.send_heartbeats, self.sync_services, self.sync_volumes, self.sync_pods):
+                        with retried_later():
+                            step()
+                time.sleep(0.5)
+        except Exception:  # noqa: BLE001 the test reports it
+            self.failure = traceback.format_exc()
+            print(self.failure)
+
+    def send_heartbeats(self):
+        if time.monotonic() - self.heartbeat_at < 8:
+            return
+        for name in self.zones.keys() - self.lost:
+            self.kube.call("PATCH", f"leases/{name}", {"spec": {"renewTime": now()[:-1] + ".000000Z"}}, "kube-node-lease")
+        self.heartbeat_at = time.monotonic()
+
+    def sync_services(self):
+        for service in self.kube.list("services"):
+            name, namespace = service["metadata"]["name"], service["metadata"]["namespace"]
+            line = f"{service['spec']['clusterIP']} {name}.{namespace}.svc\n"
+            if line not in self.hosts:
+                self.hosts.add(line)
+                with open("/etc/hosts", "a") as hosts:
+                    hosts.write(line)
+            if service["spec"]["type"] == "LoadBalancer" and not service["status"]["loadBalancer"]:
+                ingress = [{"ip": f"10.200.0.{next(self.balancers)}"}]
+                self.kube.call("PATCH", f"services/{name}/status", {"status": {"loadBalancer": {"ingress": ingress}}},
+                               namespace)
+
+    def sync_volumes(self):
+        volumes = {volume["metadata"]["name"]: volume for volume in self.kube.list("persistentvolumes")}
+        self.claims = self.kube.list("persistentvolumeclaims")
+        for claim in self.claims:
+            metadata, size = claim["metadata"], claim["spec"]["resources"]["requests"]
+            machine = metadata.get("annotations", {}).get("volume.kubernetes.io/selected-node")
+            if machine and f"pv-{metadata['uid']}" not in volumes:
+                self.provision(claim, self.zones[machine])
+            elif claim["status"].get("capacity", size) != size:
+                self.kube.call("PATCH", f"persistentvolumeclaims/{metadata['name']}/status",
+                               {"status": {"capacity": size}}, metadata["namespace"])
+        for name in (name for name, volume in volumes.items() if volume["status"]["phase"] == "Released"):
+            self.kube.call("DELETE", f"persistentvolumes/{name}")
+            shutil.rmtree(f"volumes/{name}", ignore_errors=True)
+
+    def provision(self, claim, zone):
+        metadata = claim["metadata"]
+        path = Path(f"volumes/pv-{metadata['uid']}").absolute()
+        (path / "lost+found").mkdir(mode=0o700, parents=True, exist_ok=True)
+        self.kube.call("POST", "persistentvolumes", {
+            "metadata": {"name": path.name, "annotations": {"pv.kubernetes.io/provisioned-by": "test/directory"}},
+            "spec": {"capacity": claim["spec"]["resources"]["requests"], "accessModes": claim["spec"]["accessModes"],
+                     "storageClassName": "standard", "hostPath": {"path": str(path)},
+                     "claimRef": {key: metadata[key] for key in ("name", "namespace", "uid")},
+                     "nodeAffinity": {"required": {"nodeSelectorTerms": [
+                         {"matchExpressions": [{"key": ZONE, "operator": "In", "values": [zone]}]}]}}}})
+
+    def attach_volumes(self, manifest):
+        """The directories by claim, or None while one is missing or attached to another pod."""
+        wanted = {v["persistentVolumeClaim"]["claimName"] for v in manifest["spec"]["volumes"]
+                  if "persistentVolumeClaim" in v}
+        paths = {c["metadata"]["name"]: os.path.abspath(f"volumes/{c['spec']['volumeName']}") for c in self.claims
+                 if c["metadata"]["namespace"] == manifest["metadata"]["namespace"]
+                 and c["metadata"]["name"] in wanted and c["spec"].get("volumeName")}
+        attached = {path for pod in self.pods.values() if pod.is_running() for path in pod.volume_paths.values()}
+        return paths if len(paths) == len(wanted) and attached.isdisjoint(paths.values()) else None
+
+    def sync_pods(self):
+        manifests = {m["metadata"]["uid"]: m for m in self.kube.list("pods") if m["spec"].get("nodeName")}
+        for uid, pod in list(self.pods.items()):
+            if uid not in manifests and pod.node not in self.lost and pod.terminate(0):
+                self.pods.pop(uid).remove()
+        for uid, manifest in manifests.items():
+            if manifest["spec"]["nodeName"] not in self.lost:
+                with retried_later():
+                    self.sync_pod(uid, manifest)
+
+    def sync_pod(self, uid, manifest):
+        metadata, pod = manifest["metadata"], self.pods.get(uid)
+        if "deletionTimestamp" in metadata:
+            if not pod or pod.terminate(metadata["deletionGracePeriodSeconds"]):
+                self.kube.call("DELETE", f"pods/{metadata['name']}",
+                               {"gracePeriodSeconds": 0, "preconditions": {"uid": uid}}, metadata["namespace"])
+            return
+        if not pod:
+            paths = self.attach_volumes(manifest)
+            if paths is None:
+                return
+            pod = self.pods[uid] = Pod(self.kube, manifest, paths)
+        pod.keep_running()
+        pod.report(manifest)
+
+
+@contextlib.contextmanager
+def retried_later():
+    """For an outage of the API server, and for objects that have changed since they were listed."""
+    try:
+        yield
+    except (ConnectionError, TimeoutError, ssl.SSLError, http.client.HTTPException):
+        pass
+    except ApiError as error:
+        if error.status not in (403, 404, 409, 429) and error.status < 500:
+            raise

@@ -1,0 +1,154 @@
+"""One pod as a kubelet and a container runtime would run it: a network namespace, volumes, restarts, and a status."""
+
+import base64
+import contextlib
+import itertools
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+from kube import HOST, sh
+
+NUMBERS = itertools.count(2)
+
+
+def now():
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+
+
+class Pod:
+    def __init__(self, kube, manifest, volume_paths):
+        """volume_paths has the directory of each claim."""
+        self.kube, self.manifest, self.volume_paths = kube, manifest, volume_paths
+        metadata = manifest["metadata"]
+        self.name, self.namespace, self.node = metadata["name"], metadata["namespace"], manifest["spec"]["nodeName"]
+        self.container, = manifest["spec"]["containers"]
+        number = next(NUMBERS)
+        self.link, self.ip = f"pod{number}", f"10.244.{number // 250}.{number % 250 + 1}"
+        self.directory = Path(f"/dev/shm/pods/{number}")
+        self.log = Path(f"logs/{self.name}.{number}.log")
+        self.process = self.ended = self.previous = self.kill_at = self.reported = None
+        self.runs = self.restart_at = self.secrets_read_at = 0
+        self.listens = False
+        sh(f"ip netns add {self.link} && ip link add name {self.link} type veth peer name eth0 netns {self.link} && "
+           f"ip netns exec {self.link} sh -ec 'ip link set lo up; ip link set eth0 up; "
+           f"ip address add {self.ip}/32 dev eth0; ip route add default via {HOST} dev eth0 onlink' && "
+           f"ip link set {self.link} up && ip route add {self.ip} dev {self.link} src {HOST}")
+        self.paths = {volume["name"]: self.make_volume(volume) for volume in manifest["spec"]["volumes"]}
+
+    def make_volume(self, volume):
+        if "persistentVolumeClaim" in volume:
+            path = Path(self.volume_paths[volume["persistentVolumeClaim"]["claimName"]])
+        else:
+            path = self.directory / volume["name"]
+            path.mkdir(parents=True)
+        os.chown(path, 0, self.manifest["spec"]["securityContext"]["fsGroup"])
+        path.chmod(0o2775)
+        if "projected" in volume:
+            account = self.manifest["spec"]["serviceAccountName"]
+            token = self.kube.call("POST", f"serviceaccounts/{account}/token", {"spec": {}}, self.namespace)
+            (path / "token").write_text(token["status"]["token"])
+            (path / "namespace").write_text(self.namespace)
+            (path / "ca.crt").write_text(Path("api.crt").read_text())
+        return path
+
+    def update_secrets(self):
+        """As the kubelet does: each version is a directory, to which the link ..data points."""
+        for volume in (v for v in self.manifest["spec"]["volumes"] if "secret" in v):
+            secret = self.kube.call("GET", f"secrets/{volume['secret']['secretName']}", namespace=self.namespace)
+            path = self.paths[volume["name"]]
+            version = path / f"..{secret['metadata']['resourceVersion']}"
+            if version.exists():
+                continue
+            version.mkdir()
+            for key, value in secret["data"].items():
+                (version / key).write_bytes(base64.b64decode(value))
+                (version / key).chmod(volume["secret"]["defaultMode"])
+                if not (path / key).is_symlink():
+                    (path / key).symlink_to(f"..data/{key}")
+            (path / "..next").symlink_to(version.name)
+            (path / "..next").rename(path / "..data")
+        self.secrets_read_at = time.monotonic()
+
+    def environment(self):
+        env = {"PATH": "/usr/bin", "KUBERNETES_SERVICE_HOST": "10.96.0.1", "KUBERNETES_SERVICE_PORT": "443"}
+        fields = {"status.podIP": self.ip,
+                  **{f"metadata.labels['{key}']": value for key, value in self.manifest["metadata"]["labels"].items()}}
+        for entry in self.container.get("env", []):
+            env[entry["name"]] = entry.get("value") or fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]
+        return env
+
+    def start(self):
+        image = json.loads(Path("bundle/config.json").read_text())["process"]
+        env, security = self.environment(), self.manifest["spec"]["securityContext"]
+        arguments = [re.sub(r"\$\$|\$\((\w+)\)", lambda m: env.get(m[1], m[0]) if m[1] else "$", argument)
+                     for argument in self.container["args"]]
+        mounts = [[str(self.paths[m["name"]]), m["mountPath"], m["mountPath"].startswith("/etc")]
+                  for m in self.container["volumeMounts"]]
+        spec = {"root": os.path.abspath("bundle/rootfs"), "mounts": [*mounts, ["/etc/hosts", "/etc/hosts", True]],
+                "uid": security["runAsUser"], "gid": security["runAsGroup"], "directory": image["cwd"],
+                "argv": [image["args"][0], *arguments], "env": env}
+        with self.log.open("ab") as log:
+            self.process = subprocess.Popen(
+                ["nsenter", f"--net=/run/netns/{self.link}", sys.executable, "-S",
+                 str(Path(__file__).with_name("container.py")), json.dumps(spec)], stdout=log, stderr=log)
+        self.runs += 1
+        self.previous, self.ended, self.listens = self.ended, None, False
+
+    def is_running(self):
+        return self.process is not None and self.process.poll() is None
+
+    def signal(self, signo):
+        """To process 1 of the container."""
+        with contextlib.suppress(OSError):
+            pid = self.is_running() and self.process.pid
+            for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
+                os.kill(int(child), signo)
+
+    def terminate(self, grace_s):
+        """Whether the container is gone."""
+        if self.kill_at is None:
+            self.signal(signal.SIGTERM)
+        self.kill_at = min(self.kill_at or float("inf"), time.monotonic() + max(grace_s, 2))
+        if time.monotonic() >= self.kill_at:
+            self.signal(signal.SIGKILL)
+        return not self.is_running()
+
+    def remove(self):
+        sh(f"ip link delete {self.link} && ip netns delete {self.link} && rm -r {self.directory}")
+
+    def keep_running(self):
+        if time.monotonic() - self.secrets_read_at > 10:
+            self.update_secrets()
+        if self.process and not self.is_running() and not self.ended:
+            self.ended = {"terminated": {"exitCode": self.process.returncode, "reason": "Error"}}
+            self.restart_at = time.monotonic() + (10 if self.runs > 1 else 0)
+        elif not self.is_running() and time.monotonic() >= self.restart_at:
+            self.start()
+        elif self.is_running() and not self.listens:
+            with socket.socket() as probe:
+                probe.settimeout(0.2)
+                self.listens = probe.connect_ex((self.ip, self.container["readinessProbe"]["tcpSocket"]["port"])) == 0
+
+    def report(self, manifest):
+        conditions = {c["type"]: c["status"] for c in manifest["status"].get("conditions", [])}
+        listens = self.listens and not self.ended
+        ready = listens and all(conditions.get(gate["conditionType"]) == "True"
+                                for gate in manifest["spec"].get("readinessGates", []))
+        container = {"name": self.container["name"], "image": self.container["image"], "imageID": "", "ready": listens,
+                     "restartCount": self.runs - 1, "state": self.ended or {"running": {}},
+                     "lastState": self.previous or {}}
+        if (container, ready) == self.reported and conditions.get("Ready") == str(ready):
+            return
+        status = {**manifest["status"], "phase": "Running", "podIP": self.ip, "podIPs": [{"ip": self.ip}],
+                  "containerStatuses": [container],
+                  "conditions": [*(c for c in manifest["status"].get("conditions", []) if c["type"] != "Ready"),
+                                 {"type": "Ready", "status": str(ready), "lastTransitionTime": now()}]}
+        self.kube.call("PUT", f"pods/{self.name}/status", {**manifest, "status": status}, self.namespace)
+        self.reported = container, ready
