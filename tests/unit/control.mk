@@ -32,3 +32,20 @@ tests_unit_test_controller_tap_SOURCES = %D%/test_controller.c %D%/test_planner.
 tests_unit_test_controller_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_controller_tap_LDADD = $(CONTROLLER_LIBS) src/wire/libwire.a $(CONF_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
 endif
+
+if HAVE_CRITERION
+check_PROGRAMS += tests/unit/test_kubernetes.tap
+TESTS += tests/unit/test_kubernetes.tap
+tests_unit_test_kubernetes_tap_SOURCES = %D%/test_kubeconfig.c %D%/test_kubernetes.c
+tests_unit_test_kubernetes_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_kubernetes_tap_LDADD = $(CONTROL_LIBS) $(CRITERION_LIBS)
+endif
+check_PROGRAMS += tests/fuzz/fuzz_kubeconfig
+tests_fuzz_fuzz_kubeconfig_SOURCES = tests/fuzz/fuzz_kubeconfig.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_kubeconfig_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/kubeconfig"'
+tests_fuzz_fuzz_kubeconfig_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_kubeconfig_LDADD = $(CONTROL_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/kubeconfig
+if !FUZZ
+TESTS += tests/fuzz/fuzz_kubeconfig
+endif

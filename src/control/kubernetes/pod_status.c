@@ -51,6 +51,9 @@ void pod_describe_exit(const json_t *pod, struct node_process *ret)
 		snprintf(ret->exit, sizeof ret->exit, "lost its pod, which was deleted");
 	} else if (strcmp(record_text(end, "reason"), "OOMKilled") == 0) {
 		snprintf(ret->exit, sizeof ret->exit, "was killed for exceeding its memory limit");
+	} else if (status != 0 && strcmp(record_text(end, "reason"), "Error") != 0) {
+		/* The runtime could not start the container or has lost it, as in a reboot. */
+		snprintf(ret->exit, sizeof ret->exit, "ended with %.40s", record_text(end, "reason"));
 	} else if (signo > 0) {
 		snprintf(ret->exit, sizeof ret->exit, "exited on signal %d", signo);
 		ret->failed = signo == SIGABRT || signo == SIGSEGV || signo == SIGBUS;
