@@ -22,6 +22,9 @@
 #include "os/proc_os.h"
 
 #define TICK_MS 50
+#define QUIET_TICKS 40			/* without an event, and with all children serving; then ticks are rarer: */
+#define QUIET_TICKS_PER_HANG 20
+#define QUIET_TICK_MS_MAX 200
 
 static void ring(struct bell_port *b, unsigned proc)
 {
@@ -362,7 +365,8 @@ static void take_signals(struct keeper *k)
 
 /* ---- the loop ---- */
 
-static void tick(struct keeper *k)
+/* True: all children serve. */
+static bool tick(struct keeper *k)
 {
 	struct super_seen seen[SUPER_CHILDREN_MAX];
 	uint64_t now = now_ms();
@@ -396,6 +400,17 @@ static void tick(struct keeper *k)
 		k->watched_ms = now;
 		proc_notify("WATCHDOG=1");
 	}
+	return all;
+}
+
+static int tick_interval_ms(const struct keeper *k, uint64_t quiet_ticks)
+{
+	uint64_t ms = k->policy.hang_ms / QUIET_TICKS_PER_HANG;
+
+	if (quiet_ticks < QUIET_TICKS || ms < TICK_MS || super_is_stopping(&k->policy) ||
+	    (k->watchdog_ms > 0 && k->watchdog_ms < k->policy.hang_ms))
+		return TICK_MS;
+	return ms < QUIET_TICK_MS_MAX ? (int)ms : QUIET_TICK_MS_MAX;
 }
 
 int supervise(struct host *h)
@@ -412,13 +427,14 @@ int supervise(struct host *h)
 	if (err != OK || watch_signals(&k) != OK)
 		return SUPER_FAILED;
 	k.policy.hangs = atomic_load(bell_word(k.bells, BELL_HANGS));
-	while (!k.end) {
+	for (uint64_t quiet_ticks = 0; !k.end;) {
 		struct pollfd p[] = { { .fd = k.signals, .events = POLLIN }, { .fd = FD_HOLD, .events = POLLIN } };
 
-		tick(&k);
+		quiet_ticks = tick(&k) ? quiet_ticks + 1 : 0;
 		if (k.end)
 			break;
-		poll(p, 2, TICK_MS);
+		if (poll(p, 2, tick_interval_ms(&k, quiet_ticks)) != 0)
+			quiet_ticks = 0;
 		take_hands(&k);
 		take_signals(&k);
 	}

@@ -15,6 +15,7 @@
 #include "quorum/node/sessions.h"
 
 #define NODE_TICK_US 20000u
+#define NODE_QUIET_TICK_US 100000u	/* a quiet node ticks when something else wakes it, or after this long */
 #define NODE_PATIENCE_MS 5000u		/* without a leader: then what waits is given up */
 #define NODE_QUEUE_MAX 65536u		/* proposals that wait */
 #define NODE_QUEUE_BYTES (64u << 20)
@@ -124,6 +125,7 @@ struct node {
 	uint64_t armed_ms;		/* when `timer` fires; 0: it does not */
 	uint64_t led_ms;		/* when somebody last led, as far as this node knows */
 	struct loop_timer timer, tick, gathered;
+	uint64_t quiet_since_ms;	/* the last tick, if it found the node quiet; otherwise 0 */
 	uint64_t group_last;		/* leader: the last entry that was given to disk and peers */
 	bool gathering;			/* later ones wait, and `gathered` is set */
 	/* proposals */

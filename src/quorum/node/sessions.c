@@ -55,8 +55,10 @@ static void on_tick(struct loop_timer *t)
 	else if (until >= s->soonest_us)
 		scan(s, until);
 	s->ticked_us = now;
+	bool near = s->soonest_us < now + SESSIONS_SLOW_TICK_US + SESSIONS_TICK_US;
+
 	if (s->leads)
-		s->loop->calls->timer_set(s->loop, t, SESSIONS_TICK_US);
+		s->loop->calls->timer_set(s->loop, t, near ? SESSIONS_TICK_US : SESSIONS_SLOW_TICK_US);
 }
 
 void sessions_init(struct sessions *s, struct loop *loop, struct clock *clock, struct coord *coord,

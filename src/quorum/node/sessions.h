@@ -24,6 +24,7 @@
 #include "io/loop.h"
 
 #define SESSIONS_TICK_US 10000u
+#define SESSIONS_SLOW_TICK_US 50000u	/* while no deadline is near */
 #define SESSIONS_STALL_US 200000u
 #define SESSIONS_CLOSING_US 10000000u	/* more than a proposal waits for a leader (NODE_PATIENCE_MS) */
 #define SESSIONS_BATCH 4096		/* touches of one message */
