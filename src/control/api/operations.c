@@ -15,14 +15,16 @@ json_t *format_operation_arn(const struct operation *op)
 }
 
 /* AWS clients show only the members of MSK's model, which has none for what a healing found and did. So the name of
- * such a step is followed by its detail. */
+ * such a step is followed by its detail, and so is that of a step that the launcher holds up. */
 static json_t *render_steps(const struct operation *op)
 {
 	json_t *steps = record_get(op->record, "steps"), *out = json_array();
 
 	for (size_t i = 0; i < json_array_size(steps); i++) {
 		const json_t *step = json_array_get(steps, i);
-		const char *detail = record_get(op->record, "cause") ? record_text(step, "detail") : "";
+		bool is_current = strcmp(record_text(step, "status"), "IN_PROGRESS") == 0;
+		bool shows_detail = record_get(op->record, "cause") || (op->is_held_up && is_current);
+		const char *detail = shows_detail ? record_text(step, "detail") : "";
 		json_t *name = json_sprintf("%s%s%s", record_text(step, "name"), detail[0] ? ": " : "", detail);
 
 		json_array_append_new(out, json_pack("{s:o, s:{s:s}}", "stepName", name, "stepInfo", "stepStatus",

@@ -134,7 +134,7 @@ static void measure_volumes(const struct cluster *cluster, double *ret_total, do
 	struct launcher *launcher = cluster->control->launcher;
 
 	*ret_total = *ret_largest = 0;
-	for (struct node *node = cluster->nodes; node && launcher->calls->volume_used_bytes; node = node->next) {
+	for (struct node *node = cluster->nodes; node; node = node->next) {
 		double bytes = node->kind == NODE_BROKER ? (double)launcher->calls->volume_used_bytes(launcher, node) :
 			0;
 
@@ -351,7 +351,7 @@ static void resize_volumes(struct call *call, const struct operation_type *type,
 
 	if (!updates_check_cluster(call))
 		return;
-	if (gib < old && !call->control->launcher->calls->volume_used_bytes) {
+	if (gib < old && call->control->launcher->is_remote) {
 		call_fail(call, API_BAD_REQUEST, "volumeSizeGB", "A volume on Kubernetes cannot shrink.");
 		return;
 	}

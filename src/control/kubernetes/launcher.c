@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "control/broker_client.h"
 #include "control/kubernetes/kubeconfig.h"
 #include "control/kubernetes/pod_status.h"
 #include "control/record.h"
@@ -94,6 +95,7 @@ static void close_node(struct launcher *l, struct node *node)
 	struct kubernetes_node *state = node->launcher_data;
 
 	(void)l;
+	kafka_client_free(state->client);
 	json_decref(state->certificates);
 	mem_free(state);
 	node->launcher_data = NULL;
@@ -137,6 +139,7 @@ static void maintain_node(struct launcher *l, struct node *node, node_predicate 
 	warn_if_refused(k, kube_set_condition(&k->objects, record_text(pod, "metadata.name"), CONDITION_IN_SYNC, ready,
 					      why), why);
 	warn_if_refused(k, kubernetes_ensure_access(l, node, why), why);
+	kubernetes_measure_volume(node);
 }
 
 static void maintain_cluster(struct launcher *l, struct cluster *cluster, node_predicate *is_in_sync)
@@ -185,7 +188,8 @@ struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kub
 		.start = kubernetes_start, .stop = kubernetes_stop, .poll = kubernetes_poll,
 		.renew_certificates = kubernetes_renew_certificates, .describe_log = describe_log,
 		.volume_state = kubernetes_volume_state, .create_volume = kubernetes_create_volume,
-		.prepare_node = prepare_node, .maintain = maintain_cluster,
+		.volume_used_bytes = kubernetes_volume_used_bytes, .prepare_node = prepare_node,
+		.maintain = maintain_cluster,
 	};
 	json_t *access = kubeconfig_load(options->kubeconfig, why);
 

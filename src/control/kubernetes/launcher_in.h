@@ -31,6 +31,9 @@ struct kubernetes_node {
 	uint64_t terminating_ms;	/* since when that pod has been seen terminating */
 	bool fenced;			/* its removal has been logged */
 	json_t *certificates;		/* the manifest of a Secret that is being written, or NULL */
+
+	struct kafka_client *client;	/* asks for used_bytes; may be NULL */
+	uint64_t used_bytes, measure_due_ms;
 };
 
 static inline struct kubernetes_launcher *kubernetes_of(struct launcher *l)
@@ -55,5 +58,9 @@ void kubernetes_adopt_volume(struct launcher *l, struct node *node);
 enum volume_state kubernetes_volume_state(struct launcher *l, struct node *node);
 int kubernetes_create_volume(struct launcher *l, struct node *node, char *why);
 int kubernetes_expand_volume(struct launcher *l, struct node *node, char *why);
+
+/* usage.c */
+void kubernetes_measure_volume(struct node *node);
+uint64_t kubernetes_volume_used_bytes(struct launcher *l, struct node *node);
 
 #endif

@@ -23,7 +23,7 @@ struct launcher {
 	const struct launcher_calls *calls;
 	const char *identity;		/* `launcher` in the record of its clusters; "" for the local one */
 	/* Nodes run on other machines and are restarted there. A new process may register before start() returns OK,
-	 * and a node that cannot be reached from here may be well. */
+	 * a node that cannot be reached from here may be well, and volumes cannot shrink. */
 	bool is_remote;
 	uint32_t timeout_factor;	/* for the timeouts of steps */
 	uint32_t exit_report_ms;	/* how long poll() may go on reporting a process that has ended */
@@ -55,7 +55,6 @@ struct launcher_calls {
 	void (*describe_log)(struct launcher *l, const struct node *node, char *ret);
 
 	enum volume_state (*volume_state)(struct launcher *l, struct node *node);
-	/* NULL if volumes cannot be measured. Those cannot shrink either. */
 	uint64_t (*volume_used_bytes)(struct launcher *l, struct node *node);
 	/* Gives a stopped node an empty volume. An old one is set aside and never deleted: on success `why` says where
 	 * it is, or is empty. */

@@ -1,4 +1,6 @@
 /* lifecycle.c - the operations that create a cluster, resume it after a reboot, and delete it. */
+#include <stdio.h>
+
 #include "control/credentials.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
@@ -28,9 +30,10 @@ static enum step_result kill_nodes(struct operation *op)
 	enum step_result result = STEP_DONE;
 
 	for (struct node *node = op->cluster->nodes; node; node = node->next) {
+		if (op->cluster->monitor)	/* also one whose start is under way */
+			monitor_stop_node(node, true);
 		if (!node->process.running)
 			continue;
-		monitor_stop_node(node, true);
 		step_set_detail(op, "waiting for %s to exit", node->name);
 		result = STEP_WAIT;
 	}
@@ -77,6 +80,8 @@ enum step_result lifecycle_ensure_node_runs(struct operation *op, struct node *n
 	}
 	if (err == OK)
 		err = monitor_start_node(node, why);
+	else if (err == E_AGAIN)
+		snprintf(node->obstacle, sizeof node->obstacle, "%s", why);
 	if (err == OK || err == E_AGAIN)
 		return err == OK ? STEP_DONE : STEP_WAIT;
 	return step_fail(op, "NODE_FAILED", "%s: %s", node->name, why);
@@ -183,6 +188,7 @@ static enum step_result delete_volumes(struct operation *op)
 	char why[CONTROL_WHY_BYTES];
 	int err = cluster_is_allocated(op->cluster) ? launcher->calls->destroy(launcher, op->cluster, why) : OK;
 
+	step_set_detail(op, "%s", err == E_AGAIN ? why : "the volumes are deleted");
 	if (err == OK || err == E_AGAIN)
 		return err == OK ? STEP_DONE : STEP_WAIT;
 	return step_fail(op, "DELETE_FAILED", "%s", why);

@@ -161,13 +161,14 @@ static void end_operation(struct operation *op, bool succeeded)
 }
 
 /* What the launcher waits for, such as a pod that cannot be scheduled, says more than the step's own detail. */
-static void report_obstacle(struct operation *op)
+static bool report_obstacle(struct operation *op)
 {
 	for (const struct node *node = op->cluster->nodes; node; node = node->next)
 		if (node->obstacle[0] && (op->node ? node == op->node : !operation_find_for_node(node))) {
 			step_set_detail(op, "%s: %s", node->name, node->obstacle);
-			return;
+			return true;
 		}
+	return false;
 }
 
 static enum step_result run_step(struct operation *op, json_t *record)
@@ -185,8 +186,7 @@ static enum step_result run_step(struct operation *op, json_t *record)
 	enum step_result result = step->run(op);
 	uint32_t timeout_s = step->timeout_s * op->cluster->control->launcher->timeout_factor;
 
-	if (result == STEP_WAIT)
-		report_obstacle(op);
+	op->is_held_up = result == STEP_WAIT && report_obstacle(op);
 	if (result == STEP_WAIT && timeout_s > 0 && step_elapsed_ms(op) > timeout_s * UINT64_C(1000))
 		return step_fail(op, "TIMEOUT", "%s did not finish in %u s: %s", step->name, timeout_s,
 				 record_text(record, "detail"));

@@ -25,6 +25,7 @@ struct operation {
 	json_t *record;
 	struct node *node;		/* the one that it is about, or NULL */
 	bool running;
+	bool is_held_up;		/* the current step's detail is the obstacle of a node */
 	uint64_t step_started_ms;	/* in this process; 0: the current step has not been called yet */
 	void *state;			/* of the current step, in this process; may be NULL */
 	void (*release_state)(void *state);

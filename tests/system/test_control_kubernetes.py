@@ -1,0 +1,161 @@
+"""How the Kubernetes launcher treats an API server that misbehaves. tests/kubernetes has the real one."""
+
+import itertools
+import json
+import queue
+import ssl
+import subprocess
+import threading
+import time
+import urllib.parse
+from collections import defaultdict
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+from cluster import BUILD, wait_for
+from control_plane import ControlPlane, ManagedCluster, create_request, refusal
+from isolated import isolated, sh
+
+OPTIONS = ["--launcher", "kubernetes", "--kubeconfig", "kubeconfig", "--kubernetes-image", "moldau"]
+
+
+class Handler(BaseHTTPRequestHandler):
+    def log_message(self, *_):
+        pass
+
+    def respond(self, status, body=None, headers=()):
+        self.send_response(status)
+        for header in headers:
+            self.send_header(*header)
+        self.end_headers()
+        if body is not None:
+            self.wfile.write(json.dumps(body).encode())
+
+    def note(self, name=None):
+        url = urllib.parse.urlparse(self.path)
+        self.kind, self.query = url.path.split("/namespaces/streams/")[1], dict(urllib.parse.parse_qsl(url.query))
+        self.server.requests.append({"method": self.command, "kind": self.kind, "name": name, "at": time.monotonic(),
+                                     "token": self.headers["Authorization"], **self.query})
+
+    def do_GET(self):
+        self.note()
+        if "watch" not in self.query:
+            self.respond(200, {"metadata": {"resourceVersion": "1"}, "items": self.server.objects[self.kind]})
+            return
+        self.respond(200)
+        while event := self.server.events[self.kind].get():
+            self.wfile.write(json.dumps(event).encode() + b"\n")
+
+    def do_POST(self):
+        manifest = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.note(manifest["metadata"]["name"])
+        if self.kind in self.server.refusals:
+            status, reason, *headers = self.server.refusals[self.kind]
+            self.respond(status, {"reason": reason, "message": f"refused: {reason}"}, headers)
+            return
+        manifest["metadata"]["resourceVersion"] = str(next(self.server.versions))
+        self.server.objects[self.kind].append(manifest)
+        self.server.events[self.kind].put({"type": "ADDED", "object": manifest})
+        self.respond(201, manifest)
+
+    def do_PUT(self):
+        self.note()
+        self.respond(409, {"reason": "Conflict", "message": "the object has been modified"})
+
+    do_DELETE = do_PATCH = do_PUT
+
+
+class ApiServer(ThreadingHTTPServer):
+    """Creates objects and tells one watcher. None in `events` ends a watch."""
+    request_queue_size = 64
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 6443), Handler)
+        sh("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=api "
+           "-addext subjectAltName=IP:127.0.0.1 -keyout api.key -out api.crt 2>/dev/null")
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain("api.crt", "api.key")
+        self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
+        self.requests, self.refusals, self.versions = [], {}, itertools.count(2)
+        self.objects = defaultdict(list)
+        self.events = {kind: queue.Queue() for kind in (
+            "pods", "statefulsets", "services", "persistentvolumeclaims", "secrets", "poddisruptionbudgets")}
+        Path("token").write_text("first\n")
+        Path("kubeconfig").write_text(json.dumps({
+            "current-context": "c",
+            "contexts": [{"name": "c", "context": {"cluster": "k", "user": "u", "namespace": "streams"}}],
+            "clusters": [{"name": "k", "cluster": {"server": "https://127.0.0.1:6443",
+                                                   "certificate-authority": "api.crt"}}],
+            "users": [{"name": "u", "user": {"tokenFile": "token"}}]}))
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def find(self, **wanted):
+        return [request for request in self.requests if wanted.items() <= request.items()]
+
+    def wait_for(self, count=1, **wanted):
+        return wait_for(f"{count} requests with {wanted}", lambda: len(found := self.find(**wanted)) >= count and found)
+
+
+def wait_for_step(cluster, text):
+    def steps():
+        operation = cluster.plane.msk.list_cluster_operations(ClusterArn=cluster.arn)["ClusterOperationInfoList"][0]
+        return " ".join(step["StepName"] for step in operation["OperationSteps"])
+    wait_for(f"a step shows {text}", lambda: text in steps())
+
+
+def check_watches(api):
+    api.wait_for(kind="pods", resourceVersion="1")
+    Path("token.new").write_text("second\n")
+    Path("token.new").rename("token")
+    api.events["pods"].put({"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": "77"}}})
+    api.events["pods"].put(None)
+    assert api.wait_for(kind="pods", resourceVersion="77")[0]["token"] == "Bearer second"
+    api.events["pods"].put({"type": "ERROR", "object": {"kind": "Status", "code": 410, "metadata": {}}})
+    api.events["pods"].put(None)
+    versions = [request.get("resourceVersion") for request in api.wait_for(5, kind="pods")]
+    assert versions == [None, "1", "77", None, "1"]
+    assert {request["labelSelector"] for request in api.find(method="GET")} == {
+        "app.kubernetes.io/managed-by=moldau-control,moldau/installation=moldau"}
+
+
+@isolated
+def test_watches_resume_and_requests_are_retried_until_one_is_refused_for_good():
+    api = ApiServer()
+    with ControlPlane(*OPTIONS) as plane:
+        check_watches(api)
+        api.refusals = {"persistentvolumeclaims": (429, "TooManyRequests", ("Retry-After", "1")),
+                        "services": (409, "AlreadyExists"), "statefulsets": (503, "ServiceUnavailable")}
+        cluster = ManagedCluster(plane, plane.msk.create_cluster(**create_request("demo"))["ClusterArn"])
+        wait_for_step(cluster, "responded 429")
+        name = api.find(kind="persistentvolumeclaims", method="POST")[0]["name"]
+        first, second, *_ = api.wait_for(2, name=name)
+        assert second["at"] - first["at"] >= 0.99
+        del api.refusals["persistentvolumeclaims"]
+        wait_for_step(cluster, "exists without this installation's labels")
+        del api.refusals["services"]
+        wait_for_step(cluster, "responded 503")
+        assert {request["method"] for request in api.requests} == {"GET", "POST"}
+        api.refusals["statefulsets"] = (403, "Forbidden")
+        assert "responded 403: refused: Forbidden" in cluster.wait("FAILED").info()["StateInfo"]["Message"]
+
+        request = create_request("open")
+        request["BrokerNodeGroupInfo"]["ConnectivityInfo"] = {"PublicAccess": {"Type": "SERVICE_PROVIDED_EIPS"}}
+        assert refusal(plane.msk.create_cluster, **request) == (400, "BadRequestException", "type")
+    local = subprocess.run([f"{BUILD}/moldau-control", "--data-dir", plane.dir], capture_output=True, text=True,
+                           timeout=60, check=False)
+    assert local.returncode == 1 and "kubernetes streams/moldau" in local.stderr
+
+
+def test_wrong_settings_are_named():
+    for options, text in (
+        (["--launcher", "docker"], "local or kubernetes"),
+        (["--launcher", "kubernetes"], "kubernetes-image"),
+        (["--store", "a:1"], "needs launcher kubernetes"),
+        ([*OPTIONS, "--store", "a:1"], "store-tls-certificate"),
+        ([*OPTIONS, "--kubernetes-installation", "a,b=c"], "kubernetes-installation"),
+        ([*OPTIONS, "--kubernetes-pod-spec", "[]"], "JSON objects"),
+        ([*OPTIONS, "--kubernetes-public-service", "NodePort"], "kubernetes-public-host"),
+    ):
+        r = subprocess.run([f"{BUILD}/moldau-control", "-n", "--data-dir", "unused", *options], capture_output=True,
+                           text=True, timeout=60, check=False)
+        assert r.returncode == 2 and text in r.stderr, (options, r.stderr)
