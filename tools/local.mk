@@ -42,3 +42,4 @@ lint: all tests/sim/run$(EXEEXT) tests/qsim/run$(EXEEXT)
 moldau_SOURCES += %D%/client_config.c %D%/client_config.h %D%/admin_command.c %D%/admin_command.h %D%/acls.c \
 	%D%/users.c %D%/quotas.c %D%/configs.c
 moldau_SOURCES += %D%/cluster_admin.c %D%/cluster_admin.h %D%/brokers.c %D%/health.c %D%/rebalance.c
+moldau_SOURCES += %D%/perf.c %D%/perf.h %D%/perf_lane.c

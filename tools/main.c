@@ -46,6 +46,7 @@ static const struct {
 	{ "topics", cmd_topics, "list, create, describe, alter, delete topics; add partitions" },
 	{ "produce", cmd_produce, "send lines of the standard input to a topic" },
 	{ "consume", cmd_consume, "print the records of a topic" },
+	{ "perf", cmd_perf, "measure throughput and end-to-end latency" },
 	{ "groups", cmd_groups, "list, describe, delete consumer groups" },
 	{ "transactions", cmd_transactions, "list and describe transactions, find and abort hanging ones" },
 	{ "configs", cmd_configs, "describe and change the settings of brokers and topics" },

@@ -29,7 +29,7 @@ _moldau()
 			[ -n "$verb" ] || [ "${COMP_WORDS[i]#-}" != "${COMP_WORDS[i]}" ] || verb=${COMP_WORDS[i]}
 		done
 		case $command:$verb in
-		topics:describe | topics:alter | topics:delete | topics:add-partitions | produce: | consume:)
+		topics:describe | topics:alter | topics:delete | topics:add-partitions | produce: | consume: | perf:)
 			words=$(moldau topics list --timeout 2 "${at[@]}" 2>/dev/null | awk 'NR > 1 { print $1 }') ;;
 		groups:describe | groups:reset | groups:delete)
 			words=$(moldau groups list --timeout 2 "${at[@]}" 2>/dev/null | awk 'NR > 1 { print $1 }') ;;

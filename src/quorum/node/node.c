@@ -322,29 +322,6 @@ static bool is_gathering(struct node *n)
 	return n->gathering = false;
 }
 
-static void on_tick(struct loop_timer *t);
-
-static bool is_quiet(struct node *n)
-{
-	return n->raft.leader != RAFT_NOBODY && !n->again && !n->log.full && !n->image && n->sessions.nheard == 0 &&
-	       !ship_busy(n);
-}
-
-/* An idle node is woken by heartbeats anyway, so its ticks need no wakeups of their own. */
-static void tick_if_quiet(struct node *n)
-{
-	if (n->quiet_since_ms == 0)
-		return;
-	uint64_t elapsed_us = (node_now_ms(n) - n->quiet_since_ms) * 1000;
-
-	if (elapsed_us >= NODE_TICK_US) {
-		on_tick(&n->tick);
-	} else if (!is_quiet(n)) {
-		n->quiet_since_ms = 0;
-		n->loop->calls->timer_set(n->loop, &n->tick, NODE_TICK_US - elapsed_us);
-	}
-}
-
 /* What was proposed in it goes out as one group: to the disk, and to each peer. */
 static int on_turn(void *ctx)
 {
@@ -353,7 +330,7 @@ static int on_turn(void *ctx)
 
 	if (!n->started)
 		return 0;
-	tick_if_quiet(n);
+	node_tick_if_quiet(n);
 	propose_turn(n);
 	read_turn(n);
 	bool gathers = is_gathering(n);
@@ -412,8 +389,7 @@ static void on_tick(struct loop_timer *t)
 	ship_tick(n, now);
 	if (n->image && !n->log.snap.on && n->applied == n->log.snaps[0] && n->applied > 0)
 		on_snapshot(n, n->applied);	/* there is one of just now */
-	n->quiet_since_ms = is_quiet(n) ? now : 0;
-	n->loop->calls->timer_set(n->loop, t, n->quiet_since_ms != 0 ? NODE_QUIET_TICK_US : NODE_TICK_US);
+	node_schedule_tick(n, now);
 }
 
 static void end_session(void *user, struct coord_session *x)

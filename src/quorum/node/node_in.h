@@ -278,4 +278,11 @@ void ship_on_image_ok(struct node *n, uint64_t from, const uint8_t *p, uint32_t 
 void ship_taken(struct node *n, int err);
 void ship_close(struct node *n);
 
+/* ---- tick.c ---- */
+
+/* At the end of each tick. */
+void node_schedule_tick(struct node *n, uint64_t now_ms);
+/* In each turn. */
+void node_tick_if_quiet(struct node *n);
+
 #endif
