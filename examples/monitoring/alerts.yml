@@ -38,6 +38,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Broker {{ $labels.broker }} of {{ $labels.cluster }} cannot use {{ $value }} replicas. See its log."
+      - alert: MoldauBadDisk
+        expr: moldau_disk_state >= 2
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of broker {{ $labels.broker }} of {{ $labels.cluster }} is slow or failing. See its log."
       - alert: MoldauProcessesRestarting
         expr: sum by (cluster, broker) (increase(moldau_process_restarts_total[15m])) > 3
         labels: {severity: warning}

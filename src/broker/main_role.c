@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/host.h"
+#include "broker/agent/agent_disk.h"
 #include "broker/agent/scrape.h"
 #include "broker/main_security.h"
 #include "broker/runner/runner.h"
@@ -23,6 +24,7 @@
 #include "os/clock_os.h"
 #include "os/crypto_os.h"
 #include "os/disk_os.h"
+#include "os/disk_probe_os.h"
 #include "os/http_os.h"
 #include "os/limit_os.h"
 #include "os/lock_os.h"
@@ -50,6 +52,7 @@ struct peer_worker {			/* a connection to another worker, to hand clients over *
 struct child {
 	struct runner run;		/* first member: callbacks get &run.env */
 	struct scraper scraper;
+	struct agent_disk disk_watch;
 	struct host *h;
 	struct loop_os *loop;
 	struct bell_port bell_port;
@@ -306,6 +309,14 @@ static uint64_t net_bytes(struct conf *c)
 	return need > NET_BYTES ? need : NET_BYTES;
 }
 
+static uint64_t usable_memory(struct conf *c)
+{
+	uint64_t available = limit_os_memory();
+	int64_t configured = conf_int(c, "memory.bytes");
+
+	return configured > 0 && (uint64_t)configured < available ? (uint64_t)configured : available;
+}
+
 static void fill_env(struct child *r, unsigned proc)
 {
 	struct host *h = r->h;
@@ -327,7 +338,7 @@ static void fill_env(struct child *r, unsigned proc)
 	env->work = strcmp(role, "worker") == 0 || env->proc == PROC_STORAGE ? work_os_new(r->loop) : NULL;
 	env->lock = lock_os();
 	env->clock = clock_os();
-	env->memory_bytes = env->proc == PROC_STORAGE ? limit_os_memory() : 0;
+	env->memory_bytes = env->proc == PROC_STORAGE ? usable_memory(h->conf) : 0;
 	env->workers = h->workers;
 	env->groups = h->groups;
 	env->node_id = (int32_t)conf_int(h->conf, conf_is_set(h->conf, "node.id") ||
@@ -468,6 +479,7 @@ int run_child(struct host *h)
 		if (!open_tls(r))
 			return SUPER_DENIED;
 		open_metrics(r);
+		agent_disk_start(&r->disk_watch, &r->run.env, disk_probe_os_new(h->log_dir));
 	}
 	security_open(&r->run.env, r->loop, r->name);
 	runner_start(&r->run);

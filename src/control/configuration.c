@@ -13,7 +13,8 @@
 static const char *const allowed[] = {
 	"allow.everyone.if.no.acl.found", "auto.create.topics.enable", "auto.leader.rebalance.enable",
 	"broker.session.timeout.ms", "compression.", "connections.max.idle.ms", "default.replication.factor",
-	"delete.topic.enable", "durability", "fetch.max.bytes", "group.", "leader.imbalance.", "log.cleaner.",
+	"delete.topic.enable", "disk.slow.ms", "durability", "fetch.max.bytes", "group.", "leader.imbalance.",
+	"log.cleaner.",
 	"log.cleanup.policy", "log.flush.", "log.index.", "log.message.", "log.retention.", "log.roll.", "log.segment.",
 	"max.connections", "max.connections.per.ip", "max.incremental.fetch.session.cache.slots", "message.max.bytes",
 	"min.insync.replicas", "num.io.threads", "num.network.threads", "num.partitions",

@@ -182,6 +182,20 @@ void partition_elect(struct meta_part *p, int32_t id)
 	clear_reports(p);
 }
 
+void partition_avoid_bad_disk(struct meta_part *p, const struct meta *m)
+{
+	const struct meta_broker *leader = meta_broker(m, p->leader);
+
+	for (int32_t i = 0; leader && leader->disk >= META_DISK_SLOW && i < p->replicas.n; i++) {
+		const struct meta_broker *b = meta_broker(m, p->replicas.v[i]);
+
+		if (meta_broker_eligible(b) && b->disk == META_DISK_OK && meta_ids_has(&p->isr, b->id)) {
+			partition_elect(p, b->id);
+			return;
+		}
+	}
+}
+
 void partition_elect_unclean(struct meta_part *p, int32_t id)
 {
 	p->isr = (struct meta_ids){ .v = { id }, .n = 1 };

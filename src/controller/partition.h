@@ -35,6 +35,8 @@ int32_t partition_clean_leader(const struct meta_part *p, const struct meta *m);
 int32_t partition_unclean_leader(const struct meta_part *p, const struct meta *m);
 /* id: a member of the ISR, or what partition_clean_leader() returned. */
 void partition_elect(struct meta_part *p, int32_t id);
+/* A leader with a slow or failing disk gives way to a member of the ISR whose disk is well, and stays in the ISR. */
+void partition_avoid_bad_disk(struct meta_part *p, const struct meta *m);
 /* Whatever the replica lacks is given up. */
 void partition_elect_unclean(struct meta_part *p, int32_t id);
 

@@ -113,6 +113,8 @@ enum bell_word {
 	BELL_LEADER_THROTTLE,	/* broker/throttle.h, for leader.replication.throttled.rate */
 	BELL_SECURITY_GEN,	/* newest users, ACLs, quotas and keys (broker/security.h); by the agent */
 	BELL_OVER_LIMIT,	/* 1: the logs exceed log.dirs.max.bytes; by the storage process */
+	BELL_DISK_STATE,	/* enum meta_disk; by the agent */
+	BELL_DISK_PROBE_US,	/* how long the last write of its disk probe took; by the agent */
 	BELL_WORDS = 64
 };
 unsigned bell_self(struct bells *b);

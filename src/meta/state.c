@@ -494,17 +494,31 @@ static int apply_broker_state(struct meta_broker *b, const struct meta_change *c
 	return r.bad ? E_BAD : b->registered ? OK : address_read(&r, b);
 }
 
+static int apply_disk(struct meta_broker *b, const struct meta_change *c)
+{
+	struct mp_reader r = mp_open(c->value);
+	int rc = c->deleted ? OK : format_of(&r);
+	int64_t state = c->deleted ? META_DISK_OK : mp_int(&r);
+
+	if (rc != OK || r.bad)
+		return rc != OK ? rc : E_BAD;
+	b->disk = state >= 0 && state <= META_DISK_FAILING ? (enum meta_disk)state : META_DISK_BUSY;
+	return OK;
+}
+
 static int apply_broker_detail(struct meta *m, struct str number, struct str name, const struct meta_change *c)
 {
-	bool state = str_is(name, "state"), stopping = str_is(name, "stopping");
+	bool state = str_is(name, "state"), stopping = str_is(name, "stopping"), disk = str_is(name, "disk");
 	int64_t id;
 
-	if (!state && !stopping && !str_is(name, "incarnation"))
+	if (!state && !stopping && !disk && !str_is(name, "incarnation"))
 		return OK;
 	if (!conf_parse_int(number, &id) || id < 0 || id > INT32_MAX)
 		return E_BAD;
 	struct meta_broker *b = broker_make(m, (int32_t)id);
 
+	if (disk)
+		return apply_disk(b, c);
 	if (!stopping)
 		return state ? apply_broker_state(b, c) : apply_incarnation(b, c);
 	b->stopping = !c->deleted;

@@ -20,6 +20,7 @@
  *   /brokers/<id>/workers/<n>       [1, ...]  ephemeral
  *   /brokers/<id>/incarnation       [1, storage, rebalance delay, offsets replicas, transactions replicas]  ephemeral
  *   /brokers/<id>/stopping          [1]  ephemeral: in controlled shutdown
+ *   /brokers/<id>/disk              [1, enum meta_disk]  ephemeral; absent while the disk is well
  *   /brokers/<id>/state             [1, accepted epoch, storage, rack, [listener, host, ...]]  by the controller
  *                                   storage: [directory id, path, table id, table generation, clean]
  *   /producer-ids                   [1, next free id]
@@ -130,6 +131,14 @@ struct meta_broker_state {		/* the controller's record of a broker; it outlives 
 	struct meta_storage storage;	/* of the last accepted registration */
 };
 
+enum meta_disk {			/* as the broker judges it (broker/agent/disk_health.h); stored */
+	META_DISK_OK,
+	META_DISK_BUSY,			/* no fault, but it takes over no leadership from a slow one */
+	META_DISK_SLOW,			/* from here on it gives its leaderships to brokers whose disk is OK */
+	META_DISK_STALLED,		/* slow for long, with little to write */
+	META_DISK_FAILING,
+};
+
 struct meta_broker {
 	int32_t id;
 	bool registered;		/* /brokers/ids/<id> is there */
@@ -142,6 +151,7 @@ struct meta_broker {
 	uint64_t workers;		/* bit per worker node */
 	uint64_t workers_owned;		/* unused bits are 0 */
 	bool stopping;
+	enum meta_disk disk;
 	struct meta_incarnation details;
 	struct meta_broker_state state;
 	uint64_t alive_since_ms;	/* written by the controller; 0: not alive */

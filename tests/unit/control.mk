@@ -1,9 +1,9 @@
 if HAVE_CRITERION
 check_PROGRAMS += tests/unit/test_control.tap
 TESTS += tests/unit/test_control.tap
-tests_unit_test_control_tap_SOURCES = %D%/test_sigv4.c %D%/test_heal_plan.c
+tests_unit_test_control_tap_SOURCES = %D%/test_sigv4.c %D%/test_heal_plan.c %D%/test_disk_health.c
 tests_unit_test_control_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
-tests_unit_test_control_tap_LDADD = $(CONTROL_LIBS) $(CRITERION_LIBS)
+tests_unit_test_control_tap_LDADD = src/broker/libagent.a $(CONTROL_LIBS) $(CRITERION_LIBS)
 endif
 EXTRA_DIST += tests/golden/sigv4
 

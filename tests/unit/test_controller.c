@@ -221,3 +221,32 @@ Test(controller, bad_assignments_change_nothing)
 	cr_assert_eq(partition(&b, 0)->min_isr, 1);
 	close_bed(&b);
 }
+
+static void report_disk(struct bed *b, int id, enum meta_disk state)
+{
+	const uint8_t value[] = { 0x92, META_FORMAT, (uint8_t)state };
+	char path[64];
+
+	snprintf(path, sizeof path, "/brokers/%d/disk", id);
+	apply(b, state == META_DISK_OK, str_of(path), (struct bytes){ value, sizeof value }, 0);
+	run_controller(b);
+}
+
+Test(controller, a_slow_disk_gives_its_leadership_only_to_one_that_is_well)
+{
+	struct bed b;
+
+	open_cluster(&b, 1);
+	report_disk(&b, 1, META_DISK_BUSY);
+	report_disk(&b, 3, META_DISK_BUSY);
+	report_disk(&b, 5, META_DISK_SLOW);
+	report_disk(&b, 1, META_DISK_STALLED);
+	cr_assert_eq(partition(&b, 0)->leader, 1);
+	meta_broker(b.m, 1)->details.rebalance_delay_ms = 0;
+	report_disk(&b, 5, META_DISK_OK);
+	cr_assert_eq(partition(&b, 0)->leader, 5);
+	ASSERT_IDS(partition(&b, 0)->isr, 1, 3, 5);
+	report_disk(&b, 1, META_DISK_OK);
+	cr_assert_eq(partition(&b, 0)->leader, 1);
+	close_bed(&b);
+}

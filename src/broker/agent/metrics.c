@@ -108,6 +108,10 @@ static void processes(struct role_env *env, struct buf *b)
 		      atomic_load_explicit(&bell_load(env->bells, (unsigned)w)->busy_permille,
 					   memory_order_relaxed));
 	}
+	head(b, "moldau_disk_state", "gauge", "0 well, 1 busy, 2 slow, 3 stalled, 4 failing; see disk.slow.ms");
+	value(b, "moldau_disk_state", "", atomic_load(bell_word(env->bells, BELL_DISK_STATE)));
+	head(b, "moldau_disk_probe_microseconds", "gauge", "Duration of the last small durable write to log.dirs");
+	value(b, "moldau_disk_probe_microseconds", "", atomic_load(bell_word(env->bells, BELL_DISK_PROBE_US)));
 	head(b, "moldau_image_generation", "gauge", "Newest cluster image published in this broker");
 	value(b, "moldau_image_generation", "", atomic_load(bell_word(env->bells, BELL_IMAGE_GEN)));
 }

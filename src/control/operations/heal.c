@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "control/monitor.h"
-#include "control/operations/operation.h"
+#include "control/operations/disks.h"
 #include "control/operations/plan.h"
 #include "control/record.h"
 #include "os/log_os.h"
@@ -49,6 +49,15 @@ static struct fault diagnose_node(const struct node *node)
 	if (fault.code)
 		snprintf(fault.message, sizeof fault.message, "%s %s%s%s", node->name, what, log[0] ? "; see " : "",
 			 log);
+	return fault;
+}
+
+static struct fault diagnose_disk(const struct node *node)
+{
+	const char *what = "";
+	struct fault fault = { .code = disks_diagnose(node, &what) };
+
+	snprintf(fault.message, sizeof fault.message, "%s %s", node->name, what);
 	return fault;
 }
 
@@ -96,6 +105,7 @@ static struct volume_facts gather_volume_facts(const struct operation *op)
 		.state = launcher->calls->volume_state(launcher, node),
 		.has_served = json_is_true(record_get(node->record, "volumeServed")),
 		.failed_starts = node->failed_starts,
+		.has_bad_disk = disks_is_cause(op),
 		.has_majority = node->kind == NODE_BROKER ? meta != NULL : monitor_has_majority(op->cluster, node),
 	};
 
@@ -110,7 +120,8 @@ static struct volume_facts gather_volume_facts(const struct operation *op)
 static enum step_result replace_volume(struct operation *op, enum volume_state state)
 {
 	struct launcher *launcher = op->cluster->control->launcher;
-	const char *reason = state == VOLUME_FORMATTED ? "the node kept failing on the old one" :
+	const char *reason = disks_is_cause(op) ? "the old one is on a bad disk" :
+			     state == VOLUME_FORMATTED ? "the node kept failing on the old one" :
 			     state == VOLUME_UNUSABLE ? "the old one cannot be used" : "the old one is gone";
 	char why[CONTROL_WHY_BYTES];
 	int err = launcher->calls->create_volume(launcher, op->node, why);
@@ -118,6 +129,8 @@ static enum step_result replace_volume(struct operation *op, enum volume_state s
 	if (err != OK)
 		return err == E_AGAIN ? STEP_WAIT : step_fail(op, "VOLUME_FAILED", "%s", why);
 	op->node->failed_starts = 0;
+	if (disks_is_cause(op))
+		disks_note_replaced(op->node);
 	json_object_del(op->node->record, "volumeServed");
 	cluster_save(op->cluster);
 	json_object_set_new(op->record, "storageReused", json_false());
@@ -264,8 +277,11 @@ void heal_faulty_nodes(struct cluster *cluster)
 	for (struct node *node = cluster->nodes; node; node = node->next) {
 		struct fault fault = diagnose_node(node);
 
+		if (!fault.code)
+			fault = diagnose_disk(node);
 		if (fault.code && !operation_find_for_node(node) && !node_has_flag(node, "transient") &&
 		    !is_fault_in_doubt(node))
 			begin_healing(node, &fault);
 	}
+	disks_report(cluster);
 }

@@ -16,12 +16,15 @@ static void add_partition(struct replica_summary *summary, const struct meta *me
 			  int32_t broker_id)
 {
 	bool has_leader = has_live_leader(meta, part), in_sync = meta_ids_has(&part->isr, broker_id);
+	int others = part->replicas.n - 1, others_in_sync = part->isr.n - in_sync;
 
 	summary->total++;
 	summary->lagging += has_leader && !in_sync;
 	summary->offline += !has_leader;
 	summary->not_elsewhere += !has_leader || part->leader == broker_id;
 	summary->sole_in_sync += in_sync && part->isr.n == 1 && part->replicas.n > 1;
+	summary->needed += !has_leader || others_in_sync == 0 ||
+			   others_in_sync < (part->min_isr < others ? part->min_isr : others);
 }
 
 struct replica_summary plan_summarize_replicas(const struct meta *meta, int32_t broker_id)
@@ -51,11 +54,39 @@ enum volume_plan plan_volume(const struct volume_facts *facts)
 
 	if (!works)
 		return facts->has_majority ? PLAN_NEW_VOLUME : PLAN_WAIT_FOR_MAJORITY;	/* HEAL-2 */
-	if (facts->failed_starts < PLAN_FAILED_STARTS_MAX || !facts->has_served)	/* HEAL-3 */
+	if ((facts->failed_starts < PLAN_FAILED_STARTS_MAX && !facts->has_bad_disk) || !facts->has_served)  /* HEAL-3 */
 		return PLAN_KEEP_VOLUME;
 	if (!facts->has_majority || facts->another_is_filling || facts->partitions_not_elsewhere > 0)
 		return PLAN_KEEP_VOLUME;	/* HEAL-1, HEAL-2 */
 	return PLAN_NEW_VOLUME;
+}
+
+static bool most_other_disks_are_well(const struct meta *meta, int32_t broker_id)
+{
+	int others = 0, well = 0;
+
+	for (const struct meta_broker *b = meta->brokers; b < meta->brokers + meta->brokers_n; b++) {
+		others += b->id != broker_id && b->state.present;
+		well += b->id != broker_id && meta_broker_eligible(b) && b->disk == META_DISK_OK;
+	}
+	return 2 * well > others;
+}
+
+enum disk_plan plan_disk(const struct meta *meta, int32_t broker_id, bool replaced_lately)
+{
+	const struct meta_broker *broker = meta_broker(meta, broker_id);
+
+	if (!broker || broker->disk < META_DISK_SLOW)
+		return PLAN_DISK_WAIT;
+	if (!most_other_disks_are_well(meta, broker_id))
+		return PLAN_DISK_SHARED;
+	if (broker->disk < META_DISK_STALLED)
+		return PLAN_DISK_WAIT;
+	struct replica_summary replicas = plan_summarize_replicas(meta, broker_id);
+
+	if (replicas.needed + replicas.not_elsewhere > 0)
+		return PLAN_DISK_NEEDED;
+	return replaced_lately ? PLAN_DISK_REPLACED_BEFORE : PLAN_DISK_REPLACE;
 }
 
 uint64_t plan_backoff_ms(int failures)

@@ -6,6 +6,8 @@
  *           while no other node of the cluster is filling a new volume.
  *   HEAL-2  A node gets a new volume only while a majority of the quorum serves without it.
  *   HEAL-3  A volume on which the node has never served is not replaced for its failures: another would not help.
+ *   HEAL-4  A volume is replaced for being slow or failing only while most other brokers' disks are well, and each of
+ *           its partitions keeps min.insync.replicas, or else all its other replicas, in sync.
  */
 #ifndef CONTROL_OPERATIONS_PLAN_H
 #define CONTROL_OPERATIONS_PLAN_H
@@ -25,12 +27,14 @@ struct replica_summary {
 	int offline;			/* they have no leader */
 	int not_elsewhere;		/* no other live broker leads them */
 	int sole_in_sync;		/* they have other replicas, but this broker is the whole ISR */
+	int needed;			/* they would lack in-sync replicas without it; see HEAL-4 */
 };
 
 struct volume_facts {
 	enum volume_state state;
 	bool has_served;		/* the node has served from this volume */
 	int failed_starts;
+	bool has_bad_disk;		/* the healing began with PLAN_DISK_REPLACE */
 	bool has_majority;		/* of the quorum, without this node; for a broker the metadata is known too */
 	bool another_is_filling;
 	int partitions_not_elsewhere;	/* 0 for a quorum node */
@@ -38,10 +42,19 @@ struct volume_facts {
 
 enum volume_plan { PLAN_KEEP_VOLUME, PLAN_NEW_VOLUME, PLAN_WAIT_FOR_MAJORITY };
 
+enum disk_plan {
+	PLAN_DISK_WAIT,			/* the disk is well, or has not been slow for long */
+	PLAN_DISK_SHARED,		/* the trouble is not this broker's alone */
+	PLAN_DISK_NEEDED,
+	PLAN_DISK_REPLACED_BEFORE,
+	PLAN_DISK_REPLACE,
+};
+
 struct replica_summary plan_summarize_replicas(const struct meta *meta, int32_t broker_id);
 /* The partitions of the cluster that no live broker leads. */
 int plan_count_offline(const struct meta *meta);
 enum volume_plan plan_volume(const struct volume_facts *facts);
+enum disk_plan plan_disk(const struct meta *meta, int32_t broker_id, bool replaced_lately);
 /* The delay before a node is started after its n-th failure in a row. */
 uint64_t plan_backoff_ms(int failures);
 

@@ -1,0 +1,124 @@
+/* agent_disk.c - see agent_disk.h. */
+#include "broker/agent/agent_disk.h"
+
+#include <stdatomic.h>
+
+#include "base/text.h"
+#include "broker/agent/agent.h"
+#include "part/damage.h"
+
+#define PATH_BYTES 64
+#define DETAIL_BYTES 128
+
+static uint32_t count_failed_replicas(struct part_table *table)
+{
+	uint32_t n = 0;
+
+	for (uint32_t slot = 0, end = part_slots_end(table); slot < end; slot++)
+		n += part_slot_state(table, slot) == PART_OFFLINE && part_damage_state(table, slot) == PART_INTACT;
+	return n;
+}
+
+static void log_state(struct agent *a, enum meta_disk state, const struct disk_sample *sample)
+{
+	char detail[DETAIL_BYTES];
+	struct text t = text_open(detail, sizeof detail);
+
+	text_add(&t, "sync_ms=");
+	text_i64(&t, (int64_t)(sample->probe.waited_us / 1000));
+	text_add(&t, " offline_replicas=");
+	text_i64(&t, sample->failed_replicas);
+	if (sample->probe.err != OK) {
+		text_add(&t, ": ");
+		text_add(&t, err_text(sample->probe.err));
+	}
+	if (state == META_DISK_FAILING)
+		agent_log(a, LOG_ERROR, "the disk is failing; brokers with a good disk take over as leaders", detail,
+			  "Replace the disk of log.dirs, then restart the broker.");
+	else if (state >= META_DISK_SLOW)
+		agent_log(a, LOG_WARN, "the disk is slow; brokers with a good disk take over as leaders", detail,
+			  "Check the disk of log.dirs and what else uses it; see disk.slow.ms.");
+	else
+		agent_log(a, LOG_INFO, "the disk has recovered", detail, NULL);
+}
+
+static void take_sample(struct agent_disk *watch, struct agent *a, uint64_t slow_ms)
+{
+	struct role_env *env = watch->env;
+	enum meta_disk before = watch->health.state;
+	struct part_counts counts;
+
+	part_counts(env->table, &counts);
+	struct disk_sample sample = {
+		.probe = watch->probe->poll(watch->probe),
+		.appended_bytes_per_s = (counts.append_bytes - watch->appended_bytes) * 1000 / (2 * slow_ms),
+		.failed_replicas = count_failed_replicas(env->table),
+	};
+
+	watch->appended_bytes = counts.append_bytes;
+	disk_health_add(&watch->health, &sample, slow_ms);
+	enum meta_disk state = watch->health.state;
+
+	atomic_store(bell_word(env->bells, BELL_DISK_PROBE_US), sample.probe.waited_us);
+	if ((state >= META_DISK_SLOW) != (before >= META_DISK_SLOW) || (state == META_DISK_FAILING && before != state))
+		log_state(a, state, &sample);
+}
+
+static void on_announced(void *ctx, int err, int64_t zxid, const struct q_op_result *results, uint32_t n)
+{
+	struct agent_disk *watch = ctx;
+
+	(void)err, (void)zxid, (void)results, (void)n;	/* the next sample compares with the mirror again */
+	watch->announcing = false;
+}
+
+static void announce_state(struct agent_disk *watch, struct agent *a)
+{
+	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
+	enum meta_disk state = watch->health.state;
+
+	if (watch->announcing || !a->q || q_state(a->q) != Q_READY || !a->registered || !self || self->disk == state)
+		return;
+	const uint8_t value[] = { 0x92, META_FORMAT, (uint8_t)state };
+	char path[PATH_BYTES];
+	struct text t = text_open(path, sizeof path);
+
+	text_add(&t, "/brokers/");
+	text_i64(&t, a->env->node_id);
+	text_add(&t, "/disk");
+	struct q_op op = { .kind = Q_SET, .path = str_of(path), .value = { value, sizeof value }, .version = -1 };
+
+	if (state == META_DISK_OK) {
+		op.kind = Q_DELETE;
+	} else if (self->disk == META_DISK_OK) {
+		op.kind = Q_CREATE;
+		op.flags = Q_EPHEMERAL;
+	}
+	watch->announcing = true;
+	q_multi(a->q, &op, 1, on_announced, watch);
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+	struct agent_disk *watch = timer->user;
+	struct role_env *env = watch->env;
+	struct agent *a = env->role;
+	uint64_t slow_ms = (uint64_t)conf_int(env->conf, "disk.slow.ms");
+
+	env->loop->calls->timer_set(env->loop, timer, 2 * slow_ms * 1000);
+	if (!a || !a->table_open || !a->synced || a->failed)
+		return;
+	if (a->m->brokers_n > 1)
+		take_sample(watch, a, slow_ms);
+	else
+		watch->health = (struct disk_health){ 0 };
+	atomic_store(bell_word(env->bells, BELL_DISK_STATE), watch->health.state);
+	announce_state(watch, a);
+}
+
+void agent_disk_start(struct agent_disk *watch, struct role_env *env, struct disk_probe *probe)
+{
+	*watch = (struct agent_disk){ .env = env, .probe = probe, .timer = { .fire = on_timer, .user = watch } };
+	if (conf_int(env->conf, "disk.slow.ms") > 0)
+		env->loop->calls->timer_set(env->loop, &watch->timer, 0);
+}

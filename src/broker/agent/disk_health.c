@@ -1,0 +1,38 @@
+/* disk_health.c - see disk_health.h. */
+#include "broker/agent/disk_health.h"
+
+static uint32_t extend(uint32_t streak, bool holds)
+{
+	return holds ? streak + (streak < UINT32_MAX) : 0;
+}
+
+static enum meta_disk judge(const struct disk_health *health)
+{
+	if (health->failed >= DISK_HEALTH_BAD_SAMPLES)
+		return META_DISK_FAILING;
+	if (health->stalled >= DISK_HEALTH_STALLED_SAMPLES)
+		return META_DISK_STALLED;
+	if (health->slow >= DISK_HEALTH_BAD_SAMPLES)
+		return META_DISK_SLOW;
+	if (health->state >= META_DISK_SLOW)
+		return health->good >= DISK_HEALTH_RECOVERY_SAMPLES ? META_DISK_OK : META_DISK_SLOW;
+	if (health->state == META_DISK_BUSY)
+		return health->good >= DISK_HEALTH_CALM_SAMPLES ? META_DISK_OK : META_DISK_BUSY;
+	return health->good > 0 ? META_DISK_OK : META_DISK_BUSY;
+}
+
+void disk_health_add(struct disk_health *health, const struct disk_sample *sample, uint64_t slow_ms)
+{
+	const struct disk_probe_result *probe = &sample->probe;
+	uint64_t waited_ms = probe->waited_us / 1000;
+	/* A full disk works, and a lack of descriptors or memory is not the disk's fault. */
+	bool failed = !probe->nearly_full &&
+		      (probe->err == E_IO || probe->err == E_PERM || sample->failed_replicas > 0);
+	bool slow = waited_ms >= slow_ms, loaded = sample->appended_bytes_per_s >= DISK_HEALTH_LOADED_BYTES_PER_S;
+
+	health->failed = extend(health->failed, failed);
+	health->slow = extend(health->slow, slow);
+	health->stalled = extend(health->stalled, slow && !loaded);
+	health->good = extend(health->good, !failed && 2 * waited_ms < slow_ms);
+	health->state = judge(health);
+}

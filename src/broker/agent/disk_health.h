@@ -1,0 +1,32 @@
+/*
+ * disk_health.h - judges a broker's own disk from samples that are taken at intervals of twice disk.slow.ms. Pure.
+ *
+ * It counts samples and not time, so a pause of the whole machine is one slow sample at most. What follows from a state
+ * depends on the other brokers: see the controller, and plan.h of the control plane.
+ */
+#ifndef BROKER_AGENT_DISK_HEALTH_H
+#define BROKER_AGENT_DISK_HEALTH_H
+
+#include "io/disk_probe.h"
+#include "meta/state.h"
+
+#define DISK_HEALTH_BAD_SAMPLES 5	/* in a row make a disk slow, or failing */
+#define DISK_HEALTH_STALLED_SAMPLES 30
+#define DISK_HEALTH_CALM_SAMPLES 5	/* in a row end the state busy */
+#define DISK_HEALTH_RECOVERY_SAMPLES 15	/* end a worse state; leaders do not move back and forth with every pause */
+#define DISK_HEALTH_LOADED_BYTES_PER_S (UINT64_C(8) << 20)	/* a slow disk that takes this much is overloaded */
+
+struct disk_sample {
+	struct disk_probe_result probe;
+	uint64_t appended_bytes_per_s;
+	uint32_t failed_replicas;	/* offline after an I/O error */
+};
+
+struct disk_health {			/* zero: no samples yet */
+	enum meta_disk state;
+	uint32_t slow, stalled, failed, good;	/* samples in a row */
+};
+
+void disk_health_add(struct disk_health *health, const struct disk_sample *sample, uint64_t slow_ms);
+
+#endif

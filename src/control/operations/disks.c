@@ -1,0 +1,111 @@
+/* disks.c - see disks.h; the decision is in plan.c. */
+#include "control/operations/disks.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "control/monitor.h"
+#include "control/operations/plan.h"
+#include "control/record.h"
+#include "os/log_os.h"
+
+#define CODE_SLOW "DISK_SLOW"
+#define CODE_FAILING "DISK_FAILING"
+/* A new volume may be on the same disk as the old one, which is kept: replacing it again and again would fill that. */
+#define REPLACEMENT_INTERVAL_MS (24 * INT64_C(3600000))
+
+static int64_t wall_ms(void)
+{
+	return (int64_t)clock_os()->wall_ms(clock_os());
+}
+
+static enum meta_disk disk_of(const struct meta *meta, const struct node *node)
+{
+	const struct meta_broker *broker = node->kind == NODE_BROKER ? meta_broker(meta, node->id) : NULL;
+
+	return broker && node->serving ? broker->disk : META_DISK_OK;
+}
+
+static enum disk_plan plan_for_node(const struct meta *meta, const struct node *node)
+{
+	int64_t replaced_ms = json_integer_value(record_get(node->record, "diskReplacedMs"));
+
+	return plan_disk(meta, node->id, replaced_ms > 0 && wall_ms() - replaced_ms < REPLACEMENT_INTERVAL_MS);
+}
+
+const char *disks_diagnose(const struct node *node, const char **ret_what)
+{
+	const struct meta *meta = monitor_metadata(node->cluster);
+	enum meta_disk disk = meta ? disk_of(meta, node) : META_DISK_OK;
+
+	/* The broker still works, so this can wait until nothing else is going on. */
+	if (disk < META_DISK_STALLED || operation_find_active(node->cluster) ||
+	    plan_for_node(meta, node) != PLAN_DISK_REPLACE)
+		return NULL;
+	*ret_what = disk == META_DISK_FAILING ? "has a failing disk" : "has a very slow disk";
+	return disk == META_DISK_FAILING ? CODE_FAILING : CODE_SLOW;
+}
+
+static bool is_disk_code(const char *code)
+{
+	return strcmp(code, CODE_SLOW) == 0 || strcmp(code, CODE_FAILING) == 0;
+}
+
+bool disks_is_cause(const struct operation *op)
+{
+	return is_disk_code(record_text(op->record, "cause.code"));
+}
+
+void disks_note_replaced(struct node *node)
+{
+	json_object_set_new(node->record, "diskReplacedMs", json_integer(wall_ms()));
+}
+
+static const char *explain_plan(enum disk_plan plan)
+{
+	switch (plan) {
+	case PLAN_DISK_SHARED:
+		return "; other brokers' disks are no better, so a new volume would not help";
+	case PLAN_DISK_NEEDED:
+		return "; it is kept, because partitions have no other copy or too few in sync";
+	case PLAN_DISK_REPLACED_BEFORE:
+		return "; it is kept, because a new volume within the last day has not helped";
+	case PLAN_DISK_WAIT:
+	case PLAN_DISK_REPLACE:
+		break;
+	}
+	return "";
+}
+
+void disks_report(struct cluster *cluster)
+{
+	const struct meta *meta = monitor_metadata(cluster);
+	const struct node *worst = NULL;
+	char message[CONTROL_WHY_BYTES], detail[CONTROL_WHY_BYTES + 96];
+	int bad = 0;
+
+	if (!meta)
+		return;
+	for (const struct node *node = cluster->nodes; node; node = node->next) {
+		bad += disk_of(meta, node) >= META_DISK_SLOW;
+		if (disk_of(meta, node) > (worst ? disk_of(meta, worst) : META_DISK_BUSY))
+			worst = node;
+	}
+	if (!worst) {
+		if (is_disk_code(record_text(cluster->record, "stateInfo.code")))
+			cluster_set_state(cluster, "ACTIVE", NULL, NULL);
+		return;
+	}
+	bool failing = disk_of(meta, worst) == META_DISK_FAILING;
+	int len = snprintf(message, sizeof message, "%s has a %s disk", worst->name, failing ? "failing" : "slow");
+
+	if (bad > 1)
+		len += snprintf(message + len, sizeof message - (size_t)len, " (%d of %d brokers have a bad one)", bad,
+				cluster_count_brokers(cluster));
+	snprintf(message + len, sizeof message - (size_t)len, "%s", explain_plan(plan_for_node(meta, worst)));
+	if (strcmp(message, record_text(cluster->record, "stateInfo.message")) == 0)
+		return;
+	cluster_set_state(cluster, "ACTIVE", failing ? CODE_FAILING : CODE_SLOW, message);
+	snprintf(detail, sizeof detail, "cluster=%s: %s", cluster->name, message);
+	log_os("control", LOG_OS_WARN, "a broker reports a bad disk", detail, "Its log has the details.");
+}
