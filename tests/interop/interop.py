@@ -84,11 +84,11 @@ def npm(*packages):
     return where
 
 
-def go(name, built=None, instead=()):
-    """Builds clients/NAME (go.mod, main.go) in the folder `built`, with texts put in for others; the program."""
+def go(name, built=None, instead=(), without=()):
+    """Builds clients/NAME, without some of its files, in the folder `built`, with texts put in for others; the program."""
     built = built or name
     where = folder("go", built)
-    for f in ("go.mod", "main.go"):
+    for f in set(os.listdir(os.path.join(CLIENTS, name))) - set(without):
         with open(os.path.join(CLIENTS, name, f)) as r, open(os.path.join(where, f), "w") as w:
             text = r.read()
             for old in instead:
@@ -126,13 +126,13 @@ def classpath(name, version):
         return f.read().strip()
 
 
-def java_client(version):
-    """The command that runs clients/KafkaClient.java with kafka-clients of that version."""
+def java_client(version, program="KafkaClient"):
+    """The command that runs clients/PROGRAM.java with kafka-clients of that version."""
     path = classpath("kafka-clients", version)
     classes = folder("java", "classes-" + version)
-    fetch("KafkaClient", tool("javac", "default-jdk-headless"), "-nowarn", "-d", classes, "-cp", path,
-          os.path.join(CLIENTS, "KafkaClient.java"), ours=True)
-    return (*JAVA, "-Dversion=" + version, "-cp", path + ":" + classes, "KafkaClient")
+    fetch(program, tool("javac", "default-jdk-headless"), "-nowarn", "-d", classes, "-cp", path,
+          os.path.join(CLIENTS, program + ".java"), ours=True)
+    return (*JAVA, "-Dversion=" + version, "-cp", path + ":" + classes, program)
 
 
 def client(*command, cwd=None, env=None, seconds=600, **settings):

@@ -149,6 +149,27 @@ async def two_members(admin):
         await a.stop()
 
 
+async def transactions(admin):
+    name = topic + "-txn"
+    await admin.create_topics([NewTopic(name, 1, 1)])
+    partition = aiokafka.TopicPartition(name, 0)
+    async with aiokafka.AIOKafkaProducer(**B, transactional_id=name) as p:
+        for i in range(5):
+            await p.begin_transaction()
+            await p.send_and_wait(name, b"%d" % i)
+            await p.send_offsets_to_transaction({partition: i}, name)
+            await (p.abort_transaction if i % 2 else p.commit_transaction)()
+    async with aiokafka.AIOKafkaConsumer(**B, group_id=name, enable_auto_commit=False,
+                                         isolation_level="read_committed") as c:
+        c.assign([partition])
+        c.seek(partition, 0)
+        same([(await c.getone()).value for _ in range(3)], [b"0", b"2", b"4"])
+
+    async def committed():
+        return {p: o.offset for p, o in (await admin.list_consumer_group_offsets(name)).items()} == {partition: 4}
+    await until("the committed offset", committed)
+
+
 async def offsets(admin):
     c = aiokafka.AIOKafkaConsumer(**B, group_id=group, enable_auto_commit=False)
     await c.start()
@@ -203,7 +224,8 @@ async def main():
     steps = [("create", create), ("describe", describe), ("partitions", partitions), ("configs", configs)]
     steps += [("produce-" + c, codec_step(c)) for c in CODECS]
     steps += [("nulls-headers", nulls_headers), ("idempotent", idempotent), ("consume", consume),
-              ("group", two_members), ("offsets", offsets), ("delete-records", delete_records), ("delete", delete)]
+              ("group", two_members), ("transactions", transactions), ("offsets", offsets),
+              ("delete-records", delete_records), ("delete", delete)]
     for name, function in steps:
         try:
             await asyncio.wait_for(function(admin), 120)

@@ -169,6 +169,31 @@ def _():
     a.close()
 
 
+@step("transactions")
+def _():
+    if not new:
+        raise Skip("this version has no transactional producer")
+    name = topic + "-txn"
+    admin.create_topics([NewTopic(name, 1, 1)])
+    partition = kafka.TopicPartition(name, 0)
+    p = kafka.KafkaProducer(**B, transactional_id=name)
+    p.init_transactions()
+    for i in range(5):
+        p.begin_transaction()
+        p.send(name, b"%d" % i).get(30)
+        p.send_offsets_to_transaction({partition: meta(i)}, name)
+        (p.abort_transaction if i % 2 else p.commit_transaction)()
+    p.close()
+    c = kafka.KafkaConsumer(**B, group_id=name, enable_auto_commit=False, isolation_level="read_committed")
+    c.assign([partition])
+    c.seek(partition, 0)
+    got = []
+    until("the committed records", lambda: got.extend(m.value for m in c.poll(200).get(partition, [])) or len(got) >= 3)
+    same(got, [b"0", b"2", b"4"])
+    until("the committed offset", lambda: c.committed(partition) == 4)
+    c.close()
+
+
 @step("offsets")
 def _():
     c = kafka.KafkaConsumer(**B, group_id=group, enable_auto_commit=False)

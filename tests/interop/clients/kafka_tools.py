@@ -25,9 +25,10 @@ def start(name, *args, **kw):
     return subprocess.Popen([*JAVA, TOOLS + name, *args], text=True, **kw)
 
 
-def tool(name, *args, stdin=None, status=0):
-    """Runs a tool against the cluster; its output, the error output behind it."""
-    r = subprocess.run([*JAVA, TOOLS + name, "--bootstrap-server", boot, *args], input=stdin, text=True,
+def tool(name, *args, stdin=None, status=0, first=None):
+    """Runs a tool against the cluster; its output, the error output behind it. first: a command before all options."""
+    command = [*JAVA, TOOLS + name, *filter(None, [first]), "--bootstrap-server", boot, *args]
+    r = subprocess.run(command, input=stdin, text=True,
                        stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=120)
     assert r.returncode == status, (name, args, r.returncode, r.stdout[-2000:], r.stderr[-2000:])
     return r.stdout + r.stderr
@@ -174,6 +175,35 @@ def _():
         rf"{topic}\s+0\s+Successful")
 
 
+@step("group-consumer")     # kafka-console-consumer, kafka-consumer-groups and kafka-configs with KIP-848
+def _():
+    name = group + "-848"
+    entity = ["--entity-type", "groups", "--entity-name", name]
+    tool("ConfigCommand", *entity, "--alter", "--add-config", "consumer.session.timeout.ms=50000")
+    has(tool("ConfigCommand", "--entity-type", "groups", "--describe"), name, "consumer.session.timeout.ms=50000")
+    tool("consumer.ConsoleConsumer", "--topic", topic, "--group", name, "--from-beginning", "--max-messages",
+         str(len(lines)), "--command-property", "group.protocol=consumer")
+    has(tool("GroupsCommand", "--list"), rf"{name}\s+Consumer\s+consumer")
+    text = tool("consumer.group.ConsumerGroupCommand", "--describe", "--group", name)
+    same(sum(int(x.split()[3]) for x in text.splitlines() if x.startswith(name)), len(lines))
+
+
+@step("streams-reset")      # kafka-streams-application-reset
+def _():
+    name = group + "-848"
+    tool("TopicCommand", "--create", "--topic", name + "-KSTREAM-AGGREGATE-STATE-STORE-0000000001-changelog")
+    tool("StreamsResetter", "--application-id", name, "--input-topics", topic)
+    text = tool("consumer.group.ConsumerGroupCommand", "--describe", "--group", name)
+    same({x.split()[3] for x in text.splitlines() if x.startswith(name)}, {"0"})
+    assert "changelog" not in tool("TopicCommand", "--list")
+
+
+@step("e2e-latency")        # kafka-e2e-latency
+def _():
+    has(tool("EndToEndLatency", "--topic", topic + "-e2e", "--num-records", "200", "--producer-acks", "all",
+             "--record-size", "100"), "^Avg latency")
+
+
 @step("verifiable")         # kafka-verifiable-producer, kafka-verifiable-consumer
 def _():
     t = topic + "-v"
@@ -227,15 +257,22 @@ def _():
     same(sum(int(x) for x in re.findall(r"low_watermark: (\d+)", out)), len(lines))
 
 
-@step("cluster")            # kafka-cluster, kafka-features, kafka-client-metrics
+@step("cluster")            # kafka-cluster, kafka-broker-api-versions
 def _():
-    same(tool("ClientMetricsCommand", "--list").strip(), "")
-    r = subprocess.run([*JAVA, TOOLS + "ClusterTool", "cluster-id", "--bootstrap-server", boot], capture_output=True,
-                       text=True, timeout=60)
-    has(r.stdout, r"Cluster ID: \S{22}$")
-    r = subprocess.run([*JAVA, TOOLS + "FeatureCommand", "--bootstrap-server", boot, "describe"], capture_output=True,
-                       text=True, timeout=60)
-    has(r.stdout, "metadata.version")
+    has(tool("ClusterTool", first="cluster-id"), r"Cluster ID: \S{22}$")
+    has(tool("ClusterTool", first="list-endpoints"), r"^1\s+127.0.0.1")
+    has(tool("ClusterTool", first="api-versions"), r"Fetch\(1\): 0 to 18")
+    has(tool("BrokerApiVersionsCommand"), r"Produce\(0\): 0 to 13", r"CreateDelegationToken\(38\): UNSUPPORTED")
+
+
+@step("features")           # kafka-features
+def _():
+    level = r"transaction.version.*FinalizedVersionLevel: %d"
+    has(tool("FeatureCommand", "describe"), r"metadata.version.*FinalizedVersionLevel: 4.4-IV2", level % 2)
+    has(tool("FeatureCommand", "downgrade", "--feature", "transaction.version=1"), "was downgraded to 1")
+    has(tool("FeatureCommand", "describe"), level % 1)
+    has(tool("FeatureCommand", "upgrade", "--feature", "transaction.version=2"), "was upgraded to 2")
+    has(tool("FeatureCommand", "downgrade", "--release-version", "4.0", status=1), "follows the brokers' kafka.version")
 
 
 def dump(path, *args):
@@ -258,6 +295,9 @@ def _():
     text = "".join(dump(path, "--offsets-decoder") for path in
                    glob.glob(f"{data}/**/__consumer_offsets-*/*.log", recursive=True) if os.path.getsize(path))
     has(text, rf'"group":"{group}"', rf'"topic":"{topic}"', '"protocolType":"consumer"', '"assignment":')
+    text = "".join(dump(path, "--transaction-log-decoder") for path in
+                   glob.glob(f"{data}/**/__transaction_state-*/*.log", recursive=True) if os.path.getsize(path))
+    has(text, rf'"transactionalId":"{topic}-txn"')
 
 
 @step("delete-group")

@@ -104,6 +104,28 @@ async function shares() {
 			.every(p => Number(p.offset) === made[p.partition].length));
 		await a.disconnect();
 	});
+	await step("transactions", async () => {
+		const name = topic + "-txn", got = [];
+		await admin.createTopics({ waitForLeaders: true, topics: [{ topic: name, numPartitions: 1 }] });
+		const p = kafka.producer({ transactionalId: name, maxInFlightRequests: 1, idempotent: true });
+		await p.connect();
+		for (let i = 0; i < 5; i++) {
+			const t = await p.transaction();
+			await t.send({ topic: name, messages: [{ value: String(i) }] });
+			await t.sendOffsets({ consumerGroupId: name, topics: [{ topic: name, partitions: [{ partition: 0, offset: String(i) }] }] });
+			await (i % 2 ? t.abort() : t.commit());
+		}
+		await p.disconnect();
+		await until("the committed offset", async () =>
+			(await admin.fetchOffsets({ groupId: name, topics: [name] }))[0].partitions[0].offset === "4");
+		const c = kafka.consumer({ groupId: "all-" + name, maxWaitTimeInMs: 100 });
+		await c.connect();
+		await c.subscribe({ topics: [name], fromBeginning: true });
+		await c.run({ eachMessage: async ({ message }) => { got.push(text(message.value)); } });
+		await until("the committed records", () => got.length >= 3);
+		await c.disconnect();
+		same(got, ["0", "2", "4"]);
+	});
 	await step("offsets", async () => {
 		same((await admin.fetchTopicOffsets(topic)).map(p => [p.partition, p.low, Number(p.high)]).sort(),
 			made.map((v, p) => [p, "0", v.length]));

@@ -95,6 +95,14 @@ def _():
     same(b.wait(30), 0)
 
 
+@step("transactions")
+def _():
+    name = topic + "-txn"
+    kcat("-P", "-t", name, "-X", "transactional.id=" + name, stdin="a\nb\n")
+    until("the committed records", lambda: kcat("-C", "-t", name, "-e", "-q") == "a\nb\n")
+    same(kcat("-Q", "-t", f"{name}:0:-1").split()[-1], "3")     # with the marker
+
+
 @step("offsets")
 def _():
     m = read("-o", "beginning")

@@ -635,6 +635,57 @@ static void delete(const void *arg)
 	rd_kafka_destroy(rk);
 }
 
+static void no_error(rd_kafka_error_t *error)
+{
+	if (error)
+		FAIL("%s", rd_kafka_error_string(error));
+}
+
+/* Commits every other transaction, with an offset, and reads what was committed. The topic comes by auto-creation. */
+static void transactions(const void *arg)
+{
+	char name[80], got[4] = "";
+
+	(void)arg;
+	snprintf(name, sizeof name, "%s-txn", topic);
+	rd_kafka_t *p = handle(RD_KAFKA_PRODUCER, "transactional.id", name, NULL);
+	rd_kafka_t *c = handle(RD_KAFKA_CONSUMER, "group.id", name, "enable.auto.commit", "false", NULL);
+	rd_kafka_consumer_group_metadata_t *member = rd_kafka_consumer_group_metadata(c);
+	rd_kafka_topic_partition_list_t *l = rd_kafka_topic_partition_list_new(1);
+	rd_kafka_topic_partition_t *partition = rd_kafka_topic_partition_list_add(l, name, 0);
+
+	no_error(rd_kafka_init_transactions(p, WAIT_MS));
+	for (int i = 0; i < 5; i++) {
+		char value = (char)('0' + i);
+
+		no_error(rd_kafka_begin_transaction(p));
+		SAME(rd_kafka_producev(p, RD_KAFKA_V_TOPIC(name), RD_KAFKA_V_PARTITION(0), RD_KAFKA_V_VALUE(&value, 1),
+				       RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_END), 0);
+		SAME(rd_kafka_flush(p, WAIT_MS), 0);
+		partition->offset = i;
+		no_error(rd_kafka_send_offsets_to_transaction(p, l, member, WAIT_MS));
+		no_error(i % 2 ? rd_kafka_abort_transaction(p, WAIT_MS) : rd_kafka_commit_transaction(p, WAIT_MS));
+	}
+	partition->offset = 0;
+	SAME(rd_kafka_assign(c, l), 0);
+	for (int i = 0; i < 3; i++) {
+		rd_kafka_message_t *m = rd_kafka_consumer_poll(c, WAIT_MS);
+
+		if (!m || m->err)
+			FAIL("only \"%s\" arrived", got);
+		got[i] = *(const char *)m->payload;
+		rd_kafka_message_destroy(m);
+	}
+	SAME(strcmp(got, "024"), 0);
+	SAME(rd_kafka_committed(c, l, WAIT_MS), 0);
+	SAME(partition->offset, 4);
+	rd_kafka_topic_partition_list_destroy(l);
+	rd_kafka_consumer_group_metadata_destroy(member);
+	rd_kafka_consumer_close(c);
+	rd_kafka_destroy(c);
+	rd_kafka_destroy(p);
+}
+
 int main(int argc, char **argv)
 {
 	static const char *codecs[][2] = { { "produce-none", "none" }, { "produce-gzip", "gzip" },
@@ -658,6 +709,7 @@ int main(int argc, char **argv)
 	step("idempotent", idempotent, NULL);
 	step("consume", consume, NULL);
 	step("group", two_members, NULL);
+	step("transactions", transactions, NULL);
 	step("offsets", offsets, NULL);
 	step("delete-records", delete_records, NULL);
 	step("delete-group", delete_group, NULL);

@@ -99,6 +99,39 @@ await step("group", async () => {
 	assert((await admin.listGroups({ types: ["classic"] })).has(group));
 	await a.close(true);
 });
+await step("group-consumer", async () => {
+	const got = [];
+	const join = async () => {
+		const c = new Consumer({ ...boot, groupId: group + "-848", groupProtocol: "consumer", maxWaitTime: 100 });
+		(await c.consume({ topics: [topic], mode: MessagesStreamModes.EARLIEST, autocommit: false })).on("data", m => got.push(m));
+		return c;
+	};
+	const count = c => c.assignments?.[0]?.partitions.length;
+	const a = await join();
+	await until("every record", () => got.length >= total());
+	const b = await join();
+	await until("two each", () => count(a) === 2 && count(b) === 2);
+	await b.close(true);
+	await until("the rest goes to the one that is left", () => count(a) === 4);
+	await a.close(true);
+});
+await step("transactions", async () => {
+	const name = topic + "-txn", got = [];
+	await admin.createTopics({ topics: [name], partitions: 1, replicas: 1 });
+	const p = new Producer({ ...boot, serializers: stringSerializers, idempotent: true, transactionalId: name });
+	for (let i = 0; i < 5; i++) {
+		const t = await p.beginTransaction();
+		await t.send({ messages: [{ topic: name, value: String(i) }] });
+		await (i % 2 ? t.abort() : t.commit());
+	}
+	await p.close();
+	const c = new Consumer({ ...boot, groupId: name, deserializers: stringDeserializers, maxWaitTime: 100 });
+	const s = await c.consume({ topics: [name], mode: MessagesStreamModes.EARLIEST, autocommit: false, isolationLevel: 1 });
+	s.on("data", m => got.push(m.value));
+	await until("the committed records", () => got.length >= 3);
+	await c.close(true);
+	same(got, ["0", "2", "4"]);
+});
 await step("offsets", async () => {
 	const o = (await admin.listConsumerGroupOffsets({ groups: [{ groupId: group }] }))[0].topics[0].partitions;
 	same(o.map(p => [p.partitionIndex, Number(p.committedOffset)]).sort(), made.map((v, p) => [p, v.length]));

@@ -121,12 +121,12 @@ type member struct {
 	done     chan error
 }
 
-func join(balancer kgo.GroupBalancer) (*member, error) {
+func join(balancer kgo.GroupBalancer, more ...kgo.Opt) (*member, error) {
 	m := &member{assigned: make(chan map[string][]int32, 100), seen: make(chan [2]int64, 100000),
 		stop: make(chan struct{}), done: make(chan error, 1)}
-	cl, err := client(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
+	cl, err := client(append(more, kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
 		kgo.Balancers(balancer), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.HeartbeatInterval(300*time.Millisecond))
+		kgo.HeartbeatInterval(300*time.Millisecond))...)
 	if err != nil {
 		return nil, err
 	}
@@ -172,9 +172,26 @@ func until(what string, check func() (bool, error)) error {
 	}
 }
 
-func twoMembers(adm *kadm.Client, balancer kgo.GroupBalancer) error {
+// Whether the members of the group, which uses the protocol of KIP-848, have so many partitions.
+func hasConsumerShares(adm *kadm.Client, want []int) (bool, error) {
+	d, err := adm.DescribeConsumerGroups(ctx, group)
+	if err != nil || d[group].State != "Stable" {
+		return false, err
+	}
+	var got []int
+	for _, m := range d[group].Members {
+		got = append(got, len(m.Assignment[topic]))
+	}
+	return reflect.DeepEqual(got, want), nil
+}
+
+// With an option, the members use the protocol of KIP-848.
+func twoMembers(adm *kadm.Client, balancer kgo.GroupBalancer, serverSide ...kgo.Opt) error {
 	shares := func(want ...int) func() (bool, error) {
 		return func() (bool, error) {
+			if len(serverSide) > 0 {
+				return hasConsumerShares(adm, want)
+			}
 			d, err := adm.DescribeGroups(ctx, group)
 			if err != nil || d[group].State != "Stable" || len(d[group].Members) != len(want) {
 				return false, err
@@ -188,14 +205,14 @@ func twoMembers(adm *kadm.Client, balancer kgo.GroupBalancer) error {
 			return true, nil
 		}
 	}
-	a, err := join(balancer)
+	a, err := join(balancer, serverSide...)
 	if err != nil {
 		return err
 	}
 	if err := until("all for one", shares(4)); err != nil {
 		return err
 	}
-	b, err := join(balancer)
+	b, err := join(balancer, serverSide...)
 	if err != nil {
 		return err
 	}
@@ -441,6 +458,12 @@ func main() {
 			return err
 		}
 		return twoMembers(adm, kgo.CooperativeStickyBalancer())
+	})
+	step("group-consumer", func() error {
+		if _, err := adm.DeleteGroup(ctx, group); err != nil {
+			return err
+		}
+		return twoMembers(adm, kgo.CooperativeStickyBalancer(), kgo.ServerSideBalancer())
 	})
 	step("transactions", func() error { return transactions(adm) })
 	step("offsets", func() error { return offsets(adm) })

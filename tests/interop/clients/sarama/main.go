@@ -22,6 +22,8 @@ var (
 	group  = "g-" + topic
 	made   [4][]*sarama.ProducerMessage
 	failed = false
+
+	transactions func(sarama.ClusterAdmin) error // set by transactions.go
 )
 
 func step(name string, f func() error) {
@@ -400,6 +402,9 @@ func main() {
 	})
 	step("consume", consume)
 	step("group", func() error { return twoMembers(adm) })
+	if transactions != nil {
+		step("transactions", func() error { return transactions(adm) })
+	}
 	step("offsets", func() error { return offsets(cl, adm) })
 	step("delete-records", func() error {
 		if err := adm.DeleteRecords(topic, map[int32]int64{0: 100}); err != nil {

@@ -205,6 +205,63 @@ impl Client {
         until("the rest goes to the one that is left", || Ok(turn(&a)? == 4))
     }
 
+    fn consumer_protocol(&mut self) -> Done {
+        let group = format!("{}-848", self.group);
+        let member = || -> Result<BaseConsumer, KafkaError> {
+            let c: BaseConsumer = self
+                .conf(&[("group.id", &group), ("group.protocol", "consumer"), ("auto.offset.reset", "earliest")])
+                .create()?;
+            c.subscribe(&[&self.topic])?;
+            Ok(c)
+        };
+        let seen = RefCell::new(HashSet::new());
+        let turn = |c: &BaseConsumer| -> Result<usize, Box<dyn std::error::Error>> {
+            while let Some(m) = c.poll(Duration::from_millis(20)) {
+                let m = m?;
+                seen.borrow_mut().insert((m.partition(), m.offset()));
+            }
+            Ok(c.assignment()?.count())
+        };
+        let a = member()?;
+        until("every record", || Ok(turn(&a)? == 4 && seen.borrow().len() == self.total()))?;
+        let b = member()?;
+        until("two each", || Ok((turn(&a)?, turn(&b)?) == (2, 2)))?;
+        drop(b);
+        until("the rest goes to the one that is left", || Ok(turn(&a)? == 4))
+    }
+
+    fn transactions(&mut self) -> Done {
+        let name = format!("{}-txn", self.topic);
+        let t = NewTopic::new(&name, 1, TopicReplication::Fixed(1));
+        block_on(self.admin.create_topics([&t], &AdminOptions::new()))?.remove(0).map_err(|e| e.1)?;
+        let p: ThreadedProducer<Deliveries> =
+            self.conf(&[("transactional.id", &name)]).create_with_context(Deliveries(Default::default()))?;
+        let c: BaseConsumer = self.conf(&[("group.id", &name), ("enable.auto.commit", "false")]).create()?;
+        let at = |offset| -> Result<TopicPartitionList, KafkaError> {
+            let mut l = TopicPartitionList::new();
+            l.add_partition_offset(&name, 0, Offset::Offset(offset))?;
+            Ok(l)
+        };
+        p.init_transactions(WAIT)?;
+        for i in 0..5 {
+            p.begin_transaction()?;
+            p.send(BaseRecord::<str, str>::to(&name).payload(&i.to_string())).map_err(|(e, _)| e)?;
+            p.flush(WAIT)?;
+            p.send_offsets_to_transaction(&at(i)?, &c.group_metadata().ok_or("no group")?, WAIT)?;
+            if i % 2 == 0 { p.commit_transaction(WAIT)? } else { p.abort_transaction(WAIT)? }
+        }
+        same(c.committed_offsets(at(0)?, WAIT)?.elements()[0].offset(), Offset::Offset(4))?;
+        c.assign(&at(0)?)?;
+        let mut got = Vec::new();
+        until("the committed records", || {
+            if let Some(m) = c.poll(Duration::from_millis(50)) {
+                got.extend_from_slice(m?.payload().unwrap_or_default());
+            }
+            Ok(got.len() >= 3)
+        })?;
+        same(&got[..], b"024")
+    }
+
     fn offsets(&mut self) -> Done {
         let c: BaseConsumer = self.conf(&[("group.id", &self.group), ("enable.auto.commit", "false")]).create()?;
         let mut l = TopicPartitionList::new();
@@ -269,6 +326,8 @@ fn main() {
     });
     c.step("consume", Client::consume);
     c.step("group", Client::two_members);
+    c.step("group-consumer", Client::consumer_protocol);
+    c.step("transactions", Client::transactions);
     c.step("offsets", Client::offsets);
     c.step("delete-records", Client::delete_records);
     c.step("delete-group", |c| {
