@@ -60,3 +60,13 @@ EXTRA_DIST += tests/fuzz/corpus/coordinator
 if !FUZZ
 TESTS += tests/fuzz/fuzz_coordinator
 endif
+
+check_PROGRAMS += tests/fuzz/fuzz_otlp
+tests_fuzz_fuzz_otlp_SOURCES = %D%/fuzz_otlp.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_otlp_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/otlp"'
+tests_fuzz_fuzz_otlp_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_otlp_LDADD = src/wire/libwire.a $(BASE_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/otlp
+if !FUZZ
+TESTS += tests/fuzz/fuzz_otlp
+endif

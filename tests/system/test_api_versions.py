@@ -1,4 +1,5 @@
 """What a broker advertises: the release of kafka.version, features, and the telemetry APIs with what they receive."""
+import random
 import struct
 
 import pytest
@@ -140,3 +141,19 @@ def test_groups_with_settings_are_listed(cluster):
         assert listed(wire, GROUP) == ["a b%"]
         assert listed(wire, 4) == ["1", "2"]
         assert wire.call("ListConfigResources", 1, resource_types=[64])["error_code"] == UNSUPPORTED_VERSION
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_random_metrics_arrive_unchanged(cluster, seed):
+    rng, broker = random.Random(seed), cluster.brokers[2]
+    sent = {f"m{i}": rng.randrange(-10 ** 9, 10 ** 9) / 8 for i in range(rng.randrange(1, 60))}
+    unknown_fields = [b"", b"\x78\x96\x01", b"\x7d1234", b"\x7912345678", field(15, b"text")]
+    metrics = b"".join(gauge(name.encode(), value, b"t" * rng.randrange(100)) + rng.choice(unknown_fields)
+                       for name, value in sent.items())
+    with txnwire.Connection(broker.address) as wire:
+        wire.client_id = b"seed-%d" % seed
+        assert set_configs(wire, CLIENT_METRICS, "all", {"metrics": "*"}) == 0
+        subscription = wire.call("GetTelemetrySubscriptions", 0)
+        assert wire.call("PushTelemetry", 0, **subscription, metrics=metrics)["error_code"] == 0
+        assert set_configs(wire, CLIENT_METRICS, "all", {}) == 0
+    assert {name.split('"')[1]: value for name, value in broker.metrics().items() if f'"seed-{seed}"' in name} == sent
