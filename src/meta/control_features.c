@@ -36,8 +36,12 @@ static struct str apply_update(struct control *x, const struct update_features_r
 		return STR("A level cannot be less than 0.");
 	while (feature < FEATURES_N && !str_is(update->feature, feature_name(feature)))
 		feature++;
-	if (feature == FEATURES_N)
-		return level == 0 ? STR_NULL : STR("The brokers do not support this feature.");
+	if (feature == FEATURES_N) {
+		bool kafka_has_it = str_is(update->feature, "kraft.version") ||
+				    str_is(update->feature, "streams.version");
+
+		return kafka_has_it && level == 0 ? STR_NULL : STR("The brokers do not support this feature.");
+	}
 	int16_t max = feature_max_level(feature, release), now = feature_level(feature, release, lowered[feature]);
 
 	if (level > max)

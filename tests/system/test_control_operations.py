@@ -117,6 +117,7 @@ def test_a_configuration_rolls_and_one_that_cannot_start_is_rolled_back():
         wait_for("the settings",
                  lambda: (setting(cluster, "num.partitions"), setting(cluster, "message.max.bytes")) == ("5", "2000000"))
         assert setting(cluster, "unclean.leader.election.enable") == "false"
+        assert setting(cluster, "kafka.version") == "3.6"
         assert refusal(msk.delete_configuration, Arn=first["Arn"])[:2] == BAD
         for text in "num.partitions=none", "no.such.setting=1", "log.dirs=/tmp", "listeners=PLAINTEXT://:1":
             assert refusal(msk.update_configuration, Arn=first["Arn"], ServerProperties=text) == (
@@ -129,6 +130,7 @@ def test_a_configuration_rolls_and_one_that_cannot_start_is_rolled_back():
                ConfigurationInfo={**first, "Revision": 2})
         assert cluster.info()["CurrentBrokerSoftwareInfo"] == {
             "KafkaVersion": "3.9.x", "ConfigurationArn": first["Arn"], "ConfigurationRevision": 2}
+        assert [setting(cluster, "kafka.version", broker) for broker in (1, 2, 3)] == ["3.9"] * 3
         wait_for("the setting", lambda: setting(cluster, "offsets.retention.minutes", 3) == "60")
         wait_for("the reset", lambda: setting(cluster, "message.max.bytes") == "1048588")
 

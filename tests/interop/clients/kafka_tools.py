@@ -272,7 +272,7 @@ def _():
     has(tool("FeatureCommand", "downgrade", "--feature", "transaction.version=1"), "was downgraded to 1")
     has(tool("FeatureCommand", "describe"), level % 1)
     has(tool("FeatureCommand", "upgrade", "--feature", "transaction.version=2"), "was upgraded to 2")
-    has(tool("FeatureCommand", "downgrade", "--release-version", "4.0", status=1), "follows the brokers' kafka.version")
+    has(tool("FeatureCommand", "downgrade", "--feature", "metadata.version=25", status=1), "brokers' kafka.version")
 
 
 def dump(path, *args):

@@ -138,7 +138,9 @@ static int16_t check_replica_directory(struct req *q, struct str path, struct st
 	if (!str_is(path, w->env->log_dir))
 		return KAFKA_LOG_DIR_NOT_FOUND;
 	api_find(w, topic, NULL, partition, -1, &place);
-	return place.known && place.part.slot != PART_SLOT_NONE ? KAFKA_NONE : KAFKA_REPLICA_NOT_AVAILABLE;
+	if (!place.known)
+		return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+	return place.part.slot != PART_SLOT_NONE ? KAFKA_NONE : KAFKA_REPLICA_NOT_AVAILABLE;
 }
 
 static bool add_directory_results(struct req *q, const struct alter_replica_log_dirs_request_alter_replica_log_dir *dir,

@@ -29,10 +29,9 @@ def internal_error(case, api, version, path, kafka, moldau):
 
 
 EXPLAINED = [
-    Rule("apis-not-served", "APIs that Moldau does not serve yet are not advertised, so that no client tries them",
+    Rule("apis-not-served", "APIs that Moldau does not serve are not advertised, so that no client tries them",
          lambda case, api, version, path, k, m: m == "<none>" and re.search(r"apiKeys\[\d+\]$", path)),
-    Rule("features-not-served", "A feature is listed only where its protocol is served: share "
-         "and streams groups, ELR and KRaft are not yet",
+    Rule("features-not-served", "A feature is listed only where its protocol is served: streams groups and KRaft are not",
          lambda case, api, version, path, k, m: m == "<none>" and re.match(r"(supported|finalized)Features\[", path)),
     Rule("null-is-minus-one", "Kafka reads every negative array count as null; Moldau closes the connection on any but -1",
          lambda case, api, version, path, k, m: case == "array count -2"),
@@ -47,7 +46,7 @@ EXPLAINED = [
          lambda case, api, version, path, k, m: api == "ListConfigResources" and (case == "types [8]" and m == "<none>" or
                                                 case.startswith("defaults") and path.startswith("configResources[1"))),
     Rule("elr-default", "Eligible leader replicas make Kafka store min.insync.replicas=1 as a default of the cluster; "
-         "without that feature it is a plain default",
+         "in Moldau it is a plain default",
          lambda case, api, version, path, k, m: "configs[min.insync.replicas]" in path),
     Rule("collision-in-one-request", "Kafka creates two topics that differ only in . and _ if both come in one request; "
          "Moldau refuses the second as if it came later",
@@ -88,9 +87,8 @@ EXPLAINED = [
          lambda case, api, version, path, k, m: str(k).startswith("This most likely occurs because of a request being")),
     Rule("cordoned-text", "Kafka's text about too few brokers speaks of cordoned log directories, which Moldau has not",
          lambda case, api, version, path, k, m: path.endswith("errorMessage") and "directories cordoned" in str(k)),
-    Rule("config-resources", "Settings of client metrics and loggers are not served yet: INVALID_REQUEST says so",
+    Rule("config-resources", "Settings of loggers are not served: INVALID_REQUEST says so",
          lambda case, api, version, path, k, m: api == "DescribeConfigs" and case in (
-             "a client metrics resource", "an empty client metrics resource",
              "a logger of another broker", "a logger, empty name")),
     Rule("listeners-at-start", "Listeners are read at the start only; Kafka lets those of one broker be changed while it runs",
          lambda case, api, version, path, k, m: str(m) == "Cannot update these configs dynamically: [listeners]"),
@@ -117,6 +115,10 @@ EXPLAINED = [
          "errorMessage; Kafka's is empty",
          lambda case, api, version, path, k, m: api in ("AlterPartitionReassignments", "DescribeUserScramCredentials")
          and path == "errorMessage" and (k, m) == ("", None)),
+    Rule("feature-texts", "The messages about features and subscriptions to client metrics are Moldau's own; the codes "
+         "are Kafka's",
+         lambda case, api, version, path, k, m: path.endswith("rrorMessage") and k and (
+             (api == "UpdateFeatures" and (m or k == "NONE")) or (case.startswith("subscription: ") and m))),
     Rule("older-versions", "The versions that Kafka 4 dropped are served and advertised, for clients older than Kafka 2.1",
          lambda case, api, version, path, k, m: (path.endswith("].minVersion") and path.startswith("apiKeys") and m < k)
          or re.match(r"key (0|1|2|8|19|20|23|29|30|31|32|34|35) v\d below the range", case)),
