@@ -117,7 +117,8 @@ def test_bad_message_sets_are_refused(wire):
 
 
 def test_topic_settings_apply_to_message_sets(wire):
-    topic = create_topic(wire, "stamped", configs={"message.timestamp.type": "LogAppendTime", "compression.type": "zstd"})
+    topic = create_topic(wire, "stamped",
+                         configs={"message.timestamp.type": "LogAppendTime", "compression.type": "zstd"})
     assert produce(wire, topic, message(b"a", magic=1, timestamp=5)) == 0
     assert fetch(wire, topic, 0) == [[(0, b"a")]]
     assert list_offsets(wire, topic, int(time.time() * 1000) - 3600000) == [0]
@@ -150,7 +151,7 @@ def test_every_partition_gets_a_message_before_version_3(wire):
 
 def test_list_offsets_0(wire):
     topic = create_topic(wire, "times")
-    assert produce(wire, topic, b"".join(message(b"v", magic=1, timestamp=int(time.time()) * 1000 + t) for t in (0, 9))) == 0
+    assert produce(wire, topic, message(b"v", magic=1, timestamp=int(time.time()) * 1000) * 2) == 0
     assert list_offsets(wire, topic, -2, count=5) == [0]
     assert list_offsets(wire, topic, -1, count=5) == [2, 0]
     assert list_offsets(wire, topic, 1 << 60) == [2]
