@@ -130,6 +130,12 @@ void monitor_close(struct cluster *cluster)
 	cluster->monitor = NULL;
 }
 
+/* A remote node gets longer: its Service follows a new pod with a delay, and a restart costs more. */
+static uint32_t timeout_factor(const struct node *node)
+{
+	return node->cluster->control->launcher->timeout_factor;
+}
+
 static void update_quorum_node(struct monitor *monitor, struct node *node, uint64_t elapsed_ms, bool probe_due)
 {
 	struct quorum_watch *watch = &monitor->quorum[node->id - 1];
@@ -139,7 +145,8 @@ static void update_quorum_node(struct monitor *monitor, struct node *node, uint6
 	watch->responses = status->responses;
 	watch->has_responded |= responded;
 	watch->silent_ms = responded ? 0 : watch->silent_ms + elapsed_ms;
-	node->frozen = watch->silent_ms > (watch->has_responded ? SILENCE_MS : STARTUP_SILENCE_MS);
+	node->frozen = watch->silent_ms > (watch->has_responded ? SILENCE_MS * timeout_factor(node) :
+								  STARTUP_SILENCE_MS);
 	bool votes = status->known && status->role != QUORUM_LEARNER && status->role != QUORUM_NOT_MEMBER;
 
 	node->serving = votes && status->has_leader && watch->silent_ms <= 3 * (uint64_t)PROBE_INTERVAL_MS &&
@@ -163,7 +170,7 @@ static void probe_listener(struct node *node)
 		node->probe = port_probe_open(node->cluster->control->net,
 					      node_address(node, PORT_REPLICATION, address));
 	node->probed_ms = control_now_ms();
-	node->unreachable = port_probe_attempt(node->probe) >= CONNECT_FAILURES_MAX;
+	node->unreachable = port_probe_attempt(node->probe) >= CONNECT_FAILURES_MAX * (int)timeout_factor(node);
 }
 
 static void update_broker(struct node *node, uint64_t elapsed_ms)
@@ -176,6 +183,10 @@ static void update_broker(struct node *node, uint64_t elapsed_ms)
 	const struct meta_broker *broker = meta_broker(meta, node->id);
 	bool alive = broker && meta_broker_alive(broker) && broker->epoch != node->previous_epoch;
 
+	if (alive && node->frozen_due_ms > 0 && !node->frozen) {	/* it has come back by itself */
+		node->frozen_due_ms = 0;
+		freeze_detector_broker_adopted(node->cluster->monitor->detector, node->id);
+	}
 	if (alive && !broker->stopping)
 		probe_listener(node);
 	node->serving = alive && node->probe && port_probe_has_succeeded(node->probe);

@@ -1,6 +1,7 @@
-"""container.py SPEC - runs one container in mount and PID namespaces of its own. Exits with its status, or 128 + signal.
+"""container.py SPEC - runs one container in mount and PID namespaces of its own.
 
-SPEC is JSON: root, mounts [[source, target, read-only]], uid, gid, directory, argv, env.
+It exits with the container's status, or 128 + signal. SPEC is JSON:
+root, mounts [[source, target, read-only]], uid, gid, directory, argv, env.
 """
 
 import ctypes

@@ -13,8 +13,7 @@ HOST = "10.0.0.1"
 PORT = 6443
 TOKEN = "test-admin"
 GROUPS = {"statefulsets": "apps/v1", "deployments": "apps/v1", "poddisruptionbudgets": "policy/v1",
-          "leases": "coordination.k8s.io/v1", "storageclasses": "storage.k8s.io/v1",
-          "rolebindings": "rbac.authorization.k8s.io/v1"}
+          "storageclasses": "storage.k8s.io/v1", "rolebindings": "rbac.authorization.k8s.io/v1"}
 
 
 class ApiError(Exception):

@@ -37,8 +37,8 @@ class Machines(threading.Thread):
             "metadata": {"name": "standard", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
             "provisioner": "test/directory", "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": True})
         for name, zone in self.zones.items():
-            kube.call("POST", "nodes", {"metadata": {"name": name, "labels": {ZONE: zone, "kubernetes.io/hostname": name}}})
-            kube.call("POST", "leases", {"metadata": {"name": name}}, "kube-node-lease")
+            labels = {ZONE: zone, "kubernetes.io/hostname": name}
+            kube.call("POST", "nodes", {"metadata": {"name": name, "labels": labels}})
             self.report_ready(name)
         self.start()
 
@@ -85,7 +85,7 @@ class Machines(threading.Thread):
         if time.monotonic() - self.heartbeat_at < 8:
             return
         for name in self.zones.keys() - self.lost:
-            self.kube.call("PATCH", f"leases/{name}", {"spec": {"renewTime": now()[:-1] + ".000000Z"}}, "kube-node-lease")
+            self.report_ready(name)
         self.heartbeat_at = time.monotonic()
 
     def sync_services(self):

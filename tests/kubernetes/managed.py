@@ -115,7 +115,8 @@ class Cluster:
         return text
 
     def begin(self, call, **arguments):
-        return call(ClusterArn=self.arn, CurrentVersion=self.info()["CurrentVersion"], **arguments)["ClusterOperationArn"]
+        version = self.info()["CurrentVersion"]
+        return call(ClusterArn=self.arn, CurrentVersion=version, **arguments)["ClusterOperationArn"]
 
     def finish(self, arn, state="COMPLETE"):
         self.site.wait("the operation ends", lambda: "_IN_PROGRESS" not in self.operations()[arn], 600)
@@ -189,7 +190,8 @@ class Load(threading.Thread):
         consumer.assign([TopicPartition("orders", partition, OFFSET_BEGINNING) for partition in range(PARTITIONS)])
 
         def has_read_all():
-            read.update({(r.partition(), r.offset()): int(r.value()) for r in consumer.consume(100000, 1) if not r.error()})
+            records = consumer.consume(100000, 1)
+            read.update({(r.partition(), r.offset()): int(r.value()) for r in records if not r.error()})
             return len(read) >= self.sent
         self.site.wait("all records are read", has_read_all)
         consumer.close()

@@ -4,7 +4,9 @@ The tests run in order and share one installation.
 """
 
 import base64
+import contextlib
 import os
+import re
 import signal
 import socket
 import ssl
@@ -13,12 +15,15 @@ from pathlib import Path
 
 import pytest
 
+from cluster import children
 from control_plane import OFFLINE_AWS, refusal
 from kube import HOST, Kubernetes, write_kubeconfig
 from machines import ZONE, ZONES, Machines
 from managed import Installation, Load, say
 
-CHART = Path(__file__).parents[2] / "packaging/helm/moldau"
+TOP = Path(__file__).parents[2]
+CHART = TOP / "packaging/helm/moldau"
+MOLDAU = "bundle/rootfs/usr/bin/moldau"
 SECURE = {"EncryptionInfo": {"EncryptionInTransit": {"ClientBroker": "TLS"}},
           "ClientAuthentication": {"Sasl": {"Scram": {"Enabled": True}}}}
 
@@ -29,7 +34,7 @@ def helm(*arguments):
 
 
 @pytest.fixture(scope="module")
-def site():
+def site(request):
     assert os.getenv("KUBERNETES_TEST_DIRECTORY") == os.getcwd(), "start this with tests/kubernetes/run"
     os.environ.update(OFFLINE_AWS)
     kube = Kubernetes()
@@ -48,9 +53,8 @@ def site():
     finally:
         machines.stop()
         kube.stop()
-        for log in sorted(Path("logs").iterdir()):
-            if "control" in log.name or os.path.getsize(log) < 1000:
-                print(f"--- {log.name}\n{log.read_text(errors='replace')[-2500:]}")
+        for log in sorted(Path("logs").iterdir()) if request.session.testsfailed or not hasattr(site, "msk") else []:
+            print(f"--- {log.name}\n{log.read_text(errors='replace')[-2500 if 'control' in log.name else -500:]}")
     for log in Path("logs").iterdir():
         for bad in ("must:", "a process ended and is replaced"):
             assert bad not in log.read_text(errors="replace"), (log, bad)
@@ -89,9 +93,11 @@ def claim_names(cluster, node):
 def test_nodes_get_their_zones_resources_and_volumes(site, cluster, load):
     for number, zone in enumerate(ZONES, 1):
         broker = cluster.pod(f"broker-{number}")["spec"]
-        assert broker["nodeName"].startswith(zone) and cluster.pod(f"quorum-{number}")["spec"]["nodeName"].startswith(zone)
+        assert broker["nodeName"].startswith(zone)
+        assert cluster.pod(f"quorum-{number}")["spec"]["nodeName"].startswith(zone)
         assert broker["containers"][0]["resources"]["requests"] == {"cpu": "2", "memory": "8Gi"}
-        assert cluster.objects("persistentvolumeclaims", f"broker-{number}")[0]["status"]["capacity"]["storage"] == "100Gi"
+        claim, = cluster.objects("persistentvolumeclaims", f"broker-{number}")
+        assert claim["status"]["capacity"]["storage"] == "100Gi"
     load.wait_for_progress()
 
 
@@ -105,6 +111,16 @@ def test_a_deleted_pod_and_a_killed_container_come_back(site, cluster, load):
         cluster.wait_for_operation(f"{kind} UPDATE_COMPLETE", node, "old volume reused")
         cluster.wait_until_well()
     assert cluster.bootstrap() == bootstrap
+    load.wait_for_progress()
+
+
+def test_a_frozen_broker_is_replaced(site, cluster, load):
+    container = site.machines.find(cluster.pod("broker-3")["metadata"]["name"])
+    for pid in children(container.process.pid):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGSTOP)
+    cluster.wait_for_operation("HEAL_BROKER UPDATE_COMPLETE", "broker-3 stopped sending heartbeats")
+    cluster.wait_until_well()
     load.wait_for_progress()
 
 
@@ -177,7 +193,8 @@ def test_a_deleted_claim_is_replaced_and_filled(site, cluster, load):
 def test_an_upgrade_of_the_chart_leaves_clusters_running(site, cluster, load):
     before = [pod["metadata"]["uid"] for pod in cluster.objects("pods")]
     helm("upgrade", "moldau", CHART, "--reuse-values", "--set", "image=moldau:next")
-    site.wait("the old replicas are gone", lambda: len(site.kube.list("pods", "moldau", "app.kubernetes.io/component%3Dcontrol")) == 2)
+    site.wait("the old replicas are gone",
+              lambda: len(site.kube.list("pods", "moldau", "app.kubernetes.io/component%3Dcontrol")) == 2)
     assert [pod["metadata"]["uid"] for pod in cluster.wait_until_well().objects("pods")] == before
     load.wait_for_progress()
 
@@ -196,6 +213,20 @@ def test_a_pod_that_cannot_be_scheduled_shows_why(site):
     cluster = site.create("nowhere", ["zone-a", "zone-x"])
     cluster.wait_for_operation("CREATE_IN_PROGRESS", "cannot be scheduled", "didn't match Pod's node affinity/selector")
     cluster.delete()
+
+
+def test_the_commands_of_the_manual(site):
+    """`kubectl port-forward` and `kubectl exec` need a kubelet, so the Service and nsenter take their places."""
+    _install, *blocks = re.findall(r"```sh\n(.*?)```", (TOP / "docs/kubernetes.md").read_text(), re.DOTALL)
+    runner = find_leader(site).process.pid
+    container = Path(f"/proc/{runner}/task/{runner}/children").read_text().strip()
+    script = "".join(blocks).replace("localhost:", "moldau.moldau.svc:").replace(
+        "kubectl -n moldau port-forward service/moldau 9080 &", "").replace(
+        "kubectl -n moldau exec deployment/moldau-control --",
+        f"nsenter -t {container} -m -n -p -r -w -S 10001 -G 10001")
+    script += f"{MOLDAU} clusters delete demo >&2"
+    output = subprocess.run(["sh", "-ec", script], stdout=subprocess.PIPE, text=True, timeout=600, check=True).stdout
+    assert output.endswith("\nhello\n")
 
 
 def use_public_access(site, cluster):
@@ -230,9 +261,10 @@ def test_a_kubeconfig_node_ports_and_renewed_certificates(site):
         Path("client.key").read_bytes()).decode()}, "moldau")
     with open("logs/outside-control.log", "wb") as log:
         control = subprocess.Popen(
-            ["bundle/rootfs/usr/bin/moldau-control", "--data-dir", "outside", "--launcher", "kubernetes",
-             "--kubeconfig", "outside.conf", "--kubernetes-installation", "outside", "--kubernetes-image", "moldau:test",
-             "--kubernetes-public-service", "NodePort", "--kubernetes-public-host", HOST,
+            [f"{MOLDAU}-control", "--data-dir", "outside", "--launcher", "kubernetes",
+             "--kubeconfig", "outside.conf", "--kubernetes-installation", "outside",
+             "--kubernetes-image", "moldau:test", "--kubernetes-public-service", "NodePort",
+             "--kubernetes-public-host", HOST,
              "--kubernetes-resources", "false", "--certificate-lifetime-s", "180"], stderr=log)
     outside = Installation(site.kube, site.machines, "moldau", "outside")
     outside.connect("http://127.0.0.1:9080")
