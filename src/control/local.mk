@@ -11,7 +11,7 @@ src_control_libcontrol_a_SOURCES = %D%/control.h %D%/catalog.c %D%/catalog.h %D%
 	%D%/api/operations.c %D%/api/routes.c %D%/api/routes.h %D%/api/server.c %D%/api/server.h \
 	%D%/api/shape.c %D%/api/shape.h %D%/api/sigv4.c %D%/api/sigv4.h %D%/api/tags.c %D%/api/target.c %D%/api/target.h \
 	%D%/launcher/launcher.h %D%/launcher/local.c %D%/launcher/local.h %D%/launcher/local_in.h \
-	%D%/launcher/local_address.c %D%/launcher/local_volume.c \
+	%D%/launcher/local_address.c %D%/launcher/local_volume.c %D%/launcher/local_cgroup.c \
 	%D%/operations/heal.c %D%/operations/heal.h %D%/operations/lifecycle.c \
 	%D%/operations/operation.c %D%/operations/operation.h %D%/operations/plan.c %D%/operations/plan.h \
 	%D%/operations/reconciler.c %D%/operations/reconciler.h

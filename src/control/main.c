@@ -355,7 +355,7 @@ static struct launcher *open_launcher(struct daemon *d, char *why)
 
 	if (!options_use_kubernetes(o))
 		return local_launcher_open(&(struct local_options){ d->directory, d->broker_program, d->quorum_program,
-								    work_os_new(d->loop) });
+								    work_os_new(d->loop), o->cgroup });
 	return kubernetes_launcher_open(d->loop, &(struct kubernetes_options){
 		.kubeconfig = o->kubernetes.kubeconfig, .namespace = o->kubernetes.namespace,
 		.installation = o->kubernetes.installation, .image = o->kubernetes.image,

@@ -43,6 +43,7 @@ static const struct setting {
 	{ "store-tls-ca", AT(store_tls_ca), NULL, "PEM file of that quorum's CA" },
 	{ "replica-ip", AT(replica_ip), NULL, "the IP address at which the other replicas reach this one" },
 	{ "launcher", AT(launcher), "local", "where nodes run: local or kubernetes" },
+	{ "cgroup", AT(cgroup), NULL, "local brokers get the limits of their type in cgroups below this one" },
 	{ "kubeconfig", AT(kubernetes.kubeconfig), NULL, "file with the API server (the pod's service account)" },
 	{ "kubernetes-namespace", AT(kubernetes.namespace), NULL, "of all clusters (the credential's own)" },
 	{ "kubernetes-installation", AT(kubernetes.installation), "moldau", "the label of this daemon's objects" },
@@ -192,6 +193,9 @@ static const char *find_launcher_problem(const struct options *options)
 {
 	if (!is_either(options->launcher, "local", "kubernetes"))
 		return "launcher must be local or kubernetes";
+	if (options->cgroup && (options_use_kubernetes(options) || !is_printable(options->cgroup) ||
+				strstr(options->cgroup, "..")))
+		return "cgroup must be a path as in /proc/self/cgroup, without \"..\", and needs launcher local";
 	if (!options_use_kubernetes(options))
 		return options->store ? "store needs launcher kubernetes: replicas cannot share local processes" : NULL;
 	if (options->store && (!options->store_tls_certificate || !options->store_tls_key || !options->store_tls_ca))

@@ -8,6 +8,8 @@
 #include "control/listeners.h"
 #include "control/record.h"
 
+#define COORDINATOR_MEMORY_SHARE 64	/* which gives kafka.m5.large the defaults */
+
 static json_t *build_quorum_settings(const struct node *node)
 {
 	char address[CLUSTER_ADDRESS_BYTES], voters[CLUSTER_QUORUM_NODES * (CLUSTER_ADDRESS_BYTES + 16)] = "";
@@ -41,6 +43,15 @@ static json_t *build_metrics_listeners(const struct node *node)
 	return json_sprintf("%s,%s", own, node_address(node, PORT_OPEN_MONITORING, open));
 }
 
+static void add_memory_settings(const char *instance_type, json_t *settings)
+{
+	long long bytes = (long long)catalog_instance_memory_gib(instance_type) << 30;
+
+	json_object_set_new(settings, "memory.bytes", json_sprintf("%lld", bytes));
+	json_object_set_new(settings, "groups.memory.bytes", json_sprintf("%lld", bytes / COORDINATOR_MEMORY_SHARE));
+	json_object_set(settings, "transactions.memory.bytes", json_object_get(settings, "groups.memory.bytes"));
+}
+
 static json_t *build_broker_settings(const struct node *node, int workers_max)
 {
 	const json_t *group = record_get(node->cluster->record, "spec.brokerNodeGroupInfo");
@@ -56,6 +67,7 @@ static json_t *build_broker_settings(const struct node *node, int workers_max)
 	json_object_set_new(settings, "quorum.bootstrap",
 			    cluster_connect_string(node->cluster, NODE_QUORUM, PORT_QUORUM));
 	json_object_set_new(settings, "workers", json_sprintf("%d", workers < workers_max ? workers : workers_max));
+	add_memory_settings(record_text(group, "instanceType"), settings);
 	/* MSK's defaults. */
 	json_object_set_new(settings, "auto.create.topics.enable", json_string("false"));
 	json_object_set_new(settings, "default.replication.factor", json_sprintf("%zu", zones));

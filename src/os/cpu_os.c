@@ -122,6 +122,44 @@ unsigned cgroup_memory_mib(const char *cgroup_file, const char *mountinfo_file)
 	return search.quota;
 }
 
+struct place_search {
+	const char *cgroup_file, *controller, *path;
+	struct cgroup_place *place;
+	bool found;
+};
+
+/* A controller that has a hierarchy of version 1 is not in the unified one. */
+static void search_place(void *ctx, const struct file_mount *mount)
+{
+	struct place_search *search = ctx;
+	bool version2 = strcmp(mount->type, "cgroup2") == 0, relative = search->path[0] != '/';
+	char own[PATH_MAX / 2] = "", cgroup[PATH_MAX];
+	struct cgroup_place place = { .version2 = version2 };
+
+	if (version2 ? search->found :
+		       strcmp(mount->type, "cgroup") != 0 || !list_contains(mount->options, search->controller))
+		return;
+	if (relative && !find_cgroup(search->cgroup_file, search->controller, version2, own, sizeof own))
+		return;
+	snprintf(cgroup, sizeof cgroup, "%s%s%s", own, relative && strcmp(own, "/") != 0 ? "/" : "", search->path);
+	const char *below = file_path_below(cgroup, mount->root);
+
+	if (!below || (size_t)snprintf(place.directory, sizeof place.directory, "%s%s", mount->point, below) >=
+			      sizeof place.directory)
+		return;
+	*search->place = place;
+	search->found = true;
+}
+
+bool cgroup_locate(const char *cgroup_file, const char *mountinfo_file, const char *controller, const char *path,
+		   struct cgroup_place *ret)
+{
+	struct place_search search = { cgroup_file, controller, path, ret, false };
+
+	file_each_mount(mountinfo_file, search_place, &search);
+	return search.found;
+}
+
 unsigned cpu_available(void)
 {
 	cpu_set_t mask[CPU_SETS];

@@ -2,6 +2,8 @@
 #ifndef OS_CPU_OS_H
 #define OS_CPU_OS_H
 
+#include <stdbool.h>
+
 /* The CPUs of the affinity mask, or the cgroup's quota if that is less. At least 1. */
 unsigned cpu_available(void);
 /*
@@ -11,5 +13,17 @@ unsigned cpu_available(void);
 unsigned cpu_quota(const char *cgroup_file, const char *mountinfo_file);
 /* The same for the memory limit, in MiB. */
 unsigned cgroup_memory_mib(const char *cgroup_file, const char *mountinfo_file);
+
+struct cgroup_place {
+	char directory[1024];
+	bool version2;
+};
+
+/*
+ * Where a cgroup is in the hierarchy that has the controller, whether or not it exists. A path without a leading slash
+ * starts at the cgroup of this process. False: no mount shows it.
+ */
+bool cgroup_locate(const char *cgroup_file, const char *mountinfo_file, const char *controller, const char *path,
+		   struct cgroup_place *ret);
 
 #endif

@@ -5,7 +5,7 @@ src_os_libos_a_SOURCES = %D%/loop_os.c %D%/loop_os.h %D%/clock_os.c %D%/clock_os
 	%D%/log_os.c %D%/log_os.h %D%/proc_os.c %D%/proc_os.h %D%/priv_os.c %D%/priv_os.h %D%/work_os.c %D%/work_os.h %D%/hash_os.c %D%/hash_os.h %D%/tls_os.c %D%/tls_os.h %D%/cert_os.c %D%/cert_os.h
 src_os_libos_a_SOURCES += %D%/limit_os.c %D%/limit_os.h %D%/disk_probe_os.c %D%/disk_probe_os.h
 src_os_libos_a_SOURCES += %D%/cpu_os.c %D%/cpu_os.h %D%/file_os.c %D%/file_os.h %D%/preflight_os.c %D%/preflight_os.h
-src_os_libos_a_SOURCES += %D%/fs_os.c %D%/fs_os.h %D%/spawn_os.c %D%/spawn_os.h
+src_os_libos_a_SOURCES += %D%/fs_os.c %D%/fs_os.h %D%/spawn_os.c %D%/spawn_os.h %D%/cgroup_os.c
 src_os_libos_a_SOURCES += %D%/http_get_os.c %D%/http_get_os.h
 # Programs that use these two also link $(EVENT_OPENSSL_LIBS).
 src_os_libos_a_SOURCES += %D%/http_server_os.c %D%/http_server_os.h %D%/http_client_os.c %D%/http_client_os.h

@@ -35,7 +35,7 @@ void spawn_find(struct spawn *s, const char *pid_file)
 }
 
 /* From here to run_daemon(), code runs between fork() and exec() and makes only async-signal-safe calls. */
-static _Noreturn void fail_in_child(const char *what, const char *path, int status)
+static void report_in_child(const char *what, const char *path)
 {
 	char line[PATH_MAX + 128];
 	const char *reason = strerrordesc_np(errno);
@@ -47,7 +47,25 @@ static _Noreturn void fail_in_child(const char *what, const char *path, int stat
 	text_add(&t, reason ? reason : "unknown error");
 	text_add(&t, "\n");
 	(void)!write(STDERR_FILENO, line, t.len);
+}
+
+static _Noreturn void fail_in_child(const char *what, const char *path, int status)
+{
+	report_in_child(what, path);
 	_exit(status);
+}
+
+/* A daemon without its limits is better than none. */
+static void join_cgroups(const char *const *files)
+{
+	for (; files && *files; files++) {
+		int fd = open(*files, O_WRONLY);
+
+		if (fd < 0 || write(fd, "0", 1) != 1)
+			report_in_child("cannot join the cgroup of ", *files);
+		if (fd >= 0)
+			close(fd);
+	}
 }
 
 static void redirect_stdio(const char *log_file)
@@ -88,6 +106,7 @@ static _Noreturn void run_daemon(const struct spawn_options *options, char **env
 	if (options->dies_with_parent && (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent))
 		_exit(EXIT_CANNOT_RUN);
 	redirect_stdio(options->log_file);
+	join_cgroups(options->cgroups);
 	lock_pid_file(options->pid_file);
 	for (int signo = 1; signo < NSIG; signo++)
 		(void)signal(signo, SIG_DFL);

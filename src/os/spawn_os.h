@@ -26,6 +26,7 @@ struct spawn_options {
 	const char *pid_file;
 	const char *log_file;		/* standard output and error are appended to it */
 	bool dies_with_parent;
+	const char *const *cgroups;	/* the cgroup.procs files of those to join; ends with NULL; may be NULL */
 };
 
 /* Initializes s with the daemon that holds the pid file, if there is one. */

@@ -1,6 +1,7 @@
 """How moldau-control recovers from its own death and from a reboot, and what healing does to volumes."""
 
 import glob
+import json
 import os
 import shutil
 import signal
@@ -10,6 +11,7 @@ from pathlib import Path
 from cluster import children, wait_for
 from control_plane import ControlPlane, ManagedCluster, create_request, is_running, summary
 from isolated import isolated, sh
+from test_control_story import PARTITIONS, Load
 
 RECORDS = "".join(f"record {i}\n" for i in range(100))
 
@@ -150,6 +152,27 @@ def test_an_unreachable_broker_is_fenced_and_is_healed_only_when_it_can_be_reach
         sh("nft delete table ip cut")
         cluster.next_healing("broker-2")
         assert {op["moldau"].get("node") for op in cluster.wait().operations()} == {None, "broker-2"}
+
+
+@isolated
+def test_the_loss_of_a_zone_with_its_volumes_is_survived():
+    with ControlPlane() as plane:
+        cluster = plane.create("demo", NumberOfBrokerNodes=6)
+        cluster.create_topic("orders", PARTITIONS)
+        load = Load(cluster.bootstrap())
+        load.wait_for_progress()
+        zone = ["quorum-2", "broker-2", "broker-5"]
+        racks = {broker["id"]: broker["rack"] for broker in json.loads(cluster.moldau("brokers", "--output", "json"))}
+        assert [broker for broker in racks if racks[broker] == racks[2]] == [2, 5]
+        plane.stop()  # so that the two other zones have to serve alone
+        for node in zone:
+            cluster.signal(node, signal.SIGKILL)
+            cluster.volume(node).rename(node)
+        load.wait_for_progress()
+        plane.start()
+        assert [summary(cluster.next_healing(node))[2] for node in zone] == [False] * 3
+        load.wait_for_progress()
+        load.finish()
 
 
 @isolated

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "os/cgroup_os.h"
 #include "os/cpu_os.h"
 #include "os/shm_os.h"
 
@@ -72,4 +73,23 @@ Test(cpu_quota, the_memory_limit_is_found_the_same_way)
 	write_file("mounts", "2 1 0:2 / fs rw - cgroup cgroup rw,memory\n");
 	write_file("fs/memory.limit_in_bytes", "9223372036854771712\n");	/* no limit */
 	cr_assert_eq(cgroup_memory_mib("cgroup", "mounts"), 0);
+}
+
+Test(cpu_quota, limits_of_version_2_are_written_where_they_are_read)
+{
+	struct cgroup cgroup = { "cgroup", "mounts", "/slice", "service" };
+	char path[PATH_MAX];
+
+	write_file("cgroup", "0::/slice/service\n");
+	write_file("mounts", "2 1 0:2 / fs rw shared:9 - cgroup2 cgroup2 rw\n");
+	cr_assert_neq(cgroup_limit(&cgroup, CGROUP_CPUS, 4, path), OK);
+	cr_assert_str_eq(path, "fs/slice/cgroup.subtree_control");
+	write_file(path, "\n");
+	write_file("fs/slice/service/cpu.max", "max 100000\n");
+	write_file("fs/slice/service/memory.max", "max\n");
+	cr_assert_eq(cgroup_limit(&cgroup, CGROUP_CPUS, 4, path), OK);
+	cr_assert_eq(cgroup_limit(&cgroup, CGROUP_MEMORY_BYTES, UINT64_C(8) << 30, path), OK);
+	cr_assert_str_eq(path, "fs/slice/service/cgroup.procs");
+	cr_assert_eq(cpu_quota("cgroup", "mounts"), 4);
+	cr_assert_eq(cgroup_memory_mib("cgroup", "mounts"), 8192);
 }

@@ -105,12 +105,14 @@ static int spawn_node(struct launcher *l, struct node *node, const char *pid_fil
 	struct local_node *local = node->launcher_data;
 	json_t *arguments = build_arguments(l, node);
 	const char **argv = (const char **)mem_alloc((json_array_size(arguments) + 2) * sizeof *argv);
+	struct local_cgroups cgroups;
 	int err = OK;
 
+	local_prepare_cgroups(l, node, &cgroups);
 	argv[0] = node->kind == NODE_BROKER ? options->broker_program : options->quorum_program;
 	for (size_t i = 0; i < json_array_size(arguments); i++)
 		argv[i + 1] = json_string_value(json_array_get(arguments, i));
-	if (spawn_start(&local->process, &(struct spawn_options){ argv, pid_file, log_file, false }) != OK)
+	if (spawn_start(&local->process, &(struct spawn_options){ argv, pid_file, log_file, false, cgroups.files }) != OK)
 		err = local_fail(why, "start", argv[0]);
 	mem_free((void *)argv);
 	json_decref(arguments);

@@ -19,6 +19,7 @@ struct local_options {			/* the strings must outlive the launcher */
 	const char *directory;		/* absolute */
 	const char *broker_program, *quorum_program;
 	struct work_port *work;		/* removes files off the loop */
+	const char *cgroup;		/* the parent of the brokers' cgroups (os/cgroup_os.h); NULL: they get none */
 };
 
 struct launcher *local_launcher_open(const struct local_options *options);

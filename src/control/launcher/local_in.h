@@ -3,6 +3,7 @@
 #define CONTROL_LAUNCHER_LOCAL_IN_H
 
 #include "control/launcher/local.h"
+#include "os/cgroup_os.h"
 #include "os/spawn_os.h"
 
 #define LOCAL_PATH_BYTES 400
@@ -31,6 +32,17 @@ int local_create_parent_directory(const char *path, char *why) MUST_CHECK;
 int local_prepare_certificates(struct launcher *l, struct node *node, char *why) MUST_CHECK;
 int local_renew_certificates(struct launcher *l, struct node *node, char *why) MUST_CHECK;
 void local_add_certificate_settings(const struct launcher *l, const struct node *node, json_t *settings);
+
+/* local_cgroup.c */
+struct local_cgroups {
+	char paths[CGROUP_RESOURCES_N][PATH_MAX];
+	const char *files[CGROUP_RESOURCES_N + 1];	/* for spawn_options */
+};
+
+/* Before a start. A limit that cannot be set is logged and left out. */
+void local_prepare_cgroups(const struct launcher *l, const struct node *node, struct local_cgroups *ret);
+/* False: the children of a killed supervisor have not exited yet. */
+bool local_remove_cgroups(const struct launcher *l, const struct node *node);
 
 /* local_address.c */
 int local_allocate_addresses(struct cluster *cluster, char *why) MUST_CHECK;

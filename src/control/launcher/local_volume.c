@@ -127,9 +127,12 @@ int local_destroy(struct launcher *l, struct cluster *cluster, char *why)
 {
 	char path[LOCAL_PATH_BYTES], trash[LOCAL_PATH_BYTES];
 
-	for (const struct node *node = cluster->nodes; node; node = node->next)
+	for (const struct node *node = cluster->nodes; node; node = node->next) {
 		if (node->kind == NODE_BROKER)
 			fs_remove_tree(local_run_directory(node, path));
+		if (!local_remove_cgroups(l, node))
+			return E_AGAIN;
+	}
 	snprintf(path, sizeof path, "%s/clusters/%s", options_of(l)->directory, cluster->name);
 	snprintf(trash, sizeof trash, "%s/trash/%s", options_of(l)->directory, cluster->id);
 	if (path_exists(path) && move_directory(path, trash, why) != OK)
@@ -143,6 +146,8 @@ int local_destroy_node(struct launcher *l, struct node *node, char *why)
 	char path[LOCAL_PATH_BYTES], trash[LOCAL_PATH_BYTES];
 
 	fs_remove_tree(local_run_directory(node, path));
+	if (!local_remove_cgroups(l, node))
+		return E_AGAIN;
 	unlink(local_node_path(l, node, "run", ".pid", path));
 	snprintf(trash, sizeof trash, "%s/trash/%s-%s-%lld", options_of(l)->directory, node->cluster->id, node->name,
 		 (long long)clock_os()->wall_ms(clock_os()));

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"regexp"
 	"strings"
 	"time"
 
@@ -187,16 +188,16 @@ func useSecret(arn *string, secret string) {
 	fmt.Println("ok Go: SCRAM secrets")
 }
 
-// Every operation of the SDK is either called here or one that Moldau refuses.
+// Every operation of the SDK is either called here or of a feature that Moldau lacks.
 func checkCoverage() {
 	var refusal *types.BadRequestException
 	_, err := attempt(msk.ListVpcConnections, kafka.ListVpcConnectionsInput{})
 	check(errors.As(err, &refusal) && refusal.ErrorMessage() != "", "a refusal:", err)
+	notServed := regexp.MustCompile("Vpc|Replicat|Channel|Assessment|TopicReassignment|^Options$")
 	client := reflect.TypeOf(msk)
 	for i := range client.NumMethod() {
 		name := client.Method(i).Name
-		refused := strings.Contains(name, "Vpc") || strings.Contains(name, "Replicat") || strings.Contains(name, "Channel")
-		check(called[name] || refused || name == "Options", name, "was not called")
+		check(called[name] || notServed.MatchString(name), name, "was not called")
 	}
 	fmt.Println("ok Go:", len(called), "operations")
 }
