@@ -332,7 +332,9 @@ int kc_call(struct kc *k, int32_t id, int16_t key, int version, const struct wir
 	if (err != OK)
 		goto out;
 	buf_init(&b, ANSWER_MAX);
-	put_header(&b, key, version, ++k->corr, k->config.client_id ? k->config.client_id : CLIENT_ID);
+	/* To our own client id, a broker advertises all that it serves, whatever its kafka.version is. */
+	put_header(&b, key, version, ++k->corr,
+		   k->config.client_id && key != KAFKA_API_VERSIONS ? k->config.client_id : CLIENT_ID);
 	err = wire_encode(req_type, (int16_t)version, req, &b);
 	if (err == OK && b.bad)
 		err = E_LIMIT;

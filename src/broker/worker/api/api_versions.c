@@ -1,7 +1,8 @@
 /*
  * api_versions.c - ApiVersions: the APIs and features of the Kafka release that this broker presents (kafka.version).
  *
- * The release limits only what is advertised. Brokers and Moldau's own tools send the versions that they need.
+ * The release limits only what is advertised. Brokers and the control plane send the versions that they need, and the
+ * moldau command, which is known by its client id, is told all that is served.
  */
 #include <stdio.h>
 
@@ -89,7 +90,7 @@ static bool is_advertised(const struct worker *w, const struct kafka_api *api)
 
 static bool fill_apis(struct req *q, struct api_versions_response *a)
 {
-	int release = q->w->conf.release;
+	int release = str_is(q->client_id, "moldau") ? KAFKA_RELEASE_LATEST : q->w->conf.release;
 
 	a->api_keys = arena_array(&q->arena, kafka_apis_n, sizeof *a->api_keys);
 	for (uint32_t i = 0; a->api_keys && i < kafka_apis_n; i++) {
