@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from cluster import children, free_port, wait_for
-from kafka.protocol.admin import CreateTopicsRequest
+from kafka.protocol.admin import CreateTopicsRequest, DeleteTopicsRequest
 from kafka.protocol.metadata import MetadataRequest, MetadataResponse
 
 BROKERS = (1, 2, 3)
@@ -61,6 +61,9 @@ class System:
         for name, code, message in request.RESPONSE_TYPE.decode(self.call(1, request, 90)).topic_errors:
             if code != 0:
                 raise RuntimeError(f"{self.name} could not create {name}: error {code}, {message}")
+
+    def delete_topic(self, name: str) -> None:
+        self.call(1, DeleteTopicsRequest[3]([name], 60_000), 90)
 
     def metadata(self, broker: int, topics: list[str] | None = None) -> tuple[int, list[tuple[int, int]]]:
         """Its number of brokers, and the leader and ISR size of each partition of these, or all users', topics."""
@@ -200,12 +203,11 @@ class Kafka(System):
 
 
 def cpu_seconds(pids: list[int]) -> float:
-    total = 0
-    for pid in pids:
-        for thread in os.listdir(f"/proc/{pid}/task"):
-            with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{thread}/schedstat") as f:
-                total += int(f.read().split()[0])
-    return total / 1e9
+    """By the processes' CPU clocks, which also count threads that have ended."""
+    def clock_of(pid: int) -> int:
+        return ~pid << 3 | 2        # as clock_getcpuclockid(3) on Linux
+
+    return sum(time.clock_gettime(clock_of(pid)) for pid in pids)
 
 
 def pss_bytes(pid: int) -> int:

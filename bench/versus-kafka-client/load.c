@@ -2,23 +2,29 @@
  * load.c - the client of bench/versus-kafka: an idempotent librdkafka producer and a consumer group, otherwise default.
  *
  * usage: load BOOTSTRAP TOPIC RATE WARMUP_SECONDS SECONDS       RATE 0: as fast as possible
- * It prints "begin" and "end" around the measured time, and then a JSON object, once every record is read back.
+ * It prints "begin" before the measured records, "end" once all are read back and checked, and then a JSON object.
  */
 #include <librdkafka/rdkafka.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #define RECORD_BYTES 500
+#define TIME_BYTES 8
+#define NOISE_STARTS 65521
+#define PARTITIONS_MAX 10000
+#define POLL_RECORDS 1024
 #define BUCKET_US 100
 #define BUCKETS 600000			/* up to a minute */
 #define DRAIN_US 120000000
 
-static _Atomic long consumed, failed, begin_us, end_us, stopping;
-static long histogram[BUCKETS], measured;
+static _Atomic long consumed, failed, wrong, begin_us, stopping;
+static long histogram[BUCKETS], measured, max_us, sent;
+static unsigned char noise[NOISE_STARTS + RECORD_BYTES];
 
 static long now_us(void)
 {
@@ -54,15 +60,36 @@ static rd_kafka_t *open_client(rd_kafka_type_t type, const char *const *settings
 	return client;
 }
 
-static void record_latency(const rd_kafka_message_t *message)
+/* False: the record is damaged, a duplicate, or out of order in its partition. */
+static bool check_record(const rd_kafka_message_t *message)
 {
-	long sent_us;
+	static long next_key[PARTITIONS_MAX];
+	long key;
 
-	memcpy(&sent_us, message->payload, sizeof sent_us);
-	long bucket = (now_us() - sent_us) / BUCKET_US;
+	if (message->key_len != sizeof key || message->len != RECORD_BYTES || message->partition >= PARTITIONS_MAX)
+		return false;
+	memcpy(&key, message->key, sizeof key);
+	if (key < next_key[message->partition])
+		return false;
+	next_key[message->partition] = key + 1;
+	return memcmp((char *)message->payload + TIME_BYTES, noise + key % NOISE_STARTS,
+		      RECORD_BYTES - TIME_BYTES) == 0;
+}
 
-	if (begin_us != 0 && sent_us >= begin_us && (end_us == 0 || sent_us < end_us)) {
-		histogram[bucket < BUCKETS ? bucket : BUCKETS - 1]++;
+static void take_record(const rd_kafka_message_t *message)
+{
+	long due_us;
+
+	if (!check_record(message)) {
+		wrong++;
+		return;
+	}
+	memcpy(&due_us, message->payload, sizeof due_us);
+	long us = now_us() - due_us;
+
+	if (begin_us != 0 && due_us >= begin_us) {
+		histogram[us / BUCKET_US < BUCKETS ? us / BUCKET_US : BUCKETS - 1]++;
+		max_us = us > max_us ? us : max_us;
 		measured++;
 	}
 	consumed++;
@@ -74,38 +101,44 @@ static void *consume(void *consumer)
 		rd_kafka_message_t *message = rd_kafka_consumer_poll(consumer, 100);
 
 		if (message && !message->err)
-			record_latency(message);
+			take_record(message);
 		if (message)
 			rd_kafka_message_destroy(message);
 	}
 	return NULL;
 }
 
-/* Returns the number of records sent. */
-static long produce(rd_kafka_t *producer, const char *topic, long rate, long seconds)
+/* A value is the time when the record was due, then noise that depends on its key. False: the queue is full. */
+static bool send_record(rd_kafka_topic_t *topic, long due_us)
 {
-	static long key;
-	char value[RECORD_BYTES] = "";
-	long start_us = now_us(), sent = 0;
+	char value[RECORD_BYTES];
 
-	for (long now = start_us; now < start_us + seconds * 1000000; now = now_us()) {
-		memcpy(value, &now, sizeof now);
-		if ((rate > 0 && sent * 1000000 > (now - start_us) * rate) ||
-		    rd_kafka_producev(producer, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_KEY(&key, sizeof key),
-				      RD_KAFKA_V_VALUE(value, sizeof value), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
-				      RD_KAFKA_V_END) != 0) {
-			rd_kafka_poll(producer, 1);
-			continue;
-		}
-		key++;
-		sent++;
-	}
-	return sent;
+	memcpy(value, &due_us, TIME_BYTES);
+	memcpy(value + TIME_BYTES, noise + sent % NOISE_STARTS, RECORD_BYTES - TIME_BYTES);
+	if (rd_kafka_produce(topic, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY, value, sizeof value, &sent, sizeof sent,
+			     NULL) != 0)
+		return false;
+	sent++;
+	return true;
 }
 
-static void drain(rd_kafka_t *producer, long sent)
+static void produce(rd_kafka_t *producer, rd_kafka_topic_t *topic, long rate, long seconds)
 {
-	for (long deadline = now_us() + DRAIN_US; consumed + failed < sent && now_us() < deadline;)
+	long start_us = now_us(), first = sent;
+
+	for (long now = start_us; now < start_us + seconds * 1000000; now = now_us()) {
+		long due_us = rate > 0 ? start_us + (sent - first) * 1000000 / rate : now;
+
+		if (due_us > now || !send_record(topic, due_us))
+			rd_kafka_poll(producer, 1);
+		else if (sent % POLL_RECORDS == 0)
+			rd_kafka_poll(producer, 0);
+	}
+}
+
+static void drain(rd_kafka_t *producer)
+{
+	for (long deadline = now_us() + DRAIN_US; consumed + failed + wrong < sent && now_us() < deadline;)
 		rd_kafka_poll(producer, 10);
 }
 
@@ -129,31 +162,38 @@ int main(int argc, char **argv)
 	rd_kafka_t *consumer = open_client(RD_KAFKA_CONSUMER, (const char *[]){
 		"bootstrap.servers", argv[1], "group.id", topic, "auto.offset.reset", "earliest", NULL });
 	rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1);
+	rd_kafka_topic_t *handle = rd_kafka_topic_new(producer, topic, NULL);
 	pthread_t thread;
 
+	for (size_t i = 0, state = 1; i < sizeof noise; i++) {
+		state = state * 6364136223846793005U + 1442695040888963407U;
+		noise[i] = (unsigned char)(state >> 56);
+	}
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	rd_kafka_topic_partition_list_add(topics, topic, RD_KAFKA_PARTITION_UA);
 	rd_kafka_poll_set_consumer(consumer);
 	rd_kafka_subscribe(consumer, topics);
 	pthread_create(&thread, NULL, consume, consumer);
-	long warmup = produce(producer, topic, rate, strtol(argv[4], NULL, 10));
+	if (!send_record(handle, now_us()))
+		return 1;
+	drain(producer);		/* the group has formed */
+	produce(producer, handle, rate, strtol(argv[4], NULL, 10));
+	drain(producer);
+	long warmup = sent;
 
-	drain(producer, warmup);
 	begin_us = now_us();
 	puts("begin");
-	long sent = produce(producer, topic, rate, seconds);
-
-	end_us = now_us();
+	produce(producer, handle, rate, seconds);
 	rd_kafka_flush(producer, DRAIN_US / 1000);
 	double elapsed = (double)(now_us() - begin_us) / 1e6;
 
+	drain(producer);
 	puts("end");
-	drain(producer, warmup + sent);
 	stopping = 1;
 	pthread_join(thread, NULL);
 	rd_kafka_consumer_close(consumer);
-	printf("{\"records_per_s\": %.0f, \"missing\": %ld, \"p50_ms\": %.1f, \"p99_ms\": %.1f, \"max_ms\": %.1f}\n",
-	       (double)sent / elapsed, warmup + sent - consumed, percentile_ms(0.5), percentile_ms(0.99),
-	       percentile_ms(1));
+	printf("{\"records\": %ld, \"records_per_s\": %.0f, \"missing\": %ld, \"wrong\": %ld, \"p50_ms\": %.1f, "
+	       "\"p99_ms\": %.1f, \"max_ms\": %.1f}\n", sent - warmup, (double)(sent - warmup) / elapsed,
+	       sent - consumed, wrong, percentile_ms(0.5), percentile_ms(0.99), (double)max_us / 1000);
 	return 0;
 }

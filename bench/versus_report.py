@@ -1,0 +1,172 @@
+"""The targets, tables, plot and page of bench/versus-kafka."""
+import html
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+Result = dict[str, Any]
+Table = list[list[str]]     # the first row is the header
+
+STORED_RECORD_BYTES = 517   # value, key and framing
+DISK_SHARE = 0.8
+METRICS = [("records_per_s", "records/s"), ("cores", "server CPU, cores"), ("cpu_us", "CPU a record, µs"),
+           ("memory_mb", "memory, MB"), ("p50_ms", "p50, ms"), ("p99_ms", "p99, ms"), ("max_ms", "max, ms")]
+# colour and marker
+SERIES = {"Moldau": ("#0072b2", "o"), "Moldau, replicated": ("#009e73", "D"), "Kafka": ("#d55e00", "s")}
+TARGET_COLUMNS = {"cpu": "CPU (≤ 1/3)", "p99": "p99 (≤ 1)", "memory": "memory (≤ 1/20)", "throughput": "records/s (≥ 1)",
+                  "throughput_replicated": "records/s, replicated (≥ 2)"}
+
+
+def series_of(row: Result) -> str:
+    return str(row["system"]).capitalize() + (f", {row['durability']}" if row["durability"] else "")
+
+
+def label_of(row: Result) -> str:
+    return ", ".join(["1 broker" if row["replicas"] == 1 else f"{row['replicas']} replicas",
+                      f"{row['partitions']:,} partitions", f"{row['rate']:,}/s" if row["rate"] else "saturated",
+                      "Java" if row["client"] == "java" else row["client"]])
+
+
+def by_workload(results: Result) -> dict[str, dict[str, Result]]:
+    """{workload: {series: row}}, in the order of the tables."""
+    def order(row: Result) -> tuple:
+        return (row["rate"] == 0, row["replicas"], row["client"] == "java", row["rate"], row["partitions"],
+                list(SERIES).index(series_of(row)))
+
+    workloads: dict[str, dict[str, Result]] = {}
+    for row in sorted(results["rows"], key=order):
+        workloads.setdefault(label_of(row), {})[series_of(row)] = row
+    return workloads
+
+
+def check_targets(results: Result) -> list[Result]:
+    """Each has Moldau's figure as a ratio to Kafka's."""
+    targets = []
+
+    def add(label: str, name: str, ratio: float, met: bool, **more: float) -> None:
+        targets.append({"workload": label, "target": name, "ratio": round(ratio, 3), "met": met, **more})
+
+    for label, rows in by_workload(results).items():
+        ours, unsynced, kafka = (rows.get(series) for series in SERIES)
+        if not ours or not kafka:
+            continue
+        ratios = {key: ours[key] / max(kafka[key], 1e-9) for key, _ in METRICS}
+        add(label, "memory", ratios["memory_mb"], ratios["memory_mb"] <= 1 / 20)
+        if ours["rate"]:
+            add(label, "cpu", ratios["cpu_us"], ratios["cpu_us"] <= 1 / 3)
+            add(label, "p99", ratios["p99_ms"], ratios["p99_ms"] <= 1)
+        elif ours["replicas"] > 1:
+            share = ours["records_per_s"] * STORED_RECORD_BYTES * ours["replicas"] / 1e6 / results["disk_mb_per_s"]
+            add(label, "throughput", ratios["records_per_s"], ratios["records_per_s"] >= 1 or share >= DISK_SHARE,
+                disk_share=round(share, 2))
+            if unsynced:
+                ratio = unsynced["records_per_s"] / kafka["records_per_s"]
+                add(label, "throughput_replicated", ratio, ratio >= 2)
+    return targets
+
+
+def format_number(value: float) -> str:
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+
+
+def figures_table(results: Result) -> Table:
+    table = [["workload", "system", *(title for _, title in METRICS)]]
+    for label, rows in by_workload(results).items():
+        table += [["" if i else label, series, *(format_number(row[key]) for key, _ in METRICS)]
+                  for i, (series, row) in enumerate(rows.items())]
+    return table
+
+
+def targets_table(results: Result) -> Table:
+    cells: dict[str, dict[str, str]] = {}
+    for target in results["targets"]:
+        disk = f", {target['disk_share']} of the disk" if "disk_share" in target else ""
+        verdict = "met" if target["met"] else "MISSED"
+        cells.setdefault(target["workload"], {})[target["target"]] = f"{target['ratio']:.3g}{disk}: {verdict}"
+    return [["Moldau / Kafka", *TARGET_COLUMNS.values()],
+            *([label, *(row.get(name, "-") for name in TARGET_COLUMNS)] for label, row in cells.items())]
+
+
+def tables(results: Result) -> list[Table]:
+    return [table for table in (figures_table(results), targets_table(results)) if len(table) > 1]
+
+
+def notes(results: Result) -> list[str]:
+    lines = [f"Kafka {results['kafka_version']}, Linux {results['kernel']}, {results['cores']} cores for servers and "
+             f"clients. A row is {results['seconds']} s after {results['warmup']} s of warm-up; three Kafka brokers "
+             f"were warmed up for {results['jvm_warmup']} s before, and one for a third of that.",
+             "Moldau syncs before it acknowledges, except in the replicated rows; Kafka does not. The CPU target "
+             "compares the time for a record, because a system that falls behind spreads its work over a longer time."]
+    if results["disk_mb_per_s"]:
+        lines.append(f"The disk makes {results['disk_mb_per_s']:,} MB/s durable, for all replicas together; "
+                     f"{DISK_SHARE} of that also meets the target of the default durability.")
+    return lines + [f"Failed: {failure}" for failure in results["failures"]]
+
+
+def markdown(results: Result) -> str:
+    def render(table: Table) -> str:
+        lines = [f"| {' | '.join(row)} |" for row in table]
+        return "\n".join([lines[0], "|---" * len(table[0]) + "|", *lines[1:]])
+
+    return "\n\n".join([*map(render, tables(results)), "\n".join(notes(results))])
+
+
+def page(results: Result, has_plot: bool) -> str:
+    def render_cell(tag: str, text: str) -> str:
+        return f"<{tag}{' class=missed' if text.endswith('MISSED') else ''}>{html.escape(text)}</{tag}>"
+
+    def render(table: Table) -> str:
+        rows = ("".join(render_cell("td" if i else "th", cell) for cell in row) for i, row in enumerate(table))
+        return "<table>\n" + "".join(f"<tr>{row}</tr>\n" for row in rows) + "</table>"
+
+    return "\n".join([
+        '<!doctype html>\n<html lang="en">\n<meta charset="utf-8">\n<title>Moldau beside Apache Kafka</title>',
+        "<style>body { font: 15px/1.4 sans-serif; max-width: 75em; margin: 2em auto } img { width: 100% }",
+        "table { border-collapse: collapse; margin: 2em 0 } .missed { color: #b00020; font-weight: bold }",
+        "td, th { padding: .2em .7em; text-align: right; border-bottom: 1px solid #ddd }",
+        "td:first-child, th:first-child { text-align: left }</style>",
+        "<h1>Moldau beside Apache Kafka</h1>", *(f"<p>{html.escape(line)}</p>" for line in notes(results)),
+        '<img src="plot.svg" alt="The figures of the first table">' if has_plot else "", *map(render, tables(results)),
+        '<p><a href="results.json">results.json</a></p>\n'])
+
+
+def plot(results: Result, path: Path) -> bool:
+    try:
+        import matplotlib as mpl
+        from matplotlib.figure import Figure
+        from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
+    except ImportError:
+        print("no plot: install python3-matplotlib, then use --from-json", file=sys.stderr)
+        return False
+    mpl.rcParams.update({"svg.fonttype": "none", "svg.hashsalt": "moldau", "font.size": 9})
+    workloads = by_workload(results)
+    figure = Figure(figsize=(11, 1.8 + 0.42 * len(workloads)), layout="constrained")
+    panels = figure.subplots(2, 3, sharey=True)
+    for panel, (key, title) in zip(panels.flat, (metric for metric in METRICS if metric[0] != "cores"), strict=True):
+        for series, (colour, marker) in reversed(SERIES.items()):
+            points = [(rows[series][key], y) for y, rows in enumerate(workloads.values()) if series in rows]
+            if points:
+                panel.plot(*zip(*points, strict=True), marker, color=colour, label=series,
+                           markersize=7 if series == "Kafka" else 5)
+        panel.set_title(f"{title} ({'more' if key == 'records_per_s' else 'less'} is better)", fontsize=10)
+        panel.set_xscale("log")
+        low, high = panel.get_xlim()
+        panel.set_xlim(low / 1.5, high * 1.5)
+        panel.xaxis.set_major_locator(LogLocator(subs=(1,) if high > 100 * low else (1, 3)))
+        panel.xaxis.set_major_formatter(FuncFormatter(lambda value, _: format_number(value)))
+        panel.xaxis.set_minor_formatter(NullFormatter())
+        panel.grid(color="#e4e4e4")
+    panels[0][0].set_yticks(range(len(workloads)), list(workloads))
+    panels[0][0].set_ylim(len(workloads) - 0.5, -0.5)
+    figure.suptitle(" ")        # room for the legend
+    figure.legend(*panels[0][0].get_legend_handles_labels(), loc="upper center", ncol=len(SERIES), frameon=False)
+    figure.savefig(path, metadata={"Date": None, "Creator": None}, facecolor="white")
+    return True
+
+
+def write(results: Result, directory: str) -> None:
+    Path(directory, "results.json").write_text(json.dumps(results, indent=2) + "\n")
+    Path(directory, "tables.md").write_text(markdown(results) + "\n", encoding="utf-8")
+    has_plot = len(results["rows"]) > 0 and plot(results, Path(directory, "plot.svg"))
+    Path(directory, "index.html").write_text(page(results, has_plot), encoding="utf-8")
