@@ -18,6 +18,7 @@ struct planner {
 	const struct meta *m;
 	uint64_t now_ms;
 	struct controller_plan *plan;
+	bool waits;			/* the topic being planned has a change that is due later */
 };
 
 static enum loss loss_of(const struct meta_broker *b)
@@ -90,6 +91,7 @@ static void restore_preferred_leader(struct planner *k, struct meta_part *p)
 		return;
 	uint64_t due_ms = b->alive_since_ms + (uint64_t)b->details.rebalance_delay_ms;
 
+	k->waits |= k->now_ms < due_ms;
 	if (k->now_ms >= due_ms)
 		partition_elect(p, b->id);
 	else if (k->plan->again_ms == 0 || due_ms < k->plan->again_ms)
@@ -147,23 +149,33 @@ static void plan_partition(struct planner *k, const struct meta_topic *t, int32_
 }
 
 /* False: the batch is full. */
+static bool plan_topic(struct planner *k, struct meta_topic *t, bool directory_lost)
+{
+	bool grows = meta_topic_internal(str_of(t->name)) && meta_can_replicate(k->m);
+	uint32_t changed = k->plan->changed;
+
+	k->waits = false;
+	for (int32_t index = 0; index < t->parts_n && t->version >= 0; index++) {
+		const struct meta_part *p = &t->parts[index];
+
+		if (p->version < 0 || (p->replicas.n == 1 && p->leader >= 0 && !grows && !directory_lost))
+			continue;
+		if (k->plan->changed == CONTROLLER_BATCH_PARTITIONS)
+			return false;
+		plan_partition(k, t, index, grows);
+	}
+	if (k->plan->changed == changed && !k->waits)
+		t->settled_stamp = meta_stamp(k->m);
+	return true;
+}
+
 static bool plan_partitions(struct planner *k, bool directory_lost)
 {
-	bool can_replicate = meta_can_replicate(k->m);
-
 	for (uint32_t i = 0; i < k->m->topics_n; i++) {
-		const struct meta_topic *t = k->m->topics[i];
-		bool grows = can_replicate && meta_topic_internal(str_of(t->name));
+		struct meta_topic *t = k->m->topics[i];
 
-		for (int32_t index = 0; index < t->parts_n && t->version >= 0; index++) {
-			const struct meta_part *p = &t->parts[index];
-
-			if (p->version < 0 || (p->replicas.n == 1 && p->leader >= 0 && !grows && !directory_lost))
-				continue;
-			if (k->plan->changed == CONTROLLER_BATCH_PARTITIONS)
-				return false;
-			plan_partition(k, t, index, grows);
-		}
+		if (t->settled_stamp != meta_stamp(k->m) && !plan_topic(k, t, directory_lost))
+			return false;
 	}
 	return true;
 }

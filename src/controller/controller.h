@@ -3,6 +3,7 @@
  *
  * Pure and level-triggered: controller_plan() compares the whole mirror with its rules and produces one conditional
  * batch. The quorum leader calls it after each change, until the batch is empty. A new leader needs no other state.
+ * A topic that needed nothing is skipped until it or a broker changes.
  *
  * A broker's record (/brokers/<id>/state) goes through these states:
  *

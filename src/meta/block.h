@@ -12,7 +12,7 @@
 #include "meta/image.h"
 
 #define BLOCK_MAGIC 0x4d4f4c44494d4731u	/* "MOLDIMG1" */
-#define BLOCK_VERSION 6
+#define BLOCK_VERSION 7
 
 struct block_text {
 	uint32_t at;
@@ -59,6 +59,13 @@ struct block_group {			/* one that has settings; in order of key */
 	struct image_group conf;
 };
 
+/* Of a delta: the image's topics from `first` on are base_n of the base's, and then its own up to the next run. */
+struct block_run {
+	uint32_t first;
+	uint32_t base_first, base_n;
+	uint32_t own_first;
+};
+
 struct block_head {
 	uint64_t magic;
 	uint32_t version;
@@ -71,6 +78,11 @@ struct block_head {
 	struct image_limits limits;
 	uint32_t topics_n, parts_n, numbers_n, brokers_n, endpoints_n, groups_n;
 	uint64_t topics, by_id, parts, numbers, brokers, endpoints, groups;
+	uint64_t base_gen;		/* 0: it is a full block */
+	uint64_t runs;
+	uint32_t runs_n;
+	uint32_t all_topics_n, all_parts_n;	/* with those that it takes from the base */
+	uint32_t pad;
 };
 
 #endif

@@ -153,12 +153,7 @@ static int16_t take_room(struct control *x, int32_t parts, int32_t rf, struct st
 
 	if (!x->counted) {
 		x->counted = true;
-		x->room = max * control_placeable(x);
-		for (uint32_t i = 0; i < x->m->topics_n; i++) {
-			const struct meta_topic *t = x->m->topics[i];
-
-			x->room -= t->parts_n > 0 ? (int64_t)t->parts_n * t->parts[0].replicas.n : 0;
-		}
+		x->room = max * control_placeable(x) - x->m->replicas_n;
 	}
 	if (want > x->room)
 		return refuse(msg, KAFKA_POLICY_VIOLATION,

@@ -16,6 +16,8 @@ struct image {
 	const struct block_broker *brokers;
 	const struct block_endpoint *endpoints;
 	const struct block_group *groups;
+	const struct block_run *runs;
+	const struct image *base;	/* NULL: the block is full */
 };
 
 static bool fits(const struct block_head *h, uint64_t at, uint64_t n, uint64_t size)
@@ -62,10 +64,44 @@ static bool contents_ok(const struct image *im)
 	return text_ok(h, h->cluster_id);
 }
 
-int image_open(const void *block, size_t bytes, struct image **ret)
+/* The runs cover all topics without a gap, and go forward in both blocks. */
+static bool runs_ok(const struct image *im)
+{
+	const struct block_head *h = im->h;
+	uint64_t next = 0, base_end = 0, own = 0;
+
+	if (!im->base)
+		return h->base_gen == 0 && h->all_topics_n == h->topics_n && h->all_parts_n == h->parts_n;
+	for (uint32_t i = 0; i < h->runs_n; i++) {
+		const struct block_run *r = &im->runs[i];
+		uint32_t own_end = i + 1 < h->runs_n ? r[1].own_first : h->topics_n;
+
+		if (r->first != next || r->base_first < base_end || r->own_first != own || own_end < own)
+			return false;
+		base_end = (uint64_t)r->base_first + r->base_n;
+		next += (uint64_t)r->base_n + own_end - own;
+		own = own_end;
+	}
+	return !im->base->base && h->base_gen == im->base->h->gen && base_end <= im->base->h->topics_n &&
+	       next == h->all_topics_n && own == h->topics_n;
+}
+
+uint64_t image_base_gen(const void *block, size_t bytes)
 {
 	const struct block_head *h = block;
-	struct image im = { .p = block, .h = h };
+
+	return bytes >= sizeof *h && h->magic == BLOCK_MAGIC && h->version == BLOCK_VERSION ? h->base_gen : 0;
+}
+
+int image_open(const void *block, size_t bytes, struct image **ret)
+{
+	return image_open_delta(block, bytes, NULL, ret);
+}
+
+int image_open_delta(const void *block, size_t bytes, const struct image *base, struct image **ret)
+{
+	const struct block_head *h = block;
+	struct image im = { .p = block, .h = h, .base = base };
 
 	if (bytes < sizeof *h || h->magic != BLOCK_MAGIC)
 		return E_BAD;
@@ -76,7 +112,7 @@ int image_open(const void *block, size_t bytes, struct image **ret)
 	    !fits(h, h->parts, h->parts_n, sizeof *im.parts) || !fits(h, h->numbers, h->numbers_n, 4) ||
 	    !fits(h, h->brokers, h->brokers_n, sizeof *im.brokers) ||
 	    !fits(h, h->endpoints, h->endpoints_n, sizeof *im.endpoints) ||
-	    !fits(h, h->groups, h->groups_n, sizeof *im.groups))
+	    !fits(h, h->groups, h->groups_n, sizeof *im.groups) || !fits(h, h->runs, h->runs_n, sizeof *im.runs))
 		return E_BAD;
 	im.topics = (const void *)(im.p + h->topics);
 	im.by_id = (const void *)(im.p + h->by_id);
@@ -85,7 +121,8 @@ int image_open(const void *block, size_t bytes, struct image **ret)
 	im.brokers = (const void *)(im.p + h->brokers);
 	im.endpoints = (const void *)(im.p + h->endpoints);
 	im.groups = (const void *)(im.p + h->groups);
-	if (!contents_ok(&im))
+	im.runs = (const void *)(im.p + h->runs);
+	if (!contents_ok(&im) || !runs_ok(&im))
 		return E_BAD;
 	*ret = mem_alloc(sizeof **ret);
 	**ret = im;
@@ -134,26 +171,75 @@ int32_t image_controller(const struct image *im)
 
 uint32_t image_topics(const struct image *im)
 {
-	return im->h->topics_n;
+	return im->h->all_topics_n;
 }
 
 uint32_t image_parts(const struct image *im)
 {
-	return im->h->parts_n;
+	return im->h->all_parts_n;
 }
 
-void image_topic_at(const struct image *im, uint32_t idx, struct image_topic *ret)
+/* The handles of a block's own partitions follow those of its base. */
+static uint32_t first_own_handle(const struct image *im)
 {
-	must(idx < im->h->topics_n);
+	return im->base ? im->base->h->parts_n : 0;
+}
+
+uint32_t image_handles(const struct image *im)
+{
+	return first_own_handle(im) + im->h->parts_n;
+}
+
+static void read_own_topic(const struct image *im, uint32_t idx, struct image_topic *ret)
+{
 	const struct block_topic *t = &im->topics[idx];
 
 	*ret = (struct image_topic){
 		.name = text(im, t->name), .id = t->id, .internal = t->internal != 0,
-		.partitions = t->partitions, .conf = t->conf, .first = t->first,
+		.partitions = t->partitions, .conf = t->conf, .first = first_own_handle(im) + t->first,
 	};
 }
 
-bool image_topic_by_name(const struct image *im, struct str name, struct image_topic *ret)
+/* The last run that begins at or before idx, an index of the base or of the whole image; NULL: there is none. */
+static const struct block_run *find_run(const struct image *im, uint32_t idx, bool of_base)
+{
+	uint32_t lo = 0, hi = im->h->runs_n;
+
+	while (lo < hi) {
+		uint32_t mid = (lo + hi) / 2;
+
+		if ((of_base ? im->runs[mid].base_first : im->runs[mid].first) <= idx)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	return lo > 0 ? &im->runs[lo - 1] : NULL;
+}
+
+/* False: it was deleted or has changed since. */
+static bool read_base_topic(const struct image *im, uint32_t idx, struct image_topic *ret)
+{
+	const struct block_run *r = find_run(im, idx, true);
+
+	if (!r || idx - r->base_first >= r->base_n)
+		return false;
+	read_own_topic(im->base, idx, ret);
+	return true;
+}
+
+void image_topic_at(const struct image *im, uint32_t idx, struct image_topic *ret)
+{
+	must(idx < im->h->all_topics_n);
+	const struct block_run *r = im->base ? find_run(im, idx, false) : NULL;
+
+	if (r && idx - r->first < r->base_n)
+		read_own_topic(im->base, r->base_first + (idx - r->first), ret);
+	else
+		read_own_topic(im, r ? r->own_first + (idx - r->first - r->base_n) : idx, ret);
+}
+
+/* Among the block's own topics. UINT32_MAX: it is not one. */
+static uint32_t find_by_name(const struct image *im, struct str name)
 {
 	uint32_t lo = 0, hi = im->h->topics_n;
 
@@ -161,19 +247,17 @@ bool image_topic_by_name(const struct image *im, struct str name, struct image_t
 		uint32_t mid = (lo + hi) / 2;
 		int c = str_cmp(text(im, im->topics[mid].name), name);
 
-		if (c == 0) {
-			image_topic_at(im, mid, ret);
-			return true;
-		}
+		if (c == 0)
+			return mid;
 		if (c < 0)
 			lo = mid + 1;
 		else
 			hi = mid;
 	}
-	return false;
+	return UINT32_MAX;
 }
 
-bool image_topic_by_id(const struct image *im, const struct uuid *id, struct image_topic *ret)
+static uint32_t find_by_id(const struct image *im, const struct uuid *id)
 {
 	uint32_t lo = 0, hi = im->h->topics_n;
 
@@ -181,24 +265,45 @@ bool image_topic_by_id(const struct image *im, const struct uuid *id, struct ima
 		uint32_t mid = (lo + hi) / 2;
 		int c = memcmp(&im->topics[im->by_id[mid]].id, id, sizeof *id);
 
-		if (c == 0) {
-			image_topic_at(im, im->by_id[mid], ret);
-			return true;
-		}
+		if (c == 0)
+			return im->by_id[mid];
 		if (c < 0)
 			lo = mid + 1;
 		else
 			hi = mid;
 	}
-	return false;
+	return UINT32_MAX;
+}
+
+bool image_topic_by_name(const struct image *im, struct str name, struct image_topic *ret)
+{
+	uint32_t idx = find_by_name(im, name);
+
+	if (idx == UINT32_MAX)
+		return im->base && read_base_topic(im, find_by_name(im->base, name), ret);
+	read_own_topic(im, idx, ret);
+	return true;
+}
+
+bool image_topic_by_id(const struct image *im, const struct uuid *id, struct image_topic *ret)
+{
+	uint32_t idx = find_by_id(im, id);
+
+	if (idx == UINT32_MAX)
+		return im->base && read_base_topic(im, find_by_id(im->base, id), ret);
+	read_own_topic(im, idx, ret);
+	return true;
 }
 
 bool image_part(const struct image *im, const struct image_topic *t, int32_t partition, struct image_part *ret)
 {
-	if (partition < 0 || partition >= t->partitions ||
-	    (uint64_t)t->first + (uint32_t)partition >= im->h->parts_n)
+	if (t->first < first_own_handle(im))
+		im = im->base;
+	uint64_t at = (uint64_t)(t->first - first_own_handle(im)) + (uint32_t)partition;
+
+	if (partition < 0 || partition >= t->partitions || at >= im->h->parts_n)
 		return false;
-	const struct block_part *p = &im->parts[t->first + (uint32_t)partition];
+	const struct block_part *p = &im->parts[at];
 	const int32_t *ids = im->numbers + p->ids;
 
 	*ret = (struct image_part){

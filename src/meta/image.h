@@ -6,6 +6,9 @@
  * O(log n) or better and never trust a length that they did not check against the block's size.
  * Everything a hot path needs of a topic (settings resolved over topic, cluster and broker
  * defaults) is a fixed struct here, so a worker never parses a setting.
+ *
+ * A block is full, or a delta: that has only the topics that changed since a full one, its base, and says which of the
+ * base's still count. Readers see no difference.
  */
 #ifndef META_IMAGE_H
 #define META_IMAGE_H
@@ -120,6 +123,10 @@ struct image_group {			/* a consumer group's own settings; 0: the broker's appli
 
 /* Checks a block once (E_BAD, E_VERSION); the handle borrows it. Free with image_close(). */
 int image_open(const void *block, size_t bytes, struct image **ret) MUST_CHECK;
+/* The same for a delta, which borrows its open base too. */
+int image_open_delta(const void *block, size_t bytes, const struct image *base, struct image **ret) MUST_CHECK;
+/* The generation of a delta's base. 0: the block is full, or cannot be opened. */
+uint64_t image_base_gen(const void *block, size_t bytes);
 void image_close(struct image *im);
 
 uint64_t image_gen(const struct image *im);
@@ -133,6 +140,8 @@ bool image_topic_by_name(const struct image *im, struct str name, struct image_t
 bool image_topic_by_id(const struct image *im, const struct uuid *id, struct image_topic *ret);
 uint32_t image_topics(const struct image *im);
 uint32_t image_parts(const struct image *im);		/* of all topics */
+/* The `first` of each topic is different, and below this. */
+uint32_t image_handles(const struct image *im);
 /* In order of name. idx < image_topics(). */
 void image_topic_at(const struct image *im, uint32_t idx, struct image_topic *ret);
 bool image_part(const struct image *im, const struct image_topic *t, int32_t partition,

@@ -6,8 +6,11 @@
 #include "meta/subscription.h"
 #include "meta/state.h"
 
-struct counts {
-	uint32_t topics, parts, numbers, brokers, endpoints;
+struct selection {			/* the topics that a block has, and where the others are */
+	struct meta_topic **topics;
+	struct block_run *runs;
+	uint32_t topics_n, parts_n, numbers_n, runs_n, all_topics_n, all_parts_n;
+	uint64_t base_gen;		/* 0: it has all */
 };
 
 static bool complete(const struct meta_topic *t)
@@ -166,27 +169,56 @@ static bool is_known(const struct meta_broker *b)
 	return b->registered || b->state.present;
 }
 
-static struct counts count(const struct meta *m)
+static void add_run(struct selection *s, uint32_t base_first)
 {
-	struct counts n = { 0 };
+	if ((s->runs_n & (s->runs_n - 1)) == 0)
+		s->runs = mem_resize(s->runs, ((size_t)s->runs_n * 2 + 1) * sizeof *s->runs);
+	s->runs[s->runs_n++] = (struct block_run){ .first = s->all_topics_n, .base_first = base_first,
+						   .own_first = s->topics_n };
+}
 
+static void select_from_base(struct selection *s, uint32_t base_idx)
+{
+	const struct block_run *last = &s->runs[s->runs_n - 1];
+
+	if (last->own_first != s->topics_n || last->base_first + last->base_n != base_idx)
+		add_run(s, base_idx);
+	s->runs[s->runs_n - 1].base_n++;
+}
+
+static void select_own(struct selection *s, struct meta_topic *t)
+{
+	s->topics[s->topics_n++] = t;
+	s->parts_n += (uint32_t)t->parts_n;
+	for (const struct meta_part *p = t->parts; p < t->parts + t->parts_n; p++)
+		s->numbers_n += (uint32_t)(p->replicas.n + p->isr.n + p->elr.n + p->last_known_elr.n);
+}
+
+static struct selection select_topics(const struct meta *m, uint64_t base_gen)
+{
+	struct selection s = { .topics = mem_resize(NULL, (m->topics_n + 1) * sizeof(struct meta_topic *)),
+			       .base_gen = base_gen };
+
+	add_run(&s, 0);
 	for (uint32_t i = 0; i < m->topics_n; i++) {
-		const struct meta_topic *t = m->topics[i];
+		struct meta_topic *t = m->topics[i];
 
-		if (!complete(t))
+		if (base_gen != 0 && t->base_rank != 0)
+			select_from_base(&s, t->base_rank - 1);
+		else if (complete(t))
+			select_own(&s, t);
+		else
 			continue;
-		n.topics++;
-		n.parts += (uint32_t)t->parts_n;
-		for (int32_t p = 0; p < t->parts_n; p++)
-			n.numbers += (uint32_t)(t->parts[p].replicas.n + t->parts[p].isr.n + t->parts[p].elr.n +
-						t->parts[p].last_known_elr.n);
+		s.all_topics_n++;
+		s.all_parts_n += (uint32_t)t->parts_n;
 	}
-	for (uint32_t i = 0; i < m->brokers_n; i++)
-		if (is_known(&m->brokers[i])) {
-			n.brokers++;
-			n.endpoints += (uint32_t)m->brokers[i].ep_n;
-		}
-	return n;
+	return s;
+}
+
+static void release_selection(struct selection *s)
+{
+	mem_free(s->topics);
+	mem_free(s->runs);
 }
 
 static void align(struct buf *b)
@@ -317,15 +349,12 @@ static void sort_ids(const struct block_topic *t, uint32_t *v, uint32_t n)
 }
 
 static void fill_topics(struct meta *m, const struct conf *c, int32_t self, struct buf *b,
-			const struct block_head *h)
+			const struct block_head *h, const struct selection *s)
 {
 	uint32_t n = 0, parts = 0, numbers = 0;
 
-	for (uint32_t i = 0; i < m->topics_n; i++) {
-		struct meta_topic *t = m->topics[i];
-
-		if (!complete(t))
-			continue;
+	while (n < s->topics_n) {
+		struct meta_topic *t = s->topics[n];
 		struct block_topic o = { .id = t->id, .first = parts, .partitions = t->parts_n };
 
 		o.name = put(b, str_of(t->name));
@@ -407,14 +436,14 @@ static void fill_groups(const struct meta *m, struct buf *b, const struct block_
 	}
 }
 
-int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cluster_id, uint64_t gen,
-	       struct buf *b)
+static int build_block(struct meta *m, const struct conf *c, int32_t self, struct str cluster_id, uint64_t gen,
+		       const struct selection *s, struct buf *b)
 {
-	struct counts n = count(m);
 	struct block_head h = {
 		.magic = BLOCK_MAGIC, .version = BLOCK_VERSION, .head_bytes = sizeof h, .gen = gen,
-		.zxid = m->zxid, .self = self, .topics_n = n.topics, .parts_n = n.parts,
-		.numbers_n = n.numbers, .brokers_n = n.brokers, .endpoints_n = n.endpoints,
+		.zxid = m->zxid, .self = self, .topics_n = s->topics_n, .parts_n = s->parts_n,
+		.numbers_n = s->numbers_n, .base_gen = s->base_gen, .runs_n = s->runs_n,
+		.all_topics_n = s->all_topics_n, .all_parts_n = s->all_parts_n,
 		.limits.conns = own_number(m, c, self, "max.connections"),
 		.limits.conns_per_ip = own_number(m, c, self, "max.connections.per.ip"),
 		.limits.cleaner_map_bytes = own_long(m, c, self, "log.cleaner.dedupe.buffer.size"),
@@ -427,19 +456,26 @@ int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cl
 	for (enum feature feature = 0; feature < FEATURES_N; feature++)
 		h.limits.features.lowered[feature] = meta_lowered_feature(m, feature);
 	h.limits.features.has_subscriptions = subscription_count(m) > 0;
+	for (uint32_t i = 0; i < m->brokers_n; i++)
+		if (is_known(&m->brokers[i])) {
+			h.brokers_n++;
+			h.endpoints_n += (uint32_t)m->brokers[i].ep_n;
+		}
 	room(b, 1, sizeof h);
-	h.topics = room(b, n.topics, sizeof(struct block_topic));
-	h.by_id = room(b, n.topics, 4);
-	h.parts = room(b, n.parts, sizeof(struct block_part));
-	h.numbers = room(b, n.numbers, 4);
-	h.brokers = room(b, n.brokers, sizeof(struct block_broker));
-	h.endpoints = room(b, n.endpoints, sizeof(struct block_endpoint));
+	h.runs = b->len;
+	buf_put(b, s->runs, s->runs_n * sizeof *s->runs);
+	h.topics = room(b, h.topics_n, sizeof(struct block_topic));
+	h.by_id = room(b, h.topics_n, 4);
+	h.parts = room(b, h.parts_n, sizeof(struct block_part));
+	h.numbers = room(b, h.numbers_n, 4);
+	h.brokers = room(b, h.brokers_n, sizeof(struct block_broker));
+	h.endpoints = room(b, h.endpoints_n, sizeof(struct block_endpoint));
 	for (uint32_t i = 0; i < m->confs_n; i++)
 		h.groups_n += group_key(m->confs[i]).len >= 0;
 	h.groups = room(b, h.groups_n, sizeof(struct block_group));
 	if (b->bad)
 		return E_LIMIT;
-	fill_topics(m, c, self, b, &h);
+	fill_topics(m, c, self, b, &h, s);
 	fill_brokers(m, b, &h);
 	fill_groups(m, b, &h);
 	h.cluster_id = put(b, cluster_id);
@@ -449,4 +485,37 @@ int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cl
 	h.bytes = b->len;
 	memcpy(b->p, &h, sizeof h);
 	return OK;
+}
+
+int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cluster_id, uint64_t gen,
+	       struct buf *b)
+{
+	struct selection s = select_topics(m, 0);
+	int err = build_block(m, c, self, cluster_id, gen, &s, b);
+
+	for (uint32_t i = 0; i < s.topics_n; i++)
+		s.topics[i]->base_rank = i + 1;
+	m->base = (struct meta_base){ .gen = err == OK ? gen : 0, .conf_stamp = m->conf_stamp, .allowance = s.parts_n };
+	release_selection(&s);
+	return err;
+}
+
+/* Deltas only grow. A full block is due when they have together cost as much as it does. */
+int meta_next_image(struct meta *m, const struct conf *c, int32_t self, struct str cluster_id, uint64_t gen,
+		    struct buf *b)
+{
+	if (m->base.gen == 0 || m->base.conf_stamp != m->conf_stamp)
+		return meta_image(m, c, self, cluster_id, gen, b);
+	struct selection s = select_topics(m, m->base.gen);
+	uint64_t cost = (uint64_t)s.parts_n + s.runs_n;
+	int err;
+
+	if (cost > m->base.allowance) {
+		err = meta_image(m, c, self, cluster_id, gen, b);
+	} else {
+		m->base.allowance -= cost;
+		err = build_block(m, c, self, cluster_id, gen, &s, b);
+	}
+	release_selection(&s);
+	return err;
 }

@@ -229,6 +229,8 @@ static int apply_topic(struct meta *m, struct str name, const struct meta_change
 		uint32_t at = topic_at(m, name);
 
 		if (at < m->topics_n && str_is(name, m->topics[at]->name)) {
+			for (int32_t i = 0; i < m->topics[at]->parts_n; i++)
+				m->replicas_n -= m->topics[at]->parts[i].replicas.n;
 			topic_free(m->topics[at]);
 			take_out((void **)m->topics, &m->topics_n, at);
 		}
@@ -245,6 +247,7 @@ static int apply_topic(struct meta *m, struct str name, const struct meta_change
 		return E_BAD;
 	struct meta_topic *t = topic_make(m, name);
 
+	meta_topic_changed(t);
 	memcpy(t->id.b, id.p, 16);
 	t->version = c->version;
 	parts_grow(t, (int32_t)parts);
@@ -319,7 +322,9 @@ static int apply_part(struct meta *m, struct str name, struct str number, const 
 		return E_BAD;
 	struct meta_topic *t = topic_make(m, name);
 
+	meta_topic_changed(t);
 	parts_grow(t, (int32_t)p + 1);
+	m->replicas_n += v.replicas.n - t->parts[p].replicas.n;
 	m->leader_changes += t->parts[p].version >= 0 && t->parts[p].leader_epoch != v.leader_epoch;
 	m->replica_changes += t->parts[p].version >= 0 &&
 			      memcmp(&t->parts[p].replicas, &v.replicas, sizeof v.replicas) != 0;
@@ -341,8 +346,10 @@ static void conf_changed(struct meta *m, struct str key)
 	if (key.len > n && memcmp(key.p, topics, (size_t)n) == 0) {
 		struct meta_topic *t = meta_topic(m, (struct str){ key.p + n, key.len - n });
 
-		if (t)
+		if (t) {
 			t->conf_stamp = 0;
+			meta_topic_changed(t);
+		}
 	} else if (key.len < 7 || memcmp(key.p, "groups/", 7) != 0) {
 		m->conf_stamp++;
 	}
@@ -579,8 +586,10 @@ int meta_apply(struct meta *m, const struct meta_change *c)
 	}
 	if (str_is(top, "config") && b.len > 0)
 		return apply_conf(m, (struct str){ tail.p + 1, tail.len - 1 }, c);
-	if (str_is(top, "brokers"))
+	if (str_is(top, "brokers")) {
+		m->broker_changes++;
 		return apply_brokers(m, a, b, rest, c);
+	}
 	if (str_is(top, "producer-ids") && a.len < 0) {
 		struct mp_reader r = mp_open(c->value);
 		int rc = c->deleted || c->value.len == 0 ? OK : format_of(&r);

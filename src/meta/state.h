@@ -86,7 +86,16 @@ static inline int32_t meta_replication_factor(const struct meta_part *p)
 	return p->replicas.n - __builtin_popcount(p->adding);
 }
 
+struct meta_hosted {			/* the agent's counts of partitions; see struct agent */
+	uint32_t pending, fresh, unhosted, reviewed, movable, lost;
+};
+
 struct meta_topic {
+	/* meta_topic_changed() zeroes the next two, so that a change costs only the topics that it touches. */
+	uint64_t settled_stamp;		/* meta_stamp() when the mirror's owner last found nothing left to do */
+	uint32_t base_rank;		/* index + 1 in the last full image */
+	bool review_due;		/* written by the agent, with the next one */
+	struct meta_hosted hosted;
 	char *name;
 	struct uuid id;
 	int32_t version;
@@ -157,6 +166,12 @@ struct meta_broker {
 	uint64_t alive_since_ms;	/* written by the controller; 0: not alive */
 };
 
+struct meta_base {			/* the last full image */
+	uint64_t gen;			/* 0: none */
+	uint64_t conf_stamp;
+	uint64_t allowance;		/* partitions that deltas may still carry */
+};
+
 struct meta {
 	struct meta_topic **topics;
 	uint32_t topics_n, topics_cap;
@@ -171,12 +186,27 @@ struct meta {
 	int64_t zxid;
 	uint64_t leader_changes;	/* grows when an existing partition gets another leader epoch */
 	uint64_t replica_changes;	/* the same for other replicas */
+	uint64_t broker_changes;	/* grows with each change below /brokers */
+	int64_t replicas_n;		/* of all partitions */
+	struct meta_base base;
 	/* Resolving a topic's settings costs some 100 us, so results are kept while nothing they came
 	 * from changed: the stamp grows with each change of a broker's settings. */
 	uint64_t conf_stamp;
 	struct image_conf plain[META_REPLICAS_MAX + 1];	/* of topics without settings, by replicas */
 	uint64_t plain_stamp[META_REPLICAS_MAX + 1];
 };
+
+/* Grows with each change that concerns all topics. Never 0. */
+static inline uint64_t meta_stamp(const struct meta *m)
+{
+	return m->broker_changes + m->conf_stamp;
+}
+
+static inline void meta_topic_changed(struct meta_topic *t)
+{
+	t->settled_stamp = 0;
+	t->base_rank = 0;
+}
 
 struct meta_change {			/* as client/quorum.h gives them */
 	bool deleted;
@@ -243,8 +273,11 @@ bool meta_topic_value(const struct meta *m, const struct conf *c, int32_t node, 
 
 /* The resolved settings of a topic whose partition 0 is known; valid until the next call. */
 const struct image_conf *meta_topic_conf(struct meta *m, const struct conf *c, int32_t self, struct meta_topic *t);
-/* The block of image.h; b is an empty buffer. */
+/* The full block of image.h; b is an empty buffer. It becomes m->base. */
 int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cluster_id,
 	       uint64_t gen, struct buf *b) MUST_CHECK;
+/* A delta against m->base, or a full block if that is due. If it cannot be published, set m->base.gen to 0. */
+int meta_next_image(struct meta *m, const struct conf *c, int32_t self, struct str cluster_id,
+		    uint64_t gen, struct buf *b) MUST_CHECK;
 
 #endif

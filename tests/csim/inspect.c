@@ -184,10 +184,10 @@ static struct meta_part read_image(struct broker *b, const char *name, int32_t i
 	struct shm *shm = &b->shm.port;
 	struct image_topic topic;
 	struct image_part part;
-	struct image *im;
-	const void *block;
+	struct image *im, *base = NULL;
+	const void *block, *base_block = NULL;
 	char path[64];
-	size_t bytes;
+	size_t bytes, base_bytes = 0;
 
 	if (!b->running)
 		return ret;
@@ -195,7 +195,12 @@ static struct meta_part read_image(struct broker *b, const char *name, int32_t i
 		 (unsigned long long)atomic_load(bell_word(b->bells, BELL_IMAGE_GEN)));
 	if (shm->calls->map_ro(shm, path, &block, &bytes) != OK)
 		return ret;
-	must(image_open(block, bytes, &im) == OK);
+	if (image_base_gen(block, bytes) != 0) {
+		snprintf(path, sizeof path, RUN_DIR "/image-%llu", (unsigned long long)image_base_gen(block, bytes));
+		must(shm->calls->map_ro(shm, path, &base_block, &base_bytes) == OK);
+		must(image_open(base_block, base_bytes, &base) == OK);
+	}
+	must(image_open_delta(block, bytes, base, &im) == OK);
 	if (image_topic_by_name(im, str_of(name), &topic) && image_part(im, &topic, index, &part)) {
 		ret.leader = part.leader;
 		ret.leader_epoch = part.leader_epoch;
@@ -205,6 +210,9 @@ static struct meta_part read_image(struct broker *b, const char *name, int32_t i
 	}
 	image_close(im);
 	shm->calls->unmap(shm, block, bytes);
+	image_close(base);
+	if (base_block)
+		shm->calls->unmap(shm, base_block, base_bytes);
 	return ret;
 }
 

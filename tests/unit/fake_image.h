@@ -61,6 +61,11 @@ uint32_t image_parts(const struct image *im)
 	return n;
 }
 
+uint32_t image_handles(const struct image *im)
+{
+	return image_parts(im);
+}
+
 uint32_t image_brokers(const struct image *im) { (void)im; return 1; }
 
 void image_topic_at(const struct image *im, uint32_t idx, struct image_topic *ret)

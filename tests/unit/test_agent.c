@@ -504,7 +504,7 @@ Test(agent, half_a_snapshot_is_forgotten)
 	show_topic("x", 1);
 	show_topic("y", 2);
 	pass(1000);
-	cr_assert_eq(image.head.topics_n, 2u);
+	cr_assert_eq(image.head.all_topics_n, 2u);
 	cr_assert_eq(image.head.brokers_n, 1u);
 }
 
@@ -515,7 +515,7 @@ Test(agent, an_older_snapshot_is_not_shown)
 	show_topic("x", 1);
 	show_topic("y", 2);
 	pass(1000);
-	cr_assert_eq(image.head.topics_n, 2u);
+	cr_assert_eq(image.head.all_topics_n, 2u);
 	int64_t newest = q.zxid;
 
 	state(Q_CONNECTING);
@@ -525,30 +525,30 @@ Test(agent, an_older_snapshot_is_not_shown)
 	show_broker(ME);
 	q.ev->on_snapshot_end(q.user, q.zxid);
 	pass(1000);
-	cr_assert_eq(image.head.topics_n, 2u);
+	cr_assert_eq(image.head.all_topics_n, 2u);
 	state(Q_CONNECTING);		/* and once more: it goes on behind that snapshot */
 	state(Q_READY);
 	show_topic("x", 1);
 	pass(1000);
 	cr_assert_lt(q.zxid, newest);
-	cr_assert_eq(image.head.topics_n, 2u);
+	cr_assert_eq(image.head.all_topics_n, 2u);
 	show_topic("z", 3);
 	cr_assert_geq(q.zxid, newest);
 	pass(1000);
-	cr_assert_eq(image.head.topics_n, 2u);
+	cr_assert_eq(image.head.all_topics_n, 2u);
 	cr_assert_eq(image.head.zxid, q.zxid);
 	show_topic("y", 2);
 	pass(1000);
-	cr_assert_eq(image.head.topics_n, 3u);
+	cr_assert_eq(image.head.all_topics_n, 3u);
 
 	/* It lacks no more than what the whole quorum does. */
 	q.ev->on_snapshot_begin(q.user, 1);
 	q.ev->on_snapshot_end(q.user, 1);
 	pass(20000);
-	cr_assert_eq(image.head.topics_n, 3u);
+	cr_assert_eq(image.head.all_topics_n, 3u);
 	take_batches();
 	pass(10);
-	cr_assert_eq(image.head.topics_n, 0u);
+	cr_assert_eq(image.head.all_topics_n, 0u);
 }
 
 /* The same when the agent was killed, and the one that takes its session over meets such a node. */
@@ -557,14 +557,14 @@ Test(agent, an_older_snapshot_is_not_shown_by_the_next_agent)
 	up_and_registered();
 	show_topic("x", 1);
 	pass(1000);
-	cr_assert_eq(image.head.topics_n, 1u);
+	cr_assert_eq(image.head.all_topics_n, 1u);
 	memset(e.timers, 0, sizeof e.timers);
 	cr_assert_eq(agent_start(&a), OK);
 	state(Q_READY);
 	q.ev->on_snapshot_begin(q.user, 1);
 	q.ev->on_snapshot_end(q.user, 1);
 	pass(1000);
-	cr_assert_eq(image.head.topics_n, 1u);
+	cr_assert_eq(image.head.all_topics_n, 1u);
 }
 
 /* Nor while there is no quorum to bring it up to date. */
@@ -580,5 +580,5 @@ Test(agent, an_older_snapshot_is_not_shown_while_the_quorum_is_away)
 	pass(10);
 	state(Q_CONNECTING);
 	pass(60000);
-	cr_assert_eq(image.head.topics_n, 1u);
+	cr_assert_eq(image.head.all_topics_n, 1u);
 }

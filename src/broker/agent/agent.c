@@ -658,11 +658,12 @@ static void publish(struct agent *a)
 	int rc = agent_security_publish(a);
 
 	if (rc == OK)
-		rc = meta_image(a->m, a->env->conf, a->env->node_id, str_of(a->cluster_id), gen, &b);
+		rc = meta_next_image(a->m, a->env->conf, a->env->node_id, str_of(a->cluster_id), gen, &b);
 	if (rc == OK)
 		rc = a->env->image_publish(a->env, b.p, b.len);
 	buf_release(&b);
 	if (rc != OK) {			/* it stays dirty */
+		a->m->base.gen = 0;
 		if (a->publish_us == 0)
 			agent_log(a, LOG_ERROR, "the cluster image cannot be published: nobody sees changes of topics "
 				  "and settings", err_text(rc), a->env->run_dir);
@@ -761,8 +762,8 @@ void agent_wake(struct role_env *env)
 	struct agent *a = env->role;
 	bool all = false;
 
-	while (bell_take(env->bells, &all) != UINT32_MAX)
-		a->isr.wanted = true;	/* a follower has caught up, or a log has failed */
+	for (uint32_t slot; (slot = bell_take(env->bells, &all)) != UINT32_MAX;)
+		agent_review_slot(a, slot);	/* a follower has caught up, or a log has failed */
 	a->look = true;			/* storage finished slots */
 }
 

@@ -32,9 +32,9 @@ struct agent_topics {			/* the node /topics */
 };
 
 struct agent_isr {			/* agent_isr.c */
-	bool wanted;			/* a scan: something may have changed */
+	bool wanted;			/* a scan of the topics that have review_due */
 	bool in_flight;
-	uint64_t scanned_us, not_before_us;
+	uint64_t scanned_us, not_before_us;	/* the last scan of all topics; the next of any */
 	int64_t zxid;			/* of the last batch; no scan before the mirror has it */
 	uint32_t shrunk, unclean;	/* by the batch in flight */
 	struct loop_timer timer;
@@ -114,7 +114,7 @@ enum agent_trust {			/* how far the mirror speaks of what this broker has now */
 	AGENT_TRUSTED,
 };
 enum agent_trust agent_trust(const struct agent *a);
-/* Slots and roles as the mirror says; sets a->pending and the other counts of hosted partitions. */
+/* Slots and roles of the topics that are not settled; sets a->pending and the other counts of hosted partitions. */
 void agent_parts(struct agent *a);
 /* A partition of this topic does not lead or serve yet. */
 bool agent_topic_pending(const struct agent *a, struct str name);
@@ -127,6 +127,8 @@ bool agent_strays(struct agent *a);
 
 /* At the end of each turn, after agent_parts(). */
 void agent_review_isrs(struct agent *a);
+/* Something has happened to this replica. */
+void agent_review_slot(struct agent *a, uint32_t slot);
 
 /* ---- agent_presence.c ---- */
 

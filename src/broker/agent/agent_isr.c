@@ -11,6 +11,7 @@
 #include "part/role.h"
 
 #define SCAN_US 1000000			/* between scans that nothing asked for */
+#define SCAN_US_EACH 100		/* for each partition, if that is more; some 500 times what it takes */
 #define RESCAN_US 2000			/* at least, between two scans */
 #define CONFLICT_US 10000		/* for the feed to bring what the batch conflicted with */
 #define JOIN_TIMEOUT_MS 2000		/* a joining follower holds back the high watermark no longer than this */
@@ -159,6 +160,8 @@ static void review_partition(struct scan *s, struct meta_topic *t, struct meta_p
 	struct part_view view;
 	enum part_damage_state damage = part_damage_state(env->table, p->slot);
 
+	if (damage >= PART_DAMAGE_CONFIRMED || role.suspect)
+		t->settled_stamp = 0;	/* the replica will need its role again */
 	if (damage >= PART_DAMAGE_CONFIRMED && review_damaged_replica(s, p, &role))
 		return;
 	if (damage == PART_DAMAGE_FOUND)	/* the storage process reports it in a moment */
@@ -186,22 +189,47 @@ static void review_partition(struct scan *s, struct meta_topic *t, struct meta_p
 	}
 }
 
-static void review_partitions(struct scan *s)
+/* A topic stays due until a scan finds nothing to do for it, now or soon. */
+static void review_topic(struct scan *s, struct meta_topic *t)
 {
-	const struct meta *m = s->a->m;
+	uint32_t changed = s->changed;
+	bool again = s->again;
 
-	for (uint32_t i = 0; i < m->topics_n; i++) {
-		struct meta_topic *t = m->topics[i];
+	s->again = false;
+	for (int32_t k = 0; k < t->parts_n && t->version >= 0 && s->changed < BATCH_PARTITIONS; k++) {
+		if (!t->parts[k].reviewed)
+			continue;
+		struct meta_part p = t->parts[k];
 
-		for (int32_t k = 0; k < t->parts_n && t->version >= 0 && s->changed < BATCH_PARTITIONS; k++) {
-			if (!t->parts[k].reviewed)
-				continue;
-			struct meta_part p = t->parts[k];
-
-			review_partition(s, t, &p);
-			s->changed += partition_propose(&s->x, t, k, &p);
-		}
+		review_partition(s, t, &p);
+		s->changed += partition_propose(&s->x, t, k, &p);
 	}
+	t->review_due = s->again || s->changed != changed || s->changed == BATCH_PARTITIONS;
+	s->again |= again;
+}
+
+void agent_review_slot(struct agent *a, uint32_t slot)
+{
+	struct part_key key;
+
+	if (!a->table_open || slot >= part_slots_end(a->env->table))
+		return;
+	part_slot_key(a->env->table, slot, &key);
+	struct meta_topic *t = meta_topic(a->m, str_of(key.topic));
+
+	if (t)
+		t->review_due = true;
+	a->isr.wanted = true;
+}
+
+/* As in Kafka, lag is checked at least twice in the time that a follower may lag. */
+static bool is_full_scan_due(const struct agent *a, uint64_t now)
+{
+	uint64_t elapsed = now - a->isr.scanned_us;
+
+	return elapsed >= SCAN_US &&
+	       (elapsed >= (uint64_t)a->reviewed * SCAN_US_EACH ||
+		elapsed / 1000 >= (uint64_t)conf_int(a->env->conf, "replica.lag.time.max.ms") / 2);
 }
 
 static void on_batch_done(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
@@ -238,8 +266,9 @@ void agent_review_isrs(struct agent *a)
 {
 	uint64_t now = agent_now_us(a);
 	struct arena arena;
+	bool all = is_full_scan_due(a, now);
 
-	a->isr.wanted |= now - a->isr.scanned_us >= SCAN_US;
+	a->isr.wanted |= all;
 	if (a->reviewed == 0 || !a->isr.wanted || !may_propose(a))
 		return;
 	if (now < a->isr.not_before_us) {
@@ -251,8 +280,11 @@ void agent_review_isrs(struct agent *a)
 			  .lag_max_ms = lag_max_ms < INT32_MAX ? (uint32_t)lag_max_ms : INT32_MAX };
 
 	arena_init(&arena, ARENA_CHUNK, ARENA_MAX);
-	review_partitions(&s);
-	a->isr.scanned_us = now;
+	for (uint32_t i = 0; i < a->m->topics_n; i++)
+		if (all || a->m->topics[i]->review_due)
+			review_topic(&s, a->m->topics[i]);
+	if (all)
+		a->isr.scanned_us = now;
 	a->isr.not_before_us = agent_now_us(a) + RESCAN_US;
 	a->isr.wanted = s.again;
 	if (s.changed > 0) {

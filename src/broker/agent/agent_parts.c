@@ -23,7 +23,7 @@ static bool is_gone(const struct agent *a, const struct meta_topic *t, int32_t p
 	       (t->parts[partition].version >= 0 && !hosted(&t->parts[partition], a->env->node_id));
 }
 
-static void open_slot(struct agent *a, const struct meta_topic *t, int32_t idx)
+static void open_slot(struct agent *a, struct meta_topic *t, int32_t idx)
 {
 	struct meta_part *p = &t->parts[idx];
 	struct part_key key = { .topic_id = t->id, .partition = idx, .replicated = p->replicas.n > 1 };
@@ -33,13 +33,14 @@ static void open_slot(struct agent *a, const struct meta_topic *t, int32_t idx)
 	int rc = part_slot_open(a->env->table, &key, &slot);
 
 	if (rc != OK && rc != E_EXIST) {
-		if (a->unhosted++ == 0 && !a->unhosted_told)
+		if (t->hosted.unhosted++ + a->unhosted == 0 && !a->unhosted_told)
 			agent_log(a, LOG_ERROR, "no room for a partition in the table: nobody is served from it",
 				  t->name, rc == E_LIMIT ? "See partitions.max." :
 				  "The file system of run.dir is full.");
 		return;
 	}
 	p->slot = slot;
+	meta_topic_changed(t);
 	a->dirty = true;		/* the image names it */
 	if (part_slot_state(a->env->table, slot) == PART_OPENING)
 		bell_mark(a->env->bells, PROC_STORAGE, slot);
@@ -173,12 +174,34 @@ static void count_reviewed(struct agent *a, struct meta_topic *t, int32_t idx, u
 {
 	struct meta_part *p = &t->parts[idx];
 
-	a->reviewed++;
-	a->movable += is_movable(a, p);
+	t->hosted.reviewed++;
+	t->hosted.movable += is_movable(a, p);
 	if (p->leader >= 0 || p->leaderless_us == 0)
 		p->leaderless_us = p->leader >= 0 ? 0 : now;
-	if (is_lost(a, p) && a->lost++ == 0 && a->lost_logged == 0)
+	if (is_lost(a, p) && t->hosted.lost++ + a->lost == 0 && a->lost_logged == 0)
 		log_lost_directory(a, t, idx);
+}
+
+static void settle_topic(struct agent *a, struct meta_topic *t, enum agent_trust trust, uint64_t now)
+{
+	t->hosted = (struct meta_hosted){ 0 };
+	for (int32_t k = 0; k < t->parts_n && t->version >= 0; k++) {
+		struct meta_part *p = &t->parts[k];
+		bool settled = settle(a, t, k, trust);
+
+		if (p->reviewed)
+			count_reviewed(a, t, k, now);
+		if (settled) {
+			p->pending_us = 0;
+			continue;
+		}
+		if (p->pending_us == 0)
+			p->pending_us = now;
+		t->hosted.pending++;
+		t->hosted.fresh += now - p->pending_us < FRESH_US;
+	}
+	t->review_due = t->hosted.reviewed > 0;
+	t->settled_stamp = t->hosted.pending + t->hosted.unhosted == 0 ? meta_stamp(a->m) : 0;
 }
 
 void agent_parts(struct agent *a)
@@ -191,23 +214,14 @@ void agent_parts(struct agent *a)
 	for (uint32_t i = 0; i < a->m->topics_n; i++) {
 		struct meta_topic *t = a->m->topics[i];
 
-		if (t->version < 0)
-			continue;
-		for (int32_t k = 0; k < t->parts_n; k++) {
-			struct meta_part *p = &t->parts[k];
-			bool settled = settle(a, t, k, trust);
-
-			if (p->reviewed)
-				count_reviewed(a, t, k, now);
-			if (settled) {
-				p->pending_us = 0;
-				continue;
-			}
-			if (p->pending_us == 0)
-				p->pending_us = now;
-			a->pending++;
-			a->fresh += now - p->pending_us < FRESH_US;
-		}
+		if (t->settled_stamp != meta_stamp(a->m))
+			settle_topic(a, t, trust, now);
+		a->pending += t->hosted.pending;
+		a->fresh += t->hosted.fresh;
+		a->unhosted += t->hosted.unhosted;
+		a->reviewed += t->hosted.reviewed;
+		a->movable += t->hosted.movable;
+		a->lost += t->hosted.lost;
 	}
 	a->unhosted_told = a->unhosted > 0;
 	a->lost_logged = a->lost;
@@ -219,10 +233,7 @@ bool agent_topic_pending(const struct agent *a, struct str name)
 {
 	const struct meta_topic *t = a->pending > 0 ? meta_topic(a->m, name) : NULL;
 
-	for (int32_t i = 0; t && i < t->parts_n; i++)
-		if (t->parts[i].pending_us != 0)
-			return true;
-	return false;
+	return t && t->hosted.pending > 0;
 }
 
 void agent_parts_gone(struct agent *a)

@@ -1,7 +1,7 @@
 /*
  * shared.c - the partition table and the cluster images in shared memory. See shared.h.
  *
- *   <run_dir>/image-<generation>   one immutable image; BELL_IMAGE_GEN names the newest
+ *   <run_dir>/image-<generation>   one immutable image, full or a delta; BELL_IMAGE_GEN names the newest
  *   <run_dir>/table.id             identity of the table that the agent opened; valid once BELL_TABLE_GEN is set
  */
 #include "broker/runner/shared.h"
@@ -22,7 +22,9 @@
 
 struct mapped_image {
 	struct mapped_image *next;
-	struct image *im;
+	struct image *im, *base;	/* base NULL: it is a full image */
+	uint64_t gen;
+	uint32_t users;			/* who mapped it, and deltas */
 	const void *mem;
 	size_t bytes;
 };
@@ -34,46 +36,110 @@ static void image_path(const struct runner *r, uint64_t gen, char ret[PATH_BYTES
 	snprintf(ret, PATH_BYTES, "%s/image-%llu", r->env.run_dir, (unsigned long long)gen);
 }
 
-static int map_image(struct role_env *env, struct image **ret)
-{
-	struct runner *r = (struct runner *)env;
-	char path[PATH_BYTES];
-
-	for (int i = 0; i < IMAGE_MAP_TRIES; i++) {
-		uint64_t gen = atomic_load(bell_word(env->bells, BELL_IMAGE_GEN));
-		struct mapped_image m = { .next = r->images };
-
-		image_path(r, gen, path);
-		if (gen == 0 || r->shm->calls->map_ro(r->shm, path, &m.mem, &m.bytes) != OK)
-			continue;
-		int err = image_open(m.mem, m.bytes, &m.im);
-
-		if (err != OK) {
-			r->shm->calls->unmap(r->shm, m.mem, m.bytes);
-			return err;
-		}
-		r->images = mem_alloc(sizeof m);
-		*r->images = m;
-		*ret = m.im;
-		return OK;
-	}
-	return E_AGAIN;
-}
-
 static void unmap_image(struct role_env *env, struct image *im)
 {
 	struct runner *r = (struct runner *)env;
 
-	for (struct mapped_image **at = &r->images; *at; at = &(*at)->next)
-		if ((*at)->im == im) {
-			struct mapped_image *m = *at;
+	for (struct mapped_image **at = &r->images; *at;) {
+		struct mapped_image *m = *at;
 
-			*at = m->next;
-			image_close(im);
-			r->shm->calls->unmap(r->shm, m->mem, m->bytes);
-			mem_free(m);
-			return;
+		if (m->im != im) {
+			at = &m->next;
+			continue;
 		}
+		if (--m->users > 0)
+			return;
+		*at = m->next;
+		image_close(im);
+		r->shm->calls->unmap(r->shm, m->mem, m->bytes);
+		im = m->base;		/* mapped earlier, so further down the list */
+		mem_free(m);
+	}
+}
+
+/* Takes over the mapping and the reference to its base. */
+static int open_mapping(struct runner *r, struct mapped_image m, struct image **ret)
+{
+	int err = image_open_delta(m.mem, m.bytes, m.base, &m.im);
+
+	if (err != OK) {
+		r->shm->calls->unmap(r->shm, m.mem, m.bytes);
+		unmap_image(&r->env, m.base);
+		return err;
+	}
+	m.users = 1;
+	m.next = r->images;
+	r->images = mem_alloc(sizeof m);
+	*r->images = m;
+	*ret = m.im;
+	return OK;
+}
+
+static bool map_file(struct runner *r, uint64_t gen, struct mapped_image *ret)
+{
+	char path[PATH_BYTES];
+
+	image_path(r, gen, path);
+	*ret = (struct mapped_image){ .gen = gen };
+	return gen != 0 && r->shm->calls->map_ro(r->shm, path, &ret->mem, &ret->bytes) == OK;
+}
+
+/* A process maps and checks a base once, for all its deltas. */
+static int map_base(struct runner *r, uint64_t gen, struct image **ret)
+{
+	struct mapped_image fresh;
+
+	for (struct mapped_image *m = r->images; m; m = m->next)
+		if (m->gen == gen) {
+			m->users++;
+			*ret = m->im;
+			return OK;
+		}
+	return map_file(r, gen, &fresh) ? open_mapping(r, fresh, ret) : E_AGAIN;
+}
+
+static int map_image(struct role_env *env, struct image **ret)
+{
+	struct runner *r = (struct runner *)env;
+	int err = E_AGAIN;
+
+	for (int i = 0; i < IMAGE_MAP_TRIES && err == E_AGAIN; i++) {
+		struct mapped_image m;
+
+		if (!map_file(r, atomic_load(bell_word(env->bells, BELL_IMAGE_GEN)), &m))
+			continue;
+		uint64_t base_gen = image_base_gen(m.mem, m.bytes);
+
+		err = base_gen != 0 ? map_base(r, base_gen, &m.base) : OK;
+		if (err == OK)
+			return open_mapping(r, m, ret);
+		r->shm->calls->unmap(r->shm, m.mem, m.bytes);
+	}
+	return err;
+}
+
+static void remove_image(struct runner *r, uint64_t gen)
+{
+	char path[PATH_BYTES];
+
+	image_path(r, gen, path);
+	(void)r->shm->calls->clear(r->shm, path);
+}
+
+/* The previous image, which another agent may have published, tells which base is no longer needed. */
+static void remove_old_images(struct runner *r, uint64_t gen, uint64_t base_gen)
+{
+	struct mapped_image previous;
+
+	if (gen > IMAGES_KEPT && gen - IMAGES_KEPT != base_gen)
+		remove_image(r, gen - IMAGES_KEPT);
+	if (base_gen != 0 || !map_file(r, gen - 1, &previous))
+		return;
+	uint64_t old_base_gen = image_base_gen(previous.mem, previous.bytes);
+
+	r->shm->calls->unmap(r->shm, previous.mem, previous.bytes);
+	if (old_base_gen != 0 && old_base_gen + IMAGES_KEPT < gen)
+		remove_image(r, old_base_gen);
 }
 
 static int publish_image(struct role_env *env, const void *block, size_t bytes)
@@ -88,10 +154,7 @@ static int publish_image(struct role_env *env, const void *block, size_t bytes)
 	if (err != OK)
 		return err;
 	atomic_store(bell_word(env->bells, BELL_IMAGE_GEN), gen);
-	if (gen > IMAGES_KEPT) {
-		image_path(r, gen - IMAGES_KEPT, path);
-		(void)r->shm->calls->clear(r->shm, path);
-	}
+	remove_old_images(r, gen, image_base_gen(block, bytes));
 	for (int i = 0; i < env->workers; i++)
 		bell_nudge(env->bells, (unsigned)i);
 	for (int i = 0; i < env->groups; i++)

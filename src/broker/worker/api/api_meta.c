@@ -169,7 +169,7 @@ static bool fill_asked(struct req *q, const struct metadata_request *m, struct m
 {
 	struct image *im = q->w->im;
 	bool many = im && m->topics_n > 64;
-	bool *shown = many ? arena_array(&q->arena, image_parts(im) + 1, sizeof *shown) : NULL;	/* by first partition */
+	bool *shown = many ? arena_array(&q->arena, image_handles(im) + 1, sizeof *shown) : NULL;
 
 	a->topics = arena_array(&q->arena, (size_t)m->topics_n + 1, sizeof(topic_answer));
 	if (!a->topics || (many && !shown))

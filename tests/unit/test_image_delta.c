@@ -1,0 +1,222 @@
+/* test_image_delta.c - an image that is a delta reads like a full one, and costs only what has changed. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "base/rng.h"
+#include "meta/state.h"
+
+#define NAMES 60
+
+struct world {
+	struct meta *m;
+	struct conf *conf;
+	struct rng rng;
+	struct buf base_block;
+	struct image *base;
+	struct uuid last_id[NAMES];	/* of each name, also after its topic was deleted */
+	uint64_t gen, ids, deltas;
+};
+
+static void apply(struct world *w, const char *path, struct buf *value)
+{
+	struct meta_change c = { .deleted = !value, .path = str_of(path) };
+
+	if (value)
+		c.value = (struct bytes){ value->p, (int32_t)value->len };
+	cr_assert_eq(meta_apply(w->m, &c), OK);
+	if (value)
+		buf_release(value);
+}
+
+static void set_partition(struct world *w, uint32_t name, int32_t index)
+{
+	int32_t n = (int32_t)rng_below(&w->rng, 3) + 1;
+	struct meta_part p = { .leader = n, .leader_epoch = (int32_t)rng_below(&w->rng, 1000),
+			       .replicas = { { 1, 2, 3 }, n }, .isr = { { n }, 1 } };
+	struct buf value;
+	char path[64];
+
+	buf_init(&value, 4096);
+	meta_put_part(&value, &p);
+	(void)snprintf(path, sizeof path, "/topics/t%u/%d", name, index);
+	apply(w, path, &value);
+}
+
+/* With `missing`, its last partition is not there yet. */
+static void create_topic(struct world *w, uint32_t name, int32_t partitions, bool missing)
+{
+	uint64_t id[2] = { rng_next(&w->rng), ++w->ids };
+	struct buf value;
+	char path[64];
+
+	memcpy(&w->last_id[name % NAMES], id, sizeof id);
+	buf_init(&value, 4096);
+	meta_put_topic(&value, &w->last_id[name % NAMES], partitions);
+	(void)snprintf(path, sizeof path, "/topics/t%u", name);
+	apply(w, path, &value);
+	for (int32_t i = 0; i < partitions - missing; i++)
+		set_partition(w, name, i);
+}
+
+static void change_randomly(struct world *w)
+{
+	uint32_t name = rng_below(&w->rng, NAMES), kind = rng_below(&w->rng, 100);
+	struct buf value;
+	char path[64], text[16];
+
+	(void)snprintf(path, sizeof path, "/topics/t%u", name);
+	const struct meta_topic *t = meta_topic(w->m, str_of(path + strlen("/topics/")));
+
+	if (!t) {
+		create_topic(w, name, (int32_t)rng_below(&w->rng, 6) + 1, kind < 10);
+	} else if (kind < 25) {
+		apply(w, path, NULL);
+	} else if (kind < 85) {
+		set_partition(w, name, (int32_t)rng_below(&w->rng, (uint32_t)t->parts_n));
+	} else {
+		(void)snprintf(text, sizeof text, "%u", 1000 + rng_below(&w->rng, 1000));
+		(void)snprintf(path, sizeof path, "/config/topics/t%u", name);
+		buf_init(&value, 4096);
+		meta_put_conf(&value, (struct str[]){ kind < 98 ? STR("retention.ms") : STR("log.retention.ms"),
+						      str_of(text) }, 1);
+		apply(w, kind < 98 ? path : "/config/brokers/default", &value);
+	}
+}
+
+/* The caller releases the block and closes the image. */
+static struct image *next_image(struct world *w, struct buf *block)
+{
+	struct image *im;
+
+	buf_init(block, 1U << 26);
+	cr_assert_eq(meta_next_image(w->m, w->conf, 1, STR("c"), ++w->gen, block), OK);
+	bool delta = image_base_gen(block->p, block->len) != 0;
+
+	w->deltas += delta;
+	if (delta) {
+		cr_assert_eq(image_open(block->p, block->len, &im), E_BAD);
+	} else {
+		image_close(w->base);
+		buf_reset(&w->base_block);
+		buf_put(&w->base_block, block->p, block->len);
+		cr_assert_eq(image_open(w->base_block.p, w->base_block.len, &w->base), OK);
+	}
+	cr_assert_eq(image_open_delta(block->p, block->len, delta ? w->base : NULL, &im), OK);
+	return im;
+}
+
+static void check_topic(struct world *w, const struct image *im, uint32_t idx, struct meta_topic *t)
+{
+	struct image_topic at, named, identified;
+	struct image_part p;
+
+	image_topic_at(im, idx, &at);
+	cr_assert(image_topic_by_name(im, str_of(t->name), &named) && image_topic_by_id(im, &t->id, &identified));
+	cr_assert(str_is(at.name, t->name) && at.first == named.first && at.first == identified.first);
+	cr_assert(at.partitions == t->parts_n && at.first < image_handles(im));
+	cr_assert_eq(at.conf.retention_ms, meta_topic_conf(w->m, w->conf, 1, t)->retention_ms);
+	for (int32_t i = 0; i < t->parts_n; i++) {
+		cr_assert(image_part(im, &at, i, &p));
+		cr_assert(p.leader_epoch == t->parts[i].leader_epoch && p.replicas_n == t->parts[i].replicas.n);
+		cr_assert_eq(p.isr[0], t->parts[i].leader);
+	}
+	cr_assert_not(image_part(im, &at, t->parts_n, &p));
+}
+
+static void check_image(struct world *w, const struct image *im)
+{
+	uint32_t topics = 0, partitions = 0, named = 0, identified = 0;
+	struct image_topic found;
+	int64_t replicas = 0;
+	char name[16];
+
+	for (uint32_t i = 0; i < w->m->topics_n; i++) {
+		struct meta_topic *t = w->m->topics[i];
+
+		for (int32_t k = 0; k < t->parts_n; k++)
+			replicas += t->parts[k].replicas.n;
+		if (t->parts[t->parts_n - 1].version < 0)
+			continue;
+		check_topic(w, im, topics++, t);
+		partitions += (uint32_t)t->parts_n;
+	}
+	for (uint32_t i = 0; i < NAMES; i++) {
+		(void)snprintf(name, sizeof name, "t%u", i);
+		named += image_topic_by_name(im, str_of(name), &found);
+		identified += image_topic_by_id(im, &w->last_id[i], &found);
+	}
+	cr_assert(image_topics(im) == topics && named == topics && identified == topics);
+	cr_assert(image_parts(im) == partitions && w->m->replicas_n == replicas);
+}
+
+/* It is refused, or can be read without harm. */
+static void read_damaged(struct world *w, struct buf *block)
+{
+	uint8_t *at = block->p + rng_below(&w->rng, (uint32_t)block->len), old = *at;
+	struct image_topic t;
+	struct image_part p;
+	struct image *im;
+
+	*at ^= (uint8_t)(1 + rng_below(&w->rng, 255));
+	if (image_open_delta(block->p, block->len, w->base, &im) == OK) {
+		for (uint32_t i = 0; i < image_topics(im); i++) {
+			image_topic_at(im, i, &t);
+			(void)image_part(im, &t, t.partitions - 1, &p);
+		}
+		image_close(im);
+	}
+	*at = old;
+}
+
+static struct world open_world(uint64_t seed)
+{
+	struct world w = { .m = meta_open(), .conf = conf_open() };
+
+	rng_init(&w.rng, seed);
+	buf_init(&w.base_block, 1U << 26);
+	return w;
+}
+
+static void close_world(struct world *w)
+{
+	image_close(w->base);
+	buf_release(&w->base_block);
+	meta_free(w->m);
+	conf_free(w->conf);
+}
+
+Test(image_delta, reads_like_the_mirror)
+{
+	struct world w = open_world(7);
+	struct buf block;
+
+	for (int step = 0; step < 1500; step++) {
+		for (uint32_t n = rng_below(&w.rng, 3); n > 0; n--)
+			change_randomly(&w);
+		struct image *im = next_image(&w, &block);
+
+		check_image(&w, im);
+		image_close(im);
+		for (int i = 0; i < 10; i++)
+			read_damaged(&w, &block);
+		buf_release(&block);
+	}
+	cr_assert(w.deltas > 1000 && w.deltas < w.gen - 20);
+	close_world(&w);
+}
+
+Test(image_delta, one_more_topic_is_small)
+{
+	struct world w = open_world(1);
+	struct buf block;
+
+	for (uint32_t i = 0; i < 1000; i++)
+		create_topic(&w, i, 10, false);
+	image_close(next_image(&w, &block));
+	buf_release(&block);
+	create_topic(&w, 5000, 10, false);
+	image_close(next_image(&w, &block));
+	cr_assert_lt(block.len * 100, w.base_block.len);
+	buf_release(&block);
+	close_world(&w);
+}
