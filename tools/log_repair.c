@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "log/journal.h"
 #include "log/repair.h"
 #include "os/disk_os.h"
 #include "os/priv_os.h"
@@ -88,6 +89,17 @@ static bool lock_log_dir(const struct repair *r)
 	else
 		cli_error("cannot lock the log directory", text, strerror(errno));
 	return false;
+}
+
+/* A broker that replayed the journal later would write at positions that the repair has moved. */
+static bool flush_journal(const struct repair *r)
+{
+	int err = log_journal_flush(r->disk, r->log_dir);
+
+	if (err)
+		cli_error("cannot replay the journal of the log directory", err_text(err),
+			  "Check the disk, and the permissions of moldau-journal.* and the partitions beside them.");
+	return !err;
 }
 
 /* Without a checkpoint entry, nothing proves that any record was durable. */
@@ -203,7 +215,8 @@ int log_repair_command(const struct cli *c, const char *directory)
 
 	r->disk = disk_os_new(NULL, 0);
 	r->replica.files = log_files_new(r->disk, OPEN_FILES);
-	if (locate_partition(r, directory) && (!cli_has(c, "apply") || lock_log_dir(r)) && inspect(r)) {
+	if (locate_partition(r, directory) && (!cli_has(c, "apply") || (lock_log_dir(r) && flush_journal(r))) &&
+	    inspect(r)) {
 		bool applied = r->n > 0 && cli_has(c, "apply");
 		int err = applied ? apply(r) : OK;
 

@@ -17,6 +17,7 @@ src_broker_libworker_a_SOURCES += %D%/worker/session.c %D%/worker/session.h %D%/
 	%D%/worker/api/guard_rules.h %D%/worker/api/api_security.c %D%/security.c %D%/security.h
 src_broker_libworker_a_SOURCES += %D%/worker/api/fetch_convert.c %D%/worker/api/fetch_convert.h \
 	%D%/worker/api/fetch_endpoints.c %D%/worker/api/api_versions.c
+src_broker_libworker_a_SOURCES += %D%/worker/api/fetch_read.c %D%/worker/api/fetch_read.h
 WORKER_LIBS = src/broker/libworker.a $(AUTH_LIBS)
 EXTRA_DIST += proto/counters.def
 # What every process of the broker starts with: the supervisor's policy and doing, the roles' host.
@@ -29,7 +30,7 @@ src_broker_libhost_a_SOURCES = %D%/main_role.c %D%/supervisor/main_super.c %D%/s
 src_broker_libhost_a_SOURCES += %D%/main_security.c %D%/main_security.h %D%/main_jwks.c %D%/main_jwks.h
 src_broker_libhost_a_SOURCES += %D%/latency.h %D%/agent/scrape.c %D%/agent/scrape.h %D%/agent/group_lag.c \
 	%D%/agent/group_lag.h %D%/agent/log_sizes.c %D%/agent/log_sizes.h
-src_broker_libhost_a_SOURCES += %D%/storage/create.c %D%/storage/health.c
+src_broker_libhost_a_SOURCES += %D%/storage/create.c %D%/storage/health.c %D%/storage/sync.c %D%/storage/journal.c
 HOST_LIBS = src/broker/libhost.a src/broker/libfetcher.a
 # The agent; links part, log, meta, client, ipc, wire, conf.
 noinst_LIBRARIES += src/broker/libagent.a

@@ -4,12 +4,14 @@
  * A cached file counts only for the generation it was opened under: a file that was removed and
  * made again under the same name is another file. Pinned files (a range being sent, a sync in
  * flight) are closed at their last put when they have become stale.
+ *
+ * All files of a replica are in one hash chain, the one used last in front.
  */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "log/log.h"
 
-#define HEADS 1024u		/* hash heads; a power of two */
+#define HEADS 2048u		/* hash heads; a power of two */
 #define NIL UINT32_MAX
 #define LISTS 64u		/* segment lists kept; direct-mapped by tag */
 
@@ -33,18 +35,16 @@ struct list {
 struct log_files {
 	struct disk *disk;
 	uint32_t open_max, n_used, n_pinned, cap;
+	uint32_t touched;	/* entries from here on were never used, and take no memory */
 	struct entry *v;
 	uint32_t head[HEADS];
 	uint32_t oldest, newest, free;
 	struct list list[LISTS];
 };
 
-static uint32_t hash(uint32_t tag, uint64_t base, enum log_kind kind)
+static uint32_t hash(uint32_t tag)
 {
-	uint64_t h = (base * 31 + tag) * 31 + kind;
-
-	h *= UINT64_C(0x9E3779B97F4A7C15);
-	return (uint32_t)(h >> 40) & (HEADS - 1);
+	return tag & (HEADS - 1);
 }
 
 static void lru_out(struct log_files *f, uint32_t i)
@@ -68,7 +68,7 @@ static void lru_in(struct log_files *f, uint32_t i)
 static void unhash(struct log_files *f, uint32_t i)
 {
 	struct entry *e = &f->v[i];
-	uint32_t *at = &f->head[hash(e->tag, e->base, (enum log_kind)e->kind)];
+	uint32_t *at = &f->head[hash(e->tag)];
 
 	while (*at != i)
 		at = &f->v[*at].hash_next;
@@ -99,10 +99,6 @@ static void outdate(struct log_files *f, uint32_t i)
 static void grow(struct log_files *f, uint32_t more)
 {
 	f->v = mem_resize(f->v, (f->cap + more) * sizeof *f->v);
-	for (uint32_t i = f->cap; i < f->cap + more; i++) {
-		f->v[i] = (struct entry){ .hash_next = f->free };
-		f->free = i;
-	}
 	f->cap += more;
 }
 
@@ -123,8 +119,12 @@ static void close_idle(struct log_files *f, uint32_t limit)
 static void make_room(struct log_files *f)
 {
 	close_idle(f, f->open_max);
-	if (f->free == NIL)		/* all are pinned */
+	if (f->free != NIL)
+		return;
+	if (f->touched == f->cap)	/* all are pinned */
 		grow(f, f->cap);
+	f->v[f->touched].hash_next = NIL;
+	f->free = f->touched++;
 }
 
 struct log_files *log_files_new(struct disk *d, uint32_t open_max)
@@ -146,7 +146,7 @@ void log_files_free(struct log_files *f)
 {
 	if (!f)
 		return;
-	for (uint32_t i = 0; i < f->cap; i++)
+	for (uint32_t i = 0; i < f->touched; i++)
 		if (f->v[i].used)
 			f->disk->calls->close(f->disk, f->v[i].file);
 	for (uint32_t i = 0; i < LISTS; i++)
@@ -164,7 +164,7 @@ int log_files_get(const struct log_replica *r, uint64_t base, enum log_kind kind
 		  int *ret_file, uint32_t *ret_handle)
 {
 	struct log_files *f = r->files;
-	uint32_t h = hash(r->tag, base, kind), i = f->head[h];
+	uint32_t h = hash(r->tag), i = f->head[h];
 	struct log_path p;
 	int file;
 
@@ -194,6 +194,9 @@ int log_files_get(const struct log_replica *r, uint64_t base, enum log_kind kind
 		f->n_used++;
 	} else {
 		lru_out(f, i);
+		unhash(f, i);
+		f->v[i].hash_next = f->head[h];
+		f->head[h] = i;
 	}
 	lru_in(f, i);
 	f->n_pinned += f->v[i].pins++ == 0;
@@ -215,7 +218,7 @@ bool log_files_short(struct log_files *f, bool urgent)
 
 void log_files_put(struct log_files *f, uint32_t handle)
 {
-	must(handle < f->cap && f->v[handle].used && f->v[handle].pins > 0);
+	must(handle < f->touched && f->v[handle].used && f->v[handle].pins > 0);
 	f->n_pinned -= --f->v[handle].pins == 0;
 	if (f->v[handle].pins == 0 && f->v[handle].stale)
 		drop(f, handle);
@@ -225,16 +228,18 @@ void log_files_stale(struct log_files *f, uint32_t tag, uint64_t gen)
 {
 	struct list *l = &f->list[tag % LISTS];
 
-	for (uint32_t i = 0; i < f->cap; i++)
-		if (f->v[i].used && !f->v[i].stale && f->v[i].tag == tag && f->v[i].gen != gen)
+	for (uint32_t i = f->head[hash(tag)], next; i != NIL; i = next) {
+		next = f->v[i].hash_next;
+		if (f->v[i].tag == tag && f->v[i].gen != gen)
 			outdate(f, i);
+	}
 	if (l->valid && l->tag == tag && l->gen != gen)
 		l->valid = false;
 }
 
 void log_files_trim(struct log_files *f, uint64_t (*want)(void *ctx, uint32_t tag), void *ctx)
 {
-	for (uint32_t i = 0; i < f->cap; i++)
+	for (uint32_t i = 0; i < f->touched; i++)
 		if (f->v[i].used && !f->v[i].stale && want(ctx, f->v[i].tag) != f->v[i].gen)
 			outdate(f, i);
 }

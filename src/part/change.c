@@ -30,18 +30,13 @@ int part_synced(struct part_table *t, uint32_t slot, uint64_t gen, int64_t offse
 		goto out;
 	err = OK;
 	atomic_store_explicit(&r->durability, conf->durability, memory_order_relaxed);
-	bool grew = (uint64_t)offset > atomic_load(&r->synced);
-
-	if (grew)
+	if ((uint64_t)offset > atomic_load(&r->synced))
 		atomic_store(&r->synced, (uint64_t)offset);
 	/* Only a job that began after the segment was made can have got behind its base, and such
 	 * a job synced the folder too. */
 	if ((uint64_t)offset > pub.w[W_SEG] && pub.w[W_SEG] > atomic_load(&r->synced_base))
 		atomic_store(&r->synced_base, pub.w[W_SEG]);
-	CRASH_POINT(synced_stored);
-	/* The fetcher of a follower reports the durable offset to the leader. */
-	if (part_advance(t, r, &pub) || (grew && part_role_kind(atomic_load(&r->role)) == PART_FOLLOWER))
-		wake = atomic_load(&r->wait_hw);
+	wake = part_advance_durable(t, r, &pub, (uint64_t)offset);
 out:
 	part_unlock(t, r, held, ret_wake);
 	*ret_wake |= wake;
@@ -170,6 +165,7 @@ static void publish_truncation(struct part_record *r, struct part_pub *pub)
 	lower_word(&r->high_watermark, pub->w[W_END]);
 	lower_word(&r->last_stable, pub->w[W_END]);
 	lower_word(&r->synced, pub->w[W_END]);
+	lower_word(&r->durable, pub->w[W_END]);
 	lower_word(&r->synced_base, pub->w[W_SEG]);
 	part_commit(r, pub);
 	CRASH_POINT(truncate_published);

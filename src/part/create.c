@@ -12,7 +12,7 @@ bool part_slot_is_new(struct part_table *t, uint32_t slot)
 	struct uuid topic = part_topic_of(r);
 
 	return atomic_load(&r->commit) == atomic_load(&r->commit_before) && atomic_load(&r->intent) == 0 &&
-	       !log_ckpt_find(&t->ckpt, &topic, atomic_load(&r->partition));
+	       !log_ckpt_find(&t->ckpt, &topic, atomic_load(&r->partition)) && part_journal_generation(t, r) == 0;
 }
 
 void part_created_paths(struct part_table *t, uint32_t slot, struct log_path *ret_directory,

@@ -36,6 +36,18 @@ static int bring_back(struct part_table *t, const struct log_replica *lr, const 
 	return d->calls->rename(d, stray.s, folder->s);
 }
 
+/* The journal may still have records of an earlier replica of this partition. A truncation disowns them. JOURNAL-3 */
+static int disown_journal(struct part_table *t, struct part_record *r, const char *directory)
+{
+	struct log_cut everything = { (int64_t)part_journal_generation(t, r) + 1, 0 };
+
+	if (everything.generation == 1 || mutant(JOURNAL_NOT_DISOWNED))
+		return OK;
+	int err = log_cuts_write(t->disk, directory, &everything, 1);
+
+	return err ? err : t->disk->calls->sync_dir(t->disk, directory);
+}
+
 int part_open_folder(struct part_table *t, struct part_record *r, const struct log_replica *lr, struct log_path *ret,
 		     bool *ret_made)
 {
@@ -54,7 +66,9 @@ int part_open_folder(struct part_table *t, struct part_record *r, const struct l
 		return part_slot_is_new(t, lr->tag) ? log_topic_id_sync(d, ret->s) : OK;
 	if (err != E_NOENT && err != E_BAD)
 		return err;
-	if (err == E_NOENT) {
+	bool has_id = err == E_BAD;
+
+	if (!has_id) {
 		err = bring_back(t, lr, ret, &want);
 		if (err != E_NOENT && err != E_EXIST)
 			return err ? err : d->calls->sync_dir(d, t->log_dir);
@@ -62,7 +76,9 @@ int part_open_folder(struct part_table *t, struct part_record *r, const struct l
 	err = d->calls->mkdir(d, ret->s);
 	if (err && err != E_EXIST)
 		return err;
-	err = log_topic_id_write(d, ret->s, &want);
+	err = has_id ? OK : disown_journal(t, r, ret->s);
+	if (!err)
+		err = log_topic_id_write(d, ret->s, &want);
 	if (!err)
 		err = d->calls->sync_dir(d, t->log_dir);
 	*ret_made = true;

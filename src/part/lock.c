@@ -120,13 +120,13 @@ int64_t part_stable(struct part_record *r, const struct part_pub *pub, uint64_t 
 
 bool part_advance(struct part_table *t, struct part_record *r, const struct part_pub *pub)
 {
-	uint64_t role = atomic_load(&r->role), synced = atomic_load(&r->synced), to = pub->w[W_END];
+	uint64_t role = atomic_load(&r->role), durable = atomic_load(&r->durable), to = pub->w[W_END];
 
 	switch (part_role_kind(role)) {
 	case PART_SOLE:
-		if (atomic_load_explicit(&r->durability, memory_order_relaxed) != PART_REPLICATED && synced < to &&
+		if (atomic_load_explicit(&r->durability, memory_order_relaxed) != PART_REPLICATED && durable < to &&
 		    !mutant(EARLY_HIGH_WATERMARK))
-			to = synced;
+			to = durable;
 		break;
 	case PART_LEADER:
 		to = part_committable(t, r, role, to);
@@ -136,6 +136,29 @@ bool part_advance(struct part_table *t, struct part_record *r, const struct part
 		break;
 	}
 	return part_advance_to(t, r, pub, to);
+}
+
+uint64_t part_advance_durable(struct part_table *t, struct part_record *r, const struct part_pub *pub, uint64_t offset)
+{
+	bool grew = offset > atomic_load(&r->durable);
+
+	if (grew)
+		atomic_store(&r->durable, offset);
+	CRASH_POINT(synced_stored);
+	/* The fetcher of a follower reports the durable offset to the leader. */
+	if (part_advance(t, r, pub) || (grew && part_role_kind(atomic_load(&r->role)) == PART_FOLLOWER))
+		return atomic_load(&r->wait_hw);
+	return 0;
+}
+
+bool part_high_watermark_lags(struct part_table *t, struct part_record *r, uint64_t end)
+{
+	uint64_t role = atomic_load(&r->role);
+
+	if (part_role_kind(role) == PART_FOLLOWER)
+		return false;
+	return atomic_load(&r->high_watermark) <
+	       (part_role_kind(role) == PART_LEADER ? part_committable(t, r, role, end) : end);
 }
 
 bool part_advance_to(struct part_table *t, struct part_record *r, const struct part_pub *pub, uint64_t to)

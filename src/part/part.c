@@ -188,6 +188,7 @@ void part_table_free(struct part_table *t)
 	if (!t)
 		return;
 	part_index_release(t);
+	part_journal_release(t);
 	log_files_free(t->files);
 	log_ckpt_release(&t->ckpt);
 	mem_free(t->scan_buf);

@@ -194,7 +194,8 @@ struct part_view {			/* a consistent copy of the published state, taken without 
 	int64_t high_watermark;
 	int64_t last_stable;		/* last stable offset */
 	int64_t end;			/* log end offset */
-	int64_t synced;			/* everything below is on the platter */
+	int64_t synced;			/* everything below is durable in the segments */
+	int64_t durable;		/* the same in the segments or the journal (part/journal.h) */
 	int32_t leader_epoch;		/* of a leader its own; of a follower that of its last batch */
 	int32_t last_epoch;		/* of the last batch; -1: none */
 	bool leads;

@@ -26,7 +26,7 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
 {
 	struct part_record *r = part_record(t, slot);
 	struct part_pub p;
-	uint64_t c, hw, synced, log_start, local_start, role;
+	uint64_t c, hw, synced, durable, log_start, local_start, role;
 
 	if (!r || !here(r, topic_id))
 		return E_NOENT;
@@ -34,6 +34,7 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
 		/* Words of their own first: they never lie above what is published after them. */
 		hw = atomic_load(&r->high_watermark);
 		synced = atomic_load(&r->synced);
+		durable = atomic_load(&r->durable);
 		log_start = atomic_load(&r->log_start);
 		local_start = atomic_load(&r->local_log_start);
 		role = atomic_load(&r->role);
@@ -54,6 +55,7 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
 		.last_stable = part_stable(r, &p, hw),
 		.end = (int64_t)p.w[W_END],
 		.synced = (int64_t)(synced < p.w[W_END] ? synced : p.w[W_END]),
+		.durable = (int64_t)(durable < p.w[W_END] ? durable : p.w[W_END]),
 		.leader_epoch = part_leader_epoch(role, &p),
 		.last_epoch = part_last_epoch(&p),
 		.leads = part_role_kind(role) != PART_FOLLOWER,

@@ -25,7 +25,7 @@
 #include "part/role.h"
 
 #define PART_MAGIC 0x444c4f4du		/* "MOLD" */
-#define PART_LAYOUT 6u			/* changes with any change below */
+#define PART_LAYOUT 7u			/* changes with any change below */
 #define PART_PROCS 64			/* one bit each of the waiter masks */
 #define PART_NAME_BYTES 256
 #define PART_HINTS 16
@@ -91,7 +91,7 @@ struct part_followers {
 	struct part_follower v[PART_FOLLOWERS_MAX];
 	uint8_t pad[48];
 };
-_Static_assert(sizeof(struct part_followers) == 768, "layout 6");
+_Static_assert(sizeof(struct part_followers) == 768, "layout 7");
 
 /* The role word: leader epoch + 1 << 32 | min_isr << 24 | enum part_role_kind << 16 | ISR as a mask of followers. */
 static inline uint64_t part_role_word(enum part_role_kind kind, int32_t epoch, int32_t min_isr, uint32_t in_sync)
@@ -221,7 +221,9 @@ struct part_record {
 	_Atomic uint64_t unreadable;
 	/* Lock owner, before the producer is unlinked. */
 	struct part_forgotten forgotten;
-	uint8_t pad3[88];
+	/* Like `synced`, but the journal counts too. It gates the high watermark. */
+	_Atomic uint64_t durable;
+	uint8_t pad3[80];
 	/* Largest truncation generation that was ever published, or nearly; lock owner, before the commit.
 	 * It is outside the state, so that a state that is damaged does not take it along. */
 	_Atomic uint64_t generation_made;
@@ -240,15 +242,15 @@ struct part_record {
 	_Atomic uint64_t snapshot_end, snapshot_generation;
 	uint8_t pad2[16];
 };
-_Static_assert(sizeof(struct part_record) == 1024, "layout 6");
-_Static_assert(offsetof(struct part_record, lock) == 48, "layout 6");
-_Static_assert(offsetof(struct part_record, commit) == 128, "layout 6");
-_Static_assert(offsetof(struct part_record, wait_hw) == 192, "layout 6");
-_Static_assert(offsetof(struct part_record, state) == 256, "layout 6");
-_Static_assert(offsetof(struct part_record, hints) == 512, "layout 6");
-_Static_assert(offsetof(struct part_record, epochs) == 640, "layout 6");
-_Static_assert(offsetof(struct part_record, role) == 768, "layout 6");
-_Static_assert(offsetof(struct part_record, generation_made) == 960, "layout 6");
+_Static_assert(sizeof(struct part_record) == 1024, "layout 7");
+_Static_assert(offsetof(struct part_record, lock) == 48, "layout 7");
+_Static_assert(offsetof(struct part_record, commit) == 128, "layout 7");
+_Static_assert(offsetof(struct part_record, wait_hw) == 192, "layout 7");
+_Static_assert(offsetof(struct part_record, state) == 256, "layout 7");
+_Static_assert(offsetof(struct part_record, hints) == 512, "layout 7");
+_Static_assert(offsetof(struct part_record, epochs) == 640, "layout 7");
+_Static_assert(offsetof(struct part_record, role) == 768, "layout 7");
+_Static_assert(offsetof(struct part_record, generation_made) == 960, "layout 7");
 
 /* ---- producers -------------------------------------------------------------------------------- */
 
@@ -287,7 +289,7 @@ struct part_producer {
 	uint32_t child[2];		/* in the partition's tree: links, index + 1; 0: none */
 	struct part_producer_version v[2];
 };
-_Static_assert(sizeof(struct part_producer) == 256, "layout 6");
+_Static_assert(sizeof(struct part_producer) == 256, "layout 7");
 
 /* owners[]: 0 free; STOCK | process; USED | partition slot. Taken from free by compare-and-swap;
  * stock -> used under the partition's lock by the process that has it; used -> free under the lock. */

@@ -646,8 +646,14 @@ static int settle(struct recovery *k, bool cut)
 /* known: the record has a state of this replica. */
 static int find_segments(struct recovery *k, bool known)
 {
-	int err = part_open_folder(k->t, k->r, &k->lr, &k->folder, &k->folder_made);
+	/* After a sync that failed, the page cache may have dropped what only the journal has. L8 */
+	int err = part_journal_restore(k->t, k->r, known && atomic_load(&k->r->syncing) > atomic_load(&k->r->synced));
+	uint64_t journaled = known ? 0 : part_journal_generation(k->t, k->r);
 
+	if (k->generation <= journaled)	/* or a later truncation would not count for those records */
+		k->generation = journaled + 1;
+	if (!err)
+		err = part_open_folder(k->t, k->r, &k->lr, &k->folder, &k->folder_made);
 	k->made = k->folder_made;
 	if (!err)
 		err = load_checkpoint(k);
@@ -700,7 +706,7 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 				k.recovery_point = limit;
 			k.lr = part_files(t, slot, r);
 		} else {
-			k.durable = atomic_load(&r->synced);
+			k.durable = atomic_load(&r->durable);
 		}
 	} else {
 		cut = false;
@@ -722,8 +728,8 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 		k.end = k.segment.v[0];
 	if (!err && known && k.end < was.w[W_END])
 		part_mark_suspect(r);
-	if (!err)
-		err = settle(&k, cut);
+	if (!err)			/* the journal may have what the log has lost. JOURNAL-3 */
+		err = settle(&k, cut || (known && k.end < was.w[W_END]));
 	pub.w[W_GENERATION] = k.generation;
 	if (!err)
 		part_generation_made(r, k.generation);

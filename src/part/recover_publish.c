@@ -66,6 +66,7 @@ void part_recovery_publish(struct recovery *k, struct part_pub *pub, bool fresh)
 		atomic_store(&r->high_watermark, 0);
 	}
 	part_clear_hints(r);
+	atomic_store(&r->durable, k->end);
 	atomic_store(&r->synced, k->end);
 	atomic_store(&r->synced_base, k->base);
 	atomic_store(&r->reserved, 0);

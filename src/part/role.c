@@ -69,7 +69,7 @@ uint64_t part_committable(struct part_table *t, struct part_record *r, uint64_t 
 	enum part_durability durability = atomic_load_explicit(&r->durability, memory_order_relaxed);
 	int32_t min_isr = part_role_min_isr(role), members = 1;
 	struct part_follower *v = followers_of(t, r);
-	int64_t durable[PART_FOLLOWERS_MAX + 1] = { (int64_t)atomic_load(&r->synced) };
+	int64_t durable[PART_FOLLOWERS_MAX + 1] = { (int64_t)atomic_load(&r->durable) };
 	int64_t to = (int64_t)end;
 
 	if (1 + __builtin_popcount(in_sync) < min_isr && !mutant(COMMITS_BELOW_MIN_ISR))

@@ -22,17 +22,6 @@ static int sync_file(struct part_table *t, struct log_replica *lr, uint64_t base
 	return err;
 }
 
-/* The log is durable up to `end`. True: part_advance() would move the high watermark, which no follower holds back. */
-static bool high_watermark_lags(struct part_table *t, struct part_record *r, uint64_t end)
-{
-	uint64_t role = atomic_load(&r->role);
-
-	if (part_role_kind(role) == PART_FOLLOWER)
-		return false;
-	return atomic_load(&r->high_watermark) <
-	       (part_role_kind(role) == PART_LEADER ? part_committable(t, r, role, end) : end);
-}
-
 int part_sync_begin(struct part_table *t, uint32_t slot, struct part_sync *ret)
 {
 	struct part_record *r = part_record(t, slot);
@@ -61,7 +50,8 @@ int part_sync_begin(struct part_table *t, uint32_t slot, struct part_sync *ret)
 	/* Whoever synced may have died before he moved the high watermark; nobody else takes the lock
 	 * of a partition at rest. */
 	ret->due = synced < pub.w[W_END] ||
-		   (high_watermark_lags(t, r, pub.w[W_END]) && !mutant(SYNC_NOT_TOLD));
+		   ((atomic_load(&r->durable) < pub.w[W_END] || part_high_watermark_lags(t, r, pub.w[W_END])) &&
+		    !mutant(SYNC_NOT_TOLD));
 	if (synced >= pub.w[W_END])
 		return OK;
 	if (atomic_load(&r->syncing) > synced && !mutant(SYNC_UNTOLD)) {	/* L8 */

@@ -12,7 +12,7 @@
 
 #define NIL UINT32_MAX
 #define PART_SEEN 4096u			/* producer look-ups remembered by a process; a power of two */
-#define PART_FILES_OPEN 512u		/* files kept open by a process */
+#define PART_FILES_OPEN 16384u		/* files kept open by a process, if its limit allows */
 #define PART_INDEX_AGAIN 65536u		/* bytes between index entries that are made new */
 #define PART_RESERVE_MIN (CRASH_POINTS ? 64u : 256u << 10)	/* growth that is worth it */
 #define PART_RESERVE_MAX (64u << 20)	/* ahead of the end at most */
@@ -80,6 +80,7 @@ struct part_table {
 	uint32_t snapshots_next;	/* the same of the next one */
 	uint8_t *scan_buf;		/* LOG_SCAN_BUFFER bytes, made when first needed */
 	struct part_index *index;	/* index.c; of who opens slots */
+	struct part_journal *journal;	/* NULL but in the storage process */
 	struct part_abort_gap *abort_gaps;	/* by slot, PART_ABORT_GAPS of them; NULL until the first is needed */
 };
 
@@ -164,6 +165,10 @@ void part_commit(struct part_record *r, struct part_pub *pub);
 bool part_advance(struct part_table *t, struct part_record *r, const struct part_pub *pub);
 /* The same with the high watermark given, as a follower has it from its leader. */
 bool part_advance_to(struct part_table *t, struct part_record *r, const struct part_pub *pub, uint64_t to);
+/* Under the lock: the log is durable below this offset. Returns the processes to wake. */
+uint64_t part_advance_durable(struct part_table *t, struct part_record *r, const struct part_pub *pub, uint64_t offset);
+/* The log is durable up to `end`. True: part_advance() would move the high watermark, which no follower holds back. */
+bool part_high_watermark_lags(struct part_table *t, struct part_record *r, uint64_t end);
 /* Last stable offset for a view with this high watermark. */
 int64_t part_stable(struct part_record *r, const struct part_pub *pub, uint64_t hw);
 /* Whoever has to hear of a commit or of a new high watermark. */
@@ -212,6 +217,14 @@ static inline bool part_follows(struct part_record *r, int32_t leader_epoch)
 
 	return part_role_kind(role) == PART_FOLLOWER && part_role_epoch(role) == leader_epoch;
 }
+
+/* ---- journal.c, journal_recover.c ------------------------------------------------------------- */
+
+/* The largest truncation generation that the journal has of this replica; 0: it has nothing. */
+uint64_t part_journal_generation(struct part_table *t, struct part_record *r);
+/* Before a recovery: replays the replica's records if that failed at the start, or if the segments may lack them. */
+int part_journal_restore(struct part_table *t, struct part_record *r, bool doubt_segments) MUST_CHECK;
+void part_journal_release(struct part_table *t);
 
 /* ---- folder.c --------------------------------------------------------------------------------- */
 

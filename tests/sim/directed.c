@@ -18,7 +18,7 @@
 #include "base/mutant.h"
 #include "heap.h"
 #include "log/log.h"
-#include "part/part.h"
+#include "part/journal.h"
 #include "sim/sim.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_lock.h"
@@ -48,6 +48,7 @@ struct rig {
 	struct proc worker, storage;
 	struct proc *running;
 	bool used_before;		/* the slot, by another topic: at the next start */
+	bool journaling;		/* from the next start on */
 	uint32_t slot;
 	const char *broken;		/* what was shown to be wrong */
 };
@@ -183,6 +184,9 @@ static void format(struct rig *g)
 	attach(g, &g->storage);
 	struct part_table *t = enter(g, &g->storage);
 	must(part_checkpoint_load(t, &clean) == OK);
+	if (g->journaling)
+		must(part_journal_open(t, &(struct part_journal_conf){ 1 << 16, 1 << 12, g->id.generation },
+				       &(struct part_journal_opened){ 0 }) == OK);
 	if (g->used_before)
 		use_before(t);
 	must(part_slot_open(t, &key, &g->slot) == OK);
@@ -675,6 +679,32 @@ static void open_one_moves(struct rig *g)
 	}
 }
 
+/* A reassignment removes the replica and brings it back, while the journal has a batch of its first life. */
+static void journal_of_earlier_replica(struct rig *g)
+{
+	struct part_key key = { .topic_id = topic, .topic = "t" };
+	int file, err;
+
+	g->journaling = true;
+	power_loss(g, 0);
+	append(g, -1, -1, 1, 300);
+	struct part_table *t = enter(g, &g->storage);
+
+	must(part_journal_add(t, g->slot) == OK && part_journal_write(t, &file, &err) && err == OK);
+	part_journal_finish(t, g->storage.disk.disk.calls->sync(&g->storage.disk.disk, file), NULL, NULL);
+	part_slot_delete(t, g->slot);
+	while (part_slot_reap(t, g->slot) == E_AGAIN)
+		continue;
+	must(part_slot_open(t, &key, &g->slot) == OK && part_slot_recover(t, g->slot, false, 1000) == OK);
+	leave(g);
+	append(g, -1, -1, 1, 200);
+	append(g, -1, -1, 1, 200);
+	sync_all(g, &g->storage);
+	power_loss(g, 0);
+	if (!g->broken && view(g).end != 2)
+		g->broken = "W1";
+}
+
 static const struct {
 	const char *mutant, *breaks;
 	void (*play)(struct rig *g);
@@ -693,6 +723,7 @@ static const struct {
 	{ "ABORTED_UNTOLD", "W9", aborted_untold, 1 },
 	{ "STATE_OF_ANOTHER", "W1", slot_used_before, 1 },
 	{ "MARK_FORGOTTEN", "T12", open_one_moves, 1 },
+	{ "JOURNAL_NOT_DISOWNED", "W1", journal_of_earlier_replica, 1 },
 };
 
 static const char *play(size_t i, const char *mutant)

@@ -56,8 +56,23 @@ compacted() {
 	HOLES_UNMARKED          351     9000    W1 W3
 	END
 }
+journaled() {
+	cat <<-END
+	JOURNAL_NOT_REPLAYED       1    300     W1
+	JOURNAL_RESET_EARLY        3    300     W1
+	JOURNAL_NEW_SEGMENT        27   1000    W1
+	JOURNAL_REPLAY_NOT_SYNCED  42   1000    W1
+	JOURNAL_IGNORES_TRUNCATION 6    2000    W1
+	JOURNAL_ANY_TOPIC          1    2000    W1
+	END
+}
+journaled_compacted() {
+	echo 'JOURNAL_IGNORES_COMPACTION 13 2000 L1 W1'
+}
 list | "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
 compacted | MODE=--compact "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
+journaled | MODE=--journal "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
+journaled_compacted | MODE='--journal --compact' "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
 damaged='DAMAGE_TRUNCATES GAP_SKIPPED'
 for mutant in $damaged; do
 	"$(dirname "$run")/damage" 300 "$mutant" | grep -q ': DMG-[12]' || { echo "MISSED: $mutant"; exit 1; }
@@ -65,6 +80,7 @@ done
 cd "$(dirname "$0")/../.." || exit 1
 for mutant in $(sed -n 's/.*[^a-z_]mutant(\([A-Z_]*\)).*/\1/p' src/part/*.c src/log/*.c | sort -u); do
 	case " $damaged " in *" $mutant "*) continue ;; esac
-	{ list; compacted; } | grep -q "^$mutant " || grep -q "\"$mutant\"" tests/sim/directed.c ||
+	{ list; compacted; journaled; journaled_compacted; } | grep -q "^$mutant " ||
+		grep -q "\"$mutant\"" tests/sim/directed.c ||
 		grep -q "$mutant" tests/torture/*.sh tests/csim/mutants.sh || { echo "UNSOUGHT: $mutant"; exit 1; }
 done

@@ -1,7 +1,7 @@
 /*
  * run.c - runs seeds of the simulator's first world, and tells what was reached.
  *
- *   run --seeds N [--from S] [--mutant NAME] [--want LIST] [--compact] [--trace] [--points] [--all]
+ *   run --seeds N [--from S] [--mutant NAME] [--want LIST] [--compact] [--journal] [--trace] [--points] [--all]
  *
  * Ends with "N passed, N failed". --trace: one line an event. --points: how often each point was met, a
  * process killed there, others run there. --all: each counter and each point must have been reached.
@@ -144,6 +144,8 @@ int main(int argc, char **argv)
 			want = argv[++i];
 		} else if (strcmp(argv[i], "--compact") == 0) {
 			compacting = true;
+		} else if (strcmp(argv[i], "--journal") == 0) {
+			journaling = true;
 		} else if (strcmp(argv[i], "--unreadable") == 0) {
 			unreadable = true;
 		} else if (strcmp(argv[i], "--trace") == 0) {
@@ -154,7 +156,7 @@ int main(int argc, char **argv)
 			all = true;
 		} else {
 			fprintf(stderr, "usage: run [--seeds N] [--from S] [--mutant NAME] [--want LIST] [--compact] "
-				"[--unreadable] [--trace] [--points] [--all]\n");
+				"[--journal] [--unreadable] [--trace] [--points] [--all]\n");
 			return 2;
 		}
 	}

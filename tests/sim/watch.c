@@ -106,7 +106,7 @@ static void look(struct world *w, uint32_t slot)
 	n.topic[0] = atomic_load(&r->topic_id[0]);
 	n.topic[1] = atomic_load(&r->topic_id[1]);
 	n.hw = atomic_load(&r->high_watermark);
-	n.synced = atomic_load(&r->synced);
+	n.synced = atomic_load(&r->durable);
 	n.start = atomic_load(&r->log_start);
 	bool online = n.life == PART_ONLINE;
 	n.commit = atomic_load(&r->commit);
@@ -381,7 +381,7 @@ void watch_rest(struct world *w)
 
 		if (part < 0 || atomic_load(&r->life) != PART_ONLINE || !lock_is_free(r))
 			continue;
-		uint64_t end = w->watch->seen[i].end, synced = atomic_load(&r->synced);
+		uint64_t end = w->watch->seen[i].end, synced = atomic_load(&r->durable);
 		uint64_t want = w->conf.durability == PART_REPLICATED ? end : synced < end ? synced : end;
 
 		if (atomic_load(&r->durability) == (uint32_t)w->conf.durability &&

@@ -607,6 +607,8 @@ static void start(struct world *w, struct proc *p)
 
 	if (!accept(w, err, "checkpoint load") && err == E_IO && unreadable)
 		return;			/* the process ends, and the next one tries again */
+	if (journaling && !journal_open(w, p))
+		return;
 	for (uint32_t i = 0; i < part_slots_end(p->table); i++)
 		if (part_slot_check(p->table, i) == E_DAMAGED)
 			trace(w, p, "damaged", "slot %u", i);
@@ -624,6 +626,10 @@ void storage_step(struct world *w, struct proc *p)
 		start(w, p);
 		return;
 	}
+	if (journaling && !p->done && !w->stopping && rng_below(r, 2)) {
+		journal_step(w, p);
+		return;
+	}
 	if (p->syncing) {
 		sync_finish(w, p);
 		return;
@@ -635,7 +641,8 @@ void storage_step(struct world *w, struct proc *p)
 	} else if (w->stopping && rng_below(r, 2)) {
 		stop(w, p);
 	} else if (what < 60) {
-		sync_start(w, p, part);
+		if (!journaling || w->calm || what < 20)
+			sync_start(w, p, part);
 	} else if (what < 70) {
 		accept(w, part_checkpoint(p->table, false), "checkpoint");
 		trace(w, p, "checkpoint", " ");

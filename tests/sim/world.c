@@ -19,7 +19,7 @@
 #define POINTS 96
 
 uint64_t counted[C_N];
-bool tracing, compacting, unreadable;
+bool tracing, compacting, journaling, unreadable;
 
 static struct point {
 	const char *name;
@@ -220,7 +220,7 @@ static void attach(struct world *w, struct proc *p)
 	else
 		part_on_wake(p->table, on_wake, w);
 	p->alive = err == OK;
-	p->started = p->syncing = p->clean = p->done = false;
+	p->started = p->syncing = p->in_round = p->clean = p->done = false;
 	memset(p->wait, 0, sizeof p->wait);
 }
 
@@ -382,7 +382,7 @@ static int64_t synced_of(struct world *w, int part)
 		attach(w, p);
 	if (p->alive && w->part[part].slot != PART_SLOT_NONE &&
 	    part_view(p->table, w->part[part].slot, &w->part[part].topic, &v) == OK)
-		ret = v.synced;
+		ret = v.durable;
 	return ret;
 }
 

@@ -5,6 +5,7 @@
  * world.c    life of the world: processes, kills, interleaving, faults, power
  * work.c     what workers and the storage process do: calls of part/part.h, the clients behind them
  * compact.c  the storage process compacts logs (--compact): a batch is one record of a few keys
+ * journal.c  the storage process uses the journal (--journal)
  * scan.c     what is read is compared with what the clients know (W1 .. W4, W7, L1)
  * watch.c    the table and the files are compared with the protocol (T1 .. T14, L4 .. L6)
  *
@@ -134,6 +135,8 @@ struct proc {
 	jmp_buf death;
 	struct part_sync job;			/* storage: in flight */
 	bool syncing;
+	bool in_round;			/* of the journal: written, and not synced yet */
+	int round_file, round_err;
 	bool clean;			/* the checkpoint it found was of a clean stop */
 	bool done;			/* it wrote the checkpoint of a clean stop */
 	uint32_t job_slot;
@@ -194,6 +197,7 @@ struct world {
 extern uint64_t counted[C_N];
 extern bool tracing;
 extern bool unreadable;			/* --unreadable: reads and listings fail */
+extern bool journaling;			/* --journal */
 extern bool compacting;			/* --compact */
 
 static inline void count(enum counter c)
@@ -242,6 +246,10 @@ bool may_be_gone(struct world *w, int part, int64_t from, int64_t to);
 int64_t compact_clean(struct world *w, int part);
 /* Each key is there once in front of it. */
 void check_clean(struct world *w, int part, const struct scan *k, int64_t clean);
+
+/* journal.c */
+bool journal_open(struct world *w, struct proc *p);
+void journal_step(struct world *w, struct proc *p);
 
 /* scan.c */
 void check_view(struct world *w, int part, const struct part_view *v);

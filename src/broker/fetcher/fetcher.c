@@ -92,13 +92,15 @@ static void drop_unused_sources(struct fetcher *f)
 	for (struct source **at = &f->sources; *at;) {
 		struct source *s = *at;
 
-		if (s->slots_n > 0) {
+		if (s->slots.n > 0) {
 			at = &s->next;
 			continue;
 		}
 		*at = s->next;
 		disconnect(s);
-		mem_free(s->slots);
+		mem_free(s->slots.v);
+		mem_free(s->to_fetch.v);
+		mem_free(s->to_report.v);
 		mem_free(s);
 	}
 }
@@ -135,11 +137,7 @@ static void follow(struct fetcher *f, const struct image_topic *topic, int32_t p
 	r->conf = part_conf_of(&topic->conf);
 	r->throttled = (part->throttled & THROTTLE_FOLLOWER) && !image_in_sync(part, f->env->node_id);
 	r->image_gen = f->image_gen;
-	if (s->slots_n == s->slots_cap) {
-		s->slots_cap = s->slots_cap * 2 + 16;
-		s->slots = mem_resize(s->slots, s->slots_cap * sizeof *s->slots);
-	}
-	s->slots[s->slots_n++] = part->slot;
+	slot_list_add(&s->slots, part->slot);
 }
 
 static void follow_image(struct fetcher *f)
@@ -148,8 +146,8 @@ static void follow_image(struct fetcher *f)
 	struct image_part part;
 
 	for (struct source *s = f->sources; s; s = s->next) {
-		s->lost = s->slots_n;
-		s->slots_n = 0;
+		s->lost = s->slots.n;
+		s->slots.n = 0;
 	}
 	for (uint32_t i = 0; i < image_topics(f->image); i++) {
 		image_topic_at(f->image, i, &topic);
@@ -189,7 +187,7 @@ static void refresh_image(struct fetcher *f)
 		if (s->gained || s->lost > 0)
 			source_restart_fetch(s);
 		s->gained = false;
-		s->report_due = true;	/* the durability class may be another one */
+		source_touch_all(s);	/* the durability class may be another one */
 	}
 }
 
@@ -212,7 +210,7 @@ static void on_timer(struct loop_timer *timer)
 	refresh_image(f);
 	part_files_trim(f->env->table);
 	for (struct source *s = f->sources; s; s = s->next)
-		s->report_due = true;
+		source_touch_all(s);
 	fetcher_wake_at(f, fetcher_now_us(f) + TICK_US);
 }
 
@@ -225,11 +223,11 @@ void fetcher_wake(struct role_env *env)
 	for (uint32_t slot; (slot = bell_take(env->bells, &all)) != UINT32_MAX;) {
 		if (slot >= f->replicas_n || !f->replicas[slot].source)
 			continue;
-		f->replicas[slot].source->report_due = true;
+		source_touch(&f->replicas[slot]);
 		replica_adopt_offsets(f, &f->replicas[slot]);
 	}
 	for (struct source *s = f->sources; s && all; s = s->next)
-		s->report_due = true;
+		source_touch_all(s);
 }
 
 void fetcher_drain(struct role_env *env)

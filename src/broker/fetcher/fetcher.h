@@ -22,6 +22,11 @@
 
 struct source;
 
+struct slot_list {
+	uint32_t *v;
+	uint32_t n, capacity;
+};
+
 struct replica {			/* a follower replica; one for each slot of the table */
 	struct source *source;		/* NULL: the slot is not followed */
 	uint32_t slot;
@@ -34,6 +39,7 @@ struct replica {			/* a follower replica; one for each slot of the table */
 	int64_t offset, log_start;
 	uint64_t generation;
 	bool verified;			/* FETCH-2 */
+	bool to_fetch, to_report;	/* it is in that list of its source */
 	int64_t leader_high_watermark, leader_log_start;	/* to be adopted; -1: nothing is */
 	int64_t reported_durable;
 	uint64_t retry_us, backoff_us;
@@ -46,12 +52,12 @@ struct source {				/* a broker that leads partitions which this one follows */
 	int32_t id;
 	int64_t epoch;			/* of its registration */
 	struct kafka_client *records, *reports;	/* NULL: it has no address */
-	uint32_t *slots;		/* grouped by topic */
-	uint32_t slots_n, slots_cap;
+	struct slot_list slots;		/* grouped by topic */
+	/* Those that the next request of each kind has to consider. An idle replica is in neither. */
+	struct slot_list to_fetch, to_report;
 	uint32_t rotation;		/* of the slot that a full Fetch names first */
 	int32_t session_id, session_epoch;	/* epoch 0: the next Fetch is a full one */
 	bool fetching, reporting;
-	bool report_due;
 	bool gained;			/* partitions, by the image being read */
 	uint32_t lost;			/* how many of its partitions that image has not listed so far */
 	uint64_t fetch_after_us, report_after_us, backoff_us;
@@ -89,6 +95,11 @@ struct replica *fetcher_find_replica(struct source *s, const struct uuid *topic_
 
 /* ---- source.c ---- */
 
+void slot_list_add(struct slot_list *list, uint32_t slot);
+/* The replica may have changed, so that the leader has to be told. */
+void source_touch(struct replica *r);
+/* The same for all of its replicas. */
+void source_touch_all(struct source *s);
 /* Sends whichever of the two requests is due. */
 void source_send_requests(struct source *s);
 /* Drops the outstanding Fetch, so that the next one names all partitions at once. */

@@ -231,10 +231,8 @@ static void apply_records(struct fetcher *f, struct replica *r, const struct par
 	}
 	r->backoff_us = 0;
 	r->warned = false;
-	if (data->records.len <= 0) {	/* the leader may have forgotten this replica's progress */
+	if (data->records.len <= 0)	/* the leader may have forgotten this replica's progress */
 		r->reported_durable = -1;
-		r->source->report_due = true;
-	}
 	if (data->high_watermark <= v->high_watermark && data->log_start_offset <= v->log_start)
 		return;
 	r->leader_high_watermark = data->high_watermark;

@@ -18,7 +18,37 @@ struct builder {
 	int32_t *forgotten;
 };
 
-static void begin_request(struct source *s, struct builder *b)
+void slot_list_add(struct slot_list *list, uint32_t slot)
+{
+	if (list->n == list->capacity) {
+		list->capacity = list->capacity * 2 + 16;
+		list->v = mem_resize(list->v, list->capacity * sizeof *list->v);
+	}
+	list->v[list->n++] = slot;
+}
+
+void source_touch(struct replica *r)
+{
+	if (!r->to_fetch)
+		slot_list_add(&r->source->to_fetch, r->slot);
+	if (!r->to_report)
+		slot_list_add(&r->source->to_report, r->slot);
+	r->to_fetch = r->to_report = true;
+}
+
+/* Without a session the leader serves partitions in this order, so each has its turn to be first. */
+void source_touch_all(struct source *s)
+{
+	s->to_fetch.n = s->to_report.n = 0;
+	for (uint32_t i = 0; i < s->slots.n; i++) {
+		struct replica *r = &s->fetcher->replicas[s->slots.v[(i + s->rotation) % s->slots.n]];
+
+		r->to_fetch = r->to_report = false;
+		source_touch(r);
+	}
+}
+
+static void begin_request(struct source *s, struct builder *b, uint32_t partitions)
 {
 	struct fetcher *f = s->fetcher;
 
@@ -26,10 +56,10 @@ static void begin_request(struct source *s, struct builder *b)
 	wire_init(&wire_fetch_request, &b->m);
 	b->m.replica_state.replica_id = f->env->node_id;
 	b->m.replica_state.replica_epoch = f->broker_epoch;
-	b->m.topics = arena_array(&f->arena, s->slots_n, sizeof *b->m.topics);
-	b->m.forgotten_topics_data = arena_array(&f->arena, s->slots_n, sizeof *b->m.forgotten_topics_data);
-	b->partitions = arena_array(&f->arena, s->slots_n, sizeof *b->partitions);
-	b->forgotten = arena_array(&f->arena, s->slots_n, sizeof *b->forgotten);
+	b->m.topics = arena_array(&f->arena, partitions + 1, sizeof *b->m.topics);
+	b->m.forgotten_topics_data = arena_array(&f->arena, partitions + 1, sizeof *b->m.forgotten_topics_data);
+	b->partitions = arena_array(&f->arena, partitions + 1, sizeof *b->partitions);
+	b->forgotten = arena_array(&f->arena, partitions + 1, sizeof *b->forgotten);
 	must(b->m.topics && b->m.forgotten_topics_data && b->partitions && b->forgotten);
 }
 
@@ -97,10 +127,11 @@ static void on_records(void *ctx, int err, const void *response)
 	s->warned = false;
 	s->session_id = m->session_id;
 	s->session_epoch = m->session_id == 0 ? 0 : s->session_epoch == INT32_MAX ? 1 : s->session_epoch + 1;
-	for (uint32_t i = 0; i < s->slots_n; i++) {	/* a partition that the response leaves out is in order */
-		struct replica *r = &f->replicas[s->slots[i]];
+	for (uint32_t i = 0; i < s->to_fetch.n; i++) {	/* a partition that the response leaves out is in order */
+		struct replica *r = &f->replicas[s->to_fetch.v[i]];
 
-		s->report_due |= r->in_session && !r->verified;
+		if (r->in_session && !r->verified)
+			source_touch(r);
 		r->verified = r->in_session;
 	}
 	for (int32_t t = 0; t < m->responses_n; t++)
@@ -108,8 +139,10 @@ static void on_records(void *ctx, int err, const void *response)
 			const struct fetch_response_partition_data *data = &m->responses[t].partitions[i];
 			struct replica *r = fetcher_find_replica(s, &m->responses[t].topic_id, data->partition_index);
 
-			if (r && r->in_session)
+			if (r && r->in_session) {
+				source_touch(r);
 				replica_apply_response(f, r, data);
+			}
 			bell_beat(f->env->bells, fetcher_now_us(f) / 1000);
 		}
 }
@@ -147,23 +180,29 @@ static void send_fetch(struct source *s, uint64_t now)
 {
 	struct fetcher *f = s->fetcher;
 	uint64_t until = now + (uint64_t)f->wait_ms * 1000;
-	bool any = false, unverified = false;
+	uint32_t kept = 0, left_out = 0;
+	bool unverified = false;
 	struct builder b;
 
-	begin_request(s, &b);
-	for (uint32_t i = 0; i < s->slots_n; i++) {
-		/* Without a session the leader serves partitions in this order, so each has its turn to be first. */
-		struct replica *r = &f->replicas[s->slots[(i + s->rotation) % s->slots_n]];
+	if (s->session_epoch == 0)
+		source_touch_all(s);
+	begin_request(s, &b, s->to_fetch.n);
+	for (uint32_t i = 0; i < s->to_fetch.n; i++) {
+		struct replica *r = &f->replicas[s->to_fetch.v[i]];
 
 		if (request_replica(s, &b, r)) {
-			any = true;
 			unverified |= !r->verified;
-		} else if (r->retry_us < until) {
-			until = r->retry_us;
+		} else {
+			left_out++;
+			until = r->retry_us < until ? r->retry_us : until;
 		}
+		r->to_fetch = !r->verified || r->throttled;
+		if (r->to_fetch)
+			s->to_fetch.v[kept++] = r->slot;
 	}
+	s->to_fetch.n = kept;
 	s->rotation += s->session_epoch == 0;
-	if (!any) {
+	if (left_out == s->slots.n) {
 		s->session_epoch = 0;
 		s->fetch_after_us = until;
 		return;
@@ -196,9 +235,9 @@ static void on_reported(void *ctx, int err, const void *response)
 
 	s->reporting = false;
 	if (err != OK || m->error_code != KAFKA_NONE) {
-		for (uint32_t i = 0; i < s->slots_n; i++)
-			s->fetcher->replicas[s->slots[i]].reported_durable = -1;
-		s->report_due = true;
+		for (uint32_t i = 0; i < s->slots.n; i++)
+			s->fetcher->replicas[s->slots.v[i]].reported_durable = -1;
+		source_touch_all(s);
 		s->report_after_us = fetcher_now_us(s->fetcher) + BACKOFF_MIN_US + s->backoff_us;
 		return;
 	}
@@ -210,7 +249,8 @@ static void on_reported(void *ctx, int err, const void *response)
 
 			if (r)
 				r->reported_durable = -1;
-			s->report_due |= data->error_code == KAFKA_REPLICA_NOT_AVAILABLE;	/* its lock was busy */
+			if (r && data->error_code == KAFKA_REPLICA_NOT_AVAILABLE)	/* its lock was busy */
+				source_touch(r);
 		}
 }
 
@@ -219,18 +259,19 @@ static void send_report(struct source *s)
 	struct fetcher *f = s->fetcher;
 	struct builder b;
 
-	s->report_due = false;
-	begin_request(s, &b);
-	for (uint32_t i = 0; i < s->slots_n; i++) {
-		struct replica *r = &f->replicas[s->slots[i]];
+	begin_request(s, &b, s->to_report.n);
+	for (uint32_t i = 0; i < s->to_report.n; i++) {
+		struct replica *r = &f->replicas[s->to_report.v[i]];
 		struct part_view v;
 
+		r->to_report = false;
 		if (!r->verified || r->conf.durability == PART_REPLICATED || !replica_is_ready(f, r, &v) ||
-		    v.generation != r->generation || v.synced <= r->reported_durable)
+		    v.generation != r->generation || v.durable <= r->reported_durable)
 			continue;
-		r->reported_durable = mutant(REPORTS_END_AS_DURABLE) ? v.end : v.synced;
+		r->reported_durable = mutant(REPORTS_END_AS_DURABLE) ? v.end : v.durable;
 		(void)add_partition(&b, r, r->reported_durable);
 	}
+	s->to_report.n = 0;
 	if (b.m.topics_n == 0)
 		return;
 	b.m.max_bytes = 0;
@@ -245,13 +286,13 @@ void source_send_requests(struct source *s)
 
 	if (!s->records)
 		return;
-	if (!s->fetching && atomic_load_explicit(bell_word(f->env->bells, BELL_BEHIND), memory_order_relaxed))
-		s->fetch_after_us = now + BEHIND_US;
-	if (!s->fetching && now >= s->fetch_after_us)
+	bool behind = atomic_load_explicit(bell_word(f->env->bells, BELL_BEHIND), memory_order_relaxed) != 0;
+
+	if (!s->fetching && !behind && now >= s->fetch_after_us)
 		send_fetch(s, now);
 	if (!s->fetching)
-		fetcher_wake_at(f, s->fetch_after_us);
-	if (s->reporting || !s->report_due)
+		fetcher_wake_at(f, behind ? now + BEHIND_US : s->fetch_after_us);
+	if (s->reporting || s->to_report.n == 0)
 		return;
 	if (now >= s->report_after_us)
 		send_report(s);

@@ -1,16 +1,7 @@
 /*
- * storage.c - the storage process: opens and recovers replicas, syncs what was appended, writes
- * checkpoints, removes deleted replicas. It serves nobody, so it may wait. What is too old: retention.c;
- * what later records made stale: compact.c.
- *
- * Group commit: at most one sync job a partition is in flight, many partitions at once (the disk
- * port's threads); the next job of a partition starts when its last one ended and takes everything
- * appended meanwhile. Where the topic's durability waits for no sync (PART_REPLICATED), workers only
- * note what they appended to, and it is synced when there is much of it or after some seconds.
- *
- * Slots that were appended to lately are active: their bytes not yet synced are counted, blocks are
- * reserved ahead of them. When too many bytes of the log directory are not synced, workers are told to
- * begin no Produce (BELL_BEHIND): else the kernel would make them wait in the middle of a write.
+ * storage.c - the storage process: opens and recovers replicas, writes checkpoints, removes deleted replicas. It
+ * serves nobody, so it may wait. Durability: sync.c and journal.c; what is too old: retention.c; what later records
+ * made stale: compact.c.
  */
 #include <stdatomic.h>
 #include <stdio.h>
@@ -29,41 +20,9 @@
 #define DIRECTORY_TICKS 6		/* 3 s; moldau-control notices a lost volume sooner, and records the cause */
 #define LARGE_TABLE 1024		/* slots; above this, what has not changed is rarely checked */
 #define RECHECK_CHECKPOINTS 24		/* 2 min */
-#define ACTIVE_US 100000		/* between two looks at active slots */
 #define REAP_US 1000			/* between two steps of removing replicas: others have their turn */
-#define REST_US 400			/* between two looks at all segments, for each: some 20 times what it takes */
-#define LAZY_LOOKS 50			/* what nobody waits for is synced 5 s after its first byte, or early */
-#define BEHIND_SHARE 16			/* of the machine's memory may be written and not synced ... */
-#define BEHIND_MIN ((uint64_t)64 << 20)	/* ... within these bounds */
-#define BEHIND_MAX ((uint64_t)1 << 30)
 
-struct job {				/* one partition's sync in flight */
-	struct storage *st;
-	uint32_t slot;
-	struct part_sync sync;
-	struct disk_op ops[PART_SYNC_FILES + 1];
-	int pending, err;
-	bool telling;			/* done, but the partition is locked: told when its holder rings */
-};
-
-struct slot {
-	struct job *job;		/* NULL: no sync in flight */
-	bool again;			/* appended while the job ran */
-	bool watched;			/* part_wait_end() was called */
-	bool warned;
-	bool creating;			/* create.c has it */
-	bool active;			/* in storage.active */
-	uint8_t looks;			/* at it as an active one, since it had unsynced bytes */
-	uint64_t stamp;			/* part_slot_stamp() at the last periodic check */
-	uint64_t seg, pos;		/* end of the log when last looked at */
-	uint64_t unsynced;		/* bytes up to there that no finished sync covers */
-	uint64_t covered;		/* by the sync in flight */
-	uint64_t checked_tick;		/* checkpoint interval + 1 in which its active segment was looked for */
-	uint64_t kept_seg;		/* active segment when retention by size was applied last */
-	uint64_t rest_until_us;		/* not before that again */
-};
-
-static struct slot *slot_of(struct storage *st, uint32_t slot)
+struct slot *storage_slot(struct storage *st, uint32_t slot)
 {
 	if (slot >= st->n_slots) {
 		uint32_t n = st->n_slots ? st->n_slots : 64;
@@ -112,193 +71,7 @@ void storage_say(struct storage *st, uint32_t slot, const char *what, int err, c
 	st->env->log(st->env, 3, what, line, hint);
 }
 
-/* ---- syncs ---- */
-
-static void look_at(struct storage *st, uint32_t slot);
-static void sync_start(struct storage *st, uint32_t slot);
-static void look_later(struct storage *st);
-
-static void set_behind(struct storage *st, bool behind)
-{
-	if (behind == st->behind)
-		return;
-	st->behind = behind;
-	atomic_store(bell_word(st->env->bells, BELL_BEHIND), behind);
-	for (int i = 0; i < st->env->workers && !behind; i++)
-		bell_nudge(st->env->bells, (unsigned)i);
-}
-
-/* Counts what was appended since the last look, and makes the slot active. */
-static void account(struct storage *st, uint32_t slot)
-{
-	struct slot *s = slot_of(st, slot);
-	struct part_key key;
-	struct part_view v;
-
-	part_slot_key(st->env->table, slot, &key);
-	if (part_view(st->env->table, slot, &key.topic_id, &v) != OK)
-		return;
-	uint64_t from = v.segment_base == s->seg && v.segment_bytes >= s->pos ? s->pos : 0;
-	uint64_t more = v.synced < v.end ? v.segment_bytes - from : 0;
-	if (more == 0 && s->unsynced == 0 && v.synced < v.end)
-		more = 1;		/* a roll came right behind what was appended: it has to be looked at again */
-	s->seg = v.segment_base;
-	s->pos = v.segment_bytes;
-	s->unsynced += more;
-	st->unsynced += more;
-	if (st->unsynced > st->unsynced_max)
-		set_behind(st, true);
-	if (s->active || (more == 0 && s->unsynced == 0))
-		return;
-	if (st->active_n == st->active_cap) {
-		st->active_cap = st->active_cap ? st->active_cap * 2 : 64;
-		st->active = mem_resize(st->active, st->active_cap * sizeof *st->active);
-	}
-	s->active = true;
-	s->looks = 0;
-	st->active[st->active_n++] = slot;
-	look_later(st);
-}
-
-static void less_unsynced(struct storage *st, struct slot *s, uint64_t bytes)
-{
-	must(bytes <= s->unsynced && bytes <= st->unsynced);
-	s->unsynced -= bytes;
-	st->unsynced -= bytes;
-	if (st->unsynced < st->unsynced_max / 2)
-		set_behind(st, false);
-}
-
-static void synced(struct storage *st, struct slot *s, uint64_t bytes)
-{
-	less_unsynced(st, s, bytes);
-	s->looks = 0;
-}
-
-void storage_kept(struct storage *st, uint32_t slot, uint64_t bytes)
-{
-	struct slot *s = slot_of(st, slot);
-	uint64_t most = bytes > 0 ? bytes : 1;		/* an empty log still has a folder and producers to sync */
-	uint64_t gone = s->unsynced > most ? s->unsynced - most : 0;
-
-	s->covered -= gone < s->covered ? gone : s->covered;	/* the oldest */
-	less_unsynced(st, s, gone);
-}
-
-/* After a sync that failed. */
-static void say_offline(struct storage *st, uint32_t slot, int err)
-{
-	storage_say(st, slot, "a log could not be synced; the replica is offline", err,
-		    "Replace the disk, then restart the broker.");
-}
-
-/* The disk is through with it. */
-static void sync_finish(struct job *j)
-{
-	struct storage *st = j->st;
-	struct slot *s = slot_of(st, j->slot);
-	struct image_topic topic;
-	struct part_conf conf = { .durability = PART_QUORUM };
-	bool later = j->err == E_LIMIT;	/* no descriptor for the folder, or no memory: all of it again (L8) */
-	uint64_t wake = 0;
-
-	if (later) {
-		if (!s->warned)
-			storage_say(st, j->slot, "a log could not be synced yet", j->err, NULL);
-		s->warned = true;
-	} else if (j->err != OK) {
-		say_offline(st, j->slot, j->err);
-		part_offline(st->env->table, j->slot, &wake);
-	} else {
-		storage_conf(st, j->slot, &conf, &topic);
-		int err = part_synced(st->env->table, j->slot, j->sync.gen, j->sync.end, &conf, &wake);
-
-		/* Other errors: truncated or deleted meanwhile, nothing to tell anybody. */
-		j->telling = err == E_AGAIN;
-	}
-	bell_mark_mask(st->env->bells, wake, j->slot);
-	if (j->telling)
-		return;
-	bool more = j->err == OK && j->sync.n_files == PART_SYNC_FILES;	/* it covered the oldest segments only */
-
-	part_sync_end(st->env->table, &j->sync);
-	s->job = NULL;
-	uint32_t slot = j->slot;
-	mem_free(j);
-	if (later)			/* look_at_active() begins the next one */
-		return;
-	synced(st, s, s->covered);
-	if (more) {			/* nobody has to append for the others to be synced */
-		s->again = false;
-		sync_start(st, slot);
-	} else if (s->again || st->draining) {
-		s->again = false;
-		look_at(st, slot);
-	}
-}
-
-static void op_done(struct disk_op *op, int err)
-{
-	struct job *j = op->buf;		/* free for us: SYNC reads nothing */
-
-	if (err != OK && (err != E_LIMIT || j->err == OK))	/* a failed disk is the worse news */
-		j->err = err;
-	if (--j->pending == 0)
-		sync_finish(j);
-}
-
-static void sync_start(struct storage *st, uint32_t slot)
-{
-	struct slot *s = slot_of(st, slot);
-	struct disk *disk = st->env->disk;
-
-	if (s->job) {
-		s->again = true;
-		if (s->job->telling)
-			sync_finish(s->job);
-		return;
-	}
-	account(st, slot);
-	struct job *j = mem_alloc(sizeof *j);
-	j->st = st;
-	j->slot = slot;
-	int err = part_sync_begin(st->env->table, slot, &j->sync);
-	if (err == E_IO && part_slot_state(st->env->table, slot) == PART_OFFLINE)
-		say_offline(st, slot, err);
-	if (err != OK || !j->sync.due) {
-		part_sync_end(st->env->table, &j->sync);
-		mem_free(j);
-		if (err != E_AGAIN && err != E_LIMIT)	/* files changed, or none can be opened: at the next look */
-			synced(st, s, s->unsynced);
-		return;
-	}
-	s->job = j;
-	s->covered = s->unsynced;
-	j->pending = j->sync.n_files + j->sync.dir;
-	for (int i = 0; i < j->sync.n_files; i++) {
-		j->ops[i] = (struct disk_op){ .what = DISK_SYNC, .file = j->sync.file[i], .buf = j, .done = op_done };
-		disk->calls->submit(disk, &j->ops[i]);
-	}
-	if (j->sync.dir) {
-		struct disk_op *op = &j->ops[PART_SYNC_FILES];
-
-		*op = (struct disk_op){ .what = DISK_SYNC_DIR, .path = j->sync.dir_path, .buf = j, .done = op_done };
-		disk->calls->submit(disk, op);
-	}
-	if (j->pending == 0)	/* synced by a process that died before it told */
-		sync_finish(j);
-}
-
 /* ---- life of replicas ---- */
-
-/* Nobody waits for this partition's syncs. */
-static bool is_lazy(struct storage *st, uint32_t slot)
-{
-	struct image_topic topic;
-	struct part_conf conf;
-
-	return !st->draining && storage_conf(st, slot, &conf, &topic) && conf.durability == PART_REPLICATED;
-}
 
 static void alive(void *ctx)
 {
@@ -317,7 +90,7 @@ static void reap_soon(struct storage *st)
 
 static int reap(struct storage *st, uint32_t slot)
 {
-	struct slot *s = slot_of(st, slot);
+	struct slot *s = storage_slot(st, slot);
 	int err = part_slot_reap(st->env->table, slot);
 
 	if (err != OK && err != E_AGAIN && !s->warned) {
@@ -326,7 +99,7 @@ static int reap(struct storage *st, uint32_t slot)
 	}
 	s->watched = false;
 	s->warned &= err != OK;		/* the next replica of this slot has errors of its own */
-	synced(st, s, s->unsynced);
+	sync_forget(st, slot);
 	s->seg = s->pos = s->kept_seg = s->rest_until_us = 0;
 	return err;
 }
@@ -340,7 +113,7 @@ static void reap_next(struct loop_timer *timer)
 
 	st->reaping = false;
 	while (st->reap_at < end && (part_slot_state(t, st->reap_at) != PART_DELETING ||
-				     slot_of(st, st->reap_at)->job || slot_of(st, st->reap_at)->creating))
+				     storage_slot(st, st->reap_at)->job || storage_slot(st, st->reap_at)->creating))
 		st->reap_at++;
 	if (st->reap_at < end) {
 		st->reap_at += reap(st, st->reap_at) != E_AGAIN;
@@ -361,7 +134,7 @@ static void reap_next(struct loop_timer *timer)
 static void recover(struct storage *st, uint32_t slot)
 {
 	struct role_env *env = st->env;
-	struct slot *s = slot_of(st, slot);
+	struct slot *s = storage_slot(st, slot);
 	struct part_counts before, after;
 	struct part_key key;
 	struct part_view v;
@@ -397,7 +170,7 @@ static void announce_opened(struct role_env *env, uint32_t slot)
 
 void storage_created(struct storage *st, uint32_t slot, bool online)
 {
-	slot_of(st, slot)->creating = false;
+	storage_slot(st, slot)->creating = false;
 	if (!online && part_slot_state(st->env->table, slot) == PART_OPENING) {
 		alive(st->env);
 		recover(st, slot);
@@ -406,21 +179,19 @@ void storage_created(struct storage *st, uint32_t slot, bool online)
 	if (part_slot_state(st->env->table, slot) == PART_OPENING)
 		st->unsettled = true;
 	else
-		look_at(st, slot);
+		storage_look(st, slot);
 }
 
-static void look_at(struct storage *st, uint32_t slot)
+void storage_look(struct storage *st, uint32_t slot)
 {
 	struct role_env *env = st->env;
-	struct slot *s = slot_of(st, slot);
+	struct slot *s = storage_slot(st, slot);
 
 	s->creating = s->creating || create_enqueue(st, slot);
 	if (s->creating)
 		return;
-	if (s->job && s->job->telling) {	/* whatever became of the replica: the job has to end */
-		sync_finish(s->job);
-		s = slot_of(st, slot);
-	}
+	sync_resume(st, slot);
+	s = storage_slot(st, slot);
 	if (part_slot_state(env->table, slot) == PART_ONLINE || part_slot_state(env->table, slot) == PART_OFFLINE)
 		damage_look(st, slot);
 	switch (part_slot_state(env->table, slot)) {
@@ -437,10 +208,7 @@ static void look_at(struct storage *st, uint32_t slot)
 			s->watched = true;
 			part_wait_end(env->table, slot);
 		}
-		if (is_lazy(st, slot) && !(s->job && s->job->telling))
-			account(st, slot);
-		else
-			sync_start(st, slot);
+		sync_request(st, slot);
 		return;
 	case PART_DELETING:
 		st->unsettled = true;
@@ -458,7 +226,7 @@ static void look_at_all(struct storage *st)
 {
 	st->unsettled = false;
 	for (uint32_t i = 0; i < part_slots_end(st->env->table); i++) {
-		look_at(st, i);
+		storage_look(st, i);
 		if (i % 64 == 0)
 			alive(st->env);
 	}
@@ -473,14 +241,14 @@ static void check_changed_slots(struct storage *st)
 	st->unsettled = false;
 	for (uint32_t i = 0; i < end; i++) {
 		uint64_t stamp = part_slot_stamp(st->env->table, i);
-		struct slot *s = slot_of(st, i);
+		struct slot *s = storage_slot(st, i);
 
 		if (stamp != s->stamp)
 			st->quiet_checkpoints = 0;
 		else if (stamp != 0 && !s->job && end > LARGE_TABLE && i % RECHECK_CHECKPOINTS != share)
 			continue;
 		s->stamp = stamp;
-		look_at(st, i);
+		storage_look(st, i);
 		alive(st->env);
 	}
 }
@@ -489,84 +257,6 @@ static void check_changed_slots(struct storage *st)
 static bool is_checkpoint_due(struct storage *st)
 {
 	return st->quiet_checkpoints++ % RECHECK_CHECKPOINTS < 2 || part_slots_end(st->env->table) <= LARGE_TABLE;
-}
-
-/* ---- active slots ---- */
-
-/* Retention by size, when there is another segment. All are looked at for that: where there are thousands it comes
- * later, or others would wait for it most of the time. False: it is still due. */
-static bool keep_size(struct storage *st, uint32_t slot)
-{
-	struct slot *s = slot_of(st, slot);
-	uint64_t now = st->env->clock->mono_us(st->env->clock);
-
-	if (s->kept_seg == s->seg)
-		return true;
-	if (now < s->rest_until_us || !retention_slot(st, slot, false))
-		return false;
-	s->kept_seg = s->seg;
-	s->rest_until_us = now + st->retained * REST_US;
-	return true;
-}
-
-/* False: nothing to do for it any more. */
-static bool look_at_active(struct storage *st, uint32_t slot)
-{
-	struct slot *s = slot_of(st, slot);
-	struct image_topic topic;
-	struct part_conf conf;
-	uint64_t pos = s->pos, seg = s->seg;
-
-	if (s->checked_tick != st->ticks / CHECKPOINT_TICKS + 1) {
-		s->checked_tick = st->ticks / CHECKPOINT_TICKS + 1;
-		part_check_active_segment(st->env->table, slot);
-	}
-	if (part_slot_state(st->env->table, slot) != PART_ONLINE || !storage_conf(st, slot, &conf, &topic)) {
-		if (!s->job)
-			synced(st, s, s->unsynced);
-		return s->job != NULL;
-	}
-	account(st, slot);
-	int err = part_reserve(st->env->table, slot, &conf);
-	if (err != OK && err != E_AGAIN && err != E_NOENT && !s->warned) {
-		s->warned = true;
-		storage_say(st, slot, "blocks could not be reserved", err, NULL);
-	}
-	bool kept = topic.conf.retention_bytes < 0 || keep_size(st, slot);
-	bool due = conf.durability != PART_REPLICATED || ++s->looks >= LAZY_LOOKS ||
-		   st->unsynced > st->unsynced_max / 2;
-	if (s->job ? s->job->telling : s->unsynced > 0 && due)
-		sync_start(st, slot);
-	return !kept || s->unsynced > 0 || s->job || pos != s->pos || seg != s->seg;
-}
-
-static void look(struct loop_timer *timer)
-{
-	struct storage *st = timer->user;
-	uint32_t n = 0, slot;
-
-	st->looking = false;
-	part_files_trim(st->env->table);
-	while ((slot = bell_take_noted(st->env->bells)) != UINT32_MAX)
-		look_at(st, slot);
-	for (uint32_t i = 0; i < st->active_n; i++) {
-		slot = st->active[i];
-		if (look_at_active(st, slot))
-			st->active[n++] = slot;
-		else
-			slot_of(st, slot)->active = false;
-	}
-	st->active_n = n;
-	look_later(st);
-}
-
-/* Noted slots are looked for all the time: notes ring nobody. */
-static void look_later(struct storage *st)
-{
-	if (st->looking)
-		return;
-	st->looking = true;
-	st->env->loop->calls->timer_set(st->env->loop, &st->look, ACTIVE_US);
 }
 
 /* ---- what comes by the clock ---- */
@@ -584,6 +274,7 @@ static void tick(struct loop_timer *timer)
 		check_changed_slots(st);
 	part_files_trim(env->table);
 	health_check_table(st);
+	journal_tick(st);
 	retention_watch(st);
 	health_report_evictions(st);
 	if (st->im && !st->unsettled)	/* the replicas of the start are open */
@@ -608,7 +299,7 @@ static bool idle(struct storage *st)
 	for (uint32_t i = 0; i < st->n_slots; i++)
 		if (st->slots[i].job)
 			return false;
-	return !st->unlinking && compact_idle(st) && scrub_idle(st) && create_idle(st);
+	return !st->unlinking && compact_idle(st) && scrub_idle(st) && create_idle(st) && journal_idle(st);
 }
 
 static bool topic_exists(void *ctx, const struct uuid *topic_id)
@@ -623,10 +314,10 @@ static bool topic_exists(void *ctx, const struct uuid *topic_id)
 static void not_written(void *ctx, uint32_t slot, int err)
 {
 	struct storage *st = ctx;
-	struct slot *s = slot_of(st, slot);
+	struct slot *s = storage_slot(st, slot);
 
 	if (part_slot_state(st->env->table, slot) == PART_OFFLINE) {
-		say_offline(st, slot, err);
+		sync_report_offline(st, slot, err);
 	} else if (err != E_NOSPC && !s->warned) {
 		s->warned = true;
 		storage_say(st, slot, "the producers of a replica could not be written", err,
@@ -640,8 +331,11 @@ static int turn(void *ctx)
 	struct role_env *env = st->env;
 
 	bell_beat(env->bells, env->clock->mono_us(env->clock) / 1000);
+	if (journal_run_round(st))
+		return 1;
 	if (!st->draining || !idle(st))
 		return 0;
+	journal_stop(st);
 	/* Clean only if nobody appends behind our back: when the whole broker stops, not this process alone. */
 	bool last = atomic_load(bell_word(env->bells, BELL_DRAINING)) != 0;
 	int err = part_checkpoint(env->table, last);
@@ -661,12 +355,12 @@ void storage_wake(struct role_env *env)
 	image_refresh(st);
 	if (gen != st->im_gen) {	/* durability may be another one, which concerns slots with unsynced records */
 		for (uint32_t slot; (slot = bell_take_noted(env->bells)) != UINT32_MAX;)
-			look_at(st, slot);
+			storage_look(st, slot);
 		for (uint32_t i = 0; i < st->active_n; i++)
-			look_at(st, st->active[i]);
+			storage_look(st, st->active[i]);
 	}
 	for (uint32_t slot; (slot = bell_take(env->bells, &all)) != UINT32_MAX;)
-		look_at(st, slot);
+		storage_look(st, slot);
 	if (all)
 		look_at_all(st);
 }
@@ -710,16 +404,11 @@ int storage_start(struct role_env *env)
 	part_on_progress(env->table, alive, env);
 	part_on_checkpoint(env->table, topic_exists, not_written, st);
 	part_counts(env->table, &before);
-	st->look.fire = look;
-	st->look.user = st;
 	st->reap.fire = reap_next;
 	st->reap.user = st;
 	st->retain.fire = retention_next;
 	st->retain.user = st;
-	st->unsynced_max = env->memory_bytes / BEHIND_SHARE;
-	st->unsynced_max = st->unsynced_max < BEHIND_MIN ? BEHIND_MIN :
-			   st->unsynced_max > BEHIND_MAX ? BEHIND_MAX : st->unsynced_max;
-	atomic_store(bell_word(env->bells, BELL_BEHIND), 0);
+	sync_init(st);
 	int err = part_checkpoint_load(env->table, &st->clean_start);
 	if (err != OK && err != E_NOENT) {
 		env->log(env, 3, "the checkpoint of the log directory cannot be used", err_text(err),
@@ -728,6 +417,9 @@ int storage_start(struct role_env *env)
 		if (err != E_NOSPC)	/* it was read; only the clean mark could not be removed */
 			return err;
 	}
+	err = journal_start(st);
+	if (err != OK)
+		return err;
 	for (uint32_t i = 0; i < part_slots_end(env->table); i++)
 		if (part_slot_state(env->table, i) == PART_ONLINE) {
 			err = part_slot_check(env->table, i);
@@ -743,7 +435,6 @@ int storage_start(struct role_env *env)
 		st->retention_ticks = 1;
 	st->tick.fire = tick;
 	st->tick.user = st;
-	look_later(st);
 	st->sweeping = true;
 	reap_soon(st);
 	compact_start(st);

@@ -8,10 +8,29 @@
 
 #define GARBAGE_MAX 256			/* deleted files that wait for their unlink; others wait for these */
 
-struct slot;				/* storage.c */
+struct job;				/* sync.c */
+struct journaler;			/* journal.c */
 struct scrubber;			/* scrub.c */
 struct compactor;			/* compact.c */
 struct creator;				/* create.c */
+
+struct slot {
+	struct job *job;		/* NULL: no sync in flight */
+	bool again;			/* appended while the job ran */
+	bool watched;			/* part_wait_end() was called */
+	bool warned;
+	bool creating;			/* create.c has it */
+	bool queued;			/* for the next round of the journal */
+	bool active;			/* in storage.active */
+	uint8_t looks;			/* at it as an active one, since it had unsynced bytes */
+	uint64_t stamp;			/* part_slot_stamp() at the last periodic check */
+	uint64_t seg, pos;		/* end of the log when last looked at */
+	uint64_t unsynced;		/* bytes up to there that no finished sync covers */
+	uint64_t covered;		/* by the sync in flight */
+	uint64_t checked_tick;		/* checkpoint interval + 1 in which its active segment was looked for */
+	uint64_t kept_seg;		/* active segment when retention by size was applied last */
+	uint64_t rest_until_us;		/* not before that again */
+};
 
 struct storage {
 	struct role_env *env;
@@ -25,8 +44,7 @@ struct storage {
 	uint64_t ticks, retention_ticks;
 	struct part_counts watched;	/* at the start of the time over which damage is counted */
 	uint64_t watched_us;
-	struct loop_timer tick, look, reap, retain;
-	bool looking;			/* look is armed */
+	struct loop_timer tick, look, pace, reap, retain;
 	bool reaping;			/* reap is armed */
 	bool sweeping;			/* folders of replicas that are gone may be left */
 	uint32_t reap_at;		/* slot */
@@ -37,7 +55,10 @@ struct storage {
 	uint32_t *active;		/* slots */
 	uint32_t active_n, active_cap;
 	uint64_t unsynced, unsynced_max;	/* bytes over all slots */
-	bool behind;
+	bool behind;			/* BELL_BEHIND */
+	bool pacing;			/* pace is armed */
+	uint32_t sync_budget;		/* how many more syncs that nobody waits for this look may start */
+	struct journaler *journaler;
 	char *garbage[GARBAGE_MAX];	/* paths */
 	int n_garbage;
 	bool crowded;			/* there was no room for a file */
@@ -57,12 +78,38 @@ struct storage {
 	uint64_t evictions_us;		/* and when that was */
 };
 
+/* Valid until the next call for a higher slot. */
+struct slot *storage_slot(struct storage *st, uint32_t slot);
+/* Does whatever the slot's state calls for. */
+void storage_look(struct storage *st, uint32_t slot);
 /* Settings of the topic that a slot belongs to; false: not in the image. */
 bool storage_conf(struct storage *st, uint32_t slot, struct part_conf *ret, struct image_topic *ret_topic);
 /* Retention left so many bytes of a log: no more than these can be unsynced. */
 void storage_kept(struct storage *st, uint32_t slot, uint64_t bytes);
 /* Logs an error of a replica. */
 void storage_say(struct storage *st, uint32_t slot, const char *what, int err, const char *hint);
+
+void sync_init(struct storage *st);
+/* An ONLINE replica may have been appended to. */
+void sync_request(struct storage *st, uint32_t slot);
+/* Syncs the replica's own files, after the sync that is in flight. */
+void sync_in_place(struct storage *st, uint32_t slot);
+/* Ends a finished sync that found the partition locked, whatever became of the replica. */
+void sync_resume(struct storage *st, uint32_t slot);
+/* Logs that a sync failed. */
+void sync_report_offline(struct storage *st, uint32_t slot, int err);
+/* The replica is gone, and its unsynced bytes with it. */
+void sync_forget(struct storage *st, uint32_t slot);
+
+/* Replays the journal, and logs why if that fails. */
+int journal_start(struct storage *st) MUST_CHECK;
+void journal_enqueue(struct storage *st, uint32_t slot);
+/* At the end of each turn. True: another round can follow at once. */
+bool journal_run_round(struct storage *st);
+void journal_tick(struct storage *st);
+bool journal_idle(const struct storage *st);
+/* When everything is synced in place: empties the files. */
+void journal_stop(struct storage *st);
 
 /* False: the slot is no new replica. Otherwise it belongs to create.c until that calls storage_created(). */
 bool create_enqueue(struct storage *st, uint32_t slot);

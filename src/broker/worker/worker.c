@@ -227,7 +227,7 @@ int worker_start(struct role_env *env)
 	w->counters = bell_counters(env->bells, env->proc);
 	w->codec = codec_new(&CODEC_LIMITS);
 	w->work_codec = codec_new(&CODEC_LIMITS);
-	w->sessions = fetch_cache_new(w->conf.fetch_sessions, &env->rng);
+	w->sessions = fetch_cache_new(w->conf.fetch_sessions, &env->rng, &w->waits);
 	admit_init(w);
 	w->agent = relay_new(w, "agent", FORWARD_AGENT_MAX);
 	for (int i = 0; i < env->groups; i++) {

@@ -159,22 +159,27 @@ void api_find(struct worker *w, struct str name, const struct uuid *id, int32_t 
 	if (by_id ? !image_topic_by_id(w->im, id, &ret->topic) :
 		    !image_topic_by_name(w->im, name, &ret->topic))
 		return;
-	if (!image_part(w->im, &ret->topic, partition, &ret->part)) {
-		ret->error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+	api_find_partition(w, partition, epoch, ret);
+}
+
+void api_find_partition(struct worker *w, int32_t partition, int32_t epoch, struct api_place *place)
+{
+	place->known = image_part(w->im, &place->topic, partition, &place->part);
+	if (!place->known) {
+		place->error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 		return;
 	}
-	ret->known = true;
 	int32_t self = w->env->node_id;
-	if (!in(ret->part.replicas, ret->part.replicas_n, self))
-		ret->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-	else if (epoch != -1 && epoch < ret->part.leader_epoch)
-		ret->error = KAFKA_FENCED_LEADER_EPOCH;
-	else if (epoch != -1 && epoch > ret->part.leader_epoch)
-		ret->error = KAFKA_UNKNOWN_LEADER_EPOCH;
-	else if (ret->part.leader != self || ret->part.slot == PART_SLOT_NONE || awaits_role(w, &ret->part))
-		ret->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+	if (!in(place->part.replicas, place->part.replicas_n, self))
+		place->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+	else if (epoch != -1 && epoch < place->part.leader_epoch)
+		place->error = KAFKA_FENCED_LEADER_EPOCH;
+	else if (epoch != -1 && epoch > place->part.leader_epoch)
+		place->error = KAFKA_UNKNOWN_LEADER_EPOCH;
+	else if (place->part.leader != self || place->part.slot == PART_SLOT_NONE || awaits_role(w, &place->part))
+		place->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
 	else
-		ret->error = KAFKA_NONE;
+		place->error = KAFKA_NONE;
 }
 
 bool api_endpoint(struct req *q, const struct image_broker *b, struct image_endpoint *ret)

@@ -52,6 +52,8 @@ struct api_place {
 /* id NULL or zero: by name. epoch: current leader epoch of the request or -1 (trap 52). */
 void api_find(struct worker *w, struct str name, const struct uuid *id, int32_t partition,
 	      int32_t epoch, struct api_place *ret);
+/* The same for another partition of place->topic, which was found in the current image. */
+void api_find_partition(struct worker *w, int32_t partition, int32_t epoch, struct api_place *place);
 
 /* Endpoint of a broker on the listener of this request's connection. */
 bool api_endpoint(struct req *q, const struct image_broker *b, struct image_endpoint *ret);

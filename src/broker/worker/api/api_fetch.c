@@ -1,7 +1,7 @@
 /*
  * api_fetch.c - Fetch: find the partitions, read them, wait when there is too little, answer.
  *
- *   api_fetch -> look (read every partition in order)
+ *   api_fetch -> look (fetch_read.c: every partition in order; of a session, those that are awake)
  *     enough, an error, no wait wanted -> finish -> [warm: the disk brings cold ranges] -> answer
  *     a cold batch header              -> warm it, look again
  *     else park: a waiter per partition, a deadline -> ready list -> look again at the turn hook
@@ -9,19 +9,16 @@
  * A follower's Fetch also tells its log end, which is recorded once. With max_bytes = 0 it reads nothing and tells its
  * durable offset instead.
  *
- * Nothing of the data passes through this process: the answer holds file ranges (P6), and a range that is
- * not in the page cache is brought there off the loop before the answer leaves (P8).
+ * But for a few recent batches, which are copied, no data passes through this process: the answer holds file ranges
+ * (P6), and a range that is not in the page cache is brought there off the loop before the answer leaves (P8).
  */
 #include <stddef.h>
 
 #include "base/assert.h"
 #include "broker/latency.h"
 #include "broker/worker/api/api.h"
-#include "broker/worker/api/fetch.h"
 #include "broker/worker/api/fetch_convert.h"
-#include "broker/worker/api/fetch_session.h"
-#include "broker/worker/api/guard.h"
-#include "broker/worker/api/replication.h"
+#include "broker/worker/api/fetch_read.h"
 #include "broker/worker/throttle.h"
 #include "broker/worker/worker.h"
 #include "ipc/topic_traffic.h"
@@ -31,45 +28,14 @@
 #include "wire/kafka_gen.h"
 #include "wire/wire.h"
 
-struct fetch_wait {
-	struct fetch *f;
-	uint32_t i;
-	struct waiter wt;
-};
-
-struct fetch {
-	struct req *q;
-	struct fetch_request *m;
-	struct fetch_session *s;	/* incremental, else NULL */
-	bool make_session;		/* full request that wants one */
-	bool by_id, committed;
-	int32_t replica_id;		/* -1: a consumer */
-	struct fetch_want **wants;
-	struct fetch_got *got;
-	bool *recorded;			/* a follower's progress, by partition; NULL: a consumer */
-	struct fetch_wait *waits;
-	uint32_t n;
-	uint64_t min_bytes, max_bytes;
-	uint64_t bytes;			/* found by the last look */
-	uint64_t there;			/* of what was asked for, with what did not fit (trap 49) */
-	uint64_t cold;			/* that the last look has the disk bring, to see more in the next one */
-	bool at_once;			/* it met an error or a divergence */
-	bool again;			/* it met a cold header */
-	bool parked, expired, failed;
-	uint32_t warming;		/* disk requests that are out */
-	uint32_t tries;			/* looks that met a cold header */
-	struct reply *reply;		/* ready but for what is warming */
-	struct fetch *prev_ready, *next_ready;
-	bool is_ready;
-};
-
 #define COLD_TRIES 32			/* memory is short when what was just read is gone again */
 /* What a request may keep while it waits: much more than it takes for the partitions that it waits for. */
-#define WAIT_BYTES ((size_t)64 << 10)
+#define WAIT_BYTES ((size_t)128 << 10)
 #define WAIT_EACH ((size_t)2048)
 
 static void look(struct fetch *f);
 static void let_go(struct fetch *f);
+static bool watch(struct fetch *f, struct fetch_want *want);
 
 /* ---- ready list ----------------------------------------------------------------------------- */
 
@@ -100,22 +66,13 @@ static void ready_remove(struct fetch *f)
 		f->next_ready->prev_ready = f->prev_ready;
 }
 
-static void unpark(struct fetch *f)
-{
-	if (!f->parked)
-		return;
-	f->parked = false;
-	for (uint32_t i = 0; i < f->n; i++)
-		wait_remove(&f->q->w->waits, &f->waits[i].wt);
-}
-
 void fetch_run_ready(struct worker *w)
 {
 	while (w->fetch_ready) {
 		struct fetch *f = w->fetch_ready;
 
 		ready_remove(f);
-		unpark(f);
+		f->parked = false;
 		look(f);
 	}
 }
@@ -125,7 +82,7 @@ static void read_again(struct req *q)
 	struct fetch *f = q->op;
 
 	f->reply = NULL;
-	f->waits = NULL;		/* park() sets the deadline again */
+	f->timed = false;		/* park() sets the deadline again */
 	look(f);
 }
 
@@ -182,8 +139,7 @@ static void on_warm(struct disk_op *op, int err)
 	send_reply(f, f->reply);
 }
 
-/* False: no memory left for it. */
-static bool warm_up(struct fetch *f, const struct fetch_want *want, const struct fetch_got *g, bool hold)
+bool fetch_warm_up(struct fetch *f, const struct fetch_want *want, const struct fetch_got *g, bool hold)
 {
 	const struct part_range *range = &g->range;
 	struct warm *wm = arena_alloc(&f->q->arena, sizeof *wm);
@@ -199,259 +155,6 @@ static bool warm_up(struct fetch *f, const struct fetch_want *want, const struct
 	f->warming++;
 	disk->calls->submit(disk, &wm->op);
 	return true;
-}
-
-/* ---- one look at one partition --------------------------------------------------------------- */
-
-static bool is_replica(const struct api_place *p, int32_t id)
-{
-	for (int32_t i = 0; i < p->part.replicas_n; i++)
-		if (p->part.replicas[i] == id)
-			return true;
-	return false;
-}
-
-/* [KIP-392] A consumer that names its rack may read from a follower, as long as that is in sync. */
-static bool may_read_follower(const struct fetch *f, const struct api_place *p)
-{
-	int32_t self = f->q->w->env->node_id;
-
-	if (f->replica_id >= 0 || f->m->rack_id.len <= 0 || !p->known || p->part.slot == PART_SLOT_NONE ||
-	    p->part.leader == self)
-		return false;
-	return image_in_sync(&p->part, self);
-}
-
-static void find(struct fetch *f, const struct fetch_want *want, struct api_place *place)
-{
-	api_find(f->q->w, want->topic, f->by_id ? &want->topic_id : NULL, want->partition,
-		 want->leader_epoch, place);
-	if (place->error == KAFKA_NOT_LEADER_OR_FOLLOWER && may_read_follower(f, place))
-		place->error = KAFKA_NONE;
-	if (f->by_id && uuid_is_zero(&want->topic_id))
-		place->error = KAFKA_UNKNOWN_TOPIC_ID;
-	guard_fetch(f->q, f->replica_id >= 0, f->by_id ? STR_NULL : want->topic, place);
-	if (place->error == KAFKA_NONE && f->replica_id >= 0 && !is_replica(place, f->replica_id))
-		place->error = want->leader_epoch >= 0 ? KAFKA_UNKNOWN_LEADER_EPOCH :
-							 KAFKA_NOT_LEADER_OR_FOLLOWER; /* trap 57 */
-}
-
-static void set_error(struct fetch *f, struct fetch_got *g, int16_t error)
-{
-	g->error = error;
-	g->high_watermark = g->last_stable = g->log_start = -1;
-	f->at_once = true;
-}
-
-/* Trap 53. True: the answer of this partition is its divergence (or an error). */
-static bool diverges(struct fetch *f, const struct fetch_want *want, struct fetch_got *g)
-{
-	struct part_epoch_end end;
-
-	if (want->last_epoch < 0)
-		return false;
-	int err = part_epoch_end(f->q->w->env->table, g->slot, want->last_epoch, &end);
-	if (err != OK) {
-		set_error(f, g, api_part_error(f->q->w, g->slot, err));
-		return true;
-	}
-	if (end.epoch < 0 || end.end_offset < 0) {
-		set_error(f, g, KAFKA_OFFSET_OUT_OF_RANGE);
-		return true;
-	}
-	if (end.epoch >= want->last_epoch && end.end_offset >= want->offset)
-		return false;
-	g->diverging_epoch = end.epoch;
-	g->diverging_end = end.end_offset;
-	f->at_once = true;
-	return true;
-}
-
-/* Whole batches seldom fill what the client has room for: where more is there, it counts as filled. */
-static uint64_t counts(const struct fetch_want *want, const struct fetch_got *g)
-{
-	return g->range.next_offset < g->limit && want->max_bytes > g->range.len ? want->max_bytes : g->range.len;
-}
-
-/* What a read_committed consumer must skip in the range. */
-static int find_aborted(struct fetch *f, const struct fetch_want *want, struct fetch_got *g, const struct part_view *v)
-{
-	struct part_table *table = f->q->w->env->table;
-	struct part_aborted *found = NULL;
-	int err = E_LIMIT;
-
-	for (uint32_t max = 0; err == E_LIMIT; max = max ? max * 8 : 16) {
-		if (max > 0 && !(found = arena_array(&f->q->arena, max, sizeof *found)))
-			break;
-		err = part_aborted(table, g->slot, v, want->offset, g->range.next_offset, found, max, &g->aborted_n);
-	}
-	g->aborted = found;
-	return err;
-}
-
-static void read_range(struct fetch *f, const struct fetch_want *want, struct fetch_got *g,
-		       const struct part_view *v)
-{
-	uint64_t left = f->max_bytes > f->bytes ? f->max_bytes - f->bytes : 0;
-	/* Trap 47. Before version 3, consumers do not rotate their partitions to give each a turn at being first. */
-	bool first = f->bytes == 0 || (f->q->version < 3 && left > 0);
-	uint32_t room = left < want->max_bytes ? (uint32_t)left : want->max_bytes;
-
-	if (want->offset >= g->limit || (!first && room == 0))
-		return;
-	int err = part_read(f->q->w->env->table, g->slot, v, want->offset, g->limit, room, first, &g->range);
-	if (err == E_AGAIN) {
-		/* WHY not all: of a thousand partitions it is a GB, and what others want from the disk waits for it. */
-		if (f->again && f->cold >= f->max_bytes) {
-			part_range_release(f->q->w->env->table, &g->range);
-		} else if (warm_up(f, want, g, true)) {
-			f->again = true;
-			f->cold += g->range.len;
-		} else {		/* the client asks again, with an arena of its own */
-			part_range_release(f->q->w->env->table, &g->range);
-			f->at_once = true;
-		}
-		g->range.len = 0;
-		return;
-	}
-	if (err == OK && f->committed && f->replica_id < 0 && g->range.len > 0 &&
-	    (err = find_aborted(f, want, g, v)) != OK)
-		part_range_release(f->q->w->env->table, &g->range);
-	if (err != OK) {
-		g->range.len = 0;
-		set_error(f, g, api_part_error(f->q->w, g->slot, err));
-		return;
-	}
-	f->bytes += g->range.len;
-	g->there = counts(want, g);
-	f->there += g->there;
-}
-
-static int64_t limit_of(const struct fetch *f, const struct part_view *v)
-{
-	return f->replica_id >= 0 ? v->end : f->committed ? v->last_stable : v->high_watermark;
-}
-
-/* After a busy lock the worker is woken for the slot, and a parked request comes here again. False: an error is set. */
-static bool record_progress(struct fetch *f, uint32_t i)
-{
-	struct fetch_want *want = f->wants[i];
-	struct fetch_got *g = &f->got[i];
-	struct worker *w = f->q->w;
-	struct part_progress progress = {
-		.id = f->replica_id, .leader_epoch = want->leader_epoch,
-		.broker_epoch = f->m->replica_state.replica_epoch,
-		.offset = want->offset, .durable = f->m->max_bytes == 0, .log_start = want->log_start,
-	};
-	bool first;
-
-	if (f->recorded[i] || want->leader_epoch < 0 || part_get_role(w->env->table, g->slot).kind == PART_SOLE) {
-		f->recorded[i] = true;
-		return true;
-	}
-	int err = replication_record_progress(w, g->slot, &progress, &first);
-
-	f->recorded[i] = err == OK;
-	if (first)
-		want->told_high_watermark = -1;		/* the response names it, and the follower reports again */
-	if (err == OK || (err == E_AGAIN && !progress.durable))
-		return true;
-	set_error(f, g, err == E_AGAIN ? KAFKA_REPLICA_NOT_AVAILABLE : KAFKA_NOT_LEADER_OR_FOLLOWER);
-	return false;
-}
-
-/* A follower has to learn this without waiting for records. */
-static bool follower_has_news(const struct fetch *f, uint32_t i, const struct part_view *v)
-{
-	const struct fetch_want *want = f->wants[i];
-
-	return f->s && (want->told_log_start != v->log_start || want->told_high_watermark < 0 ||
-			(want->told_high_watermark != v->high_watermark &&
-			 part_has_follower_reads(f->q->w->env->table, f->got[i].slot)));
-}
-
-static void serve_follower(struct fetch *f, uint32_t i, const struct part_view *v, bool throttled)
-{
-	const struct fetch_want *want = f->wants[i];
-	struct fetch_got *g = &f->got[i];
-
-	if (want->offset > v->end || (want->offset < v->log_start && f->m->max_bytes != 0)) {
-		set_error(f, g, KAFKA_OFFSET_OUT_OF_RANGE);
-		g->log_start = v->log_start;		/* where the follower starts again */
-	} else if (record_progress(f, i) && f->m->max_bytes != 0) {
-		f->at_once |= follower_has_news(f, i, v);
-		if (throttled && !replication_may_send(f->q->w))
-			return;
-		read_range(f, want, g, v);
-		if (throttled)
-			replication_count_sent(f->q->w, g->range.len);
-	}
-}
-
-static void serve_consumer(struct fetch *f, uint32_t i, const struct part_view *v)
-{
-	const struct fetch_want *want = f->wants[i];
-	struct fetch_got *g = &f->got[i];
-
-	if (want->offset < v->log_start || want->offset > v->end) {	/* trap 51; only the leader can tell */
-		set_error(f, g, v->leads ? KAFKA_OFFSET_OUT_OF_RANGE : KAFKA_NOT_LEADER_OR_FOLLOWER);
-		return;
-	}
-	g->read_replica = replication_read_replica(f->q, g->slot, f->m->rack_id, want->offset);
-	g->redirected = g->read_replica >= 0;
-	f->at_once |= g->redirected;
-	if (!g->redirected)
-		read_range(f, want, g, v);
-}
-
-/* Clients retry a storage error silently. That is right while another replica can take over, and endless otherwise. */
-static void expose_damage(struct fetch *f, struct fetch_got *g, const struct api_place *place)
-{
-	if (g->error == KAFKA_KAFKA_STORAGE_ERROR && place->part.isr_n <= 1 &&
-	    part_damage_state(f->q->w->env->table, g->slot) == PART_DAMAGE_CONFIRMED)
-		g->error = KAFKA_CORRUPT_MESSAGE;
-}
-
-static void look_at(struct fetch *f, uint32_t i)
-{
-	const struct fetch_want *want = f->wants[i];
-	struct fetch_got *g = &f->got[i];
-	struct worker *w = f->q->w;
-	struct api_place place;
-	struct part_view v;
-
-	*g = (struct fetch_got){ .slot = PART_SLOT_NONE, .diverging_end = -1, .leader = -1, .leader_epoch = -1 };
-	find(f, want, &place);
-	if (place.error != KAFKA_NONE) {
-		set_error(f, g, place.error);
-		if (place.known && (place.error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
-				    place.error == KAFKA_FENCED_LEADER_EPOCH)) {
-			g->leader = place.part.leader;
-			g->leader_epoch = place.part.leader_epoch;
-		}
-		return;
-	}
-	g->slot = place.part.slot;
-	g->topic_id = place.topic.id;
-	int err = part_view(w->env->table, g->slot, &place.topic.id, &v);
-	if (err != OK) {
-		set_error(f, g, api_part_error(w, g->slot, err));
-		expose_damage(f, g, &place);
-		return;
-	}
-	g->high_watermark = v.high_watermark;
-	g->last_stable = v.last_stable;
-	g->log_start = v.log_start;
-	g->limit = limit_of(f, &v);
-	if (!v.leads && place.part.leader == w->env->node_id)
-		set_error(f, g, KAFKA_NOT_LEADER_OR_FOLLOWER);
-	else if (v.leads && diverges(f, want, g))
-		return;
-	else if (f->replica_id >= 0)
-		serve_follower(f, i, &v, replication_is_throttled(&place, f->replica_id));
-	else
-		serve_consumer(f, i, &v);
-	expose_damage(f, g, &place);
 }
 
 /* ---- the answer ----------------------------------------------------------------------------- */
@@ -476,9 +179,14 @@ static void session_answer(struct fetch *f, struct fetch_answer *a)
 	if (f->s) {
 		a->session_id = f->s->id;
 		for (uint32_t i = 0; i < f->n; i++) {
-			f->got[i].left_out = !is_news(f->wants[i], &f->got[i]);
+			struct fetch_want *want = f->wants[i];
+
+			f->got[i].left_out = !is_news(want, &f->got[i]);
 			if (f->got[i].range.len > 0)
-				fetch_session_to_tail(f->s, f->wants[i]);
+				fetch_session_to_tail(f->s, want);
+			else if (want->quiet && !want->woken &&
+				 !(watch(f, want) && fetch_has_moved(f, want, &f->got[i])))
+				fetch_session_sleep(f->s, want);
 		}
 		return;
 	}
@@ -492,8 +200,10 @@ static void session_answer(struct fetch *f, struct fetch_answer *a)
 
 static void let_go(struct fetch *f)
 {
-	unpark(f);
+	f->parked = false;
 	ready_remove(f);
+	for (uint32_t i = 0; i < f->n && !f->incremental; i++)
+		wait_remove(&f->q->w->waits, &f->wants[i]->waiter);
 	if (f->s)
 		fetch_session_put(f->q->w->sessions, f->s);
 	f->s = NULL;
@@ -540,7 +250,7 @@ static void finish(struct fetch *f)
 		if (f->got[i].range.len > 0 && f->replica_id < 0)
 			traffic_add(w->env->bells, &f->got[i].topic_id, TRAFFIC_BYTES_OUT, f->got[i].range.len);
 		if (f->got[i].range.len > 0 && !f->got[i].range.warm)
-			warm_up(f, f->wants[i], &f->got[i], false);
+			fetch_warm_up(f, f->wants[i], &f->got[i], false);
 	}
 	a.endpoints = e.at;
 	a.endpoint_ids = e.ids;
@@ -564,54 +274,33 @@ static void finish(struct fetch *f)
 
 /* ---- waiting -------------------------------------------------------------------------------- */
 
-static bool changed(struct fetch *f, uint32_t i)
+/* The callback of every want's waiter. */
+static void on_wake(struct waiter *waiter)
 {
-	const struct fetch_got *g = &f->got[i];
-	struct api_place place;
-	struct part_view v;
+	struct fetch_want *want = (struct fetch_want *)((char *)waiter - offsetof(struct fetch_want, waiter));
+	struct fetch *f = want->session ? want->session->fetch : want->fetch;
 
-	find(f, f->wants[i], &place);
-	if (place.error != KAFKA_NONE || place.part.slot != g->slot ||
-	    part_view(f->q->w->env->table, g->slot, &g->topic_id, &v) != OK)
-		return true;
-	if (f->replica_id >= 0 && (!f->recorded[i] || follower_has_news(f, i, &v)))
-		return true;
-	return limit_of(f, &v) > g->limit || v.log_start > f->wants[i]->offset || v.end < f->wants[i]->offset;
+	want->stale = want->woken = true;
+	if (want->session)
+		fetch_session_wake(want->session, want);
+	if (!f)
+		wait_remove(want->session->waits, waiter);
+	else if (f->parked && !f->is_ready && fetch_is_worth_a_look(f, want))
+		ready_push(f);
 }
 
-/*
- * Something changed: is it worth a look at all partitions? WHY: who waits for much in a thousand of them would cost
- * that look for each record that anybody produces. So new data is counted in its own partition first.
- */
-static bool enough(struct fetch *f, uint32_t i)
+/* True: the waiter is new, so a change since the last look has gone unnoticed (W2). */
+static bool watch(struct fetch *f, struct fetch_want *want)
 {
-	struct part_table *table = f->q->w->env->table;
-	const struct fetch_want *want = f->wants[i];
-	struct fetch_got *g = &f->got[i];
-	struct part_view v;
+	struct waits *waits = &f->q->w->waits;
+	bool log_end = f->replica_id >= 0;
 
-	if (f->n == 1 || f->min_bytes <= 1 || part_view(table, g->slot, &g->topic_id, &v) != OK ||
-	    limit_of(f, &v) <= g->limit)
-		return true;
-	g->limit = limit_of(f, &v);
-	int err = part_read(table, g->slot, &v, want->offset, g->limit, want->max_bytes, f->there == g->there,
-			    &g->range);
-	uint64_t there = err == OK ? counts(want, g) : 0;
-
-	if (err == OK || err == E_AGAIN)
-		part_range_release(table, &g->range);
-	g->range.len = 0;
-	f->there += there - g->there;
-	g->there = there;
-	return err != OK || f->there >= f->min_bytes;
-}
-
-static void on_wake(struct waiter *wt)
-{
-	struct fetch_wait *fw = (struct fetch_wait *)((char *)wt - offsetof(struct fetch_wait, wt));
-
-	if (!fw->f->is_ready && changed(fw->f, fw->i) && enough(fw->f, fw->i))
-		ready_push(fw->f);
+	if (want->waiter.ws && want->waiter.ws->slot == want->slot && want->waiter.log_end == log_end)
+		return false;
+	wait_remove(waits, &want->waiter);
+	want->waiter = (struct waiter){ .wake = on_wake, .log_end = log_end };
+	wait_add(waits, &want->waiter, want->slot);
+	return true;
 }
 
 static void on_deadline(struct wait_timer *t)
@@ -636,43 +325,58 @@ static void park(struct fetch *f)
 	struct worker *w = q->w;
 
 	drop_ranges(f);
-	if (!f->waits) {
-		bool kept = q->arena.total <= WAIT_BYTES + WAIT_EACH * f->n;
-
+	if (!f->timed) {
 		/* One that unfolds to more, by topics without partitions or one many times, does not wait. */
-		f->waits = kept ? arena_array(&q->arena, f->n, sizeof *f->waits) : NULL;
-		if (!f->waits) {
+		if (q->arena.total > WAIT_BYTES + WAIT_EACH * (f->s ? f->s->n : f->n)) {
 			f->expired = true;
 			look(f);
 			return;
 		}
+		f->timed = true;
 		count_add(w, COUNT_FETCH_PARKED, 1);
 		q->timer.fire = on_deadline;
 		wait_timer_set(&w->waits, &q->timer, q->start_us + (uint64_t)f->m->max_wait_ms * 1000);
 	}
 	f->parked = true;
 	q->on_gone = on_gone;
-	for (uint32_t i = 0; i < f->n; i++) {
-		f->waits[i] = (struct fetch_wait){ .f = f, .i = i, .wt = { .wake = on_wake,
-									   .log_end = f->replica_id >= 0 } };
-		wait_add(&w->waits, &f->waits[i].wt, f->got[i].slot);
-		if ((!f->recorded || f->recorded[i]) && changed(f, i))	/* between the look and the bit (W2) */
-			ready_push(f);
+	for (uint32_t i = 0; i < f->n; i++)
+		if (watch(f, f->wants[i]) && fetch_has_moved(f, f->wants[i], &f->got[i]))
+			on_wake(&f->wants[i]->waiter);
+}
+
+/* Only the wants of a session that are awake take part. False: no memory. */
+static bool list_awake(struct fetch *f)
+{
+	struct arena *arena = &f->q->arena;
+
+	if (!f->wants || f->s->awake_n > f->capacity) {
+		uint32_t doubled = 2 * f->s->awake_n + 8;
+
+		f->capacity = doubled < f->s->n ? doubled : f->s->n;
+		f->wants = arena_array(arena, f->capacity, sizeof(struct fetch_want *));
+		f->got = arena_array(arena, f->capacity, sizeof *f->got);
 	}
+	f->n = f->wants && f->got ? f->s->awake_n : 0;
+	if (f->n > 0)
+		fetch_session_list_awake(f->s, f->wants);
+	return f->wants && f->got;
 }
 
 static void look(struct fetch *f)
 {
-	f->bytes = f->there = f->cold = 0;
-	f->at_once = f->again = false;
-	for (uint32_t i = 0; i < f->n; i++)
-		look_at(f, i);
+	if (f->s && !list_awake(f)) {
+		let_go(f);
+		f->q->on_gone = NULL;
+		req_close(f->q);
+		return;
+	}
+	fetch_read_partitions(f);
 	if (f->again && !f->expired) {
 		drop_ranges(f);
 		f->q->on_gone = NULL;	/* on_warm() looks again, whoever is there then */
 		return;
 	}
-	if (f->expired || f->at_once || f->n == 0 || f->m->max_wait_ms <= 0 || f->there >= f->min_bytes)
+	if (f->expired || f->at_once || (f->n == 0 && !f->s) || f->m->max_wait_ms <= 0 || f->there >= f->min_bytes)
 		finish(f);
 	else
 		park(f);
@@ -704,20 +408,30 @@ static bool wants_of_request(struct fetch *f)
 	for (int32_t t = 0; t < m->topics_n; t++)
 		for (int32_t i = 0; i < m->topics[t].partitions_n; i++) {
 			fetch_want_of(&m->topics[t], &m->topics[t].partitions[i], &v[f->n]);
+			v[f->n].fetch = f;
 			f->wants[f->n] = &v[f->n];
 			f->n++;
 		}
-	return fetch_wants_once(f->q->w->sessions, arena, f->by_id, f->wants, &f->n);
+	if (fetch_wants_once(f->q->w->sessions, arena, f->by_id, f->wants, &f->n))
+		f->got = arena_array(arena, f->n + 1, sizeof *f->got);
+	return f->got != NULL;
 }
 
-static bool wants_of_session(struct fetch *f)
+/* Now and then all partitions of a follower are looked at, which tells the agent that it has not gone silent. */
+static void begin_session(struct fetch *f)
 {
-	f->wants = arena_array(&f->q->arena, f->s->n + 1, sizeof(struct fetch_want *));
-	if (!f->wants)
-		return false;
-	for (struct fetch_want *w = f->s->first; w; w = w->next)
-		f->wants[f->n++] = w;
-	return true;
+	struct fetch_session *s = f->s;
+	struct worker *w = f->q->w;
+	bool refresh = f->q->start_us - s->refreshed_us > (uint64_t)w->conf.follower_silence_ms * 1000 / 4;
+
+	f->incremental = true;
+	s->fetch = f;
+	if (refresh || f->m->rack_id.len > 0) {	/* the preferred replica may change while the partition does not */
+		s->refreshed_us = f->q->start_us;
+		fetch_session_wake_all(s);
+	}
+	for (struct fetch_want *want = s->awake; want; want = want->next_awake)
+		want->recorded = want->woken = false;
 }
 
 /* The four kinds of request of KIP-227. Returns Kafka's code; -2: no memory. */
@@ -729,9 +443,9 @@ static int16_t find_wants(struct fetch *f)
 	if (m->session_epoch > 0) {
 		int16_t error = fetch_session_take(w->sessions, m, f->by_id, worker_now_us(w), &f->s);
 
-		if (error != KAFKA_NONE || !f->s)
-			return error;
-		return wants_of_session(f) ? KAFKA_NONE : -2;
+		if (error == KAFKA_NONE && f->s)
+			begin_session(f);
+		return error;
 	}
 	if (m->session_id != 0)
 		fetch_session_close(w->sessions, m->session_id);
@@ -777,14 +491,11 @@ void api_fetch(struct req *q)
 		answer_error(f, error);
 		return;
 	}
-	f->got = error == KAFKA_NONE ? arena_array(&q->arena, f->n + 1, sizeof *f->got) : NULL;
-	if (f->got && f->replica_id >= 0)
-		f->recorded = arena_array(&q->arena, f->n + 1, sizeof *f->recorded);
-	if (!f->got || (f->replica_id >= 0 && !f->recorded)) {
+	if (error != KAFKA_NONE) {
 		let_go(f);
 		req_close(q);
 		return;
 	}
-	count_add(w, COUNT_FETCH_REQUESTS, f->n);
+	count_add(w, COUNT_FETCH_REQUESTS, f->s ? f->s->n : f->n);
 	look(f);
 }

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "broker/worker/reply.h"
+#include "broker/worker/wait.h"
 #include "meta/image.h"
 #include "part/part.h"
 
@@ -21,6 +22,20 @@ struct fetch_want {			/* one partition a client wants to read */
 	int64_t offset;
 	int64_t log_start;		/* of a follower */
 	uint32_t max_bytes;
+	/* What the last look found. */
+	uint32_t slot;
+	int64_t limit;			/* what may be read: below this */
+	uint64_t there;			/* bytes of it that count for min_bytes */
+	bool quiet;			/* neither records nor anything else that is urgent */
+	bool recorded;			/* a follower's progress */
+	bool stale;			/* the waiter was woken since that look */
+	bool woken;			/* or at any time since the request began */
+	bool asleep;			/* in a session, which leaves it out of requests until its waiter is woken */
+	struct waiter waiter;
+	struct fetch *fetch;		/* that it belongs to, unless it belongs to a session */
+	struct fetch_session *session;
+	uint64_t rank;			/* its place in the session's order */
+	struct fetch_want *prev_awake, *next_awake;
 	/* In a session: what the client was told last. */
 	int64_t told_high_watermark, told_log_start;
 	struct fetch_want *prev, *next;	/* order in which partitions are served (trap 48) */
@@ -33,14 +48,13 @@ struct fetch_got {			/* what became of it */
 	uint32_t slot;			/* PART_SLOT_NONE: not found here */
 	struct uuid topic_id;
 	int64_t high_watermark, last_stable, log_start;
-	int64_t limit;			/* what may be read: below this */
-	uint64_t there;			/* bytes of it that count for min_bytes */
 	int32_t diverging_epoch;	/* with diverging_end >= 0 */
 	int64_t diverging_end;		/* -1: does not diverge */
 	int32_t leader, leader_epoch;	/* with errors 6 and 74 (trap 60); leader -1: not given */
 	bool redirected;		/* the consumer is to read from read_replica */
 	int32_t read_replica;
 	struct part_range range;	/* len 0: no records */
+	const uint8_t *copy;		/* NULL, or the range's bytes; it holds no file then */
 	bool has_records;		/* fetch_encode() gave the range to the reply */
 	const struct part_aborted *aborted;	/* transactions with records in the range */
 	uint32_t aborted_n;

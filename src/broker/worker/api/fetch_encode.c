@@ -105,7 +105,10 @@ static void part(struct out *o, const struct fetch_answer *a, const struct fetch
 		buf_be32(b, g->redirected ? (uint32_t)g->read_replica : UINT32_MAX);
 	count(o, (uint32_t)g->range.len);
 	if (g->range.len > 0) {
-		reply_add_file(o->r, &g->range);
+		if (g->copy)
+			buf_put(b, g->copy, g->range.len);
+		else
+			reply_add_file(o->r, &g->range);
 		g->range.len = 0;
 		g->has_records = true;
 	}

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/worker/api/topic_create.h"
+#include "log/log.h"
 #include "wire/kafka_error.h"
 
 #define BUCKETS 256
@@ -14,6 +15,8 @@ struct fetch_cache {
 	uint32_t max, n;
 	uint64_t bytes;
 	struct rng *rng;
+	struct waits *waits;
+	uint8_t *copy_buffer;
 	struct sip_key key;
 	struct fetch_session *bucket[BUCKETS];
 	struct fetch_session *oldest, *newest;
@@ -87,6 +90,7 @@ static void grow(struct fetch_session *s)
 
 static void link_tail(struct fetch_session *s, struct fetch_want *w)
 {
+	w->rank = ++s->ranks;
 	w->next = NULL;
 	w->prev = s->last;
 	if (s->last)
@@ -114,6 +118,58 @@ void fetch_session_to_tail(struct fetch_session *s, struct fetch_want *w)
 	link_tail(s, w);
 }
 
+void fetch_session_sleep(struct fetch_session *s, struct fetch_want *w)
+{
+	if (w->asleep)
+		return;
+	w->asleep = true;
+	*(w->prev_awake ? &w->prev_awake->next_awake : &s->awake) = w->next_awake;
+	if (w->next_awake)
+		w->next_awake->prev_awake = w->prev_awake;
+	s->awake_n--;
+}
+
+void fetch_session_wake(struct fetch_session *s, struct fetch_want *w)
+{
+	if (!w->asleep)
+		return;
+	w->asleep = false;
+	w->prev_awake = NULL;
+	w->next_awake = s->awake;
+	if (s->awake)
+		s->awake->prev_awake = w;
+	s->awake = w;
+	s->awake_n++;
+}
+
+void fetch_session_wake_all(struct fetch_session *s)
+{
+	for (struct fetch_want *w = s->first; w; w = w->next)
+		fetch_session_wake(s, w);
+}
+
+static int compare_ranks(const void *a, const void *b)
+{
+	uint64_t x = (*(struct fetch_want *const *)a)->rank, y = (*(struct fetch_want *const *)b)->rank;
+
+	return (x > y) - (x < y);
+}
+
+void fetch_session_list_awake(const struct fetch_session *s, struct fetch_want **ret)
+{
+	uint32_t n = 0;
+
+	if (s->awake_n > s->n / 16) {	/* cheaper than sorting */
+		for (struct fetch_want *w = s->first; w; w = w->next)
+			if (!w->asleep)
+				ret[n++] = w;
+		return;
+	}
+	for (struct fetch_want *w = s->awake; w; w = w->next_awake)
+		ret[n++] = w;
+	log_sort(ret, n, sizeof(struct fetch_want *), compare_ranks);
+}
+
 static uint64_t want_bytes(const struct fetch_want *w)
 {
 	return sizeof *w + (w->topic.len > 0 ? (uint64_t)w->topic.len : 0);
@@ -134,6 +190,7 @@ static struct fetch_want *add(struct fetch_cache *c, struct fetch_session *s, co
 
 	if (*at) {
 		take_over(*at, w);
+		fetch_session_wake(s, *at);
 		return *at;
 	}
 	if (!possible(s->names.by_id, w) || c->bytes + want_bytes(w) > BYTES_MAX)
@@ -141,6 +198,11 @@ static struct fetch_want *add(struct fetch_cache *c, struct fetch_session *s, co
 	struct fetch_want *own = mem_alloc(want_bytes(w));
 	*own = *w;
 	own->chain = NULL;
+	own->waiter = (struct waiter){ .ws = NULL };
+	own->fetch = NULL;
+	own->session = s;
+	own->asleep = true;
+	fetch_session_wake(s, own);
 	own->told_high_watermark = own->told_log_start = -1;
 	own->topic = (struct str){ (char *)(own + 1), w->topic.len > 0 ? w->topic.len : 0 };
 	if (w->topic.len > 0)
@@ -154,6 +216,7 @@ static struct fetch_want *add(struct fetch_cache *c, struct fetch_session *s, co
 
 static void want_free(struct fetch_cache *c, struct fetch_want *w)
 {
+	wait_remove(c->waits, &w->waiter);
 	c->bytes -= want_bytes(w);
 	mem_free(w);
 }
@@ -167,6 +230,7 @@ static void forget(struct fetch_cache *c, struct fetch_session *s, const struct 
 	struct fetch_want *w = *at;
 	*at = w->chain;
 	unlink_want(s, w);
+	fetch_session_sleep(s, w);
 	s->n--;
 	want_free(c, w);
 }
@@ -283,6 +347,7 @@ void fetch_session_put(struct fetch_cache *c, struct fetch_session *s)
 {
 	must(s->busy);		/* S1 */
 	s->busy = false;
+	s->fetch = NULL;
 	s->epoch = s->epoch == INT32_MAX ? 1 : s->epoch + 1;
 	if (s->dead)
 		drop(c, s);
@@ -334,6 +399,7 @@ int32_t fetch_session_make(struct fetch_cache *c, const struct conn *owner, bool
 	s->epoch = 1;
 	s->names = (struct fetch_names){ .by_id = by_id, .key = &c->key };
 	s->owner = owner;
+	s->waits = c->waits;
 	s->used_us = now_us;
 	for (uint32_t i = 0; i < n; i++) {
 		struct fetch_want *w = add(c, s, wants[i]);
@@ -371,12 +437,13 @@ void fetch_want_of(const struct fetch_request_fetch_topic *t, const struct fetch
 	};
 }
 
-struct fetch_cache *fetch_cache_new(uint32_t max, struct rng *rng)
+struct fetch_cache *fetch_cache_new(uint32_t max, struct rng *rng, struct waits *waits)
 {
 	struct fetch_cache *c = mem_alloc(sizeof *c);
 
 	c->max = max;
 	c->rng = rng;
+	c->waits = waits;
 	c->key = (struct sip_key){ rng_next(rng), rng_next(rng) };
 	return c;
 }
@@ -387,5 +454,13 @@ void fetch_cache_free(struct fetch_cache *c)
 		return;
 	while (c->oldest)
 		drop(c, c->oldest);
+	mem_free(c->copy_buffer);
 	mem_free(c);
+}
+
+uint8_t *fetch_cache_copy_buffer(struct fetch_cache *c)
+{
+	if (!c->copy_buffer)
+		c->copy_buffer = mem_resize(NULL, FETCH_COPY_BYTES);
+	return c->copy_buffer;
 }

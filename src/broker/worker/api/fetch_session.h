@@ -10,6 +10,7 @@
  * Invariants
  *   S1 a session with a request in processing is busy: it is neither changed, evicted nor freed by others.
  *   S2 wants of a session are in the order in which they are served; each (topic, partition) once.
+ *   S3 a want that is asleep has a waiter on its partition, and the client knows all that a look would find.
  */
 #ifndef BROKER_FETCH_SESSION_H
 #define BROKER_FETCH_SESSION_H
@@ -20,6 +21,7 @@
 #include "wire/kafka_gen.h"
 
 #define FETCH_EPOCH_FINAL (-1)
+#define FETCH_COPY_BYTES (512u << 10)
 
 struct arena;
 struct conn;
@@ -41,12 +43,18 @@ struct fetch_session {
 	uint64_t used_us;
 	uint32_t n;
 	struct fetch_want *first, *last;
+	struct fetch_want *awake;	/* in no order */
+	uint32_t awake_n;
+	uint64_t ranks;
+	uint64_t refreshed_us;		/* when all wants were woken last */
+	struct waits *waits;
+	struct fetch *fetch;		/* the request in processing; NULL: none */
 	struct fetch_names names;
 	struct fetch_session *chain;
 	struct fetch_session *older, *newer;	/* by use */
 };
 
-struct fetch_cache *fetch_cache_new(uint32_t max, struct rng *rng);
+struct fetch_cache *fetch_cache_new(uint32_t max, struct rng *rng, struct waits *waits);
 void fetch_cache_free(struct fetch_cache *c);
 
 /*
@@ -69,6 +77,14 @@ int32_t fetch_session_make(struct fetch_cache *c, const struct conn *owner, bool
 			   uint64_t now_us, uint32_t *ret_evicted);
 /* Trap 48: this partition was served, others go first next time. */
 void fetch_session_to_tail(struct fetch_session *s, struct fetch_want *w);
+/* S3 */
+void fetch_session_sleep(struct fetch_session *s, struct fetch_want *w);
+void fetch_session_wake(struct fetch_session *s, struct fetch_want *w);
+void fetch_session_wake_all(struct fetch_session *s);
+/* The awake_n wants that are awake, in the order in which they are served. */
+void fetch_session_list_awake(const struct fetch_session *s, struct fetch_want **ret);
+/* FETCH_COPY_BYTES for the records of the response being built. */
+uint8_t *fetch_cache_copy_buffer(struct fetch_cache *c);
 void fetch_sessions_conn_gone(struct fetch_cache *c, const struct conn *conn);
 
 /* Leaves each partition of a request once: where it was named first, with what was said of it last, as Kafka does.

@@ -1,0 +1,159 @@
+/*
+ * journal.c - runs the rounds of the journal (part/journal.h): one at a time, for all partitions that were appended to
+ * since the last one began.
+ *
+ * While the disk syncs quickly the process waits for it, which saves two thread switches a round. On a slower disk the
+ * sync runs off the loop.
+ */
+#include "part/journal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/storage/storage.h"
+
+#define FILE_BYTES (64U << 20)
+#define TAIL_BYTES (64U << 10)
+#define ROTATE_TICKS 10			/* 5 s */
+#define QUICK_SYNC_US 2000
+
+struct journaler {
+	struct storage *st;
+	uint32_t *queue;		/* slots */
+	uint32_t queue_n, queue_capacity;
+	struct disk_op op;
+	bool syncing;			/* off the loop */
+	bool recycle_due, rotate_due;
+	bool failing;			/* it was logged */
+	uint64_t began_us, took_us;	/* of the last sync; 0: not known */
+};
+
+int journal_start(struct storage *st)
+{
+	struct role_env *env = st->env;
+	struct part_journal_conf conf = { FILE_BYTES, TAIL_BYTES, rng_next(&env->rng) };
+	struct part_journal_opened opened;
+	char line[80];
+	int err = part_journal_open(env->table, &conf, &opened);
+
+	if (err != OK) {
+		env->log(env, 3, "the journal of the log directory cannot be read", err_text(err),
+			 err == E_VERSION ? "A newer release wrote it. Start that release and stop it cleanly." :
+			 "Check the disk and the permissions of moldau-journal.* in log.dirs. Do not remove these "
+			 "files: they hold acknowledged records.");
+		return err;
+	}
+	st->journaler = mem_alloc(sizeof *st->journaler);
+	st->journaler->st = st;
+	(void)snprintf(line, sizeof line, "partitions=%u failed=%u", opened.replayed, opened.failed);
+	if (opened.replayed + opened.failed > 0)
+		env->log(env, opened.failed > 0 ? 2 : 1, "the journal was replayed", line, NULL);
+	if (opened.damaged)
+		env->log(env, 3, "a journal file is damaged; after a power loss, the last records may be missing",
+			 env->log_dir, "Check the disk.");
+	return OK;
+}
+
+void journal_enqueue(struct storage *st, uint32_t slot)
+{
+	struct journaler *j = st->journaler;
+	struct slot *s = storage_slot(st, slot);
+
+	if (s->queued)
+		return;
+	if (j->queue_n == j->queue_capacity) {
+		j->queue_capacity = j->queue_capacity * 2 + 64;
+		j->queue = mem_resize(j->queue, j->queue_capacity * sizeof *j->queue);
+	}
+	s->queued = true;
+	j->queue[j->queue_n++] = slot;
+}
+
+static void sync_instead(void *ctx, uint32_t slot)
+{
+	sync_in_place(ctx, slot);
+}
+
+static void finish_round(struct journaler *j, int err)
+{
+	struct role_env *env = j->st->env;
+
+	j->took_us = env->clock->mono_us(env->clock) - j->began_us;
+	j->syncing = false;
+	if (err != OK && !j->failing)
+		env->log(env, 2, "the journal cannot be written, so partitions are synced one by one", err_text(err),
+			 NULL);
+	j->failing = err != OK;
+	part_journal_finish(env->table, err, sync_instead, j->st);
+}
+
+static void on_synced(struct disk_op *op, int err)
+{
+	finish_round(op->buf, err);
+}
+
+static void fill_round(struct journaler *j)
+{
+	struct storage *st = j->st;
+	uint32_t queued = j->queue_n;	/* a sync in place may queue its slot again */
+	uint32_t taken = 0;
+
+	for (; taken < queued; taken++) {
+		uint32_t slot = j->queue[taken];
+		int err = part_journal_add(st->env->table, slot);
+
+		if (err == E_SHORT)
+			break;
+		storage_slot(st, slot)->queued = false;
+		if (err != OK && err != E_AGAIN)
+			sync_in_place(st, slot);
+	}
+	j->queue_n -= taken;
+	memmove(j->queue, j->queue + taken, j->queue_n * sizeof *j->queue);
+}
+
+bool journal_run_round(struct storage *st)
+{
+	struct journaler *j = st->journaler;
+	struct role_env *env = st->env;
+	int file;
+	int err;
+
+	if (j->syncing)
+		return false;
+	if (j->recycle_due)
+		part_journal_recycle(env->table, j->rotate_due);
+	j->recycle_due = j->rotate_due = false;
+	if (j->queue_n == 0)
+		return false;
+	fill_round(j);
+	if (!part_journal_write(env->table, &file, &err))
+		return j->queue_n > 0;
+	j->began_us = env->clock->mono_us(env->clock);
+	if (err != OK || (j->took_us > 0 && j->took_us < QUICK_SYNC_US)) {
+		finish_round(j, err != OK ? err : env->disk->calls->sync(env->disk, file));
+		return j->queue_n > 0;
+	}
+	j->syncing = true;
+	j->op = (struct disk_op){ .what = DISK_SYNC, .file = file, .buf = j, .done = on_synced };
+	env->disk->calls->submit(env->disk, &j->op);
+	return false;
+}
+
+void journal_tick(struct storage *st)
+{
+	st->journaler->recycle_due = true;
+	st->journaler->rotate_due |= st->ticks % ROTATE_TICKS == 0;
+}
+
+bool journal_idle(const struct storage *st)
+{
+	return !st->journaler->syncing && st->journaler->queue_n == 0;
+}
+
+void journal_stop(struct storage *st)
+{
+	part_journal_recycle(st->env->table, false);
+	part_journal_recycle(st->env->table, true);
+}

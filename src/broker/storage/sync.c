@@ -1,0 +1,389 @@
+/*
+ * sync.c - decides when and how appends become durable, and syncs segments in place.
+ *
+ * Where the topic's durability waits for a sync, appends go to the journal (journal.c), which hands large ones back.
+ * Otherwise (PART_REPLICATED) workers only note what they appended to, and it is synced when there is much of it or
+ * after some seconds. At most one job a partition is in flight, for many partitions at once; the next one takes
+ * everything that was appended meanwhile.
+ *
+ * Slots that were appended to lately are active: their unsynced bytes are counted, and blocks are reserved ahead of
+ * them. When many bytes of the log directory are unsynced, writers are paused for a share of the time (BELL_BEHIND)
+ * that grows with the backlog. Otherwise the kernel would make them wait in the middle of a write.
+ */
+#include <stdatomic.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "broker/storage/storage.h"
+#include "part/damage.h"
+#include "part/journal.h"
+
+#define ACTIVE_US 100000		/* between two looks at active slots */
+#define CHECK_TICKS 10			/* between two checks that an active segment is still there */
+#define REST_US 400			/* between two looks at all segments, for each: some 20 times what it takes */
+#define LAZY_LOOKS 50			/* what nobody waits for is synced 5 s after its first byte, */
+#define BUSY_LOOKS 200			/* or up to 20 s where many partitions are active, */
+#define OVERDUE_LOOKS 250		/* and after 25 s whatever the budget or the state of the journal */
+#define SYNCS_A_LOOK 8			/* that nobody waits for: a burst of them would delay those that count */
+#define URGENT_SYNCS_A_LOOK 128
+#define BEHIND_SHARE 16			/* of the machine's memory may be written and not synced ... */
+#define BEHIND_MIN ((uint64_t)64 << 20)	/* ... within these bounds */
+#define BEHIND_MAX ((uint64_t)1 << 30)
+#define OPEN_US 4000			/* writers run for this long between two pauses */
+#define PAUSE_MAX_US 100000
+
+struct job {				/* one partition's sync in flight */
+	struct storage *st;
+	uint32_t slot;
+	struct part_sync sync;
+	struct disk_op ops[PART_SYNC_FILES + 1];
+	int pending, err;
+	bool telling;			/* done, but the partition is locked: told when its holder rings */
+};
+
+/* ---- the backlog ---- */
+
+static void set_behind(struct storage *st, bool behind)
+{
+	if (behind == st->behind)
+		return;
+	st->behind = behind;
+	atomic_store(bell_word(st->env->bells, BELL_BEHIND), behind);
+	for (int i = 0; i < st->env->workers && !behind; i++)
+		bell_nudge(st->env->bells, (unsigned)i);
+	if (!behind)
+		bell_nudge(st->env->bells, PROC_FETCHER);
+}
+
+static void pace_after(struct storage *st, uint64_t us)
+{
+	st->pacing = true;
+	st->env->loop->calls->timer_set(st->env->loop, &st->pace, us);
+}
+
+/* Counts what was appended since the last look, and makes the slot active. */
+static void account(struct storage *st, uint32_t slot)
+{
+	struct slot *s = storage_slot(st, slot);
+	struct part_key key;
+	struct part_view v;
+
+	part_slot_key(st->env->table, slot, &key);
+	if (part_view(st->env->table, slot, &key.topic_id, &v) != OK)
+		return;
+	uint64_t from = v.segment_base == s->seg && v.segment_bytes >= s->pos ? s->pos : 0;
+	uint64_t more = v.synced < v.end ? v.segment_bytes - from : 0;
+	if (more == 0 && s->unsynced == 0 && v.synced < v.end)
+		more = 1;		/* a roll came right behind what was appended: it has to be looked at again */
+	s->seg = v.segment_base;
+	s->pos = v.segment_bytes;
+	s->unsynced += more;
+	st->unsynced += more;
+	if (st->unsynced > st->unsynced_max)
+		set_behind(st, true);
+	if (st->unsynced > st->unsynced_max / 4 && !st->pacing)
+		pace_after(st, 0);
+	if (s->active || (more == 0 && s->unsynced == 0))
+		return;
+	if (st->active_n == st->active_cap) {
+		st->active_cap = st->active_cap ? st->active_cap * 2 : 64;
+		st->active = mem_resize(st->active, st->active_cap * sizeof *st->active);
+	}
+	s->active = true;
+	s->looks = 0;
+	st->active[st->active_n++] = slot;
+}
+
+static void less_unsynced(struct storage *st, struct slot *s, uint64_t bytes)
+{
+	must(bytes <= s->unsynced && bytes <= st->unsynced);
+	s->unsynced -= bytes;
+	st->unsynced -= bytes;
+	if (st->unsynced <= st->unsynced_max / 2)
+		set_behind(st, false);
+}
+
+static void synced(struct storage *st, struct slot *s, uint64_t bytes)
+{
+	less_unsynced(st, s, bytes);
+	s->looks = 0;
+}
+
+void storage_kept(struct storage *st, uint32_t slot, uint64_t bytes)
+{
+	struct slot *s = storage_slot(st, slot);
+	uint64_t most = bytes > 0 ? bytes : 1;		/* an empty log still has a folder and producers to sync */
+	uint64_t gone = s->unsynced > most ? s->unsynced - most : 0;
+
+	s->covered -= gone < s->covered ? gone : s->covered;	/* the oldest */
+	less_unsynced(st, s, gone);
+}
+
+void sync_forget(struct storage *st, uint32_t slot)
+{
+	struct slot *s = storage_slot(st, slot);
+
+	synced(st, s, s->unsynced);
+}
+
+/* ---- syncs in place ---- */
+
+void sync_report_offline(struct storage *st, uint32_t slot, int err)
+{
+	storage_say(st, slot, "a log could not be synced; the replica is offline", err,
+		    "Replace the disk, then restart the broker.");
+}
+
+/* The disk is through with it. */
+static void sync_finish(struct job *j)
+{
+	struct storage *st = j->st;
+	struct slot *s = storage_slot(st, j->slot);
+	struct image_topic topic;
+	struct part_conf conf = { .durability = PART_QUORUM };
+	bool later = j->err == E_LIMIT;	/* no descriptor for the folder, or no memory: all of it again (L8) */
+	uint64_t wake = 0;
+
+	if (later) {
+		if (!s->warned)
+			storage_say(st, j->slot, "a log could not be synced yet", j->err, NULL);
+		s->warned = true;
+	} else if (j->err != OK) {
+		sync_report_offline(st, j->slot, j->err);
+		part_offline(st->env->table, j->slot, &wake);
+	} else {
+		storage_conf(st, j->slot, &conf, &topic);
+		int err = part_synced(st->env->table, j->slot, j->sync.gen, j->sync.end, &conf, &wake);
+
+		/* Other errors: truncated or deleted meanwhile, nothing to tell anybody. */
+		j->telling = err == E_AGAIN;
+	}
+	bell_mark_mask(st->env->bells, wake, j->slot);
+	if (j->telling)
+		return;
+	bool more = j->err == OK && j->sync.n_files == PART_SYNC_FILES;	/* it covered the oldest segments only */
+
+	part_sync_end(st->env->table, &j->sync);
+	s->job = NULL;
+	uint32_t slot = j->slot;
+	mem_free(j);
+	if (later)			/* look_at_active() begins the next one */
+		return;
+	synced(st, s, s->covered);
+	if (more) {			/* nobody has to append for the others to be synced */
+		s->again = false;
+		sync_in_place(st, slot);
+	} else if (s->again || st->draining) {
+		s->again = false;
+		storage_look(st, slot);
+	}
+}
+
+static void op_done(struct disk_op *op, int err)
+{
+	struct job *j = op->buf;		/* free for us: SYNC reads nothing */
+
+	if (err != OK && (err != E_LIMIT || j->err == OK))	/* a failed disk is the worse news */
+		j->err = err;
+	if (--j->pending == 0)
+		sync_finish(j);
+}
+
+void sync_in_place(struct storage *st, uint32_t slot)
+{
+	struct slot *s = storage_slot(st, slot);
+	struct disk *disk = st->env->disk;
+
+	if (s->job) {
+		s->again = true;
+		if (s->job->telling)
+			sync_finish(s->job);
+		return;
+	}
+	account(st, slot);
+	struct job *j = mem_alloc(sizeof *j);
+	j->st = st;
+	j->slot = slot;
+	int err = part_sync_begin(st->env->table, slot, &j->sync);
+	if (err == E_IO && part_slot_state(st->env->table, slot) == PART_OFFLINE)
+		sync_report_offline(st, slot, err);
+	if (err != OK || !j->sync.due) {
+		part_sync_end(st->env->table, &j->sync);
+		mem_free(j);
+		if (err != E_AGAIN && err != E_LIMIT)	/* files changed, or none can be opened: at the next look */
+			synced(st, s, s->unsynced);
+		return;
+	}
+	s->job = j;
+	s->covered = s->unsynced;
+	j->pending = j->sync.n_files + j->sync.dir;
+	for (int i = 0; i < j->sync.n_files; i++) {
+		j->ops[i] = (struct disk_op){ .what = DISK_SYNC, .file = j->sync.file[i], .buf = j, .done = op_done };
+		disk->calls->submit(disk, &j->ops[i]);
+	}
+	if (j->sync.dir) {
+		struct disk_op *op = &j->ops[PART_SYNC_FILES];
+
+		*op = (struct disk_op){ .what = DISK_SYNC_DIR, .path = j->sync.dir_path, .buf = j, .done = op_done };
+		disk->calls->submit(disk, op);
+	}
+	if (j->pending == 0)	/* synced by a process that died before it told */
+		sync_finish(j);
+}
+
+void sync_resume(struct storage *st, uint32_t slot)
+{
+	struct job *j = storage_slot(st, slot)->job;
+
+	if (j && j->telling)
+		sync_finish(j);
+}
+
+/* Nobody waits for this partition's syncs. */
+static bool is_lazy(struct storage *st, uint32_t slot)
+{
+	struct image_topic topic;
+	struct part_conf conf;
+
+	return storage_conf(st, slot, &conf, &topic) && conf.durability == PART_REPLICATED;
+}
+
+void sync_request(struct storage *st, uint32_t slot)
+{
+	if (st->draining) {
+		sync_in_place(st, slot);
+		return;
+	}
+	account(st, slot);
+	if (!is_lazy(st, slot))
+		journal_enqueue(st, slot);
+}
+
+/* ---- active slots ---- */
+
+/* Retention by size, when there is another segment. All are looked at for that: where there are thousands it comes
+ * later, or others would wait for it most of the time. False: it is still due. */
+static bool keep_size(struct storage *st, uint32_t slot)
+{
+	struct slot *s = storage_slot(st, slot);
+	uint64_t now = st->env->clock->mono_us(st->env->clock);
+
+	if (s->kept_seg == s->seg)
+		return true;
+	if (now < s->rest_until_us || !retention_slot(st, slot, false))
+		return false;
+	s->kept_seg = s->seg;
+	s->rest_until_us = now + st->retained * REST_US;
+	return true;
+}
+
+/* For a slot with unsynced bytes and no job. */
+static bool is_sync_due(struct storage *st, uint32_t slot, bool lazy)
+{
+	struct slot *s = storage_slot(st, slot);
+	uint32_t cycle = st->active_n / SYNCS_A_LOOK;	/* until each has had its turn */
+	bool old = s->looks >= BUSY_LOOKS || (s->looks >= LAZY_LOOKS && s->looks >= cycle);
+
+	if (s->looks < OVERDUE_LOOKS)
+		s->looks++;
+	if (s->looks == OVERDUE_LOOKS || st->unsynced > st->unsynced_max / 4 || st->draining)
+		return true;
+	if (st->sync_budget == 0 || !((lazy && old) || part_journal_waits_for(st->env->table, slot)))
+		return false;
+	st->sync_budget--;
+	return true;
+}
+
+/* False: nothing to do for it any more. */
+static bool look_at_active(struct storage *st, uint32_t slot)
+{
+	struct slot *s = storage_slot(st, slot);
+	struct image_topic topic;
+	struct part_conf conf;
+	uint64_t pos = s->pos, seg = s->seg;
+
+	if (s->checked_tick != st->ticks / CHECK_TICKS + 1) {
+		s->checked_tick = st->ticks / CHECK_TICKS + 1;
+		part_check_active_segment(st->env->table, slot);
+	}
+	if (part_slot_state(st->env->table, slot) != PART_ONLINE || !storage_conf(st, slot, &conf, &topic)) {
+		if (!s->job)
+			synced(st, s, s->unsynced);
+		return s->job != NULL;
+	}
+	account(st, slot);
+	int err = part_reserve(st->env->table, slot, &conf);
+	if (err != OK && err != E_AGAIN && err != E_NOENT && !s->warned) {
+		s->warned = true;
+		storage_say(st, slot, "blocks could not be reserved", err, NULL);
+	}
+	bool kept = topic.conf.retention_bytes < 0 || keep_size(st, slot);
+	bool lazy = conf.durability == PART_REPLICATED;
+
+	if (s->job ? s->job->telling : s->unsynced > 0 && is_sync_due(st, slot, lazy))
+		sync_in_place(st, slot);
+	else if (!lazy && !s->job && s->unsynced > 0)	/* a sync may have had to be put off */
+		journal_enqueue(st, slot);
+	return !kept || s->unsynced > 0 || s->job || pos != s->pos || seg != s->seg;
+}
+
+/* Notes wake nobody. */
+static void take_notes(struct storage *st)
+{
+	for (uint32_t slot; (slot = bell_take_noted(st->env->bells)) != UINT32_MAX;)
+		storage_look(st, slot);
+}
+
+static void look(struct loop_timer *timer)
+{
+	struct storage *st = timer->user;
+	uint32_t n = 0;
+
+	part_files_trim(st->env->table);
+	take_notes(st);
+	st->sync_budget = (part_journal_is_short(st->env->table) ? URGENT_SYNCS_A_LOOK : SYNCS_A_LOOK) +
+			  st->active_n / BUSY_LOOKS;
+	for (uint32_t i = 0; i < st->active_n; i++) {
+		uint32_t slot = st->active[i];
+
+		if (look_at_active(st, slot))
+			st->active[n++] = slot;
+		else
+			storage_slot(st, slot)->active = false;
+	}
+	st->active_n = n;
+	st->env->loop->calls->timer_set(st->env->loop, &st->look, ACTIVE_US);
+}
+
+/* From half of the limit on, writers pause for a share of the time, which is all of it at the limit. */
+static void pace_writers(struct loop_timer *timer)
+{
+	struct storage *st = timer->user;
+	uint64_t half = st->unsynced_max / 2;
+
+	take_notes(st);
+	if (st->unsynced >= st->unsynced_max || (!st->behind && st->unsynced > half)) {
+		uint64_t room = st->unsynced < st->unsynced_max ? st->unsynced_max - st->unsynced : 0;
+		uint64_t pause_us = room > 0 ? OPEN_US * (st->unsynced - half) / room : OPEN_US;
+
+		set_behind(st, true);
+		pace_after(st, pause_us < PAUSE_MAX_US ? pause_us : PAUSE_MAX_US);
+		return;
+	}
+	set_behind(st, false);
+	st->pacing = false;
+	if (st->unsynced > st->unsynced_max / 4)
+		pace_after(st, OPEN_US);
+}
+
+void sync_init(struct storage *st)
+{
+	uint64_t share = st->env->memory_bytes / BEHIND_SHARE;
+
+	st->unsynced_max = share < BEHIND_MAX ? share : BEHIND_MAX;
+	st->unsynced_max = st->unsynced_max > BEHIND_MIN ? st->unsynced_max : BEHIND_MIN;
+	atomic_store(bell_word(st->env->bells, BELL_BEHIND), 0);
+	st->pace = (struct loop_timer){ .fire = pace_writers, .user = st };
+	st->look = (struct loop_timer){ .fire = look, .user = st };
+	st->env->loop->calls->timer_set(st->env->loop, &st->look, ACTIVE_US);
+}

@@ -1,0 +1,360 @@
+/* fetch_read.c - what a Fetch finds in each of its partitions. See fetch_read.h. */
+#include "broker/worker/api/fetch_read.h"
+
+#include "broker/worker/api/api.h"
+#include "broker/worker/api/fetch_convert.h"
+#include "broker/worker/api/guard.h"
+#include "broker/worker/api/replication.h"
+#include "broker/worker/worker.h"
+#include "part/damage.h"
+#include "part/recent.h"
+#include "wire/kafka_error.h"
+
+/* A range up to this size is copied: sendfile would cost more, with its own system calls and packets. */
+#define COPY_MAX (32U << 10)
+#define DEBUGGING_CONSUMER (-2)		/* as a replica id */
+
+static bool is_replica(const struct api_place *p, int32_t id)
+{
+	for (int32_t i = 0; i < p->part.replicas_n; i++)
+		if (p->part.replicas[i] == id)
+			return true;
+	return false;
+}
+
+/* [KIP-392] A consumer that names its rack may read from a follower, as long as that is in sync. */
+static bool may_read_follower(const struct fetch *f, const struct api_place *p)
+{
+	int32_t self = f->q->w->env->node_id;
+
+	if (f->replica_id >= 0 || !p->known || p->part.slot == PART_SLOT_NONE || p->part.leader == self)
+		return false;
+	return f->replica_id == DEBUGGING_CONSUMER || (f->m->rack_id.len > 0 && image_in_sync(&p->part, self));
+}
+
+/* *place is zeroed, or what an earlier call found in the same image: the topic is often the same. */
+static void find(struct fetch *f, const struct fetch_want *want, struct api_place *place)
+{
+	if (place->known &&
+	    (f->by_id ? uuid_eq(&place->topic.id, &want->topic_id) : str_eq(place->topic.name, want->topic)))
+		api_find_partition(f->q->w, want->partition, want->leader_epoch, place);
+	else
+		api_find(f->q->w, want->topic, f->by_id ? &want->topic_id : NULL, want->partition,
+			 want->leader_epoch, place);
+	if (place->error == KAFKA_NOT_LEADER_OR_FOLLOWER && may_read_follower(f, place))
+		place->error = KAFKA_NONE;
+	if (f->by_id && uuid_is_zero(&want->topic_id))
+		place->error = KAFKA_UNKNOWN_TOPIC_ID;
+	guard_fetch(f->q, f->replica_id >= 0, f->by_id ? STR_NULL : want->topic, place);
+	if (place->error == KAFKA_NONE && f->replica_id >= 0 && !is_replica(place, f->replica_id))
+		place->error = want->leader_epoch >= 0 ? KAFKA_UNKNOWN_LEADER_EPOCH :
+							 KAFKA_NOT_LEADER_OR_FOLLOWER; /* trap 57 */
+}
+
+static void set_error(struct fetch *f, struct fetch_got *g, int16_t error)
+{
+	g->error = error;
+	g->high_watermark = g->last_stable = g->log_start = -1;
+	f->at_once = true;
+}
+
+/* Trap 53. True: the answer of this partition is its divergence (or an error). */
+static bool diverges(struct fetch *f, const struct fetch_want *want, struct fetch_got *g)
+{
+	struct part_epoch_end end;
+
+	if (want->last_epoch < 0)
+		return false;
+	int err = part_epoch_end(f->q->w->env->table, g->slot, want->last_epoch, &end);
+	if (err != OK) {
+		set_error(f, g, api_part_error(f->q->w, g->slot, err));
+		return true;
+	}
+	if (end.epoch < 0 || end.end_offset < 0) {
+		set_error(f, g, KAFKA_OFFSET_OUT_OF_RANGE);
+		return true;
+	}
+	if (end.epoch >= want->last_epoch && end.end_offset >= want->offset)
+		return false;
+	g->diverging_epoch = end.epoch;
+	g->diverging_end = end.end_offset;
+	f->at_once = true;
+	return true;
+}
+
+/* Whole batches seldom fill what the client has room for: where more is there, it counts as filled. */
+static uint64_t counts(const struct fetch_want *want, const struct part_range *range)
+{
+	return range->next_offset < want->limit && want->max_bytes > range->len ? want->max_bytes : range->len;
+}
+
+/* What a read_committed consumer must skip in the range. */
+static int find_aborted(struct fetch *f, const struct fetch_want *want, struct fetch_got *g, const struct part_view *v)
+{
+	struct part_table *table = f->q->w->env->table;
+	struct part_aborted *found = NULL;
+	int err = E_LIMIT;
+
+	for (uint32_t max = 0; err == E_LIMIT; max = max ? max * 8 : 16) {
+		if (max > 0 && !(found = arena_array(&f->q->arena, max, sizeof *found)))
+			break;
+		err = part_aborted(table, g->slot, v, want->offset, g->range.next_offset, found, max, &g->aborted_n);
+	}
+	g->aborted = found;
+	return err;
+}
+
+static bool copy_range(struct fetch *f, const struct fetch_want *want, struct fetch_got *g, const struct part_view *v,
+		       uint32_t room)
+{
+	struct worker *w = f->q->w;
+	struct part_copy copy = { .room = f->copy_max - f->copied };
+
+	copy.room = copy.room < room ? copy.room : room;
+	copy.room = copy.room < COPY_MAX ? copy.room : COPY_MAX;
+	if (copy.room == 0)
+		return false;
+	copy.to = fetch_cache_copy_buffer(w->sessions) + f->copied;
+	if (!part_copy_recent(w->env->table, g->slot, v, want->offset, want->limit, &copy))
+		return false;
+	f->copied += copy.bytes;
+	g->copy = copy.to;
+	g->range = (struct part_range){ .file = -1, .len = copy.bytes, .first_offset = want->offset,
+					.next_offset = want->limit, .warm = true, .handle = UINT32_MAX };
+	return true;
+}
+
+static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_got *g, const struct part_view *v)
+{
+	uint64_t left = f->max_bytes > f->bytes ? f->max_bytes - f->bytes : 0;
+	/* Trap 47. Before version 3, consumers do not rotate their partitions to give each a turn at being first. */
+	bool first = f->bytes == 0 || (f->q->version < 3 && left > 0);
+	uint32_t room = left < want->max_bytes ? (uint32_t)left : want->max_bytes;
+
+	if (want->offset >= want->limit || (!first && room == 0))
+		return;
+	int err = copy_range(f, want, g, v, room) ? OK :
+		  part_read(f->q->w->env->table, g->slot, v, want->offset, want->limit, room, first, &g->range);
+
+	if (err == E_AGAIN) {
+		/* WHY not all: of a thousand partitions it is a GB, and what others want from the disk waits for it. */
+		if (f->again && f->cold >= f->max_bytes) {
+			part_range_release(f->q->w->env->table, &g->range);
+		} else if (fetch_warm_up(f, want, g, true)) {
+			f->again = true;
+			f->cold += g->range.len;
+		} else {		/* the client asks again, with an arena of its own */
+			part_range_release(f->q->w->env->table, &g->range);
+			f->at_once = true;
+		}
+		g->range.len = 0;
+		return;
+	}
+	if (err == OK && f->committed && f->replica_id < 0 && g->range.len > 0 &&
+	    (err = find_aborted(f, want, g, v)) != OK)
+		part_range_release(f->q->w->env->table, &g->range);
+	if (err != OK) {
+		g->range.len = 0;
+		set_error(f, g, api_part_error(f->q->w, g->slot, err));
+		return;
+	}
+	f->bytes += g->range.len;
+	want->there = counts(want, &g->range);
+	f->there += want->there;
+}
+
+static int64_t limit_of(const struct fetch *f, const struct part_view *v)
+{
+	return f->replica_id >= 0 ? v->end : f->committed ? v->last_stable : v->high_watermark;
+}
+
+/* After a busy lock the worker is woken for the slot, and a parked request comes here again. False: an error is set. */
+static bool record_progress(struct fetch *f, uint32_t i)
+{
+	struct fetch_want *want = f->wants[i];
+	struct fetch_got *g = &f->got[i];
+	struct worker *w = f->q->w;
+	struct part_progress progress = {
+		.id = f->replica_id, .leader_epoch = want->leader_epoch,
+		.broker_epoch = f->m->replica_state.replica_epoch,
+		.offset = want->offset, .durable = f->m->max_bytes == 0, .log_start = want->log_start,
+	};
+	bool first;
+
+	if (want->recorded || want->leader_epoch < 0 || part_get_role(w->env->table, g->slot).kind == PART_SOLE) {
+		want->recorded = true;
+		return true;
+	}
+	int err = replication_record_progress(w, g->slot, &progress, &first);
+
+	want->recorded = err == OK;
+	if (first)
+		want->told_high_watermark = -1;		/* the response names it, and the follower reports again */
+	if (err == OK || (err == E_AGAIN && !progress.durable))
+		return true;
+	set_error(f, g, err == E_AGAIN ? KAFKA_REPLICA_NOT_AVAILABLE : KAFKA_NOT_LEADER_OR_FOLLOWER);
+	return false;
+}
+
+/* A follower has to learn this without waiting for records. */
+static bool follower_has_news(const struct fetch *f, const struct fetch_want *want, const struct part_view *v)
+{
+	return f->s && (want->told_log_start != v->log_start || want->told_high_watermark < 0 ||
+			(want->told_high_watermark != v->high_watermark &&
+			 part_has_follower_reads(f->q->w->env->table, want->slot)));
+}
+
+static void serve_follower(struct fetch *f, uint32_t i, const struct part_view *v, bool throttled)
+{
+	struct fetch_want *want = f->wants[i];
+	struct fetch_got *g = &f->got[i];
+
+	if (want->offset > v->end || (want->offset < v->log_start && f->m->max_bytes != 0)) {
+		set_error(f, g, KAFKA_OFFSET_OUT_OF_RANGE);
+		g->log_start = v->log_start;		/* where the follower starts again */
+	} else if (record_progress(f, i) && f->m->max_bytes != 0) {
+		f->at_once |= follower_has_news(f, want, v);
+		if (throttled && !replication_may_send(f->q->w))
+			return;
+		read_range(f, want, g, v);
+		if (throttled)
+			replication_count_sent(f->q->w, g->range.len);
+	}
+}
+
+static void serve_consumer(struct fetch *f, uint32_t i, const struct part_view *v)
+{
+	struct fetch_want *want = f->wants[i];
+	struct fetch_got *g = &f->got[i];
+
+	if (want->offset < v->log_start || want->offset > v->end) {	/* trap 51; only the leader can tell */
+		set_error(f, g, v->leads ? KAFKA_OFFSET_OUT_OF_RANGE : KAFKA_NOT_LEADER_OR_FOLLOWER);
+		return;
+	}
+	g->read_replica = replication_read_replica(f->q, g->slot, f->m->rack_id, want->offset);
+	g->redirected = g->read_replica >= 0;
+	f->at_once |= g->redirected;
+	if (!g->redirected)
+		read_range(f, want, g, v);
+}
+
+/* Clients retry a storage error silently. That is right while another replica can take over, and endless otherwise. */
+static void expose_damage(struct fetch *f, struct fetch_got *g, const struct api_place *place)
+{
+	if (g->error == KAFKA_KAFKA_STORAGE_ERROR && place->part.isr_n <= 1 &&
+	    part_damage_state(f->q->w->env->table, g->slot) == PART_DAMAGE_CONFIRMED)
+		g->error = KAFKA_CORRUPT_MESSAGE;
+}
+
+static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
+{
+	struct fetch_want *want = f->wants[i];
+	struct fetch_got *g = &f->got[i];
+	struct worker *w = f->q->w;
+	struct part_view v;
+
+	*g = (struct fetch_got){ .slot = PART_SLOT_NONE, .diverging_end = -1, .leader = -1, .leader_epoch = -1 };
+	want->quiet = want->stale = false;
+	want->there = 0;
+	find(f, want, place);
+	if (place->error != KAFKA_NONE) {
+		set_error(f, g, place->error);
+		if (place->known && (place->error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
+				    place->error == KAFKA_FENCED_LEADER_EPOCH)) {
+			g->leader = place->part.leader;
+			g->leader_epoch = place->part.leader_epoch;
+		}
+		return;
+	}
+	g->slot = want->slot = place->part.slot;
+	g->topic_id = place->topic.id;
+	int err = part_view(w->env->table, g->slot, &place->topic.id, &v);
+	if (err != OK) {
+		set_error(f, g, api_part_error(w, g->slot, err));
+		expose_damage(f, g, place);
+		return;
+	}
+	g->high_watermark = v.high_watermark;
+	g->last_stable = v.last_stable;
+	g->log_start = v.log_start;
+	want->limit = limit_of(f, &v);
+	if (!v.leads && place->part.leader == w->env->node_id)
+		set_error(f, g, KAFKA_NOT_LEADER_OR_FOLLOWER);
+	else if (v.leads && diverges(f, want, g))
+		return;
+	else if (f->replica_id >= 0)
+		serve_follower(f, i, &v, replication_is_throttled(place, f->replica_id));
+	else
+		serve_consumer(f, i, &v);
+	expose_damage(f, g, place);
+	want->quiet = g->error == KAFKA_NONE && !g->redirected && want->offset >= want->limit &&
+		      (f->replica_id < 0 || want->recorded);
+}
+
+void fetch_read_partitions(struct fetch *f)
+{
+	struct req *q = f->q;
+	/* Copies wait in memory until the client reads them. */
+	uint64_t affordable = q->conn ? q->w->env->net->calls->answer_max(q->conn->nc) / 16 : 0;
+	struct api_place place = { .known = false };
+
+	f->bytes = f->there = f->cold = f->copied = 0;
+	f->at_once = f->again = false;
+	f->copy_max = affordable < FETCH_COPY_BYTES ? (uint32_t)affordable : FETCH_COPY_BYTES;
+	if (q->version < FETCH_FIRST_BATCH_VERSION)
+		f->copy_max = 0;
+	for (uint32_t i = 0; i < f->n; i++) {
+		const struct fetch_want *want = f->wants[i];
+
+		/* Without a session, got[i] is still what the last look found. */
+		if (f->s || !want->quiet || want->stale || !want->waiter.ws)
+			read_partition(f, i, &place);
+	}
+}
+
+bool fetch_has_moved(const struct fetch *f, const struct fetch_want *want, const struct fetch_got *got)
+{
+	struct part_view v;
+
+	return part_view(f->q->w->env->table, want->slot, &got->topic_id, &v) != OK || limit_of(f, &v) != want->limit ||
+	       v.high_watermark != got->high_watermark || v.log_start != got->log_start || v.end < want->offset;
+}
+
+/*
+ * A request that waits for much in a thousand partitions would cost a look at all of them for each record that anybody
+ * produces. So new data is counted in its own partition first.
+ */
+static bool reaches_min_bytes(struct fetch *f, struct fetch_want *want, const struct part_view *v)
+{
+	struct part_table *table = f->q->w->env->table;
+	struct part_range range;
+
+	if (f->min_bytes <= 1 || (f->n == 1 && !f->s))
+		return true;
+	want->limit = limit_of(f, v);
+	int err = part_read(table, want->slot, v, want->offset, want->limit, want->max_bytes, f->there == want->there,
+			    &range);
+	uint64_t there = err == OK ? counts(want, &range) : 0;
+
+	if (err == OK || err == E_AGAIN)
+		part_range_release(table, &range);
+	f->there += there - want->there;
+	want->there = there;
+	return err != OK || f->there >= f->min_bytes;
+}
+
+bool fetch_is_worth_a_look(struct fetch *f, struct fetch_want *want)
+{
+	struct api_place place = { .known = false };
+	struct part_view v;
+
+	find(f, want, &place);
+	if (place.error != KAFKA_NONE || place.part.slot != want->slot ||
+	    part_view(f->q->w->env->table, want->slot, &place.topic.id, &v) != OK)
+		return true;
+	if (f->replica_id >= 0 && (!want->recorded || follower_has_news(f, want, &v)))
+		return true;
+	if (v.log_start > want->offset || v.end < want->offset)
+		return true;
+	return limit_of(f, &v) > want->limit && reaches_min_bytes(f, want, &v);
+}

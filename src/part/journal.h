@@ -1,0 +1,47 @@
+/*
+ * journal.h - makes small appends of many partitions durable with one sync. Storage process only.
+ *
+ * A round is part_journal_add() for each partition, part_journal_write(), a sync of the file that it returns, and
+ * part_journal_finish(), which advances the partitions' durable offsets. One round is under way at a time. The two
+ * files take turns: while one is written, the partitions that the other names are synced in place, and then it is
+ * reset. log/journal.h has the invariants.
+ */
+#ifndef PART_JOURNAL_H
+#define PART_JOURNAL_H
+
+#include "part/part.h"
+
+struct part_journal_conf {
+	uint32_t file_bytes;		/* of each file */
+	uint32_t tail_bytes;		/* a longer tail is synced in place rather than written twice */
+	uint64_t seed;			/* not predictable by clients, whose records lie in the files */
+};
+
+struct part_journal_opened {
+	uint32_t replayed;		/* replicas */
+	uint32_t failed;		/* replicas; the recovery of each tries again, and fails with it */
+	bool damaged;			/* a file's header; its records are lost */
+};
+
+/* Before the first part_slot_recover(). Replays what an earlier table left. E_VERSION: a newer release wrote a file. */
+int part_journal_open(struct part_table *t, const struct part_journal_conf *conf,
+		      struct part_journal_opened *ret) MUST_CHECK;
+
+/*
+ * Takes what is not durable yet into the round. OK, also if there is nothing. E_AGAIN: the partition is locked, and the
+ * caller is woken. E_SHORT: the round is full. Any other error: sync the partition in place.
+ */
+int part_journal_add(struct part_table *t, uint32_t slot) MUST_CHECK;
+/* False: the round is empty, and over. Otherwise sync *ret_file unless *ret_err, and call part_journal_finish(). */
+bool part_journal_write(struct part_table *t, int *ret_file, int *ret_err);
+/* If the write or sync failed, on_failed is called for each partition of the round, to sync it in place. */
+void part_journal_finish(struct part_table *t, int err, void (*on_failed)(void *ctx, uint32_t slot), void *ctx);
+
+/* Between rounds. Resets files that are not needed; with `rotate`, closes the current one if the other is free. */
+void part_journal_recycle(struct part_table *t, bool rotate);
+/* A closed file waits until this partition is synced in place. */
+bool part_journal_waits_for(struct part_table *t, uint32_t slot);
+/* There will be no room soon unless the partitions that a file waits for are synced. */
+bool part_journal_is_short(struct part_table *t);
+
+#endif

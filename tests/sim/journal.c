@@ -1,0 +1,52 @@
+/* journal.c - the storage process uses the journal (--journal): a step of a round between its others. */
+#include "part/journal.h"
+
+#include "world.h"
+
+bool journal_open(struct world *w, struct proc *p)
+{
+	struct part_journal_conf conf = { .file_bytes = 3000 + rng_below(&w->sim.rng, 20000),
+		.tail_bytes = 500 + rng_below(&w->sim.rng, 2000), .seed = rng_next(&w->sim.rng) };
+	struct part_journal_opened opened = { 0 };
+	int err = part_journal_open(p->table, &conf, &opened);
+
+	trace(w, p, "replay", "%d: %u replicas, %u failed", err, opened.replayed, opened.failed);
+	return accept(w, err, "journal open");
+}
+
+static void ignore_slot(void *ctx, uint32_t slot)
+{
+	(void)ctx;
+	(void)slot;			/* its turn to be synced in place comes by chance */
+}
+
+static void finish_round(struct world *w, struct proc *p)
+{
+	struct disk *d = &p->disk.disk;
+	int err = p->round_err != OK ? p->round_err : d->calls->sync(d, p->round_file);
+
+	world_point(w, "sync_ended");
+	part_journal_finish(p->table, err, ignore_slot, NULL);
+	trace(w, p, "journaled", "%d", err);
+	p->in_round = false;
+}
+
+void journal_step(struct world *w, struct proc *p)
+{
+	if (p->in_round) {
+		finish_round(w, p);
+		return;
+	}
+	if (rng_below(&w->sim.rng, 8) == 0) {
+		part_journal_recycle(p->table, rng_below(&w->sim.rng, 3) == 0);
+		trace(w, p, "recycle", " ");
+		return;
+	}
+	for (int i = 0; i < PARTS; i++)
+		if (w->part[i].slot != PART_SLOT_NONE && !w->part[i].verify) {
+			int err = part_journal_add(p->table, w->part[i].slot);
+
+			trace(w, p, "journal", "%d: %d", i, err);
+		}
+	p->in_round = part_journal_write(p->table, &p->round_file, &p->round_err);
+}
