@@ -23,6 +23,8 @@ static void check_name(const struct guard_check *c, const struct wire_type *t, i
 		cr_assert_null(t, "%s: the check needs the name of a field", api);
 		return;
 	}
+	if (t && c->selector == GUARD_IF_NOT_NULL)	/* an optional field may be missing from old versions */
+		version = t->vmax;
 	cr_assert(t && (reflect_field(t, version, c->name) ||
 			(c->resource == ACL_TOPIC && reflect_field(t, version, "topic_id"))),
 		  "%s v%d has no field %s", api, version, c->name);
