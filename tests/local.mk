@@ -5,6 +5,7 @@ EXTRA_DIST += %D%/lsan.supp
 include tests/lib/local.mk
 include tests/unit/local.mk
 include tests/unit/txn.mk
+include tests/unit/share.mk
 include tests/unit/storage.mk
 include tests/unit/fetcher.mk
 include tests/sim/local.mk

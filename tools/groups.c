@@ -127,7 +127,7 @@ struct progress *groups_progress(struct progress **v, uint32_t *n, struct str to
 			return &(*v)[i];
 	*v = mem_resize(*v, (*n + 1) * sizeof **v);
 	struct progress *p = &(*v)[(*n)++];
-	*p = (struct progress){ .partition = partition, .leader = KC_ANY, .offset = -1, .end = -1 };
+	*p = (struct progress){ .partition = partition, .leader = KC_ANY, .offset = -1, .end = -1, .lag = -1 };
 	snprintf(p->topic, sizeof p->topic, "%.*s", (int)topic.len, topic.p);
 	return p;
 }
@@ -225,6 +225,8 @@ static void show_progress(struct kc *k, const char *group, struct progress *v, u
 			unreachable = route.node;
 		int64_t lag = c->end < 0 || c->offset < 0 ? -1 : c->end > c->offset ? c->end - c->offset : 0;
 
+		if (c->lag >= 0)
+			lag = c->lag;
 		cli_table_cell(t, "%s", group);
 		cli_table_cell(t, "%s", c->topic);
 		cli_table_cell(t, "%d", c->partition);
@@ -287,7 +289,9 @@ static int describe_one(struct kc *k, const char *group, struct cli_table *m, st
 	for (int32_t i = 0; i < g->members_n || i == 0; i++)
 		show_member(group, g, i, m, members);
 	json_t *state = json_stringn(g->group_state.p, (size_t)g->group_state.len);
-	status = groups_committed(k, &route, &v, &n);
+	bool share = g == &consumer && str_is(g->protocol_type, "share");
+
+	status = (share ? groups_share_offsets : groups_committed)(k, &route, &v, &n);
 	show_progress(k, group, v, n, t, offsets);
 	json_array_append_new(all, json_pack("{ss so so so}", "group", group, "state", state, "members", members,
 		"offsets", offsets));

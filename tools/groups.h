@@ -8,6 +8,7 @@ struct progress {			/* of a group in one partition */
 	char topic[250], *member;	/* who has it; NULL: nobody */
 	int32_t partition, leader;
 	int64_t offset, end;		/* committed, and the log's; -1: none, not known */
+	int64_t lag;			/* of a share group, which finishes records out of order; else -1 */
 };
 
 /* That of the partition among the *n in *v, made when there is none. *v is mem_alloc'd. */
@@ -26,9 +27,11 @@ int groups_commit(struct kc *k, struct route *group, const struct groups_who *wh
 		  int32_t partition, int64_t offset, int16_t *ret_code) MUST_CHECK;
 
 int groups_reset(struct kc *k, const struct cli *c);
-/* groups_consumer.c: a group of the consumer protocol in the shape of a classic one, valid until the next call, and its
- * members' partitions. Returns an exit code. */
+/* groups_consumer.c: a consumer group or share group in the shape of a classic one, valid until the next call, and its
+ * members' partitions. The protocol type of a share group is "share". Returns an exit code. */
 int groups_describe_consumer(struct kc *k, struct route *group,
 			     struct describe_groups_response_described_group *ret, struct progress **v, uint32_t *n);
+/* As groups_committed(), for the start offsets and lags of a share group. */
+int groups_share_offsets(struct kc *k, struct route *group, struct progress **v, uint32_t *n) MUST_CHECK;
 
 #endif

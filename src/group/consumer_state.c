@@ -214,17 +214,6 @@ void consumer_loaded(struct group *g)
 
 /* ---- replay ---- */
 
-static int decode_value(const struct wire_type *type, struct bytes value, struct arena *arena, void *ret)
-{
-	if (value.len < 2 || (int16_t)be16_get(value.p) < 0)
-		return E_BAD;
-	if (!wire_has(type, be16_get(value.p)))
-		return E_VERSION;
-	int err = wire_decode_some(type, be16_get(value.p), value.p + 2, (size_t)value.len - 2, arena, ret, NULL);
-
-	return err ? E_BAD : OK;
-}
-
 static int replay_member(struct shard *s, const struct record_key *k, struct bytes value)
 {
 	member_metadata_value metadata;
@@ -236,7 +225,7 @@ static int replay_member(struct shard *s, const struct record_key *k, struct byt
 
 	if (!err) {
 		value.p = memcpy(copy, value.p, (size_t)value.len);
-		err = decode_value(&wire_consumer_group_member_metadata_value, value, &arena, &metadata);
+		err = record_decode_value(&wire_consumer_group_member_metadata_value, value, &arena, &metadata);
 	}
 	if (err) {
 		arena_release(&arena);
@@ -267,7 +256,7 @@ static int replay_member(struct shard *s, const struct record_key *k, struct byt
 static int replay_target(struct shard *s, const struct record_key *k, struct bytes value, struct arena *arena)
 {
 	struct consumer_group_target_assignment_member_value v;
-	int err = decode_value(&wire_consumer_group_target_assignment_member_value, value, arena, &v);
+	int err = record_decode_value(&wire_consumer_group_target_assignment_member_value, value, arena, &v);
 
 	if (err)
 		return err;
@@ -300,7 +289,7 @@ static struct partition_set set_of(const current_topic *topics, int32_t n, int32
 static int replay_current(struct shard *s, const struct record_key *k, struct bytes value, struct arena *arena)
 {
 	struct consumer_group_current_member_assignment_value v;
-	int err = decode_value(&wire_consumer_group_current_member_assignment_value, value, arena, &v);
+	int err = record_decode_value(&wire_consumer_group_current_member_assignment_value, value, arena, &v);
 
 	if (err || v.state < MEMBER_STABLE || v.state > MEMBER_UNRELEASED)
 		return err ? err : E_BAD;
@@ -322,7 +311,7 @@ static int replay_current(struct shard *s, const struct record_key *k, struct by
 static int replay_epoch(struct shard *s, const struct record_key *k, struct bytes value, struct arena *arena)
 {
 	struct consumer_group_metadata_value v;
-	int err = decode_value(&wire_consumer_group_metadata_value, value, arena, &v);
+	int err = record_decode_value(&wire_consumer_group_metadata_value, value, arena, &v);
 
 	if (err || v.epoch < 0)
 		return err ? err : E_BAD;
@@ -337,7 +326,7 @@ static int replay_epoch(struct shard *s, const struct record_key *k, struct byte
 static int replay_assignment_epoch(struct shard *s, const struct record_key *k, struct bytes value, struct arena *arena)
 {
 	struct consumer_group_target_assignment_metadata_value v;
-	int err = decode_value(&wire_consumer_group_target_assignment_metadata_value, value, arena, &v);
+	int err = record_decode_value(&wire_consumer_group_target_assignment_metadata_value, value, arena, &v);
 
 	if (!err)
 		find_or_add_group(s, k->group)->consumer->assignment_epoch = v.assignment_epoch;

@@ -5,6 +5,7 @@
 #include "base/be.h"
 #include "base/mutant.h"
 
+#define GROUP_BYTES 1024			/* of a group without its id: its own, and its empty tables */
 #define FROM(s) (1u << (s))
 
 static const struct {
@@ -40,6 +41,11 @@ struct group *group_find(struct shard *s, struct str id)
 	return n ? SMAP_OF(n, struct group, by_id) : NULL;
 }
 
+int64_t group_bytes(struct str id)
+{
+	return GROUP_BYTES + id.len;
+}
+
 struct group *group_new(struct shard *s, struct str id)
 {
 	struct group *g = mem_alloc(sizeof *g);
@@ -55,6 +61,7 @@ struct group *group_new(struct shard *s, struct str id)
 	smap_init(&g->topics, rng_next(&s->rng));
 	smap_init(&g->votes, rng_next(&s->rng));
 	smap_add(&s->groups, &g->by_id, g->id);
+	s->port->offsets_bytes += group_bytes(id);
 	return g;
 }
 
@@ -80,6 +87,8 @@ void group_reset_classic(struct group *g)
 
 bool group_is_empty(const struct group *g)
 {
+	if (g->share)
+		return share_member_count(g) == 0;
 	return g->consumer ? consumer_member_count(g) == 0 : g->state == GROUP_EMPTY;
 }
 
@@ -89,6 +98,7 @@ void group_free(struct group *g)
 
 	group_reset_classic(g);
 	consumer_free(g);
+	share_free(g);
 	offsets_free(g);
 	must(!g->votes.n);
 	smap_release(&g->votes);
@@ -97,13 +107,15 @@ void group_free(struct group *g)
 	smap_release(&g->pending);
 	smap_release(&g->topics);
 	smap_del(&s->groups, &g->by_id);
+	s->port->offsets_bytes -= group_bytes(g->id);
 	text_drop(&g->id);
 	mem_free(g);
 }
 
 void group_forget(struct group *g)
 {
-	if (g->state == GROUP_EMPTY && !g->consumer && !g->stored && !g->pending.n && !g->topics.n && !g->s->w.on)
+	if (g->state == GROUP_EMPTY && !g->consumer && !g->share && !g->stored && !g->pending.n && !g->topics.n &&
+	    !g->s->w.on)
 		group_free(g);
 }
 
@@ -117,6 +129,8 @@ void group_move(struct group *g, enum group_state to)
 
 const char *group_state_name(const struct group *g)
 {
+	if (g->share)
+		return states[group_is_empty(g) ? GROUP_EMPTY : GROUP_STABLE].name;
 	return g->consumer ? consumer_state_name(g) : states[g->state].name;
 }
 

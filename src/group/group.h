@@ -2,7 +2,8 @@
  * group.h - one group and its members, as the files of this folder share them.
  *
  * A group has committed offsets and the state of the classic protocol, which is drawn below. A consumer group
- * (consumer_state.h) is the same object with a `consumer` part; its classic part stays Empty.
+ * (consumer_state.h) is the same object with a `consumer` part, and a share group (share_state.h) one with a `share`
+ * part; their classic part stays Empty.
  *
  *        +--------- a member joins ----------+
  *        |                                   v
@@ -83,7 +84,8 @@ struct gtopic {
 struct group {
 	struct smap_node by_id;
 	struct shard *s;
-	struct consumer_group *consumer;	/* NULL: a classic group */
+	struct consumer_group *consumer;	/* both NULL: a classic group */
+	struct share_group *share;
 	enum group_state state, previous;
 	int64_t state_ms;			/* wall clock of the last change; -1: not known */
 	bool stored;				/* the log has a metadata record of it */
@@ -158,6 +160,8 @@ struct str text_keep(struct str t);
 void text_drop(struct str *t);
 
 struct group *group_find(struct shard *s, struct str id);
+/* What a group without members and offsets counts in group_port.offsets_bytes. */
+int64_t group_bytes(struct str id);
 struct group *group_new(struct shard *s, struct str id);
 void group_free(struct group *g);		/* parked calls must be answered before */
 /* Ends the classic protocol's state: parked calls are told to rejoin; the offsets stay. */
@@ -211,6 +215,9 @@ void write_offset_gone(struct shard *s, struct str group, struct str topic, int3
 /* A record whose key is a group id and, unless it is null, a member id. value_type NULL: a tombstone. */
 void write_message(struct shard *s, int16_t type, struct str group, struct str member,
 		   const struct wire_type *value_type, int16_t version, const void *value);
+/* The same for a key of a group id and other bytes, and a value of version 0. */
+void write_keyed_message(struct shard *s, int16_t type, struct str group, struct bytes rest,
+			 const struct wire_type *value_type, const void *value);
 /* Continues the call with resume() when the write is done, or at once when there is none. If it fails, so does c. */
 void write_resume(struct shard *s, struct group_call *c, void *op,
 		  void (*resume)(struct shard *s, struct group_call *c, void *op));
@@ -225,6 +232,8 @@ void reply_after(struct shard *s, struct group_call *c, const void *response);
 int offset_replay(struct shard *s, const struct record_key *k, struct bytes value) MUST_CHECK;
 void offset_drop(struct group *g, struct str topic, int32_t partition);
 void offsets_free(struct group *g);
+/* Whether offsets.memory.bytes has room for so much more. A refusal is counted. */
+bool offsets_have_memory(struct shard *s, int64_t bytes);
 /* Expiry (trap 74): leaves a write; true: there is more. */
 bool offsets_expire(struct shard *s);
 
@@ -233,6 +242,8 @@ bool offsets_expire(struct shard *s);
 /* A record outside of transactions was replayed: discards the pending offsets of its key. */
 void txn_offsets_supersede(struct shard *s, struct bytes record_key);
 void txn_offsets_write_tombstones(struct shard *s, struct str group);
+/* About what a pending offset counts in group_port.offsets_bytes. */
+int64_t txn_offset_bytes(struct str group, const struct offset_commit *o);
 void txn_offsets_free(struct shard *s);
 
 /* ---- consumer_*.c: for a group that has a consumer part --------------------------------------- */
@@ -249,6 +260,18 @@ const char *consumer_state_name(const struct group *g);
 bool consumer_mark_subscribed(const struct group *g, const struct smap *topics);
 /* Kafka's error code for a commit with this member and epoch. */
 int16_t consumer_check_commit(const struct group *g, int16_t version, const struct offset_commit_op *op);
+
+/* ---- share_*.c: for a group that has a share part ---------------------------------------------- */
+
+int share_replay(struct shard *s, const struct record_key *k, struct bytes value) MUST_CHECK;
+/* Starts the members' timers after the load. */
+void share_loaded(struct group *g);
+/* Removes the share part, if there is one. */
+void share_free(struct group *g);
+void share_write_group_gone(const struct group *g);
+uint32_t share_member_count(const struct group *g);
+/* As shard_topics_gone(), for the states of its partitions. */
+bool share_topics_gone(const struct group *g);
 
 /* ---- classic.c ------------------------------------------------------------------------------ */
 

@@ -4,7 +4,9 @@ GROUP_SOURCES = src/group/classic.c src/group/group.c src/group/group.h src/grou
 	src/group/smap.c src/group/smap.h src/group/timers.c src/group/timers.h src/group/txn_offsets.c \
 	src/group/protocols.c src/group/consumer.c src/group/consumer.h src/group/consumer_state.c \
 	src/group/consumer_state.h src/group/consumer_target.c src/group/consumer_convert.c src/group/consumer_query.c \
-	src/group/assignor.c src/group/assignor.h src/group/partition_set.c src/group/partition_set.h
+	src/group/assignor.c src/group/assignor.h src/group/partition_set.c src/group/partition_set.h \
+	src/group/share.h src/group/share_group.c src/group/share_state.h src/group/share_stored.c \
+	src/group/share_window.c src/group/share_window.h
 src_group_libgroup_a_SOURCES = $(GROUP_SOURCES)
 PURE_LIBS += src/group/libgroup.a
 noinst_LIBRARIES += src/group/libgroupm.a

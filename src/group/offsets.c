@@ -6,6 +6,18 @@
 
 /* ---- the store ----------------------------------------------------------------------------- */
 
+/* What counts in group_port.offsets_bytes. A block of offsets may be half empty. */
+#define OFFSET_BYTES ((int64_t)(2 * sizeof(struct goffset)) + 32)	/* without its metadata */
+#define TOPIC_BYTES 256			/* without its name */
+
+bool offsets_have_memory(struct shard *s, int64_t bytes)
+{
+	if (s->conf->offsets_bytes_max == 0 || s->port->offsets_bytes + bytes <= s->conf->offsets_bytes_max)
+		return true;
+	s->port->offsets_refused++;
+	return false;
+}
+
 static struct gtopic *topic_find(const struct group *g, struct str name)
 {
 	struct smap_node *n = smap_find(&g->topics, name);
@@ -28,13 +40,22 @@ static void offset_set(struct group *g, struct str topic, int32_t partition, con
 		t = mem_alloc(sizeof *t);
 		t->name = text_keep(topic);
 		smap_add(&g->topics, &t->by_name, t->name);
+		g->s->port->offsets_bytes += TOPIC_BYTES + topic.len;
 	}
 	struct goffset *to = omap_put(&t->offsets, partition);
 
+	g->s->port->offsets_bytes -= to->metadata.p ? OFFSET_BYTES + to->metadata.len : 0;
 	text_drop(&to->metadata);
 	*to = *o;
 	to->partition = partition;
 	to->metadata = text_keep(o->metadata.len < 0 ? STR("") : o->metadata);
+	g->s->port->offsets_bytes += OFFSET_BYTES + to->metadata.len;
+}
+
+static void offset_release(struct group *g, struct goffset *o)
+{
+	g->s->port->offsets_bytes -= OFFSET_BYTES + o->metadata.len;
+	text_drop(&o->metadata);
 }
 
 int offset_replay(struct shard *s, const struct record_key *k, struct bytes value)
@@ -60,8 +81,9 @@ static void topic_free(struct group *g, struct gtopic *t)
 	struct omap_at at = { 0 };
 
 	for (struct goffset *o; (o = omap_each(&t->offsets, &at)) != NULL;)
-		text_drop(&o->metadata);
+		offset_release(g, o);
 	smap_del(&g->topics, &t->by_name);
+	g->s->port->offsets_bytes -= TOPIC_BYTES + t->name.len;
 	text_drop(&t->name);
 	omap_release(&t->offsets);
 	mem_free(t);
@@ -74,7 +96,7 @@ void offset_drop(struct group *g, struct str topic, int32_t partition)
 
 	if (!o)
 		return;
-	text_drop(&o->metadata);
+	offset_release(g, o);
 	omap_del(&t->offsets, partition);
 	if (!t->offsets.n)
 		topic_free(g, t);
@@ -125,13 +147,40 @@ static int16_t commit_allowed(struct group *g, const struct offset_commit_op *op
 	return g->state == GROUP_COMPLETING && !op->transactional ? GE_REBALANCING : GE_NONE;
 }
 
+/*
+ * Adds to *reserved what the offset would take more, unless that is over the limit. Consumers that only replace their
+ * offsets must keep going at the limit: so a transaction may always have one pending offset beside a committed one.
+ */
+static bool reserve_offset(struct shard *s, const struct group *g, const struct offset_commit_op *op, int32_t idx,
+			   int64_t *reserved)
+{
+	const struct offset_commit *o = &op->v[idx];
+	const struct goffset *old = g ? offset_find(g, o->topic, o->partition) : NULL;
+	int64_t more = (o->metadata.len > 0 ? o->metadata.len : 0) + (old ? -old->metadata.len : OFFSET_BYTES);
+
+	if (!old && !(g && topic_find(g, o->topic)) && (*reserved == 0 || !str_eq(o[-1].topic, o->topic)))
+		more += TOPIC_BYTES + o->topic.len;
+	if (!g && *reserved == 0)
+		more += group_bytes(op->group);
+	if (op->transactional && (!old || shard_offset_pending(s, op->group, o->topic, o->partition)))
+		more += txn_offset_bytes(op->group, o);
+	if (more <= 0)
+		return true;
+	if (!offsets_have_memory(s, *reserved + more))
+		return false;
+	*reserved += more;
+	return true;
+}
+
 void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op *op)
 {
 	must(!s->w.on);
 	struct group *g = group_find(s, op->group);
 	int16_t e = GE_NONE;
 
-	if (g && g->consumer)
+	if (g && g->share)
+		e = GE_GROUP_NOT_FOUND;
+	else if (g && g->consumer)
 		e = consumer_check_commit(g, c->version, op);
 	else if (g)
 		e = commit_allowed(g, op);
@@ -147,6 +196,7 @@ void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op
 		timers_set(&s->timers, &m->session, s->mono + m->session_ms);
 	int64_t expires = op->retention_ms < 0 ? -1
 		: op->retention_ms < INT64_MAX - s->wall ? s->wall + op->retention_ms : INT64_MAX;
+	int64_t reserved = 0;
 
 	for (int32_t i = 0; i < op->n; i++) {
 		struct offset_commit *o = &op->v[i];
@@ -155,6 +205,8 @@ void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op
 			continue;
 		if (group_utf16_units(o->metadata) > s->conf->metadata_max || o->metadata.len > INT16_MAX)
 			o->error = GE_OFFSET_METADATA_TOO_LARGE;
+		else if (!reserve_offset(s, g, op, i, &reserved))
+			o->error = GE_INVALID_COMMIT_SIZE;
 		else
 			write_offset(s, op->group, o, s->wall, expires);
 	}
@@ -209,7 +261,9 @@ void shard_offsets_each(struct shard *s, struct str group,
 
 static void write_deletion(const struct group *g)
 {
-	if (g->consumer)
+	if (g->share)
+		share_write_group_gone(g);
+	else if (g->consumer)
 		consumer_write_group_gone(g);
 	else
 		write_group_gone(g->s, g->id);
@@ -237,7 +291,7 @@ void shard_offset_delete(struct shard *s, struct group_call *c, struct offset_de
 	must(!s->w.on);
 	struct group *g = group_find(s, op->group);
 
-	if (!g) {
+	if (!g || g->share) {
 		s->port->fail(s->port, c, op->group.len <= 0 ? GE_INVALID_GROUP_ID : GE_GROUP_NOT_FOUND);
 		return;
 	}
@@ -330,7 +384,7 @@ static void group_expire(struct shard *s, const struct group *g)
 				left = true;
 		}
 	}
-	if (!left && group_is_empty(g) && !g->pending.n)
+	if (!left && group_is_empty(g) && !g->pending.n && !g->share)	/* as in Kafka, share groups stay */
 		write_deletion(g);
 }
 
@@ -350,6 +404,7 @@ bool shard_topics_gone(struct shard *s, bool (*exists)(void *ctx, struct str top
 	for (struct smap_node *n = NULL; !write_full(s) && (n = smap_each(&s->groups, n)) != NULL;) {
 		struct group *g = SMAP_OF(n, struct group, by_id);
 
+		any |= g->share && share_topics_gone(g);
 		for (struct smap_node *k = NULL; (k = smap_each(&g->topics, k)) != NULL;) {
 			struct gtopic *t = SMAP_OF(k, struct gtopic, by_name);
 			struct omap_at at = { 0 };

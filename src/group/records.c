@@ -6,6 +6,7 @@
  * OffsetCommit value 4 (1 with an explicit expiry), GroupMetadata value 3. Read: all below 5.
  */
 #include "base/assert.h"
+#include "base/be.h"
 #include "base/mutant.h"
 #include "group/group.h"
 #include "group/records.h"
@@ -109,6 +110,19 @@ void write_group_gone(struct shard *s, struct str group)
 	key_done(s, r);
 }
 
+static void finish_message(struct shard *s, struct write_record *r, const struct wire_type *value_type,
+			   int16_t version, const void *value)
+{
+	key_done(s, r);
+	if (!value_type)
+		return;
+	buf_be16(&s->w.bytes, (uint16_t)version);
+	int err = wire_encode(value_type, version, value, &s->w.bytes);
+
+	must(!err);			/* every string in it has been a string of Kafka's protocol */
+	value_done(s, r);
+}
+
 void write_message(struct shard *s, int16_t type, struct str group, struct str member,
 		   const struct wire_type *value_type, int16_t version, const void *value)
 {
@@ -119,14 +133,19 @@ void write_message(struct shard *s, int16_t type, struct str group, struct str m
 	put_text(b, group);
 	if (member.len >= 0)
 		put_text(b, member);
-	key_done(s, r);
-	if (!value_type)
-		return;
-	buf_be16(b, (uint16_t)version);
-	int err = wire_encode(value_type, version, value, b);
+	finish_message(s, r, value_type, version, value);
+}
 
-	must(!err);			/* every string in it has been a string of Kafka's protocol */
-	value_done(s, r);
+void write_keyed_message(struct shard *s, int16_t type, struct str group, struct bytes rest,
+			 const struct wire_type *value_type, const void *value)
+{
+	struct write_record *r = begin(s);
+	struct buf *b = &s->w.bytes;
+
+	buf_be16(b, (uint16_t)type);
+	put_text(b, group);
+	buf_put(b, rest.p, (size_t)rest.len);
+	finish_message(s, r, value_type, 0, value);
 }
 
 void record_put_offset_key(struct buf *b, struct str group, struct str topic, int32_t partition)
@@ -266,6 +285,20 @@ static struct reader reader(struct bytes v)
 	return (struct reader){ .p = v.p, .end = v.p + (v.len > 0 ? v.len : 0) };
 }
 
+static int share_key(struct reader *r, struct record_key *ret)
+{
+	ret->kind = RECORD_SHARE;
+	ret->group = get_text(r);
+	if (ret->type == RECORD_SHARE_MEMBER)
+		ret->member = get_text(r);
+	if (ret->type == RECORD_SHARE_PARTITION) {
+		for (size_t i = 0; i < sizeof ret->topic_id; i++)
+			((uint8_t *)&ret->topic_id)[i] = (uint8_t)get(r, 1);
+		ret->partition = (int32_t)get(r, 4);
+	}
+	return r->bad || ret->group.len < 0 || ret->member.len < 0 ? E_BAD : OK;
+}
+
 int record_key(struct bytes key, struct record_key *ret)
 {
 	struct reader r = reader(key);
@@ -297,10 +330,25 @@ int record_key(struct bytes key, struct record_key *ret)
 		ret->group = get_text(&r);
 		ret->member = get_text(&r);
 		return r.bad || ret->group.len < 0 || ret->member.len < 0 ? E_BAD : OK;
+	case RECORD_SHARE_EPOCH:
+	case RECORD_SHARE_MEMBER:
+	case RECORD_SHARE_PARTITION:
+		return share_key(&r, ret);
 	default:
 		ret->kind = RECORD_OTHER;
 		return OK;
 	}
+}
+
+int record_decode_value(const struct wire_type *type, struct bytes value, struct arena *arena, void *ret)
+{
+	if (value.len < 2 || (int16_t)be16_get(value.p) < 0)
+		return E_BAD;
+	if (!wire_has(type, be16_get(value.p)))
+		return E_VERSION;
+	int err = wire_decode_some(type, be16_get(value.p), value.p + 2, (size_t)value.len - 2, arena, ret, NULL);
+
+	return err ? E_BAD : OK;
 }
 
 /* A value's reader behind its version; both kinds of value have 0 .. 4, of which 4 is flexible. */

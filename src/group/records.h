@@ -4,7 +4,7 @@
 
 #include "group/group.h"
 
-enum record_kind { RECORD_OFFSET, RECORD_GROUP, RECORD_CONSUMER, RECORD_OTHER };
+enum record_kind { RECORD_OFFSET, RECORD_GROUP, RECORD_CONSUMER, RECORD_SHARE, RECORD_OTHER };
 
 enum record_type {			/* Kafka's numbers; 0 and 1 are offsets */
 	RECORD_CLASSIC_GROUP = 2,
@@ -13,12 +13,17 @@ enum record_type {			/* Kafka's numbers; 0 and 1 are offsets */
 	RECORD_CONSUMER_ASSIGNMENT_EPOCH = 6,
 	RECORD_CONSUMER_TARGET = 7,
 	RECORD_CONSUMER_CURRENT = 8,
+	RECORD_SHARE_MEMBER = 10,
+	RECORD_SHARE_EPOCH = 11,
+	/* Moldau's own, which Kafka's tools skip: the key and value of a ShareSnapshot of __share_group_state. */
+	RECORD_SHARE_PARTITION = 1000,
 };
 
 struct record_key {
 	int16_t type;
 	enum record_kind kind;
 	struct str group, topic, member;
+	struct uuid topic_id;
 	int32_t partition;
 };
 
@@ -43,6 +48,8 @@ void record_put_offset_key(struct buf *b, struct str group, struct str topic, in
 /* All: OK, E_BAD, E_VERSION (a newer value). */
 int record_key(struct bytes key, struct record_key *ret) MUST_CHECK;
 int record_offset(struct bytes value, struct goffset *ret) MUST_CHECK;
+/* A value that begins with its version, into the generated struct of its type. */
+int record_decode_value(const struct wire_type *type, struct bytes value, struct arena *arena, void *ret) MUST_CHECK;
 int record_group_open(struct bytes value, struct record_group *ret) MUST_CHECK;
 int record_group_member(struct record_group *g, struct record_member *ret) MUST_CHECK;
 

@@ -207,6 +207,8 @@ int shard_replay(struct shard *s, struct bytes key, struct bytes value)
 		return e;
 	if (k.kind == RECORD_CONSUMER)
 		return consumer_replay(s, &k, value);
+	if (k.kind == RECORD_SHARE)
+		return share_replay(s, &k, value);
 	if (k.kind == RECORD_OFFSET)
 		txn_offsets_supersede(s, key);
 	if (k.kind == RECORD_OFFSET && value.len >= 0)
@@ -235,6 +237,8 @@ void shard_loaded(struct shard *s)
 		if (g->consumer) {
 			group_reset_classic(g);
 			consumer_loaded(g);
+		} else if (g->share) {
+			share_loaded(g);
 		} else if (!g->stored && !g->topics.n) {
 			group_free(g);		/* what its tombstones left */
 		} else {
@@ -377,10 +381,11 @@ void shard_each(struct shard *s, void (*on)(void *ctx, const struct group_about 
 	for (struct smap_node *n = NULL; (n = smap_each(&s->groups, n)) != NULL;) {
 		const struct group *g = SMAP_OF(n, struct group, by_id);
 		struct str protocol_type = g->protocol_type.len < 0 ? STR("") : g->protocol_type;
+		const char *type = g->share ? "share" : g->consumer ? "consumer" : "classic";
 
 		on(ctx, &(struct group_about){
-			.id = g->id, .protocol_type = g->consumer ? STR("consumer") : protocol_type,
-			.state = group_state_name(g), .type = g->consumer ? "consumer" : "classic" });
+			.id = g->id, .protocol_type = g->share || g->consumer ? str_of(type) : protocol_type,
+			.state = group_state_name(g), .type = type });
 	}
 }
 
@@ -389,7 +394,7 @@ void shard_describe(struct shard *s, struct str group, struct arena *a, struct d
 	const struct group *g = group_find(s, group);
 
 	*ret = (struct describe_answer){ .state = "Dead", .protocol_type = STR(""), .protocol = STR("") };
-	if (!g || g->consumer) {
+	if (!g || g->consumer || g->share) {
 		ret->error = GE_GROUP_NOT_FOUND;
 		return;
 	}

@@ -66,6 +66,10 @@ struct consumer_conf {			/* group.consumer.* */
 	bool may_upgrade, may_downgrade;			/* migration.policy */
 };
 
+struct share_conf {			/* group.share.* */
+	int32_t max_size;
+};
+
 struct shard_conf {			/* Kafka's setting of each */
 	int32_t min_session_ms;		/* group.min.session.timeout.ms */
 	int32_t max_session_ms;		/* group.max.session.timeout.ms */
@@ -77,6 +81,8 @@ struct shard_conf {			/* Kafka's setting of each */
 	int64_t retention_ms;		/* offsets.retention.minutes */
 	int64_t check_ms;		/* offsets.retention.check.interval.ms */
 	struct consumer_conf consumer;
+	struct share_conf share;
+	int64_t offsets_bytes_max;	/* offsets.memory.bytes, as members_bytes_max; 0: no limit */
 };
 
 struct group_call {			/* one request; embedded in the process' own */
@@ -102,7 +108,7 @@ struct group_port {
 	void (*parked)(struct group_port *p, struct group_call *c);
 	/* The id that a topic has now; zero: there is none. Values of OffsetCommit below 4 do not name it. */
 	struct uuid (*topic_id)(struct group_port *p, struct str topic);
-	/* Only consumer groups (consumer.h) use the next six. */
+	/* Only consumer groups (consumer.h) and share groups (share.h) use the next seven. */
 	bool (*topic_by_name)(struct group_port *p, struct str name, struct group_topic *ret);
 	bool (*topic_by_id)(struct group_port *p, const struct uuid *id, struct group_topic *ret);
 	/* Changes whenever a topic is created, deleted or gets more partitions. */
@@ -114,6 +120,9 @@ struct group_port {
 			     void (*on_match)(void *ctx, struct str topic));
 	/* Overrides the broker's timeouts with the group's own settings. May be NULL. */
 	void (*group_timeouts)(struct group_port *p, struct str group, struct consumer_timeouts *timeouts);
+	struct consumer_timeouts (*share_timeouts)(struct group_port *p, struct str group);
+	int64_t offsets_bytes;		/* kept by the shards: groups, their offsets and their share partitions */
+	uint64_t offsets_refused;	/* since they would take more than offsets_bytes_max */
 	int64_t members_bytes;		/* kept by the shards: what their members' protocols and assignments take */
 	uint64_t crowded;		/* joins that were refused since they would take more than members_bytes_max */
 };
@@ -129,7 +138,7 @@ void shard_free(struct shard *s, int16_t error);
 /* ---- loading ------------------------------------------------------------------------------- */
 
 /* One record of the log, in order. E_VERSION: a newer value than we know; E_BAD: malformed. Record
- * types of others (share and streams groups) are skipped: OK. */
+ * types of others (streams groups) are skipped: OK. */
 int shard_replay(struct shard *s, struct bytes key, struct bytes value) MUST_CHECK;
 /* The same for a record of a transactional batch: an offset stays pending until its producer's marker. */
 int shard_replay_transactional(struct shard *s, int64_t producer_id, struct bytes key, struct bytes value) MUST_CHECK;

@@ -30,6 +30,19 @@ struct pending_offset {
 	uint8_t bytes[];
 };
 
+#define PENDING_BYTES 256		/* of a pending offset without its record: its own, its key's, its producer's */
+#define RECORD_BYTES 64			/* of a record without its texts */
+
+static int64_t pending_bytes(const struct pending_offset *o)
+{
+	return PENDING_BYTES + 2 * (int64_t)o->record_key.len + o->record_value.len;
+}
+
+int64_t txn_offset_bytes(struct str group, const struct offset_commit *o)
+{
+	return PENDING_BYTES + RECORD_BYTES + 2 * ((int64_t)group.len + o->topic.len) + o->metadata.len;
+}
+
 /* Record types 0 and 1 have the same key fields. */
 static struct str key_fields(struct bytes record_key)
 {
@@ -65,6 +78,7 @@ static void discard(struct shard *s, struct pending_offset *o)
 	*(o->prev ? &o->prev->next : &o->producer->offsets) = o->next;
 	if (o->next)
 		o->next->prev = o->prev;
+	s->port->offsets_bytes -= pending_bytes(o);
 	mem_free(o);
 }
 
@@ -94,6 +108,7 @@ static void add_offset(struct shard *s, int64_t producer_id, struct bytes key, s
 	memcpy(o->bytes + key.len, value.p, (size_t)value.len);
 	o->record_key = (struct bytes){ o->bytes, key.len };
 	o->record_value = (struct bytes){ o->bytes + key.len, value.len };
+	s->port->offsets_bytes += pending_bytes(o);
 	if (!(o->key = find_key(s, key_fields(key))))
 		o->key = add_key(s, key_fields(key));
 	if (!(o->producer = find_producer(s, producer_id)))

@@ -141,7 +141,7 @@ int16_t control_check_together(struct control *x, const struct str *kv, uint32_t
 
 /* ---- control_group.c ---- */
 
-#define CONTROL_GROUP_SETTINGS 2
+#define CONTROL_GROUP_SETTINGS 10
 
 /* The key under which a group's settings are stored, or Kafka's error code. */
 int16_t control_group_key(struct control *x, struct str group, struct str *ret_key, struct str *ret_msg);

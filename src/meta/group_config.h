@@ -1,11 +1,20 @@
-/* group_config.h - the dynamic settings of consumer groups, stored at /config/groups/<key>. */
+/* group_config.h - the dynamic settings of consumer groups and share groups, stored at /config/groups/<key>. */
 #ifndef META_GROUP_CONFIG_H
 #define META_GROUP_CONFIG_H
 
 #include "base/str.h"
+#include "meta/image.h"
 
 #define GROUP_CONFIG_SESSION "consumer.session.timeout.ms"
 #define GROUP_CONFIG_HEARTBEAT "consumer.heartbeat.interval.ms"
+#define GROUP_CONFIG_SHARE_SESSION "share.session.timeout.ms"
+#define GROUP_CONFIG_SHARE_HEARTBEAT "share.heartbeat.interval.ms"
+#define GROUP_CONFIG_LOCK "share.record.lock.duration.ms"
+#define GROUP_CONFIG_DELIVERY_LIMIT "share.delivery.count.limit"
+#define GROUP_CONFIG_RECORD_LOCKS "share.partition.max.record.locks"
+#define GROUP_CONFIG_RESET "share.auto.offset.reset"
+#define GROUP_CONFIG_ISOLATION "share.isolation.level"
+#define GROUP_CONFIG_RENEW "share.renew.acknowledge.enable"
 #define GROUP_CONFIG_KEY_MAX 300	/* so that its path fits META_PATH_MAX */
 
 /* The name of a group's node: its id, with every byte but letters, digits, "-" and "_" as %XX. Null: too long. */
@@ -28,5 +37,8 @@ static inline struct str group_config_key(struct str group, char room[GROUP_CONF
 	}
 	return (struct str){ room, len };
 }
+
+/* Parses share.auto.offset.reset. False: it is malformed, and *ret is the default. */
+bool group_config_parse_reset(struct str text, enum image_reset *ret, int64_t *ret_ms);
 
 #endif

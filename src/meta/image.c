@@ -379,5 +379,5 @@ struct image_group image_group(const struct image *im, struct str group)
 		else
 			low = middle + 1;
 	}
-	return (struct image_group){ 0, 0 };
+	return (struct image_group){ 0 };
 }

@@ -117,8 +117,15 @@ struct image_broker {
 	uint32_t first;			/* handle for image_endpoint() */
 };
 
-struct image_group {			/* a consumer group's own settings; 0: the broker's applies */
-	int32_t session_ms, heartbeat_ms;
+enum image_reset { IMAGE_RESET_LATEST, IMAGE_RESET_EARLIEST, IMAGE_RESET_BY_DURATION };
+
+struct image_group {			/* a group's own settings; 0: the broker's, or the default */
+	int32_t session_ms, heartbeat_ms;	/* of a consumer group; the others are a share group's */
+	int32_t share_session_ms, share_heartbeat_ms;
+	int32_t lock_ms, delivery_limit, record_locks;
+	enum image_reset reset;
+	int64_t reset_ms;		/* by duration: how far back */
+	uint32_t read_committed, renew_disabled;
 };
 
 /* Checks a block once (E_BAD, E_VERSION); the handle borrows it. Free with image_close(). */

@@ -420,6 +420,29 @@ static int32_t group_setting(const struct meta *m, struct str key, const char *n
 	return text && conf_parse_int(conf_trim(str_of(text)), &ms) && ms > 0 && ms <= INT32_MAX ? (int32_t)ms : 0;
 }
 
+static struct image_group group_settings(const struct meta *m, struct str key)
+{
+	const char *reset = meta_conf_get(m, "groups", key, GROUP_CONFIG_RESET);
+	const char *isolation = meta_conf_get(m, "groups", key, GROUP_CONFIG_ISOLATION);
+	const char *renew = meta_conf_get(m, "groups", key, GROUP_CONFIG_RENEW);
+	bool enabled = true;
+	struct image_group g = {
+		.session_ms = group_setting(m, key, GROUP_CONFIG_SESSION),
+		.heartbeat_ms = group_setting(m, key, GROUP_CONFIG_HEARTBEAT),
+		.share_session_ms = group_setting(m, key, GROUP_CONFIG_SHARE_SESSION),
+		.share_heartbeat_ms = group_setting(m, key, GROUP_CONFIG_SHARE_HEARTBEAT),
+		.lock_ms = group_setting(m, key, GROUP_CONFIG_LOCK),
+		.delivery_limit = group_setting(m, key, GROUP_CONFIG_DELIVERY_LIMIT),
+		.record_locks = group_setting(m, key, GROUP_CONFIG_RECORD_LOCKS),
+		.read_committed = isolation && str_is(conf_trim(str_of(isolation)), "read_committed"),
+		.renew_disabled = renew && conf_parse_bool(conf_trim(str_of(renew)), &enabled) && !enabled,
+	};
+
+	if (reset)
+		group_config_parse_reset(str_of(reset), &g.reset, &g.reset_ms);
+	return g;
+}
+
 static void fill_groups(const struct meta *m, struct buf *b, const struct block_head *h)
 {
 	for (uint32_t i = 0, n = 0; i < m->confs_n; i++) {
@@ -427,8 +450,7 @@ static void fill_groups(const struct meta *m, struct buf *b, const struct block_
 
 		if (key.len < 0)
 			continue;
-		struct block_group g = { put(b, key), { group_setting(m, key, GROUP_CONFIG_SESSION),
-							group_setting(m, key, GROUP_CONFIG_HEARTBEAT) } };
+		struct block_group g = { put(b, key), group_settings(m, key) };
 
 		if (b->bad)
 			return;

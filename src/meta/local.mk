@@ -2,7 +2,7 @@
 noinst_LIBRARIES += src/meta/libmeta.a
 src_meta_libmeta_a_SOURCES = %D%/state.c %D%/state.h %D%/settings.c %D%/image.c %D%/image.h %D%/block.h \
 	%D%/image_build.c %D%/control.c %D%/control.h %D%/control_topics.c %D%/control_config.c \
-	%D%/control_group.c %D%/group_config.h \
+	%D%/control_group.c %D%/group_config.c %D%/group_config.h \
 	%D%/control_resources.c %D%/control_features.c %D%/subscription.c %D%/subscription.h \
 	%D%/placement.c
 PURE_LIBS += src/meta/libmeta.a

@@ -27,6 +27,9 @@ EXPECTED = {
     "UnregisterBroker": {CLUSTER}, "DescribeTransactions": {TRANSACTION}, "ListTransactions": set(),
     "ConsumerGroupHeartbeat": {GROUP}, "ConsumerGroupDescribe": {GROUP}, "ListConfigResources": {CLUSTER},
     "DescribeTopicPartitions": {TOPIC}, "AlterReplicaLogDirs": {CLUSTER},
+    "ShareGroupHeartbeat": {GROUP}, "ShareGroupDescribe": {GROUP}, "ShareFetch": {GROUP}, "ShareAcknowledge": {GROUP},
+    "DescribeShareGroupOffsets": {GROUP}, "AlterShareGroupOffsets": {GROUP}, "DeleteShareGroupOffsets": {GROUP},
+    "ReadShareGroupState": {CLUSTER}, "WriteShareGroupState": {CLUSTER},
 }
 LOGIN_APIS = {"ApiVersions", "SaslHandshake", "SaslAuthenticate"}
 # Those that take a list of resources, and decide for each.
@@ -34,7 +37,7 @@ PER_RESOURCE = {
     "Produce", "Fetch", "ListOffsets", "Metadata", "OffsetCommit", "OffsetFetch", "DescribeGroups", "CreateTopics",
     "DeleteRecords", "OffsetForLeaderEpoch", "DescribeConfigs", "AlterConfigs", "CreatePartitions", "DeleteGroups",
     "IncrementalAlterConfigs", "DescribeProducers", "DescribeTransactions", "DescribeTopicPartitions",
-    "ConsumerGroupDescribe",
+    "ConsumerGroupDescribe", "ShareGroupDescribe", "DescribeShareGroupOffsets",
 }
 
 
@@ -48,7 +51,7 @@ def batch(value, count=1):
 NAME_FIELDS = {"name", "topic", "topic_names", "resource_name", "group_id", "groups", "group_ids", "groups_names",
                "key",
                "coordinator_keys", "transactional_id", "transactional_ids", "v3_and_below_transactional_id",
-               "subscribed_topic_names"}
+               "subscribed_topic_names", "topic_name"}
 FIXED = {"acks": 1, "timeout_ms": 5000, "resource_type": 2, "replica_id": -1, "validate_only": True,
          "num_partitions": 1, "replication_factor": 1, "count": 2, "assignments": [], "configs": [],
          "records": batch(b"x"),

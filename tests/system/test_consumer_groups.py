@@ -96,7 +96,7 @@ def test_a_group_has_its_own_timeouts(broker):
     with Connection(broker.bootstrap) as c:
         [result] = c.call("DescribeConfigs", 4, resources=[
             {"resource_type": GROUP_RESOURCE, "resource_name": group, "configuration_keys": None}])["results"]
-    assert [(x["value"], x["config_source"]) for x in result["configs"]] == [("500", 8), ("50", 8)]
+    assert [(x["value"], x["config_source"]) for x in result["configs"][:2]] == [("500", 8), ("50", 8)]
     member = Member(broker, group, "a", ["none"])
     assert member.heartbeat()["heartbeat_interval_ms"] == 50
     assert Member(broker, "with", "a", ["none"]).heartbeat()["heartbeat_interval_ms"] == 5000

@@ -134,7 +134,7 @@ bool image_endpoint(const struct image *im, const struct image_broker *b, struct
 struct image_group image_group(const struct image *im, struct str group)
 {
 	(void)im, (void)group;
-	return (struct image_group){ 0, 0 };
+	return (struct image_group){ 0 };
 }
 
 #endif

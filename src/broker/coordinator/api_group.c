@@ -22,7 +22,7 @@ void *api_room(struct greq *q, int32_t n, size_t size)
 	return v;
 }
 
-static void encode(struct greq *q, const void *response)
+void api_encode(struct greq *q, const void *response)
 {
 	struct response_header h = { .correlation_id = q->correlation };
 
@@ -35,7 +35,7 @@ static void encode(struct greq *q, const void *response)
 
 void api_answer(struct greq *q, const void *response)
 {
-	encode(q, response);
+	api_encode(q, response);
 	groups_answer(q);
 }
 
@@ -618,7 +618,7 @@ void api_group_run(struct greq *q, struct gshard *sh)
 			     ((const struct delete_groups_request *)q->msg)->groups_names[q->turn]);
 		return;
 	default:
-		groups_close(q);
+		api_share_run(q, sh->s);
 	}
 }
 
@@ -686,17 +686,14 @@ void api_group_reply(struct group_port *port, struct group_call *c, const void *
 	case KAFKA_TXN_OFFSET_COMMIT:
 		api_txn_commit_reply(q, KAFKA_NONE);
 		return;
-	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
-		api_answer(q, response);
-		return;
 	case KAFKA_OFFSET_DELETE:
 		api_delete_offsets_reply(q, response, KAFKA_NONE);
 		return;
 	case KAFKA_DELETE_GROUPS:
 		deleted(q, *(const int16_t *)response);
 		return;
-	default:
-		groups_close(q);
+	default:			/* consumer and share groups give the response itself */
+		api_answer(q, response);
 	}
 }
 
@@ -741,6 +738,6 @@ void api_group_fail(struct group_port *port, struct group_call *c, int16_t error
 		deleted(q, error);
 		return;
 	default:
-		groups_close(q);
+		api_share_fail(q, error);
 	}
 }

@@ -177,6 +177,13 @@ static void group_timeouts(struct group_port *port, struct str group, struct con
 		timeouts->heartbeat_ms = own.heartbeat_ms;
 }
 
+static struct consumer_timeouts share_timeouts(struct group_port *port, struct str group)
+{
+	struct image_group conf = share_group_conf(process_of(port), group);
+
+	return (struct consumer_timeouts){ conf.share_session_ms, conf.share_heartbeat_ms };
+}
+
 void group_coordinator_init(struct gproc *p)
 {
 	struct conf *c = p->env->conf;
@@ -184,7 +191,7 @@ void group_coordinator_init(struct gproc *p)
 
 	p->port = (struct group_port){
 		.reply = api_group_reply, .fail = api_group_fail, .parked = api_group_parked, .topic_id = topic_id,
-		.group_timeouts = group_timeouts,
+		.group_timeouts = group_timeouts, .share_timeouts = share_timeouts,
 	};
 	p->conf = (struct shard_conf){
 		.min_session_ms = (int32_t)conf_int(c, "group.min.session.timeout.ms"),
@@ -196,6 +203,8 @@ void group_coordinator_init(struct gproc *p)
 		.metadata_max = (int32_t)conf_int(c, "offset.metadata.max.bytes"),
 		.retention_ms = conf_int(c, "offsets.retention.minutes") * 60000,
 		.check_ms = conf_int(c, "offsets.retention.check.interval.ms"),
+		.offsets_bytes_max = conf_int(c, "offsets.memory.bytes"),
+		.share.max_size = (int32_t)conf_int(c, "group.share.max.size"),
 	};
 	api_consumer_init(p);
 	coordinator_init(&p->groups, p, &ops);

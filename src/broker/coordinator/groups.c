@@ -55,8 +55,34 @@ static void large_sent(void *ctx)
 	mem_free(l);
 }
 
+struct greq *groups_local_request(struct gproc *p, int16_t key, int16_t version,
+				  void (*on_response)(void *ctx, const void *response), void *ctx)
+{
+	struct greq *q = mem_alloc(sizeof *q);
+
+	*q = (struct greq){ .p = p, .api = kafka_api(key), .version = version, .on_response = on_response,
+			    .on_response_ctx = ctx };
+	q->call = (struct gcall){ .q = q, .call = { .version = version, .arena = &q->arena } };
+	arena_init(&q->arena, 4096, ARENA_MAX);
+	buf_init(&q->out, FRAME_MAX);
+	return q;
+}
+
+static void reply_locally(struct greq *q, enum forward_status status)
+{
+	size_t header = GROUPS_HEAD + 4 + (size_t)kafka_response_header_version(q->api, q->version);
+	void *response = status == FORWARD_ANSWER ? arena_alloc(&q->arena, q->api->response->size) : NULL;
+
+	if (response &&
+	    wire_decode(q->api->response, q->version, q->out.p + header, q->out.len - header, &q->arena, response))
+		response = NULL;
+	q->on_response(q->on_response_ctx, response);
+}
+
 static void send_reply(struct greq *q, enum forward_status status)
 {
+	if (q->on_response)
+		reply_locally(q, status);
 	if (status != FORWARD_ANSWER) {
 		buf_release(&q->out);
 		buf_init(&q->out, GROUPS_HEAD);
@@ -214,6 +240,7 @@ static void look_at_image(struct gproc *p)
 	p->topics_version = 0;
 	coordinator_follow_image(&p->groups);
 	coordinator_follow_image(&p->txn.coordinator);
+	share_leader_follow_image(p);
 	txn_completion_retry(p);	/* their partitions may have new leaders */
 	for (int32_t i = 0; i < p->groups.partitions; i++)
 		if (!p->groups.shards[i].topics_us)
@@ -290,7 +317,7 @@ static void peer_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t 
 	}
 	bell_beat(p->env->bells, now_us(p) / 1000);	/* a turn may have hundreds of them */
 	look_at_image(p);
-	if (!api_txn_begin(q))
+	if (!api_txn_begin(q) && !api_share_begin(q))
 		api_group_begin(q);
 }
 
@@ -305,6 +332,7 @@ static void peer_closed(void *user, struct net_conn *c, int err)
 		q->peer = NULL;
 		q->prev = q->next = NULL;
 	}
+	share_leader_peer_closed(peer->p, peer);
 	mem_free(peer);
 }
 
@@ -326,10 +354,13 @@ void groups_wake(struct role_env *env)
 	bool all = false;
 
 	look_at_image(p);
-	for (uint32_t slot; (slot = bell_take(env->bells, &all)) != UINT32_MAX;)
+	for (uint32_t slot; (slot = bell_take(env->bells, &all)) != UINT32_MAX;) {
 		if (!coordinator_poll(&p->groups, false, slot) && !coordinator_poll(&p->txn.coordinator, false, slot))
-			part_unwait(env->table, slot);	/* a marker that still waits for it asks again below */
+			part_unwait(env->table, slot);	/* a marker or share fetch that still waits for it asks again */
+		share_leader_wake(p, false, slot);
+	}
 	if (all) {
+		share_leader_wake(p, true, 0);
 		coordinator_poll(&p->groups, true, 0);
 		coordinator_poll(&p->txn.coordinator, true, 0);
 	}
@@ -350,6 +381,22 @@ static void tell_crowded(struct gproc *p, uint64_t now)
 	p->crowded_us = now;
 }
 
+static void log_refused_offsets(struct gproc *p, uint64_t now)
+{
+	char line[120];
+
+	if (p->port.offsets_refused == p->offsets_refused ||
+	    (p->offsets_refused_us > 0 && now < p->offsets_refused_us + 60000000))
+		return;
+	snprintf(line, sizeof line, "refused=%llu used_bytes=%lld",
+		 (unsigned long long)(p->port.offsets_refused - p->offsets_refused), (long long)p->port.offsets_bytes);
+	p->env->log(p->env, 2, "committed offsets use all of offsets.memory.bytes: new ones are refused", line,
+		    "Delete groups that are no longer used, lower offsets.retention.minutes, or raise "
+		    "offsets.memory.bytes.");
+	p->offsets_refused = p->port.offsets_refused;
+	p->offsets_refused_us = now;
+}
+
 static void on_timer(struct loop_timer *t)
 {
 	struct gproc *p = t->user;
@@ -359,8 +406,10 @@ static void on_timer(struct loop_timer *t)
 	look_at_image(p);
 	release_finds(p, false);
 	tell_crowded(p, now);
+	log_refused_offsets(p, now);
 	coordinator_poll(&p->groups, true, 0);
 	txn_process_tick(p);
+	share_leader_tick(p);
 	part_files_trim(p->env->table);
 	int64_t next = coordinator_next_deadline(&p->groups);
 
@@ -376,6 +425,7 @@ void groups_drain(struct role_env *env)
 	release_finds(p, true);
 	txn_process_stop(p);
 	coordinator_drop_all(&p->groups);
+	share_leader_stop(p);
 	env->loop->calls->stop(env->loop, 0);
 }
 
@@ -387,6 +437,7 @@ void groups_free(struct role_env *env)
 	txn_process_stop(p);
 	coordinator_release(&p->txn.coordinator);
 	coordinator_release(&p->groups);
+	share_leader_stop(p);
 	env->loop->calls->timer_stop(env->loop, &p->timer);
 	if (p->im)
 		env->image_unmap(env, p->im);
@@ -402,6 +453,7 @@ int groups_start(struct role_env *env)
 	p->env = env;
 	env->role = p;
 	p->timeout_us = (uint64_t)conf_int(env->conf, "offsets.commit.timeout.ms") * 1000;
+	share_leader_init(p);
 	group_coordinator_init(p);
 	txn_process_init(p);
 	p->codec = codec_new(&CODEC_LIMITS);

@@ -20,6 +20,7 @@
 
 #include "base/buf.h"
 #include "broker/coordinator/runtime.h"
+#include "broker/coordinator/share_leader.h"
 #include "broker/coordinator/txn_call.h"
 #include "broker/role.h"
 #include "group/shard.h"
@@ -59,6 +60,8 @@ struct greq {
 	int listener;
 	struct bytes identity;		/* of the client, for security_allows(); in the arena */
 	bool internal;			/* a worker's own request, not a client's */
+	void (*on_response)(void *ctx, const void *response);	/* of a request of this process; else NULL */
+	void *on_response_ctx;
 	uint8_t *frame;			/* of the net port; what is decoded are views of it */
 	struct arena arena;
 	bool full;			/* the arena was: parts are missing, nothing is answered */
@@ -83,6 +86,7 @@ struct gproc {
 	uint64_t topics_version;	/* api_consumer.c: a hash of the topics of im; 0: not computed */
 	struct coordinator groups;	/* on __consumer_offsets */
 	struct txn_process txn;
+	struct share_leader share;
 	struct codec *codec;
 	uint64_t timeout_us;		/* offsets.commit.timeout.ms */
 	struct loop_timer timer;
@@ -91,6 +95,7 @@ struct gproc {
 	struct greq *find_first, *find_last;	/* FindCoordinator before the topic is there */
 	uint64_t large;			/* bytes of large answers that wait for the log or are being sent */
 	uint64_t crowded, crowded_us;	/* joins refused for memory when it was last logged, and when that was */
+	uint64_t offsets_refused, offsets_refused_us;	/* the same for offsets */
 };
 
 /* ---- groups.c ------------------------------------------------------------------------------ */
@@ -103,6 +108,10 @@ void groups_barrier(struct greq *q, struct gshard *sh);
 bool groups_room(struct greq *q, uint64_t bytes);
 /* q->out is complete: leaves when its barriers have passed. The request ends. */
 void groups_answer(struct greq *q);
+/* A request of this process to itself. The caller sets msg and begins it. on_response() runs once, possibly inside an
+ * operation of a shard; its response is NULL if there is none. */
+struct greq *groups_local_request(struct gproc *p, int16_t key, int16_t version,
+				  void (*on_response)(void *ctx, const void *response), void *ctx);
 /* Ends the request; the worker closes the client's connection. */
 void groups_close(struct greq *q);
 /* True: the topic is being made since a moment: q waits for it (api_group_begin() comes again then). */

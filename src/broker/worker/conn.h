@@ -55,6 +55,8 @@ struct conn {
 	uint32_t checking;		/* batches that are checked off the loop (C7) */
 	uint8_t *stash;			/* a frame that came when it could not be begun */
 	uint32_t stash_len;
+	uint8_t *share_close;		/* share_session.c: the request that closes its share session; NULL: none */
+	size_t share_close_len;
 	uint64_t used_us;		/* last frame or answer */
 	struct admit admit;
 	bool muted;			/* the port delivers no frame */

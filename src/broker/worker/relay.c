@@ -11,6 +11,7 @@
 #include "broker/worker/api/api.h"
 #include "broker/forward.h"
 #include "broker/security.h"
+#include "broker/worker/share_session.h"
 #include "broker/worker/txn_verify.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
@@ -259,6 +260,8 @@ static void answer(struct call *c, const uint8_t *p, uint32_t len)
 	q->on_gone = NULL;
 	struct reply *reply = reply_new(q->w);
 	buf_put(&reply->buf, p, len);
+	if (q->api->key == KAFKA_SHARE_FETCH)
+		share_session_charge(q, reply);
 	if (reply->buf.bad) {
 		reply_drop(reply);
 		req_close(q);

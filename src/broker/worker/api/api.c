@@ -7,6 +7,7 @@
 #include "broker/worker/api/fetch_session.h"
 #include "broker/worker/api/guard.h"
 #include "broker/worker/relay.h"
+#include "broker/worker/share_session.h"
 #include "broker/worker/throttle.h"
 #include "broker/worker/worker.h"
 #include "part/role.h"
@@ -86,6 +87,8 @@ static void route(struct req *q)
 		relay_request(relay_names_transaction(q) ? w->groups[0] : w->agent, q);
 		break;
 	case API_GROUPS:
+		if (q->api->key == KAFKA_SHARE_FETCH)
+			share_session_remember(q);
 		relay_request(relay_route(w, q), q);
 		break;
 	case API_NONE:
@@ -113,6 +116,7 @@ void api_dispatch(struct req *q)
 void api_conn_gone(struct conn *c)
 {
 	fetch_sessions_conn_gone(c->w->sessions, c);
+	share_session_conn_gone(c);
 }
 
 int16_t api_part_error(struct worker *w, uint32_t slot, int err)

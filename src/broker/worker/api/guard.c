@@ -492,6 +492,29 @@ static void hide_assigned_topics(struct req *q, struct consumer_group_describe_r
 	}
 }
 
+static bool may_see_share_member(struct req *q, const struct share_group_describe_response_member *m)
+{
+	for (int32_t i = 0; i < m->assignment.topic_partitions_n; i++)
+		if (!guard_allows(q, ACL_DESCRIBE, ACL_TOPIC, m->assignment.topic_partitions[i].topic_name))
+			return false;
+	return true;
+}
+
+static void hide_shared_topics(struct req *q, struct share_group_describe_response *r)
+{
+	for (int32_t i = 0; i < r->groups_n; i++) {
+		struct share_group_describe_response_described_group *g = &r->groups[i];
+
+		for (int32_t m = 0; m < g->members_n; m++)
+			if (!may_see_share_member(q, &g->members[m]))
+				*g = (struct share_group_describe_response_described_group){
+					.error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED, .group_id = g->group_id,
+					.error_message = STR("The group has topics that the client may not describe."),
+					.authorized_operations = INT32_MIN,
+				};
+	}
+}
+
 static void append_copy(struct pass *p, struct reflect parent, const char *array, struct reflect entry)
 {
 	struct reflect copy = reflect_append(parent, array, p->arena);
@@ -552,7 +575,9 @@ static void complete_response(struct pass *p, struct reflect response, struct by
 	}
 	if (p->rule->flags & GUARD_HIDE_CONFIGS)
 		hide_configs(p->q, response.object);
-	if (p->rule->flags & GUARD_HIDE_ASSIGNED)
+	if ((p->rule->flags & GUARD_HIDE_ASSIGNED) && p->rule->key == KAFKA_SHARE_GROUP_DESCRIBE)
+		hide_shared_topics(p->q, response.object);
+	else if (p->rule->flags & GUARD_HIDE_ASSIGNED)
 		hide_assigned_topics(p->q, response.object);
 	if (encoded_denied.len == 0)
 		return;

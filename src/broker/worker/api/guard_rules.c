@@ -94,6 +94,30 @@ static const struct guard_rule rules[] = {
 	{ KAFKA_DELETE_GROUPS, .levels = {
 		ANY_REQUEST, EACH("groups_names", "results", NULL, "group_id", NEEDS(DELETE, GROUP, NULL)) } },
 
+	/* Share groups. A session outlives the request that named its topics, so the groups process checks those. */
+	{ KAFKA_SHARE_FETCH, .levels = { REQUEST(GROUP(READ)) } },
+	{ KAFKA_SHARE_ACKNOWLEDGE, .levels = { REQUEST(GROUP(READ)) } },
+	{ KAFKA_SHARE_GROUP_HEARTBEAT, .flags = GUARD_ATOMIC, .levels = {
+		REQUEST(GROUP(READ)),
+		EACH("subscribed_topic_names", NULL, NULL, NULL, NEEDS(DESCRIBE, TOPIC, NULL)) } },
+	{ KAFKA_SHARE_GROUP_DESCRIBE, .flags = GUARD_HIDE_ASSIGNED, .levels = {
+		ANY_REQUEST, EACH("group_ids", "groups", NULL, "group_id", NEEDS(DESCRIBE, GROUP, NULL)) },
+	  .listing = { NULL, "groups", GROUP(DESCRIBE) } },
+	{ KAFKA_DESCRIBE_SHARE_GROUP_OFFSETS, .unset = { "start_offset" }, .levels = {
+		ANY_REQUEST, EACH("groups", "groups", "group_id", "group_id", GROUP(DESCRIBE)),
+		EACH("topics", "topics", NULL, NULL, NEEDS(DESCRIBE, TOPIC, "topic_name")),
+		MIRROR("partitions", "partitions", NULL, "partition_index") },
+	  .listing = { "groups", "topics", NEEDS(DESCRIBE, TOPIC, "topic_name") } },
+	{ KAFKA_ALTER_SHARE_GROUP_OFFSETS, .levels = {
+		REQUEST(GROUP(READ)), EACH("topics", "responses", NULL, NULL, NEEDS(READ, TOPIC, "topic_name")),
+		PARTITIONS } },
+	{ KAFKA_DELETE_SHARE_GROUP_OFFSETS, .levels = {
+		REQUEST(GROUP(DELETE)), EACH("topics", "responses", NULL, NULL, NEEDS(READ, TOPIC, "topic_name")) } },
+	{ KAFKA_READ_SHARE_GROUP_STATE, .levels = {
+		REQUEST(CLUSTER(CLUSTER_ACTION)), MIRROR("topics", "results", NULL, NULL), PARTITIONS } },
+	{ KAFKA_WRITE_SHARE_GROUP_STATE, .levels = {
+		REQUEST(CLUSTER(CLUSTER_ACTION)), MIRROR("topics", "results", NULL, NULL), PARTITIONS } },
+
 	/* Transactions. */
 	{ KAFKA_INIT_PRODUCER_ID, .unset = { "producer_epoch" }, .levels = {
 		REQUEST(NEEDS(WRITE, TRANSACTIONAL_ID, "transactional_id", .selector = GUARD_IDEMPOTENT_IF_NULL)) } },

@@ -7,6 +7,7 @@ import {
   commitOffsets,
   deleteGroup,
   describeGroups,
+  isShareGroup,
   listOffsets,
   loadGroups,
   loadTopic,
@@ -156,7 +157,9 @@ function groupActions(cluster, group) {
       class: 'danger',
       ...inUse,
     }),
-    group.topics.length > 0 && button('Reset offsets', () => openResetDialog(cluster, group), inUse),
+    group.topics.length > 0 &&
+      !isShareGroup(group) &&
+      button('Reset offsets', () => openResetDialog(cluster, group), inUse),
   ];
 }
 

@@ -204,8 +204,12 @@ function parseAssignment(hex) {
   }
 }
 
-async function loadConsumerMembers(cluster, groups, broker) {
-  const response = await call(cluster, 'ConsumerGroupDescribe', { group_ids: groups.map(({ id }) => id) }, broker);
+export const isShareGroup = ({ type }) => type.toLowerCase() === 'share';
+
+/** For consumer groups and share groups, whose coordinator assigns the partitions. */
+async function loadAssignedMembers(cluster, groups, broker) {
+  const api = isShareGroup(groups[0]) ? 'ShareGroupDescribe' : 'ConsumerGroupDescribe';
+  const response = await call(cluster, api, { group_ids: groups.map(({ id }) => id) }, broker);
   return response.groups.map((group) => [
     group.group_id,
     group.members.map((member) => ({
@@ -232,24 +236,38 @@ async function loadClassicMembers(cluster, groups, broker) {
 async function loadMembers(cluster, groups, broker) {
   const lists = await Promise.all(
     [...groupBy(groups, ({ type }) => type.toLowerCase())].map(([type, own]) =>
-      (type === 'consumer' ? loadConsumerMembers : loadClassicMembers)(cluster, own, broker),
+      (['consumer', 'share'].includes(type) ? loadAssignedMembers : loadClassicMembers)(cluster, own, broker),
     ),
   );
   return new Map(lists.flat());
 }
 
+/** Each group's offsets by its id. Those of a share group are start offsets, and come with their lags. */
+async function loadOffsets(cluster, groups, broker) {
+  const responses = await Promise.all(
+    [...groupBy(groups, isShareGroup)].map(([share, own]) => {
+      const request = { groups: own.map(({ id }) => ({ group_id: id, topics: null })) };
+      return call(cluster, share ? 'DescribeShareGroupOffsets' : 'OffsetFetch', request, broker);
+    }),
+  );
+  const offsetsOf = (topic) =>
+    topic.partitions.map((p) => ({
+      topic: topic.name ?? topic.topic_name,
+      partition: p.partition_index,
+      committed: p.committed_offset ?? p.start_offset,
+      lag: p.lag >= 0 ? p.lag : undefined,
+    }));
+  return new Map(responses.flatMap((r) => r.groups).map((group) => [group.group_id, group.topics.flatMap(offsetsOf)]));
+}
+
 async function describeAtCoordinator(cluster, groups, broker) {
-  const [members, fetched] = await Promise.all([
+  const [members, offsets] = await Promise.all([
     loadMembers(cluster, groups, broker),
-    call(cluster, 'OffsetFetch', { groups: groups.map(({ id }) => ({ group_id: id, topics: null })) }, broker),
+    loadOffsets(cluster, groups, broker),
   ]);
   return groups.map((group) => {
     const partitions = new Map();
-    for (const { name: topic, partitions: own } of fetched.groups.find((g) => g.group_id === group.id).topics) {
-      for (const { partition_index: partition, committed_offset: committed } of own) {
-        if (committed >= 0) partitions.set(partitionKey({ topic, partition }), { topic, partition, committed });
-      }
-    }
+    for (const p of offsets.get(group.id)) if (p.committed >= 0) partitions.set(partitionKey(p), p);
     for (const member of members.get(group.id) ?? []) {
       for (const p of member.partitions)
         partitions.set(partitionKey(p), { ...p, ...partitions.get(partitionKey(p)), member });
@@ -269,7 +287,7 @@ export async function describeGroups(cluster, groups) {
   const ends = await listOffsets(cluster, await loadPartitions(cluster, [...new Set(all.map((p) => p.topic))]), LATEST);
   for (const p of all) {
     p.end = ends.get(partitionKey(p));
-    p.lag = p.committed === undefined ? undefined : Math.max(0, p.end - p.committed);
+    p.lag ??= p.committed === undefined ? undefined : Math.max(0, p.end - p.committed);
   }
   return described.map((group) => ({
     ...group,

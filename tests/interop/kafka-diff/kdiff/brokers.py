@@ -86,6 +86,8 @@ class Kafka:
             "transaction.state.log.num.partitions": "1",
             "group.consumer.assignment.interval.ms": "0", "group.consumer.assignor.offload.enable": "false",
             "share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
+            "share.coordinator.state.topic.num.partitions": "1", "group.share.assignment.interval.ms": "0",
+            "group.share.assignor.offload.enable": "false",
             **SETTINGS}
         with open(self.conf, "w") as f:
             f.writelines(f"{k}={v}\n" for k, v in lines.items())

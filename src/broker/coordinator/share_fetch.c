@@ -1,0 +1,561 @@
+/*
+ * share_fetch.c - a call in progress: reads logs, acquires records, and waits; see share_leader.h.
+ *
+ * A call visits its partitions in turn. Each log is read off the loop, because the batch headers say which offsets
+ * exist and which belong to transactions. The response has the batches in which something was acquired, and leaves
+ * when a pass has acquired records or the deadline has come, and the acknowledgements are durable.
+ */
+#include "broker/coordinator/api_group.h"
+#include "wire/codec.h"
+#include "wire/kafka_error.h"
+
+#define READ_BYTES_MIN (UINT32_C(16) << 10)
+#define READ_BYTES_MAX (UINT32_C(1) << 20)	/* or one batch */
+#define RESPONSES_BYTES_MAX (UINT64_C(16) << 20)	/* of all responses in memory; more reads wait */
+#define LATE_READS_MAX 32		/* that find nothing to deliver, after the deadline */
+#define TIMER_SLACK_US 4000		/* the loop's timers may fire that early */
+
+enum read_purpose { READ_WARM, READ_RECORDS, READ_START };
+
+struct log_read {
+	struct disk_op op;
+	struct part_table *table;
+	struct share_item *item;	/* NULL: the call has ended */
+	enum read_purpose purpose;
+	uint64_t life;			/* of the partition */
+	int64_t offset;			/* the first one that is wanted */
+	struct part_range range;
+	struct part_aborted *aborted;	/* in the order of their markers; a producer id of -1: it has ended */
+	uint32_t aborted_n, aborted_ended;
+};
+
+static uint64_t now_us(const struct share_call *call)
+{
+	return call->q->p->env->clock->mono_us(call->q->p->env->clock);
+}
+
+int16_t share_leadership_error(const struct share_partition *sp)
+{
+	const struct image *im = sp->group->p->im;
+	struct image_topic t;
+
+	if (sp->leader_epoch >= 0)
+		return KAFKA_NONE;
+	if (!image_topic_by_id(im, &sp->id.topic, &t))
+		return KAFKA_UNKNOWN_TOPIC_ID;
+	return sp->id.partition < 0 || sp->id.partition >= t.partitions ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
+									: KAFKA_NOT_LEADER_OR_FOLLOWER;
+}
+
+/* ---- acquiring from what was read ---- */
+
+/* Whether a read_committed group must skip the batch. Batches come in order. */
+static bool is_aborted(struct log_read *read, const struct batch_head *h)
+{
+	while (read->aborted_ended < read->aborted_n && read->aborted[read->aborted_ended].producer_id < 0)
+		read->aborted_ended++;
+	for (uint32_t i = read->aborted_ended; (h->attributes & BATCH_TRANSACTIONAL) && i < read->aborted_n; i++) {
+		if (read->aborted[i].producer_id != h->producer_id)
+			continue;
+		if (read->aborted[i].first_offset > batch_last_offset(h))
+			return false;
+		if (h->attributes & BATCH_CONTROL)
+			read->aborted[i].producer_id = -1;
+		return true;
+	}
+	return false;
+}
+
+static void add_acquired(struct share_item *item, const struct share_run *run)
+{
+	struct share_fetch_response_acquired_records *last = item->acquired_n > 0
+		? &item->acquired[item->acquired_n - 1] : NULL;
+
+	item->call->acquired += run->last - run->first + 1;
+	item->call->records_left -= run->last - run->first + 1;
+	if (last && last->last_offset + 1 == run->first && last->delivery_count == run->deliveries) {
+		last->last_offset = run->last;
+		return;
+	}
+	item->acquired = api_grown(item->call->q, item->acquired, item->acquired_n, &item->acquired_cap,
+				   sizeof *item->acquired);
+	if (item->acquired)
+		item->acquired[item->acquired_n++] =
+			(struct share_fetch_response_acquired_records){ run->first, run->last, run->deliveries };
+	else
+		item->acquired_n = item->acquired_cap = 0;	/* the connection is closed, which releases the locks */
+}
+
+/* Returns whether anything was acquired. */
+static bool acquire_batch(struct share_item *item, const struct share_rules *rules, int64_t first, int64_t last)
+{
+	struct share_call *call = item->call;
+	int64_t before = call->acquired;
+	struct share_run run;
+
+	for (; first <= last && (!call->exact || call->records_left > 0); first = run.last + 1) {
+		int64_t next = share_window_next(&item->partition->window, rules);
+		int64_t from = next > first ? next : first;
+		int64_t to = call->exact && last - from >= call->records_left ? from + call->records_left - 1 : last;
+
+		if (!share_window_acquire(&item->partition->window, rules, call->session->owner, from, to,
+					  call->acquired == 0, &run))
+			break;
+		add_acquired(item, &run);
+		if (share_is_last_attempt(rules, run.deliveries)) {
+			call->records_left = 0;
+			break;
+		}
+	}
+	return call->acquired > before;
+}
+
+/* Moves the batches in which records were acquired to the front of the buffer. Returns their length. */
+static uint32_t acquire_records(struct log_read *read)
+{
+	struct share_item *item = read->item;
+	struct share_partition *sp = item->partition;
+	struct share_rules rules = share_partition_rules(sp);
+	const uint8_t *p = read->op.buf, *batch;
+	size_t left = read->op.len;
+	int64_t next = read->offset;
+	uint32_t kept = 0;
+	struct batch_head h;
+
+	while (item->call->records_left > 0 && batch_next(&p, &left, &h, &batch) == OK) {
+		bool deliverable = !is_aborted(read, &h) && !(h.attributes & BATCH_CONTROL) && h.records > 0;
+		int64_t first = h.base_offset > next ? h.base_offset : next, last = batch_last_offset(&h);
+
+		share_window_skip(&sp->window, &rules, next, deliverable ? first - 1 : last);
+		if (deliverable && acquire_batch(item, &rules, first, last)) {
+			memmove((uint8_t *)read->op.buf + kept, batch, h.bytes);
+			kept += h.bytes;
+			sp->record_bytes = h.bytes / (uint32_t)h.records;
+		}
+		if (last >= next)
+			next = last + 1;
+		/* What stays available must not be passed: the window is full, or a last attempt waits. */
+		int64_t available = share_window_next(&sp->window, &rules);
+
+		if (available < next)
+			break;
+	}
+	if (left == read->op.len)
+		item->error = KAFKA_CORRUPT_MESSAGE;
+	return kept;
+}
+
+static void take_records(struct log_read *read)
+{
+	struct share_item *item = read->item;
+	struct share_call *call = item->call;
+	uint64_t version = item->partition->window.version;
+	uint32_t kept = acquire_records(read);
+
+	if (kept > 0) {
+		item->records = mem_resize(read->op.buf, kept);
+		item->records_len = kept;
+		read->op.buf = NULL;
+		call->bytes_left -= kept;
+		call->q->large += kept;
+		call->q->p->large += kept;
+	}
+	/* If it only skipped, more may follow. */
+	if (kept > 0 || item->partition->window.version == version)
+		call->visited++;
+}
+
+/* ---- the start offset ---- */
+
+static int64_t start_timestamp(const struct share_partition *sp)
+{
+	struct clock *clock = sp->group->p->env->clock;
+	int64_t timestamp = clock->wall_ms(clock) - sp->group->conf.reset_ms;
+
+	return timestamp > 0 ? timestamp : 0;
+}
+
+static void set_start(struct share_partition *sp, int64_t offset)
+{
+	share_window_advance(&sp->window, offset);
+	sp->start_version = sp->window.version;
+	share_partition_changed(sp);
+}
+
+static void take_start(struct log_read *read)
+{
+	struct share_partition *sp = read->item->partition;
+	struct batch_head h;
+	int64_t offset, timestamp;
+	int err = batch_parse(read->op.buf, read->op.len, &h);
+
+	if (!err)
+		err = h.bytes > read->op.len ? E_SHORT : batch_find_time(read->op.buf, &h, read->offset,
+			start_timestamp(sp), BATCH_PLAIN_MAX, codec_port(sp->group->p->codec), &offset, &timestamp);
+	if (err == E_NOENT)
+		sp->search_from = read->range.next_offset;
+	else
+		set_start(sp, err ? read->range.first_offset : offset);
+}
+
+/* ---- reading ---- */
+
+static void free_read(struct log_read *read)
+{
+	part_range_release(read->table, &read->range);
+	mem_free(read->op.buf);
+	mem_free(read->aborted);
+	mem_free(read);
+}
+
+static void end_read(struct share_call *call)
+{
+	struct log_read *read = call->read;
+
+	call->q->p->large -= read->op.buf ? read->op.len : 0;
+	read->item->partition->reading = false;
+	call->read = NULL;
+}
+
+static void on_read(struct disk_op *op, int err)
+{
+	struct log_read *read = SMAP_OF(op, struct log_read, op);
+	struct share_item *item = read->item;
+
+	if (!item) {
+		free_read(read);
+		return;
+	}
+	struct share_call *call = item->call;
+	bool wanted = call->session && read->life == item->partition->life;
+
+	end_read(call);
+	if (err || (read->purpose != READ_WARM && op->ret_len < op->len))
+		item->error = KAFKA_KAFKA_STORAGE_ERROR;
+	else if (wanted && read->purpose == READ_RECORDS)
+		take_records(read);
+	else if (wanted && read->purpose == READ_START)
+		take_start(read);
+	if (item->records_len == 0 && now_us(call) >= call->fetch_until_us && ++call->late_reads > LATE_READS_MAX)
+		call->fetching = false;
+	free_read(read);
+	share_partition_changed(item->partition);	/* wakes this call too */
+}
+
+static struct log_read *new_read(struct share_item *item, int64_t offset, const struct part_range *range)
+{
+	struct log_read *read = mem_alloc(sizeof *read);
+
+	*read = (struct log_read){ .table = item->call->q->p->env->table, .item = item, .life = item->partition->life,
+				   .offset = offset, .range = *range };
+	return read;
+}
+
+static void submit_read(struct log_read *read, enum read_purpose purpose)
+{
+	struct share_call *call = read->item->call;
+	struct disk *disk = call->q->p->env->disk;
+
+	read->purpose = purpose;
+	read->op = (struct disk_op){ .what = purpose == READ_WARM ? DISK_WARM : DISK_READ, .file = read->range.file,
+				     .off = read->range.off, .len = (uint32_t)read->range.len, .done = on_read };
+	if (purpose != READ_WARM) {
+		read->op.buf = mem_resize(NULL, read->op.len);
+		call->q->p->large += read->op.len;
+	}
+	read->item->partition->reading = true;
+	call->read = read;
+	disk->calls->submit(disk, &read->op);
+}
+
+static void set_log_error(struct share_item *item, int err)
+{
+	struct part_table *table = item->call->q->p->env->table;
+
+	if (err == E_FENCED || err == E_RANGE || err == E_AGAIN ||
+	    (err == E_NOENT && part_slot_state(table, item->partition->slot) != PART_OFFLINE))
+		item->call->retry = true;
+	else
+		item->error = KAFKA_KAFKA_STORAGE_ERROR;
+}
+
+static int find_aborted(struct log_read *read, const struct part_view *view)
+{
+	int err = E_LIMIT;
+
+	for (uint32_t max = 16; err == E_LIMIT && max < UINT32_MAX / 8; max *= 8) {
+		read->aborted = mem_resize(read->aborted, max * sizeof *read->aborted);
+		err = part_aborted(read->table, read->item->partition->slot, view, read->offset,
+				   read->range.next_offset, read->aborted, max, &read->aborted_n);
+	}
+	return err;
+}
+
+/* Reading much more than is acquired would copy the same bytes for each fetch. */
+static uint32_t read_bytes(const struct share_item *item)
+{
+	int64_t bytes = item->call->records_left * item->partition->record_bytes;
+
+	bytes = bytes < READ_BYTES_MIN ? READ_BYTES_MIN : bytes + bytes / 4;
+	if (bytes > READ_BYTES_MAX || item->partition->record_bytes == 0)
+		bytes = READ_BYTES_MAX;
+	return (uint32_t)(bytes < item->call->bytes_left ? bytes : item->call->bytes_left);
+}
+
+static void read_records(struct share_item *item, const struct part_view *view)
+{
+	struct share_partition *sp = item->partition;
+	struct part_table *table = item->call->q->p->env->table;
+	struct share_rules rules = share_partition_rules(sp);
+	int64_t limit = sp->group->conf.read_committed ? view->last_stable : view->high_watermark;
+	int64_t offset = share_window_next(&sp->window, &rules);
+	struct part_range range;
+
+	if (offset < 0 || offset >= limit)
+		return;
+	if (item->call->q->p->large > RESPONSES_BYTES_MAX) {
+		item->call->retry = true;
+		return;
+	}
+	/* A batch that is larger than the read is taken whole, unless the response is too large for it then. */
+	int err = part_read(table, sp->slot, view, offset, limit, read_bytes(item), true, &range);
+
+	if (err != OK && err != E_AGAIN) {
+		set_log_error(item, err);
+		return;
+	}
+	struct log_read *read = new_read(item, offset, &range);
+
+	if (err == E_AGAIN) {
+		submit_read(read, READ_WARM);
+	} else if (range.len == 0 || (item->call->acquired > 0 && (int64_t)range.len > item->call->bytes_left)) {
+		item->call->retry = true;
+		free_read(read);
+	} else if (sp->group->conf.read_committed && (err = find_aborted(read, view)) != OK) {
+		set_log_error(item, err);
+		free_read(read);
+	} else {
+		submit_read(read, READ_RECORDS);
+	}
+}
+
+static void search_start(struct share_item *item, const struct part_view *view, int64_t latest)
+{
+	struct share_partition *sp = item->partition;
+	int64_t from = sp->search_from > view->log_start ? sp->search_from : view->log_start;
+	struct part_range range = { .next_offset = -1 };
+	int err = from >= latest ? OK : part_find_time(item->call->q->p->env->table, sp->slot, view,
+						       start_timestamp(sp), from, latest, &range);
+
+	if (err == E_AGAIN || (err == OK && range.len > 0)) {
+		submit_read(new_read(item, from, &range), err == OK ? READ_START : READ_WARM);
+	} else if (err) {
+		set_log_error(item, err);
+	} else if (range.next_offset >= 0) {
+		sp->search_from = range.next_offset;
+		share_call_wake(item->call);
+	} else {
+		set_start(sp, latest);
+	}
+}
+
+static void choose_start(struct share_item *item, const struct part_view *view)
+{
+	const struct image_group *conf = &item->partition->group->conf;
+	int64_t latest = conf->read_committed ? view->last_stable : view->high_watermark;
+
+	if (conf->reset == IMAGE_RESET_BY_DURATION)
+		search_start(item, view, latest);
+	else
+		set_start(item->partition, conf->reset == IMAGE_RESET_EARLIEST ? view->log_start : latest);
+}
+
+/* May start a read, or set the item's error. */
+static void visit(struct share_item *item)
+{
+	struct share_partition *sp = item->partition;
+	struct part_table *table = item->call->q->p->env->table;
+	struct part_view view;
+
+	if (!item->fetched || item->error || item->records_len > 0 || (item->error = share_leadership_error(sp)))
+		return;
+	if (!sp->loaded || sp->reads_done < item->read_needed || sp->durable_version < sp->start_version || sp->reading)
+		return;
+	part_wait(table, sp->slot);
+	int err = part_view(table, sp->slot, &sp->id.topic, &view);
+
+	if (err || !view.leads || view.leader_epoch != sp->leader_epoch) {
+		set_log_error(item, err ? err : E_FENCED);
+	} else if (sp->window.start < 0) {
+		choose_start(item, &view);
+	} else {
+		if (view.log_start > sp->window.start) {
+			share_window_advance(&sp->window, view.log_start);
+			share_partition_changed(sp);
+		}
+		read_records(item, &view);
+	}
+}
+
+/* ---- the call ---- */
+
+static void unlink_call(struct share_call *call)
+{
+	struct gproc *p = call->q->p;
+
+	for (struct share_item *item = call->items; item < call->items + call->items_n; item++) {
+		*(item->prev ? &item->prev->next : &item->partition->items) = item->next;
+		if (item->next)
+			item->next->prev = item->prev;
+		item->partition->references--;
+		mem_free(item->records);
+	}
+	*(call->prev ? &call->prev->next : &p->share.calls) = call->next;
+	if (call->next)
+		call->next->prev = call->prev;
+	if (call->session) {
+		call->session->call = NULL;
+		call->session->used_us = now_us(call);
+	}
+	p->env->loop->calls->timer_stop(p->env->loop, &call->timer);
+}
+
+void share_call_abort(struct share_call *call)
+{
+	struct log_read *read = call->read;
+
+	if (read) {
+		end_read(call);
+		read->item = NULL;
+	}
+	unlink_call(call);
+	groups_close(call->q);
+}
+
+static bool has_errors(const struct share_call *call)
+{
+	for (int32_t i = 0; i < call->items_n; i++)
+		if (call->items[i].error)
+			return true;
+	return false;
+}
+
+/* Continues the pass over the partitions. It has ended unless a read is in progress. */
+static void fetch(struct share_call *call)
+{
+	if (call->visited == 0)
+		call->woken = call->retry = false;
+	while (call->session && call->visited < call->items_n && call->records_left > 0 && call->bytes_left > 0) {
+		visit(&call->items[(call->first_item + call->visited) % call->items_n]);
+		if (call->read)
+			return;
+		call->visited++;
+	}
+	call->visited = 0;
+	if (!call->session || call->acquired > 0 || has_errors(call) ||
+	    now_us(call) + TIMER_SLACK_US >= call->fetch_until_us)
+		call->fetching = false;
+	else if (call->woken)
+		share_call_wake(call);
+}
+
+/* SHARE-6. An acknowledgement that timed out stays applied, and is written when the coordinator is back. */
+static bool settle_acknowledgements(struct share_call *call, uint64_t deadline_us)
+{
+	bool settled = true;
+
+	for (struct share_item *item = call->items; item < call->items + call->items_n; item++) {
+		const struct share_partition *sp = item->partition;
+
+		if (item->ack_version == 0)
+			continue;
+		if (sp->life != item->ack_life)
+			item->ack_error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+		else if (sp->durable_version < item->ack_version && !call->fetching &&
+			 now_us(call) + TIMER_SLACK_US >= deadline_us)
+			item->ack_error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+		if (item->ack_error || sp->durable_version >= item->ack_version)
+			item->ack_version = 0;
+		settled &= item->ack_version == 0;
+	}
+	return settled;
+}
+
+static void advance(struct share_call *call)
+{
+	struct gproc *p = call->q->p;
+	uint64_t ack_until_us = call->started_us + p->timeout_us;
+
+	if (call->fetching && !call->read)
+		fetch(call);
+	if (call->read)
+		return;
+	if (!settle_acknowledgements(call, ack_until_us) || call->fetching) {
+		uint64_t until_us = call->fetching ? call->fetch_until_us : ack_until_us, now = now_us(call);
+
+		p->env->loop->calls->timer_set(p->env->loop, &call->timer, until_us > now ? until_us - now : 0);
+	} else if (!call->queued) {
+		share_call_encode(call);
+		unlink_call(call);
+		groups_answer(call->q);
+	}
+}
+
+void share_call_wake(struct share_call *call)
+{
+	struct share_leader *l = &call->q->p->share;
+
+	call->woken = true;
+	if (call->queued)
+		return;
+	call->queued = true;
+	call->next_queued = NULL;
+	*(l->queued_last ? &l->queued_last->next_queued : &l->queued_first) = call;
+	l->queued_last = call;
+	share_leader_schedule(call->q->p);
+}
+
+void share_calls_run(struct gproc *p)
+{
+	struct share_call *call = p->share.queued_first;
+
+	p->share.queued_first = p->share.queued_last = NULL;
+	for (struct share_call *next; call; call = next) {
+		next = call->next_queued;
+		call->queued = false;
+		advance(call);
+	}
+}
+
+static void on_deadline(struct loop_timer *timer)
+{
+	share_call_wake(timer->user);
+}
+
+/* Calls are woken from the front of a partition's list, so the one that has waited longest gets new records. */
+static void append_item(struct share_item *item)
+{
+	struct share_item **link = &item->partition->items;
+
+	for (item->prev = NULL; *link; link = &(*link)->next)
+		item->prev = *link;
+	item->next = NULL;
+	*link = item;
+	item->partition->references++;
+	if (share_sync_is_due(item->partition))
+		share_sync_queue(item->partition->group);
+}
+
+void share_call_start(struct share_call *call)
+{
+	struct share_leader *l = &call->q->p->share;
+
+	for (int32_t i = 0; i < call->items_n; i++)
+		append_item(&call->items[i]);
+	call->next = l->calls;
+	if (call->next)
+		call->next->prev = call;
+	l->calls = call;
+	call->timer = (struct loop_timer){ .fire = on_deadline, .user = call };
+	share_call_wake(call);
+}

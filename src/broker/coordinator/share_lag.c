@@ -1,0 +1,175 @@
+/*
+ * share_lag.c - completes DescribeShareGroupOffsets with the lag of each partition: the records from its start offset
+ * to the end of its log that are not finished. Other leaders are asked with ListOffsets; -1: one did not tell.
+ */
+#include "broker/coordinator/api_group.h"
+#include "broker/inter_broker.h"
+#include "group/share.h"
+
+#define LIST_OFFSETS_VERSION 6
+#define LIST_OFFSETS_LATEST (-1)
+#define REQUEST_TIMEOUT_MS 3000
+#define RESPONSE_BYTES_MAX (UINT32_C(64) << 20)
+
+struct lag_item {
+	share_offsets_partition *partition;
+	struct str topic;		/* in the request's arena */
+	int64_t finished;		/* records after the start offset */
+	struct lag_item *next;
+};
+
+struct lag_leader {
+	struct lag_query *query;
+	int32_t broker;
+	struct kafka_client *client;
+	struct lag_item *items;
+	int32_t items_n;
+	struct lag_leader *next;
+};
+
+struct lag_query {			/* in the request's arena, with all that it points to */
+	struct greq *q;
+	struct describe_share_group_offsets_response *response;
+	struct lag_leader *leaders;
+	int waiting;
+	struct lag_query *next;
+};
+
+static void set_lag(share_offsets_partition *partition, int64_t finished, int64_t end)
+{
+	partition->lag = end > partition->start_offset + finished ? end - partition->start_offset - finished : 0;
+}
+
+static void finish(struct lag_query *query)
+{
+	struct lag_query **link = &query->q->p->share.lag_queries;
+
+	while (*link != query)
+		link = &(*link)->next;
+	*link = query->next;
+	for (const struct lag_leader *leader = query->leaders; leader; leader = leader->next)
+		kafka_client_free(leader->client);
+	api_answer(query->q, query->response);
+}
+
+/* The results are in the order of the request. */
+static void on_offsets(void *context, int err, const void *response)
+{
+	const struct list_offsets_response *r = response;
+	struct lag_leader *leader = context;
+	struct lag_item *item = leader->items;
+
+	for (int32_t i = 0; !err && i < r->topics_n; i++)
+		for (int32_t k = 0; item && k < r->topics[i].partitions_n; k++, item = item->next) {
+			const struct list_offsets_response_list_offsets_partition_response *found =
+				&r->topics[i].partitions[k];
+
+			if (!found->error_code && found->partition_index == item->partition->partition_index &&
+			    str_eq(r->topics[i].name, item->topic))
+				set_lag(item->partition, item->finished, found->offset);
+		}
+	if (--leader->query->waiting == 0)
+		finish(leader->query);
+}
+
+static void ask_leader(struct lag_leader *leader)
+{
+	struct greq *q = leader->query->q;
+	struct list_offsets_request request = { .replica_id = -1,
+						.topics = api_room(q, leader->items_n, sizeof *request.topics) };
+	struct list_offsets_request_list_offsets_partition *next = api_room(q, leader->items_n, sizeof *next);
+
+	for (const struct lag_item *item = leader->items; !q->full && item; item = item->next) {
+		if (request.topics_n == 0 || !str_eq(request.topics[request.topics_n - 1].name, item->topic))
+			request.topics[request.topics_n++] =
+				(struct list_offsets_request_list_offsets_topic){ item->topic, next, 0 };
+		wire_init(&wire_list_offsets_request_list_offsets_partition, next);
+		next->partition_index = item->partition->partition_index;
+		next++->timestamp = LIST_OFFSETS_LATEST;
+		request.topics[request.topics_n - 1].partitions_n++;
+	}
+	if (q->full ||
+	    !(leader->client = inter_broker_client(q->p->env, q->p->im, leader->broker, "moldau-share",
+						   RESPONSE_BYTES_MAX)))
+		return;
+	leader->query->waiting++;
+	kafka_client_send(leader->client, KAFKA_LIST_OFFSETS, LIST_OFFSETS_VERSION, &request, REQUEST_TIMEOUT_MS,
+			  on_offsets, leader);
+}
+
+static struct lag_leader *leader_of(struct lag_query *query, int32_t broker)
+{
+	struct lag_leader *leader = query->leaders;
+
+	while (leader && leader->broker != broker)
+		leader = leader->next;
+	if (!leader && (leader = api_room(query->q, 1, sizeof *leader)) != NULL) {
+		*leader = (struct lag_leader){ .query = query, .broker = broker, .next = query->leaders };
+		query->leaders = leader;
+	}
+	return leader;
+}
+
+static void add_partition(struct lag_query *query, const share_offsets_topic *topic, share_offsets_partition *partition)
+{
+	struct gproc *p = query->q->p;
+	int64_t finished = partition->lag;
+	struct image_topic t;
+	struct image_part part;
+	struct part_view view;
+
+	partition->lag = -1;
+	if (finished < 0 || !image_topic_by_id(p->im, &topic->topic_id, &t) ||
+	    !image_part(p->im, &t, partition->partition_index, &part) || part.leader < 0)
+		return;
+	if (part.leader == p->env->node_id) {
+		if (part.slot != PART_SLOT_NONE && part_view(p->env->table, part.slot, &t.id, &view) == OK)
+			set_lag(partition, finished, view.high_watermark);
+		return;
+	}
+	struct lag_leader *leader = leader_of(query, part.leader);
+	struct lag_item *item = api_room(query->q, 1, sizeof *item);
+
+	if (!leader || !item)
+		return;
+	*item = (struct lag_item){ partition, topic->topic_name, finished, leader->items };
+	leader->items = item;
+	leader->items_n++;
+}
+
+/* Names may be views into the cluster image, which can be replaced before the leaders respond. */
+static void add_topic(struct lag_query *query, share_offsets_topic *topic)
+{
+	char *name = api_room(query->q, topic->topic_name.len, 1);
+
+	if (!name)
+		return;
+	topic->topic_name.p = memcpy(name, topic->topic_name.p, (size_t)topic->topic_name.len);
+	for (int32_t i = 0; i < topic->partitions_n; i++)
+		add_partition(query, topic, &topic->partitions[i]);
+}
+
+void share_lag_respond(struct greq *q, struct describe_share_group_offsets_response *response)
+{
+	struct lag_query *query = api_room(q, 1, sizeof *query);
+
+	if (!query) {
+		groups_close(q);
+		return;
+	}
+	*query = (struct lag_query){ .q = q, .response = response, .next = q->p->share.lag_queries };
+	q->p->share.lag_queries = query;
+	for (int32_t i = 0; i < response->groups_n; i++)
+		for (int32_t k = 0; k < response->groups[i].topics_n; k++)
+			add_topic(query, &response->groups[i].topics[k]);
+	for (struct lag_leader *leader = query->leaders; leader; leader = leader->next)
+		ask_leader(leader);
+	if (query->waiting == 0)
+		finish(query);
+}
+
+void share_lag_stop(struct gproc *p)
+{
+	while (p->share.lag_queries)
+		finish(p->share.lag_queries);
+}

@@ -1,0 +1,56 @@
+/* share_session.c - see share_session.h. */
+#include "broker/worker/share_session.h"
+
+#include "base/be.h"
+#include "broker/worker/relay.h"
+#include "broker/worker/throttle.h"
+#include "broker/worker/worker.h"
+#include "wire/kafka_gen.h"
+
+#define CLOSE_VERSION 1
+#define CLOSE_EPOCH (-1)
+#define CLOSE_BYTES_MAX ((size_t)1 << 17)	/* two strings of the protocol */
+#define THROTTLE_TIME_AT 9		/* after the length, the correlation id and the header's tags */
+#define DECODED_BYTES_MAX ((size_t)16 << 20)
+
+void share_session_remember(struct req *q)
+{
+	struct request_header header = { .request_api_key = KAFKA_SHARE_ACKNOWLEDGE,
+					 .request_api_version = CLOSE_VERSION };
+	struct share_fetch_request fetch;
+	struct arena arena;
+	struct buf frame;
+
+	arena_init(&arena, 4096, DECODED_BYTES_MAX);
+	buf_init(&frame, CLOSE_BYTES_MAX);
+	if (wire_decode_some(&wire_share_fetch_request, q->version, q->body, q->body_len, &arena, &fetch, NULL) == OK &&
+	    fetch.share_session_epoch == 0) {
+		struct share_acknowledge_request close = {
+			.group_id = fetch.group_id, .member_id = fetch.member_id, .share_session_epoch = CLOSE_EPOCH,
+		};
+
+		if (wire_encode(&wire_request_header, 2, &header, &frame) == OK &&
+		    wire_encode(&wire_share_acknowledge_request, CLOSE_VERSION, &close, &frame) == OK) {
+			mem_free(q->conn->share_close);
+			q->conn->share_close = buf_steal(&frame, &q->conn->share_close_len);
+		}
+	}
+	buf_release(&frame);
+	arena_release(&arena);
+}
+
+void share_session_charge(struct req *q, struct reply *reply)
+{
+	throttle_fetch(q, reply->buf.len);
+	if (!reply->buf.bad && reply->buf.len >= THROTTLE_TIME_AT + 4)
+		be32_put(reply->buf.p + THROTTLE_TIME_AT, q->throttle_ms);
+}
+
+/* If the groups process cannot be told, it has died, and the session with it. */
+void share_session_conn_gone(struct conn *c)
+{
+	if (c->share_close)
+		relay_own(c->w->groups[0], c->share_close, (uint32_t)c->share_close_len);
+	mem_free(c->share_close);
+	c->share_close = NULL;
+}

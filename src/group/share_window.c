@@ -1,0 +1,279 @@
+/* share_window.c - see share_window.h. */
+#include "group/share_window.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "wire/kafka_error.h"
+
+#define FIRST_CAPACITY 64
+
+static bool is_finished(const struct share_record *r)
+{
+	return r->state == SHARE_ACKNOWLEDGED || r->state == SHARE_ARCHIVED;
+}
+
+static int64_t end_of(const struct share_window *w)
+{
+	return w->start + w->n;
+}
+
+/* The entry of an offset at or after the start; the window grows to include it. */
+static struct share_record *reach(struct share_window *w, int64_t offset)
+{
+	must(offset >= w->start && offset - w->start < SHARE_WINDOW_MAX);	/* SHARE-3 */
+	int32_t idx = (int32_t)(offset - w->start);
+
+	if (idx >= w->cap) {
+		while (idx >= w->cap)
+			w->cap = w->cap > 0 ? 2 * w->cap : FIRST_CAPACITY;
+		w->v = mem_resize(w->v, (size_t)w->cap * sizeof *w->v);
+	}
+	while (w->n <= idx)
+		w->v[w->n++] = (struct share_record){ .state = SHARE_AVAILABLE };
+	return &w->v[idx];
+}
+
+/* Drops the first `count` entries, and the finished ones that follow. */
+static void trim(struct share_window *w, int32_t count)
+{
+	while (count < w->n && is_finished(&w->v[count]))
+		count++;
+	w->start += count;
+	w->n -= count;
+	if (w->n == 0) {
+		mem_free(w->v);
+		w->v = NULL;
+		w->cap = 0;
+	} else if (count > 0) {
+		memmove(w->v, w->v + count, (size_t)w->n * sizeof *w->v);
+	}
+}
+
+void share_window_release(struct share_window *w)
+{
+	mem_free(w->v);
+	*w = SHARE_WINDOW_EMPTY;
+}
+
+/* ---- durable state ---- */
+
+void share_window_advance(struct share_window *w, int64_t offset)
+{
+	if (offset <= w->start)
+		return;
+	trim(w, offset < end_of(w) ? (int32_t)(offset - w->start) : w->n);
+	if (w->start < offset)
+		w->start = offset;
+	w->version++;
+}
+
+bool share_window_merge(struct share_window *w, struct share_run run)
+{
+	bool finished = run.state == SHARE_ACKNOWLEDGED || run.state == SHARE_ARCHIVED;
+
+	if (w->start < 0 || run.first < 0 || run.first > run.last || run.last > SHARE_OFFSET_MAX ||
+	    run.last - w->start >= SHARE_WINDOW_MAX || run.deliveries < 0 ||
+	    (!finished && run.state != SHARE_AVAILABLE))
+		return false;
+	for (int64_t offset = run.first > w->start ? run.first : w->start; offset <= run.last; offset++) {
+		struct share_record *r = reach(w, offset);
+
+		if (run.state > r->state)
+			r->state = (uint8_t)run.state;
+		if (run.deliveries > r->deliveries)
+			r->deliveries = run.deliveries;
+	}
+	trim(w, 0);
+	return true;
+}
+
+static struct share_run durable_entry(const struct share_window *w, int32_t idx)
+{
+	const struct share_record *r = &w->v[idx];
+	struct share_run run = { w->start + idx, w->start + idx, (int8_t)r->state, r->deliveries };
+
+	if (r->state == SHARE_ACQUIRED) {
+		run.state = SHARE_AVAILABLE;
+		run.deliveries--;
+	}
+	return run;
+}
+
+bool share_window_next_run(const struct share_window *w, int32_t *at, struct share_run *ret)
+{
+	do {
+		if (*at >= w->n)
+			return false;
+		*ret = durable_entry(w, (*at)++);
+	} while (ret->state == SHARE_AVAILABLE && ret->deliveries == 0);
+	for (; *at < w->n; ++*at, ret->last++) {
+		struct share_run next = durable_entry(w, *at);
+
+		if (next.state != ret->state || next.deliveries != ret->deliveries)
+			break;
+	}
+	return true;
+}
+
+int32_t share_window_count_runs(const struct share_window *w)
+{
+	struct share_run run;
+	int32_t n = 0;
+
+	for (int32_t at = 0; share_window_next_run(w, &at, &run);)
+		n++;
+	return n;
+}
+
+int32_t share_window_finished(const struct share_window *w)
+{
+	int32_t n = 0;
+
+	for (int32_t i = 0; i < w->n; i++)
+		n += is_finished(&w->v[i]);
+	return n;
+}
+
+/* ---- delivery ---- */
+
+/* A window that a lower limit finds larger keeps its entries. */
+static int64_t last_reachable(const struct share_window *w, const struct share_rules *rules)
+{
+	return w->start + (rules->window > w->n ? rules->window : w->n) - 1;
+}
+
+static int64_t next_available(const struct share_window *w, int64_t from)
+{
+	if (from < w->start)
+		from = w->start;
+	while (from < end_of(w) && w->v[from - w->start].state != SHARE_AVAILABLE)
+		from++;
+	return from;
+}
+
+int64_t share_window_next(const struct share_window *w, const struct share_rules *rules)
+{
+	int64_t next = next_available(w, w->start);
+
+	return next <= last_reachable(w, rules) ? next : -1;
+}
+
+void share_window_skip(struct share_window *w, const struct share_rules *rules, int64_t first, int64_t last)
+{
+	for (int64_t offset = first; (offset = next_available(w, offset)) <= last;) {
+		if (w->n == 0 && offset == w->start) {
+			share_window_advance(w, last + 1);
+			return;
+		}
+		if (offset > last_reachable(w, rules))
+			return;
+		for (int64_t end = last_reachable(w, rules); offset <= last && offset <= end; offset++) {
+			struct share_record *r = reach(w, offset);
+
+			if (r->state == SHARE_AVAILABLE)
+				r->state = SHARE_ARCHIVED;
+		}
+		w->version++;
+		trim(w, 0);
+	}
+}
+
+/* With a limit of 2, every released record would be delivered alone. */
+bool share_is_last_attempt(const struct share_rules *rules, int32_t deliveries)
+{
+	return rules->delivery_limit > 2 && deliveries >= rules->delivery_limit;
+}
+
+static int16_t next_delivery(const struct share_record *r)
+{
+	return (int16_t)(r->deliveries < INT16_MAX ? r->deliveries + 1 : INT16_MAX);
+}
+
+bool share_window_acquire(struct share_window *w, const struct share_rules *rules, uint32_t owner, int64_t first,
+			  int64_t last, bool alone, struct share_run *ret)
+{
+	first = next_available(w, first);
+	if (last > last_reachable(w, rules))
+		last = last_reachable(w, rules);
+	if (first > last)
+		return false;
+	*ret = (struct share_run){ first, first - 1, SHARE_ACQUIRED, next_delivery(reach(w, first)) };
+	if (share_is_last_attempt(rules, ret->deliveries)) {
+		if (!alone)
+			return false;
+		last = first;
+	}
+	for (; ret->last < last; ret->last++) {
+		struct share_record *r = reach(w, ret->last + 1);
+
+		if (r->state != SHARE_AVAILABLE || next_delivery(r) != ret->deliveries)
+			break;
+		*r = (struct share_record){ rules->deadline_ms, owner, ret->deliveries, SHARE_ACQUIRED };
+	}
+	if (rules->deadline_ms < w->next_expiry_ms)
+		w->next_expiry_ms = rules->deadline_ms;
+	return true;
+}
+
+int16_t share_window_check_ack(const struct share_window *w, uint32_t owner, int64_t first, int64_t last)
+{
+	if (last < w->start)
+		return KAFKA_NONE;
+	if (last >= end_of(w))
+		return w->n > 0 ? KAFKA_INVALID_REQUEST : KAFKA_INVALID_RECORD_STATE;
+	for (int64_t offset = first > w->start ? first : w->start; offset <= last; offset++) {
+		const struct share_record *r = &w->v[offset - w->start];
+
+		if (r->state != SHARE_ACQUIRED || r->owner != owner)	/* SHARE-1 */
+			return KAFKA_INVALID_RECORD_STATE;
+	}
+	return KAFKA_NONE;
+}
+
+static void release_record(struct share_record *r, const struct share_rules *rules)
+{
+	r->state = r->deliveries >= rules->delivery_limit ? SHARE_ARCHIVED : SHARE_AVAILABLE;
+}
+
+void share_window_ack(struct share_window *w, const struct share_rules *rules, int64_t first, int64_t last,
+		      const int8_t *types, int32_t types_n)
+{
+	for (int64_t offset = first > w->start ? first : w->start; offset <= last; offset++) {
+		struct share_record *r = &w->v[offset - w->start];
+		int8_t type = types[types_n > 1 ? offset - first : 0];
+
+		must(r->state == SHARE_ACQUIRED);
+		if (type == SHARE_ACK_RENEW) {
+			r->deadline_ms = rules->deadline_ms;
+			if (rules->deadline_ms < w->next_expiry_ms)
+				w->next_expiry_ms = rules->deadline_ms;
+			continue;
+		}
+		if (type == SHARE_ACK_RELEASE)
+			release_record(r, rules);
+		else
+			r->state = type == SHARE_ACK_ACCEPT ? SHARE_ACKNOWLEDGED : SHARE_ARCHIVED;
+		w->version++;
+	}
+	trim(w, 0);
+}
+
+void share_window_unlock(struct share_window *w, const struct share_rules *rules, uint32_t owner, int64_t now_ms)
+{
+	w->next_expiry_ms = INT64_MAX;
+	for (int32_t i = 0; i < w->n; i++) {
+		struct share_record *r = &w->v[i];
+
+		if (r->state != SHARE_ACQUIRED)
+			continue;
+		if (r->owner == owner || r->deadline_ms <= now_ms) {
+			release_record(r, rules);
+			w->version++;
+		} else if (r->deadline_ms < w->next_expiry_ms) {
+			w->next_expiry_ms = r->deadline_ms;
+		}
+	}
+	trim(w, 0);
+}

@@ -1,0 +1,213 @@
+"""Share groups (KIP-932) on three brokers, with a hand-written client."""
+import itertools
+import json
+import time
+
+import pytest
+from cluster import wait_for
+from confluent_kafka import Producer
+from kafka_schema import Connection
+from replicated import ReplicatedCluster
+from sharewire import ACCEPT, REJECT, RELEASE, RENEW, Member, configure, coordinator_call
+
+INVALID_RECORD_STATE, NON_EMPTY_GROUP = 121, 68
+SETTINGS = {"offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 1,
+            "group.share.min.record.lock.duration.ms": 1000}
+
+
+class Queue:
+    """A topic of one partition, and a share group of the same name."""
+
+    def __init__(self, cluster, name, group=None, **settings):
+        self.cluster, self.topic, self.group = cluster, name, group or name
+        if not cluster.partitions(name):
+            cluster.create_topic(name)
+        self.configure(**{"share_auto_offset_reset": "earliest", **settings})
+
+    def addresses(self):
+        return [broker.address for broker in self.cluster.serving()]
+
+    def configure(self, **settings):
+        configure(self.addresses(), self.group, **settings)
+
+    def producer(self, **settings):
+        return Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "log_level": 0,
+                         **settings})
+
+    def produce(self, values, producer=None, **options):
+        producer = self.producer() if producer is None else producer
+        for value in values:
+            producer.produce(self.topic, str(value), **options)
+        assert producer.flush(60) == 0
+
+    def member(self, name="a"):
+        return Member(self.addresses, self.group, name, self.topic)
+
+    def call(self, api, version, **values):
+        return coordinator_call(self.addresses, self.group, api, version, **values)
+
+    def coordinator(self):
+        with Connection(self.addresses()[0]) as c:
+            node = wait_for("a coordinator", lambda: max(c.call("FindCoordinator", 3, key=self.group)["node_id"], 0))
+        return self.cluster.brokers[node]
+
+
+def take(member, count):
+    """Fetches until it holds that many records."""
+    held = {}
+    while len(held) < count:
+        held.update(member.fetch(count - len(held)))
+    return held
+
+
+def counts(records):
+    return {offset: count for offset, (_, count) in records.items()}
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    started = ReplicatedCluster(settings=SETTINGS)
+    try:
+        yield started.start()
+        started.finish()
+    finally:
+        started.kill_all()
+
+
+def test_accept_release_reject_and_the_delivery_limit(cluster):
+    queue = Queue(cluster, "jobs", share_delivery_count_limit=3)
+    queue.produce(range(6))
+    a, b = queue.member("a"), queue.member("b")
+    assert take(a, 4) == {i: (str(i), 1) for i in range(4)}
+    assert counts(take(b, 2)) == {4: 1, 5: 1}
+    assert b.acknowledge((0, 0, ACCEPT)) == INVALID_RECORD_STATE
+    assert a.acknowledge((0, 3, ACCEPT, RELEASE, REJECT, RELEASE)) == 0
+    assert a.progress() == (1, 4)
+    assert counts(take(b, 2)) == {1: 2, 3: 2}
+    assert b.acknowledge((1, 1, RELEASE), (3, 5, RELEASE, ACCEPT, ACCEPT)) == 0
+    assert counts(a.fetch()) == {1: 3}, "a last attempt comes alone"
+    assert counts(a.fetch()) == {3: 3}
+    assert a.acknowledge((1, 1, RELEASE), (3, 3, ACCEPT)) == 0
+    assert a.poll() == {} and a.progress() == (6, 0)
+
+
+def test_locks_expire_unless_renewed_and_end_with_their_connection(cluster):
+    queue = Queue(cluster, "locks", share_record_lock_duration_ms=60000)
+    queue.produce(range(3))
+    a, b = queue.member("a"), queue.member("b")
+    assert counts(take(a, 3)) == {0: 1, 1: 1, 2: 1}
+    queue.configure(share_record_lock_duration_ms=1000)
+    assert a.acknowledge((1, 1, RENEW), is_renew_ack=True) == 0     # for the new duration
+    queue.configure(share_record_lock_duration_ms=60000)
+    assert counts(b.fetch()) == {1: 2}
+    assert a.acknowledge((1, 1, ACCEPT)) == INVALID_RECORD_STATE
+    a.disconnect()
+    assert counts(take(b, 2)) == {0: 2, 2: 2}
+
+
+def test_the_window_limits_records_in_flight(cluster):
+    queue = Queue(cluster, "window", share_partition_max_record_locks=100)
+    queue.produce(range(150))
+    a = queue.member()
+    assert sorted(take(a, 100)) == list(range(100))
+    assert a.acknowledge((1, 99, ACCEPT)) == 0
+    assert a.poll() == {}
+    assert a.acknowledge((0, 0, ACCEPT)) == 0
+    assert sorted(take(a, 50)) == list(range(100, 150))
+
+
+def test_read_committed_skips_aborted_records_and_waits_for_open_transactions(cluster):
+    queue = Queue(cluster, "payments", share_isolation_level="read_committed")
+    producer = queue.producer(**{"transactional.id": "payments"})
+    producer.init_transactions(60)
+    for values, end in (("a", "b"), "commit"), (("x", "y"), "abort"), (("c",), "commit"), (("d",), None):
+        producer.begin_transaction()
+        queue.produce(values, producer)
+        if end:
+            getattr(producer, end + "_transaction")(60)
+    a = queue.member()
+    assert take(a, 3) == {0: ("a", 1), 1: ("b", 1), 6: ("c", 1)}
+    assert a.poll() == {}
+    producer.commit_transaction(60)
+    assert a.fetch() == {8: ("d", 1)}
+    everything = take(Queue(cluster, "payments", "dirty").member(), 6)
+    assert [value for _, (value, _) in sorted(everything.items())] == list("abxycd")
+
+
+def test_where_a_group_starts_and_resetting_it(cluster):
+    queue = Queue(cluster, "history", share_auto_offset_reset="latest")
+    queue.produce(["old"], timestamp=int(time.time() - 7200) * 1000)
+    queue.produce(["new"])
+    assert Queue(cluster, "history", "recent", share_auto_offset_reset="by_duration:PT1H").member().fetch() == {
+        1: ("new", 1)}
+    a = queue.member()
+    wait_for("the start offset", lambda: a.poll() == {} and a.progress() == (2, 0))
+    reset = {"group_id": "history",
+             "topics": [{"topic_name": "history", "partitions": [{"partition_index": 0, "start_offset": 1}]}]}
+    assert queue.call("AlterShareGroupOffsets", 0, **reset)["error_code"] == NON_EMPTY_GROUP
+    assert a.heartbeat(-1)["error_code"] == 0       # its session stays open, and keeps the old state cached
+    assert queue.call("AlterShareGroupOffsets", 0, **reset)["error_code"] == 0
+    b = queue.member("b")
+    assert b.fetch() == {1: ("new", 1)}
+    b.leave()
+    assert queue.call("DeleteGroups", 2, groups_names=["history"])["results"][0]["error_code"] == 0
+    assert b.progress() == (-1, -1)
+
+
+def test_moldau_groups_shows_a_share_group(cluster):
+    queue = Queue(cluster, "shown")
+    queue.produce(range(5))
+    a = queue.member()
+    take(a, 3)
+    assert a.acknowledge((0, 0, ACCEPT), (2, 2, ACCEPT)) == 0
+    listed = json.loads(cluster.moldau("groups", "list", "--output", "json").stdout)
+    described = json.loads(cluster.moldau("groups", "describe", "shown", "--output", "json").stdout)
+    assert {"group": "shown", "state": "Stable", "protocol_type": "share", "type": "share"} in listed
+    assert described[0]["offsets"] == [
+        {"topic": "shown", "partition": 0, "committed_offset": 1, "log_end_offset": 5, "lag": 3, "member": "a"}]
+
+
+def test_confirmed_acknowledgements_survive_every_kind_of_failure(replicated):
+    cluster = replicated(brokers=3, settings=SETTINGS)
+    cluster.create_topic("work")
+    # The leader and the coordinator begin on different brokers.
+    queue = next(q for q in (Queue(cluster, "work", f"workers-{i}", share_delivery_count_limit=10)
+                             for i in itertools.count()) if q.coordinator() is not cluster.leader("work"))
+    queue.produce(range(300))
+    a, confirmed, seen = queue.member(), set(), set()
+
+    def work(count):
+        """Accepts records out of order, so that finished ones stay in the window."""
+        wanted = len(confirmed) + count
+        while len(confirmed) < wanted:
+            records = a.fetch(10)
+            assert not confirmed & set(records), "a confirmed record was delivered again"
+            seen.update(records)
+            done = [offset for offset in sorted(records) if offset % 10 != 0]
+            if done and a.acknowledge(*[(offset, offset, ACCEPT) for offset in done]) == 0:
+                confirmed.update(done)
+
+    def restart(broker):
+        broker.kill()
+        work(20)
+        broker.start()
+        for topic in "work", "__consumer_offsets":
+            cluster.wait_in_sync(topic)
+
+    work(20)
+    for fail in (lambda: queue.coordinator().kill_role("groups"), lambda: cluster.leader("work").kill_role("groups"),
+                 lambda: cluster.leader("work").kill_role("worker"), lambda: restart(queue.coordinator()),
+                 lambda: restart(cluster.leader("work"))):
+        fail()
+        work(20)
+    a.disconnect()
+
+    def drained():
+        records = a.poll()
+        assert not confirmed & set(records)
+        seen.update(records)
+        if records and a.acknowledge(*[(offset, offset, ACCEPT) for offset in sorted(records)]) == 0:
+            confirmed.update(records)
+        return a.progress() == (300, 0)
+    wait_for("all records are finished", drained, 60)
+    assert seen == set(range(300))

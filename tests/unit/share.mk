@@ -1,0 +1,11 @@
+if HAVE_CRITERION
+check_PROGRAMS += tests/unit/test_share_window.tap tests/unit/test_share_group.tap
+TESTS += tests/unit/test_share_window.tap tests/unit/test_share_group.tap
+tests_unit_test_share_window_tap_SOURCES = %D%/test_share_window.c
+tests_unit_test_share_window_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_share_window_tap_LDADD = src/group/libgroup.a $(BASE_LIBS) $(CRITERION_LIBS)
+tests_unit_test_share_group_tap_SOURCES = %D%/test_share_group.c
+tests_unit_test_share_group_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_share_group_tap_LDADD = src/group/libgroup.a $(META_LIBS) $(BASE_LIBS) \
+	$(CRITERION_LIBS)
+endif
