@@ -37,6 +37,7 @@ struct freeze_detector {
 	bool reading;			/* a confirming read is in flight; it keeps the detector allocated */
 	int32_t read_broker_id;
 	uint64_t read_sent_us;
+	uint64_t extra_grace_us;
 	bool closed;
 };
 
@@ -56,7 +57,7 @@ static struct watched_broker *find_or_add_broker(struct freeze_detector *detecto
 }
 
 /* Starts or cancels the broker's grace period. meta is NULL while the quorum is unreachable. */
-static void update_broker(struct watched_broker *broker, const struct meta *meta, uint64_t now)
+static void update_broker(struct watched_broker *broker, const struct meta *meta, uint64_t now, uint64_t extra_us)
 {
 	const struct meta_broker *entry = meta ? meta_broker(meta, broker->id) : NULL;
 
@@ -70,7 +71,7 @@ static void update_broker(struct watched_broker *broker, const struct meta *meta
 	if (!meta || !broker->running || broker->registered)
 		broker->deadline_us = NEVER;
 	else if (broker->deadline_us == NEVER)
-		broker->deadline_us = now + (broker->has_registered ? GRACE_US : STARTUP_GRACE_US);
+		broker->deadline_us = now + extra_us + (broker->has_registered ? GRACE_US : STARTUP_GRACE_US);
 }
 
 static struct watched_broker *first_to_expire(const struct freeze_detector *detector)
@@ -157,6 +158,11 @@ struct freeze_detector *freeze_detector_open(struct meta_mirror *mirror, struct 
 	return detector;
 }
 
+void freeze_detector_extend_grace(struct freeze_detector *detector, uint64_t extra_us)
+{
+	detector->extra_grace_us = extra_us;
+}
+
 void freeze_detector_close(struct freeze_detector *detector)
 {
 	if (!detector)
@@ -201,6 +207,6 @@ void freeze_detector_update(struct freeze_detector *detector)
 	uint64_t now = now_us(detector);
 
 	for (uint32_t i = 0; i < detector->n_brokers; i++)
-		update_broker(&detector->brokers[i], meta, now);
+		update_broker(&detector->brokers[i], meta, now, detector->extra_grace_us);
 	schedule(detector);
 }

@@ -23,6 +23,8 @@ struct freeze_detector;
  * not close the detector or the mirror. The mirror must outlive the detector. */
 struct freeze_detector *freeze_detector_open(struct meta_mirror *mirror, struct loop *loop, struct clock *clock,
 					     void (*on_frozen)(void *user, int32_t broker_id), void *user);
+/* For a launcher that learns of an exit late, or whose restarts cost more. */
+void freeze_detector_extend_grace(struct freeze_detector *detector, uint64_t extra_us);
 /* Accepts NULL. */
 void freeze_detector_close(struct freeze_detector *detector);
 

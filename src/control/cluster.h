@@ -65,7 +65,6 @@ struct node {
 	bool unreachable;		/* a broker takes no connections; a quorum node cannot reach the leader */
 	bool volume_lost;		/* the volume it runs on was removed or exchanged */
 	uint64_t started_ms;
-	uint64_t frozen_due_ms;		/* when a broker without a registration counts as frozen; 0: it does not */
 	int64_t previous_epoch;		/* of the registration of a broker's previous process */
 	uint64_t not_serving_ms;	/* for how long a running broker has not served although the quorum works */
 	struct port_probe *probe;	/* of a broker that has registered since its start, else NULL */

@@ -51,9 +51,7 @@ static void on_broker_frozen(void *user, int32_t broker_id)
 	struct cluster *cluster = user;
 	struct control *control = cluster->control;
 
-	/* The process may have exited, and then the one that has replaced it must not be killed. */
-	cluster_find_node(cluster, NODE_BROKER, broker_id)->frozen_due_ms = control_now_ms() +
-									    control->launcher->exit_report_ms;
+	cluster_find_node(cluster, NODE_BROKER, broker_id)->frozen = true;
 	control->loop->calls->timer_set(control->loop, &control->reconcile_timer, 0);
 }
 
@@ -101,6 +99,7 @@ void monitor_open(struct cluster *cluster)
 
 	must(err == OK);
 	monitor->detector = freeze_detector_open(monitor->mirror, control->loop, clock_os(), on_broker_frozen, cluster);
+	freeze_detector_extend_grace(monitor->detector, control->launcher->freeze_grace_ms * UINT64_C(1000));
 	for (struct node *node = cluster->nodes; node; node = node->next)
 		monitor_add_node(node);
 }
@@ -177,16 +176,11 @@ static void update_broker(struct node *node, uint64_t elapsed_ms)
 {
 	const struct meta *meta = meta_mirror_get(node->cluster->monitor->mirror);
 
-	node->frozen |= node->frozen_due_ms > 0 && control_now_ms() >= node->frozen_due_ms;
 	if (!meta)			/* without a quorum, brokers go on as they were */
 		return;
 	const struct meta_broker *broker = meta_broker(meta, node->id);
 	bool alive = broker && meta_broker_alive(broker) && broker->epoch != node->previous_epoch;
 
-	if (alive && node->frozen_due_ms > 0 && !node->frozen) {	/* it has come back by itself */
-		node->frozen_due_ms = 0;
-		freeze_detector_broker_adopted(node->cluster->monitor->detector, node->id);
-	}
 	if (alive && !broker->stopping)
 		probe_listener(node);
 	node->serving = alive && node->probe && port_probe_has_succeeded(node->probe);
@@ -251,7 +245,7 @@ int monitor_start_node(struct node *node, char *why)
 
 	node->serving = node->has_served = node->frozen = node->unreachable = node->volume_lost = false;
 	node->started_ms = control_now_ms();
-	node->not_serving_ms = node->frozen_due_ms = 0;
+	node->not_serving_ms = 0;
 	snprintf(node->obstacle, sizeof node->obstacle, "%s", err == E_AGAIN ? why : "");
 	port_probe_close(node->probe);
 	node->probe = NULL;

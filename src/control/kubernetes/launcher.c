@@ -12,7 +12,8 @@
 #include "os/log_os.h"
 
 #define TIMEOUT_FACTOR 5		/* a pod may wait for a new machine, its image and its volume */
-#define EXIT_REPORT_MS 3000		/* the kubelet looks at its containers once a second */
+/* The kubelet reports an exit late, and has restarted the container by then. A needless new pod costs many seconds. */
+#define FREEZE_GRACE_MS 10000
 #define PUBLISH_INTERVAL_US 1000000
 #define WARNING_INTERVAL_MS 60000
 
@@ -199,7 +200,7 @@ struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kub
 	const char *namespace = options->namespace ? options->namespace : record_text(access, "namespace");
 
 	k->launcher = (struct launcher){ .calls = &calls, .identity = k->identity, .is_remote = true,
-					 .timeout_factor = TIMEOUT_FACTOR, .exit_report_ms = EXIT_REPORT_MS };
+					 .timeout_factor = TIMEOUT_FACTOR, .freeze_grace_ms = FREEZE_GRACE_MS };
 	k->options = *options;
 	k->loop = loop_os_port(loop);
 	k->objects.api = (struct kube_api){ .curl = curl_os_new(loop), .access = access,

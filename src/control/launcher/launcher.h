@@ -25,8 +25,8 @@ struct launcher {
 	/* Nodes run on other machines and are restarted there. A new process may register before start() returns OK,
 	 * a node that cannot be reached from here may be well, and volumes cannot shrink. */
 	bool is_remote;
-	uint32_t timeout_factor;	/* for the timeouts of steps */
-	uint32_t exit_report_ms;	/* how long poll() may go on reporting a process that has ended */
+	uint32_t timeout_factor;	/* for the timeouts of steps and of probes */
+	uint32_t freeze_grace_ms;	/* added to the time after which a broker counts as frozen */
 };
 
 typedef bool node_predicate(const struct node *node);
