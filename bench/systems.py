@@ -15,7 +15,7 @@ from typing import Any
 
 from cluster import children, free_port, wait_for
 from kafka.protocol.admin import CreateTopicsRequest, DeleteTopicsRequest
-from kafka.protocol.metadata import MetadataRequest, MetadataResponse
+from kafka.protocol.metadata import MetadataRequest
 
 BROKERS = (1, 2, 3)
 
@@ -25,8 +25,34 @@ def progress(text: str) -> None:
 
 
 def decode_metadata(body: bytes) -> tuple[int, list[tuple[int, int]]]:
-    response = MetadataResponse[4].decode(body)
-    return len(response.brokers), [(p[2], len(p[4])) for t in response.topics if not t[2] for p in t[3]]
+    """See System.metadata(). Version 4, by hand: kafka-python takes seconds for 50,000 partitions."""
+    at = 4
+
+    def read(layout: str) -> tuple[int, ...]:
+        nonlocal at
+        at += struct.calcsize(layout)
+        return struct.unpack_from(layout, body, at - struct.calcsize(layout))
+
+    def skip(prefix: str, unit: int) -> int:
+        nonlocal at
+        count = max(read(prefix)[0], 0)
+        at += count * unit
+        return count
+
+    brokers, states = read(">i")[0], []
+    for _ in range(brokers):
+        skip(">4xh", 1)     # id, host
+        skip(">4xh", 1)     # port, rack
+    skip(">h", 1)           # cluster id
+    for _ in range(read(">4xi")[0]):
+        skip(">2xh", 1)     # error, name
+        internal, partitions = read(">bi")
+        for _ in range(partitions):
+            leader = read(">6xi")[0]
+            skip(">i", 4)   # replicas
+            in_sync = skip(">i", 4)
+            states += [] if internal else [(leader, in_sync)]
+    return brokers, states
 
 
 class System:
