@@ -18,6 +18,9 @@ struct planner {
 	const struct meta *m;
 	uint64_t now_ms;
 	struct controller_plan *plan;
+	bool directory_lost;		/* by some broker */
+	bool leaders_only;		/* this pass is for partitions whose leader must go */
+	bool full;			/* the batch */
 	bool waits;			/* the topic being planned has a change that is due later */
 };
 
@@ -148,36 +151,38 @@ static void plan_partition(struct planner *k, const struct meta_topic *t, int32_
 	k->plan->leaderless += p.leader < 0 && now->leader >= 0;
 }
 
-/* False: the batch is full. */
-static bool plan_topic(struct planner *k, struct meta_topic *t, bool directory_lost)
+static bool plan_topic(void *ctx, struct meta_topic *t)
 {
+	struct planner *k = ctx;
 	bool grows = meta_topic_internal(str_of(t->name)) && meta_can_replicate(k->m);
 	uint32_t changed = k->plan->changed;
 
 	k->waits = false;
-	for (int32_t index = 0; index < t->parts_n && t->version >= 0; index++) {
+	for (int32_t index = 0; index < t->parts_n && t->version >= 0 && !k->full; index++) {
 		const struct meta_part *p = &t->parts[index];
 
-		if (p->version < 0 || (p->replicas.n == 1 && p->leader >= 0 && !grows && !directory_lost))
+		if (p->version < 0 || (p->replicas.n == 1 && p->leader >= 0 && !grows && !k->directory_lost))
 			continue;
-		if (k->plan->changed == CONTROLLER_BATCH_PARTITIONS)
-			return false;
-		plan_partition(k, t, index, grows);
+		if (k->leaders_only && (p->leader < 0 || meta_broker_eligible(meta_broker(k->m, p->leader))))
+			continue;
+		k->full = k->plan->changed == CONTROLLER_BATCH_PARTITIONS;
+		if (!k->full)
+			plan_partition(k, t, index, grows);
 	}
-	if (k->plan->changed == changed && !k->waits)
-		t->settled_stamp = meta_stamp(k->m);
-	return true;
+	return k->plan->changed == changed && !k->waits && !k->full && !k->leaders_only;
 }
 
-static bool plan_partitions(struct planner *k, bool directory_lost)
+/* False: another batch must follow. In a large cluster, the partitions that need a new leader go first. */
+static bool plan_partitions(struct planner *k, struct meta *m)
 {
-	for (uint32_t i = 0; i < k->m->topics_n; i++) {
-		struct meta_topic *t = k->m->topics[i];
-
-		if (t->settled_stamp != meta_stamp(k->m) && !plan_topic(k, t, directory_lost))
-			return false;
-	}
-	return true;
+	k->leaders_only = m->replicas_n > CONTROLLER_BATCH_PARTITIONS;
+	if (k->leaders_only)
+		meta_settle(m, plan_topic, k);
+	if (k->plan->changed > 0)
+		return false;
+	k->leaders_only = false;
+	meta_settle(m, plan_topic, k);
+	return !k->full;
 }
 
 /* ---- brokers ---- */
@@ -216,7 +221,6 @@ static void plan_broker(struct planner *k, const struct meta_broker *b, bool par
 void controller_plan(struct control *x, struct meta *m, uint64_t now_ms, struct controller_plan *ret)
 {
 	struct planner k = { .x = x, .m = m, .now_ms = now_ms, .plan = ret };
-	bool directory_lost = false;
 
 	x->m = m;
 	*ret = (struct controller_plan){ .events = control_alloc(x, m->brokers_n, sizeof *ret->events) };
@@ -227,9 +231,9 @@ void controller_plan(struct control *x, struct meta *m, uint64_t now_ms, struct 
 			b->alive_since_ms = 0;
 		else if (b->alive_since_ms == 0)
 			b->alive_since_ms = now_ms;
-		directory_lost |= loss_of(b) == LOSS_DIRECTORY;
+		k.directory_lost |= loss_of(b) == LOSS_DIRECTORY;
 	}
-	bool partitions_done = plan_partitions(&k, directory_lost);
+	bool partitions_done = plan_partitions(&k, m);
 
 	for (uint32_t i = 0; i < m->brokers_n; i++)
 		plan_broker(&k, &m->brokers[i], partitions_done);

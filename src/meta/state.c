@@ -62,6 +62,7 @@ void meta_free(struct meta *m)
 	for (uint32_t i = 0; i < m->brokers_n; i++)
 		endpoints_free(&m->brokers[i]);
 	mem_free(m->topics);
+	mem_free(m->unsettled);
 	mem_free(m->confs);
 	mem_free(m->brokers);
 	mem_free(m);
@@ -172,6 +173,58 @@ bool meta_topic_internal(struct str name)
 	       str_is(name, "__share_group_state");
 }
 
+/* ---- unsettled topics ---- */
+
+void meta_unsettle(struct meta *m, struct meta_topic *t)
+{
+	if (t->unsettled_rank != 0)
+		return;
+	if (m->unsettled_n == m->unsettled_cap) {
+		m->unsettled_cap = m->unsettled_cap * 2 + 16;
+		m->unsettled = (struct meta_topic **)mem_resize((void *)m->unsettled,
+								m->unsettled_cap * sizeof(struct meta_topic *));
+	}
+	m->unsettled[m->unsettled_n++] = t;
+	t->unsettled_rank = m->unsettled_n;
+}
+
+void meta_topic_changed(struct meta *m, struct meta_topic *t)
+{
+	t->base_rank = 0;
+	meta_unsettle(m, t);
+}
+
+void meta_settle(struct meta *m, bool (*settle)(void *ctx, struct meta_topic *t), void *ctx)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < m->topics_n && m->settled_stamp != m->broker_changes + m->conf_stamp; i++)
+		meta_unsettle(m, m->topics[i]);
+	m->settled_stamp = m->broker_changes + m->conf_stamp;
+	for (uint32_t i = 0; i < m->unsettled_n; i++) {
+		struct meta_topic *t = m->unsettled[i];
+
+		if (!t)
+			continue;
+		t->unsettled_rank = settle(ctx, t) ? 0 : ++kept;
+		if (t->unsettled_rank != 0)
+			m->unsettled[kept - 1] = t;
+	}
+	m->unsettled_n = kept;
+}
+
+void meta_count_hosted(struct meta *m, const struct meta_topic *t, int sign)
+{
+	uint32_t factor = (uint32_t)sign;
+
+	m->hosted.pending += factor * t->hosted.pending;
+	m->hosted.fresh += factor * t->hosted.fresh;
+	m->hosted.unhosted += factor * t->hosted.unhosted;
+	m->hosted.reviewed += factor * t->hosted.reviewed;
+	m->hosted.movable += factor * t->hosted.movable;
+	m->hosted.lost += factor * t->hosted.lost;
+}
+
 /* ---- applying ---- */
 
 static void *insert(void ***v, uint32_t *n, uint32_t *cap, uint32_t at, void *item)
@@ -223,14 +276,22 @@ static struct meta_topic *topic_make(struct meta *m, struct str name)
 	return insert((void ***)&m->topics, &m->topics_n, &m->topics_cap, at, t);
 }
 
+static void forget_topic(struct meta *m, const struct meta_topic *t)
+{
+	for (int32_t i = 0; i < t->parts_n; i++)
+		m->replicas_n -= t->parts[i].replicas.n;
+	meta_count_hosted(m, t, -1);
+	if (t->unsettled_rank != 0)
+		m->unsettled[t->unsettled_rank - 1] = NULL;
+}
+
 static int apply_topic(struct meta *m, struct str name, const struct meta_change *c)
 {
 	if (c->deleted) {
 		uint32_t at = topic_at(m, name);
 
 		if (at < m->topics_n && str_is(name, m->topics[at]->name)) {
-			for (int32_t i = 0; i < m->topics[at]->parts_n; i++)
-				m->replicas_n -= m->topics[at]->parts[i].replicas.n;
+			forget_topic(m, m->topics[at]);
 			topic_free(m->topics[at]);
 			take_out((void **)m->topics, &m->topics_n, at);
 		}
@@ -247,7 +308,7 @@ static int apply_topic(struct meta *m, struct str name, const struct meta_change
 		return E_BAD;
 	struct meta_topic *t = topic_make(m, name);
 
-	meta_topic_changed(t);
+	meta_topic_changed(m, t);
 	memcpy(t->id.b, id.p, 16);
 	t->version = c->version;
 	parts_grow(t, (int32_t)parts);
@@ -322,7 +383,7 @@ static int apply_part(struct meta *m, struct str name, struct str number, const 
 		return E_BAD;
 	struct meta_topic *t = topic_make(m, name);
 
-	meta_topic_changed(t);
+	meta_topic_changed(m, t);
 	parts_grow(t, (int32_t)p + 1);
 	m->replicas_n += v.replicas.n - t->parts[p].replicas.n;
 	m->leader_changes += t->parts[p].version >= 0 && t->parts[p].leader_epoch != v.leader_epoch;
@@ -348,7 +409,7 @@ static void conf_changed(struct meta *m, struct str key)
 
 		if (t) {
 			t->conf_stamp = 0;
-			meta_topic_changed(t);
+			meta_topic_changed(m, t);
 		}
 	} else if (key.len < 7 || memcmp(key.p, "groups/", 7) != 0) {
 		m->conf_stamp++;

@@ -91,9 +91,8 @@ struct meta_hosted {			/* the agent's counts of partitions; see struct agent */
 };
 
 struct meta_topic {
-	/* meta_topic_changed() zeroes the next two, so that a change costs only the topics that it touches. */
-	uint64_t settled_stamp;		/* meta_stamp() when the mirror's owner last found nothing left to do */
-	uint32_t base_rank;		/* index + 1 in the last full image */
+	uint32_t unsettled_rank;	/* index + 1 in meta.unsettled; 0: it is settled */
+	uint32_t base_rank;		/* index + 1 in the last full image; 0: it has changed since */
 	bool review_due;		/* written by the agent, with the next one */
 	struct meta_hosted hosted;
 	char *name;
@@ -187,6 +186,10 @@ struct meta {
 	uint64_t leader_changes;	/* grows when an existing partition gets another leader epoch */
 	uint64_t replica_changes;	/* the same for other replicas */
 	uint64_t broker_changes;	/* grows with each change below /brokers */
+	struct meta_topic **unsettled;	/* see meta_settle(); NULL entries were deleted */
+	uint32_t unsettled_n, unsettled_cap;
+	uint64_t settled_stamp;		/* broker_changes + conf_stamp at the last meta_settle() */
+	struct meta_hosted hosted;	/* the sum of all topics' */
 	int64_t replicas_n;		/* of all partitions */
 	struct meta_base base;
 	/* Resolving a topic's settings costs some 100 us, so results are kept while nothing they came
@@ -195,18 +198,6 @@ struct meta {
 	struct image_conf plain[META_REPLICAS_MAX + 1];	/* of topics without settings, by replicas */
 	uint64_t plain_stamp[META_REPLICAS_MAX + 1];
 };
-
-/* Grows with each change that concerns all topics. Never 0. */
-static inline uint64_t meta_stamp(const struct meta *m)
-{
-	return m->broker_changes + m->conf_stamp;
-}
-
-static inline void meta_topic_changed(struct meta_topic *t)
-{
-	t->settled_stamp = 0;
-	t->base_rank = 0;
-}
 
 struct meta_change {			/* as client/quorum.h gives them */
 	bool deleted;
@@ -220,6 +211,17 @@ struct meta *meta_open(void);
 void meta_free(struct meta *m);
 /* OK, E_BAD (value makes no sense), E_VERSION (written by a newer release). */
 int meta_apply(struct meta *m, const struct meta_change *c) MUST_CHECK;
+
+/*
+ * So that a change costs only the topics that it touches: calls `settle` for each topic that has changed, or for which
+ * it has not returned true since. After a change of a broker or its settings these are all. A mirror has one such user.
+ */
+void meta_settle(struct meta *m, bool (*settle)(void *ctx, struct meta_topic *t), void *ctx);
+void meta_unsettle(struct meta *m, struct meta_topic *t);
+/* The same, and the next image has it as changed. */
+void meta_topic_changed(struct meta *m, struct meta_topic *t);
+/* Adds a topic's counts to m->hosted, or with sign -1 subtracts them. */
+void meta_count_hosted(struct meta *m, const struct meta_topic *t, int sign);
 
 struct meta_topic *meta_topic(const struct meta *m, struct str name);
 struct meta_conf *meta_conf(const struct meta *m, const char *kind, struct str name);

@@ -105,8 +105,8 @@ static void check_records(struct broker *b, struct partition *p, struct replica 
 {
 	int64_t *ever_synced = &b->ever_synced[p - world.partitions], committed = p->committed;
 
-	if (r->view.synced > *ever_synced)
-		*ever_synced = r->view.synced;
+	if (r->view.durable > *ever_synced)
+		*ever_synced = r->view.durable;
 	verify_records(b, p, r, slot, r->view.high_watermark);
 	if (p->committed > committed)
 		check_durability(p);
@@ -132,7 +132,7 @@ static void inspect_replica(struct broker *b, struct partition *p, uint32_t slot
 		      (long long)v.end, (long long)v.high_watermark, v.leader_epoch);
 	} else if (v.end < r->view.end) {
 		count(truncations);
-		b->ever_synced[p - world.partitions] = v.synced;
+		b->ever_synced[p - world.partitions] = v.durable;
 		trace(p->name, "b%d truncates from %lld to %lld", b->id, (long long)r->view.end, (long long)v.end);
 	}
 	if (!r->online || v.generation != r->view.generation || r->verified < v.log_start)

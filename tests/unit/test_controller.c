@@ -250,3 +250,24 @@ Test(controller, a_slow_disk_gives_its_leadership_only_to_one_that_is_well)
 	cr_assert_eq(partition(&b, 0)->leader, 1);
 	close_bed(&b);
 }
+
+Test(controller, a_large_failover_moves_leaders_first)
+{
+	struct controller_plan plan;
+	uint32_t led = 0;
+	struct bed b;
+
+	open_cluster(&b, 6000);
+	run_controller(&b);
+	for (int32_t i = 0; i < 6000; i++)
+		led += partition(&b, i)->leader == 1;
+	kill_broker(&b, 1);
+	controller_plan(ask(&b, 0), b.m, 1000, &plan);
+	cr_assert(led > 0 && plan.changed == led && plan.elected == led);
+	commit(&b);
+	cr_assert_eq(run_controller(&b), 1);
+	for (int32_t i = 0; i < 6000; i++)
+		cr_assert(partition(&b, i)->leader > 1 && !meta_ids_has(&partition(&b, i)->isr, 1));
+	cr_assert_eq(b.m->unsettled_n, 0);
+	close_bed(&b);
+}

@@ -16,7 +16,7 @@
 #include "wire/mp.h"
 
 #define TICK_US 200000
-#define SOON_US 1000
+#define SOON_US 4000			/* for a replica that was locked; storage reports those that it opens */
 #define REOPEN_US 200000		/* at least so long between two new sessions */
 #define ZXID_LEAP (INT64_C(1) << 31)	/* --force-new-quorum lies between, and nothing tells what it gave up */
 #define AWAY_US 3000000			/* without a session for so long: somebody has to be told */

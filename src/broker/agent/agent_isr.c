@@ -11,7 +11,7 @@
 #include "part/role.h"
 
 #define SCAN_US 1000000			/* between scans that nothing asked for */
-#define SCAN_US_EACH 100		/* for each partition, if that is more; some 500 times what it takes */
+#define SCAN_US_EACH 100		/* for each partition, if that is more: scans take about 1 % of a core */
 #define RESCAN_US 2000			/* at least, between two scans */
 #define CONFLICT_US 10000		/* for the feed to bring what the batch conflicted with */
 #define JOIN_TIMEOUT_MS 2000		/* a joining follower holds back the high watermark no longer than this */
@@ -161,7 +161,7 @@ static void review_partition(struct scan *s, struct meta_topic *t, struct meta_p
 	enum part_damage_state damage = part_damage_state(env->table, p->slot);
 
 	if (damage >= PART_DAMAGE_CONFIRMED || role.suspect)
-		t->settled_stamp = 0;	/* the replica will need its role again */
+		meta_unsettle(s->a->m, t);	/* the replica will need its role again */
 	if (damage >= PART_DAMAGE_CONFIRMED && review_damaged_replica(s, p, &role))
 		return;
 	if (damage == PART_DAMAGE_FOUND)	/* the storage process reports it in a moment */

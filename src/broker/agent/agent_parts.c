@@ -33,14 +33,14 @@ static void open_slot(struct agent *a, struct meta_topic *t, int32_t idx)
 	int rc = part_slot_open(a->env->table, &key, &slot);
 
 	if (rc != OK && rc != E_EXIST) {
-		if (t->hosted.unhosted++ + a->unhosted == 0 && !a->unhosted_told)
+		if (t->hosted.unhosted++ + a->m->hosted.unhosted == 0 && !a->unhosted_told)
 			agent_log(a, LOG_ERROR, "no room for a partition in the table: nobody is served from it",
 				  t->name, rc == E_LIMIT ? "See partitions.max." :
 				  "The file system of run.dir is full.");
 		return;
 	}
 	p->slot = slot;
-	meta_topic_changed(t);
+	meta_topic_changed(a->m, t);
 	a->dirty = true;		/* the image names it */
 	if (part_slot_state(a->env->table, slot) == PART_OPENING)
 		bell_mark(a->env->bells, PROC_STORAGE, slot);
@@ -178,12 +178,17 @@ static void count_reviewed(struct agent *a, struct meta_topic *t, int32_t idx, u
 	t->hosted.movable += is_movable(a, p);
 	if (p->leader >= 0 || p->leaderless_us == 0)
 		p->leaderless_us = p->leader >= 0 ? 0 : now;
-	if (is_lost(a, p) && t->hosted.lost++ + a->lost == 0 && a->lost_logged == 0)
+	if (is_lost(a, p) && t->hosted.lost++ + a->m->hosted.lost == 0 && a->lost_logged == 0)
 		log_lost_directory(a, t, idx);
 }
 
-static void settle_topic(struct agent *a, struct meta_topic *t, enum agent_trust trust, uint64_t now)
+static bool settle_topic(void *ctx, struct meta_topic *t)
 {
+	struct agent *a = ctx;
+	enum agent_trust trust = agent_trust(a);
+	uint64_t now = agent_now_us(a);
+
+	meta_count_hosted(a->m, t, -1);
 	t->hosted = (struct meta_hosted){ 0 };
 	for (int32_t k = 0; k < t->parts_n && t->version >= 0; k++) {
 		struct meta_part *p = &t->parts[k];
@@ -201,28 +206,22 @@ static void settle_topic(struct agent *a, struct meta_topic *t, enum agent_trust
 		t->hosted.fresh += now - p->pending_us < FRESH_US;
 	}
 	t->review_due = t->hosted.reviewed > 0;
-	t->settled_stamp = t->hosted.pending + t->hosted.unhosted == 0 ? meta_stamp(a->m) : 0;
+	meta_count_hosted(a->m, t, 1);
+	return t->hosted.pending + t->hosted.unhosted == 0;
 }
 
 void agent_parts(struct agent *a)
 {
 	uint64_t now = agent_now_us(a);
 	bool none = a->fresh == 0;
-	enum agent_trust trust = agent_trust(a);
 
-	a->pending = a->fresh = a->unhosted = a->reviewed = a->movable = a->lost = 0;
-	for (uint32_t i = 0; i < a->m->topics_n; i++) {
-		struct meta_topic *t = a->m->topics[i];
-
-		if (t->settled_stamp != meta_stamp(a->m))
-			settle_topic(a, t, trust, now);
-		a->pending += t->hosted.pending;
-		a->fresh += t->hosted.fresh;
-		a->unhosted += t->hosted.unhosted;
-		a->reviewed += t->hosted.reviewed;
-		a->movable += t->hosted.movable;
-		a->lost += t->hosted.lost;
-	}
+	meta_settle(a->m, settle_topic, a);
+	a->pending = a->m->hosted.pending;
+	a->fresh = a->m->hosted.fresh;
+	a->unhosted = a->m->hosted.unhosted;
+	a->reviewed = a->m->hosted.reviewed;
+	a->movable = a->m->hosted.movable;
+	a->lost = a->m->hosted.lost;
 	a->unhosted_told = a->unhosted > 0;
 	a->lost_logged = a->lost;
 	if (none)

@@ -8,6 +8,7 @@
 #include "broker/part_conf.h"
 
 #define TICK_US 1000000			/* everything is checked this often, in case a wakeup was lost */
+#define LARGE_SESSION 1000		/* partitions */
 #define RESPONSE_HEADERS_BYTES (16 << 20)	/* of a Fetch response, beside its records */
 #define ARENA_CHUNK (16u << 10)
 #define ARENA_MAX ((size_t)1 << 30)
@@ -123,19 +124,24 @@ static void follow(struct fetcher *f, const struct image_topic *topic, int32_t p
 {
 	struct source *s = find_source(f, part->leader);
 	struct replica *r = replica_at(f, part->slot);
+	bool throttled = (part->throttled & THROTTLE_FOLLOWER) && !image_in_sync(part, f->env->node_id);
 
 	if (r->source == s && r->leader_epoch == part->leader_epoch && r->partition == partition &&
 	    uuid_eq(&r->topic_id, &topic->id)) {
 		s->lost--;
+		if (r->conf.durability != topic->conf.durability || r->throttled != throttled)
+			source_touch(r);
 	} else {
 		*r = (struct replica){ .source = s, .slot = part->slot, .topic_id = topic->id, .partition = partition,
 				       .leader_epoch = part->leader_epoch, .leader_high_watermark = -1,
 				       .reported_durable = -1 };
-		s->gained = true;
+		/* A new partition can wait for the outstanding Fetch to end; one that has failed over must not. */
+		s->gained |= part->leader_epoch > 0 || s->had <= LARGE_SESSION;
+		source_touch(r);
 		part_wait(f->env->table, r->slot);
 	}
 	r->conf = part_conf_of(&topic->conf);
-	r->throttled = (part->throttled & THROTTLE_FOLLOWER) && !image_in_sync(part, f->env->node_id);
+	r->throttled = throttled;
 	r->image_gen = f->image_gen;
 	slot_list_add(&s->slots, part->slot);
 }
@@ -146,10 +152,10 @@ static void follow_image(struct fetcher *f)
 	struct image_part part;
 
 	for (struct source *s = f->sources; s; s = s->next) {
-		s->lost = s->slots.n;
+		s->had = s->lost = s->slots.n;
 		s->slots.n = 0;
 	}
-	for (uint32_t i = 0; i < image_topics(f->image); i++) {
+	for (uint32_t i = 0; i < image_topics(f->image) && image_brokers(f->image) > 1; i++) {
 		image_topic_at(f->image, i, &topic);
 		for (int32_t k = 0; image_part(f->image, &topic, k, &part); k++)
 			if (part.slot != PART_SLOT_NONE && part.leader >= 0 && part.leader != f->env->node_id)
@@ -184,10 +190,11 @@ static void refresh_image(struct fetcher *f)
 	follow_image(f);
 	for (struct source *s = f->sources; s; s = s->next) {
 		connect_source(s, self_changed);
-		if (s->gained || s->lost > 0)
+		if (s->gained || s->lost > 0) {
 			source_restart_fetch(s);
+			source_touch_all(s);
+		}
 		s->gained = false;
-		source_touch_all(s);	/* the durability class may be another one */
 	}
 }
 

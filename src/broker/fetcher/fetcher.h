@@ -58,7 +58,8 @@ struct source {				/* a broker that leads partitions which this one follows */
 	uint32_t rotation;		/* of the slot that a full Fetch names first */
 	int32_t session_id, session_epoch;	/* epoch 0: the next Fetch is a full one */
 	bool fetching, reporting;
-	bool gained;			/* partitions, by the image being read */
+	bool gained;			/* partitions that need a new session at once, by the image being read */
+	uint32_t had;			/* partitions before that image */
 	uint32_t lost;			/* how many of its partitions that image has not listed so far */
 	uint64_t fetch_after_us, report_after_us, backoff_us;
 	uint64_t failing_since_us;	/* 0: the last Fetch succeeded */

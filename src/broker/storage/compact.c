@@ -33,6 +33,7 @@ struct compactor {
 	struct work work;
 	bool working;
 	uint32_t at;			/* slot */
+	struct uuid uncompacted;	/* a topic that this turn has seen; its other slots are usually next */
 	struct part_compaction *round;	/* NULL: none */
 	uint64_t began_us;
 	struct part_record_cleaner cleaner;
@@ -181,10 +182,15 @@ static void look_at(struct compactor *c, uint32_t slot)
 	struct part_key key;
 	struct part_view v;
 
-	if (part_slot_state(env->table, slot) != PART_ONLINE || !storage_conf(c->st, slot, &conf, &topic) ||
-	    !(topic.conf.cleanup & CLEANUP_COMPACT))
+	if (part_slot_state(env->table, slot) != PART_ONLINE)
 		return;
 	part_slot_key(env->table, slot, &key);
+	if (uuid_eq(&key.topic_id, &c->uncompacted) || !storage_conf(c->st, slot, &conf, &topic))
+		return;
+	if (!(topic.conf.cleanup & CLEANUP_COMPACT)) {
+		c->uncompacted = key.topic_id;
+		return;
+	}
 	if (part_view(env->table, slot, &key.topic_id, &v) != OK)
 		return;
 	struct seen *s = seen_of(c, slot);
@@ -228,6 +234,7 @@ static void next(struct loop_timer *timer)
 	}
 	if (c->st->draining)
 		return;
+	c->uncompacted = (struct uuid){ { 0 } };
 	while (!c->round && c->at < part_slots_end(env->table) && env->clock->mono_us(env->clock) < until) {
 		look_at(c, c->at);
 		c->at += c->round == NULL;
