@@ -10,6 +10,14 @@ from control_plane import ControlPlane, ManagedCluster
 from isolated import isolated
 
 MARKUP = "<img src=x onerror=alert(1)><script>document.title='owned'</script> &amp;"
+READ_FROM_FORMER_LEADERS = """
+import('/console/assets/reader.js').then(async ({ Reader }) => {
+  const reader = new Reader('shop', 'orders', { from: 'oldest' });
+  reader.cursors = await reader.open();
+  for (const cursor of reader.cursors) cursor.leader = arguments[0] ?? (cursor.leader % 3) + 1;
+  await reader.loadPage();
+  arguments[1]([reader.records.length, [...reader.problems]]);
+});"""
 
 
 @isolated
@@ -39,6 +47,8 @@ def test_the_life_of_a_cluster():
         browser.see("<i>name</i>: <u>value</u>", ".detail")
         assert browser.texts(".detail pre")[:2] == ["<b>key</b>", MARKUP]
         assert browser.texts("main :is(img, script, b, i, u)") == []
+        for gone_broker in None, 9:
+            assert browser.driver.execute_async_script(READ_FROM_FORMER_LEADERS, gone_broker) == [1, []]
         consumer = Consumer(
             {
                 "bootstrap.servers": strings["bootstrapBrokerStringTls"],

@@ -75,7 +75,8 @@ enum step_result update_apply_settings(struct operation *op)
 	enum step_result result = step_alter_configs(op, NULL, changes);
 
 	if (result == STEP_DONE)
-		step_set_detail(op, "%zu settings changed without a restart", json_object_size(changes));
+		step_set_detail(op, "%zu setting%s changed without a restart", json_object_size(changes),
+				json_object_size(changes) == 1 ? "" : "s");
 	json_decref(changes);
 	json_decref(before);
 	return result;

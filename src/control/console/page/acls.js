@@ -162,11 +162,17 @@ export function aclsView(cluster) {
   const columns = [
     {
       title: 'Principal',
-      cell: (acl) => m('.clipped', { title: acl.principal }, acl.principal),
+      cell: (acl) => m('.clipped.breakable', { title: acl.principal }, acl.principal),
       sortBy: (acl) => acl.principal,
     },
-    { title: 'Permission', cell: (acl) => badge(permissionText(acl), acl.permission_type === ALLOW ? 'good' : 'bad') },
-    { title: 'Operation', cell: (acl) => OPERATIONS[acl.operation] },
+    {
+      title: 'Permission',
+      cell: (acl) =>
+        m('span.breakable', [
+          badge(permissionText(acl), acl.permission_type === ALLOW ? 'good' : 'bad'),
+          ` ${OPERATIONS[acl.operation]}`,
+        ]),
+    },
     { title: 'Resource', cell: (acl) => m('bdi', resourceText(acl)), sortBy: resourceText, wide: true },
     { title: 'Host', cell: (acl) => acl.host, optional: true },
     { title: '', cell: (acl) => button('Remove', () => openRemoveDialog(cluster, acl), { class: 'small' }) },

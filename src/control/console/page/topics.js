@@ -179,6 +179,7 @@ function partitionsView(cluster, topic, partitions, sizes) {
       cell: (p) => bytes(sizes?.get(p.partition)),
       sortBy: (p) => sizes?.get(p.partition),
       numeric: true,
+      optional: true,
     },
   ];
   const add = button([icon('plus'), 'Add partitions'], () => openPartitionsDialog(cluster, topic, partitions.length));
@@ -246,10 +247,13 @@ function settingsView(cluster, topic) {
   const isOwn = (setting) => setting.config_source === SOURCE_TOPIC;
   /** @type {Column<any>[]} */
   const columns = [
-    { title: 'Setting', cell: (s) => m('span.mono', { title: s.documentation ?? '' }, s.name) },
+    {
+      title: 'Setting',
+      cell: (s) => m('span.mono.breakable.setting-name', { title: s.documentation ?? '' }, s.name),
+    },
     {
       title: 'Value',
-      cell: (s) => [m('span.mono', s.value || NONE), m('span.muted', ` ${explainValue(s)}`)],
+      cell: (s) => [m('span.mono', s.value || NONE), m('span.explained', ` ${explainValue(s)}`)],
       wide: true,
     },
     {

@@ -63,7 +63,10 @@ function secretsCard(cluster) {
       title: 'Detach a secret',
       action: 'Detach',
       danger: true,
-      body: () => m('p', 'Its user cannot log in to this cluster any more. The secret itself is kept.'),
+      body: () => [
+        m('p', m('code', arn.split(':').pop())),
+        m('p', 'Its user cannot log in to this cluster any more. The secret itself is kept.'),
+      ],
       submit: async () => {
         await msk('PATCH', path, { secretArnList: [arn] });
         return 'Detached the secret.';
