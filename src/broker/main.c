@@ -136,7 +136,7 @@ static void count_processes(struct host *h)
 
 int main(int argc, char **argv)
 {
-	struct host h = { .conf = conf_open(), .argc = argc, .argv = argv };
+	static struct host h;		/* its settings last until the process ends */
 	struct options o = { 0 };
 	char err[CONF_ERR_BYTES] = "";
 	struct rlimit lim;
@@ -145,6 +145,7 @@ int main(int argc, char **argv)
 
 	if (st >= 0)
 		return st;
+	h = (struct host){ .conf = conf_open(), .argc = argc, .argv = argv };
 	if (!o.role && !o.check)
 		proc_hold_signals(true);
 	host_layout(err, sizeof err);

@@ -30,12 +30,12 @@ def test_running_commands_outlive_the_leader_and_their_bootstrap_broker(replicat
     leader = cluster.leader("t")
     outputs = [tmp_path / "alone", tmp_path / "member"]
     consumers = [start(leader, "consume", "t", "--from-beginning", "--count", "3", *options, stdout=output.open("w"))
-                 for output, options in zip(outputs, ([], ["--group", "g"]))]
+                 for output, options in zip(outputs, ([], ["--group", "g"]), strict=True)]
     producer = start(leader, "produce", "t", stdin=subprocess.PIPE)
 
     def deliver(line):
         print(line, file=producer.stdin, flush=True)
-        for consumer, output in zip(consumers, outputs):
+        for consumer, output in zip(consumers, outputs, strict=True):
             wait_for(f"{line} is in {output.name}",
                      lambda consumer=consumer, output=output: consumer.poll() or line in output.read_text(), 90)
 

@@ -114,8 +114,8 @@ def test_a_configuration_rolls_and_one_that_cannot_start_is_rolled_back():
         msk = validate_responses(plane.msk)
         first = configure(plane, "first", "num.partitions=5\nmessage.max.bytes=2000000\n")
         cluster = plane.create("demo", ConfigurationInfo=first)
-        wait_for("the settings",
-                 lambda: (setting(cluster, "num.partitions"), setting(cluster, "message.max.bytes")) == ("5", "2000000"))
+        wait_for("the setting", lambda: setting(cluster, "message.max.bytes") == "2000000")
+        assert setting(cluster, "num.partitions") == "5"
         assert setting(cluster, "unclean.leader.election.enable") == "false"
         assert setting(cluster, "kafka.version") == "3.6"
         assert refusal(msk.delete_configuration, Arn=first["Arn"])[:2] == BAD

@@ -16,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/mem.h"
 #include "broker/supervisor/keeper.h"
 #include "os/clock_os.h"
 #include "os/log_os.h"
@@ -448,5 +449,6 @@ int supervise(struct host *h)
 	if (clean || !table || (k.policy.status != SUPER_DONE && !k.killed))
 		keeper_leave(&k);
 	log_os("supervisor", LOG_OS_INFO, clean ? "stopped; everything is on the disk" : "stopped", NULL, NULL);
+	mem_free(k.bells);
 	return k.policy.status;
 }
