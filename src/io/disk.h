@@ -22,6 +22,8 @@
 
 #include "base/err.h"
 
+#define DISK_BLOCK 4096u
+
 struct disk_piece {			/* same layout as struct iovec */
 	const void *p;
 	size_t len;
@@ -32,6 +34,7 @@ enum disk_flag {
 	DISK_CREATE = 1u << 1,		/* make it when it is missing */
 	DISK_EXCL = 1u << 2,		/* with CREATE: E_EXIST when it is there */
 	DISK_TRUNC = 1u << 3,
+	DISK_DIRECT = 1u << 4,		/* past the page cache, where possible: all is aligned to DISK_BLOCK */
 };
 
 enum disk_what {

@@ -14,7 +14,7 @@ struct file_header {
 	uint32_t reserved;
 	uint32_t crc;			/* of the fields above; every version has it here */
 };
-_Static_assert(sizeof(struct file_header) == LOG_JOURNAL_HEADER_BYTES, "written to disk");
+_Static_assert(sizeof(struct file_header) == 32, "written to disk");
 _Static_assert(sizeof(struct log_journal_record) == 72, "written to disk");
 
 void log_journal_path(struct log_path *p, const char *log_dir, unsigned which)
@@ -103,7 +103,7 @@ static int read_records(struct reader *rd, int file, uint64_t nonce, unsigned wh
 {
 	size_t used = 1;
 
-	for (uint32_t at = LOG_JOURNAL_HEADER_BYTES; used > 0 && at < INT32_MAX; at += (uint32_t)used) {
+	for (uint32_t at = LOG_JOURNAL_RECORDS_AT; used > 0 && at < INT32_MAX; at += (uint32_t)used) {
 		size_t got;
 		size_t taken;
 		int err = rd->disk->calls->pread(rd->disk, file, rd->window, (size_t)WINDOW_BYTES, at, &got);

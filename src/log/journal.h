@@ -17,7 +17,7 @@
 
 #define LOG_JOURNAL_VERSION 1U
 #define LOG_JOURNAL_FILES 2
-#define LOG_JOURNAL_HEADER_BYTES 32U
+#define LOG_JOURNAL_RECORDS_AT 4096U		/* the header has a block of its own */
 #define LOG_JOURNAL_DATA_MAX (128U << 10)	/* of one record */
 
 struct log_journal_record {		/* as stored; the topic's name and the batches follow */

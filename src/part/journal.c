@@ -1,9 +1,15 @@
-/* journal.c - rounds of the journal, and the turns of its two files. See journal.h. */
+/*
+ * journal.c - rounds of the journal, and the turns of its two files. See journal.h.
+ *
+ * Rounds are written past the page cache, into blocks that were written before. The sync then has only the device's
+ * cache to flush, which takes less than half the CPU time of syncing an append.
+ */
 #include "base/mem.h"
 #include "part/journal_state.h"
 #include "part/recent.h"
 
 #define ROUND_BYTES (1U << 20)		/* one write: io/disk.h */
+#define GROWTH_BLOCKS_MAX 128U
 
 static struct journal_slot *slot_of(struct part_journal *j, uint32_t slot)
 {
@@ -103,12 +109,16 @@ static int reserve_record(struct part_table *t, uint32_t bytes)
 	struct journal_file *f = &j->files[j->current];
 	bool fits = f->writable && f->used + j->buffered + bytes <= j->conf.file_bytes;
 
-	if (j->buffered > 0 && (!fits || j->buffered + bytes > ROUND_BYTES))
+	if (j->buffered > 0 && (!fits || j->buffered + bytes > ROUND_BYTES - DISK_BLOCK))
 		return E_SHORT;
 	if (!fits && !switch_files(t))
 		return E_LIMIT;
-	if (!j->buffer)
-		j->buffer = mem_resize(NULL, ROUND_BYTES);
+	if (!j->memory) {
+		j->memory = mem_resize(NULL, ROUND_BYTES + 2 * DISK_BLOCK);
+		j->zeros = (uint8_t *)j->memory + (DISK_BLOCK - (uintptr_t)j->memory % DISK_BLOCK);
+		j->buffer = j->zeros + DISK_BLOCK;
+		memset(j->zeros, 0, DISK_BLOCK);
+	}
 	return OK;
 }
 
@@ -127,7 +137,7 @@ static int add_tail(struct part_table *t, uint32_t slot, const struct journal_re
 
 	if (err)
 		return err;
-	uint8_t *p = j->buffer + j->buffered;
+	uint8_t *p = j->buffer + j->files[j->current].used % DISK_BLOCK + j->buffered;
 	struct part_copy copy = { .to = p + prefix, .room = j->conf.tail_bytes, .may_wait = true };
 
 	if (!part_copy_recent(t, slot, v, v->durable, v->end, &copy))
@@ -166,18 +176,36 @@ int part_journal_add(struct part_table *t, uint32_t slot)
 	return add_tail(t, slot, &replica, &v);
 }
 
+/* Writes zeros from `end` on, so that the next rounds allocate nothing. A failure only costs time. */
+static void grow_file(struct part_table *t, struct journal_file *f, uint32_t end)
+{
+	struct disk_piece blocks[GROWTH_BLOCKS_MAX];
+	uint32_t n = end / 2 / DISK_BLOCK < GROWTH_BLOCKS_MAX ? end / 2 / DISK_BLOCK : GROWTH_BLOCKS_MAX;
+
+	for (uint32_t i = 0; i < n; i++)
+		blocks[i] = (struct disk_piece){ t->journal->zeros, DISK_BLOCK };
+	(void)t->disk->calls->pwritev(t->disk, f->file, blocks, (int)n, end);
+	f->size = end + n * DISK_BLOCK;
+}
+
 bool part_journal_write(struct part_table *t, int *ret_file, int *ret_err)
 {
 	struct part_journal *j = t->journal;
 	struct journal_file *f = &j->files[j->current];
-	struct disk_piece records = { j->buffer, j->buffered };
+	uint32_t start = f->used - f->used % DISK_BLOCK;
+	uint32_t filled = f->used % DISK_BLOCK + j->buffered;
+	uint32_t padded = (filled + DISK_BLOCK - 1) / DISK_BLOCK * DISK_BLOCK;
 
 	if (j->round.n == 0)
 		return false;
 	for (uint32_t i = 0; i < j->round.n; i++)
 		part_journal_note(j, j->current, &j->round.v[i]);
+	memset(j->buffer + filled, 0, padded - filled);
 	*ret_file = f->file;
-	*ret_err = t->disk->calls->pwritev(t->disk, f->file, &records, 1, f->used);
+	*ret_err = t->disk->calls->pwritev(t->disk, f->file, &(struct disk_piece){ j->buffer, padded }, 1, start);
+	if (*ret_err == OK && start + padded > f->size)
+		grow_file(t, f, start + padded);
+	memmove(j->buffer, j->buffer + filled - filled % DISK_BLOCK, filled % DISK_BLOCK);
 	f->used += j->buffered;
 	j->buffered = 0;
 	return true;
@@ -231,12 +259,13 @@ static void reset_file(struct part_table *t, unsigned which)
 	if (f->released < f->replicas.n)
 		return;
 	f->nonce = rng_next(&j->rng);
-	if (log_journal_reset(t->disk, t->log_dir, which, f->nonce, t->h->id.generation, 2 * (uint64_t)f->used) != OK)
+	f->size = f->size < 2 * f->used ? f->size : 2 * f->used / DISK_BLOCK * DISK_BLOCK;
+	if (log_journal_reset(t->disk, t->log_dir, which, f->nonce, t->h->id.generation, f->size) != OK)
 		return;
 	f->replicas.n = f->released = 0;
-	f->used = LOG_JOURNAL_HEADER_BYTES;
+	f->used = LOG_JOURNAL_RECORDS_AT;
 	log_journal_path(&path, t->log_dir, which);
-	f->writable = t->disk->calls->open(t->disk, path.s, 0, &f->file) == OK;
+	f->writable = t->disk->calls->open(t->disk, path.s, DISK_DIRECT, &f->file) == OK;
 }
 
 void part_journal_recycle(struct part_table *t, bool rotate)
@@ -280,7 +309,7 @@ void part_journal_release(struct part_table *t)
 		mem_free(j->files[which].replicas.v);
 	}
 	mem_free(j->round.v);
-	mem_free(j->buffer);
+	mem_free(j->memory);
 	mem_free(j->slots);
 	mem_free(j);
 	t->journal = NULL;

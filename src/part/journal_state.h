@@ -25,7 +25,7 @@ struct journal_file {
 	bool writable;			/* otherwise it is closed, and waits to be reset */
 	int file;			/* -1: not open */
 	uint64_t nonce;
-	uint32_t used;			/* bytes */
+	uint32_t used, size;		/* bytes */
 	struct journal_replicas replicas;
 	uint32_t released;		/* so many of the first replicas no longer need this file */
 };
@@ -42,8 +42,10 @@ struct part_journal {
 	unsigned current;
 	struct journal_slot *slots;
 	uint32_t slots_n;
-	uint8_t *buffer;		/* records of the round; NULL until the first */
-	uint32_t buffered;
+	void *memory;			/* of the next two, which are aligned; NULL until the first round */
+	uint8_t *zeros;			/* a block */
+	uint8_t *buffer;		/* the used part of the file's last block, then the records of the round */
+	uint32_t buffered;		/* bytes of those records */
 	struct journal_replicas round;
 };
 

@@ -5,7 +5,7 @@
 
 bool journal_open(struct world *w, struct proc *p)
 {
-	struct part_journal_conf conf = { .file_bytes = 3000 + rng_below(&w->sim.rng, 20000),
+	struct part_journal_conf conf = { .file_bytes = 7000 + rng_below(&w->sim.rng, 20000),
 		.tail_bytes = 500 + rng_below(&w->sim.rng, 2000), .seed = rng_next(&w->sim.rng) };
 	struct part_journal_opened opened = { 0 };
 	int err = part_journal_open(p->table, &conf, &opened);

@@ -26,7 +26,7 @@ struct journaler {
 	bool syncing;			/* off the loop */
 	bool recycle_due, rotate_due;
 	bool failing;			/* it was logged */
-	uint64_t began_us, took_us;	/* of the last sync; 0: not known */
+	uint64_t began_us, took_us;	/* of the last write and sync; 0: not known */
 };
 
 int journal_start(struct storage *st)
@@ -128,9 +128,9 @@ bool journal_run_round(struct storage *st)
 	if (j->queue_n == 0)
 		return false;
 	fill_round(j);
+	j->began_us = env->clock->mono_us(env->clock);
 	if (!part_journal_write(env->table, &file, &err))
 		return j->queue_n > 0;
-	j->began_us = env->clock->mono_us(env->clock);
 	if (err != OK || (j->took_us > 0 && j->took_us < QUICK_SYNC_US)) {
 		finish_round(j, err != OK ? err : env->disk->calls->sync(env->disk, file));
 		return j->queue_n > 0;

@@ -57,6 +57,7 @@ struct conn {
 	uint32_t stash_len;
 	uint8_t *share_close;		/* share_session.c: the request that closes its share session; NULL: none */
 	size_t share_close_len;
+	uint64_t wide_fetch_after_us;	/* api_fetch.c */
 	uint64_t used_us;		/* last frame or answer */
 	struct admit admit;
 	bool muted;			/* the port delivers no frame */

@@ -33,6 +33,15 @@
 #define WAIT_BYTES ((size_t)128 << 10)
 #define WAIT_EACH ((size_t)2048)
 
+/*
+ * A Fetch without a session costs both sides some time for each partition, however little it finds. A consumer of many
+ * partitions that got little is therefore served again only after a pause in proportion, in which more arrives.
+ */
+#define WIDE_PARTITIONS 64
+#define WIDE_LITTLE_BYTES 2048		/* for each partition */
+#define WIDE_PAUSE_US 20		/* for each partition */
+#define WIDE_PAUSE_MAX_US 10000
+
 static void look(struct fetch *f);
 static void let_go(struct fetch *f);
 static bool watch(struct fetch *f, struct fetch_want *want);
@@ -218,6 +227,21 @@ static void drop_ranges(struct fetch *f)
 	}
 }
 
+static bool is_wide(const struct fetch *f)
+{
+	return !f->incremental && f->replica_id < 0 && f->n >= WIDE_PARTITIONS && f->m->max_wait_ms > 0;
+}
+
+static void plan_pause(const struct fetch *f)
+{
+	uint64_t pause_us = (uint64_t)f->n * WIDE_PAUSE_US;
+
+	if (is_wide(f) && f->bytes > 0 && f->bytes < (uint64_t)f->n * WIDE_LITTLE_BYTES && f->bytes < f->max_bytes / 2 &&
+	    f->there == f->bytes)
+		f->q->conn->wide_fetch_after_us = worker_now_us(f->q->w) +
+						  (pause_us < WIDE_PAUSE_MAX_US ? pause_us : WIDE_PAUSE_MAX_US);
+}
+
 static void finish(struct fetch *f)
 {
 	struct req *q = f->q;
@@ -240,6 +264,7 @@ static void finish(struct fetch *f)
 		return;
 	}
 	session_answer(f, &a);
+	plan_pause(f);
 	for (uint32_t i = 0; i < f->n; i++) {
 		if (f->got[i].error != KAFKA_NONE)
 			count_add(w, COUNT_FETCH_FAILED, 1);
@@ -453,6 +478,27 @@ static int16_t find_wants(struct fetch *f)
 	return wants_of_request(f) ? KAFKA_NONE : -2;
 }
 
+static void end_pause(struct wait_timer *t)
+{
+	struct req *q = (struct req *)((char *)t - offsetof(struct req, timer));
+
+	ready_push(q->op);
+}
+
+static void look_after_pause(struct fetch *f)
+{
+	struct req *q = f->q;
+	uint64_t deadline_us = q->start_us + (uint64_t)f->m->max_wait_ms * 1000;
+
+	if (!is_wide(f) || q->conn->wide_fetch_after_us <= q->start_us || q->conn->wide_fetch_after_us > deadline_us) {
+		look(f);
+		return;
+	}
+	q->on_gone = on_gone;
+	q->timer.fire = end_pause;
+	wait_timer_set(&q->w->waits, &q->timer, q->conn->wide_fetch_after_us);
+}
+
 void api_fetch(struct req *q)
 {
 	struct worker *w = q->w;
@@ -497,5 +543,5 @@ void api_fetch(struct req *q)
 		return;
 	}
 	count_add(w, COUNT_FETCH_REQUESTS, f->s ? f->s->n : f->n);
-	look(f);
+	look_after_pause(f);
 }
