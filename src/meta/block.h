@@ -82,7 +82,7 @@ struct block_head {
 	uint64_t runs;
 	uint32_t runs_n;
 	uint32_t all_topics_n, all_parts_n;	/* with those that it takes from the base */
-	uint32_t pad;
+	uint32_t broker_changes;	/* of the mirror; comparable among blocks of one base */
 };
 
 #endif

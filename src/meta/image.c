@@ -317,6 +317,33 @@ bool image_part(const struct image *im, const struct image_topic *t, int32_t par
 	return true;
 }
 
+static void visit_own_slots(const struct image *im, uint32_t first, uint32_t end,
+			    void (*on_slot)(void *ctx, uint32_t slot), void *ctx)
+{
+	for (const struct block_topic *t = im->topics + first; t < im->topics + end; t++)
+		for (uint32_t i = t->first; i < t->first + (uint32_t)t->partitions; i++)
+			if (im->parts[i].slot != UINT32_MAX)
+				on_slot(ctx, im->parts[i].slot);
+}
+
+bool image_changed_slots(const struct image *old, const struct image *next, void (*on_slot)(void *ctx, uint32_t slot),
+			 void *ctx)
+{
+	uint32_t kept_end = 0;
+
+	if (!next->base || next->h->base_gen != (old->base ? old->h->base_gen : old->h->gen) ||
+	    next->h->broker_changes != old->h->broker_changes)
+		return false;
+	if (old->base)
+		visit_own_slots(old, 0, old->h->topics_n, on_slot, ctx);
+	for (const struct block_run *r = next->runs; r < next->runs + next->h->runs_n; r++) {
+		visit_own_slots(next->base, kept_end, r->base_first, on_slot, ctx);
+		kept_end = r->base_first + r->base_n;
+	}
+	visit_own_slots(next->base, kept_end, next->base->h->topics_n, on_slot, ctx);
+	return true;
+}
+
 uint32_t image_brokers(const struct image *im)
 {
 	return im->h->brokers_n;

@@ -153,6 +153,9 @@ uint32_t image_handles(const struct image *im);
 void image_topic_at(const struct image *im, uint32_t idx, struct image_topic *ret);
 bool image_part(const struct image *im, const struct image_topic *t, int32_t partition,
 		struct image_part *ret);
+/* Calls on_slot for at least the slots of `old` whose topic `next` has changed or lacks. False: all may differ. */
+bool image_changed_slots(const struct image *old, const struct image *next, void (*on_slot)(void *ctx, uint32_t slot),
+			 void *ctx);
 uint32_t image_brokers(const struct image *im);
 void image_broker_at(const struct image *im, uint32_t idx, struct image_broker *ret);
 bool image_broker_by_id(const struct image *im, int32_t id, struct image_broker *ret);

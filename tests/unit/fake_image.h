@@ -61,6 +61,13 @@ uint32_t image_parts(const struct image *im)
 	return n;
 }
 
+bool image_changed_slots(const struct image *old, const struct image *next, void (*on_slot)(void *ctx, uint32_t slot),
+			 void *ctx)
+{
+	(void)old, (void)next, (void)on_slot, (void)ctx;
+	return false;
+}
+
 uint32_t image_handles(const struct image *im)
 {
 	return image_parts(im);

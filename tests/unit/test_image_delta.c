@@ -220,3 +220,39 @@ Test(image_delta, one_more_topic_is_small)
 	buf_release(&block);
 	close_world(&w);
 }
+
+static void mark_slot(void *ctx, uint32_t slot)
+{
+	((bool *)ctx)[slot] = true;
+}
+
+Test(image_delta, names_the_slots_of_changed_topics)
+{
+	struct world w = open_world(3);
+	struct buf blocks[3];
+	struct image *im[3];
+	bool changed[2][NAMES] = { { false } };
+
+	for (uint32_t i = 10; i < NAMES; i++) {
+		create_topic(&w, i, 1, false);
+		w.m->topics[i - 10]->parts[0].slot = i;
+	}
+	im[0] = next_image(&w, &blocks[0]);
+	set_partition(&w, 20, 0);
+	apply(&w, "/topics/t59", NULL);
+	im[1] = next_image(&w, &blocks[1]);
+	set_partition(&w, 10, 0);
+	im[2] = next_image(&w, &blocks[2]);
+	cr_assert(image_changed_slots(im[0], im[1], mark_slot, changed[0]));
+	cr_assert(image_changed_slots(im[1], im[2], mark_slot, changed[1]));
+	cr_assert_not(image_changed_slots(im[1], im[0], mark_slot, NULL));
+	for (uint32_t i = 0; i < NAMES; i++) {
+		cr_assert_eq(changed[0][i], i == 20 || i == 59);
+		cr_assert_eq(changed[1][i], i == 10 || i == 20 || i == 59);
+	}
+	for (int i = 0; i < 3; i++) {
+		image_close(im[i]);
+		buf_release(&blocks[i]);
+	}
+	close_world(&w);
+}

@@ -8,7 +8,7 @@
 #include "broker/part_conf.h"
 
 #define TICK_US 1000000			/* everything is checked this often, in case a wakeup was lost */
-#define LARGE_SESSION 1000		/* partitions */
+#define LARGE_SESSION 1000		/* partitions; they are checked a tick less often for each so many */
 #define RESPONSE_HEADERS_BYTES (16 << 20)	/* of a Fetch response, beside its records */
 #define ARENA_CHUNK (16u << 10)
 #define ARENA_MAX ((size_t)1 << 30)
@@ -216,8 +216,12 @@ static void on_timer(struct loop_timer *timer)
 	f->timer_us = 0;
 	refresh_image(f);
 	part_files_trim(f->env->table);
-	for (struct source *s = f->sources; s; s = s->next)
+	for (struct source *s = f->sources; s; s = s->next) {
+		if (s->slots.n > LARGE_SESSION && fetcher_now_us(f) < s->check_after_us)
+			continue;
+		s->check_after_us = fetcher_now_us(f) + (uint64_t)s->slots.n / LARGE_SESSION * TICK_US;
 		source_touch_all(s);
+	}
 	fetcher_wake_at(f, fetcher_now_us(f) + TICK_US);
 }
 

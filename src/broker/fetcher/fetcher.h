@@ -62,6 +62,7 @@ struct source {				/* a broker that leads partitions which this one follows */
 	uint32_t had;			/* partitions before that image */
 	uint32_t lost;			/* how many of its partitions that image has not listed so far */
 	uint64_t fetch_after_us, report_after_us, backoff_us;
+	uint64_t check_after_us;	/* all its partitions, if there are many */
 	uint64_t failing_since_us;	/* 0: the last Fetch succeeded */
 	bool warned;
 };

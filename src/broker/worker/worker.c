@@ -16,6 +16,7 @@
 
 #define TICK_US 100000			/* heartbeat, retries, image */
 #define RECHECK_TICKS 10		/* every waiter is checked once a second, in case a wakeup was lost */
+#define MANY_WAITS 1000		/* partitions; the check is a second rarer for each so many */
 #define IDLE_TICKS 100			/* looks for idle connections every ten seconds */
 #define LEADER_SELECTOR "org.apache.kafka.common.replica.LeaderSelector"
 #define DRAIN_US 10000000		/* then what is still open is cut */
@@ -26,6 +27,23 @@
 #define ANSWER_EACH ((size_t)256)	/* of an answer, for each partition of the cluster: Metadata names all */
 
 /* ---- the image ------------------------------------------------------------------------------ */
+
+static void fire_slot(void *ctx, uint32_t slot)
+{
+	wait_fire(ctx, slot);
+}
+
+/* Leadership may have changed, topics may be gone: what is parked looks again. */
+static void replace_image(struct worker *w, struct image *im)
+{
+	struct image *old = w->im;
+
+	w->im = im;
+	if (!old || w->waits.hash_n < MANY_WAITS || !image_changed_slots(old, im, fire_slot, &w->waits))
+		wait_fire_all(&w->waits);
+	if (old)
+		w->env->image_unmap(w->env, old);
+}
 
 void worker_image(struct worker *w)
 {
@@ -42,9 +60,6 @@ void worker_image(struct worker *w)
 			env->log(env, 3, "the cluster image could not be read", err_text(err), NULL);
 		return;
 	}
-	if (w->im)
-		env->image_unmap(env, w->im);
-	w->im = im;
 	w->im_gen = gen;
 	w->limits = image_limits(im);
 	/* Nobody honest names more than there is: what a request may unfold to, and so how long the others wait
@@ -52,8 +67,7 @@ void worker_image(struct worker *w)
 	size_t most = DECODED_MIN + DECODED_EACH * ((size_t)part_slots_end(env->table) + image_topics(im));
 	w->decoded_max = most < DECODED_MAX ? most : DECODED_MAX;
 	w->arena_max = w->decoded_max + ANSWER_EACH * image_parts(im);
-	/* Leadership may have changed, topics may be gone: everything parked looks again. */
-	wait_fire_all(&w->waits);
+	replace_image(w, im);
 	if (!w->ready) {
 		w->ready = true;
 		env->ready(env);
@@ -117,7 +131,7 @@ static void on_tick(struct loop_timer *t)
 	session_check_all(w);
 	append_retry(w);
 	part_files_trim(w->env->table);
-	if (++w->ticks % RECHECK_TICKS == 0)
+	if (++w->ticks % RECHECK_TICKS == 0 && w->ticks / RECHECK_TICKS % (w->waits.hash_n / MANY_WAITS + 1) == 0)
 		wait_fire_all(&w->waits);
 	if (w->ticks % IDLE_TICKS == 0 && w->conf.idle_us > 0 && worker_now_us(w) > w->conf.idle_us)
 		conn_close_idle(w, worker_now_us(w) - w->conf.idle_us);
