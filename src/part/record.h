@@ -29,6 +29,7 @@
 #define PART_PROCS 64			/* one bit each of the waiter masks */
 #define PART_NAME_BYTES 256
 #define PART_HINTS 16
+#define PART_BROKER_CLOCKS 509
 #define PART_EPOCHS 8			/* of which 7 count: the oldest may be under the pen */
 #define PART_EXTENT_PARTS 1024u		/* slots made usable at once */
 #define PART_EXTENT_PRODUCERS 4096u
@@ -312,6 +313,8 @@ struct part_header {
 	_Atomic uint32_t producers_grown;
 	_Atomic uint32_t producer_cursor;	/* a hint where to look for a free one */
 	_Atomic uint64_t files_changed;		/* grows after any record's seg_gen did */
+	/* When each other broker fetched last, by its id modulo the size: the low half of the monotonic clock. */
+	_Atomic uint32_t fetched_ms[PART_BROKER_CLOCKS];
 };
 _Static_assert(sizeof(struct part_header) <= 4096, "one page");
 

@@ -258,15 +258,47 @@ static int64_t join_offset(struct part_record *r, const struct part_pub *pub)
 }
 
 /* A follower of a busy partition never has the log end. It keeps up when it reaches what was the log end before. */
-static void update_lag(struct part_record *r, struct part_follower *f, int64_t leader_end, uint64_t now_ms)
+static void update_target(struct part_record *r, struct part_follower *f, int64_t leader_end, uint64_t now_ms)
 {
 	int64_t secured = secured_offset(r, f), target = atomic_load(&f->target);
 
-	atomic_store_explicit(&f->fetched_ms, (uint32_t)now_ms, memory_order_relaxed);
 	if (secured >= target || secured >= leader_end)
 		atomic_store_explicit(&f->caught_up_ms, (uint32_t)now_ms, memory_order_relaxed);
 	if (target != leader_end && (secured >= target || target == INT64_MAX))
 		atomic_store_explicit(&f->target, leader_end, memory_order_relaxed);
+}
+
+static void update_lag(struct part_record *r, struct part_follower *f, int64_t leader_end, uint64_t now_ms)
+{
+	atomic_store_explicit(&f->fetched_ms, (uint32_t)now_ms, memory_order_relaxed);
+	update_target(r, f, leader_end, now_ms);
+}
+
+static _Atomic uint32_t *broker_fetched_ms(struct part_table *t, int32_t id)
+{
+	return &t->h->fetched_ms[(uint32_t)id % PART_BROKER_CLOCKS];
+}
+
+void part_record_fetch(struct part_table *t, int32_t id, uint64_t now_ms)
+{
+	atomic_store_explicit(broker_fetched_ms(t, id), (uint32_t)now_ms, memory_order_relaxed);
+}
+
+/* Nothing is recorded for an idle partition, so the lag of a follower that had all begins when somebody first sees
+ * that there is more. */
+static void read_times(struct part_table *t, struct part_record *r, struct part_follower *f, int64_t leader_end,
+		       uint64_t now_ms, struct part_follower_view *v)
+{
+	bool lags = secured_offset(r, f) < leader_end;
+	uint32_t broker_ms = atomic_load_explicit(broker_fetched_ms(t, v->id), memory_order_relaxed);
+	int32_t broker_silent_ms = (int32_t)((uint32_t)now_ms - broker_ms);
+
+	if (lags && now_ms != 0 && secured_offset(r, f) >= atomic_load(&f->target))
+		update_target(r, f, leader_end, now_ms);
+	v->lag_ms = lags ? elapsed_ms(now_ms, &f->caught_up_ms) : 0;
+	v->silent_ms = elapsed_ms(now_ms, &f->fetched_ms);
+	if (v->in_sync && broker_ms != 0 && broker_silent_ms < (int64_t)v->silent_ms)
+		v->silent_ms = broker_silent_ms > 0 ? (uint32_t)broker_silent_ms : 0;
 }
 
 static bool is_known(struct part_follower *f, const struct part_progress *p)
@@ -367,9 +399,8 @@ uint32_t part_get_followers(struct part_table *t, uint32_t slot, uint64_t now_ms
 		v->broker_epoch = atomic_load(&f->broker_epoch);
 		v->end = atomic_load(&f->end);
 		v->log_start = atomic_load(&f->log_start);
-		v->silent_ms = elapsed_ms(now_ms, &f->fetched_ms);
-		v->lag_ms = secured_offset(r, f) >= (int64_t)pub.w[W_END] ? 0 : elapsed_ms(now_ms, &f->caught_up_ms);
 		v->in_sync = part_role_in_sync(role) >> i & 1;
+		read_times(t, r, f, (int64_t)pub.w[W_END], now_ms, v);
 		v->joining = atomic_load(&r->joining) >> i & 1;
 		v->caught_up = v->joining ? secured_offset(r, f) >= atomic_load(&r->join_offset) :
 					    v->end >= join_offset(r, &pub);

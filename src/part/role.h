@@ -67,6 +67,9 @@ enum part_progress_flag {
 int part_record_progress(struct part_table *t, uint32_t slot, const struct part_progress *p, uint64_t now_ms,
 			 unsigned *ret_flags, uint64_t *ret_wake) MUST_CHECK;
 
+/* A Fetch of this broker has come. It counts for all partitions in whose ISR the broker is. */
+void part_record_fetch(struct part_table *t, int32_t id, uint64_t now_ms);
+
 struct part_follower_view {
 	int32_t id;
 	uint32_t broker_epoch;		/* low half */
@@ -78,7 +81,7 @@ struct part_follower_view {
 	bool caught_up;			/* it may begin to join; if joining: it may be added to the ISR */
 };
 
-/* Without the lock. Returns the number of followers; 0 unless this replica leads. */
+/* Without the lock. Returns the number of followers; 0 unless this replica leads. now_ms 0: times do not matter. */
 uint32_t part_get_followers(struct part_table *t, uint32_t slot, uint64_t now_ms,
 			    struct part_follower_view ret[PART_FOLLOWERS_MAX]);
 /* Lets a caught-up follower gate the high watermark until the partition epoch changes. E_RANGE: it is not caught up. */

@@ -77,6 +77,7 @@ static void run_slot(struct worker *w, uint32_t slot)
 
 		if (err == E_AGAIN) {
 			count_add(w, COUNT_APPEND_PARKED, 1);
+			w->waits.appends_parked = true;
 			wake(w, &conf, ret.wake_mask, slot);
 			return;
 		}
@@ -112,6 +113,9 @@ void append_run(struct worker *w)
 
 void append_retry(struct worker *w)
 {
+	if (!w->waits.appends_parked)
+		return;
+	w->waits.appends_parked = false;
 	for (uint32_t i = 0; i < w->waits.hash_cap; i++)
 		for (struct wait_slot *ws = w->waits.hash[i]; ws; ws = ws->chain)
 			if (ws->head)

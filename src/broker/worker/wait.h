@@ -60,6 +60,7 @@ struct waits {
 	uint32_t heap_n, heap_cap;
 	struct wait_slot **hash;
 	uint32_t hash_n, hash_cap;	/* cap: a power of two */
+	bool appends_parked;		/* on a busy lock, since append_retry() ran last */
 	struct wait_slot *dirty;
 	struct wait_slot *spare;
 };

@@ -24,10 +24,12 @@
 #include "ipc/topic_traffic.h"
 #include "wire/kafka_api.h"
 #include "part/damage.h"
+#include "part/role.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
 #include "wire/wire.h"
 
+#define RACK_REFRESH_US 1000000
 #define COLD_TRIES 32			/* memory is short when what was just read is gone again */
 /* What a request may keep while it waits: much more than it takes for the partitions that it waits for. */
 #define WAIT_BYTES ((size_t)128 << 10)
@@ -442,16 +444,14 @@ static bool wants_of_request(struct fetch *f)
 	return f->got != NULL;
 }
 
-/* Now and then all partitions of a follower are looked at, which tells the agent that it has not gone silent. */
 static void begin_session(struct fetch *f)
 {
 	struct fetch_session *s = f->s;
-	struct worker *w = f->q->w;
-	bool refresh = f->q->start_us - s->refreshed_us > (uint64_t)w->conf.follower_silence_ms * 1000 / 4;
 
 	f->incremental = true;
 	s->fetch = f;
-	if (refresh || f->m->rack_id.len > 0) {	/* the preferred replica may change while the partition does not */
+	/* The replica that a consumer should read from may change while the partition is idle. */
+	if (f->m->rack_id.len > 0 && f->q->start_us - s->refreshed_us > RACK_REFRESH_US) {
 		s->refreshed_us = f->q->start_us;
 		fetch_session_wake_all(s);
 	}
@@ -524,6 +524,8 @@ void api_fetch(struct req *q)
 		req_close(q);
 		return;
 	}
+	if (f->replica_id >= 0)
+		part_record_fetch(w->env->table, f->replica_id, q->start_us / 1000);
 	q->op = f;
 	f->max_bytes = throttle_fetch_limit(q, f->max_bytes < w->conf.fetch_max_bytes ? f->max_bytes :
 								     w->conf.fetch_max_bytes);

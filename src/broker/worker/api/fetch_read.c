@@ -288,7 +288,7 @@ static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
 		serve_consumer(f, i, &v);
 	expose_damage(f, g, place);
 	want->quiet = g->error == KAFKA_NONE && !g->redirected && want->offset >= want->limit &&
-		      (f->replica_id < 0 || want->recorded);
+		      (f->replica_id < 0 || (want->recorded && image_in_sync(&place->part, f->replica_id)));
 }
 
 void fetch_read_partitions(struct fetch *f)
