@@ -568,7 +568,7 @@ void classic_join(struct shard *s, struct group_call *c, const struct join_op *o
 		refuse_join(s, c, GE_INCONSISTENT_PROTOCOL, op->member);
 		return;
 	}
-	if (join_crowded(s, g, op)) {
+	if (join_crowded(s, g, op) || (!g && !offsets_have_memory(s, group_bytes(op->group)))) {
 		refuse_join(s, c, GE_NOT_AVAILABLE, op->member);
 		return;
 	}

@@ -286,6 +286,8 @@ static struct refusal admit(struct shard *s, struct group *g, const heartbeat_re
 	const struct consumer_member *holder = consumer_member_by_instance(g, r->instance_id);
 	const struct consumer_member *m = consumer_member_find(g, r->member_id);
 
+	if (!g && !offsets_have_memory(s, group_bytes(r->group_id)))
+		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE, "Groups use all of offsets.memory.bytes." };
 	if (g && g->share)
 		return (struct refusal){ KAFKA_GROUP_ID_NOT_FOUND, "The group is a share group." };
 	if (g && !g->consumer && g->first) {

@@ -2,9 +2,11 @@
  * fuzz_coordinator.c - any records into the group and the transaction coordinator, which then have to run.
  *
  * The input is a list of records: a byte of flags, a byte each for the lengths of key and value, the key, the value.
+ * Each value is also read as a share.auto.offset.reset.
  */
 #include "base/assert.h"
 #include "group/consumer.h"
+#include "meta/group_config.h"
 #include "txn/txn.h"
 
 enum { TOMBSTONE = 1, TRANSACTIONAL = 2, COMMIT_FOLLOWS = 4, FOR_TRANSACTIONS = 8 };
@@ -24,6 +26,21 @@ static bool topic_by_id(struct group_port *port, const struct uuid *id, struct g
 	return true;
 }
 
+static struct consumer_timeouts share_timeouts(struct group_port *port, struct str group)
+{
+	(void)port, (void)group;
+	return (struct consumer_timeouts){ 1000, 100 };
+}
+
+static void parse_reset(struct bytes value)
+{
+	enum image_reset reset;
+	int64_t ms;
+
+	if (value.len >= 0 && group_config_parse_reset((struct str){ (const char *)value.p, value.len }, &reset, &ms))
+		must(ms >= 0);
+}
+
 static void replay(struct shard *groups, struct txn_shard *transactions, const uint8_t *p, size_t n)
 {
 	for (size_t len; n >= 3 && (len = 3u + p[1] + p[2]) <= n; p += len, n -= len) {
@@ -35,6 +52,7 @@ static void replay(struct shard *groups, struct txn_shard *transactions, const u
 			  shard_replay(groups, key, value);
 
 		must(err == OK || err == E_BAD || err == E_VERSION || err == E_LIMIT);
+		parse_reset(value);
 		if (p[0] & COMMIT_FOLLOWS)
 			shard_end_transaction(groups, producer, true);
 	}
@@ -68,7 +86,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		.max_size = 100, .retention_ms = 1000, .check_ms = 1000, .members_bytes_max = 1 << 20,
 		.consumer = { .timeouts = { 1000, 100 }, .max_size = 100, .may_downgrade = true },
 	};
-	struct group_port port = { .topic_id = topic_id, .topic_by_id = topic_by_id };
+	struct group_port port = { .topic_id = topic_id, .topic_by_id = topic_by_id, .share_timeouts = share_timeouts };
 	struct txn_env env = { .id_expiration_ms = 1000 };
 	uint64_t live = mem_live();
 	struct shard *groups = shard_new(&conf, &port, 1, 0, 0);
@@ -78,6 +96,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	run(groups, transactions);
 	shard_free(groups, GE_NOT_COORDINATOR);
 	txn_shard_free(transactions);
-	must(port.members_bytes == 0 && env.memory_bytes == 0 && mem_live() == live);
+	must(port.members_bytes == 0 && port.offsets_bytes == 0 && env.memory_bytes == 0 && mem_live() == live);
 	return 0;
 }

@@ -55,7 +55,7 @@ check_PROGRAMS += tests/fuzz/fuzz_coordinator
 tests_fuzz_fuzz_coordinator_SOURCES = %D%/fuzz_coordinator.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_coordinator_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/coordinator"'
 tests_fuzz_fuzz_coordinator_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
-tests_fuzz_fuzz_coordinator_LDADD = src/txn/libtxn.a src/group/libgroup.a src/wire/libwire.a $(BASE_LIBS)
+tests_fuzz_fuzz_coordinator_LDADD = src/txn/libtxn.a src/group/libgroup.a $(META_LIBS) $(BASE_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/coordinator
 if !FUZZ
 TESTS += tests/fuzz/fuzz_coordinator

@@ -2,8 +2,8 @@
 import struct
 
 from cluster import wait_for
-from kafka_schema import Connection
 from kafka.record import MemoryRecords
+from kafka_schema import Connection
 
 ACCEPT, RELEASE, REJECT, RENEW = 1, 2, 3, 4
 SESSION_ERRORS = (122, 123)
@@ -26,19 +26,19 @@ def coordinator_call(addresses, group, api, version, **values):
     return wait_for(f"{api} of {group}", attempt, 60)
 
 
-def configure(addresses, group, **settings):
-    """Returns when every broker has applied the settings."""
-    settings = {name.replace("_", "."): str(value) for name, value in settings.items()}
-    resource = {"resource_type": 32, "resource_name": group}
+def configure(addresses, group, share_record_lock_duration_ms=59000, **settings):
+    """Returns when every groups process has the settings, which shows in the lock duration."""
+    settings["share_record_lock_duration_ms"] = share_record_lock_duration_ms
     with Connection(addresses[0]) as c:
-        response = c.call("IncrementalAlterConfigs", 1, resources=[
-            {**resource, "configs": [{"name": name, "value": value} for name, value in settings.items()]}])
+        response = c.call("IncrementalAlterConfigs", 1, resources=[{
+            "resource_type": 32, "resource_name": group,
+            "configs": [{"name": name.replace("_", "."), "value": str(value)} for name, value in settings.items()]}])
     assert response["responses"][0]["error_code"] == 0, response
 
     def applied(address):
         with Connection(address) as c:
-            described = c.call("DescribeConfigs", 4, resources=[{**resource, "configuration_keys": list(settings)}])
-        return {x["name"]: x["value"] for x in described["results"][0]["configs"]} == settings
+            probe = c.call("ShareFetch", 2, group_id=group, member_id="probe")
+        return probe and probe["acquisition_lock_timeout_ms"] == share_record_lock_duration_ms
     wait_for("the group's settings", lambda: all(map(applied, addresses)))
 
 
@@ -48,7 +48,8 @@ def delivered(partition):
               for offset in range(run["first_offset"], run["last_offset"] + 1)}
     records, found = MemoryRecords(partition["records"] or b""), {}
     while records.has_next():
-        found.update({r.offset: (r.value.decode(), counts[r.offset]) for r in records.next_batch() if r.offset in counts})
+        found.update({r.offset: (r.value.decode(), counts[r.offset])
+                      for r in records.next_batch() if r.offset in counts})
     assert set(found) == set(counts), "offsets without a record were acquired"
     return found
 
@@ -122,8 +123,11 @@ class Member:
         return partition["error_code"] if partition else None
 
     def progress(self):
-        """The group's start offset and lag."""
-        response = coordinator_call(self.addresses, self.group, "DescribeShareGroupOffsets", 1, groups=[
-            {"group_id": self.group, "topics": [{"topic_name": self.topic, "partitions": [0]}]}])
-        partition = response["groups"][0]["topics"][0]["partitions"][0]
-        return partition["start_offset"], partition["lag"]
+        """The group's start offset and lag. The lag is unknown while the leader does not respond."""
+        def describe():
+            response = coordinator_call(self.addresses, self.group, "DescribeShareGroupOffsets", 1, groups=[
+                {"group_id": self.group, "topics": [{"topic_name": self.topic, "partitions": [0]}]}])
+            partition = response["groups"][0]["topics"][0]["partitions"][0]
+            return (partition["start_offset"] < 0 or partition["lag"] >= 0) and (partition["start_offset"],
+                                                                                 partition["lag"])
+        return wait_for("the lag", describe, 60)

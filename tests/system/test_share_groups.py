@@ -4,15 +4,17 @@ import json
 import time
 
 import pytest
+import secured
+from authorization_table import TOPIC, USERS, batch, error_codes
 from cluster import wait_for
 from confluent_kafka import Producer
 from kafka_schema import Connection
 from replicated import ReplicatedCluster
 from sharewire import ACCEPT, REJECT, RELEASE, RENEW, Member, configure, coordinator_call
 
-INVALID_RECORD_STATE, NON_EMPTY_GROUP = 121, 68
+INVALID_COMMIT_OFFSET_SIZE, NON_EMPTY_GROUP, INVALID_RECORD_STATE, SHARE_SESSION_LIMIT_REACHED = 28, 68, 121, 133
 SETTINGS = {"offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 1,
-            "group.share.min.record.lock.duration.ms": 1000}
+            "group.share.min.record.lock.duration.ms": 1000, "log.cleaner.backoff.ms": 100}
 
 
 class Queue:
@@ -154,6 +156,30 @@ def test_where_a_group_starts_and_resetting_it(cluster):
     assert b.progress() == (-1, -1)
 
 
+def test_offsets_that_deletion_and_compaction_removed_are_passed(cluster):
+    cluster.create_topic("gaps", configs={"cleanup.policy": "compact,delete", "segment.ms": 100,
+                                          "min.cleanable.dirty.ratio": 0})
+    queue = Queue(cluster, "gaps", share_partition_max_record_locks=100)
+    producer = queue.producer(**{"batch.num.messages": 1})
+    for key, count in ("deleted", 1), ("first", 1), ("replaced", 250):
+        queue.produce([key] * count, producer, key=key)
+    with Connection(cluster.leader("gaps").address) as c:
+        assert not error_codes(c.call("DeleteRecords", 2, timeout_ms=30000, topics=[
+            {"name": "gaps", "partitions": [{"partition_index": 0, "offset": 1}]}]))
+
+        def compacted():
+            queue.produce(["later"], producer, key="later")     # so that the segment rolls
+            time.sleep(0.1)
+            data = c.call("Fetch", 12, replica_id=-1, max_bytes=1, topics=[{"topic": "gaps", "partitions": [
+                {"fetch_offset": 2, "partition_max_bytes": 1}]}])["responses"][0]["partitions"][0]["records"]
+            return data and int.from_bytes(data[:8], "big") == 251
+        wait_for("the compaction", compacted, 60)
+    a = queue.member()
+    assert a.fetch() == {1: ("first", 1)}, "the window ends inside the gap"
+    assert a.acknowledge((1, 1, ACCEPT)) == 0
+    assert a.fetch(1) == {251: ("replaced", 1)}
+
+
 def test_moldau_groups_shows_a_share_group(cluster):
     queue = Queue(cluster, "shown")
     queue.produce(range(5))
@@ -161,10 +187,10 @@ def test_moldau_groups_shows_a_share_group(cluster):
     take(a, 3)
     assert a.acknowledge((0, 0, ACCEPT), (2, 2, ACCEPT)) == 0
     listed = json.loads(cluster.moldau("groups", "list", "--output", "json").stdout)
-    described = json.loads(cluster.moldau("groups", "describe", "shown", "--output", "json").stdout)
     assert {"group": "shown", "state": "Stable", "protocol_type": "share", "type": "share"} in listed
-    assert described[0]["offsets"] == [
-        {"topic": "shown", "partition": 0, "committed_offset": 1, "log_end_offset": 5, "lag": 3, "member": "a"}]
+    wanted = [{"topic": "shown", "partition": 0, "committed_offset": 1, "log_end_offset": 5, "lag": 3, "member": "a"}]
+    wait_for("its offsets", lambda: json.loads(
+        cluster.moldau("groups", "describe", "shown", "--output", "json").stdout)[0]["offsets"] == wanted)
 
 
 def test_confirmed_acknowledgements_survive_every_kind_of_failure(replicated):
@@ -173,7 +199,7 @@ def test_confirmed_acknowledgements_survive_every_kind_of_failure(replicated):
     # The leader and the coordinator begin on different brokers.
     queue = next(q for q in (Queue(cluster, "work", f"workers-{i}", share_delivery_count_limit=10)
                              for i in itertools.count()) if q.coordinator() is not cluster.leader("work"))
-    queue.produce(range(300))
+    queue.produce(range(500))
     a, confirmed, seen = queue.member(), set(), set()
 
     def work(count):
@@ -208,6 +234,90 @@ def test_confirmed_acknowledgements_survive_every_kind_of_failure(replicated):
         seen.update(records)
         if records and a.acknowledge(*[(offset, offset, ACCEPT) for offset in sorted(records)]) == 0:
             confirmed.update(records)
-        return a.progress() == (300, 0)
+        return a.progress() == (500, 0)
     wait_for("all records are finished", drained, 60)
-    assert seen == set(range(300))
+    assert seen == set(range(500))
+
+
+def test_limits_refuse_what_is_new_and_keep_what_exists(replicated):
+    cluster = replicated(brokers=1, settings={**SETTINGS, "group.share.max.share.sessions": 2,
+                                              "share.memory.bytes": 1 << 20, "offsets.memory.bytes": 2 << 20})
+    queue, broker = Queue(cluster, "limits"), cluster.brokers[1]
+    queue.produce(range(3))
+    a = queue.member()
+    take(a, 1)
+
+    def open_session(connection, member, partitions):
+        return connection.call("ShareFetch", 2, group_id="limits", member_id=member, topics=[
+            {"topic_id": a.topic_id, "partitions": [{"partition_index": i} for i in range(partitions)]}])["error_code"]
+
+    with Connection(broker.address) as b, Connection(broker.address) as c:
+        wait_for("a second session", lambda: open_session(b, "b", 1) == 0)
+        assert open_session(c, "c", 1) == SHARE_SESSION_LIMIT_REACHED
+        assert open_session(b, "b", 2000) == SHARE_SESSION_LIMIT_REACHED
+    assert a.acknowledge((0, 0, ACCEPT)) == 0
+
+    def commit(group, offset):
+        def attempt():
+            with Connection(broker.address) as c:
+                codes = error_codes(c.call("OffsetCommit", 8, group_id=group, topics=[{"name": "limits", "partitions": [
+                    {"committed_offset": offset, "committed_metadata": "m" * 4000}]}]))
+            return not codes & {14, 15, 16} and [codes]
+        return wait_for("the coordinator", attempt)[0]
+
+    stored = next(i for i in range(1000) if commit(f"g{i}", 1))
+    assert 350 < stored < 450 and commit("another", 1) == {INVALID_COMMIT_OFFSET_SIZE}
+    wait_for("the log says so", lambda: "offsets.memory.bytes" in broker.log())
+    broker.stop()
+    broker.settings["offsets.memory.bytes"] = 1 << 20
+    broker.start()
+    assert not any(commit(f"g{i}", 2) for i in range(stored)), "every offset was loaded, and can be replaced"
+    a.disconnect()
+    assert sorted(take(a, 2)) == [1, 2] and a.acknowledge((1, 2, ACCEPT, ACCEPT)) == 0
+
+
+@pytest.fixture
+def secured_cluster():
+    yield from secured.serve(brokers=2)
+
+
+def test_a_session_needs_its_topics_at_every_request(secured_cluster):
+    """One of the two partitions is not on the coordinator, so its state goes through the secured broker listener."""
+    cluster = secured_cluster
+    cluster.create_topic("private", partitions=2, replicas=1)
+    grant = ("--allow-principal", "User:half", "--topic", "private", "--operation", "Read")
+    cluster.moldau("acls", "add", "--allow-principal", "User:half", "--group", "g", "--operation", "Read")
+    cluster.moldau("acls", "add", *grant)
+    leaders = [cluster.leader("private", partition) for partition in range(2)]
+    assert leaders[0] is not leaders[1]
+    members = [Connection(cluster.address("ADMIN", leader)).login("half", USERS["half"]) for leader in leaders]
+    epochs = [0, 0]
+
+    def join():
+        members[0].call("FindCoordinator", 3, key="g")
+        responses = [c.call("ShareGroupHeartbeat", 1, group_id="g", member_id="m", subscribed_topic_names=["private"])
+                     for c in members]
+        return next((r["assignment"]["topic_partitions"] for r in responses if not r["error_code"]), None)
+
+    def fetch(partition, *acks):
+        batches = [{"first_offset": offset, "last_offset": offset, "acknowledge_types": [ACCEPT]} for offset in acks]
+        response = members[partition].call(
+            "ShareFetch", 2, group_id="g", member_id="m", share_session_epoch=epochs[partition], max_records=1,
+            max_wait_ms=100, topics=[{"topic_id": topic_id, "partitions": [
+                {"partition_index": partition, "acknowledgement_batches": batches}]}])
+        epochs[partition] += not response["error_code"]
+        return response["responses"][0]["partitions"][0] if response["responses"] else {}
+
+    def produce_and_fetch(partition):
+        with Connection(cluster.address("ADMIN", leaders[partition])).login("admin", USERS["admin"]) as admin:
+            admin.call("Produce", 9, acks=-1, timeout_ms=30000, topic_data=[
+                {"name": "private", "partition_data": [{"index": partition, "records": batch(b"x")}]}])
+        return fetch(partition).get("acquired_records")
+
+    topic_id = wait_for("an assignment", join, 60)[0]["topic_id"]
+    held = [wait_for("a record", lambda p=p: produce_and_fetch(p), 60)[0]["first_offset"] for p in range(2)]
+    cluster.moldau("acls", "remove", *grant)
+    for partition, member in enumerate(members):
+        wait_for("the denial", lambda p=partition: fetch(p)["error_code"] == TOPIC)
+        assert fetch(partition, held[partition])["acknowledge_error_code"] == TOPIC
+        member.socket.close()

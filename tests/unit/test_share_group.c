@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "group/consumer.h"
 #include "group/share.h"
 #include "group/share_window.h"
 #include "meta/group_config.h"
@@ -388,6 +389,18 @@ static int commit(struct str group, int32_t partitions, struct str metadata, int
 	return committed;
 }
 
+static int16_t join_consumer_group(void)
+{
+	struct consumer_group_heartbeat_request r = {
+		.group_id = STR("c"), .member_id = STR("m"), .instance_id = STR_NULL, .rack_id = STR_NULL,
+		.subscribed_topic_regex = STR_NULL, .server_assignor = STR_NULL,
+	};
+	struct consumer_heartbeat_op op = { .request = &r };
+
+	shard_consumer_heartbeat(x.shard, &x.call, &op);
+	return op.response.error_code;
+}
+
 Test(offsets_memory, new_offsets_are_refused_at_the_limit_and_existing_ones_are_replaced)
 {
 	x.conf.offsets_bytes_max = 100000;
@@ -398,6 +411,7 @@ Test(offsets_memory, new_offsets_are_refused_at_the_limit_and_existing_ones_are_
 	cr_assert_lt(commit(STR("a"), fitted, STR("more metadata"), -1), 20);
 	cr_assert_eq(commit(STR("b"), 1, STR(""), -1), 0);
 	cr_assert_eq(heartbeat(1, 0), KAFKA_COORDINATOR_NOT_AVAILABLE);
+	cr_assert_eq(join_consumer_group(), KAFKA_COORDINATOR_NOT_AVAILABLE);
 	cr_assert(shard_groups(x.shard) == 1 && x.port.offsets_bytes <= x.conf.offsets_bytes_max);
 	shard_delete(x.shard, &x.call, STR("a"));
 	append_writes();

@@ -72,7 +72,7 @@ static void acknowledge(struct world *x, uint32_t owner)
 {
 	struct share_rules rules = rules_of(x);
 	int64_t start = model_start(x), first = start - 2 + rng_below(&x->rng, WINDOW), last;
-	int8_t types[3];
+	int8_t types[3] = { 0 };
 	bool valid = true;
 
 	first = first < 0 ? 0 : first;
@@ -137,16 +137,21 @@ static void check_against_model(const struct world *x)
 
 static void take_snapshot(const struct share_window *w, struct snapshot *ret)
 {
-	memset(ret, 0, sizeof *ret);
-	ret->start = w->start;
 	struct share_run run;
 
-	for (int32_t at = 0; share_window_next_run(w, &at, &run); ret->n++) {
-		ret->runs[ret->n].first = run.first;
-		ret->runs[ret->n].last = run.last;
-		ret->runs[ret->n].state = run.state;
-		ret->runs[ret->n].deliveries = run.deliveries;
-	}
+	*ret = (struct snapshot){ .start = w->start };
+	for (int32_t at = 0; share_window_next_run(w, &at, &run);)
+		ret->runs[ret->n++] = run;
+}
+
+static bool same_snapshot(const struct snapshot *a, const struct snapshot *b)
+{
+	bool same = a->start == b->start && a->n == b->n;
+
+	for (int i = 0; same && i < a->n; i++)
+		same = a->runs[i].first == b->runs[i].first && a->runs[i].last == b->runs[i].last &&
+		       a->runs[i].state == b->runs[i].state && a->runs[i].deliveries == b->runs[i].deliveries;
+	return same;
 }
 
 /* SHARE-2: writes that arrive in any order, or twice, leave the newest state. */
@@ -163,7 +168,7 @@ static void check_merge(struct rng *rng, const struct snapshot *snapshots, int n
 			cr_assert(share_window_merge(&merged, s->runs[k]));
 	}
 	take_snapshot(&merged, &result);
-	cr_assert_arr_eq(&result, &snapshots[n - 1], sizeof result);
+	cr_assert(same_snapshot(&result, &snapshots[n - 1]));
 	share_window_release(&merged);
 }
 
@@ -191,7 +196,7 @@ Test(share_window, random_histories_match_the_model)
 			check_against_model(&x);
 			take_snapshot(&x.w, &snapshots[step]);
 			cr_assert(step == 0 || x.w.version != version ||
-				  memcmp(&snapshots[step], &snapshots[step - 1], sizeof *snapshots) == 0,
+				  same_snapshot(&snapshots[step], &snapshots[step - 1]),
 				  "the durable state changed without a new version");
 			if (step % 16 == 0)
 				check_merge(&x.rng, snapshots, step + 1);

@@ -358,22 +358,34 @@ static int16_t find_session(struct greq *q, const struct share_fetch_request *r,
 		return KAFKA_SHARE_SESSION_LIMIT_REACHED;
 	share_session_set_partitions(session, NULL, 0);	/* its locks stay */
 	session->peer = q->peer;
+	q->peer->has_share_sessions = true;
 	return KAFKA_NONE;
 }
 
-/* Counts the partitions of the request. Returns whether there is memory for those that are new. */
-static bool count_partitions(const struct share_session *session, const struct share_fetch_request *r, int32_t *ret_n)
+static void mark_session(const struct share_session *session, bool in_session)
 {
-	int64_t added = 0;
+	for (int32_t i = 0; i < session->partitions_n; i++)
+		session->partitions[i].partition->in_session = in_session;
+}
+
+/* Counts the partitions of the request. Returns whether there is memory for those that are new. */
+static bool count_partitions(const struct greq *q, const struct share_session *session,
+			     const struct share_fetch_request *r, int32_t *ret_n)
+{
+	int64_t new_partitions = 0, new_entries = 0;
 
 	*ret_n = 0;
+	mark_session(session, true);
 	for (int32_t i = 0; i < r->topics_n; i++)
-		for (int32_t k = 0; k < r->topics[i].partitions_n; k++, ++*ret_n)
-			added += !share_partition_find(session->group, &(struct share_id){
-				r->topics[i].topic_id, r->topics[i].partitions[k].partition_index });
-	int64_t entries = (int64_t)session->group->partitions.n + added - session->partitions_n;
+		for (int32_t k = 0; k < r->topics[i].partitions_n; k++, ++*ret_n) {
+			struct share_id id = { r->topics[i].topic_id, r->topics[i].partitions[k].partition_index };
+			const struct share_partition *sp = share_partition_find(session->group, &id);
 
-	return share_has_memory(session->group->p, added, entries < *ret_n ? entries : *ret_n);
+			new_partitions += !sp;
+			new_entries += q->api->key == KAFKA_SHARE_FETCH && !(sp && sp->in_session);
+		}
+	mark_session(session, false);
+	return share_has_memory(q->p, new_partitions, new_entries);
 }
 
 static void begin_call(struct greq *q, const struct share_fetch_request *r, struct share_session *session, int32_t n)
@@ -422,7 +434,7 @@ static void serve(struct greq *q, const struct share_fetch_request *r)
 	int16_t error = invalid ? KAFKA_INVALID_REQUEST : find_session(q, r, &session);
 	int32_t n = 0;
 
-	if (!error && !count_partitions(session, r, &n)) {
+	if (!error && !count_partitions(q, session, r, &n)) {
 		share_session_close(session);
 		error = r->share_session_epoch == OPEN_EPOCH ? KAFKA_SHARE_SESSION_LIMIT_REACHED
 							     : KAFKA_SHARE_SESSION_NOT_FOUND;

@@ -34,8 +34,11 @@ static void describe_offsets(struct greq *q)
 	const struct describe_share_group_offsets_request *m = q->msg;
 	struct describe_share_group_offsets_response *response = api_room(q, 1, sizeof *response);
 
-	if (response)
-		response->groups = api_room(q, m->groups_n, sizeof *response->groups);
+	if (!response) {
+		groups_close(q);
+		return;
+	}
+	response->groups = api_room(q, m->groups_n, sizeof *response->groups);
 	for (int32_t i = 0; !q->full && i < m->groups_n; i++) {
 		share_offsets_group *g = &response->groups[response->groups_n++];
 

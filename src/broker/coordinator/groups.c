@@ -332,7 +332,8 @@ static void peer_closed(void *user, struct net_conn *c, int err)
 		q->peer = NULL;
 		q->prev = q->next = NULL;
 	}
-	share_leader_peer_closed(peer->p, peer);
+	if (peer->has_share_sessions)
+		share_leader_peer_closed(peer->p, peer);
 	mem_free(peer);
 }
 

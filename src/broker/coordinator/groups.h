@@ -34,6 +34,7 @@ struct gpeer {				/* one worker's stream */
 	struct gproc *p;
 	struct net_conn *nc;
 	struct greq *first;		/* requests that it waits for */
+	bool has_share_sessions;	/* or had some */
 };
 
 struct gcall {				/* one operation of a request: port callbacks find their way by it */

@@ -90,6 +90,8 @@ static struct served_group *add_group(struct gproc *p, struct str id)
 {
 	struct served_group *group = mem_alloc(sizeof *group);
 
+	if (p->share.groups.seed == 0)
+		smap_init(&p->share.groups, rng_next(&p->env->rng) | 1);
 	*group = (struct served_group){ .p = p, .id = copy_text(id), .conf = share_group_conf(p, id) };
 	smap_init(&group->partitions, p->share.groups.seed);
 	smap_init(&group->sessions, p->share.groups.seed);
@@ -403,7 +405,6 @@ void share_leader_init(struct gproc *p)
 	l->sessions_max = (uint32_t)conf_int(c, "group.share.max.share.sessions");
 	l->bytes_max = conf_int(c, "share.memory.bytes");
 	l->run_timer = (struct loop_timer){ .fire = run_queued, .user = p };
-	smap_init(&l->groups, rng_next(&p->env->rng));
 }
 
 void share_leader_stop(struct gproc *p)
@@ -415,10 +416,12 @@ void share_leader_stop(struct gproc *p)
 		share_call_abort(l->calls);
 	share_sync_stop(p);
 	share_lag_stop(p);
-	for (struct served_group *group = next_group(p, NULL), *next; group; group = next) {
-		next = next_group(p, group);
+	/* Closing a session may queue its group, so no group is freed before all are closed. */
+	for (struct served_group *group = NULL; (group = next_group(p, group)) != NULL;)
 		for (struct share_session *session; (session = next_session(group, NULL)) != NULL;)
 			share_session_close(session);
+	for (struct served_group *group = next_group(p, NULL), *next; group; group = next) {
+		next = next_group(p, group);
 		for (struct share_partition *sp = next_partition(group, NULL), *after; sp; sp = after) {
 			after = next_partition(group, sp);
 			free_partition(sp);

@@ -43,6 +43,7 @@ struct share_partition {
 	uint32_t references;		/* of sessions, calls and requests to the coordinator */
 	struct share_item *items;	/* of the calls in progress */
 	struct share_item *marked;	/* while a call is set up: its item for this partition */
+	bool in_session;		/* while a request is counted */
 
 	int32_t leader_epoch;		/* in which this broker leads it; -1: it does not */
 	uint32_t slot;

@@ -46,7 +46,7 @@ class Member:
         self.session_epoch += counts
 
     def fetch(self, case, *acks, counts=True, **fields):
-        self.request(case, "ShareFetch", acks, {"maxWaitMs": 5000, "minBytes": 1, "maxBytes": 1 << 20,
+        self.request(case, "ShareFetch", acks, {"maxWaitMs": 15000, "minBytes": 1, "maxBytes": 1 << 20,
                                                 "maxRecords": 100, "batchSize": 100, **fields}, counts=counts)
 
     def acknowledge(self, case, *acks, partition=0, topic_id=None, counts=True, **fields):
@@ -149,7 +149,8 @@ def deliveries(d, version):
         b.fetch("renew", (1, 1, RENEW), isRenewAck=True, maxWaitMs=0, minBytes=0, maxBytes=0, maxRecords=0)
     b.fetch("released at the delivery limit", (1, 1, RELEASE), (3, 3, ACCEPT), maxWaitMs=50)
     a.acknowledge("closes the session", (4, 4, ACCEPT), shareSessionEpoch=-1)
-    b.fetch("what the closed session held")
+    time.sleep(0.3)     # Kafka releases after its response, and then does not wake a fetch before its deadline
+    b.fetch("what the closed session held", maxWaitMs=5000)
     b.acknowledge("the last record", (5, 5, ACCEPT))
     describe_offsets(d, "all are finished", group)
     if version >= 2:
