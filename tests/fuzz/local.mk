@@ -70,3 +70,13 @@ EXTRA_DIST += tests/fuzz/corpus/otlp
 if !FUZZ
 TESTS += tests/fuzz/fuzz_otlp
 endif
+
+check_PROGRAMS += tests/fuzz/fuzz_journal
+tests_fuzz_fuzz_journal_SOURCES = %D%/fuzz_journal.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_journal_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/journal"'
+tests_fuzz_fuzz_journal_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_journal_LDADD = src/sim/libsim.a $(LOG_LIBS) $(BASE_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/journal
+if !FUZZ
+TESTS += tests/fuzz/fuzz_journal
+endif

@@ -14,4 +14,9 @@ TESTS += tests/unit/test_part_txn.tap
 tests_unit_test_part_txn_tap_SOURCES = %D%/test_part_txn.c %D%/partworld.h %D%/memdisk.h %D%/testbatch.h
 tests_unit_test_part_txn_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion -Wno-unused-function
 tests_unit_test_part_txn_tap_LDADD = $(PART_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
+check_PROGRAMS += tests/unit/test_follower_lag.tap
+TESTS += tests/unit/test_follower_lag.tap
+tests_unit_test_follower_lag_tap_SOURCES = %D%/test_follower_lag.c %D%/partworld.h %D%/memdisk.h %D%/testbatch.h
+tests_unit_test_follower_lag_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion -Wno-unused-function
+tests_unit_test_follower_lag_tap_LDADD = $(PART_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
 endif

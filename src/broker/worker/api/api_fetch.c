@@ -238,8 +238,8 @@ static void plan_pause(const struct fetch *f)
 {
 	uint64_t pause_us = (uint64_t)f->n * WIDE_PAUSE_US;
 
-	if (is_wide(f) && f->bytes > 0 && f->bytes < (uint64_t)f->n * WIDE_LITTLE_BYTES && f->bytes < f->max_bytes / 2 &&
-	    f->there == f->bytes)
+	if (is_wide(f) && f->bytes > 0 && f->bytes < (uint64_t)f->n * WIDE_LITTLE_BYTES &&
+	    f->bytes < f->max_bytes / 2 && f->there == f->bytes)
 		f->q->conn->wide_fetch_after_us = worker_now_us(f->q->w) +
 						  (pause_us < WIDE_PAUSE_MAX_US ? pause_us : WIDE_PAUSE_MAX_US);
 }
