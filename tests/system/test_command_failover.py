@@ -78,3 +78,17 @@ def test_commands_that_start_without_a_leader_or_coordinator_wait_for_one(replic
     assert [p["partition"] for p in json.loads(producers)] == [0]
     assert [g["group"] for g in json.loads(cluster.moldau("groups", "list", "--output", "json").stdout)] == groups
     cluster.moldau("groups", "delete", *groups)
+
+
+def test_a_consumer_leaves_a_frozen_leader_when_its_request_times_out(replicated, start):
+    cluster = replicated(brokers=3)
+    cluster.create_topic("t")
+    cluster.moldau("produce", "t", stdin="before\n")
+    leader = cluster.leader("t")
+    consumer = start(leader, "consume", "t", "--from-beginning", "--count", "2", "--timeout", "10",
+                     stdout=subprocess.PIPE)
+    assert consumer.stdout.readline() == "before\n"
+    leader.freeze()
+    cluster.leader("t")
+    cluster.moldau("produce", "t", stdin="after\n")
+    assert consumer.communicate(timeout=120)[0] == "after\n" and consumer.returncode == 0
