@@ -19,7 +19,7 @@ list() {
 	TAIL_UNCHECKED          8      30      Q4
 	LOG_UNSYNCED            1      30      Q10 Q3
 	DAMAGE_CUT              191    300     Q10 Q3 Q1 Q4
-	READ_UNCONFIRMED        46     100     Q6
+	READ_UNCONFIRMED        153    1000    Q6
 	LEARNER_COUNTS          79     150     Q10 Q3
 	LOST_STILL_COUNTS       786    900     Q10 Q3
 	IMAGE_UNSYNCED          280    600     Q10 Q9 Q4

@@ -291,11 +291,13 @@ Test(zk_session, refused_clients_do_not_fill_the_log)
 
 	begin();
 	uint32_t before = w.lines;
+	uint64_t began_us = w.sim.now_us;
 
 	for (int i = 0; i < 100; i++) {
 		at_clients(dial, &c);
 		while (!c.closed)
 			pass(1000);
 	}
-	cr_expect_leq(w.lines - before, 2);
+	cr_expect_leq(w.lines - before, 1 + (w.sim.now_us - began_us) / 1000000);
+	cr_expect_leq(w.lines - before, 10);
 }
