@@ -82,7 +82,7 @@ class System:
 
     def create_topics(self, names: list[str], partitions: int, configs: dict[str, str] | None = None) -> None:
         """In one request, with a replica on each broker."""
-        topics = [(name, partitions, len(self.brokers), [], list((configs or {}).items())) for name in names]
+        topics = [(name, partitions, len(self.brokers), (), list((configs or {}).items())) for name in names]
         request = CreateTopicsRequest[3](topics, 60_000, False)
         for name, code, message in request.RESPONSE_TYPE.decode(self.call(1, request, 90)).topic_errors:
             if code != 0:

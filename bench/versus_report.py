@@ -14,8 +14,8 @@ METRICS = [("records_per_s", "records/s"), ("cores", "server CPU, cores"), ("cpu
            ("memory_mb", "memory, MB"), ("p50_ms", "p50, ms"), ("p99_ms", "p99, ms"), ("max_ms", "max, ms")]
 # colour and marker
 SERIES = {"Moldau": ("#0072b2", "o"), "Moldau, replicated": ("#009e73", "D"), "Kafka": ("#d55e00", "s")}
-TARGET_COLUMNS = {"cpu": "CPU (≤ 1/3)", "p99": "p99 (≤ 1)", "memory": "memory (≤ 1/20)", "throughput": "records/s (≥ 1)",
-                  "throughput_replicated": "records/s, replicated (≥ 2)"}
+TARGET_COLUMNS = {"cpu": "CPU (≤ 1/3)", "p99": "p99 (≤ 1)", "memory": "memory (≤ 1/20)",
+                  "throughput": "records/s (≥ 1)", "throughput_replicated": "records/s, replicated (≥ 2)"}
 
 
 def series_of(row: Result) -> str:
