@@ -679,6 +679,20 @@ static void open_one_moves(struct rig *g)
 	}
 }
 
+/* A power loss takes the last batch of a segment and keeps the next segment. The log must end at the gap. */
+static void tail_lost_before_roll(struct rig *g)
+{
+	g->conf.segment_bytes = 500;
+	append(g, -1, -1, 1, 200);
+	sync_all(g, &g->storage);
+	append(g, -1, -1, 1, 200);
+	append(g, -1, -1, 1, 200);
+	written_back(g, "00000000000000000002.log");
+	power_loss(g, 0);
+	if (!g->broken && view(g).end != 1)
+		g->broken = "L1";
+}
+
 /* A reassignment removes the replica and brings it back, while the journal has a batch of its first life. */
 static void journal_of_earlier_replica(struct rig *g)
 {
@@ -723,6 +737,7 @@ static const struct {
 	{ "ABORTED_UNTOLD", "W9", aborted_untold, 1 },
 	{ "STATE_OF_ANOTHER", "W1", slot_used_before, 1 },
 	{ "MARK_FORGOTTEN", "T12", open_one_moves, 1 },
+	{ "HOLES_ALLOWED", "L1", tail_lost_before_roll, 1 },
 	{ "JOURNAL_NOT_DISOWNED", "W1", journal_of_earlier_replica, 1 },
 };
 

@@ -31,7 +31,6 @@ list() {
 	ROLL_KEEPS_RESERVE      1      300     T15
 	RESERVE_OUTLIVES_ROLL   94      300     T15
 	ONE_VERSION             4       300     W2
-	HOLES_ALLOWED           321     12000   L1
 	READER_NO_RECHECK       93      4000    W4 W5 W9 L1
 	DEDUP_FORGOTTEN         16     300     W2
 	CLEAN_FOR_EVER          3304    20000   W1 W3
