@@ -540,7 +540,8 @@ def test_two_brokers_share_partitions(pair):
             f"run.dir={other}/run", f"log.dirs={other}/log"), stderr=subprocess.DEVNULL)
         try:
             wait_for("the second broker", lambda: metadata(port))
-            wait_for("both are known", lambda: len(json.loads(pair.moldau("brokers", "--output", "json"))) == 2)
+            wait_for("both are alive",
+                     lambda: [b["alive"] for b in json.loads(pair.moldau("brokers", "--output", "json"))] == [True] * 2)
             pair.moldau("topics", "create", "spread", "--partitions", "4")
             parts = json.loads(pair.moldau("topics", "describe", "spread", "--output", "json"))[0]["partitions"]
             assert sorted(p["leader"] for p in parts) == [1, 1, 2, 2] and all(p["isr"] == [p["leader"]] for p in parts)
