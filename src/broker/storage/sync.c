@@ -25,6 +25,7 @@
 #define BUSY_LOOKS 200			/* or up to 20 s where many partitions are active, */
 #define OVERDUE_LOOKS 250		/* and after 25 s whatever the budget or the state of the journal */
 #define SYNCS_A_LOOK 8			/* that nobody waits for: a burst of them would delay those that count */
+#define JOURNALED_MAX (256U << 10)	/* of a partition; the journal's syncs would wait for a larger writeback */
 #define URGENT_SYNCS_A_LOOK 128
 #define BEHIND_SHARE 16			/* of the machine's memory may be written and not synced ... */
 #define BEHIND_MIN ((uint64_t)64 << 20)	/* ... within these bounds */
@@ -288,7 +289,9 @@ static bool is_sync_due(struct storage *st, uint32_t slot, bool lazy)
 		s->looks++;
 	if (s->looks == OVERDUE_LOOKS || st->unsynced > st->unsynced_max / 4 || st->draining)
 		return true;
-	if (st->sync_budget == 0 || !((lazy && old) || part_journal_waits_for(st->env->table, slot)))
+	bool wanted = lazy ? old : s->unsynced >= JOURNALED_MAX;
+
+	if (st->sync_budget == 0 || !(wanted || part_journal_waits_for(st->env->table, slot)))
 		return false;
 	st->sync_budget--;
 	return true;
