@@ -339,9 +339,10 @@ int part_retain(struct part_table *t, uint32_t slot, const struct part_conf *con
 		uint64_t *ret_wake) MUST_CHECK;
 
 /* Reserves blocks behind the active segment's end: twice what was appended since the last call, 64 MiB
- * at most; gives the reserve back when nothing was. Call every 100 ms or so for slots that are
- * appended to, and until a call finds nothing appended. */
-int part_reserve(struct part_table *t, uint32_t slot, const struct part_conf *conf) MUST_CHECK;
+ * at most; with release_idle, gives the reserve back when nothing was. Call every 100 ms or so for slots that are
+ * appended to, and for as long as part_has_reserve(). */
+int part_reserve(struct part_table *t, uint32_t slot, const struct part_conf *conf, bool release_idle) MUST_CHECK;
+bool part_has_reserve(struct part_table *t, uint32_t slot);
 
 /*
  * Producer snapshots of the slots whose producers changed much (all of them when clean), then the

@@ -378,7 +378,7 @@ static int trim(struct part_table *t, uint32_t slot, struct part_record *r, uint
 /* The reserve itself is made without the lock, since it may wait for the file system's journal. A
  * process that is killed just there may leave blocks behind a segment that was closed meanwhile,
  * until that one is deleted. T15 */
-int part_reserve(struct part_table *t, uint32_t slot, const struct part_conf *conf)
+int part_reserve(struct part_table *t, uint32_t slot, const struct part_conf *conf, bool release_idle)
 {
 	struct part_record *r = part_record(t, slot);
 	struct log_replica lr;
@@ -398,7 +398,7 @@ int part_reserve(struct part_table *t, uint32_t slot, const struct part_conf *co
 	was = atomic_load(&r->reserved_pos);
 	atomic_store(&r->reserved_pos, pos);
 	if (was == pos)			/* idle */
-		return have == 0 ? OK : trim(t, slot, r, seg, false);
+		return have == 0 || !release_idle ? OK : trim(t, slot, r, seg, false);
 	if (told != 0 && have == 0)	/* a roll was cut before it gave back what it had to */
 		return trim(t, slot, r, seg, true);
 	if (was > pos)			/* another segment */
@@ -429,4 +429,11 @@ int part_reserve(struct part_table *t, uint32_t slot, const struct part_conf *co
 	if ((pub.w[W_SEG] != seg || atomic_load(&r->reserved) != told) && !mutant(RESERVE_OUTLIVES_ROLL))
 		return trim(t, slot, r, seg, false);
 	return err == E_NOSPC ? OK : err;	/* a hint: the append will tell */
+}
+
+bool part_has_reserve(struct part_table *t, uint32_t slot)
+{
+	struct part_record *r = part_record(t, slot);
+
+	return r && atomic_load(&r->reserved) != 0;
 }

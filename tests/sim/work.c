@@ -662,7 +662,7 @@ void storage_step(struct world *w, struct proc *p)
 	} else if (what < 92) {
 		/* Killed in the middle, it may leave blocks behind a segment that was closed meanwhile. */
 		p->reserving = &w->part[part];
-		accept(w, part_reserve(p->table, w->part[part].slot, &w->conf), "reserve");
+		accept(w, part_reserve(p->table, w->part[part].slot, &w->conf, true), "reserve");
 		p->reserving = NULL;
 		trace(w, p, "reserve", "%d", part);
 		count(C_reserve);

@@ -35,6 +35,8 @@ static struct {
 	struct work_port work;
 	struct work *works;		/* the same */
 	int syncs;			/* of files */
+	bool disk_stalled;		/* no operation finishes */
+	int reserves, truncates;
 	int dir_err;			/* of syncs of folders */
 	const char *retention_bytes;	/* of the topic; NULL: no limit */
 	const char *segment_bytes;	/* beside it; NULL: 1, so that there seem to be thousands */
@@ -87,6 +89,18 @@ static int slow_size(struct disk *d, int file, uint64_t *ret)
 	the.now_us += the.size_us;
 	the.sized_us += the.size_us;
 	return md_size(d, file, ret);
+}
+
+static int count_reserve(struct disk *d, int file, uint64_t off, uint64_t bytes)
+{
+	the.reserves++;
+	return md_reserve(d, file, off, bytes);
+}
+
+static int count_truncate(struct disk *d, int file, uint64_t bytes)
+{
+	the.truncates += bytes >= 1 << 20;	/* not those of checkpoints */
+	return md_truncate(d, file, bytes);
 }
 
 static void submit(struct disk *d, struct disk_op *op)
@@ -177,6 +191,8 @@ static void up(void)
 	the.calls.list = list;
 	the.calls.submit = submit;
 	the.calls.size = slow_size;
+	the.calls.reserve = count_reserve;
+	the.calls.truncate = count_truncate;
 	the.disk->port.calls = &the.calls;
 	testlock_init(&the.lock);
 	the.work.submit = submit_work;
@@ -201,7 +217,7 @@ static void turn(void)
 {
 	int at = 0;
 
-	for (struct disk_op *op; (op = the.ops);) {
+	for (struct disk_op *op; !the.disk_stalled && (op = the.ops);) {
 		the.ops = op->next;
 		if (op->what == DISK_UNLINK)
 			cr_assert_eq(md_unlink(&the.disk->port, op->path), OK);
@@ -292,6 +308,83 @@ Test(storage, what_retention_took_is_not_synced)
 	for (uint64_t end = the.now_us + 6000000; the.now_us < end;)
 		turn();
 	cr_expect_gt(the.syncs, 0);
+}
+
+static void run_for(uint64_t us)
+{
+	for (uint64_t end = the.now_us + us; the.now_us < end;)
+		turn();
+}
+
+static void append_megabyte(void)
+{
+	enum { BODY = 1 << 20 };
+	static const struct uuid id = { { 1 } };
+	static uint8_t bytes[61 + BODY];
+	struct part_conf conf = { .segment_bytes = 1 << 30, .durability = PART_REPLICATED };
+	struct part_batch b = testbatch_make(&(struct testbatch){ .pid = -1, .epoch = -1, .seq = -1, .records = 1,
+								  .ts = 1700000000000, .body = BODY }, bytes);
+	struct part_appended done;
+
+	cr_assert_eq(part_append(the.env.table, 0, &id, -1, &conf, &b, 1, 1700000000000, &done), OK);
+	cr_assert_eq(b.err, OK);
+	bell_note(the.env.bells, 0);
+}
+
+Test(storage, reserved_blocks_outlast_short_pauses_and_are_released_after_a_long_one)
+{
+	durability = "replicated";
+	up();
+	run_for(1000000);
+	the.truncates = 0;
+	for (int i = 0; i < 10; i++) {
+		append_megabyte();
+		run_for(1000000);
+	}
+	cr_expect_gt(the.reserves, 0);
+	cr_expect_eq(the.truncates, 0);
+	cr_assert(part_has_reserve(the.env.table, 0));
+	run_for(15000000);
+	cr_expect_eq(the.truncates, 1);
+	cr_expect_not(part_has_reserve(the.env.table, 0));
+}
+
+/* Of one second. */
+static int measure_paused_percent(void)
+{
+	uint64_t paused_us = 0, began_us = the.now_us;
+
+	while (the.now_us < began_us + 1000000) {
+		bool paused = atomic_load(bell_word(the.env.bells, BELL_BEHIND)) != 0;
+		uint64_t before_us = the.now_us;
+
+		turn();
+		paused_us += paused ? the.now_us - before_us : 0;
+	}
+	return (int)(100 * paused_us / (the.now_us - began_us));
+}
+
+/* The limit is 64 MiB here. */
+Test(storage, writers_pause_longer_as_the_disk_falls_behind_and_resume_when_it_catches_up)
+{
+	static const int megabytes[] = { 30, 10, 16, 10 };
+	int percent[4];
+
+	durability = "replicated";
+	up();
+	the.disk_stalled = true;
+	for (int step = 0; step < 4; step++) {
+		for (int i = 0; i < megabytes[step]; i++)
+			append_megabyte();
+		run_for(300000);
+		percent[step] = measure_paused_percent();
+	}
+	cr_expect_eq(percent[0], 0);
+	cr_expect(0 < percent[1] && percent[1] < percent[2] && percent[2] < 100, "%d, %d", percent[1], percent[2]);
+	cr_expect_eq(percent[3], 100);
+	the.disk_stalled = false;
+	run_for(500000);
+	cr_expect_eq(measure_paused_percent(), 0);
 }
 
 Test(storage, retention_leaves_others_their_turn)

@@ -23,6 +23,7 @@ struct slot {
 	bool queued;			/* for the next round of the journal */
 	bool active;			/* in storage.active */
 	uint8_t looks;			/* at it as an active one, since it had unsynced bytes */
+	uint8_t idle_looks;		/* the same, since it was last appended to */
 	uint64_t stamp;			/* part_slot_stamp() at the last periodic check */
 	uint64_t seg, pos;		/* end of the log when last looked at */
 	uint64_t unsynced;		/* bytes up to there that no finished sync covers */

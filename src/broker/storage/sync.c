@@ -24,6 +24,7 @@
 #define LAZY_LOOKS 50			/* what nobody waits for is synced 5 s after its first byte, */
 #define BUSY_LOOKS 200			/* or up to 20 s where many partitions are active, */
 #define OVERDUE_LOOKS 250		/* and after 25 s whatever the budget or the state of the journal */
+#define RELEASE_LOOKS 50		/* reserved blocks are released after 5 s without an append */
 #define SYNCS_A_LOOK 8			/* that nobody waits for: a burst of them would delay those that count */
 #define JOURNALED_MAX (256U << 10)	/* of a partition; the journal's syncs would wait for a larger writeback */
 #define URGENT_SYNCS_A_LOOK 128
@@ -76,6 +77,8 @@ static void account(struct storage *st, uint32_t slot)
 	uint64_t more = v.synced < v.end ? v.segment_bytes - from : 0;
 	if (more == 0 && s->unsynced == 0 && v.synced < v.end)
 		more = 1;		/* a roll came right behind what was appended: it has to be looked at again */
+	if (v.segment_base != s->seg || v.segment_bytes != s->pos)
+		s->idle_looks = 0;
 	s->seg = v.segment_base;
 	s->pos = v.segment_bytes;
 	s->unsynced += more;
@@ -297,6 +300,25 @@ static bool is_sync_due(struct storage *st, uint32_t slot, bool lazy)
 	return true;
 }
 
+/*
+ * Releasing blocks waits for the file's writeback and, on some file systems, for a discard, with the partition locked.
+ * After a short pause that would stall the other replicas, which would then look idle in turn.
+ */
+static void adjust_reserve(struct storage *st, uint32_t slot, const struct part_conf *conf)
+{
+	struct slot *s = storage_slot(st, slot);
+
+	if (s->idle_looks < RELEASE_LOOKS)
+		s->idle_looks++;
+	bool release = st->full || (s->idle_looks == RELEASE_LOOKS && !s->job && s->unsynced == 0);
+	int err = part_reserve(st->env->table, slot, conf, release);
+
+	if (err != OK && err != E_AGAIN && err != E_NOENT && !s->warned) {
+		s->warned = true;
+		storage_say(st, slot, "blocks could not be reserved", err, NULL);
+	}
+}
+
 /* False: nothing to do for it any more. */
 static bool look_at_active(struct storage *st, uint32_t slot)
 {
@@ -315,11 +337,7 @@ static bool look_at_active(struct storage *st, uint32_t slot)
 		return s->job != NULL;
 	}
 	account(st, slot);
-	int err = part_reserve(st->env->table, slot, &conf);
-	if (err != OK && err != E_AGAIN && err != E_NOENT && !s->warned) {
-		s->warned = true;
-		storage_say(st, slot, "blocks could not be reserved", err, NULL);
-	}
+	adjust_reserve(st, slot, &conf);
 	bool kept = topic.conf.retention_bytes < 0 || keep_size(st, slot);
 	bool lazy = conf.durability == PART_REPLICATED;
 
@@ -327,7 +345,8 @@ static bool look_at_active(struct storage *st, uint32_t slot)
 		sync_in_place(st, slot);
 	else if (!lazy && !s->job && s->unsynced > 0)	/* a sync may have had to be put off */
 		journal_enqueue(st, slot);
-	return !kept || s->unsynced > 0 || s->job || pos != s->pos || seg != s->seg;
+	return !kept || s->unsynced > 0 || s->job || pos != s->pos || seg != s->seg ||
+	       part_has_reserve(st->env->table, slot);
 }
 
 /* Notes wake nobody. */
