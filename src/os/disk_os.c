@@ -106,9 +106,10 @@ static int d_open(struct disk *d, const char *path, unsigned flags, int *ret)
 	fl |= flags & DISK_CREATE ? O_CREAT : 0;
 	fl |= flags & DISK_EXCL ? O_EXCL : 0;
 	fl |= flags & DISK_TRUNC ? O_TRUNC : 0;
-	int fd = file_open((struct disk_os *)d, path, fl | (flags & DISK_DIRECT ? O_DIRECT : 0));
+	/* Even with relatime, each read after an append would write the inode. Only a file's owner may ask for this. */
+	int fd = file_open((struct disk_os *)d, path, fl | O_NOATIME | (flags & DISK_DIRECT ? O_DIRECT : 0));
 
-	if (fd < 0 && errno == EINVAL && (flags & DISK_DIRECT))
+	if (fd < 0 && (errno == EPERM || (errno == EINVAL && (flags & DISK_DIRECT))))
 		fd = file_open((struct disk_os *)d, path, fl);
 	if (fd < 0)
 		return os_err(errno);
