@@ -71,9 +71,10 @@ def format_number(value: float) -> str:
 
 
 def figures_table(results: Result) -> Table:
-    table = [["workload", "system", *(title for _, title in METRICS)]]
+    columns = [*METRICS, ("client_cores", "client CPU, cores")]
+    table = [["workload", "system", *(title for _, title in columns)]]
     for label, rows in by_workload(results).items():
-        table += [["" if i else label, series, *(format_number(row[key]) for key, _ in METRICS)]
+        table += [["" if i else label, series, *(format_number(row[key]) for key, _ in columns)]
                   for i, (series, row) in enumerate(rows.items())]
     return table
 
