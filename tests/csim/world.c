@@ -182,7 +182,7 @@ static void choose_topic(struct topic *t, uint32_t number)
 		struct partition *p = &world.partitions[world.n_partitions++];
 
 		*p = (struct partition){ .topic = t, .index = i, .min_isr = t->min_isr, .last_epoch = -1 };
-		snprintf(p->name, sizeof p->name, "%s-%d", t->name, i);
+		snprintf(p->name, sizeof p->name, "t%d-%d", number, i);
 	}
 }
 
