@@ -55,6 +55,11 @@ def is_running(pid):
         return False
 
 
+def wait_until_ended(pids):
+    """A process releases the lock of its pid file a moment before it is gone."""
+    wait_for("the nodes have ended", lambda: not any(map(is_running, pids)))
+
+
 class ControlPlane:
     """moldau-control by itself, or with dev=True under `moldau dev`. Its data is in ./data/control."""
 

@@ -9,7 +9,7 @@ import socket
 from pathlib import Path
 
 from cluster import children, wait_for
-from control_plane import ControlPlane, ManagedCluster, create_request, is_running, summary
+from control_plane import ControlPlane, ManagedCluster, create_request, is_running, summary, wait_until_ended
 from isolated import isolated, sh
 from test_control_story import PARTITIONS, Load
 
@@ -51,7 +51,8 @@ def test_a_create_and_a_delete_survive_a_kill_at_any_moment():
         plane.kill()
         plane.start()
         wait_for("the cluster is gone", lambda: not plane.msk.list_clusters()["ClusterInfoList"])
-        assert not any(map(is_running, pids)) and not os.path.exists(cluster.dir)
+        assert not os.path.exists(cluster.dir)
+        wait_until_ended(pids)
 
 
 @isolated
@@ -231,6 +232,7 @@ def test_the_store_is_restarted_and_dev_stops_the_clusters_of_a_dead_control_pla
         wait_for("moldau-control is dead", lambda: not is_running(control))
         plane.process.terminate()
         plane.process.send_signal(signal.SIGCONT)
-        assert plane.process.wait(60) == 0 and not any(map(is_running, pids))
+        assert plane.process.wait(60) == 0
+        wait_until_ended(pids)
         plane.start()
         assert cluster.wait().info()["Tags"] == {"after": "restart"}

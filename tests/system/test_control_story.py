@@ -10,7 +10,7 @@ from collections import defaultdict
 from confluent_kafka import Consumer, KafkaError, Producer
 
 from cluster import children, wait_for
-from control_plane import ControlPlane, ManagedCluster, create_request, is_running, summary
+from control_plane import ControlPlane, ManagedCluster, create_request, summary, wait_until_ended
 from isolated import isolated
 
 PARTITIONS = 6
@@ -159,7 +159,7 @@ def test_a_cluster_heals_under_load_and_clients_lose_nothing():
 
         pids = [*cluster.pids().values(), *second.pids().values()]
         plane.stop()
-        assert not any(map(is_running, pids))
+        wait_until_ended(pids)
         for p in range(PARTITIONS):
             copies = {b"".join(f.read_bytes() for f in sorted(cluster.volume(f"broker-{b}").glob(f"orders-{p}/*.log")))
                       for b in (1, 2, 3)}
