@@ -65,7 +65,8 @@ static int list(struct kc *k, const struct cli *c)
 
 	if (err != OK)
 		return kc_fail(k, "cannot list topics", err);
-	qsort(m.topics, (size_t)m.topics_n, sizeof *m.topics, by_name);
+	if (m.topics_n > 1)
+		qsort(m.topics, (size_t)m.topics_n, sizeof *m.topics, by_name);
 	json_t *j = json_array();
 	struct cli_table *t = cli_table_new(3, (const char *const[]){ "TOPIC", "PARTITIONS", "REPLICAS" });
 	for (int32_t i = 0; i < m.topics_n; i++) {
@@ -175,7 +176,8 @@ static int all_names(struct kc *k, char ***ret, int *ret_n)
 
 	if (err != OK)
 		return kc_fail(k, "cannot list topics", err);
-	qsort(m.topics, (size_t)m.topics_n, sizeof *m.topics, by_name);
+	if (m.topics_n > 1)
+		qsort(m.topics, (size_t)m.topics_n, sizeof *m.topics, by_name);
 	*ret = mem_alloc(((size_t)m.topics_n + 1) * sizeof **ret);
 	for (int32_t i = 0; i < m.topics_n; i++)
 		if (!m.topics[i].is_internal)

@@ -138,7 +138,8 @@ static bool fill_asked(struct page *p, request *m)
 	p->a->topics = arena_array(&p->q->arena, (size_t)m->topics_n + 1, sizeof(topic_answer));
 	if (!p->a->topics)
 		return false;
-	qsort(m->topics, (size_t)m->topics_n, sizeof *m->topics, by_name);
+	if (m->topics_n > 1)
+		qsort(m->topics, (size_t)m->topics_n, sizeof *m->topics, by_name);
 	for (int32_t i = 0; i < m->topics_n && !p->a->next_cursor; i++) {
 		struct str name = m->topics[i].name;
 		bool known = p->q->w->im && image_topic_by_name(p->q->w->im, name, &t);
