@@ -61,11 +61,11 @@ static void log_denial(struct req *q, enum acl_operation operation, enum acl_res
 	text_add(&t, "request=");
 	text_add(&t, q->api->name);
 	text_add(&t, " operation=");
-	text_add(&t, action ? action : acl_operation_name(operation));
+	text_add(&t, action ? action : acl_operation_name((int)operation));
 	text_add(&t, " principal=");
 	text_str(&t, who->principal);
 	text_add(&t, " resource=");
-	text_add(&t, acl_resource_name(resource));
+	text_add(&t, acl_resource_name((int)resource));
 	text_add(&t, ":");
 	text_str(&t, name);
 	count_add(q->w, COUNT_DENIED, 1);
