@@ -232,7 +232,8 @@ static void *tail_main(void *arg)
 
 /* ---- reading back ----------------------------------------------------------------------------- */
 
-/* kcat prints partition, offset and value of each record of a topic, to its end. */
+/* kcat prints partition, offset and value of each record of a topic, to its end. A planted bug can leave a hole in a
+ * log, at which it would wait for ever. */
 static bool read_by_client(const struct topic *t, int first)
 {
 	char cmd[500], *line = NULL;
@@ -240,8 +241,8 @@ static bool read_by_client(const struct topic *t, int first)
 	ssize_t len;
 	FILE *f;
 
-	snprintf(cmd, sizeof cmd, "kcat -b 127.0.0.1:%d -C -t %s -o beginning -e -q -X check.crcs=true "
-		 "-f '%%p %%o %%s\\n' 2>>'%s'", G.d.port, t->name, G.d.log);
+	snprintf(cmd, sizeof cmd, "timeout %d kcat -b 127.0.0.1:%d -C -t %s -o beginning -e -q -X check.crcs=true "
+		 "-f '%%p %%o %%s\\n' 2>>'%s'", G.mutant ? 30 : 600, G.d.port, t->name, G.d.log);
 	f = popen(cmd, "r");
 	while (f && (len = getline(&line, &cap, f)) > 0) {
 		char *p = line;
