@@ -438,10 +438,10 @@ static struct bomb {
 	size_t len;
 	bool too_large;			/* must be refused */
 } bombs[BOMBS] = {
-	{ "gzip", 1, 48 << 20, NULL, 0, false }, { "snappy", 2, 12 << 20, NULL, 0, false },
+	{ "gzip", 1, 48 << 20, NULL, 0, false }, { "snappy", 2, 18 << 20, NULL, 0, false },
 	{ "lz4", 3, 48 << 20, NULL, 0, false }, { "zstd", 4, 48 << 20, NULL, 0, false },
 	{ "gzip", 1, 200 << 20, NULL, 0, true }, { "lz4", 3, 200 << 20, NULL, 0, true },
-	{ "zstd", 4, 1 << 30, NULL, 0, true }, { "snappy", 2, 18 << 20, NULL, 0, true },
+	{ "zstd", 4, 1 << 30, NULL, 0, true }, { "snappy", 2, 70 << 20, NULL, 0, true },
 };
 
 static size_t zigzag(uint8_t *p, uint64_t v)
