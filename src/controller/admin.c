@@ -180,7 +180,8 @@ static int16_t cancel_reassignment(struct meta_part *p, struct str *ret_message)
 			      STR("No partition reassignment is in progress."));
 	if (!partition_cancel_reassignment(p))
 		return refuse(ret_message, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-			      STR("Unable to revert the assignment: only new replicas are in sync."));
+			      STR("Unable to revert the assignment: fewer than min.insync.replicas of the original "
+				  "replicas are in sync. Wait for them, or reassign the partition."));
 	return KAFKA_NONE;
 }
 

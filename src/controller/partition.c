@@ -260,17 +260,31 @@ bool partition_reassign(struct meta_part *p, const struct meta_ids *target)
 	return true;
 }
 
+static int32_t count_candidates(const struct meta_part *p, const struct meta_ids *ids)
+{
+	int32_t n = 0;
+
+	for (int32_t i = 0; i < ids->n; i++)
+		n += partition_is_candidate(p, ids->v[i]);
+	return n;
+}
+
+/* By ISR-2, min_isr - 1 candidates may lack a durable copy, so at least min_isr must stay if any goes. */
 bool partition_cancel_reassignment(struct meta_part *p)
 {
 	struct meta_ids before = partition_select_replicas(p, ~(unsigned)p->adding);
+	struct meta_ids added = partition_select_replicas(p, p->adding);
+	bool drops_candidates = count_candidates(p, &added) > 0;
+	int32_t staying = count_candidates(p, &before);
 
+	if (drops_candidates && staying < p->min_isr && staying < before.n)
+		return false;
 	if (intersect_ids(&before, &p->isr).n > 0) {
 		keep_replicas(p, &before);
 		return true;
 	}
-	for (int32_t i = 0; i < p->replicas.n; i++)
-		if ((p->adding >> i & 1) && partition_is_candidate(p, p->replicas.v[i]))
-			return false;
+	if (drops_candidates)
+		return false;
 	p->replicas = before;
 	p->adding = p->removing = 0;
 	return true;

@@ -42,7 +42,7 @@ void partition_elect_unclean(struct meta_part *p, int32_t id);
 
 /* Begins to move the partition to `target`, instead of any reassignment under way. False: too many replicas. */
 bool partition_reassign(struct meta_part *p, const struct meta_ids *target);
-/* Returns to the replicas from before the reassignment. False, and no change, if none of those is in sync. */
+/* Returns to the replicas from before the reassignment. False, and no change, if too few of those are in sync. */
 bool partition_cancel_reassignment(struct meta_part *p);
 /* Removes the old replicas if the new ones are in sync and enough of them are. */
 void partition_finish_reassignment(struct meta_part *p);

@@ -205,6 +205,24 @@ Test(controller, a_reassignment_is_cancelled_unless_only_new_replicas_are_in_syn
 	close_bed(&b);
 }
 
+/* Broker 1 may have records only in memory that 4 has synced. */
+Test(controller, a_cancellation_keeps_as_many_candidates_as_min_insync_replicas)
+{
+	const struct meta_ids cancel = { .n = -1 };
+	struct bed b;
+
+	open_cluster(&b, 2);
+	cr_assert_eq(reassign(&b, IDS(2, 4, 6), true), KAFKA_NONE);
+	join_isr(&b, 4);
+	kill_broker(&b, 3);
+	kill_broker(&b, 5);
+	run_controller(&b);
+	ASSERT_IDS(partition(&b, 0)->isr, 1, 4);
+	cr_assert_eq(reassign(&b, cancel, true), KAFKA_INVALID_REPLICA_ASSIGNMENT);
+	ASSERT_IDS(partition(&b, 0)->isr, 1, 4);
+	close_bed(&b);
+}
+
 Test(controller, bad_assignments_change_nothing)
 {
 	struct bed b;
