@@ -306,6 +306,8 @@ static void on_closing(struct sim_event *e)
 		sim_at(h->w->sim, e, h->thaw_us - h->w->sim->now_us);
 		return;
 	}
+	if (c->adopted && h->stopped)	/* its owner hears nothing more, but may use it in its last turn */
+		return;
 	/* WHY kept while it is told: who is killed in the call leaves it to sim_host_down(). */
 	if (c->adopted)
 		h->w->run(h->w->ctx, h, tell_close, c);
