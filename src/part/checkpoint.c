@@ -378,8 +378,9 @@ int part_checkpoint_load(struct part_table *t, bool *ret_clean)
 	t->ckpt = c;
 	t->ckpt_sequence = c.sequence;
 	*ret_clean = c.clean;
+	/* The process before may have removed the clean mark and died before its sync. These are the same bytes. */
 	if (!c.clean)
-		return OK;
+		return log_ckpt_write(t->disk, t->log_dir, &c);
 	c.clean = false;		/* from now on a stop is a crash until we say otherwise */
 	c.sequence++;
 	err = log_ckpt_write(t->disk, t->log_dir, &c);

@@ -21,7 +21,7 @@ struct md_node {
 	char path[800];
 	uint8_t *p;
 	size_t len, cap;
-	uint32_t opens;
+	uint32_t opens, syncs;
 	bool used, dir, linked;
 };
 
@@ -284,7 +284,7 @@ static int md_space(struct disk *d, const char *path, struct disk_space *ret)
 
 static int md_sync(struct disk *d, int h)
 {
-	(void)h;
+	md_at(d, h)->syncs++;
 	((struct memdisk *)d)->syncs++;
 	return OK;
 }

@@ -366,8 +366,34 @@ Test(part, recovery_cuts_the_torn_tail)
 	cr_assert_eq(part_slot_recover(w.t, w.slot, clean, 1000), OK);
 	cr_assert_eq(w.disk->syncs, syncs + 1, "only the clean mark was taken away");
 	check_reads(&w, 24, 1);
+	syncs = w.disk->syncs;
 	cr_assert_eq(part_checkpoint_load(w.t, &clean), OK);
 	cr_assert_not(clean);
+	cr_assert_eq(w.disk->syncs, syncs + 1, "whoever removed the mark may have died before its sync");
+	down(&w);
+}
+
+Test(part, a_segment_that_is_truncated_to_nothing_is_synced)
+{
+	struct world w = { 0 };
+	struct log_path p;
+	uint64_t wake;
+
+	up(&w);
+	w.conf.segment_bytes = 3000;
+	for (int i = 0; i < 15; i++)
+		put(&w, 5, i, 1, 100 + i, 200);
+	uint64_t base = view(&w).segment_base;
+
+	log_path_init(&p, "/d/t-0");
+	log_path_segment(&p, base, ".log");
+	struct md_node *segment = md_find(w.disk, p.s);
+	uint32_t syncs = segment->syncs;
+
+	cr_assert(base > 0 && segment->len > 0);
+	cr_assert_eq(part_truncate(w.t, w.slot, 5, (int64_t)base, &wake), OK);
+	cr_assert_eq(segment->len, 0);
+	cr_assert_gt(segment->syncs, syncs);
 	down(&w);
 }
 
