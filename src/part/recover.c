@@ -427,7 +427,7 @@ static int recover_segment(struct recovery *k, uint32_t i, bool *ret_stop)
 	}
 	if (!err)
 		err = trim_side_files(k);
-	/* Also a segment that was truncated to nothing, now or by an earlier attempt, or its records could come back. */
+	/* Also one that this or an earlier attempt truncated to nothing, or its records could come back. */
 	if (!err && !on_the_platter(k) && (bytes > 0 || k->announced))
 		err = k->t->disk->calls->sync(k->t->disk, file);
 	if (k->max_ts > k->log_max_ts)
