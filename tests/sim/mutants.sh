@@ -8,50 +8,50 @@ list() {
 	cat <<-END
 	COMMIT_SKIPS            1      300     T1
 	COMMIT_BEFORE_STATE     1      300     T14 T7
-	ONE_STATE_SLOT          1       300     T5
+	ONE_STATE_SLOT          2       300     T5
 	COMMIT_BEFORE_WRITE     7       300     T2
 	REPAIR_NO_CUT           7       300     T2
 	REPAIR_NOT_CONSISTENT   3      300     W5
 	APPEND_ALLOCATES        1      300     T4
 	LOAD_UNCHECKED          2       300     T5
-	START_GOES_BACK         948     1500    T6
+	START_GOES_BACK         239     1500    T6
 	WATERMARK_BEFORE_COMMIT 1      300     T7
 	ONLINE_EARLY            1      300     T7
 	ROLL_KEEPS_GENERATION   1      300     T8
 	HINTS_NOT_CLEARED       1      300     T9
 	LINK_WITHOUT_INTENT     25      300     T10
-	MOVED_FORGOTTEN         21      300     T10
+	MOVED_FORGOTTEN         9       300     T10
 	REPAIR_KEEPS_VERSIONS   16      300     W2
 	EARLY_HIGH_WATERMARK    2      300     T11
-	REPAIR_NO_ADVANCE       56      300     T11
+	REPAIR_NO_ADVANCE       119     300     T11
 	STABLE_IGNORES_OPEN     2      300     T12
 	DELETE_FREES            1      300     T13
 	CUT_KEEPS_GENERATION    2      300     T14
 	GENERATION_NOT_KEPT     1068    6000    T14
 	ROLL_KEEPS_RESERVE      1      300     T15
-	RESERVE_OUTLIVES_ROLL   87      300     T15
+	RESERVE_OUTLIVES_ROLL   288     300     T15
 	ONE_VERSION             4       300     W2
-	READER_NO_RECHECK       777     4000    W4 W5 W9 L1
+	READER_NO_RECHECK       705     4000    W4 W5 W9 L1
 	DEDUP_FORGOTTEN         16     300     W2
 	CLEAN_FOR_EVER          138     20000   W1 W3
 	WAKE_FORGOTTEN          2      300     W7
 	BUSY_FORGOTTEN          4      300     W7
-	RECOVERY_SKIPS_CRC      7       300     L1
+	RECOVERY_SKIPS_CRC      4       300     L1
 	FOLDER_NOT_SYNCED       1       300     W1 W3
-	FILES_BEFORE_STATE      260     5000    W1 W3
+	FILES_BEFORE_STATE      749     5000    W1 W3
 	SNAPSHOT_EARLY          1      300     L4
-	ABORTED_NOT_SYNCED      4       300     W9
+	ABORTED_NOT_SYNCED      22      300     W9
 	ABORTED_NOT_CUT         4162    6000    W9
 	INDEX_NOT_CUT           21      300     L6
-	TAIL_NOT_WRITTEN        23      300     L1 W1 W3
-	INDEX_UNCOMMITTED       36      5000    L6
+	TAIL_NOT_WRITTEN        117     300     L1 W1 W3
+	INDEX_UNCOMMITTED       1443    5000    L6
 	END
 }
 compacted() {
 	cat <<-END
-	SWAP_UNMARKED           335     5000    T8 W5 L1
-	SWAP_OTHERS_FIRST       1537    5000    L1 W1 W3
-	SWAP_CUTS               4370    5000    L1 W1 W3
+	SWAP_UNMARKED           71      5000    T8 W5 L1
+	SWAP_OTHERS_FIRST       5       5000    L1 W1 W3
+	SWAP_CUTS               5       5000    L1 W1 W3
 	HOLES_UNMARKED          71      9000    W1 W3
 	END
 }
@@ -60,13 +60,13 @@ journaled() {
 	JOURNAL_NOT_REPLAYED       3    300     W1
 	JOURNAL_RESET_EARLY        3    300     W1
 	JOURNAL_NEW_SEGMENT        1    1000    W1
-	JOURNAL_REPLAY_NOT_SYNCED  19   1000    W1
+	JOURNAL_REPLAY_NOT_SYNCED  87   1000    W1
 	JOURNAL_IGNORES_TRUNCATION 219  2000    W1
-	JOURNAL_ANY_TOPIC          254  2000    W1
+	JOURNAL_ANY_TOPIC          362  2000    W1
 	END
 }
 journaled_compacted() {
-	echo 'JOURNAL_IGNORES_COMPACTION 18 2000 L1 W1'
+	echo 'JOURNAL_IGNORES_COMPACTION 159 2000 L1 W1'
 }
 list | "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
 compacted | MODE=--compact "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
