@@ -51,7 +51,7 @@ compacted() {
 	cat <<-END
 	SWAP_UNMARKED           71      5000    T8 W5 L1
 	SWAP_OTHERS_FIRST       2512    5000    L1 W1 W3
-	SWAP_CUTS               5       5000    L1 W1 W3
+	SWAP_CUTS               3218    13000   L1 W1 W3
 	HOLES_UNMARKED          71      9000    W1 W3
 	END
 }
