@@ -1,0 +1,102 @@
+/*
+ * store.h - the port of an object store: a bucket of S3, a directory, or the simulator's.
+ *
+ * Requests are embedded by the caller and run in parallel, in no order. submit() and cancel() never block and never
+ * call done(). done() comes later from the loop, exactly once; until then the request, its key, its file and its
+ * memory belong to the port. The port repeats a request a few times if that may help, and ends one that makes no
+ * progress, so done() always comes. A caller still waits a while before it submits a failed request again.
+ *
+ * A put is all or nothing, and once it has succeeded it is durable and visible to gets and lists. A put that failed
+ * or was cancelled may have been stored, or may be stored at any later time: never write different bytes to one key.
+ * The same holds for a delete. A get may succeed with wrong bytes: the caller checks them.
+ *
+ * A key consists of names that are separated by single slashes. A name has the characters 0-9 A-Z a-z . _ - and does
+ * not begin with a dot. No key is a directory of another. Keys do not include rsm.config.key.prefix.
+ */
+#ifndef IO_STORE_H
+#define IO_STORE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+#define STORE_KEY_BYTES 256		/* with the final 0 */
+#define STORE_MESSAGE_BYTES 400
+#define STORE_LIST_MAX 1000
+
+enum store_action {
+	STORE_PUT = 1,
+	STORE_GET,			/* exactly get.len bytes from get.off */
+	STORE_GET_WHOLE,		/* an object of at most get.len bytes */
+	STORE_DELETE,			/* of a missing key: OK */
+	STORE_LIST,			/* the keys that begin with `key`, in the order of strcmp() */
+};
+
+/* The body is file_len bytes of the file followed by memory_len bytes of memory. Either may be empty. */
+struct store_put {
+	int file;			/* a handle of the process's disk port; read off the loop */
+	uint64_t file_off, file_len;
+	const void *memory;
+	size_t memory_len;
+	uint64_t bytes_per_s;		/* 0: no limit */
+	bool has_crc;			/* the store refuses a body that does not have ... */
+	uint32_t crc;			/* ... this CRC-32C (base/crc.h) */
+};
+
+struct store_get {
+	uint64_t off;			/* STORE_GET only */
+	void *buf;			/* undefined after a failure */
+	size_t len;			/* more than 0 */
+	size_t ret_len;
+};
+
+struct store_entry {
+	char key[STORE_KEY_BYTES];
+	uint64_t bytes;
+};
+
+/* To continue, submit it again with `after` set to the last key. */
+struct store_list {
+	const char *after;		/* only greater keys; NULL: from the first. It may point into entries. */
+	struct store_entry *entries;
+	uint32_t cap;			/* 1 to STORE_LIST_MAX */
+	uint32_t ret_n;			/* may be below cap although there are more, but then it is not 0 */
+	bool ret_more;
+};
+
+struct store_op {
+	enum store_action action;
+	const char *key;		/* STORE_LIST: empty, or names that each end with a slash */
+	struct store_put put;
+	struct store_get get;
+	struct store_list list;
+	/*
+	 * OK, or:
+	 *   E_NOENT    a get: the store works, and has no such key. A missing bucket or directory is E_IO.
+	 *   E_RANGE    STORE_GET: the object ends before the range does
+	 *   E_LIMIT    STORE_GET_WHOLE: the object is larger than the buffer
+	 *   E_CLOSED   cancelled
+	 *   E_PERM     the credentials are missing or refused
+	 *   E_TIMEOUT  no progress
+	 *   E_IO       any other failure, of the store or of put.file; it says nothing about the local log
+	 */
+	void (*done)(struct store_op *op, int err);
+	void *user;
+	char message[STORE_MESSAGE_BYTES];	/* after an error: what happened, for the log; never a secret */
+	const char *hint;		/* after an error: what to change, a constant; may be NULL */
+	void *impl;			/* for the port only; NULL unless the request is in flight */
+};
+
+struct store {
+	const struct store_calls *calls;
+};
+
+struct store_calls {
+	void (*submit)(struct store *s, struct store_op *op);
+	/* done() comes soon: with E_CLOSED, or with the result if there already is one. No effect unless in flight. */
+	void (*cancel)(struct store *s, struct store_op *op);
+};
+
+#endif
