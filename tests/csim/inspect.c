@@ -278,6 +278,31 @@ void inspect_broker(struct broker *b)
 	}
 }
 
+static bool view_replica(const struct broker *b, const struct uuid *topic_id, int32_t index, struct part_view *ret)
+{
+	uint32_t slot = b->table ? part_slot_find(b->table, topic_id, index) : PART_SLOT_NONE;
+
+	return slot != PART_SLOT_NONE && part_view(b->table, slot, topic_id, ret) == OK;
+}
+
+bool inspect_successor_may_have_more(const struct meta_topic *t, int32_t index)
+{
+	const struct meta_part *part = &t->parts[index];
+	struct part_view leader, v;
+
+	if (!view_replica(&world.brokers[part->leader - 1], &t->id, index, &leader))
+		return true;
+	for (const struct broker *b = world.brokers; b < world.brokers + world.n_brokers; b++) {
+		bool is_candidate = meta_ids_has(&part->isr, b->id) || meta_ids_has(&part->elr, b->id) ||
+				    meta_ids_has(&part->last_known_elr, b->id);
+
+		if (is_candidate && b->id != part->leader &&
+		    (!view_replica(b, &t->id, index, &v) || v.leads || v.end > leader.end))
+			return true;
+	}
+	return false;
+}
+
 /* ---- the cluster image ---- */
 
 static void copy_ids(struct meta_ids *to, const int32_t *ids, int32_t n)

@@ -3,6 +3,10 @@
  *
  * A member that is cut off cannot know that it was removed. So it counts as an owner only for a session timeout after
  * it sent a request that the current coordinator accepted: until then no coordinator may give its partitions away.
+ *
+ * As in Kafka, a coordinator responds to a heartbeat without writing. If its predecessor expires the member and cannot
+ * commit that, the record still takes effect when a replica that has it is elected. So a response promises nothing
+ * while such a replica may exist.
  */
 #include "members.h"
 
@@ -37,6 +41,12 @@ static int32_t current_coordinator_epoch(const struct member *m)
 	return t->parts[index].leader_epoch;
 }
 
+static bool expiry_may_be_pending(const struct member *m)
+{
+	return inspect_successor_may_have_more(meta_topic(world.meta, STR("__consumer_offsets")),
+					       group_partition(str_of(m->group->id), INTERNAL_PARTITIONS));
+}
+
 static bool has_lease(const struct member *m)
 {
 	return world.sim.now_us < m->lease_us;
@@ -61,7 +71,8 @@ void member_confirmed(struct member *m, struct assignment owned)
 	}
 	m->owned = owned;
 	m->stable = true;
-	if (m->coordinator_epoch >= 0 && m->coordinator_epoch == current_coordinator_epoch(m))
+	if (m->coordinator_epoch >= 0 && m->coordinator_epoch == current_coordinator_epoch(m) &&
+	    !expiry_may_be_pending(m))
 		m->lease_us = m->sent_us + MEMBER_SESSION_MS * MS - LEASE_MARGIN_US;
 	if (m->group == &consumers)
 		check_one_owner(m);

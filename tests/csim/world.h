@@ -407,6 +407,8 @@ void inspect_last_values(void);
 const char *inspect_leftovers(void);
 /* The partition's topic was deleted. */
 void inspect_forget(const struct partition *p);
+/* A replica that may be elected next has records past the leader's, is offline, or still takes itself for leader. */
+bool inspect_successor_may_have_more(const struct meta_topic *t, int32_t index);
 /* Traces the state of all replicas. */
 void inspect_dump(void);
 
