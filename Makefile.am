@@ -27,6 +27,7 @@ include src/io/local.mk
 include src/wire/local.mk
 include src/log/local.mk
 include src/part/local.mk
+include src/tier/local.mk
 include src/ipc/local.mk
 include src/raft/local.mk
 include src/coord/local.mk
