@@ -668,6 +668,16 @@ static int check_log_dir(const struct conf *c, char *err)
 			   "name one, for instance on a volume that joins the disks", dirs);
 }
 
+bool conf_has_store(const struct conf *c)
+{
+	const char *root = conf_str(c, "rsm.config.storage.root");
+	const char *bucket = conf_str(c, "rsm.config.storage.s3.bucket.name");
+	const char *endpoint = conf_str(c, "rsm.config.storage.s3.endpoint.url");
+
+	return conf_bool(c, "remote.log.storage.system.enable") &&
+	       ((root && *root) || (bucket && *bucket && endpoint && *endpoint));
+}
+
 int conf_check(const struct conf *c, char *err)
 {
 	struct conf_listener v[CONF_LISTENERS_MAX];

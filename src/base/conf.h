@@ -113,6 +113,8 @@ bool conf_bool(const struct conf *c, const char *name);
 const char *conf_str(const struct conf *c, const char *name);	/* NULL: not set */
 bool conf_is_set(const struct conf *c, const char *name);	/* by file or command line */
 const char *conf_log_dir(const struct conf *c);	/* log.dirs, else log.dir; one folder after conf_check() */
+/* Tiered storage is switched on, and the settings name a directory, or a bucket and its endpoint. */
+bool conf_has_store(const struct conf *c);
 
 #define CONF_LISTENERS_MAX 16
 struct conf_listener {

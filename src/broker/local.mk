@@ -37,7 +37,7 @@ src_broker_libhost_a_SOURCES += %D%/latency.h %D%/agent/readiness.c %D%/agent/re
 	%D%/agent/group_lag.h %D%/agent/log_sizes.c %D%/agent/log_sizes.h
 src_broker_libhost_a_SOURCES += %D%/storage/create.c %D%/storage/health.c %D%/storage/sync.c %D%/storage/journal.c \
 	%D%/storage/backlog.c %D%/storage/checkpoint.c %D%/limit.h
-HOST_LIBS = src/broker/libhost.a src/broker/libfetcher.a
+HOST_LIBS = src/broker/libhost.a src/broker/libtier.a src/broker/libfetcher.a
 # The agent; links part, log, meta, client, ipc, wire, conf.
 noinst_LIBRARIES += src/broker/libagent.a
 src_broker_libagent_a_SOURCES = %D%/agent/agent.c %D%/agent/agent_register.c %D%/agent/agent.h \
@@ -52,6 +52,8 @@ AGENT_LIBS = src/broker/libagent.a src/controller/libcontroller.a src/broker/lib
 noinst_LIBRARIES += src/broker/libfetcher.a
 src_broker_libfetcher_a_SOURCES = %D%/fetcher/fetcher.c %D%/fetcher/fetcher.h %D%/fetcher/source.c \
 	%D%/fetcher/replica.c %D%/fetcher/stall.c %D%/inter_broker.c %D%/inter_broker.h
+noinst_LIBRARIES += src/broker/libtier.a
+src_broker_libtier_a_SOURCES = %D%/tier/tier.c
 sbin_PROGRAMS += moldau-broker
 moldau_broker_SOURCES = %D%/main.c
 moldau_broker_SOURCES += %D%/main_preflight.c %D%/main_resolve.c %D%/main_resolve.h

@@ -360,7 +360,8 @@ static void fill_env(struct child *r, unsigned proc)
 	if (idle_ms > 0)
 		net_os_patience(env->net, FRAME_MS, (uint64_t)idle_ms);
 	env->disk = disk_os_new(r->loop, env->proc == PROC_STORAGE ? SYNC_THREADS : WARM_THREADS);
-	env->work = strcmp(role, "worker") == 0 || env->proc == PROC_STORAGE ? work_os_new(r->loop) : NULL;
+	if (strcmp(role, "worker") == 0 || env->proc == PROC_STORAGE || env->proc == PROC_TIER)
+		env->work = work_os_new(r->loop);
 	env->lock = lock_os();
 	env->clock = clock_os();
 	env->memory_bytes = env->proc == PROC_STORAGE ? usable_memory(h->conf) : 0;
@@ -392,7 +393,7 @@ static void confine(struct child *r)
 {
 	const char *role = r->run.calls->name;
 	unsigned rights = strcmp(role, "agent") == 0 || strcmp(role, "groups") == 0 ? PRIV_INET | PRIV_ACCEPT :
-			  strcmp(role, "fetcher") == 0 ? PRIV_INET : strcmp(role, "storage") == 0 ? 0 : PRIV_ACCEPT;
+			  strcmp(role, "worker") == 0 ? PRIV_ACCEPT : strcmp(role, "storage") == 0 ? 0 : PRIV_INET;
 
 	if (!conf_bool(r->h->conf, "sandbox"))
 		return;

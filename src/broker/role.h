@@ -1,5 +1,5 @@
 /*
- * role.h - what a process of the broker is given at its start, and the five roles.
+ * role.h - what a process of the broker is given at its start, and the roles.
  *
  * A role is a set of callbacks over ports; it includes nothing of src/os. main.c (and the
  * simulator) fill the environment. A role returns from start() at once; the loop runs it.
@@ -21,6 +21,7 @@
 
 struct conf;				/* base/conf.h */
 struct image;
+struct store;				/* io/store.h */
 struct security;			/* broker/security.h */
 
 struct role_listener {			/* one entry of `listeners` */
@@ -34,7 +35,8 @@ struct role_env {
 	struct loop *loop;
 	struct net *net;
 	struct disk *disk;
-	struct work_port *work;		/* workers and the storage process */
+	struct work_port *work;		/* workers, the storage process and the tier process */
+	struct store *store;		/* the tier process */
 	struct lock_port *lock;
 	struct clock *clock;
 	struct rng rng;
@@ -80,6 +82,7 @@ int agent_start(struct role_env *env);
 int groups_start(struct role_env *env);
 int storage_start(struct role_env *env);
 int fetcher_start(struct role_env *env);
+int tier_start(struct role_env *env);
 
 /* Called by the loop when the bell rang or the role was nudged. */
 void worker_wake(struct role_env *env);
@@ -87,6 +90,7 @@ void agent_wake(struct role_env *env);
 void groups_wake(struct role_env *env);
 void storage_wake(struct role_env *env);
 void fetcher_wake(struct role_env *env);
+void tier_wake(struct role_env *env);
 
 /* Worker: a client connection was accepted by, or handed to, this worker. */
 void worker_adopt(struct role_env *env, int fd, int listener_idx);
@@ -103,5 +107,6 @@ void agent_drain(struct role_env *env);
 void groups_drain(struct role_env *env);
 void storage_drain(struct role_env *env);
 void fetcher_drain(struct role_env *env);
+void tier_drain(struct role_env *env);
 
 #endif

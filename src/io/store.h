@@ -42,12 +42,17 @@ struct store_put {
 	size_t memory_len;
 	uint64_t bytes_per_s;		/* 0: no limit */
 	bool has_crc;			/* the store refuses a body that does not have ... */
-	uint32_t crc;			/* ... this CRC-32C (base/crc.h) */
+	uint32_t crc;			/* ... this CRC-32C (base/crc32c.h) */
 };
+
+struct store_op;
 
 struct store_get {
 	uint64_t off;			/* STORE_GET only */
 	void *buf;			/* undefined after a failure */
+	/* STORE_GET, in place of buf: gets the range in pieces, in order and each byte once, from the loop. The request
+	 * may still fail after any piece. It may call cancel(), and then gets no further piece. */
+	void (*on_data)(struct store_op *op, const void *p, size_t len);
 	size_t len;			/* more than 0 */
 	size_t ret_len;
 };
@@ -98,5 +103,36 @@ struct store_calls {
 	/* done() comes soon: with E_CLOSED, or with the result if there already is one. No effect unless in flight. */
 	void (*cancel)(struct store *s, struct store_op *op);
 };
+
+/* Whether these are valid names, each followed by a slash. */
+static inline bool store_is_prefix(const char *text)
+{
+	size_t i = 0;
+
+	for (; text[i]; i++) {
+		char c = text[i];
+		bool first = i == 0 || text[i - 1] == '/';
+		bool plain = (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
+
+		if (!plain && c != '_' && c != '-' && (first || (c != '.' && c != '/')))
+			return false;
+	}
+	return i == 0 || (i < STORE_KEY_BYTES && text[i - 1] == '/');
+}
+
+static inline bool store_is_key(const char *text)
+{
+	char prefix[STORE_KEY_BYTES];
+	size_t n = 0;
+
+	for (; text[n]; n++) {
+		if (n + 2 == sizeof prefix)
+			return false;
+		prefix[n] = text[n];
+	}
+	prefix[n] = '/';
+	prefix[n + 1] = 0;
+	return store_is_prefix(prefix);
+}
 
 #endif

@@ -15,7 +15,7 @@
 #include "base/mem.h"
 #include "ipc/topic_traffic.h"
 
-#define MAGIC UINT64_C(0x4d4f4c4442454c33)
+#define MAGIC UINT64_C(0x4d4f4c4442454c34)
 #define NOTES PROC_N			/* the page of bell_note() */
 
 struct header {

@@ -31,7 +31,8 @@
 #define PROC_STORAGE 57
 #define PROC_SUPERVISOR 58
 #define PROC_FETCHER 59
-#define PROC_N 60		/* each is one bit of a 64-bit waiter mask */
+#define PROC_TIER 60		/* only where a store is configured */
+#define PROC_N 62		/* each is one bit of a 64-bit waiter mask */
 
 struct bells;			/* private handle of one process: mapping + who was marked this turn */
 

@@ -370,6 +370,8 @@ static void init_policy(struct broker *b)
 {
 	super_init(&b->policy, (int)conf_int(b->conf, "workers"), 1,
 		   (uint64_t)conf_int(b->conf, "process.hang.timeout.ms"));
+	if (conf_has_store(b->conf))
+		super_add_tier(&b->policy);
 }
 
 static void on_start(struct sim_event *e)

@@ -161,6 +161,7 @@ static int publish_image(struct role_env *env, const void *block, size_t bytes)
 		bell_nudge(env->bells, PROC_GROUPS + (unsigned)i);
 	bell_nudge(env->bells, PROC_STORAGE);
 	bell_nudge(env->bells, PROC_FETCHER);
+	bell_nudge(env->bells, PROC_TIER);
 	return OK;
 }
 

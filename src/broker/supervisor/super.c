@@ -35,6 +35,11 @@ void super_init(struct super *s, int workers, int groups, uint64_t hang_ms)
 	add(s, SUPER_FETCHER, 0, PROC_FETCHER);
 }
 
+void super_add_tier(struct super *s)
+{
+	add(s, SUPER_TIER, 0, PROC_TIER);
+}
+
 const char *super_role_name(enum super_role r)
 {
 	switch (r) {
@@ -50,6 +55,8 @@ const char *super_role_name(enum super_role r)
 		return "supervisor";
 	case SUPER_FETCHER:
 		return "fetcher";
+	case SUPER_TIER:
+		return "tier";
 	case SUPER_ROLES:
 		break;
 	}
@@ -59,7 +66,7 @@ const char *super_role_name(enum super_role r)
 /* While draining: who may be told to stop in this stage. */
 static bool in_stage(const struct super_child *c, int stage)
 {
-	bool front = c->role == SUPER_WORKER || c->role == SUPER_GROUPS || c->role == SUPER_FETCHER;
+	bool front = c->role != SUPER_STORAGE && c->role != SUPER_AGENT;
 
 	return stage == 0 ? front : stage == 1 ? c->role == SUPER_STORAGE : c->role == SUPER_AGENT;
 }

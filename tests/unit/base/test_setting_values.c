@@ -14,7 +14,7 @@ Test(setting_values, classes)
 		{ "num.partitions", "1", CONF_CLASS_WORKS, "" },
 		{ "config.providers.env.class", "x", CONF_CLASS_WORKS, "" },
 		{ "log.index.size.max.bytes", "100", CONF_CLASS_NO_EFFECT, "no effect in Moldau. An offset index" },
-		{ "rsm.config.bucket", "b", CONF_CLASS_NO_EFFECT, "There is no tiered storage." },
+		{ "rsm.config.bucket", "b", CONF_CLASS_NO_EFFECT, "has no such setting." },
 		{ "create.topic.policy.class.name", "", CONF_CLASS_NO_EFFECT, "no effect" },
 		{ "create.topic.policy.class.name", "com.example.Policy", CONF_CLASS_PLUGIN, "com.example.Policy" },
 		{ "metric.reporters", "org.apache.kafka.common.metrics.JmxReporter", CONF_CLASS_NO_EFFECT, "" },
