@@ -6,6 +6,7 @@
 #include "auth/records.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
+#include "wire/mirror_gen.h"
 #include "wire/mp.h"
 
 #define CONFIG_TYPE_TOPIC 2
@@ -179,6 +180,31 @@ static void describe_marker(struct reflect entry, struct description *d)
 	text_add(&d->detail, reflect_number(entry, "transaction_result") ? "commit" : "abort");
 }
 
+static void add_names(struct text *t, struct reflect request, const char *field, const char *label)
+{
+	struct reflect_array names = reflect_array(request, field);
+
+	for (int32_t i = 0; i < names.n; i++)
+		add_item(t, label, reflect_str(reflect_at(names, i), NULL));
+}
+
+/* Of the source's properties only its addresses, since the others may be secret. */
+static void describe_mirror(struct reflect request, struct description *d)
+{
+	struct reflect_array source = reflect_array(request, "source");
+
+	for (int32_t i = 0; i < source.n; i++)
+		if (str_is(reflect_str(reflect_at(source, i), "name"), "bootstrap.servers"))
+			add_item(&d->detail, "source=", reflect_str(reflect_at(source, i), "value"));
+	if (reflect_number(request, "validate_only"))
+		add_item(&d->detail, "dry-run", STR(""));
+	if (reflect_number(request, "force"))
+		add_item(&d->detail, "force", STR(""));
+	add_names(&d->detail, request, "topics", "topic=");
+	add_names(&d->detail, request, "include_topics", "topics=");
+	add_names(&d->detail, request, "include_groups", "groups=");
+}
+
 static const struct audited_list lists[] = {
 	{ KAFKA_CREATE_TOPICS, "topics", "Topic:", "name", "topics", "name", describe_topic },
 	{ KAFKA_CREATE_PARTITIONS, "topics", "Topic:", "name", "results", "name", describe_topic },
@@ -203,6 +229,10 @@ static const struct audited_list lists[] = {
 	{ KAFKA_ELECT_LEADERS, NULL, NULL, NULL, NULL, NULL, describe_cluster },
 	{ KAFKA_UPDATE_FEATURES, NULL, NULL, NULL, NULL, NULL, describe_cluster },
 	{ KAFKA_UNREGISTER_BROKER, NULL, NULL, NULL, NULL, NULL, describe_cluster },
+	{ KAFKA_CREATE_MIRROR, NULL, "Mirror:", "name", NULL, NULL, describe_mirror },
+	{ KAFKA_ALTER_MIRROR, NULL, "Mirror:", "name", NULL, NULL, describe_mirror },
+	{ KAFKA_PROMOTE_MIRROR, NULL, "Mirror:", "name", NULL, NULL, describe_mirror },
+	{ KAFKA_DELETE_MIRROR, NULL, "Mirror:", "name", NULL, NULL, NULL },
 };
 
 #define LISTS_END (lists + sizeof lists / sizeof *lists)
@@ -247,7 +277,8 @@ static void describe_entry(const struct audited_list *l, struct reflect entry, s
 
 void audit_describe_request(int16_t api_key, struct reflect request, struct buf *changes)
 {
-	if (reflect_number(request, "validate_only"))
+	/* Even the trial of a mirror makes the broker connect to an address of the caller's choice. */
+	if (reflect_number(request, "validate_only") && api_key != KAFKA_CREATE_MIRROR)
 		return;
 	for (const struct audited_list *l = find_list(api_key); l && l < LISTS_END && l->key == api_key; l++) {
 		struct reflect_array entries = l->list ? reflect_array(request, l->list) : (struct reflect_array){ 0 };

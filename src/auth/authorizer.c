@@ -93,6 +93,7 @@ const char *authorizer_iam_action(enum acl_operation operation, enum acl_resourc
 			[ACL_DESCRIBE_CONFIGS] = "kafka-cluster:DescribeClusterDynamicConfiguration",
 			[ACL_ALTER_CONFIGS] = "kafka-cluster:AlterClusterDynamicConfiguration",
 			[ACL_IDEMPOTENT_WRITE] = "kafka-cluster:WriteDataIdempotently",
+			[ACL_WRITE] = "kafka-cluster:AlterMirror",	/* not one of MSK's */
 		},
 		[ACL_TOPIC] = {
 			[ACL_CREATE] = "kafka-cluster:CreateTopic",

@@ -185,21 +185,32 @@ static void on_response(void *ctx, int err, const void *response)
 	finish_attempt(attempt, &result);
 }
 
+/* A key's place in struct kafka_versions, whose last ones are for Moldau's own requests; -1: it has none. */
+static int key_index(int16_t key)
+{
+	int kafka_keys = KAFKA_KEYS_MAX - KAFKA_OWN_KEYS_MAX;
+
+	if (key >= KAFKA_OWN_KEY_FIRST && key < KAFKA_OWN_KEY_FIRST + KAFKA_OWN_KEYS_MAX)
+		return kafka_keys + key - KAFKA_OWN_KEY_FIRST;
+	return key >= 0 && key < kafka_keys ? key : -1;
+}
+
 /* Lowers the request's version to the newest that both sides have. */
 static int choose_version(struct kafka_attempt *attempt)
 {
 	struct kafka_request *request = &attempt->request;
 	const struct kafka_versions *served = &attempt->endpoint->versions;
 	const struct kafka_api *api = kafka_api(request->key);
+	int index = key_index(request->key);
 	size_t size;
 
-	if (!api || !api->request || request->key >= KAFKA_KEYS_MAX)
+	if (!api || !api->request || index < 0)
 		return E_VERSION;
-	if (request->version > served->max[request->key])
-		request->version = served->max[request->key];
+	if (request->version > served->max[index])
+		request->version = served->max[index];
 	if (request->version > api->request->vmax)
 		request->version = api->request->vmax;
-	if (request->version < served->min[request->key] || request->version < attempt->version_min ||
+	if (request->version < served->min[index] || request->version < attempt->version_min ||
 	    !wire_has(api->request, request->version))
 		return E_VERSION;
 	return wire_size(api->request, request->version, request->message, &size);
@@ -221,11 +232,11 @@ static void take_versions(struct kafka_endpoint *endpoint, const struct api_vers
 	for (int key = 0; key < KAFKA_KEYS_MAX; key++)
 		endpoint->versions.max[key] = -1;
 	for (int32_t i = 0; i < response->api_keys_n; i++) {
-		int16_t key = response->api_keys[i].api_key;
+		int index = key_index(response->api_keys[i].api_key);
 
-		if (key >= 0 && key < KAFKA_KEYS_MAX) {
-			endpoint->versions.min[key] = response->api_keys[i].min_version;
-			endpoint->versions.max[key] = response->api_keys[i].max_version;
+		if (index >= 0) {
+			endpoint->versions.min[index] = response->api_keys[i].min_version;
+			endpoint->versions.max[index] = response->api_keys[i].max_version;
 		}
 	}
 	endpoint->has_versions = true;
@@ -328,7 +339,7 @@ void kafka_cluster_free(struct kafka_cluster *cluster)
 
 int kafka_cluster_version(const struct kafka_cluster *cluster, int16_t key)
 {
-	return cluster->was_reached && key >= 0 && key < KAFKA_KEYS_MAX ? cluster->versions.max[key] : -1;
+	return cluster->was_reached && key_index(key) >= 0 ? cluster->versions.max[key_index(key)] : -1;
 }
 
 bool kafka_cluster_knows_brokers(const struct kafka_cluster *cluster)

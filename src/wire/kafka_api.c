@@ -6,6 +6,8 @@
  */
 #include "wire/kafka_api.h"
 
+#include "wire/mirror_gen.h"
+
 #define RANGE(num, NAME, text, type, lo, hi, by, quota_class) \
 	[num] = { num, text, lo, hi, KAFKA_##NAME##_FLEXIBLE, API_##by, \
 		  QUOTA_##quota_class, &wire_##type##_request, &wire_##type##_response },
@@ -124,8 +126,23 @@ const struct kafka_api kafka_apis[] = {
 };
 const uint32_t kafka_apis_n = sizeof kafka_apis / sizeof *kafka_apis;
 
+#define OWN(NAME, text, type, by) \
+	[KAFKA_##NAME - KAFKA_OWN_KEY_FIRST] = { KAFKA_##NAME, text, KAFKA_##NAME##_MIN, KAFKA_##NAME##_MAX, \
+		KAFKA_##NAME##_FLEXIBLE, API_##by, QUOTA_REQUEST, &wire_##type##_request, &wire_##type##_response },
+
+const struct kafka_api kafka_own_apis[] = {
+	OWN(CREATE_MIRROR, "CreateMirror", create_mirror, MIRROR)
+	OWN(ALTER_MIRROR, "AlterMirror", alter_mirror, MIRROR)
+	OWN(DESCRIBE_MIRRORS, "DescribeMirrors", describe_mirrors, MIRROR)
+	OWN(PROMOTE_MIRROR, "PromoteMirror", promote_mirror, MIRROR)
+	OWN(DELETE_MIRROR, "DeleteMirror", delete_mirror, MIRROR)
+};
+const uint32_t kafka_own_apis_n = sizeof kafka_own_apis / sizeof *kafka_own_apis;
+
 const struct kafka_api *kafka_api(int16_t key)
 {
+	if (key >= KAFKA_OWN_KEY_FIRST && (uint32_t)(key - KAFKA_OWN_KEY_FIRST) < kafka_own_apis_n)
+		return &kafka_own_apis[key - KAFKA_OWN_KEY_FIRST];
 	return key >= 0 && (uint32_t)key < kafka_apis_n ? &kafka_apis[key] : NULL;
 }
 

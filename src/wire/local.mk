@@ -11,17 +11,19 @@ src_wire_libwire_a_SOURCES += %D%/wire.c %D%/wire.h %D%/wire_value.c %D%/reflect
 src_wire_libwire_a_SOURCES += %D%/kafka_release.c %D%/kafka_release.h %D%/otlp.c %D%/otlp.h \
 	%D%/kafka_feature.c %D%/kafka_feature.h
 nodist_src_wire_libwire_a_SOURCES = %D%/kafka_gen.c %D%/kafka_gen.h %D%/record_gen.c %D%/record_gen.h \
-	%D%/zk_gen.c %D%/zk_gen.h
+	%D%/zk_gen.c %D%/zk_gen.h %D%/mirror_gen.c %D%/mirror_gen.h
 KAFKA_WIRE = proto/kafka/core.wire proto/kafka/produce.wire proto/kafka/fetch.wire \
 	proto/kafka/meta.wire proto/kafka/group.wire proto/kafka/txn.wire proto/kafka/admin.wire \
 	proto/kafka/acl.wire proto/kafka/config.wire proto/kafka/share.wire \
 	proto/kafka/streams.wire proto/kafka/quorumapi.wire
 RECORD_WIRE = proto/record.wire
 ZK_WIRE = proto/zk.wire
+MIRROR_WIRE = proto/mirror.wire
 noinst_HEADERS += proto/errors.def
-EXTRA_DIST += $(KAFKA_WIRE) $(RECORD_WIRE) $(ZK_WIRE)
+EXTRA_DIST += $(KAFKA_WIRE) $(RECORD_WIRE) $(ZK_WIRE) $(MIRROR_WIRE)
 # Made before everything else, since other folders include the headers.
-WIRE_GEN = %D%/kafka_gen.h %D%/kafka_gen.c %D%/record_gen.h %D%/record_gen.c %D%/zk_gen.h %D%/zk_gen.c
+WIRE_GEN = %D%/kafka_gen.h %D%/kafka_gen.c %D%/record_gen.h %D%/record_gen.c %D%/zk_gen.h %D%/zk_gen.c \
+	%D%/mirror_gen.h %D%/mirror_gen.c
 BUILT_SOURCES += $(WIRE_GEN)
 CLEANFILES += $(WIRE_GEN)
 WIREGEN = tools/build/wiregen$(EXEEXT)
@@ -42,6 +44,12 @@ WIREGEN = tools/build/wiregen$(EXEEXT)
 		header zk $(ZK_WIRE)) >$@.tmp && mv $@.tmp $@
 %D%/zk_gen.c: %D%/zk_gen.h
 	$(AM_V_GEN)(cd $(srcdir) && $(abs_builddir)/$(WIREGEN) code zk $(ZK_WIRE)) \
+		>$@.tmp && mv $@.tmp $@
+%D%/mirror_gen.h: $(MIRROR_WIRE) $(WIREGEN)
+	$(AM_V_GEN)$(MKDIR_P) %D% && (cd $(srcdir) && $(abs_builddir)/$(WIREGEN) \
+		header mirror $(MIRROR_WIRE)) >$@.tmp && mv $@.tmp $@
+%D%/mirror_gen.c: %D%/mirror_gen.h
+	$(AM_V_GEN)(cd $(srcdir) && $(abs_builddir)/$(WIREGEN) code mirror $(MIRROR_WIRE)) \
 		>$@.tmp && mv $@.tmp $@
 
 # libcodec.a is the one library that includes zlib, lz4, zstd and snappy.

@@ -592,7 +592,7 @@ static void print_struct(struct strukt *s)
 	printf("};\nextern const struct wire_type wire_%s;\n", s->cname);
 }
 
-static void print_keys(void)
+static void print_keys(const char *schema)
 {
 	char name[2 * NAME_CAP];
 	bool any = false;
@@ -601,7 +601,7 @@ static void print_keys(void)
 		if (a->record)
 			continue;
 		if (!any)
-			printf("\nenum kafka_key {\n");
+			printf("\nenum %s_key {\n", schema);
 		any = true;
 		print_snake(name, a->name, true);
 		printf("\tKAFKA_%s = %d,\n", name, a->key);
@@ -635,7 +635,7 @@ static void print_header(const char *name)
 	printf("/* %s_gen.h - made by wiregen from proto/, do not edit. */\n", name);
 	printf("#ifndef WIRE_%s_GEN_H\n#define WIRE_%s_GEN_H\n\n#include \"wire/wire.h\"\n", upper,
 	       upper);
-	print_keys();
+	print_keys(name);
 	for (struct msg *m = msgs; m < msgs + nmsgs; m++)
 		for (int s = m->first; s < m->first + m->n; s++)
 			print_struct(&structs[s]);

@@ -58,6 +58,7 @@ bool api_serves(const struct kafka_api *api, int16_t version)
 	case API_WORKER: return handler(api->key) != NULL;
 	case API_AGENT:
 	case API_GROUPS: return true;
+	case API_MIRROR:
 	case API_NONE: return false;
 	}
 	return false;
@@ -91,6 +92,7 @@ static void route(struct req *q)
 			share_session_remember(q);
 		relay_request(relay_route(w, q), q);
 		break;
+	case API_MIRROR:
 	case API_NONE:
 		req_close(q);
 		break;

@@ -90,11 +90,13 @@ static bool is_advertised(const struct worker *w, const struct kafka_api *api)
 
 static bool fill_apis(struct req *q, struct api_versions_response *a)
 {
-	int release = str_is(q->client_id, "moldau") ? KAFKA_RELEASE_LATEST : q->w->conf.release;
+	bool is_moldau = str_is(q->client_id, "moldau");
+	int release = is_moldau ? KAFKA_RELEASE_LATEST : q->w->conf.release;
+	uint32_t n = kafka_apis_n + (is_moldau ? kafka_own_apis_n : 0);
 
-	a->api_keys = arena_array(&q->arena, kafka_apis_n, sizeof *a->api_keys);
-	for (uint32_t i = 0; a->api_keys && i < kafka_apis_n; i++) {
-		const struct kafka_api *api = &kafka_apis[i];
+	a->api_keys = arena_array(&q->arena, n, sizeof *a->api_keys);
+	for (uint32_t i = 0; a->api_keys && i < n; i++) {
+		const struct kafka_api *api = i < kafka_apis_n ? &kafka_apis[i] : &kafka_own_apis[i - kafka_apis_n];
 		int16_t max = api->max;
 
 		if (release < KAFKA_RELEASE_LATEST && kafka_release_max_version(release, api->key) < max)

@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "wire/kafka_gen.h"
+#include "wire/mirror_gen.h"
 
 #define NEEDS(op, type, ...) { .operation = ACL_##op, .resource = ACL_##type, .name = __VA_ARGS__ }
 #define CLUSTER(op) NEEDS(op, CLUSTER, NULL)
@@ -171,6 +172,13 @@ static const struct guard_rule rules[] = {
 	{ KAFKA_ALTER_CLIENT_QUOTAS, .flags = GUARD_MIRROR_ALL, .levels = {
 		REQUEST(CLUSTER(ALTER_CONFIGS)), MIRROR("entries", "entries", NULL, NULL),
 		MIRROR("entity", "entity", NULL, NULL) } },
+
+	/* Mirrors. Kafka gives Write on the cluster no meaning, so nobody has it for another purpose. */
+	{ KAFKA_CREATE_MIRROR, .levels = { REQUEST(CLUSTER(WRITE)) } },
+	{ KAFKA_ALTER_MIRROR, .levels = { REQUEST(CLUSTER(WRITE)) } },
+	{ KAFKA_PROMOTE_MIRROR, .levels = { REQUEST(CLUSTER(WRITE)) } },
+	{ KAFKA_DELETE_MIRROR, .levels = { REQUEST(CLUSTER(WRITE)) } },
+	{ KAFKA_DESCRIBE_MIRRORS, .levels = { REQUEST(CLUSTER(DESCRIBE)) } },
 };
 
 const struct guard_rule *guard_find_rule(int16_t key, int16_t version)
