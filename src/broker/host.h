@@ -18,6 +18,7 @@
 #define FD_METRICS 146			/* + index */
 #define FD_AGENT 150
 #define FD_GROUPS 151			/* + index */
+#define FD_TIER 159
 #define FD_WORKER 160			/* + index */
 #define FD_HOLD (FD_WORKER + PROC_WORKERS_MAX)	/* supervisor's end of the pair, and the agent's */
 #define FD_HAND (FD_HOLD + 1)

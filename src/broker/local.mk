@@ -54,6 +54,7 @@ src_broker_libfetcher_a_SOURCES = %D%/fetcher/fetcher.c %D%/fetcher/fetcher.h %D
 	%D%/fetcher/replica.c %D%/fetcher/stall.c %D%/inter_broker.c %D%/inter_broker.h
 noinst_LIBRARIES += src/broker/libtier.a
 src_broker_libtier_a_SOURCES = %D%/tier/tier.c
+src_broker_libtier_a_SOURCES += %D%/tier/peer.c
 sbin_PROGRAMS += moldau-broker
 moldau_broker_SOURCES = %D%/main.c
 moldau_broker_SOURCES += %D%/main_preflight.c %D%/main_resolve.c %D%/main_resolve.h

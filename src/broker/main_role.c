@@ -215,6 +215,8 @@ static void open_doors(struct runner *run)
 		net_os_accept(r->loop, FD_AGENT, on_peer, r);
 	else if (strcmp(r->run.calls->name, "groups") == 0)
 		net_os_accept(r->loop, FD_GROUPS + r->run.env.idx, on_peer, r);
+	else if (r->run.env.proc == PROC_TIER)
+		net_os_accept(r->loop, FD_TIER, on_peer, r);
 	if (strcmp(r->run.calls->name, "worker") != 0)
 		return;
 	atomic_fetch_and(bell_word(r->run.env.bells, BELL_LEAVING), ~(UINT64_C(1) << r->run.env.idx));
@@ -392,8 +394,8 @@ static void fill_env(struct child *r, unsigned proc)
 static void confine(struct child *r)
 {
 	const char *role = r->run.calls->name;
-	unsigned rights = strcmp(role, "agent") == 0 || strcmp(role, "groups") == 0 ? PRIV_INET | PRIV_ACCEPT :
-			  strcmp(role, "worker") == 0 ? PRIV_ACCEPT : strcmp(role, "storage") == 0 ? 0 : PRIV_INET;
+	unsigned rights = strcmp(role, "worker") == 0 ? PRIV_ACCEPT : strcmp(role, "storage") == 0 ? 0 :
+			  PRIV_INET | (r->run.calls->peer ? PRIV_ACCEPT : 0);
 
 	if (!conf_bool(r->h->conf, "sandbox"))
 		return;
@@ -411,6 +413,8 @@ static bool needs(unsigned proc, int fd)
 		return true;
 	if (proc == PROC_AGENT)
 		return fd == FD_AGENT || fd == FD_HAND || (fd >= FD_METRICS && fd < FD_METRICS + HOST_METRICS_MAX);
+	if (proc == PROC_TIER)
+		return fd == FD_TIER;
 	if (proc >= PROC_GROUPS && proc < PROC_GROUPS + PROC_GROUPS_MAX)
 		return fd == FD_GROUPS + (int)(proc - PROC_GROUPS);
 	return proc < PROC_WORKERS_MAX &&

@@ -94,9 +94,10 @@ void tier_wake(struct role_env *env);
 
 /* Worker: a client connection was accepted by, or handed to, this worker. */
 void worker_adopt(struct role_env *env, int fd, int listener_idx);
-/* Another process of this broker connected (agent.sock, groups-<n>.sock); fd is the role's now. */
+/* Another process of this broker connected (agent.sock, groups-<n>.sock, tier.sock); fd is the role's now. */
 void agent_peer(struct role_env *env, int fd);
 void groups_peer(struct role_env *env, int fd);
+void tier_peer(struct role_env *env, int fd);
 
 /* The settings that may change did: what was made from them is made anew. */
 void agent_reload(struct role_env *env);

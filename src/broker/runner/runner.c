@@ -18,7 +18,7 @@ static const struct role_calls roles[] = {
 	{ "groups", PROC_GROUPS, PROC_GROUPS + PROC_GROUPS_MAX - 1, groups_start, groups_wake, groups_drain, NULL,
 	  groups_peer },
 	{ "fetcher", PROC_FETCHER, PROC_FETCHER, fetcher_start, fetcher_wake, fetcher_drain, NULL, NULL },
-	{ "tier", PROC_TIER, PROC_TIER, tier_start, tier_wake, tier_drain, NULL, NULL },
+	{ "tier", PROC_TIER, PROC_TIER, tier_start, tier_wake, tier_drain, NULL, tier_peer },
 	{ "worker", 0, PROC_WORKERS_MAX - 1, worker_start, worker_wake, worker_drain, NULL, NULL },
 };
 

@@ -84,6 +84,9 @@ static int open_sockets(struct host *h, bool patient)
 	snprintf(at, sizeof at, "unix:%s/agent.sock", h->run_dir);
 	if (err == OK)
 		err = listen_to(at, false, FD_AGENT, "run.dir");
+	snprintf(at, sizeof at, "unix:%s/tier.sock", h->run_dir);
+	if (err == OK && conf_has_store(h->conf))
+		err = listen_to(at, false, FD_TIER, "run.dir");
 	for (int i = 0; i < h->groups && err == OK; i++) {
 		snprintf(at, sizeof at, "unix:%s/groups-%d.sock", h->run_dir, i);
 		err = listen_to(at, false, FD_GROUPS + i, "run.dir");
@@ -304,7 +307,7 @@ void keeper_leave(struct keeper *k)
 {
 	static const char *const files[] = { "table", "table.id", "pages", "agent.sock", "agent.session", "agent.zxid",
 					     "agent.storage", "settings", "settings.new", "pages.new", "security",
-					     "quotas", "audit",
+					     "quotas", "audit", "tier.sock",
 					     "lock" };
 	char path[600];
 
