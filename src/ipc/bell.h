@@ -119,6 +119,7 @@ enum bell_word {
 	BELL_UNKNOWN_TOKEN_KEYS,	/* tokens whose key was not in their key set; counted by workers */
 	BELL_DISK_FULL,		/* 1: the disk of the log directory is full; by the storage process */
 	BELL_SWEEP,		/* 1: the agent has renamed directories to *-delete; 0 by the storage process */
+	BELL_TIER_CACHE_BYTES,	/* of the log directory that hold downloaded data; by the tier process */
 	BELL_WORDS = 64
 };
 unsigned bell_self(struct bells *b);

@@ -205,6 +205,19 @@ int log_files_get(const struct log_replica *r, uint64_t base, enum log_kind kind
 	return OK;
 }
 
+uint32_t log_files_adopt(struct log_files *f, int file)
+{
+	make_room(f);
+	uint32_t i = f->free;
+
+	f->free = f->v[i].hash_next;
+	f->v[i] = (struct entry){ .used = true, .stale = true, .file = file, .pins = 1 };
+	f->n_used++;
+	f->n_pinned++;
+	lru_in(f, i);
+	return i;
+}
+
 bool log_files_short(struct log_files *f, bool urgent)
 {
 	const struct disk *d = f->disk;

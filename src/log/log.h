@@ -104,6 +104,8 @@ int log_files_get(const struct log_replica *r, uint64_t base, enum log_kind kind
 /* The process has so many files pinned that work which can wait should not pin another. `urgent` work gets a larger
  * share of the disk port's files_max; appends never ask. */
 bool log_files_short(struct log_files *f, bool urgent);
+/* Takes over an open file that is no replica's. It counts as pinned, and log_files_put() of the result closes it. */
+uint32_t log_files_adopt(struct log_files *f, int file);
 void log_files_put(struct log_files *f, uint32_t handle);
 /* Forgets what is cached of a replica with another generation than gen. */
 void log_files_stale(struct log_files *f, uint32_t tag, uint64_t gen);

@@ -113,6 +113,8 @@ static void processes(struct role_env *env, struct buf *b)
 	value(b, "moldau_disk_state", "", atomic_load(bell_word(env->bells, BELL_DISK_STATE)));
 	head(b, "moldau_disk_full", "gauge", "1 while the disk of log.dirs is full");
 	value(b, "moldau_disk_full", "", atomic_load(bell_word(env->bells, BELL_DISK_FULL)));
+	head(b, "moldau_tier_cache_bytes", "gauge", "Bytes of log.dirs that hold data downloaded from the store");
+	value(b, "moldau_tier_cache_bytes", "", atomic_load(bell_word(env->bells, BELL_TIER_CACHE_BYTES)));
 	head(b, "moldau_disk_probe_microseconds", "gauge", "Duration of the last small durable write to log.dirs");
 	value(b, "moldau_disk_probe_microseconds", "", atomic_load(bell_word(env->bells, BELL_DISK_PROBE_US)));
 	head(b, "moldau_image_generation", "gauge", "Newest cluster image published in this broker");

@@ -1,5 +1,6 @@
 /*
- * usage.c - enforces log.dirs.max.bytes: adds up the replicas' segments, and tells the workers when they exceed it.
+ * usage.c - enforces log.dirs.max.bytes: adds up the replicas' segments and the cache of tiered data, and tells the
+ * workers when they exceed it.
  *
  * A pass takes a little of each tick. None is needed while the whole file system holds far less than the limit.
  */
@@ -50,5 +51,5 @@ void usage_step(struct storage *st)
 		    part_log_bytes(env->table, st->usage_slot, &bytes) == OK)
 			st->usage_bytes += bytes;
 	}
-	publish_usage(st, st->usage_bytes, limit);
+	publish_usage(st, st->usage_bytes + atomic_load(bell_word(env->bells, BELL_TIER_CACHE_BYTES)), limit);
 }
