@@ -37,7 +37,7 @@ src_broker_libhost_a_SOURCES += %D%/latency.h %D%/agent/readiness.c %D%/agent/re
 	%D%/agent/group_lag.h %D%/agent/log_sizes.c %D%/agent/log_sizes.h
 src_broker_libhost_a_SOURCES += %D%/storage/create.c %D%/storage/health.c %D%/storage/sync.c %D%/storage/journal.c \
 	%D%/storage/backlog.c %D%/storage/checkpoint.c %D%/limit.h
-HOST_LIBS = src/broker/libhost.a src/broker/libtier.a src/broker/libfetcher.a
+HOST_LIBS = src/broker/libhost.a src/broker/libtier.a $(TIER_FORMAT_LIBS) src/broker/libfetcher.a
 # The agent; links part, log, meta, client, ipc, wire, conf.
 noinst_LIBRARIES += src/broker/libagent.a
 src_broker_libagent_a_SOURCES = %D%/agent/agent.c %D%/agent/agent_register.c %D%/agent/agent.h \
@@ -54,6 +54,7 @@ src_broker_libfetcher_a_SOURCES = %D%/fetcher/fetcher.c %D%/fetcher/fetcher.h %D
 	%D%/fetcher/replica.c %D%/fetcher/stall.c %D%/inter_broker.c %D%/inter_broker.h
 noinst_LIBRARIES += src/broker/libtier.a
 src_broker_libtier_a_SOURCES = %D%/tier/tier.c
+src_broker_libtier_a_SOURCES += %D%/tier/loader.c %D%/tier/loader.h %D%/tier/read_failure.c %D%/tier/read_failure.h
 src_broker_libtier_a_SOURCES += %D%/tier/peer.c
 sbin_PROGRAMS += moldau-broker
 moldau_broker_SOURCES = %D%/main.c

@@ -4,4 +4,3 @@ src_tier_libtierformat_a_SOURCES = %D%/builder.c %D%/builder.h %D%/envelope.c %D
 	%D%/key.c %D%/key.h %D%/manifest.c %D%/manifest.h %D%/splitter.c %D%/splitter.h
 PURE_LIBS += src/tier/libtierformat.a
 TIER_FORMAT_LIBS = src/tier/libtierformat.a
-noinst_HEADERS += src/broker/tier/loader.h

@@ -1,0 +1,35 @@
+/* read_failure.c - see read_failure.h. */
+#include "broker/tier/read_failure.h"
+
+#include <stdatomic.h>
+
+#include "base/text.h"
+#include "broker/counters.h"
+
+#define LOG_INTERVAL_US 10000000
+
+void tier_report_read_failure(struct role_env *env, uint64_t *next_log_us, const struct store_op *op, int err,
+			      bool downloaded)
+{
+	uint64_t now_us = env->clock->mono_us(env->clock);
+	char detail[STORE_KEY_BYTES + STORE_MESSAGE_BYTES];
+	struct text t = text_open(detail, sizeof detail);
+	const char *message = "an object could not be read from the store";
+	const char *hint = op->hint;
+
+	atomic_fetch_add_explicit(&bell_counters(env->bells, env->proc)[COUNT_TIER_FETCH_ERRORS], 1,
+				  memory_order_relaxed);
+	if (now_us < *next_log_us)
+		return;
+	*next_log_us = now_us + LOG_INTERVAL_US;
+	text_add(&t, op->key);
+	text_add(&t, ": ");
+	text_add(&t, downloaded || !op->message[0] ? err_text(err) : op->message);
+	if (downloaded && err == E_VERSION) {
+		hint = "A newer release wrote it. Upgrade this broker.";
+	} else if (downloaded || err == E_NOENT || err == E_RANGE || err == E_LIMIT) {
+		message = err == E_NOENT ? "an object is missing from the store" : "an object in the store is damaged";
+		hint = "Consumers wait at its offsets. Restore the object, or move them past it.";
+	}
+	env->log(env, 2, message, detail, hint);
+}
