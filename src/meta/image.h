@@ -34,6 +34,8 @@ struct image_conf {			/* a topic's effective settings; names and units as Kafka'
 	int64_t max_message_bytes;
 	int64_t timestamp_before_max_ms, timestamp_after_max_ms;
 	int64_t delete_retention_ms, min_compaction_lag_ms, max_compaction_lag_ms;
+	int64_t local_retention_ms, local_retention_bytes;	/* -2 is replaced by the total retention */
+	int64_t copy_lag_ms, copy_lag_bytes;	/* remote.copy.lag.*; -1: no lag is ever reached */
 	uint32_t min_dirty_ppm;		/* min.cleanable.dirty.ratio, in millionths */
 	uint32_t max_decompressed_bytes;
 	uint32_t producer_age_ms;	/* the broker's producer.id.expiration.ms */
@@ -46,7 +48,9 @@ struct image_conf {			/* a topic's effective settings; names and units as Kafka'
 	uint8_t durability;		/* enum part_durability */
 	uint8_t unclean_election;
 	uint8_t sync_each_append;	/* flush.messages=1 or flush.ms=0: acks=1 waits for the sync too */
-	uint8_t pad[6];
+	uint8_t tiered;			/* remote.storage.enable */
+	uint8_t copy_disabled;		/* remote.log.copy.disable */
+	uint8_t pad[4];
 };
 
 struct image_features {
@@ -62,6 +66,10 @@ struct image_limits {			/* of this broker, all workers together */
 	uint64_t cleaner_backoff_ms;	/* log.cleaner.backoff.ms */
 	uint64_t log_bytes;		/* log.dirs.max.bytes; 0: no limit */
 	uint64_t leader_rate, follower_rate;	/* *.replication.throttled.rate, bytes a second; 0: no limit */
+	uint64_t tier_copy_rate, tier_fetch_rate;	/* remote.log.manager.*.max.bytes.per.second; 0: no limit */
+	uint64_t tier_search_timeout_ms;	/* remote.list.offsets.request.timeout.ms */
+	uint32_t starts_at_tier_end;	/* follower.fetch.last.tiered.offset.enable */
+	uint32_t uses_tiering;		/* some topic of the cluster is tiered, or was */
 	struct image_features features;	/* of the cluster */
 };
 

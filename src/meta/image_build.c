@@ -111,6 +111,25 @@ static void apply_flush_limits(int64_t messages, int64_t ms, struct image_conf *
 		r->durability = QUORUM;
 }
 
+static int64_t unless(int64_t value, int64_t special, int64_t replacement)
+{
+	return value == special ? replacement : value;
+}
+
+static void tier_conf(const struct meta *m, const struct conf *c, int32_t self, struct str t, struct image_conf *r)
+{
+	r->tiered = number(m, c, self, t, 1, "remote.storage.enable") == 1;
+	if (!r->tiered)
+		return;
+	/* A broker's default may change under a tiered topic. Compaction would then rewrite what is in the store. */
+	r->cleanup = r->cleanup & CLEANUP_DELETE;
+	r->copy_disabled = number(m, c, self, t, 1, "remote.log.copy.disable") == 1;
+	r->local_retention_ms = unless(number(m, c, self, t, 1, "local.retention.ms"), -2, r->retention_ms);
+	r->local_retention_bytes = unless(number(m, c, self, t, 1, "local.retention.bytes"), -2, r->retention_bytes);
+	r->copy_lag_ms = unless(number(m, c, self, t, 1, "remote.copy.lag.ms"), -1, r->local_retention_ms);
+	r->copy_lag_bytes = unless(number(m, c, self, t, 1, "remote.copy.lag.bytes"), -1, r->local_retention_bytes);
+}
+
 static void topic_conf(const struct meta *m, const struct conf *c, int32_t self, struct str t, int32_t rf,
 		       struct image_conf *r)
 {
@@ -147,6 +166,7 @@ static void topic_conf(const struct meta *m, const struct conf *c, int32_t self,
 		r->compression = 255;
 	r->cleanup = cleanup(m, c, self, t);
 	r->unclean_election = number(m, c, self, t, rf, "unclean.leader.election.enable") == 1;
+	tier_conf(m, c, self, t, r);
 }
 
 /* The same out of what was kept. A topic's replicas count only for the default of min.insync.replicas. */
@@ -458,6 +478,19 @@ static void fill_groups(const struct meta *m, struct buf *b, const struct block_
 	}
 }
 
+static void fill_tier_limits(const struct meta *m, const struct conf *c, int32_t self, struct image_limits *limits)
+{
+	struct meta_value v[META_CHAIN_MAX];
+	bool on = false;
+
+	must(meta_broker_chain(m, c, self, conf_def(STR("follower.fetch.last.tiered.offset.enable")), v) > 0);
+	limits->starts_at_tier_end = conf_parse_bool(str_of(v[0].value), &on) && on;
+	limits->tier_copy_rate = byte_limit(m, c, self, "remote.log.manager.copy.max.bytes.per.second");
+	limits->tier_fetch_rate = byte_limit(m, c, self, "remote.log.manager.fetch.max.bytes.per.second");
+	limits->tier_search_timeout_ms = own_long(m, c, self, "remote.list.offsets.request.timeout.ms");
+	limits->uses_tiering = m->uses_tiering;
+}
+
 static int build_block(struct meta *m, const struct conf *c, int32_t self, struct str cluster_id, uint64_t gen,
 		       const struct selection *s, struct buf *b)
 {
@@ -476,6 +509,7 @@ static int build_block(struct meta *m, const struct conf *c, int32_t self, struc
 		.limits.follower_rate = byte_limit(m, c, self, "follower.replication.throttled.rate"),
 	};
 
+	fill_tier_limits(m, c, self, &h.limits);
 	for (enum feature feature = 0; feature < FEATURES_N; feature++)
 		h.limits.features.lowered[feature] = meta_lowered_feature(m, feature);
 	h.limits.features.has_subscriptions = subscription_count(m) > 0;

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "meta/deleted_topics.h"
+#include "meta/tiers.h"
 #include "wire/mp.h"
 
 struct meta *meta_open(void)
@@ -62,6 +63,7 @@ void meta_free(struct meta *m)
 		conf_drop(m->confs[i]);
 	for (uint32_t i = 0; i < m->brokers_n; i++)
 		endpoints_free(&m->brokers[i]);
+	meta_tiers_release(m);
 	mem_free(m->topics);
 	mem_free(m->unsettled);
 	mem_free(m->confs);
@@ -546,6 +548,7 @@ static int apply_incarnation(struct meta_broker *b, const struct meta_change *c)
 	v.offsets_replicas = (int32_t)mp_int(&r);
 	v.transactions_replicas = (int32_t)mp_int(&r);
 	v.reads_configuration = !mp_end(&r) && mp_bool(&r);
+	v.has_store = !mp_end(&r) && mp_bool(&r);
 	if (rc != OK || r.bad)
 		return rc != OK ? rc : E_BAD;
 	b->details = v;
@@ -652,6 +655,8 @@ int meta_apply(struct meta *m, const struct meta_change *c)
 			return OK;
 		return b.len > 0 ? apply_part(m, a, b, c) : apply_topic(m, a, c);
 	}
+	if (meta_tiers_cover(c->path))
+		return meta_tiers_apply(m, c);
 	if (str_is(top, "config") && str_is(a, DELETED_TOPICS_NODE) && b.len < 0)
 		return deleted_topics_apply(m, c);
 	if (str_is(top, "config") && b.len > 0)
@@ -730,13 +735,14 @@ static void put_storage(struct buf *b, const struct meta_storage *s)
 
 void meta_put_incarnation(struct buf *b, const struct meta_incarnation *v)
 {
-	mp_put_array(b, 6);
+	mp_put_array(b, 7);
 	mp_put_int(b, META_FORMAT);
 	put_storage(b, &v->storage);
 	mp_put_int(b, v->rebalance_delay_ms);
 	mp_put_int(b, v->offsets_replicas);
 	mp_put_int(b, v->transactions_replicas);
 	mp_put_bool(b, v->reads_configuration);
+	mp_put_bool(b, v->has_store);
 }
 
 void meta_put_broker_state(struct buf *b, const struct meta_broker *broker, int64_t epoch,

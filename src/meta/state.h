@@ -22,13 +22,14 @@
  *   /brokers/ids/<id>               [1, incarnation, rack, [listener, host, port, protocol ...]]  ephemeral
  *   /brokers/<id>/workers/<n>       [1, ...]  ephemeral
  *   /brokers/<id>/incarnation       [1, storage, rebalance delay, offsets replicas, transactions replicas]  ephemeral
- *                                   may end with a further member, `true`: the broker reads META_CONFIGURATION
+ *                                   may go on: whether it reads META_CONFIGURATION, whether it has a store
  *   /brokers/<id>/stopping          [1]  ephemeral: in controlled shutdown
  *   /brokers/<id>/full              [1]  ephemeral: its disk is full
  *   /brokers/<id>/disk              [1, enum meta_disk]  ephemeral; absent while the disk is well
  *   /brokers/<id>/state             [1, accepted epoch, storage, rack, [listener, host, ...]]  by the controller
  *                                   storage: [directory id, path, table id, table generation, clean]
  *   /producer-ids                   [1, next free id]
+ *   /cluster/tiers, /config/features/tiered-storage  see tiers.h
  *
  * Invariants: M1 topics and configs are sorted by name. M2 an unknown path is ignored, an unknown
  * format number is E_VERSION.
@@ -139,6 +140,7 @@ struct meta_incarnation {		/* what a broker tells the controller when it registe
 	int64_t rebalance_delay_ms;	/* until it gets back the partitions that prefer it; -1: never */
 	int32_t offsets_replicas, transactions_replicas;	/* configured factors of the internal topics */
 	bool reads_configuration;	/* see META_CONFIGURATION */
+	bool has_store;			/* for tiered storage */
 };
 
 struct meta_broker_state {		/* the controller's record of a broker; it outlives registrations */
@@ -196,6 +198,9 @@ struct meta {
 	struct meta_broker *brokers;	/* sorted by id */
 	uint32_t brokers_n;
 	struct meta_deleted_topics deleted_topics;
+	struct meta_tier_topic **tiers;	/* sorted by id */
+	uint32_t tiers_n;
+	bool uses_tiering;		/* META_TIERING_PATH exists */
 	int32_t topics_version;		/* of /topics; -1: not seen */
 	int64_t topics_mzxid;		/* its last change */
 	int32_t producers_version;	/* of /producer-ids; -1: not there */

@@ -79,6 +79,14 @@ enum part_state {
 	PART_DELETING,			/* out of the image; storage removes the files, then FREE */
 };
 
+struct part_tier {			/* what the quorum says of the partition's records in the store; tier.h */
+	bool enabled;			/* false: the rest is zero */
+	int64_t start, end;		/* equal: the store has none. Everything below the start is deleted. */
+	int32_t last_epoch;		/* of the batch before the end; -1: not known */
+	uint64_t bytes;
+	int64_t max_timestamp;		/* by which retention goes */
+};
+
 struct part_key {
 	struct uuid topic_id;
 	int32_t partition;
@@ -86,6 +94,7 @@ struct part_key {
 	int32_t dir;			/* log directory index; 0 today */
 	bool future;			/* a move between directories; false today */
 	bool replicated;		/* part_slot_open() only: it starts as a follower (role.h) */
+	struct part_tier tier;		/* the same: its recovery needs it */
 };
 
 /* Allocates a slot in state OPENING (agent only); E_LIMIT: table full; E_EXIST with *ret the slot. */
@@ -192,7 +201,9 @@ int part_append(struct part_table *t, uint32_t slot, const struct uuid *topic_id
 struct part_view {			/* a consistent copy of the published state, taken without the lock */
 	uint64_t commit;
 	uint64_t generation;		/* truncation generation */
-	int64_t log_start, local_log_start;
+	int64_t log_start, local_log_start;	/* what lies between them is only in the store */
+	int64_t tier_start, tier_end;	/* equal: nothing is in the store. The log start may be above either. */
+	uint64_t tier_bytes;
 	int64_t high_watermark;
 	int64_t last_stable;		/* last stable offset; from log_start to high_watermark */
 	int64_t end;			/* log end offset */
@@ -330,6 +341,8 @@ struct part_retention {
 	int64_t retention_ms;		/* -1: for ever */
 	int64_t retention_bytes;	/* -1: no limit */
 	bool del;			/* cleanup.policy has delete; else only log start counts */
+	bool has_local;			/* the next two count, for segments that are in the store */
+	int64_t local_ms, local_bytes;
 };
 /*
  * Whole segments that are too old, too many or below the log start leave the log (traps 81, 82):

@@ -47,6 +47,7 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
 	if (hw > p.w[W_END])		/* a truncation lies between the two loads */
 		hw = p.w[W_END];
 	int64_t stable = part_stable(r, &p, hw);
+	int64_t tier_end = atomic_load(&r->tier_end), tier_start = atomic_load(&r->tier_start);
 
 	if (stable < (int64_t)log_start && log_start <= hw)	/* the first records of a transaction were deleted */
 		stable = (int64_t)log_start;
@@ -55,6 +56,9 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
 		.generation = p.w[W_GENERATION],
 		.log_start = (int64_t)log_start,
 		.local_log_start = (int64_t)local_start,
+		.tier_start = tier_start < tier_end ? tier_start : tier_end,
+		.tier_end = tier_end,
+		.tier_bytes = atomic_load(&r->tier_bytes),
 		.high_watermark = (int64_t)hw,
 		.last_stable = stable,
 		.end = (int64_t)p.w[W_END],

@@ -25,7 +25,7 @@
 #include "part/role.h"
 
 #define PART_MAGIC 0x444c4f4du		/* "MOLD" */
-#define PART_LAYOUT 8u			/* changes with any change below */
+#define PART_LAYOUT 9u			/* changes with any change below */
 #define PART_PROCS 64			/* one bit each of the waiter masks */
 #define PART_NAME_BYTES 256
 #define PART_HINTS 16
@@ -93,7 +93,7 @@ struct part_followers {
 	struct part_follower v[PART_FOLLOWERS_MAX];
 	uint8_t pad[48];
 };
-_Static_assert(sizeof(struct part_followers) == 768, "layout 8");
+_Static_assert(sizeof(struct part_followers) == 768, "layout 9");
 
 /* The role word: leader epoch + 1 << 32 | min_isr << 24 | enum part_role_kind << 16 | ISR as a mask of followers. */
 static inline uint64_t part_role_word(enum part_role_kind kind, int32_t epoch, int32_t min_isr, uint32_t in_sync)
@@ -147,7 +147,9 @@ struct part_record {
 	uint32_t pad0;
 	/* Made once, when the slot is used the first time; never again, since others may hold it. */
 	struct lock_word lock;
-	uint8_t pad1[32];
+	/* struct part_tier. By the agent alone, without the lock, and with the key. The end is stored last. */
+	_Atomic int64_t tier_start, tier_end, tier_max_ts;
+	_Atomic uint64_t tier_bytes;
 
 	/* The published word. Only the lock owner stores it, +1 each time, release, after everything
 	 * that it publishes. It is never reset, not even when the slot gets another replica. */
@@ -236,7 +238,15 @@ struct part_record {
 	_Atomic uint32_t rollbacks, rollbacks_syncing, rollbacks_synced;
 	/* Seconds << 32 | enum part_stall_reason; by the fetcher, and only for display. */
 	_Atomic uint64_t stall;
-	uint8_t pad3[32];
+	/* 1: segments leave the disk only below tier_end. Written with it. */
+	_Atomic uint32_t tiered;
+	/* Leader epoch + 1 in which this follower wants to start at the tier's end; by the fetcher, 0 by a reset. */
+	_Atomic uint32_t tier_wanted;
+	/* Lock owner, with reset_offset: the log start of the empty log, and whether it begins with the seed file. */
+	_Atomic uint64_t reset_log_start;
+	_Atomic uint32_t reset_seeded;
+	/* Wall clock since when a closed segment waits for its upload; 0: none does. By the tier process. */
+	_Atomic int64_t tier_waits_since;
 	/* Largest truncation generation that was ever published, or nearly; lock owner, before the commit.
 	 * It is outside the state, so that a state that is damaged does not take it along. */
 	_Atomic uint64_t generation_made;
@@ -255,15 +265,15 @@ struct part_record {
 	_Atomic uint64_t snapshot_end, snapshot_generation;
 	uint8_t pad2[16];
 };
-_Static_assert(sizeof(struct part_record) == 1024, "layout 8");
-_Static_assert(offsetof(struct part_record, lock) == 48, "layout 8");
-_Static_assert(offsetof(struct part_record, commit) == 128, "layout 8");
-_Static_assert(offsetof(struct part_record, wait_hw) == 192, "layout 8");
-_Static_assert(offsetof(struct part_record, state) == 256, "layout 8");
-_Static_assert(offsetof(struct part_record, hints) == 512, "layout 8");
-_Static_assert(offsetof(struct part_record, epochs) == 640, "layout 8");
-_Static_assert(offsetof(struct part_record, role) == 768, "layout 8");
-_Static_assert(offsetof(struct part_record, generation_made) == 960, "layout 8");
+_Static_assert(sizeof(struct part_record) == 1024, "layout 9");
+_Static_assert(offsetof(struct part_record, lock) == 48, "layout 9");
+_Static_assert(offsetof(struct part_record, commit) == 128, "layout 9");
+_Static_assert(offsetof(struct part_record, wait_hw) == 192, "layout 9");
+_Static_assert(offsetof(struct part_record, state) == 256, "layout 9");
+_Static_assert(offsetof(struct part_record, hints) == 512, "layout 9");
+_Static_assert(offsetof(struct part_record, epochs) == 640, "layout 9");
+_Static_assert(offsetof(struct part_record, role) == 768, "layout 9");
+_Static_assert(offsetof(struct part_record, generation_made) == 960, "layout 9");
 
 /* ---- producers -------------------------------------------------------------------------------- */
 
@@ -302,7 +312,7 @@ struct part_producer {
 	uint32_t child[2];		/* in the partition's tree: links, index + 1; 0: none */
 	struct part_producer_version v[2];
 };
-_Static_assert(sizeof(struct part_producer) == 256, "layout 8");
+_Static_assert(sizeof(struct part_producer) == 256, "layout 9");
 
 /* owners[]: 0 free; STOCK | process; USED | partition slot. Taken from free by compare-and-swap;
  * stock -> used under the partition's lock by the process that has it; used -> free under the lock. */

@@ -99,6 +99,7 @@ static void put_incarnation(const struct agent *a, struct buf *b)
 		.offsets_replicas = (int32_t)conf_int(c, "offsets.topic.replication.factor"),
 		.transactions_replicas = (int32_t)conf_int(c, "transaction.state.log.replication.factor"),
 		.reads_configuration = true,
+		.has_store = conf_has_store(c),
 	};
 
 	buf_init(b, 4096);

@@ -186,6 +186,8 @@ void control_put_conf(struct control *x, const char *kind, struct str name, cons
 				       name.len == 0 ? STR("default") : name, -1);
 	struct buf b;
 
+	if (strcmp(kind, "topics") == 0)
+		control_mark_tiering(x, kv, pairs);
 	buf_init(&b, VALUE_MAX);
 	meta_put_conf(&b, kv, pairs);
 	control_op(x, old ? META_SET : META_CREATE, path, &b, old ? old->version : -1);
@@ -204,7 +206,6 @@ int16_t control_check_topic(struct control *x, struct str name, struct str value
 {
 	char err[CONF_ERR_BYTES];
 	const struct conf_def *d = conf_topic_def(name);
-	bool on;
 
 	if (conf_topic_is_foreign(name))
 		return KAFKA_NONE;
@@ -218,11 +219,6 @@ int16_t control_check_topic(struct control *x, struct str name, struct str value
 	}
 	if (conf_check_value(d, value, err) != OK) {
 		*ret_msg = control_text(x, "", str_of(err), "");
-		return KAFKA_INVALID_CONFIG;
-	}
-	if (str_is(name, "remote.storage.enable") && conf_parse_bool(value, &on) && on) {
-		*ret_msg = STR("Tiered storage functionality is disabled in the broker. Topic cannot be "
-			       "configured with remote log storage.");
 		return KAFKA_INVALID_CONFIG;
 	}
 	return KAFKA_NONE;

@@ -47,6 +47,7 @@ struct control {
 	uint32_t ops_n, ops_cap;
 	size_t ops_bytes;		/* their paths and values */
 	bool topics_touched;		/* the guard on /topics is in the batch */
+	bool tiering_marked;		/* the batch creates META_TIERING_PATH */
 	bool topics_checked;		/* the batch is for the topics as they are */
 	const struct meta_broker **order;	/* brokers as replicas are placed on them; NULL: not asked yet */
 	int32_t eligible, placeable;	/* its first ones, and all */
@@ -139,6 +140,14 @@ int16_t control_check_name(struct control *x, struct str name, struct str *ret_m
 int16_t control_check_topic(struct control *x, struct str name, struct str value, struct str *ret_msg);
 /* Rules between the settings of a topic; kv: name, value, name, value ... */
 int16_t control_check_together(struct control *x, const struct str *kv, uint32_t pairs, struct str *ret_msg);
+
+/* ---- tiering.c ---- */
+
+/* The rules of tiered storage for the settings that a topic, new or not, is to have. */
+int16_t control_check_tiering(struct control *x, struct str topic, const struct str *kv, uint32_t pairs,
+			      struct str *ret_msg);
+/* Adds to the batch what must exist before a topic has these settings. */
+void control_mark_tiering(struct control *x, const struct str *kv, uint32_t pairs);
 
 /* ---- control_group.c ---- */
 

@@ -496,6 +496,8 @@ static int16_t alter(struct control *x, int8_t type, struct str name, const stru
 		}
 	if (rc == KAFKA_NONE && topic)
 		rc = control_check_together(x, kv, pairs, msg);
+	if (rc == KAFKA_NONE && topic)
+		rc = control_check_tiering(x, name, kv, pairs, msg);
 	if (rc == KAFKA_NONE && type == RESOURCE_GROUP)
 		rc = control_check_group(x, kv, pairs, msg);
 	if (rc == KAFKA_NONE && type == RESOURCE_CLIENT_METRICS)

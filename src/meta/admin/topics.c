@@ -290,6 +290,8 @@ static int16_t plan_configs(struct control *x, const ask_t *t, struct plan *p, s
 	}
 	int16_t together = control_check_together(x, p->kv, p->pairs, msg);
 
+	if (together == KAFKA_NONE)
+		together = control_check_tiering(x, t->name, p->kv, p->pairs, msg);
 	if (together)
 		return together;
 	if (!control_conf_fits(p->kv, p->pairs))

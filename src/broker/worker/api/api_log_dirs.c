@@ -43,7 +43,8 @@ static bool add_topic(struct req *q, struct describer *d, const struct image_top
 	memcpy(name, t->name.p, (size_t)t->name.len);	/* the image may be replaced between two steps */
 	for (int32_t k = 0; k < n; k++)
 		if (is_hosted(q->w, t, indexes ? indexes[k] : k))
-			out->partitions[out->partitions_n++].partition_index = indexes ? indexes[k] : k;
+			out->partitions[out->partitions_n++] = (partition_result){
+				.partition_index = indexes ? indexes[k] : k, .tier_bytes = -1, .local_log_start = -1 };
 	d->directory.topics_n += out->partitions_n > 0;
 	return true;
 }
@@ -94,11 +95,17 @@ static void list_stalled_replicas(struct req *q, struct describer *d)
 static void measure_replica(struct worker *w, struct str topic, partition_result *out)
 {
 	struct api_place place;
+	struct part_view view;
 	uint64_t bytes = 0;
 
 	api_find(w, topic, NULL, out->partition_index, -1, &place);
 	if (place.known && part_log_bytes(w->env->table, place.part.slot, &bytes) == OK)
 		out->partition_size = (int64_t)bytes;
+	if (place.known && place.topic.conf.tiered &&
+	    part_view(w->env->table, place.part.slot, &place.topic.id, &view) == OK) {
+		out->tier_bytes = (int64_t)view.tier_bytes;
+		out->local_log_start = view.local_log_start;
+	}
 }
 
 static void measure_some(struct wait_timer *timer)

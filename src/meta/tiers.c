@@ -1,0 +1,234 @@
+/* tiers.c - see tiers.h. */
+#include "meta/tiers.h"
+
+#include "base/mem.h"
+#include "base/text.h"
+#include "wire/mp.h"
+
+#define TIERING_FORMAT 2
+#define TIER_FIELDS 13
+#define PARTITION_MAX 1000000
+
+/* Index of the first topic whose id is not below this one. */
+static uint32_t lower_bound(const struct meta *m, const struct uuid *id)
+{
+	uint32_t low = 0, high = m->tiers_n;
+
+	while (low < high) {
+		uint32_t middle = low + (high - low) / 2;
+
+		if (memcmp(&m->tiers[middle]->id, id, sizeof *id) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+static struct meta_tier_topic *find_topic(const struct meta *m, const struct uuid *id)
+{
+	uint32_t at = lower_bound(m, id);
+
+	return at < m->tiers_n && uuid_eq(&m->tiers[at]->id, id) ? m->tiers[at] : NULL;
+}
+
+const struct meta_tier_topic *meta_tier_topic(const struct meta *m, const struct uuid *topic_id)
+{
+	const struct meta_tier_topic *t = find_topic(m, topic_id);
+
+	return t && t->name ? t : NULL;
+}
+
+const struct meta_tier *meta_tier(const struct meta *m, const struct uuid *topic_id, int32_t partition)
+{
+	const struct meta_tier_topic *t = find_topic(m, topic_id);
+
+	return t && partition >= 0 && partition < t->parts_n && t->parts[partition].version >= 0 ?
+	       &t->parts[partition] : NULL;
+}
+
+static struct meta_tier_topic *add_topic(struct meta *m, const struct uuid *id)
+{
+	uint32_t at = lower_bound(m, id);
+	struct meta_tier_topic *t = mem_alloc(sizeof *t);
+	const size_t pointer = sizeof(struct meta_tier_topic *);
+
+	t->id = *id;
+	m->tiers = (struct meta_tier_topic **)mem_resize((void *)m->tiers, (m->tiers_n + 1) * pointer);
+	memmove((void *)(m->tiers + at + 1), (void *)(m->tiers + at), (m->tiers_n - at) * pointer);
+	m->tiers_n++;
+	m->tiers[at] = t;
+	return t;
+}
+
+static void remove_topic(struct meta *m, uint32_t at)
+{
+	mem_free(m->tiers[at]->name);
+	mem_free(m->tiers[at]->parts);
+	mem_free(m->tiers[at]);
+	m->tiers_n--;
+	memmove((void *)(m->tiers + at), (void *)(m->tiers + at + 1),
+		(m->tiers_n - at) * sizeof(struct meta_tier_topic *));
+}
+
+void meta_tiers_release(struct meta *m)
+{
+	while (m->tiers_n > 0)
+		remove_topic(m, m->tiers_n - 1);
+	mem_free((void *)m->tiers);
+	m->tiers = NULL;
+}
+
+static int read_format(struct mp_reader *r, int64_t known)
+{
+	mp_array(r);
+	int64_t format = mp_int(r);
+
+	return r->bad ? E_BAD : format != known ? E_VERSION : OK;
+}
+
+static int64_t read_range(struct mp_reader *r, int64_t min, int64_t max)
+{
+	int64_t value = mp_int(r);
+
+	r->bad |= value < min || value > max;
+	return value;
+}
+
+static int read_tier(struct bytes value, struct meta_tier *t)
+{
+	struct mp_reader r = mp_open(value);
+	int err = read_format(&r, META_FORMAT);
+
+	if (err)
+		return err;
+	t->sequence = (uint64_t)read_range(&r, 0, INT64_MAX);
+	t->start = read_range(&r, 0, INT64_MAX);
+	t->end = read_range(&r, t->start, INT64_MAX);
+	t->last_epoch = (int32_t)read_range(&r, -1, INT32_MAX);
+	t->bytes = (uint64_t)read_range(&r, 0, INT64_MAX);
+	t->max_timestamp = mp_int(&r);
+	t->manifest_sequence = (uint64_t)mp_int(&r);
+	t->manifest_random = (uint64_t)mp_int(&r);
+	t->manifest_bytes = (uint32_t)read_range(&r, 0, UINT32_MAX);
+	t->first_end = mp_int(&r);
+	t->first_timestamp = mp_int(&r);
+	t->first_bytes = (uint64_t)read_range(&r, 0, (int64_t)t->bytes);
+	return r.bad ? E_BAD : OK;
+}
+
+static int apply_partition(struct meta_tier_topic *t, struct str number, const struct meta_change *c)
+{
+	struct meta_tier tier = { .version = c->deleted ? -1 : c->version };
+	int err = c->deleted ? OK : read_tier(c->value, &tier);
+	int64_t p;
+
+	if (err || !conf_parse_int(number, &p) || p < 0 || p > PARTITION_MAX)
+		return err ? err : E_BAD;
+	if (p >= t->parts_n)
+		t->parts = mem_resize(t->parts, ((size_t)p + 1) * sizeof *t->parts);
+	while (t->parts_n <= p)
+		t->parts[t->parts_n++] = (struct meta_tier){ .version = -1 };
+	t->parts[p] = tier;
+	return OK;
+}
+
+static int apply_name(struct meta_tier_topic *t, const struct meta_change *c)
+{
+	struct mp_reader r = mp_open(c->value);
+	int err = read_format(&r, META_FORMAT);
+	struct str name = mp_str(&r);
+
+	if (err || r.bad || name.len <= 0 || name.len > META_NAME_MAX)
+		return err ? err : E_BAD;
+	mem_free(t->name);
+	t->name = mem_strdup(name.p, (size_t)name.len);
+	return OK;
+}
+
+bool meta_tiers_in_catalog(struct str path)
+{
+	const struct str top = STR(META_TIERS_PATH);
+
+	return path.len >= top.len && memcmp(path.p, top.p, (size_t)top.len) == 0 &&
+	       (path.len == top.len || path.p[top.len] == '/');
+}
+
+bool meta_tiers_cover(struct str path)
+{
+	return meta_tiers_in_catalog(path) || str_is(path, META_TIERING_PATH);
+}
+
+int meta_tiers_apply(struct meta *m, const struct meta_change *c)
+{
+	const int32_t id_at = STR(META_TIERS_PATH "/").len, partition_at = id_at + UUID_TEXT + 1;
+	struct mp_reader r = mp_open(c->value);
+	struct uuid id;
+
+	if (!meta_tiers_in_catalog(c->path)) {
+		m->uses_tiering = !c->deleted;
+		return c->deleted ? OK : read_format(&r, TIERING_FORMAT);
+	}
+	if (c->path.len < id_at)
+		return OK;
+	if (c->path.len < id_at + UUID_TEXT || !uuid_parse((struct str){ c->path.p + id_at, UUID_TEXT }, &id) ||
+	    (c->path.len >= partition_at && c->path.p[partition_at - 1] != '/'))
+		return E_BAD;
+	struct str partition = c->path.len < partition_at ? STR_NULL :
+			       (struct str){ c->path.p + partition_at, c->path.len - partition_at };
+	struct meta_tier_topic *t = find_topic(m, &id);
+
+	if (c->deleted && (!t || partition.len <= 0)) {
+		if (t)
+			remove_topic(m, lower_bound(m, &id));
+		return OK;
+	}
+	t = t ? t : add_topic(m, &id);
+	int err = partition.len > 0 ? apply_partition(t, partition, c) : apply_name(t, c);
+	struct meta_topic *owner = t->name ? meta_topic(m, str_of(t->name)) : NULL;
+
+	if (owner)
+		meta_unsettle(m, owner);
+	return err;
+}
+
+struct str meta_tier_path(const struct uuid *topic_id, int32_t partition, char room[META_PATH_MAX])
+{
+	struct text t = text_open(room, META_PATH_MAX);
+	char id[UUID_TEXT + 1];
+
+	uuid_text(topic_id, id);
+	text_add(&t, META_TIERS_PATH "/");
+	text_add(&t, id);
+	if (partition >= 0) {
+		text_add(&t, "/");
+		text_i64(&t, partition);
+	}
+	return (struct str){ t.p, (int32_t)t.len };
+}
+
+void meta_put_tier_topic(struct buf *b, struct str name)
+{
+	mp_put_array(b, 2);
+	mp_put_int(b, META_FORMAT);
+	mp_put_str(b, name);
+}
+
+void meta_put_tier(struct buf *b, const struct meta_tier *t)
+{
+	const int64_t fields[TIER_FIELDS] = {
+		META_FORMAT, (int64_t)t->sequence, t->start, t->end, t->last_epoch, (int64_t)t->bytes, t->max_timestamp,
+		(int64_t)t->manifest_sequence, (int64_t)t->manifest_random, t->manifest_bytes,
+		t->first_end, t->first_timestamp, (int64_t)t->first_bytes,
+	};
+
+	mp_put_array(b, TIER_FIELDS);
+	for (int i = 0; i < TIER_FIELDS; i++)
+		mp_put_int(b, fields[i]);
+}
+
+void meta_put_tiering(struct buf *b)
+{
+	mp_put_array(b, 1);
+	mp_put_int(b, TIERING_FORMAT);
+}
