@@ -45,7 +45,7 @@ static bool is_known(const struct property *p)
 		"ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.keystore.location", "ssl.keystore.password",
 		"ssl.keystore.type", "ssl.truststore.certificates", "ssl.truststore.location",
 		"ssl.truststore.password",
-		"ssl.truststore.type",
+		"ssl.truststore.type", "aws.region", "aws.session.token",
 	};
 
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
@@ -87,7 +87,11 @@ static void read_sasl(struct client_config *config)
 
 void client_config_read(const struct cli *c, struct client_config *ret)
 {
-	const char *path = cli_value(c, "command-config", getenv("MOLDAU_COMMAND_CONFIG"));
+	client_config_read_file(cli_value(c, "command-config", getenv("MOLDAU_COMMAND_CONFIG")), ret);
+}
+
+void client_config_read_file(const char *path, struct client_config *ret)
+{
 	char why[CONF_ERR_BYTES];
 
 	*ret = (struct client_config){ 0 };

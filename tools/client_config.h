@@ -31,6 +31,8 @@ struct client_config {
 
 /* Without a file, it is that of a PLAINTEXT listener. A wrong file ends the program with CLI_USAGE. */
 void client_config_read(const struct cli *c, struct client_config *ret);
+/* The same for another file than --command-config. */
+void client_config_read_file(const char *path, struct client_config *ret);
 /* --bootstrap, or bootstrap.servers, or the fallback, which may be NULL. A wrong address ends the program. */
 const char *client_config_bootstrap(const struct client_config *config, const struct cli *c, const char *fallback);
 /* For one login. It is valid until the next call. A missing credential ends the program. */

@@ -195,7 +195,7 @@ static void report_unreachable(const struct kc *k, int err)
 		  "Is the cluster running (moldau dev)? Name another broker with --bootstrap HOST:PORT.");
 }
 
-struct kc *kc_open(const struct cli *c)
+static struct kc *open_client(const struct cli *c, bool keeps_own_id)
 {
 	static const struct kafka_client_security security = { get_tls, get_credential, NULL };
 	const char *env = getenv("MOLDAU_BOOTSTRAP");
@@ -204,6 +204,8 @@ struct kc *kc_open(const struct cli *c)
 	k->next = opened;
 	opened = k;
 	client_config_read(c, &k->config);
+	if (keeps_own_id)
+		k->config.client_id = NULL;
 	k->timeout_ms = (int)cli_number(c, "timeout", 30, 1, 3600) * 1000;
 	const char *bootstrap = client_config_bootstrap(&k->config, c, env && *env ? env : "127.0.0.1:9092");
 
@@ -224,6 +226,16 @@ struct kc *kc_open(const struct cli *c)
 	report_unreachable(k, err);
 	kc_close(k);
 	return NULL;
+}
+
+struct kc *kc_open(const struct cli *c)
+{
+	return open_client(c, false);
+}
+
+struct kc *kc_open_with_own_id(const struct cli *c)
+{
+	return open_client(c, true);
 }
 
 void kc_close(struct kc *k)

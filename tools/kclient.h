@@ -28,6 +28,8 @@ enum kc_retry {				/* what is repeated until --timeout is over */
 
 /* Connects to --bootstrap of the command line. NULL: the error was printed; exit CLI_UNREACHABLE. */
 struct kc *kc_open(const struct cli *c);
+/* The same whatever client.id says: brokers advertise Moldau's own requests only to the command's id. */
+struct kc *kc_open_with_own_id(const struct cli *c);
 void kc_close(struct kc *k);
 /* Where decoded answers live; reset it between rounds of a long loop. */
 struct arena *kc_arena(struct kc *k);

@@ -1,0 +1,182 @@
+/* output.c - the tables and the JSON of moldau mirror. */
+#include <string.h>
+
+#include "control/console/wire_json.h"
+#include "mirror.h"
+#include "tools/admin/admin_command.h"
+
+/* Consumes a reference. A table without rows is left out. */
+static void print_section(const struct cli *c, const char *title, json_t *rows, const char *const *keys)
+{
+	if (json_array_size(rows) == 0) {
+		json_decref(rows);
+		return;
+	}
+	printf("\n%s\n", title);
+	admin_command_print(c, rows, keys);
+}
+
+static json_t *get_rows(const json_t *object, const char *key)
+{
+	return json_incref(json_object_get(object, key));
+}
+
+static void print_warnings(const json_t *object)
+{
+	const json_t *warnings = json_object_get(object, "warnings");
+
+	for (size_t i = 0; i < json_array_size(warnings); i++)
+		cli_error("warning", json_string_value(json_array_get(warnings, i)), NULL);
+}
+
+static json_t *select_by_reason(const json_t *rows, bool has_reason)
+{
+	json_t *selected = json_array(), *row;
+	size_t i;
+
+	json_array_foreach(rows, i, row)
+		if (json_is_string(json_object_get(row, "reason")) == has_reason)
+			json_array_append(selected, row);
+	return selected;
+}
+
+void mirror_print_created(const struct cli *c, const struct create_mirror_response *response)
+{
+	json_t *result = wire_to_json(&wire_create_mirror_response, 0, response);
+	const json_t *topics = json_object_get(result, "topics"), *groups = json_object_get(result, "groups");
+	bool dry_run = cli_has(c, "dry-run");
+
+	json_object_del(result, "throttle_time_ms");
+	json_object_del(result, "error_code");
+	json_object_del(result, "error_message");
+	json_object_set_new(result, "name", json_string(c->args[1]));
+	json_object_set_new(result, "dry_run", json_boolean(dry_run));
+	if (cli_json(c)) {
+		cli_print_json(result, JSON_INDENT(2));
+		return;
+	}
+	if (dry_run)
+		puts("The source accepts this client. Nothing was created.");
+	else
+		printf("Created the mirror %s. \"moldau mirror describe %s\" shows its lag.\n", c->args[1], c->args[1]);
+	print_section(c, "Topics to copy:", select_by_reason(topics, false),
+		      (const char *const[]){ "name", "source_name", "partitions", NULL });
+	print_section(c, "Groups to copy:", select_by_reason(groups, false), (const char *const[]){ "name", NULL });
+	print_section(c, "Topics that cannot be copied:", select_by_reason(topics, true),
+		      (const char *const[]){ "source_name", "reason", NULL });
+	print_section(c, "Groups that cannot be copied:", select_by_reason(groups, true),
+		      (const char *const[]){ "name", "reason", NULL });
+	if (json_array_size(topics) == 0)
+		puts("No topic of the source is selected yet.");
+	print_warnings(result);
+	json_decref(result);
+}
+
+/* The protocol has -1 for what is not known. */
+static void replace_unknown(json_t *object)
+{
+	static const char *const keys[] = { "lag", "source_end", "local_end", "copied_ms" };
+
+	for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
+		if (json_integer_value(json_object_get(object, keys[i])) < 0)
+			json_object_set_new(object, keys[i], json_null());
+}
+
+static void replace_unknown_in(const json_t *object, const char *key)
+{
+	const json_t *rows = json_object_get(object, key);
+
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		replace_unknown(json_array_get(rows, i));
+}
+
+static json_t *render_mirror(const struct describe_mirrors_response_mirror *mirror)
+{
+	json_t *out = wire_to_json(&wire_describe_mirrors_response_mirror, 0, mirror);
+	const json_t *topics = json_object_get(out, "topics");
+
+	replace_unknown_in(out, "topics");
+	replace_unknown_in(out, "groups");
+	for (size_t i = 0; i < json_array_size(topics); i++)
+		replace_unknown_in(json_array_get(topics, i), "partitions");
+	return out;
+}
+
+void mirror_print_list(const struct cli *c, const struct describe_mirrors_response *response)
+{
+	json_t *rows = json_array();
+
+	for (int32_t i = 0; i < response->mirrors_n; i++) {
+		const struct describe_mirrors_response_mirror *mirror = &response->mirrors[i];
+		json_t *row = json_pack("{s:i, s:I, s:i}", "topics", mirror->topics_n, "lag", (json_int_t)mirror->lag,
+					"failed_partitions", mirror->failed_partitions);
+
+		admin_command_set(row, "name", mirror->name);
+		admin_command_set(row, "state", mirror->state);
+		admin_command_set(row, "bootstrap_servers", mirror->bootstrap_servers);
+		admin_command_set(row, "last_error", mirror->last_error);
+		json_array_append_new(rows, row);
+	}
+	admin_command_print(c, rows, (const char *const[]){ "name", "state", "topics", "lag", "failed_partitions",
+							    "bootstrap_servers", NULL });
+}
+
+/* Those with a reason; with --partitions, all. */
+static json_t *collect_partitions(const struct cli *c, const json_t *topics)
+{
+	json_t *rows = json_array(), *topic, *partition;
+	size_t t, p;
+
+	json_array_foreach(topics, t, topic) {
+		json_array_foreach(json_object_get(topic, "partitions"), p, partition) {
+			if (!cli_has(c, "partitions") && !json_is_string(json_object_get(partition, "reason")))
+				continue;
+			json_object_set(partition, "topic", json_object_get(topic, "name"));
+			json_object_set(partition, "partition", json_object_get(partition, "partition_index"));
+			json_array_append(rows, partition);
+		}
+	}
+	return rows;
+}
+
+static void print_member(const json_t *mirror, const char *label, const char *key)
+{
+	const json_t *value = json_object_get(mirror, key);
+	bool is_list = json_is_array(value);
+
+	for (size_t i = 0; i < (is_list ? json_array_size(value) : json_is_string(value)); i++)
+		printable_line(stdout, "%-17s%s", i == 0 ? label : "",
+			       json_string_value(is_list ? json_array_get(value, i) : value));
+}
+
+void mirror_print_description(const struct cli *c, const struct describe_mirrors_response_mirror *mirror)
+{
+	static const char *const members[][2] = {
+		{ "Mirror", "name" }, { "State", "state" }, { "Error", "last_error" },
+		{ "Source", "bootstrap_servers" }, { "Source cluster", "source_cluster_id" },
+		{ "Protocol", "security_protocol" }, { "Mechanism", "sasl_mechanism" },
+		{ "Topics", "include_topics" }, { "  except", "exclude_topics" },
+		{ "Groups", "include_groups" }, { "  except", "exclude_groups" },
+	};
+	json_t *out = render_mirror(mirror);
+
+	if (cli_json(c)) {
+		cli_print_json(out, JSON_INDENT(2));
+		return;
+	}
+	for (size_t i = 0; i < sizeof members / sizeof members[0]; i++)
+		print_member(out, members[i][0], members[i][1]);
+	if (mirror->throttle > 0)
+		printf("%-17s%lld bytes a second\n", "Throttle", (long long)mirror->throttle);
+	printf("%-17s%lld offsets\n", "Lag", (long long)mirror->lag);
+	print_section(c, "Topics:", get_rows(out, "topics"),
+		      (const char *const[]){ "name", "state", "partition_count", "lag", "reason", NULL });
+	print_section(c, "Partitions:", collect_partitions(c, json_object_get(out, "topics")), (const char *const[]){
+		"topic", "partition", "state", "source_end", "local_end", "lag", "reason", NULL });
+	print_section(c, "Topics that are not copied:", get_rows(out, "conflicts"),
+		      (const char *const[]){ "source_name", "reason", NULL });
+	print_section(c, "Groups:", get_rows(out, "groups"),
+		      (const char *const[]){ "name", "state", "partitions", "reason", NULL });
+	print_warnings(out);
+	json_decref(out);
+}
