@@ -24,6 +24,7 @@ enum identity_kind {
 	IDENTITY_TOKEN,			/* a JSON Web Token */
 	IDENTITY_ACCESS_KEY,
 	IDENTITY_BROKER,
+	IDENTITY_READER,		/* reader_key.h */
 };
 
 struct identity {

@@ -3,6 +3,7 @@
 
 #include "auth/encoding.h"
 #include "auth/iam/iam.h"
+#include "auth/reader_key.h"
 
 #define PASSWORD_MAX 4096		/* bytes */
 #define REQUEST_ID_BYTES 16
@@ -63,6 +64,11 @@ static void take_credential(struct sasl_server *s, const struct sasl_context *x,
 
 /* ---- SCRAM ---- */
 
+static bool is_reader(const struct sasl_server *s)
+{
+	return str_is(str_of_bytes(bytes_of_buf(&s->name)), READER_KEY_USER);
+}
+
 static enum sasl_result step_scram(struct sasl_server *s, const struct sasl_context *x, struct str message,
 				   struct buf *out)
 {
@@ -74,7 +80,8 @@ static enum sasl_result step_scram(struct sasl_server *s, const struct sasl_cont
 
 		if (!s->known)
 			why = broker ? "this broker has no broker key yet" : "no such user for this mechanism";
-		return conclude(s, broker ? IDENTITY_BROKER : IDENTITY_STORED_USER, why);
+		return conclude(s, !broker ? IDENTITY_STORED_USER : is_reader(s) ? IDENTITY_READER : IDENTITY_BROKER,
+				why);
 	}
 	const char *why = scram_server_read_first(&s->scram, message, &s->name);
 	const struct auth_user *user = why || broker ? NULL : find_user(s, x);
@@ -83,7 +90,11 @@ static enum sasl_result step_scram(struct sasl_server *s, const struct sasl_cont
 		return fail(s, why);
 	take_credential(s, x, user);
 	if (broker && broker_key.len > 0) {
-		scram_derive_keys(x->crypto, DIGEST_SHA256, broker_key.p, &s->credential);
+		char reader_key[READER_KEY_BYTES];
+
+		reader_key_format(x->crypto, broker_key, reader_key);
+		scram_derive_keys(x->crypto, DIGEST_SHA256, is_reader(s) ? (const uint8_t *)reader_key : broker_key.p,
+				  &s->credential);
 		s->known = true;
 	}
 	scram_server_write_first(&s->scram, &s->credential, out);

@@ -230,6 +230,8 @@ const char *scram_client_prove(struct scram *s, struct bytes secret, bool salted
 	if (iterations < SCRAM_ITERATIONS_MIN || iterations > CLIENT_ITERATIONS_MAX ||
 	    (s->iterations_max > 0 && iterations > s->iterations_max))
 		return "the broker asks for an unreasonable number of iterations";
+	if (salted && secret.len != digest_bytes(s->digest))
+		return "the key has the wrong length";
 	if (salted)
 		memcpy(salted_password, secret.p, (size_t)digest_bytes(s->digest));
 	else

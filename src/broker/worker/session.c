@@ -78,7 +78,7 @@ static void audit_refused_login(struct conn *c, const char *type, struct str nam
 static void establish(struct conn *c, enum identity_kind kind, struct bytes name, const struct sasl_server *login)
 {
 	struct session *s = &c->session;
-	struct str type = kind == IDENTITY_BROKER ? STR("Broker:") : STR("User:");
+	struct str type = kind == IDENTITY_BROKER || kind == IDENTITY_READER ? STR("Broker:") : STR("User:");
 	struct bytes key = login ? bytes_of_buf(&login->access_key) : (struct bytes){ NULL, 0 };
 	struct bytes claims = login ? bytes_of_buf(&login->role_session) : (struct bytes){ NULL, 0 };
 	int32_t principal_len = type.len + name.len;

@@ -47,7 +47,7 @@ static bool is_restricted(const struct req *q)
 {
 	const struct identity *who = &q->conn->session.identity;
 
-	return who->kind == IDENTITY_ACCESS_KEY ||
+	return who->kind == IDENTITY_ACCESS_KEY || who->kind == IDENTITY_READER ||
 	       (q->w->env->security->settings.acls && !who->super_user && who->kind != IDENTITY_BROKER);
 }
 
