@@ -15,6 +15,7 @@
 #include "control/console/wire_json.h"
 #include "control/store/record.h"
 #include "wire/kafka_api.h"
+#include "wire/mirror_gen.h"
 
 #define CALLS_MAX 128
 #define READ_TIMEOUT_MS 5000
@@ -92,6 +93,10 @@ static const struct call_type call_types[] = {
 	{ READS("DescribeAcls", DESCRIBE_ACLS, 3), { CLUSTER("DescribeCluster") }, .fixed = NULL },
 	{ WRITES("CreateAcls", CREATE_ACLS, 3), { CLUSTER("AlterCluster") }, .fixed = NULL },
 	{ WRITES("DeleteAcls", DELETE_ACLS, 3), { CLUSTER("AlterCluster") }, .fixed = NULL },
+	{ READS("DescribeMirrors", DESCRIBE_MIRRORS, 0), { CLUSTER("DescribeCluster") }, .fixed = NULL },
+	{ WRITES("CreateMirror", CREATE_MIRROR, 0), { CLUSTER("AlterMirror") }, .fixed = NULL },
+	{ WRITES("PromoteMirror", PROMOTE_MIRROR, 0), { CLUSTER("AlterMirror") }, .fixed = NULL },
+	{ WRITES("DeleteMirror", DELETE_MIRROR, 0), { CLUSTER("AlterMirror") }, .fixed = NULL },
 };
 
 struct gateway_call {

@@ -6,6 +6,7 @@ import { auditView } from './audit.js';
 import { metricsView } from './charts.js';
 import { clusterHref, clustersQuery } from './fleet.js';
 import { groupPage, groupsView } from './groups.js';
+import { mirrorsView } from './mirrors.js';
 import { hasBrokers, overviewView } from './overview.js';
 import { settingsView } from './settings.js';
 import { parameter } from './state.js';
@@ -22,6 +23,7 @@ const TABS = [
   { name: '', title: 'Overview', view: (cluster) => (cluster.attached ? attachedView : overviewView)(cluster) },
   { name: 'topics', title: 'Topics', view: (cluster) => topicsView(cluster.clusterName), data: true },
   { name: 'groups', title: 'Consumer groups', view: (cluster) => groupsView(cluster.clusterName), data: true },
+  { name: 'mirrors', title: 'Mirrors', view: (cluster) => mirrorsView(cluster.clusterName), data: true },
   { name: 'metrics', title: 'Metrics', view: (cluster) => metricsView(cluster.clusterName), data: true, sampled: true },
   {
     name: 'access',
