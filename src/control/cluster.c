@@ -13,7 +13,6 @@
 #include "control/store/record.h"
 #include "control/store/store.h"
 
-#define VERSION_CHARS 13
 
 static const char *const kind_names[] = { [NODE_QUORUM] = "quorum", [NODE_BROKER] = "broker" };
 
@@ -57,14 +56,6 @@ static json_t *add_node_record(json_t *nodes, enum node_kind kind, int id, const
 	return record;
 }
 
-static json_t *new_version(void)
-{
-	char version[VERSION_CHARS + 2] = "K";
-
-	record_random_text(version + 1, VERSION_CHARS);
-	return json_string(version);
-}
-
 struct cluster *cluster_create(struct control *control, const char *name, json_t *spec, json_t *tags,
 			       json_t *serverless)
 {
@@ -84,7 +75,7 @@ struct cluster *cluster_create(struct control *control, const char *name, json_t
 	json_t *arn = json_sprintf("arn:aws:kafka:%s:%s:cluster/%s/%s-%s", control->region, control->account_id, name,
 				   id, serverless ? "s1" : "1");
 	json_t *record = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:s, s:O, s:s, s:o}", "id", id, "name", name,
-				   "arn", arn, "creationTime", record_now(), "currentVersion", new_version(),
+				   "arn", arn, "creationTime", record_now(), "currentVersion", record_new_version(),
 				   "tags", tags ? json_incref(tags) : json_object(), "state", "CREATING", "spec", spec,
 				   "kafkaClusterId", kafka_id, "nodes", nodes);
 
@@ -124,7 +115,7 @@ void cluster_save(struct cluster *cluster)
 
 void cluster_advance_version(struct cluster *cluster)
 {
-	json_object_set_new(cluster->record, "currentVersion", new_version());
+	json_object_set_new(cluster->record, "currentVersion", record_new_version());
 	cluster_save(cluster);
 }
 

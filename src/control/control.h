@@ -33,6 +33,7 @@ struct control {
 	struct publication publication;
 	bool stores_aws_only_options;	/* see api/aws_only.h */
 	struct cluster *clusters;
+	struct replicator_driver *replicator_drivers;	/* kept by replicators/driver.c */
 	json_t *compiled_policies;	/* by access key; filled by keys.c */
 	uint64_t credential_changes;	/* counted by credentials.c */
 	struct loop_timer reconcile_timer;

@@ -29,6 +29,9 @@ src_control_libcontrol_a_SOURCES += %D%/security/audit_collector.c %D%/security/
 	%D%/security/ca_rotation.c %D%/security/ca_rotation.h
 src_control_libcontrol_a_SOURCES += %D%/published.c %D%/published.h %D%/api/aws_only.c %D%/api/aws_only.h \
 	%D%/api/reassignments.c %D%/api/serverless.c %D%/api/serverless.h %D%/api/services/unsupported.c
+src_control_libcontrol_a_SOURCES += %D%/api/replicators.c %D%/api/replicator_shapes.c \
+	%D%/replicators/driver.c %D%/replicators/driver.h %D%/replicators/replicator.c %D%/replicators/replicator.h \
+	%D%/replicators/request.c %D%/replicators/request.h %D%/replicators/source.c %D%/replicators/source.h
 src_control_libcontrol_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
 CONTROL_LIBS = src/control/libcontrol.a $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(AUTH_LIBS) $(CONF_LIBS) $(OS_LIBS) src/ipc/libipc.a $(BASE_LIBS) \
 	$(JANSSON_LIBS)

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "control/attached.h"
+#include "control/security/keys.h"
+#include "control/security/secrets.h"
 #include "control/store/record.h"
 
 #define CLUSTER_MARK ":cluster/"
@@ -68,6 +70,9 @@ static json_t *format_resource(const struct call *call, const char *operation)
 		return json_sprintf("arn:aws:kafka:%s:%s:%s/%s/*", control->region, control->account_id,
 				    is_cluster ? "cluster" : "configuration",
 				    record_text(call->input, is_cluster ? "clusterName" : "name"));
+	if (strcmp(operation, "CreateReplicator") == 0)
+		return json_sprintf("arn:aws:kafka:%s:%s:replicator/%s/*", control->region, control->account_id,
+				    record_text(call->input, "replicatorName"));
 	if (strcmp(operation, "moldau:AttachCluster") == 0 || strcmp(operation, "moldau:DetachCluster") == 0)
 		return attached_format_arn(control,
 					   call->resource[0] ? call->resource : record_text(call->input, "name"));
@@ -81,14 +86,24 @@ static json_t *format_resource(const struct call *call, const char *operation)
 static bool check_dependencies(struct call *call, const char *action, const char *resource)
 {
 	const json_t *configuration = record_get(call->input, "configurationInfo.arn");
-	bool creates_cluster = strncmp(action, "kafka:CreateCluster", strlen("kafka:CreateCluster")) == 0;
+	bool creates_tagged = strncmp(action, "kafka:CreateCluster", strlen("kafka:CreateCluster")) == 0 ||
+			      strcmp(action, "kafka:CreateReplicator") == 0;
 
 	if (!configuration)
 		configuration = record_get(call->input, "provisioned.configurationInfo.arn");
 	if (configuration && !call_check_not_denied(call, action, json_string_value(configuration)))
 		return false;
-	return !creates_cluster || json_object_size(record_get(call->input, "tags")) == 0 ||
+	return !creates_tagged || json_object_size(record_get(call->input, "tags")) == 0 ||
 	       call_check_not_denied(call, "kafka:TagResource", resource);
+}
+
+bool permissions_check_secret(struct call *call, const char *action, const char *arn)
+{
+	/* The root key can always undo a resource policy that locks everybody out. */
+	bool is_root = json_is_true(record_get(keys_find_record(call->control, call->caller.access_key), "root"));
+	const json_t *secret = is_root ? NULL : secrets_find(call->control, arn);
+
+	return call_authorize_with(call, action, arn, json_string_value(record_get(secret, "resourcePolicy")));
 }
 
 bool permissions_check(struct call *call, const char *operation)

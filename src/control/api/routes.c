@@ -7,6 +7,7 @@
 #include "control/api/permissions.h"
 #include "control/api/security.h"
 #include "control/api/serverless.h"
+#include "control/replicators/replicator.h"
 
 struct route {
 	const char *name, *method;
@@ -129,6 +130,13 @@ static const struct route routes[] = {
 	{ "GetClusterPolicy", "GET", "/v1/clusters/*/policy", handle_get_cluster_policy, "clusterArn", NULL },
 	{ "PutClusterPolicy", "PUT", "/v1/clusters/*/policy", handle_put_cluster_policy, "clusterArn",
 	  put_cluster_policy_shape },
+	{ "CreateReplicator", "POST", "/replication/v1/replicators", handle_create_replicator, NULL,
+	  create_replicator_shape },
+	{ "DeleteReplicator", "DELETE", "/replication/v1/replicators/*", handle_delete_replicator, NULL, NULL },
+	{ "DescribeReplicator", "GET", "/replication/v1/replicators/*", handle_describe_replicator, NULL, NULL },
+	{ "ListReplicators", "GET", "/replication/v1/replicators", handle_list_replicators, NULL, NULL },
+	{ "UpdateReplicationInfo", "PUT", "/replication/v1/replicators/*/replication-info", handle_update_replication,
+	  NULL, update_replication_shape },
 	/* Not in MSK's API. */
 	{ "moldau:AttachCluster", "POST", "/moldau/v1/attached-clusters", handle_attach_cluster, NULL,
 	  attach_cluster_shape },
@@ -138,17 +146,12 @@ static const struct route routes[] = {
 	{ "CancelClusterOperation", "PUT", "/v1/clusters/*/cancel", handle_cancel_operation, "clusterArn",
 	  cancel_shape },
 
-	{ "CreateReplicator", "POST", "/replication/v1/replicators", REFUSED },
 	{ "CreateVpcConnection", "POST", "/v1/vpc-connection", REFUSED },
-	{ "DeleteReplicator", "DELETE", "/replication/v1/replicators/*", REFUSED },
 	{ "DeleteVpcConnection", "DELETE", "/v1/vpc-connection/*", REFUSED },
-	{ "DescribeReplicator", "GET", "/replication/v1/replicators/*", REFUSED },
 	{ "DescribeVpcConnection", "GET", "/v1/vpc-connection/*", REFUSED },
 	{ "ListClientVpcConnections", "GET", "/v1/clusters/*/client-vpc-connections", REFUSED },
-	{ "ListReplicators", "GET", "/replication/v1/replicators", REFUSED },
 	{ "ListVpcConnections", "GET", "/v1/vpc-connections", REFUSED },
 	{ "RejectClientVpcConnection", "PUT", "/v1/clusters/*/client-vpc-connection", REFUSED },
-	{ "UpdateReplicationInfo", "PUT", "/replication/v1/replicators/*/replication-info", REFUSED },
 	{ "CreateChannel", "POST", "/v1/clusters/*/channels", REFUSED },
 	{ "DeleteChannel", "DELETE", "/v1/clusters/*/channels/*", REFUSED },
 	{ "DescribeChannel", "GET", "/v1/clusters/*/channels/*", REFUSED },
@@ -191,6 +194,13 @@ static bool resolve_cluster(struct call *call, const char *parameter)
 	return call_fail(call, API_NOT_FOUND, parameter, "The cluster %.300s does not exist.", call->resource);
 }
 
+/* Tags are for replicators too. */
+static bool names_replicator(const struct route *route, const struct call *call)
+{
+	return strcmp(route->cluster_parameter, "resourceArn") == 0 &&
+	       replicator_find(call->control, "arn", call->resource);
+}
+
 static void run_route(const struct route *route, struct call *call, const struct http_request *request)
 {
 	struct shape_error error;
@@ -205,8 +215,9 @@ static void run_route(const struct route *route, struct call *call, const struct
 	/* First, so that a refusal does not tell whether the cluster exists. */
 	if (!permissions_check(call, route->name))
 		return;
-	if (route->cluster_parameter && (!resolve_cluster(call, route->cluster_parameter) ||
-					 !serverless_check_operation(call, call->cluster, route->name)))
+	if (route->cluster_parameter && !names_replicator(route, call) &&
+	    (!resolve_cluster(call, route->cluster_parameter) ||
+	     !serverless_check_operation(call, call->cluster, route->name)))
 		return;
 	if (route->input && !call->input)
 		call_fail(call, API_BAD_REQUEST, error.parameter, "%s", error.message);

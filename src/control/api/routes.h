@@ -94,6 +94,14 @@ void handle_list_reassignments(struct call *call);
 void handle_start_reassignment(struct call *call);
 void handle_stop_reassignment(struct call *call);
 
+/* replicators.c, replicator_shapes.c */
+extern const struct shape create_replicator_shape[], update_replication_shape[];
+void handle_create_replicator(struct call *call);
+void handle_delete_replicator(struct call *call);
+void handle_describe_replicator(struct call *call);
+void handle_list_replicators(struct call *call);
+void handle_update_replication(struct call *call);
+
 /* cluster_policy.c */
 extern const struct shape put_cluster_policy_shape[];
 void handle_delete_cluster_policy(struct call *call);

@@ -78,14 +78,15 @@ static bool check_string(const struct shape *shape, const char *text, struct sha
 static bool check_strings(const struct shape *shape, const json_t *array, struct shape_error *error)
 {
 	int64_t n = (int64_t)json_array_size(array);
+	int chars_max = shape->element_chars_max > 0 ? shape->element_chars_max : ELEMENT_CHARS_MAX;
 
 	if (!json_is_array(array) || n < shape->min || n > shape->max)
 		return refuse(error, shape->name, "%s must be a list of %lld to %lld strings.", shape->name,
 			      (long long)shape->min, (long long)shape->max);
 	for (size_t i = 0; i < json_array_size(array); i++)
-		if (!is_text(json_string_value(json_array_get(array, i)), 1, ELEMENT_CHARS_MAX))
+		if (!is_text(json_string_value(json_array_get(array, i)), 1, chars_max))
 			return refuse(error, shape->name, "Each element of %s must be 1 to %d printable characters.",
-				      shape->name, ELEMENT_CHARS_MAX);
+				      shape->name, chars_max);
 	return true;
 }
 

@@ -30,6 +30,7 @@ struct shape {
 	/* If `feature` is set, it names what is not built, and only the values in `supported` are accepted: "false",
 	 * "A|B", or NULL for none. */
 	const char *feature, *supported;
+	int element_chars_max;		/* of SHAPE_STRINGS; 0: 128 */
 };
 
 struct shape_error {

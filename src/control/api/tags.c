@@ -1,26 +1,41 @@
 /* tags.c - ListTagsForResource, TagResource and UntagResource. */
 #include "control/api/routes.h"
+#include "control/replicators/replicator.h"
 #include "control/security/credentials.h"
 #include "control/store/record.h"
 
 const struct shape tag_resource_shape[] = { { "tags", SHAPE_TAGS, .required = true }, { 0 } };
 
+static json_t *get_owner(const struct call *call)
+{
+	return call->cluster ? call->cluster->record : replicator_find(call->control, "arn", call->resource);
+}
+
+static void save_owner(const struct call *call)
+{
+	if (call->cluster) {
+		cluster_save(call->cluster);
+		credentials_note_change(call->control);
+	} else {
+		replicator_save(call->control, get_owner(call));
+	}
+}
+
 void handle_list_tags(struct call *call)
 {
-	call_respond(call, json_pack("{s:O}", "tags", record_get(call->cluster->record, "tags")));
+	call_respond(call, json_pack("{s:O}", "tags", record_get(get_owner(call), "tags")));
 }
 
 void handle_tag_resource(struct call *call)
 {
-	json_t *tags = json_copy(record_get(call->cluster->record, "tags"));
+	json_t *tags = json_copy(record_get(get_owner(call), "tags"));
 
 	json_object_update(tags, record_get(call->input, "tags"));
 	if (json_object_size(tags) > SHAPE_TAGS_MAX) {
 		call_fail(call, API_BAD_REQUEST, "tags", "A resource may have at most %d tags.", SHAPE_TAGS_MAX);
 	} else {
-		json_object_set(call->cluster->record, "tags", tags);
-		cluster_save(call->cluster);
-		credentials_note_change(call->control);
+		json_object_set(get_owner(call), "tags", tags);
+		save_owner(call);
 		call_respond(call, NULL);
 	}
 	json_decref(tags);
@@ -35,8 +50,7 @@ void handle_untag_resource(struct call *call)
 		return;
 	}
 	for (size_t i = 0; i < json_array_size(keys); i++)
-		json_object_del(record_get(call->cluster->record, "tags"), json_string_value(json_array_get(keys, i)));
-	cluster_save(call->cluster);
-	credentials_note_change(call->control);
+		json_object_del(record_get(get_owner(call), "tags"), json_string_value(json_array_get(keys, i)));
+	save_owner(call);
 	call_respond(call, NULL);
 }

@@ -12,6 +12,7 @@
 #include "control/operations/plan.h"
 #include "control/operations/status.h"
 #include "control/operations/update.h"
+#include "control/replicators/driver.h"
 #include "control/store/record.h"
 #include "control/store/store.h"
 
@@ -77,6 +78,7 @@ static void run_pass(struct loop_timer *timer)
 		busy |= operation_find_active(cluster) != NULL;
 	/* First, so that an operation that begins in this pass can ask for the next one at once. */
 	control->loop->calls->timer_set(control->loop, timer, busy ? BUSY_INTERVAL_US : IDLE_INTERVAL_US);
+	replicators_update(control);	/* first: it ends its calls to clusters that are about to be freed */
 	for (struct cluster *cluster = control->clusters, *next; cluster; cluster = next) {
 		next = cluster->next;
 		reconcile_cluster(cluster);

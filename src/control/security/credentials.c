@@ -227,6 +227,15 @@ void credentials_format_metrics_token(const struct cluster *cluster, char ret[ME
 		metrics_token_format(crypto_os(), (struct bytes){ c->broker_key, sizeof c->broker_key }, ret);
 }
 
+bool credentials_format_reader_key(const struct cluster *cluster, char ret[READER_KEY_BYTES])
+{
+	const struct credentials *c = cluster->credentials;
+
+	if (c && c->has_broker_key)
+		reader_key_format(crypto_os(), (struct bytes){ c->broker_key, sizeof c->broker_key }, ret);
+	return c && c->has_broker_key;
+}
+
 static int get_tls(void *ctx, struct net_tls **ret_tls)
 {
 	struct credentials *c = ctx;

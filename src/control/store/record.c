@@ -91,3 +91,11 @@ void record_random_text(char *ret, size_t len)
 		ret[i] = base32[(uint8_t)ret[i] % 32];
 	ret[len] = 0;
 }
+
+json_t *record_new_version(void)
+{
+	char version[] = "K1234567890123";
+
+	record_random_text(version + 1, strlen(version + 1));
+	return json_string(version);
+}

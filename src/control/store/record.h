@@ -21,6 +21,8 @@ json_t *record_string(const char *text);
 json_t *record_now(void);
 /* The same for a time in ms since 1970. */
 json_t *record_time(int64_t ms);
+/* A new JSON string for a resource's currentVersion. */
+json_t *record_new_version(void);
 /* A random UUID of version 4. */
 void record_uuid(char ret[RECORD_UUID_BYTES]);
 /* Lower-case hex digits and a final 0: ret has room for 2 * len + 1 bytes. */

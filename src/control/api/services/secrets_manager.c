@@ -10,7 +10,7 @@
 #include "auth/encoding.h"
 #include "base/mem.h"
 #include "control/api/credential_routes.h"
-#include "control/security/keys.h"
+#include "control/api/permissions.h"
 #include "control/store/record.h"
 #include "control/security/secrets.h"
 #include "control/store/store.h"
@@ -421,10 +421,7 @@ static bool authorize(struct call *call, const struct secret_operation *operatio
 	char action[CALL_ACTION_BYTES];
 
 	snprintf(action, sizeof action, "secretsmanager:%s", operation->name);
-	/* The root key can always undo a resource policy that locks everybody out. */
-	bool is_root = json_is_true(record_get(keys_find_record(call->control, call->caller.access_key), "root"));
-	const char *policy = is_root ? NULL : json_string_value(record_get(secret, "resourcePolicy"));
-	bool allowed = call_authorize_with(call, action, json_string_value(arn), policy) &&
+	bool allowed = permissions_check_secret(call, action, json_string_value(arn)) &&
 		       (operation->handle != create_secret || !record_get(call->input, "Tags") ||
 			call_check_not_denied(call, "secretsmanager:TagResource", json_string_value(arn)));
 

@@ -1,0 +1,55 @@
+/* replicator.c - see replicator.h. */
+#include "control/replicators/replicator.h"
+
+#include <string.h>
+
+#include "control/store/record.h"
+#include "control/store/store.h"
+
+json_t *replicator_find(const struct control *control, const char *key, const char *value)
+{
+	const char *id;
+	json_t *record;
+
+	json_object_foreach(store_records(control->store, STORE_REPLICATORS), id, record)
+		if (strcmp(record_text(record, key), value) == 0)
+			return record;
+	return NULL;
+}
+
+void replicator_save(struct control *control, json_t *replicator)
+{
+	store_put(control->store, STORE_REPLICATORS, record_text(replicator, "id"), replicator);
+}
+
+bool replicator_is_in_state(const json_t *replicator, const char *state)
+{
+	return strcmp(record_text(replicator, "state"), state) == 0;
+}
+
+void replicator_set_state(struct control *control, json_t *replicator, const char *state, const char *code,
+			  const char *message)
+{
+	json_t *info = code ? json_pack("{s:s, s:o}", "code", code, "message", record_string(message)) : NULL;
+	const json_t *before = record_get(replicator, "stateInfo");
+
+	if (replicator_is_in_state(replicator, state) && (info ? json_equal(info, before) : !before)) {
+		json_decref(info);
+		return;
+	}
+	json_object_set_new(replicator, "state", json_string(state));
+	json_object_del(replicator, "stateInfo");
+	if (info)
+		json_object_set_new(replicator, "stateInfo", info);
+	replicator_save(control, replicator);
+}
+
+json_t *replicator_get_cluster(const json_t *replicator, const char *role)
+{
+	return json_array_get(record_get(replicator, "kafkaClusters"), (size_t)record_int(replicator, role));
+}
+
+struct cluster *replicator_find_managed(const struct control *control, const json_t *kafka_cluster)
+{
+	return cluster_find(control, "arn", record_text(kafka_cluster, "amazonMskCluster.mskClusterArn"));
+}
