@@ -8,6 +8,7 @@ include tests/unit/txn.mk
 include tests/unit/share.mk
 include tests/unit/storage.mk
 include tests/unit/fetcher.mk
+include tests/unit/tier_reads.mk
 include tests/sim/local.mk
 include tests/qsim/local.mk
 include tests/csim/local.mk

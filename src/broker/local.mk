@@ -22,7 +22,12 @@ src_broker_libworker_a_SOURCES += %D%/worker/api/fetch_convert.c %D%/worker/api/
 src_broker_libworker_a_SOURCES += %D%/worker/api/fetch_read.c %D%/worker/api/fetch_read.h
 src_broker_libworker_a_SOURCES += %D%/worker/away.c %D%/worker/away.h %D%/worker/refusals.c %D%/worker/refusals.h
 src_broker_libworker_a_SOURCES += %D%/worker/stuck_client.c %D%/worker/stuck_client.h
-WORKER_LIBS = src/broker/libworker.a $(AUTH_LIBS)
+WORKER_LIBS = src/broker/libworker.a $(TIER_CLIENT_LIBS) $(AUTH_LIBS)
+# How workers and the groups process read tiered data.
+noinst_LIBRARIES += src/broker/libtierclient.a
+src_broker_libtierclient_a_SOURCES = %D%/tier_client.c %D%/tier_client.h %D%/tier_protocol.c %D%/tier_protocol.h \
+	%D%/tier_read.c %D%/tier_read.h
+TIER_CLIENT_LIBS = src/broker/libtierclient.a
 EXTRA_DIST += proto/counters.def
 # What every process of the broker starts with: the supervisor's policy and doing, the roles' host.
 noinst_LIBRARIES += src/broker/libhost.a
@@ -56,6 +61,8 @@ noinst_LIBRARIES += src/broker/libtier.a
 src_broker_libtier_a_SOURCES = %D%/tier/tier.c
 src_broker_libtier_a_SOURCES += %D%/tier/loader.c %D%/tier/loader.h %D%/tier/read_failure.c %D%/tier/read_failure.h
 src_broker_libtier_a_SOURCES += %D%/tier/peer.c
+src_broker_libtier_a_SOURCES += %D%/tier/reads.c %D%/tier/reads.h %D%/tier/cache.c %D%/tier/cache.h \
+	%D%/tier/cache_download.c %D%/tier/cache_download.h
 sbin_PROGRAMS += moldau-broker
 moldau_broker_SOURCES = %D%/main.c
 moldau_broker_SOURCES += %D%/main_preflight.c %D%/main_resolve.c %D%/main_resolve.h

@@ -3,7 +3,8 @@ PART_SOURCES = %D%/part.h %D%/record.h %D%/table.h %D%/part.c %D%/index.c %D%/lo
 	%D%/recovery/checkpoint.c %D%/recovery/checkpoint.h %D%/closed.c %D%/folder.c %D%/compaction/compact.c %D%/compaction/compact.h %D%/compaction/compact_txn.c %D%/compaction/compact_txn.h \
 	%D%/compaction/cleaner.h %D%/recovery/damage.c %D%/recovery/damage.h %D%/evict.c %D%/recovery/recover_in.h %D%/recovery/recover_publish.c %D%/create.c %D%/create.h \
 	%D%/journal/journal.c %D%/journal/journal.h %D%/journal/journal_recover.c %D%/journal/journal_state.h %D%/recent.c %D%/recent.h \
-	%D%/compaction/purge.c %D%/compaction/purge.h %D%/rollback.c %D%/stall.c %D%/stall.h
+	%D%/compaction/purge.c %D%/compaction/purge.h %D%/rollback.c %D%/stall.c %D%/stall.h \
+	%D%/tiered_reads.c %D%/tiered_reads.h
 noinst_LIBRARIES += src/part/libpart.a
 src_part_libpart_a_SOURCES = $(PART_SOURCES)
 PURE_LIBS += src/part/libpart.a

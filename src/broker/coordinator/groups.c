@@ -10,6 +10,7 @@
 #include "base/conf.h"
 #include "broker/coordinator/api_txn.h"
 #include "broker/forward.h"
+#include "broker/tier_client.h"
 #include "wire/codec.h"
 
 #define FRAME_MAX (FORWARD_GROUPS_MAX + FORWARD_HEAD_MAX)
@@ -449,9 +450,15 @@ void groups_free(struct role_env *env)
 	env->loop->calls->timer_stop(env->loop, &p->timer);
 	if (p->im)
 		env->image_unmap(env, p->im);
+	tier_client_free(p->tier);
 	codec_free(p->codec);
 	mem_free(p);
 	env->role = NULL;
+}
+
+static void on_tier_response(void *ctx, uint32_t slot)
+{
+	share_leader_wake(ctx, false, slot);
 }
 
 int groups_start(struct role_env *env)
@@ -462,6 +469,7 @@ int groups_start(struct role_env *env)
 	env->role = p;
 	p->timeout_us = (uint64_t)conf_int(env->conf, "offsets.commit.timeout.ms") * 1000;
 	p->lease_margin_ms = (uint64_t)conf_int(env->conf, "broker.session.timeout.ms") / 2;
+	p->tier = tier_client_new(env, on_tier_response, p);
 	share_leader_init(p);
 	group_coordinator_init(p);
 	txn_process_init(p);

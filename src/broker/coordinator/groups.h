@@ -89,6 +89,7 @@ struct gproc {
 	struct txn_process txn;
 	struct share_leader share;
 	struct codec *codec;
+	struct tier_client *tier;
 	uint64_t timeout_us;		/* offsets.commit.timeout.ms */
 	uint64_t lease_margin_ms;
 	struct loop_timer timer;

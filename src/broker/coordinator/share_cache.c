@@ -149,7 +149,7 @@ void share_partition_reset(struct share_partition *sp)
 	sp->loaded = false;
 	sp->life++;
 	sp->durable_version = sp->start_version = 0;
-	sp->search_from = 0;
+	sp->search_from = sp->search_timestamp = 0;
 	share_partition_changed(sp);
 }
 

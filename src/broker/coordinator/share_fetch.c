@@ -7,6 +7,8 @@
  */
 #include "base/mutant.h"
 #include "broker/coordinator/api_group.h"
+#include "broker/tier_read.h"
+#include "part/tiered_reads.h"
 #include "wire/codec.h"
 #include "wire/kafka_error.h"
 
@@ -109,7 +111,7 @@ static void acquire_range(struct share_item *item, const struct share_rules *rul
 	}
 }
 
-struct log_scan {			/* a pass over the offsets that were read */
+struct offset_scan {			/* a pass over the offsets that were read */
 	struct share_item *item;
 	struct share_rules rules;
 	int64_t next;			/* the offsets below are dealt with */
@@ -118,7 +120,7 @@ struct log_scan {			/* a pass over the offsets that were read */
 };
 
 /* Skips the offsets up to `first`, which have no record, and acquires from those of [first, last]. */
-static void scan_records(struct log_scan *scan, int64_t first, int64_t last)
+static void scan_records(struct offset_scan *scan, int64_t first, int64_t last)
 {
 	struct share_window *window = &scan->item->partition->window;
 
@@ -133,7 +135,7 @@ static void scan_records(struct log_scan *scan, int64_t first, int64_t last)
 
 static bool scan_offset(void *ctx, int64_t offset)
 {
-	struct log_scan *scan = ctx;
+	struct offset_scan *scan = ctx;
 
 	if (offset != scan->run_last + 1) {
 		scan_records(scan, scan->run_first, scan->run_last);
@@ -147,7 +149,7 @@ static bool scan_offset(void *ctx, int64_t offset)
  * Compaction leaves gaps inside a batch. They are not acquired: librdkafka does not acknowledge a response without a
  * record, so its locks would block the window until they expire, at every delivery.
  */
-static void scan_batch(struct log_scan *scan, const uint8_t *batch, const struct batch_head *h)
+static void scan_batch(struct offset_scan *scan, const uint8_t *batch, const struct batch_head *h)
 {
 	int64_t last = batch_last_offset(h);
 
@@ -166,7 +168,7 @@ static uint32_t acquire_records(struct log_read *read)
 {
 	struct share_item *item = read->item;
 	struct share_partition *sp = item->partition;
-	struct log_scan scan = { .item = item, .rules = share_partition_rules(sp), .next = read->offset };
+	struct offset_scan scan = { .item = item, .rules = share_partition_rules(sp), .next = read->offset };
 	const uint8_t *p = read->op.buf, *batch;
 	size_t left = read->op.len;
 	uint32_t kept = 0;
@@ -235,7 +237,7 @@ static void take_start(struct log_read *read)
 
 	if (!err)
 		err = h.bytes > read->op.len ? E_SHORT : batch_find_time(read->op.buf, &h, read->offset,
-			start_timestamp(sp), BATCH_PLAIN_MAX, codec_port(sp->group->p->codec), &offset, &timestamp);
+			sp->search_timestamp, BATCH_PLAIN_MAX, codec_port(sp->group->p->codec), &offset, &timestamp);
 	if (err == E_NOENT)
 		sp->search_from = read->range.next_offset;
 	else
@@ -323,16 +325,35 @@ static void set_log_error(struct share_item *item, int err)
 		item->error = KAFKA_KAFKA_STORAGE_ERROR;
 }
 
+static struct tier_query tier_query_of(const struct share_item *item, const struct part_view *view, int64_t offset)
+{
+	const struct share_partition *sp = item->partition;
+
+	return (struct tier_query){ item->call->q->p->tier, sp->slot, sp->id.topic, sp->id.partition, view, offset };
+}
+
+/* What was found by this view may be incomplete, because the segment has left the disk since. */
+static bool has_left_disk(const struct share_item *item, const struct part_view *view, int64_t offset)
+{
+	return offset >= view->local_log_start &&
+	       part_is_below_local_start(item->call->q->p->env->table, item->partition->slot, offset);
+}
+
 static int find_aborted(struct log_read *read, const struct part_view *view)
 {
+	struct tier_query query = tier_query_of(read->item, view, read->offset);
+	int64_t to = read->range.next_offset;
 	int err = E_LIMIT;
 
 	for (uint32_t max = 16; err == E_LIMIT && max < UINT32_MAX / 8; max *= 8) {
 		read->aborted = mem_resize(read->aborted, max * sizeof *read->aborted);
-		err = part_aborted(read->table, read->item->partition->slot, view, read->offset,
-				   read->range.next_offset, read->aborted, max, &read->aborted_n);
+		if (read->offset < view->local_log_start)
+			err = tier_read_aborted(&query, to, read->aborted, max, &read->aborted_n);
+		else
+			err = part_aborted(read->table, query.slot, view, read->offset, to, read->aborted, max,
+					   &read->aborted_n);
 	}
-	return err;
+	return has_left_disk(read->item, view, read->offset) ? E_RANGE : err;
 }
 
 /* Reading much more than is acquired would copy the same bytes for each fetch. */
@@ -379,7 +400,9 @@ static void read_records(struct share_item *item, const struct part_view *view)
 		return;
 	}
 	/* A batch that is larger than the read is taken whole, unless the response is too large for it then. */
-	int err = part_read(table, sp->slot, view, offset, limit, read_bytes(item), true, &range);
+	struct tier_query query = tier_query_of(item, view, offset);
+	int err = offset < view->local_log_start ? tier_read(&query, limit, read_bytes(item), true, &range) :
+		  part_read(table, sp->slot, view, offset, limit, read_bytes(item), true, &range);
 
 	if (err != OK && err != E_AGAIN) {
 		set_log_error(item, err);
@@ -405,10 +428,21 @@ static void search_start(struct share_item *item, const struct part_view *view, 
 	struct share_partition *sp = item->partition;
 	int64_t from = sp->search_from > view->log_start ? sp->search_from : view->log_start;
 	struct part_range range = { .next_offset = -1 };
-	int err = from >= latest ? OK : part_find_time(item->call->q->p->env->table, sp->slot, view,
-						       start_timestamp(sp), from, latest, &range);
+	struct part_table *table = item->call->q->p->env->table;
+	struct tier_query query = tier_query_of(item, view, from);
+	bool tiered = from < view->local_log_start;
+	int err = OK;
 
-	if (err == E_AGAIN || (err == OK && range.len > 0)) {
+	if (sp->search_timestamp == 0)
+		sp->search_timestamp = start_timestamp(sp);
+	if (from < latest)
+		err = tiered ? tier_find_time(&query, sp->search_timestamp, &range) :
+			       part_find_time(table, sp->slot, view, sp->search_timestamp, from, latest, &range);
+	if (has_left_disk(item, view, from) || (tiered && err == OK && range.len == 0 && range.next_offset == from)) {
+		if (err == E_AGAIN || (err == OK && range.len > 0))
+			part_range_release(table, &range);
+		item->call->retry = true;
+	} else if (err == E_AGAIN || (err == OK && range.len > 0)) {
 		submit_read(new_read(item, from, &range), err == OK ? READ_START : READ_WARM);
 	} else if (err) {
 		set_log_error(item, err);

@@ -63,7 +63,8 @@ struct share_partition {
 
 	bool reading;			/* a call reads its log; the others wait for that */
 	uint32_t record_bytes;		/* a recent average, which sizes the reads */
-	int64_t search_from;		/* where the search for the start offset by time continues */
+	int64_t search_from;		/* where the search for the start offset by time continues, */
+	int64_t search_timestamp;	/* and what it looks for; 0: it has not begun */
 };
 
 struct session_partition {

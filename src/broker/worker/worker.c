@@ -9,6 +9,7 @@
 #include "broker/worker/api/fetch_session.h"
 #include "broker/forward.h"
 #include "broker/limit.h"
+#include "broker/tier_client.h"
 #include "broker/worker/relay.h"
 #include "broker/worker/txn_verify.h"
 #include "wire/codec.h"
@@ -260,6 +261,7 @@ int worker_start(struct role_env *env)
 		name[sizeof name - 2] = (char)('0' + i);
 		w->groups[i] = relay_new(w, name, FORWARD_GROUPS_MAX);
 	}
+	w->tier = tier_client_new(env, fire_slot, &w->waits);
 	loop->calls->turn_hook(loop, on_turn, w);
 	w->tick.fire = on_tick;
 	w->tick.user = w;
@@ -280,6 +282,7 @@ void worker_free(struct role_env *env)
 	for (int i = 0; i < env->groups; i++)
 		relay_free(w->groups[i]);
 	relay_free(w->agent);
+	tier_client_free(w->tier);
 	fetch_cache_free(w->sessions);
 	codec_free(w->codec);
 	codec_free(w->work_codec);

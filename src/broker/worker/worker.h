@@ -28,6 +28,7 @@ struct fetch;
 struct fetch_cache;
 struct part_batch;
 struct relay;
+struct tier_client;
 
 #define WORKER_CREATING 64		/* names of topics whose creation was asked for lately */
 
@@ -90,6 +91,7 @@ struct worker {
 	unsigned ticks;
 	struct relay *agent;
 	struct relay *groups[PROC_GROUPS_MAX];
+	struct tier_client *tier;
 	struct verification *verifications;	/* txn_verify.c; those that are not sent yet come first */
 	uint32_t verification_correlation;
 	struct loop_timer tick;		/* heartbeat, image, retries of what was parked on a lock */

@@ -112,7 +112,7 @@ static void send_reply(struct fetch *f, struct reply *r)
 struct warm {
 	struct disk_op op;
 	struct fetch *f;
-	uint32_t slot;
+	uint32_t slot;			/* PART_SLOT_NONE: the file is no replica's */
 	int64_t offset;			/* of the fetch */
 	struct part_range hold;		/* of a cold header; file -1: the reply holds its own */
 };
@@ -125,10 +125,9 @@ static void on_warm(struct disk_op *op, int err)
 
 	if (wm->hold.file >= 0)
 		part_range_release(w->env->table, &wm->hold);
-	if (err != OK) {
-		f->failed = true;
+	f->failed |= err != OK;
+	if (err != OK && wm->slot != PART_SLOT_NONE)
 		part_report_unreadable(w->env->table, wm->slot, wm->offset);
-	}
 	if (--f->warming > 0)
 		return;
 	if (!f->reply && !f->q->conn) {
@@ -158,7 +157,8 @@ bool fetch_warm_up(struct fetch *f, const struct fetch_want *want, const struct 
 
 	if (!wm)
 		return false;
-	*wm = (struct warm){ .f = f, .slot = g->slot, .offset = want->offset, .hold = *range };
+	*wm = (struct warm){ .f = f, .slot = g->tiered ? PART_SLOT_NONE : g->slot, .offset = want->offset,
+			     .hold = *range };
 	if (!hold)
 		wm->hold.file = -1;
 	wm->op = (struct disk_op){ .what = DISK_WARM, .file = range->file, .off = range->off,

@@ -4,13 +4,16 @@
  * A search by time may have to read a batch from the disk: partitions are served one after the other, at
  * most one batch of a request is in memory; what is cold or large is read off the loop, and what is compressed
  * or large is searched there. A request that takes longer than its share of a turn goes on in the next one.
+ * A search that waits for tiered data is passed over, so that those of all partitions wait at the same time.
  */
 #include <stddef.h>
 #include <stdlib.h>
 
+#include "broker/tier_read.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/worker.h"
 #include "part/recovery/damage.h"
+#include "part/tiered_reads.h"
 #include "wire/batch.h"
 #include "wire/codec.h"
 #include "wire/kafka_api.h"
@@ -30,6 +33,8 @@
 #define BATCHES_MAX ((uint64_t)64 << 20)	/* in memory, of all requests, or one */
 #define TURN_US 1000u			/* of all requests together */
 #define ROOM_US 2000u			/* until the next look whether there is room for a batch */
+#define TIER_POLL_US 5000U		/* until searches that wait for tiered data are looked at again, */
+#define TIER_POLL_EACH_US 50U		/* and for each of them */
 
 typedef struct list_offsets_response_list_offsets_topic_response topic_answer;
 typedef struct list_offsets_response_list_offsets_partition_response part_answer;
@@ -45,6 +50,7 @@ struct item {
 	int32_t max_offsets;		/* version 0: how many the response may list */
 	int64_t log_start, log_end;	/* as its client may see them */
 	bool twice, again;		/* again: answered with the one before it */
+	bool waits, done;		/* for tiered data, after this pass; in an earlier pass */
 	part_answer *a;
 };
 
@@ -54,6 +60,7 @@ struct list {
 	struct list_offsets_response a;
 	struct item *items;
 	uint32_t n, next;
+	uint32_t waiting;		/* items of this pass */
 	/* the search that is running */
 	uint32_t slot;
 	int64_t from;			/* records below it are not looked at */
@@ -121,6 +128,8 @@ static int32_t epoch_at(struct list *l, uint32_t slot, const struct part_view *v
 
 	if (offset >= v->end)
 		return v->leader_epoch;		/* what comes next there is this leader's */
+	if (offset < v->local_log_start)
+		return part_epoch_at(env->table, slot, offset);
 	int err = part_read(env->table, slot, v, offset, v->end, 0, true, &r);
 	if (err != OK && err != E_AGAIN)
 		return -1;
@@ -276,20 +285,59 @@ static void not_found(struct list *l)
 	l->go_on = true;
 }
 
+static void wait_for_tier(struct list *l, struct item *it)
+{
+	struct worker *w = l->q->w;
+	uint64_t timeout_ms = l->m->timeout_ms > 0 ? (uint64_t)l->m->timeout_ms : w->limits.tier_search_timeout_ms;
+
+	if ((worker_now_us(w) - l->q->start_us) / 1000 >= timeout_ms || w->draining) {
+		it->a->error_code = w->draining ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_REQUEST_TIMED_OUT;
+		return;
+	}
+	it->waits = true;
+	l->waiting++;
+}
+
+/* As part_find_time(), over both tiers. Sets l->from and l->range. */
+static int find_batch(struct list *l, const struct uuid *topic_id, const struct part_view *v)
+{
+	struct item *it = &l->items[l->next];
+	struct part_table *table = l->q->w->env->table;
+	bool has_tier = v->log_start < v->local_log_start;
+
+	if (it->ts == MAX_TIMESTAMP && !has_tier && it->youngest > v->max_timestamp)
+		it->youngest = v->max_timestamp;
+	int64_t ts = it->ts == MAX_TIMESTAMP ? it->youngest : it->ts;
+
+	l->from = it->from > v->log_start ? it->from : v->log_start;
+	if (ts < 0)
+		return E_NOENT;
+	struct tier_query query = { l->q->w->tier, l->slot, *topic_id, it->partition, v, l->from };
+
+	if (l->from < v->local_log_start)
+		return tier_find_time(&query, ts, &l->range);
+	int err = part_find_time(table, l->slot, v, ts, l->from, v->end, &l->range);
+
+	if (!part_is_below_local_start(table, l->slot, l->from))
+		return err;
+	if (err == OK || err == E_AGAIN)
+		part_range_release(table, &l->range);
+	return E_CONFLICT;		/* segments may have been skipped that have just left the disk */
+}
+
 /* False: the answer comes from on_read(), on_warm(), on_time() or find_done(). */
-static bool search(struct list *l, const struct part_view *v)
+static bool search(struct list *l, const struct uuid *topic_id, const struct part_view *v)
 {
 	struct item *it = &l->items[l->next];
 	struct role_env *env = l->q->w->env;
-	int64_t ts = it->ts;
+	int err = find_batch(l, topic_id, v);
 	size_t len;
 
-	if (ts == MAX_TIMESTAMP)
-		ts = it->youngest = it->youngest < v->max_timestamp ? it->youngest : v->max_timestamp;
-
-	l->from = it->from > v->log_start ? it->from : v->log_start;
-	int err = ts < 0 ? E_NOENT : part_find_time(env->table, l->slot, v, ts, l->from, v->end, &l->range);
-
+	if (err == E_CONFLICT || (err == OK && l->range.len == 0 && l->from < v->local_log_start &&
+				  l->range.next_offset <= l->from)) {
+		wait_for_tier(l, it);
+		return true;
+	}
 	if (err == OK && l->range.passed > it->passed)
 		it->passed = l->range.passed;
 	if (err == OK && l->range.len == 0 && l->range.next_offset >= 0) {	/* there is more */
@@ -335,6 +383,17 @@ static bool search(struct list *l, const struct part_view *v)
 	it->a->error_code = KAFKA_KAFKA_STORAGE_ERROR;
 	search_over(l);
 	return true;
+}
+
+/* [KIP-1005, KIP-1023] */
+static void set_tier_offset(struct list *l, struct item *it, const struct part_view *v)
+{
+	bool has_records = v->tier_end > v->tier_start && v->tier_end > v->log_start;
+	int64_t offset = it->ts == LAST_TIERED ? v->tier_end - 1 : has_records ? v->tier_end : v->log_start;
+
+	if (it->ts == LAST_TIERED && !has_records)
+		return;
+	set(l, it, offset, -1, offset < v->end ? part_epoch_at(l->q->w->env->table, l->slot, offset) : v->leader_epoch);
 }
 
 /* False: not finished; run() goes on with the next one later. */
@@ -387,11 +446,13 @@ static bool one(struct list *l)
 	case EARLIEST_LOCAL:
 		set(l, it, v.local_log_start, -1, epoch_at(l, l->slot, &v, v.local_log_start));
 		return true;
-	case LAST_TIERED:		/* nothing is tiered */
+	case LAST_TIERED:
 	case PENDING_UPLOAD:
+		if (place.topic.conf.tiered)
+			set_tier_offset(l, it, &v);
 		return true;
 	default:
-		return search(l, &v);
+		return search(l, &place.topic.id, &v);
 	}
 }
 
@@ -436,8 +497,17 @@ static bool list_old_style_offsets(struct list *l)
 static void run(struct list *l)
 {
 	for (; l->next < l->n && l->q->conn; step(l))
-		if (turn_over(l) || !one(l))
+		if (!l->items[l->next].done && (turn_over(l) || !one(l)))
 			return;
+	if (l->q->conn && l->waiting > 0) {
+		go_on_in(l, TIER_POLL_US + (uint64_t)l->waiting * TIER_POLL_EACH_US);
+		l->next = l->waiting = 0;
+		for (uint32_t i = 0; i < l->n; i++) {
+			l->items[i].done = !l->items[i].waits;
+			l->items[i].waits = false;
+		}
+		return;
+	}
 	if (!l->q->conn)
 		req_no_answer(l->q);
 	else if (l->q->version == 0 && !list_old_style_offsets(l))

@@ -55,6 +55,7 @@ struct fetch_got {			/* what became of it */
 	bool redirected;		/* the consumer is to read from read_replica */
 	int32_t read_replica;
 	struct part_range range;	/* len 0: no records */
+	bool tiered;			/* the range is of the tier's cache, not of the replica */
 	const uint8_t *copy;		/* NULL, or the range's bytes; it holds no file then */
 	bool has_records;		/* fetch_encode() gave the range to the reply */
 	const struct part_aborted *aborted;	/* transactions with records in the range */

@@ -1,6 +1,7 @@
 /* fetch_read.c - what a Fetch finds in each of its partitions. See fetch_read.h. */
 #include "broker/worker/api/fetch_read.h"
 
+#include "broker/tier_read.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/fetch_convert.h"
 #include "broker/worker/api/guard.h"
@@ -9,6 +10,7 @@
 #include "part/recovery/damage.h"
 #include "part/compaction/purge.h"
 #include "part/recent.h"
+#include "part/tiered_reads.h"
 #include "wire/kafka_error.h"
 
 /* A range up to this size is copied: sendfile would cost more, with its own system calls and packets. */
@@ -97,17 +99,26 @@ static uint64_t counts(const struct fetch_want *want, const struct part_range *r
 	return range->next_offset < want->limit && want->max_bytes > range->len ? want->max_bytes : range->len;
 }
 
+static struct tier_query tier_query_of(const struct fetch *f, const struct fetch_want *want,
+				       const struct uuid *topic_id, const struct part_view *v)
+{
+	return (struct tier_query){ f->q->w->tier, want->slot, *topic_id, want->partition, v, want->offset };
+}
+
 /* What a read_committed consumer must skip in the range. */
 static int find_aborted(struct fetch *f, const struct fetch_want *want, struct fetch_got *g, const struct part_view *v)
 {
 	struct part_table *table = f->q->w->env->table;
+	struct tier_query query = tier_query_of(f, want, &g->topic_id, v);
 	struct part_aborted *found = NULL;
+	int64_t to = g->range.next_offset;
 	int err = E_LIMIT;
 
 	for (uint32_t max = 0; err == E_LIMIT; max = max ? max * 8 : 16) {
 		if (max > 0 && !(found = arena_array(&f->q->arena, max, sizeof *found)))
 			break;
-		err = part_aborted(table, g->slot, v, want->offset, g->range.next_offset, found, max, &g->aborted_n);
+		err = g->tiered ? tier_read_aborted(&query, to, found, max, &g->aborted_n) :
+				  part_aborted(table, g->slot, v, want->offset, to, found, max, &g->aborted_n);
 	}
 	g->aborted = found;
 	return err;
@@ -142,6 +153,47 @@ static uint64_t bytes_left(const struct fetch *f, const struct fetch_want *want)
 	return extra && left < EXTRA_BYTES ? EXTRA_BYTES : left;
 }
 
+/* Errors as part_read(); on OK and E_AGAIN the range is to be released. */
+static int find_range(struct fetch *f, const struct fetch_want *want, struct fetch_got *g, const struct part_view *v,
+		      uint32_t room, bool first)
+{
+	struct part_table *table = f->q->w->env->table;
+	struct tier_query query = tier_query_of(f, want, &g->topic_id, v);
+	int err = OK;
+
+	g->tiered = want->offset < v->local_log_start;
+	if (g->tiered)
+		err = tier_read(&query, want->limit, room, first, &g->range);
+	else if (!copy_range(f, want, g, v, room))
+		err = part_read(table, g->slot, v, want->offset, want->limit, room, first, &g->range);
+	if (err != OK || !f->committed || f->replica_id >= 0 || g->range.len == 0)
+		return err;
+	err = find_aborted(f, want, g, v);
+	if (err == OK && !g->tiered && part_is_below_local_start(table, g->slot, want->offset))
+		err = E_RANGE;		/* the index of aborted transactions may have gone with its segment */
+	if (err != OK)
+		part_range_release(table, &g->range);
+	return err;
+}
+
+static void fail_range(struct fetch *f, const struct fetch_want *want, struct fetch_got *g, int err)
+{
+	bool at_once = f->at_once;
+
+	g->range.len = 0;
+	g->copy = NULL;
+	if (g->tiered) {
+		/* Not at once: some clients would ask again without a pause, and the store may be back in time. */
+		set_error(f, g, KAFKA_KAFKA_STORAGE_ERROR);
+		f->at_once = at_once;
+	} else if (part_is_below_local_start(f->q->w->env->table, g->slot, want->offset)) {
+		/* Retention was faster than this look. The next request learns whether the store has the records. */
+		f->at_once = true;
+	} else {
+		set_error(f, g, api_part_error(f->q->w, g->slot, err));
+	}
+}
+
 static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_got *g, const struct part_view *v)
 {
 	uint64_t left = bytes_left(f, want);
@@ -152,8 +204,7 @@ static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_go
 	want->keeps_up |= want->offset >= want->limit;
 	if (want->offset >= want->limit || (!first && room == 0))
 		return;
-	int err = copy_range(f, want, g, v, room) ? OK :
-		  part_read(f->q->w->env->table, g->slot, v, want->offset, want->limit, room, first, &g->range);
+	int err = find_range(f, want, g, v, room, first);
 
 	if (err == E_AGAIN) {
 		/* WHY not all: of a thousand partitions it is a GB, and what others want from the disk waits for it. */
@@ -169,17 +220,13 @@ static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_go
 		g->range.len = 0;
 		return;
 	}
-	if (err == OK && f->committed && f->replica_id < 0 && g->range.len > 0 &&
-	    (err = find_aborted(f, want, g, v)) != OK)
-		part_range_release(f->q->w->env->table, &g->range);
 	if (err != OK) {
-		g->range.len = 0;
-		set_error(f, g, api_part_error(f->q->w, g->slot, err));
+		fail_range(f, want, g, err);
 		return;
 	}
 	f->bytes += g->range.len;
 	want->keeps_up = g->range.len > 0 && g->range.next_offset >= want->limit;
-	want->there = counts(want, &g->range);
+	want->there = g->tiered && g->range.len == 0 ? 0 : counts(want, &g->range);
 	f->there += want->there;
 }
 
@@ -257,6 +304,11 @@ static void serve_follower(struct fetch *f, uint32_t i, const struct part_view *
 		restart_follower(f, g, v);
 		return;
 	}
+	if (want->offset < v->local_log_start && f->m->max_bytes != 0) {
+		set_error(f, g, KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE);
+		g->log_start = v->log_start;
+		return;
+	}
 	if (!record_progress(f, i) || f->m->max_bytes == 0)
 		return;
 	f->at_once |= follower_has_news(f, want, v);
@@ -293,7 +345,7 @@ static void serve_consumer(struct fetch *f, uint32_t i, const struct part_view *
 /* Clients retry a storage error silently. That is right while another replica can take over, and endless otherwise. */
 static void expose_damage(struct fetch *f, struct fetch_got *g, const struct api_place *place)
 {
-	if (g->error == KAFKA_KAFKA_STORAGE_ERROR && place->part.isr_n <= 1 &&
+	if (g->error == KAFKA_KAFKA_STORAGE_ERROR && !g->tiered && place->part.isr_n <= 1 &&
 	    part_damage_state(f->q->w->env->table, g->slot) == PART_DAMAGE_CONFIRMED)
 		g->error = KAFKA_CORRUPT_MESSAGE;
 }
@@ -408,5 +460,10 @@ bool fetch_is_worth_a_look(struct fetch *f, struct fetch_want *want)
 		return true;
 	if (v.log_start > want->offset || v.end < want->offset)
 		return true;
+	if (want->offset < v.local_log_start) {
+		struct tier_query query = tier_query_of(f, want, &place.topic.id, &v);
+
+		return f->replica_id >= 0 || tier_is_readable(&query);
+	}
 	return limit_of(f, &v) > want->limit && reaches_min_bytes(f, want, &v);
 }

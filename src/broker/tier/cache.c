@@ -1,0 +1,508 @@
+/* cache.c - see cache.h: which runs are downloaded next, and which are evicted for them. */
+#include "broker/tier/cache.h"
+
+#include "base/conf.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "broker/limit.h"
+#include "broker/throttle.h"
+#include "broker/tier/cache_download.h"
+#include "broker/tier/read_failure.h"
+
+#define FILES_MAX 2048
+#define MEMORY_BYTES_MAX ((uint64_t)16 << 20)	/* of the files' blocks and aborted transactions */
+#define DOWNLOADS_MAX 32
+#define DOWNLOADS_AHEAD_MAX 28		/* the rest is kept for readers that wait */
+#define WINDOW_MAX 28			/* runs that are read ahead of one reader */
+#define FREE_SPACE_SHARE 4		/* the cache takes at most a quarter of what the disk has left, */
+#define VOLUME_SHARE 10			/* and a tenth of log.dirs.max.bytes */
+#define SEARCH_LEASE_US 250000
+#define AHEAD_LEASE_US 10000000
+/* A finished run is removed before the kernel would write it to the disk, where it would compete with the logs. */
+#define KEEP_FINISHED_US 15000000
+#define KEEP_US 300000000
+#define TICK_US 100000
+#define IDLE_TICK_US 1000000
+
+enum run_state { RUN_QUEUED, RUN_LOADING, RUN_READY };
+
+struct cached_run {
+	struct tier_cache *cache;
+	struct tier_key key;
+	struct tier_run run;
+	struct tier_file file;
+	enum run_state state;
+	bool requested;			/* by a reader; otherwise it is read ahead */
+	bool finished;			/* its last reader has gone on to the next run */
+	uint32_t window;		/* of that reader */
+	uint64_t lease_us;		/* counts from used_us */
+	uint64_t used_us;
+	struct tier_cache_wait *waiting;
+	struct tier_download *download;
+	struct cached_run *next;	/* in the order in which they were added */
+};
+
+struct tier_cache {
+	struct role_env *env;
+	const struct uuid *cluster_id;
+	struct cached_run *runs;
+	uint64_t size;			/* the setting */
+	uint64_t volume_bytes, rate;	/* 0: no limit */
+	uint64_t capacity;
+	uint64_t bytes, memory_bytes;	/* of the runs that are not queued */
+	uint32_t files_n, downloads_n;
+	_Atomic uint64_t paid_until_us;
+	uint64_t measured_us;
+	uint64_t next_failure_log_us, next_disk_log_us, next_wait_log_us;
+	bool ticking;			/* the timer is set */
+	struct loop_timer timer;
+};
+
+static void schedule(struct tier_cache *c);
+
+static uint64_t now_us(const struct tier_cache *c)
+{
+	return c->env->clock->mono_us(c->env->clock);
+}
+
+static void count(const struct tier_cache *c, enum counter counter, uint64_t n)
+{
+	atomic_fetch_add_explicit(&bell_counters(c->env->bells, c->env->proc)[counter], n, memory_order_relaxed);
+}
+
+static void set_bytes(struct tier_cache *c, uint64_t bytes)
+{
+	c->bytes = bytes;
+	atomic_store(bell_word(c->env->bells, BELL_TIER_CACHE_BYTES), bytes);
+}
+
+/* ---- runs ----------------------------------------------------------------------------------- */
+
+static bool is_of_partition(const struct cached_run *r, const struct tier_key *key)
+{
+	return r->key.partition == key->partition && uuid_eq(&r->key.topic_id, &key->topic_id);
+}
+
+static struct cached_run *find_run(const struct tier_cache *c, const struct tier_run_ref *ref)
+{
+	struct cached_run *r = c->runs;
+
+	while (r && !(r->run.start == ref->run->start && tier_name_eq(r->key.name, ref->key.name) &&
+		      is_of_partition(r, &ref->key)))
+		r = r->next;
+	return r;
+}
+
+static void name_file(const struct tier_cache *c, struct cached_run *r)
+{
+	struct text t = text_open(r->file.name, sizeof r->file.name);
+	char key[TIER_KEY_MAX];
+
+	tier_key_format(c->cluster_id, &r->key, key);
+	for (const char *p = strchr(key, '/') + 1; *p; p++)
+		text_put(&t, *p == '/' ? "-" : p, 1);
+	text_add(&t, ".");
+	text_i64(&t, (int64_t)r->run.position);
+}
+
+static bool overlaps(const struct tier_aborted *txn, const struct tier_run *run)
+{
+	return txn->first_offset < run->end && txn->last_offset >= run->start;
+}
+
+static void copy_aborted(struct tier_file *file, const struct tier_run_ref *ref)
+{
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < ref->footer->aborted_n; i++)
+		n += overlaps(&ref->footer->aborted[i], ref->run);
+	file->aborted = n > 0 ? mem_alloc(n * sizeof *file->aborted) : NULL;
+	for (uint32_t i = 0; file->aborted_n < n; i++)
+		if (overlaps(&ref->footer->aborted[i], ref->run))
+			file->aborted[file->aborted_n++] = ref->footer->aborted[i];
+}
+
+static struct cached_run *add_run(struct tier_cache *c, const struct tier_run_ref *ref)
+{
+	struct cached_run **link = &c->runs;
+	struct cached_run *r = mem_alloc(sizeof *r);
+
+	*r = (struct cached_run){
+		.cache = c, .key = ref->key, .run = *ref->run, .used_us = now_us(c),
+		.file = { .start = ref->run->start, .end = ref->run->end, .bytes = ref->run->bytes },
+	};
+	name_file(c, r);
+	copy_aborted(&r->file, ref);
+	while (*link)
+		link = &(*link)->next;
+	*link = r;
+	return r;
+}
+
+static void free_run(struct cached_run *r)
+{
+	tier_file_release(&r->file);
+	mem_free(r->download);
+	mem_free(r);
+}
+
+static void remove_run(struct cached_run *r)
+{
+	struct tier_cache *c = r->cache;
+	struct cached_run **link = &c->runs;
+	struct log_path path;
+
+	while (*link != r)
+		link = &(*link)->next;
+	*link = r->next;
+	if (r->state == RUN_READY) {
+		tier_file_path(&path, c->env->log_dir, r->file.name);
+		(void)c->env->disk->calls->unlink(c->env->disk, path.s);
+		c->memory_bytes -= tier_file_memory_bytes(&r->file);
+	}
+	if (r->state != RUN_QUEUED) {
+		set_bytes(c, c->bytes - r->run.bytes);
+		c->files_n--;
+	}
+	free_run(r);
+}
+
+static bool is_leased(const struct cached_run *r, uint64_t now)
+{
+	return r->state != RUN_READY || (!r->finished && now - r->used_us < r->lease_us);
+}
+
+/* ---- room ----------------------------------------------------------------------------------- */
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static uint64_t written_bytes(const struct tier_cache *c)
+{
+	uint64_t bytes = c->bytes;
+
+	for (const struct cached_run *r = c->runs; r; r = r->next)
+		if (r->state == RUN_LOADING)
+			bytes -= r->run.bytes - r->download->received;
+	return bytes;
+}
+
+static void measure_capacity(struct tier_cache *c)
+{
+	struct role_env *env = c->env;
+	struct disk_space space;
+
+	if (c->measured_us != 0 && now_us(c) - c->measured_us < TICK_US)
+		return;
+	c->measured_us = now_us(c);
+	c->capacity = c->volume_bytes > 0 ? smaller(c->size, c->volume_bytes / VOLUME_SHARE) : c->size;
+	if (env->disk->calls->space(env->disk, env->log_dir, &space) == OK)
+		c->capacity = smaller(c->capacity, (space.free_bytes + written_bytes(c)) / FREE_SPACE_SHARE);
+	if (atomic_load(bell_word(env->bells, BELL_OVER_LIMIT)))
+		c->capacity = 0;
+}
+
+static bool has_room(const struct tier_cache *c, uint64_t bytes)
+{
+	return c->files_n == 0 ||
+	       (c->bytes + bytes <= c->capacity && c->files_n < FILES_MAX && c->memory_bytes < MEMORY_BYTES_MAX);
+}
+
+static bool has_room_ahead(const struct tier_cache *c, uint64_t bytes)
+{
+	uint64_t now = now_us(c);
+	uint32_t n = 0;
+
+	for (const struct cached_run *r = c->runs; r; r = r->next)
+		if (!r->requested && is_leased(r, now)) {
+			bytes += r->run.bytes;
+			n++;
+		}
+	return bytes <= c->capacity / 2 && n < FILES_MAX / 2;
+}
+
+/* Finished runs go first, and of each kind the least recently used. NULL: all are leased. */
+static struct cached_run *choose_victim(const struct tier_cache *c)
+{
+	uint64_t now = now_us(c);
+	struct cached_run *victim = NULL;
+	struct cached_run *farthest_ahead = NULL;
+
+	for (struct cached_run *r = c->runs; r; r = r->next) {
+		if (r->state == RUN_READY && !r->requested)
+			farthest_ahead = r;
+		if (!is_leased(r, now) &&
+		    (!victim || (r->finished != victim->finished ? r->finished : r->used_us < victim->used_us)))
+			victim = r;
+	}
+	/* Read-ahead has more than its share only after the capacity has shrunk. */
+	return victim || has_room_ahead(c, 0) ? victim : farthest_ahead;
+}
+
+static bool make_room(struct tier_cache *c, uint64_t bytes)
+{
+	struct cached_run *victim;
+
+	while (!has_room(c, bytes) && (victim = choose_victim(c)) != NULL)
+		remove_run(victim);
+	return has_room(c, bytes);
+}
+
+static void remove_unused(struct tier_cache *c)
+{
+	uint64_t now = now_us(c);
+
+	for (struct cached_run *r = c->runs, *next; r; r = next) {
+		uint64_t keep_us = r->state == RUN_QUEUED ? AHEAD_LEASE_US : r->finished ? KEEP_FINISHED_US : KEEP_US;
+
+		next = r->next;
+		if (r->state != RUN_LOADING && !r->waiting && now - r->used_us >= keep_us)
+			remove_run(r);
+	}
+}
+
+/* ---- downloads ------------------------------------------------------------------------------ */
+
+static void end_waits(struct cached_run *r, const struct tier_file *file)
+{
+	while (r->waiting) {
+		struct tier_cache_wait *wait = r->waiting;
+
+		r->waiting = wait->next;
+		wait->done(wait, file);
+	}
+}
+
+static void fail_download(struct cached_run *r)
+{
+	static const struct limit disk = {
+		COUNT_TIER_FETCH_ERRORS, 2, "tiered data could not be written to its cache in the log directory",
+		"Consumers of old data wait until the disk has room for it."
+	};
+	struct tier_cache *c = r->cache;
+	const struct tier_download *d = r->download;
+
+	if (d->fault == TIER_FAULT_DISK)
+		limit_report(c->env, &disk, &c->next_disk_log_us, err_text(d->err));
+	else
+		tier_report_read_failure(c->env, &c->next_failure_log_us, &d->op, d->err, d->fault == TIER_FAULT_BYTES);
+	end_waits(r, NULL);
+	remove_run(r);
+}
+
+static void on_downloaded(struct tier_download *d)
+{
+	struct cached_run *r = d->user;
+	struct tier_cache *c = r->cache;
+
+	c->downloads_n--;
+	if (d->fault != TIER_FAULT_NONE) {
+		fail_download(r);
+	} else {
+		mem_free(d);
+		r->download = NULL;
+		r->state = RUN_READY;
+		r->used_us = now_us(c);
+		c->memory_bytes += tier_file_memory_bytes(&r->file);
+		count(c, COUNT_TIER_FETCH_BYTES, r->run.bytes);
+		end_waits(r, &r->file);
+	}
+	schedule(c);
+}
+
+static void start_download(struct tier_cache *c, struct cached_run *r)
+{
+	struct tier_download *d = mem_alloc(sizeof *d);
+
+	*d = (struct tier_download){ .env = c->env, .run = r->run, .file = &r->file, .done = on_downloaded, .user = r };
+	tier_key_format(c->cluster_id, &r->key, d->key);
+	r->download = d;
+	r->state = RUN_LOADING;
+	set_bytes(c, c->bytes + r->run.bytes);
+	c->files_n++;
+	if (!tier_download_start(d)) {
+		fail_download(r);
+		return;
+	}
+	c->downloads_n++;
+	count(c, COUNT_TIER_FETCH_REQUESTS, 1);
+	throttle_charge(&c->paid_until_us, c->rate, r->run.bytes, now_us(c));
+}
+
+static struct cached_run *next_queued(const struct tier_cache *c)
+{
+	struct cached_run *ahead = NULL;
+
+	for (struct cached_run *r = c->runs; r; r = r->next) {
+		if (r->state == RUN_QUEUED && r->requested)
+			return r;
+		if (r->state == RUN_QUEUED && !ahead)
+			ahead = r;
+	}
+	return ahead;
+}
+
+static void report_wait(struct tier_cache *c)
+{
+	static const struct limit limit = {
+		COUNT_LIMIT_TIER_CACHE, 1, "readers of tiered data wait for room in its cache",
+		"If they are too slow, raise rsm.config.fetch.chunk.cache.size."
+	};
+
+	limit_report(c->env, &limit, &c->next_wait_log_us, NULL);
+}
+
+static void schedule(struct tier_cache *c)
+{
+	uint64_t delay_us = IDLE_TICK_US;
+	struct cached_run *r;
+
+	measure_capacity(c);
+	while ((r = next_queued(c)) != NULL && c->downloads_n < (r->requested ? DOWNLOADS_MAX : DOWNLOADS_AHEAD_MAX)) {
+		uint64_t now = now_us(c);
+		uint64_t open_at_us = throttle_open_at(&c->paid_until_us);
+
+		if (open_at_us > now) {
+			delay_us = smaller(open_at_us - now, IDLE_TICK_US);
+			break;
+		}
+		if (!make_room(c, r->run.bytes)) {
+			if (r->requested)
+				report_wait(c);
+			delay_us = TICK_US;
+			break;
+		}
+		start_download(c, r);
+	}
+	if (c->runs && (delay_us < IDLE_TICK_US || !c->ticking))
+		c->env->loop->calls->timer_set(c->env->loop, &c->timer, delay_us);
+	c->ticking = c->runs != NULL;
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+	struct tier_cache *c = timer->user;
+
+	c->ticking = false;
+	measure_capacity(c);
+	remove_unused(c);
+	make_room(c, 0);
+	schedule(c);
+}
+
+/* ---- readers -------------------------------------------------------------------------------- */
+
+uint32_t tier_cache_finish(struct tier_cache *c, const struct tier_request *request)
+{
+	const struct tier_key key = { .topic_id = request->topic_id, .partition = request->partition };
+	uint32_t window = 1;
+
+	for (struct cached_run *r = c->runs; r; r = r->next)
+		if (r->run.end == request->offset && r->requested && is_of_partition(r, &key)) {
+			r->finished = true;
+			window = r->window > window ? r->window : window;
+		}
+	schedule(c);
+	return window;
+}
+
+uint32_t tier_cache_request(struct tier_cache *c, const struct tier_run_ref *ref, const struct tier_request *request,
+			    uint32_t window, struct tier_cache_wait *wait)
+{
+	struct cached_run *r = find_run(c, ref);
+	bool search = request->timestamp != TIER_ANY_TIME;
+
+	if (r && r->state == RUN_READY && request->reload) {
+		remove_run(r);
+		r = NULL;
+	}
+	if (!r)
+		r = add_run(c, ref);
+	if (window > 0 && r->state != RUN_READY)	/* the window grows for as long as its reader has to wait */
+		window = (uint32_t)smaller(2 * window + 2, WINDOW_MAX);
+	if (window == 0 && !search && r->window == 0)
+		window = 1;
+	if (window > 0)
+		r->window = window;
+	r->lease_us = search && r->window == 0 ? SEARCH_LEASE_US : TIER_LEASE_US;
+	r->used_us = now_us(c);
+	r->requested = true;
+	r->finished = false;
+	wait->next = r->waiting;
+	r->waiting = wait;
+	if (r->state == RUN_READY)
+		end_waits(r, &r->file);
+	schedule(c);
+	return window;
+}
+
+bool tier_cache_read_ahead(struct tier_cache *c, const struct tier_run_ref *ref)
+{
+	struct cached_run *r = find_run(c, ref);
+
+	if (r) {
+		if (!r->requested)
+			r->used_us = now_us(c);
+		return true;
+	}
+	if (!has_room_ahead(c, ref->run->bytes))
+		return false;
+	add_run(c, ref)->lease_us = AHEAD_LEASE_US;
+	schedule(c);
+	return true;
+}
+
+/* ---- start ---------------------------------------------------------------------------------- */
+
+static void remove_old_files(struct role_env *env)
+{
+	struct log_path path;
+	struct buf names;
+
+	tier_file_path(&path, env->log_dir, NULL);
+	if (log_list(env->disk, path.s, &names) != OK)
+		return;
+	for (size_t at = 0; at < names.len; at += strlen((const char *)names.p + at) + 1) {
+		tier_file_path(&path, env->log_dir, (const char *)names.p + at);
+		(void)env->disk->calls->unlink(env->disk, path.s);
+	}
+	buf_release(&names);
+}
+
+struct tier_cache *tier_cache_new(struct role_env *env, const struct uuid *cluster_id)
+{
+	struct tier_cache *c = mem_alloc(sizeof *c);
+	int64_t size = conf_int(env->conf, "rsm.config.fetch.chunk.cache.size");
+
+	c->env = env;
+	c->cluster_id = cluster_id;
+	c->size = size < 0 ? UINT64_MAX : (uint64_t)size;
+	c->timer = (struct loop_timer){ .fire = on_timer, .user = c };
+	remove_old_files(env);
+	set_bytes(c, 0);
+	return c;
+}
+
+void tier_cache_set_limits(struct tier_cache *c, uint64_t rate, uint64_t volume_bytes)
+{
+	if (rate != c->rate)
+		atomic_store(&c->paid_until_us, 0);
+	c->rate = rate;
+	c->volume_bytes = volume_bytes;
+}
+
+void tier_cache_free(struct tier_cache *c)
+{
+	c->env->loop->calls->timer_stop(c->env->loop, &c->timer);
+	while (c->runs) {
+		struct cached_run *r = c->runs;
+
+		c->runs = r->next;
+		if (r->state == RUN_LOADING)
+			c->env->disk->calls->close(c->env->disk, r->download->handle);
+		free_run(r);
+	}
+	mem_free(c);
+}

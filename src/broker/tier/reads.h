@@ -1,0 +1,26 @@
+/* reads.h - serves the requests on tier.sock (broker/tier_protocol.h): finds their runs, and reads ahead. */
+#ifndef BROKER_TIER_READS_H
+#define BROKER_TIER_READS_H
+
+#include "broker/tier/loader.h"
+#include "meta/image.h"
+#include "meta/tiers.h"
+
+struct tier_reads;
+
+struct tier_reads_env {
+	struct role_env *env;
+	struct tier_loader *loader;
+	const struct uuid *cluster_id;	/* needed once find_tier() has found something */
+	/* NULL: not known. The result is read at once. */
+	const struct meta_tier *(*find_tier)(void *ctx, const struct uuid *topic_id, int32_t partition);
+	void *ctx;
+};
+
+struct tier_reads *tier_reads_new(const struct tier_reads_env *env);
+/* After the loop has ended and has closed its connections, and before the loader is freed. */
+void tier_reads_free(struct tier_reads *r);
+void tier_reads_set_limits(struct tier_reads *r, const struct image_limits *limits);
+void tier_reads_peer(struct tier_reads *r, int fd);
+
+#endif

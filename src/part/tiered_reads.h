@@ -1,0 +1,20 @@
+/* tiered_reads.h - what reads of tiered offsets need from the partition table. */
+#ifndef PART_TIERED_READS_H
+#define PART_TIERED_READS_H
+
+#include "part/part.h"
+
+/*
+ * Opens a file that is no replica's as an empty range, which part_range_release() closes. E_LIMIT: descriptors are
+ * short, by the rule of part_read(), in which `urgent` is min_one. Other errors are the disk's.
+ */
+int part_range_open(struct part_table *t, const char *path, bool urgent, struct part_range *ret) MUST_CHECK;
+/*
+ * Whether the offset has left the disk. Ask it after reading by an older view: what was found may be incomplete then,
+ * and an error says nothing about the log.
+ */
+bool part_is_below_local_start(struct part_table *t, uint32_t slot, int64_t offset);
+/* The leader epoch of an offset below the end, by the epoch history; -1: not known. */
+int32_t part_epoch_at(struct part_table *t, uint32_t slot, int64_t offset);
+
+#endif

@@ -1,0 +1,84 @@
+/*
+ * fuzz_tier.c - footers, manifests, keys and batches of tiered storage. The input gets a right trailer, so that its
+ * body is read. What decodes must encode to something that decodes the same, and must be safe to use.
+ */
+#include "base/assert.h"
+#include "base/be.h"
+#include "base/crc32c.h"
+#include "base/mem.h"
+#include "tier/builder.h"
+#include "tier/envelope.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
+
+static void build(const struct tier_footer *previous, const uint8_t *p, size_t n)
+{
+	struct tier_builder *b = tier_builder_new(&(struct tier_build){ .previous = previous, .run_bytes = 100,
+									.start = previous ? previous->end : 0 });
+	struct tier_entry entry;
+	struct tier_footer f;
+	struct buf out;
+
+	buf_init(&out, TIER_FOOTER_BYTES_MAX);
+	if (b && tier_builder_feed(b, p, n) == OK && tier_builder_finish(b, NULL, 0, &out, &entry) == OK) {
+		must(tier_footer_decode(out.p, out.len, &f, &entry.footer_crc) == OK && entry.bytes == n);
+		tier_footer_release(&f);
+	}
+	buf_release(&out);
+	tier_builder_free(b);
+}
+
+static void use_footer(const uint8_t *p, size_t n, struct buf *out)
+{
+	struct tier_footer f;
+	struct tier_footer again;
+	uint32_t crc;
+
+	if (tier_footer_decode(p, n, &f, &crc) != OK)
+		return;
+	must(tier_footer_find_run(&f, f.start) == f.runs);
+	must(tier_footer_find_run(&f, f.end - 1) == &f.runs[f.runs_n - 1]);
+	must(tier_footer_encode(&f, out, &crc) == OK && tier_footer_decode(out->p, out->len, &again, &crc) == OK);
+	must(again.end == f.end && again.aborted_n == f.aborted_n && again.producers_bytes == f.producers_bytes);
+	build(&f, p, n);
+	tier_footer_release(&again);
+	tier_footer_release(&f);
+}
+
+static void use_manifest(const uint8_t *p, size_t n, struct buf *out)
+{
+	struct tier_manifest m;
+	struct tier_manifest again;
+
+	if (tier_manifest_decode(p, n, &m) != OK)
+		return;
+	must(m.start == m.end || tier_manifest_find_older(&m, m.start) || tier_manifest_find_segment(&m, m.start));
+	int err = tier_manifest_drop(&m, m.start + (m.end - m.start) / 2, &m);
+
+	must(err == OK || err == E_AGAIN);
+	must(tier_manifest_encode(&m, m.name, out) == OK && tier_manifest_decode(out->p, out->len, &again) == OK);
+	must(again.start == m.start && tier_manifest_bytes(&again) == tier_manifest_bytes(&m));
+	tier_manifest_release(&again);
+	tier_manifest_release(&m);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
+{
+	struct tier_key key;
+	struct buf out;
+
+	(void)tier_key_parse(&(struct uuid){ { 0 } }, (struct str){ (const char *)p, (int32_t)n }, &key);
+	build(NULL, p, n);
+	if (n < TIER_TRAILER_BYTES)
+		return 0;
+	uint8_t *sealed = memcpy(mem_alloc(n), p, n);
+
+	be32_put(sealed + n - TIER_TRAILER_BYTES, (uint32_t)(n - TIER_TRAILER_BYTES));
+	be32_put(sealed + n - sizeof(uint32_t), crc32c(0, sealed, n - sizeof(uint32_t)));
+	buf_init(&out, TIER_FOOTER_BYTES_MAX);
+	use_footer(sealed, n, &out);
+	use_manifest(sealed, n, &out);
+	buf_release(&out);
+	mem_free(sealed);
+	return 0;
+}
