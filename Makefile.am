@@ -38,6 +38,7 @@ include src/group/local.mk
 include src/txn/local.mk
 include src/client/local.mk
 include src/os/local.mk
+include src/store/local.mk
 include src/quorum/local.mk
 include src/broker/local.mk
 include src/broker/coordinator/local.mk

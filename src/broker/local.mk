@@ -66,6 +66,6 @@ src_broker_libtier_a_SOURCES += %D%/tier/reads.c %D%/tier/reads.h %D%/tier/cache
 sbin_PROGRAMS += moldau-broker
 moldau_broker_SOURCES = %D%/main.c
 moldau_broker_SOURCES += %D%/main_preflight.c %D%/main_resolve.c %D%/main_resolve.h
-moldau_broker_LDADD = $(HOST_LIBS) $(AGENT_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) $(PART_LIBS) $(META_LIBS) \
+moldau_broker_LDADD = $(HOST_LIBS) $(STORE_LIBS) $(AGENT_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) $(PART_LIBS) $(META_LIBS) \
 	$(CLIENT_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(OS_LIBS) $(CONF_LIBS) $(BASE_LIBS) \
 	$(CODEC_LIBS)

@@ -17,7 +17,9 @@
 #include "os/log_os.h"
 #include "os/proc_os.h"
 #include "os/shm_os.h"
+#include "store/check.h"
 
+#define STORE_CHECK_MS 4000
 #define FILES_MIN 512			/* its own descriptors have numbers below that */
 
 /* Where sockets and the partition table live: on a tmpfs, so that they survive the processes. */
@@ -126,6 +128,22 @@ static void say_warning(void *ctx, const char *msg)
 	fprintf(stderr, "moldau-broker: %s\n", msg);
 }
 
+/* Its failure is no error, because init scripts run -n before a start, and a broker must start without its store. */
+static bool check_store(const struct conf *conf)
+{
+	struct store_settings settings;
+	struct store_check check;
+	char err[CONF_ERR_BYTES];
+
+	if (!conf_has_store(conf) || store_settings_read(conf, &settings, err) != OK)
+		return true;
+	store_check_run(&settings, STORE_CHECK_MS, &check);
+	if (check.failed)
+		fprintf(stderr, "moldau-broker: the store of tiered storage does not work: %s. %s\n", check.message,
+			check.hint ? check.hint : "");
+	return !check.failed;
+}
+
 static void count_processes(struct host *h)
 {
 	h->workers = (int)conf_int(h->conf, "workers");
@@ -169,7 +187,8 @@ int main(int argc, char **argv)
 		return st == E_PERM ? SUPER_FAILED : SUPER_USAGE;
 	}
 	if (o.check)
-		return puts("the settings are valid") < 0;
+		return puts(check_store(h.conf) ? "the settings are valid" :
+			    "the settings are valid, but the store failed its check") < 0;
 	count_processes(&h);
 	if (getrlimit(RLIMIT_NOFILE, &lim) == 0) {
 		lim.rlim_cur = lim.rlim_max;

@@ -18,6 +18,7 @@
 #include "os/log_os.h"
 #include "os/net/net_os.h"
 #include "os/shm_os.h"
+#include "store/settings.h"
 
 void host_log_warning(void *ctx, const char *msg)
 {
@@ -154,10 +155,25 @@ static void warn_about_inter_broker_listener(const struct conf *c, host_warning 
 	on_warning(NULL, text);
 }
 
+/* A warning only: a file that was written for Kafka names a plugin's store, and has always been accepted. */
+static void warn_about_missing_store(const struct conf *c, host_warning *on_warning)
+{
+	char text[CONF_ERR_BYTES];
+
+	if (conf_has_store(c) || !(conf_bool(c, "remote.log.storage.system.enable") ||
+				   conf_is_set(c, "rsm.config.storage.s3.bucket.name")))
+		return;
+	snprintf(text, sizeof text, "Tiered storage is off. %s", store_settings_missing(c));
+	on_warning(NULL, text);
+}
+
 static int finish(struct host *h, char *err)
 {
+	struct store_settings store;
 	int st = conf_check(h->conf, err);
 
+	if (st == OK && conf_has_store(h->conf))
+		st = store_settings_read(h->conf, &store, err);
 	if (st == OK)
 		st = check_quorum(h->conf, err);
 	if (st == OK)
@@ -195,6 +211,7 @@ int host_settings(struct host *h, host_warning *on_warning, char *err)
 	if (st == OK && on_warning) {
 		warn_about_host_name(h->conf, on_warning);
 		warn_about_inter_broker_listener(h->conf, on_warning);
+		warn_about_missing_store(h->conf, on_warning);
 	}
 	return st == OK ? finish(h, err) : st;
 }

@@ -39,6 +39,7 @@
 #include "os/shm_os.h"
 #include "os/crypto/tls_os.h"
 #include "os/work_os.h"
+#include "store/open.h"
 
 #define WARM_THREADS 8
 #define SYNC_THREADS 16
@@ -342,6 +343,15 @@ static uint64_t usable_memory(struct conf *c)
 	return configured > 0 && (uint64_t)configured < available ? (uint64_t)configured : available;
 }
 
+static struct store *open_store(struct child *r)
+{
+	struct store_settings settings;
+	char err[CONF_ERR_BYTES];
+
+	must(store_settings_read(r->h->conf, &settings, err) == OK);	/* host_settings() has checked them */
+	return object_store_open(r->loop, &settings);
+}
+
 static void fill_env(struct child *r, unsigned proc)
 {
 	struct host *h = r->h;
@@ -364,6 +374,7 @@ static void fill_env(struct child *r, unsigned proc)
 	env->disk = disk_os_new(r->loop, env->proc == PROC_STORAGE ? SYNC_THREADS : WARM_THREADS);
 	if (strcmp(role, "worker") == 0 || env->proc == PROC_STORAGE || env->proc == PROC_TIER)
 		env->work = work_os_new(r->loop);
+	env->store = env->proc == PROC_TIER ? open_store(r) : NULL;
 	env->lock = lock_os();
 	env->clock = clock_os();
 	env->memory_bytes = env->proc == PROC_STORAGE ? usable_memory(h->conf) : 0;

@@ -393,6 +393,23 @@ static int choose_metrics_port(const struct cli *c)
 
 #define BROKER_SET(broker, ...) (dev_process_arg(broker, "--set"), dev_process_arg(broker, __VA_ARGS__))
 
+/* The store of tiered storage is DIR/tier, unless the user names one. */
+static void add_store(const struct dev *d, const struct cli *c, struct dev_process *broker)
+{
+	char root[TEXT_MAX];
+	const char *set;
+	bool named = false;
+
+	for (int i = 0; (set = cli_values(c, "set", i)) != NULL; i++)
+		named |= sets(set, "rsm.config.storage.root") || sets(set, "rsm.config.storage.s3.bucket.name");
+	BROKER_SET(broker, "remote.log.storage.system.enable=true");
+	if (named)
+		return;
+	snprintf(root, sizeof root, "%s/tier", d->dir);
+	(void)shm_mkdir(root);		/* the tier process reports it if it is missing */
+	BROKER_SET(broker, "rsm.config.storage.root=%s", root);
+}
+
 static bool add_broker(struct dev *d, const struct cli *c, int id)
 {
 	struct dev_process *broker = dev_launcher_add(d->launcher, DEV_BROKER, id);
@@ -415,6 +432,7 @@ static bool add_broker(struct dev *d, const struct cli *c, int id)
 		BROKER_SET(broker, "default.replication.factor=%d", d->brokers < ZONES ? d->brokers : ZONES);
 	if (d->metrics_port)
 		BROKER_SET(broker, "metrics.listeners=127.0.0.%d:%d", id, d->metrics_port);
+	add_store(d, c, broker);
 	for (int i = 0; (set = cli_values(c, "set", i)) != NULL; i++)
 		add_user_setting(broker, id, set);
 	return true;

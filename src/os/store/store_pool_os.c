@@ -1,0 +1,431 @@
+/* store_pool_os.c - see store_pool_os.h. */
+#include "os/store/store_pool_os.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/resource.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "base/mem.h"
+#include "os/clock_os.h"
+#include "os/limit_os.h"
+
+#define STACK_BYTES (1 << 20)
+#define UPLOAD_NICE 5			/* a third of a worker's share when both want the processor */
+#define PIECES_PER_S 10			/* at least, under a rate limit: a connection must not look idle */
+
+enum lane_kind { LANE_GET, LANE_PUT, LANE_OTHER, LANES };
+
+static const unsigned threads_max[LANES] = { [LANE_GET] = 32, [LANE_PUT] = 16, [LANE_OTHER] = 8 };
+
+struct queue {
+	struct store_job *first, **tail;
+};
+
+struct lane {
+	struct pool *pool;
+	struct queue waiting;
+	unsigned threads;
+	struct thread *idle;		/* the last one first: its connection is the most likely to be open */
+};
+
+struct thread {
+	struct lane *lane;
+	struct thread *next_idle;
+	pthread_cond_t wake;
+	struct store_job *job;
+	void *state;			/* the backend's */
+	uint8_t *piece;			/* STORE_PIECE_BYTES, for get.on_data */
+};
+
+struct store_job {
+	struct store_job *next;		/* in lane.waiting or pool.events */
+	struct lane *lane;
+	struct store_op *op;
+	struct thread *thread;		/* NULL: not running */
+	_Atomic bool cancelled;
+	bool finished, piece_is_with_loop;
+	int err;
+	size_t piece_len;
+	uint64_t body_at, body_started_us;
+	uint32_t body_crc;
+};
+
+struct pool {
+	struct store store;		/* first member: the port */
+	struct store_backend *backend;
+	pthread_mutex_t mutex, backend_mutex;
+	struct lane lanes[LANES];
+	struct queue events;		/* jobs that have finished, or have a piece */
+	int event_fd;
+};
+
+static void push(struct queue *queue, struct store_job *job)
+{
+	job->next = NULL;
+	*(queue->first ? queue->tail : &queue->first) = job;
+	queue->tail = &job->next;
+}
+
+static void unlink_job(struct queue *queue, struct store_job *job)
+{
+	struct store_job **link = &queue->first;
+
+	while (*link != job)
+		link = &(*link)->next;
+	*link = job->next;
+	if (!job->next)
+		queue->tail = link;
+}
+
+/* With the mutex held. */
+static void notify_loop(struct store_job *job)
+{
+	struct pool *pool = job->lane->pool;
+	uint64_t one = 1;
+
+	push(&pool->events, job);
+	if (write(pool->event_fd, &one, sizeof one) < 0)
+		must(errno == EAGAIN);
+}
+
+/* With the mutex held. */
+static void finish(struct store_job *job, int err)
+{
+	job->err = err;
+	job->finished = true;
+	job->thread = NULL;
+	notify_loop(job);
+}
+
+/* ---- for backends ---- */
+
+int store_fail(struct store_op *op, int err, const char *hint, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(op->message, sizeof op->message, format, args);
+	va_end(args);
+	op->hint = hint;
+	return err;
+}
+
+bool store_job_is_cancelled(const struct store_job *job)
+{
+	return atomic_load(&job->cancelled);
+}
+
+static uint64_t now_us(void)
+{
+	return clock_os()->mono_us(clock_os());
+}
+
+bool store_job_sleep(struct store_job *job, uint64_t us)
+{
+	pthread_mutex_t *mutex = &job->lane->pool->mutex;
+	struct timespec until;
+
+	clock_gettime(CLOCK_MONOTONIC, &until);
+	us += (uint64_t)until.tv_nsec / 1000;
+	until.tv_sec += (time_t)(us / 1000000);
+	until.tv_nsec = (long)(us % 1000000) * 1000;
+	pthread_mutex_lock(mutex);
+	while (!job->cancelled && pthread_cond_clockwait(&job->thread->wake, mutex, CLOCK_MONOTONIC, &until) == 0)
+		continue;
+	pthread_mutex_unlock(mutex);
+	return !job->cancelled;
+}
+
+void **store_job_thread_state(struct store_job *job)
+{
+	return &job->thread->state;
+}
+
+void store_job_lock(struct store_job *job)
+{
+	pthread_mutex_lock(&job->lane->pool->backend_mutex);
+}
+
+void store_job_unlock(struct store_job *job)
+{
+	pthread_mutex_unlock(&job->lane->pool->backend_mutex);
+}
+
+void store_job_rewind(struct store_job *job)
+{
+	job->body_at = 0;
+	job->body_crc = 0;
+}
+
+/* Waits until these bytes are due, so that the average since the first byte stays within the limit. */
+static bool pace(struct store_job *job, size_t len)
+{
+	uint64_t rate = job->op->put.bytes_per_s, now = now_us();
+
+	if (job->body_at == 0)
+		job->body_started_us = now;
+	uint64_t due = rate > 0 ? job->body_started_us + (job->body_at + len) * 1000000 / rate : 0;
+
+	return due > now ? store_job_sleep(job, due - now) : !job->cancelled;
+}
+
+int store_job_read_body(struct store_job *job, void *buf, size_t cap, size_t *ret_len)
+{
+	struct store_op *op = job->op;
+	const struct store_put *put = &op->put;
+	uint64_t total = put->file_len + put->memory_len, at = job->body_at;
+	uint64_t len = (at < put->file_len ? put->file_len : total) - at;
+
+	if (put->bytes_per_s > 0 && cap > put->bytes_per_s / PIECES_PER_S)
+		cap = put->bytes_per_s / PIECES_PER_S + 1;
+	len = len < cap ? len : cap;
+	if (!pace(job, len))
+		return E_CLOSED;
+	if (at < put->file_len) {
+		ssize_t got = pread(put->file, buf, len, (off_t)(put->file_off + at));
+
+		if (got <= 0)
+			return store_fail(op, E_IO, NULL, "cannot read the local file for %s: %s", op->key,
+					  got < 0 ? strerror(errno) : "it ends too early");
+		len = (uint64_t)got;
+	} else if (len > 0) {
+		memcpy(buf, (const uint8_t *)put->memory + (at - put->file_len), len);
+	}
+	job->body_at += len;
+	job->body_crc = put->has_crc ? crc32c(job->body_crc, buf, len) : 0;
+	if (put->has_crc && job->body_at == total && job->body_crc != put->crc)
+		return store_fail(op, E_IO, NULL, "the local data for %s changed after it was checked", op->key);
+	*ret_len = len;
+	return OK;
+}
+
+void *store_job_room(struct store_job *job, size_t *ret_cap)
+{
+	const struct store_get *get = &job->op->get;
+
+	*ret_cap = get->len - get->ret_len;
+	if (!get->on_data)
+		return (uint8_t *)get->buf + get->ret_len;
+	if (!job->thread->piece)
+		job->thread->piece = mem_alloc(STORE_PIECE_BYTES);
+	if (*ret_cap > STORE_PIECE_BYTES - job->piece_len)
+		*ret_cap = STORE_PIECE_BYTES - job->piece_len;
+	return job->thread->piece + job->piece_len;
+}
+
+bool store_job_received(struct store_job *job, size_t len)
+{
+	struct store_get *get = &job->op->get;
+	pthread_mutex_t *mutex = &job->lane->pool->mutex;
+
+	get->ret_len += len;
+	job->piece_len += get->on_data ? len : 0;
+	if (get->on_data && (job->piece_len == STORE_PIECE_BYTES || get->ret_len == get->len)) {
+		pthread_mutex_lock(mutex);
+		job->piece_is_with_loop = true;
+		notify_loop(job);
+		while (job->piece_is_with_loop)
+			pthread_cond_wait(&job->thread->wake, mutex);
+		pthread_mutex_unlock(mutex);
+		job->piece_len = 0;
+	}
+	return !job->cancelled;
+}
+
+/* ---- threads ---- */
+
+static void assign(struct thread *thread, struct store_job *job)
+{
+	thread->job = job;
+	job->thread = thread;
+}
+
+static void *thread_main(void *arg)
+{
+	struct thread *thread = arg;
+	struct lane *lane = thread->lane;
+	struct pool *pool = lane->pool;
+
+	if (lane == &pool->lanes[LANE_PUT])
+		setpriority(PRIO_PROCESS, (id_t)gettid(), getpriority(PRIO_PROCESS, 0) + UPLOAD_NICE);
+	pthread_mutex_lock(&pool->mutex);
+	for (;;) {
+		while (!thread->job)
+			pthread_cond_wait(&thread->wake, &pool->mutex);
+		struct store_job *job = thread->job;
+
+		pthread_mutex_unlock(&pool->mutex);
+		int err = pool->backend->run(pool->backend, job, job->op);
+
+		pthread_mutex_lock(&pool->mutex);
+		finish(job, err);
+		thread->job = NULL;
+		if (lane->waiting.first) {
+			assign(thread, lane->waiting.first);
+			unlink_job(&lane->waiting, thread->job);
+		} else {
+			thread->next_idle = lane->idle;
+			lane->idle = thread;
+		}
+	}
+	return NULL;
+}
+
+/* Adds an idle thread, if the system allows. It gets no signals but those that it causes. */
+static void start_thread(struct lane *lane)
+{
+	struct thread *thread = mem_alloc(sizeof *thread);
+	sigset_t blocked, before;
+	pthread_attr_t attributes;
+	pthread_t id;
+
+	thread->lane = lane;
+	must(pthread_cond_init(&thread->wake, NULL) == 0 && pthread_attr_init(&attributes) == 0);
+	pthread_attr_setstacksize(&attributes, STACK_BYTES);
+	pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
+	sigfillset(&blocked);
+	sigdelset(&blocked, SIGSYS);
+	sigdelset(&blocked, SIGSEGV);
+	sigdelset(&blocked, SIGBUS);
+	pthread_sigmask(SIG_SETMASK, &blocked, &before);
+	if (pthread_create(&id, &attributes, thread_main, thread) == 0) {
+		lane->threads++;
+		lane->idle = thread;
+	} else {
+		limit_os_report(LIMIT_OS_THREADS);
+		mem_free(thread);
+	}
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	pthread_attr_destroy(&attributes);
+}
+
+/* ---- the port ---- */
+
+static void submit(struct store *store, struct store_op *op)
+{
+	struct pool *pool = (struct pool *)store;
+	bool is_get = op->action == STORE_GET || op->action == STORE_GET_WHOLE;
+	enum lane_kind kind = is_get ? LANE_GET : op->action == STORE_PUT ? LANE_PUT : LANE_OTHER;
+	struct lane *lane = &pool->lanes[kind];
+	struct store_job *job = mem_alloc(sizeof *job);
+
+	must(!op->impl && (op->action == STORE_LIST ? store_is_prefix(op->key) : store_is_key(op->key)));
+	must(op->action != STORE_LIST || (op->list.cap >= 1 && op->list.cap <= STORE_LIST_MAX));
+	must(!is_get || (op->get.len > 0 && (!op->get.on_data || op->action == STORE_GET)));
+	job->lane = lane;
+	job->op = op;
+	op->impl = job;
+	op->hint = NULL;
+	op->message[0] = 0;
+	op->get.ret_len = 0;
+	pthread_mutex_lock(&pool->mutex);
+	if (!lane->idle && lane->threads < threads_max[kind])
+		start_thread(lane);
+	if (lane->idle) {
+		assign(lane->idle, job);
+		lane->idle = lane->idle->next_idle;
+		pthread_cond_signal(&job->thread->wake);
+	} else if (lane->threads > 0) {
+		push(&lane->waiting, job);
+	} else {
+		finish(job, store_fail(op, E_IO, "Raise the limit of processes.", "no thread can be started"));
+	}
+	pthread_mutex_unlock(&pool->mutex);
+}
+
+static void cancel(struct store *store, struct store_op *op)
+{
+	struct pool *pool = (struct pool *)store;
+	struct store_job *job = op->impl;
+
+	if (!job)
+		return;
+	pthread_mutex_lock(&pool->mutex);
+	job->cancelled = true;
+	if (job->thread) {
+		pthread_cond_signal(&job->thread->wake);
+	} else if (!job->finished) {
+		unlink_job(&job->lane->waiting, job);
+		finish(job, E_CLOSED);
+	}
+	pthread_mutex_unlock(&pool->mutex);
+}
+
+static void deliver_piece(struct pool *pool, struct store_job *job)
+{
+	if (!job->cancelled)
+		job->op->get.on_data(job->op, job->thread->piece, job->piece_len);
+	pthread_mutex_lock(&pool->mutex);
+	job->piece_is_with_loop = false;
+	pthread_cond_signal(&job->thread->wake);
+	pthread_mutex_unlock(&pool->mutex);
+}
+
+static void deliver_result(struct store_job *job)
+{
+	struct store_op *op = job->op;
+	int err = job->err;
+
+	if (err != OK && job->cancelled)
+		err = store_fail(op, E_CLOSED, NULL, "the request was cancelled");
+	mem_free(job);
+	op->impl = NULL;
+	op->done(op, err);
+}
+
+static void on_events(void *ctx, int fd)
+{
+	struct pool *pool = ctx;
+	uint64_t count;
+
+	if (read(fd, &count, sizeof count) < 0)
+		return;
+	pthread_mutex_lock(&pool->mutex);
+	struct store_job *job = pool->events.first;
+
+	pool->events.first = NULL;
+	pthread_mutex_unlock(&pool->mutex);
+	for (struct store_job *next; job; job = next) {
+		next = job->next;
+		if (job->finished)
+			deliver_result(job);
+		else
+			deliver_piece(pool, job);
+	}
+}
+
+void store_pool_wait(struct store *store, int timeout_ms)
+{
+	struct pool *pool = (struct pool *)store;
+
+	if (poll(&(struct pollfd){ .fd = pool->event_fd, .events = POLLIN }, 1, timeout_ms) > 0)
+		on_events(pool, pool->event_fd);
+}
+
+struct store *store_pool_new(struct loop_os *loop, struct store_backend *backend)
+{
+	static const struct store_calls calls = { submit, cancel };
+	struct pool *pool = mem_alloc(sizeof *pool);
+
+	pool->store.calls = &calls;
+	pool->backend = backend;
+	for (int i = 0; i < LANES; i++)
+		pool->lanes[i].pool = pool;
+	must(pthread_mutex_init(&pool->mutex, NULL) == 0 && pthread_mutex_init(&pool->backend_mutex, NULL) == 0);
+	pool->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	must(pool->event_fd >= 0);
+	if (loop)
+		loop_os_watch(loop, pool->event_fd, on_events, pool);
+	return &pool->store;
+}

@@ -1,0 +1,53 @@
+/*
+ * store_pool_os.h - the store port over threads, each of which runs one request at a time with blocking calls.
+ *
+ * Gets, puts and the other requests have threads of their own, so slow uploads never delay a reader. Threads start
+ * when they are first needed. A backend (a directory, or S3) does the work, through the store_job functions below.
+ */
+#ifndef OS_STORE_POOL_OS_H
+#define OS_STORE_POOL_OS_H
+
+#include "io/store.h"
+#include "os/loop_os.h"
+
+#define STORE_PIECE_BYTES (256u << 10)
+
+struct store_job;
+
+struct store_backend {
+	/* On a thread of the pool. Returns what done() gets. */
+	int (*run)(struct store_backend *backend, struct store_job *job, struct store_op *op);
+};
+
+/* Lives as long as the process. With loop NULL, the caller uses store_pool_wait() in place of a loop. */
+struct store *store_pool_new(struct loop_os *loop, struct store_backend *backend);
+/* Waits at most this long until there are callbacks to make, and makes them. */
+void store_pool_wait(struct store *store, int timeout_ms);
+
+/* Sets the request's message and hint, and returns err. */
+int store_fail(struct store_op *op, int err, const char *hint, const char *format, ...)
+	__attribute__((format(printf, 4, 5)));
+
+bool store_job_is_cancelled(const struct store_job *job);
+/* False: the request was cancelled. */
+bool store_job_sleep(struct store_job *job, uint64_t us);
+/* A place for what the backend keeps from one request of this thread to the next. It starts as NULL. */
+void **store_job_thread_state(struct store_job *job);
+/* One lock for what the backend's threads share. It is never held across a wait. */
+void store_job_lock(struct store_job *job);
+void store_job_unlock(struct store_job *job);
+
+/* The body of a put, from its beginning again. */
+void store_job_rewind(struct store_job *job);
+/*
+ * The next bytes of the body, at the request's rate. *ret_len is 0 at the end. If the body does not have put.crc, the
+ * call for its last bytes fails. OK, or what run() is to return.
+ */
+int store_job_read_body(struct store_job *job, void *buf, size_t cap, size_t *ret_len);
+
+/* Where the next bytes of a get belong; op->get.ret_len have arrived before them. *ret_cap is 0 when it is full. */
+void *store_job_room(struct store_job *job, size_t *ret_cap);
+/* So many bytes were written there. It may wait for the loop. False: the request was cancelled. */
+bool store_job_received(struct store_job *job, size_t len);
+
+#endif

@@ -1,0 +1,290 @@
+/* s3_response.c - see s3_response.h. */
+#include "store/s3_response.h"
+
+#include <stdio.h>
+
+#include "auth/date.h"
+#include "auth/encoding.h"
+
+#define S3 "rsm.config.storage.s3."
+#define AWS "rsm.config.storage.aws."
+#define HINT_REGION "Set " S3 "region and " S3 "endpoint.url to those of the bucket."
+#define HINT_ENDPOINT "Check that " S3 "endpoint.url is the S3 API, with the right scheme and port, and see " S3 \
+	"path.style.access.enabled."
+#define HINT_POLICY "Allow s3:GetObject, s3:PutObject and s3:DeleteObject on the bucket's objects, and s3:ListBucket " \
+	"on the bucket."
+#define HINT_EXPIRED "Renew the temporary credentials, with their session token."
+#define HINT_TOKEN "Check " AWS "web.identity.token.file, and that the role trusts the token's issuer and audience."
+#define HINT_CHECKSUM "If the store does not know CRC-32C checksums, set " S3 "checksum.enabled=false."
+
+static const struct {
+	const char *code;
+	int err;
+	bool retriable, credentials_stale;
+	const char *hint;
+} known_codes[] = {
+	{ "NoSuchKey", E_NOENT, false, false, NULL },
+	{ "InvalidRange", E_RANGE, false, false, NULL },
+	{ "NoSuchBucket", E_IO, false, false, "Create the bucket, or correct " S3 "bucket.name." },
+	{ "InvalidBucketName", E_IO, false, false, "Correct " S3 "bucket.name." },
+	{ "AccessDenied", E_PERM, false, true, HINT_POLICY },
+	{ "InvalidAccessKeyId", E_PERM, false, true, "Correct the access key id: the store does not know it." },
+	{ "SignatureDoesNotMatch", E_PERM, false, true,
+	  "Correct the secret access key. A proxy in front of the store must pass the Host header on unchanged." },
+	{ "ExpiredToken", E_PERM, false, true, HINT_EXPIRED },
+	{ "InvalidToken", E_PERM, false, true, HINT_EXPIRED },
+	{ "InvalidTokenId", E_PERM, false, true, HINT_EXPIRED },
+	{ "TokenRefreshRequired", E_PERM, false, true, HINT_EXPIRED },
+	{ "InvalidIdentityToken", E_PERM, false, false, HINT_TOKEN },
+	{ "ExpiredTokenException", E_PERM, false, false, HINT_TOKEN },
+	{ "RequestTimeTooSkewed", E_PERM, false, false, "Correct this machine's clock: it is over 15 minutes off." },
+	{ "PermanentRedirect", E_IO, false, false, HINT_REGION },
+	{ "TemporaryRedirect", E_IO, false, false, HINT_REGION },
+	{ "AuthorizationHeaderMalformed", E_IO, false, false, HINT_REGION },
+	{ "IllegalLocationConstraintException", E_IO, false, false, HINT_REGION },
+	{ "InvalidRegion", E_IO, false, false, HINT_REGION },
+	{ "InvalidObjectState", E_IO, false, false,
+	  "Restore the object, and remove the lifecycle rule that archives the bucket's objects." },
+	{ "NotImplemented", E_IO, false, false, HINT_CHECKSUM },
+	{ "InvalidArgument", E_IO, false, false, HINT_CHECKSUM },
+	{ "RequestTimeout", E_TIMEOUT, true, false, NULL },
+	{ "BadDigest", E_IO, true, false, NULL },
+	{ "XAmzContentChecksumMismatch", E_IO, true, false, NULL },
+	{ "IncompleteBody", E_IO, true, false, NULL },
+	{ "OperationAborted", E_IO, true, false, NULL },
+};
+
+/* ---- XML ---- */
+
+static struct str skip(struct str s, int32_t n)
+{
+	return (struct str){ s.p + n, s.len - n };
+}
+
+/* The offset after the first `opening`, `name` and one of `endings`; -1: none. *ret_start: where the tag begins. */
+static int32_t find_tag(struct str xml, const char *opening, const char *name, const char *endings, int32_t *ret_start)
+{
+	for (int32_t at = 0; at < xml.len; at++) {
+		struct str rest = skip(xml, at);
+
+		if (xml.p[at] == '<' && str_skip_prefix(&rest, opening) && str_skip_prefix(&rest, name) &&
+		    rest.len > 0 && rest.p[0] && strchr(endings, rest.p[0])) {
+			const char *end = memchr(rest.p, '>', (size_t)rest.len);
+
+			*ret_start = at;
+			return end ? (int32_t)(end + 1 - xml.p) : -1;
+		}
+	}
+	return -1;
+}
+
+/* The content of the next element of this name, after which *xml then begins. Null: there is no complete one. */
+static struct str take_element(struct str *xml, const char *name)
+{
+	int32_t start, content = find_tag(*xml, "<", name, "> \t\r\n", &start);
+	int32_t end = content < 0 ? -1 : find_tag(skip(*xml, content), "</", name, ">", &start);
+
+	if (end < 0)
+		return STR_NULL;
+	struct str found = { xml->p + content, start };
+
+	*xml = skip(*xml, content + end);
+	return found;
+}
+
+static struct str find_element(struct str xml, const char *name)
+{
+	return take_element(&xml, name);
+}
+
+static char take_character(struct str *text)
+{
+	static const struct {
+		const char *entity;
+		char c;
+	} entities[] = { { "&amp;", '&' }, { "&lt;", '<' }, { "&gt;", '>' }, { "&quot;", '"' }, { "&apos;", '\'' },
+			 { "&#34;", '"' }, { "&#39;", '\'' }, { "&#43;", '+' } };
+	char c = text->p[0];
+
+	for (size_t i = 0; c == '&' && i < sizeof entities / sizeof *entities; i++)
+		if (str_skip_prefix(text, entities[i].entity))
+			return entities[i].c;
+	*text = skip(*text, 1);
+	return c;
+}
+
+/* An element's text, with '?' for what is not printable ASCII. False: it is missing, or it was cut to fit. */
+static bool copy_text(struct str xml, const char *name, char *ret, size_t cap)
+{
+	struct str text = find_element(xml, name);
+	size_t len = 0;
+
+	while (text.len > 0 && len + 1 < cap) {
+		char c = take_character(&text);
+
+		ret[len++] = (char)(c >= ' ' && c <= '~' ? c : '?');
+	}
+	ret[len] = 0;
+	return text.len == 0;
+}
+
+static bool parse_count(struct str text, uint64_t *ret)
+{
+	int64_t value;
+
+	if (text.len <= 0 || !conf_parse_int(text, &value) || value < 0)
+		return false;
+	*ret = (uint64_t)value;
+	return true;
+}
+
+/* ---- responses ---- */
+
+void s3_parse_failure(int status, struct str body, struct s3_failure *ret)
+{
+	char code[48], message[128], region[32];
+
+	copy_text(body, "Code", code, sizeof code);
+	copy_text(body, "Message", message, sizeof message);
+	copy_text(body, "Region", region, sizeof region);
+	*ret = (struct s3_failure){ .err = E_IO, .retriable = status >= 500 || status == 429 || status == 408 };
+	snprintf(ret->text, sizeof ret->text, "%03d%s%s%s%s%s%s", status % 1000, *code ? " " : "", code,
+		 *message ? ": " : "", message, *region ? "; region " : "", region);
+	for (size_t i = 0; i < sizeof known_codes / sizeof *known_codes; i++) {
+		if (strcmp(code, known_codes[i].code) != 0)
+			continue;
+		ret->err = known_codes[i].err == E_NOENT && status != 404 ? E_IO : known_codes[i].err;
+		ret->retriable = known_codes[i].retriable;
+		ret->credentials_stale = known_codes[i].credentials_stale;
+		ret->hint = known_codes[i].hint;
+		return;
+	}
+	if (status == 416) {
+		ret->err = E_RANGE;
+	} else if (status == 401 || status == 403) {
+		ret->err = E_PERM;
+		ret->hint = *code ? HINT_POLICY : HINT_ENDPOINT;
+	} else if (!ret->retriable && !*code) {
+		ret->hint = status == 301 ? HINT_REGION : HINT_ENDPOINT;
+	}
+}
+
+bool s3_parse_listing(struct str body, const char *prefix, const char *within, const char *after,
+		      struct store_list *list, char *continuation)
+{
+	struct str page = find_element(body, "ListBucketResult"), truncated = find_element(page, "IsTruncated");
+	char text[2 * STORE_KEY_BYTES];
+
+	continuation[0] = 0;
+	list->ret_more = str_is(truncated, "true");
+	if (!list->ret_more && !str_is(truncated, "false"))
+		return false;
+	if (list->ret_more && (!copy_text(page, "NextContinuationToken", continuation, S3_CONTINUATION_BYTES) ||
+			       !continuation[0]))
+		return false;
+	for (struct str object; (object = take_element(&page, "Contents")).len >= 0;) {
+		bool fits = copy_text(object, "Key", text, sizeof text);
+		struct str key = str_of(text);
+		uint64_t bytes;
+
+		if (!str_skip_prefix(&key, prefix) || strncmp(key.p, within, strlen(within)) != 0 ||
+		    !parse_count(find_element(object, "Size"), &bytes))
+			return false;
+		if (!fits || !store_is_key(key.p))
+			continue;
+		if (strcmp(key.p, list->ret_n > 0 ? list->entries[list->ret_n - 1].key : after) <= 0)
+			return false;
+		if (list->ret_n == list->cap) {
+			list->ret_more = true;
+			break;
+		}
+		memcpy(list->entries[list->ret_n].key, key.p, (size_t)key.len + 1);
+		list->entries[list->ret_n++].bytes = bytes;
+	}
+	return true;
+}
+
+bool s3_parse_content_range(struct str line, uint64_t *ret_first, uint64_t *ret_last)
+{
+	if (!str_is_nocase(str_next_field(&line, ':'), "content-range") || line.len <= 0)
+		return false;
+	line = conf_trim(line);
+	return str_skip_prefix(&line, "bytes ") && parse_count(str_next_field(&line, '-'), ret_first) &&
+	       line.len > 0 && parse_count(str_next_field(&line, '/'), ret_last);
+}
+
+/* ---- credentials ---- */
+
+bool s3_parse_assumed_role(struct str body, struct s3_credentials *ret)
+{
+	struct str found = find_element(body, "Credentials");
+	char expiration[64];
+
+	if (!copy_text(found, "AccessKeyId", ret->key_id, sizeof ret->key_id) ||
+	    !copy_text(found, "SecretAccessKey", ret->secret, sizeof ret->secret) ||
+	    !copy_text(found, "SessionToken", ret->session_token, sizeof ret->session_token) ||
+	    !copy_text(found, "Expiration", expiration, sizeof expiration))
+		return false;
+	ret->expires_s = date_parse(str_of(expiration));
+	return store_is_credential(str_of(ret->key_id)) && ret->secret[0] &&
+	       store_is_credential(str_of(ret->session_token)) && ret->expires_s > 0;
+}
+
+/* AWS's names in either case, and those of the settings. */
+static const char *set_credential(struct str name, struct str value, struct s3_credentials *ret)
+{
+	const struct {
+		const char *name, *setting;
+		char *to;
+		size_t cap;
+	} fields[] = {
+		{ "aws_access_key_id", AWS "access.key.id", ret->key_id, sizeof ret->key_id },
+		{ "aws_secret_access_key", AWS "secret.access.key", ret->secret, sizeof ret->secret },
+		{ "aws_session_token", AWS "session.token", ret->session_token, sizeof ret->session_token },
+	};
+
+	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+		if (!str_is_nocase(name, fields[i].name) && !str_is(name, fields[i].setting))
+			continue;
+		if ((size_t)value.len >= fields[i].cap)
+			return "a value is too long";
+		if (value.len > 0 && !store_is_credential(value))
+			return "a value has a space, or a character that is not ASCII";
+		memcpy(fields[i].to, value.p, (size_t)value.len);
+		fields[i].to[value.len] = 0;
+	}
+	return NULL;
+}
+
+static struct str take_line(struct str *text)
+{
+	struct str line = { text->p, 0 };
+
+	while (line.len < text->len && line.p[line.len] != '\n' && line.p[line.len] != '\r')
+		line.len++;
+	*text = skip(*text, line.len + (line.len < text->len));
+	return conf_trim(line);
+}
+
+const char *s3_parse_credentials_file(struct str text, struct s3_credentials *ret)
+{
+	bool in_default_profile = true;
+
+	*ret = (struct s3_credentials){ 0 };
+	while (text.len > 0) {
+		struct str line = take_line(&text);
+
+		if (line.len > 0 && line.p[0] == '[')
+			in_default_profile = str_skip_prefix(&line, "[default]");
+		if (!in_default_profile || line.len <= 0)
+			continue;
+		struct str name = conf_trim(str_next_field(&line, '='));
+		const char *wrong = line.len >= 0 ? set_credential(name, conf_trim(line), ret) : NULL;
+
+		if (wrong)
+			return wrong;
+	}
+	if (!ret->key_id[0])
+		return "it has no aws_access_key_id in the default profile";
+	return ret->secret[0] ? NULL : "it has no aws_secret_access_key in the default profile";
+}

@@ -1,0 +1,38 @@
+/*
+ * s3_response.h - what S3 and STS respond, and the credentials file: parsers of untrusted text. No system calls.
+ *
+ * The XML is read only as far as these services use it: elements are found by name, and their text has entities.
+ */
+#ifndef STORE_S3_RESPONSE_H
+#define STORE_S3_RESPONSE_H
+
+#include "store/s3_request.h"
+
+struct s3_failure {
+	int err;			/* for store_op.done() */
+	bool retriable;
+	bool credentials_stale;		/* newer ones may work */
+	const char *hint;		/* may be NULL */
+	char text[240];			/* "403 AccessDenied: Access Denied"; printable ASCII */
+};
+
+/* For a response with a status other than the expected one. */
+void s3_parse_failure(int status, struct str body, struct s3_failure *ret);
+
+/*
+ * Adds the keys of one page of ListObjectsV2 to the list, without `prefix`, and sets ret_more. Keys that fail
+ * store_is_key() are not ours, and are left out. `continuation` has S3_CONTINUATION_BYTES, and is emptied on the last
+ * page. False: it is no such page, or a key is not below prefix + within, or not above `after` and those before it.
+ */
+bool s3_parse_listing(struct str body, const char *prefix, const char *within, const char *after,
+		      struct store_list *list, char *continuation);
+
+/* Whether this header line is a Content-Range; then it has these values. */
+bool s3_parse_content_range(struct str line, uint64_t *ret_first, uint64_t *ret_last);
+
+/* A response to AssumeRoleWithWebIdentity. */
+bool s3_parse_assumed_role(struct str body, struct s3_credentials *ret);
+/* NULL, or what is wrong with the file, without any of its text. */
+const char *s3_parse_credentials_file(struct str text, struct s3_credentials *ret);
+
+#endif

@@ -1,0 +1,162 @@
+/* settings.c - see settings.h. */
+#include "store/settings.h"
+
+#include <stdio.h>
+
+#include "auth/encoding.h"
+
+#define S3 "rsm.config.storage.s3."
+#define AWS "rsm.config.storage.aws."
+#define ROOT "rsm.config.storage.root"
+#define DIGITS "0123456789"
+#define NAME_CHARACTERS DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz._-"
+#define HOST_NAME_MAX_BYTES 253
+#define BUCKET_MAX_BYTES 63
+#define REGION_MAX_BYTES 63
+#define PREFIX_MAX_BYTES 200
+#define ATTEMPTS 4
+
+static const char *get(const struct conf *conf, const char *name)
+{
+	const char *value = conf_str(conf, name);
+
+	return value && *value ? value : NULL;
+}
+
+static int refuse(char *err, const char *message)
+{
+	snprintf(err, CONF_ERR_BYTES, "%s", message);
+	return E_BAD;
+}
+
+static bool is_name(const char *text, size_t max)
+{
+	size_t len = strspn(text, NAME_CHARACTERS);
+
+	return len > 0 && len <= max && !text[len] && text[0] != '.';
+}
+
+bool store_is_credential(struct str text)
+{
+	for (int32_t i = 0; i < text.len; i++)
+		if (text.p[i] <= ' ' || text.p[i] > '~')
+			return false;
+	return text.len > 0;
+}
+
+bool store_endpoint_parse(const char *url, struct store_endpoint *ret)
+{
+	struct str rest = str_of(url);
+	int64_t port;
+
+	ret->tls = str_skip_prefix(&rest, "https://");
+	if (!ret->tls && !str_skip_prefix(&rest, "http://"))
+		return false;
+	const char *host = rest.p;
+	size_t len = host[0] == '[' ? 1 + strspn(host + 1, DIGITS "abcdefABCDEF:.") : strspn(host, NAME_CHARACTERS);
+
+	if (host[0] == '[' && (len == 1 || host[len++] != ']'))
+		return false;
+	const char *end = host + len;
+	int64_t default_port = ret->tls ? 443 : 80;
+	size_t digits = *end == ':' ? strspn(end + 1, DIGITS) : 0;
+
+	port = default_port;
+	if (digits > 0 && !conf_parse_int((struct str){ end + 1, (int32_t)digits }, &port))
+		return false;
+	end += digits > 0 ? digits + 1 : 0;
+	if (len == 0 || len > HOST_NAME_MAX_BYTES || port < 1 || port > UINT16_MAX || end[*end == '/'] != 0)
+		return false;
+	memcpy(ret->host, host, len);
+	ret->host[len] = 0;
+	if (port != default_port)
+		snprintf(ret->host + len, sizeof ret->host - len, ":%d", (int)port);
+	return true;
+}
+
+/* Whether BUCKET.HOST can be a host name that resolves and that a wildcard certificate covers. */
+static bool allows_virtual_host(const char *host, const char *bucket)
+{
+	return host[0] != '[' && host[strspn(host, DIGITS ".:")] != 0 && strchr(host, '.') && !strchr(bucket, '.');
+}
+
+static int read_bucket(const struct conf *conf, struct store_settings *s, char *err)
+{
+	const char *style = S3 "path.style.access.enabled";
+
+	s->bucket = get(conf, S3 "bucket.name");
+	s->region = conf_str(conf, S3 "region");
+	s->ca_file = get(conf, S3 "ca.file");
+	s->checksum = conf_bool(conf, S3 "checksum.enabled");
+	s->timeout_ms = (uint32_t)conf_int(conf, S3 "progress.timeout.ms");
+	s->attempts = ATTEMPTS;
+	if (!is_name(s->bucket, BUCKET_MAX_BYTES))
+		return refuse(err, S3 "bucket.name must be the name alone, without s3:// or a path; a path belongs in "
+			      "rsm.config.key.prefix");
+	if (!is_name(s->region, REGION_MAX_BYTES))
+		return refuse(err, S3 "region must be a name such as eu-central-1");
+	if (!store_endpoint_parse(conf_str(conf, S3 "endpoint.url"), &s->endpoint))
+		return refuse(err, S3 "endpoint.url must be https://HOST[:PORT] or http://HOST[:PORT], without a path");
+	s->path_style = conf_is_set(conf, style) ? conf_bool(conf, style) :
+						   !allows_virtual_host(s->endpoint.host, s->bucket);
+	if (!s->path_style) {
+		size_t len = strlen(s->bucket);
+
+		memmove(s->endpoint.host + len + 1, s->endpoint.host, strlen(s->endpoint.host) + 1);
+		memcpy(s->endpoint.host, s->bucket, len);
+		s->endpoint.host[len] = '.';
+	}
+	return OK;
+}
+
+static int read_credentials(const struct conf *conf, struct store_settings *s, char *err)
+{
+	const char *sts = get(conf, AWS "sts.endpoint.url");
+
+	s->key_id = get(conf, AWS "access.key.id");
+	s->secret = get(conf, AWS "secret.access.key");
+	s->credentials_file = get(conf, AWS "credentials.file");
+	s->token_file = get(conf, AWS "web.identity.token.file");
+	s->role_arn = get(conf, AWS "role.arn");
+	if (!s->key_id != !s->secret)
+		return refuse(err, AWS "access.key.id and " AWS "secret.access.key go together");
+	if (s->key_id && (!store_is_credential(str_of(s->key_id)) || strlen(s->key_id) >= STORE_CREDENTIAL_BYTES ||
+			  strlen(s->secret) >= STORE_CREDENTIAL_BYTES))
+		return refuse(err, AWS "access.key.id must be printable ASCII without spaces, and it and its secret "
+			      "must have at most 255 bytes");
+	if (!s->token_file != !s->role_arn || !s->token_file != !sts)
+		return refuse(err, AWS "web.identity.token.file, " AWS "role.arn and " AWS
+			      "sts.endpoint.url go together");
+	if (sts && !store_endpoint_parse(sts, &s->sts))
+		return refuse(err, AWS "sts.endpoint.url must be https://HOST[:PORT] or http://HOST[:PORT]");
+	if ((s->key_id != NULL) + (s->credentials_file != NULL) + (s->token_file != NULL) > 1)
+		return refuse(err, "set only one of " AWS "access.key.id, " AWS "credentials.file and " AWS
+			      "web.identity.token.file");
+	return OK;
+}
+
+int store_settings_read(const struct conf *conf, struct store_settings *ret, char *err)
+{
+	const char *prefix = conf_str(conf, "rsm.config.key.prefix");
+	size_t len = strlen(prefix);
+
+	*ret = (struct store_settings){ .root = get(conf, ROOT) };
+	snprintf(ret->prefix, sizeof ret->prefix, "%s%s", prefix, len > 0 && prefix[len - 1] != '/' ? "/" : "");
+	if (len > PREFIX_MAX_BYTES || !store_is_prefix(ret->prefix))
+		return refuse(err, "rsm.config.key.prefix must be at most 200 bytes of names separated by single "
+			      "slashes; a name has letters, digits, '.', '_' and '-', and does not begin with a dot");
+	if (ret->root && get(conf, S3 "bucket.name"))
+		return refuse(err, "set either " ROOT " or " S3 "bucket.name, not both");
+	if (ret->root)
+		return OK;
+	return read_bucket(conf, ret, err) == OK ? read_credentials(conf, ret, err) : E_BAD;
+}
+
+const char *store_settings_missing(const struct conf *conf)
+{
+	if (!conf_bool(conf, "remote.log.storage.system.enable"))
+		return "Set remote.log.storage.system.enable=true.";
+	if (get(conf, S3 "bucket.name"))
+		return "Set " S3 "endpoint.url, such as https://s3.REGION.amazonaws.com; it has no default.";
+	return "Set " S3 "bucket.name and " S3 "endpoint.url, or " ROOT ".";
+}

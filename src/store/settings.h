@@ -1,0 +1,42 @@
+/* settings.h - the rsm.config.* settings of a store, checked and in the form in which they are used. */
+#ifndef STORE_SETTINGS_H
+#define STORE_SETTINGS_H
+
+#include "base/conf.h"
+#include "io/store.h"
+
+#define STORE_HOST_BYTES 336		/* a bucket's name, a host name and a port */
+#define STORE_CREDENTIAL_BYTES 256
+
+struct store_endpoint {
+	bool tls;
+	char host[STORE_HOST_BYTES];	/* as in a Host header: with the port unless that is the default */
+};
+
+/* The strings belong to the struct conf. One that is not set is NULL. */
+struct store_settings {
+	char prefix[STORE_KEY_BYTES];	/* passes store_is_prefix() */
+	const char *root;		/* if set, nothing below is */
+	const char *bucket, *region, *ca_file;
+	struct store_endpoint endpoint;	/* includes the bucket unless path_style */
+	bool path_style, checksum;
+	uint32_t timeout_ms;
+	unsigned attempts;		/* of each request */
+	/* At most one source of credentials is set. */
+	const char *key_id, *secret;
+	const char *credentials_file;
+	const char *token_file, *role_arn;
+	struct store_endpoint sts;
+};
+
+/* Requires conf_has_store(). OK, or E_BAD with a message in err[CONF_ERR_BYTES]. */
+int store_settings_read(const struct conf *conf, struct store_settings *ret, char *err);
+/* Unless conf_has_store(): which setting is missing, as a sentence. */
+const char *store_settings_missing(const struct conf *conf);
+
+/* http://HOST[:PORT] or https://HOST[:PORT], with or without a final slash. */
+bool store_endpoint_parse(const char *url, struct store_endpoint *ret);
+/* Whether it is not empty and can be part of an HTTP header. */
+bool store_is_credential(struct str text);
+
+#endif
