@@ -82,20 +82,20 @@ static bool allows_virtual_host(const char *host, const char *bucket)
 
 static int read_bucket(const struct conf *conf, struct store_settings *s, char *err)
 {
-	const char *style = S3 "path.style.access.enabled";
+	const char *style = "rsm.config.storage.s3.path.style.access.enabled";
 
-	s->bucket = get(conf, S3 "bucket.name");
-	s->region = conf_str(conf, S3 "region");
-	s->ca_file = get(conf, S3 "ca.file");
-	s->checksum = conf_bool(conf, S3 "checksum.enabled");
-	s->timeout_ms = (uint32_t)conf_int(conf, S3 "progress.timeout.ms");
+	s->bucket = get(conf, "rsm.config.storage.s3.bucket.name");
+	s->region = conf_str(conf, "rsm.config.storage.s3.region");
+	s->ca_file = get(conf, "rsm.config.storage.s3.ca.file");
+	s->checksum = conf_bool(conf, "rsm.config.storage.s3.checksum.enabled");
+	s->timeout_ms = (uint32_t)conf_int(conf, "rsm.config.storage.s3.progress.timeout.ms");
 	s->attempts = ATTEMPTS;
 	if (!is_name(s->bucket, BUCKET_MAX_BYTES))
 		return refuse(err, S3 "bucket.name must be the name alone, without s3:// or a path; a path belongs in "
 			      "rsm.config.key.prefix");
 	if (!is_name(s->region, REGION_MAX_BYTES))
 		return refuse(err, S3 "region must be a name such as eu-central-1");
-	if (!store_endpoint_parse(conf_str(conf, S3 "endpoint.url"), &s->endpoint))
+	if (!store_endpoint_parse(conf_str(conf, "rsm.config.storage.s3.endpoint.url"), &s->endpoint))
 		return refuse(err, S3 "endpoint.url must be https://HOST[:PORT] or http://HOST[:PORT], without a path");
 	s->path_style = conf_is_set(conf, style) ? conf_bool(conf, style) :
 						   !allows_virtual_host(s->endpoint.host, s->bucket);
@@ -111,13 +111,13 @@ static int read_bucket(const struct conf *conf, struct store_settings *s, char *
 
 static int read_credentials(const struct conf *conf, struct store_settings *s, char *err)
 {
-	const char *sts = get(conf, AWS "sts.endpoint.url");
+	const char *sts = get(conf, "rsm.config.storage.aws.sts.endpoint.url");
 
-	s->key_id = get(conf, AWS "access.key.id");
-	s->secret = get(conf, AWS "secret.access.key");
-	s->credentials_file = get(conf, AWS "credentials.file");
-	s->token_file = get(conf, AWS "web.identity.token.file");
-	s->role_arn = get(conf, AWS "role.arn");
+	s->key_id = get(conf, "rsm.config.storage.aws.access.key.id");
+	s->secret = get(conf, "rsm.config.storage.aws.secret.access.key");
+	s->credentials_file = get(conf, "rsm.config.storage.aws.credentials.file");
+	s->token_file = get(conf, "rsm.config.storage.aws.web.identity.token.file");
+	s->role_arn = get(conf, "rsm.config.storage.aws.role.arn");
 	if (!s->key_id != !s->secret)
 		return refuse(err, AWS "access.key.id and " AWS "secret.access.key go together");
 	if (s->key_id && (!store_is_credential(str_of(s->key_id)) || strlen(s->key_id) >= STORE_CREDENTIAL_BYTES ||
@@ -145,7 +145,7 @@ int store_settings_read(const struct conf *conf, struct store_settings *ret, cha
 	if (len > PREFIX_MAX_BYTES || !store_is_prefix(ret->prefix))
 		return refuse(err, "rsm.config.key.prefix must be at most 200 bytes of names separated by single "
 			      "slashes; a name has letters, digits, '.', '_' and '-', and does not begin with a dot");
-	if (ret->root && get(conf, S3 "bucket.name"))
+	if (ret->root && get(conf, "rsm.config.storage.s3.bucket.name"))
 		return refuse(err, "set either " ROOT " or " S3 "bucket.name, not both");
 	if (ret->root)
 		return OK;
@@ -156,7 +156,7 @@ const char *store_settings_missing(const struct conf *conf)
 {
 	if (!conf_bool(conf, "remote.log.storage.system.enable"))
 		return "Set remote.log.storage.system.enable=true.";
-	if (get(conf, S3 "bucket.name"))
+	if (get(conf, "rsm.config.storage.s3.bucket.name"))
 		return "Set " S3 "endpoint.url, such as https://s3.REGION.amazonaws.com; it has no default.";
 	return "Set " S3 "bucket.name and " S3 "endpoint.url, or " ROOT ".";
 }
