@@ -421,8 +421,7 @@ int storage_start(struct role_env *env)
 		env->log(env, 3, "the checkpoint of the log directory cannot be used", err_text(err),
 			 err == E_IO || err == E_PERM ? "Check the disk and the permissions of moldau-checkpoint.* in "
 			 "log.dirs. If a file cannot be read any more, remove it." : NULL);
-		if (err != E_NOSPC)	/* it was read; only the clean mark could not be removed */
-			return err;
+		return err;
 	}
 	err = journal_start(st);
 	if (err != OK)

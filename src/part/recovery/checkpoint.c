@@ -540,11 +540,17 @@ int part_checkpoint_load(struct part_table *t, bool *ret_clean)
 	t->ckpt_sequence = c.sequence;
 	*ret_clean = c.clean;
 	/* The process before may have removed the clean mark and died before its sync. These are the same bytes. */
-	if (!c.clean)
-		return log_ckpt_write(t->disk, t->log_dir, &c, NULL);
+	if (!c.clean) {
+		err = log_ckpt_write(t->disk, t->log_dir, &c, NULL);
+		return err == E_NOSPC ? OK : err;
+	}
 	c.clean = false;		/* from now on a stop is a crash until we say otherwise */
 	c.sequence++;
 	err = log_ckpt_write(t->disk, t->log_dir, &c, NULL);
+	if (err == E_NOSPC) {		/* in its own file only the header changes, which needs no new block */
+		c.sequence--;
+		err = log_ckpt_write(t->disk, t->log_dir, &c, NULL);
+	}
 	if (!err)
 		t->ckpt_sequence = c.sequence;
 	*ret_clean = err == OK;

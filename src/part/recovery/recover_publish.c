@@ -96,7 +96,8 @@ void part_recovery_publish(struct recovery *k, struct part_pub *pub, bool fresh)
 	atomic_store(&r->rollbacks_synced, 0);
 	atomic_store(&r->durable, k->end);
 	atomic_store(&r->synced, k->end);
-	atomic_store(&r->synced_base, k->base);
+	/* A clean stop has no reason to sync the directory entry of a segment that is still empty. JOURNAL-1 */
+	atomic_store(&r->synced_base, k->base - (k->clean && k->base > 0 && k->base == k->end));
 	atomic_store(&r->reserved, 0);
 	atomic_store(&r->epochs_synced, 0);
 	atomic_store(&r->epochs_written, (uint32_t)pub->w[W_EPOCH]);
