@@ -269,9 +269,15 @@ static struct txn_result end_with_same_epoch(const struct txn *t, struct txn_pro
 		return failure(KAFKA_INVALID_PRODUCER_ID_MAPPING);
 	if (producer.epoch != m.producer.epoch)
 		return failure(KAFKA_PRODUCER_FENCED);
-	if (m.state != TXN_ONGOING)
-		return m.state != TXN_EMPTY && was_committed(&m) == commit ? success(producer)
-									    : failure(KAFKA_INVALID_TXN_STATE);
+	if (m.state == TXN_EMPTY || (m.state != TXN_ONGOING && was_committed(&m) != commit))
+		return failure(KAFKA_INVALID_TXN_STATE);
+	if (is_prepared(&m))
+		return temporary_failure(KAFKA_CONCURRENT_TRANSACTIONS);
+	/* A deposed coordinator would confirm a later transaction that it does not know. It cannot commit a write. */
+	if (m.state != TXN_ONGOING) {
+		txn_write(t->shard, t->id, &m, NULL, 0);
+		return success(producer);
+	}
 	m.state = commit ? TXN_PREPARE_COMMIT : TXN_PREPARE_ABORT;
 	m.version = 0;
 	write_prepared(t, &m);

@@ -187,11 +187,14 @@ Test(txn, version_1_commits_with_one_epoch)
 	cr_assert_eq(verify(p, 1), 0);
 	cr_assert_eq(verify(p, 2), KAFKA_TRANSACTION_ABORTABLE);
 	cr_assert_eq(end(p, 0, true).error, 0);
-	cr_assert_eq(end(p, 0, true).error, 0);
+	cr_assert_eq(end(p, 0, true).error, KAFKA_CONCURRENT_TRANSACTIONS);
 	cr_assert_eq(end(p, 0, false).error, KAFKA_INVALID_TXN_STATE);
 	cr_assert_eq(add(p, 0, 2), KAFKA_CONCURRENT_TRANSACTIONS);
 	cr_assert_eq(verify(p, 1), KAFKA_CONCURRENT_TRANSACTIONS);
 	cr_assert_eq(complete().producer.epoch, p.epoch);
+	records = t.log_n;
+	cr_assert_eq(end(p, 0, true).error, 0);
+	cr_assert_eq(t.log_n, records + 1, "only a write shows that this coordinator has not been deposed");
 	cr_assert_eq(verify(p, 1), KAFKA_TRANSACTION_ABORTABLE);
 	cr_assert_eq(add(p, 0, 2), 0);
 	cr_assert_eq(verify(p, 1), KAFKA_TRANSACTION_ABORTABLE, "a new transaction starts without partitions");
