@@ -22,6 +22,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "client/dial.h"
+#include "client/quorum_state.h"
 #include "wire/mp.h"
 #include "wire/quorum_frame.h"
 
@@ -30,58 +31,6 @@
 #define BEATS_PER_TIMEOUT 5u		/* one may be lost and one late before the session is in danger */
 #define SILENCE_MS 600u			/* when there is another node to go to a frozen one is left so soon */
 #define BEATS_PER_SILENCE 3u
-#define ADDRESSES_MAX 16
-#define LEFT_MAX 8			/* servers in a row that took a HELLO and did not answer a LIVENESS */
-
-struct call {
-	struct call *next;
-	enum qf_type type;
-	uint32_t id;
-	q_multi_done *multi;
-	q_list_done *list;
-	void *ctx;
-	struct buf frame;		/* until it is sent */
-};
-
-struct qclient {
-	struct net *net;
-	struct net_tls *tls;
-	struct loop *loop;
-	struct clock *clock;
-	struct q_events ev;
-	void *user;
-	char *address[ADDRESSES_MAX];
-	int n_addresses, at;
-	uint32_t timeout_ms;
-	uint64_t silence_us;		/* of q_options */
-	char cluster_id[64];
-	char *name;
-	int64_t session;
-	uint8_t password[16];
-	enum q_state state;
-	struct net_conn *conn;
-	struct net_conn *live, *live_next;	/* watched by the server; about to be */
-	struct net_conn *left[LEFT_MAX];	/* were about to be, when the session moved on: Q5 */
-	uint32_t n_left;
-	uint32_t conns;			/* whose on_close has not run; on_failed() counts as one: Q4 */
-	int why;			/* q_why() */
-	bool open;			/* conn is connected */
-	bool gone;			/* q_close() or q_detach() was called: Q4 */
-	int live_fd;
-	uint32_t next_id;
-	struct call *sent, **sent_tail;		/* answers come in this order */
-	struct call *held, **held_tail;		/* made while connecting */
-	uint64_t heard_us;
-	uint32_t backoff_us;
-	struct loop_timer beat, retry, failed, live_retry;
-	char **prefix;
-	struct str *prefixes;
-	uint32_t n_prefixes;
-	bool subscribed, in_snapshot;
-	int64_t last;			/* Q2 */
-	struct q_change *changes;
-	uint32_t changes_cap;
-};
 
 static uint64_t beat_us(const struct qclient *q)
 {
@@ -728,27 +677,6 @@ void q_close(struct qclient *q)
 void q_detach(struct qclient *q)
 {
 	leave(q, false);
-}
-
-enum q_state q_state(struct qclient *q)
-{
-	return q->state;
-}
-
-int q_why(struct qclient *q)
-{
-	return q->why;
-}
-
-int64_t q_session(struct qclient *q, uint8_t ret_password[16])
-{
-	memcpy(ret_password, q->password, 16);
-	return q->session;
-}
-
-const char *q_cluster_id(struct qclient *q)
-{
-	return q->cluster_id;
 }
 
 void q_multi(struct qclient *q, const struct q_op *v, uint32_t n, q_multi_done *done, void *ctx)

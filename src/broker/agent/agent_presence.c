@@ -67,7 +67,7 @@ void agent_renew_lease(struct agent *a)
 	a->renewed_ms = now_ms;
 	/* After a pause of this process the session only seems to be there; the next tick knows. */
 	if (has_session(a) && self && meta_broker_alive(self) && since_ms < timeout_ms)
-		atomic_store(bell_word(a->env->bells, BELL_LEASE_MS), now_ms + timeout_ms);
+		atomic_store(bell_word(a->env->bells, BELL_LEASE_MS), q_last_heard_us(a->q) / 1000 + timeout_ms);
 	update_isolation(a, now_ms, timeout_ms);
 }
 

@@ -23,6 +23,7 @@ struct qclient {
 	q_list_done *read;		/* the same of a read */
 	void *read_ctx;
 	int64_t zxid;
+	struct clock *clock;
 };
 
 static struct qclient q;
@@ -30,8 +31,8 @@ static struct qclient q;
 int q_open(struct net *net, struct loop *loop, struct clock *clock, const struct q_options *opt,
 	   const struct q_events *ev, void *user, struct qclient **ret)
 {
-	(void)net, (void)loop, (void)clock, (void)opt;
-	q = (struct qclient){ .ev = ev, .user = user };
+	(void)net, (void)loop, (void)opt;
+	q = (struct qclient){ .ev = ev, .user = user, .clock = clock };
 	*ret = &q;
 	return OK;
 }
@@ -39,6 +40,7 @@ int q_open(struct net *net, struct loop *loop, struct clock *clock, const struct
 void q_close(struct qclient *c) { (void)c; }
 void q_detach(struct qclient *c) { (void)c; }
 enum q_state q_state(struct qclient *c) { return c->state; }
+uint64_t q_last_heard_us(const struct qclient *c) { return c->clock->mono_us(c->clock); }
 int q_why(struct qclient *c) { (void)c; return OK; }
 int64_t q_session(struct qclient *c, uint8_t pw[16]) { (void)c; memset(pw, 0, 16); return ME; }
 const char *q_cluster_id(struct qclient *c) { (void)c; return "AAAAAAAAAAAAAAAAAAAAAQ"; }
