@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "part/recovery/recover.h"
+#include "part/seed.h"
 #include "part/table.h"
 
 int part_synced(struct part_table *t, uint32_t slot, uint64_t gen, int64_t offset,
@@ -44,6 +45,14 @@ out:
 	return err;
 }
 
+void part_raise_log_start(struct part_record *r, uint64_t offset)
+{
+	if (offset > atomic_load(&r->log_start))
+		atomic_store(&r->log_start, offset);
+	if (offset > atomic_load(&r->local_log_start))
+		atomic_store(&r->local_log_start, offset);
+}
+
 int part_set_log_start(struct part_table *t, uint32_t slot, int64_t offset, uint64_t *ret_wake)
 {
 	struct part_record *r = part_record(t, slot);
@@ -58,10 +67,9 @@ int part_set_log_start(struct part_table *t, uint32_t slot, int64_t offset, uint
 	if (offset < 0 || (uint64_t)offset > atomic_load(&r->high_watermark)) {
 		err = E_RANGE;
 	} else {
-		if ((uint64_t)offset > atomic_load(&r->log_start) || mutant(START_GOES_BACK))
+		if (mutant(START_GOES_BACK))
 			atomic_store(&r->log_start, (uint64_t)offset);
-		if ((uint64_t)offset > atomic_load(&r->local_log_start))
-			atomic_store(&r->local_log_start, (uint64_t)offset);
+		part_raise_log_start(r, (uint64_t)offset);
 		*ret_wake |= atomic_load(&r->wait_hw) | atomic_load(&r->wait_end);
 	}
 	part_unlock(t, r, held, ret_wake);
@@ -172,13 +180,20 @@ static void publish_truncation(struct part_record *r, struct part_pub *pub)
 	CRASH_POINT(truncate_published);
 }
 
-static void publish_reset(struct part_record *r, struct part_pub *pub, uint64_t offset)
+void part_publish_reset(struct part_record *r, struct part_pub *pub, struct part_reset to)
 {
-	pub->w[W_END] = pub->w[W_SEG] = offset;
+	pub->w[W_END] = pub->w[W_SEG] = to.offset;
 	pub->w[W_POS] = pub->w[W_INDEX] = 0;
-	atomic_store(&r->reset_offset, offset);		/* the recovery needs it even if the commit is never made */
+	atomic_store(&r->reset_offset, to.offset);	/* the recovery needs it even if the commit is never made */
+	atomic_store(&r->reset_log_start, to.log_start);
+	atomic_store(&r->reset_epoch, to.last_epoch);
 	atomic_store(&r->intent, PART_INTENT_REBUILD | PART_INTENT_RESET);
 	publish_truncation(r, pub);
+}
+
+static void publish_reset(struct part_record *r, struct part_pub *pub, uint64_t offset)
+{
+	part_publish_reset(r, pub, (struct part_reset){ offset, offset, -1 });
 }
 
 /* Only publishes it. The recovery that follows makes it durable, then truncates the files and the epoch history. */
@@ -230,7 +245,8 @@ int part_truncate(struct part_table *t, uint32_t slot, int32_t epoch, int64_t of
 
 static bool survives_reset(const char *name)
 {
-	return strcmp(name, "partition.metadata") == 0 || strcmp(name, "truncation-checkpoint") == 0;
+	return strcmp(name, "partition.metadata") == 0 || strcmp(name, "truncation-checkpoint") == 0 ||
+	       strcmp(name, PART_SEED_FILE) == 0;
 }
 
 static int unlink_log_files(struct part_table *t, const char *directory)
@@ -278,6 +294,8 @@ int part_clear_log(struct part_table *t, uint32_t slot, struct part_record *r, s
 		err = t->disk->calls->sync_dir(t->disk, directory.s);
 	if (!err)
 		err = unlink_log_files(t, directory.s);
+	if (!err && atomic_load(&r->tiered))
+		err = part_seed_apply(t, directory.s, (int64_t)pub->w[W_SEG], atomic_load(&r->reset_epoch));
 	part_files_changed(t, r);
 	struct log_replica lr = part_files(t, slot, r);
 
@@ -287,7 +305,7 @@ int part_clear_log(struct part_table *t, uint32_t slot, struct part_record *r, s
 		return err;
 	log_files_put(t->files, handle);
 	part_files_changed(t, r);
-	atomic_store(&r->log_start, pub->w[W_SEG]);
+	atomic_store(&r->log_start, atomic_load(&r->reset_log_start));
 	atomic_store(&r->local_log_start, pub->w[W_SEG]);
 	atomic_store(&r->last_stable, pub->w[W_SEG]);
 	atomic_store(&r->high_watermark, pub->w[W_SEG]);
@@ -318,8 +336,11 @@ int part_follow_truncate(struct part_table *t, uint32_t slot, int32_t leader_epo
 			err = E_FENCED;
 		else if (!reset && (uint64_t)offset < pub.w[W_END] && is_compacted_beyond(t, slot, r, (uint64_t)offset))
 			publish_reset(r, &pub, 0);
-		else if (reset || (uint64_t)offset < atomic_load(&r->local_log_start))
+		else if (reset || (uint64_t)offset < atomic_load(&r->log_start))
 			publish_reset(r, &pub, (uint64_t)offset);
+		else if ((uint64_t)offset < atomic_load(&r->local_log_start))
+			part_publish_reset(r, &pub,
+					   (struct part_reset){ (uint64_t)offset, atomic_load(&r->log_start), -1 });
 		else
 			err = truncate_locked(t, slot, r, pub, leader_epoch, (uint64_t)offset);
 		part_unlock(t, r, held, &wake);
@@ -346,8 +367,7 @@ int part_follow_offsets(struct part_table *t, uint32_t slot, int32_t leader_epoc
 		if (!err && part_advance_to(t, r, &pub, committed))
 			wake |= atomic_load(&r->wait_hw) & ~(UINT64_C(1) << t->self);
 		if (!err && start > atomic_load(&r->log_start)) {
-			atomic_store(&r->log_start, start);
-			atomic_store(&r->local_log_start, start);
+			part_raise_log_start(r, start);
 			wake |= part_wakes_others(t, r);
 		}
 		part_unlock(t, r, held, &wake);

@@ -36,6 +36,12 @@ static void look_at_times(struct part_table *t, const struct log_replica *lr, st
 int part_closed(struct part_table *t, const struct log_replica *lr, const struct part_pub *pub,
 		struct part_segment **ret_v, uint32_t *ret_n)
 {
+	return part_closed_in(t, lr, (struct part_span){ 0, pub->w[W_SEG], UINT32_MAX }, ret_v, ret_n);
+}
+
+int part_closed_in(struct part_table *t, const struct log_replica *lr, struct part_span span,
+		   struct part_segment **ret_v, uint32_t *ret_n)
+{
 	const uint64_t *v;
 	uint32_t n, handle;
 	int file, err = log_segments(lr, &v, &n);
@@ -45,11 +51,13 @@ int part_closed(struct part_table *t, const struct log_replica *lr, const struct
 	if (err)
 		return err;
 	*ret_v = mem_alloc((n + 1) * sizeof **ret_v);
-	for (uint32_t i = 0; i < n && v[i] < pub->w[W_SEG]; i++) {
+	for (uint32_t i = 0; i < n && v[i] < span.active && *ret_n < span.segments_max; i++) {
+		if (i + 1 < n && v[i + 1] <= span.offset)
+			continue;
 		struct part_segment *s = &(*ret_v)[(*ret_n)++];
 
 		s->base = v[i];
-		s->next = i + 1 < n ? v[i + 1] : pub->w[W_SEG];
+		s->next = i + 1 < n ? v[i + 1] : span.active;
 		err = log_files_get(lr, v[i], LOG_SEGMENT, 0, &file, &handle);
 		if (err)
 			return err;

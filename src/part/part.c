@@ -299,6 +299,9 @@ static void fill_key(struct part_table *t, uint32_t slot, struct part_record *r,
 	atomic_store(&r->damage, 0);
 	atomic_store(&r->unreadable, 0);
 	atomic_store(&r->stall, 0);
+	atomic_store(&r->tier_wanted, 0);
+	atomic_store(&r->tier_waits_since, 0);
+	part_store_tier(r, &key->tier);
 	r->forgotten = (struct part_forgotten){ .id_end = 0 };
 	r->cold_crc = cold_crc(t, slot, r);
 }
@@ -405,7 +408,7 @@ uint64_t part_slot_stamp(struct part_table *t, uint32_t slot)
 		return 0;
 	const uint64_t words[] = { atomic_load(&r->commit), atomic_load(&r->high_watermark), atomic_load(&r->synced),
 				   atomic_load(&r->log_start), atomic_load(&r->local_log_start), atomic_load(&r->role),
-				   atomic_load(&r->damage) };
+				   atomic_load(&r->damage), (uint64_t)atomic_load(&r->tier_end) };
 
 	for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
 		hash = (hash ^ words[i]) * UINT64_C(0x9e3779b97f4a7c15);

@@ -343,6 +343,8 @@ struct part_retention {
 	bool del;			/* cleanup.policy has delete; else only log start counts */
 	bool has_local;			/* the next two count, for segments that are in the store */
 	int64_t local_ms, local_bytes;
+	bool rolls_for_local;		/* they may also close the active segment, so that it is uploaded */
+	bool disk_full;			/* they do not wait for a producer snapshot */
 };
 /*
  * Whole segments that are too old, too many or below the log start leave the log (traps 81, 82):

@@ -39,7 +39,9 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
 		local_start = atomic_load(&r->local_log_start);
 		role = atomic_load(&r->role);
 		part_peek(r, &p, &c);
-	} while (!mutant(READER_NO_RECHECK) && atomic_load(&r->commit) != c);
+		/* The log start is raised first: a higher local start must not pass for records in the store. */
+	} while ((!mutant(READER_NO_RECHECK) && atomic_load(&r->commit) != c) ||
+		 (local_start > log_start && atomic_load(&r->log_start) != log_start));
 	if (!here(r, topic_id))
 		return E_NOENT;
 	if (p.w[W_END] > INT64_MAX || p.w[W_SEG] > p.w[W_END])

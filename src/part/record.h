@@ -242,9 +242,9 @@ struct part_record {
 	_Atomic uint32_t tiered;
 	/* Leader epoch + 1 in which this follower wants to start at the tier's end; by the fetcher, 0 by a reset. */
 	_Atomic uint32_t tier_wanted;
-	/* Lock owner, with reset_offset: the log start of the empty log, and whether it begins with the seed file. */
+	/* Lock owner, with reset_offset: the rest of struct part_reset. */
 	_Atomic uint64_t reset_log_start;
-	_Atomic uint32_t reset_seeded;
+	_Atomic int32_t reset_epoch;
 	/* Wall clock since when a closed segment waits for its upload; 0: none does. By the tier process. */
 	_Atomic int64_t tier_waits_since;
 	/* Largest truncation generation that was ever published, or nearly; lock owner, before the commit.

@@ -152,6 +152,7 @@ struct retention {
 	struct part_segment *v;
 	uint32_t n;			/* closed segments */
 	uint64_t total;
+	uint64_t start;			/* the log start that the total retention asks for */
 };
 
 static int look(struct retention *k)
@@ -164,36 +165,57 @@ static int look(struct retention *k)
 	return err;
 }
 
-static bool too_old(const struct retention *k, const struct part_segment *s)
+static bool is_expired(const struct retention *k, int64_t since)
 {
-	int64_t since = part_segment_since(s);
-
-	return k->keep->retention_ms >= 0 && since >= 0 && since < INT64_MAX &&
+	return k->keep->del && k->keep->retention_ms >= 0 && since >= 0 && since < INT64_MAX &&
 	       k->now_ms - since > k->keep->retention_ms;
+}
+
+/* left: the log's bytes from this segment on. A timestamp in the future keeps it no longer than one in the past. */
+static bool leaves_disk(const struct retention *k, const struct part_segment *s, uint64_t left)
+{
+	const struct part_retention *keep = k->keep;
+	int64_t since = part_segment_since(s), age = since < k->now_ms ? k->now_ms - since : since - k->now_ms;
+
+	if (!keep->has_local || (s->next > part_replay_start(k->r, &k->pub) && !keep->disk_full))
+		return false;
+	return (keep->local_ms >= 0 && since >= 0 && age > keep->local_ms) ||
+	       (keep->local_bytes >= 0 && left - s->bytes >= (uint64_t)keep->local_bytes);
+}
+
+/* TIER-4 */
+static uint64_t removable_below(struct part_record *r)
+{
+	return atomic_load(&r->tiered) && !mutant(DELETES_BEFORE_UPLOAD) ? (uint64_t)atomic_load(&r->tier_end) :
+									   UINT64_MAX;
 }
 
 /* How many of the oldest segments go. */
 static uint32_t choose(struct retention *k)
 {
-	uint64_t hw = atomic_load(&k->r->high_watermark), start = atomic_load(&k->r->log_start);
-	uint64_t left = k->total;
-	uint32_t i;
+	uint64_t hw = atomic_load(&k->r->high_watermark), removable = removable_below(k->r), left = k->total;
+	uint32_t n = 0;
 
-	for (i = 0; i < k->n; i++) {
-		struct part_segment *s = &k->v[i];
-		bool go = s->next <= start;
+	k->start = atomic_load(&k->r->log_start);
+	/* Age deletes from the start only, and the store may have younger records than a segment here. */
+	bool is_oldest = k->start >= atomic_load(&k->r->local_log_start) ||
+			 is_expired(k, atomic_load(&k->r->tier_max_ts));
 
-		if (k->keep->del) {
-			go |= too_old(k, s);
-			go |= k->keep->retention_bytes >= 0 &&
-			      left - s->bytes >= (uint64_t)k->keep->retention_bytes;
+	for (uint32_t i = 0; i < k->n && k->v[i].next <= hw; i++) {
+		const struct part_segment *s = &k->v[i];
+
+		is_oldest = s->next <= k->start || (is_oldest && is_expired(k, part_segment_since(s))) ||
+			    (k->keep->del && k->keep->retention_bytes >= 0 &&
+			     left - s->bytes >= (uint64_t)k->keep->retention_bytes);
+		if (is_oldest && s->next > k->start)
+			k->start = s->next;
+		if (n == i && s->next <= removable && (is_oldest || leaves_disk(k, s, left))) {
+			n++;
+			k->total -= s->bytes;
 		}
-		if (!go || s->next > hw)
-			break;
 		left -= s->bytes;
 	}
-	k->total = left;
-	return i;
+	return n;
 }
 
 /* The youngest record may be in a segment that goes: the largest timestamp is that of what is left. One that was closed
@@ -217,12 +239,16 @@ static void forget_max_ts(struct retention *k, uint32_t n, struct part_pub *pub)
 static int drop(struct retention *k, uint32_t n, struct part_pub *pub)
 {
 	struct part_record *r = k->r;
-	uint64_t to = k->v[n - 1].next;
+	uint64_t to = n > 0 ? k->v[n - 1].next : 0;
 	int err = OK;
 
-	forget_max_ts(k, n, pub);
-	if (to > atomic_load(&r->log_start))
-		atomic_store(&r->log_start, to);
+	if (to > removable_below(r) || (to > k->start && !atomic_load(&r->tiered)))
+		return E_AGAIN;		/* tiering was turned on or off meanwhile */
+	if (n > 0)
+		forget_max_ts(k, n, pub);
+	part_raise_log_start(r, k->start);
+	if (n == 0)
+		return OK;
 	if (to > atomic_load(&r->local_log_start))
 		atomic_store(&r->local_log_start, to);
 	atomic_fetch_or(&r->intent, PART_INTENT_FILES);	/* killed: repair makes the next file generation (T8) */
@@ -267,8 +293,11 @@ static int roll_old(struct retention *k)
 	int64_t ts = max_ts < 0 ? (int64_t)k->pub.w[W_SEG_MADE] : max_ts;
 
 	bool old = k->keep->retention_ms >= 0 && k->now_ms - ts > k->keep->retention_ms;
+	bool goes = k->keep->del && (old || k->keep->retention_bytes == 0);
+	bool goes_to_store = k->keep->has_local && k->keep->rolls_for_local &&
+			     ((k->keep->local_ms >= 0 && k->now_ms - ts > k->keep->local_ms) || k->keep->local_bytes == 0);
 
-	if (!k->keep->del || k->pub.w[W_POS] == 0 || !(old || k->keep->retention_bytes == 0) ||
+	if (k->pub.w[W_POS] == 0 || !(goes || goes_to_store) ||
 	    atomic_load(&k->r->high_watermark) < k->pub.w[W_END] || part_rollback_pending(k->r))
 		return OK;
 	int err = part_roll(k->t, k->slot, k->r, &k->pub, k->now_ms);
@@ -343,7 +372,7 @@ int part_retain(struct part_table *t, uint32_t slot, const struct part_conf *con
 	err = look(&k);
 	if (!err)
 		n = choose(&k);
-	if (!err && n > 0) {
+	if (!err && (n > 0 || k.start > atomic_load(&r->log_start))) {
 		struct part_pub pub;
 		int tries = 0;
 

@@ -210,8 +210,26 @@ int part_save_purge(struct part_table *t, uint32_t slot, struct part_record *r, 
 /* Under the lock: writes the epoch file if it lacks more than `unwritten_max` of the record's epochs. */
 int part_flush_epochs(struct part_table *t, uint32_t slot, struct part_record *r, const struct part_pub *pub,
 		      uint32_t unwritten_max) MUST_CHECK;
+/* Under the lock: raises the log start, and the local one if that is below. */
+void part_raise_log_start(struct part_record *r, uint64_t offset);
+struct part_reset {			/* an empty log */
+	uint64_t offset;		/* where it begins */
+	uint64_t log_start;		/* lower if the store has the records in between */
+	int32_t last_epoch;		/* of the batch before the offset; -1: not known */
+};
+/* Under the lock. The slot is OPENING afterwards. */
+void part_publish_reset(struct part_record *r, struct part_pub *pub, struct part_reset to);
 /* Under the lock: removes all segments of a log that was reset, and makes the empty one, which pub then names. */
 int part_clear_log(struct part_table *t, uint32_t slot, struct part_record *r, struct part_pub *pub) MUST_CHECK;
+
+/* ---- tier.c ----------------------------------------------------------------------------------- */
+
+void part_store_tier(struct part_record *r, const struct part_tier *tier);
+/* A recovery needs no segment below this offset to know the producers, not even after a truncation. */
+static inline uint64_t part_replay_start(struct part_record *r, const struct part_pub *pub)
+{
+	return pub->w[W_SNAPSHOT] <= atomic_load(&r->high_watermark) ? pub->w[W_SNAPSHOT] : 0;
+}
 
 /* ---- role.c ----------------------------------------------------------------------------------- */
 
@@ -264,6 +282,14 @@ struct part_segment {			/* a closed one */
 /* Without the lock: they do not change. Oldest first; *ret_v is mem_alloc'd, also on an error. */
 int part_closed(struct part_table *t, const struct log_replica *lr, const struct part_pub *pub,
 		struct part_segment **ret_v, uint32_t *ret_n) MUST_CHECK;
+struct part_span {
+	uint64_t offset;		/* the first segment holds it, or comes after it */
+	uint64_t active;		/* base of the active segment */
+	uint32_t segments_max;
+};
+/* The same for some of them. */
+int part_closed_in(struct part_table *t, const struct log_replica *lr, struct part_span span,
+		   struct part_segment **ret_v, uint32_t *ret_n) MUST_CHECK;
 /* The age of a segment is that of its youngest record, as Kafka has it, or else counts from when it was closed. */
 int64_t part_segment_since(const struct part_segment *s);
 /* Under the lock: its files get names that are no longer the log's. */

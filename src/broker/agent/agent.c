@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "log/log.h"
+#include "meta/tiers.h"
 #include "wire/mp.h"
 
 #define TICK_US 200000
@@ -329,7 +330,7 @@ static void quorum_open(struct agent *a)
 {
 	static const struct str prefixes[] = {
 		STR("/topics"), STR("/config"), STR("/brokers"), STR("/producer-ids"),
-		STR("/users"), STR("/acls"), STR("/quotas"), STR("/tokens"),
+		STR("/users"), STR("/acls"), STR("/quotas"), STR("/tokens"), STR(META_TIERS_PATH),
 	};
 	struct role_env *env = a->env;
 	const char *addresses[ADDRESSES_MAX];
@@ -517,6 +518,7 @@ static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint3
 		int rc = auth_mirror_covers(c.path) ? agent_security_apply(a, &c) : meta_apply(m, &c);
 
 		a->gone |= v[i].deleted;
+		*(meta_tiers_in_catalog(c.path) ? &a->tiers_changed : &a->dirty) |= m == a->m;
 		if (rc == OK)
 			continue;
 		struct text t = text_open(path, sizeof path);
@@ -529,7 +531,7 @@ static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint3
 		agent_log(a, LOG_ERROR, "a node of the metadata makes no sense and is left out", path, err_text(rc));
 	}
 	m->zxid = zxid;
-	a->dirty |= m == a->m;
+	a->dirty |= m == a->m && n == 0;
 	adopt(a);
 }
 
@@ -705,11 +707,11 @@ static int turn(void *ctx)
 		a->replica_changes = a->m->replica_changes;
 		agent_parts_gone(a);
 	}
-	if (a->dirty || a->fresh > 0 || (a->look && a->pending + a->unhosted > 0)) {
+	if (a->dirty || a->tiers_changed || a->fresh > 0 || (a->look && a->pending + a->unhosted > 0)) {
 		agent_parts(a);
 		a->isr.wanted = true;
 	}
-	a->look = false;
+	a->look = a->tiers_changed = false;
 	uint64_t now = agent_now_us(a);
 	bool urgent = a->published && a->leader_changes != a->m->leader_changes;
 

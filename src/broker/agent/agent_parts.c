@@ -3,8 +3,10 @@
 #include "base/text.h"
 #include "broker/agent/agent.h"
 #include "log/log.h"
+#include "meta/tiers.h"
 #include "part/recovery/damage.h"
 #include "part/role.h"
+#include "part/tier.h"
 
 #define FRESH_US 500000			/* longer than a replica takes to open */
 
@@ -23,10 +25,70 @@ bool agent_replica_is_gone(const struct agent *a, const struct meta_topic *t, in
 	       (t->parts[partition].version >= 0 && !hosted(&t->parts[partition], a->env->node_id));
 }
 
+/* As the catalog has it, even if the topic is no longer tiered. */
+static struct part_tier committed_tier(const struct agent *a, const struct meta_topic *t, int32_t idx)
+{
+	const struct meta_tier *node = meta_tier(a->m, &t->id, idx);
+
+	return !node ? (struct part_tier){ .enabled = true, .last_epoch = -1 } :
+	       (struct part_tier){ true, node->start, node->end, node->last_epoch, node->bytes, node->max_timestamp };
+}
+
+static struct part_tier effective_tier(struct agent *a, struct meta_topic *t, int32_t idx)
+{
+	return a->m->uses_tiering && meta_topic_conf(a->m, a->env->conf, a->env->node_id, t)->tiered ?
+	       committed_tier(a, t, idx) : (struct part_tier){ .enabled = false };
+}
+
+/* false: look again soon. Disabling gives up records, so it waits for a mirror that is newer than this table. */
+static bool copy_tier(struct agent *a, struct meta_topic *t, int32_t idx, enum agent_trust trust)
+{
+	struct part_tier tier = effective_tier(a, t, idx);
+	uint32_t slot = t->parts[idx].slot;
+
+	if (!tier.enabled && trust != AGENT_TRUSTED)
+		return true;
+	uint64_t before = part_tier_stamp(a->env->table, slot);
+	int rc = part_set_tier(a->env->table, slot, &tier);
+
+	if (part_tier_stamp(a->env->table, slot) != before)
+		bell_mark(a->env->bells, PROC_STORAGE, slot);
+	return rc != E_AGAIN;
+}
+
+/* TIER-6. false: the replica may not lead yet. */
+static bool continues_tier(struct agent *a, const struct meta_topic *t, int32_t idx)
+{
+	const struct meta_part *p = &t->parts[idx];
+	struct part_role role = part_get_role(a->env->table, p->slot);
+	struct part_tier tier = committed_tier(a, t, idx);
+	char detail[META_NAME_MAX + 64];
+	struct text d = text_open(detail, sizeof detail);
+
+	if (p->leader != a->env->node_id || role.suspect || role.leader_epoch > p->leader_epoch ||
+	    (role.kind != PART_FOLLOWER && role.leader_epoch == p->leader_epoch))
+		return true;
+	int rc = part_continue_tier(a->env->table, p->slot, &tier);
+
+	if (rc != E_RANGE)
+		return rc == OK;
+	bell_mark(a->env->bells, PROC_STORAGE, p->slot);
+	text_add(&d, t->name);
+	text_add(&d, "-");
+	text_i64(&d, idx);
+	text_add(&d, " offset=");
+	text_i64(&d, tier.end);
+	agent_log(a, LOG_WARN, "the new leader lacks records that are in the store: its log restarts after them", detail,
+		  NULL);
+	return false;
+}
+
 static void open_slot(struct agent *a, struct meta_topic *t, int32_t idx)
 {
 	struct meta_part *p = &t->parts[idx];
-	struct part_key key = { .topic_id = t->id, .partition = idx, .replicated = p->replicas.n > 1 };
+	/* With a tier, a sole replica too serves nobody before continues_tier() has agreed. */
+	struct part_key key = { .topic_id = t->id, .partition = idx, .tier = effective_tier(a, t, idx),
+				.replicated = p->replicas.n > 1 || committed_tier(a, t, idx).end > 0 };
 	uint32_t slot;
 
 	memcpy(key.topic, t->name, strlen(t->name) + 1);
@@ -114,6 +176,8 @@ static bool settle(struct agent *a, struct meta_topic *t, int32_t idx, enum agen
 		open_slot(a, t, idx);
 	if (p->slot == UINT32_MAX)
 		return true;
+	bool copied = copy_tier(a, t, idx, trust);
+
 	switch (part_slot_state(a->env->table, p->slot)) {
 	case PART_OPENING:
 		return false;
@@ -126,11 +190,13 @@ static bool settle(struct agent *a, struct meta_topic *t, int32_t idx, enum agen
 		return true;
 	}
 	if (trust != AGENT_TRUSTED && (p->replicas.n > 1 || p->leader < 0))
-		return true;
+		return copied;
+	if (!continues_tier(a, t, idx))
+		return false;
 	int rc = assign_role(a, p, meta_topic_conf(a->m, a->env->conf, a->env->node_id, t)->durability);
 
-	p->reviewed |= rc == E_FENCED;
-	return rc == OK || rc == E_FENCED;	/* not when the disk is full: one day it no longer is */
+	p->reviewed |= rc == E_FENCED || rc == E_DAMAGED;
+	return copied && (rc == OK || rc == E_FENCED);	/* not when the disk is full: one day it no longer is */
 }
 
 static bool is_movable(const struct agent *a, const struct meta_part *p)

@@ -133,6 +133,8 @@ bool replica_is_ready(struct fetcher *f, struct replica *r, struct part_view *re
 void replica_apply_response(struct fetcher *f, struct replica *r, const struct fetch_response_partition_data *data);
 /* Stores what the leader said of high watermark and log start, if that is still to do. */
 void replica_adopt_offsets(struct fetcher *f, struct replica *r);
+/* The tier process empties the replica, with the epochs and producers of the tier's end. */
+void replica_ask_for_tier_end(struct fetcher *f, const struct replica *r);
 /* The detail is the partition, its leader, and <label><value>. */
 void replica_log(struct fetcher *f, const struct replica *r, int level, const char *msg, const char *label,
 		 int64_t value, const char *hint);

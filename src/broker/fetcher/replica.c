@@ -1,10 +1,12 @@
 /* replica.c - what one partition of a Fetch response does to a follower's log. See fetcher.h. */
 #include "base/be.h"
+#include "base/conf.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
 #include "base/text.h"
 #include "broker/fetcher/fetcher.h"
 #include "broker/pacing.h"
+#include "part/tier.h"
 #include "wire/kafka_error.h"
 
 #define BACKOFF_MIN_US 2000
@@ -108,6 +110,18 @@ static void truncate_diverged(struct fetcher *f, struct replica *r, const struct
 	bool expired = offset < data->log_start_offset;
 
 	truncate_log(f, r, expired ? data->log_start_offset : offset, expired);
+}
+
+void replica_ask_for_tier_end(struct fetcher *f, const struct replica *r)
+{
+	if (part_wants_tier_end(f->env->table, r->slot, r->leader_epoch))
+		return;
+	part_want_tier_end(f->env->table, r->slot, r->leader_epoch);
+	if (conf_has_store(f->env->conf))
+		bell_mark(f->env->bells, PROC_TIER, r->slot);
+	else
+		replica_log(f, r, 3, "a replica is behind the tiered records, and this broker has no store", " epoch=",
+			    r->leader_epoch, "Give it remote.log.storage.system.enable=true and the store of the others.");
 }
 
 /* ---- appending ---- */
@@ -274,6 +288,8 @@ void replica_apply_response(struct fetcher *f, struct replica *r, const struct f
 		r->verified = false;
 		r->reported_durable = -1;
 		r->obstacle = PART_STALL_REFUSED;
+		if (data->error_code == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE)
+			replica_ask_for_tier_end(f, r);
 		back_off(f, r);
 	} else if (data->diverging_epoch.end_offset >= 0) {
 		r->verified = false;

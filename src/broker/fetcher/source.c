@@ -258,9 +258,12 @@ static bool request_replica(struct source *s, struct builder *b, struct replica 
 	r->verified &= r->generation == v.generation;
 	if (known && r->verified && r->offset == v.end && r->log_start == v.log_start)
 		return true;
+	if (v.end == v.local_log_start && v.end < v.tier_end && v.tier_start < v.tier_end &&
+	    image_limits(s->fetcher->image).starts_at_tier_end)
+		replica_ask_for_tier_end(s->fetcher, r);	/* it copies meanwhile, in case the store is away */
 	struct fetch_request_fetch_partition *p = add_partition(b, r, r->fetch_from > v.end ? r->fetch_from : v.end);
 
-	p->last_fetched_epoch = v.end > v.log_start ? v.last_epoch : -1;
+	p->last_fetched_epoch = v.end > v.local_log_start ? v.last_epoch : -1;
 	p->log_start_offset = v.log_start;
 	p->partition_max_bytes = s->fetcher->partition_bytes;
 	if (r->verified && r->conf.durability != PART_REPLICATED)	/* FETCH-2 */

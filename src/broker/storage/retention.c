@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/storage/storage.h"
 #include "part/recovery/damage.h"
+#include "part/tier.h"
 
 #define WORK_US 5000			/* in one turn */
 #define PAUSE_US 1000
@@ -67,6 +68,9 @@ bool retention_slot(struct storage *st, uint32_t slot, bool by_age)
 		.retention_ms = by_age ? topic.conf.retention_ms : -1,
 		.retention_bytes = by_age || topic.conf.retention_bytes > 0 ? topic.conf.retention_bytes : -1,
 		.del = (topic.conf.cleanup & CLEANUP_DELETE) != 0,
+		.has_local = topic.conf.tiered && !topic.conf.copy_disabled,
+		.local_ms = topic.conf.local_retention_ms, .local_bytes = topic.conf.local_retention_bytes,
+		.rolls_for_local = by_age, .disk_full = st->full,
 	};
 	if (by_age)
 		part_check_active_segment(t, slot);
@@ -83,6 +87,24 @@ bool retention_slot(struct storage *st, uint32_t slot, bool by_age)
 		storage_kept(st, slot, bytes);
 	st->retained = err == OK ? bytes / conf.segment_bytes : 0;
 	return err != E_AGAIN;
+}
+
+void retention_follow_tier(struct storage *st, uint32_t slot)
+{
+	uint64_t stamp = part_tier_stamp(st->env->table, slot);
+
+	if (stamp == 0)
+		return;
+	struct slot *s = storage_slot(st, slot);
+	uint64_t now = st->env->clock->mono_us(st->env->clock);
+
+	stamp = stamp << 1 | st->full;
+	if (stamp == s->kept_tier || now < s->rest_until_us || !st->im || st->draining)
+		return;
+	st->crowded = false;
+	if (retention_slot(st, slot, false) && !st->crowded)
+		s->kept_tier = stamp;
+	s->rest_until_us = now + st->retained * RETENTION_REST_US;
 }
 
 void retention_all(struct storage *st)

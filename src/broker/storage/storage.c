@@ -102,7 +102,7 @@ static int reap(struct storage *st, uint32_t slot)
 	s->watched = false;
 	s->warned &= err != OK;		/* the next replica of this slot has errors of its own */
 	sync_forget(st, slot);
-	s->seg = s->pos = s->kept_seg = s->rest_until_us = 0;
+	s->seg = s->pos = s->kept_seg = s->kept_tier = s->rest_until_us = 0;
 	return err;
 }
 
@@ -215,6 +215,7 @@ void storage_look(struct storage *st, uint32_t slot)
 			part_wait_end(env->table, slot);
 		}
 		sync_request(st, slot);
+		retention_follow_tier(st, slot);
 		return;
 	case PART_DELETING:
 		st->unsettled = true;

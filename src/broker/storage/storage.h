@@ -7,6 +7,7 @@
 #include "broker/role.h"
 #include "meta/image.h"
 
+#define RETENTION_REST_US 400		/* between two looks at all segments, for each: some 20 times what it takes */
 #define GARBAGE_MAX 256			/* deleted files that wait for their unlink; others wait for these */
 #define BULK_BYTES (512U << 10)		/* unsynced in a partition; others must not queue behind its sync */
 
@@ -32,6 +33,7 @@ struct slot {
 	uint64_t covered;		/* by the sync in flight */
 	uint64_t checked_tick;		/* checkpoint interval + 1 in which its active segment was looked for */
 	uint64_t kept_seg;		/* active segment when retention by size was applied last */
+	uint64_t kept_tier;		/* part_tier_stamp() when local retention was */
 	uint64_t rest_until_us;		/* not before that again */
 };
 
@@ -152,6 +154,8 @@ void storage_created(struct storage *st, uint32_t slot, bool online);
 
 /* What is too much leaves the log and, by_age, what is too old. False: the partition was locked, ask again. */
 bool retention_slot(struct storage *st, uint32_t slot, bool by_age);
+/* Local retention of a tiered replica, if the tier has grown since it was applied last. */
+void retention_follow_tier(struct storage *st, uint32_t slot);
 /* The same of all, one after the other in the turns that follow. */
 void retention_all(struct storage *st);
 void retention_next(struct loop_timer *timer);

@@ -16,7 +16,6 @@
 
 #define ACTIVE_US 100000		/* between two looks at active slots */
 #define CHECK_TICKS 10			/* between two checks that an active segment is still there */
-#define REST_US 400			/* between two looks at all segments, for each: some 20 times what it takes */
 #define LAZY_LOOKS 50			/* what nobody waits for is synced 5 s after its first byte, */
 #define BUSY_LOOKS 200			/* or up to 20 s where many partitions are active, */
 #define OVERDUE_LOOKS 250		/* and after 25 s whatever the budget or the state of the journal */
@@ -250,7 +249,7 @@ static bool keep_size(struct storage *st, uint32_t slot)
 	if (now < s->rest_until_us || !retention_slot(st, slot, false))
 		return false;
 	s->kept_seg = s->seg;
-	s->rest_until_us = now + st->retained * REST_US;
+	s->rest_until_us = now + st->retained * RETENTION_REST_US;
 	return true;
 }
 

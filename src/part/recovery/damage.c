@@ -125,11 +125,30 @@ static bool is_last_copy_below(struct part_table *t, uint32_t slot, int64_t offs
 	return part_get_role(t, slot).kind != PART_FOLLOWER;
 }
 
+/* The store keeps what it has. If that is not all, the tier process goes on after a hole. */
+static int skip_to(struct part_table *t, uint32_t slot, struct part_record *r, int64_t offset, uint64_t *wake)
+{
+	struct lock_held *held;
+	struct part_pub pub;
+
+	if (!atomic_load(&r->tiered))
+		return part_set_log_start(t, slot, offset, wake);
+	int err = part_hold(t, slot, r, &held, &pub, wake);
+
+	if (err)
+		return err;
+	err = (uint64_t)offset > atomic_load(&r->high_watermark) ? E_RANGE : OK;
+	if (!err && (uint64_t)offset > atomic_load(&r->local_log_start))
+		atomic_store(&r->local_log_start, (uint64_t)offset);
+	part_unlock(t, r, held, wake);
+	return err;
+}
+
 bool part_skip_missing_start(struct part_table *t, uint32_t slot, struct part_damage *ret)
 {
 	struct part_record *r = part_record(t, slot);
 	enum part_damage_state state = part_damage_state(t, slot);
-	int64_t log_start = (int64_t)atomic_load(&r->log_start);
+	int64_t log_start = (int64_t)atomic_load(&r->local_log_start);
 	const uint64_t *segments;
 	uint64_t wake = 0;
 	uint32_t n;
@@ -146,10 +165,10 @@ bool part_skip_missing_start(struct part_table *t, uint32_t slot, struct part_da
 	int64_t first = (int64_t)segments[0], lost = (int64_t)atomic_load(&r->damage_first);
 
 	if (lost >= first || (state == PART_DAMAGE_SUSPECTED && log_start >= first) ||
-	    !is_last_copy_below(t, slot, first))
+	    (first > atomic_load(&r->tier_end) && !is_last_copy_below(t, slot, first)))
 		return false;
 	*ret = (struct part_damage){ .first_offset = lost < log_start ? lost : log_start, .end_offset = first };
-	int err = part_set_log_start(t, slot, first, &wake);
+	int err = skip_to(t, slot, r, first, &wake);
 
 	part_tell(t, slot, wake);
 	return err == OK && move_state(r, state, PART_INTACT);
@@ -172,24 +191,25 @@ static bool is_segment_missing(struct part_table *t, const struct log_replica *f
 bool part_check_oldest_segment(struct part_table *t, uint32_t slot, const struct part_view *view)
 {
 	struct part_record *r = part_record(t, slot);
+	int64_t start = view->local_log_start;
 	const uint64_t *segments;
 	uint32_t n, i = 0;
 
-	if (view->log_start >= (int64_t)view->segment_base || part_damage_state(t, slot) > PART_DAMAGE_SUSPECTED)
+	if (start >= (int64_t)view->segment_base || part_damage_state(t, slot) > PART_DAMAGE_SUSPECTED)
 		return false;
 	struct log_replica files = part_files(t, slot, r);
 
 	if (log_segments(&files, &segments, &n) != OK || n == 0)
 		return false;
-	while (i + 1 < n && (int64_t)segments[i + 1] <= view->log_start)
+	while (i + 1 < n && (int64_t)segments[i + 1] <= start)
 		i++;
-	if ((int64_t)segments[i] <= view->log_start && !is_segment_missing(t, &files, segments[i]))
+	if ((int64_t)segments[i] <= start && !is_segment_missing(t, &files, segments[i]))
 		return false;
 	/* Retention and compaction remove files too. */
 	if (atomic_load(&r->seg_gen) != files.gen || (files.gen & PART_FILES_SWAP) ||
-	    (int64_t)atomic_load(&r->log_start) != view->log_start)
+	    (int64_t)atomic_load(&r->local_log_start) != start)
 		return false;
-	part_suspect_damage(t, slot, view->log_start);
+	part_suspect_damage(t, slot, start);
 	return true;
 }
 

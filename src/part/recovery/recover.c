@@ -14,6 +14,7 @@
 #include "log/inspect.h"
 #include "part/recovery/damage.h"
 #include "part/recovery/recover_in.h"
+#include "part/seed.h"
 
 static void add_number(struct numbers *s, uint64_t x)
 {
@@ -511,7 +512,7 @@ static int load_producers(struct recovery *k, uint64_t limit)
 
 static int first_segment(struct recovery *k)
 {
-	uint64_t base = k->ckpt ? (uint64_t)k->ckpt->log_start : 0;
+	uint64_t base = k->ckpt ? (uint64_t)k->ckpt->local_log_start : 0;
 	uint32_t handle;
 	int file, err;
 
@@ -707,12 +708,11 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 	log_files_stale(t->files, slot, k.lr.gen);
 	k.ckpt = find_checkpoint_entry(t, slot, r);
 	k.recovery_point = k.ckpt ? (uint64_t)k.ckpt->recovery_point : 0;
-	k.log_start = k.ckpt ? (uint64_t)k.ckpt->log_start : 0;
 	k.generation = k.ckpt ? k.ckpt->generation + 1 : 1;
-	if (known && !part_load(t, r, &was)) {
-		/* What was deleted since the checkpoint stays so. */
-		if (atomic_load(&r->log_start) > k.log_start)
-			k.log_start = atomic_load(&r->log_start);
+	bool intact = known && !part_load(t, r, &was);
+
+	part_recovery_find_starts(&k, intact);
+	if (intact) {
 		if (was.w[W_GENERATION] >= k.generation)
 			k.generation = was.w[W_GENERATION] + !cut;
 		if (cut) {		/* a truncation was published; finish it first */
@@ -753,6 +753,8 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 		part_generation_made(r, k.generation);
 	if (!err)
 		part_recovery_publish(&k, &pub, !cut);
+	if (!err && reset && atomic_load(&r->tiered))
+		part_seed_remove(t, k.folder.s);
 	part_set_release(&k.set);
 	mem_free(k.epoch);
 	mem_free(k.segment.v);

@@ -25,7 +25,8 @@ struct recovery {
 	uint64_t purged;		/* purge.h */
 	bool purge_saved;		/* purge-checkpoint has saved_purge */
 	uint64_t saved_purge;
-	uint64_t log_start;		/* as far as it was told: the log may begin later */
+	uint64_t log_start;		/* the local one, as far as it was told: the log may begin later */
+	uint64_t tiers_start;		/* the same of the local log and the store together */
 	uint64_t generation;		/* of the replica once it is recovered */
 	struct log_cut cut[LOG_CUTS_MAX];
 	uint32_t cuts;
@@ -52,6 +53,8 @@ struct recovery {
 	int err;			/* of a callback */
 };
 
+/* From the checkpoint, and from the record if that is intact. */
+void part_recovery_find_starts(struct recovery *k, bool intact);
 /* Makes what was recovered the state of the record, and the replica ONLINE. fresh: it was no truncation. */
 void part_recovery_publish(struct recovery *k, struct part_pub *pub, bool fresh);
 

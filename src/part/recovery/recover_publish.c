@@ -22,7 +22,7 @@ static void publish_producers(struct recovery *k)
 /* Only the sole replica of a partition knows that all it has is committed. */
 static uint64_t recovered_high_watermark(const struct recovery *k)
 {
-	uint64_t known = k->ckpt ? (uint64_t)k->ckpt->high_watermark : 0, start = atomic_load(&k->r->log_start);
+	uint64_t known = k->ckpt ? (uint64_t)k->ckpt->high_watermark : 0, start = atomic_load(&k->r->local_log_start);
 
 	if (part_role_kind(atomic_load(&k->r->role)) == PART_SOLE || mutant(RECOVERY_COMMITS_ALL))
 		return k->end;
@@ -54,10 +54,33 @@ static uint64_t find_last_marker(const struct recovery *k)
 	return last < 0 ? PART_NO_OFFSET : (uint64_t)last;
 }
 
+void part_recovery_find_starts(struct recovery *k, bool intact)
+{
+	k->log_start = k->ckpt ? (uint64_t)k->ckpt->local_log_start : 0;
+	k->tiers_start = k->ckpt ? (uint64_t)k->ckpt->log_start : 0;
+	/* What was deleted since the checkpoint stays so. */
+	if (intact && atomic_load(&k->r->local_log_start) > k->log_start)
+		k->log_start = atomic_load(&k->r->local_log_start);
+	if (intact && atomic_load(&k->r->log_start) > k->tiers_start)
+		k->tiers_start = atomic_load(&k->r->log_start);
+	if (k->tiers_start > k->log_start)
+		k->log_start = k->tiers_start;
+}
+
+/* Segments that have left a tiered log since the checkpoint are in the store. */
+static void publish_starts(const struct recovery *k)
+{
+	uint64_t local = k->log_start > k->segment.v[0] ? k->log_start : k->segment.v[0];
+	bool has_tier = (atomic_load(&k->r->tiered) || k->tiers_start < k->log_start) && !mutant(RECOVERY_HIDES_TIER);
+
+	local = local < k->end ? local : k->end;
+	atomic_store(&k->r->log_start, has_tier && k->tiers_start < local ? k->tiers_start : local);
+	atomic_store(&k->r->local_log_start, local);
+}
+
 void part_recovery_publish(struct recovery *k, struct part_pub *pub, bool fresh)
 {
 	struct part_record *r = k->r;
-	uint64_t start = k->segment.v[0];
 
 	if (mutant(ONLINE_EARLY))
 		part_set_life(r, PART_ONLINE);
@@ -82,10 +105,7 @@ void part_recovery_publish(struct recovery *k, struct part_pub *pub, bool fresh)
 		part_epoch_push(r, pub, k->epoch[i].epoch, k->epoch[i].start);
 	}
 	if (fresh) {
-		start = k->log_start > start ? k->log_start : start;
-		start = start < k->end ? start : k->end;
-		atomic_store(&r->log_start, start);
-		atomic_store(&r->local_log_start, start);
+		publish_starts(k);
 		atomic_store(&r->last_stable, 0);
 		atomic_store(&r->high_watermark, 0);
 	}
