@@ -60,7 +60,9 @@ src_broker_libfetcher_a_SOURCES = %D%/fetcher/fetcher.c %D%/fetcher/fetcher.h %D
 noinst_LIBRARIES += src/broker/libtier.a
 src_broker_libtier_a_SOURCES = %D%/tier/tier.c
 src_broker_libtier_a_SOURCES += %D%/tier/loader.c %D%/tier/loader.h %D%/tier/read_failure.c %D%/tier/read_failure.h
-src_broker_libtier_a_SOURCES += %D%/tier/peer.c
+src_broker_libtier_a_SOURCES += %D%/tier/tier.h %D%/tier/catalog.c %D%/tier/schedule.c %D%/tier/retention.h \
+	%D%/tier/job.c %D%/tier/job.h %D%/tier/commit.c %D%/tier/upload.c %D%/tier/expire.c %D%/tier/check.c \
+	%D%/tier/sweep.c %D%/tier/purge.c %D%/tier/restart.c
 src_broker_libtier_a_SOURCES += %D%/tier/reads.c %D%/tier/reads.h %D%/tier/cache.c %D%/tier/cache.h \
 	%D%/tier/cache_download.c %D%/tier/cache_download.h
 sbin_PROGRAMS += moldau-broker

@@ -210,6 +210,11 @@ int part_measure_tail(struct part_table *t, uint32_t slot, const struct part_vie
 	return OK;
 }
 
+bool part_files_are_short(struct part_table *t)
+{
+	return log_files_short(t->files, true);
+}
+
 void part_set_upload_wait(struct part_table *t, uint32_t slot, int64_t since_ms)
 {
 	struct part_record *r = part_record(t, slot);

@@ -57,6 +57,8 @@ struct part_tail {			/* the local log from an offset on */
 
 int part_measure_tail(struct part_table *t, uint32_t slot, const struct part_view *view, int64_t offset,
 		      bool all_segments, struct part_tail *ret) MUST_CHECK;
+/* Whether part_read() returns nothing for lack of descriptors. */
+bool part_files_are_short(struct part_table *t);
 /* Wall clock since when the oldest closed segment waits for its upload; 0: none does. For display only. */
 void part_set_upload_wait(struct part_table *t, uint32_t slot, int64_t since_ms);
 int64_t part_get_upload_wait(struct part_table *t, uint32_t slot);

@@ -10,6 +10,10 @@
 #include "wire/batch_walk.h"
 
 #define VARLONG_MAX 10
+#define EPOCH_AT 12
+#define CRC_AT 17
+#define LAST_DELTA_AT 23
+#define RECORDS_AT 57
 
 static unsigned varlong_bytes(int64_t v)
 {
@@ -212,4 +216,17 @@ void batch_marker(uint8_t ret[BATCH_MARKER_BYTES], int64_t base_offset, int32_t 
 	memcpy(ret + BATCH_HEAD, record, sizeof record);
 	head_put(ret, &s, 1, timestamp, timestamp);
 	batch_seal(ret, BATCH_MARKER_BYTES);
+}
+
+void batch_make_gap(uint8_t ret[BATCH_HEAD], int64_t base_offset, int32_t offsets, int32_t leader_epoch)
+{
+	memset(ret, 0xff, BATCH_HEAD);	/* no timestamps, no producer */
+	be64_put(ret, (uint64_t)base_offset);
+	be32_put(ret + BATCH_LEN_AT - 4, BATCH_HEAD - BATCH_LEN_AT);
+	be32_put(ret + EPOCH_AT, (uint32_t)leader_epoch);
+	ret[BATCH_MAGIC_AT] = 2;
+	be16_put(ret + BATCH_ATTRIBUTES_AT, 0);
+	be32_put(ret + LAST_DELTA_AT, (uint32_t)(offsets - 1));
+	be32_put(ret + RECORDS_AT, 0);
+	be32_put(ret + CRC_AT, crc32c(0, ret + BATCH_ATTRIBUTES_AT, BATCH_HEAD - BATCH_ATTRIBUTES_AT));
 }

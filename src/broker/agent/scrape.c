@@ -10,6 +10,7 @@
 #include "broker/agent/prometheus.h"
 #include "broker/latency.h"
 #include "ipc/topic_traffic.h"
+#include "part/tier.h"
 
 #define RUNNING_MAX 16
 #define PAGE_BYTES_MAX ((size_t)256 << 20)
@@ -158,6 +159,44 @@ static void render_sizes(struct scrape *scrape)
 	render_gauge(&scrape->page, "moldau_log_size_bytes", "Bytes in the segments of all replicas here", total);
 }
 
+/* Of the partitions that this broker leads, so that a sum over the brokers counts each once. */
+static void render_tiers(struct scrape *scrape)
+{
+	struct role_env *env = scrape->scraper->env;
+	struct buf *page = &scrape->page;
+	int64_t now_ms = env->clock->wall_ms(env->clock), oldest_ms = now_ms, bytes = 0, partitions = 0;
+	struct image_topic topic;
+	struct image_part part;
+	struct part_view view;
+
+	if (scrape->by_partition)
+		prometheus_family(page, "moldau_log_tier_bytes", "gauge", "Bytes of a partition in the store");
+	for (uint32_t i = 0; i < image_topics(scrape->image); i++) {
+		image_topic_at(scrape->image, i, &topic);
+		for (int32_t p = 0; topic.conf.tiered && image_part(scrape->image, &topic, p, &part); p++) {
+			if (part.leader != env->node_id || part_view(env->table, part.slot, &topic.id, &view) != OK)
+				continue;
+			int64_t since_ms = part_get_upload_wait(env->table, part.slot);
+
+			oldest_ms = since_ms != 0 && since_ms < oldest_ms ? since_ms : oldest_ms;
+			bytes += (int64_t)view.tier_bytes;
+			partitions++;
+			if (!scrape->by_partition)
+				continue;
+			prometheus_begin(page, "moldau_log_tier_bytes");
+			prometheus_label(page, "topic", topic.name);
+			prometheus_label_number(page, "partition", p);
+			prometheus_end(page, (int64_t)view.tier_bytes);
+		}
+	}
+	render_gauge(page, "moldau_tier_partitions", "Tiered partitions that this broker leads", partitions);
+	render_gauge(page, "moldau_tier_partitions_without_store", "The same if this broker has no store",
+		     conf_has_store(env->conf) ? 0 : partitions);
+	render_gauge(page, "moldau_tier_bytes", "Bytes that they have in the store", bytes);
+	render_gauge(page, "moldau_tier_upload_lag_seconds", "How long their oldest segment has waited for its upload",
+		     (now_ms - oldest_ms) / 1000);
+}
+
 static void render_cluster_state(struct role_env *env, const struct image *image, struct buf *page)
 {
 	uint64_t lease_ms = atomic_load(bell_word(env->bells, BELL_LEASE_MS));
@@ -222,6 +261,7 @@ void scrape_start(struct scraper *scraper, const char *query, void (*on_page)(vo
 	render_topic_traffic(scrape, TRAFFIC_BYTES_IN, "moldau_topic_bytesin_total", "Bytes appended");
 	render_topic_traffic(scrape, TRAFFIC_BYTES_OUT, "moldau_topic_bytesout_total", "Bytes sent to consumers");
 	render_sizes(scrape);
+	render_tiers(scrape);
 	if (env->role && scrape->by_topic)
 		telemetry_render(&((struct agent *)env->role)->telemetry, env->clock->mono_us(env->clock),
 				 &scrape->page);

@@ -1,7 +1,5 @@
 /* replica.c - what one partition of a Fetch response does to a follower's log. See fetcher.h. */
-#include "base/be.h"
 #include "base/conf.h"
-#include "base/crc32c.h"
 #include "base/mutant.h"
 #include "base/text.h"
 #include "broker/fetcher/fetcher.h"
@@ -10,10 +8,6 @@
 #include "wire/kafka_error.h"
 
 #define BACKOFF_MIN_US 2000
-#define BATCH_EPOCH_AT 12
-#define BATCH_CRC_AT 17
-#define BATCH_LAST_DELTA_AT 23
-#define BATCH_RECORDS_AT 57
 
 struct appender {			/* batches of one response on their way into the log */
 	struct fetcher *f;
@@ -179,16 +173,7 @@ static int fill_gap(struct appender *a, int64_t until, int32_t epoch)
 		uint8_t batch[BATCH_HEAD];
 		struct batch_head h;
 
-		memset(batch, 0xff, sizeof batch);	/* no timestamps, no producer */
-		be64_put(batch, (uint64_t)a->end);
-		be32_put(batch + BATCH_LEN_AT - 4, BATCH_HEAD - BATCH_LEN_AT);
-		be32_put(batch + BATCH_EPOCH_AT, (uint32_t)(a->epoch >= 0 ? a->epoch : epoch));
-		batch[BATCH_MAGIC_AT] = 2;
-		be16_put(batch + BATCH_ATTRIBUTES_AT, 0);
-		be32_put(batch + BATCH_LAST_DELTA_AT, (uint32_t)(offsets - 1));
-		be32_put(batch + BATCH_RECORDS_AT, 0);
-		be32_put(batch + BATCH_CRC_AT,
-			 crc32c(0, batch + BATCH_ATTRIBUTES_AT, BATCH_HEAD - BATCH_ATTRIBUTES_AT));
+		batch_make_gap(batch, a->end, (int32_t)offsets, a->epoch >= 0 ? a->epoch : epoch);
 		err = batch_parse(batch, sizeof batch, &h);
 		if (err == OK)
 			err = gather_batch(a, batch, &h);

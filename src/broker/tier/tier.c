@@ -1,21 +1,106 @@
-/* tier.c - the tier process: everything that talks to the object store. */
-#include "broker/role.h"
+/* tier.c - the tier process: everything that talks to the object store. See tier.h. */
+#include "broker/tier/tier.h"
+
+#include "base/conf.h"
+#include "base/mem.h"
+#include "broker/tier/reads.h"
+#include "tier/builder.h"
+
+#define TICK_US 200000
+#define TICK_US_EACH 50			/* for each replica, if that is more: a scan takes under 1 % of a core */
+
+uint32_t tier_manifest_segments = TIER_MANIFEST_SEGMENTS;
+uint32_t tier_run_bytes = TIER_RUN_BYTES;
+
+static const struct meta_tier *find_tier(void *ctx, const struct uuid *topic_id, int32_t partition)
+{
+	const struct tier *t = ctx;
+
+	return t->catalog ? meta_tier(t->catalog, topic_id, partition) : NULL;
+}
+
+static void refresh_image(struct tier *t)
+{
+	struct role_env *env = t->env;
+	uint64_t gen = atomic_load(bell_word(env->bells, BELL_IMAGE_GEN));
+	struct image *image;
+
+	if (gen == t->image_gen || env->image_map(env, &image) != OK)
+		return;
+	if (t->image)
+		env->image_unmap(env, t->image);
+	t->image = image;
+	t->image_gen = gen;
+	t->limits = image_limits(image);
+	tier_reads_set_limits(t->reads, &t->limits);
+	if (!t->q && t->limits.uses_tiering && !t->draining && uuid_parse(image_cluster_id(image), &t->cluster_id))
+		tier_catalog_open(t);
+	tier_list_replicas(t);
+}
+
+static void on_tick(struct loop_timer *timer)
+{
+	struct tier *t = timer->user;
+	uint64_t pause_us = (uint64_t)t->hosted_n * TICK_US_EACH;
+
+	refresh_image(t);
+	t->env->loop->calls->timer_set(t->env->loop, timer, pause_us > TICK_US ? pause_us : TICK_US);
+	part_files_trim(t->env->table);
+	if (!tier_catalog_is_ready(t))
+		return;
+	tier_schedule(t);
+	tier_schedule_purges(t);
+}
+
+void tier_schedule_soon(struct tier *t)
+{
+	if (t->q)
+		t->env->loop->calls->timer_set(t->env->loop, &t->tick, 0);
+}
 
 int tier_start(struct role_env *env)
 {
+	struct tier *t = mem_alloc(sizeof *t);
+
+	env->role = t;
+	t->env = env;
+	t->tick = (struct loop_timer){ .fire = on_tick, .user = t };
+	t->sweep_interval_us = (uint64_t)conf_int(env->conf, "remote.log.sweep.interval.ms") * 1000;
+	t->loader = tier_loader_new(env, &t->cluster_id);
+	t->reads = tier_reads_new(&(struct tier_reads_env){ env, t->loader, &t->cluster_id, find_tier, t });
+	refresh_image(t);
 	env->ready(env);
 	return OK;
 }
 
 void tier_wake(struct role_env *env)
 {
-	bool all = false;
+	struct tier *t = env->role;
+	bool all = false, marked = false;
 
 	while (bell_take(env->bells, &all) != UINT32_MAX)
-		continue;
+		marked = true;
+	refresh_image(t);
+	if (marked)
+		tier_schedule_soon(t);
 }
 
+void tier_peer(struct role_env *env, int fd)
+{
+	struct tier *t = env->role;
+
+	tier_reads_peer(t->reads, fd);
+}
+
+/* No job needs to finish: what it leaves in the store is swept. */
 void tier_drain(struct role_env *env)
 {
+	struct tier *t = env->role;
+	struct qclient *q = t->q;
+
+	t->draining = true;
+	t->q = NULL;
+	if (q)
+		q_close(q);
 	env->loop->calls->stop(env->loop, 0);
 }

@@ -1,0 +1,117 @@
+/* catalog.c - the tier process's session with the quorum, and its mirror of the catalog and of the topics' settings. */
+#include "broker/tier/tier.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/text.h"
+
+#define ADDRESSES_MAX 16		/* the limit of q_open() */
+#define SESSION_TIMEOUT_MS 10000	/* nothing depends on this session */
+#define REOPEN_US 200000
+
+static void on_state(void *user, enum q_state state)
+{
+	struct tier *t = user;
+
+	meta_free(t->loading);		/* the feed goes on from the last whole state, or with a new snapshot */
+	t->loading = NULL;
+	if (state == Q_EXPIRED)
+		t->env->loop->calls->timer_set(t->env->loop, &t->reopen, REOPEN_US);
+}
+
+/* A node that cannot be read is left out: the agent reports it. Commits are conditional, so none overwrites it. */
+static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint32_t n)
+{
+	struct tier *t = user;
+	struct meta *m = t->loading ? t->loading : t->catalog;
+	uint32_t topics = m ? m->tiers_n : 0;
+
+	for (uint32_t i = 0; m && i < n; i++) {
+		const struct meta_change change = { .deleted = v[i].deleted, .path = v[i].node.path,
+						    .value = v[i].node.value, .version = v[i].node.version };
+
+		if (meta_apply(m, &change) == OK)
+			m->zxid = zxid;
+	}
+	if (m && m == t->catalog && m->tiers_n > topics)	/* the image may say already that it is not tiered */
+		tier_list_replicas(t);
+}
+
+static void on_snapshot_begin(void *user, int64_t zxid)
+{
+	struct tier *t = user;
+
+	(void)zxid;
+	meta_free(t->loading);
+	t->loading = meta_open();
+}
+
+static void on_snapshot_end(void *user, int64_t zxid)
+{
+	struct tier *t = user;
+
+	(void)zxid;
+	if (!t->loading)
+		return;
+	meta_free(t->catalog);
+	t->catalog = t->loading;
+	t->loading = NULL;
+	for (uint32_t slot = 0; slot < t->slots; slot++)	/* it may be that of a restored quorum */
+		if (t->by_slot[slot]) {
+			t->by_slot[slot]->node_version = -1;
+			t->by_slot[slot]->checked = false;
+		}
+	tier_list_replicas(t);
+	tier_schedule_soon(t);
+}
+
+static void on_reopen(struct loop_timer *timer)
+{
+	struct tier *t = timer->user;
+	struct qclient *q = t->q;
+
+	if (!q)
+		return;
+	t->q = NULL;
+	q_detach(q);
+	tier_catalog_open(t);
+}
+
+void tier_catalog_open(struct tier *t)
+{
+	static const struct q_events events = {
+		.on_state = on_state, .on_changes = on_changes,
+		.on_snapshot_begin = on_snapshot_begin, .on_snapshot_end = on_snapshot_end,
+	};
+	static const struct str prefixes[] = { STR(META_TIERS_PATH), STR("/config/topics") };
+	struct role_env *env = t->env;
+	struct str list = str_of(conf_str(env->conf, "quorum.bootstrap")), one;
+	char *addresses[ADDRESSES_MAX];
+	char name[48], cluster_id[UUID_TEXT + 1];
+	struct text text = text_open(name, sizeof name);
+	struct q_options options = {
+		.addresses = (const char *const *)addresses, .name = name, .cluster_id = cluster_id,
+		.session_timeout_ms = SESSION_TIMEOUT_MS, .liveness_fd = -1,
+	};
+
+	for (int32_t at = 0; options.n_addresses < ADDRESSES_MAX && conf_list_next(list, &at, &one);)
+		addresses[options.n_addresses++] = mem_strdup(one.p, (size_t)one.len);
+	text_add(&text, "broker ");
+	text_i64(&text, env->node_id);
+	text_add(&text, " tier");
+	uuid_text(&t->cluster_id, cluster_id);
+	t->reopen.fire = on_reopen;
+	t->reopen.user = t;
+	int err = q_open(env->net, env->loop, env->clock, &options, &events, t, &t->q);
+
+	must(err == OK);		/* the agent has opened one with the same addresses */
+	for (int i = 0; i < options.n_addresses; i++)
+		mem_free(addresses[i]);
+	q_subscribe(t->q, prefixes, sizeof prefixes / sizeof *prefixes, 0);
+	tier_schedule_soon(t);
+}
+
+bool tier_catalog_is_ready(const struct tier *t)
+{
+	return t->q && q_state(t->q) == Q_READY && t->catalog && !t->loading;
+}

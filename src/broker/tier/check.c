@@ -1,0 +1,161 @@
+/*
+ * check.c - a leader's first look at the store: it must have no object that is newer than the catalog. If it has, the
+ * quorum was restored from a copy, and the node is rebuilt from the newest manifest. Until then nothing is uploaded,
+ * expired or swept (TIER-5).
+ *
+ * A manifest of the node's own sequence is usually that of an upload which was not committed. It is taken only if the
+ * node cannot be right without it.
+ */
+#include "broker/tier/job.h"
+#include "broker/tier/retention.h"
+
+#define CANDIDATES_MAX 8
+
+struct check {
+	struct tier_job job;
+	uint64_t next_sequence;		/* above that of every object */
+	struct tier_name candidates[CANDIDATES_MAX];	/* the manifests of the highest sequence */
+	uint32_t candidates_n;
+};
+
+static bool is_catalog_behind(const struct check *c)
+{
+	return c->next_sequence > c->job.node.sequence + 1;
+}
+
+static bool has_gap(const struct tier_job *job)
+{
+	return job->view.local_log_start > job->node.end && job->view.local_log_start > job->view.log_start;
+}
+
+static void pass(struct tier_job *job)
+{
+	job->replica->checked = true;
+	tier_job_done(job);
+}
+
+static void report_rebuild(struct tier_job *job)
+{
+	tier_job_log(job, 2, "the store was ahead of the quorum: the partition's tier was rebuilt from it", " end=",
+		     job->proposal.end, NULL);
+	job->replica->sweep_us = 0;
+	pass(job);
+}
+
+static void keep_node(struct tier_job *job)
+{
+	const struct check *c = (struct check *)job;
+
+	job->proposal.sequence = c->next_sequence;
+	if (is_catalog_behind(c))
+		tier_job_commit(job, report_rebuild);
+	else
+		pass(job);
+}
+
+static void adopt_manifest(struct tier_job *job)
+{
+	const struct check *c = (struct check *)job;
+	const struct tier_footer *f = job->other.footer;
+	int32_t last_epoch = f->epochs_n > 0 ? f->epochs[f->epochs_n - 1].epoch : -1;
+	struct part_epoch_end own = { last_epoch, job->view.end };
+
+	if (last_epoch >= 0 && job->view.local_log_start < f->end &&
+	    part_epoch_end(job->t->env->table, job->replica->slot, last_epoch, &own) != OK) {
+		tier_job_end(job, E_AGAIN);
+	} else if (own.epoch == last_epoch && own.end_offset >= f->end) {
+		job->proposal.sequence = c->next_sequence;
+		job->proposal.last_epoch = last_epoch;
+		tier_job_propose_manifest(job, &job->manifest, job->manifest.older_n == 0 ? job->manifest.segments : NULL);
+		tier_job_commit(job, report_rebuild);
+	} else if (!is_catalog_behind(c)) {
+		pass(job);
+	} else {
+		tier_job_fail(job, E_FOREIGN, "the store has newer records than the quorum and the leader know",
+			      "Another copy of this cluster may use the same store. To give those records up, remove the "
+			      "partition's objects, and turn remote.storage.enable off and on.");
+	}
+}
+
+/* Keeps the candidate that reaches furthest in job->manifest. */
+static void load_candidates(struct tier_job *job)
+{
+	struct check *c = (struct check *)job;
+	const struct tier_manifest *loaded = job->other.manifest, *best = &job->manifest;
+
+	if (loaded && loaded->segments_n > 0 && loaded->end > best->end) {
+		tier_manifest_release(&job->manifest);
+		tier_manifest_copy(&job->manifest, loaded);
+	}
+	if (c->candidates_n > 0)
+		tier_job_load_manifest(job, &job->other, c->candidates[--c->candidates_n], 0, load_candidates);
+	else if (best->end > job->view.log_start && best->end > job->node.start && best->end >= job->node.end)
+		tier_job_load_footer(job, &best->segments[best->segments_n - 1], adopt_manifest);
+	else
+		keep_node(job);
+}
+
+static void decide_by_own_manifest(struct tier_job *job)
+{
+	if (job->err == E_NOENT)
+		load_candidates(job);
+	else
+		pass(job);
+}
+
+static void decide(struct tier_job *job)
+{
+	const struct check *c = (struct check *)job;
+
+	if (is_catalog_behind(c) && !job->conf.tiered) {
+		tier_job_fail(job, E_FOREIGN, "the store has objects that the quorum does not know, and they are kept",
+			      "The quorum was restored to a time at which the topic was not tiered.");
+	} else if (is_catalog_behind(c) || (c->candidates_n > 0 && has_gap(job))) {
+		load_candidates(job);
+	} else if (c->candidates_n > 0 && job->node.start < job->node.end) {
+		job->tolerated = E_NOENT;
+		tier_job_load_manifest(job, &job->current, tier_manifest_name(&job->node), job->node.manifest_bytes,
+				       decide_by_own_manifest);
+	} else {
+		pass(job);
+	}
+}
+
+static void note_object(struct check *c, const struct tier_key *key)
+{
+	if (key->name.version >= c->next_sequence && key->name.version < INT64_MAX)
+		c->next_sequence = key->name.version + 1;
+	if (key->kind != TIER_MANIFEST)
+		return;
+	if (c->candidates_n > 0 && key->name.version > c->candidates[0].version)
+		c->candidates_n = 0;
+	if (c->candidates_n < CANDIDATES_MAX)
+		c->candidates[c->candidates_n++] = key->name;
+}
+
+static void read_page(struct tier_job *job)
+{
+	struct tier_key key;
+
+	for (uint32_t i = 0; i < job->op.list.ret_n; i++)
+		if (tier_key_parse(&job->t->cluster_id, str_of(job->page[i].key), &key))
+			note_object((struct check *)job, &key);
+	if (job->op.list.ret_more)
+		tier_job_list(job, read_page);
+	else
+		decide(job);
+}
+
+static void begin(struct tier_job *job)
+{
+	const struct tier_key first = { job->topic_id, job->partition, TIER_MANIFEST, { job->node.sequence, 0 } };
+
+	((struct check *)job)->next_sequence = job->node.sequence;
+	tier_key_format(&job->t->cluster_id, &first, job->after);
+	tier_job_list(job, read_page);
+}
+
+const struct tier_job_type tier_check_job = {
+	"the store could not be compared with the catalog: uploads wait", TIER_LANE_UPKEEP, COUNT_TIER_COPY_ERRORS,
+	sizeof(struct check), begin, NULL,
+};

@@ -1,0 +1,110 @@
+/*
+ * expire.c - takes the segments below the tier's start, and any further ones that are due, out of the manifest, and
+ * deletes them once that is committed (TIER-5). One job looks into one older manifest at most.
+ */
+#include "base/mutant.h"
+#include "broker/tier/job.h"
+#include "broker/tier/retention.h"
+
+struct expiry {
+	struct tier_job job;
+	struct tier_entry first;	/* the oldest segment that stays */
+	bool knows_first;
+	bool leaves_orphans;		/* older manifests were dropped unread */
+};
+
+static void doom(struct tier_job *job, enum tier_kind kind, struct tier_name name)
+{
+	tier_job_doom(job, &(struct tier_key){ job->topic_id, job->partition, kind, name });
+}
+
+static void delete_expired(struct tier_job *job)
+{
+	const struct expiry *e = (struct expiry *)job;
+
+	if (e->leaves_orphans)
+		job->replica->sweep_us = 0;
+	if (job->manifest.stored_bytes > 0 && job->manifest.start < job->manifest.end)
+		tier_loader_add_manifest(job->t->loader, &job->manifest);
+	tier_job_delete(job, tier_job_done);
+}
+
+static void commit_manifest(struct tier_job *job)
+{
+	const struct expiry *e = (struct expiry *)job;
+
+	tier_job_propose_manifest(job, &job->manifest, e->knows_first ? &e->first : NULL);
+	tier_job_commit(job, delete_expired);
+}
+
+/* Dooms the oldest segments of the list that are due. Returns the new start. */
+static int64_t choose_segments(struct expiry *e, const struct tier_entry *v, uint32_t n)
+{
+	struct tier_job *job = &e->job;
+	uint64_t bytes = tier_manifest_bytes(&job->manifest) + tier_tail_bytes(job->replica, &job->view);
+	int64_t start = job->node.start, now_ms = tier_wall_ms(job->t);
+
+	for (const struct tier_entry *s = v; s < v + n; s++) {
+		if (s->end <= job->manifest.start)	/* an older manifest still lists it */
+			continue;
+		bytes -= s->bytes;
+		if (s->end > start && !tier_is_expired(&job->conf, tier_entry_timestamp(s), bytes, now_ms)) {
+			e->first = *s;
+			e->knows_first = true;
+			break;
+		}
+		start = s->end > start ? s->end : start;
+		doom(job, TIER_SEGMENT, s->name);
+	}
+	return start;
+}
+
+static void drop_segments(struct tier_job *job)
+{
+	struct expiry *e = (struct expiry *)job;
+	struct tier_manifest *m = &job->manifest;
+	const struct tier_manifest *older = job->other.manifest, *list = older ? older : m;
+	int64_t start = choose_segments(e, list->segments, list->segments_n);
+
+	if (job->doomed_n == 0 && !e->leaves_orphans) {		/* only the node did not know the oldest segment */
+		commit_manifest(job);
+		return;
+	}
+	if (older && start >= older->end)
+		doom(job, TIER_MANIFEST, older->name);
+	doom(job, TIER_MANIFEST, tier_manifest_name(&job->node));
+	if (tier_manifest_drop(m, start, older) != OK) {
+		tier_job_fail(job, E_BAD, "an older manifest does not fit the current one", NULL);
+	} else if (m->start < m->end) {
+		tier_job_put_manifest(job, commit_manifest);
+	} else {
+		job->proposal = tier_emptied(&job->node, start);
+		tier_job_commit(job, delete_expired);
+	}
+}
+
+static void load_oldest_list(struct tier_job *job)
+{
+	struct expiry *e = (struct expiry *)job;
+	struct tier_manifest *m = &job->manifest;
+
+	tier_manifest_copy(m, job->current.manifest);
+	/* So DeleteRecords gets past a manifest that the store has lost. */
+	while (m->older_n > 0 && m->older[0].end <= job->node.start && tier_manifest_drop(m, m->older[0].end, NULL) == OK)
+		e->leaves_orphans = true;
+	if (m->older_n > 0)
+		tier_job_load_manifest(job, &job->other, m->older[0].name, m->older[0].meta_bytes, drop_segments);
+	else
+		drop_segments(job);
+}
+
+static void begin(struct tier_job *job)
+{
+	tier_job_load_manifest(job, &job->current, tier_manifest_name(&job->node), job->node.manifest_bytes,
+			       load_oldest_list);
+}
+
+const struct tier_job_type tier_expiry_job = {
+	"expired segments could not be removed from the store", TIER_LANE_UPKEEP, COUNT_TIER_DELETE_ERRORS,
+	sizeof(struct expiry), begin, NULL,
+};

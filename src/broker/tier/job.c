@@ -1,0 +1,293 @@
+/* job.c - what all jobs do: begin, end, and talk to the store. See job.h. */
+#include "broker/tier/job.h"
+
+#include "base/mem.h"
+#include "base/text.h"
+
+#define BACKOFF_MIN_US 100000
+#define BACKOFF_MAX_US 10000000
+#define CATALOG_RETRY_US 500000
+#define SWEEP_AFTER_FAILURE_US 60000000
+#define LOG_INTERVAL_US 10000000
+#define BODY_BYTES_MAX ((size_t)TIER_FOOTER_BYTES_MAX + 4096)
+
+bool tier_lane_has_room(const struct tier *t, enum tier_lane lane)
+{
+	static const uint32_t most[TIER_LANES] = {
+		[TIER_LANE_CATALOG] = 64, [TIER_LANE_UPLOAD] = 8, [TIER_LANE_UPKEEP] = 8, [TIER_LANE_SWEEP] = 2,
+		[TIER_LANE_RESTART] = 16,
+	};
+
+	if (lane == TIER_LANE_UPLOAD && t->limits.tier_copy_rate != 0)	/* each may use the whole rate */
+		return t->running[lane] == 0 && atomic_load(&t->throttle) <= tier_now_us(t);
+	return t->running[lane] < most[lane];
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+	tier_job_resume(timer->user, OK);
+}
+
+static void on_loaded(struct tier_load *load, int err)
+{
+	tier_job_resume(load->user, err);
+}
+
+struct tier_job *tier_job_new(struct tier *t, const struct tier_job_type *type)
+{
+	struct tier_job *job = mem_alloc(type->bytes);
+
+	job->type = type;
+	job->t = t;
+	job->settings_version = -1;
+	job->timer = (struct loop_timer){ .fire = on_timer, .user = job };
+	job->current = job->other = (struct tier_load){ .done = on_loaded, .user = job };
+	buf_init(&job->body, BODY_BYTES_MAX);
+	t->running[type->lane]++;
+	return job;
+}
+
+/* ---- the end ---- */
+
+static void add_partition(struct text *t, const struct tier_job *job)
+{
+	text_add(t, job->topic);
+	if (job->partition < 0)
+		return;
+	text_add(t, "-");
+	text_i64(t, job->partition);
+}
+
+void tier_job_log(const struct tier_job *job, int level, const char *message, const char *label, int64_t value,
+		  const char *hint)
+{
+	char detail[META_NAME_MAX + 100];
+	struct text t = text_open(detail, sizeof detail);
+
+	add_partition(&t, job);
+	text_add(&t, label);
+	text_i64(&t, value);
+	job->t->env->log(job->t->env, level, message, detail, hint);
+}
+
+static void report_failure(struct tier_job *job, int err)
+{
+	struct tier *t = job->t;
+	char detail[META_NAME_MAX + STORE_MESSAGE_BYTES + 200];
+	struct text text = text_open(detail, sizeof detail);
+
+	tier_count(t, job->type->errors, 1);
+	if (tier_now_us(t) < t->next_log_us)
+		return;
+	t->next_log_us = tier_now_us(t) + LOG_INTERVAL_US;
+	add_partition(&text, job);
+	text_add(&text, ": ");
+	text_add(&text, job->reason ? job->reason : job->op.message[0] ? job->op.message : err_text(err));
+	t->env->log(t->env, 2, job->type->failure, detail, job->hint ? job->hint : job->op.hint);
+}
+
+static uint64_t next_backoff(uint64_t backoff_us)
+{
+	return backoff_us < BACKOFF_MIN_US ? BACKOFF_MIN_US :
+	       backoff_us < BACKOFF_MAX_US / 2 ? backoff_us * 2 : BACKOFF_MAX_US;
+}
+
+/* A job that did not succeed may have left objects behind. */
+static void settle_replica(struct tier_job *job, int err)
+{
+	struct tier_replica *r = job->replica;
+	uint64_t now = tier_now_us(job->t);
+
+	r->job = NULL;
+	if (job->type->lane == TIER_LANE_CATALOG) {
+		r->catalog_retry_us = err == OK ? 0 : now + CATALOG_RETRY_US;
+		return;
+	}
+	if (err == OK) {
+		r->backoff_us = 0;
+		return;
+	}
+	r->backoff_us = job->cancelled ? r->backoff_us : next_backoff(r->backoff_us);
+	r->retry_us = now + r->backoff_us;
+	if (r->sweep_us > now + SWEEP_AFTER_FAILURE_US)
+		r->sweep_us = now + SWEEP_AFTER_FAILURE_US;
+}
+
+void tier_job_end(struct tier_job *job, int err)
+{
+	struct tier *t = job->t;
+	bool overtaken = err == E_FENCED || err == E_CONFLICT || err == E_AGAIN;
+
+	if (err != OK && !job->cancelled && !overtaken && !t->draining)
+		report_failure(job, err);
+	if (job->replica)
+		settle_replica(job, err);
+	if (job->deleted) {
+		job->deleted->job = NULL;
+		job->deleted->backoff_us = err == OK ? 0 : next_backoff(job->deleted->backoff_us);
+		if (err != OK)
+			job->deleted->due_us = tier_now_us(t) + job->deleted->backoff_us;
+	}
+	if (job->type->release)
+		job->type->release(job);
+	t->running[job->type->lane]--;
+	tier_load_release(&job->current);
+	tier_load_release(&job->other);
+	tier_manifest_release(&job->manifest);
+	buf_release(&job->body);
+	mem_free(job->page);
+	mem_free(job->doomed);
+	mem_free(job);
+	if (err == OK)
+		tier_schedule_soon(t);
+}
+
+void tier_job_fail(struct tier_job *job, int err, const char *reason, const char *hint)
+{
+	job->reason = reason;
+	job->hint = hint;
+	tier_job_end(job, err);
+}
+
+void tier_job_done(struct tier_job *job)
+{
+	tier_job_end(job, OK);
+}
+
+void tier_job_cancel(struct tier_job *job)
+{
+	struct store *store = job->t->env->store;
+
+	job->cancelled = true;
+	store->calls->cancel(store, &job->op);
+}
+
+/* ---- steps ---- */
+
+void tier_job_resume(struct tier_job *job, int err)
+{
+	bool fails = err != OK && err != job->tolerated;
+
+	job->err = err;
+	job->tolerated = OK;
+	if (fails || job->cancelled || job->t->draining)
+		tier_job_end(job, fails ? err : E_CLOSED);
+	else
+		job->next(job);
+}
+
+void tier_job_sleep(struct tier_job *job, uint64_t us, tier_step *next)
+{
+	job->next = next;
+	job->t->env->loop->calls->timer_set(job->t->env->loop, &job->timer, us);
+}
+
+struct tier_name tier_job_new_name(struct tier_job *job)
+{
+	return (struct tier_name){ job->node.sequence, rng_next(&job->t->env->rng) | 1 };
+}
+
+struct tier_name tier_manifest_name(const struct meta_tier *node)
+{
+	return (struct tier_name){ node->manifest_sequence, node->manifest_random };
+}
+
+static void on_stored(struct store_op *op, int err)
+{
+	struct tier_job *job = op->user;
+
+	if (err == OK && op->action == STORE_LIST && op->list.ret_n > 0)
+		memcpy(job->after, job->page[op->list.ret_n - 1].key, sizeof job->after);
+	tier_job_resume(job, err);
+}
+
+static void submit(struct tier_job *job, tier_step *next)
+{
+	job->next = next;
+	job->op.key = job->key;
+	job->op.done = on_stored;
+	job->op.user = job;
+	job->t->env->store->calls->submit(job->t->env->store, &job->op);
+}
+
+void tier_job_put(struct tier_job *job, enum tier_kind kind, struct tier_name name, struct store_put body,
+		  tier_step *next)
+{
+	tier_key_format(&job->t->cluster_id, &(struct tier_key){ job->topic_id, job->partition, kind, name }, job->key);
+	job->op = (struct store_op){ .action = STORE_PUT, .put = body };
+	submit(job, next);
+}
+
+void tier_job_list(struct tier_job *job, tier_step *next)
+{
+	if (!job->page)
+		job->page = mem_alloc(TIER_LIST_PAGE * sizeof *job->page);
+	tier_key_prefix(&job->t->cluster_id, &job->topic_id, job->partition, job->key);
+	job->op = (struct store_op){ .action = STORE_LIST, .list = { .after = job->after[0] ? job->after : NULL,
+								     .entries = job->page, .cap = TIER_LIST_PAGE } };
+	submit(job, next);
+}
+
+void tier_job_load_manifest(struct tier_job *job, struct tier_load *load, struct tier_name name, uint32_t bytes,
+			    tier_step *next)
+{
+	job->next = next;
+	if (tier_load_manifest(job->t->loader, load, &job->topic_id, job->partition, name, bytes) == OK)
+		tier_job_sleep(job, 0, next);
+}
+
+void tier_job_load_footer(struct tier_job *job, const struct tier_entry *segment, tier_step *next)
+{
+	job->next = next;
+	if (tier_load_footer(job->t->loader, &job->other, &job->topic_id, job->partition, segment) == OK)
+		tier_job_sleep(job, 0, next);
+}
+
+/* ---- deleting ---- */
+
+void tier_job_doom(struct tier_job *job, const struct tier_key *key)
+{
+	if (job->doomed_n == job->doomed_capacity) {
+		job->doomed_capacity = 2 * job->doomed_capacity + 16;
+		job->doomed = mem_resize(job->doomed, job->doomed_capacity * sizeof *job->doomed);
+	}
+	job->doomed[job->doomed_n++] = *key;
+}
+
+static void on_deleted(struct store_op *op, int err);
+
+static void delete_next(struct tier_job *job, struct tier_delete *d)
+{
+	if (job->doomed_n == 0 || job->err != OK || job->cancelled)
+		return;
+	tier_key_format(&job->t->cluster_id, &job->doomed[--job->doomed_n], d->key);
+	d->op = (struct store_op){ .action = STORE_DELETE, .key = d->key, .done = on_deleted, .user = job };
+	job->deleting++;
+	tier_count(job->t, COUNT_TIER_DELETE_REQUESTS, 1);
+	job->t->env->store->calls->submit(job->t->env->store, &d->op);
+}
+
+static void on_deleted(struct store_op *op, int err)
+{
+	struct tier_job *job = op->user;
+
+	job->deleting--;
+	if (err != OK) {
+		job->err = err;
+		memcpy(job->op.message, op->message, sizeof op->message);
+		job->op.hint = op->hint;
+	}
+	delete_next(job, (struct tier_delete *)op);
+	if (job->deleting == 0)
+		tier_job_resume(job, job->err);
+}
+
+void tier_job_delete(struct tier_job *job, tier_step *next)
+{
+	job->next = next;
+	job->err = OK;
+	for (int i = 0; i < TIER_DELETES_AT_ONCE; i++)
+		delete_next(job, &job->deletes[i]);
+	if (job->deleting == 0)
+		tier_job_resume(job, OK);
+}

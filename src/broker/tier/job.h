@@ -1,0 +1,111 @@
+/*
+ * job.h - one piece of work on a partition's or a topic's objects, as a chain of steps.
+ *
+ * Each call below that takes a step is the last thing that its caller does. The step runs when the call has succeeded,
+ * perhaps at once; otherwise, or after a cancellation, the job ends.
+ */
+#ifndef BROKER_TIER_JOB_H
+#define BROKER_TIER_JOB_H
+
+#include "broker/tier/tier.h"
+#include "io/store.h"
+
+#define TIER_LIST_PAGE 500
+#define TIER_DELETES_AT_ONCE 4
+
+typedef void tier_step(struct tier_job *job);
+
+struct tier_job_type {
+	const char *failure;		/* for the log */
+	enum tier_lane lane;
+	enum counter errors;
+	size_t bytes;			/* of the struct that begins with the job */
+	tier_step *begin;
+	tier_step *release;		/* may be NULL */
+};
+
+struct tier_delete {
+	struct store_op op;
+	char key[TIER_KEY_MAX];
+};
+
+struct tier_job {
+	const struct tier_job_type *type;
+	struct tier *t;
+	struct tier_replica *replica;	/* NULL once the slot has another replica or leader epoch, and in a purge */
+	struct tier_deleted *deleted;	/* in a purge */
+	struct uuid topic_id;
+	int32_t partition, leader_epoch;
+	char topic[META_NAME_MAX + 1];
+	struct image_conf conf;
+	struct part_view view;		/* when the job began */
+	struct meta_tier node;		/* the same */
+	struct meta_tier proposal;	/* for tier_job_commit(); at first a copy of the node */
+	int32_t settings_version;	/* the commit also checks the topic's settings; -1: it does not */
+	int64_t upload_end;		/* of an upload */
+	uint64_t upload_rate;
+	tier_step *next;
+	bool cancelled;
+	int tolerated, err;		/* one error with which the next step runs all the same; what it was */
+	const char *reason, *hint;	/* of a failure that is not the store's */
+	struct store_op op;
+	char key[TIER_KEY_MAX], after[STORE_KEY_BYTES];
+	struct buf body;
+	struct tier_load current, other;	/* the node's manifest; any further object */
+	struct tier_manifest manifest;	/* the next one */
+	struct store_entry *page;
+	struct tier_key *doomed;	/* for tier_job_delete() */
+	uint32_t doomed_n, doomed_capacity, deleting;
+	struct tier_delete deletes[TIER_DELETES_AT_ONCE];
+	uint32_t commit_attempts;
+	tier_step *after_commit;
+	struct loop_timer timer;
+};
+
+extern const struct tier_job_type tier_upload_job, tier_check_job, tier_expiry_job, tier_sweep_job, tier_restart_job;
+
+/* ---- job.c ---- */
+
+bool tier_lane_has_room(const struct tier *t, enum tier_lane lane);
+/* The caller fills the job in, and then calls its type's begin(). */
+struct tier_job *tier_job_new(struct tier *t, const struct tier_job_type *type);
+void tier_job_end(struct tier_job *job, int err);
+/* Ends it with these constants in the log. */
+void tier_job_fail(struct tier_job *job, int err, const char *reason, const char *hint);
+void tier_job_done(struct tier_job *job);
+/* It ends soon, not within this call. */
+void tier_job_cancel(struct tier_job *job);
+/* For calls of its own: continues with job->next, as described above. */
+void tier_job_resume(struct tier_job *job, int err);
+void tier_job_sleep(struct tier_job *job, uint64_t us, tier_step *next);
+/* The detail is the partition and <label><value>. */
+void tier_job_log(const struct tier_job *job, int level, const char *message, const char *label, int64_t value,
+		  const char *hint);
+
+/* A new name for the node's sequence. */
+struct tier_name tier_job_new_name(struct tier_job *job);
+struct tier_name tier_manifest_name(const struct meta_tier *node);
+void tier_job_put(struct tier_job *job, enum tier_kind kind, struct tier_name name, struct store_put body,
+		  tier_step *next);
+/* Lists the keys after job->after into job->page; the page's last key becomes job->after. */
+void tier_job_list(struct tier_job *job, tier_step *next);
+void tier_job_load_manifest(struct tier_job *job, struct tier_load *load, struct tier_name name, uint32_t bytes,
+			    tier_step *next);
+/* Into job->other. */
+void tier_job_load_footer(struct tier_job *job, const struct tier_entry *segment, tier_step *next);
+void tier_job_doom(struct tier_job *job, const struct tier_key *key);
+/* Deletes what was doomed. */
+void tier_job_delete(struct tier_job *job, tier_step *next);
+
+/* ---- commit.c ---- */
+
+/* By which the retention of a segment, or of an older manifest's segments, goes. */
+int64_t tier_entry_timestamp(const struct tier_entry *entry);
+/* Makes job->proposal name this stored manifest. first: its oldest segment; NULL: not known. */
+void tier_job_propose_manifest(struct tier_job *job, const struct tier_manifest *m, const struct tier_entry *first);
+/* Stores job->manifest under a new name, with the topic's settings. */
+void tier_job_put_manifest(struct tier_job *job, tier_step *next);
+/* TIER-3: replaces job->node by job->proposal, if the node is unchanged and this broker leads in the job's epoch. */
+void tier_job_commit(struct tier_job *job, tier_step *next);
+
+#endif

@@ -1,0 +1,193 @@
+/*
+ * purge.c - removes the objects of deleted topics, and then their nodes.
+ *
+ * A put may arrive late, so the nodes stay until the topic's prefix has been empty for a sweep interval. One broker,
+ * chosen by the topic's id, begins at once. All others look only after that interval, in case it has failed.
+ */
+#include "base/mem.h"
+#include "base/text.h"
+#include "broker/tier/job.h"
+#include "wire/mp.h"
+
+#define NODES_AT_ONCE 200
+#define RECHECK_US 1000000		/* of a topic that the image lacks only because it is older than the catalog */
+
+struct purge {
+	struct tier_job job;
+	uint64_t began_us;
+	bool found_objects;
+};
+
+static void on_nodes_deleted(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
+{
+	(void)zxid, (void)v, (void)n;
+	tier_job_end(ctx, err == OK || err == E_NOENT || err == E_LIMIT ? E_AGAIN : err);	/* until it is gone */
+}
+
+static void delete_nodes(struct tier_job *job)
+{
+	const struct meta_tier_topic *topic = meta_tier_topic(job->t->catalog, &job->topic_id);
+	char (*paths)[META_PATH_MAX] = mem_alloc(NODES_AT_ONCE * sizeof *paths);
+	struct q_op ops[NODES_AT_ONCE];
+	uint32_t n = 0;
+
+	for (int32_t p = topic ? topic->parts_n - 1 : -1; p >= -1 && n < NODES_AT_ONCE; p--)
+		if (p < 0 || topic->parts[p].version >= 0) {
+			ops[n] = (struct q_op){ Q_DELETE, 0, meta_tier_path(&job->topic_id, p, paths[n]), BYTES_NULL, -1 };
+			n++;
+		}
+	job->deleted->backoff_us = 0;
+	q_multi(job->t->q, ops, n, on_nodes_deleted, job);
+	mem_free((void *)paths);
+}
+
+static void read_page(struct tier_job *job);
+
+static void list_more(struct tier_job *job)
+{
+	const struct purge *p = (struct purge *)job;
+	struct tier_deleted *d = job->deleted;
+
+	if (job->op.list.ret_more) {
+		tier_job_list(job, read_page);
+	} else if (p->began_us >= d->empty_since_us + job->t->sweep_interval_us) {
+		delete_nodes(job);
+	} else {
+		if (p->found_objects)
+			tier_job_log(job, 1, "the objects of a deleted topic were removed from the store", " ms=",
+				     (int64_t)(tier_now_us(job->t) - p->began_us) / 1000, NULL);
+		d->due_us = d->empty_since_us + job->t->sweep_interval_us;
+		tier_job_done(job);
+	}
+}
+
+static void read_page(struct tier_job *job)
+{
+	struct tier_key key;
+
+	for (uint32_t i = 0; i < job->op.list.ret_n; i++)
+		if (tier_key_parse(&job->t->cluster_id, str_of(job->page[i].key), &key))
+			tier_job_doom(job, &key);
+	if (job->doomed_n > 0) {
+		((struct purge *)job)->found_objects = true;
+		job->deleted->empty_since_us = tier_now_us(job->t);
+	}
+	tier_job_delete(job, list_more);
+}
+
+static bool is_another_topic(const struct tier_job *job, struct bytes value)
+{
+	struct mp_reader r = mp_open(value);
+
+	mp_array(&r);
+	int64_t format = mp_int(&r);
+	struct bytes id = mp_bin(&r);
+
+	return mp_ok(&r) && format == META_FORMAT && id.len == sizeof job->topic_id.b &&
+	       memcmp(id.p, job->topic_id.b, sizeof job->topic_id.b) != 0;
+}
+
+/* The read is linearizable, and an id that has gone never returns. */
+static void on_topic(void *ctx, int err, int64_t zxid, const struct q_node *v, uint32_t n)
+{
+	struct tier_job *job = ctx;
+
+	(void)zxid;
+	if (err == E_NOENT || (err == OK && n > 0 && is_another_topic(job, v[0].value))) {
+		tier_job_list(job, read_page);
+		return;
+	}
+	job->deleted->empty_since_us = tier_now_us(job->t);
+	job->deleted->due_us = tier_now_us(job->t) + RECHECK_US;
+	tier_job_done(job);
+}
+
+static void begin(struct tier_job *job)
+{
+	char path[META_PATH_MAX];
+	struct text t = text_open(path, sizeof path);
+
+	((struct purge *)job)->began_us = tier_now_us(job->t);
+	text_add(&t, "/topics/");
+	text_add(&t, job->topic);
+	q_get(job->t->q, (struct str){ t.p, (int32_t)t.len }, false, on_topic, job);
+}
+
+static const struct tier_job_type purge_job = {
+	"the objects of a deleted topic could not be removed from the store", TIER_LANE_SWEEP, COUNT_TIER_DELETE_ERRORS,
+	sizeof(struct purge), begin, NULL,
+};
+
+/* ---- which topics ---- */
+
+static bool is_first_to_purge(const struct tier *t, const struct uuid *topic_id)
+{
+	uint32_t alive = 0, rank = UINT32_MAX;
+	struct image_broker broker;
+
+	for (uint32_t i = 0; i < image_brokers(t->image); i++) {
+		image_broker_at(t->image, i, &broker);
+		if (broker.id == t->env->node_id)
+			rank = alive;
+		alive += !broker.fenced || broker.id == t->env->node_id;
+	}
+	return alive > 0 && (uint32_t)(topic_id->b[14] << 8 | topic_id->b[15]) % alive == rank;
+}
+
+static struct tier_deleted *find_deleted(struct tier *t, const struct uuid *topic_id)
+{
+	uint64_t now = tier_now_us(t), later = t->sweep_interval_us + rng_next(&t->env->rng) % t->sweep_interval_us / 2;
+
+	for (uint32_t i = 0; i < t->deleted_n; i++)
+		if (uuid_eq(&t->deleted[i]->topic_id, topic_id))
+			return t->deleted[i];
+	struct tier_deleted *d = mem_alloc(sizeof *d);
+
+	*d = (struct tier_deleted){ .topic_id = *topic_id, .empty_since_us = now, .due_us = now + later };
+	t->deleted = (struct tier_deleted **)mem_resize((void *)t->deleted, (t->deleted_n + 1) * sizeof(void *));
+	t->deleted[t->deleted_n++] = d;
+	return d;
+}
+
+static void forget_purged_topics(struct tier *t)
+{
+	struct image_topic topic;
+
+	for (uint32_t i = t->deleted_n; i-- > 0;) {
+		struct tier_deleted *d = t->deleted[i];
+
+		if (d->job || (meta_tier_topic(t->catalog, &d->topic_id) &&
+			       !image_topic_by_id(t->image, &d->topic_id, &topic)))
+			continue;
+		t->deleted[i] = t->deleted[--t->deleted_n];
+		mem_free(d);
+	}
+}
+
+void tier_schedule_purges(struct tier *t)
+{
+	struct image_topic topic;
+
+	forget_purged_topics(t);
+	for (uint32_t i = 0; i < t->catalog->tiers_n; i++) {
+		const struct meta_tier_topic *node = t->catalog->tiers[i];
+
+		if (!node->name || image_topic_by_id(t->image, &node->id, &topic))
+			continue;
+		struct tier_deleted *d = find_deleted(t, &node->id);
+
+		if (!d->begun && is_first_to_purge(t, &node->id))
+			d->due_us = 0;
+		if (d->job || tier_now_us(t) < d->due_us || !tier_lane_has_room(t, purge_job.lane))
+			continue;
+		struct tier_job *job = tier_job_new(t, &purge_job);
+
+		d->job = job;
+		d->begun = true;
+		job->deleted = d;
+		job->topic_id = node->id;
+		job->partition = -1;
+		memcpy(job->topic, node->name, strlen(node->name) + 1);
+		begin(job);
+	}
+}
