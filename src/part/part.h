@@ -345,6 +345,7 @@ struct part_retention {
 	int64_t local_ms, local_bytes;
 	bool rolls_for_local;		/* they may also close the active segment, so that it is uploaded */
 	bool disk_full;			/* they do not wait for a producer snapshot */
+	bool *awaits_snapshot;		/* set if a segment stays only for lack of one; may be NULL */
 };
 /*
  * Whole segments that are too old, too many or below the log start leave the log (traps 81, 82):

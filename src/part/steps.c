@@ -176,11 +176,12 @@ static bool leaves_disk(const struct retention *k, const struct part_segment *s,
 {
 	const struct part_retention *keep = k->keep;
 	int64_t since = part_segment_since(s), age = since < k->now_ms ? k->now_ms - since : since - k->now_ms;
+	bool due = keep->has_local && ((keep->local_ms >= 0 && since >= 0 && age > keep->local_ms) ||
+				       (keep->local_bytes >= 0 && left - s->bytes >= (uint64_t)keep->local_bytes));
 
-	if (!keep->has_local || (s->next > part_replay_start(k->r, &k->pub) && !keep->disk_full))
-		return false;
-	return (keep->local_ms >= 0 && since >= 0 && age > keep->local_ms) ||
-	       (keep->local_bytes >= 0 && left - s->bytes >= (uint64_t)keep->local_bytes);
+	if (due && s->next > k->pub.w[W_SNAPSHOT] && keep->awaits_snapshot)
+		*keep->awaits_snapshot = true;
+	return due && (s->next <= part_replay_start(k->r, &k->pub) || keep->disk_full);
 }
 
 /* TIER-4 */

@@ -60,6 +60,7 @@ bool retention_slot(struct storage *st, uint32_t slot, bool by_age)
 	struct image_topic topic;
 	struct part_conf conf;
 	uint64_t bytes, wake = 0;
+	bool awaits_snapshot = false;
 
 	if (part_slot_state(t, slot) != PART_ONLINE || !storage_conf(st, slot, &conf, &topic))
 		return true;
@@ -70,7 +71,7 @@ bool retention_slot(struct storage *st, uint32_t slot, bool by_age)
 		.del = (topic.conf.cleanup & CLEANUP_DELETE) != 0,
 		.has_local = topic.conf.tiered && !topic.conf.copy_disabled,
 		.local_ms = topic.conf.local_retention_ms, .local_bytes = topic.conf.local_retention_bytes,
-		.rolls_for_local = by_age, .disk_full = st->full,
+		.rolls_for_local = by_age, .disk_full = st->full, .awaits_snapshot = &awaits_snapshot,
 	};
 	if (by_age)
 		part_check_active_segment(t, slot);
@@ -83,6 +84,8 @@ bool retention_slot(struct storage *st, uint32_t slot, bool by_age)
 	if (err != OK && err != E_AGAIN && err != E_NOENT)
 		storage_say(st, slot, "retention failed", err, NULL);
 	unlink_next(st);
+	if (awaits_snapshot && !st->full)	/* only a very short local retention is that early */
+		st->checkpoint_due = st->unsettled = true;
 	if (err == OK)
 		storage_kept(st, slot, bytes);
 	st->retained = err == OK ? bytes / conf.segment_bytes : 0;
@@ -99,11 +102,17 @@ void retention_follow_tier(struct storage *st, uint32_t slot)
 	uint64_t now = st->env->clock->mono_us(st->env->clock);
 
 	stamp = stamp << 1 | st->full;
-	if (stamp == s->kept_tier || now < s->rest_until_us || !st->im || st->draining)
+	if (stamp == s->kept_tier || !st->im || st->draining)
 		return;
+	if (now < s->rest_until_us) {
+		st->unsettled = true;	/* the next tick looks again */
+		return;
+	}
 	st->crowded = false;
 	if (retention_slot(st, slot, false) && !st->crowded)
 		s->kept_tier = stamp;
+	else
+		st->unsettled = true;
 	s->rest_until_us = now + st->retained * RETENTION_REST_US;
 }
 
