@@ -10,7 +10,10 @@
 #include "control/advertised.h"
 #include "control/control.h"
 #include "control/store/record.h"
+#include "control/tiered_storage.h"
 #include "meta/state.h"
+
+#define TIERED_SEGMENT_BYTES "134217728"	/* MSK's default */
 
 /* MSK's list, by name or prefix, and Moldau's own. None names a file, an address or a credential. */
 static const char *const allowed[] = {
@@ -19,7 +22,8 @@ static const char *const allowed[] = {
 	"default.replication.factor",
 	"delete.topic.enable", "disk.slow.ms", "durability", "fetch.max.bytes", "group.", "leader.imbalance.",
 	"log.cleaner.", "log.local.retention.", "log.preallocate", "max.connections.per.ip.overrides",
-	"remote.log.reader.threads",
+	"remote.log.reader.threads", "remote.log.manager.", "remote.list.offsets.request.timeout.ms",
+	"remote.log.sweep.interval.ms", "follower.fetch.last.tiered.offset.enable", "rsm.config.fetch.chunk.cache.size",
 	"log.cleanup.policy", "log.flush.", "log.index.", "log.message.", "log.retention.", "log.roll.", "log.segment.",
 	"max.connections", "max.connections.per.ip", "max.incremental.fetch.session.cache.slots", "message.max.bytes",
 	"min.insync.replicas", "num.io.threads", "num.network.threads", "num.partitions",
@@ -143,6 +147,8 @@ static json_t *select_settings(const json_t *spec, bool live_only)
 	json_t *selected = json_object(), *value;
 	const char *name;
 
+	if (tiered_storage_is_in_spec(spec))
+		json_object_set_new(selected, "log.segment.bytes", json_string(TIERED_SEGMENT_BYTES));
 	json_object_foreach(record_get(spec, "serverProperties"), name, value)
 		if (live_only ? configuration_is_live(name) : conf_def(str_of(name)) != NULL)
 			json_object_set(selected, name, value);

@@ -26,6 +26,7 @@
 #include "control/options.h"
 #include "control/store/record.h"
 #include "control/store/store_server.h"
+#include "control/tiered_storage.h"
 #include "os/disk/file_os.h"
 #include "os/net/forward_os.h"
 #include "os/disk/fs_os.h"
@@ -63,6 +64,7 @@ struct daemon {
 	struct loop_timer start_timer, exit_timer, reserve_timer;
 	char replica_address[64];
 	struct chosen_key chosen_key;
+	struct tiered_storage *tiered_storage;	/* NULL: there is no object store */
 	const char *root_key;		/* NULL until the state is loaded */
 	uint64_t startup_revision;	/* of the store; the API opens when the key is durable */
 	bool serving;
@@ -207,11 +209,27 @@ static bool check_launcher(struct daemon *d)
 	return true;
 }
 
+/* Brokers that were started with another store would not find their objects. */
+static bool check_tiered_storage(struct daemon *d)
+{
+	const char *id;
+	json_t *record;
+
+	json_object_foreach(store_records(d->control.store, STORE_CLUSTERS), id, record) {
+		if (tiered_storage_fits(d->tiered_storage, record))
+			continue;
+		fail_startup(d, "a cluster keeps its tiered storage elsewhere", record_text(record, "tieredStorage"),
+			     "Restore tiered-storage: its bucket and prefix cannot change while a cluster uses them.");
+		return false;
+	}
+	return true;
+}
+
 static void on_loaded(void *ctx, int err, const char *path)
 {
 	struct daemon *d = ctx;
 
-	if (err == OK && !check_launcher(d))
+	if (err == OK && (!check_launcher(d) || !check_tiered_storage(d)))
 		return;
 	if (err == OK) {
 		d->root_key = keys_ensure_root(&d->control, &d->chosen_key);
@@ -388,6 +406,24 @@ static bool read_chosen_key(struct daemon *d, char *why)
 	return !problem;
 }
 
+static bool load_tiered_storage(struct daemon *d, char *why)
+{
+	if (d->options.tiered_storage)
+		d->tiered_storage = tiered_storage_load(d->options.tiered_storage, why);
+	return !d->options.tiered_storage || d->tiered_storage;
+}
+
+/* For -n. A store that does not work is no reason not to start. */
+static int report_valid_settings(const struct daemon *d)
+{
+	char why[CONTROL_WHY_BYTES];
+
+	if (!d->tiered_storage || tiered_storage_check(d->tiered_storage, why))
+		return puts("moldau-control: the settings are valid") < 0;
+	fprintf(stderr, "moldau-control: the store of tiered storage does not work: %s\n", why);
+	return puts("moldau-control: the settings are valid, but the store failed its check") < 0;
+}
+
 /* For -n: what would make the start fail on this machine. */
 static bool check_machine(const struct options *options, char *why)
 {
@@ -457,6 +493,8 @@ static struct launcher *open_launcher(struct daemon *d, char *why)
 		.zone_label = strcmp(o->kubernetes.zone_label, "none") == 0 ? NULL : o->kubernetes.zone_label,
 		.request_resources = strcmp(o->kubernetes.resources, "true") == 0,
 		.pod_spec = json_loads(o->kubernetes.pod_spec, 0, NULL),
+		.tiered_volume = json_loads(o->kubernetes.tiered_volume, 0, NULL),
+		.tiered_account = o->kubernetes.tiered_account,
 		.public_service = o->kubernetes.public_service, .public_host = o->kubernetes.public_host,
 		.user_id = (int)strtol(o->kubernetes.user, NULL, 10),
 		.expands_offline = strcmp(o->kubernetes.volume_expansion, "offline") == 0,
@@ -509,6 +547,11 @@ static int run_daemon(struct daemon *d, char *why)
 	if (d->options.port_range)
 		published_parse_range(d->options.port_range, &control->publication.first_port,
 				      &control->publication.last_port);
+	if (!d->tiered_storage && !options_use_kubernetes(&d->options))
+		d->tiered_storage = tiered_storage_embedded(d->directory);
+	if (d->tiered_storage)
+		tiered_storage_start(d->tiered_storage, d->loop);
+	control->tiered_storage = d->tiered_storage;
 	control->launcher = open_launcher(d, why);
 	if (!control->launcher || (!d->options.store && !start_store_server(d, why)))
 		return -1;
@@ -589,13 +632,13 @@ int main(int argc, char **argv)
 
 	if (valid)
 		make_paths_absolute(&d.options);
-	if (!valid || !check_listener(&d, why) || !read_chosen_key(&d, why) ||
+	if (!valid || !check_listener(&d, why) || !read_chosen_key(&d, why) || !load_tiered_storage(&d, why) ||
 	    (d.options.check_only && !check_machine(&d.options, why))) {
 		fprintf(stderr, "moldau-control: %s\nSee moldau-control --help.\n", why);
 		return EXIT_USAGE;
 	}
 	if (d.options.check_only)
-		return puts("moldau-control: the settings are valid") < 0;
+		return report_valid_settings(&d);
 	if (log_os_open(d.options.log_output) != OK) {
 		fprintf(stderr, "moldau-control: log-output: cannot write to %s\n", d.options.log_output);
 		return EXIT_FAILURE;

@@ -53,6 +53,7 @@ static const struct setting {
 	{ "replica-ip", AT(replica_ip), NULL, "the IP address at which the other replicas reach this one" },
 	{ "launcher", AT(launcher), "local", "where nodes run: local or kubernetes" },
 	{ "cgroup", AT(cgroup), NULL, "local brokers get the limits of their type in cgroups below this one" },
+	{ "tiered-storage", AT(tiered_storage), NULL, "file that names the store of TIERED clusters (DATA-DIR/tier)" },
 	{ "kubeconfig", AT(kubernetes.kubeconfig), NULL, "file with the API server (the pod's service account)" },
 	{ "kubernetes-namespace", AT(kubernetes.namespace), NULL, "of all clusters (the credential's own)" },
 	{ "kubernetes-installation", AT(kubernetes.installation), "moldau", "the label of this daemon's objects" },
@@ -72,6 +73,8 @@ static const struct setting {
 	{ "kubernetes-user", AT(kubernetes.user), "10001", "the user id of pods; none: the platform's choice" },
 	{ "kubernetes-volume-expansion", AT(kubernetes.volume_expansion), "online", "offline: with a restart" },
 	{ "kubernetes-force-delete", AT(kubernetes.force_delete), "true", "false: keep the pods of lost machines" },
+	{ "kubernetes-tiered-volume", AT(kubernetes.tiered_volume), "{}", "JSON: the files that tiered-storage names" },
+	{ "kubernetes-tiered-account", AT(kubernetes.tiered_account), NULL, "the service account of TIERED brokers" },
 	{ "backup", AT(backup), NULL, "write the state to this file, or - for stdout, and exit" },
 	{ "restore", AT(restore), NULL, "fill a new store from such a file, or - for stdin, and exit" },
 	{ "stop-clusters", 0, NULL, "stop the nodes of all clusters and exit; the daemon must not run" },
@@ -272,6 +275,10 @@ static const char *find_kubernetes_problem(const struct options *options)
 		return "kubernetes-user must be none, or a user id other than root's";
 	if (!is_json_object(options->kubernetes.pod_spec))
 		return "kubernetes-pod-spec and the annotations must be JSON objects";
+	if (!is_json_object(options->kubernetes.tiered_volume))
+		return "kubernetes-tiered-volume must be a JSON object, such as {\"secret\": {\"secretName\": \"s3\"}}";
+	if (options->kubernetes.tiered_account && !is_printable(options->kubernetes.tiered_account))
+		return "kubernetes-tiered-account must be a name";
 	if (options->stop_clusters || strcmp(options->stop_clusters_on_exit, "true") == 0)
 		return "clusters on Kubernetes cannot be stopped by stop-clusters or stop-clusters-on-exit";
 	return find_access_problem(options);

@@ -20,10 +20,11 @@ struct options {			/* a string is NULL if it is not set and has no default */
 	const char *dev_brokers, *dev_metrics_port;
 	const char *store, *store_tls_certificate, *store_tls_key, *store_tls_ca, *replica_ip;
 	const char *launcher;		/* "local" or "kubernetes" */
-	const char *cgroup;
+	const char *cgroup, *tiered_storage;
 	struct {
 		const char *kubeconfig, *namespace, *installation, *image, *storage_class, *zone_label, *resources;
 		const char *pod_spec, *public_service, *public_host, *user, *force_delete, *volume_expansion;
+		const char *tiered_volume, *tiered_account;
 		struct balancer_settings {
 			const char *hostname, *annotations, *source_ranges;
 		} public_access, private_access;

@@ -8,6 +8,7 @@
 #include "control/configuration.h"
 #include "control/listeners.h"
 #include "control/store/record.h"
+#include "control/tiered_storage.h"
 
 #define COORDINATOR_MEMORY_SHARE 64	/* which gives kafka.m5.large the defaults */
 
@@ -88,6 +89,7 @@ static json_t *build_broker_settings(const struct node *node, int workers_max)
 	/* MSK's defaults. */
 	json_object_set_new(settings, "auto.create.topics.enable", json_string("false"));
 	json_object_set_new(settings, "default.replication.factor", json_sprintf("%zu", zones));
+	tiered_storage_add_settings(node->cluster, settings);
 	add_configuration(node->cluster, settings);
 	/* Every name in the catalog begins with major.minor. */
 	json_object_set_new(settings, "kafka.version",

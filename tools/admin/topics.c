@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/conf.h"
+#include "tools/admin/topic_sizes.h"
 #include "tools/kclient.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -136,7 +138,32 @@ static int topic_configs(struct kc *k, const char *topic, struct cli_table *t, j
 	return CLI_OK;
 }
 
-static int describe_one(struct kc *k, const char *topic, struct cli_table *t, struct cli_table *settings, json_t *all)
+static void add_size_rows(struct cli_table *t, const char *topic, const json_t *parts)
+{
+	static const char *const columns[] = { "partition", "local_bytes", "tier_bytes", "local_log_start" };
+
+	for (size_t i = 0; i < json_array_size(parts); i++) {
+		cli_table_cell(t, "%s", topic);
+		for (size_t c = 0; c < sizeof columns / sizeof *columns; c++) {
+			const json_t *value = json_object_get(json_array_get(parts, i), columns[c]);
+
+			cli_table_cell(t, json_is_integer(value) ? "%lld" : "-", (long long)json_integer_value(value));
+		}
+	}
+}
+
+static void print_further_table(const struct cli *c, struct cli_table *t)
+{
+	if (cli_json(c) || cli_table_rows(t) == 0) {
+		cli_table_free(t);
+		return;
+	}
+	putchar('\n');
+	cli_table_print(t, stdout);
+}
+
+static int describe_one(struct kc *k, const char *topic, struct cli_table *t, struct cli_table *settings,
+			struct cli_table *sizes, json_t *all)
 {
 	struct metadata_response m;
 	int err = kc_metadata(k, topic, &m);
@@ -164,7 +191,15 @@ static int describe_one(struct kc *k, const char *topic, struct cli_table *t, st
 			"isr", ids(p->isr_nodes, p->isr_nodes_n)));
 	}
 	json_array_append_new(all, json_pack("{ss so so}", "name", topic, "configs", configs, "partitions", parts));
-	return topic_configs(k, topic, settings, configs);
+	int status = topic_configs(k, topic, settings, configs);
+	const char *tiered = json_string_value(json_object_get(configs, "remote.storage.enable"));
+	bool is_tiered = false;
+
+	if (tiered && conf_parse_bool(conf_trim(str_of(tiered)), &is_tiered) && is_tiered) {
+		topic_sizes_add(k, topic, parts);
+		add_size_rows(sizes, topic, parts);
+	}
+	return status;
 }
 
 /* Those of clients, sorted. */
@@ -191,13 +226,15 @@ static int describe(struct kc *k, const struct cli *c)
 	struct cli_table *t = cli_table_new(6, (const char *const[]){ "TOPIC", "PARTITION", ">LEADER",
 		"EPOCH", "REPLICAS", "ISR" });
 	struct cli_table *settings = cli_table_new(3, (const char *const[]){ "TOPIC", "CONFIG", "VALUE" });
+	struct cli_table *sizes = cli_table_new(5, (const char *const[]){ "TOPIC", "PARTITION", ">LOCAL-BYTES",
+		">TIER-BYTES", ">LOCAL-START" });
 	char **names = NULL;
 	int n = 0;
 
 	if (c->n_args == 1)
 		status = all_names(k, &names, &n);
 	for (int a = 1; a < c->n_args + n && status != CLI_UNREACHABLE; a++) {
-		int st = describe_one(k, names ? names[a - 1] : c->args[a], t, settings, all);
+		int st = describe_one(k, names ? names[a - 1] : c->args[a], t, settings, sizes, all);
 
 		status = st != CLI_OK ? st : status;
 	}
@@ -210,12 +247,8 @@ static int describe(struct kc *k, const struct cli *c)
 		json_decref(all);
 		cli_table_free(t);
 	}
-	if (cli_json(c) || cli_table_rows(settings) == 0) {
-		cli_table_free(settings);
-	} else {
-		putchar('\n');
-		cli_table_print(settings, stdout);
-	}
+	print_further_table(c, sizes);
+	print_further_table(c, settings);
 	return status;
 }
 

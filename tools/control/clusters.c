@@ -169,7 +169,8 @@ static void print_description(const json_t *cluster)
 		{ "name", "clusterName" }, { "state", "state" }, { "reason", "stateInfo.message" },
 		{ "arn", "clusterArn" }, { "kind", "clusterType" },
 		{ "version", "currentBrokerSoftwareInfo.kafkaVersion" },
-		{ "type", "brokerNodeGroupInfo.instanceType" }, { "bootstrap", "bootstrapBrokerString" },
+		{ "type", "brokerNodeGroupInfo.instanceType" }, { "storage", "storageMode" },
+		{ "bootstrap", "bootstrapBrokerString" },
 		{ "tls", "bootstrapBrokerStringTls" }, { "scram", "bootstrapBrokerStringSaslScram" },
 		{ "iam", "bootstrapBrokerStringSaslIam" }, { "zookeeper", "zookeeperConnectString" },
 		{ "zk-tls", "zookeeperConnectStringTls" }, { "warning", "moldauWarning" },
@@ -289,7 +290,8 @@ static json_t *build_create_request(const struct clusters_command *cmd)
 	}
 	json_int_t brokers = cli_number(c, "brokers", (int64_t)json_array_size(subnets), 1, 1000);
 
-	return json_pack("{s:s, s:s, s:I, s:{s:s, s:o}}", "clusterName", cmd->name,
+	return json_pack("{s:s, s:s*, s:s, s:I, s:{s:s, s:o}}", "clusterName", cmd->name,
+			 "storageMode", cli_has(c, "tiered") ? "TIERED" : NULL,
 			 "kafkaVersion", cli_value(c, "kafka-version", "4.1.x.kraft"), "numberOfBrokerNodes", brokers,
 			 "brokerNodeGroupInfo", "instanceType", cli_value(c, "instance-type", "kafka.m5.large"),
 			 "clientSubnets", subnets);
@@ -349,6 +351,7 @@ static const struct cli_option options[] = {
 	{ "zones", true, "A,B,C", "create: two or three zones (default zone-a,zone-b,zone-c)" },
 	{ "instance-type", true, "TYPE", "create: one of MSK's (default kafka.m5.large)" },
 	{ "kafka-version", true, "VERSION", "create: one of MSK's (default 4.1.x.kraft)" },
+	{ "tiered", false, NULL, "create: topics may use tiered storage" },
 	{ "encryption", true, "MODE", "create, set-security: plaintext, tls or both (default tls with --auth)" },
 	{ "auth", true, "A,B", "create, set-security: some of scram, iam, tls and none" },
 	{ "client-ca", true, "ARN", "create, set-security: a CA from import-ca, for --auth tls; may be repeated" },
@@ -373,18 +376,19 @@ int cmd_clusters(int argc, char **argv)
 		{ "configure", 2, 2, "NAME FILE" }, { "reboot", 2, 2, "NAME BROKER" }, { "upgrade", 1, 1, "NAME" },
 		{ "set-security", 1, 1, "NAME" }, { "import-ca", 1, 1, "FILE" }, { "cancel", 1, 1, "NAME" },
 		{ "attach", 1, 1, "NAME" }, { "detach", 1, 1, "NAME" }, { "list-attached", 0, 0, "" },
+		{ "set-tiered", 1, 1, "NAME" },
 	};
 	static int (*const run[])(const struct clusters_command *cmd) = {
 		create_cluster, list_clusters, describe_cluster, delete_cluster, clusters_scale, clusters_set_type,
 		clusters_set_version, clusters_set_storage, clusters_set_monitoring, clusters_set_rebalancing,
 		clusters_configure, clusters_reboot, clusters_upgrade, clusters_set_security, clusters_import_ca,
-		clusters_cancel, clusters_attach, clusters_detach, clusters_list_attached,
+		clusters_cancel, clusters_attach, clusters_detach, clusters_list_attached, clusters_set_tiered,
 	};
 	struct cli c;
 
 	if (!cli_parse(&c, "moldau clusters", "moldau clusters create|list|describe|delete|scale|set-type|set-version|"
 		       "set-storage|set-monitoring|set-rebalancing|configure|reboot|upgrade|cancel|set-security|"
-		       "import-ca|attach|detach|list-attached [NAME] [VALUE] [OPTION]...\n\n"
+		       "set-tiered|import-ca|attach|detach|list-attached [NAME] [VALUE] [OPTION]...\n\n"
 		       "  . data/aws.env\n  moldau clusters create demo --brokers 3\n  moldau clusters describe demo\n"
 		       "  moldau clusters scale demo 6\n  moldau clusters configure demo server.properties\n"
 		       "  moldau clusters attach legacy --command-config client.properties",

@@ -21,6 +21,7 @@ int clusters_scale(const struct clusters_command *cmd);
 int clusters_set_type(const struct clusters_command *cmd);
 int clusters_set_version(const struct clusters_command *cmd);
 int clusters_set_storage(const struct clusters_command *cmd);
+int clusters_set_tiered(const struct clusters_command *cmd);
 int clusters_set_monitoring(const struct clusters_command *cmd);
 int clusters_set_rebalancing(const struct clusters_command *cmd);
 int clusters_configure(const struct clusters_command *cmd);

@@ -119,6 +119,11 @@ int clusters_set_storage(const struct clusters_command *cmd)
 	return update_number(cmd, "/storage", "volumeSizeGB");
 }
 
+int clusters_set_tiered(const struct clusters_command *cmd)
+{
+	return run_update(cmd, "/storage", json_pack("{s:s}", "storageMode", "TIERED"));
+}
+
 int clusters_set_type(const struct clusters_command *cmd)
 {
 	return run_update(cmd, "/nodes/type", json_pack("{s:s}", "targetInstanceType", value_argument(cmd)));

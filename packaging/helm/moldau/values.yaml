@@ -48,6 +48,25 @@ nodes:
   # offline: the storage driver expands only detached volumes, so brokers are stopped for it, one at a time.
   volumeExpansion: online
 
+# The bucket of clusters with the storage mode TIERED. Without one, that mode is refused.
+tieredStorage:
+  bucket: ""
+  # Such as https://s3.eu-central-1.amazonaws.com. It has no default.
+  endpoint: ""
+  region: us-east-1
+  prefix: ""
+  # An existing Secret whose key "credentials" has the lines aws_access_key_id=... and aws_secret_access_key=...
+  credentialsSecret: ""
+  # In its place: a role that trusts the service accounts RELEASE-control and RELEASE-tiered-storage.
+  webIdentity:
+    roleArn: ""
+    stsEndpoint: ""
+    audience: sts.amazonaws.com
+  # An existing Secret whose key "ca.crt" has the authority of the endpoints. Empty: the public ones.
+  caSecret: ""
+  # Further rsm.config.* settings of moldau-broker.conf(5).
+  settings: {}
+
 # A load balancer for each broker, for clients in the same network but outside Kubernetes.
 privateAccess:
   # Who may connect, such as [10.0.0.0/8], including the pods that are clients. Empty: there are no load balancers.

@@ -10,6 +10,7 @@
 #include "control/operations/operation.h"
 #include "control/published.h"
 #include "control/store/record.h"
+#include "control/tiered_storage.h"
 
 #define NAME_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 #define ACCOUNT_BROKERS_MAX 90		/* MSK's quota */
@@ -72,7 +73,7 @@ const struct shape rebalancing_shape[] = { { "status", SHAPE_STRING, .values = "
 	{ "rebalancing", SHAPE_OBJECT, .members = rebalancing_shape }, \
 	{ "configurationInfo", SHAPE_OBJECT, .members = configuration_info_shape }, \
 	{ "enhancedMonitoring", SHAPE_STRING, .values = ENHANCED_MONITORING_VALUES }, \
-	ONLY_VALUE("storageMode", "LOCAL|TIERED", "LOCAL", "Tiered storage")
+	{ "storageMode", SHAPE_STRING, .values = "LOCAL|TIERED" }
 
 #define CLUSTER_MEMBERS \
 	{ "clusterName", SHAPE_STRING, .required = true, .min = 1, .max = 64 }, \
@@ -170,6 +171,8 @@ static bool check_spec(struct call *call, json_t *spec, json_t **ret_published)
 		return call_fail(call, API_CONFLICT, "clusterName", "A cluster named %s already exists.", name);
 	if (configuration && !configurations_resolve(call, configuration, spec))
 		return false;
+	if (!tiered_storage_allows(call->control, spec, why))
+		return call_fail(call, API_BAD_REQUEST, "storageMode", "%s", why);
 	if (!call->control->publication.host)
 		return true;
 	*ret_published = published_plan(call->control, NULL, spec, (int)brokers, why);
@@ -201,6 +204,8 @@ void handle_create_cluster(struct call *call)
 
 		if (published)
 			published_apply(cluster, published);
+		if (tiered_storage_is_in_spec(spec))
+			tiered_storage_assign(cluster);
 		aws_only_log_warning(name, spec);
 		operation_begin(cluster, &operation_create, NULL);
 		call_respond(call, json_pack("{s:s, s:s, s:s, s:s*}", "clusterArn", cluster->arn, "clusterName", name,

@@ -13,6 +13,7 @@
 #include "control/operations/update.h"
 #include "control/published.h"
 #include "control/store/record.h"
+#include "control/tiered_storage.h"
 
 #define VOLUME_PATH "brokerNodeGroupInfo.storageInfo.ebsStorageInfo"
 #define FILL_MAX 0.8			/* of a volume, after a change that leaves less room */
@@ -56,7 +57,7 @@ const struct shape update_broker_storage_shape[] = {
 };
 const struct shape update_storage_shape[] = {
 	CURRENT_VERSION, VOLUME_SIZE, THROUGHPUT,
-	{ "storageMode", SHAPE_STRING, .values = "LOCAL|TIERED", .feature = "Tiered storage", .supported = "LOCAL" },
+	{ "storageMode", SHAPE_STRING, .values = "LOCAL|TIERED" },
 	{ 0 },
 };
 const struct shape update_connectivity_shape[] = {
@@ -284,6 +285,17 @@ void handle_upgrade_software(struct call *call)
 		restart_all(begin_with_members(call, &operation_upgrade_software, NULL, json_object()), true);
 }
 
+static bool check_tiered_storage(struct call *call, const char *parameter, const json_t *spec)
+{
+	char why[CONTROL_WHY_BYTES];
+
+	if (tiered_storage_is_in_spec(current_spec(call)) && !tiered_storage_is_in_spec(spec))
+		return call_fail(call, API_BAD_REQUEST, parameter, "A TIERED cluster cannot become LOCAL. Turn tiering "
+				 "off for each topic instead.");
+	return tiered_storage_allows(call->control, spec, why) ||
+	       call_fail(call, API_BAD_REQUEST, parameter, "%s", why);
+}
+
 /* The input's configurationInfo, if any, and the version, unless it is NULL. NULL: the call has failed. */
 static struct operation *begin_with_configuration(struct call *call, const struct operation_type *type,
 						  json_t *version)
@@ -291,7 +303,8 @@ static struct operation *begin_with_configuration(struct call *call, const struc
 	json_t *old = current_spec(call), *spec = json_deep_copy(old), *info = record_get(call->input,
 											  "configurationInfo");
 
-	if (info && !configurations_resolve(call, info, spec)) {
+	if (info && !(configurations_resolve(call, info, spec) &&
+		      check_tiered_storage(call, "configurationInfo", spec))) {
 		json_decref(spec);
 		return NULL;
 	}
@@ -409,6 +422,14 @@ static json_t *render_volumes(const json_t *spec)
 			 "provisionedThroughput", record_get(spec, VOLUME_PATH ".provisionedThroughput"));
 }
 
+static void begin_tiering(struct operation *op)
+{
+	json_object_set_new(record_get(op->record, "source"), "storageMode", json_string("LOCAL"));
+	json_object_set_new(record_get(op->record, "target"), "storageMode", json_string("TIERED"));
+	tiered_storage_assign(op->cluster);
+	restart_all(op, false);
+}
+
 static void resize_volumes(struct call *call, const struct operation_type *type, const json_t *request)
 {
 	int64_t old = record_int(current_spec(call), VOLUME_PATH ".volumeSize");
@@ -435,13 +456,18 @@ static void resize_volumes(struct call *call, const struct operation_type *type,
 	if (record_get(request, "provisionedThroughput"))
 		json_object_set(record_get(spec, VOLUME_PATH), "provisionedThroughput",
 				record_get(request, "provisionedThroughput"));
-	if (!updates_check_aws_only(call, spec)) {
+	if (record_get(request, "storageMode"))
+		json_object_set(spec, "storageMode", record_get(request, "storageMode"));
+	if (!check_tiered_storage(call, "storageMode", spec) || !updates_check_aws_only(call, spec)) {
 		json_decref(spec);
 		return;
 	}
+	bool becomes_tiered = tiered_storage_is_in_spec(spec) && !tiered_storage_is_in_spec(current_spec(call));
 	struct operation *op = update_begin(call->cluster, type, spec, render_volumes(current_spec(call)),
 					    render_volumes(spec));
 
+	if (becomes_tiered)
+		begin_tiering(op);
 	if (gib > old && call->control->launcher->expands_offline)
 		restart_all(op, false);
 	updates_respond(call, op);

@@ -31,11 +31,16 @@ json_t *summary_render_topics(const void *response, const json_t *call)
 
 static json_t *render_size(const struct describe_log_dirs_response_describe_log_dirs_topic *topic)
 {
+	json_t *tier = json_array();	/* [partition, bytes]: all replicas of a partition share them */
 	json_int_t bytes = 0;
 
-	for (int32_t i = 0; i < topic->partitions_n; i++)
+	for (int32_t i = 0; i < topic->partitions_n; i++) {
 		bytes += topic->partitions[i].partition_size;
-	return json_pack("{s:o, s:I}", "name", records_text_to_json(topic->name), "bytes", bytes);
+		if (topic->partitions[i].tier_bytes >= 0)
+			json_array_append_new(tier, json_pack("[i, I]", topic->partitions[i].partition_index,
+							      (json_int_t)topic->partitions[i].tier_bytes));
+	}
+	return json_pack("{s:o, s:I, s:o}", "name", records_text_to_json(topic->name), "bytes", bytes, "tier", tier);
 }
 
 json_t *summary_render_sizes(const void *response, const json_t *call)

@@ -10,11 +10,13 @@
 #include "control/listeners.h"
 #include "control/store/record.h"
 #include "control/settings.h"
+#include "control/tiered_storage.h"
 
 #define VOLUME_PATH "/var/lib/moldau"
 #define DATA_PATH VOLUME_PATH "/data"	/* the top of a volume may hold lost+found */
 #define RUN_PATH "/run/moldau"
 #define TLS_PATH "/etc/moldau/tls"
+#define TIERED_PATH "/etc/moldau/tiered-storage"
 #define GRACE_S 60
 #define ARGUMENT_BYTES_MAX (1u << 20)
 
@@ -176,6 +178,20 @@ static json_t *build_pod_security(const struct kubernetes_options *options)
 	return security;
 }
 
+static void add_tiered_storage(const struct kubernetes_options *options, json_t *spec)
+{
+	if (options->tiered_account)
+		json_object_set_new(spec, "serviceAccountName", json_string(options->tiered_account));
+	if (json_object_size(options->tiered_volume) == 0)
+		return;
+	json_t *volume = json_deep_copy(options->tiered_volume);
+
+	json_object_set_new(volume, "name", json_string("tiered-storage"));
+	json_array_append_new(record_get(spec, "volumes"), volume);
+	json_array_append_new(record_get(json_array_get(record_get(spec, "containers"), 0), "volumeMounts"),
+			      build_mount("tiered-storage", TIERED_PATH));
+}
+
 json_t *pod_template_spec(const struct kubernetes_options *options, const struct node *node)
 {
 	json_t *spec = json_pack("{s:[o], s:o, s:o, s:i, s:b, s:b, s:o}",
@@ -190,5 +206,7 @@ json_t *pod_template_spec(const struct kubernetes_options *options, const struct
 				    json_pack("{s:O}", options->zone_label, record_get(node->record, "zone")));
 	json_object_update_recursive(spec, overrides);
 	json_decref(overrides);
+	if (node->kind == NODE_BROKER && tiered_storage_is_used(node->cluster))
+		add_tiered_storage(options, spec);
 	return spec;
 }

@@ -7,6 +7,7 @@
 #include "control/operations/plan.h"
 #include "control/operations/update.h"
 #include "control/store/record.h"
+#include "control/tiered_storage.h"
 
 #define START_TIMEOUT_S 120
 #define STOP_TIMEOUT_S 120
@@ -195,6 +196,18 @@ static enum step_result delete_volumes(struct operation *op)
 	return step_fail(op, "DELETE_FAILED", "%s", why);
 }
 
+static enum step_result delete_objects(struct operation *op)
+{
+	char detail[CONTROL_WHY_BYTES] = "the cluster has no tiered storage";
+	uint64_t deleted = 0;
+	bool done = !tiered_storage_is_used(op->cluster) ||
+		    tiered_storage_delete_objects(op->cluster, &deleted, detail);
+
+	step_set_detail(op, "%s", detail);
+	step_note_progress(op, (int64_t)deleted);
+	return done ? STEP_DONE : STEP_WAIT;
+}
+
 static void end_delete(struct operation *op, bool succeeded)
 {
 	op->cluster->deleted = succeeded;
@@ -208,6 +221,7 @@ const struct operation_type operation_delete = {
 	.steps = (const struct step[]){
 		{ "STOP_NODES", kill_nodes, STOP_TIMEOUT_S },
 		{ "DELETE_VOLUMES", delete_volumes, STOP_TIMEOUT_S },
+		{ "DELETE_OBJECTS", delete_objects, STOP_TIMEOUT_S },
 		{ 0 },
 	},
 };

@@ -3,6 +3,7 @@
 
 #include <curl/curl.h>
 #include <dlfcn.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -30,6 +31,8 @@ static struct {
 	__typeof__(curl_slist_append) *slist_append;
 	__typeof__(curl_slist_free_all) *slist_free_all;
 } curl;
+
+static _Atomic bool needs_bundle;	/* the system's directory of authorities has not been enough */
 
 struct exchange {
 	struct transfer *t;
@@ -116,7 +119,7 @@ static void set_trust(CURL *easy, const char *ca_file)
 	if (ca_file) {
 		curl.easy_setopt(easy, CURLOPT_CAINFO, ca_file);
 		curl.easy_setopt(easy, CURLOPT_CAPATH, NULL);
-	} else if (curl.version_info(CURLVERSION_NOW)->capath) {
+	} else if (!needs_bundle && curl.version_info(CURLVERSION_NOW)->capath) {
 		curl.easy_setopt(easy, CURLOPT_CAINFO, NULL);
 	}
 }
@@ -174,7 +177,7 @@ static enum transfer_result classify(const struct exchange *x, CURLcode code)
 											    TRANSFER_BROKEN;
 }
 
-enum transfer_result transfer_run(void **connection, struct transfer *t)
+static enum transfer_result run_once(void **connection, struct transfer *t)
 {
 	struct curl_slist *headers = NULL;
 
@@ -197,4 +200,15 @@ enum transfer_result transfer_run(void **connection, struct transfer *t)
 	curl.easy_reset(x.easy);
 	curl.slist_free_all(headers);
 	return result;
+}
+
+enum transfer_result transfer_run(void **connection, struct transfer *t)
+{
+	bool without_bundle = !t->ca_file && !needs_bundle;
+	enum transfer_result result = run_once(connection, t);
+
+	if (result != TRANSFER_UNTRUSTED || !without_bundle)
+		return result;
+	needs_bundle = true;
+	return run_once(connection, t);		/* nothing was sent yet */
 }

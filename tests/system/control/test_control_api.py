@@ -87,7 +87,7 @@ def test_bad_input_is_refused_by_name_and_changes_nothing():
         "encryptionInfo.encryptionInTransit.clientBroker": ["WHATEVER"],
         "clientAuthentication": [{"unauthenticated": {"enabled": False}}],
         "loggingInfo.brokerLogs.s3.enabled": [True],
-        "storageMode": ["TIERED"],
+        "storageMode": ["COLD"],
         "tags": [{str(i): "" for i in range(51)}, {"k": 1}, {"": "v"}, {"aws:k": "v"}],
         "noSuchMember": [1],
     }

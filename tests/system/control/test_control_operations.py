@@ -162,7 +162,7 @@ def test_what_cannot_work_is_refused_and_healing_goes_on_during_an_upgrade():
         assert refused(cluster, "update_cluster_kafka_version", TargetKafkaVersion="3.5.1")[2] == "targetKafkaVersion"
         assert refused(cluster, "update_broker_type", TargetInstanceType="kafka.huge")[2] == "targetInstanceType"
         assert refused(cluster, "reboot_broker", BrokerIds=["7"])[2] == "brokerIds"
-        assert refused(cluster, "update_storage", StorageMode="TIERED")[2] == "storageMode"
+        assert refused(cluster, "update_storage", StorageMode="COLD")[2] == "storageMode"
         assert refusal(msk.update_storage, ClusterArn=cluster.arn, CurrentVersion="old")[2] == "currentVersion"
         assert cluster.info()["CurrentVersion"] == version
         update(cluster, "update_broker_storage",

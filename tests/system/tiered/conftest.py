@@ -9,8 +9,13 @@
             ...
 """
 
+import os
+
 import pytest
 
+from tiered.fault_proxy import FaultProxy
+from tiered.minio import Minio
+from tiered.s3_mock import S3Mock
 from tiered.tiered_cluster import TieredCluster
 
 
@@ -25,3 +30,16 @@ def tiered():
     yield start
     for cluster in clusters:
         cluster.finish()
+
+
+@pytest.fixture
+def s3():
+    """An empty bucket: in MinIO if MOLDAU_MINIO names that program, or else in the mock."""
+    with Minio(os.environ["MOLDAU_MINIO"]) if "MOLDAU_MINIO" in os.environ else S3Mock() as server:
+        yield server
+
+
+@pytest.fixture
+def proxy(s3):
+    with FaultProxy(s3.port) as server:
+        yield server

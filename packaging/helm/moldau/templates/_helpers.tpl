@@ -96,3 +96,43 @@ spec:
   selector:
     matchLabels: {{- include "moldau.selector" . | nindent 6 }}
 {{- end }}
+
+{{/* The file of moldau-control --tiered-storage. */}}
+{{- define "moldau.tieredSettings" -}}
+{{- $identity := .webIdentity | default dict }}
+{{- if eq (empty .credentialsSecret) (empty $identity.roleArn) }}
+{{- fail "tieredStorage needs either credentialsSecret or webIdentity.roleArn" }}
+{{- end -}}
+rsm.config.storage.s3.bucket.name={{ .bucket }}
+rsm.config.storage.s3.endpoint.url={{ required "set tieredStorage.endpoint; it has no default" .endpoint }}
+rsm.config.storage.s3.region={{ .region | default "us-east-1" }}
+rsm.config.key.prefix={{ .prefix | default "" }}
+{{- if .credentialsSecret }}
+rsm.config.storage.aws.credentials.file=/etc/moldau/tiered-storage/credentials
+{{- else }}
+rsm.config.storage.aws.web.identity.token.file=/etc/moldau/tiered-storage/token
+rsm.config.storage.aws.role.arn={{ $identity.roleArn }}
+rsm.config.storage.aws.sts.endpoint.url={{ required "set tieredStorage.webIdentity.stsEndpoint" $identity.stsEndpoint }}
+{{- end }}
+{{- if .caSecret }}
+rsm.config.storage.s3.ca.file=/etc/moldau/tiered-storage/ca.crt
+{{- end }}
+{{- range $name, $value := .settings }}
+{{ $name }}={{ kindIs "float64" $value | ternary (int64 $value) $value }}
+{{- end }}
+{{- end }}
+
+{{/* The volume with the files that those settings name, as JSON. */}}
+{{- define "moldau.tieredVolume" -}}
+{{- $sources := list }}
+{{- range $key, $secret := dict "credentials" .credentialsSecret "ca.crt" .caSecret }}
+{{- if $secret }}
+{{- $sources = append $sources (dict "secret" (dict "name" $secret "items" (list (dict "key" $key "path" $key)))) }}
+{{- end }}
+{{- end }}
+{{- if (.webIdentity).roleArn }}
+{{- $token := dict "path" "token" "audience" (.webIdentity.audience | default "sts.amazonaws.com") }}
+{{- $sources = append $sources (dict "serviceAccountToken" $token) }}
+{{- end }}
+{{- dict "projected" (dict "defaultMode" 288 "sources" $sources) | toJson }}
+{{- end }}

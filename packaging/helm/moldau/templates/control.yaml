@@ -25,6 +25,14 @@
   "kubernetes-private-annotations" ($private.annotations | default dict | toJson)
   "kubernetes-private-hostname" ($private.hostname | default "")
   "kubernetes-private-ranges" ($private.sourceRanges | default list | toJson) }}
+{{- $tiered := .Values.tieredStorage | default dict }}
+{{- if $tiered.bucket }}
+{{- $_ := set $settings "tiered-storage" "/etc/moldau/control/tiered-storage.conf" }}
+{{- $_ := set $settings "kubernetes-tiered-volume" (include "moldau.tieredVolume" $tiered) }}
+{{- if ($tiered.webIdentity).roleArn }}
+{{- $_ := set $settings "kubernetes-tiered-account" (print .Release.Name "-tiered-storage") }}
+{{- end }}
+{{- end }}
 # For moldau-control --backup and --restore in the pods of the control plane.
 apiVersion: v1
 kind: ConfigMap
@@ -36,6 +44,10 @@ data:
     {{- range $name, $value := $storeSettings }}
     {{ $name }}={{ get $.Values.control.settings $name | default $value }}
     {{- end }}
+  {{- if $tiered.bucket }}
+  tiered-storage.conf: |
+    {{- include "moldau.tieredSettings" $tiered | nindent 4 }}
+  {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -59,6 +71,10 @@ spec:
   template:
     metadata:
       labels: {{- include "moldau.selector" $control | nindent 8 }}
+      {{- if $tiered.bucket }}
+      annotations:
+        checksum/tiered-storage: {{ include "moldau.tieredSettings" $tiered | sha256sum | quote }}
+      {{- end }}
     spec:
       {{- include "moldau.podSpec" $control | nindent 6 }}
       serviceAccountName: {{ .Release.Name }}-control
@@ -86,7 +102,13 @@ spec:
             - {name: api-tls, mountPath: /etc/moldau/api}
             - {name: store-tls, mountPath: /etc/moldau/store}
             - {name: settings, mountPath: /etc/moldau/control}
+            {{- if $tiered.bucket }}
+            - {name: tiered-storage, mountPath: /etc/moldau/tiered-storage}
+            {{- end }}
       volumes:
+        {{- if $tiered.bucket }}
+        - {{ set (include "moldau.tieredVolume" $tiered | fromJson) "name" "tiered-storage" | toJson }}
+        {{- end }}
         - {name: data, emptyDir: {}}
         - name: settings
           configMap: {name: {{ .Release.Name }}-control}

@@ -44,6 +44,7 @@ function buildRequest(values) {
       clientSubnets: zonesOf(values),
       storageInfo: { ebsStorageInfo: { volumeSize: Number(values.storage) } },
     },
+    storageMode: values.tiered ? 'TIERED' : undefined,
     ...securityRequest(values),
     configurationInfo: configuration && { arn: configuration.arn, revision: configuration.latestRevision.revision },
     openMonitoring: { prometheus: { jmxExporter: { enabledInBroker: values.monitoring } } },
@@ -96,6 +97,7 @@ export function createPage() {
     storage: '100',
     configuration: '',
     monitoring: false,
+    tiered: false,
     tags: '',
     ...securityValues({}),
   }));
@@ -153,6 +155,7 @@ export function createPage() {
             '.card-body.stack',
             field('Configuration', select(values, 'configuration', [['', 'Default'], ...configurations])),
             checkbox(values, 'monitoring', 'Open monitoring', 'Prometheus metrics on port 11001 of each broker.'),
+            checkbox(values, 'tiered', 'Tiered storage', 'Topics may keep their older records in an object store.'),
             field('Tags', textarea(values, 'tags', { rows: 2, placeholder: 'team=payments' }), 'One on each line.'),
           ),
         ),

@@ -82,18 +82,26 @@ async function callEachBroker(cluster, name, message) {
 export const loadTopics = async (cluster) =>
   (await call(cluster, 'TopicSummary', { topics: null })).topics.sort(byName((topic) => topic.name));
 
-/** Bytes of all replicas, by topic. */
+/** By topic: the bytes of all replicas on disk, and those in the tier if it has one. */
 export async function loadTopicSizes(cluster) {
   const entries = (await callEachBroker(cluster, 'TopicSizes', { topics: null })).flatMap(({ topics }) => topics);
-  return new Map([...groupBy(entries, ({ name }) => name)].map(([name, all]) => [name, sum(all.map((e) => e.bytes))]));
+  const total = (brokers) => {
+    const tier = new Map(brokers.flatMap((entry) => entry.tier));
+    return { disk: sum(brokers.map((entry) => entry.bytes)), tier: tier.size ? sum([...tier.values()]) : undefined };
+  };
+  return new Map([...groupBy(entries, ({ name }) => name)].map(([name, brokers]) => [name, total(brokers)]));
 }
 
-/** Bytes of the largest replica, by partition. */
+/** By partition: the bytes of the largest replica on disk, and those in the tier if it has one. */
 export async function loadPartitionSizes(cluster, topic, partitions) {
   const sizes = new Map();
   for (const { results } of await callEachBroker(cluster, 'DescribeLogDirs', { topics: [{ topic, partitions }] })) {
     for (const replica of results.flatMap((directory) => directory.topics).flatMap((entry) => entry.partitions)) {
-      sizes.set(replica.partition_index, Math.max(replica.partition_size, sizes.get(replica.partition_index) ?? 0));
+      const other = sizes.get(replica.partition_index);
+      sizes.set(replica.partition_index, {
+        disk: Math.max(replica.partition_size, other?.disk ?? 0),
+        tier: replica.tier_bytes >= 0 ? Math.max(replica.tier_bytes, other?.tier ?? 0) : other?.tier,
+      });
     }
   }
   return sizes;

@@ -13,6 +13,7 @@ import {
   openMonitoringDialog,
   openSecurityDialog,
   openStorageDialog,
+  openTieringDialog,
   openTypeDialog,
   openVersionDialog,
 } from './updates.js';
@@ -88,6 +89,9 @@ export function settingsView(cluster) {
         `${number(group.storageInfo.ebsStorageInfo.volumeSize)} GiB for each broker`,
         openStorageDialog,
       ),
+      spec.storageMode === 'TIERED'
+        ? row('Tiered storage', 'On')
+        : changeable('Tiered storage', 'Off', openTieringDialog),
     ]),
     card('Software', [
       changeable('Kafka version', spec.currentBrokerSoftwareInfo.kafkaVersion, openVersionDialog),

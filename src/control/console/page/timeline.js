@@ -38,6 +38,7 @@ function describeChange({ sourceClusterInfo: source, targetClusterInfo: target }
     info.numberOfBrokerNodes ??
     info.instanceType ??
     info.kafkaVersion ??
+    info.storageMode ??
     (info.brokerEBSVolumeInfo && `${info.brokerEBSVolumeInfo[0].volumeSizeGB} GiB`) ??
     (info.configurationInfo &&
       `${info.configurationInfo.arn.split('/')[1]}, revision ${info.configurationInfo.revision}`);

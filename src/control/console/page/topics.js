@@ -100,6 +100,19 @@ function openCreateDialog(cluster) {
   });
 }
 
+const hasTier = (sizes) => [...(sizes?.values() ?? [])].some(({ tier }) => tier !== undefined);
+
+/**
+ * A column, if any of the sizes has a tier.
+ * @returns {Column<any>[]}
+ */
+function tierColumns(sizes, keyOf) {
+  const size = (row) => sizes.get(keyOf(row))?.tier;
+  return hasTier(sizes)
+    ? [{ title: 'Size in the tier', cell: (row) => bytes(size(row)), sortBy: (row) => size(row) ?? -1, numeric: true }]
+    : [];
+}
+
 export function topicsView(cluster) {
   const options = local('topics', () => ({ internal: false }));
   // Sizes cost the brokers more than the list does, so they come after it.
@@ -117,10 +130,11 @@ export function topicsView(cluster) {
     { title: 'Replication factor', cell: (t) => t.replicas, sortBy: (t) => t.replicas, numeric: true, optional: true },
     {
       title: 'Size on disk',
-      cell: (t) => bytes(sizes?.get(t.name)),
-      sortBy: (t) => sizes?.get(t.name) ?? 0,
+      cell: (t) => bytes(sizes?.get(t.name)?.disk),
+      sortBy: (t) => sizes?.get(t.name)?.disk ?? 0,
       numeric: true,
     },
+    ...tierColumns(sizes, (t) => t.name),
   ];
   return m(
     'section.card',
@@ -175,12 +189,13 @@ function partitionsView(cluster, topic, partitions, sizes) {
     { title: 'Start offset', cell: (p) => number(p.start), numeric: true, optional: true },
     { title: 'End offset', cell: (p) => number(p.end), sortBy: (p) => p.end, numeric: true },
     {
-      title: 'Size',
-      cell: (p) => bytes(sizes?.get(p.partition)),
-      sortBy: (p) => sizes?.get(p.partition),
+      title: hasTier(sizes) ? 'Size on disk' : 'Size',
+      cell: (p) => bytes(sizes?.get(p.partition)?.disk),
+      sortBy: (p) => sizes?.get(p.partition)?.disk,
       numeric: true,
       optional: true,
     },
+    ...tierColumns(sizes, (p) => p.partition),
   ];
   const add = button([icon('plus'), 'Add partitions'], () => openPartitionsDialog(cluster, topic, partitions.length));
   return m(
@@ -297,6 +312,7 @@ function topicContent(cluster, topic, tab, partitions) {
       partitions.map((p) => p.partition),
     );
   const sizes = query(['partition sizes', cluster, topic], load).data;
+  const total = (place) => bytes(sizes && sum([...sizes.values()].map((size) => size[place] ?? 0)));
   const setting = (name) => settingsQuery(cluster, topic).data?.find((entry) => entry.name === name);
   const retention = setting('retention.ms');
   const cleanup = setting('cleanup.policy')?.value;
@@ -304,7 +320,9 @@ function topicContent(cluster, topic, tab, partitions) {
   return [
     tiles([
       ['Records', number(sum(partitions.map((p) => p.end - p.start))), 'between start and end offsets'],
-      ['Size', bytes(sizes && sum([...sizes.values()])), 'without replication'],
+      hasTier(sizes)
+        ? ['Size in the tier', total('tier'), `and ${total('disk')} on disk, without replication`]
+        : ['Size', total('disk'), 'without replication'],
       ['Partitions', number(partitions.length), `${count(partitions[0].replicas.length, 'replica')} each`],
       [
         'Retention',

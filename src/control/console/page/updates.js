@@ -81,6 +81,15 @@ export function openStorageDialog(cluster) {
   });
 }
 
+export function openTieringDialog(cluster) {
+  openUpdateDialog(cluster, {
+    title: 'Turn tiered storage on',
+    path: '/storage',
+    body: () => m('p', `Topics can then set remote.storage.enable. This cannot be undone. ${ROLLING}`),
+    input: () => ({ storageMode: 'TIERED' }),
+  });
+}
+
 export function openVersionDialog(cluster) {
   const values = { version: '' };
   const load = async () =>

@@ -1,0 +1,266 @@
+/* tiered_storage.c - see tiered_storage.h. */
+#include "control/tiered_storage.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "control/store/record.h"
+#include "os/disk/file_os.h"
+#include "os/log_os.h"
+#include "os/shm_os.h"
+#include "store/check.h"
+#include "store/open.h"
+#include "store/purge.h"
+#include "tier/key.h"
+
+#define SWITCH "remote.log.storage.system.enable"
+#define ROOT "rsm.config.storage.root"
+#define CHECK_TIMEOUT_MS 4000
+#define RETRY_US 2000000
+#define FIRST_RECHECK_US 2000000	/* it doubles */
+#define WATCH_MS 3600000		/* after the last call for a cluster */
+
+_Static_assert(CONF_ERR_BYTES <= CONTROL_WHY_BYTES && TIER_KEY_MAX <= STORE_KEY_BYTES, "they fit");
+
+struct tiered_storage {
+	struct conf *conf;
+	struct store_settings settings;
+	json_t *broker_settings;
+	char identity[STORE_MESSAGE_BYTES];
+	bool is_embedded;
+	struct loop_os *loop;
+	struct store *objects;		/* NULL until it is needed */
+	struct removal *removals;
+};
+
+struct removal {			/* of one cluster's objects */
+	struct store_purge purge;	/* first member */
+	struct removal *next;
+	struct tiered_storage *tiered;
+	struct loop_timer timer;
+	uint64_t wanted_ms, recheck_us;
+	bool was_empty, has_failed;
+};
+
+/* ---- settings ---- */
+
+/* A broker's settings are on its command line, where others can read them, and it runs in another directory. */
+static const char *find_problem(const char *name, const char *value)
+{
+	const struct conf_def *def = conf_def(str_of(name));
+	bool is_path = strcmp(name, ROOT) == 0 || strstr(name, ".file");
+
+	if (!def || (strncmp(name, "rsm.config.", strlen("rsm.config.")) != 0 && strcmp(name, SWITCH) != 0))
+		return "is not one of the rsm.config.* settings of moldau-broker.conf(5)";
+	if (def->type == CONF_PASSWORD)
+		return "would be visible to others; use rsm.config.storage.aws.credentials.file";
+	return is_path && value[0] && value[0] != '/' ? "must be an absolute path" : NULL;
+}
+
+static bool set(struct tiered_storage *tiered, const char *name, const char *text, char *why)
+{
+	struct str value = conf_trim(str_of(text));
+	const char *problem = find_problem(name, value.p);
+
+	if (problem)
+		snprintf(why, CONTROL_WHY_BYTES, "%.200s %s", name, problem);
+	if (problem || conf_set(tiered->conf, str_of(name), value, why) < 0)
+		return false;
+	json_object_set_new(tiered->broker_settings, name, json_stringn_nocheck(value.p, (size_t)value.len));
+	return true;
+}
+
+static struct tiered_storage *create(const struct properties *list, char *why)
+{
+	struct tiered_storage *tiered = mem_alloc(sizeof *tiered);
+	const struct store_settings *s = &tiered->settings;
+	bool ok = true;
+
+	tiered->conf = conf_open();
+	tiered->broker_settings = json_object();
+	for (uint32_t i = 0; ok && i < list->n; i++)
+		ok = set(tiered, list->v[i].name, list->v[i].value, why);
+	ok = ok && set(tiered, SWITCH, "true", why);
+	if (ok && !conf_has_store(tiered->conf)) {
+		snprintf(why, CONTROL_WHY_BYTES, "it names no store. %s", store_settings_missing(tiered->conf));
+	} else if (ok && store_settings_read(tiered->conf, &tiered->settings, why) == OK) {
+		snprintf(tiered->identity, sizeof tiered->identity, "%s%s/%s", s->root ? "directory:" : "s3://",
+			 s->root ? "" : s->bucket, s->prefix);
+		return tiered;
+	}
+	conf_free(tiered->conf);
+	json_decref(tiered->broker_settings);
+	mem_free(tiered);
+	return NULL;
+}
+
+struct tiered_storage *tiered_storage_load(const char *path, char *why)
+{
+	struct properties list = { 0 };
+	char reason[CONTROL_WHY_BYTES];
+	struct tiered_storage *tiered =
+		file_read_properties(&list, path, reason, sizeof reason) == OK ? create(&list, reason) : NULL;
+
+	properties_release(&list);
+	if (!tiered)
+		snprintf(why, CONTROL_WHY_BYTES, "tiered-storage %.140s: %.350s", path, reason);
+	return tiered;
+}
+
+struct tiered_storage *tiered_storage_embedded(const char *data_directory)
+{
+	struct properties list = { 0 };
+	char root[PATH_MAX + 8], why[CONTROL_WHY_BYTES];
+
+	snprintf(root, sizeof root, "%s/tier", data_directory);
+	properties_set(&list, ROOT, strlen(ROOT), root);
+	struct tiered_storage *tiered = create(&list, why);
+
+	must(tiered != NULL);
+	properties_release(&list);
+	tiered->is_embedded = true;
+	snprintf(tiered->identity, sizeof tiered->identity, "DATA-DIR/tier");
+	return tiered;
+}
+
+void tiered_storage_start(struct tiered_storage *tiered, struct loop_os *loop)
+{
+	tiered->loop = loop;
+}
+
+bool tiered_storage_check(const struct tiered_storage *tiered, char *why)
+{
+	struct store_check check;
+
+	store_check_run(&tiered->settings, CHECK_TIMEOUT_MS, &check);
+	snprintf(why, CONTROL_WHY_BYTES, "%.280s. %.220s", check.message, check.hint ? check.hint : "");
+	return !check.failed;
+}
+
+bool tiered_storage_fits(const struct tiered_storage *tiered, const json_t *record)
+{
+	const char *identity = record_text(record, "tieredStorage");
+
+	return !identity[0] || (tiered && strcmp(identity, tiered->identity) == 0);
+}
+
+/* ---- clusters ---- */
+
+bool tiered_storage_is_in_spec(const json_t *spec)
+{
+	return strcmp(record_text(spec, "storageMode"), "TIERED") == 0;
+}
+
+bool tiered_storage_is_used(const struct cluster *cluster)
+{
+	return record_get(cluster->record, "tieredStorage") != NULL;
+}
+
+bool tiered_storage_allows(const struct control *control, const json_t *spec, char *why)
+{
+	const char *policy = json_string_value(json_object_get(record_get(spec, "serverProperties"),
+							       "log.cleanup.policy"));
+
+	if (!tiered_storage_is_in_spec(spec))
+		return true;
+	if (!control->tiered_storage)
+		snprintf(why, CONTROL_WHY_BYTES, "storageMode TIERED needs a bucket. An operator names it with the "
+			 "setting tiered-storage of moldau-control, or tieredStorage of the Helm chart.");
+	else if (policy && strstr(policy, "compact"))
+		snprintf(why, CONTROL_WHY_BYTES, "storageMode TIERED needs log.cleanup.policy=delete in the cluster's "
+			 "configuration. Topics that are not tiered can still set cleanup.policy=compact.");
+	else
+		return true;
+	return false;
+}
+
+void tiered_storage_assign(struct cluster *cluster)
+{
+	const struct tiered_storage *tiered = cluster->control->tiered_storage;
+
+	if (tiered->is_embedded && shm_mkdir(tiered->settings.root) != OK)
+		log_os("control", LOG_OS_ERROR, "cannot create the directory of tiered storage", tiered->settings.root,
+		       "Create it. Until then, the brokers keep all data on their volumes.");
+	json_object_set_new(cluster->record, "tieredStorage", json_string(tiered->identity));
+	cluster_save(cluster);
+}
+
+void tiered_storage_add_settings(const struct cluster *cluster, json_t *settings)
+{
+	if (tiered_storage_is_used(cluster))
+		json_object_update(settings, cluster->control->tiered_storage->broker_settings);
+}
+
+/* ---- the objects of deleted clusters ---- */
+
+static void on_timer(struct loop_timer *timer)
+{
+	struct removal *removal = timer->user, **link = &removal->tiered->removals;
+	struct loop *loop = loop_os_port(removal->tiered->loop);
+
+	if (control_now_ms() - removal->wanted_ms < WATCH_MS) {
+		store_purge_run(&removal->purge);
+		return;
+	}
+	while (*link != removal)
+		link = &(*link)->next;
+	*link = removal->next;
+	loop->calls->timer_stop(loop, timer);
+	mem_free(removal);
+}
+
+static void on_purged(struct store_purge *purge, int err)
+{
+	struct removal *removal = (struct removal *)purge;
+	struct loop *loop = loop_os_port(removal->tiered->loop);
+
+	if (err != OK && !removal->has_failed)
+		log_os("control", LOG_OS_WARN, "cannot delete the objects of a cluster", purge->message, purge->hint);
+	removal->has_failed = err != OK;
+	removal->was_empty |= err == OK;
+	loop->calls->timer_set(loop, &removal->timer, err == OK ? removal->recheck_us : RETRY_US);
+	removal->recheck_us *= err == OK ? 2 : 1;
+}
+
+static struct removal *find_or_start_removal(struct tiered_storage *tiered, const char *prefix)
+{
+	struct removal *removal = tiered->removals;
+
+	while (removal && strcmp(removal->purge.prefix, prefix) != 0)
+		removal = removal->next;
+	if (removal)
+		return removal;
+	if (!tiered->objects)
+		tiered->objects = object_store_open(tiered->loop, &tiered->settings);
+	removal = mem_alloc(sizeof *removal);
+	*removal = (struct removal){ .purge = { .store = tiered->objects, .done = on_purged }, .next = tiered->removals,
+				     .tiered = tiered, .timer = { .fire = on_timer, .user = removal },
+				     .recheck_us = FIRST_RECHECK_US };
+	memcpy(removal->purge.prefix, prefix, strlen(prefix) + 1);
+	tiered->removals = removal;
+	store_purge_run(&removal->purge);
+	return removal;
+}
+
+bool tiered_storage_delete_objects(const struct cluster *cluster, uint64_t *ret_deleted, char *why)
+{
+	char prefix[TIER_KEY_MAX];
+	struct uuid id;
+	bool has_id = uuid_parse(str_of(record_text(cluster->record, "kafkaClusterId")), &id);
+
+	must(has_id);
+	tier_key_prefix(&id, NULL, -1, prefix);
+	struct removal *removal = find_or_start_removal(cluster->control->tiered_storage, prefix);
+	const struct store_purge *purge = &removal->purge;
+
+	removal->wanted_ms = control_now_ms();
+	*ret_deleted = purge->deleted;
+	if (removal->has_failed && !removal->was_empty)
+		snprintf(why, CONTROL_WHY_BYTES, "%.280s. %.220s", purge->message, purge->hint ? purge->hint : "");
+	else
+		snprintf(why, CONTROL_WHY_BYTES, "%" PRIu64 " objects are deleted", purge->deleted);
+	return removal->was_empty;
+}

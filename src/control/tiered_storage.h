@@ -1,0 +1,43 @@
+/*
+ * tiered_storage.h - the object store that clusters with storageMode TIERED share.
+ *
+ * Once TIERED has been asked for, the cluster's record has `tieredStorage`: the bucket and prefix, or the kind of
+ * directory. Its brokers get the store from then on, even if that update is rolled back, because a topic may have used
+ * it meanwhile. moldau-control does not start with settings that name another place.
+ */
+#ifndef CONTROL_TIERED_STORAGE_H
+#define CONTROL_TIERED_STORAGE_H
+
+#include "control/cluster.h"
+#include "os/loop_os.h"
+
+struct tiered_storage;
+
+/* From a file with rsm.config.* settings. NULL: why has the reason. */
+struct tiered_storage *tiered_storage_load(const char *path, char *why);
+/* The directory `tier` of this data directory. */
+struct tiered_storage *tiered_storage_embedded(const char *data_directory);
+/* Before any of the calls below but tiered_storage_check(). */
+void tiered_storage_start(struct tiered_storage *tiered, struct loop_os *loop);
+/* Blocks. Whether a trial of the store succeeds; if not, why says what to change. */
+bool tiered_storage_check(const struct tiered_storage *tiered, char *why);
+/* Whether a cluster with this record finds its objects there. tiered may be NULL. */
+bool tiered_storage_fits(const struct tiered_storage *tiered, const json_t *record);
+
+bool tiered_storage_is_in_spec(const json_t *spec);
+bool tiered_storage_is_used(const struct cluster *cluster);
+/* Whether a cluster can have this spec; if not, why has the reason. */
+bool tiered_storage_allows(const struct control *control, const json_t *spec, char *why);
+/* For a spec with TIERED that has been allowed. */
+void tiered_storage_assign(struct cluster *cluster);
+/* Adds a broker's settings, if the cluster uses the store. */
+void tiered_storage_add_settings(const struct cluster *cluster, json_t *settings);
+
+/*
+ * Deletes the objects of a cluster whose brokers have stopped; to be repeated until it returns true. Meanwhile `why`
+ * says how it goes. An upload that the store had already received may appear later, so this process keeps looking for
+ * an hour.
+ */
+bool tiered_storage_delete_objects(const struct cluster *cluster, uint64_t *ret_deleted, char *why);
+
+#endif

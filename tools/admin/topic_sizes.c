@@ -1,0 +1,64 @@
+/* topic_sizes.c - see topic_sizes.h. */
+#include "tools/admin/topic_sizes.h"
+
+static int32_t get_number(const json_t *partition, const char *name)
+{
+	return (int32_t)json_integer_value(json_object_get(partition, name));
+}
+
+static void set_number(json_t *partition, const char *name, int64_t value)
+{
+	json_object_set_new(partition, name, value < 0 ? json_null() : json_integer(value));
+}
+
+static void set_sizes(json_t *partition, int64_t local_bytes, int64_t tier_bytes, int64_t local_log_start)
+{
+	set_number(partition, "local_bytes", local_bytes);
+	set_number(partition, "tier_bytes", tier_bytes);
+	set_number(partition, "local_log_start", local_log_start);
+}
+
+static void ask_leader(struct kc *k, const char *topic, int32_t leader, json_t *partitions)
+{
+	struct describe_log_dirs_request_describable_log_dir_topic wanted = { .topic = str_of(topic) };
+	struct describe_log_dirs_request request = { .topics = &wanted, .topics_n = 1 };
+	struct describe_log_dirs_response response;
+	json_t **by_index = mem_alloc(json_array_size(partitions) * sizeof(json_t *)), *partition;
+	size_t i;
+
+	wanted.partitions = mem_alloc(json_array_size(partitions) * sizeof *wanted.partitions);
+	json_array_foreach(partitions, i, partition) {
+		int32_t index = get_number(partition, "partition");
+
+		if (get_number(partition, "leader") != leader)
+			continue;
+		set_sizes(partition, -1, -1, -1);
+		wanted.partitions[wanted.partitions_n++] = index;
+		if ((size_t)index < json_array_size(partitions))
+			by_index[index] = partition;
+	}
+	if (leader >= 0 && kc_call(k, leader, KAFKA_DESCRIBE_LOG_DIRS, 4, &request, &response) == OK &&
+	    response.results_n > 0 && response.results->topics_n > 0) {
+		const struct describe_log_dirs_response_describe_log_dirs_topic *found = response.results->topics;
+
+		for (int32_t p = 0; p < found->partitions_n; p++) {
+			const struct describe_log_dirs_response_describe_log_dirs_partition *r = &found->partitions[p];
+			size_t index = (size_t)r->partition_index;
+
+			if (index < json_array_size(partitions) && by_index[index])
+				set_sizes(by_index[index], r->partition_size, r->tier_bytes, r->local_log_start);
+		}
+	}
+	mem_free(wanted.partitions);
+	mem_free(by_index);
+}
+
+void topic_sizes_add(struct kc *k, const char *topic, json_t *partitions)
+{
+	json_t *partition;
+	size_t i;
+
+	json_array_foreach(partitions, i, partition)
+		if (!json_object_get(partition, "local_bytes"))
+			ask_leader(k, topic, get_number(partition, "leader"), partitions);
+}

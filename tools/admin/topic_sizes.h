@@ -1,0 +1,15 @@
+/* topic_sizes.h - the bytes of a topic's partitions on their leaders' disks and in the tier. */
+#ifndef TOOLS_ADMIN_TOPIC_SIZES_H
+#define TOOLS_ADMIN_TOPIC_SIZES_H
+
+#include <jansson.h>
+
+#include "tools/kclient.h"
+
+/*
+ * For an array of objects with `partition` and `leader`: sets local_bytes, tier_bytes and local_log_start. Each is null
+ * if the leader does not tell it, as for a user who may not describe the cluster.
+ */
+void topic_sizes_add(struct kc *k, const char *topic, json_t *partitions);
+
+#endif

@@ -1,0 +1,129 @@
+/* tier.c - moldau tier check: tries the store of tiered storage. man/moldau-tier.1 */
+#include <jansson.h>
+#include <string.h>
+
+#include "broker/main_resolve.h"
+#include "os/disk/file_os.h"
+#include "store/check.h"
+#include "tools/cli.h"
+
+#define PREFIX "rsm.config."
+
+/* options: moldau-tier.1 */
+static const struct cli_option options[] = {
+	{ "config", true, "FILE", "a broker's settings, or the file of moldau-control --tiered-storage" },
+	{ "set", true, "NAME=VALUE", "a setting that is stronger than the file; may be given several times" },
+	{ "output", true, "FORMAT", "table (default) or json" },
+	{ "timeout", true, "SECONDS", "how long to wait for each step (default 10)" },
+	{ "help", false, NULL, "this text" },
+	{ NULL, false, NULL, NULL },
+};
+
+static void print_warning(void *ctx, const char *message)
+{
+	(void)ctx;
+	printable_line(stderr, "warning: %s", message);
+}
+
+static int collect_settings(const struct cli *c, struct properties *list, char *why)
+{
+	const char *file = cli_value(c, "config", NULL), *set;
+	int err = file ? file_read_properties(list, file, why, CONF_ERR_BYTES) : OK;
+
+	for (int i = 0; err == OK && (set = cli_values(c, "set", i)) != NULL; i++) {
+		const char *equals = strchr(set, '=');
+
+		if (!equals) {
+			snprintf(why, CONF_ERR_BYTES, "--set wants NAME=VALUE");
+			return E_BAD;
+		}
+		properties_set(list, set, (size_t)(equals - set), equals + 1);
+	}
+	return err == OK ? host_resolve_settings(list, print_warning, why) : err;
+}
+
+/* The broker's other settings are left to moldau-broker -n. */
+static int read_settings(const struct cli *c, struct conf *conf, struct store_settings *ret, char *why)
+{
+	struct properties list = { 0 };
+	int err = collect_settings(c, &list, why);
+
+	for (uint32_t i = 0; err >= 0 && i < list.n; i++) {
+		if (strncmp(list.v[i].name, PREFIX, strlen(PREFIX)) != 0)
+			continue;
+		err = conf_set(conf, str_of(list.v[i].name), str_of(list.v[i].value), why);
+		if (err == CONF_IGNORED)
+			print_warning(NULL, why);
+	}
+	properties_release(&list);
+	if (err < 0 || conf_set(conf, STR("remote.log.storage.system.enable"), STR("true"), why) != OK)
+		return E_BAD;
+	if (conf_has_store(conf))
+		return store_settings_read(conf, ret, why);
+	snprintf(why, CONF_ERR_BYTES, "They name no store. %s", store_settings_missing(conf));
+	return E_BAD;
+}
+
+static bool has_failed(const struct store_check *check, unsigned step)
+{
+	return check->failed && step + 1 == check->steps_n;
+}
+
+static void print_json(const struct store_check *check)
+{
+	json_t *steps = json_array();
+	json_t *result = json_pack("{s:b, s:o, s:s*}", "ok", !check->failed, "steps", steps, "hint", check->hint);
+
+	for (unsigned i = 0; i < check->steps_n; i++)
+		json_array_append_new(steps, json_pack("{s:s, s:b, s:I}", "name", check->steps[i].name, "ok",
+						       !has_failed(check, i), "ms", (json_int_t)check->steps[i].ms));
+	cli_json_bytes(result, "store", (const uint8_t *)check->store, (int32_t)strlen(check->store));
+	if (check->failed)
+		cli_json_bytes(result, "error", (const uint8_t *)check->message, (int32_t)strlen(check->message));
+	cli_print_json(result, JSON_INDENT(2));
+}
+
+static void print_table(const struct store_check *check)
+{
+	struct cli_table *table = cli_table_new(3, (const char *const[]){ "STEP", "RESULT", ">MS" });
+
+	for (unsigned i = 0; i < check->steps_n; i++) {
+		cli_table_cell(table, "%s", check->steps[i].name);
+		cli_table_cell(table, "%s", has_failed(check, i) ? "failed" : "ok");
+		cli_table_cell(table, "%llu", (unsigned long long)check->steps[i].ms);
+	}
+	printable_line(stdout, "%s", check->store);
+	cli_table_print(table, stdout);
+	fflush(stdout);
+	if (check->failed)
+		cli_error("the store does not work", check->message, check->hint);
+}
+
+int cmd_tier(int argc, char **argv)
+{
+	static const struct cli_verb verbs[] = { { "check", 0, 0, "" } };
+	static struct conf *conf;	/* a request that hangs goes on using its strings */
+	struct store_settings settings;
+	struct store_check check;
+	char why[CONF_ERR_BYTES];
+	struct cli c;
+
+	if (!cli_parse(&c, "moldau tier", "moldau tier check [--config FILE] [--set NAME=VALUE]... [OPTION]...\n\n"
+		       "  moldau tier check --config /etc/moldau/broker.conf", options, argc, argv) ||
+	    cli_verb(&c, verbs, 1) < 0)
+		return CLI_USAGE;
+	bool as_json = cli_json(&c);
+	uint32_t timeout_ms = (uint32_t)cli_number(&c, "timeout", 10, 1, 3600) * 1000;
+
+	conf = conf_open();
+	if (read_settings(&c, conf, &settings, why) != OK) {
+		cli_error("the settings are wrong", why, "\"man moldau-broker.conf\" lists them.");
+		return CLI_USAGE;
+	}
+	store_check_run(&settings, timeout_ms, &check);
+	if (as_json)
+		print_json(&check);
+	else
+		print_table(&check);
+	return check.failed ? CLI_FAILED : CLI_OK;
+}
