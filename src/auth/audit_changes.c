@@ -193,9 +193,12 @@ static void describe_mirror(struct reflect request, struct description *d)
 {
 	struct reflect_array source = reflect_array(request, "source");
 
-	for (int32_t i = 0; i < source.n; i++)
-		if (str_is(reflect_str(reflect_at(source, i), "name"), "bootstrap.servers"))
-			add_item(&d->detail, "source=", reflect_str(reflect_at(source, i), "value"));
+	for (int32_t i = 0; i < source.n; i++) {
+		const struct create_mirror_request_property *property = reflect_at(source, i).object;	/* Alter's too */
+
+		if (str_is(property->name, "bootstrap.servers"))
+			add_item(&d->detail, "source=", str_of_bytes(property->value));
+	}
 	if (reflect_number(request, "validate_only"))
 		add_item(&d->detail, "dry-run", STR(""));
 	if (reflect_number(request, "force"))

@@ -91,3 +91,26 @@ int64_t date_parse(struct str text)
 		seconds += take_time(&s);
 	return s.bad || s.rest.len > 0 || seconds < 0 ? -1 : seconds;
 }
+
+static char *put_digits(char *p, int64_t value, int n)
+{
+	for (int i = n; i-- > 0; value /= 10)
+		p[i] = (char)('0' + value % 10);
+	return p + n;
+}
+
+void date_format_compact(int64_t seconds, char ret[DATE_COMPACT_BYTES])
+{
+	enum { DAYS_IN_400_YEARS = 146097, DAYS_BEFORE_1970 = 719468 };	/* from March of the year 0 */
+	int64_t days = seconds / DATE_DAY_S + DAYS_BEFORE_1970, time = seconds % DATE_DAY_S;
+	int64_t of_era = days % DAYS_IN_400_YEARS;
+	int64_t year = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
+	int64_t of_year = of_era - (365 * year + year / 4 - year / 100), from_march = (5 * of_year + 2) / 153;
+	char *p = put_digits(ret, days / DAYS_IN_400_YEARS * 400 + year + (from_march >= 10), 4);
+
+	p = put_digits(p, (from_march + 2) % 12 + 1, 2);
+	p = put_digits(p, of_year - (153 * from_march + 2) / 5 + 1, 2);
+	*p++ = 'T';
+	p = put_digits(p, time / 3600 * 10000 + time / 60 % 60 * 100 + time % 60, 6);
+	memcpy(p, "Z", 2);
+}

@@ -14,4 +14,9 @@ int64_t date_parse_compact(struct str text);
 /* "2026-11-22", "2026-11-22T10:30Z", "2026-11-22T10:30:51.5+01:00", or those seconds themselves. */
 int64_t date_parse(struct str text);
 
+#define DATE_COMPACT_BYTES 17
+
+/* The inverse of date_parse_compact(), for the years 1970 to 9999. */
+void date_format_compact(int64_t seconds, char ret[DATE_COMPACT_BYTES]);
+
 #endif

@@ -14,6 +14,7 @@
 
 /* Descriptors that a child inherits or the supervisor holds, by number. */
 #define FD_EVENT 64			/* + proc: doorbells */
+#define FD_MIRROR 129
 #define FD_LISTENER 130			/* + index of the listener */
 #define FD_METRICS 146			/* + index */
 #define FD_AGENT 150

@@ -59,13 +59,20 @@ const char *inter_broker_listener(const struct role_env *env)
 	return name && name[0] ? name : env->listeners[env->security ? env->security->settings.inter_broker : 0].name;
 }
 
+struct kafka_client_options inter_broker_options(struct role_env *env, const char *client_id,
+						 uint32_t response_bytes_max)
+{
+	static const struct kafka_client_security security = { get_tls, get_credential, on_login_failed };
+
+	return (struct kafka_client_options){ .net = env->net, .loop = env->loop, .clock = env->clock,
+					      .client_id = client_id, .response_bytes_max = response_bytes_max,
+					      .security = env->security ? &security : NULL, .security_ctx = env };
+}
+
 struct kafka_client *inter_broker_client(struct role_env *env, const struct image *image, int32_t broker,
 					 const char *client_id, uint32_t response_bytes_max)
 {
-	static const struct kafka_client_security security = { get_tls, get_credential, on_login_failed };
-	struct kafka_client_options options = { .net = env->net, .loop = env->loop, .clock = env->clock,
-						.client_id = client_id, .response_bytes_max = response_bytes_max,
-						.security = env->security ? &security : NULL, .security_ctx = env };
+	struct kafka_client_options options = inter_broker_options(env, client_id, response_bytes_max);
 	struct image_endpoint endpoint;
 	struct image_broker b;
 

@@ -9,5 +9,8 @@ const char *inter_broker_listener(const struct role_env *env);
 /* NULL: the broker is not registered, or does not advertise that listener. client_id must outlive the client. */
 struct kafka_client *inter_broker_client(struct role_env *env, const struct image *image, int32_t broker,
 					 const char *client_id, uint32_t response_bytes_max);
+/* The options of such a client. */
+struct kafka_client_options inter_broker_options(struct role_env *env, const char *client_id,
+						 uint32_t response_bytes_max);
 
 #endif

@@ -218,6 +218,8 @@ static void open_doors(struct runner *run)
 		net_os_accept(r->loop, FD_GROUPS + r->run.env.idx, on_peer, r);
 	else if (r->run.env.proc == PROC_TIER)
 		net_os_accept(r->loop, FD_TIER, on_peer, r);
+	else if (r->run.env.proc == PROC_MIRROR)
+		net_os_accept(r->loop, FD_MIRROR, on_peer, r);
 	if (strcmp(r->run.calls->name, "worker") != 0)
 		return;
 	atomic_fetch_and(bell_word(r->run.env.bells, BELL_LEAVING), ~(UINT64_C(1) << r->run.env.idx));
@@ -426,6 +428,8 @@ static bool needs(unsigned proc, int fd)
 		return fd == FD_AGENT || fd == FD_HAND || (fd >= FD_METRICS && fd < FD_METRICS + HOST_METRICS_MAX);
 	if (proc == PROC_TIER)
 		return fd == FD_TIER;
+	if (proc == PROC_MIRROR)
+		return fd == FD_MIRROR;
 	if (proc >= PROC_GROUPS && proc < PROC_GROUPS + PROC_GROUPS_MAX)
 		return fd == FD_GROUPS + (int)(proc - PROC_GROUPS);
 	return proc < PROC_WORKERS_MAX &&

@@ -223,6 +223,18 @@ static void watch_listener(struct security_host *h, int i)
 	}
 }
 
+static struct net_tls *open_client_tls(const struct tls_settings *settings, char *why, size_t cap)
+{
+	struct tls_os *context = NULL;
+
+	return keystore_os_load(settings, false, &context, why, cap) == OK ? tls_os_port(context) : NULL;
+}
+
+static void close_client_tls(struct net_tls *tls)
+{
+	tls_os_free((struct tls_os *)tls);
+}
+
 void security_open(struct role_env *env, struct loop_os *loop, const char *role)
 {
 	struct security_host *h = mem_alloc(sizeof *h);
@@ -236,6 +248,8 @@ void security_open(struct role_env *env, struct loop_os *loop, const char *role)
 	h->poll = (struct loop_timer){ .fire = on_poll, .user = h };
 	s->crypto = crypto_os();
 	s->shm = shm_os();
+	s->open_tls = open_client_tls;
+	s->close_tls = close_client_tls;
 	security_init(s);
 	s->authorizer.clock = env->clock;
 	env->security = s;

@@ -83,6 +83,7 @@ int groups_start(struct role_env *env);
 int storage_start(struct role_env *env);
 int fetcher_start(struct role_env *env);
 int tier_start(struct role_env *env);
+int mirror_start(struct role_env *env);
 
 /* Called by the loop when the bell rang or the role was nudged. */
 void worker_wake(struct role_env *env);
@@ -91,13 +92,15 @@ void groups_wake(struct role_env *env);
 void storage_wake(struct role_env *env);
 void fetcher_wake(struct role_env *env);
 void tier_wake(struct role_env *env);
+void mirror_wake(struct role_env *env);
 
 /* Worker: a client connection was accepted by, or handed to, this worker. */
 void worker_adopt(struct role_env *env, int fd, int listener_idx);
-/* Another process of this broker connected (agent.sock, groups-<n>.sock, tier.sock); fd is the role's now. */
+/* Another process of this broker connected (to <role>.sock in run_dir); fd is the role's now. */
 void agent_peer(struct role_env *env, int fd);
 void groups_peer(struct role_env *env, int fd);
 void tier_peer(struct role_env *env, int fd);
+void mirror_peer(struct role_env *env, int fd);
 
 /* The settings that may change did: what was made from them is made anew. */
 void agent_reload(struct role_env *env);
@@ -109,5 +112,6 @@ void groups_drain(struct role_env *env);
 void storage_drain(struct role_env *env);
 void fetcher_drain(struct role_env *env);
 void tier_drain(struct role_env *env);
+void mirror_drain(struct role_env *env);
 
 #endif

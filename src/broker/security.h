@@ -34,6 +34,9 @@ struct security {
 	struct net_tls *broker_tls;	/* for connections to other brokers, if their listener has TLS */
 	const struct crypto *crypto;
 	struct shm *shm;
+	/* A client's context, for the source of a mirror. NULL: why[cap] has the reason. */
+	struct net_tls *(*open_tls)(const struct tls_settings *settings, char *why, size_t cap);
+	void (*close_tls)(struct net_tls *tls);
 
 	struct auth_state *state;	/* never NULL; replaced by security_refresh() and security_publish() */
 	struct authorizer authorizer;

@@ -1,6 +1,6 @@
 noinst_LIBRARIES += src/group/libgroup.a
 GROUP_SOURCES = src/group/classic.c src/group/group.c src/group/group.h src/group/offsets.c src/group/omap.c src/group/omap.h \
-	src/group/records.c src/group/records.h src/group/shard.c src/group/shard.h \
+	src/group/records.c src/group/records.h src/group/mirrored_offset.h src/group/shard.c src/group/shard.h \
 	src/group/smap.c src/group/smap.h src/group/timers.c src/group/timers.h src/group/txn_offsets.c \
 	src/group/protocols.c src/group/consumer.c src/group/consumer.h src/group/consumer_state.c \
 	src/group/consumer_state.h src/group/consumer_target.c src/group/consumer_convert.c src/group/consumer_query.c \

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "group/group.h"
+#include "group/mirrored_offset.h"
 #include "group/records.h"
 
 /* ---- the store ----------------------------------------------------------------------------- */
@@ -164,13 +165,36 @@ static bool reserve_offset(struct shard *s, const struct group *g, const struct 
 	return true;
 }
 
+/* False: a mirror's offset is not to be written, because it is refused or is stored already. */
+static bool admit_mirrored(struct shard *s, const struct group *g, struct offset_commit *o)
+{
+	const struct goffset *old = g ? offset_find(g, o->topic, o->partition) : NULL;
+
+	if (old && !uuid_eq(&old->topic_id, &o->topic_id))
+		old = NULL;
+	if ((old && old->leader_epoch != MIRRORED_OFFSET_EPOCH) ||
+	    (g && shard_offset_pending(s, g->id, o->topic, o->partition))) {
+		o->error = GE_NON_EMPTY_GROUP;
+		return false;
+	}
+	return !old || old->offset != o->offset || !str_eq(old->metadata, o->metadata) ||
+	       s->wall - old->committed_ms > s->conf->retention_ms / 4;
+}
+
+static bool has_had_member(const struct group *g)
+{
+	return g->share || g->consumer || g->state != GROUP_EMPTY || g->protocol_type.len > 0;
+}
+
 void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op *op)
 {
 	must(!s->w.on);
 	struct group *g = group_find(s, op->group);
 	int16_t e = GE_NONE;
 
-	if (g && g->share)
+	if (g && op->n > 0 && op->v[0].leader_epoch == MIRRORED_OFFSET_EPOCH && has_had_member(g))
+		e = GE_NON_EMPTY_GROUP;
+	else if (g && g->share)
 		e = GE_GROUP_NOT_FOUND;
 	else if (g && g->consumer)
 		e = consumer_check_commit(g, c->version, op);
@@ -193,7 +217,7 @@ void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op
 	for (int32_t i = 0; i < op->n; i++) {
 		struct offset_commit *o = &op->v[i];
 
-		if (o->error)
+		if (o->error || (o->leader_epoch == MIRRORED_OFFSET_EPOCH && !admit_mirrored(s, g, o)))
 			continue;
 		if (group_utf16_units(o->metadata) > s->conf->metadata_max || o->metadata.len > INT16_MAX)
 			o->error = GE_OFFSET_METADATA_TOO_LARGE;
@@ -217,7 +241,8 @@ static struct offset_found found(const struct goffset *o)
 {
 	if (!o)
 		return (struct offset_found){ -1, -1, STR("") };
-	return (struct offset_found){ o->offset, o->leader_epoch, o->metadata };
+	return (struct offset_found){ o->offset, o->leader_epoch == MIRRORED_OFFSET_EPOCH ? -1 : o->leader_epoch,
+				      o->metadata };
 }
 
 void shard_offset(struct shard *s, struct str group, struct str topic, const struct uuid *topic_id,

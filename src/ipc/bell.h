@@ -32,6 +32,7 @@
 #define PROC_SUPERVISOR 58
 #define PROC_FETCHER 59
 #define PROC_TIER 60		/* only where a store is configured */
+#define PROC_MIRROR 61
 #define PROC_N 62		/* each is one bit of a 64-bit waiter mask */
 
 struct bells;			/* private handle of one process: mapping + who was marked this turn */
@@ -120,6 +121,7 @@ enum bell_word {
 	BELL_DISK_FULL,		/* 1: the disk of the log directory is full; by the storage process */
 	BELL_SWEEP,		/* 1: the agent has renamed directories to *-delete; 0 by the storage process */
 	BELL_TIER_CACHE_BYTES,	/* of the log directory that hold downloaded data; by the tier process */
+	BELL_MIRRORS,		/* 1: the newest cluster image has mirrors; by the agent */
 	BELL_WORDS = 64
 };
 unsigned bell_self(struct bells *b);

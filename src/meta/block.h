@@ -25,7 +25,8 @@ struct block_topic {
 	uint32_t first;			/* index of its first partition */
 	int32_t partitions;
 	uint32_t internal;
-	uint32_t pad;
+	uint32_t mirror_state;
+	struct block_text mirror_record;
 	struct image_conf conf;
 };
 
@@ -74,7 +75,7 @@ struct block_head {
 	uint64_t gen;
 	int64_t zxid;
 	int32_t self, controller;
-	struct block_text cluster_id;
+	struct block_text cluster_id, mirrors;
 	struct image_limits limits;
 	uint32_t topics_n, parts_n, numbers_n, brokers_n, endpoints_n, groups_n;
 	uint64_t topics, by_id, parts, numbers, brokers, endpoints, groups;

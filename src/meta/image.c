@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "meta/block.h"
 #include "meta/group_config.h"
+#include "wire/mp.h"
 
 struct image {
 	const uint8_t *p;
@@ -37,7 +38,8 @@ static bool contents_ok(const struct image *im)
 	for (uint32_t i = 0; i < h->topics_n; i++) {
 		const struct block_topic *t = &im->topics[i];
 
-		if (!text_ok(h, t->name) || t->partitions < 0 || t->first > h->parts_n ||
+		if (!text_ok(h, t->name) || !text_ok(h, t->mirror_record) || t->partitions < 0 ||
+		    t->first > h->parts_n ||
 		    (uint32_t)t->partitions > h->parts_n - t->first || im->by_id[i] >= h->topics_n)
 			return false;
 	}
@@ -61,7 +63,7 @@ static bool contents_ok(const struct image *im)
 	for (uint32_t i = 0; i < h->groups_n; i++)
 		if (!text_ok(h, im->groups[i].key))
 			return false;
-	return text_ok(h, h->cluster_id);
+	return text_ok(h, h->cluster_id) && text_ok(h, h->mirrors) && h->mirrors.len >= 0;
 }
 
 /* The runs cover all topics without a gap, and go forward in both blocks. */
@@ -197,6 +199,8 @@ static void read_own_topic(const struct image *im, uint32_t idx, struct image_to
 	*ret = (struct image_topic){
 		.name = text(im, t->name), .id = t->id, .internal = t->internal != 0,
 		.partitions = t->partitions, .conf = t->conf, .first = first_own_handle(im) + t->first,
+		.mirror = { (enum mirror_topic_state)t->mirror_state,
+			    { im->p + t->mirror_record.at, t->mirror_record.len } },
 	};
 }
 
@@ -407,4 +411,21 @@ struct image_group image_group(const struct image *im, struct str group)
 			low = middle + 1;
 	}
 	return (struct image_group){ 0 };
+}
+
+bool image_next_mirror(const struct image *im, size_t *cursor, struct image_mirror *ret)
+{
+	struct mp_reader r = mp_of(im->p + im->h->mirrors.at, (size_t)im->h->mirrors.len);
+
+	r.at = *cursor;
+	ret->name = mp_str(&r);
+	ret->version = (int32_t)mp_int(&r);
+	ret->definition = mp_bin(&r);
+	*cursor = r.at;
+	return mp_ok(&r);
+}
+
+bool image_has_mirrors(const void *block)
+{
+	return ((const struct block_head *)block)->mirrors.len > 0;
 }

@@ -78,12 +78,39 @@ enum image_throttle {			/* this broker's replica is named in *.replication.throt
 	THROTTLE_FOLLOWER = 2,
 };
 
+enum mirror_topic_state {		/* stored; it never goes back */
+	MIRROR_TOPIC_NONE,		/* an ordinary topic */
+	MIRROR_TOPIC_COPYING,
+	MIRROR_TOPIC_PROMOTING,		/* it is stopped when its lag is zero */
+	MIRROR_TOPIC_STOPPING,		/* leaders abort its open transactions */
+	MIRROR_TOPIC_PROMOTED,
+};
+
+struct topic_mirror {			/* see meta/mirrors.h */
+	enum mirror_topic_state state;
+	struct bytes record;		/* a MirrorTopicRecord */
+};
+
+static inline bool mirror_is_read_only(struct topic_mirror mirror)
+{
+	return mirror.state != MIRROR_TOPIC_NONE && mirror.state != MIRROR_TOPIC_PROMOTED;
+}
+
+#define MIRROR_READ_ONLY_MESSAGE "the topic is a mirror, and read-only until it is promoted (moldau mirror promote)"
+
+struct image_mirror {
+	struct str name;
+	int32_t version;
+	struct bytes definition;	/* a MirrorDefinition */
+};
+
 struct image_topic {
 	struct str name;		/* views into the block */
 	struct uuid id;
 	bool internal;
 	int32_t partitions;		/* all of 0 .. partitions - 1 exist */
 	struct image_conf conf;
+	struct topic_mirror mirror;
 	uint32_t first;			/* handle for image_part() */
 };
 
@@ -171,5 +198,9 @@ bool image_broker_by_id(const struct image *im, int32_t id, struct image_broker 
 bool image_endpoint(const struct image *im, const struct image_broker *b, struct str listener,
 		    struct image_endpoint *ret);
 struct image_group image_group(const struct image *im, struct str group);
+/* Reads the mirrors in order of name. *cursor starts at 0. False: there are no more. */
+bool image_next_mirror(const struct image *im, size_t *cursor, struct image_mirror *ret);
+/* Of a block that the builder has made. */
+bool image_has_mirrors(const void *block);
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "meta/block.h"
 #include "meta/group_config.h"
+#include "meta/mirrors.h"
 #include "meta/subscription.h"
 #include "meta/state.h"
 
@@ -379,6 +380,8 @@ static void fill_topics(struct meta *m, const struct conf *c, int32_t self, stru
 
 		o.name = put(b, str_of(t->name));
 		o.internal = meta_topic_internal(str_of(t->name));
+		o.mirror_state = t->mirror.state;
+		o.mirror_record = put(b, (struct str){ (const char *)t->mirror.record.p, t->mirror.record.len });
 		o.conf = *meta_topic_conf(m, c, self, t);
 		if (str_is(str_of(t->name), "__consumer_offsets"))	/* a committed offset is not old by its age */
 			o.conf.cleanup = CLEANUP_COMPACT;
@@ -536,6 +539,9 @@ static int build_block(struct meta *m, const struct conf *c, int32_t self, struc
 	fill_brokers(m, b, &h);
 	fill_groups(m, b, &h);
 	h.cluster_id = put(b, cluster_id);
+	h.mirrors.at = (uint32_t)b->len;
+	meta_put_mirrors(b, m);
+	h.mirrors.len = (int32_t)(b->len - h.mirrors.at);
 	align(b);
 	if (b->bad)
 		return E_LIMIT;

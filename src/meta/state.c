@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "meta/deleted_topics.h"
+#include "meta/mirrors.h"
 #include "meta/tiers.h"
 #include "wire/mp.h"
 
@@ -22,6 +23,7 @@ static void topic_free(struct meta_topic *t)
 {
 	mem_free(t->name);
 	mem_free(t->parts);
+	mem_free((void *)(uintptr_t)t->mirror.record.p);
 	mem_free(t);
 }
 
@@ -68,6 +70,7 @@ void meta_free(struct meta *m)
 	mem_free(m->unsettled);
 	mem_free(m->confs);
 	mem_free(m->brokers);
+	meta_mirrors_release(m);
 	mem_free(m->deleted_topics.ids);
 	mem_free(m);
 }
@@ -316,7 +319,7 @@ static int apply_topic(struct meta *m, struct str name, const struct meta_change
 	memcpy(t->id.b, id.p, 16);
 	t->version = c->version;
 	parts_grow(t, (int32_t)parts);
-	return OK;
+	return meta_read_topic_mirror(&r, t) ? OK : E_BAD;
 }
 
 static void ids_read(struct mp_reader *r, struct meta_ids *ret)
@@ -548,6 +551,7 @@ static int apply_incarnation(struct meta_broker *b, const struct meta_change *c)
 	v.offsets_replicas = (int32_t)mp_int(&r);
 	v.transactions_replicas = (int32_t)mp_int(&r);
 	v.reads_configuration = !mp_end(&r) && mp_bool(&r);
+	v.knows_mirrors = !mp_end(&r);
 	v.has_store = !mp_end(&r) && mp_bool(&r);
 	if (rc != OK || r.bad)
 		return rc != OK ? rc : E_BAD;
@@ -661,6 +665,8 @@ int meta_apply(struct meta *m, const struct meta_change *c)
 		return deleted_topics_apply(m, c);
 	if (str_is(top, "config") && b.len > 0)
 		return apply_conf(m, (struct str){ tail.p + 1, tail.len - 1 }, c);
+	if (meta_mirrors_cover(c->path))
+		return meta_mirrors_apply(m, c);
 	if (str_is(top, "brokers")) {
 		m->broker_changes++;
 		return apply_brokers(m, a, b, rest, c);

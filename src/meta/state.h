@@ -29,6 +29,7 @@
  *   /brokers/<id>/state             [1, accepted epoch, storage, rack, [listener, host, ...]]  by the controller
  *                                   storage: [directory id, path, table id, table generation, clean]
  *   /producer-ids                   [1, next free id]
+ *   /tokens/mirror-<name>           see mirrors.h, also for more members of /topics/<name>
  *   /cluster/tiers, /config/features/tiered-storage  see tiers.h
  *
  * Invariants: M1 topics and configs are sorted by name. M2 an unknown path is ignored, an unknown
@@ -111,6 +112,7 @@ struct meta_topic {
 	struct meta_part *parts;
 	struct image_conf conf;		/* resolved settings, if conf_stamp is the mirror's */
 	uint64_t conf_stamp;
+	struct topic_mirror mirror;	/* its record is owned */
 };
 
 struct meta_conf {			/* the dynamic settings of one resource */
@@ -139,6 +141,7 @@ struct meta_incarnation {		/* what a broker tells the controller when it registe
 	struct meta_storage storage;
 	int64_t rebalance_delay_ms;	/* until it gets back the partitions that prefer it; -1: never */
 	int32_t offsets_replicas, transactions_replicas;	/* configured factors of the internal topics */
+	bool knows_mirrors;		/* it has written a member after the next one */
 	bool reads_configuration;	/* see META_CONFIGURATION */
 	bool has_store;			/* for tiered storage */
 };
@@ -203,6 +206,9 @@ struct meta {
 	bool uses_tiering;		/* META_TIERING_PATH exists */
 	int32_t topics_version;		/* of /topics; -1: not seen */
 	int64_t topics_mzxid;		/* its last change */
+	struct meta_mirror_node *mirrors;	/* sorted by name */
+	uint32_t mirrors_n;
+	bool has_mirror_directory;
 	int32_t producers_version;	/* of /producer-ids; -1: not there */
 	int64_t producers_next;
 	int64_t zxid;

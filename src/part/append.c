@@ -36,6 +36,7 @@ struct turn {				/* one call of part_append() */
 	uint32_t appended, duplicates;
 	bool committed;
 	bool replicated;		/* the batches are a leader's: they keep their offsets and epochs */
+	bool mirrored;			/* they are another cluster's: they keep their offsets */
 	int32_t epoch;			/* of the batch at hand */
 };
 
@@ -53,6 +54,12 @@ static const struct {
 	{ E_IO, 56 },
 	{ E_LIMIT, 56 },		/* no descriptors, no memory: there may be some soon */
 };
+
+/* Whoever stored the batches first has checked their producers and sizes. */
+static bool is_copy(const struct turn *u)
+{
+	return u->replicated || u->mirrored;
+}
 
 static void refuse(struct part_batch *b, int err)
 {
@@ -98,7 +105,7 @@ static int admit_producer(struct turn *u, const struct part_batch *b)
 {
 	uint32_t without_slot = 1;
 
-	if (!u->replicated && !b->from_coordinator && part_may_be_forgotten(u->r, b)) {
+	if (!is_copy(u) && !b->from_coordinator && part_may_be_forgotten(u->r, b)) {
 		part_tally(u->t, PC_UNVERIFIED, 1);
 		return E_UNSURE;
 	}
@@ -151,7 +158,7 @@ static int check_producer(struct turn *u, struct part_batch *b, struct part_pend
 	if (b->producer_id < 0)
 		return OK;
 	struct part_pending *p = pending(u, b->producer_id);
-	if (u->replicated)
+	if (is_copy(u))
 		err = OK;
 	else if (b->control)
 		err = check_marker(b, &p->v);
@@ -469,7 +476,7 @@ static int enter_epoch(struct turn *u, int i)
 
 	if (u->replicated)
 		u->epoch = (int32_t)be32_get(head + 12);
-	if (u->replicated && (be64_get(head) != u->pub.w[W_END] || u->epoch < part_last_epoch(&u->pub)))
+	if (is_copy(u) && (be64_get(head) != u->pub.w[W_END] || u->epoch < part_last_epoch(&u->pub)))
 		return E_RANGE;
 	if (u->epoch <= part_last_epoch(&u->pub))
 		return OK;
@@ -497,7 +504,7 @@ static int append_all(struct turn *u, int n)
 		}
 		uint64_t bytes = LOG_HEAD_BYTES + (uint64_t)b->rest_len;
 
-		if ((bytes > u->conf->segment_bytes && !u->replicated) || bytes > LOG_BATCH_MAX) {	/* unreadable */
+		if ((bytes > u->conf->segment_bytes && !is_copy(u)) || bytes > LOG_BATCH_MAX) {	/* unreadable */
 			refuse(b, E_LIMIT);
 			b->kafka_error = 18;	/* RECORD_LIST_TOO_LARGE */
 			continue;
@@ -607,6 +614,16 @@ int part_append_replicated(struct part_table *t, uint32_t slot, const struct uui
 {
 	struct turn u = { .t = t, .slot = slot, .r = part_record(t, slot), .conf = conf, .v = v, .ret = ret,
 		.now_ms = now_ms, .replicated = true };
+
+	return append(u, topic_id, leader_epoch, n);
+}
+
+int part_append_mirrored(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t leader_epoch,
+			 const struct part_conf *conf, struct part_batch *v, int n, int64_t now_ms,
+			 struct part_appended *ret)
+{
+	struct turn u = { .t = t, .slot = slot, .r = part_record(t, slot), .conf = conf, .v = v, .ret = ret,
+		.now_ms = now_ms, .mirrored = true };
 
 	return append(u, topic_id, leader_epoch, n);
 }

@@ -94,6 +94,14 @@ int part_await_durable_members(struct part_table *t, uint32_t slot) MUST_CHECK;
 void part_set_follower_reads(struct part_table *t, uint32_t slot);
 bool part_has_follower_reads(struct part_table *t, uint32_t slot);
 
+/*
+ * Appends batches of another cluster without sequence checks. They get this leader's epoch. Each must begin at the log
+ * end, or the call fails with E_RANGE. Otherwise as part_append(); now_ms is the wall clock.
+ */
+int part_append_mirrored(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t leader_epoch,
+			 const struct part_conf *conf, struct part_batch *v, int n, int64_t now_ms,
+			 struct part_appended *ret) MUST_CHECK;
+
 /* ---- follower: E_FENCED unless the replica follows in leader_epoch ---- */
 
 /*

@@ -370,6 +370,41 @@ static int walk_end(struct walk *w)
 	return err == E_SHORT ? OK : err == OK ? E_BAD : err;
 }
 
+static bool is_sound_header(const struct batch_head *h)
+{
+	bool has_producer = h->producer_id >= 0 && h->producer_epoch >= 0;
+
+	return !(h->attributes & ~BATCH_ATTRIBUTES_KNOWN) && batch_codec(h) < BATCH_CODEC_N && h->records >= 0 &&
+	       h->last_offset_delta >= 0 && h->last_offset_delta < INT32_MAX && h->records - 1 <= h->last_offset_delta &&
+	       (has_producer || (h->producer_id < 0 && !(h->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL))));
+}
+
+int batch_check_stored(const uint8_t *p, const struct batch_head *h, struct batch_port *port)
+{
+	int32_t previous = -1, coordinator_epoch;
+	struct walk_record r;
+	struct walk w;
+	int16_t type;
+
+	if (!is_sound_header(h))
+		return E_BAD;
+	if (h->records == 0 && h->bytes == BATCH_HEAD)
+		return OK;
+	if ((h->attributes & BATCH_CONTROL) &&
+	    (h->last_offset_delta != 0 || batch_control_read(p, h, &type, &coordinator_epoch) != OK ||
+	     (type != BATCH_ABORT && type != BATCH_COMMIT)))
+		return E_BAD;
+	int err = walk_open(&w, p, h, BATCH_PLAIN_MAX, INT32_MAX, port);
+
+	for (; err == OK && (err = walk_next(&w, &r)) == OK; previous = r.offset_delta)
+		if (r.offset_delta <= previous || r.offset_delta > h->last_offset_delta)
+			err = E_BAD;
+	if (err == E_NOENT)
+		err = walk_end(&w);
+	walk_close(&w);
+	return err == OK || err == E_LIMIT ? err : E_BAD;
+}
+
 /* ---- the check ----------------------------------------------------------------------------- */
 
 /* Traps 30-32 and the size, in Kafka's order, so that a batch with two faults gets the same code. */

@@ -167,6 +167,12 @@ enum batch_verdict batch_check(const uint8_t *p, size_t len, const struct batch_
 			       struct batch_port *port, struct batch_checked *ret);
 
 /*
+ * Checks the structure of a whole batch from another broker's log, but not its CRC: unlike a producer's, it may be a
+ * control batch, and compaction may have removed any of its records. OK, E_BAD or E_LIMIT.
+ */
+int batch_check_stored(const uint8_t *p, const struct batch_head *h, struct batch_port *port) MUST_CHECK;
+
+/*
  * Copies the 61 header bytes of a checked batch to head, as the leader stores them: LogAppendTime
  * bit, max timestamp and CRC set as the topic wants (traps 33, 34); offset and leader epoch are
  * stamped later by the partition. The CRC is moved by arithmetic, not by a second pass.

@@ -136,6 +136,8 @@ const struct kafka_api kafka_own_apis[] = {
 	OWN(DESCRIBE_MIRRORS, "DescribeMirrors", describe_mirrors, MIRROR)
 	OWN(PROMOTE_MIRROR, "PromoteMirror", promote_mirror, MIRROR)
 	OWN(DELETE_MIRROR, "DeleteMirror", delete_mirror, MIRROR)
+	OWN(MIRROR_STATUS, "MirrorStatus", mirror_status, MIRROR)
+	OWN(UPDATE_MIRROR, "UpdateMirror", update_mirror, AGENT)
 };
 const uint32_t kafka_own_apis_n = sizeof kafka_own_apis / sizeof *kafka_own_apis;
 

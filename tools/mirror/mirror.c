@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "auth/encoding.h"
 #include "base/conf.h"
 #include "os/clock_os.h"
 #include "tools/admin/admin_command.h"
@@ -160,7 +161,8 @@ static int create_mirror(struct kc *k, const struct cli *c)
 	request.source = admin_command_alloc(k, json_object_size(source), sizeof *request.source);
 	json_object_foreach(source, name, value)
 		request.source[request.source_n++] =
-			(struct create_mirror_request_property){ str_of(name), str_of(json_string_value(value)) };
+			(struct create_mirror_request_property){ str_of(name),
+								 bytes_of_str(str_of(json_string_value(value))) };
 	int status = admin_command_call(k, KC_ANY, KAFKA_CREATE_MIRROR, &request, &response, what);
 
 	json_decref(source);
@@ -188,7 +190,8 @@ static int alter_mirror(struct kc *k, const struct cli *c)
 	request.source_n = source ? 0 : -1;
 	json_object_foreach(source, name, value)
 		request.source[request.source_n++] =
-			(struct alter_mirror_request_property){ str_of(name), str_of(json_string_value(value)) };
+			(struct alter_mirror_request_property){ str_of(name),
+								 bytes_of_str(str_of(json_string_value(value))) };
 	int status = admin_command_call(k, KC_ANY, KAFKA_ALTER_MIRROR, &request, &response, what);
 
 	json_decref(source);

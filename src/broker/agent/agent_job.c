@@ -15,6 +15,7 @@
 #include "broker/agent/describe_quorum.h"
 #include "broker/forward.h"
 #include "controller/admin.h"
+#include "meta/admin/update_mirror.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -184,6 +185,9 @@ static void decide(struct job *j)
 	case KAFKA_UPDATE_FEATURES:
 		control_update_features(&j->x, j->req, j->res);
 		break;
+	case KAFKA_UPDATE_MIRROR:
+		control_update_mirror(&j->x, j->req, j->res);
+		break;
 	case KAFKA_GET_TELEMETRY_SUBSCRIPTIONS:
 		telemetry_get_subscriptions(&j->x, &j->caller, j->req, j->res);
 		break;
@@ -301,6 +305,7 @@ static bool not_done(struct job *j)
 	case KAFKA_ALTER_PARTITION_REASSIGNMENTS: REFUSE_ALL(alter_partition_reassignments);
 	case KAFKA_UNREGISTER_BROKER: REFUSE_ALL(unregister_broker);
 	case KAFKA_UPDATE_FEATURES: REFUSE_ALL(update_features);
+	case KAFKA_UPDATE_MIRROR: REFUSE_ALL(update_mirror);
 	case KAFKA_ELECT_LEADERS:
 		refuse_elections(j->res, code, why);
 		return true;

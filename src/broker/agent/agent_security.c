@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "broker/agent/agent.h"
 #include "broker/security.h"
+#include "meta/mirrors.h"
 
 #define KEY_VALUE_MAX 64
 
@@ -14,6 +15,12 @@ int agent_security_apply(struct agent *a, const struct meta_change *c)
 
 	if (str_skip_prefix(&path, AUTH_AUDIT_PATH "/"))
 		return OK;
+	if (meta_mirrors_cover(c->path)) {
+		int err = meta_mirrors_apply(a->loading ? a->loading : a->m, c);
+
+		if (meta_is_mirror_path(c->path))
+			return err;
+	}
 	a->security.changed = true;
 	return auth_mirror_apply(a->loading ? &a->security.loading : &a->security.mirror,
 				 (struct auth_origin){ c->path, c->version, c->czxid }, value);

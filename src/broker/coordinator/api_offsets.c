@@ -3,6 +3,7 @@
 
 #include "broker/coordinator/api_group.h"
 #include "group/consumer.h"
+#include "group/mirrored_offset.h"
 #include "group/smap.h"
 #include "wire/kafka_error.h"
 
@@ -22,6 +23,15 @@ int16_t api_resolve_topic(struct greq *q, struct str *name, struct uuid *id, int
 		*name = t.name;
 	*id = t.id;
 	return partition < 0 || partition >= t.partitions ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_NONE;
+}
+
+/* A commit that a mirror sent before the promotion may arrive after it. */
+static bool is_late_copy(const struct greq *q, const struct offset_commit *o)
+{
+	struct image_topic t;
+
+	return o->leader_epoch == MIRRORED_OFFSET_EPOCH && image_topic_by_id(q->p->im, &o->topic_id, &t) &&
+	       (t.mirror.state == MIRROR_TOPIC_NONE || t.mirror.state >= MIRROR_TOPIC_STOPPING);
 }
 
 void api_commit_run(struct greq *q, struct gshard *sh)
@@ -51,6 +61,8 @@ void api_commit_run(struct greq *q, struct gshard *sh)
 				.partition = r->partition_index, .offset = r->committed_offset,
 				.leader_epoch = r->committed_leader_epoch, .metadata = r->committed_metadata };
 			o->error = api_resolve_topic(q, &o->topic, &o->topic_id, o->partition);
+			if (o->error == KAFKA_NONE && is_late_copy(q, o))
+				o->error = KAFKA_POLICY_VIOLATION;
 		}
 	shard_commit(sh->s, &q->call.call, op);
 }

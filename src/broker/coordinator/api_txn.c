@@ -221,7 +221,7 @@ static int16_t partition_error(const struct greq *q, const struct txn_partition 
 		return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 	if (topic.internal && (q->version < 4 || !str_is(tp->topic, q->p->groups.ops->topic)))
 		return KAFKA_TOPIC_AUTHORIZATION_FAILED;
-	return KAFKA_NONE;
+	return mirror_is_read_only(topic.mirror) ? KAFKA_POLICY_VIOLATION : KAFKA_NONE;
 }
 
 /* One partition that cannot be added fails them all. */

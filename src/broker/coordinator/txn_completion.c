@@ -51,7 +51,8 @@ static void free_completion(struct completion *c)
 /* A partition that refuses the epoch has seen a later one, so this marker was written before. */
 static bool marker_is_written(int16_t error)
 {
-	return error == KAFKA_NONE || error == KAFKA_INVALID_PRODUCER_EPOCH;
+	/* A mirror topic refuses it: that has replaced the topic to which the transaction wrote. */
+	return error == KAFKA_NONE || error == KAFKA_INVALID_PRODUCER_EPOCH || error == KAFKA_POLICY_VIOLATION;
 }
 
 static void log_if_stuck(struct completion *c)

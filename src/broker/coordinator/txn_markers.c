@@ -44,6 +44,8 @@ static int16_t find_partition(const struct gproc *p, const struct txn_partition 
 	if (!p->im || !image_topic_by_name(p->im, tp->topic, ret_topic) ||
 	    !image_part(p->im, ret_topic, tp->partition, ret_part))
 		return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+	if (mirror_is_read_only(ret_topic->mirror))
+		return KAFKA_POLICY_VIOLATION;
 	if (ret_part->leader != p->env->node_id || ret_part->slot == PART_SLOT_NONE)
 		return KAFKA_NOT_LEADER_OR_FOLLOWER;
 	/* Without this check, every retry would add a marker that cannot be committed. */

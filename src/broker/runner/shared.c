@@ -162,6 +162,8 @@ static int publish_image(struct role_env *env, const void *block, size_t bytes)
 	bell_nudge(env->bells, PROC_STORAGE);
 	bell_nudge(env->bells, PROC_FETCHER);
 	bell_nudge(env->bells, PROC_TIER);
+	if (atomic_exchange(bell_word(env->bells, BELL_MIRRORS), image_has_mirrors(block)) || image_has_mirrors(block))
+		bell_nudge(env->bells, PROC_MIRROR);
 	return OK;
 }
 

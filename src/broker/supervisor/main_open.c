@@ -84,6 +84,9 @@ static int open_sockets(struct host *h, bool patient)
 	snprintf(at, sizeof at, "unix:%s/agent.sock", h->run_dir);
 	if (err == OK)
 		err = listen_to(at, false, FD_AGENT, "run.dir");
+	snprintf(at, sizeof at, "unix:%s/mirror.sock", h->run_dir);
+	if (err == OK)
+		err = listen_to(at, false, FD_MIRROR, "run.dir");
 	snprintf(at, sizeof at, "unix:%s/tier.sock", h->run_dir);
 	if (err == OK && conf_has_store(h->conf))
 		err = listen_to(at, false, FD_TIER, "run.dir");
@@ -307,7 +310,7 @@ void keeper_leave(struct keeper *k)
 {
 	static const char *const files[] = { "table", "table.id", "pages", "agent.sock", "agent.session", "agent.zxid",
 					     "agent.storage", "settings", "settings.new", "pages.new", "security",
-					     "quotas", "audit", "tier.sock",
+					     "quotas", "audit", "tier.sock", "mirror.sock",
 					     "lock" };
 	char path[600];
 

@@ -423,6 +423,7 @@ int supervise(struct host *h)
 
 	h->program[n > 0 ? n : 0] = 0;
 	super_init(&k.policy, h->workers, h->groups, (uint64_t)conf_int(h->conf, "process.hang.timeout.ms"));
+	super_add_mirror(&k.policy);
 	if (conf_has_store(h->conf))
 		super_add_tier(&k.policy);
 	int err = list ? keeper_take_over(&k, list, now_ms()) : keeper_open(&k);

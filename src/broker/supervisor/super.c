@@ -40,6 +40,11 @@ void super_add_tier(struct super *s)
 	add(s, SUPER_TIER, 0, PROC_TIER);
 }
 
+void super_add_mirror(struct super *s)
+{
+	add(s, SUPER_MIRROR, 0, PROC_MIRROR);
+}
+
 const char *super_role_name(enum super_role r)
 {
 	switch (r) {
@@ -57,6 +62,8 @@ const char *super_role_name(enum super_role r)
 		return "fetcher";
 	case SUPER_TIER:
 		return "tier";
+	case SUPER_MIRROR:
+		return "mirror";
 	case SUPER_ROLES:
 		break;
 	}

@@ -28,7 +28,7 @@
 /* The supervisor is no child of itself; it has a row of its own among the restarts. */
 enum super_role {
 	SUPER_AGENT, SUPER_STORAGE, SUPER_GROUPS, SUPER_WORKER, SUPER_SELF, SUPER_FETCHER,
-	SUPER_TIER,
+	SUPER_TIER, SUPER_MIRROR,
 	SUPER_ROLES,
 };
 
@@ -98,6 +98,8 @@ struct super {
 void super_init(struct super *s, int workers, int groups, uint64_t hang_ms);
 /* After super_init(), for a broker that has an object store. */
 void super_add_tier(struct super *s);
+/* The same for the mirror process, which only simulated brokers may lack. */
+void super_add_mirror(struct super *s);
 const char *super_role_name(enum super_role r);
 /* Each returns with what is to be done in s->fx[0 .. n_fx). */
 void super_tick(struct super *s, uint64_t now_ms, const struct super_seen *seen);	/* by child */

@@ -257,6 +257,7 @@ int worker_start(struct role_env *env)
 	w->sessions = fetch_cache_new(w->conf.fetch_sessions, &env->rng, &w->waits);
 	admit_init(w);
 	w->agent = relay_new(w, "agent", FORWARD_AGENT_MAX);
+	w->mirror = relay_new(w, "mirror", FORWARD_AGENT_MAX);
 	for (int i = 0; i < env->groups; i++) {
 		name[sizeof name - 2] = (char)('0' + i);
 		w->groups[i] = relay_new(w, name, FORWARD_GROUPS_MAX);
@@ -283,6 +284,7 @@ void worker_free(struct role_env *env)
 		relay_free(w->groups[i]);
 	relay_free(w->agent);
 	tier_client_free(w->tier);
+	relay_free(w->mirror);
 	fetch_cache_free(w->sessions);
 	codec_free(w->codec);
 	codec_free(w->work_codec);

@@ -89,7 +89,7 @@ struct worker {
 	struct fetch_cache *sessions;
 	struct creating creating[WORKER_CREATING];
 	unsigned ticks;
-	struct relay *agent;
+	struct relay *agent, *mirror;
 	struct relay *groups[PROC_GROUPS_MAX];
 	struct tier_client *tier;
 	struct verification *verifications;	/* txn_verify.c; those that are not sent yet come first */

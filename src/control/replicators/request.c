@@ -78,7 +78,8 @@ struct create_mirror_request *replicator_build_create(const json_t *replicator, 
 	request->source = allocate(arena, json_object_size(source), sizeof *request->source);
 	json_object_foreach(source, name, value)
 		request->source[request->source_n++] =
-			(struct create_mirror_request_property){ str_of(name), str_of(json_string_value(value)) };
+			(struct create_mirror_request_property){ str_of(name),
+								 bytes_of_str(str_of(json_string_value(value))) };
 	return request;
 }
 
@@ -110,6 +111,7 @@ struct alter_mirror_request *replicator_build_alter_source(const json_t *replica
 	request->source_n = 0;
 	json_object_foreach(source, name, value)
 		request->source[request->source_n++] =
-			(struct alter_mirror_request_property){ str_of(name), str_of(json_string_value(value)) };
+			(struct alter_mirror_request_property){ str_of(name),
+								 bytes_of_str(str_of(json_string_value(value))) };
 	return request;
 }

@@ -46,6 +46,8 @@ struct control {
 	struct meta_op *ops;
 	uint32_t ops_n, ops_cap;
 	size_t ops_bytes;		/* their paths and values */
+	/* Not NULL: a mirror asks. For each topic of its CreateTopics, what makes it a mirror topic. */
+	const struct topic_mirror *new_mirrors;
 	bool topics_touched;		/* the guard on /topics is in the batch */
 	bool tiering_marked;		/* the batch creates META_TIERING_PATH */
 	bool topics_checked;		/* the batch is for the topics as they are */

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "meta/admin/admin.h"
 #include "meta/deleted_topics.h"
+#include "meta/mirrors.h"
 #include "wire/kafka_error.h"
 
 #define PARTITIONS_A_REQUEST 10000	/* Kafka's limit */
@@ -388,13 +389,12 @@ static void put_new_part(struct control *x, struct str topic, int32_t p, struct 
 	control_op(x, META_CREATE, control_path(x, "/topics", topic, p), &b, -1);
 }
 
-static void put_new_topic(struct control *x, struct str name, const struct plan *p, const struct uuid *id)
+static void put_new_topic(struct control *x, struct str name, const struct plan *p, const struct uuid *id, int32_t idx)
 {
 	struct buf b;
 
 	control_touch_topics(x);
-	buf_init(&b, 4096);
-	meta_put_topic(&b, id, p->parts);
+	meta_put_mirror_topic(&b, id, p->parts, x->new_mirrors ? x->new_mirrors[idx] : (struct topic_mirror){ 0 });
 	control_op(x, META_CREATE, control_path(x, "/topics", name, -1), &b, -1);
 	struct meta_part part = part_template(x, STR(""), p);
 
@@ -497,7 +497,7 @@ void control_create_topics(struct control *x, const struct create_topics_request
 		a->topic_id = new_id(x, i);
 		if (q->validate_only)
 			continue;
-		put_new_topic(x, a->name, &p, &a->topic_id);
+		put_new_topic(x, a->name, &p, &a->topic_id, i);
 	}
 }
 
@@ -699,6 +699,8 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 		return refuse(msg, KAFKA_INVALID_PARTITIONS,
 			      STR("The number of partitions of __transaction_state cannot be changed: open "
 				  "transactions would lose their coordinators."));
+	if (mirror_is_read_only(t->mirror) && !x->new_mirrors)
+		return refuse(msg, KAFKA_POLICY_VIOLATION, STR(MIRROR_READ_ONLY_MESSAGE));
 	if (a->count == t->parts_n)
 		return refuse(msg, KAFKA_INVALID_PARTITIONS,
 			      control_num(x, "Topic already has ", t->parts_n, " partition(s).", 0, ""));
@@ -739,8 +741,7 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 	struct buf b;
 
 	control_touch_topics(x);
-	buf_init(&b, 4096);
-	meta_put_topic(&b, &t->id, a->count);
+	meta_put_mirror_topic(&b, &t->id, a->count, t->mirror);
 	control_op(x, META_SET, control_path(x, "/topics", a->name, -1), &b, t->version);
 	struct meta_part part = part_template(x, a->name, &(struct plan){ .rf = rf });
 

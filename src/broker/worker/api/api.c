@@ -57,8 +57,8 @@ bool api_serves(const struct kafka_api *api, int16_t version)
 	switch (api->served_by) {
 	case API_WORKER: return handler(api->key) != NULL;
 	case API_AGENT:
-	case API_GROUPS: return true;
 	case API_MIRROR:
+	case API_GROUPS: return true;
 	case API_NONE: return false;
 	}
 	return false;
@@ -93,6 +93,8 @@ static void route(struct req *q)
 		relay_request(relay_route(w, q), q);
 		break;
 	case API_MIRROR:
+		relay_request(w->mirror, q);
+		break;
 	case API_NONE:
 		req_close(q);
 		break;

@@ -458,6 +458,10 @@ static bool find_place(struct part_op *p, struct str name, const struct uuid *id
 		p->leader = place->part.leader;
 		p->leader_epoch = place->part.leader_epoch;
 	}
+	if (place->error == KAFKA_NONE && mirror_is_read_only(place->topic.mirror)) {
+		place->error = KAFKA_POLICY_VIOLATION;
+		p->checked.message = MIRROR_READ_ONLY_MESSAGE;
+	}
 	p->error = place->error;
 	if (p->error == KAFKA_NONE && place->part.replicas_n > 1 && replication_is_isolated(q->w, place->part.slot))
 		p->error = KAFKA_NOT_LEADER_OR_FOLLOWER;

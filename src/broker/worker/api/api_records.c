@@ -72,7 +72,8 @@ static bool one(struct deletes *d, struct str topic, struct delete_records_reque
 	a->error_code = place.error;
 	if (place.known && topic_is_internal(topic))
 		a->error_code = KAFKA_INVALID_TOPIC_EXCEPTION;		/* trap 26 */
-	else if (place.error == KAFKA_NONE && place.topic.conf.cleanup == CLEANUP_COMPACT)
+	else if (place.error == KAFKA_NONE &&
+		 (place.topic.conf.cleanup == CLEANUP_COMPACT || mirror_is_read_only(place.topic.mirror)))
 		a->error_code = KAFKA_POLICY_VIOLATION;
 	if (a->error_code != KAFKA_NONE)
 		return true;

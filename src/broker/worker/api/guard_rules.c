@@ -179,6 +179,8 @@ static const struct guard_rule rules[] = {
 	{ KAFKA_PROMOTE_MIRROR, .levels = { REQUEST(CLUSTER(WRITE)) } },
 	{ KAFKA_DELETE_MIRROR, .levels = { REQUEST(CLUSTER(WRITE)) } },
 	{ KAFKA_DESCRIBE_MIRRORS, .levels = { REQUEST(CLUSTER(DESCRIBE)) } },
+	{ KAFKA_MIRROR_STATUS, .levels = { REQUEST(CLUSTER(CLUSTER_ACTION)) } },
+	{ KAFKA_UPDATE_MIRROR, .levels = { REQUEST(CLUSTER(CLUSTER_ACTION)) } },
 };
 
 const struct guard_rule *guard_find_rule(int16_t key, int16_t version)

@@ -1,0 +1,127 @@
+/*
+ * acls.c - copies the ACLs of a mirror's topics. See task.h.
+ *
+ * As in MSK, these are the literal ones, without the right to write, and none is ever deleted. A Deny for a prefix or
+ * for all topics is copied for each topic that it covers: without it, the copied Allows would let more clients in.
+ */
+#include "auth/records.h"
+#include "broker/mirror/task.h"
+#include "wire/kafka_error.h"
+
+#define ACLS_VERSION 3
+#define ACLS_MAX 50000
+
+typedef struct describe_acls_response_describe_acls_resource acl_resource;
+
+struct acl_copy {
+	struct task *task;
+	struct create_acls_request *request;	/* NULL: they are only counted */
+	int32_t n;
+	bool leaves_some_out;
+};
+
+static bool wants_acls(const struct task_topic *topic)
+{
+	return topic->source_partitions_n > 0 && (topic_is_new(topic) || topic_is_copied(topic));
+}
+
+static void add_acls(struct acl_copy *copy, const acl_resource *resource, const struct task_topic *topic, bool is_own)
+{
+	for (int32_t i = 0; i < resource->acls_n && copy->n <= ACLS_MAX; i++) {
+		const struct describe_acls_response_acl_description *acl = &resource->acls[i];
+		bool allows = acl->permission_type == ACL_ALLOW;
+
+		copy->leaves_some_out |= allows && (!is_own || acl->operation == ACL_WRITE || acl->operation == ACL_ALL);
+		if (allows && (!is_own || acl->operation == ACL_WRITE))
+			continue;
+		if (copy->request)
+			copy->request->creations[copy->n] = (struct create_acls_request_acl_creation){
+				.resource_type = ACL_TOPIC, .resource_name = topic->name,
+				.resource_pattern_type = ACL_LITERAL, .principal = acl->principal, .host = acl->host,
+				.operation = (int8_t)(allows && acl->operation == ACL_ALL ? ACL_READ : acl->operation),
+				.permission_type = acl->permission_type };
+		copy->n++;
+	}
+}
+
+static void add_resource(struct acl_copy *copy, const acl_resource *resource)
+{
+	struct task *t = copy->task;
+	bool is_wildcard = resource->pattern_type == ACL_LITERAL && str_is(resource->resource_name, "*");
+	struct str prefix = is_wildcard ? STR("") : resource->resource_name;
+
+	if (resource->resource_type != ACL_TOPIC)
+		return;
+	if (resource->pattern_type == ACL_LITERAL && !is_wildcard) {
+		const struct task_topic *topic = topics_find(t, resource->resource_name);
+
+		if (topic && wants_acls(topic))
+			add_acls(copy, resource, topic, true);
+		return;
+	}
+	for (int32_t i = 0; i < t->topics_n; i++) {
+		struct str name = t->topics[i]->source_name;
+
+		if (wants_acls(t->topics[i]) && name.len >= prefix.len &&
+		    str_eq((struct str){ name.p, prefix.len }, prefix))
+			add_acls(copy, resource, t->topics[i], false);
+	}
+	mirror_beat(t->process);
+}
+
+/* Topics that the source protects must not appear here without their ACLs, so this ends the run. */
+static void on_created(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	(void)ctx;
+	if (!result->response || kafka_error_retriable(result->code))
+		task_fail(t, KAFKA_REQUEST_TIMED_OUT, "The source's ACLs could not be stored here.");
+	else if (result->code == KAFKA_SECURITY_DISABLED)
+		task_warn(t, STR("The source has ACLs for these topics, but this cluster does not enforce ACLs."));
+	else if (result->code != KAFKA_NONE)
+		task_warn(t, task_text(t, "Some of the source's ACLs are refused here: %s.", kafka_error_name(result->code)));
+}
+
+static void on_acls(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct describe_acls_response *response = result->response;
+	struct acl_copy copy = { .task = t };
+
+	(void)ctx;
+	if (result->code == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+		task_warn(t, STR("ACLs are not copied: the source does not allow the mirror to describe the cluster."));
+	else if (result->err != E_VERSION && (!response || (result->code && result->code != KAFKA_SECURITY_DISABLED)))
+		task_fail_at_source(t, result, "DescribeAcls");
+	if (!response || result->code != KAFKA_NONE)
+		return;
+	for (int32_t i = 0; i < response->resources_n; i++)
+		add_resource(&copy, &response->resources[i]);
+	if (copy.n > ACLS_MAX)
+		task_fail(t, KAFKA_POLICY_VIOLATION, "The topics have more than %d ACLs. Mirror them without.", ACLS_MAX);
+	if (copy.leaves_some_out)
+		task_warn(t, STR("ACLs that allow writing, or allow something for a prefix or for all topics, are not "
+				 "copied. Create them here before clients move."));
+	if (copy.n == 0 || copy.n > ACLS_MAX || t->is_trial)
+		return;
+	copy.request = task_alloc(t, 1, sizeof *copy.request);
+	copy.request->creations = task_alloc(t, (size_t)copy.n, sizeof *copy.request->creations);
+	copy.request->creations_n = copy.n;
+	copy.n = 0;
+	for (int32_t i = 0; i < response->resources_n; i++)
+		add_resource(&copy, &response->resources[i]);
+	task_call_local(t, (struct task_request){ .node = t->process->env->node_id, .key = KAFKA_CREATE_ACLS,
+						  .version = ACLS_VERSION, .message = copy.request, .retry_ms = 1,
+						  .on_result = on_created });
+}
+
+void acls_copy(struct task *t)
+{
+	static const struct describe_acls_request of_topics = {
+		.resource_type_filter = ACL_TOPIC, .resource_name_filter = { NULL, -1 }, .pattern_type_filter = ACL_ANY,
+		.principal_filter = { NULL, -1 }, .host_filter = { NULL, -1 }, .operation = ACL_ANY,
+		.permission_type = ACL_ANY };
+
+	if (t->definition->stored.copy_acls && t->process->env->security && t->topics_n > 0)
+		task_call_source(t, (struct task_request){
+			.node = KAFKA_NO_NODE, .key = KAFKA_DESCRIBE_ACLS, .version = ACLS_VERSION, .version_min = 1,
+			.message = &of_topics, .keeps_response = true, .on_result = on_acls });
+}

@@ -1,0 +1,326 @@
+/*
+ * coordinator.c - the two recurring tasks of a mirror, on the broker that clients know as the controller.
+ *
+ * The survey follows the source. The upkeep needs only this cluster, so that a source which is gone delays neither a
+ * forced promotion nor a deletion: it makes stopped topics writable, and stores what the partitions' leaders found.
+ */
+#include <stdio.h>
+
+#include "auth/encoding.h"
+#include "broker/mirror/copier.h"
+#include "broker/mirror/task.h"
+#include "meta/admin/update_mirror.h"
+#include "wire/kafka_error.h"
+
+#define PERIOD_US 2000000
+#define PERIOD_MAX_US 30000000
+#define PERIOD_PER_WORK 10		/* a large source is surveyed less often */
+#define PROMOTING_PERIOD_US 100000
+#define FAILED_PERIOD_US 1000000
+#define CREATION_US 5000000		/* for which a new mirror is left to the broker that creates it */
+#define TOPICS_PER_UPDATE 1000
+#define REPORT_BYTES_MAX ((size_t)64 << 20)
+
+struct routine {
+	struct coordinator *coordinator;
+	struct task *task;
+	task_step *const *steps;
+	struct loop_timer timer;
+	uint64_t began_us;
+	bool is_wanted_again;		/* something has changed while it ran */
+};
+
+struct coordinator {
+	struct mirror *mirror;
+	int32_t version;		/* of the definition that the tasks have */
+	uint64_t states;		/* a sum over the topics, which changes with their states */
+	struct routine survey, upkeep;
+	struct buf report;
+	bool has_failed;		/* the last survey */
+};
+
+/* ---- the upkeep ---- */
+
+static bool is_stopped(const struct task_topic *topic)
+{
+	for (int32_t i = 0; i < topic->partitions; i++)
+		if (!topic->statuses[i] || topic->statuses[i]->state != COPY_STOPPED)
+			return false;
+	return true;
+}
+
+static bool has_left_selection(const struct definition *d, const struct task_topic *topic)
+{
+	return !selection_has(&d->topics, topic->source_name) && !selection_is_unsure(&d->topics);
+}
+
+/* 0: what is stored is recent enough. */
+static int64_t find_copied_ms(const struct task_topic *topic)
+{
+	int64_t oldest = INT64_MAX;
+
+	for (int32_t i = 0; i < topic->partitions; i++) {
+		int64_t copied_ms = topic->statuses[i] ? topic->statuses[i]->copied_ms : 0;
+
+		oldest = copied_ms < oldest ? copied_ms : oldest;
+	}
+	return topic->tombstone_ms >= 0 && oldest - topic->record.copied_ms > topic->tombstone_ms / 16 ? oldest : 0;
+}
+
+static void add_failures(struct task *t, const struct task_topic *topic, struct update_mirror_request_topic *wanted)
+{
+	for (int32_t i = 0; i < topic->partitions; i++) {
+		if (!topic->statuses[i] || topic->statuses[i]->failure == FAILURE_NONE)
+			continue;
+		if (!wanted->failures)
+			wanted->failures = task_alloc(t, (size_t)topic->partitions, sizeof *wanted->failures);
+		wanted->failures[wanted->failures_n++] = (struct update_mirror_request_failure){ i, topic->statuses[i]->failure };
+	}
+}
+
+static void update_records(struct task *t)
+{
+	struct update_mirror_request *update = update_new(t, TOPICS_PER_UPDATE);
+
+	for (; t->cursor < t->topics_n && update->topics_n < TOPICS_PER_UPDATE; t->cursor++) {
+		const struct task_topic *topic = t->topics[t->cursor];
+		struct update_mirror_request_topic *wanted = update_add_topic(update, topic);
+
+		if (topic->state == MIRROR_TOPIC_STOPPING && is_stopped(topic))
+			wanted->state = MIRROR_TOPIC_PROMOTED;
+		else if (topic_is_copied(topic) && has_left_selection(t->definition, topic))
+			wanted->state = MIRROR_TOPIC_STOPPING;
+		if (topic_is_copied(topic)) {
+			wanted->copied_ms = find_copied_ms(topic);
+			add_failures(t, topic, wanted);
+		}
+		update->topics_n -= wanted->state == 0 && wanted->copied_ms == 0 && wanted->failures_n == 0;
+	}
+	t->repeats = t->cursor < t->topics_n;
+	if (update->topics_n > 0)
+		update_send(t, update, NULL, NULL);
+}
+
+/* Not before every broker takes writes, so that whoever waits for the end can produce at once. */
+static void finish_mirror(struct task *t)
+{
+	struct mirror_definition next = t->definition->stored;
+	struct update_mirror_request *update = update_new(t, 0);
+
+	for (int32_t i = 0; i < t->topics_n; i++)
+		if (t->topics[i]->state != MIRROR_TOPIC_PROMOTED || t->topics[i]->is_read_only_somewhere)
+			return;
+	update->remove = true;
+	if (next.state == MIRROR_DELETING)
+		update_send(t, update, NULL, NULL);
+	if (next.state != MIRROR_FORCED)
+		return;
+	next.state = MIRROR_PROMOTED;
+	update_definition(t, &next);
+}
+
+static task_step *const upkeep_steps[] = { topics_request_statuses, topics_load, update_records, finish_mirror, NULL };
+
+static task_step *const survey_steps[] = {
+	task_open_source, topics_load, survey_read_metadata, survey_read_settings, survey_find_starts, acls_copy,
+	survey_update_topics, topics_request_statuses, topics_take_statuses, promotion_check_transactions,
+	promotion_read_ends, promotion_judge, offsets_list_groups, offsets_copy, promotion_stop_topics,
+	survey_finish_selection, NULL,
+};
+
+/* ---- the report ---- */
+
+static void report_groups(struct task *t, struct mirror_report *report)
+{
+	struct task_group **groups = offsets_sort_groups(t);
+
+	report->groups = task_alloc(t, t->groups.n, sizeof *report->groups);
+	for (uint32_t i = 0; i < t->groups.n; i++)
+		if (groups[i]->state)
+			report->groups[report->groups_n++] = (struct mirror_report_group){
+				str_of(groups[i]->name), str_of(groups[i]->state), str_of(groups[i]->reason),
+				groups[i]->partitions, groups[i]->copied_ms };
+}
+
+/* A survey that was cut short has not seen the conflicts and warnings, and a later one without detect_topics neither. */
+static void keep_findings(struct coordinator *c, struct task *t, struct mirror_report *report)
+{
+	struct mirror_report last;
+
+	if (wire_decode(&wire_mirror_report, 0, c->report.p, c->report.len, &t->arena, &last) != OK)
+		return;
+	if (report->conflicts_n == 0 && (t->error != KAFKA_NONE || !t->definition->stored.detect_topics)) {
+		report->conflicts = last.conflicts;
+		report->conflicts_n = last.conflicts_n;
+	}
+	if (t->error != KAFKA_NONE) {
+		report->warnings = last.warnings;
+		report->warnings_n = last.warnings_n;
+	}
+}
+
+static void write_report(struct coordinator *c, struct task *t)
+{
+	struct mirror_report report = {
+		.last_error = t->message[0] ? str_of(t->message) : STR_NULL, .warnings = t->warnings,
+		.warnings_n = t->warnings_n, .conflicts = task_alloc(t, (size_t)t->topics_n, sizeof *report.conflicts),
+		.waits = task_alloc(t, (size_t)t->topics_n, sizeof *report.waits) };
+	struct buf encoded;
+
+	for (int32_t i = 0; i < t->topics_n; i++) {
+		const struct task_topic *topic = t->topics[i];
+		struct str wait = t->error != KAFKA_NONE && topic->wait.len < 0 ? report.last_error : topic->wait;
+
+		if (topic->conflict.len >= 0)
+			report.conflicts[report.conflicts_n++] =
+				(struct mirror_report_conflict){ topic->name, topic->source_name, topic->conflict };
+		if (topic->state == MIRROR_TOPIC_PROMOTING && wait.len >= 0)
+			report.waits[report.waits_n++] = (struct mirror_report_wait){ topic->name, wait };
+	}
+	report_groups(t, &report);
+	keep_findings(c, t, &report);
+	buf_init(&encoded, REPORT_BYTES_MAX);
+	if (wire_encode(&wire_mirror_report, 0, &report, &encoded) != OK)
+		buf_reset(&encoded);
+	buf_release(&c->report);
+	c->report = encoded;
+	if (c->has_failed != (t->message[0] != 0))
+		mirror_log(c->mirror, t->message[0] ? MIRROR_LOG_WARN : MIRROR_LOG_INFO,
+			   t->message[0] ? "a mirror cannot follow its source" : "a mirror follows its source again", "%s",
+			   t->message);
+	c->has_failed = t->message[0] != 0;
+}
+
+struct bytes coordinator_report(const struct coordinator *c)
+{
+	bool is_surveyed = c->mirror->definition->stored.state <= MIRROR_PROMOTING;
+
+	return c->report.len > 0 && is_surveyed ? bytes_of_buf(&c->report) : BYTES_NULL;
+}
+
+/* ---- when they run ---- */
+
+static void set_timer(struct routine *r, uint64_t us)
+{
+	struct loop *loop = r->coordinator->mirror->process->env->loop;
+
+	loop->calls->timer_set(loop, &r->timer, us);
+}
+
+static bool has_topic_in_state(const struct task *t, enum mirror_topic_state state)
+{
+	for (int32_t i = 0; i < t->topics_n; i++)
+		if (t->topics[i]->state == state)
+			return true;
+	return false;
+}
+
+static void on_task_done(struct task *t)
+{
+	struct routine *r = t->owner;
+	bool is_survey = r == &r->coordinator->survey;
+	enum mirror_state state = (enum mirror_state)t->definition->stored.state;
+	bool is_urgent = is_survey ? state == MIRROR_PROMOTING || has_topic_in_state(t, MIRROR_TOPIC_PROMOTING) :
+				     state > MIRROR_PROMOTING || has_topic_in_state(t, MIRROR_TOPIC_STOPPING);
+	uint64_t work_us = mirror_now_us(t->process) - r->began_us;
+	uint64_t least_us = is_urgent ? PROMOTING_PERIOD_US : PERIOD_US;
+	uint64_t pause_us = is_urgent ? work_us : work_us * PERIOD_PER_WORK;
+
+	if (is_survey && t->error != MIRROR_STALE_DEFINITION)
+		write_report(r->coordinator, t);
+	/* Time that was spent waiting for a broker which is down is no sign of size. */
+	if (t->message[0] || t->lacks_offsets || !is_survey)
+		pause_us = t->message[0] && !is_urgent ? 0 : least_us;
+	if (t->message[0])
+		least_us = FAILED_PERIOD_US;
+	pause_us = pause_us < least_us ? least_us : pause_us > PERIOD_MAX_US ? PERIOD_MAX_US : pause_us;
+	set_timer(r, r->is_wanted_again ? 0 : pause_us);
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+	struct routine *r = timer->user;
+
+	r->is_wanted_again = false;
+	r->began_us = mirror_now_us(r->task->process);
+	task_run(r->task, r->steps);
+}
+
+static void run_soon(struct routine *r)
+{
+	r->is_wanted_again = true;
+	if (r->task && !r->task->step)
+		set_timer(r, 0);
+}
+
+static void stop_routine(struct routine *r)
+{
+	struct loop *loop = r->coordinator->mirror->process->env->loop;
+
+	loop->calls->timer_stop(loop, &r->timer);
+	task_free(r->task);
+	r->task = NULL;
+}
+
+static void start_routine(struct routine *r, uint64_t after_us)
+{
+	const struct definition *d = r->coordinator->mirror->definition;
+
+	r->task = task_new(r->coordinator->mirror->process, definition_open(str_of(d->name), d->version, d->encoded, NULL),
+			   on_task_done, r);
+	set_timer(r, after_us);
+}
+
+static uint64_t sum_states(const struct image *image)
+{
+	struct image_topic topic;
+	uint64_t sum = 0;
+
+	for (uint32_t i = 0; i < image_topics(image); i++) {
+		image_topic_at(image, i, &topic);
+		if (topic.mirror.state > MIRROR_TOPIC_COPYING)
+			sum += topic.mirror.state;
+	}
+	return sum;
+}
+
+void coordinator_follow_image(struct coordinator *c)
+{
+	const struct definition *d = c->mirror->definition;
+	uint64_t states = sum_states(c->mirror->process->image);
+
+	if (c->version != d->version) {
+		stop_routine(&c->survey);
+		stop_routine(&c->upkeep);
+		if (d->stored.state <= MIRROR_PROMOTING)
+			start_routine(&c->survey, d->version == 0 ? CREATION_US : 0);
+		if (d->stored.state != MIRROR_PROMOTED)
+			start_routine(&c->upkeep, 0);
+	} else if (c->states != states) {
+		run_soon(&c->survey);
+		run_soon(&c->upkeep);
+	}
+	c->version = d->version;
+	c->states = states;
+}
+
+struct coordinator *coordinator_new(struct mirror *m)
+{
+	struct coordinator *c = mem_alloc(sizeof *c);
+
+	*c = (struct coordinator){
+		.mirror = m, .version = -1,
+		.survey = { .coordinator = c, .steps = survey_steps, .timer = { .fire = on_timer, .user = &c->survey } },
+		.upkeep = { .coordinator = c, .steps = upkeep_steps, .timer = { .fire = on_timer, .user = &c->upkeep } } };
+	return c;
+}
+
+void coordinator_free(struct coordinator *c)
+{
+	if (!c)
+		return;
+	stop_routine(&c->survey);
+	stop_routine(&c->upkeep);
+	buf_release(&c->report);
+	mem_free(c);
+}

@@ -1,0 +1,165 @@
+/* describe.c - one mirror of DescribeMirrors, from its definition and the brokers' statuses. See task.h. */
+#include "broker/mirror/copier.h"
+#include "broker/mirror/task.h"
+
+typedef struct describe_mirrors_response_mirror described_mirror;
+typedef struct describe_mirrors_response_topic described_topic;
+typedef struct describe_mirrors_response_partition described_partition;
+
+static struct str name_partition_state(enum copy_state state)
+{
+	static const char *const names[] = { "starting", "mirroring", "waiting", "failed", "stopping", "stopping" };
+
+	return str_of(names[state <= COPY_STOPPED ? state : COPY_WAITING]);
+}
+
+static described_partition describe_partition(const struct task_topic *topic, int32_t index)
+{
+	const partition_status *status = topic->statuses[index];
+	described_partition p = { .partition_index = index, .leader = topic->leaders[index], .reason = STR_NULL,
+				  .source_end = -1, .local_end = -1, .lag = -1 };
+
+	if (topic->state == MIRROR_TOPIC_PROMOTED) {
+		p.state = STR("promoted");
+		p.lag = 0;
+		return p;
+	}
+	if (!status) {
+		p.state = name_partition_state(topic->state == MIRROR_TOPIC_STOPPING ? COPY_STOPPING : COPY_WAITING);
+		p.reason = p.leader < 0 ? STR("It has no leader here.") : STR("Its leader here has not reported on it.");
+	} else {
+		p.state = name_partition_state((enum copy_state)status->state);
+		p.reason = status->reason;
+		p.source_end = status->source_end;
+		p.local_end = status->high_watermark;
+	}
+	for (int32_t i = 0; i < topic->record.failures_n && topic_is_copied(topic); i++)
+		if (topic->record.failures[i].partition == index) {
+			p.state = name_partition_state(COPY_FAILED);
+			p.reason = str_of(status_failure_reason((enum mirror_failure)topic->record.failures[i].cause));
+		}
+	if (p.source_end >= 0 && p.local_end >= 0)
+		p.lag = p.source_end > p.local_end ? p.source_end - p.local_end : 0;
+	return p;
+}
+
+static struct str name_topic_state(const struct task_topic *topic)
+{
+	if (topic->state == MIRROR_TOPIC_PROMOTED && !topic->is_read_only_somewhere)
+		return STR("promoted");
+	return topic->state >= MIRROR_TOPIC_STOPPING ? STR("stopping") :
+	       topic->state == MIRROR_TOPIC_PROMOTING ? STR("promoting") : STR("mirroring");
+}
+
+/* A hostile source may claim any end. */
+static void add_lag(int64_t *sum, int64_t lag)
+{
+	if (lag > 0 && __builtin_add_overflow(*sum, lag, sum))
+		*sum = INT64_MAX;
+}
+
+static void describe_topic(struct task *t, const struct task_topic *topic, bool with_partitions, described_mirror *mirror)
+{
+	described_topic *ret = &mirror->topics[mirror->topics_n++];
+	bool knows_lag = true;
+
+	*ret = (described_topic){
+		.name = topic->name, .source_name = topic->source_name, .state = name_topic_state(topic),
+		.reason = topic->state == MIRROR_TOPIC_PROMOTING ? topic->wait : STR_NULL,
+		.partition_count = topic->partitions, .partitions_n = with_partitions ? topic->partitions : 0 };
+	ret->partitions = task_alloc(t, (size_t)ret->partitions_n, sizeof *ret->partitions);
+	for (int32_t i = 0; i < topic->partitions; i++) {
+		described_partition p = describe_partition(topic, i);
+
+		knows_lag &= p.lag >= 0;
+		add_lag(&ret->lag, p.lag);
+		ret->failed_partitions += str_is(p.state, "failed");
+		if (topic->state == MIRROR_TOPIC_STOPPING && ret->reason.len < 0 && p.reason.len >= 0)
+			ret->reason = task_text(t, "Partition %d: %.*s", i, p.reason.len, p.reason.p);
+		if (with_partitions)
+			ret->partitions[i] = p;
+	}
+	add_lag(&mirror->lag, ret->lag);
+	mirror->failed_partitions += ret->failed_partitions;
+	if (!knows_lag)
+		ret->lag = -1;
+}
+
+static bool find_report(struct task *t, const struct uuid *id, struct mirror_report *ret)
+{
+	for (int32_t i = 0; i < t->statuses_n; i++)
+		for (int32_t k = 0; k < t->statuses[i]->mirrors_n; k++) {
+			struct bytes report = t->statuses[i]->mirrors[k].report;
+
+			if (report.len > 0 && uuid_eq(&t->statuses[i]->mirrors[k].id, id))
+				return wire_decode(&wire_mirror_report, 0, report.p, (size_t)report.len, &t->arena, ret) == OK;
+		}
+	return false;
+}
+
+static void take_report(struct task *t, const struct definition *d, described_mirror *ret)
+{
+	struct mirror_report report;
+
+	if (!find_report(t, &d->stored.id, &report))
+		return;
+	ret->last_error = report.last_error;
+	ret->warnings = report.warnings;
+	ret->warnings_n = report.warnings_n;
+	ret->conflicts = task_alloc(t, (size_t)report.conflicts_n, sizeof *ret->conflicts);
+	for (const struct mirror_report_conflict *c = report.conflicts; c < report.conflicts + report.conflicts_n; c++)
+		if (!topics_find(t, c->source_name))
+			ret->conflicts[ret->conflicts_n++] =
+				(struct describe_mirrors_response_conflict){ c->name, c->source_name, c->reason };
+	ret->groups = task_alloc(t, (size_t)report.groups_n, sizeof *ret->groups);
+	for (const struct mirror_report_group *g = report.groups; g < report.groups + report.groups_n; g++)
+		ret->groups[ret->groups_n++] = (struct describe_mirrors_response_group){ g->name, g->state, g->reason,
+											 g->partitions, g->copied_ms };
+	for (const struct mirror_report_wait *w = report.waits; w < report.waits + report.waits_n; w++) {
+		struct task_topic *topic = topics_find(t, definition_source_name(d, w->name));
+
+		if (topic)
+			topic->wait = w->reason;
+	}
+}
+
+static struct str name_mirror_state(enum mirror_state state, const described_mirror *mirror)
+{
+	switch (state) {
+	case MIRROR_ACTIVE:
+		return mirror->last_error.len >= 0 || mirror->failed_partitions > 0 ? STR("failing") : STR("mirroring");
+	case MIRROR_PROMOTED:
+		return STR("promoted");
+	case MIRROR_DELETING:
+		return STR("deleting");
+	default:
+		return STR("promoting");
+	}
+}
+
+void describe_mirror(struct task *t, const struct definition *definition, bool with_partitions, described_mirror *ret)
+{
+	const struct mirror_definition *s = &definition->stored;
+	struct str protocol = definition_property(s, "security.protocol");
+	struct str mechanism = definition_property(s, "sasl.mechanism");
+
+	topics_load_of(t, definition);
+	*ret = (described_mirror){
+		.name = str_of(definition->name), .id = s->id, .created_ms = s->created_ms, .last_error = STR_NULL,
+		.bootstrap_servers = definition_property(s, "bootstrap.servers"),
+		.security_protocol = protocol.len > 0 ? protocol : STR("PLAINTEXT"),
+		.sasl_mechanism = mechanism.len > 0 ? mechanism : definition_property(s, "sasl.mechanisms"),
+		.source_cluster_id = s->source_cluster_id,
+		.include_topics = s->include_topics, .include_topics_n = s->include_topics_n,
+		.exclude_topics = s->exclude_topics, .exclude_topics_n = s->exclude_topics_n,
+		.include_groups = s->include_groups, .include_groups_n = s->include_groups_n,
+		.exclude_groups = s->exclude_groups, .exclude_groups_n = s->exclude_groups_n,
+		.topic_prefix = s->topic_prefix, .start_at_latest = s->start_at_latest, .throttle = s->throttle,
+		.detect_topics = s->detect_topics, .detect_groups = s->detect_groups, .copy_settings = s->copy_settings,
+		.copy_acls = s->copy_acls, .copy_offsets = s->copy_offsets,
+		.topics = task_alloc(t, (size_t)t->topics_n, sizeof *ret->topics) };
+	take_report(t, definition, ret);
+	for (int32_t i = 0; i < t->topics_n; i++)
+		describe_topic(t, t->topics[i], with_partitions, ret);
+	ret->state = name_mirror_state((enum mirror_state)s->state, ret);
+}

@@ -1,0 +1,339 @@
+/* offsets.c - steps that find the source's groups and copy their committed offsets. See task.h. */
+#include <stdlib.h>
+
+#include "base/crc32c.h"
+#include "base/mutant.h"
+#include "broker/mirror/copier.h"
+#include "broker/mirror/task.h"
+#include "group/mirrored_offset.h"
+#include "wire/kafka_error.h"
+
+#define LIST_GROUPS_VERSION 4
+#define OFFSET_FETCH_VERSION 7		/* the last for a single group, and the first with require_stable */
+#define OFFSET_COMMIT_VERSION 8
+#define GROUPS_MAX 100000
+#define GROUP_NAME_MAX 1024
+#define GROUPS_AT_ONCE 32
+#define RETRY_MS 1000
+#define LOCAL_RETRY_MS 5000		/* the first commit of a cluster waits for __consumer_offsets */
+#define REFRESH_US 10000000		/* unchanged offsets are committed again, lest they expire here */
+
+typedef struct offset_commit_request_offset_commit_request_partition committed_partition;
+
+struct group_commit {
+	struct task_group *group;
+	struct offset_commit_request request;
+	int32_t partitions;
+	uint32_t checksum;
+};
+
+/* ---- groups ---- */
+
+static struct task_group *next_group(const struct task *t, const struct task_group *previous)
+{
+	struct smap_node *node = smap_each(&t->groups, previous ? &previous->by_name : NULL);
+
+	return node ? SMAP_OF(node, struct task_group, by_name) : NULL;
+}
+
+static struct task_group *find_group(const struct task *t, struct str name)
+{
+	struct smap_node *node = smap_find(&t->groups, name);
+
+	return node ? SMAP_OF(node, struct task_group, by_name) : NULL;
+}
+
+static struct task_group *add_group(struct task *t, struct str name)
+{
+	struct task_group *group = mem_alloc(sizeof *group);
+
+	group->name = mem_strdup(name.p, (size_t)name.len);
+	group->at_source = group->here = (struct kafka_route){ KAFKA_ROUTE_GROUP, KAFKA_NO_NODE, .key = group->name };
+	group->copied_ms = -1;
+	smap_add(&t->groups, &group->by_name, str_of(group->name));
+	return group;
+}
+
+static void remove_group(struct task *t, struct task_group *group)
+{
+	smap_del(&t->groups, &group->by_name);
+	mem_free(group->name);
+	mem_free(group);
+}
+
+void offsets_release_groups(struct task *t)
+{
+	for (struct task_group *group = next_group(t, NULL), *next; group; group = next) {
+		next = next_group(t, group);
+		remove_group(t, group);
+	}
+	smap_release(&t->groups);
+}
+
+static int compare_groups(const void *a, const void *b)
+{
+	return str_cmp((*(struct task_group *const *)a)->by_name.key, (*(struct task_group *const *)b)->by_name.key);
+}
+
+struct task_group **offsets_sort_groups(struct task *t)
+{
+	struct task_group **groups = (struct task_group **)task_alloc(t, t->groups.n, sizeof(void *));
+	size_t n = 0;
+
+	for (struct task_group *group = next_group(t, NULL); group; group = next_group(t, group))
+		groups[n++] = group;
+	qsort((void *)groups, n, sizeof(void *), compare_groups);
+	return groups;
+}
+
+static bool has_offsets(struct str protocol_type)
+{
+	return protocol_type.len == 0 || str_is(protocol_type, "consumer") || str_is(protocol_type, "streams");
+}
+
+static void take_group(struct task *t, const struct list_groups_response_listed_group *listed, int32_t broker)
+{
+	const struct definition *d = t->definition;
+	struct str name = listed->group_id;
+	bool is_share_group = str_is(listed->protocol_type, "share");
+
+	if (name.len <= 0 || name.len > GROUP_NAME_MAX || memchr(name.p, 0, (size_t)name.len) ||
+	    (!has_offsets(listed->protocol_type) && !is_share_group))
+		return;
+	struct task_group *group = find_group(t, name);
+
+	if (!group && (d->stored.detect_groups || d->stored.selection_is_new) && selection_has(&d->groups, name)) {
+		if (t->groups.n == GROUPS_MAX)
+			task_fail(t, KAFKA_POLICY_VIOLATION, "A mirror can have at most %d groups.", GROUPS_MAX);
+		else
+			group = add_group(t, name);
+	}
+	if (!group)
+		return;
+	group->is_listed = true;
+	group->is_share_group = is_share_group;
+	group->at_source.node = broker;
+}
+
+static void on_groups(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct list_groups_response *response = result->response;
+
+	(void)ctx;
+	if (!response || result->code != KAFKA_NONE) {
+		t->lacks_groups = true;
+		task_note_error(t, result, "ListGroups");
+	}
+	for (int32_t i = 0; response && i < response->groups_n; i++) {
+		take_group(t, &response->groups[i], result->node);
+		mirror_beat(t->process);
+	}
+}
+
+void offsets_list_groups(struct task *t)
+{
+	static const struct list_groups_request all;
+	const struct mirror_definition *stored = &t->definition->stored;
+
+	if (!stored->copy_offsets || stored->include_groups_n == 0) {
+		t->lacks_groups = false;
+		return;
+	}
+	for (struct task_group *group = next_group(t, NULL); group; group = next_group(t, group))
+		group->is_listed = false;
+	for (int32_t i = 0; i < stored->groups_n; i++)
+		if (!find_group(t, stored->groups[i]) && selection_has(&t->definition->groups, stored->groups[i]))
+			(void)add_group(t, stored->groups[i]);
+	for (int32_t i = 0; i < t->source_brokers_n; i++)
+		task_call_source(t, (struct task_request){
+			.node = t->source_brokers[i], .key = KAFKA_LIST_GROUPS, .version = LIST_GROUPS_VERSION,
+			.message = &all, .retry_ms = 1, .on_result = on_groups });
+}
+
+static void on_local_groups(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct list_groups_response *response = result->response;
+
+	(void)ctx;
+	for (int32_t i = 0; response && i < response->groups_n; i++) {
+		struct task_group *group = find_group(t, response->groups[i].group_id);
+
+		if (group && response->groups[i].protocol_type.len > 0)
+			group->is_used_here = true;
+	}
+}
+
+void offsets_list_local_groups(struct task *t)
+{
+	static const struct list_groups_request all;
+	struct image_broker broker;
+
+	for (uint32_t i = 0; i < image_brokers(t->process->image) && t->groups.n > 0; i++) {
+		image_broker_at(t->process->image, i, &broker);
+		if (!broker.fenced)
+			task_call_local(t, (struct task_request){ .node = broker.id, .key = KAFKA_LIST_GROUPS,
+								  .version = LIST_GROUPS_VERSION, .message = &all,
+								  .on_result = on_local_groups });
+	}
+}
+
+/* ---- offsets ---- */
+
+static void copy_next_group(struct task *t);
+
+/* A reason that will pass is shown only if the group was never copied. */
+static void fail_group(struct task *t, struct task_group *group, const char *reason, bool may_pass)
+{
+	t->lacks_offsets = true;
+	if (may_pass && group->state)
+		return;
+	group->state = "failed";
+	group->reason = reason;
+}
+
+static void on_committed(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct offset_commit_response *response = result->response;
+	struct group_commit *commit = ctx;
+	struct task_group *group = commit->group;
+	int32_t copied = 0, moved = 0;
+
+	for (int32_t i = 0; response && i < response->topics_n; i++)
+		for (int32_t k = 0; k < response->topics[i].partitions_n; k++) {
+			copied += response->topics[i].partitions[k].error_code == KAFKA_NONE;
+			moved += response->topics[i].partitions[k].error_code == KAFKA_NON_EMPTY_GROUP;
+		}
+	if (copied + moved < commit->partitions) {
+		fail_group(t, group, response ? kafka_error_text(result->code) : "Its coordinator here does not respond.",
+			   !response || kafka_error_retriable(result->code) || result->code == KAFKA_POLICY_VIOLATION);
+	} else {
+		group->state = moved > 0 ? "moved" : "copied";
+		group->reason = moved > 0 ? "It has had members here, or has committed here itself." : NULL;
+		group->partitions = copied;
+		group->checksum = commit->checksum;
+		group->copied_us = mirror_now_us(t->process);
+		group->copied_ms = copied > 0 ? mirror_wall_ms(t->process) : group->copied_ms;
+	}
+	copy_next_group(t);
+}
+
+/* -1: it is not copied now. Outside the local log, a consumer would reset its position. */
+static int64_t fit_offset(const struct task_topic *topic, int32_t partition, int64_t offset)
+{
+	const partition_status *status = partition >= 0 && partition < topic->partitions ? topic->statuses[partition] : NULL;
+
+	if (offset < 0 || !status || status->high_watermark < 0 || status->source_end < 0 ||
+	    (status->state != COPY_MIRRORING && status->state != COPY_WAITING))
+		return -1;
+	if (offset > status->high_watermark && !mutant(MIRROR_OFFSET_AHEAD))
+		return status->high_watermark;
+	return offset > status->log_start ? offset : status->log_start;
+}
+
+static void add_offsets(struct task *t, struct group_commit *commit,
+			const struct offset_fetch_response_offset_fetch_response_topic *found)
+{
+	const struct task_topic *topic = topics_find(t, found->name);
+
+	if (!topic || !topic_is_copied(topic) || topic->source_partitions_n == 0)
+		return;
+	committed_partition *partitions = task_alloc(t, (size_t)found->partitions_n, sizeof *partitions);
+	int32_t n = 0;
+
+	for (int32_t i = 0; i < found->partitions_n; i++) {
+		const struct offset_fetch_response_offset_fetch_response_partition *p = &found->partitions[i];
+		int64_t offset = fit_offset(topic, p->partition_index, p->committed_offset);
+
+		if (p->error_code != KAFKA_NONE && topic->state == MIRROR_TOPIC_PROMOTING)
+			t->lacks_offsets = true;
+		if (p->error_code != KAFKA_NONE || offset < 0)
+			continue;
+		partitions[n] = (committed_partition){
+			.partition_index = p->partition_index, .committed_offset = offset,
+			.committed_leader_epoch = MIRRORED_OFFSET_EPOCH, .commit_timestamp = -1,
+			.committed_metadata = p->metadata.len > 0 ? task_copy(t, p->metadata) : STR("") };
+		int64_t numbers[] = { p->partition_index, offset };
+
+		/* A sum, because the source's order may change. */
+		commit->checksum += crc32c(crc32c(crc32c(0, &topic->id, sizeof topic->id), numbers, sizeof numbers),
+					   partitions[n].committed_metadata.p, (size_t)partitions[n].committed_metadata.len);
+		n++;
+	}
+	commit->partitions += n;
+	if (n > 0)
+		commit->request.topics[commit->request.topics_n++] = (struct offset_commit_request_offset_commit_request_topic){
+			.name = topic->name, .partitions = partitions, .partitions_n = n };
+}
+
+/* False: there is nothing to commit. */
+static bool commit_offsets(struct task *t, struct task_group *group, const struct offset_fetch_response *response)
+{
+	struct group_commit *commit = task_alloc(t, 1, sizeof *commit);
+
+	commit->group = group;
+	wire_init(&wire_offset_commit_request, &commit->request);
+	commit->request.group_id = str_of(group->name);
+	commit->request.topics = task_alloc(t, (size_t)response->topics_n, sizeof *commit->request.topics);
+	for (int32_t i = 0; i < response->topics_n; i++)
+		add_offsets(t, commit, &response->topics[i]);
+	if (commit->partitions == 0 && group->copied_us == 0)
+		group->state = NULL;
+	if (commit->partitions == 0 ||
+	    (commit->checksum == group->checksum && mirror_now_us(t->process) < group->copied_us + REFRESH_US &&
+	     !t->copies_finally))
+		return false;
+	task_call_local(t, (struct task_request){
+		.route = &group->here, .key = KAFKA_OFFSET_COMMIT, .version = OFFSET_COMMIT_VERSION,
+		.message = &commit->request, .retry_ms = LOCAL_RETRY_MS, .on_result = on_committed, .ctx = commit });
+	return true;
+}
+
+static void on_offsets(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct offset_fetch_response *response = result->response;
+	int16_t error = (int16_t)(response ? response->error_code : result->code);
+	struct task_group *group = ctx;
+
+	if (response && (error == KAFKA_GROUP_ID_NOT_FOUND || (error == KAFKA_NONE && response->topics_n == 0))) {
+		group->state = NULL;
+		if (!group->is_listed && t->definition->stored.detect_groups)
+			remove_group(t, group);
+	} else if (error == KAFKA_GROUP_AUTHORIZATION_FAILED) {
+		fail_group(t, group, "The source does not allow the mirror to describe the group.", false);
+	} else if (!response || error != KAFKA_NONE) {
+		fail_group(t, group, "Its coordinator at the source does not serve it at the moment.", true);
+	} else if (commit_offsets(t, group, response)) {
+		return;
+	}
+	copy_next_group(t);
+}
+
+/*
+ * Before a promotion, offsets that a committed transaction is about to replace must be waited for. Those of a
+ * transaction that the promotion aborts need not.
+ */
+static void copy_next_group(struct task *t)
+{
+	if (t->queue_n == 0)
+		return;
+	struct task_group *group = t->queue[--t->queue_n];
+	struct offset_fetch_request *request = task_alloc(t, 1, sizeof *request);
+
+	*request = (struct offset_fetch_request){ .group_id = str_of(group->name), .topics_n = -1,
+						  .require_stable = t->copies_finally && t->open_producers_n == 0 };
+	task_call_source(t, (struct task_request){
+		.route = &group->at_source, .key = KAFKA_OFFSET_FETCH, .version = OFFSET_FETCH_VERSION,
+		.version_min = OFFSET_FETCH_VERSION, .message = request, .retry_ms = RETRY_MS, .on_result = on_offsets,
+		.ctx = group });
+}
+
+/* Groups of earlier rounds are asked for even if they are not listed: their coordinator may be moving. */
+void offsets_copy(struct task *t)
+{
+	t->queue = (struct task_group **)task_alloc(t, t->groups.n, sizeof(void *));
+	for (struct task_group *group = next_group(t, NULL); group; group = next_group(t, group))
+		if (!group->is_share_group)
+			t->queue[t->queue_n++] = group;
+	for (int i = 0; i < GROUPS_AT_ONCE; i++)
+		copy_next_group(t);
+}

@@ -1,0 +1,184 @@
+/*
+ * promotion.c - steps that decide when a topic may stop being copied, unless that is forced. See task.h.
+ *
+ * The local high watermarks are read first, then the source's transactions, then its ends, then its groups. So if the
+ * ends equal the watermarks, nothing that the source had acknowledged by then is missing. A producer is told of its
+ * commit before the markers are written: an open transaction is given up only if the source still calls it Ongoing.
+ */
+#include <stdlib.h>
+
+#include "base/mutant.h"
+#include "broker/mirror/copier.h"
+#include "broker/mirror/task.h"
+#include "wire/kafka_error.h"
+
+static bool is_promoting(const struct task_topic *topic)
+{
+	return topic->state == MIRROR_TOPIC_PROMOTING;
+}
+
+/* ---- open transactions ---- */
+
+static int compare_ids(const void *a, const void *b)
+{
+	return (*(const int64_t *)a > *(const int64_t *)b) - (*(const int64_t *)a < *(const int64_t *)b);
+}
+
+/* NULL: it has no open transaction here. */
+static bool *find_producer(const struct task *t, int64_t id)
+{
+	const int64_t *found = bsearch(&id, t->open_producers, (size_t)t->open_producers_n, sizeof id, compare_ids);
+
+	return found ? &t->is_ongoing[found - t->open_producers] : NULL;
+}
+
+/* ret NULL: they are only counted. */
+static size_t list_open_producers(const struct task *t, int64_t *ret)
+{
+	size_t n = 0;
+
+	for (int32_t i = 0; i < t->topics_n; i++)
+		for (int32_t k = 0; is_promoting(t->topics[i]) && k < t->topics[i]->partitions; k++) {
+			const partition_status *status = t->topics[i]->statuses[k];
+
+			for (int32_t m = 0; status && m < status->open_producers_n; m++, n++)
+				if (ret)
+					ret[n] = status->open_producers[m];
+		}
+	return n;
+}
+
+static void on_transactions(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct list_transactions_response *response = result->response;
+
+	(void)ctx;
+	for (int32_t i = 0; response && i < response->transaction_states_n; i++) {
+		bool *is_ongoing = find_producer(t, response->transaction_states[i].producer_id);
+
+		if (is_ongoing && str_is(response->transaction_states[i].transaction_state, "Ongoing"))
+			*is_ongoing = true;
+	}
+}
+
+void promotion_check_transactions(struct task *t)
+{
+	size_t n = list_open_producers(t, NULL);
+	struct list_transactions_request *request = task_alloc(t, 1, sizeof *request);
+
+	t->open_producers = task_alloc(t, n, sizeof *t->open_producers);
+	t->is_ongoing = task_alloc(t, n, sizeof *t->is_ongoing);
+	(void)list_open_producers(t, t->open_producers);
+	qsort(t->open_producers, n, sizeof *t->open_producers, compare_ids);
+	for (size_t i = 0; i < n; i++)
+		if (i == 0 || t->open_producers[i] != t->open_producers[t->open_producers_n - 1])
+			t->open_producers[t->open_producers_n++] = t->open_producers[i];
+	wire_init(&wire_list_transactions_request, request);
+	request->producer_id_filters = t->open_producers;
+	request->producer_id_filters_n = t->open_producers_n;
+	for (int32_t i = 0; i < t->source_brokers_n && n > 0; i++)
+		task_call_source(t, (struct task_request){ .node = t->source_brokers[i], .key = KAFKA_LIST_TRANSACTIONS,
+							   .message = request, .on_result = on_transactions });
+}
+
+void promotion_read_ends(struct task *t)
+{
+	for (int32_t i = 0; i < t->topics_n; i++)
+		t->topics[i]->needs_ends = is_promoting(t->topics[i]);
+	survey_read_ends(t);
+}
+
+/* ---- the decision ---- */
+
+static bool has_failed(const struct task_topic *topic)
+{
+	for (int32_t i = 0; i < topic->partitions; i++)
+		if (topic->statuses[i] && topic->statuses[i]->state == COPY_FAILED)
+			return true;
+	return false;
+}
+
+/* Null: nothing. */
+static struct str find_partition_wait(struct task *t, const struct task_topic *topic, int32_t index)
+{
+	const partition_status *status = topic->statuses[index];
+	int64_t end = index < topic->source_partitions_n ? topic->source_partitions[index].end : -1;
+
+	if (!status)
+		return task_text(t, "The leader of partition %d here does not respond.", index);
+	if (status->reason.len > 0)
+		return task_text(t, "Partition %d: %.*s", index, status->reason.len, status->reason.p);
+	if (end < 0)
+		return task_text(t, "The source does not tell the end of partition %d.", index);
+	if (status->state != COPY_MIRRORING || status->open_producers_n < 0 ||
+	    (status->high_watermark != end && !mutant(MIRROR_PROMOTES_WITH_LAG)))
+		return STR("Its lag is not zero yet. Have all producers stopped writing to the source?");
+	for (int32_t i = 0; i < status->open_producers_n; i++)
+		if (!*find_producer(t, status->open_producers[i]))
+			return task_text(t, "Partition %d has an open transaction of producer %lld, which the source may be "
+					 "committing.", index, (long long)status->open_producers[i]);
+	return STR_NULL;
+}
+
+static struct str find_wait(struct task *t, const struct task_topic *topic)
+{
+	struct str wait = STR_NULL;
+
+	for (int32_t i = 0; i < topic->partitions && wait.len < 0; i++)
+		if (!has_failed(topic) || (topic->statuses[i] && topic->statuses[i]->state == COPY_FAILED))
+			wait = find_partition_wait(t, topic, i);
+	if (wait.len < 0 && topic->source_partitions_n > topic->partitions)
+		return STR("It has fewer partitions here than at the source.");
+	return wait;
+}
+
+static void hold_ready_topics(struct task *t, struct str why)
+{
+	for (int32_t i = 0; i < t->topics_n; i++)
+		if (is_promoting(t->topics[i]) && t->topics[i]->wait.len < 0)
+			t->topics[i]->wait = why;
+	t->copies_finally = false;
+}
+
+/* A whole mirror stops at once, for the sake of transactions that span topics. Only failed topics stay behind. */
+void promotion_judge(struct task *t)
+{
+	bool is_whole = t->definition->stored.state == MIRROR_PROMOTING, others_wait = false;
+
+	t->copies_finally = is_whole;
+	for (int32_t i = 0; i < t->topics_n; i++) {
+		struct task_topic *topic = t->topics[i];
+
+		others_wait |= topic_is_new(topic) || topic->is_delayed;
+		if (!is_promoting(topic))
+			continue;
+		topic->wait = find_wait(t, topic);
+		t->copies_finally |= topic->wait.len < 0;
+		others_wait |= topic->wait.len >= 0 && !has_failed(topic);
+	}
+	if (is_whole && others_wait)
+		hold_ready_topics(t, STR("It waits for the mirror's other topics."));
+}
+
+void promotion_stop_topics(struct task *t)
+{
+	struct mirror_definition next = t->definition->stored;
+	bool stops_all = next.state == MIRROR_PROMOTING;
+
+	if (t->copies_finally && (t->lacks_groups || t->lacks_offsets))
+		hold_ready_topics(t, STR("The offsets of some groups have not been copied yet."));
+	if (!t->copies_finally)
+		return;
+	struct update_mirror_request *update = update_new(t, t->topics_n);
+
+	for (int32_t i = 0; i < t->topics_n; i++) {
+		stops_all &= t->topics[i]->wait.len < 0;
+		if (is_promoting(t->topics[i]) && t->topics[i]->wait.len < 0)
+			update_add_topic(update, t->topics[i])->state = MIRROR_TOPIC_STOPPING;
+	}
+	next.state = MIRROR_FORCED;
+	if (stops_all)
+		update_definition(t, &next);
+	else if (update->topics_n > 0)
+		update_send(t, update, NULL, NULL);
+}

@@ -1,0 +1,169 @@
+/* request.c - see request.h. */
+#include "broker/mirror/request.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/be.h"
+#include "broker/forward.h"
+#include "broker/mirror/copier.h"
+#include "wire/kafka_error.h"
+#include "wire/reflect.h"
+
+#define HEAD_BYTES 12			/* id, version, listener, peer length */
+#define RESPONSE_HEAD_BYTES 13		/* length, id, status */
+#define REQUESTS_MAX 64			/* of administrators, at once */
+#define ARENA_CHUNK (16U << 10)
+#define ARENA_MAX ((size_t)256 << 20)
+#define RESPONSE_BYTES_MAX ((size_t)100 << 20)
+
+struct peer {
+	struct mirror_process *process;
+	struct net_conn *conn;
+};
+
+static void free_request(struct request *q)
+{
+	struct mirror_process *p = q->process;
+	struct request **at = &p->requests;
+
+	while (*at != q)
+		at = &(*at)->next;
+	*at = q->next;
+	p->requests_n--;
+	p->env->loop->calls->timer_stop(p->env->loop, &q->retry);
+	task_free(q->task);
+	p->env->net->calls->frame_free(p->env->net, q->frame);
+	arena_release(&q->arena);
+	mem_free(q);
+}
+
+/* response NULL: the client's connection is closed. */
+void request_respond(struct request *q, const void *response)
+{
+	struct buf b;
+	size_t len;
+
+	buf_init(&b, RESPONSE_BYTES_MAX);
+	buf_be32(&b, 0);
+	buf_be64(&b, q->id);
+	buf_u8(&b, FORWARD_ANSWER);
+	buf_be32(&b, (uint32_t)q->correlation);
+	buf_u8(&b, 0);			/* the header's tags */
+	if (!response || wire_encode(q->api->response, 0, response, &b) != OK) {
+		b.bad = false;
+		b.len = RESPONSE_HEAD_BYTES;
+		b.p[RESPONSE_HEAD_BYTES - 1] = FORWARD_CLOSE;
+	}
+	be32_put(b.p, (uint32_t)b.len - 4);
+	if (q->peer) {
+		uint8_t *bytes = buf_steal(&b, &len);
+		struct net_piece piece = { .kind = NET_MEM, .mem = bytes, .len = len, .release = mem_free,
+					   .release_ctx = bytes };
+
+		q->process->env->net->calls->send(q->peer->conn, &piece, 1);
+	}
+	buf_release(&b);
+	free_request(q);
+}
+
+void request_refuse(struct request *q, int16_t error, const char *format, ...)
+{
+	void *response = arena_alloc(&q->arena, q->api->response->size);
+	char message[MIRROR_TEXT_BYTES];
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void)vsnprintf(message, sizeof message, format, arguments);
+	va_end(arguments);
+	if (response) {
+		struct reflect fields = reflect_of(q->api->response, 0, response);
+
+		wire_init(q->api->response, response);
+		reflect_set_number(fields, "error_code", error);
+		reflect_set_str(fields, "error_message", error == KAFKA_NONE ? STR_NULL : str_of(message));
+	}
+	request_respond(q, response);
+}
+
+static bool decode_request(struct request *q, const uint8_t *p, size_t len)
+{
+	struct request_header header;
+	size_t used = 0;
+
+	if (wire_decode_some(&wire_request_header, 2, p, len, &q->arena, &header, &used) != OK)
+		return false;
+	q->api = kafka_api(header.request_api_key);
+	q->correlation = header.correlation_id;
+	if (!q->api || q->api->served_by != API_MIRROR || header.request_api_version != 0)
+		return false;
+	q->message = arena_alloc(&q->arena, q->api->request->size);
+	return q->message && wire_decode_some(q->api->request, 0, p + used, len - used, &q->arena, q->message, NULL) == OK;
+}
+
+static void serve(struct request *q)
+{
+	struct mirror_status_response status;
+
+	mirror_refresh_image(q->process);
+	if (q->api->key == KAFKA_MIRROR_STATUS)
+		request_respond(q, status_describe(q->process, q->message, &q->arena, &status) ? &status : NULL);
+	else if (!q->process->image)
+		request_refuse(q, KAFKA_REQUEST_TIMED_OUT, "The broker has not heard from its quorum yet. Try again.");
+	else if (q->process->requests_n > REQUESTS_MAX)
+		request_refuse(q, KAFKA_THROTTLING_QUOTA_EXCEEDED, "The broker is busy with other mirror requests.");
+	else
+		admin_serve(q);
+}
+
+static void on_retry(struct loop_timer *timer)
+{
+	serve(timer->user);
+}
+
+static void on_frame(void *user, struct net_conn *conn, uint8_t *frame, uint32_t len)
+{
+	struct peer *peer = user;
+	struct mirror_process *p = peer->process;
+	uint32_t skipped = len >= HEAD_BYTES ? HEAD_BYTES + (uint32_t)be16_get(frame + 10) : UINT32_MAX;
+
+	if (skipped > len || frame[8] != FORWARD_VERSION) {
+		p->env->net->calls->frame_free(p->env->net, frame);
+		p->env->net->calls->abort(conn);
+		return;
+	}
+	struct request *q = mem_alloc(sizeof *q);
+
+	*q = (struct request){ .next = p->requests, .process = p, .peer = peer, .id = be64_get(frame), .frame = frame,
+			       .retry = { .fire = on_retry, .user = q } };
+	p->requests = q;
+	p->requests_n++;
+	arena_init(&q->arena, ARENA_CHUNK, ARENA_MAX);
+	if (decode_request(q, frame + skipped, len - skipped))
+		serve(q);
+	else
+		request_respond(q, NULL);
+}
+
+/* A request that changes something is finished all the same. */
+static void on_close(void *user, struct net_conn *conn, int err)
+{
+	struct peer *peer = user;
+
+	(void)conn, (void)err;
+	for (struct request *q = peer->process->requests; q; q = q->next)
+		if (q->peer == peer)
+			q->peer = NULL;
+	mem_free(peer);
+}
+
+void mirror_peer(struct role_env *env, int fd)
+{
+	static const struct net_events events = { .on_frame = on_frame, .on_close = on_close };
+	struct peer *peer = mem_alloc(sizeof *peer);
+
+	peer->process = env->role;
+	if (env->net->calls->adopt(env->net, fd, &events, peer, FORWARD_AGENT_MAX + FORWARD_HEAD_MAX, &peer->conn) != OK)
+		mem_free(peer);
+}

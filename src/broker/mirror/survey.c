@@ -1,0 +1,417 @@
+/* survey.c - steps that read the source's topics and settings, and make this cluster's follow. See task.h. */
+#include "auth/encoding.h"
+#include "auth/records.h"
+#include "broker/mirror/task.h"
+#include "meta/admin/admin.h"
+#include "wire/kafka_error.h"
+
+#define METADATA_VERSION 12
+#define METADATA_VERSION_MIN 9
+#define FETCH_VERSION_MIN 12
+#define DESCRIBE_CONFIGS_VERSION 4
+#define LIST_OFFSETS_VERSION 6
+#define LIST_OFFSETS_VERSION_MIN 5	/* a new leader refuses to tell an end that is too low */
+#define LATEST (-1)
+#define TOPICS_MAX 100000
+#define BROKERS_MAX 1000
+#define CLUSTER_ID_MAX 200
+#define VALUE_MAX 200			/* bytes of a setting's value */
+#define TOPICS_PER_CALL 100
+#define PARTITIONS_PER_CALL 10000	/* what one CreateTopics may have */
+
+/* What decides which records a topic keeps and takes; nothing about replication, durability or tiering. */
+static const struct str copied_settings[] = {
+	STR("cleanup.policy"), STR("retention.ms"), STR("retention.bytes"), STR("delete.retention.ms"),
+	STR("min.compaction.lag.ms"), STR("max.compaction.lag.ms"), STR("min.cleanable.dirty.ratio"),
+	STR("segment.bytes"), STR("segment.ms"), STR("segment.jitter.ms"), STR("max.message.bytes"),
+	STR("compression.type"), STR("compression.gzip.level"), STR("compression.lz4.level"),
+	STR("compression.zstd.level"), STR("message.timestamp.type"), STR("message.timestamp.before.max.ms"),
+	STR("message.timestamp.after.max.ms"),
+};
+
+#define SETTINGS_N ((int32_t)(sizeof copied_settings / sizeof *copied_settings))
+#define SETTINGS_PINNED 3		/* the first ones: a later change of this cluster's defaults must not delete */
+
+typedef struct metadata_response_metadata_response_topic source_topic;
+
+bool topic_is_new(const struct task_topic *topic)
+{
+	return uuid_is_zero(&topic->id) && topic->conflict.len < 0;
+}
+
+/* ---- Metadata ---- */
+
+static bool has_prefix(struct str name, struct str prefix)
+{
+	return name.len >= prefix.len && str_eq((struct str){ name.p, prefix.len }, prefix);
+}
+
+static bool is_internal(const source_topic *topic)
+{
+	return topic->is_internal || meta_topic_internal(topic->name) || str_is(topic->name, "__remote_log_metadata") ||
+	       has_prefix(topic->name, STR("__amazon_msk_"));
+}
+
+/* A cluster that mirrors itself must not copy the copies. */
+static bool is_own_copy(const struct task *t, struct str name)
+{
+	struct image_topic here;
+
+	return t->is_own_source &&
+	       (has_prefix(name, t->definition->stored.topic_prefix) ||
+		!image_topic_by_name(t->process->image, name, &here) || here.mirror.state != MIRROR_TOPIC_NONE);
+}
+
+static void take_partitions(struct task *t, struct task_topic *topic, const source_topic *found)
+{
+	topic->source_id = found->topic_id;
+	topic->source_partitions_n = found->partitions_n;
+	topic->source_partitions = task_alloc(t, (size_t)found->partitions_n, sizeof *topic->source_partitions);
+	topic->source_replicas = INT16_MAX;
+	for (int32_t i = 0; i < found->partitions_n; i++)
+		topic->source_partitions[i] = (struct source_partition){ KAFKA_NO_NODE, -1, -1 };
+	for (int32_t i = 0; i < found->partitions_n; i++) {
+		const struct metadata_response_metadata_response_partition *p = &found->partitions[i];
+
+		if (p->partition_index >= 0 && p->partition_index < found->partitions_n)
+			topic->source_partitions[p->partition_index] =
+				(struct source_partition){ p->leader_id, p->leader_epoch, -1 };
+		if (p->replica_nodes_n < topic->source_replicas)	/* a reassignment adds some for a while */
+			topic->source_replicas = (int16_t)p->replica_nodes_n;
+	}
+}
+
+static struct task_topic *add_selected_topic(struct task *t, const source_topic *found)
+{
+	struct str prefix = t->definition->stored.topic_prefix;
+	struct str name = task_text(t, "%.*s%.*s", prefix.len, prefix.p, found->name.len, found->name.p);
+	struct task_topic *topic = topics_add(t, name, found->name);
+	struct image_topic here;
+
+	if (name.len != prefix.len + found->name.len)
+		topic->conflict = STR("Its name is not valid.");
+	else if (image_topic_by_name(t->process->image, name, &here))
+		topic->conflict = mirror_is_read_only(here.mirror) ? STR("Another mirror has a topic of this name.") :
+				  STR("This cluster has a topic of this name already, which is left alone.");
+	else if (found->topic_authorized_operations != INT32_MIN && !(found->topic_authorized_operations >> ACL_READ & 1))
+		topic->conflict = STR("The source does not allow the mirror to read it.");
+	return topic;
+}
+
+static void take_topic(struct task *t, const source_topic *found)
+{
+	const struct definition *d = t->definition;
+	struct task_topic *topic = topics_find(t, found->name);
+
+	if (str_is(found->name, "__consumer_offsets"))	/* a coordinator without a broker lists no groups */
+		for (int32_t i = 0; i < found->partitions_n; i++)
+			t->lacks_groups |= found->partitions[i].leader_id < 0;
+	if (found->error_code != KAFKA_NONE || found->partitions_n <= 0 || (topic && topic->source_partitions))
+		return;
+	if (!topic && (d->stored.detect_topics || d->stored.selection_is_new) && found->name.len > 0 &&
+	    found->name.len <= META_NAME_MAX && !is_internal(found) && !is_own_copy(t, found->name) &&
+	    selection_has(&d->topics, found->name))
+		topic = add_selected_topic(t, found);
+	if (topic && (uuid_is_zero(&topic->record.source_topic_id) || uuid_is_zero(&found->topic_id) ||
+		      uuid_eq(&topic->record.source_topic_id, &found->topic_id)))
+		take_partitions(t, topic, found);
+}
+
+static void check_source(struct task *t, const struct metadata_response *metadata)
+{
+	struct mirror_definition *stored = &t->definition->stored;
+	char why[MIRROR_TEXT_BYTES];
+
+	if (stored->source_cluster_id.len == 0 && metadata->cluster_id.len > 0 &&
+	    metadata->cluster_id.len <= CLUSTER_ID_MAX)	/* the mirror is being created */
+		stored->source_cluster_id = task_copy(t, metadata->cluster_id);
+	t->is_own_source = str_eq(metadata->cluster_id, image_cluster_id(t->process->image));
+	if (!source_check_identity(stored, metadata, why, sizeof why))
+		task_fail(t, KAFKA_INVALID_CONFIG, "%s", why);
+	else if (t->is_own_source && stored->topic_prefix.len == 0)
+		task_fail(t, KAFKA_INVALID_CONFIG, "The source is this very cluster. It can mirror its own topics only "
+			  "under a prefix.");
+	else if (kafka_cluster_version(source_cluster(t->source), KAFKA_FETCH) < FETCH_VERSION_MIN)
+		task_fail_at_source(t, &(struct kafka_result){ .err = E_VERSION }, "Fetch");
+}
+
+static void on_metadata(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct metadata_response *metadata = result->response;
+
+	(void)ctx;
+	if (!metadata) {
+		task_fail_at_source(t, result, "Metadata");
+		return;
+	}
+	check_source(t, metadata);
+	t->source_brokers_n = metadata->brokers_n < BROKERS_MAX ? metadata->brokers_n : BROKERS_MAX;
+	t->source_brokers = task_alloc(t, (size_t)t->source_brokers_n, sizeof *t->source_brokers);
+	for (int32_t i = 0; i < t->source_brokers_n; i++)
+		t->source_brokers[i] = metadata->brokers[i].node_id;
+	for (int32_t i = 0; i < metadata->topics_n && t->error == KAFKA_NONE; i++) {
+		take_topic(t, &metadata->topics[i]);
+		mirror_beat(t->process);
+		if (t->topics_n > TOPICS_MAX)
+			task_fail(t, KAFKA_POLICY_VIOLATION, "A mirror can have at most %d topics.", TOPICS_MAX);
+	}
+}
+
+void survey_read_metadata(struct task *t)
+{
+	static const struct metadata_request all = { .topics_n = -1, .include_topic_authorized_operations = true };
+
+	task_call_source(t, (struct task_request){ .node = KAFKA_NO_NODE, .key = KAFKA_METADATA,
+						   .version = METADATA_VERSION, .version_min = METADATA_VERSION_MIN,
+						   .message = &all, .on_result = on_metadata });
+}
+
+/* ---- settings ---- */
+
+static bool follows_source(const struct task_topic *topic)
+{
+	return topic->source_partitions_n > 0 && (topic_is_new(topic) || topic_is_copied(topic));
+}
+
+static void take_settings(struct task *t, const struct describe_configs_response_describe_configs_result *found)
+{
+	struct task_topic *topic = topics_find(t, found->resource_name);
+
+	if (!topic || topic->settings)
+		return;
+	if (found->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED && topic_is_new(topic))
+		topic->conflict = STR("The source does not allow the mirror to read its settings (DescribeConfigs).");
+	else if (found->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+		task_warn(t, task_text(t, "The source does not allow the mirror to read the settings of %s.",
+				       topic->source_name.p));
+	if (found->error_code != KAFKA_NONE)
+		return;
+	topic->settings = task_alloc(t, SETTINGS_N, sizeof *topic->settings);
+	for (int32_t i = 0; i < SETTINGS_N; i++) {
+		const struct describe_configs_response_describe_configs_resource_result *setting = found->configs;
+
+		while (setting < found->configs + found->configs_n && !str_eq(setting->name, copied_settings[i]))
+			setting++;
+		if (setting < found->configs + found->configs_n && setting->value.len >= 0 &&
+		    setting->value.len <= VALUE_MAX)
+			topic->settings[topic->settings_n++] = (struct update_mirror_request_setting){
+				copied_settings[i], task_copy(t, setting->value),
+				i < SETTINGS_PINNED || setting->config_source == META_TOPIC };
+	}
+}
+
+static void on_settings(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct describe_configs_response *response = result->response;
+
+	(void)ctx;
+	if (!response)
+		task_fail_at_source(t, result, "DescribeConfigs");
+	for (int32_t i = 0; response && i < response->results_n; i++)
+		take_settings(t, &response->results[i]);
+}
+
+void survey_read_settings(struct task *t)
+{
+	struct describe_configs_request *request = task_alloc(t, 1, sizeof *request);
+	struct str *names = memcpy(task_alloc(t, SETTINGS_N, sizeof *names), copied_settings, sizeof copied_settings);
+
+	if (!t->definition->stored.copy_settings)
+		return;
+	request->resources = task_alloc(t, TOPICS_PER_CALL, sizeof *request->resources);
+	for (; t->cursor < t->topics_n && request->resources_n < TOPICS_PER_CALL; t->cursor++)
+		if (follows_source(t->topics[t->cursor]))
+			request->resources[request->resources_n++] =
+				(struct describe_configs_request_describe_configs_resource){
+					.resource_type = RESOURCE_TOPIC, .resource_name = t->topics[t->cursor]->source_name,
+					.configuration_keys = names, .configuration_keys_n = SETTINGS_N };
+	t->repeats = t->cursor < t->topics_n;
+	if (request->resources_n > 0)
+		task_call_source(t, (struct task_request){
+			.node = KAFKA_NO_NODE, .key = KAFKA_DESCRIBE_CONFIGS, .version = DESCRIBE_CONFIGS_VERSION,
+			.version_min = 1, .message = request, .on_result = on_settings });
+}
+
+/* ---- the ends of partitions ---- */
+
+static void on_ends(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct list_offsets_response *response = result->response;
+
+	(void)ctx;
+	if (!response)
+		task_note_error(t, result, "ListOffsets");
+	for (int32_t i = 0; response && i < response->topics_n; i++) {
+		struct task_topic *topic = topics_find(t, response->topics[i].name);
+
+		for (int32_t k = 0; topic && k < response->topics[i].partitions_n; k++) {
+			const struct list_offsets_response_list_offsets_partition_response *p =
+				&response->topics[i].partitions[k];
+
+			if (p->error_code == KAFKA_NONE && p->partition_index >= 0 &&
+			    p->partition_index < topic->source_partitions_n)
+				topic->source_partitions[p->partition_index].end = p->offset;
+		}
+	}
+}
+
+/* ret NULL: they are only counted. */
+static int32_t list_led_partitions(const struct task_topic *topic, int32_t broker,
+				   struct list_offsets_request_list_offsets_partition *ret)
+{
+	int32_t n = 0;
+
+	for (int32_t i = 0; i < topic->source_partitions_n && topic->needs_ends; i++) {
+		if (topic->source_partitions[i].leader != broker)
+			continue;
+		if (ret)
+			ret[n] = (struct list_offsets_request_list_offsets_partition){
+				.partition_index = i, .current_leader_epoch = topic->source_partitions[i].leader_epoch,
+				.timestamp = LATEST, .max_num_offsets = 1 };
+		n++;
+	}
+	return n;
+}
+
+static void request_ends(struct task *t, int32_t broker)
+{
+	struct list_offsets_request *request = task_alloc(t, 1, sizeof *request);
+	size_t topics = 0;
+
+	for (int32_t i = 0; i < t->topics_n; i++)
+		topics += list_led_partitions(t->topics[i], broker, NULL) > 0;
+	if (topics == 0)
+		return;
+	request->replica_id = -1;
+	request->topics = task_alloc(t, topics, sizeof *request->topics);
+	for (int32_t i = 0; i < t->topics_n; i++) {
+		struct list_offsets_request_list_offsets_topic wanted = {
+			.name = t->topics[i]->source_name, .partitions_n = list_led_partitions(t->topics[i], broker, NULL) };
+
+		if (wanted.partitions_n == 0)
+			continue;
+		wanted.partitions = task_alloc(t, (size_t)wanted.partitions_n, sizeof *wanted.partitions);
+		(void)list_led_partitions(t->topics[i], broker, wanted.partitions);
+		request->topics[request->topics_n++] = wanted;
+	}
+	task_call_source(t, (struct task_request){
+		.node = broker, .key = KAFKA_LIST_OFFSETS, .version = LIST_OFFSETS_VERSION,
+		.version_min = LIST_OFFSETS_VERSION_MIN, .message = request, .retry_ms = 1, .on_result = on_ends });
+}
+
+void survey_read_ends(struct task *t)
+{
+	for (int32_t i = 0; i < t->source_brokers_n; i++) {
+		if (t->source_brokers[i] >= 0)
+			request_ends(t, t->source_brokers[i]);
+		mirror_beat(t->process);
+	}
+}
+
+/* Topics that appear later are copied from their beginning. */
+static bool starts_at_latest(const struct task *t)
+{
+	return t->definition->stored.start_at_latest && t->definition->stored.selection_is_new;
+}
+
+void survey_find_starts(struct task *t)
+{
+	for (int32_t i = 0; i < t->topics_n; i++)
+		t->topics[i]->needs_ends = starts_at_latest(t) && topic_is_new(t->topics[i]);
+	survey_read_ends(t);
+}
+
+/* ---- the topics here ---- */
+
+static void delay_topic(struct task_topic *topic, struct str why)
+{
+	topic->conflict = why;
+	topic->is_delayed = true;
+}
+
+static void add_new_topic(struct task *t, struct task_topic *topic, struct update_mirror_request *update)
+{
+	int32_t starts_n = starts_at_latest(t) ? topic->source_partitions_n : 0;
+	int64_t *starts = task_alloc(t, (size_t)starts_n, sizeof *starts);
+
+	if (t->definition->stored.copy_settings && !topic->settings)
+		delay_topic(topic, STR("The source has not told its settings yet."));
+	for (int32_t i = 0; i < starts_n; i++) {
+		starts[i] = topic->source_partitions[i].end;
+		if (starts[i] < 0)
+			delay_topic(topic, STR("The source has not told the end of each of its partitions yet."));
+	}
+	if (topic->is_delayed)
+		return;
+	struct update_mirror_request_topic *wanted = update_add_topic(update, topic);
+
+	wanted->replication_factor = topic->source_replicas;
+	wanted->source_topic_id = topic->source_id;
+	wanted->start_offsets = starts;
+	wanted->start_offsets_n = starts_n;
+}
+
+static void on_topics_updated(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct update_mirror_response *response = result->response;
+	struct task_topic **topics = (struct task_topic **)ctx;
+
+	for (int32_t i = 0; i < response->topics_n; i++) {
+		struct str warning = response->topics[i].warning;
+
+		if (uuid_is_zero(&topics[i]->id))
+			topics[i]->conflict = task_copy(t, response->topics[i].refusal);
+		if (warning.len > 0)
+			task_warn(t, task_text(t, "Topic %s: %.*s", topics[i]->name.p, warning.len, warning.p));
+	}
+}
+
+void survey_update_topics(struct task *t)
+{
+	struct update_mirror_request *update = update_new(t, TOPICS_PER_CALL);
+	struct task_topic **topics = (struct task_topic **)task_alloc(t, TOPICS_PER_CALL, sizeof(void *));
+	int64_t added = 0;
+
+	for (; t->cursor < t->topics_n && update->topics_n < TOPICS_PER_CALL; t->cursor++) {
+		struct task_topic *topic = t->topics[t->cursor];
+		int32_t at = update->topics_n, more = topic->source_partitions_n - topic->partitions;
+
+		if (!follows_source(topic) || (more <= 0 && topic->settings_n == 0))
+			continue;
+		added += more > 0 ? more : 0;
+		if (at > 0 && added > PARTITIONS_PER_CALL)
+			break;
+		if (topic_is_new(topic))
+			add_new_topic(t, topic, update);
+		else
+			(void)update_add_topic(update, topic);
+		if (update->topics_n == at)
+			continue;
+		topics[at] = topic;
+		update->topics[at].partitions = topic->source_partitions_n;
+		update->topics[at].settings = topic->settings;
+		update->topics[at].settings_n = topic->settings_n;
+	}
+	t->repeats = t->cursor < t->topics_n;
+	if (update->topics_n > 0)
+		update_send(t, update, on_topics_updated, (void *)topics);
+}
+
+void survey_finish_selection(struct task *t)
+{
+	struct mirror_definition next = t->definition->stored;
+
+	for (int32_t i = 0; i < t->topics_n; i++)
+		if (t->topics[i]->is_delayed)
+			return;
+	if (!next.selection_is_new || (t->lacks_groups && !next.detect_groups))
+		return;
+	struct task_group **groups = offsets_sort_groups(t);
+
+	next.selection_is_new = false;
+	next.groups = task_alloc(t, t->groups.n, sizeof *next.groups);
+	next.groups_n = 0;
+	for (uint32_t i = 0; i < t->groups.n && !next.detect_groups; i++)
+		next.groups[next.groups_n++] = str_of(groups[i]->name);
+	update_definition(t, &next);
+}

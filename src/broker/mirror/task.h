@@ -1,0 +1,205 @@
+/*
+ * task.h - work on one mirror that takes several round trips, to its source and to this cluster's brokers.
+ *
+ * A task runs a list of steps. A step makes calls, and the next one runs when all of them have ended. The steps share
+ * the task's tables of topics and groups. The coordinator's rounds and the administrators' requests are such lists.
+ * Every step may run on two brokers at once, or be cut off: what it changes is conditional or idempotent.
+ */
+#ifndef BROKER_MIRROR_TASK_H
+#define BROKER_MIRROR_TASK_H
+
+#include "broker/mirror/mirror.h"
+#include "broker/mirror/source.h"
+#include "group/smap.h"
+
+#define TASK_TIMEOUT_MS 10000		/* of a call */
+
+struct task;
+
+typedef void task_step(struct task *t);
+typedef void task_result_fn(struct task *t, void *ctx, const struct kafka_result *result);
+typedef struct mirror_status_response_partition partition_status;
+
+struct source_partition {
+	int32_t leader, leader_epoch;
+	int64_t end;			/* -1: not known */
+};
+
+struct task_topic {			/* one that the mirror has here, or selects at the source */
+	struct smap_node by_source_name;
+	struct str name, source_name;
+
+	struct uuid id;			/* zero: it is not here */
+	enum mirror_topic_state stored_state, state;	/* state: see definition_topic_state() */
+	int32_t partitions;
+	struct mirror_topic_record record;
+	int64_t tombstone_ms;		/* -1: it is not compacted */
+	int32_t *leaders;
+	const partition_status **statuses;	/* each is NULL if its leader has not responded */
+	bool is_read_only_somewhere;
+
+	int32_t source_partitions_n;	/* 0: the source does not have it, or has another of its name */
+	struct source_partition *source_partitions;
+	struct uuid source_id;
+	int16_t source_replicas;
+	struct update_mirror_request_setting *settings;
+	int32_t settings_n;
+	bool needs_ends;
+	struct str conflict;		/* null, or why it is not created here */
+	bool is_delayed;		/* that reason will pass */
+	struct str wait;		/* null, or why it is not promoted yet */
+};
+
+struct task_group {			/* lasts from one round to the next */
+	struct smap_node by_name;
+	char *name;
+	struct kafka_route at_source, here;
+	bool is_listed, is_share_group, is_used_here;
+	const char *state;		/* NULL: it has no offsets in the mirror's topics */
+	const char *reason;
+	int32_t partitions;
+	int64_t copied_ms;
+	uint32_t checksum;		/* of what was committed then */
+	uint64_t copied_us;
+};
+
+struct task {
+	struct mirror_process *process;
+	struct definition *definition;	/* owned; NULL in a task that only reads statuses */
+	struct source *source;		/* NULL until task_open_source() */
+	struct kafka_cluster *local;
+	void (*on_done)(struct task *t);	/* it may free the task, or run it again */
+	void *owner;
+	struct smap groups;
+	bool is_trial;			/* nothing is changed */
+
+	/* Of one run. */
+	task_step *const *step;		/* the next one; NULL: it is not running */
+	uint32_t calls;			/* that have not ended */
+	struct task_call *kept;		/* calls whose responses are kept */
+	struct loop_timer timer;
+	struct arena arena;
+	int16_t error;			/* ends the run */
+	char message[MIRROR_TEXT_BYTES];	/* of that error, or of one that has not ended the run */
+	struct str *warnings;
+	int32_t warnings_n;
+	struct task_topic **topics;
+	int32_t topics_n, topics_capacity;
+	struct smap by_source_name;
+	int32_t cursor;			/* of a step that runs repeatedly; 0 at its first run */
+	bool repeats;
+	const struct mirror_status_response **statuses;
+	int32_t statuses_n;
+	int32_t *source_brokers;
+	int32_t source_brokers_n;
+	bool is_own_source;
+	bool lacks_groups;		/* the source may have groups that were not listed */
+	bool lacks_offsets;		/* some group's offsets were not copied */
+	int64_t *open_producers;	/* sorted; with an open transaction in a topic that is to be promoted */
+	bool *is_ongoing;		/* for each: the source has not ended its transaction */
+	int32_t open_producers_n;
+	bool copies_finally;		/* offsets, before a promotion */
+	struct task_group **queue;	/* groups whose offsets are to be copied */
+	int32_t queue_n;
+};
+
+/* ---- task.c ---- */
+
+/* Takes over the definition. The process must have an image. */
+struct task *task_new(struct mirror_process *p, struct definition *definition, void (*on_done)(struct task *t),
+		      void *owner);
+/* t may be NULL, or running. */
+void task_free(struct task *t);
+/* Forgets the last run, which must have ended. steps ends with NULL. */
+void task_run(struct task *t, task_step *const *steps);
+/* Ends the run after this step. The first error counts. */
+void task_fail(struct task *t, int16_t error, const char *format, ...) __attribute__((format(printf, 3, 4)));
+void task_fail_at_source(struct task *t, const struct kafka_result *result, const char *request);
+/* For an error at the source after which the run goes on. */
+void task_note_error(struct task *t, const struct kafka_result *result, const char *request);
+void task_warn(struct task *t, struct str warning);
+/* These last until the next run. */
+void *task_alloc(struct task *t, size_t n, size_t size);
+struct str task_copy(struct task *t, struct str text);
+struct str task_text(struct task *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+struct task_request {
+	struct kafka_route *route;	/* NULL: `node`, or any broker for KAFKA_NO_NODE */
+	int32_t node;
+	int16_t key, version, version_min;
+	const void *message;		/* must last until the result */
+	uint32_t timeout_ms;		/* 0: TASK_TIMEOUT_MS */
+	uint32_t retry_ms;
+	bool keeps_response;		/* until the next run */
+	task_result_fn *on_result;
+	void *ctx;
+};
+
+void task_call_source(struct task *t, struct task_request request);
+void task_call_local(struct task *t, struct task_request request);
+/* A step. */
+void task_open_source(struct task *t);
+
+/* ---- topics.c: the topics here, and changes of the metadata ---- */
+
+/* Fills the table anew, from the image and the statuses that the task has. */
+void topics_load_of(struct task *t, const struct definition *definition);
+struct task_topic *topics_add(struct task *t, struct str name, struct str source_name);
+struct task_topic *topics_find(const struct task *t, struct str source_name);
+/* Whether it is here and its partitions are still copied. */
+bool topic_is_copied(const struct task_topic *topic);
+/* Steps: load the table; ask every broker for MirrorStatus; put the responses into the table. */
+void topics_load(struct task *t);
+void topics_request_statuses(struct task *t);
+void topics_take_statuses(struct task *t);
+/* An UpdateMirror for the task's definition, with room for so many topics. */
+struct update_mirror_request *update_new(struct task *t, int32_t topics);
+struct update_mirror_request_topic *update_add_topic(struct update_mirror_request *update,
+						     const struct task_topic *topic);
+/* An error of the whole request fails the task. on_result, which may be NULL, is called only without one. */
+void update_send(struct task *t, const struct update_mirror_request *update, task_result_fn *on_result, void *ctx);
+/* Stores the message as the mirror's definition. It becomes the task's once that has succeeded. */
+void update_definition(struct task *t, const struct mirror_definition *message);
+
+/* ---- survey.c: steps that follow the source's topics ---- */
+
+void survey_read_metadata(struct task *t);
+void survey_read_settings(struct task *t);
+/* Asks for the ends of new topics that start at the latest offset. */
+void survey_find_starts(struct task *t);
+/* Of the topics with needs_ends. */
+void survey_read_ends(struct task *t);
+void survey_update_topics(struct task *t);
+/* Records that the selection has been applied. */
+void survey_finish_selection(struct task *t);
+/* Whether it is to be created here. */
+bool topic_is_new(const struct task_topic *topic);
+
+/* ---- acls.c ---- */
+
+void acls_copy(struct task *t);
+
+/* ---- offsets.c: steps that copy committed offsets ---- */
+
+void offsets_list_groups(struct task *t);
+/* Marks the listed groups that have members here, or had. */
+void offsets_list_local_groups(struct task *t);
+void offsets_copy(struct task *t);
+/* The groups in order of name. */
+struct task_group **offsets_sort_groups(struct task *t);
+void offsets_release_groups(struct task *t);
+
+/* ---- promotion.c: steps, in this order, with offsets_copy() before the last ---- */
+
+void promotion_check_transactions(struct task *t);
+void promotion_read_ends(struct task *t);
+void promotion_judge(struct task *t);
+void promotion_stop_topics(struct task *t);
+
+/* ---- describe.c ---- */
+
+/* From the statuses that the task has. The result is in its arena, and borrows the definition. */
+void describe_mirror(struct task *t, const struct definition *definition, bool with_partitions,
+		     struct describe_mirrors_response_mirror *ret);
+
+#endif

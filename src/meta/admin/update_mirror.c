@@ -1,0 +1,364 @@
+/* update_mirror.c - see update_mirror.h. */
+#include "meta/admin/update_mirror.h"
+
+#include "base/assert.h"
+#include "meta/mirrors.h"
+#include "wire/kafka_error.h"
+#include "wire/mp.h"
+
+#define RECORD_BYTES_MAX (900U << 10)
+#define SETTINGS_MAX 100
+
+typedef struct update_mirror_request_topic wanted_topic;
+typedef struct update_mirror_response_topic_result topic_result;
+
+static bool refuse(struct update_mirror_response *res, int16_t code, struct str why)
+{
+	res->error_code = code;
+	res->error_message = why;
+	return false;
+}
+
+/* ---- the definition ---- */
+
+static bool is_valid_name(struct control *x, struct str name)
+{
+	struct str unused;
+
+	return name.len <= MIRROR_NAME_MAX && control_check_name(x, name, &unused) == KAFKA_NONE;
+}
+
+static bool may_create(struct control *x, const struct update_mirror_request *q, struct update_mirror_response *res)
+{
+	if (!is_valid_name(x, q->name))
+		return refuse(res, KAFKA_INVALID_REQUEST,
+			      STR("A mirror's name has 1 to 128 letters, digits, dots, underscores and hyphens."));
+	if (x->m->mirrors_n >= MIRRORS_MAX)
+		return refuse(res, KAFKA_POLICY_VIOLATION,
+			      control_num(x, "A cluster can have at most ", MIRRORS_MAX, " mirrors.", 0, ""));
+	for (const struct meta_broker *b = x->m->brokers; b < x->m->brokers + x->m->brokers_n; b++)
+		if (b->registered && !b->details.knows_mirrors)
+			return refuse(res, KAFKA_UNSUPPORTED_VERSION,
+				      control_num(x, "Broker ", b->id, " runs a release without mirrors. Upgrade all "
+						  "brokers first.", 0, ""));
+	return true;
+}
+
+static bool has_id(struct control *x, const struct meta_mirror_node *node, const struct uuid *id)
+{
+	struct mirror_definition definition;
+
+	return wire_decode(&wire_mirror_definition, 0, node->definition.p, (size_t)node->definition.len, x->arena,
+			   &definition) == OK && uuid_eq(&definition.id, id);
+}
+
+/* False: the topic is not one of this mirror. */
+static bool read_record(struct control *x, const struct meta_topic *t, const struct uuid *mirror_id,
+			struct mirror_topic_record *ret)
+{
+	return t->mirror.state != MIRROR_TOPIC_NONE &&
+	       wire_decode(&wire_mirror_topic_record, 0, t->mirror.record.p, (size_t)t->mirror.record.len, x->arena,
+			   ret) == OK && uuid_eq(&ret->mirror_id, mirror_id);
+}
+
+static bool has_read_only_topics(struct control *x, const struct uuid *mirror_id)
+{
+	struct mirror_topic_record record;
+
+	for (uint32_t i = 0; i < x->m->topics_n; i++)
+		if (mirror_is_read_only(x->m->topics[i]->mirror) && read_record(x, x->m->topics[i], mirror_id, &record))
+			return true;
+	return false;
+}
+
+static void put_definition(struct control *x, struct str path, struct bytes definition, int32_t version)
+{
+	struct buf b;
+
+	if (!x->m->has_mirror_directory) {
+		buf_init(&b, 8);
+		mp_put_array(&b, 1);
+		mp_put_int(&b, META_FORMAT);
+		control_op(x, META_CREATE, STR(MIRROR_DIRECTORY), &b, -1);
+	}
+	buf_init(&b, 2 * (size_t)MIRROR_DEFINITION_MAX);
+	mp_put_array(&b, 2);
+	mp_put_int(&b, MIRROR_FORMAT);
+	mp_put_bytes(&b, definition);
+	control_op(x, version < 0 ? META_CREATE : META_SET, path, &b, version);
+}
+
+/* Whether the caller's view of the definition is the current one. */
+static bool check_definition(struct control *x, const struct update_mirror_request *q,
+			     const struct meta_mirror_node *node, struct update_mirror_response *res)
+{
+	if (q->definition.len > MIRROR_DEFINITION_MAX)
+		return refuse(res, KAFKA_INVALID_REQUEST, STR("The mirror's definition is larger than 512 KiB."));
+	if (q->version < 0 && node)
+		return refuse(res, KAFKA_DUPLICATE_RESOURCE,
+			      control_text(x, "A mirror named ", q->name, " exists already."));
+	if (q->version < 0)
+		return may_create(x, q, res);
+	if (!node || !has_id(x, node, &q->mirror_id))
+		return refuse(res, KAFKA_RESOURCE_NOT_FOUND, control_text(x, "There is no mirror named ", q->name, "."));
+	if (node->version != q->version || (q->remove && has_read_only_topics(x, &q->mirror_id)))
+		return refuse(res, MIRROR_STALE_DEFINITION, STR("The mirror was changed meanwhile. Try again."));
+	return true;
+}
+
+/* ---- settings ---- */
+
+static bool is_effective(struct control *x, struct str topic, const struct update_mirror_request_setting *setting)
+{
+	char value[META_VALUE_MAX];
+	enum meta_source source;
+
+	return meta_topic_value(x->m, x->conf, x->node, topic, 1, conf_topic_def(setting->name), value, &source) &&
+	       str_is(setting->value, value) && (!setting->is_pinned || source == META_TOPIC);
+}
+
+/* Whether the setting has to be written. topic: "" for a new one. */
+static bool needs_setting(struct control *x, struct str topic, const struct update_mirror_request_setting *setting,
+			  topic_result *result)
+{
+	struct str why;
+
+	if (!conf_topic_def(setting->name) || is_effective(x, topic, setting))
+		return false;
+	if (control_check_topic(x, setting->name, setting->value, &why) == KAFKA_NONE)
+		return true;
+	result->warning = control_text(x, "a setting is not copied: ", why, "");
+	return false;
+}
+
+static void update_settings(struct control *x, const wanted_topic *wanted, topic_result *result)
+{
+	struct incremental_alter_configs_request_alter_configs_resource resource = {
+		.resource_type = RESOURCE_TOPIC, .resource_name = wanted->name,
+		.configs = control_alloc(x, (size_t)wanted->settings_n, sizeof *resource.configs) };
+	struct incremental_alter_configs_request request = { .resources = &resource, .resources_n = 1 };
+	struct incremental_alter_configs_response response;
+
+	for (int32_t i = 0; i < wanted->settings_n; i++)
+		if (needs_setting(x, wanted->name, &wanted->settings[i], result))
+			resource.configs[resource.configs_n++] =
+				(struct incremental_alter_configs_request_alterable_config){
+					.name = wanted->settings[i].name, .value = wanted->settings[i].value };
+	if (resource.configs_n == 0)
+		return;
+	control_incremental_alter_configs(x, &request, &response);
+	if (response.responses[0].error_code != KAFKA_NONE)
+		result->warning = control_text(x, "settings are not copied: ", response.responses[0].error_message, "");
+}
+
+/* ---- topics ---- */
+
+/* The record is null if it is too large. */
+static struct topic_mirror encode_record(struct control *x, enum mirror_topic_state state,
+					 const struct mirror_topic_record *record)
+{
+	struct topic_mirror mirror = { state, BYTES_NULL };
+	struct buf b;
+
+	buf_init(&b, RECORD_BYTES_MAX);
+	if (wire_encode(&wire_mirror_topic_record, 0, record, &b) == OK)
+		mirror.record = (struct bytes){ memcpy(control_alloc(x, b.len, 1), b.p, b.len), (int32_t)b.len };
+	buf_release(&b);
+	return mirror;
+}
+
+/* As many replicas as at the source, if there are brokers for them, and no fewer than other topics get. */
+static int16_t choose_replication_factor(struct control *x, int16_t at_source)
+{
+	int64_t usual = conf_int(x->conf, "default.replication.factor"), most = control_placeable(x);
+
+	most = most < META_REPLICAS_MAX ? most : META_REPLICAS_MAX;
+	most = most < at_source ? most : at_source;
+	return (int16_t)(most > usual ? most : -1);
+}
+
+static struct create_topics_request_creatable_topic plan_topic(struct control *x, const wanted_topic *wanted,
+								topic_result *result)
+{
+	struct create_topics_request_creatable_topic topic = {
+		.name = wanted->name, .num_partitions = wanted->partitions,
+		.replication_factor = choose_replication_factor(x, wanted->replication_factor),
+		.configs = control_alloc(x, (size_t)wanted->settings_n, sizeof *topic.configs) };
+
+	for (int32_t i = 0; i < wanted->settings_n; i++)
+		if (needs_setting(x, STR(""), &wanted->settings[i], result))
+			topic.configs[topic.configs_n++] = (struct create_topics_request_creatable_topic_config){
+				wanted->settings[i].name, wanted->settings[i].value };
+	return topic;
+}
+
+/* All in one request, so that their names are checked against each other. */
+static void create_topics(struct control *x, const struct update_mirror_request *q, topic_result *results)
+{
+	size_t n = (size_t)q->topics_n;
+	struct create_topics_request request = { .topics = control_alloc(x, n, sizeof *request.topics),
+						 .validate_only = q->validate_only };
+	struct topic_mirror *mirrors = control_alloc(x, n, sizeof *mirrors);
+	int32_t *origins = control_alloc(x, n, sizeof *origins);
+	struct create_topics_response response;
+
+	for (int32_t i = 0; i < q->topics_n; i++) {
+		const wanted_topic *wanted = &q->topics[i];
+		const struct meta_topic *existing = meta_topic(x->m, wanted->name);
+		struct mirror_topic_record record;
+
+		if (!uuid_is_zero(&wanted->topic_id) || results[i].refusal.len >= 0 ||
+		    (existing && read_record(x, existing, &q->mirror_id, &record)))
+			continue;
+		record = (struct mirror_topic_record){
+			.mirror_id = q->mirror_id, .source_topic_id = wanted->source_topic_id, .copied_ms = x->now_ms,
+			.start_offsets = wanted->start_offsets, .start_offsets_n = wanted->start_offsets_n };
+		mirrors[request.topics_n] = encode_record(x, MIRROR_TOPIC_COPYING, &record);
+		if (mirrors[request.topics_n].record.len < 0) {
+			results[i].refusal = STR("It has too many partitions.");
+			continue;
+		}
+		origins[request.topics_n] = i;
+		request.topics[request.topics_n++] = plan_topic(x, wanted, &results[i]);
+	}
+	x->new_mirrors = mirrors;
+	control_create_topics(x, &request, &response);
+	must(response.topics_n == request.topics_n);	/* no name is there twice */
+	for (int32_t i = 0; i < response.topics_n; i++)
+		if (response.topics[i].error_code != KAFKA_NONE)
+			results[origins[i]].refusal = response.topics[i].error_message;
+}
+
+static void grow_topic(struct control *x, const wanted_topic *wanted, topic_result *result)
+{
+	struct create_partitions_request_create_partitions_topic topic = {
+		.name = wanted->name, .count = wanted->partitions, .assignments_n = -1 };
+	struct create_partitions_request request = { .topics = &topic, .topics_n = 1 };
+	struct create_partitions_response response;
+
+	control_create_partitions(x, &request, &response);
+	if (response.results[0].error_code != KAFKA_NONE)
+		result->warning = control_text(x, "partitions are not added: ", response.results[0].error_message, "");
+}
+
+/* Returns whether one was new. */
+static bool add_failures(struct control *x, const wanted_topic *wanted, int32_t partitions,
+			 struct mirror_topic_record *record)
+{
+	if (wanted->failures_n == 0)
+		return false;
+	struct mirror_topic_record_failure *all =
+		control_alloc(x, (size_t)record->failures_n + (size_t)wanted->failures_n, sizeof *all);
+	bool *has_failed = control_alloc(x, (size_t)partitions, sizeof *has_failed);
+	int32_t had = record->failures_n;
+
+	for (int32_t i = 0; i < had; i++) {
+		all[i] = record->failures[i];
+		if (all[i].partition >= 0 && all[i].partition < partitions)
+			has_failed[all[i].partition] = true;
+	}
+	record->failures = all;
+	for (int32_t i = 0; i < wanted->failures_n; i++) {
+		int32_t partition = wanted->failures[i].partition;
+
+		if (partition < 0 || partition >= partitions || has_failed[partition])
+			continue;
+		has_failed[partition] = true;
+		all[record->failures_n++] = (struct mirror_topic_record_failure){ partition, wanted->failures[i].cause };
+	}
+	return record->failures_n > had;
+}
+
+static void update_record(struct control *x, const struct meta_topic *t, const wanted_topic *wanted,
+			  struct mirror_topic_record *record)
+{
+	bool advances = wanted->state > (int)t->mirror.state && wanted->state <= MIRROR_TOPIC_PROMOTED;
+	bool is_later = wanted->copied_ms > record->copied_ms;
+	struct buf b;
+
+	if (!add_failures(x, wanted, t->parts_n, record) && !advances && !is_later)
+		return;
+	if (is_later)
+		record->copied_ms = wanted->copied_ms;
+	struct topic_mirror mirror =
+		encode_record(x, advances ? (enum mirror_topic_state)wanted->state : t->mirror.state, record);
+
+	if (mirror.record.len < 0)
+		mirror.record = t->mirror.record;
+	/* Versions of nodes begin anew with a later topic of this name. */
+	control_check_topics(x);
+	meta_put_mirror_topic(&b, &t->id, t->parts_n, mirror);
+	control_op(x, META_SET, control_path(x, "/topics", wanted->name, -1), &b, t->version);
+}
+
+static void update_topic(struct control *x, const struct uuid *mirror_id, const wanted_topic *wanted,
+			 topic_result *result)
+{
+	const struct meta_topic *t = meta_topic(x->m, wanted->name);
+	struct mirror_topic_record record;
+
+	if (!t || !uuid_eq(&t->id, &wanted->topic_id) || !read_record(x, t, mirror_id, &record)) {
+		result->refusal = STR("The topic was deleted.");
+		return;
+	}
+	if (!mirror_is_read_only(t->mirror))
+		return;
+	update_settings(x, wanted, result);
+	if (wanted->partitions > t->parts_n && t->mirror.state < MIRROR_TOPIC_STOPPING)
+		grow_topic(x, wanted, result);
+	else
+		update_record(x, t, wanted, &record);
+}
+
+static void update_topics(struct control *x, const struct update_mirror_request *q, struct update_mirror_response *res)
+{
+	struct str *names = control_alloc(x, (size_t)q->topics_n, sizeof *names);
+
+	for (int32_t i = 0; i < q->topics_n; i++)
+		names[i] = q->topics[i].name;
+	const uint8_t *named = control_named(x, names, q->topics_n);
+
+	res->topics = control_alloc(x, (size_t)q->topics_n, sizeof *res->topics);
+	res->topics_n = q->topics_n;
+	for (int32_t i = 0; i < q->topics_n; i++) {
+		res->topics[i] = (topic_result){ STR_NULL, STR_NULL };
+		if (named[i] != CONTROL_ONCE || meta_topic_internal(names[i]) || q->topics[i].settings_n > SETTINGS_MAX)
+			res->topics[i].refusal = STR("Its name is reserved, or is there twice.");
+	}
+	create_topics(x, q, res->topics);
+	for (int32_t i = 0; i < q->topics_n && !q->validate_only; i++) {
+		if (res->topics[i].refusal.len >= 0 || uuid_is_zero(&q->topics[i].topic_id))
+			continue;
+		if (control_full(x))
+			res->topics[i].refusal = CONTROL_TOO_MUCH;
+		else
+			update_topic(x, &q->mirror_id, &q->topics[i], &res->topics[i]);
+	}
+}
+
+void control_update_mirror(struct control *x, const struct update_mirror_request *q, struct update_mirror_response *res)
+{
+	const struct meta_mirror_node *node = meta_find_mirror(x->m, q->name);
+	struct str path = control_text(x, MIRROR_PATH_PREFIX, q->name, "");
+
+	wire_init(&wire_update_mirror_response, res);
+	/* The quorum may have taken this very request without our being told. */
+	if (node && !q->validate_only && q->definition.len == node->definition.len &&
+	    memcmp(q->definition.p, node->definition.p, (size_t)q->definition.len) == 0)
+		return;
+	if (!check_definition(x, q, node, res))
+		return;
+	if (q->validate_only || (node && !q->remove && q->definition.len < 0))
+		update_topics(x, q, res);
+	if (q->validate_only)
+		return;
+	if (q->remove && node) {
+		control_check_topics(x);
+		control_op(x, META_DELETE, path, NULL, q->version);
+	} else if (q->definition.len > 0) {
+		control_check_topics(x);	/* so that no topic is missed by what the new state applies to */
+		put_definition(x, path, q->definition, q->version);
+	} else if (x->ops_n > 0) {
+		control_op(x, META_CHECK, path, NULL, q->version);
+	}
+}

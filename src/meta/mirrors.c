@@ -1,0 +1,127 @@
+/* mirrors.c - see mirrors.h. */
+#include "meta/mirrors.h"
+
+#include "base/mem.h"
+#include "wire/mp.h"
+
+#define PREFIX_LEN ((int32_t)sizeof MIRROR_PATH_PREFIX - 1)
+#define TOPIC_VALUE_MAX (1U << 20)
+
+static struct bytes copy_bytes(struct bytes from)
+{
+	return (struct bytes){ (const uint8_t *)mem_strdup((const char *)from.p, (size_t)from.len), from.len };
+}
+
+static void free_bytes(struct bytes bytes)
+{
+	mem_free((void *)(uintptr_t)bytes.p);	/* NOLINT(performance-no-int-to-ptr) */
+}
+
+bool meta_is_mirror_path(struct str path)
+{
+	return path.len > PREFIX_LEN && memcmp(path.p, MIRROR_PATH_PREFIX, (size_t)PREFIX_LEN) == 0;
+}
+
+bool meta_mirrors_cover(struct str path)
+{
+	return meta_is_mirror_path(path) || str_is(path, MIRROR_DIRECTORY);
+}
+
+/* Of the first mirror that is not before the name. */
+static uint32_t find_position(const struct meta *m, struct str name)
+{
+	uint32_t at = 0;
+
+	while (at < m->mirrors_n && str_cmp(str_of(m->mirrors[at].name), name) < 0)
+		at++;
+	return at;
+}
+
+const struct meta_mirror_node *meta_find_mirror(const struct meta *m, struct str name)
+{
+	uint32_t at = find_position(m, name);
+
+	return at < m->mirrors_n && str_is(name, m->mirrors[at].name) ? &m->mirrors[at] : NULL;
+}
+
+static void remove_mirror(struct meta *m, uint32_t at)
+{
+	mem_free(m->mirrors[at].name);
+	free_bytes(m->mirrors[at].definition);
+	memmove(&m->mirrors[at], &m->mirrors[at + 1], (--m->mirrors_n - at) * sizeof *m->mirrors);
+}
+
+int meta_mirrors_apply(struct meta *m, const struct meta_change *c)
+{
+	if (!meta_is_mirror_path(c->path)) {
+		m->has_mirror_directory = !c->deleted;
+		return OK;
+	}
+	struct str name = { c->path.p + PREFIX_LEN, c->path.len - PREFIX_LEN };
+	uint32_t at = find_position(m, name);
+
+	if (meta_find_mirror(m, name))
+		remove_mirror(m, at);
+	if (c->deleted)
+		return OK;
+	struct mp_reader r = mp_open(c->value);
+
+	mp_array(&r);
+	if (mp_int(&r) != MIRROR_FORMAT)
+		return r.bad ? E_BAD : E_VERSION;
+	struct bytes definition = mp_bin(&r);
+
+	if (r.bad || definition.len <= 0)
+		return E_BAD;
+	m->mirrors = mem_resize(m->mirrors, (m->mirrors_n + 1) * sizeof *m->mirrors);
+	memmove(&m->mirrors[at + 1], &m->mirrors[at], (m->mirrors_n++ - at) * sizeof *m->mirrors);
+	m->mirrors[at] = (struct meta_mirror_node){ mem_strdup(name.p, (size_t)name.len), c->version,
+						    copy_bytes(definition) };
+	return OK;
+}
+
+void meta_mirrors_release(struct meta *m)
+{
+	while (m->mirrors_n > 0)
+		remove_mirror(m, m->mirrors_n - 1);
+	mem_free(m->mirrors);
+}
+
+void meta_put_mirrors(struct buf *b, const struct meta *m)
+{
+	for (uint32_t i = 0; i < m->mirrors_n; i++) {
+		mp_put_str(b, str_of(m->mirrors[i].name));
+		mp_put_int(b, m->mirrors[i].version);
+		mp_put_bytes(b, m->mirrors[i].definition);
+	}
+}
+
+bool meta_read_topic_mirror(struct mp_reader *r, struct meta_topic *t)
+{
+	free_bytes(t->mirror.record);
+	t->mirror = (struct topic_mirror){ MIRROR_TOPIC_NONE, { NULL, 0 } };
+	if (mp_end(r))
+		return true;
+	int64_t state = mp_int(r);
+	struct bytes record = mp_bin(r);
+
+	if (r->bad || record.len <= 0 || state < MIRROR_TOPIC_COPYING || state > MIRROR_TOPIC_PROMOTED)
+		return false;
+	t->mirror = (struct topic_mirror){ (enum mirror_topic_state)state, copy_bytes(record) };
+	return true;
+}
+
+void meta_put_mirror_topic(struct buf *b, const struct uuid *id, int32_t partitions, struct topic_mirror mirror)
+{
+	buf_init(b, TOPIC_VALUE_MAX);
+	if (mirror.state == MIRROR_TOPIC_NONE) {
+		meta_put_topic(b, id, partitions);
+		return;
+	}
+	mp_put_array(b, 5);
+	mp_put_int(b, META_FORMAT);
+	mp_put_bin(b, id->b, sizeof id->b);
+	mp_put_int(b, partitions);
+	mp_put_int(b, mirror.state);
+	mp_put_bytes(b, mirror.record);
+}
