@@ -42,6 +42,7 @@ src_broker_libhost_a_SOURCES += %D%/latency.h %D%/agent/readiness.c %D%/agent/re
 	%D%/agent/group_lag.h %D%/agent/log_sizes.c %D%/agent/log_sizes.h
 src_broker_libhost_a_SOURCES += %D%/storage/create.c %D%/storage/health.c %D%/storage/sync.c %D%/storage/journal.c \
 	%D%/storage/backlog.c %D%/storage/checkpoint.c %D%/limit.h
+src_broker_libhost_a_SOURCES += %D%/agent/mirror_metrics.c %D%/agent/mirror_metrics.h %D%/mirror_status.h
 HOST_LIBS = src/broker/libhost.a src/broker/libmirror.a src/broker/libtier.a $(TIER_FORMAT_LIBS) src/broker/libfetcher.a
 # The agent; links part, log, meta, client, ipc, wire, conf.
 noinst_LIBRARIES += src/broker/libagent.a
@@ -70,7 +71,7 @@ src_broker_libmirror_a_SOURCES = %D%/mirror/mirror.h %D%/mirror/process.c %D%/mi
 	%D%/mirror/definition.h %D%/mirror/source.c %D%/mirror/source.h %D%/mirror/copier.c %D%/mirror/copier.h \
 	%D%/mirror/link.c %D%/mirror/partition.c %D%/mirror/writer.c %D%/mirror/status.c %D%/mirror/task.c \
 	%D%/mirror/task.h %D%/mirror/topics.c %D%/mirror/survey.c %D%/mirror/acls.c %D%/mirror/offsets.c \
-	%D%/mirror/promotion.c %D%/mirror/coordinator.c %D%/mirror/describe.c %D%/mirror/request.c \
+	%D%/mirror/promotion.c %D%/mirror/manager.c %D%/mirror/describe.c %D%/mirror/request.c \
 	%D%/mirror/request.h %D%/mirror/admin.c
 sbin_PROGRAMS += moldau-broker
 moldau_broker_SOURCES = %D%/main.c

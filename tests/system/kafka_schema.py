@@ -49,9 +49,9 @@ def parse_field(words):
     return Field(words[0], kind, words[1][0] == "[", versions, default, after("tag") and int(after("tag")))
 
 
-def load_apis():
+def load_apis(paths):
     apis, side, fields = {}, {}, []
-    for path in glob.glob(SCHEMAS):
+    for path in paths:
         with open(path) as f:
             lines = [line.split("#")[0] for line in f]
         for line in filter(str.strip, lines):
@@ -71,7 +71,8 @@ def load_apis():
     return apis
 
 
-APIS = load_apis()
+APIS = load_apis(glob.glob(SCHEMAS))
+ALL_APIS = {**APIS, **load_apis(glob.glob(SCHEMAS.replace("kafka/*.wire", "mirror*.wire")))}  # with Moldau's own
 
 
 def varint(n):
@@ -190,12 +191,12 @@ class Connection:
         return self.receive(struct.unpack(">i", self.receive(4))[0])
 
     def send(self, api_name, version, values):
-        codec = Codec(APIS[api_name], "request", version)
-        header = struct.pack(">hhih", APIS[api_name].key, version, 7, len(self.client_id)) + self.client_id
+        codec = Codec(ALL_APIS[api_name], "request", version)
+        header = struct.pack(">hhih", ALL_APIS[api_name].key, version, 7, len(self.client_id)) + self.client_id
         self.send_frame(header + bytes(codec.flexible) + codec.encode(values))
 
     def call(self, api_name, version, **values):
-        codec = Codec(APIS[api_name], "response", version)
+        codec = Codec(ALL_APIS[api_name], "response", version)
         try:
             self.send(api_name, version, values)
             codec.data = self.receive_frame()

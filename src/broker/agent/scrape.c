@@ -7,6 +7,7 @@
 #include "broker/agent/agent.h"
 #include "broker/agent/group_lag.h"
 #include "broker/agent/metrics.h"
+#include "broker/agent/mirror_metrics.h"
 #include "broker/agent/prometheus.h"
 #include "broker/latency.h"
 #include "ipc/topic_traffic.h"
@@ -20,6 +21,7 @@ struct scrape {
 	struct scraper *scraper;
 	const struct image *image;	/* NULL: none is published yet */
 	bool by_topic, by_partition;
+	int others_awaited;		/* parts of the page that other processes have yet to supply */
 	struct buf page;
 	void (*on_page)(void *ctx, struct buf *page);
 	void *ctx;
@@ -226,6 +228,8 @@ static void finish_scrape(void *ctx)
 {
 	struct scrape *scrape = ctx;
 
+	if (--scrape->others_awaited > 0)
+		return;
 	scrape->scraper->running--;
 	scrape->on_page(scrape->ctx, &scrape->page);
 	buf_release(&scrape->page);
@@ -265,6 +269,8 @@ void scrape_start(struct scraper *scraper, const char *query, void (*on_page)(vo
 	if (env->role && scrape->by_topic)
 		telemetry_render(&((struct agent *)env->role)->telemetry, env->clock->mono_us(env->clock),
 				 &scrape->page);
+	scrape->others_awaited = 2;
+	mirror_metrics_render(env, image, &scrape->page, finish_scrape, scrape);
 	group_lag_render(env, image, scrape->by_partition, &scrape->page, finish_scrape, scrape);
 	env->image_unmap(env, image);
 }

@@ -158,7 +158,7 @@ static struct str find_group_conflict(const struct task_group *group)
 	       group->is_used_here ? STR("It has members in this cluster, or had.") : STR_NULL;
 }
 
-/* Once the definition is stored, the coordinator finishes what is left. */
+/* Once the definition is stored, the manager finishes what is left. */
 static void on_created(struct task *t)
 {
 	struct request *q = t->owner;

@@ -14,10 +14,9 @@
 
 #include "broker/mirror/mirror.h"
 #include "broker/mirror/source.h"
+#include "broker/mirror_status.h"
 #include "group/smap.h"
 #include "part/role.h"
-
-enum copy_state { COPY_STARTING, COPY_MIRRORING, COPY_WAITING, COPY_FAILED, COPY_STOPPING, COPY_STOPPED };
 
 enum mirror_failure {			/* for good; stored */
 	FAILURE_NONE,

@@ -1,8 +1,8 @@
 /*
  * mirror.h - the mirror process: copies other clusters' topics into this one. (Entry points are in role.h.)
  *
- * For each mirror it copies the partitions that this broker leads (copier.h). On one broker it also coordinates: it
- * follows the source's topics, settings, ACLs and offsets, and completes promotions (coordinator.c, task.h). It serves
+ * For each mirror it copies the partitions that this broker leads (copier.h). On one broker it also manages: it
+ * follows the source's topics, settings, ACLs and offsets, and completes promotions (manager.c, task.h). It serves
  * the requests of proto/mirror.wire. docs/internals/mirroring.md has the design and its invariants.
  */
 #ifndef BROKER_MIRROR_MIRROR_H
@@ -22,7 +22,7 @@ struct mirror {
 	struct mirror_process *process;
 	struct definition *definition;
 	struct copier *copier;
-	struct coordinator *coordinator;	/* NULL: another broker coordinates */
+	struct manager *manager;	/* NULL: another broker manages */
 	uint64_t image_gen;		/* that listed it last */
 	int64_t copied_bytes, lost_offsets;
 };
@@ -50,14 +50,14 @@ void mirror_refresh_image(struct mirror_process *p);
 void mirror_log(const struct mirror *m, int level, const char *message, const char *format, ...)
 	__attribute__((format(printf, 4, 5)));
 
-/* ---- coordinator.c ---- */
+/* ---- manager.c ---- */
 
-struct coordinator *coordinator_new(struct mirror *m);
+struct manager *manager_new(struct mirror *m);
 /* c may be NULL. */
-void coordinator_free(struct coordinator *c);
+void manager_free(struct manager *c);
 /* The image has changed, or the mirror's definition too. */
-void coordinator_follow_image(struct coordinator *c);
+void manager_follow_image(struct manager *c);
 /* The last MirrorReport; null if there is none yet. */
-struct bytes coordinator_report(const struct coordinator *c);
+struct bytes manager_report(const struct manager *c);
 
 #endif

@@ -86,7 +86,7 @@ static void close_unlisted_mirrors(struct mirror_process *p)
 			continue;
 		}
 		*at = m->next;
-		coordinator_free(m->coordinator);
+		manager_free(m->manager);
 		copier_free(m->copier);
 		definition_free(m->definition);
 		mem_free(m);
@@ -95,7 +95,7 @@ static void close_unlisted_mirrors(struct mirror_process *p)
 
 static void follow_image(struct mirror_process *p)
 {
-	bool coordinates = image_controller(p->image) == p->env->node_id;
+	bool manages = image_controller(p->image) == p->env->node_id;
 	struct image_mirror listed;
 
 	for (size_t cursor = 0; image_next_mirror(p->image, &cursor, &listed);) {
@@ -105,14 +105,14 @@ static void follow_image(struct mirror_process *p)
 			continue;
 		m->image_gen = p->image_gen;
 		copier_follow_image(m->copier);
-		if (!coordinates) {
-			coordinator_free(m->coordinator);
-			m->coordinator = NULL;
+		if (!manages) {
+			manager_free(m->manager);
+			m->manager = NULL;
 			continue;
 		}
-		if (!m->coordinator)
-			m->coordinator = coordinator_new(m);
-		coordinator_follow_image(m->coordinator);
+		if (!m->manager)
+			m->manager = manager_new(m);
+		manager_follow_image(m->manager);
 	}
 	close_unlisted_mirrors(p);
 }

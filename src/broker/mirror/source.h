@@ -5,6 +5,7 @@
 #include "broker/mirror/definition.h"
 #include "broker/role.h"
 #include "client/kafka_cluster.h"
+#include "wire/kafka_gen.h"
 
 struct source;
 

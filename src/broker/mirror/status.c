@@ -82,7 +82,7 @@ static bool describe_copier(const struct mirror *m, struct arena *arena, struct 
 {
 	*ret = (struct mirror_status_response_mirror){
 		.id = m->definition->stored.id, .name = str_of(m->definition->name),
-		.report = m->coordinator ? coordinator_report(m->coordinator) : BYTES_NULL,
+		.report = m->manager ? manager_report(m->manager) : BYTES_NULL,
 		.copied_bytes = m->copied_bytes, .lost_offsets = m->lost_offsets,
 		.topics = arena_array(arena, (size_t)m->copier->by_name.n + 1, sizeof *ret->topics) };
 	if (!ret->topics)

@@ -2,7 +2,7 @@
  * task.h - work on one mirror that takes several round trips, to its source and to this cluster's brokers.
  *
  * A task runs a list of steps. A step makes calls, and the next one runs when all of them have ended. The steps share
- * the task's tables of topics and groups. The coordinator's rounds and the administrators' requests are such lists.
+ * the task's tables of topics and groups. The manager's rounds and the administrators' requests are such lists.
  * Every step may run on two brokers at once, or be cut off: what it changes is conditional or idempotent.
  */
 #ifndef BROKER_MIRROR_TASK_H

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "auth/encoding.h"
 #include "base/assert.h"
 #include "control/replicators/replicator.h"
 #include "control/store/record.h"

@@ -1,5 +1,5 @@
 /*
- * coordinator.c - the two recurring tasks of a mirror, on the broker that clients know as the controller.
+ * manager.c - the two recurring tasks of a mirror, on the broker that clients know as the controller.
  *
  * The survey follows the source. The upkeep needs only this cluster, so that a source which is gone delays neither a
  * forced promotion nor a deletion: it makes stopped topics writable, and stores what the partitions' leaders found.
@@ -22,7 +22,7 @@
 #define REPORT_BYTES_MAX ((size_t)64 << 20)
 
 struct routine {
-	struct coordinator *coordinator;
+	struct manager *manager;
 	struct task *task;
 	task_step *const *steps;
 	struct loop_timer timer;
@@ -30,7 +30,7 @@ struct routine {
 	bool is_wanted_again;		/* something has changed while it ran */
 };
 
-struct coordinator {
+struct manager {
 	struct mirror *mirror;
 	int32_t version;		/* of the definition that the tasks have */
 	uint64_t states;		/* a sum over the topics, which changes with their states */
@@ -143,7 +143,7 @@ static void report_groups(struct task *t, struct mirror_report *report)
 }
 
 /* A survey that was cut short has not seen the conflicts and warnings, and a later one without detect_topics neither. */
-static void keep_findings(struct coordinator *c, struct task *t, struct mirror_report *report)
+static void keep_findings(struct manager *c, struct task *t, struct mirror_report *report)
 {
 	struct mirror_report last;
 
@@ -159,7 +159,7 @@ static void keep_findings(struct coordinator *c, struct task *t, struct mirror_r
 	}
 }
 
-static void write_report(struct coordinator *c, struct task *t)
+static void write_report(struct manager *c, struct task *t)
 {
 	struct mirror_report report = {
 		.last_error = t->message[0] ? str_of(t->message) : STR_NULL, .warnings = t->warnings,
@@ -191,7 +191,7 @@ static void write_report(struct coordinator *c, struct task *t)
 	c->has_failed = t->message[0] != 0;
 }
 
-struct bytes coordinator_report(const struct coordinator *c)
+struct bytes manager_report(const struct manager *c)
 {
 	bool is_surveyed = c->mirror->definition->stored.state <= MIRROR_PROMOTING;
 
@@ -202,7 +202,7 @@ struct bytes coordinator_report(const struct coordinator *c)
 
 static void set_timer(struct routine *r, uint64_t us)
 {
-	struct loop *loop = r->coordinator->mirror->process->env->loop;
+	struct loop *loop = r->manager->mirror->process->env->loop;
 
 	loop->calls->timer_set(loop, &r->timer, us);
 }
@@ -218,7 +218,7 @@ static bool has_topic_in_state(const struct task *t, enum mirror_topic_state sta
 static void on_task_done(struct task *t)
 {
 	struct routine *r = t->owner;
-	bool is_survey = r == &r->coordinator->survey;
+	bool is_survey = r == &r->manager->survey;
 	enum mirror_state state = (enum mirror_state)t->definition->stored.state;
 	bool is_urgent = is_survey ? state == MIRROR_PROMOTING || has_topic_in_state(t, MIRROR_TOPIC_PROMOTING) :
 				     state > MIRROR_PROMOTING || has_topic_in_state(t, MIRROR_TOPIC_STOPPING);
@@ -227,7 +227,7 @@ static void on_task_done(struct task *t)
 	uint64_t pause_us = is_urgent ? work_us : work_us * PERIOD_PER_WORK;
 
 	if (is_survey && t->error != MIRROR_STALE_DEFINITION)
-		write_report(r->coordinator, t);
+		write_report(r->manager, t);
 	/* Time that was spent waiting for a broker which is down is no sign of size. */
 	if (t->message[0] || t->lacks_offsets || !is_survey)
 		pause_us = t->message[0] && !is_urgent ? 0 : least_us;
@@ -255,7 +255,7 @@ static void run_soon(struct routine *r)
 
 static void stop_routine(struct routine *r)
 {
-	struct loop *loop = r->coordinator->mirror->process->env->loop;
+	struct loop *loop = r->manager->mirror->process->env->loop;
 
 	loop->calls->timer_stop(loop, &r->timer);
 	task_free(r->task);
@@ -264,9 +264,9 @@ static void stop_routine(struct routine *r)
 
 static void start_routine(struct routine *r, uint64_t after_us)
 {
-	const struct definition *d = r->coordinator->mirror->definition;
+	const struct definition *d = r->manager->mirror->definition;
 
-	r->task = task_new(r->coordinator->mirror->process, definition_open(str_of(d->name), d->version, d->encoded, NULL),
+	r->task = task_new(r->manager->mirror->process, definition_open(str_of(d->name), d->version, d->encoded, NULL),
 			   on_task_done, r);
 	set_timer(r, after_us);
 }
@@ -284,7 +284,7 @@ static uint64_t sum_states(const struct image *image)
 	return sum;
 }
 
-void coordinator_follow_image(struct coordinator *c)
+void manager_follow_image(struct manager *c)
 {
 	const struct definition *d = c->mirror->definition;
 	uint64_t states = sum_states(c->mirror->process->image);
@@ -304,18 +304,18 @@ void coordinator_follow_image(struct coordinator *c)
 	c->states = states;
 }
 
-struct coordinator *coordinator_new(struct mirror *m)
+struct manager *manager_new(struct mirror *m)
 {
-	struct coordinator *c = mem_alloc(sizeof *c);
+	struct manager *c = mem_alloc(sizeof *c);
 
-	*c = (struct coordinator){
+	*c = (struct manager){
 		.mirror = m, .version = -1,
-		.survey = { .coordinator = c, .steps = survey_steps, .timer = { .fire = on_timer, .user = &c->survey } },
-		.upkeep = { .coordinator = c, .steps = upkeep_steps, .timer = { .fire = on_timer, .user = &c->upkeep } } };
+		.survey = { .manager = c, .steps = survey_steps, .timer = { .fire = on_timer, .user = &c->survey } },
+		.upkeep = { .manager = c, .steps = upkeep_steps, .timer = { .fire = on_timer, .user = &c->upkeep } } };
 	return c;
 }
 
-void coordinator_free(struct coordinator *c)
+void manager_free(struct manager *c)
 {
 	if (!c)
 		return;

@@ -1,0 +1,89 @@
+/* mirror_metrics.c - see mirror_metrics.h. */
+#include "broker/agent/mirror_metrics.h"
+
+#include "base/mem.h"
+#include "broker/agent/prometheus.h"
+#include "broker/inter_broker.h"
+#include "broker/mirror_status.h"
+#include "wire/mirror_gen.h"
+
+#define CLIENT_ID "moldau-metrics"
+#define TIMEOUT_MS 1000
+#define RESPONSE_BYTES_MAX (100U << 20)
+
+enum series { LAG, PARTITIONS, FAILED, WAITING, BYTES, LOST, SERIES_N };
+
+static const struct {
+	const char *name, *type, *help;
+} families[SERIES_N] = {
+	{ "moldau_mirror_lag", "gauge", "Offsets that the source has and this broker's partitions lack, where known" },
+	{ "moldau_mirror_partitions", "gauge", "Read-only partitions that this broker leads" },
+	{ "moldau_mirror_failed_partitions", "gauge", "Of those, the ones that cannot be copied" },
+	{ "moldau_mirror_waiting_partitions", "gauge", "Of those, the ones that wait for the source, replicas or room" },
+	{ "moldau_mirror_bytes_total", "counter", "Bytes copied" },
+	{ "moldau_mirror_lost_offsets_total", "counter", "Offsets that the source deleted before they were copied" },
+};
+
+struct inquiry {
+	struct kafka_client *client;
+	struct buf *page;
+	void (*on_done)(void *ctx);
+	void *ctx;
+};
+
+static int64_t partition_value(const struct mirror_status_response_partition *p, enum series series)
+{
+	if (series == LAG)
+		return p->high_watermark >= 0 && p->source_end > p->high_watermark ? p->source_end - p->high_watermark : 0;
+	return series == PARTITIONS || p->state == (series == FAILED ? COPY_FAILED : COPY_WAITING);
+}
+
+static int64_t mirror_value(const struct mirror_status_response_mirror *m, enum series series)
+{
+	int64_t sum = 0;
+
+	if (series == BYTES || series == LOST)
+		return series == BYTES ? m->copied_bytes : m->lost_offsets;
+	for (int32_t i = 0; i < m->topics_n; i++)
+		for (int32_t k = 0; k < m->topics[i].partitions_n; k++)
+			if (__builtin_add_overflow(sum, partition_value(&m->topics[i].partitions[k], series), &sum))
+				return INT64_MAX;
+	return sum;
+}
+
+static void on_status(void *ctx, int err, const void *response)
+{
+	const struct mirror_status_response *status = response;
+	struct inquiry inquiry = *(struct inquiry *)ctx;
+
+	for (enum series series = 0; series < SERIES_N && err == OK; series++) {
+		prometheus_family(inquiry.page, families[series].name, families[series].type, families[series].help);
+		for (int32_t i = 0; i < status->mirrors_n; i++) {
+			prometheus_begin(inquiry.page, families[series].name);
+			prometheus_label(inquiry.page, "mirror", status->mirrors[i].name);
+			prometheus_end(inquiry.page, mirror_value(&status->mirrors[i], series));
+		}
+	}
+	kafka_client_free(inquiry.client);
+	mem_free(ctx);
+	inquiry.on_done(inquiry.ctx);
+}
+
+void mirror_metrics_render(struct role_env *env, const struct image *image, struct buf *page,
+			   void (*on_done)(void *ctx), void *ctx)
+{
+	static const struct mirror_status_request all;
+	struct image_mirror first;
+	size_t cursor = 0;
+	struct kafka_client *client = image_next_mirror(image, &cursor, &first) ?
+		inter_broker_client(env, image, env->node_id, CLIENT_ID, RESPONSE_BYTES_MAX) : NULL;
+
+	if (!client) {
+		on_done(ctx);
+		return;
+	}
+	struct inquiry *inquiry = mem_alloc(sizeof *inquiry);
+
+	*inquiry = (struct inquiry){ client, page, on_done, ctx };
+	kafka_client_send(client, KAFKA_MIRROR_STATUS, 0, &all, TIMEOUT_MS, on_status, inquiry);
+}

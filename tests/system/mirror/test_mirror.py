@@ -1,0 +1,245 @@
+"""Mirrors from one Moldau broker to another. The tests share the two clusters, and each has its own mirror."""
+import json
+
+import confluent_kafka
+import pytest
+
+import txnwire
+from cluster import free_port, wait_for
+from kafka_schema import Connection
+from replicated import ReplicatedCluster
+
+from .mirrors import (
+    EARLIEST,
+    LATEST,
+    POLICY_VIOLATION,
+    Mirror,
+    alter_setting,
+    batches,
+    commit,
+    committed,
+    delete_records,
+    fill,
+    list_offset,
+    produce,
+    read_committed,
+    setting,
+    source_config,
+    unique,
+    wait_committed,
+)
+
+SMALL = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1}
+VALUES = [b"%d" % i for i in range(10)]
+
+
+def serve(settings):
+    cluster = ReplicatedCluster(brokers=1, settings={**SMALL, **settings})
+    try:
+        yield cluster.start()
+        cluster.finish()
+    finally:
+        cluster.kill_all()
+
+
+@pytest.fixture(scope="module")
+def source():
+    yield from serve({"log.retention.hours": 1000})
+
+
+@pytest.fixture(scope="module")
+def target():
+    yield from serve({"log.retention.ms": 1000})
+
+
+@pytest.fixture
+def mirror(source, target):
+    """The source has a topic of the mirror's name, with ten records in partition 0."""
+    made = Mirror(target, unique("m"))
+    source.create_topic(made.name)
+    fill(source, made.name, VALUES)
+    yield made
+    made.command("delete", check=False)
+
+
+def test_records_are_copied_and_the_topic_is_writable_only_after_its_promotion(source, target, mirror):
+    topic = mirror.name
+    for codec in ("gzip", "snappy", "lz4", "zstd"):
+        fill(source, topic, [b"x" * 1000], **{"compression.type": codec, "enable.idempotence": True})
+    assert [t["name"] for t in mirror.create(source)["topics"]] == [topic]
+    mirror.wait_copied(topic, 14)
+    assert batches(target, topic) == batches(source, topic)
+    metrics = target.brokers[1].metrics()
+    assert metrics[f'moldau_mirror_lag{{mirror="{mirror.name}"}}'] == 0
+    assert metrics[f'moldau_mirror_bytes_total{{mirror="{mirror.name}"}}'] > 14 * 61
+
+    assert produce(target, topic, [b"early"])[0].code() == POLICY_VIOLATION
+    assert delete_records(target, topic, 5) == POLICY_VIOLATION
+    with txnwire.Connection(target.bootstrap, topic) as c:
+        producer = c.init()
+        assert c.add(producer, topic) == c.marker(producer, topic, False, 0) == POLICY_VIOLATION
+        grown = c.call("CreatePartitions", 3, topics=[{"name": topic, "count": 2, "assignments": None}])["results"][0]
+    assert grown["error_code"] == POLICY_VIOLATION and "read-only" in grown["error_message"]
+
+    fill(source, topic, [b"last"])
+    mirror.command("promote")
+    # The first producer of a cluster, as the source's were: its batches must not be taken for their retries.
+    fill(target, topic, VALUES, **{"enable.idempotence": True})
+    assert [value for _, _, value in read_committed(target, topic)][14:] == [b"last", *VALUES]
+    assert mirror.describe()["state"] == "promoted"
+
+
+def test_topics_partitions_and_effective_settings_follow(source, target, mirror):
+    later = f"{mirror.name}-later"
+    mirror.create(source)
+    assert setting(target, mirror.name, "retention.ms") == str(1000 * 3600000)
+    source.create_topic(later, configs={"cleanup.policy": "compact", "min.insync.replicas": 2, "durability": "all"})
+    alter_setting(source, mirror.name, "max.message.bytes", 5000000)
+    with Connection(source.bootstrap) as c:
+        c.call("CreatePartitions", 3, topics=[{"name": mirror.name, "count": 2, "assignments": None}])
+    fill(source, mirror.name, [b"x" * 3000000], partition=1, **{"message.max.bytes": 5000000})
+    mirror.wait_copied(mirror.name, 1, index=1)
+    mirror.wait_copied(later, 0)
+    wait_for("the setting follows", lambda: setting(target, mirror.name, "max.message.bytes") == "5000000")
+    assert [setting(target, later, name) for name in ("cleanup.policy", "min.insync.replicas", "durability")] == \
+        ["compact", "1", "quorum"]
+    assert delete_records(source, mirror.name, 4) == 0
+    wait_for("the log start follows", lambda: list_offset(target, mirror.name, EARLIEST) == 4)
+
+
+def test_offsets_are_copied_without_the_epoch_and_fit_the_log(source, target, mirror):
+    topic, emptied = mirror.name, f"{mirror.name}-emptied"
+    source.create_topic(emptied)
+    fill(source, emptied, VALUES)
+    assert delete_records(source, emptied, 10) == 0
+    commit(source, f"{topic}-lags", topic, 3, committed_leader_epoch=50, committed_metadata="mine")
+    commit(source, f"{topic}-ahead", topic, 25)
+    commit(source, f"{topic}-behind", emptied, 2)
+    commit(source, "not-selected", topic, 1)
+    assert [g["name"] for g in mirror.create(source)["groups"]] == [f"{topic}-{g}" for g in ("ahead", "behind", "lags")]
+    wait_committed(target, f"{topic}-ahead", topic, 10)
+    wait_committed(target, f"{topic}-behind", emptied, 10)
+    wait_committed(target, f"{topic}-lags", topic, 3)
+    found = committed(target, f"{topic}-lags", topic)
+    assert (found["committed_leader_epoch"], found["metadata"]) == (-1, "mine")
+    assert committed(target, "not-selected", topic)["committed_offset"] == -1
+    assert list_offset(target, emptied, LATEST) == 10
+    commit(source, f"{topic}-lags", topic, 1)
+    mirror.command("promote")
+    assert committed(target, f"{topic}-lags", topic)["committed_offset"] == 1
+
+
+def test_a_group_that_has_moved_is_not_rewound(source, target, mirror):
+    topic, member, assigned = mirror.name, f"{mirror.name}-member", f"{mirror.name}-assigned"
+    for group in (member, assigned):
+        commit(source, group, topic, 2)
+    mirror.create(source)
+    for group in (member, assigned):
+        wait_committed(target, group, topic, 2)
+    consumer = confluent_kafka.Consumer({"bootstrap.servers": target.bootstrap, "group.id": member,
+                                         "enable.auto.commit": False})
+    consumer.subscribe([topic])
+    assert consumer.poll(60).offset() == 2
+    consumer.close()
+    commit(target, assigned, topic, 7)
+    for group in (member, assigned):
+        commit(source, group, topic, 5)
+    mirror.command("promote", topic)
+    assert [committed(target, group, topic)["committed_offset"] for group in (member, assigned)] == [2, 7]
+    wait_for("they are shown as moved", lambda: [g["state"] for g in mirror.describe()["groups"]] == ["moved"] * 2)
+
+
+@pytest.mark.parametrize("ending", [["promote"], ["promote", "--force"], ["delete"], ["alter", "--topics", "other"]])
+def test_an_open_transaction_is_aborted_when_the_topic_becomes_writable(source, target, mirror, ending):
+    topic = mirror.name
+    with txnwire.Connection(source.bootstrap, topic) as c:
+        producer = c.init()
+        assert c.produce(12, producer, 0, topic, b"open") == 0
+    fill(source, topic, [b"behind it"])
+    mirror.create(source)
+    mirror.wait_copied(topic, 12)
+    assert list_offset(target, topic, LATEST, committed=True) == 10
+    mirror.command(*ending)
+    if ending[0] == "alter":
+        wait_for("it is writable", lambda: mirror.topic(topic)["state"] == "promoted")
+    fill(target, topic, [b"new"])
+    assert read_committed(target, topic)[10:] == [(11, None, b"behind it"), (13, None, b"new")]
+
+
+def test_starting_at_the_latest_offset_copies_no_history(source, target, mirror):
+    idle, busy, later = mirror.name, f"{mirror.name}-busy", f"{mirror.name}-later"
+    source.create_topic(busy)
+    with txnwire.Connection(source.bootstrap, busy) as c:
+        producer = c.init()
+        assert c.produce(12, producer, 0, busy, b"before") == 0
+        mirror.create(source, "--from-latest")
+        assert c.produce(12, producer, 1, busy, b"after") == 0
+        assert c.end(5, producer, True)[0] == 0
+    source.create_topic(later)
+    fill(source, later, VALUES)
+    for topic, end in ((idle, 10), (busy, 3), (later, 10)):
+        mirror.wait_copied(topic, end)
+    wait_for("the logs start there", lambda: [list_offset(target, t, EARLIEST) for t in (idle, busy)] == [10, 1])
+    assert read_committed(target, busy) == [(1, None, b"after")]
+    assert len(read_committed(target, later)) == 10
+
+
+def test_a_topic_of_the_same_name_is_left_alone_and_a_trial_changes_nothing(source, target, mirror):
+    other = f"{mirror.name}-other"
+    source.create_topic(other, partitions=3)
+    target.create_topic(mirror.name, configs={"retention.ms": -1})
+    fill(target, mirror.name, [b"ours"])
+    found = {t["name"]: t for t in mirror.create(source, "--dry-run")["topics"]}
+    assert "already" in found[mirror.name]["reason"] and found[other]["reason"] is None
+    assert found[other]["partitions"] == 3
+    assert mirror.command("describe", check=False).returncode == 1 and not target.partitions(other)
+    mirror.create(source)
+    conflicts = wait_for("the conflict is shown", lambda: mirror.describe()["conflicts"])
+    assert [c["name"] for c in conflicts] == [mirror.name]
+    fill(target, mirror.name, [b"still ours"])
+    assert [value for _, _, value in read_committed(target, mirror.name)] == [b"ours", b"still ours"]
+
+
+def test_a_topic_that_is_created_again_at_the_source_is_never_mixed_with_its_copy(source, target, mirror):
+    topic = mirror.name
+    mirror.create(source)
+    mirror.wait_copied(topic, 10)
+    source.moldau("topics", "delete", topic)
+    mirror.wait_failed(topic, "no longer has")
+    source.create_topic(topic)
+    fill(source, topic, [b"new"] * 15)
+    mirror.wait_failed(topic, "created again")
+    assert [value for _, _, value in read_committed(target, topic)] == VALUES
+    assert mirror.describe()["state"] == "failing"
+    assert target.brokers[1].metrics()[f'moldau_mirror_failed_partitions{{mirror="{mirror.name}"}}'] == 1
+    target.moldau("topics", "delete", topic)
+    mirror.wait_copied(topic, 15)
+    assert batches(target, topic) == batches(source, topic)
+
+
+def test_a_cluster_mirrors_itself_only_under_a_prefix(source, mirror):
+    own = Mirror(source, mirror.name)
+    config = source_config(source, {"bootstrap.servers": source.bootstrap})
+    refused = own.command("create", "--source-config", config, check=False)
+    assert refused.returncode == 1 and "this very cluster" in refused.stderr
+    own.create(source, "--prefix", f"{own.name}.")
+    own.wait_copied(f"{own.name}.{own.name}", 10)
+    own.command("promote")
+    assert [t["name"] for t in own.describe()["topics"]] == [f"{own.name}.{own.name}"]
+    own.command("delete")
+
+
+@pytest.mark.parametrize(("change", "error", "text"), [
+    ({"name": "a/b"}, 42, "letters"), ({"include_topics": ["("]}, 42, "regular expression"),
+    ({"topic_prefix": "a b"}, 42, "prefix"), ({"throttle": -2}, 42, "negative"),
+    ({"source_cluster_id": "another"}, 40, "instead of another"), ({"source": []}, 40, "bootstrap.servers"),
+    ({"source": [{"name": "ssl.truststore.location", "value": b"/etc/passwd"}]}, 40, "names a file"),
+    ({"source": [{"name": "bootstrap.servers", "value": b"127.0.0.1:%d" % free_port()}]}, 8, "cannot be reached"),
+])
+def test_a_bad_definition_is_refused_with_its_reason(source, target, change, error, text):
+    request = {"name": "refused", "source": [{"name": "bootstrap.servers", "value": source.bootstrap.encode()}],
+               "include_topics": [".*"], **change}
+    with Connection(target.bootstrap) as c:
+        response = c.call("CreateMirror", 0, **request)
+    assert response["error_code"] == error and text in response["error_message"]
+    assert "refused" not in json.dumps(json.loads(target.moldau("mirror", "list", "--output", "json").stdout))
