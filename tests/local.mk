@@ -18,6 +18,7 @@ include tests/fuzz/local.mk
 include tests/unit/settings.mk
 include tests/unit/control.mk
 include tests/unit/security.mk
+include tests/unit/store.mk
 include tests/system/local.mk
 include tests/fresh/local.mk
 include tests/interop/local.mk

@@ -1,0 +1,59 @@
+/* fuzz_s3.c - whatever S3, STS or a file holds, what is taken from it is fit for a request and for the log. */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "os/crypto/crypto_os.h"
+#include "store/s3_response.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
+
+static void check_request(const struct store_settings *settings, const struct s3_credentials *credentials,
+			  const char *continuation)
+{
+	const struct s3_call call = { .action = STORE_LIST, .key = "t/", .after = "", .continuation = continuation };
+	static struct s3_request request;
+
+	s3_request_build(crypto_os(), settings, credentials, 0, &call, &request);
+	must(store_is_credential(str_of(request.url)));
+	for (const char *const *header = request.headers; *header; header++)
+		must(!strpbrk(*header, "\r\n"));
+}
+
+static void check_listing(struct str text, char *continuation)
+{
+	struct store_entry entries[2];
+	struct store_list list = { .entries = entries, .cap = 2 };
+
+	if (!s3_parse_listing(text, "p/", "t/", "t/b", &list, continuation)) {
+		continuation[0] = 0;
+		return;
+	}
+	must(list.ret_n <= list.cap && (!list.ret_more || list.ret_n > 0 || continuation[0]));
+	for (uint32_t i = 0; i < list.ret_n; i++)
+		must(store_is_key(entries[i].key) && strncmp(entries[i].key, "t/", 2) == 0 &&
+		     strcmp(entries[i].key, i > 0 ? entries[i - 1].key : "t/b") > 0);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
+{
+	const struct str text = { n > 0 ? (const char *)p : "", (int32_t)n };
+	struct store_settings settings = { .prefix = "p/", .bucket = "b", .region = "r" };
+	char continuation[S3_CONTINUATION_BYTES], *url = mem_strdup(text.p, n);
+	struct s3_credentials credentials;
+	struct s3_failure failure;
+	uint64_t first, last;
+
+	s3_parse_failure(403, text, &failure);
+	must(failure.err < 0 && failure.err != E_NOENT);
+	for (const char *c = failure.text; *c; c++)
+		must(*c >= ' ' && *c <= '~');
+	(void)s3_parse_content_range(text, &first, &last);
+	check_listing(text, continuation);
+	if (!store_endpoint_parse(url, &settings.endpoint))
+		settings.endpoint = (struct store_endpoint){ .host = "host" };
+	must(!strpbrk(settings.endpoint.host, "/@?#"));
+	if (!s3_parse_assumed_role(text, &credentials) && s3_parse_credentials_file(text, &credentials))
+		credentials = (struct s3_credentials){ .key_id = "id", .secret = "secret" };
+	check_request(&settings, &credentials, continuation);
+	mem_free(url);
+	return 0;
+}
