@@ -54,6 +54,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} replicas on broker {{ $labels.broker }} of {{ $labels.cluster }} make no progress. Run moldau health."
+      - alert: MoldauTierUploadsBehind
+        expr: moldau_tier_upload_lag_seconds > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.broker }} of {{ $labels.cluster }} is behind with uploads, so its disk fills. See its log."
       - alert: MoldauProcessesRestarting
         expr: sum by (cluster, broker) (increase(moldau_process_restarts_total[15m])) > 3
         labels: {severity: warning}

@@ -35,3 +35,15 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: shop, consumergroup: slow, topic: t, severity: warning}
             exp_annotations: {summary: "Group slow keeps falling behind in t."}
+  - name: uploads that stand still alert, and a steady small lag does not
+    interval: 1m
+    input_series:
+      - {series: 'moldau_tier_upload_lag_seconds{cluster="shop", broker="1"}', values: 0+60x30}
+      - {series: 'moldau_tier_upload_lag_seconds{cluster="shop", broker="2"}', values: 40+0x30}
+    alert_rule_test:
+      - {eval_time: 18m, alertname: MoldauTierUploadsBehind, exp_alerts: []}
+      - eval_time: 25m
+        alertname: MoldauTierUploadsBehind
+        exp_alerts:
+          - exp_labels: {cluster: shop, broker: "1", severity: warning}
+            exp_annotations: {summary: "Broker 1 of shop is behind with uploads, so its disk fills. See its log."}

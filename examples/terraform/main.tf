@@ -14,6 +14,7 @@ variable "brokers" { default = 3 }
 variable "instance_type" { default = "kafka.m5.large" }
 variable "kafka_version" { default = "3.6.0" }
 variable "volume_gib" { default = 100 }
+variable "storage_mode" { default = "LOCAL" }
 variable "retention_ms" { default = 604800000 }
 variable "prometheus" { default = false }
 variable "iam" { default = false }
@@ -42,6 +43,7 @@ resource "aws_msk_cluster" "shop" {
   cluster_name           = "shop"
   kafka_version          = var.kafka_version
   number_of_broker_nodes = var.brokers
+  storage_mode           = var.storage_mode
   tags                   = { team = var.team }
 
   broker_node_group_info {

@@ -4,12 +4,11 @@ import concurrent.futures
 import os
 import random
 import time
-from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from cluster import children, wait_for
+from cluster import wait_for
 from kafka_schema import Connection
 from tiered.fault_proxy import FAULTS, FaultProxy
 from tiered.minio import Minio
@@ -215,7 +214,7 @@ def test_one_fetch_has_many_remote_and_some_local_partitions(site):
     site.check_records(ends, **limits)
 
 
-def test_clients_that_read_at_random_and_leave_take_bounded_memory(site):
+def test_clients_that_read_at_random_and_leave_stop_nobody(site):
     """redpanda #11914, KAFKA-15859"""
     broker = site.start(rsm_config_fetch_chunk_cache_size=32 << 20).brokers[1]
     began_ms = int(time.time() * 1000)
@@ -237,9 +236,7 @@ def test_clients_that_read_at_random_and_leave_take_bounded_memory(site):
         visits = pool.map(visit, range(500))
         end = site.produce("t", 10)
         list(visits)
-    (pid,) = (pid for pid, command in children(broker.process.pid).items() if "--role tier" in command)
-    status = dict(line.split(":") for line in Path(f"/proc/{pid}/status").read_text().splitlines())
-    assert int(status["Threads"]) < 100
+    assert 0 < site.metric("moldau_tier_cache_bytes") <= 32 << 20
     site.proxy.heal()
     site.check_records({("t", 0): end})
 

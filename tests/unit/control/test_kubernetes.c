@@ -8,6 +8,7 @@
 #include "control/kubernetes/manifests.h"
 #include "control/kubernetes/pod_status.h"
 #include "control/store/record.h"
+#include "control/tiered_storage.h"
 
 static struct kubernetes_options options = {
 	.installation = "one", .image = "moldau:1", .zone_label = "zone", .request_resources = true,
@@ -104,6 +105,30 @@ Test(kubernetes, a_broker_gets_its_zone_resources_claim_and_addresses)
 	cr_assert(has_argument(broker, "listeners=CLIENT_SECURE://:9094,REPLICATION://:9093"));
 	cr_assert(has_argument(broker, "advertised.listeners=CLIENT_SECURE://b:9094,REPLICATION://b:9093"));
 	cr_assert(has_argument(broker, "workers=4"));
+}
+
+Test(kubernetes, only_brokers_with_tiered_storage_get_its_settings_volume_and_account)
+{
+	struct node *broker = make_broker("demo", "a");
+
+	control.tiered_storage = tiered_storage_embedded("/shared");
+	options.tiered_volume = parse("{'secret': {'secretName': 's3'}}");
+	options.tiered_account = "tiered";
+	json_t *before = pod_spec_of(broker), *quorum = pod_spec_of(broker->cluster->nodes);
+
+	cr_assert(!record_get(before, "serviceAccountName") && json_array_size(record_get(before, "volumes")) == 3);
+	cr_assert_not(has_argument(broker, "remote.log.storage.system.enable=true"));
+	json_object_set_new(broker->cluster->record, "tieredStorage", json_string("DATA-DIR/tier"));
+	json_t *spec = pod_spec_of(broker), *container = json_array_get(record_get(spec, "containers"), 0);
+
+	cr_assert(has_argument(broker, "remote.log.storage.system.enable=true"));
+	cr_assert(has_argument(broker, "rsm.config.storage.root=/shared/tier"));
+	cr_assert_str_eq(record_text(spec, "serviceAccountName"), "tiered");
+	cr_assert(json_equal(json_array_get(record_get(spec, "volumes"), 3),
+			     parse("{'name': 'tiered-storage', 'secret': {'secretName': 's3'}}")));
+	cr_assert(json_equal(json_array_get(record_get(container, "volumeMounts"), 3),
+			     parse("{'name': 'tiered-storage', 'mountPath': '/etc/moldau/tiered-storage'}")));
+	cr_assert(json_equal(quorum, pod_spec_of(broker->cluster->nodes)));
 }
 
 Test(kubernetes, the_kubelet_expands_nothing_in_arguments)

@@ -29,13 +29,15 @@ Test(s3, the_published_example_is_signed_as_aws_signs_it)
 {
 	const struct store_settings settings = read_settings("rsm.config.storage.s3.bucket.name=examplebucket\n"
 		"rsm.config.storage.s3.endpoint.url=https://s3.amazonaws.com:443/");
-	const struct s3_credentials credentials = { .key_id = "id", .secret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY" };
+	const struct s3_credentials credentials = { .key_id = "id",
+						    .secret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY" };
 	struct s3_request request;
 
 	s3_request_build(crypto_os(), &settings, &credentials, 1369353600,
 			 &(struct s3_call){ .action = STORE_GET, .key = "test.txt", .len = 10 }, &request);
 	cr_assert_str_eq(request.url, "https://examplebucket.s3.amazonaws.com/test.txt");
-	cr_assert_not_null(strstr(request.headers[4], "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"));
+	cr_assert_not_null(strstr(request.headers[4],
+				  "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"));
 }
 
 Test(s3, the_bucket_goes_into_the_path_where_it_cannot_be_a_host_name)
@@ -46,12 +48,13 @@ Test(s3, the_bucket_goes_into_the_path_where_it_cannot_be_a_host_name)
 		{ "b", "http://10.0.0.1:9000", "10.0.0.1:9000" },
 		{ "b", "http://minio:80", "minio" },
 		{ "b", "https://[::1]:80", "[::1]:80" },
-		{ "b", "https://s3.example.com\nrsm.config.storage.s3.path.style.access.enabled=true", "s3.example.com" },
+		{ "b", "https://a.example\nrsm.config.storage.s3.path.style.access.enabled=true", "a.example" },
 	};
 	char text[300];
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		snprintf(text, sizeof text, "rsm.config.storage.s3.bucket.name=%s\nrsm.config.storage.s3.endpoint.url=%s",
+		snprintf(text, sizeof text,
+			 "rsm.config.storage.s3.bucket.name=%s\nrsm.config.storage.s3.endpoint.url=%s",
 			 rows[i][0], rows[i][1]);
 		const struct store_settings settings = read_settings(text);
 
@@ -114,15 +117,15 @@ Test(s3, a_listing_is_read_whole_or_not_at_all)
 
 		text_add(&page, PICK(&rng, "<ListBucketResult>", "<?xml?>\n<ListBucketResult\n xmlns=\"x\">"));
 		for (uint32_t i = 0; i < n; i++) {
-			text_add(&page, PICK(&rng, "", "\n ", "<Contents><Key>p/t/&lt;</Key><Size>0</Size></Contents>"));
+			text_add(&page, PICK(&rng, "", "\n", "<Contents><Key>p/t/&lt;</Key><Size>0</Size></Contents>"));
 			text_add(&page, "<Contents><Size>");
 			text_i64(&page, (int64_t)i << 33);
 			text_add(&page, PICK(&rng, "</Size><Key>p/t/", "</Size><KeyId>x</KeyId><Key>p/t/"));
 			text_i64(&page, i);
 			text_add(&page, "</Key></Contents>");
 		}
-		text_add(&page, more ? "<IsTruncated>true</IsTruncated><NextContinuationToken>a&amp;+=</NextContinuationToken>" :
-				       "<IsTruncated>false</IsTruncated>");
+		text_add(&page, more ? "<IsTruncated>true</IsTruncated>" : "<IsTruncated>false</IsTruncated>");
+		text_add(&page, more ? "<NextContinuationToken>a&amp;+=</NextContinuationToken>" : "");
 		text_add(&page, "</ListBucketResult>");
 		cr_assert(parse_listing(str_of(xml), "", &list, continuation), "%s", xml);
 		cr_assert(list.ret_n == n && list.ret_more == more);
@@ -151,15 +154,16 @@ Test(s3, a_credentials_file_is_read_however_it_is_laid_out)
 		const char *const pieces[] = {
 			PICK(&rng, "", "[default]", "[first]\naws_session_token=no\n[default]"), end,
 			PICK(&rng, "aws_access_key_id", " AWS_ACCESS_KEY_ID", "rsm.config.storage.aws.access.key.id"),
-			equals, "id", end, "region", equals, "any where", end, "aws_secret_access_key", equals, "s/+#;=",
+			equals, "id", end, "region", equals, "any where", end,
+			"aws_secret_access_key", equals, "s/+#;=",
 			PICK(&rng, "", "\n", "\n[default2]\naws_access_key_id=no"),
 		};
 
 		for (size_t i = 0; i < sizeof pieces / sizeof *pieces; i++)
 			text_add(&t, pieces[i]);
 		cr_assert_null(s3_parse_credentials_file(str_of(file), &found), "%s", file);
-		cr_assert(!strcmp(found.key_id, "id") && !strcmp(found.secret, "s/+#;=") && !found.session_token[0], "%s",
-			  file);
+		cr_assert(!strcmp(found.key_id, "id") && !strcmp(found.secret, "s/+#;=") && !found.session_token[0],
+			  "%s", file);
 	}
 }
 

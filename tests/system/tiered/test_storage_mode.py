@@ -1,0 +1,120 @@
+"""MSK's StorageMode, and what users see of a tiered topic."""
+
+import json
+import os
+import subprocess
+from pathlib import Path
+
+from cluster import BUILD, children, wait_for
+from control.test_control_operations import configure, refused, update
+from control_plane import ControlPlane, create_request, refusal
+from isolated import isolated
+from tiered.fault_proxy import FaultProxy
+from tiered.s3_mock import KEY_ID, SECRET, S3Mock, s3_settings, without_key
+from tiered.tiered_cluster import TOPIC_CONFIGS
+
+RECORDS = "".join(f"{n:0999}\n" for n in range(4000))
+TWO_BROKERS = {
+    "NumberOfBrokerNodes": 2,
+    "BrokerNodeGroupInfo": {"InstanceType": "kafka.m5.large", "ClientSubnets": ["a", "b"]},
+}
+
+
+def write_properties(path, settings):
+    Path(path).write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+    return path
+
+
+def processes_with_libcurl(cluster):
+    found = children(cluster.pid("broker-1")).items()
+    return [command.split()[2] for pid, command in found if "libcurl" in Path(f"/proc/{pid}/maps").read_text()]
+
+
+def fill_tiered_topic(cluster):
+    """Returns once its first records are only in the tier, and have been read from there."""
+    cluster.create_topic("t", 1, replication_factor=2, config={name: str(v) for name, v in TOPIC_CONFIGS.items()})
+    cluster.moldau("produce", "t", stdin=RECORDS)
+
+    def describe():
+        return json.loads(cluster.moldau("topics", "describe", "t", "--output", "json"))[0]["partitions"][0]
+
+    wait_for("the local log has lost its start", lambda: describe()["local_log_start"], 60)
+    assert describe()["tier_bytes"] > 0 and describe()["local_bytes"] < len(RECORDS)
+    assert "LOCAL-BYTES  TIER-BYTES  LOCAL-START" in cluster.moldau("topics", "describe", "t")
+    assert cluster.moldau("consume", "t", "--from-beginning", "--count", "4000") == RECORDS
+
+
+def delete(cluster):
+    cluster.plane.msk.delete_cluster(ClusterArn=cluster.arn)
+    wait_for("the cluster is gone", lambda: not cluster.plane.msk.list_clusters()["ClusterInfoList"], 60)
+
+
+@isolated
+def test_a_local_cluster_becomes_tiered_in_the_embedded_store():
+    with ControlPlane() as plane:
+        often = configure(plane, "often", "log.retention.check.interval.ms=200")
+        compact = configure(plane, "compact", "log.cleanup.policy=compact")
+        request = create_request("c", StorageMode="TIERED", ConfigurationInfo=compact)
+        assert refusal(plane.msk.create_cluster, **request)[::2] == (400, "storageMode")
+        cluster = plane.create("c", ConfigurationInfo=often, **TWO_BROKERS)
+        assert not any("--role tier" in command for command in children(cluster.pid("broker-1")).values())
+
+        update(cluster, "update_storage", StorageMode="TIERED")
+        assert cluster.info()["StorageMode"] == cluster.operations()[-1]["targetClusterInfo"]["storageMode"] == "TIERED"
+        assert refused(cluster, "update_storage", StorageMode="LOCAL")[2] == "storageMode"
+        assert refused(cluster, "update_cluster_configuration", ConfigurationInfo=compact)[2] == "configurationInfo"
+        assert "134217728" in cluster.moldau("configs", "describe", "--broker", "1", "--all")
+        fill_tiered_topic(cluster)
+        assert processes_with_libcurl(cluster) == []
+        delete(cluster)
+        assert os.listdir(f"{plane.dir}/tier") == [".incoming"]
+
+
+@isolated
+def test_a_cluster_is_created_in_a_bucket_and_takes_its_objects_along():
+    with S3Mock() as s3, FaultProxy(s3.port) as proxy:
+        keys = write_properties("keys", {"aws_access_key_id": KEY_ID, "aws_secret_access_key": SECRET})
+        settings = without_key(proxy.url, aws_credentials_file=os.path.abspath(keys)) | {"rsm.config.key.prefix": "p"}
+        s3.write("p/another-cluster/object", b"")
+        with ControlPlane("--tiered-storage", write_properties("tier.conf", settings)) as plane:
+            often = configure(plane, "often", "log.retention.check.interval.ms=200")
+            cluster = plane.create("c", StorageMode="TIERED", ConfigurationInfo=often, **TWO_BROKERS)
+            fill_tiered_topic(cluster)
+            assert processes_with_libcurl(cluster) == ["tier"] and len(s3.objects("p/")) > 2
+
+            plane.stop()
+            write_properties("tier.conf", settings | {"rsm.config.key.prefix": "moved"})
+            assert "keeps its tiered storage elsewhere" in plane_output(plane.command, 1)
+            write_properties("tier.conf", settings)
+            plane.start()
+
+            proxy.always["DELETE"] = "slow_down"
+            plane.msk.delete_cluster(ClusterArn=cluster.arn)
+            wait_for("the step says why it waits", lambda: "503 SlowDown" in json.dumps(cluster.operations()), 60)
+            proxy.heal()
+            prefix = next(key for key in s3.objects("p/") if key.endswith(".segment")).split("/")[1]
+            wait_for("the cluster is gone", lambda: not plane.msk.list_clusters()["ClusterInfoList"], 60)
+            assert list(s3.objects()) == ["p/another-cluster/object"]
+            s3.write(f"p/{prefix}/late", b"")
+            wait_for("a late upload is removed", lambda: len(s3.objects()) == 1, 120)
+
+
+def plane_output(command, status):
+    result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert result.returncode == status, result.stderr
+    return result.stdout + result.stderr
+
+
+def test_the_control_planes_file_is_checked(tmp_path):
+    def check(settings, status):
+        file = write_properties(tmp_path / "tier.conf", settings)
+        return plane_output([f"{BUILD}/moldau-control", "-n", "--data-dir", tmp_path, "--tiered-storage", file], status)
+
+    assert check({"rsm.config.storage.root": tmp_path}, 0) == "moldau-control: the settings are valid\n"
+    assert "Create or mount" in check({"rsm.config.storage.root": tmp_path / "missing"}, 0)
+    assert "absolute path" in check({"rsm.config.storage.root": "relative"}, 2)
+    assert "log.dirs is not one of" in check({"log.dirs": "/"}, 2)
+    assert "names no store" in check({}, 2)
+    with S3Mock() as s3:
+        refusal_text = check(s3_settings(s3.url), 2)
+    assert "use rsm.config.storage.aws.credentials.file" in refusal_text and SECRET not in refusal_text
