@@ -62,7 +62,7 @@ struct child {
 	struct loop_os *loop;
 	struct bell_port bell_port;
 	char name[32];
-	struct tls_os *tls;		/* agent: of its connections to the quorum; NULL: they are plain */
+	struct tls_os *tls;		/* of its connections to the quorum; NULL: none, or plain ones */
 	struct role_listener listeners[CONF_LISTENERS_MAX];
 	char names[CONF_LISTENERS_MAX][2][64];
 	struct peer_worker peers[PROC_WORKERS_MAX];
@@ -523,9 +523,9 @@ int run_child(struct host *h)
 	loop_os_signal(r->loop, SIGTERM, on_signal, r);
 	loop_os_signal(r->loop, SIGHUP, on_signal, r);
 	loop_os_signal(r->loop, SIGUSR1, on_signal, r);
+	if ((proc == PROC_AGENT || proc == PROC_TIER) && !open_tls(r))
+		return SUPER_DENIED;
 	if (r->run.env.proc == PROC_AGENT) {
-		if (!open_tls(r))
-			return SUPER_DENIED;
 		open_metrics(r);
 		agent_disk_start(&r->disk_watch, &r->run.env, disk_probe_os_new(h->log_dir));
 	}
