@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "client.h"
+#include "tiers.h"
 
 struct admin {
 	struct client client;		/* first member */
@@ -35,11 +36,13 @@ static void send_create(struct client *c)
 		{ STR("min.cleanable.dirty.ratio"), STR("0.01") },
 		{ STR("leader.replication.throttled.replicas"), STR("*") },
 		{ STR("follower.replication.throttled.replicas"), STR("*") },
+		{ STR_NULL, STR_NULL }, { STR_NULL, STR_NULL },	/* TIER_CONFIGS_MAX */
 	};
+	int32_t own = (int32_t)(sizeof configs / sizeof configs[0]) - TIER_CONFIGS_MAX;
 	struct create_topics_request_creatable_topic topic = {
 		.name = str_of(t->name), .num_partitions = t->partitions,
 		.replication_factor = (int16_t)t->replication_factor,
-		.configs = configs, .configs_n = sizeof configs / sizeof configs[0],
+		.configs = configs, .configs_n = own + tiers_topic_configs(t, configs + own),
 	};
 
 	client_send(c, KAFKA_CREATE_TOPICS,

@@ -13,7 +13,7 @@
 #include "base/conf.h"
 #include "base/mem.h"
 #include "log/log.h"
-#include "world.h"
+#include "tiers.h"
 
 #define TICK_US (50 * MS)
 #define NAME_BYTES 256
@@ -187,6 +187,7 @@ static void start_runner(void *arg)
 		.log = log_line, .hold = hold_descriptor, .receive_bytes = world.receive_bytes,
 	};
 	rng_init(&r->env.rng, rng_next(&world.sim.rng));
+	r->env.store = tiers_open_store(c);
 	r->calls = runner_role(c->proc);
 	r->shm = &c->shm.port;
 	r->table_path = TABLE_PATH;
@@ -483,7 +484,7 @@ static void init_child(struct broker *b, int i)
 
 void broker_init(struct broker *b, int32_t id, const char *settings)
 {
-	char text[800], err[CONF_ERR_BYTES];
+	char text[2200], err[CONF_ERR_BYTES];
 	int len = snprintf(text, sizeof text, "%snode.id=%d\nbroker.rack=zone%d\nlisteners=PLAINTEXT://b%d:9092\n",
 			   settings, id, id % 3, id);
 

@@ -26,6 +26,8 @@ static void send_fetch(struct client *c)
 
 	if (consumer->rewind)
 		consumer->position = c->partition->log_start;
+	else if (c->partition->topic->tiered && world.phase == PHASE_FAULTS && one_in(100))	/* into the store */
+		consumer->position -= random_below((uint32_t)consumer->position + 1);
 	consumer->rewind = false;
 	wire_init(&wire_fetch_request_fetch_partition, &partition);
 	partition.partition = c->partition->index;
@@ -78,6 +80,10 @@ static void on_fetched(struct client *c, const struct fetch_response *r)
 	if (c->partition->topic->transactional)
 		transactions_check_fetch(c->partition, data, consumer->position, next, c->name);
 	world.result->counters[C_consumed] += (uint64_t)(next - consumer->position);
+	const struct replica *replica = &world.brokers[c->broker - 1].replicas[c->partition - world.partitions];
+
+	if (consumer->position < replica->view.local_log_start)
+		world.result->counters[C_tiered_reads] += (uint64_t)(next - consumer->position);
 	if (next > consumer->position && c->broker != c->leader)
 		count(follower_reads);
 	if (next > consumer->position && next > consumer->read_until)

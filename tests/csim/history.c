@@ -69,7 +69,7 @@ static void check_gap(const struct partition *p, int64_t from, int64_t to, const
 	for (int64_t offset = from; offset < to; offset++) {
 		if (record_may_be_compacted(p, offset))
 			count(compacted_records);
-		else if (!p->topic->compacted || offset >= p->log_start)
+		else if (offset >= p->given_up_below && (!p->topic->compacted || offset >= p->log_start))
 			violation(invariant, "%s: %s continues at offset %lld instead of %lld", witness, p->name,
 				  (long long)to, (long long)offset);
 	}

@@ -11,7 +11,7 @@
 #include "log/log.h"
 #include "meta/image.h"
 #include "part/role.h"
-#include "world.h"
+#include "tiers.h"
 
 #define READ_BYTES (1U << 20)
 #define INTERNAL_REPLICAS 3		/* by default, of __consumer_offsets and __transaction_state */
@@ -176,8 +176,9 @@ static void inspect_replica(struct broker *b, struct partition *p, uint32_t slot
 		b->ever_synced[p - world.partitions] = v.durable;
 		trace(p->name, "b%d truncates from %lld to %lld", b->id, (long long)r->view.end, (long long)v.end);
 	}
-	if (!r->online || v.generation != r->view.generation || r->verified < v.log_start)
-		r->verified = v.log_start;
+	if (!r->online || v.generation != r->view.generation || r->verified < v.local_log_start)
+		r->verified = v.local_log_start;
+	tiers_check_replica(b, p, &v);
 	r->online = true;
 	r->view = v;
 	if (v.log_start > p->log_start)

@@ -6,7 +6,7 @@
 #include "controller/partition.h"
 #include "quorum/controller/service.h"
 #include "quorum/native/serve.h"
-#include "world.h"
+#include "tiers.h"
 
 #define CLUSTER_ID "AAAAAAAAAAAAAAAAAAAAAQ"
 
@@ -62,6 +62,7 @@ static void note_partition_changes(void)
 	char text[200];
 
 	topics_follow_quorum();
+	tiers_follow_quorum();
 	for (uint32_t i = 0; i < world.n_partitions; i++) {
 		const struct meta_part *now = quorum_partition(&world.partitions[i]);
 

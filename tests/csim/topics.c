@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "world.h"
+#include "tiers.h"
 
 #define INITIAL_PARTITIONS_MAX 2
 
@@ -58,6 +58,7 @@ void topic_choose(struct topic *t, uint32_t number)
 	t->large_records = one_in(6);
 	choose_replication(t, number);
 	choose_cleanup(t);
+	tiers_choose_topic(t);
 	trace("world", "topic %s: partitions=%d replicas=%d min.insync.replicas=%d durability=%d segment.ms=%d "
 	      "retention.ms=%d compact=%d delete.retention.ms=%d", t->name, t->partitions, t->replication_factor,
 	      t->min_isr, (int)t->durability, t->segment_ms, t->retention_ms, t->compacted, t->delete_retention_ms);

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "tiers.h"
 
 #define FAULTS_US ((world.has_outage ? 8 : 13) * SECONDS)
 #define PHASE_TIMEOUT_US (25 * SECONDS)	/* more than a downtime and a TCP timeout, less than a request timeout */
@@ -165,9 +166,9 @@ static void choose_brokers(void)
 		 MEMBERS_SETTINGS
 		 "auto.create.topics.enable=false\noffsets.topic.num.partitions=%d\n"
 		 "transaction.state.log.num.partitions=%d\nleader.imbalance.check.interval.seconds=%u\n"
-		 "log.roll.ms=1000\nlog.cleaner.backoff.ms=300\n",	/* __consumer_offsets is compacted */
+		 "log.roll.ms=1000\nlog.cleaner.backoff.ms=300\n%s",	/* __consumer_offsets is compacted */
 		 world.n_nodes == 1 ? "q0:1" : "q0:1,q1:1,q2:1", workers, session_ms, lag_ms, hang_ms,
-		 INTERNAL_PARTITIONS, INTERNAL_PARTITIONS, rebalance_s);
+		 INTERNAL_PARTITIONS, INTERNAL_PARTITIONS, rebalance_s, tiers_choose());
 	trace("world", "nodes=%u brokers=%u workers=%u session=%u lag=%u hang=%u", world.n_nodes, world.n_brokers,
 	      workers, session_ms, lag_ms, hang_ms);
 	for (uint32_t i = 0; i < world.n_brokers; i++)
@@ -251,7 +252,8 @@ static const char *phase_waits_for(void)
 		what = what ? what : members_unfinished();
 		what = what ? what : inspect_replicas_differ();
 		what = what ? what : inspect_leftovers();
-		return what ? what : consumers_unfinished();
+		what = what ? what : consumers_unfinished();
+		return what ? what : tiers_unfinished();
 	}
 	return NULL;
 }
@@ -275,6 +277,7 @@ static void check_progress(struct sim_event *e)
 	world.phase += world.phase == PHASE_SETUP && !world.has_outage ? 2 : 1;
 	world.phase_since_us = world.sim.now_us;
 	trace("world", "phase: %s", names[world.phase]);
+	tiers_on_phase();
 	if (world.phase == PHASE_OUTAGE)
 		outage_start();
 	else if (world.phase == PHASE_FAULTS)

@@ -9,6 +9,7 @@
  *   client.c     a Kafka connection that follows metadata;
  *                admin.c, producer.c, consumer.c, transactions.c, group.c and operator.c use it
  *   members.h    members of classic, consumer and share groups
+ *   tiers.h      tiered topics and the store
  *   topics.c     the topics of a seed      records.c   what their records hold, and what compaction may remove
  *   faults.c     which fault comes when   outage.c    one that lasts
  *   history.c    what is committed        inspect.c   compares each replica with it
@@ -73,6 +74,9 @@
 	X(reassignments, "reassignments ended") X(transactions, "transactions ended") \
 	X(assignments, "assignments changed") X(share_acknowledgements, "share records acknowledged") \
 	X(share_redeliveries, "share records delivered again") \
+	X(tier_uploads, "segments uploaded") X(tier_deletions, "objects deleted") X(tiers_deleted, "tiers turned off") \
+	X(tier_restarts, "replicas started at the tier's end") X(tiered_reads, "records read from the store") \
+	X(store_outages, "outages of the store") \
 	X(transactional_reads, "records read as read_committed")
 
 enum sim_counter {
@@ -175,6 +179,7 @@ struct topic {
 	int32_t delete_retention_ms;
 	bool compacted, deletes;	/* cleanup.policy */
 	bool purged, recreated;		/* the operator deletes its records; the topic itself */
+	bool tiered, tiered_later, tiering_changes;	/* the operator turns it on; also off, or stops the uploads */
 	bool large_records, transactional, created;
 };
 
@@ -186,6 +191,7 @@ struct partition {
 	int64_t committed, capacity;
 	int64_t log_start;		/* the highest that any replica had */
 	int64_t deleted_below;		/* the highest offset of any DeleteRecords request */
+	int64_t given_up_below;		/* the tier's end when the operator last turned tiering off */
 	int64_t key_end[KEYS_MAX];	/* after the last record of the key that consumers see; 0: there is none */
 	bool has_clients;
 	uint32_t next_sequence[PRODUCERS_EACH];

@@ -1,0 +1,248 @@
+/* tier_faults.c - which topics are tiered, what goes wrong with the store, and an operator who changes the tiering. */
+#include <stdio.h>
+
+#include "broker/tier/tier.h"
+#include "client.h"
+#include "tiers.h"
+
+#define RESOURCE_TOPIC 2
+#define CONFIG_SET 0
+#define TIMEOUT_US (2 * SECONDS)	/* of a request that the store never responds to */
+
+typedef struct incremental_alter_configs_request_alterable_config config_change;
+
+struct sim_store bucket;
+
+static struct {
+	bool has_store, has_outages, expiring;
+	struct sim_store_faults calm, stormy;
+	struct sim_event outage;
+	struct client operator;
+	struct loop_timer next;
+} tiers;
+
+/* ---- the store ---- */
+
+static uint32_t sometimes(uint32_t ppm)
+{
+	return one_in(2) ? 0 : one_in(2) ? ppm : ppm / 5;
+}
+
+static void toggle_outage(struct sim_event *e)
+{
+	bucket.faults.down = !bucket.faults.down;
+	trace("store", bucket.faults.down ? "FAULT: is down" : "is back");
+	world.result->counters[C_store_outages] += bucket.faults.down;
+	sim_at(&world.sim, e, random_between(10 * MS, bucket.faults.down && one_in(3) ? 6 * SECONDS : 3 * SECONDS));
+}
+
+static void choose_store_faults(void)
+{
+	struct sim_store_faults *f = &tiers.stormy;
+
+	bucket.faults.delay_us_max = one_in(3) ? 50 * MS : 2 * MS;
+	bucket.faults.timeout_us = TIMEOUT_US;
+	*f = tiers.calm = bucket.faults;
+	f->slow_ppm = sometimes(50000);
+	f->slow_us_max = f->late_us_max = 1500 * MS;
+	f->error_ppm = sometimes(150000);
+	f->lost_response_ppm = sometimes(100000);
+	f->late_ppm = sometimes(100000);
+	f->silent_ppm = sometimes(20000);
+	f->wrong_bytes_ppm = sometimes(100000);
+	f->short_list_ppm = sometimes(500000);
+	tiers.has_outages = one_in(3);
+	tiers.outage.run = toggle_outage;
+}
+
+struct store *tiers_open_store(struct child *c)
+{
+	if (c->proc != PROC_TIER)
+		return NULL;
+	return sim_store_port_init(mem_alloc(sizeof(struct sim_store_port)), &bucket, &c->process.host->loop,
+				   &c->process.disk.disk);
+}
+
+const char *tiers_choose(void)
+{
+	static char settings[300];
+
+	tiers.has_store = one_in(2);
+	if (!tiers.has_store)
+		return "";
+	sim_store_init(&bucket, &world.sim, &machine_memory);
+	tiers_watch_bucket();
+	choose_store_faults();
+	tier_manifest_segments = one_in(3) ? TIER_MANIFEST_SEGMENTS : (uint32_t)random_between(1, 5);
+	tier_run_bytes = 200U << random_below(8);
+	snprintf(settings, sizeof settings, "remote.log.storage.system.enable=true\nrsm.config.storage.root=/store\n"
+		 "remote.log.sweep.interval.ms=2000\nrsm.config.fetch.chunk.cache.size=%d\n"
+		 "follower.fetch.last.tiered.offset.enable=%s\n", one_in(2) ? 200000 : 50000000,
+		 one_in(4) ? "false" : "true");
+	return settings;
+}
+
+/* ---- topics ---- */
+
+void tiers_choose_topic(struct topic *t)
+{
+	t->tiered = tiers.has_store && !t->compacted && !one_in(5);
+	if (!t->tiered)
+		return;
+	t->tiered_later = one_in(4);
+	t->tiering_changes = one_in(4);
+	if (t->segment_ms < 0)
+		t->segment_ms = (int32_t)random_between(100, one_in(2) ? 500 : 2000);
+	trace("world", "topic %s is tiered: later=%d changes=%d", t->name, t->tiered_later, t->tiering_changes);
+}
+
+static config_change local_retention(void)
+{
+	static const config_change choices[] = {
+		{ STR("local.retention.bytes"), CONFIG_SET, STR("0") },
+		{ STR("local.retention.bytes"), CONFIG_SET, STR("2000") },
+		{ STR("local.retention.ms"), CONFIG_SET, STR("100") },
+	};
+
+	return choices[random_below(sizeof choices / sizeof *choices)];
+}
+
+int32_t tiers_topic_configs(const struct topic *t, struct create_topics_request_creatable_topic_config *ret)
+{
+	if (!t->tiered || t->tiered_later)
+		return 0;
+	config_change local = local_retention();
+
+	ret[0] = (struct create_topics_request_creatable_topic_config){ STR("remote.storage.enable"), STR("true") };
+	ret[1] = (struct create_topics_request_creatable_topic_config){ local.name, local.value };
+	return 2;
+}
+
+/* ---- the operator ---- */
+
+static void alter(const struct topic *t, config_change *changes, int32_t n)
+{
+	struct incremental_alter_configs_request_alter_configs_resource resource = {
+		RESOURCE_TOPIC, str_of(t->name), changes, n,
+	};
+
+	trace("tier.operator", "sets %.*s=%.*s of %s", changes->name.len, changes->name.p, changes->value.len,
+	      changes->value.p, t->name);
+	client_send(&tiers.operator, KAFKA_INCREMENTAL_ALTER_CONFIGS,
+		    &(struct incremental_alter_configs_request){ &resource, 1, false });
+}
+
+static void enable(const struct topic *t)
+{
+	config_change changes[] = { { STR("remote.storage.enable"), CONFIG_SET, STR("true") },
+				    { STR("remote.log.copy.disable"), CONFIG_SET, STR("false") }, local_retention() };
+
+	alter(t, changes, 3);
+}
+
+static void disable(const struct topic *t)
+{
+	config_change changes[] = { { STR("remote.storage.enable"), CONFIG_SET, STR("false") },
+				    { STR("remote.log.delete.on.disable"), CONFIG_SET, STR("true") } };
+
+	alter(t, changes, 2);
+}
+
+/* Also resets the local retention, which must not exceed the total one, nor differ while uploads are stopped. */
+static void set_with_default_local_retention(const struct topic *t, struct str name, struct str value)
+{
+	config_change changes[] = { { name, CONFIG_SET, value }, { STR("local.retention.ms"), CONFIG_SET, STR("-2") },
+				    { STR("local.retention.bytes"), CONFIG_SET, STR("-2") } };
+
+	alter(t, changes, 3);
+}
+
+static bool has_expiring_records(const struct topic *t)
+{
+	const char *retention = meta_conf_get(world.meta, "topics", str_of(t->name), "retention.bytes");
+
+	return retention && strcmp(retention, "0") == 0;
+}
+
+static void send_request(struct loop_timer *timer)
+{
+	const struct topic *t = &world.topics[random_below(world.n_topics)];
+	bool uploads = tiers_is_set(t, "remote.storage.enable") && !tiers_is_set(t, "remote.log.copy.disable");
+
+	client_set_timer(&tiers.operator, timer, random_between(0, tiers.expiring || one_in(2) ? 50 * MS : 3 * SECONDS));
+	if (!tiers.operator.ready || tiers.operator.sent != tiers.operator.received || !t->tiered)
+		return;
+	if (tiers.expiring && !has_expiring_records(t))
+		set_with_default_local_retention(t, STR("retention.bytes"), STR("0"));
+	else if (world.phase != PHASE_FAULTS || (uploads && !t->tiering_changes))
+		return;
+	else if (!uploads)
+		enable(t);
+	else if (one_in(2))
+		disable(t);
+	else
+		set_with_default_local_retention(t, STR("remote.log.copy.disable"), STR("true"));
+}
+
+static void on_response(struct client *c, int16_t key, const void *response)
+{
+	(void)key, (void)response;	/* what counts is what the quorum commits */
+	if (one_in(3))
+		client_reconnect(c);
+}
+
+static void on_ready(struct client *c)
+{
+	(void)c;
+}
+
+static void start_operator(void)
+{
+	static const struct client_calls calls = { .on_ready = on_ready, .on_response = on_response };
+
+	tiers.operator.calls = &calls;
+	snprintf(tiers.operator.name, sizeof tiers.operator.name, "tier.operator");
+	client_start(&tiers.operator, 0);
+	tiers.next.fire = send_request;
+	client_set_timer(&tiers.operator, &tiers.next, 0);
+}
+
+/* ---- phases ---- */
+
+void tiers_on_phase(void)
+{
+	if (!tiers.has_store)
+		return;
+	if (world.phase == PHASE_OUTAGE && tiers.has_outages) {	/* TIER-7: all clients must be served meanwhile */
+		trace("store", "FAULT: is down, and stays so");
+		bucket.faults.down = true;
+	} else if (world.phase == PHASE_FAULTS) {
+		bucket.faults = tiers.stormy;
+		if (tiers.has_outages)
+			sim_at(&world.sim, &tiers.outage, random_between(0, 4 * SECONDS));
+		start_operator();
+	} else if (world.phase == PHASE_RECOVERY) {
+		bucket.faults = tiers.calm;
+		sim_cancel(&world.sim, &tiers.outage);
+	}
+}
+
+const char *tiers_unfinished(void)
+{
+	static char what[STORE_KEY_BYTES + 40];
+	const char *unsettled = tiers.has_store && !tiers.expiring ? tiers_unsettled() : NULL;
+
+	if (!tiers.has_store || unsettled)
+		return unsettled;
+	if (!tiers.expiring && bucket.n > 0) {
+		trace("world", "all records of tiered topics expire");
+		world.phase_since_us = world.sim.now_us;
+		for (struct topic *t = world.topics; t < world.topics + world.n_topics; t++)
+			t->retention_ms = t->tiered ? 0 : t->retention_ms;
+	}
+	tiers.expiring = true;
+	if (bucket.n == 0)
+		return NULL;
+	snprintf(what, sizeof what, "the store still has %s", bucket.objects[0]->key);
+	return what;
+}
