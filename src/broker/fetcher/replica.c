@@ -8,6 +8,7 @@
 #include "wire/kafka_error.h"
 
 #define BACKOFF_MIN_US 2000
+#define TIER_BACKOFF_US 50000		/* doubled once: after a long wait, the tier's end may have left the leader too */
 
 struct appender {			/* batches of one response on their way into the log */
 	struct fetcher *f;
@@ -273,8 +274,10 @@ void replica_apply_response(struct fetcher *f, struct replica *r, const struct f
 		r->verified = false;
 		r->reported_durable = -1;
 		r->obstacle = PART_STALL_REFUSED;
-		if (data->error_code == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE)
+		if (data->error_code == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE) {
 			replica_ask_for_tier_end(f, r);
+			r->backoff_us = r->backoff_us < TIER_BACKOFF_US ? r->backoff_us : TIER_BACKOFF_US;
+		}
 		back_off(f, r);
 	} else if (data->diverging_epoch.end_offset >= 0) {
 		r->verified = false;

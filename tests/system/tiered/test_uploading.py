@@ -62,7 +62,7 @@ def test_the_size_limit_covers_both_tiers(cluster):
 
 def test_an_idle_partition_is_uploaded_and_expires(cluster):
     topic = TieredTopic(cluster, configs={"segment.ms": 300}).produce(3)
-    wait_for("the records leave the disk", lambda: topic.segments(topic.leader()) == [3] or topic.objects(".segment"))
+    wait_for("the upload", lambda: topic.offset(LAST_TIERED) == 2)
     topic.alter({"local.retention.ms": 1})
     wait_for("the records leave the disk", lambda: topic.offset(EARLIEST_LOCAL) == 3)
     topic.assert_whole()

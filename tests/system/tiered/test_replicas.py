@@ -1,0 +1,176 @@
+"""Tiered partitions when leaders change, replicas are new, and the quorum goes back."""
+import glob
+import os
+import shutil
+import struct
+import time
+
+from cluster import wait_for
+from kafka_schema import Connection, varint
+from txnwire import crc32c, first_error
+
+from tiered.tiered_cluster import SEGMENT_BYTES
+from tiered.tiered_topic import EARLIEST, LAST_TIERED, LATEST, PER_SEGMENT, TieredTopic, alter_configs, value
+
+SWEEPS = {"remote.log.sweep.interval.ms": 300}
+REPLICATED_BYTES = "moldau_partition_append_bytes_total"
+FOLLOWER_RATE = "follower.replication.throttled.rate"
+BROKER_RESOURCE, INVALID_CONFIG = 4, 40
+
+
+def produce_sequence(topic, producer_id, sequence, text):
+    """One idempotent batch. Returns its offset."""
+    record = b"\0\0\0\1" + varint(2 * len(text)) + text + b"\0"
+    now = int(time.time() * 1000)
+    covered = struct.pack(">hiqqqhii", 0, 0, now, now, producer_id, 0, sequence, 1) + varint(2 * len(record)) + record
+    batch = struct.pack(">qiibI", 0, len(covered) + 9, -1, 2, crc32c(covered)) + covered
+
+    def send():
+        with Connection(topic.leader().address) as connection:
+            response = connection.call("Produce", 9, transactional_id=None, acks=-1, timeout_ms=10000, topic_data=[
+                {"name": topic.name, "partition_data": [{"index": 0, "records": batch}]}])
+        return not first_error(response) and response["responses"][0]["partition_responses"]
+    return wait_for("an acknowledgement", send)[0]["base_offset"]
+
+
+def move(topic, replicas):
+    with Connection(topic.leader().address) as connection:
+        assert not first_error(connection.call("AlterPartitionReassignments", 0, timeout_ms=30000, topics=[
+            {"name": topic.name, "partitions": [{"partition_index": 0, "replicas": replicas}]}]))
+    wait_for("the reassignment", lambda: all(
+        (state := topic.cluster.partitions(topic.name, via)[0])["replicas"] == replicas and state["leader"] in replicas
+        for via in topic.cluster.serving()), 60)
+
+
+def test_new_replicas_copy_only_the_tail_and_know_the_producers(tiered):
+    cluster = tiered(brokers=3, settings=SWEEPS)
+    topic = TieredTopic(cluster, replicas=1, configs={"local.retention.bytes": -2})
+    assert produce_sequence(topic, 77, 0, value(0)) == 0
+    topic.end = 1
+    topic.produce(400).wait_uploaded()
+    second, third = (broker for broker in cluster.brokers.values() if broker is not topic.leader())
+
+    # The leader still has all on disk. The throttle keeps the replica from copying that before the store responds.
+    topic.alter({"follower.replication.throttled.replicas": "*"})
+    assert alter_configs(second, BROKER_RESOURCE, str(second.id), {FOLLOWER_RATE: 1_000_000})[0] == 0
+    move(topic, [topic.leader().id, second.id])
+    assert topic.segments(second)[0] > 400 - 2 * PER_SEGMENT and topic.segments(topic.leader())[0] == 0
+    topic.alter({"local.retention.bytes": 1})
+    topic.wait_offloaded([topic.leader(), second])
+    move(topic, [third.id])
+    assert third.metrics()[REPLICATED_BYTES] < 2 * SEGMENT_BYTES
+    assert produce_sequence(topic, 77, 0, value(0)) == 0    # a retry of a batch that this broker never had
+    assert topic.offset(LATEST) == topic.end
+    topic.produce(150).wait_offloaded().assert_whole()
+
+
+def test_leader_changes_and_restarts_keep_the_start_and_leave_no_overlap(tiered):
+    """KAFKA-20732, 16511, 16890, 15351 and 15352. The limit is just above the log's size."""
+    cluster = tiered(brokers=3, settings=SWEEPS)
+    topic = TieredTopic(cluster, configs={"retention.bytes": 500 * 20_200, "local.retention.bytes": 3 * SEGMENT_BYTES})
+    topic.produce(20)
+    for _ in range(4):
+        deposed = topic.leader()
+        deposed.stop()
+        topic.produce(30)
+        deposed.wipe()                                      # so it rolls its segments at other offsets
+        cluster.start().wait_in_sync(topic.name)
+        topic.produce(90).wait_uploaded()
+        assert topic.offset(EARLIEST) == 0
+    topic.assert_whole()
+    assert sum(map(os.path.getsize, topic.objects(".segment"))) < (topic.offset(LAST_TIERED) + 1) * 20_200 + 2**20
+
+    topic.delete_records(70)
+    wait_for("the oldest object goes", lambda: not any(f"/{0:016x}-" in path for path in topic.objects(".segment")))
+    for broker in cluster.brokers.values():
+        broker.kill()
+        shutil.rmtree(broker.run_dir)
+    cluster.start().wait_in_sync(topic.name)
+    topic.assert_whole(70)
+    topic.alter({"retention.ms": 1})
+    wait_for("all expires", lambda: topic.offset(EARLIEST) == topic.end and not topic.objects())
+
+
+def test_the_tier_wins_an_unclean_election(tiered):
+    """TIER-6, and without the store."""
+    cluster = tiered(brokers=2, settings=SWEEPS)
+    topic = TieredTopic(cluster, configs={"unclean.leader.election.enable": "true"}).produce(10)
+    leader = topic.leader()
+    stale = next(broker for broker in cluster.brokers.values() if broker is not leader)
+    stale.stop()
+    tier_end = topic.produce(200).wait_offloaded().offset(LAST_TIERED) + 1
+    leader.kill()
+    with cluster.store_away():
+        stale.start()
+        assert topic.offset(LATEST) == tier_end
+        topic.end = tier_end
+        topic.produce(5)
+    cluster.start().wait_in_sync(topic.name)
+    topic.produce(150).wait_offloaded(cluster.brokers.values()).assert_whole()
+
+
+def test_a_quorum_from_an_old_copy_finds_the_newer_objects(tiered):
+    """TIER-5: once from before the first upload, and once from a manifest that is gone."""
+    cluster = tiered(settings=SWEEPS)
+    node, broker = cluster.quorum.nodes[1], cluster.brokers[1]
+    topic = TieredTopic(cluster)
+
+    def while_stopped(action):
+        broker.stop()
+        node.stop()
+        action()
+        node.start()
+        broker.start()
+
+    def restore(copy):
+        shutil.rmtree(node.dir)
+        shutil.copytree(f"{cluster.dir}/{copy}", node.dir)
+
+    while_stopped(lambda: shutil.copytree(node.dir, f"{cluster.dir}/first"))
+    topic.produce(150).wait_offloaded()
+    while_stopped(lambda: shutil.copytree(node.dir, f"{cluster.dir}/second"))
+    for copy in ("second", "first"):
+        segments = topic.produce(150).wait_offloaded().objects(".segment")
+        while_stopped(lambda copy=copy: restore(copy))
+        topic.assert_whole()
+        assert topic.objects(".segment") == segments
+    assert broker.log().count("tier was rebuilt") == 2
+    topic.produce(150).wait_offloaded().assert_whole()
+
+
+def test_missing_segment_files_cost_no_tiered_record(tiered):
+    cluster = tiered(settings=SWEEPS)
+    topic = TieredTopic(cluster).produce(150).wait_offloaded()
+    broker, tier_end = topic.leader(), topic.offset(LAST_TIERED) + 1
+    topic.alter({"remote.log.copy.disable": "true", "local.retention.bytes": -2})
+    topic.produce(200)
+    broker.stop()
+    bases = topic.segments(broker)
+    for path in (path for base in bases[:-2] for path in glob.glob(f"{broker.log_dir}/{topic.name}-0/{base:020}.*")):
+        os.unlink(path)
+    broker.start()
+    assert [offset for offset, _ in topic.read(0)] == [*range(tier_end), *range(bases[-2], topic.end)]
+    wait_for("the log line", lambda: "records are neither on the leader nor in the store" in broker.log())
+
+
+def test_a_broker_without_a_store_blocks_enabling_and_loses_nothing(tiered):
+    cluster = tiered(brokers=2, settings=SWEEPS)
+    topic = TieredTopic(cluster).produce(200).wait_offloaded(cluster.brokers.values())
+    able = topic.leader()
+    unable = next(broker for broker in cluster.brokers.values() if broker is not able)
+    unable.stop()
+    unable.settings["remote.log.storage.system.enable"] = "false"
+    cluster.start().wait_in_sync(topic.name)
+    with Connection(able.address) as connection:
+        refusal = connection.call("CreateTopics", 7, timeout_ms=10000, topics=[
+            {"name": "new", "num_partitions": 1, "replication_factor": 1,
+             "configs": [{"name": "remote.storage.enable", "value": "true"}]}])["topics"][0]
+    assert refusal["error_code"] == INVALID_CONFIG and f"Broker {unable.id} has no store" in refusal["error_message"]
+
+    able.stop()
+    topic.produce(150)
+    assert topic.offset(EARLIEST) == 0
+    assert unable.metrics()["moldau_tier_partitions_without_store"] == 1
+    cluster.start().wait_in_sync(topic.name)
+    unable.stop()
+    topic.wait_offloaded().assert_whole()
