@@ -263,7 +263,10 @@ struct part_record {
 	/* Storage process: the producer snapshot that is written and has no name yet: its end offset, 0: there is none,
 	 * and the truncation generation of the log that it is of. */
 	_Atomic uint64_t snapshot_end, snapshot_generation;
-	uint8_t pad2[16];
+	/* By the tier process: this broker's store has the records below this offset; 1: it lacks the manifest. */
+	_Atomic int64_t tier_confirmed_end;
+	_Atomic uint32_t tier_unreachable;
+	uint8_t pad2[4];
 };
 _Static_assert(sizeof(struct part_record) == 1024, "layout 9");
 _Static_assert(offsetof(struct part_record, lock) == 48, "layout 9");

@@ -160,7 +160,27 @@ int part_follow_from_tier(struct part_table *t, uint32_t slot, int32_t leader_ep
 	return err;
 }
 
-/* ---- the tail ---- */
+/* ---- the tier process ---- */
+
+bool part_confirm_tier(struct part_table *t, uint32_t slot, int64_t end)
+{
+	struct part_record *r = part_record(t, slot);
+
+	return r && atomic_load(&r->tier_confirmed_end) != end && atomic_exchange(&r->tier_confirmed_end, end) < end;
+}
+
+void part_set_tier_unreachable(struct part_table *t, uint32_t slot, bool unreachable)
+{
+	if (part_tier_is_unreachable(t, slot) != unreachable)
+		atomic_store(&part_record(t, slot)->tier_unreachable, unreachable);
+}
+
+bool part_tier_is_unreachable(struct part_table *t, uint32_t slot)
+{
+	struct part_record *r = part_record(t, slot);
+
+	return r && atomic_load(&r->tier_unreachable) != 0;
+}
 
 /* Where the batch that holds the offset begins in its segment; `unknown` if the page cache does not tell. */
 static uint64_t find_position(struct part_table *t, uint32_t slot, const struct part_view *view, int64_t offset,
@@ -239,5 +259,6 @@ uint64_t part_tier_stamp(struct part_table *t, uint32_t slot)
 	if (!r || !atomic_load(&r->tiered))
 		return 0;
 	part_peek(r, &pub, &commit);
-	return 1 + (uint64_t)atomic_load(&r->tier_end) + atomic_load(&r->log_start) + part_replay_start(r, &pub);
+	return 1 + (uint64_t)atomic_load(&r->tier_end) + (uint64_t)atomic_load(&r->tier_confirmed_end) +
+	       atomic_load(&r->log_start) + part_replay_start(r, &pub);
 }

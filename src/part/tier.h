@@ -40,13 +40,19 @@ struct part_seed {			/* what a log knows of the records before `end` */
 };
 
 /*
- * Empties a follower whose log ends below the tier's end, so that it goes on from there. The slot is OPENING afterwards,
- * as after part_follow_truncate(). E_RANGE: the log reaches that far. E_NOSPC.
+ * Empties a follower whose log ends below the tier's end, so that it goes on from there. The slot is OPENING
+ * afterwards, as after part_follow_truncate(). E_RANGE: the log reaches that far. E_NOSPC.
  */
 int part_follow_from_tier(struct part_table *t, uint32_t slot, int32_t leader_epoch, const struct part_tier *tier,
 			  const struct part_seed *seed) MUST_CHECK;
 
-/* ---- the leader's tier process ---- */
+/* ---- the tier process ---- */
+
+/* Local retention may remove what lies below `end`: this broker can read it from its store. True: that is news. */
+bool part_confirm_tier(struct part_table *t, uint32_t slot, int64_t end);
+/* For display only. */
+void part_set_tier_unreachable(struct part_table *t, uint32_t slot, bool unreachable);
+bool part_tier_is_unreachable(struct part_table *t, uint32_t slot);
 
 struct part_tail {			/* the local log from an offset on */
 	int64_t first_end;		/* of the closed segment that holds the offset; -1: the active one does */

@@ -275,7 +275,7 @@ size_t batch_builder_bytes(const struct batch_builder *b);
 int batch_builder_finish(struct batch_builder *b, const struct batch_stamp *s,
 			 struct batch_port *port, const uint8_t **ret, size_t *ret_len) MUST_CHECK;
 
-/* A batch without records that stands for `offsets` missing offsets, as Kafka's cleaner leaves them. Clients skip it. */
+/* A batch without records that stands for `offsets` missing offsets, as Kafka's cleaner leaves them. */
 void batch_make_gap(uint8_t ret[BATCH_HEAD], int64_t base_offset, int32_t offsets, int32_t leader_epoch);
 
 /* ---- control batches ----------------------------------------------------------------------- */

@@ -90,8 +90,8 @@ static struct walk walk_tier(const struct partition *p, const struct meta_tier *
 	}
 	visit_segments(&w, &m, m.start);
 	if (w.next != node->end || w.bytes != node->bytes)
-		violation("TIER-2", "the segments of %s end at %lld with %llu bytes; its node says %lld and %llu", p->name,
-			  (long long)w.next, (unsigned long long)w.bytes, (long long)node->end,
+		violation("TIER-2", "the segments of %s end at %lld with %llu bytes; its node says %lld and %llu",
+			  p->name, (long long)w.next, (unsigned long long)w.bytes, (long long)node->end,
 			  (unsigned long long)node->bytes);
 	if (ret_last)
 		*ret_last = m.segments[m.segments_n - 1];
@@ -150,8 +150,8 @@ static void check_commit(struct partition *p, const struct meta_tier *was, const
 		violation("TIER-2", "the tier of %s goes back from %lld-%lld to %lld-%lld", p->name,
 			  (long long)was->start, (long long)was->end, (long long)node->start, (long long)node->end);
 	if (node->start > p->deleted_below && p->topic->retention_ms < 0)
-		violation("TIER-4", "the tier of %s starts at offset %lld, but the topic has no retention limit", p->name,
-			  (long long)node->start);
+		violation("TIER-4", "the tier of %s starts at offset %lld, but the topic has no retention limit",
+			  p->name, (long long)node->start);
 	if (walk_tier(p, node, NULL, &last).objects > 0 && node->end > was->end)
 		check_new_segment(p, &last);
 	if (node->start > p->log_start)

@@ -169,7 +169,8 @@ static void send_request(struct loop_timer *timer)
 	const struct topic *t = &world.topics[random_below(world.n_topics)];
 	bool uploads = tiers_is_set(t, "remote.storage.enable") && !tiers_is_set(t, "remote.log.copy.disable");
 
-	client_set_timer(&tiers.operator, timer, random_between(0, tiers.expiring || one_in(2) ? 50 * MS : 3 * SECONDS));
+	client_set_timer(&tiers.operator, timer,
+			 random_between(0, tiers.expiring || one_in(2) ? 50 * MS : 3 * SECONDS));
 	if (!tiers.operator.ready || tiers.operator.sent != tiers.operator.received || !t->tiered)
 		return;
 	if (tiers.expiring && !has_expiring_records(t))

@@ -1,11 +1,12 @@
 /*
- * fuzz_tier.c - footers, manifests, keys and batches of tiered storage. The input gets a right trailer, so that its
- * body is read. What decodes must encode to something that decodes the same, and must be safe to use.
+ * fuzz_tier.c - catalog nodes, footers, manifests, keys and batches of tiered storage. The input gets a right trailer,
+ * so that its body is read. What decodes must be safe to use, and encode to something that decodes the same.
  */
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "meta/tiers.h"
 #include "tier/builder.h"
 #include "tier/envelope.h"
 
@@ -62,12 +63,28 @@ static void use_manifest(const uint8_t *p, size_t n, struct buf *out)
 	tier_manifest_release(&m);
 }
 
+static void use_catalog_node(const uint8_t *p, size_t n)
+{
+	const struct uuid id = { { 1 } };
+	struct meta *m = meta_open();
+	char room[META_PATH_MAX];
+
+	for (int32_t partition = -1; partition <= 0; partition++) {
+		struct meta_change c = { .path = meta_tier_path(&id, partition, room), .value = { p, (int32_t)n } };
+
+		if (meta_apply(m, &c) == OK && partition == 0)
+			must(meta_tier(m, &id, 0)->start <= meta_tier(m, &id, 0)->end);
+	}
+	meta_free(m);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	struct tier_key key;
 	struct buf out;
 
 	(void)tier_key_parse(&(struct uuid){ { 0 } }, (struct str){ (const char *)p, (int32_t)n }, &key);
+	use_catalog_node(p, n);
 	build(NULL, p, n);
 	if (n < TIER_TRAILER_BYTES)
 		return 0;

@@ -657,7 +657,7 @@ static void slot_used_before(struct rig *g)
 
 static void expires(struct rig *g, struct proc *p)
 {
-	struct part_retention keep = { -1, -1, false };
+	struct part_retention keep = { .retention_ms = -1, .retention_bytes = -1, .del = false };
 	uint64_t bytes, wake;
 
 	(void)!part_retain(enter(g, p), g->slot, &g->conf, &keep, 2000 + g->conf.max_producer_age_ms, on_garbage, NULL,

@@ -273,3 +273,11 @@ tests_unit_test_import_tap_SOURCES = %D%/quorum/test_import.c
 tests_unit_test_import_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_import_tap_LDADD = src/coord/libcoord.a src/wire/libwire.a $(BASE_LIBS) $(CRITERION_LIBS)
 endif
+check_PROGRAMS += tests/unit/test_tiering.tap tests/unit/test_tiered_log.tap
+TESTS += tests/unit/test_tiering.tap tests/unit/test_tiered_log.tap
+tests_unit_test_tiering_tap_SOURCES = %D%/meta/test_tiering.c %D%/meta_bed.h
+tests_unit_test_tiering_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_tiering_tap_LDADD = $(META_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
+tests_unit_test_tiered_log_tap_SOURCES = %D%/part/test_tiered_log.c %D%/partworld.h %D%/memdisk.h %D%/testbatch.h
+tests_unit_test_tiered_log_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_tiered_log_tap_LDADD = $(PART_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)

@@ -78,8 +78,8 @@ static bool continues_tier(struct agent *a, const struct meta_topic *t, int32_t 
 	text_i64(&d, idx);
 	text_add(&d, " offset=");
 	text_i64(&d, tier.end);
-	agent_log(a, LOG_WARN, "the new leader lacks records that are in the store: its log restarts after them", detail,
-		  NULL);
+	agent_log(a, LOG_WARN, "the new leader lacks records that are in the store: its log restarts after them",
+		  detail, NULL);
 	return false;
 }
 

@@ -166,7 +166,7 @@ static void render_tiers(struct scrape *scrape)
 {
 	struct role_env *env = scrape->scraper->env;
 	struct buf *page = &scrape->page;
-	int64_t now_ms = env->clock->wall_ms(env->clock), oldest_ms = now_ms, bytes = 0, partitions = 0;
+	int64_t now_ms = env->clock->wall_ms(env->clock), oldest_ms = now_ms, bytes = 0, partitions = 0, cut_off = 0;
 	struct image_topic topic;
 	struct image_part part;
 	struct part_view view;
@@ -176,6 +176,8 @@ static void render_tiers(struct scrape *scrape)
 	for (uint32_t i = 0; i < image_topics(scrape->image); i++) {
 		image_topic_at(scrape->image, i, &topic);
 		for (int32_t p = 0; topic.conf.tiered && image_part(scrape->image, &topic, p, &part); p++) {
+			cut_off += part.slot != PART_SLOT_NONE &&
+				   (!conf_has_store(env->conf) || part_tier_is_unreachable(env->table, part.slot));
 			if (part.leader != env->node_id || part_view(env->table, part.slot, &topic.id, &view) != OK)
 				continue;
 			int64_t since_ms = part_get_upload_wait(env->table, part.slot);
@@ -192,11 +194,11 @@ static void render_tiers(struct scrape *scrape)
 		}
 	}
 	render_gauge(page, "moldau_tier_partitions", "Tiered partitions that this broker leads", partitions);
-	render_gauge(page, "moldau_tier_partitions_without_store", "The same if this broker has no store",
-		     conf_has_store(env->conf) ? 0 : partitions);
 	render_gauge(page, "moldau_tier_bytes", "Bytes that they have in the store", bytes);
 	render_gauge(page, "moldau_tier_upload_lag_seconds", "How long their oldest segment has waited for its upload",
 		     (now_ms - oldest_ms) / 1000);
+	render_gauge(page, "moldau_tier_partitions_without_store",
+		     "Tiered replicas here, if this broker has no store or not the one with their objects", cut_off);
 }
 
 static void render_cluster_state(struct role_env *env, const struct image *image, struct buf *page)

@@ -8,7 +8,7 @@
 #include "wire/kafka_error.h"
 
 #define BACKOFF_MIN_US 2000
-#define TIER_BACKOFF_US 50000		/* doubled once: after a long wait, the tier's end may have left the leader too */
+#define TIER_BACKOFF_US 50000		/* after a long wait, the tier's end may have left the leader too */
 
 struct appender {			/* batches of one response on their way into the log */
 	struct fetcher *f;
@@ -116,7 +116,8 @@ void replica_ask_for_tier_end(struct fetcher *f, const struct replica *r)
 		bell_mark(f->env->bells, PROC_TIER, r->slot);
 	else
 		replica_log(f, r, 3, "a replica is behind the tiered records, and this broker has no store", " epoch=",
-			    r->leader_epoch, "Give it remote.log.storage.system.enable=true and the store of the others.");
+			    r->leader_epoch,
+			    "Give it remote.log.storage.system.enable=true and the store of the others.");
 }
 
 /* ---- appending ---- */

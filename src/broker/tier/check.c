@@ -56,6 +56,7 @@ static void keep_node(struct tier_job *job)
 static void adopt_manifest(struct tier_job *job)
 {
 	const struct check *c = (struct check *)job;
+	const struct tier_manifest *m = &job->manifest;
 	const struct tier_footer *f = job->other.footer;
 	int32_t last_epoch = f->epochs_n > 0 ? f->epochs[f->epochs_n - 1].epoch : -1;
 	struct part_epoch_end own = { last_epoch, job->view.end };
@@ -66,14 +67,14 @@ static void adopt_manifest(struct tier_job *job)
 	} else if (own.epoch == last_epoch && own.end_offset >= f->end) {
 		job->proposal.sequence = c->next_sequence;
 		job->proposal.last_epoch = last_epoch;
-		tier_job_propose_manifest(job, &job->manifest, job->manifest.older_n == 0 ? job->manifest.segments : NULL);
+		tier_job_propose_manifest(job, m, m->older_n == 0 ? m->segments : NULL);
 		tier_job_commit(job, report_rebuild);
 	} else if (!is_catalog_behind(c)) {
 		pass(job);
 	} else {
 		tier_job_fail(job, E_FOREIGN, "the store has newer records than the quorum and the leader know",
-			      "Another copy of this cluster may use the same store. To give those records up, remove the "
-			      "partition's objects, and turn remote.storage.enable off and on.");
+			      "Another copy of this cluster may use the same store. To give those records up, "
+			      "remove the partition's objects, and turn remote.storage.enable off and on.");
 	}
 }
 

@@ -92,7 +92,7 @@ static struct str path_of(const char *folder, const struct tier_job *job, bool p
 
 static void ignore_result(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
 {
-	(void)ctx, (void)err, (void)zxid, (void)v, (void)n;	/* the batch that follows fails if a parent is missing */
+	(void)ctx, (void)err, (void)zxid, (void)v, (void)n;	/* without a parent, the next batch fails */
 }
 
 static void create_parents(struct tier_job *job)

@@ -90,7 +90,8 @@ static void load_oldest_list(struct tier_job *job)
 
 	tier_manifest_copy(m, job->current.manifest);
 	/* So DeleteRecords gets past a manifest that the store has lost. */
-	while (m->older_n > 0 && m->older[0].end <= job->node.start && tier_manifest_drop(m, m->older[0].end, NULL) == OK)
+	while (m->older_n > 0 && m->older[0].end <= job->node.start &&
+	       tier_manifest_drop(m, m->older[0].end, NULL) == OK)
 		e->leaves_orphans = true;
 	if (m->older_n > 0)
 		tier_job_load_manifest(job, &job->other, m->older[0].name, m->older[0].meta_bytes, drop_segments);

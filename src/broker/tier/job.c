@@ -218,6 +218,13 @@ void tier_job_put(struct tier_job *job, enum tier_kind kind, struct tier_name na
 	submit(job, next);
 }
 
+void tier_job_probe(struct tier_job *job, enum tier_kind kind, struct tier_name name, tier_step *next)
+{
+	tier_key_format(&job->t->cluster_id, &(struct tier_key){ job->topic_id, job->partition, kind, name }, job->key);
+	job->op = (struct store_op){ .action = STORE_GET, .get = { .buf = buf_room(&job->body, 1), .len = 1 } };
+	submit(job, next);
+}
+
 void tier_job_list(struct tier_job *job, tier_step *next)
 {
 	if (!job->page)

@@ -62,7 +62,8 @@ struct tier_job {
 	struct loop_timer timer;
 };
 
-extern const struct tier_job_type tier_upload_job, tier_check_job, tier_expiry_job, tier_sweep_job, tier_restart_job;
+extern const struct tier_job_type tier_upload_job, tier_check_job, tier_expiry_job, tier_sweep_job, tier_restart_job,
+				  tier_confirm_job;
 
 /* ---- job.c ---- */
 
@@ -87,6 +88,8 @@ struct tier_name tier_job_new_name(struct tier_job *job);
 struct tier_name tier_manifest_name(const struct meta_tier *node);
 void tier_job_put(struct tier_job *job, enum tier_kind kind, struct tier_name name, struct store_put body,
 		  tier_step *next);
+/* Fails with E_NOENT unless the object exists. */
+void tier_job_probe(struct tier_job *job, enum tier_kind kind, struct tier_name name, tier_step *next);
 /* Lists the keys after job->after into job->page; the page's last key becomes job->after. */
 void tier_job_list(struct tier_job *job, tier_step *next);
 void tier_job_load_manifest(struct tier_job *job, struct tier_load *load, struct tier_name name, uint32_t bytes,

@@ -9,6 +9,7 @@
 #define KEPT_MAX 4096
 #define LOADING_BYTES_MAX ((uint64_t)16 << 20)	/* or one object */
 #define LOADING_MAX 32
+#define MISSED_MAX 61
 
 enum object_state { OBJECT_QUEUED, OBJECT_LOADING, OBJECT_READY, OBJECT_FAILED };
 
@@ -40,6 +41,7 @@ struct tier_loader {
 	uint64_t ready_bytes, loading_bytes;
 	uint32_t ready_n, loading_n;
 	uint64_t next_log_us;
+	uint64_t missed[MISSED_MAX];	/* random numbers of manifests, by those numbers */
 };
 
 static void start_queued(struct tier_loader *l);
@@ -122,6 +124,17 @@ static int decode(struct tier_object *o, const uint8_t *p, size_t n)
 	return err;
 }
 
+/* A manifest is deleted when the next one is committed, which this process may learn a moment later. */
+static bool may_be_superseded(struct tier_loader *l, const struct tier_object *o, int err)
+{
+	uint64_t *missed = &l->missed[o->key.name.random % MISSED_MAX];
+
+	if (err != E_NOENT || o->key.kind != TIER_MANIFEST || *missed == o->key.name.random)
+		return false;
+	*missed = o->key.name.random;
+	return true;
+}
+
 static void on_loaded(struct store_op *op, int err)
 {
 	struct tier_object *o = op->user;
@@ -136,7 +149,8 @@ static void on_loaded(struct store_op *op, int err)
 		set_ready(o);
 	} else {
 		o->state = OBJECT_FAILED;
-		tier_report_read_failure(l->env, &l->next_log_us, op, err, downloaded);
+		if (!may_be_superseded(l, o, err))
+			tier_report_read_failure(l->env, &l->next_log_us, op, err, downloaded);
 	}
 	free_request(o);
 	o->users++;			/* a callback may load other objects, which evicts */

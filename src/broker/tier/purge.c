@@ -33,8 +33,9 @@ static void delete_nodes(struct tier_job *job)
 
 	for (int32_t p = topic ? topic->parts_n - 1 : -1; p >= -1 && n < NODES_AT_ONCE; p--)
 		if (p < 0 || topic->parts[p].version >= 0) {
-			ops[n] = (struct q_op){ Q_DELETE, 0, meta_tier_path(&job->topic_id, p, paths[n]), BYTES_NULL, -1 };
-			n++;
+			struct str path = meta_tier_path(&job->topic_id, p, paths[n]);
+
+			ops[n++] = (struct q_op){ Q_DELETE, 0, path, BYTES_NULL, -1 };
 		}
 	job->deleted->backoff_us = 0;
 	q_multi(job->t->q, ops, n, on_nodes_deleted, job);

@@ -41,7 +41,9 @@ static void load_last_footer(struct tier_job *job)
 {
 	const struct tier_manifest *m = job->current.manifest;
 
-	if (m->segments_n == 0 || m->end != job->node.end)
+	if (job->err == E_NOENT)	/* the next one may have been committed */
+		tier_job_end(job, E_AGAIN);
+	else if (m->segments_n == 0 || m->end != job->node.end)
 		tier_job_fail(job, E_BAD, "the manifest does not end where the catalog does", NULL);
 	else
 		tier_job_load_footer(job, &m->segments[m->segments_n - 1], restart_replica);
@@ -50,6 +52,7 @@ static void load_last_footer(struct tier_job *job)
 static void begin(struct tier_job *job)
 {
 	tier_count(job->t, COUNT_TIER_RESTART_REQUESTS, 1);
+	job->tolerated = E_NOENT;
 	tier_job_load_manifest(job, &job->current, tier_manifest_name(&job->node), job->node.manifest_bytes,
 			       load_last_footer);
 }

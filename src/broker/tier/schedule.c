@@ -243,8 +243,8 @@ static int64_t wanted_start(const struct look *l)
 		return has_gap(l) && l->r->checked ? l->view.local_log_start : start;
 	if (tier_is_expired(&l->topic.conf, node->max_timestamp, tail_bytes, l->now_ms))
 		return node->end;
-	if (start < node->first_end &&
-	    tier_is_expired(&l->topic.conf, node->first_timestamp, node->bytes - node->first_bytes + tail_bytes, l->now_ms))
+	if (start < node->first_end && tier_is_expired(&l->topic.conf, node->first_timestamp,
+						       node->bytes - node->first_bytes + tail_bytes, l->now_ms))
 		return node->first_end;
 	return start;
 }
@@ -298,6 +298,8 @@ static bool start_store_job(const struct look *l)
 	/* A leader that has not looked yet may have lost its manifest with a restore of the quorum. */
 	if (!r->checked)
 		return (uploads || sweeps || has_segments) && start_job(l, &tier_check_job, 0);
+	if (!r->confirmed && has_segments)
+		return start_job(l, &tier_confirm_job, 0);
 	/* They take turns, so that neither a backlog nor a job that keeps failing starves the others. */
 	for (int i = 0; i < 3; i++) {
 		r->turn = (r->turn + 1) % 3;
@@ -334,11 +336,29 @@ static bool look_at_leader(const struct look *l)
 static bool look_at_follower(const struct look *l)
 {
 	struct tier_replica *r = l->r;
+	bool wants_end = part_wants_tier_end(l->t->env->table, r->slot, r->leader_epoch);
 
-	if (l->view.end >= l->node.end && l->view.end >= l->view.tier_end)
+	if (wants_end && l->view.end >= l->node.end && l->view.end >= l->view.tier_end)
 		part_want_tier_end(l->t->env->table, r->slot, -1);
-	return l->topic.conf.tiered && l->view.end < l->node.end && l->node.start < l->node.end &&
-	       l->now_us >= r->retry_us && start_job(l, &tier_restart_job, 0);
+	if (r->job || !l->topic.conf.tiered || l->node.start == l->node.end || l->now_us < r->retry_us)
+		return false;
+	if (!r->confirmed)
+		return start_job(l, &tier_confirm_job, 0);
+	return wants_end && l->view.end < l->node.end && start_job(l, &tier_restart_job, 0);
+}
+
+/* A tier that has been empty may go on in another store. */
+static void publish_confirmed_end(const struct look *l)
+{
+	struct role_env *env = l->t->env;
+	struct tier_replica *r = l->r;
+
+	if (l->node.start == l->node.end) {
+		r->confirmed = false;
+		part_set_tier_unreachable(env->table, r->slot, false);
+	}
+	if (part_confirm_tier(env->table, r->slot, r->confirmed ? l->node.end : 0))
+		bell_mark(env->bells, PROC_STORAGE, r->slot);
 }
 
 static bool look_at_replica(struct look *l)
@@ -346,8 +366,6 @@ static bool look_at_replica(struct look *l)
 	struct tier_replica *r = l->r;
 	struct part_table *table = l->t->env->table;
 
-	if (!r->leads && (r->job || !part_wants_tier_end(table, r->slot, r->leader_epoch)))
-		return false;
 	if (!uuid_eq(&l->topic.id, &r->topic_id) && !image_topic_by_id(l->t->image, &r->topic_id, &l->topic))
 		return false;
 	if (part_view(table, r->slot, &r->topic_id, &l->view) != OK)
@@ -355,6 +373,7 @@ static bool look_at_replica(struct look *l)
 	const struct meta_tier *node = meta_tier(l->t->catalog, &r->topic_id, r->partition);
 
 	l->node = node ? *node : (struct meta_tier){ .last_epoch = -1, .version = -1 };
+	publish_confirmed_end(l);
 	return r->leads ? look_at_leader(l) : look_at_follower(l);
 }
 

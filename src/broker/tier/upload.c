@@ -17,6 +17,7 @@
 #define ABORTED_FIRST 64
 #define ABORTED_MAX (1U << 20)
 #define WARM_ATTEMPTS 20		/* for the headers that lead to the first batch */
+#define UNREADABLE "the local segment is damaged or cannot be read"
 
 struct upload {
 	struct tier_job job;
@@ -64,8 +65,9 @@ static void delete_old_manifest(struct tier_job *job)
 	tier_count(job->t, COUNT_TIER_COPY_BYTES, u->entry.bytes);
 	if (fills_hole(u))
 		tier_job_log(job, 3, "records are neither on the leader nor in the store: the log goes on after them",
-			     " first_offset=", u->start, "Look for damaged or missing segment files earlier in this log.");
-	if (job->node.start < job->node.end && !(m->older_n > 0 && tier_name_eq(m->older[m->older_n - 1].name, old.name)))
+			     " first_offset=", u->start, "Look for missing segment files earlier in this log.");
+	if (job->node.start < job->node.end &&
+	    !(m->older_n > 0 && tier_name_eq(m->older[m->older_n - 1].name, old.name)))
 		tier_job_doom(job, &old);
 	tier_job_delete(job, tier_job_done);
 }
@@ -79,7 +81,8 @@ static void commit_upload(struct tier_job *job)
 					  .bytes = node->first_bytes };
 	struct part_view now;
 
-	if (part_view(table, job->replica->slot, &job->topic_id, &now) != OK || now.generation != job->view.generation) {
+	if (part_view(table, job->replica->slot, &job->topic_id, &now) != OK ||
+	    now.generation != job->view.generation) {
 		tier_job_end(job, E_FENCED);
 		return;
 	}
@@ -153,7 +156,7 @@ static void fail_as_damaged(struct upload *u, int err)
 	struct tier_job *job = &u->job;
 
 	part_suspect_damage(job->t->env->table, job->replica->slot, tier_builder_end(u->builder));
-	tier_job_fail(job, err == E_AGAIN ? E_IO : err, "the local segment is damaged or cannot be read", NULL);
+	tier_job_fail(job, err == E_AGAIN ? E_IO : err, UNREADABLE, NULL);
 }
 
 static void on_warm(struct disk_op *op, int err)
@@ -225,7 +228,7 @@ static void find_range(struct tier_job *job)
 	if (err == E_AGAIN && u->warm_attempts++ < WARM_ATTEMPTS) {
 		warm_up(u, u->range.off, u->range.len, find_range);
 	} else if (err) {
-		tier_job_fail(job, err == E_RANGE ? E_FENCED : err, "the local segment is damaged or cannot be read", NULL);
+		tier_job_fail(job, err == E_RANGE ? E_FENCED : err, UNREADABLE, NULL);
 	} else if (u->range.len > 0) {
 		scan_next(job);
 	} else if (part_files_are_short(job->t->env->table)) {

@@ -58,9 +58,9 @@ static struct str check_brokers(struct control *x)
 			   "remote log storage.");
 	for (uint32_t i = 0; i < x->m->brokers_n; i++)
 		if (x->m->brokers[i].registered && !x->m->brokers[i].details.has_store)
-			return control_num(x, "Broker ", x->m->brokers[i].id, " has no store for tiered storage. Upgrade "
-					   "it, and give it remote.log.storage.system.enable=true and the store of the "
-					   "other brokers.", 0, "");
+			return control_num(x, "Broker ", x->m->brokers[i].id, " has no store for tiered storage. "
+					   "Upgrade it, and give it remote.log.storage.system.enable=true and the "
+					   "store of the other brokers.", 0, "");
 	return STR_NULL;
 }
 
@@ -85,8 +85,8 @@ static struct str check_settings(struct proposal *p, struct str topic, bool was_
 		return !was_tiered || is_true(value_of(p, "remote.log.delete.on.disable")) ||
 		       str_is(value_of(p, "remote.log.msk.disable.policy"), "Delete") ? STR_NULL :
 		       STR("It is invalid to disable remote storage without deleting remote data. To keep the remote "
-			   "data and stop uploads, set remote.storage.enable=true,remote.log.copy.disable=true. To delete "
-			   "it, set remote.storage.enable=false,remote.log.delete.on.disable=true.");
+			   "data and stop uploads, set remote.storage.enable=true,remote.log.copy.disable=true. "
+			   "To delete it, set remote.storage.enable=false,remote.log.delete.on.disable=true.");
 	struct str why = was_tiered ? STR_NULL : check_brokers(p->x);
 
 	if (why.len < 0 && meta_topic_internal(topic))

@@ -174,3 +174,19 @@ def test_a_broker_without_a_store_blocks_enabling_and_loses_nothing(tiered):
     cluster.start().wait_in_sync(topic.name)
     unable.stop()
     topic.wait_offloaded().assert_whole()
+
+
+def test_a_broker_with_another_store_keeps_its_segments(tiered):
+    cluster = tiered(brokers=2, settings=SWEEPS)
+    topic = TieredTopic(cluster)
+    leader = topic.leader()
+    other = next(broker for broker in cluster.brokers.values() if broker is not leader)
+    other.stop()
+    other.settings["rsm.config.key.prefix"] = "mistake/"
+    cluster.start().wait_in_sync(topic.name)
+    topic.produce(250).wait_offloaded()
+    wait_for("the metric", lambda: other.metrics()["moldau_tier_partitions_without_store"] == 1)
+    assert "this broker's store lacks the manifest" in other.log()
+    leader.kill()
+    assert topic.segments(other)[0] == 0
+    topic.assert_whole()

@@ -246,7 +246,7 @@ static void make_durable(struct model *m)
 static bool compact_once(struct model *m, uint32_t map_slots, uint32_t fail_in)
 {
 	const struct part_compact_conf when = { .max_lag_ms = INT64_MAX, .purge_limit = INT64_MAX };
-	const struct part_retention keep = { -1, -1, false };
+	const struct part_retention keep = { .retention_ms = -1, .retention_bytes = -1, .del = false };
 	struct garbage garbage = { m->w.disk, 0 };
 	struct part_record_cleaner cleaner;
 	struct part_compaction *round;

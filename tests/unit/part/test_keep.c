@@ -329,7 +329,7 @@ Test(keep, producers_expire_and_give_way)
 	struct part_counts n;
 	struct part_batch b;
 	uint64_t bytes, wake;
-	struct part_retention keep = { -1, -1, true };
+	struct part_retention keep = { .retention_ms = -1, .retention_bytes = -1, .del = true };
 
 	up(&w);
 	for (int i = 0; i < 20; i++)		/* nobody is refused */

@@ -708,7 +708,7 @@ Test(part, last_stable_offset)
 /* A story that uses everything that touches the disk; *acked counts what was acknowledged. */
 static void story(struct world *w, int64_t *acked)
 {
-	struct part_retention keep = { -1, 5000, true };
+	struct part_retention keep = { .retention_ms = -1, .retention_bytes = 5000, .del = true };
 	struct garbage g = { w->disk, 0 };
 	struct part_sync job;
 	uint64_t wake, bytes;

@@ -1,0 +1,33 @@
+/*
+ * confirm.c - makes sure that this broker's store is the one that the leader uploads to. Until then the replica keeps
+ * its segments (TIER-4). Once in a leader epoch is enough: each manifest is made from the one before, in its store.
+ */
+#include "broker/tier/job.h"
+
+#define MISSES_MAX 4			/* a manifest also goes when the next one is committed */
+
+static void on_response(struct tier_job *job)
+{
+	struct tier_replica *r = job->replica;
+
+	r->misses = job->err == OK ? 0 : r->missed == job->node.manifest_random ? r->misses + 1 : 1;
+	r->missed = job->node.manifest_random;
+	r->confirmed = job->err == OK;
+	part_set_tier_unreachable(job->t->env->table, r->slot, r->misses >= MISSES_MAX);
+	if (r->misses < MISSES_MAX)
+		tier_job_end(job, r->confirmed ? OK : E_AGAIN);
+	else
+		tier_job_fail(job, E_NOENT, "this broker's store lacks the manifest that the quorum names",
+			      "All brokers need the same bucket, or shared directory, and rsm.config.key.prefix.");
+}
+
+static void begin(struct tier_job *job)
+{
+	job->tolerated = E_NOENT;
+	tier_job_probe(job, TIER_MANIFEST, tier_manifest_name(&job->node), on_response);
+}
+
+const struct tier_job_type tier_confirm_job = {
+	"a tiered partition was not found in the store: its segments stay on disk", TIER_LANE_UPKEEP,
+	COUNT_TIER_FETCH_ERRORS, sizeof(struct tier_job), begin, NULL,
+};
