@@ -117,7 +117,7 @@ static int read_tier(struct bytes value, struct meta_tier *t)
 	return r.bad ? E_BAD : OK;
 }
 
-static int apply_partition(struct meta_tier_topic *t, struct str number, const struct meta_change *c)
+static int apply_partition(struct meta *m, struct meta_tier_topic *t, struct str number, const struct meta_change *c)
 {
 	struct meta_tier tier = { .version = c->deleted ? -1 : c->version };
 	int err = c->deleted ? OK : read_tier(c->value, &tier);
@@ -130,6 +130,10 @@ static int apply_partition(struct meta_tier_topic *t, struct str number, const s
 	while (t->parts_n <= p)
 		t->parts[t->parts_n++] = (struct meta_tier){ .version = -1 };
 	t->parts[p] = tier;
+	struct meta_topic *owner = t->name ? meta_topic(m, str_of(t->name)) : NULL;
+
+	if (owner && p < owner->parts_n && owner->parts[p].slot != UINT32_MAX)	/* the agent has a slot to tell */
+		meta_unsettle(m, owner);
 	return OK;
 }
 
@@ -184,12 +188,7 @@ int meta_tiers_apply(struct meta *m, const struct meta_change *c)
 		return OK;
 	}
 	t = t ? t : add_topic(m, &id);
-	int err = partition.len > 0 ? apply_partition(t, partition, c) : apply_name(t, c);
-	struct meta_topic *owner = t->name ? meta_topic(m, str_of(t->name)) : NULL;
-
-	if (owner)
-		meta_unsettle(m, owner);
-	return err;
+	return partition.len > 0 ? apply_partition(m, t, partition, c) : apply_name(t, c);
 }
 
 struct str meta_tier_path(const struct uuid *topic_id, int32_t partition, char room[META_PATH_MAX])

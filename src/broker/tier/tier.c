@@ -8,6 +8,7 @@
 
 #define TICK_US 200000
 #define TICK_US_EACH 50			/* for each replica, if that is more: a scan takes under 1 % of a core */
+#define SOON_US_EACH 2			/* the same for a scan that a job or a replica has asked for */
 
 uint32_t tier_manifest_segments = TIER_MANIFEST_SEGMENTS;
 uint32_t tier_run_bytes = TIER_RUN_BYTES;
@@ -44,6 +45,7 @@ static void on_tick(struct loop_timer *timer)
 	uint64_t pause_us = (uint64_t)t->hosted_n * TICK_US_EACH;
 
 	refresh_image(t);
+	t->scanned_us = tier_now_us(t);
 	t->env->loop->calls->timer_set(t->env->loop, timer, pause_us > TICK_US ? pause_us : TICK_US);
 	part_files_trim(t->env->table);
 	if (!tier_catalog_is_ready(t))
@@ -54,8 +56,10 @@ static void on_tick(struct loop_timer *timer)
 
 void tier_schedule_soon(struct tier *t)
 {
+	uint64_t due_us = t->scanned_us + (uint64_t)t->hosted_n * SOON_US_EACH, now_us = tier_now_us(t);
+
 	if (t->q)
-		t->env->loop->calls->timer_set(t->env->loop, &t->tick, 0);
+		t->env->loop->calls->timer_set(t->env->loop, &t->tick, due_us > now_us ? due_us - now_us : 0);
 }
 
 int tier_start(struct role_env *env)

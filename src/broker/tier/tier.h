@@ -83,8 +83,9 @@ struct tier {
 	struct tier_deleted **deleted;
 	uint32_t deleted_n;
 	uint32_t running[TIER_LANES];
+	uint32_t builders;		/* uploads that are making a footer */
 	_Atomic uint64_t throttle;	/* broker/throttle.h */
-	uint64_t sweep_interval_us, next_log_us;
+	uint64_t sweep_interval_us, next_log_us, scanned_us;
 	struct loop_timer tick, reopen;
 	bool draining;
 };

@@ -14,6 +14,8 @@
 
 #define PIECE_BYTES (128U << 10)	/* stays in the processor's cache between the copy and the checksums */
 #define STEP_BYTES (4U << 20)		/* in one turn of the loop */
+#define BUILDERS_MAX 2			/* one takes some 30 MB where a partition has very many producers */
+#define BUILDER_WAIT_US 5000
 #define ABORTED_FIRST 64
 #define ABORTED_MAX (1U << 20)
 #define WARM_ATTEMPTS 20		/* for the headers that lead to the first batch */
@@ -30,6 +32,7 @@ struct upload {
 	uint32_t warm_attempts;
 	struct disk_op warm;
 	struct tier_entry entry;
+	int32_t last_epoch;
 	uint8_t piece[PIECE_BYTES];
 };
 
@@ -40,12 +43,19 @@ static void release_range(struct upload *u)
 	u->has_range = false;
 }
 
+static void release_builder(struct upload *u)
+{
+	u->job.t->builders -= u->builder != NULL;
+	tier_builder_free(u->builder);
+	u->builder = NULL;
+}
+
 static void release(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
 
 	release_range(u);
-	tier_builder_free(u->builder);
+	release_builder(u);
 }
 
 static bool fills_hole(const struct upload *u)
@@ -87,9 +97,10 @@ static void commit_upload(struct tier_job *job)
 		return;
 	}
 	tier_job_propose_manifest(job, &job->manifest, node->start < node->end ? &first : &u->entry);
+	job->proposal.last_epoch = u->last_epoch;
 	/* A batch that only stands for missing offsets may have another epoch on each replica. */
-	job->proposal.last_epoch = fills_hole(u) || part_purge_offset(table, job->replica->slot) >= u->entry.end ? -1 :
-				   tier_builder_last_epoch(u->builder);
+	if (fills_hole(u) || part_purge_offset(table, job->replica->slot) >= u->entry.end)
+		job->proposal.last_epoch = -1;
 	tier_job_commit(job, delete_old_manifest);
 }
 
@@ -125,6 +136,8 @@ static int finish_footer(struct upload *u)
 	if (!err)
 		err = tier_builder_finish(u->builder, aborted, n, &job->body, &u->entry);
 	mem_free(aborted);
+	u->last_epoch = tier_builder_last_epoch(u->builder);
+	release_builder(u);
 	return err;
 }
 
@@ -260,10 +273,15 @@ static void begin_footer(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
 
+	if (job->t->builders == BUILDERS_MAX) {
+		tier_job_sleep(job, BUILDER_WAIT_US, begin_footer);
+		return;
+	}
 	u->builder = tier_builder_new(&(struct tier_build){
 		.topic_id = job->topic_id, .partition = job->partition, .start = u->start,
 		.log_start = job->view.log_start, .previous = job->other.footer, .run_bytes = tier_run_bytes,
 		.now_ms = tier_wall_ms(job->t), .producer_expiration_ms = job->conf.producer_age_ms });
+	job->t->builders += u->builder != NULL;
 	tier_load_release(&job->other);
 	if (!u->builder)
 		tier_job_fail(job, E_BAD, "the producers in the last footer make no sense", NULL);
