@@ -81,6 +81,10 @@ static int write_state(struct part_table *t, const char *directory, const struct
 					    .n = header->producers_n };
 	int err = log_epochs_write(t->disk, directory, epochs, header->epochs_n, true);
 
+	/* These have ended (TIER-1). An unclean election may have lost the marker, and then none would ever come. */
+	for (uint32_t i = 0; i < producers.n; i++)
+		if (producers.v[i].v.txn_len == 0)
+			producers.v[i].v.txn_first = -1;
 	if (!err)
 		err = part_snapshot_put(t, directory, header->end, &producers, NULL);
 	return err ? err : part_snapshot_name(t, directory, header->end);

@@ -105,7 +105,7 @@ int part_continue_tier(struct part_table *t, uint32_t slot, const struct part_ti
 	struct part_pub pub;
 	uint64_t wake = 0;
 
-	if (tier->end == 0 || mutant(TIER_END_IGNORED))
+	if (tier->end == 0)
 		return OK;
 	int err = part_hold(t, slot, r, &held, &pub, &wake);
 

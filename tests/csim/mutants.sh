@@ -1,5 +1,5 @@
 #!/bin/sh
-# mutants.sh [RUN] - the cluster simulator must find each bug that is planted in replication and in groups.
+# mutants.sh [RUN] - the cluster simulator must find each bug that is planted in replication, groups and tiering.
 # Columns: the bug, a seed that shows it, how many seeds to search when that one no longer does, the invariants.
 run=${1:-tests/csim/run}
 here=$(dirname "$0")
@@ -19,6 +19,12 @@ list() {
 	ADDED_STARTS_AT_END          24   1000  SHARE-ALL
 	ACQUIRES_GAPS                456  3000  SHARE-ALL
 	PURGE_NOT_NOTICED            45   500   LAST-VALUE
+	DELETES_BEFORE_UPLOAD        2    100   TIER-4
+	RECOVERY_HIDES_TIER          25   500   ACKED-STAYS TIER-4
+	TIER_COMMIT_UNCHECKED        108  2000  TIER-2 TIER-3
+	TIER_FORGETS_ABORTED         20   500   ATOMIC
+	SWEEP_IGNORES_SEQUENCE       139  2000  TIER-3 TIER-5
+	UPLOADS_UNCOMMITTED          13   300   TIER-1
 	END
 }
 list | "$here/../sim/each_mutant.sh" "$run"

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "meta/tiers.h"
+#include "part/role.h"
 #include "tier/manifest.h"
 #include "tiers.h"
 
@@ -187,6 +188,9 @@ void tiers_check_replica(const struct broker *b, struct partition *p, const stru
 {
 	const struct replica *before = &b->replicas[p - world.partitions];
 
+	if (view->leads && view->leader_epoch >= p->last_epoch && view->end < seen[p - world.partitions].node.end &&
+	    part_get_role(b->table, before->slot).leader_epoch >= 0)
+		violation("TIER-6", "%s leads %s with a log that ends before the tier does", b->name, p->name);
 	if (view->local_log_start < view->log_start)
 		return;			/* a process was killed between the two stores */
 	if (view->local_log_start > p->log_start && view->local_log_start > view->log_start &&

@@ -117,7 +117,7 @@ static int read_bounds(const struct repair *r, struct log_inspection *ret)
 
 	err = entry ? log_durable_end(&r->replica, entry, &ret->durable_end) : E_NOENT;
 	if (!err)
-		ret->log_start = ret->from = entry->log_start;
+		ret->log_start = ret->from = entry->local_log_start;
 	log_ckpt_release(&checkpoint);
 	return err;
 }

@@ -2,7 +2,6 @@
  * expire.c - takes the segments below the tier's start, and any further ones that are due, out of the manifest, and
  * deletes them once that is committed (TIER-5). One job looks into one older manifest at most.
  */
-#include "base/mutant.h"
 #include "broker/tier/job.h"
 #include "broker/tier/retention.h"
 

@@ -1,5 +1,4 @@
 /* restart.c - starts a follower at the tier's end, with the epochs and the producers of the last footer. */
-#include "base/mutant.h"
 #include "broker/tier/job.h"
 #include "part/role.h"
 
@@ -10,7 +9,7 @@ static int seed_replica(struct tier_job *job, uint32_t slot)
 					.last_epoch = job->node.last_epoch };
 	struct part_set producers = { .n = 0 };
 	const struct part_seed seed = { f->end, f->epochs, f->epochs_n, &producers };
-	int err = mutant(SEED_LACKS_PRODUCERS) ? OK : tier_footer_producers(f, &producers);
+	int err = tier_footer_producers(f, &producers);
 
 	if (!err)
 		err = part_follow_from_tier(job->t->env->table, slot, job->leader_epoch, &tier, &seed);

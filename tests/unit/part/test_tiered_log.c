@@ -168,6 +168,7 @@ Test(tiered_log, a_seed_outlives_a_power_loss)
 {
 	const struct log_epoch epochs[] = { { 5, 0 }, { 8, 40 } };
 	const struct part_event batch = { .base_offset = 49, .seq = 3, .count = 1 };
+	const struct part_event unended = { .base_offset = 48, .count = 1, .transactional = true };
 	const struct part_tier tier = { true, 0, 50, 8, 1, 0 };
 	struct world w = { .conf = { 0 } };
 	struct part_set producers = { .n = 0 };
@@ -179,6 +180,7 @@ Test(tiered_log, a_seed_outlives_a_power_loss)
 	up_with_segments(&w);
 	commit_tier(&w, 0, 50, 0);
 	part_version_apply(&part_set_get(&producers, 99)->v, &batch, &open);
+	part_version_apply(&part_set_get(&producers, 98)->v, &unended, &open);
 	follow(&w, 9);
 	cr_assert_eq(part_follow_from_tier(w.t, w.slot, 8, &tier, &seed), E_FENCED);
 	cr_assert_eq(part_follow_from_tier(w.t, w.slot, 9, &tier, &seed), OK);
@@ -191,6 +193,8 @@ Test(tiered_log, a_seed_outlives_a_power_loss)
 	cr_assert(part_epoch_end(w.t, w.slot, 6, &end) == OK && end.epoch == 5 && end.end_offset == 40);
 	cr_assert_eq(append(&w, &(struct testbatch){ 99, 0, 3, 1, 0, 10, false, 0 }, 1, &retry), OK);
 	cr_assert(retry.duplicate && retry.base_offset == 49);
+	put(&w, -1, -1, 1, 0, 10);
+	cr_assert_eq(view(&w).last_stable, 51, "no transaction of the tier holds it back");
 	down(&w);
 }
 
