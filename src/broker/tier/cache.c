@@ -11,9 +11,9 @@
 
 #define FILES_MAX 2048
 #define MEMORY_BYTES_MAX ((uint64_t)16 << 20)	/* of the files' blocks and aborted transactions */
-#define DOWNLOADS_MAX 32
-#define DOWNLOADS_AHEAD_MAX 28		/* the rest is kept for readers that wait */
-#define WINDOW_MAX 28			/* runs that are read ahead of one reader */
+#define DOWNLOADS_MAX 28		/* the store runs 32 gets at once, and manifests and footers need some */
+#define DOWNLOADS_AHEAD_MAX 24		/* the rest is kept for readers that wait */
+#define WINDOW_MAX 24			/* runs that are read ahead of one reader */
 #define FREE_SPACE_SHARE 4		/* the cache takes at most a quarter of what the disk has left, */
 #define VOLUME_SHARE 10			/* and a tenth of log.dirs.max.bytes */
 #define SEARCH_LEASE_US 250000

@@ -2,8 +2,6 @@
 import contextlib
 import glob
 import os
-import shutil
-import tempfile
 import time
 import uuid
 
@@ -12,8 +10,9 @@ from cluster import wait_for
 from confluent_kafka import Consumer, Producer, TopicPartition
 from kafka.record import MemoryRecords
 from kafka_schema import Connection
-from replicated import ReplicatedCluster
 from sharewire import ACCEPT, Member, configure
+
+from tiered.tiered_cluster import TieredCluster
 
 EARLIEST, MAX_TIMESTAMP, EARLIEST_LOCAL, LAST_TIERED, PENDING_UPLOAD = -2, -3, -4, -5, -6
 OFFSET_OUT_OF_RANGE, REQUEST_TIMED_OUT, STORAGE_ERROR, MOVED_TO_TIER = 1, 7, 56, 109
@@ -25,15 +24,11 @@ FETCH_BYTES = "kafka_server_brokertopicmetrics_remotefetchbytes_total"
 
 @pytest.fixture(scope="module")
 def cluster():
-    store = tempfile.mkdtemp(prefix="moldau-store-")
-    cluster = ReplicatedCluster(settings={"remote.log.storage.system.enable": "true", "rsm.config.storage.root": store,
-                                          "log.retention.check.interval.ms": 100})
-    cluster.store = store
+    cluster = TieredCluster(brokers=3)
     try:
         yield cluster.start()
     finally:
         cluster.finish()
-        shutil.rmtree(store)
 
 
 def value(number, tag=b""):
@@ -43,8 +38,7 @@ def value(number, tag=b""):
 class Topic:
     def __init__(self, cluster, name=None, partitions=1, replicas=1):
         self.cluster, self.name, self.partitions = cluster, name or uuid.uuid4().hex, partitions
-        cluster.create_topic(self.name, partitions, replicas, {
-            "remote.storage.enable": "true", "segment.bytes": 1 << 20, "local.retention.bytes": 1})
+        cluster.create_tiered_topic(self.name, partitions, replicas)
         self.leaders = [cluster.leader(self.name, p) for p in range(partitions)]
         self.leader = self.leaders[0]
 
@@ -171,8 +165,11 @@ def test_searches_by_time_after_delete_records_inside_the_store(cluster):
     assert response["topics"][0]["partitions"][0]["low_watermark"] == 71
 
     def offset_at(timestamp):
-        return wait_for("no error", lambda: [p["offset"] for p in [topic.list_offset(timestamp)] if not p["error_code"]])[0]
-    assert [offset_at(t) for t in (EARLIEST, 0, EPOCH_MS + 1500, EPOCH_MS + 85_000, MAX_TIMESTAMP)] == [71, 71, 150, -1, 200]
+        found = topic.list_offset(timestamp)
+        assert found["error_code"] == 0
+        return found["offset"]
+    assert [offset_at(t) for t in (EARLIEST, 0, EPOCH_MS + 1500, EPOCH_MS + 85_000)] == [71, 71, 150, -1]
+    assert offset_at(MAX_TIMESTAMP) == 200
     assert topic.fetch(70)["error_code"] == OFFSET_OUT_OF_RANGE
     with topic.consumer(71) as consumer:
         assert take(consumer, 229) == [value(n) for n in range(71, 300)]
@@ -184,10 +181,10 @@ def test_one_fetch_of_many_tiered_partitions_and_a_local_one_keeps_to_max_bytes(
     offsets = {p: 0 for p in mine[1:]} | {mine[0]: topic.list_offset(EARLIEST_LOCAL, mine[0])["offset"]}
 
     def fetch_all():
-        order = sorted(offsets, key=offsets.get)
-        response = c.call("Fetch", 12, max_wait_ms=100, min_bytes=1, max_bytes=200_000, topics=[{
-            "topic": topic.name,
-            "partitions": [{"partition": p, "fetch_offset": offsets[p], "partition_max_bytes": 150_000} for p in order]}])
+        wanted = [{"partition": p, "fetch_offset": offsets[p], "partition_max_bytes": 150_000}
+                  for p in sorted(offsets, key=offsets.get)]
+        response = c.call("Fetch", 12, max_wait_ms=100, min_bytes=1, max_bytes=200_000,
+                          topics=[{"topic": topic.name, "partitions": wanted}])
         partitions = response["responses"][0]["partitions"]
         assert sum(len(p["records"] or b"") for p in partitions) <= 200_000
         for p in partitions:
