@@ -6,8 +6,8 @@
 #include "base/text.h"
 
 #define BUCKETS 256			/* by slot */
-#define ENTRIES_MAX 4096
-#define PENDING_MAX 512
+#define ENTRIES_MAX 16384
+#define PENDING_MAX 16			/* of a partition, so that reads of clients that have left do not pile up */
 #define MEMORY_BYTES_MAX ((uint64_t)32 << 20)	/* no request is sent above it */
 #define RETRY_US 250000
 #define KEEP_US 5000000			/* of a response */
@@ -272,13 +272,22 @@ static bool is_request_due(const struct tier_client *c, const struct entry *e)
 	return !e->pending && now_us(c) - e->responded_us >= wait_us;
 }
 
+static uint32_t count_pending(const struct tier_query *q)
+{
+	uint32_t n = 0;
+
+	for (const struct entry *e = q->client->buckets[q->slot % BUCKETS]; e; e = e->next)
+		n += e->pending && e->slot == q->slot;
+	return n;
+}
+
 /* NULL: there is no room for a request now. */
 static struct entry *find_or_request(const struct tier_query *q, int64_t timestamp, bool continues)
 {
 	struct tier_client *c = q->client;
 	struct entry *e = find_entry(q, timestamp);
 
-	if (!e && (c->pending_n >= PENDING_MAX || is_crowded(c, 1)))
+	if (!e && (count_pending(q) >= PENDING_MAX || is_crowded(c, 1)))
 		return NULL;
 	if (!e)
 		e = add_entry(q, timestamp);
@@ -300,15 +309,16 @@ int tier_client_lookup(const struct tier_query *q, int64_t timestamp, const stru
 void tier_client_continue(const struct tier_query *q)
 {
 	struct tier_client *c = q->client;
-	struct tier_request last = { .topic_id = q->topic_id, .partition = q->partition, .offset = q->offset,
-				     .local_start = q->view->local_log_start, .continues = true };
+	struct tier_request notice = { .topic_id = q->topic_id, .partition = q->partition, .offset = q->offset,
+				       .local_start = q->offset, .continues = true };
+	uint64_t requests = c->requests;
 
 	for (struct entry *e = c->buckets[q->slot % BUCKETS]; e; e = e->next)
 		e->finished |= e->response.file.end == q->offset && is_of_replica(e, q);
 	if (q->offset < q->view->local_log_start)
 		find_or_request(q, TIER_ANY_TIME, true);
-	else if (c->connected)
-		tier_request_send(c->env->net, c->conn, &last);
+	if (c->requests == requests && c->connected)	/* the lease ends all the same */
+		tier_request_send(c->env->net, c->conn, &notice);
 }
 
 void tier_client_reject(const struct tier_query *q, const struct tier_response *response, int err)

@@ -339,6 +339,14 @@ static bool has_left_disk(const struct share_item *item, const struct part_view 
 	       part_is_below_local_start(item->call->q->p->env->table, item->partition->slot, offset);
 }
 
+/* A failure of the tier is told only at the deadline: the client would ask again without a pause. */
+static void set_read_error(struct share_item *item, const struct tier_query *query, int err)
+{
+	bool may_wait = now_us(item->call) + TIMER_SLACK_US < item->call->fetch_until_us;
+
+	set_log_error(item, query->offset < query->view->local_log_start && may_wait ? E_AGAIN : err);
+}
+
 static int find_aborted(struct log_read *read, const struct part_view *view)
 {
 	struct tier_query query = tier_query_of(read->item, view, read->offset);
@@ -405,7 +413,7 @@ static void read_records(struct share_item *item, const struct part_view *view)
 		  part_read(table, sp->slot, view, offset, limit, read_bytes(item), true, &range);
 
 	if (err != OK && err != E_AGAIN) {
-		set_log_error(item, err);
+		set_read_error(item, &query, err);
 		return;
 	}
 	struct log_read *read = new_read(item, offset, &range);
@@ -445,7 +453,7 @@ static void search_start(struct share_item *item, const struct part_view *view, 
 	} else if (err == E_AGAIN || (err == OK && range.len > 0)) {
 		submit_read(new_read(item, from, &range), err == OK ? READ_START : READ_WARM);
 	} else if (err) {
-		set_log_error(item, err);
+		set_read_error(item, &query, err);
 	} else if (range.next_offset >= 0) {
 		sp->search_from = range.next_offset;
 		share_call_wake(item->call);

@@ -27,8 +27,11 @@ void tier_report_read_failure(struct role_env *env, uint64_t *next_log_us, const
 	text_add(&t, downloaded || !op->message[0] ? err_text(err) : op->message);
 	if (downloaded && err == E_VERSION) {
 		hint = "A newer release wrote it. Upgrade this broker.";
-	} else if (downloaded || err == E_NOENT || err == E_RANGE || err == E_LIMIT) {
-		message = err == E_NOENT ? "an object is missing from the store" : "an object in the store is damaged";
+	} else if (err == E_NOENT) {
+		message = "an object is missing from the store";
+		hint = "If this repeats, consumers wait at its offsets. Restore the object, or move them past it.";
+	} else if (downloaded || err == E_RANGE || err == E_LIMIT) {
+		message = "an object in the store is damaged";
 		hint = "Consumers wait at its offsets. Restore the object, or move them past it.";
 	}
 	env->log(env, 2, message, detail, hint);

@@ -178,7 +178,7 @@ def test_searches_by_time_after_delete_records_inside_the_store(cluster):
 def test_one_fetch_of_many_tiered_partitions_and_a_local_one_keeps_to_max_bytes(cluster):
     topic = Topic(cluster, partitions=12, replicas=1).fill(110)
     mine = [p for p, leader in enumerate(topic.leaders) if leader is topic.leader]
-    offsets = {p: 0 for p in mine[1:]} | {mine[0]: topic.list_offset(EARLIEST_LOCAL, mine[0])["offset"]}
+    offsets = dict.fromkeys(mine[1:], 0) | {mine[0]: topic.list_offset(EARLIEST_LOCAL, mine[0])["offset"]}
 
     def fetch_all():
         wanted = [{"partition": p, "fetch_offset": offsets[p], "partition_max_bytes": 150_000}

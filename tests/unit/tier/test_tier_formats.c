@@ -300,9 +300,10 @@ Test(tier_manifest, every_segment_above_the_start_is_found_and_counted_once)
 
 static size_t read_stored(const char *name, uint8_t *to, size_t room)
 {
+	const char *srcdir = getenv("srcdir");
 	char path[1024];
 
-	(void)snprintf(path, sizeof path, "%s/tests/fuzz/corpus/tier/%s", TOP_SRCDIR, name);
+	(void)snprintf(path, sizeof path, "%s/tests/fuzz/corpus/tier/%s", srcdir ? srcdir : ".", name);
 	FILE *f = fopen(path, "rb");
 
 	cr_assert(f, "%s", path);

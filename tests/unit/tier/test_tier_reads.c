@@ -365,7 +365,7 @@ static void search_at_random(uint32_t partition)
 	int64_t ts = 990 + rng_below(&w.sim.rng, m->n + 100);
 	uint32_t expected = rng_below(&w.sim.rng, 2) ? 0 : rng_below(&w.sim.rng, m->n);
 	struct tier_query q = query(partition, model_end(m, expected));
-	struct part_range range;
+	struct part_range range = { .first_offset = -1 };
 	int64_t passed = -1;
 	int64_t youngest = -1;
 
@@ -462,6 +462,20 @@ Test(tier_reads, more_partitions_than_the_cache_has_room_for_take_turns)
 	cr_assert_eq(w.errors, 0);
 	run_for(20 * SECOND_US, false);
 	cr_assert_eq(cache_files(), 0);
+	down();
+}
+
+Test(tier_reads, readers_that_have_left_do_not_hold_up_the_others)
+{
+	up(11, (struct shape){ 2, 4000, 500, 400, 2000, "20000" });
+	set_latency(SECOND_US / 10);
+	for (uint32_t i = 0; i < w.logs[0].n; i += 8)
+		read_once(0, w.logs[0].v[i].head.base_offset, w.views[0].end, 1000);
+	uint64_t start_us = w.sim.now_us;
+
+	read_at_random(1);
+	cr_assert_lt(w.sim.now_us - start_us, 15 * SECOND_US);
+	cr_assert_leq(w.cache_peak, 20000);
 	down();
 }
 
