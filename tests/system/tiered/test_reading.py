@@ -282,15 +282,19 @@ def test_a_search_times_out_and_a_fetch_waits_while_downloads_are_throttled(clus
     assert topic.list_offset(EPOCH_MS + 10 * held)["offset"] == held
 
 
-def test_consumers_outlive_the_tier_process_and_the_worker(cluster):
-    topic, values = Topic(cluster).fill(400), []
-    settings = {"queued.min.messages": 1, "max.partition.fetch.bytes": 100_000, "fetch.error.backoff.ms": 20}
-    with topic.consumer(**settings) as consumer:
-        for role in ("tier", "worker", "tier"):
-            values += take(consumer, 20)
-            topic.leader.kill_role(role)
-        values += take(consumer, 400 - len(values))
-    assert values == [value(n) for n in range(400)]
+def test_a_reader_outlives_the_tier_process_and_the_worker(cluster):
+    topic, records = Topic(cluster).fill(400), []
+
+    def read_until(offset):
+        response = topic.fetch(len(records))
+        assert response["error_code"] in (0, STORAGE_ERROR)
+        records.extend(records_of(response))
+        return len(records) >= offset
+    for i, role in enumerate(("tier", "worker", "tier")):
+        wait_for("records", lambda i=i: read_until(20 + 70 * i))
+        topic.leader.kill_role(role)
+    wait_for("the last record", lambda: read_until(400))
+    assert records == [(n, value(n)) for n in range(400)]
 
 
 def test_a_topic_that_is_created_again_has_none_of_the_old_records(cluster):
