@@ -86,14 +86,6 @@ const struct tier_entry *tier_manifest_find_segment(const struct tier_manifest *
 	return find_entry(m->segments, m->segments_n, offset);
 }
 
-const struct tier_entry *tier_entries_find_time(const struct tier_entry *v, uint32_t n, int64_t from, int64_t ts)
-{
-	for (uint32_t i = count_before(v, n, from); i < n; i++)
-		if (v[i].max_timestamp >= ts)
-			return &v[i];
-	return NULL;
-}
-
 uint64_t tier_manifest_bytes(const struct tier_manifest *m)
 {
 	uint64_t bytes = 0;

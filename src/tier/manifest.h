@@ -57,8 +57,6 @@ int tier_manifest_drop(struct tier_manifest *m, int64_t offset, const struct tie
 /* The entry that holds the offset; NULL: none of that list does. */
 const struct tier_entry *tier_manifest_find_older(const struct tier_manifest *m, int64_t offset);
 const struct tier_entry *tier_manifest_find_segment(const struct tier_manifest *m, int64_t offset);
-/* The first of n entries that ends after `from` and has a timestamp >= ts, or NULL. */
-const struct tier_entry *tier_entries_find_time(const struct tier_entry *v, uint32_t n, int64_t from, int64_t ts);
 /* Of the batches of all segments, those of older manifests included. */
 uint64_t tier_manifest_bytes(const struct tier_manifest *m);
 

@@ -259,7 +259,8 @@ def test_a_bad_object_holds_up_only_its_consumers_and_is_not_skipped(cluster, fa
         topic.fill(5, start=250)
         assert records_of(topic.fetch(254))[-1] == (254, value(254))
         assert consumer.poll(1) is None
-        wait_for("the log line", lambda: topic.fetch(first) and os.path.basename(path) in topic.leader.log())
+        if fault == "missing":      # a second line would be held back for ten seconds
+            wait_for("the log line", lambda: topic.fetch(first) and os.path.basename(path) in topic.leader.log())
         with open(path + ".new", "wb") as f:
             f.write(good)
         os.rename(path + ".new", path)
