@@ -60,6 +60,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Broker {{ $labels.broker }} of {{ $labels.cluster }} is behind with uploads, so its disk fills. See its log."
+      - alert: MoldauTierWithoutStore
+        expr: moldau_tier_partitions_without_store > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.broker }} of {{ $labels.cluster }} does not see the store of its tiered topics. See its log."
       - alert: MoldauProcessesRestarting
         expr: sum by (cluster, broker) (increase(moldau_process_restarts_total[15m])) > 3
         labels: {severity: warning}

@@ -249,11 +249,19 @@ static const char *set_credential(struct str name, struct str value, struct s3_c
 		if ((size_t)value.len >= fields[i].cap)
 			return "a value is too long";
 		if (value.len > 0 && !store_is_credential(value))
-			return "a value has a space, or a character that is not ASCII";
+			return "a value has a space, a comment, or a character that is not ASCII";
 		memcpy(fields[i].to, value.p, (size_t)value.len);
 		fields[i].to[value.len] = 0;
 	}
 	return NULL;
+}
+
+static struct str unquote(struct str value)
+{
+	bool quoted = value.len >= 2 && (value.p[0] == '"' || value.p[0] == '\'') &&
+		      value.p[value.len - 1] == value.p[0];
+
+	return quoted ? (struct str){ value.p + 1, value.len - 2 } : value;
 }
 
 static struct str take_line(struct str *text)
@@ -278,8 +286,9 @@ const char *s3_parse_credentials_file(struct str text, struct s3_credentials *re
 			in_default_profile = str_skip_prefix(&line, "[default]");
 		if (!in_default_profile || line.len <= 0)
 			continue;
+		str_skip_prefix(&line, "export ");
 		struct str name = conf_trim(str_next_field(&line, '='));
-		const char *wrong = line.len >= 0 ? set_credential(name, conf_trim(line), ret) : NULL;
+		const char *wrong = line.len >= 0 ? set_credential(name, unquote(conf_trim(line)), ret) : NULL;
 
 		if (wrong)
 			return wrong;

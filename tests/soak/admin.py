@@ -25,6 +25,7 @@ from confluent_kafka.admin import (
     OffsetSpec,
 )
 
+from tiering import ARCHIVE
 from workloads import BULK, INVOICES, ORDERS, PROFILES, TOPICS
 
 TIMEOUT = {"request_timeout": 20}
@@ -118,7 +119,7 @@ class Admin(threading.Thread):
 
     def reassign(self):
         """Onto the three brokers that the cluster always has."""
-        topic = self.rng.choice([ORDERS, INVOICES, PROFILES, BULK])
+        topic = self.rng.choice([ORDERS, INVOICES, PROFILES, BULK, ARCHIVE])
         replicas = self.rng.sample([1, 2, 3], 3)
         self.call("AlterPartitionReassignments", 0, timeout_ms=15000, topics=[{"name": topic.name, "partitions": [
             {"partition_index": self.rng.choice(topic.partitions), "replicas": replicas}]}])

@@ -13,12 +13,13 @@ from control_plane import is_running
 from managed import SETTINGS
 from control.test_control_operations import begin, configure, describe
 
-ROLES = "worker", "agent", "groups", "storage", "fetcher"
+ROLES = "worker", "agent", "groups", "storage", "fetcher", "tier"
 DISK_BYTES = 4 << 30
 # These restart the nodes that growth is measured on, so they come only in the first third of a run.
 RESTARTING_ALL = "change_type", "kill_all_nodes", "kill_control_plane"
 SPARING = ("kill_broker", "kill_role", "kill_broker_and_quorum_node", "freeze_broker", "freeze_quorum_node",
-           "fill_disk", "lose_disk", "kill_streams", "reboot_broker", "change_configuration", "grow_volumes", "scale")
+           "fill_disk", "lose_disk", "kill_streams", "reboot_broker", "change_configuration", "grow_volumes", "scale",
+           "lose_store")
 
 
 def mount(*arguments):
@@ -176,6 +177,9 @@ class Faults:
             lost.unlink()
         else:
             shutil.rmtree(lost)
+
+    def lose_store(self):
+        self.cluster.store.go_away(self.cluster, self.rng)
 
     # ---- MSK updates ----
 

@@ -31,20 +31,21 @@ log.cleaner.backoff.ms=2000
 offsets.topic.num.partitions=6
 transaction.state.log.num.partitions=6
 log.roll.ms=15000
+remote.log.sweep.interval.ms=20000
 group.consumer.min.session.timeout.ms=15000
 group.consumer.session.timeout.ms=15000
 """
 
 
 class SoakCluster(ManagedCluster):
-    def __init__(self, failures):
+    def __init__(self, failures, store):
         """failures: a list. While it is not empty, every wait ends with its first element."""
-        plane = ControlPlane().start()
+        plane = ControlPlane("--tiered-storage", store.file).start()
         request = create_request("soak", KafkaVersion="4.1.x.kraft", ClientAuthentication={"Sasl": SCRAM},
-                                 ConfigurationInfo=configure(plane, "first", SETTINGS))
+                                 ConfigurationInfo=configure(plane, "first", SETTINGS), StorageMode="TIERED")
         del request["EncryptionInfo"]
         super().__init__(plane, plane.msk.create_cluster(**request)["ClusterArn"])
-        self.failures, self.explained = failures, set()
+        self.failures, self.explained, self.store = failures, set(), store
         self.until("the cluster is active", lambda: self.info()["State"] == "ACTIVE")
         add_user(self, USER, PASSWORD)
         self.client_settings = scram_settings(self, USER, PASSWORD)

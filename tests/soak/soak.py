@@ -18,6 +18,7 @@ from cluster import BUILD
 from faults import RESTARTING_ALL, SPARING, Faults
 from growth import Growth
 from managed import SoakCluster
+from tiering import FaultyStore, Tiering
 from workloads import Workload, Workloads
 
 SAMPLE_S = 5
@@ -45,8 +46,9 @@ class Soak:
         self.sanitized = b"__asan_init" in Path(BUILD, "moldau-broker").read_bytes()
         print(f"soak: {arguments.minutes:g} minutes, seed {arguments.seed}, librdkafka "
               f"{confluent_kafka.libversion()[0]}{', sanitizers' if self.sanitized else ''}")
-        self.cluster = SoakCluster([])
+        self.cluster = SoakCluster([], FaultyStore(arguments.seed))
         self.workloads = Workloads(self.cluster, arguments.load)
+        self.tiering = Tiering(self.cluster.store, self.cluster, self.workloads, arguments.load)
         self.admin = Admin(self.cluster, self.workloads, arguments.seed)
         self.faults = Faults(self.cluster, self.workloads, self.rng)
         self.watching = threading.Thread(target=self.watch, daemon=True)
@@ -84,6 +86,7 @@ class Soak:
 
     def run(self):
         self.admin.prepare()
+        self.tiering.prepare(self.admin.client)
         for workload in self.workloads.all:
             workload.start()
         self.workloads.wait_for_progress()
@@ -97,6 +100,7 @@ class Soak:
         self.cluster.until("the last admin call ends", lambda: not self.admin.is_alive())
         Workload.during = "the end"
         self.workloads.finish()
+        self.tiering.finish()
         self.cluster.wait_healthy()
         self.faults.check_restarts()
         self.cluster.stop()
@@ -116,6 +120,7 @@ class Soak:
               f"{self.admin.failed.total()} were refused or timed out")
         print(f"compaction: {self.workloads.scanner.compared} scans compared, "
               f"{self.workloads.scanner.compacted_away} records removed")
+        print(self.tiering.report())
         print("\nlogged by the cluster:")
         for message, count in self.cluster.complaints().most_common():
             print(f"{count:7}  {message}")

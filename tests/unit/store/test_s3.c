@@ -153,8 +153,9 @@ Test(s3, a_credentials_file_is_read_however_it_is_laid_out)
 		const char *equals = PICK(&rng, "=", " = ", "\t=");
 		const char *const pieces[] = {
 			PICK(&rng, "", "[default]", "[first]\naws_session_token=no\n[default]"), end,
-			PICK(&rng, "aws_access_key_id", " AWS_ACCESS_KEY_ID", "rsm.config.storage.aws.access.key.id"),
-			equals, "id", end, "region", equals, "any where", end,
+			PICK(&rng, "aws_access_key_id", " export AWS_ACCESS_KEY_ID",
+			     "rsm.config.storage.aws.access.key.id"),
+			equals, PICK(&rng, "id", "'id'", "\"id\""), end, "region", equals, "any where", end,
 			"aws_secret_access_key", equals, "s/+#;=",
 			PICK(&rng, "", "\n", "\n[default2]\naws_access_key_id=no"),
 		};
