@@ -8,7 +8,7 @@ import time
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from cluster import wait_for
+from cluster import children, wait_for
 from kafka_schema import Connection
 from tiered.fault_proxy import FAULTS, FaultProxy
 from tiered.minio import Minio
@@ -51,7 +51,8 @@ class Site:
         """Returns the end offset."""
         start = wait_for("an end offset", lambda: self.offset(topic, LATEST, partition) + 1) - 1
         end, errors = start + segments * PER_SEGMENT, []
-        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "batch.size": 1e5})
+        settings = {"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "batch.size": 100_000}
+        producer = Producer(settings)
         for offset in range(start, end):
             producer.produce(topic, record(partition, offset), None, partition, lambda e, _: errors.append(e))
         assert producer.flush(PATIENCE_S) == 0 and not any(errors)
@@ -280,3 +281,14 @@ def test_every_fault_at_once_while_brokers_lose_their_volumes(site):
     assert len(site.proxy.injected) >= 6
     cluster.moldau("topics", "delete", "t")
     wait_for("the bucket is empty", lambda: not site.proxy.late_pending and not site.s3.objects(), PATIENCE_S)
+
+
+def test_idle_threads_of_the_store_end_and_others_take_their_place(site):
+    broker = site.start().brokers[1]
+    site.fill("t", 3)
+    (pid,) = (pid for pid, command in children(broker.process.pid).items() if "--role tier" in command)
+    busy = len(os.listdir(f"/proc/{pid}/task"))
+    wait_for("a thread has ended", lambda: len(os.listdir(f"/proc/{pid}/task")) < busy, PATIENCE_S)
+    end = site.produce("t", 3)
+    site.wait_tiered("t", end)
+    site.check_records({("t", 0): end})

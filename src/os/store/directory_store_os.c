@@ -356,7 +356,7 @@ struct store_backend *directory_store_new(const char *root, const char *prefix)
 {
 	struct directory_store *store = mem_alloc(sizeof *store);
 
-	store->backend.run = run;
+	store->backend = (struct store_backend){ run, mem_free };
 	store->root = mem_strdup(root, strlen(root));
 	store->prefix = mem_strdup(prefix, strlen(prefix));
 	return &store->backend;

@@ -21,6 +21,7 @@
 #include "os/limit_os.h"
 
 #define STACK_BYTES (1 << 20)
+#define IDLE_US 15000000		/* S3 would close the thread's connection soon after */
 #define UPLOAD_NICE 5			/* a third of a worker's share when both want the processor */
 #define PIECES_PER_S 10			/* at least, under a rate limit: a connection must not look idle */
 
@@ -131,15 +132,22 @@ static uint64_t now_us(void)
 	return clock_os()->mono_us(clock_os());
 }
 
-bool store_job_sleep(struct store_job *job, uint64_t us)
+static struct timespec time_after(uint64_t us)
 {
-	pthread_mutex_t *mutex = &job->lane->pool->mutex;
 	struct timespec until;
 
 	clock_gettime(CLOCK_MONOTONIC, &until);
 	us += (uint64_t)until.tv_nsec / 1000;
 	until.tv_sec += (time_t)(us / 1000000);
 	until.tv_nsec = (long)(us % 1000000) * 1000;
+	return until;
+}
+
+bool store_job_sleep(struct store_job *job, uint64_t us)
+{
+	pthread_mutex_t *mutex = &job->lane->pool->mutex;
+	const struct timespec until = time_after(us);
+
 	pthread_mutex_lock(mutex);
 	while (!job->cancelled && pthread_cond_clockwait(&job->thread->wake, mutex, CLOCK_MONOTONIC, &until) == 0)
 		continue;
@@ -251,6 +259,35 @@ static void assign(struct thread *thread, struct store_job *job)
 	job->thread = thread;
 }
 
+/* With the mutex held. False: the thread has been idle for too long. */
+static bool wait_for_job(struct thread *thread)
+{
+	const struct timespec until = time_after(IDLE_US);
+
+	while (!thread->job &&
+	       pthread_cond_clockwait(&thread->wake, &thread->lane->pool->mutex, CLOCK_MONOTONIC, &until) == 0)
+		continue;
+	return thread->job != NULL;
+}
+
+/* Called with the mutex held, and releases it. */
+static void retire(struct thread *thread)
+{
+	struct lane *lane = thread->lane;
+	struct thread **link = &lane->idle;
+
+	while (*link != thread)
+		link = &(*link)->next_idle;
+	*link = thread->next_idle;
+	lane->threads--;
+	pthread_mutex_unlock(&lane->pool->mutex);
+	if (thread->state)
+		lane->pool->backend->free_thread_state(thread->state);
+	pthread_cond_destroy(&thread->wake);
+	mem_free(thread->piece);
+	mem_free(thread);
+}
+
 static void *thread_main(void *arg)
 {
 	struct thread *thread = arg;
@@ -260,9 +297,7 @@ static void *thread_main(void *arg)
 	if (lane == &pool->lanes[LANE_PUT])
 		setpriority(PRIO_PROCESS, (id_t)gettid(), getpriority(PRIO_PROCESS, 0) + UPLOAD_NICE);
 	pthread_mutex_lock(&pool->mutex);
-	for (;;) {
-		while (!thread->job)
-			pthread_cond_wait(&thread->wake, &pool->mutex);
+	while (wait_for_job(thread)) {
 		struct store_job *job = thread->job;
 
 		pthread_mutex_unlock(&pool->mutex);
@@ -279,6 +314,7 @@ static void *thread_main(void *arg)
 			lane->idle = thread;
 		}
 	}
+	retire(thread);
 	return NULL;
 }
 

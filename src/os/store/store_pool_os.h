@@ -2,7 +2,8 @@
  * store_pool_os.h - the store port over threads, each of which runs one request at a time with blocking calls.
  *
  * Gets, puts and the other requests have threads of their own, so slow uploads never delay a reader. Threads start
- * when they are first needed. A backend (a directory, or S3) does the work, through the store_job functions below.
+ * when they are needed, and end when they have been idle for a while. A backend (a directory, or S3) does the work,
+ * through the store_job functions below.
  */
 #ifndef OS_STORE_POOL_OS_H
 #define OS_STORE_POOL_OS_H
@@ -17,6 +18,7 @@ struct store_job;
 struct store_backend {
 	/* On a thread of the pool. Returns what done() gets. */
 	int (*run)(struct store_backend *backend, struct store_job *job, struct store_op *op);
+	void (*free_thread_state)(void *state);	/* see store_job_thread_state(); not called for NULL */
 };
 
 /* Lives as long as the process. With loop NULL, the caller uses store_pool_wait() in place of a loop. */

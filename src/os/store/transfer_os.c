@@ -212,3 +212,8 @@ enum transfer_result transfer_run(void **connection, struct transfer *t)
 	needs_bundle = true;
 	return run_once(connection, t);		/* nothing was sent yet */
 }
+
+void transfer_close(void *connection)
+{
+	curl.easy_cleanup(connection);
+}

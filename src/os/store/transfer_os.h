@@ -43,5 +43,6 @@ struct transfer {
 const char *transfer_load(void);
 /* *connection starts as NULL and keeps connections open between calls. It belongs to one thread. */
 enum transfer_result transfer_run(void **connection, struct transfer *t);
+void transfer_close(void *connection);
 
 #endif
