@@ -43,7 +43,8 @@ void sim_store_release(struct sim_store *s)
 	s->n = s->cap = 0;
 }
 
-uint32_t sim_store_seek(const struct sim_store *s, const char *key)
+/* The index in s->objects of the first key that is not below this one. */
+static uint32_t seek(const struct sim_store *s, const char *key)
 {
 	uint32_t low = 0, high = s->n;
 
@@ -60,7 +61,7 @@ uint32_t sim_store_seek(const struct sim_store *s, const char *key)
 
 struct sim_object *sim_store_find(const struct sim_store *s, const char *key)
 {
-	uint32_t i = sim_store_seek(s, key);
+	uint32_t i = seek(s, key);
 
 	return i < s->n && strcmp(s->objects[i]->key, key) == 0 ? s->objects[i] : NULL;
 }
@@ -78,7 +79,7 @@ static struct sim_object *new_object(struct sim_store *s, const char *key, uint6
 
 void sim_store_remove(struct sim_store *s, const char *key)
 {
-	uint32_t i = sim_store_seek(s, key);
+	uint32_t i = seek(s, key);
 
 	if (!sim_store_find(s, key))
 		return;
@@ -89,7 +90,7 @@ void sim_store_remove(struct sim_store *s, const char *key)
 static void insert(struct sim_store *s, struct sim_object *o)
 {
 	sim_store_remove(s, o->key);
-	uint32_t i = sim_store_seek(s, o->key);
+	uint32_t i = seek(s, o->key);
 
 	if (s->n == s->cap) {
 		s->cap = s->cap ? 2 * s->cap : 64;
@@ -235,7 +236,7 @@ static int list(struct sim_store *s, struct store_op *op)
 {
 	struct store_list *l = &op->list;
 	bool continues = l->after && strcmp(l->after, op->key) >= 0;
-	uint32_t i = sim_store_seek(s, continues ? l->after : op->key) + (continues && sim_store_find(s, l->after));
+	uint32_t i = seek(s, continues ? l->after : op->key) + (continues && sim_store_find(s, l->after));
 	uint64_t cap = sim_chance(s->sim, s->faults.short_list_ppm) ? between(s, 1, l->cap < 3 ? l->cap : 3) : l->cap;
 
 	for (l->ret_n = 0; l->ret_n < cap && has_prefix(s, i, op->key); i++) {

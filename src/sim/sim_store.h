@@ -56,8 +56,6 @@ void sim_store_init(struct sim_store *s, struct sim *sim, const struct sim_fs_me
 void sim_store_release(struct sim_store *s);
 /* NULL: no such key. The caller may change the bytes, as damage would. */
 struct sim_object *sim_store_find(const struct sim_store *s, const char *key);
-/* The index in s->objects of the first key that is not below this one. */
-uint32_t sim_store_seek(const struct sim_store *s, const char *key);
 /* At once and without the hooks, as an operator would. */
 void sim_store_write(struct sim_store *s, const char *key, const void *p, uint64_t bytes);
 void sim_store_remove(struct sim_store *s, const char *key);
