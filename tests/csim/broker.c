@@ -13,6 +13,7 @@
 #include "base/conf.h"
 #include "base/mem.h"
 #include "log/log.h"
+#include "mirror/mirrors.h"
 #include "tiers.h"
 
 #define TICK_US (50 * MS)
@@ -371,6 +372,8 @@ static void init_policy(struct broker *b)
 {
 	super_init(&b->policy, (int)conf_int(b->conf, "workers"), 1,
 		   (uint64_t)conf_int(b->conf, "process.hang.timeout.ms"));
+	if (mirrors.is_used)
+		super_add_mirror(&b->policy);
 	if (conf_has_store(b->conf))
 		super_add_tier(&b->policy);
 }

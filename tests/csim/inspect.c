@@ -11,6 +11,7 @@
 #include "log/log.h"
 #include "meta/image.h"
 #include "part/role.h"
+#include "mirror/mirrors.h"
 #include "tiers.h"
 
 #define READ_BYTES (1U << 20)
@@ -277,6 +278,7 @@ void inspect_broker(struct broker *b)
 			b->replicas[i] = (struct replica){ .online = false };
 		}
 	}
+	mirrors_inspect(b);
 }
 
 static bool view_replica(const struct broker *b, const struct uuid *topic_id, int32_t index, struct part_view *ret)

@@ -6,6 +6,7 @@
 #include "controller/partition.h"
 #include "quorum/controller/service.h"
 #include "quorum/native/serve.h"
+#include "mirror/mirrors.h"
 #include "tiers.h"
 
 #define CLUSTER_ID "AAAAAAAAAAAAAAAAAAAAAQ"
@@ -63,6 +64,7 @@ static void note_partition_changes(void)
 
 	topics_follow_quorum();
 	tiers_follow_quorum();
+	mirrors_follow_quorum();
 	for (uint32_t i = 0; i < world.n_partitions; i++) {
 		const struct meta_part *now = quorum_partition(&world.partitions[i]);
 

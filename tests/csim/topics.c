@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "mirror/mirrors.h"
 #include "tiers.h"
 
 #define INITIAL_PARTITIONS_MAX 2
@@ -59,6 +60,7 @@ void topic_choose(struct topic *t, uint32_t number)
 	choose_replication(t, number);
 	choose_cleanup(t);
 	tiers_choose_topic(t);
+	mirrors_choose_topic(t);
 	trace("world", "topic %s: partitions=%d replicas=%d min.insync.replicas=%d durability=%d segment.ms=%d "
 	      "retention.ms=%d compact=%d delete.retention.ms=%d", t->name, t->partitions, t->replication_factor,
 	      t->min_isr, (int)t->durability, t->segment_ms, t->retention_ms, t->compacted, t->delete_retention_ms);

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "mirror/mirrors.h"
 #include "tiers.h"
 
 #define FAULTS_US ((world.has_outage ? 8 : 13) * SECONDS)
@@ -166,9 +167,9 @@ static void choose_brokers(void)
 		 MEMBERS_SETTINGS
 		 "auto.create.topics.enable=false\noffsets.topic.num.partitions=%d\n"
 		 "transaction.state.log.num.partitions=%d\nleader.imbalance.check.interval.seconds=%u\n"
-		 "log.roll.ms=1000\nlog.cleaner.backoff.ms=300\n%s",	/* __consumer_offsets is compacted */
+		 "log.roll.ms=1000\nlog.cleaner.backoff.ms=300\n%s%s",	/* __consumer_offsets is compacted */
 		 world.n_nodes == 1 ? "q0:1" : "q0:1,q1:1,q2:1", workers, session_ms, lag_ms, hang_ms,
-		 INTERNAL_PARTITIONS, INTERNAL_PARTITIONS, rebalance_s, tiers_choose());
+		 INTERNAL_PARTITIONS, INTERNAL_PARTITIONS, rebalance_s, tiers_choose(), mirrors_settings());
 	trace("world", "nodes=%u brokers=%u workers=%u session=%u lag=%u hang=%u", world.n_nodes, world.n_brokers,
 	      workers, session_ms, lag_ms, hang_ms);
 	for (uint32_t i = 0; i < world.n_brokers; i++)
@@ -212,6 +213,7 @@ static void create_world(void)
 		admin_start(&world.topics[i], late ? random_between(0, FAULTS_US / 2) : 0);
 	}
 	operator_start();
+	mirrors_start();
 	faults_choose();
 }
 
@@ -251,6 +253,7 @@ static const char *phase_waits_for(void)
 		what = what ? what : transactions_unfinished();
 		what = what ? what : members_unfinished();
 		what = what ? what : inspect_replicas_differ();
+		what = what ? what : mirrors_unfinished();
 		what = what ? what : inspect_leftovers();
 		what = what ? what : consumers_unfinished();
 		return what ? what : tiers_unfinished();
@@ -295,6 +298,7 @@ void world_run(uint64_t seed, struct result *result)
 	world.result = result;
 	crash_hook = process_at_point;
 	sim_init(&world.sim, seed);
+	mirrors_choose(seed);
 	sim_at(&world.sim, &progress, PROGRESS_US);	/* allocates the event queue outside of any process */
 	create_world();
 	for (;;)

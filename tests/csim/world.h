@@ -10,6 +10,7 @@
  *                admin.c, producer.c, consumer.c, transactions.c, group.c and operator.c use it
  *   members.h    members of classic, consumer and share groups
  *   tiers.h      tiered topics and the store
+ *   mirror/      a mirror of the cluster's own topics
  *   topics.c     the topics of a seed      records.c   what their records hold, and what compaction may remove
  *   faults.c     which fault comes when   outage.c    one that lasts
  *   history.c    what is committed        inspect.c   compares each replica with it
@@ -73,6 +74,8 @@
 	X(compacted_replicas, "compacted replicas compared") X(compacted_records, "records found compacted") \
 	X(reassignments, "reassignments ended") X(transactions, "transactions ended") \
 	X(assignments, "assignments changed") X(share_acknowledgements, "share records acknowledged") \
+	X(mirrored_records, "records compared in mirror topics") X(mirrored_offsets, "copied offsets checked") \
+	X(mirror_promotions, "mirror partitions promoted") X(mirror_restarts, "mirror topics deleted") \
 	X(share_redeliveries, "share records delivered again") \
 	X(tier_uploads, "segments uploaded") X(tier_deletions, "objects deleted") X(tiers_deleted, "tiers turned off") \
 	X(tier_restarts, "replicas started at the tier's end") X(tiered_reads, "records read from the store") \

@@ -83,7 +83,8 @@ static void on_created(struct task *t, void *ctx, const struct kafka_result *res
 
 static void on_acls(struct task *t, void *ctx, const struct kafka_result *result)
 {
-	const struct describe_acls_response *response = result->response;
+	const struct describe_acls_response *response =
+		result->response ? task_keep_response(t, &wire_describe_acls_response, result) : NULL;
 	struct acl_copy copy = { .task = t };
 
 	(void)ctx;
@@ -123,5 +124,5 @@ void acls_copy(struct task *t)
 	if (t->definition->stored.copy_acls && t->process->env->security && t->topics_n > 0)
 		task_call_source(t, (struct task_request){
 			.node = KAFKA_NO_NODE, .key = KAFKA_DESCRIBE_ACLS, .version = ACLS_VERSION, .version_min = 1,
-			.message = &of_topics, .keeps_response = true, .on_result = on_acls });
+			.message = &of_topics, .on_result = on_acls });
 }

@@ -11,14 +11,11 @@
 #define CLIENT_ID "moldau-mirror"
 #define LOCAL_RESPONSE_BYTES_MAX (100U << 20)
 #define ARENA_CHUNK (16U << 10)
-#define KEPT_ARENA_MAX ((size_t)256 << 20)
 #define WARNINGS_MAX 20
 
 struct task_call {
-	struct task_call *next;		/* among the kept ones */
 	struct task *task;
 	struct kafka_route route;
-	struct kafka_storage storage;
 	task_result_fn *on_result;
 	void *ctx;
 };
@@ -39,6 +36,21 @@ struct str task_copy(struct task *t, struct str text)
 	if (text.len <= 0)
 		return text.len < 0 ? STR_NULL : STR("");
 	return (struct str){ memcpy(task_alloc(t, (size_t)text.len + 1, 1), text.p, (size_t)text.len), text.len };
+}
+
+const void *task_keep_response(struct task *t, const struct wire_type *type, const struct kafka_result *result)
+{
+	void *kept = task_alloc(t, 1, type->size);
+	struct buf b;
+
+	buf_init(&b, INT32_MAX);
+	int err = wire_encode(type, result->version, result->response, &b);
+
+	if (err == OK)
+		err = wire_decode(type, result->version, memcpy(task_alloc(t, b.len, 1), b.p, b.len), b.len, &t->arena,
+				  kept);
+	buf_release(&b);
+	return err == OK ? kept : NULL;
 }
 
 struct str task_text(struct task *t, const char *format, ...)
@@ -112,17 +124,11 @@ static void start_call(struct task *t, struct kafka_cluster *cluster, const stru
 	*call = (struct task_call){
 		.task = t, .on_result = request->on_result, .ctx = request->ctx,
 		.route = { .kind = request->node < 0 ? KAFKA_ROUTE_ANY : KAFKA_ROUTE_BROKER, .node = request->node } };
-	if (request->keeps_response) {
-		arena_init(&call->storage.arena, ARENA_CHUNK, KEPT_ARENA_MAX);
-		call->next = t->kept;
-		t->kept = call;
-	}
 	t->calls++;
 	kafka_cluster_call(cluster, &(struct kafka_call){
 		.route = request->route ? request->route : &call->route,
 		.request = { request->key, request->version, request->message,
-			     request->timeout_ms ? request->timeout_ms : TASK_TIMEOUT_MS,
-			     .storage = request->keeps_response ? &call->storage : NULL },
+			     request->timeout_ms ? request->timeout_ms : TASK_TIMEOUT_MS, .storage = NULL },
 		.version_min = request->version_min, .retry_ms = request->retry_ms, .on_done = on_call_done,
 		.ctx = call });
 }
@@ -187,13 +193,6 @@ static void on_timer(struct loop_timer *timer)
 
 static void forget_run(struct task *t)
 {
-	struct net *net = t->process->env->net;
-
-	for (struct task_call *call = t->kept; call; call = call->next) {
-		arena_release(&call->storage.arena);
-		if (call->storage.frame)
-			net->calls->frame_free(net, call->storage.frame);
-	}
 	smap_release(&t->by_source_name);
 	arena_release(&t->arena);
 }

@@ -76,7 +76,6 @@ struct task {
 	/* Of one run. */
 	task_step *const *step;		/* the next one; NULL: it is not running */
 	uint32_t calls;			/* that have not ended */
-	struct task_call *kept;		/* calls whose responses are kept */
 	struct loop_timer timer;
 	struct arena arena;
 	int16_t error;			/* ends the run */
@@ -121,6 +120,8 @@ void task_warn(struct task *t, struct str warning);
 /* These last until the next run. */
 void *task_alloc(struct task *t, size_t n, size_t size);
 struct str task_copy(struct task *t, struct str text);
+/* A copy of the response. NULL: it cannot be encoded again. */
+const void *task_keep_response(struct task *t, const struct wire_type *type, const struct kafka_result *result);
 struct str task_text(struct task *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 struct task_request {
@@ -130,7 +131,6 @@ struct task_request {
 	const void *message;		/* must last until the result */
 	uint32_t timeout_ms;		/* 0: TASK_TIMEOUT_MS */
 	uint32_t retry_ms;
-	bool keeps_response;		/* until the next run */
 	task_result_fn *on_result;
 	void *ctx;
 };

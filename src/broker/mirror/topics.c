@@ -122,9 +122,12 @@ void topics_load(struct task *t)
 
 static void on_status(struct task *t, void *ctx, const struct kafka_result *result)
 {
+	const struct mirror_status_response *status = result->response && result->code == KAFKA_NONE ?
+		task_keep_response(t, &wire_mirror_status_response, result) : NULL;
+
 	(void)ctx;
-	if (result->response && result->code == KAFKA_NONE)
-		t->statuses[t->statuses_n++] = result->response;
+	if (status)
+		t->statuses[t->statuses_n++] = status;
 }
 
 void topics_request_statuses(struct task *t)
@@ -143,8 +146,7 @@ void topics_request_statuses(struct task *t)
 		if (!broker.fenced)
 			task_call_local(t, (struct task_request){
 				.node = broker.id, .key = KAFKA_MIRROR_STATUS, .message = request,
-				.timeout_ms = STATUS_TIMEOUT_MS, .retry_ms = 1, .keeps_response = true,
-				.on_result = on_status });
+				.timeout_ms = STATUS_TIMEOUT_MS, .retry_ms = 1, .on_result = on_status });
 	}
 }
 

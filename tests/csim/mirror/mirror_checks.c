@@ -1,0 +1,249 @@
+/* mirror_checks.c - compares each replica of a mirror topic with the source's history. See mirrors.h. */
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "broker/mirror/copier.h"
+#include "mirrors.h"
+
+#define READ_BYTES (1U << 20)
+
+struct mirror_world mirrors;
+
+/* ---- the quorum ---- */
+
+static void follow_copy(struct partition *p, struct copy *c, struct arena *arena)
+{
+	char name[sizeof c->topic];
+	struct mirror_topic_record record;
+
+	(void)snprintf(name, sizeof name, MIRROR_PREFIX "%s", p->topic->name);
+	const struct meta_topic *t = meta_topic(world.meta, str_of(name));
+
+	if (!t || !uuid_eq(&t->id, &c->id))
+		*c = (struct copy){ .is_outdated = false };
+	memcpy(c->topic, name, sizeof name);
+	if (!t)
+		return;
+	must(wire_decode(&wire_mirror_topic_record, 0, t->mirror.record.p, (size_t)t->mirror.record.len, arena,
+			 &record) == OK);
+	if (t->mirror.state < c->state)
+		violation("MIRROR-READ-ONLY", "%s is back in state %d", name, (int)t->mirror.state);
+	if (!uuid_eq(&record.source_topic_id, &p->topic->id)) {
+		c->id = (struct uuid){ { 0 } };
+		c->is_outdated = true;
+		return;
+	}
+	if (p->index >= t->parts_n)
+		return;
+	world.result->counters[C_mirror_promotions] += t->mirror.state == MIRROR_TOPIC_PROMOTED &&
+						       c->state != MIRROR_TOPIC_PROMOTED;
+	c->id = t->id;
+	c->state = t->mirror.state;
+	c->first_offset = p->index < record.start_offsets_n ? record.start_offsets[p->index] : 0;
+	for (int32_t i = 0; i < record.failures_n; i++) {
+		if (record.failures[i].cause != FAILURE_MISSED_TOMBSTONES || !p->topic->compacted)
+			violation("MIRROR-EQUAL", "%s-%d has failed, but its source has lost nothing", name,
+				  record.failures[i].partition);
+		c->is_outdated = true;
+	}
+}
+
+void mirrors_follow_quorum(void)
+{
+	const struct meta_mirror_node *node = meta_find_mirror(world.meta, STR(MIRROR_NAME));
+	struct mirror_definition definition;
+	struct arena arena;
+
+	if (!mirrors.is_used)
+		return;
+	arena_init(&arena, 4096, SIZE_MAX);
+	if (node) {
+		must(wire_decode(&wire_mirror_definition, 0, node->definition.p, (size_t)node->definition.len, &arena,
+				 &definition) == OK);
+		mirrors.is_stopping = definition.state > MIRROR_PROMOTING;
+	}
+	for (uint32_t i = 0; i < world.n_partitions; i++)
+		follow_copy(&world.partitions[i], &mirrors.copies[i], &arena);
+	arena_release(&arena);
+}
+
+/* ---- replicas ---- */
+
+struct reading {
+	struct broker *broker;
+	struct partition *source;
+	struct copy *copy;
+	uint32_t slot;
+	struct part_view view;
+	int64_t next;			/* offset */
+	bool *present;			/* by offset; may be NULL */
+};
+
+static void check_missing(struct reading *r, int64_t until)
+{
+	const struct partition *p = r->source;
+
+	for (; r->next < until; r->next++)
+		if (r->next >= p->log_start && r->next >= r->copy->first_offset && !record_may_be_compacted(p, r->next) &&
+		    !(p->topic->compacted && r->copy->state == MIRROR_TOPIC_PROMOTED))
+			violation("MIRROR-EQUAL", "%s lacks offset %lld of %s in its copy", r->broker->name,
+				  (long long)r->next, p->name);
+}
+
+/* Returns whether it is the source's record. */
+static bool check_record(struct reading *r, int64_t offset, uint64_t id)
+{
+	struct partition *p = r->source;
+	bool is_stopped = mirrors.is_stopping || r->copy->state >= MIRROR_TOPIC_STOPPING;
+
+	if (id >> 32 == MIRROR_OWN_PRODUCER && r->copy->state != MIRROR_TOPIC_PROMOTED)
+		violation("MIRROR-READ-ONLY", "%s has a client's record in the copy of %s", r->broker->name, p->name);
+	if (id >> 32 == MIRROR_OWN_PRODUCER)
+		return false;
+	if (id == RECORD_ABORT_MARKER && offset < p->log_start && !is_stopped)	/* for a marker that was deleted */
+		return true;
+	if (id == RECORD_ABORT_MARKER && is_stopped)
+		return offset < p->committed && (p->records[offset] == id || offset < p->log_start);
+	history_check(p, offset, id, "MIRROR-EQUAL", r->broker->name);
+	count(mirrored_records);
+	return true;
+}
+
+static void check_batch(struct reading *r, const uint8_t *batch, const struct batch_head *header)
+{
+	struct batch_records records;
+	struct batch_record record;
+	bool is_copy = true;
+
+	if (!batch_crc_ok(batch, header))
+		violation("MIRROR-EQUAL", "%s has a damaged batch in the copy of %s", r->broker->name, r->source->name);
+	batch_records_init(&records, header, batch + BATCH_HEAD, header->bytes - BATCH_HEAD);
+	while (batch_records_next(&records, &record) == OK) {
+		if (record.offset < r->next)
+			continue;
+		check_missing(r, record.offset);
+		is_copy &= check_record(r, record.offset, record_read_id(batch, header, &record));
+		if (r->present && record.offset < r->source->committed)
+			r->present[record.offset] = true;
+		r->next = record.offset + 1;
+	}
+	check_missing(r, batch_last_offset(header) + 1);
+	if (is_copy && r->next > r->copy->copied_end)
+		r->copy->copied_end = r->next;
+}
+
+/* Up to the high watermark. It stops early while a preempted process replaces files. */
+static void read_replica(struct reading *r)
+{
+	static uint8_t bytes[READ_BYTES];
+	struct disk *d = &r->broker->disk.disk;
+
+	for (int64_t before = -1; r->next < r->view.high_watermark && r->next > before;) {
+		struct part_range range;
+		struct batch_head header;
+		const uint8_t *at = bytes, *batch;
+		size_t len = 0;
+		int err = part_read(r->broker->table, r->slot, &r->view, r->next, r->view.high_watermark, READ_BYTES, true,
+				    &range);
+
+		must(err || range.len == 0 || d->calls->pread(d, range.file, bytes, range.len, range.off, &len) == OK);
+		if (err == OK || err == E_AGAIN)
+			part_range_release(r->broker->table, &range);
+		before = r->next;
+		while (batch_next(&at, &len, &header, &batch) == OK)
+			check_batch(r, batch, &header);
+	}
+}
+
+static bool open_replica(struct broker *b, uint32_t index, struct reading *ret)
+{
+	*ret = (struct reading){ .broker = b, .source = &world.partitions[index], .copy = &mirrors.copies[index] };
+	if (uuid_is_zero(&ret->copy->id) || !b->table)
+		return false;
+	ret->slot = part_slot_find(b->table, &ret->copy->id, ret->source->index);
+	if (ret->slot == PART_SLOT_NONE || part_view(b->table, ret->slot, &ret->copy->id, &ret->view) != OK)
+		return false;
+	ret->next = ret->view.local_log_start;
+	return true;
+}
+
+void mirrors_inspect(struct broker *b)
+{
+	struct reading r;
+
+	for (uint32_t i = 0; i < world.n_partitions && mirrors.is_used; i++) {
+		__auto_type replica = &mirrors.copies[i].replicas[b->id - 1];
+
+		if (!open_replica(b, i, &r)) {
+			replica->verified = 0;
+			continue;
+		}
+		if (replica->generation == r.view.generation && replica->verified > r.next)
+			r.next = replica->verified;
+		read_replica(&r);
+		replica->generation = r.view.generation;
+		replica->verified = r.next;
+		if (r.view.high_watermark > r.copy->high_watermark)
+			r.copy->high_watermark = r.view.high_watermark;
+		if (r.view.log_start > r.copy->copied_end && r.copy->state != MIRROR_TOPIC_PROMOTED)
+			r.copy->copied_end = r.view.log_start;
+		if (r.view.log_start > r.source->log_start && r.view.log_start > r.copy->first_offset &&
+		    r.source->topic->retention_ms < 0)
+			violation("MIRROR-EQUAL", "%s starts the copy of %s at %lld, after its source", b->name,
+				  r.source->name, (long long)r.view.log_start);
+	}
+}
+
+void mirrors_check_last_values(void)
+{
+	struct reading r;
+
+	for (struct broker *b = world.brokers; b < world.brokers + world.n_brokers; b++)
+		for (uint32_t i = 0; i < world.n_partitions; i++) {
+			const struct topic *t = world.partitions[i].topic;
+
+			if (!t->compacted || t->delete_retention_ms < MIRROR_TOMBSTONES_MS || !open_replica(b, i, &r) ||
+			    r.copy->state != MIRROR_TOPIC_COPYING)
+				continue;
+			r.present = machine_memory.alloc((size_t)r.source->committed + 1);
+			read_replica(&r);
+			if (r.next == r.source->committed)
+				records_check_last_values(r.source, r.present, "a copy");
+			mem_free(r.present);
+		}
+}
+
+static const char *check_promoted_copy(uint32_t index)
+{
+	const struct copy *c = &mirrors.copies[index];
+	const struct meta_part *part = &meta_topic(world.meta, str_of(c->topic))->parts[world.partitions[index].index];
+	struct reading r;
+
+	if (c->state != MIRROR_TOPIC_PROMOTED || !c->was_written)
+		return "is not writable";
+	for (int32_t i = 0; i < part->replicas.n; i++) {
+		if (!open_replica(&world.brokers[part->replicas.v[i] - 1], index, &r) || r.view.end != c->high_watermark)
+			return "has replicas that differ";
+		if (r.view.leads && r.view.last_stable != r.view.end)
+			return "has an open transaction";
+	}
+	if (c->copied_end < c->promised_end && world.partitions[index].topic->retention_ms < 0)
+		violation("MIRROR-PROMOTED", "the copy of %s was promoted at %lld, but the source had %lld records",
+			  world.partitions[index].name, (long long)c->copied_end, (long long)c->promised_end);
+	return NULL;
+}
+
+const char *mirrors_check_promoted(void)
+{
+	static char what[80];
+
+	for (uint32_t i = 0; i < world.n_partitions; i++) {
+		const char *fault = uuid_is_zero(&mirrors.copies[i].id) ? NULL : check_promoted_copy(i);
+
+		if (!fault)
+			continue;
+		(void)snprintf(what, sizeof what, "the copy of %s %s", world.partitions[i].name, fault);
+		return what;
+	}
+	return NULL;
+}

@@ -1,0 +1,63 @@
+/*
+ * mirrors.h - in some seeds the cluster mirrors its own topics under a prefix, so that faults hit source and target.
+ *
+ *   mirror_admin.c   creates, changes and ends the mirror; writes to its topics and reads its offsets
+ *   mirror_checks.c  compares each replica of a mirror topic with the source's history
+ */
+#ifndef CSIM_MIRRORS_H
+#define CSIM_MIRRORS_H
+
+#include "../world.h"
+
+#define MIRROR_NAME "m"
+#define MIRROR_PREFIX "m."
+#define MIRROR_OWN_PRODUCER 7		/* in the ids of records that are written to a mirror topic */
+#define MIRROR_TOMBSTONES_MS 5000	/* from this delete.retention.ms on, a mirror notices what it may have missed */
+
+struct copy {				/* of a partition of world.partitions */
+	struct uuid id;			/* of its topic; zero: there is none, or that of an earlier source topic */
+	char topic[16];
+	enum mirror_topic_state state;	/* as the quorum has it */
+	bool is_outdated;		/* it has failed, or its source topic is gone: it has to be deleted */
+	int64_t first_offset;		/* nothing below is to be copied */
+	int64_t high_watermark;		/* the highest of any replica */
+	int64_t copied_end;		/* below it, the committed log is the source's */
+	int64_t promised_end;		/* what the source had when a promotion without force was asked for */
+	bool was_written;		/* a record of its own was acknowledged */
+	struct {
+		uint64_t generation;
+		int64_t verified;
+	} replicas[BROKERS_MAX];
+};
+
+struct mirror_world {
+	bool is_used;
+	bool is_stopping;		/* the mirror as a whole, as the quorum has it */
+	struct copy copies[PARTITIONS_MAX];
+};
+
+extern struct mirror_world mirrors;
+
+/* ---- mirror_admin.c ---- */
+
+/* It draws no number from the simulator, so that seeds without a mirror are as they would be without this. */
+void mirrors_choose(uint64_t seed);
+/* For the brokers. */
+const char *mirrors_settings(void);
+void mirrors_choose_topic(struct topic *t);
+void mirrors_start(void);
+/* In the last phase, once the source's clients have finished. NULL when the mirror has ended as it should. */
+const char *mirrors_unfinished(void);
+
+/* ---- mirror_checks.c ---- */
+
+/* After each change of world.meta. */
+void mirrors_follow_quorum(void);
+/* The broker's partition table is attached. */
+void mirrors_inspect(struct broker *b);
+/* NULL when the replicas of each copy are equal, without an open transaction, and have what a promotion promised. */
+const char *mirrors_check_promoted(void);
+/* Of a copy that has all of a compacted source. */
+void mirrors_check_last_values(void);
+
+#endif
