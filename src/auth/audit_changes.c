@@ -188,13 +188,13 @@ static void add_names(struct text *t, struct reflect request, const char *field,
 		add_item(t, label, reflect_str(reflect_at(names, i), NULL));
 }
 
-/* Of the source's properties only its addresses, since the others may be secret. */
+/* Of the source's properties, which are alike in both requests, only its addresses: the others may be secret. */
 static void describe_mirror(struct reflect request, struct description *d)
 {
 	struct reflect_array source = reflect_array(request, "source");
 
 	for (int32_t i = 0; i < source.n; i++) {
-		const struct create_mirror_request_property *property = reflect_at(source, i).object;	/* Alter's too */
+		const struct create_mirror_request_property *property = reflect_at(source, i).object;
 
 		if (str_is(property->name, "bootstrap.servers"))
 			add_item(&d->detail, "source=", str_of_bytes(property->value));

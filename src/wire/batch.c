@@ -375,7 +375,8 @@ static bool is_sound_header(const struct batch_head *h)
 	bool has_producer = h->producer_id >= 0 && h->producer_epoch >= 0;
 
 	return !(h->attributes & ~BATCH_ATTRIBUTES_KNOWN) && batch_codec(h) < BATCH_CODEC_N && h->records >= 0 &&
-	       h->last_offset_delta >= 0 && h->last_offset_delta < INT32_MAX && h->records - 1 <= h->last_offset_delta &&
+	       h->last_offset_delta >= 0 && h->last_offset_delta < INT32_MAX &&
+	       h->records - 1 <= h->last_offset_delta &&
 	       (has_producer || (h->producer_id < 0 && !(h->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL))));
 }
 

@@ -19,7 +19,7 @@ static const struct {
 	{ "moldau_mirror_lag", "gauge", "Offsets that the source has and this broker's partitions lack, where known" },
 	{ "moldau_mirror_partitions", "gauge", "Read-only partitions that this broker leads" },
 	{ "moldau_mirror_failed_partitions", "gauge", "Of those, the ones that cannot be copied" },
-	{ "moldau_mirror_waiting_partitions", "gauge", "Of those, the ones that wait for the source, replicas or room" },
+	{ "moldau_mirror_waiting_partitions", "gauge", "Of those, the ones that wait for source, replicas or room" },
 	{ "moldau_mirror_bytes_total", "counter", "Bytes copied" },
 	{ "moldau_mirror_lost_offsets_total", "counter", "Offsets that the source deleted before they were copied" },
 };
@@ -33,8 +33,10 @@ struct inquiry {
 
 static int64_t partition_value(const struct mirror_status_response_partition *p, enum series series)
 {
+	bool lags = p->high_watermark >= 0 && p->source_end > p->high_watermark;
+
 	if (series == LAG)
-		return p->high_watermark >= 0 && p->source_end > p->high_watermark ? p->source_end - p->high_watermark : 0;
+		return lags ? p->source_end - p->high_watermark : 0;
 	return series == PARTITIONS || p->state == (series == FAILED ? COPY_FAILED : COPY_WAITING);
 }
 

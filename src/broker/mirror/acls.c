@@ -30,9 +30,10 @@ static void add_acls(struct acl_copy *copy, const acl_resource *resource, const 
 	for (int32_t i = 0; i < resource->acls_n && copy->n <= ACLS_MAX; i++) {
 		const struct describe_acls_response_acl_description *acl = &resource->acls[i];
 		bool allows = acl->permission_type == ACL_ALLOW;
+		bool is_left_out = allows && (!is_own || acl->operation == ACL_WRITE);
 
-		copy->leaves_some_out |= allows && (!is_own || acl->operation == ACL_WRITE || acl->operation == ACL_ALL);
-		if (allows && (!is_own || acl->operation == ACL_WRITE))
+		copy->leaves_some_out |= is_left_out || (allows && acl->operation == ACL_ALL);
+		if (is_left_out)
 			continue;
 		if (copy->request)
 			copy->request->creations[copy->n] = (struct create_acls_request_acl_creation){
@@ -78,7 +79,8 @@ static void on_created(struct task *t, void *ctx, const struct kafka_result *res
 	else if (result->code == KAFKA_SECURITY_DISABLED)
 		task_warn(t, STR("The source has ACLs for these topics, but this cluster does not enforce ACLs."));
 	else if (result->code != KAFKA_NONE)
-		task_warn(t, task_text(t, "Some of the source's ACLs are refused here: %s.", kafka_error_name(result->code)));
+		task_warn(t, task_text(t, "Some of the source's ACLs are refused here: %s.",
+				       kafka_error_name(result->code)));
 }
 
 static void on_acls(struct task *t, void *ctx, const struct kafka_result *result)
@@ -97,7 +99,8 @@ static void on_acls(struct task *t, void *ctx, const struct kafka_result *result
 	for (int32_t i = 0; i < response->resources_n; i++)
 		add_resource(&copy, &response->resources[i]);
 	if (copy.n > ACLS_MAX)
-		task_fail(t, KAFKA_POLICY_VIOLATION, "The topics have more than %d ACLs. Mirror them without.", ACLS_MAX);
+		task_fail(t, KAFKA_POLICY_VIOLATION, "The topics have more than %d ACLs. Mirror them without.",
+			  ACLS_MAX);
 	if (copy.leaves_some_out)
 		task_warn(t, STR("ACLs that allow writing, or allow something for a prefix or for all topics, are not "
 				 "copied. Create them here before clients move."));

@@ -7,9 +7,15 @@
 #define ATTEMPTS_MAX 50			/* while others change the definition */
 #define RETRY_US 100000
 #define PREFIX_MAX 200
+#define DESCRIBED_MAX 64		/* creations that race may pass MIRRORS_MAX */
 #define SHOWN_MAX 128			/* bytes of a name in a message */
 
 #define SHOWN(name) ((name).len < SHOWN_MAX ? (name).len : SHOWN_MAX), (name).p
+
+static void refuse_unknown(struct request *q, struct str name)
+{
+	request_refuse(q, KAFKA_RESOURCE_NOT_FOUND, "There is no mirror named %.*s.", SHOWN(name));
+}
 
 /* NULL: the request has been refused. */
 static struct definition *open_named(struct request *q, struct str name)
@@ -23,7 +29,7 @@ static struct definition *open_named(struct request *q, struct str name)
 		if (d)
 			return d;
 	}
-	request_refuse(q, KAFKA_RESOURCE_NOT_FOUND, "There is no mirror named %.*s.", SHOWN(name));
+	refuse_unknown(q, name);
 	return NULL;
 }
 
@@ -69,8 +75,8 @@ static bool names_file(struct str name)
 static void add_property(struct task *t, struct mirror_definition *next, struct str name, struct bytes value)
 {
 	if (names_file(name))
-		task_fail(t, KAFKA_INVALID_CONFIG, "The source's property %.*s names a file, which a broker does not read. "
-			  "Send its contents as PEM text.", SHOWN(name));
+		task_fail(t, KAFKA_INVALID_CONFIG, "The source's property %.*s names a file, which a broker does "
+			  "not read. Send its contents as PEM text.", SHOWN(name));
 	else if (!source_knows_property(name))
 		task_warn(t, task_text(t, "The source's property %.*s has no effect.", SHOWN(name)));
 	else
@@ -287,6 +293,7 @@ static void promote(struct task *t)
 {
 	const struct promote_mirror_request *r = message_of(t);
 	struct str prefix = t->definition->stored.topic_prefix;
+	enum mirror_topic_state wanted = r->force ? MIRROR_TOPIC_STOPPING : MIRROR_TOPIC_PROMOTING;
 
 	if (r->topics_n < 0) {
 		advance_mirror(t, r->force ? MIRROR_FORCED : MIRROR_PROMOTING);
@@ -300,9 +307,10 @@ static void promote(struct task *t)
 			topics_find(t, definition_source_name(t->definition, name)) : NULL;
 
 		if (!topic || !str_eq(topic->name, name))
-			task_fail(t, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "The mirror has no topic named %.*s.", SHOWN(name));
+			task_fail(t, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "The mirror has no topic named %.*s.",
+				  SHOWN(name));
 		else if (topic->state != MIRROR_TOPIC_NONE)
-			update_add_topic(update, topic)->state = r->force ? MIRROR_TOPIC_STOPPING : MIRROR_TOPIC_PROMOTING;
+			update_add_topic(update, topic)->state = (int8_t)wanted;
 		if (topic)		/* it may be named again */
 			topic->state = MIRROR_TOPIC_NONE;
 	}
@@ -346,20 +354,20 @@ static void on_statuses(struct task *t)
 {
 	struct request *q = t->owner;
 	const struct describe_mirrors_request *r = q->message;
-	struct definition *opened[2 * MIRRORS_MAX];	/* creations that race may pass the limit */
+	struct definition *opened[DESCRIBED_MAX];
 	struct describe_mirrors_response response = {
-		.error_message = STR_NULL, .mirrors = task_alloc(t, (size_t)2 * MIRRORS_MAX, sizeof *response.mirrors) };
+		.error_message = STR_NULL, .mirrors = task_alloc(t, DESCRIBED_MAX, sizeof *response.mirrors) };
 	struct image_mirror listed;
 	int32_t n = 0;
 
 	for (int32_t i = 0; i < r->names_n; i++)
 		if (!has_mirror(q->process->image, r->names[i])) {
-			request_refuse(q, KAFKA_RESOURCE_NOT_FOUND, "There is no mirror named %.*s.", SHOWN(r->names[i]));
+			refuse_unknown(q, r->names[i]);
 			return;
 		}
-	for (size_t cursor = 0; n < 2 * MIRRORS_MAX && image_next_mirror(q->process->image, &cursor, &listed);) {
-		opened[n] = is_named(r, listed.name) ? definition_open(listed.name, listed.version, listed.definition, NULL) :
-						       NULL;
+	for (size_t cursor = 0; n < DESCRIBED_MAX && image_next_mirror(q->process->image, &cursor, &listed);) {
+		opened[n] = is_named(r, listed.name) ?
+			definition_open(listed.name, listed.version, listed.definition, NULL) : NULL;
 		if (!opened[n])
 			continue;
 		describe_mirror(t, opened[n], r->with_partitions, &response.mirrors[n]);

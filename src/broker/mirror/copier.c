@@ -24,13 +24,6 @@ static struct str id_key(const struct uuid *id)
 	return (struct str){ (const char *)id->b, sizeof id->b };
 }
 
-struct copy_topic *copier_next_topic(const struct copier *c, const struct copy_topic *previous)
-{
-	struct smap_node *node = smap_each(&c->by_name, previous ? &previous->by_name : NULL);
-
-	return node ? SMAP_OF(node, struct copy_topic, by_name) : NULL;
-}
-
 static struct copy_topic *find_by_name(const struct copier *c, struct str name)
 {
 	struct smap_node *node = name.len > 0 ? smap_find(&c->by_name, name) : NULL;
@@ -348,7 +341,8 @@ void copier_follow_image(struct copier *c)
 	arena_init(&arena, ARENA_CHUNK, SIZE_MAX);
 	for (uint32_t i = 0; i < image_topics(image); i++) {
 		image_topic_at(image, i, &topic);
-		if (mirror_is_read_only(topic.mirror) && definition_owns(c->mirror->definition, &topic, &arena, &record))
+		if (mirror_is_read_only(topic.mirror) &&
+		    definition_owns(c->mirror->definition, &topic, &arena, &record))
 			follow_topic(c, &topic, &record, leaders);
 	}
 	arena_release(&arena);

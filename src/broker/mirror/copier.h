@@ -129,6 +129,13 @@ struct copier {
 	uint64_t turn_us;		/* when the timer fired last */
 };
 
+static inline struct copy_topic *copier_next_topic(const struct copier *c, const struct copy_topic *previous)
+{
+	struct smap_node *node = smap_each(&c->by_name, previous ? &previous->by_name : NULL);
+
+	return node ? SMAP_OF(node, struct copy_topic, by_name) : NULL;
+}
+
 /* Runs the statement that follows for each topic `t` of a copier. */
 #define FOR_EACH_COPY_TOPIC(copier, t) \
 	for (struct copy_topic *(t) = copier_next_topic(copier, NULL); (t); (t) = copier_next_topic(copier, t))
@@ -139,7 +146,6 @@ struct copier *copier_new(struct mirror *m);
 /* c may be NULL. */
 void copier_free(struct copier *c);
 void copier_follow_image(struct copier *c);
-struct copy_topic *copier_next_topic(const struct copier *c, const struct copy_topic *previous);
 /* By id unless that is zero. NULL: this broker does not copy it. */
 struct copy_partition *copier_find(const struct copier *c, struct str name, const struct uuid *id, int32_t index);
 /* The links are served again no later than then. */

@@ -26,7 +26,7 @@ static described_partition describe_partition(const struct task_topic *topic, in
 	}
 	if (!status) {
 		p.state = name_partition_state(topic->state == MIRROR_TOPIC_STOPPING ? COPY_STOPPING : COPY_WAITING);
-		p.reason = p.leader < 0 ? STR("It has no leader here.") : STR("Its leader here has not reported on it.");
+		p.reason = p.leader < 0 ? STR("It has no leader here.") : STR("Its leader here does not report it.");
 	} else {
 		p.state = name_partition_state((enum copy_state)status->state);
 		p.reason = status->reason;
@@ -58,7 +58,8 @@ static void add_lag(int64_t *sum, int64_t lag)
 		*sum = INT64_MAX;
 }
 
-static void describe_topic(struct task *t, const struct task_topic *topic, bool with_partitions, described_mirror *mirror)
+static void describe_topic(struct task *t, const struct task_topic *topic, bool with_partitions,
+			   described_mirror *mirror)
 {
 	described_topic *ret = &mirror->topics[mirror->topics_n++];
 	bool knows_lag = true;
@@ -92,7 +93,8 @@ static bool find_report(struct task *t, const struct uuid *id, struct mirror_rep
 			struct bytes report = t->statuses[i]->mirrors[k].report;
 
 			if (report.len > 0 && uuid_eq(&t->statuses[i]->mirrors[k].id, id))
-				return wire_decode(&wire_mirror_report, 0, report.p, (size_t)report.len, &t->arena, ret) == OK;
+				return wire_decode(&wire_mirror_report, 0, report.p, (size_t)report.len, &t->arena,
+						   ret) == OK;
 		}
 	return false;
 }

@@ -46,7 +46,8 @@ static void start_call(struct link *link, struct kafka_request request, int16_t 
 	link->sent_ms = mirror_wall_ms(link->copier->process);
 	request.timeout_ms = link->timeout_ms;
 	kafka_cluster_call(source_cluster(link->copier->source), &(struct kafka_call){
-		.route = &link->route, .request = request, .version_min = version_min, .on_done = on_done, .ctx = link });
+		.route = &link->route, .request = request, .version_min = version_min, .on_done = on_done,
+		.ctx = link });
 }
 
 /* False: it has failed. Another cluster may be at the address by the next connection, which Metadata tells. */

@@ -74,7 +74,8 @@ static void add_failures(struct task *t, const struct task_topic *topic, struct 
 			continue;
 		if (!wanted->failures)
 			wanted->failures = task_alloc(t, (size_t)topic->partitions, sizeof *wanted->failures);
-		wanted->failures[wanted->failures_n++] = (struct update_mirror_request_failure){ i, topic->statuses[i]->failure };
+		wanted->failures[wanted->failures_n++] =
+			(struct update_mirror_request_failure){ i, topic->statuses[i]->failure };
 	}
 }
 
@@ -142,7 +143,7 @@ static void report_groups(struct task *t, struct mirror_report *report)
 				groups[i]->partitions, groups[i]->copied_ms };
 }
 
-/* A survey that was cut short has not seen the conflicts and warnings, and a later one without detect_topics neither. */
+/* A survey that was cut short has seen no conflicts or warnings. Without detect_topics, only the first sees any. */
 static void keep_findings(struct manager *c, struct task *t, struct mirror_report *report)
 {
 	struct mirror_report last;
@@ -186,8 +187,8 @@ static void write_report(struct manager *c, struct task *t)
 	c->report = encoded;
 	if (c->has_failed != (t->message[0] != 0))
 		mirror_log(c->mirror, t->message[0] ? MIRROR_LOG_WARN : MIRROR_LOG_INFO,
-			   t->message[0] ? "a mirror cannot follow its source" : "a mirror follows its source again", "%s",
-			   t->message);
+			   t->message[0] ? "a mirror cannot follow its source" : "a mirror follows its source again",
+			   "%s", t->message);
 	c->has_failed = t->message[0] != 0;
 }
 

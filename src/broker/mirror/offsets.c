@@ -204,7 +204,7 @@ static void on_committed(struct task *t, void *ctx, const struct kafka_result *r
 			moved += response->topics[i].partitions[k].error_code == KAFKA_NON_EMPTY_GROUP;
 		}
 	if (copied + moved < commit->partitions) {
-		fail_group(t, group, response ? kafka_error_text(result->code) : "Its coordinator here does not respond.",
+		fail_group(t, group, response ? kafka_error_text(result->code) : "Its coordinator here is away.",
 			   !response || kafka_error_retriable(result->code) || result->code == KAFKA_POLICY_VIOLATION);
 	} else {
 		group->state = moved > 0 ? "moved" : "copied";
@@ -220,7 +220,8 @@ static void on_committed(struct task *t, void *ctx, const struct kafka_result *r
 /* -1: it is not copied now. Outside the local log, a consumer would reset its position. */
 static int64_t fit_offset(const struct task_topic *topic, int32_t partition, int64_t offset)
 {
-	const partition_status *status = partition >= 0 && partition < topic->partitions ? topic->statuses[partition] : NULL;
+	const partition_status *status =
+		partition >= 0 && partition < topic->partitions ? topic->statuses[partition] : NULL;
 
 	if (offset < 0 || !status || status->high_watermark < 0 || status->source_end < 0 ||
 	    (status->state != COPY_MIRRORING && status->state != COPY_WAITING))
@@ -228,6 +229,14 @@ static int64_t fit_offset(const struct task_topic *topic, int32_t partition, int
 	if (offset > status->high_watermark && !mutant(MIRROR_OFFSET_AHEAD))
 		return status->high_watermark;
 	return offset > status->log_start ? offset : status->log_start;
+}
+
+static uint32_t checksum_of(const struct task_topic *topic, const committed_partition *p)
+{
+	int64_t numbers[] = { p->partition_index, p->committed_offset };
+	uint32_t crc = crc32c(crc32c(0, &topic->id, sizeof topic->id), numbers, sizeof numbers);
+
+	return crc32c(crc, p->committed_metadata.p, (size_t)p->committed_metadata.len);
 }
 
 static void add_offsets(struct task *t, struct group_commit *commit,
@@ -252,17 +261,13 @@ static void add_offsets(struct task *t, struct group_commit *commit,
 			.partition_index = p->partition_index, .committed_offset = offset,
 			.committed_leader_epoch = MIRRORED_OFFSET_EPOCH, .commit_timestamp = -1,
 			.committed_metadata = p->metadata.len > 0 ? task_copy(t, p->metadata) : STR("") };
-		int64_t numbers[] = { p->partition_index, offset };
-
-		/* A sum, because the source's order may change. */
-		commit->checksum += crc32c(crc32c(crc32c(0, &topic->id, sizeof topic->id), numbers, sizeof numbers),
-					   partitions[n].committed_metadata.p, (size_t)partitions[n].committed_metadata.len);
-		n++;
+		commit->checksum += checksum_of(topic, &partitions[n++]);	/* the source's order may change */
 	}
 	commit->partitions += n;
 	if (n > 0)
-		commit->request.topics[commit->request.topics_n++] = (struct offset_commit_request_offset_commit_request_topic){
-			.name = topic->name, .partitions = partitions, .partitions_n = n };
+		commit->request.topics[commit->request.topics_n++] =
+			(struct offset_commit_request_offset_commit_request_topic){
+				.name = topic->name, .partitions = partitions, .partitions_n = n };
 }
 
 /* False: there is nothing to commit. */

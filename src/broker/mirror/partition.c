@@ -160,7 +160,7 @@ static bool read_last_batch(struct copy_partition *p, const struct part_view *vi
 		if (err != OK)
 			return false;
 		if (!is_gap(&p->last)) {
-			p->phase = mutant(MIRROR_DOES_NOT_COMPARE) ? PHASE_COPY : PHASE_COMPARE;
+			p->phase = PHASE_COMPARE;
 			return true;
 		}
 		offset = p->last.base_offset - 1;
@@ -263,7 +263,7 @@ void partition_set_source_start(struct copy_partition *p, int64_t offset)
 	p->needs_source_start = false;
 	if (offset <= wanted) {
 		if (p->out_of_range > 1)
-			set_error(p, "The source's log ends before the mirror's: it has lost records that were copied.");
+			set_error(p, "The source's log ends before the mirror's: it has lost copied records.");
 		return;
 	}
 	if (offset - p->end > GAP_MAX) {
@@ -365,7 +365,8 @@ static int take_batch(struct response_walk *walk, const uint8_t *batch, const st
 		return OK;
 	if (!p->failure && head->base_offset < end && !is_gap(head))
 		fail_for_good(p, FAILURE_DIVERGED);
-	if (!p->failure && walk->hides_tombstones && (head->base_offset > end || head->records <= head->last_offset_delta))
+	if (!p->failure && walk->hides_tombstones &&
+	    (head->base_offset > end || head->records <= head->last_offset_delta))
 		fail_for_good(p, FAILURE_MISSED_TOMBSTONES);
 	if (p->failure)
 		return E_BAD;

@@ -115,8 +115,8 @@ static struct str find_partition_wait(struct task *t, const struct task_topic *t
 		return STR("Its lag is not zero yet. Have all producers stopped writing to the source?");
 	for (int32_t i = 0; i < status->open_producers_n; i++)
 		if (!*find_producer(t, status->open_producers[i]))
-			return task_text(t, "Partition %d has an open transaction of producer %lld, which the source may be "
-					 "committing.", index, (long long)status->open_producers[i]);
+			return task_text(t, "Partition %d has an open transaction of producer %lld, which the "
+					 "source may be committing.", index, (long long)status->open_producers[i]);
 	return STR_NULL;
 }
 

@@ -13,6 +13,7 @@
 
 #define HEAD_BYTES 12			/* id, version, listener, peer length */
 #define RESPONSE_HEAD_BYTES 13		/* length, id, status */
+#define FRAME_MAX (FORWARD_AGENT_MAX + FORWARD_HEAD_MAX)
 #define REQUESTS_MAX 64			/* of administrators, at once */
 #define ARENA_CHUNK (16U << 10)
 #define ARENA_MAX ((size_t)256 << 20)
@@ -99,7 +100,8 @@ static bool decode_request(struct request *q, const uint8_t *p, size_t len)
 	if (!q->api || q->api->served_by != API_MIRROR || header.request_api_version != 0)
 		return false;
 	q->message = arena_alloc(&q->arena, q->api->request->size);
-	return q->message && wire_decode_some(q->api->request, 0, p + used, len - used, &q->arena, q->message, NULL) == OK;
+	return q->message &&
+	       wire_decode_some(q->api->request, 0, p + used, len - used, &q->arena, q->message, NULL) == OK;
 }
 
 static void serve(struct request *q)
@@ -164,6 +166,6 @@ void mirror_peer(struct role_env *env, int fd)
 	struct peer *peer = mem_alloc(sizeof *peer);
 
 	peer->process = env->role;
-	if (env->net->calls->adopt(env->net, fd, &events, peer, FORWARD_AGENT_MAX + FORWARD_HEAD_MAX, &peer->conn) != OK)
+	if (env->net->calls->adopt(env->net, fd, &events, peer, FRAME_MAX, &peer->conn) != OK)
 		mem_free(peer);
 }

@@ -8,8 +8,9 @@ typedef struct mirror_status_response_partition partition_status;
 const char *status_failure_reason(enum mirror_failure failure)
 {
 	if (failure == FAILURE_MISSED_TOMBSTONES)
-		return "It was not mirrored for longer than delete.retention.ms, and the source has compacted it since: "
-		       "tombstones and transaction markers may have been missed. Delete the topic here to copy it again.";
+		return "It was not mirrored for longer than delete.retention.ms, and the source has compacted it "
+		       "since: tombstones and transaction markers may have been missed. Delete the topic here to copy "
+		       "it again.";
 	return "The source's log has diverged from what was copied, as after an unclean election. Delete the topic "
 	       "here to copy it again.";
 }

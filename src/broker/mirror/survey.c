@@ -93,7 +93,8 @@ static struct task_topic *add_selected_topic(struct task *t, const source_topic 
 	else if (image_topic_by_name(t->process->image, name, &here))
 		topic->conflict = mirror_is_read_only(here.mirror) ? STR("Another mirror has a topic of this name.") :
 				  STR("This cluster has a topic of this name already, which is left alone.");
-	else if (found->topic_authorized_operations != INT32_MIN && !(found->topic_authorized_operations >> ACL_READ & 1))
+	else if (found->topic_authorized_operations != INT32_MIN &&
+		 !(found->topic_authorized_operations >> ACL_READ & 1))
 		topic->conflict = STR("The source does not allow the mirror to read it.");
 	return topic;
 }
@@ -223,7 +224,8 @@ void survey_read_settings(struct task *t)
 		if (follows_source(t->topics[t->cursor]))
 			request->resources[request->resources_n++] =
 				(struct describe_configs_request_describe_configs_resource){
-					.resource_type = RESOURCE_TOPIC, .resource_name = t->topics[t->cursor]->source_name,
+					.resource_type = RESOURCE_TOPIC,
+					.resource_name = t->topics[t->cursor]->source_name,
 					.configuration_keys = names, .configuration_keys_n = SETTINGS_N };
 	t->repeats = t->cursor < t->topics_n;
 	if (request->resources_n > 0)
@@ -286,7 +288,8 @@ static void request_ends(struct task *t, int32_t broker)
 	request->topics = task_alloc(t, topics, sizeof *request->topics);
 	for (int32_t i = 0; i < t->topics_n; i++) {
 		struct list_offsets_request_list_offsets_topic wanted = {
-			.name = t->topics[i]->source_name, .partitions_n = list_led_partitions(t->topics[i], broker, NULL) };
+			.name = t->topics[i]->source_name,
+			.partitions_n = list_led_partitions(t->topics[i], broker, NULL) };
 
 		if (wanted.partitions_n == 0)
 			continue;

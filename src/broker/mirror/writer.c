@@ -155,8 +155,9 @@ int writer_fill_gap(struct writer *w, int64_t until)
 	for (int n = 0; w->end < until && err == OK; n++) {
 		if (n == GAP_BATCHES_MAX)
 			return E_AGAIN;
-		batch_make_gap(w->heads[w->n], w->end, until - w->end < INT32_MAX ? (int32_t)(until - w->end) : INT32_MAX,
-			       w->partition->leader_epoch);
+		int32_t offsets = until - w->end < INT32_MAX ? (int32_t)(until - w->end) : INT32_MAX;
+
+		batch_make_gap(w->heads[w->n], w->end, offsets, w->partition->leader_epoch);
 		err = add_own_batch(w);
 	}
 	return err;

@@ -100,7 +100,8 @@ static bool check_definition(struct control *x, const struct update_mirror_reque
 	if (q->version < 0)
 		return may_create(x, q, res);
 	if (!node || !has_id(x, node, &q->mirror_id))
-		return refuse(res, KAFKA_RESOURCE_NOT_FOUND, control_text(x, "There is no mirror named ", q->name, "."));
+		return refuse(res, KAFKA_RESOURCE_NOT_FOUND,
+			      control_text(x, "There is no mirror named ", q->name, "."));
 	if (node->version != q->version || (q->remove && has_read_only_topics(x, &q->mirror_id)))
 		return refuse(res, MIRROR_STALE_DEFINITION, STR("The mirror was changed meanwhile. Try again."));
 	return true;
@@ -264,7 +265,8 @@ static bool add_failures(struct control *x, const wanted_topic *wanted, int32_t 
 		if (partition < 0 || partition >= partitions || has_failed[partition])
 			continue;
 		has_failed[partition] = true;
-		all[record->failures_n++] = (struct mirror_topic_record_failure){ partition, wanted->failures[i].cause };
+		all[record->failures_n++] =
+			(struct mirror_topic_record_failure){ partition, wanted->failures[i].cause };
 	}
 	return record->failures_n > had;
 }

@@ -93,7 +93,8 @@ static void on_timer(struct loop_timer *timer)
 	struct sim_host *host = world.clients[0].host;
 	struct kafka_client_options options = { &host->net, &host->loop, &host->clock, "sim", 1U << 20, NULL, NULL };
 
-	host->loop.calls->timer_set(&host->loop, timer, random_between(10 * MS, plan.sources_are_quiet ? 50 * MS : 600 * MS));
+	host->loop.calls->timer_set(&host->loop, timer,
+				    random_between(10 * MS, plan.sources_are_quiet ? 50 * MS : 600 * MS));
 	if (!c->cluster)
 		c->cluster = kafka_cluster_new(&options, STR(BOOTSTRAP));
 	if (c->is_busy)
@@ -146,7 +147,8 @@ static void promote(struct caller *c, const struct topic *topic, bool force)
 		*name = str_of(copy->topic);
 		if (force)
 			copy->promised_end = -1;
-		else if (copy->promised_end == 0 && copy->state == MIRROR_TOPIC_COPYING && (!topic || !topic->recreated))
+		else if (copy->promised_end == 0 && copy->state == MIRROR_TOPIC_COPYING &&
+			 (!topic || !topic->recreated))
 			copy->promised_end = world.partitions[i].committed;
 	}
 	*request = (struct promote_mirror_request){ STR(MIRROR_NAME), name, topic ? 1 : -1, force };
@@ -302,8 +304,8 @@ static void on_offset(struct caller *c, const void *response)
 		return;
 	if (found->committed_offset > copy->high_watermark || found->committed_leader_epoch != -1 ||
 	    (is_late && found->committed_offset != plan.late_offset))
-		violation("MIRROR-OFFSETS", "group %s is at %lld with epoch %d in a copy that ends at %lld", c->route.key,
-			  (long long)found->committed_offset, found->committed_leader_epoch,
+		violation("MIRROR-OFFSETS", "group %s is at %lld with epoch %d in a copy that ends at %lld",
+			  c->route.key, (long long)found->committed_offset, found->committed_leader_epoch,
 			  (long long)copy->high_watermark);
 	plan.has_late_offset |= is_late;
 	count(mirrored_offsets);
@@ -372,8 +374,9 @@ static const char *find_lagging_copy(void)
 		if (!c->is_outdated && (is_stopped || (!uuid_is_zero(&c->id) &&
 						       c->high_watermark == world.partitions[i].committed)))
 			continue;
-		(void)snprintf(what, sizeof what, "the copy of %s ends at %lld instead of %lld", world.partitions[i].name,
-			       (long long)c->high_watermark, (long long)world.partitions[i].committed);
+		(void)snprintf(what, sizeof what, "the copy of %s ends at %lld instead of %lld",
+			       world.partitions[i].name, (long long)c->high_watermark,
+			       (long long)world.partitions[i].committed);
 		return what;
 	}
 	return NULL;

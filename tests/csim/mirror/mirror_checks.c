@@ -84,7 +84,8 @@ static void check_missing(struct reading *r, int64_t until)
 	const struct partition *p = r->source;
 
 	for (; r->next < until; r->next++)
-		if (r->next >= p->log_start && r->next >= r->copy->first_offset && !record_may_be_compacted(p, r->next) &&
+		if (r->next >= p->log_start && r->next >= r->copy->first_offset &&
+		    !record_may_be_compacted(p, r->next) &&
 		    !(p->topic->compacted && r->copy->state == MIRROR_TOPIC_PROMOTED))
 			violation("MIRROR-EQUAL", "%s lacks offset %lld of %s in its copy", r->broker->name,
 				  (long long)r->next, p->name);
@@ -143,8 +144,8 @@ static void read_replica(struct reading *r)
 		struct batch_head header;
 		const uint8_t *at = bytes, *batch;
 		size_t len = 0;
-		int err = part_read(r->broker->table, r->slot, &r->view, r->next, r->view.high_watermark, READ_BYTES, true,
-				    &range);
+		int err = part_read(r->broker->table, r->slot, &r->view, r->next, r->view.high_watermark, READ_BYTES,
+				    true, &range);
 
 		must(err || range.len == 0 || d->calls->pread(d, range.file, bytes, range.len, range.off, &len) == OK);
 		if (err == OK || err == E_AGAIN)
@@ -222,7 +223,8 @@ static const char *check_promoted_copy(uint32_t index)
 	if (c->state != MIRROR_TOPIC_PROMOTED || !c->was_written)
 		return "is not writable";
 	for (int32_t i = 0; i < part->replicas.n; i++) {
-		if (!open_replica(&world.brokers[part->replicas.v[i] - 1], index, &r) || r.view.end != c->high_watermark)
+		if (!open_replica(&world.brokers[part->replicas.v[i] - 1], index, &r) ||
+		    r.view.end != c->high_watermark)
 			return "has replicas that differ";
 		if (r.view.leads && r.view.last_stable != r.view.end)
 			return "has an open transaction";
