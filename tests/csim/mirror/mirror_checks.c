@@ -84,7 +84,7 @@ static void check_missing(struct reading *r, int64_t until)
 	const struct partition *p = r->source;
 
 	for (; r->next < until; r->next++)
-		if (r->next >= p->log_start && r->next >= r->copy->first_offset &&
+		if (r->next >= p->log_start && r->next >= p->given_up_below && r->next >= r->copy->first_offset &&
 		    !record_may_be_compacted(p, r->next) &&
 		    !(p->topic->compacted && r->copy->state == MIRROR_TOPIC_PROMOTED))
 			violation("MIRROR-EQUAL", "%s lacks offset %lld of %s in its copy", r->broker->name,
@@ -189,7 +189,7 @@ void mirrors_inspect(struct broker *b)
 		if (r.view.log_start > r.copy->copied_end && r.copy->state != MIRROR_TOPIC_PROMOTED)
 			r.copy->copied_end = r.view.log_start;
 		if (r.view.log_start > r.source->log_start && r.view.log_start > r.copy->first_offset &&
-		    r.source->topic->retention_ms < 0)
+		    r.view.log_start > r.source->given_up_below && r.source->topic->retention_ms < 0)
 			violation("MIRROR-EQUAL", "%s starts the copy of %s at %lld, after its source", b->name,
 				  r.source->name, (long long)r.view.log_start);
 	}

@@ -7,11 +7,23 @@ import confluent_kafka
 
 from cluster import wait_for
 from kafka_schema import Connection
+from replicated import ReplicatedCluster
 from secured import write_private
 from txnwire import first_error
 
 POLICY_VIOLATION = 44
 EARLIEST, LATEST = -2, -1
+SMALL_INTERNAL_TOPICS = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1}
+
+
+def serve_broker(settings):
+    """The body of a pytest fixture: a cluster of one broker."""
+    cluster = ReplicatedCluster(brokers=1, settings={**SMALL_INTERNAL_TOPICS, **settings})
+    try:
+        yield cluster.start()
+        cluster.finish()
+    finally:
+        cluster.kill_all()
 
 
 def unique(prefix):

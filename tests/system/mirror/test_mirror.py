@@ -7,7 +7,6 @@ import pytest
 import txnwire
 from cluster import free_port, wait_for
 from kafka_schema import Connection
-from replicated import ReplicatedCluster
 
 from .mirrors import (
     EARLIEST,
@@ -23,33 +22,24 @@ from .mirrors import (
     list_offset,
     produce,
     read_committed,
+    serve_broker,
     setting,
     source_config,
     unique,
     wait_committed,
 )
 
-SMALL = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1}
 VALUES = [b"%d" % i for i in range(10)]
-
-
-def serve(settings):
-    cluster = ReplicatedCluster(brokers=1, settings={**SMALL, **settings})
-    try:
-        yield cluster.start()
-        cluster.finish()
-    finally:
-        cluster.kill_all()
 
 
 @pytest.fixture(scope="module")
 def source():
-    yield from serve({"log.retention.hours": 1000})
+    yield from serve_broker({"log.retention.hours": 1000})
 
 
 @pytest.fixture(scope="module")
 def target():
-    yield from serve({"log.retention.ms": 1000})
+    yield from serve_broker({"log.retention.ms": 1000})
 
 
 @pytest.fixture

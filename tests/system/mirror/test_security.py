@@ -1,0 +1,141 @@
+"""A secured source, the permission that mirrors need, ACLs, and where the source's credentials must not appear."""
+import json
+
+import pytest
+
+import secured
+from authorization_table import USERS
+from cluster import wait_for
+from kafka_schema import Connection
+
+from .mirrors import Mirror, source_config, unique
+
+PASSWORD, KEY_SECRET = "the-password-at-the-source", "the-secret-of-the-access-key"
+CLUSTER_AUTHORIZATION_FAILED = 31
+
+
+@pytest.fixture(scope="module")
+def source():
+    yield from secured.serve()
+
+
+@pytest.fixture(scope="module")
+def target():
+    yield from secured.serve(settings={"log.level": "debug"})
+
+
+@pytest.fixture
+def mirror(source, target):
+    """The source has a topic of the mirror's name with two records, which the user of that name may mirror."""
+    made = Mirror(target, unique("m"))
+    source.create_topic(made.name)
+    source.moldau("produce", made.name, stdin="one\ntwo\n")
+    allow(source, made.name, ["Read", "DescribeConfigs"], "--topic", made.name)
+    allow(source, made.name, ["Describe"], "--cluster")
+    yield made
+    made.command("delete", check=False)
+
+
+def allow(cluster, user, operations, *resource):
+    options = [word for operation in operations for word in ("--operation", operation)]
+    cluster.moldau("acls", "add", "--allow-principal", f"User:{user}", *options, *resource)
+
+
+def properties(source, listener, **more):
+    return {"bootstrap.servers": source.address(listener), "security.protocol": secured.PROTOCOLS[listener],
+            "ssl.truststore.location": source.ca.certificate, **{k.replace("_", "."): v for k, v in more.items()}}
+
+
+def scram(source, user, password=PASSWORD):
+    return properties(source, "SCRAM", sasl_mechanism="SCRAM-SHA-512", sasl_jaas_config=(
+        f'org.apache.kafka.common.security.scram.ScramLoginModule required username="{user}" password="{password}";'))
+
+
+def test_scram_over_tls_and_its_password_appears_nowhere(source, target, mirror):
+    source.moldau("users", "set", mirror.name, stdin=PASSWORD)
+    wrong = mirror.command("create", "--source-config", source_config(target, scram(source, mirror.name, PASSWORD + "x")),
+                           check=False)
+    assert wrong.returncode == 1 and "the login failed" in wrong.stderr
+    outputs = [wrong.stderr, json.dumps(mirror.create(scram(source, mirror.name)))]
+    mirror.wait_copied(mirror.name, 2)
+
+    source.moldau("users", "set", mirror.name, stdin=PASSWORD + "2")
+    mirror.command("alter", "--source-config", source_config(target, scram(source, mirror.name, PASSWORD + "2")))
+    source.moldau("produce", mirror.name, stdin="three\n")
+    mirror.wait_copied(mirror.name, 3)
+    outputs += [mirror.command("describe").stdout, json.dumps(mirror.describe()), json.dumps(target.json("mirror", "list")),
+                str(target.brokers[1].metrics()), target.log()]
+    assert not any(PASSWORD in output for output in outputs)
+    audited = [line for line in target.log().splitlines() if 'msg="audit"' in line and f"Mirror:{mirror.name}" in line]
+    assert [("CreateMirror" in line, source.address("SCRAM") in line) for line in audited] == \
+        [(True, True), (True, True), (False, True)]
+
+
+def test_a_client_certificate_and_a_source_that_is_not_trusted(source, target, mirror):
+    settings = properties(source, "TLS", ssl_keystore_location=source.ca.issue("mirror", f"/OU=Services/CN={mirror.name}"))
+    untrusted = source_config(target, {**settings, "ssl.truststore.location": target.ca.certificate})
+    refused = mirror.command("create", "--source-config", untrusted, check=False)
+    assert refused.returncode == 1 and "TLS failed" in refused.stderr
+    mirror.create(settings)
+    mirror.wait_copied(mirror.name, 2)
+
+
+def test_an_iam_source(source, mirror):
+    source.put_access_key("AKIAMIRROR", KEY_SECRET, [(True, ["kafka-cluster:*"], ["*"])])
+    mirror.create(properties(source, "IAM", sasl_mechanism="AWS_MSK_IAM", sasl_username="AKIAMIRROR",
+                             sasl_password=KEY_SECRET, aws_region="us-east-1"))
+    mirror.wait_copied(mirror.name, 2)
+
+
+def test_acls_follow_without_the_right_to_write_and_with_every_denial(source, target, mirror):
+    topic, hidden = mirror.name, f"{mirror.name}-hidden"
+    source.moldau("users", "set", topic, stdin=PASSWORD)
+    source.create_topic(hidden)
+    allow(source, topic, ["Describe"], "--topic", hidden)
+    allow(source, "writer", ["Write"], "--topic", topic)
+    allow(source, "owner", ["All"], "--topic", topic)
+    source.moldau("acls", "add", "--deny-principal", "User:barred", "--operation", "Read", "--topic", topic[:-1],
+                  "--resource-pattern-type", "prefixed")
+    created = mirror.create(scram(source, topic), "--prefix", "copy.")
+    assert "does not allow" in next(t["reason"] for t in created["topics"] if t["source_name"] == hidden)
+    assert any("not copied" in warning for warning in created["warnings"])
+
+    def acls():
+        with Connection(target.address("ADMIN")).login("admin", USERS["admin"]) as c:
+            found = c.call("DescribeAcls", 3, resource_type_filter=2, resource_name_filter=f"copy.{topic}",
+                           principal_filter=None, host_filter=None, operation=1, permission_type=1)
+        return {(a["principal"], a["operation"], a["permission_type"]) for r in found["resources"] for a in r["acls"]}
+    read, describe_configs, denied, allowed = 3, 10, 2, 3
+    assert acls() == {(f"User:{topic}", read, allowed), (f"User:{topic}", describe_configs, allowed),
+                      ("User:owner", read, allowed), ("User:barred", read, denied)}
+    allow(source, "later", ["Read"], "--topic", topic)
+    wait_for("a new ACL follows", lambda: ("User:later", read, allowed) in acls())
+
+
+def test_mirrors_need_a_permission_of_their_own(target):
+    changes = ("CreateMirror", "AlterMirror", "PromoteMirror", "DeleteMirror")
+    apis = (*changes, "DescribeMirrors", "MirrorStatus", "UpdateMirror")
+
+    def allowed_for(connection):
+        with connection as c:
+            return {api for api in apis if c.call(api, 0)["error_code"] != CLUSTER_AUTHORIZATION_FAILED}
+
+    def allowed_for_half():
+        return allowed_for(Connection(target.address("ADMIN")).login("half", USERS["half"]))
+
+    def allowed_for_key(key_id, *actions):
+        target.put_access_key(key_id, KEY_SECRET, [(True, [f"kafka-cluster:{a}" for a in ("Connect", *actions)], ["*"])])
+
+        def log_in():
+            c = target.connect("IAM")
+            accepted = c.authenticate("OAUTHBEARER", secured.bearer(secured.iam_token(key_id, KEY_SECRET)))
+            return c if accepted["error_code"] == 0 else c.socket.close()
+        return allowed_for(wait_for("the key is known", log_in))
+
+    assert allowed_for_half() == set()
+    allow(target, "half", ["Alter", "AlterConfigs", "Create", "ClusterAction"], "--cluster")
+    wait_for("Alter allows only describing", lambda: allowed_for_half() == {"DescribeMirrors"})
+    allow(target, "half", ["Write"], "--cluster")
+    wait_for("Write allows changes", lambda: allowed_for_half() == {*changes, "DescribeMirrors"})
+    assert allowed_for_key("AKIAALTER", "AlterCluster", "DescribeCluster", "WriteData") == {"DescribeMirrors"}
+    assert allowed_for_key("AKIAMIRRORS", "AlterMirror") == set(changes)
