@@ -49,6 +49,31 @@ static void read_all(const uint8_t *p, const struct batch_checked *k, struct bat
 	buf_release(&scratch);
 }
 
+/* What a mirror takes from its source must be readable, with offsets that rise within the batch. */
+static void check_stored(const uint8_t *p, size_t n, struct batch_port *port)
+{
+	struct batch_records it;
+	struct batch_record r;
+	struct batch_head h;
+	struct buf scratch;
+	const uint8_t *plain;
+	int64_t next = 0;
+	size_t len;
+	int err;
+
+	if (batch_parse(p, n, &h) != OK || h.bytes > n || batch_check_stored(p, &h, port) != OK || h.records == 0)
+		return;
+	h.base_offset = 0;
+	buf_init(&scratch, MAX);
+	if (batch_plain(p, &h, port, &scratch, &plain, &len) == OK) {
+		batch_records_init(&it, &h, plain, len);
+		for (; (err = batch_records_next(&it, &r)) == OK; next = r.offset + 1)
+			must(r.offset >= next && r.offset <= h.last_offset_delta);
+		must(err == E_NOENT);
+	}
+	buf_release(&scratch);
+}
+
 static void check(const uint8_t *p, size_t n, struct batch_port *port)
 {
 	static const struct batch_rules rules = {
@@ -61,9 +86,11 @@ static void check(const uint8_t *p, size_t n, struct batch_port *port)
 	int16_t type;
 	int32_t epoch;
 
+	check_stored(p, n, port);
 	if (batch_check(p, n, &rules, port, &k) == BATCH_OK) {
 		must(crc32c(0, p + 21, n - 21) == be32_get(p + 17));
 		read_all(p, &k, port);
+		must(k.head.attributes & BATCH_CONTROL || batch_check_stored(p, &k.head, port) == OK);
 		batch_store_head(p, &rules, &k, head);
 		must(crc32c(crc32c(0, head + 21, 40), p + 61, n - 61) == be32_get(head + 17));
 		int err = batch_control_read(p, &k.head, &type, &epoch);

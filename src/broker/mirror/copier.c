@@ -15,7 +15,9 @@
 #define METADATA_TIMEOUT_MS 5000
 #define METADATA_VERSION 12
 #define METADATA_VERSION_MIN 9
-#define FETCH_TIMEOUT_MS 15000
+#define EXTRA_STEP_MS 10000
+#define EXTRA_MAX_MS 120000
+#define QUICK_US 1000000
 #define ARENA_CHUNK (16U << 10)
 #define BROKERS_COUNTED 256		/* for the shares of the throttle */
 
@@ -59,6 +61,13 @@ void copier_refresh_metadata(struct copier *c)
 	copier_wake_at(c, c->metadata_due_us);
 }
 
+uint32_t copier_extend_timeout(uint32_t extra_ms, const struct kafka_result *result, uint64_t took_us)
+{
+	if (result->err == E_TIMEOUT)
+		return extra_ms < EXTRA_MAX_MS ? extra_ms + EXTRA_STEP_MS : extra_ms;
+	return took_us < QUICK_US ? 0 : extra_ms;
+}
+
 /* ---- links ---- */
 
 static struct link *open_link(struct copier *c, int32_t node)
@@ -70,8 +79,7 @@ static struct link *open_link(struct copier *c, int32_t node)
 	if (link)
 		return link;
 	link = mem_alloc(sizeof *link);
-	*link = (struct link){ .next = c->links, .copier = c, .route = { .kind = KAFKA_ROUTE_BROKER, .node = node },
-			       .timeout_ms = FETCH_TIMEOUT_MS };
+	*link = (struct link){ .next = c->links, .copier = c, .route = { .kind = KAFKA_ROUTE_BROKER, .node = node } };
 	arena_init(&link->arena, ARENA_CHUNK, SIZE_MAX);
 	c->links = link;
 	c->links_n++;
@@ -188,6 +196,8 @@ static void on_metadata(void *ctx, const struct kafka_result *result)
 	const struct metadata_response *metadata = result->response;
 
 	c->asks_metadata = false;
+	c->metadata_extra_ms = copier_extend_timeout(c->metadata_extra_ms, result,
+						     mirror_now_us(c->process) - c->metadata_us);
 	c->metadata_us = mirror_now_us(c->process);
 	c->error[0] = 0;
 	if (!metadata) {
@@ -233,9 +243,11 @@ static void request_metadata(struct copier *c)
 	if (request->topics_n == 0)
 		return;
 	c->asks_metadata = true;
+	c->metadata_us = mirror_now_us(c->process);
 	kafka_cluster_call(source_cluster(c->source), &(struct kafka_call){
 		.route = &c->any_broker, .version_min = METADATA_VERSION_MIN, .on_done = on_metadata, .ctx = c,
-		.request = { KAFKA_METADATA, METADATA_VERSION, request, .timeout_ms = METADATA_TIMEOUT_MS } });
+		.request = { KAFKA_METADATA, METADATA_VERSION, request,
+			     .timeout_ms = METADATA_TIMEOUT_MS + c->metadata_extra_ms } });
 }
 
 /* ---- the image ---- */

@@ -102,7 +102,7 @@ struct link {				/* to one of the source's brokers */
 	bool is_busy, awaits_metadata;
 	bool needs_full_fetch;		/* the session has partitions that are no longer this link's */
 	int32_t session_id, session_epoch;
-	uint32_t timeout_ms;
+	uint32_t extra_ms;		/* see copier_extend_timeout() */
 	uint64_t sent_us, send_after_us;
 	int64_t sent_ms;
 	struct arena arena;		/* of the outstanding request */
@@ -118,7 +118,8 @@ struct copier {
 	uint32_t links_n;
 	bool fetches_by_name;
 	bool has_metadata, asks_metadata;
-	uint64_t metadata_due_us, metadata_us;
+	uint64_t metadata_due_us, metadata_us;	/* when the last request was sent, or has ended */
+	uint32_t metadata_extra_ms;
 	struct kafka_route any_broker;
 	struct arena arena;		/* of the outstanding Metadata request */
 	char error[MIRROR_TEXT_BYTES];	/* of the last one; "": it succeeded */
@@ -151,6 +152,8 @@ struct copy_partition *copier_find(const struct copier *c, struct str name, cons
 /* The links are served again no later than then. */
 void copier_wake_at(struct copier *c, uint64_t us);
 void copier_refresh_metadata(struct copier *c);
+/* What to add to the next request's timeout: more after a timeout, as the network may be slow, until one is quick. */
+uint32_t copier_extend_timeout(uint32_t extra_ms, const struct kafka_result *result, uint64_t took_us);
 
 /* ---- link.c ---- */
 

@@ -12,7 +12,7 @@
 #define THROTTLED_BYTES_MIN 4096
 #define WAIT_MS 500
 #define WAIT_SHORT_MS 20		/* while a partition is left out that may be wanted in a moment */
-#define TIMEOUT_MAX_MS 120000
+#define TIMEOUT_MS 15000
 #define FAILURE_PAUSE_US 100000
 /* After a small response, so that records gather: each append costs a write, a replication and a sync. */
 #define LINGER_US 10000
@@ -44,7 +44,7 @@ static void start_call(struct link *link, struct kafka_request request, int16_t 
 	link->is_busy = true;
 	link->sent_us = mirror_now_us(link->copier->process);
 	link->sent_ms = mirror_wall_ms(link->copier->process);
-	request.timeout_ms = link->timeout_ms;
+	request.timeout_ms = TIMEOUT_MS + link->extra_ms;
 	kafka_cluster_call(source_cluster(link->copier->source), &(struct kafka_call){
 		.route = &link->route, .request = request, .version_min = version_min, .on_done = on_done,
 		.ctx = link });
@@ -56,13 +56,12 @@ static bool end_call(struct link *link, const struct kafka_result *result, const
 	struct copier *c = link->copier;
 
 	link->is_busy = false;
+	link->extra_ms = copier_extend_timeout(link->extra_ms, result, mirror_now_us(c->process) - link->sent_us);
 	link->error[0] = 0;
 	copier_wake_at(c, 0);
 	if (result->response)
 		return true;
 	(void)source_explain(result, request, link->error, sizeof link->error);
-	if (result->err == E_TIMEOUT && link->timeout_ms < TIMEOUT_MAX_MS)	/* the network may be slow */
-		link->timeout_ms *= 2;
 	link->needs_full_fetch = link->awaits_metadata = true;
 	link->send_after_us = mirror_now_us(c->process) + FAILURE_PAUSE_US;
 	copier_refresh_metadata(c);

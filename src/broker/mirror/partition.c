@@ -449,7 +449,7 @@ void partition_apply_response(struct copy_partition *p, const struct fetch_respo
 	p->out_of_range = 0;
 	p->obstacle = NULL;
 	p->source_end = larger(data->high_watermark, 0);
-	note_interruption(p, p->link->sent_ms);
+	note_interruption(p, mirror_wall_ms(process_of(p)));
 	if (data->records.len > 0)
 		append_records(p, data->records);
 	else if (p->phase == PHASE_COPY)

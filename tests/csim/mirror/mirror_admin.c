@@ -31,7 +31,7 @@ static struct {
 	struct caller admin, client;
 	enum ending ending;
 	bool starts_at_latest, promotes_early, ends_early;
-	bool was_created, is_ending;
+	bool was_created, is_ending, promoted_first;	/* the topic of LATE_GROUP */
 	bool sources_are_quiet, has_caught_up;
 	int64_t late_offset;		/* -1: not committed yet */
 	bool has_late_offset;		/* it was found in the copy */
@@ -151,6 +151,7 @@ static void promote(struct caller *c, const struct topic *topic, bool force)
 			 (!topic || !topic->recreated))
 			copy->promised_end = world.partitions[i].committed;
 	}
+	plan.promoted_first |= topic == world.topics;
 	*request = (struct promote_mirror_request){ STR(MIRROR_NAME), name, topic ? 1 : -1, force };
 	call(c, KAFKA_PROMOTE_MIRROR, 0, request, NULL);
 }
@@ -214,18 +215,21 @@ static bool is_throttled(const struct meta_mirror_node *node, struct arena *aren
 
 static bool checks_late_offset(void)
 {
-	return world.commits_offsets && plan.ending == END_BY_PROMOTION && !plan.ends_early && !plan.promotes_early;
+	return world.commits_offsets && plan.ending == END_BY_PROMOTION && !plan.ends_early && !plan.promoted_first;
 }
 
 static void act_during_faults(struct caller *c)
 {
 	static const struct describe_mirrors_request all = { .names_n = -1, .with_partitions = true };
 	const struct topic *topic = world.partitions[c->index].topic;
+	const struct copy *copy = &mirrors.copies[c->index];
+	bool is_telling = copy->has_open_transaction ||
+			  (copy->high_watermark > 0 && copy->high_watermark + 10 < world.partitions[c->index].committed);
 
 	if (plan.ends_early && one_in(15))
 		end_mirror(c);
-	else if (plan.promotes_early && one_in(8))
-		promote(c, topic, one_in(2));
+	else if (plan.promotes_early && one_in(is_telling ? 2 : 40))
+		promote(c, topic, one_in(topic->transactional ? 2 : 4));
 	else if (one_in(8))
 		set_throttle(c, one_in(2) && !topic->compacted && !topic->large_records ? THROTTLE : 0);
 	else
@@ -354,7 +358,7 @@ void mirrors_start(void)
 		return;
 	plan.ending = one_in(2) ? END_BY_PROMOTION : (enum ending)random_below(ENDINGS);
 	plan.starts_at_latest = one_in(4);
-	plan.promotes_early = one_in(4);
+	plan.promotes_early = one_in(2);
 	plan.ends_early = one_in(5);
 	trace("world", "mirror: ending=%d latest=%d promotes_early=%d ends_early=%d", (int)plan.ending,
 	      plan.starts_at_latest, plan.promotes_early, plan.ends_early);

@@ -184,6 +184,8 @@ void mirrors_inspect(struct broker *b)
 		read_replica(&r);
 		replica->generation = r.view.generation;
 		replica->verified = r.next;
+		if (r.view.leads)
+			r.copy->has_open_transaction = r.view.last_stable < r.view.high_watermark;
 		if (r.view.high_watermark > r.copy->high_watermark)
 			r.copy->high_watermark = r.view.high_watermark;
 		if (r.view.log_start > r.copy->copied_end && r.copy->state != MIRROR_TOPIC_PROMOTED)
@@ -229,7 +231,7 @@ static const char *check_promoted_copy(uint32_t index)
 		if (r.view.leads && r.view.last_stable != r.view.end)
 			return "has an open transaction";
 	}
-	if (c->copied_end < c->promised_end && world.partitions[index].topic->retention_ms < 0)
+	if (c->copied_end < c->promised_end)
 		violation("MIRROR-PROMOTED", "the copy of %s was promoted at %lld, but the source had %lld records",
 			  world.partitions[index].name, (long long)c->copied_end, (long long)c->promised_end);
 	return NULL;

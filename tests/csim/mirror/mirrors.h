@@ -24,6 +24,7 @@ struct copy {				/* of a partition of world.partitions */
 	int64_t copied_end;		/* below it, the committed log is the source's */
 	int64_t promised_end;		/* what the source had when a promotion without force was asked for */
 	bool was_written;		/* a record of its own was acknowledged */
+	bool has_open_transaction;	/* on the leader that was inspected last */
 	struct {
 		uint64_t generation;
 		int64_t verified;

@@ -59,8 +59,9 @@ static void check_rule(const struct guard_rule *rule, const struct kafka_api *ap
 
 Test(guard_rules, cover_every_served_api)
 {
-	for (uint32_t key = 0; key < kafka_apis_n; key++) {
-		const struct kafka_api *api = &kafka_apis[key];
+	for (uint32_t key = 0; key < kafka_apis_n + kafka_own_apis_n; key++) {
+		const struct kafka_api *api =
+			key < kafka_apis_n ? &kafka_apis[key] : &kafka_own_apis[key - kafka_apis_n];
 
 		for (int16_t version = api->min; version <= api->max; version++) {
 			const struct guard_rule *rule = guard_find_rule(api->key, version);
