@@ -288,7 +288,7 @@ static int promote_mirror(struct kc *k, const struct cli *c)
 		c->n_args > 2 ? c->n_args - 2 : -1, cli_has(c, "force"),
 	};
 	struct promote_mirror_response response;
-	struct progress progress;
+	struct progress progress = { 0 };
 
 	for (int32_t i = 0; i < request.topics_n; i++)
 		request.topics[i] = str_of(c->args[2 + i]);
@@ -309,7 +309,7 @@ static int delete_mirror(struct kc *k, const struct cli *c)
 {
 	static const char what[] = "cannot delete the mirror";
 	struct delete_mirror_response response;
-	struct progress progress;
+	struct progress progress = { 0 };
 	int status = admin_command_call(k, KC_ANY, KAFKA_DELETE_MIRROR, &(struct delete_mirror_request){ get_name(c) },
 					&response, what);
 

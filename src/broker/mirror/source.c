@@ -112,7 +112,7 @@ static bool read_login(struct source *s, char *why)
 	enum sasl_mechanism mechanism = sasl_mechanism_find(name.len > 0 ? name : get_text(s, "sasl.mechanisms"));
 	const char *malformed = jaas.len > 0 ? jaas_parse(jaas, &s->jaas) : NULL;
 
-	if (mechanism >= SASL_BROKER || mechanism == SASL_OAUTHBEARER)
+	if (mechanism > SASL_BROKER || mechanism == SASL_OAUTHBEARER)	/* SASL_BROKER: auth/reader_key.h */
 		return refuse(why, "sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or AWS_MSK_IAM");
 	if (malformed)
 		return refuse(why, "sasl.jaas.config is malformed");

@@ -5,6 +5,7 @@
 
 #include "control/store/record.h"
 #include "control/store/store.h"
+#include "os/log_os.h"
 
 json_t *replicator_find(const struct control *control, const char *key, const char *value)
 {
@@ -27,6 +28,17 @@ bool replicator_is_in_state(const json_t *replicator, const char *state)
 	return strcmp(record_text(replicator, "state"), state) == 0;
 }
 
+static void log_state(const json_t *replicator)
+{
+	const char *message = record_text(replicator, "stateInfo.message");
+	json_t *detail = json_sprintf("replicator=%s state=%s", record_text(replicator, "name"),
+				      record_text(replicator, "state"));
+
+	log_os("control", message[0] ? LOG_OS_WARN : LOG_OS_INFO, "the state of a replicator has changed",
+	       json_string_value(detail), message[0] ? message : NULL);
+	json_decref(detail);
+}
+
 void replicator_set_state(struct control *control, json_t *replicator, const char *state, const char *code,
 			  const char *message)
 {
@@ -42,6 +54,7 @@ void replicator_set_state(struct control *control, json_t *replicator, const cha
 	if (info)
 		json_object_set_new(replicator, "stateInfo", info);
 	replicator_save(control, replicator);
+	log_state(replicator);
 }
 
 json_t *replicator_get_cluster(const json_t *replicator, const char *role)

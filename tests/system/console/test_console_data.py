@@ -10,7 +10,7 @@ from kafka.partitioner.default import murmur2
 from selenium.webdriver.common.keys import Keys
 
 from browser import Browser
-from cluster import wait_for
+from cluster import Cluster, wait_for
 from control_plane import ControlPlane
 from isolated import isolated
 from broker.test_metrics import commit
@@ -136,6 +136,31 @@ def reset_a_group(browser):
     assert len(browser.texts("canvas")) == 6
 
 
+def mirror_a_topic(browser):
+    browser.open("/clusters/_dev/mirrors")
+    browser.click("Create mirror")
+    browser.fill(name="copy", servers="127.0.0.1:9")
+    browser.click("Create")
+    browser.see("127.0.0.1:9", "dialog .notice")
+    browser.click("Cancel")
+    source = Cluster().start()
+    try:
+        producer = Producer({"bootstrap.servers": source.bootstrap})
+        producer.produce("orders", "first")
+        assert producer.flush(30) == 0
+        browser.click("Create mirror")
+        browser.submit("Create", name="copy", servers=source.bootstrap)
+        browser.see("orders\tmirroring\t1\t0")
+        browser.click("Promote")
+        browser.submit("Promote now")
+        browser.see("orders\tpromoted")
+        browser.click("Delete")
+        browser.submit("Delete", confirmation="copy")
+        browser.see("No mirrors")
+    finally:
+        source.finish()
+
+
 @isolated
 def test_records_topics_groups_and_charts():
     with ControlPlane(dev=True) as plane, Browser(plane) as browser:
@@ -150,3 +175,4 @@ def test_records_topics_groups_and_charts():
         show_odd_records(browser)
         change_a_topic(browser)
         reset_a_group(browser)
+        mirror_a_topic(browser)

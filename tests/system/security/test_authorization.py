@@ -1,11 +1,14 @@
 """ACLs: every served API against the table that Apache Kafka confirms, Kafka's rules, and the brokers' own identity."""
+import base64
+import hashlib
+import hmac
 import struct
 
 import confluent_kafka
 import pytest
 
 import secured
-from authorization_table import CLUSTER, EXPECTED, LOGIN_APIS, TOPIC, USERS, Table, error_codes
+from authorization_table import CLUSTER, EXPECTED, GROUP, LOGIN_APIS, TOPIC, USERS, Table, error_codes
 from cluster import wait_for
 from kafka_schema import Connection
 from secured import round_trip
@@ -136,6 +139,37 @@ def test_only_brokers_fetch_as_replicas():
             nonce = c.authenticate("MOLDAU-BROKER", b"n,,n=2,r=abc")["auth_bytes"].split(b",")[0]
             guess = b"c=biws," + nonce + b",p=" + b"A" * 43 + b"="
             assert c.call("SaslAuthenticate", 2, auth_bytes=guess)["error_code"] == LOGIN_FAILED
+
+
+def log_in_with_key(connection, user, key):
+    first = f"n={user},r=abc"
+    challenge = connection.authenticate("MOLDAU-BROKER", f"n,,{first}".encode())["auth_bytes"].decode()
+    client_key, final = hmac.digest(key, b"Client Key", "sha256"), f"c=biws,{challenge.split(',')[0]}"
+    signature = hmac.digest(hashlib.sha256(client_key).digest(), f"{first},{challenge},{final}".encode(), "sha256")
+    proof = base64.b64encode(bytes(a ^ b for a, b in zip(client_key, signature, strict=True))).decode()
+    return connection.call("SaslAuthenticate", 2, auth_bytes=f"{final},p={proof}".encode())["error_code"] == 0
+
+
+def test_the_key_of_a_replicator_only_reads():
+    broker_key = bytes(range(32))
+    reader_key = hmac.new(broker_key, b"reader", "sha256").hexdigest()[:32].encode()
+    for own in secured.serve(settings={"allow.everyone.if.no.acl.found": "true", "workers": 1}):
+        own.create_topic("t")
+        own.change_tree(2, "/tokens/broker-key", secured.pack([1, broker_key]))
+
+        def accepts(user, own=own):
+            with own.connect("REPLICATION") as c:
+                return log_in_with_key(c, user, reader_key)
+        wait_for("the new key", lambda: accepts("reader"))
+        assert not accepts("1")
+        with own.connect("REPLICATION") as c:
+            assert log_in_with_key(c, "reader", reader_key)
+            assert not fetch_codes(c, "t") and fetch_codes(c, "t", replica_id=1) == {TOPIC}
+            assert error_codes(c.call("DeleteTopics", 5, topic_names=["t"])) == {TOPIC}
+            topics = [{"name": "t", "partition_data": [{}]}]
+            assert error_codes(c.call("Produce", 9, acks=1, topic_data=topics)) == {TOPIC}
+            assert error_codes(c.call("InitProducerId", 4, transactional_id=None)) == {CLUSTER}
+            assert error_codes(c.call("DeleteGroups", 2, groups_names=["g"])) == {GROUP}
 
 
 @pytest.mark.parametrize("listener", ["REPLICATION", "TLS", "PLAINTEXT"])

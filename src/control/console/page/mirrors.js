@@ -1,6 +1,6 @@
 // A cluster's mirrors: what they copy, their lag, and their promotion.
 
-import { count, number, parsePairs } from './format.js';
+import { count, number, parsePairs, toHex } from './format.js';
 import { checkbox, confirmDeletion, field, input, openDialog, textarea } from './forms.js';
 import { call } from './kafka.js';
 import { query } from './state.js';
@@ -48,7 +48,7 @@ function openCreateDialog(cluster) {
       const pairs = [['bootstrap.servers', values.servers], ...parsePairs(values.properties)];
       await call(cluster, 'CreateMirror', {
         name: values.name,
-        source: pairs.map(([name, value]) => ({ name, value })),
+        source: pairs.map(([name, value]) => ({ name, value: toHex(new TextEncoder().encode(value)) })),
         include_topics: [values.topics],
         include_groups: values.groups ? [values.groups] : [],
       });
@@ -61,7 +61,7 @@ function openPromoteDialog(cluster, mirror) {
   const values = { force: false };
   openDialog({
     title: `Promote ${mirror.name}`,
-    action: 'Promote',
+    action: 'Promote now',
     danger: true,
     body: () => [
       m(
@@ -99,6 +99,8 @@ function mirrorCard(cluster, mirror) {
   const problems = problemsOf(mirror);
   const stateColumn = { title: 'State', cell: stateOf };
   /** @type {Column<any>[]} */
+  const problemColumns = [nameColumn('Problem'), stateColumn, reasonColumn];
+  /** @type {Column<any>[]} */
   const topicColumns = [
     { ...nameColumn('Topic'), sortBy: ({ name }) => name },
     stateColumn,
@@ -117,7 +119,7 @@ function mirrorCard(cluster, mirror) {
         ['Failed partitions', number(mirror.failed_partitions)],
         ['Groups', number(mirror.groups.length)],
       ]),
-      problems.length > 0 && table([nameColumn('Problem'), stateColumn, reasonColumn], problems.slice(0, ROWS_MAX)),
+      problems.length > 0 && table(problemColumns, problems.slice(0, ROWS_MAX)),
       mirror.topics.length > 0 && pagedTable(topicColumns, mirror.topics),
     ],
     [
