@@ -66,6 +66,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Broker {{ $labels.broker }} of {{ $labels.cluster }} does not see the store of its tiered topics. See its log."
+      - alert: MoldauMirrorLagging
+        expr: sum by (cluster, mirror) (moldau_mirror_lag) > 100000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} of {{ $labels.cluster }} is far behind its source. Run moldau mirror describe."
+      - alert: MoldauMirrorStopped
+        expr: sum by (cluster, mirror) (moldau_mirror_failed_partitions + moldau_mirror_waiting_partitions) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} of {{ $labels.cluster }} does not copy {{ $value }} partitions. Run moldau mirror describe."
       - alert: MoldauProcessesRestarting
         expr: sum by (cluster, broker) (increase(moldau_process_restarts_total[15m])) > 3
         labels: {severity: warning}

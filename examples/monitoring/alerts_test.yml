@@ -47,3 +47,15 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: shop, broker: "1", severity: warning}
             exp_annotations: {summary: "Broker 1 of shop is behind with uploads, so its disk fills. See its log."}
+  - name: a source that is out of reach shows no lag, and still alerts
+    interval: 1m
+    input_series:
+      - {series: 'moldau_mirror_lag{cluster="standby", broker="1", mirror="main"}', values: 0x10}
+      - {series: 'moldau_mirror_failed_partitions{cluster="standby", broker="1", mirror="main"}', values: 0x10}
+      - {series: 'moldau_mirror_waiting_partitions{cluster="standby", broker="1", mirror="main"}', values: 3x10}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: MoldauMirrorStopped
+        exp_alerts:
+          - exp_labels: {cluster: standby, mirror: main, severity: warning}
+            exp_annotations: {summary: "Mirror main of standby does not copy 3 partitions. Run moldau mirror describe."}
