@@ -13,13 +13,13 @@ from control_plane import is_running
 from managed import SETTINGS
 from control.test_control_operations import begin, configure, describe
 
-ROLES = "worker", "agent", "groups", "storage", "fetcher", "tier"
+ROLES = "worker", "agent", "groups", "storage", "fetcher", "tier", "mirror"
 DISK_BYTES = 4 << 30
 # These restart the nodes that growth is measured on, so they come only in the first third of a run.
 RESTARTING_ALL = "change_type", "kill_all_nodes", "kill_control_plane"
 SPARING = ("kill_broker", "kill_role", "kill_broker_and_quorum_node", "freeze_broker", "freeze_quorum_node",
            "fill_disk", "lose_disk", "kill_streams", "reboot_broker", "change_configuration", "grow_volumes", "scale",
-           "lose_store")
+           "lose_store", "kill_standby")
 
 
 def mount(*arguments):
@@ -27,8 +27,8 @@ def mount(*arguments):
 
 
 class Faults:
-    def __init__(self, cluster, workloads, rng):
-        self.cluster, self.workloads, self.rng = cluster, workloads, rng
+    def __init__(self, cluster, workloads, mirrors, rng):
+        self.cluster, self.workloads, self.mirrors, self.rng = cluster, workloads, mirrors, rng
         self.spared = set()             # nodes that are not harmed
         self.harmed = set()             # by the current fault; only they may be healed
         self.killed_pids = set()        # or frozen, by the current fault
@@ -128,6 +128,9 @@ class Faults:
 
     def freeze_quorum_node(self):
         self.freeze(self.choose("quorum"))
+
+    def kill_standby(self):
+        self.mirrors.kill_standby()
 
     def kill_streams(self):
         self.workloads.streams.restart_jvm()

@@ -18,6 +18,7 @@ from cluster import BUILD
 from faults import RESTARTING_ALL, SPARING, Faults
 from growth import Growth
 from managed import SoakCluster
+from mirrors import Mirrors
 from tiering import FaultyStore, Tiering
 from workloads import Workload, Workloads
 
@@ -49,8 +50,9 @@ class Soak:
         self.cluster = SoakCluster([], FaultyStore(arguments.seed))
         self.workloads = Workloads(self.cluster, arguments.load)
         self.tiering = Tiering(self.cluster.store, self.cluster, self.workloads, arguments.load)
+        self.mirrors = Mirrors(self.cluster, self.workloads)
         self.admin = Admin(self.cluster, self.workloads, arguments.seed)
-        self.faults = Faults(self.cluster, self.workloads, self.rng)
+        self.faults = Faults(self.cluster, self.workloads, self.mirrors, self.rng)
         self.watching = threading.Thread(target=self.watch, daemon=True)
         self.ending = threading.Event()
 
@@ -87,6 +89,7 @@ class Soak:
     def run(self):
         self.admin.prepare()
         self.tiering.prepare(self.admin.client)
+        self.mirrors.start()
         for workload in self.workloads.all:
             workload.start()
         self.workloads.wait_for_progress()
@@ -101,6 +104,7 @@ class Soak:
         Workload.during = "the end"
         self.workloads.finish()
         self.tiering.finish()
+        self.mirrors.finish()
         self.cluster.wait_healthy()
         self.faults.check_restarts()
         self.cluster.stop()

@@ -417,12 +417,17 @@ class Workloads:
         self.groups = [Group(cluster, "classic"), Group(cluster, "consumer")]
         self.share, self.copier, self.streams = ShareGroup(cluster), Copier(cluster), Streams(cluster)
         self.invoices, self.bulk = Reader(cluster, INVOICES), Reader(cluster, BULK)
-        self.scanner = CompactionScanner(cluster)
+        self.scanner, self.invoice_readers = CompactionScanner(cluster), [self.invoices]
         self.writers = {topic: Writer(cluster, topic, load) for topic in (ORDERS, PROFILES, TRANSFERS)}
         self.writers[BULK] = Writer(cluster, BULK, load, lambda p, offset: offset - self.bulk.next[p] < BULK_LAG_MAX)
         self.readers = {**dict.fromkeys([*self.groups, self.share, self.copier, self.invoices], ORDERS),
                         self.bulk: BULK, self.scanner: PROFILES}
         self.all = [*self.writers.values(), *self.readers, self.streams]
+
+    def add_copy_of_invoices(self, reader):
+        self.invoice_readers.append(reader)
+        self.readers[reader] = ORDERS
+        self.all.append(reader)
 
     def wait_for_progress(self):
         """Of every workload in every partition."""
@@ -437,7 +442,8 @@ class Workloads:
         def needed(p):
             return min(self.share.next[p], self.copier.next[p], *(group.committed[p] for group in self.groups))
         return [*(TopicPartition(ORDERS.name, p, needed(p)) for p in ORDERS.partitions),
-                *(TopicPartition(INVOICES.name, p, offset) for p, offset in self.invoices.offsets.items())]
+                *(TopicPartition(INVOICES.name, p, min(reader.offsets[p] for reader in self.invoice_readers))
+                  for p in INVOICES.partitions)]
 
     def finish(self):
         """Everything that was written must reach every reader."""
