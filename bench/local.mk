@@ -12,4 +12,4 @@ bench_coord_gen_SOURCES += %D%/coord/etcd.c
 bench_coord_gen_CPPFLAGS += -DHAVE_NGHTTP2
 endif
 EXTRA_DIST += %D%/tls %D%/tiered
-dist_noinst_SCRIPTS += %D%/bench %D%/neighbours
+dist_noinst_SCRIPTS += %D%/bench %D%/neighbours %D%/mirror
