@@ -28,33 +28,43 @@ class Skip(Exception):
     """The comparison cannot run here; the text says why."""
 
 
-def jars(build, cache, seconds):
-    """Class path of Apache Kafka and of Codec.java; downloads and compiles what is not there yet."""
+def cache_directory(build, cache):
+    return os.path.join(os.path.abspath(cache or os.path.join(build, "interop-cache")), "kafka-broker")
+
+
+def fetch_broker(build, cache, seconds, version):
+    """Class path of this release of Apache Kafka; downloads it if it is not there yet."""
     for tool in ("java", "javac"):
         if not shutil.which(tool):
             raise Skip(f"no {tool} (Debian: openjdk-17-jdk-headless)")
-    top = os.path.join(os.path.abspath(cache or os.path.join(build, "interop-cache")), "kafka-broker")
-    libs, done = os.path.join(top, "libs-" + KAFKA), os.path.join(top, "complete-" + KAFKA)
+    top = cache_directory(build, cache)
+    libs, done = os.path.join(top, "libs-" + version), os.path.join(top, "complete-" + version)
     os.makedirs(top, exist_ok=True)
     if not os.path.exists(done):
         if not shutil.which("mvn"):
             raise Skip("no mvn (Debian: maven) to fetch Apache Kafka")
         try:
-            r = subprocess.run(["mvn", "-B", "-q", "-f", os.path.join(HERE, "pom.xml"), "-Dkafka.version=" + KAFKA,
+            r = subprocess.run(["mvn", "-B", "-q", "-f", os.path.join(HERE, "pom.xml"), "-Dkafka.version=" + version,
                                 "dependency:copy-dependencies", "-DoutputDirectory=" + libs], timeout=seconds,
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         except subprocess.TimeoutExpired:
-            raise Skip(f"Apache Kafka {KAFKA} did not come from Maven within {seconds} s")
+            raise Skip(f"Apache Kafka {version} did not come from Maven within {seconds} s")
         if r.returncode != 0:
-            raise Skip(f"Apache Kafka {KAFKA} cannot be had from Maven: " + last_line(r.stdout))
+            raise Skip(f"Apache Kafka {version} cannot be had from Maven: " + last_line(r.stdout))
         open(done, "w").close()
+    return libs + "/*"
+
+
+def jars(build, cache, seconds):
+    """Class path of Apache Kafka and of Codec.java; downloads and compiles what is not there yet."""
+    top, libs = cache_directory(build, cache), fetch_broker(build, cache, seconds, KAFKA)
     source, classes = os.path.join(HERE, "Codec.java"), os.path.join(top, "classes")
     target = os.path.join(classes, "Codec.class")
     if not os.path.exists(target) or os.path.getmtime(target) < os.path.getmtime(source):
-        subprocess.run(["javac", "-nowarn", "-Xlint:none", "-cp", libs + "/*", "-d", classes, source], check=True,
+        subprocess.run(["javac", "-nowarn", "-Xlint:none", "-cp", libs, "-d", classes, source], check=True,
                        stderr=subprocess.DEVNULL)
         os.utime(target)
-    return classes + ":" + libs + "/*"
+    return classes + ":" + libs
 
 
 def last_line(text):
