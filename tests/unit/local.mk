@@ -281,3 +281,9 @@ tests_unit_test_tiering_tap_LDADD = $(META_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
 tests_unit_test_tiered_log_tap_SOURCES = %D%/part/test_tiered_log.c %D%/partworld.h %D%/memdisk.h %D%/testbatch.h
 tests_unit_test_tiered_log_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_tiered_log_tap_LDADD = $(PART_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
+
+check_PROGRAMS += tests/unit/test_mirrors.tap
+TESTS += tests/unit/test_mirrors.tap
+tests_unit_test_mirrors_tap_SOURCES = %D%/meta/test_mirrors.c %D%/meta_bed.h
+tests_unit_test_mirrors_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_mirrors_tap_LDADD = $(AUTH_LIBS) $(META_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)

@@ -4,6 +4,7 @@
 #include "cluster_admin.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
+#include "wire/mirror_gen.h"
 
 #define PARTITIONS_NAMED_MAX 20		/* for each kind of problem */
 #define FULL_BYTES (1 << 20)		/* as brokers judge it */
@@ -129,6 +130,23 @@ static void check_replicas(struct kc *k, const struct survey *s, struct report *
 		add_problem(r, "at least %u more replicas make no progress", r->stalled - PARTITIONS_NAMED_MAX);
 }
 
+/* Apache Kafka and earlier releases lack the request. */
+static void check_mirrors(struct kc *k, struct report *r)
+{
+	struct describe_mirrors_request q = { .names_n = -1 };
+	struct describe_mirrors_response m;
+
+	if (kc_call(k, KC_ANY, KAFKA_DESCRIBE_MIRRORS, 0, &q, &m) != OK)
+		return;
+	for (int32_t i = 0; i < m.mirrors_n; i++) {
+		struct str name = m.mirrors[i].name;
+
+		if (str_is(m.mirrors[i].state, "failing"))
+			add_problem(r, "mirror %.*s is failing; see `moldau mirror describe %.*s`", (int)name.len,
+				    name.p, (int)name.len, name.p);
+	}
+}
+
 static void print_report(const struct cli *c, const struct survey *s, const struct report *r)
 {
 	const char *state = r->offline > 0 ? "offline partitions" : json_array_size(r->problems) ? "degraded" :
@@ -171,6 +189,7 @@ static int check_health(struct kc *k, const struct cli *c, const struct survey *
 	check_quorum(k, &r);
 	check_partitions(s, &r);
 	check_replicas(k, s, &r);
+	check_mirrors(k, &r);
 	print_report(c, s, &r);
 	int status = json_array_size(r.problems) == 0 ? CLI_OK : CLI_FAILED;
 

@@ -201,10 +201,32 @@ def test_a_topic_that_is_created_again_at_the_source_is_never_mixed_with_its_cop
     mirror.wait_failed(topic, "created again")
     assert [value for _, _, value in read_committed(target, topic)] == VALUES
     assert mirror.describe()["state"] == "failing"
+    assert f"mirror {mirror.name} is failing" in target.moldau("health", check=False).stdout
     assert target.brokers[1].metrics()[f'moldau_mirror_failed_partitions{{mirror="{mirror.name}"}}'] == 1
     target.moldau("topics", "delete", topic)
     mirror.wait_copied(topic, 15)
     assert batches(target, topic) == batches(source, topic)
+
+
+def test_a_throttle_and_a_full_volume_hold_the_copy_back(source, target, mirror):
+    def limit_volume(value):
+        with Connection(target.bootstrap) as c:
+            assert txnwire.first_error(c.call("IncrementalAlterConfigs", 1, resources=[{"resource_type": 4, "configs": [
+                {"name": "log.dirs.max.bytes", "config_operation": int(value is None), "value": value}]}])) == 0
+
+    topic, own = mirror.name, unique("own")
+    target.create_topic(own)
+    fill(source, topic, [b"x" * 10000] * 50)
+    mirror.create(source, "--throttle", "1")
+    wait_for("the first batches are copied", lambda: mirror.partition(topic).get("local_end") == 10)
+    assert mirror.partition(topic)["lag"] == 50
+    limit_volume("1")
+    wait_for("the volume is full", lambda: produce(target, own, [b"x"]) != [None])
+    mirror.command("alter", "--throttle", "0")
+    wait_for("it waits for room", lambda: "volume is full" in (mirror.partition(topic)["reason"] or ""))
+    wait_for("its lag is known all the same", lambda: mirror.partition(topic)["lag"] == 50)
+    limit_volume(None)
+    mirror.wait_copied(topic, 60)
 
 
 def test_a_cluster_mirrors_itself_only_under_a_prefix(source, mirror):

@@ -177,6 +177,8 @@ Test(policy, dates_agree_with_the_c_library)
 
 		strftime(text, sizeof text, "%Y%m%dT%H%M%SZ", gmtime_r(&t, &tm));
 		cr_assert_eq(date_parse_compact(str_of(text)), t);
+		date_format_compact(t, text);
+		cr_assert_eq(date_parse_compact(str_of(text)), t, "%s", text);
 		strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S-01:30", gmtime_r(&local, &tm));
 		cr_assert_eq(date_parse(str_of(text)), t, "%s", text);
 		text[rng_next(&rng) % strlen(text)] = 'x';
