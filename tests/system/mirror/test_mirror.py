@@ -221,7 +221,7 @@ def test_a_throttle_and_a_full_volume_hold_the_copy_back(source, target, mirror)
     wait_for("the first batches are copied", lambda: mirror.partition(topic).get("local_end") == 10)
     assert mirror.partition(topic)["lag"] == 50
     limit_volume("1")
-    wait_for("the volume is full", lambda: produce(target, own, [b"x"]) != [None])
+    wait_for("the volume is full", lambda: produce(target, own, [b"x"])[0] is not None)
     mirror.command("alter", "--throttle", "0")
     wait_for("it waits for room", lambda: "volume is full" in (mirror.partition(topic)["reason"] or ""))
     wait_for("its lag is known all the same", lambda: mirror.partition(topic)["lag"] == 50)
