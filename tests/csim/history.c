@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "world.h"
+#include "tiers.h"
 
 void history_clear(struct partition *p)
 {
@@ -93,6 +93,7 @@ int64_t history_check_batches(struct partition *p, struct bytes batches, int64_t
 				continue;
 			check_gap(p, from, r.offset, invariant, witness);
 			history_check(p, r.offset, record_read_id(batch, &header, &r), invariant, witness);
+			tiers_note_timestamp(p, r.offset, header.max_timestamp);
 			from = r.offset + 1;
 		}
 		int64_t end = batch_last_offset(&header) < to ? batch_last_offset(&header) + 1 : to;

@@ -23,6 +23,8 @@ struct seen {				/* of a partition */
 	struct uuid topic_id;
 	struct meta_tier node;
 	int64_t highest_end;
+	int64_t *timestamps;		/* by offset; 0: not known */
+	int64_t timestamps_n, expired;	/* the records below `expired` were old enough to go */
 };
 
 static struct seen seen[PARTITIONS_MAX];
@@ -125,6 +127,34 @@ void tiers_watch_bucket(void)
 	bucket.on_delete = on_delete;
 }
 
+/* ---- retention ---- */
+
+void tiers_note_timestamp(const struct partition *p, int64_t offset, int64_t timestamp)
+{
+	struct seen *s = &seen[p - world.partitions];
+
+	if (!p->topic->tiered)
+		return;
+	if (offset >= s->timestamps_n) {
+		s->timestamps = machine_memory.resize(s->timestamps, (size_t)(2 * offset + 2) * sizeof *s->timestamps);
+		while (s->timestamps_n < 2 * offset + 2)
+			s->timestamps[s->timestamps_n++] = 0;
+	}
+	s->timestamps[offset] = timestamp;
+}
+
+static void check_expired(const struct partition *p, int64_t start, const char *witness)
+{
+	struct seen *s = &seen[p - world.partitions];
+	int64_t now_ms = world.sim.clock.wall_ms(&world.sim.clock);
+
+	for (; s->expired < start && s->expired < s->timestamps_n; s->expired++)
+		if (s->expired >= p->deleted_below &&
+		    (p->topic->retention_ms < 0 || now_ms + 1 - s->timestamps[s->expired] < p->topic->retention_ms))
+			violation("TIER-4", "%s starts %s at offset %lld, but offset %lld has not expired", witness,
+				  p->name, (long long)start, (long long)s->expired);
+}
+
 /* ---- the catalog ---- */
 
 static void check_new_segment(struct partition *p, const struct tier_entry *segment)
@@ -150,9 +180,7 @@ static void check_commit(struct partition *p, const struct meta_tier *was, const
 	if (node->sequence < was->sequence || (!deletes_tier && (node->start < was->start || node->end < was->end)))
 		violation("TIER-2", "the tier of %s goes back from %lld-%lld to %lld-%lld", p->name,
 			  (long long)was->start, (long long)was->end, (long long)node->start, (long long)node->end);
-	if (node->start > p->deleted_below && p->topic->retention_ms < 0)
-		violation("TIER-4", "the tier of %s starts at offset %lld, but the topic has no retention limit",
-			  p->name, (long long)node->start);
+	check_expired(p, node->start, "the catalog");
 	if (walk_tier(p, node, NULL, &last).objects > 0 && node->end > was->end)
 		check_new_segment(p, &last);
 	if (node->start > p->log_start)
@@ -166,6 +194,7 @@ void tiers_follow_quorum(void)
 		const struct meta_tier *node = node_of(p);
 
 		if (!uuid_eq(&s->topic_id, &p->topic->id)) {
+			mem_free(s->timestamps);
 			*s = (struct seen){ .topic_id = p->topic->id, .node.version = -1 };
 			p->given_up_below = 0;
 		}
@@ -188,6 +217,7 @@ void tiers_check_replica(const struct broker *b, struct partition *p, const stru
 {
 	const struct replica *before = &b->replicas[p - world.partitions];
 
+	check_expired(p, view->log_start, b->name);
 	if (view->leads && view->leader_epoch >= p->last_epoch && view->end < seen[p - world.partitions].node.end &&
 	    part_get_role(b->table, before->slot).leader_epoch >= 0)
 		violation("TIER-6", "%s leads %s with a log that ends before the tier does", b->name, p->name);

@@ -93,6 +93,8 @@ void tiers_choose_topic(struct topic *t)
 	t->tiering_changes = one_in(4);
 	if (t->segment_ms < 0)
 		t->segment_ms = (int32_t)random_between(100, one_in(2) ? 500 : 2000);
+	if (t->retention_ms > 0 && one_in(2))	/* long enough for records to expire in the store */
+		t->retention_ms = (int32_t)random_between(3000, 10000);
 	trace("world", "topic %s is tiered: later=%d changes=%d", t->name, t->tiered_later, t->tiering_changes);
 }
 

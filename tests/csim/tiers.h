@@ -28,6 +28,7 @@ const char *tiers_unfinished(void);
 void tiers_watch_bucket(void);
 /* After each change of world.meta. */
 void tiers_follow_quorum(void);
+void tiers_note_timestamp(const struct partition *p, int64_t offset, int64_t timestamp);
 void tiers_check_replica(const struct broker *b, struct partition *p, const struct part_view *view);
 bool tiers_is_set(const struct topic *t, const char *setting);
 /* NULL when every closed segment of the leaders is in the store, and the store has only what the catalog names. */
