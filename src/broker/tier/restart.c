@@ -24,6 +24,7 @@ static void restart_replica(struct tier_job *job)
 	struct part_view view;
 	int err = part_view(env->table, slot, &job->topic_id, &view);
 
+	job->replica->confirmed = true;
 	if (!err)
 		err = view.tier_end < job->node.end ? E_AGAIN : seed_replica(job, slot);
 	if (err == OK)

@@ -342,9 +342,9 @@ static bool look_at_follower(const struct look *l)
 		part_want_tier_end(l->t->env->table, r->slot, -1);
 	if (r->job || !l->topic.conf.tiered || l->node.start == l->node.end || l->now_us < r->retry_us)
 		return false;
-	if (!r->confirmed)
-		return start_job(l, &tier_confirm_job, 0);
-	return wants_end && l->view.end < l->node.end && start_job(l, &tier_restart_job, 0);
+	if (wants_end && l->view.end < l->node.end && (r->confirmed || r->backoff_us == 0))
+		return start_job(l, &tier_restart_job, 0);
+	return !r->confirmed && start_job(l, &tier_confirm_job, 0);
 }
 
 /* A tier that has been empty may go on in another store. */
@@ -353,10 +353,9 @@ static void publish_confirmed_end(const struct look *l)
 	struct role_env *env = l->t->env;
 	struct tier_replica *r = l->r;
 
-	if (l->node.start == l->node.end) {
-		r->confirmed = false;
+	r->confirmed &= l->node.start < l->node.end || l->node.version < r->node_version;
+	if (r->confirmed || l->node.start == l->node.end)
 		part_set_tier_unreachable(env->table, r->slot, false);
-	}
 	if (part_confirm_tier(env->table, r->slot, r->confirmed ? l->node.end : 0))
 		bell_mark(env->bells, PROC_STORAGE, r->slot);
 }

@@ -137,6 +137,16 @@ def test_orphans_are_swept_and_other_objects_are_kept(cluster):
     topic.produce(100).wait_offloaded().assert_whole()
 
 
+def test_uploads_go_on_after_an_object_that_is_lost(cluster):
+    topic = TieredTopic(cluster).produce(120).wait_offloaded()
+    lost_until = topic.offset(LAST_TIERED) + 1
+    os.unlink(topic.objects(".segment")[-1])
+    topic.produce(200).wait_offloaded()
+    assert "the newest object in the store is damaged or missing" in topic.leader().log()
+    topic.delete_records(lost_until)
+    topic.assert_whole(lost_until)
+
+
 def test_a_topic_that_is_deleted_while_the_store_is_away_leaves_it(cluster):
     """redpanda #10315"""
     old = TieredTopic(cluster).produce(200).wait_offloaded()
