@@ -4,14 +4,13 @@
  */
 #include "broker/tier/job.h"
 
-#define MISSES_MAX 4			/* a manifest also goes when the next one is committed */
+#define MISSES_MAX 5			/* in a row: a manifest also goes when the next one is committed */
 
 static void on_response(struct tier_job *job)
 {
 	struct tier_replica *r = job->replica;
 
-	r->misses = job->err == OK ? 0 : r->missed == job->node.manifest_random ? r->misses + 1 : 1;
-	r->missed = job->node.manifest_random;
+	r->misses = job->err == OK ? 0 : r->misses + 1;
 	r->confirmed = job->err == OK;
 	part_set_tier_unreachable(job->t->env->table, r->slot, r->misses >= MISSES_MAX);
 	if (r->misses < MISSES_MAX)

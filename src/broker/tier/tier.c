@@ -32,6 +32,8 @@ static void refresh_image(struct tier *t)
 		env->image_unmap(env, t->image);
 	t->image = image;
 	t->image_gen = gen;
+	if (image_limits(image).tier_copy_rate != t->limits.tier_copy_rate)
+		atomic_store(&t->throttle, 0);	/* a new rate forgives what was owed at the old one */
 	t->limits = image_limits(image);
 	tier_reads_set_limits(t->reads, &t->limits);
 	if (!t->q && t->limits.uses_tiering && !t->draining && uuid_parse(image_cluster_id(image), &t->cluster_id))

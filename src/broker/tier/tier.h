@@ -44,8 +44,7 @@ struct tier_replica {			/* one for each slot of the table */
 	int32_t node_version;		/* of its last commit: nothing is decided before the catalog has that */
 	bool checked;			/* in this leader epoch, the store had nothing newer than the catalog */
 	bool confirmed;			/* in this leader epoch, the store had the catalog's manifest */
-	uint32_t misses;		/* in a row, */
-	uint64_t missed;		/* of the manifest with this random number */
+	uint32_t misses;		/* how often it has lacked it */
 	uint64_t retry_us, backoff_us, sweep_us;
 	uint64_t catalog_retry_us;	/* a commit alone does not wait for the store's backoff */
 	uint32_t turn;			/* among the kinds of job */

@@ -78,10 +78,12 @@ def test_leader_changes_and_restarts_keep_the_start_and_leave_no_overlap(tiered)
         topic.produce(90).wait_uploaded()
         assert topic.offset(EARLIEST) == 0
     topic.assert_whole()
-    assert sum(map(os.path.getsize, topic.objects(".segment"))) < (topic.offset(LAST_TIERED) + 1) * 20_200 + 2**20
+    size = f'moldau_log_tier_bytes{{topic="{topic.name}",partition="0"}}'
+    assert 0 < wait_for("the size", lambda: topic.leader().metrics().get(size)) < topic.end * 20_100
 
+    oldest = topic.objects(".segment")[0]
     topic.delete_records(70)
-    wait_for("the oldest object goes", lambda: not any(f"/{0:016x}-" in path for path in topic.objects(".segment")))
+    wait_for("the oldest object goes", lambda: not os.path.exists(oldest))
     for broker in cluster.brokers.values():
         broker.kill()
         shutil.rmtree(broker.run_dir)

@@ -132,7 +132,7 @@ def test_orphans_are_swept_and_other_objects_are_kept(cluster):
     directory, sequence = os.path.dirname(manifest), int(os.path.basename(manifest)[:16], 16) + 1
     foreign = f"{directory}/notes.txt"
     for path in (foreign, f"{directory}/{0:016x}-{7:016x}.segment", f"{directory}/{sequence:016x}-{7:016x}.segment"):
-        shutil.copy(manifest, path)
+        shutil.copyfile(manifest, path)
     wait_for("the sweep", lambda: topic.objects() == sorted([*before, foreign]))
     topic.produce(100).wait_offloaded().assert_whole()
 
