@@ -14,6 +14,8 @@
 #define DOWNLOADS_MAX 28		/* the store runs 32 gets at once, and manifests and footers need some */
 #define DOWNLOADS_AHEAD_MAX 24		/* the rest is kept for readers that wait */
 #define WINDOW_MAX 24			/* runs that are read ahead of one reader */
+#define WINDOW_AT_START 6		/* of one who begins where a run does, as at the start of the log */
+#define WINDOW_GROWTH 4
 #define FREE_SPACE_SHARE 4		/* the cache takes at most a quarter of what the disk has left, */
 #define VOLUME_SHARE 10			/* and a tenth of log.dirs.max.bytes */
 #define SEARCH_LEASE_US 250000
@@ -421,9 +423,9 @@ uint32_t tier_cache_request(struct tier_cache *c, const struct tier_run_ref *ref
 	if (!r)
 		r = add_run(c, ref);
 	if (window > 0 && r->state != RUN_READY)	/* the window grows for as long as its reader has to wait */
-		window = (uint32_t)smaller(2 * window + 2, WINDOW_MAX);
+		window = (uint32_t)smaller(WINDOW_GROWTH * (uint64_t)window, WINDOW_MAX);
 	if (window == 0 && !search && r->window == 0)
-		window = 1;
+		window = request->offset == r->run.start ? WINDOW_AT_START : 1;
 	if (window > 0)
 		r->window = window;
 	r->lease_us = search && r->window == 0 ? SEARCH_LEASE_US : TIER_LEASE_US;

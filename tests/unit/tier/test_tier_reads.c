@@ -485,7 +485,7 @@ Test(tier_reads, one_read_touches_no_later_object_but_for_read_ahead)
 	while (read_once(0, 0, w.views[0].end, 100000) == 0)
 		run_for(SECOND_US, true);
 	run_for(SECOND_US, false);
-	cr_assert_leq(w.bucket.counts.gets, 16);	/* of 1,000 objects */
+	cr_assert_leq(w.bucket.counts.gets, 70);	/* of 1,000 objects */
 	down();
 }
 
