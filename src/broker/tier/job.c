@@ -8,6 +8,7 @@
 #define BACKOFF_MAX_US 10000000
 #define CATALOG_RETRY_US 500000
 #define SWEEP_AFTER_FAILURE_US 60000000
+#define BAD_FOOTERS_MAX 5		/* in a row: then it is the object that is damaged, not the download */
 #define LOG_INTERVAL_US 10000000
 #define BODY_BYTES_MAX ((size_t)TIER_FOOTER_BYTES_MAX + 4096)
 
@@ -30,7 +31,13 @@ static void on_timer(struct loop_timer *timer)
 
 static void on_loaded(struct tier_load *load, int err)
 {
-	tier_job_resume(load->user, err);
+	struct tier_job *job = load->user;
+	bool bad = err == E_NOENT || err == E_RANGE || err == E_CRC || err == E_BAD;
+
+	if (job->loads_last_footer && job->replica && (bad || err == OK))
+		job->replica->bad_footers = bad ? job->replica->bad_footers + 1 : 0;
+	job->loads_last_footer = false;
+	tier_job_resume(job, err);
 }
 
 struct tier_job *tier_job_new(struct tier *t, const struct tier_job_type *type)
@@ -248,6 +255,25 @@ void tier_job_load_footer(struct tier_job *job, const struct tier_entry *segment
 	job->next = next;
 	if (tier_load_footer(job->t->loader, &job->other, &job->topic_id, job->partition, segment) == OK)
 		tier_job_sleep(job, 0, next);
+}
+
+/* Without this way out, one lost object would fill the disks and keep new replicas from starting. */
+void tier_job_load_last_footer(struct tier_job *job, tier_step *next)
+{
+	const struct tier_entry *last = &job->current.manifest->segments[job->current.manifest->segments_n - 1];
+	struct tier_replica *r = job->replica;
+
+	if (r->bad_footer != last->name.random)
+		r->bad_footers = 0;
+	r->bad_footer = last->name.random;
+	if (r->bad_footers < BAD_FOOTERS_MAX) {
+		job->loads_last_footer = true;
+		tier_job_load_footer(job, last, next);
+		return;
+	}
+	tier_job_log(job, 3, "the newest object in the store is damaged or missing: the partition goes on after it",
+		     " first_offset=", last->start, "Restore the object, or delete the records up to its end.");
+	tier_job_sleep(job, 0, next);
 }
 
 /* ---- deleting ---- */

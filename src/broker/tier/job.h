@@ -45,7 +45,7 @@ struct tier_job {
 	int64_t upload_end;		/* of an upload */
 	uint64_t upload_rate;
 	tier_step *next;
-	bool cancelled;
+	bool cancelled, loads_last_footer;
 	int tolerated, err;		/* one error with which the next step runs all the same; what it was */
 	const char *reason, *hint;	/* of a failure that is not the store's */
 	struct store_op op;
@@ -96,6 +96,8 @@ void tier_job_load_manifest(struct tier_job *job, struct tier_load *load, struct
 			    tier_step *next);
 /* Into job->other. */
 void tier_job_load_footer(struct tier_job *job, const struct tier_entry *segment, tier_step *next);
+/* The same for the last segment of job->current. If that footer is lost for good, the step runs without one. */
+void tier_job_load_last_footer(struct tier_job *job, tier_step *next);
 void tier_job_doom(struct tier_job *job, const struct tier_key *key);
 /* Deletes what was doomed. */
 void tier_job_delete(struct tier_job *job, tier_step *next);

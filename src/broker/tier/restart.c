@@ -4,7 +4,9 @@
 
 static int seed_replica(struct tier_job *job, uint32_t slot)
 {
-	const struct tier_footer *f = job->other.footer;
+	struct log_epoch last = { job->node.last_epoch, job->node.end - 1 };
+	const struct tier_footer lost = { .end = job->node.end, .epochs = &last, .epochs_n = last.epoch >= 0 };
+	const struct tier_footer *f = job->other.footer ? job->other.footer : &lost;
 	const struct part_tier tier = { .enabled = true, .start = job->node.start, .end = f->end,
 					.last_epoch = job->node.last_epoch };
 	struct part_set producers = { .n = 0 };
@@ -46,7 +48,7 @@ static void load_last_footer(struct tier_job *job)
 	else if (m->segments_n == 0 || m->end != job->node.end)
 		tier_job_fail(job, E_BAD, "the manifest does not end where the catalog does", NULL);
 	else
-		tier_job_load_footer(job, &m->segments[m->segments_n - 1], restart_replica);
+		tier_job_load_last_footer(job, restart_replica);
 }
 
 static void begin(struct tier_job *job)

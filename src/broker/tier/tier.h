@@ -48,7 +48,8 @@ struct tier_replica {			/* one for each slot of the table */
 	uint64_t retry_us, backoff_us, sweep_us;
 	uint64_t catalog_retry_us;	/* a commit alone does not wait for the store's backoff */
 	uint32_t turn;			/* among the kinds of job */
-	uint32_t footer_failures;	/* of uploads since the last commit, because of the newest object */
+	uint32_t bad_footers;		/* loads in a row that found the last footer missing or damaged, */
+	uint64_t bad_footer;		/* of the segment with this random number */
 	int64_t empty_until;		/* compaction left no batch from the tier's end up to here */
 	struct part_tail tail;		/* as it was measured for the next three, without the active segment */
 	int64_t tail_from;

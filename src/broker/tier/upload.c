@@ -19,7 +19,6 @@
 #define ABORTED_FIRST 64
 #define ABORTED_MAX (1U << 20)
 #define WARM_ATTEMPTS 20		/* for the headers that lead to the first batch */
-#define FOOTER_FAILURES_MAX 5		/* in a row: then it is the object that is damaged, not the download */
 #define UNREADABLE "the local segment is damaged or cannot be read"
 
 struct upload {
@@ -27,7 +26,7 @@ struct upload {
 	int64_t start;
 	struct tier_builder *builder;
 	struct part_range range;
-	bool has_range, loads_footer;
+	bool has_range;
 	uint64_t scanned;
 	uint32_t crc;			/* of the object, so far */
 	uint32_t warm_attempts;
@@ -55,9 +54,6 @@ static void release(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
 
-	if (u->loads_footer && job->replica &&
-	    (job->err == E_NOENT || job->err == E_RANGE || job->err == E_CRC || job->err == E_BAD))
-		job->replica->footer_failures++;
 	release_range(u);
 	release_builder(u);
 }
@@ -75,7 +71,6 @@ static void delete_old_manifest(struct tier_job *job)
 	const struct tier_manifest *m = &job->manifest;
 	struct tier_key old = { job->topic_id, job->partition, TIER_MANIFEST, tier_manifest_name(&job->node) };
 
-	job->replica->footer_failures = 0;
 	job->replica->confirmed = true;
 	tier_loader_add_manifest(job->t->loader, m);
 	tier_count(job->t, COUNT_TIER_COPY_BYTES, u->entry.bytes);
@@ -279,7 +274,6 @@ static void begin_footer(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
 
-	u->loads_footer = false;
 	if (job->t->builders == BUILDERS_MAX) {
 		tier_job_sleep(job, BUILDER_WAIT_US, begin_footer);
 		return;
@@ -298,22 +292,14 @@ static void begin_footer(struct tier_job *job)
 		find_range(job);
 }
 
-/* One damaged object must not stop all later uploads. Without its footer, new replicas know less of old producers. */
 static void load_last_footer(struct tier_job *job)
 {
 	const struct tier_manifest *m = job->current.manifest;
 
-	if (m->segments_n == 0) {
+	if (m->segments_n == 0)
 		tier_job_fail(job, E_BAD, "the manifest has no segment", NULL);
-	} else if (job->replica->footer_failures >= FOOTER_FAILURES_MAX) {
-		tier_job_log(job, 3, "the newest object in the store is damaged or missing: uploads go on after it",
-			     " first_offset=", m->segments[m->segments_n - 1].start,
-			     "Restore the object, or delete the records up to its end.");
-		begin_footer(job);
-	} else {
-		((struct upload *)job)->loads_footer = true;
-		tier_job_load_footer(job, &m->segments[m->segments_n - 1], begin_footer);
-	}
+	else
+		tier_job_load_last_footer(job, begin_footer);
 }
 
 static void begin(struct tier_job *job)

@@ -192,3 +192,17 @@ def test_a_broker_with_another_store_keeps_its_segments(tiered):
     leader.kill()
     assert topic.segments(other)[0] == 0
     topic.assert_whole()
+
+
+def test_a_new_replica_starts_although_the_last_object_is_damaged(tiered):
+    cluster = tiered(brokers=2)
+    topic = TieredTopic(cluster).produce(3 * PER_SEGMENT).wait_offloaded(cluster.serving())
+    end = topic.offset(LAST_TIERED) + 1
+    os.truncate(topic.objects(".segment")[-1], 1000)
+    follower = next(broker for broker in cluster.serving() if broker is not topic.leader())
+    follower.stop()
+    follower.wipe()
+    follower.start()
+    cluster.wait_in_sync(topic.name)
+    assert topic.segments(follower)[0] == end
+    assert "the newest object in the store is damaged or missing" in follower.log()
