@@ -194,10 +194,10 @@ static void on_metadata(void *ctx, const struct kafka_result *result)
 {
 	struct copier *c = ctx;
 	const struct metadata_response *metadata = result->response;
+	uint64_t took_us = mirror_now_us(c->process) - c->metadata_us;
 
 	c->asks_metadata = false;
-	c->metadata_extra_ms = copier_extend_timeout(c->metadata_extra_ms, result,
-						     mirror_now_us(c->process) - c->metadata_us);
+	c->metadata_extra_ms = copier_extend_timeout(c->metadata_extra_ms, result, took_us);
 	c->metadata_us = mirror_now_us(c->process);
 	c->error[0] = 0;
 	if (!metadata) {
@@ -205,6 +205,8 @@ static void on_metadata(void *ctx, const struct kafka_result *result)
 		copier_refresh_metadata(c);
 		return;
 	}
+	if (!c->has_metadata || took_us < c->round_trip_us)
+		c->round_trip_us = took_us;
 	c->has_metadata = true;
 	forget_leaders(c);
 	if (source_check_identity(&c->mirror->definition->stored, metadata, c->error, sizeof c->error))

@@ -120,6 +120,7 @@ struct copier {
 	bool has_metadata, asks_metadata;
 	uint64_t metadata_due_us, metadata_us;	/* when the last request was sent, or has ended */
 	uint32_t metadata_extra_ms;
+	uint64_t round_trip_us;		/* the shortest of them */
 	struct kafka_route any_broker;
 	struct arena arena;		/* of the outstanding Metadata request */
 	char error[MIRROR_TEXT_BYTES];	/* of the last one; "": it succeeded */

@@ -7,9 +7,11 @@
 #define FETCH_VERSION 16
 #define FETCH_VERSION_BY_NAME 12	/* also the first with last_fetched_epoch */
 #define LIST_OFFSETS_VERSION 6
-#define RESPONSE_BYTES (8 << 20)
-#define PARTITION_BYTES (2 << 20)
-#define THROTTLED_BYTES_MIN 4096
+/* A frame up to 2 MiB comes from a pool. A larger one costs a page fault for each page, but fewer round trips. */
+#define NEAR_RESPONSE_BYTES (1920U << 10)
+#define FAR_RESPONSE_BYTES (16U << 20)
+#define FAR_ROUND_TRIP_US 10000
+#define RESPONSE_BYTES_MIN 4096
 #define WAIT_MS 500
 #define WAIT_SHORT_MS 20		/* while a partition is left out that may be wanted in a moment */
 #define TIMEOUT_MS 15000
@@ -222,7 +224,6 @@ struct fetch_builder {
 	struct fetch_request_fetch_partition *next;
 	int32_t *next_forgotten;
 	const struct copy_topic *topic, *forgotten_topic;	/* of the last entries */
-	int32_t partition_bytes;
 };
 
 static void add_partition(struct fetch_builder *b, struct copy_partition *p, struct fetch_position position)
@@ -238,7 +239,7 @@ static void add_partition(struct fetch_builder *b, struct copy_partition *p, str
 	b->next->fetch_offset = position.offset;
 	b->next->last_fetched_epoch = position.last_epoch;
 	b->next->current_leader_epoch = position.leader_epoch;
-	b->next->partition_max_bytes = b->partition_bytes;
+	b->next->partition_max_bytes = request->max_bytes;
 	b->next++;
 	request->topics[request->topics_n - 1].partitions_n++;
 	p->sent = position;
@@ -258,22 +259,31 @@ static void forget_partition(struct fetch_builder *b, const struct copy_partitio
 	request->forgotten_topics_data[request->forgotten_topics_data_n - 1].partitions_n++;
 }
 
+static int32_t choose_response_bytes(const struct copier *c)
+{
+	uint64_t bytes = c->round_trip_us < FAR_ROUND_TRIP_US ? NEAR_RESPONSE_BYTES : FAR_RESPONSE_BYTES;
+	uint64_t of_budget = c->process->env->receive_bytes / 2 / c->links_n, of_rate = c->rate / 4 / c->links_n;
+
+	if (c->process->env->receive_bytes > 0 && of_budget < bytes)
+		bytes = of_budget;
+	if (c->rate > 0 && of_rate < bytes)
+		bytes = of_rate;
+	return bytes > RESPONSE_BYTES_MIN ? (int32_t)bytes : RESPONSE_BYTES_MIN;
+}
+
 static struct fetch_builder begin_fetch(struct link *link)
 {
-	const struct copier *c = link->copier;
 	struct fetch_request *request = allocate(link, 1, sizeof *request);
-	uint64_t bytes = c->rate == 0 ? RESPONSE_BYTES : c->rate / 4 / c->links_n;
 
 	wire_init(&wire_fetch_request, request);
 	request->min_bytes = 1;
-	request->max_bytes = (int32_t)(bytes > RESPONSE_BYTES ? RESPONSE_BYTES :
-				       bytes < THROTTLED_BYTES_MIN ? THROTTLED_BYTES_MIN : bytes);
+	request->max_bytes = choose_response_bytes(link->copier);
 	request->session_id = link->session_id;
 	request->session_epoch = link->session_epoch;
 	request->topics = allocate(link, link->partitions_n, sizeof *request->topics);
 	request->forgotten_topics_data = allocate(link, link->partitions_n, sizeof *request->forgotten_topics_data);
 	return (struct fetch_builder){
-		.link = link, .request = request, .partition_bytes = PARTITION_BYTES,
+		.link = link, .request = request,
 		.next = allocate(link, link->partitions_n, sizeof(struct fetch_request_fetch_partition)),
 		.next_forgotten = allocate(link, link->partitions_n, sizeof(int32_t)) };
 }
