@@ -53,8 +53,8 @@ def scram(source, user, password=PASSWORD):
 
 def test_scram_over_tls_and_its_password_appears_nowhere(source, target, mirror):
     source.moldau("users", "set", mirror.name, stdin=PASSWORD)
-    wrong = mirror.command("create", "--source-config", source_config(target, scram(source, mirror.name, PASSWORD + "x")),
-                           check=False)
+    config = source_config(target, scram(source, mirror.name, PASSWORD + "x"))
+    wrong = mirror.command("create", "--source-config", config, check=False)
     assert wrong.returncode == 1 and "the login failed" in wrong.stderr
     outputs = [wrong.stderr, json.dumps(mirror.create(scram(source, mirror.name)))]
     mirror.wait_copied(mirror.name, 2)
@@ -63,8 +63,8 @@ def test_scram_over_tls_and_its_password_appears_nowhere(source, target, mirror)
     mirror.command("alter", "--source-config", source_config(target, scram(source, mirror.name, PASSWORD + "2")))
     source.moldau("produce", mirror.name, stdin="three\n")
     mirror.wait_copied(mirror.name, 3)
-    outputs += [mirror.command("describe").stdout, json.dumps(mirror.describe()), json.dumps(target.json("mirror", "list")),
-                str(target.brokers[1].metrics()), target.log()]
+    outputs += [mirror.command("describe").stdout, json.dumps(mirror.describe()),
+                json.dumps(target.json("mirror", "list")), str(target.brokers[1].metrics()), target.log()]
     assert not any(PASSWORD in output for output in outputs)
     audited = [line for line in target.log().splitlines() if 'msg="audit"' in line and f"Mirror:{mirror.name}" in line]
     assert [("CreateMirror" in line, source.address("SCRAM") in line) for line in audited] == \
@@ -72,7 +72,8 @@ def test_scram_over_tls_and_its_password_appears_nowhere(source, target, mirror)
 
 
 def test_a_client_certificate_and_a_source_that_is_not_trusted(source, target, mirror):
-    settings = properties(source, "TLS", ssl_keystore_location=source.ca.issue("mirror", f"/OU=Services/CN={mirror.name}"))
+    keystore = source.ca.issue("mirror", f"/OU=Services/CN={mirror.name}")
+    settings = properties(source, "TLS", ssl_keystore_location=keystore)
     untrusted = source_config(target, {**settings, "ssl.truststore.location": target.ca.certificate})
     refused = mirror.command("create", "--source-config", untrusted, check=False)
     assert refused.returncode == 1 and "TLS failed" in refused.stderr
@@ -124,7 +125,8 @@ def test_mirrors_need_a_permission_of_their_own(target):
         return allowed_for(Connection(target.address("ADMIN")).login("half", USERS["half"]))
 
     def allowed_for_key(key_id, *actions):
-        target.put_access_key(key_id, KEY_SECRET, [(True, [f"kafka-cluster:{a}" for a in ("Connect", *actions)], ["*"])])
+        names = [f"kafka-cluster:{action}" for action in ("Connect", *actions)]
+        target.put_access_key(key_id, KEY_SECRET, [(True, names, ["*"])])
 
         def log_in():
             c = target.connect("IAM")
