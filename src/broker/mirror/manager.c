@@ -15,6 +15,7 @@
 #define PERIOD_US 2000000
 #define PERIOD_MAX_US 30000000
 #define PERIOD_PER_WORK 10		/* a large source is surveyed less often */
+#define RUNS_COMPARED 4
 #define PROMOTING_PERIOD_US 100000
 #define FAILED_PERIOD_US 1000000
 #define CREATION_US 5000000		/* for which a new mirror is left to the broker that creates it */
@@ -26,7 +27,8 @@ struct routine {
 	struct task *task;
 	task_step *const *steps;
 	struct loop_timer timer;
-	uint64_t began_us;
+	uint64_t began_us, took_us[RUNS_COMPARED];
+	uint32_t runs;
 	bool is_wanted_again;		/* something has changed while it ran */
 };
 
@@ -216,25 +218,35 @@ static bool has_topic_in_state(const struct task *t, enum mirror_topic_state sta
 	return false;
 }
 
+/* By the shortest of the last runs: time that was spent waiting for a broker which is down is no sign of size. */
+static uint64_t choose_survey_pause(struct routine *r, const struct task *t)
+{
+	bool is_urgent = t->definition->stored.state == MIRROR_PROMOTING ||
+			 has_topic_in_state(t, MIRROR_TOPIC_PROMOTING);
+	uint64_t shortest_us = UINT64_MAX, least_us = is_urgent ? PROMOTING_PERIOD_US : PERIOD_US;
+
+	r->took_us[r->runs++ % RUNS_COMPARED] = t->message[0] ? 0 : mirror_now_us(t->process) - r->began_us;
+	for (int i = 0; i < RUNS_COMPARED; i++)
+		shortest_us = r->took_us[i] < shortest_us ? r->took_us[i] : shortest_us;
+	uint64_t pause_us = is_urgent ? shortest_us : shortest_us * PERIOD_PER_WORK;
+
+	if (t->message[0])
+		return FAILED_PERIOD_US;
+	return pause_us < least_us ? least_us : pause_us > PERIOD_MAX_US ? PERIOD_MAX_US : pause_us;
+}
+
 static void on_task_done(struct task *t)
 {
 	struct routine *r = t->owner;
-	bool is_survey = r == &r->manager->survey;
-	enum mirror_state state = (enum mirror_state)t->definition->stored.state;
-	bool is_urgent = is_survey ? state == MIRROR_PROMOTING || has_topic_in_state(t, MIRROR_TOPIC_PROMOTING) :
-				     state > MIRROR_PROMOTING || has_topic_in_state(t, MIRROR_TOPIC_STOPPING);
-	uint64_t work_us = mirror_now_us(t->process) - r->began_us;
-	uint64_t least_us = is_urgent ? PROMOTING_PERIOD_US : PERIOD_US;
-	uint64_t pause_us = is_urgent ? work_us : work_us * PERIOD_PER_WORK;
+	bool is_stopping = t->definition->stored.state > MIRROR_PROMOTING ||
+			   has_topic_in_state(t, MIRROR_TOPIC_STOPPING);
+	uint64_t pause_us = is_stopping ? PROMOTING_PERIOD_US : PERIOD_US;
 
-	if (is_survey && t->error != MIRROR_STALE_DEFINITION)
-		write_report(r->manager, t);
-	/* Time that was spent waiting for a broker which is down is no sign of size. */
-	if (t->message[0] || t->lacks_offsets || !is_survey)
-		pause_us = t->message[0] && !is_urgent ? 0 : least_us;
-	if (t->message[0])
-		least_us = FAILED_PERIOD_US;
-	pause_us = pause_us < least_us ? least_us : pause_us > PERIOD_MAX_US ? PERIOD_MAX_US : pause_us;
+	if (r == &r->manager->survey) {
+		if (t->error != MIRROR_STALE_DEFINITION)
+			write_report(r->manager, t);
+		pause_us = choose_survey_pause(r, t);
+	}
 	set_timer(r, r->is_wanted_again ? 0 : pause_us);
 }
 

@@ -73,8 +73,6 @@ static void on_done(void *ctx, const struct kafka_result *result)
 	c->is_busy = false;
 	if (result->err == OK && result->code == KAFKA_NONE && c->on_success)
 		c->on_success(c, result->response);
-	if (result->code == KAFKA_INVALID_REQUEST || result->code == KAFKA_INVALID_CONFIG)
-		trace("mirror", "a request fails with %s", kafka_error_name(result->code));
 }
 
 static void call(struct caller *c, int16_t key, int16_t version, const void *request,
@@ -218,9 +216,28 @@ static bool checks_late_offset(void)
 	return world.commits_offsets && plan.ending == END_BY_PROMOTION && !plan.ends_early && !plan.promoted_first;
 }
 
-static void act_during_faults(struct caller *c)
+static void trace_description(struct caller *c, const void *response)
+{
+	struct buf text;
+
+	(void)c;
+	if (!tracing)
+		return;
+	buf_init(&text, 1U << 16);
+	wire_print(&wire_describe_mirrors_response, 0, response, &text);
+	trace("mirror", "%.*s", (int)text.len, (const char *)text.p);
+	buf_release(&text);
+}
+
+static void describe(struct caller *c)
 {
 	static const struct describe_mirrors_request all = { .names_n = -1, .with_partitions = true };
+
+	call(c, KAFKA_DESCRIBE_MIRRORS, 0, &all, trace_description);
+}
+
+static void act_during_faults(struct caller *c)
+{
 	const struct topic *topic = world.partitions[c->index].topic;
 	const struct copy *copy = &mirrors.copies[c->index];
 	bool is_telling = copy->has_open_transaction ||
@@ -233,7 +250,7 @@ static void act_during_faults(struct caller *c)
 	else if (one_in(8))
 		set_throttle(c, one_in(2) && !topic->compacted && !topic->large_records ? THROTTLE : 0);
 	else
-		call(c, KAFKA_DESCRIBE_MIRRORS, 0, &all, NULL);
+		describe(c);
 }
 
 static void administer(struct caller *c)
@@ -255,6 +272,8 @@ static void administer(struct caller *c)
 		end_mirror(c);
 	else if (world.phase == PHASE_FAULTS)
 		act_during_faults(c);
+	else if (world.sim.now_us - world.phase_since_us > 20 * SECONDS)	/* for the trace of a seed that fails */
+		describe(c);
 }
 
 /* ---- the client ---- */
