@@ -16,39 +16,54 @@ void part_store_tier(struct part_record *r, const struct part_tier *tier)
 	atomic_store(&r->tier_end, tier->end);
 }
 
-static uint64_t wanted_log_start(struct part_record *r, const struct part_tier *tier)
-{
-	uint64_t committed = atomic_load(&r->high_watermark);
-
-	if (!tier->enabled)
-		return atomic_load(&r->local_log_start);
-	return (uint64_t)tier->start < committed ? (uint64_t)tier->start : committed;
-}
-
-int part_set_tier(struct part_table *t, uint32_t slot, const struct part_tier *tier)
+/* To the offset that the word has under the lock, or to `most` if that is less. */
+static int raise_log_start(struct part_table *t, uint32_t slot, _Atomic uint64_t *word, uint64_t most)
 {
 	struct part_record *r = part_record(t, slot);
 	struct lock_held *held;
 	struct part_pub pub;
 	uint64_t wake = 0;
-
-	if (!r)
-		return E_NOENT;
-	bool disables = !tier->enabled && atomic_load(&r->tiered);	/* a local retention may be under way */
-
-	if (tier->enabled || disables)
-		part_store_tier(r, tier);
-	if (!disables && wanted_log_start(r, tier) <= atomic_load(&r->log_start))
-		return OK;
 	int err = part_hold(t, slot, r, &held, &pub, &wake);
 
 	if (!err) {
-		part_raise_log_start(r, wanted_log_start(r, tier));
+		part_raise_log_start(r, atomic_load(word) < most ? atomic_load(word) : most);
 		part_unlock(t, r, held, &wake);
 		wake |= part_wakes_others(t, r);
 	}
 	part_tell(t, slot, wake);
 	return err;
+}
+
+int part_set_tier(struct part_table *t, uint32_t slot, const struct part_tier *tier)
+{
+	struct part_record *r = part_record(t, slot);
+
+	if (!r)
+		return E_NOENT;
+	uint64_t start = atomic_load(&r->log_start);
+
+	part_store_tier(r, tier);
+	if ((uint64_t)tier->start <= start || atomic_load(&r->high_watermark) <= start)
+		return OK;
+	return raise_log_start(t, slot, &r->high_watermark, (uint64_t)tier->start);
+}
+
+int part_clear_tier(struct part_table *t, uint32_t slot, bool gives_up)
+{
+	struct part_record *r = part_record(t, slot);
+
+	if (!r)
+		return E_NOENT;
+	bool was_tiered = atomic_load(&r->tiered);	/* then a local retention may be under way */
+
+	if (was_tiered)
+		part_store_tier(r, &(struct part_tier){ .enabled = false });
+	uint64_t local_start = atomic_load(&r->local_log_start);
+	bool has_tiered_records = part_online(r) && atomic_load(&r->log_start) < local_start;
+
+	if (!gives_up)
+		return has_tiered_records ? E_RANGE : OK;
+	return was_tiered || has_tiered_records ? raise_log_start(t, slot, &r->local_log_start, UINT64_MAX) : OK;
 }
 
 /* ---- starting at the tier's end ---- */

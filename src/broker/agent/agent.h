@@ -69,6 +69,7 @@ struct agent {
 	bool synced;			/* the mirror is a state that the cluster had */
 	bool dirty;			/* changed since the last image */
 	bool tiers_changed;		/* the catalog, which is in no image */
+	uint64_t untiered_log_us;	/* not before then again: a topic is no longer known to be tiered */
 	bool gone;			/* something may have been deleted: look for slots to free */
 	int64_t heard;			/* newest state that the cluster is known to have had: zxid */
 	struct agent_topics topics;	/* the same of the topics alone */

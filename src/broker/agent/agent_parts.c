@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/text.h"
 #include "broker/agent/agent.h"
+#include "broker/limit.h"
 #include "log/log.h"
 #include "meta/tiers.h"
 #include "part/recovery/damage.h"
@@ -40,19 +41,41 @@ static struct part_tier effective_tier(struct agent *a, struct meta_topic *t, in
 	       committed_tier(a, t, idx) : (struct part_tier){ .enabled = false };
 }
 
-/* false: look again soon. Disabling gives up records, so it waits for a mirror that is newer than this table. */
+static void log_partition(struct agent *a, int level, const char *message, const struct meta_topic *t, int32_t idx,
+			  const char *hint)
+{
+	char detail[META_NAME_MAX + 16];
+	struct text d = text_open(detail, sizeof detail);
+
+	text_add(&d, t->name);
+	text_add(&d, "-");
+	text_i64(&d, idx);
+	agent_log(a, level, message, detail, hint);
+}
+
+/*
+ * false: look again soon. Turning tiering off gives up records, so it waits for a mirror that is newer than this table.
+ * It also leaves a catalog node. Without one, the quorum has been restored to a time before the topic was tiered.
+ */
 static bool copy_tier(struct agent *a, struct meta_topic *t, int32_t idx, enum agent_trust trust)
 {
+	struct part_table *table = a->env->table;
 	struct part_tier tier = effective_tier(a, t, idx);
 	uint32_t slot = t->parts[idx].slot;
 
 	if (!tier.enabled && trust != AGENT_TRUSTED)
 		return true;
-	uint64_t before = part_tier_stamp(a->env->table, slot);
-	int rc = part_set_tier(a->env->table, slot, &tier);
+	uint64_t before = part_tier_stamp(table, slot);
+	int rc = tier.enabled ? part_set_tier(table, slot, &tier) :
+		 part_clear_tier(table, slot, meta_tier(a->m, &t->id, idx) != NULL);
 
-	if (part_tier_stamp(a->env->table, slot) != before)
+	if (part_tier_stamp(table, slot) != before)
 		bell_mark(a->env->bells, PROC_STORAGE, slot);
+	if (rc == E_RANGE && agent_now_us(a) >= a->untiered_log_us) {
+		a->untiered_log_us = agent_now_us(a) + LIMIT_LOG_INTERVAL_US;
+		log_partition(a, LOG_ERROR, "a topic has records in the store, and is not tiered by the quorum", t, idx,
+			      "After a restore of the quorum, set remote.storage.enable=true again.");
+	}
 	return rc != E_AGAIN;
 }
 
@@ -62,8 +85,6 @@ static bool continues_tier(struct agent *a, const struct meta_topic *t, int32_t 
 	const struct meta_part *p = &t->parts[idx];
 	struct part_role role = part_get_role(a->env->table, p->slot);
 	struct part_tier tier = committed_tier(a, t, idx);
-	char detail[META_NAME_MAX + 64];
-	struct text d = text_open(detail, sizeof detail);
 
 	if (p->leader != a->env->node_id || role.suspect || role.leader_epoch > p->leader_epoch ||
 	    (role.kind != PART_FOLLOWER && role.leader_epoch == p->leader_epoch))
@@ -73,13 +94,8 @@ static bool continues_tier(struct agent *a, const struct meta_topic *t, int32_t 
 	if (rc != E_RANGE)
 		return rc == OK;
 	bell_mark(a->env->bells, PROC_STORAGE, p->slot);
-	text_add(&d, t->name);
-	text_add(&d, "-");
-	text_i64(&d, idx);
-	text_add(&d, " offset=");
-	text_i64(&d, tier.end);
-	agent_log(a, LOG_WARN, "the new leader lacks records that are in the store: its log restarts after them",
-		  detail, NULL);
+	log_partition(a, LOG_WARN, "the new leader lacks records that are in the store: its log restarts after them", t,
+		      idx, NULL);
 	return false;
 }
 

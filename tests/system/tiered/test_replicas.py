@@ -112,10 +112,10 @@ def test_the_tier_wins_an_unclean_election(tiered):
 
 
 def test_a_quorum_from_an_old_copy_finds_the_newer_objects(tiered):
-    """TIER-5: once from before the first upload, and once from a manifest that is gone."""
+    """TIER-5: once with a manifest that is gone, and once from before the topic was tiered."""
     cluster = tiered(settings=SWEEPS)
     node, broker = cluster.quorum.nodes[1], cluster.brokers[1]
-    topic = TieredTopic(cluster)
+    topic = TieredTopic(cluster, configs={"remote.storage.enable": "false"})
 
     def while_stopped(action):
         broker.stop()
@@ -129,11 +129,16 @@ def test_a_quorum_from_an_old_copy_finds_the_newer_objects(tiered):
         shutil.copytree(f"{cluster.dir}/{copy}", node.dir)
 
     while_stopped(lambda: shutil.copytree(node.dir, f"{cluster.dir}/first"))
+    topic.alter({"remote.storage.enable": "true"})
     topic.produce(150).wait_offloaded()
     while_stopped(lambda: shutil.copytree(node.dir, f"{cluster.dir}/second"))
     for copy in ("second", "first"):
         segments = topic.produce(150).wait_offloaded().objects(".segment")
         while_stopped(lambda copy=copy: restore(copy))
+        if copy == "first":
+            wait_for("the advice", lambda: "set remote.storage.enable=true again" in broker.log())
+            assert topic.offset(EARLIEST) == 0
+            topic.alter({"remote.storage.enable": "true"})
         topic.assert_whole()
         assert topic.objects(".segment") == segments
     assert broker.log().count("tier was rebuilt") == 2

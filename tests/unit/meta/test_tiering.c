@@ -70,7 +70,8 @@ Test(tiering, settings_are_checked_together)
 		{ "remote.log.copy.disable", "true", true }, { "local.retention.bytes", "5", false },
 		{ ENABLE, "false", false }, { "remote.log.delete.on.disable", "true", true }, { ENABLE, "false", true },
 		{ ENABLE, "true", true }, { "remote.log.delete.on.disable", "false", true }, { ENABLE, "false", false },
-		{ "remote.log.msk.disable.policy", "Retain", false }, { "remote.log.msk.disable.policy", "Delete", true },
+		{ "remote.log.msk.disable.policy", "Retain", false }, { ENABLE, "false", false },
+		{ "remote.log.msk.disable.policy", "Delete", true },
 		{ ENABLE, "false", true }, { "cleanup.policy", "compact", true }, { ENABLE, "true", false },
 	};
 	struct bed b;

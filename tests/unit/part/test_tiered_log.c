@@ -120,7 +120,9 @@ Test(tiered_log, a_recovery_keeps_the_start_that_no_checkpoint_has)
 	cr_assert_eq(part_checkpoint(w.t, true), OK);
 	restart(&w);			/* by a mirror that does not know of the tier */
 	assert_starts(&w, 0, 3);
-	cr_assert_eq(part_set_tier(w.t, w.slot, &(struct part_tier){ .enabled = false }), OK);
+	cr_assert_eq(part_clear_tier(w.t, w.slot, false), E_RANGE);
+	assert_starts(&w, 0, 3);
+	cr_assert_eq(part_clear_tier(w.t, w.slot, true), OK);
 	assert_starts(&w, 3, 3);
 	down(&w);
 }
