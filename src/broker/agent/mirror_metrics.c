@@ -9,9 +9,10 @@
 
 #define CLIENT_ID "moldau-metrics"
 #define TIMEOUT_MS 1000
+#define ARENA_CHUNK 4096
 #define RESPONSE_BYTES_MAX (100U << 20)
 
-enum series { LAG, PARTITIONS, FAILED, WAITING, BYTES, LOST, SERIES_N };
+enum series { LAG, PARTITIONS, FAILED, WAITING, BYTES, LOST, CONFLICTS, FAILED_GROUPS, SURVEY_FAILING, SERIES_N };
 
 static const struct {
 	const char *name, *type, *help;
@@ -22,6 +23,9 @@ static const struct {
 	{ "moldau_mirror_waiting_partitions", "gauge", "Of those, the ones that wait for source, replicas or room" },
 	{ "moldau_mirror_bytes_total", "counter", "Bytes copied" },
 	{ "moldau_mirror_lost_offsets_total", "counter", "Offsets that the source deleted before they were copied" },
+	{ "moldau_mirror_conflicts", "gauge", "Selected topics that are not copied; one broker reports them" },
+	{ "moldau_mirror_failed_groups", "gauge", "Groups whose offsets cannot be copied; one broker reports them" },
+	{ "moldau_mirror_survey_failing", "gauge", "1 on one broker while it cannot list the source's contents" },
 };
 
 struct inquiry {
@@ -40,10 +44,30 @@ static int64_t partition_value(const struct mirror_status_response_partition *p,
 	return series == PARTITIONS || p->state == (series == FAILED ? COPY_FAILED : COPY_WAITING);
 }
 
+static int64_t report_value(struct bytes encoded, enum series series)
+{
+	struct mirror_report report;
+	struct arena arena;
+	int64_t value = 0;
+
+	arena_init(&arena, ARENA_CHUNK, SIZE_MAX);
+	if (encoded.len > 0 &&
+	    wire_decode(&wire_mirror_report, 0, encoded.p, (size_t)encoded.len, &arena, &report) == OK) {
+		value = series == CONFLICTS ? report.conflicts_n :
+			series == SURVEY_FAILING && report.last_error.len >= 0;
+		for (int32_t i = 0; i < report.groups_n && series == FAILED_GROUPS; i++)
+			value += str_is(report.groups[i].state, "failed");
+	}
+	arena_release(&arena);
+	return value;
+}
+
 static int64_t mirror_value(const struct mirror_status_response_mirror *m, enum series series)
 {
 	int64_t sum = 0;
 
+	if (series >= CONFLICTS)
+		return report_value(m->report, series);
 	if (series == BYTES || series == LOST)
 		return series == BYTES ? m->copied_bytes : m->lost_offsets;
 	for (int32_t i = 0; i < m->topics_n; i++)

@@ -107,6 +107,7 @@ static void leave_link(struct copy_partition *p)
 {
 	if (p->link && p->in_session)
 		p->link->needs_full_fetch = true;
+	partition_note_disturbance(p);
 	p->link = NULL;
 	p->in_session = p->is_listed = false;
 }

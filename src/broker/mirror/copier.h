@@ -166,6 +166,8 @@ void link_send(struct link *link);
 struct copy_partition *partition_new(struct copy_topic *topic, int32_t index, const struct image_part *part);
 /* p may be NULL. */
 void partition_free(struct copy_partition *p);
+/* After an error or a pause. Without topic ids, only its last batch tells whether the topic is still the same. */
+void partition_note_disturbance(struct copy_partition *p);
 /* Whether it is to be fetched now, and from where. *ret_soon is set if a short wait may change that. */
 bool partition_wants_fetch(struct copy_partition *p, struct fetch_position *ret, bool *ret_soon);
 struct fetch_position partition_position(const struct copy_partition *p);

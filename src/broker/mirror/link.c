@@ -64,6 +64,8 @@ static bool end_call(struct link *link, const struct kafka_result *result, const
 	if (result->response)
 		return true;
 	(void)source_explain(result, request, link->error, sizeof link->error);
+	for (uint32_t i = 0; i < link->partitions_n; i++)
+		partition_note_disturbance(link->partitions[i]);
 	link->needs_full_fetch = link->awaits_metadata = true;
 	link->send_after_us = mirror_now_us(c->process) + FAILURE_PAUSE_US;
 	copier_refresh_metadata(c);
@@ -300,10 +302,12 @@ static void send_fetch(struct link *link, uint64_t now)
 	link->rotation += is_full;	/* a source that grants no session serves the first ones first */
 	for (uint32_t i = 0; i < link->partitions_n; i++) {
 		struct copy_partition *p = link->partitions[(i + link->rotation) % link->partitions_n];
-		bool was_in_session = p->in_session && !is_full;
+		bool was_fetched = p->in_session, was_in_session = was_fetched && !is_full;
 		struct fetch_position position;
 
 		p->in_session = partition_wants_fetch(p, &position, &soon);
+		if (was_fetched && !p->in_session)
+			partition_note_disturbance(p);
 		wanted += p->in_session;
 		if (p->in_session && (!was_in_session || !is_same_position(position, p->sent)))
 			add_partition(&b, p, position);

@@ -1,6 +1,7 @@
 /* offsets.c - steps that find the source's groups and copy their committed offsets. See task.h. */
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
 #include "broker/mirror/copier.h"
@@ -14,6 +15,7 @@
 #define GROUPS_MAX 100000
 #define GROUP_NAME_MAX 1024
 #define GROUPS_AT_ONCE 32
+#define ARENA_CHUNK 4096
 #define RETRY_MS 1000
 #define LOCAL_RETRY_MS 5000		/* the first commit of a cluster waits for __consumer_offsets */
 #define REFRESH_US 10000000		/* unchanged offsets are committed again, lest they expire here */
@@ -49,6 +51,7 @@ static struct task_group *add_group(struct task *t, struct str name)
 
 	group->name = mem_strdup(name.p, (size_t)name.len);
 	group->at_source = group->here = (struct kafka_route){ KAFKA_ROUTE_GROUP, KAFKA_NO_NODE, .key = group->name };
+	arena_init(&group->arena, ARENA_CHUNK, SIZE_MAX);
 	group->copied_ms = -1;
 	smap_add(&t->groups, &group->by_name, str_of(group->name));
 	return group;
@@ -57,6 +60,7 @@ static struct task_group *add_group(struct task *t, struct str name)
 static void remove_group(struct task *t, struct task_group *group)
 {
 	smap_del(&t->groups, &group->by_name);
+	arena_release(&group->arena);
 	mem_free(group->name);
 	mem_free(group);
 }
@@ -181,6 +185,22 @@ void offsets_list_local_groups(struct task *t)
 
 static void copy_next_group(struct task *t);
 
+static void *allocate(struct task_group *group, size_t n, size_t size)
+{
+	void *p = arena_array(&group->arena, n + 1, size);
+
+	must(p != NULL);
+	return p;
+}
+
+static struct str copy_metadata(struct task_group *group, struct str metadata)
+{
+	if (metadata.len <= 0)
+		return STR("");
+	return (struct str){ memcpy(allocate(group, (size_t)metadata.len, 1), metadata.p, (size_t)metadata.len),
+			     metadata.len };
+}
+
 /* A reason that will pass is shown only if the group was never copied. */
 static void fail_group(struct task *t, struct task_group *group, const char *reason, bool may_pass)
 {
@@ -214,6 +234,7 @@ static void on_committed(struct task *t, void *ctx, const struct kafka_result *r
 		group->copied_us = mirror_now_us(t->process);
 		group->copied_ms = copied > 0 ? mirror_wall_ms(t->process) : group->copied_ms;
 	}
+	arena_release(&group->arena);
 	copy_next_group(t);
 }
 
@@ -246,7 +267,7 @@ static void add_offsets(struct task *t, struct group_commit *commit,
 
 	if (!topic || !topic_is_copied(topic) || topic->source_partitions_n == 0)
 		return;
-	committed_partition *partitions = task_alloc(t, (size_t)found->partitions_n, sizeof *partitions);
+	committed_partition *partitions = allocate(commit->group, (size_t)found->partitions_n, sizeof *partitions);
 	int32_t n = 0;
 
 	for (int32_t i = 0; i < found->partitions_n; i++) {
@@ -260,7 +281,7 @@ static void add_offsets(struct task *t, struct group_commit *commit,
 		partitions[n] = (committed_partition){
 			.partition_index = p->partition_index, .committed_offset = offset,
 			.committed_leader_epoch = MIRRORED_OFFSET_EPOCH, .commit_timestamp = -1,
-			.committed_metadata = p->metadata.len > 0 ? task_copy(t, p->metadata) : STR("") };
+			.committed_metadata = copy_metadata(commit->group, p->metadata) };
 		commit->checksum += checksum_of(topic, &partitions[n++]);	/* the source's order may change */
 	}
 	commit->partitions += n;
@@ -273,20 +294,22 @@ static void add_offsets(struct task *t, struct group_commit *commit,
 /* False: there is nothing to commit. */
 static bool commit_offsets(struct task *t, struct task_group *group, const struct offset_fetch_response *response)
 {
-	struct group_commit *commit = task_alloc(t, 1, sizeof *commit);
+	struct group_commit *commit = allocate(group, 1, sizeof *commit);
 
 	commit->group = group;
 	wire_init(&wire_offset_commit_request, &commit->request);
 	commit->request.group_id = str_of(group->name);
-	commit->request.topics = task_alloc(t, (size_t)response->topics_n, sizeof *commit->request.topics);
+	commit->request.topics = allocate(group, (size_t)response->topics_n, sizeof *commit->request.topics);
 	for (int32_t i = 0; i < response->topics_n; i++)
 		add_offsets(t, commit, &response->topics[i]);
 	if (commit->partitions == 0 && group->copied_us == 0)
 		group->state = NULL;
 	if (commit->partitions == 0 ||
 	    (commit->checksum == group->checksum && mirror_now_us(t->process) < group->copied_us + REFRESH_US &&
-	     !t->copies_finally))
+	     !t->copies_finally)) {
+		arena_release(&group->arena);
 		return false;
+	}
 	task_call_local(t, (struct task_request){
 		.route = &group->here, .key = KAFKA_OFFSET_COMMIT, .version = OFFSET_COMMIT_VERSION,
 		.message = &commit->request, .retry_ms = LOCAL_RETRY_MS, .on_result = on_committed, .ctx = commit });

@@ -80,6 +80,12 @@ void partition_free(struct copy_partition *p)
 	mem_free(p);
 }
 
+void partition_note_disturbance(struct copy_partition *p)
+{
+	if (uuid_is_zero(&p->topic->source_id) && p->phase == PHASE_COPY)
+		p->phase = PHASE_READ_LAST;
+}
+
 /* False: this broker does not lead it yet, or no longer. A log that is not as it was left is compared again. */
 static bool view_log(struct copy_partition *p, struct part_view *ret)
 {
@@ -271,7 +277,7 @@ void partition_set_source_start(struct copy_partition *p, int64_t offset)
 		return;
 	}
 	p->retry_us = 0;
-	p->source_start = offset;
+	p->source_start = larger(p->source_start, offset);
 	if (p->phase == PHASE_COMPARE)
 		p->phase = PHASE_COPY;
 	if (offset <= had || p->end == 0)
@@ -416,6 +422,7 @@ static void append_records(struct copy_partition *p, struct bytes records)
 
 static void apply_error(struct copy_partition *p, int16_t error)
 {
+	partition_note_disturbance(p);
 	if (error == KAFKA_OFFSET_OUT_OF_RANGE) {
 		p->needs_source_start = true;
 		p->out_of_range++;

@@ -61,6 +61,7 @@ struct task_group {			/* lasts from one round to the next */
 	int64_t copied_ms;
 	uint32_t checksum;		/* of what was committed then */
 	uint64_t copied_us;
+	struct arena arena;		/* of the commit that is under way: only a few groups hold one at a time */
 };
 
 struct task {

@@ -241,7 +241,8 @@ static void act_during_faults(struct caller *c)
 	const struct topic *topic = world.partitions[c->index].topic;
 	const struct copy *copy = &mirrors.copies[c->index];
 	bool is_telling = copy->has_open_transaction ||
-			  (copy->high_watermark > 0 && copy->high_watermark + 10 < world.partitions[c->index].committed);
+			  (copy->high_watermark > 0 &&
+			   copy->high_watermark + 10 < world.partitions[c->index].committed);
 
 	if (plan.ends_early && one_in(15))
 		end_mirror(c);

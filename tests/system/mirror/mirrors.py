@@ -12,7 +12,7 @@ from secured import write_private
 from txnwire import first_error
 
 POLICY_VIOLATION = 44
-EARLIEST, LATEST = -2, -1
+EARLIEST, LATEST, EARLIEST_LOCAL = -2, -1, -4
 SMALL_INTERNAL_TOPICS = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1}
 
 
@@ -94,7 +94,7 @@ def call_leader(cluster, topic, partition, api, version, **values):
 
 
 def list_offset(cluster, topic, which, partition=0, committed=False):
-    response = call_leader(cluster, topic, partition, "ListOffsets", 6, replica_id=-1, isolation_level=int(committed),
+    response = call_leader(cluster, topic, partition, "ListOffsets", 8, replica_id=-1, isolation_level=int(committed),
                            topics=[{"name": topic, "partitions": [{"partition_index": partition, "timestamp": which}]}])
     return response["topics"][0]["partitions"][0]["offset"]
 

@@ -79,10 +79,10 @@ def test_a_new_process_notices_that_the_source_has_diverged(source, target, mirr
     source.log = {0: source.log[0], 1: plain(1, b"other"), 2: plain(2, b"more")}
     source.thawed.set()
     mirror.wait_failed(source.topic, "diverged")
-    wait_for("the failure is stored", lambda: mirror.partition(source.topic)["source_end"] == 3)
+    wait_for("its lag is still known", lambda: mirror.partition(source.topic)["source_end"] == 3)
     assert values(target, source.topic) == [b"first", b"second"]
-    refused = mirror.command("promote", "--timeout", "1", check=False)
-    assert refused.returncode == 1 and "diverged" in refused.stderr
+    assert mirror.command("promote", "--timeout", "1", check=False).returncode == 1
+    wait_for("the promotion waits", lambda: "diverged" in (mirror.topic(source.topic)["reason"] or ""))
     mirror.command("promote", "--force")
     fill(target, source.topic, [b"ours"])
 
@@ -91,6 +91,8 @@ def test_a_source_that_has_lost_its_tail_is_not_followed(source, target, mirror)
     start(mirror, source)
     source.log = {}
     mirror.wait_failed(source.topic, "ends before")
+    source.log = {offset: plain(offset, b"of a new topic without an id") for offset in range(3)}
+    mirror.wait_failed(source.topic, "diverged")
     assert values(target, source.topic) == [b"first", b"second"]
 
 
@@ -152,4 +154,5 @@ def test_another_cluster_at_the_address_and_an_old_one_are_refused(source, targe
     wait_for("it is noticed", lambda: "instead of scripted" in (mirror.partition(source.topic)["reason"] or ""))
     source.log[2] = plain(2, b"foreign")
     wait_for("the mirror is failing", lambda: mirror.describe()["state"] == "failing")
+    assert target.brokers[1].metrics()[f'moldau_mirror_survey_failing{{mirror="{mirror.name}"}}'] == 1
     assert list_offset(target, source.topic, LATEST) == 2

@@ -186,6 +186,7 @@ def test_a_topic_of_the_same_name_is_left_alone_and_a_trial_changes_nothing(sour
     mirror.create(source)
     conflicts = wait_for("the conflict is shown", lambda: mirror.describe()["conflicts"])
     assert [c["name"] for c in conflicts] == [mirror.name]
+    assert target.brokers[1].metrics()[f'moldau_mirror_conflicts{{mirror="{mirror.name}"}}'] == 1
     fill(target, mirror.name, [b"still ours"])
     assert [value for _, _, value in read_committed(target, mirror.name)] == [b"ours", b"still ours"]
 
