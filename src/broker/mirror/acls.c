@@ -3,13 +3,16 @@
  *
  * As in MSK, these are the literal ones, without the right to write, and none is ever deleted. A Deny for a prefix or
  * for all topics is copied for each topic that it covers: without it, the copied Allows would let more clients in.
+ * Where a topic without ACLs is open to everyone, one whose ACLs are all left out gets a placeholder that closes it.
  */
 #include "auth/records.h"
 #include "broker/mirror/task.h"
+#include "broker/security.h"
 #include "wire/kafka_error.h"
 
 #define ACLS_VERSION 3
 #define ACLS_MAX 50000
+#define PLACEHOLDER_PRINCIPAL "User:moldau-mirror-placeholder"
 
 typedef struct describe_acls_response_describe_acls_resource acl_resource;
 
@@ -25,7 +28,7 @@ static bool wants_acls(const struct task_topic *topic)
 	return topic->source_partitions_n > 0 && (topic_is_new(topic) || topic_is_copied(topic));
 }
 
-static void add_acls(struct acl_copy *copy, const acl_resource *resource, const struct task_topic *topic, bool is_own)
+static void add_acls(struct acl_copy *copy, const acl_resource *resource, struct task_topic *topic, bool is_own)
 {
 	for (int32_t i = 0; i < resource->acls_n && copy->n <= ACLS_MAX; i++) {
 		const struct describe_acls_response_acl_description *acl = &resource->acls[i];
@@ -33,8 +36,10 @@ static void add_acls(struct acl_copy *copy, const acl_resource *resource, const 
 		bool is_left_out = allows && (!is_own || acl->operation == ACL_WRITE);
 
 		copy->leaves_some_out |= is_left_out || (allows && acl->operation == ACL_ALL);
+		topic->has_source_acls = true;
 		if (is_left_out)
 			continue;
+		topic->has_copied_acls = true;
 		if (copy->request)
 			copy->request->creations[copy->n] = (struct create_acls_request_acl_creation){
 				.resource_type = ACL_TOPIC, .resource_name = topic->name,
@@ -54,7 +59,7 @@ static void add_resource(struct acl_copy *copy, const acl_resource *resource)
 	if (resource->resource_type != ACL_TOPIC)
 		return;
 	if (resource->pattern_type == ACL_LITERAL && !is_wildcard) {
-		const struct task_topic *topic = topics_find(t, resource->resource_name);
+		struct task_topic *topic = topics_find(t, resource->resource_name);
 
 		if (topic && wants_acls(topic))
 			add_acls(copy, resource, topic, true);
@@ -68,6 +73,24 @@ static void add_resource(struct acl_copy *copy, const acl_resource *resource)
 			add_acls(copy, resource, t->topics[i], false);
 	}
 	mirror_beat(t->process);
+}
+
+static void add_all(struct acl_copy *copy, const struct describe_acls_response *response)
+{
+	struct task *t = copy->task;
+
+	for (int32_t i = 0; i < response->resources_n; i++)
+		add_resource(copy, &response->resources[i]);
+	for (int32_t i = 0; i < t->topics_n && t->process->env->security->settings.allow_if_no_acl; i++) {
+		if (!t->topics[i]->has_source_acls || t->topics[i]->has_copied_acls)
+			continue;
+		if (copy->request)
+			copy->request->creations[copy->n] = (struct create_acls_request_acl_creation){
+				.resource_type = ACL_TOPIC, .resource_name = t->topics[i]->name,
+				.resource_pattern_type = ACL_LITERAL, .principal = STR(PLACEHOLDER_PRINCIPAL),
+				.host = STR("*"), .operation = ACL_ALL, .permission_type = ACL_DENY };
+		copy->n++;
+	}
 }
 
 /* Topics that the source protects must not appear here without their ACLs, so this ends the run. */
@@ -96,8 +119,7 @@ static void on_acls(struct task *t, void *ctx, const struct kafka_result *result
 		task_fail_at_source(t, result, "DescribeAcls");
 	if (!response || result->code != KAFKA_NONE)
 		return;
-	for (int32_t i = 0; i < response->resources_n; i++)
-		add_resource(&copy, &response->resources[i]);
+	add_all(&copy, response);
 	if (copy.n > ACLS_MAX)
 		task_fail(t, KAFKA_POLICY_VIOLATION, "The topics have more than %d ACLs. Mirror them without.",
 			  ACLS_MAX);
@@ -110,8 +132,7 @@ static void on_acls(struct task *t, void *ctx, const struct kafka_result *result
 	copy.request->creations = task_alloc(t, (size_t)copy.n, sizeof *copy.request->creations);
 	copy.request->creations_n = copy.n;
 	copy.n = 0;
-	for (int32_t i = 0; i < response->resources_n; i++)
-		add_resource(&copy, &response->resources[i]);
+	add_all(&copy, response);
 	task_call_local(t, (struct task_request){ .node = t->process->env->node_id, .key = KAFKA_CREATE_ACLS,
 						  .version = ACLS_VERSION, .message = copy.request, .retry_ms = 1,
 						  .on_result = on_created });

@@ -99,17 +99,6 @@ static void adopt_definition(struct task *t, struct str name, int32_t version, c
 
 /* ---- CreateMirror ---- */
 
-static bool is_valid_prefix(struct str prefix)
-{
-	for (int32_t i = 0; i < prefix.len; i++) {
-		char c = ascii_lower(prefix.p[i]);
-
-		if (!((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '_' || c == '-'))
-			return false;
-	}
-	return prefix.len <= PREFIX_MAX;
-}
-
 static void define_mirror(struct task *t)
 {
 	const struct create_mirror_request *r = message_of(t);
@@ -129,7 +118,7 @@ static void define_mirror(struct task *t)
 		next.id.b[i] = (uint8_t)(rng_next(&t->process->env->rng) >> 32);
 	if (r->throttle < 0)
 		task_fail(t, KAFKA_INVALID_REQUEST, "The throttle must not be negative.");
-	if (!is_valid_prefix(r->topic_prefix))
+	if (r->topic_prefix.len > PREFIX_MAX || !has_only_topic_characters(r->topic_prefix))
 		task_fail(t, KAFKA_INVALID_REQUEST, "A prefix has at most %d letters, digits, dots, underscores and "
 			  "hyphens.", PREFIX_MAX);
 	for (int32_t i = 0; i < r->source_n; i++)

@@ -143,6 +143,17 @@ bool definition_owns(const struct definition *d, const struct image_topic *topic
 	       wire_decode(&wire_mirror_topic_record, 0, record.p, (size_t)record.len, arena, ret_record) == OK;
 }
 
+bool has_only_topic_characters(struct str text)
+{
+	for (int32_t i = 0; i < text.len; i++) {
+		char c = ascii_lower(text.p[i]);
+
+		if (!((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '_' || c == '-'))
+			return false;
+	}
+	return true;
+}
+
 struct str definition_source_name(const struct definition *d, struct str name)
 {
 	return (struct str){ name.p + d->stored.topic_prefix.len, name.len - d->stored.topic_prefix.len };

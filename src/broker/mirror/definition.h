@@ -40,6 +40,7 @@ bool selection_is_unsure(const struct selection *s);
 /* Whether the topic is one of this mirror. The record's arrays are in the arena. */
 bool definition_owns(const struct definition *d, const struct image_topic *topic, struct arena *arena,
 		     struct mirror_topic_record *ret_record);
+bool has_only_topic_characters(struct str text);
 /* The name at the source of one of its topics. */
 struct str definition_source_name(const struct definition *d, struct str name);
 /* A topic's state, with what the mirror's own state says about all its topics. */

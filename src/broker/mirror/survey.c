@@ -88,7 +88,8 @@ static struct task_topic *add_selected_topic(struct task *t, const source_topic 
 	struct task_topic *topic = topics_add(t, name, found->name);
 	struct image_topic here;
 
-	if (name.len != prefix.len + found->name.len)
+	/* Its ACLs are stored before its creation is refused, and those of "*" would be for all topics. */
+	if (name.len != prefix.len + found->name.len || !has_only_topic_characters(name) || meta_topic_internal(name))
 		topic->conflict = STR("Its name is not valid.");
 	else if (image_topic_by_name(t->process->image, name, &here))
 		topic->conflict = mirror_is_read_only(here.mirror) ? STR("Another mirror has a topic of this name.") :

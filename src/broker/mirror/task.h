@@ -45,6 +45,7 @@ struct task_topic {			/* one that the mirror has here, or selects at the source 
 	struct update_mirror_request_setting *settings;
 	int32_t settings_n;
 	bool needs_ends;
+	bool has_source_acls, has_copied_acls;
 	struct str conflict;		/* null, or why it is not created here */
 	bool is_delayed;		/* that reason will pass */
 	struct str wait;		/* null, or why it is not promoted yet */

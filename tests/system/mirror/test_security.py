@@ -1,4 +1,5 @@
 """A secured source, the permission that mirrors need, ACLs, and where the source's credentials must not appear."""
+import contextlib
 import json
 
 import pytest
@@ -9,9 +10,10 @@ from cluster import wait_for
 from kafka_schema import Connection
 
 from .mirrors import Mirror, source_config, unique
+from .scripted_source import ScriptedSource
 
 PASSWORD, KEY_SECRET = "the-password-at-the-source", "the-secret-of-the-access-key"
-CLUSTER_AUTHORIZATION_FAILED = 31
+TOPIC_AUTHORIZATION_FAILED, CLUSTER_AUTHORIZATION_FAILED = 29, 31
 
 
 @pytest.fixture(scope="module")
@@ -22,6 +24,11 @@ def source():
 @pytest.fixture(scope="module")
 def target():
     yield from secured.serve(settings={"log.level": "debug"})
+
+
+@pytest.fixture
+def open_target():
+    yield from secured.serve(settings={"allow.everyone.if.no.acl.found": "true"})
 
 
 @pytest.fixture
@@ -111,6 +118,28 @@ def test_acls_follow_without_the_right_to_write_and_with_every_denial(source, ta
                       ("User:owner", read, allowed), ("User:barred", read, denied)}
     allow(source, "later", ["Read"], "--topic", topic)
     wait_for("a new ACL follows", lambda: ("User:later", read, allowed) in acls())
+
+
+def script_acl(source, name, pattern_type, operation, permission_type):
+    acl = {"principal": "User:*", "host": "*", "operation": operation, "permission_type": permission_type}
+    source.on_describeacls = lambda _: {"resources": [
+        {"resource_type": 2, "resource_name": name, "pattern_type": pattern_type, "acls": [acl]}]}
+
+
+def test_a_source_neither_opens_its_topics_nor_closes_ours(open_target):
+    def authorization_error(topic):
+        with Connection(open_target.address("ADMIN")).login("nobody", USERS["nobody"]) as c:
+            return c.call("Metadata", 12, topics=[{"name": topic}])["topics"][0]["error_code"]
+
+    literal, prefixed, everything, write, denied, allowed = 3, 4, 2, 4, 2, 3
+    open_target.create_topic("ours")
+    for topic, acl in ("*", ("*", literal, everything, denied)), ("guarded", ("gua", prefixed, write, allowed)):
+        with contextlib.closing(ScriptedSource(topic)) as source:
+            script_acl(source, *acl)
+            mirror = Mirror(open_target, unique("m"))
+            mirror.create(source, "--topics", ".*")
+            mirror.command("delete")
+    assert [authorization_error(topic) for topic in ("ours", "guarded")] == [0, TOPIC_AUTHORIZATION_FAILED]
 
 
 def test_mirrors_need_a_permission_of_their_own(target):
