@@ -44,6 +44,15 @@ bool permissions_allow_topic(const struct call *call, const char *action, const 
 	return allowed;
 }
 
+bool permissions_check_all_topics(struct call *call, const char *action, const char *cluster_arn)
+{
+	json_t *arn = format_topic_arn(cluster_arn, "*");
+	bool allowed = call_authorize(call, action, json_string_value(arn));
+
+	json_decref(arn);
+	return allowed;
+}
+
 static bool check_topic_rule(struct call *call, const struct topic_rule *rule)
 {
 	const char *in_path = json_string_value(json_array_get(call->target.segments, TOPIC_SEGMENT));

@@ -8,6 +8,8 @@
 bool permissions_check(struct call *call, const char *operation);
 /* Whether the call's key may take an action such as "kafka-cluster:DescribeTopic" on a topic of the call's cluster. */
 bool permissions_allow_topic(const struct call *call, const char *action, const char *topic);
+/* Fails the call unless its key may take the action on the topic "*" of a cluster, which only a wildcard matches. */
+bool permissions_check_all_topics(struct call *call, const char *action, const char *cluster_arn);
 
 /* Whether the caller's policy, or the secret's own, allows the action. If not, responds with 403. */
 bool permissions_check_secret(struct call *call, const char *action, const char *arn);

@@ -174,7 +174,8 @@ static bool authorize_clusters(struct call *call, const json_t *source, const js
 	json_t *secrets = replicator_list_secrets(source);
 	const struct call before = *call;
 	bool allowed = (!target_arn[0] || call_authorize(call, "kafka-cluster:AlterMirror", target_arn)) &&
-		       (!source_arn[0] || call_authorize(call, "kafka-cluster:AlterCluster", source_arn));
+		       (!source_arn[0] || (call_authorize(call, "kafka-cluster:AlterCluster", source_arn) &&
+					   permissions_check_all_topics(call, "kafka-cluster:ReadData", source_arn)));
 
 	for (size_t i = 0; allowed && i < json_array_size(secrets); i++)
 		allowed = permissions_check_secret(call, "secretsmanager:GetSecretValue",

@@ -138,7 +138,10 @@ static void report_health(struct replicator_driver *d, const struct describe_mir
 {
 	char message[CONTROL_WHY_BYTES];
 
-	if (d->source_error[0]) {
+	if (str_is(mirror->state, "promoted")) {
+		set_state(d, "RUNNING", "PROMOTED", "Its mirror was promoted, so nothing is copied any more. "
+			  "Delete the replicator.");
+	} else if (d->source_error[0]) {
 		set_state(d, "RUNNING", "SOURCE_SETTINGS", d->source_error);
 	} else if (mirror->last_error.len > 0) {
 		set_state(d, "RUNNING", "SOURCE_FAILING", make_outcome(0, mirror->last_error).message);

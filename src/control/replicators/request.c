@@ -18,6 +18,7 @@
 						  &(request)->include_topics_n, arena); \
 	(request)->exclude_topics = list_patterns(replicator, TOPICS "topicsToExclude", \
 						  &(request)->exclude_topics_n, arena); \
+	exclude_returning_topics(replicator, (request)->exclude_topics, &(request)->exclude_topics_n, arena); \
 	(request)->include_groups = list_patterns(replicator, GROUPS "consumerGroupsToReplicate", \
 						  &(request)->include_groups_n, arena); \
 	(request)->exclude_groups = list_patterns(replicator, GROUPS "consumerGroupsToExclude", \
@@ -42,6 +43,7 @@ static bool is_on(const json_t *replicator, const char *path)
 	return json_is_true(record_get(replicator, path));
 }
 
+/* The list has room for one more. */
 static struct str *list_patterns(const json_t *replicator, const char *path, int32_t *ret_n, struct arena *arena)
 {
 	const json_t *patterns = record_get(replicator, path);
@@ -53,13 +55,35 @@ static struct str *list_patterns(const json_t *replicator, const char *path, int
 	return list;
 }
 
+static bool keeps_names(const json_t *replicator)
+{
+	return strcmp(record_text(replicator, TOPICS "topicNameConfiguration.type"), "IDENTICAL") == 0;
+}
+
+/*
+ * Replicators in both directions would copy each other's copies under ever longer names. Only the end of the target's
+ * alias is matched: it comes from the cluster's id, and so is the same in another control plane.
+ */
+static void exclude_returning_topics(const json_t *replicator, struct str *list, int32_t *n, struct arena *arena)
+{
+	const char *alias = record_text(replicator_get_cluster(replicator, "target"), "kafkaClusterAlias");
+	const char *suffix = strrchr(alias, '-');
+	size_t bytes = strlen(alias) + sizeof ".*[.].*";
+	char *pattern = allocate(arena, bytes, 1);
+
+	if (keeps_names(replicator) || !suffix)
+		return;
+	snprintf(pattern, bytes, ".*%s[.].*", suffix);
+	list[(*n)++] = str_of(pattern);
+}
+
 static struct str format_prefix(const json_t *replicator, struct arena *arena)
 {
 	const char *alias = record_text(replicator_get_cluster(replicator, "source"), "kafkaClusterAlias");
 	size_t bytes = strlen(alias) + sizeof ".";
 	char *prefix = allocate(arena, bytes, 1);
 
-	if (strcmp(record_text(replicator, TOPICS "topicNameConfiguration.type"), "IDENTICAL") == 0)
+	if (keeps_names(replicator))
 		return STR("");
 	snprintf(prefix, bytes, "%s.", alias);
 	return str_of(prefix);

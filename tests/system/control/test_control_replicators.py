@@ -4,7 +4,7 @@ import json
 import urllib.parse
 from pathlib import Path
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from cluster import wait_for
 from control.test_control_security import SCRAM, add_topic, add_user, create, scram_settings
@@ -72,12 +72,17 @@ def wait_for_records(cluster, topic, wanted):
 
 
 def committed(settings, topic, offset=None):
+    """None while the group's coordinator is starting."""
     consumer = Consumer({**settings, "group.id": "billing", "enable.auto.commit": False})
-    if offset is not None:
-        consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
-    found = consumer.committed([TopicPartition(topic, 0)], 60)[0].offset
-    consumer.close()
-    return found
+    try:
+        if offset is not None:
+            consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
+        return consumer.committed([TopicPartition(topic, 0)], 60)[0].offset
+    except KafkaException as error:
+        assert error.args[0].code() in (14, 15, 16), error
+        return None
+    finally:
+        consumer.close()
 
 
 def check_refusals(plane, source, target):
@@ -106,11 +111,12 @@ def replicate_a_managed_cluster(plane, source, target):
     """Its clients need SCRAM, and its brokers TLS; the replicator is given neither."""
     writer, reader = scram_settings(source, "alice", PASSWORD), {"bootstrap.servers": target.bootstrap()}
     assert produce(writer, "orders", "a", "b", "c") == [None] * 3
-    committed(writer, "orders", 2)
+    wait_for("the offset is committed", lambda: committed(writer, "orders", 2) == 2, 90)
     body = create_body("copy", managed(source), target, startingPosition={"type": "EARLIEST"},
                        topicNameConfiguration={"type": "IDENTICAL"}, copyTopicConfigurations=False)
     check_permissions(plane, body, "kafka-cluster:AlterMirror", ["kafka-cluster:AlterCluster"])
     check_permissions(plane, body, "kafka-cluster:AlterCluster", ["kafka-cluster:AlterMirror"])
+    check_permissions(plane, body, "kafka-cluster:ReadData", ["kafka-cluster:Alter*"])
     replicator = Replicator(plane, {**body, "tags": {"team": "shop"}})
     plane.kill()
     plane.start()
@@ -169,6 +175,8 @@ def replicate_an_outside_cluster(plane, source, target, secret):
                       ["kafka-cluster:*"])
     wrong = Replicator(plane, create_body("wrong", outside("A" * 22), target))
     assert cluster_id in wrong.wait("FAILED", "INVALID_CONFIG")["stateInfo"]["message"]
+    # What a replicator in the other direction would create is not copied back.
+    add_topic(source, wrong.describe()["replicationInfoList"][0]["targetKafkaClusterAlias"] + ".orders")
     wrong.delete()
 
     replicator = Replicator(plane, create_body("in", outside(cluster_id), target))
@@ -184,6 +192,9 @@ def replicate_an_outside_cluster(plane, source, target, secret):
     shown = json.dumps(replicator.describe()) + target.moldau("mirror", "describe",
                                                               replicator.describe()["moldauMirrorName"])
     assert "rotated" not in shown and PASSWORD not in shown + read("log")
+    promoted = target.moldau("mirror", "promote", replicator.describe()["moldauMirrorName"], "--output", "json")
+    assert [found["name"] for found in json.loads(promoted)["topics"]] == [topic]
+    replicator.wait("RUNNING", "PROMOTED")
     return replicator
 
 
