@@ -42,6 +42,15 @@ static const struct cli_verb verbs[] = {
 
 static int report_refusal(const char *what, int16_t code, struct str message)
 {
+	char detail[REASON_BYTES];
+
+	/* kc_refused() would speak of topic settings, or advise to create the topic. */
+	if ((code == KAFKA_INVALID_CONFIG || code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) && message.len > 0) {
+		snprintf(detail, sizeof detail, "%.*s", (int)message.len, message.p);
+		cli_error(what, detail, code == KAFKA_INVALID_CONFIG ? "Check the file of --source-config." :
+			  "\"moldau mirror describe\" lists its topics, and those that are not copied.");
+		return CLI_FAILED;
+	}
 	if (code == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
 		message = STR("reading mirrors needs the ACL Describe on the cluster; changing them needs Write on the "
 			      "cluster, or kafka-cluster:AlterMirror");
@@ -203,17 +212,28 @@ static int alter_mirror(struct kc *k, const struct cli *c)
 /* ---- promote and delete ---- */
 
 struct progress {
-	int32_t topics, pending, failed;	/* of those that were asked for; the last counts partitions */
+	int32_t topics, pending, failed;	/* of those that were asked for */
 	int64_t lag;
+	bool is_done;
 	char reason[REASON_BYTES];
 };
+
+static bool names_topics(const struct cli *c)
+{
+	return c->n_args > 2;
+}
 
 static bool is_asked_for(const struct cli *c, struct str topic)
 {
 	for (int i = 2; i < c->n_args; i++)
 		if (str_is(topic, c->args[i]))
 			return true;
-	return c->n_args == 2;
+	return !names_topics(c);
+}
+
+static bool has_failed(const struct describe_mirrors_response_topic *topic)
+{
+	return str_is(topic->state, "promoting") && topic->failed_partitions > 0;
 }
 
 static struct progress measure_progress(const struct cli *c, const struct describe_mirrors_response_mirror *mirror)
@@ -230,13 +250,45 @@ static struct progress measure_progress(const struct cli *c, const struct descri
 		if (str_is(topic->state, "promoted"))
 			continue;
 		p.pending++;
-		p.failed += str_is(topic->state, "promoting") ? topic->failed_partitions : 0;
-		p.lag += topic->lag > 0 ? topic->lag : 0;
+		p.failed += has_failed(topic);
+		if (has_failed(topic))
+			continue;
+		p.lag += topic->lag > 0 && topic->lag < INT64_MAX - p.lag ? topic->lag : 0;
 		reason = reason.len > 0 ? reason : topic->reason;
 	}
+	/* A whole mirror first takes the topics that the source has got since the last survey. */
+	p.is_done = p.pending == 0 && (names_topics(c) || str_is(mirror->state, "promoted"));
 	snprintf(p.reason, sizeof p.reason, "%.*s", reason.len > 0 ? (int)reason.len : 0,
 		 reason.len > 0 ? reason.p : "");
 	return p;
+}
+
+/* The hint names one topic: --force for the whole mirror would cut off the others too. */
+static int report_failed_topics(struct kc *k, const struct cli *c, const struct progress *progress)
+{
+	struct describe_mirrors_response response;
+	int status = describe_or_report(k, get_name(c), true, &response);
+
+	if (status != CLI_OK)
+		return status;
+	printable_line(stderr, "moldau: %d of %d topics are writable; the others have failed, and stay read-only",
+		       progress->topics - progress->pending, progress->topics);
+	for (int32_t i = 0; i < response.mirrors[0].topics_n; i++) {
+		const struct describe_mirrors_response_topic *topic = &response.mirrors[0].topics[i];
+		int32_t at = 0;
+
+		while (at < topic->partitions_n && !str_is(topic->partitions[at].state, "failed"))
+			at++;
+		if (at == topic->partitions_n || !is_asked_for(c, topic->name))
+			continue;
+		struct str reason = topic->partitions[at].reason.len > 0 ? topic->partitions[at].reason : STR("");
+
+		printable_line(stderr, "  %.*s-%d: %.*s", (int)topic->name.len, topic->name.p, at, (int)reason.len,
+			       reason.p);
+		printable_line(stderr, "    To keep what was copied: moldau mirror promote %s %.*s --force", c->args[1],
+			       (int)topic->name.len, topic->name.p);
+	}
+	return CLI_FAILED;
 }
 
 static uint64_t now_ms(void)
@@ -244,12 +296,16 @@ static uint64_t now_ms(void)
 	return clock_os()->mono_us(clock_os()) / 1000;
 }
 
-/* Polls until the topics are writable and, if `until_gone`, the mirror is gone. --timeout limits a standstill. */
-static int wait_for_topics(struct kc *k, const struct cli *c, bool until_gone, struct progress *ret)
+/*
+ * Polls until the topics are writable. --timeout limits a standstill. omissions: see mirror_note_omissions();
+ * NULL for a deletion, which lasts until the mirror is gone.
+ */
+static int wait_for_topics(struct kc *k, const struct cli *c, json_t *omissions, struct progress *ret)
 {
 	uint64_t timeout_ms = (uint64_t)cli_number(c, "timeout", 30, 1, 3600) * 1000;
 	uint64_t moved_ms = now_ms(), shown_ms = moved_ms;
 	struct describe_mirrors_response response;
+	bool until_gone = !omissions;
 
 	for (struct progress before = { 0 };; before = *ret) {
 		int status = describe(k, get_name(c), false, &response);
@@ -259,14 +315,19 @@ static int wait_for_topics(struct kc *k, const struct cli *c, bool until_gone, s
 		if (response.error_code != KAFKA_NONE)
 			return report_refusal("cannot follow the mirror", response.error_code, response.error_message);
 		*ret = measure_progress(c, &response.mirrors[0]);
-		if (ret->pending == 0 && !until_gone)
+		if (omissions)
+			mirror_note_omissions(omissions, &response.mirrors[0]);
+		if (ret->is_done && !until_gone)
 			return CLI_OK;
+		/* A broker that has not heard of --force or of the deletion yet still reports the failures. */
+		if (ret->failed > 0 && ret->failed == ret->pending && !until_gone && !cli_has(c, "force"))
+			return report_failed_topics(k, c, ret);
 		if (ret->pending != before.pending || ret->lag != before.lag)
 			moved_ms = now_ms();
-		if (now_ms() - moved_ms > timeout_ms || (ret->failed > 0 && !until_gone)) {
-			cli_error(ret->failed > 0 ? "some partitions have failed, so their topics stay read-only" :
-				  "the topics are not all writable yet; the cluster goes on trying",
-				  ret->reason[0] ? ret->reason : NULL, until_gone ? "See \"moldau health\"." :
+		if (now_ms() - moved_ms > timeout_ms) {
+			cli_error("the topics are not all writable yet; the cluster goes on trying",
+				  ret->reason[0] ? ret->reason : NULL,
+				  until_gone || cli_has(c, "force") ? "See \"moldau health\"." :
 				  "See \"moldau mirror describe\". --force keeps only what was copied so far.");
 			return CLI_FAILED;
 		}
@@ -280,28 +341,56 @@ static int wait_for_topics(struct kc *k, const struct cli *c, bool until_gone, s
 	}
 }
 
-static int promote_mirror(struct kc *k, const struct cli *c)
+/* Whoever may promote need not be allowed to describe, so a refusal is left to the requests that follow. */
+static int check_promotion(struct kc *k, const struct cli *c, json_t *omissions)
+{
+	struct describe_mirrors_response response;
+	int status = describe(k, get_name(c), false, &response);
+
+	if (status != CLI_OK || response.error_code != KAFKA_NONE)
+		return status;
+	mirror_note_omissions(omissions, &response.mirrors[0]);
+	if (response.mirrors[0].topics_n > 0 || names_topics(c) || cli_has(c, "force"))
+		return CLI_OK;
+	cli_error("cannot promote the mirror", "It has no topics, so nothing was copied.",
+		  "See \"moldau mirror describe\". A pattern of --topics must match a whole name.");
+	return CLI_FAILED;
+}
+
+static int request_promotion(struct kc *k, const struct cli *c)
 {
 	static const char what[] = "cannot promote the mirror";
 	struct promote_mirror_request request = {
 		get_name(c), admin_command_alloc(k, (size_t)c->n_args, sizeof(struct str)),
-		c->n_args > 2 ? c->n_args - 2 : -1, cli_has(c, "force"),
+		names_topics(c) ? c->n_args - 2 : -1, cli_has(c, "force"),
 	};
 	struct promote_mirror_response response;
-	struct progress progress = { 0 };
 
 	for (int32_t i = 0; i < request.topics_n; i++)
 		request.topics[i] = str_of(c->args[2 + i]);
 	int status = admin_command_call(k, KC_ANY, KAFKA_PROMOTE_MIRROR, &request, &response, what);
 
+	return status == CLI_OK ? report_refusal(what, response.error_code, response.error_message) : status;
+}
+
+static int promote_mirror(struct kc *k, const struct cli *c)
+{
+	struct progress progress = { 0 };
+	json_t *omissions = json_object();
+	int status = check_promotion(k, c, omissions);
+
 	if (status == CLI_OK)
-		status = report_refusal(what, response.error_code, response.error_message);
+		status = request_promotion(k, c);
 	if (status == CLI_OK)
-		status = wait_for_topics(k, c, false, &progress);
+		status = wait_for_topics(k, c, omissions, &progress);
+	size_t warnings = mirror_print_omissions(omissions, !names_topics(c));
+
+	json_decref(omissions);
 	if (status != CLI_OK || cli_json(c))
 		return status == CLI_OK ? describe_mirror(k, c) : status;
-	printf("Promoted %d topic%s of the mirror %s. Clients can write to this cluster now.\n", progress.topics,
-	       progress.topics == 1 ? "" : "s", c->args[1]);
+	printf("Promoted %d topic%s of the mirror %s. %s\n", progress.topics, progress.topics == 1 ? "" : "s",
+	       c->args[1], warnings > 0 ? "Read the warnings before clients move." :
+	       "Clients can write to this cluster now.");
 	return CLI_OK;
 }
 
@@ -316,7 +405,7 @@ static int delete_mirror(struct kc *k, const struct cli *c)
 	if (status == CLI_OK)
 		status = report_refusal(what, response.error_code, response.error_message);
 	if (status == CLI_OK)
-		status = wait_for_topics(k, c, true, &progress);
+		status = wait_for_topics(k, c, NULL, &progress);
 	if (status == CLI_OK && cli_json(c))
 		cli_print_json(json_pack("{s:s, s:b}", "name", c->args[1], "deleted", 1), JSON_INDENT(2));
 	else if (status == CLI_OK)

@@ -15,5 +15,9 @@ json_t *mirror_read_source(const char *path);
 void mirror_print_created(const struct cli *c, const struct create_mirror_response *response);
 void mirror_print_list(const struct cli *c, const struct describe_mirrors_response *response);
 void mirror_print_description(const struct cli *c, const struct describe_mirrors_response_mirror *mirror);
+/* Keeps in an object the topics and groups that are not copied, which a promoted mirror no longer tells. */
+void mirror_note_omissions(json_t *omissions, const struct describe_mirrors_response_mirror *mirror);
+/* As warnings. Returns their number. */
+size_t mirror_print_omissions(const json_t *omissions, bool with_topics);
 
 #endif

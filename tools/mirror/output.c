@@ -68,6 +68,8 @@ void mirror_print_created(const struct cli *c, const struct create_mirror_respon
 		      (const char *const[]){ "name", "reason", NULL });
 	if (json_array_size(topics) == 0)
 		puts("No topic of the source is selected yet.");
+	if (json_array_size(groups) == 0)
+		puts("No group is selected yet. The source lists only those that the mirror may describe.");
 	print_warnings(result);
 	json_decref(result);
 }
@@ -90,11 +92,21 @@ static void replace_unknown_in(const json_t *object, const char *key)
 		replace_unknown(json_array_get(rows, i));
 }
 
+/* The protocol's sum leaves out what is not known, and so is 0 while the source is away. Failed topics have no lag. */
+static json_t *render_lag(const struct describe_mirrors_response_mirror *mirror)
+{
+	for (int32_t i = 0; i < mirror->topics_n; i++)
+		if (mirror->topics[i].lag < 0 && mirror->topics[i].failed_partitions == 0)
+			return json_null();
+	return json_integer(mirror->lag);
+}
+
 static json_t *render_mirror(const struct describe_mirrors_response_mirror *mirror)
 {
 	json_t *out = wire_to_json(&wire_describe_mirrors_response_mirror, 0, mirror);
 	const json_t *topics = json_object_get(out, "topics");
 
+	json_object_set_new(out, "lag", render_lag(mirror));
 	replace_unknown_in(out, "topics");
 	replace_unknown_in(out, "groups");
 	for (size_t i = 0; i < json_array_size(topics); i++)
@@ -108,7 +120,7 @@ void mirror_print_list(const struct cli *c, const struct describe_mirrors_respon
 
 	for (int32_t i = 0; i < response->mirrors_n; i++) {
 		const struct describe_mirrors_response_mirror *mirror = &response->mirrors[i];
-		json_t *row = json_pack("{s:i, s:I, s:i}", "topics", mirror->topics_n, "lag", (json_int_t)mirror->lag,
+		json_t *row = json_pack("{s:i, s:o, s:i}", "topics", mirror->topics_n, "lag", render_lag(mirror),
 					"failed_partitions", mirror->failed_partitions);
 
 		admin_command_set(row, "name", mirror->name);
@@ -168,7 +180,10 @@ void mirror_print_description(const struct cli *c, const struct describe_mirrors
 		print_member(out, members[i][0], members[i][1]);
 	if (mirror->throttle > 0)
 		printf("%-17s%lld bytes a second\n", "Throttle", (long long)mirror->throttle);
-	printf("%-17s%lld offsets\n", "Lag", (long long)mirror->lag);
+	if (json_is_null(json_object_get(out, "lag")))
+		printf("%-17sunknown\n", "Lag");
+	else
+		printf("%-17s%lld offsets\n", "Lag", (long long)mirror->lag);
 	print_section(c, "Topics:", get_rows(out, "topics"),
 		      (const char *const[]){ "name", "state", "partition_count", "lag", "reason", NULL });
 	print_section(c, "Partitions:", collect_partitions(c, json_object_get(out, "topics")), (const char *const[]){
@@ -179,4 +194,52 @@ void mirror_print_description(const struct cli *c, const struct describe_mirrors
 		      (const char *const[]){ "name", "state", "partitions", "reason", NULL });
 	print_warnings(out);
 	json_decref(out);
+}
+
+void mirror_note_omissions(json_t *omissions, const struct describe_mirrors_response_mirror *mirror)
+{
+	json_t *out = wire_to_json(&wire_describe_mirrors_response_mirror, 0, mirror);
+
+	json_object_set(omissions, "topics", json_object_get(out, "topics"));
+	/* They are also empty whenever the broker that surveys the source has no report. */
+	if (mirror->conflicts_n > 0)
+		json_object_set(omissions, "conflicts", json_object_get(out, "conflicts"));
+	if (mirror->groups_n > 0)
+		json_object_set(omissions, "groups", json_object_get(out, "groups"));
+	json_decref(out);
+}
+
+static bool has_name(const json_t *rows, const json_t *name)
+{
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		if (json_equal(json_object_get(json_array_get(rows, i), "name"), name))
+			return true;
+	return false;
+}
+
+/* Prints those rows that have a reason, and are not among `copied`. */
+static size_t print_omitted(const char *what, const json_t *rows, const json_t *copied)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		const json_t *row = json_array_get(rows, i), *name = json_object_get(row, "name");
+		const char *reason = json_string_value(json_object_get(row, "reason"));
+
+		if (!reason || has_name(copied, name))
+			continue;
+		printable_line(stderr, "moldau: warning: %s %s: %s", what,
+			       json_is_string(name) ? json_string_value(name) : "?", reason);
+		n++;
+	}
+	return n;
+}
+
+size_t mirror_print_omissions(const json_t *omissions, bool with_topics)
+{
+	size_t n = print_omitted("not copied: the topic", with_topics ? json_object_get(omissions, "conflicts") : NULL,
+				 json_object_get(omissions, "topics"));
+
+	return n + print_omitted("not copied: the latest offsets of the group", json_object_get(omissions, "groups"),
+				 NULL);
 }

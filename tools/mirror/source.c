@@ -72,6 +72,26 @@ static void add_login(json_t *source, struct client_config *config)
 			    "before they expire\n", stderr);
 }
 
+/* Kafka's clients ignore a protocol before an address, as in SASL_SSL://kafka-1:9096. */
+static void add_bootstrap(json_t *source, const char *list)
+{
+	char *text = mem_alloc(strlen(list) + 1);
+	size_t len = 0, start = 0;
+
+	for (; *list; list++) {
+		if (strncmp(list, "://", strlen("://")) == 0) {
+			len = start;
+			list += strlen("//");
+			continue;
+		}
+		text[len++] = *list;
+		if (*list == ',')
+			start = len;
+	}
+	set_property(source, "bootstrap.servers", (struct str){ text, (int32_t)len });
+	mem_free(text);
+}
+
 json_t *mirror_read_source(const char *path)
 {
 	struct client_config config;
@@ -83,7 +103,7 @@ json_t *mirror_read_source(const char *path)
 	json_t *source = json_pack("{s:s}", "security.protocol", config.sasl ?
 				   (config.tls ? "SASL_SSL" : "SASL_PLAINTEXT") : (config.tls ? "SSL" : "PLAINTEXT"));
 
-	set_property(source, "bootstrap.servers", str_of(config.bootstrap));
+	add_bootstrap(source, config.bootstrap);
 	copy_property(source, &config, "client.id");
 	if (config.tls)
 		add_tls(source, &config);

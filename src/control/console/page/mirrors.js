@@ -11,6 +11,7 @@ const ROWS_MAX = 50;
 
 const stateOf = ({ state }) => badge(state, TONES[state] ?? 'busy');
 const lagOf = ({ lag }) => number(lag < 0 ? undefined : lag);
+const hidesLag = (topic) => topic.lag < 0 && topic.failed_partitions === 0;
 const nameColumn = (title) => ({ title, cell: ({ name }) => m('bdi.breakable', name), wide: true });
 const reasonColumn = { title: 'Reason', cell: ({ reason }) => m('span.breakable', reason ?? ''), optional: true };
 
@@ -69,6 +70,8 @@ function openPromoteDialog(cluster, mirror) {
         'Stop the producers and consumers of the source first. Each topic becomes writable once it has no lag, and ' +
           'is not copied any more. This cannot be undone.',
       ),
+      mirror.conflicts.length > 0 &&
+        notice('bad', `The mirror does not copy ${count(mirror.conflicts.length, 'topic')} that it selects.`),
       checkbox(values, 'force', 'Do not wait for the source', 'Records that were not copied yet will be missing.'),
     ],
     submit: async () => {
@@ -115,7 +118,7 @@ function mirrorCard(cluster, mirror) {
       mirror.warnings.map((warning) => notice('busy', warning)),
       facts([
         ['Source', m('span.mono.breakable', mirror.bootstrap_servers)],
-        ['Lag', count(mirror.lag, 'offset')],
+        ['Lag', mirror.topics.some(hidesLag) ? 'Unknown' : count(mirror.lag, 'offset')],
         ['Failed partitions', number(mirror.failed_partitions)],
         ['Groups', number(mirror.groups.length)],
       ]),
