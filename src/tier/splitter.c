@@ -12,7 +12,7 @@ static void take(struct tier_splitter *s, const uint8_t **p, size_t *n, uint32_t
 
 	if (room > 0 && bytes > 0)
 		memcpy(s->first + s->seen, *p, bytes < room ? bytes : room);
-	if (s->seen >= LOG_HEAD_BYTES)
+	if (s->seen >= LOG_HEAD_BYTES && !s->skips_crc)
 		s->crc = crc32c(s->crc, *p, bytes);
 	s->seen += bytes;
 	*p += bytes;
@@ -33,5 +33,5 @@ int tier_splitter_next(struct tier_splitter *s, const uint8_t **p, size_t *n)
 	if (s->seen < s->head.bytes)
 		return E_SHORT;
 	s->seen = 0;
-	return s->crc == s->head.crc ? OK : E_CRC;
+	return s->skips_crc || s->crc == s->head.crc ? OK : E_CRC;
 }

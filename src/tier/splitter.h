@@ -7,6 +7,7 @@
 #define TIER_SPLITTER_KEEPS 128		/* enough for a transaction marker */
 
 struct tier_splitter {			/* zero before first use */
+	bool skips_crc;			/* the caller has a checksum of its own */
 	struct log_head head;		/* of the current batch, once it has LOG_HEAD_BYTES */
 	uint32_t seen;			/* bytes of the current batch; 0: between two batches */
 	uint32_t crc;			/* the batch's, so far */

@@ -18,6 +18,7 @@
 #define WINDOW_GROWTH 4
 #define FREE_SPACE_SHARE 4		/* the cache takes at most a quarter of what the disk has left, */
 #define VOLUME_SHARE 10			/* and a tenth of log.dirs.max.bytes */
+#define FINISHED_SHARE 8		/* of the capacity; more would only displace the logs from the page cache */
 #define SEARCH_LEASE_US 250000
 #define AHEAD_LEASE_US 10000000
 /* A finished run is removed before the kernel would write it to the disk, where it would compete with the logs. */
@@ -396,6 +397,20 @@ static void on_timer(struct loop_timer *timer)
 
 /* ---- readers -------------------------------------------------------------------------------- */
 
+static void trim_finished(struct tier_cache *c)
+{
+	uint64_t bytes = 0;
+
+	for (const struct cached_run *r = c->runs; r; r = r->next)
+		bytes += r->finished && r->state == RUN_READY ? r->run.bytes : 0;
+	while (bytes > c->capacity / FINISHED_SHARE) {
+		struct cached_run *oldest = choose_victim(c);
+
+		bytes -= oldest->run.bytes;
+		remove_run(oldest);
+	}
+}
+
 uint32_t tier_cache_finish(struct tier_cache *c, const struct tier_request *request)
 {
 	const struct tier_key key = { .topic_id = request->topic_id, .partition = request->partition };
@@ -406,6 +421,7 @@ uint32_t tier_cache_finish(struct tier_cache *c, const struct tier_request *requ
 			r->finished = true;
 			window = r->window > window ? r->window : window;
 		}
+	trim_finished(c);
 	schedule(c);
 	return window;
 }

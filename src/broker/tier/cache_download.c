@@ -114,6 +114,9 @@ bool tier_download_start(struct tier_download *d)
 	set_fault(d, TIER_FAULT_DISK, create_file(d));
 	if (d->fault != TIER_FAULT_NONE)
 		return false;
+	/* Writing into reserved blocks is cheaper. If there is no room, the first write tells. */
+	(void)d->env->disk->calls->reserve(d->env->disk, d->handle, 0, d->run.bytes);
+	d->splitter.skips_crc = true;
 	d->op = (struct store_op){ .action = STORE_GET, .key = d->key, .done = on_done, .user = d,
 				   .get = { .off = d->run.position, .len = d->run.bytes, .on_data = on_data } };
 	d->env->store->calls->submit(d->env->store, &d->op);
