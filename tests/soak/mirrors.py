@@ -4,6 +4,7 @@ So every fault meets a mirror's source and a mirror's target, and one reader che
 """
 import json
 import os
+import re
 import signal
 import subprocess
 from pathlib import Path
@@ -22,7 +23,7 @@ RETURNED = Topic(PREFIX + INVOICES.name, len(INVOICES.partitions), 0, INVOICES.r
 class Mirrors:
     def __init__(self, cluster, workloads):
         self.cluster, self.original, self.standby = cluster, workloads.invoices, None
-        self.reader = Reader(cluster, RETURNED)
+        self.reader, self.killed_pids = Reader(cluster, RETURNED), []
         workloads.add_copy_of_invoices(self.reader)
 
     def start(self):
@@ -50,6 +51,7 @@ class Mirrors:
     def kill_standby(self):
         """Its launcher starts the broker again."""
         pid = next(pid for pid, command in children(self.standby.pid).items() if " node.id=1 " in command)
+        self.killed_pids.append(pid)
         os.killpg(pid, signal.SIGKILL)
 
     def finish(self):
@@ -64,4 +66,6 @@ class Mirrors:
         assert producer.flush(PATIENCE_S) == 0 and errors == [None], errors
         self.standby.terminate()
         assert self.standby.wait(PATIENCE_S) == 0
-        assert "a process ended and is replaced" not in Path("standby.log").read_text(errors="replace")
+        replaced = re.findall(r"a process ended and is replaced.* pid (\d+)",
+                              Path("standby.log").read_text(errors="replace"))
+        assert list(map(int, replaced)) == self.killed_pids, "a process of the standby has ended by itself"
