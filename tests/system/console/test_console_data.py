@@ -161,6 +161,18 @@ def mirror_a_topic(browser):
         source.finish()
 
 
+def show_both_sizes(browser):
+    admin = AdminClient(CLIENT)
+    config = {"remote.storage.enable": "true", "segment.bytes": str(1 << 20)}
+    admin.create_topics([NewTopic("tiered", 1, config=config)])["tiered"].result(30)
+    produce("tiered", [{"value": bytes(600 << 10)}] * 3)
+    browser.open("/clusters/_dev/topics/tiered/partitions")
+    wait_for("both sizes", lambda: [row[-2:] for row in browser.rows()] == [["1.84 MB", "1.23 MB"]], 60)
+    browser.see("and 1.84 MB on disk", ".tiles")
+    browser.open("/clusters/_dev/topics?q=tiered")
+    wait_for("both sizes in the list", lambda: ["1.84 MB", "1.23 MB"] in [row[-2:] for row in browser.rows()], 60)
+
+
 @isolated
 def test_records_topics_groups_and_charts():
     with ControlPlane(dev=True) as plane, Browser(plane) as browser:
@@ -176,3 +188,4 @@ def test_records_topics_groups_and_charts():
         change_a_topic(browser)
         reset_a_group(browser)
         mirror_a_topic(browser)
+        show_both_sizes(browser)
