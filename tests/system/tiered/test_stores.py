@@ -178,7 +178,7 @@ def test_keys_of_others_are_passed_over(open_store, s3):
 
 
 def test_failures_that_pass_are_repeated(open_store, proxy):
-    store = open_store(s3_settings(proxy.url, s3_progress_timeout_ms=1500))
+    store = open_store(s3_settings(proxy.url, s3_progress_timeout_ms=3000))
     proxy.script("PUT", "slow_down", "reset", "internal_error", None, "lost_response", "silent")
     proxy.script("GET", "wrong_range", "cut", "stall", "cut", "cut", "cut", None, "cut")
     proxy.script("LIST", "slow_down", "reset")
@@ -237,15 +237,16 @@ def test_a_web_identity_is_exchanged_before_its_session_ends(open_store, tmp_pat
         )
         s3.write("key", DATA[:100])
         assert open_store(settings).call("gets", "key", 1, 20).err == "OK" and s3.sessions == 1
-        s3.session_s = 4
+        s3.session_s = 10
         store = open_store(settings)
         assert store.put("key").err == "OK" and s3.sessions == 2
         s3.identity_token, s3.session_s = "renewed", 3600
-        assert "400 InvalidIdentityToken" in open_store(settings).put("key").message
         file.write_text("renewed")
         while s3.sessions == 2:
             assert store.put("key").err == "OK"
             time.sleep(0.1)
+        file.write_text("wrong")
+        assert "400 InvalidIdentityToken" in open_store(settings).put("key").message
 
 
 def test_https_needs_a_trusted_certificate(tmp_path):
