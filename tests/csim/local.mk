@@ -11,7 +11,7 @@ tests_csim_run_SOURCES += $(src_broker_libfetcher_a_SOURCES) $(src_controller_li
 tests_csim_run_SOURCES += src/broker/coordinator/share_fetch.c src/group/share_stored.c src/group/consumer.c
 tests_csim_run_SOURCES += src/broker/tier/commit.c src/broker/tier/schedule.c src/broker/tier/sweep.c \
 	src/broker/tier/upload.c
-tests_csim_run_SOURCES += src/broker/mirror/partition.c src/broker/mirror/promotion.c src/broker/mirror/offsets.c
+tests_csim_run_SOURCES += src/broker/mirror/partition.c src/broker/mirror/offsets.c
 tests_csim_run_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 # Not libmem: heap.c takes its place.
 tests_csim_run_LDADD = src/sim/libsim.a $(HOST_LIBS) $(AGENT_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) src/part/libpartm.a \

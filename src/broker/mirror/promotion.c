@@ -7,7 +7,6 @@
  */
 #include <stdlib.h>
 
-#include "base/mutant.h"
 #include "broker/mirror/copier.h"
 #include "broker/mirror/task.h"
 #include "wire/kafka_error.h"
@@ -110,8 +109,7 @@ static struct str find_partition_wait(struct task *t, const struct task_topic *t
 		return task_text(t, "Partition %d: %.*s", index, status->reason.len, status->reason.p);
 	if (end < 0)
 		return task_text(t, "The source does not tell the end of partition %d.", index);
-	if (status->state != COPY_MIRRORING || status->open_producers_n < 0 ||
-	    (status->high_watermark != end && !mutant(MIRROR_PROMOTES_WITH_LAG)))
+	if (status->state != COPY_MIRRORING || status->open_producers_n < 0 || status->high_watermark != end)
 		return STR("Its lag is not zero yet. Have all producers stopped writing to the source?");
 	for (int32_t i = 0; i < status->open_producers_n; i++)
 		if (!*find_producer(t, status->open_producers[i]))

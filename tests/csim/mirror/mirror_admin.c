@@ -11,7 +11,7 @@
 #define BOOTSTRAP "b1:9092,b2:9092,b3:9092"
 #define BUSY_GROUP "group"		/* of group.c */
 #define LATE_GROUP "late"		/* commits once, just before the promotion */
-#define THROTTLE 20000
+#define THROTTLE 5000
 
 enum ending { END_BY_PROMOTION, END_BY_FORCE, END_BY_DELETION, ENDINGS };
 
@@ -131,7 +131,14 @@ static void set_throttle(struct caller *c, int64_t throttle)
 	call(c, KAFKA_ALTER_MIRROR, 0, request, NULL);
 }
 
-/* topic NULL: all. A request may take effect long after it was sent, so force cancels promises for good. */
+/* A request may take effect long after it was sent, so this is for good. */
+static void cancel_promise(struct copy *copy)
+{
+	if (copy->state < MIRROR_TOPIC_STOPPING)
+		copy->promised_end = -1;
+}
+
+/* topic NULL: all. */
 static void promote(struct caller *c, const struct topic *topic, bool force)
 {
 	struct promote_mirror_request *request = allocate(c, &wire_promote_mirror_request);
@@ -144,7 +151,7 @@ static void promote(struct caller *c, const struct topic *topic, bool force)
 			continue;
 		*name = str_of(copy->topic);
 		if (force)
-			copy->promised_end = -1;
+			cancel_promise(copy);
 		else if (copy->promised_end == 0 && copy->state == MIRROR_TOPIC_COPYING &&
 			 (!topic || !topic->recreated))
 			copy->promised_end = world.partitions[i].committed;
@@ -164,7 +171,7 @@ static void end_mirror(struct caller *c)
 		return;
 	}
 	for (uint32_t i = 0; i < world.n_partitions; i++)
-		mirrors.copies[i].promised_end = -1;
+		cancel_promise(&mirrors.copies[i]);
 	call(c, KAFKA_DELETE_MIRROR, 0, &deletion, NULL);
 }
 
@@ -246,9 +253,9 @@ static void act_during_faults(struct caller *c)
 
 	if (plan.ends_early && one_in(15))
 		end_mirror(c);
-	else if (plan.promotes_early && one_in(is_telling ? 2 : 40))
+	else if (plan.promotes_early && copy->state == MIRROR_TOPIC_COPYING && one_in(is_telling ? 2 : 40))
 		promote(c, topic, one_in(topic->transactional ? 2 : 4));
-	else if (one_in(8))
+	else if (one_in(plan.promotes_early ? 4 : 8))
 		set_throttle(c, one_in(2) && !topic->compacted && !topic->large_records ? THROTTLE : 0);
 	else
 		describe(c);

@@ -209,7 +209,7 @@ def test_a_topic_that_is_created_again_at_the_source_is_never_mixed_with_its_cop
     assert batches(target, topic) == batches(source, topic)
 
 
-def test_a_throttle_and_a_full_volume_hold_the_copy_back(source, target, mirror):
+def test_a_throttle_and_a_full_volume_hold_the_copy_and_its_promotion_back(source, target, mirror):
     def limit_volume(value):
         with Connection(target.bootstrap) as c:
             assert txnwire.first_error(c.call("IncrementalAlterConfigs", 1, resources=[{"resource_type": 4, "configs": [
@@ -221,13 +221,16 @@ def test_a_throttle_and_a_full_volume_hold_the_copy_back(source, target, mirror)
     mirror.create(source, "--throttle", "1")
     wait_for("the first batches are copied", lambda: mirror.partition(topic).get("local_end") == 10)
     assert mirror.partition(topic)["lag"] == 50
+    assert mirror.command("promote", "--timeout", "1", check=False).returncode == 1
+    wait_for("the promotion waits", lambda: "lag is not zero" in (mirror.topic(topic)["reason"] or ""))
     limit_volume("1")
     wait_for("the volume is full", lambda: produce(target, own, [b"x"])[0] is not None)
     mirror.command("alter", "--throttle", "0")
     wait_for("it waits for room", lambda: "volume is full" in (mirror.partition(topic)["reason"] or ""))
     wait_for("its lag is known all the same", lambda: mirror.partition(topic)["lag"] == 50)
     limit_volume(None)
-    mirror.wait_copied(topic, 60)
+    wait_for("it is promoted", lambda: mirror.describe()["state"] == "promoted", 60)
+    assert list_offset(target, topic, LATEST) == 60
 
 
 def test_a_cluster_mirrors_itself_only_under_a_prefix(source, mirror):
