@@ -78,6 +78,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.mirror }} of {{ $labels.cluster }} does not copy {{ $value }} partitions. Run moldau mirror describe."
+      - alert: MoldauMirrorIncomplete
+        expr: sum by (cluster, mirror) (moldau_mirror_conflicts + moldau_mirror_failed_groups + moldau_mirror_survey_failing) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} of {{ $labels.cluster }} leaves out topics or offsets. Run moldau mirror describe."
       - alert: MoldauProcessesRestarting
         expr: sum by (cluster, broker) (increase(moldau_process_restarts_total[15m])) > 3
         labels: {severity: warning}

@@ -47,6 +47,18 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: shop, broker: "1", severity: warning}
             exp_annotations: {summary: "Broker 1 of shop is behind with uploads, so its disk fills. See its log."}
+  - name: a standby lacks a topic whose name is in use
+    interval: 1m
+    input_series:
+      - {series: 'moldau_mirror_conflicts{cluster="standby", broker="1", mirror="main"}', values: 1x20}
+      - {series: 'moldau_mirror_failed_groups{cluster="standby", broker="1", mirror="main"}', values: 0x20}
+      - {series: 'moldau_mirror_survey_failing{cluster="standby", broker="1", mirror="main"}', values: 0x20}
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: MoldauMirrorIncomplete
+        exp_alerts:
+          - exp_labels: {cluster: standby, mirror: main, severity: warning}
+            exp_annotations: {summary: "Mirror main of standby leaves out topics or offsets. Run moldau mirror describe."}
   - name: a source that is out of reach shows no lag, and still alerts
     interval: 1m
     input_series:

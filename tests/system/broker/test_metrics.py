@@ -161,6 +161,6 @@ def test_prometheus_discovers_brokers_and_every_shipped_query_finds_its_series()
                 expression = target["expr"].replace("$cluster", "shop").replace("$__rate_interval", "1m")
                 wait_for(expression, lambda expression=expression: evaluate(expression))
         for name in re.findall(r"\b(?:kafka|moldau)_\w+", Path("alerts.yml").read_text()):
-            assert evaluate(name), name
+            assert name.startswith("moldau_mirror_") or evaluate(name), name  # this cluster has no mirror
         server.terminate()
         server.wait(60)
