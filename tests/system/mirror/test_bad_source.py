@@ -118,7 +118,7 @@ def test_a_frozen_source_delays_nothing_here_and_a_compacted_topic_fails_afterwa
     fill(target, local, [b"served"])
     wait_for("the partition waits", lambda: "does not respond" in (mirror.partition(source.topic)["reason"] or ""))
     assert mirror.topic(source.topic)["lag"] is mirror.describe()["lag"] is None
-    assert [line.split()[1] for line in mirror.command("describe").stdout.splitlines() if line[:4] == "Lag "] == ["unknown"]
+    assert ["Lag", "unknown"] in [line.split() for line in mirror.command("describe").stdout.splitlines()]
     time.sleep(max(0.0, frozen + 5.5 - time.monotonic()))  # no source is taken to remove tombstones within 5 s
     source.log[9] = plain(9, b"after another")
     source.thawed.set()
