@@ -11,7 +11,7 @@
 
 #define LIST_GROUPS_VERSION 4
 #define OFFSET_FETCH_VERSION 7		/* the last for a single group, and the first with require_stable */
-#define OFFSET_COMMIT_VERSION 8
+#define OFFSET_COMMIT_VERSION 10	/* by topic id, so that none reaches a later copy of the same name */
 #define GROUPS_MAX 100000
 #define GROUP_NAME_MAX 1024
 #define GROUPS_AT_ONCE 32
@@ -288,7 +288,7 @@ static void add_offsets(struct task *t, struct group_commit *commit,
 	if (n > 0)
 		commit->request.topics[commit->request.topics_n++] =
 			(struct offset_commit_request_offset_commit_request_topic){
-				.name = topic->name, .partitions = partitions, .partitions_n = n };
+				.topic_id = topic->id, .partitions = partitions, .partitions_n = n };
 }
 
 /* False: there is nothing to commit. */

@@ -326,8 +326,8 @@ static void write_record(struct caller *c)
 
 static void on_offset(struct caller *c, const void *response)
 {
-	const struct offset_fetch_response_offset_fetch_response_partition *found =
-		((const struct offset_fetch_response *)response)->topics[0].partitions;
+	const struct offset_fetch_response_offset_fetch_response_partitions *found =
+		((const struct offset_fetch_response *)response)->groups[0].topics[0].partitions;
 	const struct copy *copy = &mirrors.copies[0];
 	bool is_late = strcmp(c->route.key, LATE_GROUP) == 0;
 
@@ -347,14 +347,16 @@ static void fetch_offset(struct caller *c, const char *group)
 	static int32_t first;
 	struct offset_fetch_request *request = allocate(c, &wire_offset_fetch_request);
 
-	request->group_id = str_of(group);
-	request->topics = allocate(c, &wire_offset_fetch_request_offset_fetch_request_topic);
-	*request->topics = (struct offset_fetch_request_offset_fetch_request_topic){
-		str_of(mirrors.copies[0].topic), &first, 1 };
-	request->topics_n = 1;
 	c->copy_id = mirrors.copies[0].id;
+	request->groups = allocate(c, &wire_offset_fetch_request_offset_fetch_request_group);
+	request->groups->group_id = str_of(group);
+	request->groups->topics = allocate(c, &wire_offset_fetch_request_offset_fetch_request_topics);
+	/* By id, since the coordinator may not know yet that the copy was made anew. */
+	*request->groups->topics = (struct offset_fetch_request_offset_fetch_request_topics){
+		STR(""), c->copy_id, &first, 1 };
+	request->groups_n = request->groups->topics_n = 1;
 	c->route = (struct kafka_route){ KAFKA_ROUTE_GROUP, KAFKA_NO_NODE, .key = group };
-	call(c, KAFKA_OFFSET_FETCH, 7, request, on_offset);
+	call(c, KAFKA_OFFSET_FETCH, 10, request, on_offset);
 }
 
 static void use_copies(struct caller *c)
