@@ -15,7 +15,7 @@ check_PROGRAMS += tests/torture/moldau-broker-mutant
 tests_torture_moldau_broker_mutant_SOURCES = src/broker/main.c src/broker/main_preflight.c src/broker/main_resolve.c \
 	%D%/mutant_env.c
 tests_torture_moldau_broker_mutant_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
-tests_torture_moldau_broker_mutant_LDADD = $(HOST_LIBS) $(AGENT_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) \
+tests_torture_moldau_broker_mutant_LDADD = $(HOST_LIBS) $(STORE_LIBS) $(AGENT_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) \
 	src/part/libpartm.a src/base/libmutant.a $(META_LIBS) $(CLIENT_LIBS) src/ipc/libipc.a src/wire/libwire.a \
 	src/wire/libcodec.a $(OS_LIBS) $(CONF_LIBS) $(BASE_LIBS) $(CODEC_LIBS)
 dist_noinst_SCRIPTS += tests/torture/kill9_mutants.sh
