@@ -79,6 +79,12 @@ struct reading {
 	bool *present;			/* by offset; may be NULL */
 };
 
+static bool is_stopped(const struct copy *c)
+{
+	return mirrors.is_stopping || c->state >= MIRROR_TOPIC_STOPPING;
+}
+
+/* A copy that stops aborts its open transactions, and compaction may remove their records before it is promoted. */
 static void check_missing(struct reading *r, int64_t until)
 {
 	const struct partition *p = r->source;
@@ -86,7 +92,8 @@ static void check_missing(struct reading *r, int64_t until)
 	for (; r->next < until; r->next++)
 		if (r->next >= p->log_start && r->next >= p->given_up_below && r->next >= r->copy->first_offset &&
 		    !record_may_be_compacted(p, r->next) &&
-		    !(p->topic->compacted && r->copy->state == MIRROR_TOPIC_PROMOTED))
+		    !(p->topic->compacted && (r->copy->state == MIRROR_TOPIC_PROMOTED ||
+					      (p->topic->transactional && is_stopped(r->copy)))))
 			violation("MIRROR-EQUAL", "%s lacks offset %lld of %s in its copy", r->broker->name,
 				  (long long)r->next, p->name);
 }
@@ -95,15 +102,14 @@ static void check_missing(struct reading *r, int64_t until)
 static bool check_record(struct reading *r, int64_t offset, uint64_t id)
 {
 	struct partition *p = r->source;
-	bool is_stopped = mirrors.is_stopping || r->copy->state >= MIRROR_TOPIC_STOPPING;
 
 	if (id >> 32 == MIRROR_OWN_PRODUCER && r->copy->state != MIRROR_TOPIC_PROMOTED)
 		violation("MIRROR-READ-ONLY", "%s has a client's record in the copy of %s", r->broker->name, p->name);
 	if (id >> 32 == MIRROR_OWN_PRODUCER)
 		return false;
-	if (id == RECORD_ABORT_MARKER && offset < p->log_start && !is_stopped)	/* for a marker that was deleted */
+	if (id == RECORD_ABORT_MARKER && offset < p->log_start && !is_stopped(r->copy))	/* its marker was deleted */
 		return true;
-	if (id == RECORD_ABORT_MARKER && is_stopped)
+	if (id == RECORD_ABORT_MARKER && is_stopped(r->copy))
 		return offset < p->committed && (p->records[offset] == id || offset < p->log_start);
 	history_check(p, offset, id, "MIRROR-EQUAL", r->broker->name);
 	count(mirrored_records);
