@@ -2,6 +2,7 @@
 #include "tests/unit/worker_ask.h"
 
 #include "broker/worker/refusals.h"
+#include "part/role.h"
 #include "wire/kafka_error.h"
 
 static struct we world;
@@ -50,6 +51,19 @@ Test(refusals, batches_behind_a_refused_one_are_retried_too)
 	for (int32_t sequence = 0; sequence < 5; sequence++)
 		cr_assert_eq(produce_one(77, sequence).base_offset, sequence);
 	cr_assert_eq(produce_one(77, 9).error_code, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+}
+
+Test(refusals, a_leader_without_a_lease_calls_no_batch_out_of_order)
+{
+	struct part_assignment lead = { .role = { PART_LEADER, 3, 1, PART_REPLICATED, false }, .min_isr = 1,
+					.followers_n = 1, .followers = { 2 } };
+
+	cr_assert_eq(produce_one(77, 0).base_offset, 0);
+	cr_assert_eq(part_assign_role(world.env.table, world.im.t[0].slot[0], &lead, world.now_us / 1000), OK);
+	*bell_word(world.env.bells, BELL_LEASE_MS) = UINT64_MAX;
+	cr_assert_eq(produce_one(77, 9).error_code, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+	*bell_word(world.env.bells, BELL_LEASE_MS) = 0;
+	cr_assert_eq(produce_one(77, 9).error_code, KAFKA_NOT_LEADER_OR_FOLLOWER);
 }
 
 Test(refusals, the_first_batch_of_a_producer_is_not_overtaken)

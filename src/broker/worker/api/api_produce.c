@@ -218,6 +218,9 @@ static void note_result(struct part_op *p)
 		p->error = KAFKA_NOT_ENOUGH_REPLICAS;	/* every client retries this one, without new metadata */
 		p->checked.message = "an earlier batch of this producer has to be retried first";
 	}
+	/* The batches in between may be on a successor. */
+	if (p->error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER && replication_may_be_deposed(p->op->q->w, p->slot))
+		p->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
 	if (p->op->q->conn)
 		refusals_note_result(&p->op->q->conn->refusals, p->position, kafka_error_retriable(p->error));
 }

@@ -59,12 +59,25 @@ int32_t replication_read_replica(struct req *q, uint32_t slot, struct str rack, 
 	return -1;
 }
 
+static bool has_lease(struct worker *w, uint64_t now_ms)
+{
+	return now_ms < atomic_load_explicit(bell_word(w->env->bells, BELL_LEASE_MS), memory_order_relaxed);
+}
+
+bool replication_may_be_deposed(struct worker *w, uint32_t slot)
+{
+	struct part_follower_view v[PART_FOLLOWERS_MAX];
+	uint64_t now_ms = worker_now_us(w) / 1000;
+
+	return !has_lease(w, now_ms) && part_get_followers(w->env->table, slot, now_ms, v) > 0;
+}
+
 bool replication_is_isolated(struct worker *w, uint32_t slot)
 {
 	struct part_follower_view v[PART_FOLLOWERS_MAX];
 	uint64_t now_ms = worker_now_us(w) / 1000;
 
-	if (now_ms < atomic_load_explicit(bell_word(w->env->bells, BELL_LEASE_MS), memory_order_relaxed))
+	if (has_lease(w, now_ms))
 		return false;
 	uint32_t n = part_get_followers(w->env->table, slot, now_ms, v);
 

@@ -17,6 +17,8 @@ void replication_count_sent(struct worker *w, uint64_t bytes);
 int32_t replication_read_replica(struct req *q, uint32_t slot, struct str rack, int64_t offset);
 /* The quorum and a member of the ISR have both been silent for so long that another broker may lead by now. */
 bool replication_is_isolated(struct worker *w, uint32_t slot);
+/* The partition has other replicas, and the quorum has been silent for so long that one of them may lead. */
+bool replication_may_be_deposed(struct worker *w, uint32_t slot);
 /* The smallest log start offset of this replica, which has `own`, and its in-sync followers. */
 int64_t replication_low_watermark(struct worker *w, uint32_t slot, int64_t own);
 
