@@ -344,7 +344,6 @@ struct part_retention {
 	bool has_local;			/* the next two count, for segments that are in the store */
 	int64_t local_ms, local_bytes;
 	bool rolls_for_local;		/* they may also close the active segment, so that it is uploaded */
-	bool disk_full;			/* they do not wait for a producer snapshot */
 	bool *awaits_snapshot;		/* set if a segment stays only for lack of one; may be NULL */
 };
 /*

@@ -183,7 +183,7 @@ static bool leaves_disk(const struct retention *k, const struct part_segment *s,
 
 	if (due && s->next > k->pub.w[W_SNAPSHOT] && keep->awaits_snapshot)
 		*keep->awaits_snapshot = true;
-	return due && (s->next <= part_replay_start(k->r, &k->pub) || keep->disk_full);
+	return due && s->next <= part_replay_start(k->r, &k->pub);
 }
 
 /* TIER-4 */

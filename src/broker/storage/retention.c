@@ -71,7 +71,7 @@ bool retention_slot(struct storage *st, uint32_t slot, bool by_age)
 		.del = (topic.conf.cleanup & CLEANUP_DELETE) != 0,
 		.has_local = topic.conf.tiered && !topic.conf.copy_disabled,
 		.local_ms = topic.conf.local_retention_ms, .local_bytes = topic.conf.local_retention_bytes,
-		.rolls_for_local = by_age, .disk_full = st->full, .awaits_snapshot = &awaits_snapshot,
+		.rolls_for_local = by_age, .awaits_snapshot = &awaits_snapshot,
 	};
 	if (by_age)
 		part_check_active_segment(t, slot);

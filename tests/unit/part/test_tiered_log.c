@@ -71,9 +71,9 @@ Test(tiered_log, local_retention_waits_for_the_commit_the_store_and_a_snapshot)
 	retain(&w, keep, 1000);
 	assert_starts(&w, 0, 0);
 	cr_assert(awaits_snapshot);
-	retain(&w, (struct part_retention){ NO_LIMIT, NOTHING_LOCAL, .disk_full = true }, 1000);
-	assert_starts(&w, 0, 2);
 	cr_assert_eq(part_checkpoint(w.t, false), OK);
+	retain(&w, keep, 1000);
+	assert_starts(&w, 0, 2);
 	commit_tier(&w, 0, 4, 103);
 	(void)part_confirm_tier(w.t, w.slot, 3);
 	retain(&w, keep, 1000);
