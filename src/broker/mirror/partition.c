@@ -15,7 +15,7 @@
 /* Whatever delete.retention.ms is, the source's cleaner is taken to need so long to remove a tombstone ... */
 #define INTERRUPTION_MIN_MS 5000
 /* ... and so long to overtake a mirror that is reading. */
-#define DELAY_MIN_MS 3600000
+#define DELAY_MIN_MS 60000
 
 static const char waits_for_replicas[] = "It has too few in-sync replicas here.";
 
