@@ -138,6 +138,7 @@ void tier_job_end(struct tier_job *job, int err)
 	if (job->type->release)
 		job->type->release(job);
 	t->running[job->type->lane]--;
+	t->env->loop->calls->timer_stop(t->env->loop, &job->timer);
 	tier_load_release(&job->current);
 	tier_load_release(&job->other);
 	tier_manifest_release(&job->manifest);
