@@ -88,6 +88,7 @@ void tier_response_send(struct net *net, struct net_conn *conn, const struct tie
 	mp_put_bool(&b, response->failed);
 	mp_put_int(&b, response->passed);
 	mp_put_str(&b, str_of(f->name));
+	mp_put_bool(&b, f->in_memory);
 	put_row(&b, f->start, f->end, f->bytes);
 	mp_put_array(&b, f->blocks_n * ROW_FIELDS);
 	for (uint32_t i = 0; i < f->blocks_n; i++)
@@ -113,6 +114,7 @@ bool tier_response_decode(const uint8_t *p, size_t n, struct tier_response *ret)
 	ret->failed = mp_bool(&r);
 	ret->passed = mp_int(&r);
 	text_str(&name, mp_str(&r));
+	f->in_memory = mp_bool(&r);
 	f->start = mp_int(&r);
 	f->end = mp_int(&r);
 	f->bytes = (uint32_t)mp_int(&r);
@@ -154,4 +156,15 @@ void tier_file_path(struct log_path *ret, const char *log_dir, const char *name)
 		log_path_add(ret, "/");
 		log_path_add(ret, name);
 	}
+}
+
+void tier_file_locate(struct log_path *ret, const struct role_env *env, const struct tier_file *file)
+{
+	if (!file->in_memory) {
+		tier_file_path(ret, env->log_dir, file->name);
+		return;
+	}
+	log_path_init(ret, env->run_dir);
+	log_path_add(ret, "/" TIER_MEMORY_PREFIX);
+	log_path_add(ret, file->name);
 }

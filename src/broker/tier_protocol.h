@@ -7,12 +7,14 @@
 #ifndef BROKER_TIER_PROTOCOL_H
 #define BROKER_TIER_PROTOCOL_H
 
+#include "broker/role.h"
 #include "io/net.h"
 #include "log/log.h"
 #include "tier/footer.h"
 #include "tier/key.h"
 
 #define TIER_CACHE_DIRECTORY "moldau-tier-cache"	/* in the log directory */
+#define TIER_MEMORY_PREFIX "tier-cache-"		/* of files in the run directory */
 #define TIER_FILE_NAME_MAX (TIER_KEY_MAX + 24)
 #define TIER_FRAME_MAX (2 * TIER_FOOTER_BYTES_MAX)
 #define TIER_ANY_TIME INT64_MIN
@@ -39,6 +41,7 @@ struct tier_block {			/* consecutive batches of a run */
 
 struct tier_file {
 	char name[TIER_FILE_NAME_MAX];
+	bool in_memory;			/* it is in the run directory, because the disk had no room */
 	int64_t start, end;		/* offsets */
 	uint32_t bytes;
 	struct tier_block *blocks;
@@ -63,5 +66,7 @@ void tier_file_release(struct tier_file *file);
 uint64_t tier_file_memory_bytes(const struct tier_file *file);
 /* name NULL: the cache's directory. */
 void tier_file_path(struct log_path *ret, const char *log_dir, const char *name);
+/* On the disk or in memory, wherever the file is. */
+void tier_file_locate(struct log_path *ret, const struct role_env *env, const struct tier_file *file);
 
 #endif

@@ -23,7 +23,7 @@ static int open_cursor(const struct tier_query *q, bool urgent, struct cursor *c
 	struct role_env *env = tier_client_env(q->client);
 	struct log_path path;
 
-	tier_file_path(&path, env->log_dir, c->response->file.name);
+	tier_file_locate(&path, env, &c->response->file);
 	int err = part_range_open(env->table, path.s, urgent, &c->range);
 
 	if (err == OK)

@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "broker/supervisor/keeper.h"
+#include "broker/tier_protocol.h"
 #include "os/log_os.h"
 #include "os/net/net_os.h"
 #include "os/proc_os.h"
@@ -325,5 +326,6 @@ void keeper_leave(struct keeper *k)
 	}
 	sweep_files(k->h->run_dir, "image-");
 	sweep_files(k->h->run_dir, "jwks-");
+	sweep_files(k->h->run_dir, TIER_MEMORY_PREFIX);
 	rmdir(k->h->run_dir);
 }

@@ -18,6 +18,8 @@
 #define WINDOW_GROWTH 4
 #define FREE_SPACE_SHARE 4		/* the cache takes at most a quarter of what the disk has left, */
 #define VOLUME_SHARE 10			/* and a tenth of log.dirs.max.bytes */
+#define RUN_DIR_BYTES_MAX ((uint64_t)32 << 20)	/* the capacity while the files are in memory */
+#define DISK_RETRY_US 10000000		/* after a write to the disk has failed */
 #define FINISHED_SHARE 8		/* of the capacity; more would only displace the logs from the page cache */
 #define SEARCH_LEASE_US 250000
 #define AHEAD_LEASE_US 10000000
@@ -52,11 +54,13 @@ struct tier_cache {
 	uint64_t size;			/* the setting */
 	uint64_t volume_bytes, rate;	/* 0: no limit */
 	uint64_t capacity;
+	uint64_t run_dir_room, disk_retry_us;
+	bool prefers_memory;
 	uint64_t bytes, memory_bytes;	/* of the runs that are not queued */
 	uint32_t files_n, downloads_n;
 	_Atomic uint64_t paid_until_us;
 	uint64_t measured_us;
-	uint64_t next_failure_log_us, next_disk_log_us, next_wait_log_us;
+	uint64_t next_failure_log_us, next_disk_log_us, next_memory_log_us, next_wait_log_us;
 	bool ticking;			/* the timer is set */
 	struct loop_timer timer;
 };
@@ -159,7 +163,7 @@ static void remove_run(struct cached_run *r)
 		link = &(*link)->next;
 	*link = r->next;
 	if (r->state == RUN_READY) {
-		tier_file_path(&path, c->env->log_dir, r->file.name);
+		tier_file_locate(&path, c->env, &r->file);
 		(void)c->env->disk->calls->unlink(c->env->disk, path.s);
 		c->memory_bytes -= tier_file_memory_bytes(&r->file);
 	}
@@ -182,29 +186,38 @@ static uint64_t smaller(uint64_t a, uint64_t b)
 	return a < b ? a : b;
 }
 
-static uint64_t written_bytes(const struct tier_cache *c)
-{
-	uint64_t bytes = c->bytes;
-
-	for (const struct cached_run *r = c->runs; r; r = r->next)
-		if (r->state == RUN_LOADING)
-			bytes -= r->run.bytes - r->download->received;
-	return bytes;
-}
-
-static void measure_capacity(struct tier_cache *c)
+/* The cache's share of the log directory, or of the run directory. */
+static uint64_t measure_room(const struct tier_cache *c, bool in_memory)
 {
 	struct role_env *env = c->env;
 	struct disk_space space;
 
+	if (env->disk->calls->space(env->disk, in_memory ? env->run_dir : env->log_dir, &space) != OK)
+		return in_memory ? 0 : UINT64_MAX;
+	for (const struct cached_run *r = c->runs; r; r = r->next)
+		if (r->state != RUN_QUEUED && r->file.in_memory == in_memory)
+			space.free_bytes += r->state == RUN_LOADING ? r->download->received : r->run.bytes;
+	return space.free_bytes / FREE_SPACE_SHARE;
+}
+
+static void measure_capacity(struct tier_cache *c)
+{
 	if (c->measured_us != 0 && now_us(c) - c->measured_us < TICK_US)
 		return;
 	c->measured_us = now_us(c);
+	bool over_limit = atomic_load(bell_word(c->env->bells, BELL_OVER_LIMIT));
+	uint64_t disk_room = over_limit || now_us(c) < c->disk_retry_us ? 0 : measure_room(c, false);
+
+	c->run_dir_room = disk_room < RUN_DIR_BYTES_MAX ? smaller(measure_room(c, true), RUN_DIR_BYTES_MAX) : 0;
+	c->prefers_memory = c->run_dir_room > disk_room;
 	c->capacity = c->volume_bytes > 0 ? smaller(c->size, c->volume_bytes / VOLUME_SHARE) : c->size;
-	if (env->disk->calls->space(env->disk, env->log_dir, &space) == OK)
-		c->capacity = smaller(c->capacity, (space.free_bytes + written_bytes(c)) / FREE_SPACE_SHARE);
-	if (atomic_load(bell_word(env->bells, BELL_OVER_LIMIT)))
-		c->capacity = 0;
+	c->capacity = smaller(c->capacity, c->prefers_memory ? c->run_dir_room : disk_room);
+}
+
+/* Even the one run that is always admitted must leave room in the run directory, where the partition table grows. */
+static bool belongs_in_memory(const struct tier_cache *c, const struct cached_run *r)
+{
+	return c->prefers_memory && r->run.bytes <= 2 * c->run_dir_room;
 }
 
 static bool has_room(const struct tier_cache *c, uint64_t bytes)
@@ -278,15 +291,36 @@ static void end_waits(struct cached_run *r, const struct tier_file *file)
 	}
 }
 
+/* After a failure of the disk. False: memory has no room for the run either. */
+static bool queue_for_memory(struct cached_run *r)
+{
+	struct tier_cache *c = r->cache;
+
+	c->disk_retry_us = now_us(c) + DISK_RETRY_US;
+	c->measured_us = 0;
+	measure_capacity(c);
+	if (!belongs_in_memory(c, r))
+		return false;
+	mem_free(r->download);
+	r->download = NULL;
+	r->file.blocks_n = 0;
+	r->state = RUN_QUEUED;
+	set_bytes(c, c->bytes - r->run.bytes);
+	c->files_n--;
+	return true;
+}
+
 static void fail_download(struct cached_run *r)
 {
 	static const struct limit disk = {
-		COUNT_TIER_FETCH_ERRORS, 2, "tiered data could not be written to its cache in the log directory",
-		"Consumers of old data wait until the disk has room for it."
+		COUNT_TIER_FETCH_ERRORS, 2, "tiered data could not be written to its cache",
+		"Consumers of old data wait until the log directory or run.dir has room for it."
 	};
 	struct tier_cache *c = r->cache;
 	const struct tier_download *d = r->download;
 
+	if (d->fault == TIER_FAULT_DISK && !r->file.in_memory && queue_for_memory(r))
+		return;
 	if (d->fault == TIER_FAULT_DISK)
 		limit_report(c->env, &disk, &c->next_disk_log_us, err_text(d->err));
 	else
@@ -317,8 +351,15 @@ static void on_downloaded(struct tier_download *d)
 
 static void start_download(struct tier_cache *c, struct cached_run *r)
 {
+	static const struct limit memory = {
+		COUNT_LIMIT_TIER_CACHE, 1, "tiered data is cached in memory, because the log directory has no room",
+		"Consumers of old data are slower until it has."
+	};
 	struct tier_download *d = mem_alloc(sizeof *d);
 
+	r->file.in_memory = belongs_in_memory(c, r);
+	if (r->file.in_memory)
+		limit_report(c->env, &memory, &c->next_memory_log_us, NULL);
 	*d = (struct tier_download){ .env = c->env, .run = r->run, .file = &r->file, .done = on_downloaded, .user = r };
 	tier_key_format(c->cluster_id, &r->key, d->key);
 	r->download = d;
@@ -474,17 +515,21 @@ bool tier_cache_read_ahead(struct tier_cache *c, const struct tier_run_ref *ref)
 
 /* ---- start ---------------------------------------------------------------------------------- */
 
-static void remove_old_files(struct role_env *env)
+static void remove_old_files(struct role_env *env, const char *directory, const char *prefix)
 {
 	struct log_path path;
 	struct buf names;
 
-	tier_file_path(&path, env->log_dir, NULL);
-	if (log_list(env->disk, path.s, &names) != OK)
+	if (log_list(env->disk, directory, &names) != OK)
 		return;
 	for (size_t at = 0; at < names.len; at += strlen((const char *)names.p + at) + 1) {
-		tier_file_path(&path, env->log_dir, (const char *)names.p + at);
-		(void)env->disk->calls->unlink(env->disk, path.s);
+		const char *name = (const char *)names.p + at;
+
+		log_path_init(&path, directory);
+		log_path_add(&path, "/");
+		log_path_add(&path, name);
+		if (strncmp(name, prefix, strlen(prefix)) == 0)
+			(void)env->disk->calls->unlink(env->disk, path.s);
 	}
 	buf_release(&names);
 }
@@ -493,12 +538,15 @@ struct tier_cache *tier_cache_new(struct role_env *env, const struct uuid *clust
 {
 	struct tier_cache *c = mem_alloc(sizeof *c);
 	int64_t size = conf_int(env->conf, "rsm.config.fetch.chunk.cache.size");
+	struct log_path directory;
 
 	c->env = env;
 	c->cluster_id = cluster_id;
 	c->size = size < 0 ? UINT64_MAX : (uint64_t)size;
 	c->timer = (struct loop_timer){ .fire = on_timer, .user = c };
-	remove_old_files(env);
+	tier_file_path(&directory, env->log_dir, NULL);
+	remove_old_files(env, directory.s, "");
+	remove_old_files(env, env->run_dir, TIER_MEMORY_PREFIX);
 	set_bytes(c, 0);
 	return c;
 }

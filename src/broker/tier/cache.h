@@ -1,6 +1,8 @@
 /*
  * cache.h - runs of batches that were downloaded, as files in the log directory.
  *
+ * While that disk is full or fails, new files go to the run directory, which is in memory.
+ *
  * Invariants:
  *   CACHE-1 A file gets its name only after its checksum was right, and the name says which bytes of which object
  *           it has. So whoever opens a name, at any time, reads those bytes or finds no file.

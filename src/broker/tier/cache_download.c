@@ -10,7 +10,7 @@
 
 static void partial_path(const struct tier_download *d, struct log_path *ret)
 {
-	tier_file_path(ret, d->env->log_dir, d->file->name);
+	tier_file_locate(ret, d->env, d->file);
 	log_path_add(ret, ".part");
 }
 
@@ -85,7 +85,7 @@ static void on_done(struct store_op *op, int err)
 	set_fault(d, TIER_FAULT_STORE, err);
 	set_fault(d, TIER_FAULT_BYTES, check_run(d));
 	partial_path(d, &partial);
-	tier_file_path(&path, d->env->log_dir, d->file->name);
+	tier_file_locate(&path, d->env, d->file);
 	if (d->fault == TIER_FAULT_NONE)
 		set_fault(d, TIER_FAULT_DISK, disk->calls->rename(disk, partial.s, path.s));
 	if (d->fault != TIER_FAULT_NONE)
@@ -102,7 +102,7 @@ static int create_file(struct tier_download *d)
 	partial_path(d, &path);
 	int err = disk->calls->open(disk, path.s, DISK_CREATE | DISK_TRUNC, &d->handle);
 
-	if (err != E_NOENT)
+	if (err != E_NOENT || d->file->in_memory)
 		return err;
 	tier_file_path(&directory, d->env->log_dir, NULL);
 	err = disk->calls->mkdir(disk, directory.s);

@@ -10,6 +10,8 @@ import pytest
 
 from cluster import BUILD, Cluster, wait_for
 from procs import Pair, metadata
+from tiered.tiered_cluster import TieredCluster
+from tiered.tiered_topic import TieredTopic
 
 ck = pytest.importorskip("confluent_kafka")
 
@@ -212,3 +214,20 @@ def test_a_quorum_that_cannot_write_says_why(mounted):
     r = subprocess.run(command, capture_output=True, text=True, timeout=30)
     assert r.returncode == 1 and f"{at}/quorum: Read-only file system" in r.stderr, r.stderr
     pair.finish()
+
+
+def test_tiered_records_are_read_while_the_disk_is_full(mounted):
+    at = mounted("tmpfs", "size=200m")
+    cluster = TieredCluster(settings={"log.dirs": f"{at}/broker"})
+    broker = cluster.brokers[1]
+    broker.log_dir = f"{at}/broker"
+    try:
+        topic = TieredTopic(cluster.start()).produce(2500).wait_offloaded()     # more than the cache has in memory
+        fill(at)
+        topic.assert_whole()
+        assert "cached in memory" in broker.log()
+        assert broker.metrics()["kafka_server_brokertopicmetrics_remotefetcherrors_total"] == 0
+        broker.stop()
+        assert not os.path.exists(broker.run_dir)
+    finally:
+        cluster.finish()

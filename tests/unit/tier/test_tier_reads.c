@@ -58,6 +58,7 @@ static void run_event(void *ctx, struct sim_host *h, void (*fn)(void *arg), void
 	sim_host_turn(h);
 	(void)disk->calls->sync_dir(disk, "/");	/* these free the blocks of removed files */
 	(void)disk->calls->sync_dir(disk, "/d");
+	(void)disk->calls->sync_dir(disk, "/r");
 	(void)disk->calls->sync_dir(disk, CACHE);
 	bytes = atomic_load(bell_word(w.env[TIER].bells, BELL_TIER_CACHE_BYTES));
 	w.cache_peak = bytes > w.cache_peak ? bytes : w.cache_peak;
@@ -156,6 +157,7 @@ static void start_processes(const char *cache_size)
 	struct disk *disk = w.env[WORKER].disk;
 
 	cr_assert_eq(disk->calls->mkdir(disk, "/d"), OK);
+	cr_assert_eq(disk->calls->mkdir(disk, "/r"), OK);
 	sim_lock_init(&w.lock, 1);
 	w.table = mem_alloc(part_table_bytes(&limits));
 	cr_assert_eq(part_table_format(w.table, &limits, &id, &w.lock.port, NULL, NULL), OK);
@@ -558,6 +560,36 @@ Test(tier_reads, the_cache_leaves_room_on_the_disk_and_in_the_volume)
 	cr_assert(w.errors > 0 && strstr(w.logged, "could not be written") && cache_files() == 0);
 	sim_fs_faults(w.fs)->capacity_bytes = 0;
 	read_all(3000, 30 * SECOND_US);
+	down();
+}
+
+static struct disk_calls sound_calls;
+
+static int open_outside_log_dir(struct disk *d, const char *path, unsigned flags, int *ret_file)
+{
+	return strncmp(path, "/d/", 3) == 0 ? E_NOSPC : sound_calls.open(d, path, flags, ret_file);
+}
+
+/* As under a quota, where the file system reports free space all the same. */
+Test(tier_reads, readers_go_on_from_memory_while_the_disk_refuses_files)
+{
+	up(12, (struct shape){ PARTITIONS_MAX, 300, 500, 100, 10000, "-1" });
+	struct disk *disk = w.env[TIER].disk;
+	struct disk_calls full = sound_calls = *disk->calls;
+	uint32_t in_memory = 0;
+
+	full.open = open_outside_log_dir;
+	disk->calls = &full;
+	sim_fs_faults(w.fs)->capacity_bytes = 400000;
+	read_all(3000, 30 * SECOND_US);
+	search_at_random(0);
+	cr_assert(w.errors == 0 && cache_files() == 0 && w.cache_peak <= 100000);
+	disk->calls = &sound_calls;
+	stop_reads();
+	start_reads();
+	cr_assert(disk->calls->list(disk, "/r", count_name, &in_memory) == OK && in_memory == 0);
+	read_at_random(0);
+	cr_assert_gt(cache_files(), 0);
 	down();
 }
 
