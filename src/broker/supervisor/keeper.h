@@ -41,6 +41,8 @@ int keeper_open(struct keeper *k) MUST_CHECK;
 void keeper_wipe(struct keeper *k);
 /* After a clean end nothing in the run directory is of use: its memory is given back. */
 void keeper_leave(struct keeper *k);
+/* Frees the memory of tiered data that was cached in the run directory. */
+void keeper_remove_tier_cache(const struct keeper *k);
 
 /* ---- main_super.c ---- */
 

@@ -307,6 +307,11 @@ void keeper_wipe(struct keeper *k)
 	log_os("supervisor", LOG_OS_WARN, "the partition table is made anew", NULL, NULL);
 }
 
+void keeper_remove_tier_cache(const struct keeper *k)
+{
+	sweep_files(k->h->run_dir, TIER_MEMORY_PREFIX);
+}
+
 void keeper_leave(struct keeper *k)
 {
 	static const char *const files[] = { "table", "table.id", "pages", "agent.sock", "agent.session", "agent.zxid",
@@ -326,6 +331,5 @@ void keeper_leave(struct keeper *k)
 	}
 	sweep_files(k->h->run_dir, "image-");
 	sweep_files(k->h->run_dir, "jwks-");
-	sweep_files(k->h->run_dir, TIER_MEMORY_PREFIX);
 	rmdir(k->h->run_dir);
 }

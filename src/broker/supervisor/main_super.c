@@ -443,6 +443,7 @@ int supervise(struct host *h)
 		take_signals(&k);
 	}
 	end_others(&k);
+	keeper_remove_tier_cache(&k);
 	if (conf_str(h->conf, "pid.file"))
 		unlink(conf_str(h->conf, "pid.file"));
 	bool clean = atomic_load(bell_word(k.bells, BELL_CLEAN)) != 0;

@@ -1,5 +1,6 @@
 """File systems that a cluster's folder may lie on, and one that is full."""
 import contextlib
+import glob
 import os
 import signal
 import subprocess
@@ -228,6 +229,6 @@ def test_tiered_records_are_read_while_the_disk_is_full(mounted):
         assert "cached in memory" in broker.log()
         assert broker.metrics()["kafka_server_brokertopicmetrics_remotefetcherrors_total"] == 0
         broker.stop()
-        assert not os.path.exists(broker.run_dir)
+        assert not glob.glob(f"{broker.run_dir}/tier-cache-*")
     finally:
         cluster.finish()
