@@ -361,7 +361,7 @@ static int put_producers(struct turn *u)
 		if (p->idx != NIL)
 			part_version_put(t, u->r, part_producer_at(t, p->idx), &p->v);
 		else
-			part_forget_producer(u->r, p->id, &p->v);
+			part_forget_producer(&u->r->forgotten, p->id, &p->v);
 	}
 	return OK;
 }

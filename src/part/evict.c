@@ -57,10 +57,8 @@ void part_stock(struct part_table *t, uint32_t slot, uint32_t n)
 		evict_from(t, t->evict_largest);
 }
 
-static void raise_bounds(struct part_record *r, const struct part_forgotten *f)
+static void raise_bounds(struct part_forgotten *to, const struct part_forgotten *f)
 {
-	struct part_forgotten *to = &r->forgotten;
-
 	if (f->max_timestamp > to->max_timestamp || to->id_end == 0)
 		to->max_timestamp = f->max_timestamp;
 	if (f->max_epoch > to->max_epoch)
@@ -73,24 +71,24 @@ static void raise_bounds(struct part_record *r, const struct part_forgotten *f)
 	STEP_ORDER();
 }
 
-void part_forget_producer(struct part_record *r, int64_t id, const struct part_producer_version *v)
+void part_forget_producer(struct part_forgotten *f, int64_t id, const struct part_producer_version *v)
 {
 	if (id == PART_FORGOTTEN_ID)
-		raise_bounds(r, &(struct part_forgotten){ (uint64_t)v->last_base + 1, v->last_ts, v->epoch, v->seen });
+		raise_bounds(f, &(struct part_forgotten){ (uint64_t)v->last_base + 1, v->last_ts, v->epoch, v->seen });
 	else if (v && v->n > 0)
-		raise_bounds(r, &(struct part_forgotten){ (uint64_t)id + 1, part_version_max_timestamp(v), v->epoch,
+		raise_bounds(f, &(struct part_forgotten){ (uint64_t)id + 1, part_version_max_timestamp(v), v->epoch,
 							  v->seen });
 }
 
-bool part_forgotten_as_producer(const struct part_record *r, struct part_pending *ret)
+bool part_forgotten_as_producer(const struct part_forgotten *f, struct part_pending *ret)
 {
 	*ret = (struct part_pending){ .id = PART_FORGOTTEN_ID, .idx = NIL };
 	part_version_init(&ret->v);
-	ret->v.last_base = (int64_t)(r->forgotten.id_end - 1);
-	ret->v.last_ts = r->forgotten.max_timestamp;
-	ret->v.epoch = (int16_t)r->forgotten.max_epoch;
-	ret->v.seen = r->forgotten.seen;
-	return r->forgotten.id_end > 0;
+	ret->v.last_base = (int64_t)(f->id_end - 1);
+	ret->v.last_ts = f->max_timestamp;
+	ret->v.epoch = (int16_t)f->max_epoch;
+	ret->v.seen = f->seen;
+	return f->id_end > 0;
 }
 
 bool part_may_be_forgotten(const struct part_record *r, const struct part_batch *b)

@@ -476,7 +476,7 @@ bool part_producer_evict(struct part_table *t, uint32_t slot, struct part_record
 	if (!best)
 		return false;
 	p = linked(t, slot, *best);
-	part_forget_producer(r, p->id, part_version(p, c));
+	part_forget_producer(&r->forgotten, p->id, part_version(p, c));
 	unlink_at(t, slot, r, best, true);
 	part_tally(t, PC_EVICTED, 1);
 	return true;

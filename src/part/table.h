@@ -374,9 +374,9 @@ void part_stock(struct part_table *t, uint32_t slot, uint32_t n);
 /* The partition is among those with the most producers. */
 bool part_is_crowded(struct part_table *t, uint32_t slot);
 /* Under the lock: the producer loses its slot, or finds none. v may be NULL. */
-void part_forget_producer(struct part_record *r, int64_t id, const struct part_producer_version *v);
+void part_forget_producer(struct part_forgotten *f, int64_t id, const struct part_producer_version *v);
 /* Under the lock: the entry for a snapshot; false if none is needed. */
-bool part_forgotten_as_producer(const struct part_record *r, struct part_pending *ret);
+bool part_forgotten_as_producer(const struct part_forgotten *f, struct part_pending *ret);
 /* Under the lock: the batch of an unknown producer could be a retry. */
 bool part_may_be_forgotten(const struct part_record *r, const struct part_batch *b);
 

@@ -48,7 +48,7 @@ static int copy_producers(struct part_table *t, uint32_t slot, struct part_recor
 		return err;
 	}
 	c = atomic_load(&r->commit);
-	ret->n += part_forgotten_as_producer(r, &ret->v[0]);
+	ret->n += part_forgotten_as_producer(&r->forgotten, &ret->v[0]);
 	for (struct part_walk w = part_walk(t, r); (p = part_walk_next(t, &w)) && !err;) {
 		struct part_producer_version *v = part_version(p, c);
 
@@ -98,7 +98,20 @@ static int name_snapshot(struct part_table *t, uint32_t slot, struct part_record
 	return err;
 }
 
-static void drop_old_snapshots(struct part_table *t, const char *folder, uint64_t newest, uint64_t before)
+/* 0 if there is none. */
+static uint64_t find_committed_snapshot(const struct buf *names, uint64_t high_watermark)
+{
+	uint64_t newest = 0, x;
+
+	for (size_t at = 0; at < names->len; at += strlen((char *)names->p + at) + 1)
+		if (log_name_is((char *)names->p + at, ".producers", &x) && x <= high_watermark && x > newest)
+			newest = x;
+	return newest;
+}
+
+/* A truncation removes the snapshots above the high watermark, and the batches below the one that is left may be in
+ * the store only, or compacted. So only a committed snapshot replaces older ones. */
+static void drop_old_snapshots(struct part_table *t, const char *folder, uint64_t high_watermark, uint64_t before)
 {
 	struct log_path p;
 	struct buf b;
@@ -106,8 +119,10 @@ static void drop_old_snapshots(struct part_table *t, const char *folder, uint64_
 
 	if (log_list(t->disk, folder, &b))
 		return;
+	uint64_t committed = find_committed_snapshot(&b, high_watermark);
+
 	for (size_t at = 0; at < b.len; at += strlen((char *)b.p + at) + 1)
-		if ((log_name_is((char *)b.p + at, ".producers", &x) && x < newest && x != before) ||
+		if ((log_name_is((char *)b.p + at, ".producers", &x) && x < committed && x != before) ||
 		    log_name_is((char *)b.p + at, ".producers.tmp", &x)) {	/* its writer was killed */
 			log_path_init(&p, folder);
 			log_path_add(&p, "/");
@@ -299,7 +314,7 @@ static int name_if_synced(struct part_table *t, uint32_t slot, struct part_recor
 	int err = name_snapshot(t, slot, r, folder.s, end, atomic_load(&r->snapshot_generation));
 
 	if (!err)
-		drop_old_snapshots(t, folder.s, end, pub.w[W_SNAPSHOT]);
+		drop_old_snapshots(t, folder.s, atomic_load(&r->high_watermark), pub.w[W_SNAPSHOT]);
 	if (err != E_AGAIN)
 		atomic_store(&r->snapshot_end, 0);
 	return err;

@@ -15,7 +15,7 @@ static void publish_producers(struct recovery *k)
 		if (idx != NIL)
 			part_version_put(k->t, k->r, part_producer_at(k->t, idx), &k->set.v[i].v);
 		else
-			part_forget_producer(k->r, k->set.v[i].id, &k->set.v[i].v);
+			part_forget_producer(&k->r->forgotten, k->set.v[i].id, &k->set.v[i].v);
 	}
 }
 
