@@ -6,7 +6,7 @@
 #include "wire/mp.h"
 
 #define TIERING_FORMAT 2
-#define TIER_FIELDS 13
+#define TIER_FIELDS 20
 #define PARTITION_MAX 1000000
 
 /* Index of the first topic whose id is not below this one. */
@@ -95,6 +95,16 @@ static int64_t read_range(struct mp_reader *r, int64_t min, int64_t max)
 	return value;
 }
 
+static void read_last_segment(struct mp_reader *r, struct meta_tier_segment *s)
+{
+	s->sequence = (uint64_t)mp_int(r);
+	s->random = (uint64_t)mp_int(r);
+	s->start = read_range(r, 0, INT64_MAX);
+	s->bytes = (uint64_t)read_range(r, 0, INT64_MAX);
+	s->footer_bytes = (uint32_t)read_range(r, 0, UINT32_MAX);
+	s->footer_crc = (uint32_t)read_range(r, 0, UINT32_MAX);
+}
+
 static int read_tier(struct bytes value, struct meta_tier *t)
 {
 	struct mp_reader r = mp_open(value);
@@ -114,6 +124,10 @@ static int read_tier(struct bytes value, struct meta_tier *t)
 	t->first_end = mp_int(&r);
 	t->first_timestamp = mp_int(&r);
 	t->first_bytes = (uint64_t)read_range(&r, 0, (int64_t)t->bytes);
+	if (!mp_end(&r)) {
+		t->emptied_end = read_range(&r, 0, INT64_MAX);
+		read_last_segment(&r, &t->last);
+	}
 	return r.bad ? E_BAD : OK;
 }
 
@@ -218,7 +232,9 @@ void meta_put_tier(struct buf *b, const struct meta_tier *t)
 	const int64_t fields[TIER_FIELDS] = {
 		META_FORMAT, (int64_t)t->sequence, t->start, t->end, t->last_epoch, (int64_t)t->bytes, t->max_timestamp,
 		(int64_t)t->manifest_sequence, (int64_t)t->manifest_random, t->manifest_bytes,
-		t->first_end, t->first_timestamp, (int64_t)t->first_bytes,
+		t->first_end, t->first_timestamp, (int64_t)t->first_bytes, t->emptied_end,
+		(int64_t)t->last.sequence, (int64_t)t->last.random, t->last.start, (int64_t)t->last.bytes,
+		t->last.footer_bytes, t->last.footer_crc,
 	};
 
 	mp_put_array(b, TIER_FIELDS);

@@ -14,6 +14,13 @@
 #define META_TIERS_PATH "/cluster/tiers"
 #define META_TIERING_PATH "/config/features/tiered-storage"
 
+struct meta_tier_segment {		/* enough to load its footer; it ends where the tier does */
+	uint64_t sequence, random;
+	int64_t start;
+	uint64_t bytes;
+	uint32_t footer_bytes, footer_crc;
+};
+
 struct meta_tier {			/* of one partition */
 	/* Objects are named by the sequence that they were made for. It rises with each manifest. */
 	uint64_t sequence;
@@ -25,6 +32,8 @@ struct meta_tier {			/* of one partition */
 	uint32_t manifest_bytes;
 	int64_t first_end, first_timestamp;	/* of the manifest's oldest segment, */
 	uint64_t first_bytes;		/* so that retention needs no download to see that nothing is due */
+	int64_t emptied_end;		/* the highest end at which the tier was emptied */
+	struct meta_tier_segment last;	/* the newest segment */
 	int32_t version;		/* of the node; -1: there is none, and the rest is zero */
 };
 
@@ -34,6 +43,12 @@ struct meta_tier_topic {
 	struct meta_tier *parts;
 	int32_t parts_n;
 };
+
+/* No replica has removed a record from this offset on because the store had it. */
+static inline int64_t meta_tier_highest_end(const struct meta_tier *node)
+{
+	return node->end > node->emptied_end ? node->end : node->emptied_end;
+}
 
 /* Both NULL if there is no such node; valid until the next meta_apply(). */
 const struct meta_tier_topic *meta_tier_topic(const struct meta *m, const struct uuid *topic_id);

@@ -48,7 +48,7 @@ int part_set_tier(struct part_table *t, uint32_t slot, const struct part_tier *t
 	return raise_log_start(t, slot, &r->high_watermark, (uint64_t)tier->start);
 }
 
-int part_clear_tier(struct part_table *t, uint32_t slot, bool gives_up)
+int part_clear_tier(struct part_table *t, uint32_t slot, int64_t highest_end)
 {
 	struct part_record *r = part_record(t, slot);
 
@@ -61,9 +61,11 @@ int part_clear_tier(struct part_table *t, uint32_t slot, bool gives_up)
 	uint64_t local_start = atomic_load(&r->local_log_start);
 	bool has_tiered_records = part_online(r) && atomic_load(&r->log_start) < local_start;
 
-	if (!gives_up)
-		return has_tiered_records ? E_RANGE : OK;
-	return was_tiered || has_tiered_records ? raise_log_start(t, slot, &r->local_log_start, UINT64_MAX) : OK;
+	if (has_tiered_records && local_start > (uint64_t)highest_end)
+		return E_RANGE;
+	if (!was_tiered && !has_tiered_records)
+		return OK;
+	return raise_log_start(t, slot, &r->local_log_start, (uint64_t)highest_end);
 }
 
 /* ---- starting at the tier's end ---- */

@@ -18,10 +18,10 @@ struct part_set;
 /* Stores what the quorum says, and raises the log start to the tier's start. E_AGAIN: that is still to do. */
 int part_set_tier(struct part_table *t, uint32_t slot, const struct part_tier *tier) MUST_CHECK;
 /*
- * The replica is not tiered. With gives_up, the log start rises to the local start; otherwise E_RANGE if it is below.
- * E_AGAIN as above.
+ * The replica is not tiered: the log start rises to the local start. E_RANGE: it does not, because that is above
+ * highest_end, the highest end of the tier that the quorum knows. E_AGAIN as above.
  */
-int part_clear_tier(struct part_table *t, uint32_t slot, bool gives_up) MUST_CHECK;
+int part_clear_tier(struct part_table *t, uint32_t slot, int64_t highest_end) MUST_CHECK;
 /*
  * TIER-6, before a replica leads. OK: its log continues the tier. E_RANGE: it did not, and was emptied to start at the
  * tier's end; the slot is OPENING, and the caller wakes the storage process.

@@ -18,6 +18,7 @@ struct tier_builder {
 	struct tier_run run;		/* open; its bytes and CRC include those of an incomplete batch */
 	struct tier_splitter splitter;
 	struct part_set producers;
+	struct part_forgotten forgotten;	/* those that found no room. EVICT-2 */
 	struct abort_marker *markers;
 	uint32_t markers_n, markers_capacity;
 	int32_t last_epoch;
@@ -81,10 +82,28 @@ static void prune_producers(struct tier_builder *b)
 	b->producers = (struct part_set){ .n = 0 };
 	if (all.n > TIER_PRODUCERS_MAX)
 		qsort(all.v, all.n, sizeof *all.v, by_importance);
-	for (uint32_t i = 0; i < all.n; i++)
-		if (has_open_transaction(&all.v[i].v) || (i < TIER_PRODUCERS_MAX && !is_expired(b, &all.v[i].v)))
-			part_set_get(&b->producers, all.v[i].id)->v = all.v[i].v;
+	for (uint32_t i = 0; i < all.n; i++) {
+		const struct part_pending *p = &all.v[i];
+		bool is_open = has_open_transaction(&p->v);
+
+		if (!is_open && is_expired(b, &p->v))
+			continue;
+		if (is_open || (b->producers.n < TIER_PRODUCERS_MAX && p->id != PART_FORGOTTEN_ID))
+			part_set_get(&b->producers, p->id)->v = p->v;
+		else
+			part_forget_producer(&b->forgotten, p->id, &p->v);
+	}
 	part_set_release(&all);
+}
+
+static void set_producers(struct tier_builder *b)
+{
+	struct part_pending bounds;
+
+	prune_producers(b);
+	if (part_forgotten_as_producer(&b->forgotten, &bounds))
+		part_set_get(&b->producers, bounds.id)->v = bounds.v;
+	tier_footer_set_producers(&b->footer, b->producers.v, b->producers.n);
 }
 
 static void add_abort_marker(struct tier_builder *b, const struct log_head *h)
@@ -128,7 +147,7 @@ struct tier_builder *tier_builder_new(const struct tier_build *build)
 	if (build->run_bytes == 0)
 		b->build.run_bytes = TIER_RUN_BYTES;
 	b->footer = (struct tier_footer){ .topic_id = build->topic_id, .partition = build->partition,
-					  .start = build->start };
+					  .start = build->start, .previous = build->previous_segment };
 	b->run = (struct tier_run){ .start = build->start, .end = build->start, .max_timestamp = -1 };
 	b->last_epoch = -1;
 	if (!build->previous)
@@ -260,13 +279,9 @@ int tier_builder_finish(struct tier_builder *b, const struct part_aborted *abort
 		close_run(b);
 	f->end = b->run.end;
 	set_aborted(b, aborted, aborted_n);
-	prune_producers(b);
-	tier_footer_set_producers(f, b->producers.v, b->producers.n);
-	*ret = (struct tier_entry){ .start = f->start, .end = f->end, .bytes = b->run.position, .max_timestamp = -1,
-				    .uploaded_ms = b->build.now_ms };
-	for (uint32_t i = 0; i < f->runs_n; i++)
-		if (f->runs[i].max_timestamp > ret->max_timestamp)
-			ret->max_timestamp = f->runs[i].max_timestamp;
+	set_producers(b);
+	*ret = (struct tier_entry){ .start = f->start, .end = f->end, .bytes = b->run.position,
+				    .max_timestamp = tier_footer_max_timestamp(f), .uploaded_ms = b->build.now_ms };
 	int err = tier_footer_encode(f, out, &ret->footer_crc);
 
 	ret->meta_bytes = (uint32_t)(out->len - from);

@@ -14,6 +14,7 @@ struct tier_build {
 	int64_t start;			/* the tier's end; the first batch ends at or after it */
 	int64_t log_start;		/* epochs that ended at or before it are left out */
 	const struct tier_footer *previous;	/* ends at `start`, or NULL; read by tier_builder_new() only */
+	struct tier_entry previous_segment;	/* the one that ends at `start`; zero: there is none */
 	uint32_t run_bytes;		/* a run ends with the batch that reaches this size; 0: TIER_RUN_BYTES */
 	int64_t now_ms;
 	int64_t producer_expiration_ms;	/* 0: producers do not expire */

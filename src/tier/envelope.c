@@ -33,7 +33,7 @@ int tier_envelope_open(const struct tier_format *format, const uint8_t *p, size_
 		return E_CRC;
 	if (be32_get(trailer + MAGIC_AT) != format->magic || be32_get(trailer + LENGTH_AT) != body_bytes)
 		return E_BAD;
-	if (be32_get(trailer + VERSION_AT) != format->version)
+	if (be32_get(trailer + VERSION_AT) == 0 || be32_get(trailer + VERSION_AT) > format->version)
 		return E_VERSION;
 	*ret_body = mp_of(p, body_bytes);
 	return OK;

@@ -7,7 +7,7 @@
 #define TIER_TRAILER_BYTES 16
 
 struct tier_format {
-	uint32_t magic, version;
+	uint32_t magic, version;	/* older versions are read too */
 	uint32_t bytes_max;		/* with the trailer */
 };
 

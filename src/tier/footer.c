@@ -8,7 +8,7 @@
 #define ABORTED_FIELDS 3
 #define EPOCH_FIELDS 2
 
-static const struct tier_format format = { .magic = 0x4d4c5453U /* "MLTS" */, .version = 1,
+static const struct tier_format format = { .magic = 0x4d4c5453U /* "MLTS" */, .version = 2,
 					   .bytes_max = TIER_FOOTER_BYTES_MAX };
 
 const struct tier_run *tier_footer_find_run(const struct tier_footer *f, int64_t offset)
@@ -25,6 +25,16 @@ const struct tier_run *tier_footer_find_run(const struct tier_footer *f, int64_t
 			high = middle;
 	}
 	return low < f->runs_n && f->runs[low].start <= offset ? &f->runs[low] : NULL;
+}
+
+int64_t tier_footer_max_timestamp(const struct tier_footer *f)
+{
+	int64_t max = -1;
+
+	for (uint32_t i = 0; i < f->runs_n; i++)
+		if (f->runs[i].max_timestamp > max)
+			max = f->runs[i].max_timestamp;
+	return max;
 }
 
 void tier_footer_release(struct tier_footer *f)
@@ -81,11 +91,13 @@ int tier_footer_producers(const struct tier_footer *f, struct part_set *set)
 	struct mp_reader r = mp_of(f->producers, f->producers_bytes);
 
 	while (mp_ok(&r) && !mp_end(&r)) {
-		struct part_producer_version *v = &part_set_get(set, tier_read_int(&r, 0, INT64_MAX))->v;
+		int64_t id = tier_read_int(&r, PART_FORGOTTEN_ID, INT64_MAX);
+		struct part_producer_version *v = &part_set_get(set, id)->v;
 
+		r.bad |= id == -1;
 		v->epoch = (int16_t)tier_read_int(&r, INT16_MIN, INT16_MAX);
 		v->last_ts = mp_int(&r);
-		v->last_base = tier_read_int(&r, -1, f->end);
+		v->last_base = tier_read_int(&r, -1, id == PART_FORGOTTEN_ID ? INT64_MAX : f->end);
 		v->txn_first = tier_read_int(&r, -1, f->end);
 		v->txn_len = read_u32(&r);
 		v->coordinator_epoch = read_i32(&r);
@@ -105,6 +117,15 @@ int tier_footer_producers(const struct tier_footer *f, struct part_set *set)
 }
 
 /* ---- the whole ------------------------------------------------------------------------------ */
+
+static void put_previous(struct buf *out, const struct tier_entry *e)
+{
+	const int64_t fields[] = { (int64_t)e->name.version, (int64_t)e->name.random, e->start, (int64_t)e->bytes,
+				   e->meta_bytes, e->footer_crc };
+
+	for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
+		mp_put_int(out, fields[i]);
+}
 
 int tier_footer_encode(const struct tier_footer *f, struct buf *out, uint32_t *ret_crc)
 {
@@ -132,6 +153,8 @@ int tier_footer_encode(const struct tier_footer *f, struct buf *out, uint32_t *r
 		mp_put_int(out, f->epochs[i].start);
 	}
 	mp_put_bin(out, f->producers, f->producers_bytes);
+	if (f->previous.meta_bytes > 0)
+		put_previous(out, &f->previous);
 	return tier_envelope_seal(&format, out, from, ret_crc);
 }
 
@@ -185,6 +208,19 @@ static void read_epochs(struct mp_reader *r, struct tier_footer *f)
 	}
 }
 
+static void read_previous(struct mp_reader *r, struct tier_footer *f)
+{
+	struct tier_entry *e = &f->previous;
+
+	e->name.version = (uint64_t)mp_int(r);
+	e->name.random = (uint64_t)mp_int(r);
+	e->start = tier_read_int(r, 0, f->start - 1);
+	e->end = f->start;
+	e->bytes = (uint64_t)tier_read_int(r, 0, UINT32_MAX);
+	e->meta_bytes = (uint32_t)tier_read_int(r, 1, TIER_FOOTER_BYTES_MAX);
+	e->footer_crc = read_u32(r);
+}
+
 int tier_footer_decode(const uint8_t *p, size_t n, struct tier_footer *ret, uint32_t *ret_crc)
 {
 	struct tier_footer f = { .partition = 0 };
@@ -201,6 +237,8 @@ int tier_footer_decode(const uint8_t *p, size_t n, struct tier_footer *ret, uint
 	read_epochs(&r, &f);
 	struct bytes producers = mp_bin(&r);
 
+	if (!mp_end(&r))
+		read_previous(&r, &f);
 	if (!mp_end(&r)) {
 		tier_footer_release(&f);
 		return E_BAD;

@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "log/log.h"
 #include "part/table.h"
+#include "tier/manifest.h"
 
 #define TIER_FOOTER_BYTES_MAX (32U << 20)
 
@@ -31,6 +32,7 @@ struct tier_footer {
 	struct uuid topic_id;
 	int32_t partition;
 	int64_t start, end;
+	struct tier_entry previous;	/* as tier_load_footer() needs it, without times; meta_bytes 0: not known */
 	struct tier_run *runs;		/* at least one */
 	struct tier_aborted *aborted;	/* transactions that overlap the segment */
 	struct log_epoch *epochs;	/* the partition's history up to `end`, ascending */
@@ -41,6 +43,7 @@ struct tier_footer {
 
 /* The run that holds the offset, or NULL. */
 const struct tier_run *tier_footer_find_run(const struct tier_footer *f, int64_t offset);
+int64_t tier_footer_max_timestamp(const struct tier_footer *f);
 /* Adds the producers at the footer's end to the set. E_BAD: the set is not to be used, but to be released. */
 int tier_footer_producers(const struct tier_footer *f, struct part_set *set) MUST_CHECK;
 void tier_footer_set_producers(struct tier_footer *f, const struct part_pending *v, uint32_t n);

@@ -17,6 +17,7 @@ struct walk {				/* over what a node names */
 	uint32_t objects;
 	const struct sim_object *wanted;
 	bool found;
+	bool names_lost;		/* a manifest that the store has lost */
 };
 
 struct seen {				/* of a partition */
@@ -28,6 +29,7 @@ struct seen {				/* of a partition */
 };
 
 static struct seen seen[PARTITIONS_MAX];
+static struct sim_store lost;		/* manifests as they were before the fault */
 static const struct uuid cluster_id = { { [15] = 1 } };	/* quorum.c's */
 
 bool tiers_is_set(const struct topic *t, const char *setting)
@@ -46,13 +48,14 @@ static const struct sim_object *visit(struct walk *w, enum tier_kind kind, struc
 	w->key.kind = kind;
 	w->key.name = name;
 	tier_key_format(&cluster_id, &w->key, text);
-	const struct sim_object *object = sim_store_find(&bucket, text);
+	const struct sim_object *object = sim_store_find(&bucket, text), *copy = sim_store_find(&lost, text);
 
-	if (!object)
+	if (!object && !copy)
 		violation("TIER-3", "the catalog of %s names %s, which the store lacks", w->name, text);
-	w->found |= object == w->wanted;
+	w->found |= object && object == w->wanted;
+	w->names_lost |= copy != NULL;
 	w->objects++;
-	return object;
+	return copy ? copy : object;
 }
 
 static void read_manifest(struct walk *w, struct tier_name name, struct tier_manifest *ret)
@@ -125,6 +128,28 @@ static void on_delete(void *ctx, const struct sim_object *object)
 void tiers_watch_bucket(void)
 {
 	bucket.on_delete = on_delete;
+	sim_store_init(&lost, &world.sim, &machine_memory);
+}
+
+void tiers_lose_manifest(void)
+{
+	uint32_t first = bucket.n > 0 ? (uint32_t)random_below(bucket.n) : 0;
+
+	for (uint32_t i = 0; i < bucket.n; i++) {
+		struct sim_object *object = bucket.objects[(first + i) % bucket.n];
+		bool damages = one_in(3);
+
+		if (!strstr(object->key, ".manifest") || sim_store_find(&lost, object->key))
+			continue;
+		trace("store", "FAULT: %s %s", damages ? "damages" : "loses", object->key);
+		count(manifests_lost);
+		sim_store_write(&lost, object->key, object->p, object->bytes);
+		if (damages)
+			object->p[random_below((uint32_t)object->bytes)] ^= 1;
+		else
+			sim_store_remove(&bucket, sim_store_find(&lost, object->key)->key);
+		return;
+	}
 }
 
 /* ---- retention ---- */
@@ -262,7 +287,11 @@ const char *tiers_unsettled(void)
 
 		if (what || (node && node->end > 0 && !tiers_is_set(p->topic, "remote.storage.enable")))
 			return what ? what : "a tier is not deleted";
-		named += walk_tier(p, node, NULL, NULL).objects;
+		struct walk w = walk_tier(p, node, NULL, NULL);
+
+		if (w.names_lost)
+			return "a lost manifest is not replaced";
+		named += w.objects;
 	}
 	for (uint32_t i = 0; i < world.meta->tiers_n; i++) {
 		const struct meta_topic *topic = meta_topic(world.meta, str_of(world.meta->tiers[i]->name));

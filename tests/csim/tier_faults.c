@@ -16,7 +16,7 @@ struct sim_store bucket;
 static struct {
 	bool has_store, has_outages, expiring;
 	struct sim_store_faults calm, stormy;
-	struct sim_event outage;
+	struct sim_event outage, loss;
 	struct client operator;
 	struct loop_timer next;
 } tiers;
@@ -36,6 +36,12 @@ static void toggle_outage(struct sim_event *e)
 	sim_at(&world.sim, e, random_between(10 * MS, bucket.faults.down && one_in(3) ? 6 * SECONDS : 3 * SECONDS));
 }
 
+static void lose_manifest(struct sim_event *e)
+{
+	tiers_lose_manifest();
+	sim_at(&world.sim, e, random_between(10 * MS, 4 * SECONDS));
+}
+
 static void choose_store_faults(void)
 {
 	struct sim_store_faults *f = &tiers.stormy;
@@ -53,6 +59,7 @@ static void choose_store_faults(void)
 	f->short_list_ppm = sometimes(500000);
 	tiers.has_outages = one_in(3);
 	tiers.outage.run = toggle_outage;
+	tiers.loss.run = lose_manifest;
 }
 
 struct store *tiers_open_store(struct child *c)
@@ -223,10 +230,13 @@ void tiers_on_phase(void)
 		bucket.faults = tiers.stormy;
 		if (tiers.has_outages)
 			sim_at(&world.sim, &tiers.outage, random_between(0, 4 * SECONDS));
+		if (one_in(3))
+			sim_at(&world.sim, &tiers.loss, random_between(0, 4 * SECONDS));
 		start_operator();
 	} else if (world.phase == PHASE_RECOVERY) {
 		bucket.faults = tiers.calm;
 		sim_cancel(&world.sim, &tiers.outage);
+		sim_cancel(&world.sim, &tiers.loss);
 	}
 }
 

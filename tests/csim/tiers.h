@@ -26,6 +26,8 @@ const char *tiers_unfinished(void);
 /* ---- tier_checks.c ---- */
 
 void tiers_watch_bucket(void);
+/* Removes or damages a manifest, if there is one. The checks go on reading a copy. */
+void tiers_lose_manifest(void);
 /* After each change of world.meta. */
 void tiers_follow_quorum(void);
 void tiers_note_timestamp(const struct partition *p, int64_t offset, int64_t timestamp);

@@ -77,6 +77,7 @@
 	X(mirrored_records, "records compared in mirror topics") X(mirrored_offsets, "copied offsets checked") \
 	X(mirror_promotions, "mirror partitions promoted") X(mirror_restarts, "mirror topics deleted") \
 	X(share_redeliveries, "share records delivered again") \
+	X(manifests_lost, "manifests lost by the store") \
 	X(tier_uploads, "segments uploaded") X(tier_deletions, "objects deleted") X(tiers_deleted, "tiers turned off") \
 	X(tier_restarts, "replicas started at the tier's end") X(tiered_reads, "records read from the store") \
 	X(store_outages, "outages of the store") \

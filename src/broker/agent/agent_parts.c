@@ -55,7 +55,7 @@ static void log_partition(struct agent *a, int level, const char *message, const
 
 /*
  * false: look again soon. Turning tiering off gives up records, so it waits for a mirror that is newer than this table.
- * It also leaves a catalog node. Without one, the quorum has been restored to a time before the topic was tiered.
+ * Records that the catalog has never had in the store are kept: the quorum was restored to a time before their upload.
  */
 static bool copy_tier(struct agent *a, struct meta_topic *t, int32_t idx, enum agent_trust trust)
 {
@@ -66,8 +66,9 @@ static bool copy_tier(struct agent *a, struct meta_topic *t, int32_t idx, enum a
 	if (!tier.enabled && trust != AGENT_TRUSTED)
 		return true;
 	uint64_t before = part_tier_stamp(table, slot);
+	const struct meta_tier *node = meta_tier(a->m, &t->id, idx);
 	int rc = tier.enabled ? part_set_tier(table, slot, &tier) :
-		 part_clear_tier(table, slot, meta_tier(a->m, &t->id, idx) != NULL);
+		 part_clear_tier(table, slot, node ? meta_tier_highest_end(node) : 0);
 
 	if (part_tier_stamp(table, slot) != before)
 		bell_mark(a->env->bells, PROC_STORAGE, slot);

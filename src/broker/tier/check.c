@@ -6,16 +6,16 @@
  * A manifest of the node's own sequence is usually that of an upload which was not committed. It is taken only if the
  * node cannot be right without it.
  */
+#include "base/mem.h"
 #include "broker/tier/job.h"
 #include "broker/tier/retention.h"
-
-#define CANDIDATES_MAX 8
 
 struct check {
 	struct tier_job job;
 	uint64_t next_sequence;		/* above that of every object */
-	struct tier_name candidates[CANDIDATES_MAX];	/* the manifests of the highest sequence */
+	struct tier_name *candidates;	/* the manifests of the highest sequence */
 	uint32_t candidates_n;
+	bool has_newer_segments;
 };
 
 static bool is_catalog_behind(const struct check *c)
@@ -25,7 +25,7 @@ static bool is_catalog_behind(const struct check *c)
 
 static bool has_gap(const struct tier_job *job)
 {
-	return job->view.local_log_start > job->node.end && job->view.local_log_start > job->view.log_start;
+	return tier_has_gap(&job->conf, &job->node, &job->view);
 }
 
 static void pass(struct tier_job *job)
@@ -47,10 +47,14 @@ static void keep_node(struct tier_job *job)
 	const struct check *c = (struct check *)job;
 
 	job->proposal.sequence = c->next_sequence;
-	if (is_catalog_behind(c))
-		tier_job_commit(job, report_rebuild);
-	else
+	if (!is_catalog_behind(c))
 		pass(job);
+	else if (c->has_newer_segments && has_gap(job))		/* a sweep would delete the only copy */
+		tier_job_fail(job, E_NOENT, "the store has newer segments than the quorum, and no manifest of them",
+			      "Restore the newest manifest and its last segment, "
+			      "or delete the records that are not on disk.");
+	else
+		tier_job_commit(job, report_rebuild);
 }
 
 static void adopt_manifest(struct tier_job *job)
@@ -78,45 +82,82 @@ static void adopt_manifest(struct tier_job *job)
 	}
 }
 
-/* Keeps the candidate that reaches furthest in job->manifest. */
-static void load_candidates(struct tier_job *job)
-{
-	struct check *c = (struct check *)job;
-	const struct tier_manifest *loaded = job->other.manifest, *best = &job->manifest;
+static void load_best_footer(struct tier_job *job);
 
-	if (loaded && loaded->segments_n > 0 && loaded->end > best->end) {
+static void decide_by_best_footer(struct tier_job *job)
+{
+	if (tier_job_repeats_load(job, load_best_footer))
+		return;
+	if (job->err == OK)
+		adopt_manifest(job);
+	else
+		keep_node(job);
+}
+
+static void load_best_footer(struct tier_job *job)
+{
+	job->tolerated = TIER_ANY_ERROR;
+	tier_job_load_footer(job, &job->manifest.segments[job->manifest.segments_n - 1], decide_by_best_footer);
+}
+
+static void load_candidates(struct tier_job *job);
+
+/* Keeps the candidate that reaches furthest in job->manifest. */
+static void compare_candidate(struct tier_job *job)
+{
+	const struct tier_manifest *loaded = job->other.manifest;
+
+	if (tier_job_repeats_load(job, load_candidates))
+		return;
+	if (loaded && loaded->segments_n > 0 && loaded->end > job->manifest.end) {
 		tier_manifest_release(&job->manifest);
 		tier_manifest_copy(&job->manifest, loaded);
 	}
-	if (c->candidates_n > 0)
-		tier_job_load_manifest(job, &job->other, c->candidates[--c->candidates_n], 0, load_candidates);
-	else if (best->end > job->view.log_start && best->end > job->node.start && best->end >= job->node.end)
-		tier_job_load_footer(job, &best->segments[best->segments_n - 1], adopt_manifest);
-	else
+	((struct check *)job)->candidates_n--;
+	load_candidates(job);
+}
+
+static void load_candidates(struct tier_job *job)
+{
+	const struct check *c = (struct check *)job;
+	const struct tier_manifest *best = &job->manifest;
+
+	if (c->candidates_n > 0) {
+		job->tolerated = TIER_ANY_ERROR;
+		tier_job_load_manifest(job, &job->other, c->candidates[c->candidates_n - 1], 0, compare_candidate);
+	} else if (best->end > job->view.log_start && best->end > job->node.start && best->end >= job->node.end) {
+		load_best_footer(job);
+	} else {
 		keep_node(job);
+	}
 }
 
 static void decide_by_own_manifest(struct tier_job *job)
 {
 	if (job->err == E_NOENT)
 		load_candidates(job);
-	else
+	else if (job->err == OK || tier_is_bad_object(job->err))
 		pass(job);
+	else
+		tier_job_end(job, job->err);
 }
 
 static void decide(struct tier_job *job)
 {
 	const struct check *c = (struct check *)job;
+	bool needs_newer = is_catalog_behind(c) || (c->candidates_n > 0 && has_gap(job));
 
-	if (is_catalog_behind(c) && !job->conf.tiered) {
+	if (needs_newer && !job->conf.tiered) {
 		tier_job_fail(job, E_FOREIGN, "the store has objects that the quorum does not know, and they are kept",
 			      "The quorum was restored to a time at which the topic was not tiered.");
-	} else if (is_catalog_behind(c) || (c->candidates_n > 0 && has_gap(job))) {
+	} else if (needs_newer) {
 		load_candidates(job);
+	} else if (has_gap(job) && !job->conf.tiered) {		/* nothing fills it, so the agent may give it up */
+		job->proposal.emptied_end = job->view.local_log_start;
+		tier_job_commit(job, pass);
 	} else if (c->candidates_n > 0 && job->node.start < job->node.end) {
-		job->tolerated = E_NOENT;
-		tier_job_load_manifest(job, &job->current, tier_manifest_name(&job->node), job->node.manifest_bytes,
-				       decide_by_own_manifest);
+		job->tolerated = TIER_ANY_ERROR;
+		tier_job_probe_manifest(job, decide_by_own_manifest);
 	} else {
 		pass(job);
 	}
@@ -126,12 +167,13 @@ static void note_object(struct check *c, const struct tier_key *key)
 {
 	if (key->name.version >= c->next_sequence && key->name.version < INT64_MAX)
 		c->next_sequence = key->name.version + 1;
+	c->has_newer_segments |= key->kind == TIER_SEGMENT;
 	if (key->kind != TIER_MANIFEST)
 		return;
 	if (c->candidates_n > 0 && key->name.version > c->candidates[0].version)
 		c->candidates_n = 0;
-	if (c->candidates_n < CANDIDATES_MAX)
-		c->candidates[c->candidates_n++] = key->name;
+	c->candidates = mem_resize(c->candidates, (c->candidates_n + 1) * sizeof *c->candidates);
+	c->candidates[c->candidates_n++] = key->name;
 }
 
 static void read_page(struct tier_job *job)
@@ -156,7 +198,12 @@ static void begin(struct tier_job *job)
 	tier_job_list(job, read_page);
 }
 
+static void release(struct tier_job *job)
+{
+	mem_free(((struct check *)job)->candidates);
+}
+
 const struct tier_job_type tier_check_job = {
 	"the store could not be compared with the catalog: uploads wait", TIER_LANE_UPKEEP, COUNT_TIER_COPY_ERRORS,
-	sizeof(struct check), begin, NULL,
+	sizeof(struct check), begin, release,
 };

@@ -27,6 +27,7 @@ static int64_t max_timestamp(const struct tier_entry *v, uint32_t n, int64_t max
 void tier_job_propose_manifest(struct tier_job *job, const struct tier_manifest *m, const struct tier_entry *first)
 {
 	struct meta_tier *p = &job->proposal;
+	const struct tier_entry *last = &m->segments[m->segments_n - 1];
 
 	if (p->sequence <= m->name.version)
 		p->sequence = m->name.version + 1;
@@ -37,6 +38,8 @@ void tier_job_propose_manifest(struct tier_job *job, const struct tier_manifest 
 	p->manifest_sequence = m->name.version;
 	p->manifest_random = m->name.random;
 	p->manifest_bytes = m->stored_bytes;
+	p->last = (struct meta_tier_segment){ last->name.version, last->name.random, last->start, last->bytes,
+					      last->meta_bytes, last->footer_crc };
 	/* An oldest segment that seems to be deleted already makes an expiry look at it. */
 	p->first_end = first ? first->end : p->start;
 	p->first_timestamp = first ? tier_entry_timestamp(first) : -1;

@@ -23,7 +23,7 @@ static void on_response(struct tier_job *job)
 static void begin(struct tier_job *job)
 {
 	job->tolerated = E_NOENT;
-	tier_job_probe(job, TIER_MANIFEST, tier_manifest_name(&job->node), on_response);
+	tier_job_probe_manifest(job, on_response);
 }
 
 const struct tier_job_type tier_confirm_job = {

@@ -7,8 +7,8 @@
 #define BACKOFF_MIN_US 100000
 #define BACKOFF_MAX_US 10000000
 #define CATALOG_RETRY_US 500000
+#define LOAD_RETRY_US 100000
 #define SWEEP_AFTER_FAILURE_US 60000000
-#define BAD_FOOTERS_MAX 5		/* in a row: then it is the object that is damaged, not the download */
 #define LOG_INTERVAL_US 10000000
 #define BODY_BYTES_MAX ((size_t)TIER_FOOTER_BYTES_MAX + 4096)
 
@@ -31,13 +31,7 @@ static void on_timer(struct loop_timer *timer)
 
 static void on_loaded(struct tier_load *load, int err)
 {
-	struct tier_job *job = load->user;
-	bool bad = err == E_NOENT || err == E_RANGE || err == E_CRC || err == E_BAD;
-
-	if (job->loads_last_footer && job->replica && (bad || err == OK))
-		job->replica->bad_footers = bad ? job->replica->bad_footers + 1 : 0;
-	job->loads_last_footer = false;
-	tier_job_resume(job, err);
+	tier_job_resume(load->user, err);
 }
 
 struct tier_job *tier_job_new(struct tier *t, const struct tier_job_type *type)
@@ -172,10 +166,26 @@ void tier_job_cancel(struct tier_job *job)
 
 /* ---- steps ---- */
 
+bool tier_is_bad_object(int err)
+{
+	return err == E_NOENT || err == E_RANGE || err == E_LIMIT || err == E_CRC || err == E_BAD;
+}
+
+static void note_load_result(struct tier_suspect *s, uint64_t random, int err)
+{
+	if (tier_is_bad_object(err))
+		*s = (struct tier_suspect){ random, s->random == random ? s->failures + 1 : 1 };
+	else if (err == OK && s->random == random)
+		s->failures = 0;
+}
+
 void tier_job_resume(struct tier_job *job, int err)
 {
-	bool fails = err != OK && err != job->tolerated;
+	bool fails = err != OK && err != job->tolerated && job->tolerated != TIER_ANY_ERROR;
 
+	if (job->suspect && job->replica)
+		note_load_result(job->suspect, job->suspect_random, err);
+	job->suspect = NULL;
 	job->err = err;
 	job->tolerated = OK;
 	if (fails || job->cancelled || job->t->draining)
@@ -200,12 +210,32 @@ struct tier_name tier_manifest_name(const struct meta_tier *node)
 	return (struct tier_name){ node->manifest_sequence, node->manifest_random };
 }
 
+struct tier_entry tier_last_segment(const struct meta_tier *node)
+{
+	const struct meta_tier_segment *s = &node->last;
+
+	return (struct tier_entry){ .name = { s->sequence, s->random }, .start = s->start, .end = node->end,
+				    .bytes = s->bytes, .meta_bytes = s->footer_bytes, .footer_crc = s->footer_crc };
+}
+
+static void watch_load(struct tier_job *job, struct tier_suspect *suspect, struct tier_name name)
+{
+	job->suspect = suspect;
+	job->suspect_random = name.random;
+}
+
 static void on_stored(struct store_op *op, int err)
 {
 	struct tier_job *job = op->user;
 
 	if (err == OK && op->action == STORE_LIST && op->list.ret_n > 0)
 		memcpy(job->after, job->page[op->list.ret_n - 1].key, sizeof job->after);
+	if (err == OK && op->action == STORE_GET_WHOLE) {
+		tier_manifest_release(&job->manifest);
+		err = tier_manifest_decode(op->get.buf, op->get.ret_len, &job->manifest);
+		if (err == OK && job->manifest.name.random != job->suspect_random)
+			err = E_BAD;
+	}
 	tier_job_resume(job, err);
 }
 
@@ -226,11 +256,27 @@ void tier_job_put(struct tier_job *job, enum tier_kind kind, struct tier_name na
 	submit(job, next);
 }
 
-void tier_job_probe(struct tier_job *job, enum tier_kind kind, struct tier_name name, tier_step *next)
+static void get_manifest(struct tier_job *job, enum store_action action, struct tier_name name, uint32_t bytes,
+			 tier_step *next)
 {
-	tier_key_format(&job->t->cluster_id, &(struct tier_key){ job->topic_id, job->partition, kind, name }, job->key);
-	job->op = (struct store_op){ .action = STORE_GET, .get = { .buf = buf_room(&job->body, 1), .len = 1 } };
+	const struct tier_key key = { job->topic_id, job->partition, TIER_MANIFEST, name };
+
+	watch_load(job, &job->replica->manifest, name);
+	tier_key_format(&job->t->cluster_id, &key, job->key);
+	job->body.len = 0;
+	bytes = bytes > 0 && bytes < TIER_MANIFEST_BYTES_MAX ? bytes : TIER_MANIFEST_BYTES_MAX;
+	job->op = (struct store_op){ .action = action, .get = { .buf = buf_room(&job->body, bytes), .len = bytes } };
 	submit(job, next);
+}
+
+void tier_job_probe_manifest(struct tier_job *job, tier_step *next)
+{
+	get_manifest(job, STORE_GET, tier_manifest_name(&job->node), 1, next);
+}
+
+void tier_job_download_manifest(struct tier_job *job, struct tier_name name, uint32_t bytes, tier_step *next)
+{
+	get_manifest(job, STORE_GET_WHOLE, name, bytes, next);
 }
 
 void tier_job_list(struct tier_job *job, tier_step *next)
@@ -247,6 +293,7 @@ void tier_job_load_manifest(struct tier_job *job, struct tier_load *load, struct
 			    tier_step *next)
 {
 	job->next = next;
+	watch_load(job, &job->replica->manifest, name);
 	if (tier_load_manifest(job->t->loader, load, &job->topic_id, job->partition, name, bytes) == OK)
 		tier_job_sleep(job, 0, next);
 }
@@ -259,22 +306,31 @@ void tier_job_load_footer(struct tier_job *job, const struct tier_entry *segment
 }
 
 /* Without this way out, one lost object would fill the disks and keep new replicas from starting. */
-void tier_job_load_last_footer(struct tier_job *job, tier_step *next)
+void tier_job_load_last_footer(struct tier_job *job, const struct tier_entry *last, tier_step *next)
 {
-	const struct tier_entry *last = &job->current.manifest->segments[job->current.manifest->segments_n - 1];
-	struct tier_replica *r = job->replica;
+	struct tier_suspect *suspect = &job->replica->last_footer;
 
-	if (r->bad_footer != last->name.random)
-		r->bad_footers = 0;
-	r->bad_footer = last->name.random;
-	if (r->bad_footers < BAD_FOOTERS_MAX) {
-		job->loads_last_footer = true;
+	if (suspect->random != last->name.random || suspect->failures < TIER_LOST_AFTER) {
+		watch_load(job, suspect, last->name);
 		tier_job_load_footer(job, last, next);
 		return;
 	}
 	tier_job_log(job, 3, "the newest object in the store is damaged or missing: the partition goes on after it",
 		     " first_offset=", last->start, "Restore the object, or delete the records up to its end.");
 	tier_job_sleep(job, 0, next);
+}
+
+bool tier_job_repeats_load(struct tier_job *job, tier_step *again)
+{
+	if (job->err != OK && ++job->load_attempts < TIER_LOST_AFTER) {
+		tier_job_sleep(job, LOAD_RETRY_US, again);
+		return true;
+	}
+	job->load_attempts = 0;
+	if (job->err == OK || tier_is_bad_object(job->err))
+		return false;
+	tier_job_end(job, job->err);
+	return true;
 }
 
 /* ---- deleting ---- */

@@ -12,6 +12,8 @@
 
 #define TIER_LIST_PAGE 500
 #define TIER_DELETES_AT_ONCE 4
+#define TIER_LOST_AFTER 5		/* failures of a suspect: then it is the object that is bad, not the download */
+#define TIER_ANY_ERROR 1		/* for job->tolerated */
 
 typedef void tier_step(struct tier_job *job);
 
@@ -45,7 +47,9 @@ struct tier_job {
 	int64_t upload_end;		/* of an upload */
 	uint64_t upload_rate;
 	tier_step *next;
-	bool cancelled, loads_last_footer;
+	bool cancelled;
+	struct tier_suspect *suspect;	/* of the replica: it learns how the load of this object ends */
+	uint64_t suspect_random;
 	int tolerated, err;		/* one error with which the next step runs all the same; what it was */
 	const char *reason, *hint;	/* of a failure that is not the store's */
 	struct store_op op;
@@ -57,13 +61,13 @@ struct tier_job {
 	struct tier_key *doomed;	/* for tier_job_delete() */
 	uint32_t doomed_n, doomed_capacity, deleting;
 	struct tier_delete deletes[TIER_DELETES_AT_ONCE];
-	uint32_t commit_attempts;
+	uint32_t commit_attempts, load_attempts;
 	tier_step *after_commit;
 	struct loop_timer timer;
 };
 
 extern const struct tier_job_type tier_upload_job, tier_check_job, tier_expiry_job, tier_sweep_job, tier_restart_job,
-				  tier_confirm_job;
+				  tier_confirm_job, tier_repair_job;
 
 /* ---- job.c ---- */
 
@@ -86,18 +90,29 @@ void tier_job_log(const struct tier_job *job, int level, const char *message, co
 /* A new name for the node's sequence. */
 struct tier_name tier_job_new_name(struct tier_job *job);
 struct tier_name tier_manifest_name(const struct meta_tier *node);
+/* Without its times. */
+struct tier_entry tier_last_segment(const struct meta_tier *node);
+/* The store works, and the object is not what it should be. */
+bool tier_is_bad_object(int err);
 void tier_job_put(struct tier_job *job, enum tier_kind kind, struct tier_name name, struct store_put body,
 		  tier_step *next);
-/* Fails with E_NOENT unless the object exists. */
-void tier_job_probe(struct tier_job *job, enum tier_kind kind, struct tier_name name, tier_step *next);
+/* Fails with E_NOENT unless the node's manifest exists. */
+void tier_job_probe_manifest(struct tier_job *job, tier_step *next);
 /* Lists the keys after job->after into job->page; the page's last key becomes job->after. */
 void tier_job_list(struct tier_job *job, tier_step *next);
 void tier_job_load_manifest(struct tier_job *job, struct tier_load *load, struct tier_name name, uint32_t bytes,
 			    tier_step *next);
+/* Into job->manifest, from the store even if the loader has it. */
+void tier_job_download_manifest(struct tier_job *job, struct tier_name name, uint32_t bytes, tier_step *next);
 /* Into job->other. */
 void tier_job_load_footer(struct tier_job *job, const struct tier_entry *segment, tier_step *next);
-/* The same for the last segment of job->current. If that footer is lost for good, the step runs without one. */
-void tier_job_load_last_footer(struct tier_job *job, tier_step *next);
+/* The same for the newest segment. If that footer is lost for good, the step runs without one. */
+void tier_job_load_last_footer(struct tier_job *job, const struct tier_entry *last, tier_step *next);
+/*
+ * First in the step after a load that tolerates any error. True: the step must return, because `again` will run or the
+ * job has ended. False: job->err is OK, or the object is missing or damaged for good.
+ */
+bool tier_job_repeats_load(struct tier_job *job, tier_step *again);
 void tier_job_doom(struct tier_job *job, const struct tier_key *key);
 /* Deletes what was doomed. */
 void tier_job_delete(struct tier_job *job, tier_step *next);

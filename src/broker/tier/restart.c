@@ -26,7 +26,7 @@ static void restart_replica(struct tier_job *job)
 	struct part_view view;
 	int err = part_view(env->table, slot, &job->topic_id, &view);
 
-	job->replica->confirmed = true;
+	job->replica->confirmed |= job->other.footer != NULL;
 	if (!err)
 		err = view.tier_end < job->node.end ? E_AGAIN : seed_replica(job, slot);
 	if (err == OK)
@@ -39,24 +39,12 @@ static void restart_replica(struct tier_job *job)
 	tier_job_end(job, err == E_RANGE ? OK : err == E_NOENT ? E_AGAIN : err);
 }
 
-static void load_last_footer(struct tier_job *job)
-{
-	const struct tier_manifest *m = job->current.manifest;
-
-	if (job->err == E_NOENT)	/* the next one may have been committed */
-		tier_job_end(job, E_AGAIN);
-	else if (m->segments_n == 0 || m->end != job->node.end)
-		tier_job_fail(job, E_BAD, "the manifest does not end where the catalog does", NULL);
-	else
-		tier_job_load_last_footer(job, restart_replica);
-}
-
 static void begin(struct tier_job *job)
 {
+	const struct tier_entry last = tier_last_segment(&job->node);
+
 	tier_count(job->t, COUNT_TIER_RESTART_REQUESTS, 1);
-	job->tolerated = E_NOENT;
-	tier_job_load_manifest(job, &job->current, tier_manifest_name(&job->node), job->node.manifest_bytes,
-			       load_last_footer);
+	tier_job_load_last_footer(job, &last, restart_replica);
 }
 
 const struct tier_job_type tier_restart_job = {

@@ -19,10 +19,19 @@ static inline uint64_t tier_tail_bytes(const struct tier_replica *r, const struc
 	return r->tail_is_whole && r->tail_segment == view->segment_base ? r->tail.bytes + view->segment_bytes : 0;
 }
 
+/* The replica lacks records that the catalog does not have in the store, and has not given up with the tiering. */
+static inline bool tier_has_gap(const struct image_conf *conf, const struct meta_tier *node,
+				const struct part_view *view)
+{
+	return view->local_log_start > view->log_start &&
+	       view->local_log_start > (conf->tiered ? node->end : meta_tier_highest_end(node));
+}
+
 /* The node once all of its segments are deleted. */
 static inline struct meta_tier tier_emptied(const struct meta_tier *node, int64_t start)
 {
-	return (struct meta_tier){ .sequence = node->sequence, .start = start, .end = start, .last_epoch = -1 };
+	return (struct meta_tier){ .sequence = node->sequence, .start = start, .end = start, .last_epoch = -1,
+				   .emptied_end = meta_tier_highest_end(node) };
 }
 
 #endif

@@ -229,7 +229,7 @@ static bool may_upload(const struct look *l)
 
 static bool has_gap(const struct look *l)
 {
-	return l->view.local_log_start > l->node.end && l->view.local_log_start > l->view.log_start;
+	return tier_has_gap(&l->topic.conf, &l->node, &l->view);
 }
 
 /* It needs no store, so that the total retention applies while that is away. */
@@ -297,7 +297,10 @@ static bool start_store_job(const struct look *l)
 
 	/* A leader that has not looked yet may have lost its manifest with a restore of the quorum. */
 	if (!r->checked)
-		return (uploads || sweeps || has_segments) && start_job(l, &tier_check_job, 0);
+		return (uploads || sweeps || has_segments || has_gap(l)) && start_job(l, &tier_check_job, 0);
+	if (has_segments && r->manifest.failures >= TIER_LOST_AFTER &&
+	    (l->node.start >= r->repair_start || l->now_us >= r->repair_us))
+		return start_job(l, &tier_repair_job, 0);
 	if (!r->confirmed && has_segments)
 		return start_job(l, &tier_confirm_job, 0);
 	/* They take turns, so that neither a backlog nor a job that keeps failing starves the others. */

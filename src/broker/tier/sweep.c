@@ -1,6 +1,7 @@
 /*
  * sweep.c - deletes a partition's orphans: objects that no manifest names and that were made for an earlier sequence,
  * so that no commit can name them any more (TIER-5). It needs no clock, and is right with any copy of the node.
+ * It also finds what the store has lost, before a consumer needs it. So it takes no manifest from the loader's memory.
  */
 #include "base/mem.h"
 #include "base/mutant.h"
@@ -10,6 +11,8 @@ struct sweep {
 	struct tier_job job;
 	struct tier_name *live;
 	uint32_t live_n, older_read;
+	uint32_t live_found;
+	struct tier_manifest current;
 	bool found_uncommitted;		/* an object of the node's own sequence */
 };
 
@@ -46,6 +49,13 @@ static void sweep_again(struct tier_job *job)
 
 static void read_page(struct tier_job *job);
 
+static void report_missing(const struct sweep *s)
+{
+	if (s->live_found < s->live_n)
+		tier_job_log(&s->job, 3, "objects are missing from the store", " count=", s->live_n - s->live_found,
+			     "Restore them, and look for a lifecycle rule that deletes them.");
+}
+
 /* No upload of this leader is under way, and a higher sequence fences any other. */
 static void list_more(struct tier_job *job)
 {
@@ -55,6 +65,7 @@ static void list_more(struct tier_job *job)
 		job->proposal.sequence++;
 		tier_job_commit(job, sweep_again);
 	} else {
+		report_missing((struct sweep *)job);
 		job->replica->sweep_us = tier_now_us(job->t) + job->t->sweep_interval_us;
 		tier_job_done(job);
 	}
@@ -77,6 +88,8 @@ static void read_page(struct tier_job *job)
 			s->found_uncommitted = true;
 		else if (!is_live(s, &key.name))
 			tier_job_doom(job, &key);
+		else
+			s->live_found++;
 	}
 	tier_job_delete(job, list_more);
 }
@@ -93,13 +106,15 @@ static void add_live(struct sweep *s, const struct tier_manifest *m, int64_t sta
 static void read_manifests(struct tier_job *job)
 {
 	struct sweep *s = (struct sweep *)job;
-	const struct tier_manifest *current = job->current.manifest;
+	const struct tier_manifest *current = &s->current;
 
-	add_live(s, s->older_read > 0 ? job->other.manifest : current, current->start);
+	if (s->older_read == 0)
+		tier_manifest_copy(&s->current, &job->manifest);
+	add_live(s, &job->manifest, current->start);
 	if (s->older_read < current->older_n) {
 		const struct tier_entry *older = &current->older[s->older_read++];
 
-		tier_job_load_manifest(job, &job->other, older->name, older->meta_bytes, read_manifests);
+		tier_job_download_manifest(job, older->name, older->meta_bytes, read_manifests);
 		return;
 	}
 	log_sort(s->live, s->live_n, sizeof *s->live, by_name);
@@ -109,15 +124,18 @@ static void read_manifests(struct tier_job *job)
 static void begin(struct tier_job *job)
 {
 	if (job->node.start < job->node.end)
-		tier_job_load_manifest(job, &job->current, tier_manifest_name(&job->node), job->node.manifest_bytes,
-				       read_manifests);
+		tier_job_download_manifest(job, tier_manifest_name(&job->node), job->node.manifest_bytes,
+					   read_manifests);
 	else
 		tier_job_list(job, read_page);
 }
 
 static void release(struct tier_job *job)
 {
-	mem_free(((struct sweep *)job)->live);
+	struct sweep *s = (struct sweep *)job;
+
+	mem_free(s->live);
+	tier_manifest_release(&s->current);
 }
 
 const struct tier_job_type tier_sweep_job = {

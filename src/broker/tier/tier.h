@@ -34,6 +34,11 @@ struct tier_wait_mark {			/* the closed segments below `end` have waited since t
 	int64_t end, since_ms;
 };
 
+struct tier_suspect {			/* an object that loads have found missing or damaged */
+	uint64_t random;		/* of its name */
+	uint32_t failures;		/* in a row */
+};
+
 struct tier_replica {			/* one for each slot of the table */
 	struct uuid topic_id;		/* zero: the slot has no tiered replica */
 	int32_t partition, leader_epoch;
@@ -48,8 +53,9 @@ struct tier_replica {			/* one for each slot of the table */
 	uint64_t retry_us, backoff_us, sweep_us;
 	uint64_t catalog_retry_us;	/* a commit alone does not wait for the store's backoff */
 	uint32_t turn;			/* among the kinds of job */
-	uint32_t bad_footers;		/* loads in a row that found the last footer missing or damaged, */
-	uint64_t bad_footer;		/* of the segment with this random number */
+	struct tier_suspect last_footer, manifest;
+	int64_t repair_start;		/* a repair found a lost segment: the next waits for this start, */
+	uint64_t repair_us;		/* or for this time */
 	int64_t empty_until;		/* compaction left no batch from the tier's end up to here */
 	struct part_tail tail;		/* as it was measured for the next three, without the active segment */
 	int64_t tail_from;

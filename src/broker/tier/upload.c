@@ -273,6 +273,7 @@ static void put_hole(struct upload *u)
 static void begin_footer(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
+	const struct tier_manifest *m = job->current.manifest;
 
 	if (job->t->builders == BUILDERS_MAX) {
 		tier_job_sleep(job, BUILDER_WAIT_US, begin_footer);
@@ -281,6 +282,7 @@ static void begin_footer(struct tier_job *job)
 	u->builder = tier_builder_new(&(struct tier_build){
 		.topic_id = job->topic_id, .partition = job->partition, .start = u->start,
 		.log_start = job->view.log_start, .previous = job->other.footer, .run_bytes = tier_run_bytes,
+		.previous_segment = m ? m->segments[m->segments_n - 1] : (struct tier_entry){ .meta_bytes = 0 },
 		.now_ms = tier_wall_ms(job->t), .producer_expiration_ms = job->conf.producer_age_ms });
 	job->t->builders += u->builder != NULL;
 	tier_load_release(&job->other);
@@ -299,7 +301,7 @@ static void load_last_footer(struct tier_job *job)
 	if (m->segments_n == 0)
 		tier_job_fail(job, E_BAD, "the manifest has no segment", NULL);
 	else
-		tier_job_load_last_footer(job, begin_footer);
+		tier_job_load_last_footer(job, &m->segments[m->segments_n - 1], begin_footer);
 }
 
 static void begin(struct tier_job *job)

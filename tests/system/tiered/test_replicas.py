@@ -1,6 +1,7 @@
 """Tiered partitions when leaders change, replicas are new, and the quorum goes back."""
 import glob
 import os
+import re
 import shutil
 import struct
 import time
@@ -39,7 +40,7 @@ def move(topic, replicas):
             {"name": topic.name, "partitions": [{"partition_index": 0, "replicas": replicas}]}]))
     wait_for("the reassignment", lambda: all(
         (state := topic.cluster.partitions(topic.name, via)[0])["replicas"] == replicas and state["leader"] in replicas
-        for via in topic.cluster.serving()), 60)
+        and sorted(state["isr"]) == sorted(replicas) for via in topic.cluster.serving()), 60)
 
 
 def test_new_replicas_copy_only_the_tail_and_know_the_producers(tiered):
@@ -111,30 +112,38 @@ def test_the_tier_wins_an_unclean_election(tiered):
     topic.produce(150).wait_offloaded(cluster.brokers.values()).assert_whole()
 
 
+def while_stopped(cluster, action):
+    node, broker = cluster.quorum.nodes[1], cluster.brokers[1]
+    broker.stop()
+    node.stop()
+    action(node.dir)
+    node.start()
+    broker.start()
+
+
+def copy_quorum(cluster, name):
+    while_stopped(cluster, lambda directory: shutil.copytree(directory, f"{cluster.dir}/{name}"))
+
+
+def restore_quorum(cluster, name):
+    def restore(directory):
+        shutil.rmtree(directory)
+        shutil.copytree(f"{cluster.dir}/{name}", directory)
+    while_stopped(cluster, restore)
+
+
 def test_a_quorum_from_an_old_copy_finds_the_newer_objects(tiered):
     """TIER-5: once with a manifest that is gone, and once from before the topic was tiered."""
     cluster = tiered(settings=SWEEPS)
-    node, broker = cluster.quorum.nodes[1], cluster.brokers[1]
+    broker = cluster.brokers[1]
     topic = TieredTopic(cluster, configs={"remote.storage.enable": "false"})
-
-    def while_stopped(action):
-        broker.stop()
-        node.stop()
-        action()
-        node.start()
-        broker.start()
-
-    def restore(copy):
-        shutil.rmtree(node.dir)
-        shutil.copytree(f"{cluster.dir}/{copy}", node.dir)
-
-    while_stopped(lambda: shutil.copytree(node.dir, f"{cluster.dir}/first"))
+    copy_quorum(cluster, "first")
     topic.alter({"remote.storage.enable": "true"})
     topic.produce(150).wait_offloaded()
-    while_stopped(lambda: shutil.copytree(node.dir, f"{cluster.dir}/second"))
+    copy_quorum(cluster, "second")
     for copy in ("second", "first"):
         segments = topic.produce(150).wait_offloaded().objects(".segment")
-        while_stopped(lambda copy=copy: restore(copy))
+        restore_quorum(cluster, copy)
         if copy == "first":
             wait_for("the advice", lambda: "set remote.storage.enable=true again" in broker.log())
             assert topic.offset(EARLIEST) == 0
@@ -143,6 +152,40 @@ def test_a_quorum_from_an_old_copy_finds_the_newer_objects(tiered):
         assert topic.objects(".segment") == segments
     assert broker.log().count("tier was rebuilt") == 2
     topic.produce(150).wait_offloaded().assert_whole()
+
+
+def test_a_quorum_from_a_time_with_tiering_turned_off_keeps_the_later_tier(tiered):
+    cluster = tiered(settings=SWEEPS)
+    topic = TieredTopic(cluster).produce(150).wait_offloaded()
+    topic.alter({"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})
+    wait_for("the tier is deleted", lambda: not topic.objects() and topic.offset(EARLIEST) > 0)
+    start = topic.offset(EARLIEST)
+    copy_quorum(cluster, "off")
+    topic.alter({"remote.storage.enable": "true"})
+    topic.produce(250).wait_offloaded()
+    restore_quorum(cluster, "off")
+    wait_for("the advice", lambda: "set remote.storage.enable=true again" in cluster.brokers[1].log())
+    wait_for("the check", lambda: "the quorum does not know, and they are kept" in cluster.brokers[1].log())
+    topic.alter({"remote.storage.enable": "true"})
+    topic.assert_whole(start)
+
+
+def test_a_lost_manifest_is_made_again_from_the_segments(tiered):
+    cluster = tiered(settings=SWEEPS)
+    topic = TieredTopic(cluster).produce(250).wait_offloaded()
+    broker = topic.leader()
+    wait_for("one manifest", lambda: len(topic.objects(".manifest")) == 1)
+    os.truncate(topic.objects(".manifest")[0], 10)
+    wait_for("the sweep finds it", lambda: "was made again from the segments" in broker.log())
+
+    broker.stop()
+    for path in (*topic.objects(".manifest"), topic.objects(".segment")[0]):
+        os.unlink(path)
+    broker.start()
+    start = int(wait_for("the advice", lambda: re.search(r"cannot be made again.* end=(\d+)", broker.log()))[1])
+    assert not topic.objects(".manifest")
+    topic.delete_records(start)
+    topic.produce(100).wait_offloaded().assert_whole(start)
 
 
 def test_missing_segment_files_cost_no_tiered_record(tiered):

@@ -124,7 +124,8 @@ static struct meta_tier random_tier(struct rng *rng)
 		.last_epoch = (int32_t)rng_below(rng, 100) - 1, .bytes = bytes, .max_timestamp = (int64_t)rng_next(rng),
 		.manifest_sequence = rng_next(rng), .manifest_random = rng_next(rng),
 		.manifest_bytes = (uint32_t)rng_next(rng), .first_end = start + 1, .first_timestamp = -1,
-		.first_bytes = bytes / 2,
+		.first_bytes = bytes / 2, .emptied_end = start / 2,
+		.last = { rng_next(rng), rng_next(rng), start, bytes, rng_below(rng, 9999), (uint32_t)rng_next(rng) },
 	};
 }
 

@@ -120,9 +120,9 @@ Test(tiered_log, a_recovery_keeps_the_start_that_no_checkpoint_has)
 	cr_assert_eq(part_checkpoint(w.t, true), OK);
 	restart(&w);			/* by a mirror that does not know of the tier */
 	assert_starts(&w, 0, 3);
-	cr_assert_eq(part_clear_tier(w.t, w.slot, false), E_RANGE);
+	cr_assert_eq(part_clear_tier(w.t, w.slot, 2), E_RANGE);
 	assert_starts(&w, 0, 3);
-	cr_assert_eq(part_clear_tier(w.t, w.slot, true), OK);
+	cr_assert_eq(part_clear_tier(w.t, w.slot, 3), OK);
 	assert_starts(&w, 3, 3);
 	down(&w);
 }
@@ -139,6 +139,32 @@ Test(tiered_log, a_follower_keeps_the_tier_through_new_starts_and_truncations)
 	cr_assert_eq(part_follow_truncate(w.t, w.slot, 6, 2, false), OK);
 	cr_assert_eq(part_slot_recover(w.t, w.slot, false, 1000), OK);
 	assert_starts(&w, 1, 2);
+	down(&w);
+}
+
+Test(tiered_log, a_truncation_below_the_newest_snapshots_keeps_the_producers_of_the_tier)
+{
+	const struct part_assignment leader = { .role = { PART_LEADER, 6, 1, PART_QUORUM, false }, .min_isr = 2,
+						.followers_n = 1, .followers = { 2 }, .in_sync = 1 };
+	struct world w = { .conf = { 0 } };
+	struct part_batch retry;
+
+	up_with_segments(&w);
+	offload(&w, 5);
+	cr_assert_eq(part_assign_role(w.t, w.slot, &leader, 0), OK);
+	for (int i = 0; i < 3; i++) {
+		put(&w, 8, i, 1, 200, 200);
+		sync_all(&w);
+		cr_assert_eq(part_checkpoint(w.t, false), OK);
+	}
+	cr_assert_eq(view(&w).high_watermark, 6);
+	follow(&w, 7);
+	cr_assert_eq(part_follow_truncate(w.t, w.slot, 7, 6, false), OK);
+	cr_assert_eq(part_slot_recover(w.t, w.slot, false, 1000), OK);
+	restart(&w);
+	cr_assert_eq(part_become_leader(w.t, w.slot, 8), OK);
+	cr_assert_eq(append(&w, &(struct testbatch){ 7, 0, 3, 1, 103, 200, false, 0 }, 1, &retry), OK);
+	cr_assert(retry.duplicate && retry.base_offset == 3);
 	down(&w);
 }
 

@@ -197,10 +197,15 @@ Test(tier_footer, old_producers_go_and_open_transactions_stay)
 	struct tier_footer second;
 	struct part_set set = producers_after(3 * TIER_PRODUCERS_MAX, NULL, 1000, &first);
 
-	cr_assert_eq(set.n, TIER_PRODUCERS_MAX);
+	cr_assert_eq(set.n, TIER_PRODUCERS_MAX + 1);
+	cr_assert_eq(part_set_get(&set, PART_FORGOTTEN_ID)->v.last_base, 2 * TIER_PRODUCERS_MAX + 1, "the largest id");
 	cr_assert_eq(part_set_get(&set, 0)->v.txn_first, 0);
 	cr_assert_eq(part_set_get(&set, (int64_t)3 * TIER_PRODUCERS_MAX)->v.n, 1);
 	part_set_release(&set);
+	set = producers_after(1, &first, 2000, &second);
+	cr_assert_geq(part_set_get(&set, PART_FORGOTTEN_ID)->v.last_base, 2 * TIER_PRODUCERS_MAX + 1);
+	part_set_release(&set);
+	tier_footer_release(&second);
 	set = producers_after(1, &first, 10000, &second);
 	cr_assert_eq(set.n, 2);
 	cr_assert_eq(part_set_get(&set, 0)->v.txn_first, 0);
