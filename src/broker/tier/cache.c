@@ -13,7 +13,8 @@
 #define MEMORY_BYTES_MAX ((uint64_t)16 << 20)	/* of the files' blocks and aborted transactions */
 #define DOWNLOADS_MAX 28		/* the store runs 32 gets at once, and manifests and footers need some */
 #define DOWNLOADS_AHEAD_MAX 24		/* the rest is kept for readers that wait */
-#define WINDOW_MAX 24			/* runs that are read ahead of one reader */
+/* Runs that are read ahead of one reader: enough that the downloads go on while it reads those that came together. */
+#define WINDOW_MAX (2 * DOWNLOADS_AHEAD_MAX)
 #define WINDOW_AT_START 6		/* of one who begins where a run does, as at the start of the log */
 #define WINDOW_GROWTH 4
 #define FREE_SPACE_SHARE 4		/* the cache takes at most a quarter of what the disk has left, */
@@ -467,6 +468,19 @@ uint32_t tier_cache_finish(struct tier_cache *c, const struct tier_request *requ
 	return window;
 }
 
+/* Otherwise the first reader would keep the room for read-ahead, however slow it has become. */
+static uint32_t limit_to_share(const struct tier_cache *c, uint32_t window, uint64_t run_bytes)
+{
+	uint64_t now = now_us(c);
+	uint32_t readers = 0;
+
+	for (const struct cached_run *r = c->runs; r; r = r->next)
+		readers += r->window > 0 && !r->finished && is_leased(r, now);
+	uint64_t share = c->capacity / 2 / run_bytes / (readers > 0 ? readers : 1);
+
+	return (uint32_t)smaller(window, share > 0 ? share : 1);
+}
+
 uint32_t tier_cache_request(struct tier_cache *c, const struct tier_run_ref *ref, const struct tier_request *request,
 			    uint32_t window, struct tier_cache_wait *wait)
 {
@@ -494,7 +508,7 @@ uint32_t tier_cache_request(struct tier_cache *c, const struct tier_run_ref *ref
 	if (r->state == RUN_READY)
 		end_waits(r, &r->file);
 	schedule(c);
-	return window;
+	return limit_to_share(c, window, ref->footer->runs[0].bytes);	/* a last run may be short */
 }
 
 bool tier_cache_read_ahead(struct tier_cache *c, const struct tier_run_ref *ref)

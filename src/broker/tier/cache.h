@@ -41,7 +41,7 @@ void tier_cache_set_limits(struct tier_cache *c, uint64_t rate, uint64_t volume_
 uint32_t tier_cache_finish(struct tier_cache *c, const struct tier_request *request);
 /*
  * Leases the run to a reader. wait->done() comes once, perhaps before this returns. window: that of a reader who
- * continues, or 0. Returns the new one.
+ * continues, or 0. Returns the runs to read ahead: the new window, as far as the reader's share of the room allows.
  */
 uint32_t tier_cache_request(struct tier_cache *c, const struct tier_run_ref *ref, const struct tier_request *request,
 			    uint32_t window, struct tier_cache_wait *wait);

@@ -177,13 +177,13 @@ static bool stops_before(struct lookup *l, int64_t end, int64_t max_timestamp)
 	return false;
 }
 
-/* Otherwise each would cost a round trip of its own, one after the other. */
+/* Otherwise each would cost a round trip of its own. The first does not count: its end may be the next run. */
 static void prefetch_footers(const struct lookup *l, const struct tier_entry *first, const struct tier_entry *end)
 {
 	uint64_t bytes = 0;
 
 	for (const struct tier_entry *e = first; e < end && e < first + l->ahead && e->start < l->request.local_start &&
-	     bytes < (uint64_t)l->ahead * TIER_RUN_BYTES; bytes += e->bytes, e++) {
+	     bytes < (uint64_t)l->ahead * TIER_RUN_BYTES; bytes += e > first ? e->bytes : 0, e++) {
 		struct tier_load load = { .user = NULL };
 		int err = tier_load_footer(l->reads->in.loader, &load, &l->request.topic_id, l->request.partition, e);
 

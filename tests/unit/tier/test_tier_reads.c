@@ -450,6 +450,30 @@ Test(tier_reads, read_ahead_hides_the_latency_of_the_store)
 	down();
 }
 
+Test(tier_reads, a_reader_that_has_slowed_down_shares_the_room_for_read_ahead)
+{
+	int64_t offsets[2] = { 0 };
+
+	up(12, (struct shape){ 2, 16000, 500, 1000, 10000, "1000000" });
+	set_latency(SECOND_US / 10);
+	for (; offsets[0] < w.views[0].end / 4; run_for(100, false))
+		offsets[0] = read_once(0, offsets[0], w.views[0].end, 20000);
+	for (int i = 0; i < 30; i++, run_for(SECOND_US / 2, false))
+		for (uint32_t p = 0; p < 2; p++)
+			offsets[p] = read_once(p, offsets[p], w.views[p].end, 20000);
+	uint64_t start_us = w.sim.now_us;
+
+	for (int i = 0; offsets[1] < w.views[1].end; i++, run_for(1000, false)) {
+		if (i % 500 == 0)
+			offsets[0] = read_once(0, offsets[0], w.views[0].end, 20000);
+		offsets[1] = read_once(1, offsets[1], w.views[1].end, 20000);
+	}
+	uint64_t round_trips = (w.sim.now_us - start_us) / (SECOND_US / 10);
+
+	cr_assert_lt(round_trips * 12, w.logs[1].bytes.len / 10000, "%lu round trips", (unsigned long)round_trips);
+	down();
+}
+
 Test(tier_reads, more_partitions_than_the_cache_has_room_for_take_turns)
 {
 	uint64_t bytes = 0;
