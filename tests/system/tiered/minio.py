@@ -17,9 +17,9 @@ from tiered.s3_mock import BUCKET, KEY_ID, REGION, SECRET
 class Minio:
     """It has the methods of S3Mock that look into the bucket."""
 
-    def __init__(self, program, niceness=0):
+    def __init__(self, program, niceness=0, parent_dir=None):
         assert [name for _, name in socket.if_nameindex()] == ["lo"], "this needs a network namespace of its own"
-        self.dir, self.port = tempfile.mkdtemp(prefix="moldau-minio-"), free_port()
+        self.dir, self.port = tempfile.mkdtemp(prefix="moldau-minio-", dir=parent_dir), free_port()
         self.url = f"http://127.0.0.1:{self.port}"
         environment = {
             "HOME": self.dir,
