@@ -120,13 +120,14 @@ void store_check_run(const struct store_settings *settings, uint32_t timeout_ms,
 {
 	struct store_settings impatient = *settings;
 	struct checker *c = mem_alloc(sizeof *c);
+	uint32_t attempt_ms = settings->root ? timeout_ms : timeout_ms / ATTEMPTS;
 	uint64_t name;
 	int err = OK;
 
 	crypto_os_skip_cleanup();
 	impatient.attempts = ATTEMPTS;
-	if (impatient.timeout_ms > timeout_ms / ATTEMPTS)
-		impatient.timeout_ms = timeout_ms / ATTEMPTS;
+	if (impatient.timeout_ms > attempt_ms)
+		impatient.timeout_ms = attempt_ms;
 	c->store = object_store_open(NULL, &impatient);
 	c->timeout_ms = timeout_ms;
 	os_random(&name, sizeof name);

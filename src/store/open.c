@@ -6,6 +6,6 @@
 
 struct store *object_store_open(struct loop_os *loop, const struct store_settings *settings)
 {
-	return store_pool_new(loop, settings->root ? directory_store_new(settings->root, settings->prefix) :
-						     s3_store_new(settings));
+	return store_pool_new(loop, !settings->root ? s3_store_new(settings) :
+			      directory_store_new(settings->root, settings->prefix, settings->timeout_ms));
 }

@@ -147,8 +147,10 @@ int store_settings_read(const struct conf *conf, struct store_settings *ret, cha
 			      "slashes; a name has letters, digits, '.', '_' and '-', and does not begin with a dot");
 	if (ret->root && get(conf, "rsm.config.storage.s3.bucket.name"))
 		return refuse(err, "set either " ROOT " or " S3 "bucket.name, not both");
-	if (ret->root)
+	if (ret->root) {
+		ret->timeout_ms = (uint32_t)conf_int(conf, "rsm.config.storage.root.timeout.ms");
 		return OK;
+	}
 	return read_bucket(conf, ret, err) == OK ? read_credentials(conf, ret, err) : E_BAD;
 }
 

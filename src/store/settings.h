@@ -16,11 +16,11 @@ struct store_endpoint {
 /* The strings belong to the struct conf. One that is not set is NULL. */
 struct store_settings {
 	char prefix[STORE_KEY_BYTES];	/* passes store_is_prefix() */
+	uint32_t timeout_ms;		/* without progress */
 	const char *root;		/* if set, nothing below is */
 	const char *bucket, *region, *ca_file;
 	struct store_endpoint endpoint;	/* includes the bucket unless path_style */
 	bool path_style, checksum;
-	uint32_t timeout_ms;
 	unsigned attempts;		/* of each request */
 	/* At most one source of credentials is set. */
 	const char *key_id, *secret;

@@ -74,7 +74,7 @@ static void sweep_incoming(const struct request *r)
 
 	if (!directory)
 		return;
-	for (const struct dirent *e; (e = readdir(directory)) != NULL;)
+	for (const struct dirent *e; (e = readdir(directory)) != NULL; store_job_note_progress(r->job))
 		if (fstatat(dirfd(directory), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode) &&
 		    now - st.st_mtime > ABANDONED_S)
 			unlinkat(dirfd(directory), e->d_name, 0);
@@ -144,6 +144,7 @@ static bool for_each_parent(struct request *r, bool (*act)(int root, const char 
 	bool ok = true;
 
 	for (char *slash = r->path; ok && (slash = strchr(slash, '/')) != NULL; slash++) {
+		store_job_note_progress(r->job);
 		*slash = 0;
 		ok = act(r->root, r->path);
 		*slash = '/';
@@ -266,6 +267,7 @@ static bool read_names(const struct request *r, DIR *directory, const char *afte
 	for (const struct dirent *e; errno = 0, (e = readdir(directory)) != NULL;) {
 		bool is_directory = e->d_type == DT_DIR;
 
+		store_job_note_progress(r->job);
 		if (e->d_type == DT_UNKNOWN && fstatat(dirfd(directory), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0)
 			is_directory = S_ISDIR(st.st_mode);
 		size_t len = (size_t)snprintf(key, sizeof key, "%s%s%s", prefix, e->d_name, is_directory ? "/" : "");
@@ -291,6 +293,7 @@ static int list_file(const struct request *r, const char *key)
 	struct store_list *list = &r->op->list;
 	struct stat st;
 
+	store_job_note_progress(r->job);
 	if (fstatat(r->root, r->path, &st, AT_SYMLINK_NOFOLLOW) != 0)
 		return errno == ENOENT ? OK : fail(r, "list");
 	if (!S_ISREG(st.st_mode))
@@ -352,11 +355,11 @@ static int run(struct store_backend *backend, struct store_job *job, struct stor
 	return err;
 }
 
-struct store_backend *directory_store_new(const char *root, const char *prefix)
+struct store_backend *directory_store_new(const char *root, const char *prefix, uint32_t timeout_ms)
 {
 	struct directory_store *store = mem_alloc(sizeof *store);
 
-	store->backend = (struct store_backend){ run, mem_free };
+	store->backend = (struct store_backend){ run, mem_free, timeout_ms };
 	store->root = mem_strdup(root, strlen(root));
 	store->prefix = mem_strdup(prefix, strlen(prefix));
 	return &store->backend;

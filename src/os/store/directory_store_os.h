@@ -10,6 +10,6 @@
 #include "os/store/store_pool_os.h"
 
 /* prefix passes store_is_prefix(). Both are copied. */
-struct store_backend *directory_store_new(const char *root, const char *prefix);
+struct store_backend *directory_store_new(const char *root, const char *prefix, uint32_t timeout_ms);
 
 #endif

@@ -24,6 +24,11 @@
 #define IDLE_US 15000000		/* S3 would close the thread's connection soon after */
 #define UPLOAD_NICE 5			/* a third of a worker's share when both want the processor */
 #define PIECES_PER_S 10			/* at least, under a rate limit: a connection must not look idle */
+#define REPLACEMENTS_MAX 48		/* of a lane's hung threads; enough for an outage of weeks */
+#define PROBE_PAUSE_SHARE 4		/* of how long something has hung, before it is tried again */
+#define SYNC_BYTES_PER_MS 10000		/* a file system may take longer after a large body */
+#define WATCH_US 100000
+#define HINT_HUNG "Check the file system of rsm.config.storage.root, or raise rsm.config.storage.root.timeout.ms."
 
 enum lane_kind { LANE_GET, LANE_PUT, LANE_OTHER, LANES };
 
@@ -36,26 +41,34 @@ struct queue {
 struct lane {
 	struct pool *pool;
 	struct queue waiting;
-	unsigned threads;
+	unsigned threads_max, threads, hung;	/* threads includes the hung ones */
+	struct thread *all;
+	uint64_t responded_us;		/* when a request last returned */
 	struct thread *idle;		/* the last one first: its connection is the most likely to be open */
 };
 
 struct thread {
 	struct lane *lane;
-	struct thread *next_idle;
+	struct thread *next, *next_idle;
 	pthread_cond_t wake;
 	struct store_job *job;
 	void *state;			/* the backend's */
-	uint8_t *piece;			/* STORE_PIECE_BYTES, for get.on_data */
+	uint8_t *piece;			/* STORE_PIECE_BYTES, for a get */
 };
 
 struct store_job {
 	struct store_job *next;		/* in lane.waiting or pool.events */
 	struct lane *lane;
-	struct store_op *op;
+	struct store_op *op;		/* the caller's; NULL once the job has hung */
+	struct store_op copy;		/* the backend's */
+	char key[STORE_KEY_BYTES], after[STORE_KEY_BYTES];
 	struct thread *thread;		/* NULL: not running */
 	_Atomic bool cancelled;
 	bool finished, piece_is_with_loop;
+	bool reads_body;		/* from the caller's file and memory, at this moment */
+	bool key_has_recovered;		/* since it has hung */
+	_Atomic uint64_t progress_us;
+	uint64_t hung_us;
 	int err;
 	size_t piece_len;
 	uint64_t body_at, body_started_us;
@@ -69,6 +82,10 @@ struct pool {
 	struct lane lanes[LANES];
 	struct queue events;		/* jobs that have finished, or have a piece */
 	int event_fd;
+	struct loop *loop;		/* may be NULL */
+	struct loop_timer watch;
+	bool is_watching;
+	unsigned in_flight;
 };
 
 static void push(struct queue *queue, struct store_job *job)
@@ -132,6 +149,11 @@ static uint64_t now_us(void)
 	return clock_os()->mono_us(clock_os());
 }
 
+void store_job_note_progress(struct store_job *job)
+{
+	job->progress_us = now_us();
+}
+
 static struct timespec time_after(uint64_t us)
 {
 	struct timespec until;
@@ -179,7 +201,7 @@ void store_job_rewind(struct store_job *job)
 /* Waits until these bytes are due, so that the average since the first byte stays within the limit. */
 static bool pace(struct store_job *job, size_t len)
 {
-	uint64_t rate = job->op->put.bytes_per_s, now = now_us();
+	uint64_t rate = job->copy.put.bytes_per_s, now = now_us();
 
 	if (job->body_at == 0)
 		job->body_started_us = now;
@@ -188,9 +210,9 @@ static bool pace(struct store_job *job, size_t len)
 	return due > now ? store_job_sleep(job, due - now) : !job->cancelled;
 }
 
-int store_job_read_body(struct store_job *job, void *buf, size_t cap, size_t *ret_len)
+static int read_body(struct store_job *job, void *buf, size_t cap, size_t *ret_len)
 {
-	struct store_op *op = job->op;
+	struct store_op *op = &job->copy;
 	const struct store_put *put = &op->put;
 	uint64_t total = put->file_len + put->memory_len, at = job->body_at;
 	uint64_t len = (at < put->file_len ? put->file_len : total) - at;
@@ -218,13 +240,28 @@ int store_job_read_body(struct store_job *job, void *buf, size_t cap, size_t *re
 	return OK;
 }
 
+static void set_reads_body(struct store_job *job, bool reads_body)
+{
+	pthread_mutex_lock(&job->lane->pool->mutex);
+	job->reads_body = reads_body;
+	store_job_note_progress(job);
+	pthread_mutex_unlock(&job->lane->pool->mutex);
+}
+
+int store_job_read_body(struct store_job *job, void *buf, size_t cap, size_t *ret_len)
+{
+	set_reads_body(job, true);
+	int err = job->cancelled ? E_CLOSED : read_body(job, buf, cap, ret_len);
+
+	set_reads_body(job, false);
+	return err;
+}
+
 void *store_job_room(struct store_job *job, size_t *ret_cap)
 {
-	const struct store_get *get = &job->op->get;
+	const struct store_get *get = &job->copy.get;
 
 	*ret_cap = get->len - get->ret_len;
-	if (!get->on_data)
-		return (uint8_t *)get->buf + get->ret_len;
 	if (!job->thread->piece)
 		job->thread->piece = mem_alloc(STORE_PIECE_BYTES);
 	if (*ret_cap > STORE_PIECE_BYTES - job->piece_len)
@@ -234,20 +271,25 @@ void *store_job_room(struct store_job *job, size_t *ret_cap)
 
 bool store_job_received(struct store_job *job, size_t len)
 {
-	struct store_get *get = &job->op->get;
+	struct store_get *get = &job->copy.get;
 	pthread_mutex_t *mutex = &job->lane->pool->mutex;
 
 	get->ret_len += len;
-	job->piece_len += get->on_data ? len : 0;
-	if (get->on_data && (job->piece_len == STORE_PIECE_BYTES || get->ret_len == get->len)) {
-		pthread_mutex_lock(mutex);
+	job->piece_len += len;
+	store_job_note_progress(job);
+	if (get->on_data && job->piece_len < STORE_PIECE_BYTES && get->ret_len < get->len)
+		return !job->cancelled;
+	pthread_mutex_lock(mutex);
+	if (job->op && get->on_data) {
 		job->piece_is_with_loop = true;
 		notify_loop(job);
-		while (job->piece_is_with_loop)
-			pthread_cond_wait(&job->thread->wake, mutex);
-		pthread_mutex_unlock(mutex);
-		job->piece_len = 0;
+	} else if (job->op) {
+		memcpy((uint8_t *)get->buf + get->ret_len - len, job->thread->piece, len);
 	}
+	while (job->piece_is_with_loop)
+		pthread_cond_wait(&job->thread->wake, mutex);
+	pthread_mutex_unlock(mutex);
+	job->piece_len = 0;
 	return !job->cancelled;
 }
 
@@ -257,6 +299,7 @@ static void assign(struct thread *thread, struct store_job *job)
 {
 	thread->job = job;
 	job->thread = thread;
+	store_job_note_progress(job);
 }
 
 /* With the mutex held. False: the thread has been idle for too long. */
@@ -279,6 +322,10 @@ static void retire(struct thread *thread)
 	while (*link != thread)
 		link = &(*link)->next_idle;
 	*link = thread->next_idle;
+	link = &lane->all;
+	while (*link != thread)
+		link = &(*link)->next;
+	*link = thread->next;
 	lane->threads--;
 	pthread_mutex_unlock(&lane->pool->mutex);
 	if (thread->state)
@@ -286,6 +333,38 @@ static void retire(struct thread *thread)
 	pthread_cond_destroy(&thread->wake);
 	mem_free(thread->piece);
 	mem_free(thread);
+}
+
+static void free_job(struct store_job *job)
+{
+	mem_free(job->copy.list.entries);
+	mem_free(job);
+}
+
+static bool has_hung_on(const struct thread *thread, const char *key)
+{
+	const struct store_job *job = thread->job;
+
+	return job && !job->op && !job->key_has_recovered && strcmp(job->key, key) == 0;
+}
+
+/* With the mutex held. */
+static void end_job(struct thread *thread, int err)
+{
+	struct store_job *job = thread->job;
+	struct lane *lane = thread->lane;
+
+	thread->job = NULL;
+	lane->responded_us = now_us();
+	for (struct thread *other = lane->all; lane->hung > 0 && other; other = other->next)
+		if (has_hung_on(other, job->key))
+			other->job->key_has_recovered = true;
+	if (job->op) {
+		finish(job, err);
+	} else {
+		lane->hung--;
+		free_job(job);
+	}
 }
 
 static void *thread_main(void *arg)
@@ -301,11 +380,12 @@ static void *thread_main(void *arg)
 		struct store_job *job = thread->job;
 
 		pthread_mutex_unlock(&pool->mutex);
-		int err = pool->backend->run(pool->backend, job, job->op);
+		if (job->copy.action == STORE_LIST)
+			job->copy.list.entries = mem_alloc(job->copy.list.cap * sizeof(struct store_entry));
+		int err = pool->backend->run(pool->backend, job, &job->copy);
 
 		pthread_mutex_lock(&pool->mutex);
-		finish(job, err);
-		thread->job = NULL;
+		end_job(thread, err);
 		if (lane->waiting.first) {
 			assign(thread, lane->waiting.first);
 			unlink_job(&lane->waiting, thread->job);
@@ -337,7 +417,8 @@ static void start_thread(struct lane *lane)
 	pthread_sigmask(SIG_SETMASK, &blocked, &before);
 	if (pthread_create(&id, &attributes, thread_main, thread) == 0) {
 		lane->threads++;
-		lane->idle = thread;
+		thread->next = lane->all;
+		lane->all = lane->idle = thread;
 	} else {
 		limit_os_report(LIMIT_OS_THREADS);
 		mem_free(thread);
@@ -346,38 +427,169 @@ static void start_thread(struct lane *lane)
 	pthread_attr_destroy(&attributes);
 }
 
+/* ---- threads that hang; all with the mutex held ---- */
+
+/*
+ * Whether another thread may be risked on what has hung and not responded since: on this key, or with NULL on the whole
+ * store. It is tried by one request at a time, after pauses that grow with the outage.
+ */
+static bool may_probe(const struct lane *lane, const char *key)
+{
+	uint64_t now = now_us(), first_us = now, last_us = 0;
+	bool is_probed = false;
+
+	for (const struct thread *thread = lane->all; thread; thread = thread->next) {
+		const struct store_job *job = thread->job;
+
+		if (job && job->op) {
+			is_probed |= !key || strcmp(job->key, key) == 0;
+		} else if (job && (key ? has_hung_on(thread, key) : job->hung_us > lane->responded_us)) {
+			first_us = job->hung_us < first_us ? job->hung_us : first_us;
+			last_us = job->hung_us > last_us ? job->hung_us : last_us;
+		}
+	}
+	return last_us == 0 || (!is_probed && now - last_us >= (last_us - first_us) / PROBE_PAUSE_SHARE);
+}
+
+static bool may_start_thread(const struct lane *lane)
+{
+	return lane->threads < lane->threads_max ||
+	       (lane->threads - lane->hung < lane->threads_max &&
+		lane->threads < lane->threads_max + REPLACEMENTS_MAX && may_probe(lane, NULL));
+}
+
+static void fail_as_hung(struct store_job *job)
+{
+	finish(job, store_fail(&job->copy, E_TIMEOUT, HINT_HUNG, "the store's directory made no progress for %u ms: %s",
+			       job->lane->pool->backend->timeout_ms, job->key));
+}
+
+/* The thread keeps the job, and another one takes the failure to the caller. */
+static void abandon(struct store_job *job)
+{
+	struct store_job *result = mem_alloc(sizeof *result);
+
+	result->lane = job->lane;
+	result->op = job->op;
+	result->op->impl = result;
+	result->cancelled = atomic_exchange(&job->cancelled, true);
+	memcpy(result->key, job->key, sizeof result->key);
+	job->op = NULL;
+	job->hung_us = now_us();
+	job->lane->hung++;
+	fail_as_hung(result);
+}
+
+static bool has_timed_out(const struct store_job *job)
+{
+	if (!job || !job->op || job->reads_body || job->piece_is_with_loop)
+		return false;
+	uint64_t progress_us = job->progress_us, sync_ms = job->body_at / SYNC_BYTES_PER_MS;
+
+	return now_us() - progress_us > (job->lane->pool->backend->timeout_ms + sync_ms) * 1000;
+}
+
+static void abandon_hung_jobs(struct lane *lane)
+{
+	for (struct thread *thread = lane->all; thread; thread = thread->next)
+		if (has_timed_out(thread->job))
+			abandon(thread->job);
+	while (lane->waiting.first && lane->hung == lane->threads) {
+		struct store_job *job = lane->waiting.first;
+
+		unlink_job(&lane->waiting, job);
+		fail_as_hung(job);
+	}
+}
+
 /* ---- the port ---- */
 
-static void submit(struct store *store, struct store_op *op)
+static void watch(struct pool *pool)
 {
-	struct pool *pool = (struct pool *)store;
-	bool is_get = op->action == STORE_GET || op->action == STORE_GET_WHOLE;
-	enum lane_kind kind = is_get ? LANE_GET : op->action == STORE_PUT ? LANE_PUT : LANE_OTHER;
-	struct lane *lane = &pool->lanes[kind];
+	if (pool->backend->timeout_ms == 0)
+		return;
+	pthread_mutex_lock(&pool->mutex);
+	for (int i = 0; i < LANES; i++)
+		abandon_hung_jobs(&pool->lanes[i]);
+	pthread_mutex_unlock(&pool->mutex);
+}
+
+static void keep_watching(struct pool *pool)
+{
+	if (pool->is_watching || pool->in_flight == 0 || !pool->loop || pool->backend->timeout_ms == 0)
+		return;
+	pool->is_watching = true;
+	pool->loop->calls->timer_set(pool->loop, &pool->watch, WATCH_US);
+}
+
+static void on_watch(struct loop_timer *timer)
+{
+	struct pool *pool = timer->user;
+
+	pool->is_watching = false;
+	watch(pool);
+	keep_watching(pool);
+}
+
+static struct store_job *new_job(struct lane *lane, struct store_op *op)
+{
 	struct store_job *job = mem_alloc(sizeof *job);
 
-	must(!op->impl && (op->action == STORE_LIST ? store_is_prefix(op->key) : store_is_key(op->key)));
-	must(op->action != STORE_LIST || (op->list.cap >= 1 && op->list.cap <= STORE_LIST_MAX));
-	must(!is_get || (op->get.len > 0 && (!op->get.on_data || op->action == STORE_GET)));
-	job->lane = lane;
-	job->op = op;
 	op->impl = job;
 	op->hint = NULL;
 	op->message[0] = 0;
 	op->get.ret_len = 0;
-	pthread_mutex_lock(&pool->mutex);
-	if (!lane->idle && lane->threads < threads_max[kind])
+	job->lane = lane;
+	job->op = op;
+	job->copy = *op;
+	snprintf(job->key, sizeof job->key, "%s", op->key);
+	job->copy.key = job->key;
+	job->copy.list = (struct store_list){ .cap = op->list.cap };
+	if (op->action == STORE_LIST && op->list.after) {
+		snprintf(job->after, sizeof job->after, "%s", op->list.after);
+		job->copy.list.after = job->after;
+	}
+	return job;
+}
+
+/* With the mutex held. */
+static void dispatch(struct lane *lane, struct store_job *job)
+{
+	if (lane->hung > 0 && !may_probe(lane, job->key)) {
+		fail_as_hung(job);
+		return;
+	}
+	if (!lane->idle && may_start_thread(lane))
 		start_thread(lane);
 	if (lane->idle) {
 		assign(lane->idle, job);
 		lane->idle = lane->idle->next_idle;
 		pthread_cond_signal(&job->thread->wake);
-	} else if (lane->threads > 0) {
+	} else if (lane->threads > lane->hung) {
 		push(&lane->waiting, job);
+	} else if (lane->hung > 0) {
+		fail_as_hung(job);
 	} else {
-		finish(job, store_fail(op, E_IO, "Raise the limit of processes.", "no thread can be started"));
+		finish(job, store_fail(&job->copy, E_IO, "Raise the limit of processes.", "no thread can be started"));
 	}
+}
+
+static void submit(struct store *store, struct store_op *op)
+{
+	struct pool *pool = (struct pool *)store;
+	bool is_get = op->action == STORE_GET || op->action == STORE_GET_WHOLE;
+	struct lane *lane = &pool->lanes[is_get ? LANE_GET : op->action == STORE_PUT ? LANE_PUT : LANE_OTHER];
+
+	must(!op->impl && (op->action == STORE_LIST ? store_is_prefix(op->key) : store_is_key(op->key)));
+	must(op->action != STORE_LIST || (op->list.cap >= 1 && op->list.cap <= STORE_LIST_MAX));
+	must(!is_get || (op->get.len > 0 && (!op->get.on_data || op->action == STORE_GET)));
+	struct store_job *job = new_job(lane, op);
+
+	pthread_mutex_lock(&pool->mutex);
+	dispatch(lane, job);
 	pthread_mutex_unlock(&pool->mutex);
+	pool->in_flight++;
+	keep_watching(pool);
 }
 
 static void cancel(struct store *store, struct store_op *op)
@@ -404,6 +616,7 @@ static void deliver_piece(struct pool *pool, struct store_job *job)
 		job->op->get.on_data(job->op, job->thread->piece, job->piece_len);
 	pthread_mutex_lock(&pool->mutex);
 	job->piece_is_with_loop = false;
+	store_job_note_progress(job);
 	pthread_cond_signal(&job->thread->wake);
 	pthread_mutex_unlock(&pool->mutex);
 }
@@ -413,9 +626,20 @@ static void deliver_result(struct store_job *job)
 	struct store_op *op = job->op;
 	int err = job->err;
 
+	memcpy(op->message, job->copy.message, sizeof op->message);
+	op->hint = job->copy.hint;
+	op->get.ret_len = job->copy.get.ret_len;
+	if (err == OK && op->action == STORE_LIST) {
+		op->list.ret_n = job->copy.list.ret_n;
+		op->list.ret_more = job->copy.list.ret_more;
+		memcpy(op->list.entries, job->copy.list.entries, op->list.ret_n * sizeof *op->list.entries);
+	} else if (op->action == STORE_LIST) {
+		op->list.ret_n = 0;
+	}
 	if (err != OK && job->cancelled)
 		err = store_fail(op, E_CLOSED, NULL, "the request was cancelled");
-	mem_free(job);
+	job->lane->pool->in_flight--;
+	free_job(job);
 	op->impl = NULL;
 	op->done(op, err);
 }
@@ -445,6 +669,7 @@ void store_pool_wait(struct store *store, int timeout_ms)
 {
 	struct pool *pool = (struct pool *)store;
 
+	watch(pool);
 	if (poll(&(struct pollfd){ .fd = pool->event_fd, .events = POLLIN }, 1, timeout_ms) > 0)
 		on_events(pool, pool->event_fd);
 }
@@ -457,7 +682,9 @@ struct store *store_pool_new(struct loop_os *loop, struct store_backend *backend
 	pool->store.calls = &calls;
 	pool->backend = backend;
 	for (int i = 0; i < LANES; i++)
-		pool->lanes[i].pool = pool;
+		pool->lanes[i] = (struct lane){ .pool = pool, .threads_max = threads_max[i] };
+	pool->loop = loop ? loop_os_port(loop) : NULL;
+	pool->watch = (struct loop_timer){ .fire = on_watch, .user = pool };
 	must(pthread_mutex_init(&pool->mutex, NULL) == 0 && pthread_mutex_init(&pool->backend_mutex, NULL) == 0);
 	pool->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	must(pool->event_fd >= 0);

@@ -4,6 +4,10 @@
  * Gets, puts and the other requests have threads of their own, so slow uploads never delay a reader. Threads start
  * when they are needed, and end when they have been idle for a while. A backend (a directory, or S3) does the work,
  * through the store_job functions below.
+ *
+ * A call into a file system cannot be interrupted. So a backend works on a copy of the request, and reaches the
+ * caller's memory and file only through those functions. When it makes no progress, the request fails and its thread is
+ * left behind, until the call returns. Other threads replace such threads ever more slowly, up to a fixed number.
  */
 #ifndef OS_STORE_POOL_OS_H
 #define OS_STORE_POOL_OS_H
@@ -19,6 +23,7 @@ struct store_backend {
 	/* On a thread of the pool. Returns what done() gets. */
 	int (*run)(struct store_backend *backend, struct store_job *job, struct store_op *op);
 	void (*free_thread_state)(void *state);	/* see store_job_thread_state(); not called for NULL */
+	uint32_t timeout_ms;		/* without progress; 0: run() never hangs */
 };
 
 /* Lives as long as the process. With loop NULL, the caller uses store_pool_wait() in place of a loop. */
@@ -30,6 +35,8 @@ void store_pool_wait(struct store *store, int timeout_ms);
 int store_fail(struct store_op *op, int err, const char *hint, const char *format, ...)
 	__attribute__((format(printf, 4, 5)));
 
+/* Restarts the timeout, as each piece of a body does. */
+void store_job_note_progress(struct store_job *job);
 bool store_job_is_cancelled(const struct store_job *job);
 /* False: the request was cancelled. */
 bool store_job_sleep(struct store_job *job, uint64_t us);

@@ -1,6 +1,12 @@
-"""Uploads to an S3 store that misbehaves."""
-from cluster import wait_for
+"""Brokers whose store misbehaves."""
+import contextlib
+import ctypes
+import os
+
+import pytest
+from cluster import children, wait_for
 from isolated import isolated
+from kafka_schema import Connection
 
 from tiered.fault_proxy import FaultProxy
 from tiered.s3_mock import S3Mock, s3_settings
@@ -8,6 +14,7 @@ from tiered.tiered_cluster import TieredCluster
 from tiered.tiered_topic import LAST_TIERED, TieredTopic
 
 UPLOAD_LAG = "moldau_tier_upload_lag_seconds"
+STORAGE_ERROR, MNT_DETACH = 56, 2
 
 
 @isolated
@@ -37,3 +44,49 @@ def test_a_store_that_is_silent_or_refuses_delays_only_the_uploads():
             wait_for("nothing waits", lambda: broker.metrics()[UPLOAD_LAG] == 0)
         finally:
             cluster.finish()
+
+
+@contextlib.contextmanager
+def dead_mount(directory):
+    """A FUSE file system without a server. Calls that wait for it go on waiting after it is detached."""
+    libc, device = ctypes.CDLL(None, use_errno=True), os.open("/dev/fuse", os.O_RDWR)
+    options = f"fd={device},rootmode=40000,user_id=0,group_id=0"
+    assert libc.mount(b"dead", directory.encode(), b"fuse", 0, options.encode()) == 0, ctypes.get_errno()
+    yield
+    assert libc.umount2(directory.encode(), MNT_DETACH) == 0
+
+
+def count_threads(broker):
+    pid = next(pid for pid, command in children(broker.process.pid).items() if "--role tier" in command)
+    return len(os.listdir(f"/proc/{pid}/task"))
+
+
+@pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK), reason="FUSE is not available")
+@isolated
+def test_a_directory_that_hangs_is_an_outage_like_any_other():
+    cluster = TieredCluster(settings={"rsm.config.storage.root.timeout.ms": 1000})
+    try:
+        broker = cluster.start().brokers[1]
+        topic = TieredTopic(cluster).produce(300).wait_offloaded()
+
+        def fetch_error():
+            with Connection(broker.address) as c:
+                response = c.call("Fetch", 12, max_wait_ms=100, min_bytes=1, topics=[
+                    {"topic": topic.name, "partitions": [{"partition": 0, "partition_max_bytes": 100_000}]}])
+            return response["responses"][0]["partitions"][0]["error_code"]
+        with dead_mount(cluster.store):
+            topic.produce(100)
+            wait_for("a read and an upload fail", lambda: fetch_error() == STORAGE_ERROR and
+                     "could not be uploaded" in broker.log(), 60)
+            assert "made no progress for 1000 ms" in broker.log() and count_threads(broker) < 210
+        topic.wait_offloaded().assert_whole()
+
+        with dead_mount(cluster.store):
+            topic.produce(100)
+            broker.stop()
+            assert "everything is on the disk" in broker.log()
+            broker.start()
+            assert topic.produce(1).read(topic.end - 1)
+        topic.wait_offloaded().assert_whole()
+    finally:
+        cluster.finish()

@@ -1,9 +1,11 @@
 """The store port against a directory and against S3, and the commands that check a store."""
 
 import collections
+import fcntl
 import json
 import os
 import random
+import signal
 import subprocess
 import time
 
@@ -166,6 +168,30 @@ def test_the_directory_keeps_nothing_that_is_not_an_object(open_store, root):
         ".incoming/being-written",
         "not a key",
     ]
+
+
+def test_an_object_that_hangs_fails_in_time_and_takes_few_threads(open_store, root):
+    store = open_store({"rsm.config.storage.root": root, "rsm.config.storage.root.timeout.ms": 1000})
+    (root / "sound").write_bytes(DATA[:10])
+    os.mkfifo(root / "hung")
+    response = store.call("gets", "hung", 1, 64)
+    assert response.err == "E_TIMEOUT" and "rsm.config.storage.root.timeout.ms" in response.hint
+    assert len(os.listdir(f"/proc/{store.process.pid}/task")) <= 40
+    wait_for("another object is read", lambda: store.whole("sound") == DATA[:10])
+    os.rename(root / "sound", root / "hung")        # the threads that wait for the FIFO never return
+    wait_for("the object is read", lambda: store.whole("hung") == DATA[:10])
+    wait_for("and by many at once", lambda: store.call("gets", "hung", 1, 10).err == "OK")
+
+
+def test_a_request_that_has_timed_out_leaves_its_memory_alone(open_store, root):
+    store = open_store({"rsm.config.storage.root": root, "rsm.config.storage.root.timeout.ms": 500})
+    (root / "object").write_bytes(DATA)
+    before = signal.signal(signal.SIGIO, signal.SIG_IGN)
+    with open(root / "object", "rb+") as leased:    # others wait in open() meanwhile
+        fcntl.fcntl(leased, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        assert store.whole("object") == store.get("object", 0, len(DATA)) == "E_TIMEOUT"
+    signal.signal(signal.SIGIO, before)
+    wait_for("the object is read", lambda: store.whole("object") == DATA)
 
 
 # ---- S3 ----
