@@ -239,6 +239,7 @@ static void on_loaded(void *ctx, int err, const char *path)
 			return;
 		}
 		certificates_ensure_server_authority(&d->control);
+		tiered_storage_resume_sweeps(&d->control);
 		d->startup_revision = store_revision(d->control.store);
 		err = reconciler_start(&d->control);
 	}

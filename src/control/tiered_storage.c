@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "control/store/record.h"
+#include "control/store/store.h"
 #include "os/disk/file_os.h"
 #include "os/log_os.h"
 #include "os/shm_os.h"
@@ -21,6 +22,7 @@
 #define CHECK_TIMEOUT_MS 4000
 #define RETRY_US 2000000
 #define FIRST_RECHECK_US 2000000	/* it doubles */
+#define RECHECK_US_MAX 600000000
 #define WATCH_MS 3600000		/* after the last call for a cluster */
 
 _Static_assert(CONF_ERR_BYTES <= CONTROL_WHY_BYTES && TIER_KEY_MAX <= STORE_KEY_BYTES, "they fit");
@@ -39,10 +41,12 @@ struct tiered_storage {
 struct removal {			/* of one cluster's objects */
 	struct store_purge purge;	/* first member */
 	struct removal *next;
-	struct tiered_storage *tiered;
+	struct control *control;
+	char id[TIER_KEY_MAX];		/* of its record: the prefix without the slash */
 	struct loop_timer timer;
 	uint64_t wanted_ms, recheck_us;
 	bool was_empty, has_failed;
+	bool is_last;			/* this purge has begun after WATCH_MS */
 };
 
 /* ---- settings ---- */
@@ -198,51 +202,100 @@ void tiered_storage_add_settings(const struct cluster *cluster, json_t *settings
 
 static void on_timer(struct loop_timer *timer)
 {
-	struct removal *removal = timer->user, **link = &removal->tiered->removals;
-	struct loop *loop = loop_os_port(removal->tiered->loop);
+	struct removal *removal = timer->user;
 
-	if (control_now_ms() - removal->wanted_ms < WATCH_MS) {
-		store_purge_run(&removal->purge);
-		return;
-	}
+	removal->is_last = control_now_ms() - removal->wanted_ms >= WATCH_MS;
+	store_purge_run(&removal->purge);
+}
+
+static void end_removal(struct removal *removal)
+{
+	struct control *control = removal->control;
+	struct removal **link = &control->tiered_storage->removals;
+
 	while (*link != removal)
 		link = &(*link)->next;
 	*link = removal->next;
-	loop->calls->timer_stop(loop, timer);
+	if (removal->was_empty)
+		store_delete(control->store, STORE_SWEEPS, removal->id);
+	control->loop->calls->timer_stop(control->loop, &removal->timer);
 	mem_free(removal);
 }
 
+/* Until the prefix has been empty once, the cluster's record is there, and stands for what is left to do. */
 static void on_purged(struct store_purge *purge, int err)
 {
 	struct removal *removal = (struct removal *)purge;
-	struct loop *loop = loop_os_port(removal->tiered->loop);
+	struct control *control = removal->control;
 
 	if (err != OK && !removal->has_failed)
 		log_os("control", LOG_OS_WARN, "cannot delete the objects of a cluster", purge->message, purge->hint);
 	removal->has_failed = err != OK;
-	removal->was_empty |= err == OK;
-	loop->calls->timer_set(loop, &removal->timer, err == OK ? removal->recheck_us : RETRY_US);
-	removal->recheck_us *= err == OK ? 2 : 1;
+	if (removal->is_last && (err == OK || !removal->was_empty)) {
+		end_removal(removal);
+		return;
+	}
+	if (err == OK && !removal->was_empty) {
+		json_t *record = json_pack("{s:s}", "tieredStorage", control->tiered_storage->identity);
+
+		store_put(control->store, STORE_SWEEPS, removal->id, record);
+		json_decref(record);
+		removal->was_empty = true;
+	}
+	control->loop->calls->timer_set(control->loop, &removal->timer,
+					removal->was_empty ? removal->recheck_us : RETRY_US);
+	if (removal->was_empty && removal->recheck_us < RECHECK_US_MAX)
+		removal->recheck_us *= 2;
 }
 
-static struct removal *find_or_start_removal(struct tiered_storage *tiered, const char *prefix)
+static struct removal *find_or_start_removal(struct control *control, const char *prefix)
 {
+	struct tiered_storage *tiered = control->tiered_storage;
 	struct removal *removal = tiered->removals;
 
 	while (removal && strcmp(removal->purge.prefix, prefix) != 0)
 		removal = removal->next;
-	if (removal)
-		return removal;
-	if (!tiered->objects)
-		tiered->objects = object_store_open(tiered->loop, &tiered->settings);
-	removal = mem_alloc(sizeof *removal);
-	*removal = (struct removal){ .purge = { .store = tiered->objects, .done = on_purged }, .next = tiered->removals,
-				     .tiered = tiered, .timer = { .fire = on_timer, .user = removal },
-				     .recheck_us = FIRST_RECHECK_US };
-	memcpy(removal->purge.prefix, prefix, strlen(prefix) + 1);
-	tiered->removals = removal;
-	store_purge_run(&removal->purge);
+	if (!removal) {
+		if (!tiered->objects)
+			tiered->objects = object_store_open(tiered->loop, &tiered->settings);
+		removal = mem_alloc(sizeof *removal);
+		*removal = (struct removal){
+			.purge = { .store = tiered->objects, .done = on_purged }, .next = tiered->removals,
+			.control = control, .timer = { .fire = on_timer, .user = removal },
+			.recheck_us = FIRST_RECHECK_US,
+		};
+		memcpy(removal->purge.prefix, prefix, strlen(prefix) + 1);
+		memcpy(removal->id, prefix, strlen(prefix) - 1);
+		tiered->removals = removal;
+		store_purge_run(&removal->purge);
+	}
+	removal->wanted_ms = control_now_ms();
+	removal->is_last = false;
 	return removal;
+}
+
+void tiered_storage_resume_sweeps(struct control *control)
+{
+	char prefix[TIER_KEY_MAX];
+	const char *id;
+	json_t *record;
+	void *next;
+
+	json_object_foreach_safe(store_records(control->store, STORE_SWEEPS), next, id, record) {
+		snprintf(prefix, sizeof prefix, "%.32s/", id);
+		if (control->tiered_storage && tiered_storage_fits(control->tiered_storage, record) &&
+		    store_is_prefix(prefix)) {
+			find_or_start_removal(control, prefix)->was_empty = true;
+			continue;
+		}
+		json_t *place = json_sprintf("%s in %s", prefix, record_text(record, "tieredStorage"));
+
+		log_os("control", LOG_OS_WARN, "late uploads of a deleted cluster may remain in an earlier store",
+		       json_string_value(place), "Delete what is below that prefix.");
+		json_decref(place);
+		prefix[strlen(prefix) - 1] = 0;
+		store_delete(control->store, STORE_SWEEPS, prefix);
+	}
 }
 
 bool tiered_storage_delete_objects(const struct cluster *cluster, uint64_t *ret_deleted, char *why)
@@ -253,10 +306,9 @@ bool tiered_storage_delete_objects(const struct cluster *cluster, uint64_t *ret_
 
 	must(has_id);
 	tier_key_prefix(&id, NULL, -1, prefix);
-	struct removal *removal = find_or_start_removal(cluster->control->tiered_storage, prefix);
+	struct removal *removal = find_or_start_removal(cluster->control, prefix);
 	const struct store_purge *purge = &removal->purge;
 
-	removal->wanted_ms = control_now_ms();
 	*ret_deleted = purge->deleted;
 	if (removal->has_failed && !removal->was_empty)
 		snprintf(why, CONTROL_WHY_BYTES, "%.280s. %.220s", purge->message, purge->hint ? purge->hint : "");

@@ -35,9 +35,12 @@ void tiered_storage_add_settings(const struct cluster *cluster, json_t *settings
 
 /*
  * Deletes the objects of a cluster whose brokers have stopped; to be repeated until it returns true. Meanwhile `why`
- * says how it goes. An upload that the store had already received may appear later, so this process keeps looking for
- * an hour.
+ * says how it goes. An upload that the store had already received may appear later, so a sweep goes on for an
+ * hour, and until it has then succeeded once. It has a record in STORE_SWEEPS, under the cluster's id in hexadecimal,
+ * whose `tieredStorage` is the cluster's.
  */
 bool tiered_storage_delete_objects(const struct cluster *cluster, uint64_t *ret_deleted, char *why);
+/* Once the state is loaded: gives the sweeps of an earlier process another hour. */
+void tiered_storage_resume_sweeps(struct control *control);
 
 #endif

@@ -123,7 +123,8 @@ static bool collect_records(json_t *nodes, json_t *records, char *why)
 	json_t *value;
 
 	json_object_foreach(nodes, path, value) {
-		if (find_table(path) == STORE_TABLES_N || find_table(path) == STORE_RESPONSES)
+		if (find_table(path) == STORE_TABLES_N || find_table(path) == STORE_RESPONSES ||
+		    find_table(path) == STORE_SWEEPS)
 			continue;
 		if (json_object_set_new(records, path, parse_node(value)) != 0) {
 			snprintf(why, CONTROL_WHY_BYTES, "the record %.200s is damaged", path);

@@ -28,7 +28,7 @@
 
 const char *const store_table_names[STORE_TABLES_N] = {
 	"clusters", "operations", "keys", "responses", "configurations", "authorities", "secrets",
-	"roles", "providers", "audit", "attached", "replicators",
+	"roles", "providers", "audit", "attached", "replicators", "sweeps",
 };
 
 struct store {

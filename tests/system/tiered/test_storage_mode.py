@@ -97,6 +97,10 @@ def test_a_cluster_is_created_in_a_bucket_and_takes_its_objects_along():
             assert list(s3.objects()) == ["p/another-cluster/object"]
             s3.write(f"p/{prefix}/late", b"")
             wait_for("a late upload is removed", lambda: len(s3.objects()) == 1, 120)
+            plane.kill()
+            s3.write(f"p/{prefix}/later", b"")
+            plane.start()
+            wait_for("so is one after a restart", lambda: list(s3.objects()) == ["p/another-cluster/object"], 120)
 
 
 def plane_output(command, status):
