@@ -9,6 +9,7 @@
  *   /tokens/cluster-tags       [1, attributes]
  *   /tokens/reader-<broker id> [1]: the broker has run a release that reads signers
  *   /tokens/owner-<hash of name>  [1, association]: the control plane made this user from a secret
+ *   /tokens/replicator-<id>    [1]: this replicator may log in with its key (reader_key.h)
  *   /tokens/audit/<broker id>-<slot>  [1, lines]: audit events until the control plane has collected them
  *   /tokens/broker-key         [1, 32 random bytes]
  *

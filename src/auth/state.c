@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "auth/encoding.h"
+#include "auth/reader_key.h"
 #include "base/mem.h"
 #include "wire/mp.h"
 
@@ -91,6 +92,11 @@ const struct auth_quota *auth_find_quota(const struct auth_state *s, const struc
 	return find(entity, s->quotas, s->quotas_n, sizeof *s->quotas, auth_compare_quotas);
 }
 
+bool auth_has_reader(const struct auth_state *s, struct str name)
+{
+	return find(&name, s->readers, s->readers_n, sizeof *s->readers, compare_names) != NULL;
+}
+
 uint32_t auth_seek_acl(const struct auth_state *s, const struct acl *key)
 {
 	return lower_bound(key, s->acls, s->acls_n, sizeof *s->acls, auth_compare_acls);
@@ -139,6 +145,8 @@ static void add_node(struct auth_state *s, struct auth_origin origin, struct byt
 		   str_skip_prefix(&path, AUTH_SIGNER_PREFIX) && auth_decode_signer(value, &key)) {
 		key.origin = origin;
 		s->keys = append(s->keys, &s->keys_n, &key, sizeof key);
+	} else if (str_skip_prefix(&path, READER_DIRECTORY) && reader_is_user(path)) {
+		s->readers = append(s->readers, &s->readers_n, &path, sizeof path);
 	}
 }
 
@@ -180,6 +188,7 @@ struct auth_state *auth_state_load(struct bytes snapshot)
 	sort(s->users, s->users_n, sizeof *s->users, compare_names);
 	sort(s->quotas, s->quotas_n, sizeof *s->quotas, auth_compare_quotas);
 	sort(s->keys, s->keys_n, sizeof *s->keys, compare_keys);
+	sort(s->readers, s->readers_n, sizeof *s->readers, compare_names);
 	return s;
 }
 
@@ -191,6 +200,7 @@ void auth_state_free(struct auth_state *s)
 	mem_free(s->users);
 	mem_free(s->quotas);
 	mem_free(s->keys);
+	mem_free(s->readers);
 	mem_free(s->snapshot);
 	mem_free(s);
 }

@@ -66,7 +66,7 @@ static void take_credential(struct sasl_server *s, const struct sasl_context *x,
 
 static bool is_reader(const struct sasl_server *s)
 {
-	return str_is(str_of_bytes(bytes_of_buf(&s->name)), READER_KEY_USER);
+	return reader_is_user(str_of_bytes(bytes_of_buf(&s->name)));
 }
 
 static enum sasl_result step_scram(struct sasl_server *s, const struct sasl_context *x, struct str message,
@@ -92,7 +92,7 @@ static enum sasl_result step_scram(struct sasl_server *s, const struct sasl_cont
 	if (broker && broker_key.len > 0) {
 		char reader_key[READER_KEY_BYTES];
 
-		reader_key_format(x->crypto, broker_key, reader_key);
+		reader_key_format(x->crypto, broker_key, str_of_bytes(bytes_of_buf(&s->name)), reader_key);
 		scram_derive_keys(x->crypto, DIGEST_SHA256, is_reader(s) ? (const uint8_t *)reader_key : broker_key.p,
 				  &s->credential);
 		s->known = true;

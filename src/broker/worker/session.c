@@ -166,6 +166,8 @@ static bool is_revoked(const struct security *security, const struct session *s)
 
 	if (who->kind == IDENTITY_STORED_USER)
 		return str_skip_prefix(&name, "User:") && !has_same_user(security->state, name, s->user_created);
+	if (who->kind == IDENTITY_READER)
+		return str_skip_prefix(&name, "Broker:") && !auth_has_reader(security->state, name);
 	return who->kind == IDENTITY_ACCESS_KEY && !authorizer_allows_connect(&security->authorizer, who);
 }
 
@@ -419,6 +421,8 @@ static const char *check_new_identity(const struct conn *c, const struct sasl_se
 	if (exchange->kind == IDENTITY_STORED_USER &&
 	    !has_same_user(c->w->env->security->state, name, exchange->user_created))
 		return "the user was deleted";
+	if (exchange->kind == IDENTITY_READER && !auth_has_reader(c->w->env->security->state, name))
+		return "the replicator does not exist";
 	return NULL;
 }
 

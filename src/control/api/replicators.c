@@ -6,6 +6,7 @@
 #include "control/api/routes.h"
 #include "control/replicators/replicator.h"
 #include "control/replicators/source.h"
+#include "control/security/credentials.h"
 #include "control/store/record.h"
 #include "control/store/store.h"
 #include "os/crypto/hash_os.h"
@@ -159,7 +160,7 @@ static bool check_secrets(struct call *call, const json_t *source)
 
 	if (!record_get(source, "apacheKafkaCluster"))
 		return true;
-	json_t *properties = replicator_build_properties(call->control, source, why);
+	json_t *properties = replicator_build_properties(call->control, source, NULL, why);
 	bool valid = properties != NULL;
 
 	json_decref(properties);
@@ -249,6 +250,7 @@ void handle_create_replicator(struct call *call)
 	json_t *record = create_record(call, index);
 
 	replicator_save(call->control, record);
+	credentials_note_change(call->control);
 	call_note_resource(call, record_text(record, "arn"));
 	call_respond(call, copy_members(render_state(record), record,
 					(const char *const[]){ "replicatorName", "name", NULL }));

@@ -82,13 +82,16 @@ static void on_created(void *ctx, int err, const void *response)
 	if (!end_call(d, err, r ? r->error_code : 0) || !r)
 		return;
 	struct outcome outcome = make_outcome(r->error_code, r->error_message);
+	/* The brokers of a managed source may not have heard of the replicator yet. */
+	bool awaits_key = outcome.code == KAFKA_SASL_AUTHENTICATION_FAILED &&
+			  replicator_find_managed(d->control, replicator_get_cluster(d->record, "source"));
 
 	if (outcome.code == KAFKA_NONE)
 		note_applied_source(d);
 	if (outcome.code == KAFKA_NONE || outcome.code == KAFKA_DUPLICATE_RESOURCE)
 		set_state(d, "RUNNING", NULL, NULL);
 	else
-		set_state(d, "FAILED", kafka_error_name(outcome.code), outcome.message);
+		set_state(d, awaits_key ? "CREATING" : "FAILED", kafka_error_name(outcome.code), outcome.message);
 }
 
 static void on_altered(void *ctx, int err, const void *response)
@@ -197,7 +200,7 @@ static void send_request(struct replicator_driver *d, const struct node *broker,
 static json_t *build_source(struct replicator_driver *d)
 {
 	json_t *properties = replicator_build_properties(d->control, replicator_get_cluster(d->record, "source"),
-							 d->source_error);
+							 record_text(d->record, "id"), d->source_error);
 	size_t len = json_dumpb(properties, NULL, 0, JSON_SORT_KEYS);
 	char *text = mem_alloc(len + 1);
 	uint8_t hash[HASH_BYTES_MAX];

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "control/security/credentials.h"
 #include "control/store/record.h"
 #include "control/store/store.h"
 #include "os/log_os.h"
@@ -26,6 +27,11 @@ void replicator_save(struct control *control, json_t *replicator)
 bool replicator_is_in_state(const json_t *replicator, const char *state)
 {
 	return strcmp(record_text(replicator, "state"), state) == 0;
+}
+
+bool replicator_has_ended(const json_t *replicator)
+{
+	return replicator_is_in_state(replicator, "DELETING") || replicator_is_in_state(replicator, "FAILED");
 }
 
 static void log_state(const json_t *replicator)
@@ -55,6 +61,8 @@ void replicator_set_state(struct control *control, json_t *replicator, const cha
 		json_object_set_new(replicator, "stateInfo", info);
 	replicator_save(control, replicator);
 	log_state(replicator);
+	if (replicator_has_ended(replicator))
+		credentials_note_change(control);
 }
 
 json_t *replicator_get_cluster(const json_t *replicator, const char *role)

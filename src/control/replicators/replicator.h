@@ -21,6 +21,8 @@
 json_t *replicator_find(const struct control *control, const char *key, const char *value);
 void replicator_save(struct control *control, json_t *replicator);
 bool replicator_is_in_state(const json_t *replicator, const char *state);
+/* Whether it will never copy again. Its key for a managed source is revoked then. */
+bool replicator_has_ended(const json_t *replicator);
 /* Saves the record if that is a change. code and message become stateInfo; they are NULL for none. */
 void replicator_set_state(struct control *control, json_t *replicator, const char *state, const char *code,
 			  const char *message);

@@ -39,12 +39,13 @@ static void set_text(json_t *properties, const char *name, const char *value)
 }
 
 /* A cluster of this control plane is read over its replication listener, which is open whatever its clients use. */
-static json_t *build_for_managed(const struct cluster *cluster, char *why)
+static json_t *build_for_managed(const struct cluster *cluster, const char *id, char *why)
 {
 	bool encrypts = listeners_encrypt_replication(record_get(cluster->record, "spec"));
-	char key[READER_KEY_BYTES];
+	char user[sizeof READER_USER_PREFIX + RECORD_UUID_BYTES], key[READER_KEY_BYTES];
 
-	if (!credentials_format_reader_key(cluster, key)) {
+	snprintf(user, sizeof user, READER_USER_PREFIX "%s", id);
+	if (!credentials_format_reader_key(cluster, user, key)) {
 		snprintf(why, CONTROL_WHY_BYTES, "The quorum of the source cluster %s has not responded yet.",
 			 cluster->name);
 		return NULL;
@@ -53,7 +54,7 @@ static json_t *build_for_managed(const struct cluster *cluster, char *why)
 				       cluster_connect_string(cluster, NODE_BROKER, PORT_REPLICATION),
 				       "security.protocol", encrypts ? "SASL_SSL" : "SASL_PLAINTEXT",
 				       "sasl.mechanism", sasl_mechanism_name(SASL_BROKER),
-				       "sasl.username", READER_KEY_USER, "sasl.password", key);
+				       "sasl.username", user, "sasl.password", key);
 
 	if (encrypts) {
 		char *trusted = certificates_issue(cluster->nodes, CERTIFICATE_CLUSTER_CA);
@@ -120,12 +121,13 @@ static json_t *build_for_outside(const struct control *control, const json_t *ka
 	return NULL;
 }
 
-json_t *replicator_build_properties(const struct control *control, const json_t *kafka_cluster, char *why)
+json_t *replicator_build_properties(const struct control *control, const json_t *kafka_cluster, const char *id,
+				    char *why)
 {
 	const struct cluster *managed = replicator_find_managed(control, kafka_cluster);
 
 	if (managed)
-		return build_for_managed(managed, why);
+		return build_for_managed(managed, id, why);
 	if (record_get(kafka_cluster, "apacheKafkaCluster"))
 		return build_for_outside(control, kafka_cluster, why);
 	snprintf(why, CONTROL_WHY_BYTES, "The source cluster was deleted. Delete the replicator to make the topics "

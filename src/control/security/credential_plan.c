@@ -5,9 +5,12 @@
 #include <string.h>
 
 #include "auth/encoding.h"
+#include "auth/reader_key.h"
 #include "base/mem.h"
 #include "control/listeners.h"
+#include "control/replicators/replicator.h"
 #include "control/store/record.h"
+#include "control/store/store.h"
 #include "control/security/secrets.h"
 #include "control/security/signers.h"
 
@@ -69,6 +72,22 @@ static void add_users(const struct cluster *cluster, json_t *wanted)
 	json_decref(users);
 }
 
+static void add_readers(const struct cluster *cluster, json_t *wanted)
+{
+	char path[AUTH_PATH_MAX];
+	const char *id;
+	json_t *record;
+
+	json_object_foreach(store_records(cluster->control->store, STORE_REPLICATORS), id, record) {
+		if (replicator_has_ended(record) ||
+		    replicator_find_managed(cluster->control, replicator_get_cluster(record, "source")) != cluster)
+			continue;
+		snprintf(path, sizeof path, READER_DIRECTORY READER_USER_PREFIX "%.40s", id);
+		json_object_set_new(wanted, path,
+				    json_stringn_nocheck((const char *)directory_value, sizeof directory_value));
+	}
+}
+
 /* Null if the user is not the control plane's. Before there were owner nodes, only the salt told. */
 static struct str find_association(const json_t *nodes, const char *user_path)
 {
@@ -86,6 +105,7 @@ static bool must_be_deleted(const json_t *existing, const json_t *wanted, const 
 	if (!has_prefix(path, USER_PREFIX))
 		return !json_object_get(wanted, path) &&
 		       (has_prefix(path, AUTH_KEY_PREFIX) || has_prefix(path, AUTH_SIGNER_PREFIX) ||
+			has_prefix(path, READER_DIRECTORY READER_USER_PREFIX) ||
 			has_prefix(path, OWNER_PREFIX) || strcmp(path, AUTH_CLUSTER_TAGS_PATH) == 0);
 	struct str association = find_association(existing, path);
 
@@ -112,6 +132,7 @@ struct credential_plan credential_plan_make(const struct cluster *cluster, json_
 	json_object_set(plan.wanted, users, json_object_get(plan.wanted, auth_directory_path(AUTH_TOKENS).p));
 	json_object_set(plan.wanted, AUTH_AUDIT_PATH, json_object_get(plan.wanted, users));
 	add_users(cluster, plan.wanted);
+	add_readers(cluster, plan.wanted);
 	if (listeners_is_open(record_get(cluster->record, "spec"), LISTENER_IAM))
 		signers_add_nodes(cluster, needs_secrets(cluster, existing), plan.wanted);
 	plan.ops = mem_alloc((json_object_size(existing) + json_object_size(plan.wanted) + 1) * sizeof *plan.ops);

@@ -227,12 +227,13 @@ void credentials_format_metrics_token(const struct cluster *cluster, char ret[ME
 		metrics_token_format(crypto_os(), (struct bytes){ c->broker_key, sizeof c->broker_key }, ret);
 }
 
-bool credentials_format_reader_key(const struct cluster *cluster, char ret[READER_KEY_BYTES])
+bool credentials_format_reader_key(const struct cluster *cluster, const char *user, char ret[READER_KEY_BYTES])
 {
 	const struct credentials *c = cluster->credentials;
 
 	if (c && c->has_broker_key)
-		reader_key_format(crypto_os(), (struct bytes){ c->broker_key, sizeof c->broker_key }, ret);
+		reader_key_format(crypto_os(), (struct bytes){ c->broker_key, sizeof c->broker_key }, str_of(user),
+				  ret);
 	return c && c->has_broker_key;
 }
 

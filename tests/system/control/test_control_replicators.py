@@ -1,12 +1,13 @@
 """MSK's Replicator operations. Debian's boto3 does not know them, so the requests are signed by hand."""
 
 import json
+import re
 import urllib.parse
 from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
-from cluster import wait_for
+from cluster import BUILD, wait_for
 from control.test_control_security import SCRAM, add_topic, add_user, create, scram_settings
 from control_plane import ControlPlane
 from isolated import isolated
@@ -107,6 +108,14 @@ def check_permissions(plane, body, missing, present):
     assert status == 403 and missing in json.dumps(response), response
 
 
+def count_replicator_keys(cluster):
+    arguments = Path(f"/proc/{cluster.pid('broker-1')}/cmdline").read_text()
+    quorum, tls = re.search("quorum.bootstrap=([^\0]+)", arguments)[1], f"{cluster.dir}/tls/quorum-1"
+    nodes = cluster.plane.run(f"{BUILD}/moldau", "quorum", "ls", "/tokens", "--quorum", quorum, "--tls-ca",
+                              f"{tls}.ca.pem", "--tls-certificate", f"{tls}.pem", "--tls-key", f"{tls}.pem").stdout
+    return nodes.count("replicator-") if "broker-key" in nodes else None
+
+
 def replicate_a_managed_cluster(plane, source, target):
     """Its clients need SCRAM, and its brokers TLS; the replicator is given neither."""
     writer, reader = scram_settings(source, "alice", PASSWORD), {"bootstrap.servers": target.bootstrap()}
@@ -152,7 +161,9 @@ def replicate_a_managed_cluster(plane, source, target):
     replicator.wait("RUNNING")
     wait_for("a topic that has left the selection is writable", lambda: produce(reader, "orders", "d") == [None], 90)
     wait_for_records(target, "orders", ["0:a", "1:b", "2:c", "3:d"])
+    wait_for("the source knows one key", lambda: count_replicator_keys(source) == 1, 60)
     replicator.delete()
+    wait_for("the key is revoked", lambda: count_replicator_keys(source) == 0, 60)
 
 
 def replicate_an_outside_cluster(plane, source, target, secret):

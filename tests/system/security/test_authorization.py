@@ -150,9 +150,9 @@ def log_in_with_key(connection, user, key):
     return connection.call("SaslAuthenticate", 2, auth_bytes=f"{final},p={proof}".encode())["error_code"] == 0
 
 
-def test_the_key_of_a_replicator_only_reads():
+def test_the_key_of_a_replicator_only_reads_and_only_until_it_is_revoked():
     broker_key = bytes(range(32))
-    reader_key = hmac.new(broker_key, b"reader", "sha256").hexdigest()[:32].encode()
+    reader_key = hmac.new(broker_key, b"replicator-a", "sha256").hexdigest()[:32].encode()
     for own in secured.serve(settings={"allow.everyone.if.no.acl.found": "true", "workers": 1}):
         own.create_topic("t")
         own.change_tree(2, "/tokens/broker-key", secured.pack([1, broker_key]))
@@ -160,16 +160,22 @@ def test_the_key_of_a_replicator_only_reads():
         def accepts(user, own=own):
             with own.connect("REPLICATION") as c:
                 return log_in_with_key(c, user, reader_key)
-        wait_for("the new key", lambda: accepts("reader"))
-        assert not accepts("1")
+        assert not accepts("replicator-a")
+        for user in "replicator-b", "replicator-a":
+            own.change_tree(1, f"/tokens/{user}", secured.pack([1]))
+        wait_for("the new key", lambda: accepts("replicator-a"))
+        assert not accepts("1") and not accepts("replicator-b")
         with own.connect("REPLICATION") as c:
-            assert log_in_with_key(c, "reader", reader_key)
+            assert log_in_with_key(c, "replicator-a", reader_key)
             assert not fetch_codes(c, "t") and fetch_codes(c, "t", replica_id=1) == {TOPIC}
             assert error_codes(c.call("DeleteTopics", 5, topic_names=["t"])) == {TOPIC}
             topics = [{"name": "t", "partition_data": [{}]}]
             assert error_codes(c.call("Produce", 9, acks=1, topic_data=topics)) == {TOPIC}
             assert error_codes(c.call("InitProducerId", 4, transactional_id=None)) == {CLUSTER}
             assert error_codes(c.call("DeleteGroups", 2, groups_names=["g"])) == {GROUP}
+            own.change_tree(3, "/tokens/replicator-a", b"")
+            wait_for("the key is refused", lambda: not accepts("replicator-a"))
+            assert c.call("Metadata", 12, topics=None) is None
 
 
 @pytest.mark.parametrize("listener", ["REPLICATION", "TLS", "PLAINTEXT"])
