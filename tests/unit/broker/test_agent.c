@@ -24,6 +24,7 @@ struct qclient {
 	void *read_ctx;
 	int64_t zxid;
 	struct clock *clock;
+	uint64_t silent_since_us;	/* 0: the quorum is heard all the time */
 };
 
 static struct qclient q;
@@ -40,10 +41,14 @@ int q_open(struct net *net, struct loop *loop, struct clock *clock, const struct
 void q_close(struct qclient *c) { (void)c; }
 void q_detach(struct qclient *c) { (void)c; }
 enum q_state q_state(struct qclient *c) { return c->state; }
-uint64_t q_last_heard_us(const struct qclient *c) { return c->clock->mono_us(c->clock); }
 int q_why(struct qclient *c) { (void)c; return OK; }
 int64_t q_session(struct qclient *c, uint8_t pw[16]) { (void)c; memset(pw, 0, 16); return ME; }
 const char *q_cluster_id(struct qclient *c) { (void)c; return "AAAAAAAAAAAAAAAAAAAAAQ"; }
+
+uint64_t q_last_heard_us(const struct qclient *c)
+{
+	return c->silent_since_us ? c->silent_since_us : c->clock->mono_us(c->clock);
+}
 
 void q_subscribe(struct qclient *c, const struct str *prefixes, uint32_t n, int64_t from)
 {
@@ -284,6 +289,16 @@ Test(agent, settings_of_topics_follow_a_reload)
 	agent_reload(&a);
 	pass(10);
 	cr_assert_eq(image.topic.conf.max_message_bytes, 777777);
+}
+
+Test(agent, the_lease_counts_from_the_last_frame_of_the_quorum)
+{
+	up_and_registered();
+	pass(1000);
+	q.silent_since_us = e.now_us;
+	pass(2000);
+	cr_assert_eq(atomic_load(bell_word(a.bells, BELL_LEASE_MS)),
+		     q.silent_since_us / 1000 + (uint64_t)conf_int(a.conf, "broker.session.timeout.ms"));
 }
 
 /* While the quorum is away no session ends, so ours of before is no rival that outlived its time. */
