@@ -23,6 +23,7 @@
 #define DISK_RETRY_US 10000000		/* after a write to the disk has failed */
 #define FINISHED_SHARE 8		/* of the capacity; more would only displace the logs from the page cache */
 #define SEARCH_LEASE_US 250000
+#define TURN_US 10000000		/* after which a run makes room for readers that wait, leased or not */
 #define AHEAD_LEASE_US 10000000
 /* A finished run is removed before the kernel would write it to the disk, where it would compete with the logs. */
 #define KEEP_FINISHED_US 15000000
@@ -42,7 +43,7 @@ struct cached_run {
 	bool finished;			/* its last reader has gone on to the next run */
 	uint32_t window;		/* of that reader */
 	uint64_t lease_us;		/* counts from used_us */
-	uint64_t used_us;
+	uint64_t used_us, ready_us;
 	struct tier_cache_wait *waiting;
 	struct tier_download *download;
 	struct cached_run *next;	/* in the order in which they were added */
@@ -267,6 +268,20 @@ static bool make_room(struct tier_cache *c, uint64_t bytes)
 	return has_room(c, bytes);
 }
 
+/* Otherwise readers that are slow, or repeat one offset, would keep the others out for as long as they fetch. */
+static bool end_longest_turn(struct tier_cache *c)
+{
+	struct cached_run *oldest = NULL;
+
+	for (struct cached_run *r = c->runs; r; r = r->next)
+		if (r->state == RUN_READY && (!oldest || r->ready_us < oldest->ready_us))
+			oldest = r;
+	if (!oldest || now_us(c) - oldest->ready_us < TURN_US)
+		return false;
+	remove_run(oldest);
+	return true;
+}
+
 static void remove_unused(struct tier_cache *c)
 {
 	uint64_t now = now_us(c);
@@ -342,7 +357,7 @@ static void on_downloaded(struct tier_download *d)
 		mem_free(d);
 		r->download = NULL;
 		r->state = RUN_READY;
-		r->used_us = now_us(c);
+		r->used_us = r->ready_us = now_us(c);
 		c->memory_bytes += tier_file_memory_bytes(&r->file);
 		count(c, COUNT_TIER_FETCH_BYTES, r->run.bytes);
 		end_waits(r, &r->file);
@@ -414,6 +429,8 @@ static void schedule(struct tier_cache *c)
 			break;
 		}
 		if (!make_room(c, r->run.bytes)) {
+			if (r->requested && end_longest_turn(c))
+				continue;
 			if (r->requested)
 				report_wait(c);
 			delay_us = TICK_US;

@@ -7,8 +7,9 @@
  *   CACHE-1 A file gets its name only after its checksum was right, and the name says which bytes of which object
  *           it has. So whoever opens a name, at any time, reads those bytes or finds no file.
  *   CACHE-2 Files and downloads together stay within the capacity, apart from a single run that is larger.
- *   CACHE-3 A run is not evicted during its lease. Further runs wait in order, so that more readers than the cache has
- *           room for take turns instead of evicting each other's data. Read-ahead gets at most half of the capacity.
+ *   CACHE-3 A run is not evicted during its lease, unless it has had its turn and other readers wait. They wait in
+ *           order, so that more readers than the cache has room for take turns instead of evicting each other's data.
+ *           Read-ahead gets at most half of the capacity.
  */
 #ifndef BROKER_TIER_CACHE_H
 #define BROKER_TIER_CACHE_H

@@ -131,6 +131,13 @@ def test_a_consumer_reads_from_the_store_and_on_into_the_local_log(history):
         assert take(consumer, 2) == [value(123), value(124)]
 
 
+def test_a_fetch_of_tiered_records_does_not_wait_for_min_bytes(history):
+    with Connection(history.leader.address, timeout=60) as c:
+        response = c.call("Fetch", 12, max_wait_ms=600_000, min_bytes=1 << 30, topics=[
+            {"topic": history.name, "partitions": [{"partition": 0, "partition_max_bytes": 2 << 20}]}])
+    assert records_of(response["responses"][0]["partitions"][0])[0] == (0, value(0))
+
+
 @pytest.mark.parametrize("version", [0, 2, 3])
 def test_old_clients_get_converted_records(history, version):
     found = wait_for("records", lambda: records_of(history.fetch(77, version)))

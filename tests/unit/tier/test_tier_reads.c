@@ -505,6 +505,21 @@ Test(tier_reads, readers_that_have_left_do_not_hold_up_the_others)
 	down();
 }
 
+Test(tier_reads, a_reader_that_stays_in_its_run_does_not_keep_the_cache_to_itself)
+{
+	up(13, (struct shape){ 2, 400, 500, 400, 10000, "10000" });
+	while (read_once(0, 0, w.views[0].end, 1) == 0)
+		run_for(SECOND_US, true);
+	for (int tries = 0; read_once(1, 0, w.views[1].end, 1) == 0; tries++) {
+		cr_assert_lt(tries, 30);
+		read_once(0, 0, w.views[0].end, 1);
+		run_for(SECOND_US / 2, false);
+	}
+	read_all(1000, 60 * SECOND_US);
+	cr_assert_eq(w.errors, 0);
+	down();
+}
+
 Test(tier_reads, one_read_touches_no_later_object_but_for_read_ahead)
 {
 	up(4, (struct shape){ 1, 2000, 50, 2, 10000, "10000000" });

@@ -224,6 +224,8 @@ static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_go
 		fail_range(f, want, g, err);
 		return;
 	}
+	/* As in Kafka. A run whose last range was handed out may have left the cache after a wait for min_bytes. */
+	f->at_once |= g->tiered && g->range.len > 0;
 	f->bytes += g->range.len;
 	want->keeps_up = g->range.len > 0 && g->range.next_offset >= want->limit;
 	want->there = g->tiered && g->range.len == 0 ? 0 : counts(want, &g->range);
