@@ -50,9 +50,10 @@ struct store_op;
 struct store_get {
 	uint64_t off;			/* STORE_GET only */
 	void *buf;			/* undefined after a failure */
-	/* STORE_GET, in place of buf: gets the range in pieces, in order and each byte once, from the loop. The request
-	 * may still fail after any piece. It may call cancel(), and then gets no further piece. */
-	void (*on_data)(struct store_op *op, const void *p, size_t len);
+	/* STORE_GET, in place of buf: gets the range in pieces, in order and each byte once, before done(). The request
+	 * may still fail after any piece. It runs OFF THE LOOP, so it touches only what belongs to this request. False
+	 * cancels the request. */
+	bool (*on_data)(struct store_op *op, const void *p, size_t len);
 	size_t len;			/* more than 0 */
 	size_t ret_len;
 };

@@ -304,7 +304,8 @@ static int deliver_pieces(struct request *r)
 			return fail(op, E_CLOSED, "the request was cancelled");
 		if (at > 0 && sim_chance(s->sim, s->faults.error_ppm / 8))
 			return fail(op, E_IO, "the connection was reset");
-		op->get.on_data(op, r->body + at, n);
+		if (!op->get.on_data(op, r->body + at, n))
+			return fail(op, E_CLOSED, "the request was cancelled");
 	}
 	return OK;
 }

@@ -48,7 +48,8 @@ static int split_batches(struct tier_download *d, const uint8_t *p, size_t len)
 	return err == E_SHORT ? OK : err;
 }
 
-static void on_data(struct store_op *op, const void *data, size_t len)
+/* Off the loop, which reads only `received` until on_done(). */
+static bool on_data(struct store_op *op, const void *data, size_t len)
 {
 	struct tier_download *d = op->user;
 	struct disk *disk = d->env->disk;
@@ -63,8 +64,7 @@ static void on_data(struct store_op *op, const void *data, size_t len)
 		p += piece.len;
 		len -= piece.len;
 	}
-	if (d->fault != TIER_FAULT_NONE)
-		d->env->store->calls->cancel(d->env->store, op);
+	return d->fault == TIER_FAULT_NONE;
 }
 
 static int check_run(const struct tier_download *d)

@@ -14,7 +14,7 @@ struct tier_download {
 	struct role_env *env;
 	char key[TIER_KEY_MAX];
 	struct tier_run run;
-	struct tier_file *file;		/* has its name; gets the blocks */
+	struct tier_file *file;		/* has its name; gets the blocks, off the loop: leave them alone until done() */
 	void (*done)(struct tier_download *d);	/* from the loop; may free it */
 	void *user;
 	/* The result. After a fault there is no file. */
@@ -23,7 +23,8 @@ struct tier_download {
 	struct store_op op;
 
 	int handle;
-	uint32_t received, batch_position, crc;
+	_Atomic uint32_t received;
+	uint32_t batch_position, crc;
 	struct tier_splitter splitter;
 };
 

@@ -64,8 +64,8 @@ struct store_job {
 	char key[STORE_KEY_BYTES], after[STORE_KEY_BYTES];
 	struct thread *thread;		/* NULL: not running */
 	_Atomic bool cancelled;
-	bool finished, piece_is_with_loop;
-	bool reads_body;		/* from the caller's file and memory, at this moment */
+	bool finished;
+	bool uses_caller;		/* its file, its memory or its on_data, at this moment */
 	bool key_has_recovered;		/* since it has hung */
 	_Atomic uint64_t progress_us;
 	uint64_t hung_us;
@@ -80,7 +80,7 @@ struct pool {
 	struct store_backend *backend;
 	pthread_mutex_t mutex, backend_mutex;
 	struct lane lanes[LANES];
-	struct queue events;		/* jobs that have finished, or have a piece */
+	struct queue events;		/* jobs that have finished */
 	int event_fd;
 	struct loop *loop;		/* may be NULL */
 	struct loop_timer watch;
@@ -107,23 +107,17 @@ static void unlink_job(struct queue *queue, struct store_job *job)
 }
 
 /* With the mutex held. */
-static void notify_loop(struct store_job *job)
+static void finish(struct store_job *job, int err)
 {
 	struct pool *pool = job->lane->pool;
 	uint64_t one = 1;
 
-	push(&pool->events, job);
-	if (write(pool->event_fd, &one, sizeof one) < 0)
-		must(errno == EAGAIN);
-}
-
-/* With the mutex held. */
-static void finish(struct store_job *job, int err)
-{
 	job->err = err;
 	job->finished = true;
 	job->thread = NULL;
-	notify_loop(job);
+	push(&pool->events, job);
+	if (write(pool->event_fd, &one, sizeof one) < 0)
+		must(errno == EAGAIN);
 }
 
 /* ---- for backends ---- */
@@ -240,20 +234,20 @@ static int read_body(struct store_job *job, void *buf, size_t cap, size_t *ret_l
 	return OK;
 }
 
-static void set_reads_body(struct store_job *job, bool reads_body)
+static void set_uses_caller(struct store_job *job, bool uses_caller)
 {
 	pthread_mutex_lock(&job->lane->pool->mutex);
-	job->reads_body = reads_body;
+	job->uses_caller = uses_caller;
 	store_job_note_progress(job);
 	pthread_mutex_unlock(&job->lane->pool->mutex);
 }
 
 int store_job_read_body(struct store_job *job, void *buf, size_t cap, size_t *ret_len)
 {
-	set_reads_body(job, true);
+	set_uses_caller(job, true);
 	int err = job->cancelled ? E_CLOSED : read_body(job, buf, cap, ret_len);
 
-	set_reads_body(job, false);
+	set_uses_caller(job, false);
 	return err;
 }
 
@@ -269,26 +263,38 @@ void *store_job_room(struct store_job *job, size_t *ret_cap)
 	return job->thread->piece + job->piece_len;
 }
 
+/* On this thread, whose processor has the piece in its cache. */
+static void deliver_piece(struct store_job *job)
+{
+	set_uses_caller(job, true);
+	if (!job->cancelled && !job->copy.get.on_data(job->op, job->thread->piece, job->piece_len))
+		job->cancelled = true;
+	set_uses_caller(job, false);
+}
+
+static void copy_piece(struct store_job *job)
+{
+	const struct store_get *get = &job->copy.get;
+
+	pthread_mutex_lock(&job->lane->pool->mutex);
+	if (job->op)
+		memcpy((uint8_t *)get->buf + get->ret_len - job->piece_len, job->thread->piece, job->piece_len);
+	pthread_mutex_unlock(&job->lane->pool->mutex);
+}
+
 bool store_job_received(struct store_job *job, size_t len)
 {
 	struct store_get *get = &job->copy.get;
-	pthread_mutex_t *mutex = &job->lane->pool->mutex;
 
 	get->ret_len += len;
 	job->piece_len += len;
 	store_job_note_progress(job);
 	if (get->on_data && job->piece_len < STORE_PIECE_BYTES && get->ret_len < get->len)
 		return !job->cancelled;
-	pthread_mutex_lock(mutex);
-	if (job->op && get->on_data) {
-		job->piece_is_with_loop = true;
-		notify_loop(job);
-	} else if (job->op) {
-		memcpy((uint8_t *)get->buf + get->ret_len - len, job->thread->piece, len);
-	}
-	while (job->piece_is_with_loop)
-		pthread_cond_wait(&job->thread->wake, mutex);
-	pthread_mutex_unlock(mutex);
+	if (get->on_data)
+		deliver_piece(job);
+	else
+		copy_piece(job);
 	job->piece_len = 0;
 	return !job->cancelled;
 }
@@ -482,7 +488,7 @@ static void abandon(struct store_job *job)
 
 static bool has_timed_out(const struct store_job *job)
 {
-	if (!job || !job->op || job->reads_body || job->piece_is_with_loop)
+	if (!job || !job->op || job->uses_caller)
 		return false;
 	uint64_t progress_us = job->progress_us, sync_ms = job->body_at / SYNC_BYTES_PER_MS;
 
@@ -610,17 +616,6 @@ static void cancel(struct store *store, struct store_op *op)
 	pthread_mutex_unlock(&pool->mutex);
 }
 
-static void deliver_piece(struct pool *pool, struct store_job *job)
-{
-	if (!job->cancelled)
-		job->op->get.on_data(job->op, job->thread->piece, job->piece_len);
-	pthread_mutex_lock(&pool->mutex);
-	job->piece_is_with_loop = false;
-	store_job_note_progress(job);
-	pthread_cond_signal(&job->thread->wake);
-	pthread_mutex_unlock(&pool->mutex);
-}
-
 static void deliver_result(struct store_job *job)
 {
 	struct store_op *op = job->op;
@@ -658,10 +653,7 @@ static void on_events(void *ctx, int fd)
 	pthread_mutex_unlock(&pool->mutex);
 	for (struct store_job *next; job; job = next) {
 		next = job->next;
-		if (job->finished)
-			deliver_result(job);
-		else
-			deliver_piece(pool, job);
+		deliver_result(job);
 	}
 }
 

@@ -56,7 +56,7 @@ int store_job_read_body(struct store_job *job, void *buf, size_t cap, size_t *re
 
 /* Where the next bytes of a get belong; op->get.ret_len have arrived before them. *ret_cap is 0 when it is full. */
 void *store_job_room(struct store_job *job, size_t *ret_cap);
-/* So many bytes were written there. It may wait for the loop. False: the request was cancelled. */
+/* So many bytes were written there. It may call get.on_data. False: the request was cancelled. */
 bool store_job_received(struct store_job *job, size_t len);
 
 #endif

@@ -53,12 +53,13 @@ static void on_done(struct store_op *op, int err)
 	in_flight--;
 }
 
-static void on_data(struct store_op *op, const void *p, size_t len)
+static bool on_data(struct store_op *op, const void *p, size_t len)
 {
 	struct request *r = (struct request *)op;
 
 	r->crc = crc32c(r->crc, p, len);
 	must(r->fd < 0 || write(r->fd, p, len) == (ssize_t)len);
+	return true;
 }
 
 /* Runs the first n requests. Returns one that has failed, or else the first. */
