@@ -59,13 +59,25 @@ class Pod:
             name = volume["configMap"]["name"]
             for key, text in self.kube.call("GET", f"configmaps/{name}", namespace=self.namespace)["data"].items():
                 (path / key).write_text(text)
-        if "projected" in volume:
-            account = self.manifest["spec"]["serviceAccountName"]
-            token = self.kube.call("POST", f"serviceaccounts/{account}/token", {"spec": {}}, self.namespace)
-            (path / "token").write_text(token["status"]["token"])
-            (path / "namespace").write_text(self.namespace)
-            (path / "ca.crt").write_text(Path("api.crt").read_text())
+        for source in volume.get("projected", {}).get("sources", []):
+            for name, content in self.read_projection(source).items():
+                (path / name).write_bytes(content)
+                (path / name).chmod(volume["projected"]["defaultMode"])
         return path
+
+    def read_projection(self, source):
+        """{file name: content}. A configMap or downwardAPI source is taken for that of the default token volume."""
+        if token := source.get("serviceAccountToken"):
+            account = self.manifest["spec"]["serviceAccountName"]
+            spec = {"audiences": [token["audience"]]} if "audience" in token else {}
+            response = self.kube.call("POST", f"serviceaccounts/{account}/token", {"spec": spec}, self.namespace)
+            return {token["path"]: response["status"]["token"].encode()}
+        if secret := source.get("secret"):
+            data = self.kube.call("GET", f"secrets/{secret['name']}", namespace=self.namespace)["data"]
+            return {item["path"]: base64.b64decode(data[item["key"]]) for item in secret["items"]}
+        if "configMap" in source:
+            return {"ca.crt": Path("api.crt").read_bytes()}
+        return {"namespace": self.namespace.encode()}
 
     def update_secrets(self):
         """As the kubelet does: each version is a directory, to which the link ..data points."""

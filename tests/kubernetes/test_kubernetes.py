@@ -18,10 +18,11 @@ import pytest
 
 from cluster import children
 from control_plane import OFFLINE_AWS, refusal
-from kube import HOST, Kubernetes, make_stub_network, sh, write_kubeconfig
+from kube import HOST, Kubernetes, make_certificate, make_stub_network, sh, write_kubeconfig
 from machines import CAPACITY, EXTERNAL_DNS, ZONE, ZONES, Machines
 from managed import Installation, Load, say
 from pod import BROKEN_IMAGE
+from tiered.s3_mock import BUCKET, KEY_ID, REGION, ROLE_ARN, SECRET, S3Mock
 
 TOP = Path(__file__).parents[2]
 CHART = TOP / "packaging/helm/moldau"
@@ -408,6 +409,57 @@ def test_private_and_public_access_through_load_balancers(site):
     cluster.update(site.msk.update_connectivity, ConnectivityInfo={"PublicAccess": {"Type": "DISABLED"}})
     site.wait("the public Services are gone", lambda: len(cluster.objects("services")) == 7)
     cluster.delete()
+
+
+def use_bucket(site, s3, **credentials):
+    def control_pods():
+        return {pod.name for pod in list(site.machines.pods.values()) if pod.name.startswith("moldau-control")}
+
+    old = control_pods()
+    values = {"bucket": BUCKET, "endpoint": s3.url, "region": REGION, "caSecret": "s3", **credentials}
+    helm("upgrade", "moldau", CHART, *VALUES, "--set-json", f"tieredStorage={json.dumps(values)}")
+    site.wait("the old replicas are gone", lambda: not old & control_pods())
+
+
+def test_tiered_storage_with_a_key_and_then_with_a_web_identity(site):
+    accounts = set()
+
+    def review(token):
+        status = site.kube.call("POST", "tokenreviews", {"spec": {"token": token, "audiences": ["sts.amazonaws.com"]}})
+        accounts.add(status["status"].get("user", {}).get("username"))
+        return status["status"].get("authenticated")
+
+    def moldau(arguments, stdin=None):
+        return subprocess.run([MOLDAU, *arguments.split(), "--bootstrap", cluster.bootstrap(), "--timeout", "120"],
+                              input=stdin, stdout=subprocess.PIPE, text=True, timeout=300, check=True).stdout
+
+    def local_start():
+        return json.loads(moldau("topics describe old --output json"))[0]["partitions"][0]["local_log_start"]
+
+    make_certificate("s3", "s3")
+    sh("cat s3.crt s3.key >s3.pem")
+    site.kube.call("POST", "secrets", {"metadata": {"name": "s3"}, "stringData": {
+        "ca.crt": Path("s3.crt").read_text(),
+        "credentials": f"aws_access_key_id={KEY_ID}\naws_secret_access_key={SECRET}\n"}}, "moldau")
+    records = "".join(f"{number:999}\n" for number in range(4000))
+    with S3Mock("s3.pem", host=HOST) as s3:
+        s3.trusts = review
+        use_bucket(site, s3, credentialsSecret="s3")
+        cluster = site.create("tiered", ["zone-a", "zone-c"], StorageMode="TIERED").wait_until_well()
+        moldau("topics create old --partitions 1 --replication-factor 2 --config remote.storage.enable=true "
+               "--config segment.bytes=1048576 --config local.retention.bytes=1")
+        moldau("produce old", records)
+        site.wait("the first records are only in the bucket", local_start)
+        assert moldau("consume old --from-beginning --count 4000") == records
+
+        use_bucket(site, s3, webIdentity={"roleArn": ROLE_ARN, "stsEndpoint": s3.url})
+        for broker in "1", "2":
+            cluster.finish(site.msk.reboot_broker(ClusterArn=cluster.arn, BrokerIds=[broker])["ClusterOperationArn"])
+        del s3.keys[KEY_ID]
+        assert moldau("consume old --from-beginning --count 4000") == records
+        cluster.delete()
+        assert s3.objects() == {}
+        assert accounts == {f"system:serviceaccount:moldau:moldau-{name}" for name in ("control", "tiered-storage")}
 
 
 def read_certificate(site, host, port):

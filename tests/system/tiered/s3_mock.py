@@ -137,8 +137,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.respond(200, f'<ListBucketResult xmlns="urn:s3">{text}</ListBucketResult>'.encode())
 
     def assume_role(self, form):
-        wanted = "AssumeRoleWithWebIdentity", ROLE_ARN, self.server.identity_token
-        if (form["Action"], form["RoleArn"], form["WebIdentityToken"]) != wanted:
+        is_known = (form["Action"], form["RoleArn"]) == ("AssumeRoleWithWebIdentity", ROLE_ARN)
+        if not is_known or not self.server.trusts(form["WebIdentityToken"]):
             raise Refusal(400, "InvalidIdentityToken")
         self.server.sessions += 1
         key_id, token = f"session-{self.server.sessions}", base64.b64encode(os.urandom(900)).decode()
@@ -155,14 +155,14 @@ class S3Mock(http.server.ThreadingHTTPServer):
 
     request_queue_size = 128
 
-    def __init__(self, certificate=None, parent=None):
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, certificate=None, parent=None, host="127.0.0.1"):
+        super().__init__((host, 0), Handler)
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(certificate)
             self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
         self.port = self.server_address[1]
-        self.url = f"http{'s' if certificate else ''}://127.0.0.1:{self.port}"
+        self.url = f"http{'s' if certificate else ''}://{host}:{self.port}"
         self.dir = tempfile.mkdtemp(prefix="moldau-s3-", dir=parent)
         self.keys = {KEY_ID: (SECRET, None, float("inf"))}  # the secret, the session token, and the end
         self.denied = set()  # of PUT, GET, DELETE and LIST
@@ -173,6 +173,9 @@ class S3Mock(http.server.ThreadingHTTPServer):
         self.shutdown()
         self.server_close()
         shutil.rmtree(self.dir, ignore_errors=True)
+
+    def trusts(self, token):
+        return token == self.identity_token
 
     def path_of(self, key):
         return f"{self.dir}/object-{urllib.parse.quote(key, safe='')}"
