@@ -171,12 +171,16 @@ bool tier_is_bad_object(int err)
 	return err == E_NOENT || err == E_RANGE || err == E_LIMIT || err == E_CRC || err == E_BAD;
 }
 
-static void note_load_result(struct tier_suspect *s, uint64_t random, int err)
+/* The attempts that prove a loss do not wait for the backoff of an outage that has ended. */
+static void note_load_result(struct tier_replica *r, struct tier_suspect *s, uint64_t random, int err)
 {
-	if (tier_is_bad_object(err))
-		*s = (struct tier_suspect){ random, s->random == random ? s->failures + 1 : 1 };
-	else if (err == OK && s->random == random)
+	if (err == OK && s->random == random)
 		s->failures = 0;
+	if (!tier_is_bad_object(err))
+		return;
+	*s = (struct tier_suspect){ random, s->random == random ? s->failures + 1 : 1 };
+	if (s->failures <= TIER_LOST_AFTER && r->backoff_us > (uint64_t)s->failures * BACKOFF_MIN_US)
+		r->backoff_us = (uint64_t)s->failures * BACKOFF_MIN_US;
 }
 
 void tier_job_resume(struct tier_job *job, int err)
@@ -184,7 +188,7 @@ void tier_job_resume(struct tier_job *job, int err)
 	bool fails = err != OK && err != job->tolerated && job->tolerated != TIER_ANY_ERROR;
 
 	if (job->suspect && job->replica)
-		note_load_result(job->suspect, job->suspect_random, err);
+		note_load_result(job->replica, job->suspect, job->suspect_random, err);
 	job->suspect = NULL;
 	job->err = err;
 	job->tolerated = OK;
