@@ -306,6 +306,11 @@ int tier_client_lookup(const struct tier_query *q, int64_t timestamp, const stru
 	return e->state == ENTRY_READY ? OK : E_IO;
 }
 
+bool tier_client_has_asked(const struct tier_query *q)
+{
+	return find_entry(q, TIER_ANY_TIME) != NULL;
+}
+
 void tier_client_continue(const struct tier_query *q)
 {
 	struct tier_client *c = q->client;

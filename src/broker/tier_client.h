@@ -32,6 +32,8 @@ struct role_env *tier_client_env(const struct tier_client *c);
  * E_IO: the last attempt failed, and the next is on its way or follows a later lookup.
  */
 int tier_client_lookup(const struct tier_query *q, int64_t timestamp, const struct tier_response **ret) MUST_CHECK;
+/* Whether a lookup of the offset would find an earlier request, and so cause no download of its own. */
+bool tier_client_has_asked(const struct tier_query *q);
 /* The reader has finished the file that ends at the query's offset: asks for the next. */
 void tier_client_continue(const struct tier_query *q);
 /* The file of a response could not be read, and is asked for again. */

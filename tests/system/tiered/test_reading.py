@@ -183,7 +183,7 @@ def test_searches_by_time_after_delete_records_inside_the_store(cluster):
 
 
 def test_one_fetch_of_many_tiered_partitions_and_a_local_one_keeps_to_max_bytes(cluster):
-    topic = Topic(cluster, partitions=12, replicas=1).fill(110)
+    topic = Topic(cluster, partitions=36, replicas=1).fill(60)
     mine = [p for p, leader in enumerate(topic.leaders) if leader is topic.leader]
     offsets = dict.fromkeys(mine[1:], 0) | {mine[0]: topic.list_offset(EARLIEST_LOCAL, mine[0])["offset"]}
 
@@ -199,9 +199,19 @@ def test_one_fetch_of_many_tiered_partitions_and_a_local_one_keeps_to_max_bytes(
             for offset, found in records_of(p):
                 assert (offset, found) == (offsets[p["partition_index"]], value(offset))
                 offsets[p["partition_index"]] += 1
-        return set(offsets.values()) == {110}
-    assert len(mine) >= 3
+        return set(offsets.values()) == {60}
+
+    def downloaded():
+        files = glob.glob(f"{topic.leader.log_dir}/moldau-tier-cache/{topic_id}-*")
+        return {os.path.basename(path).split("-")[1] for path in files}
+    assert len(mine) >= 10
+    topic_id = topic.objects()[0].split("/")[-3]
     with Connection(topic.leader.address) as c:
+        c.call("Fetch", 12, max_wait_ms=0, max_bytes=200_000, topics=[{
+            "topic": topic.name, "partitions": [{"partition": p, "partition_max_bytes": 150_000} for p in mine]}])
+        wait_for("the downloads", lambda: len(downloaded()) >= 8)
+        time.sleep(0.2)
+        assert len(downloaded()) == 8       # the others would be evicted before their turn
         wait_for("every partition is read", fetch_all, 60)
 
 

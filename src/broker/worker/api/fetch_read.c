@@ -17,6 +17,7 @@
 #define COPY_MAX (32U << 10)
 #define EXTRA_BYTES (64U << 10)		/* beyond max_bytes, for a partition in which a follower keeps up, */
 #define EXTRA_TOTAL_BYTES (512U << 10)	/* and for all of them */
+#define AWAITED_MIN 8			/* tiered partitions that even a small Fetch waits for at the same time */
 #define DEBUGGING_CONSUMER (-2)		/* as a replica id */
 
 static bool is_replica(const struct api_place *p, int32_t id)
@@ -194,6 +195,20 @@ static void fail_range(struct fetch *f, const struct fetch_want *want, struct fe
 	}
 }
 
+/*
+ * A Fetch starts only the downloads that it has room for. Otherwise a slow consumer of many partitions would have all
+ * of them downloaded for each response, and evicted before it comes back.
+ */
+static bool must_put_off_download(const struct fetch *f, const struct fetch_want *want, const struct fetch_got *g,
+				  const struct part_view *v)
+{
+	if (want->offset >= v->local_log_start || f->awaited_n < AWAITED_MIN || f->bytes + f->awaited < f->max_bytes)
+		return false;
+	struct tier_query query = tier_query_of(f, want, &g->topic_id, v);
+
+	return !tier_client_has_asked(&query);
+}
+
 static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_got *g, const struct part_view *v)
 {
 	uint64_t left = bytes_left(f, want);
@@ -202,7 +217,7 @@ static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_go
 	uint32_t room = left < want->max_bytes ? (uint32_t)left : want->max_bytes;
 
 	want->keeps_up |= want->offset >= want->limit;
-	if (want->offset >= want->limit || (!first && room == 0))
+	if (want->offset >= want->limit || (!first && room == 0) || must_put_off_download(f, want, g, v))
 		return;
 	int err = find_range(f, want, g, v, room, first);
 
@@ -223,6 +238,10 @@ static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_go
 	if (err != OK) {
 		fail_range(f, want, g, err);
 		return;
+	}
+	if (g->tiered && g->range.len == 0) {
+		f->awaited += want->max_bytes;
+		f->awaited_n++;
 	}
 	/* As in Kafka. A run whose last range was handed out may have left the cache after a wait for min_bytes. */
 	f->at_once |= g->tiered && g->range.len > 0;
@@ -404,7 +423,7 @@ void fetch_read_partitions(struct fetch *f)
 	uint64_t affordable = q->conn ? q->w->env->net->calls->answer_max(q->conn->nc) / 16 : 0;
 	struct api_place place = { .known = false };
 
-	f->bytes = f->there = f->cold = f->copied = 0;
+	f->bytes = f->there = f->cold = f->awaited = f->copied = f->awaited_n = 0;
 	f->at_once = f->again = false;
 	f->copy_max = affordable < FETCH_COPY_BYTES ? (uint32_t)affordable : FETCH_COPY_BYTES;
 	if (q->version < FETCH_FIRST_BATCH_VERSION)

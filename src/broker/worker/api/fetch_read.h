@@ -21,7 +21,9 @@ struct fetch {
 	uint64_t bytes;			/* found by the last look */
 	uint64_t there;			/* of what was asked for, with what did not fit (trap 49) */
 	uint64_t cold;			/* that the last look has the disk bring, to see more in the next one */
-	bool at_once;			/* it met an error or a divergence */
+	uint64_t awaited;		/* asked for in the tiered partitions whose data is on its way, */
+	uint32_t awaited_n;		/* and their number */
+	bool at_once;			/* it met an error, a divergence or tiered records */
 	bool again;			/* it met a cold header */
 	bool parked, expired, failed;
 	bool timed;			/* its deadline is set */
