@@ -17,6 +17,7 @@ static struct {
 	bool has_store, has_outages, expiring;
 	struct sim_store_faults calm, stormy;
 	struct sim_event outage, loss;
+	uint64_t uploads;		/* at the last look of the final phase */
 	struct client operator;
 	struct loop_timer next;
 } tiers;
@@ -245,6 +246,10 @@ const char *tiers_unfinished(void)
 	static char what[STORE_KEY_BYTES + 40];
 	const char *unsettled = tiers.has_store && !tiers.expiring ? tiers_unsettled() : NULL;
 
+	/* A long backlog of tiny segments takes its time with a slow store. It must only keep shrinking. */
+	if (unsettled && tiers.uploads < world.result->counters[C_tier_uploads])
+		world.phase_since_us = world.sim.now_us;
+	tiers.uploads = world.result->counters[C_tier_uploads];
 	if (!tiers.has_store || unsettled)
 		return unsettled;
 	if (!tiers.expiring && bucket.n > 0) {
