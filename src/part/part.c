@@ -303,6 +303,7 @@ static void fill_key(struct part_table *t, uint32_t slot, struct part_record *r,
 	atomic_store(&r->tier_waits_since, 0);
 	atomic_store(&r->tier_confirmed_end, 0);
 	atomic_store(&r->tier_unreachable, 0);
+	atomic_store(&r->store_fails_until_s, 0);
 	part_store_tier(r, &key->tier);
 	r->forgotten = (struct part_forgotten){ .id_end = 0 };
 	r->cold_crc = cold_crc(t, slot, r);

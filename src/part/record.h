@@ -91,7 +91,8 @@ struct part_follower {
 
 struct part_followers {
 	struct part_follower v[PART_FOLLOWERS_MAX];
-	uint8_t pad[48];
+	_Atomic uint32_t store_fails;	/* bit i: v[i] has said that it cannot read tiered records */
+	uint8_t pad[44];
 };
 _Static_assert(sizeof(struct part_followers) == 768, "layout 9");
 
@@ -266,7 +267,7 @@ struct part_record {
 	/* By the tier process: this broker's store has the records below this offset; 1: it lacks the manifest. */
 	_Atomic int64_t tier_confirmed_end;
 	_Atomic uint32_t tier_unreachable;
-	uint8_t pad2[4];
+	_Atomic uint32_t store_fails_until_s;	/* monotonic; by a worker of a follower whose tiered read failed */
 };
 _Static_assert(sizeof(struct part_record) == 1024, "layout 9");
 _Static_assert(offsetof(struct part_record, lock) == 48, "layout 9");

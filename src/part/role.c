@@ -96,6 +96,11 @@ uint64_t part_committable(struct part_table *t, struct part_record *r, uint64_t 
 
 /* ---- roles ---- */
 
+static _Atomic uint32_t *store_failures_of(struct part_table *t, struct part_record *r)
+{
+	return &((struct part_followers *)part_followers_of(t, r))->store_fails;
+}
+
 static void forget_progress(struct part_follower *f, uint64_t now_ms)
 {
 	atomic_store(&f->end, -1);
@@ -365,7 +370,12 @@ int part_record_progress(struct part_table *t, uint32_t slot, const struct part_
 	if (i < 0)
 		return E_FENCED;
 	struct part_follower *f = part_followers_of(t, r) + i;
+	_Atomic uint32_t *store_fails = store_failures_of(t, r);
 
+	if (p->store_fails)
+		atomic_fetch_or(store_fails, 1U << i);
+	else if (!p->durable && atomic_load(store_fails) >> i & 1)
+		atomic_fetch_and(store_fails, ~(1U << i));
 	/* An idle partition: only times change, which gate nothing. */
 	if (is_known(f, p) && (!p->empty || atomic_load(&r->filling) >> i & 1)) {
 		part_peek(r, &pub, &commit);
@@ -410,6 +420,7 @@ uint32_t part_get_followers(struct part_table *t, uint32_t slot, uint64_t now_ms
 		v->end = atomic_load(&f->end);
 		v->log_start = atomic_load(&f->log_start);
 		v->in_sync = part_role_in_sync(role) >> i & 1;
+		v->store_fails = atomic_load(store_failures_of(t, r)) >> i & 1;
 		read_times(t, r, f, (int64_t)pub.w[W_END], now_ms, v);
 		v->joining = atomic_load(&r->joining) >> i & 1;
 		v->caught_up = v->joining ? secured_offset(r, f) >= atomic_load(&r->join_offset) :

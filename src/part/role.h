@@ -56,6 +56,7 @@ struct part_progress {			/* what one Fetch of a follower reports for one partiti
 	int64_t offset;			/* the follower's log matches the leader's below it */
 	bool durable;			/* and is durable below it; otherwise offset is the follower's log end */
 	bool empty;			/* its log has no batch */
+	bool store_fails;		/* it cannot read tiered records; not with `durable` */
 	int64_t log_start;
 };
 
@@ -77,7 +78,7 @@ struct part_follower_view {
 	int64_t end, log_start;		/* -1: not known */
 	uint32_t silent_ms;		/* since its last Fetch, or since the epoch began */
 	uint32_t lag_ms;		/* since it last had all that the leader had; 0: it has now */
-	bool in_sync;
+	bool in_sync, store_fails;
 	bool joining;			/* it gates the high watermark, although the ISR does not have it yet */
 	bool caught_up;			/* it may begin to join; if joining: it may be added to the ISR */
 };

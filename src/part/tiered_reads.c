@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "part/table.h"
 
+#define STORE_FAILS_S 60
+
 int part_range_open(struct part_table *t, const char *path, bool urgent, struct part_range *ret)
 {
 	int file;
@@ -38,4 +40,19 @@ int32_t part_epoch_at(struct part_table *t, uint32_t slot, int64_t offset)
 
 	mem_free(v);
 	return epoch;
+}
+
+void part_note_store_failure(struct part_table *t, uint32_t slot, uint64_t now_us)
+{
+	struct part_record *r = part_record(t, slot);
+
+	if (r)
+		atomic_store(&r->store_fails_until_s, (uint32_t)(now_us / 1000000) + STORE_FAILS_S);
+}
+
+bool part_store_fails(struct part_table *t, uint32_t slot, uint64_t now_us)
+{
+	struct part_record *r = part_record(t, slot);
+
+	return r && now_us / 1000000 < atomic_load(&r->store_fails_until_s);
 }

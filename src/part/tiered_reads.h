@@ -14,6 +14,9 @@ int part_range_open(struct part_table *t, const char *path, bool urgent, struct 
  * and an error says nothing about the log.
  */
 bool part_is_below_local_start(struct part_table *t, uint32_t slot, int64_t offset);
+/* A follower could not read tiered records. For a minute it asks the leader to keep the consumers of its zone. */
+void part_note_store_failure(struct part_table *t, uint32_t slot, uint64_t now_us);
+bool part_store_fails(struct part_table *t, uint32_t slot, uint64_t now_us);
 /* The leader epoch of an offset below the end, by the epoch history; -1: not known. */
 int32_t part_epoch_at(struct part_table *t, uint32_t slot, int64_t offset);
 

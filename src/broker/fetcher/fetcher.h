@@ -38,8 +38,9 @@ struct replica {			/* a follower replica; one for each slot of the table */
 	bool in_sync;
 	bool throttled;			/* it is not in sync, and follower.replication.throttled.replicas has it */
 	uint64_t image_gen;		/* that listed it last */
-	bool in_session;		/* the leader's session has it, with the next three */
+	bool in_session;		/* the leader's session has it, with the next four */
 	int64_t offset, log_start;
+	bool store_fails;
 	uint64_t generation;
 	int64_t fetch_from;		/* above the log end: the leader's log start, inside the batch that is next */
 	_Atomic uint64_t received;	/* broker/pacing.h */

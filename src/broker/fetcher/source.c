@@ -6,6 +6,7 @@
 #include "broker/fetcher/fetcher.h"
 #include "broker/limit.h"
 #include "broker/pacing.h"
+#include "part/tiered_reads.h"
 #include "wire/kafka_error.h"
 
 #define FETCH_VERSION 16
@@ -256,7 +257,9 @@ static bool request_replica(struct source *s, struct builder *b, struct replica 
 		return false;
 	}
 	r->verified &= r->generation == v.generation;
-	if (known && r->verified && r->offset == v.end && r->log_start == v.log_start)
+	bool store_fails = part_store_fails(s->fetcher->env->table, r->slot, now);
+
+	if (known && r->verified && r->offset == v.end && r->log_start == v.log_start && r->store_fails == store_fails)
 		return true;
 	if (v.end == v.local_log_start && v.end < v.tier_end && v.tier_start < v.tier_end &&
 	    image_limits(s->fetcher->image).starts_at_tier_end)
@@ -265,6 +268,7 @@ static bool request_replica(struct source *s, struct builder *b, struct replica 
 
 	p->last_fetched_epoch = v.end > v.local_log_start ? v.last_epoch : -1;
 	p->log_start_offset = v.log_start;
+	p->store_fails = r->store_fails = store_fails;
 	p->partition_max_bytes = s->fetcher->partition_bytes;
 	if (r->verified && r->conf.durability != PART_REPLICATED)	/* FETCH-2 */
 		p->durable_offset = durable_offset(&v);

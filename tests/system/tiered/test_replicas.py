@@ -242,6 +242,21 @@ def test_a_broker_with_another_store_keeps_its_segments(tiered):
     topic.assert_whole()
 
 
+def test_the_leader_serves_the_zone_of_a_follower_that_has_lost_the_store(tiered):
+    cluster = tiered(brokers=2)
+    topic = TieredTopic(cluster)
+    follower = next(broker for broker in cluster.brokers.values() if broker is not topic.leader())
+    mount = follower.settings["rsm.config.storage.root"] = f"{cluster.dir}/mount"
+    os.symlink(cluster.store, mount)
+    follower.stop()
+    cluster.start().wait_in_sync(topic.name)
+    topic.produce(250).wait_offloaded(cluster.brokers.values())
+    os.unlink(mount)
+    records = topic.read(0, {"client.rack": follower.rack})
+    assert records == [(offset, value(offset)) for offset in range(250)]
+    assert follower.metrics()["kafka_server_brokertopicmetrics_remotefetcherrors_total"] > 0
+
+
 def test_a_new_replica_starts_although_the_last_object_is_damaged(tiered):
     cluster = tiered(brokers=2)
     topic = TieredTopic(cluster).produce(3 * PER_SEGMENT).wait_offloaded(cluster.serving())

@@ -84,11 +84,11 @@ class TieredTopic:
             assert not first_error(connection.call("DeleteRecords", 2, timeout_ms=30000, topics=[
                 {"name": self.name, "partitions": [{"partition_index": 0, "offset": offset}]}]))
 
-    def read(self, start):
+    def read(self, start, settings=None):
         """The offsets and values from `start` to the end."""
         consumer = Consumer({"bootstrap.servers": self.leader().address, "group.id": "unused", "log_level": 0,
                              "auto.offset.reset": "error", "enable.auto.commit": False, "fetch.wait.max.ms": 50,
-                             "fetch.error.backoff.ms": 20})
+                             "fetch.error.backoff.ms": 20, **(settings or {})})
         records = []
 
         def has_all():

@@ -21,6 +21,7 @@ struct fetch_want {			/* one partition a client wants to read */
 	int32_t last_epoch;		/* last_fetched_epoch, -1: none (trap 53) */
 	int64_t offset;
 	int64_t log_start, durable;	/* of a follower; durable -1: not told */
+	bool store_fails;		/* of a follower */
 	uint32_t max_bytes;
 	/* What the last look found. */
 	uint32_t slot;

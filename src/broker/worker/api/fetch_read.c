@@ -266,7 +266,7 @@ static bool record_progress(struct fetch *f, uint32_t i)
 		.id = f->replica_id, .leader_epoch = want->leader_epoch,
 		.broker_epoch = f->m->replica_state.replica_epoch,
 		.offset = want->offset, .durable = f->m->max_bytes == 0, .log_start = want->log_start,
-		.empty = f->m->max_bytes != 0 && want->last_epoch < 0,
+		.empty = f->m->max_bytes != 0 && want->last_epoch < 0, .store_fails = want->store_fails,
 	};
 	bool first;
 
@@ -363,6 +363,24 @@ static void serve_consumer(struct fetch *f, uint32_t i, const struct part_view *
 		read_range(f, want, g, v);
 }
 
+/*
+ * Only this follower may have lost the store, so the leader is to keep the consumer. After a mere error, older clients
+ * would stay here. The response still waits, which gives the leader time to learn of it.
+ */
+static void return_to_leader(struct fetch *f, struct fetch_got *g, const struct part_view *v, int32_t leader)
+{
+	struct worker *w = f->q->w;
+
+	part_note_store_failure(w->env->table, g->slot, worker_now_us(w));
+	bell_mark(w->env->bells, PROC_FETCHER, g->slot);
+	g->error = KAFKA_NONE;
+	g->high_watermark = v->high_watermark;
+	g->last_stable = v->last_stable;
+	g->log_start = v->log_start;
+	g->read_replica = leader;
+	g->redirected = true;
+}
+
 /* Clients retry a storage error silently. That is right while another replica can take over, and endless otherwise. */
 static void expose_damage(struct fetch *f, struct fetch_got *g, const struct api_place *place)
 {
@@ -411,6 +429,9 @@ static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
 		serve_follower(f, i, &v, replication_is_throttled(place, f->replica_id));
 	else
 		serve_consumer(f, i, &v);
+	if (g->tiered && g->error == KAFKA_KAFKA_STORAGE_ERROR && !v.leads && f->m->rack_id.len > 0 &&
+	    place->part.leader >= 0)
+		return_to_leader(f, g, &v, place->part.leader);
 	expose_damage(f, g, place);
 	want->quiet = g->error == KAFKA_NONE && !g->redirected && want->offset >= want->limit &&
 		      (f->replica_id < 0 || (want->recorded && image_in_sync(&place->part, f->replica_id)));

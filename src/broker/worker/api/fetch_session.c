@@ -49,6 +49,7 @@ static void take_over(struct fetch_want *have, const struct fetch_want *w)
 	have->offset = w->offset;
 	have->log_start = w->log_start;
 	have->durable = w->durable;
+	have->store_fails = w->store_fails;
 	have->max_bytes = w->max_bytes;
 }
 
@@ -435,6 +436,7 @@ void fetch_want_of(const struct fetch_request_fetch_topic *t, const struct fetch
 		.offset = p->fetch_offset,
 		.log_start = p->log_start_offset,
 		.durable = p->durable_offset,
+		.store_fails = p->store_fails,
 		.max_bytes = p->partition_max_bytes > 0 ? (uint32_t)p->partition_max_bytes : 0,
 	};
 }

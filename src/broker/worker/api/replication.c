@@ -52,7 +52,8 @@ int32_t replication_read_replica(struct req *q, uint32_t slot, struct str rack, 
 	uint32_t n = part_get_followers(table, slot, worker_now_us(q->w) / 1000, v);
 
 	for (uint32_t i = 0; i < n; i++)
-		if (v[i].in_sync && v[i].log_start <= offset && offset <= v[i].end && serves_rack(q, v[i].id, rack)) {
+		if (v[i].in_sync && !v[i].store_fails && v[i].log_start <= offset && offset <= v[i].end &&
+		    serves_rack(q, v[i].id, rack)) {
 			part_set_follower_reads(table, slot);
 			return v[i].id;
 		}
