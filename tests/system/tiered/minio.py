@@ -17,7 +17,7 @@ from tiered.s3_mock import BUCKET, KEY_ID, REGION, SECRET
 class Minio:
     """It has the methods of S3Mock that look into the bucket."""
 
-    def __init__(self, program, niceness=0, parent_dir=None):
+    def __init__(self, program, launcher=(), parent_dir=None):
         assert [name for _, name in socket.if_nameindex()] == ["lo"], "this needs a network namespace of its own"
         self.dir, self.port = tempfile.mkdtemp(prefix="moldau-minio-", dir=parent_dir), free_port()
         self.url = f"http://127.0.0.1:{self.port}"
@@ -33,7 +33,7 @@ class Minio:
         }
         command = [program, "server", "--quiet", "--address", f"127.0.0.1:{self.port}", f"{self.dir}/data"]
         with open(f"{self.dir}/log", "wb") as log:
-            self.process = subprocess.Popen(["nice", f"-{niceness}", *command], env=environment, stdout=log, stderr=log)
+            self.process = subprocess.Popen([*launcher, *command], env=environment, stdout=log, stderr=log)
         os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE="/dev/null")
         self.client = boto3.client(
             "s3",
