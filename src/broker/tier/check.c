@@ -15,7 +15,7 @@ struct check {
 	uint64_t next_sequence;		/* above that of every object */
 	struct tier_name *candidates;	/* the manifests of the highest sequence */
 	uint32_t candidates_n;
-	bool has_newer_segments;
+	uint64_t segments_end;		/* above the sequence of every segment; 0: none was listed */
 };
 
 static bool is_catalog_behind(const struct check *c)
@@ -39,7 +39,43 @@ static void report_rebuild(struct tier_job *job)
 	tier_job_log(job, 2, "the store was ahead of the quorum: the partition's tier was rebuilt from it", " end=",
 		     job->proposal.end, NULL);
 	job->replica->sweep_us = 0;
+	job->replica->manifest.failures = 0;	/* of the old node's manifest, which needs no repair */
 	pass(job);
+}
+
+/* A sweep would delete the only copy. */
+static void fail_without_manifest(struct tier_job *job)
+{
+	tier_job_fail(job, E_NOENT, "the store has newer segments than the quorum, and no manifest of them",
+		      "Restore the newest manifest and its last segment, or delete the records that are not on disk.");
+}
+
+/* Whether segments of this sequence or a later one may have records from `end` on, which the leader has removed. */
+static bool may_have_only_copy(const struct tier_job *job, uint64_t sequence, int64_t end)
+{
+	return ((const struct check *)job)->segments_end > sequence && has_gap(job) &&
+	       job->view.local_log_start > end && job->view.local_log_start > meta_tier_highest_end(&job->node);
+}
+
+static void decide_if_committed(struct tier_job *job)
+{
+	if (job->err == E_NOENT)
+		fail_without_manifest(job);
+	else if (job->err == OK || tier_is_bad_object(job->err))
+		pass(job);
+	else
+		tier_job_end(job, job->err);
+}
+
+/* An upload of the node's own sequence was committed if it has deleted the node's manifest. */
+static void pass_unless_committed(struct tier_job *job)
+{
+	if (job->node.start < job->node.end && may_have_only_copy(job, job->node.sequence, job->node.end)) {
+		job->tolerated = TIER_ANY_ERROR;
+		tier_job_probe_manifest(job, decide_if_committed);
+	} else {
+		pass(job);
+	}
 }
 
 static void keep_node(struct tier_job *job)
@@ -48,11 +84,9 @@ static void keep_node(struct tier_job *job)
 
 	job->proposal.sequence = c->next_sequence;
 	if (!is_catalog_behind(c))
-		pass(job);
-	else if (c->has_newer_segments && has_gap(job))		/* a sweep would delete the only copy */
-		tier_job_fail(job, E_NOENT, "the store has newer segments than the quorum, and no manifest of them",
-			      "Restore the newest manifest and its last segment, "
-			      "or delete the records that are not on disk.");
+		pass_unless_committed(job);
+	else if (c->segments_end > 0 && has_gap(job))
+		fail_without_manifest(job);
 	else
 		tier_job_commit(job, report_rebuild);
 }
@@ -68,6 +102,8 @@ static void adopt_manifest(struct tier_job *job)
 	if (last_epoch >= 0 && job->view.local_log_start < f->end &&
 	    part_epoch_end(job->t->env->table, job->replica->slot, last_epoch, &own) != OK) {
 		tier_job_end(job, E_AGAIN);
+	} else if (may_have_only_copy(job, m->name.version + 1, m->end)) {	/* it was not the newest manifest */
+		fail_without_manifest(job);
 	} else if (own.epoch == last_epoch && own.end_offset >= f->end) {
 		job->proposal.sequence = c->next_sequence;
 		job->proposal.last_epoch = last_epoch;
@@ -159,7 +195,7 @@ static void decide(struct tier_job *job)
 		job->tolerated = TIER_ANY_ERROR;
 		tier_job_probe_manifest(job, decide_by_own_manifest);
 	} else {
-		pass(job);
+		pass_unless_committed(job);
 	}
 }
 
@@ -167,7 +203,8 @@ static void note_object(struct check *c, const struct tier_key *key)
 {
 	if (key->name.version >= c->next_sequence && key->name.version < INT64_MAX)
 		c->next_sequence = key->name.version + 1;
-	c->has_newer_segments |= key->kind == TIER_SEGMENT;
+	if (key->kind == TIER_SEGMENT)
+		c->segments_end = c->next_sequence;	/* keys are listed by their sequence */
 	if (key->kind != TIER_MANIFEST)
 		return;
 	if (c->candidates_n > 0 && key->name.version > c->candidates[0].version)

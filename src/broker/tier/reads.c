@@ -92,11 +92,14 @@ static struct tier_name manifest_name(const struct meta_tier *tier)
 static void on_loaded(struct tier_load *load, int err)
 {
 	struct lookup *l = load->user;
+	const struct tier_reads_env *in = &l->reads->in;
 	const struct meta_tier *tier = find_tier(l);
 
 	if (err == E_NOENT && l->stage == STAGE_MANIFEST && tier && !tier_name_eq(manifest_name(tier), l->name)) {
 		l->stage = STAGE_START;	/* it was replaced and deleted meanwhile */
 	} else if (err != OK) {
+		if (l->stage != STAGE_FOOTER && in->on_manifest_error)
+			in->on_manifest_error(in->ctx, &l->request.topic_id, l->request.partition, err);
 		respond(l, NULL);
 		return;
 	}

@@ -15,6 +15,8 @@ struct tier_reads_env {
 	/* NULL: not known. The result is read at once. */
 	const struct meta_tier *(*find_tier)(void *ctx, const struct uuid *topic_id, int32_t partition);
 	void *ctx;
+	/* A manifest of the partition could not be loaded. May be NULL. */
+	void (*on_manifest_error)(void *ctx, const struct uuid *topic_id, int32_t partition, int err);
 };
 
 struct tier_reads *tier_reads_new(const struct tier_reads_env *env);

@@ -3,6 +3,7 @@
 
 #include "base/conf.h"
 #include "base/mem.h"
+#include "broker/tier/job.h"
 #include "broker/tier/reads.h"
 #include "tier/builder.h"
 
@@ -18,6 +19,19 @@ static const struct meta_tier *find_tier(void *ctx, const struct uuid *topic_id,
 	const struct tier *t = ctx;
 
 	return t->catalog ? meta_tier(t->catalog, topic_id, partition) : NULL;
+}
+
+/* A sweep proves the loss, and so leads to a repair. The consumer would otherwise wait for the sweep interval. */
+static void on_manifest_error(void *ctx, const struct uuid *topic_id, int32_t partition, int err)
+{
+	const struct tier *t = ctx;
+
+	for (uint32_t i = 0; tier_is_bad_object(err) && i < t->hosted_n; i++) {
+		struct tier_replica *r = t->by_slot[t->hosted[i]];
+
+		if (r->partition == partition && uuid_eq(&r->topic_id, topic_id))
+			r->sweep_us = 0;
+	}
 }
 
 static void refresh_image(struct tier *t)
@@ -73,7 +87,8 @@ int tier_start(struct role_env *env)
 	t->tick = (struct loop_timer){ .fire = on_tick, .user = t };
 	t->sweep_interval_us = (uint64_t)conf_int(env->conf, "remote.log.sweep.interval.ms") * 1000;
 	t->loader = tier_loader_new(env, &t->cluster_id);
-	t->reads = tier_reads_new(&(struct tier_reads_env){ env, t->loader, &t->cluster_id, find_tier, t });
+	t->reads = tier_reads_new(&(struct tier_reads_env){ env, t->loader, &t->cluster_id, find_tier, t,
+							    on_manifest_error });
 	refresh_image(t);
 	env->ready(env);
 	return OK;

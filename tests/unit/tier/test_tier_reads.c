@@ -131,7 +131,7 @@ static void upload(const struct model_log *m, const struct shape *shape)
 static void start_reads(void)
 {
 	w.loader = tier_loader_new(&w.env[TIER], &cluster);
-	w.reads = tier_reads_new(&(struct tier_reads_env){ &w.env[TIER], w.loader, &cluster, find_tier, NULL });
+	w.reads = tier_reads_new(&(struct tier_reads_env){ &w.env[TIER], w.loader, &cluster, find_tier, NULL, NULL });
 }
 
 static void start_processes(const char *cache_size)
