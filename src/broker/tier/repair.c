@@ -7,6 +7,7 @@
 #include "broker/tier/job.h"
 
 #define RETRY_US 60000000
+#define PAUSE_FACTOR 4			/* times the duration of a repair that gave up, before the next one */
 #define PROGRESS_SEGMENTS 1000
 
 struct repair {
@@ -14,6 +15,7 @@ struct repair {
 	struct tier_entry wanted;	/* whose footer is being loaded */
 	struct tier_entry *segments;	/* newest first */
 	uint32_t segments_n, listed;
+	uint64_t started_us;
 };
 
 static void report_repair(struct tier_job *job)
@@ -52,8 +54,10 @@ static void put_next_manifest(struct tier_job *job)
 /* The other jobs go on, as far as they can without that manifest. */
 static void give_up(struct tier_job *job, int64_t missing_end)
 {
+	uint64_t now_us = tier_now_us(job->t), pause_us = PAUSE_FACTOR * (now_us - ((struct repair *)job)->started_us);
+
 	job->replica->repair_start = missing_end;
-	job->replica->repair_us = tier_now_us(job->t) + RETRY_US;
+	job->replica->repair_us = now_us + (pause_us > RETRY_US ? pause_us : RETRY_US);
 	job->replica->backoff_us = 0;
 	tier_job_log(job, 3, "a manifest cannot be made again, because a segment is missing or damaged too", " end=",
 		     missing_end,
@@ -105,6 +109,7 @@ static void add_segment(struct tier_job *job)
 
 static void begin(struct tier_job *job)
 {
+	((struct repair *)job)->started_us = tier_now_us(job->t);
 	follow_chain((struct repair *)job, tier_last_segment(&job->node), job->node.end);
 }
 
@@ -114,6 +119,6 @@ static void release(struct tier_job *job)
 }
 
 const struct tier_job_type tier_repair_job = {
-	"a lost manifest could not be made again", TIER_LANE_UPKEEP, COUNT_TIER_COPY_ERRORS, sizeof(struct repair),
+	"a lost manifest could not be made again", TIER_LANE_REPAIR, COUNT_TIER_COPY_ERRORS, sizeof(struct repair),
 	begin, release,
 };

@@ -299,8 +299,8 @@ static bool start_store_job(const struct look *l)
 	if (!r->checked)
 		return (uploads || sweeps || has_segments || has_gap(l)) && start_job(l, &tier_check_job, 0);
 	if (has_segments && r->manifest.failures >= TIER_LOST_AFTER &&
-	    (l->node.start >= r->repair_start || l->now_us >= r->repair_us))
-		return start_job(l, &tier_repair_job, 0);
+	    (l->node.start >= r->repair_start || l->now_us >= r->repair_us) && start_job(l, &tier_repair_job, 0))
+		return true;
 	if (!r->confirmed && has_segments)
 		return start_job(l, &tier_confirm_job, 0);
 	/* They take turns, so that neither a backlog nor a job that keeps failing starves the others. */

@@ -25,6 +25,7 @@ enum tier_lane {			/* jobs of one lane never wait for those of another */
 	TIER_LANE_UPKEEP,		/* checks and expiries */
 	TIER_LANE_SWEEP,
 	TIER_LANE_RESTART,
+	TIER_LANE_REPAIR,
 	TIER_LANES
 };
 

@@ -1,12 +1,15 @@
 """A manifest that the store loses while nothing else would look for it, or together with a restore of the quorum."""
 import os
 import pathlib
+import time
 
 import pytest
 from cluster import wait_for
 
 from tiered.test_replicas import SWEEPS, copy_quorum, restore_quorum
 from tiered.tiered_topic import PER_SEGMENT, TieredTopic
+
+REPAIRS_AT_ONCE = 8
 
 
 def only_manifest(topic):
@@ -46,3 +49,19 @@ def test_a_restored_quorum_keeps_segments_whose_manifest_is_lost(tiered, has_old
     assert "neither on the leader" not in broker.log() and topic.objects(".segment") == segments
     newest.write_bytes(newest_bytes)
     topic.assert_whole()
+
+
+def test_slow_repairs_do_not_delay_the_uploads_of_other_partitions(tiered):
+    cluster = tiered(settings={"rsm.config.storage.root.timeout.ms": 600_000})
+    topics = [TieredTopic(cluster).produce(PER_SEGMENT + 20) for _ in range(REPAIRS_AT_ONCE)]
+    manifests = [only_manifest(topic.wait_uploaded()) for topic in topics]
+    broker = cluster.brokers[1]
+    broker.stop()
+    for path in (*manifests, *(segments := cluster.objects(".segment"))):
+        os.unlink(path)
+    for path in segments:
+        os.mkfifo(path)                                     # opening it hangs
+    broker.start()
+    wait_for("the losses are proven", lambda: broker.metrics()["moldau_tier_partitions_without_store"] == len(topics))
+    time.sleep(2)                                           # the last backoff; nothing shows that a repair has begun
+    TieredTopic(cluster).produce(150).wait_offloaded().assert_whole()
