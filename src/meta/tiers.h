@@ -22,7 +22,7 @@ struct meta_tier_segment {		/* enough to load its footer; it ends where the tier
 };
 
 struct meta_tier {			/* of one partition */
-	/* Objects are named by the sequence that they were made for. It rises with each manifest. */
+	/* Objects are named by the sequence that they were made for. It rises at least with each manifest. */
 	uint64_t sequence;
 	int64_t start, end;		/* equal: there is no manifest. The manifest may start earlier. */
 	int32_t last_epoch;		/* of the batch before the end; -1: not known */

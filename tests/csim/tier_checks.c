@@ -205,6 +205,8 @@ static void check_commit(struct partition *p, const struct meta_tier *was, const
 	if (node->sequence < was->sequence || (!deletes_tier && (node->start < was->start || node->end < was->end)))
 		violation("TIER-2", "the tier of %s goes back from %lld-%lld to %lld-%lld", p->name,
 			  (long long)was->start, (long long)was->end, (long long)node->start, (long long)node->end);
+	if (was->start < was->end && node->start == node->end && node->sequence == was->sequence)
+		violation("TIER-3", "the tier of %s is emptied, and a manifest that lists it can be adopted", p->name);
 	check_expired(p, node->start, "the catalog");
 	if (walk_tier(p, node, NULL, &last).objects > 0 && node->end > was->end)
 		check_new_segment(p, &last);

@@ -27,11 +27,14 @@ static inline bool tier_has_gap(const struct image_conf *conf, const struct meta
 	       view->local_log_start > (conf->tiered ? node->end : meta_tier_highest_end(node));
 }
 
-/* The node once all of its segments are deleted. */
+/*
+ * The node once all of its segments are deleted. An uncommitted manifest may still list them, and the higher sequence
+ * keeps a check from adopting that.
+ */
 static inline struct meta_tier tier_emptied(const struct meta_tier *node, int64_t start)
 {
-	return (struct meta_tier){ .sequence = node->sequence, .start = start, .end = start, .last_epoch = -1,
-				   .emptied_end = meta_tier_highest_end(node) };
+	return (struct meta_tier){ .sequence = node->sequence + (node->start < node->end), .start = start, .end = start,
+				   .last_epoch = -1, .emptied_end = meta_tier_highest_end(node) };
 }
 
 #endif
