@@ -17,6 +17,7 @@ static struct {
 	bool reactive;			/* faults also follow changes of leaders and ISRs at once */
 	struct broker *target;		/* of the next fault; NULL: any */
 	struct broker *damaged;		/* lost a copy that is not known to be restored */
+	int64_t damaged_epoch;		/* of its registration at that time */
 	int64_t restored_at[PARTITIONS_MAX];	/* when it holds more than this offset, and every ISR is full */
 } faults;
 
@@ -155,8 +156,18 @@ static void partition_network(void)
 
 /* ---- power and disks ---- */
 
+static int64_t accepted_epoch(const struct broker *b)
+{
+	const struct meta_broker *known = meta_broker(world.meta, b->id);
+
+	return known && meta_broker_alive(known) ? known->epoch : -1;
+}
+
 static bool all_copies_restored(void)
 {
+	/* Until its old session ends, the ISRs of the internal topics still count on what it has lost. */
+	if (faults.damaged && accepted_epoch(faults.damaged) <= faults.damaged_epoch)
+		return false;
 	for (uint32_t i = 0; i < world.n_brokers; i++)
 		if (inspect_isr_incomplete(&world.brokers[i]))
 			return false;
@@ -173,6 +184,7 @@ static bool destroy_copy(struct broker *b, unsigned losses)
 	if (!all_copies_restored())
 		return false;
 	faults.damaged = b;
+	faults.damaged_epoch = accepted_epoch(b);
 	for (uint32_t i = 0; i < PARTITIONS_MAX; i++) {
 		faults.restored_at[i] = -1;
 		for (uint32_t k = 0; k < world.n_brokers && b->replicas[i].online; k++)
