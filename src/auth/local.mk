@@ -3,7 +3,7 @@ noinst_LIBRARIES += src/auth/libauth.a src/auth/libsasl.a
 src_auth_libauth_a_SOURCES = %D%/address.c %D%/address.h %D%/admin/admin.c %D%/admin/admin.h %D%/admin/admin_acls.c \
 	%D%/admin/admin_quotas.c %D%/admin/admin_users.c %D%/admin/admin_restore.c %D%/authorizer.c %D%/authorizer.h %D%/iam/aws_signature.c \
 	%D%/iam/aws_signature.h %D%/sasl/decoy.c %D%/sasl/decoy.h \
-	%D%/encoding.c %D%/encoding.h %D%/sasl/jaas.c %D%/sasl/jaas.h %D%/mirror.c %D%/mirror.h \
+	%D%/encoding.c %D%/encoding.h %D%/sasl/jaas.c %D%/sasl/jaas.h %D%/cache.c %D%/cache.h \
 	%D%/metrics_token.c %D%/metrics_token.h %D%/reader_key.c %D%/reader_key.h \
 	%D%/iam/policy.c %D%/iam/policy.h %D%/quota.c %D%/quota.h %D%/records.c %D%/records.h %D%/sasl/scram.c %D%/sasl/scram.h \
 	%D%/settings.c %D%/settings.h %D%/state.c %D%/state.h

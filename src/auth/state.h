@@ -23,7 +23,7 @@ struct auth_state {
 	uint8_t *snapshot;		/* what the records point into */
 };
 
-/* Loads a snapshot of mirror.h, which it copies. Malformed nodes are left out. NULL: this is no snapshot. */
+/* Loads a snapshot of cache.h, which it copies. Malformed nodes are left out. NULL: this is no snapshot. */
 struct auth_state *auth_state_load(struct bytes snapshot);
 void auth_state_free(struct auth_state *s);
 

@@ -26,8 +26,9 @@ src_broker_libworker_a_SOURCES += %D%/worker/stuck_client.c %D%/worker/stuck_cli
 WORKER_LIBS = src/broker/libworker.a $(TIER_CLIENT_LIBS) $(AUTH_LIBS)
 # How workers and the groups process read tiered data.
 noinst_LIBRARIES += src/broker/libtierclient.a
-src_broker_libtierclient_a_SOURCES = %D%/tier_client.c %D%/tier_client.h %D%/tier_protocol.c %D%/tier_protocol.h \
-	%D%/tier_read.c %D%/tier_read.h
+src_broker_libtierclient_a_SOURCES = %D%/tier_client/tier_client.c %D%/tier_client/tier_client.h \
+	%D%/tier_client/tier_protocol.c %D%/tier_client/tier_protocol.h %D%/tier_client/tier_read.c \
+	%D%/tier_client/tier_read.h
 TIER_CLIENT_LIBS = src/broker/libtierclient.a
 EXTRA_DIST += proto/counters.def
 # What every process of the broker starts with: the supervisor's policy and doing, the roles' host.

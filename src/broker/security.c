@@ -62,14 +62,14 @@ bool security_refresh(struct role_env *env)
 	return loaded;
 }
 
-int security_publish(struct role_env *env, const struct auth_mirror *mirror)
+int security_publish(struct role_env *env, const struct auth_cache *cache)
 {
 	struct security *s = env->security;
 	char path[PATH_BYTES];
 	struct buf snapshot;
 
 	buf_init(&snapshot, SNAPSHOT_MAX);
-	auth_mirror_encode(mirror, &snapshot);
+	auth_cache_encode(cache, &snapshot);
 	make_path(env, "/security", path);
 	int err = snapshot.bad ? E_LIMIT : s->shm->calls->write(s->shm, path, snapshot.p, snapshot.len);
 

@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #include "auth/authorizer.h"
-#include "auth/mirror.h"
+#include "auth/cache.h"
 #include "auth/principal_map.h"
 #include "auth/quota.h"
 #include "auth/settings.h"
@@ -52,8 +52,8 @@ struct security {
 void security_init(struct security *s);
 /* Loads the newest published state, if it is not the current one; true if it did. */
 bool security_refresh(struct role_env *env);
-/* For the agent: publishes its mirror, and makes it the current state. */
-int security_publish(struct role_env *env, const struct auth_mirror *mirror) MUST_CHECK;
+/* For the agent: publishes its cache, and makes it the current state. */
+int security_publish(struct role_env *env, const struct auth_cache *cache) MUST_CHECK;
 /* The identity that goes with a forwarded request. */
 void security_encode_identity(const struct identity *who, struct buf *out);
 /* For the process that receives it. On a secured broker, an empty or malformed identity is allowed nothing. */

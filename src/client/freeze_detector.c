@@ -28,7 +28,7 @@ struct watched_broker {
 };
 
 struct freeze_detector {
-	struct meta_mirror *mirror;
+	struct meta_cache *cache;
 	struct loop *loop;
 	struct clock *clock;
 	void (*on_frozen)(void *user, int32_t broker_id);
@@ -154,17 +154,21 @@ static void on_timer(struct loop_timer *timer)
 	detector->reading = true;
 	detector->read_broker_id = first->id;
 	detector->read_sent_us = now;
-	q_get(meta_mirror_client(detector->mirror), (struct str){ path.p, (int32_t)path.len }, false,
+	q_get(meta_cache_client(detector->cache), (struct str){ path.p, (int32_t)path.len }, false,
 	      on_registration_read, detector);
 }
 
-struct freeze_detector *freeze_detector_open(struct meta_mirror *mirror, struct loop *loop, struct clock *clock,
+struct freeze_detector *freeze_detector_open(struct meta_cache *cache, struct loop *loop, struct clock *clock,
 					     void (*on_frozen)(void *user, int32_t broker_id), void *user)
 {
 	struct freeze_detector *detector = mem_alloc(sizeof *detector);
 
 	*detector = (struct freeze_detector){
-		.mirror = mirror, .loop = loop, .clock = clock, .on_frozen = on_frozen, .user = user,
+		.cache = cache,
+		.loop = loop,
+		.clock = clock,
+		.on_frozen = on_frozen,
+		.user = user,
 		.timer = { .fire = on_timer, .user = detector },
 	};
 	return detector;
@@ -216,7 +220,7 @@ void freeze_detector_broker_stopped(struct freeze_detector *detector, int32_t br
 
 void freeze_detector_update(struct freeze_detector *detector)
 {
-	const struct meta *meta = meta_mirror_get(detector->mirror);
+	const struct meta *meta = meta_cache_get(detector->cache);
 	uint64_t now = now_us(detector);
 
 	for (uint32_t i = 0; i < detector->n_brokers; i++)

@@ -15,13 +15,13 @@
 #ifndef CLIENT_FREEZE_DETECTOR_H
 #define CLIENT_FREEZE_DETECTOR_H
 
-#include "client/meta_mirror.h"
+#include "client/meta_cache.h"
 
 struct freeze_detector;
 
 /* on_frozen is called once for each start of a broker, from the event loop. It may report starts and stops, but must
- * not close the detector or the mirror. The mirror must outlive the detector. */
-struct freeze_detector *freeze_detector_open(struct meta_mirror *mirror, struct loop *loop, struct clock *clock,
+ * not close the detector or the cache. The cache must outlive the detector. */
+struct freeze_detector *freeze_detector_open(struct meta_cache *cache, struct loop *loop, struct clock *clock,
 					     void (*on_frozen)(void *user, int32_t broker_id), void *user);
 /* For a launcher that learns of an exit late, or whose restarts cost more. */
 void freeze_detector_extend_grace(struct freeze_detector *detector, uint64_t extra_us);
@@ -34,7 +34,7 @@ void freeze_detector_broker_started(struct freeze_detector *detector, int32_t br
 void freeze_detector_broker_adopted(struct freeze_detector *detector, int32_t broker_id);
 /* The broker's process has ended, or was asked to. */
 void freeze_detector_broker_stopped(struct freeze_detector *detector, int32_t broker_id);
-/* Call this from the mirror's on_change. */
+/* Call this from the cache's on_change. */
 void freeze_detector_update(struct freeze_detector *detector);
 
 #endif

@@ -207,7 +207,7 @@ static json_t *read_operators_defaults(const struct cluster *cluster, const stru
 	return defaults ? defaults : json_object();
 }
 
-/* Each resource is part of the batch, so that it fails if the mirror is behind on any. Takes over the settings. */
+/* Each resource is part of the batch, so that it fails if the cache is behind on any. Takes over the settings. */
 static void add_write(struct batch *batch, const struct meta *meta, const char *resource, json_t *settings)
 {
 	const struct meta_conf *old = meta_conf(meta, "brokers", str_of(resource));

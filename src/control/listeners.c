@@ -148,7 +148,7 @@ static void add_client_authorities(const struct cluster *cluster, const json_t *
 	}
 }
 
-/* A public listener is secured like the one that it mirrors. */
+/* A public listener is secured like its private counterpart. */
 static void add_public_settings(json_t *settings)
 {
 	const char *const client = "listener.name.client_";

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "client/freeze_detector.h"
 #include "client/quorum_probe.h"
-#include "client/meta_mirror.h"
+#include "client/meta_cache.h"
 #include "control/security/credentials.h"
 #include "control/health.h"
 #include "control/launcher/launcher.h"
@@ -19,7 +19,7 @@
 #define STARTUP_SILENCE_MS 60000	/* a starting quorum node reads its log before it responds */
 #define ISOLATION_MS 15000
 #define SHUTDOWN_MS 60000
-#define MIRROR_LAG_MS 3000		/* by then a mirror has caught up, or has lost its connection */
+#define CACHE_LAG_MS 3000		/* by then a cache has caught up, or has lost its connection */
 #define CONNECT_INTERVAL_MS 1000	/* between attempts to connect to a broker */
 #define CONNECT_FAILURES_MAX 4
 /* For a broker that stays registered without a working worker. Its own supervisor has long had its chance by then. */
@@ -36,7 +36,7 @@ struct quorum_watch {
 };
 
 struct monitor {
-	struct meta_mirror *mirror;
+	struct meta_cache *cache;
 	struct freeze_detector *detector;
 	struct quorum_watch quorum[CLUSTER_QUORUM_NODES];	/* by id - 1 */
 	uint64_t updated_ms, probed_ms;
@@ -86,7 +86,7 @@ void monitor_open(struct cluster *cluster)
 	struct monitor *monitor = mem_alloc(sizeof *monitor);
 	char storage[CLUSTER_QUORUM_NODES][CLUSTER_ADDRESS_BYTES];
 	const char *addresses[CLUSTER_QUORUM_NODES];
-	struct meta_mirror_options options = { .addresses = addresses, .n_addresses = CLUSTER_QUORUM_NODES,
+	struct meta_cache_options options = { .addresses = addresses, .n_addresses = CLUSTER_QUORUM_NODES,
 					       .name = "moldau-control", .on_change = on_metadata_change,
 					       .user = cluster };
 
@@ -98,10 +98,10 @@ void monitor_open(struct cluster *cluster)
 		monitor->quorum[i].probe = quorum_probe_open(control->net, addresses[i]);
 		quorum_probe_use_tls(monitor->quorum[i].probe, options.tls);
 	}
-	int err = meta_mirror_open(control->net, control->loop, clock_os(), &options, &monitor->mirror);
+	int err = meta_cache_open(control->net, control->loop, clock_os(), &options, &monitor->cache);
 
 	must(err == OK);
-	monitor->detector = freeze_detector_open(monitor->mirror, control->loop, clock_os(), on_broker_frozen, cluster);
+	monitor->detector = freeze_detector_open(monitor->cache, control->loop, clock_os(), on_broker_frozen, cluster);
 	freeze_detector_extend_grace(monitor->detector, control->launcher->freeze_grace_ms * UINT64_C(1000));
 	for (struct node *node = cluster->nodes; node; node = node->next)
 		monitor_add_node(node);
@@ -127,7 +127,7 @@ void monitor_close(struct cluster *cluster)
 	for (int i = 0; i < CLUSTER_QUORUM_NODES; i++)
 		quorum_probe_close(monitor->quorum[i].probe);
 	freeze_detector_close(monitor->detector);
-	meta_mirror_close(monitor->mirror);
+	meta_cache_close(monitor->cache);
 	credentials_close(cluster);
 	mem_free(monitor);
 	cluster->monitor = NULL;
@@ -181,11 +181,11 @@ static void probe_listener(struct node *node)
 
 static void update_broker(struct node *node, uint64_t elapsed_ms)
 {
-	const struct meta *meta = meta_mirror_get(node->cluster->monitor->mirror);
+	const struct meta *meta = meta_cache_get(node->cluster->monitor->cache);
 
 	/* A quorum that returns still has the registrations and ISRs of the processes from before. */
 	if (!meta && !node->has_served && node_get_volume_served(node))
-		node->trusted_from_ms = control_now_ms() + MIRROR_LAG_MS;
+		node->trusted_from_ms = control_now_ms() + CACHE_LAG_MS;
 	if (!meta)			/* without a quorum, brokers go on as they were */
 		return;
 	const struct meta_broker *broker = meta_broker(meta, node->id);
@@ -243,7 +243,7 @@ void monitor_update(struct cluster *cluster)
 	monitor->updated_ms = now;
 	if (probe_due)
 		monitor->probed_ms = now;
-	credentials_update(cluster, meta_mirror_client(monitor->mirror));
+	credentials_update(cluster, meta_cache_client(monitor->cache));
 	for (struct node *node = cluster->nodes; node; node = node->next) {
 		node->obstacle[0] = 0;
 		launcher->calls->poll(launcher, node, &node->process);
@@ -287,7 +287,7 @@ int monitor_start_node(struct node *node, char *why)
 	if (launcher->calls->volume_state(launcher, node) != VOLUME_TERMINATING)
 		node_mark_stale(node, false);
 	if (node->kind == NODE_BROKER) {
-		const struct meta *meta = meta_mirror_get(monitor->mirror);
+		const struct meta *meta = meta_cache_get(monitor->cache);
 		const struct meta_broker *previous = meta ? meta_broker(meta, node->id) : NULL;
 
 		if (!launcher->is_remote)	/* a remote one may have registered already */
@@ -311,14 +311,14 @@ bool monitor_take_failed_exit(struct node *node)
 	return is_new;
 }
 
-/* A mirror that is behind would otherwise show the next process as serving and in sync before it is. */
+/* A cache that is behind would otherwise show the next process as serving and in sync before it is. */
 static void note_previous_epoch(struct node *node)
 {
-	const struct meta *meta = meta_mirror_get(node->cluster->monitor->mirror);
+	const struct meta *meta = meta_cache_get(node->cluster->monitor->cache);
 	const struct meta_broker *broker = meta ? meta_broker(meta, node->id) : NULL;
 
 	if (!node->stop_requested && !node->serving)	/* its registration may still be on the way */
-		node->trusted_from_ms = control_now_ms() + MIRROR_LAG_MS;
+		node->trusted_from_ms = control_now_ms() + CACHE_LAG_MS;
 	if (broker && broker->registered)
 		node->previous_epoch = broker->epoch;
 }
@@ -345,7 +345,7 @@ void monitor_shut_down_node(struct node *node)
 
 struct qclient *monitor_quorum_client(const struct cluster *cluster)
 {
-	return meta_mirror_client(cluster->monitor->mirror);
+	return meta_cache_client(cluster->monitor->cache);
 }
 
 bool monitor_has_majority(const struct cluster *cluster, const struct node *except)
@@ -359,5 +359,5 @@ bool monitor_has_majority(const struct cluster *cluster, const struct node *exce
 
 const struct meta *monitor_metadata(const struct cluster *cluster)
 {
-	return monitor_has_majority(cluster, NULL) ? meta_mirror_get(cluster->monitor->mirror) : NULL;
+	return monitor_has_majority(cluster, NULL) ? meta_cache_get(cluster->monitor->cache) : NULL;
 }

@@ -1,6 +1,6 @@
 /*
  * admin.h - administrators' requests about leaders, replicas and brokers, decided as in meta/admin/admin.h: request and
- * mirror give a response and one conditional batch. The controller finishes what they begin.
+ * cache give a response and one conditional batch. The controller finishes what they begin.
  */
 #ifndef CONTROLLER_ADMIN_H
 #define CONTROLLER_ADMIN_H

@@ -1,7 +1,7 @@
 /*
  * controller.h - what the cluster's metadata should become, given which brokers are alive.
  *
- * Pure and level-triggered: controller_plan() compares the whole mirror with its rules and produces one conditional
+ * Pure and level-triggered: controller_plan() compares the whole cache with its rules and produces one conditional
  * batch. The quorum leader calls it after each change, until the batch is empty. A new leader needs no other state.
  * A topic that needed nothing is skipped until it or a broker changes.
  *
@@ -43,7 +43,7 @@ struct controller_plan {		/* what a batch does, for the log */
 	uint64_t again_ms;		/* when to plan again although nothing has changed; 0: never */
 };
 
-/* x needs only `arena`; m is its mirror, in which alive_since_ms is kept. now_ms: monotonic, not 0. */
+/* x needs only `arena`; m is its cache, in which alive_since_ms is kept. now_ms: monotonic, not 0. */
 void controller_plan(struct control *x, struct meta *m, uint64_t now_ms, struct controller_plan *ret);
 
 #endif

@@ -549,7 +549,7 @@ bool partition_propose(struct control *x, const struct meta_topic *t, int32_t in
 		p.leader_epoch = first_epoch_after_restore(&p, x->m);
 	if (p.leader >= 0 && p.replicas.n > 1 && !meta_ids_has(&now->isr, p.leader))
 		p.leader_epoch = epoch_after_outage(p.leader_epoch, x->now_ms);
-	if (gains_replica(now, next))	/* agents delete no replica on a mirror that is older than /topics */
+	if (gains_replica(now, next))	/* agents delete no replica on a metadata cache that is older than /topics */
 		control_touch_topics(x);
 	control_check_topics(x);	/* a new topic of the same name has the same versions */
 	buf_init(&value, VALUE_MAX);

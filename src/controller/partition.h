@@ -1,7 +1,7 @@
 /*
  * partition.h - every transition of one partition's leader, ISR and ELR.
  *
- * Pure. Each function changes a copy of the mirror's partition; partition_propose() turns the difference into a
+ * Pure. Each function changes a copy of the cached partition; partition_propose() turns the difference into a
  * conditional write. The controller uses them for what follows from the state of brokers, and a broker's agent for what
  * only it can know: the lag of its followers and the state of its own logs.
  *
@@ -77,7 +77,7 @@ void partition_finish_reassignment(struct meta_part *p);
 /* The replicas whose bit is set in `mask`. */
 struct meta_ids partition_select_replicas(const struct meta_part *p, unsigned mask);
 
-/* Adds the write of `next` to the batch, with the epochs advanced. False: nothing differs from the mirror. */
+/* Adds the write of `next` to the batch, with the epochs advanced. False: nothing differs from the metadata cache. */
 bool partition_propose(struct control *x, const struct meta_topic *t, int32_t index, const struct meta_part *next);
 /* The path of /brokers/<id>/state. */
 struct str partition_broker_state_path(struct control *x, int32_t id);

@@ -2,7 +2,7 @@
  * planner.h - where replicas should be: off the brokers that are drained, spread over racks, and balanced by number,
  * size and leadership, with few moves.
  *
- * Pure, and independent of the mirror, so that a client of the cluster can plan from Metadata and DescribeLogDirs.
+ * Pure, and independent of struct meta, so that a client of the cluster can plan from Metadata and DescribeLogDirs.
  */
 #ifndef CONTROLLER_PLANNER_H
 #define CONTROLLER_PLANNER_H

@@ -12,12 +12,12 @@
 
 #include "meta/admin/admin.h"
 
-/* The controller's first batch in a term; the mirror has brokers. zxid: the tree's. After --force-new-quorum it also
+/* The controller's first batch in a term; the cache has brokers. zxid: the tree's. After --force-new-quorum it also
  * begins a restore. */
 void restore_begin_era(struct control *x, int64_t id, int64_t generation, int64_t zxid);
 /* broker: one that has seen newer metadata, or -1. */
 void restore_begin(struct control *x, int32_t broker);
-/* With the last partitions that are reset: all brokers that the mirror knows are awaited. */
+/* With the last partitions that are reset: all brokers that the metadata cache knows are awaited. */
 void restore_open(struct control *x);
 /* x->node has claimed its replicas. leader_epoch and the brokers, which are awaited too, are those that it has seen. */
 void restore_finish_claims(struct control *x, int32_t leader_epoch, const int32_t *brokers, uint32_t brokers_n);

@@ -1,5 +1,5 @@
 /*
- * backups.h - what the quorum knows about the backup, as part of the mirror (docs/internals/backup.md).
+ * backups.h - what the quorum knows about the backup, as part of the metadata cache (docs/internals/backup.md).
  *
  * Each value is [1, a message of proto/backup.wire]:
  *   META_BACKUP_PATH                      BackupState

@@ -1,4 +1,4 @@
-# Pure: the mirror of the tree, effective settings, the image.
+# Pure: the cache of the tree, effective settings, the image.
 noinst_LIBRARIES += src/meta/libmeta.a
 src_meta_libmeta_a_SOURCES = %D%/state.c %D%/state.h %D%/settings.c %D%/image.c %D%/image.h %D%/block.h \
 	%D%/image_build.c %D%/admin/admin.c %D%/admin/admin.h %D%/admin/topics.c %D%/admin/config.c \

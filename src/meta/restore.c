@@ -142,7 +142,7 @@ void meta_put_restore(struct buf *b, const struct meta_restore *r)
 	}
 }
 
-/* ---- the mirror ---- */
+/* ---- the metadata cache ---- */
 
 bool meta_restore_covers(struct str path)
 {

@@ -1,5 +1,5 @@
 /*
- * tiers.h - the catalog of tiered storage, as part of the mirror (docs/internals/tiered-storage.md).
+ * tiers.h - the catalog of tiered storage, as part of the metadata cache (docs/internals/tiered-storage.md).
  *
  *   META_TIERS_PATH/<topic id> [1, topic name]; it outlives the topic until the store has none of its objects
  *   .../<topic id>/<p>         [2, the fields of struct meta_tier in their order]. Below META_LEVEL_NEWEST the number

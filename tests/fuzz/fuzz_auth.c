@@ -5,7 +5,7 @@
 #include "auth/audit_line.h"
 #include "auth/date.h"
 #include "auth/encoding.h"
-#include "auth/mirror.h"
+#include "auth/cache.h"
 #include "auth/principal_map.h"
 #include "auth/iam/role_session.h"
 #include "auth/sasl/sasl_client.h"
@@ -110,20 +110,20 @@ static void fuzz_session_token(const struct crypto *crypto, struct str input, st
 
 static void fuzz_node(struct str input, struct buf *out)
 {
-	struct auth_mirror mirror = { 0 };
+	struct auth_cache cache = { 0 };
 	struct str path = str_next_field(&input, '\n');
 
 	auth_state_free(auth_state_load(bytes_of_str(input)));
-	int err = auth_mirror_apply(&mirror, (struct auth_origin){ .path = path }, bytes_of_str(input));
+	int err = auth_cache_apply(&cache, (struct auth_origin){ .path = path }, bytes_of_str(input));
 
-	auth_mirror_encode(&mirror, out);
+	auth_cache_encode(&cache, out);
 	struct auth_state *state = auth_state_load(bytes_of_buf(out));
 
 	must(state && (err == OK || state->acls_n + state->users_n + state->quotas_n + state->keys_n == 0));
 	if (input.len > 0)
 		evaluate_policy(bytes_of_str(input));
 	auth_state_free(state);
-	auth_mirror_release(&mirror);
+	auth_cache_release(&cache);
 }
 
 static void fuzz_settings(struct str input, struct buf *out)

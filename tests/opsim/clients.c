@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/strings.h"
-#include "client/meta_mirror.h"
+#include "client/meta_cache.h"
 #include "client/quorum_probe.h"
 #include "control/api/permissions.h"
 #include "control/broker_client.h"
@@ -31,14 +31,14 @@ struct pending_call {
 	struct arena arena;
 };
 
-struct meta_mirror {
-	struct meta_mirror_options options;
+struct meta_cache {
+	struct meta_cache_options options;
 	uint64_t loaded_ms;		/* when it has the metadata again */
 	bool available;
 };
 
 static struct pending_call calls[CALLS_MAX];
-static struct meta_mirror *mirror;
+static struct meta_cache *cache;
 
 static struct pending_call *add_call(const void *owner, void *ctx, int err)
 {
@@ -67,17 +67,17 @@ static void finish_call(struct pending_call *pending)
 
 void clients_note_metadata_change(void)
 {
-	if (mirror && mirror->available)
-		mirror->options.on_change(mirror->options.user);
+	if (cache && cache->available)
+		cache->options.on_change(cache->options.user);
 }
 
 void clients_step(void)
 {
-	if (mirror && !quorum_works())
-		mirror->loaded_ms = w.now_ms + random_between(1, w.lag_max_ms);
-	if (mirror && mirror->available != (w.now_ms >= mirror->loaded_ms)) {
-		mirror->available = !mirror->available;
-		mirror->options.on_change(mirror->options.user);
+	if (cache && !quorum_works())
+		cache->loaded_ms = w.now_ms + random_between(1, w.lag_max_ms);
+	if (cache && cache->available != (w.now_ms >= cache->loaded_ms)) {
+		cache->available = !cache->available;
+		cache->options.on_change(cache->options.user);
 		w.changed_ms = w.now_ms;
 	}
 	for (struct pending_call *call = calls; call < calls + CALLS_MAX; call++)
@@ -88,21 +88,21 @@ void clients_step(void)
 void clients_reset(void)
 {
 	memset(calls, 0, sizeof calls);
-	mirror = NULL;
+	cache = NULL;
 }
 
 /* ---- the quorum ---- */
 
-int meta_mirror_open(struct net *net, struct loop *loop, struct clock *clock, const struct meta_mirror_options *options,
-		     struct meta_mirror **ret)
+int meta_cache_open(struct net *net, struct loop *loop, struct clock *clock, const struct meta_cache_options *options,
+		    struct meta_cache **ret)
 {
 	(void)net, (void)loop, (void)clock;
-	*ret = mirror = mem_alloc(sizeof *mirror);
-	*mirror = (struct meta_mirror){ *options, .loaded_ms = w.now_ms + random_between(1, w.lag_max_ms) };
+	*ret = cache = mem_alloc(sizeof *cache);
+	*cache = (struct meta_cache){ *options, .loaded_ms = w.now_ms + random_between(1, w.lag_max_ms) };
 	return OK;
 }
 
-void meta_mirror_close(struct meta_mirror *m)
+void meta_cache_close(struct meta_cache *m)
 {
 	for (struct pending_call *call = calls; call < calls + CALLS_MAX; call++)
 		if (call->owner == m) {
@@ -110,15 +110,15 @@ void meta_mirror_close(struct meta_mirror *m)
 			finish_call(call);
 		}
 	mem_free(m);
-	mirror = NULL;
+	cache = NULL;
 }
 
-const struct meta *meta_mirror_get(const struct meta_mirror *m)
+const struct meta *meta_cache_get(const struct meta_cache *m)
 {
-	return m->available ? w.mirror : NULL;
+	return m->available ? w.cache : NULL;
 }
 
-struct qclient *meta_mirror_client(const struct meta_mirror *m)
+struct qclient *meta_cache_client(const struct meta_cache *m)
 {
 	return (struct qclient *)m;
 }

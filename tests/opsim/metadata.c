@@ -1,4 +1,4 @@
-/* metadata.c - the cluster's metadata with the production controller, what agents write there, and a late mirror. */
+/* metadata.c - the cluster's metadata with the production controller, what agents write there, and a late cache. */
 #include "metadata.h"
 
 #include <stdio.h>
@@ -50,8 +50,8 @@ static void deliver_feed(void)
 	bool changed = false;
 
 	for (; feed && feed->due_ms <= w.now_ms; feed = feed->next) {
-		must(meta_apply(w.mirror, &feed->change) == OK);
-		w.mirror->zxid = feed->change.mzxid;
+		must(meta_apply(w.cache, &feed->change) == OK);
+		w.cache->zxid = feed->change.mzxid;
 		changed = true;
 	}
 	if (!feed)
@@ -82,7 +82,7 @@ void metadata_commit(const struct control *x)
 void metadata_open(void)
 {
 	w.truth = meta_open();
-	w.mirror = meta_open();
+	w.cache = meta_open();
 	w.old_view = meta_open();
 	default_conf = conf_open();
 	metadata_write(STR("/topics"), (struct bytes){ NULL, 0 }, 0);

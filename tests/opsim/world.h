@@ -149,7 +149,7 @@ struct world {
 	int serials;
 	int published_ports;		/* the size of the range; 0: the cluster is on loopback */
 	struct machine machines[MACHINES];
-	struct meta *truth, *mirror;
+	struct meta *truth, *cache;
 	struct meta *old_view;		/* the settings that a broker of the old release knows */
 	int64_t committed[PARTITIONS_MAX];
 	bool has_control;

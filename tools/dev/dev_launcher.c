@@ -65,7 +65,7 @@ struct dev_launcher {
 	struct loop *loop;
 	struct loop_timer poll_timer;
 	int signal_fd;
-	struct meta_mirror *mirror;		/* NULL unless brokers are watched */
+	struct meta_cache *cache;		/* NULL unless brokers are watched */
 	struct freeze_detector *detector;	/* likewise */
 	bool ready, stopping;
 };
@@ -390,15 +390,19 @@ void dev_process_arg(struct dev_process *process, const char *format, ...)
 
 void dev_launcher_watch_brokers(struct dev_launcher *launcher, const char *const *quorum_addresses, int n)
 {
-	const struct meta_mirror_options options = {
-		.addresses = quorum_addresses, .n_addresses = n, .name = "moldau dev", .brokers_only = true,
-		.on_change = on_metadata_change, .user = launcher,
+	const struct meta_cache_options options = {
+		.addresses = quorum_addresses,
+		.n_addresses = n,
+		.name = "moldau dev",
+		.brokers_only = true,
+		.on_change = on_metadata_change,
+		.user = launcher,
 	};
 	struct net *net = net_os_new(launcher->os_loop, FRAME_BYTES_MAX);
-	int err = meta_mirror_open(net, launcher->loop, clock_os(), &options, &launcher->mirror);
+	int err = meta_cache_open(net, launcher->loop, clock_os(), &options, &launcher->cache);
 
 	must(err == OK);
-	launcher->detector = freeze_detector_open(launcher->mirror, launcher->loop, clock_os(), on_broker_frozen,
+	launcher->detector = freeze_detector_open(launcher->cache, launcher->loop, clock_os(), on_broker_frozen,
 						  launcher);
 }
 
@@ -416,7 +420,7 @@ int dev_launcher_run(struct dev_launcher *launcher)
 	launcher->stopping = true;
 	freeze_detector_close(launcher->detector);
 	launcher->detector = NULL;
-	meta_mirror_close(launcher->mirror);
+	meta_cache_close(launcher->cache);
 	for (int kind = 0; kind < DEV_KIND_N; kind++)
 		stop_kind(launcher, (enum dev_kind)kind);
 	stop_orphaned_clusters(launcher);

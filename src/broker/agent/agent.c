@@ -503,7 +503,7 @@ static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint3
 			.version = v[i].node.version, .czxid = v[i].node.czxid, .mzxid = v[i].node.mzxid,
 			.owner = v[i].node.owner,
 		};
-		int rc = auth_mirror_covers(c.path) ? agent_security_apply(a, &c) : meta_apply(m, &c);
+		int rc = auth_cache_covers(c.path) ? agent_security_apply(a, &c) : meta_apply(m, &c);
 
 		a->gone |= v[i].deleted;
 		bool is_unpublished = meta_tiers_in_catalog(c.path) ||
@@ -534,7 +534,7 @@ static void on_snapshot_begin(void *user, int64_t zxid)
 	(void)zxid;
 	meta_free(a->loading);
 	a->loading = meta_open();
-	auth_mirror_release(&a->security.loading);
+	auth_cache_release(&a->security.loading);
 	a->whole = false;
 }
 

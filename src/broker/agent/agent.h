@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "auth/mirror.h"
+#include "auth/cache.h"
 #include "broker/agent/telemetry.h"
 #include "broker/role.h"
 #include "broker/supervisor/super.h"
@@ -73,7 +73,7 @@ struct agent_producer_ids {		/* agent_producer_ids.c */
 };
 
 struct agent_security {
-	struct auth_mirror mirror, loading;	/* they go with agent.m and agent.loading */
+	struct auth_cache cache, loading;	/* they go with agent.m and agent.loading */
 	bool changed;			/* since it was last published */
 	bool creating_key;
 	int audit_worker;		/* agent_audit.c: whose lines are being written, */

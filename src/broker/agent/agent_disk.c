@@ -80,7 +80,7 @@ static void on_announced(void *ctx, int err, int64_t zxid, const struct q_op_res
 {
 	struct agent_disk *watch = ctx;
 
-	(void)err, (void)zxid, (void)results, (void)n;	/* the next sample compares with the mirror again */
+	(void)err, (void)zxid, (void)results, (void)n;	/* the next sample compares with the cache again */
 	watch->announcing = false;
 }
 

@@ -3,7 +3,7 @@
  * logs that failed, and log ends for an election.
  *
  * One conditional batch is in flight at a time. Nothing is remembered of it: whether it succeeds or not, the next scan
- * starts from the mirror and the partition table again.
+ * starts from the cache and the partition table again.
  */
 #include "broker/agent/agent.h"
 #include "controller/partition.h"

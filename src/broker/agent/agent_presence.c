@@ -115,7 +115,7 @@ static void on_space_announced(void *ctx, int err, int64_t zxid, const struct q_
 {
 	struct agent *a = ctx;
 
-	(void)err, (void)zxid, (void)v, (void)n;	/* the next tick compares with the mirror again */
+	(void)err, (void)zxid, (void)v, (void)n;	/* the next tick compares with the cache again */
 	a->announcing_space = false;
 }
 
@@ -145,7 +145,7 @@ static void on_links_announced(void *ctx, int err, int64_t zxid, const struct q_
 {
 	struct agent *a = ctx;
 
-	(void)err, (void)zxid, (void)v, (void)n;	/* the next tick compares with the mirror again */
+	(void)err, (void)zxid, (void)v, (void)n;	/* the next tick compares with the cache again */
 	a->announcing_links = false;
 }
 

@@ -83,7 +83,7 @@ bool agent_check_position(struct agent *a, const struct q_node *eras_node, int64
 	if (!r->lost)
 		return true;
 	atomic_store(bell_word(a->env->bells, BELL_LOST_EPOCH), (uint64_t)r->position.leader_epoch + 1);
-	if (r->table_used || r->connections > 1) {	/* roles and mirror may be those of the lost metadata */
+	if (r->table_used || r->connections > 1) {	/* roles and cache may be those of the lost metadata */
 		a->failed = true;
 		a->env->reset(a->env, "the quorum went back");
 		return false;

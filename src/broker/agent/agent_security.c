@@ -1,4 +1,4 @@
-/* agent_security.c - users, ACLs, quotas and keys in the agent: their mirror, its publication, and changes to them. */
+/* agent_security.c - users, ACLs, quotas and keys in the agent: their cache, its publication, and changes to them. */
 #include "auth/admin/admin.h"
 #include "base/strings.h"
 #include "base/text.h"
@@ -22,15 +22,15 @@ int agent_security_apply(struct agent *a, const struct meta_change *c)
 			return err;
 	}
 	a->security.changed = true;
-	return auth_mirror_apply(a->loading ? &a->security.loading : &a->security.mirror,
-				 (struct auth_origin){ c->path, c->version, c->czxid }, value);
+	return auth_cache_apply(a->loading ? &a->security.loading : &a->security.cache,
+				(struct auth_origin){ c->path, c->version, c->czxid }, value);
 }
 
 void agent_security_adopt(struct agent *a)
 {
-	auth_mirror_release(&a->security.mirror);
-	a->security.mirror = a->security.loading;
-	a->security.loading = (struct auth_mirror){ 0 };
+	auth_cache_release(&a->security.cache);
+	a->security.cache = a->security.loading;
+	a->security.loading = (struct auth_cache){ 0 };
 	a->security.changed = true;
 }
 
@@ -38,7 +38,7 @@ int agent_security_publish(struct agent *a)
 {
 	if (!a->env->security || !a->security.changed)
 		return OK;
-	int err = security_publish(a->env, &a->security.mirror);
+	int err = security_publish(a->env, &a->security.cache);
 
 	a->security.changed = err != OK;
 	return err;
@@ -72,7 +72,7 @@ static void announce_reader(struct agent *a)
 
 	text_add(&t, AUTH_READER_PREFIX);
 	text_i64(&t, a->env->node_id);
-	if (a->security.creating_key || auth_mirror_has(&a->security.mirror, str_of(path)))
+	if (a->security.creating_key || auth_cache_has(&a->security.cache, str_of(path)))
 		return;
 	a->security.creating_key = true;
 	q_multi(a->q, &(struct q_op){ .kind = Q_CREATE, .path = str_of(path), .value = { value, sizeof value },

@@ -10,7 +10,7 @@
 #include "base/conf.h"
 #include "broker/coordinator/api_txn.h"
 #include "broker/forward.h"
-#include "broker/tier_client.h"
+#include "broker/tier_client/tier_client.h"
 #include "wire/codec.h"
 
 #define FRAME_MAX (FORWARD_GROUPS_MAX + FORWARD_HEAD_MAX)

@@ -7,7 +7,7 @@
  */
 #include "base/mutant.h"
 #include "broker/coordinator/api_group.h"
-#include "broker/tier_read.h"
+#include "broker/tier_client/tier_read.h"
 #include "part/tiered_reads.h"
 #include "wire/codec.h"
 #include "wire/kafka_error.h"

@@ -15,7 +15,7 @@
 
 #include "base/mem.h"
 #include "broker/supervisor/keeper.h"
-#include "broker/tier_protocol.h"
+#include "broker/tier_client/tier_protocol.h"
 #include "os/log_os.h"
 #include "os/net/net_os.h"
 #include "os/proc_os.h"

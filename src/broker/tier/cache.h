@@ -15,7 +15,7 @@
 #define BROKER_TIER_CACHE_H
 
 #include "broker/role.h"
-#include "broker/tier_protocol.h"
+#include "broker/tier_client/tier_protocol.h"
 
 struct tier_cache;
 

@@ -3,7 +3,7 @@
 #define BROKER_TIER_CACHE_DOWNLOAD_H
 
 #include "broker/role.h"
-#include "broker/tier_protocol.h"
+#include "broker/tier_client/tier_protocol.h"
 #include "io/store.h"
 #include "tier/splitter.h"
 

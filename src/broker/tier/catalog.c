@@ -1,4 +1,4 @@
-/* catalog.c - the tier process's session with the quorum, and its mirror of the catalog and of the topics' settings. */
+/* catalog.c - the tier process's session with the quorum, and its cache of the catalog and of the topics' settings. */
 #include "broker/tier/tier.h"
 
 #include "base/assert.h"

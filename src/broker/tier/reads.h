@@ -1,4 +1,4 @@
-/* reads.h - serves the requests on tier.sock (broker/tier_protocol.h): finds their runs, and reads ahead. */
+/* reads.h - serves the requests on tier.sock (tier_protocol.h): finds their runs, and reads ahead. */
 #ifndef BROKER_TIER_READS_H
 #define BROKER_TIER_READS_H
 

@@ -9,7 +9,7 @@
 #include "broker/worker/api/fetch_session.h"
 #include "broker/forward.h"
 #include "broker/limit.h"
-#include "broker/tier_client.h"
+#include "broker/tier_client/tier_client.h"
 #include "broker/worker/relay.h"
 #include "broker/worker/txn_verify.h"
 #include "wire/codec.h"

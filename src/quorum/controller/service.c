@@ -21,7 +21,7 @@ struct controller_service {
 	bool leads, in_flight, warned;
 	bool just_finalized;		/* no entry may yet have the version that stops earlier releases */
 	int64_t era;			/* of this term */
-	struct meta *mirror;		/* NULL: it is loaded from the tree before the next plan */
+	struct meta *cache;		/* NULL: it is loaded from the tree before the next plan */
 	struct arena arena;		/* of the batch in flight */
 	struct controller_plan plan;
 	struct loop_timer timer;
@@ -39,10 +39,10 @@ static void plan_after(struct controller_service *s, uint64_t us)
 		s->loop->calls->timer_set(s->loop, &s->timer, us);
 }
 
-static void drop_mirror(struct controller_service *s)
+static void drop_cache(struct controller_service *s)
 {
-	meta_free(s->mirror);
-	s->mirror = NULL;
+	meta_free(s->cache);
+	s->cache = NULL;
 }
 
 static int apply_node(struct meta *m, struct str path, const struct znode *n)
@@ -68,7 +68,7 @@ static bool load_subtree(struct controller_service *s, struct str top_path)
 	char room[COORD_PATH_MAX + 1];
 
 	for (const struct znode *n = top && top->system ? top : NULL; n; n = coord_next(top, n)) {
-		if (apply_node(s->mirror, coord_path(n, room), n) != E_VERSION)
+		if (apply_node(s->cache, coord_path(n, room), n) != E_VERSION)
 			continue;
 		if (!s->warned)
 			log_line(s, "the controller is paused: a newer release wrote metadata; upgrade this node",
@@ -149,10 +149,10 @@ static void plan_level(struct controller_service *s, struct control *x)
 	if (s->just_finalized)
 		control_op(x, META_CHECK, STR(META_LEVEL_PATH), NULL, -1);
 	s->just_finalized = false;
-	if (s->mirror->level.stored >= META_LEVEL_NEWEST)
+	if (s->cache->level.stored >= META_LEVEL_NEWEST)
 		return;
 	node_role(s->node, &role);
-	int due = meta_level_due(s->mirror, role.nmembers == 1);
+	int due = meta_level_due(s->cache, role.nmembers == 1);
 
 	if (due != 0)
 		control_store_level(x, (enum meta_level)due);
@@ -163,10 +163,10 @@ static bool plan_era(struct controller_service *s, struct control *x)
 {
 	struct node_stats stats;
 
-	if (s->mirror->brokers_n == 0 || meta_current_era(&s->mirror->eras) == s->era)
+	if (s->cache->brokers_n == 0 || meta_current_era(&s->cache->eras) == s->era)
 		return false;
 	node_stats(s->node, &stats);
-	x->m = s->mirror;
+	x->m = s->cache;
 	s->plan = (struct controller_plan){ .events = NULL };
 	restore_begin_era(x, s->era, (int64_t)raft_generation(stats.term), coord_zxid(node_coord(s->node)));
 	return true;
@@ -180,11 +180,11 @@ static void on_timer(struct loop_timer *timer)
 
 	if (!s->leads || s->in_flight)
 		return;
-	if (!s->mirror) {
-		s->mirror = meta_open();
+	if (!s->cache) {
+		s->cache = meta_open();
 		if (!load_subtree(s, STR("/brokers")) || !load_subtree(s, STR("/topics")) ||
 		    !load_subtree(s, STR(META_LEVEL_DIRECTORY))) {
-			drop_mirror(s);
+			drop_cache(s);
 			plan_after(s, RELOAD_US);
 			return;
 		}
@@ -192,7 +192,7 @@ static void on_timer(struct loop_timer *timer)
 	arena_reset(&s->arena);
 	x.now_ms = (int64_t)s->clock->wall_ms(s->clock);
 	if (!plan_era(s, &x)) {
-		controller_plan(&x, s->mirror, now_ms, &s->plan);
+		controller_plan(&x, s->cache, now_ms, &s->plan);
 		plan_level(s, &x);
 	}
 	if (x.ops_n > 0 && propose_batch(s, &x) == OK)
@@ -235,10 +235,10 @@ static void on_applied(void *user, int64_t zxid, const struct coord_result *r)
 		    !meta_level_covers(c->path))
 			continue;
 		changed = true;
-		/* The mirror would keep the old version of a node that it cannot read, and every batch would
+		/* The cache would keep the old version of a node that it cannot read, and every batch would
 		 * conflict. */
-		if (s->mirror && apply_node(s->mirror, c->path, c->deleted ? NULL : c->node) != OK)
-			drop_mirror(s);
+		if (s->cache && apply_node(s->cache, c->path, c->deleted ? NULL : c->node) != OK)
+			drop_cache(s);
 	}
 	if (changed)
 		plan_after(s, 0);
@@ -251,13 +251,13 @@ static void on_lead(void *user, bool leads)
 	s->leads = leads;
 	/* By the clocks, since two restores of one copy agree in all else. */
 	s->era = (int64_t)(((uint64_t)s->clock->wall_ms(s->clock) << 20 ^ s->clock->mono_us(s->clock)) >> 1 | 1);
-	drop_mirror(s);
+	drop_cache(s);
 	plan_after(s, 0);
 }
 
 static void on_reset(void *user)
 {
-	drop_mirror(user);
+	drop_cache(user);
 }
 
 struct controller_service *controller_service_new(struct node *node, struct loop *loop, struct clock *clock,

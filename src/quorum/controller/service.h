@@ -1,8 +1,8 @@
 /*
  * service.h - runs the cluster controller (controller/controller.h) in the quorum node that leads.
  *
- * It mirrors the cluster's metadata from the tree, plans after each change, and has one batch in flight at a time. A
- * quorum without brokers has an empty mirror and proposes nothing.
+ * It caches the cluster's metadata from the tree, plans after each change, and has one batch in flight at a time. A
+ * quorum without brokers has an empty cache and proposes nothing.
  */
 #ifndef QUORUM_CONTROLLER_SERVICE_H
 #define QUORUM_CONTROLLER_SERVICE_H

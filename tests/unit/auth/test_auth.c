@@ -5,7 +5,7 @@
 #include "auth/admin/admin.h"
 #include "auth/encoding.h"
 #include "auth/iam/iam.h"
-#include "auth/mirror.h"
+#include "auth/cache.h"
 #include "auth/iam/policy.h"
 #include "auth/principal_map.h"
 #include "auth/quota.h"
@@ -21,12 +21,12 @@ static struct str text_of(const struct buf *b)
 	return (struct str){ (const char *)b->p, (int32_t)b->len };
 }
 
-static struct auth_state *load(const struct auth_mirror *mirror)
+static struct auth_state *load(const struct auth_cache *cache)
 {
 	struct buf snapshot;
 
 	buf_init(&snapshot, ROOM);
-	auth_mirror_encode(mirror, &snapshot);
+	auth_cache_encode(cache, &snapshot);
 	struct auth_state *state = auth_state_load(bytes_of_buf(&snapshot));
 
 	buf_release(&snapshot);
@@ -272,7 +272,7 @@ static bool model_allows(const struct auth_state *s, int operation, const char *
 }
 
 /* Runs a request, applies its batch as the quorum would, and returns the new state. */
-static struct auth_state *commit(struct auth_mirror *mirror, struct auth_state *state, int16_t key, const void *request)
+static struct auth_state *commit(struct auth_cache *cache, struct auth_state *state, int16_t key, const void *request)
 {
 	union { struct create_acls_response created; struct delete_acls_response deleted; } response;
 	struct arena arena;
@@ -283,18 +283,19 @@ static struct auth_state *commit(struct auth_mirror *mirror, struct auth_state *
 	admin_decide(&x, key, request, &response);
 	for (uint32_t i = 0; i < x.writes_n; i++) {
 		const struct admin_write *w = &x.writes[i];
-		uint32_t before = mirror->n;
+		uint32_t before = cache->n;
 
-		cr_assert_eq(auth_mirror_apply(mirror, (struct auth_origin){ .path = w->path },
-					       w->kind == ADMIN_DELETE ? BYTES_NULL : w->value), OK);
-		cr_assert_eq(mirror->n, before + (w->kind == ADMIN_CREATE) - (w->kind == ADMIN_DELETE));
+		cr_assert_eq(auth_cache_apply(cache, (struct auth_origin){ .path = w->path },
+					      w->kind == ADMIN_DELETE ? BYTES_NULL : w->value),
+			     OK);
+		cr_assert_eq(cache->n, before + (w->kind == ADMIN_CREATE) - (w->kind == ADMIN_DELETE));
 	}
 	arena_release(&arena);
 	auth_state_free(state);
-	return load(mirror);
+	return load(cache);
 }
 
-static struct auth_state *change_at_random(struct rng *rng, struct auth_mirror *mirror, struct auth_state *state)
+static struct auth_state *change_at_random(struct rng *rng, struct auth_cache *cache, struct auth_state *state)
 {
 	struct create_acls_request_acl_creation c[2] = { {
 		.resource_type = rng_next(rng) % 8 ? ACL_TOPIC : ACL_GROUP, .resource_name = str_of(PICK(rng, names)),
@@ -306,7 +307,7 @@ static struct auth_state *change_at_random(struct rng *rng, struct auth_mirror *
 
 	c[1] = c[0];
 	if (rng_next(rng) % 10 >= before)
-		return commit(mirror, state, KAFKA_CREATE_ACLS, &(struct create_acls_request){ c, 2 });
+		return commit(cache, state, KAFKA_CREATE_ACLS, &(struct create_acls_request){ c, 2 });
 	const struct acl *a = &state->acls[rng_next(rng) % before];
 	struct delete_acls_request_delete_acls_filter f = {
 		.resource_type_filter = a->resource, .resource_name_filter = a->name, .pattern_type_filter = a->pattern,
@@ -314,7 +315,7 @@ static struct auth_state *change_at_random(struct rng *rng, struct auth_mirror *
 		.permission_type = a->permission,
 	};
 
-	state = commit(mirror, state, KAFKA_DELETE_ACLS, &(struct delete_acls_request){ &f, 1 });
+	state = commit(cache, state, KAFKA_DELETE_ACLS, &(struct delete_acls_request){ &f, 1 });
 	cr_assert_eq(state->acls_n, before - 1, "an exact filter removes exactly one ACL");
 	return state;
 }
@@ -323,15 +324,15 @@ Test(auth, acls_agree_with_a_model)
 {
 	static const char *const topics[] = { "a", "ab", "abc", "abcd", "ax", "abx", "b", "bx", "c", "*", "*x" };
 	struct identity who = { IDENTITY_STORED_USER, STR("User:x"), .super_user = false };
-	struct auth_mirror mirror = { 0 };
-	struct auth_state *state = load(&mirror);
+	struct auth_cache cache = { 0 };
+	struct auth_state *state = load(&cache);
 	unsigned allowed = 0, asked = 0;
 	struct rng rng;
 
 	rng_init(&rng, 3);
 	cr_assert(ip_address_parse(STR("10.0.0.1"), &who.address));
 	for (int round = 0; round < 5000; round++) {
-		state = change_at_random(&rng, &mirror, state);
+		state = change_at_random(&rng, &cache, state);
 		const struct authorizer a = { state, true, .allow_if_no_acl = round % 2 };
 		bool some_write = false;
 
@@ -350,7 +351,7 @@ Test(auth, acls_agree_with_a_model)
 	}
 	cr_assert(allowed > asked / 10 && allowed < asked / 10 * 9);
 	auth_state_free(state);
-	auth_mirror_release(&mirror);
+	auth_cache_release(&cache);
 }
 
 Test(auth, a_quota_limits_the_rate_over_time)

@@ -1,4 +1,4 @@
-/* test_controller.c - elections and reassignments on a mirror; tests/csim runs the same code under faults. */
+/* test_controller.c - elections and reassignments on a metadata cache; tests/csim runs the same code under faults. */
 #include "controller/admin.h"
 #include "controller/controller.h"
 #include "controller/partition.h"

@@ -185,7 +185,7 @@ static void close_world(struct world *w)
 	conf_free(w->conf);
 }
 
-Test(image_delta, reads_like_the_mirror)
+Test(image_delta, reads_like_the_metadata)
 {
 	struct world w = open_world(7);
 	struct buf block;

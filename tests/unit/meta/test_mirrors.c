@@ -1,7 +1,7 @@
 /* test_mirrors.c - mirrors in the metadata: what UpdateMirror changes and refuses, and what older releases see. */
 #include "tests/unit/meta_bed.h"
 
-#include "auth/mirror.h"
+#include "auth/cache.h"
 #include "meta/admin/update_mirror.h"
 #include "meta/mirrors.h"
 
@@ -71,7 +71,7 @@ static const struct meta_topic *open_with_mirror(struct bed *b)
 
 Test(mirrors, none_is_created_beside_a_broker_of_an_earlier_release_which_stops_at_one)
 {
-	struct auth_mirror of_old_broker = { 0 };
+	struct auth_cache of_old_broker = { 0 };
 	struct bed b;
 
 	open_bed(&b, 2);
@@ -83,10 +83,10 @@ Test(mirrors, none_is_created_beside_a_broker_of_an_earlier_release_which_stops_
 	cr_assert_eq(store(&b, -1, 0), KAFKA_NONE);
 	const struct meta_op *stored = &b.x.ops[b.x.ops_n - 1];
 
-	cr_assert(str_is(stored->path, PATH) && auth_mirror_covers(stored->path));
-	cr_assert_eq(auth_mirror_apply(&of_old_broker, (struct auth_origin){ .path = stored->path }, stored->value),
+	cr_assert(str_is(stored->path, PATH) && auth_cache_covers(stored->path));
+	cr_assert_eq(auth_cache_apply(&of_old_broker, (struct auth_origin){ .path = stored->path }, stored->value),
 		     E_VERSION);
-	auth_mirror_release(&of_old_broker);
+	auth_cache_release(&of_old_broker);
 	close_bed(&b);
 }
 

@@ -118,7 +118,7 @@ Test(tiered_log, a_recovery_keeps_the_start_that_no_checkpoint_has)
 	cr_assert_eq(part_slot_recover(w.t, w.slot, clean, 1000), OK);
 	assert_starts(&w, 0, 3);
 	cr_assert_eq(part_checkpoint(w.t, true), OK);
-	restart(&w);			/* by a mirror that does not know of the tier */
+	restart(&w);			/* by an agent that does not know of the tier */
 	assert_starts(&w, 0, 3);
 	cr_assert_eq(part_clear_tier(w.t, w.slot, 2), E_RANGE);
 	assert_starts(&w, 0, 3);

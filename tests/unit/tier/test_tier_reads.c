@@ -7,7 +7,7 @@
 #include "base/conf.h"
 #include "broker/counters.h"
 #include "broker/tier/reads.h"
-#include "broker/tier_read.h"
+#include "broker/tier_client/tier_read.h"
 #include "model_log.h"
 #include "sim/sim_lock.h"
 #include "sim/sim_net.h"

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "broker/tier_read.h"
+#include "broker/tier_client/tier_read.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/replication.h"
 #include "broker/worker/worker.h"

@@ -1,7 +1,7 @@
 /* fetch_read.c - what a Fetch finds in each of its partitions. See fetch_read.h. */
 #include "broker/worker/api/fetch_read.h"
 
-#include "broker/tier_read.h"
+#include "broker/tier_client/tier_read.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/fetch_convert.h"
 #include "broker/worker/api/fetch_fillers.h"

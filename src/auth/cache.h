@@ -1,11 +1,11 @@
 /*
- * mirror.h - a copy of the tree's security nodes (records.h) that follows the quorum's change feed.
+ * cache.h - a copy of the tree's security nodes (records.h) that follows the quorum's change feed.
  *
  * The agent keeps one and publishes it as a snapshot, from which every process loads its own struct auth_state. A
  * snapshot is the msgpack array [[path, version, creation zxid, value], ...].
  */
-#ifndef AUTH_MIRROR_H
-#define AUTH_MIRROR_H
+#ifndef AUTH_CACHE_H
+#define AUTH_CACHE_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -15,21 +15,21 @@
 #include "base/err.h"
 #include "base/str.h"
 
-struct auth_mirror {			/* starts zeroed */
+struct auth_cache {			/* starts zeroed */
 	struct auth_node **nodes;	/* sorted by path */
 	uint32_t n, cap;
 };
 
 /* Whether a path is one of the security directories or lies below one. */
-bool auth_mirror_covers(struct str path);
-bool auth_mirror_has(const struct auth_mirror *m, struct str path);
+bool auth_cache_covers(struct str path);
+bool auth_cache_has(const struct auth_cache *m, struct str path);
 /*
  * Creates, replaces or (value null) deletes a node. E_VERSION: a newer release wrote it. E_BAD: it is malformed. In
  * both cases the node is kept, and auth_state_load() leaves it out.
  */
-int auth_mirror_apply(struct auth_mirror *m, struct auth_origin origin, struct bytes value) MUST_CHECK;
-void auth_mirror_encode(const struct auth_mirror *m, struct buf *snapshot);
+int auth_cache_apply(struct auth_cache *m, struct auth_origin origin, struct bytes value) MUST_CHECK;
+void auth_cache_encode(const struct auth_cache *m, struct buf *snapshot);
 /* Leaves it empty and usable. */
-void auth_mirror_release(struct auth_mirror *m);
+void auth_cache_release(struct auth_cache *m);
 
 #endif

@@ -1,5 +1,5 @@
 /* tier_read.c - see tier_read.h. The blocks of a response lead close to a batch, and the headers in the file to it. */
-#include "broker/tier_read.h"
+#include "broker/tier_client/tier_read.h"
 
 #include "part/tiered_reads.h"
 

@@ -1,5 +1,5 @@
-/* mirror.c - see mirror.h. */
-#include "auth/mirror.h"
+/* cache.c - see cache.h. */
+#include "auth/cache.h"
 
 #include "base/mem.h"
 #include "base/strings.h"
@@ -16,7 +16,7 @@ static struct str node_path(const struct auth_node *n)
 	return (struct str){ n->data, n->path_len };
 }
 
-bool auth_mirror_covers(struct str path)
+bool auth_cache_covers(struct str path)
 {
 	for (enum auth_directory d = 0; d < AUTH_DIRECTORY_N; d++) {
 		struct str rest = path;
@@ -27,7 +27,7 @@ bool auth_mirror_covers(struct str path)
 	return false;
 }
 
-static uint32_t find_position(const struct auth_mirror *m, struct str path)
+static uint32_t find_position(const struct auth_cache *m, struct str path)
 {
 	uint32_t low = 0, high = m->n;
 
@@ -42,7 +42,7 @@ static uint32_t find_position(const struct auth_mirror *m, struct str path)
 	return low;
 }
 
-bool auth_mirror_has(const struct auth_mirror *m, struct str path)
+bool auth_cache_has(const struct auth_cache *m, struct str path)
 {
 	uint32_t at = find_position(m, path);
 
@@ -73,7 +73,7 @@ static int check_value(struct str path, struct bytes value)
 	return valid ? OK : E_BAD;
 }
 
-int auth_mirror_apply(struct auth_mirror *m, struct auth_origin origin, struct bytes value)
+int auth_cache_apply(struct auth_cache *m, struct auth_origin origin, struct bytes value)
 {
 	struct str path = origin.path;
 	uint32_t at = find_position(m, path);
@@ -99,7 +99,7 @@ int auth_mirror_apply(struct auth_mirror *m, struct auth_origin origin, struct b
 	return check_value(path, value);
 }
 
-void auth_mirror_encode(const struct auth_mirror *m, struct buf *snapshot)
+void auth_cache_encode(const struct auth_cache *m, struct buf *snapshot)
 {
 	mp_put_array(snapshot, m->n);
 	for (uint32_t i = 0; i < m->n; i++) {
@@ -113,10 +113,10 @@ void auth_mirror_encode(const struct auth_mirror *m, struct buf *snapshot)
 	}
 }
 
-void auth_mirror_release(struct auth_mirror *m)
+void auth_cache_release(struct auth_cache *m)
 {
 	for (uint32_t i = 0; i < m->n; i++)
 		mem_free(m->nodes[i]);
 	mem_free(m->nodes);
-	*m = (struct auth_mirror){ 0 };
+	*m = (struct auth_cache){ 0 };
 }

@@ -8,7 +8,7 @@
 #define BROKER_TIER_CLIENT_H
 
 #include "broker/role.h"
-#include "broker/tier_protocol.h"
+#include "broker/tier_client/tier_protocol.h"
 
 struct tier_client;
 

@@ -8,7 +8,7 @@
 #ifndef BROKER_TIER_READ_H
 #define BROKER_TIER_READ_H
 
-#include "broker/tier_client.h"
+#include "broker/tier_client/tier_client.h"
 
 /* An empty range: the data is on its way. */
 int tier_read(const struct tier_query *q, int64_t limit_offset, uint32_t max_bytes, bool min_one,

@@ -1,5 +1,5 @@
 /* tier_protocol.c - see tier_protocol.h. A frame is a sequence of msgpack values, the first of which is the version. */
-#include "broker/tier_protocol.h"
+#include "broker/tier_client/tier_protocol.h"
 
 #include "base/assert.h"
 #include "base/be.h"

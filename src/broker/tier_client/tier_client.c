@@ -1,5 +1,5 @@
 /* tier_client.c - see tier_client.h. */
-#include "broker/tier_client.h"
+#include "broker/tier_client/tier_client.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
