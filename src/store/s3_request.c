@@ -9,14 +9,16 @@
 #include "auth/iam/aws_signature.h"
 #include "base/assert.h"
 
-#define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 /* Hashing a segment would cost more than all the rest of its upload. Its CRC-32C is signed. */
 #define UNSIGNED_PAYLOAD "UNSIGNED-PAYLOAD"
+#define LIST_PARAMETERS_MAX 4
 
 struct signer {
 	struct s3_request *request;
 	size_t headers_n, text_used;
-	struct buf canonical;
+	struct aws_request to_sign;
+	struct aws_field query[LIST_PARAMETERS_MAX], headers[S3_HEADERS_MAX];
+	char max_keys[16], prefix[2 * STORE_KEY_BYTES], after[2 * STORE_KEY_BYTES];	/* the values of the query */
 	struct text names;
 };
 
@@ -28,30 +30,32 @@ void s3_add_encoded(struct text *text, struct str value)
 		text_put(text, encoded, percent_encode_byte(value.p[i], "", encoded));
 }
 
-/* In the canonical order. */
-static void add_list_query(struct text *url, const struct store_settings *settings, const struct s3_call *call)
+static void add_parameter(struct signer *s, const char *name, const char *value)
 {
-	if (call->continuation[0]) {
-		text_add(url, "continuation-token=");
-		s3_add_encoded(url, str_of(call->continuation));
-		text_add(url, "&");
-	}
-	text_add(url, "list-type=2&max-keys=");
-	text_i64(url, call->max_keys);
-	text_add(url, "&prefix=");
-	s3_add_encoded(url, str_of(settings->prefix));
-	s3_add_encoded(url, str_of(call->key));
-	if (!call->continuation[0] && call->after[0]) {
-		text_add(url, "&start-after=");
-		s3_add_encoded(url, str_of(settings->prefix));
-		s3_add_encoded(url, str_of(call->after));
-	}
+	must(s->to_sign.query_n < LIST_PARAMETERS_MAX);
+	s->query[s->to_sign.query_n++] = (struct aws_field){ str_of(name), str_of(value) };
 }
 
-static void add_line(struct buf *b, const char *line)
+static void add_list_query(struct signer *s, struct text *url, const struct store_settings *settings,
+			   const struct s3_call *call)
 {
-	buf_put_str(b, str_of(line));
-	buf_u8(b, '\n');
+	struct buf query;
+
+	snprintf(s->max_keys, sizeof s->max_keys, "%" PRIu32, call->max_keys);
+	snprintf(s->prefix, sizeof s->prefix, "%s%s", settings->prefix, call->key);
+	snprintf(s->after, sizeof s->after, "%s%s", settings->prefix, call->after);
+	add_parameter(s, "list-type", "2");
+	add_parameter(s, "max-keys", s->max_keys);
+	add_parameter(s, "prefix", s->prefix);
+	if (call->continuation[0])
+		add_parameter(s, "continuation-token", call->continuation);
+	else if (call->after[0])
+		add_parameter(s, "start-after", s->after);
+	buf_init(&query, INT32_MAX);
+	aws_put_query(&query, s->query, s->to_sign.query_n);
+	text_add(url, "?");
+	text_str(url, str_of_bytes(bytes_of_buf(&query)));
+	buf_release(&query);
 }
 
 /* Names of buckets, prefixes and keys have no character that a path would have to encode. */
@@ -73,12 +77,9 @@ static void build_url(struct signer *s, const struct store_settings *settings, c
 		text_add(&url, settings->prefix);
 		text_add(&url, call->key);
 	}
-	add_line(&s->canonical, url.p + start);
-	text_add(&url, is_list ? "?" : "");
-	start = url.len;
+	s->to_sign.path = (struct str){ url.p + start, (int32_t)(url.len - start) };
 	if (is_list)
-		add_list_query(&url, settings, call);
-	add_line(&s->canonical, url.p + start);
+		add_list_query(s, &url, settings, call);
 	must(url.len + 1 < url.cap);
 }
 
@@ -90,6 +91,7 @@ static void add_header(struct signer *s, const char *name, const char *value)
 
 	must(len < cap && s->headers_n < S3_HEADERS_MAX);
 	s->text_used += len + 1;
+	s->headers[s->headers_n] = (struct aws_field){ str_of(name), str_of(line + strlen(name) + strlen(": ")) };
 	s->request->headers[s->headers_n++] = line;
 	s->request->headers[s->headers_n] = NULL;
 }
@@ -100,9 +102,6 @@ static void add_signed_header(struct signer *s, const char *name, const char *va
 	add_header(s, name, value);
 	text_add(&s->names, s->names.len > 0 ? ";" : "");
 	text_add(&s->names, name);
-	buf_put_str(&s->canonical, str_of(name));
-	buf_u8(&s->canonical, ':');
-	add_line(&s->canonical, value);
 }
 
 static void add_checksum(struct signer *s, uint32_t crc)
@@ -121,14 +120,14 @@ void s3_request_build(const struct crypto *crypto, const struct store_settings *
 		      const struct s3_credentials *credentials, int64_t now_s, const struct s3_call *call,
 		      struct s3_request *ret)
 {
-	const char *payload = call->action == STORE_PUT ? UNSIGNED_PAYLOAD : EMPTY_SHA256;
+	const char *payload = call->action == STORE_PUT ? UNSIGNED_PAYLOAD : AWS_EMPTY_PAYLOAD;
 	char names[256], date[DATE_COMPACT_BYTES], signature[AWS_SIGNATURE_BYTES], value[900];
 	struct signer s = { .request = ret, .names = text_open(names, sizeof names) };
 
 	date_format_compact(now_s, date);
 	ret->method = call->action == STORE_PUT ? "PUT" : call->action == STORE_DELETE ? "DELETE" : "GET";
-	buf_init(&s.canonical, INT32_MAX);
-	add_line(&s.canonical, ret->method);
+	s.to_sign = (struct aws_request){ .method = ret->method, .query = s.query, .headers = s.headers,
+					  .signed_headers = names, .payload_hash = payload };
 	build_url(&s, settings, call);
 	add_signed_header(&s, "host", settings->endpoint.host);
 	if (call->action == STORE_GET) {
@@ -145,13 +144,11 @@ void s3_request_build(const struct crypto *crypto, const struct store_settings *
 		add_signed_header(&s, "x-amz-server-side-encryption", settings->encryption);
 	if (call->action == STORE_PUT && settings->kms_key)
 		add_signed_header(&s, "x-amz-server-side-encryption-aws-kms-key-id", settings->kms_key);
-	add_line(&s.canonical, "");
-	add_line(&s.canonical, names);
-	buf_put_str(&s.canonical, str_of(payload));
+	s.to_sign.headers_n = s.headers_n;
 	const struct aws_scope scope = { str_of(date), str_of(settings->region), STR("s3") };
+	bool is_signed = aws_signature(crypto, str_of(credentials->secret), &scope, &s.to_sign, signature);
 
-	aws_signature(crypto, str_of(credentials->secret), &scope, bytes_of_buf(&s.canonical), signature);
-	buf_release(&s.canonical);
+	must(is_signed);
 	snprintf(value, sizeof value, AWS_ALGORITHM " Credential=%s/%.8s/%s/s3/aws4_request, SignedHeaders=%s, "
 		 "Signature=%s", credentials->key_id, date, settings->region, names, signature);
 	add_header(&s, "authorization", value);

@@ -9,13 +9,12 @@
 #include "base/text.h"
 
 #define ACTION "kafka-cluster:Connect"
-#define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 #define MESSAGE_MAX 16384		/* bytes; session tokens take a few thousand */
 #define CLOCK_SKEW_S 300
 #define EXPIRES_MAX_S 43200		/* AWS's signers use 900 */
 #define MALFORMED "the IAM login is malformed"
 
-/* In the order of the canonical query; the signature is not part of it. */
+/* All before P_SIGNATURE are signed. */
 enum parameter { P_ACTION, P_ALGORITHM, P_CREDENTIAL, P_DATE, P_EXPIRES, P_TOKEN, P_HEADERS, P_SIGNATURE, P_N };
 
 static const char *const parameter_names[P_N] = {
@@ -64,27 +63,25 @@ static bool parse_json(json_t *object, struct presigned *ret)
 	return str_is(json_member_str(object, "version"), IAM_PROTOCOL_VERSION);
 }
 
-static void compute_signature(const struct crypto *crypto, const struct presigned *p, const uint8_t *signing_key,
+static bool compute_signature(const struct crypto *crypto, const struct presigned *p, const uint8_t *signing_key,
 			      const struct aws_scope *scope, char *ret)
 {
-	struct buf request;
+	const struct aws_field host = { STR("host"), p->host };
+	struct aws_field query[P_SIGNATURE];
+	struct aws_request request = {
+		.method = "GET",
+		.path = STR("/"),
+		.query = query,
+		.headers = &host,
+		.headers_n = 1,
+		.signed_headers = "host",
+		.payload_hash = AWS_EMPTY_PAYLOAD,
+	};
 
-	buf_init(&request, INT32_MAX);
-	buf_put_str(&request, STR("GET\n/\n"));
-	for (int i = 0; i < P_SIGNATURE; i++) {
-		if (p->values[i].len < 0)
-			continue;
-		if (i > 0)
-			buf_u8(&request, '&');
-		buf_put_str(&request, str_of(parameter_names[i]));
-		buf_u8(&request, '=');
-		percent_encode(&request, p->values[i].p, (size_t)p->values[i].len, "");
-	}
-	buf_put_str(&request, STR("\nhost:"));
-	buf_put_str(&request, p->host);
-	buf_put_str(&request, STR("\n\nhost\n" EMPTY_SHA256));
-	aws_signature_by_key(crypto, signing_key, scope, bytes_of_buf(&request), ret);
-	buf_release(&request);
+	for (int i = 0; i < P_SIGNATURE; i++)
+		if (p->values[i].len >= 0)
+			query[request.query_n++] = (struct aws_field){ str_of(parameter_names[i]), p->values[i] };
+	return aws_signature_by_key(crypto, signing_key, scope, &request, ret);
 }
 
 static bool same_secret(struct str a, struct str b)
@@ -150,8 +147,8 @@ static const char *verify_presigned(const struct crypto *crypto, const struct au
 		return "the access key or role is unknown, or its policy does not allow " ACTION;
 	if (!find_signing_key(crypto, key, &ret->token, &signed_for, signing_key))
 		return "the signature is not for the cluster's region, or the control plane has been away for a week";
-	compute_signature(crypto, p, signing_key, &signed_for, expected);
-	if (!same_secret(str_of(expected), p->values[P_SIGNATURE]) ||
+	if (!compute_signature(crypto, p, signing_key, &signed_for, expected) ||
+	    !same_secret(str_of(expected), p->values[P_SIGNATURE]) ||
 	    (!key->is_role && !same_secret(key->session_token, p->values[P_TOKEN])))
 		return "wrong signature or session token";
 	int64_t expires_ms = key->is_role ? ret->token.session.expires_ms : key->expires_ms;

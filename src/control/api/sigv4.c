@@ -17,8 +17,6 @@
 #define DAY_CHARS 8
 #define SHA256_BYTES 32
 #define CLOCK_SKEW_MAX_S 300
-#define CANONICAL_MAX (1u << 20)	/* bytes; far above what the limit on headers allows */
-#define NAME_END '\001'			/* stands for '=' while parameters are sorted: it is below all encoded text */
 
 static const struct sigv4_verdict accepted = { NULL, NULL };
 
@@ -27,13 +25,7 @@ static struct sigv4_verdict mismatch(const char *message)
 	return (struct sigv4_verdict){ "SignatureDoesNotMatch", message };
 }
 
-/* ---- the canonical request ---- */
-
-static void put_text(struct buf *out, const char *text, char end)
-{
-	buf_put(out, text, strlen(text));
-	buf_u8(out, (uint8_t)end);
-}
+/* ---- the signature ---- */
 
 static void hash_to_hex(const void *p, size_t len, char ret[SIGV4_HEX_BYTES])
 {
@@ -43,26 +35,8 @@ static void hash_to_hex(const void *p, size_t len, char ret[SIGV4_HEX_BYTES])
 	record_hex(digest, SHA256_BYTES, ret);
 }
 
-static int compare_parameters(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-static char *encode_parameter(const char *name, const char *value)
-{
-	struct buf text;
-	size_t len;
-
-	buf_init(&text, 3 * (strlen(name) + strlen(value)) + 2);
-	percent_encode(&text, name, strlen(name), "");
-	buf_u8(&text, NAME_END);
-	percent_encode(&text, value, strlen(value), "");
-	buf_u8(&text, 0);
-	return (char *)buf_steal(&text, &len);
-}
-
-/* Parameters are encoded in one way, and sorted by name and then by value. */
-static void put_query(struct buf *out, json_t *query)
+/* For mem_free(). The fields point into the query. */
+static struct aws_field *list_parameters(json_t *query, size_t *ret_n)
 {
 	const char *name;
 	json_t *values;
@@ -70,54 +44,24 @@ static void put_query(struct buf *out, json_t *query)
 
 	json_object_foreach(query, name, values)
 		n += json_array_size(values);
-	char **parameters = (char **)mem_alloc((n + 1) * sizeof *parameters);
+	struct aws_field *fields = mem_alloc((n + 1) * sizeof *fields);
 
-	n = 0;
+	*ret_n = 0;
 	json_object_foreach(query, name, values)
 		for (size_t i = 0; i < json_array_size(values); i++)
-			parameters[n++] = encode_parameter(name, json_string_value(json_array_get(values, i)));
-	qsort((void *)parameters, n, sizeof *parameters, compare_parameters);
-	for (size_t i = 0; i < n; i++) {
-		if (i > 0)
-			buf_u8(out, '&');
-		for (const char *p = parameters[i]; *p; p++)
-			buf_u8(out, (uint8_t)(*p == NAME_END ? '=' : *p));
-		mem_free(parameters[i]);
-	}
-	mem_free((void *)parameters);
-	buf_u8(out, '\n');
+			fields[(*ret_n)++] = (struct aws_field){ str_of(name),
+								 str_of(json_string_value(json_array_get(values, i))) };
+	return fields;
 }
 
-/* Without blanks at the ends, and with one space for each run of blanks. */
-static void put_header_value(struct buf *out, const char *value)
+/* For mem_free(). */
+static struct aws_field *list_headers(const struct http_request *request)
 {
-	for (bool first = true; *(value += strspn(value, " \t")); first = false) {
-		size_t len = strcspn(value, " \t");
+	struct aws_field *fields = mem_alloc((request->headers_n + 1) * sizeof *fields);
 
-		if (!first)
-			buf_u8(out, ' ');
-		buf_put(out, value, len);
-		value += len;
-	}
-}
-
-/* Returns false if the request has no such header. */
-static bool put_header(struct buf *out, const struct http_request *request, const char *name, size_t len)
-{
-	bool found = false;
-
-	buf_put(out, name, len);
-	for (size_t i = 0; i < request->headers_n; i++) {
-		const struct http_header *header = &request->headers[i];
-
-		if (strlen(header->name) != len || strncasecmp(header->name, name, len) != 0)
-			continue;
-		buf_u8(out, found ? ',' : ':');
-		put_header_value(out, header->value);
-		found = true;
-	}
-	buf_u8(out, '\n');
-	return found;
+	for (size_t i = 0; i < request->headers_n; i++)
+		fields[i] = (struct aws_field){ str_of(request->headers[i].name), str_of(request->headers[i].value) };
+	return fields;
 }
 
 /* The SDKs encode the path, which is encoded on the wire, a second time. curl 7 signs it as it is. */
@@ -125,39 +69,37 @@ static bool compute_signature(const struct http_request *request, const struct s
 			      bool encode_path, char ret[SIGV4_HEX_BYTES])
 {
 	const struct aws_scope scope = { str_of(auth->date), str_of(auth->region), str_of(auth->service) };
-	const char *signed_headers = auth->signed_headers;
 	size_t path_len = strcspn(request->target, "?");
+	char body_hash[SIGV4_HEX_BYTES];
 	struct target target;
-	struct buf text;
-	bool complete = true;
+	struct buf path;
 
 	if (!target_parse(request->target, &target))
 		return false;
-	buf_init(&text, CANONICAL_MAX);
-	put_text(&text, request->method, '\n');
+	buf_init(&path, 3 * path_len);
 	if (encode_path)
-		percent_encode(&text, request->target, path_len, "/");
+		percent_encode(&path, request->target, path_len, "/");
 	else
-		buf_put(&text, request->target, path_len);
-	buf_u8(&text, '\n');
-	put_query(&text, target.query);
-	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): it takes str_of()'s test for one of auth */
-	for (const char *name = signed_headers; complete && *name;) {
-		size_t len = strcspn(name, ";");
+		buf_put(&path, request->target, path_len);
+	hash_to_hex(request->body, request->body_len, body_hash);
+	struct aws_field *headers = list_headers(request);
+	struct aws_request signed_request = {
+		.method = request->method,
+		.path = str_of_bytes(bytes_of_buf(&path)),
+		.headers = headers,
+		.headers_n = request->headers_n,
+		.signed_headers = auth->signed_headers,
+		.payload_hash = body_hash,
+	};
 
-		complete = put_header(&text, request, name, len);
-		name += len + (name[len] != 0);
-	}
-	buf_u8(&text, '\n');
-	put_text(&text, signed_headers, '\n');
-	hash_to_hex(request->body, request->body_len, ret);
-	buf_put(&text, ret, SIGV4_HEX_BYTES - 1);
-	complete = complete && !text.bad;
-	if (complete)
-		aws_signature(crypto_os(), str_of(secret), &scope, (struct bytes){ text.p, (int32_t)text.len }, ret);
-	buf_release(&text);
+	signed_request.query = list_parameters(target.query, &signed_request.query_n);
+	bool is_complete = !path.bad && aws_signature(crypto_os(), str_of(secret), &scope, &signed_request, ret);
+
+	mem_free(signed_request.query);
+	mem_free(headers);
+	buf_release(&path);
 	target_release(&target);
-	return complete;
+	return is_complete;
 }
 
 /* ---- the Authorization header ---- */
