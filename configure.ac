@@ -25,6 +25,8 @@ PKG_CHECK_MODULES([PCRE2], [libpcre2-8 >= 10.34])
 PKG_CHECK_MODULES([RE2], [re2])
 PKG_CHECK_MODULES([JANSSON], [jansson])
 PKG_CHECK_MODULES([CURL], [libcurl >= 7.77])
+# libcurl is called through dlopen(). moldau-control is linked with it all the same, and so packages depend on it.
+CURL_LIBS="-Wl,--push-state,--no-as-needed $CURL_LIBS -Wl,--pop-state"
 PKG_CHECK_MODULES([AVRO], [avro-c >= 1.11])
 PKG_CHECK_MODULES([PROTOBUF], [protobuf >= 3.21 protobuf < 4])
 PKG_CHECK_MODULES([YAML], [yaml-0.1])

@@ -47,7 +47,7 @@ CONTROL_LIBS = src/control/libcontrol.a $(SCHEMA_LIBS) $(STORE_LIBS) $(TIER_FORM
 sbin_PROGRAMS += moldau-control
 moldau_control_SOURCES = %D%/main.c
 moldau_control_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DSBINDIR='"$(sbindir)"'
-moldau_control_LDADD = $(CONTROL_LIBS)
+moldau_control_LDADD = $(CONTROL_LIBS) $(CURL_LIBS)
 src_control_libcontrol_a_SOURCES += %D%/store/accessors.h
 EXTRA_DIST += proto/control/cluster.def proto/control/node.def proto/control/operation.def proto/control/secret.def \
 	proto/control/spec.def

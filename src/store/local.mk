@@ -5,4 +5,4 @@ src_store_libstore_a_SOURCES = %D%/check.c %D%/check.h %D%/open.c %D%/open.h %D%
 	%D%/s3_response.h %D%/s3_store.c %D%/s3_store.h %D%/purge.c %D%/purge.h
 STORE_LIBS = src/store/libstore.a src/auth/libauth.a
 src_os_libos_a_SOURCES += src/os/store/directory_store_os.c src/os/store/directory_store_os.h \
-	src/os/store/store_pool_os.c src/os/store/store_pool_os.h src/os/store/transfer_os.c src/os/store/transfer_os.h
+	src/os/store/store_pool_os.c src/os/store/store_pool_os.h

@@ -8,7 +8,7 @@
 #include "base/strings.h"
 #include "os/clock_os.h"
 #include "os/disk/file_os.h"
-#include "os/store/transfer_os.h"
+#include "os/http/transfer_os.h"
 #include "store/s3_response.h"
 
 #define AWS "rsm.config.storage.aws."
@@ -132,7 +132,7 @@ static int assume_role(void **connection, const struct store_settings *settings,
 		return E_PERM;
 	snprintf(url, sizeof url, "%s://%s/", settings->sts.tls ? "https" : "http", settings->sts.host);
 	struct sts_call call = {
-		.transfer = { .method = "POST", .url = url, .headers = headers, .ca_file = settings->ca_file,
+		.transfer = { .method = "POST", .url = url, .headers = headers, .tls.ca_file = settings->ca_file,
 			      .timeout_ms = settings->timeout_ms, .new_connection = true, .body_len = strlen(form),
 			      .read_body = read_form, .on_body = collect_response, .is_cancelled = is_cancelled },
 		.job = job, .form = str_of(form),

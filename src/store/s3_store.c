@@ -8,7 +8,7 @@
 #include "base/strings.h"
 #include "os/clock_os.h"
 #include "os/crypto/crypto_os.h"
-#include "os/store/transfer_os.h"
+#include "os/http/transfer_os.h"
 #include "store/s3_credentials.h"
 #include "store/s3_response.h"
 
@@ -207,10 +207,17 @@ static int run_attempt(struct attempt *a, bool new_connection)
 	s3_request_build(crypto_os(), settings, &a->credentials, clock_os()->wall_ms(clock_os()) / 1000, &a->call,
 			 &a->request);
 	a->transfer = (struct transfer){
-		.method = a->request.method, .url = a->request.url, .headers = a->request.headers,
-		.ca_file = settings->ca_file, .timeout_ms = settings->timeout_ms, .new_connection = new_connection,
-		.body_len = is_put ? op->put.file_len + op->put.memory_len : 0, .read_body = is_put ? read_body : NULL,
-		.on_header = on_header, .on_body = on_body, .is_cancelled = is_cancelled,
+		.method = a->request.method,
+		.url = a->request.url,
+		.headers = a->request.headers,
+		.tls.ca_file = settings->ca_file,
+		.timeout_ms = settings->timeout_ms,
+		.new_connection = new_connection,
+		.body_len = is_put ? op->put.file_len + op->put.memory_len : 0,
+		.read_body = is_put ? read_body : NULL,
+		.on_header = on_header,
+		.on_body = on_body,
+		.is_cancelled = is_cancelled,
 	};
 	enum transfer_result result = transfer_run(store_job_thread_state(a->job), &a->transfer);
 

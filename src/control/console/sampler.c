@@ -48,6 +48,7 @@ struct history {			/* of one cluster */
 
 struct sampler {
 	const struct console_options *options;
+	struct transfer_pool *http;
 	struct history *histories;
 	struct loop_timer timer;
 };
@@ -130,19 +131,20 @@ static void on_scraped(void *ctx, const struct http_client_result *result)
 static void start_scrape(const struct sampler *sampler, const struct source_broker *from, const char *token,
 			 struct broker_history *broker)
 {
-	struct http_endpoint endpoint = { .port = from->metrics_port };
+	char url[sizeof "http://[]:65535" + sizeof from->host];
 	char target[sizeof SCRAPE_TARGET + sizeof "false" + METRICS_TOKEN_BYTES];
-	const struct http_header host = { "Host", from->host };
-	const struct http_request request = { "GET", target, &host, .headers_n = 1 };
+	const struct http_request request = { .method = "GET", .target = target };
+	bool needs_brackets = strchr(from->host, ':') && from->host[0] != '[';
 
 	broker->had_topics = broker->has_topics;
 	broker->has_topics = series_wants_topics(broker->history->series) ||
 			     (broker->scraped_ms && broker->values[MEASURE_REPLICAS] <= SMALL_BROKER_REPLICAS);
 	snprintf(target, sizeof target, SCRAPE_TARGET, broker->has_topics ? "true" : "false", token);
-	snprintf(endpoint.host, sizeof endpoint.host, "%s", from->host);
+	snprintf(url, sizeof url, needs_brackets ? "http://[%s]:%u" : "http://%s:%u", from->host, from->metrics_port);
 	broker->history->scrapes++;
-	http_client_start(sampler->options->loop, &(struct http_client_transfer){
-		&endpoint, &request, SCRAPE_TIMEOUT_S, SCRAPE_BYTES_MAX, on_scraped, broker });
+	http_client_start(sampler->http, &(struct http_client_options){
+		.base_url = url, .request = &request, .timeout_s = SCRAPE_TIMEOUT_S, .body_bytes_max = SCRAPE_BYTES_MAX,
+		.on_done = on_scraped, .ctx = broker });
 }
 
 static void begin_round(const struct sampler *sampler, const struct source *source, struct history *history)
@@ -215,6 +217,7 @@ struct sampler *sampler_open(const struct console_options *options)
 	struct sampler *sampler = mem_alloc(sizeof *sampler);
 
 	*sampler = (struct sampler){ .options = options, .timer = { .fire = on_timer, .user = sampler } };
+	sampler->http = http_client_pool_new(options->loop);
 	options->control->loop->calls->timer_set(options->control->loop, &sampler->timer, INTERVAL_US);
 	return sampler;
 }

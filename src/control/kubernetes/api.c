@@ -38,7 +38,7 @@ static void on_line(void *ctx, const char *line, size_t len)
 	json_decref(event);
 }
 
-static void on_response(void *ctx, const struct curl_response *response)
+static void on_response(void *ctx, const struct http_client_result *response)
 {
 	struct exchange *exchange = ctx;
 	json_t *body = json_loadb(response->body, response->body_len, JSON_ALLOW_NUL, NULL);
@@ -47,12 +47,12 @@ static void on_response(void *ctx, const struct curl_response *response)
 
 	if (response->status == 429 || pause_s > 0)
 		exchange->api->throttled_until_ms = control_now_ms() + 1000 * (pause_s > 0 ? pause_s : 1);
-	if (response->status == 0)
-		snprintf(error, sizeof error, "the Kubernetes API server is unreachable: %s", response->error);
+	if (response->status < 0)
+		snprintf(error, sizeof error, "the Kubernetes API server is unreachable: %s", response->why);
 	else
 		snprintf(error, sizeof error, "the Kubernetes API server responded %d: %s", response->status,
 			 record_text(body, "message"));
-	exchange->request.on_done(exchange->request.ctx, response->status, body, error);
+	exchange->request.on_done(exchange->request.ctx, response->status < 0 ? 0 : response->status, body, error);
 	json_decref(body);
 	mem_free(exchange);
 }
@@ -69,33 +69,49 @@ static char *read_credential(const struct kube_api *api, const char *member)
 	return mem_strdup(text, strlen(text));
 }
 
+static const char *null_if_empty(const char *text)
+{
+	return text && text[0] ? text : NULL;
+}
+
 void kube_api_send(struct kube_api *api, const struct kube_request *request)
 {
 	const struct kube_kind_info *kind = &kube_kinds[request->kind];
 	struct exchange *exchange = mem_alloc(sizeof *exchange);
-	json_t *url = json_sprintf("%s/%s/%s/namespaces/%s/%s%s", record_text(api->access, "server"),
-				   strchr(kind->api_version, '/') ? "apis" : "api", kind->api_version, api->namespace,
-				   kind->plural, request->suffix);
+	json_t *target = json_sprintf("/%s/%s/namespaces/%s/%s%s", strchr(kind->api_version, '/') ? "apis" : "api",
+				      kind->api_version, api->namespace, kind->plural, request->suffix);
 	char *body = request->body ? json_dumps(request->body, JSON_COMPACT) : NULL;
 	char *token = read_credential(api, "token"), *ca = read_credential(api, "ca");
 	char *certificate = read_credential(api, "certificate"), *key = read_credential(api, "key");
 	bool is_patch = strcmp(request->method, "PATCH") == 0;
+	json_t *bearer = json_sprintf("Bearer %.*s", token ? (int)strcspn(token, " \r\n") : 0, token ? token : "");
+	const struct http_header headers[] = {
+		{ "Content-Type", is_patch ? "application/strategic-merge-patch+json" : "application/json" },
+		{ "Authorization", json_string_value(bearer) },
+	};
+	const struct http_request http = {
+		.method = request->method,
+		.target = json_string_value(target),
+		.headers = headers,
+		.headers_n = json_string_length(bearer) > strlen("Bearer ") ? 2 : 1,
+		.body = body,
+		.body_len = body ? strlen(body) : 0,
+	};
 
-	if (token)
-		token[strcspn(token, " \r\n")] = 0;
 	*exchange = (struct exchange){ api, *request };
-	curl_os_send(api->curl, &(struct curl_request){
-		.method = request->method, .url = json_string_value(url), .body = body,
-		.content_type = is_patch ? "application/strategic-merge-patch+json" : "application/json",
-		.bearer_token = token, .ca_pem = ca, .certificate_pem = certificate, .key_pem = key,
+	http_client_start(api->http, &(struct http_client_options){
+		.base_url = record_text(api->access, "server"), .request = &http, .keeps_connection = true,
+		.tls = { .ca_pem = null_if_empty(ca), .certificate_pem = null_if_empty(certificate),
+			 .key_pem = null_if_empty(key) },
 		.timeout_s = request->timeout_s, .body_bytes_max = RESPONSE_BYTES_MAX,
-		.on_line = request->on_event ? on_line : NULL }, on_response, exchange);
+		.on_line = request->on_event ? on_line : NULL, .on_done = on_response, .ctx = exchange });
+	json_decref(bearer);
 	mem_free(token);
 	mem_free(ca);
 	mem_free(certificate);
 	mem_free(key);
 	free(body);
-	json_decref(url);
+	json_decref(target);
 }
 
 /* 401: a token is being rotated. 404 and 409: the cache is behind. */

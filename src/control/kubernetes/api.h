@@ -5,7 +5,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "os/http/curl_os.h"
+#include "os/http/http_client_os.h"
 
 enum kube_kind { KUBE_POD, KUBE_STATEFUL_SET, KUBE_SERVICE, KUBE_CLAIM, KUBE_SECRET, KUBE_BUDGET, KUBE_KINDS_N };
 
@@ -16,7 +16,7 @@ struct kube_kind_info {
 extern const struct kube_kind_info kube_kinds[KUBE_KINDS_N];
 
 struct kube_api {
-	struct curl_os *curl;
+	struct transfer_pool *http;
 	json_t *access;			/* kubeconfig.h */
 	const char *namespace;
 	uint64_t throttled_until_ms;	/* no request should be sent before */

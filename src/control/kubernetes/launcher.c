@@ -249,7 +249,7 @@ struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kub
 					 .timeout_factor = TIMEOUT_FACTOR, .freeze_grace_ms = FREEZE_GRACE_MS };
 	k->options = *options;
 	k->loop = loop_os_port(loop);
-	k->objects.api = (struct kube_api){ .curl = curl_os_new(loop), .access = access,
+	k->objects.api = (struct kube_api){ .http = http_client_pool_new(loop), .access = access,
 					    .namespace = namespace[0] ? namespace : "default" };
 	snprintf(k->identity, sizeof k->identity, "kubernetes %s/%s", k->objects.api.namespace, options->installation);
 	kube_objects_start(&k->objects, k->loop, options->installation);

@@ -4,6 +4,5 @@ src_control_libcontrol_a_SOURCES += %D%/access.c %D%/api.c %D%/api.h %D%/cache.c
 	%D%/expansion.c %D%/usage.c %D%/yaml_json.c %D%/yaml_json.h src/control/store/election.c src/control/store/election.h \
 	src/control/settings_arguments.c %D%/stop_plan.h
 src_control_libcontrol_a_CPPFLAGS += $(YAML_CFLAGS)
-src_os_libos_a_SOURCES += src/os/http/curl_os.c src/os/http/curl_os.h src/os/net/forward_os.c src/os/net/forward_os.h
-src_os_libos_a_CPPFLAGS += $(CURL_CFLAGS)
-CONTROL_LIBS += $(CURL_LIBS) $(YAML_LIBS)
+src_os_libos_a_SOURCES += src/os/net/forward_os.c src/os/net/forward_os.h
+CONTROL_LIBS += $(YAML_LIBS)

@@ -1,14 +1,7 @@
 /* http_client_os.c - see http_client_os.h. */
 #include "os/http/http_client_os.h"
 
-#include <event2/buffer.h>
-#include <event2/bufferevent.h>
-#include <event2/bufferevent_ssl.h>
-#include <event2/event.h>
 #include <event2/http.h>
-#include <openssl/err.h>
-#include <openssl/pem.h>
-#include <openssl/ssl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,25 +9,15 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-#define HEAD_BYTES_MAX 65536
+#define HEADERS_MAX 16
 
-struct transfer {
-	struct http_endpoint endpoint;
+struct exchange {
+	struct transfer transfer;	/* first member: the callbacks get it */
+	char *url, *headers[HEADERS_MAX + 1];
+	struct buf body;
+	void (*on_line)(void *ctx, const char *line, size_t len);
 	void (*on_done)(void *ctx, const struct http_client_result *result);
 	void *ctx;
-	struct evhttp_connection *connection;	/* NULL: TLS could not be set up */
-	SSL *ssl;			/* the connection's */
-	struct event *end;		/* the deadline; made active when the response is there */
-	struct evbuffer *body;
-	int status;			/* 0: no response */
-	char why[512];
-};
-
-struct blocking_call {
-	struct buf *body;
-	char *why;
-	size_t cap;
-	int status;
 };
 
 bool http_endpoint_parse(const char *url, struct http_endpoint *ret)
@@ -52,186 +35,163 @@ bool http_endpoint_parse(const char *url, struct http_endpoint *ret)
 	if (valid) {
 		int port = evhttp_uri_get_port(uri), bracket = host[0] == '[';
 
-		*ret = (struct http_endpoint){ .tls = tls, .port = (uint16_t)(port > 0 ? port : tls ? 443 : 80) };
+		*ret = (struct http_endpoint){ .tls = tls };
+		if (port <= 0)
+			port = tls ? 443 : 80;
 		snprintf(ret->host, sizeof ret->host, "%.*s", (int)strlen(host) - 2 * bracket, host + bracket);
-		snprintf(ret->authority, sizeof ret->authority, "%s:%u", host, ret->port);
+		snprintf(ret->authority, sizeof ret->authority, "%s:%d", host, port);
 	}
 	evhttp_uri_free(uri);
 	return valid;
 }
 
-static bool trust_pem(SSL_CTX *context, const char *pem)
+static bool collect_body(struct transfer *t, const char *p, size_t left)
 {
-	BIO *text = BIO_new_mem_buf(pem, -1);
-	bool has_any = false;
+	struct exchange *x = (struct exchange *)t;
 
-	for (X509 *ca; text && (ca = PEM_read_bio_X509(text, NULL, NULL, "")) != NULL; X509_free(ca))
-		has_any |= X509_STORE_add_cert(SSL_CTX_get_cert_store(context), ca) == 1;
-	BIO_free(text);
-	ERR_clear_error();
-	return has_any;
-}
+	while (left > 0 && !x->body.bad) {
+		const char *end = x->on_line && t->status == 200 ? memchr(p, '\n', left) : NULL;
+		size_t len = end ? (size_t)(end - p) + 1 : left;
 
-/* A TLS session that accepts only a trusted certificate for the endpoint's host. NULL: the CAs cannot be read. */
-static SSL *create_tls_session(const struct http_endpoint *endpoint)
-{
-	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-	SSL *ssl = NULL;
-
-	must(context != NULL);
-	SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
-	SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
-	if (endpoint->ca_pem ? trust_pem(context, endpoint->ca_pem) :
-	    (endpoint->ca_file ? SSL_CTX_load_verify_locations(context, endpoint->ca_file, NULL)
-			       : SSL_CTX_set_default_verify_paths(context)) == 1)
-		ssl = SSL_new(context);
-	SSL_CTX_free(context);
-	if (ssl && X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), endpoint->host) != 1) {
-		must(SSL_set1_host(ssl, endpoint->host) == 1);
-		SSL_set_tlsext_host_name(ssl, endpoint->host);
+		buf_put(&x->body, p, len);
+		if (end && !x->body.bad) {
+			x->on_line(x->ctx, (const char *)x->body.p, x->body.len);
+			buf_reset(&x->body);
+		}
+		p += len;
+		left -= len;
 	}
-	return ssl;
+	return !x->body.bad;
 }
 
-/* A connection is freed outside of its own callbacks. That drops an outstanding request without calling it back. */
-static void on_end(evutil_socket_t fd, short what, void *arg)
+/* For mem_free(). */
+static char *join_texts(const char *first, const char *separator, const char *second)
 {
-	struct transfer *t = arg;
-	long verdict = t->ssl ? SSL_get_verify_result(t->ssl) : X509_V_OK;
-	size_t len = evbuffer_get_length(t->body);
+	size_t cap = strlen(first) + strlen(separator) + strlen(second) + 1;
+	char *text = mem_alloc(cap);
 
-	(void)fd;
-	(void)what;
-	if (verdict != X509_V_OK) {
-		snprintf(t->why, sizeof t->why, "the certificate of %s is not trusted: %s", t->endpoint.authority,
-			 X509_verify_cert_error_string(verdict));
-		t->status = E_PERM;
-	} else if (t->status == 0) {
-		snprintf(t->why, sizeof t->why, "no response from %s", t->endpoint.authority);
-		t->status = E_CLOSED;
-	}
-	if (t->connection)
-		evhttp_connection_free(t->connection);
-	t->on_done(t->ctx, &(struct http_client_result){
-		t->status, t->why, len > 0 ? (const char *)evbuffer_pullup(t->body, -1) : "", len });
-	evbuffer_free(t->body);
-	event_free(t->end);
-	mem_free(t);
+	snprintf(text, cap, "%s%s%s", first, separator, second);
+	return text;
 }
 
-static void on_response(struct evhttp_request *req, void *arg)
-{
-	struct transfer *t = arg;
-
-	if (req && evbuffer_add_buffer(t->body, evhttp_request_get_input_buffer(req)) == 0)
-		t->status = evhttp_request_get_response_code(req);
-	event_active(t->end, EV_TIMEOUT, 0);
-}
-
-static enum evhttp_cmd_type method_code(const char *name)
-{
-	static const struct {
-		const char *name;
-		enum evhttp_cmd_type code;
-	} methods[] = {
-		{ "POST", EVHTTP_REQ_POST }, { "PUT", EVHTTP_REQ_PUT }, { "PATCH", EVHTTP_REQ_PATCH },
-		{ "DELETE", EVHTTP_REQ_DELETE },
-	};
-
-	for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++)
-		if (strcmp(name, methods[i].name) == 0)
-			return methods[i].code;
-	return EVHTTP_REQ_GET;
-}
-
-static bool open_connection(struct transfer *t, struct event_base *base)
-{
-	const struct http_endpoint *endpoint = &t->endpoint;
-
-	if (endpoint->tls && !(t->ssl = create_tls_session(endpoint))) {
-		snprintf(t->why, sizeof t->why, "cannot read CA certificates from %s",
-			 endpoint->ca_pem ? "the given text" : endpoint->ca_file ? endpoint->ca_file : "the system");
-		t->status = E_PERM;
-		return false;
-	}
-	struct bufferevent *stream = !t->ssl ? NULL :
-		bufferevent_openssl_socket_new(base, -1, t->ssl, BUFFEREVENT_SSL_CONNECTING,
-					       BEV_OPT_CLOSE_ON_FREE | BEV_OPT_DEFER_CALLBACKS);
-
-	must(!t->ssl || stream);
-	t->connection = evhttp_connection_base_bufferevent_new(base, NULL, stream, endpoint->host, endpoint->port);
-	must(t->connection != NULL);
-	return true;
-}
-
-static bool send_request(struct transfer *t, const struct http_client_transfer *options)
+static struct exchange *exchange_new(const struct http_client_options *options)
 {
 	const struct http_request *request = options->request;
-	struct evhttp_request *req = evhttp_request_new(on_response, t);
-	char length[24];
+	bool has_body = request->body_len > 0 || strcmp(request->method, "POST") == 0 ||
+			strcmp(request->method, "PUT") == 0;
+	struct exchange *x = mem_alloc(sizeof *x);
 
-	must(req != NULL);
-	evhttp_connection_set_timeout(t->connection, options->timeout_s);
-	evhttp_connection_set_max_headers_size(t->connection, HEAD_BYTES_MAX);
-	evhttp_connection_set_max_body_size(t->connection, (ev_ssize_t)options->body_bytes_max);
-	for (size_t i = 0; i < request->headers_n; i++)
-		evhttp_add_header(evhttp_request_get_output_headers(req), request->headers[i].name,
-				  request->headers[i].value);
-	if (request->body_len > 0) {	/* evhttp adds the length only to a POST or a PUT */
-		snprintf(length, sizeof length, "%zu", request->body_len);
-		evhttp_add_header(evhttp_request_get_output_headers(req), "Content-Length", length);
-		evbuffer_add(evhttp_request_get_output_buffer(req), request->body, request->body_len);
+	*x = (struct exchange){ .url = join_texts(options->base_url, "", request->target), .on_line = options->on_line,
+				.on_done = options->on_done, .ctx = options->ctx };
+	must(request->headers_n <= HEADERS_MAX);
+	for (size_t i = 0, n = 0; i < request->headers_n; i++)
+		if (!strpbrk(request->headers[i].value, "\r\n"))
+			x->headers[n++] = join_texts(request->headers[i].name, ": ", request->headers[i].value);
+	buf_init(&x->body, options->body_bytes_max);
+	x->transfer = (struct transfer){
+		.method = request->method,
+		.url = x->url,
+		.headers = (const char *const *)x->headers,
+		.tls = options->tls,
+		.total_timeout_ms = options->timeout_s * 1000,
+		.closes_connection = !options->keeps_connection,
+		.on_body = collect_body,
+	};
+	if (has_body) {
+		x->transfer.body = request->body_len > 0 ? request->body : "";
+		x->transfer.body_len = request->body_len;
 	}
-	return evhttp_make_request(t->connection, req, method_code(request->method), request->target) == 0;
+	return x;
 }
 
-static void start_transfer(struct event_base *base, const struct http_client_transfer *options)
+static void exchange_free(struct exchange *x)
 {
-	struct transfer *t = mem_alloc(sizeof *t);
-
-	*t = (struct transfer){ *options->endpoint, options->on_done, options->ctx,
-				.end = evtimer_new(base, on_end, t), .body = evbuffer_new() };
-	must(t->end && t->body);
-	/* Before the request: adding a timer takes back its activation by a request that fails at once. */
-	evtimer_add(t->end, &(struct timeval){ .tv_sec = options->timeout_s });
-	if (!open_connection(t, base) || !send_request(t, options))
-		event_active(t->end, EV_TIMEOUT, 0);
+	for (char **header = x->headers; *header; header++)
+		mem_free(*header);
+	mem_free(x->url);
+	buf_release(&x->body);
+	mem_free(x);
 }
 
-void http_client_start(struct loop_os *loop, const struct http_client_transfer *transfer)
+static struct http_client_result describe_result(const struct exchange *x, enum transfer_result result)
 {
-	start_transfer(loop_os_base(loop), transfer);
+	if (result != TRANSFER_COMPLETE)
+		return (struct http_client_result){
+			.status = result == TRANSFER_UNTRUSTED ? E_PERM : E_CLOSED,
+			.body = "",
+			.why = x->body.bad ? "the response is too large" : x->transfer.error,
+		};
+	return (struct http_client_result){
+		.status = x->transfer.status,
+		.why = "",
+		.body = x->body.p ? (const char *)x->body.p : "",
+		.body_len = x->body.len,
+		.retry_after_s = x->transfer.retry_after_s,
+	};
 }
 
-static void on_blocking_done(void *ctx, const struct http_client_result *result)
+struct transfer_pool *http_client_pool_new(struct loop_os *loop)
 {
-	struct blocking_call *call = ctx;
+	const char *load_error = transfer_load();
 
-	call->status = result->status;
-	if (result->status < 0)
-		snprintf(call->why, call->cap, "%s", result->why);
-	if (result->body_len > 0)
-		buf_put(call->body, result->body, result->body_len);
+	must(load_error == NULL);
+	return transfer_pool_new(loop);
+}
+
+static void on_transfer_done(struct transfer *t, enum transfer_result outcome)
+{
+	struct exchange *x = (struct exchange *)t;
+	const struct http_client_result result = describe_result(x, outcome);
+
+	x->on_done(x->ctx, &result);
+	exchange_free(x);
+}
+
+void http_client_start(struct transfer_pool *pool, const struct http_client_options *options)
+{
+	transfer_start(pool, &exchange_new(options)->transfer, on_transfer_done);
+}
+
+/* Some releases of libcurl write TLS without MSG_NOSIGNAL, and a command may want SIGPIPE for its output. */
+static enum transfer_result run_without_sigpipe(struct transfer *t)
+{
+	sigset_t broken_pipe, before;
+	void *connection = NULL;
+
+	sigemptyset(&broken_pipe);
+	sigaddset(&broken_pipe, SIGPIPE);
+	pthread_sigmask(SIG_BLOCK, &broken_pipe, &before);
+	enum transfer_result result = transfer_run(&connection, t);
+
+	transfer_close(connection);
+	(void)sigtimedwait(&broken_pipe, NULL, &(struct timespec){ 0 });
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return result;
 }
 
 int http_client_call(const struct http_endpoint *endpoint, const struct http_request *request, int timeout_s,
 		     struct buf *ret_body, char *why, size_t cap)
 {
-	struct blocking_call call = { ret_body, why, cap, 0 };
-	struct event_base *base = event_base_new();
-	sigset_t broken_pipe, before;
+	char base_url[sizeof "https://" + sizeof endpoint->authority];
+	const char *load_error = transfer_load();
 
-	must(base != NULL);
-	/* libevent writes without MSG_NOSIGNAL, and a command may want SIGPIPE for its output. */
-	sigemptyset(&broken_pipe);
-	sigaddset(&broken_pipe, SIGPIPE);
-	pthread_sigmask(SIG_BLOCK, &broken_pipe, &before);
-	start_transfer(base, &(struct http_client_transfer){ endpoint, request, timeout_s, ret_body->max,
-							     on_blocking_done, &call });
-	while (call.status == 0)
-		must(event_base_loop(base, EVLOOP_ONCE) >= 0);
-	event_base_free(base);
-	(void)sigtimedwait(&broken_pipe, NULL, &(struct timespec){ 0 });
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return call.status;
+	if (load_error) {
+		snprintf(why, cap, "%s", load_error);
+		return E_CLOSED;
+	}
+	snprintf(base_url, sizeof base_url, "%s://%s", endpoint->tls ? "https" : "http", endpoint->authority);
+	struct exchange *x = exchange_new(&(struct http_client_options){
+		.base_url = base_url, .request = request, .timeout_s = (uint32_t)timeout_s,
+		.tls = { .ca_file = endpoint->ca_file, .ca_pem = endpoint->ca_pem, .strict_host = endpoint->host },
+		.body_bytes_max = ret_body->max });
+	const struct http_client_result result = describe_result(x, run_without_sigpipe(&x->transfer));
+
+	if (result.status == E_PERM)
+		snprintf(why, cap, "the certificate of %s is not trusted: %s", endpoint->authority, result.why);
+	else if (result.status < 0)
+		snprintf(why, cap, "no response from %s: %s", endpoint->authority, result.why);
+	else
+		buf_put(ret_body, result.body, result.body_len);
+	exchange_free(x);
+	return result.status;
 }
