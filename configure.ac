@@ -69,8 +69,7 @@ AS_IF([test -f "$CHART_JS"], [], [AC_MSG_ERROR([chart.min.js not found: install 
 AC_ARG_ENABLE([sanitize], AS_HELP_STRING([--enable-sanitize@<:@=thread@:>@],
 	[build with ASan and UBSan, or with TSan]))
 AC_ARG_ENABLE([werror], AS_HELP_STRING([--enable-werror], [warnings are errors (CI)]))
-AC_ARG_ENABLE([fuzz], AS_HELP_STRING([--enable-fuzz], [build libFuzzer targets (needs clang)]))
-AM_CONDITIONAL([FUZZ], [test "x$enable_fuzz" = xyes])
+AC_ARG_ENABLE([fuzz], AS_HELP_STRING([--enable-fuzz], [link the fuzz targets with libFuzzer (needs clang)]))
 WARN="-Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes"
 WARN="$WARN -Wundef -Wvla -Wimplicit-fallthrough -Wformat=2"
 HARDEN="-fno-omit-frame-pointer -fstack-protector-strong -fno-common"
@@ -83,7 +82,12 @@ AS_CASE([$enable_sanitize],
 	[yes], [HARDEN="$HARDEN -fsanitize=address,undefined -fno-sanitize-recover=undefined"],
 	[HARDEN="$HARDEN -fstack-clash-protection $branch_protection -D_FORTIFY_SOURCE=2"
 	 LDHARDEN="-Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack"])
-AS_IF([test "x$enable_fuzz" = xyes], [HARDEN="$HARDEN -fsanitize=fuzzer-no-link"])
+AS_IF([test "x$enable_fuzz" = xyes], [
+	HARDEN="$HARDEN -fsanitize=fuzzer-no-link"
+	libfuzzer=`$CC -print-file-name=libclang_rt.fuzzer_no_main-\`uname -m\`.a`
+	AS_IF([test -f "$libfuzzer"], [], [AC_MSG_ERROR([libFuzzer not found: set CC=clang, and install libclang-rt-dev])])
+	LINK_FUZZ="-Wl,--whole-archive $libfuzzer -Wl,--no-whole-archive -lstdc++"])
+AC_SUBST([LINK_FUZZ])
 AC_SUBST([WARN])
 AC_SUBST([HARDEN])
 AC_SUBST([BRANCH_PROTECTION], [$branch_protection])

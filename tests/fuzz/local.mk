@@ -1,12 +1,6 @@
-# Fuzz targets: replayed with mutations in make check, linked to libFuzzer with --enable-fuzz.
-if FUZZ
-FUZZ_MAIN =
-LINK_FUZZ = -fsanitize=fuzzer
-else
-FUZZ_MAIN = %D%/replay.c
-LINK_FUZZ =
-endif
-EXTRA_DIST += %D%/replay.c
+# Fuzz targets: replayed with mutations in make check. With --enable-fuzz they also take --libfuzzer.
+FUZZ_MAIN = %D%/replay.c %D%/replay.h
+dist_noinst_SCRIPTS += %D%/run
 
 check_PROGRAMS += tests/fuzz/fuzz_batch tests/fuzz/fuzz_codec
 tests_fuzz_fuzz_batch_SOURCES = %D%/fuzz_batch.c $(FUZZ_MAIN)
@@ -17,9 +11,7 @@ tests_fuzz_fuzz_codec_SOURCES = %D%/fuzz_codec.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_codec_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/golden/batches"'
 tests_fuzz_fuzz_codec_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_codec_LDADD = src/wire/libcodec.a src/wire/libwire.a $(BASE_LIBS) $(CODEC_LIBS)
-if !FUZZ
 TESTS += tests/fuzz/fuzz_batch tests/fuzz/fuzz_codec
-endif
 
 check_PROGRAMS += tests/fuzz/fuzz_wire
 tests_fuzz_fuzz_wire_SOURCES = %D%/fuzz_wire.c $(FUZZ_MAIN)
@@ -27,9 +19,7 @@ tests_fuzz_fuzz_wire_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/wire
 tests_fuzz_fuzz_wire_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_wire_LDADD = src/wire/libwire.a $(BASE_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/wire
-if !FUZZ
 TESTS += tests/fuzz/fuzz_wire
-endif
 
 check_PROGRAMS += tests/fuzz/fuzz_import
 tests_fuzz_fuzz_import_SOURCES = %D%/fuzz_import.c $(FUZZ_MAIN)
@@ -37,9 +27,7 @@ tests_fuzz_fuzz_import_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/golden/zk/impo
 tests_fuzz_fuzz_import_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_import_LDADD = src/coord/libcoord.a src/wire/libwire.a $(BASE_LIBS)
 EXTRA_DIST += tests/golden/zk
-if !FUZZ
 TESTS += tests/fuzz/fuzz_import
-endif
 
 check_PROGRAMS += tests/fuzz/fuzz_front
 tests_fuzz_fuzz_front_SOURCES = %D%/fuzz_front.c $(FUZZ_MAIN)
@@ -47,9 +35,7 @@ tests_fuzz_fuzz_front_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/fro
 tests_fuzz_fuzz_front_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_front_LDADD = $(QUORUM_LIBS) src/sim/libsim.a $(BASE_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/front
-if !FUZZ
 TESTS += tests/fuzz/fuzz_front
-endif
 
 check_PROGRAMS += tests/fuzz/fuzz_coordinator
 tests_fuzz_fuzz_coordinator_SOURCES = %D%/fuzz_coordinator.c $(FUZZ_MAIN)
@@ -57,9 +43,7 @@ tests_fuzz_fuzz_coordinator_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corp
 tests_fuzz_fuzz_coordinator_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_coordinator_LDADD = src/txn/libtxn.a src/group/libgroup.a $(META_LIBS) $(BASE_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/coordinator
-if !FUZZ
 TESTS += tests/fuzz/fuzz_coordinator
-endif
 
 check_PROGRAMS += tests/fuzz/fuzz_otlp
 tests_fuzz_fuzz_otlp_SOURCES = %D%/fuzz_otlp.c $(FUZZ_MAIN)
@@ -67,9 +51,7 @@ tests_fuzz_fuzz_otlp_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/otlp
 tests_fuzz_fuzz_otlp_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_otlp_LDADD = src/wire/libwire.a $(BASE_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/otlp
-if !FUZZ
 TESTS += tests/fuzz/fuzz_otlp
-endif
 
 check_PROGRAMS += tests/fuzz/fuzz_journal
 tests_fuzz_fuzz_journal_SOURCES = %D%/fuzz_journal.c $(FUZZ_MAIN)
@@ -77,9 +59,7 @@ tests_fuzz_fuzz_journal_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/j
 tests_fuzz_fuzz_journal_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_journal_LDADD = src/sim/libsim.a $(LOG_LIBS) $(BASE_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/journal
-if !FUZZ
 TESTS += tests/fuzz/fuzz_journal
-endif
 
 check_PROGRAMS += tests/fuzz/fuzz_tier
 tests_fuzz_fuzz_tier_SOURCES = %D%/fuzz_tier.c $(FUZZ_MAIN)
@@ -87,9 +67,7 @@ tests_fuzz_fuzz_tier_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/tier
 tests_fuzz_fuzz_tier_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_tier_LDADD = $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) $(PART_LIBS) $(META_LIBS) $(BASE_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/tier
-if !FUZZ
 TESTS += tests/fuzz/fuzz_tier
-endif
 
 # Its own functions take the place of the libraries'.
 check_PROGRAMS += tests/fuzz/fuzz_mirror
@@ -98,18 +76,14 @@ tests_fuzz_fuzz_mirror_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/golden/batches
 tests_fuzz_fuzz_mirror_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ) -Wl,--allow-multiple-definition
 tests_fuzz_fuzz_mirror_LDADD = $(HOST_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) $(PART_LIBS) $(META_LIBS) $(CLIENT_LIBS) \
 	src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(BASE_LIBS) $(CODEC_LIBS) $(MSGPACK_LIBS)
-if !FUZZ
 TESTS += tests/fuzz/fuzz_mirror
-endif
 
 check_PROGRAMS += tests/fuzz/fuzz_copier
 tests_fuzz_fuzz_copier_SOURCES = %D%/fuzz_copier.c %D%/choice.h $(FUZZ_MAIN)
 tests_fuzz_fuzz_copier_CPPFLAGS = $(tests_fuzz_fuzz_mirror_CPPFLAGS)
 tests_fuzz_fuzz_copier_LDFLAGS = $(tests_fuzz_fuzz_mirror_LDFLAGS)
 tests_fuzz_fuzz_copier_LDADD = src/sim/libsim.a $(tests_fuzz_fuzz_mirror_LDADD)
-if !FUZZ
 TESTS += tests/fuzz/fuzz_copier
-endif
 
 check_PROGRAMS += tests/fuzz/fuzz_schema
 tests_fuzz_fuzz_schema_SOURCES = %D%/fuzz_schema.c $(FUZZ_MAIN)
@@ -117,6 +91,4 @@ tests_fuzz_fuzz_schema_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/sc
 tests_fuzz_fuzz_schema_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_schema_LDADD = $(FORMATS_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/schema
-if !FUZZ
 TESTS += tests/fuzz/fuzz_schema
-endif

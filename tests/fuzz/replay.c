@@ -1,12 +1,15 @@
 /*
- * replay.c - runs a fuzz target without libFuzzer.
+ * replay.c - the command line of a fuzz target.
  *
  *   fuzz_x [--random N] [--seed S] [FILE|DIR]...
+ *   fuzz_x --libfuzzer DIR [OPTION]...
  *
- * Each file once as it is, then N random mutations over all of them (default 3000). Without files:
- * the folder compiled in as CORPUS, below $srcdir. Runs in make check; with --enable-fuzz the same
- * targets are linked to libFuzzer instead.
+ * The first form runs each file once as it is, then N random mutations over all of them (default 3000). Without files:
+ * the folder compiled in as CORPUS, below $srcdir. It runs in make check.
+ * The second needs --enable-fuzz. libFuzzer starts from CORPUS and DIR, and adds new inputs to DIR.
  */
+#include "replay.h"
+
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +22,9 @@
 #define INPUT_BYTES_MAX (1u << 20)
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
+int LLVMFuzzerRunDriver(int *argc, char ***argv, int (*target)(const uint8_t *p, size_t n)) __attribute__((weak));
+
+bool replay_is_of_corpus;
 
 static struct input {
 	uint8_t *p;
@@ -41,25 +47,48 @@ static void load_file(const char *path)
 	inputs[ninputs++] = (struct input){ mem_resize(p, n), n };
 }
 
+/* In the order of their names, so that the mutations do not depend on the file system. */
 static void load(const char *path)
 {
-	DIR *d = opendir(path);
+	struct dirent **entries;
+	int n = scandir(path, &entries, NULL, alphasort);
 	char name[4096];
 
-	if (!d) {
+	if (n < 0) {
 		load_file(path);
 		return;
 	}
-	for (struct dirent *e; (e = readdir(d)) != NULL;) {
-		snprintf(name, sizeof name, "%s/%s", path, e->d_name);
-		DIR *sub = e->d_name[0] == '.' ? NULL : opendir(name);
+	for (int i = 0; i < n; free(entries[i++])) {
+		snprintf(name, sizeof name, "%s/%s", path, entries[i]->d_name);
+		DIR *sub = entries[i]->d_name[0] == '.' ? NULL : opendir(name);
 
 		if (sub)
 			closedir(sub);
-		else if (e->d_name[0] != '.')
+		else if (entries[i]->d_name[0] != '.')
 			load_file(name);
 	}
-	closedir(d);
+	free(entries);
+}
+
+static char *corpus_path(void)
+{
+	static char path[4096];
+	const char *src = getenv("srcdir");
+
+	snprintf(path, sizeof path, "%s/%s", src ? src : ".", CORPUS);
+	return path;
+}
+
+/* argv[1] is --libfuzzer. */
+static int run_libfuzzer(int argc, char **argv)
+{
+	if (!LLVMFuzzerRunDriver || argc < 3) {
+		fprintf(stderr, "--libfuzzer needs a directory, and a build with --enable-fuzz\n");
+		return 2;
+	}
+	argv[1] = argv[2];
+	argv[2] = corpus_path();
+	return LLVMFuzzerRunDriver(&argc, &argv, LLVMFuzzerTestOneInput);
 }
 
 /* The input lies in a block of exactly its size, so that ASan sees a read beyond it. */
@@ -109,6 +138,8 @@ int main(int argc, char **argv)
 	unsigned long rounds = 3000, seed = 1;
 	struct rng rng;
 
+	if (argc > 1 && strcmp(argv[1], "--libfuzzer") == 0)
+		return run_libfuzzer(argc, argv);
 	for (int i = 1; i < argc; i++)
 		if (strcmp(argv[i], "--random") == 0 && i + 1 < argc)
 			rounds = strtoul(argv[++i], NULL, 10);
@@ -116,17 +147,12 @@ int main(int argc, char **argv)
 			seed = strtoul(argv[++i], NULL, 10);
 		else
 			load(argv[i]);
-#ifdef CORPUS
-	if (ninputs == 0) {
-		char path[4096];
-		const char *src = getenv("srcdir");
-
-		snprintf(path, sizeof path, "%s/%s", src ? src : ".", CORPUS);
-		load(path);
-	}
-#endif
+	replay_is_of_corpus = ninputs == 0;
+	if (replay_is_of_corpus)
+		load(corpus_path());
 	for (unsigned i = 0; i < ninputs; i++)
 		run(inputs[i].p, inputs[i].n);
+	replay_is_of_corpus = false;
 	rng_init(&rng, seed);
 	uint8_t *p = mem_alloc(INPUT_BYTES_MAX + 64);
 

@@ -14,18 +14,15 @@ tests_fuzz_fuzz_console_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/c
 tests_fuzz_fuzz_console_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_console_LDADD = $(CONTROL_LIBS) src/wire/libcodec.a $(CODEC_LIBS) src/wire/libwire.a $(BASE_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/console
-if !FUZZ
 TESTS += tests/fuzz/fuzz_console
-endif
 check_PROGRAMS += tests/fuzz/fuzz_control
-tests_fuzz_fuzz_control_SOURCES = tests/fuzz/fuzz_control.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_control_SOURCES = tests/fuzz/fuzz_control.c tests/fuzz/control_plane.c tests/fuzz/control_plane.h \
+	$(FUZZ_MAIN)
 tests_fuzz_fuzz_control_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/control"'
-tests_fuzz_fuzz_control_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_control_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ) -Wl,--allow-multiple-definition
 tests_fuzz_fuzz_control_LDADD = $(CONTROL_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/control
-if !FUZZ
 TESTS += tests/fuzz/fuzz_control
-endif
 if HAVE_CRITERION
 check_PROGRAMS += tests/unit/test_controller.tap
 TESTS += tests/unit/test_controller.tap
@@ -47,6 +44,4 @@ tests_fuzz_fuzz_kubeconfig_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpu
 tests_fuzz_fuzz_kubeconfig_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_kubeconfig_LDADD = $(CONTROL_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/kubeconfig
-if !FUZZ
 TESTS += tests/fuzz/fuzz_kubeconfig
-endif

@@ -28,6 +28,4 @@ tests_fuzz_fuzz_jks_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/golden/keystores"
 tests_fuzz_fuzz_jks_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_jks_LDADD = $(OS_LIBS) $(BASE_LIBS)
 EXTRA_DIST += tests/golden/keystores
-if !FUZZ
 TESTS += tests/fuzz/fuzz_auth tests/fuzz/fuzz_jks
-endif

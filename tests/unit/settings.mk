@@ -13,6 +13,4 @@ tests_fuzz_fuzz_properties_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpu
 tests_fuzz_fuzz_properties_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_properties_LDADD = $(QUORUM_LIBS) $(CONF_LIBS) $(BASE_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/properties
-if !FUZZ
 TESTS += tests/fuzz/fuzz_properties
-endif

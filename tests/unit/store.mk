@@ -13,6 +13,4 @@ tests_fuzz_fuzz_s3_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/s3"'
 tests_fuzz_fuzz_s3_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_s3_LDADD = $(STORE_TEST_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/s3 tests/tiered
-if !FUZZ
 TESTS += tests/fuzz/fuzz_s3
-endif
