@@ -1,6 +1,7 @@
 /* cursor.c - see cursor.h. */
 #include "backup/cursor.h"
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/text.h"
@@ -40,7 +41,8 @@ static const struct backup_object *find_object(const struct backup_listing *list
 
 const struct backup_index_piece *backup_cursor_find_missing(const struct backup_cursor *c)
 {
-	for (const struct backup_index_piece *p = c->index.pieces; p < c->index.pieces + c->index.pieces_n; p++) {
+	for (const struct backup_index_piece *p = c->index.pieces;
+	     p < array_end(c->index.pieces, c->index.pieces_n); p++) {
 		const struct backup_object *object = find_object(&c->objects, backup_piece_entry(p).name);
 
 		if (!object || object->bytes != (uint64_t)p->bytes + (uint64_t)p->footer_bytes)
@@ -260,7 +262,7 @@ static void on_index(struct backup_cursor *c)
 
 static void find_newest(struct backup_cursor *c)
 {
-	for (const struct backup_object *o = c->objects.v; o < c->objects.v + c->objects.n; o++)
+	for (const struct backup_object *o = c->objects.v; o < array_end(c->objects.v, c->objects.n); o++)
 		if (o->kind == TIER_MANIFEST &&
 		    (o->name.version > c->name.version || c->name.random == 0 || !tier_name_eq(c->name, c->preferred)))
 			c->name = o->name;

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "group/omap.h"
 #include "group/records.h"
 #include "wire/batch.h"
@@ -62,7 +63,7 @@ static void end_transaction(struct reader *r, int64_t producer_id, bool commits)
 {
 	size_t kept = 0;
 
-	for (struct backup_offset *o = r->pending.v; o < r->pending.v + r->pending.n; o++) {
+	for (struct backup_offset *o = r->pending.v; o < array_end(r->pending.v, r->pending.n); o++) {
 		if (producer_id >= 0 && o->producer_id != producer_id) {
 			r->pending.v[kept++] = *o;
 		} else if (commits) {

@@ -1,6 +1,7 @@
 /* restore.c - see restore.h. */
 #include "backup/restore.h"
 
+#include "base/array.h"
 #include "meta/backups.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
@@ -28,7 +29,7 @@ static struct source_topic *find_topic(const struct backup_source *s, struct str
 	struct source_topic *best = NULL;
 	int64_t best_ms = 0;
 
-	for (struct source_topic *t = s->topics; t < s->topics + s->topics_n; t++) {
+	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		int64_t ended_ms = t->stored.deleted_ms > 0 ? t->stored.deleted_ms : INT64_MAX;
 		bool both_existed = s->until_ms > 0 && ended_ms > s->until_ms && best_ms > s->until_ms;
 
@@ -57,7 +58,7 @@ static void fit_offsets(struct backup_restore *r)
 	size_t kept = 0;
 
 	r->groups = 0;
-	for (struct backup_offset *o = r->offsets.v; o < r->offsets.v + r->offsets.n; o++) {
+	for (struct backup_offset *o = r->offsets.v; o < array_end(r->offsets.v, r->offsets.n); o++) {
 		topic = find_topic_of(&r->source, o, topic);
 		if (!topic) {
 			mem_free(o->group);
@@ -94,7 +95,7 @@ bool backup_plan_restore(struct backup_restore *r)
 	if (wire_decode(&wire_backup_nodes, 0, s->snapshot.nodes.p, (size_t)s->snapshot.nodes.len, &s->arena,
 			&r->nodes) != OK)
 		return backup_fail(s, NULL, "the backup's metadata is damaged");
-	for (struct source_topic *t = s->topics; t < s->topics + s->topics_n; t++)
+	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++)
 		t->is_selected = t->stored.deleted_ms == 0;
 	const struct source_topic *offsets = find_topic(s, STR("__consumer_offsets"));
 
@@ -238,7 +239,7 @@ static bool create_topic(struct backup_restore *r, const struct source_topic *t)
 
 static bool create_topics(struct backup_restore *r)
 {
-	for (const struct source_topic *t = r->source.topics; t < r->source.topics + r->source.topics_n; t++)
+	for (const struct source_topic *t = r->source.topics; t < array_end(r->source.topics, r->source.topics_n); t++)
 		if (is_restored(t) && !create_topic(r, t))
 			return false;
 	return true;
@@ -347,7 +348,7 @@ static int32_t review_downloads(struct backup_restore *r, const struct describe_
 
 	*ret_failing = 0;
 	for (const struct describe_backup_response_download *d = state->downloads;
-	     d < state->downloads + state->downloads_n; d++) {
+	     d < array_end(state->downloads, state->downloads_n); d++) {
 		if (only && !str_is(d->topic, only))
 			continue;
 		if (d->is_done)

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/array.h"
 #include "meta/tiers.h"
 #include "wire/batch.h"
 
@@ -311,7 +312,7 @@ static void note_fault(struct backup_source *s, const struct source_topic *topic
 
 static int64_t newest_timestamp(const struct tier_entry *v, uint32_t n, int64_t max)
 {
-	for (const struct tier_entry *e = v; e < v + n; e++) {
+	for (const struct tier_entry *e = v; e < array_end(v, n); e++) {
 		int64_t timestamp = e->max_timestamp >= 0 ? e->max_timestamp : e->uploaded_ms;
 
 		max = timestamp > max ? timestamp : max;
@@ -405,7 +406,7 @@ static bool record_partition(struct backup_source *s, struct lane *lane)
 static bool open_partitions(struct backup_source *s)
 {
 	struct lane *lanes = mem_alloc(LANES * sizeof *lanes);
-	struct source_topic *next = s->topics, *end = s->topics + s->topics_n;
+	struct source_topic *next = s->topics, *end = array_end(s->topics, s->topics_n);
 	int32_t partition = 0;
 	bool ok = true;
 
@@ -495,12 +496,12 @@ static bool end_before_later_batch(void *ctx, const struct backup_cursor *run)
 
 bool backup_survey(struct backup_source *s)
 {
-	for (struct source_topic *t = s->topics; t < s->topics + s->topics_n; t++)
+	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++)
 		if (t->is_selected)
 			t->partitions = mem_alloc((size_t)t->stored.partitions * sizeof *t->partitions);
 	bool ok = open_partitions(s);
 
-	for (struct source_topic *t = s->topics; t < s->topics + s->topics_n && s->until_ms > 0; t++)
+	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n) && s->until_ms > 0; t++)
 		for (int32_t p = 0; ok && t->is_selected && p < t->stored.partitions; p++)
 			ok = read_runs(s, t, p, s->until_ms + 1, end_before_later_batch, &t->partitions[p]);
 	return ok;

@@ -1,6 +1,6 @@
 noinst_LIBRARIES += src/base/libbase.a src/base/libmem.a src/base/libmutant.a
 src_base_libbase_a_SOURCES = %D%/arena.c %D%/assert.c %D%/assert.h %D%/err.c %D%/err.h %D%/mutant.h %D%/rng.h \
-	%D%/str.c %D%/str.h %D%/sip.c %D%/sip.h %D%/buf.c %D%/buf.h %D%/be.h %D%/properties.c %D%/properties.h \
+	%D%/str.c %D%/str.h %D%/sip.c %D%/sip.h %D%/buf.c %D%/buf.h %D%/be.h %D%/array.h %D%/properties.c %D%/properties.h \
 	%D%/crc32c.c %D%/crc32c.h %D%/crc32.c %D%/crc32.h %D%/crc_table.h %D%/adler32.c %D%/adler32.h
 src_base_libbase_a_SOURCES += %D%/poison.h %D%/receive_budget.c %D%/receive_budget.h
 src_base_libbase_a_SOURCES += %D%/problem.c %D%/problem.h %D%/strings.c %D%/strings.h

@@ -1,6 +1,8 @@
 /* findings.c - see findings.h. */
 #include "controller/findings.h"
 
+#include "base/array.h"
+
 struct finder {
 	struct problem_list *list;
 	const struct survey *survey;	/* one of the two is NULL */
@@ -63,10 +65,10 @@ struct finding_counts findings_from_survey(const struct survey *s, struct proble
 {
 	struct finder f = { .list = list, .survey = s };
 
-	for (const struct survey_broker *b = s->brokers; b < s->brokers + s->brokers_n; b++)
+	for (const struct survey_broker *b = s->brokers; b < array_end(s->brokers, s->brokers_n); b++)
 		if (!b->alive)
 			add_broker_down(&f, b->id, b->replicas > 0);
-	for (const struct survey_partition *p = s->partitions; p < s->partitions + s->partitions_n; p++) {
+	for (const struct survey_partition *p = s->partitions; p < array_end(s->partitions, s->partitions_n); p++) {
 		if (!is_alive(&f, p->leader)) {
 			f.counts.offline++;
 			explain_offline(&f, p);

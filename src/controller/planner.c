@@ -5,6 +5,7 @@
  */
 #include "controller/planner.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 
 #define BASE_WEIGHT_MIN (1 << 20)	/* bytes; smaller partitions are balanced by their number alone */
@@ -195,7 +196,7 @@ static void weigh_brokers(struct plan *k)
 	for (uint32_t n = 0; n < k->partitions_n; n++)
 		bytes += k->partitions[n].bytes;
 	k->base_weight = (int64_t)(bytes / (k->partitions_n > 0 ? k->partitions_n : 1)) + BASE_WEIGHT_MIN;
-	for (struct planner_partition *p = k->partitions; p < k->partitions + k->partitions_n; p++) {
+	for (struct planner_partition *p = k->partitions; p < array_end(k->partitions, k->partitions_n); p++) {
 		p->target = p->replicas;
 		for (int32_t i = 0; i < p->target.n; i++) {
 			int32_t b = find_broker(k, p->target.v[i]);

@@ -7,6 +7,7 @@
  */
 #include "controller/rebalance.h"
 
+#include "base/array.h"
 #include "base/text.h"
 #include "controller/planner.h"
 #include "wire/kafka_api.h"
@@ -236,7 +237,8 @@ static void report_stuck(struct rebalance *r, const struct survey_partition *p)
 /* False: a drained broker has a partition that cannot move now. */
 static bool can_plan(struct rebalance *r)
 {
-	for (const struct survey_partition *p = r->survey.partitions; p < r->survey.partitions + r->survey.partitions_n;
+	for (const struct survey_partition *p = r->survey.partitions;
+	     p < array_end(r->survey.partitions, r->survey.partitions_n);
 	     p++)
 		for (int32_t i = 0; i < p->replicas.n; i++)
 			if (is_drained(r, p->replicas.v[i]) && !is_alive(&r->survey, p->leader)) {

@@ -1,6 +1,7 @@
 /* restore.c - see restore.h. */
 #include "controller/restore.h"
 
+#include "base/array.h"
 #include "base/mutant.h"
 #include "controller/partition.h"
 #include "meta/level.h"
@@ -50,7 +51,7 @@ static bool was_forced(const struct meta *m, int64_t generation, int64_t zxid)
 
 	if (m->eras.n > 0)
 		return generation != m->eras.generation;
-	for (const struct meta_broker *b = m->brokers; b < m->brokers + m->brokers_n; b++)
+	for (const struct meta_broker *b = m->brokers; b < array_end(m->brokers, m->brokers_n); b++)
 		if (b->state.present && b->state.mzxid > written)
 			written = b->state.mzxid;
 	return generation != 0 && written != 0 && zxid - written >= ZXID_LEAP;
@@ -73,7 +74,7 @@ void restore_open(struct control *x)
 	struct meta_restore next = copy_restore(x, x->m->brokers_n);
 
 	next.resetting = false;
-	for (const struct meta_broker *b = x->m->brokers; b < x->m->brokers + x->m->brokers_n; b++)
+	for (const struct meta_broker *b = x->m->brokers; b < array_end(x->m->brokers, x->m->brokers_n); b++)
 		if (meta_broker_known(b))
 			await_broker(&next, b->id);
 	write_restore(x, &next, next.version);

@@ -3,11 +3,12 @@
 
 #include <stdbool.h>
 
+#include "base/array.h"
 #include "base/mem.h"
 
 void assignor_range(struct assignor_topic *topics, int32_t topics_n)
 {
-	for (struct assignor_topic *t = topics; t < topics + topics_n; t++) {
+	for (struct assignor_topic *t = topics; t < array_end(topics, topics_n); t++) {
 		int32_t share = t->partitions / t->subscribers_n, extra = t->partitions % t->subscribers_n, at = 0;
 
 		for (int32_t i = 0; i < t->subscribers_n; i++)
@@ -74,7 +75,7 @@ static bool move_surplus(struct assignor_topic *topics, int32_t topics_n, int32_
 {
 	bool moved = false;
 
-	for (struct assignor_topic *t = topics; t < topics + topics_n; t++) {
+	for (struct assignor_topic *t = topics; t < array_end(topics, topics_n); t++) {
 		struct least_loaded least = least_loaded_of(t, load);
 
 		for (int32_t p = t->partitions - 1; p >= 0; p--) {

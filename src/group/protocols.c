@@ -5,6 +5,7 @@
  * to rebalance whenever it has a step to take towards its target, JoinGroup takes that step, SyncGroup delivers the
  * result, and its member epoch is its generation. It is never the leader, and never waits for other members.
  */
+#include "base/array.h"
 #include "base/assert.h"
 #include "group/consumer_state.h"
 
@@ -235,7 +236,7 @@ void shard_leave(struct shard *s, struct group_call *c, struct leave_op *op)
 	}
 	struct consumer_member **leaving = mem_alloc(((size_t)op->n + 1) * sizeof(struct consumer_member *));
 
-	for (struct leave_member *l = op->v; l < op->v + op->n; l++) {
+	for (struct leave_member *l = op->v; l < array_end(op->v, op->n); l++) {
 		struct consumer_member *m = l->instance.len >= 0 ? consumer_member_by_instance(g, l->instance)
 								 : consumer_member_find(g, l->member);
 

@@ -1,6 +1,7 @@
 /* repair.c - see repair.h. */
 #include "log/repair.h"
 
+#include "base/array.h"
 #include "base/be.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
@@ -192,7 +193,7 @@ static int rewrite_segment(const struct log_replica *r, const struct log_damage 
 	err = close_output(&o);
 	if (!err) {
 		o = open_output(r, path.s);
-		for (const struct log_damage *d = damage; d < damage + n; pos = d->pos + d->bytes, d++) {
+		for (const struct log_damage *d = damage; d < array_end(damage, n); pos = d->pos + d->bytes, d++) {
 			copy_range(&o, file, pos, d->pos);
 			fill_range(&o, base, d->first_offset, end_within_segment(base, d->end_offset), d->epoch);
 		}

@@ -1,6 +1,7 @@
 /* syncs.c - see syncs.h. */
 #include "log/syncs.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "log/log.h"
 
@@ -61,7 +62,7 @@ void log_syncs_submit(struct log_syncs *s, struct disk *d, void (*done)(void *ct
 		done(ctx);
 		return;
 	}
-	for (struct log_sync *sync = s->v; sync < s->v + s->n; sync++) {
+	for (struct log_sync *sync = s->v; sync < array_end(s->v, s->n); sync++) {
 		sync->op.path = sync->directory.s;
 		sync->op.buf = s;
 		sync->op.done = on_synced;

@@ -1,6 +1,7 @@
 /* backups.c - see backups.h. */
 #include "meta/backups.h"
 
+#include "base/array.h"
 #include "base/text.h"
 #include "wire/mp.h"
 
@@ -182,7 +183,8 @@ void backup_age_add_broker(struct backup_age *age, const struct meta *m, int32_t
 static bool has_offline_partition(const struct meta *m, int32_t broker_id)
 {
 	for (uint32_t i = 0; i < m->topics_n; i++)
-		for (const struct meta_part *p = m->topics[i]->parts; p < m->topics[i]->parts + m->topics[i]->parts_n;
+		for (const struct meta_part *p = m->topics[i]->parts;
+		     p < array_end(m->topics[i]->parts, m->topics[i]->parts_n);
 		     p++)
 			if (p->leader < 0 && meta_ids_has(&p->replicas, broker_id))
 				return true;
@@ -193,7 +195,7 @@ struct backup_age meta_backup_age(const struct meta *m, int64_t interval_ms, int
 {
 	struct backup_age age = { 0, "" };
 
-	for (const struct meta_broker *b = m->brokers; m->backups && b < m->brokers + m->brokers_n; b++)
+	for (const struct meta_broker *b = m->brokers; m->backups && b < array_end(m->brokers, m->brokers_n); b++)
 		if (meta_broker_alive(b) || has_offline_partition(m, b->id))
 			backup_age_add_broker(&age, m, b->id, interval_ms, now_ms);
 	if (!m->backups)

@@ -1,6 +1,7 @@
 /* deleted_topics.c - see deleted_topics.h. */
 #include "meta/deleted_topics.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "wire/kafka_error.h"
 #include "wire/mp.h"
@@ -39,7 +40,7 @@ bool deleted_topics_contain(const struct meta *m, const struct uuid *id)
 
 static bool are_all_brokers_alive(const struct meta *m)
 {
-	for (const struct meta_broker *b = m->brokers; b < m->brokers + m->brokers_n; b++)
+	for (const struct meta_broker *b = m->brokers; b < array_end(m->brokers, m->brokers_n); b++)
 		if ((b->registered || b->state.present) && !meta_broker_eligible(b))
 			return false;
 	return true;

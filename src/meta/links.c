@@ -1,6 +1,7 @@
 /* links.c - see links.h. */
 #include "meta/links.h"
 
+#include "base/array.h"
 #include "wire/mp.h"
 
 void meta_put_unreachable(struct buf *b, const struct meta_ids *ids)
@@ -43,7 +44,7 @@ static struct meta_broker *find_target(const struct meta *m, const struct meta_b
 
 static void count_broken_links(struct meta *m)
 {
-	for (struct meta_broker *from = m->brokers; from < m->brokers + m->brokers_n; from++)
+	for (struct meta_broker *from = m->brokers; from < array_end(m->brokers, m->brokers_n); from++)
 		for (int32_t i = 0; i < from->unreachable.n; i++) {
 			struct meta_broker *to = find_target(m, from, i);
 
@@ -65,13 +66,13 @@ void meta_find_cut_off_brokers(struct meta *m)
 {
 	uint32_t alive = 0, cut_off = 0;
 
-	for (struct meta_broker *b = m->brokers; b < m->brokers + m->brokers_n; b++) {
+	for (struct meta_broker *b = m->brokers; b < array_end(m->brokers, m->brokers_n); b++) {
 		b->broken_links = 0;
 		b->cut_off = false;
 		alive += meta_broker_alive(b);
 	}
 	count_broken_links(m);
-	for (struct meta_broker *from = m->brokers; from < m->brokers + m->brokers_n; from++)
+	for (struct meta_broker *from = m->brokers; from < array_end(m->brokers, m->brokers_n); from++)
 		for (int32_t i = 0; i < from->unreachable.n; i++) {
 			struct meta_broker *to = find_target(m, from, i), *end = to ? choose_end(from, to) : NULL;
 
@@ -80,6 +81,6 @@ void meta_find_cut_off_brokers(struct meta *m)
 				cut_off++;
 			}
 		}
-	for (struct meta_broker *b = m->brokers; 2 * cut_off > alive && b < m->brokers + m->brokers_n; b++)
+	for (struct meta_broker *b = m->brokers; 2 * cut_off > alive && b < array_end(m->brokers, m->brokers_n); b++)
 		b->cut_off = false;
 }

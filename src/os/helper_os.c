@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/poison.h"
 #include "os/priv_os.h"
 
 /* In a process group of its own, so that Ctrl-C is up to the parent. */
@@ -102,7 +103,7 @@ bool helper_os_confine(uint64_t memory_bytes)
 {
 	if (setrlimit(RLIMIT_CORE, &(struct rlimit){ 0, 0 }) != 0)
 		return false;
-#ifndef __SANITIZE_ADDRESS__		/* it has reserved terabytes already */
+#if !POISON_ENABLED			/* AddressSanitizer has reserved terabytes already */
 	/* EPERM: the hard limit is lower. */
 	if (setrlimit(RLIMIT_AS, &(struct rlimit){ memory_bytes, memory_bytes }) != 0 && errno != EPERM)
 		return false;

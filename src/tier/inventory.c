@@ -1,6 +1,7 @@
 /* inventory.c - see inventory.h. */
 #include "tier/inventory.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 
 enum rank {				/* of a segment that holds the next offset; the highest is chosen */
@@ -252,7 +253,7 @@ static bool has_chosen_sibling(const struct tier_inventory *inv, uint32_t index)
 
 static bool has_chosen_duplicate(const struct tier_inventory *inv, const struct tier_entry *e)
 {
-	for (const struct tier_item *item = inv->items; item < inv->items + inv->listed_n; item++)
+	for (const struct tier_item *item = inv->items; item < array_end(inv->items, inv->listed_n); item++)
 		if (item->chosen && item->entry.start == e->start && item->entry.end == e->end &&
 		    item->entry.bytes == e->bytes && item->entry.max_timestamp == e->max_timestamp)
 			return true;

@@ -21,7 +21,7 @@ static inline struct cursor cursor_of(const void *p, size_t len)
 {
 	const uint8_t *b = p;
 
-	return (struct cursor){ b, b + len };
+	return (struct cursor){ b, b ? b + len : b };
 }
 
 static inline size_t cursor_left(const struct cursor *c)

@@ -1,6 +1,7 @@
 /* problem_list.c - see problem_list.h. */
 #include "wire/problem_list.h"
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "wire/wire.h"
 
@@ -118,7 +119,7 @@ static void add_entry(struct problem_list *list, const listed_problem *entry)
 	int32_t named = 0;
 	bool has_rest = false;
 
-	for (listed_problem *p = list->v; p && p < list->v + list->n; p++) {
+	for (listed_problem *p = list->v; p && p < array_end(list->v, list->n); p++) {
 		if (!str_eq(p->code, entry->code))
 			continue;
 		if (!entry->is_rest &&

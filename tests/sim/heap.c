@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/poison.h"
 
 struct heap_block {
 	struct heap_block *next, *prev;
@@ -18,11 +19,7 @@ struct heap_block {
  * errors itself. */
 #define STEP 64u
 #define CLASSES 33u
-#ifdef __SANITIZE_ADDRESS__
-#define WATCHED 1
-#else
-#define WATCHED 0
-#endif
+#define WATCHED POISON_ENABLED
 
 static struct heap_block *kept[CLASSES];
 static struct heap machine;

@@ -1,4 +1,5 @@
 /* brokers.c - moldau brokers list | drain | unregister | accept-loss. man/moldau-brokers.1 */
+#include "base/array.h"
 #include "base/conf.h"
 #include "cluster_admin.h"
 #include "wire/kafka_api.h"
@@ -36,7 +37,7 @@ static json_t *broker_to_json(const struct survey_broker *b)
 
 static int list_brokers(struct command *x)
 {
-	const struct survey_broker *end = x->survey.brokers + x->survey.brokers_n;
+	const struct survey_broker *end = array_end(x->survey.brokers, x->survey.brokers_n);
 	char size[SIZE_TEXT_MAX];
 
 	if (cli_json(x->cli)) {

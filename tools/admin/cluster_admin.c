@@ -4,6 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -95,7 +96,7 @@ static void print_plan_table(const struct rebalance_progress *p)
 	struct cli_table *t = cli_table_new(5, (const char *const[]){ "TOPIC", "PARTITION", "FROM", "TO", ">COPY" });
 	char ids[IDS_TEXT_MAX], size[SIZE_TEXT_MAX];
 
-	for (const struct rebalance_move *m = p->moves; m < p->moves + p->moves_n; m++) {
+	for (const struct rebalance_move *m = p->moves; m < array_end(p->moves, p->moves_n); m++) {
 		cli_table_cell(t, "%.*s", (int)m->partition->topic.len, m->partition->topic.p);
 		cli_table_cell(t, "%d", m->partition->index);
 		cli_table_cell(t, "%s", format_ids(ids, &m->partition->replicas));
@@ -112,7 +113,7 @@ static void print_result(const struct cli *c, const struct rebalance_progress *p
 	if (cli_json(c)) {
 		json_t *moves = json_array();
 
-		for (const struct rebalance_move *m = p->moves; m < p->moves + p->moves_n; m++)
+		for (const struct rebalance_move *m = p->moves; m < array_end(p->moves, p->moves_n); m++)
 			json_array_append_new(moves, json_pack("{so si so so sI}",
 				"topic", str_to_json(m->partition->topic), "partition", (int)m->partition->index,
 				"from", ids_to_json(&m->partition->replicas), "to", ids_to_json(&m->target),

@@ -1,6 +1,7 @@
 /* health.c - moldau health. man/moldau-health.1 */
 #include <time.h>
 
+#include "base/array.h"
 #include "cluster_admin.h"
 #include "control/health.h"
 #include "controller/findings.h"
@@ -110,7 +111,7 @@ static void check_brokers(struct kc *k, const struct survey *s, struct report *r
 {
 	struct listener_checks own = { .n = 0 };
 
-	for (const struct survey_broker *b = s->brokers; b < s->brokers + s->brokers_n; b++)
+	for (const struct survey_broker *b = s->brokers; b < array_end(s->brokers, s->brokers_n); b++)
 		if (b->alive)
 			listener_checks_add(&own, b->id, STR(""), b->host, b->port);
 	listener_checks_run(&own, CONNECT_TIMEOUT_MS);
@@ -160,7 +161,7 @@ static json_t *messages_to_json(const struct problem_list *list, bool errors)
 {
 	json_t *messages = json_array();
 
-	for (const listed_problem *p = list->v; p < list->v + list->n; p++)
+	for (const listed_problem *p = list->v; p < array_end(list->v, list->n); p++)
 		if (problem_is_error(p) == errors)
 			json_array_append_new(messages, str_to_json(p->message));
 	return messages;

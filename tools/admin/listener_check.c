@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/array.h"
 #include "os/loop_os.h"
 #include "os/net/net_os.h"
 
@@ -66,7 +67,7 @@ void listener_checks_run(struct listener_checks *checks, uint32_t timeout_ms)
 		loop = loop_os_port(os_loop);
 		net = net_os_new(os_loop, RECEIVE_BYTES_MAX);
 	}
-	for (struct listener_check *check = checks->v; check && check < checks->v + checks->n; check++)
+	for (struct listener_check *check = checks->v; check && check < array_end(checks->v, checks->n); check++)
 		if (net->calls->connect(net, check->address, &events, check, 0, &check->conn) == OK)
 			outstanding++;
 		else

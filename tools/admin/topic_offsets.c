@@ -2,6 +2,7 @@
 #include "topic_offsets.h"
 
 #include "admin_command.h"
+#include "base/array.h"
 #include "tools/route.h"
 #include "tools/topic_selection.h"
 #include "wire/kafka_error.h"
@@ -134,7 +135,7 @@ static int delete_records(struct kc *k, const struct cli *c, const struct topic_
 			plan[n].partition = id;
 			status = plan_deletion(k, c, selection->topic, time_ms, &plan[n++]);
 		}
-	for (const struct deletion *d = plan; d < plan + n && status == CLI_OK; d++) {
+	for (const struct deletion *d = plan; d < array_end(plan, n) && status == CLI_OK; d++) {
 		if (!cli_has(c, "dry-run") && d->new_start > d->start)
 			status = send_deletion(k, selection->topic, d);
 		if (status == CLI_OK)

@@ -1,4 +1,5 @@
 /* transactions.c - moldau transactions list | describe | terminate. See man/moldau-transactions.1. */
+#include "base/array.h"
 #include "tools/route.h"
 #include "transactions.h"
 
@@ -132,7 +133,7 @@ static int list(struct kc *k, const struct cli *c)
 		struct cli_table *table = cli_table_new(4, heads);
 		json_t *array = json_array();
 
-		for (const struct listed_transaction *t = all.v; t < all.v + all.n; t++) {
+		for (const struct listed_transaction *t = all.v; t < array_end(all.v, all.n); t++) {
 			json_t *object = object_with_id(t->id);
 
 			cli_table_cell(table, "%s", t->id);

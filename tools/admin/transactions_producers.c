@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "tools/route.h"
 #include "transactions.h"
 #include "wire/kafka_api.h"
@@ -37,7 +38,8 @@ static int find_partitions(struct kc *k, const struct cli *c, struct location **
 
 	if (err != OK)
 		return kc_fail(k, "cannot look up the partitions", err);
-	for (const struct metadata_response_metadata_response_topic *t = m.topics; t < m.topics + m.topics_n; t++) {
+	for (const struct metadata_response_metadata_response_topic *t = m.topics;
+	     t < array_end(m.topics, m.topics_n); t++) {
 		if (t->error_code && topic)
 			return kc_refused(topic, t->error_code, STR_NULL);
 		*ret = mem_resize(*ret, (*ret_n + (size_t)t->partitions_n + 1) * sizeof **ret);
@@ -102,7 +104,7 @@ static int describe_producers(struct kc *k, const struct location *v, size_t n, 
 
 	if (n > 1 && v->leader >= 0 && add_producers(k, &route, v, n, list, &code) == OK && code == 0)
 		return status;
-	for (const struct location *at = v; at < v + n; at++) {
+	for (const struct location *at = v; at < array_end(v, n); at++) {
 		route = route_to_partition(at->topic, at->partition);
 		route.skip_offline = status != CLI_OK;
 		int err = add_producers(k, &route, at, 1, list, &code);
@@ -169,7 +171,7 @@ static void print_producers(const struct cli *c, const struct producer_list *lis
 	struct cli_table *table = cli_table_new(7, heads);
 	json_t *array = json_array();
 
-	for (const struct producer *p = list->v; p < list->v + list->n; p++) {
+	for (const struct producer *p = list->v; p < array_end(list->v, list->n); p++) {
 		const struct describe_producers_response_producer_state *s = &p->state;
 
 		cli_table_cell(table, "%s", p->at.topic);

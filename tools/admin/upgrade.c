@@ -1,5 +1,6 @@
 /* upgrade.c - moldau upgrade status | finalize. man/moldau-upgrade.1 */
 #include "admin_command.h"
+#include "base/array.h"
 #include "cluster_admin.h"
 #include "wire/kafka_error.h"
 #include "wire/mirror_gen.h"
@@ -21,7 +22,8 @@ static json_t *render_nodes(const struct describe_upgrade_response *r)
 {
 	json_t *rows = json_array();
 
-	for (const struct describe_upgrade_response_node *node = r->nodes; node < r->nodes + r->nodes_n; node++)
+	for (const struct describe_upgrade_response_node *node = r->nodes;
+	     node < array_end(r->nodes, r->nodes_n); node++)
 		json_array_append_new(rows, json_pack("{ss si ss so}", "kind", node->is_broker ? "broker" : "quorum",
 						      "id", (int)node->id,
 						      "state", describe_node(node, r->newest_level),

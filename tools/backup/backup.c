@@ -1,4 +1,5 @@
 /* backup.c - moldau backup status | verify | delete. man/moldau-backup.1 */
+#include "base/array.h"
 #include "session.h"
 #include "store/purge.h"
 #include "tools/admin/admin_command.h"
@@ -25,7 +26,7 @@ static void print_status_json(const struct describe_backup_response *r)
 	json_t *deleted = json_array();
 
 	for (const struct describe_backup_response_deleted_topic *t = r->deleted_topics;
-	     t < r->deleted_topics + r->deleted_topics_n; t++)
+	     t < array_end(r->deleted_topics, r->deleted_topics_n); t++)
 		json_array_append_new(deleted, json_pack("{so sI sI}", "name", str_to_json(t->name), "deleted_ms",
 							 (json_int_t)t->deleted_ms, "expires_ms",
 							 (json_int_t)(r->retention_ms > INT64_MAX - t->deleted_ms ?
@@ -61,7 +62,7 @@ static void print_status(const struct describe_backup_response *r)
 	if (r->is_restoring || r->downloads_n > 0)
 		printf("A restore is not finished. Topics that are left: %d.\n", (int)r->downloads_n);
 	for (const struct describe_backup_response_deleted_topic *t = r->deleted_topics;
-	     t < r->deleted_topics + r->deleted_topics_n; t++)
+	     t < array_end(r->deleted_topics, r->deleted_topics_n); t++)
 		printable_line(stdout, "%.*s was deleted %s ago, and its backup stays for another %s.",
 			       (int)t->name.len, t->name.p, backup_duration(backup_wall_ms() - t->deleted_ms, room),
 			       backup_duration(r->retention_ms - (backup_wall_ms() - t->deleted_ms), more));
@@ -126,7 +127,7 @@ static bool read_backup(struct backup_session *session, struct verification *v)
 	if (!backup_choose(session, s, NULL) || !backup_load_snapshot(s, (struct tier_name){ 0, 0 }) ||
 	    !backup_decrypt_users(s, session->key, &users))
 		return false;
-	for (struct source_topic *t = s->topics; t < s->topics + s->topics_n; t++) {
+	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		t->is_selected = !only || str_is(t->stored.name, only);
 		v->partitions += t->is_selected ? (uint32_t)t->stored.partitions : 0;
 	}
@@ -135,7 +136,7 @@ static bool read_backup(struct backup_session *session, struct verification *v)
 				   only);
 	bool ok = backup_survey(s);
 
-	for (const struct source_topic *t = s->topics; t < s->topics + s->topics_n; t++)
+	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++)
 		v->all_bytes += t->bytes + t->tiered_bytes;
 	for (v->topic = s->topics; v->topic < s->topics + s->topics_n; v->topic++)
 		for (int32_t p = 0; ok && v->topic->is_selected && p < v->topic->stored.partitions; p++)

@@ -1,5 +1,6 @@
 /* restore.c - moldau restore. man/moldau-restore.1 */
 #include "backup/restore.h"
+#include "base/array.h"
 #include "meta/state.h"
 #include "session.h"
 #include "tools/admin/cluster_admin.h"
@@ -55,7 +56,7 @@ static void print_json(const struct backup_session *session, const struct backup
 	const struct backup_source *s = &r->source;
 	json_t *topics = json_array();
 
-	for (const struct source_topic *t = s->topics; t < s->topics + s->topics_n && !r->was_finished; t++)
+	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n) && !r->was_finished; t++)
 		if (is_shown(r, t))
 			json_array_append_new(topics, topic_json(t));
 	cli_print_json(json_pack("{so sb sb sI so so si si si si si sO}", "backup_id", backup_id_json(&s->id),
@@ -75,7 +76,8 @@ static void print_topics(const struct backup_restore *r)
 									  ">TIERED", "NOTE" });
 	char room[32];
 
-	for (const struct source_topic *t = r->source.topics; t < r->source.topics + r->source.topics_n; t++) {
+	for (const struct source_topic *t = r->source.topics;
+	     t < array_end(r->source.topics, r->source.topics_n); t++) {
 		long long offsets = 0;
 
 		if (!is_shown(r, t))

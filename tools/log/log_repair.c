@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "log/journal.h"
 #include "log/repair.h"
@@ -171,7 +172,7 @@ static void print_json(const struct repair *r, bool applied)
 {
 	json_t *ranges = json_array();
 
-	for (const struct log_damage *d = r->damage; d < r->damage + r->n; d++)
+	for (const struct log_damage *d = r->damage; d < array_end(r->damage, r->n); d++)
 		json_array_append_new(ranges, json_pack("{sI sI sI sI sI}", "first_offset", (json_int_t)d->first_offset,
 			"last_offset", (json_int_t)d->end_offset - 1, "segment", (json_int_t)d->segment,
 			"position", (json_int_t)d->pos, "bytes", (json_int_t)d->bytes));
@@ -189,7 +190,7 @@ static void print_table(const struct repair *r, bool applied)
 	}
 	struct cli_table *t = cli_table_new(3, heads);
 
-	for (const struct log_damage *d = r->damage; d < r->damage + r->n; d++) {
+	for (const struct log_damage *d = r->damage; d < array_end(r->damage, r->n); d++) {
 		cli_table_cell(t, "%lld", (long long)d->first_offset);
 		cli_table_cell(t, "%lld", (long long)d->end_offset - 1);
 		if (d->bytes == 0)

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/rng.h"
@@ -160,7 +161,7 @@ static int send_to_leader(struct perf_lane *lane, int32_t leader, int16_t *ret_c
 
 	arena_reset(kc_arena(k));
 	topic.partition_data = arena_array(kc_arena(k), (size_t)lane->partitions_n, sizeof *topic.partition_data);
-	for (struct perf_partition *p = lane->partitions; p < lane->partitions + lane->partitions_n; p++)
+	for (struct perf_partition *p = lane->partitions; p < array_end(lane->partitions, lane->partitions_n); p++)
 		if (p->unsent.len > 0 && find_leader(lane->run, &lane->producer, p->index) == leader)
 			topic.partition_data[topic.partition_data_n++] =
 				(struct produce_request_partition_produce_data){ p->index, p->unsent };
@@ -190,7 +191,7 @@ static bool send_batches(struct perf_lane *lane)
 	int16_t code = KAFKA_NONE;
 	int err = OK;
 
-	for (struct perf_partition *p = lane->partitions; p < lane->partitions + lane->partitions_n; p++)
+	for (struct perf_partition *p = lane->partitions; p < array_end(lane->partitions, lane->partitions_n); p++)
 		while (p->unsent.len > 0) {
 			err = send_to_leader(lane, find_leader(lane->run, &lane->producer, p->index), &code);
 			if (!retry(lane->run, &lane->producer, err, code) && (err != OK || code != KAFKA_NONE)) {
@@ -226,7 +227,7 @@ static uint64_t build_batches(struct perf_lane *lane, uint64_t nth, uint8_t *val
 		must(batch_builder_add(&p->builder, wall.tv_sec * 1000 + wall.tv_nsec / 1000000, BYTES_NULL,
 				       (struct bytes){ value, run->record_bytes }, NULL, 0) == OK);
 	}
-	for (struct perf_partition *p = lane->partitions; p < lane->partitions + lane->partitions_n; p++) {
+	for (struct perf_partition *p = lane->partitions; p < array_end(lane->partitions, lane->partitions_n); p++) {
 		struct batch_stamp stamp = BATCH_STAMP;
 		size_t len = 0;
 

@@ -3,6 +3,7 @@
 
 #include <poll.h>
 
+#include "base/array.h"
 #include "tools/admin/admin_command.h"
 #include "tools/admin/cluster_admin.h"
 #include "wire/kafka_error.h"
@@ -106,7 +107,8 @@ int tier_discard_records(struct kc *k, const struct cli *c, bool set_aside)
 		return kc_refused(what, r.error_code, r.error_message);
 	json_t *rows = json_array();
 
-	for (const struct discard_tiered_records_response_loss *loss = r.losses; loss < r.losses + r.losses_n; loss++) {
+	for (const struct discard_tiered_records_response_loss *loss = r.losses;
+	     loss < array_end(r.losses, r.losses_n); loss++) {
 		json_array_append_new(rows, json_pack("{so si so so so}", "topic", str_to_json(q.topic), "partition",
 						      (int)loss->partition, "reason", str_to_json(loss->reason),
 						      "first_offset", offset_to_json(loss->first_offset),

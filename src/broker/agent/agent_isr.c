@@ -5,6 +5,7 @@
  * One conditional batch is in flight at a time. Nothing is remembered of it: whether it succeeds or not, the next scan
  * starts from the cache and the partition table again.
  */
+#include "base/array.h"
 #include "broker/agent/agent.h"
 #include "controller/partition.h"
 #include "part/recovery/damage.h"
@@ -72,7 +73,7 @@ static bool may_be_cut_off(const struct scan *s, const struct meta_part *p, cons
 {
 	uint64_t heard_ms = UINT64_MAX;
 
-	for (const struct part_follower_view *f = v; f < v + n; f++)
+	for (const struct part_follower_view *f = v; f < array_end(v, n); f++)
 		if (f->in_sync && f->silent_ms < heard_ms)
 			heard_ms = f->silent_ms;
 	return (heard_ms > s->pause_ms && heard_ms < s->reports_ms) ||
@@ -122,7 +123,7 @@ static void review_followers(struct scan *s, struct meta_part *p)
 	uint32_t removals = choose_removals(s, p, v, n);
 	bool differs = false;
 
-	for (const struct part_follower_view *f = v; f < v + n; f++) {
+	for (const struct part_follower_view *f = v; f < array_end(v, n); f++) {
 		const struct meta_broker *b = f->in_sync ? NULL : joinable_broker(s, p, f);
 		bool member = f->in_sync && !(removals >> (f - v) & 1);
 

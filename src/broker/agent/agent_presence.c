@@ -5,6 +5,7 @@
  */
 #include <stdatomic.h>
 
+#include "base/array.h"
 #include "base/conf.h"
 #include "base/text.h"
 #include "broker/agent/agent.h"
@@ -30,7 +31,7 @@ static bool all_followers_silent(const struct agent *a, uint64_t now_ms, uint64_
 	for (uint32_t i = 0; i < a->m->topics_n; i++) {
 		const struct meta_topic *t = a->m->topics[i];
 
-		for (const struct meta_part *p = t->parts; p < t->parts + t->parts_n; p++) {
+		for (const struct meta_part *p = t->parts; p < array_end(t->parts, t->parts_n); p++) {
 			if (p->leader != a->env->node_id || p->replicas.n < 2 || p->slot == UINT32_MAX)
 				continue;
 			uint32_t n = part_get_followers(a->env->table, p->slot, now_ms, v);
@@ -169,7 +170,7 @@ void agent_announce_links(struct agent *a)
 	char path[PATH_BYTES];
 	struct buf value;
 
-	for (const struct meta_broker *b = a->m->brokers; b < a->m->brokers + a->m->brokers_n; b++)
+	for (const struct meta_broker *b = a->m->brokers; b < array_end(a->m->brokers, a->m->brokers_n); b++)
 		if (b->cut_off)
 			report_problem(a->env, PROBLEM_BROKER_CUT_OFF, STR_NULL, b->id, NULL);
 	if (a->announcing_links || !has_session(a) || !self ||

@@ -7,6 +7,7 @@
  */
 #include <stdatomic.h>
 
+#include "base/array.h"
 #include "base/conf.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
@@ -120,7 +121,7 @@ bool agent_is_outvoted(const struct agent *a)
 	if (has_own_registration(a) ||
 	    (m->restore.present && a->restore.position.leader_epoch <= m->restore.leader_epoch))
 		return false;
-	for (const struct meta_broker *b = m->brokers; b < m->brokers + m->brokers_n; b++) {
+	for (const struct meta_broker *b = m->brokers; b < array_end(m->brokers, m->brokers_n); b++) {
 		known += meta_broker_known(b);
 		running += meta_broker_alive(b);
 	}

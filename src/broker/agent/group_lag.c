@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "broker/agent/prometheus.h"
 #include "broker/inter_broker.h"
@@ -74,7 +75,7 @@ static void begin_series(struct buf *page, const char *name, const struct positi
 static void render_partitions(const struct survey *survey)
 {
 	prometheus_family(survey->page, "kafka_consumergroup_lag", "gauge", "High watermark less the committed offset");
-	for (const struct position *p = survey->positions; p < survey->positions + survey->n; p++) {
+	for (const struct position *p = survey->positions; p < array_end(survey->positions, survey->n); p++) {
 		if (p->end < 0)
 			continue;
 		begin_series(survey->page, "kafka_consumergroup_lag", p);
@@ -82,7 +83,7 @@ static void render_partitions(const struct survey *survey)
 		prometheus_end(survey->page, lag_of(p));
 	}
 	prometheus_family(survey->page, "kafka_consumergroup_current_offset", "gauge", "The committed offset");
-	for (const struct position *p = survey->positions; p < survey->positions + survey->n; p++) {
+	for (const struct position *p = survey->positions; p < array_end(survey->positions, survey->n); p++) {
 		begin_series(survey->page, "kafka_consumergroup_current_offset", p);
 		prometheus_label_number(survey->page, "partition", p->partition);
 		prometheus_end(survey->page, p->committed);
@@ -197,7 +198,7 @@ static void ask_leader(struct survey *survey, const struct image *image, const s
 								  RESPONSE_BYTES_MAX), first->leader };
 	if (!call->client)
 		return;
-	for (const struct position *p = first; p < first + n; p++) {
+	for (const struct position *p = first; p < array_end(first, n); p++) {
 		if (p == first || !str_eq(p->topic, p[-1].topic))
 			request.topics[request.topics_n++] = (struct list_offsets_request_list_offsets_topic){
 				.name = p->topic, .partitions = next };

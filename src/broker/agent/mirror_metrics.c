@@ -1,6 +1,7 @@
 /* mirror_metrics.c - see mirror_metrics.h. */
 #include "broker/agent/mirror_metrics.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "broker/agent/prometheus.h"
 #include "broker/inter_broker.h"
@@ -69,7 +70,7 @@ static int64_t largest_lag_ms(const struct mirror_status_response_mirror *m)
 {
 	int64_t largest = 0;
 
-	for (const struct mirror_status_response_topic *t = m->topics; t && t < m->topics + m->topics_n; t++)
+	for (const struct mirror_status_response_topic *t = m->topics; t && t < array_end(m->topics, m->topics_n); t++)
 		for (int32_t k = 0; k < t->partitions_n; k++)
 			largest = t->partitions[k].lag_ms > largest ? t->partitions[k].lag_ms : largest;
 	return largest;

@@ -1,4 +1,5 @@
 /* api_share.c - ShareFetch and ShareAcknowledge: sessions, acknowledgements and responses; see share_leader.h. */
+#include "base/array.h"
 #include "broker/coordinator/api_group.h"
 #include "broker/security.h"
 #include "wire/kafka_error.h"
@@ -150,7 +151,7 @@ void share_call_encode(struct share_call *call)
 						 .acquisition_lock_timeout_ms = call->group->conf.lock_ms };
 
 	/* A refusal of the coordinator does not end the wait, or clients would ask again without a pause. */
-	for (struct share_item *item = call->items; item < call->items + call->items_n; item++)
+	for (struct share_item *item = call->items; item < array_end(call->items, call->items_n); item++)
 		if (item->fetched && !item->error && item->records_len == 0)
 			item->error = item->partition->state_error;
 	list_items(call, &response);
@@ -288,7 +289,7 @@ static void store_session(const struct share_call *call)
 	struct session_partition *v = mem_alloc(((size_t)call->items_n + 1) * sizeof *v);
 	int32_t n = 0;
 
-	for (const struct share_item *item = call->items; item < call->items + call->items_n; item++)
+	for (const struct share_item *item = call->items; item < array_end(call->items, call->items_n); item++)
 		if (item->fetched) {
 			v[n++] = (struct session_partition){ item->partition, item->read_needed };
 			item->partition->references++;
@@ -311,7 +312,7 @@ static void add_items(struct setup *s)
 	remove_forgotten(s);
 	if (s->updates_session)
 		store_session(call);
-	for (struct share_item *item = call->items; item < call->items + call->items_n; item++) {
+	for (struct share_item *item = call->items; item < array_end(call->items, call->items_n); item++) {
 		item->partition->marked = NULL;
 		item->fetched &= call->fetching;
 		if (item->fetched && !item->allowed)

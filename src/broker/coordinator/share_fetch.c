@@ -5,6 +5,7 @@
  * exist and which belong to transactions. The response has the batches in which something was acquired, and leaves
  * when a pass has acquired records or the deadline has come, and the acknowledgements are durable.
  */
+#include "base/array.h"
 #include "base/mutant.h"
 #include "broker/coordinator/api_group.h"
 #include "broker/tier_client/tier_read.h"
@@ -506,7 +507,7 @@ static void unlink_call(struct share_call *call)
 {
 	struct gproc *p = call->q->p;
 
-	for (struct share_item *item = call->items; item < call->items + call->items_n; item++) {
+	for (struct share_item *item = call->items; item < array_end(call->items, call->items_n); item++) {
 		*(item->prev ? &item->prev->next : &item->partition->items) = item->next;
 		if (item->next)
 			item->next->prev = item->prev;
@@ -567,7 +568,7 @@ static bool settle_acknowledgements(struct share_call *call, uint64_t deadline_u
 {
 	bool settled = true;
 
-	for (struct share_item *item = call->items; item < call->items + call->items_n; item++) {
+	for (struct share_item *item = call->items; item < array_end(call->items, call->items_n); item++) {
 		const struct share_partition *sp = item->partition;
 
 		if (item->ack_version == 0)

@@ -7,6 +7,7 @@
  */
 #include <stdatomic.h>
 
+#include "base/array.h"
 #include "broker/coordinator/groups.h"
 #include "broker/inter_broker.h"
 #include "wire/kafka_error.h"
@@ -260,7 +261,8 @@ static bool belongs_elsewhere(const struct txn_link *link, const struct txn_call
 
 	if (!link->markers)
 		return coordinator_leader(&link->p->txn.coordinator, call->id) != link->broker;
-	for (const struct txn_partition *tp = call->partitions; tp < call->partitions + call->partitions_n; tp++)
+	for (const struct txn_partition *tp = call->partitions;
+	     tp < array_end(call->partitions, call->partitions_n); tp++)
 		if (image_topic_by_name(link->p->im, tp->topic, &topic) &&
 		    image_part(link->p->im, &topic, tp->partition, &part) && part.leader != link->broker)
 			return true;

@@ -3,6 +3,7 @@
 
 #include <stdatomic.h>
 
+#include "base/array.h"
 #include "base/conf.h"
 #include "broker/inter_broker.h"
 #include "broker/part_conf.h"
@@ -174,7 +175,7 @@ static void follow_image(struct fetcher *f)
 			if (part.slot != PART_SLOT_NONE && part.leader >= 0 && part.leader != f->env->node_id)
 				follow(f, &topic, k, &part);
 	}
-	for (struct replica *r = f->replicas; r && r < f->replicas + f->replicas_n; r++)
+	for (struct replica *r = f->replicas; r && r < array_end(f->replicas, f->replicas_n); r++)
 		if (r->source && r->image_gen != f->image_gen) {
 			r->source = NULL;
 			stall_note_progress(f, r);

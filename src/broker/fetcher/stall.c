@@ -1,6 +1,7 @@
 /* stall.c - notices replicas that are not in sync and make no progress, and says why. See fetcher.h. */
 #include <stdatomic.h>
 
+#include "base/array.h"
 #include "base/text.h"
 #include "broker/fetcher/fetcher.h"
 #include "broker/problems.h"
@@ -58,7 +59,7 @@ void stall_check_replicas(struct fetcher *f)
 	uint64_t now = fetcher_now_us(f);
 	uint32_t logged = 0;
 
-	for (struct replica *r = f->replicas; r && r < f->replicas + f->replicas_n; r++) {
+	for (struct replica *r = f->replicas; r && r < array_end(f->replicas, f->replicas_n); r++) {
 		if (!r->source || r->in_sync || now - r->progress_us < f->stall_us)
 			continue;
 		struct part_stall stall = { find_reason(f, r), (uint32_t)((now - r->progress_us) / 1000000) };

@@ -1,4 +1,5 @@
 /* describe.c - one mirror of DescribeMirrors, from its definition and the brokers' statuses. See task.h. */
+#include "base/array.h"
 #include "broker/mirror/copier.h"
 #include "broker/mirror/task.h"
 
@@ -119,15 +120,16 @@ static void take_report(struct task *t, const struct definition *d, described_mi
 	ret->warnings = report.warnings;
 	ret->warnings_n = report.warnings_n;
 	ret->conflicts = task_alloc(t, (size_t)report.conflicts_n, sizeof *ret->conflicts);
-	for (const struct mirror_report_conflict *c = report.conflicts; c < report.conflicts + report.conflicts_n; c++)
+	for (const struct mirror_report_conflict *c = report.conflicts;
+	     c < array_end(report.conflicts, report.conflicts_n); c++)
 		if (!topics_find(t, c->source_name))
 			ret->conflicts[ret->conflicts_n++] =
 				(struct describe_mirrors_response_conflict){ c->name, c->source_name, c->reason };
 	ret->groups = task_alloc(t, (size_t)report.groups_n, sizeof *ret->groups);
-	for (const struct mirror_report_group *g = report.groups; g < report.groups + report.groups_n; g++)
+	for (const struct mirror_report_group *g = report.groups; g < array_end(report.groups, report.groups_n); g++)
 		ret->groups[ret->groups_n++] = (struct describe_mirrors_response_group){ g->name, g->state, g->reason,
 											 g->partitions, g->copied_ms };
-	for (const struct mirror_report_wait *w = report.waits; w < report.waits + report.waits_n; w++) {
+	for (const struct mirror_report_wait *w = report.waits; w < array_end(report.waits, report.waits_n); w++) {
 		struct task_topic *topic = topics_find(t, definition_source_name(d, w->name));
 
 		if (topic)

@@ -2,6 +2,7 @@
  * expire.c - takes the segments below the tier's start, and any further ones that are due, out of the manifest, and
  * deletes them once that is committed (TIER-5). One job looks into one older manifest at most.
  */
+#include "base/array.h"
 #include "broker/tier/job.h"
 #include "broker/tier/retention.h"
 
@@ -43,7 +44,7 @@ static int64_t choose_segments(struct expiry *e, const struct tier_entry *v, uin
 	uint64_t bytes = tier_manifest_bytes(&job->manifest) + tier_tail_bytes(job->replica, &job->view);
 	int64_t start = job->node.start, now_ms = tier_wall_ms(job->t);
 
-	for (const struct tier_entry *s = v; s < v + n; s++) {
+	for (const struct tier_entry *s = v; s < array_end(v, n); s++) {
 		if (s->end <= job->manifest.start)	/* an older manifest still lists it */
 			continue;
 		bytes -= s->bytes;

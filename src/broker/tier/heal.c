@@ -3,6 +3,7 @@
  * its records. Offsets that have left this disk keep the old name, so the object can still be put back. Those that the
  * operator has given up become a batch without records.
  */
+#include "base/array.h"
 #include "base/mem.h"
 #include "broker/tier/object.h"
 #include "broker/tier/retention.h"
@@ -86,7 +87,7 @@ static bool has_same_content(const struct heal *h)
 	uint64_t bytes = 0;
 	int64_t max_timestamp = -1;
 
-	for (const struct tier_entry *e = h->parts; e < h->parts + h->parts_n; e++) {
+	for (const struct tier_entry *e = h->parts; e < array_end(h->parts, h->parts_n); e++) {
 		bytes += e->bytes;
 		max_timestamp = e->max_timestamp > max_timestamp ? e->max_timestamp : max_timestamp;
 	}

@@ -196,8 +196,10 @@ static void prefetch_footers(const struct lookup *l, const struct tier_entry *fi
 {
 	uint64_t bytes = 0;
 
-	for (const struct tier_entry *e = first; e < end && e < first + l->ahead && e->start < l->request.local_start &&
-	     bytes < (uint64_t)l->ahead * TIER_RUN_BYTES; bytes += e > first ? e->bytes : 0, e++) {
+	for (const struct tier_entry *e = first; e < end && e - first < l->ahead; e++) {
+		if (e->start >= l->request.local_start || bytes >= (uint64_t)l->ahead * TIER_RUN_BYTES)
+			return;
+		bytes += e > first ? e->bytes : 0;
 		struct tier_load load = { .user = NULL };
 		int err = tier_load_footer(l->reads->in.loader, &load, &l->request.topic_id, l->request.partition, e);
 

@@ -8,6 +8,7 @@
  *
  * A cluster that does not own the store writes nothing. It borrows a manifest that lists its segments, to read them.
  */
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "broker/tier/job.h"
@@ -119,10 +120,12 @@ static void borrow_manifest(struct rebuild *b)
 	const struct tier_item *last = NULL;
 	int err = OK;
 
-	for (const struct tier_item *item = b->chosen + b->first; item < b->chosen + b->chosen_n; item++)
+	for (const struct tier_item *item = b->chosen + b->first; item < array_end(b->chosen, b->chosen_n); item++)
 		last = item->stored_bytes > 0 && item->manifest_bytes > 0 ? item : last;
-	for (const struct tier_item *item = b->chosen + b->first; last && err == OK && item < b->chosen + b->chosen_n &&
-	     (item <= last || item->entry.start < job->node.end); item++)
+	for (const struct tier_item *item = b->chosen + b->first;
+	     last && err == OK && item < array_end(b->chosen, b->chosen_n) &&
+	     (item <= last || item->entry.start < job->node.end);
+	     item++)
 		err = tier_manifest_append(&job->manifest, &item->entry, UINT32_MAX);
 	if (!last || err != OK || (tier_name_eq(last->manifest, tier_manifest_name(&job->node)) &&
 				   job->manifest.end == job->node.end && b->first == 0)) {
@@ -172,7 +175,7 @@ static void use_choice(struct tier_job *job)
 		return;
 	}
 	set_foreign_objects_aside(b);
-	for (const struct tier_item *item = b->chosen + b->first; item < b->chosen + b->chosen_n; item++)
+	for (const struct tier_item *item = b->chosen + b->first; item < array_end(b->chosen, b->chosen_n); item++)
 		if (item->stored_bytes == 0)
 			tier_widen_unreadable(&job->proposal,
 					      (struct meta_tier_unreadable){ item->entry.start, item->entry.end, -1 });
@@ -205,7 +208,7 @@ static void choose_segments(struct tier_job *job)
 	const struct tier_item *guess = NULL, *items = b->inventory.items;
 
 	b->chosen = tier_inventory_choose(&b->inventory, &b->plan, &b->chosen_n);
-	for (const struct tier_item *item = items; item < items + b->inventory.listed_n; item++)
+	for (const struct tier_item *item = items; item < array_end(items, b->inventory.listed_n); item++)
 		if (item->guessed && item->entry.end <= job->view.end && (!guess || item->entry.end > guess->entry.end))
 			guess = item;
 	if (guess && guess->entry.end > job->view.local_log_start)
@@ -221,7 +224,7 @@ static const struct tier_item *find_candidate(const struct rebuild *b)
 {
 	const struct tier_item *best = NULL, *items = b->inventory.items;
 
-	for (const struct tier_item *item = items; item < items + b->inventory.listed_n; item++)
+	for (const struct tier_item *item = items; item < array_end(items, b->inventory.listed_n); item++)
 		if (item->entry.name.version >= b->plan.sequence && item->entry.end > b->plan.end &&
 		    item->entry.end <= b->job.view.end &&
 		    (!best || (b->comparisons > 0 ? item->entry.end <= best->entry.end :
@@ -378,7 +381,7 @@ static void read_page(struct tier_job *job)
 	struct rebuild *b = (struct rebuild *)job;
 	struct tier_key key;
 
-	for (const struct store_entry *e = job->page; e < job->page + job->op.list.ret_n; e++) {
+	for (const struct store_entry *e = job->page; e < array_end(job->page, job->op.list.ret_n); e++) {
 		if (!tier_key_parse(&job->t->cluster_id, str_of(e->key), &key) || key.name.version > INT64_MAX / 2)
 			continue;
 		b->next_sequence = key.name.version + 1;

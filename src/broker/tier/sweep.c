@@ -5,6 +5,7 @@
  * It also finds what the store has lost, before a consumer needs it, so it takes no manifest from the loader's memory.
  * While anything is missing it deletes nothing, because an object without a name may be the one that was put back.
  */
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "broker/tier/job.h"
@@ -52,7 +53,7 @@ static uint32_t note_missing(struct sweep *s)
 {
 	uint32_t missing = 0;
 
-	for (const struct named *n = s->named; n < s->named + s->named_n; n++) {
+	for (const struct named *n = s->named; n < array_end(s->named, s->named_n); n++) {
 		if (n->found || n->end <= s->job.node.start)
 			continue;
 		missing++;
@@ -128,7 +129,7 @@ static void add_named(struct sweep *s, const struct tier_manifest *m, int64_t st
 {
 	s->named = mem_resize(s->named, ((size_t)s->named_n + m->segments_n + 1) * sizeof *s->named);
 	s->named[s->named_n++] = (struct named){ .name = m->name };
-	for (const struct tier_entry *e = m->segments; e < m->segments + m->segments_n; e++)
+	for (const struct tier_entry *e = m->segments; e < array_end(m->segments, m->segments_n); e++)
 		if (e->end > start)
 			s->named[s->named_n++] = (struct named){ e->name, e->start, e->end, false };
 }

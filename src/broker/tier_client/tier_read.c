@@ -1,6 +1,7 @@
 /* tier_read.c - see tier_read.h. The blocks of a response lead close to a batch, and the headers in the file to it. */
 #include "broker/tier_client/tier_read.h"
 
+#include "base/array.h"
 #include "part/tiered_reads.h"
 
 struct cursor {
@@ -213,7 +214,7 @@ int tier_find_time(const struct tier_query *q, int64_t ts, struct part_range *re
 
 	c.range.passed = c.response->passed;
 	for (const struct tier_block *block = find_block(file, q->offset);
-	     err == OK && c.range.len == 0 && block < file->blocks + file->blocks_n; block++) {
+	     err == OK && c.range.len == 0 && block < array_end(file->blocks, file->blocks_n); block++) {
 		if (block->max_timestamp >= ts)
 			err = find_time_in_block(&c, block, q->offset, ts);
 		else

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
+
 #define FAILURES_WITHOUT_DELAY 3
 #define BACKOFF_MIN_MS UINT64_C(500)
 #define BACKOFF_MAX_MS UINT64_C(30000)
@@ -102,7 +104,7 @@ static bool most_other_disks_are_well(const struct meta *meta, int32_t broker_id
 {
 	int others = 0, well = 0;
 
-	for (const struct meta_broker *b = meta->brokers; b < meta->brokers + meta->brokers_n; b++) {
+	for (const struct meta_broker *b = meta->brokers; b < array_end(meta->brokers, meta->brokers_n); b++) {
 		others += b->id != broker_id && b->state.present;
 		well += b->id != broker_id && meta_broker_eligible(b) && b->disk == META_DISK_OK;
 	}

@@ -1,6 +1,7 @@
 /* backup_requests.c - see backup_requests.h. */
 #include "meta/admin/backup_requests.h"
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "meta/admin/upgrade.h"
 #include "meta/mirrors.h"
@@ -224,7 +225,7 @@ static void restore_nodes(struct control *x, const struct restore_backup_request
 		refuse(ret, KAFKA_INVALID_REQUEST, STR("No restore has begun, or the request is malformed."));
 		return;
 	}
-	for (const struct backup_nodes_node *n = nodes.nodes; n < nodes.nodes + nodes.nodes_n; n++) {
+	for (const struct backup_nodes_node *n = nodes.nodes; n < array_end(nodes.nodes, nodes.nodes_n); n++) {
 		struct str name = n->path;
 
 		if (str_is(name, "/config/brokers/default"))
@@ -267,7 +268,8 @@ static struct create_topics_request_creatable_topic plan_topic(struct control *x
 		.configs = control_alloc(x, (size_t)from->settings_n + 3, sizeof *t.configs),
 	};
 
-	for (const struct backup_topic_setting *s = from->settings; s < from->settings + from->settings_n; s++)
+	for (const struct backup_topic_setting *s = from->settings;
+	     s < array_end(from->settings, from->settings_n); s++)
 		if (!str_is(s->name, "leader.replication.throttled.replicas") &&
 		    !str_is(s->name, "follower.replication.throttled.replicas"))
 			add_setting(&t, s->name, s->value);
@@ -406,7 +408,7 @@ static void release_topic(struct control *x, const struct restore_backup_request
 
 static struct str find_obstacle(struct control *x)
 {
-	for (const struct meta_broker *b = x->m->brokers; b < x->m->brokers + x->m->brokers_n; b++)
+	for (const struct meta_broker *b = x->m->brokers; b < array_end(x->m->brokers, x->m->brokers_n); b++)
 		if (b->registered && !b->details.has_store)
 			return control_num(x, "Broker ", b->id, " has no store. Give every broker "
 					   "remote.log.storage.system.enable=true and the store of the backup.", 0, "");

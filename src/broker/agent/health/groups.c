@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/conf.h"
 #include "broker/agent/group_lag.h"
 #include "broker/agent/health/watch.h"
@@ -48,7 +49,7 @@ static void on_groups(void *ctx, const struct group_sum *groups, size_t n)
 	uint64_t now_us = agent_now_us(watch->agent);
 	size_t waiting_n = 0;
 
-	for (const struct group_sum *group = groups; group < groups + n; group++) {
+	for (const struct group_sum *group = groups; group < array_end(groups, n); group++) {
 		const struct group_progress *known = find_group(watch->groups, watch->groups_n, group->id);
 		uint64_t since_us = known && known->committed == group->committed ? known->since_us : now_us;
 

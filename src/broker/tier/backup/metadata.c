@@ -4,6 +4,7 @@
  *
  * The store is listed before the quorum is read, so a snapshot of a later sequence has later metadata.
  */
+#include "base/array.h"
 #include "base/conf.h"
 #include "base/crc32c.h"
 #include "broker/security.h"
@@ -124,7 +125,8 @@ static void delete_old_snapshots(struct tier_job *job)
 	struct tier_backups *b = job->t->backups;
 
 	b->metadata_safe_ms = r->began_ms;
-	for (const struct backup_object *o = r->cursor.objects.v; o < r->cursor.objects.v + r->cursor.objects.n; o++)
+	for (const struct backup_object *o = r->cursor.objects.v;
+	     o < array_end(r->cursor.objects.v, r->cursor.objects.n); o++)
 		if (tier_name_eq(o->name, b->snapshots[1]) ||
 		    (!tier_name_eq(o->name, r->cursor.name) &&
 		     r->began_ms - (int64_t)(o->name.random >> TIME_SHIFT) > job->t->limits.backup_retention_ms))
@@ -296,7 +298,7 @@ static void update_topics(struct tier_job *job)
 	for (uint32_t i = 0; i < nodes.n; i++)
 		if (meta_backup_decode(nodes.v[i], &wire_backup_topic, &r->arena, &topic))
 			add_if_deleted(r, &topic);
-	for (const struct bytes *b = r->previous.topics; b < r->previous.topics + r->previous.topics_n; b++)
+	for (const struct bytes *b = r->previous.topics; b < array_end(r->previous.topics, r->previous.topics_n); b++)
 		if (wire_decode(&wire_backup_topic, 0, b->p, (size_t)b->len, &r->arena, &topic) == OK &&
 		    topic.name.len <= META_NAME_MAX && !meta_backup_node(catalog, BACKUP_TOPICS, &topic.id, -1))
 			add_if_deleted(r, &topic);
@@ -314,7 +316,7 @@ static void keep_nodes(struct round *r, const struct q_node *v, uint32_t n)
 	const char *directory = directories[r->reads - 1];
 
 	to->nodes = mem_resize(to->nodes, ((size_t)to->nodes_n + n + 1) * sizeof *to->nodes);
-	for (const struct q_node *node = v; node < v + n; node++)
+	for (const struct q_node *node = v; node < array_end(v, n); node++)
 		if (node->value.len > 0 && !str_is(node->path, directory) &&
 		    (strcmp(directory, "/config/brokers") != 0 || str_is(node->path, "/config/brokers/default")))
 			to->nodes[to->nodes_n++] = (struct backup_nodes_node){

@@ -2,6 +2,7 @@
  * upload.c - brings the backup of one partition up to its high watermark: lists its objects, decides which pieces of
  * the newest index stay, stores the missing ones and the next index, and deletes what that does not name.
  */
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
 #include "broker/tier/backup/backup.h"
@@ -68,7 +69,7 @@ static void doom_unnamed_objects(struct upload *u, struct tier_name index_name)
 		named[n++] = backup_piece_entry(&index->pieces[i]).name;
 	log_sort(named, n, sizeof *named, tier_name_compare);
 	job->doomed_n = 0;
-	for (const struct backup_object *o = objects->v; o < objects->v + objects->n; o++) {
+	for (const struct backup_object *o = objects->v; o < array_end(objects->v, objects->n); o++) {
 		while (at < n && tier_name_compare(&named[at], &o->name) < 0)
 			at++;
 		if ((int64_t)o->name.version > kept_sequence && (at == n || !tier_name_eq(named[at], o->name)))
