@@ -11,7 +11,7 @@
 #include "control/published.h"
 #include "control/security/certificates.h"
 #include "control/registries.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 
 
@@ -23,8 +23,8 @@ static struct node *append_node(struct cluster *cluster, json_t *record)
 
 	node->cluster = cluster;
 	node->record = record;
-	node->kind = strcmp(record_text(record, "kind"), "broker") == 0 ? NODE_BROKER : NODE_QUORUM;
-	node->id = (int)record_int(record, "id");
+	node->kind = strcmp(node_record_get_kind(record), "broker") == 0 ? NODE_BROKER : NODE_QUORUM;
+	node->id = (int)node_record_get_id(record);
 	snprintf(node->name, sizeof node->name, "%s-%d", kind_names[node->kind], node->id);
 	while (*tail)
 		tail = &(*tail)->next;
@@ -35,11 +35,15 @@ static struct node *append_node(struct cluster *cluster, json_t *record)
 struct cluster *cluster_load(struct control *control, json_t *record)
 {
 	struct cluster *cluster = mem_alloc(sizeof *cluster);
-	json_t *nodes = record_get(record, "nodes");
+	json_t *nodes = cluster_record_get_nodes(record);
 
 	*cluster = (struct cluster){
-		.next = control->clusters, .control = control, .record = record, .id = record_text(record, "id"),
-		.name = record_text(record, "name"), .arn = record_text(record, "arn"),
+		.next = control->clusters,
+		.control = control,
+		.record = record,
+		.id = cluster_record_get_id(record),
+		.name = cluster_record_get_name(record),
+		.arn = cluster_record_get_arn(record),
 	};
 	control->clusters = cluster;
 	for (size_t i = 0; i < json_array_size(nodes); i++)
@@ -103,16 +107,16 @@ struct cluster *cluster_create(struct control *control, const char *region, cons
 
 	must(record != NULL);
 	if (serverless) {
-		json_object_set_new(record, "serverless", serverless);
+		cluster_record_put_serverless(record, serverless);
 		store_require_format(record, STORE_FORMAT_2);
 	}
-	if (!json_equal(local_name, record_get(record, "name"))) {
-		json_object_set(record, "localName", local_name);
+	if (!json_equal(local_name, cluster_record_json_name(record))) {
+		cluster_record_put_local_name(record, json_incref(local_name));
 		store_require_format(record, STORE_FORMAT_3);
 	}
 	json_decref(local_name);
-	json_object_set_new(record, "hasConfigurationLayer", json_true());
-	json_object_set_new(record, "authority", certificates_create_cluster_authority(id));
+	cluster_record_put_has_configuration_layer(record, json_true());
+	cluster_record_put_authority(record, certificates_create_cluster_authority(id));
 	store_put(control->store, STORE_CLUSTERS, id, record);
 	json_decref(record);
 	return cluster_load(control, record);
@@ -191,11 +195,11 @@ void node_set_flag(struct node *node, const char *flag, bool value)
 	cluster_save(node->cluster);
 }
 
-struct cluster *cluster_find(const struct control *control, const char *key, const char *value)
+struct cluster *cluster_find(const struct control *control, record_key_fn *get_key, const char *value)
 {
 	struct cluster *cluster = control->clusters;
 
-	while (cluster && strcmp(record_text(cluster->record, key), value) != 0)
+	while (cluster && strcmp(get_key(cluster->record), value) != 0)
 		cluster = cluster->next;
 	return cluster;
 }
@@ -234,8 +238,8 @@ const char *node_address(const struct node *node, enum node_port port, char ret[
 	char member[32];
 
 	if (node_port_is_public(port)) {
-		snprintf(member, sizeof member, "publicAddresses.%d", (int)port);
-		snprintf(ret, CLUSTER_ADDRESS_BYTES, "%s", record_text(node->record, member));
+		snprintf(member, sizeof member, "%d", (int)port);
+		snprintf(ret, CLUSTER_ADDRESS_BYTES, "%s", record_text(node_get_public_addresses(node), member));
 		return ret;
 	}
 	if (published_port(node, port)) {
@@ -246,7 +250,7 @@ const char *node_address(const struct node *node, enum node_port port, char ret[
 	bool has_own_host = node_port_is_for_private_clients(port) && node_json_private_host(node);
 
 	snprintf(ret, CLUSTER_ADDRESS_BYTES, "%s:%d",
-		 record_text(node->record, has_own_host ? "privateHost" : "address"),
+		 has_own_host ? node_get_private_host(node) : node_get_address(node),
 		 (int)port + (int)cluster_get_port_offset(node->cluster));
 	return ret;
 }
@@ -263,7 +267,7 @@ static bool is_first_in_zone(const struct node *node)
 {
 	for (const struct node *other = node->cluster->nodes; other != node; other = other->next)
 		if (other->kind == node->kind &&
-		    json_equal(record_get(other->record, "zone"), node_get_zone(node)))
+		    json_equal(node_get_zone(other), node_get_zone(node)))
 			return false;
 	return true;
 }

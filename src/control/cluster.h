@@ -24,7 +24,7 @@
 #include <stdint.h>
 
 #include "control/control.h"
-#include "control/store/accessors.h"
+#include "control/store/records.h"
 
 #define CLUSTER_QUORUM_NODES 3
 #define CLUSTER_BROKERS_MAX 60		/* MSK's limit */
@@ -152,8 +152,8 @@ bool node_has_flag(const struct node *node, const char *flag);
 /* Saves the cluster if that is a change. */
 void node_set_flag(struct node *node, const char *flag, bool value);
 
-/* The cluster whose record has this value for the string member `key`, or NULL. */
-struct cluster *cluster_find(const struct control *control, const char *key, const char *value);
+/* The cluster whose record has this value for that member, or NULL. */
+struct cluster *cluster_find(const struct control *control, record_key_fn *get_key, const char *value);
 struct node *cluster_find_node(const struct cluster *cluster, enum node_kind kind, int id);
 
 bool cluster_is_in_state(const struct cluster *cluster, const char *state);
@@ -169,14 +169,7 @@ const char *node_listen_address(const struct node *node, enum node_port port, ch
 json_t *cluster_connect_string(const struct cluster *cluster, enum node_kind kind, enum node_port port);
 
 /* The accessors of the records. */
-#define RECORD_TYPE_cluster struct cluster
-#define RECORD_OF_cluster(x) ((x)->record)
 #include "proto/control/cluster.def"
-#define RECORD_TYPE_node struct node
-#define RECORD_OF_node(x) ((x)->record)
 #include "proto/control/node.def"
-#define RECORD_TYPE_spec json_t
-#define RECORD_OF_spec(x) (x)
-#include "proto/control/spec.def"
 
 #endif

@@ -9,7 +9,8 @@
 #include "client/quorum.h"
 #include "control/configuration.h"
 #include "control/monitor.h"
-#include "control/store/record.h"
+#include "control/operations/operation.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 
 #define COPIES "copies"
@@ -77,8 +78,8 @@ static void drop_if_equal(json_t *spec, const char *name, const json_t *value)
  */
 static void drop_removed_settings(struct cluster *cluster, const struct meta *meta, json_t *update)
 {
-	json_t *spec = cluster_get_spec(cluster), *before = record_get(update, "specBefore"), *value;
-	json_t *properties = json_copy(record_get(before ? before : spec, "serverProperties"));
+	json_t *spec = cluster_get_spec(cluster), *before = operation_record_get_spec_before(update), *value;
+	json_t *properties = json_copy(spec_get_server_properties(before ? before : spec));
 	const char *name;
 
 	json_object_foreach(properties, name, value) {
@@ -86,12 +87,12 @@ static void drop_removed_settings(struct cluster *cluster, const struct meta *me
 			continue;
 		drop_if_equal(spec, name, value);
 		drop_if_equal(before, name, value);
-		if (!record_get(update, "target.configurationInfo"))
-			drop_if_equal(record_get(update, "specAfter"), name, value);
+		if (!operation_record_get_target_configuration_info(update))
+			drop_if_equal(operation_record_get_spec_after(update), name, value);
 	}
 	json_decref(properties);
 	if (update)
-		store_put(cluster->control->store, STORE_OPERATIONS, record_text(update, "id"), update);
+		store_put(cluster->control->store, STORE_OPERATIONS, operation_record_get_id(update), update);
 }
 
 static void migrate_record(struct cluster *cluster, const struct meta *meta, json_t *update)
@@ -145,7 +146,7 @@ static void adopt_volume_size(json_t *spec, const json_t *layer)
 	int64_t bytes;
 
 	if (conf_parse_int(str_of(json_string_value(json_object_get(layer, "log.dirs.max.bytes"))), &bytes) &&
-	    bytes >> 30 > record_int(storage, "volumeSize"))
+	    bytes >> 30 > spec_get_volume_size(spec))
 		json_object_set_new(storage, "volumeSize", json_integer(bytes >> 30));
 }
 
@@ -155,10 +156,10 @@ bool configuration_layer_adopt(struct cluster *cluster, const struct meta *meta,
 	const json_t *known = cluster_get_configuration_version(cluster);
 
 	if (!conf || (known && conf->version <= json_integer_value(known)) || configuration_layer_is_due(cluster) ||
-	    record_get(update, "settingsRequested"))
+	    operation_record_get_settings_requested(update))
 		return false;
-	json_t *spec = cluster_get_spec(cluster), *before = record_get(update, "specBefore");
-	json_t *layer = read_resource(meta, META_CONFIGURATION), *after = record_get(update, "specAfter");
+	json_t *spec = cluster_get_spec(cluster), *before = operation_record_get_spec_before(update);
+	json_t *layer = read_resource(meta, META_CONFIGURATION), *after = operation_record_get_spec_after(update);
 	json_t *expected = configuration_live_settings(before ? before : spec);
 	json_t *specs[] = { before, spec, after };
 	bool differs = !json_equal(layer, expected);
@@ -167,11 +168,11 @@ bool configuration_layer_adopt(struct cluster *cluster, const struct meta *meta,
 		bool is_target = update && specs[i] == (after ? after : spec);
 
 		adopt_volume_size(specs[i], layer);
-		if (!is_target || !record_get(update, "target.configurationInfo"))
+		if (!is_target || !operation_record_get_target_configuration_info(update))
 			adopt_settings(specs[i], layer);
 	}
 	if (differs && update)
-		store_put(cluster->control->store, STORE_OPERATIONS, record_text(update, "id"), update);
+		store_put(cluster->control->store, STORE_OPERATIONS, operation_record_get_id(update), update);
 	cluster_put_configuration_version(cluster, json_integer(conf->version));
 	cluster_save(cluster);
 	json_decref(expected);
@@ -201,8 +202,8 @@ static json_t *read_operators_defaults(const struct cluster *cluster, const stru
 		remove_copies(defaults, read_resource(meta, COPIES));
 	} else {
 		remove_copies(defaults, configuration_live_settings(cluster_get_spec(cluster)));
-		if (record_get(update, "specBefore"))
-			remove_copies(defaults, configuration_live_settings(record_get(update, "specBefore")));
+		if (operation_record_get_spec_before(update))
+			remove_copies(defaults, configuration_live_settings(operation_record_get_spec_before(update)));
 	}
 	return defaults ? defaults : json_object();
 }
@@ -235,12 +236,12 @@ static void add_write(struct batch *batch, const struct meta *meta, const char *
 
 static json_t *choose_layer(const struct cluster *cluster, const struct meta *meta, const json_t *update)
 {
-	const json_t *spec = cluster_get_spec(cluster), *before = record_get(update, "specBefore");
+	const json_t *spec = cluster_get_spec(cluster), *before = operation_record_get_spec_before(update);
+	bool uses_before = before && !operation_record_get_settings_requested(update);
 	json_t *layer = configuration_layer_is_due(cluster) ? NULL : read_resource(meta, META_CONFIGURATION);
 
 	/* A write may still be due from an earlier update, while this one can yet be rolled back without one. */
-	return layer ? layer :
-		       configuration_live_settings(before && !record_get(update, "settingsRequested") ? before : spec);
+	return layer ? layer : configuration_live_settings(uses_before ? before : spec);
 }
 
 static void on_written(void *ctx, int err, int64_t zxid, const struct q_op_result *results, uint32_t n)

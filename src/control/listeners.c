@@ -8,7 +8,7 @@
 #include "control/advertised.h"
 #include "control/published.h"
 #include "control/security/certificates.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define AUTHORIZER "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
@@ -42,9 +42,9 @@ static bool has_iam(const json_t *spec)
 /* MSK's API had the list before it had `enabled`. */
 bool listeners_accept_certificates(const json_t *spec)
 {
-	const json_t *tls = spec_get_client_authentication_tls(spec), *enabled = record_get(tls, "enabled");
+	const json_t *enabled = spec_get_tls_enabled(spec);
 
-	return enabled ? json_is_true(enabled) : json_array_size(record_get(tls, "certificateAuthorityArnList")) > 0;
+	return enabled ? json_is_true(enabled) : json_array_size(spec_get_certificate_authority_arn_list(spec)) > 0;
 }
 
 bool listeners_authenticate(const json_t *spec)
@@ -143,7 +143,7 @@ static void add_client_authorities(const struct cluster *cluster, const json_t *
 		const json_t *authority = certificates_find_client_authority(cluster->control, arn);
 
 		append_item(settings, "listener.name.client_secure.ssl.truststore.certificates", "",
-			    json_string(authority ? record_text(authority, "certificate") :
+			    json_string(authority ? authority_get_certificate(authority) :
 						    spec_get_ignored_authority(spec)));
 	}
 }

@@ -48,6 +48,8 @@ sbin_PROGRAMS += moldau-control
 moldau_control_SOURCES = %D%/main.c
 moldau_control_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DSBINDIR='"$(sbindir)"'
 moldau_control_LDADD = $(CONTROL_LIBS) $(CURL_LIBS)
-src_control_libcontrol_a_SOURCES += %D%/store/accessors.h
-EXTRA_DIST += proto/control/cluster.def proto/control/node.def proto/control/operation.def proto/control/secret.def \
+src_control_libcontrol_a_SOURCES += %D%/store/accessors.h %D%/store/records.h
+EXTRA_DIST += proto/control/attached.def proto/control/authority.def proto/control/cluster.def \
+	proto/control/cluster_parts.def proto/control/configuration.def proto/control/key.def proto/control/node.def \
+	proto/control/operation.def proto/control/replicator.def proto/control/response.def proto/control/secret.def \
 	proto/control/spec.def

@@ -24,7 +24,7 @@
 #include "control/log_rotation.h"
 #include "control/operations/reconciler.h"
 #include "control/options.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store_server.h"
 #include "control/tiered_storage.h"
 #include "os/disk/file_os.h"
@@ -165,7 +165,7 @@ static void start_serving(struct daemon *d)
 static void republish_authority(struct daemon *d)
 {
 	const char *ca_file = d->options.ca_file ? d->options.ca_file : "ca.pem";
-	json_t *rotation = record_get(certificates_server_record(&d->control), "rotation");
+	json_t *rotation = authority_get_rotation(certificates_server_record(&d->control));
 
 	if (!d->serving || !rotation || json_equal(rotation, d->published_rotation))
 		return;
@@ -198,9 +198,9 @@ static bool check_launcher(struct daemon *d)
 	json_t *record;
 
 	json_object_foreach(store_records(d->control.store, STORE_CLUSTERS), id, record) {
-		const char *identity = record_text(record, "launcher");
+		const char *identity = cluster_record_get_launcher(record);
 
-		if (!record_get(record, "portOffset") || strcmp(identity, d->control.launcher->identity) == 0)
+		if (!cluster_record_json_port_offset(record) || strcmp(identity, d->control.launcher->identity) == 0)
 			continue;
 		fail_startup(d, "the state has clusters of another launcher", identity[0] ? identity : "local",
 			     "Restore launcher, kubernetes-namespace and kubernetes-installation.");
@@ -218,7 +218,8 @@ static bool check_tiered_storage(struct daemon *d)
 	json_object_foreach(store_records(d->control.store, STORE_CLUSTERS), id, record) {
 		if (tiered_storage_fits(d->tiered_storage, record))
 			continue;
-		fail_startup(d, "a cluster keeps its tiered storage elsewhere", record_text(record, "tieredStorage"),
+		fail_startup(d, "a cluster keeps its tiered storage elsewhere",
+			     cluster_record_get_tiered_storage(record),
 			     "Restore tiered-storage: its bucket and prefix cannot change while a cluster uses them.");
 		return false;
 	}

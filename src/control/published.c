@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "control/launcher/launcher.h"
 #include "control/listeners.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/log_os.h"
 
@@ -152,7 +152,7 @@ json_t *published_plan(const struct control *control, const json_t *current, con
 {
 	const struct publication *range = &control->publication;
 	json_t *published = current ? json_deep_copy(current) : json_pack("{s:s, s:{}}", "host", range->host, "ports");
-	json_t *ports = record_get(published, "ports"), *missing = list_missing(ports, spec, brokers);
+	json_t *ports = published_get_ports(published), *missing = list_missing(ports, spec, brokers);
 	size_t needed = json_array_size(missing), found = assign_ports(control, missing, ports);
 
 	json_decref(missing);
@@ -197,7 +197,7 @@ void published_follow_host(struct cluster *cluster)
 	if (published && !host)
 		log_os("control", LOG_OS_WARN, "a cluster still listens on all addresses", cluster->name,
 		       "It was created with --port-range, and keeps its ports until it is deleted.");
-	if (!published || !host || strcmp(host, record_text(published, "host")) == 0)
+	if (!published || !host || strcmp(host, published_get_host(published)) == 0)
 		return;
 	for (const struct node *node = cluster->nodes; node; node = node->next)
 		if (node->process.running) {
@@ -205,7 +205,7 @@ void published_follow_host(struct cluster *cluster)
 			       "Stop the control plane and its clusters (--stop-clusters), and start it again.");
 			return;
 		}
-	json_object_set_new(published, "host", json_string(host));
+	published_put_host(published, json_string(host));
 	for (struct node *node = cluster->nodes; node; node = node->next)
 		node_drop_certificate_renewal_ms(node);	/* which makes its certificates due */
 	cluster_save(cluster);

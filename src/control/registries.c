@@ -5,12 +5,12 @@
 
 #include "control/attached.h"
 #include "control/cluster.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 
 json_t *registries_format_cluster_arn(const struct control *control, const char *name)
 {
-	const struct cluster *cluster = cluster_find(control, "name", name);
+	const struct cluster *cluster = cluster_find(control, cluster_record_get_name, name);
 
 	if (cluster)
 		return json_string(cluster->arn);
@@ -24,7 +24,7 @@ json_t *registries_find(const struct control *control, const char *name)
 {
 	json_t *record = json_object_get(store_records(control->store, STORE_REGISTRIES), name);
 	json_t *arn = record ? registries_format_cluster_arn(control, name) : NULL;
-	bool is_current = json_equal(arn, record_get(record, "clusterArn"));
+	bool is_current = json_equal(arn, registry_get_cluster_arn(record));
 
 	json_decref(arn);
 	return is_current ? record : NULL;
@@ -39,7 +39,7 @@ void registries_forget(struct control *control, const char *name)
 struct registry *registries_open(const json_t *record, char *why)
 {
 	return registry_open(&(struct registry_settings){
-		record_text(record, "url"), json_string_value(record_get(record, "username")),
-		json_string_value(record_get(record, "password")), json_string_value(record_get(record, "token")),
-		json_string_value(record_get(record, "trustedCertificates")) }, why);
+		registry_get_url(record), json_string_value(registry_get_username(record)),
+		json_string_value(registry_get_password(record)), json_string_value(registry_get_token(record)),
+		json_string_value(registry_get_trusted_certificates(record)) }, why);
 }

@@ -7,7 +7,7 @@
 #include "control/catalog.h"
 #include "control/configuration.h"
 #include "control/listeners.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/tiered_storage.h"
 
 #define COORDINATOR_MEMORY_SHARE 64	/* which gives kafka.m5.large the defaults */
@@ -72,9 +72,9 @@ static void add_configuration(const struct cluster *cluster, json_t *settings)
 
 static json_t *build_broker_settings(const struct node *node, int workers_max)
 {
-	const json_t *group = spec_get_broker_node_group_info(cluster_get_spec(node->cluster));
-	int workers = catalog_instance_cpus(record_text(group, "instanceType")) / 2;
-	size_t zones = json_array_size(record_get(group, "clientSubnets"));
+	const json_t *spec = cluster_get_spec(node->cluster);
+	int workers = catalog_instance_cpus(spec_get_instance_type(spec)) / 2;
+	size_t zones = json_array_size(spec_get_client_subnets(spec));
 	json_t *settings = json_object();
 
 	json_object_set_new(settings, "node.id", json_sprintf("%d", node->id));
@@ -85,7 +85,7 @@ static json_t *build_broker_settings(const struct node *node, int workers_max)
 	json_object_set_new(settings, "quorum.bootstrap",
 			    cluster_connect_string(node->cluster, NODE_QUORUM, PORT_QUORUM));
 	json_object_set_new(settings, "workers", json_sprintf("%d", workers < workers_max ? workers : workers_max));
-	add_memory_settings(record_text(group, "instanceType"), settings);
+	add_memory_settings(spec_get_instance_type(spec), settings);
 	/* MSK's defaults. */
 	json_object_set_new(settings, "auto.create.topics.enable", json_string("false"));
 	json_object_set_new(settings, "default.replication.factor", json_sprintf("%zu", zones));

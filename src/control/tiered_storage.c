@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "meta/tiers.h"
 #include "os/disk/file_os.h"
@@ -168,7 +168,7 @@ bool tiered_storage_is_in_spec(const json_t *spec)
 
 bool tiered_storage_is_used(const struct cluster *cluster)
 {
-	return cluster_get_tiered_storage(cluster) != NULL;
+	return cluster_json_tiered_storage(cluster) != NULL;
 }
 
 bool tiered_storage_allows(const struct control *control, const json_t *spec, char *why)

@@ -65,12 +65,12 @@ static void check_options(const char *text)
 /* The value of the placeholder at the start of *text, which is then removed; or null. */
 static struct str take_placeholder(struct str *text, const struct control *control, const json_t *members)
 {
-	const struct cluster *one = cluster_find(control, "name", "one");
+	const struct cluster *one = cluster_find(control, cluster_record_get_name, "one");
 
 	if (str_skip_prefix(text, "@one"))
 		return str_of(one->arn);
 	if (str_skip_prefix(text, "@two"))
-		return str_of(cluster_find(control, "name", "two")->arn);
+		return str_of(cluster_find(control, cluster_record_get_name, "two")->arn);
 	if (str_skip_prefix(text, "@version"))
 		return str_of(json_string_value(json_object_get(one->record, "currentVersion")));
 	if (!str_skip_prefix(text, "@{"))

@@ -5,7 +5,7 @@
 #include "control/api/routes.h"
 #include "control/attached.h"
 #include "control/registries.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/crypto/tls_os.h"
 
@@ -42,14 +42,14 @@ const struct shape attach_cluster_shape[] = {
 /* Only what is named here leaves the store. */
 static json_t *render_cluster(const json_t *record)
 {
-	bool has_tls = record_get(record, "tls") != NULL;
-	const char *protocol = record_get(record, "sasl") ? (has_tls ? "SASL_SSL" : "SASL_PLAINTEXT") :
-							    (has_tls ? "SSL" : "PLAINTEXT");
+	bool has_tls = attached_get_tls(record) != NULL;
+	const char *protocol = attached_get_sasl(record) ? (has_tls ? "SASL_SSL" : "SASL_PLAINTEXT") :
+							   (has_tls ? "SSL" : "PLAINTEXT");
 
-	return json_pack("{s:O, s:O, s:O, s:s, s:O*, s:O}", "name", record_get(record, "name"),
-			 "arn", record_get(record, "arn"), "bootstrapServers", record_get(record, "bootstrapServers"),
-			 "securityProtocol", protocol, "saslMechanism", record_get(record, "sasl.mechanism"),
-			 "creationTime", record_get(record, "creationTime"));
+	return json_pack("{s:O, s:O, s:O, s:s, s:O*, s:O}", "name", attached_json_name(record),
+			 "arn", attached_json_arn(record), "bootstrapServers", attached_json_bootstrap_servers(record),
+			 "securityProtocol", protocol, "saslMechanism", attached_get_sasl_mechanism(record),
+			 "creationTime", attached_get_creation_time(record));
 }
 
 static bool check_security(struct call *call)
@@ -83,7 +83,7 @@ void handle_attach_cluster(struct call *call)
 	if (!kafka_bootstrap_check(str_of(record_text(call->input, "bootstrapServers")), &invalid)) {
 		call_fail(call, API_BAD_REQUEST, "bootstrapServers",
 			  "bootstrapServers must be a list of HOST:PORT, separated by commas.");
-	} else if (cluster_find(control, "name", name) || attached_find(control, name)) {
+	} else if (cluster_find(control, cluster_record_get_name, name) || attached_find(control, name)) {
 		call_fail(call, API_CONFLICT, "name", "A cluster named %s already exists.", name);
 	} else if (json_object_size(store_records(control->store, STORE_ATTACHED)) >= ATTACHED_MAX) {
 		call_fail(call, API_BAD_REQUEST, NULL, "%d clusters may be attached. Detach one first.", ATTACHED_MAX);

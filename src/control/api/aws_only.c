@@ -7,7 +7,7 @@
 #include "control/launcher/launcher.h"
 #include "control/listeners.h"
 #include "control/security/certificates.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/log_os.h"
 
@@ -71,7 +71,7 @@ bool aws_only_is_authority(const char *arn)
 
 static bool names_unknown_authority(const struct control *control, const json_t *spec)
 {
-	const json_t *arns = listeners_accept_certificates(spec) ? record_get(spec, AUTHORITIES) : NULL;
+	const json_t *arns = listeners_accept_certificates(spec) ? spec_get_certificate_authority_arn_list(spec) : NULL;
 
 	for (size_t i = 0; i < json_array_size(arns); i++)
 		if (!certificates_find_client_authority(control, json_string_value(json_array_get(arns, i))))
@@ -91,7 +91,7 @@ void aws_only_mark_spec(const struct control *control, json_t *spec)
 				    authority ? json_incref(authority) : certificates_create_keyless_authority());
 	spec_drop_without_effect(spec);
 	if (json_object_size(marks) > 0)
-		json_object_set(spec, "withoutEffect", marks);
+		spec_put_without_effect(spec, json_incref(marks));
 	json_decref(marks);
 }
 

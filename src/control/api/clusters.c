@@ -13,7 +13,7 @@
 #include "control/security/certificates.h"
 #include "control/listeners.h"
 #include "control/operations/operation.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 /* What Kafka's and ZooKeeper's clients may connect to exists from the first ACTIVE until deletion. */
 static bool has_endpoints(const struct cluster *cluster)
@@ -83,26 +83,26 @@ static json_t *render_cluster(const struct call *call, const struct cluster *clu
 {
 	const struct operation *active = operation_find_active(cluster);
 	const char *state = cluster_get_state(cluster);
-	json_t *record = cluster->record, *state_info = record_get(record, "stateInfo");
+	json_t *record = cluster->record, *state_info = cluster_record_get_state_info(record);
 
 	if (active && active->type->cluster_state && cluster_is_in_state(cluster, "ACTIVE")) {
 		state = active->type->cluster_state;
-		if (record_get(active->record, "cause"))
-			state_info = record_get(active->record, "cause");
+		if (operation_get_cause(active))
+			state_info = operation_get_cause(active);
 	}
 	json_t *out = json_pack("{s:s, s:s, s:s, s:O*, s:O, s:O, s:O, s:o*}", "clusterArn", cluster->arn,
 				"clusterName", cluster->name, "state", state, "stateInfo", state_info,
-				"creationTime", record_get(record, "creationTime"),
-				"currentVersion", record_get(record, "currentVersion"),
-				"tags", record_get(record, "tags"),
+				"creationTime", cluster_record_get_creation_time(record),
+				"currentVersion", cluster_record_json_current_version(record),
+				"tags", cluster_record_get_tags(record),
 				"activeOperationArn", active ? format_operation_arn(active) : NULL);
 
 	add_problems(cluster, out);
-	json_object_set(out, "moldauLocalName", record_get(record, "localName"));
-	json_object_set_new(out, "moldauWarning", render_warning(record_get(record, "spec")));
+	json_object_set(out, "moldauLocalName", cluster_record_json_local_name(record));
+	json_object_set_new(out, "moldauWarning", render_warning(cluster_record_get_spec(record)));
 	if (call->v2 || cluster_is_serverless(cluster))
 		json_object_update_new(out, json_pack("{s:s, s:O*}", "clusterType", cluster_type(cluster),
-						      "serverless", record_get(record, "serverless")));
+						      "serverless", cluster_record_get_serverless(record)));
 	if (!call->v2)
 		json_object_update_new(out, render_provisioned(cluster));
 	else if (!serverless_hides_size(call, cluster))
@@ -165,7 +165,7 @@ void handle_get_bootstrap_brokers(struct call *call)
 	const json_t *registry = registries_find(call->control, call->cluster->name);
 	json_t *out = json_pack("{s:{s:o, s:O*}}", "moldau",
 				"caCertificate", certificates_server_authority(call->control),
-				"schemaRegistryUrl", record_get(registry, "url"));
+				"schemaRegistryUrl", registry_json_url(registry));
 
 	listeners_add_connect_strings(call->cluster, NODE_BROKER, out);
 	aws_only_add_connect_strings(cluster_get_spec(call->cluster), out);

@@ -13,7 +13,7 @@
 #include "control/api/routes.h"
 #include "control/configuration.h"
 #include "control/operations/update.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 
 #define CONFIGURATIONS_MAX 100		/* MSK's quotas */
@@ -38,14 +38,14 @@ const struct shape configuration_info_shape[] = {
 	{ 0 },
 };
 
-static json_t *find_configuration(const struct call *call, const char *key, const char *value)
+static json_t *find_configuration(const struct call *call, bool by_name, const char *value)
 {
 	const char *id;
 	json_t *record;
 
 	json_object_foreach(store_records(call->control->store, STORE_CONFIGURATIONS), id, record)
-		if (strcmp(record_text(record, key), value) == 0 &&
-		    (strcmp(key, "name") == 0 ? call_shares_names_with : call_sees)(call, record_text(record, "arn")))
+		if (strcmp(by_name ? configuration_get_name(record) : configuration_get_arn(record), value) == 0 &&
+		    (by_name ? call_shares_names_with : call_sees)(call, configuration_get_arn(record)))
 			return record;
 	return NULL;
 }
@@ -53,7 +53,7 @@ static json_t *find_configuration(const struct call *call, const char *key, cons
 /* Terraform recognizes a deleted configuration by this status and text. */
 static json_t *resolve_arn(struct call *call, const char *arn)
 {
-	json_t *record = find_configuration(call, "arn", arn);
+	json_t *record = find_configuration(call, false, arn);
 
 	if (!record)
 		call_fail(call, API_BAD_REQUEST, "arn", "Configuration ARN does not exist.");
@@ -62,11 +62,11 @@ static json_t *resolve_arn(struct call *call, const char *arn)
 
 static json_t *resolve_revision(struct call *call, const json_t *record, int64_t number)
 {
-	json_t *revision = number > 0 ? json_array_get(record_get(record, "revisions"), (size_t)number - 1) : NULL;
+	json_t *revision = number > 0 ? json_array_get(configuration_get_revisions(record), (size_t)number - 1) : NULL;
 
 	if (record && !revision)
 		call_fail(call, API_BAD_REQUEST, "revision", "The configuration has revisions 1 to %zu.",
-			  json_array_size(record_get(record, "revisions")));
+			  json_array_size(configuration_get_revisions(record)));
 	return revision;
 }
 
@@ -78,13 +78,13 @@ bool configurations_resolve(struct call *call, json_t *info, json_t *spec)
 
 	if (!revision)
 		return false;
-	json_t *properties = configuration_decode(record_text(revision, "serverProperties"), why);
+	json_t *properties = configuration_decode(revision_get_server_properties(revision), why);
 
 	if (!properties || !configuration_check(properties, why)) {	/* earlier releases checked less */
 		json_decref(properties);
 		return call_fail(call, API_BAD_REQUEST, "configurationInfo", "This revision is invalid: %s", why);
 	}
-	json_object_set(spec, "configurationInfo", info);
+	spec_put_configuration_info(spec, json_incref(info));
 	spec_put_server_properties(spec, properties);
 	return advertised_check_spec(spec, why) || call_fail(call, API_BAD_REQUEST, "configurationInfo", "%s", why);
 }
@@ -99,12 +99,13 @@ static json_t *render_revision(json_t *revision)
 
 static json_t *render_configuration(json_t *record)
 {
-	json_t *revisions = record_get(record, "revisions");
+	json_t *revisions = configuration_get_revisions(record);
 
-	return json_pack("{s:O, s:O, s:O, s:O, s:O, s:s, s:o}", "arn", record_get(record, "arn"),
-			 "name", record_get(record, "name"), "creationTime", record_get(record, "creationTime"),
-			 "description", record_get(record, "description"),
-			 "kafkaVersions", record_get(record, "kafkaVersions"), "state", "ACTIVE",
+	return json_pack("{s:O, s:O, s:O, s:O, s:O, s:s, s:o}", "arn", configuration_json_arn(record),
+			 "name", configuration_json_name(record),
+			 "creationTime", configuration_get_creation_time(record),
+			 "description", configuration_get_description(record),
+			 "kafkaVersions", configuration_get_kafka_versions(record), "state", "ACTIVE",
 			 "latestRevision", render_revision(json_array_get(revisions, json_array_size(revisions) - 1)));
 }
 
@@ -122,15 +123,15 @@ static bool check_properties(struct call *call)
 /* Returns the revision as the API shows it. */
 static json_t *add_revision(struct call *call, json_t *record)
 {
-	json_t *revisions = record_get(record, "revisions");
+	json_t *revisions = configuration_get_revisions(record);
 	json_t *revision = json_pack("{s:I, s:o, s:s, s:s}", "revision", (json_int_t)json_array_size(revisions) + 1,
 				     "creationTime", record_now(), "description", record_text(call->input,
 											      "description"),
 				     "serverProperties", record_text(call->input, "serverProperties"));
 
 	json_array_append_new(revisions, revision);
-	json_object_set(record, "description", record_get(revision, "description"));
-	store_put(call->control->store, STORE_CONFIGURATIONS, record_text(record, "id"), record);
+	configuration_put_description(record, json_incref(revision_get_description(revision)));
+	store_put(call->control->store, STORE_CONFIGURATIONS, configuration_get_id(record), record);
 	return render_revision(revision);
 }
 
@@ -139,7 +140,7 @@ static bool check_new_name(struct call *call, const char *name)
 	if (name[strspn(name, NAME_CHARS)] != 0 || name[0] == '-')
 		return call_fail(call, API_BAD_REQUEST, "name",
 				 "name must begin with a letter or digit and may also contain '-'.");
-	if (find_configuration(call, "name", name))
+	if (find_configuration(call, true, name))
 		return call_fail(call, API_CONFLICT, "name", "A configuration named %s already exists.", name);
 	if (json_object_size(store_records(call->control->store, STORE_CONFIGURATIONS)) >= CONFIGURATIONS_MAX)
 		return call_fail(call, API_BAD_REQUEST, "name", "There may be %d configurations. Delete one first.",
@@ -163,7 +164,7 @@ void handle_create_configuration(struct call *call)
 				   "kafkaVersions", versions ? json_incref(versions) : json_array(), "revisions");
 
 	call_respond(call, json_pack("{s:O, s:s, s:O, s:s, s:o}", "arn", arn, "name", name,
-				     "creationTime", record_get(record, "creationTime"), "state", "ACTIVE",
+				     "creationTime", configuration_get_creation_time(record), "state", "ACTIVE",
 				     "latestRevision", add_revision(call, record)));
 	json_decref(record);
 }
@@ -174,7 +175,7 @@ void handle_update_configuration(struct call *call)
 
 	if (!record || !check_properties(call))
 		return;
-	if (json_array_size(record_get(record, "revisions")) == REVISIONS_MAX)
+	if (json_array_size(configuration_get_revisions(record)) == REVISIONS_MAX)
 		call_fail(call, API_BAD_REQUEST, "arn", "A configuration may have %d revisions. Create another.",
 			  REVISIONS_MAX);
 	else if (json_dumpb(record, NULL, 0, JSON_COMPACT) > STORE_RECORD_BYTES_MAX - REVISION_BYTES_MAX)
@@ -189,8 +190,8 @@ static bool is_in_use(const struct cluster *cluster, const char *arn)
 	const struct operation *update = update_find_running(cluster);
 
 	return strcmp(spec_get_configuration_info_arn(cluster_get_spec(cluster)), arn) == 0 ||
-	       (update && (strcmp(record_text(update->record, "specBefore.configurationInfo.arn"), arn) == 0 ||
-			   strcmp(record_text(update->record, "specAfter.configurationInfo.arn"), arn) == 0));
+	       (update && (strcmp(operation_get_configuration_arn_before(update), arn) == 0 ||
+			   strcmp(operation_get_configuration_arn_after(update), arn) == 0));
 }
 
 void handle_delete_configuration(struct call *call)
@@ -206,7 +207,7 @@ void handle_delete_configuration(struct call *call)
 		}
 	if (!record)
 		return;
-	snprintf(id, sizeof id, "%s", record_text(record, "id"));
+	snprintf(id, sizeof id, "%s", configuration_get_id(record));
 	store_delete(call->control->store, STORE_CONFIGURATIONS, id);
 	call_respond(call, json_pack("{s:s, s:s}", "arn", call->resource, "state", "DELETING"));
 }
@@ -225,7 +226,7 @@ void handle_list_configurations(struct call *call)
 	const char *id;
 
 	json_object_foreach(store_records(call->control->store, STORE_CONFIGURATIONS), id, record)
-		call_add_item(call, items, record_text(record, "name"), record_text(record, "arn"),
+		call_add_item(call, items, configuration_get_name(record), configuration_get_arn(record),
 			      render_configuration(record));
 	call_respond_with_page(call, "configurations", items);
 }
@@ -245,7 +246,7 @@ void handle_describe_configuration_revision(struct call *call)
 
 void handle_list_configuration_revisions(struct call *call)
 {
-	const json_t *record = resolve_arn(call, call->resource), *revisions = record_get(record, "revisions");
+	const json_t *record = resolve_arn(call, call->resource), *revisions = configuration_get_revisions(record);
 	char key[24];
 
 	if (!record)

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/crypto/hash_os.h"
 
@@ -30,7 +30,7 @@ void idempotency_key(const struct http_request *request, const struct sigv4 *aut
 
 static bool has_expired(const json_t *response)
 {
-	return clock_os()->wall_ms(clock_os()) - record_int(response, "timeMs") > KEEP_MS;
+	return clock_os()->wall_ms(clock_os()) - stored_response_get_time_ms(response) > KEEP_MS;
 }
 
 bool idempotency_replay(struct call *call, const char *key)
@@ -39,7 +39,7 @@ bool idempotency_replay(struct call *call, const char *key)
 
 	if (!response || has_expired(response))
 		return false;
-	call_respond(call, json_incref(record_get(response, "output")));
+	call_respond(call, json_incref(stored_response_get_output(response)));
 	return true;
 }
 

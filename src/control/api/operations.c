@@ -5,7 +5,7 @@
 #include "control/api/routes.h"
 #include "control/api/serverless.h"
 #include "control/operations/operation.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 json_t *format_operation_arn(const struct operation *op)
 {
@@ -23,13 +23,13 @@ static json_t *render_steps(const struct operation *op)
 
 	for (size_t i = 0; i < json_array_size(steps); i++) {
 		const json_t *step = json_array_get(steps, i);
-		bool is_current = strcmp(record_text(step, "status"), "IN_PROGRESS") == 0;
+		bool is_current = strcmp(step_get_status(step), "IN_PROGRESS") == 0;
 		bool shows_detail = operation_get_cause(op) || (op->is_held_up && is_current);
-		const char *detail = shows_detail ? record_text(step, "detail") : "";
-		json_t *name = json_sprintf("%s%s%s", record_text(step, "name"), detail[0] ? ": " : "", detail);
+		const char *detail = shows_detail ? step_get_detail(step) : "";
+		json_t *name = json_sprintf("%s%s%s", step_get_name(step), detail[0] ? ": " : "", detail);
 
 		json_array_append_new(out, json_pack("{s:o, s:{s:s}}", "stepName", name, "stepInfo", "stepStatus",
-						     record_text(step, "status")));
+						     step_get_status(step)));
 	}
 	return out;
 }
@@ -51,26 +51,26 @@ static json_t *render_operation(const struct operation *op, bool v2)
 	json_t *changes = json_pack("{s:o, s:{}, s:{}}", "operationSteps", render_steps(op), "sourceClusterInfo",
 				    "targetClusterInfo");
 
-	json_object_update(record_get(changes, "sourceClusterInfo"), record_get(record, "source"));
-	json_object_update(record_get(changes, "targetClusterInfo"), record_get(record, "target"));
+	json_object_update(record_get(changes, "sourceClusterInfo"), operation_record_get_source(record));
+	json_object_update(record_get(changes, "targetClusterInfo"), operation_record_get_target(record));
 	if (v2 && cluster_is_serverless(op->cluster)) {
 		json_decref(changes);
 	} else if (v2) {
 		json_object_set_new(out, "provisioned", changes);
 	} else {
 		json_object_update_new(out, changes);
-		json_object_set(out, "clientRequestId", record_get(record, "id"));
+		json_object_set(out, "clientRequestId", operation_record_json_id(record));
 	}
-	if (record_get(record, "error"))
+	if (operation_record_get_error(record))
 		json_object_set_new(out, "errorInfo",
-				    json_pack("{s:s, s:s}", "errorCode", record_text(record, "error.code"),
-					      "errorString", record_text(record, "error.message")));
+				    json_pack("{s:s, s:s}", "errorCode", operation_record_get_error_code(record),
+					      "errorString", operation_record_get_error_message(record)));
 	json_object_set_new(out, "moldau", json_pack("{s:O*, s:O*, s:O*, s:O*, s:O}",
-						     "node", record_get(record, "node"),
-						     "rollback", record_get(record, "rollback"),
-						     "cause", record_get(record, "cause"),
-						     "storageReused", record_get(record, "storageReused"),
-						     "steps", record_get(record, "steps")));
+						     "node", operation_record_json_node(record),
+						     "rollback", operation_record_json_rollback(record),
+						     "cause", operation_record_get_cause(record),
+						     "storageReused", operation_record_get_storage_reused(record),
+						     "steps", operation_record_get_steps(record)));
 	return out;
 }
 

@@ -8,7 +8,7 @@
 #include "control/registries.h"
 #include "control/security/keys.h"
 #include "control/security/secrets.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define CLUSTER_MARK ":cluster/"
 #define TOPIC_SEGMENT 4			/* of /v1/clusters/ARN/topics/NAME */
@@ -117,7 +117,7 @@ static bool check_dependencies(struct call *call, const char *action, const char
 bool permissions_check_secret(struct call *call, const char *action, const char *arn)
 {
 	/* The root key can always undo a resource policy that locks everybody out. */
-	bool is_root = json_is_true(record_get(keys_find_record(call->control, call->caller.access_key), "root"));
+	bool is_root = json_is_true(key_get_root(keys_find_record(call->control, call->caller.access_key)));
 	const json_t *secret = is_root ? NULL : secrets_find(call->control, arn);
 
 	return call_authorize_with(call, action, arn, json_string_value(secret_json_resource_policy(secret)));

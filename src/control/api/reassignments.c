@@ -12,7 +12,7 @@
 
 #include "control/api/routes.h"
 #include "control/monitor.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define PATTERNS_MAX 10			/* MSK's limit */
 #define HISTORY_MAX 20
@@ -78,13 +78,13 @@ static bool apply_patterns(struct call *call, struct selection *selection, const
 	return true;
 }
 
-static json_t *find_reassignment(const struct cluster *cluster, const char *member, const char *value)
+static json_t *find_reassignment(const struct cluster *cluster, record_key_fn *get_key, const char *value)
 {
 	json_t *reassignment;
 	size_t i;
 
 	json_array_foreach(cluster_get_topic_reassignments(cluster), i, reassignment)
-		if (value[0] && strcmp(record_text(reassignment, member), value) == 0)
+		if (value[0] && strcmp(get_key(reassignment), value) == 0)
 			return reassignment;
 	return NULL;
 }
@@ -154,7 +154,8 @@ static json_t *select_members(const json_t *reassignment, const char *const *mem
 void handle_start_reassignment(struct call *call)
 {
 	static const char *const members[] = { "clusterArn", "status", "topicReassignmentOperationArn", NULL };
-	json_t *earlier = find_reassignment(call->cluster, "clientToken", record_text(call->input, "clientToken"));
+	json_t *earlier = find_reassignment(call->cluster, reassignment_get_client_token,
+					    record_text(call->input, "clientToken"));
 	json_t *reassignment = earlier ? earlier : start_reassignment(call);
 
 	if (reassignment)
@@ -164,7 +165,7 @@ void handle_start_reassignment(struct call *call)
 static json_t *resolve_reassignment(struct call *call)
 {
 	const char *arn = json_string_value(json_array_get(call->target.segments, 4));
-	json_t *reassignment = find_reassignment(call->cluster, "topicReassignmentOperationArn", arn);
+	json_t *reassignment = find_reassignment(call->cluster, reassignment_get_arn, arn);
 
 	if (!reassignment)
 		call_fail(call, API_NOT_FOUND, "topicReassignmentOperationArn",
@@ -199,9 +200,9 @@ void handle_list_reassignments(struct call *call)
 	size_t i;
 
 	json_array_foreach(cluster_get_topic_reassignments(call->cluster), i, reassignment) {
-		snprintf(key, sizeof key, "%s%s", record_text(reassignment, "creationTime"),
-			 strrchr(record_text(reassignment, "topicReassignmentOperationArn"), '/'));
-		if (!filter || strstr(filter, record_text(reassignment, "status")))
+		snprintf(key, sizeof key, "%s%s", reassignment_get_creation_time(reassignment),
+			 strrchr(reassignment_get_arn(reassignment), '/'));
+		if (!filter || strstr(filter, reassignment_get_status(reassignment)))
 			json_object_set_new(items, key, select_members(reassignment, members));
 	}
 	call_respond_with_page(call, "reassignments", items);

@@ -7,7 +7,7 @@
 #include "control/replicators/replicator.h"
 #include "control/replicators/source.h"
 #include "control/security/credentials.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/crypto/hash_os.h"
 
@@ -51,9 +51,9 @@ static json_t *render_common(const json_t *replicator)
 static json_t *render_aliases(const json_t *replicator)
 {
 	return json_pack("{s:O, s:O}", "sourceKafkaClusterAlias",
-			 record_get(replicator_get_cluster(replicator, "source"), "kafkaClusterAlias"),
+			 replicated_cluster_json_kafka_cluster_alias(replicator_get_cluster(replicator, "source")),
 			 "targetKafkaClusterAlias",
-			 record_get(replicator_get_cluster(replicator, "target"), "kafkaClusterAlias"));
+			 replicated_cluster_json_kafka_cluster_alias(replicator_get_cluster(replicator, "target")));
 }
 
 static json_t *render_summary(const json_t *replicator)
@@ -62,7 +62,7 @@ static json_t *render_summary(const json_t *replicator)
 
 	for (size_t i = 0; i < 2; i++)
 		json_array_append_new(clusters, copy_members(
-			json_object(), json_array_get(record_get(replicator, "kafkaClusters"), i),
+			json_object(), json_array_get(replicator_get_kafka_clusters(replicator), i),
 			(const char *const[]){ "amazonMskCluster", "amazonMskCluster", "apacheKafkaCluster",
 					       "apacheKafkaCluster", "kafkaClusterAlias", "kafkaClusterAlias", NULL }));
 	json_object_set_new(out, "kafkaClustersSummary", clusters);
@@ -89,7 +89,7 @@ static json_t *render_description(const json_t *replicator)
 
 static json_t *resolve_replicator(struct call *call)
 {
-	json_t *replicator = replicator_find(call->control, "arn", call->resource);
+	json_t *replicator = replicator_find(call->control, replicator_get_arn, call->resource);
 
 	if (!replicator)
 		call_fail(call, API_NOT_FOUND, "replicatorArn", "The replicator %.300s does not exist.",
@@ -99,7 +99,7 @@ static json_t *resolve_replicator(struct call *call)
 
 static bool check_version(struct call *call, const json_t *replicator, const char *version)
 {
-	return !version || strcmp(version, record_text(replicator, "currentVersion")) == 0 ||
+	return !version || strcmp(version, replicator_get_current_version(replicator)) == 0 ||
 	       call_fail(call, API_BAD_REQUEST, "currentVersion",
 			 "currentVersion is not that of the replicator. DescribeReplicator returns it.");
 }
@@ -110,8 +110,8 @@ static bool is_name_taken(const struct call *call, const char *name)
 	json_t *record;
 
 	json_object_foreach(store_records(call->control->store, STORE_REPLICATORS), id, record)
-		if (strcmp(record_text(record, "name"), name) == 0 &&
-		    call_shares_names_with(call, record_text(record, "arn")))
+		if (strcmp(replicator_get_name(record), name) == 0 &&
+		    call_shares_names_with(call, replicator_get_arn(record)))
 			return true;
 	return false;
 }
@@ -132,19 +132,19 @@ static bool check_name(struct call *call, const char *name)
 static bool is_named_as(const json_t *info, bool as_source, const json_t *kafka_cluster)
 {
 	return json_equal(record_get(info, as_source ? "sourceKafkaClusterArn" : "targetKafkaClusterArn"),
-			  record_get(kafka_cluster, "amazonMskCluster.mskClusterArn")) ||
+			  replicated_cluster_json_msk_cluster_arn(kafka_cluster)) ||
 	       json_equal(record_get(info, as_source ? "sourceKafkaClusterId" : "targetKafkaClusterId"),
-			  record_get(kafka_cluster, "apacheKafkaCluster.apacheKafkaClusterId"));
+			  replicated_cluster_json_apache_cluster_id(kafka_cluster));
 }
 
 static bool check_cluster(struct call *call, const json_t *kafka_cluster, bool is_target)
 {
 	const struct cluster *managed = replicator_find_managed(call->control, kafka_cluster);
-	const json_t *outside = record_get(kafka_cluster, "apacheKafkaCluster");
-	const json_t *login = record_get(kafka_cluster, "clientAuthentication");
+	const json_t *outside = replicated_cluster_get_apache_kafka_cluster(kafka_cluster);
+	const json_t *login = replicated_cluster_get_client_authentication(kafka_cluster);
 	struct str invalid;
 
-	if (!outside == !record_get(kafka_cluster, "amazonMskCluster"))
+	if (!outside == !replicated_cluster_get_amazon_msk_cluster(kafka_cluster))
 		return call_fail(call, API_BAD_REQUEST, "kafkaClusters",
 				 "Each of kafkaClusters must have either amazonMskCluster or apacheKafkaCluster.");
 	if (outside && is_target)
@@ -158,11 +158,11 @@ static bool check_cluster(struct call *call, const json_t *kafka_cluster, bool i
 	if (!managed)
 		return call_fail(call, API_NOT_FOUND, "mskClusterArn", "The cluster %.300s does not exist. Name a "
 				 "cluster of another installation or of AWS as an apacheKafkaCluster.",
-				 record_text(kafka_cluster, "amazonMskCluster.mskClusterArn"));
+				 replicated_cluster_get_msk_cluster_arn(kafka_cluster));
 	if (is_target && !call_sees(call, managed->arn))
 		return call_fail(call, API_BAD_REQUEST, "mskClusterArn",
 				 "A replicator must be in its target's region.");
-	if (login || record_get(kafka_cluster, "encryptionInTransit"))
+	if (login || replicated_cluster_get_encryption_in_transit(kafka_cluster))
 		return call_fail(call, API_BAD_REQUEST, "kafkaClusters",
 				 "clientAuthentication and encryptionInTransit are only for an apacheKafkaCluster.");
 	return cluster_is_in_state(managed, "ACTIVE") ||
@@ -173,7 +173,7 @@ static bool check_secrets(struct call *call, const json_t *source)
 {
 	char why[CONTROL_WHY_BYTES];
 
-	if (!record_get(source, "apacheKafkaCluster"))
+	if (!replicated_cluster_get_apache_kafka_cluster(source))
 		return true;
 	json_t *properties = replicator_build_properties(call->control, source, NULL, why);
 	bool valid = properties != NULL;
@@ -185,8 +185,8 @@ static bool check_secrets(struct call *call, const json_t *source)
 /* serviceExecutionRoleArn is only stored, so the caller needs what the replicator will use. */
 static bool authorize_clusters(struct call *call, const json_t *source, const json_t *target)
 {
-	const char *source_arn = record_text(source, "amazonMskCluster.mskClusterArn");
-	const char *target_arn = record_text(target, "amazonMskCluster.mskClusterArn");
+	const char *source_arn = replicated_cluster_get_msk_cluster_arn(source);
+	const char *target_arn = replicated_cluster_get_msk_cluster_arn(target);
 	json_t *secrets = replicator_list_secrets(source);
 	const struct call before = *call;
 	bool allowed = (!target_arn[0] || call_authorize(call, "kafka-cluster:AlterMirror", target_arn)) &&
@@ -214,8 +214,8 @@ static void set_alias(const struct control *control, json_t *kafka_cluster)
 
 	hash_os(HASH_SHA256, id, strlen(id), hash);
 	record_hex(hash, SUFFIX_CHARS / 2, suffix);
-	json_object_set_new(kafka_cluster, "kafkaClusterAlias",
-			    json_sprintf("%s-%s", managed ? managed->name : "kafka", suffix));
+	replicated_cluster_put_kafka_cluster_alias(kafka_cluster,
+						   json_sprintf("%s-%s", managed ? managed->name : "kafka", suffix));
 }
 
 static json_t *create_record(const struct call *call, int source)
@@ -258,7 +258,8 @@ void handle_create_replicator(struct call *call)
 		return;
 	set_alias(call->control, source);
 	set_alias(call->control, target);
-	if (json_equal(record_get(source, "kafkaClusterAlias"), record_get(target, "kafkaClusterAlias"))) {
+	if (json_equal(replicated_cluster_json_kafka_cluster_alias(source),
+		       replicated_cluster_json_kafka_cluster_alias(target))) {
 		call_fail(call, API_BAD_REQUEST, "kafkaClusters", "The source and the target are the same cluster.");
 		return;
 	}
@@ -266,7 +267,7 @@ void handle_create_replicator(struct call *call)
 
 	replicator_save(call->control, record);
 	credentials_note_change(call->control);
-	call_note_resource(call, record_text(record, "arn"));
+	call_note_resource(call, replicator_get_arn(record));
 	call_respond(call, copy_members(render_state(record), record,
 					(const char *const[]){ "replicatorName", "name", NULL }));
 	json_decref(record);
@@ -286,8 +287,8 @@ void handle_list_replicators(struct call *call)
 	json_t *items = json_object(), *record;
 
 	json_object_foreach(store_records(call->control->store, STORE_REPLICATORS), id, record)
-		if (!filter || strncmp(record_text(record, "name"), filter, strlen(filter)) == 0)
-			call_add_item(call, items, record_text(record, "name"), record_text(record, "arn"),
+		if (!filter || strncmp(replicator_get_name(record), filter, strlen(filter)) == 0)
+			call_add_item(call, items, replicator_get_name(record), replicator_get_arn(record),
 				      render_summary(record));
 	call_respond_with_page(call, "replicators", items);
 }
@@ -316,16 +317,16 @@ void handle_update_replication(struct call *call)
 	}
 	if (!replicator_is_in_state(replicator, "RUNNING")) {
 		call_fail(call, API_BAD_REQUEST, "replicatorArn",
-			  "The replicator is %s. Only a running one can be updated.", record_text(replicator, "state"));
+			  "The replicator is %s. Only a running one can be updated.", replicator_get_state(replicator));
 		return;
 	}
-	json_t *replication = record_get(replicator, "replication");
+	json_t *replication = replicator_get_replication(replicator);
 
-	json_object_set_new(replicator, "replicationBefore", json_deep_copy(replication));
+	replicator_put_replication_before(replicator, json_deep_copy(replication));
 	update_section(replication, call->input, "topicReplication", "topicsToExclude");
 	update_section(replication, call->input, "consumerGroupReplication", "consumerGroupsToExclude");
 	copy_members(replicator, call->input, (const char *const[]){ "logDelivery", "logDelivery", NULL });
-	json_object_set_new(replicator, "currentVersion", record_new_version());
+	replicator_put_current_version(replicator, record_new_version());
 	replicator_set_state(call->control, replicator, "UPDATING", NULL, NULL);
 	call_respond(call, render_state(replicator));
 }

@@ -193,7 +193,7 @@ static bool match_path(const char *pattern, const json_t *segments, const char *
 
 static bool resolve_cluster(struct call *call, const char *parameter)
 {
-	call->cluster = cluster_find(call->control, "arn", call->resource);
+	call->cluster = cluster_find(call->control, cluster_record_get_arn, call->resource);
 	if (call->cluster)
 		return true;
 	if (strncmp(call->resource, "arn:", 4) != 0)
@@ -208,7 +208,7 @@ static bool names_other_resource(const struct route *route, const struct call *c
 	struct cluster *target;
 
 	return strcmp(route->cluster_parameter, "resourceArn") == 0 &&
-	       (replicator_find(call->control, "arn", call->resource) ||
+	       (replicator_find(call->control, replicator_get_arn, call->resource) ||
 		vpc_connections_find(call->control, call->resource, &target));
 }
 

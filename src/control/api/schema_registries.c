@@ -3,7 +3,7 @@
 
 #include "control/api/routes.h"
 #include "control/registries.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 
 const struct shape put_registry_shape[] = {
@@ -18,8 +18,8 @@ const struct shape put_registry_shape[] = {
 /* Only what is named here leaves the store. */
 static json_t *render_registry(const json_t *record)
 {
-	return json_pack("{s:O, s:O}", "clusterArn", record_get(record, "clusterArn"),
-			 "url", record_get(record, "url"));
+	return json_pack("{s:O, s:O}", "clusterArn", registry_get_cluster_arn(record),
+			 "url", registry_json_url(record));
 }
 
 static bool check_settings(struct call *call)
@@ -47,7 +47,7 @@ void handle_put_registry(struct call *call)
 	} else if (check_settings(call)) {
 		json_object_update(record, call->input);
 		store_put(call->control->store, STORE_REGISTRIES, call->resource, record);
-		call->audited_detail = json_pack("{s:O}", "url", record_get(record, "url"));
+		call->audited_detail = json_pack("{s:O}", "url", registry_json_url(record));
 		call_respond(call, render_registry(record));
 	}
 	json_decref(record);

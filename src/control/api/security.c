@@ -9,7 +9,7 @@
 #include "control/launcher/launcher.h"
 #include "control/listeners.h"
 #include "control/operations/update.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define CLIENT_AUTHORITIES_MAX 10
 #define CLIENT_BROKER "encryptionInfo.encryptionInTransit.clientBroker"
@@ -101,7 +101,7 @@ static bool check_public_access(struct call *call, const json_t *spec)
 
 bool security_check_spec(struct call *call, const json_t *spec)
 {
-	const char *mode = record_text(spec, CLIENT_BROKER);
+	const char *mode = spec_get_client_broker(spec);
 	bool anonymous = listeners_accept_unauthenticated(spec), authenticates = listeners_authenticate(spec);
 
 	if (!anonymous && !authenticates)

@@ -14,7 +14,7 @@
 #include "control/region.h"
 #include "control/security/audit.h"
 #include "control/security/keys.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/crypto/crypto_os.h"
 
@@ -110,7 +110,7 @@ static const char *find_session_secret(const struct control *control, const char
 
 	if (!role)
 		return NULL;
-	role_session_derive_secret(crypto_os(), str_of(record_text(role, "secret")), session->claims,
+	role_session_derive_secret(crypto_os(), str_of(key_get_secret(role)), session->claims,
 				   shown->session_secret);
 	return shown->session_secret;
 }

@@ -2,7 +2,7 @@
 #include "control/api/routes.h"
 #include "control/replicators/replicator.h"
 #include "control/security/credentials.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 const struct shape tag_resource_shape[] = { { "tags", SHAPE_TAGS, .required = true }, { 0 } };
 
@@ -12,7 +12,7 @@ static json_t *get_owner(const struct call *call)
 	json_t *connection = vpc_connections_find(call->control, call->resource, &target);
 
 	return call->cluster ? call->cluster->record : connection ? connection :
-	       replicator_find(call->control, "arn", call->resource);
+	       replicator_find(call->control, replicator_get_arn, call->resource);
 }
 
 static void save_owner(const struct call *call)

@@ -13,10 +13,9 @@
 #include "control/operations/plan.h"
 #include "control/operations/update.h"
 #include "control/published.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/tiered_storage.h"
 
-#define VOLUME_PATH "brokerNodeGroupInfo.storageInfo.ebsStorageInfo"
 #define FILL_MAX 0.8			/* of a volume, after a change that leaves less room */
 #define GIB (1024.0 * 1024 * 1024)
 
@@ -209,7 +208,7 @@ static void measure_volumes(const struct cluster *cluster, double *ret_total, do
 static bool check_fewer_brokers(struct call *call, int64_t brokers)
 {
 	const struct meta *meta = monitor_metadata(call->cluster);
-	double volume_gib = (double)record_int(current_spec(call), VOLUME_PATH ".volumeSize"), total, largest;
+	double volume_gib = (double)spec_get_volume_size(current_spec(call)), total, largest;
 	char offline[PLAN_NAMES_BYTES];
 
 	if (!meta)
@@ -272,7 +271,7 @@ void handle_update_broker_type(struct call *call)
 	if (catalog_instance_cpus(type) == 0)
 		call_fail(call, API_BAD_REQUEST, "targetInstanceType",
 			  "There is no instance type %s. Use one of MSK's, such as kafka.m5.large.", type);
-	else if (strcmp(type, record_text(current_spec(call), "brokerNodeGroupInfo.instanceType")) == 0)
+	else if (strcmp(type, spec_get_instance_type(current_spec(call))) == 0)
 		call_fail(call, API_BAD_REQUEST, "targetInstanceType", "The brokers are of type %s already.", type);
 	else if (check_member(call, "brokerNodeGroupInfo", "instanceType", json_string(type)))
 		begin_with_members(call, &operation_update_type, "brokerNodeGroupInfo",
@@ -318,14 +317,14 @@ static struct operation *begin_with_configuration(struct call *call, const struc
 	json_t *old = current_spec(call), *spec = json_deep_copy(old), *info = record_get(call->input,
 											  "configurationInfo");
 
-	json_object_set(spec, "kafkaVersion", version ? version : record_get(old, "kafkaVersion"));
+	spec_put_kafka_version(spec, json_incref(version ? version : spec_json_kafka_version(old)));
 	if ((info && !(configurations_resolve(call, info, spec) &&
 		       check_tiered_storage(call, "configurationInfo", spec))) || !strict_check_update(call, spec)) {
 		json_decref(spec);
 		return NULL;
 	}
-	json_t *source = json_pack("{s:O*, s:O*}", "kafkaVersion", version ? record_get(old, "kafkaVersion") : NULL,
-				   "configurationInfo", info ? record_get(old, "configurationInfo") : NULL);
+	json_t *source = json_pack("{s:O*, s:O*}", "kafkaVersion", version ? spec_json_kafka_version(old) : NULL,
+				   "configurationInfo", info ? spec_get_configuration_info(old) : NULL);
 	struct operation *op = update_begin(call->cluster, type, spec, source,
 					    json_pack("{s:O*, s:O*}", "kafkaVersion", version, "configurationInfo",
 						      info));
@@ -367,7 +366,7 @@ static json_t *list_compatible_versions(const struct control *control, const cha
 void handle_update_kafka_version(struct call *call)
 {
 	json_t *version = record_get(call->input, "targetKafkaVersion");
-	json_t *later = list_later_versions(record_text(current_spec(call), "kafkaVersion"));
+	json_t *later = list_later_versions(spec_get_kafka_version(current_spec(call)));
 	bool compatible = false;
 
 	for (size_t i = 0; i < json_array_size(later); i++)
@@ -389,7 +388,7 @@ void handle_update_kafka_version(struct call *call)
 void handle_get_compatible_versions(struct call *call)
 {
 	const char *arn = call_query(call, "clusterArn");
-	const struct cluster *cluster = arn ? cluster_find(call->control, "arn", arn) : NULL;
+	const struct cluster *cluster = arn ? cluster_find(call->control, cluster_record_get_arn, arn) : NULL;
 
 	if (arn && (!cluster || !call_sees(call, arn))) {
 		call_fail(call, API_NOT_FOUND, "clusterArn", "The cluster %.300s does not exist.", arn);
@@ -429,10 +428,10 @@ void handle_update_connectivity(struct call *call)
 	aws_only_mark_spec(call->control, spec);
 	if (updates_check_cluster(call) && security_check_spec(call, spec) && updates_check_spec(call, spec))
 		updates_respond(call, update_begin(
-			call->cluster, &operation_update_connectivity, json_incref(spec),
-			json_pack("{s:O*}", "connectivityInfo",
-				  record_get(current_spec(call), "brokerNodeGroupInfo.connectivityInfo")),
-			json_pack("{s:o}", "connectivityInfo", json_deep_copy(connectivity))));
+					      call->cluster, &operation_update_connectivity, json_incref(spec),
+					      json_pack("{s:O*}", "connectivityInfo",
+							spec_get_connectivity_info(current_spec(call))),
+					      json_pack("{s:o}", "connectivityInfo", json_deep_copy(connectivity))));
 	json_decref(spec);
 }
 
@@ -447,8 +446,8 @@ void handle_update_rebalancing(struct call *call)
 static json_t *render_volumes(const json_t *spec)
 {
 	return json_pack("{s:[{s:s, s:O, s:O*}]}", "brokerEBSVolumeInfo", "kafkaBrokerNodeId", "All",
-			 "volumeSizeGB", record_get(spec, VOLUME_PATH ".volumeSize"),
-			 "provisionedThroughput", record_get(spec, VOLUME_PATH ".provisionedThroughput"));
+			 "volumeSizeGB", spec_json_volume_size(spec),
+			 "provisionedThroughput", spec_get_provisioned_throughput(spec));
 }
 
 static void begin_tiering(struct operation *op)
@@ -461,7 +460,7 @@ static void begin_tiering(struct operation *op)
 
 static void resize_volumes(struct call *call, const struct operation_type *type, const json_t *request)
 {
-	int64_t old = record_int(current_spec(call), VOLUME_PATH ".volumeSize");
+	int64_t old = spec_get_volume_size(current_spec(call));
 	int64_t gib = record_get(request, "volumeSizeGB") ? record_int(request, "volumeSizeGB") : old;
 	double total, largest = 0;
 
@@ -481,12 +480,12 @@ static void resize_volumes(struct call *call, const struct operation_type *type,
 	}
 	json_t *spec = json_deep_copy(current_spec(call));
 
-	json_object_set_new(record_get(spec, VOLUME_PATH), "volumeSize", json_integer(gib));
+	json_object_set_new(spec_get_ebs_storage_info(spec), "volumeSize", json_integer(gib));
 	if (record_get(request, "provisionedThroughput"))
-		json_object_set(record_get(spec, VOLUME_PATH), "provisionedThroughput",
+		json_object_set(spec_get_ebs_storage_info(spec), "provisionedThroughput",
 				record_get(request, "provisionedThroughput"));
 	if (record_get(request, "storageMode"))
-		json_object_set(spec, "storageMode", record_get(request, "storageMode"));
+		spec_put_storage_mode(spec, json_incref(record_get(request, "storageMode")));
 	if (!check_tiered_storage(call, "storageMode", spec) || !updates_check_spec(call, spec)) {
 		json_decref(spec);
 		return;

@@ -5,7 +5,7 @@
 
 #include "control/api/sigv4.h"
 #include "control/attached.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "os/crypto/tls_os.h"
 #include "os/net/net_os.h"
 
@@ -67,7 +67,7 @@ static struct kafka_cluster *open_client(struct remote *remote)
 		.security_ctx = remote,
 	};
 
-	return kafka_cluster_new(&options, str_of(record_text(remote->record, "bootstrapServers")));
+	return kafka_cluster_new(&options, str_of(attached_get_bootstrap_servers(remote->record)));
 }
 
 static void free_remote(struct remote *remote)
@@ -85,7 +85,7 @@ static void on_sweep(struct loop_timer *timer)
 	const struct control *control = remotes->options->control;
 
 	for (struct remote **link = &remotes->first, *remote; (remote = *link) != NULL;) {
-		bool is_attached = attached_find(control, record_text(remote->record, "name")) == remote->record;
+		bool is_attached = attached_find(control, attached_get_name(remote->record)) == remote->record;
 
 		if (remote->calls > 0 || (is_attached && control_now_ms() - remote->used_ms < IDLE_MS)) {
 			link = &remote->next;

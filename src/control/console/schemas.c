@@ -7,7 +7,7 @@
 #include "control/console/response.h"
 #include "control/console/source.h"
 #include "control/security/audit.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define DESCRIBE_ACTION "kafka-cluster:DescribeCluster"
 
@@ -98,8 +98,8 @@ static void start_call(struct gateway *gateway, json_t *registry, const json_t *
 
 static json_t *render_settings(const json_t *registry, const struct access *access)
 {
-	return json_pack("{s:O*, s:O*, s:b}", "url", record_get(registry, "url"),
-			 "username", record_get(registry, "username"),
+	return json_pack("{s:O*, s:O*, s:b}", "url", registry_json_url(registry),
+			 "username", registry_get_username(registry),
 			 "mayDescribeCluster", access_allows(access, DESCRIBE_ACTION));
 }
 

@@ -6,7 +6,7 @@
 #include "base/conf.h"
 #include "control/attached.h"
 #include "control/security/credentials.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define CLIENT_ID "moldau-console"
 
@@ -18,7 +18,7 @@ bool source_find(const struct console_options *options, const char *name, struct
 	ret->attached = ret->cluster ? NULL : attached_find(control, name);
 	json_t *arn = registries_format_cluster_arn(control, name);
 
-	snprintf(ret->arn, sizeof ret->arn, "%s", ret->attached ? record_text(ret->attached, "arn") :
+	snprintf(ret->arn, sizeof ret->arn, "%s", ret->attached ? attached_get_arn(ret->attached) :
 						  arn ? json_string_value(arn) : "");
 	json_decref(arn);
 	return ret->cluster || ret->attached || (options->dev_brokers && strcmp(name, DEV_CLUSTER_NAME) == 0);

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "control/broker_client.h"
 #include "control/kubernetes/kubeconfig.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "os/log_os.h"
 
 #define TIMEOUT_FACTOR 5		/* a pod may wait for a new machine, its image and its volume */
@@ -45,7 +45,7 @@ static bool is_name_free(struct launcher *l, const struct control *control, cons
 		const json_t *labels = record_get(object, "metadata.labels");
 
 		if (kube_is_terminating(object) || !manifest_labels_name_cluster(labels, name) ||
-		    cluster_find(control, "id", record_text(labels, LABEL_CLUSTER_ID)))
+		    cluster_find(control, cluster_record_get_id, record_text(labels, LABEL_CLUSTER_ID)))
 			continue;
 		snprintf(why, CONTROL_WHY_BYTES, "its data is in claim %.200s and others with the label "
 			 LABEL_CLUSTER_ID "=%.64s", claim, record_text(labels, LABEL_CLUSTER_ID));

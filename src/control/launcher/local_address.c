@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "control/listeners.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/settings.h"
 #include "os/net/net_os.h"
 
@@ -65,7 +65,7 @@ static bool is_block_taken(const struct cluster *cluster, const char *block)
 {
 	for (const struct cluster *other = cluster->control->clusters; other; other = other->next)
 		if (other != cluster &&
-		    strncmp(record_text(other->nodes->record, "address"), block, strlen(block)) == 0)
+		    strncmp(node_get_address(other->nodes), block, strlen(block)) == 0)
 			return true;
 	return false;
 }
@@ -105,7 +105,7 @@ int local_allocate_addresses(struct cluster *cluster, char *why)
 
 int local_allocate_node(struct launcher *l, struct node *node, char *why)
 {
-	const char *other = record_text(node->cluster->nodes->record, "address");
+	const char *other = node_get_address(node->cluster->nodes);
 	char pid_file[LOCAL_PATH_BYTES];
 	struct spawn process;
 

@@ -10,7 +10,7 @@
 #include "control/monitor.h"
 #include "control/operations/update.h"
 #include "control/published.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/tiered_storage.h"
 #include "os/log_os.h"
 
@@ -31,8 +31,8 @@ static void set_in_specs(struct cluster *cluster, const char *member, json_t *va
 	json_object_set(cluster_get_spec(cluster), member, value);
 	cluster_save(cluster);
 	if (update) {
-		json_object_set(record_get(update->record, "specBefore"), member, value);
-		json_object_set(record_get(update->record, "specAfter"), member, value);
+		json_object_set(operation_get_spec_before(update), member, value);
+		json_object_set(operation_get_spec_after(update), member, value);
 		operation_save(update);
 	}
 	json_decref(value);

@@ -5,12 +5,11 @@
 
 #include "control/monitor.h"
 #include "control/operations/plan.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define LASTING_MS 60000
 /* If the fault outlives the restart, the broker may get its leaderships back and have to give way once more. */
 #define RESTART_INTERVAL_MS (24 * INT64_C(3600000))
-#define RESTARTED_FIELD "cutOffRestartedMs"
 
 static int64_t wall_ms(void)
 {
@@ -25,7 +24,7 @@ bool cut_off_has_lasted(const struct node *node)
 bool cut_off_may_restart(const struct node *node)
 {
 	const struct meta *meta = monitor_metadata(node->cluster);
-	int64_t restarted_ms = record_int(node->record, RESTARTED_FIELD);
+	int64_t restarted_ms = node_get_cut_off_restarted_ms(node);
 
 	if (!meta || !cut_off_has_lasted(node) || node->volume_terminating ||
 	    (restarted_ms > 0 && llabs(wall_ms() - restarted_ms) < RESTART_INTERVAL_MS))
@@ -35,6 +34,6 @@ bool cut_off_may_restart(const struct node *node)
 
 void cut_off_note_restart(struct node *node)
 {
-	json_object_set_new(node->record, RESTARTED_FIELD, json_integer(wall_ms()));
+	node_put_cut_off_restarted_ms(node, json_integer(wall_ms()));
 	cluster_save(node->cluster);
 }

@@ -15,7 +15,7 @@
 #include "control/operations/plan.h"
 #include "control/operations/readiness.h"
 #include "control/operations/update.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "os/log_os.h"
 
 #define STABLE_MS 60000			/* a node that has served for this long starts a new count of failures */
@@ -100,7 +100,7 @@ static bool is_another_filling(const struct operation *op)
 	for (const struct operation *other = op->cluster->operations; other; other = other->next) {
 		if (other == op || !other->running || !other->node)
 			continue;
-		if (json_is_false(record_get(other->record, "storageReused")) ||
+		if (json_is_false(operation_get_storage_reused(other)) ||
 		    (other->node->stop_requested && other->node->volume_terminating && other->node->process.running))
 			return true;
 	}

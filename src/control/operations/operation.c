@@ -9,7 +9,7 @@
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/update.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/log_os.h"
 
@@ -87,13 +87,13 @@ static struct operation *insert_operation(struct cluster *cluster, const struct 
 {
 	struct operation *op = mem_alloc(sizeof *op), **link = &cluster->operations;
 
-	while (*link && record_int((*link)->record, "sequence") > record_int(record, "sequence"))
+	while (*link && operation_get_sequence(*link) > operation_record_get_sequence(record))
 		link = &(*link)->next;
 	*op = (struct operation){ .next = *link, .cluster = cluster, .type = type, .record = record,
-				  .running = strcmp(record_text(record, "status"), "IN_PROGRESS") == 0 };
+				  .running = strcmp(operation_record_get_status(record), "IN_PROGRESS") == 0 };
 	*link = op;
 	for (struct node *node = cluster->nodes; node; node = node->next)
-		if (strcmp(node->name, record_text(record, "node")) == 0)
+		if (strcmp(node->name, operation_record_get_node(record)) == 0)
 			op->node = node;
 	return op;
 }
@@ -101,7 +101,7 @@ static struct operation *insert_operation(struct cluster *cluster, const struct 
 int operation_load(struct cluster *cluster, json_t *record)
 {
 	for (size_t i = 0; i < sizeof types / sizeof types[0]; i++)
-		if (strcmp(types[i]->name, record_text(record, "type")) == 0) {
+		if (strcmp(types[i]->name, operation_record_get_type(record)) == 0) {
 			insert_operation(cluster, types[i], record)->is_resumed = true;
 			return OK;
 		}
@@ -111,7 +111,7 @@ int operation_load(struct cluster *cluster, json_t *record)
 struct operation *operation_begin(struct cluster *cluster, const struct operation_type *type, struct node *node)
 {
 	struct control *control = cluster->control;
-	json_int_t sequence = cluster->operations ? record_int(cluster->operations->record, "sequence") + 1 : 1;
+	json_int_t sequence = cluster->operations ? operation_get_sequence(cluster->operations) + 1 : 1;
 	json_t *steps = json_array();
 	char id[RECORD_UUID_BYTES];
 
@@ -139,14 +139,14 @@ static json_t *find_current_step(const struct operation *op)
 	json_t *steps = operation_get_steps(op);
 
 	for (size_t i = 0; i < json_array_size(steps); i++)
-		if (strcmp(record_text(json_array_get(steps, i), "status"), "COMPLETED") != 0)
+		if (strcmp(step_get_status(json_array_get(steps, i)), "COMPLETED") != 0)
 			return json_array_get(steps, i);
 	return NULL;
 }
 
 static void set_status(struct operation *op, json_t *record, const char *status, const char *time_member)
 {
-	json_object_set_new(record, "status", json_string(status));
+	operation_record_put_status(record, json_string(status));
 	json_object_set_new(record, time_member, record_now());
 	operation_save(op);
 }
@@ -177,13 +177,13 @@ static enum step_result run_step(struct operation *op, json_t *record)
 {
 	const struct step *step = op->type->steps;
 
-	while (step->name && strcmp(step->name, record_text(record, "name")) != 0)
+	while (step->name && strcmp(step->name, step_get_name(record)) != 0)
 		step++;
 	if (!step->name)
-		return step_fail(op, "UNKNOWN_STEP", "this release has no step %s", record_text(record, "name"));
+		return step_fail(op, "UNKNOWN_STEP", "this release has no step %s", step_get_name(record));
 	if (op->step_started_ms == 0)
 		step_restart_clock(op);
-	if (!record_get(record, "startTime"))
+	if (!step_get_start_time(record))
 		set_status(op, record, "IN_PROGRESS", "startTime");
 	enum step_result result = op->type->prepare ? op->type->prepare(op) : STEP_DONE;
 	uint32_t timeout_s = step->timeout_s;
@@ -195,7 +195,7 @@ static enum step_result run_step(struct operation *op, json_t *record)
 	op->is_held_up = result == STEP_WAIT && report_obstacle(op);
 	if (result == STEP_WAIT && control_now_ms() - op->progress_ms > timeout_s * UINT64_C(1000))
 		return step_fail(op, "TIMEOUT", "%s made no progress for %u s: %s", step->name, timeout_s,
-				 record_text(record, "detail"));
+				 step_get_detail(record));
 	return result;
 }
 
@@ -208,8 +208,8 @@ static void leave_step(struct operation *op)
 
 static void begin_rollback(struct operation *op)
 {
-	json_object_set(op->record, "rollback", operation_json_error_message(op));
-	json_object_set(op->record, "rollbackCode", operation_json_error_code(op));
+	operation_put_rollback(op, json_incref(operation_json_error_message(op)));
+	operation_put_rollback_code(op, json_incref(operation_json_error_code(op)));
 	operation_put_rollback_is_new(op, json_true());
 	operation_drop_error(op);
 	operation_save(op);
@@ -278,7 +278,7 @@ bool operation_is_rolling_back(const struct operation *op)
 
 bool operation_is_at_step(const struct operation *op, const char *name)
 {
-	return strcmp(record_text(find_current_step(op), "name"), name) == 0;
+	return strcmp(step_get_name(find_current_step(op)), name) == 0;
 }
 
 void operation_own_node(struct operation *op, struct node *node)
@@ -300,13 +300,13 @@ void operation_return_to_step(struct operation *op, const char *name)
 	for (size_t i = 0; i < json_array_size(steps); i++) {
 		json_t *step = json_array_get(steps, i);
 
-		reached |= strcmp(record_text(step, "name"), name) == 0;
+		reached |= strcmp(step_get_name(step), name) == 0;
 		if (!reached)
 			continue;
-		json_object_set_new(step, "status", json_string("PENDING"));
-		json_object_del(step, "startTime");
-		json_object_del(step, "endTime");
-		json_object_del(step, "detail");
+		step_put_status(step, json_string("PENDING"));
+		step_drop_start_time(step);
+		step_drop_end_time(step);
+		step_drop_detail(step);
 	}
 	op->step_started_ms = 0;
 	operation_release_state(op);
@@ -347,7 +347,7 @@ void step_set_detail(struct operation *op, const char *format, ...)
 	va_start(args, format);
 	vsnprintf(text, sizeof text, format, args);
 	va_end(args);
-	json_object_set_new(find_current_step(op), "detail", record_string(text));
+	step_put_detail(find_current_step(op), record_string(text));
 }
 
 enum step_result step_fail(struct operation *op, const char *code, const char *format, ...)

@@ -39,8 +39,6 @@ struct operation {
 	uint64_t revision;		/* of the store, which must be durable before the current step is called */
 };
 
-#define RECORD_TYPE_operation struct operation
-#define RECORD_OF_operation(x) ((x)->record)
 #include "proto/control/operation.def"
 
 #define STEP_TIMEOUT_S 600		/* of most steps */

@@ -16,7 +16,7 @@
 #include "control/operations/status.h"
 #include "control/operations/update.h"
 #include "control/replicators/driver.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 
 #define BUSY_INTERVAL_US 20000		/* between passes while an operation runs */
@@ -115,7 +115,8 @@ int reconciler_start(struct control *control)
 	json_object_foreach(store_records(control->store, STORE_CLUSTERS), id, record)
 		cluster_load(control, record);
 	json_object_foreach(store_records(control->store, STORE_OPERATIONS), id, record) {
-		struct cluster *cluster = cluster_find(control, "id", record_text(record, "clusterId"));
+		struct cluster *cluster = cluster_find(control, cluster_record_get_id,
+						       operation_record_get_cluster_id(record));
 
 		if (cluster && operation_load(cluster, record) != OK)
 			return E_VERSION;

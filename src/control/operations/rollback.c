@@ -8,7 +8,7 @@
 
 #include "control/configuration_layer.h"
 #include "control/operations/update.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define CRASHES_MAX 3			/* of one node with the new settings, in healing's hands */
 
@@ -60,7 +60,7 @@ static void switch_spec(struct operation *op)
 		node_mark_stale(node, true);
 		forget_failures(node);
 	}
-	json_object_set(op->cluster->record, "spec", operation_get_spec_after(op));
+	cluster_put_spec(op->cluster, json_incref(operation_get_spec_after(op)));
 	cluster_save(op->cluster);
 	operation_put_stale_before(op, stale_before);
 	operation_drop_spec_after(op);
@@ -88,7 +88,7 @@ static void revert_spec(struct operation *op)
 		if (stale)
 			json_array_append_new(restarts, json_string(node->name));
 	}
-	json_object_set(op->cluster->record, "spec", operation_get_spec_before(op));
+	cluster_put_spec(op->cluster, json_incref(operation_get_spec_before(op)));
 	cluster_save(op->cluster);
 	if (operation_is_at_step(op, "APPLY_SETTINGS"))
 		configuration_layer_request_write(op->cluster);

@@ -11,7 +11,7 @@
 #include "control/operations/broker_steps.h"
 #include "control/operations/plan.h"
 #include "control/operations/update.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "wire/kafka_api.h"
 
 #define START_TIMEOUT_S 120
@@ -94,8 +94,8 @@ static void end_scaling(struct operation *op, bool succeeded)
 {
 	for (struct node *node = op->cluster->nodes; node; node = node->next)
 		node_mark_transient(node, false);
-	json_object_set_new(cluster_get_spec(op->cluster), "numberOfBrokerNodes",
-			    json_integer(cluster_count_brokers(op->cluster)));
+	spec_put_number_of_broker_nodes(cluster_get_spec(op->cluster),
+					json_integer(cluster_count_brokers(op->cluster)));
 	cluster_save(op->cluster);
 	update_end(op, succeeded);
 }

@@ -8,7 +8,7 @@
 #include "control/replicators/replicator.h"
 #include "control/replicators/request.h"
 #include "control/replicators/source.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/crypto/hash_os.h"
 #include "wire/kafka_error.h"
@@ -70,7 +70,7 @@ static bool end_call(struct replicator_driver *d, int err, int16_t code)
 static void note_applied_source(struct replicator_driver *d)
 {
 	d->source_error[0] = 0;
-	json_object_set_new(d->record, "appliedSource", json_string(d->sent_source));
+	replicator_put_applied_source(d->record, json_string(d->sent_source));
 	replicator_save(d->control, d->record);
 }
 
@@ -103,12 +103,12 @@ static void on_altered(void *ctx, int err, const void *response)
 		return;
 	struct outcome outcome = make_outcome(r->error_code, r->error_message);
 
-	json_object_del(d->record, "refusedUpdate");
+	replicator_drop_refused_update(d->record);
 	if (outcome.code != KAFKA_NONE) {
-		json_object_set(d->record, "replication", record_get(d->record, "replicationBefore"));
-		json_object_set_new(d->record, "refusedUpdate", record_string(outcome.message));
+		replicator_put_replication(d->record, json_incref(replicator_get_replication_before(d->record)));
+		replicator_put_refused_update(d->record, record_string(outcome.message));
 	}
-	json_object_del(d->record, "replicationBefore");
+	replicator_drop_replication_before(d->record);
 	set_state(d, "RUNNING", outcome.code == KAFKA_NONE ? NULL : "UPDATE_REFUSED", outcome.message);
 }
 
@@ -152,18 +152,19 @@ static void report_health(struct replicator_driver *d, const struct describe_mir
 		set_state(d, "RUNNING", "SOURCE_FAILING", make_outcome(0, mirror->last_error).message);
 	} else if (mirror->failed_partitions > 0 || mirror->conflicts_n > 0) {
 		snprintf(message, sizeof message, "%d partitions have failed, and %d topics cannot be copied. "
-			 "\"moldau mirror describe %s\" has the reasons.", mirror->failed_partitions,
-			 mirror->conflicts_n, record_text(d->record, "mirror"));
+						  "\"moldau mirror describe %s\" has the reasons.",
+			 mirror->failed_partitions,
+			 mirror->conflicts_n, replicator_get_mirror(d->record));
 		set_state(d, "RUNNING", "INCOMPLETE", message);
 	} else {
-		set_state(d, "RUNNING", record_get(d->record, "refusedUpdate") ? "UPDATE_REFUSED" : NULL,
-			  record_text(d->record, "refusedUpdate"));
+		set_state(d, "RUNNING", replicator_json_refused_update(d->record) ? "UPDATE_REFUSED" : NULL,
+			  replicator_get_refused_update(d->record));
 	}
 }
 
 static void forget_replicator(struct replicator_driver *d)
 {
-	store_delete(d->control->store, STORE_REPLICATORS, record_text(d->record, "id"));
+	store_delete(d->control->store, STORE_REPLICATORS, replicator_get_id(d->record));
 }
 
 static void on_described(void *ctx, int err, const void *response)
@@ -202,7 +203,7 @@ static void send_request(struct replicator_driver *d, const struct node *broker,
 static json_t *build_source(struct replicator_driver *d)
 {
 	json_t *properties = replicator_build_properties(d->control, replicator_get_cluster(d->record, "source"),
-							 record_text(d->record, "id"), d->source_error);
+							 replicator_get_id(d->record), d->source_error);
 	size_t len = json_dumpb(properties, NULL, 0, JSON_SORT_KEYS);
 	char *text = mem_alloc(len + 1);
 	uint8_t hash[HASH_BYTES_MAX];
@@ -236,7 +237,7 @@ static bool refresh_source(struct replicator_driver *d, const struct node *broke
 	if (control_now_ms() < d->source_due_ms)
 		return false;
 	json_t *source = build_source(d);
-	bool has_changed = source && strcmp(d->sent_source, record_text(d->record, "appliedSource")) != 0;
+	bool has_changed = source && strcmp(d->sent_source, replicator_get_applied_source(d->record)) != 0;
 
 	if (has_changed)
 		send_request(d, broker, KAFKA_ALTER_MIRROR, replicator_build_alter_source(d->record, source, arena),
@@ -249,7 +250,7 @@ static bool refresh_source(struct replicator_driver *d, const struct node *broke
 
 static void send_next(struct replicator_driver *d, const struct node *broker)
 {
-	struct str name = str_of(record_text(d->record, "mirror"));
+	struct str name = str_of(replicator_get_mirror(d->record));
 	struct arena arena;
 
 	arena_init(&arena, 16U << 10, 16U << 20);
@@ -287,7 +288,7 @@ static void advance(struct replicator_driver *d)
 	d->client = NULL;
 	d->is_waiting = false;
 	if (!replicator_is_in_state(d->record, d->state)) {
-		snprintf(d->state, sizeof d->state, "%s", record_text(d->record, "state"));
+		snprintf(d->state, sizeof d->state, "%s", replicator_get_state(d->record));
 		d->revision = store_revision(d->control->store);
 		d->due_ms = 0;
 	}
@@ -321,7 +322,7 @@ void replicators_update(struct control *control)
 	json_object_foreach(records, id, record)
 		add_driver(control, record);
 	for (struct replicator_driver **link = &control->replicator_drivers, *d; (d = *link);) {
-		if (json_object_get(records, record_text(d->record, "id"))) {
+		if (json_object_get(records, replicator_get_id(d->record))) {
 			advance(d);
 			link = &d->next;
 			continue;

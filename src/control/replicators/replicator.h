@@ -17,8 +17,8 @@
 
 #include "control/cluster.h"
 
-/* The record with this value for the string member `key`, or NULL. */
-json_t *replicator_find(const struct control *control, const char *key, const char *value);
+/* The record with this value for that member, or NULL. */
+json_t *replicator_find(const struct control *control, record_key_fn *get_key, const char *value);
 void replicator_save(struct control *control, json_t *replicator);
 bool replicator_is_in_state(const json_t *replicator, const char *state);
 /* Whether it will never copy again. Its key for a managed source is revoked then. */

@@ -7,28 +7,26 @@
 #include "base/assert.h"
 #include "base/strings.h"
 #include "control/replicators/replicator.h"
-#include "control/store/record.h"
-
-#define TOPICS "replication.topicReplication."
-#define GROUPS "replication.consumerGroupReplication."
+#include "control/store/records.h"
 
 /* Both requests have these members. */
-#define SET_SELECTION(request, replicator, arena) do { \
-	(request)->include_topics = list_patterns(replicator, TOPICS "topicsToReplicate", \
-						  &(request)->include_topics_n, arena); \
-	(request)->exclude_topics = list_patterns(replicator, TOPICS "topicsToExclude", \
-						  &(request)->exclude_topics_n, arena); \
-	exclude_returning_topics(replicator, (request)->exclude_topics, &(request)->exclude_topics_n, arena); \
-	(request)->include_groups = list_patterns(replicator, GROUPS "consumerGroupsToReplicate", \
-						  &(request)->include_groups_n, arena); \
-	(request)->exclude_groups = list_patterns(replicator, GROUPS "consumerGroupsToExclude", \
-						  &(request)->exclude_groups_n, arena); \
-	(request)->detect_topics = is_on(replicator, TOPICS "detectAndCopyNewTopics"); \
-	(request)->copy_settings = is_on(replicator, TOPICS "copyTopicConfigurations"); \
-	(request)->copy_acls = is_on(replicator, TOPICS "copyAccessControlListsForTopics"); \
-	(request)->detect_groups = is_on(replicator, GROUPS "detectAndCopyNewConsumerGroups"); \
-	(request)->copy_offsets = is_on(replicator, GROUPS "synchroniseConsumerGroupOffsets"); \
-} while (0)
+#define SET_SELECTION(request, replicator, arena) \
+	do { \
+		(request)->include_topics = list_patterns(replicator_get_topics_to_replicate(replicator), \
+							  &(request)->include_topics_n, arena); \
+		(request)->exclude_topics = list_patterns(replicator_get_topics_to_exclude(replicator), \
+							  &(request)->exclude_topics_n, arena); \
+		exclude_returning_topics(replicator, (request)->exclude_topics, &(request)->exclude_topics_n, arena); \
+		(request)->include_groups = list_patterns(replicator_get_groups_to_replicate(replicator), \
+							  &(request)->include_groups_n, arena); \
+		(request)->exclude_groups = list_patterns(replicator_get_groups_to_exclude(replicator), \
+							  &(request)->exclude_groups_n, arena); \
+		(request)->detect_topics = json_is_true(replicator_get_detect_topics(replicator)); \
+		(request)->copy_settings = json_is_true(replicator_get_copy_settings(replicator)); \
+		(request)->copy_acls = json_is_true(replicator_get_copy_acls(replicator)); \
+		(request)->detect_groups = json_is_true(replicator_get_detect_groups(replicator)); \
+		(request)->copy_offsets = json_is_true(replicator_get_copy_offsets(replicator)); \
+	} while (0)
 
 static void *allocate(struct arena *arena, size_t n, size_t size)
 {
@@ -38,15 +36,9 @@ static void *allocate(struct arena *arena, size_t n, size_t size)
 	return p;
 }
 
-static bool is_on(const json_t *replicator, const char *path)
-{
-	return json_is_true(record_get(replicator, path));
-}
-
 /* The list has room for one more. */
-static struct str *list_patterns(const json_t *replicator, const char *path, int32_t *ret_n, struct arena *arena)
+static struct str *list_patterns(const json_t *patterns, int32_t *ret_n, struct arena *arena)
 {
-	const json_t *patterns = record_get(replicator, path);
 	struct str *list = allocate(arena, json_array_size(patterns), sizeof *list);
 
 	*ret_n = (int32_t)json_array_size(patterns);
@@ -57,7 +49,7 @@ static struct str *list_patterns(const json_t *replicator, const char *path, int
 
 static bool keeps_names(const json_t *replicator)
 {
-	return strcmp(record_text(replicator, TOPICS "topicNameConfiguration.type"), "IDENTICAL") == 0;
+	return strcmp(replicator_get_topic_name_type(replicator), "IDENTICAL") == 0;
 }
 
 /*
@@ -66,7 +58,7 @@ static bool keeps_names(const json_t *replicator)
  */
 static void exclude_returning_topics(const json_t *replicator, struct str *list, int32_t *n, struct arena *arena)
 {
-	const char *alias = record_text(replicator_get_cluster(replicator, "target"), "kafkaClusterAlias");
+	const char *alias = replicated_cluster_get_kafka_cluster_alias(replicator_get_cluster(replicator, "target"));
 	const char *suffix = strrchr(alias, '-');
 	size_t bytes = strlen(alias) + sizeof ".*[.].*";
 	char *pattern = allocate(arena, bytes, 1);
@@ -79,7 +71,7 @@ static void exclude_returning_topics(const json_t *replicator, struct str *list,
 
 static struct str format_prefix(const json_t *replicator, struct arena *arena)
 {
-	const char *alias = record_text(replicator_get_cluster(replicator, "source"), "kafkaClusterAlias");
+	const char *alias = replicated_cluster_get_kafka_cluster_alias(replicator_get_cluster(replicator, "source"));
 	size_t bytes = strlen(alias) + sizeof ".";
 	char *prefix = allocate(arena, bytes, 1);
 
@@ -96,9 +88,9 @@ struct create_mirror_request *replicator_build_create(const json_t *replicator, 
 	json_t *value;
 
 	wire_init(&wire_create_mirror_request, request);
-	request->name = str_of(record_text(replicator, "mirror"));
+	request->name = str_of(replicator_get_mirror(replicator));
 	request->topic_prefix = format_prefix(replicator, arena);
-	request->start_at_latest = strcmp(record_text(replicator, TOPICS "startingPosition.type"), "LATEST") == 0;
+	request->start_at_latest = strcmp(replicator_get_starting_position(replicator), "LATEST") == 0;
 	SET_SELECTION(request, replicator, arena);
 	request->source = allocate(arena, json_object_size(source), sizeof *request->source);
 	json_object_foreach(source, name, value)
@@ -113,7 +105,7 @@ static struct alter_mirror_request *begin_alter(const json_t *replicator, struct
 	struct alter_mirror_request *request = allocate(arena, 1, sizeof *request);
 
 	wire_init(&wire_alter_mirror_request, request);
-	request->name = str_of(record_text(replicator, "mirror"));
+	request->name = str_of(replicator_get_mirror(replicator));
 	return request;
 }
 

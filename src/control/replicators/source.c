@@ -11,11 +11,7 @@
 #include "control/security/certificates.h"
 #include "control/security/credentials.h"
 #include "control/security/secrets.h"
-#include "control/store/record.h"
-
-#define SCRAM_SECRET "clientAuthentication.saslScram.secretArn"
-#define MTLS_SECRET "clientAuthentication.mTLS.secretArn"
-#define ROOT_CA "encryptionInTransit.rootCaCertificate"
+#include "control/store/records.h"
 
 static bool is_arn(const char *text)
 {
@@ -26,10 +22,10 @@ json_t *replicator_list_secrets(const json_t *kafka_cluster)
 {
 	json_t *arns = json_array();
 
-	json_array_append(arns, record_get(kafka_cluster, SCRAM_SECRET));
-	json_array_append(arns, record_get(kafka_cluster, MTLS_SECRET));
-	if (is_arn(record_text(kafka_cluster, ROOT_CA)))
-		json_array_append(arns, record_get(kafka_cluster, ROOT_CA));
+	json_array_append(arns, replicated_cluster_json_scram_secret_arn(kafka_cluster));
+	json_array_append(arns, replicated_cluster_json_mtls_secret_arn(kafka_cluster));
+	if (is_arn(replicated_cluster_get_root_ca_certificate(kafka_cluster)))
+		json_array_append(arns, replicated_cluster_json_root_ca_certificate(kafka_cluster));
 	return arns;
 }
 
@@ -86,8 +82,9 @@ static bool copy_from_secret(const struct control *control, const char *arn, con
 
 static bool add_credentials(const struct control *control, const json_t *kafka_cluster, json_t *properties, char *why)
 {
-	const char *scram = record_text(kafka_cluster, SCRAM_SECRET), *mtls = record_text(kafka_cluster, MTLS_SECRET);
-	const char *mechanism = record_text(kafka_cluster, "clientAuthentication.saslScram.mechanism");
+	const char *scram = replicated_cluster_get_scram_secret_arn(kafka_cluster);
+	const char *mtls = replicated_cluster_get_mtls_secret_arn(kafka_cluster);
+	const char *mechanism = replicated_cluster_get_scram_mechanism(kafka_cluster);
 
 	if (mtls[0])
 		return copy_from_secret(control, mtls, "certificate", properties, "ssl.keystore.certificate.chain",
@@ -103,11 +100,12 @@ static bool add_credentials(const struct control *control, const json_t *kafka_c
 
 static json_t *build_for_outside(const struct control *control, const json_t *kafka_cluster, char *why)
 {
-	const char *root_ca = record_text(kafka_cluster, ROOT_CA);
-	bool tls = record_get(kafka_cluster, "encryptionInTransit") || record_get(kafka_cluster, MTLS_SECRET);
-	bool sasl = record_get(kafka_cluster, SCRAM_SECRET) != NULL;
+	const char *root_ca = replicated_cluster_get_root_ca_certificate(kafka_cluster);
+	bool tls = replicated_cluster_get_encryption_in_transit(kafka_cluster) ||
+		   replicated_cluster_json_mtls_secret_arn(kafka_cluster);
+	bool sasl = replicated_cluster_json_scram_secret_arn(kafka_cluster) != NULL;
 	json_t *properties = json_pack("{s:O, s:s}", "bootstrap.servers",
-				       record_get(kafka_cluster, "apacheKafkaCluster.bootstrapBrokerString"),
+				       replicated_cluster_get_bootstrap_brokers(kafka_cluster),
 				       "security.protocol",
 				       sasl ? (tls ? "SASL_SSL" : "SASL_PLAINTEXT") : (tls ? "SSL" : "PLAINTEXT"));
 
@@ -128,7 +126,7 @@ json_t *replicator_build_properties(const struct control *control, const json_t 
 
 	if (managed)
 		return build_for_managed(managed, id, why);
-	if (record_get(kafka_cluster, "apacheKafkaCluster"))
+	if (replicated_cluster_get_apache_kafka_cluster(kafka_cluster))
 		return build_for_outside(control, kafka_cluster, why);
 	snprintf(why, CONTROL_WHY_BYTES, "The source cluster was deleted. Delete the replicator to make the topics "
 		 "writable.");
@@ -139,6 +137,6 @@ const char *replicator_expected_cluster_id(const struct control *control, const 
 {
 	const struct cluster *managed = replicator_find_managed(control, kafka_cluster);
 
-	return managed ? record_text(managed->record, "kafkaClusterId") :
-			 record_text(kafka_cluster, "apacheKafkaCluster.apacheKafkaClusterId");
+	return managed ? cluster_get_kafka_cluster_id(managed) :
+			 replicated_cluster_get_apache_cluster_id(kafka_cluster);
 }

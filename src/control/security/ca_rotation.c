@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "control/security/certificates.h"
 #include "control/launcher/launcher.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/crypto/cert_os.h"
 #include "os/log_os.h"
@@ -17,20 +17,20 @@
 
 static json_t *get_rotation(json_t *record)
 {
-	if (!record_get(record, "rotation"))
-		json_object_set_new(record, "rotation", json_object());
-	return record_get(record, "rotation");
+	if (!authority_get_rotation(record))
+		authority_put_rotation(record, json_object());
+	return authority_get_rotation(record);
 }
 
 static bool is_rotating(const json_t *record)
 {
-	return record_get(record, "rotation.next") || record_get(record, "rotation.previous");
+	return authority_get_rotation_next(record) || authority_get_rotation_previous(record);
 }
 
 static void count_generation(json_t *rotation)
 {
-	json_object_set_new(rotation, "generation", json_integer(record_int(rotation, "generation") + 1));
-	json_object_del(rotation, "settledMs");
+	rotation_put_generation(rotation, json_integer(rotation_get_generation(rotation) + 1));
+	rotation_drop_settled_ms(rotation);
 }
 
 /* member: the one that has the signing identity. */
@@ -39,9 +39,9 @@ static void activate_next(json_t *record, const char *member)
 	json_t *rotation = get_rotation(record);
 	char *previous = cert_os_extract_root(record_text(record, member));
 
-	json_object_set_new(rotation, "previous", json_string(previous));
-	json_object_set(record, member, record_get(rotation, "next"));
-	json_object_del(rotation, "next");
+	rotation_put_previous(rotation, json_string(previous));
+	json_object_set(record, member, rotation_get_next(rotation));
+	rotation_drop_next(rotation);
 	count_generation(rotation);
 	mem_free(previous);
 }
@@ -72,15 +72,15 @@ const char *ca_rotation_add(struct control *control, const char *identity)
 
 	if (is_rotating(record))
 		return "Another CA is being introduced or retired. Finish that first.";
-	json_object_set_new(get_rotation(record), "next",
-			    identity ? json_string(identity) : certificates_create_server_authority());
+	rotation_put_next(get_rotation(record),
+			  identity ? json_string(identity) : certificates_create_server_authority());
 	certificates_save_server_record(control);
 	return NULL;
 }
 
 const char *ca_rotation_activate(struct control *control)
 {
-	if (!record_get(certificates_server_record(control), "rotation.next"))
+	if (!authority_get_rotation_next(certificates_server_record(control)))
 		return "There is no next CA. Add one first.";
 	if (some_node_waits(control))
 		return "Some nodes are still getting new certificates. Try again when none waits.";
@@ -95,10 +95,10 @@ const char *ca_rotation_retire(struct control *control)
 
 	if (!is_rotating(record))
 		return "There is only one CA.";
-	if (record_get(record, "rotation.previous") && some_node_waits(control))
+	if (authority_get_rotation_previous(record) && some_node_waits(control))
 		return "Some nodes still have certificates of the previous CA. Try again when none waits.";
-	json_object_del(get_rotation(record), "next");
-	json_object_del(get_rotation(record), "previous");
+	rotation_drop_next(get_rotation(record));
+	rotation_drop_previous(get_rotation(record));
 	certificates_save_server_record(control);
 	return NULL;
 }
@@ -114,7 +114,7 @@ const char *ca_rotation_begin_for_cluster(struct cluster *cluster)
 	if (!cluster_is_in_state(cluster, "ACTIVE") || count_waiting_nodes(cluster, false) > 0)
 		return "The cluster must be active, and no node may wait for certificates.";
 	record_random_text(name, NAME_CHARS);
-	json_object_set_new(get_rotation(cluster->record), "next", certificates_create_cluster_authority(name));
+	rotation_put_next(get_rotation(cluster->record), certificates_create_cluster_authority(name));
 	count_generation(get_rotation(cluster->record));
 	cluster_save(cluster);
 	return NULL;
@@ -128,16 +128,16 @@ void ca_rotation_advance(struct cluster *cluster)
 		return;
 	int64_t now_ms = clock_os()->wall_ms(clock_os());
 
-	if (!record_get(rotation, "settledMs")) {
-		json_object_set_new(rotation, "settledMs", json_integer(
+	if (!rotation_json_settled_ms(rotation)) {
+		rotation_put_settled_ms(rotation, json_integer(
 			now_ms + (cluster->control->launcher->is_remote ? SETTLE_REMOTE_MS : SETTLE_LOCAL_MS)));
-	} else if (now_ms < record_int(rotation, "settledMs") ||
+	} else if (now_ms < rotation_get_settled_ms(rotation) ||
 		   !store_is_durable(cluster->control->store, store_revision(cluster->control->store))) {
 		return;
-	} else if (record_get(rotation, "next")) {
+	} else if (rotation_get_next(rotation)) {
 		activate_next(cluster->record, "authority");
 	} else {
-		json_object_del(rotation, "previous");
+		rotation_drop_previous(rotation);
 		count_generation(rotation);
 		log_os("control", LOG_OS_INFO, "the CA of a cluster was replaced", cluster->name,
 		       "Take a new backup: earlier ones have the previous CA.");
@@ -158,16 +158,22 @@ static json_t *describe_authority(const char *status, const char *pem)
 
 json_t *ca_rotation_describe(const struct control *control)
 {
-	static const char *const members[][2] = {
-		{ "PREVIOUS", "rotation.previous" }, { "ACTIVE", "identity" }, { "NEXT", "rotation.next" },
-	};
 	const json_t *record = certificates_server_record(control);
+	const struct {
+		const char *state;
+		const json_t *identity;
+	} members[] = {
+		{ "PREVIOUS", authority_get_rotation_previous(record) },
+		{ "ACTIVE", authority_json_identity(record) },
+		{ "NEXT", authority_get_rotation_next(record) },
+	};
 	json_t *authorities = json_array(), *clusters = json_array();
 
 	for (size_t i = 0; i < sizeof members / sizeof members[0]; i++)
-		if (record_get(record, members[i][1]))
+		if (members[i].identity)
 			json_array_append_new(authorities,
-					      describe_authority(members[i][0], record_text(record, members[i][1])));
+					      describe_authority(members[i].state,
+								 json_string_value(members[i].identity)));
 	for (const struct cluster *cluster = control->clusters; cluster; cluster = cluster->next) {
 		json_t *item = describe_authority(is_rotating(cluster->record) ? "ROTATING" : "ACTIVE",
 						  cluster_get_authority(cluster));

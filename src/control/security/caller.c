@@ -8,7 +8,7 @@
 #include "control/cluster.h"
 #include "control/replicators/replicator.h"
 #include "control/security/keys.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/security/secrets.h"
 
 #define ID_BYTES 64
@@ -94,8 +94,8 @@ static const struct policy_context *current_context(struct evaluation *e)
 
 static void add_resource_tags(const struct control *control, const char *arn, struct buf *attributes)
 {
-	const struct cluster *cluster = cluster_find(control, "arn", arn);
-	const json_t *owner = cluster ? cluster->record : replicator_find(control, "arn", arn);
+	const struct cluster *cluster = cluster_find(control, cluster_record_get_arn, arn);
+	const json_t *owner = cluster ? cluster->record : replicator_find(control, replicator_get_arn, arn);
 	const char *role = strstr(arn, ":role/");
 
 	if (strncmp(arn, "arn:aws:secretsmanager:", strlen("arn:aws:secretsmanager:")) == 0) {

@@ -9,7 +9,7 @@
 #include "control/published.h"
 #include "control/security/ca_rotation.h"
 #include "control/launcher/launcher.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/crypto/cert_os.h"
 #include "os/log_os.h"
@@ -42,7 +42,7 @@ void certificates_save_server_record(struct control *control)
 
 static const char *server_identity(const struct control *control)
 {
-	return record_text(certificates_server_record(control), "identity");
+	return authority_get_identity(certificates_server_record(control));
 }
 
 json_t *certificates_create_server_authority(void)
@@ -66,8 +66,8 @@ void certificates_ensure_server_authority(struct control *control)
 /* For mem_free(): the root of the signing identity, and that of the next or previous CA if it is another one. */
 static char *list_trusted(const json_t *record, const char *identity)
 {
-	const json_t *other = record_get(record, record_get(record, "rotation.next") ? "rotation.next" :
-											"rotation.previous");
+	const json_t *next = authority_get_rotation_next(record);
+	const json_t *other = next ? next : authority_get_rotation_previous(record);
 	char *own = cert_os_extract_root(identity);
 	char *second = other ? cert_os_extract_root(json_string_value(other)) : NULL;
 
@@ -109,7 +109,6 @@ char *certificates_issue(const struct node *node, enum node_certificate which)
 {
 	const struct control *control = node->cluster->control;
 	const char *authority = cluster_get_authority(node->cluster);
-	static const char *const outer_hosts[] = { "publicHost", "privateHost" };
 	const char *hosts[4] = { node_get_address(node) };
 	struct cert_wish wish = { .name = node->name, .unit = node->kind == NODE_QUORUM ? UNIT_QUORUM : UNIT_SYSTEM,
 				  .hosts = hosts, .nhosts = 1 };
@@ -117,9 +116,10 @@ char *certificates_issue(const struct node *node, enum node_certificate which)
 	if (which == CERTIFICATE_SERVER) {
 		authority = server_identity(control);
 		wish.unit = node->cluster->name;
-		for (size_t i = 0; i < sizeof outer_hosts / sizeof outer_hosts[0]; i++)
-			if (record_get(node->record, outer_hosts[i]))
-				hosts[wish.nhosts++] = record_text(node->record, outer_hosts[i]);
+		if (node_json_public_host(node))
+			hosts[wish.nhosts++] = node_get_public_host(node);
+		if (node_json_private_host(node))
+			hosts[wish.nhosts++] = node_get_private_host(node);
 		if (published_host(node))
 			hosts[wish.nhosts++] = published_host(node);
 	}
@@ -173,7 +173,7 @@ bool certificates_is_renewal_due(const struct control *control, int64_t renewal_
 
 int64_t certificates_generation(const struct cluster *cluster)
 {
-	return record_int(certificates_server_record(cluster->control), "rotation.generation") +
+	return authority_get_rotation_generation(certificates_server_record(cluster->control)) +
 	       cluster_get_rotation_generation(cluster);
 }
 
@@ -217,5 +217,5 @@ json_t *certificates_find_client_authority(const struct control *control, const 
 	const char *slash = strrchr(arn, '/');
 	json_t *record = slash ? json_object_get(store_records(control->store, STORE_AUTHORITIES), slash + 1) : NULL;
 
-	return record && strcmp(record_text(record, "arn"), arn) == 0 ? record : NULL;
+	return record && strcmp(authority_get_arn(record), arn) == 0 ? record : NULL;
 }

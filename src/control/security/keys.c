@@ -6,7 +6,7 @@
 
 #include "auth/iam/role_session.h"
 #include "control/security/credentials.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "os/disk/fs_os.h"
 
 #define KEY_PREFIX "MLDA"
@@ -22,7 +22,7 @@ static const char *find_root(const struct state_store *store)
 	json_t *key;
 
 	json_object_foreach(store_records(store, STORE_KEYS), id, key)
-		if (json_is_true(record_get(key, "root")))
+		if (json_is_true(key_get_root(key)))
 			return id;
 	return NULL;
 }
@@ -69,9 +69,9 @@ const char *keys_ensure_root(struct control *control, const struct chosen_key *c
 		return root ? root : add_key(store, STORE_KEYS, json_pack("{s:b}", "root", 1));
 	const json_t *same_id = keys_find_record(control, chosen->id);
 
-	if (same_id && !json_is_true(record_get(same_id, "root")))
+	if (same_id && !json_is_true(key_get_root(same_id)))
 		return NULL;
-	if (same_id && strcmp(record_text(same_id, "secret"), chosen->secret) == 0)
+	if (same_id && strcmp(key_get_secret(same_id), chosen->secret) == 0)
 		return chosen->id;
 	if (root)
 		keys_revoke(control, root);
@@ -109,7 +109,7 @@ const char *keys_find_role(const struct control *control, const char *name)
 	json_t *role;
 
 	json_object_foreach(store_records(control->store, STORE_ROLES), id, role)
-		if (strcmp(record_text(role, "name"), name) == 0)
+		if (strcmp(key_get_name(role), name) == 0)
 			return id;
 	return NULL;
 }
@@ -134,14 +134,14 @@ void keys_revoke(struct control *control, const char *id)
 static const json_t *find_valid_key(const struct state_store *store, const char *id)
 {
 	const json_t *key = json_object_get(store_records(store, STORE_KEYS), id);
-	int64_t expires_ms = record_int(key, "expiresMs");
+	int64_t expires_ms = key_get_expires_ms(key);
 
 	return expires_ms == 0 || clock_os()->wall_ms(clock_os()) < expires_ms ? key : NULL;
 }
 
 const char *keys_find_secret(const struct state_store *store, const char *id)
 {
-	return json_string_value(json_object_get(find_valid_key(store, id), "secret"));
+	return json_string_value(key_json_secret(find_valid_key(store, id)));
 }
 
 struct bytes keys_get_policy(const struct control *control, const char *id)
@@ -149,7 +149,7 @@ struct bytes keys_get_policy(const struct control *control, const char *id)
 	const json_t *key = keys_find_record(control, id);
 
 	if (key && !json_object_get(control->compiled_policies, id)) {
-		const char *text = json_is_true(record_get(key, "root")) ? ROOT_POLICY : record_text(key, "policy");
+		const char *text = json_is_true(key_get_root(key)) ? ROOT_POLICY : key_get_policy(key);
 		char why[CONTROL_WHY_BYTES];
 		struct buf compiled;
 
@@ -168,7 +168,7 @@ struct bytes keys_get_policy(const struct control *control, const char *id)
 
 json_t *keys_format_principal(const struct control *control, const char *id)
 {
-	const char *name = record_text(keys_find_record(control, id), "name");
+	const char *name = key_get_name(keys_find_record(control, id));
 
 	return json_sprintf("arn:aws:iam::%s:%s%s", control->account_id,
 			    keys_is_role(control, id) ? "role/" : name[0] ? "user/" : "root", name);
@@ -190,7 +190,7 @@ void keys_add_attributes(const struct control *control, const char *id, const ch
 {
 	const json_t *key = keys_find_record(control, id);
 	json_t *principal = keys_format_principal(control, id);
-	const char *name = record_text(key, "name");
+	const char *name = key_get_name(key);
 	bool is_role = keys_is_role(control, id);
 
 	policy_add_attribute(attributes, "aws:", "PrincipalArn", str_of(json_string_value(principal)));
@@ -202,7 +202,7 @@ void keys_add_attributes(const struct control *control, const char *id, const ch
 		policy_add_attribute(attributes, "aws:", "userid", str_of(id));
 	if (!is_role && name[0])
 		policy_add_attribute(attributes, "aws:", "username", str_of(name));
-	keys_add_tags(attributes, "aws:PrincipalTag/", record_get(key, "tags"));
+	keys_add_tags(attributes, "aws:PrincipalTag/", key_get_tags(key));
 	json_decref(principal);
 }
 

@@ -4,14 +4,14 @@
 #include <string.h>
 
 #include "control/security/secrets.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define VERSIONS_MAX 100		/* as in AWS */
 #define HISTORY_BYTES_MAX (32u << 10)
 
 static bool has_id(const json_t *version, const char *id)
 {
-	return record_get(version, "versionId") && strcmp(record_text(version, "versionId"), id) == 0;
+	return secret_json_version_id(version) && strcmp(secret_get_version_id(version), id) == 0;
 }
 
 /* The size of the array if there is none. */
@@ -41,7 +41,8 @@ const char *secret_find_label(json_t *secret, const char *label)
 
 int64_t secret_version_created_ms(const json_t *version)
 {
-	return record_int(version, record_get(version, "versionCreatedMs") ? "versionCreatedMs" : "changedMs");
+	return secret_json_version_created_ms(version) ? secret_get_version_created_ms(version) :
+							 secret_get_changed_ms(version);
 }
 
 json_t *secret_list_versions(json_t *secret)
@@ -111,7 +112,7 @@ static void make_current(json_t *secret, const char *id)
 
 	json_object_update(secret, json_array_get(others, index));
 	json_array_remove(others, index);
-	store_label(secret, SECRET_PREVIOUS, record_text(previous, "versionId"));
+	store_label(secret, SECRET_PREVIOUS, secret_get_version_id(previous));
 	insert_other_version(secret, previous);
 }
 
@@ -139,7 +140,7 @@ void secret_prune_versions(json_t *secret)
 
 	for (size_t i = 0; i < json_array_size(others) && (json_array_size(others) >= VERSIONS_MAX ||
 			   json_dumpb(others, NULL, 0, JSON_COMPACT) > HISTORY_BYTES_MAX);) {
-		json_t *labels = secret_list_labels(secret, record_text(json_array_get(others, i), "versionId"));
+		json_t *labels = secret_list_labels(secret, secret_get_version_id(json_array_get(others, i)));
 
 		if (labels)
 			i++;

@@ -8,7 +8,7 @@
 #include "base/strings.h"
 #include "control/region.h"
 #include "control/security/credentials.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/crypto/crypto_os.h"
 
@@ -235,16 +235,16 @@ static void add_user_node(const struct cluster *cluster, const json_t *secret, j
 	const json_t *id = json_object_get(cluster_get_scram_associations(cluster),
 					   secret_get_arn(secret));
 	const json_t *record = secret_get_user(secret);
-	struct auth_user user = { .name = str_of(record_text(record, "name")) };
+	struct auth_user user = { .name = str_of(secret_user_get_name(record)) };
 	struct scram_credential *credential = &user.credentials[SCRAM_SHA_512 - 1];
 	uint8_t salt[SALT_BYTES] = { 0 };
 	char path[AUTH_PATH_MAX];
 	struct buf value;
 
 	*credential = (struct scram_credential){ .iterations = SCRAM_ITERATIONS_MIN, .salt = { salt, SALT_BYTES } };
-	decode_hex(record_text(record, "salt"), salt, SALT_BYTES);
-	decode_hex(record_text(record, "storedKey"), credential->stored_key, DIGEST_BYTES_MAX);
-	decode_hex(record_text(record, "serverKey"), credential->server_key, DIGEST_BYTES_MAX);
+	decode_hex(secret_user_get_salt(record), salt, SALT_BYTES);
+	decode_hex(secret_user_get_stored_key(record), credential->stored_key, DIGEST_BYTES_MAX);
+	decode_hex(secret_user_get_server_key(record), credential->server_key, DIGEST_BYTES_MAX);
 	buf_init(&value, USER_VALUE_MAX);
 	auth_encode_user(crypto_os(), &user, &value, path);
 	json_object_set_new(nodes, path, json_pack(

@@ -15,7 +15,7 @@
 
 #include "base/str.h"
 #include "control/cluster.h"
-#include "control/store/accessors.h"
+#include "control/store/records.h"
 
 #define SECRETS_USER_FORM "{\"username\": \"NAME\", \"password\": \"PASSWORD\"}"
 #define SECRETS_FIRST_ASSOCIATION "/0"	/* of a secret that was associated before associations had ids */
@@ -48,9 +48,5 @@ json_t *secrets_find_by_user(const struct cluster *cluster, const char *user_nam
 json_t *secrets_encode_users(const struct cluster *cluster);
 /* Whether this value of a node under /users has the salt of a secret. */
 bool secrets_own_user(struct bytes value);
-
-#define RECORD_TYPE_secret json_t
-#define RECORD_OF_secret(x) (x)
-#include "proto/control/secret.def"
 
 #endif

@@ -9,7 +9,7 @@
 #include "auth/date.h"
 #include "auth/iam/iam.h"
 #include "control/security/keys.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "os/crypto/crypto_os.h"
 
 #define DEFAULT_REGION "us-east-1"	/* of clients that were given none */
@@ -107,14 +107,18 @@ static void add_signer(struct encoder *e, const char *id, const json_t *record)
 	keys_add_attributes(control, id, control->separates_regions ? region : control->region, &attributes);
 	policy_add_attribute(&attributes, "aws:", "SecureTransport", STR("true"));
 	struct access_key key = {
-		.id = str_of(id), .secret = str_of(record_text(record, "secret")), .session_token = STR_NULL,
-		.principal = str_of(json_string_value(principal)), .expires_ms = record_int(record, "expiresMs"),
-		.policy = keys_get_policy(control, id), .attributes = bytes_of_buf(&attributes),
+		.id = str_of(id),
+		.secret = str_of(key_get_secret(record)),
+		.session_token = STR_NULL,
+		.principal = str_of(json_string_value(principal)),
+		.expires_ms = key_get_expires_ms(record),
+		.policy = keys_get_policy(control, id),
+		.attributes = bytes_of_buf(&attributes),
 		.is_role = keys_is_role(control, id),
 	};
 
 	if (may_connect(e, &key, now_ms)) {
-		key.signing = derive_keys(record_text(record, "secret"), now_ms / 1000 / DATE_DAY_S - 1, DAYS,
+		key.signing = derive_keys(key_get_secret(record), now_ms / 1000 / DATE_DAY_S - 1, DAYS,
 					  key.is_role ? STR(ROLE_KEY_REGION) : str_of_bytes(bytes_of_buf(&e->regions)),
 					  &keys);
 		auth_encode_signer(crypto_os(), &key, &e->value, path);

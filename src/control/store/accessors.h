@@ -1,8 +1,10 @@
 /*
  * accessors.h - turns the rows of proto/control/OWNER.def into functions, so that a misspelt member does not compile.
  *
- *   RECORD_MEMBER(owner, name, "key", KIND)      a member of the record
- *   RECORD_NESTED(owner, name, "a.b.c", KIND)    one inside a member; it can only be read
+ *   JSON_MEMBER(owner, name, "key", KIND)        a member of a record; x is the record
+ *   JSON_NESTED(owner, name, "a.b.c", KIND)      one inside a member; it can only be read
+ *   RECORD_MEMBER, RECORD_NESTED                 the same, where x is the `struct OWNER` that holds the record;
+ *                                                OWNER_record_get_NAME() and so on take the bare record
  *   RECORD_FLAG(node, name, "key")               a member of a node's record that is true or absent
  *
  *   OWNER_get_NAME(x)          by KIND: TEXT is "" and INT is 0 if there is none; JSON is the value or NULL
@@ -10,8 +12,6 @@
  *   OWNER_put_NAME(x, value)   takes over the value; the caller saves the record
  *   OWNER_drop_NAME(x)         returns -1 if there was none; the caller saves the record
  *   node_get_NAME(node), node_mark_NAME(node, bool)   for a flag; the second saves the cluster if that is a change
- *
- * The header of an owner defines RECORD_TYPE_owner and RECORD_OF_owner(x), and then includes its rows.
  */
 #ifndef CONTROL_STORE_ACCESSORS_H
 #define CONTROL_STORE_ACCESSORS_H
@@ -26,39 +26,53 @@
 #define RECORD_READ_JSON record_get
 
 /* clang-format off */
-#define RECORD_NESTED(owner, name, path, kind) \
-	static inline RECORD_RESULT_##kind owner##_get_##name(const RECORD_TYPE_##owner *x) \
+#define RECORD_READERS(owner, type, record, name, path, kind) \
+	static inline RECORD_RESULT_##kind owner##_get_##name(const type *x) \
 	{ \
-		return RECORD_READ_##kind(RECORD_OF_##owner(x), path); \
+		return RECORD_READ_##kind(record, path); \
 	} \
-	static inline json_t *owner##_json_##name(const RECORD_TYPE_##owner *x) \
+	static inline json_t *owner##_json_##name(const type *x) \
 	{ \
-		return record_get(RECORD_OF_##owner(x), path); \
+		return record_get(record, path); \
 	}
+
+#define RECORD_WRITERS(owner, type, record, name, key) \
+	static inline int owner##_put_##name(type *x, json_t *value) \
+	{ \
+		return json_object_set_new(record, key, value); \
+	} \
+	static inline int owner##_drop_##name(type *x) \
+	{ \
+		return json_object_del(record, key); \
+	}
+
+#define JSON_NESTED(owner, name, path, kind) RECORD_READERS(owner, json_t, x, name, path, kind)
+
+#define JSON_MEMBER(owner, name, key, kind) \
+	JSON_NESTED(owner, name, key, kind) \
+	RECORD_WRITERS(owner, json_t, x, name, key)
+
+#define RECORD_NESTED(owner, name, path, kind) \
+	JSON_NESTED(owner##_record, name, path, kind) \
+	RECORD_READERS(owner, struct owner, x->record, name, path, kind)
 
 #define RECORD_MEMBER(owner, name, key, kind) \
-	RECORD_NESTED(owner, name, key, kind) \
-	static inline int owner##_put_##name(RECORD_TYPE_##owner *x, json_t *value) \
-	{ \
-		return json_object_set_new(RECORD_OF_##owner(x), key, value); \
-	} \
-	static inline int owner##_drop_##name(RECORD_TYPE_##owner *x) \
-	{ \
-		return json_object_del(RECORD_OF_##owner(x), key); \
-	}
+	JSON_MEMBER(owner##_record, name, key, kind) \
+	RECORD_READERS(owner, struct owner, x->record, name, key, kind) \
+	RECORD_WRITERS(owner, struct owner, x->record, name, key)
 
 #define RECORD_FLAG(owner, name, key) \
-	static inline bool owner##_get_##name(const RECORD_TYPE_##owner *x) \
+	static inline bool owner##_get_##name(const struct owner *x) \
 	{ \
 		return owner##_has_flag(x, key); \
 	} \
-	static inline void owner##_mark_##name(RECORD_TYPE_##owner *x, bool value) \
+	static inline void owner##_mark_##name(struct owner *x, bool value) \
 	{ \
 		owner##_set_flag(x, key, value); \
 	} \
-	static inline int owner##_drop_##name(RECORD_TYPE_##owner *x) \
+	static inline int owner##_drop_##name(struct owner *x) \
 	{ \
-		return json_object_del(RECORD_OF_##owner(x), key); \
+		return json_object_del(x->record, key); \
 	}
 /* clang-format on */
 

@@ -10,8 +10,9 @@
 #include "base/mem.h"
 #include "base/strings.h"
 #include "control/control.h"
+#include "control/operations/operation.h"
 #include "control/store/election.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/disk/fs_os.h"
 #include "os/crypto/hash_os.h"
@@ -114,12 +115,12 @@ static void report(const char *verb, const json_t *backup)
 /* A restore would resume such a change, on a cluster that may have changed in other ways since. */
 static bool is_change_in_progress(const char *path, const json_t *record)
 {
-	const char *type = record_text(record, "type");
+	const char *type = operation_record_get_type(record);
 	bool is_whole = strcmp(type, "CREATE") == 0 || strcmp(type, "DELETE") == 0;
 
 	return find_table(path) == STORE_OPERATIONS &&
-	       (record_get(record, "specBefore") ||
-		(is_whole && strcmp(record_text(record, "status"), "IN_PROGRESS") == 0));
+	       (operation_record_get_spec_before(record) ||
+		(is_whole && strcmp(operation_record_get_status(record), "IN_PROGRESS") == 0));
 }
 
 static bool collect_records(json_t *nodes, json_t *records, char *why)
@@ -137,7 +138,7 @@ static bool collect_records(json_t *nodes, json_t *records, char *why)
 		}
 		if (is_change_in_progress(path, json_object_get(records, path))) {
 			snprintf(why, CONTROL_WHY_BYTES, "a cluster is being changed; try again after its %.100s",
-				 record_text(json_object_get(records, path), "type"));
+				 operation_record_get_type(json_object_get(records, path)));
 			return false;
 		}
 	}
@@ -217,8 +218,8 @@ static json_t *load_backup(const char *path, char *why)
 /* The first access key and the installation's CA, which a daemon makes when it finds none. */
 static bool is_made_at_start(const char *path, const json_t *record)
 {
-	return json_is_true(record_get(record, "root")) ||
-	       (find_table(path) == STORE_AUTHORITIES && record_get(record, "identity"));
+	return json_is_true(key_get_root(record)) ||
+	       (find_table(path) == STORE_AUTHORITIES && authority_json_identity(record));
 }
 
 /* It may have what an interrupted restore of the same backup has left. */

@@ -12,6 +12,8 @@
 json_t *record_get(const json_t *object, const char *path);
 /* A string member, or "" if there is none. */
 const char *record_text(const json_t *object, const char *path);
+/* An accessor of a string member, by which a record is looked up. */
+typedef const char *record_key_fn(const json_t *record);
 /* An integer member, or 0 if there is none. */
 int64_t record_int(const json_t *object, const char *path);
 

@@ -9,7 +9,7 @@
 #include "control/catalog.h"
 #include "control/listeners.h"
 #include "control/security/secrets.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/tiered_storage.h"
 #include "os/log_os.h"
 
@@ -82,8 +82,8 @@ static bool has_too_many_brokers(const json_t *spec)
 
 static bool has_unencrypted_sasl(const json_t *spec)
 {
-	return !listeners_encrypt_replication(spec) && (is_on(spec, "clientAuthentication.sasl.scram.enabled") ||
-							is_on(spec, "clientAuthentication.sasl.iam.enabled"));
+	return !listeners_encrypt_replication(spec) && (json_is_true(spec_get_scram_enabled(spec)) ||
+							json_is_true(spec_get_iam_enabled(spec)));
 }
 
 static bool has_invalid_express(const json_t *spec)
@@ -104,11 +104,11 @@ static bool has_invalid_tiering(const json_t *spec)
 static bool has_invalid_throughput(const json_t *spec)
 {
 	int cpus = catalog_instance_cpus(spec_get_instance_type(spec));
-	const json_t *rate = record_get(spec, VOLUME "provisionedThroughput.volumeThroughput");
+	const json_t *rate = spec_get_volume_throughput(spec);
 
 	return is_on(spec, VOLUME "provisionedThroughput.enabled") &&
 	       (cpus < catalog_instance_cpus(has_type(spec, "kafka.m7g.") ? "kafka.m7g.2xlarge" : "kafka.m5.4xlarge") ||
-		record_int(spec, VOLUME "volumeSize") < THROUGHPUT_VOLUME_GIB_MIN ||
+		spec_get_volume_size(spec) < THROUGHPUT_VOLUME_GIB_MIN ||
 		(rate && json_integer_value(rate) < THROUGHPUT_MIB_S_MIN));
 }
 
@@ -181,13 +181,13 @@ bool strict_lists_upgrade(const struct control *control, const char *from, const
 bool strict_check_update(struct call *call, const json_t *spec)
 {
 	const json_t *before = cluster_get_spec(call->cluster);
-	const char *from = record_text(before, "kafkaVersion"), *to = spec_get_kafka_version(spec);
+	const char *from = spec_get_kafka_version(before), *to = spec_get_kafka_version(spec);
 	const char *problem = strcmp(from, to) != 0 ? find_upgrade_problem(from, to) : NULL;
 
 	if (!problem && is_kraft(from) != is_kraft(to) && count_subnets(spec) != 3)
 		problem = "The change to KRaft needs three subnets.";
 	return (!problem || strict_tolerate(call, "targetKafkaVersion", problem)) &&
-	       (record_int(spec, VOLUME "volumeSize") >= record_int(before, VOLUME "volumeSize") ||
+	       (spec_get_volume_size(spec) >= spec_get_volume_size(before) ||
 		strict_tolerate(call, "volumeSizeGB", "A volume cannot shrink.")) &&
 	       check_rules(call, before, spec);
 }

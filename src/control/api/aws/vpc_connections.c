@@ -7,7 +7,7 @@
 
 #include "control/api/aws/strict.h"
 #include "control/api/routes.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "os/log_os.h"
 
 #define CONNECTIONS_BYTES_MAX (64u << 10)	/* of a cluster, with their tags */
@@ -66,8 +66,7 @@ static json_t *resolve_connection(struct call *call, const char *arn, struct clu
 static bool check_authentication(struct call *call, const struct cluster *cluster)
 {
 	const char *kind = record_text(call->input, "authentication");
-	const json_t *logins = record_get(
-		cluster->record, "spec.brokerNodeGroupInfo.connectivityInfo.vpcConnectivity.clientAuthentication");
+	const json_t *logins = cluster_get_vpc_client_authentication(cluster);
 	const char *path = strcmp(kind, "TLS") == 0 ? "tls.enabled" :
 			   strcmp(kind, "SASL_IAM") == 0 ? "sasl.iam.enabled" : "sasl.scram.enabled";
 
@@ -82,8 +81,8 @@ static json_t *add_connection(const struct call *call, struct cluster *cluster)
 	char id[RECORD_UUID_BYTES];
 
 	record_uuid(id);
-	json_object_set(connection, "subnets", record_get(connection, "clientSubnets"));
-	json_object_del(connection, "clientSubnets");
+	vpc_connection_put_subnets(connection, json_incref(vpc_connection_get_client_subnets(connection)));
+	vpc_connection_drop_client_subnets(connection);
 	json_object_update_missing_new(connection, json_pack(
 		"{s:o, s:s, s:o, s:{}}", "vpcConnectionArn",
 		json_sprintf("arn:aws:kafka:%s:%s:vpc-connection/%s/%s/%s-1", call_region(call), control->account_id,
@@ -91,7 +90,7 @@ static json_t *add_connection(const struct call *call, struct cluster *cluster)
 		"state", "AVAILABLE", "creationTime", record_now(), "tags"));
 	if (!get_connections(cluster))
 		cluster_put_vpc_connections(cluster, json_object());
-	json_object_set_new(get_connections(cluster), record_text(connection, "vpcConnectionArn"), connection);
+	json_object_set_new(get_connections(cluster), vpc_connection_get_vpc_connection_arn(connection), connection);
 	cluster_save(cluster);
 	return connection;
 }
@@ -111,7 +110,7 @@ static json_t *select_members(const json_t *connection, const char *const *names
 void handle_create_vpc_connection(struct call *call)
 {
 	const char *target = record_text(call->input, "targetClusterArn");
-	struct cluster *cluster = cluster_find(call->control, "arn", target);
+	struct cluster *cluster = cluster_find(call->control, cluster_record_get_arn, target);
 
 	if (!check_stored(call) || !call_authorize(call, "kafka:CreateVpcConnection", target))
 		return;
@@ -126,7 +125,7 @@ void handle_create_vpc_connection(struct call *call)
 	log_os("control", LOG_OS_WARN, "a VPC connection is stored, and has no effect", cluster->name, NULL);
 	call_respond(call, select_members(connection,
 					  (const char *const[]){ COMMON, "vpcId", "securityGroups", "tags", NULL }));
-	json_object_set(call->output, "clientSubnets", record_get(connection, "subnets"));
+	json_object_set(call->output, "clientSubnets", vpc_connection_get_subnets(connection));
 }
 
 void handle_describe_vpc_connection(struct call *call)
@@ -188,7 +187,7 @@ void handle_reject_vpc_connection(struct call *call)
 		call_fail(call, API_BAD_REQUEST, "vpcConnectionArn", "The cluster has no such VPC connection.");
 		return;
 	}
-	json_object_set_new(connection, "state", json_string("REJECTED"));
+	vpc_connection_put_state(connection, json_string("REJECTED"));
 	cluster_save(call->cluster);
 	call_respond(call, json_object());
 }

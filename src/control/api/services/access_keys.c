@@ -5,7 +5,7 @@
 #include "control/api/credential_routes.h"
 #include "control/feature_level.h"
 #include "control/security/keys.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define KEYS_MAX 500			/* with the largest policies, they still fit one batch of a quorum */
 #define LIFETIME_S_MAX (INT64_C(3650) * 86400)
@@ -23,13 +23,13 @@ const struct shape put_policy_shape[] = { { "policy", SHAPE_TEXT, .required = tr
 static json_t *render_key(const struct control *control, const char *id)
 {
 	const json_t *key = json_object_get(store_records(control->store, STORE_KEYS), id);
-	int64_t expires_ms = record_int(key, "expiresMs");
+	int64_t expires_ms = key_get_expires_ms(key);
 
 	return json_pack("{s:s, s:o, s:O, s:o*, s:s, s:O*, s:O*}", "accessKeyId", id,
-			 "arn", keys_format_principal(control, id), "creationTime", record_get(key, "creationTime"),
+			 "arn", keys_format_principal(control, id), "creationTime", key_get_creation_time(key),
 			 "expirationTime", expires_ms ? record_time(expires_ms) : NULL,
 			 "status", keys_find_secret(control->store, id) ? "ACTIVE" : "EXPIRED",
-			 "policy", record_get(key, "policy"), "tags", record_get(key, "tags"));
+			 "policy", key_json_policy(key), "tags", key_get_tags(key));
 }
 
 bool access_keys_check_name(struct call *call, const char *name)
@@ -111,10 +111,10 @@ void handle_put_key_policy(struct call *call)
 {
 	json_t *key = resolve_key(call);
 
-	if (key && record_get(key, "root")) {
+	if (key && key_get_root(key)) {
 		call_fail(call, API_BAD_REQUEST, "accessKeyId", "The root key has no policy. Create another key.");
 	} else if (key && check_key_policy(call, record_text(call->input, "policy"))) {
-		json_object_set(key, "policy", record_get(call->input, "policy"));
+		key_put_policy(key, json_incref(record_get(call->input, "policy")));
 		keys_save(call->control, call->resource);
 		call_respond(call, render_key(call->control, call->resource));
 	}

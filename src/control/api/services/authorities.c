@@ -6,7 +6,7 @@
 #include "control/api/credential_routes.h"
 #include "control/security/ca_rotation.h"
 #include "control/security/certificates.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/crypto/cert_os.h"
 #include "os/crypto/crypto_os.h"
@@ -25,8 +25,8 @@ const struct shape add_authority_shape[] = { { "identity", SHAPE_TEXT, .max = ID
 
 static json_t *render_authority(const json_t *record)
 {
-	return json_pack("{s:O, s:O, s:O}", "arn", record_get(record, "arn"), "creationTime",
-			 record_get(record, "creationTime"), "certificate", record_get(record, "certificate"));
+	return json_pack("{s:O, s:O, s:O}", "arn", authority_json_arn(record), "creationTime",
+			 authority_get_creation_time(record), "certificate", authority_json_certificate(record));
 }
 
 /* The ARN follows from the certificate, so importing it again changes nothing. */
@@ -52,7 +52,7 @@ static void import_certificate(struct call *call, const char *pem)
 		store_put(control->store, STORE_AUTHORITIES, id, record);
 		json_decref(record);
 	}
-	call_note_resource(call, record_text(json_object_get(records, id), "arn"));
+	call_note_resource(call, authority_get_arn(json_object_get(records, id)));
 	call_respond(call, render_authority(json_object_get(records, id)));
 }
 
@@ -80,7 +80,7 @@ void handle_list_authorities(struct call *call)
 	const char *id;
 
 	json_object_foreach(store_records(call->control->store, STORE_AUTHORITIES), id, record)
-		if (record_get(record, "arn"))
+		if (authority_json_arn(record))
 			json_object_set_new(items, id, render_authority(record));
 	call_respond_with_page(call, "certificateAuthorities", items);
 }

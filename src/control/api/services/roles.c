@@ -8,7 +8,7 @@
 #include "auth/sasl/jwt.h"
 #include "control/api/credential_routes.h"
 #include "control/security/keys.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define ROLES_MAX 200			/* with the largest policies, they and the keys fit one batch of a quorum */
 #define SESSION_S_DEFAULT 3600
@@ -71,7 +71,7 @@ void handle_list_roles(struct call *call)
 	const char *id;
 
 	json_object_foreach(store_records(call->control->store, STORE_ROLES), id, role)
-		json_object_set_new(items, record_text(role, "name"), render_role(call->control, id));
+		json_object_set_new(items, key_get_name(role), render_role(call->control, id));
 	call_respond_with_page(call, "roles", items);
 }
 
@@ -124,7 +124,7 @@ static json_t *find_provider(const struct control *control, const char *url, cha
 	json_t *provider;
 
 	json_object_foreach(store_records(control->store, STORE_PROVIDERS), id, provider) {
-		if (strcmp(record_text(provider, "url"), url) != 0 || strlen(id) != PROVIDER_ID_CHARS)
+		if (strcmp(provider_get_url(provider), url) != 0 || strlen(id) != PROVIDER_ID_CHARS)
 			continue;
 		memcpy(ret_id, id, PROVIDER_ID_CHARS + 1);
 		return provider;
@@ -135,9 +135,9 @@ static json_t *find_provider(const struct control *control, const char *url, cha
 
 static json_t *render_provider(const json_t *provider)
 {
-	return json_pack("{s:O, s:O, s:O, s:O}", "arn", record_get(provider, "arn"), "url", record_get(provider, "url"),
-			 "audiences", record_get(provider, "audiences"),
-			 "creationTime", record_get(provider, "creationTime"));
+	return json_pack("{s:O, s:O, s:O, s:O}", "arn", provider_json_arn(provider), "url", provider_json_url(provider),
+			 "audiences", provider_get_audiences(provider),
+			 "creationTime", provider_get_creation_time(provider));
 }
 
 /* Replaces a provider with the same URL, which is how its keys are rotated. */

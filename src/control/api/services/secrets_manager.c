@@ -11,7 +11,7 @@
 #include "base/strings.h"
 #include "control/api/credential_routes.h"
 #include "control/api/permissions.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/security/secret_versions.h"
 #include "control/security/secrets.h"
 #include "control/store/store.h"
@@ -175,8 +175,8 @@ static json_t *render_labels(json_t *secret)
 	size_t i;
 
 	json_array_foreach(versions, i, version)
-		json_object_set_new(by_id, record_text(version, "versionId"),
-				    secret_list_labels(secret, record_text(version, "versionId")));
+		json_object_set_new(by_id, secret_get_version_id(version),
+				    secret_list_labels(secret, secret_get_version_id(version)));
 	json_decref(versions);
 	return by_id;
 }
@@ -200,9 +200,10 @@ static void describe_secret(struct call *call, json_t *secret)
 static int compare_by_age(const void *a, const void *b)
 {
 	const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
-	int64_t difference = record_int(x, "createdMs") - record_int(y, "createdMs");
+	int64_t difference = secret_get_created_ms(x) - secret_get_created_ms(y);
 
-	return difference > 0 ? 1 : difference < 0 ? -1 : strcmp(record_text(x, "name"), record_text(y, "name"));
+	return difference > 0 ? 1 : difference < 0 ? -1 :
+						     strcmp(secret_get_name(x), secret_get_name(y));
 }
 
 /* A token is the creation time and the name of the last secret, so paging is stable while the list changes. */
@@ -242,8 +243,8 @@ static void list_secrets(struct call *call, json_t *unused)
 
 static json_t *render_version(const json_t *secret, const json_t *version)
 {
-	return json_pack("{s:O, s:o*, s:o}", "VersionId", record_get(version, "versionId"),
-			 "VersionStages", secret_list_labels(secret, record_text(version, "versionId")),
+	return json_pack("{s:O, s:o*, s:o}", "VersionId", secret_json_version_id(version),
+			 "VersionStages", secret_list_labels(secret, secret_get_version_id(version)),
 			 "CreatedDate", render_date(secret_version_created_ms(version)));
 }
 
@@ -260,7 +261,7 @@ static void get_value(struct call *call, json_t *secret)
 		return;
 	}
 	respond_with_secret(call, secret, render_version(secret, version));
-	json_object_set(call->output, "SecretString", record_get(version, "value"));
+	json_object_set(call->output, "SecretString", secret_json_value(version));
 }
 
 /* A token is the id of the first version of the next page. */
@@ -274,13 +275,13 @@ static void list_versions(struct call *call, json_t *secret)
 		const json_t *version = json_array_get(versions, i);
 		json_t *item = render_version(secret, version);
 
-		if (json_equal(first, record_get(version, "versionId")))
+		if (json_equal(first, secret_json_version_id(version)))
 			first = NULL;
 		bool is_listed = !first && (record_get(item, "VersionStages") ||
 					    json_is_true(record_get(call->input, "IncludeDeprecated")));
 
 		if (is_listed && json_array_size(page) == limit)
-			token = record_get(version, "versionId");
+			token = secret_json_version_id(version);
 		else if (is_listed)
 			json_array_append(page, item);
 		json_decref(item);
@@ -358,7 +359,7 @@ static void change_tags(struct call *call, json_t *secret)
 		call_fail(call, API_INVALID_PARAMETER, NULL, "A secret may have %d tags.", SHAPE_TAGS_MAX);
 	} else if (record_get(call->input, "TagKeys") ||
 		   check_details_size(call, tags, secret_get_resource_policy(secret))) {
-		json_object_set(secret, "tags", tags);
+		secret_put_tags(secret, json_incref(tags));
 		secrets_save(call->control, secret);
 		call_respond(call, json_object());
 	}
@@ -375,7 +376,7 @@ static bool check_new_user(struct call *call, const json_t *secret, const json_t
 			return call_fail(call, API_INVALID_PARAMETER, NULL,
 					 "The cluster %s uses this secret, so its value must be " SECRETS_USER_FORM ".",
 					 cluster->name);
-		const json_t *owner = secrets_find_by_user(cluster, record_text(user, "name"));
+		const json_t *owner = secrets_find_by_user(cluster, secret_user_get_name(user));
 
 		if (owner && owner != secret)
 			return call_fail(call, API_INVALID_PARAMETER, NULL,
@@ -387,16 +388,16 @@ static bool check_new_user(struct call *call, const json_t *secret, const json_t
 /* Gives `changed` the user of its current value, unless a cluster could not have that one. */
 static bool change_user(struct call *call, const json_t *secret, json_t *changed)
 {
-	json_t *user = secrets_derive_user(record_text(changed, "value"));
+	json_t *user = secrets_derive_user(secret_get_value(changed));
 
 	if (!check_new_user(call, secret, user)) {
 		json_decref(user);
 		return false;
 	}
-	if (secret_get_user(secret) && !json_equal(secret_json_user_name(secret), record_get(user, "name")))
-		json_object_set_new(changed, "userChanges", json_integer(secret_get_user_changes(secret) + 1));
-	json_object_del(changed, "user");
-	json_object_set_new(changed, "user", user);
+	if (secret_get_user(secret) && !json_equal(secret_json_user_name(secret), secret_user_json_name(user)))
+		secret_put_user_changes(changed, json_integer(secret_get_user_changes(secret) + 1));
+	secret_drop_user(changed);
+	secret_put_user(changed, user);
 	return true;
 }
 
@@ -407,12 +408,12 @@ static bool commit_versions(struct call *call, json_t *secret, json_t *changed)
 		     call_fail(call, API_LIMIT_EXCEEDED, NULL, "A secret may have %d staging labels.",
 			       SECRET_LABELS_MAX);
 
-	if (valid && !json_equal(secret_json_version_id(secret), record_get(changed, "versionId")))
+	if (valid && !json_equal(secret_json_version_id(secret), secret_json_version_id(changed)))
 		valid = change_user(call, secret, changed);
 	if (valid) {
 		secret_prune_versions(changed);
-		json_object_set_new(changed, "versionCreatedMs", json_integer(secret_version_created_ms(changed)));
-		json_object_set_new(changed, "changedMs", json_integer(wall_ms()));
+		secret_put_version_created_ms(changed, json_integer(secret_version_created_ms(changed)));
+		secret_put_changed_ms(changed, json_integer(wall_ms()));
 		json_object_clear(secret);
 		json_object_update(secret, changed);
 		secrets_save(call->control, secret);
@@ -427,7 +428,7 @@ static bool add_version(struct call *call, json_t *secret, const char *id)
 	const json_t *existing = secret_find_version(secret, id), *labels = record_get(call->input, "VersionStages");
 
 	if (existing)
-		return json_equal(record_get(existing, "value"), record_get(call->input, "SecretString")) ||
+		return json_equal(secret_json_value(existing), record_get(call->input, "SecretString")) ||
 		       call_fail(call, API_SECRET_EXISTS, NULL,
 				 "The version %s exists with another value. Use a new ClientRequestToken.", id);
 	json_t *changed = json_deep_copy(secret);

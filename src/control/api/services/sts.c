@@ -12,7 +12,7 @@
 #include "base/strings.h"
 #include "control/api/credential_routes.h"
 #include "control/security/keys.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/security/signers.h"
 #include "os/crypto/crypto_os.h"
 
@@ -118,7 +118,7 @@ static const char *find_role(const struct call *call)
 /* 0 after failing the call. */
 static int64_t choose_duration_s(struct call *call, const json_t *role)
 {
-	int64_t max = record_int(role, "maxSessionSeconds"), duration;
+	int64_t max = key_get_max_session_seconds(role), duration;
 
 	if (call->caller.session && max > SESSION_S_DEFAULT)
 		max = SESSION_S_DEFAULT;
@@ -143,8 +143,8 @@ static json_t *make_credentials(const struct control *control, const json_t *rol
 	session.key_id = str_of(key_id);
 	role_session_encode(&session, &claims);
 	session.claims = bytes_of_buf(&claims);
-	role_session_derive_secret(crypto_os(), str_of(record_text(role, "secret")), session.claims, secret);
-	signers_encode_token(control, record_text(role, "secret"), &session, secret, &token);
+	role_session_derive_secret(crypto_os(), str_of(key_get_secret(role)), session.claims, secret);
+	signers_encode_token(control, key_get_secret(role), &session, secret, &token);
 	json_t *credentials = json_pack("{s:s, s:s, s:s%, s:o}", "AccessKeyId", key_id, "SecretAccessKey", secret,
 					"SessionToken", (const char *)token.p, token.len,
 					"Expiration", record_time(session.expires_ms));
@@ -161,7 +161,7 @@ static void issue_session(struct call *call, const char *role_id)
 	int64_t now_s = clock_os()->wall_ms(clock_os()) / 1000, duration_s = choose_duration_s(call, role);
 	json_t *user_id = json_sprintf("%s:%s", role_id, name), *issued = json_sprintf("%lld", (long long)now_s);
 	json_t *arn = json_sprintf("arn:aws:sts::%s:assumed-role/%s/%s", call->control->account_id,
-				   record_text(role, "name"), name);
+				   key_get_name(role), name);
 	struct buf attributes, policy;
 	char why[CONTROL_WHY_BYTES];
 
@@ -199,15 +199,15 @@ static void issue_session(struct call *call, const char *role_id)
 static const char *verify_with_provider(const json_t *provider, struct str token, struct buf *subject,
 					struct buf *attributes)
 {
-	const char *url = record_text(provider, "url"), *issuer = url + strlen("https://"), *why = jwt_unknown_key;
-	struct jwks *keys = jwks_parse(str_of(record_text(provider, "keySet")));
+	const char *url = provider_get_url(provider), *issuer = url + strlen("https://"), *why = jwt_unknown_key;
+	struct jwks *keys = jwks_parse(str_of(provider_get_key_set(provider)));
 	struct buf claimed;
 	int64_t expires_ms;
 	json_t *audience;
 	size_t i;
 
 	buf_init(&claimed, AUTH_NAME_MAX);
-	json_array_foreach(keys ? record_get(provider, "audiences") : NULL, i, audience) {
+	json_array_foreach(keys ? provider_get_audiences(provider) : NULL, i, audience) {
 		const struct jwt_rules rules = { str_of(url), str_of(json_string_value(audience)), "sub",
 						 TOKEN_CLOCK_SKEW_S };
 		const char *verdict = jwt_validate(crypto_os(), keys, &rules, token, clock_os()->wall_ms(clock_os()),
@@ -240,7 +240,7 @@ static json_t *verify_web_identity(struct call *call, struct buf *attributes)
 			why = verdict;
 		if (verdict)
 			continue;
-		principal = json_sprintf("Federated:%s", record_text(provider, "arn"));
+		principal = json_sprintf("Federated:%s", provider_get_arn(provider));
 		json_object_set_new(call->input, "subject", json_stringn((const char *)subject.p, subject.len));
 		call->caller.web_identity = record_text(call->input, "subject");
 		break;
@@ -254,7 +254,7 @@ static json_t *verify_web_identity(struct call *call, struct buf *attributes)
 static void assume_role(struct call *call, bool by_web_identity)
 {
 	const char *role_id = find_role(call);
-	const char *trust = role_id ? record_text(keys_find_record(call->control, role_id), "trustPolicy") : "";
+	const char *trust = role_id ? key_get_trust_policy(keys_find_record(call->control, role_id)) : "";
 	struct buf attributes;
 
 	call_note_resource(call, record_text(call->input, "RoleArn"));
