@@ -9,7 +9,6 @@
 #include "client/quorum.h"
 #include "control/configuration.h"
 #include "control/monitor.h"
-#include "control/operations/operation.h"
 #include "control/store/records.h"
 #include "control/store/store.h"
 

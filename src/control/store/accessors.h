@@ -3,8 +3,7 @@
  *
  *   JSON_MEMBER(owner, name, "key", KIND)        a member of a record; x is the record
  *   JSON_NESTED(owner, name, "a.b.c", KIND)      one inside a member; it can only be read
- *   RECORD_MEMBER, RECORD_NESTED                 the same, where x is the `struct OWNER` that holds the record;
- *                                                OWNER_record_get_NAME() and so on take the bare record
+ *   RECORD_MEMBER, RECORD_NESTED                 the same, where x is the `struct OWNER` that holds the record
  *   RECORD_FLAG(node, name, "key")               a member of a node's record that is true or absent
  *
  *   OWNER_get_NAME(x)          by KIND: TEXT is "" and INT is 0 if there is none; JSON is the value or NULL
@@ -53,11 +52,9 @@
 	RECORD_WRITERS(owner, json_t, x, name, key)
 
 #define RECORD_NESTED(owner, name, path, kind) \
-	JSON_NESTED(owner##_record, name, path, kind) \
 	RECORD_READERS(owner, struct owner, x->record, name, path, kind)
 
 #define RECORD_MEMBER(owner, name, key, kind) \
-	JSON_MEMBER(owner##_record, name, key, kind) \
 	RECORD_READERS(owner, struct owner, x->record, name, key, kind) \
 	RECORD_WRITERS(owner, struct owner, x->record, name, key)
 

@@ -10,7 +10,6 @@
 #include "base/mem.h"
 #include "base/strings.h"
 #include "control/control.h"
-#include "control/operations/operation.h"
 #include "control/store/election.h"
 #include "control/store/records.h"
 #include "control/store/store.h"

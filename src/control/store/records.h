@@ -1,4 +1,4 @@
-/* records.h - the accessors of the records that have no structure of their own (accessors.h). */
+/* records.h - the accessors that take a bare record (accessors.h). */
 #ifndef CONTROL_STORE_RECORDS_H
 #define CONTROL_STORE_RECORDS_H
 
@@ -13,5 +13,22 @@
 #include "proto/control/response.def"
 #include "proto/control/secret.def"
 #include "proto/control/spec.def"
+
+/* OWNER_record_get_NAME() and so on, for code that has such a record without its `struct OWNER`. */
+#pragma push_macro("RECORD_MEMBER")
+#pragma push_macro("RECORD_NESTED")
+#pragma push_macro("RECORD_FLAG")
+#undef RECORD_MEMBER
+#undef RECORD_NESTED
+#undef RECORD_FLAG
+#define RECORD_MEMBER(owner, name, key, kind) JSON_MEMBER(owner##_record, name, key, kind)
+#define RECORD_NESTED(owner, name, path, kind) JSON_NESTED(owner##_record, name, path, kind)
+#define RECORD_FLAG(owner, name, key)
+#include "proto/control/cluster.def"
+#include "proto/control/node.def"
+#include "proto/control/operation.def"
+#pragma pop_macro("RECORD_MEMBER")
+#pragma pop_macro("RECORD_NESTED")
+#pragma pop_macro("RECORD_FLAG")
 
 #endif

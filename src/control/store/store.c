@@ -16,7 +16,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "client/quorum.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/store/store_reader.h"
 #include "os/log_os.h"
 
@@ -212,7 +212,7 @@ bool store_needs_reserve(const struct state_store *s)
 	json_t *cluster;
 
 	json_object_foreach(s->records[STORE_CLUSTERS], id, cluster)
-		if (strcmp(record_text(cluster, "state"), "DELETING") == 0)
+		if (strcmp(cluster_record_get_state(cluster), "DELETING") == 0)
 			return true;
 	return false;
 }
