@@ -21,6 +21,8 @@ public class TransactionLoad {
             producer.beginTransaction();
             for (int k = 0; k < 2; k++)
                 producer.send(new ProducerRecord<>(topic, (i + k) % partitions, null, new byte[100]));
+            // The client's sender can miss records that are sent while it is descheduled, and commit before them.
+            producer.flush();
             producer.commitTransaction();
             committed.incrementAndGet();
             longestNanos.accumulateAndGet(System.nanoTime() - began, Math::max);
