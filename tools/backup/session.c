@@ -1,6 +1,8 @@
 /* session.c - see session.h. */
 #include "session.h"
 
+#include <unistd.h>
+
 #include "os/clock_os.h"
 #include "os/crypto/crypto_os.h"
 #include "os/store/store_pool_os.h"
@@ -9,6 +11,7 @@
 #include "tools/tier/store_options.h"
 
 #define IDS_MAX 20
+#define PIPED_PROGRESS_MS 10000
 
 static void wait_for_store(void *ctx, int ms)
 {
@@ -38,9 +41,18 @@ static int call_cluster(void *ctx, const char *group, int16_t key, int16_t versi
 	return kc_route(k, &route, KC_RETRY, key, version, request, response, &code);
 }
 
+/* A line is never repeated. In a log or a pipe, one that differs only in its numbers comes less often. */
 static void show_progress(void *ctx, const char *line)
 {
-	(void)ctx;
+	struct backup_session *session = ctx;
+	size_t words = strcspn(line, "0123456789");
+	bool is_same_step = strncmp(line, session->progress, words) == 0;
+
+	if (strcmp(line, session->progress) == 0 ||
+	    (is_same_step && !isatty(STDERR_FILENO) && now_ms(ctx) < session->progress_ms + PIPED_PROGRESS_MS))
+		return;
+	snprintf(session->progress, sizeof session->progress, "%s", line);
+	session->progress_ms = now_ms(ctx);
 	printable_line(stderr, "%s", line);
 }
 

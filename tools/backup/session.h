@@ -14,6 +14,8 @@ struct backup_session {
 	struct kc *cluster;		/* NULL: the command needs none */
 	const char *key;		/* backup.secrets.key, or NULL */
 	json_t *faults;
+	char progress[400];		/* the last line that was shown, at progress_ms */
+	int64_t progress_ms;
 };
 
 /* CLI_OK, or the exit code after a message. */
@@ -28,5 +30,8 @@ json_t *backup_id_json(const struct uuid *id);
 /* Such as "90 s" or "3 days"; the result is in `room`. */
 const char *backup_duration(int64_t ms, char room[32]);
 int64_t backup_wall_ms(void);
+
+/* metadata.c. Returns the exit status. */
+int backup_metadata(const struct cli *c);
 
 #endif
