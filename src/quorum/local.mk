@@ -8,7 +8,8 @@ ZK_SOURCES = %D%/zookeeper/zk.h %D%/zookeeper/zk_int.h %D%/zookeeper/zk_conn.c %
 	%D%/zookeeper/zk_word.c %D%/zookeeper/zk_mntr.c %D%/zookeeper/zk_reap.c %D%/zookeeper/zk_reconfig.c \
 	%D%/zookeeper/zk_admin.c %D%/zookeeper/zk_conf.c %D%/zookeeper/zk_conf.h
 SERVE_SOURCES = %D%/native/feed.c %D%/native/feed.h %D%/native/serve.c %D%/native/serve.h %D%/native/serve_in.h \
-	%D%/native/serve_admin.c %D%/native/serve_feed.c %D%/native/serve_reads.c %D%/native/serve_send.c
+	%D%/native/serve_admin.c %D%/native/serve_feed.c %D%/native/serve_reads.c %D%/native/serve_send.c \
+	%D%/native/serve_copy.c
 noinst_LIBRARIES += src/quorum/libquorum.a
 src_quorum_libquorum_a_SOURCES = $(NODE_SOURCES) $(ZK_SOURCES) $(SERVE_SOURCES) %D%/zookeeper/zk_import.c \
 	%D%/zookeeper/zk_import.h
@@ -22,5 +23,6 @@ QUORUM_LIBS = src/quorum/libquorum.a src/raft/libraft.a src/coord/libcoord.a $(C
 
 sbin_PROGRAMS += moldau-quorum
 moldau_quorum_SOURCES = %D%/main.c %D%/main_zk.c %D%/main_zk.h %D%/main_tls.c %D%/main_tls.h %D%/main_import.c \
-	%D%/main_import.h %D%/main_metrics.c %D%/main_metrics.h %D%/main_alone.c %D%/main_alone.h
+	%D%/main_import.h %D%/main_metrics.c %D%/main_metrics.h %D%/main_alone.c %D%/main_alone.h \
+	%D%/main_restore.c %D%/main_restore.h
 moldau_quorum_LDADD = $(QUORUM_LIBS) src/wire/libcodec.a $(OS_LIBS) src/ipc/libipc.a $(BASE_LIBS) $(CODEC_LIBS)

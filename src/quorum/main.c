@@ -31,6 +31,7 @@
 #include "quorum/controller/service.h"
 #include "quorum/main_alone.h"
 #include "quorum/main_import.h"
+#include "quorum/main_restore.h"
 #include "quorum/main_metrics.h"
 #include "quorum/main_tls.h"
 #include "quorum/main_zk.h"
@@ -49,7 +50,7 @@ static struct {
 	char data_dir[400], listen[256], metrics[256], cluster_id[24], node_id[16], snapshot_bytes[24];
 	char pid_file[256], log_output[256], import[400], import_logs[400];
 	char peer_listen[256], peer_address[256], voters[2048], join[2048], observer[8], beat_ms[16], elect_ms[16];
-	char force[8];
+	char force[8], restore[400];
 } arg_set = { .node_id = "0", .snapshot_bytes = "67108864", .observer = "false", .beat_ms = "50", .elect_ms = "300",
 	      .force = "false" };
 
@@ -101,6 +102,8 @@ static const struct option_row {
 	  sizeof arg_set.import_logs },
 	{ "force-new-quorum", "true: the other members are lost for good; make this node the only one, then exit",
 	  arg_set.force, sizeof arg_set.force },
+	{ "restore", "FILE of moldau backup metadata: fill an empty data-dir from it, then exit", arg_set.restore,
+	  sizeof arg_set.restore },
 	{ "snapshot-log-bytes", "a snapshot is written after so much log (67108864)", arg_set.snapshot_bytes,
 	  sizeof arg_set.snapshot_bytes },
 };
@@ -232,8 +235,8 @@ static bool load_file(const char *path, char *why)
 		for (end = eq; end > p && isspace((unsigned char)end[-1]);)
 			end--;
 		ok = set(p, (size_t)(end - p), value, inner);
-		if (ok && strcasecmp(arg_set.force, "false") != 0) {	/* each start would do it, on each node */
-			snprintf(inner, WHY, "force-new-quorum is done once: give it on the command line");
+		if (ok && (strcasecmp(arg_set.force, "false") != 0 || arg_set.restore[0])) {	/* each start would */
+			snprintf(inner, WHY, "%.*s is done once: give it on the command line", (int)(end - p), p);
 			ok = false;
 		}
 		if (!ok)
@@ -409,14 +412,6 @@ static bool imports(void)
 	return arg_set.import[0] && strcmp(arg_set.import, "none") != 0;
 }
 
-/* Beside ZooKeeper's own files, never among them: on the disk of its log, unless ours is in its dataDir already. */
-static void choose_folder(const struct zk_conf *z)
-{
-	snprintf(arg_set.data_dir, sizeof arg_set.data_dir, "%.380s/moldau", z->data_dir);
-	if (z->data_log_dir[0] && access(arg_set.data_dir, F_OK) != 0 && errno == ENOENT)
-		snprintf(arg_set.data_dir, sizeof arg_set.data_dir, "%.380s/moldau", z->data_log_dir);
-}
-
 static bool check(struct settings *s, char *why)
 {
 	struct zk_conf *z = zk_main_conf(arg_zk);
@@ -436,7 +431,7 @@ static bool check(struct settings *s, char *why)
 	if (peer_port > 0 && !arg_set.peer_listen[0])
 		snprintf(arg_set.peer_listen, sizeof arg_set.peer_listen, ":%u", peer_port);
 	if (arg_set.data_dir[0] == 0 && z->data_dir[0] != 0)
-		choose_folder(z);
+		zk_main_choose_directory(z, arg_set.data_dir, sizeof arg_set.data_dir);
 	if (arg_set.data_dir[0] == 0)
 		snprintf(why, WHY, "data-dir is not set: the folder of log and snapshots");
 	else if (stat(arg_set.data_dir, &st) == 0 && !S_ISDIR(st.st_mode))
@@ -459,8 +454,8 @@ static bool check(struct settings *s, char *why)
 		snprintf(why, WHY, "observer wants true or false, not \"%s\"", arg_set.observer);
 	else if (!s->force && strcasecmp(arg_set.force, "false") != 0)
 		snprintf(why, WHY, "force-new-quorum wants true or false, not \"%s\"", arg_set.force);
-	else if (s->force && imports())
-		snprintf(why, WHY, "force-new-quorum and import-zookeeper: one of the two");
+	else if (s->force + imports() + (arg_set.restore[0] != 0) > 1)
+		snprintf(why, WHY, "force-new-quorum, import-zookeeper and restore exclude each other");
 	else if (!number(arg_set.beat_ms, 10000, &s->beat_ms) || s->beat_ms < 5)
 		snprintf(why, WHY, "heartbeat-ms wants 5 to 10000, not \"%s\"", arg_set.beat_ms);
 	else if (!number(arg_set.elect_ms, 100000, &s->elect_ms) || s->elect_ms < 3 * s->beat_ms)
@@ -654,6 +649,8 @@ static int once(const struct settings *s, bool only_check, char *why)
 
 	if (s->force)
 		return main_alone(loop, disk, &conf, only_check, why, WHY);
+	if (arg_set.restore[0])
+		return main_restore(loop, disk, &conf, arg_set.restore, only_check, why, WHY);
 	zk_conf_fill(z, &front);
 	return main_import(loop, disk, &conf, arg_set.import,
 			   arg_set.import_logs[0] ? arg_set.import_logs : z->data_log_dir, &front.rules, only_check,
@@ -771,7 +768,7 @@ int main(int argc, char **argv)
 		fprintf(stderr, "moldau-quorum: %s\nSee moldau-quorum --help.\n", why);
 		return 2;
 	}
-	bool one_shot = imports() || settings.force;
+	bool one_shot = imports() || settings.force || arg_set.restore[0];
 	if (only_check && zk_main_conf(arg_zk)->ignored[0])
 		printf("moldau-quorum: " IGNORED ": %s\n", zk_main_conf(arg_zk)->ignored);
 	if (!one_shot && check_machine(only_check, why) != OK) {
@@ -794,7 +791,7 @@ int main(int argc, char **argv)
 	}
 	int err = one_shot ? once(&settings, only_check, why) : run(&settings, why);
 	if (err < 0)
-		log_os("quorum", LOG_OS_ERROR, settings.force ? "cannot go on alone" : one_shot ? "cannot import" :
-		       "cannot start", why, NULL);
+		log_os("quorum", LOG_OS_ERROR, settings.force ? "cannot go on alone" : imports() ? "cannot import" :
+		       one_shot ? "cannot restore" : "cannot start", why, NULL);
 	return err < 0 ? 1 : err;
 }

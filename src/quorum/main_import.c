@@ -54,8 +54,8 @@ static int verify(struct loop *loop, struct disk *d, struct node_config *conf, u
 	return err;
 }
 
-static int write_tree(struct loop_os *os_loop, struct disk *d, struct node_config *conf, struct coord *tree, char *why,
-		      size_t cap)
+int main_write_tree(struct loop_os *os_loop, struct disk *d, struct node_config *conf, struct coord *tree, char *why,
+		    size_t cap)
 {
 	struct writing w = { .admin = { .done = on_written }, .loop = loop_os_port(os_loop) };
 	uint64_t nodes = coord_nodes(tree);
@@ -122,7 +122,7 @@ int main_import(struct loop_os *loop, struct disk *d, const struct node_config *
 		if (only_check)
 			coord_free(im.coord);
 		else
-			err = write_tree(loop, d, &one, im.coord, words, sizeof words);
+			err = main_write_tree(loop, d, &one, im.coord, words, sizeof words);
 		if (!err)
 			say(&im, only_check ? NULL : &one, nodes, ephemerals);
 	}

@@ -430,3 +430,10 @@ const struct zk *zk_main_front(const struct zk_main *m)
 {
 	return m->zk;
 }
+
+void zk_main_choose_directory(const struct zk_conf *z, char *ret, size_t cap)
+{
+	snprintf(ret, cap, "%.380s/moldau", z->data_dir);
+	if (z->data_log_dir[0] && access(ret, F_OK) != 0 && errno == ENOENT)
+		snprintf(ret, cap, "%.380s/moldau", z->data_log_dir);
+}

@@ -28,6 +28,8 @@ int zk_main_listen(struct zk_main *m, char *why);
 /* Serves; node is open and not started yet. */
 int zk_main_serve(struct zk_main *m, struct loop_os *loop, struct node *node, const char *data_dir,
 		  uint32_t server_id, char *why);
+/* Beside ZooKeeper's own files, never among them: on the disk of its log, unless ours is in its dataDir already. */
+void zk_main_choose_directory(const struct zk_conf *z, char *ret, size_t cap);
 /* HUP: the TLS port's files are read again. */
 void zk_main_reload(struct zk_main *m);
 void zk_main_drain(struct zk_main *m);

@@ -29,6 +29,9 @@ enum qf_type {
 	 * field, its feature level, and [each member's level or 0], unless the node is of a release that has none */
 	QF_STATUS,
 	QF_ADMIN,	/* [9, id, enum qf_admin, node or -1, peer address, observer] -> [9, id, err, why or nil] */
+	/* [10, id, offset] -> [10, id, err, bytes of the copy, a piece of it], without a session. Offset 0 makes a new
+	 * copy (quorum_copy.h). E_CONFLICT: another connection has asked for one since */
+	QF_COPY,
 	/* node: [path, value, version, czxid, mzxid, owner] */
 	QF_CHANGES = 16,	/* [16, zxid, more, [[deleted, path, value, version, czxid, mzxid, owner]...]] */
 	QF_SNAP_BEGIN,		/* [17, zxid] */

@@ -365,6 +365,32 @@ static int tree_command(struct quorum *q)
 	return loop_os_run(q->os_loop);
 }
 
+int quorum_open(struct quorum *q, const struct cli *c)
+{
+	const char *fallback = getenv("MOLDAU_QUORUM");
+	const char *given = cli_value(c, "quorum", fallback && *fallback ? fallback : "127.0.0.1:9093");
+	char *list = mem_strdup(given, strlen(given)), *save = NULL;
+
+	q->c = c;
+	for (char *a = strtok_r(list, ",", &save); a && q->n < QUORUM_NODES_MAX; a = strtok_r(NULL, ",", &save))
+		q->address[q->n++] = a;
+	for (int i = 0; i < q->n; i++)
+		if (!strchr(q->address[i], ':')) {
+			cli_error("not a list of HOST:PORT", q->address[i], NULL);
+			return CLI_USAGE;
+		}
+	if (q->n == 0) {
+		cli_error("--quorum names no node", NULL, NULL);
+		mem_free(list);
+		return CLI_USAGE;
+	}
+	q->timeout_us = (uint64_t)cli_number(c, "timeout", 30, 1, 86400) * 1000000u;
+	q->os_loop = loop_os_new();
+	q->loop = loop_os_port(q->os_loop);
+	q->net = net_os_new(q->os_loop, 64u << 20);
+	return quorum_tls(q);
+}
+
 int cmd_quorum(int argc, char **argv)
 {
 	static const struct cli_verb verbs[] = {
@@ -378,7 +404,7 @@ int cmd_quorum(int argc, char **argv)
 	static int (*const run[])(struct quorum *q) = { quorum_status, quorum_change, quorum_change, quorum_change,
 		quorum_change, tree_command, tree_command, tree_command, tree_command, tree_command };
 	static struct cli c;
-	static struct quorum q = { .c = &c };	/* its loop and network last as long as the process */
+	static struct quorum q;	/* its loop and network last as long as the process */
 
 	if (!cli_parse(&c, "moldau quorum",
 		       "moldau quorum status|add|remove|transfer|snapshot|ls|get|set|delete|watch|certs "
@@ -387,32 +413,12 @@ int cmd_quorum(int argc, char **argv)
 		       "  moldau quorum ls /topics", options, argc, argv))
 		return CLI_USAGE;
 	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof verbs[0]);
-	const char *fallback = getenv("MOLDAU_QUORUM");
 
 	if (verb < 0)
 		return CLI_USAGE;
 	if (strcmp(c.args[0], "certs") == 0)
 		return quorum_certs(&c);
-	const char *given = cli_value(&c, "quorum", fallback && *fallback ? fallback : "127.0.0.1:9093");
-	char *list = mem_strdup(given, strlen(given)), *save = NULL;
-
-	for (char *a = strtok_r(list, ",", &save); a && q.n < QUORUM_NODES_MAX; a = strtok_r(NULL, ",", &save))
-		q.address[q.n++] = a;
-	for (int i = 0; i < q.n; i++)
-		if (!strchr(q.address[i], ':')) {
-			cli_error("not a list of HOST:PORT", q.address[i], NULL);
-			return CLI_USAGE;
-		}
-	if (q.n == 0) {
-		cli_error("--quorum names no node", NULL, NULL);
-		mem_free(list);
-		return CLI_USAGE;
-	}
-	q.timeout_us = (uint64_t)cli_number(&c, "timeout", 30, 1, 86400) * 1000000u;
-	q.os_loop = loop_os_new();
-	q.loop = loop_os_port(q.os_loop);
-	q.net = net_os_new(q.os_loop, 64u << 20);
-	int st = quorum_tls(&q);
+	int st = quorum_open(&q, &c);
 
 	return st == CLI_OK ? run[verb](&q) : st;
 }

@@ -19,6 +19,8 @@ struct quorum {
 	uint64_t timeout_us;
 };
 
+/* From --quorum, --timeout and the options for TLS. CLI_OK, or the exit status after a message. */
+int quorum_open(struct quorum *q, const struct cli *c);
 /* Does any node answer a short question? False: said so. */
 bool quorum_answers(struct quorum *q);
 /* Each returns the exit status. */

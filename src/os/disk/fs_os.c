@@ -21,10 +21,17 @@
 #define COMPARED_BYTES_MAX 8192
 #define COPY_BYTES (1u << 20)
 
-int fs_replace_file(const char *path, const char *text, unsigned mode)
+static bool write_all(int fd, const char *p, size_t len)
+{
+	for (ssize_t n; len > 0; p += n, len -= (size_t)n)
+		if ((n = write(fd, p, len)) <= 0)
+			return false;
+	return true;
+}
+
+int fs_replace_bytes(const char *path, const void *bytes, size_t len, unsigned mode)
 {
 	char temporary[PATH_MAX];
-	size_t len = strlen(text);
 
 	if ((size_t)snprintf(temporary, sizeof temporary, "%s.XXXXXX", path) >= sizeof temporary) {
 		errno = ENAMETOOLONG;
@@ -34,8 +41,7 @@ int fs_replace_file(const char *path, const char *text, unsigned mode)
 
 	if (fd < 0)
 		return E_IO;
-	errno = ENOSPC;			/* a short write sets none */
-	bool replaced = write(fd, text, len) == (ssize_t)len && fchmod(fd, mode) == 0 && fsync(fd) == 0 &&
+	bool replaced = write_all(fd, bytes, len) && fchmod(fd, mode) == 0 && fsync(fd) == 0 &&
 			rename(temporary, path) == 0;
 	int saved_errno = errno;
 
@@ -51,6 +57,11 @@ int fs_replace_file(const char *path, const char *text, unsigned mode)
 		close(fd);
 	}
 	return OK;
+}
+
+int fs_replace_file(const char *path, const char *text, unsigned mode)
+{
+	return fs_replace_bytes(path, text, strlen(text), mode);
 }
 
 int fs_ensure_file(const char *path, const char *text, unsigned mode)

@@ -9,6 +9,7 @@
 
 /* Replaces the file atomically and durably by one with exactly this mode. */
 int fs_replace_file(const char *path, const char *text, unsigned mode) MUST_CHECK;
+int fs_replace_bytes(const char *path, const void *bytes, size_t len, unsigned mode) MUST_CHECK;
 /* The same unless the file is like that already, so that it then works on a full disk. */
 int fs_ensure_file(const char *path, const char *text, unsigned mode) MUST_CHECK;
 /* If the file has max_bytes, copies it to PATH.1 and empties it. For a file that others append to. */

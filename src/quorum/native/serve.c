@@ -43,6 +43,7 @@ static void conn_free(struct conn *c)
 	if (c->next)
 		c->next->prev = c->prev;
 	serve_unsubscribe(c);
+	serve_drop_copy(c);
 	c->s->nconns--;
 	mem_free(c);
 }
@@ -489,7 +490,7 @@ static bool may(struct conn *c, enum qf_type t)
 			s->conf.on_log(s->conf.user, "a client may only read: client-subjects does not name it",
 				       detail);
 	}
-	return c->system || (t != QF_MULTI && t != QF_ADMIN);
+	return c->system || (t != QF_MULTI && t != QF_ADMIN && t != QF_COPY);
 }
 
 void serve_request(struct conn *c, uint8_t *frame, uint32_t len)
@@ -499,7 +500,7 @@ void serve_request(struct conn *c, uint8_t *frame, uint32_t len)
 	uint32_t fields = mp_array(&m);
 	int64_t type = mp_int(&m), id = mp_int(&m);
 
-	if (!mp_ok(&m) || fields < 2 || id < 0 || id > INT32_MAX || type < QF_HELLO || type > QF_ADMIN) {
+	if (!mp_ok(&m) || fields < 2 || id < 0 || id > INT32_MAX || type < QF_HELLO || type > QF_COPY) {
 		s->net->calls->abort(c->net);
 		return;
 	}
@@ -543,6 +544,9 @@ void serve_request(struct conn *c, uint8_t *frame, uint32_t len)
 		break;
 	case QF_ADMIN:
 		serve_admin(c, (uint32_t)id, &m);
+		break;
+	case QF_COPY:
+		serve_copy(c, (uint32_t)id, &m);
 		break;
 	case QF_CHANGES:
 	case QF_SNAP_BEGIN:

@@ -64,6 +64,8 @@ struct serve {
 	bool draining;
 	bool watching;			/* `watch` is set */
 	struct loop_timer watch;
+	struct conn *copy_reader;	/* who is fetching `copy`; NULL: there is none */
+	struct buf copy;
 	uint64_t space_told_us;		/* when a write that was refused for want of disk was logged last */
 };
 
@@ -105,6 +107,10 @@ void serve_admin(struct conn *c, uint32_t id, struct mp_reader *m);
 /* The batch goes on when the disk is nearly full, as sessions do: it makes only small nodes that end with the session,
  * or is needed for partitions to serve and for space to be freed. */
 bool serve_may_use_reserve(const struct conn *c, const uint8_t *ops, uint32_t len);
+
+/* serve_copy.c */
+void serve_copy(struct conn *c, uint32_t id, struct mp_reader *m);
+void serve_drop_copy(struct conn *c);
 
 /* serve_feed.c */
 void serve_put_znode(struct buf *b, const struct znode *z);

@@ -169,7 +169,8 @@ static bool wants_barrier(const uint8_t *frame, uint32_t len, int64_t *ret_type)
 		if (mp_int(&m) == 0)
 			return false;
 	}
-	return mp_ok(&m) && id >= 0 && id <= INT32_MAX && (type == QF_GET || type == QF_HELLO || type == QF_LIVENESS);
+	return mp_ok(&m) && id >= 0 && id <= INT32_MAX &&
+	       (type == QF_GET || type == QF_HELLO || type == QF_LIVENESS || (type == QF_COPY && mp_int(&m) == 0));
 }
 
 void serve_take(struct conn *c, uint8_t *frame, uint32_t len)
