@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "auth/date.h"
+#include "auth/records.h"
 #include "base/mem.h"
 #include "base/strings.h"
 #include "client/kafka_cluster.h"
@@ -97,7 +98,7 @@ static void read_sasl(struct client_config *config)
 	const char *why = jaas.len > 0 ? jaas_parse(jaas, &config->jaas) : NULL;
 
 	config->mechanism = sasl_mechanism_find(name.len > 0 ? name : get_trimmed(config, "sasl.mechanisms"));
-	if (config->mechanism >= SASL_BROKER)
+	if (config->mechanism > SASL_BROKER)	/* that one is for the control plane's restores */
 		refuse("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM", NULL);
 	if (why)
 		refuse("sasl.jaas.config is invalid", why);
@@ -213,6 +214,19 @@ static void read_access_key(struct client_config *config, struct sasl_credential
 		       "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.");
 }
 
+static struct str decode_broker_key(struct str hex)
+{
+	static char key[AUTH_BROKER_KEY_BYTES];
+
+	for (size_t i = 0; i < sizeof key; i++) {
+		if (hex.len != 2 * sizeof key || hex_digit_value(hex.p[2 * i]) < 0 ||
+		    hex_digit_value(hex.p[2 * i + 1]) < 0)
+			refuse("this mechanism needs the cluster's broker key in hexadecimal", NULL);
+		key[i] = (char)(16 * hex_digit_value(hex.p[2 * i]) + hex_digit_value(hex.p[2 * i + 1]));
+	}
+	return (struct str){ key, sizeof key };
+}
+
 struct sasl_credential client_config_credential(struct client_config *config)
 {
 	struct sasl_credential credential = { .crypto = crypto_os(), .mechanism = config->mechanism };
@@ -224,6 +238,8 @@ struct sasl_credential client_config_credential(struct client_config *config)
 	} else {
 		credential.user = get_login_option(config, "username", "sasl.username");
 		credential.secret = get_login_option(config, "password", "sasl.password");
+		if (config->mechanism == SASL_BROKER)
+			credential.secret = decode_broker_key(credential.secret);
 	}
 	return credential;
 }

@@ -197,6 +197,28 @@ static bool is_path(const char *name)
 	return false;
 }
 
+static int read_backup_key(struct properties *settings, char *err)
+{
+	const struct property *file = properties_find(settings, "backup.secrets.key.file");
+	struct str path = file ? conf_trim(str_of(file->value)) : STR_NULL;
+
+	if (path.len <= 0)
+		return OK;
+	char *name = mem_strdup(path.p, (size_t)path.len), *text = file_read_text(name, NULL);
+	struct str key = text ? conf_trim(str_of(text)) : STR_NULL;
+
+	if (key.len > 0) {
+		text[key.p - text + key.len] = 0;
+		properties_set(settings, "backup.secrets.key", strlen("backup.secrets.key"), key.p);
+	} else {
+		snprintf(err, CONF_ERR_BYTES, "backup.secrets.key.file %.200s: %s", name,
+			 text ? "it is empty" : strerror(errno));
+	}
+	mem_free(text);
+	mem_free(name);
+	return key.len > 0 ? OK : E_BAD;
+}
+
 int host_resolve_settings(struct properties *settings, host_warning *on_warning, char *err)
 {
 	for (uint32_t i = 0; i < settings->n; i++) {
@@ -217,5 +239,5 @@ int host_resolve_settings(struct properties *settings, host_warning *on_warning,
 		if (expand_value(settings, p, in_file && d && d->type != CONF_PASSWORD, err) != OK)
 			return E_BAD;
 	}
-	return OK;
+	return read_backup_key(settings, err);
 }

@@ -13,8 +13,8 @@
  *                      stale and transient
  *   authority          the cluster's CA with its private key (certificates.h)
  *   scramSecrets       ARNs (secrets.h)
- * configuration_layer.h adds some flags; published.h, tiered_storage.h, api/serverless.h, api/reassignments.c and
- * api/aws/vpc_connections.c add a member each.
+ * configuration_layer.h and backups/backups.h add some; published.h, tiered_storage.h, api/serverless.h,
+ * api/reassignments.c and api/aws/vpc_connections.c add a member each.
  */
 #ifndef CONTROL_CLUSTER_H
 #define CONTROL_CLUSTER_H

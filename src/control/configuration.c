@@ -8,6 +8,7 @@
 #include "auth/principal_map.h"
 #include "base/conf.h"
 #include "control/advertised.h"
+#include "control/backups/backups.h"
 #include "control/control.h"
 #include "control/store/record.h"
 #include "control/tiered_storage.h"
@@ -152,6 +153,7 @@ static json_t *select_settings(const json_t *spec, bool live_only)
 	json_object_foreach(spec_get_server_properties(spec), name, value)
 		if (live_only ? configuration_is_live(name) : conf_def(str_of(name)) != NULL)
 			json_object_set(selected, name, value);
+	backups_add_live_settings(spec, selected);
 	json_object_set_new(selected, "log.dirs.max.bytes", json_sprintf("%lld", (long long)gib << 30));
 	return selected;
 }

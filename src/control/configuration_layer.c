@@ -7,6 +7,7 @@
 #include "base/conf.h"
 #include "base/mem.h"
 #include "client/quorum.h"
+#include "control/backups/backups.h"
 #include "control/configuration.h"
 #include "control/monitor.h"
 #include "control/store/records.h"
@@ -136,6 +137,7 @@ static void adopt_settings(json_t *spec, json_t *layer)
 			json_object_del(properties, name);
 	json_object_update(properties, layer);
 	json_object_del(properties, "log.dirs.max.bytes");
+	backups_adopt_live_settings(spec, properties);
 	spec_put_server_properties(spec, properties);
 }
 

@@ -23,6 +23,15 @@ struct publication {			/* of new clusters; see published.h */
 	int *advertised_ports;		/* for each port of the range; NULL: the same numbers */
 };
 
+struct control_backup {			/* see backups/ */
+	const char *key_file;		/* NULL: backups have no users */
+	bool creates_key;		/* when that file is first needed */
+	int64_t default_interval_ms;	/* of new clusters; 0: none */
+	const char *program;		/* moldau; NULL: it was not found */
+	struct restore_command *commands;	/* kept by backups/command.c */
+	uint64_t purge_revision;	/* kept by backups/kept.c */
+};
+
 struct control {
 	struct loop *loop;
 	struct net *net;		/* to the quorum nodes of clusters */
@@ -36,6 +45,7 @@ struct control {
 	bool separates_regions;		/* see api/call.h */
 	bool is_strict;			/* see api/aws/strict.h */
 	struct tiered_storage *tiered_storage;	/* NULL: there is no object store */
+	struct control_backup backup;
 	struct cluster *clusters;
 	struct replicator_driver *replicator_drivers;	/* kept by replicators/driver.c */
 	json_t *compiled_policies;	/* by access key; filled by keys.c */

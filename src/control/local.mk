@@ -46,10 +46,14 @@ CONTROL_LIBS = src/control/libcontrol.a $(SCHEMA_LIBS) $(STORE_LIBS) $(TIER_FORM
 
 sbin_PROGRAMS += moldau-control
 moldau_control_SOURCES = %D%/main.c
-moldau_control_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DSBINDIR='"$(sbindir)"'
+moldau_control_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DSBINDIR='"$(sbindir)"' -DBINDIR='"$(bindir)"'
 moldau_control_LDADD = $(CONTROL_LIBS) $(CURL_LIBS)
 src_control_libcontrol_a_SOURCES += %D%/store/accessors.h %D%/store/records.h
 EXTRA_DIST += proto/control/attached.def proto/control/authority.def proto/control/cluster.def \
 	proto/control/cluster_parts.def proto/control/configuration.def proto/control/key.def proto/control/node.def \
 	proto/control/operation.def proto/control/replicator.def proto/control/response.def proto/control/secret.def \
 	proto/control/spec.def
+src_control_libcontrol_a_SOURCES += %D%/backups/backups.c %D%/backups/backups.h %D%/backups/command.c \
+	%D%/backups/command.h %D%/backups/kept.c %D%/backups/kept.h %D%/operations/restore.c %D%/operations/restore.h \
+	%D%/api/backup_routes.h %D%/api/services/backups.c
+EXTRA_DIST += proto/control/backup.def proto/control/restore.def

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "config.h"
 #include "control/api/server.h"
+#include "control/backups/command.h"
 #include "control/published.h"
 #include "control/store/backup.h"
 #include "control/security/certificates.h"
@@ -70,6 +71,7 @@ struct daemon {
 	bool serving;
 	json_t *published_rotation;	/* of the installation's CA, as ca.pem has it */
 	char directory[PATH_MAX], broker_program[PATH_MAX], quorum_program[PATH_MAX];
+	char command_program[PATH_MAX], default_key_file[PATH_MAX + 16];
 };
 
 static void fail_startup(struct daemon *d, const char *message, const char *detail, const char *hint)
@@ -365,7 +367,7 @@ static void make_paths_absolute(struct options *options)
 			    strncmp(options->log_output, "syslog:", 7) != 0;
 	const char **paths[] = { &options->env_file, &options->tls_certificate, &options->tls_key, &options->pid_file,
 				 &options->ca_file, &options->store_tls_certificate, &options->store_tls_key,
-				 &options->store_tls_ca, &options->kubernetes.kubeconfig,
+				 &options->store_tls_ca, &options->kubernetes.kubeconfig, &options->backup_key_file,
 				 is_stdio(options->backup) ? NULL : &options->backup,
 				 is_stdio(options->restore) ? NULL : &options->restore,
 				 logs_to_file ? &options->log_output : NULL };
@@ -410,6 +412,8 @@ static bool read_chosen_key(struct daemon *d, char *why)
 
 static bool load_tiered_storage(struct daemon *d, char *why)
 {
+	if (d->options.backup_key_file && !backups_check_key_file(d->options.backup_key_file, why))
+		return false;
 	if (d->options.tiered_storage)
 		d->tiered_storage = tiered_storage_load(d->options.tiered_storage, why);
 	return !d->options.tiered_storage || d->tiered_storage;
@@ -527,6 +531,22 @@ static bool start_store_server(struct daemon *d, char *why)
 	return d->store_server != NULL;
 }
 
+/* The data directory of a pod is neither durable nor shared with brokers, so no key is created there. */
+static void configure_backups(struct daemon *d)
+{
+	bool creates_key = !d->options.backup_key_file && !options_use_kubernetes(&d->options);
+	bool has_program = spawn_find_program("moldau", BINDIR, d->command_program, sizeof d->command_program);
+
+	snprintf(d->default_key_file, sizeof d->default_key_file, "%s/backup.key", d->directory);
+	d->control.backup = (struct control_backup){
+		.key_file = creates_key ? d->default_key_file : d->options.backup_key_file,
+		.creates_key = creates_key,
+		.default_interval_ms = strtoll(d->options.backup_interval_ms, NULL, 10),
+		.program = has_program ? d->command_program : NULL,
+	};
+	commands_remove_files();
+}
+
 /* These return the exit status, or -1 with a message. */
 static int run_daemon(struct daemon *d, char *why)
 {
@@ -555,6 +575,7 @@ static int run_daemon(struct daemon *d, char *why)
 	if (d->tiered_storage)
 		tiered_storage_start(d->tiered_storage, d->loop);
 	control->tiered_storage = d->tiered_storage;
+	configure_backups(d);
 	control->launcher = open_launcher(d, why);
 	if (!control->launcher || (!d->options.store && !start_store_server(d, why)))
 		return -1;

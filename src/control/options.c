@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "control/advertised.h"
+#include "control/backups/backups.h"
 #include "control/control.h"
 #include "control/published.h"
 #include "control/region.h"
@@ -58,6 +59,8 @@ static const struct setting {
 	{ "launcher", AT(launcher), "local", "where nodes run: local or kubernetes" },
 	{ "cgroup", AT(cgroup), NULL, "local brokers get the limits of their type in cgroups below this one" },
 	{ "tiered-storage", AT(tiered_storage), NULL, "file that names the store of TIERED clusters (DATA-DIR/tier)" },
+	{ "backup-interval-ms", AT(backup_interval_ms), "0", "of new clusters that name none; 0: no backups" },
+	{ "backup-key-file", AT(backup_key_file), NULL, "encrypts the users in backups (DATA-DIR/backup.key)" },
 	{ "kubeconfig", AT(kubernetes.kubeconfig), NULL, "file with the API server (the pod's service account)" },
 	{ "kubernetes-namespace", AT(kubernetes.namespace), NULL, "of all clusters (the credential's own)" },
 	{ "kubernetes-installation", AT(kubernetes.installation), "moldau", "the label of this daemon's objects" },
@@ -330,6 +333,18 @@ static const char *find_publication_problem(const struct options *options)
 	return NULL;
 }
 
+static const char *find_backup_problem(const struct options *options)
+{
+	long long ms = strtoll(options->backup_interval_ms, NULL, 10);
+
+	if (!consists_of(options->backup_interval_ms, "0123456789", 1, 11) || ms > BACKUP_INTERVAL_MS_MAX ||
+	    (ms > 0 && ms < BACKUP_INTERVAL_MS_MIN))
+		return "backup-interval-ms must be 0, or a number from 200 to 31536000000";
+	if (ms > 0 && options_use_kubernetes(options) && !options->tiered_storage)
+		return "backup-interval-ms needs tiered-storage, which names the bucket";
+	return NULL;
+}
+
 static const char *find_problem(const struct options *options)
 {
 	const char *colon = strrchr(options->listen, ':');
@@ -364,6 +379,7 @@ static const char *find_problem(const struct options *options)
 		return "aws-only-options must be refuse or store";
 	const char *problem = find_publication_problem(options);
 
+	problem = problem ? problem : find_backup_problem(options);
 	return problem ? problem : find_launcher_problem(options);
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "control/backups/backups.h"
 #include "control/catalog.h"
 #include "control/configuration.h"
 #include "control/listeners.h"
@@ -90,6 +91,7 @@ static json_t *build_broker_settings(const struct node *node, int workers_max)
 	json_object_set_new(settings, "auto.create.topics.enable", json_string("false"));
 	json_object_set_new(settings, "default.replication.factor", json_sprintf("%zu", zones));
 	tiered_storage_add_settings(node->cluster, settings);
+	backups_add_key_setting(node->cluster, settings);
 	add_configuration(node->cluster, settings);
 	/* Every name in the catalog begins with major.minor. */
 	json_object_set_new(settings, "kafka.version",

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "control/backups/backups.h"
 #include "control/store/records.h"
 #include "control/store/store.h"
 #include "meta/tiers.h"
@@ -26,7 +27,6 @@
 #define RECHECK_US_MAX 600000000
 #define WATCH_MS 3600000		/* after the last call for a cluster */
 #define CLAIMS_MAX 16			/* a store has two or three */
-#define CLAIM "tierClaim"		/* of a cluster's record: { key, next }; empty if they are not known */
 
 _Static_assert(CONF_ERR_BYTES <= CONTROL_WHY_BYTES && TIER_KEY_MAX <= STORE_KEY_BYTES, "they fit");
 
@@ -50,7 +50,8 @@ struct removal {			/* of one cluster's objects */
 	uint64_t wanted_ms, recheck_us;
 	bool was_empty, has_failed;
 	bool is_last;			/* this purge has begun after WATCH_MS */
-	json_t *claim;			/* see CLAIM; may be NULL */
+	json_t *claim;			/* of the cluster's record; may be NULL */
+	bool is_forced;			/* claims are ignored until the prefix has been empty */
 	bool is_foreign;		/* another cluster may own the objects, and nothing more is deleted */
 	struct store_op listing;
 	char claims_prefix[TIER_KEY_MAX];
@@ -154,7 +155,7 @@ bool tiered_storage_check(const struct tiered_storage *tiered, char *why)
 
 bool tiered_storage_fits(const struct tiered_storage *tiered, const json_t *record)
 {
-	const char *identity = record_text(record, "tieredStorage");
+	const char *identity = cluster_record_get_tiered_storage(record);
 
 	return !identity[0] || (tiered && strcmp(identity, tiered->identity) == 0);
 }
@@ -200,6 +201,11 @@ void tiered_storage_assign(struct cluster *cluster)
 	cluster_save(cluster);
 }
 
+json_t *tiered_storage_broker_settings(const struct tiered_storage *tiered)
+{
+	return tiered->broker_settings;
+}
+
 void tiered_storage_add_settings(const struct cluster *cluster, json_t *settings)
 {
 	if (tiered_storage_is_used(cluster))
@@ -210,40 +216,31 @@ void tiered_storage_add_settings(const struct cluster *cluster, json_t *settings
 
 bool tiered_storage_needs_claim(const struct cluster *cluster)
 {
-	return tiered_storage_is_used(cluster) && !cluster->control->tiered_storage->is_embedded &&
-	       !record_get(cluster->record, CLAIM);
-}
-
-static struct uuid kafka_cluster_id(const struct cluster *cluster)
-{
-	struct uuid id;
-	bool has_id = uuid_parse(str_of(cluster_get_kafka_cluster_id(cluster)), &id);
-
-	must(has_id);
-	return id;
+	return tiered_storage_is_used(cluster) &&
+	       (!cluster->control->tiered_storage->is_embedded || backups_outlive(cluster)) &&
+	       !cluster_get_tier_claim(cluster);
 }
 
 void tiered_storage_record_claim(struct cluster *cluster, const struct meta *meta)
 {
 	const struct meta_tier_owner *owner = meta ? meta_tier_owner(meta) : NULL;
-	struct uuid id = kafka_cluster_id(cluster);
+	struct uuid id = backups_id(cluster);
 	char claim[TIER_KEY_MAX], next[TIER_KEY_MAX];
 
 	if (owner) {
 		tier_claim_format(&id, (struct tier_name){ owner->claim.counter, owner->claim.random }, claim);
 		tier_claim_format(&id, (struct tier_name){ owner->next.counter, owner->next.random }, next);
 	}
-	json_object_set_new(cluster->record, CLAIM,
-			    owner ? json_pack("{s:s, s:s}", "key", claim, "next", next) : json_object());
+	cluster_put_tier_claim(cluster, owner ? json_pack("{s:s, s:s}", "key", claim, "next", next) : json_object());
 	cluster_save(cluster);
 }
 
 /* Keys sort by their counter. An earlier claim is this cluster's own, until the prefix has been empty. */
 static bool is_foreign_claim(const struct removal *removal, const char *key)
 {
-	const char *own = record_text(removal->claim, "key"), *random = strrchr(own, '-');
+	const char *own = tier_claim_get_key(removal->claim), *random = strrchr(own, '-');
 
-	if (strcmp(key, own) == 0 || strcmp(key, record_text(removal->claim, "next")) == 0)
+	if (strcmp(key, own) == 0 || strcmp(key, tier_claim_get_next(removal->claim)) == 0)
 		return false;
 	return !random || removal->was_empty || strncmp(key, own, (size_t)(random - own)) >= 0;
 }
@@ -282,14 +279,15 @@ static void on_claims_listed(struct store_op *op, int err)
 	}
 }
 
-/* The embedded store is copied together with the control plane, so it has no other user. */
+/* The embedded store is copied with the control plane, so only a backup that was kept can have another user. */
 static void purge_if_owned(struct removal *removal)
 {
 	removal->listing = (struct store_op){
 		.action = STORE_LIST, .key = removal->claims_prefix, .done = on_claims_listed, .user = removal,
 		.list = { .entries = removal->claims, .cap = CLAIMS_MAX },
 	};
-	if (removal->control->tiered_storage->is_embedded)
+	if ((removal->control->tiered_storage->is_embedded && !removal->claim) ||
+	    (removal->is_forced && !removal->was_empty))
 		store_purge_run(&removal->purge);
 	else
 		removal->purge.store->calls->submit(removal->purge.store, &removal->listing);
@@ -347,7 +345,8 @@ static void on_purged(struct store_purge *purge, int err)
 		removal->recheck_us *= 2;
 }
 
-static struct removal *find_or_start_removal(struct control *control, const char *prefix, json_t *claim)
+static struct removal *find_or_start_removal(struct control *control, const char *prefix, json_t *claim,
+					     bool is_forced)
 {
 	struct tiered_storage *tiered = control->tiered_storage;
 	struct removal *removal = tiered->removals;
@@ -359,9 +358,13 @@ static struct removal *find_or_start_removal(struct control *control, const char
 			tiered->objects = object_store_open(tiered->loop, &tiered->settings);
 		removal = mem_alloc(sizeof *removal);
 		*removal = (struct removal){
-			.purge = { .store = tiered->objects, .done = on_purged }, .next = tiered->removals,
-			.control = control, .timer = { .fire = on_timer, .user = removal },
-			.recheck_us = FIRST_RECHECK_US, .claim = json_incref(claim),
+			.purge = { .store = tiered->objects, .done = on_purged },
+			.next = tiered->removals,
+			.control = control,
+			.timer = { .fire = on_timer, .user = removal },
+			.recheck_us = FIRST_RECHECK_US,
+			.claim = json_incref(claim),
+			.is_forced = is_forced,
 		};
 		memcpy(removal->purge.prefix, prefix, strlen(prefix) + 1);
 		memcpy(removal->id, prefix, strlen(prefix) - 1);
@@ -385,10 +388,10 @@ void tiered_storage_resume_sweeps(struct control *control)
 		snprintf(prefix, sizeof prefix, "%.32s/", id);
 		if (control->tiered_storage && tiered_storage_fits(control->tiered_storage, record) &&
 		    store_is_prefix(prefix)) {
-			find_or_start_removal(control, prefix, NULL)->was_empty = true;
+			find_or_start_removal(control, prefix, NULL, false)->was_empty = true;
 			continue;
 		}
-		json_t *place = json_sprintf("%s in %s", prefix, record_text(record, "tieredStorage"));
+		json_t *place = json_sprintf("%s in %s", prefix, cluster_record_get_tiered_storage(record));
 
 		log_os("control", LOG_OS_WARN, "late uploads of a deleted cluster may remain in an earlier store",
 		       json_string_value(place), "Delete what is below that prefix.");
@@ -401,10 +404,11 @@ void tiered_storage_resume_sweeps(struct control *control)
 bool tiered_storage_delete_objects(const struct cluster *cluster, uint64_t *ret_deleted, char *why)
 {
 	char prefix[TIER_KEY_MAX];
-	struct uuid id = kafka_cluster_id(cluster);
+	struct uuid id = backups_id(cluster);
 
 	tier_key_prefix(&id, NULL, -1, prefix);
-	struct removal *removal = find_or_start_removal(cluster->control, prefix, record_get(cluster->record, CLAIM));
+	struct removal *removal =
+		find_or_start_removal(cluster->control, prefix, cluster_get_tier_claim(cluster), false);
 	const struct store_purge *purge = &removal->purge;
 
 	*ret_deleted = purge->deleted;
@@ -416,4 +420,17 @@ bool tiered_storage_delete_objects(const struct cluster *cluster, uint64_t *ret_
 	else
 		snprintf(why, CONTROL_WHY_BYTES, "%" PRIu64 " objects are deleted", purge->deleted);
 	return removal->was_empty || removal->is_foreign;
+}
+
+enum purge_state tiered_storage_purge(struct control *control, const struct uuid *id, json_t *claim, bool is_forced)
+{
+	char prefix[TIER_KEY_MAX];
+
+	tier_key_prefix(id, NULL, -1, prefix);
+	struct removal *removal = find_or_start_removal(control, prefix, claim, is_forced);
+
+	if (removal->was_empty || !removal->is_foreign)
+		return removal->was_empty ? PURGE_DONE : PURGE_RUNNING;
+	end_removal(removal);
+	return PURGE_FOREIGN;
 }

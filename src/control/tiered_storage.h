@@ -1,7 +1,7 @@
 /*
- * tiered_storage.h - the object store that clusters with storageMode TIERED share.
+ * tiered_storage.h - the object store that clusters with storageMode TIERED or with backups share.
  *
- * Once TIERED has been asked for, the cluster's record has `tieredStorage`: the bucket and prefix, or the kind of
+ * Once either has been asked for, the cluster's record has `tieredStorage`: the bucket and prefix, or the kind of
  * directory. Its brokers get the store from then on, even if that update is rolled back, because a topic may have used
  * it meanwhile. moldau-control does not start with settings that name another place.
  */
@@ -31,6 +31,8 @@ bool tiered_storage_is_used(const struct cluster *cluster);
 bool tiered_storage_allows(const struct control *control, const json_t *spec, char *why);
 /* For a spec with TIERED that has been allowed. */
 void tiered_storage_assign(struct cluster *cluster);
+/* The store's settings, as an object of strings that belongs to `tiered`. */
+json_t *tiered_storage_broker_settings(const struct tiered_storage *tiered);
 /* Adds a broker's settings, if the cluster uses the store. */
 void tiered_storage_add_settings(const struct cluster *cluster, json_t *settings);
 
@@ -42,10 +44,15 @@ void tiered_storage_record_claim(struct cluster *cluster, const struct meta *met
 /*
  * Deletes the objects of a cluster whose brokers have stopped; to be repeated until it returns true. Meanwhile `why`
  * says how it goes. An upload that the store had already received may appear later, so a sweep goes on for an
- * hour, and until it has then succeeded once. It has a record in STORE_SWEEPS, under the cluster's id in hexadecimal,
+ * hour, and until it has then succeeded once. It has a record in STORE_SWEEPS, under the backup id in hexadecimal,
  * whose `tieredStorage` is the cluster's. Both end as soon as the store has another cluster's claim.
  */
 bool tiered_storage_delete_objects(const struct cluster *cluster, uint64_t *ret_deleted, char *why);
+enum purge_state { PURGE_RUNNING,
+		   PURGE_DONE,
+		   PURGE_FOREIGN };
+/* The same for a backup whose cluster had this claim; to be repeated while it is running. Forced, it ignores claims. */
+enum purge_state tiered_storage_purge(struct control *control, const struct uuid *id, json_t *claim, bool is_forced);
 /* Once the state is loaded: gives the sweeps of an earlier process another hour. */
 void tiered_storage_resume_sweeps(struct control *control);
 

@@ -265,3 +265,13 @@ void meta_backups_release(struct meta *m)
 	mem_free(m->backups);
 	m->backups = NULL;
 }
+
+int64_t meta_broker_number(const struct meta *m, const struct conf *c, int32_t node, const char *name)
+{
+	struct meta_value v[META_CHAIN_MAX];
+	int64_t n = 0;
+
+	return meta_broker_chain(m, c, node, conf_def(str_of(name)), v) > 0 && conf_parse_int(str_of(v[0].value), &n) ?
+		       n :
+		       0;
+}

@@ -11,6 +11,7 @@
 #ifndef META_BACKUPS_H
 #define META_BACKUPS_H
 
+#include "base/conf.h"
 #include "meta/state.h"
 #include "wire/mirror_gen.h"
 #include "wire/wire.h"
@@ -60,6 +61,8 @@ bool meta_backup_decode(const struct meta_backup_node *node, const struct wire_t
 /* A node's value; b is not initialized yet. type NULL: one without a message. */
 void meta_put_backup(struct buf *b, const struct wire_type *type, const void *message);
 
+/* A LONG setting of this broker, as it is in force. */
+int64_t meta_broker_number(const struct meta *m, const struct conf *c, int32_t node, const char *name);
 /* How often a broker renews its BackupReport. */
 int64_t backup_report_interval_ms(int64_t interval_ms);
 bool backup_is_behind(int64_t age_ms, int64_t interval_ms);

@@ -5,7 +5,7 @@ src_wire_libwire_a_SOURCES = %D%/batch.c %D%/batch.h %D%/batch_read.c %D%/batch_
 PURE_LIBS += src/wire/libwire.a
 
 # The schema codec: hand-written part, and what wiregen makes of proto/.
-src_wire_libwire_a_SOURCES += %D%/mp.c %D%/mp.h %D%/jute.c %D%/jute.h
+src_wire_libwire_a_SOURCES += %D%/mp.c %D%/mp.h %D%/jute.c %D%/jute.h %D%/quorum_copy.h
 src_wire_libwire_a_SOURCES += %D%/wire.c %D%/wire.h %D%/wire_value.c %D%/reflect.c %D%/reflect.h %D%/wire_obj.h %D%/cursor.h \
 	%D%/kafka_api.c %D%/kafka_api.h %D%/kafka_error.c %D%/kafka_error.h
 src_wire_libwire_a_SOURCES += %D%/kafka_release.c %D%/kafka_release.h %D%/otlp.c %D%/otlp.h \

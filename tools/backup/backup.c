@@ -1,4 +1,4 @@
-/* backup.c - moldau backup status | verify | delete. man/moldau-backup.1 */
+/* backup.c - moldau backup status | verify | delete | metadata. man/moldau-backup.1 */
 #include "base/array.h"
 #include "session.h"
 #include "store/purge.h"
@@ -14,10 +14,17 @@ static const struct cli_option options[] = {
 	  "verify, delete: a setting that is stronger than the file; may be given several times" },
 	{ "from", true, "ID", "verify, delete: the backup; delete removes all that its cluster has in the store" },
 	{ "topic", true, "NAME", "verify, delete: only this topic; delete takes a deleted one" },
+	{ "quorum", true, "HOST:PORT,...", "metadata: the quorum's nodes (default 127.0.0.1:9093, or $MOLDAU_QUORUM)" },
+	{ "tls-certificate", true, "FILE", "metadata: a broker's or node's, as PEM (or $MOLDAU_TLS_CERTIFICATE)" },
+	{ "tls-key", true, "FILE", "metadata: its key (or $MOLDAU_TLS_KEY)" },
+	{ "tls-ca", true, "FILE", "metadata: the quorum's CA (or $MOLDAU_TLS_CA)" },
 	CLI_COMMON
 };
 
-enum verb { VERB_STATUS, VERB_VERIFY, VERB_DELETE };
+enum verb { VERB_STATUS,
+	    VERB_VERIFY,
+	    VERB_DELETE,
+	    VERB_METADATA };
 
 /* ---- status ---- */
 
@@ -238,16 +245,20 @@ static int delete_cluster(struct backup_session *session)
 int cmd_backup(int argc, char **argv)
 {
 	static const struct cli_verb verbs[] = {
-		[VERB_STATUS] = { "status", 0, 0, "" }, [VERB_VERIFY] = { "verify", 0, 0, "" },
+		[VERB_STATUS] = { "status", 0, 0, "" },
+		[VERB_VERIFY] = { "verify", 0, 0, "" },
 		[VERB_DELETE] = { "delete", 0, 0, "" },
+		[VERB_METADATA] = { "metadata", 1, 1, "FILE" },
 	};
 	static struct backup_session session;
 	struct cli c;
 
-	if (!cli_parse(&c, "moldau backup", "moldau backup status|verify|delete [OPTION]...\n\n"
-		       "  moldau backup status\n"
-		       "  moldau backup verify --config /etc/moldau/broker.conf\n"
-		       "  moldau backup delete --topic orders", options, argc, argv))
+	if (!cli_parse(&c, "moldau backup", "moldau backup status|verify|delete|metadata [FILE] [OPTION]...\n\n"
+					    "  moldau backup status\n"
+					    "  moldau backup verify --config /etc/moldau/broker.conf\n"
+					    "  moldau backup delete --topic orders\n"
+					    "  moldau backup metadata quorum.copy --quorum 10.0.0.1:9093",
+		       options, argc, argv))
 		return CLI_USAGE;
 	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof *verbs), status;
 
@@ -256,6 +267,10 @@ int cmd_backup(int argc, char **argv)
 	if (verb == VERB_DELETE && cli_has(&c, "topic") == cli_has(&c, "from"))
 		return admin_command_usage("delete needs either --topic NAME or --from ID", NULL);
 	(void)cli_json(&c);
+	if (verb == VERB_METADATA && (cli_has(&c, "bootstrap") || cli_has(&c, "cluster") || cli_has(&c, "profile")))
+		return admin_command_usage("metadata asks the quorum, which --quorum names", NULL);
+	if (verb == VERB_METADATA)
+		return backup_metadata(&c);
 	if (verb == VERB_VERIFY || cli_has(&c, "from")) {
 		status = backup_session_open(&session, &c);
 		return status != CLI_OK	   ? status :

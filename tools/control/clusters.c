@@ -93,7 +93,8 @@ int clusters_show_progress(const struct clusters_command *cmd, const char *arn, 
 }
 
 /* Shows the steps until the cluster has left `state`. *ret is its new ClusterInfo, or NULL if it is gone. */
-static int wait_while_in_state(const struct clusters_command *cmd, const char *arn, const char *state, json_t **ret)
+static int wait_while_in_state(const struct clusters_command *cmd, const char *arn, const char *state,
+			       bool is_patient, json_t **ret)
 {
 	time_t deadline = time(NULL) + cmd->client.timeout_s;
 	char previous[256] = "";
@@ -106,7 +107,7 @@ static int wait_while_in_state(const struct clusters_command *cmd, const char *a
 		*ret = NULL;
 		if (status != CLI_OK)
 			return status;
-		if (time(NULL) > deadline) {
+		if (time(NULL) > deadline && (!is_patient || cli_has(cmd->cli, "timeout"))) {
 			cli_error("the operation has not finished in time, and goes on", previous,
 				  "Follow it with \"moldau clusters describe\".");
 			return CLI_FAILED;
@@ -187,6 +188,7 @@ static void print_description(const json_t *cluster)
 	for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++)
 		if (record_get(cluster, lines[i].path))
 			printable_line(stdout, "%-10s %s", lines[i].label, record_text(cluster, lines[i].path));
+	clusters_print_backup(cluster);
 	for (size_t i = 0; i < json_array_size(record_get(cluster, "moldauProblems")); i++) {
 		const json_t *problem = json_array_get(record_get(cluster, "moldauProblems"), i);
 
@@ -290,49 +292,61 @@ static int list_clusters(const struct clusters_command *cmd)
 	return CLI_OK;
 }
 
-/* A new CreateClusterRequest, or NULL if an argument is not UTF-8. */
-static json_t *build_create_request(const struct clusters_command *cmd)
+json_t *clusters_build_create_request(const struct clusters_command *cmd, bool with_defaults)
 {
 	const struct cli *c = cmd->cli;
-	json_t *subnets = json_array();
+	const char *zones = cli_value(c, "zones", with_defaults ? "zone-a,zone-b,zone-c" : NULL);
+	json_t *subnets = zones ? json_array() : NULL;
 
-	for (const char *zone = cli_value(c, "zones", "zone-a,zone-b,zone-c"); *zone;) {
+	for (const char *zone = zones; zone && *zone;) {
 		size_t len = strcspn(zone, ",");
 
 		json_array_append_new(subnets, json_stringn(zone, len));
 		zone += len + (zone[len] != 0);
 	}
 	json_int_t brokers = cli_number(c, "brokers", (int64_t)json_array_size(subnets), 1, 1000);
+	const char *version = cli_value(c, "kafka-version", with_defaults ? "4.1.x.kraft" : NULL);
+	const char *type = cli_value(c, "instance-type", with_defaults ? "kafka.m5.large" : NULL);
+	json_t *request = json_pack("{s:s, s:s*, s:o*, s:{s:o*}}", "clusterName", cmd->name, "storageMode",
+				    cli_has(c, "tiered") ? "TIERED" : NULL, "numberOfBrokerNodes",
+				    zones || brokers > 0 ? json_integer(brokers) : NULL, "brokerNodeGroupInfo",
+				    "clientSubnets", subnets);
 
-	return json_pack("{s:s, s:s*, s:s, s:I, s:{s:s, s:o}}", "clusterName", cmd->name,
-			 "storageMode", cli_has(c, "tiered") ? "TIERED" : NULL,
-			 "kafkaVersion", cli_value(c, "kafka-version", "4.1.x.kraft"), "numberOfBrokerNodes", brokers,
-			 "brokerNodeGroupInfo", "instanceType", cli_value(c, "instance-type", "kafka.m5.large"),
-			 "clientSubnets", subnets);
+	if (!request || (version && json_object_set_new(request, "kafkaVersion", json_string(version)) != 0) ||
+	    (type && json_object_set_new(record_get(request, "brokerNodeGroupInfo"), "instanceType",
+					 json_string(type)) != 0))
+		cli_error("an argument is not valid UTF-8", NULL, NULL);
+	else if (clusters_add_security(c, with_defaults, request) && clusters_add_backup(c, request))
+		return request;
+	json_decref(request);
+	return NULL;
+}
+
+int clusters_follow_creation(const struct clusters_command *cmd, const char *arn, bool is_restore)
+{
+	json_t *cluster = NULL;
+	int status = cli_has(cmd->cli, "no-wait") ? fetch_cluster(cmd, arn, &cluster) :
+						    wait_while_in_state(cmd, arn, "CREATING", is_restore, &cluster);
+
+	if (status == CLI_OK && record_get(cluster, "moldauRestore.error")) {
+		cli_error("the restore is unfinished", record_text(cluster, "moldauRestore.error"),
+			  "Run the command again to go on, or delete the cluster. The backup stays in either case.");
+		status = CLI_FAILED;
+	}
+	if (status == CLI_OK)
+		status = cluster ? show_cluster(cmd, cluster) : report_missing(cmd);
+	json_decref(cluster);
+	return status;
 }
 
 static int create_cluster(const struct clusters_command *cmd)
 {
-	json_t *request = build_create_request(cmd), *response = NULL, *cluster = NULL;
+	json_t *request = clusters_build_create_request(cmd, true), *response = NULL;
+	int status = request ? msk_call(&cmd->client, "POST", json_string("/v1/clusters"), request, &response) :
+			       CLI_USAGE;
 
-	if (!request) {
-		cli_error("an argument is not valid UTF-8", NULL, NULL);
-		return CLI_USAGE;
-	}
-	if (!clusters_add_security(cmd->cli, true, request)) {
-		json_decref(request);
-		return CLI_USAGE;
-	}
-	int status = msk_call(&cmd->client, "POST", json_string("/v1/clusters"), request, &response);
-	const char *arn = record_text(response, "clusterArn");
-
-	if (status == CLI_OK && cli_has(cmd->cli, "no-wait"))
-		status = fetch_cluster(cmd, arn, &cluster);
-	else if (status == CLI_OK)
-		status = wait_while_in_state(cmd, arn, "CREATING", &cluster);
 	if (status == CLI_OK)
-		status = cluster ? show_cluster(cmd, cluster) : report_missing(cmd);
-	json_decref(cluster);
+		status = clusters_follow_creation(cmd, record_text(response, "clusterArn"), false);
 	json_decref(response);
 	return status;
 }
@@ -347,12 +361,14 @@ static int delete_cluster(const struct clusters_command *cmd)
 	if (status == CLI_OK)
 		status = msk_call(&cmd->client, "DELETE", msk_target("/v1/clusters/", arn, ""), NULL, &response);
 	if (status == CLI_OK && wait)
-		status = wait_while_in_state(cmd, arn, "DELETING", &remaining);
+		status = wait_while_in_state(cmd, arn, "DELETING", false, &remaining);
 	if (status == CLI_OK && cli_json(cmd->cli))
 		cli_print_json(json_pack("{s:s, s:s}", "clusterArn", arn, "state", wait ? "DELETED" : "DELETING"),
 			       JSON_INDENT(2));
 	else if (status == CLI_OK)
 		printf("%s cluster %s\n", wait ? "deleted" : "deleting", record_text(cluster, "clusterName"));
+	if (status == CLI_OK && !cli_json(cmd->cli))
+		clusters_print_kept_backup(cluster);
 	json_decref(remaining);
 	json_decref(response);
 	json_decref(cluster);
@@ -361,14 +377,24 @@ static int delete_cluster(const struct clusters_command *cmd)
 
 /* options: moldau-clusters.1 */
 static const struct cli_option options[] = {
-	{ "brokers", true, "N", "create: a multiple of the number of zones (default one a zone)" },
-	{ "zones", true, "A,B,C", "create: one to three zones (default zone-a,zone-b,zone-c)" },
-	{ "instance-type", true, "TYPE", "create: one of MSK's (default kafka.m5.large)" },
-	{ "kafka-version", true, "VERSION", "create: one of MSK's (default 4.1.x.kraft)" },
-	{ "tiered", false, NULL, "create: topics may use tiered storage" },
-	{ "encryption", true, "MODE", "create, set-security: plaintext, tls or both (default tls with --auth)" },
-	{ "auth", true, "A,B", "create, set-security: some of scram, iam, tls and none" },
-	{ "client-ca", true, "ARN", "create, set-security: a CA from import-ca, for --auth tls; may be repeated" },
+	{ "brokers", true, "N", "create, restore: a multiple of the number of zones (default one a zone)" },
+	{ "zones", true, "A,B,C", "create, restore: one to three zones (default zone-a,zone-b,zone-c)" },
+	{ "instance-type", true, "TYPE", "create, restore: one of MSK's (default kafka.m5.large)" },
+	{ "kafka-version", true, "VERSION", "create, restore: one of MSK's (default 4.1.x.kraft)" },
+	{ "tiered", false, NULL, "create, restore: topics may use tiered storage" },
+	{ "backup", true, "INTERVAL", "create, restore: keep a backup that is no older than this, such as 1m; or off" },
+	{ "backup-retention", true, "TIME", "create, restore, set-backup: its life after a deletion (default 7d)" },
+	{ "from", true, "BACKUP", "restore: a backup's id, or its cluster's name (default NAME)" },
+	{ "dry-run", false, NULL, "restore: list what is there and how old it is" },
+	{ "clone", false, NULL, "restore: make a second cluster, which never changes the original's objects" },
+	{ "accept-loss", false, NULL, "restore: go on without the records of missing or damaged objects" },
+	{ "without-users", false, NULL, "restore: leave the users out, which needs no key" },
+	{ "force", false, NULL, "restore, delete-backup: do not make sure that no other cluster uses the backup" },
+	{ "encryption", true, "MODE",
+	  "create, restore, set-security: plaintext, tls or both (default tls with --auth)" },
+	{ "auth", true, "A,B", "create, restore, set-security: some of scram, iam, tls and none" },
+	{ "client-ca", true, "ARN",
+	  "create, restore, set-security: a CA from import-ca, for --auth tls; may be repeated" },
 	{ "command-config", true, "FILE",
 	  "attach, set-registry: a Kafka client's properties (to attach, the default is $MOLDAU_COMMAND_CONFIG)" },
 	{ "property", true, "NAME=VALUE", "set-registry: one such property, as basic.auth.user.info=USER:PASSWORD" },
@@ -382,30 +408,70 @@ static const struct cli_option options[] = {
 	{ NULL, false, NULL, NULL },
 };
 
+static const struct cli_verb verbs[] = {
+	{ "create", 1, 1, "NAME" },
+	{ "list", 0, 0, "" },
+	{ "describe", 1, 1, "NAME" },
+	{ "delete", 1, 1, "NAME" },
+	{ "scale", 2, 2, "NAME BROKERS" },
+	{ "set-type", 2, 2, "NAME TYPE" },
+	{ "set-version", 2, 2, "NAME VERSION" },
+	{ "set-storage", 2, 2, "NAME GIB" },
+	{ "set-monitoring", 2, 2, "NAME on|off" },
+	{ "set-rebalancing", 2, 2, "NAME on|off" },
+	{ "configure", 2, 2, "NAME FILE" },
+	{ "reboot", 2, 2, "NAME BROKER" },
+	{ "upgrade", 1, 1, "NAME" },
+	{ "set-security", 1, 1, "NAME" },
+	{ "import-ca", 1, 1, "FILE" },
+	{ "cancel", 1, 1, "NAME" },
+	{ "attach", 1, 1, "NAME" },
+	{ "detach", 1, 1, "NAME" },
+	{ "list-attached", 0, 0, "" },
+	{ "set-tiered", 1, 1, "NAME" },
+	{ "set-registry", 2, 2, "NAME URL|none" },
+	{ "set-backup", 2, 2, "NAME INTERVAL|off" },
+	{ "list-backups", 0, 0, "" },
+	{ "restore", 1, 1, "NAME" },
+	{ "delete-backup", 1, 1, "BACKUP" },
+};
+
+static int (*const run[])(const struct clusters_command *cmd) = {
+	create_cluster,
+	list_clusters,
+	describe_cluster,
+	delete_cluster,
+	clusters_scale,
+	clusters_set_type,
+	clusters_set_version,
+	clusters_set_storage,
+	clusters_set_monitoring,
+	clusters_set_rebalancing,
+	clusters_configure,
+	clusters_reboot,
+	clusters_upgrade,
+	clusters_set_security,
+	clusters_import_ca,
+	clusters_cancel,
+	clusters_attach,
+	clusters_detach,
+	clusters_list_attached,
+	clusters_set_tiered,
+	clusters_set_registry,
+	clusters_set_backup,
+	clusters_list_backups,
+	clusters_restore,
+	clusters_delete_backup,
+};
+
 int cmd_clusters(int argc, char **argv)
 {
-	static const struct cli_verb verbs[] = {
-		{ "create", 1, 1, "NAME" }, { "list", 0, 0, "" }, { "describe", 1, 1, "NAME" },
-		{ "delete", 1, 1, "NAME" }, { "scale", 2, 2, "NAME BROKERS" }, { "set-type", 2, 2, "NAME TYPE" },
-		{ "set-version", 2, 2, "NAME VERSION" }, { "set-storage", 2, 2, "NAME GIB" },
-		{ "set-monitoring", 2, 2, "NAME on|off" }, { "set-rebalancing", 2, 2, "NAME on|off" },
-		{ "configure", 2, 2, "NAME FILE" }, { "reboot", 2, 2, "NAME BROKER" }, { "upgrade", 1, 1, "NAME" },
-		{ "set-security", 1, 1, "NAME" }, { "import-ca", 1, 1, "FILE" }, { "cancel", 1, 1, "NAME" },
-		{ "attach", 1, 1, "NAME" }, { "detach", 1, 1, "NAME" }, { "list-attached", 0, 0, "" },
-		{ "set-tiered", 1, 1, "NAME" }, { "set-registry", 2, 2, "NAME URL|none" },
-	};
-	static int (*const run[])(const struct clusters_command *cmd) = {
-		create_cluster, list_clusters, describe_cluster, delete_cluster, clusters_scale, clusters_set_type,
-		clusters_set_version, clusters_set_storage, clusters_set_monitoring, clusters_set_rebalancing,
-		clusters_configure, clusters_reboot, clusters_upgrade, clusters_set_security, clusters_import_ca,
-		clusters_cancel, clusters_attach, clusters_detach, clusters_list_attached, clusters_set_tiered,
-		clusters_set_registry,
-	};
 	struct cli c;
 
 	if (!cli_parse(&c, "moldau clusters", "moldau clusters create|list|describe|delete|scale|set-type|set-version|"
 		       "set-storage|set-monitoring|set-rebalancing|configure|reboot|upgrade|cancel|set-security|"
-		       "set-tiered|set-registry|import-ca|attach|detach|list-attached [NAME] [VALUE] [OPTION]...\n\n"
+		       "set-tiered|set-registry|set-backup|list-backups|restore|delete-backup|"
+		       "import-ca|attach|detach|list-attached [NAME] [VALUE] [OPTION]...\n\n"
 		       "  . data/aws.env\n  moldau clusters create demo --brokers 3\n  moldau clusters describe demo\n"
 		       "  moldau clusters scale demo 6\n  moldau clusters configure demo server.properties\n"
 		       "  moldau clusters attach legacy --command-config client.properties",

@@ -16,6 +16,22 @@ int clusters_find(const struct clusters_command *cmd, json_t **ret);
 int clusters_show_progress(const struct clusters_command *cmd, const char *arn, char *previous, size_t cap,
 			   json_t **ret);
 
+/* A new CreateClusterRequest with the options that are given, and perhaps defaults. NULL after a message. */
+json_t *clusters_build_create_request(const struct clusters_command *cmd, bool with_defaults);
+/* Waits for a new cluster and describes it. A restore takes as long as it needs, unless --timeout is given. */
+int clusters_follow_creation(const struct clusters_command *cmd, const char *arn, bool is_restore);
+
+/* clusters_backup.c */
+/* Adds the member that --backup and --backup-retention stand for. Returns false if one is not valid. */
+bool clusters_add_backup(const struct cli *c, json_t *request);
+/* From a ClusterInfo: a line of its description, and a note after its deletion. */
+void clusters_print_backup(const json_t *cluster);
+void clusters_print_kept_backup(const json_t *cluster);
+int clusters_set_backup(const struct clusters_command *cmd);
+int clusters_list_backups(const struct clusters_command *cmd);
+int clusters_delete_backup(const struct clusters_command *cmd);
+int clusters_restore(const struct clusters_command *cmd);
+
 /* clusters_update.c */
 int clusters_scale(const struct clusters_command *cmd);
 int clusters_set_type(const struct clusters_command *cmd);

@@ -48,7 +48,7 @@ nodes:
   # offline: the storage driver expands only detached volumes, so brokers are stopped for it, one at a time.
   volumeExpansion: online
 
-# The bucket of clusters with the storage mode TIERED. Without one, that mode is refused.
+# The bucket of backups, and of clusters with the storage mode TIERED. Without one, both are refused.
 tieredStorage:
   bucket: ""
   # Such as https://s3.eu-central-1.amazonaws.com. It has no default.
@@ -66,6 +66,14 @@ tieredStorage:
   caSecret: ""
   # Further rsm.config.* settings of moldau-broker.conf(5).
   settings: {}
+
+# Backups of managed clusters, in the bucket of tieredStorage.
+backup:
+  # The interval of new clusters that name none, such as 60000. 0: they have no backups unless they ask for them.
+  intervalMs: 0
+  # An existing Secret whose key "backup.key" has the output of "openssl rand -hex 32". Keep a copy outside Kubernetes.
+  # Empty: backups have no users.
+  keySecret: ""
 
 # A load balancer for each broker, for clients in the same network but outside Kubernetes.
 privateAccess:

@@ -212,7 +212,7 @@ static void decide(struct job *j)
 	case KAFKA_DESCRIBE_BACKUP:
 	case KAFKA_DELETE_BACKUP:
 	case KAFKA_RESTORE_BACKUP:
-		agent_decide_backup_request(j->a, &j->x, j->api->key, j->req, j->res);
+		agent_decide_backup_request(j->a, &j->x, j->caller.peer, j->api->key, j->req, j->res);
 		break;
 	case KAFKA_DESCRIBE_UPGRADE:
 	case KAFKA_FINALIZE_UPGRADE:

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "auth/encoding.h"
+#include "broker/security.h"
 #include "meta/admin/backup_requests.h"
 #include "meta/level.h"
 #include "wire/kafka_error.h"
@@ -28,21 +29,37 @@ static void restore_access(struct agent *a, struct control *x, struct bytes enco
 	}
 }
 
+/* Only brokers and the control plane have the broker key. */
+static bool is_control_plane(struct agent *a, struct str peer)
+{
+	const char *end = peer.len > 0 ? memchr(peer.p, 0, (size_t)peer.len) : NULL;
+
+	if (!end || !a->env->security || !a->env->security->settings.secured)
+		return false;
+	struct bytes identity = { (const uint8_t *)end + 1, (int32_t)(peer.p + peer.len - end - 1) };
+
+	return security_allows(a->env, identity, ACL_CLUSTER_ACTION, ACL_CLUSTER, STR("kafka-cluster"));
+}
+
 /* The clusters of a control plane share a store, and their administrators must not reach each other's objects. */
 static bool reaches_other_tenant(struct control *x, const struct uuid *cluster_id,
 				 const struct restore_backup_request *q)
 {
+	const struct uuid *backup_id = &meta_backup_state(x->m)->backup_id;
 	struct backup_download download;
 
 	if (!meta_conf(x->m, "brokers", STR(META_CONFIGURATION)))
 		return false;
-	return q->step == RESTORE_BEGIN || (q->step == RESTORE_TOPIC && q->download.len > 0 &&
-					    wire_decode(&wire_backup_download, 0, q->download.p,
-							(size_t)q->download.len, x->arena, &download) == OK &&
-					    !uuid_eq(&download.source_id, cluster_id));
+	if (q->step != RESTORE_TOPIC)
+		return q->step != RESTORE_RELEASE;
+	return q->download.len > 0 &&
+	       wire_decode(&wire_backup_download, 0, q->download.p, (size_t)q->download.len, x->arena,
+			   &download) == OK &&
+	       !uuid_eq(&download.source_id, uuid_is_zero(backup_id) ? cluster_id : backup_id);
 }
 
-void agent_decide_backup_request(struct agent *a, struct control *x, int16_t key, const void *request, void *response)
+void agent_decide_backup_request(struct agent *a, struct control *x, struct str peer, int16_t key, const void *request,
+				 void *response)
 {
 	struct uuid cluster_id = { .b = { 0 } };
 
@@ -53,10 +70,11 @@ void agent_decide_backup_request(struct agent *a, struct control *x, int16_t key
 			control_touch_topics(x);
 	} else if (key == KAFKA_DELETE_BACKUP) {
 		control_delete_backup(x, request, response);
-	} else if (reaches_other_tenant(x, &cluster_id, request)) {
+	} else if (reaches_other_tenant(x, &cluster_id, request) && !is_control_plane(a, peer)) {
 		*(struct restore_backup_response *)response = (struct restore_backup_response){
 			0, KAFKA_POLICY_VIOLATION,
-			STR("A managed cluster restores only single topics of its own backup.")
+			STR("A managed cluster restores only single topics of its own backup. For a whole backup, use "
+			    "`moldau clusters restore`.")
 		};
 	} else {
 		const struct restore_backup_request *q = request;

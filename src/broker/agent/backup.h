@@ -4,7 +4,9 @@
 
 #include "broker/agent/agent.h"
 
-void agent_decide_backup_request(struct agent *a, struct control *x, int16_t key, const void *request, void *response);
+/* peer: as in broker/forward.h. */
+void agent_decide_backup_request(struct agent *a, struct control *x, struct str peer, int16_t key, const void *request,
+				 void *response);
 /* Adds moldau_backup_age_seconds, unless backups are off or the age is not known. */
 void agent_render_backup_age(const struct agent *a, struct buf *page);
 /* A reason if backups are on and this broker cannot make them; otherwise NULL. */

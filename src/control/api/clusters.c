@@ -6,6 +6,7 @@
 #include "control/api/aws_only.h"
 #include "control/api/routes.h"
 #include "control/api/serverless.h"
+#include "control/backups/backups.h"
 #include "control/catalog.h"
 #include "control/health.h"
 #include "control/published.h"
@@ -79,6 +80,18 @@ static void add_problems(const struct cluster *cluster, json_t *out)
 	problem_list_release(&list);
 }
 
+static void add_backup(const struct cluster *cluster, json_t *out)
+{
+	const json_t *restore = cluster_get_restore(cluster);
+
+	json_object_set_new(out, "moldauBackupStatus", backups_describe(cluster));
+	json_object_set_new(out, "moldauRestore", json_deep_copy(restore));
+	if (restore_json_error(restore) && !json_object_get(out, "stateInfo"))
+		json_object_set_new(out, "stateInfo",
+				    json_pack("{s:s, s:s+}", "code", "RESTORE_FAILED", "message",
+					      "The restore is unfinished: ", restore_get_error(restore)));
+}
+
 static json_t *render_cluster(const struct call *call, const struct cluster *cluster)
 {
 	const struct operation *active = operation_find_active(cluster);
@@ -97,6 +110,7 @@ static json_t *render_cluster(const struct call *call, const struct cluster *clu
 				"tags", cluster_record_get_tags(record),
 				"activeOperationArn", active ? format_operation_arn(active) : NULL);
 
+	add_backup(cluster, out);
 	add_problems(cluster, out);
 	json_object_set(out, "moldauLocalName", cluster_record_json_local_name(record));
 	json_object_set_new(out, "moldauWarning", render_warning(cluster_record_get_spec(record)));

@@ -50,6 +50,11 @@ static json_t *find_configuration(const struct call *call, bool by_name, const c
 	return NULL;
 }
 
+bool configurations_exist(const struct call *call, const char *arn)
+{
+	return find_configuration(call, "arn", arn) != NULL;
+}
+
 /* Terraform recognizes a deleted configuration by this status and text. */
 static json_t *resolve_arn(struct call *call, const char *arn)
 {

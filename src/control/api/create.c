@@ -3,10 +3,12 @@
 
 #include "control/api/aws/strict.h"
 #include "control/api/aws_only.h"
+#include "control/api/backup_routes.h"
 #include "control/api/routes.h"
 #include "control/api/security.h"
 #include "control/api/serverless.h"
 #include "control/attached.h"
+#include "control/backups/backups.h"
 #include "control/catalog.h"
 #include "control/launcher/launcher.h"
 #include "control/operations/operation.h"
@@ -66,16 +68,19 @@ const struct shape rebalancing_shape[] = { { "status", SHAPE_STRING, .values = "
 
 #define PROVISIONED_MEMBERS \
 	{ "brokerNodeGroupInfo", SHAPE_OBJECT, .required = true, .members = broker_group_shape }, \
-	{ "kafkaVersion", SHAPE_STRING, .required = true, .min = 1, .max = 128 }, \
-	{ "numberOfBrokerNodes", SHAPE_INTEGER, .required = true, .min = 1, .max = CLUSTER_BROKERS_MAX }, \
-	{ "clientAuthentication", SHAPE_OBJECT, .members = authentication_shape }, \
-	{ "encryptionInfo", SHAPE_OBJECT, .members = encryption_shape }, \
-	{ "openMonitoring", SHAPE_OBJECT, .members = monitoring_shape }, \
-	{ "loggingInfo", SHAPE_OBJECT, .members = logging_shape }, \
-	{ "rebalancing", SHAPE_OBJECT, .members = rebalancing_shape }, \
-	{ "configurationInfo", SHAPE_OBJECT, .members = configuration_info_shape }, \
-	{ "enhancedMonitoring", SHAPE_STRING, .values = ENHANCED_MONITORING_VALUES }, \
-	{ "storageMode", SHAPE_STRING, .values = "LOCAL|TIERED" }
+		{ "kafkaVersion", SHAPE_STRING, .required = true, .min = 1, .max = 128 }, \
+		{ "numberOfBrokerNodes", SHAPE_INTEGER, .required = true, .min = 1, .max = CLUSTER_BROKERS_MAX }, \
+		{ "clientAuthentication", SHAPE_OBJECT, .members = authentication_shape }, \
+		{ "encryptionInfo", SHAPE_OBJECT, .members = encryption_shape }, \
+		{ "openMonitoring", SHAPE_OBJECT, .members = monitoring_shape }, \
+		{ "loggingInfo", SHAPE_OBJECT, .members = logging_shape }, \
+		{ "rebalancing", SHAPE_OBJECT, .members = rebalancing_shape }, \
+		{ "configurationInfo", SHAPE_OBJECT, .members = configuration_info_shape }, \
+		{ "enhancedMonitoring", SHAPE_STRING, .values = ENHANCED_MONITORING_VALUES }, \
+		{ "moldauBackup", SHAPE_OBJECT, .members = backup_shape }, \
+	{ \
+		"storageMode", SHAPE_STRING, .values = "LOCAL|TIERED" \
+	}
 
 #define CLUSTER_MEMBERS \
 	{ "clusterName", SHAPE_STRING, .required = true, .min = 1, .max = 64 }, \
@@ -142,8 +147,7 @@ static bool check_software(struct call *call, const json_t *spec)
 	return true;
 }
 
-/* A new object: the request's provisioned members over MSK's defaults. */
-static json_t *build_spec(json_t *provisioned)
+json_t *create_build_spec(json_t *provisioned)
 {
 	json_t *spec = json_pack("{s:{s:s, s:{s:{s:i}}}, s:s, s:s}", "brokerNodeGroupInfo", "brokerAZDistribution",
 				 "DEFAULT", "storageInfo", "ebsStorageInfo", "volumeSize", VOLUME_GIB_DEFAULT,
@@ -191,7 +195,7 @@ static bool check_region(struct call *call)
 }
 
 /* *ret_published is set if the cluster gets ports of the range. */
-static bool check_spec(struct call *call, json_t *spec, json_t **ret_published)
+static bool check_spec(struct call *call, json_t *spec, bool is_serverless, json_t **ret_published)
 {
 	const char *name = record_text(call->input, "clusterName");
 	json_t *configuration = spec_get_configuration_info(spec);
@@ -200,7 +204,7 @@ static bool check_spec(struct call *call, json_t *spec, json_t **ret_published)
 
 	aws_only_mark_spec(call->control, spec);
 	if (!create_check_name(call, name) || !check_software(call, spec) ||
-	    (!record_get(call->input, "serverless") && !check_subnets(call, spec)) ||
+	    (!is_serverless && !check_subnets(call, spec)) ||
 	    !create_check_broker_count(call, "numberOfBrokerNodes", spec, brokers) ||
 	    !aws_only_check(call, NULL, spec) || !security_check_spec(call, spec))
 		return false;
@@ -210,6 +214,8 @@ static bool check_spec(struct call *call, json_t *spec, json_t **ret_published)
 		return false;
 	if (!tiered_storage_allows(call->control, spec, why))
 		return call_fail(call, API_BAD_REQUEST, "storageMode", "%s", why);
+	if (!backups_allow(call->control, spec, why))
+		return call_fail(call, API_BAD_REQUEST, "moldauBackup", "%s", why);
 	if (!strict_check_new_cluster(call, name, spec))
 		return false;
 	if (!call->control->publication.host)
@@ -230,29 +236,48 @@ static json_t *select_provisioned(struct call *call)
 	return NULL;
 }
 
+struct cluster *create_begin(struct call *call, json_t *spec, json_t *tags, json_t *serverless)
+{
+	const char *name = json_string_value(spec_get_cluster_name(call->input));
+	json_t *published = NULL;
+
+	if (!check_spec(call, spec, serverless != NULL, &published)) {
+		json_decref(serverless);
+		return NULL;
+	}
+	struct cluster *cluster = cluster_create(call->control, call_region(call), name, spec, tags, serverless);
+
+	if (published)
+		published_apply(cluster, published);
+	if (tiered_storage_is_in_spec(spec))
+		tiered_storage_assign(cluster);
+	if (spec_get_backup(spec)) {
+		backups_ensure_key(call->control);
+		backups_assign(cluster);
+	}
+	aws_only_require_format(cluster, spec);
+	aws_only_log_warning(name, spec);
+	operation_begin(cluster, &operation_create, NULL);
+	return cluster;
+}
+
 void handle_create_cluster(struct call *call)
 {
-	const char *name = record_text(call->input, "clusterName");
 	const json_t *serverless = record_get(call->input, "serverless");
-	json_t *provisioned = select_provisioned(call), *published = NULL;
-	json_t *spec = provisioned ? build_spec(provisioned) : NULL;
+	json_t *provisioned = select_provisioned(call), *spec = provisioned ? create_build_spec(provisioned) : NULL;
+	json_int_t interval_ms = call->control->backup.default_interval_ms;
 
-	if (spec && check_spec(call, spec, &published)) {
-		struct cluster *cluster = cluster_create(call->control, call_region(call), name, spec,
-							 record_get(call->input, "tags"),
-							 serverless ? serverless_describe(serverless) : NULL);
+	if (!spec)
+		return;
+	if (!spec_get_backup(spec) && interval_ms > 0)
+		spec_put_backup(spec, json_pack("{s:I}", "intervalMs", interval_ms));
+	const struct cluster *cluster = create_begin(call, spec, record_get(call->input, "tags"),
+						     serverless ? serverless_describe(serverless) : NULL);
 
-		if (published)
-			published_apply(cluster, published);
-		if (tiered_storage_is_in_spec(spec))
-			tiered_storage_assign(cluster);
-		aws_only_require_format(cluster, spec);
-		aws_only_log_warning(name, spec);
-		operation_begin(cluster, &operation_create, NULL);
-		call_respond(call, json_pack("{s:s, s:s, s:s, s:s*}", "clusterArn", cluster->arn, "clusterName", name,
-					     "state", "CREATING",
-					     "clusterType", call->v2 ? cluster_type(cluster) : NULL));
-	}
+	if (cluster)
+		call_respond(call, json_pack("{s:s, s:s, s:s, s:s*}", "clusterArn", cluster->arn, "clusterName",
+					     cluster->name, "state", "CREATING", "clusterType",
+					     call->v2 ? cluster_type(cluster) : NULL));
 	json_decref(spec);
 	json_decref(provisioned);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "control/attached.h"
+#include "control/backups/kept.h"
 #include "control/registries.h"
 #include "control/security/keys.h"
 #include "control/security/secrets.h"
@@ -88,6 +89,9 @@ static json_t *format_resource(const struct call *call, const char *operation)
 	if (strcmp(operation, "moldau:AttachCluster") == 0 || strcmp(operation, "moldau:DetachCluster") == 0)
 		return attached_format_arn(control,
 					   call->resource[0] ? call->resource : record_text(call->input, "name"));
+	if (strcmp(operation, "moldau:DescribeBackup") == 0 || strcmp(operation, "moldau:RestoreBackup") == 0 ||
+	    strcmp(operation, "moldau:DeleteBackup") == 0)
+		return kept_format_resource(control, call->resource);
 	if (strstr(operation, "SchemaRegistry")) {
 		json_t *arn = registries_format_cluster_arn(control, call->resource);
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "control/api/backup_routes.h"
 #include "control/api/credential_routes.h"
 #include "control/api/permissions.h"
 #include "control/api/security.h"
@@ -156,6 +157,13 @@ static const struct route routes[] = {
 	  put_registry_shape },
 	{ "moldau:DeleteSchemaRegistry", "DELETE", "/moldau/v1/schema-registries/*", handle_delete_registry, NULL,
 	  NULL },
+	{ "moldau:UpdateBackup", "PUT", "/v1/clusters/*/backup", handle_update_backup, "clusterArn",
+	  update_backup_shape },
+	{ "moldau:ListBackups", "GET", "/moldau/v1/backups", handle_list_backups, NULL, NULL },
+	{ "moldau:DescribeBackup", "GET", "/moldau/v1/backups/*", handle_describe_backup, NULL, NULL },
+	{ "moldau:RestoreBackup", "POST", "/moldau/v1/backups/*/restore", handle_restore_backup, NULL,
+	  restore_backup_shape },
+	{ "moldau:DeleteBackup", "DELETE", "/moldau/v1/backups/*", handle_delete_backup, NULL, NULL },
 	{ "UpgradeSoftware", "PUT", "/v1/clusters/*/software", handle_upgrade_software, "clusterArn", upgrade_shape },
 	{ "CancelClusterOperation", "PUT", "/v1/clusters/*/cancel", handle_cancel_operation, "clusterArn",
 	  cancel_shape },

@@ -18,6 +18,10 @@ extern const struct shape throughput_shape[], connectivity_shape[], monitoring_s
 bool create_check_broker_count(struct call *call, const char *parameter, const json_t *spec, int64_t brokers);
 /* Likewise for a cluster's name. */
 bool create_check_name(struct call *call, const char *name);
+/* A new object: the members of a ProvisionedRequest over MSK's defaults. */
+json_t *create_build_spec(json_t *provisioned);
+/* Begins to create the cluster of the input's clusterName. Takes over `serverless`. NULL: the call has failed. */
+struct cluster *create_begin(struct call *call, json_t *spec, json_t *tags, json_t *serverless);
 void handle_create_cluster(struct call *call);
 
 /* Sets the action and the resource for the audit trail, of a request that is not carried out. */
@@ -53,6 +57,7 @@ void handle_list_operations(struct call *call);
 extern const struct shape create_configuration_shape[], update_configuration_shape[], configuration_info_shape[];
 /* Puts the revision that `info` names into the spec. False: there is none, and the call has failed. */
 bool configurations_resolve(struct call *call, json_t *info, json_t *spec);
+bool configurations_exist(const struct call *call, const char *arn);
 void handle_create_configuration(struct call *call);
 void handle_delete_configuration(struct call *call);
 void handle_describe_configuration(struct call *call);

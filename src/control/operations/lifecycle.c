@@ -1,10 +1,12 @@
 /* lifecycle.c - the operations that create a cluster, resume it after a reboot, and delete it. */
 #include <stdio.h>
 
+#include "control/backups/kept.h"
 #include "control/security/credentials.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/plan.h"
+#include "control/operations/restore.h"
 #include "control/operations/update.h"
 #include "control/store/record.h"
 #include "control/store/store.h"
@@ -119,6 +121,8 @@ static void end_create(struct operation *op, bool succeeded)
 		node->failed_starts = 0;
 	if (succeeded) {
 		cluster_set_state(op->cluster, "ACTIVE", NULL, NULL);
+		if (cluster_get_restore(op->cluster))
+			operation_begin(op->cluster, &operation_restore_backup, NULL);
 		return;
 	}
 	cluster_set_state(op->cluster, "FAILED", operation_get_error_code(op),
@@ -248,7 +252,7 @@ static enum step_result delete_objects(struct operation *op)
 {
 	char detail[CONTROL_WHY_BYTES] = "the cluster has no tiered storage";
 	uint64_t deleted = 0;
-	bool done = !tiered_storage_is_used(op->cluster) ||
+	bool done = !tiered_storage_is_used(op->cluster) || kept_add(op->cluster, detail) ||
 		    tiered_storage_delete_objects(op->cluster, &deleted, detail);
 
 	step_set_detail(op, "%s", detail);

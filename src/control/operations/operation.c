@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
+#include "control/operations/restore.h"
 #include "control/operations/update.h"
 #include "control/store/records.h"
 #include "control/store/store.h"
@@ -18,13 +19,30 @@
 #define STORE_WAIT_MS 2000		/* then an operation says so, and leaves its node to healing */
 
 static const struct operation_type *const types[] = {
-	&operation_create, &operation_delete, &operation_resume, &operation_heal_broker, &operation_heal_quorum_node,
-	&operation_add_brokers, &operation_remove_brokers, &operation_update_type, &operation_update_version,
-	&operation_update_configuration, &operation_update_monitoring, &operation_update_broker_storage,
-	&operation_update_storage, &operation_update_connectivity, &operation_update_rebalancing,
-	&operation_update_security, &operation_restore_settings,
-	&operation_upgrade_software, &operation_reboot, &operation_create_topic, &operation_update_topic,
+	&operation_create,
+	&operation_delete,
+	&operation_resume,
+	&operation_heal_broker,
+	&operation_heal_quorum_node,
+	&operation_add_brokers,
+	&operation_remove_brokers,
+	&operation_update_type,
+	&operation_update_version,
+	&operation_update_configuration,
+	&operation_update_monitoring,
+	&operation_update_broker_storage,
+	&operation_update_storage,
+	&operation_update_connectivity,
+	&operation_update_rebalancing,
+	&operation_update_security,
+	&operation_restore_settings,
+	&operation_upgrade_software,
+	&operation_reboot,
+	&operation_create_topic,
+	&operation_update_topic,
 	&operation_delete_topic,
+	&operation_update_backup,
+	&operation_restore_backup,
 };
 
 void operation_save(struct operation *op)

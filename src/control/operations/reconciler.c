@@ -1,6 +1,8 @@
 /* reconciler.c - see reconciler.h. */
 #include "control/operations/reconciler.h"
 
+#include "control/backups/command.h"
+#include "control/backups/kept.h"
 #include "control/published.h"
 #include "control/security/certificates.h"
 #include "control/configuration_layer.h"
@@ -55,6 +57,7 @@ static void reconcile_cluster(struct cluster *cluster)
 	if (cluster->monitor)
 		monitor_update(cluster);
 	catch_up_record(cluster);
+	backups_observe(cluster);
 	update_configuration_layer(cluster);
 	for (struct operation *op = cluster->operations; op; op = op->next)
 		operation_advance(op);
@@ -91,6 +94,8 @@ static void run_pass(struct loop_timer *timer)
 		next = cluster->next;
 		reconcile_cluster(cluster);
 	}
+	kept_update(control);
+	commands_collect(control);
 }
 
 static void resume_if_stopped(struct cluster *cluster)

@@ -177,6 +177,7 @@ static const struct step settings_steps[] = { RESTART, APPLY, { 0 } };
 const struct operation_type operation_update_type = UPDATE("UPDATE_BROKER_TYPE", restart_steps);
 const struct operation_type operation_update_version = UPDATE("UPDATE_CLUSTER_KAFKA_VERSION", settings_steps);
 const struct operation_type operation_update_configuration = UPDATE("UPDATE_CLUSTER_CONFIGURATION", settings_steps);
+const struct operation_type operation_update_backup = UPDATE("UPDATE_BACKUP", settings_steps);
 const struct operation_type operation_update_monitoring = UPDATE("UPDATE_MONITORING", restart_steps);
 const struct operation_type operation_update_broker_storage = UPDATE("INCREASE_BROKER_STORAGE", live_steps);
 const struct operation_type operation_update_storage = UPDATE("UPDATE_STORAGE", live_steps);

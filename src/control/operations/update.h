@@ -19,7 +19,7 @@
 extern const struct operation_type operation_update_type, operation_update_version, operation_update_configuration,
 	operation_update_monitoring, operation_update_broker_storage, operation_update_storage,
 	operation_update_connectivity, operation_upgrade_software, operation_reboot, operation_update_security,
-	operation_restore_settings;
+	operation_restore_settings, operation_update_backup;
 /* scale.c */
 extern const struct operation_type operation_add_brokers, operation_remove_brokers, operation_update_rebalancing;
 /* topics.c; the record has `topic` and `request`, the API call's input with its configs decoded. They are no

@@ -1,4 +1,5 @@
 /* caller.c - see caller.h. */
+#include "control/backups/kept.h"
 #include "control/security/caller.h"
 
 #include <stdio.h>
@@ -105,6 +106,8 @@ static void add_resource_tags(const struct control *control, const char *arn, st
 		const char *id = keys_find_role(control, role + strlen(":role/"));
 
 		owner = id ? keys_find_record(control, id) : NULL;
+	} else if (!owner) {
+		owner = kept_find_by_arn(control, arn);
 	}
 	keys_add_tags(attributes, "aws:ResourceTag/", record_get(owner, "tags"));
 }

@@ -237,6 +237,15 @@ bool credentials_format_reader_key(const struct cluster *cluster, const char *us
 	return c && c->has_broker_key;
 }
 
+json_t *credentials_format_broker_key(const struct cluster *cluster)
+{
+	char text[2 * AUTH_BROKER_KEY_BYTES + 1];
+
+	must(cluster->credentials->has_broker_key);
+	record_hex(cluster->credentials->broker_key, AUTH_BROKER_KEY_BYTES, text);
+	return json_string(text);
+}
+
 static int get_tls(void *ctx, struct net_tls **ret_tls)
 {
 	struct credentials *c = ctx;

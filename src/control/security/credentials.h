@@ -30,6 +30,8 @@ bool credentials_are_current(const struct cluster *cluster);
 void credentials_format_metrics_token(const struct cluster *cluster, char ret[METRICS_TOKEN_BYTES]);
 /* False until the broker key is known. */
 bool credentials_format_reader_key(const struct cluster *cluster, const char *user, char ret[READER_KEY_BYTES]);
+/* A new string: the broker key in hexadecimal. It must be known. */
+json_t *credentials_format_broker_key(const struct cluster *cluster);
 /* A new client of the broker's replication listener, which may do everything. The cluster must have a monitor. */
 struct kafka_client *cluster_kafka_client(const struct node *broker, const char *client_id,
 					  uint32_t response_bytes_max);

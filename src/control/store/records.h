@@ -6,11 +6,13 @@
 
 #include "proto/control/attached.def"
 #include "proto/control/authority.def"
+#include "proto/control/backup.def"
 #include "proto/control/cluster_parts.def"
 #include "proto/control/configuration.def"
 #include "proto/control/key.def"
 #include "proto/control/replicator.def"
 #include "proto/control/response.def"
+#include "proto/control/restore.def"
 #include "proto/control/secret.def"
 #include "proto/control/spec.def"
 

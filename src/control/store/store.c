@@ -27,8 +27,21 @@
 #define PATH_BYTES 160
 
 const char *const store_table_names[STORE_TABLES_N] = {
-	"clusters", "operations", "keys", "responses", "configurations", "authorities", "secrets",
-	"roles", "providers", "audit", "attached", "replicators", "sweeps", "registries",
+	"clusters",
+	"operations",
+	"keys",
+	"responses",
+	"configurations",
+	"authorities",
+	"secrets",
+	"roles",
+	"providers",
+	"audit",
+	"attached",
+	"replicators",
+	"sweeps",
+	"registries",
+	"backups",
 };
 
 struct state_store {
@@ -95,7 +108,7 @@ void store_require_format(json_t *record, int format)
 
 bool store_knows_format(const json_t *record)
 {
-	return record_int(record, "format") >= STORE_FORMAT && record_int(record, "format") <= STORE_FORMAT_3;
+	return record_int(record, "format") >= STORE_FORMAT && record_int(record, "format") <= STORE_FORMAT_4;
 }
 
 static int load_record(struct state_store *s, const char *path, const json_t *value)

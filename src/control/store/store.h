@@ -16,11 +16,25 @@
 #define STORE_FORMAT 1
 #define STORE_FORMAT_2 2		/* a cluster may have `published` and `serverless` */
 #define STORE_FORMAT_3 3		/* `localName` and `spec.withoutEffect` of a cluster; `region` of a secret */
+#define STORE_FORMAT_4 4		/* a cluster has backups */
 #define STORE_RECORD_BYTES_MAX (1u << 20)	/* as compact JSON; the API's limits must keep each record below it */
 
-enum store_table { STORE_CLUSTERS, STORE_OPERATIONS, STORE_KEYS, STORE_RESPONSES, STORE_CONFIGURATIONS,
-		   STORE_AUTHORITIES, STORE_SECRETS, STORE_ROLES, STORE_PROVIDERS, STORE_AUDIT,
-		   STORE_ATTACHED, STORE_REPLICATORS, STORE_SWEEPS, STORE_REGISTRIES, STORE_TABLES_N };
+enum store_table { STORE_CLUSTERS,
+		   STORE_OPERATIONS,
+		   STORE_KEYS,
+		   STORE_RESPONSES,
+		   STORE_CONFIGURATIONS,
+		   STORE_AUTHORITIES,
+		   STORE_SECRETS,
+		   STORE_ROLES,
+		   STORE_PROVIDERS,
+		   STORE_AUDIT,
+		   STORE_ATTACHED,
+		   STORE_REPLICATORS,
+		   STORE_SWEEPS,
+		   STORE_REGISTRIES,
+		   STORE_BACKUPS,
+		   STORE_TABLES_N };
 
 extern const char *const store_table_names[STORE_TABLES_N];
 

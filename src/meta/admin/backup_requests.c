@@ -16,15 +16,6 @@
 #define EPOCH_MARGIN 1000
 #define PRODUCER_BASE_MAX (INT64_C(1) << 60)
 
-int64_t meta_broker_number(const struct meta *m, const struct conf *c, int32_t node, const char *name)
-{
-	struct meta_value v[META_CHAIN_MAX];
-	int64_t n = 0;
-
-	return meta_broker_chain(m, c, node, conf_def(str_of(name)), v) > 0 && conf_parse_int(str_of(v[0].value), &n) ?
-	       n : 0;
-}
-
 static bool has_own_topics(const struct meta *m)
 {
 	for (uint32_t i = 0; i < m->topics_n; i++)

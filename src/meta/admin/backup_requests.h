@@ -5,9 +5,6 @@
 #include "meta/admin/admin.h"
 #include "meta/backups.h"
 
-/* A LONG setting of this broker, as it is in force. */
-int64_t meta_broker_number(const struct meta *m, const struct conf *c, int32_t node, const char *name);
-
 void control_describe_backup(struct control *x, const struct uuid *cluster_id, struct describe_backup_response *ret);
 void control_delete_backup(struct control *x, const struct delete_backup_request *q,
 			   struct delete_backup_response *ret);

@@ -107,6 +107,12 @@ def test_three_nodes_with_mutual_tls(authority):
                   ["get", "/users/alice"], ["get", "/users"]):
         st, out = moldau(q, reader, *words)
         assert st == 1 and ("permission denied" in out or "does not name this certificate" in out), (words, out)
+    for (certificate, key, ca), status in ((reader, 1), (operator, 0)):
+        copy = os.path.join(q.dir, "copy")
+        done = subprocess.run([os.path.join(BUILD, "moldau"), "backup", "metadata", copy, "--quorum", q.nodes[1].address,
+                               "--tls-certificate", certificate, "--tls-key", key, "--tls-ca", ca],
+                              capture_output=True, text=True, timeout=60, check=False)
+        assert (done.returncode, os.path.exists(copy), "may only read" in done.stderr) == (status, not status, status)
     assert "/users" not in moldau(q, reader, "ls", "/")[1] and "/users" in moldau(q, operator, "ls", "/")[1]
     assert 'msg="a client may only read' in q.nodes[1].text() and "CN=someone" in "".join(x.text() for x in q.nodes.values())
     q.finish()

@@ -3,9 +3,11 @@ import json
 import os
 import pathlib
 import struct
+import subprocess
 import time
 
 from cluster import BUILD, run, wait_for
+from command.test_manual import TOP, shell_blocks
 from confluent_kafka import Consumer, Producer, TopicPartition
 from health import wait_for_problem, wait_until_gone
 
@@ -215,6 +217,27 @@ def test_a_damaged_backup_is_refused_and_a_clone_changes_nothing(tiered):
     assert {path: data for path, data in contents(old).items() if "/staging/" not in path} == before
     run(f"{BUILD}/moldau", "backup", "delete", *store_of(old), "--from", backup_id)
     assert all("/staging/" in path for path in contents(old))
+
+
+def test_the_runbook_for_a_disaster(tiered, tmp_path):
+    (tmp_path / "key").write_text("k" * 32 + "\r\n")
+    old = tiered(settings=FAST | {"remote.log.sweep.interval.ms": 3000})
+    old.create_topic("t")
+    produce(old, "t", [b"a", b"b"])
+    committed(old, "t", 1)
+    old.moldau("users", "set", "alice", stdin="secret-password\n")
+    wait_backed_up(old)
+    destroy(old)
+    new = beside(tiered, old)
+    (tmp_path / "broker.conf").write_text(f"rsm.config.storage.root={old.store}\nbackup.secrets.key.file=key\n")
+    script, = shell_blocks(TOP / "docs/maintenance.md", "run by tests/system/tiered/test_backup.py")
+    done = subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, capture_output=True, text=True, timeout=120,
+                          env={"PATH": f"{BUILD}:/usr/bin:/bin", "MOLDAU_BOOTSTRAP": new.bootstrap}, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.stderr.count("making sure") == 1, "progress is not repeated in a pipe"
+    assert (read(new, "t"), committed(new, "t")) == ([(0, b"a"), (1, b"b")], 1)
+    assert "alice" in new.moldau("users", "list").stdout
+    destroy(new)
 
 
 def test_a_managed_cluster_reaches_no_other_backup(tiered):

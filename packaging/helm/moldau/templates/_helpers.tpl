@@ -122,10 +122,10 @@ rsm.config.storage.s3.ca.file=/etc/moldau/tiered-storage/ca.crt
 {{- end }}
 {{- end }}
 
-{{/* The volume with the files that those settings name, as JSON. */}}
+{{/* The volume with the files that those settings name and the key of backups, as JSON. */}}
 {{- define "moldau.tieredVolume" -}}
 {{- $sources := list }}
-{{- range $key, $secret := dict "credentials" .credentialsSecret "ca.crt" .caSecret }}
+{{- range $key, $secret := dict "credentials" .credentialsSecret "ca.crt" .caSecret "backup.key" .backupKeySecret }}
 {{- if $secret }}
 {{- $sources = append $sources (dict "secret" (dict "name" $secret "items" (list (dict "key" $key "path" $key)))) }}
 {{- end }}

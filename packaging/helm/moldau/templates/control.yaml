@@ -25,7 +25,17 @@
   "kubernetes-private-annotations" ($private.annotations | default dict | toJson)
   "kubernetes-private-hostname" ($private.hostname | default "")
   "kubernetes-private-ranges" ($private.sourceRanges | default list | toJson) }}
-{{- $tiered := .Values.tieredStorage | default dict }}
+{{- $backup := .Values.backup | default dict }}
+{{- $tiered := merge (dict "backupKeySecret" $backup.keySecret) (.Values.tieredStorage | default dict) }}
+{{- if and (or $backup.intervalMs $backup.keySecret) (not $tiered.bucket) }}
+{{- fail "backup needs tieredStorage.bucket" }}
+{{- end }}
+{{- if $backup.intervalMs }}
+{{- $_ := set $settings "backup-interval-ms" $backup.intervalMs }}
+{{- end }}
+{{- if $backup.keySecret }}
+{{- $_ := set $settings "backup-key-file" "/etc/moldau/tiered-storage/backup.key" }}
+{{- end }}
 {{- if $tiered.bucket }}
 {{- $_ := set $settings "tiered-storage" "/etc/moldau/control/tiered-storage.conf" }}
 {{- $_ := set $settings "kubernetes-tiered-volume" (include "moldau.tieredVolume" $tiered) }}

@@ -48,7 +48,8 @@ export const notFoundPage = (what) => [
   ),
 ];
 
-const isFailing = ({ state, stateInfo }) => state === 'FAILED' || stateInfo?.code === 'PARTITIONS_OFFLINE';
+const isFailing = ({ state, stateInfo }) =>
+  state === 'FAILED' || ['PARTITIONS_OFFLINE', 'RESTORE_FAILED'].includes(stateInfo?.code);
 
 /** The list of `moldau health`, after what the control plane has to say. @param {Cluster} cluster */
 function problemsView(cluster) {

@@ -1,6 +1,7 @@
 // The form that creates a cluster.
 
 import { msk, mskList, url } from './api.js';
+import { backupFields, backupRequest, backupValues } from './backups.js';
 import { configurationsQuery } from './configurations.js';
 import { clustersQuery } from './fleet.js';
 import { count, number, parsePairs } from './format.js';
@@ -99,6 +100,7 @@ export function createPage() {
     monitoring: false,
     tiered: false,
     tags: '',
+    ...backupValues(),
     ...securityValues({}),
   }));
   const status = local('status', () => ({ busy: false, error: '' }));
@@ -110,7 +112,8 @@ export function createPage() {
   values.version ||= versions[0] ?? '';
   const onsubmit = submitter(status, async () => {
     const tags = Object.fromEntries(parsePairs(values.tags));
-    const created = await msk('POST', '/v1/clusters', { ...buildRequest(values), tags });
+    const moldauBackup = values.backup ? backupRequest(values) : undefined;
+    const created = await msk('POST', '/v1/clusters', { ...buildRequest(values), tags, moldauBackup });
     clustersQuery().data = undefined;
     navigate(url`/clusters/${created.clusterName}`);
   });
@@ -156,6 +159,7 @@ export function createPage() {
             field('Configuration', select(values, 'configuration', [['', 'Default'], ...configurations])),
             checkbox(values, 'monitoring', 'Open monitoring', 'Prometheus metrics on port 11001 of each broker.'),
             checkbox(values, 'tiered', 'Tiered storage', 'Topics may keep their older records in an object store.'),
+            backupFields(values),
             field('Tags', textarea(values, 'tags', { rows: 2, placeholder: 'team=payments' }), 'One on each line.'),
           ),
         ),

@@ -1,6 +1,7 @@
 // The list of clusters.
 
 import { mskList, session, url } from './api.js';
+import { deletedClustersCard } from './backups.js';
 import { latestSample } from './charts.js';
 import { byteRate, bytes, NONE } from './format.js';
 import { query } from './state.js';
@@ -101,5 +102,6 @@ export function fleetPage() {
           ),
       ]),
     ),
+    deletedClustersCard(),
   ];
 }

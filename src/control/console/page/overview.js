@@ -1,6 +1,7 @@
 // The first page of a cluster: its load, its nodes by zone, and how to connect.
 
 import { msk, mskList, session, url } from './api.js';
+import { describeBackup } from './backups.js';
 import { brokerHref } from './brokers.js';
 import { latestSample } from './charts.js';
 import { byteRate, bytes, compact, count, number, sum } from './format.js';
@@ -200,6 +201,11 @@ export function overviewView(cluster) {
   const sample = latestSample(cluster.clusterName);
   return [
     hasBrokers(cluster) && loadTiles(cluster, sample),
+    cluster.moldauBackupStatus &&
+      m(
+        'section.card.backup',
+        m('.setting', m('.setting-title', 'Backup'), m('.setting-value', describeBackup(cluster))),
+      ),
     topologyCard(cluster, sample),
     m(
       '.halves',

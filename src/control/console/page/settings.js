@@ -1,13 +1,15 @@
 // A managed cluster's properties, and the dialogs that change them.
 
 import { msk, url } from './api.js';
+import { describeBackup, openRestoreDialog } from './backups.js';
 import { configurationHref } from './configurations.js';
-import { NONE, number, parsePairs, timestamp } from './format.js';
+import { duration, NONE, number, parsePairs, timestamp } from './format.js';
 import { confirmDeletion, field, openDialog, textarea } from './forms.js';
 import { describeSecurity, securityValues } from './security.js';
 import { navigate } from './state.js';
 import { button, card, copyable, link } from './ui.js';
 import {
+  openBackupDialog,
   openConfigurationDialog,
   openCountDialog,
   openMonitoringDialog,
@@ -44,7 +46,9 @@ function openTagsDialog(cluster) {
 }
 
 function confirmClusterDeletion(cluster) {
-  const consequence = 'Its brokers are stopped, and all topics and records are deleted. This cannot be undone.';
+  const backup = cluster.moldauBackupStatus;
+  const outcome = backup ? `Its backup stays for ${duration(backup.retentionMs)}.` : 'This cannot be undone.';
+  const consequence = `Its brokers are stopped, and all topics and records are deleted. ${outcome}`;
   confirmDeletion('cluster', cluster.clusterName, consequence, async () => {
     await msk('DELETE', url`/v1/clusters/${cluster.clusterArn}`);
     navigate('/');
@@ -57,6 +61,18 @@ function configurationLink({ configurationArn: arn, configurationRevision: revis
 }
 
 const row = (title, value, action) => m('.setting', m('.setting-title', title), m('.setting-value', value), action);
+
+/** @param {Cluster} cluster */
+function restoreRow({ clusterName, moldauBackupStatus: backup, moldauRestore: restore }) {
+  if (restore?.error) {
+    const resume = () => openRestoreDialog({ ...restore, clusterName });
+    return row('Restore', restore.error, button('Try again', resume));
+  }
+  if (!backup) return null;
+  const { backupId } = backup;
+  const clone = () => openRestoreDialog({ backupId, clusterName: `${clusterName}-clone`, clone: true });
+  return row('Backup id', copyable(backupId), button('Clone', clone));
+}
 
 /** @param {Cluster} cluster */
 export function settingsView(cluster) {
@@ -93,6 +109,7 @@ export function settingsView(cluster) {
         ? row('Tiered storage', 'On')
         : changeable('Tiered storage', 'Off', openTieringDialog),
     ]),
+    card('Backup', [changeable('Backups', describeBackup(cluster), openBackupDialog), restoreRow(cluster)]),
     card('Software', [
       changeable('Kafka version', spec.currentBrokerSoftwareInfo.kafkaVersion, openVersionDialog),
       changeable('Configuration', configurationLink(spec.currentBrokerSoftwareInfo), openConfigurationDialog),

@@ -66,6 +66,15 @@ interface Cluster {
   creationTime?: string;
   stateInfo?: { code: string; message: string };
   moldauProblems?: Problem[];
+  moldauBackupStatus?: {
+    backupId: string;
+    intervalMs: number;
+    retentionMs: number;
+    ageMs?: number;
+    isBehind: boolean;
+    hasUsers: boolean;
+  };
+  moldauRestore?: { backupId: string; clone?: boolean; error?: string };
   tags?: Record<string, string>;
   activeOperationArn?: string;
   provisioned?: any;

@@ -28,7 +28,7 @@ const ICONS = {
 };
 
 const TONES = {
-  good: ['ACTIVE', 'SERVING', 'STABLE', 'RUNNING'],
+  good: ['ACTIVE', 'SERVING', 'STABLE', 'RUNNING', 'AVAILABLE'],
   bad: ['FAILED', 'STOPPED', 'DEAD'],
   idle: ['EMPTY', 'ATTACHED'],
 };

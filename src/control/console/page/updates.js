@@ -1,6 +1,7 @@
 // The dialogs that begin an operation on a cluster.
 
 import { msk, url } from './api.js';
+import { backupFields, backupRequest, backupValues } from './backups.js';
 import { configurationsQuery, diffView, textQuery } from './configurations.js';
 import { INSTANCE_TYPES } from './create.js';
 import { clusterHref } from './fleet.js';
@@ -87,6 +88,23 @@ export function openTieringDialog(cluster) {
     path: '/storage',
     body: () => m('p', `Topics can then set remote.storage.enable. This cannot be undone. ${ROLLING}`),
     input: () => ({ storageMode: 'TIERED' }),
+  });
+}
+
+export function openBackupDialog(cluster) {
+  const values = backupValues(cluster);
+  const before = JSON.stringify(values);
+  const losesBackup = () => cluster.moldauBackupStatus && !values.backup;
+  openUpdateDialog(cluster, {
+    title: 'Change the backups',
+    path: '/backup',
+    body: () => [
+      backupFields(values),
+      !cluster.provisioned.moldauBackup && m('p.hint', ROLLING),
+      losesBackup() && m('p.hint', 'Deleting the cluster will then delete its last backup too.'),
+    ],
+    ready: () => JSON.stringify(values) !== before,
+    input: () => backupRequest(values),
   });
 }
 

@@ -1,0 +1,339 @@
+/* backups.c - the calls that turn backups on, and list, read, restore and delete them. Not in MSK's API. */
+#include <stdio.h>
+#include <string.h>
+
+#include "control/api/backup_routes.h"
+#include "control/api/routes.h"
+#include "control/api/security.h"
+#include "control/backups/command.h"
+#include "control/backups/kept.h"
+#include "control/catalog.h"
+#include "control/operations/restore.h"
+#include "control/operations/update.h"
+#include "control/security/secrets.h"
+#include "control/store/store.h"
+#include "control/tiered_storage.h"
+
+#define RESTORED_INTERVAL_MS 60000	/* of a cluster whose original's is not known */
+
+#define BACKUP_MEMBERS \
+	{ "intervalMs", SHAPE_INTEGER, .required = true, .max = BACKUP_INTERVAL_MS_MAX }, \
+	{ \
+		"retentionMs", SHAPE_INTEGER, .max = BACKUP_RETENTION_MS_MAX \
+	}
+#define FLAG(name) \
+	{ \
+		name, SHAPE_BOOLEAN, .required = false \
+	}
+
+const struct shape backup_shape[] = { BACKUP_MEMBERS, { 0 } };
+const struct shape update_backup_shape[] = {
+	{ "currentVersion", SHAPE_STRING, .required = true, .min = 1, .max = 128 },
+	BACKUP_MEMBERS,
+	{ 0 },
+};
+
+static const struct shape group_changes_shape[] = {
+	{ "instanceType", SHAPE_STRING, .min = 5, .max = 32 },
+	{ "clientSubnets", SHAPE_STRINGS, .min = 1, .max = 3 },
+	{ 0 },
+};
+
+/* Where the new cluster differs from the original. */
+static const struct shape changes_shape[] = {
+	{ "brokerNodeGroupInfo", SHAPE_OBJECT, .members = group_changes_shape },
+	{ "kafkaVersion", SHAPE_STRING, .min = 1, .max = 128 },
+	{ "numberOfBrokerNodes", SHAPE_INTEGER, .min = 1, .max = CLUSTER_BROKERS_MAX },
+	{ "clientAuthentication", SHAPE_OBJECT, .members = authentication_shape },
+	{ "encryptionInfo", SHAPE_OBJECT, .members = encryption_shape },
+	{ "storageMode", SHAPE_STRING, .values = "LOCAL|TIERED" },
+	{ "moldauBackup", SHAPE_OBJECT, .members = backup_shape },
+	{ 0 },
+};
+
+const struct shape restore_backup_shape[] = {
+	{ "clusterName", SHAPE_STRING, .required = true, .min = 1, .max = 64 },
+	{ "provisioned", SHAPE_OBJECT, .members = changes_shape },
+	FLAG("clone"),
+	FLAG("force"),
+	FLAG("acceptLoss"),
+	FLAG("withoutUsers"),
+	{ 0 },
+};
+
+/* ---- living clusters ---- */
+
+void handle_update_backup(struct call *call)
+{
+	struct cluster *cluster = call->cluster;
+	json_t *old = spec_get_backup(cluster_get_spec(cluster)), *spec = json_deep_copy(cluster_get_spec(cluster));
+	json_t *backup = old ? json_copy(old) : json_object();
+	char why[CONTROL_WHY_BYTES];
+
+	json_object_update(backup, call->input);
+	json_object_del(backup, "currentVersion");
+	spec_put_backup(spec, backup);
+	if (updates_check_cluster(call) && (backups_allow(call->control, spec, why) ||
+					    call_fail(call, API_BAD_REQUEST, "intervalMs", "%s", why))) {
+		bool had_store = tiered_storage_is_used(cluster);
+
+		backups_ensure_key(call->control);
+		struct operation *op = update_begin(cluster, &operation_update_backup, json_incref(spec),
+						    json_pack("{s:o*}", "moldauBackup", json_deep_copy(old)),
+						    json_pack("{s:o}", "moldauBackup", json_deep_copy(backup)));
+
+		backups_assign(cluster);
+		for (struct node *node = cluster->nodes; node; node = node->next)
+			if (node->kind == NODE_BROKER && (!had_store || !old))
+				update_add_restart(op, node);
+		updates_respond(call, op);
+	}
+	json_decref(spec);
+}
+
+/* ---- listing, reading and deleting ---- */
+
+static bool parse_id(struct call *call, struct uuid *ret)
+{
+	if (!uuid_parse(str_of(call->resource), ret) || uuid_is_zero(ret))
+		return call_fail(call, API_BAD_REQUEST, "backupId", "A backup's id has 22 characters.");
+	return call->control->tiered_storage ||
+	       call_fail(call, API_BAD_REQUEST, "backupId", "This control plane has no store; see tiered-storage.");
+}
+
+static json_t *render_kept(const struct control *control, const json_t *record)
+{
+	const char *state = backup_json_obstacle(record) ? "KEPT" : "AVAILABLE";
+	struct uuid id;
+
+	if (backup_get_is_purging(record))
+		state = "DELETING";
+	else if (uuid_parse(str_of(backup_get_backup_id(record)), &id) && backups_find_reader(control, &id, false))
+		state = "RESTORING";
+	return json_pack("{s:O, s:s, s:o, s:o, s:O*}", "backupId", backup_json_backup_id(record), "state", state,
+			 "deletionTime", record_time(backup_get_deleted_ms(record)), "expiryTime",
+			 record_time(backup_get_expires_ms(record)), "reason", backup_json_obstacle(record));
+}
+
+/* Takes over the item. */
+static void add_item(const struct call *call, json_t *items, const json_t *owner, json_t *item)
+{
+	const struct caller_request request = { "moldau:DescribeBackup", .resource = backup_get_arn(owner) };
+	char name[128];
+
+	json_object_update_new(item, json_pack("{s:O, s:O}", "clusterName", backup_json_name(owner), "clusterArn",
+					       backup_json_arn(owner)));
+	snprintf(name, sizeof name, "%s %s", backup_get_name(owner), backup_get_backup_id(item));
+	if (caller_may(call->control, &call->caller, &request))
+		call_add_item(call, items, name, backup_get_arn(owner), item);
+	else
+		json_decref(item);
+}
+
+void handle_list_backups(struct call *call)
+{
+	json_t *items = json_object(), *record;
+	const char *key;
+
+	for (const struct cluster *cluster = call->control->clusters; cluster; cluster = cluster->next) {
+		json_t *item = backups_describe(cluster);
+
+		if (!item)
+			continue;
+		json_object_set_new(item, "state", json_string("LIVE"));
+		add_item(call, items, cluster->record, item);
+	}
+	json_object_foreach(store_records(call->control->store, STORE_BACKUPS), key, record)
+		add_item(call, items, record, render_kept(call->control, record));
+	call_respond_with_page(call, "backups", items);
+}
+
+static bool is_set_in_query(const struct call *call, const char *name)
+{
+	return call_query(call, name) && strcmp(call_query(call, name), "true") == 0;
+}
+
+/* Reading takes time, so the caller asks again while the state is READING. */
+void handle_describe_backup(struct call *call)
+{
+	char why[CONTROL_WHY_BYTES];
+	struct uuid id;
+
+	if (!parse_id(call, &id))
+		return;
+	json_t *restore = json_object();
+
+	restore_put_backup_id(restore, backups_format_id(&id));
+	restore_put_without_users(restore, json_boolean(is_set_in_query(call, "withoutUsers")));
+	const struct command_status *status = command_poll_dry_run(call->control, restore, why);
+
+	json_decref(restore);
+	if (!status)
+		call_fail(call, API_UNAVAILABLE, NULL, "%s", why);
+	else if (status->state == COMMAND_SUCCEEDED)
+		call_respond(call, json_pack("{s:s, s:O}", "state", "READ", "contents", status->report));
+	else
+		call_respond(call, json_pack("{s:s, s:o}", "state",
+					     status->state == COMMAND_RUNNING ? "READING" : "FAILED",
+					     "detail", record_string(status->text)));
+}
+
+static bool check_is_unused(struct call *call, const struct uuid *id, bool counts_clones, const char *advice)
+{
+	const struct cluster *reader = backups_find_reader(call->control, id, counts_clones);
+	const struct cluster *writer = backups_find_writer(call->control, id);
+
+	if (reader)
+		return call_fail(call, API_CONFLICT, "backupId",
+				 "The cluster %s is being restored from this backup. Finish that, or delete it.",
+				 reader->name);
+	return !writer ||
+	       call_fail(call, API_CONFLICT, "backupId", "The cluster %s uses this backup. %s", writer->name, advice);
+}
+
+void handle_delete_backup(struct call *call)
+{
+	struct uuid id;
+
+	if (!parse_id(call, &id) || !check_is_unused(call, &id, true, "Delete the cluster first."))
+		return;
+	if (!kept_find(call->control, &id)) {
+		call_fail(call, API_NOT_FOUND, "backupId", "No deleted cluster has this backup.");
+		return;
+	}
+	kept_begin_purge(call->control, &id, is_set_in_query(call, "force"));
+	call_respond(call, render_kept(call->control, kept_find(call->control, &id)));
+}
+
+/* ---- restoring ---- */
+
+static json_t *build_default_spec(void)
+{
+	const char *const *version = catalog_versions;
+
+	while (version[1])
+		version++;
+	json_t *provisioned = json_pack("{s:s, s:i, s:{s:s, s:[s, s, s]}}", "kafkaVersion", *version,
+					"numberOfBrokerNodes", 3, "brokerNodeGroupInfo", "instanceType",
+					"kafka.m5.large", "clientSubnets", "zone-a", "zone-b", "zone-c");
+	json_t *spec = create_build_spec(provisioned);
+
+	json_decref(provisioned);
+	return spec;
+}
+
+/* The original's settings are kept even if its configuration has been deleted. */
+static json_t *build_spec(const struct call *call, const json_t *owner)
+{
+	json_t *spec = owner ? json_deep_copy(backup_get_spec(owner)) : build_default_spec();
+	json_t *changes = json_deep_copy(json_object_get(call->input, "provisioned"));
+
+	if (!configurations_exist(call, spec_get_configuration_info_arn(spec)))
+		spec_drop_configuration_info(spec);
+	if (spec_get_client_authentication(changes))
+		spec_drop_client_authentication(spec);
+	if (!spec_get_backup(spec))
+		spec_put_backup(spec, json_pack("{s:i}", "intervalMs", RESTORED_INTERVAL_MS));
+	json_object_update_recursive(spec, changes);
+	json_decref(changes);
+	return spec;
+}
+
+static json_t *build_restore(const struct call *call, const struct uuid *id)
+{
+	json_t *restore = json_copy(call->input);
+
+	json_object_del(restore, "clusterName");
+	json_object_del(restore, "provisioned");
+	restore_put_backup_id(restore, backups_format_id(id));
+	return restore;
+}
+
+/* The users of secrets are the control plane's, so those in the backup would be removed again. */
+static void associate_secrets(struct cluster *cluster, const json_t *arns)
+{
+	for (size_t i = 0; i < json_array_size(arns); i++) {
+		const json_t *secret = secrets_find(cluster->control, json_string_value(json_array_get(arns, i)));
+
+		if (secret && json_equal(secret_json_arn(secret), json_array_get(arns, i)))
+			secrets_associate(cluster, secret_get_arn(secret));
+	}
+}
+
+static struct cluster *begin_restore(struct call *call, const struct uuid *id)
+{
+	const json_t *owner = kept_find_owner(call->control, id);
+
+	if (backup_get_is_purging(owner)) {
+		call_fail(call, API_CONFLICT, "backupId", "This backup is being deleted.");
+		return NULL;
+	}
+	if (!json_is_true(restore_get_clone(call->input)) &&
+	    !check_is_unused(call, id, false, "Make a clone, or delete the cluster first; its backup stays."))
+		return NULL;
+	json_t *spec = build_spec(call, owner), *tags = json_deep_copy(backup_get_tags(owner));
+	struct cluster *cluster = create_begin(call, spec, tags, json_deep_copy(backup_get_serverless(owner)));
+
+	json_decref(spec);
+	json_decref(tags);
+	if (cluster)
+		associate_secrets(cluster, backup_get_scram_secrets(owner));
+	return cluster;
+}
+
+/* The cluster of the call's name, if its restore of this kind from this backup is unfinished. */
+static struct cluster *find_unfinished(const struct call *call, const json_t *restore)
+{
+	for (struct cluster *cluster = call->control->clusters; cluster; cluster = cluster->next) {
+		const json_t *begun = cluster_get_restore(cluster);
+
+		if (strcmp(cluster->name, json_string_value(spec_get_cluster_name(call->input))) == 0 &&
+		    call_shares_names_with(call, cluster->arn) &&
+		    json_equal(restore_json_backup_id(begun), restore_json_backup_id(restore)) &&
+		    json_is_true(restore_get_clone(begun)) == json_is_true(restore_get_clone(restore)))
+			return cluster;
+	}
+	return NULL;
+}
+
+static bool resume_restore(struct call *call, json_t *restore)
+{
+	const struct operation *running = update_find_running(call->cluster);
+
+	if (cluster_is_in_state(call->cluster, "CREATING") || (running && running->type == &operation_restore_backup))
+		return true;
+	if (!updates_check_cluster(call))
+		return false;
+	cluster_put_restore(call->cluster, json_incref(restore));
+	operation_begin(call->cluster, &operation_restore_backup, NULL);
+	return true;
+}
+
+void handle_restore_backup(struct call *call)
+{
+	const char *name = json_string_value(spec_get_cluster_name(call->input));
+	json_t *new_arn = json_sprintf("arn:aws:kafka:%s:%s:cluster/%s/*", call_region(call), call->control->account_id,
+				       name);
+	struct uuid id;
+	bool is_allowed = call_authorize(call, "kafka:CreateCluster", json_string_value(new_arn)) &&
+			  parse_id(call, &id);
+
+	json_decref(new_arn);
+	if (!is_allowed)
+		return;
+	json_t *restore = build_restore(call, &id);
+
+	call->cluster = find_unfinished(call, restore);
+	struct cluster *cluster = call->cluster ? call->cluster : begin_restore(call, &id);
+
+	if (cluster && !call->cluster)
+		cluster_put_restore(cluster, json_incref(restore));
+	if (cluster && (!call->cluster || resume_restore(call, restore))) {
+		cluster_save(cluster);
+		call->audited_detail = json_pack("{s:s, s:o}", "clusterArn", cluster->arn, "restore",
+						 json_copy(restore));
+		call_respond(call, json_pack("{s:s, s:s, s:s}", "clusterArn", cluster->arn, "clusterName", name,
+					     "state", "CREATING"));
+	}
+	json_decref(restore);
+}

@@ -1,0 +1,137 @@
+// The backups of managed clusters: their status and settings, and those of deleted clusters.
+
+import { msk, mskList, url } from './api.js';
+import { clustersQuery } from './fleet.js';
+import { ago, bytes, count, duration, sum, timestamp } from './format.js';
+import { checkbox, confirmDeletion, field, input, numberInput, openDialog } from './forms.js';
+import { navigate, query } from './state.js';
+import { button, card, facts, loaded, notice, relativeTime, stateBadge, table } from './ui.js';
+
+const DAY_MS = 86400000;
+
+/** A key that may not list backups sees none. */
+const backupsQuery = () => query(['backups'], () => mskList('/moldau/v1/backups', 'backups').catch(() => []));
+
+/** @param {Cluster} cluster */
+export function describeBackup({ moldauBackupStatus: backup, moldauRestore }) {
+  if (!backup) return moldauRestore ? 'Begins after the restore' : 'Off';
+  const age = backup.ageMs === undefined ? 'not known yet' : duration(backup.ageMs);
+  const users = backup.hasUsers ? '' : ' · without users, since there is no key';
+  return `Age ${age}${backup.isBehind ? ', which is behind' : ''} · interval ${duration(backup.intervalMs)}${users}`;
+}
+
+/** @param {Cluster} [cluster] */
+export function backupValues(cluster) {
+  const backup = cluster?.moldauBackupStatus;
+  return {
+    backup: Boolean(backup),
+    backupSeconds: String((backup?.intervalMs ?? 60000) / 1000),
+    backupDays: String((backup?.retentionMs ?? 7 * DAY_MS) / DAY_MS),
+  };
+}
+
+export const backupFields = (values) => [
+  checkbox(values, 'backup', 'Backups', 'Topics, offsets, ACLs and users are kept in the object store.'),
+  values.backup &&
+    m(
+      '.columns',
+      field('Interval (seconds)', numberInput(values, 'backupSeconds', { min: 0.2, step: 'any' })),
+      field('Kept after a deletion (days)', numberInput(values, 'backupDays', { min: 0, step: 'any' })),
+    ),
+];
+
+export const backupRequest = (values) => ({
+  intervalMs: values.backup ? Math.round(Number(values.backupSeconds) * 1000) : 0,
+  retentionMs: Math.round(Number(values.backupDays) * DAY_MS),
+});
+
+function contentsView({ state, detail, contents }) {
+  if (state === 'FAILED') return notice('bad', detail);
+  if (!contents) return m('p.muted', detail || 'Reading the backup…');
+  const topics = contents.topics.filter((topic) => topic.selected);
+  const complete = contents.complete_ms ?? contents.time_ms;
+  return [
+    facts([
+      ['Complete up to', `${timestamp(complete).slice(0, -4)}, ${ago(complete)}`],
+      ['Topics', `${count(topics.length, 'topic')}, ${bytes(sum(topics.map((t) => t.bytes + t.tiered_bytes)))}`],
+      ['Groups', String(contents.groups)],
+      ['Access', `${count(contents.acls, 'ACL')}, ${count(contents.users, 'user')}`],
+    ]),
+    contents.users_left_out > 0 &&
+      notice('busy', `Left out for lack of a key: ${count(contents.users_left_out, 'user')}.`),
+    contents.faults.length > 0 &&
+      notice('bad', `${count(contents.faults.length, 'object')} missing or damaged: ${contents.faults[0].message}`),
+  ];
+}
+
+/**
+ * Also goes on with a restore that has failed, if the name is that of its cluster.
+ * @param {{ backupId: string, clusterName: string, clone?: boolean }} backup
+ */
+export function openRestoreDialog({ backupId, clusterName, clone = false }) {
+  const values = { name: clusterName, withoutUsers: false, acceptLoss: false };
+  const path = url`/moldau/v1/backups/${backupId}`;
+  const reading = () =>
+    query(
+      ['backup contents', backupId, values.withoutUsers],
+      async (previous) =>
+        previous && previous.state !== 'READING' ? previous : msk('GET', `${path}?withoutUsers=${values.withoutUsers}`),
+      300,
+    );
+  const hasFaults = () => reading().data?.contents?.faults.length > 0;
+  openDialog({
+    title: clone ? 'Clone from the backup' : 'Restore a cluster',
+    action: clone ? 'Clone' : 'Restore',
+    body: () => [
+      loaded(reading(), contentsView),
+      field(
+        'Name of the new cluster',
+        input(values, 'name', { required: true, maxlength: 64, pattern: '[a-zA-Z0-9][a-zA-Z0-9_\\-]*' }),
+        'It gets the size and the settings of the original, and new addresses.',
+      ),
+      (values.withoutUsers || reading().data?.state === 'FAILED') &&
+        checkbox(values, 'withoutUsers', 'Without users', 'Only they need the key of the backup.'),
+      hasFaults() && checkbox(values, 'acceptLoss', 'Accept the loss', 'All other records are restored.'),
+    ],
+    ready: () => reading().data?.state === 'READ' && (values.acceptLoss || !hasFaults()),
+    submit: async () => {
+      const { name, ...options } = values;
+      await msk('POST', `${path}/restore`, { clusterName: name, clone, ...options });
+      clustersQuery().data = undefined;
+      navigate(url`/clusters/${name}`);
+      return 'The restore has begun.';
+    },
+  });
+}
+
+const confirmBackupDeletion = ({ backupId, clusterName }) =>
+  confirmDeletion('backup', clusterName, 'The cluster can then no longer be restored.', () =>
+    msk('DELETE', url`/moldau/v1/backups/${backupId}`),
+  );
+
+/** @type {Column<any>[]} */
+const COLUMNS = [
+  { title: 'Cluster', cell: (b) => [b.clusterName, m('.subtitle', b.backupId)], wide: true },
+  { title: 'State', cell: (b) => [stateBadge(b.state), b.reason && m('.subtitle', b.reason)] },
+  { title: 'Deleted', cell: (b) => relativeTime(b.deletionTime), numeric: true, optional: true },
+  { title: 'Kept until', cell: (b) => timestamp(b.expiryTime).slice(0, -7), numeric: true },
+  {
+    title: '',
+    cell: (b) => {
+      const attributes = (verb) => ({
+        'aria-label': `${verb} the backup of ${b.clusterName}`,
+        disabled: b.state === 'DELETING' || b.state === 'RESTORING',
+      });
+      return m(
+        '.actions',
+        button('Restore', () => openRestoreDialog(b), attributes('Restore')),
+        button('Delete', () => confirmBackupDeletion(b), { class: 'danger', ...attributes('Delete') }),
+      );
+    },
+  },
+];
+
+export function deletedClustersCard() {
+  const backups = (backupsQuery().data ?? []).filter((backup) => backup.deletionTime);
+  return backups.length > 0 && m('.deleted-clusters', card('Backups of deleted clusters', table(COLUMNS, backups)));
+}

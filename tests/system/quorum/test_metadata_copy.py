@@ -1,0 +1,76 @@
+"""`moldau backup metadata` copies a quorum while it runs, and `moldau-quorum --restore` puts that back."""
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+from cluster import BUILD, wait_for
+from command.test_manual import TOP, shell_blocks
+from quorums import Load, Node, Quorum
+from storage.test_replication import numbered, send
+from storage.test_restore import SETTINGS, wait_for_records
+
+COPY, PUT_BACK = shell_blocks(TOP / "docs/maintenance.md", "run by tests/system/quorum/test_metadata_copy.py")
+
+
+def run(script, node, directory):
+    environment = {**os.environ, "PATH": f"{BUILD}:/usr/bin:/bin", "MOLDAU_QUORUM": node.address}
+    done = subprocess.run(["bash", "-e", "-c", script], cwd=directory, env=environment, capture_output=True, text=True,
+                          timeout=120, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+def test_a_cluster_goes_on_after_its_whole_quorum_is_lost(replicated, tmp_path):
+    cluster = replicated(brokers=2, quorum=3, settings=SETTINGS)
+    nodes = cluster.quorum.nodes
+    cluster.create_topic("t")
+    cluster.moldau("users", "set", "alice", stdin="secret-password\n")
+    records = numbered(0, 20)
+    send(cluster, "t", records)
+    run(COPY, cluster.quorum.followers()[0], tmp_path)
+    assert (tmp_path / "quorum.copy").stat().st_mode & 0o777 == 0o600
+    cluster.moldau("users", "set", "bob", stdin="secret-password\n")
+    send(cluster, "t", records)
+    for node in nodes.values():
+        node.kill()
+        shutil.rmtree(node.dir)
+
+    words = nodes[2].command()[1:]
+    settings = zip(words[::2], words[1::2], strict=True)
+    (tmp_path / "quorum.conf").write_text("".join(f"{option[2:]}={value}\n" for option, value in settings))
+    run(PUT_BACK, nodes[2], tmp_path)
+    for number in 2, 1, 3:
+        nodes[number].start()
+    cluster.quorum.settled([1, 2, 3])
+    wait_for("the copy's users", lambda: "bob" not in cluster.moldau("users", "list").stdout, 60)
+    assert "alice" in cluster.moldau("users", "list").stdout
+    wait_for_records(cluster, "t", records + records)
+    send(cluster, "t", records)
+    wait_for_records(cluster, "t", records * 3)
+
+
+def test_a_large_copy_under_load_and_files_that_are_refused(tmp_path):
+    quorum = Quorum(1)
+    node, path = quorum.nodes[1], tmp_path / "quorum.copy"
+    run("for i in $(seq 30); do moldau quorum set --create /n$i $(printf %0100000d $i); done", node, tmp_path)
+    load = Load(node, "/load", 1000000)
+    run(COPY, node, tmp_path)
+    load.stop()
+    assert node.ask(10, 1, 5)[2] < 0, "a piece without a copy"
+    whole, new = path.read_bytes(), Node(str(tmp_path), 1)
+    flipped = whole[:2000000] + bytes([whole[2000000] ^ 1]) + whole[2000001:]
+    for data, fault in ((b"", "no file of"), (whole[:-1], "cut short"), (flipped, "damaged"),
+                        (whole + b"\n", "damaged"), (whole[:5] + b"\2" + whole[6:], "newer release")):
+        Path(tmp_path, "bad").write_bytes(data)
+        status, said = new.once("--restore", f"{tmp_path}/bad")
+        assert status == 1 and fault in said and not os.path.exists(new.dir), said
+    assert "another cluster" in new.once("--restore", str(path), "--cluster-id", "A" * 22)[1]
+    assert new.once("-n", "--restore", str(path))[0] == 0 and not os.path.exists(new.dir)
+    node.stop()
+    assert "holds a node already" in node.once("--restore", str(path))[1]
+    shutil.rmtree(node.dir)
+    assert node.once("--restore", str(path))[0] == 0
+    node.start()
+    run("[ $(moldau quorum get /n30) = $(printf %0100000d 30) ]", node, tmp_path)
+    quorum.finish()

@@ -1,0 +1,277 @@
+"""Backups of managed clusters: they outlive a deletion, and the control plane restores them (docs/backup.md)."""
+
+import json
+import os
+import shutil
+import time
+from pathlib import Path
+
+from cluster import BUILD, wait_for
+from command.test_manual import TOP, shell_blocks
+from control.test_control_operations import configure
+from control.test_control_store import control, restore
+from control_plane import ControlPlane, ManagedCluster, refusal
+from isolated import isolated
+from tiered.s3_mock import KEY_ID, SECRET, S3Mock, without_key
+from tiered.test_storage_mode import RECORDS, TWO_BROKERS, fill_tiered_topic, write_properties
+
+SMALL = ("--zones", "a")
+QUICK = "remote.log.sweep.interval.ms=6000\nlog.retention.check.interval.ms=200\noffsets.topic.num.partitions=1"
+
+
+def clusters(plane, *arguments, **variables):
+    done = plane.clusters(*arguments, "--output", "json", **variables)
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def failure(plane, *arguments, **variables):
+    done = plane.clusters(*arguments, **variables)
+    assert done.returncode != 0, done.stdout
+    return done.stderr
+
+
+def launch(plane, *arguments, **variables):
+    return ManagedCluster(plane, clusters(plane, *arguments, **variables)["clusterArn"])
+
+
+def listed(plane, **variables):
+    return [(b["clusterName"], b["state"]) for b in clusters(plane, "list-backups", **variables)]
+
+
+def backup_id(cluster):
+    return clusters(cluster.plane, "describe", cluster.arn)["moldauBackupStatus"]["backupId"]
+
+
+def wait_backed_up(cluster):
+    now_ms = time.time() * 1000
+
+    def complete_ms():
+        done = cluster.plane.clusters("restore", backup_id(cluster), "--dry-run", "--output", "json")
+        return json.loads(done.stdout or "{}").get("complete_ms") or 0
+    wait_for("a backup of all", lambda: complete_ms() > now_ms + 500, 60)
+
+
+def fill(cluster, text="one\ntwo\n"):
+    cluster.create_topic("orders", 1)
+    cluster.moldau("produce", "orders", stdin=text)
+    cluster.moldau("users", "set", "alice", stdin="secret-password\n")
+    wait_backed_up(cluster)
+    return cluster
+
+
+def read(cluster, count=2, topic="orders"):
+    return cluster.moldau("consume", topic, "--from-beginning", "--count", str(count))
+
+
+def directories(plane):
+    return [name for name in os.listdir(f"{plane.dir}/tier") if name != ".incoming"]
+
+
+def as_key(key):
+    return {"AWS_ACCESS_KEY_ID": key["accessKeyId"], "AWS_SECRET_ACCESS_KEY": key["secretAccessKey"]}
+
+
+@isolated
+def test_a_backup_outlives_its_cluster_and_follows_the_restored_one():
+    with ControlPlane() as plane:
+        old = fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms"))
+        first_id, objects = backup_id(old), directories(plane)
+        key, command = Path(f"{plane.dir}/backup.key"), Path(f"/proc/{old.pid('broker-1')}/cmdline").read_text()
+        assert key.stat().st_mode & 0o777 == 0o600 and key.read_text() not in command
+        assert "shop uses this backup" in failure(plane, "restore", "twin", "--from", "shop")
+        assert "shop uses this backup" in failure(plane, "delete-backup", "shop", "--force")
+        assert "Its backup stays for 7 days" in plane.clusters("delete", "shop").stdout
+        assert listed(plane) == [("shop", "AVAILABLE")] and directories(plane) == objects
+
+        new = launch(plane, "restore", "shop", "--force", "--backup", "400ms", "--backup-retention", "1s")
+        assert read(new) == "one\ntwo\n" and "alice" in new.moldau("users", "list")
+        assert listed(plane) == [("shop", "LIVE")] and backup_id(new) == first_id and directories(plane) == objects
+        new.moldau("restore", "--set", f"rsm.config.storage.root={plane.dir}/tier", "--topic", "orders", "--as", "copy")
+        assert read(new, topic="copy") == "one\ntwo\n"
+        clusters(plane, "delete", "shop")
+        wait_for("the expiry", lambda: not listed(plane))
+        assert directories(plane) == [] and os.listdir(f"{plane.dir}/restores") == []
+
+
+@isolated
+def test_backups_are_turned_on_and_off_and_deleted_at_once():
+    with ControlPlane("--backup-interval-ms", "500") as plane:
+        assert "at least 200 ms" in failure(plane, "create", "c", "--backup", "199ms")
+        assert "not a duration" in failure(plane, "create", "c", "--backup", "60000")
+        fill(launch(plane, "create", "default", *SMALL))
+        clusters(plane, "delete", "default")
+        assert listed(plane) == [("default", "AVAILABLE")]
+        clusters(plane, "delete-backup", "default")
+        assert listed(plane) == [] and directories(plane) == []
+
+        later = launch(plane, "create", "later", *SMALL, "--backup", "off")
+        pid = later.pid("broker-1")
+        clusters(plane, "set-backup", "later", "300ms")
+        fill(later)
+        assert "interval 0.3 s, age" in plane.clusters("describe", "later").stdout and later.pid("broker-1") == pid
+        clusters(plane, "set-backup", "later", "off")
+        clusters(plane, "delete", "later")
+        assert listed(plane) == [] and directories(plane) == []
+
+        by_hand = launch(plane, "create", "by-hand", *SMALL, "--backup", "off")
+        by_hand.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=300")
+        wait_for("the backup is noticed", lambda: listed(plane))
+        fill(by_hand)
+        clusters(plane, "delete", "by-hand")
+        assert listed(plane) == [("by-hand", "AVAILABLE")] and len(directories(plane)) == 1
+
+
+@isolated
+def test_a_backup_is_reached_only_with_the_right_to_its_cluster():
+    with ControlPlane() as plane:
+        theirs = fill(launch(plane, "create", "theirs", *SMALL, "--backup", "400ms"), "secret\nplans\n")
+        their_id = backup_id(theirs)
+        plane.msk.tag_resource(ResourceArn=theirs.arn, Tags={"team": "a"})
+        everything = {"Effect": "Allow", "Action": ["kafka:*", "moldau:ListBackups"], "Resource": "*"}
+        rights = {"Effect": "Allow", "Action": "moldau:*"}
+        stranger = plane.create_key("stranger", [everything, rights | {"Resource": "arn:aws:kafka:*:*:cluster/mine/*"}])
+        member = plane.create_key("member", [everything, rights | {
+            "Resource": "*", "Condition": {"StringEquals": {"aws:ResourceTag/team": "a"}}}])
+        mine = fill(launch(plane, "create", "mine", *SMALL, "--backup", "400ms", **as_key(stranger)))
+        alias = their_id[:-1] + chr(ord(their_id[-1]) + 1)  # the last character has unused bits
+
+        for state in "LIVE", "AVAILABLE":
+            assert listed(plane, **as_key(stranger)) == [("mine", "LIVE")]
+            assert listed(plane, **as_key(member)) == [("theirs", state)]
+            for path in f"/moldau/v1/backups/{their_id}", f"/moldau/v1/backups/{alias}":
+                assert plane.request("GET", path, key=stranger)[0] == 403
+                assert plane.request("DELETE", path, key=stranger)[0] == 403
+                request = {"clusterName": "mine2", "clone": True}
+                assert plane.request("POST", f"{path}/restore", request, stranger)[0] == 403
+            if state == "LIVE":
+                off = {"currentVersion": theirs.info()["CurrentVersion"], "intervalMs": 0}
+                assert plane.request("PUT", f"/v1/clusters/{theirs.quoted_arn}/backup", off, stranger)[0] == 403
+                clone = launch(plane, "restore", "clone", "--from", "theirs", "--clone", "--backup", "off",
+                               **as_key(member))
+                assert read(clone) == "secret\nplans\n"
+                clusters(plane, "delete", "theirs")
+
+        for cluster in mine, clone:
+            done = plane.run(f"{BUILD}/moldau", "restore", "--set", f"rsm.config.storage.root={plane.dir}/tier",
+                             f"--from={their_id}", "--topic", "orders", "--as", "x", "--bootstrap", cluster.bootstrap())
+            assert "only single topics of its own" in done.stderr
+        clusters(plane, "delete", "clone")
+        assert read(launch(plane, "restore", "theirs", "--force", **as_key(member))) == "secret\nplans\n"
+
+
+@isolated
+def test_the_runbook_for_a_managed_cluster_and_a_restore_that_is_interrupted():
+    with ControlPlane() as plane:
+        quick = configure(plane, "quick", QUICK)
+        old = plane.create("shop", StorageMode="TIERED", ConfigurationInfo=quick, **TWO_BROKERS)
+        clusters(plane, "set-backup", "shop", "400ms")
+        fill_tiered_topic(old)
+        fill(old)
+        plane.kill()
+        old.kill_all()
+        shutil.rmtree(f"{old.dir}/volumes")
+        plane.start()
+        script, = shell_blocks(TOP / "docs/maintenance.md", "run by tests/system/tiered/test_managed_backup.py")
+        done = plane.run("bash", "-e", "-c", script, PATH=f"{BUILD}:/usr/bin:/bin")
+        assert done.returncode == 0, done.stderr
+        new = launch(plane, "describe", "shop")
+        assert read(new, 4000, "t") == RECORDS and read(new) == "one\ntwo\n"
+
+        wait_backed_up(new)
+        clusters(plane, "delete", "shop")
+        third = launch(plane, "restore", "third", "--from", "shop", "--no-wait", "--zones", "x")
+        wait_for("the restore runs", lambda: "making sure" in plane.clusters("describe", "third").stdout, 60)
+        assert third.info()["State"] == "CREATING" and listed(plane) == [("shop", "RESTORING")]
+        assert "third is being restored" in failure(plane, "restore", "fourth", "--from", "shop")
+        assert "third is being restored" in failure(plane, "delete-backup", "shop", "--force")
+        plane.kill()
+        plane.start()
+        third.wait()
+        assert read(third, 4000, "t") == RECORDS and listed(plane) == [("third", "LIVE")]
+
+
+@isolated
+def test_the_commands_of_the_manual():
+    with ControlPlane() as plane:
+        script, = shell_blocks(TOP / "docs/backup.md", "run by tests/system/tiered/test_managed_backup.py")
+        for line in script.splitlines():
+            done = plane.run("bash", "-c", line, PATH=f"{BUILD}:/usr/bin:/bin")
+            assert done.returncode == 0, done.stderr
+            if "clusters create" in line:
+                clusters(plane, "set-backup", "shop", "400ms")
+                fill(launch(plane, "describe", "shop"))
+        assert read(launch(plane, "describe", "shop")) == "one\ntwo\n"
+
+
+@isolated
+def test_a_restore_that_fails_costs_no_backup_and_can_go_on():
+    with ControlPlane() as plane:
+        fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms"))
+        clusters(plane, "delete", "shop")
+        cancelled = launch(plane, "restore", "shop", "--no-wait")
+        wait_for("the restore runs", lambda: "making sure" in plane.clusters("describe", "shop").stdout, 60)
+        clusters(plane, "cancel", "shop")
+        assert cancelled.info()["StateInfo"]["Code"] == "RESTORE_FAILED"
+        clusters(plane, "delete", "shop")
+        assert listed(plane) == [("shop", "AVAILABLE")]
+
+        piece = next(p for p in Path(f"{plane.dir}/tier").rglob("*.segment") if b"two" in p.read_bytes())
+        whole = piece.read_bytes()
+        piece.write_bytes(whole.replace(b"two", b"owt"))
+        assert "the restore is unfinished" in failure(plane, "restore", "shop", "--force")
+        clusters(plane, "delete", "shop")
+        assert "the restore is unfinished" in failure(plane, "restore", "shop", "--force")
+        piece.write_bytes(whole)
+        new = launch(plane, "restore", "shop")
+        assert read(new) == "one\ntwo\n" and "StateInfo" not in new.info() and listed(plane) == [("shop", "LIVE")]
+
+
+@isolated
+def test_an_old_state_does_not_purge_what_a_cluster_that_it_lacks_uses():
+    with ControlPlane() as plane:
+        fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms"))
+        clusters(plane, "delete", "shop")
+        assert control(plane, "--backup", "state.json").returncode == 0
+        launch(plane, "restore", "heir", "--from", "shop", "--force")
+        restore(plane, "state.json")
+        assert "may use it" in failure(plane, "delete-backup", "shop")
+        assert listed(plane) == [("shop", "KEPT")]
+        assert clusters(plane, "restore", "shop", "--dry-run")["topics"][0]["name"] == "orders"
+        plane.stop()
+        control(plane, "--stop-clusters")
+        plane.start()
+        clusters(plane, "delete-backup", "shop", "--force")
+        assert directories(plane) == []
+
+
+@isolated
+def test_a_new_control_plane_restores_from_the_bucket_and_the_key_alone():
+    with S3Mock() as s3:
+        keys = write_properties(os.path.abspath("keys"), {"aws_access_key_id": KEY_ID, "aws_secret_access_key": SECRET})
+        store = write_properties("store.conf", without_key(s3.url, aws_credentials_file=keys))
+        Path("key").write_text("k" * 32 + "\n")
+        with ControlPlane("--tiered-storage", store, "--backup-key-file", "key") as plane:
+            lost_id = backup_id(fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms")))
+        shutil.rmtree("data")
+
+        with ControlPlane("--tiered-storage", store) as plane:
+            assert lost_id in plane.run(f"{BUILD}/moldau", "restore", "--config", store, "--dry-run").stdout
+            assert "not the key" in failure(plane, "restore", "shop", "--from", lost_id)
+            assert clusters(plane, "restore", lost_id, "--dry-run", "--without-users")["users_left_out"] == 1
+            assert clusters(plane, "list") == []
+            owner = plane.create_key("owner", [{"Effect": "Allow", "Action": "*", "Resource": "arn:*:*:*:*:cluster/*"}])
+            assert plane.request("POST", f"/moldau/v1/backups/{lost_id}/restore", {"clusterName": "x"}, owner)[0] == 403
+        with ControlPlane("--tiered-storage", store, "--backup-key-file", "key") as plane:
+            secrets = plane.client("secretsmanager")
+            new = launch(plane, "restore", "shop", "--from", lost_id, "--force", *SMALL, "--encryption", "both")
+            assert read(new) == "one\ntwo\n" and "alice" in new.moldau("users", "list")
+            clusters(plane, "set-security", "shop", "--auth", "scram,none", "--encryption", "both")
+            secret = secrets.create_secret(Name="AmazonMSK_bob", SecretString='{"username":"bob","password":"pw"}')
+            plane.msk.batch_associate_scram_secret(ClusterArn=new.arn, SecretArnList=[secret["ARN"]])
+            clusters(plane, "delete", "shop")
+            assert refusal(new.info)[0] == 404
+            assert "bob" in launch(plane, "restore", "shop", "--force").moldau("users", "list")
+            clusters(plane, "delete", "shop")
+            clusters(plane, "delete-backup", "shop")
+            assert s3.objects() == {}

@@ -1,0 +1,346 @@
+/* clusters_backup.c - the verbs of `moldau clusters` for backups; see clusters.h. */
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "clusters.h"
+#include "control/store/record.h"
+#include "tools/backup/session.h"
+
+#define BACKUPS "/moldau/v1/backups"
+#define POLL_INTERVAL_MS 200
+#define LINE_BYTES 256
+
+/* ---- settings ---- */
+
+/* A new integer, or NULL after a message. */
+static json_t *parse_duration(const char *text)
+{
+	static const struct {
+		const char *name;
+		int64_t ms;
+	} units[] = { { "ms", 1 }, { "s", 1000 }, { "m", 60000 }, { "h", 3600000 }, { "d", 86400000 } };
+	size_t digits = strspn(text, "0123456789");
+
+	if (strcmp(text, "off") == 0 || strcmp(text, "0") == 0)
+		return json_integer(0);
+	for (size_t i = 0; i < sizeof units / sizeof units[0] && digits > 0 && digits < 11; i++)
+		if (strcmp(text + digits, units[i].name) == 0)
+			return json_integer(strtoll(text, NULL, 10) * units[i].ms);
+	cli_error("not a duration", text, "Give a number and one of ms, s, m, h and d, such as 30s or 7d.");
+	return NULL;
+}
+
+/* A new object, or NULL after a message. */
+static json_t *build_settings(const struct cli *c, const char *interval)
+{
+	const char *retention = cli_value(c, "backup-retention", NULL);
+	json_t *settings = json_object();
+
+	if (json_object_set_new(settings, "intervalMs", parse_duration(interval)) == 0 &&
+	    (!retention || json_object_set_new(settings, "retentionMs", parse_duration(retention)) == 0))
+		return settings;
+	json_decref(settings);
+	return NULL;
+}
+
+bool clusters_add_backup(const struct cli *c, json_t *request)
+{
+	if (cli_has(c, "backup"))
+		return json_object_set_new(request, "moldauBackup", build_settings(c, cli_value(c, "backup", ""))) == 0;
+	if (cli_has(c, "backup-retention"))
+		cli_error("--backup-retention needs --backup", NULL, NULL);
+	return !cli_has(c, "backup-retention");
+}
+
+int clusters_set_backup(const struct clusters_command *cmd)
+{
+	json_t *request = build_settings(cmd->cli, cmd->cli->args[2]);
+
+	return request ? clusters_run_update(cmd, "PUT", "/backup", request) : CLI_USAGE;
+}
+
+void clusters_print_backup(const json_t *cluster)
+{
+	const json_t *backup = record_get(cluster, "moldauBackupStatus");
+	char interval[32], age[32] = "not known";
+
+	if (record_get(backup, "ageMs"))
+		backup_duration(record_int(backup, "ageMs"), age);
+	if (backup)
+		printable_line(stdout, "%-10s %s, interval %s, age %s%s", "backup", record_text(backup, "backupId"),
+			       backup_duration(record_int(backup, "intervalMs"), interval), age,
+			       json_is_true(record_get(backup, "hasUsers")) ? "" : ", without users: there is no key");
+}
+
+/* ---- listing and finding ---- */
+
+static int fetch_backups(const struct clusters_command *cmd, json_t **ret)
+{
+	return msk_list(&cmd->client, json_string(BACKUPS "?maxResults=100"), "backups", ret);
+}
+
+static void print_backups(const json_t *backups, FILE *to)
+{
+	struct cli_table *table =
+		cli_table_new(6, (const char *const[]){ "CLUSTER", "BACKUP", "STATE", ">AGE", "DELETED", "EXPIRES" });
+	char room[32];
+
+	for (size_t i = 0; i < json_array_size(backups); i++) {
+		const json_t *backup = json_array_get(backups, i);
+		bool is_deleted = record_get(backup, "deletionTime") != NULL;
+
+		cli_table_cell(table, "%s", record_text(backup, "clusterName"));
+		cli_table_cell(table, "%s", record_text(backup, "backupId"));
+		cli_table_cell(table, "%s", record_text(backup, "state"));
+		cli_table_cell(table, "%s",
+			       record_get(backup, "ageMs") ? backup_duration(record_int(backup, "ageMs"), room) : "-");
+		cli_table_cell(table, "%s", is_deleted ? record_text(backup, "deletionTime") : "-");
+		cli_table_cell(table, "%s", is_deleted ? record_text(backup, "expiryTime") : "-");
+	}
+	cli_table_print(table, to);
+	for (size_t i = 0; i < json_array_size(backups); i++)
+		if (record_get(json_array_get(backups, i), "reason"))
+			printable_line(stderr, "warning: %s: %s", record_text(json_array_get(backups, i), "backupId"),
+				       record_text(json_array_get(backups, i), "reason"));
+}
+
+int clusters_list_backups(const struct clusters_command *cmd)
+{
+	json_t *backups = NULL;
+	int status = fetch_backups(cmd, &backups);
+
+	if (status == CLI_OK && cli_json(cmd->cli))
+		cli_print_json(json_incref(backups), JSON_INDENT(2));
+	else if (status == CLI_OK)
+		print_backups(backups, stdout);
+	json_decref(backups);
+	return status;
+}
+
+/* *ret is a new array of the backups with this id or cluster. */
+static int list_matches(const struct clusters_command *cmd, const char *word, json_t **ret)
+{
+	int status = fetch_backups(cmd, ret);
+
+	for (size_t i = json_array_size(*ret); i-- > 0;) {
+		const json_t *backup = json_array_get(*ret, i);
+
+		if (strcmp(record_text(backup, "backupId"), word) != 0 &&
+		    strcmp(record_text(backup, "clusterName"), word) != 0 &&
+		    strcmp(record_text(backup, "clusterArn"), word) != 0)
+			json_array_remove(*ret, i);
+	}
+	return status;
+}
+
+/* *ret is a new item of the list, or has only the id of a backup that is not listed. */
+static int find_backup(const struct clusters_command *cmd, const char *word, json_t **ret)
+{
+	json_t *matches = NULL;
+	int status = list_matches(cmd, word, &matches);
+	size_t n = json_array_size(matches);
+	struct uuid id;
+
+	*ret = NULL;
+	if (n == 1) {
+		*ret = json_incref(json_array_get(matches, 0));
+	} else if (n > 1) {
+		print_backups(matches, stderr);
+		cli_error("several backups have this name", word, "To choose one, give its id.");
+	} else if (status == CLI_OK && uuid_parse(str_of(word), &id)) {
+		*ret = json_pack("{s:s}", "backupId", word);
+	} else if (status == CLI_OK) {
+		cli_error("there is no such backup", word, "\"moldau clusters list-backups\" shows the backups.");
+	}
+	json_decref(matches);
+	return status == CLI_OK && !*ret ? CLI_FAILED : status;
+}
+
+void clusters_print_kept_backup(const json_t *cluster)
+{
+	const json_t *backup = record_get(cluster, "moldauBackupStatus");
+	char room[32];
+
+	if (backup)
+		printf("Its backup stays for %s. \"moldau clusters restore %s --from %s\" brings it back, and "
+		       "\"moldau clusters delete-backup %s\" removes it.\n",
+		       backup_duration(record_int(backup, "retentionMs"), room), record_text(cluster, "clusterName"),
+		       record_text(backup, "backupId"), record_text(backup, "backupId"));
+}
+
+/* ---- deleting ---- */
+
+static int await_deletion(const struct clusters_command *cmd, const char *id)
+{
+	int64_t end_ms = backup_wall_ms() + cmd->client.timeout_s * INT64_C(1000);
+
+	for (;; poll(NULL, 0, POLL_INTERVAL_MS)) {
+		json_t *matches = NULL;
+		int status = list_matches(cmd, id, &matches);
+		const json_t *backup = json_array_get(matches, 0);
+		bool is_over = status != CLI_OK || !backup;
+
+		if (backup && (record_get(backup, "reason") || backup_wall_ms() > end_ms)) {
+			cli_error("the backup is not deleted", NULL, record_get(backup, "reason") ?
+				  record_text(backup, "reason") : "The deletion goes on; see the control plane's log.");
+			status = CLI_FAILED;
+		}
+		json_decref(matches);
+		if (is_over || status != CLI_OK)
+			return status;
+	}
+}
+
+int clusters_delete_backup(const struct clusters_command *cmd)
+{
+	json_t *backup, *response = NULL;
+	bool waits = !cli_has(cmd->cli, "no-wait");
+	int status = find_backup(cmd, cmd->name, &backup);
+	const char *id = record_text(backup, "backupId");
+
+	if (status == CLI_OK)
+		status = msk_call(&cmd->client, "DELETE",
+				  msk_target(BACKUPS "/", id, cli_has(cmd->cli, "force") ? "?force=true" : ""), NULL,
+				  &response);
+	if (status == CLI_OK && !response) {
+		cli_error("no deleted cluster has this backup", id,
+			  "For one that the control plane does not know, use \"moldau backup delete --from\".");
+		status = CLI_FAILED;
+	}
+	if (status == CLI_OK && waits)
+		status = await_deletion(cmd, id);
+	if (status == CLI_OK && cli_json(cmd->cli))
+		cli_print_json(json_pack("{s:s, s:s}", "backupId", id, "state", waits ? "DELETED" : "DELETING"),
+			       JSON_INDENT(2));
+	else if (status == CLI_OK)
+		printf("%s backup %s\n", waits ? "deleted" : "deleting", id);
+	json_decref(response);
+	json_decref(backup);
+	return status;
+}
+
+/* ---- restoring ---- */
+
+/* *ret is what `moldau restore --dry-run --output json` prints. */
+static int read_contents(const struct clusters_command *cmd, const char *id, json_t **ret)
+{
+	const char *query = cli_has(cmd->cli, "without-users") ? "?withoutUsers=true" : "";
+	char previous[LINE_BYTES] = "";
+
+	for (;; poll(NULL, 0, POLL_INTERVAL_MS)) {
+		json_t *response = NULL;
+		int status = msk_call(&cmd->client, "GET", msk_target(BACKUPS "/", id, query), NULL, &response);
+		const char *detail = record_text(response, "detail");
+		bool is_reading = strcmp(record_text(response, "state"), "READING") == 0;
+
+		*ret = json_incref(record_get(response, "contents"));
+		if (is_reading && strncmp(detail, previous, sizeof previous - 1) != 0)
+			printable_line(stderr, "  %s", detail);
+		snprintf(previous, sizeof previous, "%s", detail);
+		if (status == CLI_OK && !is_reading && !*ret) {
+			cli_error(detail, NULL, strstr(detail, "secrets.key") ?
+				  "The key is the control plane's backup-key-file; --without-users needs none." : NULL);
+			status = CLI_FAILED;
+		}
+		json_decref(response);
+		if (!is_reading)
+			return status;
+	}
+}
+
+static void print_topics(const json_t *topics)
+{
+	struct cli_table *table =
+		cli_table_new(4, (const char *const[]){ "TOPIC", ">PARTITIONS", ">BYTES", ">TIERED" });
+
+	for (size_t i = 0; i < json_array_size(topics); i++) {
+		const json_t *topic = json_array_get(topics, i);
+
+		if (!json_is_true(record_get(topic, "selected")))
+			continue;
+		cli_table_cell(table, "%s", record_text(topic, "name"));
+		cli_table_cell(table, "%zu", json_array_size(record_get(topic, "partitions")));
+		cli_table_cell(table, "%lld", (long long)record_int(topic, "bytes"));
+		cli_table_cell(table, "%lld", (long long)record_int(topic, "tiered_bytes"));
+	}
+	cli_table_print(table, stdout);
+}
+
+static void print_contents(const json_t *contents)
+{
+	char room[32];
+
+	printf("Backup %s: its metadata is %s old", record_text(contents, "backup_id"),
+	       backup_duration(backup_wall_ms() - record_int(contents, "time_ms"), room));
+	if (json_is_integer(record_get(contents, "complete_ms")))
+		printf(", and it has all records that are older than %s",
+		       backup_duration(backup_wall_ms() - record_int(contents, "complete_ms"), room));
+	puts(".");
+	print_topics(record_get(contents, "topics"));
+	printf("Groups: %d. ACLs: %d. Quotas: %d. Users: %d.\n", (int)record_int(contents, "groups"),
+	       (int)record_int(contents, "acls"), (int)record_int(contents, "quotas"),
+	       (int)record_int(contents, "users"));
+	if (record_int(contents, "users_left_out") > 0)
+		printf("Users that are left out for lack of a key: %d.\n", (int)record_int(contents, "users_left_out"));
+	putchar('\n');
+	fflush(stdout);
+}
+
+static int report_contents(const struct clusters_command *cmd, json_t *contents)
+{
+	const json_t *faults = record_get(contents, "faults");
+
+	if (!cli_json(cmd->cli))
+		print_contents(contents);
+	else if (cli_has(cmd->cli, "dry-run"))
+		cli_print_json(json_incref(contents), JSON_INDENT(2));
+	for (size_t i = 0; i < json_array_size(faults); i++) {
+		const json_t *fault = json_array_get(faults, i);
+
+		printable_line(stderr, "%s-%d: %s", record_text(fault, "topic"), (int)record_int(fault, "partition"),
+			       record_text(fault, "message"));
+	}
+	if (json_array_size(faults) == 0 || cli_has(cmd->cli, "accept-loss"))
+		return CLI_OK;
+	cli_error("objects of the backup are missing or damaged", NULL,
+		  "Put the objects back. With --accept-loss, all else is restored.");
+	return CLI_FAILED;
+}
+
+/* A backup without a known cluster gets the defaults of `create`. NULL after a message. */
+static json_t *build_restore_request(const struct clusters_command *cmd, bool has_original)
+{
+	const struct cli *c = cmd->cli;
+	json_t *changes = clusters_build_create_request(cmd, !has_original);
+
+	json_object_del(changes, "clusterName");
+	return json_pack("{s:s, s:o, s:b, s:b, s:b, s:b}", "clusterName", cmd->name, "provisioned", changes, "clone",
+			 cli_has(c, "clone"), "force", cli_has(c, "force"), "acceptLoss", cli_has(c, "accept-loss"),
+			 "withoutUsers", cli_has(c, "without-users"));
+}
+
+int clusters_restore(const struct clusters_command *cmd)
+{
+	json_t *backup, *request = NULL, *contents = NULL, *response = NULL;
+	int status = find_backup(cmd, cli_value(cmd->cli, "from", cmd->name), &backup);
+	const char *id = record_text(backup, "backupId");
+
+	if (status == CLI_OK && !(request = build_restore_request(cmd, record_get(backup, "clusterArn") != NULL)))
+		status = CLI_USAGE;
+	if (status == CLI_OK)
+		status = read_contents(cmd, id, &contents);
+	if (status == CLI_OK)
+		status = report_contents(cmd, contents);
+	if (status == CLI_OK && !cli_has(cmd->cli, "dry-run")) {
+		status = msk_call(&cmd->client, "POST", msk_target(BACKUPS "/", id, "/restore"), json_incref(request),
+				  &response);
+		status = status == CLI_OK ? clusters_follow_creation(cmd, record_text(response, "clusterArn"), true) :
+					    status;
+	}
+	json_decref(response);
+	json_decref(contents);
+	json_decref(request);
+	json_decref(backup);
+	return status;
+}
