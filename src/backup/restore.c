@@ -47,18 +47,18 @@ static const struct source_topic *find_topic_of(const struct backup_source *s, c
 	const struct source_topic *t = last && str_is(last->stored.name, o->topic) ? last :
 										     find_topic(s, str_of(o->topic));
 
-	return t && is_restored(t) && o->partition >= 0 && o->partition < t->stored.partitions &&
+	return t && o->partition >= 0 && o->partition < t->offset_partitions &&
 	       (uuid_is_zero(&o->topic_id) || uuid_eq(&o->topic_id, &t->stored.id)) ? t : NULL;
 }
 
-/* Keeps the offsets of the restored partitions, none of them past the end. */
-static void fit_offsets(struct backup_restore *r)
+/* Keeps the offsets of the restored partitions, none of them past the end. Returns the number of their groups. */
+static uint32_t fit_offsets(struct backup_restore *r)
 {
 	const struct source_topic *topic = NULL;
+	uint32_t groups = 0;
 	size_t kept = 0;
 
-	r->groups = 0;
-	for (struct backup_offset *o = r->offsets.v; o < array_end(r->offsets.v, r->offsets.n); o++) {
+	for (struct backup_offset *o = r->offsets.v; o < r->offsets.v + r->offsets.n; o++) {
 		topic = find_topic_of(&r->source, o, topic);
 		if (!topic) {
 			mem_free(o->group);
@@ -66,10 +66,11 @@ static void fit_offsets(struct backup_restore *r)
 		}
 		if (o->offset > topic->partitions[o->partition].end)
 			o->offset = topic->partitions[o->partition].end;
-		r->groups += kept == 0 || strcmp(r->offsets.v[kept - 1].group, o->group) != 0;
+		groups += kept == 0 || strcmp(r->offsets.v[kept - 1].group, o->group) != 0;
 		r->offsets.v[kept++] = *o;
 	}
 	r->offsets.n = kept;
+	return groups;
 }
 
 static bool plan_topic(struct backup_restore *r)
@@ -95,14 +96,16 @@ bool backup_plan_restore(struct backup_restore *r)
 	if (wire_decode(&wire_backup_nodes, 0, s->snapshot.nodes.p, (size_t)s->snapshot.nodes.len, &s->arena,
 			&r->nodes) != OK)
 		return backup_fail(s, NULL, "the backup's metadata is damaged");
-	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++)
+	for (struct source_topic *t = s->topics; t < s->topics + s->topics_n; t++) {
 		t->is_selected = t->stored.deleted_ms == 0;
+		t->offset_partitions = is_restored(t) ? t->stored.partitions : 0;
+	}
 	const struct source_topic *offsets = find_topic(s, STR("__consumer_offsets"));
 
 	if (!backup_decrypt_users(s, r->key, &r->users) || !backup_survey(s) ||
 	    (offsets && offsets->is_selected && !backup_read_offsets(s, offsets, &r->offsets)))
 		return false;
-	fit_offsets(r);
+	r->groups = fit_offsets(r);
 	return true;
 }
 
@@ -271,72 +274,80 @@ static bool commit(struct backup_source *s, const char *group, const struct offs
 	}
 }
 
-static bool is_listed(const struct buf *names, const char *name)
-{
-	for (const char *p = (const char *)names->p; names->len > 0 && p < (const char *)names->p + names->len;
-	     p += strlen(p) + 1)
-		if (strcmp(p, name) == 0)
-			return true;
-	return false;
-}
-
-/* Only in the topics that nobody can have read yet. */
-static bool commit_group(struct backup_source *s, const struct backup_offset *v, size_t n, const struct buf *locked)
+static bool commit_group(struct backup_source *s, const struct backup_offset *v, size_t n)
 {
 	struct offset_commit_request_offset_commit_request_partition *partitions = mem_alloc(n * sizeof *partitions);
 	struct offset_commit_request request;
-	bool is_locked = false;
 
 	wire_init(&wire_offset_commit_request, &request);
 	request.group_id = str_of(v->group);
 	request.topics = mem_alloc(n * sizeof *request.topics);
 	for (size_t i = 0; i < n; i++) {
 		if (i == 0 || strcmp(v[i].topic, v[i - 1].topic) != 0) {
-			is_locked = is_listed(locked, v[i].topic);
 			request.topics[request.topics_n].name = str_of(v[i].topic);
-			request.topics[request.topics_n].partitions = partitions + i;
-			request.topics_n += is_locked;
+			request.topics[request.topics_n++].partitions = partitions + i;
 		}
 		partitions[i] = (struct offset_commit_request_offset_commit_request_partition){ v[i].partition,
 												v[i].offset, -1, -1,
 												v[i].metadata };
-		if (is_locked)
-			request.topics[request.topics_n - 1].partitions_n++;
+		request.topics[request.topics_n - 1].partitions_n++;
 	}
 	backup_progress(s, "setting the offsets of group %.200s", v->group);
-	bool ok = request.topics_n == 0 || commit(s, v->group, &request);
+	bool ok = commit(s, v->group, &request);
 
 	mem_free(partitions);
 	mem_free(request.topics);
 	return ok;
 }
 
-static void add_name(struct buf *names, struct str name)
+/*
+ * Leaves the offsets of the partitions that nobody can have read yet. Those that an earlier run has created keep that
+ * run's ends, while the original of a clone goes on.
+ */
+static void fit_offsets_to_downloads(struct backup_restore *r, const struct describe_backup_response *state)
 {
-	buf_put(names, name.p, (size_t)name.len);
-	buf_u8(names, 0);
+	for (struct source_topic *t = r->source.topics; t < r->source.topics + r->source.topics_n; t++)
+		t->offset_partitions = 0;
+	for (const struct describe_backup_response_download *d = state->downloads;
+	     d < state->downloads + state->downloads_n; d++) {
+		struct source_topic *t = find_topic(&r->source, d->topic);
+
+		if (!t || !is_restored(t))
+			continue;
+		t->offset_partitions = d->ends_n < t->stored.partitions ? d->ends_n : t->stored.partitions;
+		for (int32_t i = 0; i < t->offset_partitions; i++) {
+			struct source_partition *p = &t->partitions[i];
+
+			p->end = d->ends[i];
+			p->start = p->start < p->end ? p->start : p->end;
+		}
+	}
+	(void)fit_offsets(r);
 }
 
 static bool commit_offsets(struct backup_restore *r)
 {
 	const struct backup_offset *v = r->offsets.v;
 	struct describe_backup_response state;
-	struct buf locked;
 	bool ok = describe(&r->source, true, &state);
 
-	buf_init(&locked, BACKUP_OBJECT_BYTES_MAX);
-	for (int32_t i = 0; ok && i < state.downloads_n; i++)
-		add_name(&locked, state.downloads[i].topic);
+	if (ok)
+		fit_offsets_to_downloads(r, &state);
 	for (size_t first = 0, end = 0; ok && first < r->offsets.n; first = end) {
 		while (end < r->offsets.n && strcmp(v[end].group, v[first].group) == 0)
 			end++;
-		ok = commit_group(&r->source, v + first, end - first, &locked);
+		ok = commit_group(&r->source, v + first, end - first);
 	}
-	buf_release(&locked);
 	return ok;
 }
 
 /* ---- waiting ---- */
+
+static void add_name(struct buf *names, struct str name)
+{
+	buf_put(names, name.p, (size_t)name.len);
+	buf_u8(names, 0);
+}
 
 /* Adds the topics that are whole to `done`. Returns how many others there are. */
 static int32_t review_downloads(struct backup_restore *r, const struct describe_backup_response *state,

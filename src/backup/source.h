@@ -31,7 +31,8 @@ struct source_topic {
 	struct bytes encoded;
 	bool is_tiered;
 	bool is_selected;		/* by the caller, before backup_survey() */
-	struct source_partition *partitions;	/* after it, like the rest */
+	int32_t offset_partitions;	/* by a restore: so many, from the first on, get their groups' offsets */
+	struct source_partition *partitions;	/* after the survey, like the rest */
 	int32_t leader_epoch;		/* the highest */
 	uint64_t bytes, tiered_bytes;
 	int64_t newest_ms;		/* when the last of its indexes was stored */

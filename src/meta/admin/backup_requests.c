@@ -44,11 +44,15 @@ static bool is_empty(const struct meta *m)
 
 static struct describe_backup_response_download describe_download(struct control *x, const struct meta_topic *t)
 {
-	struct describe_backup_response_download d = { control_text(x, "", str_of(t->name), ""), 0, true, STR_NULL };
+	struct describe_backup_response_download d = { .topic = control_text(x, "", str_of(t->name), ""),
+						       .is_done = true,
+						       .error = STR_NULL };
 	struct backup_download download;
 
 	if (!decode(x, &wire_backup_download, t->mirror.record, &download))
-		download.ends_n = 0;
+		download = (struct backup_download){ .ends_n = 0 };
+	d.ends = download.ends;
+	d.ends_n = download.ends_n;
 	for (int32_t p = 0; p < download.ends_n && p < download.starts_n; p++) {
 		struct backup_progress progress;
 

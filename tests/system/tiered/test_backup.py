@@ -10,6 +10,7 @@ from cluster import BUILD, run, wait_for
 from command.test_manual import TOP, shell_blocks
 from confluent_kafka import Consumer, Producer, TopicPartition
 from health import wait_for_problem, wait_until_gone
+from kafka_schema import Connection
 
 KEY = "backup.secrets.key=" + "k" * 32
 FAST = {"backup.interval.ms": 400, "remote.log.sweep.interval.ms": 2000, "offsets.topic.num.partitions": 2,
@@ -238,6 +239,28 @@ def test_the_runbook_for_a_disaster(tiered, tmp_path):
     assert (read(new, "t"), committed(new, "t")) == ([(0, b"a"), (1, b"b")], 1)
     assert "alice" in new.moldau("users", "list").stdout
     destroy(new)
+
+
+def test_a_clone_that_is_resumed_has_no_offset_past_its_end(tiered):
+    old = tiered(settings=FAST)
+    old.create_topic("t")
+    produce(old, "t", [b"a", b"b"])
+    committed(old, "t", 1)
+    wait_backed_up(old)
+    clone = beside(tiered, old, settings={"rsm.config.key.prefix": "staging", "backup.source.key.prefix": ""})
+    with Connection(clone.bootstrap) as member:
+        def join():
+            member.call("FindCoordinator", 0, key="app")
+            return member.call("JoinGroup", 3, group_id="app", session_timeout_ms=60000, rebalance_timeout_ms=60000,
+                               protocol_type="p", protocols=[{"name": "p", "metadata": b""}])["member_id"]
+        member_id = wait_for("a member", join)
+        assert "has members" in outcome(clone, "restore", *store_of(old), "--clone")[1]
+        member.call("LeaveGroup", 0, group_id="app", member_id=member_id)
+    produce(old, "t", [b"c", b"d"])
+    committed(old, "t", 4)
+    wait_backed_up(old)
+    clone.moldau("restore", *store_of(old), "--clone")
+    assert (read(clone, "t"), committed(clone, "t")) == ([(0, b"a"), (1, b"b")], 2)
 
 
 def test_a_managed_cluster_reaches_no_other_backup(tiered):
