@@ -440,6 +440,12 @@ static bool take_store(struct backup_restore *r, bool resumes)
 	       begin(r) && await_store(s, counter);
 }
 
+static bool finish(struct backup_restore *r)
+{
+	return send_step(&r->source,
+			 &(struct restore_backup_request){ .step = RESTORE_FINISH, .has_users = r->key != NULL });
+}
+
 /* Access is set before a topic is released. */
 static bool restore_cluster(struct backup_restore *r, bool resumes)
 {
@@ -448,18 +454,24 @@ static bool restore_cluster(struct backup_restore *r, bool resumes)
 	return (r->is_clone || take_store(r, resumes)) && plan_whole_restore(r) && begin(r) &&
 	       restore_nodes(s, &r->nodes, "/config/") && create_topics(r) && commit_offsets(r) &&
 	       restore_nodes(s, &r->users, "/users/") && restore_nodes(s, &r->nodes, "/quotas/") &&
-	       restore_nodes(s, &r->nodes, "/acls/") && release_topics(r) &&
-	       send_step(s, &(struct restore_backup_request){ .step = RESTORE_FINISH });
+	       restore_nodes(s, &r->nodes, "/acls/") && release_topics(r) && finish(r);
 }
 
-/* For the operator who has found the key. A clone takes the original's present users. */
-static bool add_users(struct backup_restore *r, struct tier_name snapshot)
+/*
+ * For the operator who has found the key; only once, or users that were deleted since would come back. A clone takes
+ * the original's present users.
+ */
+static bool add_users(struct backup_restore *r, const struct describe_backup_response *state)
 {
+	const struct tier_name first = { (uint64_t)state->snapshot_sequence, (uint64_t)state->snapshot_random };
 	struct backup_source *s = &r->source;
 
 	r->was_finished = true;
-	return !r->key || (backup_load_snapshot(s, r->is_clone ? (struct tier_name){ 0, 0 } : snapshot) &&
-			   backup_decrypt_users(s, r->key, &r->users) && restore_nodes(s, &r->users, "/users/"));
+	if (state->has_users)
+		s->snapshot.users = 0;		/* none is left out */
+	return !r->key || state->has_users ||
+	       (backup_load_snapshot(s, r->is_clone ? (struct tier_name){ 0, 0 } : first) &&
+		backup_decrypt_users(s, r->key, &r->users) && restore_nodes(s, &r->users, "/users/") && finish(r));
 }
 
 bool backup_restore(struct backup_restore *r)
@@ -474,8 +486,7 @@ bool backup_restore(struct backup_restore *r)
 	bool has_begun = uuid_eq(&state.source_id, &s->id) && state.is_clone == r->is_clone;
 
 	if (has_begun && !state.is_restoring)
-		return add_users(r, (struct tier_name){ (uint64_t)state.snapshot_sequence,
-							(uint64_t)state.snapshot_random });
+		return add_users(r, &state);
 	if (!has_begun && !state.is_empty)
 		return backup_fail(s, "Make a new one, and keep clients away from it. --topic restores one topic.",
 				   "the cluster is not new: it has or had topics");

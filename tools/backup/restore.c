@@ -190,8 +190,8 @@ int cmd_restore(int argc, char **argv)
 	else if (as_json)
 		print_json(&session, &r, is_dry_run);
 	else if (r.was_finished)
-		puts(r.key ? "This cluster was restored already. It has the backup's users." :
-			     "This cluster was restored already.");
+		puts(r.users.nodes_n > 0 ? "This cluster was restored already. It has the backup's users now." :
+					   "This cluster was restored already.");
 	else
 		print_report(&r, is_dry_run);
 	status = is_dry_run && r.source.faults > 0 ? CLI_FAILED : status;

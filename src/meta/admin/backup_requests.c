@@ -91,6 +91,7 @@ void control_describe_backup(struct control *x, const struct uuid *cluster_id, s
 		.owns_store = owner->claim.counter > 0 && owner->take_over_until_ms == 0,
 		.is_restoring = state->is_restoring,
 		.is_clone = state->is_clone,
+		.has_users = state->has_users,
 		.source_id = state->source_id,
 		.snapshot_sequence = state->snapshot_sequence,
 		.snapshot_random = state->snapshot_random,
@@ -220,7 +221,9 @@ static void restore_nodes(struct control *x, const struct restore_backup_request
 		refuse(ret, KAFKA_INVALID_REQUEST, STR("No restore has begun, or the request is malformed."));
 		return;
 	}
-	for (const struct backup_nodes_node *n = nodes.nodes; n < array_end(nodes.nodes, nodes.nodes_n); n++) {
+	if (!meta_backup_state(x->m)->is_restoring)	/* only users are added later */
+		return;
+	for (const struct backup_nodes_node *n = nodes.nodes; n < nodes.nodes + nodes.nodes_n; n++) {
 		struct str name = n->path;
 
 		if (str_is(name, "/config/brokers/default"))
@@ -431,8 +434,9 @@ void control_restore_backup(struct control *x, const struct restore_backup_reque
 		refuse(ret, KAFKA_INVALID_REQUEST, STR("This broker does not know that step of a restore."));
 	} else if (!x->m->backups) {
 		refuse(ret, KAFKA_REQUEST_TIMED_OUT, STR("This broker has not heard of the restore yet."));
-	} else if (state.is_restoring) {
+	} else if (state.is_restoring || (q->has_users && !state.has_users)) {
 		state.is_restoring = false;
+		state.has_users = q->has_users;
 		put_state(x, &state);
 	}
 }

@@ -140,6 +140,10 @@ def test_a_lost_cluster_comes_back_from_the_store(tiered):
     assert "alice" not in new.moldau("users", "list").stdout
     new.moldau("restore", *store_of(old), "--set", KEY)
     assert "alice" in new.moldau("users", "list").stdout
+    new.moldau("users", "delete", "alice")
+    wait_for("the deletion", lambda: "alice" not in new.moldau("users", "list").stdout)
+    assert as_json(new, "restore", *store_of(old), "--set", KEY)["users"] == 0
+    assert "alice" not in new.moldau("users", "list").stdout
     produce(new, "txn", [b"new"])
     produce(new, "long", [b"new"])
     new_id, new_epoch = producer_ids(new, "txn")[-1]
