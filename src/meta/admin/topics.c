@@ -271,6 +271,15 @@ static int16_t plan_auto(struct control *x, const ask_t *t, struct plan *p, stru
 	return KAFKA_NONE;
 }
 
+/*
+ * A restore creates a topic as it was: with all the partitions that it grew to, and with settings that may disagree
+ * with defaults that changed after they were set.
+ */
+static bool is_restore(const struct control *x)
+{
+	return x->new_mirrors && topic_is_restoring(x->new_mirrors[0]);
+}
+
 static int16_t plan_configs(struct control *x, const ask_t *t, struct plan *p, struct str *msg)
 {
 	p->kv = control_alloc(x, (size_t)(t->configs_n > 0 ? t->configs_n : 0) * 2 + 10, sizeof *p->kv);
@@ -289,9 +298,9 @@ static int16_t plan_configs(struct control *x, const ask_t *t, struct plan *p, s
 		p->kv[k * 2 + 1] = t->configs[i].value;
 		p->pairs += k == p->pairs;
 	}
-	int16_t together = control_check_together(x, p->kv, p->pairs, msg);
+	int16_t together = is_restore(x) ? KAFKA_NONE : control_check_together(x, p->kv, p->pairs, msg);
 
-	if (together == KAFKA_NONE)
+	if (together == KAFKA_NONE && !is_restore(x))
 		together = control_check_tiering(x, t->name, p->kv, p->pairs, msg);
 	if (together)
 		return together;
@@ -421,7 +430,7 @@ static bool too_many(const struct control *x, const struct create_topics_request
 			total += t->assignments_n > 0 ? t->assignments_n : t->num_partitions > 0 ? t->num_partitions :
 				 t->num_partitions == -1 ? conf_int(x->conf, "num.partitions") : 1;
 	}
-	return total > PARTITIONS_A_REQUEST;
+	return total > PARTITIONS_A_REQUEST && !is_restore(x);
 }
 
 /* Of the request's topic number idx. */
