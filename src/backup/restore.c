@@ -1,7 +1,7 @@
 /* restore.c - see restore.h. */
 #include "backup/restore.h"
 
-#include "base/array.h"
+#include "base/mutant.h"
 #include "meta/backups.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
@@ -64,7 +64,7 @@ static uint32_t fit_offsets(struct backup_restore *r)
 			mem_free(o->group);
 			continue;
 		}
-		if (o->offset > topic->partitions[o->partition].end)
+		if (o->offset > topic->partitions[o->partition].end && !mutant(RESTORE_OFFSET_AHEAD))
 			o->offset = topic->partitions[o->partition].end;
 		groups += kept == 0 || strcmp(r->offsets.v[kept - 1].group, o->group) != 0;
 		r->offsets.v[kept++] = *o;
@@ -182,11 +182,11 @@ static bool begin(struct backup_restore *r)
 {
 	struct backup_source *s = &r->source;
 	struct restore_backup_request request = { .step = RESTORE_BEGIN };
+	bool has_own_range = r->is_clone || s->snapshot.producer_base > INT64_MAX / 2 || mutant(RESTORE_FORGETS_IDS);
 	const struct backup_state state = {
 		.source_id = s->id, .is_clone = r->is_clone, .snapshot_sequence = (int64_t)s->name.version,
 		.snapshot_random = (int64_t)s->name.random,
-		.producer_base = r->is_clone || s->snapshot.producer_base > INT64_MAX / 2 ? 0 :
-				 s->snapshot.producer_base + PRODUCER_MARGIN,
+		.producer_base = has_own_range ? 0 : s->snapshot.producer_base + PRODUCER_MARGIN,
 	};
 
 	return send_with(s, &request, &request.state, &wire_backup_state, &state);

@@ -6,7 +6,6 @@
 
 #include "client.h"
 
-#define GROUP "group"
 #define OFFSETS_MAX 4096
 
 static struct committer {
@@ -34,7 +33,7 @@ static void send_commit(struct loop_timer *t)
 	wire_init(&wire_offset_commit_request_offset_commit_request_partition, &partition);
 	partition.committed_offset = g->acknowledged + 1;
 	wire_init(&wire_offset_commit_request, &request);
-	request.group_id = STR(GROUP);
+	request.group_id = STR(COMMITTER_GROUP);
 	request.topics = &topic;
 	request.topics_n = 1;
 	g->sends[partition.committed_offset]++;
@@ -92,14 +91,15 @@ static void on_response(struct client *c, int16_t key, const void *response)
 
 static void on_ready(struct client *c)
 {
+	const struct str group = STR(COMMITTER_GROUP);
 	int32_t partition = 0;
 	struct offset_fetch_request_offset_fetch_request_topic topic = { str_of(world.topics[0].name), &partition, 1 };
 
 	if (c->broker == committer.coordinator)
 		client_send(c, KAFKA_OFFSET_FETCH,
-			    &(struct offset_fetch_request){ .group_id = STR(GROUP), .topics = &topic, .topics_n = 1 });
+			    &(struct offset_fetch_request){ .group_id = group, .topics = &topic, .topics_n = 1 });
 	else
-		client_send(c, KAFKA_FIND_COORDINATOR, &(struct find_coordinator_request){ .key = STR(GROUP) });
+		client_send(c, KAFKA_FIND_COORDINATOR, &(struct find_coordinator_request){ .key = group });
 	committer.coordinator = 0;
 }
 
@@ -109,7 +109,7 @@ void group_start(void)
 
 	committer.client.calls = &calls;
 	committer.commit = (struct loop_timer){ .fire = send_commit, .user = &committer };
-	snprintf(committer.client.name, sizeof committer.client.name, GROUP);
+	snprintf(committer.client.name, sizeof committer.client.name, COMMITTER_GROUP);
 	client_start(&committer.client, 0);
 	members_start();
 }
@@ -117,6 +117,16 @@ void group_start(void)
 bool group_served_since(uint64_t us)
 {
 	return committer.served_us >= us;
+}
+
+int64_t group_acknowledged(void)
+{
+	return committer.acknowledged;
+}
+
+uint32_t group_sends(int64_t offset)
+{
+	return offset >= 0 && offset < OFFSETS_MAX ? committer.sends[offset] : 0;
 }
 
 const char *group_unfinished(void)

@@ -17,7 +17,7 @@ tests_csim_run_SOURCES += src/broker/tier/commit.c src/broker/tier/schedule.c sr
 	src/broker/tier/object.c src/broker/tier/owner.c src/broker/tier/rebuild.c src/broker/tier/catalog_changes.c
 tests_csim_run_SOURCES += src/broker/agent/agent_restore.c
 tests_csim_run_SOURCES += src/broker/mirror/partition.c src/broker/mirror/offsets.c
-tests_csim_run_SOURCES += src/broker/tier/backup/upload.c src/broker/tier/backup/download.c
+tests_csim_run_SOURCES += src/broker/tier/backup/upload.c src/broker/tier/backup/download.c src/backup/restore.c
 tests_csim_run_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 # Not libmem: heap.c takes its place.
 tests_csim_run_LDADD = src/sim/libsim.a $(HOST_LIBS) $(AGENT_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) src/part/libpartm.a \

@@ -47,6 +47,7 @@
 #define RECORD_COMMIT_MARKER UINT64_MAX	/* in place of a record id */
 #define RECORD_ABORT_MARKER (UINT64_MAX - 1)
 #define EPOCHS_MAX 1024			/* leader epochs of a partition */
+#define COMMITTER_GROUP "group"		/* commits a growing offset for partition 0 of the first topic */
 #define LOG_DIR "/data"
 #define RUN_DIR "/run"
 #define TABLE_PATH RUN_DIR "/table"
@@ -99,7 +100,8 @@
 	X(slow_quorums, "quorums with slow disks") X(retries_in_place, "retries on the same connection") \
 	X(store_outages, "outages of the store") \
 	X(transactional_reads, "records read as read_committed") \
-	X(restored_backups, "backups restored") X(restored_records, "  offsets compared")
+	X(restored_backups, "backups restored") X(restored_records, "  offsets compared") \
+	X(restored_groups, "  groups with an offset") X(lowered_offsets, "  of those, lowered to the end")
 
 enum sim_counter {
 #define X(name, text) C_##name,
@@ -396,6 +398,10 @@ void operator_start(void);
 /* Until the outage ends, it gives every partition a replica on every broker, at one byte a second. */
 void operator_grow_throttled(void);
 void group_start(void);
+/* The last offset whose commit was acknowledged; -1: none. */
+int64_t group_acknowledged(void);
+/* How often a commit of this offset was sent. */
+uint32_t group_sends(int64_t offset);
 const char *group_unfinished(void);
 
 /* ---- members.c ---- */

@@ -6,13 +6,14 @@
 #include "../careless/careless.h"
 #include "backup/format.h"
 #include "base/assert.h"
+#include "group/shard.h"
 #include "meta/backups.h"
 
 struct backups backups;
 
 static struct sim_event disaster;
 static bool has_goal, has_snapshot;
-static uint64_t snapshots_since_goal;
+static uint64_t snapshots_since_goal, offset_indexes_since_goal;
 
 const char *backups_settings(void)
 {
@@ -38,6 +39,14 @@ void backups_on_phase(void)
 		sim_at(&world.sim, &disaster, random_between(0, 12 * SECONDS));
 }
 
+static bool has_committer_group(const struct tier_key *key)
+{
+	const struct meta_topic *t = meta_topic(world.meta, STR("__consumer_offsets"));
+
+	return t && uuid_eq(&t->id, &key->topic_id) &&
+	       key->partition == group_partition(STR(COMMITTER_GROUP), INTERNAL_PARTITIONS);
+}
+
 void backups_note_put(const struct sim_object *object)
 {
 	static const struct uuid backup_id = { { [15] = 1 } };
@@ -49,6 +58,7 @@ void backups_note_put(const struct sim_object *object)
 		return;
 	has_snapshot |= uuid_is_zero(&key.topic_id);
 	snapshots_since_goal += has_goal && uuid_is_zero(&key.topic_id);
+	offset_indexes_since_goal += has_goal && has_committer_group(&key);
 	for (uint32_t i = 0; i < world.n_partitions; i++) {
 		const struct partition *p = &world.partitions[i];
 
@@ -79,6 +89,8 @@ const char *backups_unfinished(void)
 		return NULL;
 	for (uint32_t i = 0; i < world.n_partitions && !has_goal; i++)
 		backups.stored[i].wanted = world.partitions[i].committed;
+	if (!has_goal && world.commits_offsets)
+		backups.wanted_offset = group_acknowledged();
 	has_goal = true;
 	for (uint32_t i = 0; i < world.n_partitions; i++) {
 		const struct partition *p = &world.partitions[i];
@@ -90,6 +102,9 @@ const char *backups_unfinished(void)
 		snprintf(what, sizeof what, "the backup of %s is behind", p->name);
 		return what;
 	}
+	/* The first may be a late put, and the job of the second may have begun before. */
+	if (world.commits_offsets && offset_indexes_since_goal < 3)
+		return "the backup of the group's offset is behind";
 	backups.is_due = snapshots_since_goal > 4 && !copy_is_this_process();
 	return "no snapshot is stored";
 }

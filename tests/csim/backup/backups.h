@@ -16,6 +16,7 @@ struct backups {
 	bool is_due;			/* the disaster */
 	bool has_struck;
 	struct { struct uuid topic_id; uint64_t sequence; int64_t end, wanted; } stored[PARTITIONS_MAX];
+	int64_t wanted_offset;		/* of COMMITTER_GROUP; 0: any, or none */
 };
 
 extern struct backups backups;

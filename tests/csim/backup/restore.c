@@ -168,10 +168,20 @@ static void note_plan(const struct backup_source *s)
 		}
 }
 
-static int call(void *ctx, const char *group, int16_t key, int16_t version, const void *request, void *response)
+/* To the group's coordinator, or with NULL to any broker. */
+static void call_until_answered(const char *group, int16_t key, const void *request, void *response)
 {
 	struct find_coordinator_response found = { .node_id = 0 };
 
+	while ((group && (!try_call(0, KAFKA_FIND_COORDINATOR,
+				    &(struct find_coordinator_request){ .key = str_of(group) }, &found) ||
+			  found.error_code != KAFKA_NONE)) ||
+	       !try_call(found.node_id, key, request, response))
+		run_for(50 * MS);
+}
+
+static int call(void *ctx, const char *group, int16_t key, int16_t version, const void *request, void *response)
+{
 	(void)ctx, (void)version;
 	if (key == KAFKA_RESTORE_BACKUP && ((const struct restore_backup_request *)request)->step == RESTORE_TOPIC)
 		note_plan(&op.restore.source);
@@ -181,11 +191,7 @@ static int call(void *ctx, const char *group, int16_t key, int16_t version, cons
 			return E_CLOSED;
 		broker_kill(&world.brokers[random_below(world.n_brokers)], 0, random_between(0, 3 * SECONDS));
 	}
-	while ((group && (!try_call(0, KAFKA_FIND_COORDINATOR,
-				    &(struct find_coordinator_request){ .key = str_of(group) }, &found) ||
-			  found.error_code != KAFKA_NONE)) ||
-	       !try_call(found.node_id, key, request, response))
-		run_for(50 * MS);
+	call_until_answered(group, key, request, response);
 	return OK;
 }
 
@@ -326,6 +332,52 @@ static void check_partition(struct partition *p, struct source_partition restore
 	free(present);
 }
 
+static int64_t fetch_committed_offset(const struct partition *p)
+{
+	struct offset_fetch_request_offset_fetch_request_topic topic = { str_of(p->topic->name), &(int32_t){ 0 }, 1 };
+	const struct offset_fetch_request request = { .group_id = STR(COMMITTER_GROUP), .topics = &topic, .topics_n = 1 };
+	struct offset_fetch_response response;
+
+	(void)backup_fail(&op.restore.source, NULL, "the group's offset cannot be fetched");
+	for (;; run_for(50 * MS)) {
+		call_until_answered(COMMITTER_GROUP, KAFKA_OFFSET_FETCH, &request, &response);
+		if (response.error_code == KAFKA_NONE && response.topics[0].partitions[0].error_code == KAFKA_NONE)
+			return response.topics[0].partitions[0].committed_offset;
+	}
+}
+
+/* A commit that was sent twice can have taken effect again at any time. */
+static void check_group(const struct partition *p, int64_t end)
+{
+	int64_t offset = fetch_committed_offset(p), wanted = backups.wanted_offset < end ? backups.wanted_offset : end;
+
+	if (offset > end || (offset >= 0 && offset < end && group_sends(offset) == 0) ||
+	    (wanted > 0 && offset < wanted && group_sends(offset) < 2))
+		violation("RESTORE-GROUPS", "the group has offset %lld in %s, which ends at %lld; the backup had %lld",
+			  (long long)offset, p->name, (long long)end, (long long)backups.wanted_offset);
+	world.result->counters[C_restored_groups] += offset >= 0;
+	world.result->counters[C_lowered_offsets] += offset == end;
+}
+
+/* A clone has a range of its own, since the original goes on. */
+static void check_producer_ids(int64_t old_next)
+{
+	struct init_producer_id_response response;
+	struct init_producer_id_request request;
+
+	wire_init(&wire_init_producer_id_request, &request);
+	request.transactional_id = STR_NULL;
+	(void)backup_fail(&op.restore.source, NULL, "a broker hands out no producer id");
+	for (int32_t broker = 1; broker <= (int32_t)world.n_brokers && !op.restore.is_clone; broker++) {
+		while (!try_call(broker, KAFKA_INIT_PRODUCER_ID, &request, &response) ||
+		       response.error_code != KAFKA_NONE)
+			run_for(50 * MS);
+		if (response.producer_id < old_next)
+			violation("RESTORE-IDS", "broker %d hands out producer id %lld, and the original had reached %lld",
+				  broker, (long long)response.producer_id, (long long)old_next);
+	}
+}
+
 /* A topic or partition may be too young for the snapshot, unless the backup was awaited. */
 static void check_partitions(void)
 {
@@ -340,6 +392,8 @@ static void check_partitions(void)
 			violation("BACKUP-WHOLE", "%s ends at %lld, and its backup had reached %lld", p->name,
 				  (long long)op.plan[i].end, (long long)backups.stored[i].end);
 		check_partition(p, op.plan[i]);
+		if (world.commits_offsets && p->topic == &world.topics[0] && p->index == 0)
+			check_group(p, op.plan[i].end);
 	}
 }
 
@@ -367,6 +421,7 @@ void backups_lose_all_and_restore(void)
 	static const struct backup_port port = { &store, NULL,		wait_for_store, now_ms,
 						 call,	 show_progress, on_fault,	NULL };
 	struct backup_restore *r = &op.restore;
+	int64_t old_next_producer_id = world.meta->producers_next;
 
 	lose_all();
 	op.client = (struct client){ .calls = &client_calls, .name = "restore" };
@@ -382,4 +437,5 @@ void backups_lose_all_and_restore(void)
 		violation("RESTORE", "it counts as finished before it was");
 	count(restored_backups);
 	check_partitions();
+	check_producer_ids(old_next_producer_id);
 }
