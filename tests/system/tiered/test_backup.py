@@ -132,6 +132,7 @@ def test_a_lost_cluster_comes_back_from_the_store(tiered):
     assert as_json(new, "backup", "verify", *store_of(old))["ok"] and contents(old) == before
 
     report = as_json(new, "restore", *store_of(old), "--force")
+    assert as_json(new, "restore", "--dry-run", *store_of(old))["groups"] == 1
     assert (report["groups"], report["quotas"], report["users"], report["users_left_out"]) == (1, 1, 0, 1)
     assert {topic: read(new, topic) for topic in expected} == expected
     assert read(new, "txn") == [(0, b"kept"), (5, b"plain")] and read(new, "skipped") == []
@@ -158,6 +159,7 @@ def test_a_lost_cluster_comes_back_from_the_store(tiered):
     third.moldau("restore", *store_of(old), "--force")
     assert read(third, "txn") == [(0, b"kept"), (5, b"plain"), (7, b"new")]
     assert read(third, "long") == [*expected["long"], (100, b"new")]
+    assert committed(third, "quiet") == 2
     destroy(third)
 
 

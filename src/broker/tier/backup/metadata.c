@@ -184,9 +184,32 @@ static void put_snapshot(struct tier_job *job)
 			     delete_old_snapshots);
 }
 
+/* False: the snapshot has none that exists. */
+static bool find_offsets_topic(struct round *r, const struct backup_snapshot *s, struct backup_topic *ret)
+{
+	for (const struct bytes *b = s->topics; b < s->topics + s->topics_n; b++)
+		if (wire_decode(&wire_backup_topic, 0, b->p, (size_t)b->len, &r->arena, ret) == OK &&
+		    ret->deleted_ms == 0 && str_is(ret->name, "__consumer_offsets"))
+			return true;
+	return false;
+}
+
+/* BACKUP-8 */
+static bool would_lose_offsets(struct round *r)
+{
+	struct backup_topic old, own;
+
+	return find_offsets_topic(r, &r->previous, &old) && find_offsets_topic(r, &r->snapshot, &own) &&
+	       !uuid_eq(&old.id, &own.id) && own.indexed_partitions < own.partitions;
+}
+
 static void store_snapshot(struct tier_job *job)
 {
-	if (((struct round *)job)->stores)
+	struct round *r = (struct round *)job;
+
+	if (would_lose_offsets(r))
+		tier_job_end(job, E_AGAIN);
+	else if (r->stores)
 		tier_job_as_owner(job, put_snapshot);
 	else
 		expire_topics(job);
