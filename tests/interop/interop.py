@@ -17,6 +17,7 @@ from cluster import BUILD, Cluster  # noqa: E402
 CACHE = os.path.abspath(os.environ.get("INTEROP_CACHE") or os.path.join(BUILD, "interop-cache"))
 CLIENTS = os.path.join(HERE, "clients")
 JAVA = ["java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]     # short runs
+FRAMEWORKS_VERSION = "4.3.0"
 
 
 def skip(why):
@@ -133,6 +134,15 @@ def java_client(version, program="KafkaClient"):
     fetch(program, tool("javac", "default-jdk-headless"), "-nowarn", "-d", classes, "-cp", path,
           os.path.join(CLIENTS, program + ".java"), ours=True)
     return (*JAVA, "-Dversion=" + version, "-cp", path + ":" + classes, program)
+
+
+def frameworks_classpath():
+    """Kafka Streams, Connect and MirrorMaker 2, with clients/StreamsBank.java."""
+    classes = folder("java", "classes-frameworks")
+    path = classpath("frameworks", FRAMEWORKS_VERSION) + ":" + classes
+    fetch("StreamsBank", tool("javac", "default-jdk-headless"), "-nowarn", "-d", classes, "-cp", path,
+          os.path.join(CLIENTS, "StreamsBank.java"), ours=True)
+    return path
 
 
 def client(*command, cwd=None, env=None, seconds=600, **settings):

@@ -1,13 +1,19 @@
 """A cluster under load is destroyed, and one command restores it from MinIO. Started by `run`."""
 
+import collections
+import contextlib
 import itertools
 import os
+import random
+import shutil
+import subprocess
 import threading
 import time
 
 from confluent_kafka import Producer
+from interop import JAVA, frameworks_classpath
 
-from cluster import wait_for
+from cluster import run, wait_for
 from tiered.minio import Minio
 from tiered.s3_mock import s3_settings
 from tiered.test_backup import FAST, as_json, committed, destroy, read
@@ -15,10 +21,12 @@ from tiered.tiered_cluster import TieredCluster
 
 TOPICS = ("plain", "tiered", "compacted")
 KEYS = 20
+BANK_PARTITIONS = 2
+PATIENCE_S = 240
 
 
-def write_transactions(bootstrap, stop, finished):
-    """Every third one is aborted."""
+def write_load(bootstrap, stop, finished):
+    """Transactions, of which every third is aborted, and transfers between two accounts of the bank."""
     producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": "writer", "log_level": 0})
     producer.init_transactions(60)
     for number in itertools.count():
@@ -26,19 +34,83 @@ def write_transactions(bootstrap, stop, finished):
         producer.begin_transaction()
         for topic in TOPICS:
             value = b"%s %d %d " % (b"aborted" if aborts else b"kept", number % KEYS, number)
-            producer.produce(topic, value.ljust(40_000), b"%d" % (number % KEYS), 0)
+            producer.produce(topic, value.ljust(20_000), b"%d" % (number % KEYS), 0)
+        producer.produce("transfers", b"busy-a busy-b 1", partition=number % BANK_PARTITIONS)
         assert producer.flush(60) == 0
-        if stop.is_set():
-            return      # and this one stays open
+        if stop.wait(0.02):
+            return  # and this one stays open
         (producer.abort_transaction if aborts else producer.commit_transaction)(60)
         finished.append(number)
+
+
+class Bank:
+    """Kafka Streams keeps the balances of accounts, through a repartition topic and a changelog. The numbered accounts
+    rest while the cluster is lost, so their balances must stay exact."""
+
+    def __init__(self):
+        self.command = [*JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", frameworks_classpath()]
+        self.rng, self.wanted = random.Random(1), collections.Counter()
+
+    @contextlib.contextmanager
+    def running(self, cluster):
+        """With an empty state directory."""
+        self.cluster, self.log = cluster, f"{cluster.dir}/streams.log"
+        with open(self.log, "wb") as log:
+            arguments = ["StreamsBank", cluster.bootstrap, f"{cluster.dir}/state", "a"]
+            self.process = subprocess.Popen(self.command + arguments, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        try:
+            yield
+        finally:
+            self.process.kill()
+            self.process.wait()
+
+    def is_balanced(self):
+        assert self.process.poll() is None, f"see {self.log}"
+        time.sleep(0.3)
+        lines = run("kcat", "-C", "-e", "-q", "-b", self.cluster.bootstrap, "-t", "balances", "-f", "%k %s\\n")
+        balances = dict(line.split() for line in lines.splitlines())
+        return all(balances.get(account) == str(balance) for account, balance in self.wanted.items())
+
+    def transfer_and_wait(self):
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
+        for _ in range(500):
+            source, target, amount = str(self.rng.randrange(50)), str(self.rng.randrange(50)), self.rng.randrange(1, 99)
+            producer.produce("transfers", f"{source} {target} {amount}", partition=self.rng.randrange(BANK_PARTITIONS))
+            self.wanted[source] -= amount
+            self.wanted[target] += amount
+        assert producer.flush(60) == 0
+        wait_for(f"the balances; see {self.log}", self.is_balanced, PATIENCE_S)
+
+
+def read_uncompacted(cluster):
+    bank = [(topic, partition) for topic in ("transfers", "balances") for partition in range(BANK_PARTITIONS)]
+    return {place: read(cluster, *place) for place in [("plain", 0), ("tiered", 0), *bank]}
 
 
 def latest_by_key(records):
     return {value.split()[1]: offset for offset, value in records}
 
 
+def wait_backed_up(cluster, options):
+    now_ms = time.time() * 1000
+    wait_for(
+        "a newer backup",
+        lambda: (as_json(cluster, "restore", "--dry-run", *options).get("complete_ms") or 0) > now_ms + 1000,
+        PATIENCE_S,
+    )
+
+
+def destroy_nodes_and_disks(cluster):
+    destroy(cluster)
+    for broker in cluster.brokers.values():
+        broker.wipe()
+    for node in cluster.quorum.alive():
+        node.kill()
+        shutil.rmtree(node.dir)
+
+
 def test_a_cluster_that_was_under_load_comes_back_from_the_bucket():
+    bank = Bank()
     with Minio(os.environ["MOLDAU_MINIO"]) as s3:
         store = s3_settings(f"http://127.0.0.1:{s3.port}")
         options = [word for name, value in store.items() for word in ("--set", f"{name}={value}")]
@@ -49,26 +121,35 @@ def test_a_cluster_that_was_under_load_comes_back_from_the_bucket():
             old.start().create_topic("plain")
             old.create_tiered_topic("tiered")
             old.create_topic("compacted", configs={"cleanup.policy": "compact", "segment.bytes": str(1 << 20)})
+            for topic in "transfers", "balances":
+                old.create_topic(topic, BANK_PARTITIONS)
             committed(old, "plain", 1)
-            writer = threading.Thread(target=write_transactions, args=(old.bootstrap, stop, finished), daemon=True)
-            writer.start()
-            wait_for("a history", lambda: len(finished) > 150, 180)
-            wait_for("a compaction", lambda: 'compacted" detail="compacted-0' in old.leader("compacted").log(), 120)
-            stop.set()
-            writer.join()
-            expected = {topic: read(old, topic) for topic in TOPICS}
-            taken_ms = time.time() * 1000
-            wait_for("a newer backup", lambda: (as_json(old, "restore", "--dry-run", *options).get("complete_ms") or 0)
-                     > taken_ms + 1000, 120)
-            destroy(old)
+            with bank.running(old):
+                bank.transfer_and_wait()
+                writer = threading.Thread(target=write_load, args=(old.bootstrap, stop, finished), daemon=True)
+                writer.start()
+                wait_for("a history", lambda: len(finished) > 150, PATIENCE_S)
+                wait_for("a compaction", lambda: 'compacted" detail="compacted-0' in old.leader("compacted").log(), 120)
+                bank.transfer_and_wait()
+                expected, compacted = read_uncompacted(old), read(old, "compacted")
+                wait_backed_up(old, options)
+                assert writer.is_alive()
+                stop.set()
+                writer.join()
+                destroy_nodes_and_disks(old)
 
-            new.start().moldau("restore", *options, "--force")
-            restored = {topic: read(new, topic) for topic in TOPICS}
-            assert len(expected["plain"]) >= 100
-            assert (restored["plain"], restored["tiered"]) == (expected["plain"], expected["tiered"])
-            assert latest_by_key(restored["compacted"]) == latest_by_key(expected["compacted"])
-            assert not any(value.startswith(b"aborted") for _, value in restored["compacted"])
+            new.start().moldau("restore", *options)
+            assert all(len(records) >= 25 for records in expected.values())
+            for place, records in read_uncompacted(new).items():
+                assert records[: len(expected[place])] == expected[place], place
+                assert not any(value.startswith(b"aborted") for _, value in records), place
+            restored = read(new, "compacted")
+            assert {(offset, value) for offset, value in restored if offset <= compacted[-1][0]} <= set(compacted)
+            assert all(latest_by_key(restored)[key] >= offset for key, offset in latest_by_key(compacted).items())
+            assert not any(value.startswith(b"aborted") for _, value in restored)
             assert committed(new, "plain") == 1
+            with bank.running(new):
+                bank.transfer_and_wait()
             assert as_json(new, "backup", "verify", *options)["ok"]
         finally:
             stop.set()
