@@ -105,6 +105,6 @@ const char *backups_unfinished(void)
 	/* The first may be a late put, and the job of the second may have begun before. */
 	if (world.commits_offsets && offset_indexes_since_goal < 3)
 		return "the backup of the group's offset is behind";
-	backups.is_due = snapshots_since_goal > 4 && !copy_is_this_process();
+	backups.is_due = backups.has_caught_up = snapshots_since_goal > 4 && !copy_is_this_process();
 	return "no snapshot is stored";
 }

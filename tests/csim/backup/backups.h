@@ -15,8 +15,9 @@ struct backups {
 	bool is_used;
 	bool is_due;			/* the disaster */
 	bool has_struck;
+	bool has_caught_up;		/* before it: then the backup has what is wanted */
 	struct { struct uuid topic_id; uint64_t sequence; int64_t end, wanted; } stored[PARTITIONS_MAX];
-	int64_t wanted_offset;		/* of COMMITTER_GROUP; 0: any, or none */
+	int64_t wanted_offset;		/* of COMMITTER_GROUP */
 };
 
 extern struct backups backups;

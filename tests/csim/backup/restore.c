@@ -352,7 +352,7 @@ static void check_group(const struct partition *p, int64_t end)
 	int64_t offset = fetch_committed_offset(p), wanted = backups.wanted_offset < end ? backups.wanted_offset : end;
 
 	if (offset > end || (offset >= 0 && offset < end && group_sends(offset) == 0) ||
-	    (wanted > 0 && offset < wanted && group_sends(offset) < 2))
+	    (backups.has_caught_up && offset < wanted && group_sends(offset) < 2))
 		violation("RESTORE-GROUPS", "the group has offset %lld in %s, which ends at %lld; the backup had %lld",
 			  (long long)offset, p->name, (long long)end, (long long)backups.wanted_offset);
 	world.result->counters[C_restored_groups] += offset >= 0;
@@ -384,7 +384,8 @@ static void check_partitions(void)
 	for (uint32_t i = 0; i < world.n_partitions; i++) {
 		struct partition *p = &world.partitions[i];
 
-		if (!op.is_planned[i] && backups.stored[i].wanted > 0 && !uuid_is_zero(&p->topic->id))
+		if (!op.is_planned[i] && backups.has_caught_up && backups.stored[i].wanted > 0 &&
+		    !uuid_is_zero(&p->topic->id))
 			violation("BACKUP-WHOLE", "the backup lacks %s", p->name);
 		if (!op.is_planned[i])
 			continue;
