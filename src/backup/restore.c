@@ -47,8 +47,9 @@ static const struct source_topic *find_topic_of(const struct backup_source *s, c
 	const struct source_topic *t = last && str_is(last->stored.name, o->topic) ? last :
 										     find_topic(s, str_of(o->topic));
 
-	return t && o->partition >= 0 && o->partition < t->offset_partitions &&
-	       (uuid_is_zero(&o->topic_id) || uuid_eq(&o->topic_id, &t->stored.id)) ? t : NULL;
+	if (!t || o->partition < 0 || o->partition >= t->offset_partitions)
+		return NULL;
+	return uuid_is_zero(&o->topic_id) || uuid_eq(&o->topic_id, &t->stored.id) ? t : NULL;
 }
 
 /* Keeps the offsets of the restored partitions, none of them past the end. Returns the number of their groups. */
@@ -184,7 +185,9 @@ static bool begin(struct backup_restore *r)
 	struct restore_backup_request request = { .step = RESTORE_BEGIN };
 	bool has_own_range = r->is_clone || s->snapshot.producer_base > INT64_MAX / 2 || mutant(RESTORE_FORGETS_IDS);
 	const struct backup_state state = {
-		.source_id = s->id, .is_clone = r->is_clone, .snapshot_sequence = (int64_t)s->name.version,
+		.source_id = s->id,
+		.is_clone = r->is_clone,
+		.snapshot_sequence = (int64_t)s->name.version,
 		.snapshot_random = (int64_t)s->name.random,
 		.producer_base = has_own_range ? 0 : s->snapshot.producer_base + PRODUCER_MARGIN,
 	};

@@ -271,10 +271,7 @@ static int16_t plan_auto(struct control *x, const ask_t *t, struct plan *p, stru
 	return KAFKA_NONE;
 }
 
-/*
- * A restore creates a topic as it was: with all the partitions that it grew to, and with settings that may disagree
- * with defaults that changed after they were set.
- */
+/* It makes a topic as it was: with all the partitions that it grew to, and settings that later defaults contradict. */
 static bool is_restore(const struct control *x)
 {
 	return x->new_mirrors && topic_is_restoring(x->new_mirrors[0]);

@@ -335,7 +335,9 @@ static void check_partition(struct partition *p, struct source_partition restore
 static int64_t fetch_committed_offset(const struct partition *p)
 {
 	struct offset_fetch_request_offset_fetch_request_topic topic = { str_of(p->topic->name), &(int32_t){ 0 }, 1 };
-	const struct offset_fetch_request request = { .group_id = STR(COMMITTER_GROUP), .topics = &topic, .topics_n = 1 };
+	const struct offset_fetch_request request = { .group_id = STR(COMMITTER_GROUP),
+						      .topics = &topic,
+						      .topics_n = 1 };
 	struct offset_fetch_response response;
 
 	(void)backup_fail(&op.restore.source, NULL, "the group's offset cannot be fetched");
@@ -373,7 +375,7 @@ static void check_producer_ids(int64_t old_next)
 		       response.error_code != KAFKA_NONE)
 			run_for(50 * MS);
 		if (response.producer_id < old_next)
-			violation("RESTORE-IDS", "broker %d hands out producer id %lld, and the original had reached %lld",
+			violation("RESTORE-IDS", "broker %d hands out id %lld, and the original had reached %lld",
 				  broker, (long long)response.producer_id, (long long)old_next);
 	}
 }
