@@ -72,10 +72,10 @@ static void on_snapshot_end(void *user, int64_t zxid)
 	t->loading = NULL;
 	follow_backup_id(t);
 	backup_forget_store(t);
-	for (uint32_t slot = 0; slot < t->slots; slot++)	/* it may be that of a restored quorum */
-		if (t->by_slot[slot]) {
-			t->by_slot[slot]->node_version = -1;
-			t->by_slot[slot]->checked = false;
+	for (uint32_t slot = 0; slot < t->hosted.slots; slot++)	/* it may be that of a restored quorum */
+		if (t->hosted.by_slot[slot]) {
+			t->hosted.by_slot[slot]->node_version = -1;
+			t->hosted.by_slot[slot]->checked = false;
 		}
 	if (meta_tier_owner(t->catalog)->version < 0)	/* the agent may have to create that node */
 		tier_create_ignoring_result(t, STR("/cluster"), BYTES_NULL);

@@ -123,8 +123,8 @@ static bool may_claim_first(const struct tier *t)
 {
 	struct part_view view;
 
-	for (uint32_t i = 0; i < t->hosted_n; i++) {
-		const struct tier_replica *r = t->by_slot[t->hosted[i]];
+	for (uint32_t i = 0; i < t->hosted.n; i++) {
+		const struct tier_replica *r = t->hosted.v[i];
 		const struct meta_tier *node = meta_tier(t->catalog, &r->topic_id, r->partition);
 
 		if (part_view(t->env->table, r->slot, &r->topic_id, &view) != OK ||
@@ -133,7 +133,7 @@ static bool may_claim_first(const struct tier *t)
 		    (node && meta_tier_has_segments(node) && !r->confirmed))
 			return false;
 	}
-	return t->hosted_n > 0 || claims_without_replicas(t);
+	return t->hosted.n > 0 || claims_without_replicas(t);
 }
 
 /*
@@ -156,8 +156,8 @@ static bool can_refill_store(const struct tier *t)
 			stored += meta_tier_has_segments(&t->catalog->tiers[i]->parts[p]);
 	if (stored > 0 && has_place(&t->owner.node, t->owner.place))
 		return false;
-	for (uint32_t i = 0; i < t->hosted_n; i++) {
-		const struct tier_replica *r = t->by_slot[t->hosted[i]];
+	for (uint32_t i = 0; i < t->hosted.n; i++) {
+		const struct tier_replica *r = t->hosted.v[i];
 		const struct meta_tier *node = meta_tier(t->catalog, &r->topic_id, r->partition);
 
 		if (part_view(t->env->table, r->slot, &r->topic_id, &view) != OK ||
@@ -165,7 +165,7 @@ static bool can_refill_store(const struct tier *t)
 			return false;
 		stored -= node && meta_tier_has_segments(node) && view.high_watermark >= node->end;
 	}
-	return (t->hosted_n > 0 || claims_without_replicas(t)) && stored == 0;
+	return (t->hosted.n > 0 || claims_without_replicas(t)) && stored == 0;
 }
 
 /* ---- the end of a look ---- */
@@ -584,7 +584,7 @@ void tier_owner_tick(struct tier *t)
 
 	if (o->busy)
 		return;
-	if (t->hosted_n == 0 && t->catalog->tiers_n == 0 && node->take_over_until_ms == 0 && !backup_uses_store(t)) {
+	if (t->hosted.n == 0 && t->catalog->tiers_n == 0 && node->take_over_until_ms == 0 && !backup_uses_store(t)) {
 		tier_owner_forget(t);
 		return;
 	}

@@ -34,7 +34,7 @@ void tier_report_store_problems(struct tier *t)
 		[TIER_MOVED] = PROBLEM_TIER_CLUSTER_MOVED,
 	};
 
-	if (t->hosted_n == 0 && !backup_uses_store(t))	/* it cannot make the first claim, and has nothing at stake */
+	if (t->hosted.n == 0 && !backup_uses_store(t))	/* it cannot make the first claim, and has nothing at stake */
 		return;
 	if (t->owner.failures >= TIER_UNREACHABLE_AFTER)
 		report(t, PROBLEM_TIER_STORE_UNREACHABLE, STR_NULL, t->env->node_id, t->owner.message);

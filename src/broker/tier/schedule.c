@@ -24,24 +24,30 @@ static void abandon_jobs(struct tier_replica *r)
 	abandon_job(&r->verification);
 }
 
-static struct tier_replica *replica_at(struct tier *t, uint32_t slot)
+struct tier_replica *tier_replica_at(struct tier_replicas *replicas, uint32_t slot, size_t bytes)
 {
-	if (slot >= t->slots) {
+	if (slot >= replicas->slots) {
 		uint32_t slots = 2 * slot + 64;
+		size_t size = slots * sizeof(void *);
 
-		t->by_slot = (struct tier_replica **)mem_resize((void *)t->by_slot, slots * sizeof(void *));
-		t->hosted = mem_resize(t->hosted, slots * sizeof *t->hosted);
-		while (t->slots < slots)
-			t->by_slot[t->slots++] = NULL;
+		replicas->by_slot = (struct tier_replica **)mem_resize((void *)replicas->by_slot, size);
+		replicas->v = (struct tier_replica **)mem_resize((void *)replicas->v, size);
+		while (replicas->slots < slots)
+			replicas->by_slot[replicas->slots++] = NULL;
 	}
-	if (!t->by_slot[slot])
-		t->by_slot[slot] = mem_alloc(sizeof(struct tier_replica));
-	return t->by_slot[slot];
+	if (!replicas->by_slot[slot])
+		replicas->by_slot[slot] = mem_alloc(bytes);
+	return replicas->by_slot[slot];
+}
+
+struct tier_replica *tier_replica_find(const struct tier_replicas *replicas, uint32_t slot)
+{
+	return slot < replicas->slots ? replicas->by_slot[slot] : NULL;
 }
 
 static void list_replica(struct tier *t, const struct image_topic *topic, int32_t partition, const struct image_part *p)
 {
-	struct tier_replica *r = replica_at(t, p->slot);
+	struct tier_replica *r = tier_replica_at(&t->hosted, p->slot, sizeof *r);
 	bool leads = p->leader == t->env->node_id;
 
 	if (r->listed)
@@ -59,7 +65,7 @@ static void list_replica(struct tier *t, const struct image_topic *topic, int32_
 	if (!leads)
 		part_set_upload_wait(t->env->table, p->slot, 0);
 	r->listed = true;
-	t->hosted[t->hosted_n++] = p->slot;
+	t->hosted.v[t->hosted.n++] = r;
 }
 
 void tier_list_replicas(struct tier *t)
@@ -67,7 +73,7 @@ void tier_list_replicas(struct tier *t)
 	struct image_topic topic;
 	struct image_part part;
 
-	t->hosted_n = 0;
+	t->hosted.n = 0;
 	backup_list_partitions_soon(t);
 	for (uint32_t i = 0; t->catalog && i < image_topics(t->image); i++) {
 		image_topic_at(t->image, i, &topic);
@@ -77,8 +83,8 @@ void tier_list_replicas(struct tier *t)
 			if (part.slot != PART_SLOT_NONE)
 				list_replica(t, &topic, p, &part);
 	}
-	for (uint32_t slot = 0; slot < t->slots; slot++) {
-		struct tier_replica *r = t->by_slot[slot];
+	for (uint32_t slot = 0; slot < t->hosted.slots; slot++) {
+		struct tier_replica *r = t->hosted.by_slot[slot];
 
 		if (r && !r->listed) {
 			abandon_jobs(r);
@@ -92,8 +98,8 @@ void tier_list_replicas(struct tier *t)
 void tier_forget_store(struct tier *t)
 {
 	backup_forget_store(t);
-	for (uint32_t i = 0; i < t->hosted_n; i++) {
-		struct tier_replica *r = t->by_slot[t->hosted[i]];
+	for (uint32_t i = 0; i < t->hosted.n; i++) {
+		struct tier_replica *r = t->hosted.v[i];
 
 		r->checked = r->confirmed = false;
 		r->misses = r->manifest.failures = r->last_footer.failures = 0;
@@ -406,14 +412,14 @@ static bool look_at_replica(struct tier_look *l)
 void tier_schedule(struct tier *t)
 {
 	struct tier_look l = { .t = t, .now_us = tier_now_us(t), .now_ms = tier_wall_ms(t) };
-	uint32_t first = t->cursor;
+	uint32_t first = t->hosted.cursor;
 
 	tier_report_store_problems(t);
-	for (uint32_t i = 0; i < t->hosted_n; i++) {
-		uint32_t at = (first + i) % t->hosted_n;
+	for (uint32_t i = 0; i < t->hosted.n; i++) {
+		uint32_t at = (first + i) % t->hosted.n;
 
-		l.r = t->by_slot[t->hosted[at]];
+		l.r = t->hosted.v[at];
 		if (look_at_replica(&l) && l.r->job && l.r->job->type == &tier_upload_job)
-			t->cursor = at + 1;
+			t->hosted.cursor = at + 1;
 	}
 }

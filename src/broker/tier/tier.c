@@ -28,8 +28,8 @@ static void on_read_failure(void *ctx, const struct uuid *topic_id, int32_t part
 {
 	const struct tier *t = ctx;
 
-	for (uint32_t i = 0; i < t->hosted_n; i++) {
-		struct tier_replica *r = t->by_slot[t->hosted[i]];
+	for (uint32_t i = 0; i < t->hosted.n; i++) {
+		struct tier_replica *r = t->hosted.v[i];
 
 		if (r->partition != partition || !uuid_eq(&r->topic_id, topic_id))
 			continue;
@@ -44,7 +44,7 @@ static void on_read_failure(void *ctx, const struct uuid *topic_id, int32_t part
 
 uint64_t tier_scan_interval_us(const struct tier *t)
 {
-	uint64_t us = (uint64_t)t->hosted_n * TICK_US_EACH;
+	uint64_t us = (uint64_t)t->hosted.n * TICK_US_EACH;
 
 	return us > TICK_US ? us : TICK_US;
 }
@@ -89,7 +89,7 @@ static void on_tick(struct loop_timer *timer)
 
 void tier_schedule_soon(struct tier *t)
 {
-	uint64_t due_us = t->scanned_us + (uint64_t)t->hosted_n * SOON_US_EACH, now_us = tier_now_us(t);
+	uint64_t due_us = t->scanned_us + (uint64_t)t->hosted.n * SOON_US_EACH, now_us = tier_now_us(t);
 
 	if (t->q)
 		t->env->loop->calls->timer_set(t->env->loop, &t->tick, due_us > now_us ? due_us - now_us : 0);

@@ -105,6 +105,13 @@ struct tier_replica {			/* one for each slot of the table */
 	uint32_t waits_n;
 };
 
+struct tier_replicas {
+	struct tier_replica **by_slot;	/* NULL: the slot never had one */
+	uint32_t slots;
+	struct tier_replica **v;	/* those that the image has */
+	uint32_t n, cursor;
+};
+
 struct tier_deleted {			/* a topic that has left the image, and that the catalog still has */
 	struct uuid topic_id;
 	struct tier_job *job;
@@ -126,10 +133,7 @@ struct tier {
 	struct image_limits limits;
 	struct qclient *q;		/* NULL until the cluster uses tiering */
 	struct meta *catalog, *loading;	/* with the settings of topics; NULL until a snapshot is complete */
-	struct tier_replica **by_slot;	/* NULL: the slot never had a tiered replica */
-	uint32_t slots;
-	uint32_t *hosted;		/* slots */
-	uint32_t hosted_n, cursor;
+	struct tier_replicas hosted;	/* of tiered topics */
 	struct tier_deleted **deleted;
 	uint32_t deleted_n;
 	uint32_t running[TIER_LANES];
@@ -172,6 +176,10 @@ void tier_create_ignoring_result(struct tier *t, struct str path, struct bytes v
 
 /* ---- schedule.c ---- */
 
+/* Made zero on first use, with so many bytes: those of a struct that begins with the replica. */
+struct tier_replica *tier_replica_at(struct tier_replicas *replicas, uint32_t slot, size_t bytes);
+/* NULL: the slot never had one. */
+struct tier_replica *tier_replica_find(const struct tier_replicas *replicas, uint32_t slot);
 /* Finds the tiered replicas, after a new image or a new catalog. */
 void tier_list_replicas(struct tier *t);
 /* Starts the jobs that are due. */

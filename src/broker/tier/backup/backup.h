@@ -22,10 +22,7 @@ struct backup_partition {		/* one that this broker leads */
 };
 
 struct tier_backups {
-	struct backup_partition **by_slot;
-	uint32_t slots;
-	uint32_t *led;			/* slots */
-	uint32_t led_n, cursor;
+	struct tier_replicas led;	/* each is a backup_partition */
 	bool is_listed, has_new_topic;
 	uint64_t observed_us, reported_us, snapshot_us;
 	struct tier_replica manager;	/* for the job that keeps the metadata */

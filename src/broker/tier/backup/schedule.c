@@ -64,19 +64,9 @@ static void abandon_job(struct tier_replica *r)
 	r->job = NULL;
 }
 
-static struct backup_partition *partition_at(struct tier_backups *b, uint32_t slot)
+static struct backup_partition *partition_of(struct tier_replica *r)
 {
-	if (slot >= b->slots) {
-		uint32_t slots = 2 * slot + 64;
-
-		b->by_slot = (struct backup_partition **)mem_resize((void *)b->by_slot, slots * sizeof(void *));
-		b->led = mem_resize(b->led, slots * sizeof *b->led);
-		while (b->slots < slots)
-			b->by_slot[b->slots++] = NULL;
-	}
-	if (!b->by_slot[slot])
-		b->by_slot[slot] = mem_alloc(sizeof(struct backup_partition));
-	return b->by_slot[slot];
+	return (struct backup_partition *)r;
 }
 
 /* Until its index is known, a partition counts as old as what its former leader may have reported. */
@@ -99,8 +89,8 @@ static int64_t first_safe_ms(const struct tier *t, const struct image_part *part
 static void list_partition(struct tier *t, const struct image_topic *topic, int32_t index,
 			   const struct image_part *part)
 {
-	struct backup_partition *p = partition_at(t->backups, part->slot);
-	struct tier_replica *r = &p->replica;
+	struct tier_replica *r = tier_replica_at(&t->backups->led, part->slot, sizeof(struct backup_partition));
+	struct backup_partition *p = partition_of(r);
 
 	if (r->listed)
 		return;
@@ -114,7 +104,7 @@ static void list_partition(struct tier *t, const struct image_topic *topic, int3
 		};
 	}
 	r->listed = true;
-	t->backups->led[t->backups->led_n++] = part->slot;
+	t->backups->led.v[t->backups->led.n++] = r;
 }
 
 static bool has_own_topic(const struct tier *t)
@@ -132,7 +122,7 @@ static void list_partitions(struct tier *t)
 	struct image_topic topic;
 	struct image_part part;
 
-	b->led_n = 0;
+	b->led.n = 0;
 	for (uint32_t i = 0; i < image_topics(t->image); i++) {
 		image_topic_at(t->image, i, &topic);
 		if (str_is(topic.name, "__transaction_state") ||
@@ -144,8 +134,8 @@ static void list_partitions(struct tier *t)
 			if (part.slot != PART_SLOT_NONE && part.leader == t->env->node_id)
 				list_partition(t, &topic, p, &part);
 	}
-	for (uint32_t slot = 0; slot < b->slots; slot++) {
-		struct tier_replica *r = b->by_slot[slot] ? &b->by_slot[slot]->replica : NULL;
+	for (uint32_t slot = 0; slot < b->led.slots; slot++) {
+		struct tier_replica *r = b->led.by_slot[slot];
 
 		if (r && !r->listed) {
 			abandon_job(r);
@@ -166,8 +156,8 @@ void backup_list_partitions_soon(struct tier *t)
 
 void backup_forget_store(struct tier *t)
 {
-	for (uint32_t i = 0; t->backups && i < t->backups->led_n; i++) {
-		struct backup_partition *p = t->backups->by_slot[t->backups->led[i]];
+	for (uint32_t i = 0; t->backups && i < t->backups->led.n; i++) {
+		struct backup_partition *p = partition_of(t->backups->led.v[i]);
 
 		if (p->is_restoring)
 			continue;
@@ -180,7 +170,7 @@ void backup_forget_store(struct tier *t)
 
 bool backup_needs_emptied_tier(const struct tier *t, uint32_t slot)
 {
-	const struct backup_partition *p = t->backups && slot < t->backups->slots ? t->backups->by_slot[slot] : NULL;
+	const struct backup_partition *p = t->backups ? partition_of(tier_replica_find(&t->backups->led, slot)) : NULL;
 
 	return t->limits.backup_interval_ms > 0 && (!p || !p->is_known || p->names_tier);
 }
@@ -276,8 +266,8 @@ static void observe_partitions(struct tier *t)
 	uint32_t markers = 0;
 
 	b->observed_us = tier_now_us(t);
-	for (uint32_t i = 0; i < b->led_n; i++) {
-		struct backup_partition *p = b->by_slot[b->led[i]];
+	for (uint32_t i = 0; i < b->led.n; i++) {
+		struct backup_partition *p = partition_of(b->led.v[i]);
 
 		if (!uuid_eq(&topic.id, &p->replica.topic_id) &&
 		    !image_topic_by_id(t->image, &p->replica.topic_id, &topic))
@@ -318,11 +308,11 @@ static void start_job(struct tier *t, struct backup_partition *p, const struct t
 static void start_jobs(struct tier *t)
 {
 	struct tier_backups *b = t->backups;
-	uint32_t first = b->cursor;
+	uint32_t first = b->led.cursor;
 
-	for (uint32_t i = 0; i < b->led_n; i++) {
-		uint32_t at = (first + i) % b->led_n;
-		struct backup_partition *p = b->by_slot[b->led[at]];
+	for (uint32_t i = 0; i < b->led.n; i++) {
+		uint32_t at = (first + i) % b->led.n;
+		struct backup_partition *p = partition_of(b->led.v[at]);
 		const struct tier_job_type *type = p->is_restoring ? &backup_download_job : &backup_upload_job;
 
 		p->is_due &= !p->replica.job;
@@ -330,7 +320,7 @@ static void start_jobs(struct tier *t)
 		    (!p->is_restoring && (tier_is_barred(&t->owner) ||
 					  !meta_backup_node(t->catalog, BACKUP_TOPICS, &p->replica.topic_id, -1))))
 			continue;
-		b->cursor = at + 1;
+		b->led.cursor = at + 1;
 		start_job(t, p, type);
 	}
 }
@@ -395,7 +385,7 @@ void backup_schedule(struct tier *t)
 	pause_us = pause_us < OBSERVE_US_MAX ? pause_us : OBSERVE_US_MAX;
 	if (!b->is_listed)
 		list_partitions(t);
-	if (tier_now_us(t) >= b->observed_us + pause_us + (uint64_t)b->led_n * OBSERVE_US_EACH)
+	if (tier_now_us(t) >= b->observed_us + pause_us + (uint64_t)b->led.n * OBSERVE_US_EACH)
 		observe_partitions(t);
 	start_jobs(t);
 	keep_metadata(t);

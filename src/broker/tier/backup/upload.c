@@ -346,7 +346,7 @@ static void plan_index(struct upload *u)
 /* Readers trust every manifest from the node's sequence on, so those of other histories must be set aside first. */
 static bool has_unchecked_tier(const struct tier_job *job)
 {
-	const struct tier_replica *r = job->replica->slot < job->t->slots ? job->t->by_slot[job->replica->slot] : NULL;
+	const struct tier_replica *r = tier_replica_find(&job->t->hosted, job->replica->slot);
 
 	return meta_tier_has_segments(&job->node) && (!r || !r->checked || job->node.version < r->node_version);
 }
