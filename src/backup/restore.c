@@ -1,6 +1,7 @@
 /* restore.c - see restore.h. */
 #include "backup/restore.h"
 
+#include "base/array.h"
 #include "base/mutant.h"
 #include "meta/backups.h"
 #include "wire/kafka_error.h"
@@ -59,7 +60,7 @@ static uint32_t fit_offsets(struct backup_restore *r)
 	uint32_t groups = 0;
 	size_t kept = 0;
 
-	for (struct backup_offset *o = r->offsets.v; o < r->offsets.v + r->offsets.n; o++) {
+	for (struct backup_offset *o = r->offsets.v; o < array_end(r->offsets.v, r->offsets.n); o++) {
 		topic = find_topic_of(&r->source, o, topic);
 		if (!topic) {
 			mem_free(o->group);
@@ -97,7 +98,7 @@ bool backup_plan_restore(struct backup_restore *r)
 	if (wire_decode(&wire_backup_nodes, 0, s->snapshot.nodes.p, (size_t)s->snapshot.nodes.len, &s->arena,
 			&r->nodes) != OK)
 		return backup_fail(s, NULL, "the backup's metadata is damaged");
-	for (struct source_topic *t = s->topics; t < s->topics + s->topics_n; t++) {
+	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		t->is_selected = t->stored.deleted_ms == 0;
 		t->offset_partitions = is_restored(t) ? t->stored.partitions : 0;
 	}
@@ -309,10 +310,10 @@ static bool commit_group(struct backup_source *s, const struct backup_offset *v,
  */
 static void fit_offsets_to_downloads(struct backup_restore *r, const struct describe_backup_response *state)
 {
-	for (struct source_topic *t = r->source.topics; t < r->source.topics + r->source.topics_n; t++)
+	for (struct source_topic *t = r->source.topics; t < array_end(r->source.topics, r->source.topics_n); t++)
 		t->offset_partitions = 0;
 	for (const struct describe_backup_response_download *d = state->downloads;
-	     d < state->downloads + state->downloads_n; d++) {
+	     d < array_end(state->downloads, state->downloads_n); d++) {
 		struct source_topic *t = find_topic(&r->source, d->topic);
 
 		if (!t || !is_restored(t))

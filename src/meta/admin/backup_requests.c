@@ -223,7 +223,7 @@ static void restore_nodes(struct control *x, const struct restore_backup_request
 	}
 	if (!meta_backup_state(x->m)->is_restoring)	/* only users are added later */
 		return;
-	for (const struct backup_nodes_node *n = nodes.nodes; n < nodes.nodes + nodes.nodes_n; n++) {
+	for (const struct backup_nodes_node *n = nodes.nodes; n < array_end(nodes.nodes, nodes.nodes_n); n++) {
 		struct str name = n->path;
 
 		if (str_is(name, "/config/brokers/default"))

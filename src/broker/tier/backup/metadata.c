@@ -187,7 +187,7 @@ static void put_snapshot(struct tier_job *job)
 /* False: the snapshot has none that exists. */
 static bool find_offsets_topic(struct round *r, const struct backup_snapshot *s, struct backup_topic *ret)
 {
-	for (const struct bytes *b = s->topics; b < s->topics + s->topics_n; b++)
+	for (const struct bytes *b = s->topics; b < array_end(s->topics, s->topics_n); b++)
 		if (wire_decode(&wire_backup_topic, 0, b->p, (size_t)b->len, &r->arena, ret) == OK &&
 		    ret->deleted_ms == 0 && str_is(ret->name, "__consumer_offsets"))
 			return true;
