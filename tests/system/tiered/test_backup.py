@@ -268,6 +268,7 @@ def test_a_clone_that_is_resumed_has_no_offset_past_its_end(tiered):
     wait_backed_up(old)
     clone.moldau("restore", *store_of(old), "--clone")
     assert (read(clone, "t"), committed(clone, "t")) == ([(0, b"a"), (1, b"b")], 2)
+    destroy(clone)
 
 
 def test_a_managed_cluster_reaches_no_other_backup(tiered):
