@@ -166,7 +166,21 @@ static int decode_manifest(struct backup_cursor *c, struct tier_manifest *ret)
 
 static void try_manifest(struct backup_cursor *c);
 
-/* A manifest that was never committed has committed records all the same, but a sweep may have taken its segment. */
+/*
+ * A manifest that was never committed has committed records all the same, but a sweep may have taken its segment. And
+ * a rebuild stores a chain of manifests under one new sequence, of which only the last has the whole tier.
+ */
+static bool is_usable_manifest(const struct backup_cursor *c)
+{
+	struct tier_name last = c->manifest.segments[c->manifest.segments_n - 1].name;
+	bool is_listed = c->candidates <= c->tier_objects.n;
+
+	if (is_listed && c->manifest.end < c->index.tier_end)
+		return false;
+	return last.version < (uint64_t)c->index.tier_sequence || last.random == 0 ||
+	       find_object(&c->tier_objects, last);
+}
+
 static void on_manifest(struct backup_cursor *c)
 {
 	int err = decode_manifest(c, &c->manifest);
@@ -175,10 +189,7 @@ static void on_manifest(struct backup_cursor *c)
 		fail(c, err);
 		return;
 	}
-	struct tier_name last = c->manifest.segments[c->manifest.segments_n - 1].name;
-
-	if (last.version >= (uint64_t)c->index.tier_sequence && last.random != 0 &&
-	    !find_object(&c->tier_objects, last)) {
+	if (!is_usable_manifest(c)) {
 		tier_manifest_release(&c->manifest);
 		c->manifest = (struct tier_manifest){ .segments_n = 0 };
 		try_manifest(c);
