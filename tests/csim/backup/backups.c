@@ -74,11 +74,18 @@ void backups_note_put(const struct sim_object *object)
 		if (!is_same || key.name.version > backups.stored[i].sequence || (key.name.version ==
 		    backups.stored[i].sequence && index.end < backups.stored[i].end))
 			backups.stored[i].end = index.end;
-		if (!is_same || key.name.version > backups.stored[i].sequence)
+		if (!is_same || key.name.version > backups.stored[i].sequence) {
 			backups.stored[i].sequence = key.name.version;
+			backups.stored[i].is_abandoned = false;
+		}
 		backups.stored[i].topic_id = key.topic_id;
 		arena_release(&arena);
 	}
+}
+
+void backups_note_loss(const struct partition *p, int64_t offset)
+{
+	backups.stored[p - world.partitions].is_abandoned |= backups.stored[p - world.partitions].end > offset;
 }
 
 const char *backups_unfinished(void)
@@ -97,6 +104,7 @@ const char *backups_unfinished(void)
 
 		if (!quorum_partition(p) ||
 		    (uuid_eq(&backups.stored[i].topic_id, &p->topic->id) && backups.stored[i].end <= p->committed &&
+		     !backups.stored[i].is_abandoned &&
 		     (backups.stored[i].end >= backups.stored[i].wanted || backups.stored[i].end == p->committed)))
 			continue;
 		snprintf(what, sizeof what, "the backup of %s is behind", p->name);

@@ -16,7 +16,12 @@ struct backups {
 	bool is_due;			/* the disaster */
 	bool has_struck;
 	bool has_caught_up;		/* before it: then the backup has what is wanted */
-	struct { struct uuid topic_id; uint64_t sequence; int64_t end, wanted; } stored[PARTITIONS_MAX];
+	struct {
+		struct uuid topic_id;
+		uint64_t sequence;
+		int64_t end, wanted;
+		bool is_abandoned;	/* the index has records that the operator has given up */
+	} stored[PARTITIONS_MAX];
 	int64_t wanted_offset;		/* of COMMITTER_GROUP */
 };
 
@@ -27,6 +32,8 @@ extern struct backups backups;
 const char *backups_settings(void);
 void backups_on_phase(void);
 void backups_note_put(const struct sim_object *object);
+/* The operator has given up the history from this offset on. */
+void backups_note_loss(const struct partition *p, int64_t offset);
 /* For the recovery phase, which it never lets end: when the backup has caught up, the disaster is due. */
 const char *backups_unfinished(void);
 

@@ -2,6 +2,7 @@
  * unclean.c - what an unclean election does to the history: it becomes the log of the elected replica. Clients begin
  * again with that leader, and another replica is checked again once it is in the ISR. See careless.h.
  */
+#include "../backup/backups.h"
 #include "careless.h"
 #include "part/role.h"
 
@@ -23,6 +24,7 @@ static void adopt_log(struct partition *p, const struct part_view *view)
 		count(unclean_elections);
 		world.result->counters[C_given_up_records] += (uint64_t)(p->committed - view->end);
 	}
+	backups_note_loss(p, view->end);
 	p->committed = view->local_log_start < p->committed ? view->local_log_start : p->committed;
 	p->log_start = view->log_start;
 }
