@@ -347,7 +347,8 @@ void tiers_check_replica(const struct broker *b, struct partition *p, const stru
 	if (view->local_log_start > s->highest_end && p->topic->retention_ms >= 0)
 		check_expired(p, view->local_log_start, b->name);	/* it may not have seen tiering turned on yet */
 	else if (view->local_log_start > p->log_start && view->local_log_start > view->log_start &&
-		 view->local_log_start > s->highest_end)
+		 view->local_log_start > s->highest_end &&
+		 (p->unclean_epoch == 0 || view->local_log_start > p->deleted_below))
 		violation("TIER-4", "%s keeps %s from offset %lld on, and the store has it only up to %lld", b->name,
 			  p->name, (long long)view->local_log_start, (long long)s->highest_end);
 	check_dropped_segments(b, p, view);
