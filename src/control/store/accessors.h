@@ -36,11 +36,11 @@
 	}
 
 #define RECORD_WRITERS(owner, type, record, name, key) \
-	static inline int owner##_put_##name(type *x, json_t *value) \
+	static inline int owner##_put_##name(__typeof__(type) *x, json_t *value) \
 	{ \
 		return json_object_set_new(record, key, value); \
 	} \
-	static inline int owner##_drop_##name(type *x) \
+	static inline int owner##_drop_##name(__typeof__(type) *x) \
 	{ \
 		return json_object_del(record, key); \
 	}
