@@ -456,17 +456,27 @@ def test_private_and_public_access_through_load_balancers(site):
     cluster.delete()
 
 
-def use_bucket(site, s3, **credentials):
+@pytest.fixture(scope="module")
+def s3_certificate(site):
+    make_certificate("s3", "s3")
+    sh("cat s3.crt s3.key >s3.pem")
+    site.kube.call("POST", "secrets", {"metadata": {"name": "s3"}, "stringData": {
+        "ca.crt": Path("s3.crt").read_text(),
+        "credentials": f"aws_access_key_id={KEY_ID}\naws_secret_access_key={SECRET}\n"}}, "moldau")
+    return "s3.pem"
+
+
+def use_bucket(site, s3, *options, **credentials):
     def control_pods():
         return {pod.name for pod in list(site.machines.pods.values()) if pod.name.startswith("moldau-control")}
 
     old = control_pods()
     values = {"bucket": BUCKET, "endpoint": s3.url, "region": REGION, "caSecret": "s3", **credentials}
-    helm("upgrade", "moldau", CHART, *VALUES, "--set-json", f"tieredStorage={json.dumps(values)}")
+    helm("upgrade", "moldau", CHART, *VALUES, "--set-json", f"tieredStorage={json.dumps(values)}", *options)
     site.wait("the old replicas are gone", lambda: not old & control_pods())
 
 
-def test_tiered_storage_with_a_key_and_then_with_a_web_identity(site):
+def test_tiered_storage_with_a_key_and_then_with_a_web_identity(site, s3_certificate):
     accounts = set()
 
     def review(token):
@@ -481,13 +491,8 @@ def test_tiered_storage_with_a_key_and_then_with_a_web_identity(site):
     def local_start():
         return json.loads(moldau("topics describe old --output json"))[0]["partitions"][0]["local_log_start"]
 
-    make_certificate("s3", "s3")
-    sh("cat s3.crt s3.key >s3.pem")
-    site.kube.call("POST", "secrets", {"metadata": {"name": "s3"}, "stringData": {
-        "ca.crt": Path("s3.crt").read_text(),
-        "credentials": f"aws_access_key_id={KEY_ID}\naws_secret_access_key={SECRET}\n"}}, "moldau")
     records = "".join(f"{number:999}\n" for number in range(4000))
-    with S3Mock("s3.pem", host=HOST) as s3:
+    with S3Mock(s3_certificate, host=HOST) as s3:
         s3.trusts = review
         use_bucket(site, s3, credentialsSecret="s3")
         cluster = site.create("tiered", ["zone-a", "zone-c"], StorageMode="TIERED").wait_until_well()
@@ -505,6 +510,34 @@ def test_tiered_storage_with_a_key_and_then_with_a_web_identity(site):
         cluster.delete()
         assert s3.objects() == {}
         assert accounts == {f"system:serviceaccount:moldau:moldau-{name}" for name in ("control", "tiered-storage")}
+
+
+def test_a_deleted_cluster_is_restored_with_the_interval_and_the_key_of_the_chart(site, s3_certificate):
+    def moldau(arguments, stdin=None):
+        environment = {**site.secret("moldau-credentials"), "AWS_ENDPOINT_URL": "https://moldau.moldau.svc:9080",
+                       "AWS_CA_BUNDLE": "api-ca.pem", **OFFLINE_AWS}
+        return subprocess.run([MOLDAU, *arguments.split()], input=stdin, stdout=subprocess.PIPE, text=True,
+                              env=environment, timeout=600, check=False).stdout
+
+    def is_backed_up():
+        contents = json.loads(moldau("clusters restore shop --dry-run --output json") or "{}")
+        return contents.get("users") == 1 and any(topic["bytes"] for topic in contents["topics"])
+
+    site.kube.call("POST", "secrets", {"metadata": {"name": "key"}, "stringData": {"backup.key": "k" * 32}}, "moldau")
+    with S3Mock(s3_certificate, host=HOST) as s3:
+        use_bucket(site, s3, "--set", "backup.intervalMs=1000,backup.keySecret=key", credentialsSecret="s3")
+        cluster = site.create("shop", ["zone-a"]).wait_until_well()
+        moldau("topics create orders --partitions 1 --cluster shop")
+        moldau("produce orders --cluster shop", "one\n")
+        moldau("users set alice --cluster shop", "secret-password\n")
+        site.wait("the backup", is_backed_up)
+        cluster.delete()
+        assert json.loads(moldau("clusters restore shop --output json"))["state"] == "ACTIVE"
+        assert moldau("consume orders --from-beginning --count 1 --cluster shop") == "one\n"
+        assert "alice" in moldau("users list --cluster shop")
+        moldau("clusters delete shop --timeout 300")
+        moldau("clusters delete-backup shop")
+        assert s3.objects() == {}
 
 
 def read_certificate(site, host, port):
