@@ -343,6 +343,8 @@ const char *property_suspicion(const struct property *p)
 	for (const char *c = p->literal; p->file && *c; c++)
 		if (is_blank(c[0]) && c[1] == '#')
 			return "\"#\" and what follows it are part of the value; a comment needs a line of its own";
+	if (p->file && p->value[0] == '"' && strchr(p->value + 1, '"') == p->value + strlen(p->value) - 1)
+		return "the quotation marks are part of the value";
 	return NULL;
 }
 
