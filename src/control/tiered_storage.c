@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -214,11 +215,23 @@ void tiered_storage_add_settings(const struct cluster *cluster, json_t *settings
 
 /* ---- who owns the objects (broker/tier/owner.h) ---- */
 
+/* Another cluster may have been restored from it, and a state from an old copy knows neither that nor the backup. */
+static bool has_embedded_backup(const struct cluster *cluster)
+{
+	char prefix[TIER_KEY_MAX], path[PATH_MAX + TIER_KEY_MAX + 16];
+	struct uuid id = backups_id(cluster);
+	struct stat st;
+
+	tier_key_prefix(&id, NULL, -1, prefix);
+	snprintf(path, sizeof path, "%s/%sbackup", cluster->control->tiered_storage->settings.root, prefix);
+	return stat(path, &st) == 0;
+}
+
 bool tiered_storage_needs_claim(const struct cluster *cluster)
 {
-	return tiered_storage_is_used(cluster) &&
-	       (!cluster->control->tiered_storage->is_embedded || backups_outlive(cluster)) &&
-	       !cluster_get_tier_claim(cluster);
+	return tiered_storage_is_used(cluster) && !cluster_get_tier_claim(cluster) &&
+	       (!cluster->control->tiered_storage->is_embedded || backups_outlive(cluster) ||
+		has_embedded_backup(cluster));
 }
 
 void tiered_storage_record_claim(struct cluster *cluster, const struct meta *meta)
@@ -279,7 +292,7 @@ static void on_claims_listed(struct store_op *op, int err)
 	}
 }
 
-/* The embedded store is copied with the control plane, so only a backup that was kept can have another user. */
+/* The embedded store is copied with the control plane, so only a backup can have another user. */
 static void purge_if_owned(struct removal *removal)
 {
 	removal->listing = (struct store_op){

@@ -81,14 +81,14 @@ static void on_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t le
 
 	(void)c;
 	mp_array(&m);
-	bool is_copy = mp_int(&m) == QF_COPY && mp_int(&m) == 1;
+	int64_t type = mp_int(&m), id = mp_int(&m);
 	int err = (int)mp_int(&m);
 	uint64_t total = err == OK ? (uint64_t)mp_int(&m) : 0;
 	struct bytes piece = err == OK ? mp_bin(&m) : BYTES_NULL;
 
 	if (piece.len > 0 && !d->is_over)
 		buf_put(&d->copy, piece.p, (size_t)piece.len);
-	if (!is_copy || !mp_ok(&m) || err > 0 || (err == OK && (piece.len <= 0 || d->copy.bad)))
+	if (type != QF_COPY || id != 1 || !mp_ok(&m) || err > 0 || (err == OK && (piece.len <= 0 || d->copy.bad)))
 		end_download(d, E_BAD);
 	else if (err != OK)
 		end_download(d, err);

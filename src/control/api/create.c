@@ -271,6 +271,8 @@ void handle_create_cluster(struct call *call)
 		return;
 	if (!spec_get_backup(spec) && interval_ms > 0)
 		spec_put_backup(spec, json_pack("{s:I}", "intervalMs", interval_ms));
+	if (spec_get_backup_interval_ms(spec) == 0)
+		spec_drop_backup(spec);
 	const struct cluster *cluster = create_begin(call, spec, record_get(call->input, "tags"),
 						     serverless ? serverless_describe(serverless) : NULL);
 

@@ -106,6 +106,8 @@ def test_backups_are_turned_on_and_off_and_deleted_at_once():
         assert listed(plane) == [] and directories(plane) == []
 
         later = launch(plane, "create", "later", *SMALL, "--backup", "off")
+        assert "off already" in failure(plane, "set-backup", "later", "off")
+        clusters(plane, "set-backup", "later", "1h")
         pid = later.pid("broker-1")
         clusters(plane, "set-backup", "later", "300ms")
         fill(later)
@@ -114,9 +116,10 @@ def test_backups_are_turned_on_and_off_and_deleted_at_once():
         clusters(plane, "delete", "later")
         assert listed(plane) == [] and directories(plane) == []
 
-        by_hand = launch(plane, "create", "by-hand", *SMALL, "--backup", "off")
+        by_hand = launch(plane, "create", "by-hand", *SMALL, "--tiered", "--backup", "off")
         by_hand.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=300")
         wait_for("the backup is noticed", lambda: listed(plane))
+        assert "broker defaults have" in failure(plane, "set-backup", "by-hand", "off")
         fill(by_hand)
         clusters(plane, "delete", "by-hand")
         assert listed(plane) == [("by-hand", "AVAILABLE")] and len(directories(plane)) == 1
@@ -230,10 +233,15 @@ def test_a_restore_that_fails_costs_no_backup_and_can_go_on():
 @isolated
 def test_an_old_state_does_not_purge_what_a_cluster_that_it_lacks_uses():
     with ControlPlane() as plane:
-        fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms"))
+        old = launch(plane, "create", "shop", *SMALL, "--tiered")
+        assert control(plane, "--backup", "before-backups.json").returncode == 0
+        clusters(plane, "set-backup", "shop", "400ms")
+        fill(old)
         clusters(plane, "delete", "shop")
         assert control(plane, "--backup", "state.json").returncode == 0
         launch(plane, "restore", "heir", "--from", "shop", "--force")
+        restore(plane, "before-backups.json")
+        clusters(plane, "delete", "shop")
         restore(plane, "state.json")
         assert "may use it" in failure(plane, "delete-backup", "shop")
         assert listed(plane) == [("shop", "KEPT")]

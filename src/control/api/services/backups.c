@@ -8,6 +8,7 @@
 #include "control/backups/command.h"
 #include "control/backups/kept.h"
 #include "control/catalog.h"
+#include "control/monitor.h"
 #include "control/operations/restore.h"
 #include "control/operations/update.h"
 #include "control/security/secrets.h"
@@ -63,18 +64,35 @@ const struct shape restore_backup_shape[] = {
 
 /* ---- living clusters ---- */
 
+/* A setting that was made through Kafka's API is stronger than the spec's, so the call would have no effect. */
+static bool check_update(struct call *call, const json_t *spec)
+{
+	const struct meta *meta = monitor_metadata(call->cluster);
+	const char *names[] = { "backup.interval.ms",
+				spec_json_backup_retention_ms(spec) ? "backup.retention.ms" : NULL };
+	char why[CONTROL_WHY_BYTES];
+
+	for (size_t i = 0; meta && i < sizeof names / sizeof names[0]; i++)
+		if (names[i] && meta_conf_get(meta, "brokers", STR("default"), names[i]))
+			return call_fail(call, API_CONFLICT, "intervalMs",
+					 "The cluster's broker defaults have %s. Remove it first, with "
+					 "`moldau configs reset --broker-defaults %s`.",
+					 names[i], names[i]);
+	if (!spec_get_backup(cluster_get_spec(call->cluster)) && spec_get_backup_interval_ms(spec) == 0)
+		return call_fail(call, API_BAD_REQUEST, "intervalMs", "The cluster's backups are off already.");
+	return backups_allow(call->control, spec, why) || call_fail(call, API_BAD_REQUEST, "intervalMs", "%s", why);
+}
+
 void handle_update_backup(struct call *call)
 {
 	struct cluster *cluster = call->cluster;
 	json_t *old = spec_get_backup(cluster_get_spec(cluster)), *spec = json_deep_copy(cluster_get_spec(cluster));
 	json_t *backup = old ? json_copy(old) : json_object();
-	char why[CONTROL_WHY_BYTES];
 
 	json_object_update(backup, call->input);
 	json_object_del(backup, "currentVersion");
 	spec_put_backup(spec, backup);
-	if (updates_check_cluster(call) && (backups_allow(call->control, spec, why) ||
-					    call_fail(call, API_BAD_REQUEST, "intervalMs", "%s", why))) {
+	if (updates_check_cluster(call) && check_update(call, spec)) {
 		bool had_store = tiered_storage_is_used(cluster);
 
 		backups_ensure_key(call->control);

@@ -160,6 +160,7 @@ export function createPage() {
             checkbox(values, 'monitoring', 'Open monitoring', 'Prometheus metrics on port 11001 of each broker.'),
             checkbox(values, 'tiered', 'Tiered storage', 'Topics may keep their older records in an object store.'),
             backupFields(values),
+            !values.backup && m('p.hint', 'An operator may have turned backups on for all new clusters.'),
             field('Tags', textarea(values, 'tags', { rows: 2, placeholder: 'team=payments' }), 'One on each line.'),
           ),
         ),
