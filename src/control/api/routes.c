@@ -159,7 +159,7 @@ static const struct route routes[] = {
 	  NULL },
 	{ "moldau:UpdateBackup", "PUT", "/v1/clusters/*/backup", handle_update_backup, "clusterArn",
 	  update_backup_shape },
-	{ "moldau:ListBackups", "GET", "/moldau/v1/backups", handle_list_backups, NULL, NULL },
+	{ "ListClustersV2", "GET", "/moldau/v1/backups", handle_list_backups, NULL, NULL },
 	{ "moldau:DescribeBackup", "GET", "/moldau/v1/backups/*", handle_describe_backup, NULL, NULL },
 	{ "moldau:RestoreBackup", "POST", "/moldau/v1/backups/*/restore", handle_restore_backup, NULL,
 	  restore_backup_shape },

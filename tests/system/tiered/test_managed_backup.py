@@ -131,7 +131,7 @@ def test_a_backup_is_reached_only_with_the_right_to_its_cluster():
         theirs = fill(launch(plane, "create", "theirs", *SMALL, "--backup", "400ms"), "secret\nplans\n")
         their_id = backup_id(theirs)
         plane.msk.tag_resource(ResourceArn=theirs.arn, Tags={"team": "a"})
-        everything = {"Effect": "Allow", "Action": ["kafka:*", "moldau:ListBackups"], "Resource": "*"}
+        everything = {"Effect": "Allow", "Action": "kafka:*", "Resource": "*"}
         rights = {"Effect": "Allow", "Action": "moldau:*"}
         stranger = plane.create_key("stranger", [everything, rights | {"Resource": "arn:aws:kafka:*:*:cluster/mine/*"}])
         member = plane.create_key("member", [everything, rights | {

@@ -9,8 +9,7 @@ import { button, card, facts, loaded, notice, relativeTime, stateBadge, table } 
 
 const DAY_MS = 86400000;
 
-/** A key that may not list backups sees none. */
-const backupsQuery = () => query(['backups'], () => mskList('/moldau/v1/backups', 'backups').catch(() => []));
+const backupsQuery = () => query(['backups'], () => mskList('/moldau/v1/backups', 'backups'));
 
 /** @param {Cluster} cluster */
 export function describeBackup({ moldauBackupStatus: backup, moldauRestore }) {
