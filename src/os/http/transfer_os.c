@@ -30,7 +30,7 @@ _Static_assert(TRANSFER_ERROR_BYTES >= CURL_ERROR_SIZE, "libcurl writes its mess
 	X(global_init) X(version_info) X(easy_init) X(easy_reset) X(easy_setopt) X(easy_getinfo) X(easy_perform) \
 	X(easy_cleanup) X(easy_strerror) X(slist_append) X(slist_free_all) X(multi_init) X(multi_setopt) \
 	X(multi_add_handle) X(multi_remove_handle) X(multi_assign) X(multi_socket_action) X(multi_info_read)
-#define DECLARE(name) __typeof__(curl_##name) *name;
+#define DECLARE(name) __typeof__(curl_##name) *(name);
 #define LOAD(name) is_complete = is_complete && (*(void **)&curl.name = dlsym(library, "curl_" #name)) != NULL;
 
 static struct {

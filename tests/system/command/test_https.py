@@ -52,9 +52,10 @@ def test_a_server_needs_its_address_and_a_chain_to_a_trusted_root(
     # With a CA of its own, a client does not trust the system's.
     monkeypatch.setenv("SSL_CERT_FILE", str(root))
     options = [] if trusted == "SSL_CERT_FILE" else ["-X", f"schema.registry.ssl.ca.location={tmp_path / trusted}"]
+    options += ["-o", "beginning", "-e", "--output", "json"]
     with Registry(identity=server) as registry:
         assert registry.add("s", '"long"') == 1
-        output = cluster.moldau("consume", "t", "-o", "beginning", "-e", "--output", "json", "-r", registry.url, *options)
+        output = cluster.moldau("consume", "t", "-r", registry.url, *options)
     assert ("value_decoded" in output.stdout) == is_accepted, output.stdout
     assert ("not trusted" in output.stdout) != is_accepted
     assert bool(registry.requests) == is_accepted
