@@ -113,7 +113,7 @@ static void change_guarantee(struct partition *p)
 	struct topic *t = p->topic;
 	int32_t min_isr = (int32_t)random_between((uint64_t)topic_copies_needed(), world.n_brokers - 1);
 	enum part_durability weakest = world.syncs_required ? PART_QUORUM : PART_REPLICATED;
-	enum part_durability durability = random_between(weakest, PART_ALL);
+	enum part_durability durability = (enum part_durability)random_between(weakest, PART_ALL);
 	config_change change = { STR("durability"), CONFIG_SET, str_of(durability_name(durability)) };
 	char text[12];
 

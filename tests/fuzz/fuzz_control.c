@@ -8,6 +8,7 @@
  * of that member in the latest response that had it.
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -107,7 +108,7 @@ static void call_api(const struct http_request *request, json_t *members)
 	if (replay_is_of_corpus && http_find_header(request, "X-Service") && response.status >= 300) {
 		fprintf(stderr, "%s %s: status %d\n", request->method, request->target, response.status);
 		json_dumpf(response.body, stderr, 0);
-		must(!"a request of the corpus succeeds");
+		abort();
 	}
 	must(response.status >= 200 && response.status != 500);
 	json_object_update_new(members, response.body);
