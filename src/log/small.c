@@ -1,4 +1,5 @@
 /* small.c - small whole files: topic id, leader epochs, meta.properties. */
+#include "base/array.h"
 #include "base/mem.h"
 #include "log/log.h"
 
@@ -190,7 +191,7 @@ int log_topic_id_read(struct disk *d, const char *folder, struct uuid *ret)
 	err = log_small_read(d, p.s, SMALL_MAX, &b);
 	if (err)
 		return err;
-	struct text t = { b.p, b.p + b.len };
+	struct text t = { b.p, array_end(b.p, b.len) };
 	err = E_BAD;
 	if (line(&t, &s) && str_is(s, "version: 0") && line(&t, &s) && starts(s, "topic_id: ", &id) &&
 	    uuid_parse(id, ret))
@@ -265,7 +266,7 @@ static int pairs_read(struct disk *d, const char *folder, const char *name,
 	err = log_small_read(d, p.s, SMALL_MAX, &bytes);
 	if (err)
 		return err;
-	struct text t = { bytes.p, bytes.p + bytes.len };
+	struct text t = { bytes.p, array_end(bytes.p, bytes.len) };
 	err = E_BAD;
 	if (bytes.len == 0 || bytes.p[bytes.len - 1] != '\n' || !line(&t, &s) || !number(&s, &version) ||
 	    version != 0 || !line(&t, &s) || !number(&s, &count))
@@ -482,7 +483,7 @@ int log_dir_meta_read(struct disk *d, const char *log_dir, struct log_dir_meta *
 	err = log_small_read(d, p.s, SMALL_MAX, &b);
 	if (err)
 		return err;
-	struct text t = { b.p, b.p + b.len };
+	struct text t = { b.p, array_end(b.p, b.len) };
 	while (line(&t, &s)) {
 		if (starts(s, "version=", &x)) {
 			version = str_is(x, "1") || str_is(x, "2");

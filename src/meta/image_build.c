@@ -1,4 +1,5 @@
 /* image_build.c - makes the block of image.h from the mirror. */
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "meta/block.h"
@@ -229,7 +230,7 @@ static void select_own(struct selection *s, struct meta_topic *t)
 {
 	s->topics[s->topics_n++] = t;
 	s->parts_n += (uint32_t)t->parts_n;
-	for (const struct meta_part *p = t->parts; p < t->parts + t->parts_n; p++)
+	for (const struct meta_part *p = t->parts; p < array_end(t->parts, t->parts_n); p++)
 		s->numbers_n += (uint32_t)(p->replicas.n + p->isr.n + p->elr.n + p->last_known_elr.n);
 }
 

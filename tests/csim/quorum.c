@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "backup/backups.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/text.h"
 #include "careless/careless.h"
@@ -124,7 +125,7 @@ static void on_applied(void *user, int64_t zxid, const struct coord_result *r)
 		return;
 	struct heap *was = heap_enter(NULL);
 
-	for (const struct coord_change *c = r->changes; c < r->changes + r->nchanges; c++)
+	for (const struct coord_change *c = r->changes; c < array_end(r->changes, r->nchanges); c++)
 		apply_node(c->path, c->node);
 	world.meta->zxid = zxid;
 	note_partition_changes(false);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "controller/controller.h"
 #include "controller/partition.h"
@@ -70,7 +71,7 @@ struct control metadata_begin(struct arena *arena, int16_t version)
 
 void metadata_commit(const struct control *x)
 {
-	for (const struct meta_op *op = x->ops; op < x->ops + x->ops_n; op++) {
+	for (const struct meta_op *op = x->ops; op < array_end(x->ops, x->ops_n); op++) {
 		struct bytes value = op->value.len < 0 ? (struct bytes){ NULL, 0 } : op->value;
 
 		if (op->kind != META_CHECK)

@@ -1,4 +1,5 @@
 /* requests.c - a broker's responses to the control plane. The decisions are the production code's. */
+#include "base/array.h"
 #include "controller/admin.h"
 #include "metadata.h"
 #include "wire/kafka_api.h"
@@ -7,7 +8,7 @@
 static void describe_cluster(struct control *x, struct describe_cluster_response *ret)
 {
 	ret->brokers = control_alloc(x, x->m->brokers_n, sizeof *ret->brokers);
-	for (const struct meta_broker *b = x->m->brokers; b < x->m->brokers + x->m->brokers_n; b++)
+	for (const struct meta_broker *b = x->m->brokers; b < array_end(x->m->brokers, x->m->brokers_n); b++)
 		if (b->registered || b->state.present)
 			ret->brokers[ret->brokers_n++] = (struct describe_cluster_response_describe_cluster_broker){
 				.broker_id = b->id, .host = STR(""), .rack = control_text(x, "", str_of(b->rack), ""),

@@ -21,6 +21,7 @@
  */
 #include "part/compaction/compact.h"
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
@@ -133,7 +134,7 @@ static bool is_due(struct part_compaction *c, const struct log_replica *lr, cons
 /* A segment file may have vanished since anybody read there. */
 static int check_gaps(struct part_table *t, const struct part_compaction *c, const struct log_replica *lr)
 {
-	for (const struct part_segment *s = c->v; s < c->v + c->n; s++) {
+	for (const struct part_segment *s = c->v; s < array_end(c->v, c->n); s++) {
 		int err = log_check_gap(lr, s->base, s->bytes, s->next, s->next);
 
 		if (err == E_DAMAGED)

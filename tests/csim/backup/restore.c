@@ -8,6 +8,7 @@
 
 #include "../client.h"
 #include "backups.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "meta/backups.h"
 
@@ -158,7 +159,8 @@ static bool try_call(int32_t broker, int16_t key, const void *request, void *res
 static void note_plan(const struct backup_source *s)
 {
 	for (uint32_t i = 0; i < world.n_partitions; i++)
-		for (const struct source_topic *t = s->topics; t < s->topics + s->topics_n && !op.is_planned[i]; t++) {
+		for (const struct source_topic *t = s->topics;
+		     t < array_end(s->topics, s->topics_n) && !op.is_planned[i]; t++) {
 			const struct partition *p = &world.partitions[i];
 
 			op.is_planned[i] = t->is_selected && uuid_eq(&t->stored.id, &p->topic->id) &&

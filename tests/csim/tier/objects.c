@@ -1,6 +1,7 @@
 /* objects.c - every object that was ever stored, and which of them a node names. See tiers.h. */
 #include "../backup/backups.h"
 #include "../tiers.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "tier/envelope.h"
 #include "tier/footer.h"
@@ -65,7 +66,7 @@ static void visit_segments(struct walk *w, const struct tier_manifest *m, int64_
 {
 	char key[TIER_KEY_MAX];
 
-	for (const struct tier_entry *s = m->segments; s < m->segments + m->segments_n; s++) {
+	for (const struct tier_entry *s = m->segments; s < array_end(m->segments, m->segments_n); s++) {
 		if (s->end <= start || s->start >= w->node->end)
 			continue;
 		if (w->next < 0 ? s->start > w->node->start && !w->result.is_borrowed : s->start != w->next)
@@ -115,7 +116,7 @@ bool objects_is_named(const char *key)
 {
 	struct tier_key parsed;
 
-	for (struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++) {
+	for (struct partition *p = world.partitions; p < array_end(world.partitions, world.n_partitions); p++) {
 		struct walk w = { .p = p, .node = tiers_node(p), .wanted = key };
 
 		if (!objects_parse_key(key, &parsed) || !uuid_eq(&p->topic->id, &parsed.topic_id) ||
