@@ -52,7 +52,7 @@ static json_t *find_configuration(const struct call *call, bool by_name, const c
 
 bool configurations_exist(const struct call *call, const char *arn)
 {
-	return find_configuration(call, "arn", arn) != NULL;
+	return find_configuration(call, false, arn) != NULL;
 }
 
 /* Terraform recognizes a deleted configuration by this status and text. */
