@@ -145,6 +145,7 @@ static void render_when_ready(struct loop_timer *timer)
 		render_code(r.page, &list, str_of(type->code), str_of(problem_severity_name(type->severity)));
 	problem_list_release(&list);
 	quorum_inquiry_free(r.inquiry);
+	r.agent->env->loop->calls->timer_stop(r.agent->env->loop, timer);	/* frees what timer_set() allocated */
 	mem_free(timer->user);
 	r.on_done(r.ctx);
 }
