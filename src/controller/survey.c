@@ -45,7 +45,8 @@ static struct str copy_string(struct survey *s, struct str from)
 	char *p = arena_alloc(&s->arena, (size_t)from.len + 1);
 
 	must(p != NULL);
-	memcpy(p, from.p, (size_t)from.len);
+	if (from.len > 0)
+		memcpy(p, from.p, (size_t)from.len);
 	return (struct str){ p, from.len };
 }
 
