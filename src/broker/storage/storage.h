@@ -89,6 +89,7 @@ struct storage {
 	uint32_t *active;		/* slots */
 	uint32_t active_n, active_cap;
 	struct backlog backlog;
+	uint32_t unhurried_syncs;	/* in flight */
 	struct position_copy position;
 	uint64_t asked_us;		/* during a wakeup: when its first append was made; otherwise 0 */
 	uint32_t sync_budget;		/* how many more syncs that nobody waits for this look may start */

@@ -34,6 +34,7 @@ struct job {				/* one partition's sync in flight */
 	struct disk_op ops[PART_SYNC_FILES + 1];
 	int pending, err;
 	bool bulk;
+	bool unhurried;			/* counted in storage.unhurried_syncs */
 	bool telling;			/* done, but the partition is locked: told when its holder rings */
 };
 
@@ -166,12 +167,26 @@ static void op_done(struct disk_op *op, int err)
 		j->err = err;
 	if (--j->pending > 0)
 		return;
+	j->st->unhurried_syncs -= j->unhurried;
 	if (j->bulk)
 		backlog_end_bulk_sync(j->st, storage_slot(j->st, j->slot)->covered);
 	sync_finish(j);
 }
 
-void sync_in_place(struct storage *st, uint32_t slot)
+/*
+ * Syncs that nobody waits for run one after the other, since the journal's sync would wait behind all that run at once.
+ * If they do not keep up that way, they run like the others.
+ */
+static enum disk_lane choose_lane(struct job *j, bool may_wait)
+{
+	if (j->bulk)
+		return DISK_LANE_BULK;
+	j->unhurried = may_wait && j->pending > 0 && j->st->unhurried_syncs < SYNCS_A_LOOK;
+	j->st->unhurried_syncs += j->unhurried;
+	return j->unhurried ? DISK_LANE_BACKGROUND : DISK_LANE_ORDINARY;
+}
+
+static void begin_sync(struct storage *st, uint32_t slot, bool may_wait)
 {
 	struct slot *s = storage_slot(st, slot);
 	struct disk *disk = st->env->disk;
@@ -205,9 +220,11 @@ void sync_in_place(struct storage *st, uint32_t slot)
 	j->bulk = s->covered >= BULK_BYTES && j->pending > 0;
 	if (j->bulk)
 		backlog_begin_bulk_sync(st);
+	enum disk_lane lane = choose_lane(j, may_wait);
+
 	for (int i = 0; i < j->sync.n_files; i++) {
 		j->ops[i] = (struct disk_op){ .what = DISK_SYNC, .file = j->sync.file[i], .buf = j, .done = op_done,
-					      .lane = j->bulk ? DISK_LANE_BULK : DISK_LANE_ORDINARY };
+					      .lane = lane };
 		disk->calls->submit(disk, &j->ops[i]);
 	}
 	if (j->sync.dir) {
@@ -218,6 +235,11 @@ void sync_in_place(struct storage *st, uint32_t slot)
 	}
 	if (j->pending == 0)	/* synced by a process that died before it told */
 		sync_finish(j);
+}
+
+void sync_in_place(struct storage *st, uint32_t slot)
+{
+	begin_sync(st, slot, false);
 }
 
 void sync_resume(struct storage *st, uint32_t slot)
@@ -273,6 +295,11 @@ static bool keep_size(struct storage *st, uint32_t slot)
 	s->kept_seg = s->seg;
 	s->rest_until_us = now + st->retained * RETENTION_REST_US;
 	return true;
+}
+
+static bool can_sync_wait(const struct storage *st, const struct slot *s)
+{
+	return !st->draining && !backlog_needs_sync(st, s) && !part_journal_is_short(st->env->table);
 }
 
 /* For a slot with unsynced bytes and no job. */
@@ -338,7 +365,7 @@ static bool look_at_active(struct storage *st, uint32_t slot)
 	bool lazy = conf.durability == PART_REPLICATED;
 
 	if (s->job ? s->job->telling : s->unsynced > 0 && is_sync_due(st, slot, lazy))
-		sync_in_place(st, slot);
+		begin_sync(st, slot, can_sync_wait(st, s));
 	else if (!lazy && !s->job && s->unsynced > 0)	/* a sync may have had to be put off */
 		journal_enqueue(st, slot);
 	return !kept || s->unsynced > 0 || s->job || pos != s->pos || seg != s->seg ||

@@ -521,7 +521,7 @@ static void d_submit(struct disk *port, struct disk_op *op)
 	lane->todo_tail = &op->next;
 	pthread_mutex_unlock(&d->mu);
 	pthread_cond_signal(&lane->more);
-	if (waits)
+	if (waits && op->lane != DISK_LANE_BACKGROUND)
 		limit_os_report(LIMIT_OS_DISK_THREADS);
 }
 
@@ -548,7 +548,7 @@ struct disk *disk_os_new(struct loop_os *loop, int threads)
 	d->disk.sync_all_from = SYNC_ALL_FROM;
 	for (int i = 0; i < DISK_LANES; i++) {
 		struct lane *lane = &d->lanes[i];
-		int most = i == DISK_LANE_JOURNAL || i == DISK_LANE_DELETE ? 1 : THREADS_MAX;
+		int most = i == DISK_LANE_ORDINARY || i == DISK_LANE_BULK ? THREADS_MAX : 1;
 
 		lane->disk = d;
 		lane->threads = threads < most ? threads : most;
