@@ -1,5 +1,6 @@
 """The rows of bench/regress. Each starts a cluster of the given build, loads it, and returns its figures."""
 import contextlib
+import functools
 import json
 import os
 import re
@@ -32,11 +33,16 @@ BULK_PARTITIONS, BULK_RECORDS = 100, 300
 TLS_BYTES, TLS_REQUESTS = 64 << 10, 4000
 
 
-def encode_produce(topic: str, partition: int, acks: int, value_bytes: int) -> bytes:
-    """A frame of version 7 with one record. It is made once, so that the client takes little of the machine."""
+@functools.cache
+def encode_batch(value_bytes: int) -> bytes:
     builder = DefaultRecordBatchBuilder(2, 0, False, -1, -1, -1, 2 * value_bytes + 100)
     builder.append(0, None, None, os.urandom(value_bytes), [])
-    batch = bytes(builder.build())
+    return bytes(builder.build())
+
+
+def encode_produce(topic: str, partition: int, acks: int, value_bytes: int) -> bytes:
+    """A frame of version 7 with one record. It is made once, so that the client takes little of the machine."""
+    batch = encode_batch(value_bytes)
     body = struct.pack(f">hhihhhiih{len(topic)}siii", 0, 7, 0, 0, -1, acks, 60_000, 1, len(topic), topic.encode(), 1,
                        partition, len(batch))
     return struct.pack(">i", len(body) + len(batch)) + body + batch
@@ -77,6 +83,8 @@ class Rows:
     def __init__(self, own_build: str, directory: str | None, shows_stages: bool) -> None:
         self.directory, self.shows_stages = directory, shows_stages
         self.tools = KafkaTools(own_build)
+        # Java's optimizing compiler takes a third of two cores for longer than a pass, and would decide the p99.
+        self.tools.java.insert(1, "-XX:TieredStopAtLevel=1")
         self.programs = os.path.join(own_build, "bench")
         subprocess.run(["cc", "-O2", "-o", f"{self.programs}/versus-kafka-load", f"{HERE}/versus-kafka-client/load.c",
                         "-lrdkafka", "-pthread"], check=True)
