@@ -428,6 +428,42 @@ Test(storage, a_burst_is_absorbed_while_nobody_waits_for_a_sync)
 	cr_expect_eq(measure_paused_percent(), 0);
 }
 
+static int count_pending_syncs(enum disk_lane lane)
+{
+	int n = 0;
+
+	for (const struct disk_op *op = the.ops; op; op = op->next)
+		n += op->what == DISK_SYNC && op->lane == lane;
+	return n;
+}
+
+Test(storage, at_most_eight_syncs_queue_in_the_background)
+{
+	static const struct uuid id = { { 1 } };
+	const struct testbatch one = { .pid = -1, .epoch = -1, .seq = -1, .records = 1, .ts = 1700000000000 };
+	struct part_conf conf = { .segment_bytes = 1000, .durability = PART_REPLICATED };
+	struct part_appended done;
+	uint8_t bytes[100];
+
+	durability = "replicated";
+	up();
+	run_for(1000000);
+	for (int round = 0; round < 2; round++) {
+		for (uint32_t slot = 0; slot < 12; slot++) {
+			struct part_batch b = testbatch_make(&one, bytes);
+
+			cr_assert_eq(part_append(the.env.table, slot, &id, -1, &conf, &b, 1, one.ts, &done), OK);
+			bell_note(the.env.bells, slot);
+		}
+		the.disk_stalled = true;
+		run_for(10000000);
+		cr_expect_eq(count_pending_syncs(DISK_LANE_BACKGROUND), 8);
+		cr_expect_geq(count_pending_syncs(DISK_LANE_ORDINARY), 4);
+		the.disk_stalled = false;
+		run_for(1000000);
+	}
+}
+
 /* The machine's memory alone would allow a backlog of 8 s. Time is simulated. */
 Test(storage, a_slow_disk_is_kept_busy_and_never_stops_its_writer_for_long)
 {
