@@ -22,6 +22,7 @@ struct tier_builder {
 	struct abort_marker *markers;
 	uint32_t markers_n, markers_capacity;
 	int32_t last_epoch;
+	bool has_gaps;
 	int err;
 };
 
@@ -185,6 +186,7 @@ static int add_batch(struct tier_builder *b, const struct log_head *h)
 
 	if ((first ? h->last_offset : h->base_offset) < b->run.end || h->last_offset >= INT64_MAX - 1)
 		return E_BAD;
+	b->has_gaps |= h->base_offset > b->run.end || h->records <= h->last_offset - h->base_offset;
 	b->run.end = h->last_offset + 1;
 	if (h->max_timestamp > b->run.max_timestamp)
 		b->run.max_timestamp = h->max_timestamp;
@@ -218,6 +220,11 @@ int64_t tier_builder_end(const struct tier_builder *b)
 int32_t tier_builder_last_epoch(const struct tier_builder *b)
 {
 	return b->last_epoch;
+}
+
+bool tier_builder_has_gaps(const struct tier_builder *b)
+{
+	return b->has_gaps;
 }
 
 /* ---- the footer ----------------------------------------------------------------------------- */

@@ -32,6 +32,8 @@ int tier_builder_feed(struct tier_builder *b, const uint8_t *p, size_t n) MUST_C
 /* The offset after the last whole batch, which becomes the segment's end; and that batch's leader epoch, or -1. */
 int64_t tier_builder_end(const struct tier_builder *b);
 int32_t tier_builder_last_epoch(const struct tier_builder *b);
+/* Whether an offset up to that end has no record, as after a compaction. */
+bool tier_builder_has_gaps(const struct tier_builder *b);
 /*
  * Appends the footer to `out` and fills all of the entry but its name; once. aborted: what part_aborted() gives from
  * the start to tier_builder_end(). E_SHORT: there was no batch, or the last one is incomplete; E_LIMIT.

@@ -49,6 +49,7 @@ static int finish_footer(struct tier_object_job *o)
 		err = tier_builder_finish(o->builder, aborted, n, &job->body, &o->entry);
 	mem_free(aborted);
 	o->last_epoch = tier_builder_last_epoch(o->builder);
+	o->has_gaps = tier_builder_has_gaps(o->builder);
 	tier_object_job_release(job);
 	return err;
 }

@@ -15,6 +15,7 @@ struct tier_object_job {
 	struct tier_entry previous;	/* the segment that ends at the start; zero: there is none */
 	struct tier_entry entry;	/* the result. Its end is the start if there was no batch, and no object. */
 	int32_t last_epoch;
+	bool has_gaps;
 	uint32_t found_nothing;		/* for the caller */
 	/* The rest is private. */
 	tier_step *stored;

@@ -25,6 +25,7 @@ struct upload {
 	struct tier_name name;
 	bool is_unreadable;		/* the newest index is damaged */
 	bool is_changed, may_delete;
+	int64_t least_end;		/* BACKUP-9 */
 	int64_t began_ms, purge_offset;
 	uint64_t stored_bytes;
 };
@@ -129,6 +130,25 @@ static void put_index(struct tier_job *job)
 
 static void put_next_piece(struct tier_job *job);
 
+/*
+ * BACKUP-9: the piece may lack records because later ones have replaced them. Those are committed, and in closed
+ * segments. False: the log is another one now.
+ */
+static bool reach_past_compaction(struct upload *u)
+{
+	struct tier_job *job = &u->object.job;
+	struct part_view now;
+
+	if (part_view(job->t->env->table, job->replica->slot, &job->topic_id, &now) != OK || !now.leads ||
+	    now.generation != job->view.generation || now.leader_epoch != job->leader_epoch)
+		return false;
+	if ((int64_t)now.segment_base > job->view.last_stable)
+		job->view = now;
+	if (u->cursor.index.time_ms > 0)	/* or else the index says that it is not whole */
+		u->least_end = job->view.high_watermark;
+	return true;
+}
+
 /* BACKUP-2: a tombstone or marker that goes meanwhile may belong to records of an earlier piece. */
 static void add_piece(struct tier_job *job)
 {
@@ -136,7 +156,7 @@ static void add_piece(struct tier_job *job)
 	const struct tier_entry *e = &u->object.entry;
 	int64_t purge_offset = part_purge_offset(job->t->env->table, job->replica->slot);
 
-	if (e->end <= u->index.end ||
+	if (e->end <= u->index.end || (u->object.has_gaps && !reach_past_compaction(u)) ||
 	    (purge_offset != u->purge_offset && purge_offset > e->start && u->index.pieces_n > 0)) {
 		tier_job_end(job, E_AGAIN);
 		return;
@@ -171,7 +191,7 @@ static void put_next_piece(struct tier_job *job)
 {
 	const struct upload *u = (struct upload *)job;
 	bool is_enough = u->stored_bytes >= JOB_BYTES_MAX && u->index.end > u->cursor.index.end &&
-			 u->index.end >= u->purge_offset;
+			 u->index.end >= u->purge_offset && u->index.end >= u->least_end;
 
 	tier_job_as_owner(job, job->conf.backed_up && u->index.end < job->view.high_watermark && !is_enough ?
 				       put_piece :
