@@ -4,7 +4,8 @@ export run="$1"
 xargs -P 2 -L 1 sh -c '
 	mutant=$0 seed=$1 seeds=$2 moved=; shift 2
 	try() { out=$("$run" $MODE --from "$1" --seeds "$2" --mutant "$mutant" --want "$3" 2>&1); }
-	if try "$seed" 1 "$*" || try 1 "$seeds" "$*"; then
+	first=$((seed < 1000000 ? 1 : seed / 1000000 * 1000000))	# each million has its own kind of run
+	if try "$seed" 1 "$*" || try "$first" "$seeds" "$*"; then
 		by=$(echo "$out" | sed -n "s/^seed \([0-9]*: .*\) (.*/\1/p" | tail -1)
 		[ "${by%%:*}" = "$seed" ] || moved=", no longer by $seed: change mutants.sh"
 		echo "found: $mutant: seed $by$moved"
