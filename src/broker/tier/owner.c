@@ -365,7 +365,7 @@ static void continue_new_term(struct tier *t)
 	struct meta_tier_owner *node = &o->node;
 	bool asked = node->take_over_until_ms > tier_wall_ms(t);
 	bool is_overtaken = asked ? o->claims.other_counter >= node->next.counter : is_foreign(o);
-	bool is_abandoned = has_lasted(t, o->version_us, 4 * lease_us(t));
+	bool is_abandoned = has_lasted(t, o->next_us, 4 * lease_us(t));
 
 	if (!tier_is_barred(o))
 		set_standing(t, TIER_UNDECIDED);
@@ -557,11 +557,13 @@ static void follow_node(struct tier *t, const struct meta_tier_owner *node)
 
 	if (!o->has_inherited) {
 		o->inherited = node->next.counter > node->claim.counter ? node->next.counter : node->claim.counter;
-		o->undecided_us = o->claim_us = o->version_us = now_us;
+		o->undecided_us = o->claim_us = o->next_us = o->version_us = now_us;
 		o->has_inherited = true;
 	}
 	if (node->claim.counter != o->claim_counter)
 		o->claim_us = now_us;
+	if (node->next.counter != o->next_counter)
+		o->next_us = now_us;
 	if (node->take_over_until_ms != o->request_until_ms)
 		o->request_us = now_us;
 	if (node->version != o->version) {
@@ -573,6 +575,7 @@ static void follow_node(struct tier *t, const struct meta_tier_owner *node)
 	    has_lasted(t, o->version_us, lease_us(t) / 10))
 		o->due_us = now_us;
 	o->claim_counter = node->claim.counter;
+	o->next_counter = node->next.counter;
 	o->request_until_ms = node->take_over_until_ms;
 	o->version = node->version;
 }

@@ -57,6 +57,7 @@ struct tier_owner {
 	int32_t version;
 	uint64_t version_us, claim_us, request_us, stored_us, undecided_us;
 	uint64_t claim_counter, stored_counter;
+	uint64_t next_counter, next_us;	/* of the node's intent, and since when this process has seen it */
 	int64_t request_until_ms;
 	struct meta_tier_claim proposed;	/* by this process */
 	uint64_t asked_us;		/* for a take-over */
