@@ -44,6 +44,8 @@ bool unclean_replica_counts(struct broker *b, struct partition *p, uint32_t slot
 
 	if (role.leader_epoch < p->unclean_epoch || (is_first ? !view->leads : !meta_ids_has(&part->isr, b->id)))
 		return false;
+	if (!is_first && view->leads && view->log_start > p->committed && view->log_start <= p->capacity)
+		p->committed = view->log_start;	/* no leader will show them again; they were committed before */
 	if (!is_first && view->local_log_start > p->committed)	/* the leader has yet to show what lies between */
 		return false;
 	if (is_first)
