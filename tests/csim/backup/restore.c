@@ -314,6 +314,10 @@ static void check_partition(struct partition *p, struct source_partition restore
 
 		if (data && data->error_code == KAFKA_OFFSET_OUT_OF_RANGE && p->topic->retention_ms >= 0)
 			break;
+		if (data && data->error_code == KAFKA_KAFKA_STORAGE_ERROR && offset < p->given_up_below) {
+			offset = p->given_up_below;	/* the original had lost them already */
+			continue;
+		}
 		if (data && data->error_code != KAFKA_NONE && !kafka_error_retriable(data->error_code))
 			violation("RESTORE-OFFSETS", "offset %lld of %s gets %s", (long long)offset, p->name,
 				  kafka_error_name(data->error_code));
