@@ -355,7 +355,7 @@ static int delete_cluster(const struct clusters_command *cmd)
 {
 	json_t *cluster, *response = NULL, *remaining = NULL;
 	bool wait = !cli_has(cmd->cli, "no-wait");
-	int status = clusters_find(cmd, &cluster);
+	int status = clusters_find_deletable(cmd, &cluster);
 	const char *arn = record_text(cluster, "clusterArn");
 
 	if (status == CLI_OK)
@@ -389,7 +389,7 @@ static const struct cli_option options[] = {
 	{ "clone", false, NULL, "restore: make a second cluster, which never changes the original's objects" },
 	{ "accept-loss", false, NULL, "restore: go on without the records of missing or damaged objects" },
 	{ "without-users", false, NULL, "restore: leave the users out, which needs no key" },
-	{ "force", false, NULL, "restore, delete-backup: do not make sure that no other cluster uses the backup" },
+	{ "force", false, NULL, "restore, delete, delete-backup: even if the backup is behind or may be in use" },
 	{ "encryption", true, "MODE",
 	  "create, restore, set-security: plaintext, tls or both (default tls with --auth)" },
 	{ "auth", true, "A,B", "create, restore, set-security: some of scram, iam, tls and none" },

@@ -27,6 +27,8 @@ bool clusters_add_backup(const struct cli *c, json_t *request);
 /* From a ClusterInfo: a line of its description, and a note after its deletion. */
 void clusters_print_backup(const json_t *cluster);
 void clusters_print_kept_backup(const json_t *cluster);
+/* As clusters_find(), but fails with a message if the backup stays behind and --force is not given. */
+int clusters_find_deletable(const struct clusters_command *cmd, json_t **ret);
 int clusters_set_backup(const struct clusters_command *cmd);
 int clusters_list_backups(const struct clusters_command *cmd);
 int clusters_delete_backup(const struct clusters_command *cmd);

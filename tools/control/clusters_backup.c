@@ -10,6 +10,7 @@
 #define BACKUPS "/moldau/v1/backups"
 #define POLL_INTERVAL_MS 200
 #define LINE_BYTES 256
+#define CATCH_UP_MAX_S 15
 
 /* ---- settings ---- */
 
@@ -170,6 +171,29 @@ void clusters_print_kept_backup(const json_t *cluster)
 }
 
 /* ---- deleting ---- */
+
+int clusters_find_deletable(const struct clusters_command *cmd, json_t **ret)
+{
+	int64_t wait_s = cmd->client.timeout_s < CATCH_UP_MAX_S ? cmd->client.timeout_s : CATCH_UP_MAX_S;
+	int64_t end_ms = backup_wall_ms() + wait_s * 1000;
+	char age[32], detail[LINE_BYTES];
+
+	for (;; poll(NULL, 0, POLL_INTERVAL_MS)) {
+		int status = clusters_find(cmd, ret);
+
+		if (status != CLI_OK || cli_has(cmd->cli, "force") ||
+		    !json_is_true(record_get(*ret, "moldauBackupStatus.isBehind")))
+			return status;
+		if (backup_wall_ms() > end_ms)
+			break;
+		json_decref(*ret);
+	}
+	snprintf(detail, sizeof detail, "What was written in the last %s would be lost.",
+		 backup_duration(record_int(*ret, "moldauBackupStatus.ageMs"), age));
+	cli_error("the cluster is not deleted, because its backup is behind", detail,
+		  "\"moldau clusters describe\" says why. Add --force to delete it anyway.");
+	return CLI_FAILED;
+}
 
 static int await_deletion(const struct clusters_command *cmd, const char *id)
 {

@@ -95,6 +95,19 @@ def test_a_backup_outlives_its_cluster_and_follows_the_restored_one():
 
 
 @isolated
+def test_a_cluster_whose_backup_is_behind_is_deleted_only_by_force():
+    with ControlPlane() as plane:
+        shop = fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms"))
+        os.rename(f"{plane.dir}/tier", f"{plane.dir}/unmounted")
+        shop.moldau("produce", "orders", stdin="three\n")
+        wait_for("a late backup", lambda: clusters(plane, "describe", "shop")["moldauBackupStatus"]["isBehind"], 60)
+        assert "its backup is behind" in failure(plane, "delete", "shop", "--timeout", "1")
+        assert read(shop, 3) == "one\ntwo\nthree\n"
+        clusters(plane, "delete", "shop", "--force")
+        assert listed(plane) == [("shop", "AVAILABLE")]
+
+
+@isolated
 def test_backups_are_turned_on_and_off_and_deleted_at_once():
     with ControlPlane("--backup-interval-ms", "500") as plane:
         assert "at least 200 ms" in failure(plane, "create", "c", "--backup", "199ms")

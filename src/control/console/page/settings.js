@@ -48,7 +48,8 @@ function openTagsDialog(cluster) {
 function confirmClusterDeletion(cluster) {
   const backup = cluster.moldauBackupStatus;
   const outcome = backup ? `Its backup stays for ${duration(backup.retentionMs)}.` : 'This cannot be undone.';
-  const consequence = `Its brokers are stopped, and all topics and records are deleted. ${outcome}`;
+  const loss = backup?.isBehind ? ` The backup is behind: the last ${duration(backup.ageMs)} would be lost.` : '';
+  const consequence = `Its brokers are stopped, and all topics and records are deleted. ${outcome}${loss}`;
   confirmDeletion('cluster', cluster.clusterName, consequence, async () => {
     await msk('DELETE', url`/v1/clusters/${cluster.clusterArn}`);
     navigate('/');
