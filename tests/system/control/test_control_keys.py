@@ -104,7 +104,8 @@ def test_the_manual_works_when_it_is_followed_literally():
         r = subprocess.run(["bash", "-e", "-c", commands + checks], capture_output=True, text=True, timeout=500,
                            env={**OFFLINE_AWS, "PATH": "/usr/bin:/bin", "HOME": os.getcwd()}, check=False)
         assert r.returncode == 0, r.stderr
-        for text in ("created orders", "User:alice", "assumed-role/billing/nightly", "SECURITY: UPDATE_COMPLETE"):
+        for text in ("created orders", "User:alice", "hello\n", "assumed-role/billing/nightly",
+                     "SECURITY: UPDATE_COMPLETE"):
             assert text in r.stdout
         assert "BootstrapBrokerStringSaslIam" in r.stdout and "BootstrapBrokerStringSaslScram" not in r.stdout
         assert "orders" not in plane.run(f"{BUILD}/moldau", "topics", "list").stdout
