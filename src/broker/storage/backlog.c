@@ -6,7 +6,7 @@
  * second, because the journal's syncs wait for the device meanwhile. From half of either limit on, bulk writers pause
  * for a share of the time. The backlog falls only when a sync ends, so the second limit is soft: pauses grow with the
  * square of the backlog, and writers stop only at four times the limit. While no append waits for a sync, that limit is
- * five times as high, so that the page cache absorbs bursts and short stalls of the disk.
+ * twelve times as high and pauses are shorter, so that the page cache absorbs bursts and short stalls of the disk.
  */
 #include <stdatomic.h>
 #include <stdio.h>
@@ -24,12 +24,14 @@
 #define PAUSE_MAX_US 100000
 #define WATCH_US 500000			/* the backlog is counted that often for this long after a bulk writer */
 #define BULK_STOP_FACTOR 4
-#define UNAWAITED_FACTOR 5
+#define UNAWAITED_FACTOR 12
+#define UNAWAITED_PAUSE_BYTES ((uint64_t)10 << 20)
+#define PEAK_DECAY 16			/* each measurement lowers bulk_peak by this fraction at most */
 #define AWAITED_US 60000000		/* after an append that waits for a sync, more are expected for this long */
 
 static uint64_t bulk_limit(const struct backlog *b)
 {
-	return b->is_awaited ? b->bulk_max : UNAWAITED_FACTOR * b->bulk_max;
+	return b->is_awaited ? b->bulk_max : UNAWAITED_FACTOR * b->bulk_peak;
 }
 
 static bool must_stop(const struct backlog *b)
@@ -42,6 +44,14 @@ static bool is_near_a_limit(const struct backlog *b)
 	return b->unsynced > b->unsynced_max / 4 || b->bulk > b->bulk_max / 4;
 }
 
+/* Unless an append waits for a sync, it is the time that the disk takes for UNAWAITED_PAUSE_BYTES. */
+static uint64_t longest_pause_us(const struct backlog *b)
+{
+	uint64_t us = BULK_US * UNAWAITED_PAUSE_BYTES / b->bulk_peak;
+
+	return b->is_awaited || us > PAUSE_MAX_US ? PAUSE_MAX_US : us;
+}
+
 /* That follows each OPEN_US; 0: none. */
 static uint64_t pause_us(const struct backlog *b)
 {
@@ -52,7 +62,7 @@ static uint64_t pause_us(const struct backlog *b)
 	uint64_t for_bulk = b->bulk > bulk_half ? OPEN_US * (b->bulk - bulk_half) / bulk_half * b->bulk / bulk_half : 0;
 	uint64_t us = for_all > for_bulk ? for_all : for_bulk;
 
-	return us < PAUSE_MAX_US ? us : PAUSE_MAX_US;
+	return us < longest_pause_us(b) ? us : longest_pause_us(b);
 }
 
 static void report_backlog(struct storage *st)
@@ -175,6 +185,8 @@ void backlog_end_bulk_sync(struct storage *st, uint64_t bytes)
 	uint64_t limit = (b->bulk_max + b->synced * BULK_US / b->busy_us) / 2;
 
 	b->bulk_max = limit < BULK_MIN ? BULK_MIN : limit < b->unsynced_max ? limit : b->unsynced_max;
+	b->bulk_peak -= b->bulk_peak / PEAK_DECAY;
+	b->bulk_peak = b->bulk_peak > b->bulk_max ? b->bulk_peak : b->bulk_max;
 	b->busy_us = b->synced = 0;
 }
 
@@ -183,8 +195,11 @@ void backlog_init(struct storage *st)
 	uint64_t share = st->env->memory_bytes / MEMORY_SHARE;
 
 	st->backlog = (struct backlog){
-		.unsynced_max = share < UNSYNCED_MIN ? UNSYNCED_MIN : share < UNSYNCED_MAX ? share : UNSYNCED_MAX,
-		.bulk_max = 4 * BULK_MIN, .timer = { .fire = pace_writers, .user = st },
+		.unsynced_max = share < UNSYNCED_MIN ? UNSYNCED_MIN : share < UNSYNCED_MAX ? share :
+											     UNSYNCED_MAX,
+		.bulk_max = 4 * BULK_MIN,
+		.bulk_peak = 4 * BULK_MIN,
+		.timer = { .fire = pace_writers, .user = st },
 	};
 	atomic_store(bell_word(st->env->bells, BELL_BEHIND), PACING_NONE);
 }

@@ -46,6 +46,7 @@ struct slot {
 struct backlog {			/* backlog.c */
 	uint64_t unsynced, unsynced_max;	/* bytes over all slots, */
 	uint64_t bulk, bulk_max;	/* and over those with BULK_BYTES or more */
+	uint64_t bulk_peak;		/* the highest bulk_max of late; one stall of the disk hardly lowers it */
 	enum pacing paused;		/* BELL_BEHIND */
 	struct loop_timer timer;
 	bool pacing;			/* it is armed */

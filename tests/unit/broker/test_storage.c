@@ -408,7 +408,7 @@ Test(storage, writers_pause_longer_as_the_disk_falls_behind_and_resume_when_it_c
 /* The limit is 160 MiB then. */
 Test(storage, a_burst_is_absorbed_while_nobody_waits_for_a_sync)
 {
-	static const int megabytes[] = { 70, 90 };
+	static const int megabytes[] = { 170, 210 };
 	int percent[2];
 
 	durability = "replicated";
