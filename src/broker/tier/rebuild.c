@@ -247,6 +247,10 @@ static void judge_candidate(struct tier_job *job)
 	} else if (!job->conf.tiered) {		/* an upload that was cut short by turning tiering off */
 		b->known_end = candidate->end;
 		choose_segments(job);
+	} else if (candidate->end > job->view.last_stable && b->plan.end > job->node.end) {
+		/* Followers cannot start before the gap is closed, and the high watermark may wait for them. */
+		b->known_end = candidate->end;
+		choose_segments(job);
 	} else if (candidate->end > job->view.last_stable) {
 		tier_job_end(job, E_AGAIN);
 	} else {
