@@ -406,6 +406,13 @@ static void check_partitions(void)
 	}
 }
 
+/* A request that was under way may still arrive. */
+static void note_late_put(void *ctx, const struct sim_object *object)
+{
+	(void)ctx;
+	backups_note_put(object);
+}
+
 static void lose_all(void)
 {
 	trace("world", "FAULT: all machines and disks are lost");
@@ -415,7 +422,8 @@ static void lose_all(void)
 	for (uint32_t i = 0; i < world.n_brokers; i++)
 		inspect_broker(&world.brokers[i]);
 	backups.has_struck = true;
-	bucket.on_put = bucket.on_delete = NULL;
+	bucket.on_put = note_late_put;
+	bucket.on_delete = NULL;
 	for (uint32_t i = 0; i < world.n_brokers; i++)
 		broker_kill(&world.brokers[i], LOSE_POWER | LOSE_LOG_DIR, 2 * SECONDS);
 	for (uint32_t i = 0; i < world.n_nodes; i++)
@@ -440,7 +448,9 @@ void backups_lose_all_and_restore(void)
 	op.mishaps_left = random_below(4);
 	*r = (struct backup_restore){ .source = { .port = &port, .id = { { [15] = 1 } } }, .is_clone = one_in(5) };
 	r->is_forced = !r->is_clone && !one_in(4);
-	for (run_for(4 * SECONDS); !backup_restore(r); run_for(300 * MS))
+	run_for(4 * SECONDS);
+	bucket.on_put = NULL;
+	for (; !backup_restore(r); run_for(300 * MS))
 		trace("restore", "fails: %s", r->source.error);
 	if (r->was_finished)
 		violation("RESTORE", "it counts as finished before it was");
