@@ -322,6 +322,10 @@ static void check_partition(struct partition *p, struct source_partition restore
 			violation("RESTORE-OFFSETS", "offset %lld of %s gets %s", (long long)offset, p->name,
 				  kafka_error_name(data->error_code));
 		(void)backup_fail(&op.restore.source, NULL, "%s is not readable at %lld", p->name, (long long)offset);
+		if (!data && p->topic->compacted) {	/* tombstones may have expired during the wait */
+			memset(present, 0, ((size_t)p->committed + 1) * sizeof *present);
+			offset = restored.start;
+		}
 		if (!data || data->error_code != KAFKA_NONE) {
 			run_for(50 * MS);
 			continue;
