@@ -48,7 +48,8 @@ run_clang_tidy() {
 	[ -f "$build/config.h" ] || { echo "$build is not a build directory; give one with --build"; return 1; }
 	headers=$(find bench src tests tools -name '*.h' | grep -vxFf "$work/exempt" | paste -sd '|')
 	xargs -a "$work/c" -P "$(nproc)" -I FILE clang-tidy --quiet --header-filter="(^|/)($headers)\$" FILE -- \
-		-std=gnu11 -w -D_GNU_SOURCE -DMUTANTS -DSBINDIR='""' -I"$top" -I"$top/src" -I"$build" -I"$build/src" \
+		-std=gnu11 -w -D_GNU_SOURCE -DMUTANTS -DSBINDIR='""' -DBINDIR='""' \
+		-I"$top" -I"$top/src" -I"$build" -I"$build/src" \
 		-fno-caret-diagnostics -Xclang -analyzer-config -Xclang max-nodes=$ANALYZER_NODES
 }
 
