@@ -100,10 +100,16 @@ def test_a_producer_and_an_open_transaction_stop_a_promotion_unless_it_is_forced
     busy, paying, quiet = (add_topic(source, f"{mirror.name}-{name}") for name in ("busy", "paying", "quiet"))
     mirror.create(source)
     stop = threading.Event()
+    connected = confluent_kafka.Producer({"bootstrap.servers": source.bootstrap, "linger.ms": 0})
+
+    def write_one():
+        connected.produce(busy, b"more", partition=0)
+        assert connected.flush(60) == 0
 
     def write():
-        while not stop.wait(0.05):
-            fill(source, busy, [b"more"])
+        while not stop.wait(0.02):
+            write_one()
+    write_one()
     writer = threading.Thread(target=write)
     writer.start()
     with txnwire.Connection(source.bootstrap, "sink") as c:
