@@ -67,7 +67,8 @@ class Bank:
     def is_balanced(self):
         assert self.process.poll() is None, f"see {self.log}"
         time.sleep(0.3)
-        lines = run("kcat", "-C", "-e", "-q", "-b", self.cluster.bootstrap, "-t", "balances", "-f", "%k %s\\n")
+        until_now = ["-e", "-o", f"e@{int(time.time() * 1000)}"]  # -e alone may never catch up with the load
+        lines = run("kcat", "-C", *until_now, "-q", "-b", self.cluster.bootstrap, "-t", "balances", "-f", "%k %s\\n")
         balances = dict(line.split() for line in lines.splitlines())
         return all(balances.get(account) == str(balance) for account, balance in self.wanted.items())
 
