@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -12,6 +11,7 @@
 #include "control/store/records.h"
 #include "control/store/store.h"
 #include "meta/tiers.h"
+#include "os/disk/fs_os.h"
 #include "os/disk/file_os.h"
 #include "os/log_os.h"
 #include "os/shm_os.h"
@@ -220,11 +220,10 @@ static bool has_embedded_backup(const struct cluster *cluster)
 {
 	char prefix[TIER_KEY_MAX], path[PATH_MAX + TIER_KEY_MAX + 16];
 	struct uuid id = backups_id(cluster);
-	struct stat st;
 
 	tier_key_prefix(&id, NULL, -1, prefix);
 	snprintf(path, sizeof path, "%s/%sbackup", cluster->control->tiered_storage->settings.root, prefix);
-	return stat(path, &st) == 0;
+	return fs_exists(path);
 }
 
 bool tiered_storage_needs_claim(const struct cluster *cluster)

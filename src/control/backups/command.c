@@ -146,15 +146,8 @@ struct restore_command *command_start(struct control *control, const json_t *res
 static void read_last_line(const char *path, char ret[COMMAND_TEXT_BYTES])
 {
 	char tail[COMMAND_TEXT_BYTES] = "";
-	FILE *log = fopen(path, "re");
+	size_t len = fs_read_tail(path, tail, sizeof tail - 1);
 
-	if (!log)
-		return;
-	if (fseeko(log, 1 - COMMAND_TEXT_BYTES, SEEK_END) != 0)
-		(void)fseeko(log, 0, SEEK_SET);
-	size_t len = fread(tail, 1, sizeof tail - 1, log);
-
-	fclose(log);
 	if (len == 0 || tail[len - 1] != '\n')
 		return;
 	tail[len - 1] = 0;

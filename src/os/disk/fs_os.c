@@ -176,3 +176,24 @@ uint64_t fs_tree_bytes(const char *path)
 	fts_close(walk);
 	return bytes;
 }
+
+bool fs_exists(const char *path)
+{
+	struct stat st;
+
+	return stat(path, &st) == 0;
+}
+
+size_t fs_read_tail(const char *path, char *ret, size_t cap)
+{
+	FILE *file = fopen(path, "re");
+
+	if (!file)
+		return 0;
+	if (fseeko(file, -(off_t)cap, SEEK_END) != 0)
+		(void)fseeko(file, 0, SEEK_SET);
+	size_t len = fread(ret, 1, cap, file);
+
+	fclose(file);
+	return len;
+}

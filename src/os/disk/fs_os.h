@@ -2,6 +2,7 @@
 #ifndef OS_FS_OS_H
 #define OS_FS_OS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -20,6 +21,9 @@ int fs_append_line(const char *path, const char *line, size_t max_bytes) MUST_CH
 int fs_remove_tree(const char *path);
 /* Makes the file this long, with disk space for all of it. A new file gets mode 0600. */
 int fs_allocate_file(const char *path, uint64_t bytes);
+bool fs_exists(const char *path);
+/* Reads the last bytes of a file, at most cap. Returns their number; 0 also if it cannot be read. */
+size_t fs_read_tail(const char *path, char *ret, size_t cap);
 /* What this user can still write to the file system of the path; UINT64_MAX if that is unknown. */
 uint64_t fs_free_bytes(const char *path);
 /* The disk space of the files in a directory tree, as far as they can be read. */
