@@ -247,7 +247,7 @@ static enum volume_state kubernetes_volume_state(struct launcher *l, struct node
 	if (view->terminating_claims >> volume & 1)
 		return view->pod.run > 0 && !view->pod.deleting && view->pod.volume == volume ? VOLUME_TERMINATING :
 		       view->finalizers >> volume & 1 ? VOLUME_RETAINED : VOLUME_MISSING;
-	return node->serving || node_has_flag(node, "volumeServed") ? VOLUME_FORMATTED : VOLUME_BLANK;
+	return node->serving || node_get_volume_served(node) ? VOLUME_FORMATTED : VOLUME_BLANK;
 }
 
 /* True: the cache shows it. A request that is based on an outdated claim fails. */

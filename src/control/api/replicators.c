@@ -51,9 +51,9 @@ static json_t *render_common(const json_t *replicator)
 static json_t *render_aliases(const json_t *replicator)
 {
 	return json_pack("{s:O, s:O}", "sourceKafkaClusterAlias",
-			 replicated_cluster_json_kafka_cluster_alias(replicator_get_cluster(replicator, "source")),
+			 replicated_cluster_json_kafka_cluster_alias(replicator_get_source(replicator)),
 			 "targetKafkaClusterAlias",
-			 replicated_cluster_json_kafka_cluster_alias(replicator_get_cluster(replicator, "target")));
+			 replicated_cluster_json_kafka_cluster_alias(replicator_get_target(replicator)));
 }
 
 static json_t *render_summary(const json_t *replicator)
@@ -305,12 +305,12 @@ void handle_update_replication(struct call *call)
 {
 	json_t *replicator = resolve_replicator(call);
 
-	if (!replicator || !authorize_clusters(call, replicator_get_cluster(replicator, "source"),
-					       replicator_get_cluster(replicator, "target")) ||
+	if (!replicator ||
+	    !authorize_clusters(call, replicator_get_source(replicator), replicator_get_target(replicator)) ||
 	    !check_version(call, replicator, record_text(call->input, "currentVersion")))
 		return;
-	if (!is_named_as(call->input, true, replicator_get_cluster(replicator, "source")) ||
-	    !is_named_as(call->input, false, replicator_get_cluster(replicator, "target"))) {
+	if (!is_named_as(call->input, true, replicator_get_source(replicator)) ||
+	    !is_named_as(call->input, false, replicator_get_target(replicator))) {
 		call_fail(call, API_BAD_REQUEST, "sourceKafkaClusterArn",
 			  "The source and the target must be those of the replicator.");
 		return;

@@ -31,12 +31,12 @@ static void save_owner(const struct call *call)
 
 void handle_list_tags(struct call *call)
 {
-	call_respond(call, json_pack("{s:O}", "tags", record_get(get_owner(call), "tags")));
+	call_respond(call, json_pack("{s:O}", "tags", resource_get_tags(get_owner(call))));
 }
 
 void handle_tag_resource(struct call *call)
 {
-	json_t *tags = json_copy(record_get(get_owner(call), "tags"));
+	json_t *tags = json_copy(resource_get_tags(get_owner(call)));
 	struct cluster *target;
 
 	json_object_update(tags, record_get(call->input, "tags"));
@@ -44,7 +44,7 @@ void handle_tag_resource(struct call *call)
 		call_fail(call, API_BAD_REQUEST, "tags", "A resource may have at most %d tags.", SHAPE_TAGS_MAX);
 	} else if (!vpc_connections_find(call->control, call->resource, &target) ||
 		   vpc_connections_check_room(call, target)) {
-		json_object_set(get_owner(call), "tags", tags);
+		resource_put_tags(get_owner(call), json_incref(tags));
 		save_owner(call);
 		call_respond(call, NULL);
 	}
@@ -60,7 +60,7 @@ void handle_untag_resource(struct call *call)
 		return;
 	}
 	for (size_t i = 0; i < json_array_size(keys); i++)
-		json_object_del(record_get(get_owner(call), "tags"), json_string_value(json_array_get(keys, i)));
+		json_object_del(resource_get_tags(get_owner(call)), json_string_value(json_array_get(keys, i)));
 	save_owner(call);
 	call_respond(call, NULL);
 }

@@ -420,9 +420,9 @@ void handle_update_connectivity(struct call *call)
 {
 	json_t *spec = json_deep_copy(current_spec(call)), *group = spec_get_broker_node_group_info(spec);
 
-	if (!record_get(group, "connectivityInfo"))
-		json_object_set_new(group, "connectivityInfo", json_object());
-	json_t *connectivity = record_get(group, "connectivityInfo");
+	if (!node_group_get_connectivity_info(group))
+		node_group_put_connectivity_info(group, json_object());
+	json_t *connectivity = node_group_get_connectivity_info(group);
 
 	json_object_update(connectivity, record_get(call->input, "connectivityInfo"));
 	aws_only_mark_spec(call->control, spec);
@@ -480,10 +480,10 @@ static void resize_volumes(struct call *call, const struct operation_type *type,
 	}
 	json_t *spec = json_deep_copy(current_spec(call));
 
-	json_object_set_new(spec_get_ebs_storage_info(spec), "volumeSize", json_integer(gib));
+	ebs_storage_put_volume_size(spec_get_ebs_storage_info(spec), json_integer(gib));
 	if (record_get(request, "provisionedThroughput"))
-		json_object_set(spec_get_ebs_storage_info(spec), "provisionedThroughput",
-				record_get(request, "provisionedThroughput"));
+		ebs_storage_put_provisioned_throughput(spec_get_ebs_storage_info(spec),
+						       json_incref(record_get(request, "provisionedThroughput")));
 	if (record_get(request, "storageMode"))
 		spec_put_storage_mode(spec, json_incref(record_get(request, "storageMode")));
 	if (!check_tiered_storage(call, "storageMode", spec) || !updates_check_spec(call, spec)) {

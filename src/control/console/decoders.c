@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "control/registries.h"
+#include "control/store/records.h"
 #include "os/work_os.h"
 
 #define JOBS_MAX 64			/* of one cluster */
@@ -57,7 +58,7 @@ static struct decoder *find_unused(struct decoders *decoders, const json_t *reco
 
 	for (struct decoder *decoder = decoders->first; decoder; decoder = decoder->next)
 		if (!decoder->record ? !unused : decoder->jobs == 0 &&
-		    json_equal(json_object_get(decoder->record, "clusterArn"), json_object_get(record, "clusterArn")))
+		    json_equal(registry_get_cluster_arn(decoder->record), registry_get_cluster_arn(record)))
 			unused = decoder;
 	if (unused)
 		return unused;

@@ -33,7 +33,6 @@ static void delete_service(struct kubernetes_launcher *k, const struct node *nod
 static int record_host(struct kubernetes_launcher *k, struct node *node, enum service_kind kind, char *why)
 {
 	bool is_public = kind == SERVICE_PUBLIC;
-	const char *member = is_public ? "publicHost" : "privateHost";
 	const json_t *service = find_service(k, node, kind);
 	const json_t *ingress = json_array_get(record_get(service, "status.loadBalancer.ingress"), 0);
 	const char *address = is_public && uses_node_ports(&k->options) ? k->options.public_host :
@@ -48,8 +47,11 @@ static int record_host(struct kubernetes_launcher *k, struct node *node, enum se
 
 	if (!host)
 		host = json_string(address);
-	if (!json_equal(host, record_get(node->record, member))) {
-		json_object_set(node->record, member, host);
+	if (!json_equal(host, is_public ? node_json_public_host(node) : node_json_private_host(node))) {
+		if (is_public)
+			node_put_public_host(node, json_incref(host));
+		else
+			node_put_private_host(node, json_incref(host));
 		cluster_save(node->cluster);
 	}
 	json_decref(host);
@@ -93,7 +95,7 @@ static int ensure_public_addresses(struct kubernetes_launcher *k, struct node *n
 								 (int)record_int(json_array_get(ports, i), member)));
 	}
 	if (!json_equal(addresses, node_get_public_addresses(node))) {
-		json_object_set(node->record, "publicAddresses", addresses);
+		node_put_public_addresses(node, json_incref(addresses));
 		cluster_save(node->cluster);
 	}
 	json_decref(addresses);

@@ -162,18 +162,18 @@ static json_t *find_current_step(const struct operation *op)
 	return NULL;
 }
 
-static void set_status(struct operation *op, json_t *record, const char *status, const char *time_member)
+static void set_status(struct operation *op, json_t *record, const char *status, int (*put_time)(json_t *, json_t *))
 {
 	operation_record_put_status(record, json_string(status));
-	json_object_set_new(record, time_member, record_now());
+	put_time(record, record_now());
 	operation_save(op);
 }
 
 static void end_operation(struct operation *op, bool succeeded)
 {
 	if (!succeeded && find_current_step(op))
-		set_status(op, find_current_step(op), "FAILED", "endTime");
-	set_status(op, op->record, succeeded ? "COMPLETE" : "FAILED", "endTime");
+		set_status(op, find_current_step(op), "FAILED", step_put_end_time);
+	set_status(op, op->record, succeeded ? "COMPLETE" : "FAILED", operation_record_put_end_time);
 	op->running = false;
 	operation_release_state(op);
 	log_event(op, succeeded ? LOG_OS_INFO : LOG_OS_WARN, succeeded ? "operation completed" : "operation failed",
@@ -202,7 +202,7 @@ static enum step_result run_step(struct operation *op, json_t *record)
 	if (op->step_started_ms == 0)
 		step_restart_clock(op);
 	if (!step_get_start_time(record))
-		set_status(op, record, "IN_PROGRESS", "startTime");
+		set_status(op, record, "IN_PROGRESS", step_put_start_time);
 	enum step_result result = op->type->prepare ? op->type->prepare(op) : STEP_DONE;
 	uint32_t timeout_s = step->timeout_s;
 
@@ -266,7 +266,7 @@ void operation_advance(struct operation *op)
 		if (result == STEP_WAIT)
 			return;
 		if (step && result == STEP_DONE)
-			set_status(op, step, "COMPLETED", "endTime");
+			set_status(op, step, "COMPLETED", step_put_end_time);
 		leave_step(op);
 		if (result == STEP_FAILED && op->type->undo && !operation_is_rolling_back(op))
 			begin_rollback(op);

@@ -84,7 +84,7 @@ static void on_created(void *ctx, int err, const void *response)
 	struct outcome outcome = make_outcome(r->error_code, r->error_message);
 	/* The brokers of a managed source may not have heard of the replicator yet. */
 	bool awaits_key = outcome.code == KAFKA_SASL_AUTHENTICATION_FAILED &&
-			  replicator_find_managed(d->control, replicator_get_cluster(d->record, "source"));
+			  replicator_find_managed(d->control, replicator_get_source(d->record));
 
 	if (outcome.code == KAFKA_NONE)
 		note_applied_source(d);
@@ -202,7 +202,7 @@ static void send_request(struct replicator_driver *d, const struct node *broker,
 /* NULL: source_error has the reason. */
 static json_t *build_source(struct replicator_driver *d)
 {
-	json_t *properties = replicator_build_properties(d->control, replicator_get_cluster(d->record, "source"),
+	json_t *properties = replicator_build_properties(d->control, replicator_get_source(d->record),
 							 replicator_get_id(d->record), d->source_error);
 	size_t len = json_dumpb(properties, NULL, 0, JSON_SORT_KEYS);
 	char *text = mem_alloc(len + 1);
@@ -216,7 +216,7 @@ static json_t *build_source(struct replicator_driver *d)
 
 static void create_mirror(struct replicator_driver *d, const struct node *broker, struct arena *arena)
 {
-	const json_t *kafka_cluster = replicator_get_cluster(d->record, "source");
+	const json_t *kafka_cluster = replicator_get_source(d->record);
 	json_t *source = build_source(d);
 
 	if (source) {
@@ -279,7 +279,7 @@ static const struct node *choose_broker(const struct cluster *cluster, unsigned 
 
 static void advance(struct replicator_driver *d)
 {
-	const struct cluster *target = replicator_find_managed(d->control, replicator_get_cluster(d->record, "target"));
+	const struct cluster *target = replicator_find_managed(d->control, replicator_get_target(d->record));
 	bool has_target = target && !cluster_is_in_state(target, "DELETING");
 
 	if (d->is_waiting && has_target)

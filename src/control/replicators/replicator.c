@@ -65,9 +65,16 @@ void replicator_set_state(struct control *control, json_t *replicator, const cha
 		credentials_note_change(control);
 }
 
-json_t *replicator_get_cluster(const json_t *replicator, const char *role)
+json_t *replicator_get_source(const json_t *replicator)
 {
-	return json_array_get(replicator_get_kafka_clusters(replicator), (size_t)record_int(replicator, role));
+	return json_array_get(replicator_get_kafka_clusters(replicator),
+			      (size_t)replicator_get_source_index(replicator));
+}
+
+json_t *replicator_get_target(const json_t *replicator)
+{
+	return json_array_get(replicator_get_kafka_clusters(replicator),
+			      (size_t)replicator_get_target_index(replicator));
 }
 
 struct cluster *replicator_find_managed(const struct control *control, const json_t *kafka_cluster)

@@ -26,8 +26,9 @@ bool replicator_has_ended(const json_t *replicator);
 /* Saves the record if that is a change. code and message become stateInfo; they are NULL for none. */
 void replicator_set_state(struct control *control, json_t *replicator, const char *state, const char *code,
 			  const char *message);
-/* role: "source" or "target". Returns that element of kafkaClusters. */
-json_t *replicator_get_cluster(const json_t *replicator, const char *role);
+/* These return an element of kafkaClusters. */
+json_t *replicator_get_source(const json_t *replicator);
+json_t *replicator_get_target(const json_t *replicator);
 /* NULL: the element names an outside cluster, or one that does not exist any more. */
 struct cluster *replicator_find_managed(const struct control *control, const json_t *kafka_cluster);
 

@@ -58,7 +58,7 @@ static bool keeps_names(const json_t *replicator)
  */
 static void exclude_returning_topics(const json_t *replicator, struct str *list, int32_t *n, struct arena *arena)
 {
-	const char *alias = replicated_cluster_get_kafka_cluster_alias(replicator_get_cluster(replicator, "target"));
+	const char *alias = replicated_cluster_get_kafka_cluster_alias(replicator_get_target(replicator));
 	const char *suffix = strrchr(alias, '-');
 	size_t bytes = strlen(alias) + sizeof ".*[.].*";
 	char *pattern = allocate(arena, bytes, 1);
@@ -71,7 +71,7 @@ static void exclude_returning_topics(const json_t *replicator, struct str *list,
 
 static struct str format_prefix(const json_t *replicator, struct arena *arena)
 {
-	const char *alias = replicated_cluster_get_kafka_cluster_alias(replicator_get_cluster(replicator, "source"));
+	const char *alias = replicated_cluster_get_kafka_cluster_alias(replicator_get_source(replicator));
 	size_t bytes = strlen(alias) + sizeof ".";
 	char *prefix = allocate(arena, bytes, 1);
 

@@ -33,17 +33,17 @@ static void count_generation(json_t *rotation)
 	rotation_drop_settled_ms(rotation);
 }
 
-/* member: the one that has the signing identity. */
-static void activate_next(json_t *record, const char *member)
+/* Retires the signing identity `current`. Returns a new reference to the next, which the caller puts in its place. */
+static json_t *activate_next(json_t *record, const char *current)
 {
-	json_t *rotation = get_rotation(record);
-	char *previous = cert_os_extract_root(record_text(record, member));
+	json_t *rotation = get_rotation(record), *next = json_incref(rotation_get_next(rotation));
+	char *previous = cert_os_extract_root(current);
 
 	rotation_put_previous(rotation, json_string(previous));
-	json_object_set(record, member, rotation_get_next(rotation));
 	rotation_drop_next(rotation);
 	count_generation(rotation);
 	mem_free(previous);
+	return next;
 }
 
 /* A node that does not run gets new certificates when it starts. */
@@ -80,11 +80,13 @@ const char *ca_rotation_add(struct control *control, const char *identity)
 
 const char *ca_rotation_activate(struct control *control)
 {
-	if (!authority_get_rotation_next(certificates_server_record(control)))
+	json_t *record = certificates_server_record(control);
+
+	if (!authority_get_rotation_next(record))
 		return "There is no next CA. Add one first.";
 	if (some_node_waits(control))
 		return "Some nodes are still getting new certificates. Try again when none waits.";
-	activate_next(certificates_server_record(control), "identity");
+	authority_put_identity(record, activate_next(record, authority_get_identity(record)));
 	certificates_save_server_record(control);
 	return NULL;
 }
@@ -135,7 +137,7 @@ void ca_rotation_advance(struct cluster *cluster)
 		   !store_is_durable(cluster->control->store, store_revision(cluster->control->store))) {
 		return;
 	} else if (rotation_get_next(rotation)) {
-		activate_next(cluster->record, "authority");
+		cluster_put_authority(cluster, activate_next(cluster->record, cluster_get_authority(cluster)));
 	} else {
 		rotation_drop_previous(rotation);
 		count_generation(rotation);

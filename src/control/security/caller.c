@@ -101,7 +101,7 @@ static void add_resource_tags(const struct control *control, const char *arn, st
 
 	if (strncmp(arn, "arn:aws:secretsmanager:", strlen("arn:aws:secretsmanager:")) == 0) {
 		owner = secrets_find(control, arn);
-		keys_add_tags(attributes, "secretsmanager:ResourceTag/", record_get(owner, "tags"));
+		keys_add_tags(attributes, "secretsmanager:ResourceTag/", secret_get_tags(owner));
 	} else if (strncmp(arn, "arn:aws:iam:", strlen("arn:aws:iam:")) == 0 && role) {
 		const char *id = keys_find_role(control, role + strlen(":role/"));
 
@@ -109,7 +109,7 @@ static void add_resource_tags(const struct control *control, const char *arn, st
 	} else if (!owner) {
 		owner = kept_find_by_arn(control, arn);
 	}
-	keys_add_tags(attributes, "aws:ResourceTag/", record_get(owner, "tags"));
+	keys_add_tags(attributes, "aws:ResourceTag/", resource_get_tags(owner));
 }
 
 static enum policy_decision decide_by_text(struct evaluation *e, const char *policy)

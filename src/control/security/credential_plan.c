@@ -80,7 +80,7 @@ static void add_readers(const struct cluster *cluster, json_t *wanted)
 
 	json_object_foreach(store_records(cluster->control->store, STORE_REPLICATORS), id, record) {
 		if (replicator_has_ended(record) ||
-		    replicator_find_managed(cluster->control, replicator_get_cluster(record, "source")) != cluster)
+		    replicator_find_managed(cluster->control, replicator_get_source(record)) != cluster)
 			continue;
 		snprintf(path, sizeof path, READER_DIRECTORY READER_USER_PREFIX "%.40s", id);
 		json_object_set_new(wanted, path,
