@@ -10,6 +10,8 @@ AM_SILENT_RULES([yes])
 AC_PROG_CC
 AC_PROG_CXX
 AC_USE_SYSTEM_EXTENSIONS
+# Automake's default, cru, makes Debian's ar warn about every library.
+AC_SUBST([ARFLAGS], [${ARFLAGS:-cr}])
 AM_PROG_AR
 AC_PROG_RANLIB
 AC_PROG_AWK
@@ -29,6 +31,14 @@ PKG_CHECK_MODULES([CURL], [libcurl >= 7.77])
 CURL_LIBS="-Wl,--push-state,--no-as-needed $CURL_LIBS -Wl,--pop-state"
 PKG_CHECK_MODULES([AVRO], [avro-c >= 1.11])
 PKG_CHECK_MODULES([PROTOBUF], [protobuf >= 3.21 protobuf < 4])
+# The parser of .proto files is in libprotobuf, but Debian has its header in another package.
+saved_cppflags=$CPPFLAGS
+CPPFLAGS="$PROTOBUF_CFLAGS $CPPFLAGS"
+AC_LANG_PUSH([C++])
+AC_CHECK_HEADER([google/protobuf/compiler/parser.h], [],
+	[AC_MSG_ERROR([google/protobuf/compiler/parser.h not found: install libprotoc-dev])])
+AC_LANG_POP([C++])
+CPPFLAGS=$saved_cppflags
 PKG_CHECK_MODULES([YAML], [yaml-0.1])
 PKG_CHECK_MODULES([MSGPACK], [msgpack], [],
 	[PKG_CHECK_MODULES([MSGPACK], [msgpack-c])])
