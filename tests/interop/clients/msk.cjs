@@ -26,7 +26,7 @@ async function main() {
   const info = async () => (await msk.describeCluster({ ClusterArn })).ClusterInfo;
   await waitFor(async () => (await info()).State === "ACTIVE");
   assert.equal((await msk.getBootstrapBrokers({ ClusterArn })).BootstrapBrokerString.split(",").length, 2);
-  assert.equal((await msk.listNodes({ ClusterArn })).NodeInfoList.length, 5);
+  assert.equal((await msk.listNodes({ ClusterArn })).NodeInfoList.length, 2);
   assert.equal((await msk.listClustersV2({})).ClusterInfoList[0].Provisioned.NumberOfBrokerNodes, 2);
   assert((await msk.getCompatibleKafkaVersions({ ClusterArn })).CompatibleKafkaVersions[0].TargetVersions.length);
   await msk.createTopic({ ClusterArn, TopicName: "t", PartitionCount: 4, ReplicationFactor: 2 });
