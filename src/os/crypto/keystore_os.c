@@ -20,7 +20,7 @@
 /* AES-128 first: it is the fastest, and as strong as the key exchange. */
 #define TLS13_CIPHERS "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 
-struct store {
+struct keystore {
 	EVP_PKEY *key;
 	STACK_OF(X509) *certificates;	/* of a key store: the key's own comes first */
 };
@@ -45,7 +45,7 @@ static bool fail_in_openssl(struct failure *f, const char *source)
 	return fail(f, source, reason ? reason : "it is malformed");
 }
 
-static void release_store(struct store *s)
+static void release_store(struct keystore *s)
 {
 	EVP_PKEY_free(s->key);
 	sk_X509_pop_free(s->certificates, X509_free);
@@ -63,7 +63,7 @@ static int give_password(char *ret, int cap, int writing, void *password)
 	return (int)len;
 }
 
-static bool read_pem_certificates(struct str pem, const char *source, struct store *s, struct failure *f)
+static bool read_pem_certificates(struct str pem, const char *source, struct keystore *s, struct failure *f)
 {
 	BIO *in = BIO_new_mem_buf(pem.p, pem.len);
 
@@ -79,7 +79,8 @@ static bool read_pem_certificates(struct str pem, const char *source, struct sto
 	return true;
 }
 
-static bool read_pem_key(struct str pem, const char *password, const char *source, struct store *s, struct failure *f)
+static bool read_pem_key(struct str pem, const char *password, const char *source, struct keystore *s,
+			 struct failure *f)
 {
 	BIO *in = BIO_new_mem_buf(pem.p, pem.len);
 	char *copy = password ? OPENSSL_strdup(password) : NULL;
@@ -98,7 +99,7 @@ static bool lacks_algorithm(void)
 	return ERR_GET_LIB(first) == ERR_LIB_EVP && ERR_GET_REASON(first) == ERR_R_UNSUPPORTED;
 }
 
-static bool read_pkcs12(struct str der, const char *password, const char *source, struct store *s, struct failure *f)
+static bool read_pkcs12(struct str der, const char *password, const char *source, struct keystore *s, struct failure *f)
 {
 	const unsigned char *p = (const unsigned char *)der.p;
 	PKCS12 *container = d2i_PKCS12(NULL, &p, der.len);
@@ -122,7 +123,7 @@ static bool read_pkcs12(struct str der, const char *password, const char *source
 	return true;
 }
 
-static bool read_jks(struct bytes file, const struct jks_request *request, const char *source, struct store *s,
+static bool read_jks(struct bytes file, const struct jks_request *request, const char *source, struct keystore *s,
 		     struct failure *f)
 {
 	struct buf key, certificates;
@@ -178,7 +179,7 @@ static struct str contents_of(BIO *memory)
 }
 
 static bool read_inline_store(const char *certificates, const char *key, const char *password, const char *source,
-			      struct store *s, struct failure *f)
+			      struct keystore *s, struct failure *f)
 {
 	BIO *certificate_lines = restore_pem_lines(certificates), *key_lines = restore_pem_lines(key ? key : "");
 	bool ok = read_pem_certificates(contents_of(certificate_lines), source, s, f) &&
@@ -190,7 +191,7 @@ static bool read_inline_store(const char *certificates, const char *key, const c
 }
 
 static bool parse_store(struct str data, const char *path, const char *password, const char *key_password,
-			bool wants_key, struct store *s, struct failure *f)
+			bool wants_key, struct keystore *s, struct failure *f)
 {
 	const struct bytes file = { (const uint8_t *)data.p, data.len };
 
@@ -205,7 +206,7 @@ static bool parse_store(struct str data, const char *path, const char *password,
 }
 
 static bool read_store_file(const char *path, const char *password, const char *key_password, bool wants_key,
-			    struct store *s, struct failure *f)
+			    struct keystore *s, struct failure *f)
 {
 	BIO *in = BIO_new_file(path, "rb"), *memory = BIO_new(BIO_s_mem());
 	bool ok = in || fail_in_openssl(f, path);
@@ -226,13 +227,13 @@ static bool read_store_file(const char *path, const char *password, const char *
 	return ok;
 }
 
-static bool read_identity(const struct tls_settings *t, const char *source, struct store *s, struct failure *f)
+static bool read_identity(const struct tls_settings *t, const char *source, struct keystore *s, struct failure *f)
 {
 	return t->keystore ? read_store_file(t->keystore, t->keystore_password, t->key_password, true, s, f) :
 			     read_inline_store(t->chain_pem, t->key_pem, t->key_password, source, s, f);
 }
 
-static bool read_trust(const struct tls_settings *t, const char *source, struct store *s, struct failure *f)
+static bool read_trust(const struct tls_settings *t, const char *source, struct keystore *s, struct failure *f)
 {
 	return t->truststore ? read_store_file(t->truststore, t->truststore_password, NULL, false, s, f) :
 			       read_inline_store(t->trusted_pem, NULL, NULL, source, s, f);
@@ -241,7 +242,7 @@ static bool read_trust(const struct tls_settings *t, const char *source, struct 
 static bool set_identity(SSL_CTX *ctx, const struct tls_settings *t, struct failure *f)
 {
 	const char *source = t->keystore ? t->keystore : "ssl.keystore.certificate.chain";
-	struct store s = { 0 };
+	struct keystore s = { 0 };
 
 	if (!t->keystore && !t->key_pem)
 		return true;
@@ -260,7 +261,7 @@ static bool set_identity(SSL_CTX *ctx, const struct tls_settings *t, struct fail
 static bool set_trust(SSL_CTX *ctx, const struct tls_settings *t, bool server, struct failure *f)
 {
 	const char *source = t->truststore ? t->truststore : "ssl.truststore.certificates";
-	struct store s = { 0 };
+	struct keystore s = { 0 };
 
 	if (!t->truststore && !t->trusted_pem)
 		return server || SSL_CTX_set_default_verify_paths(ctx) == 1 ||
@@ -356,7 +357,7 @@ static char *format_pem(EVP_PKEY *key, STACK_OF(X509) *certificates)
 
 int keystore_os_export(const struct tls_settings *s, struct keystore_pem *ret, char *why, size_t cap)
 {
-	struct store identity = { 0 }, trust = { 0 };
+	struct keystore identity = { 0 }, trust = { 0 };
 	struct failure f = { why, cap };
 
 	why[0] = 0;
