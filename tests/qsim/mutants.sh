@@ -65,7 +65,7 @@ liveness | MODE=--liveness "$(dirname "$0")/../sim/each_mutant.sh" "$run" || exi
 zookeeper | MODE=--zookeeper "$(dirname "$0")/../sim/each_mutant.sh" "$run" || exit 1
 list | "$(dirname "$0")/../sim/each_mutant.sh" "$run" || exit 1
 cd "$(dirname "$0")/../.." || exit 1
-for mutant in $(sed -n 's/.*[^a-z_]mutant(\([A-Z_]*\)).*/\1/p' src/raft/*.c src/quorum/*.c src/coord/*.c); do
+for mutant in $(sed -n 's/.*[^a-z_]mutant(\([A-Z_]*\)).*/\1/p' $(find src/raft src/quorum src/coord -name "*.c")); do
 	{ list; zookeeper; liveness; } | grep -q "^$mutant " || grep -q "^mutant $mutant " tests/scenario/*.txt ||
 		grep -q "^$mutant " tests/jepsen/mutants.sh || { echo "UNSOUGHT: $mutant"; exit 1; }
 done
