@@ -22,6 +22,7 @@ from managed import Cluster, Installation, say
 TOP = Path(__file__).parents[2]
 MANUAL = (TOP / "docs/kubernetes.md").read_text()
 VOLUMES = 9
+CTR = "ctr -n k8s.io"
 
 
 class NameServer(threading.Thread):
@@ -94,6 +95,14 @@ def kube(request, guest):
 
 
 @pytest.fixture(scope="module")
+def image(guest, kube):
+    """The node has no registry, so the imported image gets the name under which the manual's reader has pushed it."""
+    pushed = re.search("^IMAGE=(.*)", MANUAL, re.MULTILINE)[1]
+    guest.run(f"{CTR} images tag docker.io/library/{pushed.split('/')[-1]} {pushed}")
+    return pushed
+
+
+@pytest.fixture(scope="module")
 def cluster(kube):
     """The cluster that the commands of the manual have made."""
     site = Installation(kube, None, "moldau", "moldau", patience_s=PATIENCE_S)
@@ -115,21 +124,19 @@ def assert_record_is_kept(cluster):
                    "--count", "1", "--timeout", "300", "--bootstrap", cluster.bootstrap()) == "hello\n"
 
 
-def test_the_default_command_of_the_image(guest, kube):
-    ctr = "ctr -n k8s.io"
-    image, = guest.run(f"{ctr} images list -q | grep library/moldau:").split()
-    guest.run(f"systemd-run -u dev -r {ctr} run --rm --net-host --seccomp {image} dev")
+def test_the_default_command_of_the_image(guest, image):
+    guest.run(f"systemd-run -u dev -r {CTR} run --rm --net-host --seccomp {image} dev")
     guest.wait_for("journalctl -u dev -o cat | grep ^ready")
-    guest.run(f"{ctr} tasks exec --exec-id topic dev moldau topics create orders --timeout {PATIENCE_S}")
+    guest.run(f"{CTR} tasks exec --exec-id topic dev moldau topics create orders --timeout {PATIENCE_S}")
     guest.run("kcat -b 127.0.0.1:9092 -m 120 -P -t orders", "hello\n")
     assert guest.run("kcat -b 127.0.0.1:9092 -m 120 -C -t orders -e -q") == "hello\n"
     assert set(guest.run("ps -o uid= -C moldau,moldau-broker,moldau-quorum").split()) == {"10001"}
-    guest.run(f"{ctr} tasks kill dev")
+    guest.run(f"{CTR} tasks kill dev")
     guest.wait_for("[ $(systemctl show --value -p MainPID dev) = 0 ]")
     assert guest.run("systemctl show --value -p ExecMainStatus dev") == "0\n"
 
 
-def test_the_manual_from_helm_install_to_a_record(kube):
+def test_the_manual_from_helm_install_to_a_record(kube, image):
     """With the manual's options for a laptop. `kubectl port-forward` and `kubectl exec` go through the kubelet."""
     kube.call("POST", "namespaces",
               {"metadata": {"name": "moldau", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
