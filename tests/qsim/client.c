@@ -273,7 +273,7 @@ static void keep_alive(struct client *c)
 	}
 	if (!c->session || c->silent || w->sim.now_us < c->touch_us)
 		return;
-	if (below(w, 400) == 0) {
+	if (below(w, late_clients ? 20 : 400) == 0) {
 		c->silent = true;
 		count(C_silent);
 		return;

@@ -55,17 +55,22 @@ zookeeper() {
 liveness() {
 	cat <<-END
 	ALONE_BEATS             79     100     Q10
-	OLD_HOLDER_ENDS         9      30      Q14
+	OLD_HOLDER_ENDS         11     30      Q14
 	CLOSING_IS_OVER         819    3000    Q14
-	LATE_ATTACH             1737   6800    Q14
-	OLD_END_RESENT          13243  18700   Q7
+	LATE_ATTACH             5939   6800    Q14
 	END
 }
+late_clients() {
+	cat <<-END
+	OLD_END_RESENT          2      300     Q7
+	END
+}
+late_clients | MODE=--late-clients "$(dirname "$0")/../sim/each_mutant.sh" "$run" || exit 1
 liveness | MODE=--liveness "$(dirname "$0")/../sim/each_mutant.sh" "$run" || exit 1
 zookeeper | MODE=--zookeeper "$(dirname "$0")/../sim/each_mutant.sh" "$run" || exit 1
 list | "$(dirname "$0")/../sim/each_mutant.sh" "$run" || exit 1
 cd "$(dirname "$0")/../.." || exit 1
 for mutant in $(sed -n 's/.*[^a-z_]mutant(\([A-Z_]*\)).*/\1/p' $(find src/raft src/quorum src/coord -name "*.c")); do
-	{ list; zookeeper; liveness; } | grep -q "^$mutant " || grep -q "^mutant $mutant " tests/scenario/*.txt ||
+	{ list; zookeeper; liveness; late_clients; } | grep -q "^$mutant " || grep -q "^mutant $mutant " tests/scenario/*.txt ||
 		grep -q "^$mutant " tests/jepsen/mutants.sh || { echo "UNSOUGHT: $mutant"; exit 1; }
 done

@@ -399,10 +399,35 @@ void nemesis_added(struct machine *m, uint32_t node)
 	sim_at(&w->sim, &m->doom, 20000 + below(w, 300000));
 }
 
+static void on_reconnection(struct sim_event *e)
+{
+	heal((struct world *)((char *)e - offsetof(struct world, reconnection)));
+}
+
+void nemesis_interrupt_expiry(struct world *w)
+{
+	struct machine *l = w->calm ? NULL : leader(w);
+
+	for (struct client *c = w->client; l && c < w->client + CLIENTS; c++) {
+		const struct coord_session *session = c->silent ? coord_session(node_coord(l->node), c->session) : NULL;
+
+		if (!session || !node_closing(l->node, session))
+			continue;
+		c->silent = false;
+		for (uint32_t i = 0; i < MACHINES; i++)
+			cut(w, l->id, i);
+		count(C_cut_node);
+		trace(w, (int)l->id, "cut off while it ends the session of client %u", c->id);
+		sim_cancel(&w->sim, &w->reconnection);
+		sim_at(&w->sim, &w->reconnection, 1000000 + below(w, 2000000));
+	}
+}
+
 void nemesis_init(struct world *w)
 {
 	w->nemesis.run = on_nemesis;
 	w->operator.run = on_operator;
+	w->reconnection.run = on_reconnection;
 	w->kinds = below(w, 1u << K_N);
 	w->pace_us = 100000 + below(w, 3000000);
 	w->kill_call_ppm = below(w, 2) ? 0 : below(w, 3) ? 200 : 2000;

@@ -32,7 +32,8 @@ static void add(void *to, const void *from, size_t bytes)
 static void run_until(struct world *w, uint64_t us)
 {
 	while (!w->broken && w->sim.now_us < us && world_step(w))
-		continue;
+		if (late_clients)
+			nemesis_interrupt_expiry(w);
 }
 
 /* One seed; the invariant that broke or NULL. */
@@ -143,12 +144,14 @@ int main(int argc, char **argv)
 			zookeeper = true;
 		} else if (strcmp(argv[i], "--liveness") == 0) {
 			liveness = true;
+		} else if (strcmp(argv[i], "--late-clients") == 0) {
+			late_clients = true;
 		} else if (strcmp(argv[i], "--all") == 0) {
 			all = true;
 		} else {
 			fprintf(stderr,
-				"usage: run [--seeds N] [--from S] [--zookeeper] [--liveness] [--mutant NAME] "
-				"[--want LIST] [--trace] [--all]\n");
+				"usage: run [--seeds N] [--from S] [--zookeeper] [--liveness] [--late-clients] "
+				"[--mutant NAME] [--want LIST] [--trace] [--all]\n");
 			return 2;
 		}
 	}
@@ -170,9 +173,9 @@ int main(int argc, char **argv)
 		passed += !what;
 		failed += what != NULL;
 		if (what && (!want || in_list(want, what)))
-			printf("seed %llu: %s broken: %s (replay: run%s%s --from %llu --seeds 1 --trace)\n",
+			printf("seed %llu: %s broken: %s (replay: run%s%s%s --from %llu --seeds 1 --trace)\n",
 			       (unsigned long long)s, what, detail, zookeeper ? " --zookeeper" : "",
-			       liveness ? " --liveness" : "",
+			       liveness ? " --liveness" : "", late_clients ? " --late-clients" : "",
 			       (unsigned long long)s);
 		fflush(stdout);
 		found = what && want && in_list(want, what);

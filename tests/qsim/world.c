@@ -10,7 +10,7 @@
 #include "base/mem.h"
 
 uint64_t counted[C_N];
-bool tracing, zookeeper, liveness;
+bool tracing, zookeeper, liveness, late_clients;
 
 void broken(struct world *w, const char *what, const char *fmt, ...)
 {

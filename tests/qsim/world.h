@@ -223,7 +223,7 @@ struct world {
 	char address[MACHINES][8];
 	struct client client[CLIENTS];
 	struct flight *flights;
-	struct sim_event nemesis, operator;
+	struct sim_event nemesis, operator, reconnection;
 	bool calm;
 	/* the seed's choices, ppm or 0 */
 	uint32_t kill_call_ppm, kinds;
@@ -259,6 +259,7 @@ extern uint64_t counted[C_N];
 extern bool tracing;
 extern bool zookeeper;			/* clients of the ZooKeeper front, too */
 extern bool liveness;			/* clients with liveness connections, too */
+extern bool late_clients;		/* silent clients return just as their sessions expire */
 
 static inline void count(enum counter c)
 {
@@ -287,6 +288,8 @@ void nemesis_calm(struct world *w);
 void nemesis_reset(struct machine *m);
 /* It leads, and has just proposed that a node is added: perhaps only that one hears of it. */
 void nemesis_added(struct machine *m, uint32_t node);
+/* If the leader has just proposed the end of a silent client's session, isolates the leader and wakes the client. */
+void nemesis_interrupt_expiry(struct world *w);
 /* Is the lost disk's place taken again? */
 void nemesis_look(struct world *w);
 
