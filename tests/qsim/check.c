@@ -107,6 +107,39 @@ static void check_kept(struct machine *m)
 		       (unsigned long long)r->durable, (unsigned long long)m->had);
 }
 
+/* The run of `to` at the other end of an open link, or 0. */
+static uint64_t linked_run(const struct machine *from, const struct machine *to)
+{
+	const struct peer_hello *hello;
+	uint32_t at = 0;
+
+	while (from->node && from->node->peers && (hello = peers_next(from->node->peers, &at, false)))
+		if (hello->node == to->id)
+			return hello->run;
+	return 0;
+}
+
+void check_note_death(struct machine *m)
+{
+	for (uint32_t i = 0; i < MACHINES; i++)
+		m->dead_run[i] = i == m->id ? 0 : linked_run(&m->w->m[i], m);
+}
+
+/* A link of this node is open only after the other has read its greeting. A frozen one needs time to act on that. */
+static void check_links(struct machine *m)
+{
+	for (uint32_t i = 0; i < MACHINES; i++) {
+		const struct machine *other = &m->w->m[i];
+
+		if (m->dead_run[i] == 0)
+			continue;
+		if (linked_run(other, m) != m->dead_run[i])
+			m->dead_run[i] = 0;
+		else if (linked_run(m, other) != 0 && other->host->thaw_us + 100000 < m->w->sim.now_us)
+			broken(m->w, "Q15", "n%u has welcomed n%u, and keeps a link to its earlier run", i, m->id);
+	}
+}
+
 void check_event(struct machine *m)
 {
 	if (!m->node)
@@ -114,6 +147,7 @@ void check_event(struct machine *m)
 	check_leader(m);
 	check_commit(m);
 	check_kept(m);
+	check_links(m);
 }
 
 /* Whoever serves has all that was committed before its term. */

@@ -13,25 +13,25 @@ list() {
 	EPHEMERAL_OUTLIVES      1      30      Q8
 	IMAGE_FORGETS_SESSIONS  1      30      Q9 Q4
 	IMAGE_FORGETS_TIME      1      30      Q4
-	VOTE_STALE_LOG          6      30      Q1 Q3
+	VOTE_STALE_LOG          11     30      Q1 Q3
 	VOTE_TWICE              14     100     Q1
 	VOTE_UNSYNCED           1      30      Q9
-	TAIL_UNCHECKED          9      30      Q4
+	TAIL_UNCHECKED          11     30      Q4
 	LOG_UNSYNCED            1      30      Q10 Q3
 	DAMAGE_CUT              191    300     Q10 Q3 Q1 Q4
 	READ_UNCONFIRMED        153    1000    Q6
 	LEARNER_COUNTS          79     150     Q10 Q3
-	LOST_STILL_COUNTS       281    900     Q10 Q3
+	LOST_STILL_COUNTS       408    900     Q10 Q3
 	IMAGE_UNSYNCED          519    600     Q10 Q9 Q4
 	SEGMENT_GAP             34     300     Q10
-	COMMIT_UNVERIFIED       6      300     Q4 Q2
+	COMMIT_UNVERIFIED       15     300     Q4 Q2
 	FOLDER_UNSYNCED         10     300     Q3 Q4
-	LINK_STALE              2636   2700    Q10
-	SNAPSHOT_UNSYNCED       72     600     Q10 Q9 Q4
-	VOTE_NOT_AWAITED        710    1200    Q1
-	REPEATED_APPLIED        31     600     Q5
-	IMAGE_FORGETS_ORIGINS   41     600     Q4 Q5
-	STRANGER_UNANSWERED     41     600     Q10
+	LINK_STALE              1      30      Q15
+	SNAPSHOT_UNSYNCED       117    600     Q10 Q9 Q4
+	VOTE_NOT_AWAITED        544    1200    Q1
+	REPEATED_APPLIED        9      600     Q5
+	IMAGE_FORGETS_ORIGINS   22     600     Q4 Q5
+	STRANGER_UNANSWERED     66     600     Q10
 	TRUSTS_CACHE            227    2000    Q10 Q3 Q1
 	RECOVERED_EARLY         11     300     Q3
 	END
@@ -41,10 +41,10 @@ zookeeper() {
 	WATCH_STAYS             1      30      Q11
 	TOLD_TWICE              1      30      Q11
 	ANSWER_FIRST            1      30      Q5 Q11
-	MISSED_UNTOLD           4      30      Q11
+	MISSED_UNTOLD           1      30      Q11
 	WATCH_EARLY             13     100     Q11
 	RESET_KEEPS             23     600     Q11
-	OLD_STAYS               4      30      Q12
+	OLD_STAYS               1      30      Q12
 	READ_OVERTAKES          1      30      Q13
 	WRITE_EARLY             6      30      Q13
 	SYNC_LOCAL              3      30      Q6

@@ -334,6 +334,7 @@ void machine_kill(struct machine *m, bool power)
 		counted[C_repeat] += st.repeated;
 		counted[C_dropped] += st.dropped_messages;
 	}
+	check_note_death(m);
 	sim_host_down(m->host, power);
 	sim_disk_reset(&m->disk);
 	heap_drop(&m->heap);

@@ -187,6 +187,7 @@ struct machine {
 	bool admin_busy;
 	uint64_t removal_us;		/* until then its order to remove a node may be on the way; 0: none is */
 	uint64_t commit;
+	uint64_t dead_run[MACHINES];	/* the run of this machine to which each other one had a link when it died */
 };
 
 struct applied {			/* by any node, in the order of zxids */
@@ -301,6 +302,7 @@ void clients_lost(struct world *w, uint32_t machine);
 
 /* check.c */
 void check_free(struct world *w);
+void check_note_death(struct machine *m);
 void check_event(struct machine *m);		/* after each event of its process */
 void check_started(struct machine *m);
 void check_leads(struct machine *m);
