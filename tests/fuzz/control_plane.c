@@ -73,9 +73,12 @@ void log_os(const char *role, enum log_level level, const char *msg, const char 
 	(void)role, (void)level, (void)msg, (void)detail, (void)hint;
 }
 
+static struct loop_timer *last_timer;
+
 static void set_timer(struct loop *loop, struct loop_timer *timer, uint64_t us)
 {
-	(void)loop, (void)timer, (void)us;
+	(void)loop, (void)us;
+	last_timer = timer;
 }
 
 void http_respond(struct http_exchange *exchange, const struct http_response *response)
@@ -171,8 +174,15 @@ struct api_response control_plane_call(const struct http_request *request)
 			snprintf(auth.signed_headers, sizeof auth.signed_headers, "host;x-amz-date;x-amz-target");
 		(void)sigv4_sign(&sent, &auth, ROOT_SECRET, authorization);
 	}
+	last_timer = NULL;
 	api_server_handle(server, &sent, &exchange);
 	mem_free(headers);
+	while (exchange.response.status == 0 && last_timer) {	/* the request was postponed */
+		struct loop_timer *timer = last_timer;
+
+		last_timer = NULL;
+		timer->fire(timer);
+	}
 	must(exchange.response.status != 0);
 	return exchange.response;
 }

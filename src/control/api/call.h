@@ -26,6 +26,8 @@ struct call {
 	struct cluster *cluster;	/* that `resource` names, if the route asks for it */
 	char action[CALL_ACTION_BYTES], audited_resource[CALL_RESOURCE_BYTES];	/* for the audit log; or "" */
 	json_t *audited_detail;		/* likewise; may be NULL */
+	bool may_postpone;		/* the handler may set is_postponed, instead of responding */
+	bool is_postponed;		/* nothing has changed; the request is handled again (control/postponed.h) */
 
 	int status;			/* of the response; 0 until there is one */
 	const char *error_type;		/* NULL unless the response is an error */

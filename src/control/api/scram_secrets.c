@@ -78,9 +78,30 @@ static void change_secrets(struct call *call, change_fn *change)
 	call_respond(call, json_pack("{s:s, s:o}", "clusterArn", cluster->arn, "unprocessedScramSecrets", unprocessed));
 }
 
+static bool names_secret_without_value(const struct call *call)
+{
+	const json_t *arns = record_get(call->input, "secretArnList");
+
+	for (size_t i = 0; i < json_array_size(arns); i++) {
+		const json_t *arn = json_array_get(arns, i);
+		const json_t *secret = secrets_find(call->control, json_string_value(arn));
+
+		if (secret && json_equal(secret_json_arn(secret), arn) && !secret_json_value(secret))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Many Terraform definitions do not order a secret's association after its first value. In AWS the value comes first
+ * all the same, because the cluster takes so long to create. Here the two calls race.
+ */
 void handle_associate_secrets(struct call *call)
 {
-	change_secrets(call, associate_secret);
+	if (call->may_postpone && names_secret_without_value(call))
+		call->is_postponed = true;
+	else
+		change_secrets(call, associate_secret);
 }
 
 void handle_disassociate_secrets(struct call *call)

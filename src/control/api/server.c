@@ -11,6 +11,7 @@
 #include "control/api/credential_routes.h"
 #include "control/api/idempotency.h"
 #include "control/api/routes.h"
+#include "control/postponed.h"
 #include "control/region.h"
 #include "control/security/audit.h"
 #include "control/security/keys.h"
@@ -43,6 +44,7 @@ struct api_server {
 	struct held_response *held, **held_tail;	/* oldest first */
 	struct loop_timer timer;
 	uint64_t stalled_revision;	/* a mutation has timed out; no other is taken until this is durable */
+	struct postponed_queue postponed;
 };
 
 static bool is_not_get(const struct http_request *request)
@@ -174,7 +176,7 @@ static void run_mutation(struct api_server *server, const struct service *servic
 	if (auth && idempotency_replay(call, key))
 		return;
 	service->dispatch(call, request);
-	if (auth && !call->error_type)
+	if (auth && !call->error_type && !call->is_postponed)
 		idempotency_remember(call, key);
 }
 
@@ -240,10 +242,12 @@ static void audit_call(const struct call *call, const json_t *principal, const c
 	});
 }
 
-void api_server_handle_session(struct api_server *server, const char *access_key, const struct http_request *request,
-			       struct http_exchange *exchange)
+/* access_key: of a session of the console, or NULL. */
+static void handle_request(struct api_server *server, const char *access_key, const struct http_request *request,
+			   struct http_exchange *exchange, int retries)
 {
-	struct call call = { .control = server->control, .caller = caller_of_request(request, access_key) };
+	struct call call = { .control = server->control, .caller = caller_of_request(request, access_key),
+			     .may_postpone = !access_key && postponed_can_add(&server->postponed, retries) };
 	struct credentials_shown shown = { .auth.time_s = 0 };
 	bool accepted = false, is_secret_session = access_key && http_find_header(request, "X-Amz-Target");
 	bool is_unsigned = false;
@@ -265,15 +269,29 @@ void api_server_handle_session(struct api_server *server, const char *access_key
 		service->dispatch(&call, request);
 	else if (call.status == 403)
 		describe_refused(&call, service, request);
-	audit_call(&call, principal, shown.auth.access_key, access_key != NULL, is_mutation);
+	if (!call.is_postponed)
+		audit_call(&call, principal, shown.auth.access_key, access_key != NULL, is_mutation);
 	json_decref(principal);
 	json_decref(call.audited_detail);
 	json_decref(call.input);
 	target_release(&call.target);
-	if (is_mutation && !call.error_type)
+	if (call.is_postponed)
+		postponed_add(&server->postponed, request, exchange, retries);
+	else if (is_mutation && !call.error_type)
 		hold_response(server, service, exchange, &call);
 	else
 		send_response(service, exchange, &call);
+}
+
+static void on_retry(void *ctx, const struct http_request *request, struct http_exchange *exchange, int retries)
+{
+	handle_request(ctx, NULL, request, exchange, retries);
+}
+
+void api_server_handle_session(struct api_server *server, const char *access_key, const struct http_request *request,
+			       struct http_exchange *exchange)
+{
+	handle_request(server, access_key, request, exchange, 0);
 }
 
 /* A call of another service is refused whatever its signature is, since S3 computes that differently. */
@@ -284,7 +302,7 @@ void api_server_handle(void *ctx, const struct http_request *request, struct htt
 	if (!sigv4_parse(request, &auth).type && strcmp(auth.service, find_service(auth.service)->name) != 0)
 		unsupported_respond(auth.service, request, exchange);
 	else
-		api_server_handle_session(ctx, NULL, request, exchange);
+		handle_request(ctx, NULL, request, exchange, 0);
 }
 
 void api_server_release_responses(struct api_server *server)
@@ -321,6 +339,7 @@ struct api_server *api_server_open(struct control *control)
 	struct api_server *server = mem_alloc(sizeof *server);
 
 	*server = (struct api_server){ .control = control, .held_tail = &server->held,
-				       .timer = { .fire = on_timer, .user = server } };
+				       .timer = { .fire = on_timer, .user = server },
+				       .postponed = { .loop = control->loop, .on_retry = on_retry, .ctx = server } };
 	return server;
 }

@@ -8,6 +8,7 @@ import signal
 import socket
 import ssl
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 from cluster import BUILD, wait_for
@@ -125,6 +126,24 @@ def test_the_default_is_tls_and_the_inner_ports_need_the_clusters_own_credential
         assert "PRIVATE KEY" not in plane.clusters("describe", "demo", "--output", "json").stdout
         assert "refused" not in read(f"{other.dir}/logs/broker-1.log")
         assert operation_types(other) == {"CREATE"}
+
+
+@isolated
+def test_an_association_waits_for_the_first_value_of_its_secret():
+    """Terraform sends both calls at once."""
+    with ControlPlane() as plane, ThreadPoolExecutor() as pool:
+        cluster = create(plane, ClientAuthentication={"Sasl": SCRAM})
+        cluster.scram_address = bootstrap(cluster)["SaslScram"].split(",")[0]
+        secrets = plane.client("secretsmanager")
+        late, empty = (secrets.create_secret(Name=name)["ARN"] for name in ("late", "empty"))
+        calls = [pool.submit(plane.msk.batch_associate_scram_secret, ClusterArn=cluster.arn, SecretArnList=[arn])
+                 for arn in (late, empty)]
+        assert not wait(calls, timeout=1).done
+        secrets.put_secret_value(SecretId=late, SecretString='{"username": "alice", "password": "late"}')
+        assert [[s["ErrorCode"] for s in call.result()["UnprocessedScramSecrets"]] for call in calls] == [
+            [], ["InvalidSecretValue"]]
+        assert plane.msk.list_scram_secrets(ClusterArn=cluster.arn)["SecretArnList"] == [late]
+        wait_for("alice logs in", lambda: can_log_in(cluster, "alice", "late"))
 
 
 @isolated
