@@ -3,6 +3,7 @@
 
 #include "controller/partition.h"
 #include "controller/restore.h"
+#include "meta/admin/refuse.h"
 #include "wire/kafka_error.h"
 
 #define ELECTION_PREFERRED 0
@@ -31,12 +32,6 @@ static struct named track_names(struct control *x, const struct str *names, int3
 
 	named.first = control_set(x, names, n > 0 ? n : 0, &named.topics);
 	return named;
-}
-
-static int16_t refuse(struct str *ret_message, int16_t code, struct str message)
-{
-	*ret_message = message;
-	return code;
 }
 
 /* entry: the topic's place in the request. */

@@ -4,6 +4,7 @@ src_meta_libmeta_a_SOURCES = %D%/state.c %D%/state.h %D%/settings.c %D%/image.c 
 	%D%/image_build.c %D%/admin/admin.c %D%/admin/admin.h %D%/admin/topics.c %D%/admin/config.c \
 	%D%/admin/group.c %D%/group_config.c %D%/group_config.h \
 	%D%/admin/resources.c %D%/admin/features.c %D%/subscription.c %D%/subscription.h \
+	%D%/admin/refuse.h %D%/admin/topic_deletion.c \
 	%D%/placement.c %D%/deleted_topics.c %D%/deleted_topics.h
 src_meta_libmeta_a_SOURCES += %D%/tiers.c %D%/tiers.h %D%/admin/tiering.c
 src_meta_libmeta_a_SOURCES += %D%/mirrors.c %D%/mirrors.h %D%/admin/update_mirror.c %D%/admin/update_mirror.h
