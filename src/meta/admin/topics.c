@@ -547,6 +547,10 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 				  "transactions would lose their coordinators."));
 	if (mirror_is_read_only(t->mirror) && !x->new_mirrors)
 		return refuse(msg, KAFKA_POLICY_VIOLATION, STR(MIRROR_READ_ONLY_MESSAGE));
+	if (meta_restore_is_open(&x->m->restore))	/* RESTORE-1: an awaited broker may have these partitions */
+		return refuse(msg, KAFKA_POLICY_VIOLATION,
+			      STR("The metadata was restored, so no partition can be added until every broker has "
+				  "reported its replicas. Start the brokers that `moldau health` names."));
 	if (a->count == t->parts_n)
 		return refuse(msg, KAFKA_INVALID_PARTITIONS,
 			      control_num(x, "Topic already has ", t->parts_n, " partition(s).", 0, ""));

@@ -114,6 +114,33 @@ def test_partitions_and_retention_that_the_copy_lacks_cost_no_record(replicated)
     wait_for("retention", lambda: not glob.glob(f"{broker.log_dir}/t-0/{0:020}.log"))
 
 
+def test_no_empty_partition_replaces_one_that_an_awaited_broker_has(replicated):
+    """A tool that keeps topics as they are declared repeats its change as soon as the restored cluster responds."""
+    def grow(broker):
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+        return admin.create_partitions([NewPartitions("t", 2, [[broker.id]])])["t"].exception(60)
+
+    cluster = replicated(brokers=2, settings=SETTINGS)
+    early, late = cluster.brokers.values()
+    cluster.create_topic("t", replicas=1)
+    copy_quorum(cluster)
+    wait_for("the partition is added", lambda: len(cluster.partitions("t")) == 2 or not grow(late))
+    producer = Producer({"bootstrap.servers": cluster.bootstrap})
+    producer.produce("t", b"added", partition=1)
+    assert producer.flush(60) == 0
+    late.stop()
+    early.stop()
+    restore_quorum(cluster, forced=True)
+    early.start()
+    wait_for_problem(cluster, "restore_awaits_broker")
+    wait_for_problem(cluster, "broker_down")
+    refusal = grow(early)
+    late.start()
+    wait_for("all partitions", lambda: [p["leader"] > 0 for p in cluster.partitions("t")] == [True, True])
+    wait_to_read(cluster, "t", {0: [], 1: [b"added"]})
+    assert "until every broker has reported" in str(refusal)
+
+
 def test_a_broker_that_a_restore_left_out_does_not_change_the_running_cluster(replicated):
     cluster = replicated(brokers=3, settings=SETTINGS | {"broker.session.timeout.ms": 1500})
     cluster.create_topic("t", replicas=3)
