@@ -250,7 +250,7 @@ void child_end(struct child *c, int status)
 {
 	struct broker *b = c->broker;
 	bool bad_disk = b->disk_failed || sim_fs_faults(b->fs)->nospc > 0 || sim_fs_faults(b->fs)->capacity_bytes > 0 ||
-			world.sim.now_us < full_until_us[b->id - 1];
+			c->process.event_began_us < full_until_us[b->id - 1];
 
 	if ((status > 0 && !bad_disk) || (status == 0 && !b->policy.draining))
 		violation("NO-CRASH", "%s exits with status %d", c->process.name, status);
