@@ -25,7 +25,9 @@ static void adopt_log(struct partition *p, const struct part_view *view)
 		world.result->counters[C_given_up_records] += (uint64_t)(p->committed - view->end);
 	}
 	backups_note_loss(p, view->end);
-	p->committed = view->local_log_start < p->committed ? view->local_log_start : p->committed;
+	/* It starts above the history if an earlier election has taken back records that this replica had deleted. */
+	if (view->local_log_start <= p->capacity)
+		p->committed = view->local_log_start;
 	p->log_start = view->log_start;
 }
 
