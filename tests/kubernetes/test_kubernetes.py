@@ -456,6 +456,16 @@ def test_private_and_public_access_through_load_balancers(site):
     cluster.delete()
 
 
+def test_the_certificates_are_replaced_by_those_of_the_chart(site):
+    credentials = site.secret("moldau-credentials")
+    subprocess.run(["helm", "upgrade", "moldau", CHART, *VALUES, "--namespace", "moldau"], check=True,
+                   stdout=subprocess.DEVNULL)
+    run_manual(site, "Replacing the certificates")
+    Path("api-ca.pem").write_text(site.secret("moldau-api-tls")["ca.crt"])
+    site.connect("https://moldau.moldau.svc:9080", "api-ca.pem")
+    assert site.msk.list_configurations()["Configurations"] and site.secret("moldau-credentials") == credentials
+
+
 @pytest.fixture(scope="module")
 def s3_certificate(site):
     make_certificate("s3", "s3")
