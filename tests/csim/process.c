@@ -56,7 +56,8 @@ static bool call_in_process(struct process *p, void (*fn)(void *arg), void *arg)
 	uint64_t life = p->life;
 
 	running = &call;
-	p->event_began_us = world.sim.now_us;
+	if (!p->host->stopped)
+		p->event_began_us = world.sim.now_us;
 	if (setjmp(call.killed) == 0)
 		fn(arg);
 	running = outer;

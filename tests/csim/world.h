@@ -126,7 +126,7 @@ struct process {
 	struct heap heap;
 	bool alive;
 	uint64_t life;			/* grows when it dies */
-	uint64_t event_began_us;	/* its last event, in which it may have been preempted since */
+	uint64_t event_began_us;	/* of its last event, or the one in which it decided to exit */
 	uint32_t busy_turns;		/* in a row that ended with more to do */
 	struct sim_event turn;
 	struct child *child;		/* NULL: it is no process of a broker */
