@@ -98,7 +98,7 @@ static bool set_binary(struct conversion *c, const struct type *type, struct sou
 	uint8_t *bytes = mem_alloc(text_len + 1);
 
 	for (; at < text_len && text[at] < 0xc4; at += text[at] < 0x80 ? 1 : 2)
-		bytes[len++] = text[at] < 0x80 ? text[at] : (uint8_t)(text[at] << 6 | (text[at + 1] & 0x3f));
+		bytes[len++] = (uint8_t)(text[at] < 0x80 ? text[at] : text[at] << 6 | (text[at + 1] & 0x3f));
 	bool is_set = at == text_len ? set_bytes(c, type, bytes, len, value) :
 				       format_fail(c, "bytes are written as the characters \\u0000 to \\u00ff");
 
