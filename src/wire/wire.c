@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/be.h"
 #include "wire/cursor.h"
@@ -287,7 +288,7 @@ static int get_field(struct reader *r, const struct wire_field *f, bool flexible
 static int get_tags(struct reader *r, const struct wire_type *t, const struct wire_plan *p,
 		    uint8_t *obj)
 {
-	const struct wire_op *ops = p->ops + p->n;
+	const struct wire_op *ops = array_end(p->ops, p->n);
 	uint32_t n, tag, size;
 	int64_t last = -1;
 	int err = cursor_uvarint(&r->c, &n);
@@ -338,7 +339,7 @@ static int default_struct(struct reader *r, const struct wire_field *f, uint8_t 
 static int get_defaults(struct reader *r, const struct wire_type *t, const struct wire_plan *p,
 			uint8_t *obj)
 {
-	const struct wire_op *o = p->ops + p->n, *end = o + p->ntags + p->nabsent;
+	const struct wire_op *o = array_end(p->ops, p->n), *end = array_end(o, p->ntags + p->nabsent);
 	int err = OK;
 
 	for (; o < end && err == OK; o++) {
@@ -358,7 +359,7 @@ static int get_defaults(struct reader *r, const struct wire_type *t, const struc
 static int get_struct(struct reader *r, const struct wire_type *t, uint8_t *obj)
 {
 	const struct wire_plan *p = wire_plan(t, r->version);
-	const struct wire_op *op = p->ops, *end = op + p->n;
+	const struct wire_op *op = p->ops, *end = array_end(op, p->n);
 	int err = p->set_default ? get_defaults(r, t, p, obj) : OK;
 
 	for (; op < end && err == OK; op++)
@@ -543,7 +544,7 @@ static void put_field(struct writer *w, const struct wire_field *f, bool flexibl
 static void put_tags(struct writer *w, const struct wire_type *t, const struct wire_plan *p,
 		     const uint8_t *obj)
 {
-	const struct wire_op *ops = p->ops + p->n;
+	const struct wire_op *ops = array_end(p->ops, p->n);
 	uint32_t n = 0;
 
 	for (int i = 0; i < p->ntags; i++)
@@ -566,7 +567,7 @@ static void put_tags(struct writer *w, const struct wire_type *t, const struct w
 static void put_struct(struct writer *w, const struct wire_type *t, const uint8_t *obj)
 {
 	const struct wire_plan *p = wire_plan(t, w->version);
-	const struct wire_op *op = p->ops, *end = op + p->n;
+	const struct wire_op *op = p->ops, *end = array_end(op, p->n);
 
 	for (; op < end; op++)
 		put_field(w, &t->fields[op->field], p->flexible, op->nullable, obj);
