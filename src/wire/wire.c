@@ -573,7 +573,7 @@ static void put_struct(struct writer *w, const struct wire_type *t, const uint8_
 		put_field(w, &t->fields[op->field], p->flexible, op->nullable, obj);
 	if (p->flexible)
 		put_tags(w, t, p, obj);
-	if (w->p)
+	if (w->p || p->nabsent == 0)
 		return;
 	end += p->ntags + p->nabsent;
 	for (op += p->ntags; op < end; op++) {
