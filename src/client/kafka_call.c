@@ -8,6 +8,7 @@
  */
 #include "client/kafka_cluster_in.h"
 
+#include "base/array.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -43,7 +44,7 @@ static int16_t first_error(const struct wire_type *type, const char *message)	/*
 {
 	int16_t code = 0;
 
-	for (const struct wire_field *f = type->fields; code == 0 && f < type->fields + type->nfields; f++) {
+	for (const struct wire_field *f = type->fields; code == 0 && f < array_end(type->fields, type->nfields); f++) {
 		if (f->kind == WIRE_INT16 && strcmp(f->name, "error_code") == 0)
 			memcpy(&code, message + f->at, sizeof code);
 		if (f->kind != WIRE_STRUCT || !(f->flags & WIRE_ARRAY))

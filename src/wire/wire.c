@@ -54,7 +54,7 @@ static void set_default(const struct wire_field *f, uint8_t *obj)
 void wire_init(const struct wire_type *t, void *obj)
 {
 	memset(obj, 0, t->size);
-	for (const struct wire_field *f = t->fields; f < t->fields + t->nfields; f++)
+	for (const struct wire_field *f = t->fields; f < array_end(t->fields, t->nfields); f++)
 		if (f->flags & WIRE_SET_DEFAULT)
 			set_default(f, obj);
 }
@@ -91,7 +91,7 @@ bool wire_is_default(const struct wire_field *f, const uint8_t *obj)
 
 static bool all_default(const struct wire_type *t, const uint8_t *obj)
 {
-	for (const struct wire_field *f = t->fields; f < t->fields + t->nfields; f++)
+	for (const struct wire_field *f = t->fields; f < array_end(t->fields, t->nfields); f++)
 		if (!wire_is_default(f, obj))
 			return false;
 	return true;

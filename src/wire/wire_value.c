@@ -1,6 +1,7 @@
 /* wire_value.c - print, random values and equality of messages by their tables; see wire.h. */
 #include <string.h>
 
+#include "base/array.h"
 #include "wire/wire_obj.h"
 
 /* ---- print ---- */
@@ -361,7 +362,7 @@ static bool equal_field(const struct wire_field *f, const uint8_t *a, const uint
 
 bool wire_equal(const struct wire_type *t, const void *a, const void *b)
 {
-	for (const struct wire_field *f = t->fields; f < t->fields + t->nfields; f++)
+	for (const struct wire_field *f = t->fields; f < array_end(t->fields, t->nfields); f++)
 		if (!equal_field(f, a, b))
 			return false;
 	return true;
