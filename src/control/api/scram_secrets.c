@@ -25,12 +25,19 @@ static json_t *refuse_secret(json_t *arn, const char *code, const char *message)
 	return json_pack("{s:O, s:s, s:s}", "secretArn", arn, "errorCode", code, "errorMessage", message);
 }
 
+static const json_t *find_by_full_arn(const struct control *control, const json_t *arn)
+{
+	const json_t *secret = secrets_find(control, json_string_value(arn));
+
+	return secret && json_equal(secret_json_arn(secret), arn) ? secret : NULL;
+}
+
 static json_t *associate_secret(struct cluster *cluster, json_t *arn)
 {
-	const json_t *secret = secrets_find(cluster->control, json_string_value(arn));
+	const json_t *secret = find_by_full_arn(cluster->control, arn);
 	char region[REGION_BYTES];
 
-	if (!secret || !json_equal(secret_json_arn(secret), arn))
+	if (!secret)
 		return refuse_secret(arn, "InvalidSecretArn", "There is no secret with this ARN.");
 	if (secrets_find_association(cluster, json_string_value(arn)) >= 0)
 		return NULL;
@@ -83,17 +90,16 @@ static bool names_secret_without_value(const struct call *call)
 	const json_t *arns = record_get(call->input, "secretArnList");
 
 	for (size_t i = 0; i < json_array_size(arns); i++) {
-		const json_t *arn = json_array_get(arns, i);
-		const json_t *secret = secrets_find(call->control, json_string_value(arn));
+		const json_t *secret = find_by_full_arn(call->control, json_array_get(arns, i));
 
-		if (secret && json_equal(secret_json_arn(secret), arn) && !secret_json_value(secret))
+		if (secret && !secret_json_value(secret))
 			return true;
 	}
 	return false;
 }
 
 /*
- * Many Terraform definitions do not order a secret's association after its first value. In AWS the value comes first
+ * A Terraform definition may not order a secret's association after its first value. In AWS the value comes first
  * all the same, because the cluster takes so long to create. Here the two calls race.
  */
 void handle_associate_secrets(struct call *call)
