@@ -125,6 +125,7 @@ def test_no_empty_partition_replaces_one_that_an_awaited_broker_has(replicated):
     cluster.create_topic("t", replicas=1)
     copy_quorum(cluster)
     wait_for("the partition is added", lambda: len(cluster.partitions("t")) == 2 or not grow(late))
+    wait_for("both know it", lambda: all(len(cluster.partitions("t", via)) == 2 for via in (early, late)))
     producer = Producer({"bootstrap.servers": cluster.bootstrap})
     producer.produce("t", b"added", partition=1)
     assert producer.flush(60) == 0
