@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/strings.h"
 #include "base/text.h"
 
 /*
@@ -166,18 +167,13 @@ bool conf_is_plugin(struct str name, struct str value)
 	return row && row->class == CONF_CLASS_PLUGIN && find_plugin(value, row->detail, &plugin);
 }
 
-static bool has_prefix(struct str s, struct str prefix)
-{
-	return s.len >= prefix.len && str_eq((struct str){ s.p, prefix.len }, prefix);
-}
-
 struct str conf_listener_setting(struct str name)
 {
 	const struct str prefix = STR("listener.name.");
 
-	for (int32_t at = prefix.len + 2; has_prefix(name, prefix) && at < name.len; at++) {
+	for (int32_t at = prefix.len + 2; str_has_prefix(name, prefix) && at < name.len; at++) {
 		struct str rest = { name.p + at, name.len - at };
-		bool applies = has_prefix(rest, STR("ssl.")) || has_prefix(rest, STR("sasl.")) ||
+		bool applies = str_has_prefix(rest, STR("ssl.")) || str_has_prefix(rest, STR("sasl.")) ||
 			       str_is(rest, "connections.max.reauth.ms") || str_is(rest, "principal.builder.class");
 
 		if (name.p[at - 1] == '.' && applies && (conf_def(rest) || find_name(rest, false)))

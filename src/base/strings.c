@@ -26,11 +26,16 @@ struct str str_next_field(struct str *rest, char separator)
 	return field;
 }
 
+bool str_has_prefix(struct str s, struct str prefix)
+{
+	return s.len >= prefix.len && str_eq((struct str){ s.p, prefix.len }, prefix);
+}
+
 bool str_skip_prefix(struct str *s, const char *prefix)
 {
 	struct str p = str_of(prefix);
 
-	if (s->len < p.len || !str_eq((struct str){ s->p, p.len }, p))
+	if (!str_has_prefix(*s, p))
 		return false;
 	*s = (struct str){ s->p + p.len, s->len - p.len };
 	return true;

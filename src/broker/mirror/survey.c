@@ -43,15 +43,10 @@ bool topic_is_new(const struct task_topic *topic)
 
 /* ---- Metadata ---- */
 
-static bool has_prefix(struct str name, struct str prefix)
-{
-	return name.len >= prefix.len && str_eq((struct str){ name.p, prefix.len }, prefix);
-}
-
 static bool is_internal(const source_topic *topic)
 {
 	return topic->is_internal || meta_topic_internal(topic->name) || str_is(topic->name, "__remote_log_metadata") ||
-	       has_prefix(topic->name, STR("__amazon_msk_"));
+	       str_has_prefix(topic->name, STR("__amazon_msk_"));
 }
 
 /* A cluster that mirrors itself must not copy the copies. */
@@ -60,7 +55,7 @@ static bool is_own_copy(const struct task *t, struct str name)
 	struct image_topic here;
 
 	return t->is_own_source &&
-	       (has_prefix(name, t->definition->stored.topic_prefix) ||
+	       (str_has_prefix(name, t->definition->stored.topic_prefix) ||
 		!image_topic_by_name(t->process->image, name, &here) || here.mirror.state != MIRROR_TOPIC_NONE);
 }
 

@@ -1,6 +1,7 @@
 /* service.c - see service.h. */
 #include "quorum/controller/service.h"
 
+#include "base/strings.h"
 #include "base/text.h"
 #include "controller/controller.h"
 #include "controller/restore.h"
@@ -203,11 +204,6 @@ static void on_timer(struct loop_timer *timer)
 		plan_after(s, (s->plan.again_ms - now_ms) * 1000);
 }
 
-static bool has_prefix(struct str path, struct str prefix)
-{
-	return path.len >= prefix.len && str_eq((struct str){ path.p, prefix.len }, prefix);
-}
-
 static void note_finalization(struct controller_service *s, const struct coord_result *r)
 {
 	for (uint32_t i = 0; r->kind != COORD_CLIENT && i < r->nchanges; i++) {
@@ -231,7 +227,7 @@ static void on_applied(void *user, int64_t zxid, const struct coord_result *r)
 	for (uint32_t i = 0; s->leads && r->kind != COORD_CLIENT && i < r->nchanges; i++) {
 		const struct coord_change *c = &r->changes[i];
 
-		if (!has_prefix(c->path, STR("/topics")) && !has_prefix(c->path, STR("/brokers")) &&
+		if (!str_has_prefix(c->path, STR("/topics")) && !str_has_prefix(c->path, STR("/brokers")) &&
 		    !meta_level_covers(c->path))
 			continue;
 		changed = true;
