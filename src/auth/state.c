@@ -124,25 +124,25 @@ static void add_node(struct auth_state *s, struct auth_origin origin, struct byt
 			s->directory_versions[d] = origin.version;
 	if (str_is(path, AUTH_BROKER_KEY_PATH)) {
 		(void)auth_decode_broker_key(value, &s->broker_key);
-	} else if (str_skip_prefix(&path, "/acls/") && auth_decode_acl(value, &acl)) {
+	} else if (str_has_prefix(path, STR("/acls/")) && auth_decode_acl(value, &acl)) {
 		acl.origin = origin;
 		s->acls = append(s->acls, &s->acls_n, &acl, sizeof acl);
 		if (acl.pattern == ACL_PREFIXED)
 			s->prefix_lengths[acl.name.len / 64] |= UINT64_C(1) << acl.name.len % 64;
-	} else if (str_skip_prefix(&path, "/users/") && auth_decode_user(value, &user)) {
+	} else if (str_has_prefix(path, STR("/users/")) && auth_decode_user(value, &user)) {
 		user.origin = origin;
 		for (int i = 0; i < 2; i++)
 			decoy_note_shape(&s->decoys[i], &user.credentials[i]);
 		s->users = append(s->users, &s->users_n, &user, sizeof user);
-	} else if (str_skip_prefix(&path, "/quotas/") && auth_decode_quota(value, &quota)) {
+	} else if (str_has_prefix(path, STR("/quotas/")) && auth_decode_quota(value, &quota)) {
 		quota.origin = origin;
 		s->quotas = append(s->quotas, &s->quotas_n, &quota, sizeof quota);
 	} else if (str_is(path, AUTH_CLUSTER_TAGS_PATH)) {
 		(void)auth_decode_blob(value, &s->cluster_tags);
 	} else if (str_is(path, AUTH_AUDIT_PATH)) {
 		s->collects_audit_events = true;
-	} else if (str_skip_prefix(&path, AUTH_KEY_PREFIX) ? auth_decode_access_key(value, &key) :
-		   str_skip_prefix(&path, AUTH_SIGNER_PREFIX) && auth_decode_signer(value, &key)) {
+	} else if (str_has_prefix(path, STR(AUTH_KEY_PREFIX)) ? auth_decode_access_key(value, &key) :
+		   str_has_prefix(path, STR(AUTH_SIGNER_PREFIX)) && auth_decode_signer(value, &key)) {
 		key.origin = origin;
 		s->keys = append(s->keys, &s->keys_n, &key, sizeof key);
 	} else if (str_skip_prefix(&path, READER_DIRECTORY) && reader_is_user(path)) {
