@@ -178,7 +178,7 @@ static bool admit_mirrored(struct shard *s, const struct group *g, struct offset
 		return false;
 	}
 	return !old || old->offset != o->offset || !str_eq(old->metadata, o->metadata) ||
-	       s->wall - old->committed_ms > s->conf->retention_ms / 4;
+	       old->committed_ms < s->wall - s->conf->retention_ms / 4;
 }
 
 static bool has_had_member(const struct group *g)
@@ -382,7 +382,7 @@ static bool expired(struct shard *s, const struct group *g, const struct gtopic 
 		return false;
 	if (o->expires_ms >= 0)
 		return s->wall >= o->expires_ms;
-	return s->wall - from >= s->conf->retention_ms;
+	return from <= s->wall - s->conf->retention_ms;
 }
 
 static void group_expire(struct shard *s, const struct group *g)
