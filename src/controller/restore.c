@@ -73,6 +73,9 @@ void restore_open(struct control *x)
 {
 	struct meta_restore next = copy_restore(x, x->m->brokers_n);
 
+	/* A broker that has not seen the restore yet may be adding partitions. They must not escape the reset. */
+	if (x->m->topics_n > 0)
+		control_touch_topics(x);
 	next.resetting = false;
 	for (const struct meta_broker *b = x->m->brokers; b < array_end(x->m->brokers, x->m->brokers_n); b++)
 		if (meta_broker_known(b))

@@ -434,6 +434,26 @@ Test(controller, after_a_restore_the_committed_log_leads_once_all_brokers_have_c
 	close_bed(&b);
 }
 
+Test(controller, partitions_that_were_planned_before_a_restore_cannot_be_added_after_the_reset)
+{
+	struct create_partitions_request_create_partitions_topic topic = { STR("t"), 2, .assignments_n = -1 };
+	struct create_partitions_response response;
+	struct bed b;
+
+	open_cluster(&b, 1);
+	control_create_partitions(ask(&b, 3), &(struct create_partitions_request){ .topics = &topic, .topics_n = 1 },
+				  &response);
+	cr_assert(b.x.ops_n > 0 && str_is(b.x.ops[0].path, "/topics"));
+	int32_t required_version = b.x.ops[0].version;
+
+	cr_assert(required_version >= 0 && required_version == b.m->topics_version);
+	restore_begin(ask(&b, 0), -1);
+	commit(&b);
+	run_controller(&b);
+	cr_assert_gt(b.m->topics_version, required_version);
+	close_bed(&b);
+}
+
 static void add_era(struct meta_eras *eras, int64_t id, int64_t zxid, bool forced)
 {
 	struct buf value;
