@@ -15,8 +15,11 @@ static void follow_adoption(struct partition *p, struct copy *c, const struct me
 			    const struct mirror_topic_record *record)
 {
 	if (p->index < record->partings_n && !c->is_adopting) {
+		bool has_expired = c->was_written && p->topic->retention_ms >= 0 &&
+				   record->partings[p->index] > c->copied_end;
+
 		*c = (struct copy){ .id = t->id, .first_offset = c->first_offset, .promised_end = -1,
-				    .is_adopting = true,
+				    .is_adopting = true, .parts_after_own_records = has_expired,
 				    .had_own_records = c->was_written, .adoptions = c->adoptions + 1,
 				    .parting = record->partings[p->index] };
 		(void)snprintf(c->topic, sizeof c->topic, "%s", t->name);
@@ -34,6 +37,14 @@ static void follow_adoption(struct partition *p, struct copy *c, const struct me
 	world.result->counters[C_mirror_failbacks] += c->had_own_records;
 	if (c->had_own_records && !c->was_approved && p->topic->retention_ms < 0)
 		violation("MIRROR-ADOPTED", "the copy of %s has lost its own records without consent", p->name);
+}
+
+/* An empty copy that was adopted after its own records had expired may end inside a batch of the source. */
+static bool may_fail(const struct partition *p, const struct copy *c, enum mirror_failure cause)
+{
+	if (cause == FAILURE_DIVERGED)
+		return c->parts_after_own_records && c->high_watermark <= c->parting;
+	return cause == FAILURE_MISSED_TOMBSTONES && p->topic->compacted;
 }
 
 static void follow_copy(struct partition *p, struct copy *c, const struct uuid *mirror_id, struct arena *arena)
@@ -72,7 +83,8 @@ static void follow_copy(struct partition *p, struct copy *c, const struct uuid *
 	if (p->index < record.start_offsets_n)
 		c->first_offset = record.start_offsets[p->index];
 	for (int32_t i = 0; i < record.failures_n; i++) {
-		if (record.failures[i].cause != FAILURE_MISSED_TOMBSTONES || !p->topic->compacted)
+		if (record.failures[i].partition == p->index &&
+		    !may_fail(p, c, (enum mirror_failure)record.failures[i].cause))
 			violation("MIRROR-EQUAL", "%s-%d has failed, but its source has lost nothing", name,
 				  record.failures[i].partition);
 		c->is_outdated = p->topic->has_failed_copy = true;

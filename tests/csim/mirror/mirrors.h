@@ -27,6 +27,7 @@ struct copy {				/* of a partition of world.partitions */
 	bool has_open_transaction;	/* on the leader that was inspected last */
 	bool is_adopting;
 	bool had_own_records, was_approved;	/* acknowledged before the adoption; the administrator gave them up */
+	bool parts_after_own_records;	/* they had expired before the adoption */
 	uint32_t adoptions;		/* that have begun */
 	int64_t parting;
 	int32_t rejoined_epoch;		/* with which the last adoption ended; 0: there was none */
