@@ -1,6 +1,7 @@
 """Headless Chromium on the console of a ControlPlane. Use it inside an @isolated test, where there is only loopback."""
 
 import os
+import re
 import time
 
 from selenium import webdriver
@@ -47,6 +48,7 @@ class Browser:
     def __init__(self, plane, host=None):
         """A host under .test is this machine too, but its pages are no secure context."""
         self.plane = plane
+        self.harmless = [re.escape(WITHOUT_TLS)]
         self.url = f"http://{host}:{PORT}" if host else plane.url
         options = webdriver.ChromeOptions()
         options.binary_location = "/usr/bin/chromium"
@@ -72,7 +74,13 @@ class Browser:
     def errors(self):
         """What the browser's console has shown since the last call."""
         return [entry["message"] for entry in self.driver.get_log("browser")
-                if entry["level"] in ("SEVERE", "WARNING") and WITHOUT_TLS not in entry["message"]]
+                if entry["level"] in ("SEVERE", "WARNING") and not re.search("|".join(self.harmless), entry["message"])]
+
+    def expect_deletion(self, cluster_name):
+        """From now on, a page that still polls this cluster may get a 404."""
+        errors = self.errors()
+        assert not errors, errors
+        self.harmless.append(rf"(%2F|/){cluster_name}(%2F|/).* status of 404")
 
     def sign_in(self, **variables):
         self.open("/#" + sign_in_link(self.plane, **variables).split("#")[1])

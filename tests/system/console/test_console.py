@@ -102,6 +102,7 @@ def test_the_life_of_a_cluster():
 
         browser.click("Settings")
         browser.see("owner=<i>me</i>")
+        browser.expect_deletion("shop")
         browser.click("Delete cluster")
         browser.submit("Delete", confirmation="shop")
         browser.see("Create your first cluster")

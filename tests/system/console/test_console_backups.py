@@ -22,6 +22,7 @@ def test_a_cluster_is_backed_up_deleted_and_restored():
         fill(cluster)
         browser.see("interval 400 ms", ".backup")
         browser.click("Settings")
+        browser.expect_deletion("shop")
         browser.click("Delete cluster")
         browser.see("Its backup stays for 2 d.", "dialog")
         browser.submit("Delete", confirmation="shop")
@@ -31,6 +32,7 @@ def test_a_cluster_is_backed_up_deleted_and_restored():
         browser.submit("Restore", name="heir")
         browser.see("Restore backup Completed", ".timeline > li:first-child summary")
         assert read(launch(plane, "describe", "heir")) == "one\ntwo\n"
+        browser.expect_deletion("heir")
         plane.clusters("delete", "heir")
         browser.open("/")
         browser.click("Delete the backup of heir")
