@@ -1,5 +1,4 @@
 """Three hosts of world.py, each with a quorum node and a broker, configured as docs/hosts.md describes."""
-import ctypes
 import json
 import os
 import shutil
@@ -12,15 +11,7 @@ from cluster import BUILD, children, wait_for
 from replicated import broker_count, has_exited
 
 KAFKA_PORT = 9092
-CLONE_NEWNS = 0x20000
 world.DISK_MB = 1024        # sparse; logs are preallocated
-
-
-def hide_mounts():
-    """Moves this process to a mount namespace of its own, if it may. A mount namespace that another program created
-    meanwhile would otherwise copy the hosts' disks, and keep them mounted through a power loss."""
-    if ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0:
-        world.sh("mount", "--make-rprivate", "/", ok=False)
 
 
 class BrokerHost(world.Host):

@@ -18,6 +18,7 @@ from cluster import BUILD, wait_for  # noqa: E402
 SHUTDOWN = 0x8004587d                   # _IOR('X', 125, __u32): EXT4_IOC_SHUTDOWN
 NO_LOG_FLUSH = 2
 GET_FLAGS, SET_FLAGS, UP = 0x8913, 0x8914, 1    # SIOCGIFFLAGS, SIOCSIFFLAGS, IFF_UP
+CLONE_NEWNS = 0x20000
 DISK_MB = 96
 LOG_BYTES = 4 << 20                     # then a snapshot: disks stay far from full, and images are sent
 NATIVE, PEER, ZOOKEEPER, METRICS = 9093, 9094, 2181, 9095
@@ -28,6 +29,13 @@ def sh(*cmd, ok=True):
     if ok and r.returncode:
         raise RuntimeError(f"{' '.join(cmd)}: {r.stderr.strip()}")
     return r.stdout
+
+
+def hide_mounts():
+    """Moves this process to a mount namespace of its own, if it may. A mount namespace that another program created
+    meanwhile would otherwise copy the hosts' disks, and keep them mounted through a power loss."""
+    if ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0:
+        sh("mount", "--make-rprivate", "/", ok=False)
 
 
 def missing():
