@@ -28,11 +28,17 @@ async function produce(records, options) {
 
 const batch = (kind, n) => [...Array(n).keys()].map(i => ({ partition: i % 4, key: `${kind}-${i}`, value: `value ${kind} ${i}` }));
 
+// A stream that is still taking up its new partitions when its consumer is closed reports that as an error.
+function throwUnlessClosed(error) {
+	if (error.message !== "Client is closed.")
+		throw error;
+}
+
 async function member(groupId, got, options) {
 	const c = new Consumer({ ...boot, groupId, deserializers: stringDeserializers, sessionTimeout: 10000,
 		heartbeatInterval: 300, rebalanceTimeout: 20000, maxWaitTime: 100, ...options });
 	const s = await c.consume({ topics: [topic], mode: MessagesStreamModes.EARLIEST, autocommit: false });
-	s.on("data", m => got.push(m));
+	s.on("data", m => got.push(m)).on("error", throwUnlessClosed);
 	return c;
 }
 
@@ -103,7 +109,8 @@ await step("group-consumer", async () => {
 	const got = [];
 	const join = async () => {
 		const c = new Consumer({ ...boot, groupId: group + "-848", groupProtocol: "consumer", maxWaitTime: 100 });
-		(await c.consume({ topics: [topic], mode: MessagesStreamModes.EARLIEST, autocommit: false })).on("data", m => got.push(m));
+		(await c.consume({ topics: [topic], mode: MessagesStreamModes.EARLIEST, autocommit: false }))
+			.on("data", m => got.push(m)).on("error", throwUnlessClosed);
 		return c;
 	};
 	const count = c => c.assignments?.[0]?.partitions.length;
