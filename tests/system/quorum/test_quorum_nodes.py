@@ -241,9 +241,9 @@ def test_a_damaged_log_is_fetched_again_from_the_others():
     q.finish()
 
 
-def lose_tail(log):
+def lose_tail(log, including=b""):
     with open(log, "r+b") as f:
-        f.truncate(len(f.read().rstrip(b"\0")) - 1000)
+        f.truncate(f.read().rstrip(b"\0").rindex(including) - 1000)
 
 
 def owner(path):
@@ -687,7 +687,7 @@ def test_a_power_loss_that_took_what_all_had_synced():
         x.stop()
     for x in q.nodes.values():
         log = max(os.path.join(x.dir, n) for n in os.listdir(x.dir) if n.startswith("log-"))
-        lose_tail(log)
+        lose_tail(log, including=b"/n199")
         if x.number != 2:                        # who reads the manual first starts none
             x.start()
     wait_for("they say so", lambda: all("the log is damaged" in q.nodes[n].text() for n in (1, 3)))
