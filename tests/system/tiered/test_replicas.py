@@ -233,11 +233,10 @@ def test_a_broker_without_a_store_blocks_enabling_and_loses_nothing(tiered):
 
 def test_a_broker_with_another_store_keeps_its_segments(tiered):
     cluster = tiered(brokers=2, settings=SWEEPS)
-    topic = TieredTopic(cluster, configs={"remote.storage.enable": "false"})
+    topic = TieredTopic(cluster)
     leader = topic.leader()
     other = next(broker for broker in cluster.brokers.values() if broker is not leader)
     other.stop()
-    topic.alter({"remote.storage.enable": "true"})      # only now, so that it is the leader that claims the store
     wait_for("the first claim", lambda: cluster.objects(".claim"))
     other.settings["rsm.config.key.prefix"] = "mistake/"
     cluster.start().wait_in_sync(topic.name)
