@@ -1,12 +1,31 @@
 /* history.c - see history.h. */
 #include "part/history.h"
 
+#include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "part/table.h"
 
 #define DIGEST_BYTES 21			/* of a batch's header: up to and including its checksum */
+#define TAIL_BYTES (256U << 10)		/* no further batch is read once so much is covered */
+
+/* A digest has the checksum of the last header in its low 32 bits, then one of all headers, then their number. */
+#define TAIL_SHIFT 32
+#define TAIL_MASK 0x3ffffffU
+#define COUNT_SHIFT 58
+
+uint32_t part_digest_batches(int64_t digest)
+{
+	must(digest >= 0);
+	return (uint32_t)(digest >> COUNT_SHIFT);
+}
+
+/* Logs that start at different offsets may have only their last batch in common. */
+static bool have_equal_tails(int64_t a, int64_t b)
+{
+	return part_digest_batches(a) == part_digest_batches(b) ? a == b : (uint32_t)a == (uint32_t)b;
+}
 
 enum part_kinship part_compare_histories(struct part_history a, struct part_history b)
 {
@@ -18,7 +37,7 @@ enum part_kinship part_compare_histories(struct part_history a, struct part_hist
 		return PART_SAME_HISTORY;
 	if (a.digest < 0 || b.digest < 0)
 		return PART_NEEDS_DIGEST;
-	return a.digest == b.digest ? PART_SAME_HISTORY : PART_OTHER_HISTORY;
+	return have_equal_tails(a.digest, b.digest) ? PART_SAME_HISTORY : PART_OTHER_HISTORY;
 }
 
 void part_note_compared(struct part_table *t, uint32_t slot, int32_t leader_epoch)
@@ -102,29 +121,74 @@ int part_later_epoch_ids(struct part_table *t, uint32_t slot, int32_t epoch, int
 	return OK;
 }
 
-int part_read_digest(struct part_table *t, uint32_t slot, const struct part_view *view, int64_t end, int64_t *ret,
-		     struct part_range *ret_cold)
+struct tail {
+	int64_t start;			/* offset of the first batch that was read */
+	uint32_t batches, last_checksum, checksum;
+	uint64_t bytes;
+};
+
+/* The batches that remain are probably as long as those that were read. */
+static void widen_to_tail(struct part_range *cold, const struct tail *tail)
+{
+	uint64_t before = tail->batches > 0 ? tail->bytes / tail->batches * PART_DIGEST_BATCHES : 0;
+
+	before = before < TAIL_BYTES ? before : TAIL_BYTES;
+	before = before < cold->off ? before : cold->off;
+	cold->off -= before;
+	cold->len = before + LOG_HEAD_BYTES;
+}
+
+/* Adds the batch before the tail. E_RANGE: it is not on this disk as it was written. */
+static int extend_tail(struct part_table *t, uint32_t slot, const struct part_view *view, struct tail *tail,
+		       struct part_range *ret_cold)
 {
 	uint8_t bytes[LOG_HEAD_BYTES];
 	struct log_head header;
 	size_t got = 0;
 
-	*ret = PART_DIGEST_NONE;
-	if (end <= view->local_log_start || end > view->end)
-		return OK;
-	int err = part_read(t, slot, view, end - 1, view->end, 1, true, ret_cold);
+	if (tail->start <= view->local_log_start || tail->start > view->end)
+		return E_RANGE;
+	int err = part_read(t, slot, view, tail->start - 1, view->end, 1, true, ret_cold);
 
 	if (err)
-		return err == E_RANGE ? OK : err;
-	if (ret_cold->len > 0 && !t->disk->calls->is_warm(t->disk, ret_cold->file, ret_cold->off, sizeof bytes)) {
-		ret_cold->len = sizeof bytes;
+		return err;
+	uint64_t length = ret_cold->len;
+
+	if (length > 0 && !t->disk->calls->is_warm(t->disk, ret_cold->file, ret_cold->off, sizeof bytes)) {
+		widen_to_tail(ret_cold, tail);
 		return E_AGAIN;
 	}
-	if (ret_cold->len > 0)
+	if (length > 0)
 		err = t->disk->calls->pread(t->disk, ret_cold->file, bytes, sizeof bytes, ret_cold->off, &got);
 	part_range_release(t, ret_cold);
-	if (!err && got == sizeof bytes && log_head_parse(bytes, &header) == OK && header.base_offset < end &&
-	    !log_head_is_compacted(&header))
-		*ret = crc32c(0, bytes, DIGEST_BYTES);
-	return err;
+	if (err)
+		return err;
+	if (got != sizeof bytes || log_head_parse(bytes, &header) != OK || header.base_offset >= tail->start ||
+	    log_head_is_compacted(&header))
+		return E_RANGE;
+	tail->checksum = crc32c(tail->checksum, bytes, DIGEST_BYTES);
+	if (tail->batches++ == 0)
+		tail->last_checksum = tail->checksum;
+	tail->start = header.base_offset;
+	tail->bytes += length;
+	return OK;
+}
+
+int part_read_digest(struct part_table *t, uint32_t slot, const struct part_view *view, int64_t end,
+		     uint32_t batches_max, int64_t *ret, struct part_range *ret_cold)
+{
+	struct tail tail = { .start = end };
+	int err = OK;
+
+	*ret = PART_DIGEST_NONE;
+	batches_max = batches_max < PART_DIGEST_BATCHES ? batches_max : PART_DIGEST_BATCHES;
+	do
+		err = extend_tail(t, slot, view, &tail, ret_cold);
+	while (err == OK && tail.batches < batches_max && tail.bytes < TAIL_BYTES);
+	if (err == E_AGAIN || (err != E_RANGE && tail.batches == 0))
+		return err;
+	if (tail.batches > 0)
+		*ret = (int64_t)tail.batches << COUNT_SHIFT | (int64_t)(tail.checksum & TAIL_MASK) << TAIL_SHIFT |
+		       tail.last_checksum;
+	return OK;
 }

@@ -7,7 +7,8 @@
  * the same id at an offset are equal up to there.
  *
  * An epoch has no id if an earlier release or a sole replica led it, or if a power loss came before the next
- * checkpoint. The replicas then compare their last common batch.
+ * checkpoint. The replicas then compare their last common batches. One would be too few, since a producer may send
+ * the same batch to both histories.
  */
 #ifndef PART_HISTORY_H
 #define PART_HISTORY_H
@@ -15,11 +16,13 @@
 #include "log/log.h"
 #include "part/part.h"
 
-/* Instead of the digest of a batch, which is not negative. */
-#define PART_DIGEST_UNREAD INT64_C(-1)
-#define PART_DIGEST_NONE INT64_C(-2)	/* the batch is not on this disk, or compaction has rewritten it */
+#define PART_DIGEST_BATCHES 16U
 
-struct part_history {			/* what a replica knows of the batch before some offset */
+/* Instead of a digest, which is not negative. */
+#define PART_DIGEST_UNREAD INT64_C(-1)
+#define PART_DIGEST_NONE INT64_C(-2)	/* the last batch is not on this disk, or compaction has rewritten it */
+
+struct part_history {			/* what a replica knows of the batches before some offset */
 	uint32_t epoch_id;		/* 0: not known */
 	int64_t digest;
 };
@@ -31,6 +34,8 @@ enum part_kinship {			/* sent in Fetch responses */
 };
 
 enum part_kinship part_compare_histories(struct part_history a, struct part_history b);
+/* How many batches it covers. */
+uint32_t part_digest_batches(int64_t digest);
 
 /* All of these work without the lock. E_NOENT: the replica is not ONLINE. */
 
@@ -44,10 +49,10 @@ int part_epoch_id(struct part_table *t, uint32_t slot, int32_t epoch, uint32_t *
 int part_later_epoch_ids(struct part_table *t, uint32_t slot, int32_t epoch, int64_t end, struct log_epoch *ret,
 			 uint32_t max, uint32_t *ret_n) MUST_CHECK;
 /*
- * The digest of the batch before `end`: of its offset, length, epoch and checksum. Errors as part_read(). Only after
- * E_AGAIN is there a range to release, which the caller has to warm first.
+ * The digest of the last batches before `end`: of their offsets, lengths, epochs and checksums. Errors as part_read().
+ * Only after E_AGAIN is there a range to release, which the caller has to warm first.
  */
-int part_read_digest(struct part_table *t, uint32_t slot, const struct part_view *view, int64_t end, int64_t *ret,
-		     struct part_range *ret_cold) MUST_CHECK;
+int part_read_digest(struct part_table *t, uint32_t slot, const struct part_view *view, int64_t end,
+		     uint32_t batches_max, int64_t *ret, struct part_range *ret_cold) MUST_CHECK;
 
 #endif

@@ -121,7 +121,7 @@ bool replica_read_history(struct fetcher *f, struct replica *r, const struct par
 
 	ret->digest = PART_DIGEST_UNREAD;
 	if (err == OK && (ret->epoch_id == 0 || r->sends_digest))
-		err = part_read_digest(f->env->table, r->slot, v, v->end, &ret->digest, &cold);
+		err = part_read_digest(f->env->table, r->slot, v, v->end, PART_DIGEST_BATCHES, &ret->digest, &cold);
 	if (err == E_AGAIN)
 		warm_header(f, &cold);
 	if (err != OK)

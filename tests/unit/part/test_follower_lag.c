@@ -1,4 +1,5 @@
-/* test_follower_lag.c - what a leader knows of a follower that reports nothing for an idle partition. */
+/* test_follower_lag.c - what a leader knows of a follower: its lag, what it has synced, and its history. */
+#include "part/history.h"
 #include "part/role.h"
 #include "part/compaction/purge.h"
 #include "tests/unit/partworld.h"
@@ -146,4 +147,35 @@ Test(purge, a_follower_below_the_purge_offset_starts_again_once)
 	cr_assert_eq(part_purge_limit(w.t, w.slot, 2000, 1000), 4);
 	cr_assert_eq(part_purge_limit(w.t, w.slot, 2001, 1000), INT64_MAX);
 	down(&w);
+}
+
+static struct part_history history_without_id(struct world *w, uint32_t batches_max)
+{
+	struct part_history history = { 0 };
+	struct part_range cold;
+	struct part_view v;
+
+	cr_assert_eq(part_view(w->t, w->slot, &topic, &v), OK);
+	cr_assert_eq(part_read_digest(w->t, w->slot, &v, v.end, batches_max, &history.digest, &cold), OK);
+	return history;
+}
+
+Test(history, differs_although_both_logs_end_in_the_same_retried_batch)
+{
+	struct part_history whole[3], last[3];
+
+	for (int i = 0; i < 3; i++) {
+		struct world w = { 0 };
+
+		up(&w);
+		put(&w, -1, -1, 1, i == 2 ? 2000 : 1000, 10);
+		put(&w, -1, -1, 1, 3000, 10);
+		whole[i] = history_without_id(&w, PART_DIGEST_BATCHES);
+		last[i] = history_without_id(&w, 1);
+		down(&w);
+	}
+	cr_assert_eq(part_digest_batches(whole[0].digest), 2);
+	cr_assert_eq(part_compare_histories(whole[0], whole[1]), PART_SAME_HISTORY);
+	cr_assert_eq(part_compare_histories(whole[0], whole[2]), PART_OTHER_HISTORY);
+	cr_assert_eq(part_compare_histories(whole[0], last[1]), PART_SAME_HISTORY, "one log starts later");
 }

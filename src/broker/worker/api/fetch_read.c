@@ -116,7 +116,8 @@ static bool has_same_history(struct fetch *f, struct fetch_want *want, struct fe
 	int err = part_epoch_id(table, g->slot, want->last_epoch, &own.epoch_id);
 
 	if (err == OK && want->history.digest >= 0 && part_compare_histories(own, want->history) == PART_NEEDS_DIGEST)
-		err = part_read_digest(table, g->slot, v, want->offset, &own.digest, &g->range);
+		err = part_read_digest(table, g->slot, v, want->offset, part_digest_batches(want->history.digest),
+				       &own.digest, &g->range);
 	if (err == E_IO && part_damage_state(table, g->slot) == PART_DAMAGE_CONFIRMED)
 		err = OK;		/* the last copy has lost that batch, so the epoch decides */
 	if (err == E_AGAIN && fetch_warm_up(f, want, g, true))
