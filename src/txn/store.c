@@ -15,6 +15,7 @@
 #include "wire/wire.h"
 
 #define KEY_TYPE 0
+#define OVERDUE_MAX_MS 600000			/* more than a reboot takes */
 #define SCRATCH_BYTES_MAX ((size_t)256 << 20)	/* far above what a request or a record can decode to */
 
 typedef struct transaction_log_value_partitions_schema topic_partitions;
@@ -186,6 +187,23 @@ static int64_t deadline_after(const struct txn_shard *s, int64_t since_ms, int64
 	return s->mono_ms + (passed_ms < period_ms ? period_ms - passed_ms : 0);
 }
 
+/*
+ * An open transaction keeps its deadline, whatever the time does. One that seems to be long overdue may have been
+ * stamped by a wrong clock, so it gets its whole timeout.
+ */
+static int64_t timeout_deadline(struct txn *t)
+{
+	struct txn_shard *s = t->shard;
+
+	if (t->deadline_ms == 0) {
+		bool is_doubtful = t->m.start_ms >= 0 && t->m.start_ms < s->wall_ms - t->m.timeout_ms - OVERDUE_MAX_MS;
+
+		t->deadline_ms = is_doubtful ? s->mono_ms + t->m.timeout_ms :
+					       deadline_after(s, t->m.start_ms, t->m.timeout_ms);
+	}
+	return t->deadline_ms;
+}
+
 static void enter_state(struct txn *t)
 {
 	struct txn_shard *s = t->shard;
@@ -197,7 +215,7 @@ static void enter_state(struct txn *t)
 		*s->prepared_end = t;
 		s->prepared_end = &t->next_prepared;
 	} else if (t->m.state == TXN_ONGOING) {
-		timers_set(&s->timers, &t->timer, deadline_after(s, t->m.start_ms, t->m.timeout_ms));
+		timers_set(&s->timers, &t->timer, timeout_deadline(t));
 	} else {
 		timers_set(&s->timers, &t->timer, deadline_after(s, t->m.updated_ms, s->env->id_expiration_ms));
 		txn_idle_begin(t);
@@ -265,6 +283,8 @@ static int apply_record(struct txn_shard *s, struct bytes key, struct bytes valu
 	if (!t)
 		t = add_transaction(s, k.transactional_id);
 	t->reused |= shows_reuse(&t->m, &v);
+	if (v.transaction_status != TXN_ONGOING || v.transaction_start_timestamp_ms != t->m.start_ms)
+		t->deadline_ms = 0;
 	t->m = metadata_of(&v);
 	count_offset_commit(t, t->m.state == TXN_ONGOING && has_offsets(&v));
 	keep_value(t, v.transaction_partitions_n > 0 ? value : BYTES_NULL);

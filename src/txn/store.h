@@ -28,6 +28,7 @@ struct txn {
 	struct bytes value;		/* owned: the last record while it has partitions, otherwise null */
 	int64_t log_end;
 	struct gtimer timer;		/* Ongoing: the timeout; Empty and Complete: expiration of the id */
+	int64_t deadline_ms;		/* Ongoing: the timeout, monotonic; 0: not yet known */
 	struct txn *next_prepared;
 	bool reused;			/* it is known to have had a second transaction or producer */
 	bool queued_as_reused, evicting;

@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "careless/clocks.h"
 #include "client.h"
 #include "wire/batch.h"
 
@@ -206,13 +205,10 @@ static void adopt_producer(int64_t id, int16_t epoch)
 		txn.writers[i].sequence = 0;
 }
 
-/*
- * A delayed request of a new instance cannot be told from a rival's. The next coordinator knows a transaction's age
- * only by the cluster's time.
- */
+/* A delayed request of a new instance cannot be told from a rival's. */
 static bool may_be_fenced(void)
 {
-	return txn.new_instances > 0 || clocks_have_stepped_together() ||
+	return txn.new_instances > 0 ||
 	       (txn.open_us != 0 && world.sim.now_us + CLOCK_MARGIN_US >= txn.open_us + (uint64_t)TIMEOUT_MS * MS);
 }
 

@@ -12,8 +12,6 @@
 const char *clocks_choose(void);
 /* After them. */
 void clocks_start(void);
-/* So the cluster's time may have been wrong. */
-bool clocks_have_stepped_together(void);
 /* For the whole run, all clocks are too early to lift a leader epoch. */
 void clocks_lose_batteries(void);
 

@@ -321,6 +321,29 @@ Test(txn, nothing_is_old_while_the_time_is_unknown)
 	cr_assert_gt(txn_next_deadline(t.s), t.now_ms);
 }
 
+Test(txn, a_step_of_the_time_aborts_no_transaction)
+{
+	struct txn_producer p = init(NO_PRODUCER).producer;
+
+	cr_assert_eq(add(p, 2, 1), 0);
+	txn_set_time(t.s, t.now_ms, t.now_ms + 60000);
+	cr_assert_eq(add(p, 2, 2), 0);
+	cr_assert_eq(txn_next_deadline(t.s), t.now_ms + 1000);
+}
+
+Test(txn, a_transaction_that_seems_hours_old_gets_its_timeout_from_the_next_coordinator)
+{
+	struct txn_producer p = init(NO_PRODUCER).producer;
+
+	cr_assert_eq(add(p, 2, 1), 0);
+	t.now_ms += 36000000;
+	fail_over();
+	pass(999);
+	cr_assert_eq(info().state, TXN_ONGOING);
+	pass(1);
+	cr_assert_eq(info().state, TXN_PREPARE_ABORT);
+}
+
 Test(txn, an_open_transaction_is_a_stalled_commit_only_with_offsets)
 {
 	struct txn_partition offsets = { STR("__consumer_offsets"), 3, 0 };
