@@ -22,6 +22,7 @@
 #define LAST_COPY_WAIT_MS 30000		/* for followers to copy from a broker whose files are open but deleted */
 #define OFFLINE_WAIT_MS 30000		/* for partitions without a leader to get one */
 #define START_WAIT_MS 2000		/* the children of a killed supervisor hold its ports for a moment */
+#define METADATA_WAIT_MS 10000		/* before a broker is started without it */
 #define DOUBT_MS 600000			/* for which a whole quorum's silence is blamed on the network here */
 #define CATCH_UP_TIMEOUT_S (6 * 3600)	/* for one more replica; all may fill side by side */
 #define CODE_TERMINATING "VOLUME_TERMINATING"
@@ -198,6 +199,16 @@ static enum step_result fence_node(struct operation *op)
 	return STEP_WAIT;
 }
 
+/*
+ * Without the metadata, the old process's registration could later be taken for the new one's, and its expiry for a
+ * freeze. The broker could not serve without a quorum anyway.
+ */
+static bool needs_previous_epoch(const struct operation *op)
+{
+	return op->node->kind == NODE_BROKER && !op->cluster->control->launcher->is_remote &&
+	       !monitor_metadata(op->cluster) && step_elapsed_ms(op) < METADATA_WAIT_MS;
+}
+
 static enum step_result back_off(struct operation *op)
 {
 	const struct meta *meta = monitor_metadata(op->cluster);
@@ -206,7 +217,7 @@ static enum step_result back_off(struct operation *op)
 
 	if (delay_ms > 0)
 		step_set_detail(op, "%.1f s after %d failures in a row", (double)delay_ms / 1000, op->node->failures);
-	return step_elapsed_ms(op) >= delay_ms ? STEP_DONE : STEP_WAIT;
+	return step_elapsed_ms(op) >= delay_ms && !needs_previous_epoch(op) ? STEP_DONE : STEP_WAIT;
 }
 
 static enum step_result replace_volume(struct operation *op, enum volume_state state)
