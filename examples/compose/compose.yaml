@@ -24,6 +24,6 @@ services:
       start_period: 1m
 
   moto:
-    image: motoserver/moto:5.1.1  # see docs/ci.md for why not a later one
+    image: motoserver/moto:5.1.1
     ports:
       - 127.0.0.1:5000:5000

@@ -21,7 +21,7 @@ provider "aws" {
     kafka          = var.moldau
     secretsmanager = var.moldau
     sts            = var.moldau
-    appautoscaling = var.moto
+    appautoscaling = var.moldau
     ec2            = var.moto
     iam            = var.moto
     kms            = var.moto

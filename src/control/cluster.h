@@ -14,7 +14,7 @@
  *   authority          the cluster's CA with its private key (certificates.h)
  *   scramSecrets       ARNs (secrets.h)
  * configuration_layer.h and backups/backups.h add some; published.h, tiered_storage.h, api/serverless.h,
- * api/reassignments.c and api/aws/vpc_connections.c add a member each.
+ * autoscaling/target.h, api/reassignments.c and api/aws/vpc_connections.c add a member each.
  */
 #ifndef CONTROL_CLUSTER_H
 #define CONTROL_CLUSTER_H
@@ -89,6 +89,7 @@ struct node {
 	uint64_t probed_ms;
 
 	struct node_health *health;	/* kept by health.c; may be NULL */
+	struct node_usage *usage;	/* kept by autoscaling/usage.c; may be NULL */
 	uint64_t renewal_retry_ms;	/* kept by certificates.c */
 
 	/* Kept by operations/heal.c. */
@@ -102,6 +103,11 @@ struct layer_writer {			/* kept by configuration_layer.c */
 	int32_t version;		/* that the layer gets by that write */
 	uint64_t retry_ms;
 	uint64_t revision;		/* of the store, which must be durable first */
+};
+
+struct growth_timers {			/* kept by operations/growth.c */
+	int64_t failed_sequence;	/* of the operation after which retry_ms was set */
+	uint64_t retry_ms, report_ms;
 };
 
 struct cluster {
@@ -120,6 +126,7 @@ struct cluster {
 	bool knows_its_brokers;		/* kept by operations/catch_up.c */
 	bool has_name_conflict;		/* kept by the local launcher: another cluster has the directory of its name */
 	struct layer_writer layer;
+	struct growth_timers growth;
 	bool deleted;			/* the reconciler frees it */
 };
 

@@ -9,6 +9,7 @@
 #include "client/quorum_probe.h"
 #include "client/meta_cache.h"
 #include "control/security/credentials.h"
+#include "control/autoscaling/usage.h"
 #include "control/health.h"
 #include "control/launcher/launcher.h"
 #include "control/port_probe.h"
@@ -141,6 +142,7 @@ void monitor_remove_node(struct node *node)
 
 	port_probe_close(node->probe);
 	health_forget_node(node);
+	usage_forget_node(node);
 	launcher->calls->close_node(launcher, node);
 }
 

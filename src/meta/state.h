@@ -17,6 +17,7 @@
  *   /config/brokers/<id>|default    the same
  *   /config/brokers/configuration   the same, by the control plane; see META_CONFIGURATION
  *   /config/brokers/copies          the same, by the control plane; brokers do not use it
+ *   /config/brokers/auto-scaling    the same, by the control plane; see META_AUTO_SCALING
  *   /config/groups/<key>            the same; group_config.h has the key
  *   /config/client-metrics/<key>    the same, with keys like those of groups
  *   /config/features/default        the same: the lowered levels of features
@@ -332,6 +333,10 @@ enum meta_source {			/* numbers of DescribeConfigs */
  * So these change in one step, whatever each broker was started with, and stay below the operator's dynamic settings.
  */
 #define META_CONFIGURATION "configuration"
+/* The resource of kind "brokers" that says why managed volumes do not grow. A value is a problem's detail. */
+#define META_AUTO_SCALING "auto-scaling"
+#define META_AUTO_SCALING_AT_MAXIMUM "at-maximum"
+#define META_AUTO_SCALING_BLOCKED "blocked"
 /* Whether brokers follow this broker setting while they run: it is dynamic, or a synonym of a topic setting. */
 bool meta_setting_is_live(const struct conf_def *d);
 /* Whether only the control plane may set it: a dynamic value is refused, and one from earlier has no effect. */

@@ -14,6 +14,7 @@ from cluster import wait_for
 from isolated import UNSHARE
 
 MOTO = "moto==5.1.1", "flask", "flask-cors", "pyparsing"
+SERVED = "KAFKA", "SECRETS_MANAGER", "STS", "APPLICATION_AUTO_SCALING"
 MOTO_PORT = 5000
 MOTO_ACCOUNT = "123456789012"
 
@@ -65,7 +66,15 @@ def copy_modules(modules, clones):
 
 def endpoints_beside_moto(plane):
     return {**plane.env, "AWS_ENDPOINT_URL": f"http://localhost:{MOTO_PORT}",
-            **{f"AWS_ENDPOINT_URL_{name}": plane.url for name in ("KAFKA", "SECRETS_MANAGER", "STS")}}
+            **{f"AWS_ENDPOINT_URL_{name}": plane.url for name in SERVED}}
+
+
+def check_auto_scaling(plane, maximum, percent):
+    scaling = plane.client("application-autoscaling")
+    [target] = scaling.describe_scalable_targets(ServiceNamespace="kafka")["ScalableTargets"]
+    [policy] = scaling.describe_scaling_policies(ServiceNamespace="kafka")["ScalingPolicies"]
+    assert target["MaxCapacity"] == maximum
+    assert policy["TargetTrackingScalingPolicyConfiguration"]["TargetValue"] == percent
 
 
 def start_moto(python):

@@ -11,9 +11,10 @@
 #include "control/security/certificates.h"
 #include "control/security/credentials.h"
 #include "control/port_probe.h"
+#include "wire/kafka_gen.h"
 #include "world.h"
 
-#define CALLS_MAX 32
+#define CALLS_MAX 48
 
 struct kafka_client {
 	struct machine *broker;
@@ -263,6 +264,14 @@ void kafka_client_free(struct kafka_client *c)
 	mem_free(c);
 }
 
+static const void *describe_log_dirs(const struct machine *broker, struct arena *arena)
+{
+	struct describe_log_dirs_response *response = arena_alloc(arena, sizeof *response);
+
+	storage_describe(broker, response, arena);
+	return response;
+}
+
 void kafka_client_send(struct kafka_client *c, int16_t api_key, int16_t version, const void *request,
 		       uint32_t timeout_ms, kafka_response_fn *on_response, void *ctx)
 {
@@ -270,7 +279,9 @@ void kafka_client_send(struct kafka_client *c, int16_t api_key, int16_t version,
 	struct pending_call *call = add_call(c, ctx, arrives && !(w.faults_on && random_percent(5)) ? OK : E_CLOSED);
 
 	call->on_response = on_response;
-	if (arrives)
+	if (arrives && api_key == KAFKA_DESCRIBE_LOG_DIRS && w.fills_volumes)
+		call->response = describe_log_dirs(c->broker, &call->arena);
+	else if (arrives)
 		call->response = requests_serve(api_key, version, request, &call->arena);
 	else if (c->broker->process.frozen)
 		call->due_ms += timeout_ms;
@@ -319,5 +330,11 @@ void certificates_renew(struct cluster *cluster)
 bool permissions_check(struct call *call, const char *operation)
 {
 	(void)call, (void)operation;
+	return true;
+}
+
+bool caller_may(const struct control *control, const struct caller *caller, const struct caller_request *request)
+{
+	(void)control, (void)caller, (void)request;
 	return true;
 }

@@ -398,7 +398,7 @@ static const char *find_state_difference(void)
 		return "partitions are offline, and stateInfo does not name them";
 	if (!offline_topic && message[0] && !strstr(message, "disk"))
 		return message;
-	return NULL;
+	return w.fills_volumes ? storage_find_difference() : NULL;
 }
 
 const char *check_difference(void)

@@ -431,6 +431,10 @@ static int kubernetes_start(struct launcher *l, struct node *node, char *why)
 static int kubernetes_prepare_node(struct launcher *l, struct node *node, char *why)
 {
 	(void)l, (void)node;
+	if (w.fills_volumes && w.faults_on && random_percent(3)) {
+		snprintf(why, CONTROL_WHY_BYTES, "the quota is exceeded");
+		return E_IO;
+	}
 	return !is_out(why) ? OK : random_percent(2) ? E_IO : E_AGAIN;
 }
 
@@ -442,8 +446,13 @@ struct launcher *model_launcher_open(void)
 	.volume_used_bytes = volume_used_bytes, .is_name_free = is_name_free, \
 	.find_highest_broker = find_highest_broker
 	static const struct launcher_calls local_calls = {
-		COMMON_CALLS, .start = local_start, .stop = local_stop, .poll = local_poll,
-		.volume_state = local_volume_state, .create_volume = local_create_volume,
+		COMMON_CALLS,
+		.start = local_start,
+		.stop = local_stop,
+		.poll = local_poll,
+		.volume_state = local_volume_state,
+		.create_volume = local_create_volume,
+		.shared_free_bytes = storage_free_bytes,
 	};
 	static const struct launcher_calls kubernetes_calls = {
 		COMMON_CALLS, .start = kubernetes_start, .stop = kubernetes_stop, .poll = kubernetes_poll,
@@ -454,5 +463,6 @@ struct launcher *model_launcher_open(void)
 	static struct launcher kubernetes = { &kubernetes_calls, .identity = "", .is_remote = true, .timeout_factor = 5,
 					      .freeze_grace_ms = 10000 };
 
+	kubernetes.expands_offline = w.expands_offline;
 	return w.is_kubernetes ? &kubernetes : &local;
 }

@@ -172,6 +172,21 @@ static const char *next_version(void)
 	return version[1] ? version[1] : *version;
 }
 
+void operator_set_auto_scaling(void)
+{
+	if (random_percent(10))
+		call_cluster("DELETE", "/auto-scaling", NULL);
+	else
+		call_cluster("PUT", "/auto-scaling",
+			     json_pack("{s:i, s:i}", "maxVolumeSizeGB", (int)random_between(1000, 5000),
+				       "targetPercent", (int)random_between(10, 80)));
+}
+
+static int choose_volume_size(void)
+{
+	return (w.fills_volumes ? (int)spec_get_volume_size(cluster_get_spec(w.cluster)) : 1000) + ++w.serials;
+}
+
 static void begin_random_update(void)
 {
 	static const char *const types[] = { "kafka.m5.large", "kafka.m5.xlarge", "kafka.m5.2xlarge",
@@ -189,7 +204,7 @@ static void begin_random_update(void)
 		update("/version", json_pack("{s:s, s:o}", "targetKafkaVersion", next_version(), "configurationInfo",
 					     choose_configuration(CONFIGURATIONS_N)));
 	else if (kind == 9)
-		update("/storage", json_pack("{s:i}", "volumeSizeGB", 1000 + ++w.serials));
+		update("/storage", json_pack("{s:i}", "volumeSizeGB", choose_volume_size()));
 	else if (kind == 10)
 		update("/reboot-broker", json_pack("{s:[o]}", "brokerIds",
 						   json_sprintf("%d", (int)random_between(1, 3))));
@@ -204,6 +219,8 @@ void operator_act(void)
 {
 	if (w.store_is_lost)
 		create_cluster_again();
+	else if (w.fills_volumes && w.cluster && random_percent(25))
+		operator_set_auto_scaling();
 	else if (random_percent(10))
 		model_store_back_up();
 	else if (random_percent(12))

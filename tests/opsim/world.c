@@ -270,6 +270,8 @@ static void tick(uint64_t limit_ms)
 	if (!overload_holds_control())
 		step_control();
 	check_after_tick(elapsed_ms);
+	if (w.fills_volumes)
+		storage_step(elapsed_ms);
 }
 
 static void run_until(uint64_t until_ms)
@@ -344,14 +346,20 @@ void world_run(uint64_t seed, struct result *result)
 	w.catch_up_percent = random_percent(30) ? 8 : 50;
 	if (!w.is_kubernetes && !w.old_image && seed % 2 == 0)	/* some ranges are too small for all brokers */
 		w.published_ports = seed % 8 == 0 ? BROKERS_MAX - 1 : BROKERS_MAX;
+	w.fills_volumes = seed % 3 == 1;
+	w.expands_offline = seed % 12 == 1;
 	result->counters[C_KUBERNETES] = w.is_kubernetes;
 	note("the launcher is %s", w.is_kubernetes ? "Kubernetes" : "local");
 	machines_open();
+	if (w.fills_volumes)
+		storage_open();
 	metadata_open();
 	tick(UINT64_MAX);
 	operator_create_cluster();
 	settle();
 	operator_create_topics();
+	if (w.fills_volumes && seed % 7 != 0)	/* an overload must start no operation */
+		operator_set_auto_scaling();
 	if (w.old_image)
 		operator_make_cluster_old();
 	model_store_back_up();
@@ -362,6 +370,10 @@ void world_run(uint64_t seed, struct result *result)
 	}
 	run_faults();
 	settle();
+	if (w.fills_volumes) {
+		storage_check_rest(run_until);
+		settle();
+	}
 	for (int i = 0; i < PARTITIONS_MAX; i++)
 		result->counters[C_ENDS_OFFLINE] |= metadata_partition(i) && metadata_is_offline(metadata_partition(i));
 	if (random_percent(20)) {

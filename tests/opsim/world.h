@@ -52,6 +52,8 @@
 	X(C_CLAIM_RETAINED, "claims kept by their finalizer") X(C_CLAIM_RESCUED, "of those bound again") \
 	X(C_LINKS, "brokers with broken links") X(C_LINKS_RESTART, "restarts of those") \
 	X(C_OVERLOAD, "overloads") \
+	X(C_GROWTH, "volumes grown by auto-scaling") X(C_GROWTH_BESIDE, "operations beside those") \
+	X(C_AT_MAXIMUM, "seeds that end at the maximum") X(C_NO_ROOM, "seeds that end without room") \
 	X(C_ENDS_OFFLINE, "seeds that end with data lost")
 
 #define X(name, text) name,
@@ -134,6 +136,7 @@ struct machine {
 };
 
 struct cluster;
+struct launcher;
 
 struct world {
 	struct result *result;
@@ -142,6 +145,7 @@ struct world {
 	int64_t clock_offset_ms;
 	bool has_clock_stepped;		/* since the control plane started */
 	bool faults_on, is_kubernetes, old_image, deleting;
+	bool fills_volumes, expands_offline;
 	bool store_is_lost;		/* until the operator restores the backup */
 	uint32_t fault_mask, lag_max_ms, catch_up_percent;
 	uint64_t launcher_outage_until_ms, store_full_until_ms, throttled_until_ms, control_down_until_ms;
@@ -244,7 +248,18 @@ void overload_end(void);
 /* At each tick. True: the control plane does not run in it. */
 bool overload_holds_control(void);
 
+/* storage.c */
+struct describe_log_dirs_response;
+void storage_open(void);
+void storage_step(uint64_t elapsed_ms);
+void storage_describe(const struct machine *m, struct describe_log_dirs_response *ret, struct arena *arena);
+int64_t storage_free_bytes(struct launcher *l, const struct cluster *cluster);
+/* As check_difference(). */
+const char *storage_find_difference(void);
+void storage_check_rest(void (*run_until)(uint64_t until_ms));
+
 /* operator.c */
+void operator_set_auto_scaling(void);
 void operator_create_cluster(void);
 void operator_make_cluster_old(void);
 void operator_create_topics(void);

@@ -1,7 +1,7 @@
 if HAVE_CRITERION
 check_PROGRAMS += tests/unit/test_control.tap
 TESTS += tests/unit/test_control.tap
-tests_unit_test_control_tap_SOURCES = %D%/control/test_option_values.c \
+tests_unit_test_control_tap_SOURCES = %D%/control/test_option_values.c %D%/control/test_growth.c \
 	%D%/control/test_sigv4.c %D%/control/test_heal_plan.c %D%/broker/test_disk_health.c
 tests_unit_test_control_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_control_tap_LDADD = src/broker/libagent.a $(CONTROL_LIBS) $(CRITERION_LIBS)

@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "clusters.h"
-#include "control/store/record.h"
+#include "control/store/records.h"
 
 #define POLL_INTERVAL_MS 50
 #define OPERATIONS_SHOWN 10
@@ -188,6 +188,7 @@ static void print_description(const json_t *cluster)
 	for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++)
 		if (record_get(cluster, lines[i].path))
 			printable_line(stdout, "%-10s %s", lines[i].label, record_text(cluster, lines[i].path));
+	clusters_print_auto_scaling(record_get(cluster, "moldauAutoScaling"), spec_get_volume_size(cluster));
 	clusters_print_backup(cluster);
 	for (size_t i = 0; i < json_array_size(record_get(cluster, "moldauProblems")); i++) {
 		const json_t *problem = json_array_get(record_get(cluster, "moldauProblems"), i);
@@ -384,6 +385,7 @@ static const struct cli_option options[] = {
 	{ "tiered", false, NULL, "create, restore: topics may use tiered storage" },
 	{ "backup", true, "INTERVAL", "create, restore: keep a backup that is no older than this, such as 1m; or off" },
 	{ "backup-retention", true, "TIME", "create, restore, set-backup: its life after a deletion (default 7d)" },
+	{ "target", true, "PERCENT", "set-autoscaling: the use of a volume at which all grow, 10 to 80 (default 60)" },
 	{ "from", true, "BACKUP", "restore: a backup's id, or its cluster's name (default NAME)" },
 	{ "dry-run", false, NULL, "restore: list what is there and how old it is" },
 	{ "clone", false, NULL, "restore: make a second cluster, which never changes the original's objects" },
@@ -417,6 +419,7 @@ static const struct cli_verb verbs[] = {
 	{ "set-type", 2, 2, "NAME TYPE" },
 	{ "set-version", 2, 2, "NAME VERSION" },
 	{ "set-storage", 2, 2, "NAME GIB" },
+	{ "set-autoscaling", 2, 2, "NAME MAX_GIB|off" },
 	{ "set-monitoring", 2, 2, "NAME on|off" },
 	{ "set-rebalancing", 2, 2, "NAME on|off" },
 	{ "configure", 2, 2, "NAME FILE" },
@@ -445,6 +448,7 @@ static int (*const run[])(const struct clusters_command *cmd) = {
 	clusters_set_type,
 	clusters_set_version,
 	clusters_set_storage,
+	clusters_set_auto_scaling,
 	clusters_set_monitoring,
 	clusters_set_rebalancing,
 	clusters_configure,
@@ -470,7 +474,7 @@ int cmd_clusters(int argc, char **argv)
 
 	if (!cli_parse(&c, "moldau clusters", "moldau clusters create|list|describe|delete|scale|set-type|set-version|"
 		       "set-storage|set-monitoring|set-rebalancing|configure|reboot|upgrade|cancel|set-security|"
-		       "set-tiered|set-registry|set-backup|list-backups|restore|delete-backup|"
+		       "set-autoscaling|set-tiered|set-registry|set-backup|list-backups|restore|delete-backup|"
 		       "import-ca|attach|detach|list-attached [NAME] [VALUE] [OPTION]...\n\n"
 		       "  . data/aws.env\n  moldau clusters create demo --brokers 3\n  moldau clusters describe demo\n"
 		       "  moldau clusters scale demo 6\n  moldau clusters configure demo server.properties\n"

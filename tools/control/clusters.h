@@ -39,6 +39,9 @@ int clusters_scale(const struct clusters_command *cmd);
 int clusters_set_type(const struct clusters_command *cmd);
 int clusters_set_version(const struct clusters_command *cmd);
 int clusters_set_storage(const struct clusters_command *cmd);
+int clusters_set_auto_scaling(const struct clusters_command *cmd);
+/* Prints the line of a description for moldauAutoScaling, which may be NULL. */
+void clusters_print_auto_scaling(const json_t *scaling, int64_t size_gib);
 int clusters_set_tiered(const struct clusters_command *cmd);
 int clusters_set_monitoring(const struct clusters_command *cmd);
 int clusters_set_rebalancing(const struct clusters_command *cmd);

@@ -7,6 +7,7 @@
 #include "auth/encoding.h"
 #include "base/conf.h"
 #include "clusters.h"
+#include "control/autoscaling/target.h"
 #include "control/configuration.h"
 #include "control/store/record.h"
 
@@ -117,6 +118,51 @@ int clusters_scale(const struct clusters_command *cmd)
 int clusters_set_storage(const struct clusters_command *cmd)
 {
 	return update_number(cmd, "/storage", "volumeSizeGB");
+}
+
+void clusters_print_auto_scaling(const json_t *scaling, int64_t size_gib)
+{
+	printf("%-10s %lld GiB", "volumes", (long long)size_gib);
+	if (record_get(scaling, "maxVolumeSizeGB"))
+		printf("; they grow at %g %%, up to %lld GiB%s",
+		       json_number_value(record_get(scaling, "targetPercent")),
+		       (long long)record_int(scaling, "maxVolumeSizeGB"),
+		       json_is_true(record_get(scaling, "suspended")) ? " (suspended)" : "");
+	else
+		fputs("; no auto-scaling", stdout);
+	putchar('\n');
+}
+
+int clusters_set_auto_scaling(const struct clusters_command *cmd)
+{
+	bool is_off = strcmp(value_argument(cmd), "off") == 0;
+	json_int_t percent = cli_number(cmd->cli, "target", 0, SCALING_PERCENT_MIN, SCALING_PERCENT_MAX);
+	json_t *cluster = NULL, *response = NULL;
+	int64_t max_gib = 0;
+
+	if (!is_off && !conf_parse_int(str_of(value_argument(cmd)), &max_gib)) {
+		cli_error("neither a number of GiB nor off", value_argument(cmd), NULL);
+		return CLI_USAGE;
+	}
+	int status = clusters_find(cmd, &cluster);
+
+	if (status == CLI_OK)
+		status = msk_call(&cmd->client, is_off ? "DELETE" : "PUT",
+				  msk_target("/v1/clusters/", record_text(cluster, "clusterArn"), "/auto-scaling"),
+				  is_off ? NULL : json_pack("{s:I, s:o*}", "maxVolumeSizeGB", (json_int_t)max_gib,
+							    "targetPercent", percent ? json_integer(percent) : NULL),
+				  &response);
+	if (status == CLI_OK && !response) {
+		cli_error("the cluster is gone, or the control plane is of an earlier release", NULL, NULL);
+		status = CLI_FAILED;
+	}
+	if (status == CLI_OK && cli_json(cmd->cli))
+		cli_print_json(json_incref(response), JSON_INDENT(2));
+	else if (status == CLI_OK)
+		clusters_print_auto_scaling(response, spec_get_volume_size(cluster));
+	json_decref(response);
+	json_decref(cluster);
+	return status;
 }
 
 int clusters_set_tiered(const struct clusters_command *cmd)

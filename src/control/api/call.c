@@ -9,6 +9,7 @@
 #include "base/conf.h"
 #include "base/mem.h"
 #include "base/strings.h"
+#include "control/autoscaling/target.h"
 #include "control/region.h"
 #include "control/security/keys.h"
 #include "control/store/record.h"
@@ -35,6 +36,10 @@ static const struct {
 	[API_LIMIT_EXCEEDED] = { 400, "LimitExceededException" },
 	[API_VALIDATION] = { 400, "ValidationError" },
 	[API_INVALID_TOKEN] = { 400, "InvalidIdentityToken" },
+	[API_INVALID_SCALING] = { 400, "ValidationException" },
+	[API_OBJECT_NOT_FOUND] = { 400, "ObjectNotFoundException" },
+	[API_TOO_MANY_TAGS] = { 400, "TooManyTagsException" },
+	[API_INVALID_NEXT_TOKEN] = { 400, "InvalidNextTokenException" },
 };
 
 static void set_response(struct call *call, int status, const char *error_type, json_t *output)
@@ -105,6 +110,8 @@ static void add_request_attributes(const struct call *call, struct buf *attribut
 		add_tag_keys(attributes, json_object_get(call->target.query, "tagKeys"));
 	policy_add_attribute(attributes, "kafka:", "publicAccessEnabled",
 			     str_of(strcmp(access, "SERVICE_PROVIDED_EIPS") == 0 ? "true" : "false"));
+	policy_add_attribute(attributes, "application-autoscaling:", "service-namespace", STR("kafka"));
+	policy_add_attribute(attributes, "application-autoscaling:", "scalable-dimension", STR(SCALING_DIMENSION));
 }
 
 static bool deny_action(struct call *call, const char *action, const char *resource)
@@ -207,8 +214,11 @@ static int compare_keys(const void *a, const void *b)
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static json_t *build_page(const char *member, json_t *items, const char *after, size_t limit)
+json_t *call_build_page(const char *member, json_t *items, const char *token_member, const char *token, size_t limit)
 {
+	if (token[0] && strncmp(token, TOKEN_PREFIX, strlen(TOKEN_PREFIX)) != 0)
+		return NULL;
+	const char *after = token[0] ? token + strlen(TOKEN_PREFIX) : "";
 	const char **keys = (const char **)mem_alloc((json_object_size(items) + 1) * sizeof *keys), *key;
 	json_t *list = json_array(), *item;
 	size_t n = 0;
@@ -219,7 +229,7 @@ static json_t *build_page(const char *member, json_t *items, const char *after, 
 	qsort((void *)keys, n, sizeof *keys, compare_keys);
 	for (size_t i = 0; i < n && i < limit; i++)
 		json_array_append(list, json_object_get(items, keys[i]));
-	json_t *page = json_pack("{s:o, s:o*}", member, list, "nextToken",
+	json_t *page = json_pack("{s:o, s:o*}", member, list, token_member,
 				 n > limit ? json_sprintf(TOKEN_PREFIX "%s", keys[limit - 1]) : NULL);
 
 	mem_free((void *)keys);
@@ -229,15 +239,16 @@ static json_t *build_page(const char *member, json_t *items, const char *after, 
 void call_respond_with_page(struct call *call, const char *member, json_t *items)
 {
 	const char *max_results = call_query(call, "maxResults"), *token = call_query(call, "nextToken");
-	bool has_token = token && token[0];
 	int64_t limit = PAGE_ITEMS_MAX;
+	bool is_valid = !max_results ||
+			(conf_parse_int(str_of(max_results), &limit) && limit >= 1 && limit <= PAGE_ITEMS_MAX);
+	json_t *page = is_valid ? call_build_page(member, items, "nextToken", token ? token : "", (size_t)limit) : NULL;
 
-	if (max_results && (!conf_parse_int(str_of(max_results), &limit) || limit < 1 || limit > PAGE_ITEMS_MAX))
-		call_fail(call, API_BAD_REQUEST, "maxResults", "maxResults must be from 1 to %d.", PAGE_ITEMS_MAX);
-	else if (has_token && strncmp(token, TOKEN_PREFIX, strlen(TOKEN_PREFIX)) != 0)
+	if (page)
+		call_respond(call, page);
+	else if (is_valid)
 		call_fail(call, API_BAD_REQUEST, "nextToken", "nextToken is not from a previous response.");
 	else
-		call_respond(call,
-			     build_page(member, items, has_token ? token + strlen(TOKEN_PREFIX) : "", (size_t)limit));
+		call_fail(call, API_BAD_REQUEST, "maxResults", "maxResults must be from 1 to %d.", PAGE_ITEMS_MAX);
 	json_decref(items);
 }

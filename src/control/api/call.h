@@ -7,10 +7,27 @@
 #include "control/cluster.h"
 
 enum api_error {
-	API_BAD_REQUEST, API_NOT_FOUND, API_CONFLICT, API_UNKNOWN_OPERATION, API_UNAVAILABLE, API_TOPIC_EXISTS,
-	API_INVALID_PARAMETER, API_SECRET_NOT_FOUND, API_SECRET_EXISTS,	/* of Secrets Manager */
-	API_MALFORMED_POLICY, API_PUBLIC_POLICY, API_LIMIT_EXCEEDED,	/* likewise */
-	API_VALIDATION, API_INVALID_TOKEN,				/* of STS */
+	API_BAD_REQUEST,
+	API_NOT_FOUND,
+	API_CONFLICT,
+	API_UNKNOWN_OPERATION,
+	API_UNAVAILABLE,
+	API_TOPIC_EXISTS,
+	/* Of Secrets Manager: */
+	API_INVALID_PARAMETER,
+	API_SECRET_NOT_FOUND,
+	API_SECRET_EXISTS,
+	API_MALFORMED_POLICY,
+	API_PUBLIC_POLICY,
+	API_LIMIT_EXCEEDED,
+	/* Of STS: */
+	API_VALIDATION,
+	API_INVALID_TOKEN,
+	/* Of Application Auto Scaling: */
+	API_INVALID_SCALING,
+	API_OBJECT_NOT_FOUND,
+	API_TOO_MANY_TAGS,
+	API_INVALID_NEXT_TOKEN,
 };
 
 #define CALL_ACTION_BYTES 64
@@ -72,5 +89,7 @@ void call_add_item(const struct call *call, json_t *items, const char *name, con
  * whose keys give the order. A token is the key of the last item, so paging is stable while the list changes.
  */
 void call_respond_with_page(struct call *call, const char *member, json_t *items);
+/* The same page as a new object, for other services. token is "" for the first. NULL: it is not from such a page. */
+json_t *call_build_page(const char *member, json_t *items, const char *token_member, const char *token, size_t limit);
 
 #endif

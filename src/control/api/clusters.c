@@ -6,6 +6,7 @@
 #include "control/api/aws_only.h"
 #include "control/api/routes.h"
 #include "control/api/serverless.h"
+#include "control/autoscaling/target.h"
 #include "control/backups/backups.h"
 #include "control/catalog.h"
 #include "control/health.h"
@@ -98,6 +99,10 @@ static json_t *render_cluster(const struct call *call, const struct cluster *clu
 	const char *state = cluster_get_state(cluster);
 	json_t *record = cluster->record, *state_info = cluster_record_get_state_info(record);
 
+	/* One that leaves the state as it is does not hide a later one that changes it. */
+	for (const struct operation *op = cluster->operations; op; op = op->next)
+		if (op->running && op->type->cluster_state)
+			active = op;
 	if (active && active->type->cluster_state && cluster_is_in_state(cluster, "ACTIVE")) {
 		state = active->type->cluster_state;
 		if (operation_get_cause(active))
@@ -112,6 +117,7 @@ static json_t *render_cluster(const struct call *call, const struct cluster *clu
 
 	add_backup(cluster, out);
 	add_problems(cluster, out);
+	json_object_set_new(out, "moldauAutoScaling", scaling_describe(cluster));
 	json_object_set(out, "moldauLocalName", cluster_record_json_local_name(record));
 	json_object_set_new(out, "moldauWarning", render_warning(cluster_record_get_spec(record)));
 	if (call->v2 || cluster_is_serverless(cluster))

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "control/api/auto_scaling_routes.h"
 #include "control/api/backup_routes.h"
 #include "control/api/credential_routes.h"
 #include "control/api/permissions.h"
@@ -164,6 +165,10 @@ static const struct route routes[] = {
 	{ "moldau:RestoreBackup", "POST", "/moldau/v1/backups/*/restore", handle_restore_backup, NULL,
 	  restore_backup_shape },
 	{ "moldau:DeleteBackup", "DELETE", "/moldau/v1/backups/*", handle_delete_backup, NULL, NULL },
+	{ "UpdateBrokerStorage", "PUT", "/v1/clusters/*/auto-scaling", handle_put_auto_scaling, "clusterArn",
+	  put_auto_scaling_shape },
+	{ "UpdateBrokerStorage", "DELETE", "/v1/clusters/*/auto-scaling", handle_delete_auto_scaling, "clusterArn",
+	  NULL },
 	{ "UpgradeSoftware", "PUT", "/v1/clusters/*/software", handle_upgrade_software, "clusterArn", upgrade_shape },
 	{ "CancelClusterOperation", "PUT", "/v1/clusters/*/cancel", handle_cancel_operation, "clusterArn",
 	  cancel_shape },

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/strings.h"
+#include "control/api/auto_scaling_routes.h"
 #include "control/api/credential_routes.h"
 #include "control/api/idempotency.h"
 #include "control/api/routes.h"
@@ -55,6 +56,8 @@ static bool is_not_get(const struct http_request *request)
 static const struct service services[] = {
 	{ "kafka", "application/json", is_not_get, routes_dispatch, NULL },
 	{ "secretsmanager", "application/x-amz-json-1.1", secrets_manager_is_mutation, secrets_manager_dispatch, NULL },
+	{ "application-autoscaling", "application/x-amz-json-1.1", auto_scaling_is_mutation, auto_scaling_dispatch,
+	  NULL },
 	{ "sts", "text/xml", NULL, sts_dispatch, sts_format_response },
 };
 

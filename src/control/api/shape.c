@@ -165,6 +165,11 @@ static bool check_value(const struct shape *shape, json_t *value, const char *pa
 		return (json_is_integer(value) && number >= shape->min && number <= shape->max) ||
 		       refuse(error, shape->name, "%s must be an integer from %lld to %lld.", shape->name,
 			      (long long)shape->min, (long long)shape->max);
+	case SHAPE_NUMBER:
+		return (json_is_number(value) && json_number_value(value) >= (double)shape->min &&
+			json_number_value(value) <= (double)shape->max) ||
+		       refuse(error, shape->name, "%s must be a number from %lld to %lld.", shape->name,
+			      (long long)shape->min, (long long)shape->max);
 	case SHAPE_BOOLEAN:
 		return json_is_boolean(value) || refuse(error, shape->name, "%s must be true or false.", shape->name);
 	case SHAPE_STRINGS:

@@ -11,6 +11,7 @@ enum shape_type {
 	SHAPE_STRING,			/* min to max characters; one of `values` if that is set */
 	SHAPE_TEXT,			/* min to max bytes, line breaks included */
 	SHAPE_INTEGER,			/* min to max */
+	SHAPE_NUMBER,			/* the same, and it may have a fraction */
 	SHAPE_BOOLEAN,
 	SHAPE_STRINGS,			/* an array of min to max strings */
 	SHAPE_OBJECTS,			/* an array of min to max objects with these members */

@@ -10,6 +10,7 @@
 #include "control/catalog.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
+#include "control/operations/growth.h"
 #include "control/operations/plan.h"
 #include "control/operations/update.h"
 #include "control/published.h"
@@ -443,13 +444,6 @@ void handle_update_rebalancing(struct call *call)
 
 /* ---- storage ---- */
 
-static json_t *render_volumes(const json_t *spec)
-{
-	return json_pack("{s:[{s:s, s:O, s:O*}]}", "brokerEBSVolumeInfo", "kafkaBrokerNodeId", "All",
-			 "volumeSizeGB", spec_json_volume_size(spec),
-			 "provisionedThroughput", spec_get_provisioned_throughput(spec));
-}
-
 static void begin_tiering(struct operation *op)
 {
 	json_object_set_new(operation_get_source(op), "storageMode", json_string("LOCAL"));
@@ -462,10 +456,16 @@ static void resize_volumes(struct call *call, const struct operation_type *type,
 {
 	int64_t old = spec_get_volume_size(current_spec(call));
 	int64_t gib = record_get(request, "volumeSizeGB") ? record_int(request, "volumeSizeGB") : old;
+	const struct operation *growth = growth_find_latest(call->cluster);
 	double total, largest = 0;
 
 	if (!updates_check_cluster(call))
 		return;
+	if (growth && growth->running) {
+		call_fail(call, API_BAD_REQUEST, "clusterArn",
+			  "Auto-scaling is growing the volumes: wait until it is done.");
+		return;
+	}
 	if (gib < old && call->control->launcher->is_remote) {
 		call_fail(call, API_BAD_REQUEST, "volumeSizeGB", "A volume on Kubernetes cannot shrink.");
 		return;
@@ -491,8 +491,8 @@ static void resize_volumes(struct call *call, const struct operation_type *type,
 		return;
 	}
 	bool becomes_tiered = tiered_storage_is_in_spec(spec) && !tiered_storage_is_in_spec(current_spec(call));
-	struct operation *op = update_begin(call->cluster, type, spec, render_volumes(current_spec(call)),
-					    render_volumes(spec));
+	struct operation *op = update_begin(call->cluster, type, spec, growth_render_volumes(current_spec(call)),
+					    growth_render_volumes(spec));
 
 	if (becomes_tiered)
 		begin_tiering(op);

@@ -77,6 +77,8 @@ struct launcher_calls {
 	void (*open_cluster)(struct launcher *l, struct cluster *cluster);
 	/* Whether a listener can be opened at this port on all addresses; see published.h. */
 	bool (*is_port_free)(struct launcher *l, int port);
+	/* If the cluster's volumes share a file system: the bytes that are free on it. */
+	int64_t (*shared_free_bytes)(struct launcher *l, const struct cluster *cluster);
 	/* Gives a running node the volume size and the public addresses of a changed spec. */
 	int (*prepare_node)(struct launcher *l, struct node *node, char *why);
 	/* Called once a second for a cluster that is being created or is active. */

@@ -217,14 +217,25 @@ static void describe_log(struct launcher *l, const struct node *node, char *ret)
 struct launcher *local_launcher_open(const struct local_options *options)
 {
 	static const struct launcher_calls calls = {
-		.allocate = allocate_cluster, .destroy = local_destroy, .open_node = open_node,
-		.close_node = close_node, .start = start_node, .stop = stop_node, .poll = poll_node,
-		.describe_log = describe_log, .volume_state = local_volume_state, .create_volume = local_create_volume,
+		.allocate = allocate_cluster,
+		.destroy = local_destroy,
+		.open_node = open_node,
+		.close_node = close_node,
+		.start = start_node,
+		.stop = stop_node,
+		.poll = poll_node,
+		.describe_log = describe_log,
+		.volume_state = local_volume_state,
+		.create_volume = local_create_volume,
 		.renew_certificates = local_renew_certificates,
-		.allocate_node = local_allocate_node, .destroy_node = local_destroy_node,
-		.volume_used_bytes = local_volume_used_bytes, .is_port_free = local_is_port_free,
-		.is_name_free = local_is_name_free, .open_cluster = local_find_directory,
+		.allocate_node = local_allocate_node,
+		.destroy_node = local_destroy_node,
+		.volume_used_bytes = local_volume_used_bytes,
+		.is_port_free = local_is_port_free,
+		.is_name_free = local_is_name_free,
+		.open_cluster = local_find_directory,
 		.find_highest_broker = local_find_highest_broker,
+		.shared_free_bytes = local_shared_free_bytes,
 	};
 	struct local_launcher *local = mem_alloc(sizeof *local);
 

@@ -73,6 +73,7 @@ int local_create_volume(struct launcher *l, struct node *node, char *why) MUST_C
 int local_destroy(struct launcher *l, struct cluster *cluster, char *why) MUST_CHECK;
 int local_destroy_node(struct launcher *l, struct node *node, char *why) MUST_CHECK;
 uint64_t local_volume_used_bytes(struct launcher *l, struct node *node);
+int64_t local_shared_free_bytes(struct launcher *l, const struct cluster *cluster);
 void local_empty_trash(struct launcher *l);
 
 #endif

@@ -173,3 +173,19 @@ uint64_t local_volume_used_bytes(struct launcher *l, struct node *node)
 
 	return fs_tree_bytes(local_node_path(l, node, "volumes", "", path));
 }
+
+/* Volumes that are mounts of their own count as sharing the one with the least room. */
+int64_t local_shared_free_bytes(struct launcher *l, const struct cluster *cluster)
+{
+	char path[LOCAL_PATH_BYTES];
+	uint64_t least = UINT64_MAX;
+
+	for (const struct node *node = cluster->nodes; node; node = node->next) {
+		uint64_t bytes = node->kind == NODE_BROKER ?
+					 fs_free_bytes(local_node_path(l, node, "volumes", "", path)) :
+					 UINT64_MAX;
+
+		least = bytes < least ? bytes : least;
+	}
+	return least == UINT64_MAX ? 0 : (int64_t)least;
+}

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
+#include "control/operations/growth.h"
 #include "control/operations/restore.h"
 #include "control/operations/update.h"
 #include "control/store/records.h"
@@ -43,6 +44,7 @@ static const struct operation_type *const types[] = {
 	&operation_delete_topic,
 	&operation_update_backup,
 	&operation_restore_backup,
+	&operation_grow_volumes,
 };
 
 void operation_save(struct operation *op)
@@ -116,10 +118,15 @@ static struct operation *insert_operation(struct cluster *cluster, const struct 
 	return op;
 }
 
+static const char *get_stored_name(const struct operation_type *type)
+{
+	return type->stored_name ? type->stored_name : type->name;
+}
+
 int operation_load(struct cluster *cluster, json_t *record)
 {
 	for (size_t i = 0; i < sizeof types / sizeof types[0]; i++)
-		if (strcmp(types[i]->name, operation_record_get_type(record)) == 0) {
+		if (strcmp(get_stored_name(types[i]), operation_record_get_type(record)) == 0) {
 			insert_operation(cluster, types[i], record)->is_resumed = true;
 			return OK;
 		}
@@ -137,7 +144,7 @@ struct operation *operation_begin(struct cluster *cluster, const struct operatio
 	for (const struct step *step = type->steps; step->name; step++)
 		json_array_append_new(steps, json_pack("{s:s, s:s}", "name", step->name, "status", "PENDING"));
 	json_t *record = json_pack("{s:s, s:s, s:I, s:s, s:o, s:s, s:o, s:s*}", "id", id, "clusterId", cluster->id,
-				   "sequence", sequence, "type", type->name, "startTime", record_now(),
+				   "sequence", sequence, "type", get_stored_name(type), "startTime", record_now(),
 				   "status", "IN_PROGRESS", "steps", steps, "node", node ? node->name : NULL);
 	struct operation *op = insert_operation(cluster, type, record);
 

@@ -52,6 +52,7 @@ struct step {
 
 struct operation_type {
 	const char *name;		/* MSK's operationType */
+	const char *stored_name;	/* `type` in the record, if another type has the same name; else NULL */
 	const char *state_prefix;	/* operationState is this, '_' and the status */
 	const char *cluster_state;	/* shown in place of ACTIVE while it runs; NULL: none */
 	const struct step *steps;	/* ends with a row without a name */

@@ -12,6 +12,7 @@
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/catch_up.h"
+#include "control/operations/growth.h"
 #include "control/operations/heal.h"
 #include "control/operations/operation.h"
 #include "control/operations/plan.h"
@@ -65,6 +66,8 @@ static void reconcile_cluster(struct cluster *cluster)
 		certificates_renew(cluster);
 		heal_faulty_nodes(cluster);
 		update_restore_stale_nodes(cluster);
+		if (cluster->monitor)
+			growth_update(cluster);
 		if (!operation_find_active(cluster))
 			feature_level_finalize(cluster);
 		status_update(cluster);

@@ -129,7 +129,7 @@ void update_end(struct operation *op, bool succeeded)
 		cluster_advance_version(op->cluster);
 }
 
-static enum step_result prepare_brokers(struct operation *op)
+enum step_result update_prepare_brokers(struct operation *op)
 {
 	struct launcher *launcher = op->cluster->control->launcher;
 	enum step_result result = STEP_DONE;
@@ -158,7 +158,10 @@ static enum step_result restart_if_listed(struct operation *op)
 	return STEP_DONE;
 }
 
-#define PREPARE { "PREPARE_BROKERS", prepare_brokers, STEP_LONG_TIMEOUT_S }
+#define PREPARE \
+	{ \
+		"PREPARE_BROKERS", update_prepare_brokers, STEP_LONG_TIMEOUT_S \
+	}
 #define RESTART { "RESTART_NODES", update_restart_nodes, STEP_LONG_TIMEOUT_S }
 #define APPLY { "APPLY_SETTINGS", update_apply_settings, STEP_TIMEOUT_S }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/strings.h"
+#include "control/autoscaling/target.h"
 #include "control/cluster.h"
 #include "control/replicators/replicator.h"
 #include "control/security/keys.h"
@@ -97,6 +98,7 @@ static void add_resource_tags(const struct control *control, const char *arn, st
 {
 	const struct cluster *cluster = cluster_find(control, cluster_record_get_arn, arn);
 	const json_t *owner = cluster ? cluster->record : replicator_find(control, replicator_get_arn, arn);
+	const struct cluster *scaled = scaling_find_cluster(control, arn);
 	const char *role = strstr(arn, ":role/");
 
 	if (strncmp(arn, "arn:aws:secretsmanager:", strlen("arn:aws:secretsmanager:")) == 0) {
@@ -106,6 +108,8 @@ static void add_resource_tags(const struct control *control, const char *arn, st
 		const char *id = keys_find_role(control, role + strlen(":role/"));
 
 		owner = id ? keys_find_record(control, id) : NULL;
+	} else if (scaled) {
+		owner = cluster_get_auto_scaling(scaled);
 	} else if (!owner) {
 		owner = kept_find_by_arn(control, arn);
 	}

@@ -59,6 +59,14 @@ json_t *record_time(int64_t ms)
 	return json_sprintf("%s.%03dZ", text, (int)(ms % 1000));
 }
 
+int64_t record_parse_time(const char *text)
+{
+	struct tm tm = { 0 };
+	const char *fraction = text ? strptime(text, "%Y-%m-%dT%H:%M:%S.", &tm) : NULL;
+
+	return fraction ? (int64_t)timegm(&tm) * 1000 + strtol(fraction, NULL, 10) : 0;
+}
+
 void record_hex(const void *bytes, size_t len, char *ret)
 {
 	hex_encode((struct bytes){ bytes, (int32_t)len }, ret);

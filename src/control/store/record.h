@@ -23,6 +23,8 @@ json_t *record_string(const char *text);
 json_t *record_now(void);
 /* The same for a time in ms since 1970. */
 json_t *record_time(int64_t ms);
+/* The ms of such a string; 0 if it is none. */
+int64_t record_parse_time(const char *text);
 /* A new JSON string for a resource's currentVersion. */
 json_t *record_new_version(void);
 /* A random UUID of version 4. */

@@ -13,6 +13,7 @@
 #include "proto/control/replicator.def"
 #include "proto/control/response.def"
 #include "proto/control/restore.def"
+#include "proto/control/scaling.def"
 #include "proto/control/secret.def"
 #include "proto/control/spec.def"
 

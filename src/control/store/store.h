@@ -17,6 +17,7 @@
 #define STORE_FORMAT_2 2		/* a cluster may have `published` and `serverless` */
 #define STORE_FORMAT_3 3		/* `localName` and `spec.withoutEffect` of a cluster; `region` of a secret */
 #define STORE_FORMAT_4 4		/* a cluster has backups */
+#define STORE_FORMAT_5 5		/* `autoScaling` of a cluster, and its operations */
 #define STORE_RECORD_BYTES_MAX (1u << 20)	/* as compact JSON; the API's limits must keep each record below it */
 
 enum store_table { STORE_CLUSTERS,

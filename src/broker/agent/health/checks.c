@@ -135,6 +135,14 @@ static void check_backup(struct checker *c)
 		problem_list_add(c->list, &(struct problem){ .code = PROBLEM_RESTORE_UNFINISHED }, -1, -1);
 }
 
+static void check_auto_scaling(struct checker *c, const char *key, enum problem_code code)
+{
+	const char *detail = meta_conf_get(c->agent->m, "brokers", STR(META_AUTO_SCALING), key);
+
+	if (detail)
+		problem_list_add(c->list, &(struct problem){ .code = code, .detail = detail }, -1, -1);
+}
+
 void health_check_broker(struct health_watch *watch, struct problem_list *list)
 {
 	struct agent *a = watch->agent;
@@ -152,6 +160,8 @@ void health_check_broker(struct health_watch *watch, struct problem_list *list)
 		return;
 	check_replicas(&c);
 	check_backup(&c);
+	check_auto_scaling(&c, META_AUTO_SCALING_AT_MAXIMUM, PROBLEM_STORAGE_AT_MAXIMUM);
+	check_auto_scaling(&c, META_AUTO_SCALING_BLOCKED, PROBLEM_STORAGE_CANNOT_GROW);
 	if (a->env->image_map(a->env, &image) != OK)
 		return;
 	check_connections(&c, image);

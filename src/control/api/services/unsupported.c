@@ -62,8 +62,9 @@ void unsupported_respond(const char *service, const struct http_request *request
 	char message[MESSAGE_BYTES], body[2 * MESSAGE_BYTES], request_id[RECORD_UUID_BYTES];
 	enum protocol protocol = guess_protocol(service, request);
 
-	snprintf(message, sizeof message, "The service %.*s is not supported. Moldau serves kafka, secretsmanager and "
-		 "sts; give each other service an endpoint of its own.", (int)strspn(service, NAME_CHARS), service);
+	snprintf(message, sizeof message, "The service %.*s is not supported. Moldau serves kafka, secretsmanager, "
+		 "sts and application-autoscaling; give each other service an endpoint of its own.",
+		 (int)strspn(service, NAME_CHARS), service);
 	record_uuid(request_id);
 	const struct http_header headers[] = {
 		{ "Content-Type", format_error(protocol, message, body, sizeof body) },

@@ -9,6 +9,7 @@ import { describeSecurity, securityValues } from './security.js';
 import { navigate } from './state.js';
 import { button, card, copyable, link } from './ui.js';
 import {
+  openAutoScalingDialog,
   openBackupDialog,
   openConfigurationDialog,
   openCountDialog,
@@ -63,6 +64,17 @@ function configurationLink({ configurationArn: arn, configurationRevision: revis
 
 const row = (title, value, action) => m('.setting', m('.setting-title', title), m('.setting-value', value), action);
 
+/**
+ * It can be changed during an update, which is when a volume may need it most.
+ * @param {Cluster} cluster
+ */
+function autoScalingRow(cluster) {
+  const scaling = cluster.moldauAutoScaling;
+  const limits = scaling && `At ${scaling.targetPercent} %, up to ${number(scaling.maxVolumeSizeGB)} GiB`;
+  const change = button('Change', () => openAutoScalingDialog(cluster), { 'aria-label': 'Change auto-scaling' });
+  return row('Auto-scaling', scaling?.suspended ? `${limits}; suspended` : (limits ?? 'Off'), change);
+}
+
 /** @param {Cluster} cluster */
 function restoreRow({ clusterName, moldauBackupStatus: backup, moldauRestore: restore }) {
   if (restore?.error) {
@@ -106,6 +118,7 @@ export function settingsView(cluster) {
         `${number(group.storageInfo.ebsStorageInfo.volumeSize)} GiB for each broker`,
         openStorageDialog,
       ),
+      !cluster.serverless && autoScalingRow(cluster),
       spec.storageMode === 'TIERED'
         ? row('Tiered storage', 'On')
         : changeable('Tiered storage', 'Off', openTieringDialog),

@@ -67,6 +67,7 @@ interface Cluster {
   currentVersion?: string;
   creationTime?: string;
   stateInfo?: { code: string; message: string };
+  moldauAutoScaling?: { maxVolumeSizeGB: number; targetPercent: number; suspended: boolean };
   moldauProblems?: Problem[];
   moldauBackupStatus?: {
     backupId: string;

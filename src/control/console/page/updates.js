@@ -6,12 +6,13 @@ import { configurationsQuery, diffView, textQuery } from './configurations.js';
 import { INSTANCE_TYPES } from './create.js';
 import { clusterHref } from './fleet.js';
 import { count } from './format.js';
-import { field, numberInput, openDialog, select } from './forms.js';
+import { checkbox, field, numberInput, openDialog, select } from './forms.js';
 import { securityFields, securityRequest, securityValues } from './security.js';
 import { navigate, query } from './state.js';
 import { loaded } from './ui.js';
 
 const BROKERS_MAX = 60;
+const VOLUME_GIB_MAX = 16384;
 const ROLLING = 'Brokers restart one at a time, after their leaders have moved.';
 
 /**
@@ -76,9 +77,38 @@ export function openStorageDialog(cluster) {
   openUpdateDialog(cluster, {
     title: 'Change the storage',
     path: '/storage',
-    body: () => field('Storage of each broker (GiB)', numberInput(values, 'storage', { max: 16384 })),
+    body: () => field('Storage of each broker (GiB)', numberInput(values, 'storage', { max: VOLUME_GIB_MAX })),
     ready: () => Number(values.storage) !== now,
     input: () => ({ volumeSizeGB: Number(values.storage) }),
+  });
+}
+
+export function openAutoScalingDialog(cluster) {
+  const size = cluster.provisioned.brokerNodeGroupInfo.storageInfo.ebsStorageInfo.volumeSize;
+  const now = cluster.moldauAutoScaling;
+  const values = {
+    grows: true,
+    target: String(now?.targetPercent ?? 60),
+    maximum: String(now?.maxVolumeSizeGB ?? Math.min(2 * size, VOLUME_GIB_MAX)),
+  };
+  const path = url`/v1/clusters/${cluster.clusterArn}/auto-scaling`;
+  openDialog({
+    title: 'Change the auto-scaling',
+    action: 'Save',
+    body: () => [
+      checkbox(values, 'grows', 'Grow the volumes when they fill', 'By 10 GiB or 10 %, or more if they fill fast.'),
+      values.grows &&
+        m(
+          '.columns',
+          field('Target (% of the fullest volume)', numberInput(values, 'target', { min: 10, max: 80, step: 'any' })),
+          field('Maximum (GiB)', numberInput(values, 'maximum', { min: size, max: VOLUME_GIB_MAX })),
+        ),
+    ],
+    submit: async () => {
+      const input = { maxVolumeSizeGB: Number(values.maximum), targetPercent: Number(values.target) };
+      await (values.grows ? msk('PUT', path, input) : msk('DELETE', path));
+      return 'Saved the auto-scaling.';
+    },
   });
 }
 

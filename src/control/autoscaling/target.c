@@ -1,0 +1,89 @@
+/* target.c - see target.h. */
+#include "control/autoscaling/target.h"
+
+#include <string.h>
+
+#include "control/region.h"
+#include "control/store/store.h"
+
+#define POLICY_ARN "arn:aws:autoscaling:%s:%s:scalingPolicy:%s:resource/kafka/%s:policyName/%s"
+#define SERVICE_ROLE \
+	"aws-service-role/kafka.application-autoscaling.amazonaws.com/" \
+	"AWSServiceRoleForApplicationAutoScaling_KafkaCluster"
+
+/* It has the cluster's id, so that a policy of an access key can name it before it exists. */
+json_t *scaling_format_arn(const struct control *control, const char *cluster_arn)
+{
+	const char *slash = strrchr(cluster_arn, '/');
+	char region[REGION_BYTES];
+
+	return json_sprintf("arn:aws:application-autoscaling:%s:%s:scalable-target/%s",
+			    region_of_arn(cluster_arn, region), control->account_id, slash ? slash + 1 : "*");
+}
+
+struct cluster *scaling_find_cluster(const struct control *control, const char *arn)
+{
+	for (struct cluster *cluster = control->clusters; cluster; cluster = cluster->next)
+		if (cluster_get_auto_scaling(cluster) &&
+		    strcmp(scaling_get_arn(cluster_get_auto_scaling(cluster)), arn) == 0)
+			return cluster;
+	return NULL;
+}
+
+static json_t *now_ms(void)
+{
+	return json_integer(clock_os()->wall_ms(clock_os()));
+}
+
+json_t *scaling_ensure_target(struct cluster *cluster)
+{
+	if (cluster_get_auto_scaling(cluster))
+		return cluster_get_auto_scaling(cluster);
+	json_t *target = json_object();
+
+	scaling_put_arn(target, scaling_format_arn(cluster->control, cluster->arn));
+	scaling_put_creation_ms(target, now_ms());
+	scaling_put_min_gib(target, json_integer(1));
+	scaling_put_role_arn(target, json_sprintf("arn:aws:iam::%s:role/" SERVICE_ROLE, cluster->control->account_id));
+	scaling_put_suspended(target, json_pack("{s:b, s:b, s:b}", "DynamicScalingInSuspended", false,
+						"DynamicScalingOutSuspended", false,
+						"ScheduledScalingSuspended", false));
+	resource_put_tags(target, json_object());
+	cluster_put_auto_scaling(cluster, target);
+	store_require_format(cluster->record, STORE_FORMAT_5);
+	return target;
+}
+
+void scaling_set_policy(struct cluster *cluster, const char *name, json_t *configuration)
+{
+	json_t *target = cluster_get_auto_scaling(cluster), *policy = scaling_get_policy(target);
+	char region[REGION_BYTES], id[RECORD_UUID_BYTES];
+
+	if (strcmp(scaling_policy_get_name(policy), name) != 0) {
+		record_uuid(id);
+		policy = json_object();
+		scaling_policy_put_name(policy, json_string(name));
+		scaling_policy_put_creation_ms(policy, now_ms());
+		scaling_policy_put_arn(policy, json_sprintf(POLICY_ARN, region_of_arn(cluster->arn, region),
+							    cluster->control->account_id, id, cluster->arn, name));
+		scaling_put_policy(target, policy);
+	}
+	scaling_policy_put_configuration(policy, configuration);
+}
+
+void scaling_save(struct cluster *cluster)
+{
+	cluster->growth.retry_ms = 0;
+	cluster_save(cluster);
+}
+
+json_t *scaling_describe(const struct cluster *cluster)
+{
+	const json_t *target = cluster_get_auto_scaling(cluster);
+
+	if (!scaling_get_policy(target))
+		return NULL;
+	return json_pack("{s:O, s:O, s:b}", "maxVolumeSizeGB", scaling_json_max_gib(target), "targetPercent",
+			 scaling_get_target_value(target), "suspended",
+			 json_is_true(scaling_get_growth_suspended(target)));
+}
