@@ -3,6 +3,7 @@
  * again with that leader, and another replica is checked again once it is in the ISR. See careless.h.
  */
 #include "../backup/backups.h"
+#include "../tiers.h"
 #include "careless.h"
 #include "controller/partition.h"
 #include "part/role.h"
@@ -42,6 +43,7 @@ static void adopt_log(struct partition *p, const struct part_view *view)
 	if (view->local_log_start <= p->capacity)
 		p->committed = view->local_log_start;
 	p->log_start = view->log_start;
+	tiers_note_other_records(p, view->log_start);
 }
 
 bool unclean_replica_counts(struct broker *b, struct partition *p, uint32_t slot, const struct part_view *view)

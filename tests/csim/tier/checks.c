@@ -81,6 +81,11 @@ void tiers_note_timestamp(const struct partition *p, int64_t offset, int64_t tim
 		offset_of(p, offset)->timestamp = timestamp;
 }
 
+void tiers_note_other_records(const struct partition *p, int64_t end)
+{
+	seen_of(p)->expired = larger(seen_of(p)->expired, end);
+}
+
 static void check_expired(const struct partition *p, int64_t start, const char *witness)
 {
 	struct seen *s = seen_of(p);
