@@ -199,6 +199,19 @@ Test(time_plan, an_empty_broker_waits_with_the_others)
 	cr_expect(b.plan.status == TIME_STEPPED && b.plan.expiry_offset_ms == RIGHT_MS - MONTH_MS);
 }
 
+Test(time_plan, a_broker_without_a_stored_time_gives_the_others_a_minute_to_return)
+{
+	struct bed b = running(3, 3);
+
+	b.plan = (struct time_plan){ .has_expiry = false };
+	b.facts.brokers_for = 0;
+	b.facts.brokers_down = 2;
+	run_for(&b, 59000);
+	cr_expect(!b.plan.has_expiry && b.plan.time.offset_ms == RIGHT_MS);
+	run_for(&b, 2000);
+	cr_expect(b.plan.status == TIME_CONFIRMED && b.plan.expiry_offset_ms == RIGHT_MS);
+}
+
 Test(time_plan, without_the_quorum_no_clock_counts)
 {
 	struct bed b = running(3, 3);

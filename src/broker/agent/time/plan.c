@@ -40,8 +40,20 @@ static void note_step_back(struct time_plan *p, const struct time_facts *f)
 		p->step_back_ms = 0;
 }
 
+/* Without a stored time a broker cannot see a step at its start. One that is down may come back and announce it. */
+static bool awaits_other_brokers(struct time_plan *p, const struct time_facts *f)
+{
+	if (f->brokers_down > 0)
+		p->brokers_down_ms = f->now.mono_ms;
+	if (p->brokers_down_ms == 0 || f->brokers_lag_ms > 0)
+		return false;
+	return f->now.mono_ms - p->brokers_down_ms < CLOCKS_SETTLE_MS && f->now.mono_ms - p->time.since_ms < INHERIT_MS;
+}
+
 static void follow_with_expiry(struct time_plan *p, const struct time_facts *f)
 {
+	if (!p->has_expiry && awaits_other_brokers(p, f))
+		return;
 	if (!p->has_expiry) {
 		p->has_expiry = true;
 		p->expiry_offset_ms = p->time.offset_ms;
@@ -108,7 +120,7 @@ void time_plan_step(struct time_plan *p, const struct time_facts *f)
 	timeline_follow(&p->time, offset_ms, steady_ms, f->now.mono_ms);
 	follow_with_expiry(p, f);
 	p->is_disputed = p->is_guessed = false;
-	must(p->expiry_offset_ms <= p->time.offset_ms);
+	must(!p->has_expiry || p->expiry_offset_ms <= p->time.offset_ms);
 }
 
 int64_t time_plan_lag_ms(const struct time_plan *p)

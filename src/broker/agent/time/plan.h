@@ -40,6 +40,7 @@ struct time_plan {
 	bool has_expiry;
 	int64_t expiry_offset_ms;
 	int64_t inherits_until_ms;	/* monotonic: a broker without a stored time takes over the others' lag */
+	int64_t brokers_down_ms;	/* monotonic, without an expiry time: when one was last down; 0: never */
 	int64_t wait_left_ms;		/* with TIME_STEPPED */
 	int64_t opposed_ms;		/* monotonic: when a large step last lacked support; 0: never */
 	int64_t step_back_ms;		/* the size of a large step back of the present time, while that is recent */

@@ -66,7 +66,7 @@ static struct time_facts gather_facts(const struct agent *a)
 	struct time_facts f = { .now = clock_read(a->env->clock), .has_vote = told.has_vote, .vote = told.vote,
 				.wait_ms = read_wait_ms(a) };
 
-	f.has_news = told.heard_us != 0 && q_state(a->q) == Q_READY;
+	f.has_news = told.heard_us != 0 && q_state(a->q) == Q_READY && a->synced;	/* the brokers count too */
 	for (const struct meta_broker *b = a->m->brokers; b < array_end(a->m->brokers, a->m->brokers_n); b++) {
 		if (b->id == a->env->node_id)
 			continue;
