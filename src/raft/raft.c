@@ -133,10 +133,10 @@ static void ask(struct raft *r, struct raft_effects *fx, enum raft_msg_type t, b
 
 static void campaign(struct raft *r, struct raft_effects *fx, uint64_t now_ms, bool forced)
 {
-	raft_become(r, fx, RAFT_CANDIDATE, now_ms);			/* [Raft 5.2] */
 	r->term++;
 	r->voted_for = r->id;
 	r->leader = RAFT_NOBODY;
+	raft_become(r, fx, RAFT_CANDIDATE, now_ms);			/* [Raft 5.2] */
 	r->verified = r->commit;
 	r->round_seen = 0;
 	r->votes = 1u << raft_place(r, r->id);

@@ -186,6 +186,8 @@ struct raft_peer {
 	enum raft_pace pace;
 	uint64_t next, match;
 	uint64_t heard_ms, sent_ms;
+	uint64_t moved_ms, moved_match;	/* the last heartbeat that saw it idle or further on, and its match then */
+	uint64_t sync_ms;		/* about how long its last step took */
 	uint64_t round;			/* answered */
 	uint64_t round_told, commit_told;
 	bool waiting;			/* PROBE: for an answer */

@@ -239,6 +239,27 @@ int raft_transfer(struct raft *r, uint64_t to, uint64_t now_ms)
 	return OK;
 }
 
+/* Returns the time that the fastest other voter takes for a sync, to the nearest heartbeat. */
+static uint64_t time_syncs(struct raft *r, uint64_t now_ms)
+{
+	const struct raft_config *c = raft_config(r);
+	uint64_t fastest_ms = UINT64_MAX;
+
+	for (uint32_t i = 0; i < c->n; i++) {
+		struct raft_peer *p = &r->peer[i];
+
+		if (p->match != p->moved_match)
+			p->sync_ms = p->moved_ms > 0 ? now_ms - p->moved_ms : 0;
+		if (p->match != p->moved_match || p->match == r->last)
+			p->moved_ms = now_ms;
+		p->moved_match = p->match;
+		if (p->id != r->id && (c->m[i].flags & RAFT_VOTER) && now_ms - p->heard_ms < r->opt.elect_ms &&
+		    p->sync_ms < fastest_ms)
+			fastest_ms = p->sync_ms;
+	}
+	return fastest_ms == UINT64_MAX ? 0 : fastest_ms;
+}
+
 void raft_leader_timeout(struct raft *r, struct raft_effects *fx, uint64_t now_ms, uint64_t late_ms)
 {
 	const struct raft_config *c = raft_config(r);
@@ -264,9 +285,11 @@ void raft_leader_timeout(struct raft *r, struct raft_effects *fx, uint64_t now_m
 		r->moved_ms = now_ms;
 	if (r->commit <= r->durable)
 		r->kept_up_ms = now_ms;
+	uint64_t others_ms = time_syncs(r, now_ms);
+
 	/* T28. Where all disks are slow, another leader would be no better, and an election takes long. */
 	if (raft_stuck(r, now_ms) && now_ms - r->kept_up_ms > r->opt.elect_ms + r->vote_ms &&
-	    r->transfer_to == RAFT_NOBODY)
+	    now_ms - r->moved_ms > 2 * others_ms && r->transfer_to == RAFT_NOBODY)
 		(void)raft_transfer(r, RAFT_NOBODY, now_ms);
 	raft_flush(r, fx, now_ms);
 }
