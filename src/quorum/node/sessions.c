@@ -91,6 +91,15 @@ void sessions_reset(struct sessions *s, struct coord *coord)
 	s->nheard = 0;
 }
 
+/* For how long this process has not run since it last heard of the session. */
+static uint64_t stalled_since_touch_us(const struct sessions *s, const struct coord_session *x, uint64_t now_us)
+{
+	uint64_t whole_us = now_us + x->timeout_ms * 1000ull;
+	uint64_t silence_ms = whole_us > x->soft.deadline_us ? (whole_us - x->soft.deadline_us) / 1000 : 0;
+
+	return (silence_ms - stalls_subtract(&s->stalls, now_us / 1000, silence_ms)) * 1000;
+}
+
 void sessions_lead(struct sessions *s, bool leads, uint64_t gap_us)
 {
 	uint64_t now = s->clock->mono_us(s->clock);
@@ -103,7 +112,8 @@ void sessions_lead(struct sessions *s, bool leads, uint64_t gap_us)
 	bool is_overloaded = stalls_show_overload(&s->stalls, now / 1000);	/* the last leader's time ran slowly */
 
 	for (struct coord_session *x = coord_session_next(s->coord, NULL); x; x = coord_session_next(s->coord, x)) {
-		uint64_t whole = now + x->timeout_ms * 1000ull, known = x->soft.deadline_us + gap_us;	/* E2 */
+		uint64_t whole = now + x->timeout_ms * 1000ull;
+		uint64_t known = x->soft.deadline_us + gap_us + stalled_since_touch_us(s, x, now);	/* E2 */
 
 		x->soft.deadline_us = x->soft.deadline_us > 0 && known < whole && !is_overloaded ? known : whole;
 	}

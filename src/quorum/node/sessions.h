@@ -9,7 +9,7 @@
  *   E1  a session's end is proposed only by the leader, and not before its timeout has passed since the
  *       last touch that this node knows of; what it proposed is not sent to another leader, who may have heard
  *       of the session since
- *   E2  a new leader adds the time in which nobody led, and never gives more than the whole timeout
+ *   E2  a new leader adds the time in which nobody led or it did not run, and never gives more than the whole timeout
  *   E3  while this process did not run for more than SESSIONS_STALL_US no deadline passes: all move by the stall.
  *       While such stalls repeat, the time between them passes more slowly (base/stalls.h).
  *       Where it is only busy time counts, or no session would end for as long as that lasts; but nobody is held to

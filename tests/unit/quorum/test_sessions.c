@@ -111,6 +111,25 @@ Test(sessions, an_end_that_was_lost_is_proposed_again)
 	coord_free(c);
 }
 
+/* After a suspension of all hosts, a follower reads the old leader's last heartbeat, so it sees hardly any gap. */
+Test(sessions, a_new_leader_does_not_count_its_own_suspension)
+{
+	struct coord *c;
+
+	led(&c);
+	ticks(100000);
+	sessions_lead(&s, false, 0);
+	now_us += 5000000;
+	sessions_note_turn(&s, now_us / 1000);
+	sessions_lead(&s, true, 0);
+	ticks(500000);
+	cr_assert_eq(ends, 0, "E2");
+	ticks(600000);
+	cr_assert_eq(ends, 1);
+	sessions_release(&s);
+	coord_free(c);
+}
+
 Test(sessions, they_last_longer_while_stalls_repeat_and_still_end)
 {
 	struct coord *c;
