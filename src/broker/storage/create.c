@@ -100,6 +100,7 @@ static void create_files(struct loop_timer *timer)
 	uint64_t until_us = env->clock->mono_us(env->clock) + STEP_US;
 	uint32_t threshold = c->large_unsupported ? 0 : env->disk->sync_all_from;
 
+	expiry_time_store_if_due(c->st);	/* no copy of this directory has records without a time */
 	c->large = c->batch_n > SMALL_BATCH || (threshold != 0 && c->queue_n * (PART_CREATED_FILES + 1) >= threshold);
 	while (c->batch_n < c->queue_n && c->batch_n < (c->large ? LARGE_BATCH : SMALL_BATCH)) {
 		uint32_t slot = c->queue[c->batch_n];
