@@ -16,6 +16,7 @@
 
 #define KEY_TYPE 0
 #define OVERDUE_MAX_MS 600000			/* more than a reboot takes */
+#define DOUBTFUL_ID_KEPT_MS 3600000		/* at most, since every new coordinator begins this time again */
 #define SCRATCH_BYTES_MAX ((size_t)256 << 20)	/* far above what a request or a record can decode to */
 
 typedef struct transaction_log_value_partitions_schema topic_partitions;
@@ -187,21 +188,32 @@ static int64_t deadline_after(const struct txn_shard *s, int64_t since_ms, int64
 	return s->mono_ms + (passed_ms < period_ms ? period_ms - passed_ms : 0);
 }
 
-/*
- * An open transaction keeps its deadline, whatever the time does. One that seems to be long overdue may have been
- * stamped by a wrong clock, so it gets its whole timeout.
- */
+/* A coordinator would have acted by now. So the cluster was down, or the time was stamped by a wrong clock. */
+static bool is_long_overdue(const struct txn_shard *s, int64_t since_ms, int64_t period_ms)
+{
+	return since_ms >= 0 && s->wall_ms - since_ms - OVERDUE_MAX_MS > period_ms;
+}
+
+/* An open transaction keeps its deadline, whatever the time does. One that is long overdue gets its whole timeout. */
 static int64_t timeout_deadline(struct txn *t)
 {
 	struct txn_shard *s = t->shard;
 
-	if (t->deadline_ms == 0) {
-		bool is_doubtful = t->m.start_ms >= 0 && t->m.start_ms < s->wall_ms - t->m.timeout_ms - OVERDUE_MAX_MS;
-
-		t->deadline_ms = is_doubtful ? s->mono_ms + t->m.timeout_ms :
-					       deadline_after(s, t->m.start_ms, t->m.timeout_ms);
-	}
+	if (t->deadline_ms == 0)
+		t->deadline_ms = is_long_overdue(s, t->m.start_ms, t->m.timeout_ms) ?
+					 s->mono_ms + t->m.timeout_ms :
+					 deadline_after(s, t->m.start_ms, t->m.timeout_ms);
 	return t->deadline_ms;
+}
+
+/* The producer of an id that is long overdue gets time to show that it still runs. */
+static int64_t expiry_deadline(const struct txn *t)
+{
+	const struct txn_shard *s = t->shard;
+	int64_t period_ms = s->env->id_expiration_ms, deadline_ms = deadline_after(s, t->m.updated_ms, period_ms);
+	int64_t earliest_ms = s->mono_ms + (period_ms < DOUBTFUL_ID_KEPT_MS ? period_ms : DOUBTFUL_ID_KEPT_MS);
+
+	return is_long_overdue(s, t->m.updated_ms, period_ms) && deadline_ms < earliest_ms ? earliest_ms : deadline_ms;
 }
 
 static void enter_state(struct txn *t)
@@ -217,7 +229,7 @@ static void enter_state(struct txn *t)
 	} else if (t->m.state == TXN_ONGOING) {
 		timers_set(&s->timers, &t->timer, timeout_deadline(t));
 	} else {
-		timers_set(&s->timers, &t->timer, deadline_after(s, t->m.updated_ms, s->env->id_expiration_ms));
+		timers_set(&s->timers, &t->timer, expiry_deadline(t));
 		txn_idle_begin(t);
 	}
 }

@@ -344,6 +344,20 @@ Test(txn, a_transaction_that_seems_hours_old_gets_its_timeout_from_the_next_coor
 	cr_assert_eq(info().state, TXN_PREPARE_ABORT);
 }
 
+Test(txn, an_id_that_seems_long_expired_gets_an_hour_from_the_next_coordinator)
+{
+	struct txn_info unused;
+
+	t.env.id_expiration_ms = 7200000;
+	init(NO_PRODUCER);
+	t.now_ms += 36000000;
+	fail_over();
+	pass(3599999);
+	cr_assert_eq(info().state, TXN_EMPTY);
+	pass(1);
+	cr_assert_not(txn_describe(t.s, ID, &unused));
+}
+
 Test(txn, an_open_transaction_is_a_stalled_commit_only_with_offsets)
 {
 	struct txn_partition offsets = { STR("__consumer_offsets"), 3, 0 };
