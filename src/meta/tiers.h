@@ -29,8 +29,10 @@ struct meta_tier_segment {		/* enough to load its footer; it ends where the tier
 
 struct meta_tier_aside {		/* objects of another history: no sweep deletes them */
 	uint64_t from, to;		/* their sequences; equal: there are none */
-	int64_t since_ms;
+	int64_t since_ms;		/* META_ASIDE_DISCARDED: they may be deleted, but some may still be there */
 };
+
+#define META_ASIDE_DISCARDED (-1)
 
 struct meta_tier_unreadable {		/* from the first to the last segment that the store cannot serve */
 	int64_t start, end;		/* equal: there is none */
@@ -103,6 +105,17 @@ static inline int64_t meta_tier_highest_end(const struct meta_tier *node)
 static inline bool meta_tier_has_segments(const struct meta_tier *node)
 {
 	return node->start < node->end;
+}
+
+static inline bool meta_tier_keeps_aside(const struct meta_tier *node)
+{
+	return node->aside.from < node->aside.to && node->aside.since_ms != META_ASIDE_DISCARDED;
+}
+
+/* The sequences stay until a sweep finds none of their objects, so that no rebuild takes one for this history's. */
+static inline void meta_tier_discard_aside(struct meta_tier *node)
+{
+	node->aside.since_ms = META_ASIDE_DISCARDED;
 }
 
 /* Those below the start do not count. */

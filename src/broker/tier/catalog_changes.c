@@ -58,9 +58,9 @@ static bool expire_aside(const struct tier_look *l)
 	struct meta_tier next = l->node;
 
 	by_age.retention_bytes = -1;
-	if (next.aside.from == next.aside.to || !tier_is_expired(&by_age, next.aside.since_ms, 0, l->expiry_ms))
+	if (!meta_tier_keeps_aside(&next) || !tier_is_expired(&by_age, next.aside.since_ms, 0, l->expiry_ms))
 		return false;
-	next.aside = (struct meta_tier_aside){ 0, 0, 0 };
+	meta_tier_discard_aside(&next);
 	return change_node(l, next, -1);
 }
 

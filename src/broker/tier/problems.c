@@ -100,7 +100,7 @@ void tier_report_replica_problems(const struct tier_look *l)
 		return;
 	if (meta_tier_has_unreadable(node))
 		report_offsets(l, PROBLEM_TIER_RECORDS_UNREADABLE, node->unreadable.start, node->unreadable.end);
-	if (node->aside.from < node->aside.to)
+	if (meta_tier_keeps_aside(node))
 		report(l->t, PROBLEM_TIER_RECORDS_SET_ASIDE, l->topic.name, r->partition, NULL);
 	if (r->has_unknown_objects && !l->topic.conf.tiered)
 		report(l->t, PROBLEM_TIER_NOT_ENABLED, l->topic.name, r->partition, NULL);

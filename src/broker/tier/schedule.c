@@ -305,7 +305,7 @@ static bool start_store_job(const struct tier_look *l)
 static void sweep_after_release(const struct tier_look *l)
 {
 	struct tier_replica *r = l->r;
-	bool has_segments = meta_tier_has_segments(&l->node), has_aside = l->node.aside.from < l->node.aside.to;
+	bool has_segments = meta_tier_has_segments(&l->node), has_aside = meta_tier_keeps_aside(&l->node);
 
 	if ((r->had_segments && !has_segments) || (r->had_aside && !has_aside))
 		r->sweep_us = 0;

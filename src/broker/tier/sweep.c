@@ -23,6 +23,7 @@ struct sweep {
 	uint32_t named_n, older_read;
 	struct tier_manifest current;
 	bool found_uncommitted;		/* an object of the node's own sequence */
+	bool found_discarded;
 	uint64_t unnamed_hash;		/* of the segments among the orphans; 0: there is none */
 };
 
@@ -97,6 +98,9 @@ static void judge_object(struct sweep *s, const struct tier_key *key)
 	} else if (key->name.version < node->aside.from || key->name.version >= node->aside.to) {
 		tier_job_doom(&s->job, key);
 		s->unnamed_hash += key->kind == TIER_SEGMENT ? key->name.random : 0;
+	} else if (!meta_tier_keeps_aside(node)) {
+		tier_job_doom(&s->job, key);
+		s->found_discarded = true;
 	}
 }
 
@@ -119,6 +123,9 @@ static void read_page(struct tier_job *job)
 		tier_job_list(job, read_page);
 	} else if (s->found_uncommitted) {	/* no upload of this leader is under way, and this fences any other */
 		job->proposal.sequence++;
+		tier_job_commit(job, sweep_again);
+	} else if (job->node.aside.since_ms == META_ASIDE_DISCARDED && !s->found_discarded) {
+		job->proposal.aside = (struct meta_tier_aside){ .since_ms = 0 };
 		tier_job_commit(job, sweep_again);
 	} else {
 		conclude(s);

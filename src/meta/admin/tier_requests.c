@@ -91,9 +91,9 @@ static void discard_records(struct control *x, const struct discard_tiered_recor
 
 		if (!q->set_aside) {
 			accept_losses(&node, p, is_tiered, ret);
-		} else if (node.aside.from < node.aside.to) {
+		} else if (meta_tier_keeps_aside(&node)) {
 			add_loss(ret, p, STR("set_aside"), -1, 0);
-			node.aside = (struct meta_tier_aside){ 0, 0, 0 };
+			meta_tier_discard_aside(&node);
 		}
 		if (ret->losses_n == before || q->validate_only)
 			continue;
