@@ -52,4 +52,18 @@ bool meta_read_topic_mirror(struct mp_reader *r, struct meta_topic *t);
 /* The value of a topic's node; b is not initialized yet. With MIRROR_TOPIC_NONE, that of an ordinary topic. */
 void meta_put_mirror_topic(struct buf *b, const struct uuid *id, int32_t partitions, struct topic_mirror mirror);
 
+#define MIRROR_TIME_ERROR_MS 10000	/* far more than the brokers' views of the cluster's time differ */
+
+/* The clocks were set back after this time was taken. */
+static inline bool mirror_time_is_ahead(int64_t ms, int64_t now_ms)
+{
+	return ms > now_ms + MIRROR_TIME_ERROR_MS;
+}
+
+/* The time up to which a copy is complete goes back only with the clocks. */
+static inline bool mirror_time_replaces(int64_t ms, int64_t old_ms, int64_t now_ms)
+{
+	return ms > 0 && !mirror_time_is_ahead(ms, now_ms) && (ms > old_ms || mirror_time_is_ahead(old_ms, now_ms));
+}
+
 #endif

@@ -61,7 +61,7 @@ static bool has_left_selection(const struct definition *d, const struct task_top
 }
 
 /* 0: what is stored is recent enough. */
-static int64_t find_copied_ms(const struct task_topic *topic)
+static int64_t find_copied_ms(const struct task_topic *topic, int64_t now_ms)
 {
 	int64_t oldest = INT64_MAX;
 
@@ -71,9 +71,10 @@ static int64_t find_copied_ms(const struct task_topic *topic)
 		if (copied_ms < oldest && !(topic->statuses[i] && topic->statuses[i]->failure != FAILURE_NONE))
 			oldest = copied_ms;
 	}
-	if (oldest == INT64_MAX)
+	if (oldest == INT64_MAX || topic->tombstone_ms < 0 ||
+	    !mirror_time_replaces(oldest, topic->record.copied_ms, now_ms))
 		return 0;
-	return topic->tombstone_ms >= 0 && oldest - topic->record.copied_ms > topic->tombstone_ms / 16 ? oldest : 0;
+	return oldest < topic->record.copied_ms || oldest - topic->record.copied_ms > topic->tombstone_ms / 16 ? oldest : 0;
 }
 
 static void add_failures(struct task *t, const struct task_topic *topic, struct update_mirror_request_topic *wanted)
@@ -102,7 +103,7 @@ static void update_records(struct task *t)
 		else if (topic_is_copied(topic) && has_left_selection(t->definition, topic))
 			wanted->state = MIRROR_TOPIC_STOPPING;
 		if (topic_is_copied(topic)) {
-			wanted->copied_ms = find_copied_ms(topic);
+			wanted->copied_ms = find_copied_ms(topic, mirror_wall_ms(t->process));
 			wanted->ends_adoption = is_rejoined(topic);
 			add_failures(t, topic, wanted);
 		}

@@ -285,6 +285,12 @@ static bool has_records(const struct copy_partition *p)
 	return p->end > (p->topic->keeps_start ? p->log_start : larger(p->log_start, lowest_offset(p)));
 }
 
+static void advance_complete_time(struct copy_partition *p, int64_t complete_ms)
+{
+	if (mirror_time_replaces(complete_ms, p->complete_ms, mirror_wall_ms(process_of(p))))
+		p->complete_ms = complete_ms;
+}
+
 /* By the high watermark, since the next leader goes on from the time that was stored. */
 void partition_note_fetch(struct copy_partition *p, int64_t sent_ms)
 {
@@ -293,7 +299,7 @@ void partition_note_fetch(struct copy_partition *p, int64_t sent_ms)
 	int64_t complete_ms = p->high_watermark >= p->source_end ? sent_ms : p->goal_ms;
 
 	p->was_complete |= complete_ms > 0;
-	p->complete_ms = larger(p->complete_ms, complete_ms);
+	advance_complete_time(p, complete_ms);
 	p->goal_ms = sent_ms;
 	p->goal_end = p->source_end;
 }
@@ -301,13 +307,14 @@ void partition_note_fetch(struct copy_partition *p, int64_t sent_ms)
 /*
  * For a hole in the source's offsets. If it had a tombstone or a marker, this log would keep for ever the records that
  * those were to remove. A tombstone lasts for delete.retention.ms after the source has removed the record, which was
- * still there when it was copied.
+ * still there when it was copied. After the clocks were set back, the delay is unknown until the next complete fetch.
  */
 static bool may_hide_tombstone(const struct copy_partition *p)
 {
-	int64_t delay_ms = mirror_wall_ms(process_of(p)) - p->complete_ms;
+	int64_t now_ms = mirror_wall_ms(process_of(p));
 
-	return p->topic->tombstone_ms >= 0 && has_records(p) && delay_ms >= p->topic->tombstone_ms;
+	return p->topic->tombstone_ms >= 0 && has_records(p) &&
+	       (now_ms - p->complete_ms >= p->topic->tombstone_ms || mirror_time_is_ahead(p->complete_ms, now_ms));
 }
 
 /* ---- responses ---- */
@@ -438,7 +445,7 @@ void partition_apply_response(struct copy_partition *p, const struct fetch_respo
 	p->obstacle = NULL;
 	p->source_end = larger(data->high_watermark, 0);
 	if (!has_records(p))
-		p->complete_ms = larger(p->complete_ms, p->link->sent_ms);
+		advance_complete_time(p, p->link->sent_ms);
 	if (data->records.len > 0)
 		append_records(p, data->records);
 	else if (p->phase == PHASE_COPY)

@@ -332,7 +332,7 @@ static void update_record(struct control *x, const struct meta_topic *t, const w
 			  struct mirror_topic_record *record)
 {
 	bool advances = wanted->state > (int)t->mirror.state && wanted->state <= MIRROR_TOPIC_PROMOTED;
-	bool is_later = wanted->copied_ms > record->copied_ms;
+	bool is_later = mirror_time_replaces(wanted->copied_ms, record->copied_ms, x->now_ms);
 	bool is_promoted = advances && wanted->state == MIRROR_TOPIC_PROMOTED;
 	bool ends_adoption = record->partings_n > 0 && (wanted->ends_adoption || is_promoted);
 	bool changes = follow_source_epoch(record, wanted->source_epoch);

@@ -154,3 +154,15 @@ Test(mirrors, other_topics_are_left_alone_and_a_setting_that_is_invalid_here_is_
 		cr_assert(update_topic(&b, refused[i]).refusal.len > 0 && b.x.ops_n == 0, "%zu", i);
 	close_bed(&b);
 }
+
+Test(mirror_time, it_goes_back_only_with_the_clocks)
+{
+	const int64_t now_ms = 1700000000000, hour_ms = 3600000;
+
+	cr_assert(mirror_time_replaces(now_ms, now_ms - 1, now_ms));
+	cr_assert_not(mirror_time_replaces(now_ms - 1, now_ms, now_ms));
+	cr_assert_not(mirror_time_replaces(now_ms, now_ms + 500, now_ms), "another broker's time differs a little");
+	cr_assert(mirror_time_replaces(now_ms, now_ms + hour_ms, now_ms));
+	cr_assert_not(mirror_time_replaces(0, now_ms + hour_ms, now_ms), "no time is offered");
+	cr_assert_not(mirror_time_replaces(now_ms + hour_ms, now_ms, now_ms), "it was taken before the step");
+}
