@@ -177,7 +177,7 @@ bool faults_copies_are_whole(void)
 	if (faults.damaged && accepted_epoch(faults.damaged) <= faults.damaged_epoch)
 		return false;
 	for (uint32_t i = 0; i < world.n_brokers; i++)
-		if (inspect_isr_incomplete(&world.brokers[i]))
+		if (inspect_isr_incomplete(&world.brokers[i]) || inspect_mirror_isr_is_incomplete(&world.brokers[i]))
 			return false;
 	/* Its image may still show the ISR from before the loss, so it must also have replicated something new. */
 	for (uint32_t i = 0; faults.damaged && i < world.n_partitions; i++)

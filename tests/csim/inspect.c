@@ -383,6 +383,18 @@ const char *inspect_isr_incomplete(struct broker *b)
 	return what;
 }
 
+bool inspect_mirror_isr_is_incomplete(struct broker *b)
+{
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++) {
+		char name[64];
+
+		snprintf(name, sizeof name, "m.%s", p->topic->name);
+		if (read_image(b, name, p->index).replicas.n > 0 && isr_incomplete(b, name, p->index, 1))
+			return true;
+	}
+	return false;
+}
+
 const char *inspect_replicas_differ(void)
 {
 	static char what[120];

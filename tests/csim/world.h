@@ -469,6 +469,7 @@ void inspect_broker(struct broker *b);
 void inspect_detach(struct broker *b);
 /* NULL when, in the broker's newest image, every partition has a leader and a full ISR; otherwise what is missing. */
 const char *inspect_isr_incomplete(struct broker *b);
+bool inspect_mirror_isr_is_incomplete(struct broker *b);
 /* NULL when every replica holds exactly the committed records. */
 const char *inspect_replicas_differ(void);
 /* At the end of a run: every compacted replica gives the right last values. */
