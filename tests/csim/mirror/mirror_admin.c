@@ -195,14 +195,28 @@ static void approve_truncation(struct caller *c)
 	call(c, KAFKA_CONTROL_MIRROR, 0, request, NULL);
 }
 
-/* A new leader of the source may serve records again that its predecessor had deleted when the copy began. */
-static bool may_lack_deleted_records(const struct caller *c, struct str reason)
+/*
+ * A new leader of the source may serve records again that its predecessor had deleted when the copy began. And the copy
+ * keeps records that the source's store has lost, and its operator has given up.
+ */
+static bool is_expected_difference(const struct partition *source, struct str reason)
 {
-	char text[100];
+	char text[100] = "";
 
 	(void)snprintf(text, sizeof text, "%.*s", reason.len, reason.p);
-	return strstr(text, "only the source") &&
-	       strtoll(text + strlen("At offset "), NULL, 10) < world.partitions[c->index].deleted_below;
+	int64_t offset = strtoll(text + strlen("At offset "), NULL, 10);
+
+	return (strstr(text, "only the source") && offset < source->deleted_below) ||
+	       (strstr(text, "only this cluster") && offset < source->given_up_below);
+}
+
+/* The response covers all partitions of the caller's topic. */
+static const struct partition *find_source(const struct caller *c, int32_t index)
+{
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++)
+		if (p->topic == world.partitions[c->index].topic && p->index == index)
+			return p;
+	return &world.partitions[c->index];
 }
 
 static void on_verified(struct caller *c, const void *response)
@@ -211,9 +225,11 @@ static void on_verified(struct caller *c, const void *response)
 	const struct copy *copy = &mirrors.copies[c->index];
 
 	for (int32_t i = 0; i < r->partitions_n && copy->state == MIRROR_TOPIC_COPYING && !mirrors.is_stopping; i++) {
+		const struct partition *source = find_source(c, r->partitions[i].partition_index);
+
 		if (str_is(r->partitions[i].state, "different") && uuid_eq(&copy->id, &c->copy_id) &&
-		    !mirrors.is_second && !may_lack_deleted_records(c, r->partitions[i].reason))
-			violation("MIRROR-EQUAL", "verify finds a difference in %s: %.*s", copy->topic,
+		    !mirrors.is_second && !is_expected_difference(source, r->partitions[i].reason))
+			violation("MIRROR-EQUAL", "verify finds a difference in m.%s: %.*s", source->name,
 				  r->partitions[i].reason.len, r->partitions[i].reason.p);
 		world.result->counters[C_mirror_verifications] += str_is(r->partitions[i].state, "equal");
 	}
