@@ -267,6 +267,7 @@ def test_a_new_replica_starts_although_the_last_object_is_damaged(tiered):
     cluster = tiered(brokers=2)
     topic = TieredTopic(cluster).produce(3 * PER_SEGMENT).wait_offloaded(cluster.serving())
     end = topic.offset(LAST_TIERED) + 1
+    wait_for("the leader cannot upload the last object again", lambda: topic.segments(topic.leader())[0] == end, 60)
     os.truncate(topic.objects(".segment")[-1], 1000)
     follower = next(broker for broker in cluster.serving() if broker is not topic.leader())
     follower.stop()
