@@ -74,7 +74,9 @@ static int64_t find_copied_ms(const struct task_topic *topic, int64_t now_ms)
 	if (oldest == INT64_MAX || topic->tombstone_ms < 0 ||
 	    !mirror_time_replaces(oldest, topic->record.copied_ms, now_ms))
 		return 0;
-	return oldest < topic->record.copied_ms || oldest - topic->record.copied_ms > topic->tombstone_ms / 16 ? oldest : 0;
+	int64_t gain_ms = oldest - topic->record.copied_ms;
+
+	return gain_ms < 0 || gain_ms > topic->tombstone_ms / 16 ? oldest : 0;
 }
 
 static void add_failures(struct task *t, const struct task_topic *topic, struct update_mirror_request_topic *wanted)
