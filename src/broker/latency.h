@@ -4,11 +4,16 @@
 
 #include <stdatomic.h>
 
-#include "broker/counters.h"
+#include "broker/tallies.h"
 
 enum latency_class {
-	LATENCY_PRODUCE, LATENCY_FETCH_CONSUMER, LATENCY_FETCH_FOLLOWER, LATENCY_LIST_OFFSETS, LATENCY_METADATA,
-	LATENCY_OFFSET_COMMIT, LATENCY_OTHER,
+	LATENCY_PRODUCE,
+	LATENCY_FETCH_CONSUMER,
+	LATENCY_FETCH_FOLLOWER,
+	LATENCY_LIST_OFFSETS,
+	LATENCY_METADATA,
+	LATENCY_OFFSET_COMMIT,
+	LATENCY_OTHER,
 	LATENCY_REQUESTS_N,		/* those run from the frame to the response; stages of acks=all follow */
 	LATENCY_QUEUE = LATENCY_REQUESTS_N,	/* from the frame to the write */
 	LATENCY_WRITE,
@@ -17,8 +22,19 @@ enum latency_class {
 	LATENCY_FOLLOWER_FETCH,		/* from a write until it is sent to a follower */
 	LATENCY_FOLLOWER_SYNC,
 	LATENCY_RESPONSE,		/* behind earlier requests of its connection */
-	LATENCY_CLASSES_N
+	LATENCY_STAGES_END,		/* LATENCY_PHASE() follows */
+	LATENCY_CLASSES_N = LATENCY_STAGES_END + 12
 };
+
+/* Kafka's division of a Produce or a Fetch: before it is begun, until its work is done, and waiting after that. */
+enum latency_phase {
+	LATENCY_QUEUED,
+	LATENCY_LOCAL,
+	LATENCY_REMOTE,
+	LATENCY_THROTTLED,		/* the pause that a quota imposes after the response */
+};
+
+#define LATENCY_PHASE(class, phase) (LATENCY_STAGES_END + 4 * (int)(class) + (int)(phase))
 
 /* A histogram is a count for each bound, a count of slower requests, and the sum of all times. None is cumulative. */
 #define LATENCY_BOUNDS 15
@@ -27,7 +43,7 @@ enum latency_class {
 #define LATENCY_FIRST_WORD 512
 
 _Static_assert(COUNTERS_N <= LATENCY_FIRST_WORD, "the histograms come after the counters");
-_Static_assert(LATENCY_FIRST_WORD + LATENCY_CLASSES_N * LATENCY_WORDS <= BELL_COUNTERS, "the histograms fit");
+_Static_assert(LATENCY_FIRST_WORD + LATENCY_CLASSES_N * LATENCY_WORDS <= TALLY_FIRST, "the histograms fit");
 
 static inline uint32_t latency_bound_us(int bucket)
 {

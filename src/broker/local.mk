@@ -46,6 +46,10 @@ src_broker_libhost_a_SOURCES += %D%/storage/create.c %D%/storage/health.c %D%/st
 	%D%/storage/backlog.c %D%/storage/checkpoint.c %D%/storage/position.c %D%/limit.h \
 	%D%/storage/expiry_time.c %D%/cluster_time.h
 src_broker_libhost_a_SOURCES += %D%/agent/mirror_metrics.c %D%/agent/mirror_metrics.h %D%/mirror_status.h
+src_broker_libhost_a_SOURCES += %D%/tallies.h %D%/agent/series/meter.c %D%/agent/series/meter.h \
+	%D%/agent/series/rates.c %D%/agent/series/rates.h %D%/agent/series/sources.c %D%/agent/series/sources.h \
+	%D%/agent/series/table.c %D%/agent/series/table.h %D%/agent/series/time_lag.c %D%/agent/series/time_lag.h
+EXTRA_DIST += proto/series.def
 HOST_LIBS = src/broker/libhost.a src/broker/libmirror.a src/broker/libtier.a $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) src/broker/libfetcher.a
 # The agent; links part, log, meta, client, ipc, wire, conf.
 noinst_LIBRARIES += src/broker/libagent.a

@@ -27,6 +27,7 @@
 #include "broker/supervisor/super.h"
 #include "os/clock_os.h"
 #include "os/crypto/crypto_os.h"
+#include "os/disk/disk_bytes_os.h"
 #include "os/disk/disk_os.h"
 #include "os/disk/disk_probe_os.h"
 #include "os/http/http_page_os.h"
@@ -57,6 +58,8 @@ struct peer_worker {			/* a connection to another worker, to hand clients over *
 struct child {
 	struct runner run;		/* first member: callbacks get &run.env */
 	struct scraper scraper;
+	struct loop_timer disk_bytes_timer;
+	struct disk_bytes disk_bytes;	/* as last counted */
 	struct agent_disk disk_watch;
 	struct host *h;
 	struct loop_os *loop;
@@ -249,9 +252,25 @@ static void close_doors(struct child *r)
 
 /* ---- /metrics ---- */
 
+static void serve_metrics(struct scraper *scraper, const char *query, bool is_first_address,
+			  struct http_page_request *request)
+{
+	unsigned sets = scrape_choose_sets(scraper, query, is_first_address);
+
+	if (sets != 0)
+		scrape_start(scraper, sets, query, http_page_respond, request);
+	else
+		http_page_refuse(request, "names must be moldau, msk or strimzi. Repeat it for several.\n");
+}
+
 static void on_metrics(void *ctx, const char *query, struct http_page_request *request)
 {
-	scrape_start(ctx, query, http_page_respond, request);
+	serve_metrics(ctx, query, true, request);
+}
+
+static void on_further_metrics(void *ctx, const char *query, struct http_page_request *request)
+{
+	serve_metrics(ctx, query, false, request);
 }
 
 static void on_restricted_metrics(void *ctx, const char *query, struct http_page_request *request)
@@ -273,14 +292,31 @@ static bool is_ready(void *ctx)
 static void open_metrics(struct child *r)
 {
 	bool restricted = conf_bool(r->run.env.conf, "metrics.restricted");
+	void (*on_first)(void *, const char *, struct http_page_request *) =
+		restricted ? on_restricted_metrics : on_metrics;
 
 	r->scraper.env = &r->run.env;
+	if (fcntl(FD_METRICS, F_GETFD) >= 0)
+		r->scraper.rates = rates_start(&r->run.env);
 	http_page_offer_readiness(is_ready, &r->run.env);
 	for (int fd = FD_METRICS; fd < FD_METRICS + HOST_METRICS_MAX && fcntl(fd, F_GETFD) >= 0; fd++)
 		if (http_page_serve_fd(r->loop, fd, "/metrics", "text/plain; version=0.0.4",
-				       restricted && fd == FD_METRICS ? on_restricted_metrics : on_metrics,
+				       fd == FD_METRICS ? on_first : on_further_metrics,
 				       &r->scraper) != OK)
 			env_log(&r->run.env, LOG_OS_ERROR, "the metrics page cannot be served", NULL, NULL);
+}
+
+static void count_disk_bytes(struct loop_timer *timer)
+{
+	struct child *r = timer->user;
+	struct role_env *env = &r->run.env;
+	_Atomic uint64_t *counters = bell_counters(env->bells, env->proc);
+	struct disk_bytes now = process_disk_bytes();
+
+	tally_add(counters, TALLY_DISK_READ_BYTES, now.read - r->disk_bytes.read);
+	tally_add(counters, TALLY_DISK_WRITE_BYTES, now.written - r->disk_bytes.written);
+	r->disk_bytes = now;
+	env->loop->calls->timer_set(env->loop, timer, METER_TICK_US);
 }
 
 /* ---- start ---- */
@@ -534,6 +570,8 @@ int run_child(struct host *h)
 		agent_disk_start(&r->disk_watch, &r->run.env, disk_probe_os_new(h->log_dir));
 	}
 	security_open(&r->run.env, r->loop, r->name, proc == PROC_AGENT ? r->tls : NULL);
+	r->disk_bytes_timer = (struct loop_timer){ .fire = count_disk_bytes, .user = r };
+	count_disk_bytes(&r->disk_bytes_timer);
 	runner_start(&r->run);
 	return loop_os_run(r->loop);
 }

@@ -16,7 +16,7 @@
 #include "ipc/problem_board.h"
 #include "ipc/topic_traffic.h"
 
-#define MAGIC UINT64_C(0x4d4f4c4442454c35)
+#define MAGIC UINT64_C(0x4d4f4c4442454c36)
 #define NOTES PROC_N			/* the page of bell_note() */
 
 struct header {

@@ -91,7 +91,7 @@ struct bell_load *bell_load(struct bells *b, unsigned proc);
 #define BELL_ADDRESSES 4096
 _Atomic uint16_t *bell_addresses(struct bells *b, unsigned proc, int row);
 /* Room for counters of one process: bell_counters_n words, zeroed at format, never reset by a restart. */
-#define BELL_COUNTERS 1024
+#define BELL_COUNTERS 1536
 _Atomic uint64_t *bell_counters(struct bells *b, unsigned proc);
 /* 64 shared words for all processes: image generation, drain flag ... */
 enum bell_word {

@@ -423,6 +423,10 @@ static int apply_part(struct meta *m, struct str name, struct str number, const 
 	parts_grow(t, (int32_t)p + 1);
 	m->replicas_n += v.replicas.n - t->parts[p].replicas.n;
 	m->leader_changes += t->parts[p].version >= 0 && t->parts[p].leader_epoch != v.leader_epoch;
+	if (m->isr_changes.are_counted && v.leader == m->isr_changes.leader && t->parts[p].version >= 0) {
+		m->isr_changes.shrinks += v.isr.n < t->parts[p].isr.n;
+		m->isr_changes.expands += v.isr.n > t->parts[p].isr.n;
+	}
 	m->replica_changes += t->parts[p].version >= 0 &&
 			      memcmp(&t->parts[p].replicas, &v.replicas, sizeof v.replicas) != 0;
 	if (p == 0 && meta_replication_factor(&t->parts[0]) != meta_replication_factor(&v))

@@ -259,6 +259,11 @@ struct meta {
 	int64_t zxid;
 	uint64_t leader_changes;	/* grows when an existing partition gets another leader epoch */
 	uint64_t replica_changes;	/* the same for other replicas */
+	struct meta_isr_changes {	/* of the partitions of one leader; the agent names it, and takes the counts */
+		bool are_counted;
+		int32_t leader;
+		uint64_t shrinks, expands;
+	} isr_changes;
 	uint64_t broker_changes;	/* grows with each change below /brokers */
 	struct meta_topic **unsettled;	/* see meta_settle(); NULL entries were deleted */
 	uint32_t unsettled_n, unsettled_cap;

@@ -2,9 +2,9 @@ if HAVE_CRITERION
 check_PROGRAMS += tests/unit/test_control.tap
 TESTS += tests/unit/test_control.tap
 tests_unit_test_control_tap_SOURCES = %D%/control/test_option_values.c %D%/control/test_growth.c \
-	%D%/control/test_sigv4.c %D%/control/test_heal_plan.c %D%/broker/test_disk_health.c
+	%D%/control/test_sigv4.c %D%/control/test_heal_plan.c %D%/broker/test_disk_health.c %D%/broker/test_series.c
 tests_unit_test_control_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
-tests_unit_test_control_tap_LDADD = src/broker/libagent.a $(CONTROL_LIBS) $(CRITERION_LIBS)
+tests_unit_test_control_tap_LDADD = src/broker/libagent.a src/broker/libhost.a $(CONTROL_LIBS) $(CRITERION_LIBS)
 endif
 EXTRA_DIST += tests/golden/sigv4
 

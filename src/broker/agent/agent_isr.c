@@ -7,6 +7,7 @@
  */
 #include "base/array.h"
 #include "broker/agent/agent.h"
+#include "broker/tallies.h"
 #include "controller/handover.h"
 #include "controller/partition.h"
 #include "meta/level.h"
@@ -452,6 +453,7 @@ static void on_batch_done(void *ctx, int err, int64_t zxid, const struct q_op_re
 	if (err != OK)
 		return;
 	a->isr.zxid = zxid;
+	tally_add(bell_counters(a->env->bells, a->env->proc), COUNT_UNCLEAN_ELECTIONS, a->isr.unclean);
 	if (a->isr.shrunk > 0)
 		agent_log(a, LOG_WARN, "followers lag and were removed from the ISR",
 			  agent_count_text(line, sizeof line, "replicas=", a->isr.shrunk),
@@ -484,12 +486,24 @@ static void read_limits(struct scan *s, const struct conf *conf)
 	s->join_ms = session_ms / 2 > JOIN_TIMEOUT_MS ? session_ms / 2 : JOIN_TIMEOUT_MS;
 }
 
+static void count_isr_changes(struct agent *a)
+{
+	_Atomic uint64_t *counters = bell_counters(a->env->bells, a->env->proc);
+
+	if (!a->m)
+		return;
+	tally_add(counters, COUNT_ISR_SHRINKS, a->m->isr_changes.shrinks);
+	tally_add(counters, COUNT_ISR_EXPANDS, a->m->isr_changes.expands);
+	a->m->isr_changes = (struct meta_isr_changes){ .are_counted = true, .leader = a->env->node_id };
+}
+
 void agent_review_isrs(struct agent *a)
 {
 	uint64_t now = agent_now_us(a);
 	struct arena arena;
 	bool all = is_full_scan_due(a, now);
 
+	count_isr_changes(a);
 	a->isr.wanted |= all;
 	if (a->reviewed == 0 || !a->isr.wanted || !may_propose(a))
 		return;

@@ -16,6 +16,7 @@
 #include "broker/agent/describe_quorum.h"
 #include "broker/agent/health/watch.h"
 #include "broker/forward.h"
+#include "broker/tallies.h"
 #include "controller/admin.h"
 #include "meta/admin/tier_requests.h"
 #include "meta/admin/update_mirror.h"
@@ -79,6 +80,19 @@ static void job_free(struct job *j)
 static void release_mem(void *p)
 {
 	mem_free(p);
+}
+
+static void count_unclean_elections(const struct job *j)
+{
+	const struct elect_leaders_response *response = j->res;
+	uint64_t elected = 0;
+
+	if (j->api->key != KAFKA_ELECT_LEADERS || ((const struct elect_leaders_request *)j->req)->election_type == 0)
+		return;
+	for (int32_t t = 0; t < response->replica_election_results_n; t++)
+		for (int32_t p = 0; p < response->replica_election_results[t].partition_result_n; p++)
+			elected += response->replica_election_results[t].partition_result[p].error_code == KAFKA_NONE;
+	tally_add(bell_counters(j->a->env->bells, j->a->env->proc), COUNT_UNCLEAN_ELECTIONS, elected);
 }
 
 static void send_answer(struct job *j, uint8_t status, bool body)
@@ -500,6 +514,7 @@ bool agent_jobs(struct agent *a)
 			quorum_inquiry_respond(j->inquiry, j->req, j->res);
 		if (for_problems && ((struct describe_problems_request *)j->req)->with_metrics)
 			health_add_metrics(a, &j->problems, j->res);
+		count_unclean_elections(j);
 		send_answer(j, FORWARD_ANSWER, true);
 		job_free(j);
 	}

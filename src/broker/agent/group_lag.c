@@ -5,7 +5,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
-#include "broker/agent/prometheus.h"
+#include "base/strings.h"
 #include "broker/inter_broker.h"
 #include "wire/kafka_gen.h"
 
@@ -16,12 +16,6 @@
 #define ARENA_MAX ((size_t)256 << 20)
 #define LATEST (-1)
 
-struct position {			/* of one group in one partition */
-	struct str group, topic;
-	int32_t partition, leader;
-	int64_t committed, end;		/* end is -1 until it is known */
-};
-
 struct leader_call {
 	struct survey *survey;
 	struct kafka_client *client;
@@ -29,22 +23,22 @@ struct leader_call {
 };
 
 struct survey {
+	struct lag_survey result;	/* first member */
 	struct role_env *env;
 	struct kafka_client *coordinator;
 	struct arena arena;
-	struct position *positions;
+	struct lag_position *positions;
 	size_t n;
 	int steps;			/* that are not finished */
-	bool complete, by_partition;
-	struct buf *page;
-	void (*on_done)(void *ctx);
-	group_sums_fn *on_sums;		/* in place of those two */
+	bool complete, with_members;
+	lag_survey_fn *on_done;
+	group_sums_fn *on_sums;		/* in its place */
 	void *ctx;
 };
 
 static int compare_by_leader(const void *a, const void *b)
 {
-	const struct position *x = a, *y = b;
+	const struct lag_position *x = a, *y = b;
 	int order = (x->leader > y->leader) - (x->leader < y->leader);
 
 	order = order ? order : str_cmp(x->topic, y->topic);
@@ -53,76 +47,11 @@ static int compare_by_leader(const void *a, const void *b)
 
 static int compare_by_group(const void *a, const void *b)
 {
-	const struct position *x = a, *y = b;
+	const struct lag_position *x = a, *y = b;
 	int order = str_cmp(x->group, y->group);
 
 	order = order ? order : str_cmp(x->topic, y->topic);
 	return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
-}
-
-static int64_t lag_of(const struct position *position)
-{
-	return position->end > position->committed ? position->end - position->committed : 0;
-}
-
-static void begin_series(struct buf *page, const char *name, const struct position *position)
-{
-	prometheus_begin(page, name);
-	prometheus_label(page, "consumergroup", position->group);
-	prometheus_label(page, "topic", position->topic);
-}
-
-static void render_partitions(const struct survey *survey)
-{
-	prometheus_family(survey->page, "kafka_consumergroup_lag", "gauge", "High watermark less the committed offset");
-	for (const struct position *p = survey->positions; p < array_end(survey->positions, survey->n); p++) {
-		if (p->end < 0)
-			continue;
-		begin_series(survey->page, "kafka_consumergroup_lag", p);
-		prometheus_label_number(survey->page, "partition", p->partition);
-		prometheus_end(survey->page, lag_of(p));
-	}
-	prometheus_family(survey->page, "kafka_consumergroup_current_offset", "gauge", "The committed offset");
-	for (const struct position *p = survey->positions; p < array_end(survey->positions, survey->n); p++) {
-		begin_series(survey->page, "kafka_consumergroup_current_offset", p);
-		prometheus_label_number(survey->page, "partition", p->partition);
-		prometheus_end(survey->page, p->committed);
-	}
-}
-
-static void render_sums(struct survey *survey)
-{
-	const struct position *end = survey->positions + survey->n;
-
-	prometheus_family(survey->page, "kafka_consumergroup_lag_sum", "gauge", "Lag in all partitions of a topic");
-	for (const struct position *first = survey->positions, *p = first; first < end; first = p) {
-		bool known = true;
-		int64_t sum = 0;
-
-		for (; p < end && str_eq(p->group, first->group) && str_eq(p->topic, first->topic); p++) {
-			known &= p->end >= 0;
-			sum += lag_of(p);
-		}
-		survey->complete &= known;
-		if (known) {
-			begin_series(survey->page, "kafka_consumergroup_lag_sum", first);
-			prometheus_end(survey->page, sum);
-		}
-	}
-}
-
-static void render_page(struct survey *survey)
-{
-	if (survey->positions && survey->n > 0) {
-		if (survey->by_partition)
-			render_partitions(survey);
-		render_sums(survey);
-	}
-	prometheus_family(survey->page, "moldau_consumergroup_lag_complete", "gauge",
-			  "0 if a coordinator or leader did not respond, so that some lag is missing from this page");
-	prometheus_begin(survey->page, "moldau_consumergroup_lag_complete");
-	prometheus_end(survey->page, survey->complete);
-	survey->on_done(survey->ctx);
 }
 
 static void pass_sums(const struct survey *survey)
@@ -131,16 +60,24 @@ static void pass_sums(const struct survey *survey)
 	size_t n = 0;
 
 	for (size_t i = 0; survey->positions && i < survey->n; i++) {
-		const struct position *p = &survey->positions[i];
+		const struct lag_position *p = &survey->positions[i];
 
 		if (i == 0 || !str_eq(p->group, p[-1].group))
 			sums[n++].id = p->group;
 		sums[n - 1].committed += (uint64_t)p->committed;
-		sums[n - 1].lag += lag_of(p);
+		sums[n - 1].lag += lag_position_lag(p);
 		sums[n - 1].partitions += p->end >= 0;
 	}
 	survey->on_sums(survey->ctx, sums, n);
 	mem_free(sums);
+}
+
+void group_lag_free(struct lag_survey *result)
+{
+	struct survey *survey = (struct survey *)result;
+
+	arena_release(&survey->arena);
+	mem_free(survey);
 }
 
 static void finish_step(struct survey *survey)
@@ -149,19 +86,24 @@ static void finish_step(struct survey *survey)
 		return;
 	if (survey->positions && survey->n > 0)
 		qsort(survey->positions, survey->n, sizeof *survey->positions, compare_by_group);
-	if (survey->on_sums)
-		pass_sums(survey);
-	else
-		render_page(survey);
 	kafka_client_free(survey->coordinator);
-	arena_release(&survey->arena);
-	mem_free(survey);
+	if (survey->on_sums) {
+		pass_sums(survey);
+		group_lag_free(&survey->result);
+		return;
+	}
+	survey->result.positions = survey->positions;
+	survey->result.positions_n = survey->n;
+	survey->result.is_complete = survey->complete;
+	for (size_t i = 0; survey->positions && i < survey->n; i++)
+		survey->result.is_complete &= survey->positions[i].end >= 0;
+	survey->on_done(survey->ctx, &survey->result);
 }
 
 /* For all groups that have committed in the partition. They are adjacent. */
-static void set_end(struct survey *survey, const struct position *key)
+static void set_end(struct survey *survey, const struct lag_position *key)
 {
-	struct position *p = bsearch(key, survey->positions, survey->n, sizeof *key, compare_by_leader);
+	struct lag_position *p = bsearch(key, survey->positions, survey->n, sizeof *key, compare_by_leader);
 
 	while (p && p > survey->positions && compare_by_leader(p - 1, key) == 0)
 		p--;
@@ -177,7 +119,7 @@ static void on_ends(void *ctx, int err, const void *response)
 	for (int32_t t = 0; err == OK && t < offsets->topics_n; t++)
 		for (int32_t i = 0; i < offsets->topics[t].partitions_n; i++)
 			if (offsets->topics[t].partitions[i].error_code == 0)
-				set_end(call.survey, &(struct position){
+				set_end(call.survey, &(struct lag_position){
 					.leader = call.leader, .topic = offsets->topics[t].name,
 					.partition = offsets->topics[t].partitions[i].partition_index,
 					.end = offsets->topics[t].partitions[i].offset });
@@ -185,7 +127,7 @@ static void on_ends(void *ctx, int err, const void *response)
 	finish_step(call.survey);
 }
 
-static void ask_leader(struct survey *survey, const struct image *image, const struct position *first, size_t n)
+static void ask_leader(struct survey *survey, const struct image *image, const struct lag_position *first, size_t n)
 {
 	struct list_offsets_request request = { .replica_id = -1 };
 	struct list_offsets_request_list_offsets_partition *next = arena_array(&survey->arena, n, sizeof *next);
@@ -198,7 +140,7 @@ static void ask_leader(struct survey *survey, const struct image *image, const s
 								  RESPONSE_BYTES_MAX), first->leader };
 	if (!call->client)
 		return;
-	for (const struct position *p = first; p < array_end(first, n); p++) {
+	for (const struct lag_position *p = first; p < array_end(first, n); p++) {
 		if (p == first || !str_eq(p->topic, p[-1].topic))
 			request.topics[request.topics_n++] = (struct list_offsets_request_list_offsets_topic){
 				.name = p->topic, .partitions = next };
@@ -240,7 +182,7 @@ static void add_positions(struct survey *survey, const struct image *image,
 
 			if (committed >= 0 && image_part(image, &topic, partition, &part))
 				survey->positions[survey->n++] =
-					(struct position){ id, name, partition, part.leader, committed, -1 };
+					(struct lag_position){ id, name, partition, part.leader, committed, -1, -1 };
 		}
 	}
 }
@@ -273,6 +215,84 @@ static void on_committed_offsets(void *ctx, int err, const void *response)
 	finish_step(survey);
 }
 
+static int compare_groups(const void *a, const void *b)
+{
+	return str_cmp(((const struct lag_group *)a)->id, ((const struct lag_group *)b)->id);
+}
+
+static void set_members(struct survey *survey, struct str id, int16_t error_code, int32_t members)
+{
+	struct lag_group *group = bsearch(&(struct lag_group){ .id = id }, survey->result.groups,
+					  survey->result.groups_n, sizeof *group, compare_groups);
+
+	if (group && error_code == 0)
+		group->members = members;
+}
+
+static void on_classic_groups(void *ctx, int err, const void *response)
+{
+	const struct describe_groups_response *described = response;
+
+	for (int32_t i = 0; err == OK && i < described->groups_n; i++)
+		set_members(ctx, described->groups[i].group_id, described->groups[i].error_code,
+			    described->groups[i].members_n);
+	finish_step(ctx);
+}
+
+static void on_consumer_groups(void *ctx, int err, const void *response)
+{
+	const struct consumer_group_describe_response *described = response;
+
+	for (int32_t i = 0; err == OK && i < described->groups_n; i++)
+		set_members(ctx, described->groups[i].group_id, described->groups[i].error_code,
+			    described->groups[i].members_n);
+	finish_step(ctx);
+}
+
+/* Each of the two protocols of groups has its own request. */
+static void ask_for_members(struct survey *survey, const struct list_groups_response *listed)
+{
+	size_t n = (size_t)listed->groups_n;
+	struct describe_groups_request classic = { .groups = arena_array(&survey->arena, n, sizeof(struct str)) };
+	struct consumer_group_describe_request consumer = {
+		.group_ids = arena_array(&survey->arena, n, sizeof(struct str)),
+	};
+
+	for (size_t i = 0; i < n && classic.groups && consumer.group_ids; i++) {
+		if (str_is(listed->groups[i].group_state, "Empty"))
+			continue;
+		if (str_is_nocase(listed->groups[i].group_type, "classic"))
+			classic.groups[classic.groups_n++] = listed->groups[i].group_id;
+		else if (str_is_nocase(listed->groups[i].group_type, "consumer"))
+			consumer.group_ids[consumer.group_ids_n++] = listed->groups[i].group_id;
+	}
+	survey->steps += (classic.groups_n > 0) + (consumer.group_ids_n > 0);
+	if (classic.groups_n > 0)
+		kafka_client_send(survey->coordinator, KAFKA_DESCRIBE_GROUPS, 5, &classic, TIMEOUT_MS,
+				  on_classic_groups, survey);
+	if (consumer.group_ids_n > 0)
+		kafka_client_send(survey->coordinator, KAFKA_CONSUMER_GROUP_DESCRIBE, 0, &consumer, TIMEOUT_MS,
+				  on_consumer_groups, survey);
+}
+
+static void keep_groups(struct survey *survey, const struct list_groups_response *listed)
+{
+	struct lag_survey *result = &survey->result;
+
+	result->groups = arena_array(&survey->arena, (size_t)listed->groups_n, sizeof *result->groups);
+	if (!result->groups)
+		return;
+	for (int32_t i = 0; i < listed->groups_n; i++) {
+		struct lag_group group = { .id = copy_text(survey, listed->groups[i].group_id),
+					   .state = copy_text(survey, listed->groups[i].group_state) };
+
+		group.members = str_is(listed->groups[i].group_state, "Empty") ? 0 : -1;
+		if (group.id.p && group.state.p)
+			result->groups[result->groups_n++] = group;
+	}
+	qsort(result->groups, result->groups_n, sizeof *result->groups, compare_groups);
+}
+
 static void on_groups(void *ctx, int err, const void *response)
 {
 	const struct list_groups_response *listed = response;
@@ -281,6 +301,7 @@ static void on_groups(void *ctx, int err, const void *response)
 
 	request.groups = arena_array(&survey->arena, (size_t)request.groups_n + 1, sizeof *request.groups);
 	survey->complete = err == OK && listed->error_code == 0 && request.groups;
+	survey->result.has_groups = survey->complete;
 	if (request.groups_n == 0 || !request.groups) {
 		finish_step(survey);
 		return;
@@ -290,8 +311,14 @@ static void on_groups(void *ctx, int err, const void *response)
 		request.groups[i].group_id = listed->groups[i].group_id;
 		request.groups[i].topics_n = -1;
 	}
+	if (survey->on_done)
+		keep_groups(survey, listed);
+	survey->steps++;
 	kafka_client_send(survey->coordinator, KAFKA_OFFSET_FETCH, 8, &request, TIMEOUT_MS, on_committed_offsets,
 			  survey);
+	if (survey->with_members && survey->result.groups)
+		ask_for_members(survey, listed);
+	finish_step(survey);
 }
 
 static bool coordinates_groups(const struct role_env *env, const struct image *image)
@@ -317,22 +344,23 @@ static void start_survey(const struct survey *wanted, const struct image *image)
 
 	*survey = *wanted;
 	survey->steps = 1;
-	survey->complete = !coordinates_groups(env, image);
+	survey->result.has_groups = survey->complete = !coordinates_groups(env, image);
 	request.states_filter_n = survey->on_sums ? (int32_t)(sizeof active / sizeof *active) : 0;
 	arena_init(&survey->arena, ARENA_CHUNK, ARENA_MAX);
 	if (!survey->complete)
 		survey->coordinator = inter_broker_client(env, image, env->node_id, CLIENT_ID, RESPONSE_BYTES_MAX);
 	if (survey->coordinator)
-		kafka_client_send(survey->coordinator, KAFKA_LIST_GROUPS, 4, &request, TIMEOUT_MS, on_groups, survey);
+		kafka_client_send(survey->coordinator, KAFKA_LIST_GROUPS, survey->with_members ? 5 : 4, &request,
+				  TIMEOUT_MS, on_groups, survey);
 	else
 		finish_step(survey);
 }
 
-void group_lag_render(struct role_env *env, const struct image *image, bool by_partition, struct buf *page,
-		      void (*on_done)(void *ctx), void *ctx)
+void group_lag_survey(struct role_env *env, const struct image *image, bool with_members, lag_survey_fn *on_done,
+		      void *ctx)
 {
-	start_survey(&(struct survey){ .env = env, .by_partition = by_partition, .page = page, .on_done = on_done,
-				       .ctx = ctx }, image);
+	start_survey(&(struct survey){ .env = env, .with_members = with_members, .on_done = on_done, .ctx = ctx },
+		     image);
 }
 
 void group_lag_sum_active(struct role_env *env, const struct image *image, group_sums_fn *on_sums, void *ctx)

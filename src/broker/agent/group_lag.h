@@ -7,13 +7,39 @@
 #ifndef BROKER_AGENT_GROUP_LAG_H
 #define BROKER_AGENT_GROUP_LAG_H
 
-#include "base/buf.h"
 #include "broker/role.h"
 #include "meta/image.h"
 
-/* Appends the series to the page, and then calls on_done, at once or later. The image is used only during this call. */
-void group_lag_render(struct role_env *env, const struct image *image, bool by_partition, struct buf *page,
-		      void (*on_done)(void *ctx), void *ctx);
+struct lag_position {			/* of one group in one partition; a 0 follows its texts */
+	struct str group, topic;
+	int32_t partition, leader;
+	int64_t committed, end;		/* end is -1 if it is not known */
+	double seconds;			/* see series/time_lag.h */
+};
+
+struct lag_group {
+	struct str id, state;
+	int32_t members;		/* -1: not known */
+};
+
+struct lag_survey {
+	struct lag_position *positions;	/* by group, topic and partition */
+	struct lag_group *groups;	/* by id */
+	size_t positions_n, groups_n;
+	bool has_groups, is_complete;
+};
+
+static inline int64_t lag_position_lag(const struct lag_position *position)
+{
+	return position->end > position->committed ? position->end - position->committed : 0;
+}
+
+typedef void lag_survey_fn(void *ctx, struct lag_survey *survey);
+
+/* Calls on_done, at once or later, which takes over the survey. The image is used only during this call. */
+void group_lag_survey(struct role_env *env, const struct image *image, bool with_members, lag_survey_fn *on_done,
+		      void *ctx);
+void group_lag_free(struct lag_survey *result);
 
 struct group_sum {
 	struct str id;

@@ -169,10 +169,6 @@ static void partitions(struct role_env *env, struct buf *b)
 	value(b, "kafka_server_replicamanager_offlinereplicacount", "", states[PART_OFFLINE]);
 }
 
-struct replication_gauges {
-	uint64_t leaders, under_replicated, under_min_isr, at_min_isr, reassigning, offline, max_lag;
-};
-
 static void count_partition(struct role_env *env, const struct image *im, const struct image_topic *t,
 			    const struct image_part *p, struct replication_gauges *g)
 {
@@ -181,6 +177,7 @@ static void count_partition(struct role_env *env, const struct image *im, const 
 	struct part_view v;
 
 	g->offline += !image_broker_by_id(im, p->leader, &leader) || leader.fenced;
+	g->not_preferred += p->replicas_n > 0 && p->leader != p->replicas[0];
 	if (p->leader != env->node_id)
 		return;
 	g->leaders++;
@@ -195,20 +192,28 @@ static void count_partition(struct role_env *env, const struct image *im, const 
 			g->max_lag = (uint64_t)(v.end - followers[i].end);
 }
 
-static void replication(struct role_env *env, struct buf *b)
+struct replication_gauges metrics_count_partitions(struct role_env *env, const struct image *im)
 {
 	struct replication_gauges g = { 0 };
 	struct image_topic t;
 	struct image_part p;
-	struct image *im;
 
-	if (env->table == NULL || env->image_map(env, &im) != OK)
-		return;
 	for (uint32_t i = 0; i < image_topics(im); i++) {
 		image_topic_at(im, i, &t);
 		for (int32_t k = 0; image_part(im, &t, k, &p); k++)
 			count_partition(env, im, &t, &p, &g);
 	}
+	return g;
+}
+
+static void replication(struct role_env *env, struct buf *b)
+{
+	struct image *im;
+
+	if (env->table == NULL || env->image_map(env, &im) != OK)
+		return;
+	struct replication_gauges g = metrics_count_partitions(env, im);
+
 	env->image_unmap(env, im);
 	const struct { const char *name, *help; uint64_t v; } gauges[] = {
 		{ "kafka_server_replicamanager_leadercount", "Partitions that this broker leads", g.leaders },

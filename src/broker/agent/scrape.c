@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/strings.h"
 #include "broker/agent/agent.h"
 #include "broker/agent/backup.h"
 #include "broker/agent/group_lag.h"
@@ -18,13 +19,18 @@
 
 #define RUNNING_MAX 16
 #define PAGE_BYTES_MAX ((size_t)256 << 20)
-#define MEASURING_US 50000		/* for the sizes of closed segments; the agent also sends heartbeats */
+#define MEASURING_US 1000000		/* from then on, a scrape makes no system calls for the sizes of segments */
+#define TURN_US 1000			/* of writing series; the agent also serves requests and sends heartbeats */
 
 struct scrape {
 	struct scraper *scraper;
-	const struct image *image;	/* NULL: none is published yet */
+	struct image *image;		/* NULL: none is published yet */
 	bool by_topic, by_partition;
 	int others_awaited;		/* parts of the page that other processes have yet to supply */
+	struct lag_survey *lag;
+	struct series_writer writer;
+	struct series_inputs inputs;
+	struct loop_timer timer;
 	struct buf page;
 	void (*on_page)(void *ctx, struct buf *page);
 	void *ctx;
@@ -75,9 +81,21 @@ static void render_histogram(struct role_env *env, enum latency_class class, con
 static void render_latencies(struct role_env *env, struct buf *page)
 {
 	static const char requests[] = "moldau_request_duration_seconds", stages[] = "moldau_produce_stage_seconds";
-	static const char *const names[LATENCY_CLASSES_N] = {
-		"Produce", "FetchConsumer", "FetchFollower", "ListOffsets", "Metadata", "OffsetCommit", "Other",
-		"queue", "write", "commit", "leader_sync", "follower_fetch", "follower_sync", "response",
+	static const char *const names[LATENCY_STAGES_END] = {
+		"Produce",
+		"FetchConsumer",
+		"FetchFollower",
+		"ListOffsets",
+		"Metadata",
+		"OffsetCommit",
+		"Other",
+		"queue",
+		"write",
+		"commit",
+		"leader_sync",
+		"follower_fetch",
+		"follower_sync",
+		"response",
 	};
 
 	prometheus_family(page, requests, "histogram",
@@ -85,7 +103,7 @@ static void render_latencies(struct role_env *env, struct buf *page)
 	for (int i = 0; i < LATENCY_REQUESTS_N; i++)
 		render_histogram(env, (enum latency_class)i, requests, "request", names[i], page);
 	prometheus_family(page, stages, "histogram", "Time that the stages of a Produce with acks=all take");
-	for (int i = LATENCY_REQUESTS_N; i < LATENCY_CLASSES_N; i++)
+	for (int i = LATENCY_REQUESTS_N; i < LATENCY_STAGES_END; i++)
 		render_histogram(env, (enum latency_class)i, stages, "stage", names[i], page);
 }
 
@@ -107,11 +125,12 @@ static void render_topic_traffic(struct scrape *scrape, enum traffic_kind kind, 
 	for (uint32_t i = 0; i < image_topics(scrape->image); i++) {
 		image_topic_at(scrape->image, i, &topic);
 		uint64_t key = traffic_key(&topic.id), sum = 0;
-		bool seen = false;
+		bool seen = false;	/* a follower also has a cell */
 
 		FOR_EACH_CELL(table, key) {
 			sum += atomic_load_explicit(&table.cells[cell].counts[kind], memory_order_relaxed);
-			seen = true;
+			seen |= atomic_load(&table.cells[cell].counts[TRAFFIC_BYTES_IN]) > 0 ||
+				atomic_load(&table.cells[cell].counts[TRAFFIC_BYTES_OUT]) > 0;
 		}
 		if (!seen)
 			continue;
@@ -149,32 +168,9 @@ static void free_cells_of_deleted_topics(struct role_env *env, const struct imag
 	mem_free(claimed);
 }
 
-static void render_sizes(struct scrape *scrape)
+static void render_volume(struct scrape *scrape)
 {
-	struct role_env *env = scrape->scraper->env;
-	uint64_t deadline_us = env->clock->mono_us(env->clock) + MEASURING_US;
-	struct image_topic topic;
-	struct image_part part;
-	int64_t total = 0;
-
-	if (scrape->by_partition)
-		prometheus_family(&scrape->page, "kafka_log_log_size", "gauge", "Bytes in the segments of a replica");
-	for (uint32_t i = 0; i < image_topics(scrape->image); i++) {
-		image_topic_at(scrape->image, i, &topic);
-		for (int32_t p = 0; image_part(scrape->image, &topic, p, &part); p++) {
-			int64_t bytes = log_sizes_get(&scrape->scraper->sizes, env, &topic, p, part.slot, deadline_us);
-
-			total += bytes > 0 ? bytes : 0;
-			if (bytes < 0 || !scrape->by_partition)
-				continue;
-			prometheus_begin(&scrape->page, "kafka_log_log_size");
-			prometheus_label(&scrape->page, "topic", topic.name);
-			prometheus_label_number(&scrape->page, "partition", p);
-			prometheus_end(&scrape->page, bytes);
-		}
-	}
-	render_gauge(&scrape->page, "moldau_log_size_bytes", "Bytes in the segments of all replicas here", total);
-	struct disk_space space = volume_space(env);
+	struct disk_space space = volume_space(scrape->scraper->env);
 
 	render_gauge(&scrape->page, "moldau_volume_size_bytes",
 		     "Size of the file system of log.dirs, or log.dirs.max.bytes if that leaves less room",
@@ -259,19 +255,118 @@ static void render_clock(struct role_env *env, struct buf *page)
 		     time.expiry_lag_ms / 1000);
 }
 
-static void finish_scrape(void *ctx)
+static void send_page(struct scrape *scrape)
 {
-	struct scrape *scrape = ctx;
+	struct role_env *env = scrape->scraper->env;
 
-	if (--scrape->others_awaited > 0)
-		return;
+	env->loop->calls->timer_stop(env->loop, &scrape->timer);
 	scrape->scraper->running--;
 	scrape->on_page(scrape->ctx, &scrape->page);
 	buf_release(&scrape->page);
+	if (scrape->lag)
+		group_lag_free(scrape->lag);
+	if (scrape->image)
+		env->image_unmap(env, scrape->image);
 	mem_free(scrape);
 }
 
-void scrape_start(struct scraper *scraper, const char *query, void (*on_page)(void *ctx, struct buf *page), void *ctx)
+static void write_table(struct loop_timer *timer)
+{
+	struct scrape *scrape = timer->user;
+	struct role_env *env = scrape->scraper->env;
+	uint64_t deadline_us = env->clock->mono_us(env->clock) + TURN_US;
+
+	if (series_write_some(&scrape->writer, &scrape->inputs, deadline_us, &scrape->page))
+		send_page(scrape);
+	else
+		env->loop->calls->timer_set(env->loop, timer, 0);
+}
+
+static void begin_table(struct loop_timer *timer)
+{
+	struct scrape *scrape = timer->user;
+	struct scraper *scraper = scrape->scraper;
+	struct role_env *env = scraper->env;
+	uint64_t now_us = env->clock->mono_us(env->clock);
+
+	if (scrape->writer.sets & SERIES_MSK)
+		time_lags_update(&scraper->time_lags, scrape->lag, (double)now_us / 1e6);
+	scrape->inputs = (struct series_inputs){
+		.env = env,
+		.image = scrape->image,
+		.rates = scraper->rates,
+		.sizes = &scraper->sizes,
+		.lag = scrape->lag,
+		.by_topic = scrape->by_topic,
+		.by_partition = scrape->by_partition,
+		.measuring_until_us = now_us + MEASURING_US,
+	};
+	series_read_totals(&scrape->inputs, scrape->writer.sets != SERIES_OWN);
+	timer->fire = write_table;
+	write_table(timer);
+}
+
+/* The table comes last, because nothing else may be appended between its turns. */
+static void finish_part(void *ctx)
+{
+	struct scrape *scrape = ctx;
+	struct loop *loop = scrape->scraper->env->loop;
+
+	if (--scrape->others_awaited > 0)
+		return;
+	scrape->timer = (struct loop_timer){ .fire = begin_table, .user = scrape };
+	if (scrape->image)
+		loop->calls->timer_set(loop, &scrape->timer, 0);
+	else
+		send_page(scrape);
+}
+
+static void on_lag(void *ctx, struct lag_survey *lag)
+{
+	((struct scrape *)ctx)->lag = lag;
+	finish_part(ctx);
+}
+
+static void render_totals(struct scrape *scrape)
+{
+	struct role_env *env = scrape->scraper->env;
+	struct buf totals;
+
+	buf_init(&totals, PAGE_BYTES_MAX);
+	metrics_text(env, &totals);
+	if (scrape->image)
+		render_cluster_state(env, scrape->image, &totals);
+	series_copy_others(scrape->image ? scrape->writer.sets : 0,
+			   (struct str){ (const char *)totals.p, (int32_t)totals.len }, &scrape->page);
+	buf_release(&totals);
+}
+
+unsigned scrape_choose_sets(const struct scraper *scraper, const char *query, bool is_first_address)
+{
+	const struct agent *agent = scraper->env->role;
+	unsigned sets = 0;
+
+	for (struct str rest = str_of(query); rest.len > 0;) {
+		struct str value = str_next_field(&rest, '&');
+
+		if (!str_skip_prefix(&value, "names="))
+			continue;
+		if (str_is(value, "msk"))
+			sets |= SERIES_MSK | SERIES_ASKED;
+		else if (str_is(value, "strimzi"))
+			sets |= SERIES_STRIMZI | SERIES_ASKED;
+		else if (!str_is(value, "moldau"))
+			return 0;
+		sets |= SERIES_OWN;
+	}
+	if (sets == 0 && !is_first_address && agent && agent->m &&
+	    meta_conf(agent->m, "brokers", STR(META_CONFIGURATION)))
+		sets = SERIES_MSK;
+	return sets | SERIES_OWN;
+}
+
+void scrape_start(struct scraper *scraper, unsigned sets, const char *query,
+		  void (*on_page)(void *ctx, struct buf *page), void *ctx)
 {
 	struct role_env *env = scraper->env;
 	struct image *image = NULL;
@@ -284,26 +379,32 @@ void scrape_start(struct scraper *scraper, const char *query, void (*on_page)(vo
 
 	if (!env->table || env->image_map(env, &image) != OK)
 		image = NULL;
-	*scrape = (struct scrape){ scraper, image, !strstr(query, "topics=false"), !strstr(query, "partitions=false"),
-				   .on_page = on_page, .ctx = ctx };
+	*scrape = (struct scrape){
+		.scraper = scraper,
+		.image = image,
+		.by_topic = !strstr(query, "topics=false"),
+		.by_partition = !strstr(query, "partitions=false"),
+		.writer.sets = sets,
+		.on_page = on_page,
+		.ctx = ctx,
+	};
 	scraper->running++;
 	buf_init(&scrape->page, PAGE_BYTES_MAX);
-	metrics_text(env, &scrape->page);
+	render_totals(scrape);
 	render_latencies(env, &scrape->page);
 	render_clock(env, &scrape->page);
 	scrape->others_awaited = 1 + (env->role != NULL);
 	if (env->role)
-		health_render(env->role, &scrape->page, finish_scrape, scrape);
+		health_render(env->role, &scrape->page, finish_part, scrape);
 	if (!image) {
-		finish_scrape(scrape);
+		finish_part(scrape);
 		return;
 	}
 	free_cells_of_deleted_topics(env, image);
-	render_cluster_state(env, image, &scrape->page);
 	render_topic_traffic(scrape, TRAFFIC_RECORDS_IN, "moldau_topic_messagesin_total", "Records appended");
 	render_topic_traffic(scrape, TRAFFIC_BYTES_IN, "moldau_topic_bytesin_total", "Bytes appended");
 	render_topic_traffic(scrape, TRAFFIC_BYTES_OUT, "moldau_topic_bytesout_total", "Bytes sent to consumers");
-	render_sizes(scrape);
+	render_volume(scrape);
 	render_tiers(scrape);
 	if (env->role)
 		agent_render_backup_age(env->role, &scrape->page);
@@ -311,7 +412,6 @@ void scrape_start(struct scraper *scraper, const char *query, void (*on_page)(vo
 		telemetry_render(&((struct agent *)env->role)->telemetry, env->clock->mono_us(env->clock),
 				 &scrape->page);
 	scrape->others_awaited++;
-	mirror_metrics_render(env, image, &scrape->page, finish_scrape, scrape);
-	group_lag_render(env, image, scrape->by_partition, &scrape->page, finish_scrape, scrape);
-	env->image_unmap(env, image);
+	mirror_metrics_render(env, image, &scrape->page, finish_part, scrape);
+	group_lag_survey(env, image, sets & SERIES_STRIMZI, on_lag, scrape);
 }

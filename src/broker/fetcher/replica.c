@@ -9,6 +9,7 @@
 #include "broker/latency.h"
 #include "broker/pacing.h"
 #include "broker/problems.h"
+#include "ipc/topic_traffic.h"
 #include "part/recovery/damage.h"
 #include "part/tier.h"
 #include "wire/kafka_error.h"
@@ -235,7 +236,7 @@ void replica_ask_for_tier_end(struct fetcher *f, const struct replica *r)
 static int flush_batches(struct appender *a)
 {
 	struct role_env *env = a->f->env;
-	uint64_t storage = UINT64_C(1) << PROC_STORAGE;
+	uint64_t storage = UINT64_C(1) << PROC_STORAGE, bytes = 0;
 	struct part_appended done;
 	int n = a->n;
 
@@ -252,8 +253,12 @@ static int flush_batches(struct appender *a)
 	if (done.wake_mask & storage)
 		latency_note_sync_request(env->bells, fetcher_now_us(a->f));
 	bell_mark_mask(env->bells, done.wake_mask & ~(UINT64_C(1) << env->proc), a->r->slot);
-	for (int i = 0; i < n && err == OK; i++)
+	for (int i = 0; i < n && err == OK; i++) {
 		err = a->f->batches[i].err;
+		bytes += err == OK ? BATCH_HEAD + (uint64_t)a->f->batches[i].rest_len : 0;
+	}
+	tally_add(bell_counters(env->bells, env->proc), COUNT_REPLICATION_BYTES_IN, bytes);
+	traffic_add(env->bells, &a->r->topic_id, TRAFFIC_REPLICATION_IN, bytes);
 	return err;
 }
 

@@ -140,6 +140,7 @@ static void conn_free(struct conn *c)
 	atomic_store_explicit(&bell_load(w->env->bells, w->env->proc)->conns, w->conns_n,
 			      memory_order_relaxed);
 	count_add(w, COUNT_CONNECTIONS_CLOSED, 1);
+	tally_add(w->counters, TALLY_CLOSED + c->listener, 1);
 	mem_free(c);
 }
 
@@ -230,6 +231,8 @@ static void first_end(struct conn *c)
 	uint32_t throttle_ms = q->throttle_ms;
 	bool close = q->close;
 
+	if (throttle_ms > 0)
+		c->throttled_by = q->throttled_by;
 	c->first = q->next;
 	if (!c->first)
 		c->last = NULL;
@@ -262,6 +265,21 @@ static void observe_latency(const struct req *q)
 				key == KAFKA_METADATA ? LATENCY_METADATA :
 				key == KAFKA_OFFSET_COMMIT ? LATENCY_OFFSET_COMMIT : LATENCY_OTHER,
 				worker_now_us(q->w) - q->start_us);
+}
+
+void req_observe_phases(const struct req *q, enum latency_class class, uint64_t worked_us, uint64_t now_us)
+{
+	if (worked_us == 0 || worked_us < q->start_us || worked_us > now_us)
+		worked_us = now_us;
+	const uint64_t times_us[] = {
+		[LATENCY_QUEUED] = q->start_us - q->received_us,
+		[LATENCY_LOCAL] = worked_us - q->start_us,
+		[LATENCY_REMOTE] = now_us - worked_us,
+		[LATENCY_THROTTLED] = (uint64_t)q->throttle_ms * 1000,
+	};
+
+	for (int phase = 0; phase <= LATENCY_THROTTLED; phase++)
+		latency_observe(q->w->counters, (enum latency_class)LATENCY_PHASE(class, phase), times_us[phase]);
 }
 
 /* The handler is through with it. */
@@ -602,6 +620,7 @@ void conn_adopt(struct worker *w, int fd, int listener)
 	atomic_store_explicit(&bell_load(w->env->bells, w->env->proc)->conns, w->conns_n,
 			      memory_order_relaxed);
 	count_add(w, COUNT_CONNECTIONS, 1);
+	tally_add(w->counters, TALLY_ACCEPTED + listener, 1);
 	if (!session_open(c))
 		conn_abort(c);
 }
@@ -639,4 +658,20 @@ void conn_close_idle(struct worker *w)
 		if (!c->first && !c->stash && !c->mute_until_us && idle_time_is_over(c, now_us) &&
 		    !w->env->net->calls->busy(c->nc))
 			conn_close(c);
+}
+
+void conn_count_queued(struct worker *w)
+{
+	uint64_t requests = 0, responses = 0, throttled[QUOTA_KEY_N] = { 0 };
+
+	for (const struct conn *c = w->conns; c; c = c->next) {
+		requests += c->stash != NULL;
+		throttled[c->throttled_by] += c->mute_until_us != 0;
+		for (const struct req *q = c->first; q; q = q->next)
+			responses += q->done;
+	}
+	tally_set(w->counters, TALLY_QUEUED_REQUESTS, requests);
+	tally_set(w->counters, TALLY_QUEUED_RESPONSES, responses);
+	for (int key = 0; key < QUOTA_KEY_N; key++)
+		tally_set(w->counters, TALLY_THROTTLED + key, throttled[key]);
 }

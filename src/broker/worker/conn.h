@@ -31,6 +31,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include "broker/latency.h"
 #include "broker/worker/admit.h"
 #include "broker/worker/reply.h"
 #include "broker/worker/refusals.h"
@@ -50,6 +51,7 @@ struct conn {
 	struct session session;
 	char software[64];		/* "name version" from ApiVersions, perhaps truncated */
 	uint64_t mute_until_us;		/* throttled; 0: not */
+	enum quota_key throttled_by;
 	struct wait_timer mute_timer;
 	struct req *first, *last;	/* C1 */
 	uint32_t reqs;			/* how many */
@@ -87,8 +89,10 @@ struct req {
 	struct arena arena;
 	uint64_t start_us;
 	uint64_t received_us;		/* earlier if it was stashed */
+	uint64_t parked_us;		/* when a Fetch began to wait for records, or 0 */
 	uint64_t committed_us;		/* of a Produce with acks=all; otherwise 0 */
 	uint32_t throttle_ms;		/* set before the answer is encoded */
+	enum quota_key throttled_by;	/* if that is not 0 */
 	struct guard_pending *guard;	/* NULL: the response is sent as the handler made it */
 	struct audit_pending *audit;	/* NULL: it is not audited */
 	struct uuid readable_topic;	/* the last one that guard_fetch() allowed */
@@ -108,6 +112,10 @@ struct req {
 void conn_adopt(struct worker *w, int fd, int listener);
 /* Closes those that wait for nothing, and sent nothing and were told nothing for the idle time. */
 void conn_close_idle(struct worker *w);
+/* Publishes how many requests and responses wait in the connections, and how many of those are throttled. */
+void conn_count_queued(struct worker *w);
+/* Of a Produce or a Fetch that is finished. worked_us: when it began to wait for others; 0 if it did not. */
+void req_observe_phases(const struct req *q, enum latency_class class, uint64_t worked_us, uint64_t now_us);
 /* Looks whether the next request may be begun. */
 void conn_resume(struct conn *c);
 /* The worker is ready now: what came before is taken (C4). */

@@ -21,7 +21,7 @@ static struct quota_limit find_limit(const struct req *q, enum quota_key key)
 	return quota_for_client(security->state, key, user, q->client_id);
 }
 
-static void charge(struct req *q, struct quota_limit limit, double amount)
+static void charge(struct req *q, enum quota_key key, struct quota_limit limit, double amount)
 {
 	if (limit.rate <= 0)
 		return;
@@ -31,15 +31,16 @@ static void charge(struct req *q, struct quota_limit limit, double amount)
 		return;
 	count_add(q->w, COUNT_THROTTLE_TIME_MS, pause_ms - q->throttle_ms);
 	q->throttle_ms = (uint32_t)pause_ms;
+	q->throttled_by = key;
 }
 
 struct throttle_timer throttle_begin(struct req *q)
 {
 	struct quota_limit time = find_limit(q, QUOTA_REQUEST_PERCENT);
 
-	charge(q, time, 0);
+	charge(q, QUOTA_REQUEST_PERCENT, time, 0);
 	if (q->api->quota == QUOTA_PRODUCE)
-		charge(q, find_limit(q, QUOTA_PRODUCER_BYTES), q->frame_len);
+		charge(q, QUOTA_PRODUCER_BYTES, find_limit(q, QUOTA_PRODUCER_BYTES), q->frame_len);
 	return (struct throttle_timer){ time, q->start_us };
 }
 
@@ -62,7 +63,7 @@ uint64_t throttle_fetch_limit(struct req *q, uint64_t max_bytes)
 
 void throttle_fetch(struct req *q, uint64_t bytes)
 {
-	charge(q, find_limit(q, QUOTA_CONSUMER_BYTES), (double)bytes);
+	charge(q, QUOTA_CONSUMER_BYTES, find_limit(q, QUOTA_CONSUMER_BYTES), (double)bytes);
 }
 
 bool throttle_admits_connection(struct conn *c)

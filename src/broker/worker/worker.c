@@ -136,8 +136,10 @@ static void on_tick(struct loop_timer *t)
 	part_files_trim(w->env->table);
 	if (++w->ticks % RECHECK_TICKS == 0 && w->ticks / RECHECK_TICKS % (w->waits.hash_n / MANY_WAITS + 1) == 0)
 		wait_fire_all(&w->waits);
-	if (w->ticks % IDLE_TICKS == 0)
+	if (w->ticks % IDLE_TICKS == 0) {
 		conn_close_idle(w);
+		conn_count_queued(w);
+	}
 	if (w->draining && worker_now_us(w) >= w->drain_until_us)
 		drain_cut(w);
 	w->env->loop->calls->timer_set(w->env->loop, t, TICK_US);
@@ -251,6 +253,7 @@ int worker_start(struct role_env *env)
 	wait_init(&w->waits, env->table, loop, env->clock);
 	w->append_v = mem_alloc(PART_BATCHES_MAX * sizeof *w->append_v);
 	w->counters = bell_counters(env->bells, env->proc);
+	tally_close_all(w->counters);
 	w->codec = codec_new(&CODEC_LIMITS);
 	w->work_codec = codec_new(&CODEC_LIMITS);
 	w->sessions = fetch_cache_new(w->conf.fetch_sessions, &env->rng, &w->waits);

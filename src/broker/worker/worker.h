@@ -17,7 +17,7 @@
 #include "broker/worker/away.h"
 #include "broker/worker/audit.h"
 #include "broker/worker/conn.h"
-#include "broker/counters.h"
+#include "broker/tallies.h"
 #include "broker/pacing.h"
 #include "broker/cluster_time.h"
 #include "broker/worker/wait.h"

@@ -47,6 +47,13 @@ void http_page_respond(void *request, struct buf *page)
 	mem_free(r);
 }
 
+void http_page_refuse(struct http_page_request *request, const char *text)
+{
+	http_respond(request->exchange,
+		     &(struct http_response){ .status = 400, .body = text, .body_len = strlen(text) });
+	mem_free(request);
+}
+
 void http_page_forbid(struct http_page_request *request)
 {
 	http_respond_with_error(request->exchange, 403);

@@ -23,6 +23,8 @@ int http_page_serve_fd(struct loop_os *loop, int fd, const char *path, const cha
 		       void (*on_request)(void *ctx, const char *query, struct http_page_request *request), void *ctx);
 /* Takes the page's contents. request is a struct http_page_request. page NULL: 503. */
 void http_page_respond(void *request, struct buf *page);
+/* 400, with this text. */
+void http_page_refuse(struct http_page_request *request, const char *text);
 /* 403. */
 void http_page_forbid(struct http_page_request *request);
 

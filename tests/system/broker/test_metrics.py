@@ -170,6 +170,9 @@ def test_prometheus_discovers_brokers_and_every_shipped_query_finds_its_series()
         for name in re.findall(r"\b(?:kafka|moldau)_\w+", Path("alerts.yml").read_text()):
             assert name.startswith("moldau_mirror_") or evaluate(name), name  # this cluster has no mirror
 
+        assert len(evaluate('kafka_server_ReplicaManager_Value{name="UnderReplicatedPartitions"}')) == 3
+        assert not evaluate('kafka_server_socket_server_metrics_connection_count{listener!=""}')  # as in 0.4.0
+
         assert not evaluate('ALERTS{alertname="MoldauProblem", alertstate="firing"}')
         plane.stop()                            # or it would heal the node
         cluster.signal("quorum-2", signal.SIGKILL)

@@ -119,6 +119,8 @@ void api_dispatch(struct req *q)
 	struct worker *w = q->w;
 
 	count_add(w, counter_of(q->api->key), 1);
+	if (q->api->key < TALLY_API_KEYS)
+		tally_add(w->counters, TALLY_REQUESTS + q->api->key, 1);
 	if (!session_permits(q) ||
 	    (api_broker_is_isolated(w) && may_be_stale(q->api) && !str_is(q->client_id, INTER_BROKER_PROBE_ID))) {
 		req_close(q);

@@ -256,6 +256,31 @@ static bool has_durable_offset(const struct fetch *f)
 	return false;
 }
 
+/* All workers write a topic's cell, so its adjacent partitions are added together. */
+static void count_outcomes(const struct fetch *f)
+{
+	struct worker *w = f->q->w;
+	uint64_t fetches = 0, replicated = 0;
+
+	for (uint32_t i = 0; i < f->n; i++) {
+		const struct fetch_got *got = &f->got[i];
+
+		tally_error(w->counters, TALLY_FETCH_ERRORS, got->error);
+		if (got->slot == PART_SLOT_NONE || uuid_is_zero(&got->topic_id))
+			continue;
+		if (got->error != KAFKA_NONE)
+			traffic_add(w->env->bells, &got->topic_id, TRAFFIC_FETCHES_FAILED, 1);
+		fetches++;
+		replicated += f->replica_id >= 0 ? got->range.len : 0;
+		if (i + 1 < f->n && got[1].slot != PART_SLOT_NONE && uuid_eq(&got[1].topic_id, &got->topic_id))
+			continue;
+		traffic_add(w->env->bells, &got->topic_id, TRAFFIC_FETCHES, fetches);
+		if (replicated > 0)
+			traffic_add(w->env->bells, &got->topic_id, TRAFFIC_REPLICATION_OUT, replicated);
+		fetches = replicated = 0;
+	}
+}
+
 static void finish(struct fetch *f)
 {
 	struct req *q = f->q;
@@ -279,6 +304,7 @@ static void finish(struct fetch *f)
 	}
 	session_answer(f, &a);
 	plan_pause(f);
+	count_outcomes(f);
 	for (uint32_t i = 0; i < f->n; i++) {
 		if (f->got[i].error != KAFKA_NONE)
 			count_add(w, COUNT_FETCH_FAILED, 1);
@@ -299,10 +325,12 @@ static void finish(struct fetch *f)
 	fetch_encode(&a, r);
 	let_go(f);
 	uint64_t elapsed_us = worker_now_us(w) - q->start_us;
+	enum latency_class class = f->replica_id < 0 ? LATENCY_FETCH_CONSUMER : LATENCY_FETCH_FOLLOWER;
 
 	count_add(w, f->replica_id < 0 ? COUNT_BYTES_OUT : COUNT_REPLICATION_BYTES_OUT, f->bytes);
 	count_add(w, COUNT_FETCH_TIME_US, elapsed_us);
-	latency_observe(w->counters, f->replica_id < 0 ? LATENCY_FETCH_CONSUMER : LATENCY_FETCH_FOLLOWER, elapsed_us);
+	latency_observe(w->counters, class, elapsed_us);
+	req_observe_phases(q, class, q->parked_us, q->start_us + elapsed_us);
 	if (f->warming > 0) {
 		count_add(w, COUNT_FETCH_COLD, 1);
 		f->reply = r;
@@ -377,6 +405,7 @@ static void park(struct fetch *f)
 		}
 		f->timed = true;
 		count_add(w, COUNT_FETCH_PARKED, 1);
+		q->parked_us = q->parked_us ? q->parked_us : worker_now_us(w);
 		q->timer.fire = on_deadline;
 		wait_timer_set(&w->waits, &q->timer, q->start_us + (uint64_t)f->m->max_wait_ms * 1000);
 	}
@@ -514,6 +543,7 @@ static void look_after_pause(struct fetch *f)
 		return;
 	}
 	q->on_gone = on_gone;
+	q->parked_us = worker_now_us(q->w);
 	q->timer.fire = end_pause;
 	wait_timer_set(&q->w->waits, &q->timer, q->conn->wide_fetch_after_us);
 }

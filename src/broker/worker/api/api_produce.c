@@ -36,6 +36,7 @@ struct part_op {			/* one partition of one request */
 	struct waiter wt;
 	struct produce_checked checked;
 	struct batch_position position;
+	struct uuid known_topic;	/* zero if the topic does not exist */
 	uint32_t slot;
 	uint32_t sent;			/* bytes */
 	int32_t index;
@@ -163,6 +164,25 @@ static void observe_stages(const struct produce *op, uint64_t now_us)
 	q->committed_us = now_us;
 }
 
+static void count_outcomes(const struct produce *op, uint64_t now_us)
+{
+	struct req *q = op->q;
+	uint64_t written_us = 0;
+
+	for (uint32_t i = 0; i < op->n; i++) {
+		const struct part_op *p = &op->parts[i];
+
+		written_us = p->a.ended_us > written_us ? p->a.ended_us : written_us;
+		tally_error(q->w->counters, TALLY_PRODUCE_ERRORS, p->error);
+		if (uuid_is_zero(&p->known_topic))
+			continue;
+		traffic_add(q->w->env->bells, &p->known_topic, TRAFFIC_PRODUCES, 1);
+		if (p->error != KAFKA_NONE)
+			traffic_add(q->w->env->bells, &p->known_topic, TRAFFIC_PRODUCES_FAILED, 1);
+	}
+	req_observe_phases(q, LATENCY_PRODUCE, written_us, now_us);
+}
+
 static void finish(struct produce *op)
 {
 	struct req *q = op->q;
@@ -179,6 +199,7 @@ static void finish(struct produce *op)
 	}
 	uint64_t now_us = worker_now_us(q->w);
 
+	count_outcomes(op, now_us);
 	count_add(q->w, COUNT_PRODUCE_TIME_US, now_us - q->start_us);
 	if (op->m->acks == -1 && op->n > 0 && !failed)
 		observe_stages(op, now_us);
@@ -448,6 +469,7 @@ static void begin_append(struct part_op *p, const struct api_place *place)
 		if (!p->checked.early && part_view(w->env->table, p->slot, &place->topic.id, &v) == OK)
 			p->log_start = v.log_start;	/* trap 43 */
 		count_add(w, COUNT_BYTES_REJECTED, p->sent);
+		traffic_add(w->env->bells, &place->topic.id, TRAFFIC_BYTES_REJECTED, p->sent);
 		note_result(p);
 		return;
 	}
@@ -476,6 +498,8 @@ static bool find_place(struct part_op *p, struct str name, const struct uuid *id
 	struct req *q = p->op->q;
 
 	api_find(q->w, name, id, p->index, -1, place);
+	if (place->known)
+		p->known_topic = place->topic.id;
 	if (place->known && internal_refused(q, &place->topic))
 		place->error = KAFKA_INVALID_TOPIC_EXCEPTION;
 	if (place->error == KAFKA_NOT_LEADER_OR_FOLLOWER && place->known) {
