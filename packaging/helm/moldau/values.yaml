@@ -101,3 +101,14 @@ networkPolicy:
   api: []
   clients: []
   metrics: []
+
+# A PodMonitor of the Prometheus Operator, for the brokers of clusters with open monitoring.
+podMonitor:
+  enabled: false
+  # Whose names to serve besides Moldau's own: strimzi (with kafka_exporter's), msk, both, or moldau for no others.
+  names: [strimzi]
+  # The values of the label moldau/cluster. Empty: all, and then those without open monitoring are shown as down.
+  clusters: []
+  interval: ""
+  # Those by which your Prometheus selects monitors.
+  labels: {}
