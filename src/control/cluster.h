@@ -13,8 +13,8 @@
  *                      stale and transient
  *   authority          the cluster's CA with its private key (certificates.h)
  *   scramSecrets       ARNs (secrets.h)
- * configuration_layer.h and backups/backups.h add some; published.h, tiered_storage.h, api/serverless.h,
- * autoscaling/target.h, api/reassignments.c and api/aws/vpc_connections.c add a member each.
+ * configuration_layer.h, backups/backups.h and balancing/balancer.h add some; published.h, tiered_storage.h,
+ * api/serverless.h, autoscaling/target.h, api/reassignments.c and api/aws/vpc_connections.c add a member each.
  */
 #ifndef CONTROL_CLUSTER_H
 #define CONTROL_CLUSTER_H
@@ -119,6 +119,7 @@ struct cluster {
 	struct operation *operations;	/* newest first */
 	struct monitor *monitor;	/* NULL until addresses are allocated */
 	struct credentials *credentials;	/* likewise */
+	struct balancer *balancer;	/* kept by balancing/balancer.c; may be NULL */
 	uint64_t maintained_ms;		/* kept by the reconciler */
 	uint64_t updated_ms;		/* when an update last ended, in this process */
 	uint64_t observed_ms;		/* when operations/status.c last had its metadata */

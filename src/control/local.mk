@@ -45,6 +45,8 @@ src_control_libcontrol_a_SOURCES += %D%/autoscaling/plan.c %D%/autoscaling/plan.
 	%D%/operations/growth.h %D%/api/auto_scaling_routes.h %D%/api/services/auto_scaling.c
 EXTRA_DIST += proto/control/scaling.def
 src_control_libcontrol_a_SOURCES += %D%/health.c %D%/health.h
+src_control_libcontrol_a_SOURCES += %D%/balancing/balancer.c %D%/balancing/balancer.h %D%/balancing/surveyor.c \
+	%D%/balancing/surveyor.h %D%/api/services/rebalancing.c
 src_control_libcontrol_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
 CONTROL_LIBS = src/control/libcontrol.a $(SCHEMA_LIBS) $(STORE_LIBS) $(TIER_FORMAT_LIBS) $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(AUTH_LIBS) $(CONF_LIBS) $(OS_LIBS) src/ipc/libipc.a $(BASE_LIBS) \
 	$(JANSSON_LIBS)

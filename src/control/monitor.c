@@ -10,6 +10,7 @@
 #include "client/meta_cache.h"
 #include "control/security/credentials.h"
 #include "control/autoscaling/usage.h"
+#include "control/balancing/balancer.h"
 #include "control/health.h"
 #include "control/launcher/launcher.h"
 #include "control/port_probe.h"
@@ -143,6 +144,7 @@ void monitor_remove_node(struct node *node)
 	port_probe_close(node->probe);
 	health_forget_node(node);
 	usage_forget_node(node);
+	balancer_forget_node(node);
 	launcher->calls->close_node(launcher, node);
 }
 
@@ -158,6 +160,7 @@ void monitor_close(struct cluster *cluster)
 		quorum_probe_close(monitor->quorum[i].probe);
 	freeze_detector_close(monitor->detector);
 	meta_cache_close(monitor->cache);
+	balancer_close(cluster);
 	credentials_close(cluster);
 	mem_free(monitor);
 	cluster->monitor = NULL;

@@ -5,6 +5,7 @@
 #include "controller/partition.h"
 #include "controller/restore.h"
 #include "meta/admin/refuse.h"
+#include "meta/balancing.h"
 #include "wire/kafka_error.h"
 
 #define ELECTION_PREFERRED 0
@@ -188,7 +189,7 @@ static int16_t read_target(struct control *x, const int32_t *ids, int32_t n, str
 	return KAFKA_NONE;
 }
 
-static int16_t cancel_reassignment(const struct meta *m, struct meta_part *p, struct str *ret_message)
+int16_t admin_cancel_reassignment(const struct meta *m, struct meta_part *p, struct str *ret_message)
 {
 	struct meta_part cancelled = *p, returning = *p;
 
@@ -257,7 +258,7 @@ void admin_alter_reassignments(struct control *x, const struct alter_partition_r
 			if (error == KAFKA_NONE) {
 				struct meta_part p = t->parts[index];
 
-				error = n < 0 ? cancel_reassignment(x->m, &p, &message) :
+				error = n < 0 ? admin_cancel_reassignment(x->m, &p, &message) :
 						begin_reassignment(x, &p, asked->partitions[k].replicas, n,
 								   q->allow_replication_factor_change, &message);
 				if (error == KAFKA_NONE)
@@ -305,6 +306,7 @@ static void list_topic(struct control *x, const struct meta_topic *t, const int3
 		r->replicas = copy_replicas(x, p, ~0u, &r->replicas_n);
 		r->adding_replicas = copy_replicas(x, p, p->adding, &r->adding_replicas_n);
 		r->removing_replicas = copy_replicas(x, p, p->removing, &r->removing_replicas_n);
+		r->is_for_load = meta_balancing_owns(x->m, t, index);
 	}
 }
 

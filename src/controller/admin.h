@@ -12,6 +12,8 @@ void admin_elect_leaders(struct control *x, const struct elect_leaders_request *
 bool admin_awaits_handover(const struct meta *m, const struct elect_leaders_response *response);
 void admin_alter_reassignments(struct control *x, const struct alter_partition_reassignments_request *q,
 			       struct alter_partition_reassignments_response *ret);
+/* Changes *p, or returns Kafka's error. */
+int16_t admin_cancel_reassignment(const struct meta *m, struct meta_part *p, struct str *ret_message);
 void admin_list_reassignments(struct control *x, const struct list_partition_reassignments_request *q,
 			      struct list_partition_reassignments_response *ret);
 /* Only a broker that is down, and that no partition counts on, can be forgotten. */

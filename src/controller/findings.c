@@ -2,6 +2,7 @@
 #include "controller/findings.h"
 
 #include "base/array.h"
+#include "meta/balancing.h"
 
 struct finder {
 	struct problem_list *list;
@@ -69,6 +70,15 @@ static void explain_offline(struct finder *f, const struct survey_partition *p, 
 		    p->topic, p->index, detail);
 }
 
+/* The replicas of the mask `optional` are being added by the balancer, which is no fault and nobody's task. */
+static bool is_under_replicated(const struct meta_ids *replicas, const struct meta_ids *isr, unsigned optional)
+{
+	for (int32_t i = 0; i < replicas->n && isr->n < replicas->n; i++)
+		if (!(optional >> i & 1) && !meta_ids_has(isr, replicas->v[i]))
+			return true;
+	return false;
+}
+
 static void add_under_replicated(struct finder *f)
 {
 	char count[PROBLEM_DETAIL_BYTES];
@@ -96,7 +106,7 @@ struct finding_counts findings_from_survey(const struct survey *s, struct proble
 			f.counts.offline++;
 			explain_offline(&f, p, &(struct meta_ids){ .n = 0 });
 		} else {
-			f.counts.under_replicated += p->isr.n < p->replicas.n;
+			f.counts.under_replicated += is_under_replicated(&p->replicas, &p->isr, p->optional);
 		}
 	}
 	add_under_replicated(&f);
@@ -125,9 +135,10 @@ void findings_from_metadata(const struct meta *m, struct problem_list *list)
 	for (uint32_t t = 0; t < m->topics_n; t++)
 		for (int32_t index = 0; index < m->topics[t]->parts_n; index++) {
 			const struct meta_part *p = &m->topics[t]->parts[index];
+			unsigned optional = meta_balancing_owns(m, m->topics[t], index) ? p->adding : 0;
 
 			if (is_alive(&f, p->leader))
-				f.counts.under_replicated += p->isr.n < p->replicas.n;
+				f.counts.under_replicated += is_under_replicated(&p->replicas, &p->isr, optional);
 			else if (p->replicas.n > 0)
 				explain_offline(&f, &(struct survey_partition){
 					.topic = str_of(m->topics[t]->name), .index = index, .replicas = p->replicas,

@@ -7,3 +7,5 @@ src_controller_libcontroller_a_SOURCES = $(CONTROLLER_SOURCES) %D%/admin.c %D%/a
 PURE_LIBS += src/controller/libcontroller.a
 CONTROLLER_LIBS = src/controller/libcontroller.a $(META_LIBS)
 src_controller_libcontroller_a_SOURCES += %D%/findings.c %D%/findings.h %D%/loss.c %D%/loss.h
+src_controller_libcontroller_a_SOURCES += %D%/balance.c %D%/balance.h %D%/balance_in.h %D%/balance_search.c \
+	%D%/load_meter.c %D%/load_meter.h %D%/mover.c %D%/mover.h

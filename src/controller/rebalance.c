@@ -9,11 +9,13 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "controller/load_meter.h"
 #include "controller/planner.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
 #define WAVE_MOVES 200			/* under way at a time */
+#define LOAD_WAVE_MOVES 10		/* the same of busy partitions */
 #define POLL_MS 50
 #define RETRY_MS 200
 #define POLLS_PER_MEASUREMENT 20
@@ -29,6 +31,8 @@ struct rebalance {
 	enum step step;
 	bool failed_call;
 	struct survey survey, verification;
+	struct load_meter meter;	/* has the first of two surveys of the load */
+	struct balance *balance;
 	struct rebalance_move *moves;
 	struct rebalance_progress progress;
 	uint32_t submitted, submitting, polls, measured_broker;
@@ -36,6 +40,7 @@ struct rebalance {
 	enum step diagnosed_step;	/* that DIAGNOSE returns to */
 	bool has_diagnosis;		/* `verification` is its survey */
 	bool replans;			/* the next call begins a new survey, after a delay */
+	bool measures;			/* the same for the second survey of the load */
 	uint64_t checked_progress;
 	uint32_t offline_checks;
 	char error[SURVEY_ERROR_MAX];
@@ -57,7 +62,10 @@ struct rebalance *rebalance_new(const struct rebalance_options *options)
 	r->drained = mem_alloc((options->drained_n + 1) * sizeof *r->drained);
 	for (uint32_t i = 0; i < options->drained_n; i++)
 		r->drained[i] = options->drained[i];
-	survey_init(&r->survey, true);
+	if (options->measure_ms > 0)
+		survey_init_with_traffic(&r->survey);
+	else
+		survey_init(&r->survey, true);
 	survey_init(&r->verification, false);
 	return r;
 }
@@ -68,6 +76,8 @@ void rebalance_free(struct rebalance *r)
 		return;
 	survey_release(&r->survey);
 	survey_release(&r->verification);
+	load_meter_release(&r->meter);
+	balance_free(r->balance);
 	mem_free(r->moves);
 	mem_free(r->drained);
 	mem_free(r);
@@ -278,6 +288,32 @@ static void make_plan(struct rebalance *r)
 	mem_free(plan);
 }
 
+static void plan_by_load(struct rebalance *r)
+{
+	load_meter_add(&r->meter, &r->survey);
+	survey_init_with_traffic(&r->survey);
+	r->measures = r->meter.surveys == 1;
+	if (r->measures)
+		return;
+	struct survey unused = r->survey;
+
+	r->survey = r->meter.survey;
+	r->meter.survey = unused;
+	r->balance = balance_new(&r->survey, 0);
+	while (balance_step(r->balance))
+		continue;
+	r->progress = (struct rebalance_progress){ .survey = &r->survey, .loads = balance_loads(r->balance) };
+	const struct balance_move *moves = balance_moves(r->balance, &r->progress.moves_n);
+
+	r->progress.moves = r->moves = mem_alloc((r->progress.moves_n + 1) * sizeof *r->moves);
+	for (uint32_t i = 0; i < r->progress.moves_n; i++) {
+		r->moves[i] = (struct rebalance_move){ .partition = moves[i].partition, .target = moves[i].target,
+						       .bytes = moves[i].bytes, .reason = &moves[i].reason };
+		r->progress.bytes += moves[i].bytes;
+	}
+	r->step = r->options.dry_run || r->progress.moves_n == 0 ? END : SUBMIT;
+}
+
 /* A topic that was created during a drain may have replicas on the drained brokers: they need another round. */
 static void verify_drain(struct rebalance *r)
 {
@@ -295,10 +331,15 @@ static void verify_drain(struct rebalance *r)
 
 /* ---- requests ---- */
 
+static uint32_t wave_moves(const struct rebalance *r)
+{
+	return r->options.measure_ms > 0 ? LOAD_WAVE_MOVES : WAVE_MOVES;
+}
+
 static void build_wave(struct rebalance *r)
 {
 	struct alter_partition_reassignments_request *q = &r->request.alter;
-	uint32_t room = WAVE_MOVES - (r->submitted - r->progress.moves_done);
+	uint32_t room = wave_moves(r) - (r->submitted - r->progress.moves_done);
 
 	*q = (struct alter_partition_reassignments_request){ .timeout_ms = REQUEST_TIMEOUT_MS, .topics = r->topics };
 	for (r->submitting = 0; r->submitting < room && r->submitted + r->submitting < r->progress.moves_n;
@@ -325,7 +366,9 @@ static bool describe_call(struct rebalance *r, struct survey_call *ret)
 	case SURVEY:
 		if (survey_next(&r->survey, ret))
 			return true;
-		if (can_plan(r))
+		if (r->options.measure_ms > 0)
+			plan_by_load(r);
+		else if (can_plan(r))
 			make_plan(r);
 		return false;
 	case DIAGNOSE:
@@ -382,6 +425,7 @@ bool rebalance_next(struct rebalance *r, struct survey_call *ret)
 	while (r->step != END)
 		if (describe_call(r, ret)) {
 			ret->delay_ms = r->failed_call ? RETRY_MS : r->replans ? OFFLINE_RETRY_MS : ret->delay_ms;
+			ret->delay_ms += r->measures ? r->options.measure_ms : 0;
 			return true;
 		}
 	return false;
@@ -421,7 +465,7 @@ static void take_poll(struct rebalance *r, const struct list_partition_reassignm
 	r->progress.bytes_done = bytes > r->progress.bytes_done ? bytes : r->progress.bytes_done;
 	if (r->progress.moves_done == r->progress.moves_n) {
 		r->step = ELECT;
-	} else if (r->submitted < r->progress.moves_n && under_way <= WAVE_MOVES / 2) {
+	} else if (r->submitted < r->progress.moves_n && under_way <= wave_moves(r) / 2) {
 		r->step = SUBMIT;
 	} else if (++r->polls % POLLS_PER_MEASUREMENT == 0) {
 		r->step = MEASURE;
@@ -497,7 +541,7 @@ void rebalance_take(struct rebalance *r, const void *response)
 	const struct list_partition_reassignments_response *list = response;
 
 	r->failed_call = response == NULL;
-	r->replans = false;
+	r->replans = r->measures = false;
 	if (r->step == SURVEY || r->step == VERIFY || r->step == DIAGNOSE)
 		take_survey(r, r->step == SURVEY ? &r->survey : &r->verification, response);
 	else if (r->step == MEASURE)

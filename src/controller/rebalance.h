@@ -11,10 +11,11 @@
 #ifndef CONTROLLER_REBALANCE_H
 #define CONTROLLER_REBALANCE_H
 
-#include "controller/survey.h"
+#include "controller/balance.h"
 
 struct rebalance_options {
 	bool balance;			/* false: only the replicas of drained brokers move */
+	uint32_t measure_ms;		/* not 0: it measures the traffic for so long, and balances by load */
 	bool dry_run;			/* it ends when the plan is made */
 	const int32_t *drained;		/* broker ids; copied */
 	uint32_t drained_n;
@@ -24,12 +25,15 @@ struct rebalance_move {
 	const struct survey_partition *partition;
 	struct meta_ids target;
 	uint64_t bytes;			/* to be copied */
+	const struct balance_reason *reason;	/* NULL unless it balances by load */
 };
 
 struct rebalance_progress {
 	const struct rebalance_move *moves;	/* the current plan */
 	uint32_t moves_n, moves_done;
 	uint64_t bytes, bytes_done;
+	const struct survey *survey;	/* by load: that the plan was made from, and the loads of its brokers */
+	const struct balance_load *loads;
 	uint32_t awaited;		/* reassignments of someone else that have to finish first */
 	char obstacle[SURVEY_ERROR_MAX];	/* why nothing moves, as far as that is known; or "" */
 };

@@ -16,6 +16,12 @@ void survey_init(struct survey *s, bool with_sizes)
 	arena_init(&s->arena, ARENA_CHUNK, SIZE_MAX / 2);
 }
 
+void survey_init_with_traffic(struct survey *s)
+{
+	survey_init(s, true);
+	s->with_traffic = true;
+}
+
 void survey_release(struct survey *s)
 {
 	mem_free(s->brokers);
@@ -52,9 +58,16 @@ static struct str copy_string(struct survey *s, struct str from)
 
 struct survey_broker *survey_find_broker(const struct survey *s, int32_t id)
 {
-	for (uint32_t i = 0; i < s->brokers_n; i++)
-		if (s->brokers[i].id == id)
-			return &s->brokers[i];
+	for (uint32_t low = 0, high = s->brokers_n; low < high;) {
+		uint32_t middle = low + (high - low) / 2;
+
+		if (s->brokers[middle].id == id)
+			return &s->brokers[middle];
+		if (s->brokers[middle].id < id)
+			low = middle + 1;
+		else
+			high = middle;
+	}
 	return NULL;
 }
 
@@ -86,7 +99,7 @@ static struct survey_broker *find_or_add_broker(struct survey *s, int32_t id)
 	for (; at > 0 && s->brokers[at - 1].id > id; at--)
 		s->brokers[at] = s->brokers[at - 1];
 	s->brokers[at] = (struct survey_broker){ .id = id, .host = STR_NULL, .rack = STR_NULL, .bytes = -1,
-						 .free_bytes = -1 };
+						 .free_bytes = -1, .total_bytes = -1 };
 	return &s->brokers[at];
 }
 
@@ -159,6 +172,8 @@ static void take_sizes(struct survey *s, struct survey_broker *b,
 {
 	b->bytes = 0;
 	b->free_bytes = directory->usable_bytes;
+	b->total_bytes = directory->total_bytes;
+	b->measured_ms = directory->measured_ms;
 	for (int32_t i = 0; i < directory->topics_n; i++)
 		for (int32_t k = 0; k < directory->topics[i].partitions_n; k++) {
 			const struct describe_log_dirs_response_describe_log_dirs_topic *t = &directory->topics[i];
@@ -167,8 +182,15 @@ static void take_sizes(struct survey *s, struct survey_broker *b,
 			int64_t bytes = t->partitions[k].partition_size;
 
 			b->bytes += bytes;
-			if (p && bytes > (int64_t)p->bytes)
+			if (!p)
+				continue;
+			if (bytes > (int64_t)p->bytes)
 				p->bytes = (uint64_t)bytes;
+			if (p->reported++ == 0 || bytes < (int64_t)p->least_bytes)
+				p->least_bytes = (uint64_t)bytes;
+			p->bytes_in += (uint64_t)t->partitions[k].bytes_in;
+			p->bytes_out += (uint64_t)t->partitions[k].bytes_out;
+			p->reporters = p->reporters * 1000003 + (uint32_t)b->id + 1;
 		}
 }
 
@@ -192,7 +214,10 @@ bool survey_next(struct survey *s, struct survey_call *ret)
 			s->next_broker++;
 		if (s->next_broker == s->brokers_n)
 			break;
-		s->request.sizes = (struct describe_log_dirs_request){ .topics_n = -1 };
+		s->request.sizes = (struct describe_log_dirs_request){
+			.topics_n = -1,
+			.with_traffic = s->with_traffic,
+		};
 		ret->broker = &s->brokers[s->next_broker];
 		ret->key = KAFKA_DESCRIBE_LOG_DIRS;
 		ret->version = 4;

@@ -19,14 +19,20 @@ struct survey_broker {
 	uint16_t port;
 	bool alive;
 	uint32_t replicas, leaders;
-	int64_t bytes, free_bytes;	/* of its replicas and its volume; -1: not known */
+	int64_t bytes, free_bytes, total_bytes;	/* of its replicas, and of its volume; -1: not known */
+	int64_t measured_ms;		/* its monotonic time when it told its traffic; 0: it did not */
 };
 
 struct survey_partition {
 	struct str topic;		/* one pointer for all partitions of a topic */
 	int32_t index, leader;
 	struct meta_ids replicas, isr, elr, last_known_elr;
-	uint64_t bytes;			/* of the largest replica */
+	uint64_t bytes, least_bytes;	/* of the largest and the smallest replica that was reported */
+	int32_t reported;		/* replicas */
+	unsigned optional;		/* a bit for each replica that may be out of sync; the caller sets it */
+	uint64_t bytes_in, bytes_out;	/* with_traffic: the sums of its replicas' counters */
+	uint64_t reporters;		/* a hash of the brokers that those are from */
+	uint64_t in_rate, out_rate;	/* bytes a second; load_meter.h fills them in */
 };
 
 struct survey_call {
@@ -46,7 +52,7 @@ struct survey {
 	struct arena arena;
 	enum { SURVEY_BROKERS, SURVEY_PARTITIONS, SURVEY_SIZES, SURVEY_COMPLETE } step;
 	uint32_t partitions_cap, next_broker;
-	bool with_sizes;
+	bool with_sizes, with_traffic;
 	struct describe_topic_partitions_request_cursor cursor;
 	union {
 		struct describe_cluster_request cluster;
@@ -56,6 +62,7 @@ struct survey {
 };
 
 void survey_init(struct survey *s, bool with_sizes);
+void survey_init_with_traffic(struct survey *s);
 void survey_release(struct survey *s);
 /* False: the survey is complete. */
 bool survey_next(struct survey *s, struct survey_call *ret);

@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "ipc/problem_board.h"
+#include "ipc/replica_traffic.h"
 #include "ipc/topic_traffic.h"
 
 #define MAGIC UINT64_C(0x4d4f4c4442454c36)
@@ -44,6 +45,7 @@ struct bells {
 	struct header *h;
 	struct bell_port *port;
 	struct traffic_table traffic;	/* after the pages */
+	struct replica_traffic *replica_traffic;	/* between them and that */
 	unsigned self;
 	uint64_t marked;		/* procs to ring at bell_flush() */
 };
@@ -69,9 +71,15 @@ static uint32_t traffic_cells(uint32_t slots)
 	return n;
 }
 
+static uint32_t replica_traffic_cells(uint32_t slots)
+{
+	return slots < REPLICA_TRAFFIC_CELLS_MAX ? slots + 1 : REPLICA_TRAFFIC_CELLS_MAX;
+}
+
 size_t bell_bytes(uint32_t slots)
 {
 	return header_bytes() + (size_t)(PROC_N + 1) * page_words(slots) * 8 +
+	       replica_traffic_cells(slots) * sizeof(struct replica_traffic) +
 	       traffic_cells(slots) * sizeof(struct traffic_cell);
 }
 
@@ -111,12 +119,18 @@ struct bells *bell_attach(void *mem, size_t bytes, unsigned self, struct bell_po
 	b->port = port;
 	b->traffic.n = traffic_cells(b->h->slots);
 	b->traffic.cells = (struct traffic_cell *)((uint8_t *)mem + bell_bytes(b->h->slots)) - b->traffic.n;
+	b->replica_traffic = (struct replica_traffic *)b->traffic.cells - replica_traffic_cells(b->h->slots);
 	return b;
 }
 
 struct traffic_table bell_traffic(struct bells *b)
 {
 	return b->traffic;
+}
+
+struct replica_traffic *bell_replica_traffic(struct bells *b, uint32_t slot)
+{
+	return &b->replica_traffic[slot % replica_traffic_cells(b->h->slots)];
 }
 
 static struct page *page_of(struct bells *b, unsigned proc)

@@ -2,6 +2,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "meta/balancing.h"
 #include "meta/block.h"
 #include "meta/group_config.h"
 #include "meta/level.h"
@@ -350,6 +351,11 @@ static void fill_throttles(const struct meta *m, struct buf *b, const struct blo
 		mark_throttled(v, t->parts_n, h->self,
 			       meta_conf_get(m, "topics", name, "follower.replication.throttled.replicas"),
 			       THROTTLE_FOLLOWER);
+	for (int32_t i = 0; i < t->parts_n; i++)
+		for (int32_t k = 0; t->parts[i].adding >> k != 0; k++)
+			if ((t->parts[i].adding >> k & 1) && t->parts[i].replicas.v[k] == h->self &&
+			    meta_balancing_owns(m, t, i))
+				v[i].throttled |= THROTTLE_FOLLOWER;
 }
 
 /* 0: there is none. */
@@ -560,6 +566,8 @@ static int build_block(struct meta *m, const struct conf *c, int32_t self, struc
 	if (b->bad)
 		return E_LIMIT;
 	fill_topics(m, c, self, b, &h, s);
+	if (h.limits.follower_rate == 0)	/* only now, so that it does not apply to the topics' own lists */
+		h.limits.follower_rate = meta_balancing_rate(m);
 	fill_brokers(m, b, &h);
 	fill_groups(m, b, &h);
 	h.cluster_id = put(b, cluster_id);

@@ -14,3 +14,4 @@ src_meta_libmeta_a_SOURCES += %D%/restore.c %D%/restore.h %D%/values.c %D%/links
 src_meta_libmeta_a_SOURCES += %D%/backups.c %D%/backups.h %D%/admin/backup_requests.c %D%/admin/backup_requests.h
 PURE_LIBS += src/meta/libmeta.a
 META_LIBS = src/meta/libmeta.a src/wire/libwire.a $(CONF_LIBS)
+src_meta_libmeta_a_SOURCES += %D%/balancing.c %D%/balancing.h

@@ -18,6 +18,7 @@
  *   /config/brokers/configuration   the same, by the control plane; see META_CONFIGURATION
  *   /config/brokers/copies          the same, by the control plane; brokers do not use it
  *   /config/brokers/auto-scaling    the same, by the control plane; see META_AUTO_SCALING
+ *   /config/brokers/balancing       the same, by the control plane; see balancing.h
  *   /config/groups/<key>            the same; group_config.h has the key
  *   /config/client-metrics/<key>    the same, with keys like those of groups
  *   /config/features/default        the same: the lowered levels of features

@@ -11,6 +11,7 @@
 #include "control/security/certificates.h"
 #include "control/security/credentials.h"
 #include "control/port_probe.h"
+#include "wire/kafka_api.h"
 #include "wire/kafka_gen.h"
 #include "world.h"
 
@@ -134,10 +135,21 @@ void q_get(struct qclient *q, struct str path, bool children, q_list_done *done,
 	w.changed_ms = w.now_ms;	/* the freeze detector distrusts a read that takes a long tick */
 }
 
+/* -1: the path is not a partition's. */
+static int find_partition(struct str path)
+{
+	return str_skip_prefix(&path, "/topics/") ? (path.p[0] - 'a') * TOPIC_PARTITIONS + path.p[path.len - 1] - '0' :
+						    -1;
+}
+
 static bool can_apply(const struct q_op *op)
 {
 	struct str name = op->path;
 
+	if (str_is(name, "/topics"))
+		return op->version == w.truth->topics_version;
+	if (find_partition(name) >= 0)
+		return op->version == metadata_partition(find_partition(name))->version;
 	must(str_skip_prefix(&name, "/config/brokers/"));
 	const struct meta_conf *conf = meta_conf(w.truth, "brokers", name);
 
@@ -147,12 +159,21 @@ static bool can_apply(const struct q_op *op)
 void q_multi(struct qclient *q, const struct q_op *v, uint32_t n, q_multi_done *done, void *ctx)
 {
 	int err = quorum_works() ? OK : E_CLOSED;
+	struct meta_part before[PARTITIONS_MAX];
 
 	for (uint32_t i = 0; i < n; i++)
 		err = can_apply(&v[i]) ? err : E_AGAIN;
-	for (uint32_t i = 0; i < n && err == OK; i++)
+	for (int i = 0; i < PARTITIONS_MAX; i++)
+		before[i] = metadata_partition(i) ? *metadata_partition(i) : (struct meta_part){ .leader = -1 };
+	for (uint32_t i = 0; i < n && err == OK; i++) {
+		struct bytes value = v[i].value.len < 0 ? (struct bytes){ NULL, 0 } : v[i].value;
+
 		if (v[i].kind != Q_CHECK)
-			metadata_write(v[i].path, v[i].kind == Q_DELETE ? BYTES_NULL : v[i].value, v[i].version + 1);
+			metadata_write(v[i].path, v[i].kind == Q_DELETE ? BYTES_NULL : value, v[i].version + 1);
+	}
+	for (uint32_t i = 0; i < n && err == OK; i++)
+		if (find_partition(v[i].path) >= 0)
+			traffic_check_move(find_partition(v[i].path), &before[find_partition(v[i].path)]);
 	add_call(q, ctx, w.faults_on && random_percent(10) ? E_CLOSED : err)->on_written = done;
 	control_crash_point();
 }
@@ -279,7 +300,10 @@ void kafka_client_send(struct kafka_client *c, int16_t api_key, int16_t version,
 	struct pending_call *call = add_call(c, ctx, arrives && !(w.faults_on && random_percent(5)) ? OK : E_CLOSED);
 
 	call->on_response = on_response;
-	if (arrives && api_key == KAFKA_DESCRIBE_LOG_DIRS && w.fills_volumes)
+	if (arrives && api_key == KAFKA_DESCRIBE_LOG_DIRS &&
+	    ((const struct describe_log_dirs_request *)request)->with_traffic)
+		call->response = traffic_report(c->broker->id, &call->arena);
+	else if (arrives && api_key == KAFKA_DESCRIBE_LOG_DIRS && w.fills_volumes)
 		call->response = describe_log_dirs(c->broker, &call->arena);
 	else if (arrives)
 		call->response = requests_serve(api_key, version, request, &call->arena);

@@ -5,8 +5,11 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/strings.h"
 #include "controller/controller.h"
+#include "controller/handover.h"
 #include "controller/partition.h"
+#include "meta/level.h"
 #include "meta/links.h"
 #include "wire/mp.h"
 #include "world.h"
@@ -87,6 +90,14 @@ void metadata_open(void)
 	w.old_view = meta_open();
 	default_conf = conf_open();
 	metadata_write(STR("/topics"), (struct bytes){ NULL, 0 }, 0);
+	if (!w.balances)
+		return;
+	struct buf level;
+
+	buf_init(&level, 64);
+	meta_put_level(&level, META_LEVEL_NEWEST);
+	metadata_write(STR(META_LEVEL_PATH), bytes_of_buf(&level), 0);
+	buf_release(&level);
 }
 
 void metadata_set_broker_settings(const char *resource, const struct str *kv, uint32_t pairs)
@@ -120,7 +131,7 @@ void metadata_create_topic(const char *name, int16_t replicas)
 	w.disturbed_ms = w.now_ms;
 }
 
-static struct meta_topic *find_topic(int index)
+struct meta_topic *metadata_topic(int index)
 {
 	for (uint32_t t = 0; t < w.truth->topics_n; t++)
 		if (w.truth->topics[t]->name[0] - 'a' == index / TOPIC_PARTITIONS)
@@ -130,7 +141,7 @@ static struct meta_topic *find_topic(int index)
 
 struct meta_part *metadata_partition(int index)
 {
-	struct meta_topic *topic = find_topic(index);
+	struct meta_topic *topic = metadata_topic(index);
 
 	return topic ? &topic->parts[index % TOPIC_PARTITIONS] : NULL;
 }
@@ -302,6 +313,12 @@ static void step_partition(struct control *x, int index)
 
 	if (has_leader)
 		produce(&next, index);
+	if (next.hands_over) {
+		*log_end(next.successor, index) = *log_end(next.leader, index);
+		handover_complete(&next, w.truth);
+		(void)partition_propose(x, metadata_topic(index), index % TOPIC_PARTITIONS, &next);
+		return;
+	}
 	for (int32_t i = 0; i < next.replicas.n; i++) {
 		int32_t id = next.replicas.v[i];
 
@@ -313,7 +330,8 @@ static void step_partition(struct control *x, int index)
 			continue;
 		if (has_leader && w.now_ms >= w.throttled_until_ms) {
 			w.changed_ms = w.now_ms;
-			if (!random_percent(w.catch_up_percent))
+			if (((next.adding >> i & 1) && traffic_is_throttled(index)) ||
+			    !random_percent(w.catch_up_percent))
 				continue;
 			*log_end(id, index) = *log_end(next.leader, index);
 			partition_add_to_isr(&next, id);
@@ -324,7 +342,7 @@ static void step_partition(struct control *x, int index)
 		}
 	}
 	if (changed)
-		(void)partition_propose(x, find_topic(index), index % TOPIC_PARTITIONS, &next);
+		(void)partition_propose(x, metadata_topic(index), index % TOPIC_PARTITIONS, &next);
 }
 
 static void run_controller(struct arena *arena)

@@ -84,6 +84,8 @@ static int create_cluster(void)
 				 "clientSubnets", "a", "b", "c",
 				 "configurationInfo", choose_configuration(GOOD_CONFIGURATIONS));
 
+	if (w.balances)
+		json_object_set_new(body, "rebalancing", json_pack("{s:s}", "status", "ACTIVE"));
 	return control_call("POST", "/v1/clusters", body, NULL);
 }
 

@@ -133,14 +133,14 @@ const char *storage_find_difference(void)
 	return NULL;
 }
 
-void storage_check_rest(void (*run_until)(uint64_t until_ms))
+void storage_check_rest(void)
 {
 	int64_t size_gib = limit_in_force_gib();
 	uint64_t growths = w.result->counters[C_GROWTH];
 
 	w.result->counters[C_AT_MAXIMUM] = has_problem(META_AUTO_SCALING_AT_MAXIMUM);
 	w.result->counters[C_NO_ROOM] = has_problem(META_AUTO_SCALING_BLOCKED);
-	run_until(w.now_ms + 2 * HOUR);
+	world_run_until(w.now_ms + 2 * HOUR);
 	if (w.result->counters[C_GROWTH] != growths || limit_in_force_gib() != size_gib)
 		violate("AT-REST", "the volumes grow again, although the data stays the same");
 }

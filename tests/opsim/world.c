@@ -158,7 +158,8 @@ static void start_control(void)
 	note("the control plane starts");
 	control = mem_alloc(sizeof *control);
 	*control = (struct control){ .loop = &loop, .store = model_store_open(), .launcher = model_launcher_open(),
-				     .region = "us-east-1", .account_id = "000000000000" };
+				     .region = "us-east-1", .account_id = "000000000000",
+				     .balancing_lasting_ms = 3 * SECOND };
 	if (w.published_ports)
 		control->publication = (struct publication){ PUBLISHED_HOST, FIRST_PUBLISHED_PORT,
 							     FIRST_PUBLISHED_PORT + w.published_ports - 1, NULL };
@@ -267,6 +268,7 @@ static void tick(uint64_t limit_ms)
 	faults_step();
 	machines_step();
 	metadata_step();
+	traffic_step(elapsed_ms);
 	if (!overload_holds_control())
 		step_control();
 	check_after_tick(elapsed_ms);
@@ -274,7 +276,7 @@ static void tick(uint64_t limit_ms)
 		storage_step(elapsed_ms);
 }
 
-static void run_until(uint64_t until_ms)
+void world_run_until(uint64_t until_ms)
 {
 	while (w.now_ms < until_ms)
 		tick(until_ms);
@@ -325,7 +327,7 @@ static void run_faults(void)
 			operator_act();
 		else
 			faults_inject();
-		run_until(w.now_ms + gap_ms);
+		world_run_until(w.now_ms + gap_ms);
 		spent_ms += gap_ms;
 	}
 	/* Faults of long duration get the time to meet the deadlines, unless something keeps the world busy. */
@@ -350,6 +352,8 @@ void world_run(uint64_t seed, struct result *result)
 	w.expands_offline = seed % 12 == 1;
 	result->counters[C_KUBERNETES] = w.is_kubernetes;
 	note("the launcher is %s", w.is_kubernetes ? "Kubernetes" : "local");
+	w.balances = seed % 5 < 2 && !w.old_image;
+	traffic_open(seed);
 	machines_open();
 	if (w.fills_volumes)
 		storage_open();
@@ -363,15 +367,16 @@ void world_run(uint64_t seed, struct result *result)
 	if (w.old_image)
 		operator_make_cluster_old();
 	model_store_back_up();
-	run_until(w.now_ms + 2 * SECOND);
+	world_run_until(w.now_ms + 2 * SECOND);
 	if (seed % 7 == 0 && !w.old_image) {
-		run_until(overload_begin());
+		world_run_until(overload_begin());
 		overload_end();
 	}
 	run_faults();
 	settle();
+	traffic_check_rest();
 	if (w.fills_volumes) {
-		storage_check_rest(run_until);
+		storage_check_rest();
 		settle();
 	}
 	for (int i = 0; i < PARTITIONS_MAX; i++)

@@ -54,6 +54,9 @@
 	X(C_OVERLOAD, "overloads") \
 	X(C_GROWTH, "volumes grown by auto-scaling") X(C_GROWTH_BESIDE, "operations beside those") \
 	X(C_AT_MAXIMUM, "seeds that end at the maximum") X(C_NO_ROOM, "seeds that end without room") \
+	X(C_BALANCE_LEADER, "leaderships moved for load") X(C_BALANCE_COPY, "replicas moved for load") \
+	X(C_BALANCE_CANCEL, "of those cancelled") X(C_BALANCE_REST, "balancers that came to rest") \
+	X(C_BALANCE_STUCK, "copies that get stuck") X(C_TOPIC_RESTORE, "restores of a topic") \
 	X(C_ENDS_OFFLINE, "seeds that end with data lost")
 
 #define X(name, text) name,
@@ -146,6 +149,7 @@ struct world {
 	bool has_clock_stepped;		/* since the control plane started */
 	bool faults_on, is_kubernetes, old_image, deleting;
 	bool fills_volumes, expands_offline;
+	bool balances;			/* it has rebalancing and the newest feature level, and its load changes */
 	bool store_is_lost;		/* until the operator restores the backup */
 	uint32_t fault_mask, lag_max_ms, catch_up_percent;
 	uint64_t launcher_outage_until_ms, store_full_until_ms, throttled_until_ms, control_down_until_ms;
@@ -173,6 +177,7 @@ void note(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void count(enum counter counter);
 uint64_t random_between(uint64_t low, uint64_t high);
 bool random_percent(uint32_t percent);
+void world_run_until(uint64_t until_ms);
 void control_crash(uint64_t down_ms);
 /* The launchers call this where the control plane may die. */
 void control_crash_point(void);
@@ -208,6 +213,7 @@ void metadata_write(struct str path, struct bytes value, int32_t version);
 /* kv: name, value ... NULL deletes the resource. */
 void metadata_set_broker_settings(const char *resource, const struct str *kv, uint32_t pairs);
 void metadata_create_topic(const char *name, int16_t replicas);
+struct meta_topic *metadata_topic(int index);	/* of that partition, or NULL */
 struct meta_part *metadata_partition(int index);	/* NULL: there is none */
 bool metadata_is_offline(const struct meta_part *part);
 
@@ -256,7 +262,19 @@ void storage_describe(const struct machine *m, struct describe_log_dirs_response
 int64_t storage_free_bytes(struct launcher *l, const struct cluster *cluster);
 /* As check_difference(). */
 const char *storage_find_difference(void);
-void storage_check_rest(void (*run_until)(uint64_t until_ms));
+void storage_check_rest(void);
+
+/* traffic.c */
+void traffic_open(uint64_t seed);
+void traffic_step(uint64_t elapsed_ms);
+/* Whether the balancer's new replicas of this partition are still being copied. */
+bool traffic_is_throttled(int index);
+/* The broker's DescribeLogDirsResponse. */
+const void *traffic_report(int broker, struct arena *arena);
+/* The control plane has changed this partition in the quorum. */
+void traffic_check_move(int index, const struct meta_part *before);
+/* After the faults: lets time pass under a steady load. */
+void traffic_check_rest(void);
 
 /* operator.c */
 void operator_set_auto_scaling(void);

@@ -14,6 +14,9 @@
 #define FULL_BYTES (1 << 20)		/* as brokers judge it */
 #define PROBLEM_TEXT_MAX 600
 #define CONNECT_TIMEOUT_MS 4000		/* two more SYNs after a lost one */
+#define LIST_TIMEOUT_MS 2000
+
+typedef struct list_partition_reassignments_response_ongoing_partition_reassignment reassignment;
 
 /* options: moldau-health.1 */
 static const struct cli_option options[] = {
@@ -157,6 +160,30 @@ static void check_mirrors(struct kc *k, struct report *r)
 			add_problem(r, PROBLEM_MIRROR_FAILING, m.mirrors[i].name, -1, NULL);
 }
 
+/* Replicas that the control plane is adding to balance the load need not be in sync yet. */
+static void mark_optional_replicas(struct kc *k, const struct survey *s)
+{
+	struct list_partition_reassignments_request q = { .timeout_ms = LIST_TIMEOUT_MS, .topics_n = -1 };
+	struct list_partition_reassignments_response m;
+	bool has_lagging = false, are_all_alive = true;
+
+	for (uint32_t i = 0; i < s->partitions_n; i++)
+		has_lagging |= s->partitions[i].isr.n < s->partitions[i].replicas.n;
+	for (uint32_t i = 0; i < s->brokers_n; i++)
+		are_all_alive &= s->brokers[i].alive;
+	if (!has_lagging || !are_all_alive || kc_call(k, KC_ANY, KAFKA_LIST_PARTITION_REASSIGNMENTS, 0, &q, &m) != OK)
+		return;
+	for (int32_t t = 0; t < m.topics_n; t++)
+		for (int32_t i = 0; i < m.topics[t].partitions_n; i++) {
+			const reassignment *move = &m.topics[t].partitions[i];
+			struct survey_partition *p = survey_find_partition(s, m.topics[t].name, move->partition_index);
+
+			for (int32_t r = 0; p && move->is_for_load && r < p->replicas.n; r++)
+				for (int32_t a = 0; a < move->adding_replicas_n; a++)
+					p->optional |= (unsigned)(p->replicas.v[r] == move->adding_replicas[a]) << r;
+		}
+}
+
 static json_t *messages_to_json(const struct problem_list *list, bool errors)
 {
 	json_t *messages = json_array();
@@ -215,6 +242,7 @@ static int check_health(struct kc *k, const struct cli *c, const struct survey *
 {
 	struct report r = { .brokers_alive = 0 };
 
+	mark_optional_replicas(k, s);
 	check_brokers(k, s, &r);
 	check_listeners(&r);
 	check_quorum(k, &r);

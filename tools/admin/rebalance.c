@@ -1,8 +1,15 @@
 /* rebalance.c - moldau rebalance. man/moldau-rebalance.1 */
+#include <string.h>
+
 #include "cluster_admin.h"
+
+#define MEASURE_DEFAULT_S 10
+#define MEASURE_MAX_S 3600
 
 /* options: moldau-rebalance.1 */
 static const struct cli_option options[] = {
+	{ "by", true, "count|load", "what to even out: the numbers of replicas and leaders (default), or traffic" },
+	{ "measure", true, "SECONDS", "how long --by load measures the traffic (10)" },
 	{ "dry-run", false, NULL, "print the plan and move nothing" },
 	CLI_COMMON
 };
@@ -11,7 +18,8 @@ int cmd_rebalance(int argc, char **argv)
 {
 	struct cli c;
 
-	if (!cli_parse(&c, "moldau rebalance", "moldau rebalance [OPTION]...\n\n  moldau rebalance --dry-run", options,
+	if (!cli_parse(&c, "moldau rebalance",
+		       "moldau rebalance [OPTION]...\n\n  moldau rebalance --by load --dry-run", options,
 		       argc, argv))
 		return CLI_USAGE;
 	if (c.n_args > 0) {
@@ -19,6 +27,17 @@ int cmd_rebalance(int argc, char **argv)
 		return CLI_USAGE;
 	}
 	struct rebalance_options how = { .balance = true, .dry_run = cli_has(&c, "dry-run") };
+	const char *by = cli_value(&c, "by", "count");
+
+	if (strcmp(by, "load") == 0) {
+		how.measure_ms = 1000 * (uint32_t)cli_number(&c, "measure", MEASURE_DEFAULT_S, 1, MEASURE_MAX_S);
+	} else if (strcmp(by, "count") != 0) {
+		cli_error("--by must be count or load", by, NULL);
+		return CLI_USAGE;
+	} else if (cli_has(&c, "measure")) {
+		cli_error("--measure needs --by load", NULL, NULL);
+		return CLI_USAGE;
+	}
 	struct kc *k = kc_open(&c);
 
 	if (!k)

@@ -4,6 +4,7 @@
 #include "base/be.h"
 #include "broker/counters.h"
 #include "broker/mirror/copier.h"
+#include "ipc/replica_traffic.h"
 #include "ipc/topic_traffic.h"
 #include "wire/codec.h"
 
@@ -92,6 +93,7 @@ static void count_traffic(struct writer *w, uint64_t records, uint64_t bytes)
 	atomic_fetch_add_explicit(&counters[COUNT_BYTES_IN], bytes, memory_order_relaxed);
 	traffic_add(env->bells, &t->id, TRAFFIC_RECORDS_IN, records);
 	traffic_add(env->bells, &t->id, TRAFFIC_BYTES_IN, bytes);
+	replica_traffic_add_in(env->bells, w->partition->slot, bytes);
 }
 
 int writer_finish(struct writer *w)

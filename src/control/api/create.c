@@ -9,6 +9,7 @@
 #include "control/api/serverless.h"
 #include "control/attached.h"
 #include "control/backups/backups.h"
+#include "control/balancing/balancer.h"
 #include "control/catalog.h"
 #include "control/launcher/launcher.h"
 #include "control/operations/operation.h"
@@ -155,6 +156,9 @@ json_t *create_build_spec(json_t *provisioned)
 
 	security_add_defaults(spec);
 	json_object_update_recursive(spec, provisioned);
+	if (strncmp(spec_get_instance_type(spec), "express.", strlen("express.")) == 0 &&
+	    !spec_json_rebalancing_status(spec))
+		spec_put_rebalancing(spec, json_pack("{s:s}", "status", "ACTIVE"));
 	spec_drop_cluster_name(spec);
 	spec_drop_tags(spec);
 	return spec;
@@ -255,6 +259,7 @@ struct cluster *create_begin(struct call *call, json_t *spec, json_t *tags, json
 		backups_ensure_key(call->control);
 		backups_assign(cluster);
 	}
+	balancer_note_request(cluster, spec);
 	aws_only_require_format(cluster, spec);
 	aws_only_log_warning(name, spec);
 	operation_begin(cluster, &operation_create, NULL);

@@ -87,6 +87,7 @@ void handle_update_kafka_version(struct call *call);
 void handle_update_connectivity(struct call *call);
 void handle_update_monitoring(struct call *call);
 void handle_update_rebalancing(struct call *call);
+void handle_describe_rebalancing(struct call *call);
 void handle_update_storage(struct call *call);
 void handle_upgrade_software(struct call *call);
 void handle_get_compatible_versions(struct call *call);

@@ -7,6 +7,7 @@
 #include "control/api/routes.h"
 #include "control/api/security.h"
 #include "control/api/serverless.h"
+#include "control/balancing/balancer.h"
 #include "control/catalog.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
@@ -438,8 +439,10 @@ void handle_update_connectivity(struct call *call)
 
 void handle_update_rebalancing(struct call *call)
 {
-	if (updates_check_cluster(call))
-		begin_with_members(call, &operation_update_rebalancing, NULL, requested_members(call));
+	if (!updates_check_cluster(call))
+		return;
+	begin_with_members(call, &operation_update_rebalancing, NULL, requested_members(call));
+	balancer_note_request(call->cluster, call->input);
 }
 
 /* ---- storage ---- */

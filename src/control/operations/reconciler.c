@@ -3,6 +3,7 @@
 
 #include "control/backups/command.h"
 #include "control/backups/kept.h"
+#include "control/balancing/balancer.h"
 #include "control/published.h"
 #include "control/security/certificates.h"
 #include "control/configuration_layer.h"
@@ -53,6 +54,17 @@ static void update_configuration_layer(struct cluster *cluster)
 		configuration_layer_update(cluster, update ? update->record : NULL);
 }
 
+/* A volume grows beside the moves that relieve it. */
+static void balance_load(struct cluster *cluster)
+{
+	const struct operation *active = operation_find_active(cluster), *update = update_find_running(cluster);
+	bool only_grows = update && update->type == &operation_update_broker_storage &&
+			  json_array_size(operation_get_restarts(update)) == 0;
+
+	balancer_update(cluster, (struct balancer_hold){ .operation = active ? active->type->name : NULL,
+							 .needs_replicas = update && !only_grows });
+}
+
 static void reconcile_cluster(struct cluster *cluster)
 {
 	if (cluster->monitor)
@@ -73,6 +85,8 @@ static void reconcile_cluster(struct cluster *cluster)
 		status_update(cluster);
 		if (cluster->monitor)
 			health_update(cluster, operation_find_active(cluster) != NULL);
+		if (cluster->monitor)
+			balance_load(cluster);
 		maintain_cluster(cluster);
 		return;
 	}

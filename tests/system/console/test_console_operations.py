@@ -1,6 +1,7 @@
 """Configurations and changes to a cluster through the console, in a real browser."""
 
 from browser import Browser
+from control.test_control_balancing import brokers_of, steady_load
 from control_plane import ControlPlane
 from isolated import isolated
 
@@ -82,3 +83,22 @@ def test_options_without_effect_and_serverless_clusters_are_shown_as_such():
         browser.open("/clusters/events/settings")
         browser.see("Broker type")
         assert browser.texts("button[aria-label^=Change]:enabled") == []
+
+
+@isolated
+def test_the_load_and_the_moves_are_shown():
+    with ControlPlane("--rebalance-after-s", "3") as plane, Browser(plane) as browser:
+        cluster = plane.create("shop", NumberOfBrokerNodes=2, BrokerNodeGroupInfo=brokers_of("kafka", "a"))
+        browser.sign_in()
+        browser.click("shop")
+        browser.click("Balance")
+        browser.see("Nothing has moved")
+        browser.click("Turn rebalancing on")
+        browser.submit("Apply")
+        browser.see("Update rebalancing Completed", ".timeline summary")
+        cluster.create_topic("hot", 4, replica_assignment=[[1, 2]] * 4)
+        browser.click("Balance")
+        with steady_load(cluster, "hot", 4):
+            browser.see("Leadership from 1 to 2")
+            browser.see("of client traffic, and its share is")
+            browser.see("KiB/s", "label")

@@ -21,6 +21,7 @@
 #include "broker/worker/api/fetch_read.h"
 #include "broker/worker/throttle.h"
 #include "broker/worker/worker.h"
+#include "ipc/replica_traffic.h"
 #include "ipc/topic_traffic.h"
 #include "wire/kafka_api.h"
 #include "part/recovery/damage.h"
@@ -312,8 +313,10 @@ static void finish(struct fetch *f)
 			f->got[i].leader = -1;
 		else if (f->got[i].leader >= 0 && f->replica_id < 0)	/* brokers know each other (trap 60) */
 			fetch_add_endpoint(q, f->got[i].leader, f->n, &e);
-		if (f->got[i].range.len > 0 && f->replica_id < 0)
+		if (f->got[i].range.len > 0 && f->replica_id < 0) {
 			traffic_add(w->env->bells, &f->got[i].topic_id, TRAFFIC_BYTES_OUT, f->got[i].range.len);
+			replica_traffic_add_out(w->env->bells, f->got[i].slot, f->got[i].range.len);
+		}
 		if (f->got[i].range.len > 0 && !f->got[i].range.warm)
 			fetch_warm_up(f, f->wants[i], &f->got[i], false);
 	}

@@ -5,6 +5,7 @@
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/guard.h"
 #include "broker/worker/worker.h"
+#include "ipc/replica_traffic.h"
 #include "part/stall.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
@@ -93,7 +94,7 @@ static void list_stalled_replicas(struct req *q, struct describer *d)
 	d->directory.stalled_replicas_n = n;
 }
 
-static void measure_replica(struct worker *w, struct str topic, partition_result *out)
+static void measure_replica(struct worker *w, struct str topic, bool with_traffic, partition_result *out)
 {
 	struct api_place place;
 	struct part_view view;
@@ -102,6 +103,12 @@ static void measure_replica(struct worker *w, struct str topic, partition_result
 	api_find(w, topic, NULL, out->partition_index, -1, &place);
 	if (place.known && part_log_bytes(w->env->table, place.part.slot, &bytes) == OK)
 		out->partition_size = (int64_t)bytes;
+	if (place.known && with_traffic) {
+		struct replica_traffic *traffic = bell_replica_traffic(w->env->bells, place.part.slot);
+
+		out->bytes_in = (int64_t)atomic_load_explicit(&traffic->bytes_in, memory_order_relaxed);
+		out->bytes_out = (int64_t)atomic_load_explicit(&traffic->bytes_out, memory_order_relaxed);
+	}
 	if (place.known && place.topic.conf.tiered &&
 	    part_view(w->env->table, place.part.slot, &place.topic.id, &view) == OK) {
 		out->tier_bytes = (int64_t)view.tier_bytes;
@@ -123,7 +130,7 @@ static void measure_some(struct wait_timer *timer)
 				wait_timer_set(&q->w->waits, &q->timer, worker_now_us(q->w) + 1);
 				return;
 			}
-			measure_replica(q->w, t->name, &t->partitions[d->partition]);
+			measure_replica(q->w, t->name, d->directory.measured_ms > 0, &t->partitions[d->partition]);
 		}
 	}
 	if (q->conn)
@@ -162,6 +169,8 @@ void api_describe_log_dirs(struct req *q)
 	} else {
 		d->directory.error_code = KAFKA_KAFKA_STORAGE_ERROR;
 	}
+	if (m->with_traffic)
+		d->directory.measured_ms = 1 + (int64_t)(worker_now_us(q->w) / 1000);
 	list_stalled_replicas(q, d);
 	q->op = d;
 	q->timer.fire = measure_some;

@@ -20,6 +20,7 @@
 #include "broker/worker/api/produce_check.h"
 #include "broker/worker/api/replication.h"
 #include "broker/worker/worker.h"
+#include "ipc/replica_traffic.h"
 #include "ipc/topic_traffic.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -423,6 +424,7 @@ static void take_result(struct part_op *p)
 	count_add(w, COUNT_BYTES_IN, p->checked.bytes);
 	traffic_add(w->env->bells, &p->a.topic_id, TRAFFIC_RECORDS_IN, b->records);
 	traffic_add(w->env->bells, &p->a.topic_id, TRAFFIC_BYTES_IN, p->checked.bytes);
+	replica_traffic_add_in(w->env->bells, p->a.slot, p->checked.bytes);
 }
 
 static void on_prepare(struct append *a)

@@ -3,6 +3,7 @@
 import { aclsView } from './acls.js';
 import { attachedView } from './attached.js';
 import { auditView } from './audit.js';
+import { balanceView } from './balance.js';
 import { brokerPage } from './brokers.js';
 import { metricsView } from './charts.js';
 import { clusterHref, clustersQuery } from './fleet.js';
@@ -35,6 +36,7 @@ const TABS = [
     view: (cluster) => [usersView(cluster), aclsView(cluster.clusterName)],
     data: true,
   },
+  { name: 'balance', title: 'Balance', view: balanceView, data: true, managed: true },
   { name: 'activity', title: 'Activity', view: activityView, managed: true },
   { name: 'audit', title: 'Audit', view: auditView, managed: true },
   { name: 'settings', title: 'Settings', view: settingsView, managed: true },

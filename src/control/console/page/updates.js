@@ -227,6 +227,20 @@ export const openMonitoringDialog = (cluster, enabledInBroker) =>
     input: () => ({ openMonitoring: { prometheus: { jmxExporter: { enabledInBroker } } } }),
   });
 
+export const openRebalancingDialog = (cluster, isOn) =>
+  openUpdateDialog(cluster, {
+    title: `Turn rebalancing ${isOn ? 'on' : 'off'}`,
+    path: '/rebalancing',
+    body: () =>
+      m(
+        'p',
+        isOn
+          ? 'Replicas are spread evenly now. From then on, partitions move whenever the load stays uneven.'
+          : 'Copies that are under way are cancelled, and new brokers get no existing partitions.',
+      ),
+    input: () => ({ rebalancing: { status: isOn ? 'ACTIVE' : 'PAUSED' } }),
+  });
+
 export const openRebootDialog = (cluster, node) =>
   openUpdateDialog(cluster, {
     title: `Reboot ${node.name}`,

@@ -1,0 +1,79 @@
+// The load of each broker, and the moves that have evened it out.
+
+import { msk, url } from './api.js';
+import { brokerHref } from './brokers.js';
+import { byteRate, bytes, NONE, number, sentence } from './format.js';
+import { query } from './state.js';
+import { badge, button, card, empty, link, loaded, relativeTime, table } from './ui.js';
+import { openRebalancingDialog } from './updates.js';
+
+const TONES = { OFF: 'idle', BALANCED: 'good', UNEVEN: 'bad' };
+
+/** A figure, with a bar that compares it with the other brokers'. */
+function loadColumn(title, brokers, member, format) {
+  const max = Math.max(1, ...brokers.map((broker) => broker[member] ?? 0));
+  const cell = ({ [member]: value }) =>
+    value === null ? NONE : m('label', m('meter', { max, value }), ' ', format(value));
+  return { title, cell };
+}
+
+function describeDisk({ volumeBytes, freeBytes, isFilling }) {
+  if (!volumeBytes) return NONE;
+  const text = `${Math.round((100 * (volumeBytes - freeBytes)) / volumeBytes)}%`;
+  return isFilling ? badge(text, 'bad') : text;
+}
+
+/** @returns {Column<any>[]} */
+const brokerColumns = (cluster, brokers) => [
+  { title: 'Broker', cell: ({ id }) => link(brokerHref(cluster.clusterName, id), `broker-${id}`) },
+  loadColumn('Client traffic', brokers, 'clientBytesPerSecond', byteRate),
+  loadColumn('Writes', brokers, 'writtenBytesPerSecond', byteRate),
+  loadColumn('Logs', brokers, 'logBytes', bytes),
+  { title: 'Disk', cell: describeDisk, numeric: true },
+  { title: 'Leaders', cell: ({ leaders }) => number(leaders), numeric: true, optional: true },
+  { title: 'Replicas', cell: ({ replicas }) => number(replicas), numeric: true, optional: true },
+];
+
+function describeMove({ leader, from, to, bytes: size }) {
+  const [left, joined] = [from.filter((id) => !to.includes(id)), to.filter((id) => !from.includes(id))];
+  if (joined.length === 0) return `Leadership from ${leader} to ${to[0]}`;
+  return `Replica from ${left.join(', ')} to ${joined.join(', ')} (${bytes(size)})`;
+}
+
+/** @type {Column<any>[]} */
+const MOVE_COLUMNS = [
+  { title: 'Begun', cell: ({ time }) => relativeTime(time) },
+  { title: 'Partition', cell: ({ topic, partition }) => m('span.mono.breakable', `${topic}-${partition}`) },
+  { title: 'Move', cell: describeMove },
+  { title: 'Reason', cell: ({ reason }) => reason, wide: true },
+];
+
+function render(cluster, { state, detail, brokers, moves }) {
+  const isOff = state === 'OFF';
+  return [
+    card(
+      'Load by broker',
+      [
+        m('.card-body', badge(sentence(state), TONES[state] ?? 'busy'), ' ', detail),
+        brokers.length > 0 && table(brokerColumns(cluster, brokers), brokers),
+      ],
+      !cluster.serverless &&
+        button(`Turn rebalancing ${isOff ? 'on' : 'off'}`, () => openRebalancingDialog(cluster, isOff), {
+          class: 'small',
+          disabled: cluster.state !== 'ACTIVE',
+        }),
+    ),
+    card(
+      'Latest moves',
+      moves.length > 0
+        ? table(MOVE_COLUMNS, [...moves].reverse())
+        : empty('cluster', 'Nothing has moved', 'Each move is listed here with its reason.'),
+    ),
+  ];
+}
+
+/** @param {Cluster} cluster */
+export function balanceView(cluster) {
+  const load = () => msk('GET', url`/v1/clusters/${cluster.clusterArn}/rebalancing`);
+  return loaded(query(['balance', cluster.clusterName], load, 2000), (status) => render(cluster, status));
+}

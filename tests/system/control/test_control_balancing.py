@@ -1,0 +1,153 @@
+"""A cluster with rebalancing evens its load out by itself. tests/opsim tries the same beside faults."""
+
+import collections
+import contextlib
+import json
+import threading
+import time
+
+from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient
+
+from cluster import wait_for
+from control_plane import ControlPlane
+from isolated import isolated
+
+MIB = 1 << 20
+
+
+def brokers_of(kind, zones, volume_gib=1):
+    return {
+        "InstanceType": f"{kind}.m7g.large",
+        "ClientSubnets": list(zones),
+        "StorageInfo": {"EbsStorageInfo": {"VolumeSize": volume_gib}},
+    }
+
+
+def status(cluster, key=None):
+    code, body = cluster.plane.request("GET", f"/v1/clusters/{cluster.quoted_arn}/rebalancing", key=key)
+    assert code == 200, body
+    return body
+
+
+def partitions(admin, topic):
+    return admin.list_topics(topic, 60).topics[topic].partitions.values()
+
+
+def leaders(admin, topic):
+    return collections.Counter(p.leader for p in partitions(admin, topic))
+
+
+@contextlib.contextmanager
+def steady_load(cluster, topic, count):
+    """The same bytes for each partition. Yields the latencies; all records must arrive."""
+    producer = Producer({"bootstrap.servers": cluster.bootstrap(), "enable.idempotence": True})
+    stop, errors, latencies = threading.Event(), [], []
+
+    def on_delivery(error, message):
+        if error:
+            errors.append(error)
+        latencies.append(message.latency())
+
+    def run():
+        while not stop.wait(0.1):
+            for index in range(count):
+                producer.produce(topic, bytes(5000), partition=index, on_delivery=on_delivery)
+            producer.poll(0)
+
+    thread = threading.Thread(target=run)
+    thread.start()
+    try:
+        yield latencies
+    finally:
+        stop.set()
+        thread.join()
+    assert producer.flush(60) == 0 and not errors
+
+
+def plan(cluster, *options):
+    return json.loads(cluster.moldau("rebalance", "--by", "load", "--measure", "1", "--output", "json", *options))
+
+
+@isolated
+def test_an_express_cluster_evens_out_while_a_producer_sees_no_error():
+    with ControlPlane("--rebalance-after-s", "3") as plane:
+        cluster = plane.create("demo", NumberOfBrokerNodes=2, BrokerNodeGroupInfo=brokers_of("express", "a"))
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap()})
+        cluster.create_topic("hot", 4, replica_assignment=[[1, 2]] * 4)
+        with steady_load(cluster, "hot", 4):
+            wait_for("the leaders are spread", lambda: leaders(admin, "hot") == {1: 2, 2: 2}, 120)
+        moves = wait_for("the moves are listed", lambda: status(cluster)["moves"])
+        assert (moves[0]["topic"], moves[0]["to"], moves[0]["bytes"]) == ("hot", [2, 1], 0)
+        assert moves[0]["reason"].startswith("broker 1 has ")
+        key = plane.create_key("viewer", [{"Effect": "Allow", "Action": "kafka:DescribeClusterV2", "Resource": "*"}])
+        assert status(cluster, key)["moves"] == []
+
+
+@isolated
+def test_other_clusters_move_only_when_asked():
+    with ControlPlane("--rebalance-after-s", "3") as plane:
+        cluster = plane.create("demo", NumberOfBrokerNodes=2, BrokerNodeGroupInfo=brokers_of("kafka", "a"))
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap()})
+        cluster.create_topic("hot", 4, replica_assignment=[[1, 2]] * 4)
+        with steady_load(cluster, "hot", 4):
+            wait_for("the load", lambda: any(b["clientBytesPerSecond"] for b in status(cluster)["brokers"]), 60)
+            planned = wait_for("a plan", lambda: plan(cluster, "--dry-run")["moves"], 60)
+            assert all(m["to"] == [2, 1] and "client traffic" in m["reason"] for m in planned)
+            assert status(cluster)["state"] == "OFF" and leaders(admin, "hot") == {1: 4}
+            wait_for("moves", lambda: plan(cluster)["moves"], 60)
+            wait_for("broker 2 leads", lambda: leaders(admin, "hot")[2] > 0, 60)
+
+
+@isolated
+def test_six_brokers_even_out_by_copying_and_come_to_rest():
+    with ControlPlane("--rebalance-after-s", "6") as plane:
+        cluster = plane.create("demo", NumberOfBrokerNodes=6, BrokerNodeGroupInfo=brokers_of("express", "abc", 10))
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap()})
+        cluster.create_topic("hot", 12, replica_assignment=[[1, 2, 3]] * 12)
+
+        def is_even():
+            replicas = collections.Counter(broker for p in partitions(admin, "hot") for broker in p.replicas)
+            return list(replicas.values()) == [6] * 6 and list(leaders(admin, "hot").values()) == [2] * 6
+
+        with steady_load(cluster, "hot", 12) as latencies:
+            wait_for("the load is even", is_even, 180)
+            wait_for("the balancer sees it", lambda: status(cluster)["state"] == "BALANCED", 120)
+            moves = status(cluster)["moves"]
+            time.sleep(20)
+            assert status(cluster)["moves"] == moves
+        assert all({broker % 3 for broker in p.replicas} == {0, 1, 2} for p in partitions(admin, "hot"))
+        print(f"{len(moves)} moves; the slowest of {len(latencies)} records took {max(latencies):.2f} s")
+
+
+@isolated
+def test_a_filling_disk_sheds_under_a_throttle_and_pausing_cancels_the_copies():
+    with ControlPlane("--rebalance-after-s", "3600") as plane:
+        cluster = plane.create("demo", NumberOfBrokerNodes=2, BrokerNodeGroupInfo=brokers_of("express", "a"))
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap()})
+        cluster.create_topic("large", 4, replica_assignment=[[1]] * 4)
+        cluster.moldau("configs", "set", "--broker", "2", "follower.replication.throttled.rate=1000000")
+        producer = Producer({"bootstrap.servers": cluster.bootstrap()})
+        for i in range(1720):
+            producer.produce("large", bytes(MIB // 2), partition=i % 4)
+            assert i % 100 > 0 or producer.flush(60) == 0
+        assert producer.flush(60) == 0
+
+        def copies():
+            return sum(len(p.replicas) - 1 for p in partitions(admin, "large"))
+
+        (move,) = wait_for("a move", lambda: status(cluster)["moves"], 120)
+        assert move["reason"].startswith("the disk of broker 1 is 8") and move["to"] == [2]
+        plane.kill()
+        plane.start()
+        wait_for("the copy goes on", lambda: status(cluster)["state"] == "MOVING", 60)
+        time.sleep(5)
+        assert copies() == 1
+        health = json.loads(cluster.moldau("health", "--output", "json"))
+        assert health["healthy"] and health["partitions"]["under_replicated"] == 0
+        assert plane.clusters("set-rebalancing", "demo", "off").returncode == 0
+        wait_for("the copy is cancelled", lambda: copies() == 0 and leaders(admin, "large") == {1: 4}, 60)
+
+        cluster.moldau("configs", "reset", "--broker", "2", "follower.replication.throttled.rate")
+        assert plane.clusters("set-rebalancing", "demo", "on").returncode == 0
+        wait_for("room", lambda: [b["isFilling"] for b in status(cluster)["brokers"]] == [False, False], 120)
