@@ -101,4 +101,21 @@ def test_the_load_and_the_moves_are_shown():
         with steady_load(cluster, "hot", 4):
             browser.see("Leadership from 1 to 2")
             browser.see("of client traffic, and its share is")
-            browser.see("KiB/s", "label")
+            browser.see("kB/s", "label")
+
+
+@isolated
+def test_a_replica_that_is_copied_for_load_is_not_shown_as_under_replicated():
+    with ControlPlane("--rebalance-after-s", "3") as plane, Browser(plane) as browser:
+        cluster = plane.create("shop", NumberOfBrokerNodes=2, BrokerNodeGroupInfo=brokers_of("express", "a"))
+        cluster.moldau("configs", "set", "--broker", "2", "follower.replication.throttled.rate=1000")
+        cluster.create_topic("hot", 4, replica_assignment=[[1]] * 4)
+        browser.sign_in()
+        with steady_load(cluster, "hot", 4):
+            browser.open("/clusters/shop/balance")
+            browser.see("Partitions being copied: 2")
+            for path in ("/clusters/shop/topics", "/clusters/shop/topics/hot"):
+                browser.open(path)
+                browser.see("In sync")
+            browser.open("/clusters/shop/balance")
+            browser.see("Partitions being copied: 2")

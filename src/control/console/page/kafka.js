@@ -89,8 +89,34 @@ export async function loadProblems(cluster) {
   return [...groupBy(all, ({ message }) => message).values()].map(([problem]) => problem);
 }
 
-export const loadTopics = async (cluster) =>
-  (await call(cluster, 'TopicSummary', { topics: null })).topics.sort(byName((topic) => topic.name));
+/** The replicas that are being added to balance the load. Like `moldau health`, the page does not count them. */
+export async function loadBalancingCopies(cluster) {
+  const response = await call(cluster, 'ListPartitionReassignments', { topics: null }).catch(() => ({ topics: [] }));
+  return response.topics.flatMap(({ name, partitions }) =>
+    partitions
+      .filter((entry) => entry.is_for_load)
+      .map((entry) => ({ topic: name, partition: entry.partition_index, replicas: entry.adding_replicas })),
+  );
+}
+
+export function countUnderReplicated(partitions, copies) {
+  const adding = new Map(copies.map((copy) => [partitionKey(copy), copy.replicas]));
+  const isBehind = (p) => (id) => !p.isr.includes(id) && !adding.get(partitionKey(p))?.includes(id);
+  return partitions.filter((p) => p.replicas.some(isBehind(p))).length;
+}
+
+export async function loadTopics(cluster) {
+  const { topics } = await call(cluster, 'TopicSummary', { topics: null });
+  const mayBeCopying = topics.some((topic) => topic.underReplicated) && !topics.some((topic) => topic.offline);
+  const copies = mayBeCopying ? await loadBalancingCopies(cluster) : [];
+  if (copies.length > 0) {
+    const copied = groupBy(await loadPartitions(cluster, [...new Set(copies.map((c) => c.topic))]), (p) => p.topic);
+    for (const topic of topics.filter(({ name }) => copied.has(name))) {
+      topic.underReplicated = countUnderReplicated(copied.get(topic.name), copies);
+    }
+  }
+  return topics.sort(byName((topic) => topic.name));
+}
 
 /** By topic: the bytes of all replicas on disk, and those in the tier if it has one. */
 export async function loadTopicSizes(cluster) {

@@ -5,7 +5,16 @@ import { topicChartsView } from './charts.js';
 import { bytes, count, duration, NONE, number, parsePairs, sum } from './format.js';
 import { checkbox, confirmDeletion, field, input, numberInput, openDialog, select, textarea } from './forms.js';
 import { consumersView } from './groups.js';
-import { call, loadBrokers, loadPartitionSizes, loadTopic, loadTopics, loadTopicSizes } from './kafka.js';
+import {
+  call,
+  countUnderReplicated,
+  loadBalancingCopies,
+  loadBrokers,
+  loadPartitionSizes,
+  loadTopic,
+  loadTopics,
+  loadTopicSizes,
+} from './kafka.js';
 import { mirroredTopics } from './mirrors.js';
 import { openProduceDialog } from './produce.js';
 import { recordsView, reloadRecords } from './records.js';
@@ -362,13 +371,15 @@ function topicContent(cluster, topic, tab, partitions, isSampled) {
 export function topicPage(cluster, crumbs, topic, tab, isSampled) {
   const known = query(['topic', cluster, topic], () => loadTopic(cluster, topic), 1500);
   const all = known.data ?? [];
+  const isBehind = countUnderReplicated(all, []) > 0;
+  const copies = isBehind ? query(['copies', cluster], () => loadBalancingCopies(cluster), 1500).data : [];
   const mirror = mirroredTopics(cluster).get(topic);
   return [
     heading(
       [...crumbs, [url`/clusters/${cluster}/topics`, 'Topics']],
       topic,
       all.length > 0 && [
-        healthBadge(all.filter((p) => p.leader < 0).length, all.filter((p) => p.isr.length < p.replicas.length).length),
+        healthBadge(all.filter((p) => p.leader < 0).length, countUnderReplicated(all, copies ?? [])),
         readOnlyChip(mirror),
       ],
       all.length > 0 && [
