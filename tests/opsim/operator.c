@@ -223,6 +223,8 @@ void operator_act(void)
 		create_cluster_again();
 	else if (w.fills_volumes && w.cluster && random_percent(25))
 		operator_set_auto_scaling();
+	else if (w.balances && random_percent(w.fills_volumes ? 25 : 8))
+		restores_begin();
 	else if (random_percent(10))
 		model_store_back_up();
 	else if (random_percent(12))

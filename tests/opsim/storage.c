@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "control/operations/growth.h"
+#include "control/operations/restore.h"
 #include "wire/kafka_gen.h"
 #include "world.h"
 
@@ -74,8 +75,10 @@ static void check_new_growth(const struct operation *op)
 		return;
 	memcpy(s.checked, operation_get_id(op), sizeof s.checked);
 	count(C_GROWTH);
-	for (const struct operation *other = op->next; other; other = other->next)
+	for (const struct operation *other = op->next; other; other = other->next) {
 		w.result->counters[C_GROWTH_BESIDE] += other->running;
+		w.result->counters[C_GROWTH_IN_RESTORE] += other->running && other->type == &operation_restore_backup;
+	}
 	if (!is_at_target(s.peak, from))
 		violate("GROWTH", "the volumes grow from %lld GiB, and no broker was at the target", (long long)from);
 	if (to <= from || to > scaling_get_max_gib(cluster_get_auto_scaling(w.cluster)))

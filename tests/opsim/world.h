@@ -57,6 +57,7 @@
 	X(C_BALANCE_LEADER, "leaderships moved for load") X(C_BALANCE_COPY, "replicas moved for load") \
 	X(C_BALANCE_CANCEL, "of those cancelled") X(C_BALANCE_REST, "balancers that came to rest") \
 	X(C_BALANCE_STUCK, "copies that get stuck") X(C_TOPIC_RESTORE, "restores of a topic") \
+	X(C_CLUSTER_RESTORE, "restores of the cluster") X(C_GROWTH_IN_RESTORE, "volumes grown during those") \
 	X(C_ENDS_OFFLINE, "seeds that end with data lost")
 
 #define X(name, text) name,
@@ -275,6 +276,9 @@ const void *traffic_report(int broker, struct arena *arena);
 void traffic_check_move(int index, const struct meta_part *before);
 /* After the faults: lets time pass under a steady load. */
 void traffic_check_rest(void);
+
+/* restores.c */
+void restores_begin(void);
 
 /* operator.c */
 void operator_set_auto_scaling(void);
