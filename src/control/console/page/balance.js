@@ -12,8 +12,10 @@ const TONES = { OFF: 'idle', BALANCED: 'good', UNEVEN: 'bad' };
 /** A figure, with a bar that compares it with the other brokers'. */
 function loadColumn(title, brokers, member, format) {
   const max = Math.max(1, ...brokers.map((broker) => broker[member] ?? 0));
-  const cell = ({ [member]: value }) =>
-    value === null ? NONE : m('label', m('meter', { max, value }), ' ', format(value));
+  const cell = (broker) => {
+    const value = broker[member];
+    return value === null ? NONE : m('label', m('meter', { max, value }), ' ', format(value));
+  };
   return { title, cell };
 }
 
