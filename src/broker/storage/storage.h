@@ -35,10 +35,11 @@ struct slot {
 	uint8_t idle_looks;		/* the same, since it was last appended to */
 	uint64_t stamp;			/* part_slot_stamp() at the last periodic check */
 	uint64_t seg, pos;		/* end of the log when last looked at */
+	uint64_t high_watermark;	/* at that time */
 	uint64_t unsynced;		/* bytes up to there that no finished sync covers */
 	uint64_t covered;		/* by the sync in flight */
 	uint64_t checked_tick;		/* checkpoint interval + 1 in which its active segment was looked for */
-	uint64_t kept_seg;		/* active segment when retention by size was applied last */
+	uint64_t kept_seg;		/* retention by size was applied to the segments below this offset */
 	uint64_t kept_tier;		/* part_tier_stamp() when local retention was */
 	uint64_t rest_until_us;		/* not before that again */
 };

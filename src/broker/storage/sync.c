@@ -60,6 +60,7 @@ static void account(struct storage *st, uint32_t slot)
 		s->wait = (struct sync_wait){ st->asked_us, v.leads };
 	s->seg = v.segment_base;
 	s->pos = v.segment_bytes;
+	s->high_watermark = (uint64_t)v.high_watermark;
 	backlog_add(st, s, more);
 	if (s->active || (more == 0 && s->unsynced == 0))
 		return;
@@ -290,11 +291,14 @@ static bool keep_size(struct storage *st, uint32_t slot)
 
 	if (s->kept_seg == s->seg)
 		return true;
-	if (now < s->rest_until_us || !retention_slot(st, slot, false))
+	/* WHY: a closed segment stays until the high watermark has passed it, which may be after the last roll. */
+	uint64_t removable = s->high_watermark < s->seg ? s->high_watermark : s->seg;
+
+	if (s->kept_seg == removable || now < s->rest_until_us || !retention_slot(st, slot, false))
 		return false;
-	s->kept_seg = s->seg;
+	s->kept_seg = removable;
 	s->rest_until_us = now + st->retained * RETENTION_REST_US;
-	return true;
+	return s->kept_seg == s->seg;
 }
 
 static bool can_sync_wait(const struct storage *st, const struct slot *s)

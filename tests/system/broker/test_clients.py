@@ -60,9 +60,9 @@ def test_retention_by_size_holds_without_waiting_for_the_next_check(cluster):
     assert p.flush(30) == 0
     folder = os.path.join(cluster.data, "broker", name + "-0")
 
-    wait_for("old segments to go", lambda: sum(".log" in f for f in os.listdir(folder)) <= 3, 5)
+    wait_for("old segments to go", lambda: sum(".log" in f for f in os.listdir(folder)) <= 3)
     wait_for("their room on the disk", lambda: not any(
-        name in x and "(deleted)" in x for pids in cluster.roles().values() for pid in pids for x in open_files(pid)), 5)
+        name in x and "(deleted)" in x for pids in cluster.roles().values() for pid in pids for x in open_files(pid)))
 
 
 @pytest.mark.parametrize("client", ["kcat", "librdkafka", "confluent-kafka-debian", "kafka-python-debian"])

@@ -1118,7 +1118,7 @@ def test_children_of_a_program_with_capabilities_end_with_the_supervisor(pair):
     all_of_it = pair.pids() + pair.pids("waiting")
     pair.broker.kill()
     pair.broker.wait()
-    wait_for("nobody is left", lambda: not any(os.path.exists(f"/proc/{p}") for p in all_of_it), 10)
+    wait_for("nobody is left", lambda: not any(os.path.exists(f"/proc/{p}") for p in all_of_it))
 
 
 def status_of(pid):

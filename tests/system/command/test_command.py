@@ -318,10 +318,10 @@ def test_lines_are_sent_when_the_input_pauses(cluster):
     for i in range(4):
         p.stdin.write(b"line %d\n" % i)
         p.stdin.flush()
-        wait_for("the line is in the topic", lambda: len(topic_lines(cluster, "cmd-p")) == i + 1, 10)
+        wait_for("the line is in the topic", lambda: len(topic_lines(cluster, "cmd-p")) == i + 1)
     p.stdin.write(b"half a li")
     p.stdin.flush()
-    wait_for("it was read", lambda: fcntl.ioctl(p.stdin, termios.FIONREAD, b"\1\0\0\0") == bytes(4), 10)
+    wait_for("it was read", lambda: fcntl.ioctl(p.stdin, termios.FIONREAD, b"\1\0\0\0") == bytes(4))
     p.send_signal(signal.SIGINT)
     assert p.wait(10) == -signal.SIGINT and b"sent 4 records in 4 batches" in p.stderr.read()
     assert sorted(topic_lines(cluster, "cmd-p")) == [f"line {i}" for i in range(4)]
@@ -383,7 +383,7 @@ def test_a_producer_outlives_a_connection_that_was_idle():
     for line in (b"one\n", b"two\n"):
         p.stdin.write(line)
         p.stdin.flush()
-        wait_for("the line is in the topic", lambda: line.decode().strip() in topic_lines(c, "t"), 10)
+        wait_for("the line is in the topic", lambda: line.decode().strip() in topic_lines(c, "t"))
         wait_for("the broker hung up", lambda: f":{c.port:04X} 08 " in open("/proc/net/tcp").read(), 30)     # CLOSE_WAIT
     p.stdin.close()
     assert p.wait(10) == 0
@@ -398,7 +398,7 @@ def test_what_was_read_is_sent_before_an_interrupt_ends_it(cluster, tmp_path):
         def read():                     # the offset is one for both of us
             return os.lseek(f.fileno(), 0, os.SEEK_CUR)
         p = producer(cluster, "cmd-y", f, "--batch", "100")
-        wait_for("it reads", read, 10)
+        wait_for("it reads", read)
         p.send_signal(signal.SIGTERM)
         said = p.communicate(timeout=30)[1].decode()
         sent = read() // len(line)
@@ -546,7 +546,7 @@ def test_a_port_in_use_leaves_nothing_behind(cluster, tmp_path):
         assert r.returncode == 1 and "the port is in use" in r.stderr and "--port" in r.stderr, r
     assert os.listdir(tmp_path) == ["old"]
     # those of others are empty for a moment only
-    wait_for("no run folder stays", lambda: all(glob.glob(x + "/*") for x in run_folders() - before), 10)
+    wait_for("no run folder stays", lambda: all(glob.glob(x + "/*") for x in run_folders() - before))
     r = moldau("dev", "--dir", cluster.data, "--port", str(cluster.port))
     assert r.returncode == 1 and "in use by another moldau dev" in r.stderr, r
 
