@@ -17,6 +17,7 @@
 struct branch {				/* of one partition, in the first history */
 	uint64_t last_record;		/* that the returning broker had below its high watermark, */
 	int64_t end;			/* which was this; 0: it may have none */
+	bool had_replica;
 	int64_t deleted_below, ever_synced[BROKERS_MAX];
 };
 
@@ -53,7 +54,7 @@ static void save_first_history(void)
 		int64_t end = r->online && r->view.high_watermark <= p->committed ? r->view.high_watermark : 0;
 
 		*branch = (struct branch){ .end = end, .last_record = end > 0 ? p->records[end - 1] : 0,
-					   .deleted_below = p->deleted_below };
+					   .had_replica = r->online, .deleted_below = p->deleted_below };
 		for (uint32_t k = 0; k < world.n_brokers; k++)
 			branch->ever_synced[k] = world.brokers[k].ever_synced[i];
 	}
@@ -72,9 +73,22 @@ static void merge_branch(struct partition *p, const struct branch *branch)
 	unclean_await_election(p);
 }
 
+/* The saved disk may have a replica that was half deleted. As the only one it would need a repair by hand. */
+static bool returns_without_only_replica(void)
+{
+	for (uint32_t i = 0; i < world.n_partitions; i++) {
+		const struct meta_part *m = quorum_partition(&world.partitions[i]);
+
+		if (!second.branches[i].had_replica && m && m->replicas.n == 1 &&
+		    meta_ids_has(&m->replicas, second.returning->id))
+			return true;
+	}
+	return false;
+}
+
 static bool let_in(void)
 {
-	if (!careless_force_quorum())
+	if (returns_without_only_replica() || !careless_force_quorum())
 		return false;
 	trace("operator", "FAULT: lets %s in, with another history", second.returning->name);
 	count(second_histories);

@@ -105,8 +105,10 @@ void power_start(void)
 		power.gone |= 1U << (BROKERS_MAX - 1);
 	power.quorum_lasts = trial == TRIAL_ADVICE || one_in(2);
 	for (uint32_t i = 0; i < world.n_brokers; i++) {
+		const struct meta_broker *b = meta_broker(world.meta, (int32_t)i + 1);
+
 		power.waves[i] = random_below(trial == TRIAL_ADVICE ? WAVES - 1 : WAVES);
-		power.epochs[i] = meta_broker(world.meta, (int32_t)i + 1)->epoch;
+		power.epochs[i] = b ? b->epoch : -1;
 	}
 	if (trial == TRIAL_ADVICE || one_in(2))
 		power.waves[gone] = WAVES - 1;
@@ -128,8 +130,9 @@ static bool has_noticed_hosts(void)
 {
 	for (uint32_t i = 0; i < world.n_brokers; i++) {
 		const struct meta_broker *b = meta_broker(world.meta, (int32_t)i + 1);
+		bool is_alive = b && meta_broker_alive(b);
 
-		if (is_gone(b->id) ? meta_broker_alive(b) : !meta_broker_alive(b) || b->epoch == power.epochs[i])
+		if (is_gone((int32_t)i + 1) ? is_alive : !is_alive || b->epoch == power.epochs[i])
 			return false;
 	}
 	return true;
