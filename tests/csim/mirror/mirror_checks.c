@@ -147,8 +147,8 @@ static bool check_record(struct reading *r, int64_t offset, uint64_t id)
 {
 	struct partition *p = r->source;
 
-	/* A power loss may undo a retention that came before the adoption. */
-	bool has_expired = p->topic->retention_ms >= 0 && r->copy->had_own_records && offset < r->copy->parting;
+	/* A replica that was down has missed the retention that came before the adoption. */
+	bool has_expired = p->topic->retention_ms >= 0 && offset < r->copy->parting;
 
 	if (id >> 32 == MIRROR_OWN_PRODUCER && r->copy->state != MIRROR_TOPIC_PROMOTED && !has_expired)
 		violation("MIRROR-READ-ONLY", "%s has a client's record in the copy of %s", r->broker->name, p->name);
