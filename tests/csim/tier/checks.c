@@ -73,7 +73,7 @@ static int64_t larger(int64_t a, int64_t b)
 
 /* ---- retention ---- */
 
-#define TIME_ERROR_MS 500		/* the time comes over two hops, each with 500 ms of delay at most */
+#define TIME_ERROR_MS 1000		/* the time comes over two hops, each with 500 ms of delay at most */
 
 void tiers_note_timestamp(const struct partition *p, int64_t offset, int64_t timestamp)
 {
