@@ -601,16 +601,20 @@ static int write_over(struct disk *d, const char *path, const struct buf *b)
 	return err;
 }
 
-/* Each has ten digits and keeps its place, so that a write_over() that is torn changes none but the newest. */
+/* At least ten digits, so that a write_over() that is torn moves nothing. */
+static void put_padded_number(struct buf *b, int64_t number)
+{
+	for (int64_t unit = 1000000000; unit > 1 && number < unit; unit /= 10)
+		put_text(b, "0");
+	put_number(b, number);
+}
+
+/* Each keeps its place, so that a write_over() that is torn changes none but the newest. */
 static void put_table_marks(struct buf *b, const struct log_dir_meta *m)
 {
 	for (uint64_t place = 0; place < LOG_TABLE_MARKS; place++) {
-		uint32_t mark = m->table_marks[(m->table_generation - place) % LOG_TABLE_MARKS];
-
 		put_text(b, place == 0 ? "\nmoldau.table.marks=" : " ");
-		for (uint32_t unit = 1000000000; unit > 1 && mark < unit; unit /= 10)
-			put_text(b, "0");
-		put_number(b, mark);
+		put_padded_number(b, m->table_marks[(m->table_generation - place) % LOG_TABLE_MARKS]);
 	}
 }
 
@@ -632,7 +636,7 @@ int log_dir_meta_write(struct disk *d, const char *log_dir, const struct log_dir
 	put_text(&b, "\ndirectory.id=");
 	put_text(&b, dir);
 	put_text(&b, "\nmoldau.table.generation=");
-	put_number(&b, (int64_t)m->table_generation);
+	put_padded_number(&b, (int64_t)m->table_generation);
 	put_table_marks(&b, m);
 	if (m->level != 0) {
 		put_text(&b, "\nmoldau.feature.level=");
