@@ -161,6 +161,8 @@ static void check_footer(struct tier_job *job)
 		job->err = E_BAD;
 	if (has_failed(job, download_footer))
 		return;
+	for (uint32_t i = 0; i < x->footer.epochs_n && x->footer.epochs[i].start < x->entry.end; i++)
+		x->last_epoch = x->footer.epochs[i].epoch;
 	x->run = tier_footer_find_run(&x->footer, x->suspect_offset);
 	if (x->run)
 		download_run(job);
@@ -178,7 +180,7 @@ static void download_footer(struct tier_job *job)
 void tier_job_examine(struct tier_job *job, const struct tier_entry *segment, int64_t local_end, int64_t suspect_offset,
 		      tier_step *next)
 {
-	job->examination = (struct tier_examination){ .entry = *segment, .local_end = local_end,
+	job->examination = (struct tier_examination){ .entry = *segment, .local_end = local_end, .last_epoch = -1,
 						      .suspect_offset = suspect_offset, .next = next };
 	if (tier_is_placeholder(segment) || segment->meta_bytes > TIER_FOOTER_BYTES_MAX)
 		conclude(job, TIER_UNREADABLE);

@@ -45,6 +45,7 @@ struct tier_examination {		/* of one segment, by tier_job_examine() */
 	int64_t local_end, suspect_offset;
 	tier_step *next;
 	struct tier_footer footer;
+	int32_t last_epoch;		/* by the footer, which is released at the end; -1: not known */
 	const struct tier_run *run;
 	struct log_head local;
 	bool has_local;

@@ -185,12 +185,21 @@ static void use_choice(struct tier_job *job)
 		put_next_manifest(job);
 }
 
+/* The leader's epochs reach back further than its records. Equal ones prove nothing, but different ones do. */
+static bool has_other_epoch(const struct tier_job *job)
+{
+	const struct tier_examination *x = &job->examination;
+	int32_t epoch = part_epoch_at(job->t->env->table, job->replica->slot, x->entry.end - 1);
+
+	return x->entry.end <= job->view.local_log_start && epoch >= 0 && x->last_epoch >= 0 && epoch != x->last_epoch;
+}
+
 /* Another history has used these sequences in this store. From now on only links count. */
 static void judge_guess(struct tier_job *job)
 {
 	struct rebuild *b = (struct rebuild *)job;
 
-	if (job->examination.finding == TIER_DIFFERENT) {
+	if (job->examination.finding == TIER_DIFFERENT || has_other_epoch(job)) {
 		b->plan.aside_from = 0;
 		b->plan.aside_to = b->next_sequence > b->plan.sequence ? b->next_sequence : b->plan.sequence;
 		if (!b->borrows)
@@ -201,7 +210,7 @@ static void judge_guess(struct tier_job *job)
 	use_choice(job);
 }
 
-/* The newest segment that was chosen without a link is compared with the disk, if that has its records. */
+/* The newest segment that was chosen without a link is compared with the leader's log. */
 static void choose_segments(struct tier_job *job)
 {
 	struct rebuild *b = (struct rebuild *)job;
@@ -211,7 +220,7 @@ static void choose_segments(struct tier_job *job)
 	for (const struct tier_item *item = items; item < array_end(items, b->inventory.listed_n); item++)
 		if (item->guessed && item->entry.end <= job->view.end && (!guess || item->entry.end > guess->entry.end))
 			guess = item;
-	if (guess && guess->entry.end > job->view.local_log_start)
+	if (guess)
 		tier_job_examine(job, &guess->entry, job->view.end, -1, judge_guess);
 	else
 		use_choice(job);
