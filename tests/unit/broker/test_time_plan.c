@@ -92,7 +92,7 @@ Test(time_plan, expiry_waits_after_a_large_step_of_all_clocks)
 	static const struct {
 		int64_t step_ms, wait_ms;
 		bool has_vote;
-	} rows[] = { { 60000, 0, true }, { -MONTH_MS, 0, true }, { HOUR_MS / 2, HOUR_MS / 2, true },
+	} rows[] = { { 60000, 0, true }, { -60000, 0, true }, { HOUR_MS / 2, HOUR_MS / 2, true },
 		     { MONTH_MS, HOUR_MS, true }, { MONTH_MS, HOUR_MS, false } };
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -154,15 +154,42 @@ Test(time_plan, a_broker_that_starts_during_a_tie_stamps_nothing_too_early)
 	}
 }
 
-Test(time_plan, a_large_step_back_is_reported_for_as_long_as_the_wait)
+Test(time_plan, timestamps_follow_a_large_step_back_only_after_the_wait)
 {
 	struct bed b = running(3, 3);
 
 	b.facts.vote.offset_ms += b.own_error_ms = -MONTH_MS;
 	run_for(&b, HOUR_MS - 1000);
-	cr_expect_eq(b.plan.step_back_ms, MONTH_MS);
+	cr_expect(b.plan.status == TIME_WENT_BACK && b.plan.step_back_ms == MONTH_MS);
+	cr_expect(b.plan.is_disputed && b.plan.time.offset_ms == RIGHT_MS);
 	run_for(&b, 2000);
-	cr_expect_eq(b.plan.step_back_ms, 0);
+	cr_expect(b.plan.status == TIME_CONFIRMED && b.plan.time.offset_ms == RIGHT_MS - MONTH_MS);
+	cr_expect_eq(b.plan.expiry_offset_ms, RIGHT_MS - MONTH_MS);
+}
+
+Test(time_plan, brokers_that_outvote_the_quorum_do_not_step_back)
+{
+	struct bed b = running(1, 3);
+
+	b.own_error_ms = -MONTH_MS;
+	b.facts.brokers_against = 2;
+	b.facts.brokers_for = 0;
+	run_for(&b, 60000);
+	cr_expect(b.plan.status == TIME_DISPUTED && b.plan.time.offset_ms == RIGHT_MS);
+}
+
+Test(time_plan, a_boot_with_all_clocks_behind_goes_on_from_the_stored_time)
+{
+	struct bed b = running(3, 3);
+
+	b.plan = (struct time_plan){ .has_expiry = true, .expiry_offset_ms = RIGHT_MS };
+	b.facts.vote.offset_ms += b.own_error_ms = -MONTH_MS;
+	run_for(&b, 60000);
+	cr_expect(b.plan.status == TIME_WENT_BACK && b.plan.time.offset_ms == RIGHT_MS);
+	b.facts.vote.offset_ms = RIGHT_MS;
+	b.own_error_ms = 0;
+	run_for(&b, TICK_MS);
+	cr_expect(b.plan.status == TIME_CONFIRMED && b.plan.expiry_offset_ms == RIGHT_MS);
 }
 
 Test(time_plan, clocks_that_return_end_the_wait)

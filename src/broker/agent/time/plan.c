@@ -30,14 +30,23 @@ static bool is_unopposed(const struct time_plan *p, const struct time_facts *f)
 	return !p->opposes_vote && f->brokers_against == 0 && f->brokers_down <= f->brokers_for;
 }
 
-static void note_step_back(struct time_plan *p, const struct time_facts *f)
+/*
+ * CLOCK-3. What is stamped during a wrong step back would look old afterwards, and what is stamped too late only stays
+ * longer. So the time goes on from the expiry time, as during a dispute.
+ */
+static bool waits_after_step_back(struct time_plan *p, const struct time_facts *f, int64_t steady_ms)
 {
-	int64_t step_ms = p->expiry_offset_ms - p->time.offset_ms;
+	int64_t step_ms = p->has_expiry ? p->expiry_offset_ms - p->candidate.offset_ms : 0;
+	int64_t lasted_ms = f->now.mono_ms - p->candidate.since_ms;
 
-	if (step_ms > TIME_LARGE_STEP_MS)
-		p->step_back_ms = step_ms;
-	if (time_plan_lag_ms(p) > 0 || f->now.mono_ms - p->time.since_ms >= f->wait_ms)
-		p->step_back_ms = 0;
+	lasted_ms = steady_ms > lasted_ms ? steady_ms : lasted_ms;
+	if (step_ms <= TIME_LARGE_STEP_MS || lasted_ms >= step_ms || lasted_ms >= f->wait_ms)
+		return false;
+	p->status = TIME_WENT_BACK;
+	p->step_back_ms = step_ms;
+	p->is_disputed = true;
+	timeline_follow(&p->time, p->expiry_offset_ms, 0, f->now.mono_ms);
+	return true;
 }
 
 /* Without a stored time a broker cannot see a step at its start. One that is down may come back and announce it. */
@@ -72,7 +81,6 @@ static void follow_with_expiry(struct time_plan *p, const struct time_facts *f)
 		p->opposed_ms = f->now.mono_ms;
 	int64_t since_ms = p->opposed_ms != 0 && p->opposed_ms > p->time.since_ms ? p->opposed_ms : p->time.since_ms;
 
-	note_step_back(p, f);
 	p->wait_left_ms = wait_ms - (f->now.mono_ms - since_ms);
 	p->status = p->wait_left_ms > 0 ? TIME_STEPPED : TIME_CONFIRMED;
 	if (p->status == TIME_CONFIRMED)
@@ -107,14 +115,18 @@ void time_plan_step(struct time_plan *p, const struct time_facts *f)
 		p->opposed_ms = f->now.mono_ms;
 		p->candidate.is_set = false;
 		p->is_guessed |= !p->time.is_set;
-		/* The brokers outvote the quorum. That is good enough for timestamps. */
+		/* The brokers outvote the quorum. That is good enough for later timestamps (CLOCK-3). */
+		bool is_behind = p->has_expiry && p->expiry_offset_ms - own_ms > TIME_LARGE_STEP_MS;
+
 		if (p->opposes_vote && f->brokers_against > 0)
-			timeline_follow(&p->time, own_ms, 0, f->now.mono_ms);
+			timeline_follow(&p->time, is_behind ? p->expiry_offset_ms : own_ms, 0, f->now.mono_ms);
 		else if (p->is_guessed)
 			timeline_follow(&p->time, guess_offset_ms(p, own_ms, offset_ms), 0, f->now.mono_ms);
 		return;
 	}
 	timeline_follow(&p->candidate, offset_ms, 0, f->now.mono_ms);
+	if (waits_after_step_back(p, f, steady_ms))
+		return;
 	if (!(p->time.is_set && clocks_agree(p->time.offset_ms, offset_ms)) && !may_step(p, f))
 		return;
 	timeline_follow(&p->time, offset_ms, steady_ms, f->now.mono_ms);

@@ -5,6 +5,8 @@
  *            supports, and by more than TIME_LARGE_STEP_MS only after that time has been steady and
  *            unopposed for a while.
  *   CLOCK-2  The broker's time follows a majority, and otherwise goes on with the monotonic clock.
+ *   CLOCK-3  It goes back below the expiry time by more than TIME_LARGE_STEP_MS only after that time has been steady
+ *            for a while. Until then nothing expires by age.
  */
 #ifndef BROKER_AGENT_TIME_PLAN_H
 #define BROKER_AGENT_TIME_PLAN_H
@@ -29,6 +31,7 @@ enum time_status {
 	TIME_CONFIRMED,
 	TIME_DISPUTED,			/* no time has a majority */
 	TIME_STEPPED,			/* expiry waits */
+	TIME_WENT_BACK,			/* timestamps and expiry wait */
 };
 
 struct time_plan {
@@ -43,7 +46,7 @@ struct time_plan {
 	int64_t brokers_down_ms;	/* monotonic, without an expiry time: when one was last down; 0: never */
 	int64_t wait_left_ms;		/* with TIME_STEPPED */
 	int64_t opposed_ms;		/* monotonic: when a large step last lacked support; 0: never */
-	int64_t step_back_ms;		/* the size of a large step back of the present time, while that is recent */
+	int64_t step_back_ms;		/* with TIME_WENT_BACK */
 };
 
 void time_plan_step(struct time_plan *p, const struct time_facts *f);

@@ -138,7 +138,7 @@ static void report(struct agent *a, struct clock_reading now)
 	int64_t error_ms = t->plan.time.is_set ? clock_offset_ms(now) - t->plan.time.offset_ms : 0;
 	char text[CLOCKS_TEXT_BYTES];
 
-	if (clocks_agree(error_ms, 0))
+	if (clocks_agree(error_ms, 0) || (t->plan.status == TIME_WENT_BACK && !t->plan.opposes_vote))
 		t->right_ms = now.mono_ms;
 	if (t->plan.status != TIME_DISPUTED)
 		t->undisputed_ms = now.mono_ms;
@@ -148,7 +148,7 @@ static void report(struct agent *a, struct clock_reading now)
 		report_problem(a->env, PROBLEM_CLOCKS_DISAGREE, STR_NULL, -1, NULL);
 	if (t->plan.status == TIME_STEPPED)
 		report_step(a);
-	if (t->plan.step_back_ms > 0)
+	if (t->plan.status == TIME_WENT_BACK)
 		report_problem(a->env, PROBLEM_CLOCKS_WENT_BACK, STR_NULL, a->env->node_id,
 			       clocks_describe(-t->plan.step_back_ms, text));
 }
