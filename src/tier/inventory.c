@@ -62,18 +62,24 @@ static bool includes_older(const struct tier_manifest *m, struct tier_name name)
 	return false;
 }
 
-void tier_inventory_add_manifest(struct tier_inventory *inv, const struct tier_manifest *m)
+void tier_inventory_add_manifest(struct tier_inventory *inv, const struct tier_manifest *m, uint64_t sequence)
 {
 	if (inv->newest.stored_bytes == 0)
 		tier_manifest_copy(&inv->newest, m);
 	const struct tier_manifest *top = includes_older(&inv->newest, m->name) ? &inv->newest : m;
+	uint64_t version = top->name.version < sequence ? top->name.version : m->name.version;
+	uint64_t committed_version = version < sequence ? version : 0;
 
 	for (uint32_t i = 0; i < m->segments_n; i++) {
 		struct tier_item *item = find_listed(inv, m->segments[i].name);
 
-		if (tier_is_placeholder(&m->segments[i]) || (item && item->entry.end > 0))
+		if (tier_is_placeholder(&m->segments[i]))
 			continue;
 		item = item ? item : add_item(inv, m->segments[i].name);
+		if (committed_version > item->committed_version)
+			item->committed_version = committed_version;
+		if (item->entry.end > 0)
+			continue;
 		item->entry = m->segments[i];
 		item->manifest = top->name;
 		item->manifest_bytes = top->stored_bytes;
@@ -134,7 +140,7 @@ static bool counts(const struct choice *c, const struct tier_item *item)
 	const struct tier_plan *plan = c->plan;
 	uint64_t sequence = item->entry.name.version;
 	bool is_aside = sequence >= plan->aside_from && sequence < plan->aside_to &&
-			(item->manifest.version < plan->aside_to || item->manifest.version >= plan->sequence);
+			item->committed_version < plan->aside_to;
 
 	return is_linked(c, item) ||
 	       (!is_aside && (sequence < plan->sequence || item->entry.end <= plan->unverified_end));

@@ -14,6 +14,7 @@ struct tier_item {			/* a segment */
 	struct tier_name previous;	/* zero: not known */
 	struct tier_name manifest;	/* the newest that lists it, by itself or through an older one; zero: none */
 	uint32_t manifest_bytes;
+	uint64_t committed_version;	/* of the newest such manifest below the catalog's sequence */
 	uint64_t stored_bytes;		/* 0: the store lacks it */
 	bool chosen;
 	bool guessed;			/* it was chosen by its offsets, without a link */
@@ -37,8 +38,8 @@ struct tier_plan {
 
 /* First all listed segments, in the order of their keys. */
 void tier_inventory_add_listed(struct tier_inventory *inv, struct tier_name name, uint64_t stored_bytes);
-/* Then the manifests, newest first. */
-void tier_inventory_add_manifest(struct tier_inventory *inv, const struct tier_manifest *m);
+/* Then the manifests, newest first. sequence: the catalog's. */
+void tier_inventory_add_manifest(struct tier_inventory *inv, const struct tier_manifest *m, uint64_t sequence);
 /* Then the footers of the listed segments that no manifest has described. */
 void tier_inventory_add_footer(struct tier_inventory *inv, uint32_t index, const struct tier_footer *f,
 			       uint32_t footer_bytes, uint32_t footer_crc, int64_t now_ms);

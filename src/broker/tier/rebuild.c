@@ -367,7 +367,7 @@ static void add_manifest(struct tier_job *job)
 	if (job->err != E_NOENT && job->err != E_DAMAGED && tier_job_repeats_load(job, load_manifest))
 		return;
 	if (m) {
-		tier_inventory_add_manifest(&b->inventory, m);
+		tier_inventory_add_manifest(&b->inventory, m, job->node.sequence);
 		if (m->name.version >= job->node.sequence && m->start > b->deleted_end)
 			b->deleted_end = m->start;
 	}

@@ -62,7 +62,7 @@ static void take_inventory(const struct model *m, uint32_t in_manifest, struct t
 	for (uint32_t i = 0; i < m->foreign_n; i++)
 		tier_inventory_add_listed(inv, m->foreign[i].name, 140);
 	if (in_manifest > 0)
-		tier_inventory_add_manifest(inv, &manifest);
+		tier_inventory_add_manifest(inv, &manifest, m->n);
 	for (uint32_t i = 0; i < m->n; i++)
 		if (m->stored[i])
 			add_footer(inv, index++, &m->own[i], i > 0 ? &m->own[i - 1] : NULL);
@@ -155,6 +155,30 @@ Test(tier_inventory, a_history_that_parted_earlier_is_foreign_below_the_end_too)
 		cr_assert_eq(tier_inventory_has_foreign(&inv, &plan, 10), end == 8);
 		tier_inventory_release(&inv);
 	}
+}
+
+Test(tier_inventory, an_interrupted_rebuild_hides_no_segment_that_a_committed_manifest_lists)
+{
+	struct tier_entry own[] = { { { 0, 1 }, 0, 10, 100, 5, 5, 40, 7 }, { { 1, 1 }, 10, 20, 100, 5, 5, 40, 7 } };
+	const struct tier_manifest uncommitted = { .name = { 4, 3 }, .stored_bytes = 1, .segments = own,
+						   .segments_n = 1 };
+	const struct tier_manifest committed = { .name = { 2, 3 }, .stored_bytes = 1, .segments = own,
+						 .segments_n = 1 };
+	const struct tier_plan plan = { .end = 20, .known = own[1].name, .sequence = 3, .unverified_end = 20,
+					.aside_to = 2 };
+	struct tier_inventory inv = { .n = 0 };
+	uint32_t n;
+
+	tier_inventory_add_listed(&inv, own[0].name, 140);
+	tier_inventory_add_listed(&inv, own[1].name, 140);
+	tier_inventory_add_manifest(&inv, &uncommitted, plan.sequence);
+	tier_inventory_add_manifest(&inv, &committed, plan.sequence);
+	add_footer(&inv, 1, &own[1], NULL);
+	struct tier_item *chosen = tier_inventory_choose(&inv, &plan, &n);
+
+	cr_assert(n == 2 && chosen[0].stored_bytes > 0 && tier_name_eq(chosen[0].entry.name, own[0].name));
+	mem_free(chosen);
+	tier_inventory_release(&inv);
 }
 
 Test(tier_key, claims_are_parsed_and_are_no_objects_of_a_topic)
