@@ -33,8 +33,10 @@ void tier_report_store_problems(struct tier *t)
 		[TIER_FOREIGN] = PROBLEM_TIER_STORE_FOREIGN, [TIER_UNCLAIMED] = PROBLEM_TIER_STORE_UNCLAIMED,
 		[TIER_MOVED] = PROBLEM_TIER_CLUSTER_MOVED,
 	};
+	bool purge_waits = t->deleted_n > 0 && t->owner.standing == TIER_UNCLAIMED;
 
-	if (t->hosted.n == 0 && !backup_uses_store(t))	/* it cannot make the first claim, and has nothing at stake */
+	/* Such a broker cannot make the first claim, and has nothing at stake. */
+	if (t->hosted.n == 0 && !backup_uses_store(t) && !purge_waits)
 		return;
 	if (t->owner.failures >= TIER_UNREACHABLE_AFTER)
 		report(t, PROBLEM_TIER_STORE_UNREACHABLE, STR_NULL, t->env->node_id, t->owner.message);
