@@ -501,7 +501,7 @@ static bool tie_to_supervisor(void)
 /* Its name in lists of processes: of the thread, and in the arguments it was started with. */
 static void take_name(struct child *r, unsigned proc)
 {
-	unsigned idx = proc - r->run.calls->first;
+	unsigned idx = runner_index(proc);
 	char comm[sizeof r->name + 3], *from = r->h->argv[2];
 	size_t room = (size_t)(r->h->argv[4] + sizeof "--" - from);	/* arguments lie one behind the other */
 

@@ -25,8 +25,10 @@
 #include "io/bell.h"
 
 #define PROC_WORKERS_MAX 48	/* procs 0 .. 47 */
-#define PROC_GROUPS 48		/* 48 .. 55: group coordinator processes */
-#define PROC_GROUPS_MAX 8
+#define PROC_GROUPS 48		/* 48 .. 49: group coordinator processes */
+#define PROC_GROUPS_MAX 2
+#define PROC_SECOND_FETCHER 50	/* 50 .. 55: the fetchers after PROC_FETCHER */
+#define PROC_FETCHERS_MAX 7
 #define PROC_AGENT 56
 #define PROC_STORAGE 57
 #define PROC_SUPERVISOR 58
@@ -124,7 +126,7 @@ enum bell_word {
 	BELL_MIRRORS,		/* 1: the newest cluster image has mirrors; by the agent */
 	BELL_VOLUME_BYTES,	/* broker/volume.h; by the storage process */
 	BELL_VOLUME_FREE_BYTES,
-	BELL_UNREACHABLE,	/* 1 + the id of a broker that the fetcher cannot reach, or 0; by the fetcher */
+	BELL_UNREACHABLE,	/* a fetcher's index << 32 | 1 + the id of a broker that it cannot reach, or 0 */
 	BELL_UNREACHABLE_LAST = BELL_UNREACHABLE + 7,
 	BELL_OVERDUE,		/* 1 + the id of a broker that a coordinator waits for; the fetcher probes it */
 	BELL_STALLED_OFFSETS_MS,	/* monotonic: until then a commit of offsets is stalled; by coordinators */
@@ -135,6 +137,8 @@ enum bell_word {
 	BELL_OVERLOADED_MS,	/* monotonic: until then the agent's stalls show an overload (base/stalls.h) */
 	BELL_NEEDS_WITNESS,	/* 1: the agent has no quorum, and no follower could show that it is not isolated */
 	BELL_WITNESSED_MS,	/* monotonic: when another broker last listed this one; by the fetcher, if asked */
+	BELL_FETCHERS,		/* how many there are; by the supervisor, once. 0 counts as 1 */
+	BELL_FOLLOWER_THROTTLE,	/* broker/throttle.h, for follower.replication.throttled.rate */
 	BELL_WORDS = 64
 };
 unsigned bell_self(struct bells *b);

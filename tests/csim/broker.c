@@ -13,6 +13,7 @@
 #include "base/conf.h"
 #include "base/mem.h"
 #include "careless/careless.h"
+#include "ipc/fetchers.h"
 #include "log/log.h"
 #include "mirror/mirrors.h"
 #include "tiers.h"
@@ -410,6 +411,11 @@ static void on_tick(struct sim_event *e)
 	apply_effects(b);
 }
 
+static unsigned count_fetchers(const struct broker *b)
+{
+	return fetchers_choose(conf_int(b->conf, "num.replica.fetchers"), conf_int(b->conf, "workers"));
+}
+
 static void init_policy(struct broker *b)
 {
 	super_init(&b->policy, (int)conf_int(b->conf, "workers"), 1,
@@ -418,6 +424,7 @@ static void init_policy(struct broker *b)
 		super_add_mirror(&b->policy);
 	if (conf_has_store(b->conf))
 		super_add_tier(&b->policy);
+	super_add_fetchers(&b->policy, count_fetchers(b));
 }
 
 static void on_start(struct sim_event *e)
@@ -436,6 +443,7 @@ static void on_start(struct sim_event *e)
 	b->pages = pages;
 	bell_format(b->pages, bytes, limits.parts);
 	b->bells = bell_attach(b->pages, bytes, PROC_SUPERVISOR, &b->bell_port);
+	atomic_store(bell_word(b->bells, BELL_FETCHERS), count_fetchers(b));
 	b->running = true;
 	b->stalls = (struct stalls){ 0 };
 	b->downtime_us = 100 * MS;	/* as systemd waits, should it end by itself */

@@ -68,14 +68,14 @@ static void break_links(struct broker *b)
 
 /* ---- disks ---- */
 
-/* The fetcher waits in its writes. */
+/* The fetchers wait in their writes. */
 static void stall_disk(struct sim_event *e)
 {
 	struct broker *b = outage.broker;
 
 	sim_fs_faults(b->fs)->stalled_until_us = world.sim.now_us + STALL_US;
 	for (int i = 0; i < b->policy.n; i++)
-		if (b->children[i].proc == PROC_FETCHER)
+		if (b->policy.child[i].role == SUPER_FETCHER)
 			host_pause(b->children[i].process.host, STALL_US);
 	sim_at(&world.sim, e, STUTTER_US);
 }

@@ -161,21 +161,22 @@ static struct sim_host *resolve_address(void *ctx, struct sim_host *from, const 
 
 /* ---- the choices of a seed ---- */
 
-static void choose_brokers(void)
+static void choose_brokers(uint64_t seed)
 {
 	unsigned workers = 1 + random_below(2), session_ms = one_in(2) ? 1500 : 3000;
 	unsigned lag_ms = one_in(2) ? 1000 : 5000, hang_ms = one_in(2) ? 1000 : 4000;
 	unsigned rebalance_s = one_in(2) ? 1 : 5;
+	unsigned fetchers = seed % 2 == 0 ? 1 : 2 + seed / 2 % 2;
 	const char *of_clocks = clocks_choose();
 	char settings[2000];
 
 	snprintf(settings, sizeof settings, "quorum.bootstrap=%s\nworkers=%u\nbroker.session.timeout.ms=%u\n"
 		 "replica.lag.time.max.ms=%u\nprocess.hang.timeout.ms=%u\nlog.retention.check.interval.ms=500\n"
 		 MEMBERS_SETTINGS
-		 "auto.create.topics.enable=false\noffsets.topic.num.partitions=%d\n"
+		 "num.replica.fetchers=%u\nauto.create.topics.enable=false\noffsets.topic.num.partitions=%d\n"
 		 "transaction.state.log.num.partitions=%d\nleader.imbalance.check.interval.seconds=%u\n"
 		 "log.roll.ms=1000\nlog.cleaner.backoff.ms=300\n%s%s%s",	/* __consumer_offsets is compacted */
-		 world.n_nodes == 1 ? "q0:1" : "q0:1,q1:1,q2:1", workers, session_ms, lag_ms, hang_ms,
+		 world.n_nodes == 1 ? "q0:1" : "q0:1,q1:1,q2:1", workers, session_ms, lag_ms, hang_ms, fetchers,
 		 INTERNAL_PARTITIONS, INTERNAL_PARTITIONS, rebalance_s, of_clocks, tiers_choose(), mirrors_settings());
 	trace("world", "nodes=%u brokers=%u workers=%u session=%u lag=%u hang=%u receive=%u", world.n_nodes,
 	      world.n_brokers, workers, session_ms, lag_ms, hang_ms, (unsigned)world.receive_bytes);
@@ -188,7 +189,7 @@ static void start_nothing(void *arg)
 	(void)arg;
 }
 
-static void create_world(void)
+static void create_world(uint64_t seed)
 {
 	sim_network_init(&world.net, &world.sim, &machine_memory);
 	world.net.run = run_event;
@@ -208,7 +209,7 @@ static void create_world(void)
 	world.clients_stay = one_in(2);
 	for (uint32_t i = 0; i < world.n_nodes; i++)
 		quorum_node_init(&world.nodes[i], i);
-	choose_brokers();
+	choose_brokers(seed);
 	clocks_start();
 	careless_choose();
 	trial_adjust_world();
@@ -338,7 +339,7 @@ void world_run(uint64_t seed, struct result *result)
 	trial_choose(seed);
 	backups.is_used = seed >= BACKUPS_FIRST_SEED && seed < 2 * BACKUPS_FIRST_SEED;
 	sim_at(&world.sim, &progress, PROGRESS_US);	/* allocates the event queue outside of any process */
-	create_world();
+	create_world(seed);
 	while (!backups.is_due)
 		must(sim_step(&world.sim));
 	sim_cancel(&world.sim, &progress);

@@ -38,7 +38,7 @@
 
 #define NODES_MAX 3
 #define BROKERS_MAX 5			/* broker i has node.id i + 1 */
-#define CHILDREN_MAX 8			/* processes of a broker, without its supervisor */
+#define CHILDREN_MAX 10			/* processes of a broker, without its supervisor */
 #define CLIENT_MACHINES 2
 #define TOPICS_MAX 3
 #define PARTITIONS_MAX 8		/* of all topics */

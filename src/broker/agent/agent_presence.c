@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "broker/agent/agent.h"
 #include "broker/problems.h"
+#include "ipc/fetchers.h"
 #include "meta/links.h"
 #include "meta/tiers.h"
 #include "part/role.h"
@@ -85,7 +86,7 @@ static bool lacks_witness(struct agent *a, bool needed, uint64_t now_ms, uint64_
 
 	atomic_store(bell_word(a->env->bells, BELL_NEEDS_WITNESS), needed);
 	if (needed && a->unwitnessed_ms == 0)
-		bell_nudge(a->env->bells, PROC_FETCHER);
+		fetchers_nudge(a->env->bells);
 	if (!needed || a->unwitnessed_ms == 0)
 		a->unwitnessed_ms = needed ? now_ms : 0;
 	if (!needed || agent_running_ms(a, now_ms, now_ms - a->unwitnessed_ms) <= WITNESS_MS)
@@ -210,7 +211,7 @@ static struct meta_ids read_unreachable(struct agent *a)
 	struct meta_ids ids = { .n = 0 };
 
 	for (int word = BELL_UNREACHABLE; word <= BELL_UNREACHABLE_LAST; word++) {
-		uint64_t value = atomic_load(bell_word(a->env->bells, (enum bell_word)word));
+		uint64_t value = atomic_load(bell_word(a->env->bells, (enum bell_word)word)) & UINT32_MAX;
 
 		if (value != 0 && value <= (uint64_t)INT32_MAX + 1 && !meta_ids_has(&ids, (int32_t)(value - 1)))
 			ids.v[ids.n++] = (int32_t)(value - 1);

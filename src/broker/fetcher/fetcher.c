@@ -8,6 +8,7 @@
 #include "broker/inter_broker.h"
 #include "broker/part_conf.h"
 #include "broker/throttle.h"
+#include "ipc/fetchers.h"
 
 #define STALL_CHECKS 12			/* in the time after which a replica counts as stalled */
 #define LARGE_SESSION 1000		/* partitions; they are checked a tick less often for each so many */
@@ -137,7 +138,7 @@ static void follow(struct fetcher *f, const struct image_topic *topic, int32_t p
 		s->lost--;
 		if (r->conf.durability != topic->conf.durability || r->throttled != throttled)
 			source_touch(r);
-		if (r->throttled && (!throttled || throttle_open_at(&f->throttle) == 0))	/* it waits no longer */
+		if (r->throttled && (!throttled || throttle_open_at(fetcher_throttle(f)) == 0))	/* it waits no longer */
 			r->retry_us = s->fetch_after_us = 0;
 	} else {
 		stall_note_progress(f, r);
@@ -160,6 +161,11 @@ static void follow(struct fetcher *f, const struct image_topic *topic, int32_t p
 	slot_list_add(&s->slots, part->slot);
 }
 
+static bool is_own_slot(const struct fetcher *f, uint32_t slot)
+{
+	return slot != PART_SLOT_NONE && fetcher_of_slot(slot, fetchers_count(f->env->bells)) == (unsigned)f->env->idx;
+}
+
 static void follow_image(struct fetcher *f)
 {
 	struct image_topic topic;
@@ -172,7 +178,7 @@ static void follow_image(struct fetcher *f)
 	for (uint32_t i = 0; i < image_topics(f->image) && image_brokers(f->image) > 1; i++) {
 		image_topic_at(f->image, i, &topic);
 		for (int32_t k = 0; image_part(f->image, &topic, k, &part); k++)
-			if (part.slot != PART_SLOT_NONE && part.leader >= 0 && part.leader != f->env->node_id)
+			if (is_own_slot(f, part.slot) && part.leader >= 0 && part.leader != f->env->node_id)
 				follow(f, &topic, k, &part);
 	}
 	for (struct replica *r = f->replicas; r && r < array_end(f->replicas, f->replicas_n); r++)
@@ -203,7 +209,7 @@ static void refresh_image(struct fetcher *f)
 
 	f->broker_epoch = epoch;
 	if (f->rate != limits.follower_rate)	/* what was owed at the old rate */
-		atomic_store(&f->throttle, 0);
+		atomic_store(fetcher_throttle(f), 0);
 	f->rate = limits.follower_rate;
 	f->is_limited = limits.follower_rate != 0 || limits.leader_rate != 0;
 	follow_image(f);
@@ -285,7 +291,8 @@ int fetcher_start(struct role_env *env)
 	f->backoff_max_us = (uint64_t)conf_int(env->conf, "replica.fetch.backoff.ms") * 1000;
 	f->stall_us = 2000 * (uint64_t)(lag_ms < INT32_MAX ? lag_ms : INT32_MAX);
 	for (uint32_t slot = 0; slot < part_slots_end(env->table); slot++)	/* of the fetcher before this one */
-		part_set_stall(env->table, slot, (struct part_stall){ PART_NOT_STALLED, 0 });
+		if (is_own_slot(f, slot))
+			part_set_stall(env->table, slot, (struct part_stall){ PART_NOT_STALLED, 0 });
 	f->timer = (struct loop_timer){ .fire = on_timer, .user = f };
 	arena_init(&f->arena, ARENA_CHUNK, ARENA_MAX);
 	env->loop->calls->turn_hook(env->loop, on_turn, f);

@@ -1,6 +1,6 @@
 /*
- * fetcher.h - the fetcher process: copies the leaders' logs into this broker's follower replicas. (Entry points are in
- * role.h.)
+ * fetcher.h - a fetcher process: copies the leaders' logs into its share of this broker's follower replicas
+ * (ipc/fetchers.h). Entry points are in role.h.
  *
  * There are two connections to each leader. One carries an incremental Fetch of all partitions that it leads, which
  * waits there for records. It also tells what is durable when it is sent. What becomes durable while it waits is
@@ -114,12 +114,16 @@ struct fetcher {
 	uint64_t backoff_max_us;
 	uint64_t stall_us, stall_check_us;	/* without progress until a replica is stalled; the next check */
 	bool is_limited;		/* a leader's or a follower's rate is set */
-	uint64_t rate;			/* of throttled replicas together, bytes a second */
-	_Atomic uint64_t throttle;	/* broker/throttle.h */
+	uint64_t rate;			/* of all fetchers' throttled replicas together, bytes a second */
 	struct part_batch batches[PART_BATCHES_MAX];	/* of one append */
 	uint8_t headers[PART_BATCHES_MAX][BATCH_HEAD];
 	uint32_t warming;		/* reads of cold headers that are under way */
 };
+
+static inline _Atomic uint64_t *fetcher_throttle(const struct fetcher *f)
+{
+	return bell_word(f->env->bells, BELL_FOLLOWER_THROTTLE);
+}
 
 /* ---- fetcher.c ---- */
 

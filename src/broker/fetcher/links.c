@@ -29,6 +29,7 @@
 #define SLOW_FACTOR 3			/* and so many times those without a byte of a Fetch response */
 #define GOOD_TICKS 3			/* end that */
 #define STALL_MS 250			/* a tick that is later is excused */
+#define UNREACHABLE_WORDS (BELL_UNREACHABLE_LAST - BELL_UNREACHABLE + 1)
 #define WITNESSES 4			/* other brokers that are probed */
 
 struct link {
@@ -164,7 +165,7 @@ static void watch_witnesses(struct fetcher *f)
 static bool watch_overdue_leaders(struct fetcher *f)
 {
 	struct image_broker b;
-	uint64_t awaited = atomic_exchange(bell_word(f->env->bells, BELL_OVERDUE), 0);
+	uint64_t awaited = f->env->idx == 0 ? atomic_exchange(bell_word(f->env->bells, BELL_OVERDUE), 0) : 0;
 	bool any = awaited != 0 && image_broker_by_id(f->image, (int32_t)((awaited - 1) & INT32_MAX), &b);
 
 	if (any)
@@ -222,17 +223,45 @@ static bool is_still_registered(const struct link *link)
 	return image_broker_by_id(link->fetcher->image, link->id, &b) && !b.fenced && b.epoch == link->epoch;
 }
 
-static void publish_unreachable(struct fetcher *f)
-{
-	const struct link *link = f->links;
+/* ---- the words of BELL_UNREACHABLE, which all fetchers share; each clears only its own ---- */
 
-	for (int word = BELL_UNREACHABLE; word <= BELL_UNREACHABLE_LAST; word++) {
-		while (link && !link->unreachable)
+static _Atomic uint64_t *unreachable_word(const struct fetcher *f, int i)
+{
+	return bell_word(f->env->bells, (enum bell_word)(BELL_UNREACHABLE + i));
+}
+
+static uint64_t unreachable_value(const struct link *link)
+{
+	return (uint64_t)link->fetcher->env->idx << 32 | ((uint64_t)link->id + 1);
+}
+
+static void withdraw_reachable(struct fetcher *f)
+{
+	for (int i = 0; i < UNREACHABLE_WORDS; i++) {
+		uint64_t value = atomic_load(unreachable_word(f, i));
+		const struct link *link = f->links;
+
+		while (link && !(link->unreachable && unreachable_value(link) == value))
 			link = link->next;
-		atomic_store(bell_word(f->env->bells, (enum bell_word)word), link ? (uint64_t)link->id + 1 : 0);
-		link = link ? link->next : NULL;
+		if (!link && value != 0 && value >> 32 == (uint64_t)f->env->idx)
+			atomic_store(unreachable_word(f, i), 0);
 	}
 }
+
+static void publish_unreachable(const struct link *link)
+{
+	for (int i = 0; i < UNREACHABLE_WORDS; i++)
+		if ((uint32_t)atomic_load(unreachable_word(link->fetcher, i)) == (uint32_t)unreachable_value(link))
+			return;
+	for (int i = 0; i < UNREACHABLE_WORDS; i++) {
+		uint64_t unused = 0;
+
+		if (atomic_compare_exchange_strong(unreachable_word(link->fetcher, i), &unused, unreachable_value(link)))
+			return;
+	}
+}
+
+/* ---- turns ---- */
 
 void links_seek_witness(struct fetcher *f)
 {
@@ -277,5 +306,8 @@ void links_check(struct fetcher *f)
 	}
 	for (struct source *s = f->sources; s; s = s->next)
 		s->carried_bulk = false;
-	publish_unreachable(f);
+	withdraw_reachable(f);
+	for (const struct link *link = f->links; link; link = link->next)
+		if (link->unreachable)
+			publish_unreachable(link);
 }

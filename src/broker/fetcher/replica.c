@@ -364,7 +364,7 @@ static void apply_records(struct fetcher *f, struct replica *r, const struct par
 		pacing_count(&r->received, r->received_bytes, fetcher_now_us(f));
 	}
 	if (r->throttled && data->records.len > 0)
-		throttle_charge(&f->throttle, f->rate, (uint64_t)data->records.len, fetcher_now_us(f));
+		throttle_charge(fetcher_throttle(f), f->rate, (uint64_t)data->records.len, fetcher_now_us(f));
 	if (base >= 0) {
 		/* The batch is stored whole, but the leader serves it only for an offset from its log start on. */
 		truncate_log(f, r, base, v->end == v->log_start);

@@ -206,8 +206,8 @@ static bool request_replica(struct source *s, struct builder *b, struct replica 
 	struct part_history history = { .digest = PART_DIGEST_NONE };
 	struct part_view v;
 
-	if (r->throttled && throttle_open_at(&s->fetcher->throttle) > r->retry_us)
-		r->retry_us = throttle_open_at(&s->fetcher->throttle);
+	if (r->throttled && throttle_open_at(fetcher_throttle(s->fetcher)) > r->retry_us)
+		r->retry_us = throttle_open_at(fetcher_throttle(s->fetcher));
 	if (r->retry_us <= now && pacing_holds(read_pacing(s->fetcher), &r->received, r->received_bytes, now))
 		pause_replica(s->fetcher, r, now);
 	r->in_session = replica_is_ready(s->fetcher, r, &v);

@@ -19,6 +19,8 @@ static const struct role_calls roles[] = {
 	{ "groups", PROC_GROUPS, PROC_GROUPS + PROC_GROUPS_MAX - 1, groups_start, groups_wake, groups_drain, NULL,
 	  groups_peer },
 	{ "fetcher", PROC_FETCHER, PROC_FETCHER, fetcher_start, fetcher_wake, fetcher_drain, NULL, NULL },
+	{ "fetcher", PROC_SECOND_FETCHER, PROC_SECOND_FETCHER + PROC_FETCHERS_MAX - 2, fetcher_start, fetcher_wake,
+	  fetcher_drain, NULL, NULL },
 	{ "tier", PROC_TIER, PROC_TIER, tier_start, tier_wake, tier_drain, NULL, tier_peer },
 	{ "mirror", PROC_MIRROR, PROC_MIRROR, mirror_start, mirror_wake, mirror_drain, NULL, mirror_peer },
 	{ "worker", 0, PROC_WORKERS_MAX - 1, worker_start, worker_wake, worker_drain, NULL, NULL },
@@ -30,6 +32,13 @@ const struct role_calls *runner_role(unsigned proc)
 		if (proc >= roles[i].first && proc <= roles[i].last)
 			return &roles[i];
 	return NULL;
+}
+
+unsigned runner_index(unsigned proc)
+{
+	unsigned first = runner_role(proc)->first;
+
+	return proc - first + (first == PROC_SECOND_FETCHER);
 }
 
 static void report_ready(struct role_env *env)
@@ -91,7 +100,7 @@ void runner_start(struct runner *r)
 {
 	struct role_env *env = &r->env;
 
-	env->idx = (int)(env->proc - r->calls->first);
+	env->idx = (int)runner_index(env->proc);
 	env->ready = report_ready;
 	env->reset = request_reset;
 	shared_init(r);

@@ -40,6 +40,8 @@ struct runner {
 
 /* The role of a proc of ipc/bell.h; NULL: it has none. */
 const struct role_calls *runner_role(unsigned proc);
+/* Among the processes of its role, which it must have. */
+unsigned runner_index(unsigned proc);
 /* Starts the agent at once, and any other role when the agent has opened the partition table. */
 void runner_start(struct runner *r);
 /* For the loop to call when bell_pending() is true. */

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "ipc/fetchers.h"
 #include "log/log.h"
 #include "meta/image.h"
 #include "part/recovery/damage.h"
@@ -161,7 +162,7 @@ static int publish_image(struct role_env *env, const void *block, size_t bytes)
 	for (int i = 0; i < env->groups; i++)
 		bell_nudge(env->bells, PROC_GROUPS + (unsigned)i);
 	bell_nudge(env->bells, PROC_STORAGE);
-	bell_nudge(env->bells, PROC_FETCHER);
+	fetchers_nudge(env->bells);
 	bell_nudge(env->bells, PROC_TIER);
 	if (atomic_exchange(bell_word(env->bells, BELL_MIRRORS), image_has_mirrors(block)) || image_has_mirrors(block))
 		bell_nudge(env->bells, PROC_MIRROR);

@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "broker/limit.h"
 #include "broker/storage/storage.h"
+#include "ipc/fetchers.h"
 
 #define MEMORY_SHARE 16			/* of the machine's memory may be written and not synced ... */
 #define UNSYNCED_MIN ((uint64_t)64 << 20)	/* ... within these bounds */
@@ -92,7 +93,7 @@ static void pause_writers(struct storage *st, bool pause)
 	}
 	for (int i = 0; i < st->env->workers; i++)
 		bell_nudge(st->env->bells, (unsigned)i);
-	bell_nudge(st->env->bells, PROC_FETCHER);
+	fetchers_nudge(st->env->bells);
 }
 
 static void pace_after(struct storage *st, uint64_t us)

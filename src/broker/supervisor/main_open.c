@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "broker/supervisor/keeper.h"
 #include "broker/tier_client/tier_protocol.h"
+#include "ipc/fetchers.h"
 #include "os/log_os.h"
 #include "os/net/net_os.h"
 #include "os/proc_os.h"
@@ -221,6 +222,9 @@ static int open_pages(struct keeper *k)
 	close(fd);
 	bell_format(mem, bytes, k->h->limits.parts);
 	k->bells = bell_attach(mem, bytes, PROC_SUPERVISOR, &k->port);
+	atomic_store(bell_word(k->bells, BELL_FETCHERS),
+		     fetchers_choose(conf_int(k->h->conf, "num.replica.fetchers"), k->h->workers));
+	super_add_fetchers(&k->policy, fetchers_count(k->bells));
 	if (k->killed) {
 		inherit(k);
 		/* Its session ends with it: the quorum saw the liveness connection close. */

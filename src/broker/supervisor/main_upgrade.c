@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "broker/supervisor/keeper.h"
+#include "ipc/fetchers.h"
 #include "os/log_os.h"
 #include "os/proc_os.h"
 #include "os/shm_os.h"
@@ -93,6 +94,7 @@ int keeper_take_over(struct keeper *k, const char *list, uint64_t now_ms)
 	close(fd);
 	k->bells = bell_attach(mem, bytes, PROC_SUPERVISOR, &k->port);
 	k->served = true;
+	super_add_fetchers(&k->policy, fetchers_count(k->bells));
 	for (int i = 0; i < k->policy.n; i++)
 		if (k->pid[i] > 0)
 			super_adopt(&k->policy, i, now_ms);

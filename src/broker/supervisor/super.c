@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/stalls.h"
-#include "ipc/bell.h"
+#include "ipc/fetchers.h"
 
 #define BACKOFF_MAX_MS 1000
 #define STABLE_MS 5000
@@ -44,6 +44,12 @@ void super_add_tier(struct super *s)
 void super_add_mirror(struct super *s)
 {
 	add(s, SUPER_MIRROR, 0, PROC_MIRROR);
+}
+
+void super_add_fetchers(struct super *s, unsigned count)
+{
+	for (unsigned i = 1; i < count; i++)
+		add(s, SUPER_FETCHER, (int)i, fetcher_proc(i));
 }
 
 const char *super_role_name(enum super_role r)

@@ -101,6 +101,8 @@ void super_init(struct super *s, int workers, int groups, uint64_t hang_ms);
 void super_add_tier(struct super *s);
 /* The same for the mirror process, which only simulated brokers may lack. */
 void super_add_mirror(struct super *s);
+/* After all others, so that those keep their numbers in a handover. count includes the one of super_init(). */
+void super_add_fetchers(struct super *s, unsigned count);
 const char *super_role_name(enum super_role r);
 /* Each returns with what is to be done in s->fx[0 .. n_fx). */
 void super_tick(struct super *s, uint64_t now_ms, const struct super_seen *seen);	/* by child */

@@ -373,6 +373,8 @@ static int16_t check_broker(struct control *x, struct str name, struct str value
 	}
 	if (!d)
 		return KAFKA_NONE;	/* Kafka stores names it does not know, for plug-ins */
+	if (str_is(name, "num.replica.fetchers"))
+		return KAFKA_NONE;	/* Kafka and earlier releases accept it */
 	if (d->mode != CONF_CLUSTER_WIDE) {
 		*msg = control_text(x, "Cannot update these configs dynamically: [", name, "]");
 		return KAFKA_INVALID_REQUEST;

@@ -2,11 +2,12 @@
 import glob
 import itertools
 import os
+import signal
 import threading
 import time
 
 import health
-from cluster import wait_for
+from cluster import children, wait_for
 from kafka_schema import Connection
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
@@ -145,6 +146,40 @@ def test_no_record_is_lost_when_brokers_are_killed_frozen_stopped_and_wiped(repl
     sent = producer.finish()
     wait_to_read(cluster, "t", sent)
     wait_for_equal_logs(cluster, "t", 6)
+
+
+def test_a_stalled_fetcher_holds_up_only_its_own_partitions(replicated):
+    cluster = replicated(brokers=2, settings={"num.replica.fetchers": 3, "process.hang.timeout.ms": 60000})
+    cluster.create_topic("t", partitions=12, configs={"min.insync.replicas": 2})
+    cluster.wait_in_sync("t")
+    follower = cluster.brokers[2]
+    followed = {i for i, p in enumerate(cluster.partitions("t")) if p["leader"] != follower.id}
+    fetchers = [pid for pid, command in children(follower.process.pid).items() if "--role fetcher" in command]
+    assert len(fetchers) == 3
+    producer, acknowledged = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True}), []
+
+    def has_acknowledged(count):
+        producer.poll(0.05)
+        return len(acknowledged) >= count
+
+    def log_bytes(partition):
+        return sum(map(os.path.getsize, glob.glob(f"{follower.log_dir}/t-{partition}/*.log")))
+
+    os.kill(fetchers[1], signal.SIGSTOP)
+    try:
+        for partition in followed:
+            producer.produce("t", b"x", partition=partition, on_delivery=lambda error, _: acknowledged.append(error))
+        wait_for("the other fetchers copy", lambda: producer.poll(0.05) >= 0 and any(map(log_bytes, followed)))
+        assert not all(map(log_bytes, followed))
+    finally:
+        os.kill(fetchers[1], signal.SIGCONT)
+    wait_for("all records are acknowledged", lambda: has_acknowledged(len(followed)), 60)
+    assert not any(acknowledged)
+    follower.kill_role("fetcher")
+    steady = SteadyProducer(cluster, "t", 12)
+    steady.wait_for_progress()
+    steady.finish()
+    wait_for_equal_logs(cluster, "t", 12)
 
 
 def test_writes_stop_below_min_insync_replicas_and_only_an_eligible_replica_leads(replicated):

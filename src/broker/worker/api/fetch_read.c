@@ -8,6 +8,7 @@
 #include "broker/worker/api/guard.h"
 #include "broker/worker/api/replication.h"
 #include "broker/worker/worker.h"
+#include "ipc/fetchers.h"
 #include "part/recovery/damage.h"
 #include "part/compaction/purge.h"
 #include "part/recent.h"
@@ -457,7 +458,7 @@ static void return_to_leader(struct fetch *f, struct fetch_got *g, const struct 
 	struct worker *w = f->q->w;
 
 	part_note_store_failure(w->env->table, g->slot, worker_now_us(w));
-	bell_mark(w->env->bells, PROC_FETCHER, g->slot);
+	bell_mark(w->env->bells, fetcher_proc(fetcher_of_slot(g->slot, fetchers_count(w->env->bells))), g->slot);
 	g->error = KAFKA_NONE;
 	g->high_watermark = v->high_watermark;
 	g->last_stable = v->last_stable;
