@@ -13,7 +13,8 @@ static inline unsigned fetchers_choose(int64_t configured, int64_t workers)
 {
 	int64_t n = configured > 0 ? configured : (workers + WORKERS_PER_FETCHER - 1) / WORKERS_PER_FETCHER;
 
-	return n < 1 ? 1 : n < PROC_FETCHERS_MAX ? (unsigned)n : PROC_FETCHERS_MAX;
+	return n < 1 ? 1 : n < PROC_FETCHERS_MAX ? (unsigned)n :
+						   PROC_FETCHERS_MAX;
 }
 
 /* It stays the same until the broker stops, so two processes never copy the same replica. */

@@ -144,7 +144,7 @@ static void match_topics(struct group_port *port, struct group_call *c, struct s
 			on_match(ctx, t.name);
 	}
 	if (pattern && pattern_exhausted(pattern))
-		p->env->log(p->env, 2, "a group's regular expression is too expensive: it may miss topics", NULL,
+		p->env->log(p->env, LOG_WARN, "a group's regular expression is too expensive: it may miss topics", NULL,
 			    "Use RE2's syntax, which has no lookarounds, or a shorter expression.");
 	pattern_free(pattern);
 }

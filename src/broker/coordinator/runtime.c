@@ -241,7 +241,7 @@ static void log_too_large(const struct gshard *sh, size_t bytes_max)
 	c->too_large_us = now;
 	snprintf(detail, sizeof detail, "topic=%s partition=%d max.message.bytes=%zu", c->ops->topic, sh->partition,
 		 bytes_max);
-	env->log(env, 2, "the state of a group or transaction is too large to store: its request fails", detail,
+	env->log(env, LOG_WARN, "the state of a group or transaction is too large to store: its request fails", detail,
 		 "Raise max.message.bytes of that topic or, for groups, set offsets.topic.compression.codec.");
 }
 

@@ -36,7 +36,7 @@ static bool has_memory(struct gproc *p, bool running, int64_t bytes)
 	if (l->refusal_logged_us == 0 || now_us(p) - l->refusal_logged_us > REFUSAL_LOG_INTERVAL_US) {
 		l->refusal_logged_us = now_us(p);
 		snprintf(detail, sizeof detail, "sessions=%u used_bytes=%lld", l->sessions, (long long)l->bytes);
-		p->env->log(p->env, 2, "share consumers use all of share.memory.bytes: new sessions are refused",
+		p->env->log(p->env, LOG_WARN, "share consumers use all of share.memory.bytes: new sessions are refused",
 			    detail, "Raise share.memory.bytes, or lower group.share.partition.max.record.locks.");
 	}
 	return false;

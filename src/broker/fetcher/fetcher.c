@@ -74,7 +74,7 @@ static void connect_source(struct source *s, bool self_changed)
 	s->records = inter_broker_client(env, s->fetcher->image, s->id, "moldau-fetcher", bytes_max);
 	s->reports = inter_broker_client(env, s->fetcher->image, s->id, "moldau-fetcher", bytes_max);
 	if (!s->records)
-		env->log(env, 3, "a leader does not advertise the listener that brokers replicate over",
+		env->log(env, LOG_ERROR, "a leader does not advertise the listener that brokers replicate over",
 			 inter_broker_listener(env), "Give all brokers the listener of inter.broker.listener.name.");
 }
 

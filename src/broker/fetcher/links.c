@@ -209,11 +209,12 @@ static void judge_link(struct link *link)
 	if (link->unreachable)
 		report_problem(env, PROBLEM_LINK_BROKEN, STR_NULL, link->id, kafka_client_address(link->client));
 	if (link->unreachable && !was_unreachable)
-		env->log(env, 2, "a broker is registered, but cannot be replicated from",
+		env->log(env, LOG_WARN, "a broker is registered, but cannot be replicated from",
 			 kafka_client_address(link->client),
 			 "Check the firewall, the route and the MTU between the two, and its advertised.listeners.");
 	else if (was_unreachable && !link->unreachable)
-		env->log(env, 1, "a broker can be replicated from again", kafka_client_address(link->client), NULL);
+		env->log(env, LOG_INFO, "a broker can be replicated from again",
+			 kafka_client_address(link->client), NULL);
 }
 
 static bool is_still_registered(const struct link *link)

@@ -111,7 +111,7 @@ static void back_off(struct source *s, int err)
 	if (s->warned || now - s->failing_since_us < WARN_AFTER_US)
 		return;
 	s->warned = true;
-	f->env->log(f->env, 2, err == E_CLOSED ?
+	f->env->log(f->env, LOG_WARN, err == E_CLOSED ?
 		    "a leader cannot be reached, so its partitions are not replicated here" :
 		    "a leader refuses Fetch requests, so its partitions are not replicated here",
 		    kafka_client_address(s->records), "Check that broker, its advertised.listeners and the network.");
@@ -178,7 +178,7 @@ static enum pacing read_pacing(const struct fetcher *f)
 static void pause_replica(struct fetcher *f, struct replica *r, uint64_t now)
 {
 	static const struct limit pause = {
-		COUNT_LIMIT_FOLLOWER_PAUSE, 1, "replicas that receive much wait for the disk", NULL
+		COUNT_LIMIT_FOLLOWER_PAUSE, LOG_INFO, "replicas that receive much wait for the disk", NULL
 	};
 
 	r->retry_us = now + BEHIND_US;

@@ -163,7 +163,7 @@ static void take_leaders(struct copier *c, const struct metadata_response_metada
 	if (!t)
 		return;
 	if (error && error != t->error)
-		mirror_log(c->mirror, MIRROR_LOG_ERROR, "a topic cannot be mirrored", "topic=%s %s", t->name, error);
+		mirror_log(c->mirror, LOG_ERROR, "a topic cannot be mirrored", "topic=%s %s", t->name, error);
 	t->error = error;
 	for (int32_t i = 0; i < found->partitions_n && !error; i++) {
 		const struct metadata_response_metadata_response_partition *from = &found->partitions[i];

@@ -157,7 +157,7 @@ static void watch_promotion(struct task *t)
 	}
 	if (now - c->progressed_us > (timeout_ms > 0 ? (uint64_t)timeout_ms * 1000 : PROMOTION_TIMEOUT_US) &&
 	    promotion_end(t, PROMOTION_TIMED_OUT))
-		mirror_log(c->mirror, MIRROR_LOG_WARN, "a promotion has timed out", "its topics are copied on");
+		mirror_log(c->mirror, LOG_WARN, "a promotion has timed out", "its topics are copied on");
 }
 
 static task_step *const upkeep_steps[] = {
@@ -274,7 +274,7 @@ static void write_report(struct manager *c, struct task *t)
 	keep_findings(c, t, &report);
 	store_report(c, &report);
 	if (c->has_failed != (t->message[0] != 0))
-		mirror_log(c->mirror, t->message[0] ? MIRROR_LOG_WARN : MIRROR_LOG_INFO,
+		mirror_log(c->mirror, t->message[0] ? LOG_WARN : LOG_INFO,
 			   t->message[0] ? "a mirror cannot follow its source" : "a mirror follows its source again",
 			   "%s", t->message);
 	c->has_failed = t->message[0] != 0;

@@ -15,8 +15,6 @@
 
 #define MIRROR_TEXT_BYTES 700		/* of a reason or an error message */
 
-enum { MIRROR_LOG_INFO = 1, MIRROR_LOG_WARN, MIRROR_LOG_ERROR };
-
 struct mirror {
 	struct mirror *next;
 	struct mirror_process *process;

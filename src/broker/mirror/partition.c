@@ -40,7 +40,7 @@ static void pause_for(struct copy_partition *p, uint64_t us)
 
 static void log_failure(const struct copy_partition *p, const char *reason)
 {
-	mirror_log(p->topic->copier->mirror, MIRROR_LOG_ERROR, "a partition cannot be mirrored",
+	mirror_log(p->topic->copier->mirror, LOG_ERROR, "a partition cannot be mirrored",
 		   "partition=%s-%d offset=%lld %s", p->topic->name, p->index, (long long)p->end, reason);
 }
 
@@ -268,7 +268,7 @@ void partition_set_source_start(struct copy_partition *p, int64_t offset)
 	if (offset <= had || p->end == 0)
 		return;
 	m->lost_offsets += offset - had;
-	mirror_log(m, MIRROR_LOG_WARN, "the source has deleted records before they were copied",
+	mirror_log(m, LOG_WARN, "the source has deleted records before they were copied",
 		   "partition=%s-%d from=%lld to=%lld", p->topic->name, p->index, (long long)had, (long long)offset);
 }
 

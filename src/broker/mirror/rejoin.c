@@ -39,7 +39,7 @@ bool rejoin_partition(struct copy_partition *p, const struct part_view *view)
 	if (err != OK)
 		return false;
 	bell_mark(env->bells, PROC_STORAGE, p->slot);
-	mirror_log(p->topic->copier->mirror, MIRROR_LOG_WARN, "an adopted partition is truncated",
+	mirror_log(p->topic->copier->mirror, LOG_WARN, "an adopted partition is truncated",
 		   "partition=%s-%d from=%lld to=%lld", p->topic->name, p->index, (long long)view->end, (long long)end);
 	return true;
 }

@@ -8,7 +8,7 @@ static void report_result(struct storage *st, int err)
 	if (err == OK || err == E_AGAIN)
 		return;
 	st->quiet_checkpoints = 0;
-	st->env->log(st->env, 3, "checkpoint failed", err_text(err), NULL);
+	st->env->log(st->env, LOG_ERROR, "checkpoint failed", err_text(err), NULL);
 }
 
 static void on_synced(void *ctx)

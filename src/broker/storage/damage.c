@@ -41,7 +41,8 @@ static void report(struct storage *st, uint32_t slot, const struct part_damage *
 	log_path_folder(&directory, env->log_dir, key.topic, key.partition);
 	(void)snprintf(hint, sizeof hint, "If another replica is in sync, this one is copied from it again. Otherwise "
 		       "restore the files, or see what `moldau log repair %s` would drop.", directory.s);
-	env->log(env, 3, part_slot_state(env->table, slot) == PART_ONLINE ? "durable records are damaged or missing" :
+	env->log(env, LOG_ERROR,
+		 part_slot_state(env->table, slot) == PART_ONLINE ? "durable records are damaged or missing" :
 		 "durable records are damaged or missing; the replica is offline and its files are kept", detail, hint);
 }
 
@@ -63,7 +64,7 @@ static void discard(struct storage *st, uint32_t slot)
 	}
 	part_slot_key(env->table, slot, &key);
 	(void)snprintf(detail, sizeof detail, "%s-%d", key.topic, key.partition);
-	env->log(env, 2, "a damaged replica was set aside and is copied from the leader again", detail,
+	env->log(env, LOG_WARN, "a damaged replica was set aside and is copied from the leader again", detail,
 		 "Delete its *-damaged directory in log.dirs once the replica is in sync. But if the leader lacked "
 		 "committed records (replica_diverged), that directory may have their only copy.");
 }
@@ -82,7 +83,7 @@ static bool skip_missing_start(struct storage *st, uint32_t slot)
 		return false;
 	part_slot_key(st->env->table, slot, &key);
 	describe(&key, &damage, detail);
-	st->env->log(st->env, 3, "durable records are damaged or missing; the log now starts after them", detail,
+	st->env->log(st->env, LOG_ERROR, "durable records are damaged or missing; the log now starts after them", detail,
 		     "Find out what removes files in log.dirs, such as a cleaner of temporary files, and stop it.");
 	bell_nudge(st->env->bells, PROC_AGENT);
 	return true;

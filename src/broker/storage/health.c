@@ -51,7 +51,7 @@ void health_report_evictions(struct storage *st)
 		return;
 	snprintf(line, sizeof line, "evicted=%llu refused_batches=%llu", (unsigned long long)evicted,
 		 (unsigned long long)refused);
-	env->log(env, 2, "producer states are evicted; a batch that may be a retry of one is refused", line,
+	env->log(env, LOG_WARN, "producer states are evicted; a batch that may be a retry of one is refused", line,
 		 "Raise producers.max, lower producer.id.expiration.ms, or let applications reuse their producers.");
 	st->evictions = c;
 	st->evictions_us = now;
@@ -71,7 +71,7 @@ void health_check_directory(struct storage *st)
 				   err == E_NOENT && !uuid_is_zero(&st->directory_id);
 
 	if (missing && st->directory_missing) {
-		env->log(env, 3, "the log directory was removed or replaced: the broker stops", env->log_dir,
+		env->log(env, LOG_ERROR, "the log directory was removed or replaced: the broker stops", env->log_dir,
 			 "Restore the directory, or start on an empty one, which other replicas then refill.");
 		env->loop->calls->stop(env->loop, ROLE_EXIT_DIRECTORY_LOST);
 	}

@@ -43,7 +43,7 @@ int journal_start(struct storage *st)
 	int err = part_journal_open(env->table, &conf, &opened);
 
 	if (err != OK) {
-		env->log(env, 3, "the journal of the log directory cannot be read", err_text(err),
+		env->log(env, LOG_ERROR, "the journal of the log directory cannot be read", err_text(err),
 			 err == E_VERSION ? "A newer release wrote it. Start that release and stop it cleanly." :
 			 "Check the disk and the permissions of moldau-journal.* in log.dirs. Do not remove these "
 			 "files: they hold acknowledged records.");
@@ -53,9 +53,10 @@ int journal_start(struct storage *st)
 	st->journaler->st = st;
 	(void)snprintf(line, sizeof line, "partitions=%u failed=%u", opened.replayed, opened.failed);
 	if (opened.replayed + opened.failed > 0)
-		env->log(env, opened.failed > 0 ? 2 : 1, "the journal was replayed", line, NULL);
+		env->log(env, opened.failed > 0 ? LOG_WARN : LOG_INFO, "the journal was replayed", line, NULL);
 	if (opened.damaged)
-		env->log(env, 3, "a journal file is damaged; after a power loss, the last records may be missing",
+		env->log(env, LOG_ERROR,
+			 "a journal file is damaged; after a power loss, the last records may be missing",
 			 env->log_dir, "Check the disk.");
 	return OK;
 }
@@ -87,8 +88,8 @@ static void finish_round(struct journaler *j, int err)
 	j->took_us = env->clock->mono_us(env->clock) - j->began_us;
 	j->syncing = false;
 	if (err != OK && !j->failing)
-		env->log(env, 2, "the journal cannot be written, so partitions are synced one by one", err_text(err),
-			 NULL);
+		env->log(env, LOG_WARN, "the journal cannot be written, so partitions are synced one by one",
+			 err_text(err), NULL);
 	j->failing = err != OK;
 	part_journal_finish(env->table, err, sync_instead, j->st);
 	for (uint32_t i = 0; i < j->waits_n && err == OK; i++)
@@ -132,7 +133,7 @@ static void take_wait(struct journaler *j, struct slot *s)
 static void fill_round(struct journaler *j)
 {
 	static const struct limit full = {
-		COUNT_LIMIT_JOURNAL, 2, "the journal has no room, so partitions are synced one by one",
+		COUNT_LIMIT_JOURNAL, LOG_WARN, "the journal has no room, so partitions are synced one by one",
 		"If this goes on, spread the load over more brokers, or give log.dirs a faster disk."
 	};
 	struct storage *st = j->st;

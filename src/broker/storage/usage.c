@@ -39,10 +39,10 @@ static void publish_usage(struct storage *st, struct disk_space space, uint64_t 
 	text_add(&t, " log.dirs.max.bytes=");
 	text_i64(&t, (int64_t)limit);
 	if (over)
-		env->log(env, 2, "the volume is full: produce requests are refused", detail,
+		env->log(env, LOG_WARN, "the volume is full: produce requests are refused", detail,
 			 "Raise the limit, shorten the retention, or delete records.");
 	else
-		env->log(env, 1, "the volume has room again", NULL, NULL);
+		env->log(env, LOG_INFO, "the volume has room again", NULL, NULL);
 }
 
 void usage_step(struct storage *st)

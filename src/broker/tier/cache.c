@@ -368,7 +368,8 @@ static void on_downloaded(struct tier_download *d)
 static void start_download(struct tier_cache *c, struct cached_run *r)
 {
 	static const struct limit memory = {
-		COUNT_LIMIT_TIER_CACHE, 1, "tiered data is cached in memory, because the log directory has no room",
+		COUNT_LIMIT_TIER_CACHE, LOG_INFO,
+		"tiered data is cached in memory, because the log directory has no room",
 		"Consumers of old data are slower until it has."
 	};
 	struct tier_download *d = mem_alloc(sizeof *d);
@@ -407,7 +408,7 @@ static struct cached_run *next_queued(const struct tier_cache *c)
 static void report_wait(struct tier_cache *c)
 {
 	static const struct limit limit = {
-		COUNT_LIMIT_TIER_CACHE, 1, "readers of tiered data wait for room in its cache",
+		COUNT_LIMIT_TIER_CACHE, LOG_INFO, "readers of tiered data wait for room in its cache",
 		"If they are too slow, raise rsm.config.fetch.chunk.cache.size."
 	};
 

@@ -28,10 +28,10 @@ static void report_heal(struct tier_job *job)
 
 	tier_loader_add_manifest(job->t->loader, &job->manifest);
 	if (h->upload.is_hole)
-		tier_job_log(job, 2, "unreadable records were given up, as the operator asked", " first_offset=",
+		tier_job_log(job, LOG_WARN, "unreadable records were given up, as the operator asked", " first_offset=",
 			     h->old.start, NULL);
 	else
-		tier_job_log(job, 2, "an unreadable object was uploaded again from the disk", " first_offset=",
+		tier_job_log(job, LOG_WARN, "an unreadable object was uploaded again from the disk", " first_offset=",
 			     h->old.start, NULL);
 	finish(job);
 }

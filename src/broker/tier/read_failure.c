@@ -36,5 +36,5 @@ void tier_report_read_failure(struct role_env *env, uint64_t *next_log_us, const
 		message = "an object in the store is damaged";
 		hint = "Consumers wait at its offsets. Restore the object, or move them past it.";
 	}
-	env->log(env, 2, message, detail, hint);
+	env->log(env, LOG_WARN, message, detail, hint);
 }

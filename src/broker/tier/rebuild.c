@@ -66,13 +66,14 @@ static void report_rebuild(struct tier_job *job)
 	const struct rebuild *b = (struct rebuild *)job;
 
 	if (job->proposal.aside.to != job->node.aside.to)
-		tier_job_log(job, 2, "the store has records of an abandoned history: they are set aside",
+		tier_job_log(job, LOG_WARN, "the store has records of an abandoned history: they are set aside",
 			     " from_offset=", job->proposal.end, "`moldau health` says how to delete them.");
 	if (job->proposal.end > job->node.end)
-		tier_job_log(job, 2, "the store was ahead of the quorum: the partition's tier was rebuilt from it",
+		tier_job_log(job, LOG_WARN,
+			     "the store was ahead of the quorum: the partition's tier was rebuilt from it",
 			     " end=", job->proposal.end, NULL);
 	else if (!b->borrows && job->manifest.stored_bytes > 0)
-		tier_job_log(job, 2, "the partition's manifest was made again from the segments", " segments=",
+		tier_job_log(job, LOG_WARN, "the partition's manifest was made again from the segments", " segments=",
 			     b->chosen_n - b->first, NULL);
 	if (!b->borrows && job->manifest.stored_bytes > 0)
 		tier_loader_add_manifest(job->t->loader, &job->manifest);
@@ -317,7 +318,8 @@ static void read_footer(struct tier_job *job)
 	if (job->err != E_NOENT && job->err != E_DAMAGED && tier_job_repeats_load(job, probe_segment))
 		return;
 	if (++b->probed % PROGRESS_SEGMENTS == 0)
-		tier_job_log(job, 1, "reading the segments' footers for a new manifest", " segments=", b->probed, NULL);
+		tier_job_log(job, LOG_INFO, "reading the segments' footers for a new manifest", " segments=",
+			     b->probed, NULL);
 	probe_segment(job);
 }
 

@@ -32,7 +32,7 @@ static void restart_replica(struct tier_job *job)
 	if (!err)
 		err = view.tier_end < job->node.end ? E_AGAIN : seed_replica(job, slot);
 	if (err == OK)
-		tier_job_log(job, 1, "replica restarts at the tier's end", " offset=", job->node.end, NULL);
+		tier_job_log(job, LOG_INFO, "replica restarts at the tier's end", " offset=", job->node.end, NULL);
 	/* Its segments may be what fills the disk, and the store has them all. */
 	if (err == E_NOSPC && view.end > view.local_log_start &&
 	    part_follow_truncate(env->table, slot, job->leader_epoch, view.log_start, true) == OK)

@@ -53,7 +53,7 @@ static void log_failure(struct tier_client *c, const char *message, int err, con
 	if (now_us(c) < c->next_log_us)
 		return;
 	c->next_log_us = now_us(c) + LOG_INTERVAL_US;
-	c->env->log(c->env, 2, message, err_text(err), hint);
+	c->env->log(c->env, LOG_WARN, message, err_text(err), hint);
 }
 
 /* ---- entries -------------------------------------------------------------------------------- */
