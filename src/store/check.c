@@ -116,16 +116,14 @@ static void describe_store(const struct store_settings *s, char *ret, size_t cap
 			 s->endpoint.tls ? "https" : "http", s->endpoint.host);
 }
 
-void store_check_run(const struct store_settings *settings, uint32_t timeout_ms, struct store_check *ret)
+static struct checker *open_checker(struct store_settings impatient, uint32_t timeout_ms)
 {
-	struct store_settings impatient = *settings;
 	struct checker *c = mem_alloc(sizeof *c);
-	uint32_t attempt_ms = settings->root ? timeout_ms : timeout_ms / ATTEMPTS;
+	uint32_t attempt_ms = impatient.root ? timeout_ms : timeout_ms / ATTEMPTS;
 	uint64_t name;
-	int err = OK;
 
 	crypto_os_skip_cleanup();
-	impatient.attempts = ATTEMPTS;
+	impatient.attempts = impatient.falsifies_checksum ? 1 : ATTEMPTS;
 	if (impatient.timeout_ms > attempt_ms)
 		impatient.timeout_ms = attempt_ms;
 	c->store = object_store_open(NULL, &impatient);
@@ -134,6 +132,33 @@ void store_check_run(const struct store_settings *settings, uint32_t timeout_ms,
 	os_random(c->body, sizeof c->body);
 	snprintf(c->prefix, sizeof c->prefix, "moldau-check/%016" PRIx64 "/", name);
 	snprintf(c->key, sizeof c->key, "%sobject", c->prefix);
+	return c;
+}
+
+/* The directory store has no transfer that could damage an object. */
+bool store_check_takes_damage(const struct store_settings *settings, uint32_t timeout_ms)
+{
+	struct store_settings falsifying = *settings;
+
+	if (settings->root)
+		return false;
+	falsifying.falsifies_checksum = true;
+	struct checker *c = open_checker(falsifying, timeout_ms);
+	int err = check_put(c);
+	bool takes_damage = err == OK;
+
+	if (takes_damage)
+		err = check_delete(c);
+	if (err != IN_FLIGHT)
+		mem_free(c);
+	return takes_damage;
+}
+
+void store_check_run(const struct store_settings *settings, uint32_t timeout_ms, struct store_check *ret)
+{
+	struct checker *c = open_checker(*settings, timeout_ms);
+	int err = OK;
+
 	*ret = (struct store_check){ 0 };
 	describe_store(settings, ret->store, sizeof ret->store);
 	for (; err == OK && ret->steps_n < STORE_CHECK_STEPS; ret->steps_n++) {

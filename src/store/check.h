@@ -25,5 +25,7 @@ struct store_check {
 
 /* No step takes much longer than timeout_ms. */
 void store_check_run(const struct store_settings *settings, uint32_t timeout_ms, struct store_check *ret);
+/* After a check that has passed: whether the store takes an object whose checksum is wrong. */
+bool store_check_takes_damage(const struct store_settings *settings, uint32_t timeout_ms);
 
 #endif

@@ -135,7 +135,7 @@ void s3_request_build(const struct crypto *crypto, const struct store_settings *
 		add_signed_header(&s, "range", value);
 	}
 	if (call->has_crc && settings->checksum)
-		add_checksum(&s, call->crc);
+		add_checksum(&s, settings->falsifies_checksum ? ~call->crc : call->crc);
 	add_signed_header(&s, "x-amz-content-sha256", payload);
 	add_signed_header(&s, "x-amz-date", date);
 	if (credentials->session_token[0])

@@ -22,6 +22,7 @@ struct store_settings {
 	const char *bucket, *region, *ca_file;
 	struct store_endpoint endpoint;	/* includes the bucket unless path_style */
 	bool path_style, checksum;
+	bool falsifies_checksum;	/* only to find out whether the store notices */
 	const char *encryption, *kms_key;	/* values of the headers that ask for server-side encryption */
 	unsigned attempts;		/* of each request */
 	/* At most one source of credentials is set. */

@@ -24,7 +24,7 @@ static bool has_failed(const struct store_check *check, unsigned step)
 	return check->failed && step + 1 == check->steps_n;
 }
 
-static void print_json(const struct store_check *check)
+static void print_json(const struct store_check *check, bool takes_damage)
 {
 	json_t *steps = json_array();
 	json_t *result = json_pack("{s:b, s:o, s:s*}", "ok", !check->failed, "steps", steps, "hint", check->hint);
@@ -33,6 +33,7 @@ static void print_json(const struct store_check *check)
 		json_array_append_new(steps, json_pack("{s:s, s:b, s:I}", "name", check->steps[i].name, "ok",
 						       !has_failed(check, i), "ms", (json_int_t)check->steps[i].ms));
 	cli_json_bytes(result, "store", (const uint8_t *)check->store, (int32_t)strlen(check->store));
+	json_object_set_new(result, "ignores_checksums", check->failed ? json_null() : json_boolean(takes_damage));
 	if (check->failed)
 		cli_json_bytes(result, "error", (const uint8_t *)check->message, (int32_t)strlen(check->message));
 	cli_print_json(result, JSON_INDENT(2));
@@ -64,10 +65,16 @@ static int check_store(const struct cli *c)
 	if (!store_options_read(c, &settings))
 		return CLI_USAGE;
 	store_check_run(&settings, timeout_ms, &check);
+	bool takes_damage = !check.failed && store_check_takes_damage(&settings, timeout_ms);
+
 	if (as_json)
-		print_json(&check);
+		print_json(&check, takes_damage);
 	else
 		print_table(&check);
+	if (takes_damage)
+		printable_line(stderr,
+			       "warning: the store has taken an object with a wrong checksum, so an upload that is "
+			       "damaged on its way is noticed only when it is read");
 	return check.failed ? CLI_FAILED : CLI_OK;
 }
 

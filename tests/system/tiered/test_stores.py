@@ -292,6 +292,7 @@ def test_the_check_passes_and_leaves_nothing(s3, root):
     for settings in s3_settings(s3.url), {"rsm.config.storage.root": root}:
         result = json.loads(check(settings, "--output", "json").stdout)
         assert result["ok"] and [s["name"] for s in result["steps"]] == ["put", "get", "list", "delete", "missing"]
+        assert result["ignores_checksums"] == (len(settings) > 1 and isinstance(s3, S3Mock))
     assert not s3.objects() and os.listdir(root) == [".incoming"]
 
 
