@@ -51,6 +51,16 @@ const struct backup_index_piece *backup_cursor_find_missing(const struct backup_
 	return NULL;
 }
 
+const struct tier_entry *backup_cursor_find_missing_segment(const struct backup_cursor *c)
+{
+	const struct tier_manifest *m = &c->manifest;
+
+	for (const struct tier_entry *e = m->segments; c->is_tiered && e < array_end(m->segments, m->segments_n); e++)
+		if (e->end > c->start && !tier_is_placeholder(e) && !find_object(&c->tier_objects, e->name))
+			return e;
+	return NULL;
+}
+
 /* ---- requests ---- */
 
 static void add_page(struct backup_cursor *c)
@@ -65,6 +75,11 @@ static void add_page(struct backup_cursor *c)
 		bool is_key = l == &c->objects ? backup_key_parse(&c->backup_id, str_of(e->key), &key) :
 						 tier_key_parse(&c->backup_id, str_of(e->key), &key);
 
+		if (is_key && l == &c->objects && c->list_below > 0 && key.name.version >= c->list_below) {
+			c->next_sequence = key.name.version;
+			c->op.list.ret_more = false;
+			return;
+		}
 		if (is_key && key.name.version < INT64_MAX / 2)
 			l->v[l->n++] = (struct backup_object){ key.name, key.kind, e->bytes };
 		memcpy(c->after, e->key, sizeof c->after);
@@ -135,6 +150,7 @@ static void get_listed(struct backup_cursor *c, struct tier_name name, void (*st
 	const struct backup_object *object = find_object(&c->objects, name);
 
 	set_key(c, true, TIER_MANIFEST, name);
+	c->opened = (struct backup_object){ name, TIER_MANIFEST, object ? object->bytes : 0 };
 	if (object)
 		get(c, STORE_GET_WHOLE, 0, object->bytes <= BACKUP_OBJECT_BYTES_MAX ? object->bytes : 0, step);
 	else
@@ -222,11 +238,36 @@ static void try_manifest(struct backup_cursor *c)
 	}
 }
 
+static void on_named_manifest(struct backup_cursor *c)
+{
+	int err = decode_manifest(c, &c->manifest);
+
+	if (err)
+		fail(c, err);
+	else
+		c->done(c, OK);
+}
+
+static void get_named_manifest(struct backup_cursor *c)
+{
+	const struct tier_name name = { (uint64_t)c->index.tier_manifest_sequence,
+					(uint64_t)c->index.tier_manifest_random };
+
+	set_key(c, false, TIER_MANIFEST, name);
+	if (c->index.start < c->index.tier_end)
+		get(c, STORE_GET_WHOLE, 0, TIER_MANIFEST_BYTES_MAX, on_named_manifest);
+	else
+		c->done(c, OK);
+}
+
 static void on_tier_listed(struct backup_cursor *c)
 {
-	if (c->tier_objects.n > 0)
+	if (c->tier_objects.n > 0 && c->tier_objects.v[c->tier_objects.n - 1].name.version >= c->tier_sequence)
 		c->tier_sequence = c->tier_objects.v[c->tier_objects.n - 1].name.version + 1;
-	try_manifest(c);
+	if (c->tier == CURSOR_NAMED_TIER)
+		get_named_manifest(c);
+	else
+		try_manifest(c);
 }
 
 static void open_tier(struct backup_cursor *c)
@@ -234,12 +275,17 @@ static void open_tier(struct backup_cursor *c)
 	c->start = c->index.start;
 	c->end = c->index.end;
 	c->tier_sequence = (uint64_t)c->index.tier_sequence;
+	if (c->tier == CURSOR_NAMED_TIER && !c->is_tiered) {
+		get_named_manifest(c);
+		return;
+	}
 	/* Objects that an index does not vouch for may be those of an abandoned history. */
-	if (c->skips_tier || ((!c->is_tiered || c->name.random != 0) && c->index.start >= c->index.tier_end)) {
+	if (c->tier == CURSOR_NO_TIER || (c->tier == CURSOR_NEWEST_TIER && (!c->is_tiered || c->name.random != 0) &&
+					  c->index.start >= c->index.tier_end)) {
 		c->done(c, OK);
 		return;
 	}
-	set_key(c, false, TIER_MANIFEST, (struct tier_name){ c->tier_sequence, 0 });
+	set_key(c, false, TIER_MANIFEST, (struct tier_name){ c->tier == CURSOR_NAMED_TIER ? 0 : c->tier_sequence, 0 });
 	memcpy(c->after, c->key, sizeof c->key);
 	tier_key_prefix(&c->backup_id, &c->topic_id, c->partition, c->key);
 	list(c, &c->tier_objects, on_tier_listed);
@@ -274,14 +320,14 @@ static void on_index(struct backup_cursor *c)
 static void find_newest(struct backup_cursor *c)
 {
 	for (const struct backup_object *o = c->objects.v; o < array_end(c->objects.v, c->objects.n); o++)
-		if (o->kind == TIER_MANIFEST &&
-		    (o->name.version > c->name.version || c->name.random == 0 || !tier_name_eq(c->name, c->preferred)))
+		if (o->kind == TIER_MANIFEST)
 			c->name = o->name;
 }
 
 static void on_listed_for_open(struct backup_cursor *c)
 {
 	find_newest(c);
+	c->name = c->wanted.random != 0 ? c->wanted : c->name;
 	if (c->name.random != 0)
 		get_listed(c, c->name, on_index);
 	else
@@ -294,11 +340,20 @@ static void on_listed(struct backup_cursor *c)
 	c->done(c, OK);
 }
 
-static void list_objects(struct backup_cursor *c, void (*step)(struct backup_cursor *c))
+static void reset(struct backup_cursor *c)
 {
 	backup_cursor_release(c);
 	arena_init(&c->arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
 	buf_init(&c->body, RUN_BYTES_MAX);
+}
+
+static void list_objects(struct backup_cursor *c, void (*step)(struct backup_cursor *c))
+{
+	reset(c);
+	if (c->list_from > 0) {
+		set_key(c, true, TIER_MANIFEST, (struct tier_name){ c->list_from, 0 });
+		memcpy(c->after, c->key, sizeof c->key);
+	}
 	backup_key_prefix(&c->backup_id, &c->topic_id, c->partition, c->key);
 	list(c, &c->objects, step);
 }
@@ -310,7 +365,15 @@ void backup_cursor_list(struct backup_cursor *c)
 
 void backup_cursor_open(struct backup_cursor *c)
 {
-	list_objects(c, on_listed_for_open);
+	if (c->wanted_bytes == 0) {
+		list_objects(c, on_listed_for_open);
+		return;
+	}
+	reset(c);
+	c->name = c->wanted;
+	c->opened = (struct backup_object){ c->name, TIER_MANIFEST, c->wanted_bytes };
+	set_key(c, true, TIER_MANIFEST, c->name);
+	get(c, STORE_GET_WHOLE, 0, c->wanted_bytes <= BACKUP_OBJECT_BYTES_MAX ? c->wanted_bytes : 0, on_index);
 }
 
 void backup_cursor_release(struct backup_cursor *c)
@@ -417,7 +480,7 @@ static void on_older_manifest(struct backup_cursor *c)
 
 void backup_cursor_read(struct backup_cursor *c, int64_t offset)
 {
-	const struct backup_index_piece *piece = c->index.pieces, *pieces_end = piece + c->index.pieces_n;
+	const struct backup_index_piece *piece = c->index.pieces, *pieces_end = array_end(piece, c->index.pieces_n);
 	const struct tier_entry *older = tier_manifest_find_older(&c->manifest, offset);
 
 	while (piece < pieces_end && piece->end <= offset)

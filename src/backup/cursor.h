@@ -1,5 +1,5 @@
 /*
- * cursor.h - reads one partition of a backup: its newest index, the tier's manifest, and checked runs of batches.
+ * cursor.h - reads one partition of a backup: an index, the tier's manifest, and checked runs of batches.
  *
  * It only lists and gets. One call at a time is under way, and done() comes exactly once for each, perhaps inside the
  * call. After an error, `message` says what is wrong.
@@ -24,22 +24,32 @@ struct backup_listing {			/* in the order of the names */
 	uint32_t n;
 };
 
+enum cursor_tier {
+	CURSOR_NEWEST_TIER,		/* the newest manifest that reaches as far as the index says */
+	CURSOR_NAMED_TIER,		/* the manifest that the index names */
+	CURSOR_NO_TIER,
+};
+
 struct backup_cursor {			/* zero but for these first members */
 	struct store *store;
 	struct uuid backup_id, topic_id;
 	int32_t partition;
 	int64_t until_ms;		/* above 0: it opens the history that the partition had then */
-	bool is_tiered;			/* the tier is listed even if there is no index */
-	bool skips_tier;
-	struct tier_name preferred;	/* among indexes of the same sequence */
+	bool is_tiered;			/* the tier is listed even if the index needs no listing */
+	enum cursor_tier tier;
+	struct tier_name wanted;	/* the index; zero: the newest that is listed */
+	uint32_t wanted_bytes;		/* above 0: that is opened without a listing */
+	uint64_t list_from, list_below;	/* sequences; the second is 0 for all */
 	int64_t min_timestamp;		/* above 0: reads pass over what is all older */
 	void (*done)(struct backup_cursor *c, int err);
 	void *user;
 
 	/* After backup_cursor_open(). Without an index, that is all zero. */
 	struct backup_listing objects;
-	struct tier_name name;		/* of the newest index; zero: there is none */
+	uint64_t next_sequence;		/* of the first object from list_below on; 0: there is none */
+	struct tier_name name;		/* of the index; zero: there is none */
 	struct backup_index index;
+	struct backup_object opened;	/* the same one, or its history */
 	struct tier_manifest manifest;	/* segments_n 0: there is none */
 	uint64_t tier_sequence;		/* above that of every object of the tier */
 	int64_t start, end;
@@ -84,5 +94,7 @@ void backup_cursor_release(struct backup_cursor *c);
 
 /* The first piece of the index that the listing lacks, or has with another size; NULL: all are there. */
 const struct backup_index_piece *backup_cursor_find_missing(const struct backup_cursor *c);
+/* The same among the segments that the named manifest lists itself. */
+const struct tier_entry *backup_cursor_find_missing_segment(const struct backup_cursor *c);
 
 #endif

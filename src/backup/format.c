@@ -12,6 +12,7 @@
 
 static const struct tier_format index_format = { 0x4d4c4249, 1, BACKUP_OBJECT_BYTES_MAX };	/* MLBI */
 static const struct tier_format snapshot_format = { 0x4d4c4253, 1, BACKUP_OBJECT_BYTES_MAX };	/* MLBS */
+static const struct tier_format point_format = { 0x4d4c4253, 2, BACKUP_OBJECT_BYTES_MAX };
 
 static void insert_directory(char key[TIER_KEY_MAX])
 {
@@ -47,12 +48,15 @@ bool backup_key_parse(const struct uuid *backup_id, struct str text, struct tier
 
 int backup_encode(const struct wire_type *type, const void *message, struct buf *out)
 {
+	const struct tier_format *format = &index_format;
 	size_t from = out->len;
 	uint32_t crc;
 
+	if (type == &wire_backup_snapshot)
+		format = ((const struct backup_snapshot *)message)->entries.len > 0 ? &point_format : &snapshot_format;
 	if (wire_encode(type, 0, message, out) != OK)
 		return E_LIMIT;
-	return tier_envelope_seal(type == &wire_backup_index ? &index_format : &snapshot_format, out, from, &crc);
+	return tier_envelope_seal(format, out, from, &crc);
 }
 
 static int decode(const struct tier_format *format, const struct wire_type *type, struct bytes object,
@@ -87,7 +91,51 @@ int backup_decode_index(struct bytes object, struct arena *arena, struct backup_
 
 int backup_decode_snapshot(struct bytes object, struct arena *arena, struct backup_snapshot *ret)
 {
-	return decode(&snapshot_format, &wire_backup_snapshot, object, arena, ret);
+	return decode(&point_format, &wire_backup_snapshot, object, arena, ret);
+}
+
+int backup_compare_entries(const void *a, const void *b)
+{
+	const struct backup_entries_entry *x = a, *y = b;
+	int order = memcmp(&x->topic_id, &y->topic_id, sizeof x->topic_id);
+
+	return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+int backup_decode_entries(const struct backup_snapshot *snapshot, struct arena *arena, struct backup_entries *ret)
+{
+	*ret = (struct backup_entries){ .entries_n = 0 };
+	if (snapshot->entries.len <= 0)
+		return OK;
+	if (wire_decode(&wire_backup_entries, 0, snapshot->entries.p, (size_t)snapshot->entries.len, arena, ret) != OK)
+		return E_BAD;
+	for (int32_t i = 0; i < ret->entries_n; i++) {
+		const struct backup_entries_entry *e = &ret->entries[i];
+
+		if (e->start < 0 || e->start > e->end || e->end > OFFSET_MAX || e->sequence < 0 || e->bytes < 0 ||
+		    (i > 0 && backup_compare_entries(e - 1, e) >= 0))
+			return E_BAD;
+	}
+	return OK;
+}
+
+const struct backup_entries_entry *backup_find_entry(const struct backup_entries *entries, const struct uuid *topic_id,
+						     int32_t partition)
+{
+	const struct backup_entries_entry wanted = { .topic_id = *topic_id, .partition = partition };
+	int32_t low = 0;
+
+	for (int32_t high = entries->entries_n; low < high;) {
+		int32_t middle = low + (high - low) / 2;
+
+		if (backup_compare_entries(&entries->entries[middle], &wanted) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	if (low >= entries->entries_n || backup_compare_entries(&entries->entries[low], &wanted) != 0)
+		return NULL;
+	return &entries->entries[low];
 }
 
 struct tier_entry backup_piece_entry(const struct backup_index_piece *piece)

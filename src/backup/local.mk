@@ -1,5 +1,6 @@
 # The formats of a backup, and reading and restoring one. Link before $(TIER_FORMAT_LIBS).
 noinst_LIBRARIES += src/backup/libbackup.a
 src_backup_libbackup_a_SOURCES = %D%/format.c %D%/format.h %D%/cursor.c %D%/cursor.h %D%/source.c %D%/source.h \
-	%D%/offsets.c %D%/offsets.h %D%/restore.c %D%/restore.h
+	%D%/offsets.c %D%/offsets.h %D%/restore.c %D%/restore.h %D%/steps.h %D%/requests.c %D%/access.c \
+	%D%/differences.c
 BACKUP_LIBS = src/backup/libbackup.a

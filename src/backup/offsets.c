@@ -7,10 +7,12 @@
 #include "group/omap.h"
 #include "group/records.h"
 #include "wire/batch.h"
+#include "wire/record_gen.h"
 
 struct reader {
 	struct backup_source *source;
 	struct backup_offsets *committed, pending;
+	int64_t plain_end, end;		/* of the partition that is being read */
 	bool is_malformed;
 };
 
@@ -19,6 +21,7 @@ static int compare_keys(const struct backup_offset *x, const struct backup_offse
 	int order = strcmp(x->group, y->group);
 
 	order = order ? order : strcmp(x->topic, y->topic);
+	order = order || !x->is_share ? order : memcmp(&x->topic_id, &y->topic_id, sizeof x->topic_id);
 	return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
@@ -76,17 +79,34 @@ static void end_transaction(struct reader *r, int64_t producer_id, bool commits)
 	r->pending.n = kept;
 }
 
+static int read_share_start(struct bytes value, int64_t *ret)
+{
+	struct share_snapshot_value state;
+	struct arena arena;
+
+	arena_init(&arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
+	int err = record_decode_value(&wire_share_snapshot_value, value, &arena, &state);
+
+	*ret = err ? -1 : state.start_offset;
+	arena_release(&arena);
+	return err;
+}
+
 static void read_record(struct reader *r, const struct batch_record *record, int64_t producer_id)
 {
 	struct goffset value = { .offset = -1, .metadata = STR("") };
 	struct record_key key;
 
-	if (record_key(record->key, &key) != OK || key.kind != RECORD_OFFSET)
+	if (record_key(record->key, &key) != OK || (key.kind != RECORD_OFFSET && key.type != RECORD_SHARE_PARTITION))
 		return;
-	if (record->value.len >= 0 && record_offset(record->value, &value) != OK) {
+	bool is_share = key.kind != RECORD_OFFSET;
+
+	if (record->value.len >= 0 &&
+	    (is_share ? read_share_start(record->value, &value.offset) : record_offset(record->value, &value)) != OK) {
 		r->is_malformed = true;
 		return;
 	}
+	key.topic = is_share ? STR("") : key.topic;
 	size_t group_bytes = (size_t)key.group.len + 1, topic_bytes = (size_t)key.topic.len + 1;
 	int32_t metadata_len = value.metadata.len > 0 ? value.metadata.len : 0;
 	char *group = mem_alloc(group_bytes + topic_bytes + (size_t)metadata_len);
@@ -95,14 +115,15 @@ static void read_record(struct reader *r, const struct batch_record *record, int
 	memcpy(group + group_bytes, key.topic.p, topic_bytes - 1);
 	if (metadata_len > 0)
 		memcpy(group + group_bytes + topic_bytes, value.metadata.p, (size_t)metadata_len);
-	add_offset(r, &(struct backup_offset){ group,
-					       group + group_bytes,
-					       { group + group_bytes + topic_bytes, metadata_len },
-					       value.topic_id,
-					       key.partition,
-					       value.offset,
-					       record->offset,
-					       producer_id });
+	add_offset(r, &(struct backup_offset){ .group = group,
+					       .topic = group + group_bytes,
+					       .metadata = { group + group_bytes + topic_bytes, metadata_len },
+					       .topic_id = is_share ? key.topic_id : value.topic_id,
+					       .is_share = is_share,
+					       .partition = key.partition,
+					       .offset = value.offset,
+					       .position = record->offset,
+					       .producer_id = producer_id });
 }
 
 static void read_batch(struct reader *r, const uint8_t *batch, const struct batch_head *head)
@@ -131,7 +152,8 @@ static bool read_run(void *ctx, const struct backup_cursor *run)
 	struct batch_head head;
 
 	while (batch_next(&p, &len, &head, &batch) == OK)
-		if (batch_last_offset(&head) >= run->offset)
+		if (batch_last_offset(&head) >= run->offset &&
+		    head.base_offset < (head.attributes & BATCH_TRANSACTIONAL ? r->end : r->plain_end))
 			read_batch(r, batch, &head);
 	backup_progress(r->source, "reading the groups' offsets: partition %d", run->partition);
 	return !r->is_malformed;
@@ -143,6 +165,8 @@ bool backup_read_offsets(struct backup_source *s, const struct source_topic *top
 	bool ok = true;
 
 	for (int32_t p = 0; p < topic->stored.partitions && ok && !r.is_malformed; p++) {
+		r.plain_end = topic->partitions[p].plain_end;
+		r.end = backup_is_exact(s) ? topic->partitions[p].end : r.plain_end;
 		ok = backup_read_partition(s, topic, p, read_run, &r);
 		end_transaction(&r, -1, false);
 	}

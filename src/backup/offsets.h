@@ -9,6 +9,8 @@ struct backup_offset {
 	const char *topic;
 	struct str metadata;
 	struct uuid topic_id;		/* zero: not known */
+	const struct source_topic *source;	/* for the caller */
+	bool is_share;			/* the start offset of a share group, whose topic has only an id */
 	int32_t partition;
 	int64_t offset;			/* -1: it was deleted */
 	int64_t position;		/* of its record */
@@ -20,7 +22,7 @@ struct backup_offsets {			/* sorted by group, topic and partition */
 	size_t n, capacity;
 };
 
-/* Of a surveyed topic. Offsets of transactions that were open or aborted are left out. */
+/* Of a surveyed topic, by BACKUP-10. Offsets of transactions that were open or aborted are left out. */
 bool backup_read_offsets(struct backup_source *s, const struct source_topic *topic, struct backup_offsets *ret);
 void backup_offsets_release(struct backup_offsets *offsets);
 

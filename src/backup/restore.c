@@ -1,28 +1,19 @@
 /* restore.c - see restore.h. */
 #include "backup/restore.h"
 
+#include "backup/steps.h"
 #include "base/array.h"
 #include "base/mutant.h"
-#include "meta/backups.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
 
-#define RETRY_MS 200
-#define RETRIES 300
 #define TAKE_OVER_MS 110000
 #define ERROR_LASTS_MS 12000		/* longer than the pause after which a leader tries again */
 #define NODES_AT_ONCE 500
-#define OFFSET_COMMIT_VERSION 8
 #define PRODUCER_MARGIN (INT64_C(1) << 48)	/* more than any clock adds to the original's base before 2059 */
-#define HINT_AGAIN "Run the command again: it goes on where it has stopped."
-#define HINT_LOSS "Put the objects back. With --accept-loss, all else is restored."
+#define HINT_LOSS "Put the objects back, or choose another point with --at. With --accept-loss, all else is restored."
 
 /* ---- the plan ---- */
-
-static bool is_restored(const struct source_topic *t)
-{
-	return t->is_selected && !meta_topic_internal(t->stored.name);
-}
 
 /* Of several with that name, the one that existed at until_ms, or else the last. */
 static struct source_topic *find_topic(const struct backup_source *s, struct str name)
@@ -45,9 +36,12 @@ static struct source_topic *find_topic(const struct backup_source *s, struct str
 static const struct source_topic *find_topic_of(const struct backup_source *s, const struct backup_offset *o,
 						const struct source_topic *last)
 {
-	const struct source_topic *t = last && str_is(last->stored.name, o->topic) ? last :
-										     find_topic(s, str_of(o->topic));
+	const struct source_topic *t = last && str_is(last->stored.name, o->topic) ? last : NULL;
 
+	if (!t && !o->is_share)
+		t = find_topic(s, str_of(o->topic));
+	for (uint32_t i = 0; i < s->topics_n && !t && o->is_share; i++)
+		t = uuid_eq(&s->topics[i].stored.id, &o->topic_id) ? &s->topics[i] : NULL;
 	if (!t || o->partition < 0 || o->partition >= t->offset_partitions)
 		return NULL;
 	return uuid_is_zero(&o->topic_id) || uuid_eq(&o->topic_id, &t->stored.id) ? t : NULL;
@@ -68,6 +62,7 @@ static uint32_t fit_offsets(struct backup_restore *r)
 		}
 		if (o->offset > topic->partitions[o->partition].end && !mutant(RESTORE_OFFSET_AHEAD))
 			o->offset = topic->partitions[o->partition].end;
+		o->source = topic;
 		groups += kept == 0 || strcmp(r->offsets.v[kept - 1].group, o->group) != 0;
 		r->offsets.v[kept++] = *o;
 	}
@@ -75,95 +70,130 @@ static uint32_t fit_offsets(struct backup_restore *r)
 	return groups;
 }
 
-static bool plan_topic(struct backup_restore *r)
-{
-	struct source_topic *topic = find_topic(&r->source, str_of(r->topic));
-
-	if (!topic || meta_topic_internal(topic->stored.name))
-		return backup_fail(&r->source, "`moldau restore --dry-run` lists what it has.",
-				   "the backup has no topic %.300s", r->topic);
-	topic->is_selected = true;
-	return backup_survey(&r->source);
-}
-
-bool backup_plan_restore(struct backup_restore *r)
+static bool load_snapshot(struct backup_restore *r, struct tier_name name)
 {
 	struct backup_source *s = &r->source;
 
-	backup_offsets_release(&r->offsets);
-	if (!backup_load_snapshot(s, (struct tier_name){ 0, 0 }))
+	if (!backup_load_snapshot(s, name))
 		return false;
-	if (r->topic)
-		return plan_topic(r);
-	if (wire_decode(&wire_backup_nodes, 0, s->snapshot.nodes.p, (size_t)s->snapshot.nodes.len, &s->arena,
-			&r->nodes) != OK)
-		return backup_fail(s, NULL, "the backup's metadata is damaged");
-	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
-		t->is_selected = t->stored.deleted_ms == 0;
-		t->offset_partitions = is_restored(t) ? t->stored.partitions : 0;
-	}
-	const struct source_topic *offsets = find_topic(s, STR("__consumer_offsets"));
+	return wire_decode(&wire_backup_nodes, 0, s->snapshot.nodes.p, (size_t)s->snapshot.nodes.len, &s->arena,
+			   &r->nodes) == OK ||
+	       backup_fail(s, NULL, "the backup's metadata is damaged");
+}
 
-	if (!backup_decrypt_users(s, r->key, &r->users) || !backup_survey(s) ||
-	    (offsets && offsets->is_selected && !backup_read_offsets(s, offsets, &r->offsets)))
+/* Selects __consumer_offsets too, unless it is gone. */
+static bool survey_with_offsets(struct backup_restore *r)
+{
+	struct backup_source *s = &r->source;
+	struct source_topic *offsets = find_topic(s, STR("__consumer_offsets"));
+
+	if (offsets)
+		offsets->is_selected = offsets->stored.deleted_ms == 0;
+	if (!backup_survey(s) || (offsets && offsets->is_selected && !backup_read_offsets(s, offsets, &r->offsets)))
 		return false;
 	r->groups = fit_offsets(r);
 	return true;
 }
 
+static bool is_listed(const struct backup_source *s, struct tier_name name)
+{
+	for (uint32_t i = 0; i < s->snapshots.n; i++)
+		if (tier_name_eq(s->snapshots.v[i].name, name))
+			return true;
+	return false;
+}
+
+/* A deleted topic is taken from the last point that had it. A copy gets no offsets, and neither does a part. */
+static struct source_topic *survey_topic(struct backup_restore *r)
+{
+	struct backup_source *s = &r->source;
+	struct source_topic *topic = find_topic(s, str_of(r->topic));
+
+	if (!topic || meta_topic_internal(topic->stored.name)) {
+		(void)backup_fail(s, "`moldau restore --dry-run` lists what it has.", "the backup has no topic %.300s",
+				  r->topic);
+		return NULL;
+	}
+	const struct tier_name last = { (uint64_t)topic->stored.last_sequence, (uint64_t)topic->stored.last_random };
+	int64_t deleted_ms = topic->stored.deleted_ms;
+	struct uuid id = topic->stored.id;
+
+	if (deleted_ms > 0 && last.version < s->name.version && is_listed(s, last)) {
+		if (!load_snapshot(r, last))
+			return NULL;
+		for (topic = s->topics; topic < s->topics + s->topics_n && !uuid_eq(&topic->stored.id, &id);)
+			topic++;
+		if (topic == s->topics + s->topics_n) {
+			(void)backup_fail(s, NULL, "the backup's metadata is damaged");
+			return NULL;
+		}
+		topic->stored.deleted_ms = deleted_ms;
+	}
+	bool has_offsets =
+		topic->is_in_point && s->until_ms <= 0 && (!r->new_name || strcmp(r->new_name, r->topic) == 0);
+
+	topic->is_selected = true;
+	topic->offset_partitions = topic->stored.partitions;
+	return (has_offsets ? survey_with_offsets(r) : backup_survey(s)) ? topic : NULL;
+}
+
+/* Compaction has removed values of that time from the newest state, so the point of that time takes its place. */
+static bool plan_topic(struct backup_restore *r)
+{
+	struct backup_source *s = &r->source;
+	struct source_topic *topic = survey_topic(r);
+	bool has_point = false;
+
+	for (uint32_t i = 0; topic && topic->is_torn && i < s->snapshots.n; i++)
+		has_point |= backup_name_is_point(s->snapshots.v[i].name) &&
+			     backup_name_time_ms(s->snapshots.v[i].name) <= s->until_ms;
+	if (has_point && s->at_ms <= 0) {
+		s->at_ms = s->until_ms;
+		topic = load_snapshot(r, (struct tier_name){ 0, 0 }) ? survey_topic(r) : NULL;
+	}
+	if (topic && topic->is_torn)
+		backup_note_fault(s, topic, 0,
+				  "compaction has removed values of that time, which later ones had replaced");
+	return topic != NULL;
+}
+
+static bool plan_cluster(struct backup_restore *r)
+{
+	struct backup_source *s = &r->source;
+
+	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
+		t->is_selected = t->stored.deleted_ms == 0;
+		t->offset_partitions = is_restored(t) ? t->stored.partitions : 0;
+	}
+	return backup_decrypt_users(s, r->key, &r->users) && survey_with_offsets(r);
+}
+
+bool backup_plan_restore(struct backup_restore *r)
+{
+	backup_offsets_release(&r->offsets);
+	if (!load_snapshot(r, r->pinned) || !(r->topic ? plan_topic(r) : plan_cluster(r)))
+		return false;
+	restore_list_differences(r);
+	return true;
+}
+
 static bool plan_whole_restore(struct backup_restore *r)
 {
-	return backup_plan_restore(r) &&
-	       (r->source.faults == 0 || r->accepts_loss ||
-		backup_fail(&r->source, HINT_LOSS, "objects of the backup are missing or damaged"));
+	struct backup_source *s = &r->source;
+
+	if (!backup_plan_restore(r))
+		return false;
+	if (backup_is_point(s) && !r->target.has_points)
+		return backup_fail(s, "Upgrade all its nodes, and run `moldau upgrade finalize`.",
+				   "the cluster's feature level is too low for a restore point");
+	for (uint32_t i = 0; i < r->differences_n && !r->has_shown_differences; i++)
+		s->port->show_difference(s->port->ctx, r->differences[i].text);
+	r->has_shown_differences = true;
+	return s->faults == 0 || r->accepts_loss ||
+	       backup_fail(s, HINT_LOSS, "records of the backup are missing or damaged");
 }
 
 /* ---- requests ---- */
-
-static bool is_passing(int16_t code)
-{
-	return code == KAFKA_REQUEST_TIMED_OUT || code == KAFKA_LEADER_NOT_AVAILABLE || code == KAFKA_NOT_COORDINATOR ||
-	       code == KAFKA_COORDINATOR_NOT_AVAILABLE || code == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
-	       code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-}
-
-static bool fail_call(struct backup_source *s, struct str subject, int err, int16_t code, struct str message)
-{
-	if (err != OK)
-		return backup_fail(s, HINT_AGAIN, "the cluster does not respond: %s", err_text(err));
-	message = message.len > 0 ? message : str_of(kafka_error_name(code));
-	return backup_fail(s, NULL, "%.*s%s%.*s", subject.len, subject.p, subject.len > 0 ? ": " : "", message.len,
-			   message.p);
-}
-
-static bool describe(struct backup_source *s, bool is_current, struct describe_backup_response *ret)
-{
-	const struct describe_backup_request request = { is_current };
-	int err;
-
-	*ret = (struct describe_backup_response){ .error_code = KAFKA_NONE };
-	for (int i = 0; (err = s->port->call(s->port->ctx, NULL, KAFKA_DESCRIBE_BACKUP, 0, &request, ret)) == OK &&
-			is_passing(ret->error_code) && i < RETRIES; i++)
-		backup_sleep(s, RETRY_MS);
-	return (err == OK && ret->error_code == KAFKA_NONE) ||
-	       fail_call(s, STR(""), err, ret->error_code, ret->error_message);
-}
-
-static bool send_step(struct backup_source *s, const struct restore_backup_request *request)
-{
-	struct restore_backup_response response = { .error_code = KAFKA_NONE };
-	int err;
-
-	for (int i = 0; (err = s->port->call(s->port->ctx, NULL, KAFKA_RESTORE_BACKUP, 0, request, &response)) == OK &&
-			is_passing(response.error_code) && i < RETRIES; i++)
-		backup_sleep(s, RETRY_MS);
-	if (err == OK && response.error_code == KAFKA_NONE)
-		return true;
-	(void)fail_call(s, request->name, err, response.error_code, response.error_message);
-	if (err == OK && response.error_code == KAFKA_TOPIC_ALREADY_EXISTS)
-		s->hint = "Delete the topic that is in the way, or use --topic NAME --as NEW.";
-	return false;
-}
 
 /* *field points at the encoded message while the request is sent. */
 static bool send_with(struct backup_source *s, struct restore_backup_request *request, struct bytes *field,
@@ -175,12 +205,13 @@ static bool send_with(struct backup_source *s, struct restore_backup_request *re
 	bool ok = wire_encode(type, 0, message, &b) == OK || backup_fail(s, NULL, "a request is too large");
 
 	*field = bytes_of_buf(&b);
-	ok = ok && send_step(s, request);
+	ok = ok && restore_send_step(s, request);
 	buf_release(&b);
 	return ok;
 }
 
-static bool begin(struct backup_restore *r)
+/* is_final: the plan stands, so a later run must take the same point. */
+static bool begin(struct backup_restore *r, bool is_final)
 {
 	struct backup_source *s = &r->source;
 	struct restore_backup_request request = { .step = RESTORE_BEGIN };
@@ -188,6 +219,7 @@ static bool begin(struct backup_restore *r)
 	const struct backup_state state = {
 		.source_id = s->id,
 		.is_clone = r->is_clone,
+		.is_pinned = is_final && backup_is_point(s),
 		.snapshot_sequence = (int64_t)s->name.version,
 		.snapshot_random = (int64_t)s->name.random,
 		.producer_base = has_own_range ? 0 : s->snapshot.producer_base + PRODUCER_MARGIN,
@@ -222,23 +254,48 @@ static bool create_topic(struct backup_restore *r, const struct source_topic *t)
 	struct backup_source *s = &r->source;
 	int32_t n = t->stored.partitions;
 	struct restore_backup_request request = {
-		.step = RESTORE_TOPIC, .name = r->new_name ? str_of(r->new_name) : t->stored.name, .topic = t->encoded,
-		.leader_epoch = t->leader_epoch, .tiers = mem_alloc((size_t)n * sizeof *request.tiers), .tiers_n = n,
+		.step = RESTORE_TOPIC,
+		.name = r->new_name ? str_of(r->new_name) : t->stored.name,
+		.leader_epoch = t->leader_epoch,
+		.tiers = mem_alloc((size_t)n * sizeof *request.tiers),
+		.tiers_n = n,
 	};
 	int64_t *offsets = mem_alloc(2 * (size_t)n * sizeof *offsets);
+	struct backup_topic topic = t->stored;
+	struct buf encoded;
 	const struct backup_download download = {
-		.source_id = s->id, .topic_id = t->stored.id, .until_ms = s->until_ms > 0 ? s->until_ms : -1,
-		.accepts_loss = r->accepts_loss, .starts = offsets, .starts_n = n, .ends = offsets + n, .ends_n = n,
+		.source_id = s->id,
+		.topic_id = t->stored.id,
+		.until_ms = s->until_ms > 0 ? s->until_ms : -1,
+		.accepts_loss = r->accepts_loss,
+		.starts = offsets,
+		.starts_n = n,
+		.ends = offsets + n,
+		.ends_n = n,
+		.indexes = mem_alloc((size_t)n * sizeof *download.indexes),
+		.indexes_n = t->is_in_point ? n : 0,
 	};
 
 	for (int32_t p = 0; p < n; p++) {
 		download.starts[p] = t->partitions[p].start;
 		download.ends[p] = t->partitions[p].end;
+		download.indexes[p] = (struct backup_download_index){ (int64_t)t->partitions[p].index.name.version,
+								      (int64_t)t->partitions[p].index.name.random,
+								      (int32_t)t->partitions[p].index.bytes };
 		request.tiers[p] = t->partitions[p].tier;
 	}
-	backup_progress(s, "creating topic %.*s", request.name.len, request.name.p);
-	bool ok = send_with(s, &request, &request.download, &wire_backup_download, &download);
+	/* The cluster goes on from a partition's newest index only if that is the one which it gets. */
+	topic.reusable_below = backup_name_has(s->name, POINT_COMPLETE) ? (int64_t)s->name.version + BACKUP_ROUND_STEP :
+									  t->is_in_point;
+	buf_init(&encoded, BACKUP_OBJECT_BYTES_MAX);
+	bool ok = wire_encode(&wire_backup_topic, 0, &topic, &encoded) == OK ||
+		  backup_fail(s, NULL, "a request is too large");
 
+	request.topic = bytes_of_buf(&encoded);
+	backup_progress(s, "creating topic %.*s", request.name.len, request.name.p);
+	ok = ok && send_with(s, &request, &request.download, &wire_backup_download, &download);
+	buf_release(&encoded);
+	mem_free(download.indexes);
 	mem_free(offsets);
 	mem_free(request.tiers);
 	return ok;
@@ -253,56 +310,6 @@ static bool create_topics(struct backup_restore *r)
 }
 
 /* ---- offsets ---- */
-
-static bool commit(struct backup_source *s, const char *group, const struct offset_commit_request *request)
-{
-	for (int attempt = 0;; attempt++) {
-		struct offset_commit_response response;
-		int16_t code = KAFKA_NONE;
-		int err = s->port->call(s->port->ctx, group, KAFKA_OFFSET_COMMIT, OFFSET_COMMIT_VERSION, request,
-					&response);
-
-		if (err == OK && response.topics_n == 0)	/* its coordinator was not found */
-			code = KAFKA_COORDINATOR_NOT_AVAILABLE;
-		for (int32_t i = 0; err == OK && i < response.topics_n; i++)
-			for (int32_t k = 0; k < response.topics[i].partitions_n && code == KAFKA_NONE; k++)
-				code = response.topics[i].partitions[k].error_code;
-		if (err == OK && code == KAFKA_NONE)
-			return true;
-		if (err == OK && (code == KAFKA_UNKNOWN_MEMBER_ID || code == KAFKA_ILLEGAL_GENERATION))
-			return backup_fail(s, "Stop its consumers, and run the command again.",
-					   "group %.300s has members, so its offsets cannot be set", group);
-		if (err != OK || !is_passing(code) || attempt == RETRIES)
-			return fail_call(s, str_of(group), err, code, STR_NULL);
-		backup_sleep(s, RETRY_MS);
-	}
-}
-
-static bool commit_group(struct backup_source *s, const struct backup_offset *v, size_t n)
-{
-	struct offset_commit_request_offset_commit_request_partition *partitions = mem_alloc(n * sizeof *partitions);
-	struct offset_commit_request request;
-
-	wire_init(&wire_offset_commit_request, &request);
-	request.group_id = str_of(v->group);
-	request.topics = mem_alloc(n * sizeof *request.topics);
-	for (size_t i = 0; i < n; i++) {
-		if (i == 0 || strcmp(v[i].topic, v[i - 1].topic) != 0) {
-			request.topics[request.topics_n].name = str_of(v[i].topic);
-			request.topics[request.topics_n++].partitions = partitions + i;
-		}
-		partitions[i] = (struct offset_commit_request_offset_commit_request_partition){ v[i].partition,
-												v[i].offset, -1, -1,
-												v[i].metadata };
-		request.topics[request.topics_n - 1].partitions_n++;
-	}
-	backup_progress(s, "setting the offsets of group %.200s", v->group);
-	bool ok = commit(s, v->group, &request);
-
-	mem_free(partitions);
-	mem_free(request.topics);
-	return ok;
-}
 
 /*
  * Leaves the offsets of the partitions that nobody can have read yet. Those that an earlier run has created keep that
@@ -333,14 +340,20 @@ static bool commit_offsets(struct backup_restore *r)
 {
 	const struct backup_offset *v = r->offsets.v;
 	struct describe_backup_response state;
-	bool ok = describe(&r->source, true, &state);
+	bool ok = restore_describe(&r->source, true, &state);
 
 	if (ok)
 		fit_offsets_to_downloads(r, &state);
 	for (size_t first = 0, end = 0; ok && first < r->offsets.n; first = end) {
-		while (end < r->offsets.n && strcmp(v[end].group, v[first].group) == 0)
+		while (end < r->offsets.n && strcmp(v[end].group, v[first].group) == 0 &&
+		       v[end].is_share == v[first].is_share)
 			end++;
-		ok = commit_group(&r->source, v + first, end - first);
+		if (restore_commit_group(&r->source, v + first, end - first))
+			continue;
+		ok = r->topic != NULL;	/* the groups of a running cluster may be at work */
+		if (ok)
+			restore_add_difference(r, "offsets_not_set", "%.400s. `moldau groups reset` sets them.",
+					       r->source.error);
 	}
 	return ok;
 }
@@ -368,6 +381,9 @@ static int32_t review_downloads(struct backup_restore *r, const struct describe_
 			continue;
 		if (d->is_done)
 			add_name(done, d->topic);
+		if (d->is_done && d->offsets_lost > 0)
+			restore_add_difference(r, "records_missing", "%.*s lacks the records of %lld offsets.",
+					       d->topic.len, d->topic.p, (long long)d->offsets_lost);
 		left += !d->is_done;
 		offsets += d->offsets_left;
 		*ret_failing += d->error.len > 0;
@@ -391,14 +407,14 @@ static bool release_topics(struct backup_restore *r)
 	bool ok = true;
 
 	buf_init(&done, BACKUP_OBJECT_BYTES_MAX);
-	for (bool is_over = false; !is_over && ok && (ok = describe(s, left == 0, &state));) {
+	for (bool is_over = false; !is_over && ok && (ok = restore_describe(s, left == 0, &state));) {
 		bool is_current = left == 0;
 
 		buf_reset(&done);
 		left = review_downloads(r, &state, &done, &failing);
 		is_over = is_current && left == 0 && done.len == 0;
 		for (size_t at = 0; ok && at < done.len; at += strlen((char *)done.p + at) + 1)
-			ok = send_step(s, &(struct restore_backup_request){ .step = RESTORE_RELEASE,
+			ok = restore_send_step(s, &(struct restore_backup_request){ .step = RESTORE_RELEASE,
 									    .name = str_of((char *)done.p + at) });
 		healthy_ms = failing < left || left == 0 ? s->port->now_ms(s->port->ctx) : healthy_ms;
 		ok = ok && (left == 0 || s->port->now_ms(s->port->ctx) < healthy_ms + ERROR_LASTS_MS);
@@ -415,7 +431,7 @@ static bool await_store(struct backup_source *s, uint64_t old_counter)
 	struct describe_backup_response state;
 	struct tier_name newest;
 
-	for (; describe(s, false, &state); backup_sleep(s, RETRY_MS)) {
+	for (; restore_describe(s, false, &state); backup_sleep(s, RETRY_MS)) {
 		if (state.owns_store)
 			return backup_read_claims(s, &newest) &&
 			       (newest.version > old_counter || old_counter == UINT64_MAX ||
@@ -444,14 +460,14 @@ static bool take_store(struct backup_restore *r, bool resumes)
 		return false;
 	if (!resumes && !r->is_forced && !backup_watch_claims(s, newest, since_ms))
 		return false;
-	if (!begin(r))
+	if (!begin(r, false))
 		return false;
 	return await_store(s, newest.version);
 }
 
 static bool finish(struct backup_restore *r)
 {
-	return send_step(&r->source,
+	return restore_send_step(&r->source,
 			 &(struct restore_backup_request){ .step = RESTORE_FINISH, .has_users = r->key != NULL });
 }
 
@@ -460,10 +476,23 @@ static bool restore_cluster(struct backup_restore *r, bool resumes)
 {
 	struct backup_source *s = &r->source;
 
-	return (r->is_clone || take_store(r, resumes)) && plan_whole_restore(r) && begin(r) &&
+	return (r->is_clone || take_store(r, resumes)) && plan_whole_restore(r) && begin(r, true) &&
 	       restore_nodes(s, &r->nodes, "/config/") && create_topics(r) && commit_offsets(r) &&
 	       restore_nodes(s, &r->users, "/users/") && restore_nodes(s, &r->nodes, "/quotas/") &&
 	       restore_nodes(s, &r->nodes, "/acls/") && release_topics(r) && finish(r);
+}
+
+static bool restore_topic(struct backup_restore *r)
+{
+	const struct source_topic *topic;
+
+	if (!plan_whole_restore(r) || !create_topics(r))
+		return false;
+	for (topic = r->source.topics; !is_restored(topic);)
+		topic++;
+	if (!restore_topic_acls(r, topic) || (r->offsets.n > 0 && !commit_offsets(r)))
+		return false;
+	return release_topics(r);
 }
 
 /*
@@ -488,10 +517,17 @@ bool backup_restore(struct backup_restore *r)
 	struct backup_source *s = &r->source;
 	struct describe_backup_response state;
 
-	if (r->topic)
-		return plan_whole_restore(r) && create_topics(r) && release_topics(r);
-	if (!describe(s, false, &state))
+	if (!restore_describe(s, false, &state))
 		return false;
+	r->target = (struct backup_target){
+		.is_known = true,
+		.has_points = state.has_points,
+		.enforces_acls = state.enforces_acls,
+		.allows_without_acl = state.allows_without_acl,
+		.brokers = state.brokers,
+	};
+	if (r->topic)
+		return restore_topic(r);
 	bool has_begun = uuid_eq(&state.source_id, &s->id) && state.is_clone == r->is_clone;
 
 	if (has_begun && !state.is_restoring)
@@ -499,6 +535,8 @@ bool backup_restore(struct backup_restore *r)
 	if (!has_begun && !state.is_empty)
 		return backup_fail(s, "Make a new one, and keep clients away from it. --topic restores one topic.",
 				   "the cluster is not new: it has or had topics");
+	if (has_begun && state.is_pinned)
+		r->pinned = (struct tier_name){ (uint64_t)state.snapshot_sequence, (uint64_t)state.snapshot_random };
 	return restore_cluster(r, has_begun);
 }
 
@@ -506,4 +544,5 @@ void backup_restore_release(struct backup_restore *r)
 {
 	backup_offsets_release(&r->offsets);
 	backup_source_release(&r->source);
+	mem_free(r->differences);
 }

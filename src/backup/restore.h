@@ -7,15 +7,32 @@
 
 #include "backup/offsets.h"
 
+#define BACKUP_DIFFERENCE_BYTES 600
+
+struct backup_difference {		/* between the point and what the cluster gets */
+	const char *kind;		/* stable: scripts use it */
+	char text[BACKUP_DIFFERENCE_BYTES];
+};
+
+struct backup_target {			/* the cluster; all zero in a dry run */
+	bool is_known, has_points, enforces_acls, allows_without_acl;
+	int32_t brokers;
+};
+
 struct backup_restore {			/* zero but for these first members */
 	struct backup_source source;
 	const char *key;		/* backup.secrets.key; may be NULL */
 	const char *topic, *new_name;	/* NULL: the whole cluster; the same name */
 	bool is_clone, is_forced, accepts_loss;
 
+	struct tier_name pinned;	/* the point of an earlier run; zero: there was none */
+	struct backup_target target;
 	struct backup_nodes nodes, users;
 	struct backup_offsets offsets;
 	uint32_t groups;		/* that have an offset in a selected topic */
+	struct backup_difference *differences;
+	uint32_t differences_n;
+	bool has_shown_differences;
 	bool was_finished;		/* by an earlier run, so this one has only added the users */
 };
 

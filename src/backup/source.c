@@ -76,6 +76,11 @@ static void bind_lane(const struct backup_source *s, struct lane *lane, const st
 		lane->cursor.topic_id = topic->stored.id;
 		lane->cursor.is_tiered = topic->is_tiered;
 	}
+	if (topic && topic->is_in_point) {
+		lane->cursor.tier = CURSOR_NAMED_TIER;
+		lane->cursor.wanted = topic->partitions[partition].index.name;
+		lane->cursor.list_below = lane->cursor.wanted.version + 1;
+	}
 	lane->attempts = 0;
 }
 
@@ -205,32 +210,89 @@ static int decode_snapshot(struct backup_source *s)
 {
 	int err = backup_decode_snapshot(bytes_of_buf(&s->body), &s->arena, &s->snapshot);
 
+	err = err ? err : backup_decode_entries(&s->snapshot, &s->arena, &s->entries);
 	s->topics = err ? NULL : mem_alloc(((size_t)s->snapshot.topics_n + 1) * sizeof *s->topics);
 	for (int32_t i = 0; err == OK && i < s->snapshot.topics_n; i++) {
 		struct source_topic *t = &s->topics[s->topics_n++];
+		struct bytes encoded = s->snapshot.topics[i];
 
-		t->encoded = s->snapshot.topics[i];
-		if (wire_decode(&wire_backup_topic, 0, t->encoded.p, (size_t)t->encoded.len, &s->arena, &t->stored) !=
-			    OK ||
+		if (wire_decode(&wire_backup_topic, 0, encoded.p, (size_t)encoded.len, &s->arena, &t->stored) != OK ||
 		    t->stored.partitions < 1 || t->stored.partitions > PARTITIONS_MAX)
 			err = E_BAD;
 		else
 			t->is_tiered = is_tiered(&t->stored);
+		t->is_in_point = backup_is_point(s) && t->stored.deleted_ms == 0;
 	}
 	return err;
 }
 
-static int get_snapshot(struct backup_source *s, struct lane *lane, struct tier_name name)
+static int list_snapshots(struct backup_source *s, struct lane *lane)
 {
+	const struct backup_listing *found = &lane->cursor.objects;
+
 	backup_source_release(s);
-	arena_init(&s->arena, (size_t)16 * BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
 	backup_cursor_list(arm(lane));
 	if (await_result(s, &lane->err) != OK)
 		return lane->err;
-	s->name = name.random != 0 ? name : lane->cursor.name;
+	s->snapshots.v = mem_alloc(((size_t)found->n + 1) * sizeof *found->v);
+	for (; s->snapshots.n < found->n; s->snapshots.n++)
+		s->snapshots.v[s->snapshots.n] = found->v[s->snapshots.n];
+	if (found->n > 0)
+		return OK;
+	(void)snprintf(lane->cursor.message, sizeof lane->cursor.message, "the store has no backup with this id");
+	return lane->err = E_NOENT;
+}
+
+bool backup_list_snapshots(struct backup_source *s)
+{
+	struct lane lane = { .topic = NULL };
+
+	bind_lane(s, &lane, NULL, 0);
+	bool ok = list_snapshots(s, &lane) == OK || fail_as_lane(s, &lane);
+
+	backup_cursor_release(&lane.cursor);
+	return ok;
+}
+
+/*
+ * A plain snapshot goes with the newest indexes, so it stands for no earlier time. The times of points are out of order
+ * after a wrong clock, and then the closest one is the one that can be trusted.
+ */
+static struct tier_name choose_snapshot(const struct backup_source *s)
+{
+	struct tier_name best = { 0, 0 };
+
+	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++) {
+		int64_t time_ms = backup_name_time_ms(o->name);
+
+		if (s->at_ms > 0 ? backup_name_is_point(o->name) && time_ms <= s->at_ms &&
+					   time_ms >= backup_name_time_ms(best) :
+				   !backup_name_has(o->name, POINT_CONFIRMATION))
+			best = o->name;
+	}
+	return best;
+}
+
+static int64_t find_complete_ms(const struct backup_source *s)
+{
+	int64_t ms = s->snapshot.age_ms >= 0 ? s->snapshot.time_ms - s->snapshot.age_ms : -1;
+
+	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++)
+		if (o->name.version == s->name.version && backup_name_has(o->name, POINT_CONFIRMATION) &&
+		    backup_name_time_ms(o->name) > ms)
+			ms = backup_name_time_ms(o->name);
+	return ms;
+}
+
+static int get_snapshot(struct backup_source *s, struct lane *lane, struct tier_name name)
+{
+	if (list_snapshots(s, lane) != OK)
+		return lane->err;
+	arena_init(&s->arena, (size_t)16 * BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
+	s->name = name.random != 0 ? name : choose_snapshot(s);
 	if (s->name.random == 0) {
-		(void)snprintf(lane->cursor.message, sizeof lane->cursor.message,
-			       "the store has no backup with this id");
+		(void)snprintf(lane->cursor.message, sizeof lane->cursor.message, "the backup has no restore point%s",
+			       s->at_ms > 0 ? " before that time" : "");
 		return lane->err = E_NOENT;
 	}
 	backup_cursor_get(arm(lane), s->name);
@@ -239,6 +301,7 @@ static int get_snapshot(struct backup_source *s, struct lane *lane, struct tier_
 	s->body = lane->cursor.body;
 	lane->cursor.body = (struct buf){ .p = NULL };
 	lane->err = decode_snapshot(s);
+	s->complete_ms = find_complete_ms(s);
 	(void)snprintf(lane->cursor.message, sizeof lane->cursor.message, "the object %s %s", lane->cursor.key,
 		       lane->err == E_VERSION ? "has the format of a newer release" : "is damaged");
 	return lane->err;
@@ -255,6 +318,8 @@ bool backup_load_snapshot(struct backup_source *s, struct tier_name name)
 
 	if (lane.err == E_CRC || lane.err == E_BAD)
 		s->hint = "It has the metadata. Put it back, or move it away, and the one before it counts.";
+	if (lane.err == E_NOENT && s->snapshots.n > 0)
+		s->hint = "`moldau backup points` lists those that it has.";
 	backup_cursor_release(&lane.cursor);
 	return ok;
 }
@@ -283,6 +348,8 @@ void backup_source_release(struct backup_source *s)
 	for (uint32_t i = 0; i < s->topics_n; i++)
 		mem_free(s->topics[i].partitions);
 	mem_free(s->topics);
+	mem_free(s->snapshots.v);
+	s->snapshots = (struct backup_listing){ NULL, 0 };
 	s->topics = NULL;
 	s->topics_n = s->faults = 0;
 	arena_release(&s->arena);
@@ -291,7 +358,7 @@ void backup_source_release(struct backup_source *s)
 
 /* ---- partitions ---- */
 
-static void note_fault(struct backup_source *s, const struct source_topic *topic, int32_t partition,
+void backup_note_fault(struct backup_source *s, const struct source_topic *topic, int32_t partition,
 		       const char *message)
 {
 	s->faults++;
@@ -355,6 +422,15 @@ static int find_missing_object(struct lane *lane)
 		(void)snprintf(c->message, sizeof c->message, "the index below %s is missing", key);
 		return E_NOENT;
 	}
+	const struct tier_entry *segment = c->tier == CURSOR_NAMED_TIER ? backup_cursor_find_missing_segment(c) : NULL;
+
+	if (segment) {
+		tier_key_format(&c->backup_id,
+				&(struct tier_key){ c->topic_id, c->partition, TIER_SEGMENT, segment->name }, key);
+		(void)snprintf(c->message, sizeof c->message, "the object %s with offsets %lld to %lld is missing", key,
+			       (long long)segment->start, (long long)segment->end - 1);
+		return E_NOENT;
+	}
 	if (!piece || piece->end <= c->manifest.end)
 		return OK;
 	backup_key_format(&c->backup_id, &(struct tier_key){ c->topic_id, c->partition, TIER_SEGMENT,
@@ -380,15 +456,35 @@ static bool record_partition(struct backup_source *s, struct lane *lane)
 	if (lane->err != OK && !backup_is_bad_object(lane->err))
 		return fail_as_lane(s, lane);
 	if (lane->err != OK)
-		note_fault(s, t, c->partition, c->message);
-	t->partitions[c->partition] = (struct source_partition){
-		c->start, c->end, is_open && t->is_tiered ? encode_tier(s, c) : (struct bytes){ NULL, 0 } };
+		backup_note_fault(s, t, c->partition, c->message);
+	struct source_partition *p = &t->partitions[c->partition];
+
+	if (is_open || !t->is_in_point) {
+		p->start = c->start;
+		p->end = c->end;
+	}
+	if (is_open && t->is_in_point)
+		p->index = c->opened;
+	p->least_end = c->index.least_end < p->end ? c->index.least_end : p->end;
+	p->plain_end = t->is_in_point ? p->plain_end : p->end;
+	p->tier = is_open && t->is_tiered ? encode_tier(s, c) : (struct bytes){ NULL, 0 };
 	t->leader_epoch = c->index.leader_epoch > t->leader_epoch ? c->index.leader_epoch : t->leader_epoch;
 	t->newest_ms = c->index.time_ms > t->newest_ms ? c->index.time_ms : t->newest_ms;
 	t->tiered_bytes += tier_manifest_bytes(&c->manifest);
 	for (int32_t i = 0; i < c->index.pieces_n; i++)
 		t->bytes += (uint64_t)c->index.pieces[i].bytes;
 	return true;
+}
+
+/* From *partition of the topic on: the first one that may have an index. */
+static struct source_topic *find_next_partition(struct source_topic *topic, const struct source_topic *end,
+						int32_t *partition)
+{
+	for (; topic < end; topic++, *partition = 0)
+		for (; topic->is_selected && *partition < topic->stored.partitions; ++*partition)
+			if (!topic->is_in_point || topic->partitions[*partition].index.name.random != 0)
+				return topic;
+	return topic;
 }
 
 static bool open_partitions(struct backup_source *s)
@@ -405,8 +501,7 @@ static bool open_partitions(struct backup_source *s)
 		for (struct lane *lane = lanes; lane < lanes + LANES; lane++) {
 			if (lane->topic && lane->err != PENDING)
 				ok &= record_partition(s, lane);
-			for (; next < end && (!next->is_selected || partition == next->stored.partitions); next++)
-				partition = 0;
+			next = find_next_partition(next, end, &partition);
 			if (!lane->topic && next < end && ok) {
 				bind_lane(s, lane, next, partition++);
 				lane->topic = next;
@@ -436,6 +531,11 @@ static bool read_runs(struct backup_source *s, const struct source_topic *topic,
 
 	bind_lane(s, &lane, topic, partition);
 	c->min_timestamp = min_timestamp;
+	if (topic->is_in_point) {	/* the survey has listed, and chosen among the histories */
+		c->wanted_bytes = (uint32_t)p->index.bytes;
+		c->is_tiered = false;
+		c->until_ms = 0;
+	}
 	for (int64_t offset = p->start; offset < p->end && ok;) {
 		if (lane.err != OK)
 			backup_cursor_open(arm(&lane));
@@ -450,7 +550,7 @@ static bool read_runs(struct backup_source *s, const struct source_topic *topic,
 		if (lane.err != OK && !backup_is_bad_object(lane.err))
 			ok = fail_as_lane(s, &lane);
 		else if (lane.err != OK)
-			note_fault(s, topic, partition, c->message);
+			backup_note_fault(s, topic, partition, c->message);
 		else if (offset >= p->end || !visit(ctx, c))
 			break;
 		offset = is_open ? c->next : p->end;
@@ -482,15 +582,47 @@ static bool end_before_later_batch(void *ctx, const struct backup_cursor *run)
 	return true;
 }
 
+static void read_entries(struct backup_source *s, struct source_topic *t)
+{
+	for (int32_t p = 0; p < t->stored.partitions; p++) {
+		const struct backup_entries_entry *e = backup_find_entry(&s->entries, &t->stored.id, p);
+
+		if (e)
+			t->partitions[p] = (struct source_partition){
+				.start = e->start,
+				.end = e->end,
+				.plain_end = e->plain_end,
+				.as_of_ms = e->as_of_ms,
+				.index = { backup_entry_index(e), TIER_MANIFEST, (uint64_t)e->bytes },
+			};
+		/* A lack of offsets skips nothing, and the differences name it. */
+		if (!e || (e->random == 0 && e->as_of_ms != 0 && !meta_topic_internal(t->stored.name)))
+			backup_note_fault(s, t, p, "its first backup had not ended, so all its records are missing");
+	}
+}
+
+static bool cut_by_time(struct backup_source *s, struct source_topic *t)
+{
+	for (int32_t p = 0; p < t->stored.partitions; p++) {
+		if (!read_runs(s, t, p, s->until_ms + 1, end_before_later_batch, &t->partitions[p]))
+			return false;
+		t->is_torn |=
+			(t->stored.cleanup & CLEANUP_COMPACT) && t->partitions[p].end < t->partitions[p].least_end;
+	}
+	return true;
+}
+
 bool backup_survey(struct backup_source *s)
 {
-	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++)
+	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		if (t->is_selected)
 			t->partitions = mem_alloc((size_t)t->stored.partitions * sizeof *t->partitions);
+		if (t->is_selected && t->is_in_point)
+			read_entries(s, t);
+	}
 	bool ok = open_partitions(s);
 
-	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n) && s->until_ms > 0; t++)
-		for (int32_t p = 0; ok && t->is_selected && p < t->stored.partitions; p++)
-			ok = read_runs(s, t, p, s->until_ms + 1, end_before_later_batch, &t->partitions[p]);
+	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n) && s->until_ms > 0 && ok; t++)
+		ok = !t->is_selected || cut_by_time(s, t);
 	return ok;
 }

@@ -18,18 +18,24 @@ struct backup_port {
 	int (*call)(void *ctx, const char *group, int16_t key, int16_t version, const void *request, void *response);
 	void (*show_progress)(void *ctx, const char *line);
 	void (*on_fault)(void *ctx, struct str topic, int32_t partition, const char *message);	/* of the backup */
+	void (*show_difference)(void *ctx, const char *line);	/* before a restore changes anything */
 	void *ctx;
 };
 
 struct source_partition {
 	int64_t start, end;
+	int64_t plain_end;		/* of __consumer_offsets: what no transaction has written counts up to here */
+	int64_t least_end;		/* as in its index */
+	int64_t as_of_ms;		/* not 0: it is older than the point; -1: by an unknown time */
+	struct backup_object index;	/* zero: the point has none, or there is no point */
 	struct bytes tier;		/* the catalog's node for its tiered segments; empty: it needs none */
 };
 
 struct source_topic {
 	struct backup_topic stored;
-	struct bytes encoded;
 	bool is_tiered;
+	bool is_in_point;		/* or else its newest indexes count */
+	bool is_torn;			/* by until_ms, below records that have replaced earlier ones */
 	bool is_selected;		/* by the caller, before backup_survey() */
 	int32_t offset_partitions;	/* by a restore: so many, from the first on, get their groups' offsets */
 	struct source_partition *partitions;	/* after the survey, like the rest */
@@ -42,9 +48,13 @@ struct backup_source {			/* zero but for these first members */
 	const struct backup_port *port;
 	struct uuid id;
 	int64_t until_ms;		/* above 0: partitions end before their first batch with a later record */
+	int64_t at_ms;			/* above 0: the last point up to this time, and not the newest snapshot */
 
-	struct tier_name name;		/* of the snapshot */
+	struct backup_listing snapshots;	/* with points and confirmations */
+	struct tier_name name;		/* of the one that is loaded */
 	struct backup_snapshot snapshot;
+	struct backup_entries entries;
+	int64_t complete_ms;		/* it has all that is older; -1: that is not known */
 	struct source_topic *topics;
 	uint32_t topics_n;
 	uint32_t faults;		/* calls of on_fault() */
@@ -57,6 +67,19 @@ struct backup_source {			/* zero but for these first members */
 
 typedef bool backup_visitor(void *ctx, const struct backup_cursor *run);
 
+static inline bool backup_is_point(const struct backup_source *s)
+{
+	return s->snapshot.entries.len > 0;
+}
+
+static inline bool backup_is_exact(const struct backup_source *s)
+{
+	return backup_name_has(s->name, POINT_EXACT);
+}
+
+/* Counts it, and calls on_fault(). */
+void backup_note_fault(struct backup_source *s, const struct source_topic *topic, int32_t partition,
+		       const char *message);
 bool backup_fail(struct backup_source *s, const char *hint, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 /* At most once a second. */
@@ -65,7 +88,9 @@ void backup_sleep(const struct backup_source *s, int ms);
 
 /* The ids of the first `max` backups in the store. */
 bool backup_find_ids(struct backup_source *s, struct uuid *ret, uint32_t max, uint32_t *ret_n);
-/* name zero: the newest snapshot. It replaces the one before. */
+/* Fills only `snapshots`. */
+bool backup_list_snapshots(struct backup_source *s);
+/* name zero: by at_ms. It replaces the one before. */
 bool backup_load_snapshot(struct backup_source *s, struct tier_name name);
 /* Of the selected topics. Missing objects count as faults; a newer format and a failing store are errors. */
 bool backup_survey(struct backup_source *s);

@@ -81,7 +81,9 @@ src_broker_libtier_a_SOURCES += %D%/tier/tier.h %D%/tier/catalog.c %D%/tier/sche
 	%D%/tier/owner.c %D%/tier/owner.h %D%/tier/object.c %D%/tier/object.h %D%/tier/heal.c %D%/tier/verify.c \
 	%D%/tier/compare.c %D%/tier/catalog_changes.c %D%/tier/look.h %D%/tier/problems.c
 src_broker_libtier_a_SOURCES += %D%/tier/backup/backup.h %D%/tier/backup/schedule.c %D%/tier/backup/upload.c \
-	%D%/tier/backup/download.c %D%/tier/backup/metadata.c
+	%D%/tier/backup/download.c %D%/tier/backup/metadata.c %D%/tier/backup/cut.c %D%/tier/backup/round.h \
+	%D%/tier/backup/round.c %D%/tier/backup/point.c %D%/tier/backup/sweep.c %D%/tier/backup/scrub.c \
+	%D%/tier/backup/reports.c %D%/backup_waits.h
 src_broker_libtier_a_SOURCES += %D%/tier/reads.c %D%/tier/reads.h %D%/tier/cache.c %D%/tier/cache.h \
 	%D%/tier/cache_download.c %D%/tier/cache_download.h
 noinst_LIBRARIES += src/broker/libmirror.a

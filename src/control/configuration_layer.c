@@ -12,6 +12,7 @@
 #include "control/monitor.h"
 #include "control/store/records.h"
 #include "control/store/store.h"
+#include "meta/backups.h"
 
 #define COPIES "copies"
 #define DEFAULTS "default"
@@ -35,6 +36,11 @@ static bool is_migrated(const struct cluster *cluster)
 bool configuration_layer_is_due(const struct cluster *cluster)
 {
 	return json_is_true(cluster_get_configuration_is_due(cluster));
+}
+
+bool configuration_layer_is_closed(const struct meta *meta)
+{
+	return meta_conf_get(meta, "brokers", STR(META_CONFIGURATION), META_CLOSED_FOR_RESTORE) != NULL;
 }
 
 bool configuration_layer_is_ignored_by(const struct node *node)
@@ -163,6 +169,8 @@ bool configuration_layer_adopt(struct cluster *cluster, const struct meta *meta,
 	json_t *layer = read_resource(meta, META_CONFIGURATION), *after = operation_record_get_spec_after(update);
 	json_t *expected = configuration_live_settings(before ? before : spec);
 	json_t *specs[] = { before, spec, after };
+
+	json_object_del(layer, META_CLOSED_FOR_RESTORE);
 	bool differs = !json_equal(layer, expected);
 
 	for (size_t i = 0; differs && i < sizeof specs / sizeof specs[0]; i++) {
@@ -269,6 +277,9 @@ static void write_resources(struct cluster *cluster, const struct meta *meta, co
 		if (needs_copies && configuration_is_dynamic(name) && !json_object_get(defaults, name))
 			json_object_set(copies, name, value);
 	json_object_update(defaults, copies);
+	json_object_del(layer, META_CLOSED_FOR_RESTORE);
+	if (backups_is_closed(cluster))
+		json_object_set_new(layer, META_CLOSED_FOR_RESTORE, json_string("true"));
 	add_write(&batch, meta, META_CONFIGURATION, layer);
 	add_write(&batch, meta, COPIES, copies);
 	add_write(&batch, meta, DEFAULTS, defaults);
@@ -292,7 +303,8 @@ void configuration_layer_update(struct cluster *cluster, json_t *update)
 		migrate_record(cluster, meta, update);
 	const struct meta_conf *copies = meta_conf(meta, "brokers", STR(COPIES));
 	bool needs_copies = note_brokers_releases(cluster, meta);
-	bool has_work = needs_copies || !copies || copies->kv_n > 0 || configuration_layer_is_due(cluster);
+	bool has_work = needs_copies || !copies || copies->kv_n > 0 || configuration_layer_is_due(cluster) ||
+			configuration_layer_is_closed(meta) != backups_is_closed(cluster);
 
 	/* A second migration would take the defaults that this removes for ones that the operator has removed. */
 	if (!has_work || cluster->layer.is_writing || control_now_ms() < cluster->layer.retry_ms ||

@@ -28,6 +28,8 @@ bool configuration_layer_adopt(struct cluster *cluster, const struct meta *meta,
 /* Has the layer written from the cluster's spec, which must be durable. */
 void configuration_layer_request_write(struct cluster *cluster);
 bool configuration_layer_is_due(const struct cluster *cluster);
+/* Whether it tells the brokers to take no client. It follows backups_is_closed(). */
+bool configuration_layer_is_closed(const struct meta *meta);
 /* Whether a live setting reaches this node only by a restart. */
 bool configuration_layer_is_ignored_by(const struct node *node);
 

@@ -62,5 +62,5 @@ EXTRA_DIST += proto/control/attached.def proto/control/authority.def proto/contr
 	proto/control/spec.def
 src_control_libcontrol_a_SOURCES += %D%/backups/backups.c %D%/backups/backups.h %D%/backups/command.c \
 	%D%/backups/command.h %D%/backups/kept.c %D%/backups/kept.h %D%/operations/restore.c %D%/operations/restore.h \
-	%D%/api/backup_routes.h %D%/api/services/backups.c
+	%D%/operations/last_point.c %D%/operations/last_point.h %D%/api/backup_routes.h %D%/api/services/backups.c
 EXTRA_DIST += proto/control/backup.def proto/control/restore.def

@@ -139,6 +139,12 @@ enum bell_word {
 	BELL_WITNESSED_MS,	/* monotonic: when another broker last listed this one; by the fetcher, if asked */
 	BELL_FETCHERS,		/* how many there are; by the supervisor, once. 0 counts as 1 */
 	BELL_FOLLOWER_THROTTLE,	/* broker/throttle.h, for follower.replication.throttled.rate */
+	BELL_BARRIER_ASKED,	/* broker/backup_waits.h */
+	BELL_BARRIER_DRAINED,
+	BELL_BARRIER_BROKEN,
+	BELL_BACKUP_STORED_MS,
+	BELL_BACKUP_HOLD_MS,
+	BELL_COMPACTIONS,
 	BELL_WORDS = 64
 };
 unsigned bell_self(struct bells *b);

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/clocks.h"
 #include "base/text.h"
+#include "meta/level.h"
 #include "wire/mp.h"
 
 #define REPORT_MS_MAX 5000
@@ -12,6 +13,8 @@
 
 struct meta_backups {
 	struct backup_state state;
+	struct backup_round round;
+	struct arena round_arena;
 	struct meta_backup_node **nodes;	/* sorted by path */
 	uint32_t n;
 };
@@ -83,6 +86,13 @@ const struct backup_state *meta_backup_state(const struct meta *m)
 	return m->backups ? &m->backups->state : &none;
 }
 
+const struct backup_round *meta_backup_round(const struct meta *m)
+{
+	static const struct backup_round none;
+
+	return m->backups ? &m->backups->round : &none;
+}
+
 const struct meta_backup_node *meta_backup_find(const struct meta *m, struct str path)
 {
 	const struct meta_backups *b = m->backups;
@@ -131,7 +141,7 @@ void meta_put_backup(struct buf *b, const struct wire_type *type, const void *me
 	buf_release(&encoded);
 }
 
-static struct bytes read_message(struct bytes value)
+struct bytes meta_backup_message(struct bytes value)
 {
 	struct mp_reader r = mp_open(value);
 
@@ -142,6 +152,45 @@ static struct bytes read_message(struct bytes value)
 	return is_known && mp_ok(&r) ? message : BYTES_NULL;
 }
 
+/* ---- the brokers' reports ---- */
+
+bool meta_backup_has_points(const struct meta *m)
+{
+	return m->level.stored >= META_LEVEL_NEWEST;
+}
+
+struct backup_report meta_backup_report(const struct meta *m, int32_t broker_id)
+{
+	struct backup_report report;
+	struct arena arena;
+
+	arena_init(&arena, 256, 256);
+	if (!meta_backup_decode(meta_backup_node(m, BACKUP_BROKERS, NULL, broker_id), &wire_backup_report, &arena,
+				&report))
+		report = (struct backup_report){ .time_ms = 0 };
+	arena_release(&arena);
+	report.subject = STR("");
+	return report;
+}
+
+int32_t meta_backup_manager(const struct meta *m)
+{
+	int32_t id = -1;
+
+	for (const struct meta_broker *b = m->brokers; m->backups && b < array_end(m->brokers, m->brokers_n); b++)
+		if ((id < 0 || b->id < id) && meta_broker_alive(b) && b->details.has_store &&
+		    meta_backup_report(m, b->id).interval_ms > 0)
+			id = b->id;
+	return id;
+}
+
+int64_t meta_backup_interval_ms(const struct meta *m, int64_t own_ms)
+{
+	int32_t manager = meta_backup_has_points(m) ? meta_backup_manager(m) : -1;
+
+	return manager >= 0 ? meta_backup_report(m, manager).interval_ms : own_ms;
+}
+
 /* ---- the age ---- */
 
 int64_t backup_report_interval_ms(int64_t interval_ms)
@@ -149,7 +198,7 @@ int64_t backup_report_interval_ms(int64_t interval_ms)
 	return interval_ms / 4 < REPORT_MS_MAX ? interval_ms / 4 : REPORT_MS_MAX;
 }
 
-bool backup_is_behind(int64_t age_ms, int64_t interval_ms)
+static bool is_too_old(int64_t age_ms, int64_t interval_ms)
 {
 	return interval_ms > 0 && age_ms - BEHIND_GRACE_MS > interval_ms;
 }
@@ -194,15 +243,47 @@ static bool has_offline_partition(const struct meta *m, int32_t broker_id)
 	return false;
 }
 
+/* No round begins without the store, so before the first one the time counts from the manager's report. */
+static int64_t find_waiting_since_ms(const struct meta *m)
+{
+	const struct backup_round *round = meta_backup_round(m);
+	int32_t manager = meta_backup_manager(m);
+
+	if (round->number != 0)
+		return round->complete_ms > 0 ? round->complete_ms : round->first_ms;
+	return manager >= 0 && !meta_backup_state(m)->is_restoring ? meta_backup_report(m, manager).time_ms : 0;
+}
+
+/* A time in the future is from before a step of the clocks, and says nothing of now. */
+static struct backup_age age_of_points(const struct meta *m, int64_t interval_ms, int64_t now_ms)
+{
+	const struct backup_round *round = meta_backup_round(m);
+	bool is_known = round->complete_ms > 0 && round->complete_ms <= now_ms + 2 * (int64_t)CLOCKS_TOLERANCE_MS;
+	int64_t since_ms = find_waiting_since_ms(m);
+	struct backup_age age = { .ms = -1, .is_behind = since_ms > 0 && is_too_old(now_ms - since_ms, interval_ms) };
+	struct text t = text_open(age.subject, sizeof age.subject);
+
+	if (is_known)
+		age.ms = now_ms > since_ms ? now_ms - since_ms : 0;
+	if (round->subject.len > 0)
+		text_str(&t, round->subject);
+	else if (age.is_behind)
+		text_add(&t, round->finished_number < round->number ? "the uploads of the next point" : "the store");
+	return age;
+}
+
 struct backup_age meta_backup_age(const struct meta *m, int64_t interval_ms, int64_t now_ms)
 {
-	struct backup_age age = { 0, "" };
+	struct backup_age age = { .ms = 0 };
 
+	if (meta_backup_has_points(m))
+		return age_of_points(m, interval_ms, now_ms);
 	for (const struct meta_broker *b = m->brokers; m->backups && b < array_end(m->brokers, m->brokers_n); b++)
 		if (meta_broker_alive(b) || has_offline_partition(m, b->id))
 			backup_age_add_broker(&age, m, b->id, interval_ms, now_ms);
 	if (!m->backups)
 		age.ms = -1;
+	age.is_behind = is_too_old(age.ms, interval_ms);
 	return age;
 }
 
@@ -236,9 +317,20 @@ static int read_state(struct meta_backups *b, const struct meta_backup_node *nod
 	return is_valid ? OK : E_BAD;
 }
 
+/* The node is NULL if it was deleted. */
+static int read_round(struct meta_backups *b, const struct meta_backup_node *node)
+{
+	arena_release(&b->round_arena);
+	arena_init(&b->round_arena, 256, META_BACKUP_VALUE_MAX);
+	if (meta_backup_decode(node, &wire_backup_round, &b->round_arena, &b->round))
+		return OK;
+	b->round = (struct backup_round){ .number = 0 };
+	return node ? E_BAD : OK;
+}
+
 int meta_backups_apply(struct meta *m, const struct meta_change *c)
 {
-	struct bytes message = c->deleted ? BYTES_NULL : read_message(c->value);
+	struct bytes message = c->deleted ? BYTES_NULL : meta_backup_message(c->value);
 	const size_t pointer = sizeof(void *);
 
 	if (!c->deleted && message.len < 0)
@@ -251,10 +343,12 @@ int meta_backups_apply(struct meta *m, const struct meta_change *c)
 		memmove((void *)(b->nodes + at), (void *)(b->nodes + at + 1), (--b->n - at) * pointer);
 	}
 	if (c->deleted)
-		return OK;
+		return str_is(c->path, META_BACKUP_ROUND_PATH) ? read_round(b, NULL) : OK;
 	b->nodes = (struct meta_backup_node **)mem_resize((void *)b->nodes, (b->n + 1) * pointer);
 	memmove((void *)(b->nodes + at + 1), (void *)(b->nodes + at), (b->n++ - at) * pointer);
 	b->nodes[at] = new_node(c, message);
+	if (str_is(c->path, META_BACKUP_ROUND_PATH))
+		return read_round(b, b->nodes[at]);
 	return str_is(c->path, META_BACKUP_PATH) ? read_state(b, b->nodes[at]) : OK;
 }
 
@@ -265,6 +359,7 @@ void meta_backups_release(struct meta *m)
 	while (m->backups->n > 0)
 		mem_free(m->backups->nodes[--m->backups->n]);
 	mem_free((void *)m->backups->nodes);
+	arena_release(&m->backups->round_arena);
 	mem_free(m->backups);
 	m->backups = NULL;
 }

@@ -4,9 +4,13 @@
  * Each value is [1, a message of proto/backup.wire]:
  *   META_BACKUP_PATH                      BackupState
  *   .../topics/<topic id>                 BackupTopic; it outlives the topic for backup.retention.ms
- *   .../indexed/<topic id>-<partition>    no message: the partition has had an index
+ *   .../round                             BackupRound
+ *   .../wish                              BackupWish
+ *   .../indexed/<topic id>-<partition>    no message: the partition has had an index; only below feature level 5
  *   .../brokers/<id>                      BackupReport
  *   .../progress/<topic id>-<partition>   BackupProgress
+ *
+ * META_BACKUP_ENTRIES_PATH/<broker id>-<n> has a BackupEntries. It is large, so no feed follows it.
  */
 #ifndef META_BACKUPS_H
 #define META_BACKUPS_H
@@ -17,12 +21,25 @@
 #include "wire/wire.h"
 
 #define META_BACKUP_PATH "/cluster/backup"
+#define META_BACKUP_ROUND_PATH META_BACKUP_PATH "/round"
+#define META_BACKUP_WISH_PATH META_BACKUP_PATH "/wish"
+#define META_BACKUP_ENTRIES_PATH "/backup-entries"
+/* A name in META_CONFIGURATION that is no setting. With it, only brokers and the control plane may connect. */
+#define META_CLOSED_FOR_RESTORE "closed.for.restore"
 #define META_BACKUP_VALUE_MAX (1U << 20)
 #define META_BACKUP_SUBJECT_BYTES (META_NAME_MAX + 40)
 
 enum backup_directory { BACKUP_TOPICS, BACKUP_INDEXED, BACKUP_BROKERS, BACKUP_PROGRESS, BACKUP_DIRECTORIES };
 
 enum restore_step { RESTORE_BEGIN, RESTORE_NODES, RESTORE_TOPIC, RESTORE_RELEASE, RESTORE_FINISH };	/* sent */
+
+enum backup_phase {			/* of a broker in a round; stored. The next follows when all are in this */
+		    BACKUP_IDLE,
+		    BACKUP_NOTED, /* it has noted where its partitions start, and where the offsets' end */
+		    BACKUP_DRAINED, /* its commits wait at the barrier */
+		    BACKUP_CUT, /* it has noted where all its partitions start and end */
+		    BACKUP_STORED, /* its entries are in the quorum */
+};
 
 struct meta_backup_node {
 	struct str path;
@@ -38,10 +55,12 @@ struct meta_backup_range {		/* sorted by path */
 struct backup_age {
 	int64_t ms;			/* -1: not known */
 	char subject[META_BACKUP_SUBJECT_BYTES];	/* empty: nothing waits */
+	bool is_behind;
 };
 
 /* All zero if there is no such node. Results are valid until the next meta_apply(). */
 const struct backup_state *meta_backup_state(const struct meta *m);
+const struct backup_round *meta_backup_round(const struct meta *m);
 const struct meta_backup_node *meta_backup_find(const struct meta *m, struct str path);
 struct meta_backup_range meta_backup_list(const struct meta *m, enum backup_directory directory);
 
@@ -63,13 +82,23 @@ void meta_put_backup(struct buf *b, const struct wire_type *type, const void *me
 
 /* A LONG setting of this broker, as it is in force. */
 int64_t meta_broker_number(const struct meta *m, const struct conf *c, int32_t node, const char *name);
-/* How often a broker renews its BackupReport. */
+/* The message in a node's value; null if it has none. */
+struct bytes meta_backup_message(struct bytes value);
+
+/* m must follow /brokers and the feature level for all that follows. */
+bool meta_backup_has_points(const struct meta *m);
+/* All zero if the broker has made none. Its subject is left out. */
+struct backup_report meta_backup_report(const struct meta *m, int32_t broker_id);
+/* The running broker with the lowest id whose settings ask for backups. It makes the points. -1: there is none. */
+int32_t meta_backup_manager(const struct meta *m);
+/* The cluster's interval, which is the manager's; without one, own_ms. */
+int64_t meta_backup_interval_ms(const struct meta *m, int64_t own_ms);
+/* Below feature level 5: how often a broker renews its BackupReport. */
 int64_t backup_report_interval_ms(int64_t interval_ms);
-bool backup_is_behind(int64_t age_ms, int64_t interval_ms);
 /* Adds what a running broker has reported; start with zero. */
 void backup_age_add_broker(struct backup_age *age, const struct meta *m, int32_t broker_id, int64_t interval_ms,
 			   int64_t now_ms);
-/* Of the whole cluster. m must follow /brokers. */
+/* Of the whole cluster: the time since the newest complete point was last known to be current. */
 struct backup_age meta_backup_age(const struct meta *m, int64_t interval_ms, int64_t now_ms);
 
 /* For state.c. */

@@ -12,7 +12,7 @@
 #include "meta/image.h"
 
 #define BLOCK_MAGIC 0x4d4f4c44494d4731u	/* "MOLDIMG1" */
-#define BLOCK_VERSION 10
+#define BLOCK_VERSION 11
 
 struct block_text {
 	uint32_t at;

@@ -36,6 +36,7 @@ struct image_conf {			/* a topic's effective settings; names and units as Kafka'
 	int64_t delete_retention_ms, min_compaction_lag_ms, max_compaction_lag_ms;
 	int64_t local_retention_ms, local_retention_bytes;	/* -2 is replaced by the total retention */
 	int64_t copy_lag_ms, copy_lag_bytes;	/* remote.copy.lag.*; -1: no lag is ever reached */
+	int64_t retention_paused_until_ms;
 	uint32_t min_dirty_ppm;		/* min.cleanable.dirty.ratio, in millionths */
 	uint32_t max_decompressed_bytes;
 	uint32_t producer_age_ms;	/* the broker's producer.id.expiration.ms */

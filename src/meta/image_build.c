@@ -2,6 +2,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "meta/backups.h"
 #include "meta/balancing.h"
 #include "meta/block.h"
 #include "meta/group_config.h"
@@ -188,6 +189,7 @@ static void topic_conf(const struct meta *m, const struct conf *c, int32_t self,
 	}
 	tier_conf(m, c, self, t, r);
 	r->backed_up = number(m, c, self, t, 1, "backup.enable") == 1;
+	r->retention_paused_until_ms = number(m, c, self, t, 1, "retention.paused.until.ms");
 }
 
 /* The same out of what was kept. A topic's replicas count only for the default of min.insync.replicas. */
@@ -532,7 +534,8 @@ static int build_block(struct meta *m, const struct conf *c, int32_t self, struc
 		.numbers_n = s->numbers_n, .base_gen = s->base_gen, .runs_n = s->runs_n,
 		.broker_changes = (uint32_t)m->broker_changes,
 		.all_topics_n = s->all_topics_n, .all_parts_n = s->all_parts_n,
-		.limits.conns = own_number(m, c, self, "max.connections"),
+		.limits.conns = meta_conf_get(m, "brokers", STR(META_CONFIGURATION), META_CLOSED_FOR_RESTORE) ?
+					0 : own_number(m, c, self, "max.connections"),
 		.limits.conns_per_ip = own_number(m, c, self, "max.connections.per.ip"),
 		.limits.cleaner_map_bytes = own_long(m, c, self, "log.cleaner.dedupe.buffer.size"),
 		.limits.cleaner_backoff_ms = own_long(m, c, self, "log.cleaner.backoff.ms"),

@@ -4,6 +4,7 @@
  */
 #include <stdio.h>
 
+#include "backup/backups.h"
 #include "client.h"
 
 #define OFFSETS_MAX 4096
@@ -36,7 +37,8 @@ static void send_commit(struct loop_timer *t)
 	request.group_id = STR(COMMITTER_GROUP);
 	request.topics = &topic;
 	request.topics_n = 1;
-	g->sends[partition.committed_offset]++;
+	if (g->sends[partition.committed_offset]++ == 0)
+		backups_note_commit(partition.committed_offset);
 	client_send(&g->client, KAFKA_OFFSET_COMMIT, &request);
 }
 

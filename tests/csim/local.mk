@@ -10,7 +10,7 @@ tests_csim_run_SOURCES += %D%/blindness.c %D%/blindness.h
 tests_csim_run_SOURCES += %D%/tiers.h %D%/tier/faults.c %D%/tier/checks.c %D%/tier/objects.c %D%/tier/mishaps.c \
 	%D%/tier/copy.c
 tests_csim_run_SOURCES += %D%/mirror/mirrors.h %D%/mirror/mirror_admin.c %D%/mirror/mirror_checks.c
-tests_csim_run_SOURCES += %D%/backup/backups.h %D%/backup/backups.c %D%/backup/restore.c
+tests_csim_run_SOURCES += %D%/backup/backups.h %D%/backup/backups.c %D%/backup/points.c %D%/backup/restore.c
 tests_csim_run_SOURCES += %D%/liveness/trial.h %D%/liveness/trial.c %D%/liveness/power.c %D%/liveness/advice.c \
 	%D%/liveness/overload.c %D%/liveness/burst.c
 # These sources of the daemons are compiled again, with their planted bugs; so are those of libpartm.a.
@@ -22,6 +22,7 @@ tests_csim_run_SOURCES += src/broker/agent/agent_restore.c src/broker/agent/time
 tests_csim_run_SOURCES += src/broker/agent/agent_register.c src/txn/store.c
 tests_csim_run_SOURCES += src/broker/mirror/partition.c src/broker/mirror/offsets.c
 tests_csim_run_SOURCES += src/broker/tier/backup/upload.c src/broker/tier/backup/download.c src/backup/restore.c
+tests_csim_run_SOURCES += src/broker/tier/backup/cut.c src/broker/tier/backup/point.c src/broker/tier/backup/sweep.c
 tests_csim_run_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 # Not libmem: heap.c takes its place.
 tests_csim_run_LDADD = src/sim/libsim.a $(HOST_LIBS) $(AGENT_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) src/part/libpartm.a \

@@ -81,6 +81,7 @@ static void note_partition_changes(bool reloaded)
 	tiers_follow_quorum(reloaded);
 	mirrors_follow_quorum();
 	overload_follow_quorum();
+	backups_follow_quorum();
 	for (uint32_t i = 0; i < world.n_partitions; i++) {
 		const struct meta_part *now = quorum_partition(&world.partitions[i]);
 

@@ -108,7 +108,10 @@
 	X(overloads, "overloads") X(handovers, "handovers under acks=1") \
 	X(transactional_reads, "records read as read_committed") \
 	X(restored_backups, "backups restored") X(restored_records, "  offsets compared") \
-	X(restored_groups, "  groups with an offset") X(lowered_offsets, "  of those, lowered to the end")
+	X(restored_groups, "  groups with an offset") X(lowered_offsets, "  of those, lowered to the end") \
+	X(earlier_points, "restores to an earlier point") X(checked_points, "restore points checked") \
+	X(exact_points, "  exact ones") X(expired_points, "restore points expired") \
+	X(lost_backup_objects, "objects of a backup lost")
 
 enum sim_counter {
 #define X(name, text) C_##name,

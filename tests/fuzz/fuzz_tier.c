@@ -87,6 +87,7 @@ static void use_backup(const uint8_t *p, size_t n)
 {
 	struct meta *m = meta_open();
 	struct backup_snapshot snapshot;
+	struct backup_entries entries;
 	struct backup_index index;
 	struct tier_key key;
 	struct arena arena;
@@ -107,6 +108,10 @@ static void use_backup(const uint8_t *p, size_t n)
 	if (n > 0 && tier_envelope_seal(&(struct tier_format){ 0x4d4c4253, 1, 1U << 24 }, &b, 0, &crc) == OK &&
 	    backup_decode_snapshot(bytes_of_buf(&b), &arena, &snapshot) == OK)
 		must(snapshot.topics_n >= 0);
+	if (backup_decode_entries(&(struct backup_snapshot){ .entries = { p, (int32_t)n } }, &arena, &entries) == OK)
+		for (int32_t i = 0; i < entries.entries_n; i++)
+			must(backup_find_entry(&entries, &entries.entries[i].topic_id, entries.entries[i].partition) ==
+			     &entries.entries[i]);
 	buf_release(&b);
 	arena_release(&arena);
 }

@@ -1,4 +1,4 @@
-/* backup.c - moldau backup status | verify | delete | metadata. man/moldau-backup.1 */
+/* backup.c - moldau backup status | points | verify | delete | metadata. man/moldau-backup.1 */
 #include "base/array.h"
 #include "session.h"
 #include "store/purge.h"
@@ -9,10 +9,11 @@
 
 /* options: moldau-backup.1 */
 static const struct cli_option options[] = {
-	{ "config", true, "FILE", "verify, delete: a file with the store's settings, such as a broker's" },
+	{ "config", true, "FILE", "points, verify, delete: a file with the store's settings, such as a broker's" },
 	{ "set", true, "NAME=VALUE",
-	  "verify, delete: a setting that is stronger than the file; may be given several times" },
-	{ "from", true, "ID", "verify, delete: the backup; delete removes all that its cluster has in the store" },
+	  "points, verify, delete: a setting that is stronger than the file; may be given several times" },
+	{ "from", true, "ID", "points, verify, delete: the backup; delete removes all objects of its cluster" },
+	{ "at", true, "TIME", "verify: the last point before this time, and not the newest" },
 	{ "topic", true, "NAME", "verify, delete: only this topic; delete takes a deleted one" },
 	{ "quorum", true, "HOST:PORT,...", "metadata: the quorum's nodes (default 127.0.0.1:9093, or $MOLDAU_QUORUM)" },
 	{ "tls-certificate", true, "FILE", "metadata: a broker's or node's, as PEM (or $MOLDAU_TLS_CERTIFICATE)" },
@@ -22,6 +23,7 @@ static const struct cli_option options[] = {
 };
 
 enum verb { VERB_STATUS,
+	    VERB_POINTS,
 	    VERB_VERIFY,
 	    VERB_DELETE,
 	    VERB_METADATA };
@@ -39,13 +41,31 @@ static void print_status_json(const struct describe_backup_response *r)
 							 (json_int_t)(r->retention_ms > INT64_MAX - t->deleted_ms ?
 									      INT64_MAX :
 									      t->deleted_ms + r->retention_ms)));
-	cli_print_json(json_pack("{sb sI sI so so so sb sb so}", "enabled", r->interval_ms > 0, "interval_ms",
+	cli_print_json(json_pack("{sb sI sI so so so sb sb so so sb}", "enabled", r->interval_ms > 0, "interval_ms",
 				 (json_int_t)r->interval_ms, "retention_ms", (json_int_t)r->retention_ms, "backup_id",
 				 backup_id_json(&r->backup_id), "age_ms",
 				 r->age_ms >= 0 ? json_integer(r->age_ms) : json_null(), "oldest",
 				 r->oldest.len > 0 ? str_to_json(r->oldest) : json_null(), "is_behind", r->is_behind,
-				 "restoring", r->is_restoring || r->downloads_n > 0, "deleted_topics", deleted),
+				 "restoring", r->is_restoring || r->downloads_n > 0, "deleted_topics", deleted,
+				 "point_ms", r->point_ms > 0 ? json_integer(r->point_ms) : json_null(), "is_exact",
+				 r->is_exact),
 		       JSON_INDENT(2));
+}
+
+static void print_point(const struct describe_backup_response *r)
+{
+	char time[BACKUP_TIME_BYTES], room[32];
+
+	if (r->point_ms > 0)
+		printf("The newest restore point is of %s%s.\n", backup_time(r->point_ms, time),
+		       r->is_exact ? "" : ", and is not exact");
+	if (r->age_ms >= 0)
+		printf("The store has everything up to %s ago.%s\n", backup_duration(r->age_ms, room),
+		       r->is_behind ? " That is too long; see `moldau health`." : "");
+	else
+		puts("No complete point is known, so nothing is known to be in the store.");
+	if (r->oldest.len > 0)
+		printable_line(stdout, "The next complete point waits for %.*s.", (int)r->oldest.len, r->oldest.p);
 }
 
 static void print_status(const struct describe_backup_response *r)
@@ -57,7 +77,9 @@ static void print_status(const struct describe_backup_response *r)
 		puts("Backups are off. backup.interval.ms turns them on.");
 	else
 		printf("Backup %s, with an interval of %s.\n", id, backup_duration(r->interval_ms, room));
-	if (r->interval_ms > 0 && r->age_ms < 0)
+	if (r->interval_ms > 0 && r->has_points)
+		print_point(r);
+	else if (r->interval_ms > 0 && r->age_ms < 0)
 		puts("Its age is not known: the cluster has no topic yet, or a broker has not reported. See `moldau "
 		     "health`.");
 	else if (r->interval_ms > 0 && r->oldest.len <= 0)
@@ -92,6 +114,60 @@ static int show_status(struct kc *k, const struct cli *c)
 	return r.is_behind ? CLI_FAILED : CLI_OK;
 }
 
+/* ---- points ---- */
+
+static void print_points_json(const struct backup_source *s)
+{
+	json_t *points = json_array();
+
+	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++)
+		if (backup_name_is_point(o->name))
+			json_array_append_new(points, json_pack("{sI sb sb}", "time_ms",
+								(json_int_t)backup_name_time_ms(o->name), "is_complete",
+								backup_name_has(o->name, POINT_COMPLETE), "is_exact",
+								backup_name_has(o->name, POINT_EXACT)));
+	cli_print_json(json_pack("{so so}", "backup_id", backup_id_json(&s->id), "points", points), JSON_INDENT(2));
+}
+
+static const char *describe_point(struct tier_name name)
+{
+	if (backup_name_has(name, POINT_EXACT))
+		return "exact";
+	return backup_name_has(name, POINT_COMPLETE) ? "not exact" : "not exact; some partitions are older";
+}
+
+static void print_points(const struct backup_source *s)
+{
+	struct cli_table *table = cli_table_new(3, (const char *const[]){ "TIME", ">AGE", "STATE" });
+	char time[BACKUP_TIME_BYTES], room[32];
+	bool has_point = false;
+
+	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++) {
+		if (!backup_name_is_point(o->name))
+			continue;
+		has_point = true;
+		cli_table_cell(table, "%s", backup_time(backup_name_time_ms(o->name), time));
+		cli_table_cell(table, "%s", backup_duration(backup_wall_ms() - backup_name_time_ms(o->name), room));
+		cli_table_cell(table, "%s", describe_point(o->name));
+	}
+	cli_table_print(table, stdout);
+	if (!has_point)
+		puts("The backup has only its newest state. A cluster makes points once its upgrade is finalized.");
+}
+
+static int list_points(struct backup_session *session)
+{
+	struct backup_source s = { .port = NULL };
+	int status = CLI_OK;
+
+	if (backup_choose(session, &s, NULL) && backup_list_snapshots(&s))
+		(cli_json(session->cli) ? print_points_json : print_points)(&s);
+	else
+		status = backup_report_error(&s, "cannot list the restore points");
+	backup_source_release(&s);
+	return status;
+}
+
 /* ---- verify ---- */
 
 struct verification {
@@ -114,11 +190,8 @@ static bool check_run(void *ctx, const struct backup_cursor *run)
 		if (batch_last_offset(&head) >= run->offset && head.base_offset < run->next &&
 		    !(head.attributes & BATCH_CONTROL))
 			v->records += (uint64_t)head.records;
-	if (err != E_NOENT) {
-		v->source.faults++;
-		v->source.port->on_fault(v->source.port->ctx, v->topic->stored.name, run->partition,
-					 "a batch is damaged");
-	}
+	if (err != E_NOENT)
+		backup_note_fault(&v->source, v->topic, run->partition, "a batch is damaged");
 	v->bytes += run->body.len;
 	backup_progress(&v->source, "verified %llu of %llu MiB", (unsigned long long)(v->bytes >> 20),
 			(unsigned long long)(v->all_bytes >> 20));
@@ -131,11 +204,13 @@ static bool read_backup(struct backup_session *session, struct verification *v)
 	struct backup_source *s = &v->source;
 	struct backup_nodes users;
 
-	if (!backup_choose(session, s, NULL) || !backup_load_snapshot(s, (struct tier_name){ 0, 0 }) ||
-	    !backup_decrypt_users(s, session->key, &users))
+	if (!backup_choose(session, s, NULL))
+		return false;
+	s->at_ms = cli_time(session->cli, "at", 0);
+	if (!backup_load_snapshot(s, (struct tier_name){ 0, 0 }) || !backup_decrypt_users(s, session->key, &users))
 		return false;
 	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
-		t->is_selected = !only || str_is(t->stored.name, only);
+		t->is_selected = (!only || str_is(t->stored.name, only)) && (s->at_ms == 0 || t->is_in_point);
 		v->partitions += t->is_selected ? (uint32_t)t->stored.partitions : 0;
 	}
 	if (only && v->partitions == 0)
@@ -151,20 +226,32 @@ static bool read_backup(struct backup_session *session, struct verification *v)
 	return ok;
 }
 
+static void print_verification(const struct verification *v)
+{
+	const struct backup_source *s = &v->source;
+	char time[BACKUP_TIME_BYTES];
+
+	printf("The %s of %s is %s: %llu records in %u partitions were read.\n",
+	       backup_is_point(s) ? "point" : "backup", backup_time(s->snapshot.time_ms, time),
+	       s->faults == 0 ? "whole" : "damaged", (unsigned long long)v->records, v->partitions);
+	if (backup_is_point(s) && !backup_is_exact(s))
+		printf("It is %s.\n", describe_point(s->name));
+}
+
 static int verify_backup(struct backup_session *session)
 {
 	struct verification v = { .bytes = 0 };
 	int status = read_backup(session, &v) ? CLI_OK : backup_report_error(&v.source, "cannot verify the backup");
 
 	if (status == CLI_OK && cli_json(session->cli))
-		cli_print_json(json_pack("{sb so si sI sI sO}", "ok", v.source.faults == 0, "backup_id",
+		cli_print_json(json_pack("{sb so si sI sI sO sI so}", "ok", v.source.faults == 0, "backup_id",
 					 backup_id_json(&v.source.id), "partitions", (int)v.partitions, "records",
-					 (json_int_t)v.records, "bytes", (json_int_t)v.bytes, "faults",
-					 session->faults),
+					 (json_int_t)v.records, "bytes", (json_int_t)v.bytes, "faults", session->faults,
+					 "time_ms", (json_int_t)v.source.snapshot.time_ms, "complete_ms",
+					 v.source.complete_ms >= 0 ? json_integer(v.source.complete_ms) : json_null()),
 			       JSON_INDENT(2));
 	else if (status == CLI_OK)
-		printf("%s: %llu records in %u partitions were read.\n", v.source.faults == 0 ? "The backup is whole" :
-		       "The backup is damaged", (unsigned long long)v.records, v.partitions);
+		print_verification(&v);
 	status = v.source.faults > 0 ? CLI_FAILED : status;
 	backup_source_release(&v.source);
 	return status;
@@ -246,6 +333,7 @@ int cmd_backup(int argc, char **argv)
 {
 	static const struct cli_verb verbs[] = {
 		[VERB_STATUS] = { "status", 0, 0, "" },
+		[VERB_POINTS] = { "points", 0, 0, "" },
 		[VERB_VERIFY] = { "verify", 0, 0, "" },
 		[VERB_DELETE] = { "delete", 0, 0, "" },
 		[VERB_METADATA] = { "metadata", 1, 1, "FILE" },
@@ -253,8 +341,9 @@ int cmd_backup(int argc, char **argv)
 	static struct backup_session session;
 	struct cli c;
 
-	if (!cli_parse(&c, "moldau backup", "moldau backup status|verify|delete|metadata [FILE] [OPTION]...\n\n"
+	if (!cli_parse(&c, "moldau backup", "moldau backup status|points|verify|delete|metadata [FILE] [OPTION]...\n\n"
 					    "  moldau backup status\n"
+					    "  moldau backup points --config /etc/moldau/broker.conf\n"
 					    "  moldau backup verify --config /etc/moldau/broker.conf\n"
 					    "  moldau backup delete --topic orders\n"
 					    "  moldau backup metadata quorum.copy --quorum 10.0.0.1:9093",
@@ -266,13 +355,19 @@ int cmd_backup(int argc, char **argv)
 		return CLI_USAGE;
 	if (verb == VERB_DELETE && cli_has(&c, "topic") == cli_has(&c, "from"))
 		return admin_command_usage("delete needs either --topic NAME or --from ID", NULL);
+	if (cli_has(&c, "at") && (verb != VERB_VERIFY || cli_time(&c, "at", 1) <= 0))
+		return admin_command_usage("--at is for verify, and takes a time after 1970", NULL);
 	(void)cli_json(&c);
 	if (verb == VERB_METADATA && (cli_has(&c, "bootstrap") || cli_has(&c, "cluster") || cli_has(&c, "profile")))
 		return admin_command_usage("metadata asks the quorum, which --quorum names", NULL);
 	if (verb == VERB_METADATA)
 		return backup_metadata(&c);
-	if (verb == VERB_VERIFY || cli_has(&c, "from")) {
+	if (verb == VERB_STATUS && cli_has(&c, "from"))
+		return admin_command_usage("status asks a cluster, and takes no --from", NULL);
+	if (verb == VERB_POINTS || verb == VERB_VERIFY || cli_has(&c, "from")) {
 		status = backup_session_open(&session, &c);
+		if (status == CLI_OK && verb == VERB_POINTS)
+			return list_points(&session);
 		return status != CLI_OK	   ? status :
 		       verb == VERB_VERIFY ? verify_backup(&session) :
 					     delete_cluster(&session);

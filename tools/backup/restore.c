@@ -11,6 +11,7 @@ static const struct cli_option options[] = {
 	{ "config", true, "FILE", "a file with the store's settings, such as a broker's" },
 	{ "set", true, "NAME=VALUE", "a setting that is stronger than the file; may be given several times" },
 	{ "from", true, "ID", "the backup, if the store has several" },
+	{ "at", true, "TIME", "the last point before this time; ISO 8601, or such as 15m for that long ago" },
 	{ "dry-run", false, NULL, "list what is there and how old it is; needs no cluster" },
 	{ "clone", false, NULL, "make a second cluster, which never changes the original's objects" },
 	{ "force", false, NULL, "do not wait to see whether the original still runs" },
@@ -51,23 +52,39 @@ static int count_nodes(const struct backup_restore *r, const char *prefix)
 	return n;
 }
 
+static json_t *add_points(const struct backup_source *s, json_t *report)
+{
+	int64_t first_ms = 0, n = 0;
+
+	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++)
+		if (backup_name_is_point(o->name) && n++ == 0)
+			first_ms = backup_name_time_ms(o->name);
+	json_object_set_new(report, "points", json_integer(n));
+	json_object_set_new(report, "first_point_ms", n > 0 ? json_integer(first_ms) : json_null());
+	return report;
+}
+
 static void print_json(const struct backup_session *session, const struct backup_restore *r, bool is_dry_run)
 {
 	const struct backup_source *s = &r->source;
-	json_t *topics = json_array();
+	json_t *topics = json_array(), *differences = json_array();
 
+	for (uint32_t i = 0; i < r->differences_n; i++)
+		json_array_append_new(differences, json_pack("{ss so}", "kind", r->differences[i].kind, "message",
+							     str_to_json(str_of(r->differences[i].text))));
 	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n) && !r->was_finished; t++)
 		if (is_shown(r, t))
 			json_array_append_new(topics, topic_json(t));
-	cli_print_json(json_pack("{so sb sb sI so so si si si si si sO}", "backup_id", backup_id_json(&s->id),
-				 "dry_run", is_dry_run, "was_finished", r->was_finished, "time_ms",
-				 (json_int_t)s->snapshot.time_ms, "complete_ms",
-				 s->snapshot.age_ms >= 0 ? json_integer(s->snapshot.time_ms - s->snapshot.age_ms) :
-							   json_null(),
-				 "topics", topics, "groups", (int)r->groups, "acls", count_nodes(r, "/acls/"), "quotas",
-				 count_nodes(r, "/quotas/"), "users", (int)r->users.nodes_n, "users_left_out",
-				 r->topic ? 0 : (int)(s->snapshot.users - r->users.nodes_n), "faults", session->faults),
-		       JSON_INDENT(2));
+	json_t *report =
+		json_pack("{so sb sb sI so so si si si si si sO sb so}", "backup_id", backup_id_json(&s->id), "dry_run",
+			  is_dry_run, "was_finished", r->was_finished, "time_ms", (json_int_t)s->snapshot.time_ms,
+			  "complete_ms", s->complete_ms >= 0 ? json_integer(s->complete_ms) : json_null(), "topics",
+			  topics, "groups", (int)r->groups, "acls", r->topic ? 0 : count_nodes(r, "/acls/"), "quotas",
+			  r->topic ? 0 : count_nodes(r, "/quotas/"), "users", (int)r->users.nodes_n, "users_left_out",
+			  r->topic ? 0 : (int)(s->snapshot.users - r->users.nodes_n), "faults", session->faults,
+			  "is_exact", backup_is_exact(s), "differences", differences);
+
+	cli_print_json(add_points(s, report), JSON_INDENT(2));
 }
 
 static void print_topics(const struct backup_restore *r)
@@ -96,36 +113,36 @@ static void print_topics(const struct backup_restore *r)
 				       r->topic	      ? "; --until chooses it" :
 							"; --topic brings it back");
 		else
-			cli_table_cell(table, "%s", t->stored.indexed_partitions < t->stored.partitions ?
-				       "its first backup may be incomplete" : "");
+			cli_table_cell(table, "%s",
+				       !t->is_in_point && t->stored.indexed_partitions < t->stored.partitions ?
+					       "its first backup may be incomplete" :
+					       "");
 	}
 	cli_table_print(table, stdout);
 }
 
 static void print_report(const struct backup_restore *r, bool is_dry_run)
 {
-	const struct backup_snapshot *snapshot = &r->source.snapshot;
-	int64_t age_ms = backup_wall_ms() - snapshot->time_ms;
-	char id[UUID_TEXT + 1], room[32];
+	const struct backup_source *s = &r->source;
+	char id[UUID_TEXT + 1], time[BACKUP_TIME_BYTES], room[32];
 
-	uuid_text(&r->source.id, id);
-	printf("Backup %s: its metadata is %s old", id, backup_duration(age_ms, room));
-	if (snapshot->age_ms >= 0)
-		printf(", and it has all records that are older than %s",
-		       backup_duration(age_ms + snapshot->age_ms, room));
+	uuid_text(&s->id, id);
+	printf("Backup %s: %s of %s", id, backup_is_point(s) ? "the point" : "its metadata is",
+	       backup_time(s->snapshot.time_ms, time));
+	if (s->complete_ms >= 0)
+		printf(", with all records that are older than %s",
+		       backup_duration(backup_wall_ms() - s->complete_ms, room));
 	puts(".");
 	print_topics(r);
-	if (!r->topic)
+	if (r->topic)
+		printf("Groups: %u.\n", r->groups);
+	else
 		printf("Groups: %u. ACLs: %d. Quotas: %d. Users: %d.\n", r->groups, count_nodes(r, "/acls/"),
 		       count_nodes(r, "/quotas/"), (int)r->users.nodes_n);
-	if (!r->topic && snapshot->users > r->users.nodes_n)
-		printf("Users that are left out: %d. %s\n", (int)snapshot->users,
-		       snapshot->secrets.len > 0 ? "Run the command with backup.secrets.key to add them." :
-						   "The original had no backup.secrets.key.");
+	for (uint32_t i = 0; i < r->differences_n; i++)
+		printable_line(stdout, "* %s", r->differences[i].text);
 	if (!is_dry_run)
-		puts("The restore is finished. Transactions that were open are aborted. One from the last moments may "
-		     "be "
-		     "whole in one partition and missing in another.");
+		puts("The restore is finished. Transactions that were open are aborted.");
 }
 
 static const char *find_usage_error(const struct cli *c)
@@ -136,8 +153,10 @@ static const char *find_usage_error(const struct cli *c)
 		return "--as and --until need --topic";
 	if (cli_has(c, "force") && (cli_has(c, "topic") || cli_has(c, "clone")))
 		return "--force is for a restore that replaces the original";
-	if (cli_time(c, "until", 1) <= 0)
-		return "--until is too early";
+	if (cli_time(c, "until", 1) <= 0 || cli_time(c, "at", 1) <= 0)
+		return "the time is too early";
+	if (cli_has(c, "at") && cli_has(c, "until"))
+		return "give either --at or --until";
 	return cli_has(c, "topic") && cli_has(c, "clone") ? "give either --topic or --clone" : NULL;
 }
 
@@ -162,7 +181,7 @@ int cmd_restore(int argc, char **argv)
 
 	if (!cli_parse(&c, "moldau restore", "moldau restore --config FILE [OPTION]...\n\n"
 		       "  moldau restore --config /etc/moldau/broker.conf --dry-run\n"
-		       "  moldau restore --config /etc/moldau/broker.conf --topic orders --as orders-old --until 2h",
+		       "  moldau restore --config /etc/moldau/broker.conf --topic orders --as orders-old --at 2h",
 		       options, argc, argv))
 		return CLI_USAGE;
 	if (find_usage_error(&c)) {
@@ -184,8 +203,11 @@ int cmd_restore(int argc, char **argv)
 		.accepts_loss = cli_has(&c, "accept-loss"),
 	};
 
+	bool is_chosen = choose_backup(&session, &r);
+
+	r.source.at_ms = cli_time(&c, "at", 0);
 	status = CLI_OK;
-	if (!choose_backup(&session, &r) || !(is_dry_run ? backup_plan_restore(&r) : backup_restore(&r)))
+	if (!is_chosen || !(is_dry_run ? backup_plan_restore(&r) : backup_restore(&r)))
 		status = backup_report_error(&r.source, is_dry_run ? "cannot read the backup" : "cannot restore");
 	else if (as_json)
 		print_json(&session, &r, is_dry_run);

@@ -1,6 +1,7 @@
 /* session.c - see session.h. */
 #include "session.h"
 
+#include <time.h>
 #include <unistd.h>
 
 #include "os/clock_os.h"
@@ -71,6 +72,12 @@ static void on_fault(void *ctx, struct str topic, int32_t partition, const char 
 	printable_line(stderr, "%.*s-%d: %s", (int)topic.len, topic.p, (int)partition, message);
 }
 
+static void show_difference(void *ctx, const char *line)
+{
+	(void)ctx;
+	printable_line(stderr, "note: %s", line);
+}
+
 int backup_session_open(struct backup_session *session, const struct cli *c)
 {
 	static struct store_settings settings;
@@ -80,7 +87,7 @@ int backup_session_open(struct backup_session *session, const struct cli *c)
 		return CLI_USAGE;
 	*session = (struct backup_session){
 		.port = { object_store_open(NULL, &settings), crypto_os(), wait_for_store, now_ms, call_cluster,
-			  show_progress, on_fault, session },
+			  show_progress, on_fault, show_difference, session },
 		.cli = c,
 		.key = conf_str(conf, "backup.secrets.key"),
 		.faults = json_array(),
@@ -125,7 +132,7 @@ bool backup_choose(struct backup_session *session, struct backup_source *source,
 		       backup_fail(source, "Without --from, the backups in the store are listed.",
 				   "--from wants the 22 characters of a backup's id");
 	source->id = own ? *own : source->id;
-	if (own && backup_load_snapshot(source, (struct tier_name){ 0, 0 }))
+	if (own && backup_list_snapshots(source))
 		return true;
 	if (!backup_find_ids(source, ids, IDS_MAX, &n))
 		return false;
@@ -151,6 +158,16 @@ json_t *backup_id_json(const struct uuid *id)
 
 	uuid_text(id, text);
 	return json_string(text);
+}
+
+const char *backup_time(int64_t ms, char room[BACKUP_TIME_BYTES])
+{
+	time_t seconds = (time_t)(ms / 1000);
+	struct tm utc;
+	size_t len = gmtime_r(&seconds, &utc) ? strftime(room, BACKUP_TIME_BYTES, "%Y-%m-%dT%H:%M:%S", &utc) : 0;
+
+	snprintf(room + len, BACKUP_TIME_BYTES - len, ".%03dZ", (int)(ms % 1000));
+	return room;
 }
 
 const char *backup_duration(int64_t ms, char room[32])

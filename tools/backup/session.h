@@ -8,6 +8,8 @@
 #include "store/settings.h"
 #include "tools/kclient.h"
 
+#define BACKUP_TIME_BYTES 40
+
 struct backup_session {
 	struct backup_port port;
 	const struct cli *cli;
@@ -29,6 +31,8 @@ int backup_report_error(const struct backup_source *source, const char *what);
 json_t *backup_id_json(const struct uuid *id);
 /* Such as "90 s" or "3 days"; the result is in `room`. */
 const char *backup_duration(int64_t ms, char room[32]);
+/* In ISO 8601, as --at takes it. */
+const char *backup_time(int64_t ms, char room[BACKUP_TIME_BYTES]);
 int64_t backup_wall_ms(void);
 
 /* metadata.c. Returns the exit status. */

@@ -114,7 +114,8 @@ static int wait_while_in_state(const struct clusters_command *cmd, const char *a
 		}
 		poll(NULL, 0, POLL_INTERVAL_MS);
 	}
-	if (status == CLI_OK && strcmp(record_text(*ret, "state"), "FAILED") == 0) {
+	if (status == CLI_OK && strcmp(record_text(*ret, "state"), "FAILED") == 0 &&
+	    !(is_patient && record_get(*ret, "moldauRestore.error"))) {
 		cli_error("the operation failed", record_text(*ret, "stateInfo.message"),
 			  "Remove the cause, and delete the cluster with \"moldau clusters delete\".");
 		return CLI_FAILED;
@@ -360,7 +361,9 @@ static int delete_cluster(const struct clusters_command *cmd)
 	const char *arn = record_text(cluster, "clusterArn");
 
 	if (status == CLI_OK)
-		status = msk_call(&cmd->client, "DELETE", msk_target("/v1/clusters/", arn, ""), NULL, &response);
+		status = msk_call(&cmd->client, "DELETE",
+				  msk_target("/v1/clusters/", arn, cli_has(cmd->cli, "force") ? "?force=true" : ""),
+				  NULL, &response);
 	if (status == CLI_OK && wait)
 		status = wait_while_in_state(cmd, arn, "DELETING", false, &remaining);
 	if (status == CLI_OK && cli_json(cmd->cli))
@@ -384,9 +387,10 @@ static const struct cli_option options[] = {
 	{ "kafka-version", true, "VERSION", "create, restore: one of MSK's (default 4.1.x.kraft)" },
 	{ "tiered", false, NULL, "create, restore: topics may use tiered storage" },
 	{ "backup", true, "INTERVAL", "create, restore: keep a backup that is no older than this, such as 1m; or off" },
-	{ "backup-retention", true, "TIME", "create, restore, set-backup: its life after a deletion (default 7d)" },
+	{ "backup-retention", true, "TIME", "create, restore, set-backup: how far back a restore can go (default 7d)" },
 	{ "target", true, "PERCENT", "set-autoscaling: the use of a volume at which all grow, 10 to 80 (default 60)" },
 	{ "from", true, "BACKUP", "restore: a backup's id, or its cluster's name (default NAME)" },
+	{ "at", true, "TIME", "restore: the last restore point before this time, such as 2h (ago)" },
 	{ "dry-run", false, NULL, "restore: list what is there and how old it is" },
 	{ "clone", false, NULL, "restore: make a second cluster, which never changes the original's objects" },
 	{ "accept-loss", false, NULL, "restore: go on without the records of missing or damaged objects" },

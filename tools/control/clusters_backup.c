@@ -176,7 +176,7 @@ int clusters_find_deletable(const struct clusters_command *cmd, json_t **ret)
 {
 	int64_t wait_s = cmd->client.timeout_s < CATCH_UP_MAX_S ? cmd->client.timeout_s : CATCH_UP_MAX_S;
 	int64_t end_ms = backup_wall_ms() + wait_s * 1000;
-	char age[32], detail[LINE_BYTES];
+	char age[32], detail[LINE_BYTES] = "It has no complete restore point yet.";
 
 	for (;; poll(NULL, 0, POLL_INTERVAL_MS)) {
 		int status = clusters_find(cmd, ret);
@@ -188,8 +188,9 @@ int clusters_find_deletable(const struct clusters_command *cmd, json_t **ret)
 			break;
 		json_decref(*ret);
 	}
-	snprintf(detail, sizeof detail, "What was written in the last %s would be lost.",
-		 backup_duration(record_int(*ret, "moldauBackupStatus.ageMs"), age));
+	if (record_get(*ret, "moldauBackupStatus.ageMs"))
+		snprintf(detail, sizeof detail, "What was written in the last %s would be lost.",
+			 backup_duration(record_int(*ret, "moldauBackupStatus.ageMs"), age));
 	cli_error("the cluster is not deleted, because its backup is behind", detail,
 		  "\"moldau clusters describe\" says why. Add --force to delete it anyway.");
 	return CLI_FAILED;
@@ -249,9 +250,12 @@ int clusters_delete_backup(const struct clusters_command *cmd)
 /* *ret is what `moldau restore --dry-run --output json` prints. */
 static int read_contents(const struct clusters_command *cmd, const char *id, json_t **ret)
 {
-	const char *query = cli_has(cmd->cli, "without-users") ? "?withoutUsers=true" : "";
-	char previous[LINE_BYTES] = "";
+	char previous[LINE_BYTES] = "", query[LINE_BYTES];
+	int len = snprintf(query, sizeof query, "?withoutUsers=%s",
+			   cli_has(cmd->cli, "without-users") ? "true" : "false");
 
+	if (cli_has(cmd->cli, "at"))
+		snprintf(query + len, sizeof query - (size_t)len, "&atMs=%lld", (long long)cli_time(cmd->cli, "at", 0));
 	for (;; poll(NULL, 0, POLL_INTERVAL_MS)) {
 		json_t *response = NULL;
 		int status = msk_call(&cmd->client, "GET", msk_target(BACKUPS "/", id, query), NULL, &response);
@@ -263,7 +267,7 @@ static int read_contents(const struct clusters_command *cmd, const char *id, jso
 			printable_line(stderr, "  %s", detail);
 		snprintf(previous, sizeof previous, "%s", detail);
 		if (status == CLI_OK && !is_reading && !*ret) {
-			cli_error(detail, NULL, strstr(detail, "secrets.key") ?
+			cli_error(detail, NULL, strstr(detail, "secrets.key") || strstr(detail, "key of backups") ?
 				  "The key is the control plane's backup-key-file; --without-users needs none." : NULL);
 			status = CLI_FAILED;
 		}
@@ -293,20 +297,25 @@ static void print_topics(const json_t *topics)
 
 static void print_contents(const json_t *contents)
 {
-	char room[32];
+	const json_t *differences = record_get(contents, "differences");
+	char room[32], time[BACKUP_TIME_BYTES];
 
-	printf("Backup %s: its metadata is %s old", record_text(contents, "backup_id"),
-	       backup_duration(backup_wall_ms() - record_int(contents, "time_ms"), room));
+	printf("Backup %s: this is its state of %s", record_text(contents, "backup_id"),
+	       backup_time(record_int(contents, "time_ms"), time));
 	if (json_is_integer(record_get(contents, "complete_ms")))
 		printf(", and it has all records that are older than %s",
 		       backup_duration(backup_wall_ms() - record_int(contents, "complete_ms"), room));
 	puts(".");
+	if (record_int(contents, "points") > 1)
+		printf("It has %lld restore points, from %s on; --at chooses one.\n",
+		       (long long)record_int(contents, "points"),
+		       backup_time(record_int(contents, "first_point_ms"), time));
 	print_topics(record_get(contents, "topics"));
 	printf("Groups: %d. ACLs: %d. Quotas: %d. Users: %d.\n", (int)record_int(contents, "groups"),
 	       (int)record_int(contents, "acls"), (int)record_int(contents, "quotas"),
 	       (int)record_int(contents, "users"));
-	if (record_int(contents, "users_left_out") > 0)
-		printf("Users that are left out for lack of a key: %d.\n", (int)record_int(contents, "users_left_out"));
+	for (size_t i = 0; i < json_array_size(differences); i++)
+		printable_line(stdout, "* %s", record_text(json_array_get(differences, i), "message"));
 	putchar('\n');
 	fflush(stdout);
 }
@@ -356,6 +365,8 @@ int clusters_restore(const struct clusters_command *cmd)
 		status = read_contents(cmd, id, &contents);
 	if (status == CLI_OK)
 		status = report_contents(cmd, contents);
+	if (status == CLI_OK && cli_has(cmd->cli, "at"))	/* a relative time would move on */
+		json_object_set(request, "atMs", record_get(contents, "time_ms"));
 	if (status == CLI_OK && !cli_has(cmd->cli, "dry-run")) {
 		status = msk_call(&cmd->client, "POST", msk_target(BACKUPS "/", id, "/restore"), json_incref(request),
 				  &response);

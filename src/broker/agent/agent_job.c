@@ -30,6 +30,7 @@
 #define ARENA_MAX ((size_t)1 << 30)	/* of what is decided on it; see control_full() */
 #define ANSWER_MAX (64u << 20)
 #define DEADLINE_US (UINT64_C(10) * 1000000)
+#define POINT_WAIT_US (UINT64_C(8) * 1000000)	/* of a deletion, and at most half of its timeout */
 #define RETRY_US 20000
 #define TURN_US 50000			/* then others have their turn, and the supervisor sees that we live */
 #define HEAD_BYTES 12			/* id, version, listener, peer length */
@@ -63,6 +64,7 @@ struct job {
 	bool unsure;			/* a batch was sent, and the quorum may have taken it */
 	uint64_t ids;			/* struct control */
 	int64_t zxid;			/* of the batch */
+	int64_t round;			/* not 0: a deletion that waits for this round of the backup */
 	struct quorum_inquiry *inquiry;	/* DescribeQuorum, DescribeProblems, and those about an upgrade */
 	struct problem_list problems;	/* DescribeProblems */
 };
@@ -495,12 +497,19 @@ bool agent_jobs(struct agent *a)
 				 !quorum_inquiry_is_complete(j->inquiry, for_problems || is_about_upgrade(j));
 
 		/* J2 */
-		if ((a->image_zxid < j->zxid || is_taking_effect(j) || inquiring) && now < j->deadline_us) {
+		if ((j->round != 0 ? agent_awaits_point(a, j->round) :
+				     a->image_zxid < j->zxid || is_taking_effect(j) || inquiring) &&
+		    now < j->deadline_us) {
 			at = &j->next;
 			continue;
 		}
 		*at = j->next;
-		if (is_about_upgrade(j) && !j->decided) {
+		if (j->round != 0 && agent_awaits_point(a, j->round))
+			a->env->log(a->env, LOG_WARN,
+				    "topics are deleted without a last restore point: the backup is too slow", NULL,
+				    "`moldau backup status` says what waits.");
+		if (j->round != 0 || (is_about_upgrade(j) && !j->decided)) {
+			j->round = 0;
 			j->deadline_us = now + DEADLINE_US;
 			enqueue(is_at_hand(j) ? &a->at_hand_end : &a->queue_end, j);
 			a->env->loop->calls->timer_set(a->env->loop, &a->soon, 0);
@@ -565,6 +574,27 @@ static uint64_t deadline(const struct job *j)
 	return agent_now_us(j->a) + (us < DEADLINE_US ? us : DEADLINE_US);
 }
 
+/* True: the job would delete a topic, and first waits for a restore point. */
+static bool await_last_point(struct job *j)
+{
+	struct agent *a = j->a;
+
+	if (j->api->key != KAFKA_DELETE_TOPICS || !agent_makes_points(a))
+		return false;
+	decide(j);
+	j->decided = false;
+	if (j->x.ops_n == 0)
+		return false;
+	int32_t timeout_ms = ((struct delete_topics_request *)j->req)->timeout_ms;
+	uint64_t wait_us = timeout_ms > 0 ? (uint64_t)timeout_ms * 1000 / 2 : POINT_WAIT_US;
+
+	j->round = agent_ask_for_point(a);
+	j->deadline_us = agent_now_us(a) + (wait_us < POINT_WAIT_US ? wait_us : POINT_WAIT_US);
+	j->next = a->waiting;
+	a->waiting = j;
+	return true;
+}
+
 static void on_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t len)
 {
 	struct peer *p = user;
@@ -601,7 +631,8 @@ static void on_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t le
 	}
 	j->deadline_us = deadline(j);
 	j->ids = rng_next(&a->env->rng);
-	enqueue(is_at_hand(j) ? &a->at_hand_end : &a->queue_end, j);
+	if (!await_last_point(j))
+		enqueue(is_at_hand(j) ? &a->at_hand_end : &a->queue_end, j);
 }
 
 static void forget(struct job *j, const struct peer *p)

@@ -65,7 +65,11 @@ void agent_decide_backup_request(struct agent *a, struct control *x, struct str 
 
 	(void)uuid_parse(str_of(a->cluster_id), &cluster_id);
 	if (key == KAFKA_DESCRIBE_BACKUP) {
-		control_describe_backup(x, &cluster_id, response);
+		struct describe_backup_response *r = response;
+
+		control_describe_backup(x, &cluster_id, r);
+		r->enforces_acls = a->env->security && a->env->security->settings.acls;
+		r->allows_without_acl = r->enforces_acls && a->env->security->settings.allow_if_no_acl;
 		if (((const struct describe_backup_request *)request)->is_current)
 			control_touch_topics(x);
 	} else if (key == KAFKA_DELETE_BACKUP) {
@@ -88,23 +92,24 @@ void agent_decide_backup_request(struct agent *a, struct control *x, struct str 
 
 static int64_t interval_ms(const struct agent *a)
 {
-	return meta_broker_number(a->m, a->env->conf, a->env->node_id, "backup.interval.ms");
+	return meta_backup_interval_ms(a->m,
+				       meta_broker_number(a->m, a->env->conf, a->env->node_id, "backup.interval.ms"));
 }
 
-static int64_t age_ms(const struct agent *a)
+static struct backup_age backup_age(const struct agent *a)
 {
 	int64_t interval = a->m && a->m->backups ? interval_ms(a) : 0;
 
-	return interval > 0 ? meta_backup_age(a->m, interval, cluster_now_ms(a->env)).ms : -1;
+	return interval > 0 ? meta_backup_age(a->m, interval, cluster_now_ms(a->env)) : (struct backup_age){ .ms = -1 };
 }
 
 void agent_render_backup_age(const struct agent *a, struct buf *page)
 {
-	int64_t ms = age_ms(a);
+	int64_t ms = backup_age(a).ms;
 	char text[300];
 	int len = snprintf(text, sizeof text,
-			   "# HELP moldau_backup_age_seconds Of the oldest thing in the cluster that is "
-			   "not in the backup\n# TYPE moldau_backup_age_seconds gauge\nmoldau_backup_age_seconds "
+			   "# HELP moldau_backup_age_seconds Since the newest complete restore point "
+			   "was last current\n# TYPE moldau_backup_age_seconds gauge\nmoldau_backup_age_seconds "
 			   "%.3f\n",
 			   (double)ms / 1000);
 
@@ -120,7 +125,40 @@ const char *agent_backup_obstacle(const struct agent *a)
 
 bool agent_backup_is_behind(const struct agent *a)
 {
-	return backup_is_behind(age_ms(a), interval_ms(a));
+	return backup_age(a).is_behind;
+}
+
+static void ignore_result(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
+{
+	(void)ctx, (void)err, (void)zxid, (void)v, (void)n;
+}
+
+bool agent_makes_points(const struct agent *a)
+{
+	return a->synced && a->q && q_state(a->q) == Q_READY && a->m->backups && meta_backup_has_points(a->m) &&
+	       !meta_backup_state(a->m)->is_restoring && meta_backup_manager(a->m) >= 0;
+}
+
+/* Both are sent, since another broker may be creating the node. */
+int64_t agent_ask_for_point(struct agent *a)
+{
+	const struct backup_wish wish = { .after = meta_backup_round(a->m)->number };
+	struct buf value;
+
+	meta_put_backup(&value, &wire_backup_wish, &wish);
+	struct q_op op = { Q_CREATE, 0, STR(META_BACKUP_WISH_PATH), bytes_of_buf(&value), -1 };
+
+	if (!meta_backup_find(a->m, op.path))
+		q_multi(a->q, &op, 1, ignore_result, NULL);
+	op.kind = Q_SET;
+	q_multi(a->q, &op, 1, ignore_result, NULL);
+	buf_release(&value);
+	return wish.after + 1;
+}
+
+bool agent_awaits_point(const struct agent *a, int64_t round)
+{
+	return agent_makes_points(a) && meta_backup_round(a->m)->finished_number < round;
 }
 
 bool agent_is_restoring(const struct agent *a)

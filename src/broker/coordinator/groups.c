@@ -374,6 +374,7 @@ void groups_wake(struct role_env *env)
 		coordinator_poll(&p->txn.coordinator, true, 0);
 	}
 	txn_markers_poll(p);
+	txn_barrier_poll(p);
 }
 
 static void tell_crowded(struct gproc *p, uint64_t now)

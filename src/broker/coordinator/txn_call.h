@@ -53,6 +53,15 @@ struct txn_queue {			/* zero: empty */
 	struct txn_call *first, *last;
 };
 
+struct txn_barrier {			/* txn_barrier.c */
+	uint64_t round;			/* 0: none has begun */
+	uint64_t shards;		/* their stamp when it began */
+	uint64_t commits, last_early;	/* commits are numbered from 1: the newest, and the last before the barrier */
+	uint32_t open, early;		/* how many lack markers: of all, and of those before the barrier */
+	bool has_waiters;
+	struct loop_timer timer;
+};
+
 /* The transaction coordinator's part of the process. */
 struct txn_process {
 	struct coordinator coordinator;	/* on __transaction_state */
@@ -66,6 +75,7 @@ struct txn_process {
 	uint32_t reasons_logged;
 	struct marker_write *marker_writes;	/* txn_markers.c: in progress */
 	struct completion *completions;		/* txn_completion.c: waiting for their next attempt */
+	struct txn_barrier barrier;
 	struct txn_link *links;			/* txn_link.c: one for each broker and API */
 };
 
@@ -119,6 +129,17 @@ void txn_markers_release(struct gproc *p);
 /* Has the markers of a prepared transaction written, for as long as the shard lives, and then completes it. */
 void txn_completion_start(struct gshard *sh, const struct txn_info *prepared);
 void txn_completion_retry(struct gproc *p);
+
+/* ---- txn_barrier.c ---- */
+
+/* Returns the commit's number. It is removed when it has all its markers, or when its shard has gone. */
+uint64_t txn_barrier_add_commit(struct gproc *p);
+void txn_barrier_remove_commit(struct gproc *p, uint64_t number);
+/* Before markers are written. True: txn_completion_retry() is called when it is worth asking again. */
+bool txn_barrier_holds(struct gproc *p, uint64_t number);
+/* After every wakeup, and outside of any shard's operation. */
+void txn_barrier_poll(struct gproc *p);
+void txn_barrier_release(struct gproc *p);
 
 /* ---- txn_link.c ---- */
 

@@ -30,6 +30,7 @@ struct completion {
 	struct txn_partition *remaining;
 	int32_t remaining_n;
 	int32_t outstanding;		/* marker calls */
+	uint64_t commit_number;		/* for the barrier; 0: it aborts, or has its markers */
 };
 
 static void run_step(struct completion *c);
@@ -40,8 +41,16 @@ static void retry_later(struct completion *c)
 	c->p->txn.completions = c;
 }
 
+static void leave_barrier(struct completion *c)
+{
+	if (c->commit_number != 0)
+		txn_barrier_remove_commit(c->p, c->commit_number);
+	c->commit_number = 0;
+}
+
 static void free_completion(struct completion *c)
 {
+	leave_barrier(c);
 	arena_release(&c->arena);
 	mem_free(c);
 }
@@ -86,6 +95,7 @@ static void end_marker_call(struct completion *c)
 		retry_later(c);
 		return;
 	}
+	leave_barrier(c);
 	c->step = WRITE_COMPLETE;
 	run_step(c);
 }
@@ -181,6 +191,8 @@ static void run_step(struct completion *c)
 
 	if (c->shard >= coordinator->partitions || coordinator->shards[c->shard].life != c->life) {
 		free_completion(c);
+	} else if (c->step == WRITE_MARKERS && c->commit_number != 0 && txn_barrier_holds(c->p, c->commit_number)) {
+		retry_later(c);
 	} else if (c->step == WRITE_MARKERS) {
 		write_markers(c);
 	} else {
@@ -211,6 +223,7 @@ void txn_completion_start(struct gshard *sh, const struct txn_info *prepared)
 		.commit = prepared->state == TXN_PREPARE_COMMIT, .coordinator_epoch = sh->epoch, .owner = c,
 		.done = on_coordinator_done,
 	};
+	c->commit_number = c->call.commit ? txn_barrier_add_commit(c->p) : 0;
 	run_step(c);
 }
 

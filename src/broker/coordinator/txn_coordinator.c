@@ -381,6 +381,7 @@ void txn_process_tick(struct gproc *p)
 	txn_link_tick(p);
 	txn_completion_retry(p);
 	txn_markers_poll(p);
+	txn_barrier_poll(p);
 	log_refusals(p);
 	log_evictions(p);
 }
@@ -404,5 +405,6 @@ void txn_process_stop(struct gproc *p)
 	coordinator_drop_all(&p->txn.coordinator);
 	txn_link_release(p);
 	txn_markers_release(p);
+	txn_barrier_release(p);
 	txn_completion_retry(p);	/* frees them, since their shards are gone */
 }

@@ -9,6 +9,7 @@
 
 #include "base/conf.h"
 #include "base/mem.h"
+#include "broker/backup_waits.h"
 #include "broker/part_conf.h"
 #include "broker/storage/storage.h"
 #include "part/compaction/cleaner.h"
@@ -17,6 +18,7 @@
 
 #define LOOK_US 2000			/* in one turn, at partitions that may be due */
 #define PAUSE_US 1000			/* between such turns, and where a partition is locked */
+#define HELD_US 20000			/* while the backup needs the logs as they are */
 #define MAP_MEMORY_SHARE 8		/* the key map takes no larger part of the memory; more rounds do the rest */
 #define SILENT_LAGS 3			/* so many replica.lag.time.max.ms, and a silent follower is away */
 #define FULL_US 300000000	/* WHY so long: what is tried takes room from appends meanwhile */
@@ -93,7 +95,7 @@ static void begin(struct compactor *c, const struct image_topic *topic, struct p
 		.memory_max = map_share > 0 && map_share < map_bytes ? map_share : map_bytes,
 		.plain_max = BATCH_PLAIN_MAX,
 		.now_ms = time.now_ms,
-		.expiry_lag_ms = time.expiry_lag_ms,
+		.expiry_lag_ms = time.expiry_lag_ms + backup_lag_ms(env),
 		.delete_retention_ms = topic->conf.delete_retention_ms,
 	};
 
@@ -103,6 +105,7 @@ static void begin(struct compactor *c, const struct image_topic *topic, struct p
 	rules.port = codec_port(c->codec);
 	part_record_cleaner_init(&c->cleaner, &rules);
 	c->round = round;
+	atomic_fetch_add(bell_word(env->bells, BELL_COMPACTIONS), 1);
 	c->began_us = env->clock->mono_us(env->clock);
 	work(c);
 }
@@ -250,6 +253,10 @@ static void next(struct loop_timer *timer)
 	}
 	if (c->st->draining)
 		return;
+	if (backup_holds_compaction(env)) {
+		again_in(c, HELD_US);
+		return;
+	}
 	c->uncompacted = (struct uuid){ { 0 } };
 	while (!c->round && c->at < part_slots_end(env->table) && env->clock->mono_us(env->clock) < until) {
 		look_at(c, c->at);

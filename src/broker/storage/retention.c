@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/backup_waits.h"
 #include "broker/storage/storage.h"
 #include "part/recovery/damage.h"
 #include "part/tier.h"
@@ -65,14 +66,17 @@ bool retention_slot(struct storage *st, uint32_t slot, bool by_age)
 
 	if (part_slot_state(t, slot) != PART_ONLINE || !storage_conf(st, slot, &conf, &topic))
 		return true;
+	bool is_paused = (now - time.expiry_lag_ms < topic.conf.retention_paused_until_ms ||
+			  topic_is_restoring(topic.mirror)) && backup_has_room_to_wait(st->env);
 	struct part_retention keep = {
 		/* WHY: records may be old when they come. Who reads them at once has until the next run for all. */
-		.retention_ms = by_age ? topic.conf.retention_ms : -1,
+		.retention_ms = by_age && !is_paused ? topic.conf.retention_ms : -1,
 		.retention_bytes = by_age || topic.conf.retention_bytes > 0 ? topic.conf.retention_bytes : -1,
 		.del = (topic.conf.cleanup & CLEANUP_DELETE) != 0,
 		.has_local = topic.conf.tiered && !topic.conf.copy_disabled,
 		.local_ms = topic.conf.local_retention_ms, .local_bytes = topic.conf.local_retention_bytes,
-		.expiry_lag_ms = time.expiry_lag_ms, .rolls_for_local = by_age, .awaits_snapshot = &awaits_snapshot,
+		.expiry_lag_ms = time.expiry_lag_ms + backup_lag_ms(st->env), .rolls_for_local = by_age,
+		.awaits_snapshot = &awaits_snapshot,
 	};
 	if (by_age)
 		part_check_active_segment(t, slot);

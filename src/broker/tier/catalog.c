@@ -38,13 +38,16 @@ static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint3
 
 	for (uint32_t i = 0; m && i < n; i++) {
 		const struct meta_change change = { .deleted = v[i].deleted, .path = v[i].node.path,
-						    .value = v[i].node.value, .version = v[i].node.version };
+						    .value = v[i].node.value, .version = v[i].node.version,
+						    .czxid = v[i].node.czxid };
 
 		if (meta_apply(m, &change) == OK)
 			m->zxid = zxid;
 	}
-	if (m && m == t->catalog)
+	if (m && m == t->catalog) {
 		follow_backup_id(t);
+		backup_wake(t);
+	}
 	if (m && m == t->catalog && m->tiers_n > topics)	/* the image may say already that it is not tiered */
 		tier_list_replicas(t);
 	if (m && m == t->catalog && meta_tier_owner(m)->version != t->owner.history.version)

@@ -3,7 +3,8 @@
  * deletes them once that is committed (TIER-5). One job looks into one older manifest at most.
  */
 #include "base/array.h"
-#include "broker/tier/job.h"
+#include "broker/backup_waits.h"
+#include "broker/tier/backup/backup.h"
 #include "broker/tier/retention.h"
 
 struct expiry {
@@ -26,6 +27,8 @@ static void delete_expired(struct tier_job *job)
 		job->replica->sweep_us = 0;
 	if (job->manifest.stored_bytes > 0 && job->manifest.start < job->manifest.end)
 		tier_loader_add_manifest(job->t->loader, &job->manifest);
+	if (backup_protects_tier(job->t))
+		job->doomed_n = 0;
 	tier_job_delete_or_leave(job);
 }
 
@@ -42,7 +45,7 @@ static int64_t choose_segments(struct expiry *e, const struct tier_entry *v, uin
 {
 	struct tier_job *job = &e->job;
 	uint64_t bytes = tier_manifest_bytes(&job->manifest) + tier_tail_bytes(job->replica, &job->view);
-	int64_t start = job->node.start, expiry_ms = cluster_expiry_ms(job->t->env);
+	int64_t start = job->node.start, expiry_ms = cluster_expiry_ms(job->t->env) - backup_lag_ms(job->t->env);
 
 	for (const struct tier_entry *s = v; s < array_end(v, n); s++) {
 		if (s->end <= job->manifest.start)	/* an older manifest still lists it */
@@ -81,8 +84,6 @@ static void drop_segments(struct tier_job *job)
 		tier_job_put_manifest(job, commit_manifest);
 	} else {
 		job->proposal = meta_tier_emptied(&job->node, start);
-		if (job->t->limits.backup_interval_ms > 0)	/* BACKUP-5: a sweep deletes them */
-			job->doomed_n = 0;
 		tier_job_commit(job, delete_expired);
 	}
 }

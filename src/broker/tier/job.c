@@ -19,9 +19,16 @@
 bool tier_lane_has_room(const struct tier *t, enum tier_lane lane)
 {
 	static const uint32_t most[TIER_LANES] = {
-		[TIER_LANE_CATALOG] = 64, [TIER_LANE_UPLOAD] = 8, [TIER_LANE_UPKEEP] = 8, [TIER_LANE_SWEEP] = 2,
-		[TIER_LANE_RESTART] = 32, [TIER_LANE_REPAIR] = 8, [TIER_LANE_VERIFY] = 16,
-		[TIER_LANE_BACKUP] = 16, [TIER_LANE_DOWNLOAD] = 16,
+		[TIER_LANE_CATALOG] = 64,
+		[TIER_LANE_UPLOAD] = 8,
+		[TIER_LANE_UPKEEP] = 8,
+		[TIER_LANE_SWEEP] = 2,
+		[TIER_LANE_RESTART] = 32,
+		[TIER_LANE_REPAIR] = 8,
+		[TIER_LANE_VERIFY] = 16,
+		[TIER_LANE_BACKUP] = 16,
+		[TIER_LANE_BACKUP_UPKEEP] = 8,
+		[TIER_LANE_DOWNLOAD] = 16,
 	};
 
 	if ((lane == TIER_LANE_UPLOAD || lane == TIER_LANE_BACKUP) && t->limits.tier_copy_rate != 0 &&

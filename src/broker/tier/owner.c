@@ -436,6 +436,9 @@ static void on_listed(struct store_op *op, int err)
 		op->list.after = op->list.entries[op->list.ret_n - 1].key;
 		t->env->store->calls->submit(t->env->store, op);
 	} else {
+		/* A backup renews claims often, and a versioned bucket passes over all their delete markers. */
+		t->owner.has_many_claims |= backup_uses_store(t) && t->owner.look.claims.has_claim &&
+					    t->owner.look.claims.oldest_counter + 1 >= t->owner.look.node.claim.counter;
 		q_get(t->q, STR(META_TIER_OWNER_PATH), false, on_node_read, t);
 	}
 }

@@ -9,7 +9,8 @@ static inline bool tier_is_expired(const struct image_conf *conf, int64_t timest
 				   int64_t expiry_ms)
 {
 	return (conf->cleanup & CLEANUP_DELETE) != 0 &&
-	       ((conf->retention_ms >= 0 && timestamp >= 0 && expiry_ms - timestamp > conf->retention_ms) ||
+	       ((conf->retention_ms >= 0 && timestamp >= 0 && expiry_ms - timestamp > conf->retention_ms &&
+		 (conf->retention_paused_until_ms == 0 || expiry_ms >= conf->retention_paused_until_ms)) ||
 		(conf->retention_bytes >= 0 && bytes_after >= (uint64_t)conf->retention_bytes));
 }
 

@@ -1,6 +1,7 @@
 /* schedule.c - which job is due for each tiered replica of this broker. See tier.h. */
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "broker/backup_waits.h"
 #include "broker/throttle.h"
 #include "broker/tier/backup/backup.h"
 #include "broker/tier/look.h"
@@ -280,7 +281,7 @@ static bool start_store_job(const struct tier_look *l)
 	struct tier_replica *r = l->r;
 	bool has_segments = meta_tier_has_segments(&l->node), has_gap = tier_look_has_gap(l);
 	bool uploads = may_upload(l) && !has_gap, expires = has_segments && l->node.start >= l->node.first_end;
-	bool sweeps = l->now_us >= r->sweep_us && (has_segments || !backup_needs_emptied_tier(l->t, r->slot));
+	bool sweeps = l->now_us >= r->sweep_us;
 
 	if (needs_rebuild(l))
 		return l->now_us >= r->rebuild_us && start_job(l, &tier_rebuild_job);
@@ -414,7 +415,7 @@ static bool look_at_replica(struct tier_look *l)
 void tier_schedule(struct tier *t)
 {
 	struct tier_look l = { .t = t, .now_us = tier_now_us(t), .now_ms = tier_time_ms(t),
-			       .expiry_ms = cluster_expiry_ms(t->env) };
+			       .expiry_ms = cluster_expiry_ms(t->env) - backup_lag_ms(t->env) };
 	uint32_t first = t->hosted.cursor;
 
 	tier_report_store_problems(t);

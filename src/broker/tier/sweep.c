@@ -8,7 +8,7 @@
 #include "base/array.h"
 #include "base/mem.h"
 #include "base/mutant.h"
-#include "broker/tier/job.h"
+#include "broker/tier/backup/backup.h"
 #include "broker/tier/retention.h"
 
 struct named {				/* an object that a manifest names */
@@ -96,10 +96,12 @@ static void judge_object(struct sweep *s, const struct tier_key *key)
 	} else if (key->name.version == node->sequence && !mutant(SWEEP_IGNORES_SEQUENCE)) {
 		s->found_uncommitted = true;
 	} else if (key->name.version < node->aside.from || key->name.version >= node->aside.to) {
-		tier_job_doom(&s->job, key);
+		if (!backup_needs_tier_object(s->job.t, s->job.replica->slot, key))
+			tier_job_doom(&s->job, key);
 		s->unnamed_hash += key->kind == TIER_SEGMENT ? key->name.random : 0;
 	} else if (!meta_tier_keeps_aside(node)) {
-		tier_job_doom(&s->job, key);
+		if (!backup_needs_aside_object(s->job.t, s->job.replica->slot, key, node->aside.to))
+			tier_job_doom(&s->job, key);
 		s->found_discarded = true;
 	}
 }

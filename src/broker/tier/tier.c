@@ -50,7 +50,7 @@ uint64_t tier_scan_interval_us(const struct tier *t)
 	return us > TICK_US ? us : TICK_US;
 }
 
-static void refresh_image(struct tier *t)
+void tier_refresh_image(struct tier *t)
 {
 	struct role_env *env = t->env;
 	uint64_t gen = atomic_load(bell_word(env->bells, BELL_IMAGE_GEN));
@@ -75,7 +75,7 @@ static void on_tick(struct loop_timer *timer)
 {
 	struct tier *t = timer->user;
 
-	refresh_image(t);
+	tier_refresh_image(t);
 	t->scanned_us = tier_now_us(t);
 	t->env->loop->calls->timer_set(t->env->loop, timer, t->q ? tier_scan_interval_us(t) : IDLE_TICK_US);
 	part_files_trim(t->env->table);
@@ -109,7 +109,7 @@ int tier_start(struct role_env *env)
 							    on_read_failure });
 	t->owner.place = broker_place(env);
 	env->loop->calls->timer_set(env->loop, &t->tick, IDLE_TICK_US);
-	refresh_image(t);
+	tier_refresh_image(t);
 	env->ready(env);
 	return OK;
 }
@@ -121,7 +121,9 @@ void tier_wake(struct role_env *env)
 
 	while (bell_take(env->bells, &all) != UINT32_MAX)
 		marked = true;
-	refresh_image(t);
+	tier_refresh_image(t);
+	if (backup_is_newly_drained(t))
+		backup_wake(t);
 	if (marked)
 		tier_schedule_soon(t);
 }

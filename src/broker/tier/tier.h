@@ -23,16 +23,17 @@
 #define TIER_UNREACHABLE_AFTER 3	/* failures in a row to verify the claim */
 
 enum tier_lane {			/* jobs of one lane never wait for those of another */
-	TIER_LANE_CATALOG,		/* needs no store */
-	TIER_LANE_UPLOAD,
-	TIER_LANE_UPKEEP,		/* checks and expiries */
-	TIER_LANE_SWEEP,
-	TIER_LANE_RESTART,
-	TIER_LANE_REPAIR,
-	TIER_LANE_VERIFY,		/* beside the replica's other job */
-	TIER_LANE_BACKUP,
-	TIER_LANE_DOWNLOAD,		/* of a restore */
-	TIER_LANES
+		 TIER_LANE_CATALOG, /* needs no store */
+		 TIER_LANE_UPLOAD,
+		 TIER_LANE_UPKEEP, /* checks and expiries */
+		 TIER_LANE_SWEEP,
+		 TIER_LANE_RESTART,
+		 TIER_LANE_REPAIR,
+		 TIER_LANE_VERIFY, /* beside the replica's other job */
+		 TIER_LANE_BACKUP,
+		 TIER_LANE_BACKUP_UPKEEP, /* its rounds, sweeps and scrubs */
+		 TIER_LANE_DOWNLOAD, /* of a restore */
+		 TIER_LANES
 };
 
 struct tier_job;
@@ -162,6 +163,7 @@ static inline void tier_count(const struct tier *t, enum counter counter, uint64
 }
 
 uint64_t tier_scan_interval_us(const struct tier *t);
+void tier_refresh_image(struct tier *t);
 
 /* The most segments that a manifest lists itself, and the bytes of a run. The simulator lowers both. */
 extern uint32_t tier_manifest_segments, tier_run_bytes;

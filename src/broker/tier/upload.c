@@ -2,6 +2,7 @@
  * upload.c - copies the closed segment that follows the tier's end: stores the object, then the manifest, and commits
  * (TIER-1 to TIER-3).
  */
+#include "broker/tier/backup/backup.h"
 #include "broker/tier/object.h"
 #include "part/compaction/purge.h"
 
@@ -14,7 +15,7 @@ static void delete_old_manifest(struct tier_job *job)
 	job->replica->misses = 0;
 	tier_loader_add_manifest(job->t->loader, m);
 	tier_count(job->t, COUNT_TIER_COPY_BYTES, ((struct tier_object_job *)job)->entry.bytes);
-	if (meta_tier_has_segments(&job->node) &&
+	if (meta_tier_has_segments(&job->node) && !backup_protects_tier(job->t) &&
 	    !(m->older_n > 0 && tier_name_eq(m->older[m->older_n - 1].name, old.name)))
 		tier_job_doom(job, &old);
 	tier_job_delete_or_leave(job);

@@ -86,6 +86,8 @@ bool admit_take(struct worker *w, int listener, const char *peer, struct admit *
 	const char *reached = connections(w) >= w->limits.conns ? "max.connections is reached" :
 			      of_address(w, ret) >= w->limits.conns_per_ip ? "max.connections.per.ip is reached" : NULL;
 
+	if (w->limits.conns == 0)
+		reached = "max.connections is 0, as during the restore of a managed cluster";
 	ret->verdict = reached ? admit_over_limit(w, listener) : ADMIT_ANYBODY;
 	if (ret->verdict == ADMIT_REFUSED) {
 		refused(w, reached, peer);

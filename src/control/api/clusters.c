@@ -20,7 +20,14 @@
 /* What Kafka's and ZooKeeper's clients may connect to exists from the first ACTIVE until deletion. */
 static bool has_endpoints(const struct cluster *cluster)
 {
-	return cluster_is_in_state(cluster, "ACTIVE");
+	return cluster_is_in_state(cluster, "ACTIVE") && !backups_is_closed(cluster);
+}
+
+static const char *state_without_operations(const struct cluster *cluster)
+{
+	if (!cluster_is_in_state(cluster, "ACTIVE") || !backups_is_closed(cluster))
+		return cluster_get_state(cluster);
+	return restore_json_error(cluster_get_restore(cluster)) ? "FAILED" : "CREATING";
 }
 
 static json_t *render_software(const struct cluster *cluster)
@@ -96,14 +103,14 @@ static void add_backup(const struct cluster *cluster, json_t *out)
 static json_t *render_cluster(const struct call *call, const struct cluster *cluster)
 {
 	const struct operation *active = operation_find_active(cluster);
-	const char *state = cluster_get_state(cluster);
+	const char *state = state_without_operations(cluster);
 	json_t *record = cluster->record, *state_info = cluster_record_get_state_info(record);
 
 	/* One that leaves the state as it is does not hide a later one that changes it. */
 	for (const struct operation *op = cluster->operations; op; op = op->next)
 		if (op->running && op->type->cluster_state)
 			active = op;
-	if (active && active->type->cluster_state && cluster_is_in_state(cluster, "ACTIVE")) {
+	if (active && active->type->cluster_state && has_endpoints(cluster)) {
 		state = active->type->cluster_state;
 		if (operation_get_cause(active))
 			state_info = operation_get_cause(active);
@@ -172,6 +179,13 @@ void handle_delete_cluster(struct call *call)
 		cluster_set_state(cluster, "DELETING", NULL, NULL);
 		operation_begin(cluster, &operation_delete, NULL);
 	}
+	const char *force = call_query(call, "force");	/* not in MSK's API */
+	struct operation *deletion = operation_find_active(cluster);
+
+	if (deletion && force && strcmp(force, "true") == 0) {
+		operation_put_is_forced(deletion, json_true());
+		operation_save(deletion);
+	}
 	call_respond(call, json_pack("{s:s, s:s}", "clusterArn", cluster->arn, "state", "DELETING"));
 }
 
@@ -179,7 +193,7 @@ void handle_get_bootstrap_brokers(struct call *call)
 {
 	if (!has_endpoints(call->cluster)) {
 		call_fail(call, API_BAD_REQUEST, "clusterArn", "A cluster in state %s has no bootstrap brokers.",
-			  cluster_get_state(call->cluster));
+			  state_without_operations(call->cluster));
 		return;
 	}
 	const json_t *registry = registries_find(call->control, call->cluster->name);

@@ -249,16 +249,16 @@ struct cluster *create_begin(struct call *call, json_t *spec, json_t *tags, json
 		json_decref(serverless);
 		return NULL;
 	}
+	if (spec_get_backup(spec))
+		backups_ensure_key(call->control);
 	struct cluster *cluster = cluster_create(call->control, call_region(call), name, spec, tags, serverless);
 
 	if (published)
 		published_apply(cluster, published);
 	if (tiered_storage_is_in_spec(spec))
 		tiered_storage_assign(cluster);
-	if (spec_get_backup(spec)) {
-		backups_ensure_key(call->control);
+	if (spec_get_backup(spec))
 		backups_assign(cluster);
-	}
 	balancer_note_request(cluster, spec);
 	aws_only_require_format(cluster, spec);
 	aws_only_log_warning(name, spec);

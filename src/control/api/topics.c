@@ -11,6 +11,7 @@
 #include "control/api/aws/strict.h"
 #include "control/api/permissions.h"
 #include "control/api/routes.h"
+#include "control/backups/backups.h"
 #include "control/configuration.h"
 #include "control/monitor.h"
 #include "control/operations/update.h"
@@ -39,6 +40,8 @@ static const struct meta *resolve_metadata(struct call *call)
 	if (!cluster_is_in_state(call->cluster, "ACTIVE"))
 		call_fail(call, API_BAD_REQUEST, "clusterArn", "A cluster in state %s has no topics.",
 			  cluster_get_state(call->cluster));
+	else if (backups_is_closed(call->cluster))
+		call_fail(call, API_BAD_REQUEST, "clusterArn", "The cluster's restore has not ended.");
 	else if (!meta)
 		call_fail(call, API_UNAVAILABLE, NULL, "The cluster's quorum does not serve.");
 	return call->status == 0 ? meta : NULL;

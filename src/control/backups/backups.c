@@ -36,21 +36,39 @@ bool backups_check_key_file(const char *path, char *why)
 	return is_usable;
 }
 
+static bool has_any_backup(const struct control *control)
+{
+	for (const struct cluster *cluster = control->clusters; cluster; cluster = cluster->next)
+		if (spec_get_backup(cluster_get_spec(cluster)))
+			return true;
+	return json_object_size(store_records(control->store, STORE_BACKUPS)) > 0;
+}
+
+static void create_key(const char *path)
+{
+	char text[2 * KEY_BYTES + 1];
+	uint8_t key[KEY_BYTES];
+
+	os_random(key, sizeof key);
+	record_hex(key, sizeof key, text);
+	if (fs_replace_file(path, text, 0600) == OK)
+		log_os("control", LOG_OS_INFO, "created the key of backups", path,
+		       "Keep a copy away from this machine. Users cannot be restored without it.");
+	else
+		log_os("control", LOG_OS_ERROR, "cannot create the key of backups", path, strerror(errno));
+}
+
 void backups_ensure_key(const struct control *control)
 {
 	const char *path = control->backup.key_file;
-	char *old = control->backup.creates_key ? file_read_text(path, NULL) : NULL, text[2 * KEY_BYTES + 1];
-	uint8_t key[KEY_BYTES];
+	char *old = control->backup.creates_key ? file_read_text(path, NULL) : NULL;
+	bool is_missing = control->backup.creates_key && !old && errno == ENOENT;
 
-	if (control->backup.creates_key && !old && errno == ENOENT) {
-		os_random(key, sizeof key);
-		record_hex(key, sizeof key, text);
-		if (fs_replace_file(path, text, 0600) == OK)
-			log_os("control", LOG_OS_INFO, "created the key of backups", path,
-			       "Keep a copy away from this machine. Users cannot be restored without it.");
-		else
-			log_os("control", LOG_OS_ERROR, "cannot create the key of backups", path, strerror(errno));
-	}
+	if (is_missing && has_any_backup(control))
+		log_os("control", LOG_OS_ERROR, "the key of backups is missing, so users are not backed up", path,
+		       "Put it back. If it is lost, write a new one there with `openssl rand -hex 32`.");
+	else if (is_missing)
+		create_key(path);
 	mem_free(old);
 }
 
@@ -168,14 +186,19 @@ static void observe_id(struct cluster *cluster, const struct uuid *seen)
 	backups_assign(cluster);
 }
 
-/* A failed restore may have finished after all. Or it never began, and the cluster has other uses now. */
+bool backups_is_closed(const struct cluster *cluster)
+{
+	return json_is_true(restore_get_is_closed(cluster_get_restore(cluster)));
+}
+
+/* A failed restore may have finished after all. Or it never began, and an earlier release has let clients in. */
 static void observe_failed_restore(struct cluster *cluster, const struct meta *meta)
 {
 	const struct backup_state *state = meta_backup_state(meta);
 	struct uuid id = backups_id(cluster);
 
 	if (!restore_json_error(cluster_get_restore(cluster)) || !meta->backups || state->is_restoring ||
-	    !cluster_is_in_state(cluster, "ACTIVE"))
+	    !cluster_is_in_state(cluster, "ACTIVE") || (backups_is_closed(cluster) && uuid_is_zero(&state->source_id)))
 		return;
 	kept_forget(cluster->control, &id);
 	cluster_drop_restore(cluster);
@@ -259,15 +282,16 @@ json_t *backups_describe(const struct cluster *cluster)
 		return NULL;
 	const struct meta *meta = cluster->monitor ? monitor_metadata(cluster) : NULL;
 	const json_t *spec = cluster_get_spec(cluster);
-	int64_t interval_ms = meta ? find_highest_setting(cluster, meta, INTERVAL) : 0, age_ms = -1;
+	int64_t interval_ms = meta ? find_highest_setting(cluster, meta, INTERVAL) : 0;
+	struct backup_age age = { .ms = -1 };
 	struct uuid id = backups_id(cluster);
 
 	if (interval_ms > 0)
-		age_ms = meta_backup_age(meta, interval_ms, clock_os()->wall_ms(clock_os())).ms;
+		age = meta_backup_age(meta, interval_ms, clock_os()->wall_ms(clock_os()));
 	else
 		interval_ms = spec_get_backup_interval_ms(spec);
 	return json_pack("{s:o, s:I, s:I, s:o*, s:b, s:b}", "backupId", backups_format_id(&id), "intervalMs",
 			 (json_int_t)interval_ms, "retentionMs", (json_int_t)backups_retention_ms(cluster), "ageMs",
-			 age_ms >= 0 ? json_integer(age_ms) : NULL, "isBehind", backup_is_behind(age_ms, interval_ms),
+			 age.ms >= 0 ? json_integer(age.ms) : NULL, "isBehind", age.is_behind,
 			 "hasUsers", spec_get_backup(spec) && backups_key_file(cluster->control));
 }

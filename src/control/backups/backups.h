@@ -20,7 +20,7 @@
 
 /* Whether the file has a key that brokers accept; if not, why says so. */
 bool backups_check_key_file(const char *path, char *why);
-/* Creates the default key file if there is none. */
+/* Before a cluster gets a backup: creates the default key file if there is none, and no backup can have had one. */
 void backups_ensure_key(const struct control *control);
 /* NULL: there is no usable key, and backups have no users. */
 const char *backups_key_file(const struct control *control);
@@ -34,6 +34,9 @@ void backups_add_key_setting(const struct cluster *cluster, json_t *settings);
 void backups_add_live_settings(const json_t *spec, json_t *settings);
 /* The reverse of the last: moves them out of `settings`. */
 void backups_adopt_live_settings(json_t *spec, json_t *settings);
+
+/* Whether it takes no client, because its restore has not ended. */
+bool backups_is_closed(const struct cluster *cluster);
 
 /* The reconciler calls this in each pass. */
 void backups_observe(struct cluster *cluster);

@@ -93,7 +93,7 @@ static json_t *build_client_settings(const struct cluster *cluster)
 static bool spawn_command(struct restore_command *command, const struct control *control, const json_t *restore,
 			  const struct cluster *cluster)
 {
-	char store[PATH_BYTES], client[PATH_BYTES], pid[PATH_BYTES], log[PATH_BYTES], from[PATH_BYTES];
+	char store[PATH_BYTES], client[PATH_BYTES], pid[PATH_BYTES], log[PATH_BYTES], from[PATH_BYTES], at[PATH_BYTES];
 	const char *argv[ARGUMENTS_MAX] = { control->backup.program, "restore", from, "--config",
 					    format_path(command, "store.conf", store) };
 	size_t n = 5;
@@ -101,6 +101,9 @@ static bool spawn_command(struct restore_command *command, const struct control 
 	snprintf(from, sizeof from, "--from=%s", restore_get_backup_id(restore));
 	argv[n++] = cluster ? "--command-config" : "--output";
 	argv[n++] = cluster ? format_path(command, "client.conf", client) : "json";
+	snprintf(at, sizeof at, "--at=%lld", (long long)restore_get_at_ms(restore));
+	if (restore_get_at_ms(restore) > 0)
+		argv[n++] = at;
 	if (!cluster)
 		argv[n++] = "--dry-run";
 	if (json_is_true(restore_get_clone(restore)))
@@ -116,6 +119,16 @@ static bool spawn_command(struct restore_command *command, const struct control 
 								       .dies_with_parent = true }) == OK;
 }
 
+bool command_has_key(const struct control *control, const json_t *restore, char *why)
+{
+	if (json_is_true(restore_get_without_users(restore)) || !control->backup.key_file || backups_key_file(control))
+		return true;
+	snprintf(why, CONTROL_WHY_BYTES,
+		 "The key of backups, %.300s, is missing. Put it back, or restore without users.",
+		 control->backup.key_file);
+	return false;
+}
+
 struct restore_command *command_start(struct control *control, const json_t *restore, const struct cluster *cluster,
 				      char *why)
 {
@@ -125,11 +138,12 @@ struct restore_command *command_start(struct control *control, const json_t *res
 		snprintf(why, CONTROL_WHY_BYTES, "The program moldau is not installed with moldau-control.");
 		return NULL;
 	}
+	if (!command_has_key(control, restore, why))
+		return NULL;
 	struct restore_command *command = mem_alloc(sizeof *command);
 
 	record_uuid(id);
 	snprintf(command->directory, sizeof command->directory, DIRECTORY "/%s", id);
-	backups_ensure_key(control);
 	if (spawn_command(command, control, restore, cluster)) {
 		command->next = control->backup.commands;
 		return control->backup.commands = command;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "control/backups/kept.h"
+#include "control/operations/last_point.h"
 #include "control/security/credentials.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
@@ -269,8 +270,11 @@ static void end_delete(struct operation *op, bool succeeded)
 }
 
 const struct operation_type operation_delete = {
-	.name = "DELETE", .state_prefix = "DELETE", .on_end = end_delete,
+	.name = "DELETE",
+	.state_prefix = "DELETE",
+	.on_end = end_delete,
 	.steps = (const struct step[]){
+		{ "LAST_RESTORE_POINT", last_point_await, STOP_TIMEOUT_S },
 		{ "STOP_NODES", stop_nodes, STOP_TIMEOUT_S },
 		{ "DELETE_VOLUMES", delete_volumes, STOP_TIMEOUT_S },
 		{ "DELETE_OBJECTS", delete_objects, STOP_TIMEOUT_S },

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "control/backups/command.h"
 #include "control/backups/kept.h"
+#include "control/configuration_layer.h"
 #include "control/feature_level.h"
 #include "control/security/credentials.h"
 #include "meta/level.h"
@@ -36,7 +37,8 @@ static bool is_ready(struct operation *op)
 		if (node->kind == NODE_BROKER && !node->serving)
 			return false;
 	feature_level_finalize(op->cluster);
-	return meta_level(meta) == META_LEVEL_NEWEST && credentials_are_current(op->cluster);
+	return meta_level(meta) == META_LEVEL_NEWEST && credentials_are_current(op->cluster) &&
+	       configuration_layer_is_closed(meta) == backups_is_closed(op->cluster);
 }
 
 static enum step_result start_attempt(struct operation *op)
@@ -86,6 +88,15 @@ static enum step_result restore_backup(struct operation *op)
 	return STEP_WAIT;
 }
 
+static enum step_result admit_clients(struct operation *op)
+{
+	if (restore_drop_is_closed(cluster_get_restore(op->cluster)) == 0)
+		cluster_save(op->cluster);
+	const struct meta *meta = step_need_metadata(op);
+
+	return meta && !configuration_layer_is_closed(meta) ? STEP_DONE : STEP_WAIT;
+}
+
 /* What has been restored stays. */
 static enum step_result give_up(struct operation *op)
 {
@@ -118,5 +129,9 @@ const struct operation_type operation_restore_backup = {
 	.cluster_state = "CREATING",
 	.undo = give_up,
 	.on_end = end_restore,
-	.steps = (const struct step[]){ { "RESTORE", restore_backup, STEP_LONG_TIMEOUT_S }, { 0 } },
+	.steps = (const struct step[]){
+		{ "RESTORE", restore_backup, STEP_LONG_TIMEOUT_S },
+		{ "ADMIT_CLIENTS", admit_clients, STEP_TIMEOUT_S },
+		{ 0 },
+	},
 };

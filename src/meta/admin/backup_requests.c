@@ -13,6 +13,9 @@
 #define CLOCK_SKEW_MS 3600000
 #define NODE_BYTES 1024
 #define EPOCH_MARGIN 1000
+#define PAUSE_SETTING "retention.paused.until.ms"
+#define PAUSE_MS_MIN 600000
+#define PAUSE_MS_MAX 86400000
 #define PRODUCER_BASE_MAX (INT64_C(1) << 60)
 
 static bool has_own_topics(const struct meta *m)
@@ -62,6 +65,7 @@ static struct describe_backup_response_download describe_download(struct control
 
 		d.offsets_left += offset < download.ends[p] ? download.ends[p] - offset : 0;
 		d.is_done &= progress.is_done;
+		d.offsets_lost += progress.lost;
 		if (progress.error.len > 0)
 			d.error = control_text(x, control_num(x, "partition ", p, ": ", 0, "").p, progress.error, "");
 	}
@@ -73,9 +77,10 @@ void control_describe_backup(struct control *x, const struct uuid *cluster_id, s
 	const struct backup_state *state = meta_backup_state(x->m);
 	const struct meta_tier_owner *owner = meta_tier_owner(x->m);
 	struct meta_backup_range topics = meta_backup_list(x->m, BACKUP_TOPICS);
-	int64_t interval_ms = meta_broker_number(x->m, x->conf, x->node, "backup.interval.ms");
+	int64_t interval_ms =
+		meta_backup_interval_ms(x->m, meta_broker_number(x->m, x->conf, x->node, "backup.interval.ms"));
 	struct backup_age age = interval_ms > 0 ? meta_backup_age(x->m, interval_ms, x->now_ms) :
-						  (struct backup_age){ -1, "" };
+						  (struct backup_age){ .ms = -1 };
 	struct backup_topic topic;
 
 	*ret = (struct describe_backup_response){
@@ -83,7 +88,12 @@ void control_describe_backup(struct control *x, const struct uuid *cluster_id, s
 		.backup_id = uuid_is_zero(&state->backup_id) ? *cluster_id : state->backup_id,
 		.interval_ms = interval_ms,
 		.age_ms = age.ms,
-		.is_behind = backup_is_behind(age.ms, interval_ms),
+		.is_behind = age.is_behind,
+		.has_points = meta_backup_has_points(x->m),
+		.point_ms = meta_backup_round(x->m)->point_ms,
+		.is_exact = meta_backup_round(x->m)->is_exact,
+		.is_pinned = state->is_pinned,
+		.brokers = control_placeable(x),
 		.retention_ms = meta_broker_number(x->m, x->conf, x->node, "backup.retention.ms"),
 		.oldest = age.subject[0] ? control_text(x, age.subject, STR(""), "") : STR_NULL,
 		.is_empty = is_empty(x->m),
@@ -172,6 +182,11 @@ static void begin_restore(struct control *x, const struct restore_backup_request
 		refuse(ret, KAFKA_POLICY_VIOLATION, STR("The cluster is not new: it has or had topics."));
 		return;
 	}
+	if (now->is_pinned) {
+		state.snapshot_sequence = now->snapshot_sequence;
+		state.snapshot_random = now->snapshot_random;
+		state.is_pinned = true;
+	}
 	state.backup_id = state.is_clone ? (struct uuid){ .b = { 0 } } : state.source_id;
 	state.is_restoring = true;
 	state.restored_ms = x->now_ms - CLOCK_SKEW_MS;
@@ -252,6 +267,16 @@ static void pin_setting(struct control *x, struct create_topics_request_creatabl
 		add_setting(t, str_of(name), value);
 }
 
+/* Until when retention by time waits; null if it need not. A longer wait than its own would fill the disks. */
+static struct str plan_pause(struct control *x, int64_t retention_ms)
+{
+	int64_t pause_ms = retention_ms < PAUSE_MS_MIN ? PAUSE_MS_MIN : retention_ms;
+
+	if (retention_ms < 0 || !meta_backup_has_points(x->m))
+		return STR_NULL;
+	return control_num(x, "", x->now_ms + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX), "", 0, "");
+}
+
 static struct create_topics_request_creatable_topic plan_topic(struct control *x, struct str name,
 							       const struct backup_topic *from)
 {
@@ -262,9 +287,12 @@ static struct create_topics_request_creatable_topic plan_topic(struct control *x
 		.num_partitions = from->partitions,
 		.replication_factor = (int16_t)(from->replication_factor < brokers ? from->replication_factor :
 										     brokers),
-		.configs = control_alloc(x, (size_t)from->settings_n + 3, sizeof *t.configs),
+		.configs = control_alloc(x, (size_t)from->settings_n + 4, sizeof *t.configs),
 	};
+	struct str pause = plan_pause(x, from->cleanup & CLEANUP_DELETE ? from->retention_ms : -1);
 
+	if (pause.len > 0)
+		add_setting(&t, STR(PAUSE_SETTING), pause);
 	for (const struct backup_topic_setting *s = from->settings;
 	     s < array_end(from->settings, from->settings_n); s++)
 		if (!str_is(s->name, "leader.replication.throttled.replicas") &&
@@ -283,7 +311,8 @@ static void adopt_objects(struct control *x, const struct restore_backup_request
 	bool has_parent = false;
 	struct buf value;
 
-	topic->restored_epoch = accepts_loss ? 0 : x->new_leader_epoch;
+	topic->restored_epoch = accepts_loss && topic->reusable_below == 0 ? 0 : x->new_leader_epoch;
+	topic->reusable_below = accepts_loss ? 1 : topic->reusable_below;
 	meta_put_backup(&value, &wire_backup_topic, topic);
 	control_op(x, META_CREATE, meta_backup_path(BACKUP_TOPICS, &topic->id, -1, control_alloc(x, META_PATH_MAX, 1)),
 		   &value, -1);
@@ -360,7 +389,9 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 
 	if (!decode(x, &wire_backup_topic, q->topic, &topic) || q->download.len > (int32_t)META_BACKUP_VALUE_MAX / 2 ||
 	    !decode(x, &wire_backup_download, q->download, &download) || download.ends_n != topic.partitions ||
-	    download.starts_n != topic.partitions || !uuid_is_zero(&download.mirror_id) || uuid_is_zero(&topic.id) ||
+	    download.starts_n != topic.partitions ||
+	    (download.indexes_n > 0 && (download.indexes_n != topic.partitions || !meta_backup_has_points(x->m))) ||
+	    !uuid_is_zero(&download.mirror_id) || uuid_is_zero(&topic.id) ||
 	    q->leader_epoch > INT32_MAX / 2 || meta_topic_internal(q->name) || !has_valid_tiers(q, &topic.id)) {
 		refuse(ret, KAFKA_INVALID_REQUEST, STR("The topic is internal, or its description is malformed."));
 		return;
@@ -385,6 +416,27 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 		adopt_objects(x, q, &topic, download.accepts_loss);
 }
 
+/* The download may have used the pause up. */
+static void renew_pause(struct control *x, struct str name)
+{
+	const struct meta_conf *own = meta_conf(x->m, "topics", name);
+	char room[META_VALUE_MAX];
+	enum meta_source source;
+	int64_t retention_ms;
+
+	if (!meta_conf_get(x->m, "topics", name, PAUSE_SETTING) ||
+	    !meta_topic_value(x->m, x->conf, x->node, name, 1, conf_topic_def(STR("retention.ms")), room, &source) ||
+	    !conf_parse_int(str_of(room), &retention_ms) || retention_ms < 0)
+		return;
+	struct str *kv = control_alloc(x, 2 * (size_t)own->kv_n, sizeof *kv);
+
+	for (size_t i = 0; i < 2 * (size_t)own->kv_n; i++)
+		kv[i] = i % 2 == 1 && str_is(kv[i - 1], PAUSE_SETTING) ? plan_pause(x, retention_ms) :
+									 str_of(own->kv[i]);
+	if (meta_backup_has_points(x->m))
+		control_put_conf(x, "topics", name, kv, own->kv_n);
+}
+
 static void release_topic(struct control *x, const struct restore_backup_request *q,
 			  struct restore_backup_response *ret)
 {
@@ -400,6 +452,7 @@ static void release_topic(struct control *x, const struct restore_backup_request
 	control_touch_topics(x);
 	meta_put_mirror_topic(&value, &t->id, t->parts_n, (struct topic_mirror){ 0 });
 	control_op(x, META_SET, control_path(x, "/topics", q->name, -1), &value, t->version);
+	renew_pause(x, q->name);
 }
 
 static struct str find_obstacle(struct control *x)

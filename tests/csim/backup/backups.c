@@ -4,115 +4,69 @@
 #include <stdio.h>
 
 #include "../careless/careless.h"
-#include "backup/format.h"
-#include "base/assert.h"
-#include "group/shard.h"
-#include "meta/backups.h"
+
+#define WEEK_MS 604800000
 
 struct backups backups;
 
-static struct sim_event disaster;
-static bool has_goal, has_snapshot;
-static uint64_t snapshots_since_goal, offset_indexes_since_goal;
+static struct sim_event disaster, loss;
 
 const char *backups_settings(void)
 {
 	static char settings[100];
 
-	if (backups.is_used)
-		snprintf(settings, sizeof settings, "backup.interval.ms=%u\n", 200U << random_below(4));
+	if (!backups.is_used)
+		return settings;
+	backups.retention_ms = one_in(3) ? WEEK_MS : (uint32_t)random_between(500, 6000);
+	snprintf(settings, sizeof settings, "backup.interval.ms=%u\nbackup.retention.ms=%u\n", 200U << random_below(4),
+		 backups.retention_ms);
 	return settings;
 }
 
 static void on_disaster(struct sim_event *e)
 {
-	backups.is_due = has_snapshot && !copy_is_this_process();
-	if (!has_snapshot)
+	backups.is_due = points_count() > 0 && !copy_is_this_process();
+	if (points_count() == 0)
 		sim_at(&world.sim, e, 500 * MS);
 }
 
-/* A careless operator rewrites the history, so the backup is compared with it only when it has caught up. */
+static void lose_object(struct sim_event *e)
+{
+	if (world.phase != PHASE_FAULTS || backups.has_struck || copy_is_this_process())
+		return;
+	for (uint32_t i = 0, first = random_below(bucket.n + 1); i < bucket.n; i++) {
+		const char *key = bucket.objects[(first + i) % bucket.n]->key;
+
+		if (strstr(key, "/backup/")) {
+			count(lost_backup_objects);
+			backups.lost_objects++;
+			backups.has_lost_point |= strstr(key, "/backup/00000000000000000000000000000000/") != NULL;
+			objects_lose(objects_original(key)->key, one_in(3));
+			break;
+		}
+	}
+	sim_at(&world.sim, e, random_between(10 * MS, 2 * SECONDS));
+}
+
 void backups_on_phase(void)
 {
-	disaster.run = on_disaster;
-	if (backups.is_used && world.phase == PHASE_FAULTS && careless.kind == CARELESS_NONE && !one_in(4))
-		sim_at(&world.sim, &disaster, random_between(0, 12 * SECONDS));
-}
-
-static bool has_committer_group(const struct tier_key *key)
-{
-	const struct meta_topic *t = meta_topic(world.meta, STR("__consumer_offsets"));
-
-	return t && uuid_eq(&t->id, &key->topic_id) &&
-	       key->partition == group_partition(STR(COMMITTER_GROUP), INTERNAL_PARTITIONS);
-}
-
-void backups_note_put(const struct sim_object *object)
-{
-	static const struct uuid backup_id = { { [15] = 1 } };
-	struct backup_index index;
-	struct arena arena;
-	struct tier_key key;
-
-	if (!backup_key_parse(&backup_id, str_of(object->key), &key) || key.kind != TIER_MANIFEST)
+	if (!backups.is_used || world.phase != PHASE_FAULTS)
 		return;
-	has_snapshot |= uuid_is_zero(&key.topic_id);
-	snapshots_since_goal += has_goal && uuid_is_zero(&key.topic_id);
-	offset_indexes_since_goal += has_goal && has_committer_group(&key);
-	for (uint32_t i = 0; i < world.n_partitions; i++) {
-		const struct partition *p = &world.partitions[i];
-
-		if (uuid_is_zero(&key.topic_id) || !uuid_eq(&p->topic->id, &key.topic_id) || p->index != key.partition)
-			continue;
-		bool is_same = uuid_eq(&backups.stored[i].topic_id, &key.topic_id);
-
-		arena_init(&arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
-		must(backup_decode_index((struct bytes){ object->p, (int32_t)object->bytes }, &arena, &index) == OK);
-		trace(p->name, "backup: index %llu has [%lld, %lld), in the tier up to %lld, %d pieces, %d histories",
-		      (unsigned long long)key.name.version, (long long)index.start, (long long)index.end,
-		      (long long)index.tier_end, index.pieces_n, index.histories_n);
-		if (!is_same || key.name.version > backups.stored[i].sequence || (key.name.version ==
-		    backups.stored[i].sequence && index.end < backups.stored[i].end))
-			backups.stored[i].end = index.end;
-		if (!is_same || key.name.version > backups.stored[i].sequence) {
-			backups.stored[i].sequence = key.name.version;
-			backups.stored[i].is_abandoned = false;
-		}
-		backups.stored[i].topic_id = key.topic_id;
-		arena_release(&arena);
-	}
-}
-
-void backups_note_loss(const struct partition *p, int64_t offset)
-{
-	backups.stored[p - world.partitions].is_abandoned |= backups.stored[p - world.partitions].end > offset;
+	disaster.run = on_disaster;
+	loss.run = lose_object;
+	if (careless.kind == CARELESS_NONE && !one_in(3))
+		sim_at(&world.sim, &disaster, random_between(0, 12 * SECONDS));
+	if (one_in(3))
+		sim_at(&world.sim, &loss, random_between(0, 4 * SECONDS));
 }
 
 const char *backups_unfinished(void)
 {
-	static char what[80];
-
 	if (!backups.is_used)
 		return NULL;
-	for (uint32_t i = 0; i < world.n_partitions && !has_goal; i++)
-		backups.stored[i].wanted = world.partitions[i].committed;
-	if (!has_goal && world.commits_offsets)
-		backups.wanted_offset = group_acknowledged();
-	has_goal = true;
-	for (uint32_t i = 0; i < world.n_partitions; i++) {
-		const struct partition *p = &world.partitions[i];
+	backups.has_goal = true;
+	const char *what = points_unfinished();
 
-		if (!quorum_partition(p) ||
-		    (uuid_eq(&backups.stored[i].topic_id, &p->topic->id) && backups.stored[i].end <= p->committed &&
-		     !backups.stored[i].is_abandoned &&
-		     (backups.stored[i].end >= backups.stored[i].wanted || backups.stored[i].end == p->committed)))
-			continue;
-		snprintf(what, sizeof what, "the backup of %s is behind", p->name);
-		return what;
-	}
-	/* The first may be a late put, and the job of the second may have begun before. */
-	if (world.commits_offsets && offset_indexes_since_goal < 3)
-		return "the backup of the group's offset is behind";
-	backups.is_due = backups.has_caught_up = snapshots_since_goal > 4 && !copy_is_this_process();
-	return "no snapshot is stored";
+	backups.is_due = backups.has_caught_up = !what && !copy_is_this_process();
+	return what ? what : "the disaster";
 }

@@ -1,28 +1,27 @@
 /*
  * backups.h - seeds with a backup. They end with the loss of all machines and a restore from the store.
  *
- *   backups.c   which seeds, when the disaster comes, and what the backup must have by then
+ *   backups.c   which seeds, what the store loses, and when the disaster comes
+ *   points.c    compares each restore point with the history
  *   restore.c   the operator who runs the restore, and reads the new cluster
  */
 #ifndef CSIM_BACKUPS_H
 #define CSIM_BACKUPS_H
 
 #include "../tiers.h"
+#include "backup/restore.h"
 
 #define BACKUPS_FIRST_SEED 1000000
+#define BACKUPS_ID ((struct uuid){ { [15] = 1 } })
 
 struct backups {
 	bool is_used;
 	bool is_due;			/* the disaster */
 	bool has_struck;
-	bool has_caught_up;		/* before it: then the backup has what is wanted */
-	struct {
-		struct uuid topic_id;
-		uint64_t sequence;
-		int64_t end, wanted;
-		bool is_abandoned;	/* the index has records that the operator has given up */
-	} stored[PARTITIONS_MAX];
-	int64_t wanted_offset;		/* of COMMITTER_GROUP */
+	bool has_goal;			/* the faults are over, and the backup is to catch up */
+	bool has_caught_up;		/* before the disaster */
+	bool has_lost_point;		/* so a point that is not complete may have nothing to fall back on */
+	uint32_t retention_ms, lost_objects;
 };
 
 extern struct backups backups;
@@ -31,11 +30,26 @@ extern struct backups backups;
 
 const char *backups_settings(void);
 void backups_on_phase(void);
-void backups_note_put(const struct sim_object *object);
-/* The operator has given up the history from this offset on. */
-void backups_note_loss(const struct partition *p, int64_t offset);
 /* For the recovery phase, which it never lets end: when the backup has caught up, the disaster is due. */
 const char *backups_unfinished(void);
+
+/* ---- points.c ---- */
+
+void backups_follow_quorum(void);
+void backups_note_put(const struct sim_object *object);
+void backups_note_delete(const struct sim_object *object);
+/* COMMITTER_GROUP sends this offset for the first time. */
+void backups_note_commit(int64_t offset);
+/* Of all points that were ever stored, in their order. */
+uint32_t points_count(void);
+struct tier_name points_name(uint32_t i);
+/* Its own object, unless the store has lost it or it has expired. */
+bool points_is_stored(struct tier_name name);
+/* NULL if the status shows a complete point from after the goal, and the newest one names nothing that is lost. */
+const char *points_unfinished(void);
+/* Of COMMITTER_GROUP; -1: it has none. */
+int64_t points_find_offset(const struct backup_restore *plan);
+void points_check_offsets(const struct backup_restore *plan);
 
 /* ---- restore.c ---- */
 

@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "../careless/careless.h"
 #include "../client.h"
 #include "backups.h"
 #include "base/array.h"
@@ -14,6 +15,7 @@
 
 #define QUEUE_MAX 64
 #define RESPONSE_MAX (4U << 20)
+#define RANDOM_POINTS 3
 #define PATIENCE_US (180 * SECONDS)
 
 static struct {
@@ -30,6 +32,8 @@ static struct {
 	struct backup_restore restore;
 	struct source_partition plan[PARTITIONS_MAX];
 	bool is_planned[PARTITIONS_MAX];
+	int64_t planned_offset;		/* of COMMITTER_GROUP */
+	bool has_hole;			/* a point lacks records that the cluster had lost too */
 } op;
 
 bool backups_keep_away(const struct client *c)
@@ -205,10 +209,96 @@ static void show_progress(void *ctx, const char *line)
 	trace("restore", "%s", line);
 }
 
+static bool had_given_up(struct str topic, int32_t partition)
+{
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++)
+		if (str_is(topic, p->topic->name) && p->index == partition)
+			return p->given_up_below > 0;
+	return false;
+}
+
 static void on_fault(void *ctx, struct str topic, int32_t partition, const char *message)
 {
 	(void)ctx;
-	violation("BACKUP-WHOLE", "%.*s-%d: %s", topic.len, topic.p, partition, message);
+	trace("restore", "%.*s-%d: %s", topic.len, topic.p, partition, message);
+	if (strstr(message, "no object has") && had_given_up(topic, partition))
+		op.has_hole = true;
+	else if (backups.lost_objects == 0)
+		violation("BACKUP-WHOLE", "%.*s-%d: %s", topic.len, topic.p, partition, message);
+}
+
+static const struct store_calls store_calls = { submit, NULL };
+static struct store store = { &store_calls };
+static const struct backup_port port = {
+	.store = &store,
+	.wait = wait_for_store,
+	.now_ms = now_ms,
+	.call = call,
+	.show_progress = show_progress,
+	.on_fault = on_fault,
+	.show_difference = show_progress,
+};
+
+/* ---- choosing a point ---- */
+
+static bool accept_run(void *ctx, const struct backup_cursor *run)
+{
+	(void)ctx, (void)run;
+	return true;
+}
+
+/* A partition whose first backup had not ended is a fault, though nothing is lost. */
+static bool has_all_partitions(const struct backup_source *s)
+{
+	for (int32_t i = 0; i < s->entries.entries_n; i++)
+		if (s->entries.entries[i].random == 0 && s->entries.entries[i].as_of_ms != 0)
+			return false;
+	return true;
+}
+
+/* As `moldau backup verify --at`. True: it is whole. */
+static bool verify_point(int64_t at_ms)
+{
+	struct backup_restore plan = { .source = { .port = &port, .id = BACKUPS_ID, .at_ms = at_ms } };
+	struct backup_source *s = &plan.source;
+	bool is_loaded = backup_load_snapshot(s, (struct tier_name){ 0, 0 });
+	bool is_whole = is_loaded && has_all_partitions(s);
+
+	trace("restore", "verifies point %llu", (unsigned long long)s->name.version);
+	if ((!is_loaded && backups.lost_objects == 0) || (is_whole && !backup_plan_restore(&plan)))
+		violation("BACKUP-WHOLE", "%s", s->error);
+	for (const struct source_topic *t = s->topics; is_whole && t < array_end(s->topics, s->topics_n); t++)
+		for (int32_t p = 0; t->is_selected && p < t->stored.partitions; p++)
+			must(backup_read_partition(s, t, p, accept_run, NULL));
+	is_whole &= s->faults == 0;
+	if (is_whole && (careless.kind == CARELESS_NONE || at_ms == 0)) {
+		points_check_offsets(&plan);
+		op.planned_offset = points_find_offset(&plan);
+	}
+	backup_restore_release(&plan);
+	return is_whole;
+}
+
+/* Verifies the oldest point, some others, and the newest. Returns the time of a whole one; 0: the newest; -1: none. */
+static int64_t choose_point(void)
+{
+	int64_t chosen_ms = -1;
+	uint32_t oldest = 0;
+
+	while (oldest < points_count() && !points_is_stored(points_name(oldest)))
+		oldest++;
+	for (uint32_t i = 0; i <= RANDOM_POINTS && oldest < points_count(); i++) {
+		struct tier_name name =
+			points_name(i == 0 ? oldest : (uint32_t)random_between(oldest, points_count() - 1));
+
+		if (points_is_stored(name) && verify_point(backup_name_time_ms(name)) && (chosen_ms < 0 || one_in(2)))
+			chosen_ms = backup_name_time_ms(name);
+	}
+	if (verify_point(0))
+		return careless.kind != CARELESS_NONE || chosen_ms < 0 || one_in(3) ? 0 : chosen_ms;
+	if (backups.has_caught_up && !op.has_hole)
+		violation("BACKUP-WHOLE", "the newest point is not whole, although the backup has caught up");
+	return chosen_ms;
 }
 
 /* ---- the new cluster ---- */
@@ -360,15 +450,13 @@ static int64_t fetch_committed_offset(const struct partition *p)
 	}
 }
 
-/* A commit that was sent twice can have taken effect again at any time. */
 static void check_group(const struct partition *p, int64_t end)
 {
-	int64_t offset = fetch_committed_offset(p), wanted = backups.wanted_offset < end ? backups.wanted_offset : end;
+	int64_t offset = fetch_committed_offset(p);
 
-	if (offset > end || (offset >= 0 && offset < end && group_sends(offset) == 0) ||
-	    (backups.has_caught_up && offset < wanted && group_sends(offset) < 2))
-		violation("RESTORE-GROUPS", "the group has offset %lld in %s, which ends at %lld; the backup had %lld",
-			  (long long)offset, p->name, (long long)end, (long long)backups.wanted_offset);
+	if (offset != op.planned_offset)
+		violation("RESTORE-GROUPS", "the group has offset %lld in %s, and %lld in the point", (long long)offset,
+			  p->name, (long long)op.planned_offset);
 	world.result->counters[C_restored_groups] += offset >= 0;
 	world.result->counters[C_lowered_offsets] += offset == end;
 }
@@ -392,20 +480,19 @@ static void check_producer_ids(int64_t old_next)
 	}
 }
 
-/* A topic or partition may be too young for the snapshot, unless the backup was awaited. */
 static void check_partitions(void)
 {
 	for (uint32_t i = 0; i < world.n_partitions; i++) {
 		struct partition *p = &world.partitions[i];
+		const struct backup_entries_entry *entry =
+			backup_find_entry(&op.restore.source.entries, &p->topic->id, p->index);
 
-		if (!op.is_planned[i] && backups.has_caught_up && backups.stored[i].wanted > 0 &&
-		    !uuid_is_zero(&p->topic->id))
-			violation("BACKUP-WHOLE", "the backup lacks %s", p->name);
-		if (!op.is_planned[i])
+		if (!entry)
 			continue;
-		if (uuid_eq(&backups.stored[i].topic_id, &p->topic->id) && op.plan[i].end < backups.stored[i].end)
-			violation("BACKUP-WHOLE", "%s ends at %lld, and its backup had reached %lld", p->name,
-				  (long long)op.plan[i].end, (long long)backups.stored[i].end);
+		if (!op.is_planned[i] || op.plan[i].start != entry->start || op.plan[i].end != entry->end)
+			violation("RESTORE-OFFSETS", "%s comes back as [%lld, %lld), and is [%lld, %lld) in the point",
+				  p->name, (long long)op.plan[i].start, (long long)op.plan[i].end,
+				  (long long)entry->start, (long long)entry->end);
 		check_partition(p, op.plan[i]);
 		if (world.commits_offsets && p->topic == &world.topics[0] && p->index == 0)
 			check_group(p, op.plan[i].end);
@@ -438,11 +525,7 @@ static void lose_all(void)
 
 void backups_lose_all_and_restore(void)
 {
-	static const struct store_calls store_calls = { submit, NULL };
 	static const struct client_calls client_calls = { NULL, on_ready, on_response };
-	static struct store store = { &store_calls };
-	static const struct backup_port port = { &store, NULL,		wait_for_store, now_ms,
-						 call,	 show_progress, on_fault,	NULL };
 	struct backup_restore *r = &op.restore;
 	int64_t old_next_producer_id = world.meta->producers_next;
 
@@ -452,10 +535,15 @@ void backups_lose_all_and_restore(void)
 	arena_init(&op.arena, 4096, RESPONSE_MAX);
 	op.deadline_us = world.sim.now_us + PATIENCE_US;
 	op.mishaps_left = random_below(4);
-	*r = (struct backup_restore){ .source = { .port = &port, .id = { { [15] = 1 } } }, .is_clone = one_in(5) };
+	*r = (struct backup_restore){ .source = { .port = &port, .id = BACKUPS_ID }, .is_clone = one_in(5) };
 	r->is_forced = !r->is_clone && !one_in(4);
 	run_for(4 * SECONDS);
 	bucket.on_put = NULL;
+	r->source.at_ms = choose_point();
+	if (r->source.at_ms < 0)
+		return;
+	must(verify_point(r->source.at_ms));
+	world.result->counters[C_earlier_points] += r->source.at_ms > 0;
 	for (; !backup_restore(r); run_for(300 * MS))
 		trace("restore", "fails: %s", r->source.error);
 	if (r->was_finished)

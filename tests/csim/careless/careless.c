@@ -8,7 +8,6 @@
 #include "log/log.h"
 #include "log/position.h"
 #include "meta/deleted_topics.h"
-#include "../backup/backups.h"
 #include "../mirror/mirrors.h"
 #include "../tiers.h"
 
@@ -268,7 +267,6 @@ static void restore_history(struct partition *p, const struct partition *then)
 	struct partition now = *p;
 
 	world.result->counters[C_given_up_records] += (uint64_t)(now.committed - then->committed);
-	backups_note_loss(p, then->committed);
 	*p = *then;
 	p->records = now.records;
 	p->capacity = now.capacity;

@@ -2,7 +2,6 @@
  * unclean.c - what an unclean election does to the history: it becomes the log of the elected replica. Clients begin
  * again with that leader, and another replica is checked again once it is in the ISR. See careless.h.
  */
-#include "../backup/backups.h"
 #include "../tiers.h"
 #include "careless.h"
 #include "controller/partition.h"
@@ -38,7 +37,6 @@ static void adopt_log(struct partition *p, const struct part_view *view)
 		count(unclean_elections);
 		world.result->counters[C_given_up_records] += (uint64_t)(p->committed - view->end);
 	}
-	backups_note_loss(p, view->end);
 	/* It starts above the history if an earlier election has taken back records that this replica had deleted. */
 	if (view->local_log_start <= p->capacity)
 		p->committed = view->local_log_start;

@@ -323,7 +323,7 @@ void tiers_on_phase(void)
 		bucket.faults = tiers.stormy;
 		if (tiers.has_outages)
 			sim_at(&world.sim, &tiers.outage, random_between(0, 4 * SECONDS));
-		if (one_in(3) && !backups.is_used)	/* a backup is not promised to survive that */
+		if (one_in(3) && !backups.is_used)	/* those seeds lose objects of the backup */
 			sim_at(&world.sim, &tiers.loss, random_between(0, 4 * SECONDS));
 		start_operator();
 	} else if (world.phase == PHASE_RECOVERY) {

@@ -146,6 +146,7 @@ static void on_delete(void *ctx, const struct sim_object *object)
 	if (strstr(object->key, ".claim"))
 		return;
 	count(tier_deletions);
+	backups_note_delete(object);
 	if (sim_store_find(other, object->key))
 		return;
 	if (!sim_store_find(&excused, object->key) && objects_is_named(object->key))

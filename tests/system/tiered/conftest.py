@@ -28,7 +28,7 @@ def tiered():
         return clusters[-1].start()
 
     yield start
-    for cluster in clusters:
+    for cluster in reversed(clusters):  # a later one may use the store of an earlier one
         cluster.finish()
 
 

@@ -250,7 +250,7 @@ def test_the_runbook_for_a_disaster(tiered, tmp_path):
     destroy(new)
 
 
-def test_a_clone_that_is_resumed_has_no_offset_past_its_end(tiered):
+def test_a_clone_that_is_resumed_keeps_its_point(tiered):
     old = tiered(settings=FAST)
     old.create_topic("t")
     produce(old, "t", [b"a", b"b"])
@@ -269,7 +269,7 @@ def test_a_clone_that_is_resumed_has_no_offset_past_its_end(tiered):
     committed(old, "t", 4)
     wait_backed_up(old)
     clone.moldau("restore", *store_of(old), "--clone")
-    assert (read(clone, "t"), committed(clone, "t")) == ([(0, b"a"), (1, b"b")], 2)
+    assert (read(clone, "t"), committed(clone, "t")) == ([(0, b"a"), (1, b"b")], 1)
     destroy(clone)
 
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import time
 from pathlib import Path
@@ -12,6 +13,7 @@ from control.test_control_operations import configure
 from control.test_control_store import control, restore
 from control_plane import ControlPlane, ManagedCluster, refusal
 from isolated import isolated
+from replicated import broker_count
 from tiered.s3_mock import KEY_ID, SECRET, S3Mock, without_key
 from tiered.test_storage_mode import RECORDS, TWO_BROKERS, fill_tiered_topic, write_properties
 
@@ -103,8 +105,32 @@ def test_a_cluster_whose_backup_is_behind_is_deleted_only_by_force():
         wait_for("a late backup", lambda: clusters(plane, "describe", "shop")["moldauBackupStatus"]["isBehind"], 60)
         assert "its backup is behind" in failure(plane, "delete", "shop", "--timeout", "1")
         assert read(shop, 3) == "one\ntwo\nthree\n"
+        plane.msk.delete_cluster(ClusterArn=shop.arn)
+        wait_for("the reason", lambda: "restore point waits for" in plane.clusters("describe", "shop").stdout)
         clusters(plane, "delete", "shop", "--force")
         assert listed(plane) == [("shop", "AVAILABLE")]
+
+
+@isolated
+def test_a_deletion_makes_a_last_point_and_earlier_ones_stay():
+    with ControlPlane() as plane:
+        shop = fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms"))
+        clusters(plane, "set-backup", "shop", "1h")
+        before = str(int(time.time() * 1000))
+        shop.moldau("users", "delete", "alice")
+        shop.moldau("produce", "orders", stdin="three\n")
+        plane.msk.delete_cluster(ClusterArn=shop.arn)
+        wait_for("the deletion", lambda: listed(plane) == [("shop", "AVAILABLE")], 60)
+        assert clusters(plane, "restore", "shop", "--dry-run")["topics"][0]["partitions"][0]["end"] == 3
+
+        key = Path(f"{plane.dir}/backup.key")
+        key.rename("key")
+        assert "backup.key, is missing" in failure(plane, "restore", "shop", "--force") and not key.exists()
+        Path("key").rename(key)
+        new = launch(plane, "restore", "shop", "--force", "--at", before)
+        assert "alice" in new.moldau("users", "list")
+        new.moldau("produce", "orders", stdin="four\n")
+        assert read(new, 3) == "one\ntwo\nfour\n"
 
 
 @isolated
@@ -238,9 +264,15 @@ def test_a_restore_that_fails_costs_no_backup_and_can_go_on():
         assert "the restore is unfinished" in failure(plane, "restore", "shop", "--force")
         clusters(plane, "delete", "shop")
         assert "the restore is unfinished" in failure(plane, "restore", "shop", "--force")
+        failed = launch(plane, "describe", "shop")
+        assert failed.info()["State"] == "FAILED"
+        assert refusal(lambda: plane.msk.get_bootstrap_brokers(ClusterArn=failed.arn))[0] == 400
+        address = re.search(r"CLIENT://([\d.]+:\d+)", Path(f"/proc/{failed.pid('broker-1')}/cmdline").read_text())[1]
+        assert broker_count(*address.split(":")) == 0, "the original's clients may have the same address"
         piece.write_bytes(whole)
         new = launch(plane, "restore", "shop")
         assert read(new) == "one\ntwo\n" and "StateInfo" not in new.info() and listed(plane) == [("shop", "LIVE")]
+        assert new.bootstrap() == address
 
 
 @isolated
@@ -278,6 +310,8 @@ def test_a_new_control_plane_restores_from_the_bucket_and_the_key_alone():
 
         with ControlPlane("--tiered-storage", store) as plane:
             assert lost_id in plane.run(f"{BUILD}/moldau", "restore", "--config", store, "--dry-run").stdout
+            assert "is missing" in failure(plane, "restore", "shop", "--from", lost_id)
+            Path(f"{plane.dir}/backup.key").write_text("x" * 32)
             assert "not the key" in failure(plane, "restore", "shop", "--from", lost_id)
             assert clusters(plane, "restore", lost_id, "--dry-run", "--without-users")["users_left_out"] == 1
             assert clusters(plane, "list") == []

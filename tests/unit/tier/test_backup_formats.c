@@ -53,6 +53,44 @@ Test(backup_formats, an_index_comes_back_and_no_damage_passes)
 	}
 }
 
+Test(backup_formats, a_point_finds_its_entries_and_refuses_them_out_of_order)
+{
+	for (uint64_t seed = 0; seed < SEEDS; seed++) {
+		struct backup_entries_entry v[8];
+		struct backup_entries read;
+		struct arena arena;
+		struct rng rng;
+		struct buf b;
+
+		rng_init(&rng, seed);
+		arena_init(&arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
+		buf_init(&b, BACKUP_OBJECT_BYTES_MAX);
+		const struct backup_entries entries = { .entries = v, .entries_n = 2 + rng_below(&rng, 7) };
+
+		for (int32_t i = 0; i < entries.entries_n; i++)
+			v[i] = (struct backup_entries_entry){ .topic_id = { { i / 3 } }, .partition = 2 * (i % 3),
+							      .end = rng_below(&rng, 1000) };
+		cr_assert_eq(wire_encode(&wire_backup_entries, 0, &entries, &b), OK);
+		struct backup_snapshot point = { .entries = bytes_of_buf(&b) };
+
+		cr_assert_eq(backup_decode_entries(&point, &arena, &read), OK);
+		for (int32_t i = 0; i < entries.entries_n; i++) {
+			cr_assert_eq(backup_find_entry(&read, &v[i].topic_id, v[i].partition)->end, v[i].end);
+			cr_assert_null(backup_find_entry(&read, &v[i].topic_id, v[i].partition + 1));
+		}
+		point.entries.len = 1 + rng_below(&rng, b.len - 1);
+		cr_assert_eq(backup_decode_entries(&point, &arena, &read), E_BAD);
+
+		v[1 + rng_below(&rng, entries.entries_n - 1)] = v[0];
+		buf_reset(&b);
+		cr_assert_eq(wire_encode(&wire_backup_entries, 0, &entries, &b), OK);
+		point.entries = bytes_of_buf(&b);
+		cr_assert_eq(backup_decode_entries(&point, &arena, &read), E_BAD);
+		buf_release(&b);
+		arena_release(&arena);
+	}
+}
+
 Test(backup_formats, keys_are_no_keys_of_the_tier)
 {
 	const struct uuid id = { { 7 } }, other = { { 8 } };

@@ -1,7 +1,7 @@
 /*
  * backup.h - the tier process's part in backups and restores (docs/internals/backup.md).
  *
- * It is level-triggered like the tier, and uses its jobs, its objects and its ownership of the store.
+ * It uses the tier's jobs, its objects and its ownership of the store.
  */
 #ifndef BROKER_TIER_BACKUP_BACKUP_H
 #define BROKER_TIER_BACKUP_BACKUP_H
@@ -10,32 +10,119 @@
 #include "broker/tier/job.h"
 #include "meta/backups.h"
 
+enum backup_role {			/* of a partition */
+		   BACKUP_RECORDS,
+		   BACKUP_OFFSETS, /* of __consumer_offsets */
+		   BACKUP_TRANSACTIONS, /* of __transaction_state: only its leader is reported */
+		   BACKUP_RESTORING,
+};
+
+struct backup_cut {			/* a partition as a round has found it */
+	int64_t round;			/* 0: there was none in this leader epoch */
+	int64_t time_ms, mono_ms;
+	struct part_view view;		/* with the log's end as its high watermark */
+	struct meta_tier node;
+	int64_t plain_end;
+	uint64_t compactions;		/* BELL_COMPACTIONS before that */
+	bool is_moved;			/* the log had lost that state, so this is a later one */
+	bool is_short;			/* it is an earlier one, since the high watermark did not get so far */
+};
+
+struct backup_floor {			/* the lowest sequences of the tier's objects that a point may need */
+	uint64_t segments, manifests;
+	uint64_t node;			/* of the catalog's node: no point has an earlier one */
+};
+
 struct backup_partition {		/* one that this broker leads */
-	struct tier_replica replica;	/* first member; for its identity, its job and the backoff */
-	bool is_restoring, is_due, is_unsafe, has_marker;
+	struct tier_replica replica;	/* first member; for its identity, its upload or download, and their backoff */
+	struct tier_replica upkeep;	/* the same for sweeps and scrubs */
+	enum backup_role role;
+	int64_t noted_round, noted_start, noted_end, drained_round;
+	bool was_passed_over;		/* by the last round, because its start had moved */
+	struct backup_cut cut;
+	int64_t stored_round;		/* below the cut's: an upload is due */
+	int64_t progress_ms;		/* monotonic, of that upload */
+
+	/* The last index that this leader has stored: */
+	struct backup_object index;	/* zero: there is none */
+	uint32_t puts;			/* that have succeeded in a row */
+	uint64_t planned_sequence;	/* also if its put has failed */
+	bool is_dirty;			/* another one is needed, whatever the log says */
+	bool was_excluded;
+	int64_t start, end, first_loss_ms, damaged_ms;
+	uint64_t generation, tier_manifest;
+	struct backup_entries_entry entry;	/* of the last one that had all of a cut */
+	int64_t entry_round;		/* in which that was current */
+
+	/* sweep.c and scrub.c: */
+	struct backup_object anchor;	/* the oldest index that is still needed */
+	uint64_t swept_below;		/* the next sweep can find nothing until the horizon is above this */
+	struct backup_floor floor;
+	int64_t scrubbed_offset;
+	struct tier_name bad_piece;
+
+	/* reports.c: */
 	int64_t safe_ms;		/* monotonic: all that was committed by then is in the store */
-	/* Its newest index, as the last job has found or stored it: */
-	bool is_known, has_garbage, was_excluded;
-	bool names_tier;		/* also if an index that is planned, or whose put has failed, does */
-	int64_t start, end, tier_end, first_loss_ms;
-	struct tier_name last_put;	/* zero unless the last put succeeded (BACKUP-3) */
+	bool has_marker;
+};
+
+struct backup_member {			/* this broker in the newest round */
+	int64_t round;
+	enum backup_phase phase;
+	uint64_t phase_us, progress_us, reported_us;
+	int64_t began_ms, cut_mono_ms;
+	uint64_t compactions;
+	bool has_barrier, is_drained, is_exact;
+	struct buf entries;		/* of struct backup_entries_entry, once it has stored them */
+	int32_t chunks_created;		/* by this process */
+};
+
+struct backup_manager {			/* this broker as the one that makes the points */
+	struct tier_replica replica;	/* for the job of a round */
+	uint64_t began_us, took_us;	/* of the last round */
+	bool has_failed, is_eager, was_complete;
+	int64_t own_number;		/* of the last round; 0: what follows is not known */
+	uint64_t next_listing_us;
+	struct backup_listing snapshots;
+	struct tier_name previous;	/* the newest point, with its bytes */
+	struct buf previous_body;
+	uint64_t digest;		/* of that, if this process has made it */
+	struct tier_name replaced[2];	/* confirmations or plain snapshots of this process, newest first */
+	int64_t safe_ms;		/* reports.c: monotonic; 0: another broker keeps the metadata */
 };
 
 struct tier_backups {
 	struct tier_replicas led;	/* each is a backup_partition */
 	bool is_listed, has_new_topic;
-	uint64_t observed_us, reported_us, snapshot_us;
-	struct tier_replica manager;	/* for the job that keeps the metadata */
-	int64_t metadata_safe_ms;	/* monotonic; 0: another broker does that */
-	struct tier_name snapshots[2];	/* the last two of this process, newest first */
+	struct loop_timer soon;
+	struct backup_member member;
+	struct backup_manager manager;
+	uint64_t observed_us, scrub_us;
+	uint32_t scrubbed;		/* counts the partitions that have had their turn */
 };
 
-extern const struct tier_job_type backup_upload_job, backup_download_job, backup_metadata_job;
+extern const struct tier_job_type backup_upload_job, backup_download_job, backup_round_job, backup_sweep_job,
+	backup_scrub_job;
 
 /* Monotonic, and never 0. */
 static inline int64_t backup_mono_ms(const struct tier *t)
 {
 	return (int64_t)(tier_now_us(t) / 1000) + 1;
+}
+
+static inline struct backup_partition *backup_led(const struct tier *t, uint32_t i)
+{
+	return (struct backup_partition *)t->backups->led.v[i];
+}
+
+static inline bool backup_has_expired(const struct tier *t, int64_t since_ms)
+{
+	return cluster_expiry_ms(t->env) - since_ms > t->limits.backup_retention_ms;
+}
+
+static inline int64_t backup_interval_ms(const struct tier *t)
+{
+	return meta_backup_interval_ms(t->catalog, t->limits.backup_interval_ms);
 }
 
 /* ---- schedule.c ---- */
@@ -44,15 +131,49 @@ static inline int64_t backup_mono_ms(const struct tier *t)
 bool backup_uses_store(const struct tier *t);
 /* After a new image or catalog. */
 void backup_list_partitions_soon(struct tier *t);
+/* Brings backups->led up to date. */
+void backup_list_partitions(struct tier *t);
 void backup_schedule(struct tier *t);
+/* A round may be able to go on. */
+void backup_wake(struct tier *t);
 void backup_forget_store(struct tier *t);
 /* BACKUP-7, before the claim is committed. */
 void backup_note_take_over(struct tier *t, uint64_t claim);
-/* BACKUP-5: the partition's index may still name objects of its tier, which is empty. */
-bool backup_needs_emptied_tier(const struct tier *t, uint32_t slot);
 /* Creates or replaces a node, and does not wait for the result. */
 void backup_set_node(struct tier *t, struct str path, const struct wire_type *type, const void *message);
 /* Points the cursor at the job's partition in this cluster's backup. Its calls resume the job with job->next. */
 void backup_bind_cursor(struct tier_job *job, struct backup_cursor *cursor);
+/* Of a sweep or a scrub. */
+struct backup_partition *backup_partition_in_upkeep(const struct tier_job *job);
+
+/* ---- cut.c ---- */
+
+/* Takes this broker's next steps in the newest round. */
+void backup_follow_round(struct tier *t);
+void backup_leave_round(struct tier *t);
+/* True: the groups process has drained its commits, and the round has still to hear of that. */
+bool backup_is_newly_drained(const struct tier *t);
+/* Below feature level 5 each broker has rounds of its own. */
+void backup_cut_alone(struct tier *t);
+/* The store has the partition's cut. */
+void backup_note_stored(struct tier *t, struct backup_partition *p, const struct backup_cut *cut);
+/* Tells the storage process what waits for the store. */
+void backup_announce_waits(struct tier *t);
+struct str backup_entries_path(int32_t broker_id, int32_t chunk, char room[META_PATH_MAX]);
+
+/* ---- sweep.c ---- */
+
+/* BACKUP-5: the tier may delete only in its sweep, and only what the next two leave. */
+bool backup_protects_tier(const struct tier *t);
+bool backup_needs_tier_object(const struct tier *t, uint32_t slot, const struct tier_key *key);
+/* For one that was set aside, with all others below the sequence `aside_to`. */
+bool backup_needs_aside_object(const struct tier *t, uint32_t slot, const struct tier_key *key, uint64_t aside_to);
+bool backup_sweep_is_due(const struct tier *t, const struct backup_partition *p);
+
+/* ---- reports.c ---- */
+
+/* Until its index is known, a partition counts as old as what its former leader may have reported. */
+int64_t backup_first_safe_ms(const struct tier *t, const struct image_part *part);
+void backup_report_age(struct tier *t);
 
 #endif

@@ -20,6 +20,7 @@ struct download {
 	int64_t start, end;
 	int64_t offset;			/* the next one to read; the log may end below it */
 	int64_t awaited;		/* the high watermark before the next read */
+	int64_t lost;			/* offsets that this job has passed over */
 	bool accepts_loss;
 	uint32_t failures;		/* in a row */
 	uint64_t reported_us;
@@ -36,7 +37,8 @@ static void report_progress(struct download *d, bool is_done, const char *error)
 
 	d->reported_us = tier_now_us(job->t);
 	backup_set_node(job->t, meta_backup_path(BACKUP_PROGRESS, &job->topic_id, job->partition, room),
-			&wire_backup_progress, &(struct backup_progress){ job->view.end, is_done, str_of(error) });
+			&wire_backup_progress,
+			&(struct backup_progress){ job->view.end, is_done, str_of(error), d->lost });
 }
 
 /* ---- appends ---- */
@@ -239,9 +241,10 @@ static void on_failure(struct download *d, bool is_read)
 	if (++d->failures < TIER_LOST_AFTER) {
 		tier_job_sleep(job, RETRY_US, open_cursor);
 	} else if (is_read && d->accepts_loss && backup_is_bad_object(job->err)) {
-		tier_job_log(job, 3, "records are missing from the backup, and the restore goes on after them",
+		tier_job_log(job, LOG_ERROR, "records are missing from the backup, and the restore goes on after them",
 			     " first_offset=", d->offset, NULL);
 		d->failures = 0;
+		d->lost += (d->cursor.next < d->end ? d->cursor.next : d->end) - d->offset;
 		d->offset = d->cursor.next < d->end ? d->cursor.next : d->end;
 		pass_offsets(job);
 	} else {
@@ -282,7 +285,7 @@ static void read_next_run(struct tier_job *job)
 	}
 }
 
-/* The start rises if the original runs, and its retention has gone on. */
+/* Without a point, the start rises if the original runs and its retention has gone on. */
 static void on_open(struct tier_job *job)
 {
 	struct download *d = (struct download *)job;
@@ -305,6 +308,20 @@ static void open_cursor(struct tier_job *job)
 	backup_cursor_open(&((struct download *)job)->cursor);
 }
 
+static void choose_index(struct download *d, const struct backup_download *plan)
+{
+	if (d->job.partition >= plan->indexes_n) {
+		d->cursor.until_ms = plan->until_ms;
+		d->cursor.is_tiered = d->job.conf.tiered;
+		return;
+	}
+	const struct backup_download_index *index = &plan->indexes[d->job.partition];
+
+	d->cursor.tier = CURSOR_NAMED_TIER;
+	d->cursor.wanted = (struct tier_name){ (uint64_t)index->sequence, (uint64_t)index->random };
+	d->cursor.wanted_bytes = (uint32_t)index->bytes;
+}
+
 static bool read_plan(struct download *d)
 {
 	struct tier_job *job = &d->job;
@@ -324,8 +341,7 @@ static bool read_plan(struct download *d)
 		d->accepts_loss = plan.accepts_loss;
 		d->cursor.backup_id = plan.source_id;
 		d->cursor.topic_id = plan.topic_id;
-		d->cursor.until_ms = plan.until_ms;
-		d->cursor.is_tiered = job->conf.tiered;
+		choose_index(d, &plan);
 		if (job->t->env->source_store && !uuid_eq(&plan.source_id, &job->t->cluster_id))
 			d->cursor.store = job->t->env->source_store;
 	}

@@ -1,34 +1,9 @@
-/*
- * metadata.c - one round of the broker that keeps the backup's metadata. It reads the quorum, brings the topics' nodes
- * up to date, stores a snapshot, and then hands the topics that have expired to the tier's purge.
- *
- * The store is listed before the quorum is read, so a snapshot of a later sequence has later metadata.
- */
+/* metadata.c - reads the metadata for a snapshot, and brings the topics' nodes up to date. See round.h. */
 #include "base/array.h"
-#include "base/conf.h"
-#include "base/crc32c.h"
-#include "broker/security.h"
-#include "broker/tier/backup/backup.h"
+#include "broker/tier/backup/round.h"
 #include "meta/admin/admin.h"
 
 #define OPS_AT_ONCE 200
-#define TIME_SHIFT 16			/* the random part of a snapshot's name begins with its time */
-
-struct round {
-	struct tier_job job;
-	struct backup_cursor cursor;
-	struct arena arena;
-	bool stores;			/* backups are on */
-	int64_t began_ms, began_mono_ms;
-	uint32_t reads;
-	struct meta *read;		/* the topics and their settings */
-	struct backup_nodes nodes, users;
-	struct backup_snapshot previous, snapshot;
-	struct buf ops, expired;	/* of struct q_op; of struct backup_topic */
-	uint32_t sent;
-	tier_step *after_ops;
-	struct tier_name name;
-};
 
 /* Settings are read before and after the topics, for those that come or go meanwhile. */
 static const char *const directories[] = {
@@ -37,7 +12,7 @@ static const char *const directories[] = {
 };
 enum { READS_OF_TOPICS = 3, READS = sizeof directories / sizeof *directories };
 
-static struct bytes keep(struct round *r, const void *p, size_t len)
+struct bytes round_keep(struct round *r, const void *p, size_t len)
 {
 	uint8_t *copy = arena_alloc(&r->arena, len + 1);
 
@@ -45,13 +20,13 @@ static struct bytes keep(struct round *r, const void *p, size_t len)
 	return copy && len > 0 ? (struct bytes){ memcpy(copy, p, len), (int32_t)len } : (struct bytes){ copy, 0 };
 }
 
-static struct bytes keep_message(struct round *r, const struct wire_type *type, const void *message)
+struct bytes round_keep_message(struct round *r, const struct wire_type *type, const void *message)
 {
 	struct buf b;
 
 	buf_init(&b, BACKUP_OBJECT_BYTES_MAX);
 	r->ops.bad |= wire_encode(type, 0, message, &b) != OK;
-	struct bytes kept = keep(r, b.p, b.len);
+	struct bytes kept = round_keep(r, b.p, b.len);
 
 	buf_release(&b);
 	return kept;
@@ -61,7 +36,7 @@ static struct bytes keep_message(struct round *r, const struct wire_type *type, 
 
 static void add_op(struct round *r, enum q_op_kind kind, struct str path, struct bytes value, int32_t version)
 {
-	const struct q_op op = { kind, 0, str_of_bytes(keep(r, path.p, (size_t)path.len)), value, version };
+	const struct q_op op = { kind, 0, str_of_bytes(round_keep(r, path.p, (size_t)path.len)), value, version };
 
 	buf_put(&r->ops, &op, sizeof op);
 }
@@ -92,7 +67,7 @@ static void send_ops(struct tier_job *job)
 }
 
 /* The purge of a deleted tiered topic also removes its backup, and waits for late puts. */
-static void expire_topics(struct tier_job *job)
+void round_expire_topics(struct tier_job *job)
 {
 	struct round *r = (struct round *)job;
 	const struct backup_topic *v = (struct backup_topic *)(void *)r->expired.p;
@@ -108,116 +83,12 @@ static void expire_topics(struct tier_job *job)
 		buf_init(&value, META_PATH_MAX);
 		meta_put_tier_topic(&value, v[i].name);
 		add_op(r, has_node ? Q_CHECK : Q_CREATE, meta_tier_path(&v[i].id, -1, room),
-		       keep(r, value.p, value.len), -1);
+		       round_keep(r, value.p, value.len), -1);
 		add_op(r, Q_DELETE, meta_backup_path(BACKUP_TOPICS, &v[i].id, -1, room), BYTES_NULL, -1);
 		buf_release(&value);
 	}
 	r->after_ops = tier_job_done;
 	send_ops(job);
-}
-
-/* ---- the snapshot ---- */
-
-static bool has_expired(const struct tier *t, int64_t since_ms)
-{
-	return cluster_expiry_ms(t->env) - since_ms > t->limits.backup_retention_ms;
-}
-
-/* Another process's may be from before a restore, and have what this cluster lacks. */
-static void delete_old_snapshots(struct tier_job *job)
-{
-	const struct round *r = (struct round *)job;
-	struct tier_backups *b = job->t->backups;
-
-	b->metadata_safe_ms = r->began_mono_ms;
-	for (const struct backup_object *o = r->cursor.objects.v;
-	     o < array_end(r->cursor.objects.v, r->cursor.objects.n); o++)
-		if (tier_name_eq(o->name, b->snapshots[1]) ||
-		    (!tier_name_eq(o->name, r->cursor.name) &&
-		     has_expired(job->t, (int64_t)(o->name.random >> TIME_SHIFT))))
-			tier_job_doom(job, &(struct tier_key){ job->topic_id, 0, o->kind, o->name });
-	b->snapshots[1] = b->snapshots[0];
-	b->snapshots[0] = r->name;
-	job->ignores_failed_deletes = true;
-	tier_job_delete(job, expire_topics);
-}
-
-static struct bytes encrypt_users(struct round *r)
-{
-	const struct role_env *env = r->job.t->env;
-	const char *key = conf_str(env->conf, "backup.secrets.key");
-	struct buf sealed;
-
-	buf_init(&sealed, BACKUP_OBJECT_BYTES_MAX);
-	if (key && env->security)
-		backup_encrypt(env->security->crypto, str_of(key), keep_message(r, &wire_backup_nodes, &r->users),
-			       &sealed);
-	struct bytes kept = keep(r, sealed.p, sealed.len);
-
-	buf_release(&sealed);
-	return kept;
-}
-
-static void put_snapshot(struct tier_job *job)
-{
-	struct round *r = (struct round *)job;
-	struct tier *t = job->t;
-	struct backup_snapshot *s = &r->snapshot;
-	struct backup_age age = { 0, "" };
-	struct image_broker broker;
-
-	for (uint32_t i = 0; i < image_brokers(t->image); i++) {
-		image_broker_at(t->image, i, &broker);
-		if (!broker.fenced)
-			backup_age_add_broker(&age, t->catalog, broker.id, t->limits.backup_interval_ms, r->began_ms);
-	}
-	s->time_ms = r->began_ms;
-	s->age_ms = age.ms;
-	s->renewal_ms = (int64_t)(tier_owner_renewal_us(t) / 1000);
-	s->producer_base = control_producer_base(t->catalog, image_cluster_id(t->image));
-	s->nodes = keep_message(r, &wire_backup_nodes, &r->nodes);
-	s->secrets = encrypt_users(r);
-	s->users = r->users.nodes_n;
-	r->name = (struct tier_name){ r->cursor.name.version + 1,
-				      (uint64_t)r->began_ms << TIME_SHIFT | (uint16_t)rng_next(&t->env->rng) | 1 };
-	buf_init(&job->body, BACKUP_OBJECT_BYTES_MAX);
-	if (backup_encode(&wire_backup_snapshot, s, &job->body) != OK || r->ops.bad)
-		tier_job_fail(job, E_LIMIT, "the metadata is too large", NULL);
-	else
-		tier_job_put(job, TIER_MANIFEST, r->name, (struct store_put){ .memory = job->body.p, .has_crc = true,
-			     .memory_len = job->body.len, .crc = crc32c(0, job->body.p, job->body.len) },
-			     delete_old_snapshots);
-}
-
-/* False: the snapshot has none that exists. */
-static bool find_offsets_topic(struct round *r, const struct backup_snapshot *s, struct backup_topic *ret)
-{
-	for (const struct bytes *b = s->topics; b < array_end(s->topics, s->topics_n); b++)
-		if (wire_decode(&wire_backup_topic, 0, b->p, (size_t)b->len, &r->arena, ret) == OK &&
-		    ret->deleted_ms == 0 && str_is(ret->name, "__consumer_offsets"))
-			return true;
-	return false;
-}
-
-/* BACKUP-8 */
-static bool would_lose_offsets(struct round *r)
-{
-	struct backup_topic old, own;
-
-	return find_offsets_topic(r, &r->previous, &old) && find_offsets_topic(r, &r->snapshot, &own) &&
-	       !uuid_eq(&old.id, &own.id) && own.indexed_partitions < own.partitions;
-}
-
-static void store_snapshot(struct tier_job *job)
-{
-	struct round *r = (struct round *)job;
-
-	if (would_lose_offsets(r))
-		tier_job_end(job, E_AGAIN);
-	else if (r->stores)
-		tier_job_as_owner(job, put_snapshot);
-	else
-		expire_topics(job);
 }
 
 /* ---- the topics' nodes ---- */
@@ -226,14 +97,15 @@ static void add_topic(struct round *r, const struct backup_topic *topic)
 {
 	const struct tier *t = r->job.t;
 	const struct meta_backup_node *node = meta_backup_node(t->catalog, BACKUP_TOPICS, &topic->id, -1);
-	struct bytes message = keep_message(r, &wire_backup_topic, topic);
+	struct bytes message = round_keep_message(r, &wire_backup_topic, topic);
 	char room[META_PATH_MAX];
 	struct buf value;
 
 	if (topic->deleted_ms > 0 &&
-	    (topic->is_discarded || has_expired(t, topic->deleted_ms))) {
-		struct backup_topic copy = { .id = topic->id,
-					     .name = str_of_bytes(keep(r, topic->name.p, (size_t)topic->name.len)) };
+	    (topic->is_discarded || backup_has_expired(t, topic->deleted_ms))) {
+		struct backup_topic copy = {
+			.id = topic->id, .name = str_of_bytes(round_keep(r, topic->name.p, (size_t)topic->name.len))
+		};
 
 		buf_put(&r->expired, &copy, sizeof copy);
 	} else {
@@ -243,7 +115,7 @@ static void add_topic(struct round *r, const struct backup_topic *topic)
 		return;
 	meta_put_backup(&value, &wire_backup_topic, topic);
 	add_op(r, node ? Q_SET : Q_CREATE, meta_backup_path(BACKUP_TOPICS, &topic->id, -1, room),
-	       keep(r, value.p, value.len), node ? node->version : -1);
+	       round_keep(r, value.p, value.len), node ? node->version : -1);
 	buf_release(&value);
 }
 
@@ -258,16 +130,22 @@ static bool describe_topic(struct round *r, const struct meta_topic *from, struc
 	if (!image_topic_by_id(t->image, &from->id, &shown) || !image_part(t->image, &shown, 0, &part))
 		return false;
 	*topic = (struct backup_topic){
-		.id = from->id, .name = str_of(from->name), .partitions = from->parts_n,
-		.indexed_partitions = topic->indexed_partitions, .restored_epoch = topic->restored_epoch,
-		.replication_factor = (int16_t)(part.replicas_n - part.adding_n), .cleanup = (int8_t)shown.conf.cleanup,
-		.retention_ms = shown.conf.retention_ms, .retention_bytes = shown.conf.retention_bytes,
+		.id = from->id,
+		.name = str_of(from->name),
+		.partitions = from->parts_n,
+		.indexed_partitions = topic->indexed_partitions,
+		.restored_epoch = topic->restored_epoch,
+		.reusable_below = topic->reusable_below,
+		.replication_factor = (int16_t)(part.replicas_n - part.adding_n),
+		.cleanup = (int8_t)shown.conf.cleanup,
+		.retention_ms = shown.conf.retention_ms,
+		.retention_bytes = shown.conf.retention_bytes,
 		.settings = conf ? arena_array(&r->arena, conf->kv_n + 1, sizeof *topic->settings) : NULL,
 	};
 	for (size_t i = 0; topic->settings && i < conf->kv_n; i++)
 		topic->settings[topic->settings_n++] =
 			(struct backup_topic_setting){ str_of(conf->kv[2 * i]), str_of(conf->kv[2 * i + 1]) };
-	while (topic->indexed_partitions < topic->partitions &&
+	while (topic->indexed_partitions < topic->partitions && !r->makes_point &&
 	       meta_backup_node(t->catalog, BACKUP_INDEXED, &from->id, topic->indexed_partitions))
 		topic->indexed_partitions++;
 	return true;
@@ -284,7 +162,11 @@ static void add_if_deleted(struct round *r, struct backup_topic *topic)
 {
 	if (exists(r, topic))
 		return;
-	topic->deleted_ms = topic->deleted_ms > 0 ? topic->deleted_ms : r->began_ms;
+	if (topic->deleted_ms == 0 && backup_find_entry(&r->previous_entries, &topic->id, 0)) {
+		topic->last_sequence = (int64_t)r->job.t->backups->manager.previous.version;
+		topic->last_random = (int64_t)r->job.t->backups->manager.previous.random;
+	}
+	topic->deleted_ms = topic->deleted_ms > 0 ? topic->deleted_ms : r->read_ms;
 	add_topic(r, topic);
 }
 
@@ -332,7 +214,7 @@ static void update_topics(struct tier_job *job)
 			add_if_deleted(r, &topic);
 	delete_stale_nodes(r, BACKUP_INDEXED);
 	delete_stale_nodes(r, BACKUP_PROGRESS);
-	r->after_ops = store_snapshot;
+	r->after_ops = r->after_metadata;
 	send_ops(job);
 }
 
@@ -348,8 +230,18 @@ static void keep_nodes(struct round *r, const struct q_node *v, uint32_t n)
 		if (node->value.len > 0 && !str_is(node->path, directory) &&
 		    (strcmp(directory, "/config/brokers") != 0 || str_is(node->path, "/config/brokers/default")))
 			to->nodes[to->nodes_n++] = (struct backup_nodes_node){
-				str_of_bytes(keep(r, node->path.p, (size_t)node->path.len)),
-				keep(r, node->value.p, (size_t)node->value.len) };
+				str_of_bytes(round_keep(r, node->path.p, (size_t)node->path.len)),
+				round_keep(r, node->value.p, (size_t)node->value.len)
+			};
+}
+
+static void note_if_young(struct round *r, const struct q_node *node)
+{
+	struct str name = node->path;
+	const struct meta_topic *topic = meta_path_skip(&name, "/topics/") ? meta_topic(r->read, name) : NULL;
+
+	if (topic && r->makes_point && node->mzxid > r->noted_zxid)
+		buf_put(node->czxid > r->noted_zxid ? &r->created : &r->changed, &topic->id, sizeof topic->id);
 }
 
 static void on_directory(void *ctx, int err, int64_t zxid, const struct q_node *v, uint32_t n)
@@ -357,9 +249,11 @@ static void on_directory(void *ctx, int err, int64_t zxid, const struct q_node *
 	struct round *r = ctx;
 
 	(void)zxid;
-	for (uint32_t i = 0; err == OK && r->reads <= READS_OF_TOPICS && i < n; i++)
+	for (uint32_t i = 0; err == OK && r->reads <= READS_OF_TOPICS && i < n; i++) {
 		err = meta_apply(r->read, &(struct meta_change){ .path = v[i].path, .value = v[i].value,
 								 .version = v[i].version });
+		note_if_young(r, &v[i]);
+	}
 	if (err == OK && r->reads > READS_OF_TOPICS)
 		keep_nodes(r, v, n);
 	tier_job_resume(&r->job, err == E_NOENT ? OK : err);
@@ -369,10 +263,7 @@ static void read_next_directory(struct tier_job *job)
 {
 	struct round *r = (struct round *)job;
 
-	if (r->reads == 0) {
-		r->began_ms = tier_time_ms(job->t);
-		r->began_mono_ms = backup_mono_ms(job->t);
-	}
+	r->read_ms = tier_time_ms(job->t);
 	job->next = read_next_directory;
 	if (r->reads < (r->stores ? READS : READS_OF_TOPICS))
 		q_get(job->t->q, str_of(directories[r->reads++]), true, on_directory, r);
@@ -380,74 +271,8 @@ static void read_next_directory(struct tier_job *job)
 		update_topics(job);
 }
 
-static void get_previous(struct tier_job *job);
-
-static void read_previous(struct tier_job *job)
+void round_read_metadata(struct tier_job *job, tier_step *next)
 {
-	struct round *r = (struct round *)job;
-
-	if (job->err == OK)
-		job->err = backup_decode_snapshot(bytes_of_buf(&r->cursor.body), &r->arena, &r->previous);
-	if (job->err != OK)
-		r->previous.topics_n = 0;
-	if (tier_job_repeats_load(job, get_previous))
-		return;
-	job->reason = NULL;
+	((struct round *)job)->after_metadata = next;
 	read_next_directory(job);
 }
-
-static void get_previous(struct tier_job *job)
-{
-	struct round *r = (struct round *)job;
-
-	if (r->cursor.name.random == 0 || tier_name_eq(r->cursor.name, job->t->backups->snapshots[0])) {
-		read_next_directory(job);
-		return;
-	}
-	job->next = read_previous;
-	job->tolerated = TIER_ANY_ERROR;
-	backup_cursor_get(&r->cursor, r->cursor.name);
-}
-
-static void list_snapshots(struct tier_job *job)
-{
-	job->next = get_previous;
-	backup_cursor_list(&((struct round *)job)->cursor);
-}
-
-static void begin(struct tier_job *job)
-{
-	struct round *r = (struct round *)job;
-
-	backup_bind_cursor(job, &r->cursor);
-	arena_init(&r->arena, (size_t)16 * BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
-	buf_init(&r->ops, BACKUP_OBJECT_BYTES_MAX);
-	buf_init(&r->expired, BACKUP_OBJECT_BYTES_MAX);
-	r->read = meta_open();
-	r->stores = job->t->limits.backup_interval_ms > 0;
-	if (r->stores)
-		tier_job_as_owner(job, list_snapshots);
-	else
-		read_next_directory(job);
-}
-
-static void release(struct tier_job *job)
-{
-	struct round *r = (struct round *)job;
-
-	if (job->t->backups->metadata_safe_ms != r->began_mono_ms && r->stores)	/* the backoff is pause enough */
-		job->t->backups->snapshot_us = 0;
-	backup_cursor_release(&r->cursor);
-	arena_release(&r->arena);
-	buf_release(&r->ops);
-	buf_release(&r->expired);
-	meta_free(r->read);
-	mem_free(r->nodes.nodes);
-	mem_free(r->users.nodes);
-	mem_free(r->snapshot.topics);
-}
-
-const struct tier_job_type backup_metadata_job = {
-	"the metadata could not be backed up: it is tried again", TIER_LANE_BACKUP, COUNT_BACKUP_ERRORS,
-	sizeof(struct round), begin, release,
-};

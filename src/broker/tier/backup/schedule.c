@@ -1,12 +1,10 @@
-/* schedule.c - which partitions are due for a backup or a download, and this broker's report. See backup.h. */
-#include "base/text.h"
+/* schedule.c - the partitions that this broker leads, and which jobs are due. See backup.h. */
+#include "broker/problems.h"
 #include "broker/tier/backup/backup.h"
 
-#define OBSERVE_US_MAX 1000000
-#define OBSERVE_US_EACH 50		/* for each partition, if that is more */
-#define MARKERS_AT_ONCE 200
-#define RECENT_REPORT_MS 120000
-#define UPKEEP_US 2000000		/* between two rounds for the metadata while backups are off */
+#define UPKEEP_US 2000000		/* between two rounds that store no point */
+#define SCRUBS_PER_SWEEP 20
+#define EAGER_SHARE 8			/* of the interval, after a round that lacked a partition */
 
 bool backup_uses_store(const struct tier *t)
 {
@@ -53,6 +51,11 @@ void backup_bind_cursor(struct tier_job *job, struct backup_cursor *cursor)
 					  .done = on_cursor_done, .user = job };
 }
 
+struct backup_partition *backup_partition_in_upkeep(const struct tier_job *job)
+{
+	return (struct backup_partition *)(void *)((char *)job->replica - offsetof(struct backup_partition, upkeep));
+}
+
 /* ---- the partitions of an image ---- */
 
 static void abandon_job(struct tier_replica *r)
@@ -64,45 +67,42 @@ static void abandon_job(struct tier_replica *r)
 	r->job = NULL;
 }
 
-static struct backup_partition *partition_of(struct tier_replica *r)
+static void reset_partition(struct backup_partition *p, struct tier_replica identity, enum backup_role role,
+			    int64_t safe_ms)
 {
-	return (struct backup_partition *)r;
+	abandon_job(&p->replica);
+	abandon_job(&p->upkeep);
+	*p = (struct backup_partition){ .role = role, .safe_ms = safe_ms };
+	p->replica = (struct tier_replica){ .topic_id = identity.topic_id,
+					    .partition = identity.partition,
+					    .leader_epoch = identity.leader_epoch,
+					    .slot = identity.slot,
+					    .leads = true };
+	p->upkeep = p->replica;
 }
 
-/* Until its index is known, a partition counts as old as what its former leader may have reported. */
-static int64_t first_safe_ms(const struct tier *t, const struct image_part *part)
+static enum backup_role role_of(const struct image_topic *topic)
 {
-	int64_t now_ms = tier_time_ms(t), safe_ms = now_ms;
-	struct backup_report report;
-	struct arena arena;
-
-	arena_init(&arena, 256, 256);
-	for (int32_t i = 0; i < part->replicas_n; i++)
-		if (meta_backup_decode(meta_backup_node(t->catalog, BACKUP_BROKERS, NULL, part->replicas[i]),
-				       &wire_backup_report, &arena, &report) &&
-		    report.time_ms > now_ms - RECENT_REPORT_MS && report.unsafe_ms > 0 && report.unsafe_ms < safe_ms)
-			safe_ms = report.unsafe_ms;
-	arena_release(&arena);
-	return backup_mono_ms(t) - (now_ms - safe_ms);
+	if (topic_is_restoring(topic->mirror))
+		return BACKUP_RESTORING;
+	if (str_is(topic->name, "__transaction_state"))
+		return BACKUP_TRANSACTIONS;
+	return str_is(topic->name, "__consumer_offsets") ? BACKUP_OFFSETS : BACKUP_RECORDS;
 }
 
 static void list_partition(struct tier *t, const struct image_topic *topic, int32_t index,
 			   const struct image_part *part)
 {
 	struct tier_replica *r = tier_replica_at(&t->backups->led, part->slot, sizeof(struct backup_partition));
-	struct backup_partition *p = partition_of(r);
+	struct backup_partition *p = (struct backup_partition *)r;
 
 	if (r->listed)
 		return;
 	if (!uuid_eq(&r->topic_id, &topic->id) || r->partition != index || r->leader_epoch != part->leader_epoch ||
-	    p->is_restoring != topic_is_restoring(topic->mirror)) {
-		abandon_job(r);
-		*p = (struct backup_partition){
-			.replica = { .topic_id = topic->id, .partition = index, .leader_epoch = part->leader_epoch,
-				     .slot = part->slot, .leads = true },
-			.is_restoring = topic_is_restoring(topic->mirror), .safe_ms = first_safe_ms(t, part),
-		};
-	}
+	    p->role != role_of(topic))
+		reset_partition(p, (struct tier_replica){ .topic_id = topic->id, .partition = index,
+							  .leader_epoch = part->leader_epoch, .slot = part->slot },
+				role_of(topic), backup_first_safe_ms(t, part));
 	r->listed = true;
 	t->backups->led.v[t->backups->led.n++] = r;
 }
@@ -116,19 +116,18 @@ static bool has_own_topic(const struct tier *t)
 	return !topic.internal;
 }
 
-static void list_partitions(struct tier *t)
+void backup_list_partitions(struct tier *t)
 {
 	struct tier_backups *b = t->backups;
 	struct image_topic topic;
 	struct image_part part;
 
+	if (b->is_listed)
+		return;
 	b->led.n = 0;
 	for (uint32_t i = 0; i < image_topics(t->image); i++) {
 		image_topic_at(t->image, i, &topic);
-		if (str_is(topic.name, "__transaction_state") ||
-		    (t->limits.backup_interval_ms == 0 && !topic_is_restoring(topic.mirror)))
-			continue;
-		b->has_new_topic |= !topic_is_restoring(topic.mirror) &&
+		b->has_new_topic |= t->limits.backup_interval_ms > 0 && role_of(&topic) <= BACKUP_OFFSETS &&
 				    !meta_backup_node(t->catalog, BACKUP_TOPICS, &topic.id, -1);
 		for (int32_t p = 0; image_part(t->image, &topic, p, &part); p++)
 			if (part.slot != PART_SLOT_NONE && part.leader == t->env->node_id)
@@ -137,15 +136,13 @@ static void list_partitions(struct tier *t)
 	for (uint32_t slot = 0; slot < b->led.slots; slot++) {
 		struct tier_replica *r = b->led.by_slot[slot];
 
-		if (r && !r->listed) {
-			abandon_job(r);
-			r->topic_id = (struct uuid){ .b = { 0 } };
-		}
+		if (r && !r->listed && !uuid_is_zero(&r->topic_id))
+			reset_partition((struct backup_partition *)r, (struct tier_replica){ .slot = slot },
+					BACKUP_RECORDS, 0);
 		if (r)
 			r->listed = false;
 	}
 	b->is_listed = true;
-	b->observed_us = 0;
 }
 
 void backup_list_partitions_soon(struct tier *t)
@@ -156,26 +153,21 @@ void backup_list_partitions_soon(struct tier *t)
 
 void backup_forget_store(struct tier *t)
 {
-	for (uint32_t i = 0; t->backups && i < t->backups->led.n; i++) {
-		struct backup_partition *p = partition_of(t->backups->led.v[i]);
+	if (!t->backups)
+		return;
+	for (uint32_t i = 0; i < t->backups->led.n; i++) {
+		struct backup_partition *p = backup_led(t, i);
 
-		if (p->is_restoring)
-			continue;
-		abandon_job(&p->replica);
-		p->is_known = p->has_marker = false;
-		p->last_put = (struct tier_name){ 0, 0 };
-		p->replica.retry_us = p->replica.backoff_us = 0;
+		if (p->role != BACKUP_RESTORING)
+			reset_partition(p, p->replica, p->role, p->safe_ms);
 	}
+	backup_leave_round(t);
+	t->backups->member.chunks_created = 0;
+	t->backups->manager.own_number = 0;
+	t->backups->manager.replica.retry_us = t->backups->manager.replica.backoff_us = 0;
 }
 
-bool backup_needs_emptied_tier(const struct tier *t, uint32_t slot)
-{
-	const struct backup_partition *p = t->backups ? partition_of(tier_replica_find(&t->backups->led, slot)) : NULL;
-
-	return t->limits.backup_interval_ms > 0 && (!p || !p->is_known || p->names_tier);
-}
-
-/* ---- what is due ---- */
+/* ---- the partitions' jobs ---- */
 
 static bool is_downloaded(const struct tier *t, const struct tier_replica *r)
 {
@@ -190,107 +182,13 @@ static bool is_downloaded(const struct tier *t, const struct tier_replica *r)
 	return is_done;
 }
 
-static bool has_outdated_index(const struct tier *t, const struct backup_partition *p, const struct image_topic *topic,
-			       const struct part_view *view)
+static bool start_job(struct tier *t, struct tier_replica *r, const struct tier_job_type *type)
 {
-	const struct meta_tier *node = meta_tier(t->catalog, &topic->id, p->replica.partition);
-	bool had_tier = p->names_tier, has_tier = node && meta_tier_has_segments(node);
+	struct image_topic topic;
 
-	return p->has_garbage || p->was_excluded == topic->conf.backed_up || (had_tier && !has_tier) ||
-	       (has_tier && (topic->conf.tiered ? node->end > p->tier_end : had_tier && node->end != p->tier_end)) ||
-	       (view->log_start > p->start && p->start < p->end) || view->end < p->end ||
-	       (p->first_loss_ms > 0 && cluster_expiry_ms(t->env) - p->first_loss_ms > t->limits.backup_retention_ms);
-}
-
-static void observe_partition(struct tier *t, struct backup_partition *p, const struct image_topic *topic)
-{
-	int64_t now_ms = backup_mono_ms(t);
-	struct part_view view;
-	bool leads = part_view(t->env->table, p->replica.slot, &topic->id, &view) == OK && view.leads &&
-		     view.leader_epoch == p->replica.leader_epoch;
-
-	if (p->is_restoring) {
-		p->is_due = leads && !is_downloaded(t, &p->replica);
-		return;
-	}
-	p->is_unsafe = !leads || !p->is_known || (topic->conf.backed_up && view.high_watermark > p->end);
-	if (!p->is_unsafe)
-		p->safe_ms = now_ms;
-	p->is_due = leads && (!p->is_known || (p->is_unsafe ? now_ms - p->safe_ms >= t->limits.backup_interval_ms / 2 :
-							     has_outdated_index(t, p, topic, &view)));
-}
-
-static bool mark_as_indexed(struct tier *t, struct backup_partition *p)
-{
-	const struct tier_replica *r = &p->replica;
-	char room[META_PATH_MAX];
-
-	if (p->has_marker || !p->is_known)
+	if (r->job || tier_now_us(t) < r->retry_us || !tier_lane_has_room(t, type->lane) ||
+	    !image_topic_by_id(t->image, &r->topic_id, &topic))
 		return false;
-	p->has_marker = meta_backup_node(t->catalog, BACKUP_INDEXED, &r->topic_id, r->partition) != NULL;
-	if (!p->has_marker)
-		backup_set_node(t, meta_backup_path(BACKUP_INDEXED, &r->topic_id, r->partition, room), NULL, NULL);
-	return !p->has_marker;
-}
-
-static void send_report(struct tier *t, const struct backup_partition *oldest)
-{
-	struct tier_backups *b = t->backups;
-	int64_t now_ms = backup_mono_ms(t);
-	bool has_old_metadata = b->metadata_safe_ms > 0 && now_ms - b->metadata_safe_ms > t->limits.backup_interval_ms;
-	char room[META_PATH_MAX], subject[META_BACKUP_SUBJECT_BYTES];
-	struct text text = text_open(subject, sizeof subject);
-	struct backup_report report = { .time_ms = tier_time_ms(t) };
-	struct image_topic topic;
-
-	if (has_old_metadata && (!oldest || b->metadata_safe_ms < oldest->safe_ms)) {
-		report.unsafe_ms = report.time_ms - (now_ms - b->metadata_safe_ms);
-		text_add(&text, "the metadata");
-	} else if (oldest && image_topic_by_id(t->image, &oldest->replica.topic_id, &topic)) {
-		report.unsafe_ms = report.time_ms - (now_ms - oldest->safe_ms);
-		text_str(&text, topic.name);
-		text_add(&text, "-");
-		text_i64(&text, oldest->replica.partition);
-	}
-	report.subject = str_of(subject);
-	b->reported_us = tier_now_us(t);
-	backup_set_node(t, meta_backup_path(BACKUP_BROKERS, NULL, t->env->node_id, room), &wire_backup_report, &report);
-}
-
-static void observe_partitions(struct tier *t)
-{
-	struct tier_backups *b = t->backups;
-	uint64_t report_us = (uint64_t)backup_report_interval_ms(t->limits.backup_interval_ms) * 1000;
-	const struct backup_partition *oldest = NULL;
-	struct image_topic topic = { .partitions = 0 };
-	uint32_t markers = 0;
-
-	b->observed_us = tier_now_us(t);
-	for (uint32_t i = 0; i < b->led.n; i++) {
-		struct backup_partition *p = partition_of(b->led.v[i]);
-
-		if (!uuid_eq(&topic.id, &p->replica.topic_id) &&
-		    !image_topic_by_id(t->image, &p->replica.topic_id, &topic))
-			continue;
-		observe_partition(t, p, &topic);
-		markers += markers < MARKERS_AT_ONCE && mark_as_indexed(t, p);
-		if (p->is_unsafe && (!oldest || p->safe_ms < oldest->safe_ms))
-			oldest = p;
-	}
-	if (report_us > 0 && b->observed_us >= b->reported_us + report_us)
-		send_report(t, oldest);
-}
-
-/* ---- jobs ---- */
-
-static void start_job(struct tier *t, struct backup_partition *p, const struct tier_job_type *type)
-{
-	struct tier_replica *r = &p->replica;
-	struct image_topic topic;
-
-	p->is_due = false;
-	if (!image_topic_by_id(t->image, &r->topic_id, &topic))
-		return;
 	struct tier_job *job = r->job = tier_job_new(t, type);
 
 	job->replica = r;
@@ -302,54 +200,147 @@ static void start_job(struct tier *t, struct backup_partition *p, const struct t
 	job->upload_rate = t->limits.tier_copy_rate;
 	memcpy(job->topic, topic.name.p, (size_t)topic.name.len);
 	type->begin(job);
+	return true;
+}
+
+static bool start_download(struct tier *t, struct backup_partition *p)
+{
+	struct part_view view;
+
+	if (p->replica.job || !tier_lane_has_room(t, backup_download_job.lane) || is_downloaded(t, &p->replica) ||
+	    part_view(t->env->table, p->replica.slot, &p->replica.topic_id, &view) != OK || !view.leads ||
+	    view.leader_epoch != p->replica.leader_epoch)
+		return false;
+	return start_job(t, &p->replica, &backup_download_job);
+}
+
+static bool index_has_cut(const struct tier *t, const struct backup_partition *p)
+{
+	const struct part_view *view = &p->cut.view;
+	struct image_topic topic;
+
+	if (p->index.name.random == 0 || p->is_dirty || p->generation != view->generation ||
+	    p->tier_manifest != p->cut.node.manifest_random || (view->log_start > p->start && p->start < p->end) ||
+	    (!p->was_excluded && view->high_watermark != p->end))
+		return false;
+	if ((p->first_loss_ms > 0 && backup_has_expired(t, p->first_loss_ms)) ||
+	    (p->puts < 2 && !meta_backup_has_points(t->catalog)))	/* BACKUP-3 */
+		return false;
+	return image_topic_by_id(t->image, &p->replica.topic_id, &topic) && p->was_excluded != topic.conf.backed_up;
 }
 
 /* BACKUP-4: a topic's node exists before any of its objects does. */
+static bool start_upload(struct tier *t, struct backup_partition *p)
+{
+	if (p->replica.job || p->stored_round >= p->cut.round)
+		return false;
+	if (index_has_cut(t, p)) {
+		backup_note_stored(t, p, &p->cut);
+		return false;
+	}
+	return tier_lane_has_room(t, backup_upload_job.lane) &&
+	       meta_backup_node(t->catalog, BACKUP_TOPICS, &p->replica.topic_id, -1) &&
+	       start_job(t, &p->replica, &backup_upload_job);
+}
+
+static void report_damage(const struct tier *t, const struct backup_partition *p)
+{
+	struct image_topic topic;
+
+	if (meta_backup_has_points(t->catalog) && !backup_has_expired(t, p->damaged_ms) &&
+	    image_topic_by_id(t->image, &p->replica.topic_id, &topic))
+		hold_problem(t->env,
+			     &(struct problem){ PROBLEM_BACKUP_DAMAGED, topic.name, p->replica.partition, NULL,
+						PROBLEM_HOLD_MS + (uint32_t)(tier_scan_interval_us(t) / 1000) });
+}
+
 static void start_jobs(struct tier *t)
 {
 	struct tier_backups *b = t->backups;
+	bool may_store = !tier_is_barred(&t->owner) && !b->member.has_barrier;
+	bool uploads = may_store && backup_interval_ms(t) > 0;
 	uint32_t first = b->led.cursor;
 
 	for (uint32_t i = 0; i < b->led.n; i++) {
 		uint32_t at = (first + i) % b->led.n;
-		struct backup_partition *p = partition_of(b->led.v[at]);
-		const struct tier_job_type *type = p->is_restoring ? &backup_download_job : &backup_upload_job;
+		struct backup_partition *p = backup_led(t, at);
 
-		p->is_due &= !p->replica.job;
-		if (!p->is_due || tier_now_us(t) < p->replica.retry_us || !tier_lane_has_room(t, type->lane) ||
-		    (!p->is_restoring && (tier_is_barred(&t->owner) ||
-					  !meta_backup_node(t->catalog, BACKUP_TOPICS, &p->replica.topic_id, -1))))
-			continue;
-		b->led.cursor = at + 1;
-		start_job(t, p, type);
+		if (p->role == BACKUP_RESTORING ? start_download(t, p) : uploads && start_upload(t, p))
+			b->led.cursor = at + 1;
+		if (may_store && backup_sweep_is_due(t, p))
+			(void)start_job(t, &p->upkeep, &backup_sweep_job);
+		if (p->damaged_ms > 0)
+			report_damage(t, p);
 	}
 }
 
-static void keep_metadata(struct tier *t)
+/* The partitions take turns, so the rate of requests does not depend on the backup's size. */
+static void start_scrub(struct tier *t)
 {
 	struct tier_backups *b = t->backups;
-	uint64_t interval_us = (uint64_t)t->limits.backup_interval_ms * 1000, now_us = tier_now_us(t);
-	uint64_t pause_us = interval_us == 0 ? UPKEEP_US : interval_us / 2;
 
-	if (b->has_new_topic && pause_us > UPKEEP_US)
-		pause_us = UPKEEP_US;
-	if (image_controller(t->image) != t->env->node_id || meta_backup_state(t->catalog)->is_restoring) {
-		b->metadata_safe_ms = 0;
+	if (tier_now_us(t) < b->scrub_us || tier_is_barred(&t->owner) || b->member.has_barrier)
+		return;
+	bool is_first = b->scrub_us == 0;
+
+	b->scrub_us = tier_now_us(t) + t->sweep_interval_us / SCRUBS_PER_SWEEP;
+	if (is_first)
+		b->scrubbed = (uint32_t)rng_next(&t->env->rng) / 2;
+	for (uint32_t i = 0; i < b->led.n && !is_first && backup_interval_ms(t) > 0; i++) {
+		struct backup_partition *p = backup_led(t, b->scrubbed++ % b->led.n);
+
+		if (p->index.name.random != 0 && start_job(t, &p->upkeep, &backup_scrub_job))
+			return;
+	}
+}
+
+/* ---- rounds ---- */
+
+/* A round that takes its time begins earlier, so that the newest point stays younger than the interval. */
+static uint64_t pause_between_rounds_us(const struct tier *t)
+{
+	const struct backup_manager *m = &t->backups->manager;
+	uint64_t interval_us = (uint64_t)backup_interval_ms(t) * 1000;
+	const struct meta_backup_node *node = meta_backup_find(t->catalog, STR(META_BACKUP_WISH_PATH));
+	struct backup_wish wish;
+
+	if (interval_us == 0)
+		return UPKEEP_US;
+	if (m->has_failed)		/* the backoff is pause enough */
+		return 0;
+	if (!meta_backup_has_points(t->catalog))
+		return t->backups->has_new_topic && interval_us / 2 > UPKEEP_US ? UPKEEP_US : interval_us / 2;
+	if (meta_backup_decode(node, &wire_backup_wish, NULL, &wish) && wish.after >= m->own_number)
+		return 0;
+	if (m->is_eager)
+		return m->took_us + interval_us / EAGER_SHARE;
+	return m->took_us < interval_us / 4 ? interval_us - 2 * m->took_us : interval_us / 2;
+}
+
+static void start_round(struct tier *t)
+{
+	struct backup_manager *m = &t->backups->manager;
+	int32_t manager = meta_backup_has_points(t->catalog) ? meta_backup_manager(t->catalog) : -1;
+
+	if ((manager >= 0 ? manager : image_controller(t->image)) != t->env->node_id ||
+	    meta_backup_state(t->catalog)->is_restoring) {
+		m->safe_ms = 0;
 		return;
 	}
-	b->metadata_safe_ms = b->metadata_safe_ms > 0 && interval_us > 0 ? b->metadata_safe_ms : backup_mono_ms(t);
-	if (b->manager.job || now_us < b->manager.retry_us ||
-	    (b->snapshot_us != 0 && now_us < b->snapshot_us + pause_us) ||
+	m->safe_ms = m->safe_ms > 0 && t->limits.backup_interval_ms > 0 ? m->safe_ms : backup_mono_ms(t);
+	if (m->replica.job || tier_now_us(t) < m->replica.retry_us ||
+	    (m->began_us != 0 && tier_now_us(t) < m->began_us + pause_between_rounds_us(t)) ||
+	    (manager < 0 && meta_backup_has_points(t->catalog) && t->limits.backup_interval_ms > 0) ||
 	    (!backup_uses_store(t) && meta_backup_list(t->catalog, BACKUP_PROGRESS).n == 0))
 		return;
-	struct tier_job *job = b->manager.job = tier_job_new(t, &backup_metadata_job);
+	struct tier_job *job = m->replica.job = tier_job_new(t, &backup_round_job);
 
-	b->snapshot_us = now_us;
-	b->has_new_topic = b->is_listed = false;
-	job->replica = &b->manager;
+	m->began_us = tier_now_us(t);
+	t->backups->has_new_topic = t->backups->is_listed = false;
+	job->replica = &m->replica;
 	job->in_backup = true;
 	memcpy(job->topic, "metadata", sizeof "metadata");
-	backup_metadata_job.begin(job);
+	backup_round_job.begin(job);
 }
 
 /* A cluster without topics leaves the store alone, so that it can still be restored into. */
@@ -373,20 +364,42 @@ static void create_state(struct tier *t)
 	buf_release(&empty);
 }
 
+static void on_soon(struct loop_timer *timer)
+{
+	struct tier *t = timer->user;
+
+	tier_refresh_image(t);
+	if (!tier_catalog_is_ready(t) || !t->catalog->backups || !meta_backup_has_points(t->catalog))
+		return;
+	backup_follow_round(t);
+	start_round(t);
+}
+
+void backup_wake(struct tier *t)
+{
+	if (t->backups)
+		t->env->loop->calls->timer_set(t->env->loop, &t->backups->soon, 0);
+}
+
 void backup_schedule(struct tier *t)
 {
 	if (!t->catalog->backups) {
 		create_state(t);
 		return;
 	}
-	struct tier_backups *b = t->backups = t->backups ? t->backups : mem_alloc(sizeof *b);
-	uint64_t pause_us = (uint64_t)t->limits.backup_interval_ms * 1000 / 16;
-
-	pause_us = pause_us < OBSERVE_US_MAX ? pause_us : OBSERVE_US_MAX;
-	if (!b->is_listed)
-		list_partitions(t);
-	if (tier_now_us(t) >= b->observed_us + pause_us + (uint64_t)b->led.n * OBSERVE_US_EACH)
-		observe_partitions(t);
+	if (!t->backups) {
+		t->backups = mem_alloc(sizeof *t->backups);
+		t->backups->soon = (struct loop_timer){ .fire = on_soon, .user = t };
+	}
+	backup_list_partitions(t);
+	if (!meta_backup_has_points(t->catalog)) {
+		backup_cut_alone(t);
+		backup_report_age(t);
+	}
 	start_jobs(t);
-	keep_metadata(t);
+	start_scrub(t);
+	if (meta_backup_has_points(t->catalog))
+		backup_follow_round(t);
+	backup_announce_waits(t);
+	start_round(t);
 }

@@ -1,10 +1,11 @@
 /*
- * upload.c - brings the backup of one partition up to its high watermark: lists its objects, decides which pieces of
- * the newest index stay, stores the missing ones and the next index, and deletes what that does not name.
+ * upload.c - stores one partition as a round has cut it: reads its last index, decides which pieces of that stay, and
+ * stores the missing ones and the next index. It deletes nothing.
  */
 #include "base/array.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
+#include "broker/backup_waits.h"
 #include "broker/tier/backup/backup.h"
 #include "broker/tier/object.h"
 #include "broker/tier/retention.h"
@@ -14,20 +15,26 @@
 #define PIECE_BYTES_MAX (256U << 20)
 #define JOB_BYTES_MAX (UINT64_C(4) << 30)	/* then an index keeps what has been done */
 #define MERGED_BYTES (8U << 20)
-#define MANY_PIECES 2000		/* from here on pieces are merged up to PIECE_BYTES_MAX */
+#define MERGED_PIECES 15		/* at least, since earlier points keep the pieces that are merged */
+#define MERGED_SHARE 8			/* none of them has more than this part of the later ones' bytes */
+#define MANY_PIECES 1000		/* from here on pieces are merged up to PIECE_BYTES_MAX */
 #define COMPACTION_SLACK_BYTES (64U << 10)
 #define HISTORIES_MAX 64
+#define COMMIT_POLL_US 5000
+#define COMMIT_POLLS 200
+#define WIDER_LISTING 32
 
 struct upload {
-	struct tier_object_job object;
+	struct tier_object_job object;	/* its view and node are those of the cut */
 	struct backup_cursor cursor;
+	struct backup_cut cut;
 	struct backup_index index;	/* the next one; its arrays are owned */
 	struct tier_name name;
-	bool is_unreadable;		/* the newest index is damaged */
-	bool is_changed, may_delete;
+	bool is_unreadable;		/* the last index is damaged */
 	int64_t least_end;		/* BACKUP-9 */
-	int64_t began_ms, began_mono_ms, purge_offset;
+	int64_t purge_offset, local_start, listed_span;
 	uint64_t stored_bytes;
+	uint32_t polls;
 };
 
 static struct backup_partition *partition_of(const struct tier_job *job)
@@ -35,67 +42,46 @@ static struct backup_partition *partition_of(const struct tier_job *job)
 	return (struct backup_partition *)job->replica;
 }
 
+/* False: the log is another one than the cut's. */
+static bool view_log(const struct upload *u, struct part_view *ret)
+{
+	const struct tier_job *job = &u->object.job;
+
+	return part_view(job->t->env->table, job->replica->slot, &job->topic_id, ret) == OK && ret->leads &&
+	       ret->leader_epoch == job->leader_epoch && ret->generation == u->cut.view.generation;
+}
+
 /* ---- the end ---- */
+
+static bool has_whole_cut(const struct upload *u)
+{
+	return u->index.end >= u->object.job.view.high_watermark || !u->object.job.conf.backed_up;
+}
 
 static void finish(struct tier_job *job)
 {
 	const struct upload *u = (struct upload *)job;
 	struct backup_partition *p = partition_of(job);
 
-	p->is_known = true;
-	p->has_garbage = !u->may_delete && job->doomed_n > 0;
+	p->puts = tier_name_eq(u->cursor.name, p->index.name) ? p->puts + 1 : 1;
+	p->index = (struct backup_object){ u->name, TIER_MANIFEST, job->body.len };
+	p->is_dirty = !has_whole_cut(u);
 	p->was_excluded = !job->conf.backed_up;
 	p->start = u->index.start;
 	p->end = u->index.end;
-	p->tier_end = u->index.tier_end;
-	p->names_tier = u->index.start < u->index.tier_end;
+	p->generation = job->view.generation;
+	p->tier_manifest = job->node.manifest_random;
 	p->first_loss_ms = u->index.histories_n > 0 ? u->index.histories[0].lost_ms : 0;
-	if (u->index.end >= job->view.high_watermark)
-		p->safe_ms = u->began_mono_ms;
+	p->damaged_ms = u->index.damaged_ms > p->damaged_ms ? u->index.damaged_ms : p->damaged_ms;
+	if (has_whole_cut(u))
+		backup_note_stored(job->t, p, &u->cut);
 	tier_job_done(job);
 }
 
-/* Everything up to a history that was set aside stays with it. */
-static void doom_unnamed_objects(struct upload *u, struct tier_name index_name)
-{
-	struct tier_job *job = &u->object.job;
-	const struct backup_index *index = &u->index;
-	const struct backup_listing *objects = &u->cursor.objects;
-	int64_t kept_sequence = index->histories_n > 0 ? index->histories[index->histories_n - 1].sequence : -1;
-	struct tier_name *named = mem_alloc(((size_t)index->pieces_n + 1) * sizeof *named);
-	uint32_t n = 0, at = 0;
-
-	named[n++] = index_name;
-	for (int32_t i = 0; i < index->pieces_n; i++)
-		named[n++] = backup_piece_entry(&index->pieces[i]).name;
-	log_sort(named, n, sizeof *named, tier_name_compare);
-	job->doomed_n = 0;
-	for (const struct backup_object *o = objects->v; o < array_end(objects->v, objects->n); o++) {
-		while (at < n && tier_name_compare(&named[at], &o->name) < 0)
-			at++;
-		if ((int64_t)o->name.version > kept_sequence && (at == n || !tier_name_eq(named[at], o->name)))
-			tier_job_doom(job, &(struct tier_key){ job->topic_id, job->partition, o->kind, o->name });
-	}
-	mem_free(named);
-}
-
 /* BACKUP-3 */
-static void delete_garbage(struct tier_job *job)
-{
-	struct upload *u = (struct upload *)job;
-
-	partition_of(job)->last_put = u->name;
-	doom_unnamed_objects(u, u->name);
-	job->ignores_failed_deletes = true;	/* the next round tries again */
-	if (u->may_delete)
-		tier_job_delete(job, finish);
-	else
-		finish(job);
-}
-
 static void confirm_after_put(struct tier_job *job)
 {
-	tier_job_confirm_leadership(job, delete_garbage);
+	tier_job_confirm_leadership(job, finish);
 }
 
 static void put_index(struct tier_job *job)
@@ -103,12 +89,11 @@ static void put_index(struct tier_job *job)
 	struct upload *u = (struct upload *)job;
 	struct part_view now;
 
-	if (part_view(job->t->env->table, job->replica->slot, &job->topic_id, &now) != OK ||
-	    now.generation != job->view.generation) {
+	if (!view_log(u, &now)) {
 		tier_job_end(job, E_FENCED);
 		return;
 	}
-	u->index.time_ms = u->index.end >= job->view.high_watermark ? u->began_ms : u->cursor.index.time_ms;
+	u->index.time_ms = has_whole_cut(u) ? u->cut.time_ms : u->cursor.index.time_ms;
 	u->index.claim = (int64_t)meta_tier_owner(job->t->catalog)->claim.counter;
 	u->name = tier_job_new_name(job);
 	buf_release(&job->body);
@@ -117,7 +102,6 @@ static void put_index(struct tier_job *job)
 		tier_job_fail(job, E_LIMIT, "the partition has too many pieces for an index", NULL);
 		return;
 	}
-	partition_of(job)->last_put = (struct tier_name){ 0, 0 };
 	tier_job_put(job, TIER_MANIFEST, u->name,
 		     (struct store_put){ .memory = job->body.p,
 					 .memory_len = job->body.len,
@@ -132,18 +116,21 @@ static void put_next_piece(struct tier_job *job);
 
 /*
  * BACKUP-9: the piece may lack records because later ones have replaced them. Those are committed, and in closed
- * segments. False: the log is another one now.
+ * segments. If a compaction has begun since the cut, they may be past its end. False: the log is another one now.
  */
 static bool reach_past_compaction(struct upload *u)
 {
 	struct tier_job *job = &u->object.job;
+	uint64_t compactions = atomic_load(bell_word(job->t->env->bells, BELL_COMPACTIONS));
 	struct part_view now;
 
-	if (part_view(job->t->env->table, job->replica->slot, &job->topic_id, &now) != OK || !now.leads ||
-	    now.generation != job->view.generation || now.leader_epoch != job->leader_epoch)
+	if (!view_log(u, &now))
 		return false;
-	if ((int64_t)now.segment_base > job->view.last_stable)
-		job->view = now;
+	if (compactions != u->cut.compactions && (int64_t)now.segment_base > u->cut.plain_end) {
+		u->cut.is_moved = true;
+		job->view = now.high_watermark > job->view.high_watermark ? now : job->view;
+	}
+	u->index.least_end = (int64_t)job->view.segment_base;
 	if (u->cursor.index.time_ms > 0)	/* or else the index says that it is not whole */
 		u->least_end = job->view.high_watermark;
 	return true;
@@ -173,6 +160,7 @@ static void add_piece(struct tier_job *job)
 									    u->object.last_epoch };
 	u->index.end = e->end;
 	u->stored_bytes += e->bytes;
+	partition_of(job)->progress_ms = backup_mono_ms(job->t);
 	tier_count(job->t, COUNT_BACKUP_BYTES, e->bytes);
 	put_next_piece(job);
 }
@@ -202,36 +190,41 @@ static void put_next_piece(struct tier_job *job)
 
 static void keep_pieces(struct upload *u, int32_t from, int32_t to)
 {
-	u->is_changed |= to - from < u->index.pieces_n;
 	if (to > from)
 		memmove(u->index.pieces, u->index.pieces + from, (size_t)(to - from) * sizeof *u->index.pieces);
 	u->index.pieces_n = to - from;
 }
 
-static int32_t read_restored_epoch(struct upload *u)
+static struct backup_topic read_topic(struct upload *u)
 {
 	const struct tier_job *job = &u->object.job;
 	struct backup_topic topic;
 
-	return meta_backup_decode(meta_backup_node(job->t->catalog, BACKUP_TOPICS, &job->topic_id, -1),
-				  &wire_backup_topic, &u->cursor.arena, &topic) ? topic.restored_epoch : 0;
+	if (!meta_backup_decode(meta_backup_node(job->t->catalog, BACKUP_TOPICS, &job->topic_id, -1),
+				&wire_backup_topic, &u->cursor.arena, &topic))
+		topic = (struct backup_topic){ .restored_epoch = 0 };
+	return topic;
 }
 
 /* How many pieces the local log agrees with. A restore gives the same batches its own leader epoch. */
 static int32_t count_matching_pieces(struct upload *u)
 {
 	const struct tier_job *job = &u->object.job;
-	bool was_restored = u->cursor.index.leader_epoch < read_restored_epoch(u);
+	struct backup_topic topic = read_topic(u);
+	bool was_restored = u->cursor.index.leader_epoch < topic.restored_epoch;
 	int32_t n = u->index.pieces_n;
 
+	if (was_restored && topic.reusable_below > 0 && u->cursor.name.version >= (uint64_t)topic.reusable_below)
+		return 0;
 	if (!was_restored && u->cursor.index.claim < meta_backup_state(job->t->catalog)->term_claim)	/* BACKUP-7 */
 		return 0;
 	while (n > 0 && u->index.pieces[n - 1].end > job->view.end)
 		n--;
 	for (int32_t i = n; i-- > 0;) {
 		struct backup_index_piece *p = &u->index.pieces[i];
-		int32_t epoch = p->end > job->view.local_log_start && p->end > u->purge_offset ?
-				part_epoch_at(job->t->env->table, job->replica->slot, p->end - 1) : -1;
+		int32_t epoch = p->end > u->local_start && p->end > u->purge_offset ?
+					part_epoch_at(job->t->env->table, job->replica->slot, p->end - 1) :
+					-1;
 
 		if (was_restored)
 			p->last_epoch = epoch;
@@ -240,7 +233,6 @@ static int32_t count_matching_pieces(struct upload *u)
 		else
 			n = i;
 	}
-	u->is_changed |= was_restored;
 	return n;
 }
 
@@ -253,15 +245,15 @@ static void update_histories(struct upload *u, bool has_lost)
 
 	index->histories = mem_alloc(((size_t)base->histories_n + 1) * sizeof *index->histories);
 	for (int32_t i = 0; i < base->histories_n; i++)
-		if (cluster_expiry_ms(job->t->env) - base->histories[i].lost_ms <= job->t->limits.backup_retention_ms)
+		if (!backup_has_expired(job->t, base->histories[i].lost_ms))
 			index->histories[index->histories_n++] = base->histories[i];
-	u->is_changed |= has_lost || index->histories_n != base->histories_n;
 	if (!has_lost)
 		return;
 	index->histories_n -= index->histories_n >= HISTORIES_MAX;
 	index->histories[index->histories_n++] = (struct backup_index_history){
-		(int64_t)u->cursor.name.version, (int64_t)u->cursor.name.random, u->began_ms };
-	tier_job_log(job, 2,
+		(int64_t)u->cursor.name.version, (int64_t)u->cursor.name.random, tier_time_ms(job->t)
+	};
+	tier_job_log(job, LOG_WARN,
 		     u->is_unreadable ? "the index of a backup is damaged: the partition is uploaded again" :
 					"the backup may have records that the partition has lost: they stay for "
 					"backup.retention.ms",
@@ -281,32 +273,54 @@ static bool is_worth_rewriting(const struct upload *u)
 	       bytes > 2 * local_bytes + COMPACTION_SLACK_BYTES;
 }
 
-/* Small pieces of the active segment are uploaded again with the new records, like the digits of a binary counter. */
+/* Small pieces of the active segment are uploaded again with the new records, like the digits of a counter. */
 static void merge_last_pieces(struct upload *u, int64_t from)
 {
 	const struct part_view *view = &u->object.job.view;
 	int64_t limit = u->index.pieces_n > MANY_PIECES ? PIECE_BYTES_MAX : MERGED_BYTES, bytes = 0;
-	int32_t n = u->index.pieces_n;
+	int32_t kept = u->index.pieces_n;
 
-	for (; n > 0; n--) {
-		const struct backup_index_piece *p = &u->index.pieces[n - 1];
+	for (int32_t n = kept - 1; n >= 0; n--) {
+		const struct backup_index_piece *p = &u->index.pieces[n];
 
-		bytes += p->bytes;
-		if (p->start < (int64_t)view->segment_base || p->start < from || 2 * bytes > limit ||
-		    p->end - p->start > view->high_watermark - p->end)
+		if (p->start < (int64_t)view->segment_base || p->start < from || p->start < u->local_start ||
+		    bytes + p->bytes > limit)
 			break;
+		if (p->bytes <= bytes / MERGED_SHARE && u->index.pieces_n - n >= MERGED_PIECES)
+			kept = n;
+		bytes += p->bytes;
 	}
-	keep_pieces(u, 0, n);
+	keep_pieces(u, 0, kept);
+}
+
+/* Only a whole listing shows that a piece is missing. */
+static int32_t count_good_pieces(struct upload *u)
+{
+	const struct backup_cursor *c = &u->cursor;
+	const struct backup_index_piece *missing = c->wanted_bytes == 0 && c->list_from == 0 ?
+							   backup_cursor_find_missing(c) :
+							   NULL;
+
+	for (int32_t i = 0; i < u->index.pieces_n; i++) {
+		struct tier_name name = backup_piece_entry(&u->index.pieces[i]).name;
+
+		if (missing != &c->index.pieces[i] && !tier_name_eq(name, partition_of(&u->object.job)->bad_piece))
+			continue;
+		u->index.damaged_ms = tier_time_ms(u->object.job.t);
+		tier_job_log(&u->object.job, LOG_ERROR,
+			     "an object of the backup is missing or damaged: it is uploaded again",
+			     " first_offset=", u->index.pieces[i].start,
+			     "Look for a lifecycle rule that deletes objects.");
+		return i;
+	}
+	return u->index.pieces_n;
 }
 
 static void choose_pieces(struct upload *u, int64_t from)
 {
 	const struct tier_job *job = &u->object.job;
-	const struct backup_index_piece *missing = backup_cursor_find_missing(&u->cursor);
-	int32_t first = 0, n = u->index.pieces_n;
+	int32_t first = 0, n = count_good_pieces(u);
 
-	if (missing && missing - u->cursor.index.pieces < n)
-		n = (int32_t)(missing - u->cursor.index.pieces);
 	while (first < n && u->index.pieces[first].end <= from)
 		first++;
 	keep_pieces(u, first, n);
@@ -346,21 +360,29 @@ static void plan_index(struct upload *u)
 	struct tier_job *job = &u->object.job;
 	const struct backup_index *base = &u->cursor.index;
 
-	u->index = (struct backup_index){ .topic_id = job->topic_id, .partition = job->partition,
-					  .leader_epoch = job->leader_epoch, .pieces_n = base->pieces_n };
-	u->index.pieces = mem_alloc(((size_t)base->pieces_n + 1) * sizeof *base->pieces);
+	mem_free(u->index.pieces);
+	mem_free(u->index.histories);
+	u->index = (struct backup_index){
+		.topic_id = job->topic_id,
+		.partition = job->partition,
+		.leader_epoch = job->leader_epoch,
+		.pieces = mem_alloc(((size_t)base->pieces_n + 1) * sizeof *base->pieces),
+		.pieces_n = base->pieces_n,
+		.damaged_ms = base->damaged_ms > partition_of(job)->damaged_ms ? base->damaged_ms :
+										 partition_of(job)->damaged_ms,
+	};
 	for (int32_t i = 0; i < base->pieces_n; i++)
 		u->index.pieces[i] = base->pieces[i];
 	int32_t matching = count_matching_pieces(u);
 
+	if (u->is_unreadable)
+		u->index.damaged_ms = tier_time_ms(job->t);
 	update_histories(u, u->is_unreadable || matching < base->pieces_n);
 	keep_pieces(u, 0, matching);
 	choose_pieces(u, refer_to_tier(u, matching > 0 && base->start <= job->view.high_watermark));
+	u->index.least_end = u->index.pieces_n > 0 ? base->least_end : 0;
 	if (!job->conf.backed_up && u->index.tier_end > 0)
 		u->index.end = u->index.tier_end;
-	u->is_changed |= u->cursor.name.random == 0 || u->index.start != base->start || u->index.end != base->end ||
-			 u->index.tier_end != base->tier_end ||
-			 (job->conf.backed_up && job->view.high_watermark > u->index.end);
 }
 
 /* Readers trust every manifest from the node's sequence on, so those of other histories must be set aside first. */
@@ -368,58 +390,125 @@ static bool has_unchecked_tier(const struct tier_job *job)
 {
 	const struct tier_replica *r = tier_replica_find(&job->t->hosted, job->replica->slot);
 
-	return meta_tier_has_segments(&job->node) && (!r || !r->checked || job->node.version < r->node_version);
+	return meta_tier_has_segments(&job->node) && (!r || !r->checked);
 }
 
-/* The view is taken only now: this broker has led since before the listing, so the index cannot be ahead of it. */
+static void move_cut(struct upload *u, const struct part_view *now)
+{
+	struct tier_job *job = &u->object.job;
+	const struct meta_tier *node = meta_tier(job->t->catalog, &job->topic_id, job->partition);
+
+	u->cut.is_moved = true;
+	job->view = *now;
+	job->node = node ? *node : (struct meta_tier){ .version = -1 };
+}
+
+/* False: the tier is not ready. */
+static bool try_plan(struct upload *u)
+{
+	const struct tier_job *job = &u->object.job;
+
+	if (tier_has_gap(&job->conf, &job->node, &job->view) || job->node.end > job->view.high_watermark ||
+	    has_unchecked_tier(job))
+		return false;
+	plan_index(u);
+	return true;
+}
+
+/* BACKUP-3. At the lower feature level, brokers of the earlier release count on the next sequence. */
+static void choose_sequence(struct upload *u)
+{
+	struct tier_job *job = &u->object.job;
+	struct backup_partition *p = partition_of(job);
+	uint64_t sequence = u->cursor.name.version + 1;
+
+	if (u->cut.round >= BACKUP_FIRST_ROUND) {
+		sequence = sequence > (uint64_t)u->cut.round ? sequence : (uint64_t)u->cut.round;
+		sequence = sequence > p->planned_sequence ? sequence : p->planned_sequence + 1;
+	}
+	job->proposal.sequence = p->planned_sequence = sequence;
+	p->is_dirty = true;
+}
+
+/* The cut is given up if records that it needs have left the disk, or if the last index is past it already. */
 static void plan_upload(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
-	struct part_table *table = job->t->env->table;
-	const struct meta_tier *node = meta_tier(job->t->catalog, &job->topic_id, job->partition);
+	struct part_view now;
 
-	u->began_ms = tier_time_ms(job->t);
-	u->began_mono_ms = backup_mono_ms(job->t);
-	u->purge_offset = part_purge_offset(table, job->replica->slot);
-	job->node = node ? *node : (struct meta_tier){ .version = -1 };
-	if (part_view(table, job->replica->slot, &job->topic_id, &job->view) != OK || !job->view.leads ||
-	    job->view.leader_epoch != job->leader_epoch || tier_has_gap(&job->conf, &job->node, &job->view) ||
-	    job->node.end > job->view.high_watermark || has_unchecked_tier(job)) {
+	if (!view_log(u, &now)) {
+		tier_job_end(job, E_FENCED);
+		return;
+	}
+	if (now.high_watermark < job->view.high_watermark && u->polls++ < COMMIT_POLLS) {
+		tier_job_sleep(job, COMMIT_POLL_US, plan_upload);
+		return;
+	}
+	u->cut.is_short = now.high_watermark < job->view.high_watermark;
+	u->purge_offset = part_purge_offset(job->t->env->table, job->replica->slot);
+	u->local_start = now.local_log_start;
+	if (u->cut.is_short)
+		job->view.high_watermark = now.high_watermark;
+	if (u->cursor.index.end > job->view.end && u->cursor.index.leader_epoch == job->leader_epoch)
+		move_cut(u, &now);
+	bool is_planned = try_plan(u);
+
+	if (!is_planned || (!has_whole_cut(u) && u->index.end < now.local_log_start)) {
+		move_cut(u, &now);
+		is_planned = try_plan(u);
+	}
+	if (!is_planned) {
 		tier_job_end(job, E_AGAIN);
 		return;
 	}
-	plan_index(u);
-	u->is_changed |= partition_of(job)->names_tier && u->index.tier_end == 0;
-	partition_of(job)->names_tier |= u->index.start < u->index.tier_end;
-	u->may_delete = u->cursor.name.random != 0 && tier_name_eq(u->cursor.name, partition_of(job)->last_put);
-	job->proposal.sequence = u->cursor.name.version + 1;
-	doom_unnamed_objects(u, u->cursor.name);
-	if (u->is_changed || job->doomed_n > 0)
-		put_next_piece(job);
-	else
-		finish(job);
+	choose_sequence(u);
+	put_next_piece(job);
 }
+
+/* ---- the last index ---- */
 
 static void open_cursor(struct tier_job *job);
 
-static void confirm_after_listing(struct tier_job *job)
+/* A new leader looks among the last rounds first, so that it does not list all that the points keep. */
+static void widen_listing(struct upload *u)
+{
+	int64_t complete = meta_backup_round(u->object.job.t->catalog)->complete_number;
+
+	u->listed_span = u->listed_span > 0 ? u->listed_span * WIDER_LISTING :
+					      backup_interval_ms(u->object.job.t) + BACKUP_ROUND_STEP;
+	bool is_part = u->cut.round >= BACKUP_FIRST_ROUND && complete - u->listed_span > BACKUP_FIRST_ROUND &&
+		       u->listed_span < u->object.job.t->limits.backup_retention_ms / WIDER_LISTING;
+
+	u->cursor.list_from = is_part ? (uint64_t)(complete - u->listed_span) : 0;
+}
+
+static void on_open(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
 
-	if (job->err == E_NOENT) {	/* a former leader has replaced it */
+	if (job->err == E_NOENT && u->cursor.wanted_bytes == 0) {	/* a former leader has replaced it */
 		tier_job_end(job, E_AGAIN);
 		return;
 	}
 	if (tier_job_repeats_load(job, open_cursor))
 		return;
-	u->is_unreadable = job->err != OK;
 	job->reason = NULL;
+	if (job->err == E_NOENT)
+		partition_of(job)->damaged_ms = tier_time_ms(job->t);
+	if (job->err == E_NOENT || (job->err == OK && u->cursor.name.random == 0 && u->cursor.list_from > 0)) {
+		u->cursor.wanted = (struct tier_name){ 0, 0 };
+		u->cursor.wanted_bytes = 0;
+		widen_listing(u);
+		open_cursor(job);
+		return;
+	}
+	u->is_unreadable = job->err != OK;
 	tier_job_confirm_leadership(job, plan_upload);
 }
 
 static void open_cursor(struct tier_job *job)
 {
-	job->next = confirm_after_listing;
+	job->next = on_open;
 	job->tolerated = TIER_ANY_ERROR;
 	backup_cursor_open(&((struct upload *)job)->cursor);
 }
@@ -427,10 +516,19 @@ static void open_cursor(struct tier_job *job)
 static void begin(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
+	const struct backup_partition *p = partition_of(job);
 
+	u->cut = p->cut;
+	job->view = u->cut.view;
+	job->node = u->cut.node;
 	backup_bind_cursor(job, &u->cursor);
-	u->cursor.skips_tier = true;
-	u->cursor.preferred = partition_of(job)->last_put;
+	u->cursor.tier = CURSOR_NO_TIER;
+	if (p->index.name.version >= BACKUP_FIRST_ROUND) {
+		u->cursor.wanted = p->index.name;
+		u->cursor.wanted_bytes = (uint32_t)p->index.bytes;
+	} else {
+		widen_listing(u);
+	}
 	tier_job_as_owner(job, open_cursor);
 }
 

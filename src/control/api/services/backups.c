@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/conf.h"
 #include "control/api/backup_routes.h"
 #include "control/api/routes.h"
 #include "control/api/security.h"
@@ -15,6 +16,7 @@
 #include "control/store/store.h"
 #include "control/tiered_storage.h"
 
+#define TIME_MS_MAX (INT64_C(1) << 47)
 #define RESTORED_INTERVAL_MS 60000	/* of a cluster whose original's is not known */
 
 #define BACKUP_MEMBERS \
@@ -55,6 +57,7 @@ static const struct shape changes_shape[] = {
 const struct shape restore_backup_shape[] = {
 	{ "clusterName", SHAPE_STRING, .required = true, .min = 1, .max = 64 },
 	{ "provisioned", SHAPE_OBJECT, .members = changes_shape },
+	{ "atMs", SHAPE_INTEGER, .min = 1, .max = TIME_MS_MAX },
 	FLAG("clone"),
 	FLAG("force"),
 	FLAG("acceptLoss"),
@@ -179,14 +182,25 @@ void handle_describe_backup(struct call *call)
 
 	if (!parse_id(call, &id))
 		return;
+	const char *at = call_query(call, "atMs");
+	int64_t at_ms = 0;
+
+	if (at && (!conf_parse_int(str_of(at), &at_ms) || at_ms < 1 || at_ms > TIME_MS_MAX)) {
+		call_fail(call, API_BAD_REQUEST, "atMs", "atMs is a time in milliseconds since 1970.");
+		return;
+	}
 	json_t *restore = json_object();
 
+	restore_put_at_ms(restore, json_integer(at_ms));
 	restore_put_backup_id(restore, backups_format_id(&id));
 	restore_put_without_users(restore, json_boolean(is_set_in_query(call, "withoutUsers")));
-	const struct command_status *status = command_poll_dry_run(call->control, restore, why);
+	bool has_key = command_has_key(call->control, restore, why);
+	const struct command_status *status = has_key ? command_poll_dry_run(call->control, restore, why) : NULL;
 
 	json_decref(restore);
-	if (!status)
+	if (!has_key)
+		call_respond(call, json_pack("{s:s, s:o}", "state", "FAILED", "detail", record_string(why)));
+	else if (!status)
 		call_fail(call, API_UNAVAILABLE, NULL, "%s", why);
 	else if (status->state == COMMAND_SUCCEEDED)
 		call_respond(call, json_pack("{s:s, s:O}", "state", "READ", "contents", status->report));
@@ -322,6 +336,9 @@ static bool resume_restore(struct call *call, json_t *restore)
 		return true;
 	if (!updates_check_cluster(call))
 		return false;
+	restore_put_is_closed(restore, json_boolean(backups_is_closed(call->cluster)));
+	if (!restore_json_at_ms(restore))
+		restore_put_at_ms(restore, json_incref(restore_json_at_ms(cluster_get_restore(call->cluster))));
 	cluster_put_restore(call->cluster, json_incref(restore));
 	operation_begin(call->cluster, &operation_restore_backup, NULL);
 	return true;
@@ -344,8 +361,10 @@ void handle_restore_backup(struct call *call)
 	call->cluster = find_unfinished(call, restore);
 	struct cluster *cluster = call->cluster ? call->cluster : begin_restore(call, &id);
 
-	if (cluster && !call->cluster)
+	if (cluster && !call->cluster) {
+		restore_put_is_closed(restore, json_true());
 		cluster_put_restore(cluster, json_incref(restore));
+	}
 	if (cluster && (!call->cluster || resume_restore(call, restore))) {
 		cluster_save(cluster);
 		call->audited_detail = json_pack("{s:s, s:o}", "clusterArn", cluster->arn, "restore",

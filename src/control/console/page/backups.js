@@ -8,6 +8,7 @@ import { navigate, query } from './state.js';
 import { button, card, facts, loaded, notice, relativeTime, stateBadge, table } from './ui.js';
 
 const DAY_MS = 86400000;
+const DIFFERENCES_SHOWN = 5;
 
 const backupsQuery = () => query(['backups'], () => mskList('/moldau/v1/backups', 'backups'));
 
@@ -35,7 +36,7 @@ export const backupFields = (values) => [
     m(
       '.columns',
       field('Interval (seconds)', numberInput(values, 'backupSeconds', { min: 0.2, step: 'any' })),
-      field('Kept after a deletion (days)', numberInput(values, 'backupDays', { min: 0, step: 'any' })),
+      field('Restore points are kept for (days)', numberInput(values, 'backupDays', { min: 0, step: 'any' })),
     ),
 ];
 
@@ -51,13 +52,15 @@ function contentsView({ state, detail, contents }) {
   const complete = contents.complete_ms ?? contents.time_ms;
   return [
     facts([
+      ['Restore point', `${timestamp(contents.time_ms).slice(0, -4)}${contents.is_exact ? '' : ', not exact'}`],
       ['Complete up to', `${timestamp(complete).slice(0, -4)}, ${ago(complete)}`],
       ['Topics', `${count(topics.length, 'topic')}, ${bytes(sum(topics.map((t) => t.bytes + t.tiered_bytes)))}`],
       ['Groups', String(contents.groups)],
       ['Access', `${count(contents.acls, 'ACL')}, ${count(contents.users, 'user')}`],
     ]),
-    contents.users_left_out > 0 &&
-      notice('busy', `Left out for lack of a key: ${count(contents.users_left_out, 'user')}.`),
+    contents.differences.slice(0, DIFFERENCES_SHOWN).map(({ message }) => notice('busy', message)),
+    contents.differences.length > DIFFERENCES_SHOWN &&
+      m('p.muted', `And ${count(contents.differences.length - DIFFERENCES_SHOWN, 'more difference')}.`),
     contents.faults.length > 0 &&
       notice('bad', `${count(contents.faults.length, 'object')} missing or damaged: ${contents.faults[0].message}`),
   ];
@@ -68,13 +71,16 @@ function contentsView({ state, detail, contents }) {
  * @param {{ backupId: string, clusterName: string, clone?: boolean }} backup
  */
 export function openRestoreDialog({ backupId, clusterName, clone = false }) {
-  const values = { name: clusterName, withoutUsers: false, acceptLoss: false };
+  const values = { name: clusterName, at: '', withoutUsers: false, acceptLoss: false };
+  const atMs = () => new Date(values.at).getTime() || undefined;
   const path = url`/moldau/v1/backups/${backupId}`;
   const reading = () =>
     query(
-      ['backup contents', backupId, values.withoutUsers],
+      ['backup contents', backupId, values.withoutUsers, atMs()],
       async (previous) =>
-        previous && previous.state !== 'READING' ? previous : msk('GET', `${path}?withoutUsers=${values.withoutUsers}`),
+        previous && previous.state !== 'READING'
+          ? previous
+          : msk('GET', `${path}?withoutUsers=${values.withoutUsers}${atMs() ? `&atMs=${atMs()}` : ''}`),
       300,
     );
   const hasFaults = () => reading().data?.contents?.faults.length > 0;
@@ -82,6 +88,11 @@ export function openRestoreDialog({ backupId, clusterName, clone = false }) {
     title: clone ? 'Clone from the backup' : 'Restore a cluster',
     action: clone ? 'Clone' : 'Restore',
     body: () => [
+      field(
+        'As it was at',
+        input(values, 'at', { type: 'datetime-local', step: 1 }),
+        'The last restore point before this time is taken. Leave it empty for the newest.',
+      ),
       loaded(reading(), contentsView),
       field(
         'Name of the new cluster',
@@ -94,8 +105,8 @@ export function openRestoreDialog({ backupId, clusterName, clone = false }) {
     ],
     ready: () => reading().data?.state === 'READ' && (values.acceptLoss || !hasFaults()),
     submit: async () => {
-      const { name, ...options } = values;
-      await msk('POST', `${path}/restore`, { clusterName: name, clone, ...options });
+      const { name, withoutUsers, acceptLoss } = values;
+      await msk('POST', `${path}/restore`, { clusterName: name, clone, atMs: atMs(), withoutUsers, acceptLoss });
       clustersQuery().data = undefined;
       navigate(url`/clusters/${name}`);
       return 'The restore has begun.';

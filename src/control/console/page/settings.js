@@ -49,7 +49,7 @@ function openTagsDialog(cluster) {
 function confirmClusterDeletion(cluster) {
   const backup = cluster.moldauBackupStatus;
   const outcome = backup ? `Its backup stays for ${duration(backup.retentionMs)}.` : 'This cannot be undone.';
-  const loss = backup?.isBehind ? ` The backup is behind: the last ${duration(backup.ageMs)} would be lost.` : '';
+  const loss = backup?.isBehind ? ' The backup is behind, and the deletion waits until it has caught up.' : '';
   const consequence = `Its brokers are stopped, and all topics and records are deleted. ${outcome}${loss}`;
   confirmDeletion('cluster', cluster.clusterName, consequence, async () => {
     await msk('DELETE', url`/v1/clusters/${cluster.clusterArn}`);

@@ -1,0 +1,126 @@
+/* differences.c - how the result of a restore differs from the cluster at its point. See steps.h. */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "backup/steps.h"
+#include "base/array.h"
+
+void restore_add_difference(struct backup_restore *r, const char *kind, const char *format, ...)
+{
+	struct backup_difference difference = { .kind = kind };
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void)vsnprintf(difference.text, sizeof difference.text, format, arguments);
+	va_end(arguments);
+	if (r->differences_n > 0 && strcmp(r->differences[r->differences_n - 1].text, difference.text) == 0)
+		return;
+	r->differences = mem_resize(r->differences, ((size_t)r->differences_n + 1) * sizeof difference);
+	r->differences[r->differences_n++] = difference;
+}
+
+static bool is_excluded(const struct backup_topic *topic)
+{
+	bool is_on = true;
+
+	for (int32_t i = 0; i < topic->settings_n; i++)
+		if (str_is(topic->settings[i].name, "backup.enable"))
+			return conf_parse_bool(conf_trim(topic->settings[i].value), &is_on) && !is_on;
+	return false;
+}
+
+static void compare_topic(struct backup_restore *r, const struct source_topic *t)
+{
+	struct str name = t->stored.name;
+	int older = 0;
+
+	for (int32_t p = 0; p < t->stored.partitions; p++)
+		older += t->partitions[p].as_of_ms != 0;
+	if (older > 0 && !is_restored(t))
+		restore_add_difference(r, "offsets_older",
+				       "The groups' offsets are those of an earlier point, or missing, "
+				       "so that no record is skipped.");
+	if (!is_restored(t))
+		return;
+	if (older > 0)
+		restore_add_difference(r, "records_older",
+				       "%.*s: partitions that are older than the point, and may lack "
+				       "its last records: %d.",
+				       name.len, name.p, older);
+	if (is_excluded(&t->stored))
+		restore_add_difference(r, "records_excluded",
+				       "%.*s has backup.enable=false, so it gets only tiered records.", name.len,
+				       name.p);
+	if (r->target.brokers > 0 && t->stored.replication_factor > r->target.brokers)
+		restore_add_difference(r, "fewer_replicas", "%.*s had %d replicas, and gets %d.", name.len, name.p,
+				       t->stored.replication_factor, r->target.brokers);
+}
+
+static void compare_access(struct backup_restore *r)
+{
+	const struct backup_snapshot *snapshot = &r->source.snapshot;
+	int acls = 0;
+
+	for (int32_t i = 0; i < r->nodes.nodes_n; i++) {
+		struct str path = r->nodes.nodes[i].path;
+
+		acls += str_skip_prefix(&path, "/acls/");
+	}
+	if (acls > 0 && r->target.has_points && !r->target.enforces_acls)
+		restore_add_difference(r, "acls_not_enforced",
+				       "The backup has ACLs, and this cluster enforces none. Set "
+				       "authorizer.class.name before clients come.");
+	if (!r->topic && snapshot->users > r->users.nodes_n)
+		restore_add_difference(r, "users_left_out", "Users that are left out: %d. %s", (int)snapshot->users,
+				       snapshot->secrets.len > 0 ?
+					       "Run the command with backup.secrets.key to add them." :
+					       "The original had no backup.secrets.key.");
+}
+
+static void compare_retention(struct backup_restore *r)
+{
+	const struct backup_source *s = &r->source;
+	bool expires = false;
+
+	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++)
+		expires |= is_restored(t) && (t->stored.cleanup & CLEANUP_DELETE) && t->stored.retention_ms >= 0;
+	if (expires && r->target.is_known && !r->target.has_points)
+		restore_add_difference(r, "retention_goes_on", "The topics' retention deletes old records at once.");
+	else if (expires)
+		restore_add_difference(
+			r, "retention_paused",
+			"A topic's retention by time waits after the restore, for "
+			"as long as its retention.ms, from ten minutes to a day. Then it deletes the old "
+			"records. The setting retention.paused.until.ms has the time. retention.bytes does not wait.");
+}
+
+void restore_list_differences(struct backup_restore *r)
+{
+	const struct backup_source *s = &r->source;
+
+	r->differences_n = 0;
+	if (s->faults > 0)
+		restore_add_difference(r, "records_missing", "Records are missing or damaged in %u places.", s->faults);
+	if (!r->topic && !backup_is_exact(s))
+		restore_add_difference(r, "not_exact",
+				       "%s A transaction of the last moments may be whole in one partition "
+				       "and missing in another, and %s.",
+				       backup_is_point(s) ? "The point is not exact." :
+							    "The backup has no restore points.",
+				       backup_is_point(s) ? "records may be processed twice" :
+							    "offsets may be older or newer than the records");
+	if (s->until_ms > 0 && s->at_ms == s->until_ms)
+		restore_add_difference(r, "earlier_point", "The topic is compacted, so it is taken from the last point "
+							   "before that time.");
+	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
+		if (t->is_selected)
+			compare_topic(r, t);
+		else if (!r->topic && !meta_topic_internal(t->stored.name))
+			restore_add_difference(r, "topic_deleted",
+					       "%.*s was deleted before the point. --at with an earlier "
+					       "time, or --topic, brings it back.",
+					       t->stored.name.len, t->stored.name.p);
+	}
+	compare_access(r);
+	compare_retention(r);
+}

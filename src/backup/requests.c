@@ -1,0 +1,158 @@
+/* requests.c - a restore's requests to the cluster, which it repeats after errors that pass. See steps.h. */
+#include "backup/steps.h"
+#include "wire/kafka_error.h"
+#include "wire/kafka_gen.h"
+
+#define OFFSET_COMMIT_VERSION 8
+#define HINT_AGAIN "Run the command again: it goes on where it has stopped."
+
+bool restore_is_passing(int16_t code)
+{
+	return code == KAFKA_REQUEST_TIMED_OUT || code == KAFKA_LEADER_NOT_AVAILABLE || code == KAFKA_NOT_COORDINATOR ||
+	       code == KAFKA_COORDINATOR_NOT_AVAILABLE || code == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
+	       code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
+bool restore_fail_call(struct backup_source *s, struct str subject, int err, int16_t code, struct str message)
+{
+	if (err != OK)
+		return backup_fail(s, HINT_AGAIN, "the cluster does not respond: %s", err_text(err));
+	message = message.len > 0 ? message : str_of(kafka_error_name(code));
+	return backup_fail(s, NULL, "%.*s%s%.*s", subject.len, subject.p, subject.len > 0 ? ": " : "", message.len,
+			   message.p);
+}
+
+bool restore_describe(struct backup_source *s, bool is_current, struct describe_backup_response *ret)
+{
+	const struct describe_backup_request request = { is_current };
+	int err;
+
+	*ret = (struct describe_backup_response){ .error_code = KAFKA_NONE };
+	for (int i = 0; (err = s->port->call(s->port->ctx, NULL, KAFKA_DESCRIBE_BACKUP, 0, &request, ret)) == OK &&
+			restore_is_passing(ret->error_code) && i < RETRIES;
+	     i++)
+		backup_sleep(s, RETRY_MS);
+	return (err == OK && ret->error_code == KAFKA_NONE) ||
+	       restore_fail_call(s, STR(""), err, ret->error_code, ret->error_message);
+}
+
+bool restore_send_step(struct backup_source *s, const struct restore_backup_request *request)
+{
+	struct restore_backup_response response = { .error_code = KAFKA_NONE };
+	int err;
+
+	for (int i = 0; (err = s->port->call(s->port->ctx, NULL, KAFKA_RESTORE_BACKUP, 0, request, &response)) == OK &&
+			restore_is_passing(response.error_code) && i < RETRIES;
+	     i++)
+		backup_sleep(s, RETRY_MS);
+	if (err == OK && response.error_code == KAFKA_NONE)
+		return true;
+	(void)restore_fail_call(s, request->name, err, response.error_code, response.error_message);
+	if (err == OK && response.error_code == KAFKA_TOPIC_ALREADY_EXISTS)
+		s->hint = "Delete the topic that is in the way, or use --topic NAME --as NEW.";
+	return false;
+}
+
+/* ---- offsets ---- */
+
+typedef int offsets_call(struct backup_source *s, const char *group, const void *request, int16_t *ret_code);
+
+static int call_offset_commit(struct backup_source *s, const char *group, const void *request, int16_t *ret_code)
+{
+	struct offset_commit_response response;
+	int err = s->port->call(s->port->ctx, group, KAFKA_OFFSET_COMMIT, OFFSET_COMMIT_VERSION, request, &response);
+
+	if (err == OK && response.topics_n == 0)	/* its coordinator was not found */
+		*ret_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+	for (int32_t i = 0; err == OK && i < response.topics_n; i++)
+		for (int32_t k = 0; k < response.topics[i].partitions_n && *ret_code == KAFKA_NONE; k++)
+			*ret_code = response.topics[i].partitions[k].error_code;
+	return err;
+}
+
+static int call_alter_share_offsets(struct backup_source *s, const char *group, const void *request, int16_t *ret_code)
+{
+	struct alter_share_group_offsets_response response;
+	int err = s->port->call(s->port->ctx, group, KAFKA_ALTER_SHARE_GROUP_OFFSETS, 0, request, &response);
+
+	if (err == OK)
+		*ret_code = response.error_code;
+	if (err == OK && *ret_code == KAFKA_NONE && response.responses_n == 0)
+		*ret_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+	for (int32_t i = 0; err == OK && i < response.responses_n; i++)
+		for (int32_t k = 0; k < response.responses[i].partitions_n && *ret_code == KAFKA_NONE; k++)
+			*ret_code = response.responses[i].partitions[k].error_code;
+	return err;
+}
+
+static bool commit(struct backup_source *s, const char *group, offsets_call *call, const void *request)
+{
+	for (int attempt = 0;; attempt++) {
+		int16_t code = KAFKA_NONE;
+		int err = call(s, group, request, &code);
+
+		if (err == OK && code == KAFKA_NONE)
+			return true;
+		if (err == OK && (code == KAFKA_UNKNOWN_MEMBER_ID || code == KAFKA_ILLEGAL_GENERATION ||
+				  code == KAFKA_NON_EMPTY_GROUP))
+			return backup_fail(s, "Stop its consumers, and run the command again.",
+					   "group %.300s has members, so its offsets cannot be set", group);
+		if (err != OK || !restore_is_passing(code) || attempt == RETRIES)
+			return restore_fail_call(s, str_of(group), err, code, STR_NULL);
+		backup_sleep(s, RETRY_MS);
+	}
+}
+
+static bool commit_share_group(struct backup_source *s, const struct backup_offset *v, size_t n)
+{
+	struct alter_share_group_offsets_request_alter_share_group_offsets_request_partition *partitions =
+		mem_alloc(n * sizeof *partitions);
+	struct alter_share_group_offsets_request request = { .group_id = str_of(v->group),
+							     .topics = mem_alloc(n * sizeof *request.topics) };
+
+	for (size_t i = 0; i < n; i++) {
+		if (i == 0 || v[i].source != v[i - 1].source) {
+			request.topics[request.topics_n].topic_name = v[i].source->stored.name;
+			request.topics[request.topics_n++].partitions = partitions + i;
+		}
+		partitions[i].partition_index = v[i].partition;
+		partitions[i].start_offset = v[i].offset;
+		request.topics[request.topics_n - 1].partitions_n++;
+	}
+	bool ok = commit(s, v->group, call_alter_share_offsets, &request);
+
+	mem_free(partitions);
+	mem_free(request.topics);
+	return ok;
+}
+
+static bool commit_consumer_group(struct backup_source *s, const struct backup_offset *v, size_t n)
+{
+	struct offset_commit_request_offset_commit_request_partition *partitions = mem_alloc(n * sizeof *partitions);
+	struct offset_commit_request request;
+
+	wire_init(&wire_offset_commit_request, &request);
+	request.group_id = str_of(v->group);
+	request.topics = mem_alloc(n * sizeof *request.topics);
+	for (size_t i = 0; i < n; i++) {
+		if (i == 0 || strcmp(v[i].topic, v[i - 1].topic) != 0) {
+			request.topics[request.topics_n].name = str_of(v[i].topic);
+			request.topics[request.topics_n++].partitions = partitions + i;
+		}
+		partitions[i] = (struct offset_commit_request_offset_commit_request_partition){ v[i].partition,
+												v[i].offset, -1, -1,
+												v[i].metadata };
+		request.topics[request.topics_n - 1].partitions_n++;
+	}
+	bool ok = commit(s, v->group, call_offset_commit, &request);
+
+	mem_free(partitions);
+	mem_free(request.topics);
+	return ok;
+}
+
+bool restore_commit_group(struct backup_source *s, const struct backup_offset *v, size_t n)
+{
+	backup_progress(s, "setting the offsets of group %.200s", v->group);
+	return v->is_share ? commit_share_group(s, v, n) : commit_consumer_group(s, v, n);
+}

@@ -1,0 +1,38 @@
+/* steps.h - what the files of a restore share. A call that returns false has set the source's error. */
+#ifndef BACKUP_STEPS_H
+#define BACKUP_STEPS_H
+
+#include "backup/restore.h"
+#include "meta/backups.h"
+
+#define RETRY_MS 200
+#define RETRIES 300
+
+static inline bool is_restored(const struct source_topic *t)
+{
+	return t->is_selected && !meta_topic_internal(t->stored.name);
+}
+
+/* ---- requests.c ---- */
+
+/* The request is worth repeating. */
+bool restore_is_passing(int16_t code);
+bool restore_fail_call(struct backup_source *s, struct str subject, int err, int16_t code, struct str message);
+bool restore_describe(struct backup_source *s, bool is_current, struct describe_backup_response *ret);
+bool restore_send_step(struct backup_source *s, const struct restore_backup_request *request);
+/* The offsets of one group, each with its source. */
+bool restore_commit_group(struct backup_source *s, const struct backup_offset *v, size_t n);
+
+/* ---- access.c ---- */
+
+/* For a single topic that exists in the cluster, and is not released yet. */
+bool restore_topic_acls(struct backup_restore *r, const struct source_topic *topic);
+
+/* ---- differences.c ---- */
+
+void restore_add_difference(struct backup_restore *r, const char *kind, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
+/* Replaces the list by what follows from the plan and the target. */
+void restore_list_differences(struct backup_restore *r);
+
+#endif

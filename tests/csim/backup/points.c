@@ -1,0 +1,328 @@
+/* points.c - the rounds that the quorum has seen, the points that the store has got, and the history at their times. */
+#include <stdio.h>
+
+#include "../careless/careless.h"
+#include "backups.h"
+#include "base/array.h"
+#include "base/assert.h"
+#include "meta/backups.h"
+
+#define ROUNDS_MAX 8192
+#define COMMITS_MAX 4096
+#define CLOCK_MARGIN_US (100 * MS)
+
+struct moment {				/* by partition */
+	struct uuid topic_ids[PARTITIONS_MAX];
+	int64_t committed[PARTITIONS_MAX];
+};
+
+struct seen_round {
+	int64_t number;
+	uint64_t began_us;
+	struct moment began;
+	int64_t acknowledged_offset;
+	bool is_after_goal;
+	bool is_comparable;		/* no careless operator rewrites the history after it */
+};
+
+static struct {
+	struct seen_round rounds[ROUNDS_MAX];
+	struct tier_name points[ROUNDS_MAX];
+	uint32_t rounds_n, points_n;
+	uint64_t last_expired;		/* the highest round whose point was deleted */
+	const struct seen_round *claimed;	/* the status says that the store has all that is older */
+	struct moment commits[COMMITS_MAX];	/* by offset */
+} seen;
+
+static struct moment read_moment(void)
+{
+	struct moment now = { .committed = { 0 } };
+
+	for (uint32_t i = 0; i < world.n_partitions; i++) {
+		now.topic_ids[i] = world.partitions[i].topic->id;
+		now.committed[i] = world.partitions[i].committed;
+	}
+	return now;
+}
+
+/* 0 if the partition's topic has been deleted since. */
+static int64_t committed_at(const struct moment *then, uint32_t i)
+{
+	const struct uuid *id = &world.partitions[i].topic->id;
+
+	return !uuid_is_zero(id) && uuid_eq(id, &then->topic_ids[i]) ? then->committed[i] : 0;
+}
+
+static const struct seen_round *find_round(int64_t number)
+{
+	for (uint32_t i = seen.rounds_n; i-- > 0;)
+		if (seen.rounds[i].number == number)
+			return &seen.rounds[i];
+	violation("POINT", "the quorum has never had round %lld", (long long)number);
+}
+
+/* ---- objects ---- */
+
+static const char *format_key(const struct uuid *topic_id, int32_t partition, enum tier_kind kind,
+			      struct tier_name name)
+{
+	static char key[TIER_KEY_MAX];
+
+	backup_key_format(&BACKUPS_ID, &(struct tier_key){ *topic_id, partition, kind, name }, key);
+	return key;
+}
+
+static const char *point_key(struct tier_name name)
+{
+	return format_key(&(struct uuid){ { 0 } }, 0, TIER_MANIFEST, name);
+}
+
+static bool parse_point_key(const char *text, struct tier_key *ret)
+{
+	return backups.is_used && !copy_is_this_process() && backup_key_parse(&BACKUPS_ID, str_of(text), ret) &&
+	       uuid_is_zero(&ret->topic_id) && backup_name_is_point(ret->name);
+}
+
+static struct bytes bytes_of(const struct sim_object *object)
+{
+	return (struct bytes){ object->p, (int32_t)object->bytes };
+}
+
+/* Initializes the arena. */
+static struct backup_entries decode_point(const struct sim_object *object, struct arena *arena)
+{
+	struct backup_snapshot snapshot;
+	struct backup_entries entries;
+
+	arena_init(arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
+	must(backup_decode_snapshot(bytes_of(object), arena, &snapshot) == OK);
+	must(backup_decode_entries(&snapshot, arena, &entries) == OK);
+	return entries;
+}
+
+uint32_t points_count(void)
+{
+	return seen.points_n;
+}
+
+struct tier_name points_name(uint32_t i)
+{
+	return seen.points[i];
+}
+
+bool points_is_stored(struct tier_name name)
+{
+	return name.version > seen.last_expired && objects_is_stored(point_key(name));
+}
+
+/* ---- the checks of a point ---- */
+
+static int64_t end_in(const struct backup_entries *entries, const struct partition *p)
+{
+	const struct backup_entries_entry *entry = backup_find_entry(entries, &p->topic->id, p->index);
+
+	return entry ? entry->end : 0;
+}
+
+static void check_has_all(const struct backup_entries *entries, const struct moment *then, const char *invariant,
+			  const char *when)
+{
+	for (uint32_t i = 0; i < world.n_partitions; i++)
+		if (end_in(entries, &world.partitions[i]) < committed_at(then, i))
+			violation(invariant, "%s ends at %lld in the point, and had reached %lld %s",
+				  world.partitions[i].name, (long long)end_in(entries, &world.partitions[i]),
+				  (long long)committed_at(then, i), when);
+}
+
+/* Transactions are numbered, and each writes to all partitions of their topic. */
+static uint64_t find_last_commit(const struct partition *p, int64_t end)
+{
+	for (int64_t offset = end - 1; offset > 0; offset--)
+		if (p->records[offset] == RECORD_COMMIT_MARKER && p->records[offset - 1] < RECORD_ABORT_MARKER)
+			return p->records[offset - 1];
+	return 0;
+}
+
+static void check_transactions(const struct backup_entries *entries)
+{
+	for (const struct partition *p = world.partitions + 1; p < world.partitions + world.n_partitions; p++) {
+		if (!p->topic->transactional || p[-1].topic != p->topic || p->index >= TRANSACTION_PARTITIONS)
+			continue;
+		uint64_t here = find_last_commit(p, end_in(entries, p));
+		uint64_t there = find_last_commit(p - 1, end_in(entries, p - 1));
+
+		if (here != there)
+			violation("POINT-EXACT", "%s has transactions up to %llu, and %s up to %llu", p->name,
+				  (unsigned long long)here, p[-1].name, (unsigned long long)there);
+	}
+}
+
+static void check_point(struct tier_name name, const struct backup_entries *entries)
+{
+	const struct seen_round *round = find_round((int64_t)name.version);
+
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++) {
+		trace(p->name, "point %llu, flags %u: ends at %lld", (unsigned long long)name.version,
+		      (unsigned)(name.random & 14), (long long)end_in(entries, p));
+		if (round->is_comparable && end_in(entries, p) > p->committed)
+			violation("POINT", "%s ends at %lld in the point, and only %lld is committed", p->name,
+				  (long long)end_in(entries, p), (long long)p->committed);
+	}
+	if (!round->is_comparable)
+		return;
+	count(checked_points);
+	if (backup_name_has(name, POINT_COMPLETE))
+		check_has_all(entries, &round->began, "POINT", "when its round began");
+	if (seen.claimed && round->number > seen.claimed->number && !backups.has_lost_point)
+		check_has_all(entries, &seen.claimed->began, "BACKUP-STATUS", "at the time that the status gives");
+	if (backup_name_has(name, POINT_EXACT)) {
+		count(exact_points);
+		check_transactions(entries);
+	}
+}
+
+void backups_note_put(const struct sim_object *object)
+{
+	struct tier_key key;
+	struct arena arena;
+
+	if (!parse_point_key(object->key, &key))
+		return;
+	uint32_t at = seen.points_n;
+
+	while (at > 0 && tier_name_compare(&seen.points[at - 1], &key.name) > 0)
+		at--;
+	if (at > 0 && tier_name_eq(seen.points[at - 1], key.name))
+		return;
+	must(seen.points_n < ROUNDS_MAX);
+	memmove(seen.points + at + 1, seen.points + at, (seen.points_n++ - at) * sizeof *seen.points);
+	seen.points[at] = key.name;
+	struct backup_entries entries = decode_point(object, &arena);
+
+	check_point(key.name, &entries);
+	arena_release(&arena);
+}
+
+/* A point stands for all times up to the next one. */
+void backups_note_delete(const struct sim_object *object)
+{
+	struct tier_key key;
+
+	if (!parse_point_key(object->key, &key))
+		return;
+	count(expired_points);
+	seen.last_expired = key.name.version > seen.last_expired ? key.name.version : seen.last_expired;
+	for (uint32_t i = 0; i < seen.points_n; i++)
+		if (seen.points[i].version > key.name.version &&
+		    find_round((int64_t)seen.points[i].version)->began_us + backups.retention_ms * MS <=
+			    world.sim.now_us + CLOCK_MARGIN_US)
+			return;
+	violation("POINT-STAYS", "point %llu is deleted before its time", (unsigned long long)key.name.version);
+}
+
+/* ---- the status ---- */
+
+static void check_claim(const struct seen_round *round)
+{
+	struct arena arena;
+
+	seen.claimed = round;
+	if (seen.points_n == 0)
+		violation("BACKUP-STATUS", "the status has an age, and no point was stored");
+	struct backup_entries entries =
+		decode_point(objects_original(point_key(seen.points[seen.points_n - 1])), &arena);
+
+	check_has_all(&entries, &round->began, "BACKUP-STATUS", "at the time that the status gives");
+	arena_release(&arena);
+}
+
+void backups_follow_quorum(void)
+{
+	const struct backup_round *now = meta_backup_round(world.meta);
+
+	if (now->number != 0 && (seen.rounds_n == 0 || seen.rounds[seen.rounds_n - 1].number != now->number)) {
+		must(seen.rounds_n < ROUNDS_MAX);
+		trace("backup", "round %lld begins", (long long)now->number);
+		seen.rounds[seen.rounds_n++] = (struct seen_round){
+			.number = now->number,
+			.began_us = world.sim.now_us,
+			.began = read_moment(),
+			.acknowledged_offset = group_acknowledged(),
+			.is_after_goal = backups.has_goal,
+			.is_comparable = careless.kind == CARELESS_NONE || backups.has_goal,
+		};
+	}
+	const struct seen_round *complete = now->complete_number != 0 ? find_round(now->complete_number) : NULL;
+
+	if (complete && complete != seen.claimed && complete->is_comparable)
+		check_claim(complete);
+}
+
+static bool has_all_objects(const struct backup_entries_entry *entry, struct arena *arena)
+{
+	const char *key = format_key(&entry->topic_id, entry->partition, TIER_MANIFEST, backup_entry_index(entry));
+	struct backup_index index;
+
+	if (!objects_is_stored(key))
+		return entry->random == 0;
+	must(backup_decode_index(bytes_of(objects_original(key)), arena, &index) == OK);
+	for (int32_t i = 0; i < index.pieces_n; i++)
+		if (!objects_is_stored(format_key(&entry->topic_id, entry->partition, TIER_SEGMENT,
+						  backup_piece_entry(&index.pieces[i]).name)))
+			return false;
+	return true;
+}
+
+const char *points_unfinished(void)
+{
+	struct arena arena;
+
+	if (!seen.claimed || !seen.claimed->is_after_goal)
+		return "no complete point is made";
+	struct tier_name newest = seen.points[seen.points_n - 1];
+	struct backup_entries entries = decode_point(objects_original(point_key(newest)), &arena);
+	bool is_whole = points_is_stored(newest);
+
+	for (int32_t i = 0; i < entries.entries_n && is_whole; i++)
+		is_whole = has_all_objects(&entries.entries[i], &arena);
+	arena_release(&arena);
+	return is_whole ? NULL : "the newest point names an object that is lost";
+}
+
+/* ---- offsets ---- */
+
+void backups_note_commit(int64_t offset)
+{
+	if (backups.is_used && offset < COMMITS_MAX)
+		seen.commits[offset] = read_moment();
+}
+
+int64_t points_find_offset(const struct backup_restore *plan)
+{
+	for (const struct backup_offset *o = plan->offsets.v; o < array_end(plan->offsets.v, plan->offsets.n); o++)
+		if (strcmp(o->group, COMMITTER_GROUP) == 0 && strcmp(o->topic, world.topics[0].name) == 0)
+			return o->offset;
+	return -1;
+}
+
+/*
+ * The group stands for an application that has written all that was committed before it sent an offset. One that it
+ * has sent twice can have taken effect again at any time, and one that is past the partition's end is lowered.
+ */
+void points_check_offsets(const struct backup_restore *plan)
+{
+	const struct backup_source *s = &plan->source;
+	const struct seen_round *round = find_round((int64_t)s->name.version);
+	int64_t offset = points_find_offset(plan), end = end_in(&s->entries, world.partitions);
+	int64_t wanted = round->acknowledged_offset < end ? round->acknowledged_offset : end;
+
+	if (!world.commits_offsets || !backup_find_entry(&s->entries, &world.topics[0].id, 0))
+		return;
+	if (offset > end || (offset >= 0 && offset < end && group_sends(offset) == 0) ||
+	    (backup_name_has(s->name, POINT_COMPLETE) && round->is_comparable && offset < wanted &&
+	     group_sends(offset) < 2))
+		violation("RESTORE-GROUPS", "the group has offset %lld in a partition that ends at %lld, and had %lld",
+			  (long long)offset, (long long)end, (long long)round->acknowledged_offset);
+	if (offset >= 0 && offset < COMMITS_MAX && careless.kind == CARELESS_NONE)
+		check_has_all(&s->entries, &seen.commits[offset], "POINT-OFFSETS", "before the group's commit");
+}

@@ -1,0 +1,361 @@
+"""A backup is a series of restore points, and says only what it has checked (docs/backup.md)."""
+
+import collections
+import itertools
+import os
+import pathlib
+import random
+import shutil
+import tarfile
+import threading
+import time
+
+from cluster import wait_for
+from command.test_manual import TOP
+from confluent_kafka import Consumer, Producer, TopicPartition
+from health import wait_for_problem
+from kafka_schema import Connection
+from mirror.mirrors import call_coordinator
+from tiered.test_backup import (
+    FAST,
+    KEY,
+    as_json,
+    beside,
+    committed,
+    destroy,
+    outcome,
+    produce,
+    read,
+    store_of,
+    wait_backed_up,
+)
+
+COMPACTED = {"cleanup.policy": "compact", "segment.ms": 200, "min.cleanable.dirty.ratio": 0.01}
+CLEANING = FAST | {"log.cleaner.backoff.ms": 100}
+STAGING = {"rsm.config.key.prefix": "staging", "backup.source.key.prefix": ""}
+ALICE_READS = ("--allow-principal", "User:alice", "--operation", "Read")
+
+
+def now():
+    return str(int(time.time() * 1000))
+
+
+def points(cluster):
+    return as_json(cluster, "backup", "points", *store_of(cluster)).get("points", [])
+
+
+def differences(report):
+    return {difference["kind"] for difference in report["differences"]}
+
+
+def write_table(cluster, keys, value, producer=None):
+    own = producer if producer is not None else Producer({"bootstrap.servers": cluster.bootstrap})
+    for key in keys:
+        own.produce("table", value and b"%d=%s" % (key, value), b"%d" % key)
+    assert own.flush(30) == 0
+
+
+def read_table(cluster, topic):
+    return dict(value.split(b"=") for _, value in read(cluster, topic))
+
+
+def objects_with(cluster, text):
+    found = []
+    for path in map(pathlib.Path, cluster.objects(".segment")):
+        try:
+            found += [path] * (text in path.read_bytes())
+        except FileNotFoundError:
+            pass
+    return found
+
+
+def set_share_start(cluster, topic, offset):
+    partitions = [{"partition_index": 0, "start_offset": offset}]
+    topics = [{"topic_name": topic, "partitions": partitions}]
+    assert call_coordinator(cluster, "queue", "AlterShareGroupOffsets", 0, topics=topics)["error_code"] == 0
+
+
+def share_start(cluster):
+    with Connection(cluster.bootstrap) as connection:
+        found = connection.call("DescribeShareGroupOffsets", 0, groups=[{"group_id": "queue", "topics": None}])
+    return found["groups"][0]["topics"][0]["partitions"][0]["start_offset"]
+
+
+def test_a_point_has_what_later_mistakes_have_removed(tiered):
+    old = tiered(settings=CLEANING)
+    old.create_topic("table", configs=COMPACTED)
+    for topic in "orders", "payroll":
+        old.create_topic(topic)
+        produce(old, topic, [b"a", b"b", b"c"])
+    write_table(old, range(100), b"good")
+    committed(old, "payroll", 2)
+    set_share_start(old, "orders", 1)
+    old.moldau("acls", "add", "--topic", "payroll", *ALICE_READS)
+    wait_backed_up(old)
+    before, good, records = now(), read_table(old, "table"), read(old, "orders")
+
+    def overwrite():
+        write_table(old, range(0, 100, 2), b"bad")
+        return b"0=good" not in [value for _, value in read(old, "table")]
+
+    wait_for("a compaction", overwrite)
+    old.moldau("configs", "set", "--topic", "orders", "retention.ms=1")
+    set_share_start(old, "orders", 3)
+    old.moldau("acls", "remove", "--topic", "payroll", *ALICE_READS)
+    old.moldau("topics", "delete", "payroll")
+    wait_for("the retention", lambda: read(old, "orders") == [])
+    wait_backed_up(old)
+    for option in "--at", "--until":
+        old.moldau("restore", *store_of(old), "--topic", "table", "--as", option[2:], option, before)
+        assert read_table(old, option[2:]) == good
+    wait_backed_up(old)
+    after = now()
+    assert "no restore point before" in outcome(old, "restore", *store_of(old), "--dry-run", "--at", "1d")[1]
+    assert "topic_deleted" in differences(as_json(old, "restore", *store_of(old), "--dry-run"))
+    assert as_json(old, "backup", "verify", *store_of(old), "--at", before)["ok"]
+    destroy(old)
+
+    new = beside(tiered, old)
+    report = as_json(new, "restore", *store_of(old), "--force", "--at", before)
+    assert report["is_exact"] and report["time_ms"] <= int(before) and differences(report) == {"retention_paused"}
+    assert (read(new, "orders"), read(new, "payroll"), read_table(new, "table")) == (records, records, good)
+    assert (committed(new, "payroll"), share_start(new)) == (2, 1)
+    assert "User:alice" in new.moldau("acls", "list").stdout
+
+    produce(new, "orders", [b"d"])
+    new.store = old.store
+    wait_backed_up(new)
+    new.moldau("restore", *store_of(old), "--topic", "table", "--as", "abandoned", "--at", after)
+    assert read_table(new, "abandoned")[b"0"] == b"bad"
+    new.moldau("restore", *store_of(old), "--topic", "orders", "--as", "newest")
+    assert read(new, "newest") == [*records, (3, b"d")]
+
+
+def test_points_outlast_an_empty_cluster_with_the_same_id(tiered):
+    old = tiered(settings=FAST)
+    old.create_topic("t")
+    produce(old, "t", [b"a", b"b"])
+    old.moldau("acls", "add", "--topic", "t", *ALICE_READS)
+    wait_backed_up(old)
+    before, cluster_id = now(), as_json(old, "backup", "status")["backup_id"]
+    destroy(old)
+
+    node = old.quorum.nodes[1]
+    node.stop()
+    shutil.rmtree(node.dir)
+    node.options = ["--cluster-id", cluster_id]
+    node.start()
+    old.brokers[1].wipe()
+    old.start().create_topic("t")
+    produce(old, "t", [b"other"])
+    wait_for_problem(old, "tier_store_foreign")
+    old.moldau("tier", "take-over", "--force")
+    wait_backed_up(old)
+    destroy(old)
+
+    new = beside(tiered, old, settings={"authorizer.class.name": ""})
+    assert "acls_not_enforced" in differences(as_json(new, "restore", *store_of(old), "--force", "--at", before))
+    assert read(new, "t") == [(0, b"a"), (1, b"b")]
+
+
+class Pipeline:
+    """Copies the topic `in` to another partition of `out`, with its offsets in the transaction."""
+
+    PARTITIONS = 3
+
+    def __init__(self, cluster):
+        settings = {"bootstrap.servers": cluster.bootstrap, "log_level": 0}
+        self.producer = Producer(settings | {"transactional.id": "pipeline"})
+        self.producer.init_transactions(60)
+        self.consumer = Consumer(
+            settings
+            | {"group.id": "pipeline", "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+            | {"fetch.wait.max.ms": 10}
+        )
+        self.consumer.assign([TopicPartition("in", p) for p in range(self.PARTITIONS)])
+        self.commits = 0
+
+    def step(self):
+        batch = [message for message in self.consumer.consume(20, 0.02) if not message.error()]
+        if not batch:
+            return
+        self.producer.begin_transaction()
+        for message in batch:
+            self.producer.produce("out", message.value(), partition=(message.partition() + 1) % self.PARTITIONS)
+        ends = {message.partition(): message.offset() + 1 for message in batch}
+        offsets = [TopicPartition("in", *end) for end in ends.items()]
+        self.producer.send_offsets_to_transaction(offsets, self.consumer.consumer_group_metadata(), 60)
+        self.producer.commit_transaction(60)
+        self.commits += 1
+
+
+def count_values(cluster, topic):
+    return collections.Counter(value for p in range(Pipeline.PARTITIONS) for _, value in read(cluster, topic, p))
+
+
+def test_an_exactly_once_pipeline_gives_each_input_one_output_after_a_restore(tiered):
+    old = tiered(brokers=3, settings=FAST)
+    for topic in "in", "out":
+        old.create_topic(topic, Pipeline.PARTITIONS)
+    source, pipeline, numbers = Producer({"bootstrap.servers": old.bootstrap}), Pipeline(old), itertools.count()
+    stop = threading.Event()
+
+    def work():
+        while not stop.is_set():
+            for p in range(Pipeline.PARTITIONS):
+                source.produce("in", b"%d" % next(numbers), partition=p)
+            pipeline.step()
+
+    worker = threading.Thread(target=work, daemon=True)
+    worker.start()
+    try:
+        wait_for("some commits", lambda: pipeline.commits > 10, 60)
+        since_ms = int(now())
+        exact = wait_for(
+            "an exact point", lambda: [p for p in points(old) if p["is_exact"] and p["time_ms"] > since_ms], 90
+        )
+        assert worker.is_alive()
+    finally:
+        stop.set()
+        worker.join()
+    pipeline.consumer.close()
+    destroy(old)
+
+    new = beside(tiered, old)
+    report = as_json(new, "restore", *store_of(old), "--force", "--at", str(exact[0]["time_ms"]))
+    assert report["is_exact"] and "fewer_replicas" in differences(report)
+    inputs, pipeline = count_values(new, "in"), Pipeline(new)
+    assert len(count_values(new, "out")) > 10
+
+    def has_caught_up():
+        for _ in range(20):
+            pipeline.step()
+        return set(count_values(new, "out")) == set(inputs)
+
+    wait_for("an output for each input", has_caught_up, 60)
+    pipeline.consumer.close()
+    assert count_values(new, "out") == inputs
+
+
+def test_a_point_that_lacks_a_broker_is_marked_and_counts_for_no_age(tiered):
+    cluster = tiered(brokers=2, settings=FAST | {"broker.session.timeout.ms": 3000})
+    cluster.brokers[2].stop()
+    del cluster.brokers[2].settings["backup.interval.ms"]
+    cluster.start().create_topic("t", 2, replicas=1)
+    theirs = [partition["leader"] for partition in cluster.partitions("t")].index(2)
+    produce(cluster, "t", [b"a"], partition=theirs)
+    wait_backed_up(cluster)
+    assert as_json(cluster, "backup", "verify", *store_of(cluster))["records"] == 1, "the interval is the cluster's"
+
+    cluster.brokers[2].stop()
+    produce(cluster, "t", [b"b"], partition=1 - theirs)
+    wait_for_problem(cluster, "backup_behind")
+    status = as_json(cluster, "backup", "status")
+    assert status["is_behind"] and status["oldest"] == f"t-{theirs}" and not points(cluster)[-1]["is_complete"]
+    report = as_json(cluster, "restore", *store_of(cluster), "--dry-run")
+    assert {"not_exact", "records_older"} <= differences(report)
+    assert [partition["end"] for partition in report["topics"][0]["partitions"]] == [1, 1]
+
+
+def test_a_backup_that_has_never_reached_its_store_is_behind(tiered):
+    cluster = tiered(settings=FAST)
+    with cluster.store_away():
+        cluster.create_topic("t")
+        wait_for_problem(cluster, "backup_behind")
+        done = cluster.moldau("backup", "status", check=False)
+        assert done.returncode == 1 and "nothing is known to be in the store" in done.stdout
+
+
+def test_objects_that_rot_are_uploaded_again_and_expired_ones_go(tiered):
+    cluster = tiered(settings=FAST)
+    for topic in "lost", "damaged":
+        cluster.create_topic(topic)
+        produce(cluster, topic, [topic.encode() * 3])
+    wait_backed_up(cluster)
+    (lost,), (damaged,) = objects_with(cluster, b"lostlost"), objects_with(cluster, b"damageddamaged")
+    lost.unlink()
+    damaged.write_bytes(damaged.read_bytes().replace(b"damaged", b"DAMAGED"))
+    wait_for("a whole point", lambda: as_json(cluster, "backup", "verify", *store_of(cluster)).get("ok"))
+    wait_for_problem(cluster, "backup_damaged")
+
+    cluster.moldau("configs", "set", "--topic", "lost", "retention.ms=1")
+    wait_for("the retention", lambda: read(cluster, "lost") == [])
+    wait_backed_up(cluster)
+    assert objects_with(cluster, b"lostlost") and len(points(cluster)) > 1
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.retention.ms=0")
+    wait_for("the purge", lambda: not objects_with(cluster, b"lostlost") and len(points(cluster)) == 1)
+    assert as_json(cluster, "backup", "verify", *store_of(cluster))["records"] == 1
+
+
+def test_a_deleted_topic_gets_a_last_point_and_comes_back_closed_and_unexpired(tiered):
+    cluster = tiered(settings=FAST | {"backup.interval.ms": 3600_000})
+    cluster.create_topic("t", configs={"retention.ms": 3600_000})
+    cluster.moldau("acls", "add", "--topic", "t", *ALICE_READS)
+    wait_for("the first point", lambda: points(cluster))
+    produce(cluster, "t", [b"a", b"b"], timestamp=int(now()) - 3600_000 + 1000)
+    committed(cluster, "t", 1)
+    cluster.moldau("topics", "delete", "t")
+    cluster.create_topic("other", configs={"retention.ms": 1})
+    produce(cluster, "other", [b"x"])
+    time.sleep(1)  # until the records of t are too old
+
+    assert "retention_paused" in differences(as_json(cluster, "restore", *store_of(cluster), "--topic", "t"))
+    report = as_json(cluster, "restore", *store_of(cluster), "--topic", "t", "--as", "copy")
+    assert "acls_created" in differences(report)
+    assert "User:alice" in cluster.moldau("acls", "list", "--topic", "copy").stdout
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=200")
+    wait_for("a run of the retention", lambda: read(cluster, "other") == [])
+    assert read(cluster, "t") == read(cluster, "copy") == [(0, b"a"), (1, b"b")] and committed(cluster, "t") == 1
+
+
+def test_acls_that_were_removed_before_their_topic_come_back_with_it(tiered):
+    cluster = tiered(settings=FAST | {"allow.everyone.if.no.acl.found": "true"})
+    cluster.create_topic("payroll")
+    cluster.moldau("acls", "add", "--topic", "payroll", *ALICE_READS)
+    wait_backed_up(cluster)
+    cluster.moldau("acls", "remove", "--topic", "payroll", *ALICE_READS)
+    cluster.moldau("topics", "delete", "payroll")
+    wait_backed_up(cluster)
+    assert "acls_created" in differences(as_json(cluster, "restore", *store_of(cluster), "--topic", "payroll"))
+    assert "User:alice" in cluster.moldau("acls", "list", "--topic", "payroll").stdout
+
+
+def test_a_busy_table_finishes_its_first_backup_in_a_slow_store(tiered):
+    slow = {"backup.interval.ms": 0, "remote.log.manager.copy.max.bytes.per.second": 200_000}
+    cluster = tiered(settings=CLEANING | slow)
+    cluster.create_topic("table", configs=COMPACTED | {"delete.retention.ms": 200, "segment.bytes": 1 << 20})
+    producer = Producer({"bootstrap.servers": cluster.bootstrap})
+    write_table(cluster, range(1, 1500), b"x" * 1000, producer)
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=1000")
+
+    def has_complete_point():
+        write_table(cluster, [random.randrange(1, 1500)], b"y", producer)
+        write_table(cluster, [0], None, producer)
+        return any(point["is_complete"] for point in points(cluster))
+
+    wait_for("a complete point", has_complete_point, 90)
+    assert as_json(cluster, "backup", "verify", *store_of(cluster))["records"] >= 1499
+
+
+def test_a_backup_of_6b50d36f_is_restored_whole(tiered, tmp_path):
+    with tarfile.open(TOP / "tests/golden/6b50d36f/backup.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data") if hasattr(tarfile, "data_filter") else archive.extractall(tmp_path)
+    store = {"rsm.config.storage.root": os.fspath(tmp_path / "store")}
+    cluster = tiered(settings=FAST | store | {"backup.retention.ms": 1 << 42})
+    cluster.store = store["rsm.config.storage.root"]
+    assert as_json(cluster, "backup", "verify", *store_of(cluster))["ok"] and points(cluster) == []
+    assert "not_exact" in differences(as_json(cluster, "restore", *store_of(cluster), "--force", "--set", KEY))
+    cluster.moldau("restore", *store_of(cluster), "--topic", "gone")
+
+    def check(restored):
+        assert (read(restored, "plain"), read(restored, "plain", 1)) == ([*enumerate([b"a", b"b", b"c"])], [(0, b"d")])
+        assert (read(restored, "txn"), read(restored, "gone")) == ([(0, b"kept")], [(0, b"last")])
+        assert read(restored, "long") == [(i, b"%d" % i * 20000) for i in range(70)]
+        assert committed(restored, "plain") == 2 and "User:alice" in restored.moldau("acls", "list").stdout
+        assert "alice" in restored.moldau("users", "list").stdout
+
+    check(cluster)
+    wait_backed_up(cluster)
+    clone = beside(tiered, cluster, settings=STAGING)
+    assert as_json(clone, "restore", *store_of(cluster), "--clone", "--set", KEY)["is_exact"]
+    check(clone)
