@@ -11,6 +11,7 @@
 #include "control/security/certificates.h"
 #include "control/security/credentials.h"
 #include "control/port_probe.h"
+#include "meta/backups.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_gen.h"
 #include "world.h"
@@ -150,6 +151,8 @@ static bool can_apply(const struct q_op *op)
 		return op->version == w.truth->topics_version;
 	if (find_partition(name) >= 0)
 		return op->version == metadata_partition(find_partition(name))->version;
+	if (str_is(name, META_BACKUP_WISH_PATH))
+		return (op->kind == Q_CREATE) == !meta_backup_find(w.truth, name);
 	must(str_skip_prefix(&name, "/config/brokers/"));
 	const struct meta_conf *conf = meta_conf(w.truth, "brokers", name);
 

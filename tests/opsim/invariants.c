@@ -70,6 +70,7 @@ void check_forget_restarts(void)
 void check_stop(struct machine *m)
 {
 	check_restart_for_links(m);
+	backups_check_stop(m);
 	if (!machine_works(m) || m->process.cut_off || m->pod.deleting || !machine_volume(m)->serial || is_excused())
 		return;
 	if (!m->is_broker && stays(&w.machines[0]) + stays(&w.machines[1]) + stays(&w.machines[2]) < QUORUM_NODES)

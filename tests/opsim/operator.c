@@ -34,7 +34,7 @@ int64_t operator_override(void)
 	return override_ms;
 }
 
-static int call_cluster(const char *method, const char *suffix, json_t *body)
+int operator_call(const char *method, const char *suffix, json_t *body, json_t **ret_output)
 {
 	struct buf path;
 
@@ -42,10 +42,15 @@ static int call_cluster(const char *method, const char *suffix, json_t *body)
 	buf_put(&path, "/v1/clusters/", strlen("/v1/clusters/"));
 	percent_encode(&path, w.cluster->arn, strlen(w.cluster->arn), "");
 	buf_put(&path, suffix, strlen(suffix) + 1);
-	int status = control_call(method, (const char *)path.p, body, NULL);
+	int status = control_call(method, (const char *)path.p, body, ret_output);
 
 	buf_release(&path);
 	return status;
+}
+
+static int call_cluster(const char *method, const char *suffix, json_t *body)
+{
+	return operator_call(method, suffix, body, NULL);
 }
 
 static bool update(const char *suffix, json_t *body)
@@ -290,6 +295,8 @@ bool operator_repair(void)
 
 	if (!w.cluster || w.deleting || !cluster_is_in_state(w.cluster, "ACTIVE"))
 		return false;
+	if (w.has_backup && backups_resume_restore())
+		return true;
 	for (struct machine *m = w.machines; m < w.machines + MACHINES && is_overdue; m++)
 		if (kill_frozen_container(m) || give_up_kept_volume(m) || rescue_retained_volume(m))
 			return true;

@@ -29,7 +29,9 @@ struct restore_command *command_start(struct control *control, const json_t *res
 {
 	struct restore_command *command = mem_alloc(sizeof *command);
 
-	(void)control, (void)restore, (void)cluster;
+	(void)control, (void)cluster;
+	if (w.has_backup)
+		backups_note_command(restore);
 	why[0] = 0;
 	command->end_ms = w.now_ms + random_between(SECOND, 40 * SECOND);
 	command->outcome = COMMAND_SUCCEEDED;
@@ -42,6 +44,8 @@ const struct command_status *command_poll(struct restore_command *command)
 {
 	command->status.state = w.now_ms < command->end_ms ? COMMAND_RUNNING : command->outcome;
 	snprintf(command->status.text, sizeof command->status.text, "the model of a restore");
+	if (w.has_backup)
+		backups_note_poll(command->status.state == COMMAND_SUCCEEDED);
 	return &command->status;
 }
 

@@ -17,6 +17,7 @@
 #include "control/operations/operation.h"
 #include "control/operations/reconciler.h"
 #include "control/store/record.h"
+#include "control/tiered_storage.h"
 #include "os/log_os.h"
 
 #define TIMERS_MAX 8
@@ -163,6 +164,8 @@ static void start_control(void)
 	if (w.published_ports)
 		control->publication = (struct publication){ PUBLISHED_HOST, FIRST_PUBLISHED_PORT,
 							     FIRST_PUBLISHED_PORT + w.published_ports - 1, NULL };
+	if (w.has_backup)
+		control->tiered_storage = tiered_storage_embedded("/nonexistent");
 	w.has_control = true;
 	if (w.has_clock_stepped)
 		check_forget_restarts();
@@ -348,17 +351,22 @@ void world_run(uint64_t seed, struct result *result)
 	w.catch_up_percent = random_percent(30) ? 8 : 50;
 	if (!w.is_kubernetes && !w.old_image && seed % 2 == 0)	/* some ranges are too small for all brokers */
 		w.published_ports = seed % 8 == 0 ? BROKERS_MAX - 1 : BROKERS_MAX;
+	w.has_backup = seed % 12 == 11 && !w.old_image;
 	w.fills_volumes = seed % 3 == 1;
 	w.expands_offline = seed % 12 == 1;
 	result->counters[C_KUBERNETES] = w.is_kubernetes;
 	note("the launcher is %s", w.is_kubernetes ? "Kubernetes" : "local");
-	w.balances = seed % 5 < 2 && !w.old_image;
+	w.balances = seed % 5 < 2 && !w.old_image && !w.has_backup;
 	traffic_open(seed);
 	machines_open();
 	if (w.fills_volumes)
 		storage_open();
 	metadata_open();
 	tick(UINT64_MAX);
+	if (w.has_backup) {
+		backups_run(settle);
+		_exit(0);
+	}
 	operator_create_cluster();
 	settle();
 	operator_create_topics();

@@ -58,6 +58,8 @@
 	X(C_BALANCE_CANCEL, "of those cancelled") X(C_BALANCE_REST, "balancers that came to rest") \
 	X(C_BALANCE_STUCK, "copies that get stuck") X(C_TOPIC_RESTORE, "restores of a topic") \
 	X(C_CLUSTER_RESTORE, "restores of the cluster") X(C_GROWTH_IN_RESTORE, "volumes grown during those") \
+	X(C_RESTORE, "clusters restored from a backup") X(C_RESTORE_RESUMED, "failed restores resumed") \
+	X(C_LAST_POINT, "deletions with a last point") X(C_DELETION_WAITS, "deletions that wait for a bucket") \
 	X(C_ENDS_OFFLINE, "seeds that end with data lost")
 
 #define X(name, text) name,
@@ -151,6 +153,7 @@ struct world {
 	bool faults_on, is_kubernetes, old_image, deleting;
 	bool fills_volumes, expands_offline;
 	bool balances;			/* it has rebalancing and the newest feature level, and its load changes */
+	bool has_backup;		/* the seed is one of backups.c */
 	bool store_is_lost;		/* until the operator restores the backup */
 	uint32_t fault_mask, lag_max_ms, catch_up_percent;
 	uint64_t launcher_outage_until_ms, store_full_until_ms, throttled_until_ms, control_down_until_ms;
@@ -280,7 +283,21 @@ void traffic_check_rest(void);
 /* restores.c */
 void restores_begin(void);
 
+/* backups.c */
+/* Restores a cluster, and later deletes it. */
+void backups_run(void (*settle)(void));
+/* The model of `moldau restore` starts; it has been asked for its state. */
+void backups_note_command(const json_t *restore);
+void backups_note_poll(bool has_succeeded);
+/* While the quorum works: what the brokers do for a backup. */
+void backups_step(void);
+/* As operator_repair(). */
+bool backups_resume_restore(void);
+void backups_check_stop(const struct machine *m);
+
 /* operator.c */
+/* Calls the API at the cluster's path. Returns the status, and takes over the body. */
+int operator_call(const char *method, const char *suffix, json_t *body, json_t **ret_output);
 void operator_set_auto_scaling(void);
 void operator_create_cluster(void);
 void operator_make_cluster_old(void);
