@@ -15,7 +15,7 @@ from interop import JAVA, frameworks_classpath
 
 from cluster import run, wait_for
 from tiered.minio import Minio
-from tiered.s3_mock import s3_settings
+from tiered.s3_mock import BUCKET, s3_settings
 from tiered.test_backup import FAST, as_json, committed, destroy, read
 from tiered.tiered_cluster import TieredCluster
 
@@ -152,6 +152,68 @@ def test_a_cluster_that_was_under_load_comes_back_from_the_bucket():
             with bank.running(new):
                 bank.transfer_and_wait()
             assert as_json(new, "backup", "verify", *options)["ok"]
+        finally:
+            stop.set()
+            old.finish()
+            new.finish()
+
+
+def write_words(bootstrap, stop):
+    """Each word gets 1 from the account `text`, so its balance is its count."""
+    producer, rng = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True}), random.Random(2)
+    while not stop.wait(0.01):
+        producer.produce("transfers", f"text word{rng.randrange(40)} 1", partition=rng.randrange(BANK_PARTITIONS))
+    producer.flush(60)
+
+
+def read_values(cluster, topic):
+    return [value.decode() for partition in range(BANK_PARTITIONS) for _, value in read(cluster, topic, partition)]
+
+
+def test_streams_counts_every_word_once_after_a_restore_to_a_point_in_a_locked_bucket():
+    bank = Bank()
+    with Minio(os.environ["MOLDAU_MINIO"], locks_objects=True) as s3:
+        store = s3_settings(s3.url)
+        options = [word for name, value in store.items() for word in ("--set", f"{name}={value}")]
+        settings = FAST | store | {"backup.interval.ms": 1000}
+        old, new = TieredCluster(3, settings=settings), TieredCluster(2, settings=settings)
+        stop = threading.Event()
+
+        def find_exact_points(since_ms):
+            time.sleep(0.5)
+            found = as_json(old, "backup", "points", *options).get("points", [])
+            return [point["time_ms"] for point in found if point["is_exact"] and point["time_ms"] > since_ms]
+
+        try:
+            old.start()
+            for topic in "transfers", "balances":
+                old.create_topic(topic, BANK_PARTITIONS)
+            writer = threading.Thread(target=write_words, args=(old.bootstrap, stop), daemon=True)
+            with bank.running(old):
+                bank.transfer_and_wait()
+                writer.start()
+                since_ms = time.time() * 1000 + 5000
+                point_ms = wait_for("an exact point", lambda: find_exact_points(since_ms), PATIENCE_S)[0]
+                wait_for("a later one", lambda: find_exact_points(point_ms + 2000), PATIENCE_S)
+                assert writer.is_alive() and bank.process.poll() is None
+                stop.set()
+                writer.join()
+                written = len(read_values(old, "transfers"))
+                destroy_nodes_and_disks(old)
+
+            key = next(key for key in s3.objects() if key.endswith(".segment"))
+            assert s3.client.get_object_retention(Bucket=BUCKET, Key=key)["Retention"]["Mode"] == "COMPLIANCE"
+            report = as_json(new.start(), "restore", *options, "--at", str(point_ms))
+            assert report["is_exact"] and report["time_ms"] == point_ms
+            transfers = read_values(new, "transfers")
+            words = collections.Counter(line.split()[1] for line in transfers if line.startswith("text "))
+            assert len(transfers) < written and words.total() > 100
+            bank.wanted.update(words)
+            bank.wanted["text"] = -words.total()
+            with bank.running(new):
+                bank.transfer_and_wait()
+            wait_backed_up(new, options)
+            assert as_json(new, "backup", "verify", *options, "--at", str(point_ms + 2000))["ok"]
         finally:
             stop.set()
             old.finish()

@@ -9,10 +9,11 @@ from pathlib import Path
 import confluent_kafka as ck
 import pytest
 
-from cluster import BUILD, wait_for
+from cluster import BUILD, run, wait_for
 from control_plane import ControlPlane, create_request, ManagedCluster
 from isolated import isolated
 from replicated import ReplicatedCluster
+from tiered.test_backup import as_json, destroy, store_of, wait_backed_up
 
 LAST = f"{BUILD}/releases/6b50d36f/build"
 WITHOUT_LEVELS = f"{BUILD}/releases/bbc9dade/build"
@@ -245,6 +246,40 @@ def test_a_quorum_restored_from_before_learns_the_level_from_the_brokers():
             node.start()
         cluster.brokers[1].start()
         wait_for("the level is back", lambda: status(cluster)["finalized"])
+
+
+def test_a_backup_goes_on_through_an_upgrade_and_gets_points_with_finalize(tmp_path):
+    settings = store_settings(tmp_path) | {"backup.interval.ms": 1000, "remote.log.sweep.interval.ms": 2000}
+
+    def check_backup(cluster, command_build):
+        """Returns the number of points."""
+        wait_backed_up(cluster)
+        verify = [f"{command_build}/moldau", "backup", "verify", *store_of(cluster), "--output", "json"]
+        assert json.loads(run(*verify))["records"] >= 2 * 10 * PARTITIONS * rounds
+        return len(as_json(cluster, "backup", "points", *store_of(cluster))["points"])
+
+    with hosts(LAST, settings) as cluster:
+        cluster.store = tmp_path
+        for topic in "plain", "txn":
+            cluster.create_topic(topic, PARTITIONS)
+        load = Load(cluster, ["plain", "txn"])
+        for number, build in (2, BUILD), (1, BUILD), (2, LAST), (2, BUILD), (3, BUILD):
+            restart_broker(cluster, number, build)
+            load.advance()
+            rounds = load.rounds
+            assert check_backup(cluster, LAST) == 0
+        for number in 1, 2, 3:
+            restart_quorum_node(cluster, number, BUILD)
+        finalize(cluster)
+        load.finish()
+        rounds = load.rounds
+        assert check_backup(cluster, BUILD) > 0
+        destroy(cluster)
+    with hosts(BUILD, settings) as new:
+        new.moldau("restore", *store_of(cluster), "--force")
+        for topic in load.topics:
+            numbers = read_numbers({"bootstrap.servers": new.bootstrap}, topic)
+            assert numbers == [list(range(rounds * 10))] * PARTITIONS
 
 
 def test_features_of_later_releases_wait_for_finalize(tmp_path):

@@ -17,7 +17,7 @@ from tiered.s3_mock import BUCKET, KEY_ID, REGION, SECRET
 class Minio:
     """It has the methods of S3Mock that look into the bucket."""
 
-    def __init__(self, program, launcher=(), parent_dir=None):
+    def __init__(self, program, launcher=(), parent_dir=None, locks_objects=False):
         assert [name for _, name in socket.if_nameindex()] == ["lo"], "this needs a network namespace of its own"
         self.dir, self.port = tempfile.mkdtemp(prefix="moldau-minio-", dir=parent_dir), free_port()
         self.url = f"http://127.0.0.1:{self.port}"
@@ -43,12 +43,17 @@ class Minio:
             aws_secret_access_key=SECRET,
             config=botocore.config.Config(signature_version="s3v4", retries={"max_attempts": 0}, proxies={}),
         )
-        wait_for("MinIO has made the bucket", self.create_bucket, 60)
+        wait_for("MinIO has made the bucket", lambda: self.create_bucket(locks_objects), 60)
+        if locks_objects:
+            rule = {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}
+            self.client.put_object_lock_configuration(
+                Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled", "Rule": rule}
+            )
 
-    def create_bucket(self):
+    def create_bucket(self, locks_objects):
         assert self.process.poll() is None, f"see {self.dir}/log"
         try:
-            return self.client.create_bucket(Bucket=BUCKET)
+            return self.client.create_bucket(Bucket=BUCKET, ObjectLockEnabledForBucket=locks_objects)
         except (BotoCoreError, ClientError):
             return None
 
