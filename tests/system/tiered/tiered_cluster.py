@@ -3,6 +3,7 @@
 import contextlib
 import os
 
+from cluster import BUILD
 from replicated import ReplicatedCluster
 
 SEGMENT_BYTES = 1 << 20
@@ -10,8 +11,8 @@ TOPIC_CONFIGS = {"remote.storage.enable": "true", "segment.bytes": SEGMENT_BYTES
 
 
 class TieredCluster(ReplicatedCluster):
-    def __init__(self, brokers=1, quorum=1, settings=None):
-        super().__init__(brokers, quorum, settings)
+    def __init__(self, brokers=1, quorum=1, settings=None, build=BUILD):
+        super().__init__(brokers, quorum, settings, build)
         self.store = f"{self.dir}/store"
         defaults = {"remote.log.storage.system.enable": "true", "log.retention.check.interval.ms": 200}
         if "rsm.config.storage.s3.bucket.name" not in self.settings:
