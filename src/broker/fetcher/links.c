@@ -257,7 +257,8 @@ static void publish_unreachable(const struct link *link)
 	for (int i = 0; i < UNREACHABLE_WORDS; i++) {
 		uint64_t unused = 0;
 
-		if (atomic_compare_exchange_strong(unreachable_word(link->fetcher, i), &unused, unreachable_value(link)))
+		if (atomic_compare_exchange_strong(unreachable_word(link->fetcher, i), &unused,
+						   unreachable_value(link)))
 			return;
 	}
 }

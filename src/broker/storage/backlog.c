@@ -69,7 +69,8 @@ static uint64_t pause_us(const struct backlog *b)
 static void report_backlog(struct storage *st)
 {
 	static const struct limit limit = {
-		COUNT_LIMIT_DISK_BACKLOG, LOG_WARN, "the disk does not keep up, so those who write much are slowed down",
+		COUNT_LIMIT_DISK_BACKLOG, LOG_WARN,
+		"the disk does not keep up, so those who write much are slowed down",
 		"Spread the load over more brokers, or give log.dirs a faster disk."
 	};
 	char line[64];

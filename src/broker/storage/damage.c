@@ -83,7 +83,8 @@ static bool skip_missing_start(struct storage *st, uint32_t slot)
 		return false;
 	part_slot_key(st->env->table, slot, &key);
 	describe(&key, &damage, detail);
-	st->env->log(st->env, LOG_ERROR, "durable records are damaged or missing; the log now starts after them", detail,
+	st->env->log(st->env, LOG_ERROR, "durable records are damaged or missing; the log now starts after them",
+		     detail,
 		     "Find out what removes files in log.dirs, such as a cleaner of temporary files, and stop it.");
 	bell_nudge(st->env->bells, PROC_AGENT);
 	return true;

@@ -61,8 +61,8 @@ static void list_more(struct tier_job *job)
 		delete_nodes(job);
 	} else {
 		if (p->found_objects)
-			tier_job_log(job, LOG_INFO, "the objects of a deleted topic were removed from the store", " ms=",
-				     (int64_t)(tier_now_us(job->t) - p->began_us) / 1000, NULL);
+			tier_job_log(job, LOG_INFO, "the objects of a deleted topic were removed from the store",
+				     " ms=", (int64_t)(tier_now_us(job->t) - p->began_us) / 1000, NULL);
 		d->due_us = d->empty_since_us + job->t->sweep_interval_us;
 		tier_job_done(job);
 	}
