@@ -344,6 +344,23 @@ Test(storage, old_records_do_not_go_with_each_new_segment)
 	cr_assert_eq(log_start(0), 100);
 }
 
+Test(storage, retention_by_size_follows_a_high_watermark_that_moves_after_the_last_roll)
+{
+	the.retention_bytes = "2000";
+	up();
+	the.disk_stalled = true;
+	for (int i = 0; i < 20; i++) {
+		append(0, 600, wall(NULL));
+		storage_wake(&the.env);
+		turn();
+	}
+	run_for(1000000);
+	cr_assert_lt(log_start(0), 10);
+	the.disk_stalled = false;
+	run_for(2000000);
+	cr_assert_geq(log_start(0), 15, "%d", (int)log_start(0));
+}
+
 /* Each new one may have another one go, and all are looked at for that. */
 Test(storage, retention_by_size_leaves_time_for_others)
 {
