@@ -137,8 +137,8 @@ static int give_up_partition(struct command *x, struct loss *loss, const struct 
 		return kc_fail(x->client, what, err);
 	int16_t error = loss_read_error(&call, &response, &message);
 
-	/* After a reassignment, the controller needs a moment to depose a sole replica. */
-	if (error == KAFKA_NONE || (error == KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE && loss->is_gone))
+	/* The broker may still be starting, or the controller needs a moment to depose a sole replica. */
+	if (error == KAFKA_NONE || error == KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE)
 		return CLI_OK;
 	return kc_refused(what, error, message);
 }
