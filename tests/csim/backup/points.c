@@ -10,6 +10,8 @@
 #define ROUNDS_MAX 8192
 #define COMMITS_MAX 4096
 #define CLOCK_MARGIN_US (100 * MS)
+#define WALL_START_MS INT64_C(1700000000000)
+#define SMALL_STEP_MS 600000		/* CLOCK-1: expiry follows a step of up to this much at once */
 
 struct moment {				/* by partition */
 	struct uuid topic_ids[PARTITIONS_MAX];
@@ -162,7 +164,8 @@ static void check_point(struct tier_name name, const struct backup_entries *entr
 	const struct seen_round *round = find_round((int64_t)name.version);
 
 	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++) {
-		trace(p->name, "point %llu, flags %u: ends at %lld", (unsigned long long)name.version,
+		trace(p->name, "point %llu of %lld, flags %u: ends at %lld", (unsigned long long)name.version,
+		      (long long)backup_name_time_ms(name),
 		      (unsigned)(name.random & 14), (long long)end_in(entries, p));
 		if (round->is_comparable && end_in(entries, p) > p->committed)
 			violation("POINT", "%s ends at %lld in the point, and only %lld is committed", p->name,
@@ -203,6 +206,15 @@ void backups_note_put(const struct sim_object *object)
 	arena_release(&arena);
 }
 
+/* When its round began, or earlier if the cluster's time was a little behind then. */
+static int64_t made_ms(struct tier_name name)
+{
+	int64_t began_ms = (int64_t)(find_round((int64_t)name.version)->began_us / MS);
+	int64_t named_ms = backup_name_time_ms(name) - WALL_START_MS;
+
+	return named_ms < began_ms && named_ms >= began_ms - SMALL_STEP_MS ? named_ms : began_ms;
+}
+
 /* A point stands for all times up to the next one. */
 void backups_note_delete(const struct sim_object *object)
 {
@@ -214,10 +226,11 @@ void backups_note_delete(const struct sim_object *object)
 	seen.last_expired = key.name.version > seen.last_expired ? key.name.version : seen.last_expired;
 	for (uint32_t i = 0; i < seen.points_n; i++)
 		if (seen.points[i].version > key.name.version &&
-		    find_round((int64_t)seen.points[i].version)->began_us + backups.retention_ms * MS <=
-			    world.sim.now_us + CLOCK_MARGIN_US)
+		    made_ms(seen.points[i]) + backups.retention_ms <=
+			    (int64_t)((world.sim.now_us + CLOCK_MARGIN_US) / MS))
 			return;
-	violation("POINT-STAYS", "point %llu is deleted before its time", (unsigned long long)key.name.version);
+	violation("POINT-STAYS", "point %llu is deleted before %u ms have passed",
+		  (unsigned long long)key.name.version, backups.retention_ms);
 }
 
 /* ---- the status ---- */
