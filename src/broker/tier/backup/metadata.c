@@ -93,6 +93,16 @@ void round_expire_topics(struct tier_job *job)
 
 /* ---- the topics' nodes ---- */
 
+/* The point after its deletion may have come much later, and until then the one before stands. */
+static bool has_expired(const struct round *r, const struct backup_topic *topic)
+{
+	const struct backup_listing *points = &r->job.t->backups->manager.snapshots;
+
+	if (r->makes_point && points->n > 0 && points->v[0].name.version <= (uint64_t)topic->last_sequence)
+		return false;
+	return backup_has_expired(r->job.t, topic->deleted_ms);
+}
+
 static void add_topic(struct round *r, const struct backup_topic *topic)
 {
 	const struct tier *t = r->job.t;
@@ -101,8 +111,7 @@ static void add_topic(struct round *r, const struct backup_topic *topic)
 	char room[META_PATH_MAX];
 	struct buf value;
 
-	if (topic->deleted_ms > 0 &&
-	    (topic->is_discarded || backup_has_expired(t, topic->deleted_ms))) {
+	if (topic->deleted_ms > 0 && (topic->is_discarded || has_expired(r, topic))) {
 		struct backup_topic copy = {
 			.id = topic->id, .name = str_of_bytes(round_keep(r, topic->name.p, (size_t)topic->name.len))
 		};
