@@ -235,6 +235,16 @@ void backups_note_delete(const struct sim_object *object)
 
 /* ---- the status ---- */
 
+/* One that the store has lost may have a higher number than the rounds of a quorum that was restored since. */
+static struct tier_name find_newest_point(void)
+{
+	uint32_t n = seen.points_n;
+
+	while (n > 1 && seen.points[n - 1].version > (uint64_t)meta_backup_round(world.meta)->number)
+		n--;
+	return seen.points[n - 1];
+}
+
 static void check_claim(const struct seen_round *round)
 {
 	struct arena arena;
@@ -242,8 +252,7 @@ static void check_claim(const struct seen_round *round)
 	seen.claimed = round;
 	if (seen.points_n == 0)
 		violation("BACKUP-STATUS", "the status has an age, and no point was stored");
-	struct backup_entries entries =
-		decode_point(objects_original(point_key(seen.points[seen.points_n - 1])), &arena);
+	struct backup_entries entries = decode_point(objects_original(point_key(find_newest_point())), &arena);
 
 	check_has_all(&entries, &round->began, "BACKUP-STATUS", "at the time that the status gives");
 	arena_release(&arena);
@@ -292,7 +301,7 @@ const char *points_unfinished(void)
 
 	if (!seen.claimed || !seen.claimed->is_after_goal)
 		return "no complete point is made";
-	struct tier_name newest = seen.points[seen.points_n - 1];
+	struct tier_name newest = find_newest_point();
 	struct backup_entries entries = decode_point(objects_original(point_key(newest)), &arena);
 	bool is_whole = points_is_stored(newest);
 

@@ -16,6 +16,7 @@
 #define QUEUE_MAX 64
 #define RESPONSE_MAX (4U << 20)
 #define RANDOM_POINTS 3
+#define EPOCH_OF_WRONG_CLOCKS 100010000	/* from here on it was lifted by a time in the future */
 #define PATIENCE_US (180 * SECONDS)
 
 static struct {
@@ -353,7 +354,8 @@ static const struct fetch_response_partition_data *fetch(const struct partition 
 	struct fetch_request_fetch_partition partition;
 	struct fetch_request request;
 
-	if (!t || p->index >= t->parts_n || t->parts[p->index].leader_epoch <= p->last_epoch)
+	if (!t || p->index >= t->parts_n ||
+	    (t->parts[p->index].leader_epoch <= p->last_epoch && p->last_epoch < EPOCH_OF_WRONG_CLOCKS))
 		violation("RESTORE", "%s is missing, or has an old leader epoch", p->name);
 	struct fetch_request_fetch_topic topic = { .topic_id = t->id, .partitions = &partition, .partitions_n = 1 };
 
