@@ -13,13 +13,14 @@ static struct sim_event disaster, loss;
 
 const char *backups_settings(void)
 {
-	static char settings[100];
+	static char settings[120];
 
 	if (!backups.is_used)
 		return settings;
 	backups.retention_ms = one_in(3) ? WEEK_MS : (uint32_t)random_between(500, 6000);
-	snprintf(settings, sizeof settings, "backup.interval.ms=%u\nbackup.retention.ms=%u\n", 200U << random_below(4),
-		 backups.retention_ms);
+	snprintf(settings, sizeof settings, "backup.interval.ms=%u\nbackup.retention.ms=%u\n%s",
+		 200U << random_below(4), backups.retention_ms,
+		 backups.retention_ms % 2 == 1 ? "backup.wait.max.ms=0\n" : "");
 	return settings;
 }
 

@@ -2,7 +2,6 @@
  * cut.c - this broker's part in a round: it notes where its partitions end, in step with the other brokers, and reports
  * the indexes that have them. See enum backup_phase.
  */
-#include "base/mutant.h"
 #include "base/text.h"
 #include "broker/backup_waits.h"
 #include "broker/tier/backup/backup.h"
@@ -322,7 +321,7 @@ static void drain_commits(struct tier *t)
 
 	if (!m->has_barrier) {
 		m->phase_us = tier_now_us(t);
-		m->is_drained = !note_leaders(t) || mutant(BACKUP_SKIPS_BARRIER);
+		m->is_drained = !note_leaders(t);
 		m->has_barrier = true;
 		if (!m->is_drained)
 			set_barrier(t, true);
