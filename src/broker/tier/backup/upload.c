@@ -316,10 +316,32 @@ static int32_t count_good_pieces(struct upload *u)
 	return u->index.pieces_n;
 }
 
+/*
+ * BACKUP-7: a sole replica continues its epoch, also from a copy of its disk that nobody has noticed. So of another
+ * process's pieces it keeps only those up to the last complete round that its quorum knows.
+ */
+static int32_t count_confirmed_pieces(const struct upload *u, int32_t n)
+{
+	const struct tier_job *job = &u->object.job;
+	const struct backup_round *round = meta_backup_round(job->t->catalog);
+	int64_t unconfirmed = round->complete_number > 0 ? round->complete_number + BACKUP_ROUND_STEP :
+							   round->term_number;
+	struct image_topic topic;
+	struct image_part part;
+
+	if (u->cut.round < BACKUP_FIRST_ROUND || partition_of(job)->index.name.random != 0 ||
+	    !image_topic_by_id(job->t->image, &job->topic_id, &topic) ||
+	    !image_part(job->t->image, &topic, job->partition, &part) || part.replicas_n - part.adding_n > 1)
+		return n;
+	while (n > 0 && u->index.pieces[n - 1].sequence >= unconfirmed)
+		n--;
+	return n;
+}
+
 static void choose_pieces(struct upload *u, int64_t from)
 {
 	const struct tier_job *job = &u->object.job;
-	int32_t first = 0, n = count_good_pieces(u);
+	int32_t first = 0, n = count_confirmed_pieces(u, count_good_pieces(u));
 
 	while (first < n && u->index.pieces[first].end <= from)
 		first++;
