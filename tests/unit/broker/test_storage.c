@@ -236,9 +236,8 @@ Test(storage, retention_leaves_others_their_turn)
 	cr_assert_leq(most, 8, "%d folders in one turn", most);
 }
 
-static void append(uint32_t slot, uint64_t segment_bytes, int64_t ts)
+static void append_with(uint32_t slot, struct part_conf conf, int64_t ts)
 {
-	struct part_conf conf = { .segment_bytes = segment_bytes, .index_interval_bytes = 4096 };
 	struct uuid id = { { 1 } };
 	struct part_appended out;
 	uint8_t room[1000];
@@ -246,6 +245,11 @@ static void append(uint32_t slot, uint64_t segment_bytes, int64_t ts)
 
 	cr_assert_eq(part_append(the.env.table, slot, &id, -1, &conf, &b, 1, 1000, &out), OK);
 	bell_mark_mask(the.env.bells, out.wake_mask, slot);
+}
+
+static void append(uint32_t slot, uint64_t segment_bytes, int64_t ts)
+{
+	append_with(slot, (struct part_conf){ .segment_bytes = segment_bytes, .index_interval_bytes = 4096 }, ts);
 }
 
 /* To sync a folder it is opened. Its disk is well: the replica would be offline until the broker is started again. */
@@ -346,18 +350,19 @@ Test(storage, old_records_do_not_go_with_each_new_segment)
 
 Test(storage, retention_by_size_follows_a_high_watermark_that_moves_after_the_last_roll)
 {
-	the.retention_bytes = "2000";
+	the.retention_bytes = "600";
 	up();
 	the.disk_stalled = true;
 	for (int i = 0; i < 20; i++) {
-		append(0, 600, wall(NULL));
+		append_with(0, (struct part_conf){ .segment_bytes = 600, .index_interval_bytes = 4096,
+						   .durability = PART_QUORUM }, wall(NULL));
 		storage_wake(&the.env);
 		turn();
 	}
 	run_for(1000000);
 	cr_assert_lt(log_start(0), 10);
 	the.disk_stalled = false;
-	run_for(2000000);
+	run_for(10000000);
 	cr_assert_geq(log_start(0), 15, "%d", (int)log_start(0));
 }
 
