@@ -74,12 +74,16 @@ src_broker_libfetcher_a_SOURCES = %D%/fetcher/fetcher.c %D%/fetcher/fetcher.h %D
 noinst_LIBRARIES += src/broker/libtier.a
 src_broker_libtier_a_SOURCES = %D%/tier/tier.c
 src_broker_libtier_a_SOURCES += %D%/tier/owner/plan.c %D%/tier/owner/plan.h %D%/tier/owner/stakes.c %D%/tier/owner/stakes.h
+src_broker_libtier_a_SOURCES += %D%/tier/owner/look.c %D%/tier/owner/look.h %D%/tier/owner/watch.c %D%/tier/owner/watch.h
 src_broker_libtier_a_SOURCES += %D%/tier/loader.c %D%/tier/loader.h %D%/tier/read_failure.c %D%/tier/read_failure.h
 src_broker_libtier_a_SOURCES += %D%/tier/tier.h %D%/tier/catalog.c %D%/tier/schedule.c %D%/tier/retention.h \
-	%D%/tier/job.c %D%/tier/job.h %D%/tier/commit.c %D%/tier/upload.c %D%/tier/expire.c %D%/tier/check.c \
+	%D%/tier/job.c %D%/tier/job.h %D%/tier/upload.c %D%/tier/expire.c %D%/tier/check.c \
 	%D%/tier/sweep.c %D%/tier/purge.c %D%/tier/restart.c %D%/tier/confirm.c %D%/tier/rebuild.c \
-	%D%/tier/owner.c %D%/tier/owner.h %D%/tier/object.c %D%/tier/object.h %D%/tier/heal.c %D%/tier/verify.c \
-	%D%/tier/compare.c %D%/tier/catalog_changes.c %D%/tier/look.h %D%/tier/problems.c
+	%D%/tier/owner.c %D%/tier/owner.h %D%/tier/runner.c %D%/tier/runner.h %D%/tier/heal.c %D%/tier/verify.c \
+	%D%/tier/tail.c %D%/tier/catalog_changes.c %D%/tier/partition.h %D%/tier/problems.c
+src_broker_libtier_a_SOURCES += %D%/tier/steps/commit.c %D%/tier/steps/delete.c %D%/tier/steps/requests.c \
+	%D%/tier/steps/examine.c %D%/tier/steps/examine.h %D%/tier/steps/local_read.c %D%/tier/steps/local_read.h \
+	%D%/tier/steps/manifests.c %D%/tier/steps/manifests.h %D%/tier/steps/object.c %D%/tier/steps/object.h
 src_broker_libtier_a_SOURCES += %D%/tier/backup/backup.h %D%/tier/backup/schedule.c %D%/tier/backup/upload.c \
 	%D%/tier/backup/download.c %D%/tier/backup/metadata.c %D%/tier/backup/cut.c %D%/tier/backup/round.h \
 	%D%/tier/backup/round.c %D%/tier/backup/point.c %D%/tier/backup/sweep.c %D%/tier/backup/scrub.c \

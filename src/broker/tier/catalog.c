@@ -44,13 +44,13 @@ static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint3
 		if (meta_apply(m, &change) == OK)
 			m->zxid = zxid;
 	}
-	if (m && m == t->catalog) {
-		follow_backup_id(t);
-		backup_wake(t);
-	}
-	if (m && m == t->catalog && m->tiers_n > topics)	/* the image may say already that it is not tiered */
+	if (!m || m != t->catalog)
+		return;
+	follow_backup_id(t);
+	backup_wake(t);
+	if (m->tiers_n > topics)	/* the image may say already that it is not tiered */
 		tier_list_replicas(t);
-	if (m && m == t->catalog && meta_tier_owner(m)->version != t->owner.history.version)
+	if (tier_owner_has_news(t))
 		tier_schedule_soon(t);
 }
 
@@ -75,11 +75,7 @@ static void on_snapshot_end(void *user, int64_t zxid)
 	t->loading = NULL;
 	follow_backup_id(t);
 	backup_forget_store(t);
-	for (uint32_t slot = 0; slot < t->hosted.slots; slot++)	/* it may be that of a restored quorum */
-		if (t->hosted.by_slot[slot]) {
-			t->hosted.by_slot[slot]->node_version = -1;
-			t->hosted.by_slot[slot]->checked = false;
-		}
+	tier_forget_catalog(t);
 	if (meta_tier_owner(t->catalog)->version < 0)	/* the agent may have to create that node */
 		tier_create_ignoring_result(t, STR("/cluster"), BYTES_NULL);
 	tier_owner_forget(t);

@@ -5,10 +5,13 @@
 #include "base/array.h"
 #include "broker/backup_waits.h"
 #include "broker/tier/backup/backup.h"
-#include "broker/tier/retention.h"
+#include "broker/tier/partition.h"
+#include "broker/tier/steps/manifests.h"
 
 struct expiry {
 	struct tier_job job;
+	struct tier_load current, oldest;	/* the node's manifest, and the first older one that it lists */
+	struct tier_manifest next;
 	struct tier_entry first;	/* the oldest segment that stays */
 	bool knows_first;
 	bool leaves_orphans;		/* older manifests were dropped unread */
@@ -16,27 +19,31 @@ struct expiry {
 
 static void doom(struct tier_job *job, enum tier_kind kind, struct tier_name name)
 {
-	tier_job_doom(job, &(struct tier_key){ job->topic_id, job->partition, kind, name });
+	const struct tier_key key = tier_job_key(job, kind, name);
+
+	tier_job_doom(job, &key);
 }
 
 static void delete_expired(struct tier_job *job)
 {
 	const struct expiry *e = (struct expiry *)job;
 
+	must(job->proposal.version > job->node.version);	/* TIER-5: the start has risen in the quorum */
 	if (e->leaves_orphans)
-		job->replica->sweep_us = 0;
-	if (job->manifest.stored_bytes > 0 && job->manifest.start < job->manifest.end)
-		tier_loader_add_manifest(job->t->loader, &job->manifest);
+		tier_sweep_now(tier_partition_of(job));
+	if (e->next.stored_bytes > 0 && e->next.start < e->next.end)
+		tier_loader_add_manifest(job->t->loader, &e->next);
 	if (backup_protects_tier(job->t))
-		job->doomed_n = 0;
-	tier_job_delete_or_leave(job);
+		tier_job_done(job);
+	else
+		tier_job_try_delete(job, tier_job_done);
 }
 
 static void commit_manifest(struct tier_job *job)
 {
 	const struct expiry *e = (struct expiry *)job;
 
-	tier_job_propose_manifest(job, &job->manifest, e->knows_first ? &e->first : NULL);
+	tier_job_propose_manifest(job, &e->next, e->knows_first ? &e->first : NULL);
 	tier_job_commit(job, delete_expired);
 }
 
@@ -44,11 +51,11 @@ static void commit_manifest(struct tier_job *job)
 static int64_t choose_segments(struct expiry *e, const struct tier_entry *v, uint32_t n)
 {
 	struct tier_job *job = &e->job;
-	uint64_t bytes = tier_manifest_bytes(&job->manifest) + tier_tail_bytes(job->replica, &job->view);
+	uint64_t bytes = tier_manifest_bytes(&e->next) + tier_tail_bytes(tier_partition_of(job), &job->view);
 	int64_t start = job->node.start, expiry_ms = cluster_expiry_ms(job->t->env) - backup_lag_ms(job->t->env);
 
 	for (const struct tier_entry *s = v; s < array_end(v, n); s++) {
-		if (s->end <= job->manifest.start)	/* an older manifest still lists it */
+		if (s->end <= e->next.start)	/* an older manifest still lists it */
 			continue;
 		bytes -= s->bytes;
 		if (s->end > start && !tier_is_expired(&job->conf, tier_entry_timestamp(s), bytes, expiry_ms)) {
@@ -66,8 +73,8 @@ static int64_t choose_segments(struct expiry *e, const struct tier_entry *v, uin
 static void drop_segments(struct tier_job *job)
 {
 	struct expiry *e = (struct expiry *)job;
-	struct tier_manifest *m = &job->manifest;
-	const struct tier_manifest *older = job->other.manifest, *list = older ? older : m;
+	struct tier_manifest *m = &e->next;
+	const struct tier_manifest *older = e->oldest.manifest, *list = older ? older : m;
 	int64_t start = choose_segments(e, list->segments, list->segments_n);
 	bool keeps_all = e->knows_first && e->first.start <= m->start;
 
@@ -81,7 +88,7 @@ static void drop_segments(struct tier_job *job)
 	if (tier_manifest_drop(m, start, older) != OK) {
 		tier_job_fail(job, E_BAD, "an older manifest does not fit the current one", NULL);
 	} else if (m->start < m->end) {
-		tier_job_put_manifest(job, commit_manifest);
+		tier_job_put_manifest(job, m, commit_manifest);
 	} else {
 		job->proposal = meta_tier_emptied(&job->node, start);
 		tier_job_commit(job, delete_expired);
@@ -91,22 +98,24 @@ static void drop_segments(struct tier_job *job)
 static void load_oldest_list(struct tier_job *job)
 {
 	struct expiry *e = (struct expiry *)job;
-	struct tier_manifest *m = &job->manifest;
+	struct tier_manifest *m = &e->next;
 
-	tier_manifest_copy(m, job->current.manifest);
+	tier_manifest_copy(m, e->current.manifest);
 	/* So DeleteRecords gets past a manifest that the store has lost. */
-	while (m->older_n > 0 && m->older[0].end <= job->node.start &&
-	       tier_manifest_drop(m, m->older[0].end, NULL) == OK)
+	while (m->older_n > 0 && m->older[0].end <= job->node.start) {
+		if (tier_manifest_drop(m, m->older[0].end, NULL) != OK)
+			break;
 		e->leaves_orphans = true;
+	}
 	if (m->older_n > 0)
-		tier_job_load_manifest(job, &job->other, m->older[0].name, m->older[0].meta_bytes, drop_segments);
+		tier_job_load_manifest(job, &e->oldest, m->older[0].name, m->older[0].meta_bytes, drop_segments);
 	else
 		drop_segments(job);
 }
 
 static void load_manifest(struct tier_job *job)
 {
-	tier_job_load_own_manifest(job, load_oldest_list);
+	tier_job_load_own_manifest(job, &((struct expiry *)job)->current, load_oldest_list);
 }
 
 static void begin(struct tier_job *job)
@@ -114,7 +123,27 @@ static void begin(struct tier_job *job)
 	tier_job_as_owner(job, load_manifest);
 }
 
-const struct tier_job_type tier_expiry_job = {
-	"expired segments could not be removed from the store", TIER_LANE_UPKEEP, COUNT_TIER_DELETE_ERRORS,
-	sizeof(struct expiry), begin, NULL,
+static void release(struct tier_job *job)
+{
+	struct expiry *e = (struct expiry *)job;
+
+	tier_load_release(&e->current);
+	tier_load_release(&e->oldest);
+	tier_manifest_release(&e->next);
+}
+
+static const struct tier_job_type expiry_job = {
+	.failure = "expired segments could not be removed from the store",
+	.lane = TIER_LANE_UPKEEP,
+	.errors = COUNT_TIER_DELETE_ERRORS,
+	.bytes = sizeof(struct expiry),
+	.begin = begin,
+	.release = release,
 };
+
+bool tier_start_expiry(const struct tier_look *l)
+{
+	if (!meta_tier_has_segments(&l->node) || l->node.start < l->node.first_end)
+		return false;
+	return tier_look_start_job(l, &l->p->work, &expiry_job);
+}

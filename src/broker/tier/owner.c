@@ -1,24 +1,45 @@
-/* owner.c - see owner.h. A look lists the claims, reads the owner's node again, and takes the step of owner/plan.h. */
+/* owner.c - see owner.h. After each look (owner/look.h) it takes the step that owner/plan.h chooses. */
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/mem.h"
+#include "broker/place.h"
 #include "broker/tier/backup/backup.h"
+#include "broker/tier/owner/look.h"
 #include "broker/tier/owner/stakes.h"
+#include "broker/tier/owner/watch.h"
 #include "tier/claim.h"
 
 #define LEASE_MIN_US 1000000
 #define LEASE_MAX_US 5000000
 #define RENEWALS_PER_SWEEP 12
 #define RENEWAL_WITH_BACKUP_US 15000000	/* a restore waits for two to be missed */
-#define RIVAL_RENEWALS 2		/* that another cluster must miss before it counts as gone */
-#define RETRY_US 200000
+#define LEASE_WAIT_MAX_US 30000000
 #define NODE_BYTES 1024
 #define MEMBER_MARK 0x80000000U		/* flipped in the place of a broker that has not been the owner yet */
+
+struct owner_claimant {			/* this broker */
+	uint64_t term;
+	uint64_t verified_us, failed_us;	/* when the last look with that outcome began */
+	uint32_t place;			/* broker/place.h */
+	bool has_added_place, was_barred;
+	struct meta_tier_claim proposed;	/* by this process */
+	bool wanted, busy;		/* a job waits for a look; one is under way, or its step */
+	uint64_t due_us;
+	struct owner_look look;
+	struct owner_lister *lister;
+	struct owner_watch watch;
+	struct owner_rival rival;
+	struct store_op op;		/* of a step */
+	char key[TIER_KEY_MAX];
+};
 
 static uint64_t lease_us(const struct tier *t)
 {
 	uint64_t us = t->sweep_interval_us / 2;
 
-	return us < LEASE_MIN_US ? LEASE_MIN_US : us > LEASE_MAX_US ? LEASE_MAX_US : us;
+	if (us < LEASE_MIN_US)
+		return LEASE_MIN_US;
+	return us > LEASE_MAX_US ? LEASE_MAX_US : us;
 }
 
 uint64_t tier_owner_renewal_us(const struct tier *t)
@@ -40,30 +61,18 @@ static uint64_t age_us(const struct tier *t, uint64_t since_us)
 	return tier_now_us(t) - since_us;
 }
 
-/* Until RIVAL_RENEWALS have passed since then. */
-static uint64_t rival_time_left_us(const struct tier *t, uint64_t since_us)
-{
-	uint64_t us = RIVAL_RENEWALS * tier_owner_renewal_us(t);
-
-	return age_us(t, since_us) < us ? us - age_us(t, since_us) : 0;
-}
-
 bool tier_owner_has_lease(const struct tier *t, uint64_t asked_us)
 {
-	const struct tier_owner *o = &t->owner;
-	enum owner_duration lease = o->verified_us >= asked_us ? OWNER_SLOWEST_LOOK : OWNER_LEASE;
+	const struct owner_claimant *c = t->owner.claimant;
+	enum owner_duration lease = c->verified_us >= asked_us ? OWNER_SLOWEST_LOOK : OWNER_LEASE;
 
-	return o->standing == TIER_OWNER && age_us(t, o->verified_us) < duration_us(t, lease);
-}
-
-static bool rival_runs(const struct tier *t)
-{
-	return t->owner.rival.renewed_us != 0 && rival_time_left_us(t, t->owner.rival.renewed_us) > 0;
+	return t->owner.standing == TIER_OWNER && age_us(t, c->verified_us) < duration_us(t, lease);
 }
 
 bool tier_owner_has_rival(const struct tier *t)
 {
-	return tier_is_barred(&t->owner) && rival_runs(t);
+	return tier_is_barred(&t->owner) &&
+	       owner_rival_runs(&t->owner.claimant->rival, tier_owner_renewal_us(t), tier_now_us(t));
 }
 
 /* ---- places ---- */
@@ -105,8 +114,8 @@ static void add_members(const struct meta *m, struct meta_tier_owner *node)
 
 static void end_look(struct tier *t, uint64_t pause_us)
 {
-	t->owner.busy = false;
-	t->owner.due_us = tier_now_us(t) + pause_us;
+	t->owner.claimant->busy = false;
+	t->owner.claimant->due_us = tier_now_us(t) + pause_us;
 	if (pause_us == 0)
 		tier_schedule_soon(t);
 }
@@ -125,41 +134,41 @@ static void log_standing(const struct tier *t)
 
 static void set_standing(struct tier *t, enum tier_standing standing)
 {
-	struct tier_owner *o = &t->owner;
-	enum tier_standing was = o->standing;
+	struct owner_claimant *c = t->owner.claimant;
+	enum tier_standing was = t->owner.standing;
 
-	o->standing = standing;
+	t->owner.standing = standing;
 	if (standing != was) {
-		o->history.standing_us = tier_now_us(t);
+		c->watch.standing_us = tier_now_us(t);
 		log_standing(t);
 	}
-	o->was_barred |= tier_is_barred(o);
+	c->was_barred |= tier_is_barred(&t->owner);
 	if (standing != TIER_OWNER)
 		return;
-	o->verified_us = o->look.began_us;
-	o->rival = (struct owner_rival){ .counter = 0 };
-	o->wanted = false;
-	if (o->was_barred || (o->term != 0 && o->term != o->look.node.term)) {
+	c->verified_us = c->look.began_us;
+	c->rival = (struct owner_rival){ .counter = 0 };
+	c->wanted = false;
+	if (c->was_barred || (c->term != 0 && c->term != c->look.node.term)) {
 		t->env->log(t->env, LOG_INFO, "this cluster owns the store now", NULL, NULL);
 		tier_forget_store(t);
-		o->has_added_place = o->was_barred = false;
+		c->has_added_place = c->was_barred = false;
 	}
-	o->term = o->look.node.term;
+	c->term = c->look.node.term;
 }
 
-static void on_store_failure(struct tier *t)
+static void on_store_failure(struct tier *t, const struct store_op *op)
 {
-	struct tier_owner *o = &t->owner;
+	struct owner_claimant *c = t->owner.claimant;
 
-	o->failed_us = o->look.began_us;
-	o->wanted = false;
-	o->failures++;
-	memcpy(o->message, o->look.op.message, sizeof o->message);
+	c->failed_us = c->look.began_us;
+	c->wanted = false;
+	t->owner.failures++;
+	memcpy(t->owner.message, op->message, sizeof t->owner.message);
 	tier_count(t, COUNT_TIER_COPY_ERRORS, 1);
 	if (tier_now_us(t) >= t->next_log_us) {
 		t->next_log_us = tier_now_us(t) + TIER_LOG_INTERVAL_US;
 		t->env->log(t->env, LOG_WARN, "the cluster's claim on the store could not be verified: uploads wait",
-			    o->look.op.message, o->look.op.hint);
+			    op->message, op->hint);
 	}
 	end_look(t, lease_us(t));
 }
@@ -172,13 +181,13 @@ static void on_node_stored(void *ctx, int err, int64_t zxid, const struct q_op_r
 
 	(void)zxid, (void)v, (void)n;
 	if (err != OK)		/* as when all brokers add their places at once */
-		t->owner.has_added_place = false;
-	end_look(t, err == OK ? 0 : RETRY_US);
+		t->owner.claimant->has_added_place = false;
+	end_look(t, err == OK ? 0 : OWNER_RETRY_US);
 }
 
 static void store_node(struct tier *t)
 {
-	const struct meta_tier_owner *node = &t->owner.look.node;
+	const struct meta_tier_owner *node = &t->owner.claimant->look.node;
 	struct buf value;
 
 	if (node->version < 0)
@@ -195,7 +204,7 @@ static void on_store_changed(struct store_op *op, int err)
 	struct tier *t = op->user;
 
 	if (err != OK && op->action == STORE_PUT) {
-		on_store_failure(t);
+		on_store_failure(t, op);
 		return;
 	}
 	if (op->action == STORE_PUT)
@@ -206,37 +215,37 @@ static void on_store_changed(struct store_op *op, int err)
 static void change_store(struct tier *t, enum store_action action, struct tier_name claim)
 {
 	static const char body[] = "This says which Moldau cluster owns the objects beside it. Do not remove it.\n";
-	struct tier_owner *o = &t->owner;
+	struct owner_claimant *c = t->owner.claimant;
 
-	tier_claim_format(&t->cluster_id, claim, o->look.key);
-	o->look.op = (struct store_op){ .action = action, .key = o->look.key, .done = on_store_changed, .user = t,
+	tier_claim_format(&t->cluster_id, claim, c->key);
+	c->op = (struct store_op){ .action = action, .key = c->key, .done = on_store_changed, .user = t,
 				   .put = { .memory = body, .memory_len = sizeof body - 1 } };
-	t->env->store->calls->submit(t->env->store, &o->look.op);
+	t->env->store->calls->submit(t->env->store, &c->op);
 }
 
 static void put_next_claim(struct tier *t)
 {
-	const struct meta_tier_claim *next = &t->owner.look.node.next;
+	const struct meta_tier_claim *next = &t->owner.claimant->look.node.next;
 
-	change_store(t, STORE_PUT, (struct tier_name){ next->counter, next->random });
+	change_store(t, STORE_PUT, (struct tier_name){ .version = next->counter, .random = next->random });
 }
 
 /* An intent that is replaced keeps its random number, by which a late put of it is known. */
 static void propose_claim(struct tier *t, uint64_t above, bool begins_term)
 {
-	struct meta_tier_owner *node = &t->owner.look.node;
+	struct meta_tier_owner *node = &t->owner.claimant->look.node;
 
 	above = above > node->claim.counter ? above : node->claim.counter;
 	node->next.random = node->next.counter > 0 ? node->next.random : rng_next(&t->env->rng) | 1;
 	node->next.counter = (above > node->next.counter ? above : node->next.counter) + 1;
 	node->next_begins_term = begins_term;
-	t->owner.proposed = node->next;
+	t->owner.claimant->proposed = node->next;
 	store_node(t);
 }
 
 static void commit_claim(struct tier *t)
 {
-	struct meta_tier_owner *node = &t->owner.look.node;
+	struct meta_tier_owner *node = &t->owner.claimant->look.node;
 
 	if (node->next_begins_term) {
 		backup_note_take_over(t, node->next.counter);
@@ -244,25 +253,25 @@ static void commit_claim(struct tier *t)
 		node->take_over_until_ms = 0;
 		node->places_n = 0;
 		add_members(t->catalog, node);
-		add_own_place(node, t->owner.place);
+		add_own_place(node, t->owner.claimant->place);
 	}
-	t->owner.proposed = node->claim = node->next;
-	node->next = (struct meta_tier_claim){ 0, 0 };
+	t->owner.claimant->proposed = node->claim = node->next;
+	node->next = (struct meta_tier_claim){ .counter = 0 };
 	node->next_begins_term = false;
 	store_node(t);
 }
 
 static void set_request(struct tier *t, enum meta_take_over kind, int64_t until_ms)
 {
-	t->owner.look.node.take_over = kind;
-	t->owner.look.node.take_over_until_ms = until_ms;
+	t->owner.claimant->look.node.take_over = kind;
+	t->owner.claimant->look.node.take_over_until_ms = until_ms;
 	store_node(t);
 }
 
 static void take_step(struct tier *t, const struct owner_step *step)
 {
-	struct tier_owner *o = &t->owner;
-	const struct tier_claims *claims = &o->look.claims;
+	struct owner_claimant *c = t->owner.claimant;
+	const struct tier_claims *claims = &c->look.claims;
 	uint64_t renewal_us = tier_owner_renewal_us(t);
 
 	switch (step->action) {
@@ -286,256 +295,138 @@ static void take_step(struct tier *t, const struct owner_step *step)
 		commit_claim(t);
 		break;
 	case OWNER_GIVE_UP_TERM:
-		o->look.node.next_begins_term = false;
+		c->look.node.next_begins_term = false;
 		store_node(t);
 		break;
 	case OWNER_CONFIRM:
-		o->has_added_place = true;
-		add_own_place(&o->look.node, o->place);
-		set_request(t, o->look.node.take_over, 0);
+		c->has_added_place = true;
+		add_own_place(&c->look.node, c->place);
+		set_request(t, c->look.node.take_over, 0);
 		break;
 	case OWNER_REFUSE_REQUEST:
 		set_request(t, META_TAKE_OVER_REFUSED, 0);
 		break;
 	case OWNER_REQUEST_REFILL:
-		o->history.own_request_us = tier_now_us(t);
+		c->watch.own_request_us = tier_now_us(t);
 		set_request(t, META_TAKE_OVER_IF_EMPTY,
 			    tier_time_ms(t) + (int64_t)duration_us(t, OWNER_REFILL_REQUEST) / 1000);
 		break;
 	case OWNER_DELETE_OLDEST:
-		must(claims->oldest_counter < o->look.node.claim.counter);
-		change_store(t, STORE_DELETE, (struct tier_name){ claims->oldest_counter, claims->oldest_random });
+		must(claims->oldest_counter < c->look.node.claim.counter);
+		change_store(t, STORE_DELETE,
+			     (struct tier_name){ .version = claims->oldest_counter, .random = claims->oldest_random });
 		break;
 	}
 }
 
-/* ---- facts ---- */
-
-static bool is_proposer(const struct tier_owner *o, struct meta_tier_claim claim)
+static bool is_proposer(const struct owner_claimant *c, struct meta_tier_claim claim)
 {
-	return o->proposed.counter == claim.counter && o->proposed.random == claim.random;
-}
-
-static void watch_store(struct tier *t)
-{
-	struct tier_owner *o = &t->owner;
-	const struct tier_claims *claims = &o->look.claims;
-	uint64_t now_us = tier_now_us(t), next = o->look.node.next.counter;
-
-	if (o->rival.counter != 0 && claims->other_counter > o->rival.counter)
-		o->rival.silent_us = o->rival.renewed_us = now_us;
-	if (!tier_is_barred(o))
-		o->rival.silent_us = now_us;
-	o->rival.counter = claims->has_claim && !claims->has_foreign ? o->look.node.claim.counter :
-								       claims->other_counter;
-	if (claims->has_next && o->history.stored_counter != next) {
-		o->history.stored_counter = next;
-		o->history.stored_us = now_us;
-	}
-	if (next == 0 || claims->has_next || tier_is_barred(o))
-		o->failures = 0;	/* otherwise the put has to succeed too */
-}
-
-static struct owner_facts gather_facts(const struct tier *t)
-{
-	const struct tier_owner *o = &t->owner;
-	const struct owner_history *h = &o->history;
-	const struct meta_tier_owner *node = &o->look.node;
-	bool was_owner = has_place(node, o->place);
-	uint64_t now_us = tier_now_us(t);
-
-	return (struct owner_facts){
-		.lease_us = lease_us(t),
-		.renewal_us = tier_owner_renewal_us(t),
-		.standing = o->standing,
-		.node = *node,
-		.claims = o->look.claims,
-		.is_fresh = node->claim.counter > h->inherited,
-		.is_known_here = was_owner || has_place(node, o->place ^ MEMBER_MARK),
-		.must_add_place = !was_owner && !o->has_added_place,
-		.proposed_claim = is_proposer(o, node->claim),
-		.proposed_next = is_proposer(o, node->next),
-		.may_claim_first = node->claim.counter == 0 && tier_may_claim_first(t),
-		.can_refill = !o->look.claims.has_claim && tier_can_refill_store(t, was_owner),
-		.has_rival = rival_runs(t),
-		.silence_left_us = rival_time_left_us(t, o->rival.silent_us),
-		.request_left_us = h->request_ends_us > now_us ? h->request_ends_us - now_us : 0,
-		.standing_age_us = now_us - h->standing_us,
-		.claim_age_us = now_us - h->claim_us,
-		.next_age_us = now_us - h->next_us,
-		.stored_next_age_us = now_us - h->stored_us,
-		.request_age_us = now_us - h->request_us,
-		.own_request_age_us = h->own_request_us != 0 ? now_us - h->own_request_us : UINT64_MAX,
-	};
+	return c->proposed.counter == claim.counter && c->proposed.random == claim.random;
 }
 
 static void decide(struct tier *t)
 {
-	watch_store(t);
-	struct owner_facts facts = gather_facts(t);
+	struct owner_claimant *c = t->owner.claimant;
+	const struct meta_tier_owner *node = &c->look.node;
+	bool was_owner = has_place(node, c->place);
+	struct owner_facts facts = {
+		.lease_us = lease_us(t),
+		.renewal_us = tier_owner_renewal_us(t),
+		.standing = t->owner.standing,
+		.node = *node,
+		.claims = c->look.claims,
+		.is_known_here = was_owner || has_place(node, c->place ^ MEMBER_MARK),
+		.must_add_place = !was_owner && !c->has_added_place,
+		.proposed_claim = is_proposer(c, node->claim),
+		.proposed_next = is_proposer(c, node->next),
+		.may_claim_first = node->claim.counter == 0 && tier_may_claim_first(t),
+		.can_refill = !c->look.claims.has_claim && tier_can_refill_store(t, was_owner),
+	};
+
+	owner_watch_look(&c->watch, &c->rival, &facts, tier_now_us(t));
+	if (node->next.counter == 0 || c->look.claims.has_next || tier_is_barred(&t->owner))
+		t->owner.failures = 0;	/* otherwise the put has to succeed too */
 	struct owner_step step = owner_plan_step(&facts);
 
 	set_standing(t, step.standing);
 	take_step(t, &step);
 }
 
-/* ---- a look ---- */
+/* ---- when to look ---- */
 
-/* With the same node before and after it, the listing has every claim of this cluster that counts, and no other. */
-static void on_node_read(void *ctx, int err, int64_t zxid, const struct q_node *v, uint32_t n)
+void tier_owner_start(struct tier *t)
 {
-	struct tier *t = ctx;
-	int32_t version = t->owner.look.node.version;
-	bool is_same = version < 0 ? err == E_NOENT : err == OK && n > 0 && v[0].version == version;
+	static const struct owner_look_events events = { .on_seen = decide, .on_outdated = end_look,
+							 .on_store_failure = on_store_failure };
+	struct owner_claimant *c = mem_alloc(sizeof *c);
 
-	(void)zxid;
-	if (is_same && !t->owner.look.outdated && tier_catalog_is_ready(t))
-		decide(t);
-	else
-		end_look(t, err == OK || err == E_NOENT ? 0 : RETRY_US);
+	c->place = broker_place(t->env);
+	c->lister = owner_lister_new(t, &c->look, &events);
+	t->owner.claimant = c;
 }
 
-/* The listing is ascending. */
-static void note_claim(struct owner_look *look, struct tier_name claim)
+bool tier_owner_has_news(const struct tier *t)
 {
-	const struct tier_known_claims known = { .claim = { look->node.claim.counter, look->node.claim.random },
-						 .next = { look->node.next.counter, look->node.next.random } };
-	enum tier_claim_verdict verdict = tier_judge_claim(&known, claim);
-	struct tier_claims *claims = &look->claims;
-
-	if (claims->oldest_counter == 0) {
-		claims->oldest_counter = claim.version;
-		claims->oldest_random = claim.random;
-	}
-	claims->has_claim |= verdict == TIER_CLAIM_CURRENT;
-	claims->has_next |= verdict == TIER_CLAIM_NEXT;
-	claims->has_foreign |= verdict == TIER_CLAIM_FOREIGN;
-	if (verdict == TIER_CLAIM_EARLIER || verdict == TIER_CLAIM_FOREIGN)
-		claims->other_counter = claim.version;
-}
-
-static void on_listed(struct store_op *op, int err)
-{
-	struct tier *t = op->user;
-	struct tier_name claim;
-
-	if (err != OK) {
-		on_store_failure(t);
-		return;
-	}
-	for (uint32_t i = 0; i < op->list.ret_n; i++)
-		if (tier_claim_parse(&t->cluster_id, str_of(op->list.entries[i].key), &claim))
-			note_claim(&t->owner.look, claim);
-	if (!tier_catalog_is_ready(t)) {
-		end_look(t, RETRY_US);
-	} else if (!op->list.ret_more && t->owner.look.skipped_old && !t->owner.look.claims.has_claim) {
-		t->owner.has_many_claims = false;
-		end_look(t, 0);
-	} else if (op->list.ret_more) {
-		t->owner.has_many_claims |= op->list.ret_n == TIER_CLAIMS_PAGE;
-		op->list.after = op->list.entries[op->list.ret_n - 1].key;
-		t->env->store->calls->submit(t->env->store, op);
-	} else {
-		/* A backup renews claims often, and a versioned bucket passes over all their delete markers. */
-		t->owner.has_many_claims |= backup_uses_store(t) && t->owner.look.claims.has_claim &&
-					    t->owner.look.claims.oldest_counter + 1 >= t->owner.look.node.claim.counter;
-		q_get(t->q, STR(META_TIER_OWNER_PATH), false, on_node_read, t);
-	}
-}
-
-static void begin_look(struct tier *t)
-{
-	struct tier_owner *o = &t->owner;
-	struct owner_look *look = &o->look;
-
-	o->busy = true;
-	look->outdated = false;
-	look->began_us = tier_now_us(t);
-	look->node = *meta_tier_owner(t->catalog);
-	look->claims = (struct tier_claims){ .has_claim = false };
-	tier_claim_prefix(&t->cluster_id, look->key);
-	look->op = (struct store_op){ .action = STORE_LIST, .key = look->key, .done = on_listed, .user = t,
-				      .list = { .entries = look->page, .cap = TIER_CLAIMS_PAGE } };
-	look->skipped_old = o->has_many_claims && o->standing == TIER_OWNER && look->node.claim.counter > 1;
-	if (look->skipped_old) {
-		tier_claim_format(&t->cluster_id, (struct tier_name){ look->node.claim.counter - 1, 0 },
-				  look->page[0].key);
-		look->op.list.after = look->page[0].key;
-	}
-	t->env->store->calls->submit(t->env->store, &look->op);
-}
-
-/*
- * The time of day only keeps an old copy of the quorum from acting on a request. Once seen, a request runs out by the
- * monotonic clock. One that ends later than any may is from before a step of the clocks.
- */
-static void note_request(struct tier *t, int64_t until_ms)
-{
-	struct owner_history *h = &t->owner.history;
-	int64_t now_ms = tier_time_ms(t);
-	bool holds = until_ms > now_ms && until_ms <= now_ms + META_TAKE_OVER_MAX_MS + CLOCKS_TOLERANCE_MS;
-
-	h->request_until_ms = until_ms;
-	h->request_us = tier_now_us(t);
-	h->request_ends_us = holds ? h->request_us + (uint64_t)(until_ms - now_ms) * 1000 : 0;
+	return meta_tier_owner(t->catalog)->version != t->owner.claimant->watch.version.value;
 }
 
 /* An owner does not look at each renewal by another broker, only at one that is left unfinished. */
 static void follow_node(struct tier *t, const struct meta_tier_owner *node)
 {
-	struct tier_owner *o = &t->owner;
-	struct owner_history *h = &o->history;
+	struct owner_claimant *c = t->owner.claimant;
 	uint64_t now_us = tier_now_us(t);
+	bool has_changed = owner_watch_node(&c->watch, node, now_us, tier_time_ms(t));
+	uint64_t changed_us = c->watch.version.since_us;
 
-	if (!h->has_begun) {
-		h->inherited = node->next.counter > node->claim.counter ? node->next.counter : node->claim.counter;
-		h->standing_us = h->claim_us = h->next_us = h->version_us = now_us;
-		h->has_begun = true;
-	}
-	if (node->claim.counter != h->claim_counter)
-		h->claim_us = now_us;
-	if (node->next.counter != h->next_counter)
-		h->next_us = now_us;
-	if (node->take_over_until_ms != h->request_until_ms)
-		note_request(t, node->take_over_until_ms);
-	if (node->version != h->version) {
-		h->version_us = now_us;
-		if (o->standing != TIER_OWNER || node->take_over_until_ms != 0 || node->term != o->term)
-			o->due_us = now_us;
-	}
-	if (node->next.counter > 0 && o->standing == TIER_OWNER && o->look.began_us < h->version_us &&
-	    age_us(t, h->version_us) >= duration_us(t, OWNER_UNFINISHED_RENEWAL))
-		o->due_us = now_us;
-	h->claim_counter = node->claim.counter;
-	h->next_counter = node->next.counter;
-	h->version = node->version;
+	if (has_changed && (t->owner.standing != TIER_OWNER || node->take_over_until_ms != 0 || node->term != c->term))
+		c->due_us = now_us;
+	if (node->next.counter > 0 && t->owner.standing == TIER_OWNER && c->look.began_us < changed_us &&
+	    age_us(t, changed_us) >= duration_us(t, OWNER_UNFINISHED_RENEWAL))
+		c->due_us = now_us;
 }
 
 void tier_owner_tick(struct tier *t)
 {
-	struct tier_owner *o = &t->owner;
+	struct owner_claimant *c = t->owner.claimant;
 	const struct meta_tier_owner *node = meta_tier_owner(t->catalog);
 
-	if (o->busy)
+	if (c->busy)
 		return;
 	if (t->hosted.n == 0 && t->catalog->tiers_n == 0 && node->take_over_until_ms == 0 && !backup_uses_store(t)) {
 		tier_owner_forget(t);
 		return;
 	}
 	follow_node(t, node);
-	if (tier_now_us(t) >= o->due_us || (o->wanted && o->standing == TIER_OWNER) ||
-	    (o->wanted && o->failures > 0 && !tier_is_barred(o)))
-		begin_look(t);
+	if (tier_now_us(t) >= c->due_us || (c->wanted && t->owner.standing == TIER_OWNER) ||
+	    (c->wanted && t->owner.failures > 0 && !tier_is_barred(&t->owner))) {
+		c->busy = true;
+		owner_begin_look(c->lister);
+	}
+}
+
+int tier_owner_ask_for_lease(struct tier *t, uint64_t asked_us)
+{
+	struct owner_claimant *c = t->owner.claimant;
+
+	if (tier_owner_has_lease(t, asked_us))
+		return OK;
+	if (tier_is_barred(&t->owner) || c->failed_us >= asked_us ||
+	    (!c->busy && tier_now_us(t) > asked_us + LEASE_WAIT_MAX_US))
+		return E_FENCED;
+	c->wanted = true;
+	if (tier_catalog_is_ready(t))
+		tier_owner_tick(t);
+	return E_AGAIN;
 }
 
 void tier_owner_forget(struct tier *t)
 {
-	struct tier_owner *o = &t->owner;
+	struct owner_claimant *c = t->owner.claimant;
 
-	o->standing = TIER_UNDECIDED;
-	o->history.has_begun = false;
-	o->look.outdated = true;
-	o->failures = 0;
-	o->due_us = 0;
-	o->proposed = (struct meta_tier_claim){ 0, 0 };
+	t->owner.standing = TIER_UNDECIDED;
+	c->watch.has_begun = false;
+	c->look.is_outdated = true;
+	t->owner.failures = 0;
+	c->due_us = 0;
+	c->proposed = (struct meta_tier_claim){ .counter = 0 };
 }

@@ -21,53 +21,18 @@
 #include "io/store.h"
 #include "tier/key.h"
 
-#define TIER_CLAIMS_PAGE 32
-
 struct tier;
-
-struct owner_history {			/* since when things have been as they are */
-	bool has_begun;
-	uint64_t inherited;		/* the highest counter that the quorum had before this process took part */
-	int32_t version;		/* of the node */
-	uint64_t claim_counter, next_counter, stored_counter;	/* the last: of an intent that the store has */
-	uint64_t version_us, claim_us, next_us, stored_us, standing_us;
-	int64_t request_until_ms;	/* of the node's request for a take-over, which this names */
-	uint64_t request_us, request_ends_us, own_request_us;
-};
-
-struct owner_rival {			/* another cluster on this store */
-	uint64_t counter;		/* of the newest claim at the last look */
-	uint64_t renewed_us;		/* when a newer one was found; 0: never */
-	uint64_t silent_us;		/* none has been found since */
-};
-
-struct owner_look {			/* the one that is under way */
-	bool outdated, skipped_old;
-	uint64_t began_us;
-	struct meta_tier_owner node;
-	struct tier_claims claims;
-	struct store_op op;
-	char key[TIER_KEY_MAX];
-	struct store_entry page[TIER_CLAIMS_PAGE];
-};
 
 struct tier_owner {
 	enum tier_standing standing;
-	uint64_t term;
-	uint64_t verified_us, failed_us;	/* when the last look with that outcome began */
 	uint32_t failures;		/* of the store, in a row */
 	char message[STORE_MESSAGE_BYTES];	/* of the last one */
-	uint32_t place;			/* broker/place.h */
-	bool has_added_place, was_barred;
-	bool has_many_claims;		/* as where deletes are denied: an owner then skips the old ones */
-	bool wanted, busy;		/* a job waits for a look; one is under way */
-	uint64_t due_us;
-	struct meta_tier_claim proposed;	/* by this process */
-	struct owner_history history;
-	struct owner_rival rival;
-	struct owner_look look;
+	struct owner_claimant *claimant;	/* private to owner.c */
 };
 
+void tier_owner_start(struct tier *t);
+/* The node has changed since the last tick that read it. */
+bool tier_owner_has_news(const struct tier *t);
 uint64_t tier_owner_renewal_us(const struct tier *t);
 /* With each scan, while the catalog is ready. */
 void tier_owner_tick(struct tier *t);
@@ -75,6 +40,8 @@ void tier_owner_tick(struct tier *t);
 void tier_owner_forget(struct tier *t);
 /* Whether this broker may change the store now. A look that began after asked_us counts up to OWNER_SLOWEST_LOOK. */
 bool tier_owner_has_lease(const struct tier *t, uint64_t asked_us);
+/* For a job that has waited since asked_us. OK; E_AGAIN: a look will decide; E_FENCED: it gets none for now. */
+int tier_owner_ask_for_lease(struct tier *t, uint64_t asked_us) MUST_CHECK;
 /* Whether another cluster has lately been seen to renew its claim. */
 bool tier_owner_has_rival(const struct tier *t);
 

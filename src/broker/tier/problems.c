@@ -1,9 +1,9 @@
-/* problems.c - what the tier process tells `moldau health`. See look.h. */
+/* problems.c - what the tier process tells `moldau health`. See partition.h. */
 #include "broker/problems.h"
 
 #include "base/text.h"
 #include "broker/tier/backup/backup.h"
-#include "broker/tier/look.h"
+#include "broker/tier/partition.h"
 
 #define UPLOADS_BEHIND_MS 900000
 #define DISABLING_SLOW_US 5000000
@@ -75,38 +75,39 @@ void tier_report_untiered_replicas(struct tier *t)
 
 static void report_disabling(const struct tier_look *l)
 {
-	struct tier_replica *r = l->r;
+	struct tier_partition *p = l->p;
 	const struct meta_tier_starts *starts = &l->node.starts;
 
 	if (l->topic.conf.tiered || !meta_tier_has_segments(&l->node)) {
-		r->disabled_us = 0;
+		p->disabled_us = 0;
 		return;
 	}
-	r->disabled_us = r->disabled_us != 0 ? r->disabled_us : l->now_us;
-	if (l->now_us < r->disabled_us + DISABLING_SLOW_US)
+	p->disabled_us = p->disabled_us != 0 ? p->disabled_us : l->now_us;
+	if (l->now_us < p->disabled_us + DISABLING_SLOW_US)
 		return;
 	if (starts->reported == (1U << l->part.replicas_n) - 1 && starts->highest > l->node.start)
 		report_offsets(l, PROBLEM_TIER_KEPT_FOR_REPLICA, l->node.start, starts->highest);
 	else
-		report(l->t, PROBLEM_TIER_DISABLING_WAITS, l->topic.name, r->partition, NULL);
+		report(l->t, PROBLEM_TIER_DISABLING_WAITS, l->topic.name, l->r->partition, NULL);
 }
 
 void tier_report_replica_problems(const struct tier_look *l)
 {
 	const struct tier_replica *r = l->r;
 	const struct meta_tier *node = &l->node;
+	struct meta_tier_unreadable differs = tier_differing_offsets(l->p);
 
-	if (r->differs.end > l->view.local_log_start && r->differs.end > node->start)
-		report_offsets(l, PROBLEM_TIER_RECORDS_DIFFER, r->differs.start, r->differs.end);
+	if (differs.end > l->view.local_log_start && differs.end > node->start)
+		report_offsets(l, PROBLEM_TIER_RECORDS_DIFFER, differs.start, differs.end);
 	if (!r->leads)
 		return;
 	if (meta_tier_has_unreadable(node))
 		report_offsets(l, PROBLEM_TIER_RECORDS_UNREADABLE, node->unreadable.start, node->unreadable.end);
 	if (meta_tier_keeps_aside(node))
 		report(l->t, PROBLEM_TIER_RECORDS_SET_ASIDE, l->topic.name, r->partition, NULL);
-	if (r->has_unknown_objects && !l->topic.conf.tiered)
+	if (l->p->store.has_unknown_objects && !l->topic.conf.tiered)
 		report(l->t, PROBLEM_TIER_NOT_ENABLED, l->topic.name, r->partition, NULL);
-	if (r->waits_n > 0 && (int64_t)(l->now_us / 1000) - r->waits[0].since_ms > UPLOADS_BEHIND_MS)
+	if (tier_tail_wait_ms(l) > UPLOADS_BEHIND_MS)
 		report(l->t, PROBLEM_TIER_UPLOADS_BEHIND, l->topic.name, r->partition, NULL);
 	report_disabling(l);
 }

@@ -14,8 +14,17 @@
 #define NODES_AT_ONCE 200
 #define RECHECK_US 1000000		/* of a topic that the image lacks only because it is older than the catalog */
 
+struct tier_deleted {			/* a topic that has left the image, and that the catalog still has */
+	struct uuid topic_id;
+	struct tier_runner runner;	/* its retry_us is when the next purge is due */
+	bool begun;			/* by this process */
+	uint64_t empty_since_us;	/* its prefix, as far as this process knows */
+};
+
 struct purge {
 	struct tier_job job;
+	struct tier_deleted *deleted;
+	struct tier_listing listing;
 	uint64_t began_us;
 	bool found_objects;
 };
@@ -39,7 +48,7 @@ static void delete_nodes(struct tier_job *job)
 
 			ops[n++] = (struct q_op){ Q_DELETE, 0, path, BYTES_NULL, -1 };
 		}
-	job->deleted->backoff_us = 0;
+	job->runner->backoff_us = 0;
 	q_multi(job->t->q, ops, n, on_nodes_deleted, job);
 	mem_free((void *)paths);
 }
@@ -48,37 +57,35 @@ static void read_page(struct tier_job *job);
 
 static void list_more(struct tier_job *job)
 {
-	const struct purge *p = (struct purge *)job;
-	struct tier_deleted *d = job->deleted;
+	struct purge *p = (struct purge *)job;
+	struct tier_deleted *d = p->deleted;
 
-	if (job->op.list.ret_more) {
-		tier_job_list(job, read_page);
+	if (p->listing.has_more) {
+		tier_job_list(job, &p->listing, read_page);
 	} else if (!job->in_backup && job->t->catalog->backups) {
 		job->in_backup = true;
-		job->after[0] = 0;
-		tier_job_list(job, read_page);
+		p->listing.after[0] = 0;
+		tier_job_list(job, &p->listing, read_page);
 	} else if (p->began_us >= d->empty_since_us + job->t->sweep_interval_us) {
 		delete_nodes(job);
 	} else {
 		if (p->found_objects)
 			tier_job_log(job, LOG_INFO, "the objects of a deleted topic were removed from the store",
 				     " ms=", (int64_t)(tier_now_us(job->t) - p->began_us) / 1000, NULL);
-		d->due_us = d->empty_since_us + job->t->sweep_interval_us;
+		d->runner.retry_us = d->empty_since_us + job->t->sweep_interval_us;
 		tier_job_done(job);
 	}
 }
 
 static void read_page(struct tier_job *job)
 {
-	struct tier_key key;
+	struct purge *p = (struct purge *)job;
 
-	for (uint32_t i = 0; i < job->op.list.ret_n; i++)
-		if ((job->in_backup ? backup_key_parse : tier_key_parse)(&job->t->cluster_id, str_of(job->page[i].key),
-									 &key))
-			tier_job_doom(job, &key);
-	if (job->doomed_n > 0) {
-		((struct purge *)job)->found_objects = true;
-		job->deleted->empty_since_us = tier_now_us(job->t);
+	for (uint32_t i = 0; i < p->listing.n; i++)
+		tier_job_doom(job, &p->listing.v[i].key);
+	if (p->listing.n > 0) {
+		p->found_objects = true;
+		p->deleted->empty_since_us = tier_now_us(job->t);
 	}
 	tier_job_delete(job, list_more);
 }
@@ -97,7 +104,7 @@ static bool is_another_topic(const struct tier_job *job, struct bytes value)
 
 static void list_objects(struct tier_job *job)
 {
-	tier_job_list(job, read_page);
+	tier_job_list(job, &((struct purge *)job)->listing, read_page);
 }
 
 /* The read is linearizable, and an id that has gone never returns. */
@@ -113,8 +120,8 @@ static void on_topic(void *ctx, int err, int64_t zxid, const struct q_node *v, u
 			tier_job_as_owner(job, list_objects);
 		return;
 	}
-	job->deleted->empty_since_us = tier_now_us(job->t);
-	job->deleted->due_us = tier_now_us(job->t) + RECHECK_US;
+	((struct purge *)job)->deleted->empty_since_us = tier_now_us(job->t);
+	job->runner->retry_us = tier_now_us(job->t) + RECHECK_US;
 	tier_job_done(job);
 }
 
@@ -130,8 +137,11 @@ static void begin(struct tier_job *job)
 }
 
 static const struct tier_job_type purge_job = {
-	"the objects of a deleted topic could not be removed from the store", TIER_LANE_SWEEP, COUNT_TIER_DELETE_ERRORS,
-	sizeof(struct purge), begin, NULL,
+	.failure = "the objects of a deleted topic could not be removed from the store",
+	.lane = TIER_LANE_SWEEP,
+	.errors = COUNT_TIER_DELETE_ERRORS,
+	.bytes = sizeof(struct purge),
+	.begin = begin,
 };
 
 /* ---- which topics ---- */
@@ -159,7 +169,7 @@ static struct tier_deleted *find_deleted(struct tier *t, const struct uuid *topi
 			return t->deleted[i];
 	struct tier_deleted *d = mem_alloc(sizeof *d);
 
-	*d = (struct tier_deleted){ .topic_id = *topic_id, .empty_since_us = now, .due_us = now + later };
+	*d = (struct tier_deleted){ .topic_id = *topic_id, .empty_since_us = now, .runner.retry_us = now + later };
 	t->deleted = (struct tier_deleted **)mem_resize((void *)t->deleted, (t->deleted_n + 1) * sizeof(void *));
 	t->deleted[t->deleted_n++] = d;
 	return d;
@@ -172,8 +182,8 @@ static void forget_purged_topics(struct tier *t)
 	for (uint32_t i = t->deleted_n; i-- > 0;) {
 		struct tier_deleted *d = t->deleted[i];
 
-		if (d->job || (meta_tier_topic(t->catalog, &d->topic_id) &&
-			       !image_topic_by_id(t->image, &d->topic_id, &topic)))
+		if (d->runner.job ||
+		    (meta_tier_topic(t->catalog, &d->topic_id) && !image_topic_by_id(t->image, &d->topic_id, &topic)))
 			continue;
 		t->deleted[i] = t->deleted[--t->deleted_n];
 		mem_free(d);
@@ -194,17 +204,23 @@ void tier_schedule_purges(struct tier *t)
 		struct tier_deleted *d = find_deleted(t, &node->id);
 
 		if (!d->begun && is_first_to_purge(t, &node->id))
-			d->due_us = 0;
-		if (d->job || tier_now_us(t) < d->due_us || !tier_lane_has_room(t, purge_job.lane))
+			d->runner.retry_us = 0;
+		if (!tier_runner_is_ready(&d->runner, tier_now_us(t)) || !tier_lane_has_room(t, purge_job.lane))
 			continue;
-		struct tier_job *job = tier_job_new(t, &purge_job);
+		struct tier_job *job = tier_job_new(t, &purge_job, &d->runner);
 
-		d->job = job;
 		d->begun = true;
-		job->deleted = d;
+		((struct purge *)job)->deleted = d;
 		job->topic_id = node->id;
 		job->partition = -1;
 		memcpy(job->topic, node->name, strlen(node->name) + 1);
 		begin(job);
 	}
+}
+
+void tier_repeat_purges(struct tier *t)
+{
+	for (uint32_t i = 0; i < t->deleted_n; i++)
+		if (t->deleted[i]->begun)
+			t->deleted[i]->runner.retry_us = 0;
 }

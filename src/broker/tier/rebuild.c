@@ -11,8 +11,9 @@
 #include "base/array.h"
 #include "base/mem.h"
 #include "base/mutant.h"
-#include "broker/tier/job.h"
-#include "broker/tier/retention.h"
+#include "broker/tier/partition.h"
+#include "broker/tier/steps/examine.h"
+#include "broker/tier/steps/manifests.h"
 #include "part/compaction/purge.h"
 #include "part/tiered_reads.h"
 #include "tier/envelope.h"
@@ -32,6 +33,8 @@ struct rebuild {
 	struct tier_job job;
 	bool borrows;
 	uint64_t began_us;
+	struct tier_listing listing;
+	struct tier_load load;		/* of one listed manifest */
 	struct tier_inventory inventory;
 	struct listed_manifest *manifests;	/* that are still to be read; oldest first */
 	uint32_t manifests_n;
@@ -40,24 +43,26 @@ struct rebuild {
 	int64_t known_end;		/* an object that ends by here has nothing that this history lacks */
 	uint32_t probed, footer_bytes;
 	struct tier_plan plan;
+	struct tier_examination examination;
 	uint32_t comparisons;
 	struct tier_item *chosen;
 	uint32_t chosen_n, first, listed;
+	struct tier_manifest next;
 };
 
 static void finish(struct tier_job *job)
 {
 	const struct rebuild *b = (struct rebuild *)job;
-	struct tier_replica *r = job->replica;
+	struct tier_partition *p = tier_partition_of(job);
 	uint64_t now_us = tier_now_us(job->t);
 
-	r->wants_rebuild = r->confirmed = false;
-	r->manifest.failures = r->misses = 0;
-	r->checked = !b->borrows && job->conf.tiered;
-	r->rebuild_us = b->borrows ? now_us + BORROW_PAUSE_US + PAUSE_FACTOR * (now_us - b->began_us) : 0;
+	p->store.wants_rebuild = p->store.confirmed = false;
+	p->store.manifest.failures = p->store.misses = 0;
+	p->store.checked = !b->borrows && job->conf.tiered;
+	p->rebuild_us = b->borrows ? now_us + BORROW_PAUSE_US + PAUSE_FACTOR * (now_us - b->began_us) : 0;
 	if (b->borrows && job->proposal.version == job->node.version)
-		r->rebuild_us += job->t->sweep_interval_us / VAIN_BORROWS_PER_SWEEP;
-	r->sweep_us = 0;		/* for the manifests that were replaced */
+		p->rebuild_us += job->t->sweep_interval_us / VAIN_BORROWS_PER_SWEEP;
+	tier_sweep_now(p);		/* for the manifests that were replaced */
 	tier_job_done(job);
 }
 
@@ -72,11 +77,11 @@ static void report_rebuild(struct tier_job *job)
 		tier_job_log(job, LOG_WARN,
 			     "the store was ahead of the quorum: the partition's tier was rebuilt from it",
 			     " end=", job->proposal.end, NULL);
-	else if (!b->borrows && job->manifest.stored_bytes > 0)
+	else if (!b->borrows && b->next.stored_bytes > 0)
 		tier_job_log(job, LOG_WARN, "the partition's manifest was made again from the segments", " segments=",
 			     b->chosen_n - b->first, NULL);
-	if (!b->borrows && job->manifest.stored_bytes > 0)
-		tier_loader_add_manifest(job->t->loader, &job->manifest);
+	if (!b->borrows && b->next.stored_bytes > 0)
+		tier_loader_add_manifest(job->t->loader, &b->next);
 	finish(job);
 }
 
@@ -86,9 +91,9 @@ static void propose_manifest(struct rebuild *b)
 {
 	struct tier_job *job = &b->job;
 	struct part_table *table = job->t->env->table;
-	int64_t end = job->manifest.end;
+	int64_t end = b->next.end;
 
-	tier_job_propose_manifest(job, &job->manifest, &b->chosen[b->first].entry);
+	tier_job_propose_manifest(job, &b->next, &b->chosen[b->first].entry);
 	if (end != job->node.end)
 		job->proposal.last_epoch = end > job->view.local_log_start &&
 					   part_purge_offset(table, job->replica->slot) < end ?
@@ -100,18 +105,19 @@ static void put_next_manifest(struct tier_job *job)
 	struct rebuild *b = (struct rebuild *)job;
 	int err;
 
+	must(!b->borrows);		/* TIER-9 */
 	if (b->listed == b->chosen_n) {
 		propose_manifest(b);
 		tier_job_commit(job, report_rebuild);
 		return;
 	}
 	do
-		err = tier_manifest_append(&job->manifest, &b->chosen[b->listed++].entry, tier_manifest_segments);
-	while (err == OK && b->listed < b->chosen_n && job->manifest.segments_n < tier_manifest_segments);
+		err = tier_manifest_append(&b->next, &b->chosen[b->listed++].entry, tier_manifest_segments);
+	while (err == OK && b->listed < b->chosen_n && b->next.segments_n < tier_manifest_segments);
 	if (err)
 		tier_job_fail(job, err, "the segments do not follow each other", NULL);
 	else
-		tier_job_put_manifest(job, put_next_manifest);
+		tier_job_put_manifest(job, &b->next, put_next_manifest);
 }
 
 /* The sequence stays, so that the same objects count as newer when this cluster has become the owner. */
@@ -127,14 +133,14 @@ static void borrow_manifest(struct rebuild *b)
 	     last && err == OK && item < array_end(b->chosen, b->chosen_n) &&
 	     (item <= last || item->entry.start < job->node.end);
 	     item++)
-		err = tier_manifest_append(&job->manifest, &item->entry, UINT32_MAX);
+		err = tier_manifest_append(&b->next, &item->entry, UINT32_MAX);
 	if (!last || err != OK || (tier_name_eq(last->manifest, tier_manifest_name(&job->node)) &&
-				   job->manifest.end == job->node.end && b->first == 0)) {
+				   b->next.end == job->node.end && b->first == 0)) {
 		finish(job);
 		return;
 	}
-	job->manifest.name = last->manifest;
-	job->manifest.stored_bytes = last->manifest_bytes;
+	b->next.name = last->manifest;
+	b->next.stored_bytes = last->manifest_bytes;
 	propose_manifest(b);
 	job->proposal.sequence = job->node.sequence;
 	tier_job_commit(job, report_rebuild);
@@ -148,8 +154,9 @@ static void set_foreign_objects_aside(struct rebuild *b)
 	uint64_t first = job->node.sequence - (job->node.sequence > 0 && !meta_tier_has_segments(&job->node));
 
 	if (tier_inventory_has_foreign(&b->inventory, &b->plan, b->known_end) && !mutant(SETS_NOTHING_ASIDE))
-		*aside = (struct meta_tier_aside){ aside->from < aside->to ? aside->from : first, b->next_sequence,
-						   b->plan.now_ms };
+		*aside = (struct meta_tier_aside){ .from = aside->from < aside->to ? aside->from : first,
+						   .to = b->next_sequence,
+						   .since_ms = b->plan.now_ms };
 	job->proposal.sequence = b->next_sequence > job->proposal.sequence ? b->next_sequence : job->proposal.sequence;
 }
 
@@ -162,8 +169,8 @@ static void use_choice(struct tier_job *job)
 	       b->chosen[b->first].entry.end <= job->view.local_log_start)
 		b->first++;
 	b->listed = b->first;
-	tier_manifest_release(&job->manifest);
-	tier_manifest_init(&job->manifest, &job->topic_id, job->partition);
+	tier_manifest_release(&b->next);
+	tier_manifest_init(&b->next, &job->topic_id, job->partition);
 	if (b->first == b->chosen_n && b->chosen_n > 0)
 		job->proposal = meta_tier_emptied(&job->node, b->plan.end);
 	if (b->borrows && job->proposal.start != job->node.start) {
@@ -178,18 +185,25 @@ static void use_choice(struct tier_job *job)
 	set_foreign_objects_aside(b);
 	for (const struct tier_item *item = b->chosen + b->first; item < array_end(b->chosen, b->chosen_n); item++)
 		if (item->stored_bytes == 0)
-			tier_widen_unreadable(&job->proposal,
-					      (struct meta_tier_unreadable){ item->entry.start, item->entry.end, -1 });
+			tier_widen_unreadable(&job->proposal, tier_unreadable(item->entry.start, item->entry.end));
 	if (b->first == b->chosen_n)
 		tier_job_commit(job, report_rebuild);
 	else
 		put_next_manifest(job);
 }
 
-/* The leader's epochs reach back further than its records. Equal ones prove nothing, but different ones do. */
-static bool has_other_epoch(const struct tier_job *job)
+static void compare_with_log(struct rebuild *b, const struct tier_entry *segment, tier_step *next)
 {
-	const struct tier_examination *x = &job->examination;
+	b->examination = (struct tier_examination){ .entry = *segment, .local_end = b->job.view.end,
+						    .suspect_offset = -1 };
+	tier_job_examine(&b->job, &b->examination, next);
+}
+
+/* The leader's epochs reach back further than its records. Equal ones prove nothing, but different ones do. */
+static bool has_other_epoch(const struct rebuild *b)
+{
+	const struct tier_job *job = &b->job;
+	const struct tier_examination *x = &b->examination;
 	int32_t epoch = part_epoch_at(job->t->env->table, job->replica->slot, x->entry.end - 1);
 
 	return x->entry.end <= job->view.local_log_start && epoch >= 0 && x->last_epoch >= 0 && epoch != x->last_epoch;
@@ -200,11 +214,12 @@ static void judge_guess(struct tier_job *job)
 {
 	struct rebuild *b = (struct rebuild *)job;
 
-	if (job->examination.finding == TIER_DIFFERENT || has_other_epoch(job)) {
+	if (b->examination.finding == TIER_DIFFERENT || has_other_epoch(b)) {
 		b->plan.aside_from = 0;
 		b->plan.aside_to = b->next_sequence > b->plan.sequence ? b->next_sequence : b->plan.sequence;
 		if (!b->borrows)
-			job->proposal.aside = (struct meta_tier_aside){ 0, b->plan.aside_to, b->plan.now_ms };
+			job->proposal.aside = (struct meta_tier_aside){ .to = b->plan.aside_to,
+									.since_ms = b->plan.now_ms };
 		mem_free(b->chosen);
 		b->chosen = tier_inventory_choose(&b->inventory, &b->plan, &b->chosen_n);
 	}
@@ -222,7 +237,7 @@ static void choose_segments(struct tier_job *job)
 		if (item->guessed && item->entry.end <= job->view.end && (!guess || item->entry.end > guess->entry.end))
 			guess = item;
 	if (guess)
-		tier_job_examine(job, &guess->entry, job->view.end, -1, judge_guess);
+		compare_with_log(b, &guess->entry, judge_guess);
 	else
 		use_choice(job);
 }
@@ -249,9 +264,9 @@ static void compare_candidate(struct tier_job *job);
 static void judge_candidate(struct tier_job *job)
 {
 	struct rebuild *b = (struct rebuild *)job;
-	const struct tier_entry *candidate = &job->examination.entry;
+	const struct tier_entry *candidate = &b->examination.entry;
 
-	if (job->examination.finding != TIER_SAME && !mutant(ADOPTS_UNCOMPARED)) {
+	if (b->examination.finding != TIER_SAME && !mutant(ADOPTS_UNCOMPARED)) {
 		b->comparisons++;
 		compare_candidate(job);
 	} else if (!job->conf.tiered) {		/* an upload that was cut short by turning tiering off */
@@ -272,11 +287,11 @@ static void judge_candidate(struct tier_job *job)
 
 static void compare_candidate(struct tier_job *job)
 {
-	const struct rebuild *b = (struct rebuild *)job;
+	struct rebuild *b = (struct rebuild *)job;
 	const struct tier_item *candidate = b->comparisons < 2 ? find_candidate(b) : NULL;
 
 	if (candidate)
-		tier_job_examine(job, &candidate->entry, job->view.end, -1, judge_candidate);
+		compare_with_log(b, &candidate->entry, judge_candidate);
 	else
 		choose_segments(job);
 }
@@ -364,7 +379,7 @@ static void load_manifest(struct tier_job *job);
 static void add_manifest(struct tier_job *job)
 {
 	struct rebuild *b = (struct rebuild *)job;
-	const struct tier_manifest *m = job->other.manifest;
+	const struct tier_manifest *m = b->load.manifest;
 
 	if (job->err != E_NOENT && job->err != E_DAMAGED && tier_job_repeats_load(job, load_manifest))
 		return;
@@ -380,24 +395,26 @@ static void add_manifest(struct tier_job *job)
 
 static void load_manifest(struct tier_job *job)
 {
-	const struct rebuild *b = (struct rebuild *)job;
+	struct rebuild *b = (struct rebuild *)job;
 
 	if (b->manifests_n == 0) {
 		probe_segment(job);
 		return;
 	}
 	job->tolerated = TIER_ANY_ERROR;
-	tier_job_load_manifest(job, &job->other, b->manifests[b->manifests_n - 1].name,
+	tier_job_load_manifest(job, &b->load, b->manifests[b->manifests_n - 1].name,
 			       b->manifests[b->manifests_n - 1].bytes, add_manifest);
 }
 
 static void read_page(struct tier_job *job)
 {
 	struct rebuild *b = (struct rebuild *)job;
-	struct tier_key key;
+	struct tier_findings *store = &tier_partition_of(job)->store;
 
-	for (const struct store_entry *e = job->page; e < array_end(job->page, job->op.list.ret_n); e++) {
-		if (!tier_key_parse(&job->t->cluster_id, str_of(e->key), &key) || key.name.version > INT64_MAX / 2)
+	for (const struct tier_listed *e = b->listing.v; e < b->listing.v + b->listing.n; e++) {
+		const struct tier_key key = e->key;
+
+		if (key.name.version > INT64_MAX / 2)
 			continue;
 		b->next_sequence = key.name.version + 1;
 		if (key.kind == TIER_SEGMENT) {
@@ -407,11 +424,11 @@ static void read_page(struct tier_job *job)
 			b->manifests[b->manifests_n++] = (struct listed_manifest){ key.name, (uint32_t)e->bytes };
 		}
 	}
-	if (job->op.list.ret_more) {
-		tier_job_list(job, read_page);
+	if (b->listing.has_more) {
+		tier_job_list(job, &b->listing, read_page);
 	} else if (!job->conf.tiered && !b->borrows && b->next_sequence > job->node.sequence + 1) {
-		job->replica->checked = job->replica->wants_rebuild = false;	/* the check says why they are kept */
-		job->replica->manifest.failures = 0;
+		store->checked = store->wants_rebuild = false;	/* the check says why they are kept */
+		store->manifest.failures = 0;
 		tier_job_end(job, E_AGAIN);
 	} else {
 		load_manifest(job);
@@ -420,7 +437,7 @@ static void read_page(struct tier_job *job)
 
 static void list_objects(struct tier_job *job)
 {
-	tier_job_list(job, read_page);
+	tier_job_list(job, &((struct rebuild *)job)->listing, read_page);
 }
 
 static void begin(struct tier_job *job)
@@ -440,11 +457,31 @@ static void release(struct tier_job *job)
 	struct rebuild *b = (struct rebuild *)job;
 
 	tier_inventory_release(&b->inventory);
+	tier_load_release(&b->load);
+	tier_manifest_release(&b->next);
 	mem_free(b->manifests);
 	mem_free(b->chosen);
 }
 
-const struct tier_job_type tier_rebuild_job = {
-	"a partition's manifest could not be made again", TIER_LANE_REPAIR, COUNT_TIER_COPY_ERRORS,
-	sizeof(struct rebuild), begin, release,
+static const struct tier_job_type rebuild_job = {
+	.failure = "a partition's manifest could not be made again",
+	.lane = TIER_LANE_REPAIR,
+	.errors = COUNT_TIER_COPY_ERRORS,
+	.bytes = sizeof(struct rebuild),
+	.begin = begin,
+	.release = release,
 };
+
+bool tier_needs_rebuild(const struct tier_look *l)
+{
+	return l->p->store.wants_rebuild ||
+	       (meta_tier_has_segments(&l->node) && l->p->store.manifest.failures >= TIER_LOST_AFTER) ||
+	       (l->topic.conf.tiered && tier_look_has_gap(l) && !tier_gap_was_given_up(&l->node, &l->view));
+}
+
+bool tier_start_rebuild(const struct tier_look *l)
+{
+	if (l->now_us < l->p->rebuild_us)
+		return false;
+	return tier_look_start_job(l, &l->p->work, &rebuild_job);
+}

@@ -14,12 +14,6 @@ static inline bool tier_is_expired(const struct image_conf *conf, int64_t timest
 		(conf->retention_bytes >= 0 && bytes_after >= (uint64_t)conf->retention_bytes));
 }
 
-/* Of the local log after the tier's end; never more than there are. */
-static inline uint64_t tier_tail_bytes(const struct tier_replica *r, const struct part_view *view)
-{
-	return r->tail_is_whole && r->tail_segment == view->segment_base ? r->tail.bytes + view->segment_bytes : 0;
-}
-
 /* The replica lacks records that the catalog does not have in the store, and has not given up with the tiering. */
 static inline bool tier_has_gap(const struct image_conf *conf, const struct meta_tier *node,
 				const struct part_view *view)
@@ -32,6 +26,12 @@ static inline bool tier_has_gap(const struct image_conf *conf, const struct meta
 static inline bool tier_gap_was_given_up(const struct meta_tier *node, const struct part_view *view)
 {
 	return !meta_tier_has_segments(node) && view->local_log_start <= node->emptied_end;
+}
+
+/* Whole segments, without an offset at which a read has failed. */
+static inline struct meta_tier_unreadable tier_unreadable(int64_t start, int64_t end)
+{
+	return (struct meta_tier_unreadable){ .start = start, .end = end, .offset = -1 };
 }
 
 static inline void tier_unite_unreadable(struct meta_tier_unreadable *to, struct meta_tier_unreadable more)
@@ -49,15 +49,10 @@ static inline void tier_unite_unreadable(struct meta_tier_unreadable *to, struct
 static inline void tier_widen_unreadable(struct meta_tier *node, struct meta_tier_unreadable more)
 {
 	if (!meta_tier_has_unreadable(node))
-		node->unreadable = (struct meta_tier_unreadable){ 0, 0, 0 };
+		node->unreadable = (struct meta_tier_unreadable){ .end = 0 };
 	if (node->unreadable.end == 0 || more.start < node->unreadable.start)
 		node->accepted_end = 0;
 	tier_unite_unreadable(&node->unreadable, more);
-}
-
-static inline bool tier_walk_is_of(const struct tier_walk *walk, const struct meta_tier *node)
-{
-	return memcmp(&walk->of, &node->unreadable, sizeof walk->of) == 0 && walk->accepted_end == node->accepted_end;
 }
 
 #endif

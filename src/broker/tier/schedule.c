@@ -1,72 +1,60 @@
-/* schedule.c - which job is due for each tiered replica of this broker. See tier.h. */
+/* schedule.c - gives each kind of job its turn on the tiered replicas of this broker. See partition.h. */
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "broker/backup_waits.h"
-#include "broker/throttle.h"
 #include "broker/tier/backup/backup.h"
-#include "broker/tier/look.h"
+#include "broker/tier/partition.h"
 
-#define HEALING_WAITS_PER_SWEEP 6
+#define CATALOG_RETRY_US 500000
 
 /* ---- the replicas of an image ---- */
 
-static void abandon_job(struct tier_job **job)
+static void drop_partition(struct tier_replica *r)
 {
-	if (!*job)
-		return;
-	(*job)->replica = NULL;
-	tier_job_cancel(*job);
-	*job = NULL;
+	struct tier_partition *p = (struct tier_partition *)r;
+
+	tier_runner_abandon(&p->work);
+	tier_runner_abandon(&p->catalog);
+	tier_runner_abandon(&p->reader);
+	mem_free(p->tail);
+	mem_free(p->verifier);
+	mem_free(p->healer);
+	mem_free(p->sweeper);
+	*p = (struct tier_partition){ .node_version = -1 };
 }
 
-static void abandon_jobs(struct tier_replica *r)
+static void delay_commit(struct tier_job *job)
 {
-	abandon_job(&r->job);
-	abandon_job(&r->verification);
+	job->runner->retry_us = tier_now_us(job->t) + CATALOG_RETRY_US;
 }
 
-struct tier_replica *tier_replica_at(struct tier_replicas *replicas, uint32_t slot, size_t bytes)
+static void list_replica(struct tier *t, const struct image_topic *topic, int32_t partition,
+			 const struct image_part *part)
 {
-	if (slot >= replicas->slots) {
-		uint32_t slots = 2 * slot + 64;
-		size_t size = slots * sizeof(void *);
-
-		replicas->by_slot = (struct tier_replica **)mem_resize((void *)replicas->by_slot, size);
-		replicas->v = (struct tier_replica **)mem_resize((void *)replicas->v, size);
-		while (replicas->slots < slots)
-			replicas->by_slot[replicas->slots++] = NULL;
-	}
-	if (!replicas->by_slot[slot])
-		replicas->by_slot[slot] = mem_alloc(bytes);
-	return replicas->by_slot[slot];
-}
-
-struct tier_replica *tier_replica_find(const struct tier_replicas *replicas, uint32_t slot)
-{
-	return slot < replicas->slots ? replicas->by_slot[slot] : NULL;
-}
-
-static void list_replica(struct tier *t, const struct image_topic *topic, int32_t partition, const struct image_part *p)
-{
-	struct tier_replica *r = tier_replica_at(&t->hosted, p->slot, sizeof *r);
-	bool leads = p->leader == t->env->node_id;
+	struct tier_replica *r = tier_replica_at(&t->hosted, part->slot, sizeof(struct tier_partition));
+	const struct tier_replica identity = { .topic_id = topic->id,
+					       .partition = partition,
+					       .leader_epoch = part->leader_epoch,
+					       .slot = part->slot,
+					       .leads = part->leader == t->env->node_id };
 
 	if (r->listed)
 		return;
-	if (!uuid_eq(&r->topic_id, &topic->id) || r->partition != partition || r->leader_epoch != p->leader_epoch ||
-	    r->leads != leads) {
-		abandon_jobs(r);
-		*r = (struct tier_replica){
-			.topic_id = topic->id, .partition = partition, .leader_epoch = p->leader_epoch, .slot = p->slot,
-			.leads = leads, .node_version = -1, .tail_from = -1, .suspect_offset = -1,
-			.healing_version = -1,
-			.sweep_us = tier_now_us(t) + rng_next(&t->env->rng) % t->sweep_interval_us,
+	if (!tier_replica_eq(r, &identity)) {
+		drop_partition(r);
+		*(struct tier_partition *)r = (struct tier_partition){
+			.replica = identity,
+			.work = { .after_failure = tier_sweep_after_failure },
+			.catalog = { .after_failure = delay_commit },
+			.node_version = -1,
+			.tail = tier_tail_new(),
+			.verifier = tier_verifier_new(),
+			.healer = tier_healer_new(),
+			.sweeper = tier_sweeper_new(t),
 		};
 	}
-	if (!leads)
-		part_set_upload_wait(t->env->table, p->slot, 0);
-	r->listed = true;
-	t->hosted.v[t->hosted.n++] = r;
+	if (!r->leads)
+		part_set_upload_wait(t->env->table, r->slot, 0);
+	tier_replicas_add(&t->hosted, r);
 }
 
 void tier_list_replicas(struct tier *t)
@@ -84,308 +72,128 @@ void tier_list_replicas(struct tier *t)
 			if (part.slot != PART_SLOT_NONE)
 				list_replica(t, &topic, p, &part);
 	}
-	for (uint32_t slot = 0; slot < t->hosted.slots; slot++) {
-		struct tier_replica *r = t->hosted.by_slot[slot];
-
-		if (r && !r->listed) {
-			abandon_jobs(r);
-			r->topic_id = (struct uuid){ .b = { 0 } };
-		}
-		if (r)
-			r->listed = false;
-	}
+	tier_replicas_end(&t->hosted, drop_partition);
 }
 
 void tier_forget_store(struct tier *t)
 {
 	backup_forget_store(t);
 	for (uint32_t i = 0; i < t->hosted.n; i++) {
-		struct tier_replica *r = t->hosted.v[i];
+		struct tier_partition *p = tier_hosted(t, i);
 
-		r->checked = r->confirmed = false;
-		r->misses = r->manifest.failures = r->last_footer.failures = 0;
-		r->retry_us = r->backoff_us = r->verify_retry_us = r->verify_backoff_us = 0;
-		r->sweep_us = r->rebuild_us = r->walk.due_us = 0;
-		r->verified_end = 0;
+		p->store.checked = p->store.confirmed = false;
+		p->store.misses = p->store.manifest.failures = p->store.last_footer.failures = 0;
+		p->rebuild_us = 0;
+		tier_runner_forget_failures(&p->work);
+		tier_runner_forget_failures(&p->reader);
+		tier_sweep_now(p);
+		tier_forget_verifications(p);
 	}
-	for (uint32_t i = 0; i < t->deleted_n; i++)
-		t->deleted[i]->due_us = t->deleted[i]->begun ? 0 : t->deleted[i]->due_us;
+	tier_repeat_purges(t);
+}
+
+void tier_forget_catalog(struct tier *t)
+{
+	for (uint32_t i = 0; i < t->hosted.n; i++) {
+		tier_hosted(t, i)->node_version = -1;
+		tier_hosted(t, i)->store.checked = false;
+	}
 }
 
 /* ---- jobs ---- */
 
-struct tier_job *tier_look_new_job(const struct tier_look *l, const struct tier_job_type *type)
+struct tier_job *tier_look_new_job(const struct tier_look *l, struct tier_runner *runner,
+				   const struct tier_job_type *type)
 {
-	if (!tier_lane_has_room(l->t, type->lane))
-		return NULL;
-	struct tier_job *job = tier_job_new(l->t, type);
+	must(runner == &l->p->reader || (!l->p->work.job && !l->p->catalog.job));
+	struct tier_job *job = tier_job_for_replica(l->t, type, runner, &l->p->replica, &l->topic);
 
-	*(type->lane == TIER_LANE_VERIFY ? &l->r->verification : &l->r->job) = job;
-	job->replica = l->r;
-	job->topic_id = l->topic.id;
-	job->partition = l->r->partition;
-	job->leader_epoch = l->r->leader_epoch;
-	memcpy(job->topic, l->topic.name.p, (size_t)l->topic.name.len);
-	job->conf = l->topic.conf;
+	if (!job)
+		return NULL;
 	job->view = l->view;
-	job->in_sync = image_in_sync(&l->part, l->t->env->node_id);
 	job->node = job->proposal = l->node;
 	job->proposal.healing = false;
 	return job;
 }
 
-static bool start_job(const struct tier_look *l, const struct tier_job_type *type)
+bool tier_look_start_job(const struct tier_look *l, struct tier_runner *runner, const struct tier_job_type *type)
 {
-	struct tier_job *job = tier_look_new_job(l, type);
+	struct tier_job *job = tier_look_new_job(l, runner, type);
 
 	if (job)
 		type->begin(job);
 	return job != NULL;
 }
 
-/* The limit counts its bytes before it starts, so that the uploads together keep to it. */
-static bool start_upload(const struct tier_look *l, const struct tier_job_type *type, uint64_t bytes)
+/* They take turns, so that neither a backlog nor a job that keeps failing starves the others. */
+static bool start_next_in_turn(const struct tier_look *l)
 {
-	struct tier_job *job = tier_look_new_job(l, type);
+	static bool (*const kinds[])(const struct tier_look *l) = { tier_start_upload, tier_start_expiry,
+								    tier_start_sweep, tier_start_heal };
+	const uint32_t n = sizeof kinds / sizeof *kinds;
 
-	if (!job)
-		return false;
-	job->upload_end = l->r->tail.first_end;
-	job->upload_rate = l->t->limits.tier_copy_rate;
-	job->charged_bytes = bytes;
-	if (atomic_load(&l->t->throttle) < l->now_us)	/* time that was not used allows no burst */
-		atomic_store(&l->t->throttle, l->now_us);
-	throttle_charge(&l->t->throttle, job->upload_rate, bytes, l->now_us);
-	type->begin(job);
-	return true;
-}
-
-/* ---- the local log after the tier's end ---- */
-
-static int64_t upload_start(const struct tier_look *l)
-{
-	int64_t start = l->node.end > l->view.local_log_start ? l->node.end : l->view.local_log_start;
-
-	return l->r->empty_until > start ? l->r->empty_until : start;
-}
-
-/* It takes system calls, so it is done once for each segment. */
-static bool measure_tail(const struct tier_look *l)
-{
-	struct tier_replica *r = l->r;
-	const struct image_conf *conf = &l->topic.conf;
-	bool whole = conf->retention_bytes >= 0 || (conf->copy_lag_ms != 0 && conf->copy_lag_bytes > 0);
-	int64_t from = upload_start(l);
-
-	if (r->tail_from == from && r->tail_segment == l->view.segment_base && r->tail_is_whole == whole &&
-	    r->tail_generation == l->view.generation)
-		return true;
-	r->tail_from = -1;
-	r->tail_is_whole = false;
-	if (from > l->view.end || part_measure_tail(l->t->env->table, r->slot, &l->view, from, whole, &r->tail) != OK)
-		return false;
-	r->tail.bytes -= l->view.segment_bytes;		/* may wrap; the active segment's size is added again */
-	r->tail_from = from;
-	r->tail_segment = l->view.segment_base;
-	r->tail_generation = l->view.generation;
-	r->tail_is_whole = whole;
-	return true;
-}
-
-static bool has_waiting_segment(const struct tier_look *l)
-{
-	const struct image_conf *conf = &l->topic.conf;
-	const struct part_tail *tail = &l->r->tail;
-	int64_t age_ms = l->now_ms - tail->first_timestamp;
-
-	if (!conf->tiered || conf->copy_disabled || l->r->tail_from < 0 || tail->first_end < 0)
-		return false;
-	return conf->copy_lag_ms == 0 || conf->copy_lag_bytes == 0 ||
-	       (conf->copy_lag_ms > 0 && (age_ms >= conf->copy_lag_ms || age_ms <= -conf->copy_lag_ms)) ||
-	       (conf->copy_lag_bytes > 0 &&
-		tier_tail_bytes(l->r, &l->view) >= tail->first_bytes + (uint64_t)conf->copy_lag_bytes);
-}
-
-/* When the marks run out, neighbours merge and keep the earlier time. */
-static void track_waiting(const struct tier_look *l)
-{
-	struct tier_replica *r = l->r;
-	int64_t known_ms = part_get_upload_wait(l->t->env->table, r->slot), from = upload_start(l);
-	int64_t mono_ms = (int64_t)(l->now_us / 1000) + 1;
-	/* An earlier release has left a time of day there. */
-	bool waits = has_waiting_segment(l), inherits = r->waits_n == 0 && known_ms != 0 && known_ms < mono_ms;
-	uint32_t kept = 0;
-
-	for (uint32_t i = 0; i < r->waits_n && waits; i++)
-		if (r->waits[i].end > from)
-			r->waits[kept++] = r->waits[i];
-	if (waits && (kept == 0 || r->waits[kept - 1].end < (int64_t)l->view.segment_base)) {
-		for (size_t i = 0; kept == TIER_WAIT_MARKS && i < TIER_WAIT_MARKS / 2; i++)
-			r->waits[i] = (struct tier_wait_mark){ r->waits[2 * i + 1].end, r->waits[2 * i].since_ms };
-		kept = kept == TIER_WAIT_MARKS ? TIER_WAIT_MARKS / 2 : kept;
-		r->waits[kept++] = (struct tier_wait_mark){ (int64_t)l->view.segment_base,
-							    inherits ? known_ms : mono_ms };
-	}
-	r->waits_n = kept;
-	part_set_upload_wait(l->t->env->table, r->slot, kept > 0 ? r->waits[0].since_ms : 0);
-}
-
-/* TIER-1 */
-static bool may_upload(const struct tier_look *l)
-{
-	int64_t end = l->r->tail.first_end;
-
-	return has_waiting_segment(l) &&
-	       (mutant(UPLOADS_UNCOMMITTED) || (end <= l->view.last_stable && end <= l->view.synced));
-}
-
-/* ---- a leader ---- */
-
-static void cancel_pointless_upload(const struct tier_look *l)
-{
-	struct tier_job *job = l->r->job;
-
-	if (job->type == &tier_upload_job && !job->cancelled &&
-	    (l->view.log_start >= job->upload_end || !l->topic.conf.tiered || l->topic.conf.copy_disabled ||
-	     job->upload_rate != l->t->limits.tier_copy_rate))
-		tier_job_cancel(job);
-}
-
-static bool start_heal(const struct tier_look *l)
-{
-	return l->r->heal.segment.end > 0 && start_upload(l, &tier_heal_job, 0);
-}
-
-static bool waits_for_healing_follower(const struct tier_look *l)
-{
-	struct tier_replica *r = l->r;
-
-	if (!l->node.healing)
-		return false;
-	if (r->healing_version != l->node.version) {
-		r->healing_version = l->node.version;
-		r->healing_us = l->now_us;
-	}
-	return l->now_us < r->healing_us + l->t->sweep_interval_us / HEALING_WAITS_PER_SWEEP;
-}
-
-static bool needs_rebuild(const struct tier_look *l)
-{
-	return l->r->wants_rebuild ||
-	       (meta_tier_has_segments(&l->node) && l->r->manifest.failures >= TIER_LOST_AFTER) ||
-	       (l->topic.conf.tiered && tier_look_has_gap(l) && !tier_gap_was_given_up(&l->node, &l->view));
-}
-
-static bool start_store_job(const struct tier_look *l)
-{
-	struct tier_replica *r = l->r;
-	bool has_segments = meta_tier_has_segments(&l->node), has_gap = tier_look_has_gap(l);
-	bool uploads = may_upload(l) && !has_gap, expires = has_segments && l->node.start >= l->node.first_end;
-	bool sweeps = l->now_us >= r->sweep_us;
-
-	if (needs_rebuild(l))
-		return l->now_us >= r->rebuild_us && start_job(l, &tier_rebuild_job);
-	if (tier_is_barred(&l->t->owner) || waits_for_healing_follower(l))
-		return false;
-	if (!r->checked)
-		return (uploads || sweeps || has_segments || has_gap) && start_job(l, &tier_check_job);
-	if (r->heal.segment.end > 0 && r->backoff_us == 0)	/* first, since an upload needs the last footer */
-		return start_heal(l);
-	/* They take turns, so that neither a backlog nor a job that keeps failing starves the others. */
-	for (int i = 0; i < 4; i++) {
-		r->turn = (r->turn + 1) % 4;
-		if ((r->turn == 0 && uploads && start_upload(l, &tier_upload_job, r->tail.first_bytes)) ||
-		    (r->turn == 1 && expires && start_job(l, &tier_expiry_job)) ||
-		    (r->turn == 2 && sweeps && start_job(l, &tier_sweep_job)) || (r->turn == 3 && start_heal(l)))
+	must(l->p->store.checked);	/* TIER-5 */
+	for (uint32_t i = 0; i < n; i++) {
+		l->p->turn = (l->p->turn + 1) % n;
+		if (kinds[l->p->turn](l))
 			return true;
 	}
 	return false;
 }
 
-/* A tier that has become empty, or whose objects are no longer set aside, has left orphans. */
-static void sweep_after_release(const struct tier_look *l)
+static bool start_leader_job(const struct tier_look *l)
 {
-	struct tier_replica *r = l->r;
-	bool has_segments = meta_tier_has_segments(&l->node), has_aside = meta_tier_keeps_aside(&l->node);
+	const struct tier_partition *p = l->p;
 
-	if ((r->had_segments && !has_segments) || (r->had_aside && !has_aside))
-		r->sweep_us = 0;
-	r->had_segments = has_segments;
-	r->had_aside = has_aside;
+	if (tier_needs_rebuild(l))
+		return tier_start_rebuild(l);
+	if (tier_is_barred(&l->t->owner) || tier_waits_for_healing_follower(l))
+		return false;
+	if (!p->store.checked)
+		return tier_start_check(l);
+	if (tier_heal_is_wanted(p) && p->work.backoff_us == 0)	/* first, since an upload needs the last footer */
+		return tier_start_heal(l);
+	return start_next_in_turn(l);
 }
 
+/* True: it has started a job that uses the store. */
 static bool look_at_leader(const struct tier_look *l)
 {
-	struct tier_replica *r = l->r;
+	const struct tier_partition *p = l->p;
 
-	if (l->topic.conf.tiered || meta_tier_has_segments(&l->node))
-		(void)measure_tail(l);
-	track_waiting(l);
-	if (r->job) {
-		cancel_pointless_upload(l);
+	tier_follow_tail(l);
+	tier_cancel_pointless_upload(l);
+	if (p->work.job || p->catalog.job)
 		return false;
-	}
-	sweep_after_release(l);
-	if (l->now_us < r->catalog_retry_us || tier_correct_node(l, may_upload(l) || tier_look_has_gap(l)))
+	tier_sweep_after_release(l);
+	if (!tier_runner_is_ready(&p->catalog, l->now_us))
 		return false;
-	return l->node.version >= 0 && l->now_us >= r->retry_us && start_store_job(l);
-}
-
-/* ---- all replicas ---- */
-
-static bool wants_restart(const struct tier_look *l)
-{
-	struct tier_replica *r = l->r;
-	bool wants_end = !r->leads && part_wants_tier_end(l->t->env->table, r->slot, r->leader_epoch);
-
-	if (wants_end && l->view.end >= l->node.end && l->view.end >= l->view.tier_end)
-		part_want_tier_end(l->t->env->table, r->slot, -1);
-	return wants_end && l->view.end < l->node.end;
+	if (tier_correct_node(l, tier_uploadable_tail(l) || tier_look_has_gap(l)))
+		return false;
+	if (l->node.version < 0 || !tier_runner_is_ready(&p->work, l->now_us))
+		return false;
+	return start_leader_job(l);
 }
 
 static void look_at_follower(const struct tier_look *l, bool may_restart)
 {
-	struct tier_replica *r = l->r;
+	const struct tier_partition *p = l->p;
 
-	if (r->job || !meta_tier_has_segments(&l->node) || l->now_us < r->catalog_retry_us ||
-	    tier_correct_node(l, false) || l->now_us < r->retry_us || start_heal(l))
+	if (p->work.job || !tier_runner_is_ready(&p->catalog, l->now_us) || !meta_tier_has_segments(&l->node))
 		return;
-	if (may_restart && (r->confirmed || r->backoff_us == 0))
-		(void)start_job(l, &tier_restart_job);
-}
-
-/* TIER-8. True: a follower that wants to start at the tier's end may give up its log. */
-static bool verify_segments(const struct tier_look *l)
-{
-	struct role_env *env = l->t->env;
-	struct tier_replica *r = l->r;
-	bool has_segments = meta_tier_has_segments(&l->node), restarts = wants_restart(l);
-	bool drops = l->topic.conf.tiered && !tier_is_barred(&l->t->owner) && !restarts;
-	int64_t due_end = drops ? part_tier_due_end(env->table, r->slot, &l->view) : 0;
-
-	due_end = restarts ? l->view.high_watermark : due_end;
-	if (r->verified_for_restart != restarts || r->verified_generation != l->view.generation) {
-		abandon_job(&r->verification);
-		r->verified_end = 0;
-	}
-	r->verified_for_restart = restarts;
-	r->verified_generation = l->view.generation;
-	r->verified_end = r->verified_end < due_end ? r->verified_end : due_end;
-	/* A tier that has been empty may go on in another store. */
-	r->confirmed &= has_segments;
-	r->misses = has_segments ? r->misses : 0;
-	if (has_segments && !r->confirmed && !r->verification && l->now_us >= r->verify_retry_us)
-		(void)start_job(l, &tier_confirm_job);
-	bool is_verified = tier_verify_replica(l, due_end, restarts);
-
-	if (part_confirm_tier(env->table, r->slot, drops ? r->verified_end : 0))
-		bell_mark(env->bells, PROC_STORAGE, r->slot);
-	return restarts && is_verified;
+	if (tier_correct_node(l, false))
+		return;
+	if (!tier_runner_is_ready(&p->work, l->now_us))
+		return;
+	if (tier_start_heal(l))
+		return;
+	if (may_restart)
+		(void)tier_start_restart(l);
 }
 
 static bool look_at_replica(struct tier_look *l)
 {
-	struct tier_replica *r = l->r;
+	const struct tier_replica *r = l->r;
 	struct part_table *table = l->t->env->table;
 
 	if (!uuid_eq(&l->topic.id, &r->topic_id) && !image_topic_by_id(l->t->image, &r->topic_id, &l->topic))
@@ -396,14 +204,14 @@ static bool look_at_replica(struct tier_look *l)
 	const struct meta_tier *node = meta_tier(l->t->catalog, &r->topic_id, r->partition);
 
 	l->node = node ? *node : (struct meta_tier){ .last_epoch = -1, .version = -1 };
-	part_set_tier_unreachable(table, r->slot, r->misses >= TIER_LOST_AFTER ||
+	part_set_tier_unreachable(table, r->slot, l->p->store.misses >= TIER_LOST_AFTER ||
 				  l->t->owner.standing == TIER_UNCLAIMED ||
 				  l->t->owner.failures >= TIER_UNREACHABLE_AFTER);
 	tier_report_replica_problems(l);
-	if (l->node.version < r->node_version || l->view.leads != r->leads ||
+	if (l->node.version < l->p->node_version || l->view.leads != r->leads ||
 	    (r->leads && l->view.leader_epoch != r->leader_epoch))
 		return false;
-	bool may_restart = verify_segments(l);
+	bool may_restart = tier_verify_segments(l);
 
 	if (r->leads)
 		return look_at_leader(l);
@@ -422,8 +230,11 @@ void tier_schedule(struct tier *t)
 	for (uint32_t i = 0; i < t->hosted.n; i++) {
 		uint32_t at = (first + i) % t->hosted.n;
 
-		l.r = t->hosted.v[at];
-		if (look_at_replica(&l) && l.r->job && l.r->job->type == &tier_upload_job)
+		l.p = tier_hosted(t, at);
+		l.r = &l.p->replica;
+		bool has_started = look_at_replica(&l);
+
+		if (has_started && tier_is_uploading(l.p))
 			t->hosted.cursor = at + 1;
 	}
 }

@@ -3,9 +3,8 @@
 
 #include "base/conf.h"
 #include "base/mem.h"
-#include "broker/place.h"
 #include "broker/tier/backup/backup.h"
-#include "broker/tier/look.h"
+#include "broker/tier/partition.h"
 #include "broker/tier/reads.h"
 #include "tier/builder.h"
 
@@ -30,16 +29,16 @@ static void on_read_failure(void *ctx, const struct uuid *topic_id, int32_t part
 	const struct tier *t = ctx;
 
 	for (uint32_t i = 0; i < t->hosted.n; i++) {
-		struct tier_replica *r = t->hosted.v[i];
+		struct tier_partition *p = tier_hosted(t, i);
 
-		if (r->partition != partition || !uuid_eq(&r->topic_id, topic_id))
+		if (p->replica.partition != partition || !uuid_eq(&p->replica.topic_id, topic_id))
 			continue;
 		if (offset >= 0)
-			r->suspect_offset = offset;
+			tier_suspect_offset(p, offset);
 		else if (tier_is_barred(&t->owner))
-			r->wants_rebuild = true;
+			p->store.wants_rebuild = true;
 		else
-			r->sweep_us = 0;
+			tier_sweep_now(p);
 	}
 }
 
@@ -107,7 +106,7 @@ int tier_start(struct role_env *env)
 	t->loader = tier_loader_new(env, &t->cluster_id);
 	t->reads = tier_reads_new(&(struct tier_reads_env){ env, t->loader, &t->cluster_id, find_tier, t,
 							    on_read_failure });
-	t->owner.place = broker_place(env);
+	tier_owner_start(t);
 	env->loop->calls->timer_set(env->loop, &t->tick, IDLE_TICK_US);
 	tier_refresh_image(t);
 	env->ready(env);

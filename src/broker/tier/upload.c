@@ -3,93 +3,151 @@
  * (TIER-1 to TIER-3).
  */
 #include "broker/tier/backup/backup.h"
-#include "broker/tier/object.h"
+#include "broker/tier/partition.h"
+#include "broker/tier/steps/manifests.h"
+#include "broker/tier/steps/object.h"
 #include "part/compaction/purge.h"
+
+struct upload {
+	struct tier_object_job object;
+	struct tier_load current, last_footer;
+	struct tier_manifest next;
+};
 
 static void delete_old_manifest(struct tier_job *job)
 {
-	const struct tier_manifest *m = &job->manifest;
-	struct tier_key old = { job->topic_id, job->partition, TIER_MANIFEST, tier_manifest_name(&job->node) };
+	const struct upload *u = (struct upload *)job;
+	const struct tier_manifest *m = &u->next;
+	struct tier_findings *store = &tier_partition_of(job)->store;
+	struct tier_key old = tier_job_key(job, TIER_MANIFEST, tier_manifest_name(&job->node));
 
-	job->replica->confirmed = true;
-	job->replica->misses = 0;
+	must(job->proposal.version > job->node.version);	/* TIER-5: the node no longer names it */
+	store->confirmed = true;
+	store->misses = 0;
 	tier_loader_add_manifest(job->t->loader, m);
-	tier_count(job->t, COUNT_TIER_COPY_BYTES, ((struct tier_object_job *)job)->entry.bytes);
+	tier_count(job->t, COUNT_TIER_COPY_BYTES, u->object.entry.bytes);
 	if (meta_tier_has_segments(&job->node) && !backup_protects_tier(job->t) &&
 	    !(m->older_n > 0 && tier_name_eq(m->older[m->older_n - 1].name, old.name)))
 		tier_job_doom(job, &old);
-	tier_job_delete_or_leave(job);
+	tier_job_try_delete(job, tier_job_done);
 }
 
 static void commit_upload(struct tier_job *job)
 {
-	const struct tier_object_job *o = (struct tier_object_job *)job;
-	struct part_table *table = job->t->env->table;
+	const struct upload *u = (struct upload *)job;
+	const struct tier_object_job *o = &u->object;
 	const struct meta_tier *node = &job->node;
 	const struct tier_entry first = { .end = node->first_end, .max_timestamp = node->first_timestamp,
 					  .bytes = node->first_bytes };
 
-	tier_job_propose_manifest(job, &job->manifest, meta_tier_has_segments(node) ? &first : &o->entry);
+	must(o->entry.start == node->end && u->next.end == o->entry.end);	/* TIER-2 */
+	tier_job_propose_manifest(job, &u->next, meta_tier_has_segments(node) ? &first : &o->entry);
 	job->proposal.last_epoch = o->last_epoch;
 	/* A batch that only stands for missing offsets may have another epoch on each replica. */
-	if (part_purge_offset(table, job->replica->slot) >= o->entry.end)
+	if (part_purge_offset(job->t->env->table, job->replica->slot) >= o->entry.end)
 		job->proposal.last_epoch = -1;
 	tier_job_commit(job, delete_old_manifest);
 }
 
 static void put_manifest(struct tier_job *job)
 {
-	const struct tier_object_job *o = (struct tier_object_job *)job;
+	struct upload *u = (struct upload *)job;
+	const struct tier_object_job *o = &u->object;
 
 	if (o->entry.end <= o->start) {
-		job->replica->empty_until = job->upload_end;
+		tier_skip_tail(tier_partition_of(job), o->end);
 		tier_job_done(job);
 		return;
 	}
-	if (job->current.manifest)
-		tier_manifest_copy(&job->manifest, job->current.manifest);
+	if (u->current.manifest)
+		tier_manifest_copy(&u->next, u->current.manifest);
 	else
-		tier_manifest_init(&job->manifest, &job->topic_id, job->partition);
-	if (tier_manifest_append(&job->manifest, &o->entry, tier_manifest_segments) != OK)
+		tier_manifest_init(&u->next, &job->topic_id, job->partition);
+	if (tier_manifest_append(&u->next, &o->entry, tier_manifest_segments) != OK)
 		tier_job_fail(job, E_BAD, "the manifest does not end where the catalog does", NULL);
 	else
-		tier_job_put_manifest(job, commit_upload);
+		tier_job_put_manifest(job, &u->next, commit_upload);
 }
 
 static void put_object(struct tier_job *job)
 {
-	tier_put_object((struct tier_object_job *)job, put_manifest);
+	struct upload *u = (struct upload *)job;
+
+	tier_put_object(&u->object, &u->last_footer, put_manifest);
 }
 
 static void load_last_footer(struct tier_job *job)
 {
-	struct tier_object_job *o = (struct tier_object_job *)job;
-	const struct tier_manifest *m = job->current.manifest;
+	struct upload *u = (struct upload *)job;
+	const struct tier_manifest *m = u->current.manifest;
 
-	o->previous = m->segments[m->segments_n - 1];
-	tier_job_load_last_footer(job, &o->previous, put_object);
+	u->object.previous = m->segments[m->segments_n - 1];
+	tier_job_load_last_footer(job, &u->last_footer, &u->object.previous, put_object);
 }
 
 static void load_manifest(struct tier_job *job)
 {
 	if (meta_tier_has_segments(&job->node))
-		tier_job_load_own_manifest(job, load_last_footer);
+		tier_job_load_own_manifest(job, &((struct upload *)job)->current, load_last_footer);
 	else
 		put_object(job);
 }
 
 static void begin(struct tier_job *job)
 {
-	struct tier_object_job *o = (struct tier_object_job *)job;
-
+	must(job->view.leads && job->conf.tiered);	/* TIER-1 */
 	tier_count(job->t, COUNT_TIER_COPY_REQUESTS, 1);
-	o->start = job->node.end;
-	o->end = job->upload_end;
-	o->max_bytes = UINT32_MAX;
 	tier_job_as_owner(job, load_manifest);
 }
 
-const struct tier_job_type tier_upload_job = {
-	"a segment could not be uploaded: it stays on disk, and is tried again", TIER_LANE_UPLOAD,
-	COUNT_TIER_COPY_ERRORS, sizeof(struct tier_object_job), begin, tier_object_job_release,
+static void release(struct tier_job *job)
+{
+	struct upload *u = (struct upload *)job;
+
+	tier_load_release(&u->current);
+	tier_load_release(&u->last_footer);
+	tier_manifest_release(&u->next);
+}
+
+static const struct tier_job_type upload_job = {
+	.failure = "a segment could not be uploaded: it stays on disk, and is tried again",
+	.lane = TIER_LANE_UPLOAD,
+	.errors = COUNT_TIER_COPY_ERRORS,
+	.bytes = sizeof(struct upload),
+	.begin = begin,
+	.release = release,
 };
+
+bool tier_start_upload(const struct tier_look *l)
+{
+	const struct part_tail *tail = tier_uploadable_tail(l);
+
+	if (!tail || tier_look_has_gap(l))
+		return false;
+	struct tier_object_job *o = (struct tier_object_job *)tier_look_new_job(l, &l->p->work, &upload_job);
+
+	if (!o)
+		return false;
+	o->start = l->node.end;
+	o->end = tail->first_end;
+	o->max_bytes = UINT32_MAX;
+	tier_charge_object(o, tail->first_bytes, l->now_us);
+	begin(&o->job);
+	return true;
+}
+
+bool tier_is_uploading(const struct tier_partition *p)
+{
+	return p->work.job && p->work.job->type == &upload_job;
+}
+
+void tier_cancel_pointless_upload(const struct tier_look *l)
+{
+	struct tier_object_job *o = (struct tier_object_job *)l->p->work.job;
+
+	if (!tier_is_uploading(l->p) || o->job.cancelled)
+		return;
+	if (l->view.log_start >= o->end || !l->topic.conf.tiered || l->topic.conf.copy_disabled ||
+	    o->bytes_per_s != l->t->limits.tier_copy_rate)
+		tier_job_cancel(&o->job);
+}

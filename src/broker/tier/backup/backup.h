@@ -34,8 +34,9 @@ struct backup_floor {			/* the lowest sequences of the tier's objects that a poi
 };
 
 struct backup_partition {		/* one that this broker leads */
-	struct tier_replica replica;	/* first member; for its identity, its upload or download, and their backoff */
-	struct tier_replica upkeep;	/* the same for sweeps and scrubs */
+	struct tier_replica replica;	/* first member */
+	struct tier_runner transfer;	/* its upload or download */
+	struct tier_runner upkeep;	/* its sweeps and scrubs */
 	enum backup_role role;
 	int64_t noted_round, noted_start, noted_end, drained_round;
 	bool was_passed_over;		/* by the last round, because its start had moved */
@@ -55,6 +56,7 @@ struct backup_partition {		/* one that this broker leads */
 	int64_t entry_round;		/* in which that was current */
 
 	/* sweep.c and scrub.c: */
+	uint64_t sweep_us;		/* not before this time */
 	struct backup_object anchor;	/* the oldest index that is still needed */
 	uint64_t swept_below;		/* the next sweep can find nothing until the horizon is above this */
 	struct backup_floor floor;
@@ -78,7 +80,7 @@ struct backup_member {			/* this broker in the newest round */
 };
 
 struct backup_manager {			/* this broker as the one that makes the points */
-	struct tier_replica replica;	/* for the job of a round */
+	struct tier_runner runner;	/* of the rounds */
 	uint64_t began_us, took_us;	/* of the last round */
 	bool has_failed, is_eager, was_complete;
 	int64_t own_number;		/* of the last round; 0: what follows is not known */

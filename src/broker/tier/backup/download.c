@@ -201,7 +201,7 @@ static void finish(struct tier_job *job)
 	bell_mark_mask(env->bells, wake, job->replica->slot);
 	if (err == OK) {
 		report_progress(d, true, "");
-		job->replica->retry_us = tier_now_us(job->t) + REPORT_US;
+		job->runner->retry_us = tier_now_us(job->t) + REPORT_US;
 	}
 	continue_after_append(d, err, finish, tier_job_done);
 }

@@ -516,6 +516,5 @@ void round_expire_points(struct tier_job *job, tier_step *next)
 	for (uint32_t i = r->expired_snapshots; i-- > 0;)
 		tier_job_doom(
 			job, &(struct tier_key){ job->topic_id, 0, TIER_MANIFEST, manager_of(r)->snapshots.v[i].name });
-	job->ignores_failed_deletes = true;
-	tier_job_delete(job, raise_horizon);
+	tier_job_try_delete(job, raise_horizon);
 }

@@ -53,32 +53,32 @@ void backup_bind_cursor(struct tier_job *job, struct backup_cursor *cursor)
 
 struct backup_partition *backup_partition_in_upkeep(const struct tier_job *job)
 {
-	return (struct backup_partition *)(void *)((char *)job->replica - offsetof(struct backup_partition, upkeep));
+	return (struct backup_partition *)job->replica;
 }
 
 /* ---- the partitions of an image ---- */
 
-static void abandon_job(struct tier_replica *r)
+static void sweep_after_failure(struct tier_job *job)
 {
-	if (!r->job)
-		return;
-	r->job->replica = NULL;
-	tier_job_cancel(r->job);
-	r->job = NULL;
+	struct backup_partition *p = backup_partition_in_upkeep(job);
+	uint64_t due_us = tier_now_us(job->t) + TIER_SWEEP_AFTER_FAILURE_US;
+
+	if (p->sweep_us > due_us)
+		p->sweep_us = due_us;
 }
 
 static void reset_partition(struct backup_partition *p, struct tier_replica identity, enum backup_role role,
 			    int64_t safe_ms)
 {
-	abandon_job(&p->replica);
-	abandon_job(&p->upkeep);
+	tier_runner_abandon(&p->transfer);
+	tier_runner_abandon(&p->upkeep);
 	*p = (struct backup_partition){ .role = role, .safe_ms = safe_ms };
 	p->replica = (struct tier_replica){ .topic_id = identity.topic_id,
 					    .partition = identity.partition,
 					    .leader_epoch = identity.leader_epoch,
 					    .slot = identity.slot,
 					    .leads = true };
-	p->upkeep = p->replica;
+	p->upkeep.after_failure = sweep_after_failure;
 }
 
 static enum backup_role role_of(const struct image_topic *topic)
@@ -164,7 +164,7 @@ void backup_forget_store(struct tier *t)
 	backup_leave_round(t);
 	t->backups->member.chunks_created = 0;
 	t->backups->manager.own_number = 0;
-	t->backups->manager.replica.retry_us = t->backups->manager.replica.backoff_us = 0;
+	tier_runner_forget_failures(&t->backups->manager.runner);
 }
 
 /* ---- the partitions' jobs ---- */
@@ -182,23 +182,18 @@ static bool is_downloaded(const struct tier *t, const struct tier_replica *r)
 	return is_done;
 }
 
-static bool start_job(struct tier *t, struct tier_replica *r, const struct tier_job_type *type)
+static bool start_job(struct tier *t, struct backup_partition *p, struct tier_runner *runner,
+		      const struct tier_job_type *type)
 {
 	struct image_topic topic;
 
-	if (r->job || tier_now_us(t) < r->retry_us || !tier_lane_has_room(t, type->lane) ||
-	    !image_topic_by_id(t->image, &r->topic_id, &topic))
+	if (!tier_runner_is_ready(runner, tier_now_us(t)) || !image_topic_by_id(t->image, &p->replica.topic_id, &topic))
 		return false;
-	struct tier_job *job = r->job = tier_job_new(t, type);
+	struct tier_job *job = tier_job_for_replica(t, type, runner, &p->replica, &topic);
 
-	job->replica = r;
+	if (!job)
+		return false;
 	job->in_backup = true;
-	job->topic_id = r->topic_id;
-	job->partition = r->partition;
-	job->leader_epoch = r->leader_epoch;
-	job->conf = topic.conf;
-	job->upload_rate = t->limits.tier_copy_rate;
-	memcpy(job->topic, topic.name.p, (size_t)topic.name.len);
 	type->begin(job);
 	return true;
 }
@@ -207,11 +202,11 @@ static bool start_download(struct tier *t, struct backup_partition *p)
 {
 	struct part_view view;
 
-	if (p->replica.job || !tier_lane_has_room(t, backup_download_job.lane) || is_downloaded(t, &p->replica) ||
+	if (p->transfer.job || !tier_lane_has_room(t, backup_download_job.lane) || is_downloaded(t, &p->replica) ||
 	    part_view(t->env->table, p->replica.slot, &p->replica.topic_id, &view) != OK || !view.leads ||
 	    view.leader_epoch != p->replica.leader_epoch)
 		return false;
-	return start_job(t, &p->replica, &backup_download_job);
+	return start_job(t, p, &p->transfer, &backup_download_job);
 }
 
 static bool index_has_cut(const struct tier *t, const struct backup_partition *p)
@@ -232,7 +227,7 @@ static bool index_has_cut(const struct tier *t, const struct backup_partition *p
 /* BACKUP-4: a topic's node exists before any of its objects does. */
 static bool start_upload(struct tier *t, struct backup_partition *p)
 {
-	if (p->replica.job || p->stored_round >= p->cut.round)
+	if (p->transfer.job || p->stored_round >= p->cut.round)
 		return false;
 	if (index_has_cut(t, p)) {
 		backup_note_stored(t, p, &p->cut);
@@ -240,7 +235,7 @@ static bool start_upload(struct tier *t, struct backup_partition *p)
 	}
 	return tier_lane_has_room(t, backup_upload_job.lane) &&
 	       meta_backup_node(t->catalog, BACKUP_TOPICS, &p->replica.topic_id, -1) &&
-	       start_job(t, &p->replica, &backup_upload_job);
+	       start_job(t, p, &p->transfer, &backup_upload_job);
 }
 
 static void report_damage(const struct tier *t, const struct backup_partition *p)
@@ -268,7 +263,7 @@ static void start_jobs(struct tier *t)
 		if (p->role == BACKUP_RESTORING ? start_download(t, p) : uploads && start_upload(t, p))
 			b->led.cursor = at + 1;
 		if (may_store && backup_sweep_is_due(t, p))
-			(void)start_job(t, &p->upkeep, &backup_sweep_job);
+			(void)start_job(t, p, &p->upkeep, &backup_sweep_job);
 		if (p->damaged_ms > 0)
 			report_damage(t, p);
 	}
@@ -289,7 +284,7 @@ static void start_scrub(struct tier *t)
 	for (uint32_t i = 0; i < b->led.n && !is_first && backup_interval_ms(t) > 0; i++) {
 		struct backup_partition *p = backup_led(t, b->scrubbed++ % b->led.n);
 
-		if (p->index.name.random != 0 && start_job(t, &p->upkeep, &backup_scrub_job))
+		if (p->index.name.random != 0 && start_job(t, p, &p->upkeep, &backup_scrub_job))
 			return;
 	}
 }
@@ -328,16 +323,15 @@ static void start_round(struct tier *t)
 		return;
 	}
 	m->safe_ms = m->safe_ms > 0 && t->limits.backup_interval_ms > 0 ? m->safe_ms : backup_mono_ms(t);
-	if (m->replica.job || tier_now_us(t) < m->replica.retry_us ||
+	if (!tier_runner_is_ready(&m->runner, tier_now_us(t)) ||
 	    (m->began_us != 0 && tier_now_us(t) < m->began_us + pause_between_rounds_us(t)) ||
 	    (manager < 0 && meta_backup_has_points(t->catalog) && t->limits.backup_interval_ms > 0) ||
 	    (!backup_uses_store(t) && meta_backup_list(t->catalog, BACKUP_PROGRESS).n == 0))
 		return;
-	struct tier_job *job = m->replica.job = tier_job_new(t, &backup_round_job);
+	struct tier_job *job = tier_job_new(t, &backup_round_job, &m->runner);
 
 	m->began_us = tier_now_us(t);
 	t->backups->has_new_topic = t->backups->is_listed = false;
-	job->replica = &m->replica;
 	job->in_backup = true;
 	memcpy(job->topic, "metadata", sizeof "metadata");
 	backup_round_job.begin(job);

@@ -7,10 +7,12 @@
 #include "base/array.h"
 #include "base/mutant.h"
 #include "broker/tier/backup/backup.h"
+#include "broker/tier/steps/manifests.h"
 
 struct sweep {
 	struct tier_job job;
 	struct backup_cursor cursor, last;	/* on the anchor, and on that of the last sweep */
+	struct tier_load oldest;	/* of the manifests that the anchor's lists */
 	struct backup_floor floor;
 };
 
@@ -57,7 +59,7 @@ static uint64_t horizon_of(const struct tier *t, const struct backup_partition *
 bool backup_sweep_is_due(const struct tier *t, const struct backup_partition *p)
 {
 	if (p->role > BACKUP_OFFSETS || p->upkeep.job || horizon_of(t, p) <= p->swept_below ||
-	    tier_now_us(t) < p->upkeep.sweep_us)
+	    tier_now_us(t) < p->sweep_us)
 		return false;
 	return p->swept_below == 0 || (p->index.name.random != 0 && !tier_name_eq(p->anchor.name, p->index.name));
 }
@@ -68,7 +70,7 @@ static void finish(struct tier_job *job)
 	const struct backup_cursor *c = &s->cursor;
 	struct backup_partition *p = backup_partition_in_upkeep(job);
 
-	p->upkeep.sweep_us = tier_now_us(job->t) + job->t->sweep_interval_us;
+	p->sweep_us = tier_now_us(job->t) + job->t->sweep_interval_us;
 	p->swept_below = c->next_sequence > 0 ? c->next_sequence : c->list_below;
 	if (c->name.random != 0) {
 		p->anchor = c->opened;
@@ -126,7 +128,7 @@ static void add_oldest_segments(struct tier_job *job)
 	struct sweep *s = (struct sweep *)job;
 
 	if (job->err == OK)
-		lower_floor(&s->floor.segments, job->other.manifest->segments, job->other.manifest->segments_n,
+		lower_floor(&s->floor.segments, s->oldest.manifest->segments, s->oldest.manifest->segments_n,
 			    s->cursor.manifest.start);
 	else
 		s->floor.segments = 0;
@@ -148,7 +150,7 @@ static void find_floor(struct sweep *s, bool has_manifest)
 		return;
 	}
 	s->job.tolerated = TIER_ANY_ERROR;
-	tier_job_load_manifest(&s->job, &s->job.other, m->older[0].name, m->older[0].meta_bytes, add_oldest_segments);
+	tier_job_load_manifest(&s->job, &s->oldest, m->older[0].name, m->older[0].meta_bytes, add_oldest_segments);
 }
 
 /* An anchor that is damaged stops the deletions until the next one has taken its place. */
@@ -215,6 +217,7 @@ static void begin(struct tier_job *job)
 
 static void release(struct tier_job *job)
 {
+	tier_load_release(&((struct sweep *)job)->oldest);
 	backup_cursor_release(&((struct sweep *)job)->cursor);
 	backup_cursor_release(&((struct sweep *)job)->last);
 }

@@ -7,8 +7,8 @@
 #include "base/mutant.h"
 #include "broker/backup_waits.h"
 #include "broker/tier/backup/backup.h"
-#include "broker/tier/object.h"
-#include "broker/tier/retention.h"
+#include "broker/tier/partition.h"
+#include "broker/tier/steps/object.h"
 #include "part/compaction/purge.h"
 #include "part/tiered_reads.h"
 
@@ -172,7 +172,7 @@ static void put_piece(struct tier_job *job)
 	u->object.start = u->index.end;
 	u->object.end = job->view.high_watermark;
 	u->object.max_bytes = PIECE_BYTES_MAX;
-	tier_put_object(&u->object, add_piece);
+	tier_put_object(&u->object, NULL, add_piece);
 }
 
 static void put_next_piece(struct tier_job *job)
@@ -412,7 +412,7 @@ static bool has_unchecked_tier(const struct tier_job *job)
 {
 	const struct tier_replica *r = tier_replica_find(&job->t->hosted, job->replica->slot);
 
-	return meta_tier_has_segments(&job->node) && (!r || !r->checked);
+	return meta_tier_has_segments(&job->node) && (!r || !((const struct tier_partition *)r)->store.checked);
 }
 
 static void move_cut(struct upload *u, const struct part_view *now)
@@ -541,6 +541,7 @@ static void begin(struct tier_job *job)
 	const struct backup_partition *p = partition_of(job);
 
 	u->cut = p->cut;
+	u->object.bytes_per_s = job->t->limits.tier_copy_rate;
 	job->view = u->cut.view;
 	job->node = u->cut.node;
 	backup_bind_cursor(job, &u->cursor);
@@ -558,7 +559,6 @@ static void release(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
 
-	tier_object_job_release(job);
 	backup_cursor_release(&u->cursor);
 	mem_free(u->index.pieces);
 	mem_free(u->index.histories);

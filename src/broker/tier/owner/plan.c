@@ -4,8 +4,6 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 
-#define RETRY_US 200000
-
 static bool has_lasted(const struct owner_facts *f, uint64_t age_us, enum owner_duration duration)
 {
 	return age_us >= owner_duration_us(f->lease_us, duration);
@@ -57,7 +55,7 @@ static struct owner_step continue_term(const struct owner_facts *f)
 	if (f->proposed_next && !is_overtaken)
 		return act(standing, OWNER_PUT_NEXT);
 	if (!f->proposed_next && !has_lasted(f, f->next_age_us, OWNER_ABANDONED_TERM))
-		return (struct owner_step){ .standing = standing, .action = OWNER_WAIT, .pause_us = RETRY_US };
+		return (struct owner_step){ .standing = standing, .action = OWNER_WAIT, .pause_us = OWNER_RETRY_US };
 	return act(standing, may_take_over(f, standing) ? OWNER_PROPOSE_TAKE_OVER : OWNER_GIVE_UP_TERM);
 }
 

@@ -12,6 +12,8 @@
 
 #include "meta/tiers.h"
 
+#define OWNER_RETRY_US 200000
+
 /* Durations, in tenths of the lease. */
 enum owner_duration {
 	OWNER_UNFINISHED_RENEWAL = 1,	/* another owner then finishes it */

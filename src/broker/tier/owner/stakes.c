@@ -2,6 +2,7 @@
 #include "broker/tier/owner/stakes.h"
 
 #include "broker/tier/backup/backup.h"
+#include "broker/tier/partition.h"
 
 /* No broker has a tiered replica then, but one has to claim the store, so that the topics' nodes can be purged. */
 static bool has_only_deleted_empty_tiers(const struct tier *t)
@@ -42,7 +43,7 @@ bool tier_may_claim_first(const struct tier *t)
 		if (part_view(t->env->table, r->slot, &r->topic_id, &view) != OK ||
 		    (view.local_log_start > view.log_start &&
 		     view.local_log_start > (node ? meta_tier_highest_end(node) : 0)) ||
-		    (node && meta_tier_has_segments(node) && !r->confirmed))
+		    (node && meta_tier_has_segments(node) && !tier_hosted(t, i)->store.confirmed))
 			return false;
 	}
 	return t->hosted.n > 0 || claims_without_replicas(t);

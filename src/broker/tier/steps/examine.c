@@ -1,23 +1,41 @@
 /*
- * compare.c - finds out whether the store can serve a segment, and whether its records are those of the local log.
+ * examine.c - see examine.h.
  *
  * Histories that have parted never meet again, so it is enough to compare the segment's last batch, whose header
  * has the checksum of its records. Equal offsets and epochs prove nothing: a restored cluster repeats both.
  */
+#include "broker/tier/steps/examine.h"
+
 #include "base/crc32c.h"
-#include "broker/tier/job.h"
+#include "broker/tier/steps/local_read.h"
 #include "tier/splitter.h"
 
-#define WARM_ATTEMPTS 20
+struct examiner {
+	struct tier_frame frame;
+	struct tier_examination *ret;
+	struct tier_entry entry;
+	struct tier_footer footer;
+	const struct tier_run *run;	/* that is downloaded */
+	struct tier_local_read read;
+	struct log_head local;		/* of the segment's last batch */
+	bool has_local;
+};
+
+static struct examiner *examiner_of(const struct tier_job *job)
+{
+	return (struct examiner *)job->frame;
+}
+
+static void release(struct tier_job *job)
+{
+	tier_local_release(&examiner_of(job)->read);
+	tier_footer_release(&examiner_of(job)->footer);
+}
 
 static void conclude(struct tier_job *job, enum tier_finding finding)
 {
-	struct tier_examination *x = &job->examination;
-
-	tier_job_release_range(job);
-	tier_footer_release(&x->footer);
-	x->finding = finding;
-	tier_job_sleep(job, 0, x->next);
+	examiner_of(job)->ret->finding = finding;
+	tier_job_return_soon(job);
 }
 
 /* True: the step must return. */
@@ -34,7 +52,7 @@ static bool has_failed(struct tier_job *job, tier_step *again)
 static void get_bytes(struct tier_job *job, uint64_t position, size_t bytes, tier_step *next)
 {
 	job->tolerated = TIER_ANY_ERROR;
-	tier_job_get(job, job->examination.entry.name, position, bytes, next);
+	tier_job_get(job, examiner_of(job)->entry.name, position, bytes, next);
 }
 
 /* ---- whole runs ---- */
@@ -48,7 +66,7 @@ static bool is_same_batch(const struct log_head *a, const struct log_head *b)
 /* A topic may have been compacted before it was tiered, and each replica at another time. */
 static enum tier_finding compare_last_batch(const struct tier_job *job)
 {
-	const struct tier_examination *x = &job->examination;
+	const struct examiner *x = examiner_of(job);
 	struct tier_splitter splitter = { .skips_crc = true };
 	struct log_head last = { .records = -1 };
 	const uint8_t *p = job->body.p;
@@ -66,7 +84,7 @@ static void read_local_header(struct tier_job *job);
 
 static void check_run(struct tier_job *job)
 {
-	struct tier_examination *x = &job->examination;
+	struct examiner *x = examiner_of(job);
 
 	if (job->err == OK && crc32c(0, job->body.p, x->run->bytes) != x->run->crc)
 		job->err = E_CRC;
@@ -80,7 +98,7 @@ static void check_run(struct tier_job *job)
 
 static void download_run(struct tier_job *job)
 {
-	const struct tier_run *run = job->examination.run;
+	const struct tier_run *run = examiner_of(job)->run;
 
 	if (run->bytes > TIER_FOOTER_BYTES_MAX)		/* more than a job may hold */
 		conclude(job, TIER_READABLE);
@@ -93,7 +111,7 @@ static void download_run(struct tier_job *job)
 /* A difference may be a wrong download, so the run and its checksum decide. */
 static void compare_headers(struct tier_job *job)
 {
-	struct tier_examination *x = &job->examination;
+	struct examiner *x = examiner_of(job);
 	struct log_head stored;
 
 	if (job->err == OK && log_head_parse(job->body.p, &stored) == OK && is_same_batch(&stored, &x->local)) {
@@ -106,13 +124,13 @@ static void compare_headers(struct tier_job *job)
 
 static void get_stored_header(struct tier_job *job)
 {
-	struct tier_examination *x = &job->examination;
+	struct examiner *x = examiner_of(job);
 	struct disk *disk = job->t->env->disk;
 	uint8_t header[LOG_HEAD_BYTES];
 	size_t got = 0;
-	int err = disk->calls->pread(disk, job->range.file, header, sizeof header, job->range.off, &got);
+	int err = disk->calls->pread(disk, x->read.range.file, header, sizeof header, x->read.range.off, &got);
 
-	tier_job_release_range(job);
+	tier_local_release(&x->read);
 	x->has_local = err == OK && got == sizeof header && log_head_parse(header, &x->local) == OK &&
 		       x->local.base_offset < x->entry.end && !log_head_is_compacted(&x->local);
 	if (!x->has_local)
@@ -124,25 +142,26 @@ static void get_stored_header(struct tier_job *job)
 
 static void read_local_header(struct tier_job *job)
 {
-	struct tier_examination *x = &job->examination;
+	struct examiner *x = examiner_of(job);
 	struct disk *disk = job->t->env->disk;
 
-	if (x->footer.end != x->entry.end || x->entry.end <= job->view.local_log_start || x->entry.end > x->local_end) {
+	if (x->footer.end != x->entry.end || x->entry.end <= job->view.local_log_start ||
+	    x->entry.end > x->ret->local_end) {
 		conclude(job, TIER_READABLE);
 		return;
 	}
-	int err = tier_job_read_range(job, x->entry.end - 1, job->view.end, 0);
+	int err = tier_local_find(&x->read, x->entry.end - 1, job->view.end, 0);
 
-	if (err == E_AGAIN && x->warm_attempts++ < WARM_ATTEMPTS)
-		tier_job_warm(job, job->range.off, job->range.len, read_local_header);
+	if (err == E_AGAIN && x->read.warm_attempts++ < TIER_WARM_ATTEMPTS)
+		tier_local_warm(&x->read, x->read.range.off, x->read.range.len, read_local_header);
 	else if (err == E_AGAIN || err == E_FENCED || err == E_RANGE || err == E_NOENT)
 		tier_job_end(job, E_AGAIN);
-	else if (err != OK || job->range.len == 0)	/* a damaged local copy says nothing against the store's */
+	else if (err != OK || x->read.range.len == 0)	/* a damaged local copy says nothing against the store's */
 		conclude(job, TIER_READABLE);
-	else if (disk->calls->is_warm(disk, job->range.file, job->range.off, LOG_HEAD_BYTES))
+	else if (disk->calls->is_warm(disk, x->read.range.file, x->read.range.off, LOG_HEAD_BYTES))
 		get_stored_header(job);
 	else
-		tier_job_warm(job, job->range.off, LOG_HEAD_BYTES, get_stored_header);
+		tier_local_warm(&x->read, x->read.range.off, LOG_HEAD_BYTES, get_stored_header);
 }
 
 /* ---- the footer ---- */
@@ -151,7 +170,7 @@ static void download_footer(struct tier_job *job);
 
 static void check_footer(struct tier_job *job)
 {
-	struct tier_examination *x = &job->examination;
+	struct examiner *x = examiner_of(job);
 	uint32_t crc = 0;
 
 	tier_footer_release(&x->footer);
@@ -162,8 +181,8 @@ static void check_footer(struct tier_job *job)
 	if (has_failed(job, download_footer))
 		return;
 	for (uint32_t i = 0; i < x->footer.epochs_n && x->footer.epochs[i].start < x->entry.end; i++)
-		x->last_epoch = x->footer.epochs[i].epoch;
-	x->run = tier_footer_find_run(&x->footer, x->suspect_offset);
+		x->ret->last_epoch = x->footer.epochs[i].epoch;
+	x->run = tier_footer_find_run(&x->footer, x->ret->suspect_offset);
 	if (x->run)
 		download_run(job);
 	else
@@ -172,17 +191,20 @@ static void check_footer(struct tier_job *job)
 
 static void download_footer(struct tier_job *job)
 {
-	const struct tier_entry *entry = &job->examination.entry;
+	const struct tier_entry *entry = &examiner_of(job)->entry;
 
 	get_bytes(job, entry->bytes, entry->meta_bytes, check_footer);
 }
 
-void tier_job_examine(struct tier_job *job, const struct tier_entry *segment, int64_t local_end, int64_t suspect_offset,
-		      tier_step *next)
+void tier_job_examine(struct tier_job *job, struct tier_examination *x, tier_step *next)
 {
-	job->examination = (struct tier_examination){ .entry = *segment, .local_end = local_end, .last_epoch = -1,
-						      .suspect_offset = suspect_offset, .next = next };
-	if (tier_is_placeholder(segment) || segment->meta_bytes > TIER_FOOTER_BYTES_MAX)
+	struct examiner *examiner = tier_job_enter(job, sizeof *examiner, release, next);
+
+	examiner->ret = x;
+	examiner->entry = x->entry;
+	examiner->read.job = job;
+	x->last_epoch = -1;
+	if (tier_is_placeholder(&x->entry) || x->entry.meta_bytes > TIER_FOOTER_BYTES_MAX)
 		conclude(job, TIER_UNREADABLE);
 	else
 		download_footer(job);

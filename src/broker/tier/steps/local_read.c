@@ -1,0 +1,37 @@
+/* local_read.c - see local_read.h. */
+#include "broker/tier/steps/local_read.h"
+
+void tier_local_release(struct tier_local_read *r)
+{
+	if (r->has_range)
+		part_range_release(r->job->t->env->table, &r->range);
+	r->has_range = false;
+}
+
+int tier_local_find(struct tier_local_read *r, int64_t offset, int64_t limit, uint32_t max_bytes)
+{
+	const struct tier_job *job = r->job;
+
+	tier_local_release(r);
+	int err = part_read(job->t->env->table, job->replica->slot, &job->view, offset, limit, max_bytes, true,
+			    &r->range);
+
+	r->has_range = err == OK || err == E_AGAIN;
+	return err;
+}
+
+static void on_warm(struct disk_op *op, int err)
+{
+	(void)err;			/* the read that follows tells */
+	tier_job_resume(((struct tier_local_read *)op)->job, OK);
+}
+
+void tier_local_warm(struct tier_local_read *r, uint64_t position, uint64_t bytes, tier_step *next)
+{
+	struct disk *disk = r->job->t->env->disk;
+
+	r->job->next = next;
+	r->warm = (struct disk_op){ .what = DISK_WARM, .file = r->range.file, .off = position, .len = (uint32_t)bytes,
+				    .done = on_warm };
+	disk->calls->submit(disk, &r->warm);
+}
