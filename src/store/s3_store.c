@@ -251,8 +251,9 @@ static int run_with_retries(struct attempt *a)
 		if (a->op->action == STORE_GET && a->op->get.ret_len >= before + RESUME_BYTES)
 			continue;
 		os_random(&jitter, sizeof jitter);
-		if (++failures >= store->settings.attempts ||
-		    !store_job_sleep(a->job, backoff_us + backoff_us * jitter / UINT16_MAX))
+		if (++failures >= store->settings.attempts)
+			return err;
+		if (!store_job_sleep(a->job, backoff_us + backoff_us * jitter / UINT16_MAX))
 			return err;
 		backoff_us *= 3;
 	}

@@ -268,8 +268,11 @@ static void set_aborted(struct tier_builder *b, const struct part_aborted *v, ui
 	f->aborted = n > 0 ? mem_alloc(n * sizeof *f->aborted) : NULL;
 	for (uint32_t i = 0; i < n; i++)
 		if (v[i].first_offset < f->end)
-			f->aborted[f->aborted_n++] = (struct tier_aborted){ v[i].producer_id, v[i].first_offset,
-									    find_marker(b, &v[i]) };
+			f->aborted[f->aborted_n++] = (struct tier_aborted){
+				.producer_id = v[i].producer_id,
+				.first_offset = v[i].first_offset,
+				.last_offset = find_marker(b, &v[i]),
+			};
 }
 
 int tier_builder_finish(struct tier_builder *b, const struct part_aborted *aborted, uint32_t aborted_n, struct buf *out,

@@ -34,18 +34,7 @@ static struct tier_item *add_item(struct tier_inventory *inv, struct tier_name n
 
 static struct tier_item *find_listed(const struct tier_inventory *inv, struct tier_name name)
 {
-	for (uint32_t low = 0, high = inv->listed_n; low < high;) {
-		uint32_t middle = low + (high - low) / 2;
-		int order = tier_name_compare(&inv->items[middle].entry.name, &name);
-
-		if (order == 0)
-			return &inv->items[middle];
-		if (order < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return NULL;
+	return tier_name_find(inv->items, inv->listed_n, sizeof *inv->items, name);
 }
 
 void tier_inventory_add_listed(struct tier_inventory *inv, struct tier_name name, uint64_t stored_bytes)
@@ -104,8 +93,16 @@ void tier_inventory_add_footer(struct tier_inventory *inv, uint32_t index, const
 {
 	struct tier_item *item = &inv->items[index];
 
-	item->entry = (struct tier_entry){ item->entry.name, f->start, f->end, item->stored_bytes - footer_bytes,
-					   tier_footer_max_timestamp(f), now_ms, footer_bytes, footer_crc };
+	item->entry = (struct tier_entry){
+		.name = item->entry.name,
+		.start = f->start,
+		.end = f->end,
+		.bytes = item->stored_bytes - footer_bytes,
+		.max_timestamp = tier_footer_max_timestamp(f),
+		.uploaded_ms = now_ms,
+		.meta_bytes = footer_bytes,
+		.footer_crc = footer_crc,
+	};
 	item->previous = f->previous.name;
 	tier_inventory_add_link(inv, f->previous, now_ms);
 }

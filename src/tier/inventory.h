@@ -10,7 +10,7 @@
 #include "tier/footer.h"
 
 struct tier_item {			/* a segment */
-	struct tier_entry entry;	/* end 0: only its name is known */
+	struct tier_entry entry;	/* first member; end 0: only its name is known */
 	struct tier_name previous;	/* zero: not known */
 	struct tier_name manifest;	/* the newest that lists it, by itself or through an older one; zero: none */
 	uint32_t manifest_bytes;

@@ -179,3 +179,20 @@ bool tier_claim_parse(const struct uuid *cluster_id, struct str text, struct tie
 	*ret = claim;
 	return true;
 }
+
+void *tier_name_find(void *v, size_t n, size_t size, struct tier_name name)
+{
+	for (size_t low = 0, high = n; low < high;) {
+		size_t middle = low + (high - low) / 2;
+		void *element = (char *)v + middle * size;
+		int order = tier_name_compare(element, &name);
+
+		if (order == 0)
+			return element;
+		if (order < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return NULL;
+}

@@ -46,6 +46,9 @@ static inline int tier_name_compare(const void *a, const void *b)
 	return (x->random > y->random) - (x->random < y->random);
 }
 
+/* Searches n sorted elements of this size, each of which begins with a name. NULL: none has it. */
+void *tier_name_find(void *v, size_t n, size_t size, struct tier_name name);
+
 void tier_key_format(const struct uuid *cluster_id, const struct tier_key *key, char ret[TIER_KEY_MAX]);
 /*
  * What the keys of a partition start with, slash included. partition -1: of the topic; topic_id NULL: of the cluster.

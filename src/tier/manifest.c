@@ -1,6 +1,7 @@
 /* manifest.c - changes, searches, encodes and decodes manifests. */
 #include "tier/manifest.h"
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "tier/envelope.h"
 
@@ -178,6 +179,7 @@ void tier_manifest_replace_segment(struct tier_manifest *m, const struct tier_en
 {
 	size_t at = (size_t)(segment - m->segments);
 
+	must(at < m->segments_n && n > 0);
 	m->segments = mem_resize(m->segments, ((size_t)m->segments_n + n) * sizeof *v);
 	memmove(m->segments + at + n, m->segments + at + 1, (m->segments_n - at - 1) * sizeof *v);
 	memcpy(m->segments + at, v, n * sizeof *v);

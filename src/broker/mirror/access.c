@@ -196,8 +196,11 @@ static struct alter_client_quotas_request_entry_data make_quota(struct task *t,
 		quota.entity[swaps ? 1 - i : i] = (struct alter_client_quotas_request_entity_data){
 			from->entity[i].entity_type, from->entity[i].entity_name };
 	for (int32_t i = 0; i < from->values_n; i++)
-		quota.ops[i] = (struct alter_client_quotas_request_op_data){ from->values[i].key, from->values[i].value,
-									     false };
+		quota.ops[i] = (struct alter_client_quotas_request_op_data){
+			.key = from->values[i].key,
+			.value = from->values[i].value,
+			.remove = false,
+		};
 	return quota;
 }
 

@@ -39,7 +39,9 @@ bool request_retry_if_stale(struct task *t)
 	struct request *q = t->owner;
 	struct loop *loop = q->process->env->loop;
 
-	if (t->error != MIRROR_STALE_DEFINITION || ++q->attempts == ATTEMPTS_MAX)
+	if (t->error != MIRROR_STALE_DEFINITION)
+		return false;
+	if (++q->attempts == ATTEMPTS_MAX)
 		return false;
 	task_free(t);
 	q->task = NULL;
@@ -177,9 +179,13 @@ static void on_created(struct task *t)
 
 	for (int32_t i = 0; i < t->topics_n; i++)
 		response.topics[i] = (struct create_mirror_response_topic){
-			t->topics[i]->name, t->topics[i]->source_name, t->topics[i]->source_partitions_n,
-			t->topics[i]->conflict, t->topics[i]->is_adopted,
-			t->topics[i]->is_adopted ? t->topics[i]->own_offsets : 0 };
+			.name = t->topics[i]->name,
+			.source_name = t->topics[i]->source_name,
+			.partitions = t->topics[i]->source_partitions_n,
+			.reason = t->topics[i]->conflict,
+			.is_adopted = t->topics[i]->is_adopted,
+			.own_offsets = t->topics[i]->is_adopted ? t->topics[i]->own_offsets : 0,
+		};
 	for (int32_t i = 0; i < response.groups_n; i++)
 		response.groups[i] = (struct create_mirror_response_group){ str_of(groups[i]->name),
 									    find_group_conflict(groups[i]) };

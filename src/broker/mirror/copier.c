@@ -385,7 +385,8 @@ static void keep_up(struct copier *c, uint64_t now)
 
 	FOR_EACH_COPY_TOPIC(c, t)
 		for (int32_t i = 0; i < t->partitions_n; i++)
-			soon |= t->partitions[i] && partition_keep_up(t->partitions[i]);
+			if (t->partitions[i])
+				soon |= partition_keep_up(t->partitions[i]);
 	c->upkeep_us = now + (soon ? UPKEEP_SOON_US : UPKEEP_US);
 }
 

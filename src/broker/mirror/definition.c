@@ -48,11 +48,15 @@ static bool decode_definition(struct definition *d, struct bytes encoded, char *
 	if (!copy)
 		return false;
 	d->encoded = (struct bytes){ memcpy(copy, encoded.p, (size_t)encoded.len), encoded.len };
-	return wire_decode(&wire_mirror_definition, 0, copy, (size_t)encoded.len, &d->arena, &d->stored) == OK &&
-	       compile_list(s->include_topics, s->include_topics_n, &d->topics.include, why) &&
-	       compile_list(s->exclude_topics, s->exclude_topics_n, &d->topics.exclude, why) &&
-	       compile_list(s->include_groups, s->include_groups_n, &d->groups.include, why) &&
-	       compile_list(s->exclude_groups, s->exclude_groups_n, &d->groups.exclude, why);
+	if (wire_decode(&wire_mirror_definition, 0, copy, (size_t)encoded.len, &d->arena, &d->stored) != OK)
+		return false;
+	if (!compile_list(s->include_topics, s->include_topics_n, &d->topics.include, why))
+		return false;
+	if (!compile_list(s->exclude_topics, s->exclude_topics_n, &d->topics.exclude, why))
+		return false;
+	if (!compile_list(s->include_groups, s->include_groups_n, &d->groups.include, why))
+		return false;
+	return compile_list(s->exclude_groups, s->exclude_groups_n, &d->groups.exclude, why);
 }
 
 struct definition *definition_open(struct str name, int32_t version, struct bytes encoded, char *why)

@@ -124,11 +124,20 @@ static void take_report(struct task *t, const struct definition *d, described_mi
 	     c < array_end(report.conflicts, report.conflicts_n); c++)
 		if (!topics_find(t, c->source_name))
 			ret->conflicts[ret->conflicts_n++] =
-				(struct describe_mirrors_response_conflict){ c->name, c->source_name, c->reason };
+				(struct describe_mirrors_response_conflict){
+					.name = c->name,
+					.source_name = c->source_name,
+					.reason = c->reason,
+				};
 	ret->groups = task_alloc(t, (size_t)report.groups_n, sizeof *ret->groups);
 	for (const struct mirror_report_group *g = report.groups; g < array_end(report.groups, report.groups_n); g++)
-		ret->groups[ret->groups_n++] = (struct describe_mirrors_response_group){ g->name, g->state, g->reason,
-											 g->partitions, g->copied_ms };
+		ret->groups[ret->groups_n++] = (struct describe_mirrors_response_group){
+			.name = g->name,
+			.state = g->state,
+			.reason = g->reason,
+			.partitions = g->partitions,
+			.copied_ms = g->copied_ms,
+		};
 	for (const struct mirror_report_wait *w = report.waits; w < array_end(report.waits, report.waits_n); w++) {
 		struct task_topic *topic = topics_find(t, definition_source_name(d, w->name));
 

@@ -146,12 +146,17 @@ static bool send_list_offsets(struct link *link, bool earliest, uint64_t now)
 			.partition_index = p->index, .current_leader_epoch = p->source_epoch,
 			.timestamp = earliest ? EARLIEST : LATEST, .max_num_offsets = 1 };
 		request->topics[request->topics_n - 1].partitions_n++;
-		*(earliest ? &p->retry_us : &p->source_end_us) = earliest ? now + FAILURE_PAUSE_US : now;
+		if (earliest)
+			p->retry_us = now + FAILURE_PAUSE_US;
+		else
+			p->source_end_us = now;
 	}
-	if (request)
-		start_call(link, (struct kafka_request){ KAFKA_LIST_OFFSETS, LIST_OFFSETS_VERSION, .message = request },
-			   1, earliest ? on_starts : on_ends);
-	return request != NULL;
+	if (!request)
+		return false;
+	struct kafka_request call = { .key = KAFKA_LIST_OFFSETS, .version = LIST_OFFSETS_VERSION, .message = request };
+
+	start_call(link, call, 1, earliest ? on_starts : on_ends);
+	return true;
 }
 
 /* ---- Fetch ---- */
@@ -333,7 +338,7 @@ static void send_fetch(struct link *link, uint64_t now)
 	if (wanted > 0) {
 		int16_t version = link->copier->fetches_by_name ? FETCH_VERSION_BY_NAME : FETCH_VERSION;
 
-		start_call(link, (struct kafka_request){ KAFKA_FETCH, version, .message = b.request },
+		start_call(link, (struct kafka_request){ .key = KAFKA_FETCH, .version = version, .message = b.request },
 			   FETCH_VERSION_BY_NAME, on_records);
 		return;
 	}
@@ -355,6 +360,9 @@ void link_send(struct link *link)
 		return;
 	}
 	arena_reset(&link->arena);
-	if (!send_list_offsets(link, true, now) && !send_list_offsets(link, false, now))
-		send_fetch(link, now);
+	if (send_list_offsets(link, true, now))
+		return;
+	if (send_list_offsets(link, false, now))
+		return;
+	send_fetch(link, now);
 }

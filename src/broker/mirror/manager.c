@@ -211,8 +211,12 @@ static void report_groups(struct task *t, struct mirror_report *report)
 	for (uint32_t i = 0; i < t->groups.n; i++)
 		if (groups[i]->state)
 			report->groups[report->groups_n++] = (struct mirror_report_group){
-				str_of(groups[i]->name), str_of(groups[i]->state), str_of(groups[i]->reason),
-				groups[i]->partitions, groups[i]->copied_ms };
+				.name = str_of(groups[i]->name),
+				.state = str_of(groups[i]->state),
+				.reason = str_of(groups[i]->reason),
+				.partitions = groups[i]->partitions,
+				.copied_ms = groups[i]->copied_ms,
+			};
 }
 
 /* A survey that was cut short has seen no conflicts or warnings. Without detect_topics, only the first sees any. */
@@ -266,7 +270,11 @@ static void write_report(struct manager *c, struct task *t)
 
 		if (topic->conflict.len >= 0)
 			report.conflicts[report.conflicts_n++] =
-				(struct mirror_report_conflict){ topic->name, topic->source_name, topic->conflict };
+				(struct mirror_report_conflict){
+					.name = topic->name,
+					.source_name = topic->source_name,
+					.reason = topic->conflict,
+				};
 		if (topic->state == MIRROR_TOPIC_PROMOTING && wait.len >= 0)
 			report.waits[report.waits_n++] = (struct mirror_report_wait){ topic->name, wait };
 	}

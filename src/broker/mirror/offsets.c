@@ -53,7 +53,11 @@ static struct task_group *add_group(struct task *t, struct str name)
 	struct task_group *group = mem_alloc(sizeof *group);
 
 	group->name = mem_strdup(name.p, (size_t)name.len);
-	group->at_source = group->here = (struct kafka_route){ KAFKA_ROUTE_GROUP, KAFKA_NO_NODE, .key = group->name };
+	group->at_source = group->here = (struct kafka_route){
+		.kind = KAFKA_ROUTE_GROUP,
+		.node = KAFKA_NO_NODE,
+		.key = group->name,
+	};
 	arena_init(&group->arena, ARENA_CHUNK, SIZE_MAX);
 	group->copied_ms = -1;
 	smap_add(&t->groups, &group->by_name, str_of(group->name));
@@ -344,6 +348,7 @@ static bool commit_offsets(struct task *t, struct task_group *group, const struc
 		add_offsets(t, commit, &response->topics[i]);
 	if (!is_due(t, commit))
 		return false;
+	must(!t->is_check);
 	task_call_local(t, (struct task_request){
 		.route = &group->here, .key = KAFKA_OFFSET_COMMIT, .version = OFFSET_COMMIT_VERSION,
 		.message = &commit->request, .retry_ms = LOCAL_RETRY_MS, .on_result = on_committed, .ctx = commit });
@@ -376,9 +381,12 @@ static bool has_offsets_to_copy(struct task *t, struct task_group *group, const 
 static void on_offsets(struct task *t, void *ctx, const struct kafka_result *result)
 {
 	const struct offset_fetch_response *response = result->response;
+	bool is_committing = false;
 
-	if (!has_offsets_to_copy(t, ctx, result, (int16_t)(response ? response->error_code : result->code),
-				 response ? response->topics_n : 0) || !response || !commit_offsets(t, ctx, response))
+	if (has_offsets_to_copy(t, ctx, result, (int16_t)(response ? response->error_code : result->code),
+				response ? response->topics_n : 0))
+		is_committing = commit_offsets(t, ctx, response);
+	if (!is_committing)
 		copy_next_group(t);
 }
 
@@ -406,7 +414,10 @@ static void add_share_offsets(struct task *t, struct group_commit *commit, const
 	if (!topic)
 		return;
 	struct alter_share_group_offsets_request_alter_share_group_offsets_request_topic wanted = {
-		topic->name, allocate(commit->group, (size_t)found->partitions_n, sizeof *wanted.partitions), 0 };
+		.topic_name = topic->name,
+		.partitions = allocate(commit->group, (size_t)found->partitions_n, sizeof *wanted.partitions),
+		.partitions_n = 0,
+	};
 
 	for (int32_t i = 0; i < found->partitions_n; i++) {
 		int32_t index = found->partitions[i].partition_index;
@@ -447,8 +458,8 @@ static void on_share_offsets(struct task *t, void *ctx, const struct kafka_resul
 	if (is_due(t, commit))
 		task_call_local(t, (struct task_request){
 			.route = &group->here, .key = KAFKA_ALTER_SHARE_GROUP_OFFSETS,
-				 .message = &commit->share_request,
-			.retry_ms = LOCAL_RETRY_MS, .on_result = on_share_committed, .ctx = commit });
+			.message = &commit->share_request, .retry_ms = LOCAL_RETRY_MS,
+			.on_result = on_share_committed, .ctx = commit });
 	else
 		copy_next_group(t);
 }

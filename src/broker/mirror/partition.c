@@ -1,6 +1,7 @@
 /* partition.c - where one partition is fetched from, and what a response does to its log. See copier.h. */
 #include <stdatomic.h>
 
+#include "base/assert.h"
 #include "base/mutant.h"
 #include "broker/mirror/compare.h"
 #include "broker/mirror/copier.h"
@@ -120,8 +121,12 @@ static void start_warming(struct copy_partition *p, const struct part_range *ran
 
 	p->warming = mem_alloc(sizeof *p->warming);
 	*p->warming = (struct warming){
-		{ .what = DISK_WARM, .file = range->file, .off = range->off, .len = (uint32_t)range->len,
-		  .done = on_warm }, p, env->table, *range };
+		.op = { .what = DISK_WARM, .file = range->file, .off = range->off, .len = (uint32_t)range->len,
+			.done = on_warm },
+		.partition = p,
+		.table = env->table,
+		.range = *range,
+	};
 	env->disk->calls->submit(env->disk, &p->warming->op);
 }
 
@@ -146,8 +151,8 @@ static int read_header(struct copy_partition *p, const struct part_view *view, i
 	return err == OK ? batch_parse(bytes, got, ret) : err;
 }
 
-/* False: it is to be tried again. */
-static bool read_last_batch(struct copy_partition *p, const struct part_view *view)
+/* It stays in PHASE_READ_LAST if it is to be tried again. */
+static void read_last_batch(struct copy_partition *p, const struct part_view *view)
 {
 	int64_t offset = view->end - 1;
 
@@ -157,16 +162,15 @@ static bool read_last_batch(struct copy_partition *p, const struct part_view *vi
 		if (err == E_NOENT)
 			break;
 		if (err != OK)
-			return false;
+			return;
 		if (!batch_is_filler(&p->last)) {
 			p->phase = PHASE_COMPARE;
 			p->last_timestamp = larger(p->last.max_timestamp, 0);
-			return true;
+			return;
 		}
 		offset = p->last.base_offset - 1;
 	}
 	p->phase = PHASE_COPY;
-	return true;
 }
 
 /* With the source's first batch that ends at or after p->last. */
@@ -194,8 +198,11 @@ struct fetch_position partition_position(const struct copy_partition *p)
 {
 	int64_t offset = p->phase == PHASE_COMPARE ? batch_last_offset(&p->last) : larger(p->end, lowest_offset(p));
 
-	return (struct fetch_position){ p->phase == PHASE_READ_LAST ? -2 : offset,
-					offset == p->end ? p->last_epoch : -1, p->source_epoch };
+	return (struct fetch_position){
+		.offset = p->phase == PHASE_READ_LAST ? -2 : offset,
+		.last_epoch = offset == p->end ? p->last_epoch : -1,
+		.leader_epoch = p->source_epoch,
+	};
 }
 
 static const char *find_obstacle(const struct copy_partition *p)
@@ -227,18 +234,32 @@ static bool has_backlog(struct copy_partition *p, const struct part_view *view, 
 	return p->backlog_bytes >= BACKLOG_BYTES || pacing_holds(pacing, &p->received, p->received_bytes, now);
 }
 
+/* False: a short wait may change that. */
+static bool prepare_fetch(struct copy_partition *p, uint64_t now)
+{
+	struct part_view view;
+
+	if (now < p->retry_us || p->needs_source_start)
+		return false;
+	if (!view_log(p, &view))
+		return false;
+	if (p->phase == PHASE_READ_LAST)
+		read_last_batch(p, &view);
+	if (p->phase == PHASE_READ_LAST)
+		return false;
+	return !has_backlog(p, &view, now);
+}
+
 bool partition_wants_fetch(struct copy_partition *p, struct fetch_position *ret, bool *ret_soon)
 {
 	uint64_t now = p->topic->copier->turn_us;
 	const char *obstacle = find_obstacle(p);
-	struct part_view view;
 
 	if (obstacle)
 		p->obstacle = obstacle;
 	if (p->failure || obstacle || (p->error && now < p->retry_us))
 		return false;
-	if (now < p->retry_us || p->needs_source_start || !view_log(p, &view) ||
-	    (p->phase == PHASE_READ_LAST && !read_last_batch(p, &view)) || has_backlog(p, &view, now)) {
+	if (!prepare_fetch(p, now)) {
 		*ret_soon = true;
 		return false;
 	}
@@ -384,15 +405,23 @@ static void note_append(struct copy_partition *p, int err)
 
 static void append_records(struct copy_partition *p, struct bytes records)
 {
-	struct response_walk walk = { p, writer_begin(p), may_hide_tombstone(p), .epoch_end = -1 };
+	struct response_walk walk = {
+		.partition = p,
+		.writer = writer_begin(p),
+		.hides_tombstones = may_hide_tombstone(p),
+		.epoch_end = -1,
+	};
 	const uint8_t *next = records.p, *batch;
 	size_t left = (size_t)records.len;
 	int64_t old_end = p->end;
 	struct batch_head head;
 	int parsed = OK, err = OK;
 
-	while (err == OK && left > 0 && (parsed = batch_next(&next, &left, &head, &batch)) == OK)
-		err = take_batch(&walk, batch, &head);
+	while (err == OK && parsed == OK && left > 0) {
+		parsed = batch_next(&next, &left, &head, &batch);
+		if (parsed == OK)
+			err = take_batch(&walk, batch, &head);
+	}
 	int finished = writer_finish(walk.writer);
 
 	if (p->end != old_end)
@@ -429,6 +458,7 @@ static void apply_error(struct copy_partition *p, int16_t error)
 
 void partition_apply_response(struct copy_partition *p, const struct fetch_response_partition_data *data)
 {
+	must(p->sent.offset == partition_position(p).offset);	/* COPY-1 */
 	if (data->error_code != KAFKA_NONE) {
 		apply_error(p, data->error_code);
 		return;
@@ -515,12 +545,14 @@ bool partition_keep_up(struct copy_partition *p)
 	struct part_view view;
 
 	if (p->topic->is_adopting && p->topic->state < MIRROR_TOPIC_STOPPING) {
-		bool has_more_soon = view_log(p, &view) && rejoin_partition(p, &view);
-
+		if (view_log(p, &view))
+			has_more = rejoin_partition(p, &view);
 		p->obstacle = find_obstacle(p);
-		return has_more_soon;
+		return has_more;
 	}
-	if ((!stops && p->log_start >= lowest_offset(p)) || p->is_stopped || !view_log(p, &view))
+	if ((!stops && p->log_start >= lowest_offset(p)) || p->is_stopped)
+		return false;
+	if (!view_log(p, &view))
 		return false;
 	if (view.log_start < lowest_offset(p))
 		has_more = follow_log_start(p, &view);

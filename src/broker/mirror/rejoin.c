@@ -4,6 +4,7 @@
  * Nothing is appended meanwhile, so each leader can tell from its log end whether that is still to be done. Followers
  * truncate as after an unclean election. When all have, the manager ends the adoption, with a new leader epoch.
  */
+#include "base/assert.h"
 #include "broker/mirror/copier.h"
 
 static const char cannot_be_cut[] = "It cannot be adopted: its own records are tiered, or it is compacted and has "
@@ -25,14 +26,20 @@ bool rejoin_partition(struct copy_partition *p, const struct part_view *view)
 {
 	struct role_env *env = p->topic->copier->process->env;
 
+	must(p->topic->is_adopting);	/* MIRROR-4, COPY-3 */
 	p->is_rejoined = view->end <= p->parting && p->has_enough_replicas && partition_is_settled(p, view);
 	p->error = NULL;
 	if (view->end <= p->parting)
 		return !p->is_rejoined && p->has_enough_replicas;
+	if (!may_cut(p, view)) {
+		p->error = cannot_be_cut;
+		return false;
+	}
+	if (rejoin_has_own_records(p))
+		return false;
 	/* Another replica may have done that compaction, before this one copied from it. */
 	int64_t end = p->topic->tombstone_ms >= 0 ? 0 : p->parting;
-	int err = !may_cut(p, view) ? E_RANGE : rejoin_has_own_records(p) ? E_AGAIN :
-		  part_truncate_adopted(env->table, p->slot, p->leader_epoch, end);
+	int err = part_truncate_adopted(env->table, p->slot, p->leader_epoch, end);
 
 	if (err == E_RANGE)
 		p->error = cannot_be_cut;

@@ -95,7 +95,7 @@ static bool open_tls(struct source *s, char *why)
 	if (tls_settings_read(get_value, s, &settings, reason) != OK)
 		return refuse(why, reason);
 	s->tls = s->env->security->open_tls(&settings, reason, sizeof reason);
-	return s->tls || refuse(why, reason);
+	return s->tls ? true : refuse(why, reason);
 }
 
 static struct str get_login_option(const struct source *s, const char *option, const char *property)
@@ -142,17 +142,22 @@ static bool read_properties(struct source *s, char *why)
 		return refuse(why, "bootstrap.servers must be HOST:PORT, or several of them with commas");
 	if (get_text(s, "client.id").len > SHORT_VALUE_MAX || get_text(s, "sasl.mechanism").len > SHORT_VALUE_MAX)
 		return refuse(why, "client.id or sasl.mechanism is too long");
+	if (protocol.len < 0 || str_is_nocase(protocol, "PLAINTEXT"))
+		return true;
 	if (!tls && !sasl)
-		return protocol.len < 0 || str_is_nocase(protocol, "PLAINTEXT") ||
-		       refuse(why, "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
+		return refuse(why, "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
 	if (!s->env->security)
 		return refuse(why, "this broker has neither TLS nor SASL");
-	return (!tls || open_tls(s, why)) && (!sasl || read_login(s, why));
+	bool is_usable = tls ? open_tls(s, why) : true;
+
+	if (is_usable && sasl)
+		is_usable = read_login(s, why);
+	return is_usable;
 }
 
 struct source *source_open(struct role_env *env, const struct mirror_definition *definition, char *why)
 {
-	static const struct kafka_client_security security = { get_tls, get_credential, NULL };
+	static const struct kafka_client_security security = { .get_tls = get_tls, .get_credential = get_credential };
 	struct source *s = mem_alloc(sizeof *s);
 
 	s->env = env;

@@ -135,9 +135,11 @@ bool status_describe(struct mirror_process *p, const struct mirror_status_reques
 	for (const struct mirror *m = p->mirrors; m; m = m->next)
 		n++;
 	*ret = (struct mirror_status_response){ .mirrors = arena_array(arena, n, sizeof *ret->mirrors) };
-	for (const struct mirror *m = p->mirrors; m && ret->mirrors; m = m->next)
-		if ((uuid_is_zero(&request->mirror_id) || uuid_eq(&request->mirror_id, &m->definition->stored.id)) &&
-		    !describe_copier(m, request->with_producers, arena, &ret->mirrors[ret->mirrors_n++]))
+	for (const struct mirror *m = p->mirrors; m && ret->mirrors; m = m->next) {
+		if (!uuid_is_zero(&request->mirror_id) && !uuid_eq(&request->mirror_id, &m->definition->stored.id))
+			continue;
+		if (!describe_copier(m, request->with_producers, arena, &ret->mirrors[ret->mirrors_n++]))
 			return false;
+	}
 	return ret->mirrors != NULL;
 }

@@ -61,18 +61,22 @@ static bool is_own_copy(const struct task *t, struct str name)
 
 static void take_partitions(struct task *t, struct task_topic *topic, const source_topic *found)
 {
+	const struct source_partition unknown = { .leader = KAFKA_NO_NODE, .leader_epoch = -1, .end = -1,
+						  .earlier_end = -1 };
+
 	topic->source_id = found->topic_id;
 	topic->source_partitions_n = found->partitions_n;
 	topic->source_partitions = task_alloc(t, (size_t)found->partitions_n, sizeof *topic->source_partitions);
 	topic->source_replicas = INT16_MAX;
 	for (int32_t i = 0; i < found->partitions_n; i++)
-		topic->source_partitions[i] = (struct source_partition){ KAFKA_NO_NODE, -1, -1, -1 };
+		topic->source_partitions[i] = unknown;
 	for (int32_t i = 0; i < found->partitions_n; i++) {
 		const struct metadata_response_metadata_response_partition *p = &found->partitions[i];
 
-		if (p->partition_index >= 0 && p->partition_index < found->partitions_n)
-			topic->source_partitions[p->partition_index] =
-				(struct source_partition){ p->leader_id, p->leader_epoch, -1, -1 };
+		if (p->partition_index >= 0 && p->partition_index < found->partitions_n) {
+			topic->source_partitions[p->partition_index].leader = p->leader_id;
+			topic->source_partitions[p->partition_index].leader_epoch = p->leader_epoch;
+		}
 		if (p->leader_epoch > topic->source_epoch)
 			topic->source_epoch = p->leader_epoch;
 		if (p->replica_nodes_n < topic->source_replicas)	/* a reassignment adds some for a while */
@@ -239,8 +243,10 @@ static void take_settings(struct task *t, const source_settings *found)
 
 		if (setting)
 			topic->settings[topic->settings_n++] = (struct update_mirror_request_setting){
-				copied_settings[i], task_copy(t, setting->value),
-				i < SETTINGS_PINNED || setting->config_source == META_TOPIC };
+				.name = copied_settings[i],
+				.value = task_copy(t, setting->value),
+				.is_pinned = i < SETTINGS_PINNED || setting->config_source == META_TOPIC,
+			};
 	}
 }
 

@@ -258,7 +258,7 @@ void update_send(struct task *t, const struct update_mirror_request *update, tas
 {
 	struct update_call *call = task_alloc(t, 1, sizeof *call);
 
-	*call = (struct update_call){ update->topics_n, on_result, ctx };
+	*call = (struct update_call){ .topics_n = update->topics_n, .on_result = on_result, .ctx = ctx };
 	task_call_local(t, (struct task_request){
 		.node = t->process->env->node_id, .key = KAFKA_UPDATE_MIRROR, .message = update,
 		.timeout_ms = UPDATE_TIMEOUT_MS, .retry_ms = 1000, .on_result = on_updated, .ctx = call });

@@ -1,6 +1,7 @@
 /* writer.c - checks a source's batches and appends them, with what fills their gaps, to a local log. See copier.h. */
 #include <stdatomic.h>
 
+#include "base/assert.h"
 #include "base/be.h"
 #include "broker/counters.h"
 #include "broker/mirror/copier.h"
@@ -66,7 +67,12 @@ struct writer *writer_begin(struct copy_partition *p)
 
 	if (!process->writer) {
 		process->writer = mem_alloc(sizeof *process->writer);
-		process->writer->port = (struct batch_port){ open_stream, next_piece, close_stream, NULL };
+		process->writer->port = (struct batch_port){
+			.open = open_stream,
+			.next = next_piece,
+			.close = close_stream,
+			.pack = NULL,
+		};
 		process->writer->codec = codec_new(&CODEC_LIMITS);
 		process->writer->process = process;
 	}
@@ -116,7 +122,10 @@ int writer_finish(struct writer *w)
 		done.wake_mask &= ~storage;
 	}
 	bell_mark_mask(env->bells, done.wake_mask & ~(UINT64_C(1) << env->proc), p->slot);
-	for (int i = 0; i < n && err == OK && (err = w->batches[i].err) == OK; i++) {
+	for (int i = 0; i < n && err == OK; i++) {
+		err = w->batches[i].err;
+		if (err != OK)
+			break;
 		p->end += w->batches[i].records;
 		bytes += BATCH_HEAD + (uint64_t)w->batches[i].rest_len;
 		if (batch_parse(w->heads[i], BATCH_HEAD, &head) == OK)
@@ -129,6 +138,7 @@ int writer_finish(struct writer *w)
 
 int writer_add_batch(struct writer *w, const uint8_t *batch, const struct batch_head *head)
 {
+	must(head->base_offset == w->end);	/* MIRROR-1: the log assigns the offsets that it had */
 	memmove(w->heads[w->n], batch, BATCH_HEAD);
 	w->batches[w->n] = (struct part_batch){
 		.head = w->heads[w->n], .rest = batch + BATCH_HEAD, .rest_len = head->bytes - BATCH_HEAD,
@@ -193,6 +203,7 @@ int writer_abort_transactions(struct writer *w, int64_t until)
 	uint32_t n;
 	int err = partition_open_producers(w->partition, &open, &n);
 
+	must(w->n == 0);		/* MIRROR-6: a gathered batch could open another */
 	for (uint32_t i = 0; i < n && w->end < until && err == OK; i++) {
 		batch_marker(w->heads[w->n], w->end, w->partition->leader_epoch, open[i].id, open[i].epoch, BATCH_ABORT,
 			     open[i].coordinator_epoch > 0 ? open[i].coordinator_epoch : 0, mirror_wall_ms(w->process));

@@ -1,6 +1,7 @@
 /* cache.c - see cache.h: which runs are downloaded next, and which are evicted for them. */
 #include "broker/tier/cache.h"
 
+#include "base/assert.h"
 #include "base/conf.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -161,6 +162,7 @@ static void remove_run(struct cached_run *r)
 	struct cached_run **link = &c->runs;
 	struct log_path path;
 
+	must(!r->waiting);		/* CACHE-3 */
 	while (*link != r)
 		link = &(*link)->next;
 	*link = r->next;
@@ -329,14 +331,16 @@ static bool queue_for_memory(struct cached_run *r)
 static void fail_download(struct cached_run *r)
 {
 	static const struct limit disk = {
-		COUNT_TIER_FETCH_ERRORS, 2, "tiered data could not be written to its cache",
+		COUNT_TIER_FETCH_ERRORS, LOG_WARN, "tiered data could not be written to its cache",
 		"Consumers of old data wait until the log directory or run.dir has room for it."
 	};
 	struct tier_cache *c = r->cache;
 	const struct tier_download *d = r->download;
 
-	if (d->fault == TIER_FAULT_DISK && !r->file.in_memory && queue_for_memory(r))
-		return;
+	if (d->fault == TIER_FAULT_DISK && !r->file.in_memory) {
+		if (queue_for_memory(r))
+			return;
+	}
 	if (d->fault == TIER_FAULT_DISK)
 		limit_report(c->env, &disk, &c->next_disk_log_us, err_text(d->err));
 	else
@@ -354,6 +358,7 @@ static void on_downloaded(struct tier_download *d)
 	if (d->fault != TIER_FAULT_NONE) {
 		fail_download(r);
 	} else {
+		must(d->received == r->run.bytes && d->crc == r->run.crc);	/* CACHE-1 */
 		mem_free(d);
 		r->download = NULL;
 		r->state = RUN_READY;
@@ -374,6 +379,7 @@ static void start_download(struct tier_cache *c, struct cached_run *r)
 	};
 	struct tier_download *d = mem_alloc(sizeof *d);
 
+	must(r->state == RUN_QUEUED && has_room(c, r->run.bytes));	/* CACHE-2 */
 	r->file.in_memory = belongs_in_memory(c, r);
 	if (r->file.in_memory)
 		limit_report(c->env, &memory, &c->next_memory_log_us, NULL);
@@ -430,10 +436,11 @@ static void schedule(struct tier_cache *c)
 			break;
 		}
 		if (!make_room(c, r->run.bytes)) {
-			if (r->requested && end_longest_turn(c))
-				continue;
-			if (r->requested)
+			if (r->requested) {
+				if (end_longest_turn(c))
+					continue;
 				report_wait(c);
+			}
 			delay_us = TICK_US;
 			break;
 		}

@@ -212,7 +212,8 @@ void tier_job_as_owner(struct tier_job *job, tier_step *next)
 
 bool tier_job_repeats_load(struct tier_job *job, tier_step *again)
 {
-	if (job->err != OK && ++job->load_attempts < TIER_LOST_AFTER) {
+	job->load_attempts++;
+	if (job->err != OK && job->load_attempts < TIER_LOST_AFTER) {
 		tier_job_sleep(job, LOAD_RETRY_US, again);
 		return true;
 	}
@@ -221,4 +222,11 @@ bool tier_job_repeats_load(struct tier_job *job, tier_step *again)
 		return false;
 	tier_job_end(job, job->err);
 	return true;
+}
+
+bool tier_job_repeats_bad_download(struct tier_job *job, tier_step *again)
+{
+	if (job->err == E_NOENT || job->err == E_DAMAGED)
+		return false;
+	return tier_job_repeats_load(job, again);
 }

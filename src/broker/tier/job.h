@@ -101,6 +101,8 @@ void tier_job_as_owner(struct tier_job *job, tier_step *next);
  * job has ended. False: job->err is OK, or the object is missing or damaged for good.
  */
 bool tier_job_repeats_load(struct tier_job *job, tier_step *again);
+/* The same, but it believes the store at once that an object is missing or archived. */
+bool tier_job_repeats_bad_download(struct tier_job *job, tier_step *again);
 
 /* ---- steps/requests.c ---- */
 

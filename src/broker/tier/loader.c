@@ -252,14 +252,18 @@ static int load_object(struct tier_loader *l, struct tier_load *load, const stru
 int tier_load_manifest(struct tier_loader *l, struct tier_load *load, const struct uuid *topic_id, int32_t partition,
 		       struct tier_name name, uint32_t bytes)
 {
-	return load_object(l, load, &(struct tier_key){ *topic_id, partition, TIER_MANIFEST, name },
-			   &(struct tier_entry){ .meta_bytes = bytes });
+	struct tier_key key = { .topic_id = *topic_id, .partition = partition, .kind = TIER_MANIFEST, .name = name };
+
+	return load_object(l, load, &key, &(struct tier_entry){ .meta_bytes = bytes });
 }
 
 int tier_load_footer(struct tier_loader *l, struct tier_load *load, const struct uuid *topic_id, int32_t partition,
 		     const struct tier_entry *segment)
 {
-	return load_object(l, load, &(struct tier_key){ *topic_id, partition, TIER_SEGMENT, segment->name }, segment);
+	struct tier_key key = { .topic_id = *topic_id, .partition = partition, .kind = TIER_SEGMENT,
+				.name = segment->name };
+
+	return load_object(l, load, &key, segment);
 }
 
 void tier_load_release(struct tier_load *load)
@@ -278,8 +282,9 @@ void tier_load_release(struct tier_load *load)
 
 void tier_loader_add_manifest(struct tier_loader *l, const struct tier_manifest *m)
 {
-	struct tier_object *o = find_or_add(l, &(struct tier_key){ m->topic_id, m->partition, TIER_MANIFEST, m->name },
-					    &(struct tier_entry){ .meta_bytes = m->stored_bytes });
+	struct tier_key key = { .topic_id = m->topic_id, .partition = m->partition, .kind = TIER_MANIFEST,
+				.name = m->name };
+	struct tier_object *o = find_or_add(l, &key, &(struct tier_entry){ .meta_bytes = m->stored_bytes });
 
 	if (o->state != OBJECT_QUEUED || o->waiting)
 		return;

@@ -8,6 +8,7 @@
 #define BROKER_TIER_LOADER_H
 
 #include "broker/role.h"
+#include "meta/tiers.h"
 #include "tier/footer.h"
 #include "tier/manifest.h"
 
@@ -17,6 +18,11 @@ struct tier_loader;
 static inline bool tier_is_bad_object(int err)
 {
 	return err == E_NOENT || err == E_RANGE || err == E_LIMIT || err == E_CRC || err == E_BAD || err == E_DAMAGED;
+}
+
+static inline struct tier_name tier_manifest_name(const struct meta_tier *node)
+{
+	return (struct tier_name){ .version = node->manifest_sequence, .random = node->manifest_random };
 }
 
 struct tier_load {			/* embedded by the caller; zero before first use */

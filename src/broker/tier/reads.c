@@ -96,17 +96,13 @@ static const struct meta_tier *find_tier(const struct lookup *l)
 	return tier && tier->start < tier->end ? tier : NULL;
 }
 
-static struct tier_name manifest_name(const struct meta_tier *tier)
-{
-	return (struct tier_name){ tier->manifest_sequence, tier->manifest_random };
-}
-
 static void on_loaded(struct tier_load *load, int err)
 {
 	struct lookup *l = load->user;
 	const struct meta_tier *tier = find_tier(l);
 
-	if (err == E_NOENT && l->stage == STAGE_MANIFEST && tier && !tier_name_eq(manifest_name(tier), l->name)) {
+	if (err == E_NOENT && l->stage == STAGE_MANIFEST && tier &&
+	    !tier_name_eq(tier_manifest_name(tier), l->name)) {
 		l->stage = STAGE_START;	/* it was replaced and deleted meanwhile */
 	} else if (err != OK) {
 		if (tier_is_bad_object(err))
@@ -136,7 +132,7 @@ static struct lookup *new_lookup(struct tier_reads *r, const struct tier_request
 static bool fail_outside_tier(struct lookup *l)
 {
 	static const struct limit outside = {
-		COUNT_TIER_FETCH_ERRORS, 1, "a consumer asked for an offset that the store's catalog lacks",
+		COUNT_TIER_FETCH_ERRORS, LOG_INFO, "a consumer asked for an offset that the store's catalog lacks",
 		"That passes when retention has just deleted it, or when this process has just started."
 	};
 	char topic_id[UUID_TEXT + 1];
@@ -175,7 +171,7 @@ static bool start(struct lookup *l)
 	}
 	if (!tier || offset < tier->start || offset >= tier->end)
 		return fail_outside_tier(l);
-	return load_manifest(l, STAGE_MANIFEST, manifest_name(tier), tier->manifest_bytes);
+	return load_manifest(l, STAGE_MANIFEST, tier_manifest_name(tier), tier->manifest_bytes);
 }
 
 /* Whether the offsets up to `end` have what the lookup is for. If they do not, it passes them. */
@@ -265,7 +261,10 @@ static struct lookup *search_footer(struct lookup *l)
 			continue;
 		if (l->ahead == 0)
 			return request_run(l, &ref);
-		if (!tier_cache_read_ahead(l->reads->cache, &ref) || --l->ahead == 0) {
+		bool has_room = tier_cache_read_ahead(l->reads->cache, &ref);
+
+		l->ahead--;
+		if (!has_room || l->ahead == 0) {
 			free_lookup(l);
 			return NULL;
 		}

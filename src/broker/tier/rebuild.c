@@ -94,10 +94,11 @@ static void propose_manifest(struct rebuild *b)
 	int64_t end = b->next.end;
 
 	tier_job_propose_manifest(job, &b->next, &b->chosen[b->first].entry);
-	if (end != job->node.end)
-		job->proposal.last_epoch = end > job->view.local_log_start &&
-					   part_purge_offset(table, job->replica->slot) < end ?
-					   part_epoch_at(table, job->replica->slot, end - 1) : -1;
+	if (end == job->node.end)
+		return;
+	bool knows_epoch = end > job->view.local_log_start && part_purge_offset(table, job->replica->slot) < end;
+
+	job->proposal.last_epoch = knows_epoch ? part_epoch_at(table, job->replica->slot, end - 1) : -1;
 }
 
 static void put_next_manifest(struct tier_job *job)
@@ -330,7 +331,7 @@ static void read_footer(struct tier_job *job)
 		tier_inventory_add_footer(&b->inventory, b->probed, &footer, b->footer_bytes, crc,
 					  tier_time_ms(job->t));
 	tier_footer_release(&footer);
-	if (job->err != E_NOENT && job->err != E_DAMAGED && tier_job_repeats_load(job, probe_segment))
+	if (tier_job_repeats_bad_download(job, probe_segment))
 		return;
 	if (++b->probed % PROGRESS_SEGMENTS == 0)
 		tier_job_log(job, LOG_INFO, "reading the segments' footers for a new manifest", " segments=",
@@ -381,7 +382,7 @@ static void add_manifest(struct tier_job *job)
 	struct rebuild *b = (struct rebuild *)job;
 	const struct tier_manifest *m = b->load.manifest;
 
-	if (job->err != E_NOENT && job->err != E_DAMAGED && tier_job_repeats_load(job, load_manifest))
+	if (tier_job_repeats_bad_download(job, load_manifest))
 		return;
 	if (m) {
 		tier_inventory_add_manifest(&b->inventory, m, job->node.sequence);

@@ -18,7 +18,12 @@ static int seed_replica(struct tier_job *job, uint32_t slot)
 	const struct part_tier tier = { .enabled = true, .start = job->node.start, .end = f->end,
 					.last_epoch = job->node.last_epoch };
 	struct part_set producers = { .n = 0 };
-	const struct part_seed seed = { f->end, f->epochs, f->epochs_n, &producers };
+	const struct part_seed seed = {
+		.end = f->end,
+		.epochs = f->epochs,
+		.epochs_n = f->epochs_n,
+		.producers = &producers,
+	};
 	int err = tier_footer_producers(f, &producers);
 
 	if (!err)

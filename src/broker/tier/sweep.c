@@ -35,22 +35,6 @@ struct sweep {
 	uint64_t unnamed_hash;		/* of the segments among the orphans; 0: there is none */
 };
 
-static struct named *find_named(const struct sweep *s, const struct tier_name *name)
-{
-	for (uint32_t low = 0, high = s->named_n; low < high;) {
-		uint32_t middle = low + (high - low) / 2;
-		int order = tier_name_compare(&s->named[middle], name);
-
-		if (order == 0)
-			return &s->named[middle];
-		if (order < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return NULL;
-}
-
 static void sweep_again(struct tier_job *job)
 {
 	tier_sweep_now(tier_partition_of(job));
@@ -99,7 +83,7 @@ static void conclude(struct sweep *s)
 static void judge_object(struct sweep *s, const struct tier_key *key)
 {
 	const struct meta_tier *node = &s->job.node;
-	struct named *named = find_named(s, &key->name);
+	struct named *named = tier_name_find(s->named, s->named_n, sizeof *s->named, key->name);
 
 	if (named) {
 		named->found = true;
@@ -157,10 +141,11 @@ static void read_manifests(struct tier_job *job)
 	struct sweep *s = (struct sweep *)job;
 	const struct tier_manifest *current = &s->current;
 
-	if (s->older_read == 0 && tier_job_rejects_manifest(job, &s->downloaded))
-		return;
-	if (s->older_read == 0)
+	if (s->older_read == 0) {
+		if (tier_job_rejects_manifest(job, &s->downloaded))
+			return;
 		tier_manifest_copy(&s->current, &s->downloaded);
+	}
 	add_named(s, &s->downloaded, current->start);
 	if (s->older_read < current->older_n) {
 		const struct tier_entry *older = &current->older[s->older_read++];

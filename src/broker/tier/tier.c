@@ -104,8 +104,14 @@ int tier_start(struct role_env *env)
 	t->tick = (struct loop_timer){ .fire = on_tick, .user = t };
 	t->sweep_interval_us = (uint64_t)conf_int(env->conf, "remote.log.sweep.interval.ms") * 1000;
 	t->loader = tier_loader_new(env, &t->cluster_id);
-	t->reads = tier_reads_new(&(struct tier_reads_env){ env, t->loader, &t->cluster_id, find_tier, t,
-							    on_read_failure });
+	t->reads = tier_reads_new(&(struct tier_reads_env){
+		.env = env,
+		.loader = t->loader,
+		.cluster_id = &t->cluster_id,
+		.find_tier = find_tier,
+		.ctx = t,
+		.on_failure = on_read_failure,
+	});
 	tier_owner_start(t);
 	env->loop->calls->timer_set(env->loop, &t->tick, IDLE_TICK_US);
 	tier_refresh_image(t);

@@ -91,7 +91,8 @@ static void advance(struct verification *v, int64_t offset)
 		verifier->verified_end = v->offset;
 	if (v->purpose == FOR_WALK && v->offset == v->end)
 		end_walk(&v->job);
-	if (v->offset < v->end && ++v->segments < SEGMENTS_AT_ONCE)
+	v->segments++;
+	if (v->offset < v->end && v->segments < SEGMENTS_AT_ONCE)
 		examine_next(&v->job);
 	else
 		tier_job_done(&v->job);

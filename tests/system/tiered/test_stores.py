@@ -13,19 +13,11 @@ import pytest
 
 from cluster import BUILD, wait_for
 from tiered.s3_mock import IDENTITY_TOKEN, KEY_ID, ROLE_ARN, SECRET, S3Mock, s3_settings, without_key
+from txnwire import crc32c
 from x509 import LOOPBACK, make_certificate
 
 Response = collections.namedtuple("Response", "err result message hint")
 DATA = random.Random(0).randbytes(3 << 20)
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-    return crc ^ 0xFFFFFFFF
 
 
 class Store:

@@ -41,7 +41,7 @@ static void conclude(struct tier_job *job, enum tier_finding finding)
 /* True: the step must return. */
 static bool has_failed(struct tier_job *job, tier_step *again)
 {
-	if (job->err != E_NOENT && job->err != E_DAMAGED && tier_job_repeats_load(job, again))
+	if (tier_job_repeats_bad_download(job, again))
 		return true;
 	job->load_attempts = 0;
 	if (job->err != OK)
@@ -152,7 +152,7 @@ static void read_local_header(struct tier_job *job)
 	}
 	int err = tier_local_find(&x->read, x->entry.end - 1, job->view.end, 0);
 
-	if (err == E_AGAIN && x->read.warm_attempts++ < TIER_WARM_ATTEMPTS)
+	if (err == E_AGAIN && x->read.cold_reads <= TIER_WARM_ATTEMPTS)
 		tier_local_warm(&x->read, x->read.range.off, x->read.range.len, read_local_header);
 	else if (err == E_AGAIN || err == E_FENCED || err == E_RANGE || err == E_NOENT)
 		tier_job_end(job, E_AGAIN);

@@ -16,6 +16,7 @@ int tier_local_find(struct tier_local_read *r, int64_t offset, int64_t limit, ui
 	int err = part_read(job->t->env->table, job->replica->slot, &job->view, offset, limit, max_bytes, true,
 			    &r->range);
 
+	r->cold_reads += err == E_AGAIN;
 	r->has_range = err == OK || err == E_AGAIN;
 	return err;
 }

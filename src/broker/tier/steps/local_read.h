@@ -11,7 +11,7 @@ struct tier_local_read {		/* zero but for the job before first use */
 	struct tier_job *job;
 	struct part_range range;
 	bool has_range;
-	uint32_t warm_attempts;
+	uint32_t cold_reads;		/* that have returned E_AGAIN */
 };
 
 /* As part_read(), into the range, which replaces the one before. */

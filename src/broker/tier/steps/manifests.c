@@ -36,11 +36,6 @@ void tier_manifests_release(struct tier_manifests *m)
 	tier_load_release(&m->older);
 }
 
-struct tier_name tier_manifest_name(const struct meta_tier *node)
-{
-	return (struct tier_name){ .version = node->manifest_sequence, .random = node->manifest_random };
-}
-
 struct tier_entry tier_last_segment(const struct meta_tier *node)
 {
 	const struct meta_tier_segment *s = &node->last;

@@ -12,7 +12,6 @@ struct tier_manifests {			/* the way from the node to a segment */
 
 void tier_manifests_release(struct tier_manifests *m);
 
-struct tier_name tier_manifest_name(const struct meta_tier *node);
 /* Without its times. */
 struct tier_entry tier_last_segment(const struct meta_tier *node);
 /* By which the retention of a segment, or of an older manifest's segments, goes. */

@@ -165,7 +165,7 @@ static void find_range(struct tier_job *job)
 	struct scan *s = scan_of(job);
 	int err = tier_local_find(&s->read, o->start, o->end, o->max_bytes);
 
-	if (err == E_AGAIN && s->read.warm_attempts++ < TIER_WARM_ATTEMPTS) {
+	if (err == E_AGAIN && s->read.cold_reads <= TIER_WARM_ATTEMPTS) {
 		tier_local_warm(&s->read, s->read.range.off, s->read.range.len, find_range);
 	} else if (err) {
 		tier_job_fail(job, err == E_RANGE ? E_FENCED : err, UNREADABLE, NULL);
