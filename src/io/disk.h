@@ -44,6 +44,7 @@ enum disk_what {
 	DISK_WARM,			/* bring [off, off + len) into the page cache */
 	DISK_UNLINK,			/* unlink of path */
 	DISK_SYNC_ALL,			/* the whole file system of the directory path; E_VERSION: it cannot do that */
+	DISK_EVICT,			/* take [off, off + len) of path out of the page cache; len 0: up to its end */
 };
 
 enum disk_lane {			/* a request never queues behind one of another lane */
@@ -59,7 +60,7 @@ struct disk_op {
 	enum disk_what what;
 	enum disk_lane lane;
 	int file;			/* SYNC, READ, WARM */
-	const char *path;		/* SYNC_DIR, UNLINK, SYNC_ALL */
+	const char *path;		/* SYNC_DIR, UNLINK, SYNC_ALL, EVICT */
 	uint64_t off;
 	void *buf;
 	uint32_t len;

@@ -145,6 +145,7 @@ enum bell_word {
 	BELL_BACKUP_STORED_MS,
 	BELL_BACKUP_HOLD_MS,
 	BELL_COMPACTIONS,
+	BELL_FOLLOWER_READ_MS,	/* monotonic: when a consumer last read from a follower; by workers */
 	BELL_WORDS = 64
 };
 unsigned bell_self(struct bells *b);

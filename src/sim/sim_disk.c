@@ -409,6 +409,7 @@ static void op_finish(struct sim_event *e)
 		break;
 	}
 	case DISK_WARM:
+	case DISK_EVICT:
 		break;
 	case DISK_UNLINK:
 		err = d_unlink(d, op->path);

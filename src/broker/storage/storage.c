@@ -102,6 +102,7 @@ static int reap(struct storage *st, uint32_t slot)
 	s->watched = false;
 	s->warned &= err != OK;		/* the next replica of this slot has errors of its own */
 	sync_forget(st, slot);
+	s->pages = (struct cached_pages){ .tick = 0 };
 	s->seg = s->pos = s->kept_seg = s->kept_tier = s->rest_until_us = 0;
 	return err;
 }

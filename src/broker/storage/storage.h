@@ -22,9 +22,17 @@ struct sync_wait {			/* of appends, for broker/latency.h */
 	bool leads;
 };
 
+struct cached_pages {			/* of a follower; page_cache.c */
+	uint64_t seg, pos;		/* the log is out of the page cache up to here, */
+	uint64_t synced_seg, synced_pos;	/* and was synced up to here, */
+	uint64_t tick;			/* at this tick */
+};
+
 struct slot {
 	struct sync_wait wait;		/* of those that no sync has taken yet */
 	struct job *job;		/* NULL: no sync in flight */
+	struct cached_pages pages;
+	bool leads;			/* when last looked at */
 	bool again;			/* appended while the job ran */
 	bool watched;			/* part_wait_end() was called */
 	bool warned;
@@ -97,6 +105,7 @@ struct storage {
 	uint32_t *active;		/* slots */
 	uint32_t active_n, active_cap;
 	struct backlog backlog;
+	uint32_t evictions_pending;	/* of pages */
 	uint32_t unhurried_syncs;	/* in flight */
 	struct position_copy position;
 	struct expiry_time_copy expiry_time;
@@ -169,6 +178,9 @@ void sync_observe_wait(struct storage *st, struct sync_wait wait);
 void sync_report_offline(struct storage *st, uint32_t slot, int err);
 /* The replica is gone, and its unsynced bytes with it. */
 void sync_forget(struct storage *st, uint32_t slot);
+
+/* At each look at an active slot. */
+void page_cache_release(struct storage *st, uint32_t slot, const struct image_topic *topic);
 
 /* Replays the journal, and logs why if that fails. */
 int journal_start(struct storage *st) MUST_CHECK;

@@ -60,6 +60,7 @@ static void account(struct storage *st, uint32_t slot)
 		s->wait = (struct sync_wait){ st->asked_us, v.leads };
 	s->seg = v.segment_base;
 	s->pos = v.segment_bytes;
+	s->leads = v.leads;
 	s->high_watermark = (uint64_t)v.high_watermark;
 	backlog_add(st, s, more);
 	if (s->active || (more == 0 && s->unsynced == 0))
@@ -365,6 +366,7 @@ static bool look_at_active(struct storage *st, uint32_t slot)
 	}
 	account(st, slot);
 	adjust_reserve(st, slot, &conf);
+	page_cache_release(st, slot, &topic);
 	bool kept = topic.conf.retention_bytes < 0 || keep_size(st, slot);
 	bool lazy = conf.durability == PART_REPLICATED;
 

@@ -374,6 +374,18 @@ static int sync_file_system(struct disk_os *d, const char *path)
 	return err;
 }
 
+static int evict_pages(struct disk_os *d, const struct disk_op *op)
+{
+	int fd = file_open(d, op->path, O_RDONLY);
+
+	if (fd < 0)
+		return os_err(errno);
+	int err = os_err(posix_fadvise(fd, (off_t)op->off, (off_t)op->len, POSIX_FADV_DONTNEED));
+
+	close(fd);			/* it may have been deleted meanwhile; file_close() would hold the mutex */
+	return err;
+}
+
 /* A file system without locks keeps nobody out. */
 static int d_lock(struct disk *d, const char *path, int *ret_file)
 {
@@ -423,6 +435,8 @@ static int op_run(struct disk_os *d, struct disk_op *op)
 		return unlink(op->path) == 0 ? OK : os_err(errno);
 	case DISK_SYNC_ALL:
 		return sync_file_system(d, op->path);
+	case DISK_EVICT:
+		return evict_pages(d, op);
 	}
 	return E_BAD;
 }

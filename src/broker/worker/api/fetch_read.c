@@ -431,6 +431,16 @@ static void serve_follower(struct fetch *f, uint32_t i, const struct part_view *
 		add_epoch_ids(f, want, g);
 }
 
+/* For storage/page_cache.c. The word is written only once a second, since all workers read it. */
+static void note_follower_read(struct worker *w)
+{
+	_Atomic uint64_t *word = bell_word(w->env->bells, BELL_FOLLOWER_READ_MS);
+	uint64_t now_ms = worker_now_us(w) / 1000;
+
+	if (atomic_load(word) + 1000 < now_ms)
+		atomic_store(word, now_ms);
+}
+
 static void serve_consumer(struct fetch *f, uint32_t i, const struct part_view *v)
 {
 	struct fetch_want *want = f->wants[i];
@@ -447,6 +457,8 @@ static void serve_consumer(struct fetch *f, uint32_t i, const struct part_view *
 	f->at_once |= g->redirected;
 	if (!g->redirected)
 		read_range(f, want, g, v);
+	if (!g->redirected && !v->leads)
+		note_follower_read(f->q->w);
 }
 
 /*
