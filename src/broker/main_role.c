@@ -414,6 +414,8 @@ static void fill_env(struct child *r, unsigned proc)
 	env->disk = disk_os_new(r->loop, env->proc == PROC_STORAGE ? SYNC_THREADS : WARM_THREADS);
 	if (strcmp(role, "worker") == 0 || env->proc == PROC_STORAGE || env->proc == PROC_TIER)
 		env->work = work_os_new(r->loop);
+	if (env->proc == PROC_STORAGE)
+		env->housekeeping = work_os_new_urgent(r->loop);
 	env->store = env->proc == PROC_TIER ? open_store(r, NULL) : NULL;
 	if (env->store && conf_str(h->conf, "backup.source.key.prefix"))
 		env->source_store = open_store(r, conf_str(h->conf, "backup.source.key.prefix"));

@@ -38,6 +38,7 @@ struct role_env {
 	struct net *net;
 	struct disk *disk;
 	struct work_port *work;		/* workers, the storage process and the tier process */
+	struct work_port *housekeeping;	/* the storage process: a thread of the loop's priority, which may block */
 	struct store *store;		/* the tier process */
 	struct store *source_store;	/* the same, for other clusters' backups; NULL: they are in `store` */
 	struct lock_port *lock;

@@ -47,6 +47,7 @@ struct bells {
 	struct traffic_table traffic;	/* after the pages */
 	struct replica_traffic *replica_traffic;	/* between them and that */
 	unsigned self;
+	bool is_off_loop;
 	uint64_t marked;		/* procs to ring at bell_flush() */
 };
 
@@ -123,6 +124,16 @@ struct bells *bell_attach(void *mem, size_t bytes, unsigned self, struct bell_po
 	return b;
 }
 
+struct bells *bell_attach_thread(const struct bells *loop)
+{
+	struct bells *b = mem_alloc(sizeof *b);
+
+	*b = *loop;
+	b->marked = 0;
+	b->is_off_loop = true;
+	return b;
+}
+
 struct traffic_table bell_traffic(struct bells *b)
 {
 	return b->traffic;
@@ -196,7 +207,7 @@ void bell_nudge(struct bells *b, unsigned proc)
 
 void bell_flush(struct bells *b)
 {
-	uint64_t mask = b->marked & ~(UINT64_C(1) << b->self);
+	uint64_t mask = b->is_off_loop ? b->marked : b->marked & ~(UINT64_C(1) << b->self);
 
 	b->marked = 0;
 	while (mask != 0) {

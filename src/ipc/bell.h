@@ -49,6 +49,8 @@ uint32_t bell_layout(void);
 bool bell_valid(const void *mem, size_t bytes);
 /* A handle on formatted pages; `self` is this process. The caller frees it with mem_free(). */
 struct bells *bell_attach(void *mem, size_t bytes, unsigned self, struct bell_port *port);
+/* A handle for another thread of the same process. Its bell_flush() also rings that process's loop. */
+struct bells *bell_attach_thread(const struct bells *loop);
 
 /* Puts slot into proc's dirty set and remembers that proc wants waking at bell_flush(). */
 void bell_mark(struct bells *b, unsigned proc, uint32_t slot);

@@ -1,6 +1,7 @@
 /* proc_os.c - see proc_os.h. */
 #include "os/proc_os.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -97,12 +98,12 @@ int proc_write_pid(const char *path)
 	return f && fclose(f) == 0 && ok ? OK : E_IO;
 }
 
-bool proc_waits(int pid)
+static bool thread_waits(int pid, int thread)
 {
-	char path[40], text[400];
+	char path[48], text[400];
 	FILE *f;
 
-	snprintf(path, sizeof path, "/proc/%d/stat", pid);
+	snprintf(path, sizeof path, "/proc/%d/task/%d/stat", pid, thread);
 	f = fopen(path, "re");
 	if (!f)
 		return false;
@@ -111,6 +112,27 @@ bool proc_waits(int pid)
 	const char *name_end = strrchr(text, ')');	/* the name may hold anything */
 
 	return name_end && strncmp(name_end, ") D", 3) == 0;
+}
+
+bool proc_waits(int pid)
+{
+	return thread_waits(pid, pid);
+}
+
+bool proc_has_waiting_thread(int pid)
+{
+	char path[40];
+	bool waits = false;
+
+	snprintf(path, sizeof path, "/proc/%d/task", pid);
+	DIR *threads = opendir(path);
+
+	if (!threads)
+		return false;
+	for (struct dirent *e; !waits && (e = readdir(threads));)
+		waits = e->d_name[0] != '.' && thread_waits(pid, (int)strtol(e->d_name, NULL, 10));
+	closedir(threads);
+	return waits;
 }
 
 void proc_notify(const char *state)

@@ -21,6 +21,8 @@ void proc_keep_on_exec(int fd, bool keep);
 
 /* It stands in the kernel and waits for a disk (state D in proc(5)): no signal reaches it before that answers. */
 bool proc_waits(int pid);
+/* The same of any of its threads. */
+bool proc_has_waiting_thread(int pid);
 
 /* The process number into a file, for init scripts; NULL path: nothing. OK, or E_IO (errno says why). */
 int proc_write_pid(const char *path);

@@ -18,7 +18,7 @@
 
 struct work_os {
 	struct work_port port;		/* first member: the port */
-	bool started;
+	bool started, is_urgent;
 	pthread_mutex_t mu;
 	pthread_cond_t more;
 	struct work *todo, **todo_tail;
@@ -30,7 +30,8 @@ static void *thread_main(void *arg)
 {
 	struct work_os *p = arg;
 
-	setpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid), NICE);
+	if (!p->is_urgent)
+		setpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid), NICE);
 	pthread_mutex_lock(&p->mu);
 	for (;;) {
 		uint64_t one = 1;
@@ -112,4 +113,12 @@ struct work_port *work_os_new(struct loop_os *loop)
 	must(p->event_fd >= 0);
 	loop_os_watch(loop, p->event_fd, on_done, p);
 	return &p->port;
+}
+
+struct work_port *work_os_new_urgent(struct loop_os *loop)
+{
+	struct work_port *port = work_os_new(loop);
+
+	((struct work_os *)port)->is_urgent = true;
+	return port;
 }

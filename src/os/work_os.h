@@ -7,5 +7,7 @@
 
 /* Lives as long as the process. */
 struct work_port *work_os_new(struct loop_os *loop);
+/* The same with the priority of the loop, for work that holds locks for which others wait. */
+struct work_port *work_os_new_urgent(struct loop_os *loop);
 
 #endif

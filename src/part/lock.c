@@ -297,7 +297,8 @@ int part_lock(struct part_table *t, uint32_t slot, struct part_record *r, struct
 			part_tally(t, PC_BUSY, 1);
 			return E_AGAIN;
 		}
-		atomic_fetch_and(&r->busy, ~bit);
+		if (!t->has_sibling)	/* which may be parked with the same bit */
+			atomic_fetch_and(&r->busy, ~bit);
 	}
 	if (res == LOCK_LOST) {
 		part_tally(t, PC_LOST, 1);

@@ -11,6 +11,8 @@
 #include "part/table.h"
 
 #define PAGE 4096u
+#define THREAD_FILES_MAX 128u		/* that a second handle keeps open, */
+#define THREAD_FILES_SHARE 16u		/* and no larger part of the process's budget */
 
 static uint64_t round_up(uint64_t n)
 {
@@ -146,6 +148,30 @@ int part_table_attach(void *mem, const struct part_id *expect, unsigned self_pro
 	part_stock_reclaim(t);
 	*ret = t;
 	return OK;
+}
+
+struct part_table *part_table_attach_thread(struct part_table *loop)
+{
+	struct part_table *t = mem_alloc(sizeof *t);
+	uint32_t share = loop->disk->files_max / THREAD_FILES_SHARE;
+
+	t->mem = loop->mem;
+	t->h = loop->h;
+	t->lim = loop->lim;
+	t->at = loop->at;
+	t->disk = loop->disk;
+	t->lock = loop->lock;
+	t->log_dir = mem_strdup(loop->log_dir, strlen(loop->log_dir));
+	t->grow = loop->grow;
+	t->grow_ctx = loop->grow_ctx;
+	t->self = loop->self;
+	t->count = loop->count;
+	t->files = log_files_new(t->disk, loop->disk->files_max > 0 && share < THREAD_FILES_MAX ? share + 1 :
+												    THREAD_FILES_MAX);
+	for (uint32_t i = 0; i < PART_SEEN; i++)
+		t->seen[i] = NIL;
+	t->has_sibling = loop->has_sibling = true;
+	return t;
 }
 
 void part_on_wake(struct part_table *t, void (*fn)(void *ctx, uint32_t slot, uint64_t mask), void *ctx)

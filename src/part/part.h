@@ -55,6 +55,8 @@ int part_table_limits(const void *mem, size_t bytes, struct part_limits *ret) MU
 int part_table_attach(void *mem, const struct part_id *expect, unsigned self_proc, struct disk *disk,
 		      struct lock_port *lock, const char *log_dir, part_grow_fn *grow,
 		      void *grow_ctx, struct part_table **ret) MUST_CHECK;
+/* A handle for another thread of the same process, with open files and callbacks of its own. */
+struct part_table *part_table_attach_thread(struct part_table *loop);
 /* E_DAMAGED: the header is not what it was when the table was attached. */
 int part_table_check(struct part_table *t) MUST_CHECK;
 void part_table_free(struct part_table *t);

@@ -60,6 +60,7 @@ struct part_table {
 	void *wake_ctx;
 	struct part_last_read *last_read;	/* by slot and offset; NULL until the first read */
 	unsigned self;
+	bool has_sibling;		/* another thread has a handle with the same `self` */
 	struct log_files *files;
 	uint64_t trimmed;		/* files_changed when replaced files were closed last */
 	struct part_count_line *count;	/* of this process */
@@ -82,7 +83,8 @@ struct part_table {
 	uint32_t purge_saves;		/* by this checkpoint */
 	uint8_t *scan_buf;		/* LOG_SCAN_BUFFER bytes, made when first needed */
 	struct part_index *index;	/* index.c; of who opens slots */
-	struct part_journal *journal;	/* NULL but in the storage process */
+	struct part_journal *journal;	/* NULL but on the loop of the storage process */
+	struct part_journaled *journaled;	/* during part_slot_recover_journaled(), which has no `journal` */
 	struct part_abort_gap *abort_gaps;	/* by slot, PART_ABORT_GAPS of them; NULL until the first is needed */
 };
 

@@ -199,7 +199,7 @@ static void start_runner(void *arg)
 
 	r->env = (struct role_env){
 		.conf = b->conf, .loop = &h->loop, .net = &h->net, .disk = &c->process.disk.disk, .work = &c->work,
-		.lock = &c->lock.port, .clock = &b->host->clock, .proc = c->proc,
+		.housekeeping = &c->housekeeping.port, .lock = &c->lock.port, .clock = &b->host->clock, .proc = c->proc,
 		.bells = bell_attach(b->pages, bell_bytes(limits.parts), c->proc, &b->bell_port),
 		.workers = (int)conf_int(b->conf, "workers"), .groups = 1, .memory_bytes = UINT64_C(1) << 30,
 		.node_id = b->id, .log_dir = LOG_DIR, .run_dir = RUN_DIR, .listeners = &listener, .n_listeners = 1,
@@ -241,6 +241,7 @@ static void release_child(struct child *c, bool power_lost)
 	sim_cancel(&world.sim, &c->term);
 	sim_cancel(&world.sim, &c->work_done);
 	c->work_queue = NULL;
+	housekeeping_thread_end(&c->housekeeping);
 	c->runner = NULL;
 	process_end(&c->process, power_lost);
 }
@@ -532,6 +533,7 @@ static void init_child(struct broker *b, int i)
 	c->broker = b;
 	c->proc = b->policy.child[i].proc;
 	c->work.submit = submit_work;
+	housekeeping_thread_init(&c->housekeeping, &c->process);
 	c->probe.poll = poll_probe;
 	c->work_done.run = on_work_done;
 	c->term.run = on_term;

@@ -154,6 +154,16 @@ struct quorum_node {
 	struct node_force force;
 };
 
+struct housekeeping_thread {		/* housekeeping.c */
+	struct work_port port;
+	struct process *process;
+	struct work *waiting, *finished;
+	struct sim_event run, finish;
+};
+
+void housekeeping_thread_init(struct housekeeping_thread *t, struct process *p);
+void housekeeping_thread_end(struct housekeeping_thread *t);
+
 struct child {				/* one process of a broker */
 	struct process process;
 	struct broker *broker;
@@ -163,6 +173,7 @@ struct child {				/* one process of a broker */
 	struct sim_shm shm;
 	struct work_port work;
 	struct work *work_queue;
+	struct housekeeping_thread housekeeping;
 	struct disk_probe probe;	/* the agent's, with the next two */
 	uint64_t probe_began_us, probe_ends_us;
 	struct sim_event spawn, work_done, term;

@@ -47,10 +47,10 @@ void journal_step(struct world *w, struct proc *p)
 	if (rng_below(&w->sim.rng, 8) == 0) {
 		if (p->reset)
 			journal_end_reset(p);
-		else if (rng_below(&w->sim.rng, 2))
-			p->reset = part_journal_begin_reset(p->table, rng_below(&w->sim.rng, 2) == 0);
-		else
+		else if (rng_below(&w->sim.rng, 2) == 0)
 			part_journal_recycle(p->table, rng_below(&w->sim.rng, 3) == 0);
+		else if (part_journal_begin_reset(p->table, rng_below(&w->sim.rng, 2) == 0))
+			p->reset = part_journal_write_reset(p->table);
 		trace(w, p, "recycle", " ");
 		return;
 	}

@@ -1,22 +1,105 @@
-/* checkpoint.c - periodic checkpoints, whose syncs run off the loop: the journal's rounds go on meanwhile. */
-#include "broker/storage/storage.h"
+/* checkpoint.c - periodic checkpoints. Tasks write and publish them; their syncs run on the disk's threads. */
 #include "part/recovery/checkpoint.h"
 
-static void report_result(struct storage *st, int err)
+#include "broker/storage/storage.h"
+
+struct snapshot_failure {
+	uint32_t slot;
+	int err;
+};
+
+/* On the housekeeping thread. */
+static bool topic_exists(void *ctx, const struct uuid *topic_id)
 {
-	st->checkpoint_due |= err == E_AGAIN;
-	if (err == OK || err == E_AGAIN)
+	const struct checkpointer *c = ctx;
+	struct image_topic topic;
+
+	return !c->image || image_topic_by_id(c->image, topic_id, &topic);
+}
+
+/* The same. */
+static void note_failure(void *ctx, uint32_t slot, int err)
+{
+	struct checkpointer *c = ctx;
+
+	if (c->failures_n == c->failures_capacity) {
+		c->failures_capacity = c->failures_capacity * 2 + 8;
+		c->failures = mem_resize(c->failures, c->failures_capacity * sizeof *c->failures);
+	}
+	c->failures[c->failures_n++] = (struct snapshot_failure){ .slot = slot, .err = err };
+}
+
+/* The checkpoint was written all the same. Of a full disk usage.c tells. */
+static void report_failures(struct storage *st, struct checkpointer *c)
+{
+	for (uint32_t i = 0; i < c->failures_n; i++) {
+		struct snapshot_failure failure = c->failures[i];
+		struct slot *s = storage_slot(st, failure.slot);
+
+		if (part_slot_state(st->env->table, failure.slot) == PART_OFFLINE) {
+			sync_report_offline(st, failure.slot, failure.err);
+		} else if (failure.err != E_NOSPC && !s->warned) {
+			s->warned = true;
+			storage_say(st, failure.slot, "the producers of a replica could not be written", failure.err,
+				    "A restart reads more of its log until they can.");
+		}
+	}
+	c->failures_n = 0;
+}
+
+/* Other tasks write checkpoints too. They keep every entry, and leave failed snapshots to the next one from here. */
+static void set_callbacks(struct part_table *table, struct checkpointer *c)
+{
+	part_on_checkpoint(table, c ? topic_exists : NULL, c ? note_failure : NULL, c);
+}
+
+static void publish_checkpoint(struct task *task, const struct housekeeper *h)
+{
+	struct checkpointer *c = TASK_OWNER(task, struct checkpointer);
+
+	set_callbacks(h->table, c);
+	c->err = part_checkpoint_end(h->table);
+	set_callbacks(h->table, NULL);
+}
+
+static void on_published(struct task *task, struct storage *st)
+{
+	struct checkpointer *c = TASK_OWNER(task, struct checkpointer);
+
+	st->checkpointing = false;
+	report_failures(st, c);
+	st->checkpoint_due |= c->err == E_AGAIN;
+	if (c->err == OK || c->err == E_AGAIN)
 		return;
 	st->quiet_checkpoints = 0;
-	st->env->log(st->env, LOG_ERROR, "checkpoint failed", err_text(err), NULL);
+	st->env->log(st->env, LOG_ERROR, "checkpoint failed", err_text(c->err), NULL);
 }
 
 static void on_synced(void *ctx)
 {
 	struct storage *st = ctx;
 
-	st->checkpointing = false;
-	report_result(st, part_checkpoint_end(st->env->table));
+	housekeeping_submit(st, &st->checkpointer.task, publish_checkpoint, on_published);
+}
+
+static void write_checkpoint(struct task *task, const struct housekeeper *h)
+{
+	struct checkpointer *c = TASK_OWNER(task, struct checkpointer);
+
+	set_callbacks(h->table, c);
+	c->syncs = part_checkpoint_begin(h->table);
+	set_callbacks(h->table, NULL);
+}
+
+static void on_written(struct task *task, struct storage *st)
+{
+	struct checkpointer *c = TASK_OWNER(task, struct checkpointer);
+
+	if (c->image && c->image != st->im)
+		st->env->image_unmap(st->env, c->image);
+	c->image = NULL;
+	report_failures(st, c);
+	log_syncs_submit(c->syncs, st->env->disk, on_synced, st);
 }
 
 void checkpoint_if_due(struct storage *st)
@@ -25,5 +108,21 @@ void checkpoint_if_due(struct storage *st)
 		return;
 	st->checkpoint_due = false;
 	st->checkpointing = true;
-	log_syncs_submit(part_checkpoint_begin(st->env->table), st->env->disk, on_synced, st);
+	st->checkpointer.image = st->im;
+	housekeeping_submit(st, &st->checkpointer.task, write_checkpoint, on_written);
+}
+
+int checkpoint_last(struct storage *st, bool is_clean)
+{
+	struct checkpointer *c = &st->checkpointer;
+
+	must(st->tasks_pending == 0 && !st->checkpointing);
+	c->image = st->im;
+	set_callbacks(st->housekeeper.table, c);
+	int err = part_checkpoint(st->housekeeper.table, is_clean);
+
+	set_callbacks(st->housekeeper.table, NULL);
+	c->image = NULL;
+	report_failures(st, c);
+	return err;
 }

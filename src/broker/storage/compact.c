@@ -31,11 +31,24 @@ struct seen {				/* of a slot */
 	bool bad;			/* the log cannot be compacted; it was logged */
 };
 
+struct candidate {			/* what a task has to do for the slot that is looked at */
+	bool clears, rolls, begins;
+	struct part_conf conf;
+	struct part_compact_conf when;
+	int64_t now_ms, delete_retention_ms;
+	uint64_t active_segment;
+	struct part_compaction *round;	/* out */
+};
+
 struct compactor {
+	struct task task;		/* whatever uses the table */
+	struct candidate candidate;
+	int err;			/* of the last task */
+	struct part_compaction *ending;	/* the round, once the loop has let go of it */
+	struct part_compact_sums sums;
 	struct storage *st;
 	struct loop_timer timer;
 	struct work work;
-	bool working;
 	uint32_t at;			/* slot */
 	struct uuid uncompacted;	/* a topic that this turn has seen; its other slots are usually next */
 	struct part_compaction *round;	/* NULL: none */
@@ -66,7 +79,6 @@ static struct seen *seen_of(struct compactor *c, uint32_t slot)
 
 static void work(struct compactor *c)
 {
-	c->working = true;
 	c->st->env->work->submit(c->st->env->work, &c->work);
 }
 
@@ -85,7 +97,7 @@ static uint64_t backoff_us(const struct compactor *c)
 	return (ms < UINT32_MAX ? ms : UINT32_MAX) * 1000;
 }
 
-static void begin(struct compactor *c, const struct image_topic *topic, struct part_compaction *round)
+static void begin(struct compactor *c, struct part_compaction *round)
 {
 	struct role_env *env = c->st->env;
 	uint64_t map_bytes = image_limits(c->st->im).cleaner_map_bytes;
@@ -96,7 +108,7 @@ static void begin(struct compactor *c, const struct image_topic *topic, struct p
 		.plain_max = BATCH_PLAIN_MAX,
 		.now_ms = time.now_ms,
 		.expiry_lag_ms = time.expiry_lag_ms + backup_lag_ms(env),
-		.delete_retention_ms = topic->conf.delete_retention_ms,
+		.delete_retention_ms = c->candidate.delete_retention_ms,
 	};
 
 	for (int i = 0; i < 2; i++)
@@ -107,6 +119,8 @@ static void begin(struct compactor *c, const struct image_topic *topic, struct p
 	c->round = round;
 	atomic_fetch_add(bell_word(env->bells, BELL_COMPACTIONS), 1);
 	c->began_us = env->clock->mono_us(env->clock);
+	if (c->st->draining)
+		part_compact_stop(round);
 	work(c);
 }
 
@@ -123,20 +137,26 @@ static void say_done(struct compactor *c, const struct part_compact_sums *sums)
 	env->log(env, 1, "a log was compacted", line, NULL);
 }
 
-static void end(struct compactor *c, int err)
+static void release_round(struct task *task, const struct housekeeper *h)
 {
-	struct storage *st = c->st;
-	struct part_compact_sums sums;
+	struct compactor *c = TASK_OWNER(task, struct compactor);
 
-	part_compact_end(c->round, &sums);
-	c->round = NULL;
+	(void)h;
+	part_compact_end(c->ending, &c->sums);
+}
+
+static void on_released(struct task *task, struct storage *st)
+{
+	struct compactor *c = TASK_OWNER(task, struct compactor);
+	int err = c->err;
+
 	compact_release(&c->cleaner.keys);
 	codec_free(c->codec);
 	if (err == OK) {
-		say_done(c, &sums);
+		say_done(c, &c->sums);
 		c->progressed = true;
 		seen_of(c, c->at)->full_until_us = 0;
-		(void)retention_slot(st, c->at, false);	/* takes the files that were left over */
+		retention_request(st, c->at, RETENTION_AFTER_COMPACTION, 0);
 	} else if (err == E_NOSPC) {
 		if (seen_of(c, c->at)->full_until_us == 0)
 			storage_say(st, c->at, "there is no room to compact a log", err,
@@ -151,30 +171,42 @@ static void end(struct compactor *c, int err)
 		st->unsettled = true;
 	}
 	c->at++;
+	again_in(c, PAUSE_US);
+}
+
+static void put_in_place(struct task *task, const struct housekeeper *h)
+{
+	struct compactor *c = TASK_OWNER(task, struct compactor);
+	uint64_t wake;
+
+	c->err = part_compact_next(h->table, c->round, &wake);
+	housekeeping_wake(h, c->at, wake);
+}
+
+static void on_put_in_place(struct task *task, struct storage *st)
+{
+	struct compactor *c = TASK_OWNER(task, struct compactor);
+
+	if (c->err == E_AGAIN && !st->draining) {
+		again_in(c, PAUSE_US);
+	} else if (c->err == OK && !part_compact_over(c->round)) {
+		work(c);
+	} else {
+		c->ending = c->round;
+		c->round = NULL;
+		housekeeping_submit(st, task, release_round, on_released);
+	}
 }
 
 static void go_on(struct compactor *c)
 {
-	struct role_env *env = c->st->env;
-	uint64_t wake;
-	int err = part_compact_next(env->table, c->round, &wake);
-
-	bell_mark_mask(env->bells, wake, c->at);
-	if (err == E_AGAIN && !c->st->draining) {
-		again_in(c, PAUSE_US);
-	} else if (err == OK && !part_compact_over(c->round)) {
-		work(c);
-	} else {
-		end(c, err);
-		again_in(c, PAUSE_US);
-	}
+	housekeeping_submit(c->st, &c->task, put_in_place, on_put_in_place);
 }
 
 static void done(struct work *w)
 {
 	struct compactor *c = (struct compactor *)((char *)w - offsetof(struct compactor, work));
 
-	c->working = false;
 	go_on(c);
 }
 
@@ -188,16 +220,49 @@ static int64_t purge_limit(struct role_env *env, uint32_t slot)
 				(lag_ms < UINT32_MAX ? lag_ms : UINT32_MAX) * SILENT_LAGS);
 }
 
+static void try_candidate(struct task *task, const struct housekeeper *h)
+{
+	struct compactor *c = TASK_OWNER(task, struct compactor);
+	struct candidate *k = &c->candidate;
+	uint64_t wake = 0;
+
+	c->err = OK;
+	if (k->clears)
+		part_compact_clear(h->table, c->at);
+	if (k->rolls)
+		c->err = part_roll_if_due(h->table, c->at, &k->conf, k->now_ms, &wake);
+	housekeeping_wake(h, c->at, wake);
+	if (c->err == OK && k->begins)
+		c->err = part_compact_begin(h->table, c->at, &k->conf, &k->when, k->now_ms, &k->round);
+}
+
+static void next(struct loop_timer *timer);
+
+static void on_candidate_tried(struct task *task, struct storage *st)
+{
+	struct compactor *c = TASK_OWNER(task, struct compactor);
+	const struct candidate *k = &c->candidate;
+
+	(void)st;
+	if (c->err == OK && k->round) {
+		begin(c, k->round);
+		return;
+	}
+	if (c->err == OK && k->begins && !k->rolls)
+		seen_of(c, c->at)->rests = k->active_segment + 1;
+	c->at++;
+	next(&c->timer);
+}
+
 static void look_at(struct compactor *c, uint32_t slot)
 {
 	struct role_env *env = c->st->env;
-	struct part_compaction *round;
 	struct image_topic topic;
 	struct part_conf conf;
 	struct part_key key;
 	struct part_view v;
 
-	if (part_slot_state(env->table, slot) != PART_ONLINE)
+	if (part_slot_state(env->table, slot) != PART_ONLINE || storage_slot(c->st, slot)->is_owned)
 		return;
 	part_slot_key(env->table, slot, &key);
 	if (uuid_eq(&key.topic_id, &c->uncompacted) || !storage_conf(c->st, slot, &conf, &topic))
@@ -216,29 +281,24 @@ static void look_at(struct compactor *c, uint32_t slot)
 		.max_lag_ms = topic.conf.max_compaction_lag_ms, .purge_limit = purge_limit(env, slot),
 		.expiry_lag_ms = time.expiry_lag_ms };
 
-	if (!uuid_eq(&s->topic, &key.topic_id)) {
+	bool is_new = !uuid_eq(&s->topic, &key.topic_id);
+
+	if (is_new)
 		*s = (struct seen){ .topic = key.topic_id };
-		part_compact_clear(env->table, slot);
-	}
-	if (when.max_lag_ms < INT64_MAX) {	/* the active segment must not outlive the lag until retention runs */
-		uint64_t wake = 0;
-		int rolled = part_roll_if_due(env->table, slot, &conf, time.now_ms, &wake);
+	bool rests = s->bad || v.segment_base == 0 || env->clock->mono_us(env->clock) < s->full_until_us ||
+		     (s->rests == v.segment_base + 1 && s->dirty_ppm == topic.conf.min_dirty_ppm);
 
-		bell_mark_mask(env->bells, wake, slot);
-		if (rolled != OK)
-			return;
+	c->candidate = (struct candidate){
+		.clears = is_new, .begins = !rests,
+		.rolls = when.max_lag_ms < INT64_MAX,	/* the active segment must not outlive the lag */
+		.conf = conf, .when = when, .now_ms = time.now_ms,
+		.delete_retention_ms = topic.conf.delete_retention_ms, .active_segment = v.segment_base };
+	if (!rests) {
+		s->rests = 0;
+		s->dirty_ppm = topic.conf.min_dirty_ppm;
 	}
-	if (s->bad || v.segment_base == 0 || env->clock->mono_us(env->clock) < s->full_until_us ||
-	    (s->rests == v.segment_base + 1 && s->dirty_ppm == topic.conf.min_dirty_ppm))
-		return;
-	s->rests = 0;
-	s->dirty_ppm = topic.conf.min_dirty_ppm;
-	int err = part_compact_begin(env->table, slot, &conf, &when, time.now_ms, &round);
-
-	if (err == OK && round)
-		begin(c, &topic, round);
-	else if (err == OK && when.max_lag_ms == INT64_MAX)
-		s->rests = v.segment_base + 1;
+	if (c->candidate.clears || c->candidate.rolls || c->candidate.begins)
+		housekeeping_submit(c->st, &c->task, try_candidate, on_candidate_tried);
 }
 
 static void next(struct loop_timer *timer)
@@ -258,12 +318,11 @@ static void next(struct loop_timer *timer)
 		return;
 	}
 	c->uncompacted = (struct uuid){ { 0 } };
-	while (!c->round && c->at < part_slots_end(env->table) && env->clock->mono_us(env->clock) < until) {
+	for (; c->at < part_slots_end(env->table) && env->clock->mono_us(env->clock) < until; c->at++) {
 		look_at(c, c->at);
-		c->at += c->round == NULL;
+		if (c->task.is_pending)
+			return;
 	}
-	if (c->round)
-		return;
 	bool all = c->at >= part_slots_end(env->table);
 
 	c->at = all ? 0 : c->at;

@@ -8,6 +8,16 @@
 
 #define LINE_BYTES 1024
 
+struct damage_task {
+	struct task task;
+	uint32_t slot;
+	bool may_skip_start;
+	enum part_damage_state state;	/* that the task found */
+	bool has_skipped, is_confirmed;
+	struct part_damage damage;	/* of either */
+	int discard_err;
+};
+
 static void describe(const struct part_key *key, const struct part_damage *d, char line[LINE_BYTES])
 {
 	int n = snprintf(line, LINE_BYTES, "%s-%d: ", key->topic, key->partition);
@@ -46,12 +56,11 @@ static void report(struct storage *st, uint32_t slot, const struct part_damage *
 		 "durable records are damaged or missing; the replica is offline and its files are kept", detail, hint);
 }
 
-static void discard(struct storage *st, uint32_t slot)
+static void report_discard(struct storage *st, uint32_t slot, int err)
 {
 	struct role_env *env = st->env;
 	struct part_key key;
 	char detail[LINE_BYTES];
-	int err = part_discard_damaged(env->table, slot);
 
 	st->unsettled = true;
 	if (err == E_AGAIN || err == E_NOENT)
@@ -69,45 +78,74 @@ static void discard(struct storage *st, uint32_t slot)
 		 "committed records (replica_diverged), that directory may have their only copy.");
 }
 
-static bool skip_missing_start(struct storage *st, uint32_t slot)
+static void report_skip(struct storage *st, uint32_t slot, const struct part_damage *damage)
 {
-	struct image_topic topic;
-	struct part_damage damage;
-	struct part_conf conf;
 	struct part_key key;
 	char detail[LINE_BYTES];
 
-	/* Without retention the oldest segments hold live values, which only an operator may give up. */
-	if (!storage_conf(st, slot, &conf, &topic) || !(topic.conf.cleanup & CLEANUP_DELETE) ||
-	    !part_skip_missing_start(st->env->table, slot, &damage))
-		return false;
 	part_slot_key(st->env->table, slot, &key);
-	describe(&key, &damage, detail);
+	describe(&key, damage, detail);
 	st->env->log(st->env, LOG_ERROR, "durable records are damaged or missing; the log now starts after them",
 		     detail,
 		     "Find out what removes files in log.dirs, such as a cleaner of temporary files, and stop it.");
-	bell_nudge(st->env->bells, PROC_AGENT);
-	return true;
+}
+
+static void examine(struct task *task, const struct housekeeper *h)
+{
+	struct damage_task *d = TASK_OWNER(task, struct damage_task);
+
+	d->state = part_damage_state(h->table, d->slot);
+	if (d->state == PART_DAMAGE_DISCARD) {
+		d->discard_err = part_discard_damaged(h->table, d->slot);
+		return;
+	}
+	if (d->state != PART_INTACT && d->may_skip_start)
+		d->has_skipped = part_skip_missing_start(h->table, d->slot, &d->damage);
+	if (!d->has_skipped && (d->state == PART_DAMAGE_SUSPECTED || d->state == PART_DAMAGE_FOUND))
+		d->is_confirmed = part_confirm_damage(h->table, d->slot, &d->damage);
+}
+
+static void on_examined(struct task *task, struct storage *st)
+{
+	struct damage_task *d = TASK_OWNER(task, struct damage_task);
+	struct slot *s = storage_slot(st, d->slot);
+	bool has_changed = part_damage_state(st->env->table, d->slot) != d->state;
+	bool is_due_again = s->is_examination_due || (d->state == PART_DAMAGE_DISCARD && d->discard_err == OK);
+
+	s->is_examined = s->is_examination_due = false;
+	if (d->state == PART_DAMAGE_DISCARD)
+		report_discard(st, d->slot, d->discard_err);
+	else if (d->has_skipped)
+		report_skip(st, d->slot, &d->damage);
+	else if (d->is_confirmed)
+		report(st, d->slot, &d->damage);
+	if (has_changed || d->state == PART_DAMAGE_SUSPECTED || d->state == PART_DAMAGE_FOUND)
+		bell_nudge(st->env->bells, PROC_AGENT);
+	if (has_changed || is_due_again)
+		storage_look(st, d->slot);
+	mem_free(d);
 }
 
 void damage_look(struct storage *st, uint32_t slot)
 {
-	struct part_damage damage;
+	enum part_damage_state state = part_damage_state(st->env->table, slot);
+	struct image_topic topic;
+	struct part_conf conf;
 
-	switch (part_damage_state(st->env->table, slot)) {
-	case PART_DAMAGE_SUSPECTED:
-	case PART_DAMAGE_FOUND:
-		if (!skip_missing_start(st, slot) && part_confirm_damage(st->env->table, slot, &damage))
-			report(st, slot, &damage);
-		bell_nudge(st->env->bells, PROC_AGENT);
-		break;
-	case PART_DAMAGE_DISCARD:
-		discard(st, slot);
-		break;
-	case PART_DAMAGE_CONFIRMED:
-		(void)skip_missing_start(st, slot);
-		break;
-	case PART_INTACT:
-		break;
+	if (state == PART_INTACT)
+		return;
+	struct slot *s = storage_slot(st, slot);
+
+	if (s->is_examined) {
+		/* A reader may have suspected it again, or the holder of its lock has let go. */
+		s->is_examination_due |= state != PART_DAMAGE_CONFIRMED && !st->draining;
+		return;
 	}
+	struct damage_task *d = mem_alloc(sizeof *d);
+
+	d->slot = slot;
+	/* Without retention the oldest segments hold live values, which only an operator may give up. */
+	d->may_skip_start = storage_conf(st, slot, &conf, &topic) && (topic.conf.cleanup & CLEANUP_DELETE);
+	s->is_examined = true;
+	housekeeping_submit(st, &d->task, examine, on_examined);
 }

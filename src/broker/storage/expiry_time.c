@@ -24,22 +24,36 @@ static void on_synced(struct disk_op *op, int err)
 	c->has_durable_name |= err == OK;
 }
 
+static void write_time(struct task *task, const struct housekeeper *h)
+{
+	struct expiry_time_copy *c = TASK_OWNER(task, struct expiry_time_copy);
+
+	c->err = expiry_time_write(h->disk, h->log_dir, c->stored_ms, &c->op.file);
+}
+
 /* After a failure the file stays older, which only makes expiry wait after the next start. */
+static void on_written(struct task *task, struct storage *st)
+{
+	struct expiry_time_copy *c = TASK_OWNER(task, struct expiry_time_copy);
+
+	c->syncing = c->err == OK;
+	if (!c->syncing)
+		return;
+	c->op = (struct disk_op){ .what = DISK_SYNC, .lane = DISK_LANE_BACKGROUND, .file = c->op.file, .buf = st,
+				  .done = on_synced };
+	st->env->disk->calls->submit(st->env->disk, &c->op);
+}
+
 void expiry_time_store_if_due(struct storage *st)
 {
 	struct expiry_time_copy *c = &st->expiry_time;
 	struct role_env *env = st->env;
 	int64_t ms = cluster_expiry_ms(env);
-	int file;
 
 	if (c->syncing || ms <= 0 || atomic_load(bell_word(env->bells, BELL_TIME_OFFSET)) == 0 ||
 	    (ms < c->stored_ms + INTERVAL_MS && ms > c->stored_ms - INTERVAL_MS))
 		return;
 	c->stored_ms = ms;
-	if (expiry_time_write(env->disk, env->log_dir, ms, &file) != OK)
-		return;
 	c->syncing = true;
-	c->op = (struct disk_op){ .what = DISK_SYNC, .lane = DISK_LANE_BACKGROUND, .file = file, .buf = st,
-				  .done = on_synced };
-	env->disk->calls->submit(env->disk, &c->op);
+	housekeeping_submit(st, &c->task, write_time, on_written);
 }

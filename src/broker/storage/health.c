@@ -57,23 +57,38 @@ void health_report_evictions(struct storage *st)
 	st->evictions_us = now;
 }
 
+static void read_directory_id(struct task *task, const struct housekeeper *h)
+{
+	struct directory_check *c = TASK_OWNER(task, struct directory_check);
+	struct log_dir_meta meta;
+
+	c->err = log_dir_meta_read(h->disk, h->log_dir, &meta);
+	if (c->err == OK)
+		c->found = meta.dir_id;
+}
+
 /* Writes to the open files of a deleted directory still succeed, so this broker would stay in sync and count as a
  * durable copy. It stops instead, and its next start deals with the empty directory. A single miss is tolerated. */
-void health_check_directory(struct storage *st)
+static void on_directory_id(struct task *task, struct storage *st)
 {
+	struct directory_check *c = TASK_OWNER(task, struct directory_check);
 	struct role_env *env = st->env;
-	struct log_dir_meta meta;
-	int err = log_dir_meta_read(env->disk, env->log_dir, &meta);
 
-	if (err == OK && uuid_is_zero(&st->directory_id))
-		st->directory_id = meta.dir_id;
-	bool missing = err == OK ? !uuid_eq(&meta.dir_id, &st->directory_id) :
-				   err == E_NOENT && !uuid_is_zero(&st->directory_id);
+	if (c->err == OK && uuid_is_zero(&st->directory_id))
+		st->directory_id = c->found;
+	bool missing = c->err == OK ? !uuid_eq(&c->found, &st->directory_id) :
+				      c->err == E_NOENT && !uuid_is_zero(&st->directory_id);
 
-	if (missing && st->directory_missing) {
+	if (missing && c->was_missing) {
 		env->log(env, LOG_ERROR, "the log directory was removed or replaced: the broker stops", env->log_dir,
 			 "Restore the directory, or start on an empty one, which other replicas then refill.");
 		env->loop->calls->stop(env->loop, ROLE_EXIT_DIRECTORY_LOST);
 	}
-	st->directory_missing = missing;
+	c->was_missing = missing;
+}
+
+void health_check_directory(struct storage *st)
+{
+	if (!st->directory_check.task.is_pending)
+		housekeeping_submit(st, &st->directory_check.task, read_directory_id, on_directory_id);
 }

@@ -8,7 +8,6 @@
 #include "part/journal/journal.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/mem.h"
 #include "broker/limit.h"
@@ -20,15 +19,16 @@
 #define QUICK_SYNC_US 2000
 
 struct journaler {
+	struct task task;		/* writes a reset */
+	struct log_syncs *reset_syncs;
 	struct storage *st;
-	uint32_t *queue;		/* slots */
-	uint32_t queue_n, queue_capacity;
+	struct slot_queue queue;
 	struct sync_wait *waits;	/* of the round */
 	uint32_t waits_n, waits_capacity;
 	struct disk_op op;
 	bool syncing;			/* off the loop */
 	bool recycle_due, rotate_due;
-	bool resetting;			/* a file; its syncs are in flight */
+	bool resetting;			/* a file; its task or its syncs are in flight */
 	uint64_t full_log_us;		/* broker/limit.h */
 	bool failing;			/* it was logged */
 	uint64_t began_us, took_us;	/* of the last write and sync; 0: not known */
@@ -68,12 +68,8 @@ void journal_enqueue(struct storage *st, uint32_t slot)
 
 	if (s->queued)
 		return;
-	if (j->queue_n == j->queue_capacity) {
-		j->queue_capacity = j->queue_capacity * 2 + 64;
-		j->queue = mem_resize(j->queue, j->queue_capacity * sizeof *j->queue);
-	}
 	s->queued = true;
-	j->queue[j->queue_n++] = slot;
+	slot_queue_push(&j->queue, slot);
 }
 
 static void sync_instead(void *ctx, uint32_t slot)
@@ -109,15 +105,27 @@ static void on_reset(void *ctx)
 	part_journal_end_reset(j->st->env->table);
 }
 
+static void write_reset(struct task *task, const struct housekeeper *h)
+{
+	struct journaler *j = TASK_OWNER(task, struct journaler);
+
+	(void)h;
+	j->reset_syncs = part_journal_write_reset(j->st->env->table);
+}
+
+static void on_reset_written(struct task *task, struct storage *st)
+{
+	struct journaler *j = TASK_OWNER(task, struct journaler);
+
+	log_syncs_submit(j->reset_syncs, st->env->disk, on_reset, j);
+}
+
 static void recycle_files(struct journaler *j)
 {
-	struct role_env *env = j->st->env;
-	struct log_syncs *syncs = part_journal_begin_reset(env->table, j->rotate_due);
-
+	j->resetting = part_journal_begin_reset(j->st->env->table, j->rotate_due);
 	j->recycle_due = j->rotate_due = false;
-	j->resetting = syncs != NULL;
-	if (syncs)
-		log_syncs_submit(syncs, env->disk, on_reset, j);
+	if (j->resetting)
+		housekeeping_submit(j->st, &j->task, write_reset, on_reset_written);
 }
 
 static void take_wait(struct journaler *j, struct slot *s)
@@ -137,16 +145,15 @@ static void fill_round(struct journaler *j)
 		"If this goes on, spread the load over more brokers, or give log.dirs a faster disk."
 	};
 	struct storage *st = j->st;
-	uint32_t queued = j->queue_n;	/* a sync in place may queue its slot again */
-	uint32_t taken = 0;
 
 	j->waits_n = 0;
-	for (; taken < queued; taken++) {
-		uint32_t slot = j->queue[taken];
-		int err = part_journal_add(st->env->table, slot);
+	for (uint32_t left = j->queue.n; left > 0; left--) {	/* a sync in place may queue its slot again */
+		uint32_t slot = slot_queue_peek(&j->queue);
+		int err = storage_slot(st, slot)->is_owned ? E_AGAIN : part_journal_add(st->env->table, slot);
 
 		if (err == E_SHORT)
 			break;
+		(void)slot_queue_pop(&j->queue);
 		storage_slot(st, slot)->queued = false;
 		if (err == OK)
 			take_wait(j, storage_slot(st, slot));
@@ -155,8 +162,6 @@ static void fill_round(struct journaler *j)
 		if (err != OK && err != E_AGAIN)
 			sync_in_place(st, slot);
 	}
-	j->queue_n -= taken;
-	memmove(j->queue, j->queue + taken, j->queue_n * sizeof *j->queue);
 }
 
 bool journal_run_round(struct storage *st)
@@ -170,15 +175,15 @@ bool journal_run_round(struct storage *st)
 		return false;
 	if (j->recycle_due && !j->resetting && !st->draining)
 		recycle_files(j);
-	if (j->queue_n == 0)
+	if (j->queue.n == 0)
 		return false;
 	fill_round(j);
 	j->began_us = env->clock->mono_us(env->clock);
 	if (!part_journal_write(env->table, &file, &err))
-		return j->queue_n > 0;
+		return j->queue.n > 0;
 	if (err != OK || (j->took_us > 0 && j->took_us < QUICK_SYNC_US)) {
 		finish_round(j, err != OK ? err : env->disk->calls->sync(env->disk, file));
-		return j->queue_n > 0;
+		return j->queue.n > 0;
 	}
 	j->syncing = true;
 	j->op = (struct disk_op){ .what = DISK_SYNC, .lane = DISK_LANE_JOURNAL, .file = file, .buf = j,
@@ -195,7 +200,7 @@ void journal_tick(struct storage *st)
 
 bool journal_idle(const struct storage *st)
 {
-	return !st->journaler->syncing && !st->journaler->resetting && st->journaler->queue_n == 0;
+	return !st->journaler->syncing && !st->journaler->resetting && st->journaler->queue.n == 0;
 }
 
 void journal_stop(struct storage *st)

@@ -25,20 +25,43 @@ static void on_synced(struct disk_op *op, int err)
 		c->zxid = 0;		/* the next tick tries again */
 }
 
-void position_copy_if_changed(struct storage *st)
+static void copy_position(struct task *task, const struct housekeeper *h)
 {
-	struct position_copy *c = &st->position;
-	struct role_env *env = st->env;
+	struct position_copy *c = TASK_OWNER(task, struct position_copy);
 	struct position p;
-	int file;
 
-	if (c->syncing || position_read(env->disk, env->run_dir, POSITION_IN_RUN_DIR, &p) != OK ||
-	    (p.era == c->era && p.zxid == c->zxid) || !uuid_eq(&p.directory, &st->directory_id) ||
-	    position_write(env->disk, env->log_dir, POSITION_IN_LOG_DIR, &p, &file) != OK)
+	c->err = position_read(h->disk, h->run_dir, POSITION_IN_RUN_DIR, &p);
+	if (c->err == OK && ((p.era == c->era && p.zxid == c->zxid) || !uuid_eq(&p.directory, &c->directory_id)))
+		c->err = E_EXIST;
+	if (c->err == OK)
+		c->err = position_write(h->disk, h->log_dir, POSITION_IN_LOG_DIR, &p, &c->op.file);
+	if (c->err != OK)
 		return;
 	c->era = p.era;
 	c->zxid = p.zxid;
+}
+
+static void on_copied(struct task *task, struct storage *st)
+{
+	struct position_copy *c = TASK_OWNER(task, struct position_copy);
+
+	c->syncing = c->err == OK;
+	if (c->syncing) {
+		c->op = (struct disk_op){ .what = DISK_SYNC, .file = c->op.file, .buf = st, .done = on_synced };
+		st->env->disk->calls->submit(st->env->disk, &c->op);
+	} else if (c->is_due_again) {
+		position_copy_if_changed(st);
+	}
+}
+
+void position_copy_if_changed(struct storage *st)
+{
+	struct position_copy *c = &st->position;
+
+	c->is_due_again = c->syncing;
+	if (c->syncing)
+		return;
 	c->syncing = true;
-	c->op = (struct disk_op){ .what = DISK_SYNC, .file = file, .buf = st, .done = on_synced };
-	env->disk->calls->submit(env->disk, &c->op);
+	c->directory_id = st->directory_id;
+	housekeeping_submit(st, &c->task, copy_position, on_copied);
 }

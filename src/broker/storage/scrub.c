@@ -19,6 +19,7 @@
 #define PASS_INTERVAL_US (UINT64_C(7) * 24 * 3600 * 1000000)
 
 struct scrubber {
+	struct task task;		/* finds or releases the range */
 	struct storage *st;
 	struct loop_timer timer;
 	struct disk_op op;
@@ -29,8 +30,11 @@ struct scrubber {
 	bool entered;			/* the fields below are those of `slot` */
 	struct uuid topic_id;
 	int64_t at, end;
+	struct part_view view;
 	struct part_range range;
+	int err;			/* of finding that */
 	uint8_t *buf;
+	uint64_t pause_us;		/* after the read */
 };
 
 static uint64_t now_us(const struct storage *st)
@@ -62,6 +66,19 @@ static bool check_batches(struct scrubber *s, const uint8_t *p, size_t len)
 	return err == E_NOENT;
 }
 
+static void release_range(struct task *task, const struct housekeeper *h)
+{
+	part_range_release(h->table, &TASK_OWNER(task, struct scrubber)->range);
+}
+
+static void on_released(struct task *task, struct storage *st)
+{
+	struct scrubber *s = TASK_OWNER(task, struct scrubber);
+
+	(void)st;
+	continue_in(s, s->pause_us);
+}
+
 static void on_read(struct disk_op *op, int err)
 {
 	struct scrubber *s = (struct scrubber *)((char *)op - offsetof(struct scrubber, op));
@@ -69,7 +86,6 @@ static void on_read(struct disk_op *op, int err)
 	uint64_t rate = (uint64_t)conf_int(env->conf, "log.scrub.bytes.per.second");
 
 	s->busy = false;
-	part_range_release(env->table, &s->range);
 	if (err || (op->what == DISK_READ && (!check_batches(s, s->buf, op->ret_len) || op->ret_len < op->len))) {
 		/* It is confirmed from the files, so a truncation in the meantime does no harm. */
 		part_suspect_damage(env->table, s->slot, s->at);
@@ -78,7 +94,34 @@ static void on_read(struct disk_op *op, int err)
 	}
 	mem_free(s->buf);
 	s->buf = NULL;
-	continue_in(s, STEP_US + (op->what == DISK_READ && rate > 0 ? op->len * UINT64_C(1000000) / rate : 0));
+	s->pause_us = STEP_US + (op->what == DISK_READ && rate > 0 ? op->len * UINT64_C(1000000) / rate : 0);
+	housekeeping_submit(s->st, &s->task, release_range, on_released);
+}
+
+static void find_range(struct task *task, const struct housekeeper *h)
+{
+	struct scrubber *s = TASK_OWNER(task, struct scrubber);
+
+	s->err = part_read(h->table, s->slot, &s->view, s->at, s->end < s->view.synced ? s->end : s->view.synced,
+			   CHUNK_BYTES, true, &s->range);
+}
+
+static void on_range_found(struct task *task, struct storage *st)
+{
+	struct scrubber *s = TASK_OWNER(task, struct scrubber);
+
+	if (s->err == E_IO)
+		damage_look(st, s->slot);
+	if (s->err != E_AGAIN && (s->err != OK || s->range.len == 0)) {
+		next_slot(s);
+		continue_in(s, STEP_US);
+		return;
+	}
+	s->buf = s->err == OK ? mem_resize(NULL, s->range.len) : NULL;
+	s->op = (struct disk_op){ .what = s->err == OK ? DISK_READ : DISK_WARM, .file = s->range.file,
+				  .off = s->range.off, .len = (uint32_t)s->range.len, .buf = s->buf, .done = on_read };
+	s->busy = true;
+	st->env->disk->calls->submit(st->env->disk, &s->op);
 }
 
 /* Starts the next read of the slot. False: there is nothing more to check in it. */
@@ -90,7 +133,7 @@ static bool read_chunk(struct scrubber *s)
 
 	part_slot_key(env->table, s->slot, &key);
 	if (part_view(env->table, s->slot, s->entered ? &s->topic_id : &key.topic_id, &v) != OK ||
-	    part_damage_state(env->table, s->slot) != PART_INTACT)
+	    part_damage_state(env->table, s->slot) != PART_INTACT || storage_slot(s->st, s->slot)->is_owned)
 		return false;
 	if (!s->entered) {
 		s->entered = true;
@@ -100,18 +143,10 @@ static bool read_chunk(struct scrubber *s)
 	}
 	if (s->at < v.local_log_start)
 		s->at = v.local_log_start;
-	int err = part_read(env->table, s->slot, &v, s->at, s->end < v.synced ? s->end : v.synced, CHUNK_BYTES, true,
-			    &s->range);
-
-	if (err == E_IO)
-		damage_look(s->st, s->slot);
-	if (err != E_AGAIN && (err != OK || s->range.len == 0))
+	if (s->at >= s->end || s->at >= v.synced)
 		return false;
-	s->buf = err == OK ? mem_resize(NULL, s->range.len) : NULL;
-	s->op = (struct disk_op){ .what = err == OK ? DISK_READ : DISK_WARM, .file = s->range.file, .off = s->range.off,
-				  .len = (uint32_t)s->range.len, .buf = s->buf, .done = on_read };
-	s->busy = true;
-	env->disk->calls->submit(env->disk, &s->op);
+	s->view = v;
+	housekeeping_submit(s->st, &s->task, find_range, on_range_found);
 	return true;
 }
 

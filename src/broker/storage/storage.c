@@ -1,7 +1,6 @@
 /*
- * storage.c - the storage process: opens and recovers replicas, writes checkpoints, removes deleted replicas. It
- * serves nobody, so it may wait. Durability: sync.c and journal.c; what is too old: retention.c; what later records
- * made stale: compact.c.
+ * storage.c - the storage process. Its loop makes appends durable (sync.c, journal.c) and decides what else is due.
+ * Whatever may wait for the file system runs on another thread (housekeeping.h).
  */
 #include <stdatomic.h>
 #include <stdio.h>
@@ -13,16 +12,12 @@
 #include "broker/part_conf.h"
 #include "broker/storage/storage.h"
 #include "log/log.h"
-#include "part/recovery/damage.h"
 
 #define TICK_US 500000
 #define CHECKPOINT_TICKS 10		/* 5 s */
 #define DIRECTORY_TICKS 6		/* 3 s; moldau-control notices a lost volume sooner, and records the cause */
 #define LARGE_TABLE 1024		/* slots; above this, what has not changed is rarely checked */
 #define RECHECK_CHECKPOINTS 24		/* 2 min */
-#define DELETING_MAX 2			/* large files at once; then the next step waits, */
-#define DELETING_US 10000		/* for this long at a time */
-#define REAP_US 1000			/* between two steps of removing replicas: others have their turn */
 
 struct slot *storage_slot(struct storage *st, uint32_t slot)
 {
@@ -46,7 +41,7 @@ static void image_refresh(struct storage *st)
 
 	if (gen == st->im_gen || env->image_map(env, &im) != OK)
 		return;
-	if (st->im)
+	if (st->im && st->im != st->checkpointer.image)
 		env->image_unmap(env, st->im);
 	st->im = im;
 	st->im_gen = gen;
@@ -77,93 +72,7 @@ void storage_say(struct storage *st, uint32_t slot, const char *what, int err, c
 
 static void alive(void *ctx)
 {
-	struct role_env *env = ctx;
-
-	bell_beat(env->bells, env->clock->mono_us(env->clock) / 1000);
-}
-
-static void reap_soon(struct storage *st)
-{
-	if (st->reaping)
-		return;
-	st->reaping = true;
-	st->env->loop->calls->timer_set(st->env->loop, &st->reap, REAP_US);
-}
-
-static int reap(struct storage *st, uint32_t slot)
-{
-	struct slot *s = storage_slot(st, slot);
-	int err = part_slot_reap(st->env->table, slot);
-
-	if (err != OK && err != E_AGAIN && !s->warned) {
-		s->warned = true;
-		storage_say(st, slot, "a deleted replica could not be removed", err, NULL);
-	}
-	s->watched = false;
-	s->warned &= err != OK;		/* the next replica of this slot has errors of its own */
-	sync_forget(st, slot);
-	s->pages = (struct cached_pages){ .tick = 0 };
-	s->seg = s->pos = s->kept_seg = s->kept_tier = s->rest_until_us = 0;
-	return err;
-}
-
-/* One step of one replica, from the first slot to the last. What fails is tried again after the next tick. */
-static void reap_next(struct loop_timer *timer)
-{
-	struct storage *st = timer->user;
-	struct part_table *t = st->env->table;
-	uint32_t end = part_slots_end(t);
-
-	if (atomic_load(&st->env->disk->deleting) >= DELETING_MAX) {
-		st->env->loop->calls->timer_set(st->env->loop, timer, DELETING_US);
-		return;
-	}
-	st->reaping = false;
-	while (st->reap_at < end && (part_slot_state(t, st->reap_at) != PART_DELETING ||
-				     storage_slot(st, st->reap_at)->job || storage_slot(st, st->reap_at)->creating))
-		st->reap_at++;
-	if (st->reap_at < end) {
-		st->reap_at += reap(st, st->reap_at) != E_AGAIN;
-	} else {
-		st->reap_at = 0;
-		if (!st->sweeping)
-			return;
-		int err = part_sweep(t);
-
-		st->sweeping = err == E_AGAIN;
-		if (err != OK && err != E_AGAIN)
-			st->env->log(st->env, 3, "what is left of deleted replicas could not be removed", err_text(err),
-				     NULL);
-	}
-	reap_soon(st);
-}
-
-static void recover(struct storage *st, uint32_t slot)
-{
-	struct role_env *env = st->env;
-	struct slot *s = storage_slot(st, slot);
-	struct part_counts before, after;
-	struct part_key key;
-	struct part_view v;
-	char line[400];
-
-	part_counts(env->table, &before);
-	int err = part_slot_recover(env->table, slot, st->clean_start, cluster_now_ms(env));
-
-	if (part_damage_state(env->table, slot) == PART_DAMAGE_FOUND) {
-		damage_look(st, slot);
-	} else if (err != OK && err != E_AGAIN && !s->warned) {
-		s->warned = true;
-		storage_say(st, slot, "a replica could not be opened", err,
-			    err == E_IO || err == E_PERM ? "Its files are kept. Check the disk and the permissions of "
-			    "log.dirs, then restart the broker." : NULL);
-	}
-	part_counts(env->table, &after);
-	part_slot_key(env->table, slot, &key);
-	if (after.torn_tails == before.torn_tails || part_view(env->table, slot, &key.topic_id, &v) != OK)
-		return;
-	snprintf(line, sizeof line, "%s-%d: end_offset=%lld", key.topic, key.partition, (long long)v.end);
-	env->log(env, 2, "an incomplete write after the last durable checkpoint was truncated", line, NULL);
+	housekeeping_beat(ctx);
 }
 
 static void announce_opened(struct role_env *env, uint32_t slot)
@@ -175,17 +84,16 @@ static void announce_opened(struct role_env *env, uint32_t slot)
 		bell_mark(env->bells, PROC_GROUPS + (unsigned)i, slot);
 }
 
-void storage_created(struct storage *st, uint32_t slot, bool online)
+void storage_opened(struct storage *st, uint32_t slot, int err)
 {
-	storage_slot(st, slot)->creating = false;
-	if (!online && part_slot_state(st->env->table, slot) == PART_OPENING) {
-		alive(st->env);
-		recover(st, slot);
-	}
+	struct slot *s = storage_slot(st, slot);
+	/* Otherwise the next tick tries again. */
+	bool is_due = err == OK || (err == E_AGAIN && s->was_woken && !st->draining) ||
+		      part_slot_state(st->env->table, slot) != PART_OPENING;
+
+	s->is_owned = false;
 	announce_opened(st->env, slot);
-	if (part_slot_state(st->env->table, slot) == PART_OPENING)
-		st->unsettled = true;
-	else
+	if (is_due)
 		storage_look(st, slot);
 }
 
@@ -194,22 +102,24 @@ void storage_look(struct storage *st, uint32_t slot)
 	struct role_env *env = st->env;
 	struct slot *s = storage_slot(st, slot);
 
-	s->creating = s->creating || create_enqueue(st, slot);
-	if (s->creating)
+	s->was_woken = s->is_owned;
+	if (s->is_owned) {
+		st->unsettled = true;
 		return;
+	}
 	sync_resume(st, slot);
-	s = storage_slot(st, slot);
 	if (part_slot_state(env->table, slot) == PART_ONLINE || part_slot_state(env->table, slot) == PART_OFFLINE)
 		damage_look(st, slot);
+	s = storage_slot(st, slot);
+	if (s->is_owned)		/* either of those may have looked at it */
+		return;
 	switch (part_slot_state(env->table, slot)) {
 	case PART_OPENING:
 		st->unsettled = true;
-		alive(env);		/* thousands may be opened in one turn, each with files to make */
-		recover(st, slot);
-		announce_opened(env, slot);
-		if (part_slot_state(env->table, slot) != PART_ONLINE)
-			return;
-		__attribute__((fallthrough));
+		s->is_owned = true;
+		if (!create_enqueue(st, slot))
+			recover_enqueue(st, slot);
+		return;
 	case PART_ONLINE:
 		if (!s->watched) {
 			s->watched = true;
@@ -220,9 +130,7 @@ void storage_look(struct storage *st, uint32_t slot)
 		return;
 	case PART_DELETING:
 		st->unsettled = true;
-		if (s->watched && !s->job)
-			(void)reap(st, slot);	/* the first step at once: its folder gets another name */
-		reap_soon(st);
+		reap_replica(st, slot);
 		return;
 	case PART_FREE:
 	case PART_OFFLINE:
@@ -236,7 +144,7 @@ static void look_at_all(struct storage *st)
 	for (uint32_t i = 0; i < part_slots_end(st->env->table); i++) {
 		storage_look(st, i);
 		if (i % 64 == 0)
-			alive(st->env);
+			alive(st);
 	}
 }
 
@@ -258,7 +166,7 @@ static void check_changed_slots(struct storage *st)
 			continue;
 		s->stamp = stamp;
 		storage_look(st, i);
-		alive(st->env);
+		alive(st);
 	}
 }
 
@@ -275,8 +183,14 @@ static void tick(struct loop_timer *timer)
 	struct storage *st = timer->user;
 	struct role_env *env = st->env;
 
-	bell_beat(env->bells, env->clock->mono_us(env->clock) / 1000);
+	alive(st);
 	image_refresh(st);
+	env->loop->calls->timer_set(env->loop, timer, TICK_US);
+	if (st->draining) {		/* no periodic tasks, so that it ends on a slow disk too */
+		for (uint32_t i = 0; i < st->n_slots; i++)
+			sync_resume(st, i);
+		return;
+	}
 	if (st->ticks % DIRECTORY_TICKS == 0)
 		health_check_directory(st);
 	if (st->unsettled || st->ticks % CHECKPOINT_TICKS == CHECKPOINT_TICKS - 1)
@@ -286,22 +200,17 @@ static void tick(struct loop_timer *timer)
 	position_copy_if_changed(st);
 	expiry_time_store_if_due(st);
 	journal_tick(st);
-	retention_watch(st);
-	if (atomic_exchange(bell_word(env->bells, BELL_SWEEP), 0) != 0) {
-		st->sweeping = true;
-		reap_soon(st);
-	}
+	usage_step(st);
+	if (atomic_exchange(bell_word(env->bells, BELL_SWEEP), 0) != 0)
+		reap_sweep(st);
 	health_report_evictions(st);
 	if (st->im && !st->unsettled)	/* the replicas of the start are open */
 		scrub_if_due(st);
-	if (st->im)
-		usage_step(st);
 	if (++st->ticks % CHECKPOINT_TICKS == 0 && is_checkpoint_due(st))
 		st->checkpoint_due = true;
 	checkpoint_if_due(st);
 	if (st->ticks % st->retention_ticks == 0)
 		retention_all(st);
-	env->loop->calls->timer_set(env->loop, timer, TICK_US);
 }
 
 static bool idle(struct storage *st)
@@ -309,31 +218,8 @@ static bool idle(struct storage *st)
 	for (uint32_t i = 0; i < st->n_slots; i++)
 		if (st->slots[i].job)
 			return false;
-	return !st->unlinking && !st->checkpointing && compact_idle(st) && scrub_idle(st) && create_idle(st) &&
-	       journal_idle(st) && !st->position.syncing;
-}
-
-static bool topic_exists(void *ctx, const struct uuid *topic_id)
-{
-	struct storage *st = ctx;
-	struct image_topic topic;
-
-	return !st->im || image_topic_by_id(st->im, topic_id, &topic);
-}
-
-/* The checkpoint was written all the same; of a full disk retention_watch() tells. */
-static void not_written(void *ctx, uint32_t slot, int err)
-{
-	struct storage *st = ctx;
-	struct slot *s = storage_slot(st, slot);
-
-	if (part_slot_state(st->env->table, slot) == PART_OFFLINE) {
-		sync_report_offline(st, slot, err);
-	} else if (err != E_NOSPC && !s->warned) {
-		s->warned = true;
-		storage_say(st, slot, "the producers of a replica could not be written", err,
-			    "A restart reads more of its log until they can.");
-	}
+	return st->tasks_pending == 0 && !st->unlinking && !st->checkpointing && compact_idle(st) && scrub_idle(st) &&
+	       create_idle(st) && journal_idle(st) && !st->position.syncing;
 }
 
 static int turn(void *ctx)
@@ -341,7 +227,7 @@ static int turn(void *ctx)
 	struct storage *st = ctx;
 	struct role_env *env = st->env;
 
-	bell_beat(env->bells, env->clock->mono_us(env->clock) / 1000);
+	alive(st);
 	if (journal_run_round(st))
 		return 1;
 	if (!st->draining || !idle(st))
@@ -349,7 +235,7 @@ static int turn(void *ctx)
 	journal_stop(st);
 	/* Clean only if nobody appends behind our back: when the whole broker stops, not this process alone. */
 	bool last = atomic_load(bell_word(env->bells, BELL_DRAINING)) != 0;
-	int err = part_checkpoint(env->table, last);
+	int err = checkpoint_last(st, last);
 
 	if (err == OK && last)
 		atomic_store(bell_word(env->bells, BELL_CLEAN), 1);
@@ -416,15 +302,12 @@ int storage_start(struct role_env *env)
 
 	st->env = env;
 	env->role = st;
-	part_on_progress(env->table, alive, env);
-	part_on_checkpoint(env->table, topic_exists, not_written, st);
+	part_on_progress(env->table, alive, st);
+	housekeeping_init(st);
 	part_counts(env->table, &before);
-	st->reap.fire = reap_next;
-	st->reap.user = st;
-	st->retain.fire = retention_next;
-	st->retain.user = st;
+	reap_init(st);
 	sync_init(st);
-	int err = part_checkpoint_load(env->table, &st->clean_start);
+	int err = part_checkpoint_load(st->housekeeper.table, &st->clean_start);
 	if (err != OK && err != E_NOENT) {
 		env->log(env, 3, "the checkpoint of the log directory cannot be used", err_text(err),
 			 err == E_IO || err == E_PERM ? "Check the disk and the permissions of moldau-checkpoint.* in "
@@ -436,7 +319,7 @@ int storage_start(struct role_env *env)
 		return err;
 	for (uint32_t i = 0; i < part_slots_end(env->table); i++)
 		if (part_slot_state(env->table, i) == PART_ONLINE) {
-			err = part_slot_check(env->table, i);
+			err = part_slot_check(st->housekeeper.table, i);
 			if (err != OK)
 				storage_say(st, i, "a record of the partition table is recovered from its files", err,
 					    NULL);
@@ -449,13 +332,12 @@ int storage_start(struct role_env *env)
 		st->retention_ticks = 1;
 	st->tick.fire = tick;
 	st->tick.user = st;
-	st->sweeping = true;
-	reap_soon(st);
+	reap_sweep(st);
 	compact_start(st);
-	create_start(st);
 	part_counts(env->table, &st->watched);
 	st->watched_us = env->clock->mono_us(env->clock);
 	health_check_directory(st);
+	st->is_serving = true;
 	env->loop->calls->timer_set(env->loop, &st->tick, TICK_US);
 	env->loop->calls->turn_hook(env->loop, turn, st);
 	env->ready(env);

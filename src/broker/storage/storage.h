@@ -1,10 +1,11 @@
-/* storage.h - what the files of the storage process share: storage.c, retention.c, compact.c, damage.c, scrub.c.
- * Only they include it. */
+/* storage.h - what the files of the storage process share. Only they include it. */
 #ifndef BROKER_STORAGE_H
 #define BROKER_STORAGE_H
 
 #include "broker/pacing.h"
 #include "broker/cluster_time.h"
+#include "broker/storage/housekeeping.h"
+#include "broker/storage/slot_queue.h"
 #include "meta/image.h"
 
 #define RETENTION_REST_US 400		/* between two looks at all segments, for each: some 20 times what it takes */
@@ -16,6 +17,16 @@ struct journaler;			/* journal.c */
 struct scrubber;			/* scrub.c */
 struct compactor;			/* compact.c */
 struct creator;				/* create.c */
+struct reservation;			/* reserve.c */
+struct snapshot_failure;		/* checkpoint.c */
+struct log_syncs;
+
+enum retention_reason {
+	RETENTION_BY_AGE = 1,		/* the periodic pass, which alone applies retention.ms */
+	RETENTION_BY_SIZE = 2,		/* there is another segment */
+	RETENTION_BY_TIER = 4,		/* the tier has grown */
+	RETENTION_AFTER_COMPACTION = 8,	/* takes the files that were left over */
+};
 
 struct sync_wait {			/* of appends, for broker/latency.h */
 	uint64_t since_us;		/* 0: none waits */
@@ -36,7 +47,13 @@ struct slot {
 	bool again;			/* appended while the job ran */
 	bool watched;			/* part_wait_end() was called */
 	bool warned;
-	bool creating;			/* create.c has it */
+	bool is_owned;			/* it is being created, recovered or removed. HOUSEKEEPING-2 */
+	bool was_woken;			/* meanwhile */
+	bool is_examined;		/* damage.c has a task for it, */
+	bool is_examination_due;	/* and needs another */
+	uint8_t retaining;		/* the reasons of its pending retention tasks */
+	bool is_retention_due;		/* in this pass, */
+	uint8_t retention_tries;	/* which has found it locked so often */
 	bool queued;			/* for the next round of the journal */
 	bool active;			/* in storage.active */
 	uint8_t looks;			/* at it as an active one, since it had unsynced bytes */
@@ -69,39 +86,97 @@ struct backlog {			/* backlog.c */
 };
 
 struct position_copy {			/* position.c */
+	struct task task;
+	struct uuid directory_id;
 	int64_t era, zxid;		/* that were written last */
-	bool syncing, has_durable_name;
+	int err;			/* of the task */
+	bool syncing;			/* the task is pending, or its syncs */
+	bool has_durable_name, is_due_again;
 	struct disk_op op;
 };
 
 struct expiry_time_copy {		/* expiry_time.c */
+	struct task task;
 	int64_t stored_ms;
+	int err;			/* of the task */
 	bool syncing, has_durable_name;
 	struct disk_op op;
 };
 
+struct reaper {				/* reap.c */
+	struct loop_timer timer;
+	bool is_running;		/* the timer is armed, or a step of the pass is pending */
+	bool is_sweep_due;		/* directories of replicas that are gone may be left */
+	uint32_t at;			/* slot */
+};
+
+struct retention_pass {			/* retention.c */
+	struct loop_timer timer;
+	bool is_paused;			/* until that fires */
+	uint32_t at, end;		/* slots */
+	uint32_t pending;		/* tasks */
+};
+
+struct reserver {			/* reserve.c */
+	struct task task;
+	struct reservation *v;
+	uint32_t n, capacity;
+	uint32_t releases;		/* among them */
+};
+
+struct checkpointer {			/* checkpoint.c */
+	struct task task;
+	struct image *image;		/* that the task reads, and that stays mapped meanwhile; or NULL */
+	struct log_syncs *syncs;
+	struct snapshot_failure *failures;
+	uint32_t failures_n, failures_capacity;
+	int err;
+};
+
+struct usage {				/* usage.c */
+	struct task task;
+	bool has_limit;			/* false: there is no image yet */
+	uint64_t limit;
+	bool has_space;
+	struct disk_space space;
+	uint32_t slot;			/* the next to measure, */
+	uint64_t bytes;			/* and the sum so far */
+	bool is_complete;
+	bool has_counts;
+	uint64_t no_space;		/* part_counts.no_space at the last look */
+	uint64_t full_until_us;		/* after an append that failed */
+};
+
+struct directory_check {		/* health.c */
+	struct task task;
+	int err;
+	struct uuid found;
+	bool was_missing;		/* at the last check */
+};
+
 struct storage {
 	struct role_env *env;
+	struct housekeeper housekeeper;	/* the loop may use it while no task is pending */
+	uint32_t tasks_pending;
 	struct image *im;
 	uint64_t im_gen;
 	struct slot *slots;
 	uint32_t n_slots;
-	bool clean_start, ready, draining;
-	uint64_t no_space;		/* part_counts.no_space at the last look */
-	uint64_t full_until_us;		/* after an append that failed */
+	bool clean_start, is_serving, draining;
 	bool full;			/* the disk; it was logged */
 	bool unsettled;			/* a slot is being opened or deleted: look again soon */
 	uint64_t ticks, retention_ticks;
 	struct part_counts watched;	/* at the start of the time over which damage is counted */
 	uint64_t watched_us;
-	struct loop_timer tick, look, reap, retain;
-	bool reaping;			/* reap is armed */
-	bool sweeping;			/* folders of replicas that are gone may be left */
-	uint32_t reap_at;		/* slot */
-	bool retaining;			/* retain is armed */
-	uint32_t retain_at;		/* slot */
-	uint32_t retain_tries;		/* that found it locked */
-	uint64_t retained;		/* segments that the last one left, more or less */
+	struct loop_timer tick, look;
+	struct slot_queue recoveries;	/* that are no tasks yet, */
+	uint32_t recoveries_pending;	/* and how many are */
+	struct reaper reaper;
+	struct retention_pass retention;
+	struct reserver reserver;
+	struct checkpointer checkpointer;
+	struct usage usage;
+	struct directory_check directory_check;
 	uint32_t *active;		/* slots */
 	uint32_t active_n, active_cap;
 	struct backlog backlog;
@@ -111,24 +186,19 @@ struct storage {
 	struct expiry_time_copy expiry_time;
 	uint64_t asked_us;		/* during a wakeup: when its first append was made; otherwise 0 */
 	uint32_t sync_budget;		/* how many more syncs that nobody waits for this look may start */
-	uint32_t release_budget;	/* the same of releases of reserved blocks */
 	bool checkpoint_due, checkpointing;
 	struct journaler *journaler;
 	char *garbage[GARBAGE_MAX];	/* paths */
 	int n_garbage;
-	bool crowded;			/* there was no room for a file */
 	bool unlink_failed;
 	char *unlinking;		/* NULL: none */
 	struct disk_op unlink_op;
 	struct compactor *compactor;
-	struct creator *creator;	/* NULL: the replicas of the start are being opened */
+	struct creator *creator;	/* NULL: no replica was created yet */
 	uint32_t quiet_checkpoints;	/* that were due since a slot last changed */
 	struct scrubber *scrubber;	/* NULL: not started */
-	uint32_t usage_slot;		/* usage.c: the next to measure, */
-	uint64_t usage_bytes;		/* and the sum so far */
 	int discard_error;		/* that was logged last */
 	struct uuid directory_id;	/* of the log directory when it was first checked; zero: not yet */
-	bool directory_missing;		/* at the last check */
 	struct part_counts evictions;	/* when they were logged last, */
 	uint64_t evictions_us;		/* and when that was */
 };
@@ -158,6 +228,8 @@ void backlog_end_bulk_sync(struct storage *st, uint64_t bytes);
 
 /* Each tick. Starts a checkpoint if checkpoint_due is set and none is in flight. */
 void checkpoint_if_due(struct storage *st);
+/* When all else has ended. It waits for the disk. */
+int checkpoint_last(struct storage *st, bool is_clean) MUST_CHECK;
 
 /* At each tick and each new image. */
 void position_copy_if_changed(struct storage *st);
@@ -166,6 +238,8 @@ void expiry_time_store_if_due(struct storage *st);
 void sync_init(struct storage *st);
 /* Looks at the slots that were appended to without a wakeup. */
 void sync_take_notes(struct storage *st);
+/* The slot is looked at ten times a second from now on, for as long as there is something to do. */
+void sync_activate(struct storage *st, uint32_t slot);
 /* An ONLINE replica may have been appended to. */
 void sync_request(struct storage *st, uint32_t slot);
 /* Syncs the replica's own files, after the sync that is in flight. */
@@ -192,20 +266,28 @@ bool journal_idle(const struct storage *st);
 /* When everything is synced in place: empties the files. */
 void journal_stop(struct storage *st);
 
-/* False: the slot is no new replica. Otherwise it belongs to create.c until that calls storage_created(). */
+/* An owned slot belongs to create.c or recover.c until they call storage_opened(). False: it is no new replica. */
 bool create_enqueue(struct storage *st, uint32_t slot);
-void create_start(struct storage *st);
 bool create_idle(const struct storage *st);
-/* online false: it could not be created in a batch, and is opened like any other. */
-void storage_created(struct storage *st, uint32_t slot, bool online);
+void recover_enqueue(struct storage *st, uint32_t slot);
+void storage_opened(struct storage *st, uint32_t slot, int err);
 
-/* What is too much leaves the log and, by_age, what is too old. False: the partition was locked, ask again. */
-bool retention_slot(struct storage *st, uint32_t slot, bool by_age);
+void reap_init(struct storage *st);
+/* The slot is DELETING. */
+void reap_replica(struct storage *st, uint32_t slot);
+/* Removes the directories that are marked as deleted and have no slot. */
+void reap_sweep(struct storage *st);
+
+/* For each active slot of a look, and once after them. False: the last task has not ended, so ask again. */
+bool reserve_add(struct storage *st, uint32_t slot, const struct part_conf *conf);
+void reserve_submit(struct storage *st);
+
+/* Submits a task unless one is pending for that reason. When it has succeeded, kept_seg or kept_tier is `mark`. */
+void retention_request(struct storage *st, uint32_t slot, enum retention_reason reason, uint64_t mark);
 /* Local retention of a tiered replica, if the tier has grown since it was applied last. */
 void retention_follow_tier(struct storage *st, uint32_t slot);
-/* The same of all, one after the other in the turns that follow. */
+/* Starts a pass over all slots, unless the last one is under way. */
 void retention_all(struct storage *st);
-void retention_next(struct loop_timer *timer);
 
 /* Does what a replica's damage state asks for (part/recovery/damage.h). */
 void damage_look(struct storage *st, uint32_t slot);
@@ -220,15 +302,12 @@ void health_report_evictions(struct storage *st);
 /* Stops the broker if its log directory is gone. */
 void health_check_directory(struct storage *st);
 
-/* Measures some more replicas against log.dirs.max.bytes. */
+/* Measures the free space, and some more replicas against log.dirs.max.bytes. */
 void usage_step(struct storage *st);
 
 /* Compaction of topics, from now on until drain; idle: it has ended what it was at. */
 void compact_start(struct storage *st);
 void compact_drain(struct storage *st);
 bool compact_idle(const struct storage *st);
-
-/* Says once that the disk is full, and once that it no longer is; appends learn it by themselves. */
-void retention_watch(struct storage *st);
 
 #endif

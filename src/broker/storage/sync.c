@@ -7,24 +7,20 @@
  * everything that was appended meanwhile.
  *
  * Slots that were appended to lately are active: their unsynced bytes are counted (backlog.c), and blocks are reserved
- * ahead of them.
+ * ahead of them (reserve.c).
  */
 #include "base/mem.h"
 #include "broker/latency.h"
 #include "broker/storage/storage.h"
-#include "part/recovery/damage.h"
 #include "part/journal/journal.h"
 
 #define ACTIVE_US 100000		/* between two looks at active slots */
-#define CHECK_TICKS 10			/* between two checks that an active segment is still there */
 #define LAZY_LOOKS 50			/* what nobody waits for is synced 5 s after its first byte, */
 #define BUSY_LOOKS 200			/* or up to 20 s where many partitions are active, */
 #define OVERDUE_LOOKS 250		/* and after 25 s whatever the budget or the state of the journal */
-#define RELEASE_LOOKS 50		/* reserved blocks are released after 5 s without an append */
 #define SYNCS_A_LOOK 8			/* that nobody waits for: a burst of them would delay those that count */
 #define JOURNALED_MAX (256U << 10)	/* of a partition; the journal's syncs would wait for a larger writeback */
 #define URGENT_SYNCS_A_LOOK 128
-#define RELEASES_A_LOOK 2		/* each may wait for a discard */
 
 struct job {				/* one partition's sync in flight */
 	struct storage *st;
@@ -39,6 +35,21 @@ struct job {				/* one partition's sync in flight */
 };
 
 /* ---- unsynced bytes ---- */
+
+void sync_activate(struct storage *st, uint32_t slot)
+{
+	struct slot *s = storage_slot(st, slot);
+
+	if (s->active)
+		return;
+	if (st->active_n == st->active_cap) {
+		st->active_cap = st->active_cap ? st->active_cap * 2 : 64;
+		st->active = mem_resize(st->active, st->active_cap * sizeof *st->active);
+	}
+	s->active = true;
+	s->looks = 0;
+	st->active[st->active_n++] = slot;
+}
 
 /* Counts what was appended since the last look, and makes the slot active. */
 static void account(struct storage *st, uint32_t slot)
@@ -63,15 +74,8 @@ static void account(struct storage *st, uint32_t slot)
 	s->leads = v.leads;
 	s->high_watermark = (uint64_t)v.high_watermark;
 	backlog_add(st, s, more);
-	if (s->active || (more == 0 && s->unsynced == 0))
-		return;
-	if (st->active_n == st->active_cap) {
-		st->active_cap = st->active_cap ? st->active_cap * 2 : 64;
-		st->active = mem_resize(st->active, st->active_cap * sizeof *st->active);
-	}
-	s->active = true;
-	s->looks = 0;
-	st->active[st->active_n++] = slot;
+	if (more > 0 || s->unsynced > 0)
+		sync_activate(st, slot);
 }
 
 static void synced(struct storage *st, struct slot *s, uint64_t bytes)
@@ -199,6 +203,8 @@ static void begin_sync(struct storage *st, uint32_t slot, bool may_wait)
 			sync_finish(s->job);
 		return;
 	}
+	if (s->is_owned)		/* HOUSEKEEPING-2; it is looked at when that ends */
+		return;
 	account(st, slot);
 	struct job *j = mem_alloc(sizeof *j);
 	j->st = st;
@@ -295,11 +301,9 @@ static bool keep_size(struct storage *st, uint32_t slot)
 	/* WHY: a closed segment stays until the high watermark has passed it, which may be after the last roll. */
 	uint64_t removable = s->high_watermark < s->seg ? s->high_watermark : s->seg;
 
-	if (s->kept_seg == removable || now < s->rest_until_us || !retention_slot(st, slot, false))
-		return false;
-	s->kept_seg = removable;
-	s->rest_until_us = now + st->retained * RETENTION_REST_US;
-	return s->kept_seg == s->seg;
+	if (s->kept_seg != removable && now >= s->rest_until_us)
+		retention_request(st, slot, RETENTION_BY_SIZE, removable);
+	return false;
 }
 
 static bool can_sync_wait(const struct storage *st, const struct slot *s)
@@ -326,27 +330,6 @@ static bool is_sync_due(struct storage *st, uint32_t slot, bool lazy)
 	return true;
 }
 
-/*
- * Releasing blocks waits for the file's writeback and, on some file systems, for a discard, with the partition locked.
- * After a short pause that would stall the other replicas, which would then look idle in turn.
- */
-static void adjust_reserve(struct storage *st, uint32_t slot, const struct part_conf *conf)
-{
-	struct slot *s = storage_slot(st, slot);
-
-	if (s->idle_looks < RELEASE_LOOKS)
-		s->idle_looks++;
-	bool release = s->idle_looks == RELEASE_LOOKS && !s->job && s->unsynced == 0 && st->release_budget > 0 &&
-		       part_has_reserve(st->env->table, slot);
-	int err = part_reserve(st->env->table, slot, conf, release || st->full);
-
-	st->release_budget -= release;
-	if (err != OK && err != E_AGAIN && err != E_NOENT && !s->warned) {
-		s->warned = true;
-		storage_say(st, slot, "blocks could not be reserved", err, NULL);
-	}
-}
-
 /* False: nothing to do for it any more. */
 static bool look_at_active(struct storage *st, uint32_t slot)
 {
@@ -355,17 +338,16 @@ static bool look_at_active(struct storage *st, uint32_t slot)
 	struct part_conf conf;
 	uint64_t pos = s->pos, seg = s->seg;
 
-	if (s->checked_tick != st->ticks / CHECK_TICKS + 1) {
-		s->checked_tick = st->ticks / CHECK_TICKS + 1;
-		part_check_active_segment(st->env->table, slot);
-	}
+	if (s->is_owned)
+		return true;
 	if (part_slot_state(st->env->table, slot) != PART_ONLINE || !storage_conf(st, slot, &conf, &topic)) {
 		if (!s->job)
 			synced(st, s, s->unsynced);
 		return s->job != NULL;
 	}
 	account(st, slot);
-	adjust_reserve(st, slot, &conf);
+	bool is_reserve_adjusted = reserve_add(st, slot, &conf);
+
 	page_cache_release(st, slot, &topic);
 	bool kept = topic.conf.retention_bytes < 0 || keep_size(st, slot);
 	bool lazy = conf.durability == PART_REPLICATED;
@@ -374,7 +356,7 @@ static bool look_at_active(struct storage *st, uint32_t slot)
 		begin_sync(st, slot, can_sync_wait(st, s));
 	else if (!lazy && !s->job && s->unsynced > 0)	/* a sync may have had to be put off */
 		journal_enqueue(st, slot);
-	return !kept || s->unsynced > 0 || s->job || pos != s->pos || seg != s->seg ||
+	return !kept || !is_reserve_adjusted || s->unsynced > 0 || s->job || pos != s->pos || seg != s->seg ||
 	       part_has_reserve(st->env->table, slot);
 }
 
@@ -391,7 +373,6 @@ static void look(struct loop_timer *timer)
 
 	part_files_trim(st->env->table);
 	sync_take_notes(st);
-	st->release_budget = RELEASES_A_LOOK;
 	st->sync_budget = (part_journal_is_short(st->env->table) ? URGENT_SYNCS_A_LOOK : SYNCS_A_LOOK) +
 			  st->active_n / BUSY_LOOKS;
 	for (uint32_t i = 0; i < st->active_n; i++) {
@@ -403,6 +384,7 @@ static void look(struct loop_timer *timer)
 			storage_slot(st, slot)->active = false;
 	}
 	st->active_n = n;
+	reserve_submit(st);
 	st->env->loop->calls->timer_set(st->env->loop, &st->look, ACTIVE_US);
 }
 

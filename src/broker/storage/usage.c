@@ -1,6 +1,6 @@
 /*
- * usage.c - enforces log.dirs.max.bytes: adds up the replicas' segments and the cache of tiered data, and tells the
- * workers when they exceed it.
+ * usage.c - watches whether the disk is full, and enforces log.dirs.max.bytes: adds up the replicas' segments and the
+ * cache of tiered data, and tells the workers when they exceed it.
  *
  * A pass takes a little of each tick. None is needed while the whole file system holds far less than the limit.
  */
@@ -10,6 +10,41 @@
 #include "broker/storage/storage.h"
 
 #define STEP_US 10000
+#define FULL_BYTES (1U << 20)		/* less free than this: appends are refused or soon will be */
+#define ROOM_BYTES (16U << 20)		/* a full disk has room again with so much free, */
+#define ROOM_SHARE 16			/* or with this part of a small one, */
+#define ROOM_US 2000000			/* and when no append has failed for so long */
+
+/* Failed appends count too, since a quota does not show in the free space. */
+static bool is_disk_full(struct storage *st, const struct disk_space *space)
+{
+	uint64_t now = st->env->clock->mono_us(st->env->clock);
+	uint64_t room = space->total_bytes / ROOM_SHARE < ROOM_BYTES ? space->total_bytes / ROOM_SHARE : ROOM_BYTES;
+	struct part_counts counts;
+
+	part_counts(st->env->table, &counts);
+	if (counts.no_space != st->usage.no_space && st->usage.has_counts)
+		st->usage.full_until_us = now + ROOM_US;
+	st->usage.no_space = counts.no_space;
+	st->usage.has_counts = true;
+	return now < st->usage.full_until_us || space->free_bytes < FULL_BYTES ||
+	       (st->full && space->free_bytes < room);
+}
+
+/* Says once that the disk is full, and once that it no longer is. Appends learn it by themselves. */
+static void publish_fullness(struct storage *st, const struct disk_space *space)
+{
+	struct role_env *env = st->env;
+	bool full = is_disk_full(st, space);
+
+	atomic_store(bell_word(env->bells, BELL_DISK_FULL), full);
+	if (full && !st->full)
+		env->log(env, LOG_ERROR, "the disk of the log directory is full: appends are refused, reads go on",
+			 env->log_dir, "Delete topics, shorten retention.ms or retention.bytes, or add space.");
+	else if (!full && st->full)
+		env->log(env, LOG_INFO, "the disk of the log directory has space again", env->log_dir, NULL);
+	st->full = full;
+}
 
 /* For broker/volume.h. */
 static void publish_space(struct role_env *env, struct disk_space space, uint64_t bytes, uint64_t limit)
@@ -30,8 +65,8 @@ static void publish_usage(struct storage *st, struct disk_space space, uint64_t 
 	struct text t = text_open(detail, sizeof detail);
 
 	publish_space(env, space, bytes, limit);
-	st->usage_slot = 0;
-	st->usage_bytes = 0;
+	st->usage.slot = 0;
+	st->usage.bytes = 0;
 	if (atomic_exchange(bell_word(env->bells, BELL_OVER_LIMIT), over) == over)
 		return;
 	text_add(&t, "bytes=");
@@ -45,23 +80,52 @@ static void publish_usage(struct storage *st, struct disk_space space, uint64_t 
 		env->log(env, LOG_INFO, "the volume has room again", NULL, NULL);
 }
 
-void usage_step(struct storage *st)
+static void measure(struct task *task, const struct housekeeper *h)
 {
-	struct role_env *env = st->env;
-	uint64_t limit = image_limits(st->im).log_bytes, until_us = env->clock->mono_us(env->clock) + STEP_US, bytes;
-	struct disk_space space = { 0 };
-	bool is_measured = env->disk->calls->space(env->disk, env->log_dir, &space) == OK;
+	struct usage *u = TASK_OWNER(task, struct usage);
+	uint64_t until_us = h->clock->mono_us(h->clock) + STEP_US;
+	uint64_t bytes;
 
-	if (limit == 0 || (is_measured && space.total_bytes - space.free_bytes < limit / 2)) {	/* it may compress */
-		publish_usage(st, space, space.total_bytes - space.free_bytes, limit);
+	u->space = (struct disk_space){ 0 };
+	u->has_space = h->disk->calls->space(h->disk, h->log_dir, &u->space) == OK;
+	uint64_t used = u->space.total_bytes - u->space.free_bytes;
+
+	u->is_complete = true;
+	if (u->limit == 0 || (u->has_space && used < u->limit / 2)) {	/* the file system may compress */
+		u->bytes = used;
 		return;
 	}
-	for (; st->usage_slot < part_slots_end(env->table); st->usage_slot++) {
-		if (env->clock->mono_us(env->clock) > until_us)
+	for (; u->slot < part_slots_end(h->table); u->slot++) {
+		if (h->clock->mono_us(h->clock) > until_us) {
+			u->is_complete = false;
 			return;
-		if (part_slot_state(env->table, st->usage_slot) == PART_ONLINE &&
-		    part_log_bytes(env->table, st->usage_slot, &bytes) == OK)
-			st->usage_bytes += bytes;
+		}
+		if (part_slot_state(h->table, u->slot) == PART_ONLINE &&
+		    part_log_bytes(h->table, u->slot, &bytes) == OK)
+			u->bytes += bytes;
 	}
-	publish_usage(st, space, st->usage_bytes + atomic_load(bell_word(env->bells, BELL_TIER_CACHE_BYTES)), limit);
+	u->bytes += atomic_load(bell_word(h->bells, BELL_TIER_CACHE_BYTES));
+}
+
+static void on_measured(struct task *task, struct storage *st)
+{
+	struct usage *u = TASK_OWNER(task, struct usage);
+
+	if (u->has_space)
+		publish_fullness(st, &u->space);
+	if (!u->has_limit)
+		u->bytes = 0;
+	else if (u->is_complete)
+		publish_usage(st, u->space, u->bytes, u->limit);
+}
+
+void usage_step(struct storage *st)
+{
+	struct usage *u = &st->usage;
+
+	if (u->task.is_pending)
+		return;
+	u->has_limit = st->im != NULL;
+	u->limit = st->im ? image_limits(st->im).log_bytes : 0;
+	housekeeping_submit(st, &u->task, measure, on_measured);
 }

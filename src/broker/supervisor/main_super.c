@@ -379,7 +379,8 @@ static bool tick(struct keeper *k)
 		seen[i].beat_ms = bell_last_beat(k->bells, k->policy.child[i].proc);
 		seen[i].ready = k->policy.child[i].running && atomic_load(&l->ready) == atomic_load(&l->generation);
 		seen[i].waits = k->pid[i] > 0 && now > seen[i].beat_ms + k->policy.hang_ms / 2 &&
-				proc_waits(k->pid[i]);
+				(k->policy.child[i].proc == PROC_STORAGE ? proc_has_waiting_thread(k->pid[i]) :
+									   proc_waits(k->pid[i]));
 		all &= seen[i].ready;
 	}
 	stalls_tick(&k->stalls, now, QUIET_TICK_MS_MAX);

@@ -6,8 +6,8 @@
  *
  *     begin();  do { work(); } while (next() == OK && !over());  end()
  *
- * begin, next and end belong to the storage process' loop. work() may run on another thread: it touches only segment
- * files, files of its own, and the cleaner.
+ * begin, next and end use the table's handle. work() may run on another thread: it touches only segment files, files
+ * of its own, and the cleaner.
  *
  * src/part decides everything that follows from batch headers and the producer state: where a round ends, which batches
  * belong to aborted transactions, which markers have no data left and which batches must survive. The cleaner

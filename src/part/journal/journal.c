@@ -248,7 +248,7 @@ static bool is_needed(struct part_table *t, const struct journal_replica *replic
 }
 
 /* The file keeps as many blocks as its last use suggests, because a sync is faster when it allocates none. */
-static bool empty_file(struct part_table *t, unsigned which, struct log_syncs *later)
+static bool plan_reset(struct part_table *t, unsigned which, struct journal_reset *ret)
 {
 	struct part_journal *j = t->journal;
 	struct journal_file *f = &j->files[which];
@@ -261,7 +261,14 @@ static bool empty_file(struct part_table *t, unsigned which, struct log_syncs *l
 		return false;
 	f->nonce = rng_next(&j->rng);
 	f->size = f->size < 2 * f->used ? f->size : 2 * f->used / DISK_BLOCK * DISK_BLOCK;
-	return log_journal_reset(t->disk, t->log_dir, which, f->nonce, t->h->id.generation, f->size, later) == OK;
+	*ret = (struct journal_reset){ .which = which, .nonce = f->nonce, .keep_bytes = f->size };
+	return true;
+}
+
+static int empty_file(struct part_table *t, const struct journal_reset *reset, struct log_syncs *later)
+{
+	return log_journal_reset(t->disk, t->log_dir, reset->which, reset->nonce, t->h->id.generation,
+				 reset->keep_bytes, later);
 }
 
 /* Its new header is durable. */
@@ -284,32 +291,46 @@ static void rotate_files(struct part_table *t)
 
 void part_journal_recycle(struct part_table *t, bool rotate)
 {
+	struct journal_reset reset;
+
 	if (rotate)
 		rotate_files(t);
-	for (unsigned which = 0; which < LOG_JOURNAL_FILES; which++)
-		if (empty_file(t, which, NULL))
+	for (unsigned which = 0; which < LOG_JOURNAL_FILES; which++) {
+		if (!plan_reset(t, which, &reset))
+			continue;
+		if (empty_file(t, &reset, NULL) == OK)
 			reopen_file(t, which);
+	}
 }
 
-struct log_syncs *part_journal_begin_reset(struct part_table *t, bool rotate)
+bool part_journal_begin_reset(struct part_table *t, bool rotate)
 {
-	struct part_journal *j = t->journal;
+	struct journal_reset *reset = &t->journal->reset;
+	unsigned first = reset->which + 1;	/* a file that cannot be written must not keep the other waiting */
 
 	if (rotate)
 		rotate_files(t);
-	for (j->resetting = 0; j->resetting < LOG_JOURNAL_FILES; j->resetting++)
-		if (empty_file(t, j->resetting, &j->reset))
-			return &j->reset;
-	return NULL;
+	for (unsigned i = 0; i < LOG_JOURNAL_FILES; i++)
+		if (plan_reset(t, (first + i) % LOG_JOURNAL_FILES, reset))
+			return true;
+	return false;
+}
+
+struct log_syncs *part_journal_write_reset(struct part_table *t)
+{
+	struct journal_reset *reset = &t->journal->reset;
+
+	reset->err = empty_file(t, reset, &reset->syncs);
+	return &reset->syncs;
 }
 
 void part_journal_end_reset(struct part_table *t)
 {
-	struct part_journal *j = t->journal;
+	struct journal_reset *reset = &t->journal->reset;
 
-	if (log_syncs_result(&j->reset, 0, j->reset.n) == OK)
-		reopen_file(t, j->resetting);
-	log_syncs_release(&j->reset);
+	if (reset->err == OK && log_syncs_result(&reset->syncs, 0, reset->syncs.n) == OK)
+		reopen_file(t, reset->which);
+	log_syncs_release(&reset->syncs);
 }
 
 bool part_journal_waits_for(struct part_table *t, uint32_t slot)
@@ -341,7 +362,7 @@ void part_journal_release(struct part_table *t)
 		close_file(t, &j->files[which]);
 		mem_free(j->files[which].replicas.v);
 	}
-	log_syncs_release(&j->reset);
+	log_syncs_release(&j->reset.syncs);
 	mem_free(j->round.v);
 	mem_free(j->memory);
 	mem_free(j->slots);

@@ -28,6 +28,19 @@ struct part_journal_opened {
 int part_journal_open(struct part_table *t, const struct part_journal_conf *conf,
 		      struct part_journal_opened *ret) MUST_CHECK;
 
+struct part_journaled {			/* what the files have of a replica */
+	bool has_records;
+	bool unreplayed;		/* its segments lack them */
+	uint64_t generation;		/* the largest truncation generation among them */
+};
+
+/* It does not change while the slot is OPENING. */
+struct part_journaled part_journal_look_up(struct part_table *t, uint32_t slot);
+/* part_slot_recover() on a handle of part_table_attach_thread(). If it clears `unreplayed`, call the next function. */
+int part_slot_recover_journaled(struct part_table *t, uint32_t slot, bool trusted_clean, int64_t now_ms,
+				struct part_journaled *journaled) MUST_CHECK;
+void part_journal_mark_replayed(struct part_table *t, uint32_t slot);
+
 /*
  * Takes what is not durable yet into the round. OK, also if there is nothing. E_AGAIN: the partition is locked, and the
  * caller is woken. E_SHORT: the round is full. E_NOSPC (both files are full) and any other error: sync the partition
@@ -42,10 +55,12 @@ void part_journal_finish(struct part_table *t, int err, void (*on_failed)(void *
 /* Between rounds. Resets files that are not needed; with `rotate`, closes the current one if the other is free. */
 void part_journal_recycle(struct part_table *t, bool rotate);
 /*
- * The same for one file, without waiting for the device. Unless it returns NULL, run the syncs and then call
- * part_journal_end_reset(). Rounds may go on meanwhile, but no other recycling.
+ * The same for one file, without waiting for the device. If it returns true, call part_journal_write_reset(), which may
+ * run on another thread, then run the syncs that this returns, and then call part_journal_end_reset(). Rounds may go on
+ * meanwhile, but no other recycling.
  */
-struct log_syncs *part_journal_begin_reset(struct part_table *t, bool rotate);
+bool part_journal_begin_reset(struct part_table *t, bool rotate);
+struct log_syncs *part_journal_write_reset(struct part_table *t);
 void part_journal_end_reset(struct part_table *t);
 /* A closed file waits until this partition is synced in place. */
 bool part_journal_waits_for(struct part_table *t, uint32_t slot);

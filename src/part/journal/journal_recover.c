@@ -1,4 +1,5 @@
 /* journal_recover.c - the journal at the start of a storage process, and in the recovery of a replica. */
+#include "base/assert.h"
 #include "base/mem.h"
 #include "part/journal/journal_state.h"
 
@@ -91,14 +92,45 @@ static struct journal_replica *next_match(struct part_table *t, struct part_reco
 	return NULL;
 }
 
+static struct part_journaled look_up(struct part_table *t, struct part_record *r)
+{
+	struct part_journaled found = { .has_records = false };
+	const struct journal_replica *replica;
+
+	if (t->journaled)
+		return *t->journaled;
+	for (uint32_t cursor = 0; (replica = next_match(t, r, &cursor));) {
+		found.has_records = true;
+		found.unreplayed |= replica->unreplayed;
+		if (replica->generation > found.generation)
+			found.generation = replica->generation;
+	}
+	return found;
+}
+
+static void mark_replayed(struct part_table *t, struct part_record *r)
+{
+	struct journal_replica *replica;
+
+	if (t->journaled)
+		t->journaled->unreplayed = false;
+	for (uint32_t cursor = 0; (replica = next_match(t, r, &cursor));)
+		replica->unreplayed = false;
+}
+
+struct part_journaled part_journal_look_up(struct part_table *t, uint32_t slot)
+{
+	return look_up(t, part_record(t, slot));
+}
+
+void part_journal_mark_replayed(struct part_table *t, uint32_t slot)
+{
+	mark_replayed(t, part_record(t, slot));
+}
+
 uint64_t part_journal_generation(struct part_table *t, struct part_record *r)
 {
-	const struct journal_replica *replica;
-	uint64_t generation = 0;
-
-	for (uint32_t cursor = 0; (replica = next_match(t, r, &cursor));)
-		generation = replica->generation > generation ? replica->generation : generation;
-	return generation;
+	return look_up(t, r).generation;
 }
 
 static int replay_replica(struct part_table *t, struct part_record *r)
@@ -119,14 +151,24 @@ static int replay_replica(struct part_table *t, struct part_record *r)
 
 int part_journal_restore(struct part_table *t, struct part_record *r, bool doubt_segments)
 {
-	struct journal_replica *replica;
-	bool due = false;
+	struct part_journaled found = look_up(t, r);
 
-	for (uint32_t cursor = 0; (replica = next_match(t, r, &cursor));)
-		due |= replica->unreplayed || doubt_segments;
-	int err = due ? replay_replica(t, r) : OK;
+	if (!found.unreplayed && !(found.has_records && doubt_segments))
+		return OK;
+	int err = replay_replica(t, r);
 
-	for (uint32_t cursor = 0; due && !err && (replica = next_match(t, r, &cursor));)
-		replica->unreplayed = false;
+	if (!err)
+		mark_replayed(t, r);
+	return err;
+}
+
+int part_slot_recover_journaled(struct part_table *t, uint32_t slot, bool trusted_clean, int64_t now_ms,
+				struct part_journaled *journaled)
+{
+	must(!t->journal);
+	t->journaled = journaled;
+	int err = part_slot_recover(t, slot, trusted_clean, now_ms);
+
+	t->journaled = NULL;
 	return err;
 }

@@ -35,6 +35,14 @@ struct journal_slot {
 	struct journal_replica unpublished;	/* durable, but the partition was locked; end is 0 if there is none */
 };
 
+struct journal_reset {
+	unsigned which;
+	uint64_t nonce;
+	uint32_t keep_bytes;
+	int err;			/* of writing it */
+	struct log_syncs syncs;
+};
+
 struct part_journal {
 	struct part_journal_conf conf;
 	struct rng rng;
@@ -47,8 +55,7 @@ struct part_journal {
 	uint8_t *buffer;		/* the used part of the file's last block, then the records of the round */
 	uint32_t buffered;		/* bytes of those records */
 	struct journal_replicas round;
-	struct log_syncs reset;		/* from part_journal_begin_reset() to its end, */
-	unsigned resetting;		/* of this file */
+	struct journal_reset reset;	/* from part_journal_begin_reset() to its end */
 };
 
 /* Notes that the file has a record of this replica. */

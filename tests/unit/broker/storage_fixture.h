@@ -37,10 +37,13 @@ static struct {
 		struct image *im;
 	} images[2]; /* who has the first may still read it */
 	int n_images;
-	int lists;			/* folders that were looked into */
+	int lists;			/* directories that the loop has read */
 	struct disk_op *ops;		/* done in the next turn */
 	struct work_port work;
 	struct work *works;		/* the same */
+	struct work_port housekeeping;
+	struct work *tasks;		/* run and done in the next turn, in their order */
+	bool is_in_task, housekeeping_stalled;
 	int syncs;			/* of bulk partitions */
 	uint64_t disk_us_a_megabyte;	/* of such a sync, one at a time; 0: it takes no time */
 	uint64_t unsynced_megabytes, slow_op_due_us;
@@ -120,7 +123,7 @@ static void say(struct role_env *e, int level, const char *msg, const char *deta
 
 static int list(struct disk *d, const char *path, void (*on_name)(void *ctx, const char *name), void *ctx)
 {
-	the.lists++;
+	the.lists += !the.is_in_task;
 	return md_list(d, path, on_name, ctx);
 }
 
@@ -163,6 +166,28 @@ static void submit_work(struct work_port *p, struct work *w)
 	w->run(w);
 	w->next = the.works;
 	the.works = w;
+}
+
+static void submit_task(struct work_port *p, struct work *w)
+{
+	struct work **at = &the.tasks;
+
+	(void)p;
+	while (*at)
+		at = &(*at)->next;
+	w->next = NULL;
+	*at = w;
+}
+
+static void run_tasks(void)
+{
+	for (struct work *w; !the.housekeeping_stalled && (w = the.tasks);) {
+		the.tasks = w->next;
+		the.is_in_task = true;
+		w->run(w);
+		the.is_in_task = false;
+		w->done(w);
+	}
 }
 
 static void change(struct meta *m, const char *path, struct buf *value)
@@ -242,13 +267,14 @@ static void up(void)
 	the.disk->port.calls = &the.calls;
 	testlock_init(&the.lock);
 	the.work.submit = submit_work;
+	the.housekeeping.submit = submit_task;
 	bell_format(bells, bell_bytes(PARTS), PARTS);
 	the.env = (struct role_env){ .conf = conf_open(), .loop = &the.loop, .disk = &the.disk->port,
 		.clock = &the.clock, .bells = bell_attach(bells, bell_bytes(PARTS), PROC_STORAGE, &the.bell),
 		.workers = 1, .groups = 1, .node_id = 1, .log_dir = "/d", .run_dir = "/r", .proc = PROC_STORAGE,
 		.memory_bytes = the.memory_bytes > 0 ? the.memory_bytes : 1 << 30,
 		.image_map = image_map, .image_unmap = image_unmap, .log = say,
-		.ready = ready, .work = &the.work };
+		.ready = ready, .work = &the.work, .housekeeping = &the.housekeeping };
 	cr_assert_eq(part_table_format(mem, &lim, &id, &the.lock.port, NULL, NULL), OK);
 	cr_assert_eq(part_table_attach(mem, &id, PROC_STORAGE, &the.disk->port, &the.lock.port, "/d", NULL, NULL,
 				       &the.env.table),
@@ -281,6 +307,7 @@ static void turn(void)
 		the.works = w->next;
 		w->done(w);
 	}
+	run_tasks();
 	for (int i = 0; i < TIMERS; i++)
 		if (the.timers[i] && (!the.timers[at] || the.due[i] < the.due[at]))
 			at = i;

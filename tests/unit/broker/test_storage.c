@@ -221,21 +221,6 @@ Test(storage, a_slow_disk_is_kept_busy_and_never_stops_its_writer_for_long)
 	cr_expect_gt(bell_counters(the.env.bells, PROC_STORAGE)[COUNT_LIMIT_DISK_BACKLOG], 0);
 }
 
-Test(storage, retention_leaves_others_their_turn)
-{
-	int most = 0, all = 0;
-
-	up();
-	for (uint64_t end = the.now_us + 310000000; the.now_us < end;) {	/* one run of it: each 5 min */
-		the.lists = 0;
-		turn();
-		most = the.lists > most ? the.lists : most;
-		all += the.lists;
-	}
-	cr_assert_geq(all, PARTS);
-	cr_assert_leq(most, 8, "%d folders in one turn", most);
-}
-
 static void append_with(uint32_t slot, struct part_conf conf, int64_t ts)
 {
 	struct uuid id = { { 1 } };
@@ -250,6 +235,40 @@ static void append_with(uint32_t slot, struct part_conf conf, int64_t ts)
 static void append(uint32_t slot, uint64_t segment_bytes, int64_t ts)
 {
 	append_with(slot, (struct part_conf){ .segment_bytes = segment_bytes, .index_interval_bytes = 4096 }, ts);
+}
+
+Test(storage, retention_reads_no_directory_on_the_loop)
+{
+	up();
+	append(0, 1 << 20, 1000);
+	run_for(1000000);
+	the.lists = 0;
+	run_for(310000000);		/* one run of it: each 5 min */
+	cr_assert_eq(log_start(0), 1);
+	cr_assert_eq(the.lists, 0);
+}
+
+Test(storage, appends_are_acknowledged_while_housekeeping_hangs_and_the_heartbeat_shows_it)
+{
+	static const struct uuid id = { { 1 } };
+	struct part_view v;
+
+	up();
+	the.housekeeping_stalled = true;
+	run_for(1000000);
+	uint64_t beat_ms = bell_last_beat(the.env.bells, PROC_STORAGE);
+
+	for (int i = 0; i < 20; i++) {
+		append_with(0, (struct part_conf){ .segment_bytes = 600, .durability = PART_QUORUM }, wall(NULL));
+		storage_wake(&the.env);
+		run_for(500000);
+		cr_assert_eq(part_view(the.env.table, 0, &id, &v), OK);
+		cr_assert_eq(v.high_watermark, i + 1);
+	}
+	cr_assert_eq(bell_last_beat(the.env.bells, PROC_STORAGE), beat_ms);
+	the.housekeeping_stalled = false;
+	run_for(1000000);
+	cr_assert_gt(bell_last_beat(the.env.bells, PROC_STORAGE), beat_ms + 10000);
 }
 
 /* To sync a folder it is opened. Its disk is well: the replica would be offline until the broker is started again. */
