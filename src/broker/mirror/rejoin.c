@@ -22,6 +22,15 @@ static bool may_cut(const struct copy_partition *p, const struct part_view *view
 	       !(p->topic->keeps_start && p->topic->tombstone_ms >= 0);
 }
 
+static int64_t choose_end(const struct copy_partition *p, const struct part_view *view)
+{
+	/* Another replica may have done that compaction, before this one copied from it. */
+	if (p->topic->tombstone_ms >= 0)
+		return 0;
+	/* If no record stays, the log start here says nothing about the source, which may have older records. */
+	return p->parting <= view->log_start && view->tier_end == 0 ? 0 : p->parting;
+}
+
 bool rejoin_partition(struct copy_partition *p, const struct part_view *view)
 {
 	struct role_env *env = p->topic->copier->process->env;
@@ -37,8 +46,7 @@ bool rejoin_partition(struct copy_partition *p, const struct part_view *view)
 	}
 	if (rejoin_has_own_records(p))
 		return false;
-	/* Another replica may have done that compaction, before this one copied from it. */
-	int64_t end = p->topic->tombstone_ms >= 0 ? 0 : p->parting;
+	int64_t end = choose_end(p, view);
 	int err = part_truncate_adopted(env->table, p->slot, p->leader_epoch, end);
 
 	if (err == E_RANGE)

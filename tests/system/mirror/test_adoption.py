@@ -5,7 +5,17 @@ import confluent_kafka
 
 from cluster import BUILD, wait_for
 
-from .mirrors import LATEST, SMALL_INTERNAL_TOPICS, Mirror, batches, fill, list_offset, produce, read_committed
+from .mirrors import (
+    LATEST,
+    SMALL_INTERNAL_TOPICS,
+    Mirror,
+    batches,
+    delete_records,
+    fill,
+    list_offset,
+    produce,
+    read_committed,
+)
 
 VALUES = [b"%d" % i for i in range(10)]
 
@@ -71,3 +81,17 @@ def test_a_replaced_mirror_goes_on_and_a_failback_sets_the_old_primarys_own_reco
     primary.leader("m-plain").stop()
     assert batches(primary, "m-plain") == batches(standby, "m-plain")
     assert back.json("verify")["equal"]
+
+
+def test_a_topic_with_nothing_in_common_gets_the_sources_records_below_its_own_start(replicated, tmp_path):
+    source, target = (replicated(brokers=1, settings=SMALL_INTERNAL_TOPICS) for _ in range(2))
+    for cluster, records in (source, VALUES), (target, [b"ours"] * 6):
+        cluster.create_topic("m-other")
+        fill(cluster, "m-other", records)
+    assert not delete_records(target, "m-other", 4)
+    mirror = Mirror(target, "m")
+    assert by_name(mirror.create(source, "--adopt")) == {"m-other": 2}
+    wait_for("it waits for consent", lambda: mirror.partition("m-other")["own_end"] == 6)
+    mirror.json("set-aside", "--to", str(tmp_path / "aside"))
+    mirror.wait_copied("m-other", 10)
+    assert values(target, "m-other") == VALUES
