@@ -217,4 +217,6 @@ void frames_init(struct frames *f, struct loop *loop, void (*on_gone)(void *ctx)
 	*f = (struct frames){ .loop = loop, .trim.fire = trim, .step.fire = step, .on_gone = on_gone, .ctx = ctx };
 	f->trim.user = f->step.user = f;
 	mallopt(M_MMAP_THRESHOLD, MAPPED);
+	/* WHY: with the default of 128 KiB, the heap shrinks and grows again between two requests. */
+	mallopt(M_TRIM_THRESHOLD, MAPPED);
 }
