@@ -198,12 +198,27 @@ static void start_runner(void *arg)
 	struct runner *r = mem_alloc(sizeof *r);
 
 	r->env = (struct role_env){
-		.conf = b->conf, .loop = &h->loop, .net = &h->net, .disk = &c->process.disk.disk, .work = &c->work,
-		.housekeeping = &c->housekeeping.port, .lock = &c->lock.port, .clock = &b->host->clock, .proc = c->proc,
+		.conf = b->conf,
+		.loop = &h->loop,
+		.net = &h->net,
+		.disk = &c->process.disk.disk,
+		.work = &c->work,
+		.housekeeping = &c->housekeeping.port,
+		.lock = &c->lock.port,
+		.clock = &b->host->clock,
+		.proc = c->proc,
 		.bells = bell_attach(b->pages, bell_bytes(limits.parts), c->proc, &b->bell_port),
-		.workers = (int)conf_int(b->conf, "workers"), .groups = 1, .memory_bytes = UINT64_C(1) << 30,
-		.node_id = b->id, .log_dir = LOG_DIR, .run_dir = RUN_DIR, .listeners = &listener, .n_listeners = 1,
-		.log = log_line, .hold = hold_descriptor, .receive_bytes = world.receive_bytes,
+		.workers = (int)conf_int(b->conf, "workers"),
+		.groups = 1,
+		.memory_bytes = UINT64_C(1) << 30,
+		.node_id = b->id,
+		.log_dir = LOG_DIR,
+		.run_dir = RUN_DIR,
+		.listeners = &listener,
+		.n_listeners = 1,
+		.log = log_line,
+		.hold = hold_descriptor,
+		.receive_bytes = world.receive_bytes,
 	};
 	rng_init(&r->env.rng, rng_next(&world.sim.rng));
 	r->env.store = tiers_open_store(c);

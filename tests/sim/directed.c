@@ -704,7 +704,7 @@ static struct part_table *journal_and_delete(struct rig *g)
 	append(g, -1, -1, 1, 300);
 	struct part_table *t = enter(g, &g->storage);
 
-	must(part_journal_add(t, g->slot) == OK && part_journal_write(t, &file, &err) && err == OK);
+	must(part_journal_add(t, g->slot, 1 << 12) == OK && part_journal_write(t, &file, &err) && err == OK);
 	part_journal_finish(t, g->storage.disk.disk.calls->sync(&g->storage.disk.disk, file), NULL, NULL);
 	part_slot_delete(t, g->slot);
 	while (part_slot_reap(t, g->slot) == E_AGAIN)

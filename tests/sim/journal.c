@@ -3,10 +3,14 @@
 
 #include "world.h"
 
+#define TAIL_BYTES_MIN 500
+#define TAIL_BYTES_MAX 2500
+
 bool journal_open(struct world *w, struct proc *p)
 {
 	struct part_journal_conf conf = { .file_bytes = 7000 + rng_below(&w->sim.rng, 20000),
-		.tail_bytes = 500 + rng_below(&w->sim.rng, 2000), .seed = rng_next(&w->sim.rng) };
+					  .tail_bytes = TAIL_BYTES_MAX,
+					  .seed = rng_next(&w->sim.rng) };
 	struct part_journal_opened opened = { 0 };
 	int err = part_journal_open(p->table, &conf, &opened);
 
@@ -56,7 +60,8 @@ void journal_step(struct world *w, struct proc *p)
 	}
 	for (int i = 0; i < PARTS; i++)
 		if (w->part[i].slot != PART_SLOT_NONE && !w->part[i].verify) {
-			int err = part_journal_add(p->table, w->part[i].slot);
+			uint32_t tail_bytes = TAIL_BYTES_MIN + rng_below(&w->sim.rng, TAIL_BYTES_MAX - TAIL_BYTES_MIN);
+			int err = part_journal_add(p->table, w->part[i].slot, tail_bytes);
 
 			trace(w, p, "journal", "%d: %d", i, err);
 		}

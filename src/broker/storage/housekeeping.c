@@ -34,8 +34,11 @@ void housekeeping_init(struct storage *st)
 	struct housekeeper *h = &st->housekeeper;
 
 	*h = (struct housekeeper){ .table = part_table_attach_thread(env->table),
-				   .bells = bell_attach_thread(env->bells), .disk = env->disk, .clock = env->clock,
-				   .log_dir = env->log_dir, .run_dir = env->run_dir };
+				   .bells = bell_attach_thread(env->bells),
+				   .disk = env->disk,
+				   .clock = env->clock,
+				   .log_dir = env->log_dir,
+				   .run_dir = env->run_dir };
 	part_on_wake(h->table, on_wake, h);
 	part_on_progress(h->table, beat, h);
 }

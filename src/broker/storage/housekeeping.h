@@ -40,7 +40,7 @@ struct task {				/* embedded by the caller; all zero at first */
 };
 
 /* The structure whose member `task` this is. */
-#define TASK_OWNER(pointer, type) ((type *)(void *)((char *)(pointer) - offsetof(type, task)))
+#define TASK_OWNER(pointer, type) ((type *)(void *)((char *)(pointer)-offsetof(type, task)))
 
 void housekeeping_init(struct storage *st);
 /* Until storage.is_serving is set, both functions are called at once. */

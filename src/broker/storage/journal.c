@@ -4,6 +4,9 @@
  *
  * While the disk syncs quickly the process waits for it, which saves two thread switches a round. On a slower disk the
  * sync runs off the loop.
+ *
+ * A sync in place writes two blocks besides the records and takes longer, but the records are written once. So a busy
+ * partition is synced in place as soon as its appends pile up between rounds, as they do when the disk is the limit.
  */
 #include "part/journal/journal.h"
 
@@ -14,7 +17,8 @@
 #include "broker/storage/storage.h"
 
 #define FILE_BYTES (64U << 20)
-#define TAIL_BYTES (64U << 10)
+#define TAIL_BYTES (64U << 10)		/* a longer tail is synced in place rather than written twice */
+#define BUSY_TAIL_BYTES (24U << 10)	/* the same of a busy partition: more than one batch of the default size */
 #define ROTATE_TICKS 10			/* 5 s */
 #define QUICK_SYNC_US 2000
 
@@ -149,7 +153,9 @@ static void fill_round(struct journaler *j)
 	j->waits_n = 0;
 	for (uint32_t left = j->queue.n; left > 0; left--) {	/* a sync in place may queue its slot again */
 		uint32_t slot = slot_queue_peek(&j->queue);
-		int err = storage_slot(st, slot)->is_owned ? E_AGAIN : part_journal_add(st->env->table, slot);
+		const struct slot *s = storage_slot(st, slot);
+		int err = s->is_owned ? E_AGAIN :
+					part_journal_add(st->env->table, slot, s->is_busy ? BUSY_TAIL_BYTES : TAIL_BYTES);
 
 		if (err == E_SHORT)
 			break;

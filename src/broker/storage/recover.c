@@ -47,7 +47,8 @@ static void report(struct storage *st, const struct recovery_task *r)
 		s->warned = true;
 		storage_say(st, r->slot, "a replica could not be opened", r->err,
 			    r->err == E_IO || r->err == E_PERM ? "Its files are kept. Check the disk and the "
-			    "permissions of log.dirs, then restart the broker." : NULL);
+								 "permissions of log.dirs, then restart the broker." :
+								 NULL);
 	}
 	if (r->torn_at < 0)
 		return;

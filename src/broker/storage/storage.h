@@ -56,6 +56,8 @@ struct slot {
 	uint8_t retention_tries;	/* which has found it locked so often */
 	bool queued;			/* for the next round of the journal */
 	bool active;			/* in storage.active */
+	bool is_busy;			/* it got much between the last two looks, */
+	uint64_t look_bytes;		/* and this since */
 	uint8_t looks;			/* at it as an active one, since it had unsynced bytes */
 	uint8_t idle_looks;		/* the same, since it was last appended to */
 	uint64_t stamp;			/* part_slot_stamp() at the last periodic check */

@@ -20,6 +20,7 @@
 #define OVERDUE_LOOKS 250		/* and after 25 s whatever the budget or the state of the journal */
 #define SYNCS_A_LOOK 8			/* that nobody waits for: a burst of them would delay those that count */
 #define JOURNALED_MAX (256U << 10)	/* of a partition; the journal's syncs would wait for a larger writeback */
+#define BUSY_BYTES (48U << 10)		/* appended between two looks; see journal.c */
 #define URGENT_SYNCS_A_LOOK 128
 
 struct job {				/* one partition's sync in flight */
@@ -73,6 +74,7 @@ static void account(struct storage *st, uint32_t slot)
 	s->pos = v.segment_bytes;
 	s->leads = v.leads;
 	s->high_watermark = (uint64_t)v.high_watermark;
+	s->look_bytes += more;
 	backlog_add(st, s, more);
 	if (more > 0 || s->unsynced > 0)
 		sync_activate(st, slot);
@@ -346,6 +348,8 @@ static bool look_at_active(struct storage *st, uint32_t slot)
 		return s->job != NULL;
 	}
 	account(st, slot);
+	s->is_busy = s->look_bytes >= BUSY_BYTES;
+	s->look_bytes = 0;
 	bool is_reserve_adjusted = reserve_add(st, slot, &conf);
 
 	page_cache_release(st, slot, &topic);

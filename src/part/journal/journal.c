@@ -4,6 +4,7 @@
  * Rounds are written past the page cache, into blocks that were written before. The sync then has only the device's
  * cache to flush, which takes less than half the CPU time of syncing an append.
  */
+#include "base/assert.h"
 #include "base/mem.h"
 #include "part/journal/journal_state.h"
 #include "part/recent.h"
@@ -123,7 +124,7 @@ static int reserve_record(struct part_table *t, uint32_t bytes)
 }
 
 static int add_tail(struct part_table *t, uint32_t slot, const struct journal_replica *replica,
-		    const struct part_view *v)
+		    const struct part_view *v, uint32_t tail_bytes)
 {
 	struct part_journal *j = t->journal;
 	const char *name = part_name(t, slot);
@@ -133,12 +134,12 @@ static int add_tail(struct part_table *t, uint32_t slot, const struct journal_re
 		.name_bytes = (uint32_t)strlen(name),
 	};
 	uint32_t prefix = (uint32_t)sizeof record + record.name_bytes;
-	int err = reserve_record(t, prefix + j->conf.tail_bytes);
+	int err = reserve_record(t, prefix + tail_bytes);
 
 	if (err)
 		return err;
 	uint8_t *p = j->buffer + j->files[j->current].used % DISK_BLOCK + j->buffered;
-	struct part_copy copy = { .to = p + prefix, .room = j->conf.tail_bytes, .may_wait = true };
+	struct part_copy copy = { .to = p + prefix, .room = tail_bytes, .may_wait = true };
 
 	if (!part_copy_recent(t, slot, v, v->durable, v->end, &copy))
 		return E_LIMIT;
@@ -153,8 +154,9 @@ static int add_tail(struct part_table *t, uint32_t slot, const struct journal_re
 	return OK;
 }
 
-int part_journal_add(struct part_table *t, uint32_t slot)
+int part_journal_add(struct part_table *t, uint32_t slot, uint32_t tail_bytes)
 {
+	must(tail_bytes <= t->journal->conf.tail_bytes);
 	struct part_record *r = part_record(t, slot);
 	struct journal_replica replica = slot_of(t->journal, slot)->unpublished;
 	struct part_view v;
@@ -173,7 +175,7 @@ int part_journal_add(struct part_table *t, uint32_t slot)
 		return E_LIMIT;
 	replica.generation = v.generation;
 	replica.end = v.end;
-	return add_tail(t, slot, &replica, &v);
+	return add_tail(t, slot, &replica, &v, tail_bytes);
 }
 
 /* Writes zeros from `end` on, so that the next rounds allocate nothing. A failure only costs time. */

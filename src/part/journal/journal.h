@@ -14,7 +14,7 @@
 
 struct part_journal_conf {
 	uint32_t file_bytes;		/* of each file */
-	uint32_t tail_bytes;		/* a longer tail is synced in place rather than written twice */
+	uint32_t tail_bytes;		/* of the longest record */
 	uint64_t seed;			/* not predictable by clients, whose records lie in the files */
 };
 
@@ -44,9 +44,9 @@ void part_journal_mark_replayed(struct part_table *t, uint32_t slot);
 /*
  * Takes what is not durable yet into the round. OK, also if there is nothing. E_AGAIN: the partition is locked, and the
  * caller is woken. E_SHORT: the round is full. E_NOSPC (both files are full) and any other error: sync the partition
- * in place.
+ * in place. That includes E_LIMIT: it is more than tail_bytes, which is at most that of the configuration.
  */
-int part_journal_add(struct part_table *t, uint32_t slot) MUST_CHECK;
+int part_journal_add(struct part_table *t, uint32_t slot, uint32_t tail_bytes) MUST_CHECK;
 /* False: the round is empty, and over. Otherwise sync *ret_file unless *ret_err, and call part_journal_finish(). */
 bool part_journal_write(struct part_table *t, int *ret_file, int *ret_err);
 /* If the write or sync failed, on_failed is called for each partition of the round, to sync it in place. */

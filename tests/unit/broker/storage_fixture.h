@@ -44,6 +44,8 @@ static struct {
 	struct work_port housekeeping;
 	struct work *tasks;		/* run and done in the next turn, in their order */
 	bool is_in_task, housekeeping_stalled;
+	uint64_t evicted_bytes;
+	int small_syncs;		/* in the ordinary lane */
 	int syncs;			/* of bulk partitions */
 	uint64_t disk_us_a_megabyte;	/* of such a sync, one at a time; 0: it takes no time */
 	uint64_t unsynced_megabytes, slow_op_due_us;
@@ -150,6 +152,8 @@ static void submit(struct disk *d, struct disk_op *op)
 {
 	(void)d;
 	the.syncs += op->what == DISK_SYNC && op->lane == DISK_LANE_BULK;
+	the.small_syncs += op->what == DISK_SYNC && op->lane == DISK_LANE_ORDINARY;
+	the.evicted_bytes += op->what == DISK_EVICT ? op->len : 0;
 	if (the.disk_us_a_megabyte > 0 && op->lane == DISK_LANE_BULK) {
 		the.slow_op = op;
 		the.slow_op_due_us = the.now_us + the.unsynced_megabytes * the.disk_us_a_megabyte;
@@ -286,17 +290,22 @@ static void up(void)
 	cr_assert_eq(storage_start(&the.env), OK);
 }
 
-/* What the disk has done, the next timer that is due, and the end of its turn. */
-static void turn(void)
+static void finish_disk_ops(void)
 {
-	int at = 0;
-
 	for (struct disk_op *op; !the.disk_stalled && (op = the.ops);) {
 		the.ops = op->next;
 		if (op->what == DISK_UNLINK)
 			cr_assert_eq(md_unlink(&the.disk->port, op->path), OK);
 		op->done(op, op->what == DISK_SYNC_DIR ? the.dir_err : OK);
 	}
+}
+
+/* What the disk has done, the next timer that is due, and the end of its turn. */
+static void turn(void)
+{
+	int at = 0;
+
+	finish_disk_ops();
 	if (the.slow_op && the.now_us >= the.slow_op_due_us) {
 		struct disk_op *op = the.slow_op;
 

@@ -1,6 +1,8 @@
 /* test_storage.c - the storage process over ports in memory: what it does in a turn, while others wait for syncs. */
 #include "tests/unit/broker/storage_fixture.h"
 
+#include "part/role.h"
+
 /* One sync job takes eight segments: when nobody appends any more, the others must not wait for that. */
 Test(storage, many_small_segments_are_synced)
 {
@@ -99,6 +101,84 @@ Test(storage, reserved_blocks_outlast_short_pauses_and_are_released_after_a_long
 	run_for(15000000);
 	cr_expect_eq(the.truncates, 1);
 	cr_expect_not(part_has_reserve(the.env.table, 0));
+}
+
+/* Batches of a producer's default size, and the turn that follows them. Returns the syncs in place that it begins. */
+static int append_default_batches(int n)
+{
+	enum { BODY = 16000 };
+	static const struct uuid id = { { 1 } };
+	static uint8_t bytes[61 + BODY];
+	struct part_conf conf = { .segment_bytes = 1 << 30, .durability = PART_QUORUM };
+	struct part_appended done;
+
+	finish_disk_ops();
+	the.small_syncs = 0;
+	for (int i = 0; i < n; i++) {
+		struct part_batch b = testbatch_make(&(struct testbatch){ .pid = -1, .epoch = -1, .seq = -1, .records = 1,
+									  .ts = 1700000000000, .body = BODY }, bytes);
+
+		cr_assert_eq(part_append(the.env.table, 0, &id, -1, &conf, &b, 1, 1700000000000, &done), OK);
+	}
+	bell_mark(the.env.bells, PROC_STORAGE, 0);
+	storage_wake(&the.env);
+	(void)the.hook(the.hook_ctx);
+	return the.small_syncs;
+}
+
+Test(storage, only_appends_that_pile_up_in_a_busy_partition_bypass_the_journal)
+{
+	up();
+	run_for(1000000);
+	cr_expect_eq(append_default_batches(2), 0, "it is not busy yet");
+	for (int turns = 0; turns < 10; turns++) {
+		for (int i = 0; i < 4; i++)
+			cr_expect_eq(append_default_batches(1), 0, "the journal keeps up");
+		turn();
+	}
+	cr_expect_eq(append_default_batches(2), 1);
+	run_for(1000000);
+	cr_expect_eq(append_default_batches(2), 0, "it is quiet again");
+}
+
+static uint64_t count_evicted_megabytes(bool follows)
+{
+	struct part_assignment follow = { .role = { .kind = PART_FOLLOWER, .durability = PART_QUORUM } };
+
+	for (int i = 0; i < 9; i++)
+		append_megabyte();
+	if (follows)
+		cr_assert_eq(part_assign_role(the.env.table, 0, &follow, 0), OK);
+	run_for(500000);
+	cr_expect_eq(the.evicted_bytes, 0, "the tail stays");
+	run_for(5000000);
+	return the.evicted_bytes >> 20;
+}
+
+Test(storage, a_follower_releases_its_synced_pages)
+{
+	up();
+	cr_expect_eq(count_evicted_megabytes(true), 8);
+}
+
+Test(storage, a_leader_keeps_its_pages)
+{
+	up();
+	cr_expect_eq(count_evicted_megabytes(false), 0);
+}
+
+Test(storage, a_follower_keeps_its_pages_while_consumers_read_from_followers)
+{
+	up();
+	atomic_store(bell_word(the.env.bells, BELL_FOLLOWER_READ_MS), the.now_us / 1000 + 1);
+	cr_expect_eq(count_evicted_megabytes(true), 0);
+}
+
+Test(storage, a_follower_of_a_compacted_topic_keeps_its_pages)
+{
+	the.dirty = "0.5";
+	up();
+	cr_expect_eq(count_evicted_megabytes(true), 0);
 }
 
 /* Of one second. */
