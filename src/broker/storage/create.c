@@ -169,7 +169,8 @@ static void on_files_created(struct task *task, struct storage *st)
 static void continue_batch(struct storage *st)
 {
 	struct creator *c = st->creator;
-	uint32_t limit = c->batch_n > SMALL_BATCH || is_large(st, c->batch_n + c->waiting.n) ? LARGE_BATCH : SMALL_BATCH;
+	bool may_be_large = c->batch_n > SMALL_BATCH || is_large(st, c->batch_n + c->waiting.n);
+	uint32_t limit = may_be_large ? LARGE_BATCH : SMALL_BATCH;
 
 	while (c->waiting.n > 0 && c->batch_n < limit && c->batch_n < c->created_n + STEP_REPLICAS)
 		c->batch[c->batch_n++].slot = slot_queue_pop(&c->waiting);

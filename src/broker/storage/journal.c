@@ -154,8 +154,8 @@ static void fill_round(struct journaler *j)
 	for (uint32_t left = j->queue.n; left > 0; left--) {	/* a sync in place may queue its slot again */
 		uint32_t slot = slot_queue_peek(&j->queue);
 		const struct slot *s = storage_slot(st, slot);
-		int err = s->is_owned ? E_AGAIN :
-					part_journal_add(st->env->table, slot, s->is_busy ? BUSY_TAIL_BYTES : TAIL_BYTES);
+		uint32_t tail_bytes = s->is_busy ? BUSY_TAIL_BYTES : TAIL_BYTES;
+		int err = s->is_owned ? E_AGAIN : part_journal_add(st->env->table, slot, tail_bytes);
 
 		if (err == E_SHORT)
 			break;

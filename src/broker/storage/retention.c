@@ -162,7 +162,8 @@ void retention_request(struct storage *st, uint32_t slot, enum retention_reason 
 	bool is_paused = (time.now_ms - time.expiry_lag_ms < topic.conf.retention_paused_until_ms ||
 			  topic_is_restoring(topic.mirror)) && backup_has_room_to_wait(st->env);
 
-	*r = (struct retention_task){ .slot = slot, .reason = reason, .mark = mark, .conf = conf, .now_ms = time.now_ms };
+	*r = (struct retention_task){ .slot = slot, .reason = reason, .mark = mark, .conf = conf,
+				      .now_ms = time.now_ms };
 	r->keep = (struct part_retention){
 		/* WHY: records may be old when they come. Who reads them at once has until the next run for all. */
 		.retention_ms = by_age && !is_paused ? topic.conf.retention_ms : -1,

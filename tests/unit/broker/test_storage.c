@@ -115,8 +115,9 @@ static int append_default_batches(int n)
 	finish_disk_ops();
 	the.small_syncs = 0;
 	for (int i = 0; i < n; i++) {
-		struct part_batch b = testbatch_make(&(struct testbatch){ .pid = -1, .epoch = -1, .seq = -1, .records = 1,
-									  .ts = 1700000000000, .body = BODY }, bytes);
+		const struct testbatch one = { .pid = -1, .epoch = -1, .seq = -1, .records = 1, .ts = 1700000000000,
+					       .body = BODY };
+		struct part_batch b = testbatch_make(&one, bytes);
 
 		cr_assert_eq(part_append(the.env.table, 0, &id, -1, &conf, &b, 1, 1700000000000, &done), OK);
 	}
