@@ -62,7 +62,7 @@ static void hold_file(const char *call, int fd)
         hold(strstr(path, "/compaction-checkpoint") && !strcmp(call, "fdatasync") ? "compaction" : call, path);
 }
 
-int fallocate(int fd, int mode, off_t at, off_t n) { hold_file("fallocate", fd); return REAL(fallocate)(fd, mode, at, n); }
+int fallocate(int fd, int how, off_t i, off_t n) { hold_file("fallocate", fd); return REAL(fallocate)(fd, how, i, n); }
 int ftruncate(int fd, off_t n) { hold_file("ftruncate", fd); return REAL(ftruncate)(fd, n); }
 int fdatasync(int fd) { hold_file("fdatasync", fd); return REAL(fdatasync)(fd); }
 int fsync(int fd) { hold_file("fsync", fd); return REAL(fsync)(fd); }
