@@ -237,6 +237,52 @@ def test_an_exactly_once_pipeline_gives_each_input_one_output_after_a_restore(ti
     assert count_values(new, "out") == inputs
 
 
+def test_a_cluster_that_is_put_back_unnoticed_keeps_nothing_of_the_abandoned_history(tiered, tmp_path):
+    """Both histories have the same offsets, epoch and last batch, and the store has the claim that the copy knows."""
+    cluster = tiered(settings=FAST | {"remote.log.sweep.interval.ms": 3600_000})
+    for topic in "t", "trimmed":
+        cluster.create_topic(topic)
+        produce(cluster, topic, [b"common"])
+    produce(cluster, "trimmed", [b"second"])
+    wait_backed_up(cluster)
+    node, broker, timestamp = cluster.quorum.nodes[1], cluster.brokers[1], int(now())
+    directories = [node.dir, broker.log_dir, os.path.dirname(cluster.objects(".claim")[0])]
+
+    def stop():
+        broker.kill()
+        node.stop()
+        shutil.rmtree(broker.run_dir, ignore_errors=True)
+
+    def start_and_produce(value):
+        node.start()
+        cluster.start()
+        producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": False})
+        for record in value, b"last":
+            produce(cluster, "t", [record], producer, timestamp=timestamp)
+
+    stop()
+    for i, directory in enumerate(directories):
+        shutil.copytree(directory, tmp_path / str(i))
+    start_and_produce(b"abandoned")
+    cluster.moldau("topics", "delete-records", "trimmed", "--to-offset", "1")
+    wait_backed_up(cluster)
+    before, common = now(), objects_with(cluster, b"common")
+    stop()
+    for i, directory in enumerate(directories):
+        shutil.rmtree(directory)
+        shutil.copytree(tmp_path / str(i), directory)
+    with cluster.store_away():
+        start_and_produce(b"continued")
+    wait_backed_up(cluster)
+    assert len(objects_with(cluster, b"common")) <= len(common) + 1, "the common piece of t is not uploaded again"
+
+    for name, at in ("continued", now()), ("abandoned", before):
+        cluster.moldau("restore", *store_of(cluster), "--topic", "t", "--as", name, "--at", at)
+        assert read(cluster, name) == [*enumerate([b"common", name.encode(), b"last"])]
+    cluster.moldau("restore", *store_of(cluster), "--topic", "trimmed", "--as", "whole")
+    assert read(cluster, "whole") == [(0, b"common"), (1, b"second")]
+
+
 def test_a_point_that_lacks_a_broker_is_marked_and_counts_for_no_age(tiered):
     cluster = tiered(brokers=2, settings=FAST | {"broker.session.timeout.ms": 3000})
     cluster.brokers[2].stop()

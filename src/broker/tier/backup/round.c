@@ -246,8 +246,11 @@ static void announce_round(struct tier_job *job)
 		round_read_metadata(job, store_point);
 		return;
 	}
+	/* BACKUP-8: a round is announced before its point is stored, so only a copy of the quorum can have missed one. */
+	bool is_copy = job->t->backups->manager.previous.version > (uint64_t)r->node.number;
+
 	r->node.number = choose_number(r);
-	if (r->node.term_number == 0 || r->node.term != term)
+	if (r->node.term_number == 0 || r->node.term != term || is_copy)
 		r->node = (struct backup_round){ .number = r->node.number, .term = term, .term_number = r->node.number,
 						 .first_ms = r->began_ms, .subject = STR("") };
 	r->brokers = mem_alloc(((size_t)catalog->brokers_n + 1) * sizeof *r->brokers);

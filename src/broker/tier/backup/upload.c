@@ -3,13 +3,16 @@
  * stores the missing ones and the next index. It deletes nothing.
  */
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
 #include "broker/backup_waits.h"
 #include "broker/tier/backup/backup.h"
 #include "broker/tier/partition.h"
+#include "broker/tier/steps/local_read.h"
 #include "broker/tier/steps/object.h"
 #include "part/compaction/purge.h"
+#include "part/history.h"
 #include "part/tiered_reads.h"
 
 #define PIECE_BYTES_MAX (256U << 20)
@@ -23,6 +26,7 @@
 #define COMMIT_POLL_US 5000
 #define COMMIT_POLLS 200
 #define WIDER_LISTING 32
+#define WARM_ATTEMPTS (2 * PART_DIGEST_BATCHES)
 
 struct upload {
 	struct tier_object_job object;	/* its view and node are those of the cut */
@@ -31,10 +35,13 @@ struct upload {
 	struct backup_index index;	/* the next one; its arrays are owned */
 	struct tier_name name;
 	bool is_unreadable;		/* the last index is damaged */
+	int32_t matching;		/* so many of its pieces, from the first on, continue in the local log */
+	bool has_lost;			/* a later one has records that the log lacks */
 	int64_t least_end;		/* BACKUP-9 */
 	int64_t purge_offset, local_start, listed_span;
 	uint64_t stored_bytes;
 	uint32_t polls;
+	struct tier_local_read tail;	/* for digests */
 };
 
 static struct backup_partition *partition_of(const struct tier_job *job)
@@ -49,6 +56,29 @@ static bool view_log(const struct upload *u, struct part_view *ret)
 
 	return part_view(job->t->env->table, job->replica->slot, &job->topic_id, ret) == OK && ret->leads &&
 	       ret->leader_epoch == job->leader_epoch && ret->generation == u->cut.view.generation;
+}
+
+/* Of the local log up to `end`. False: the step must return, because `again` will run or the job has ended. */
+static bool read_digest(struct upload *u, int64_t end, tier_step *again, int64_t *ret)
+{
+	struct tier_job *job = &u->object.job;
+	struct tier_local_read *tail = &u->tail;
+	struct part_view now;
+	int err = E_FENCED;
+
+	tier_local_release(tail);
+	if (view_log(u, &now))
+		err = part_read_digest(job->t->env->table, job->replica->slot, &now, end, PART_DIGEST_BATCHES, ret,
+				       &tail->range);
+	tail->has_range = err == E_AGAIN;
+	tail->warm_attempts = err == E_AGAIN ? tail->warm_attempts + 1 : 0;
+	if (err == E_AGAIN && tail->warm_attempts <= WARM_ATTEMPTS)
+		tier_local_warm(tail, tail->range.off, tail->range.len, again);
+	else if (err == E_AGAIN || err == E_FENCED || err == E_NOENT)
+		tier_job_end(job, err == E_AGAIN ? E_AGAIN : E_FENCED);
+	else
+		return true;
+	return false;
 }
 
 /* ---- the end ---- */
@@ -87,13 +117,17 @@ static void confirm_after_put(struct tier_job *job)
 static void put_index(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
+	struct backup_index_piece *last = u->index.pieces_n > 0 ? &u->index.pieces[u->index.pieces_n - 1] : NULL;
 	struct part_view now;
 
+	if (last && last->digest <= 0 && !read_digest(u, last->end, put_index, &last->digest))
+		return;
 	if (!view_log(u, &now)) {
 		tier_job_end(job, E_FENCED);
 		return;
 	}
 	u->index.time_ms = has_whole_cut(u) ? u->cut.time_ms : u->cursor.index.time_ms;
+	must(u->index.pieces_n == 0 || u->index.end <= now.end);	/* BACKUP-1 */
 	u->index.claim = (int64_t)meta_tier_owner(job->t->catalog)->claim.counter;
 	u->name = tier_job_new_name(job);
 	buf_release(&job->body);
@@ -149,15 +183,18 @@ static void add_piece(struct tier_job *job)
 		return;
 	}
 	u->index.pieces = mem_resize(u->index.pieces, ((size_t)u->index.pieces_n + 1) * sizeof *u->index.pieces);
-	u->index.pieces[u->index.pieces_n++] = (struct backup_index_piece){ (int64_t)e->name.version,
-									    (int64_t)e->name.random,
-									    e->start,
-									    e->end,
-									    (int64_t)e->bytes,
-									    e->max_timestamp,
-									    (int32_t)e->meta_bytes,
-									    e->footer_crc,
-									    u->object.last_epoch };
+	u->index.pieces[u->index.pieces_n++] = (struct backup_index_piece){
+		.sequence = (int64_t)e->name.version,
+		.random = (int64_t)e->name.random,
+		.start = e->start,
+		.end = e->end,
+		.bytes = (int64_t)e->bytes,
+		.max_timestamp = e->max_timestamp,
+		.footer_bytes = (int32_t)e->meta_bytes,
+		.footer_crc = e->footer_crc,
+		.last_epoch = u->object.last_epoch,
+		.digest = PART_DIGEST_NONE,
+	};
 	u->index.end = e->end;
 	u->stored_bytes += e->bytes;
 	partition_of(job)->progress_ms = backup_mono_ms(job->t);
@@ -195,47 +232,6 @@ static void keep_pieces(struct upload *u, int32_t from, int32_t to)
 	u->index.pieces_n = to - from;
 }
 
-static struct backup_topic read_topic(struct upload *u)
-{
-	const struct tier_job *job = &u->object.job;
-	struct backup_topic topic;
-
-	if (!meta_backup_decode(meta_backup_node(job->t->catalog, BACKUP_TOPICS, &job->topic_id, -1),
-				&wire_backup_topic, &u->cursor.arena, &topic))
-		topic = (struct backup_topic){ .restored_epoch = 0 };
-	return topic;
-}
-
-/* How many pieces the local log agrees with. A restore gives the same batches its own leader epoch. */
-static int32_t count_matching_pieces(struct upload *u)
-{
-	const struct tier_job *job = &u->object.job;
-	struct backup_topic topic = read_topic(u);
-	bool was_restored = u->cursor.index.leader_epoch < topic.restored_epoch;
-	int32_t n = u->index.pieces_n;
-
-	if (was_restored && topic.reusable_below > 0 && u->cursor.name.version >= (uint64_t)topic.reusable_below)
-		return 0;
-	if (!was_restored && u->cursor.index.claim < meta_backup_state(job->t->catalog)->term_claim)	/* BACKUP-7 */
-		return 0;
-	while (n > 0 && u->index.pieces[n - 1].end > job->view.end)
-		n--;
-	for (int32_t i = n; i-- > 0;) {
-		struct backup_index_piece *p = &u->index.pieces[i];
-		int32_t epoch = p->end > u->local_start && p->end > u->purge_offset ?
-					part_epoch_at(job->t->env->table, job->replica->slot, p->end - 1) :
-					-1;
-
-		if (was_restored)
-			p->last_epoch = epoch;
-		else if (epoch < 0 || p->last_epoch < 0 || epoch == p->last_epoch)
-			break;
-		else
-			n = i;
-	}
-	return n;
-}
-
 /* BACKUP-6 */
 static void update_histories(struct upload *u, bool has_lost)
 {
@@ -251,7 +247,9 @@ static void update_histories(struct upload *u, bool has_lost)
 		return;
 	index->histories_n -= index->histories_n >= HISTORIES_MAX;
 	index->histories[index->histories_n++] = (struct backup_index_history){
-		(int64_t)u->cursor.name.version, (int64_t)u->cursor.name.random, tier_time_ms(job->t)
+		.sequence = (int64_t)u->cursor.name.version,
+		.random = (int64_t)u->cursor.name.random,
+		.lost_ms = tier_time_ms(job->t),
 	};
 	tier_job_log(job, LOG_WARN,
 		     u->is_unreadable ? "the index of a backup is damaged: the partition is uploaded again" :
@@ -316,32 +314,10 @@ static int32_t count_good_pieces(struct upload *u)
 	return u->index.pieces_n;
 }
 
-/*
- * BACKUP-7: a sole replica continues its epoch, also from a copy of its disk that nobody has noticed. So of another
- * process's pieces it keeps only those up to the last complete round that its quorum knows.
- */
-static int32_t count_confirmed_pieces(const struct upload *u, int32_t n)
-{
-	const struct tier_job *job = &u->object.job;
-	const struct backup_round *round = meta_backup_round(job->t->catalog);
-	int64_t unconfirmed = round->complete_number > 0 ? round->complete_number + BACKUP_ROUND_STEP :
-							   round->term_number;
-	struct image_topic topic;
-	struct image_part part;
-
-	if (u->cut.round < BACKUP_FIRST_ROUND || partition_of(job)->index.name.random != 0 ||
-	    !image_topic_by_id(job->t->image, &job->topic_id, &topic) ||
-	    !image_part(job->t->image, &topic, job->partition, &part) || part.replicas_n - part.adding_n > 1)
-		return n;
-	while (n > 0 && u->index.pieces[n - 1].sequence >= unconfirmed)
-		n--;
-	return n;
-}
-
 static void choose_pieces(struct upload *u, int64_t from)
 {
 	const struct tier_job *job = &u->object.job;
-	int32_t first = 0, n = count_confirmed_pieces(u, count_good_pieces(u));
+	int32_t first = 0, n = count_good_pieces(u);
 
 	while (first < n && u->index.pieces[first].end <= from)
 		first++;
@@ -355,15 +331,24 @@ static void choose_pieces(struct upload *u, int64_t from)
 	u->index.end = u->index.pieces_n > 0 ? u->index.pieces[u->index.pieces_n - 1].end : from;
 }
 
+/* The start of a new leader's log may lag. That of another term may be the work of an abandoned history. */
+static bool keeps_start(const struct upload *u)
+{
+	const struct tier_job *job = &u->object.job;
+
+	return u->index.pieces_n > 0 && !u->has_lost && u->cursor.index.start <= job->view.high_watermark &&
+	       u->cursor.name.version >= (uint64_t)meta_backup_round(job->t->catalog)->term_number;
+}
+
 /* Returns the first offset that has to be in a piece. */
-static int64_t refer_to_tier(struct upload *u, bool keeps_start)
+static int64_t refer_to_tier(struct upload *u)
 {
 	const struct tier_job *job = &u->object.job;
 	const struct backup_index *base = &u->cursor.index;
 	const struct meta_tier *node = &job->node;
 	struct backup_index *index = &u->index;
 
-	index->start = keeps_start && base->start > job->view.log_start ? base->start : job->view.log_start;
+	index->start = keeps_start(u) && base->start > job->view.log_start ? base->start : job->view.log_start;
 	index->start = node->start > index->start && meta_tier_has_segments(node) ? node->start : index->start;
 	index->tier_sequence = (int64_t)node->sequence;
 	if (index->start >= node->end || !meta_tier_has_segments(node) ||
@@ -389,19 +374,18 @@ static void plan_index(struct upload *u)
 		.partition = job->partition,
 		.leader_epoch = job->leader_epoch,
 		.pieces = mem_alloc(((size_t)base->pieces_n + 1) * sizeof *base->pieces),
-		.pieces_n = base->pieces_n,
+		.pieces_n = u->matching,
 		.damaged_ms = base->damaged_ms > partition_of(job)->damaged_ms ? base->damaged_ms :
 										 partition_of(job)->damaged_ms,
 	};
-	for (int32_t i = 0; i < base->pieces_n; i++)
+	for (int32_t i = 0; i < u->matching; i++)
 		u->index.pieces[i] = base->pieces[i];
-	int32_t matching = count_matching_pieces(u);
-
+	while (u->index.pieces_n > 0 && u->index.pieces[u->index.pieces_n - 1].end > job->view.end)
+		u->index.pieces_n--;
 	if (u->is_unreadable)
 		u->index.damaged_ms = tier_time_ms(job->t);
-	update_histories(u, u->is_unreadable || matching < base->pieces_n);
-	keep_pieces(u, 0, matching);
-	choose_pieces(u, refer_to_tier(u, matching > 0 && base->start <= job->view.high_watermark));
+	update_histories(u, u->is_unreadable || u->has_lost);
+	choose_pieces(u, refer_to_tier(u));
 	u->index.least_end = u->index.pieces_n > 0 ? base->least_end : 0;
 	if (!job->conf.backed_up && u->index.tier_end > 0)
 		u->index.end = u->index.tier_end;
@@ -487,6 +471,94 @@ static void plan_upload(struct tier_job *job)
 	put_next_piece(job);
 }
 
+/* ---- whether the log continues the last index (BACKUP-6) ---- */
+
+/* -1: not known. */
+static int32_t local_epoch(const struct upload *u, const struct backup_index_piece *piece)
+{
+	const struct tier_job *job = &u->object.job;
+	struct part_table *table = job->t->env->table;
+
+	return piece->end > u->local_start && piece->end > part_purge_offset(table, job->replica->slot) ?
+		       part_epoch_at(table, job->replica->slot, piece->end - 1) :
+		       -1;
+}
+
+/* From the last piece on, until one ends as the log does there. One that cannot be compared is uploaded again. */
+static void compare_next_piece(struct tier_job *job)
+{
+	struct upload *u = (struct upload *)job;
+	struct part_view now;
+
+	if (!view_log(u, &now)) {
+		tier_job_end(job, E_FENCED);
+		return;
+	}
+	if (u->matching == 0) {
+		plan_upload(job);
+		return;
+	}
+	const struct backup_index_piece *piece = &u->cursor.index.pieces[u->matching - 1];
+	struct part_history stored = { .digest = piece->digest }, local = { .digest = PART_DIGEST_NONE };
+	int32_t epoch = local_epoch(u, piece);
+	bool differs = piece->end > now.end || (epoch >= 0 && piece->last_epoch >= 0 && epoch != piece->last_epoch);
+
+	if (!differs && stored.digest > 0 && !read_digest(u, piece->end, compare_next_piece, &local.digest))
+		return;
+	differs |= local.digest > 0 && part_compare_histories(stored, local) == PART_OTHER_HISTORY;
+	if (!differs && (local.digest > 0 || stored.digest == 0)) {	/* an earlier release's has only its epoch */
+		plan_upload(job);
+		return;
+	}
+	u->has_lost |= differs;
+	u->matching--;
+	tier_job_sleep(job, 0, compare_next_piece);
+}
+
+/* A restore gives the same batches its own leader epoch. */
+static void adopt_restored_pieces(struct upload *u, const struct part_view *now)
+{
+	struct backup_index_piece *pieces = u->cursor.index.pieces;
+
+	while (u->matching > 0 && pieces[u->matching - 1].end > now->end)
+		u->matching--;
+	for (int32_t i = 0; i < u->matching; i++) {
+		pieces[i].last_epoch = local_epoch(u, &pieces[i]);
+		pieces[i].digest = PART_DIGEST_NONE;
+	}
+}
+
+static void compare_pieces(struct tier_job *job)
+{
+	struct upload *u = (struct upload *)job;
+	const struct backup_partition *p = partition_of(job);
+	const struct backup_index *base = &u->cursor.index;
+	struct backup_topic topic;
+	struct part_view now;
+
+	if (!view_log(u, &now)) {
+		tier_job_end(job, E_FENCED);
+		return;
+	}
+	if (!meta_backup_decode(meta_backup_node(job->t->catalog, BACKUP_TOPICS, &job->topic_id, -1),
+				&wire_backup_topic, &u->cursor.arena, &topic))
+		topic = (struct backup_topic){ .restored_epoch = 0 };
+	u->local_start = now.local_log_start;
+	u->matching = base->pieces_n;
+	if (base->leader_epoch < topic.restored_epoch) {
+		if (topic.reusable_below > 0 && u->cursor.name.version >= (uint64_t)topic.reusable_below)
+			u->matching = 0;
+		adopt_restored_pieces(u, &now);
+	} else if (base->claim < meta_backup_state(job->t->catalog)->term_claim) {	/* BACKUP-7 */
+		u->matching = 0;
+	} else if (!tier_name_eq(u->cursor.name, p->index.name) || p->generation != now.generation) {
+		compare_next_piece(job);
+		return;
+	}
+	u->has_lost = u->matching < base->pieces_n;
+	plan_upload(job);
+}
+
 /* ---- the last index ---- */
 
 static void open_cursor(struct tier_job *job);
@@ -525,7 +597,7 @@ static void on_open(struct tier_job *job)
 		return;
 	}
 	u->is_unreadable = job->err != OK;
-	tier_job_confirm_leadership(job, plan_upload);
+	tier_job_confirm_leadership(job, compare_pieces);
 }
 
 static void open_cursor(struct tier_job *job)
@@ -541,6 +613,7 @@ static void begin(struct tier_job *job)
 	const struct backup_partition *p = partition_of(job);
 
 	u->cut = p->cut;
+	u->tail.job = job;
 	u->object.bytes_per_s = job->t->limits.tier_copy_rate;
 	job->view = u->cut.view;
 	job->node = u->cut.node;
@@ -559,6 +632,7 @@ static void release(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
 
+	tier_local_release(&u->tail);
 	backup_cursor_release(&u->cursor);
 	mem_free(u->index.pieces);
 	mem_free(u->index.histories);
