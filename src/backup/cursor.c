@@ -363,17 +363,28 @@ void backup_cursor_list(struct backup_cursor *c)
 	list_objects(c, on_listed);
 }
 
+static void get_unlisted(struct backup_cursor *c, struct backup_object object, void (*step)(struct backup_cursor *c))
+{
+	reset(c);
+	c->name = object.name;
+	c->opened = object;
+	set_key(c, true, TIER_MANIFEST, object.name);
+	get(c, STORE_GET_WHOLE, 0, object.bytes <= BACKUP_OBJECT_BYTES_MAX ? object.bytes : 0, step);
+}
+
+void backup_cursor_get_object(struct backup_cursor *c, const struct backup_object *object)
+{
+	get_unlisted(c, *object, succeed);
+}
+
 void backup_cursor_open(struct backup_cursor *c)
 {
-	if (c->wanted_bytes == 0) {
+	const struct backup_object wanted = { .name = c->wanted, .kind = TIER_MANIFEST, .bytes = c->wanted_bytes };
+
+	if (c->wanted_bytes == 0)
 		list_objects(c, on_listed_for_open);
-		return;
-	}
-	reset(c);
-	c->name = c->wanted;
-	c->opened = (struct backup_object){ c->name, TIER_MANIFEST, c->wanted_bytes };
-	set_key(c, true, TIER_MANIFEST, c->name);
-	get(c, STORE_GET_WHOLE, 0, c->wanted_bytes <= BACKUP_OBJECT_BYTES_MAX ? c->wanted_bytes : 0, on_index);
+	else
+		get_unlisted(c, wanted, on_index);
 }
 
 void backup_cursor_release(struct backup_cursor *c)
@@ -442,6 +453,7 @@ static void fail_without_object(struct backup_cursor *c)
 {
 	struct text t = text_open(c->message, sizeof c->message);
 
+	c->is_hole = true;
 	text_add(&t, "no object has the offsets from ");
 	text_i64(&t, c->offset);
 	text_add(&t, " to ");
@@ -486,6 +498,7 @@ void backup_cursor_read(struct backup_cursor *c, int64_t offset)
 	while (piece < pieces_end && piece->end <= offset)
 		piece++;
 	c->offset = offset;
+	c->is_hole = false;
 	c->next = older ? older->end : piece < pieces_end ? piece->start : INT64_MAX / 2;
 	c->is_piece = piece < pieces_end && piece->start <= offset;
 	if (c->is_piece) {

@@ -57,6 +57,7 @@ struct backup_cursor {			/* zero but for these first members */
 	/* After backup_cursor_read(): whole batches, of which those count that have offsets in [offset, next). */
 	struct buf body;
 	int64_t offset, next;		/* after a bad object, `next` is where the others go on */
+	bool is_hole;			/* it has failed because the index and the manifest name no object there */
 	struct tier_footer footer;
 	char message[BACKUP_MESSAGE_BYTES];
 
@@ -85,6 +86,8 @@ static inline bool backup_is_bad_object(int err)
 void backup_cursor_list(struct backup_cursor *c);
 /* After that, or an open: gets a listed object whole, into `body`. */
 void backup_cursor_get(struct backup_cursor *c, struct tier_name name);
+/* The same for an object whose size is known, without a listing. */
+void backup_cursor_get_object(struct backup_cursor *c, const struct backup_object *object);
 /* May be repeated, for what the store has by then. */
 void backup_cursor_open(struct backup_cursor *c);
 /* The run that holds the offset. */

@@ -128,6 +128,11 @@ bool agent_backup_is_behind(const struct agent *a)
 	return backup_age(a).is_behind;
 }
 
+bool agent_has_damaged_point(const struct agent *a)
+{
+	return meta_backup_round(a->m)->damaged_ms > 0;
+}
+
 static void ignore_result(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
 {
 	(void)ctx, (void)err, (void)zxid, (void)v, (void)n;

@@ -12,6 +12,7 @@ void agent_render_backup_age(const struct agent *a, struct buf *page);
 /* A reason if backups are on and this broker cannot make them; otherwise NULL. */
 const char *agent_backup_obstacle(const struct agent *a);
 bool agent_backup_is_behind(const struct agent *a);
+bool agent_has_damaged_point(const struct agent *a);
 bool agent_makes_points(const struct agent *a);
 /* Asks for a point that begins from now on. Returns the argument for agent_awaits_point(), which is above 0. */
 int64_t agent_ask_for_point(struct agent *a);

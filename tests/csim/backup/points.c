@@ -274,6 +274,8 @@ void backups_follow_quorum(void)
 			.is_comparable = careless.kind == CARELESS_NONE || backups.has_goal,
 		};
 	}
+	if (now->damaged_ms > 0 && !objects_have_losses())
+		violation("BACKUP-WHOLE", "a point is reported as damaged, and the store has lost nothing");
 	const struct seen_round *complete = now->complete_number != 0 ? find_round(now->complete_number) : NULL;
 
 	if (complete && complete != seen.claimed && complete->is_comparable)

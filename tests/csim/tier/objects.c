@@ -198,6 +198,11 @@ void objects_lose(const char *key, bool only_damages)
 	}
 }
 
+bool objects_have_losses(void)
+{
+	return excused.n > 0;
+}
+
 void objects_put_back(void)
 {
 	while (lost.n > 0) {

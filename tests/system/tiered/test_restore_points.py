@@ -10,10 +10,11 @@ import tarfile
 import threading
 import time
 
+import pytest
 from cluster import wait_for
 from command.test_manual import TOP
 from confluent_kafka import Consumer, Producer, TopicPartition
-from health import wait_for_problem
+from health import codes, wait_for_problem, wait_until_gone
 from kafka_schema import Connection
 from mirror.mirrors import call_coordinator
 from tiered.test_backup import (
@@ -331,6 +332,44 @@ def test_objects_that_rot_are_uploaded_again_and_expired_ones_go(tiered):
     cluster.moldau("configs", "set", "--broker-defaults", "backup.retention.ms=0")
     wait_for("the purge", lambda: not objects_with(cluster, b"lostlost") and len(points(cluster)) == 1)
     assert as_json(cluster, "backup", "verify", *store_of(cluster))["records"] == 1
+
+
+def point_files(cluster):
+    found = [pathlib.Path(path) for path in cluster.objects(".manifest") if f"/backup/{'0' * 32}/" in path]
+    return [path for path in found if path.exists() and path.stat().st_size > 200]  # confirmations are smaller
+
+
+@pytest.mark.parametrize("loss", ["oldest point", "middle point", "damaged point", "index", "piece", "deleted topic"])
+def test_damage_to_an_earlier_point_is_a_problem_until_that_has_expired(tiered, loss):
+    cluster = tiered(settings=FAST)
+    for topic in "expiring", "deleted", "purged":
+        cluster.create_topic(topic)
+        produce(cluster, topic, [topic.encode() * 2])
+    wait_backed_up(cluster)
+    (piece,), (of_deleted,) = objects_with(cluster, b"expiringexpiring"), objects_with(cluster, b"deleteddeleted")
+    cluster.moldau("configs", "set", "--topic", "expiring", "retention.ms=1")
+    for topic in "deleted", "purged":
+        cluster.moldau("topics", "delete", topic)
+    wait_for("the retention", lambda: read(cluster, "expiring") == [])
+    wait_backed_up(cluster)
+    cluster.moldau("backup", "delete", "--topic", "purged")
+    wait_for("the purge", lambda: not objects_with(cluster, b"purgedpurged"), 60)
+    wait_backed_up(cluster)
+    assert "restore_point_damaged" not in codes(cluster)
+
+    broker, files = cluster.brokers[1], point_files(cluster)
+    broker.stop()
+    if loss == "damaged point":
+        files[1].write_bytes(files[1].read_bytes().replace(b"expiring", b"EXPIRING"))
+    elif loss == "index":
+        next(piece.parent.glob(piece.name.split("-")[0] + "-*.manifest")).unlink()
+    else:
+        {"oldest point": files[0], "middle point": files[1], "piece": piece, "deleted topic": of_deleted}[loss].unlink()
+    cluster.start()
+    wait_for_problem(cluster, "restore_point_damaged")
+    assert as_json(cluster, "backup", "verify", *store_of(cluster))["ok"] == (loss != "deleted topic")
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.retention.ms=0")
+    wait_until_gone(cluster, "restore_point_damaged")
 
 
 def test_a_deleted_topic_gets_a_last_point_and_comes_back_closed_and_unexpired(tiered):

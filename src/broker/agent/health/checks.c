@@ -131,6 +131,8 @@ static void check_backup(struct checker *c)
 	add_if(c, obstacle != NULL, PROBLEM_BACKUP_IMPOSSIBLE, obstacle);
 	if (agent_backup_is_behind(c->agent))
 		problem_list_add(c->list, &(struct problem){ .code = PROBLEM_BACKUP_BEHIND }, -1, -1);
+	if (agent_has_damaged_point(c->agent))
+		problem_list_add(c->list, &(struct problem){ .code = PROBLEM_RESTORE_POINT_DAMAGED }, -1, -1);
 	if (agent_is_restoring(c->agent))
 		problem_list_add(c->list, &(struct problem){ .code = PROBLEM_RESTORE_UNFINISHED }, -1, -1);
 }

@@ -79,6 +79,15 @@ struct backup_member {			/* this broker in the newest round */
 	int32_t chunks_created;		/* by this process */
 };
 
+struct backup_point_scrub {		/* how far the walks of scrub_points.c are; a sequence is 0 if its walk has ended */
+	struct tier_runner runner;
+	uint64_t restart_us;
+	uint64_t read_from;		/* the points from this sequence on have been read */
+	uint64_t successor;		/* so has what they name from this one on, and of the point before it: */
+	int32_t entry;
+	int64_t offset;
+};
+
 struct backup_manager {			/* this broker as the one that makes the points */
 	struct tier_runner runner;	/* of the rounds */
 	uint64_t began_us, took_us;	/* of the last round */
@@ -91,6 +100,8 @@ struct backup_manager {			/* this broker as the one that makes the points */
 	uint64_t digest;		/* of that, if this process has made it */
 	struct tier_name replaced[2];	/* confirmations or plain snapshots of this process, newest first */
 	int64_t safe_ms;		/* reports.c: monotonic; 0: another broker keeps the metadata */
+	struct backup_point_scrub scrub;
+	int64_t damaged_ms;		/* for the round's node */
 };
 
 struct tier_backups {
@@ -104,7 +115,7 @@ struct tier_backups {
 };
 
 extern const struct tier_job_type backup_upload_job, backup_download_job, backup_round_job, backup_sweep_job,
-	backup_scrub_job;
+	backup_scrub_job, backup_point_scrub_job;
 
 /* Monotonic, and never 0. */
 static inline int64_t backup_mono_ms(const struct tier *t)
@@ -171,6 +182,11 @@ bool backup_needs_tier_object(const struct tier *t, uint32_t slot, const struct 
 /* For one that was set aside, with all others below the sequence `aside_to`. */
 bool backup_needs_aside_object(const struct tier *t, uint32_t slot, const struct tier_key *key, uint64_t aside_to);
 bool backup_sweep_is_due(const struct tier *t, const struct backup_partition *p);
+
+/* ---- scrub_points.c ---- */
+
+/* On the manager: a point that stands for times up to this one is missing or damaged. */
+void backup_note_damage(struct tier *t, int64_t needed_until_ms, const char *what);
 
 /* ---- reports.c ---- */
 

@@ -268,10 +268,10 @@ static struct bytes encrypt_users(struct round *r)
 	return kept;
 }
 
-static void add_name(struct backup_manager *m, struct tier_name name)
+static void add_name(struct backup_manager *m, struct tier_name name, uint64_t bytes)
 {
 	m->snapshots.v = mem_resize(m->snapshots.v, ((size_t)m->snapshots.n + 1) * sizeof *m->snapshots.v);
-	m->snapshots.v[m->snapshots.n++] = (struct backup_object){ name, TIER_MANIFEST, 0 };
+	m->snapshots.v[m->snapshots.n++] = (struct backup_object){ .name = name, .kind = TIER_MANIFEST, .bytes = bytes };
 }
 
 static void remove_name(struct round *r, struct tier_name name)
@@ -307,7 +307,7 @@ static void on_stored(struct tier_job *job)
 
 	m->safe_ms = r->began_mono_ms;
 	remove_name(r, m->replaced[r->makes_point ? 0 : 1]);
-	add_name(m, r->name);
+	add_name(m, r->name, job->body.len);
 	m->replaced[1] = r->makes_point ? (struct tier_name){ 0, 0 } : m->replaced[0];
 	m->replaced[0] = backup_name_is_point(r->name) ? (struct tier_name){ 0, 0 } : r->name;
 	if (!backup_name_has(r->name, POINT_CONFIRMATION)) {
@@ -367,6 +367,9 @@ static void store_point(struct round *r)
 
 	s->entries = round_keep_message(r, &wire_backup_entries, &r->entries);
 	s->age_ms = complete_ms > 0 && complete_ms <= s->time_ms ? s->time_ms - complete_ms : -1;
+	s->previous_sequence = (int64_t)m->previous.version;
+	if (s->previous_sequence < r->node.point_sequence)
+		backup_note_damage(r->job.t, s->time_ms, "the store has lost the newest one");
 	r->digest = digest_point(r);
 	r->name = make_name(r, (uint64_t)r->node.number, s->time_ms,
 			    (r->is_complete ? POINT_COMPLETE : 0U) | (r->is_exact ? POINT_EXACT : 0U));
@@ -482,6 +485,8 @@ bool round_has_expired_points(const struct tier *t)
 {
 	const struct backup_round *round = meta_backup_round(t->catalog);
 
+	if (round->damaged_ms > 0 && backup_has_expired(t, round->damaged_ms))
+		return true;
 	return round->point_ms > 0 && (t->backups->manager.own_number != round->number || count_expired(t) > 0);
 }
 
@@ -501,10 +506,26 @@ static void raise_horizon(struct tier_job *job)
 		memmove(m->snapshots.v, m->snapshots.v + r->expired_snapshots, m->snapshots.n * sizeof *m->snapshots.v);
 	struct tier_name oldest = m->snapshots.n > 0 ? m->snapshots.v[0].name : (struct tier_name){ 0, 0 };
 
+	r->node.oldest_sequence = (int64_t)oldest.version;
 	if (backup_name_has(oldest, POINT_COMPLETE) && oldest.version >= (uint64_t)r->node.term_number &&
 	    (int64_t)oldest.version + BACKUP_ROUND_STEP > r->node.horizon)
 		r->node.horizon = (int64_t)oldest.version + BACKUP_ROUND_STEP;
 	r->after_point(job);
+}
+
+/* Points that a manager has deleted without publishing that are below one that has reached the retention. */
+static void update_damage(struct round *r)
+{
+	struct tier *t = r->job.t;
+	const struct backup_manager *m = manager_of(r);
+	struct tier_name oldest = m->snapshots.n > 0 ? m->snapshots.v[0].name : (struct tier_name){ 0, 0 };
+
+	if (r->node.oldest_sequence >= BACKUP_FIRST_ROUND && oldest.version > (uint64_t)r->node.oldest_sequence &&
+	    backup_name_time_ms(oldest) <= tier_time_ms(t))
+		backup_note_damage(t, backup_name_time_ms(oldest), "the store has lost the oldest ones");
+	r->node.damaged_ms = m->damaged_ms > r->node.damaged_ms ? m->damaged_ms : r->node.damaged_ms;
+	if (backup_has_expired(t, r->node.damaged_ms))
+		r->node.damaged_ms = manager_of(r)->damaged_ms = 0;
 }
 
 void round_expire_points(struct tier_job *job, tier_step *next)
@@ -512,6 +533,7 @@ void round_expire_points(struct tier_job *job, tier_step *next)
 	struct round *r = (struct round *)job;
 
 	r->after_point = next;
+	update_damage(r);
 	r->expired_snapshots = count_expired(job->t);
 	for (uint32_t i = r->expired_snapshots; i-- > 0;)
 		tier_job_doom(

@@ -163,6 +163,7 @@ void backup_forget_store(struct tier *t)
 	}
 	backup_leave_round(t);
 	t->backups->member.chunks_created = 0;
+	tier_runner_abandon(&t->backups->manager.scrub.runner);
 	t->backups->manager.own_number = 0;
 	tier_runner_forget_failures(&t->backups->manager.runner);
 }
@@ -269,6 +270,24 @@ static void start_jobs(struct tier *t)
 	}
 }
 
+static void start_cluster_job(struct tier *t, struct tier_runner *runner, const struct tier_job_type *type)
+{
+	struct tier_job *job = tier_job_new(t, type, runner);
+
+	job->in_backup = true;
+	memcpy(job->topic, "metadata", sizeof "metadata");
+	type->begin(job);
+}
+
+/* The manager's listing is current only if the last round was its own. */
+static void start_point_scrub(struct tier *t)
+{
+	struct backup_manager *m = &t->backups->manager;
+
+	if (!m->scrub.runner.job && m->own_number != 0 && m->own_number == meta_backup_round(t->catalog)->number)
+		start_cluster_job(t, &m->scrub.runner, &backup_point_scrub_job);
+}
+
 /* The partitions take turns, so the rate of requests does not depend on the backup's size. */
 static void start_scrub(struct tier *t)
 {
@@ -281,7 +300,10 @@ static void start_scrub(struct tier *t)
 	b->scrub_us = tier_now_us(t) + t->sweep_interval_us / SCRUBS_PER_SWEEP;
 	if (is_first)
 		b->scrubbed = (uint32_t)rng_next(&t->env->rng) / 2;
-	for (uint32_t i = 0; i < b->led.n && !is_first && backup_interval_ms(t) > 0; i++) {
+	if (is_first || backup_interval_ms(t) == 0)
+		return;
+	start_point_scrub(t);
+	for (uint32_t i = 0; i < b->led.n; i++) {
 		struct backup_partition *p = backup_led(t, b->scrubbed++ % b->led.n);
 
 		if (p->index.name.random != 0 && start_job(t, p, &p->upkeep, &backup_scrub_job))
@@ -328,13 +350,9 @@ static void start_round(struct tier *t)
 	    (manager < 0 && meta_backup_has_points(t->catalog) && t->limits.backup_interval_ms > 0) ||
 	    (!backup_uses_store(t) && meta_backup_list(t->catalog, BACKUP_PROGRESS).n == 0))
 		return;
-	struct tier_job *job = tier_job_new(t, &backup_round_job, &m->runner);
-
 	m->began_us = tier_now_us(t);
 	t->backups->has_new_topic = t->backups->is_listed = false;
-	job->in_backup = true;
-	memcpy(job->topic, "metadata", sizeof "metadata");
-	backup_round_job.begin(job);
+	start_cluster_job(t, &m->runner, &backup_round_job);
 }
 
 /* A cluster without topics leaves the store alone, so that it can still be restored into. */
