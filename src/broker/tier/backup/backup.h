@@ -128,6 +128,11 @@ static inline struct backup_partition *backup_led(const struct tier *t, uint32_t
 	return (struct backup_partition *)t->backups->led.v[i];
 }
 
+static inline struct backup_partition *backup_partition_of(const struct tier_job *job)
+{
+	return (struct backup_partition *)job->replica;
+}
+
 static inline bool backup_has_expired(const struct tier *t, int64_t since_ms)
 {
 	return cluster_expiry_ms(t->env) - since_ms > t->limits.backup_retention_ms;
@@ -156,8 +161,6 @@ void backup_note_take_over(struct tier *t, uint64_t claim);
 void backup_set_node(struct tier *t, struct str path, const struct wire_type *type, const void *message);
 /* Points the cursor at the job's partition in this cluster's backup. Its calls resume the job with job->next. */
 void backup_bind_cursor(struct tier_job *job, struct backup_cursor *cursor);
-/* Of a sweep or a scrub. */
-struct backup_partition *backup_partition_in_upkeep(const struct tier_job *job);
 
 /* ---- cut.c ---- */
 

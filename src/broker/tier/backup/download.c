@@ -369,6 +369,10 @@ static void release(struct tier_job *job)
 }
 
 const struct tier_job_type backup_download_job = {
-	"a partition could not be restored: it is tried again", TIER_LANE_DOWNLOAD, COUNT_BACKUP_ERRORS,
-	sizeof(struct download), begin, release,
+	.failure = "a partition could not be restored: it is tried again",
+	.lane = TIER_LANE_DOWNLOAD,
+	.errors = COUNT_BACKUP_ERRORS,
+	.bytes = sizeof(struct download),
+	.begin = begin,
+	.release = release,
 };

@@ -323,10 +323,10 @@ static void release(struct tier_job *job)
 }
 
 const struct tier_job_type backup_round_job = {
-	"no restore point could be made: it is tried again",
-	TIER_LANE_BACKUP_UPKEEP,
-	COUNT_BACKUP_ERRORS,
-	sizeof(struct round),
-	begin,
-	release,
+	.failure = "no restore point could be made: it is tried again",
+	.lane = TIER_LANE_BACKUP_UPKEEP,
+	.errors = COUNT_BACKUP_ERRORS,
+	.bytes = sizeof(struct round),
+	.begin = begin,
+	.release = release,
 };

@@ -51,16 +51,11 @@ void backup_bind_cursor(struct tier_job *job, struct backup_cursor *cursor)
 					  .done = on_cursor_done, .user = job };
 }
 
-struct backup_partition *backup_partition_in_upkeep(const struct tier_job *job)
-{
-	return (struct backup_partition *)job->replica;
-}
-
 /* ---- the partitions of an image ---- */
 
 static void sweep_after_failure(struct tier_job *job)
 {
-	struct backup_partition *p = backup_partition_in_upkeep(job);
+	struct backup_partition *p = backup_partition_of(job);
 	uint64_t due_us = tier_now_us(job->t) + TIER_SWEEP_AFTER_FAILURE_US;
 
 	if (p->sweep_us > due_us)
@@ -72,13 +67,14 @@ static void reset_partition(struct backup_partition *p, struct tier_replica iden
 {
 	tier_runner_abandon(&p->transfer);
 	tier_runner_abandon(&p->upkeep);
-	*p = (struct backup_partition){ .role = role, .safe_ms = safe_ms };
-	p->replica = (struct tier_replica){ .topic_id = identity.topic_id,
-					    .partition = identity.partition,
-					    .leader_epoch = identity.leader_epoch,
-					    .slot = identity.slot,
-					    .leads = true };
-	p->upkeep.after_failure = sweep_after_failure;
+	*p = (struct backup_partition){
+		.replica = identity, .upkeep = { .after_failure = sweep_after_failure }, .role = role, .safe_ms = safe_ms
+	};
+}
+
+static void drop_partition(struct tier_replica *r)
+{
+	reset_partition((struct backup_partition *)r, *r, BACKUP_RECORDS, 0);
 }
 
 static enum backup_role role_of(const struct image_topic *topic)
@@ -95,16 +91,14 @@ static void list_partition(struct tier *t, const struct image_topic *topic, int3
 {
 	struct tier_replica *r = tier_replica_at(&t->backups->led, part->slot, sizeof(struct backup_partition));
 	struct backup_partition *p = (struct backup_partition *)r;
+	const struct tier_replica identity = { .topic_id = topic->id, .partition = index, .slot = part->slot,
+					       .leader_epoch = part->leader_epoch, .leads = true };
 
 	if (r->listed)
 		return;
-	if (!uuid_eq(&r->topic_id, &topic->id) || r->partition != index || r->leader_epoch != part->leader_epoch ||
-	    p->role != role_of(topic))
-		reset_partition(p, (struct tier_replica){ .topic_id = topic->id, .partition = index,
-							  .leader_epoch = part->leader_epoch, .slot = part->slot },
-				role_of(topic), backup_first_safe_ms(t, part));
-	r->listed = true;
-	t->backups->led.v[t->backups->led.n++] = r;
+	if (!tier_replica_eq(r, &identity) || p->role != role_of(topic))
+		reset_partition(p, identity, role_of(topic), backup_first_safe_ms(t, part));
+	tier_replicas_add(&t->backups->led, r);
 }
 
 static bool has_own_topic(const struct tier *t)
@@ -133,15 +127,7 @@ void backup_list_partitions(struct tier *t)
 			if (part.slot != PART_SLOT_NONE && part.leader == t->env->node_id)
 				list_partition(t, &topic, p, &part);
 	}
-	for (uint32_t slot = 0; slot < b->led.slots; slot++) {
-		struct tier_replica *r = b->led.by_slot[slot];
-
-		if (r && !r->listed && !uuid_is_zero(&r->topic_id))
-			reset_partition((struct backup_partition *)r, (struct tier_replica){ .slot = slot },
-					BACKUP_RECORDS, 0);
-		if (r)
-			r->listed = false;
-	}
+	tier_replicas_end(&b->led, drop_partition);
 	b->is_listed = true;
 }
 

@@ -17,7 +17,7 @@ static void read_next_run(struct tier_job *job);
 static void on_run(struct tier_job *job)
 {
 	struct scrub *s = (struct scrub *)job;
-	struct backup_partition *p = backup_partition_in_upkeep(job);
+	struct backup_partition *p = backup_partition_of(job);
 
 	if (tier_job_repeats_load(job, read_next_run))
 		return;
@@ -36,7 +36,7 @@ static void read_next_run(struct tier_job *job)
 {
 	struct scrub *s = (struct scrub *)job;
 	const struct backup_index *index = &s->cursor.index;
-	struct backup_partition *p = backup_partition_in_upkeep(job);
+	struct backup_partition *p = backup_partition_of(job);
 
 	if (index->pieces_n == 0 || p->scrubbed_offset >= index->end)
 		p->scrubbed_offset = 0;
@@ -58,7 +58,7 @@ static void on_open(struct tier_job *job)
 {
 	if (tier_job_repeats_load(job, open_index))
 		return;
-	backup_partition_in_upkeep(job)->is_dirty |= job->err != OK;
+	backup_partition_of(job)->is_dirty |= job->err != OK;
 	read_next_run(job);
 }
 
@@ -72,7 +72,7 @@ static void open_index(struct tier_job *job)
 static void begin(struct tier_job *job)
 {
 	struct scrub *s = (struct scrub *)job;
-	const struct backup_partition *p = backup_partition_in_upkeep(job);
+	const struct backup_partition *p = backup_partition_of(job);
 
 	backup_bind_cursor(job, &s->cursor);
 	s->cursor.tier = CURSOR_NO_TIER;
@@ -87,10 +87,10 @@ static void release(struct tier_job *job)
 }
 
 const struct tier_job_type backup_scrub_job = {
-	"the backup of a partition could not be checked",
-	TIER_LANE_BACKUP_UPKEEP,
-	COUNT_BACKUP_ERRORS,
-	sizeof(struct scrub),
-	begin,
-	release,
+	.failure = "the backup of a partition could not be checked",
+	.lane = TIER_LANE_BACKUP_UPKEEP,
+	.errors = COUNT_BACKUP_ERRORS,
+	.bytes = sizeof(struct scrub),
+	.begin = begin,
+	.release = release,
 };

@@ -68,7 +68,7 @@ static void finish(struct tier_job *job)
 {
 	const struct sweep *s = (struct sweep *)job;
 	const struct backup_cursor *c = &s->cursor;
-	struct backup_partition *p = backup_partition_in_upkeep(job);
+	struct backup_partition *p = backup_partition_of(job);
 
 	p->sweep_us = tier_now_us(job->t) + job->t->sweep_interval_us;
 	p->swept_below = c->next_sequence > 0 ? c->next_sequence : c->list_below;
@@ -201,7 +201,7 @@ static void open_last_anchor(struct tier_job *job)
 static void begin(struct tier_job *job)
 {
 	struct sweep *s = (struct sweep *)job;
-	const struct backup_partition *p = backup_partition_in_upkeep(job);
+	const struct backup_partition *p = backup_partition_of(job);
 
 	backup_bind_cursor(job, &s->cursor);
 	backup_bind_cursor(job, &s->last);
@@ -223,10 +223,10 @@ static void release(struct tier_job *job)
 }
 
 const struct tier_job_type backup_sweep_job = {
-	"expired objects of the backup could not be removed",
-	TIER_LANE_BACKUP_UPKEEP,
-	COUNT_TIER_DELETE_ERRORS,
-	sizeof(struct sweep),
-	begin,
-	release,
+	.failure = "expired objects of the backup could not be removed",
+	.lane = TIER_LANE_BACKUP_UPKEEP,
+	.errors = COUNT_TIER_DELETE_ERRORS,
+	.bytes = sizeof(struct sweep),
+	.begin = begin,
+	.release = release,
 };

@@ -44,11 +44,6 @@ struct upload {
 	struct tier_local_read tail;	/* for digests */
 };
 
-static struct backup_partition *partition_of(const struct tier_job *job)
-{
-	return (struct backup_partition *)job->replica;
-}
-
 /* False: the log is another one than the cut's. */
 static bool view_log(const struct upload *u, struct part_view *ret)
 {
@@ -91,7 +86,7 @@ static bool has_whole_cut(const struct upload *u)
 static void finish(struct tier_job *job)
 {
 	const struct upload *u = (struct upload *)job;
-	struct backup_partition *p = partition_of(job);
+	struct backup_partition *p = backup_partition_of(job);
 
 	p->puts = tier_name_eq(u->cursor.name, p->index.name) ? p->puts + 1 : 1;
 	p->index = (struct backup_object){ u->name, TIER_MANIFEST, job->body.len };
@@ -197,7 +192,7 @@ static void add_piece(struct tier_job *job)
 	};
 	u->index.end = e->end;
 	u->stored_bytes += e->bytes;
-	partition_of(job)->progress_ms = backup_mono_ms(job->t);
+	backup_partition_of(job)->progress_ms = backup_mono_ms(job->t);
 	tier_count(job->t, COUNT_BACKUP_BYTES, e->bytes);
 	put_next_piece(job);
 }
@@ -302,7 +297,7 @@ static int32_t count_good_pieces(struct upload *u)
 	for (int32_t i = 0; i < u->index.pieces_n; i++) {
 		struct tier_name name = backup_piece_entry(&u->index.pieces[i]).name;
 
-		if (missing != &c->index.pieces[i] && !tier_name_eq(name, partition_of(&u->object.job)->bad_piece))
+		if (missing != &c->index.pieces[i] && !tier_name_eq(name, backup_partition_of(&u->object.job)->bad_piece))
 			continue;
 		u->index.damaged_ms = tier_time_ms(u->object.job.t);
 		tier_job_log(&u->object.job, LOG_ERROR,
@@ -366,6 +361,7 @@ static void plan_index(struct upload *u)
 {
 	struct tier_job *job = &u->object.job;
 	const struct backup_index *base = &u->cursor.index;
+	int64_t damaged_ms = backup_partition_of(job)->damaged_ms;
 
 	mem_free(u->index.pieces);
 	mem_free(u->index.histories);
@@ -375,8 +371,7 @@ static void plan_index(struct upload *u)
 		.leader_epoch = job->leader_epoch,
 		.pieces = mem_alloc(((size_t)base->pieces_n + 1) * sizeof *base->pieces),
 		.pieces_n = u->matching,
-		.damaged_ms = base->damaged_ms > partition_of(job)->damaged_ms ? base->damaged_ms :
-										 partition_of(job)->damaged_ms,
+		.damaged_ms = base->damaged_ms > damaged_ms ? base->damaged_ms : damaged_ms,
 	};
 	for (int32_t i = 0; i < u->matching; i++)
 		u->index.pieces[i] = base->pieces[i];
@@ -425,7 +420,7 @@ static bool try_plan(struct upload *u)
 static void choose_sequence(struct upload *u)
 {
 	struct tier_job *job = &u->object.job;
-	struct backup_partition *p = partition_of(job);
+	struct backup_partition *p = backup_partition_of(job);
 	uint64_t sequence = u->cursor.name.version + 1;
 
 	if (u->cut.round >= BACKUP_FIRST_ROUND) {
@@ -531,7 +526,7 @@ static void adopt_restored_pieces(struct upload *u, const struct part_view *now)
 static void compare_pieces(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
-	const struct backup_partition *p = partition_of(job);
+	const struct backup_partition *p = backup_partition_of(job);
 	const struct backup_index *base = &u->cursor.index;
 	struct backup_topic topic;
 	struct part_view now;
@@ -588,7 +583,7 @@ static void on_open(struct tier_job *job)
 		return;
 	job->reason = NULL;
 	if (job->err == E_NOENT)
-		partition_of(job)->damaged_ms = tier_time_ms(job->t);
+		backup_partition_of(job)->damaged_ms = tier_time_ms(job->t);
 	if (job->err == E_NOENT || (job->err == OK && u->cursor.name.random == 0 && u->cursor.list_from > 0)) {
 		u->cursor.wanted = (struct tier_name){ 0, 0 };
 		u->cursor.wanted_bytes = 0;
@@ -610,7 +605,7 @@ static void open_cursor(struct tier_job *job)
 static void begin(struct tier_job *job)
 {
 	struct upload *u = (struct upload *)job;
-	const struct backup_partition *p = partition_of(job);
+	const struct backup_partition *p = backup_partition_of(job);
 
 	u->cut = p->cut;
 	u->tail.job = job;
@@ -639,6 +634,10 @@ static void release(struct tier_job *job)
 }
 
 const struct tier_job_type backup_upload_job = {
-	"a partition could not be backed up: it is tried again", TIER_LANE_BACKUP, COUNT_BACKUP_ERRORS,
-	sizeof(struct upload), begin, release,
+	.failure = "a partition could not be backed up: it is tried again",
+	.lane = TIER_LANE_BACKUP,
+	.errors = COUNT_BACKUP_ERRORS,
+	.bytes = sizeof(struct upload),
+	.begin = begin,
+	.release = release,
 };
