@@ -8,8 +8,10 @@
  */
 #include <stdio.h>
 
+#include "backup/backups.h"
 #include "base/assert.h"
 #include "client.h"
+#include "meta/backups.h"
 #include "wire/batch.h"
 
 #define TRANSACTIONAL_ID "transactions"
@@ -17,9 +19,10 @@
 #define RECOVERED_COMMITS 2
 #define TIMEOUT_MS (world.clients_stay ? 2000 : 10000)
 #define BUMP_EVERY 4			/* transactions; as after a message that timed out */
+#define AWAIT_ROUND_US (500 * MS)
 #define CLOCK_MARGIN_US (100 * MS)
 
-enum step { STEP_INIT, STEP_IDLE, STEP_ADD, STEP_PRODUCE, STEP_END };
+enum step { STEP_INIT, STEP_IDLE, STEP_ADD, STEP_PRODUCE, STEP_AWAIT_ROUND, STEP_END };
 enum outcome { OUTCOME_UNKNOWN, OUTCOME_COMMITTED, OUTCOME_ABORTED };
 
 struct writer {
@@ -50,6 +53,8 @@ static struct {
 		bool commit_requested;
 		enum outcome outcome;
 	} transactions[TRANSACTIONS_MAX];
+	enum backup_phase awaited_phase;
+	struct sim_event end;
 	struct loop_timer next;
 } txn;
 
@@ -187,6 +192,41 @@ static void begin_transaction(struct loop_timer *t)
 	send_requests();
 }
 
+static void end_transaction(void *arg)
+{
+	(void)arg;
+	if (txn.step != STEP_AWAIT_ROUND)
+		return;
+	txn.step = STEP_END;
+	send_requests();
+}
+
+static void on_end_due(struct sim_event *e)
+{
+	(void)e;
+	process_run(txn.client.process, end_transaction, NULL);
+}
+
+static void end_after(uint64_t us)
+{
+	sim_cancel(&world.sim, &txn.end);
+	sim_at(&world.sim, &txn.end, us);
+}
+
+/* A commit and a cut each take a few milliseconds, so by chance they would hardly ever meet. */
+static void await_round(void)
+{
+	txn.step = STEP_AWAIT_ROUND;
+	txn.awaited_phase = (enum backup_phase)random_between(BACKUP_IDLE, BACKUP_DRAINED);
+	end_after(AWAIT_ROUND_US);
+}
+
+void transactions_note_phase(int phase)
+{
+	if (txn.step == STEP_AWAIT_ROUND && phase == (int)txn.awaited_phase)
+		end_after(random_between(0, 2 * MS));
+}
+
 /* ---- responses ---- */
 
 static void become_idle(void)
@@ -307,6 +347,8 @@ static void on_produced(struct client *c, int16_t key, const void *response)
 	if (txn.step == STEP_PRODUCE && txn.writers[0].acknowledged && txn.writers[1].acknowledged) {
 		txn.transactions[txn.current].commit_requested = !one_in(3);
 		txn.step = STEP_END;
+		if (backups.is_used && txn.transactions[txn.current].commit_requested && one_in(2))
+			await_round();
 	}
 	send_requests();
 }
@@ -337,6 +379,7 @@ void transactions_start(struct partition *p)
 		return;
 	txn.client.calls = &coordinator;
 	txn.next.fire = begin_transaction;
+	txn.end.run = on_end_due;
 	snprintf(txn.client.name, sizeof txn.client.name, "txn");
 	client_start(&txn.client, 0);
 }

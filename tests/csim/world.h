@@ -401,6 +401,8 @@ void consumers_load(void);
 /* Something that they began after this time has succeeded. */
 bool producers_served_since(const struct partition *p, uint64_t us);
 bool consumers_served_since(const struct partition *p, uint64_t us);
+/* All brokers of the newest round of the backup have just reached this enum backup_phase. */
+void transactions_note_phase(int phase);
 bool transactions_served_since(uint64_t us);
 bool group_served_since(uint64_t us);
 /* NULL when every producer had new batches acknowledged in this phase, or has none left to send in the last phase;

@@ -6,6 +6,7 @@
  * when they have their markers. Later ones wait until the tier process lifts it, or until the first has waited for
  * BACKUP_BARRIER_US, which breaks it. So does a shard that comes or goes, since it may bring half-done commits.
  */
+#include "base/mutant.h"
 #include "broker/backup_waits.h"
 #include "broker/coordinator/groups.h"
 
@@ -78,7 +79,7 @@ bool txn_barrier_holds(struct gproc *p, uint64_t number)
 			atomic_store(word(p, BELL_BARRIER_BROKEN), asked);
 		return false;
 	}
-	if (number <= b->last_early)
+	if (number <= b->last_early || mutant(BARRIER_HOLDS_NOTHING))
 		return false;
 	if (!b->has_waiters) {
 		b->timer.fire = on_timeout;
@@ -111,7 +112,7 @@ void txn_barrier_poll(struct gproc *p)
 		b->last_early = b->commits;
 		b->early = b->open;
 	}
-	if (b->early == 0)
+	if (b->early == 0 || mutant(BARRIER_DRAINS_NOTHING))
 		announce_drained(p);
 }
 

@@ -23,6 +23,7 @@ struct seen_round {
 	uint64_t began_us;
 	struct moment began;
 	int64_t acknowledged_offset;
+	int phases;			/* that all its brokers have reached */
 	bool is_after_goal;
 	bool is_comparable;		/* no careless operator rewrites the history after it */
 };
@@ -258,6 +259,21 @@ static void check_claim(const struct seen_round *round)
 	arena_release(&arena);
 }
 
+static void follow_phases(const struct backup_round *now)
+{
+	struct seen_round *round = &seen.rounds[seen.rounds_n - 1];
+	int phase = now->brokers_n > 0 ? BACKUP_STORED : BACKUP_IDLE;
+
+	for (int32_t i = 0; i < now->brokers_n; i++) {
+		struct backup_report report = meta_backup_report(world.meta, now->brokers[i]);
+		int reached = report.round == now->number ? report.phase : BACKUP_IDLE;
+
+		phase = reached < phase ? reached : phase;
+	}
+	for (; round->phases <= phase; round->phases++)
+		transactions_note_phase(round->phases);
+}
+
 void backups_follow_quorum(void)
 {
 	const struct backup_round *now = meta_backup_round(world.meta);
@@ -274,6 +290,8 @@ void backups_follow_quorum(void)
 			.is_comparable = careless.kind == CARELESS_NONE || backups.has_goal,
 		};
 	}
+	if (now->number != 0)
+		follow_phases(now);
 	if (now->damaged_ms > 0 && !objects_have_losses())
 		violation("BACKUP-WHOLE", "a point is reported as damaged, and the store has lost nothing");
 	const struct seen_round *complete = now->complete_number != 0 ? find_round(now->complete_number) : NULL;

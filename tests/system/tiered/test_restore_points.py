@@ -238,6 +238,44 @@ def test_an_exactly_once_pipeline_gives_each_input_one_output_after_a_restore(ti
     assert count_values(new, "out") == inputs
 
 
+def test_every_exact_point_has_the_same_commits_in_all_partitions(tiered):
+    """Commits follow each other without a pause, so that without the barrier many cuts would split one."""
+    cluster, partitions = tiered(brokers=3, settings=FAST | {"backup.interval.ms": 100}), 6
+    cluster.create_topic("t", partitions, replicas=1)
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": "t", "linger.ms": 0,
+                         "retry.backoff.ms": 1, "log_level": 0})
+    producer.init_transactions(60)
+    stop = threading.Event()
+
+    def work():
+        while not stop.is_set():
+            producer.begin_transaction()
+            for partition in range(partitions):
+                producer.produce("t", b"x", partition=partition)
+            producer.commit_transaction(60)
+
+    worker = threading.Thread(target=work, daemon=True)
+    worker.start()
+    since_ms = int(now())
+
+    def exact_times():
+        time.sleep(1)
+        times = [point["time_ms"] for point in points(cluster) if point["is_exact"] and point["time_ms"] > since_ms]
+        return len(times) >= 60 and times
+
+    try:
+        times = wait_for("exact points", exact_times, 120)
+        assert worker.is_alive()
+    finally:
+        stop.set()
+        worker.join()
+    commits = []
+    for time_ms in times:
+        (topic,) = as_json(cluster, "restore", *store_of(cluster), "--dry-run", "--at", str(time_ms))["topics"]
+        commits.append({partition["end"] // 2 for partition in topic["partitions"]})  # a record and a marker each
+    assert [counts for counts in commits if len(counts) > 1] == [] and commits[0] != commits[-1]
+
+
 def test_a_cluster_that_is_put_back_unnoticed_keeps_nothing_of_the_abandoned_history(tiered, tmp_path):
     """Both histories have the same offsets, epoch and last batch, and the store has the claim that the copy knows."""
     cluster = tiered(settings=FAST | {"remote.log.sweep.interval.ms": 3600_000})
