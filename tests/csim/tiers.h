@@ -82,6 +82,7 @@ bool objects_is_stored(const char *key);
 const struct sim_object *objects_original(const char *key);
 /* A fault removes or damages it. Nodes may go on naming it. */
 void objects_lose(const char *key, bool only_damages);
+bool objects_was_lost(const char *key);
 bool objects_have_losses(void);
 /* Stores again the segments that faults have removed, and what went to the wrong store. */
 void objects_put_back(void);

@@ -40,8 +40,6 @@ static void lose_object(struct sim_event *e)
 
 		if (strstr(key, "/backup/")) {
 			count(lost_backup_objects);
-			backups.lost_objects++;
-			backups.has_lost_point |= strstr(key, "/backup/00000000000000000000000000000000/") != NULL;
 			objects_lose(objects_original(key)->key, one_in(3));
 			break;
 		}

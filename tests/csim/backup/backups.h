@@ -20,8 +20,7 @@ struct backups {
 	bool has_struck;
 	bool has_goal;			/* the faults are over, and the backup is to catch up */
 	bool has_caught_up;		/* before the disaster */
-	bool has_lost_point;		/* so a point that is not complete may have nothing to fall back on */
-	uint32_t retention_ms, lost_objects;
+	uint32_t retention_ms;
 };
 
 extern struct backups backups;

@@ -34,6 +34,7 @@ static struct {
 	uint32_t rounds_n, points_n;
 	uint64_t last_expired;		/* the highest round whose point was deleted */
 	const struct seen_round *claimed;	/* the status says that the store has all that is older */
+	uint64_t claimed_point;		/* the newest one then */
 	struct moment commits[COMMITS_MAX];	/* by offset */
 } seen;
 
@@ -160,6 +161,34 @@ static void check_transactions(const struct backup_entries *entries)
 	}
 }
 
+/* BACKUP-10, for every point. points_check_offsets() reads the offsets of a few. */
+static void check_offsets_are_held_back(const struct backup_entries *entries)
+{
+	const struct meta_topic *offsets = meta_topic(world.meta, STR("__consumer_offsets"));
+	bool has_new_offsets = false;
+
+	for (int32_t i = 0; offsets && i < offsets->parts_n; i++) {
+		const struct backup_entries_entry *entry = backup_find_entry(entries, &offsets->id, i);
+
+		has_new_offsets |= entry && entry->random != 0 && entry->as_of_ms == 0;
+	}
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++) {
+		const struct backup_entries_entry *entry = backup_find_entry(entries, &p->topic->id, p->index);
+
+		if (has_new_offsets && entry && entry->as_of_ms != 0)
+			violation("POINT-OFFSETS", "%s is older in the point than the groups' offsets", p->name);
+	}
+}
+
+/* A point that is not complete takes entries from the newest one that the store still has. */
+static bool has_lost_fallback(void)
+{
+	for (uint32_t i = seen.points_n; i-- > 0 && seen.points[i].version >= seen.claimed_point;)
+		if (objects_was_lost(point_key(seen.points[i])))
+			return true;
+	return false;
+}
+
 static void check_point(struct tier_name name, const struct backup_entries *entries)
 {
 	const struct seen_round *round = find_round((int64_t)name.version);
@@ -175,9 +204,10 @@ static void check_point(struct tier_name name, const struct backup_entries *entr
 	if (!round->is_comparable)
 		return;
 	count(checked_points);
+	check_offsets_are_held_back(entries);
 	if (backup_name_has(name, POINT_COMPLETE))
 		check_has_all(entries, &round->began, "POINT", "when its round began");
-	if (seen.claimed && round->number > seen.claimed->number && !backups.has_lost_point)
+	if (seen.claimed && round->number > seen.claimed->number && !has_lost_fallback())
 		check_has_all(entries, &seen.claimed->began, "BACKUP-STATUS", "at the time that the status gives");
 	if (backup_name_has(name, POINT_EXACT)) {
 		count(exact_points);
@@ -241,7 +271,8 @@ static struct tier_name find_newest_point(void)
 {
 	uint32_t n = seen.points_n;
 
-	while (n > 1 && seen.points[n - 1].version > (uint64_t)meta_backup_round(world.meta)->number)
+	while (n > 1 && seen.points[n - 1].version > (uint64_t)meta_backup_round(world.meta)->number &&
+	       !objects_is_stored(point_key(seen.points[n - 1])))
 		n--;
 	return seen.points[n - 1];
 }
@@ -251,6 +282,7 @@ static void check_claim(const struct seen_round *round)
 	struct arena arena;
 
 	seen.claimed = round;
+	seen.claimed_point = (uint64_t)meta_backup_round(world.meta)->point_sequence;
 	if (seen.points_n == 0)
 		violation("BACKUP-STATUS", "the status has an age, and no point was stored");
 	struct backup_entries entries = decode_point(objects_original(point_key(find_newest_point())), &arena);

@@ -4,6 +4,7 @@
  */
 #include "backup/restore.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "../careless/careless.h"
@@ -210,21 +211,36 @@ static void show_progress(void *ctx, const char *line)
 	trace("restore", "%s", line);
 }
 
-static bool had_given_up(struct str topic, int32_t partition)
+/* The message is about offsets that the operator had given up. */
+static bool had_given_up(struct str topic, int32_t partition, const char *message)
 {
-	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++)
+	const char *words = "no object has the offsets from ", *found = strstr(message, words);
+
+	for (const struct partition *p = world.partitions; found && p < world.partitions + world.n_partitions; p++)
 		if (str_is(topic, p->topic->name) && p->index == partition)
-			return p->given_up_below > 0;
+			return strtoll(found + strlen(words), NULL, 10) < p->given_up_below;
 	return false;
+}
+
+static bool names_lost_object(const char *message)
+{
+	const char *words = "the object ", *found = strstr(message, words);
+	char key[STORE_KEY_BYTES];
+
+	if (!found)
+		return false;
+	found += strlen(words);
+	snprintf(key, sizeof key, "%.*s", (int)strcspn(found, " "), found);
+	return objects_was_lost(key);
 }
 
 static void on_fault(void *ctx, struct str topic, int32_t partition, const char *message)
 {
 	(void)ctx;
 	trace("restore", "%.*s-%d: %s", topic.len, topic.p, partition, message);
-	if (strstr(message, "no object has") && had_given_up(topic, partition))
+	if (had_given_up(topic, partition, message))
 		op.has_hole = true;
-	else if (backups.lost_objects == 0)
+	else if (!names_lost_object(message))
 		violation("BACKUP-WHOLE", "%.*s-%d: %s", topic.len, topic.p, partition, message);
 }
 
@@ -257,6 +273,14 @@ static bool has_all_partitions(const struct backup_source *s)
 	return true;
 }
 
+static bool has_lost_all_points(void)
+{
+	for (uint32_t i = 0; i < points_count(); i++)
+		if (points_is_stored(points_name(i)))
+			return false;
+	return objects_have_losses();
+}
+
 /* As `moldau backup verify --at`. True: it is whole. */
 static bool verify_point(int64_t at_ms)
 {
@@ -266,7 +290,7 @@ static bool verify_point(int64_t at_ms)
 	bool is_whole = is_loaded && has_all_partitions(s);
 
 	trace("restore", "verifies point %llu", (unsigned long long)s->name.version);
-	if ((!is_loaded && backups.lost_objects == 0) || (is_whole && !backup_plan_restore(&plan)))
+	if ((!is_loaded && !names_lost_object(s->error) && !has_lost_all_points()) || (is_whole && !backup_plan_restore(&plan)))
 		violation("BACKUP-WHOLE", "%s", s->error);
 	for (const struct source_topic *t = s->topics; is_whole && t < array_end(s->topics, s->topics_n); t++)
 		for (int32_t p = 0; t->is_selected && p < t->stored.partitions; p++)
@@ -482,6 +506,15 @@ static void check_producer_ids(int64_t old_next)
 	}
 }
 
+/* Unlike the original's last epoch, that of the point is known to the restore, whatever the clocks have said. */
+static void check_epoch(const struct partition *p, const struct backup_entries_entry *entry)
+{
+	const struct meta_topic *t = meta_topic(world.meta, str_of(p->topic->name));
+
+	if (!t || p->index >= t->parts_n || (entry->random != 0 && t->parts[p->index].leader_epoch <= entry->leader_epoch))
+		violation("RESTORE", "%s is missing, or has no leader epoch above the point's", p->name);
+}
+
 static void check_partitions(void)
 {
 	for (uint32_t i = 0; i < world.n_partitions; i++) {
@@ -496,6 +529,7 @@ static void check_partitions(void)
 				  p->name, (long long)op.plan[i].start, (long long)op.plan[i].end,
 				  (long long)entry->start, (long long)entry->end);
 		check_partition(p, op.plan[i]);
+		check_epoch(p, entry);
 		if (world.commits_offsets && p->topic == &world.topics[0] && p->index == 0)
 			check_group(p, op.plan[i].end);
 	}

@@ -198,6 +198,11 @@ void objects_lose(const char *key, bool only_damages)
 	}
 }
 
+bool objects_was_lost(const char *key)
+{
+	return sim_store_find(&excused, key) != NULL;
+}
+
 bool objects_have_losses(void)
 {
 	return excused.n > 0;
