@@ -290,7 +290,8 @@ static bool verify_point(int64_t at_ms)
 	bool is_whole = is_loaded && has_all_partitions(s);
 
 	trace("restore", "verifies point %llu", (unsigned long long)s->name.version);
-	if ((!is_loaded && !names_lost_object(s->error) && !has_lost_all_points()) || (is_whole && !backup_plan_restore(&plan)))
+	if ((!is_loaded && !names_lost_object(s->error) && !has_lost_all_points()) ||
+	    (is_whole && !backup_plan_restore(&plan)))
 		violation("BACKUP-WHOLE", "%s", s->error);
 	for (const struct source_topic *t = s->topics; is_whole && t < array_end(s->topics, s->topics_n); t++)
 		for (int32_t p = 0; t->is_selected && p < t->stored.partitions; p++)
@@ -511,7 +512,8 @@ static void check_epoch(const struct partition *p, const struct backup_entries_e
 {
 	const struct meta_topic *t = meta_topic(world.meta, str_of(p->topic->name));
 
-	if (!t || p->index >= t->parts_n || (entry->random != 0 && t->parts[p->index].leader_epoch <= entry->leader_epoch))
+	if (!t || p->index >= t->parts_n ||
+	    (entry->random != 0 && t->parts[p->index].leader_epoch <= entry->leader_epoch))
 		violation("RESTORE", "%s is missing, or has no leader epoch above the point's", p->name);
 }
 

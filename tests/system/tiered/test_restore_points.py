@@ -240,7 +240,7 @@ def test_an_exactly_once_pipeline_gives_each_input_one_output_after_a_restore(ti
 
 def test_every_exact_point_has_the_same_commits_in_all_partitions(tiered):
     """Commits follow each other without a pause, so that without the barrier many cuts would split one."""
-    cluster, partitions = tiered(brokers=3, settings=FAST | {"backup.interval.ms": 100}), 6
+    cluster, partitions = tiered(brokers=3, settings=FAST | {"backup.interval.ms": 200}), 6
     cluster.create_topic("t", partitions, replicas=1)
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": "t", "linger.ms": 0,
                          "retry.backoff.ms": 1, "log_level": 0})

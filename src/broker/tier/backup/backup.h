@@ -79,7 +79,7 @@ struct backup_member {			/* this broker in the newest round */
 	int32_t chunks_created;		/* by this process */
 };
 
-struct backup_point_scrub {		/* how far the walks of scrub_points.c are; a sequence is 0 if its walk has ended */
+struct backup_point_scrub {		/* how far its two walks are; a sequence is 0 if its walk has ended */
 	struct tier_runner runner;
 	uint64_t restart_us;
 	uint64_t read_from;		/* the points from this sequence on have been read */

@@ -271,7 +271,8 @@ static struct bytes encrypt_users(struct round *r)
 static void add_name(struct backup_manager *m, struct tier_name name, uint64_t bytes)
 {
 	m->snapshots.v = mem_resize(m->snapshots.v, ((size_t)m->snapshots.n + 1) * sizeof *m->snapshots.v);
-	m->snapshots.v[m->snapshots.n++] = (struct backup_object){ .name = name, .kind = TIER_MANIFEST, .bytes = bytes };
+	m->snapshots.v[m->snapshots.n++] =
+		(struct backup_object){ .name = name, .kind = TIER_MANIFEST, .bytes = bytes };
 }
 
 static void remove_name(struct round *r, struct tier_name name)

@@ -246,7 +246,7 @@ static void announce_round(struct tier_job *job)
 		round_read_metadata(job, store_point);
 		return;
 	}
-	/* BACKUP-8: a round is announced before its point is stored, so only a copy of the quorum can have missed one. */
+	/* BACKUP-8: a round is announced before its point is stored, so only a copy of the quorum misses one. */
 	bool is_copy = job->t->backups->manager.previous.version > (uint64_t)r->node.number;
 
 	r->node.number = choose_number(r);

@@ -68,7 +68,10 @@ static void reset_partition(struct backup_partition *p, struct tier_replica iden
 	tier_runner_abandon(&p->transfer);
 	tier_runner_abandon(&p->upkeep);
 	*p = (struct backup_partition){
-		.replica = identity, .upkeep = { .after_failure = sweep_after_failure }, .role = role, .safe_ms = safe_ms
+		.replica = identity,
+		.upkeep = { .after_failure = sweep_after_failure },
+		.role = role,
+		.safe_ms = safe_ms,
 	};
 }
 

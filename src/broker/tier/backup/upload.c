@@ -40,7 +40,7 @@ struct upload {
 	int64_t least_end;		/* BACKUP-9 */
 	int64_t purge_offset, local_start, listed_span;
 	uint64_t stored_bytes;
-	uint32_t polls;
+	uint32_t polls, warm_attempts;
 	struct tier_local_read tail;	/* for digests */
 };
 
@@ -66,8 +66,8 @@ static bool read_digest(struct upload *u, int64_t end, tier_step *again, int64_t
 		err = part_read_digest(job->t->env->table, job->replica->slot, &now, end, PART_DIGEST_BATCHES, ret,
 				       &tail->range);
 	tail->has_range = err == E_AGAIN;
-	tail->warm_attempts = err == E_AGAIN ? tail->warm_attempts + 1 : 0;
-	if (err == E_AGAIN && tail->warm_attempts <= WARM_ATTEMPTS)
+	u->warm_attempts = err == E_AGAIN ? u->warm_attempts + 1 : 0;
+	if (err == E_AGAIN && u->warm_attempts <= WARM_ATTEMPTS)
 		tier_local_warm(tail, tail->range.off, tail->range.len, again);
 	else if (err == E_AGAIN || err == E_FENCED || err == E_NOENT)
 		tier_job_end(job, err == E_AGAIN ? E_AGAIN : E_FENCED);
@@ -293,11 +293,12 @@ static int32_t count_good_pieces(struct upload *u)
 	const struct backup_index_piece *missing = c->wanted_bytes == 0 && c->list_from == 0 ?
 							   backup_cursor_find_missing(c) :
 							   NULL;
+	struct tier_name bad_piece = backup_partition_of(&u->object.job)->bad_piece;
 
 	for (int32_t i = 0; i < u->index.pieces_n; i++) {
 		struct tier_name name = backup_piece_entry(&u->index.pieces[i]).name;
 
-		if (missing != &c->index.pieces[i] && !tier_name_eq(name, backup_partition_of(&u->object.job)->bad_piece))
+		if (missing != &c->index.pieces[i] && !tier_name_eq(name, bad_piece))
 			continue;
 		u->index.damaged_ms = tier_time_ms(u->object.job.t);
 		tier_job_log(&u->object.job, LOG_ERROR,
