@@ -264,6 +264,21 @@ void backups_note_delete(const struct sim_object *object)
 		  (unsigned long long)key.name.version, backups.retention_ms);
 }
 
+/* The points below the horizon lose their objects, also those that have yet to arrive. */
+static void follow_horizon(int64_t horizon)
+{
+	for (uint32_t i = 0; i < seen.points_n; i++) {
+		struct tier_name oldest = seen.points[i];
+
+		if ((int64_t)oldest.version + BACKUP_ROUND_STEP != horizon || oldest.version - 1 <= seen.last_expired)
+			continue;
+		if (made_ms(oldest) + backups.retention_ms > (int64_t)((world.sim.now_us + CLOCK_MARGIN_US) / MS))
+			violation("POINT-STAYS", "the horizon reaches point %llu before %u ms have passed",
+				  (unsigned long long)oldest.version, backups.retention_ms);
+		seen.last_expired = oldest.version - 1;
+	}
+}
+
 /* ---- the status ---- */
 
 /* One that the store has lost may have a higher number than the rounds of a quorum that was restored since. */
@@ -324,6 +339,7 @@ void backups_follow_quorum(void)
 	}
 	if (now->number != 0)
 		follow_phases(now);
+	follow_horizon(now->horizon);
 	if (now->damaged_ms > 0 && !objects_have_losses())
 		violation("BACKUP-WHOLE", "a point is reported as damaged, and the store has lost nothing");
 	const struct seen_round *complete = now->complete_number != 0 ? find_round(now->complete_number) : NULL;

@@ -491,7 +491,10 @@ bool round_has_expired_points(const struct tier *t)
 	return round->point_ms > 0 && (t->backups->manager.own_number != round->number || count_expired(t) > 0);
 }
 
-/* A restore may have gone back to any point of an earlier term, so nothing is swept while one of those is kept. */
+/*
+ * A restore may have gone back to any point of an earlier term, so nothing is swept while one of those is kept. And a
+ * put that has failed may still bring an earlier point, which is needed until the oldest one has reached the retention.
+ */
 static void raise_horizon(struct tier_job *job)
 {
 	struct round *r = (struct round *)job;
@@ -509,6 +512,7 @@ static void raise_horizon(struct tier_job *job)
 
 	r->node.oldest_sequence = (int64_t)oldest.version;
 	if (backup_name_has(oldest, POINT_COMPLETE) && oldest.version >= (uint64_t)r->node.term_number &&
+	    backup_has_expired(job->t, backup_name_time_ms(oldest)) &&
 	    (int64_t)oldest.version + BACKUP_ROUND_STEP > r->node.horizon)
 		r->node.horizon = (int64_t)oldest.version + BACKUP_ROUND_STEP;
 	r->after_point(job);
