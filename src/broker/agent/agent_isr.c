@@ -75,12 +75,14 @@ static const struct meta_broker *joinable_broker(const struct scan *s, const str
 static bool may_be_cut_off(const struct scan *s, const struct meta_part *p, const struct part_follower_view *v,
 			   uint32_t n)
 {
+	/* A short replica.lag.time.max.ms must not remove them before their silence counts. */
+	uint64_t pause_ms = s->lag_max_ms / 2 < s->pause_ms ? s->lag_max_ms / 2 : s->pause_ms;
 	uint64_t heard_ms = UINT64_MAX;
 
 	for (const struct part_follower_view *f = v; f < array_end(v, n); f++)
 		if (f->in_sync && f->silent_ms < heard_ms)
 			heard_ms = f->silent_ms;
-	return (heard_ms > s->pause_ms && heard_ms < s->reports_ms) ||
+	return (heard_ms > pause_ms && heard_ms < s->reports_ms) ||
 	       (heard_ms < 2 * s->reports_ms && partition_better_connected_leader(p, s->a->m) >= 0);
 }
 
