@@ -2,6 +2,7 @@
  * retention.c - what the storage process takes off the disk: segments that are too old or too many,
  * and their files one after the other.
  */
+#include <stdatomic.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -18,6 +19,9 @@
 
 struct retention_task {
 	struct task task;
+	struct retention_task *next;	/* in storage.oldest_retention */
+	struct image_conf settings;	/* of the topic at the submission, */
+	_Atomic bool is_outdated;	/* which have changed since */
 	uint32_t slot;
 	enum retention_reason reason;
 	uint64_t mark;			/* for kept_seg or kept_tier */
@@ -81,6 +85,10 @@ static void retain(struct task *task, const struct housekeeper *h)
 	struct retention_task *r = TASK_OWNER(task, struct retention_task);
 	uint64_t wake = 0;
 
+	if (atomic_load(&r->is_outdated)) {
+		r->err = E_AGAIN;
+		return;
+	}
 	if (r->reason == RETENTION_BY_AGE)
 		part_check_active_segment(h->table, r->slot);
 	r->err = part_roll_if_due(h->table, r->slot, &r->conf, r->now_ms, &wake);
@@ -121,6 +129,8 @@ static void on_retained(struct task *task, struct storage *st)
 	uint64_t segments = r->err == OK ? r->bytes / r->conf.segment_bytes : 0;
 	bool crowded = r->garbage_n > GARBAGE_MAX;
 
+	must(st->oldest_retention == r);	/* HOUSEKEEPING-1 */
+	st->oldest_retention = r->next;
 	s->retaining &= (uint8_t)~r->reason;
 	if (r->err != OK && r->err != E_AGAIN && r->err != E_NOENT)
 		storage_say(st, r->slot, "retention failed", r->err, NULL);
@@ -163,7 +173,7 @@ void retention_request(struct storage *st, uint32_t slot, enum retention_reason 
 			  topic_is_restoring(topic.mirror)) && backup_has_room_to_wait(st->env);
 
 	*r = (struct retention_task){ .slot = slot, .reason = reason, .mark = mark, .conf = conf,
-				      .now_ms = time.now_ms };
+				      .settings = topic.conf, .now_ms = time.now_ms };
 	r->keep = (struct part_retention){
 		/* WHY: records may be old when they come. Who reads them at once has until the next run for all. */
 		.retention_ms = by_age && !is_paused ? topic.conf.retention_ms : -1,
@@ -177,7 +187,23 @@ void retention_request(struct storage *st, uint32_t slot, enum retention_reason 
 	buf_init(&r->garbage, GARBAGE_MAX * sizeof(struct log_path));
 	s->retaining |= (uint8_t)reason;
 	st->retention.pending += by_age;
+	if (st->oldest_retention)
+		st->newest_retention->next = r;
+	else
+		st->oldest_retention = r;
+	st->newest_retention = r;
 	housekeeping_submit(st, &r->task, retain, on_retained);
+}
+
+void retention_cancel_outdated(struct storage *st)
+{
+	struct image_topic topic;
+	struct part_conf conf;
+
+	for (struct retention_task *r = st->oldest_retention; r; r = r->next)
+		if (!storage_conf(st, r->slot, &conf, &topic) ||
+		    memcmp(&topic.conf, &r->settings, sizeof topic.conf) != 0)
+			atomic_store(&r->is_outdated, true);
 }
 
 void retention_follow_tier(struct storage *st, uint32_t slot)

@@ -45,6 +45,7 @@ static void image_refresh(struct storage *st)
 		env->image_unmap(env, st->im);
 	st->im = im;
 	st->im_gen = gen;
+	retention_cancel_outdated(st);
 }
 
 bool storage_conf(struct storage *st, uint32_t slot, struct part_conf *ret, struct image_topic *ret_topic)

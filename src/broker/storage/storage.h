@@ -18,6 +18,7 @@ struct scrubber;			/* scrub.c */
 struct compactor;			/* compact.c */
 struct creator;				/* create.c */
 struct reservation;			/* reserve.c */
+struct retention_task;			/* retention.c */
 struct snapshot_failure;		/* checkpoint.c */
 struct log_syncs;
 
@@ -175,6 +176,7 @@ struct storage {
 	uint32_t recoveries_pending;	/* and how many are */
 	struct reaper reaper;
 	struct retention_pass retention;
+	struct retention_task *oldest_retention, *newest_retention;	/* that are pending; the first NULL: none */
 	struct reserver reserver;
 	struct checkpointer checkpointer;
 	struct usage usage;
@@ -286,6 +288,8 @@ void reserve_submit(struct storage *st);
 
 /* Submits a task unless one is pending for that reason. When it has succeeded, kept_seg or kept_tier is `mark`. */
 void retention_request(struct storage *st, uint32_t slot, enum retention_reason reason, uint64_t mark);
+/* At each new image. A task may wait long for its turn, and must not then delete by settings that were replaced. */
+void retention_cancel_outdated(struct storage *st);
 /* Local retention of a tiered replica, if the tier has grown since it was applied last. */
 void retention_follow_tier(struct storage *st, uint32_t slot);
 /* Starts a pass over all slots, unless the last one is under way. */

@@ -466,6 +466,28 @@ Test(storage, retention_by_size_follows_a_high_watermark_that_moves_after_the_la
 	cr_assert_geq(log_start(0), 15, "%d", (int)log_start(0));
 }
 
+Test(storage, retention_that_waits_for_its_turn_does_not_apply_a_limit_that_was_raised_since)
+{
+	static const struct uuid id = { { 1 } };
+
+	the.retention_bytes = "600";
+	up();
+	the.housekeeping_stalled = true;
+	for (int i = 0; i < 40; i++) {
+		if (i == 10) {
+			the.retention_bytes = "6000";
+			make_image(&id);
+			atomic_store(bell_word(the.env.bells, BELL_IMAGE_GEN), 2);
+		}
+		append(0, 600, wall(NULL));
+		storage_wake(&the.env);
+		run_for(200000);
+	}
+	the.housekeeping_stalled = false;
+	run_for(10000000);
+	cr_assert_eq(log_start(0), 16, "%d", (int)log_start(0));
+}
+
 /* Each new one may have another one go, and all are looked at for that. */
 Test(storage, retention_by_size_leaves_time_for_others)
 {
