@@ -10,6 +10,7 @@
 
 #include "backup/backups.h"
 #include "base/assert.h"
+#include "careless/clocks.h"
 #include "client.h"
 #include "meta/backups.h"
 #include "wire/batch.h"
@@ -250,10 +251,13 @@ static void adopt_producer(int64_t id, int16_t epoch)
 		txn.writers[i].sequence = 0;
 }
 
-/* A delayed request of a new instance cannot be told from a rival's. */
+/*
+ * A delayed request of a new instance cannot be told from a rival's. A new coordinator goes by the stored start, which
+ * may be seconds early if it was stamped while the time was disputed.
+ */
 static bool may_be_fenced(void)
 {
-	return txn.new_instances > 0 ||
+	return txn.new_instances > 0 || (txn.open_us != 0 && clocks_were_disputed_since(txn.open_us)) ||
 	       (txn.open_us != 0 && world.sim.now_us + CLOCK_MARGIN_US >= txn.open_us + (uint64_t)TIMEOUT_MS * MS);
 }
 

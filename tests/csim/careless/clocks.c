@@ -20,6 +20,7 @@ static struct {
 	uint32_t host;			/* of CLOCKS_ONE_WRONG */
 	int64_t errors_ms[BROKERS_MAX];
 	bool is_wrong;
+	uint64_t stepped_us;		/* last; 0: never */
 	struct sim_event step;
 } clocks;
 
@@ -59,6 +60,7 @@ static void step_clocks(int64_t error_ms, bool at_boot)
 	trace("clocks", "FAULT: %s by %lld h%s", clocks.kind == CLOCKS_ALL_WRONG ? "all are off" : "one is off",
 	      (long long)(error_ms / HOUR_MS), at_boot ? ", at a start" : "");
 	clocks.is_wrong = error_ms != 0;
+	clocks.stepped_us = world.sim.now_us;
 	world.result->counters[clocks.kind == CLOCKS_ALL_WRONG ? C_all_clock_steps : C_clock_steps] += clocks.is_wrong;
 	world.result->counters[C_clock_boots] += at_boot;
 	for (uint32_t host = 0; host < world.n_brokers; host++) {
@@ -107,6 +109,12 @@ void clocks_start(void)
 		step_clocks(choose_error_ms(), false);
 	clocks.step.run = on_step;
 	sim_at(&world.sim, &clocks.step, random_between(100 * MS, 4 * SECONDS));
+}
+
+bool clocks_were_disputed_since(uint64_t us)
+{
+	return !has_majority_of_right_clocks() && clocks.stepped_us != 0 &&
+	       (clocks.is_wrong || clocks.stepped_us >= us);
 }
 
 /* The clients' clocks too, or no record would be taken. */
