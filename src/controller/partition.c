@@ -7,7 +7,6 @@
 
 #define VALUE_MAX 4096			/* bytes of a partition's node */
 #define RANK_CONNECTED 3
-#define RESTORE_EPOCHS 1000		/* are left out, for those that a power loss made the brokers forget */
 
 static void add_id(struct meta_ids *ids, int32_t id)
 {
@@ -591,14 +590,6 @@ static bool same_state(const struct meta_part *a, const struct meta_part *b)
 	       a->hands_over == b->hands_over && (!a->hands_over || a->successor == b->successor);
 }
 
-/* Clients ignore a leader whose epoch they have seen exceeded. */
-static int32_t first_epoch_after_restore(const struct meta_part *p, const struct meta *m)
-{
-	int32_t seen = m->restore.leader_epoch > p->leader_epoch ? m->restore.leader_epoch : p->leader_epoch;
-
-	return seen < INT32_MAX / 2 ? seen + RESTORE_EPOCHS : p->leader_epoch;
-}
-
 bool partition_propose(struct control *x, const struct meta_topic *t, int32_t index, const struct meta_part *next)
 {
 	const struct meta_part *now = &t->parts[index];
@@ -614,7 +605,7 @@ bool partition_propose(struct control *x, const struct meta_topic *t, int32_t in
 	/* A removed replica may be added again, empty. What it fetched before must not count for it then. */
 	p.leader_epoch += p.leader != now->leader || gains_replica(next, now);
 	if (partition_is_reset(now) && p.leader >= 0)
-		p.leader_epoch = first_epoch_after_restore(&p, x->m);
+		p.leader_epoch = meta_restore_first_epoch(&x->m->restore, p.leader_epoch);
 	if (p.leader >= 0 && p.replicas.n > 1 && !meta_ids_has(&now->isr, p.leader))
 		p.leader_epoch = meta_lift_epoch(p.leader_epoch, x->now_ms);
 	if (gains_replica(now, next))	/* agents delete no replica on a metadata cache that is older than /topics */

@@ -5,6 +5,8 @@
 #include "meta/state.h"
 #include "wire/mp.h"
 
+#define RESTORE_EPOCHS 1000		/* are left out, for those that a power loss made the brokers forget */
+
 static int read_format(struct mp_reader *r)
 {
 	(void)mp_array(r);
@@ -127,6 +129,13 @@ bool meta_restore_is_open(const struct meta_restore *r)
 		if (r->brokers[i].state == RESTORE_AWAITED)
 			return true;
 	return r->resetting;
+}
+
+int32_t meta_restore_first_epoch(const struct meta_restore *r, int32_t leader_epoch)
+{
+	int32_t seen = r->leader_epoch > leader_epoch ? r->leader_epoch : leader_epoch;
+
+	return seen < INT32_MAX / 2 ? seen + RESTORE_EPOCHS : leader_epoch;
 }
 
 void meta_put_restore(struct buf *b, const struct meta_restore *r)

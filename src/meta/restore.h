@@ -80,6 +80,8 @@ void meta_put_next_era(struct buf *b, const struct meta_eras *eras, int64_t id, 
 enum restore_state meta_restore_state(const struct meta_restore *r, int32_t broker);
 /* Some broker may still have replicas that the metadata does not list. */
 bool meta_restore_is_open(const struct meta_restore *r);
+/* For a partition that has this epoch in the copy. Clients ignore a leader whose epoch they have seen exceeded. */
+int32_t meta_restore_first_epoch(const struct meta_restore *r, int32_t leader_epoch);
 void meta_put_restore(struct buf *b, const struct meta_restore *r);
 
 #endif

@@ -378,7 +378,6 @@ static void put_new_part(struct control *x, struct str topic, int32_t p, struct 
 	struct buf b;
 
 	part.replicas = *replicas;
-	part.leader_epoch = x->new_leader_epoch;
 	for (int32_t i = 0; i < replicas->n; i++) {
 		const struct meta_broker *o = meta_broker(x->m, replicas->v[i]);
 
@@ -401,6 +400,7 @@ static void put_new_topic(struct control *x, struct str name, const struct plan 
 	control_op(x, META_CREATE, control_path(x, "/topics", name, -1), &b, -1);
 	struct meta_part part = part_template(x, STR(""), p);
 
+	part.leader_epoch = x->new_leader_epoch;
 	for (int32_t i = 0; i < p->parts; i++)
 		put_new_part(x, name, i, part, &p->replicas[i]);
 	const struct meta_conf *left = meta_conf(x->m, "topics", name);	/* by one that was deleted as it was set */
@@ -597,6 +597,9 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 	control_op(x, META_SET, control_path(x, "/topics", a->name, -1), &b, t->version);
 	struct meta_part part = part_template(x, a->name, &(struct plan){ .rf = rf });
 
+	/* Clients may remember partitions of these numbers that a restore has lost. */
+	if (x->m->restore.present)
+		part.leader_epoch = meta_restore_first_epoch(&x->m->restore, 0);
 	for (int32_t i = 0; i < more; i++)
 		put_new_part(x, a->name, t->parts_n + i, part, &ids[i]);
 	return KAFKA_NONE;

@@ -454,6 +454,25 @@ Test(controller, partitions_that_were_planned_before_a_restore_cannot_be_added_a
 	close_bed(&b);
 }
 
+Test(controller, a_partition_that_is_added_after_a_restore_starts_above_the_epochs_that_clients_have_seen)
+{
+	struct create_partitions_request_create_partitions_topic topic = { STR("t"), 2, .assignments_n = -1 };
+	struct create_partitions_response response;
+	struct bed b;
+
+	open_cluster(&b, 1);
+	restore_begin(ask(&b, 0), -1);
+	commit(&b);
+	run_controller(&b);
+	for (int32_t id = 1; id <= 6; id++)
+		claim_nothing(&b, id);
+	control_create_partitions(ask(&b, 3), &(struct create_partitions_request){ .topics = &topic, .topics_n = 1 },
+				  &response);
+	commit(&b);
+	cr_assert_eq(partition(&b, 1)->leader_epoch, 1070);
+	close_bed(&b);
+}
+
 static void add_era(struct meta_eras *eras, int64_t id, int64_t zxid, bool forced)
 {
 	struct buf value;
