@@ -8,10 +8,14 @@
 #include "base/mem.h"
 #include "part/table.h"
 
+#define LOOKS_PER_OPEN 256		/* at slots that were passed before, on average */
+
 struct part_index {
 	uint32_t *v;			/* slot + 1; 0: empty */
 	uint32_t cap, used;		/* cap: a power of two */
-	uint32_t free_from;		/* no slot below it is free */
+	uint32_t at;			/* the search for a free slot goes on here */
+	uint32_t free_from;		/* no slot below both is free or about to be */
+	uint64_t credit;		/* slots that the search may go back */
 };
 
 static uint32_t hash(const struct uuid *id, int32_t partition)
@@ -83,18 +87,27 @@ uint32_t part_index_find(struct part_table *t, const struct part_key *key)
 	return NIL;
 }
 
+/*
+ * Slots that are still DELETING have to be looked at again. Doing so for each slot that is opened would take seconds
+ * after a large deletion, so the search goes back only as far as the calls since then have paid for.
+ */
 static uint32_t find_free(struct part_table *t, struct part_index *x)
 {
-	uint32_t end = atomic_load(&t->h->parts_end), i = x->free_from;
+	uint32_t end = atomic_load(&t->h->parts_end);
 
-	x->free_from = end;
-	for (; i < end; i++) {
-		enum part_state s = part_slot_state(t, i);
+	x->credit += LOOKS_PER_OPEN;
+	if (x->free_from < x->at && x->at - x->free_from <= x->credit) {
+		x->at = x->free_from;
+		x->free_from = UINT32_MAX;
+		x->credit = 0;
+	}
+	for (; x->at < end; x->at++) {
+		enum part_state s = part_slot_state(t, x->at);
 
-		if (s == PART_DELETING || s == PART_FREE)	/* it will be free one day, or is */
-			part_index_freed(t, i);
+		if (s == PART_DELETING)
+			part_index_freed(t, x->at);
 		if (s == PART_FREE)
-			return i;
+			return x->at;
 	}
 	return NIL;
 }
@@ -106,7 +119,7 @@ uint32_t part_index_free(struct part_table *t)
 
 	if (slot != NIL || atomic_load(&t->h->parts_end) < t->lim.parts)
 		return slot;
-	x->free_from = 0;		/* the last resort: others may have given one up */
+	x->at = 0;			/* the last resort: others may have given one up */
 	return find_free(t, x);
 }
 

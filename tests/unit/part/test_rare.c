@@ -198,3 +198,33 @@ Test(rare, segments_are_put_in_order)
 		cr_assert_eq(sum, 0);
 	}
 }
+
+static uint32_t open_partition(struct world *w, int32_t partition)
+{
+	struct part_key key = { .topic_id = { { 5 } }, .partition = partition, .topic = "many" };
+	uint32_t slot;
+
+	cr_assert_eq(part_slot_open(w->t, &key, &slot), OK);
+	return slot;
+}
+
+Test(rare, slots_of_a_large_deletion_are_not_searched_at_each_opening_but_are_used_again)
+{
+	enum { SLOTS = 2048 };
+	struct world w = { .lim = { .parts = 2 * SLOTS, .producers = 64 } };
+	int32_t partition = 0;
+
+	up(&w);
+	while (partition < SLOTS)
+		(void)open_partition(&w, partition++);
+	for (uint32_t slot = 1; slot <= SLOTS; slot++)
+		part_slot_delete(w.t, slot);
+	cr_assert_eq(open_partition(&w, partition++), SLOTS + 1);
+	for (uint32_t slot = 1; slot <= SLOTS; slot++)
+		cr_assert_eq(part_slot_reap(w.t, slot), OK);
+	cr_assert_eq(open_partition(&w, partition++), SLOTS + 2);
+	for (int i = 0; i < SLOTS; i++)
+		(void)open_partition(&w, partition++);
+	cr_assert_lt(part_slots_end(w.t), SLOTS + 16);
+	down(&w);
+}
