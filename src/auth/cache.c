@@ -90,7 +90,8 @@ int auth_cache_apply(struct auth_cache *m, struct auth_origin origin, struct byt
 	}
 	struct auth_node *node = mem_alloc(sizeof *node + (size_t)path.len + (size_t)value.len);
 
-	*node = (struct auth_node){ origin.created, origin.version, path.len, value.len };
+	*node = (struct auth_node){ .created = origin.created, .version = origin.version, .path_len = path.len,
+				    .value_len = value.len };
 	memcpy(node->data, path.p, (size_t)path.len);
 	if (value.len > 0)
 		memcpy(node->data + path.len, value.p, (size_t)value.len);

@@ -234,8 +234,9 @@ static void add_write(struct batch *batch, const struct meta *meta, const char *
 	buf_init(encoded, VALUE_MAX);
 	meta_put_conf(encoded, kv, (uint32_t)(n / 2));
 	snprintf(batch->paths[batch->n], sizeof batch->paths[0], "/config/brokers/%s", resource);
-	batch->ops[batch->n] = (struct q_op){ old ? Q_SET : Q_CREATE, 0, str_of(batch->paths[batch->n]),
-					      { encoded->p, (int32_t)encoded->len }, old ? old->version : -1 };
+	batch->ops[batch->n] = (struct q_op){ .kind = old ? Q_SET : Q_CREATE, .path = str_of(batch->paths[batch->n]),
+					      .value = { encoded->p, (int32_t)encoded->len },
+					      .version = old ? old->version : -1 };
 	batch->n++;
 	batch->changes |= !json_equal(current, settings);
 	json_decref(current);

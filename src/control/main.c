@@ -134,8 +134,13 @@ static void start_serving(struct daemon *d)
 {
 	const char *env_file = d->options.env_file ? d->options.env_file : "aws.env";
 	const struct console_options console = {
-		&d->control, d->loop, d->tls != NULL, net_os_port(d->listen_fd), d->options.dev_brokers,
-		(uint16_t)strtol(d->options.dev_metrics_port, NULL, 10), .serves_any_host = serves_http_to_others(d),
+		.control = &d->control,
+		.loop = d->loop,
+		.tls = d->tls != NULL,
+		.port = net_os_port(d->listen_fd),
+		.dev_brokers = d->options.dev_brokers,
+		.dev_metrics_port = (uint16_t)strtol(d->options.dev_metrics_port, NULL, 10),
+		.serves_any_host = serves_http_to_others(d),
 	};
 	const char *ca_file = d->options.ca_file ? d->options.ca_file : "ca.pem";
 	json_t *authority = certificates_server_authority(&d->control);
@@ -492,8 +497,13 @@ static struct launcher *open_launcher(struct daemon *d, char *why)
 	const struct options *o = &d->options;
 
 	if (!options_use_kubernetes(o))
-		return local_launcher_open(&(struct local_options){ d->directory, d->broker_program, d->quorum_program,
-								    work_os_new(d->loop), o->cgroup });
+		return local_launcher_open(&(struct local_options){
+			.directory = d->directory,
+			.broker_program = d->broker_program,
+			.quorum_program = d->quorum_program,
+			.work = work_os_new(d->loop),
+			.cgroup = o->cgroup,
+		});
 	return kubernetes_launcher_open(d->loop, &(struct kubernetes_options){
 		.kubeconfig = o->kubernetes.kubeconfig, .namespace = o->kubernetes.namespace,
 		.installation = o->kubernetes.installation, .image = o->kubernetes.image,

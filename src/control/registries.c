@@ -38,8 +38,13 @@ void registries_forget(struct control *control, const char *name)
 
 struct registry *registries_open(const json_t *record, char *why)
 {
-	return registry_open(&(struct registry_settings){
-		registry_get_url(record), json_string_value(registry_get_username(record)),
-		json_string_value(registry_get_password(record)), json_string_value(registry_get_token(record)),
-		json_string_value(registry_get_trusted_certificates(record)) }, why);
+	const struct registry_settings settings = {
+		.url = registry_get_url(record),
+		.user = json_string_value(registry_get_username(record)),
+		.password = json_string_value(registry_get_password(record)),
+		.token = json_string_value(registry_get_token(record)),
+		.ca_pem = json_string_value(registry_get_trusted_certificates(record)),
+	};
+
+	return registry_open(&settings, why);
 }

@@ -23,7 +23,8 @@ static bool is_alive(const struct finder *f, int32_t id)
 static void add_finding(struct finder *f, enum problem_code code, struct str name, int32_t number, const char *detail)
 {
 	if (f->named[code]++ <= PROBLEMS_LISTED_MAX)
-		problem_list_add(f->list, &(struct problem){ code, name, number, detail, 0 }, -1, -1);
+		problem_list_add(f->list, &(struct problem){ .code = code, .name = name, .number = number,
+							     .detail = detail }, -1, -1);
 }
 
 static int32_t find_broker_down(const struct finder *f, const struct meta_ids *ids)

@@ -158,8 +158,8 @@ static struct mover_batch finish_batch(struct control *x, uint32_t cancelled)
 	struct mover_batch batch = { control_alloc(x, x->ops_n, sizeof *batch.ops), x->ops_n, cancelled };
 
 	for (uint32_t i = 0; i < x->ops_n; i++)
-		batch.ops[i] = (struct mover_op){ (int)x->ops[i].kind, x->ops[i].path, x->ops[i].value,
-						  x->ops[i].version };
+		batch.ops[i] = (struct mover_op){ .kind = (int)x->ops[i].kind, .path = x->ops[i].path,
+						  .value = x->ops[i].value, .version = x->ops[i].version };
 	return batch;
 }
 

@@ -71,8 +71,9 @@ static bool merge_snapshot(struct share_window *w, const snapshot *v)
 	for (int32_t i = 0; valid && i < v->state_batches_n; i++) {
 		const struct share_snapshot_value_state_batch *b = &v->state_batches[i];
 
-		valid = share_window_merge(w, (struct share_run){ b->first_offset, b->last_offset, b->delivery_state,
-								  b->delivery_count });
+		valid = share_window_merge(w, (struct share_run){ .first = b->first_offset, .last = b->last_offset,
+								  .state = b->delivery_state,
+								  .deliveries = b->delivery_count });
 	}
 	return valid;
 }
@@ -303,8 +304,10 @@ static void read_result(struct operation *op, const struct uuid *topic,
 	ret->state_batches_n = v.state_batches_n;
 	for (int32_t i = 0; i < v.state_batches_n; i++)
 		ret->state_batches[i] = (struct read_share_group_state_response_state_batch){
-			v.state_batches[i].first_offset, v.state_batches[i].last_offset,
-			v.state_batches[i].delivery_state, v.state_batches[i].delivery_count,
+			.first_offset = v.state_batches[i].first_offset,
+			.last_offset = v.state_batches[i].last_offset,
+			.delivery_state = v.state_batches[i].delivery_state,
+			.delivery_count = v.state_batches[i].delivery_count,
 		};
 }
 
@@ -339,8 +342,9 @@ static bool merge_update(struct share_window *w, const struct write_share_group_
 		const struct write_share_group_state_request_state_batch *b = &update->state_batches[i];
 
 		valid = (i == 0 || b->first_offset > b[-1].last_offset) &&
-			share_window_merge(w, (struct share_run){ b->first_offset, b->last_offset, b->delivery_state,
-								  b->delivery_count });
+			share_window_merge(w, (struct share_run){ .first = b->first_offset, .last = b->last_offset,
+								  .state = b->delivery_state,
+								  .deliveries = b->delivery_count });
 	}
 	return valid;
 }
@@ -357,7 +361,9 @@ static int16_t write_window(struct operation *op, const struct share_stored *sto
 	v.state_batches_n = 0;
 	for (int32_t at = 0; share_window_next_run(w, &at, &run);)
 		v.state_batches[v.state_batches_n++] =
-			(struct share_snapshot_value_state_batch){ run.first, run.last, run.state, run.deliveries };
+			(struct share_snapshot_value_state_batch){ .first_offset = run.first, .last_offset = run.last,
+								   .delivery_state = run.state,
+								   .delivery_count = run.deliveries };
 	/* At the memory limit a state without runs still fits, so a group that finishes its records keeps going. */
 	bool fits = v.state_batches_n == 0 ||
 		    reserve(op, NEW_VALUE_BYTES + RUN_BYTES * (int64_t)v.state_batches_n - stored->len);

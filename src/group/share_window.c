@@ -92,7 +92,8 @@ bool share_window_merge(struct share_window *w, struct share_run run)
 static struct share_run durable_entry(const struct share_window *w, int32_t idx)
 {
 	const struct share_record *r = &w->v[idx];
-	struct share_run run = { w->start + idx, w->start + idx, (int8_t)r->state, r->deliveries };
+	struct share_run run = { .first = w->start + idx, .last = w->start + idx, .state = (int8_t)r->state,
+				 .deliveries = r->deliveries };
 
 	if (r->state == SHARE_ACQUIRED) {
 		run.state = SHARE_AVAILABLE;
@@ -199,7 +200,8 @@ bool share_window_acquire(struct share_window *w, const struct share_rules *rule
 		last = last_reachable(w, rules);
 	if (first > last)
 		return false;
-	*ret = (struct share_run){ first, first - 1, SHARE_ACQUIRED, next_delivery(reach(w, first)) };
+	*ret = (struct share_run){ .first = first, .last = first - 1, .state = SHARE_ACQUIRED,
+				   .deliveries = next_delivery(reach(w, first)) };
 	if (share_is_last_attempt(rules, ret->deliveries)) {
 		if (!alone)
 			return false;
@@ -210,7 +212,8 @@ bool share_window_acquire(struct share_window *w, const struct share_rules *rule
 
 		if (r->state != SHARE_AVAILABLE || next_delivery(r) != ret->deliveries)
 			break;
-		*r = (struct share_record){ rules->deadline_ms, owner, ret->deliveries, SHARE_ACQUIRED };
+		*r = (struct share_record){ .deadline_ms = rules->deadline_ms, .owner = owner,
+					    .deliveries = ret->deliveries, .state = SHARE_ACQUIRED };
 	}
 	if (rules->deadline_ms < w->next_expiry_ms)
 		w->next_expiry_ms = rules->deadline_ms;

@@ -301,8 +301,9 @@ static struct meta_backup_node *new_node(const struct meta_change *c, struct byt
 
 	memcpy(room, c->path.p, (size_t)c->path.len);
 	memcpy(room + c->path.len, message.p, (size_t)message.len);
-	*node = (struct meta_backup_node){ { room, c->path.len }, { (uint8_t *)room + c->path.len, message.len },
-					   c->version };
+	*node = (struct meta_backup_node){ .path = { room, c->path.len },
+					   .message = { (uint8_t *)room + c->path.len, message.len },
+					   .version = c->version };
 	return node;
 }
 

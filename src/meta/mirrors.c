@@ -75,8 +75,8 @@ int meta_mirrors_apply(struct meta *m, const struct meta_change *c)
 		return E_BAD;
 	m->mirrors = mem_resize(m->mirrors, (m->mirrors_n + 1) * sizeof *m->mirrors);
 	memmove(&m->mirrors[at + 1], &m->mirrors[at], (m->mirrors_n++ - at) * sizeof *m->mirrors);
-	m->mirrors[at] = (struct meta_mirror_node){ mem_strdup(name.p, (size_t)name.len), c->version,
-						    copy_bytes(definition) };
+	m->mirrors[at] = (struct meta_mirror_node){ .name = mem_strdup(name.p, (size_t)name.len), .version = c->version,
+						    .definition = copy_bytes(definition) };
 	return OK;
 }
 

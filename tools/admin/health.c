@@ -34,7 +34,8 @@ struct report {
 
 static void add_problem(struct report *r, enum problem_code code, struct str name, int32_t number, const char *detail)
 {
-	problem_list_add(&r->problems, &(struct problem){ code, name, number, detail, 0 }, -1, -1);
+	problem_list_add(&r->problems, &(struct problem){ .code = code, .name = name, .number = number,
+							  .detail = detail }, -1, -1);
 }
 
 static void add_quorum_problem(struct report *r, enum problem_code code, int32_t node, const char *detail)
@@ -83,7 +84,8 @@ static void check_log_directory(struct kc *k, int32_t broker, struct report *r)
 		add_problem(r, PROBLEM_DISK_FULL, STR_NULL, broker, NULL);
 	for (int32_t i = 0; i < m.results->stalled_replicas_n; i++) {
 		const struct describe_log_dirs_response_stalled_replica *s = &m.results->stalled_replicas[i];
-		struct problem problem = { PROBLEM_REPLICA_STALLED, s->topic, s->partition, detail, 0 };
+		struct problem problem = { .code = PROBLEM_REPLICA_STALLED, .name = s->topic, .number = s->partition,
+					   .detail = detail };
 
 		snprintf(detail, sizeof detail, "%d s: %.*s", s->seconds, (int)s->reason.len, s->reason.p);
 		problem_list_add(&r->problems, &problem, broker, -1);
@@ -141,8 +143,10 @@ static void check_listeners(struct report *r)
 			is_open_elsewhere |= all[other].is_open && strcmp(all[other].name, all[i].name) == 0;
 		snprintf(detail, sizeof detail, "%s://%s", all[i].name, all[i].address);
 		if (!all[i].is_open && is_open_elsewhere)
-			problem_list_add(&r->problems, &(struct problem){ PROBLEM_LISTENER_UNREACHABLE,
-					 str_of(all[i].name), all[i].broker, detail, 0 }, -1, -1);
+			problem_list_add(&r->problems, &(struct problem){ .code = PROBLEM_LISTENER_UNREACHABLE,
+									  .name = str_of(all[i].name),
+									  .number = all[i].broker,
+									  .detail = detail }, -1, -1);
 	}
 	mem_free(r->listeners.v);
 }

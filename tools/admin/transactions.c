@@ -106,8 +106,13 @@ int transactions_list_all(struct kc *k, const char *state, struct transaction_li
 	wire_init(&wire_list_transactions_request, &request);
 	request.state_filters = &filter;
 	request.state_filters_n = state != NULL;
-	int status = route_call_all(k, &(struct route_broadcast){ "transactions", KAFKA_LIST_TRANSACTIONS, 0, &request,
-								  &response, add_to_listing, reset_listing, &listing });
+	int status = route_call_all(k, &(struct route_broadcast){ .subject = "transactions",
+								  .key = KAFKA_LIST_TRANSACTIONS,
+								  .request = &request,
+								  .response = &response,
+								  .take = add_to_listing,
+								  .reset = reset_listing,
+								  .user = &listing });
 
 	if (ret->n > 1)
 		qsort(ret->v, ret->n, sizeof *ret->v, by_id);

@@ -39,8 +39,8 @@ static int fetch_records(struct kc *k, const struct own_range *range, int64_t of
 			 struct fetch_response_partition_data *ret)
 {
 	static const char what[] = "cannot read the records";
-	struct kafka_route route = { KAFKA_ROUTE_PARTITION, KAFKA_NO_NODE, range->topic, range->offsets.partition_index,
-				     false };
+	struct kafka_route route = { .kind = KAFKA_ROUTE_PARTITION, .node = KAFKA_NO_NODE, .key = range->topic,
+				     .partition = range->offsets.partition_index };
 	struct fetch_request_fetch_partition partition;
 	struct fetch_request_fetch_topic topic = { .topic = str_of(range->topic), .partitions = &partition,
 						   .partitions_n = 1 };

@@ -78,9 +78,10 @@ static int verify_all(struct kc *k, struct verify_mirror_request *request, struc
 		if (response.next_topic.len < 0)
 			return CLI_OK;
 		snprintf(topic, sizeof topic, "%.*s", (int)response.next_topic.len, response.next_topic.p);
-		*request = (struct verify_mirror_request){ request->name, request->topics, request->topics_n,
-							   str_of(topic), response.next_partition, response.next_offset,
-							   response.next_end };
+		*request = (struct verify_mirror_request){ .name = request->name, .topics = request->topics,
+							   .topics_n = request->topics_n, .topic = str_of(topic),
+							   .partition = response.next_partition,
+							   .offset = response.next_offset, .end = response.next_end };
 		if (clock_os()->mono_us(clock_os()) - shown_us < PROGRESS_US)
 			continue;
 		shown_us = clock_os()->mono_us(clock_os());
@@ -92,7 +93,8 @@ static int verify_all(struct kc *k, struct verify_mirror_request *request, struc
 int mirror_verify(struct kc *k, const struct cli *c)
 {
 	struct topic_names names = mirror_read_topics(c);
-	struct verify_mirror_request request = { str_of(c->args[1]), names.v, names.n, STR(""), 0, -1, -1 };
+	struct verify_mirror_request request = { .name = str_of(c->args[1]), .topics = names.v, .topics_n = names.n,
+						 .topic = STR(""), .offset = -1, .end = -1 };
 	struct totals totals = { .rows = json_array() };
 	int status = verify_all(k, &request, &totals);
 

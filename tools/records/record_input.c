@@ -33,11 +33,11 @@ bool record_input_init(struct record_input *input, const struct cli *c)
 	const char *format = cli_value(c, "input", "lines"), *header;
 
 	*input = (struct record_input){
-		c,
-		strcmp(format, "json") == 0,
-		cli_has(c, "tombstones"),
-		cli_value(c, "key-separator", NULL),
-		cli_value(c, "key", NULL),
+		.c = c,
+		.is_json = strcmp(format, "json") == 0,
+		.has_tombstones = cli_has(c, "tombstones"),
+		.separator = cli_value(c, "key-separator", NULL),
+		.key = cli_value(c, "key", NULL),
 		.timestamp = cli_time(c, "timestamp", RECORD_INPUT_NOW),
 		.is_raw = cli_has(c, "raw"),
 	};
@@ -404,8 +404,11 @@ static enum input_result read_json(struct record_input *input, struct str line, 
 
 enum input_result record_input_parse(struct record_input *input, struct str line, struct input_record *ret)
 {
-	*ret = (struct input_record){ { bytes_of_str(str_of(input->key)), BYTES_NULL }, input->headers,
-				      input->headers_n, input->timestamp, -1 };
+	*ret = (struct input_record){ .parts = { bytes_of_str(str_of(input->key)), BYTES_NULL },
+				      .headers = input->headers,
+				      .headers_n = input->headers_n,
+				      .timestamp = input->timestamp,
+				      .partition = -1 };
 	if ((input->is_json || (has_encoding(input, PART_VALUE) && !input->has_tombstones)) && conf_trim(line).len <= 0)
 		return INPUT_BLANK;
 	json_decref(input->line);

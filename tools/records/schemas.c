@@ -159,10 +159,10 @@ static bool open_registry(struct schemas *schemas, const struct client_config *c
 	size_t user_len = login ? strcspn(login, ":") : 0;
 	char *user = login ? mem_strdup(login, user_len) : NULL, why[SCHEMA_WHY_BYTES];
 	json_t *ca_pem = ca ? read_file(ca) : NULL;
-	const struct registry_settings settings = {
-		client_config_get(config, REGISTRY_URL), user, login && login[user_len] ? login + user_len + 1 : NULL,
-		client_config_get(config, REGISTRY_TOKEN), json_string_value(ca_pem),
-	};
+	const struct registry_settings settings = { .url = client_config_get(config, REGISTRY_URL), .user = user,
+						    .password = login && login[user_len] ? login + user_len + 1 : NULL,
+						    .token = client_config_get(config, REGISTRY_TOKEN),
+						    .ca_pem = json_string_value(ca_pem) };
 
 	if ((!ca || ca_pem) && !(schemas->serde.registry = registry_open(&settings, why)))
 		cli_error(why, NULL, "A user and a password go into -X " REGISTRY_USER_INFO "=USER:PASSWORD.");

@@ -41,8 +41,10 @@ void admin_begin_batch(struct admin *x, enum auth_directory directory, uint32_t 
 	int32_t version = x->state->directory_versions[directory];
 
 	x->writes = admin_alloc(x, (size_t)n + 1, sizeof *x->writes);
-	x->writes[0] = (struct admin_write){ version < 0 ? ADMIN_CREATE : ADMIN_SET, auth_directory_path(directory),
-					     { empty, sizeof empty }, version };
+	x->writes[0] = (struct admin_write){ .kind = version < 0 ? ADMIN_CREATE : ADMIN_SET,
+					     .path = auth_directory_path(directory),
+					     .value = { empty, sizeof empty },
+					     .version = version };
 	x->writes_n = 1;
 }
 
@@ -60,8 +62,8 @@ void admin_put(struct admin *x, const char *path, struct buf *value, const struc
 
 void admin_delete(struct admin *x, const struct auth_origin *existing)
 {
-	x->writes[x->writes_n++] = (struct admin_write){ ADMIN_DELETE, admin_copy(x, existing->path), { NULL, 0 },
-							 existing->version };
+	x->writes[x->writes_n++] = (struct admin_write){ .kind = ADMIN_DELETE, .path = admin_copy(x, existing->path),
+							 .version = existing->version };
 }
 
 static bool admin_is_read_only(int16_t key)

@@ -282,8 +282,9 @@ static bool has_committed_records(struct part_table *table, const struct meta_pa
 
 static void report_restored_log(struct agent *a, struct meta_part *p, const struct part_view *view)
 {
-	struct partition_log log = { view->end, view->high_watermark, view->last_epoch,
-				     has_committed_records(a->env->table, p, view) };
+	struct partition_log log = { .end = view->end, .high_watermark = view->high_watermark,
+				     .epoch = view->last_epoch,
+				     .has_committed = has_committed_records(a->env->table, p, view) };
 
 	if (partition_awaits_report(p, a->env->node_id))
 		partition_report_restored_log(p, a->env->node_id, &log);

@@ -35,7 +35,9 @@ static struct part_tier committed_tier(const struct agent *a, const struct meta_
 	const struct meta_tier *node = meta_tier(a->m, &t->id, idx);
 
 	return !node ? (struct part_tier){ .enabled = true, .last_epoch = -1 } :
-	       (struct part_tier){ true, node->start, node->end, node->last_epoch, node->bytes, node->max_timestamp };
+	       (struct part_tier){ .enabled = true, .start = node->start, .end = node->end,
+				   .last_epoch = node->last_epoch, .bytes = node->bytes,
+				   .max_timestamp = node->max_timestamp };
 }
 
 /* After tiering was turned off, the tier counts until its leader has deleted it (TIER-10). */

@@ -23,7 +23,8 @@ int agent_security_apply(struct agent *a, const struct meta_change *c)
 	}
 	a->security.changed = true;
 	return auth_cache_apply(a->loading ? &a->security.loading : &a->security.cache,
-				(struct auth_origin){ c->path, c->version, c->czxid }, value);
+				(struct auth_origin){ .path = c->path, .version = c->version, .created = c->czxid },
+				value);
 }
 
 void agent_security_adopt(struct agent *a)

@@ -151,7 +151,8 @@ int64_t agent_ask_for_point(struct agent *a)
 	struct buf value;
 
 	meta_put_backup(&value, &wire_backup_wish, &wish);
-	struct q_op op = { Q_CREATE, 0, STR(META_BACKUP_WISH_PATH), bytes_of_buf(&value), -1 };
+	struct q_op op = { .kind = Q_CREATE, .path = STR(META_BACKUP_WISH_PATH), .value = bytes_of_buf(&value),
+			   .version = -1 };
 
 	if (!meta_backup_find(a->m, op.path))
 		q_multi(a->q, &op, 1, ignore_result, NULL);

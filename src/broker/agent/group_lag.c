@@ -182,7 +182,9 @@ static void add_positions(struct survey *survey, const struct image *image,
 
 			if (committed >= 0 && image_part(image, &topic, partition, &part))
 				survey->positions[survey->n++] =
-					(struct lag_position){ id, name, partition, part.leader, committed, -1, -1 };
+					(struct lag_position){ .group = id, .topic = name, .partition = partition,
+							       .leader = part.leader, .committed = committed, .end = -1,
+							       .seconds = -1 };
 		}
 	}
 }

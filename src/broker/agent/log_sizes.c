@@ -80,8 +80,9 @@ int64_t log_sizes_get(struct log_sizes *sizes, struct role_env *env, const struc
 	if (view.segment_base == 0)
 		return (int64_t)view.segment_bytes;
 	struct closed_segments *known = entry_of(sizes, env, slot);
-	struct closed_segments now = { topic->id, partition, view.generation, view.segment_base, view.local_log_start,
-				       env->clock->mono_us(env->clock), 0 };
+	struct closed_segments now = { .topic_id = topic->id, .partition = partition, .generation = view.generation,
+				       .active_base = view.segment_base, .log_start = view.local_log_start,
+				       .measured_us = env->clock->mono_us(env->clock) };
 	bool same_replica = uuid_eq(&known->topic_id, &topic->id) && known->partition == partition;
 	bool current = same_replica && known->generation == now.generation && known->active_base == now.active_base &&
 		       known->log_start == now.log_start && now.measured_us - known->measured_us < MAX_AGE_US;

@@ -329,7 +329,8 @@ static struct tier_query tier_query_of(const struct share_item *item, const stru
 {
 	const struct share_partition *sp = item->partition;
 
-	return (struct tier_query){ item->call->q->p->tier, sp->slot, sp->id.topic, sp->id.partition, view, offset };
+	return (struct tier_query){ .client = item->call->q->p->tier, .slot = sp->slot, .topic_id = sp->id.topic,
+				    .partition = sp->id.partition, .view = view, .offset = offset };
 }
 
 /* What was found by this view may be incomplete, because the segment has left the disk since. */

@@ -118,8 +118,10 @@ static bool load_window(struct share_partition *sp, const struct read_share_grou
 	for (int32_t i = 0; valid && i < r->state_batches_n; i++) {
 		const struct read_share_group_state_response_state_batch *b = &r->state_batches[i];
 
-		valid = share_window_merge(&sp->window, (struct share_run){ b->first_offset, b->last_offset,
-									    b->delivery_state, b->delivery_count });
+		valid = share_window_merge(&sp->window,
+					   (struct share_run){ .first = b->first_offset, .last = b->last_offset,
+							       .state = b->delivery_state,
+							       .deliveries = b->delivery_count });
 	}
 	sp->loaded = valid;
 	sp->state_epoch = r->state_epoch;
@@ -263,7 +265,10 @@ static void *build_write(const struct state_request *request, struct arena *aren
 		for (int32_t at = 0; share_window_next_run(&sp->window, &at, &run);)
 			data->state_batches[data->state_batches_n++] =
 				(struct write_share_group_state_request_state_batch){
-					run.first, run.last, run.state, run.deliveries,
+					.first_offset = run.first,
+					.last_offset = run.last,
+					.delivery_state = run.state,
+					.delivery_count = run.deliveries,
 				};
 		m->topics[m->topics_n] =
 			(struct write_share_group_state_request_write_state_data){ sp->id.topic, data, 1 };

@@ -474,14 +474,9 @@ static void take_token(struct req *q, struct login_step *step, struct bytes toke
 {
 	struct conn *c = q->conn;
 	struct security *security = q->w->env->security;
-	const struct sasl_context context = {
-		security->crypto,
-		&security->authorizer,
-		listener_of(c),
-		security->listeners[c->listener].jwks,
-		worker_time_ms(q->w),
-		c->session.identity.address,
-	};
+	const struct sasl_context context = { .crypto = security->crypto, .authorizer = &security->authorizer,
+					      .listener = listener_of(c), .jwks = security->listeners[c->listener].jwks,
+					      .now_ms = worker_time_ms(q->w), .address = c->session.identity.address };
 	struct sasl_server *exchange = c->session.exchange;
 	struct buf out;
 

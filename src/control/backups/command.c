@@ -112,11 +112,18 @@ static bool spawn_command(struct restore_command *command, const struct control 
 		argv[n++] = "--force";
 	if (json_is_true(restore_get_accept_loss(restore)))
 		argv[n++] = "--accept-loss";
-	return shm_mkdir(command->directory) == OK && write_settings(store, build_store_settings(control, restore)) &&
-	       (!cluster || write_settings(client, build_client_settings(cluster))) &&
-	       fs_replace_file(format_path(command, "log", log), "", 0600) == OK &&
-	       spawn_start(&command->process, &(struct spawn_options){ argv, format_path(command, "pid", pid), log,
-								       .dies_with_parent = true }) == OK;
+	if (shm_mkdir(command->directory) != OK)
+		return false;
+	if (!write_settings(store, build_store_settings(control, restore)))
+		return false;
+	if (cluster && !write_settings(client, build_client_settings(cluster)))
+		return false;
+	if (fs_replace_file(format_path(command, "log", log), "", 0600) != OK)
+		return false;
+	const struct spawn_options options = { .argv = argv, .pid_file = format_path(command, "pid", pid),
+					       .log_file = log, .dies_with_parent = true };
+
+	return spawn_start(&command->process, &options) == OK;
 }
 
 bool command_has_key(const struct control *control, const json_t *restore, char *why)

@@ -311,9 +311,12 @@ static bool send_to_broker(struct gateway_call *call, const struct source *sourc
 {
 	const struct call_type *type = call->type;
 	const struct remote_request request = {
-		broker, type->timeout_ms == WRITE_TIMEOUT_MS,
-		{ type->key, type->version, message, .timeout_ms = type->timeout_ms },
-		type->version_min, on_remote_result, call,
+		.broker = broker,
+		.writes = type->timeout_ms == WRITE_TIMEOUT_MS,
+		.request = { type->key, type->version, message, .timeout_ms = type->timeout_ms },
+		.version_min = type->version_min,
+		.on_done = on_remote_result,
+		.ctx = call,
 	};
 	char why[CONTROL_WHY_BYTES];
 

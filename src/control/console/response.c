@@ -30,7 +30,8 @@ void response_send(struct http_exchange *exchange, int status, const char *type,
 	};
 	size_t n = sizeof headers / sizeof headers[0] - (cookie ? 0 : 1);
 
-	http_respond(exchange, &(struct http_response){ status, headers, n, body, len });
+	http_respond(exchange, &(struct http_response){ .status = status, .headers = headers, .headers_n = n,
+							.body = body, .body_len = len });
 }
 
 void response_send_json(struct http_exchange *exchange, int status, json_t *body, const char *cookie)

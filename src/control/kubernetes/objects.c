@@ -135,7 +135,8 @@ static int submit(struct kube_objects *objects, enum kube_kind kind, const char 
 		memcpy(write->digest, digest, sizeof digest);
 		write->in_flight = true;
 		objects->in_flight++;
-		kube_api_send(&objects->api, &(struct kube_request){ method, kind, suffix, body, WRITE_TIMEOUT_S,
+		kube_api_send(&objects->api, &(struct kube_request){ .method = method, .kind = kind, .suffix = suffix,
+								     .body = body, .timeout_s = WRITE_TIMEOUT_S,
 								     .on_done = on_written, .ctx = write });
 	}
 	json_decref(body);

@@ -128,7 +128,8 @@ static int spawn_node(struct launcher *l, struct node *node, const char *pid_fil
 	for (size_t i = 0; i < json_array_size(arguments); i++)
 		argv[i + 1] = json_string_value(json_array_get(arguments, i));
 	if (spawn_start(&local->process,
-			&(struct spawn_options){ argv, pid_file, log_file, false, cgroups.files }) != OK)
+			&(struct spawn_options){ .argv = argv, .pid_file = pid_file, .log_file = log_file,
+						 .cgroups = cgroups.files }) != OK)
 		err = local_fail(why, "start", argv[0]);
 	mem_free((void *)argv);
 	json_decref(arguments);

@@ -41,8 +41,8 @@ static void ask_for_round(struct operation *op, const struct meta *meta)
 	wish->asked_ms = control_now_ms();
 	meta_put_backup(&value, &wire_backup_wish,
 			&(struct backup_wish){ .after = round->number, .nonce = wish->nonce });
-	const struct q_op write = { meta_backup_find(meta, path) ? Q_SET : Q_CREATE, 0, path, bytes_of_buf(&value),
-				    -1 };
+	const struct q_op write = { .kind = meta_backup_find(meta, path) ? Q_SET : Q_CREATE, .path = path,
+				    .value = bytes_of_buf(&value), .version = -1 };
 
 	q_multi(monitor_quorum_client(op->cluster), &write, 1, ignore_result, NULL);
 	buf_release(&value);

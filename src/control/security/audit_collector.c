@@ -83,7 +83,8 @@ static void on_listed(void *ctx, int err, int64_t zxid, const struct q_node *nod
 	qsort(sorted + 1, n - 1, sizeof *sorted, compare_by_age);
 	for (uint32_t i = 1; i < n; i++) {
 		if (sorted[i].czxid <= taken)
-			deletions[deletions_n++] = (struct q_op){ Q_DELETE, 0, sorted[i].path, .version = -1 };
+			deletions[deletions_n++] = (struct q_op){ .kind = Q_DELETE, .path = sorted[i].path,
+								  .version = -1 };
 		else
 			take_node(c->cluster, &sorted[i]);
 	}

@@ -59,7 +59,8 @@ static void keep_running(struct loop_timer *timer)
 	struct store_server *server = timer->user;
 	const char *argv[] = { server->program, "--node-id", "1", "--data-dir", "store/data", "--listen",
 			       STORE_SERVER_ADDRESS, "--snapshot-log-bytes", "4194304", NULL };
-	struct spawn_options options = { argv, "store/quorum.pid", "store/quorum.log", .dies_with_parent = true };
+	struct spawn_options options = { .argv = argv, .pid_file = "store/quorum.pid", .log_file = "store/quorum.log",
+					 .dies_with_parent = true };
 
 	server->loop->calls->timer_set(server->loop, timer, CHECK_US);
 	if (spawn_poll(&server->process)) {

@@ -24,7 +24,8 @@ struct checker {
 static void add_problem(struct checker *c, enum problem_code code, struct str name, int32_t number, const char *detail)
 {
 	if (c->named[code]++ <= PROBLEMS_LISTED_MAX)
-		problem_list_add(c->list, &(struct problem){ code, name, number, detail, 0 }, c->env->node_id, -1);
+		problem_list_add(c->list, &(struct problem){ .code = code, .name = name, .number = number,
+							     .detail = detail }, c->env->node_id, -1);
 }
 
 static void add_if(struct checker *c, bool condition, enum problem_code code, const char *detail)

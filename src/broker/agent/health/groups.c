@@ -37,7 +37,8 @@ static void report_stall(struct role_env *env, const struct group_sum *group)
 	char detail[PROBLEM_DETAIL_BYTES];
 
 	snprintf(detail, sizeof detail, "%lld", (long long)group->lag);
-	hold_problem(env, &(struct problem){ PROBLEM_GROUP_STALLED, group->id, -1, detail, hold_ms });
+	hold_problem(env, &(struct problem){ .code = PROBLEM_GROUP_STALLED, .name = group->id, .number = -1,
+					     .detail = detail, .hold_ms = hold_ms });
 }
 
 /* Each partition may end with a transaction's marker, which consumers do not commit. */

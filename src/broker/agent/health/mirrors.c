@@ -11,7 +11,8 @@
 static void set_problem(struct role_env *env, enum problem_code code, struct str mirror, bool holds)
 {
 	if (holds)
-		hold_problem(env, &(struct problem){ code, mirror, -1, NULL, HEALTH_HOLD_MS });
+		hold_problem(env, &(struct problem){ .code = code, .name = mirror, .number = -1,
+						     .hold_ms = HEALTH_HOLD_MS });
 	else
 		withdraw_problem(env, code, mirror, -1);
 }

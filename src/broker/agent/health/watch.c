@@ -164,9 +164,10 @@ void health_render(struct agent *a, struct buf *page, void (*on_done)(void *ctx)
 {
 	struct rendering *r = mem_alloc(sizeof *r);
 
-	*r = (struct rendering){ a, speaks_for_cluster(a) ? quorum_inquiry_start(a->env) : NULL,
-				 agent_now_us(a) + DESCRIBE_QUORUM_WAIT_US, { .fire = render_when_ready, .user = r },
-				 page, on_done, ctx };
+	*r = (struct rendering){ .agent = a, .inquiry = speaks_for_cluster(a) ? quorum_inquiry_start(a->env) : NULL,
+				 .deadline_us = agent_now_us(a) + DESCRIBE_QUORUM_WAIT_US,
+				 .timer = { .fire = render_when_ready, .user = r }, .page = page, .on_done = on_done,
+				 .ctx = ctx };
 	render_when_ready(&r->timer);
 }
 

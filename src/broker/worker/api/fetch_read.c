@@ -162,7 +162,8 @@ static uint64_t counts(const struct fetch_want *want, const struct part_range *r
 static struct tier_query tier_query_of(const struct fetch *f, const struct fetch_want *want,
 				       const struct uuid *topic_id, const struct part_view *v)
 {
-	return (struct tier_query){ f->q->w->tier, want->slot, *topic_id, want->partition, v, want->offset };
+	return (struct tier_query){ .client = f->q->w->tier, .slot = want->slot, .topic_id = *topic_id,
+				    .partition = want->partition, .view = v, .offset = want->offset };
 }
 
 /* What a read_committed consumer must skip in the range. */
