@@ -624,8 +624,13 @@ static int back_up_or_restore(struct daemon *d, char *why)
 	bool store_runs = err == E_AGAIN && (o->store || o->backup);
 
 	proc_hold_signals(false);
-	if ((err != OK && !store_runs) || !open_loop(d, why) ||
-	    (!store_runs && (!find_programs(d, why) || !start_store_server(d, why))))
+	if (err != OK && !store_runs)
+		return -1;
+	if (!open_loop(d, why))
+		return -1;
+	if (!store_runs && !find_programs(d, why))
+		return -1;
+	if (!store_runs && !start_store_server(d, why))
 		return -1;
 	bool succeeded = o->backup ? backup_create(d->loop, &d->store_address, o->backup, why) :
 				     backup_restore(d->loop, &d->store_address, o->restore, why);

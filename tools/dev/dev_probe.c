@@ -47,8 +47,10 @@ static uint32_t exchange(struct sockaddr_in address, const uint8_t *request, siz
 		return 0;
 	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
 	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
-	if (connect(fd, (struct sockaddr *)&address, sizeof address) == 0 &&
-	    send(fd, request, len, MSG_NOSIGNAL) == (ssize_t)len && receive_all(fd, length, sizeof length)) {
+	bool is_connected = connect(fd, (struct sockaddr *)&address, sizeof address) == 0;
+	ssize_t sent = is_connected ? send(fd, request, len, MSG_NOSIGNAL) : -1;
+
+	if (sent == (ssize_t)len && receive_all(fd, length, sizeof length)) {
 		n = be32_get(length) < cap ? be32_get(length) : cap;
 		if (!receive_all(fd, ret, n))
 			n = 0;

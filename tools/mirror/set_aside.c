@@ -121,8 +121,11 @@ static int save_range(struct kc *k, const char *top, const struct own_range *ran
 
 	errno = ENAMETOOLONG;
 	if (snprintf(directory, sizeof directory, "%s/%s-%d", top, range->topic, range->offsets.partition_index) >=
-	    (int)sizeof directory || (mkdir(top, 0700) != 0 && errno != EEXIST) ||
-	    (mkdir(directory, 0700) != 0 && errno != EEXIST))
+	    (int)sizeof directory)
+		return fail_file(directory);
+	if (mkdir(top, 0700) != 0 && errno != EEXIST)
+		return fail_file(directory);
+	if (mkdir(directory, 0700) != 0 && errno != EEXIST)
 		return fail_file(directory);
 	snprintf(path, PATH_MAX, "%s/%020lld.log", directory, (long long)start);
 	snprintf(parent, sizeof parent, "%s/..", top);

@@ -97,10 +97,13 @@ static bool pin_control_plane(json_t *profile)
 
 	if (!get_text(profile, MANAGED_CLUSTER) || get_text(profile, CONTROL_PLANE_URL))
 		return true;
-	return aws_settings_read(get_text(profile, AWS_PROFILE), &aws) &&
-	       store_property(profile, CONTROL_PLANE_URL, aws.endpoint_url[0] ? aws.endpoint_url : DEFAULT_ENDPOINT) &&
-	       (!aws.ca_bundle[0] || get_text(profile, CONTROL_PLANE_CA) ||
-		store_property(profile, CONTROL_PLANE_CA, aws.ca_bundle));
+	if (!aws_settings_read(get_text(profile, AWS_PROFILE), &aws))
+		return false;
+	if (!store_property(profile, CONTROL_PLANE_URL, aws.endpoint_url[0] ? aws.endpoint_url : DEFAULT_ENDPOINT))
+		return false;
+	if (!aws.ca_bundle[0] || get_text(profile, CONTROL_PLANE_CA))
+		return true;
+	return store_property(profile, CONTROL_PLANE_CA, aws.ca_bundle);
 }
 
 static bool check_profile(const json_t *profile)

@@ -29,9 +29,9 @@ static int move_directory(const char *from, const char *to, char *why)
 	char parent[LOCAL_PATH_BYTES];
 
 	snprintf(parent, sizeof parent, "%s", to);
-	if (shm_mkdir(dirname(parent)) != OK || rename(from, to) != 0)
+	if (shm_mkdir(dirname(parent)) != OK)
 		return local_fail(why, "move", from);
-	return OK;
+	return rename(from, to) == 0 ? OK : local_fail(why, "move", from);
 }
 
 static bool path_exists(const char *path)

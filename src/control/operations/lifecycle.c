@@ -253,9 +253,12 @@ static enum step_result delete_objects(struct operation *op)
 {
 	char detail[CONTROL_WHY_BYTES] = "the cluster has no tiered storage";
 	uint64_t deleted = 0;
-	bool done = !tiered_storage_is_used(op->cluster) || kept_add(op->cluster, detail) ||
-		    tiered_storage_delete_objects(op->cluster, &deleted, detail);
+	bool done = !tiered_storage_is_used(op->cluster);
 
+	if (!done)
+		done = kept_add(op->cluster, detail);
+	if (!done)
+		done = tiered_storage_delete_objects(op->cluster, &deleted, detail);
 	step_set_detail(op, "%s", detail);
 	step_note_progress(op, (int64_t)deleted);
 	return done ? STEP_DONE : STEP_WAIT;

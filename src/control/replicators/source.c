@@ -86,16 +86,19 @@ static bool add_credentials(const struct control *control, const json_t *kafka_c
 	const char *mtls = replicated_cluster_get_mtls_secret_arn(kafka_cluster);
 	const char *mechanism = replicated_cluster_get_scram_mechanism(kafka_cluster);
 
-	if (mtls[0])
-		return copy_from_secret(control, mtls, "certificate", properties, "ssl.keystore.certificate.chain",
-					why) &&
-		       copy_from_secret(control, mtls, "privateKey", properties, "ssl.keystore.key", why) &&
-		       copy_from_secret(control, mtls, "privateKeyPassword", properties, "ssl.key.password", NULL);
+	if (mtls[0]) {
+		if (!copy_from_secret(control, mtls, "certificate", properties, "ssl.keystore.certificate.chain", why))
+			return false;
+		if (!copy_from_secret(control, mtls, "privateKey", properties, "ssl.keystore.key", why))
+			return false;
+		return copy_from_secret(control, mtls, "privateKeyPassword", properties, "ssl.key.password", NULL);
+	}
 	if (!scram[0])
 		return true;
 	set_text(properties, "sasl.mechanism", strcmp(mechanism, "SHA256") == 0 ? "SCRAM-SHA-256" : "SCRAM-SHA-512");
-	return copy_from_secret(control, scram, "username", properties, "sasl.username", why) &&
-	       copy_from_secret(control, scram, "password", properties, "sasl.password", why);
+	if (!copy_from_secret(control, scram, "username", properties, "sasl.username", why))
+		return false;
+	return copy_from_secret(control, scram, "password", properties, "sasl.password", why);
 }
 
 static json_t *build_for_outside(const struct control *control, const json_t *kafka_cluster, char *why)
@@ -111,9 +114,11 @@ static json_t *build_for_outside(const struct control *control, const json_t *ka
 
 	if (root_ca[0] && !is_arn(root_ca))
 		set_text(properties, "ssl.truststore.certificates", root_ca);
-	if (add_credentials(control, kafka_cluster, properties, why) &&
-	    (!is_arn(root_ca) ||
-	     copy_from_secret(control, root_ca, "certificate", properties, "ssl.truststore.certificates", why)))
+	bool ok = add_credentials(control, kafka_cluster, properties, why);
+
+	if (ok && is_arn(root_ca))
+		ok = copy_from_secret(control, root_ca, "certificate", properties, "ssl.truststore.certificates", why);
+	if (ok)
 		return properties;
 	json_decref(properties);
 	return NULL;

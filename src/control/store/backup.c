@@ -164,10 +164,14 @@ bool backup_create(struct loop_os *loop, const struct store_address *store, cons
 	json_t *records = json_object();
 	json_t *backup = json_pack("{s:i, s:o, s:o}", "format", FORMAT, "creationTime", record_now(),
 				   "records", records);
-	bool succeeded = read_store(&s) && collect_records(s.nodes, records, why) &&
-			 json_object_set_new(backup, "sha256", compute_digest(records)) == 0 &&
-			 write_backup(backup, path, why);
+	bool succeeded = read_store(&s);
 
+	if (succeeded)
+		succeeded = collect_records(s.nodes, records, why);
+	if (succeeded)
+		succeeded = json_object_set_new(backup, "sha256", compute_digest(records)) == 0;
+	if (succeeded)
+		succeeded = write_backup(backup, path, why);
 	if (succeeded)
 		report("backed up", backup);
 	json_decref(backup);
@@ -334,7 +338,9 @@ static bool write_last_batch(struct session *s, json_t *records)
 		if (belongs_to_last_batch(path, value))
 			add_write(s, path, value);
 	q_get(s->client, STR(ELECTION_ROOT), true, on_replicas_listed, s);
-	return await_response(s) && commit_batch(s);
+	if (!await_response(s))
+		return false;
+	return commit_batch(s);
 }
 
 bool backup_restore(struct loop_os *loop, const struct store_address *store, const char *path, char *why)
@@ -346,9 +352,12 @@ bool backup_restore(struct loop_os *loop, const struct store_address *store, con
 	struct session s = { .loop = loop, .store = store, .batch = json_array(), .why = why };
 
 	s.client = store_connect(store, TIMEOUT_S * 1000, &(struct q_events){ 0 }, NULL);
-	bool succeeded = read_store(&s) && check_store_is_new(&s, records) && write_early_records(&s, records) &&
-			 write_last_batch(&s, records);
+	bool succeeded = read_store(&s) && check_store_is_new(&s, records);
 
+	if (succeeded)
+		succeeded = write_early_records(&s, records);
+	if (succeeded)
+		succeeded = write_last_batch(&s, records);
 	if (succeeded)
 		report("restored", backup);
 	q_close(s.client);
