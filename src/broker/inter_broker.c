@@ -8,7 +8,6 @@
 #include "broker/security.h"
 #include "meta/image.h"
 
-#define LEVEL_WARN 2
 #define LOG_EVERY_US 5000000
 
 static int get_tls(void *ctx, struct net_tls **ret_tls)
@@ -48,7 +47,7 @@ static void on_login_failed(void *ctx, const char *address, const char *why)
 	text_add(&t, address);
 	text_add(&t, ": ");
 	text_add(&t, why);
-	env->log(env, LEVEL_WARN, "the login to another broker failed", detail,
+	env->log(env, LOG_WARN, "the login to another broker failed", detail,
 		 "All brokers need the same inter.broker.listener.name and the same quorum.");
 }
 

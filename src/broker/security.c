@@ -9,7 +9,6 @@
 #include "wire/mp.h"
 
 #define PATH_BYTES 600
-#define LEVEL_ERROR 3
 #define SNAPSHOT_MAX ((size_t)1 << 30)
 
 static void make_path(const struct role_env *env, const char *name, char *ret)
@@ -128,7 +127,7 @@ struct quota_table *security_quota_table(struct role_env *env)
 		s->quotas = memory;
 		return s->quotas;
 	}
-	env->log(env, LEVEL_ERROR, "quotas cannot be shared, so this worker applies each of them alone", path,
+	env->log(env, LOG_ERROR, "quotas cannot be shared, so this worker applies each of them alone", path,
 		 "Make room in run.dir, then restart the broker.");
 	s->quotas = mem_alloc(sizeof *s->quotas);
 	return s->quotas;

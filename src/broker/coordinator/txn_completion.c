@@ -76,7 +76,7 @@ static void log_if_stuck(struct completion *c)
 	snprintf(detail, sizeof detail, "producer_id=%lld partitions=%d first=%.*s-%d error=%s",
 		 (long long)c->call.producer.id, c->remaining_n, first->topic.len, first->topic.p, first->partition,
 		 kafka_error_name(first->error));
-	env->log(env, 2, "transaction markers could not be written for 30 seconds", detail,
+	env->log(env, LOG_WARN, "transaction markers could not be written for 30 seconds", detail,
 		 "They are retried until the partition has a leader and enough in-sync replicas.");
 }
 

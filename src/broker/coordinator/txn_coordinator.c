@@ -155,7 +155,7 @@ static void log_reason(struct gshard *sh, const struct txn_call *call)
 		 name_call(call), kafka_error_name(call->result.error), (long long)call->producer.id,
 		 call->producer.epoch, txn_state_name(info.state), (long long)info.producer.id, info.producer.epoch,
 		 call->id.len < LOGGED_ID_BYTES ? call->id.len : LOGGED_ID_BYTES, call->id.p, call->result.reason);
-	sh->p->env->log(sh->p->env, 1, "a transactional producer's request is refused", detail, NULL);
+	sh->p->env->log(sh->p->env, LOG_INFO, "a transactional producer's request is refused", detail, NULL);
 }
 
 /* The call has its result, and its write, if any, is appended. */
@@ -339,7 +339,8 @@ static void log_refusals(struct gproc *p)
 		return;
 	snprintf(detail, sizeof detail, "refused=%llu used_bytes=%lld",
 		 (unsigned long long)(t->env.refused_for_memory - t->refusals_logged), (long long)t->env.memory_bytes);
-	p->env->log(p->env, 2, "transactional ids use all of transactions.memory.bytes: requests are refused", detail,
+	p->env->log(p->env, LOG_WARN, "transactional ids use all of transactions.memory.bytes: requests are refused",
+		    detail,
 		    "Raise transactions.memory.bytes, or lower transactional.id.expiration.ms if clients use each id "
 		    "only once.");
 	t->refusals_logged = t->env.refused_for_memory;
@@ -355,7 +356,8 @@ static void log_evictions(struct gproc *p)
 	    (t->evictions_logged_us > 0 && now_us(p) - t->evictions_logged_us < REFUSAL_LOG_INTERVAL_US))
 		return;
 	snprintf(detail, sizeof detail, "expired=%llu", (unsigned long long)(t->env.evicted - t->evictions_logged));
-	p->env->log(p->env, 2, "transactions.memory.bytes is nearly used up: the idlest transactional ids expire early",
+	p->env->log(p->env, LOG_WARN,
+		    "transactions.memory.bytes is nearly used up: the idlest transactional ids expire early",
 		    detail, "This is harmless if clients use each id only once. Otherwise raise the limit.");
 	t->evictions_logged = t->env.evicted;
 	t->evictions_logged_us = now_us(p);

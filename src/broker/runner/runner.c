@@ -10,8 +10,6 @@
 
 #define TABLE_POLL_US 2000
 #define BEATS_PER_HANG 8		/* heartbeats in the time after which the supervisor kills a process */
-#define LEVEL_INFO 1
-#define LEVEL_ERROR 3
 
 static const struct role_calls roles[] = {
 	{ "agent", PROC_AGENT, PROC_AGENT, agent_start, agent_wake, agent_drain, agent_reload, agent_peer },
@@ -43,7 +41,7 @@ unsigned runner_index(unsigned proc)
 
 static void report_ready(struct role_env *env)
 {
-	env->log(env, LEVEL_INFO, "ready", NULL, NULL);
+	env->log(env, LOG_INFO, "ready", NULL, NULL);
 	atomic_store(&bell_life(env->bells, env->proc)->ready, ((struct runner *)env)->generation);
 }
 
@@ -51,7 +49,7 @@ static void request_reset(struct role_env *env, const char *why)
 {
 	if (atomic_exchange(bell_word(env->bells, BELL_RESET), 1) != 0)
 		return;
-	env->log(env, LEVEL_ERROR, "the partition table cannot be trusted any more", why,
+	env->log(env, LOG_ERROR, "the partition table cannot be trusted any more", why,
 		 "All processes are restarted and it is made anew from the logs. If nothing else was logged, check "
 		 "this machine's memory.");
 }
@@ -63,7 +61,7 @@ static void start_role(struct runner *r)
 	if (err < 0) {
 		bool unfit = err == E_FOREIGN || err == E_VERSION;
 
-		r->env.log(&r->env, LEVEL_ERROR, "the process cannot start", err_text(err), NULL);
+		r->env.log(&r->env, LOG_ERROR, "the process cannot start", err_text(err), NULL);
 		r->env.loop->calls->stop(r->env.loop, unfit ? SUPER_UNFIT : SUPER_FAILED);
 		return;
 	}

@@ -19,8 +19,6 @@
 #define IMAGES_KEPT 4
 #define IMAGE_MAP_TRIES 3		/* an image can be removed between reading its generation and mapping it */
 #define PATH_BYTES 600
-#define LEVEL_INFO 1
-#define LEVEL_WARN 2
 
 struct mapped_image {
 	struct mapped_image *next;
@@ -274,13 +272,13 @@ static int open_table(struct role_env *env, const struct part_id *id, bool creat
 		return E_AGAIN;
 	if (err != OK) {
 		if (err == E_RANGE || err == E_VERSION)
-			env->log(env, LEVEL_INFO, "the partition table is made anew", err == E_RANGE ?
+			env->log(env, LOG_INFO, "the partition table is made anew", err == E_RANGE ?
 				 "partitions.max or producers.max changed" : "it was another release's", NULL);
 		else if (err == E_IO)
-			env->log(env, LEVEL_INFO, "the partition table is made anew",
+			env->log(env, LOG_INFO, "the partition table is made anew",
 				 "replicas were offline after errors of the disk", NULL);
 		else if (err != E_NOENT)
-			env->log(env, LEVEL_WARN, "the partition table cannot be trusted and is made anew",
+			env->log(env, LOG_WARN, "the partition table cannot be trusted and is made anew",
 				 err_text(err), NULL);
 		err = create_table(r, &want);
 	}

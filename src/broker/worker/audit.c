@@ -11,7 +11,6 @@
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 
-#define LEVEL_INFO 1
 #define REFUSALS_PER_SECOND 100
 #define SCRATCH_CHUNK 16384
 #define SCRATCH_MAX ((size_t)64 << 20)
@@ -83,7 +82,7 @@ static void write_change(void *ctx, const struct audit_change *change)
 	}
 	add_count(&line, " dropped=", s->dropped);
 	s->dropped = 0;
-	w->env->log(w->env, LEVEL_INFO, "audit", room, NULL);
+	w->env->log(w->env, LOG_INFO, "audit", room, NULL);
 	if (!w->env->security->state->collects_audit_events)
 		return;
 	add_count(&line, " onlyInBrokerLog=", s->not_queued);

@@ -17,7 +17,6 @@
 #define ALT_NAMES_MAX 65536		/* bytes */
 #define LIFETIME_MAX_MS (INT64_C(3650) * 24 * 3600 * 1000)	/* fits in microseconds, and in Java's nanoseconds */
 #define LOG_LINES_PER_SECOND 10
-#define LEVEL_WARN 2
 #define TOKEN_MAX 16384			/* bytes of one of our own SASL messages */
 
 /* Of one SaslAuthenticate request, in its arena. */
@@ -57,7 +56,7 @@ void session_log(struct conn *c, const char *message, const char *what, const ch
 		if ((unsigned char)detail[i] < ' ' || detail[i] == 0x7f)
 			detail[i] = '?';
 	w->audit.suppressed = 0;
-	w->env->log(w->env, LEVEL_WARN, message, detail, hint);
+	w->env->log(w->env, LOG_WARN, message, detail, hint);
 }
 
 /* The principal is only what the client has claimed. */
