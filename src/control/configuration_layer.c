@@ -154,7 +154,7 @@ static void adopt_volume_size(json_t *spec, const json_t *layer)
 
 	if (conf_parse_int(str_of(json_string_value(json_object_get(layer, "log.dirs.max.bytes"))), &bytes) &&
 	    bytes >> 30 > spec_get_volume_size(spec))
-		json_object_set_new(storage, "volumeSize", json_integer(bytes >> 30));
+		ebs_storage_put_volume_size(storage, json_integer(bytes >> 30));
 }
 
 bool configuration_layer_adopt(struct cluster *cluster, const struct meta *meta, json_t *update)

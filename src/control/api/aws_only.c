@@ -85,10 +85,10 @@ void aws_only_mark_spec(const struct control *control, json_t *spec)
 
 	if (listeners_ask_for_public_access(spec) && !control->launcher->is_remote &&
 	    (control->stores_aws_only_options || is_on(spec, PUBLIC_ACCESS)))
-		json_object_set_new(marks, "publicAccess", json_true());
+		ignored_put_public_access(marks, json_true());
 	if (names_unknown_authority(control, spec) && (control->stores_aws_only_options || authority))
-		json_object_set_new(marks, "authority",
-				    authority ? json_incref(authority) : certificates_create_keyless_authority());
+		ignored_put_authority(marks,
+				      authority ? json_incref(authority) : certificates_create_keyless_authority());
 	spec_drop_without_effect(spec);
 	if (json_object_size(marks) > 0)
 		spec_put_without_effect(spec, json_incref(marks));

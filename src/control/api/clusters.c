@@ -43,10 +43,10 @@ static json_t *render_provisioned(const struct cluster *cluster)
 {
 	json_t *out = json_copy(cluster_get_spec(cluster));
 
-	json_object_del(out, "kafkaVersion");
-	json_object_del(out, "configurationInfo");
-	json_object_del(out, "serverProperties");
-	json_object_del(out, "withoutEffect");
+	spec_drop_kafka_version(out);
+	spec_drop_configuration_info(out);
+	spec_drop_server_properties(out);
+	spec_drop_without_effect(out);
 	json_object_set_new(out, "currentBrokerSoftwareInfo", render_software(cluster));
 	json_object_set_new(out, "customerActionStatus", json_string("NONE"));
 	if (has_endpoints(cluster))

@@ -152,7 +152,8 @@ static bool check_cluster(struct call *call, const json_t *kafka_cluster, bool i
 	if (outside && json_object_size(login) > 1)
 		return call_fail(call, API_BAD_REQUEST, "clientAuthentication", "Choose either saslScram or mTLS.");
 	if (outside)
-		return kafka_bootstrap_check(str_of(record_text(outside, "bootstrapBrokerString")), &invalid) ||
+		return kafka_bootstrap_check(str_of(replicated_cluster_get_bootstrap_brokers(kafka_cluster)),
+					     &invalid) ||
 		       call_fail(call, API_BAD_REQUEST, "bootstrapBrokerString",
 				 "bootstrapBrokerString must be HOST:PORT, or several separated by commas.");
 	if (!managed)

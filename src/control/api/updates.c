@@ -254,12 +254,13 @@ void handle_update_broker_count(struct call *call)
 	struct operation *op = begin_with_members(call, target > now ? &operation_add_brokers :
 						  &operation_remove_brokers,
 						  NULL, json_pack("{s:I}", "numberOfBrokerNodes", (json_int_t)target));
+	const char *key = target > now ? "createdBrokerIds" : "deletedBrokerIds";
 	json_t *ids = json_array();
 
 	for (int64_t id = (target < now ? target : now) + 1; id <= (target < now ? now : target); id++)
 		json_array_append_new(ids, json_real((double)id));
-	json_object_set_new(operation_get_target(op), "brokerCountUpdateInfo",
-			    json_pack("{s:o}", target > now ? "createdBrokerIds" : "deletedBrokerIds", ids));
+	change_put_broker_count_update_info(operation_get_target(op),
+					    json_pack("{s:o}", key, ids));
 }
 
 /* ---- restarts ---- */
@@ -449,8 +450,8 @@ void handle_update_rebalancing(struct call *call)
 
 static void begin_tiering(struct operation *op)
 {
-	json_object_set_new(operation_get_source(op), "storageMode", json_string("LOCAL"));
-	json_object_set_new(operation_get_target(op), "storageMode", json_string("TIERED"));
+	spec_put_storage_mode(operation_get_source(op), json_string("LOCAL"));
+	spec_put_storage_mode(operation_get_target(op), json_string("TIERED"));
 	tiered_storage_assign(op->cluster);
 	restart_all(op, false);
 }

@@ -30,7 +30,7 @@ json_t *growth_render_volumes(const json_t *spec)
 
 int64_t growth_read_size(const json_t *source_or_target)
 {
-	return record_int(json_array_get(record_get(source_or_target, "brokerEBSVolumeInfo"), 0), "volumeSizeGB");
+	return volume_change_get_size_gib(json_array_get(change_get_volumes(source_or_target), 0));
 }
 
 bool growth_is_cause(const struct operation *op)

@@ -48,7 +48,7 @@ static json_t *restart_settings(const struct node *node, json_t *spec)
 	/* Copies stand in for the node and its cluster. Other nodes give only their addresses, which no spec has. */
 	trial_cluster.record = json_copy(node->cluster->record);
 	trial_node.cluster = &trial_cluster;
-	json_object_set(trial_cluster.record, "spec", spec);
+	cluster_put_spec(&trial_cluster, json_incref(spec));
 	json_t *settings = settings_for_node(&trial_node, INT_MAX);
 
 	json_decref(trial_cluster.record);

@@ -108,7 +108,7 @@ static json_t *build_for_outside(const struct control *control, const json_t *ka
 		   replicated_cluster_json_mtls_secret_arn(kafka_cluster);
 	bool sasl = replicated_cluster_json_scram_secret_arn(kafka_cluster) != NULL;
 	json_t *properties = json_pack("{s:O, s:s}", "bootstrap.servers",
-				       replicated_cluster_get_bootstrap_brokers(kafka_cluster),
+				       replicated_cluster_json_bootstrap_brokers(kafka_cluster),
 				       "security.protocol",
 				       sasl ? (tls ? "SASL_SSL" : "SASL_PLAINTEXT") : (tls ? "SSL" : "PLAINTEXT"));
 

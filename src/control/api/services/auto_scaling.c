@@ -488,13 +488,14 @@ void handle_put_auto_scaling(struct call *call)
 	scaling_put_max_gib(target, json_integer(max_gib));
 	if (scaling_get_min_gib(target) > max_gib)
 		scaling_put_min_gib(target, json_integer(max_gib));
-	json_object_set_new(scaling_get_suspended(target), "DynamicScalingOutSuspended", json_false());
+	scaling_suspended_put_growth(scaling_get_suspended(target), json_false());
 	if (!policy)
 		scaling_set_policy(call->cluster, OWN_POLICY_NAME,
 				   json_pack("{s:i, s:{s:s}}", "TargetValue", DEFAULT_PERCENT,
 					     "PredefinedMetricSpecification", "PredefinedMetricType", SCALING_METRIC));
 	if (percent)
-		json_object_set(scaling_policy_get_configuration(scaling_get_policy(target)), "TargetValue", percent);
+		scaling_configuration_put_target_value(scaling_policy_get_configuration(scaling_get_policy(target)),
+						       json_incref(percent));
 	save_and_respond(call, scaling_describe(call->cluster));
 }
 

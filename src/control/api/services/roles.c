@@ -39,7 +39,7 @@ static json_t *render_role(const struct control *control, const char *id)
 {
 	json_t *out = json_copy(keys_find_record(control, id));
 
-	json_object_del(out, "secret");
+	key_drop_secret(out);
 	json_object_del(out, "format");
 	json_object_set_new(out, "arn", keys_format_principal(control, id));
 	return out;
@@ -84,25 +84,25 @@ static const char *resolve_role(struct call *call)
 	return id;
 }
 
-static void replace_policy(struct call *call, const char *member, enum policy_kind kind)
+static void replace_policy(struct call *call, int (*put)(json_t *role, json_t *policy), enum policy_kind kind)
 {
 	const char *id = resolve_role(call);
 
 	if (!id || !call_check_policy(call, "policy", record_text(call->input, "policy"), kind))
 		return;
-	json_object_set(keys_find_record(call->control, id), member, record_get(call->input, "policy"));
+	put(keys_find_record(call->control, id), json_incref(record_get(call->input, "policy")));
 	keys_save(call->control, id);
 	call_respond(call, render_role(call->control, id));
 }
 
 void handle_put_role_policy(struct call *call)
 {
-	replace_policy(call, "policy", POLICY_OF_IDENTITY);
+	replace_policy(call, key_put_policy, POLICY_OF_IDENTITY);
 }
 
 void handle_put_trust_policy(struct call *call)
 {
-	replace_policy(call, "trustPolicy", POLICY_OF_RESOURCE);
+	replace_policy(call, key_put_trust_policy, POLICY_OF_RESOURCE);
 }
 
 void handle_delete_role(struct call *call)
