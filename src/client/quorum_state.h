@@ -44,7 +44,6 @@ struct qclient {
 	int why;			/* q_why() */
 	bool open;			/* conn is connected */
 	bool gone;			/* q_close() or q_detach() was called: Q4 */
-	int live_fd;
 	uint32_t next_id;
 	struct call *sent, **sent_tail;		/* answers come in this order */
 	struct call *held, **held_tail;		/* made while connecting */

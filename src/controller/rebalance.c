@@ -7,6 +7,8 @@
  */
 #include "controller/rebalance.h"
 
+#include <stdlib.h>
+
 #include "base/array.h"
 #include "base/text.h"
 #include "controller/load_meter.h"
@@ -145,21 +147,18 @@ static void note_absent_broker(struct rebalance *r, const struct survey_partitio
 	text_add(&t, ", which is down");
 }
 
+static int compare_with_move(const void *partition, const void *move)
+{
+	const struct survey_partition *wanted = partition, *p = ((const struct rebalance_move *)move)->partition;
+
+	return (wanted > p) - (wanted < p);
+}
+
 static const struct rebalance_move *find_move(const struct rebalance *r, struct str topic, int32_t index)
 {
 	const struct survey_partition *p = survey_find_partition(&r->survey, topic, index);
 
-	for (uint32_t low = 0, high = p ? r->submitted : 0; low < high;) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (r->moves[middle].partition == p)
-			return &r->moves[middle];
-		if (r->moves[middle].partition < p)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return NULL;
+	return p && r->submitted > 0 ? bsearch(p, r->moves, r->submitted, sizeof *r->moves, compare_with_move) : NULL;
 }
 
 /* Looks for what holds up the reassignments under way, in the survey of DIAGNOSE. */

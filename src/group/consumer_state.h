@@ -15,7 +15,6 @@
 #include "group/partition_set.h"
 #include "wire/record_gen.h"
 
-#define CONSUMER_EPOCH_LEFT (-1)
 #define CONSUMER_EPOCH_STATIC_LEFT (-2)	/* a static member is away and keeps its partitions */
 #define CONSUMER_ARENA_MAX ((size_t)1 << 30)	/* for working memory, which the state's own size bounds */
 

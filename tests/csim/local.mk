@@ -1,5 +1,5 @@
 check_PROGRAMS += tests/csim/run
-tests_csim_run_SOURCES = %D%/run.c %D%/world.c %D%/world.h %D%/process.c %D%/housekeeping.c \
+tests_csim_run_SOURCES = %D%/run.c %D%/run_seed.h %D%/world.c %D%/world.h %D%/process.c %D%/housekeeping.c \
 	%D%/quorum.c %D%/broker.c %D%/client.c \
 	%D%/client.h %D%/admin.c %D%/producer.c %D%/consumer.c %D%/group.c %D%/faults.c %D%/history.c \
 	%D%/inspect.c %D%/operator.c %D%/outage.c %D%/records.c %D%/topics.c %D%/transactions.c \

@@ -1,20 +1,14 @@
-/*
- * run.c - the command line of the cluster simulator (docs/internals/simulator.md). Each seed runs in a forked
- * process, so that a crash or an endless loop is reported with its seed like any other violation.
- */
+/* run.c - the command line of the cluster simulator (docs/internals/simulator.md). */
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "base/mutant.h"
 #include "world.h"
 
-#define SEED_CPU_SECONDS 120		/* a seed takes well under one */
+#include "run_seed.h"
 
 static const char usage[] =
 	"usage: run [--seeds N] [--from SEED] [--trace] [--all] [--mutant NAME] [--want INVARIANTS]\n"
@@ -61,32 +55,6 @@ static bool parse_options(int argc, char **argv, struct options *o)
 			return false;
 		}
 	return optind == argc && o->seeds > 0;
-}
-
-static void fail_result(struct result *r, const char *invariant, const char *detail)
-{
-	snprintf(r->invariant, sizeof r->invariant, "%s", invariant);
-	snprintf(r->detail, sizeof r->detail, "%s", detail);
-}
-
-static void run_seed(uint64_t seed, struct result *r)
-{
-	int status = 0;
-
-	memset(r, 0, sizeof *r);
-	(void)fflush(stdout);
-	pid_t pid = fork();
-
-	if (pid == 0) {
-		(void)setrlimit(RLIMIT_CPU, &(struct rlimit){ SEED_CPU_SECONDS, SEED_CPU_SECONDS + 1 });
-		world_run(seed, r);
-	}
-	if (pid < 0 || waitpid(pid, &status, 0) != pid) {
-		perror("run: fork");
-		exit(2);
-	}
-	if (status != 0)
-		fail_result(r, "NO-CRASH", WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "a sanitizer's report");
 }
 
 /* True: every counter is above 0. */

@@ -1,4 +1,4 @@
-/* admin_command.h - what moldau acls, users, quotas and configs share: one request, and a list as table or JSON. */
+/* admin_command.h - what the administrative commands share: one request, and a list as table or JSON. */
 #ifndef TOOLS_ADMIN_COMMAND_H
 #define TOOLS_ADMIN_COMMAND_H
 

@@ -27,7 +27,7 @@ const char *format_size(char text[SIZE_TEXT_MAX], int64_t bytes)
 	return text;
 }
 
-json_t *ids_to_json(const struct meta_ids *ids)
+static json_t *ids_to_json(const struct meta_ids *ids)
 {
 	json_t *list = json_array();
 

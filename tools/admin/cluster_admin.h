@@ -16,7 +16,6 @@ int cluster_rebalance(struct kc *k, const struct cli *c, const struct rebalance_
 
 /* "1.5 GiB", or "-" for a negative number; returns text. */
 const char *format_size(char text[SIZE_TEXT_MAX], int64_t bytes);
-json_t *ids_to_json(const struct meta_ids *ids);
 /* null for a null string */
 json_t *str_to_json(struct str s);
 

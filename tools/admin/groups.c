@@ -511,23 +511,15 @@ int cmd_groups(int argc, char **argv)
 	static int (*const run[])(struct kc *k, const struct cli *c) = {
 		list, describe, groups_reset, delete, groups_export, groups_import,
 	};
-	struct cli c;
+	static const struct admin_command command = {
+		"moldau groups",
+		"moldau groups list|describe|reset|delete|export|import [GROUP]... [OPTION]...\n\n"
+		"  moldau groups describe billing --lag-seconds\n"
+		"  moldau groups reset billing --topic orders:2 --shift-by 1\n"
+		"  moldau groups export billing > offsets.csv\n"
+		"  moldau groups reset billing --topic orders --to-datetime 2026-12-23T10:30:00 --dry-run",
+		options, verbs, sizeof verbs / sizeof *verbs, run,
+	};
 
-	if (!cli_parse(&c, "moldau groups",
-		       "moldau groups list|describe|reset|delete|export|import [GROUP]... [OPTION]...\n\n"
-		       "  moldau groups describe billing --lag-seconds\n"
-		       "  moldau groups reset billing --topic orders:2 --shift-by 1\n"
-		       "  moldau groups export billing > offsets.csv\n"
-		       "  moldau groups reset billing --topic orders --to-datetime 2026-12-23T10:30:00 --dry-run",
-		       options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof verbs[0]);
-	if (verb < 0)
-		return CLI_USAGE;
-	struct kc *k = kc_open(&c);
-	if (!k)
-		return CLI_UNREACHABLE;
-	int status = run[verb](k, &c);
-	kc_close(k);
-	return status;
+	return admin_command_run(&command, argc, argv);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/conf.h"
+#include "tools/admin/admin_command.h"
 #include "tools/admin/groups.h"
 #include "tools/admin/topic_offsets.h"
 #include "tools/admin/topic_sizes.h"
@@ -476,24 +477,16 @@ int cmd_topics(int argc, char **argv)
 	};
 	static int (*const run[])(struct kc *k, const struct cli *c) = { list, create, describe, alter,
 		delete, add_partitions, topic_offsets_delete_records, groups_of_topic };
-	struct cli c;
+	static const struct admin_command command = {
+		"moldau topics",
+		"moldau topics list|create|describe|alter|delete|add-partitions|delete-records|groups "
+		"[TOPIC]... [OPTION]...\n\n"
+		"  moldau topics create orders --partitions 6 --config retention.ms=86400000\n"
+		"  moldau topics alter orders --config retention.ms=3600000 --reset segment.bytes\n"
+		"  moldau topics add-partitions orders --partitions 12\n"
+		"  moldau topics delete-records orders:0 --to-offset 1000",
+		options, verbs, sizeof verbs / sizeof *verbs, run,
+	};
 
-	if (!cli_parse(&c, "moldau topics",
-		       "moldau topics list|create|describe|alter|delete|add-partitions|delete-records|groups "
-		       "[TOPIC]... [OPTION]...\n\n"
-		       "  moldau topics create orders --partitions 6 --config retention.ms=86400000\n"
-		       "  moldau topics alter orders --config retention.ms=3600000 --reset segment.bytes\n"
-		       "  moldau topics add-partitions orders --partitions 12\n"
-		       "  moldau topics delete-records orders:0 --to-offset 1000",
-		       options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof verbs[0]);
-	if (verb < 0)
-		return CLI_USAGE;
-	struct kc *k = kc_open(&c);
-	if (!k)
-		return CLI_UNREACHABLE;
-	int status = run[verb](k, &c);
-	kc_close(k);
-	return status;
+	return admin_command_run(&command, argc, argv);
 }

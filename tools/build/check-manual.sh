@@ -16,6 +16,7 @@ for page in man/*.[1-9]; do
 		/\/\* options: / { on = index($0, " " page " ") > 0 }
 		on && /^\};/ { on = 0 }
 		on && /CLI_COMMON/ { print "bootstrap\ncluster\nprofile\nproperty\ncommand-config\noutput\ntimeout\nhelp" }
+		on && /IAM_COMMON/ { print "endpoint-url\nca-bundle\noutput\ntimeout\nhelp" }
 		on && match($0, /\{ *"[a-z][a-z0-9-]*"/) {
 			s = substr($0, RSTART, RLENGTH); gsub(/[{ "]/, "", s); print s }' "$f"; done | sort -u)
 	man=$(grep -oE 'Fl -[a-z][a-z0-9-]*' "$page" | sed 's/^Fl -//' | sort -u)

@@ -77,12 +77,7 @@ static const struct cli_option options[] = {
 	{ "full-access", false, NULL, "create, set-policy: it may do everything" },
 	{ "lifetime", true, "SECONDS", "create: the key expires after this time (default never)" },
 	{ "tag", true, "KEY=VALUE", "create: for aws:PrincipalTag in policies; may be repeated" },
-	{ "endpoint-url", true, "URL", "the control plane (default $AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" },
-	{ "ca-bundle", true, "FILE", "the CA of an https endpoint (default $AWS_CA_BUNDLE, or the system's)" },
-	{ "output", true, "FORMAT", "table (default) or json" },
-	{ "timeout", true, "SECONDS", "how long to wait for a response (default 30)" },
-	{ "help", false, NULL, "this text" },
-	{ NULL, false, NULL, NULL },
+	IAM_COMMON,
 };
 
 int cmd_access_keys(int argc, char **argv)

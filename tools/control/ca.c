@@ -90,12 +90,7 @@ static int rotate_cluster(const struct cli *c, const struct msk_client *client)
 /* options: moldau-ca.1 */
 static const struct cli_option options[] = {
 	{ "identity", true, "FILE", "add: the key of your own CA and its chain, in PEM (default: a new CA)" },
-	{ "endpoint-url", true, "URL", "the control plane (default $AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" },
-	{ "ca-bundle", true, "FILE", "the CA of an https endpoint (default $AWS_CA_BUNDLE, or the system's)" },
-	{ "output", true, "FORMAT", "table (default) or json" },
-	{ "timeout", true, "SECONDS", "how long to wait for a response (default 30)" },
-	{ "help", false, NULL, "this text" },
-	{ NULL, false, NULL, NULL },
+	IAM_COMMON,
 };
 
 int cmd_ca(int argc, char **argv)

@@ -7,6 +7,15 @@
 
 #define IAM_COLUMNS_MAX 5
 
+/* Ends a table of options. */
+#define IAM_COMMON \
+	{ "endpoint-url", true, "URL", "the control plane (default $AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" }, \
+	{ "ca-bundle", true, "FILE", "the CA of an https endpoint (default $AWS_CA_BUNDLE, or the system's)" }, \
+	{ "output", true, "FORMAT", "table (default) or json" }, \
+	{ "timeout", true, "SECONDS", "how long to wait for a response (default 30)" }, \
+	{ "help", false, NULL, "this text" }, \
+	{ NULL, false, NULL, NULL }
+
 struct iam_listing {
 	const char *path, *member;
 	const char *heads[IAM_COLUMNS_MAX], *cells[IAM_COLUMNS_MAX];	/* cells: members of an item */

@@ -83,12 +83,7 @@ static const struct cli_option options[] = {
 	{ "tag", true, "KEY=VALUE", "create: for aws:PrincipalTag in policies; may be repeated" },
 	{ "key-set", true, "FILE", "set-provider: the JSON Web Key Set that its tokens are signed with" },
 	{ "audience", true, "TEXT", "set-provider: of its tokens (default " DEFAULT_AUDIENCE "); may be repeated" },
-	{ "endpoint-url", true, "URL", "the control plane (default $AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" },
-	{ "ca-bundle", true, "FILE", "the CA of an https endpoint (default $AWS_CA_BUNDLE, or the system's)" },
-	{ "output", true, "FORMAT", "table (default) or json" },
-	{ "timeout", true, "SECONDS", "how long to wait for a response (default 30)" },
-	{ "help", false, NULL, "this text" },
-	{ NULL, false, NULL, NULL },
+	IAM_COMMON,
 };
 
 int cmd_roles(int argc, char **argv)

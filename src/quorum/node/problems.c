@@ -14,7 +14,7 @@ void node_report_problem(struct node *n, const struct problem *problem)
 	problem_board_report(&n->problems, problem, n->clock->mono_us(n->clock), node_time_ms(n));
 }
 
-void node_withdraw_problem(struct node *n, const struct problem *problem)
+static void withdraw_problem(struct node *n, const struct problem *problem)
 {
 	problem_board_withdraw(&n->problems, problem);
 }
@@ -34,11 +34,11 @@ static void check_disk(struct node *n)
 	text_i64(&t, (int64_t)percent);
 	filling.code = PROBLEM_QUORUM_DISK_FILLING;
 	filling.detail = detail;
-	(has_space ? node_withdraw_problem : node_report_problem)(n, &full);
-	(has_space && percent >= FILLING_PERCENT ? node_report_problem : node_withdraw_problem)(n, &filling);
+	(has_space ? withdraw_problem : node_report_problem)(n, &full);
+	(has_space && percent >= FILLING_PERCENT ? node_report_problem : withdraw_problem)(n, &filling);
 }
 
-void node_list_problems(struct node *n, struct problem_list *list)
+static void list_problems(struct node *n, struct problem_list *list)
 {
 	check_disk(n);
 	problem_list_add_board(list, &n->problems, (int32_t)n->conf.id, n->clock->mono_us(n->clock));
@@ -50,7 +50,7 @@ void node_encode_problems(struct node *n, struct buf *out)
 	struct buf encoded;
 
 	problem_list_init(&list);
-	node_list_problems(n, &list);
+	list_problems(n, &list);
 	problem_list_encode(&list, ENCODED_BYTES_MAX, &encoded);
 	mp_put_bin(out, encoded.p, (uint32_t)encoded.len);
 	buf_release(&encoded);

@@ -17,8 +17,6 @@
 struct problem_list;
 
 void node_report_problem(struct node *n, const struct problem *problem);
-void node_withdraw_problem(struct node *n, const struct problem *problem);
-void node_list_problems(struct node *n, struct problem_list *list);
 /* Appends the last field of a QF_STATUS response. */
 void node_encode_problems(struct node *n, struct buf *out);
 
