@@ -84,7 +84,7 @@ static const struct setting {
 	{ "kubernetes-tiered-volume", AT(kubernetes.tiered_volume), "{}", "JSON: the files that tiered-storage names" },
 	{ "kubernetes-tiered-account", AT(kubernetes.tiered_account), NULL, "the service account of TIERED brokers" },
 	{ "backup", AT(backup), NULL, "write the state to this file, or - for stdout, and exit" },
-	{ "restore", AT(restore), NULL, "fill a new store from such a file, or - for stdin, and exit" },
+	{ "restore", AT(restore), NULL, "fill a new state store from such a file, or - for stdin, and exit" },
 	{ "stop-clusters", 0, NULL, "stop the nodes of all clusters and exit; the daemon must not run" },
 };
 

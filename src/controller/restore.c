@@ -92,7 +92,7 @@ static void write_state(struct control *x, struct meta_restore *next, int32_t br
 	write_restore(x, next, next->version);
 }
 
-void restore_finish_claims(struct control *x, int32_t leader_epoch, const int32_t *brokers, uint32_t brokers_n)
+void restore_finish_declaring(struct control *x, int32_t leader_epoch, const int32_t *brokers, uint32_t brokers_n)
 {
 	struct meta_restore next = copy_restore(x, brokers_n + 1);
 
@@ -100,7 +100,7 @@ void restore_finish_claims(struct control *x, int32_t leader_epoch, const int32_
 		next.leader_epoch = leader_epoch;
 	for (uint32_t i = 0; i < brokers_n; i++)
 		await_broker(&next, brokers[i]);
-	write_state(x, &next, x->node, RESTORE_CLAIMED);
+	write_state(x, &next, x->node, RESTORE_DECLARED);
 }
 
 void restore_give_up(struct control *x, int32_t broker)
@@ -116,7 +116,7 @@ static int32_t count_staying_replicas(const struct meta_part *p)
 }
 
 /* As one that a reassignment removes, so that it goes only when the replicas of the copy have its records. */
-bool restore_claim_replica(struct control *x, const struct meta_topic *t, int32_t index)
+bool restore_declare_replica(struct control *x, const struct meta_topic *t, int32_t index)
 {
 	struct meta_part p = t->parts[index];
 

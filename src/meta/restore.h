@@ -40,10 +40,11 @@ struct meta_eras {
 	uint32_t n;
 };
 
-enum restore_state {			/* stored */
+/* Stored. */
+enum restore_state {
 	RESTORE_UNKNOWN,		/* the restore does not list the broker */
 	RESTORE_AWAITED,
-	RESTORE_CLAIMED,		/* it is a replica of every partition of which it has a directory */
+	RESTORE_DECLARED,		/* it is a replica of every partition of which it has a directory */
 	RESTORE_GIVEN_UP,		/* by an operator */
 };
 

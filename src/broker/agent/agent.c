@@ -716,7 +716,7 @@ static int turn(void *ctx)
 		publish(a);
 	agent_review_isrs(a);
 	agent_hand_over(a);
-	agent_claim_producer_ids(a);
+	agent_reserve_producer_ids(a);
 	if (a->fresh > 0 || a->look)
 		timer(a, &a->soon, SOON_US);
 	if (!a->ready_told && serving(a)) {

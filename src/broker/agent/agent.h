@@ -70,7 +70,7 @@ struct agent_restore {			/* agent_restore.c */
 struct agent_producer_ids {		/* agent_producer_ids.c */
 	int64_t next, end;		/* what is left of the block in use */
 	int64_t reserve;		/* the first of the next block */
-	bool has_reserve, claiming;
+	bool has_reserve, reserving;
 	uint64_t not_before_us;
 };
 
@@ -218,7 +218,7 @@ bool agent_has_producer_id(const struct agent *a);
 /* Only if there is one. */
 int64_t agent_take_producer_id(struct agent *a);
 /* At the end of each turn. */
-void agent_claim_producer_ids(struct agent *a);
+void agent_reserve_producer_ids(struct agent *a);
 
 /* ---- agent_isr.c ---- */
 

@@ -26,12 +26,12 @@ int64_t agent_take_producer_id(struct agent *a)
 	return ids->next++;
 }
 
-static void on_claimed(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
+static void on_reserved(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
 {
 	struct agent *a = ctx;
 
 	(void)zxid, (void)v, (void)n;
-	a->ids.claiming = false;
+	a->ids.reserving = false;
 	a->ids.has_reserve = err == OK;
 	if (err == OK)
 		return;
@@ -43,7 +43,7 @@ static void on_claimed(void *ctx, int err, int64_t zxid, const struct q_op_resul
 		a->env->loop->calls->timer_set(a->env->loop, &a->soon, wait_us);
 }
 
-void agent_claim_producer_ids(struct agent *a)
+void agent_reserve_producer_ids(struct agent *a)
 {
 	struct arena arena;
 	struct control x = { .m = a->m, .arena = &arena };
@@ -51,14 +51,14 @@ void agent_claim_producer_ids(struct agent *a)
 	if (a->ids.next < a->ids.end && a->ids.next < control_producer_floor(a->m))	/* from before a restore */
 		a->ids.next = a->ids.end;
 	a->ids.has_reserve &= a->ids.reserve >= control_producer_floor(a->m);
-	if (a->ids.has_reserve || a->ids.claiming || !a->registered || !a->q || q_state(a->q) != Q_READY || !a->told ||
+	if (a->ids.has_reserve || a->ids.reserving || !a->registered || !a->q || q_state(a->q) != Q_READY || !a->told ||
 	    agent_now_us(a) < a->ids.not_before_us)
 		return;
 	arena_init(&arena, ARENA_CHUNK, ARENA_MAX);
 	x.now_ms = cluster_now_ms(a->env);
 	x.rng = a->ids.end == 0 ? &a->env->rng : NULL;	/* a broker that notices a restore gets a new agent */
 	control_producer_block(&x, str_of(a->cluster_id), &a->ids.reserve);
-	a->ids.claiming = true;
-	agent_send_batch(a, &x, on_claimed, a);
+	a->ids.reserving = true;
+	agent_send_batch(a, &x, on_reserved, a);
 	arena_release(&arena);
 }

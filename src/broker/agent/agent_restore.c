@@ -2,7 +2,7 @@
  * agent_restore.c - notices that the quorum lacks metadata which this broker has seen, and does this broker's part of
  * the recovery (controller/restore.h).
  *
- * The position stays that of the lost metadata until the broker has claimed its replicas, so an agent that dies on the
+ * The position stays that of the lost metadata until the broker has declared its replicas, so an agent that dies on the
  * way notices the restore again.
  */
 #include <stdatomic.h>
@@ -170,7 +170,7 @@ static void explain_waiting(struct agent *a)
 	}
 }
 
-/* ---- claims ---- */
+/* ---- declaring replicas ---- */
 
 static struct meta_topic *find_topic_by_id(const struct meta *m, const struct uuid *id)
 {
@@ -206,8 +206,8 @@ static struct meta_topic *find_unlisted_topic(struct agent *a, const char *name,
 	       t : NULL;
 }
 
-/* Adds one batch of claims to x; none when all are made. False: the log directory cannot be listed. */
-static bool claim_replicas(struct agent *a, struct control *x)
+/* Adds one batch of declarations to x; none when all are made. False: the log directory cannot be listed. */
+static bool declare_replicas(struct agent *a, struct control *x)
 {
 	struct meta_topic *grown = NULL;	/* one in a batch, as it has one node */
 	int32_t index, partitions = 0;
@@ -223,7 +223,7 @@ static bool claim_replicas(struct agent *a, struct control *x)
 		if (!t || t->version < 0 || t->parts_n == 0)
 			continue;
 		if (index < t->parts_n)
-			(void)restore_claim_replica(x, t, index);
+			(void)restore_declare_replica(x, t, index);
 		if (index >= t->parts_n && (!grown || grown == t) && index >= partitions) {
 			grown = t;
 			partitions = index - t->parts_n < BATCH_PARTITIONS ? index + 1 : t->parts_n + BATCH_PARTITIONS;
@@ -261,15 +261,15 @@ static bool plan_step(struct agent *a, struct control *x)
 	enum restore_state state = meta_restore_state(&a->m->restore, x->node);
 	bool is_open = meta_restore_is_open(&a->m->restore);
 
-	if (state == RESTORE_CLAIMED || (!is_open && state != RESTORE_GIVEN_UP)) {
+	if (state == RESTORE_DECLARED || (!is_open && state != RESTORE_GIVEN_UP)) {
 		restore_begin(x, x->node);
 		return false;
 	}
-	if (is_open && (!claim_replicas(a, x) || x->ops_n > 0))
+	if (is_open && (!declare_replicas(a, x) || x->ops_n > 0))
 		return false;
 	if (r->lost && !agent_keep_deleted_replicas(a))
 		return false;
-	restore_finish_claims(x, r->position.leader_epoch, r->position.brokers, is_open ? r->position.brokers_n : 0);
+	restore_finish_declaring(x, r->position.leader_epoch, r->position.brokers, is_open ? r->position.brokers_n : 0);
 	if (r->lost && r->position.settings_zxid != a->m->settings_mzxid && a->m->topics_n > 0)
 		restore_pause_cleanup(x);
 	return true;
@@ -304,7 +304,7 @@ bool agent_may_act(const struct agent *a)
 	if (r->unchecked || r->lost || m->zxid < r->eras_zxid || m->zxid < r->zxid)
 		return false;
 	return !meta_restore_is_open(&m->restore) ||
-	       meta_restore_state(&m->restore, a->env->node_id) == RESTORE_CLAIMED;
+	       meta_restore_state(&m->restore, a->env->node_id) == RESTORE_DECLARED;
 }
 
 bool agent_follow_restore(struct agent *a, bool is_current)

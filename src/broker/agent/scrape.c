@@ -144,12 +144,12 @@ static void render_topic_traffic(struct scrape *scrape, enum traffic_kind kind, 
 static void free_cells_of_deleted_topics(struct role_env *env, const struct image *image)
 {
 	struct traffic_table table = bell_traffic(env->bells);
-	bool *in_use = mem_alloc(table.n * sizeof *in_use), *claimed = mem_alloc(table.n * sizeof *claimed);
+	bool *in_use = mem_alloc(table.n * sizeof *in_use), *taken = mem_alloc(table.n * sizeof *taken);
 	struct image_topic topic;
 
-	/* First, so that a cell which a worker claims meanwhile is left alone. */
+	/* First, so that a cell which a worker takes meanwhile is left alone. */
 	for (uint32_t i = 0; i < table.n; i++)
-		claimed[i] = atomic_load(&table.cells[i].key) != 0;
+		taken[i] = atomic_load(&table.cells[i].key) != 0;
 	for (uint32_t i = 0; i < image_topics(image); i++) {
 		image_topic_at(image, i, &topic);
 		uint64_t key = traffic_key(&topic.id);
@@ -158,14 +158,14 @@ static void free_cells_of_deleted_topics(struct role_env *env, const struct imag
 			in_use[cell] = true;
 	}
 	for (uint32_t i = 0; i < table.n; i++) {
-		if (!claimed[i] || in_use[i])
+		if (!taken[i] || in_use[i])
 			continue;
 		for (int kind = 0; kind < TRAFFIC_KINDS_N; kind++)
 			atomic_store(&table.cells[i].counts[kind], 0);
 		atomic_store(&table.cells[i].key, 0);
 	}
 	mem_free(in_use);
-	mem_free(claimed);
+	mem_free(taken);
 }
 
 static void render_volume(struct scrape *scrape)

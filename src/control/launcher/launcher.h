@@ -41,7 +41,7 @@ typedef bool node_predicate(const struct node *node);
 struct launcher_calls {
 	/* Sets `address` in the record of each node and `portOffset` in that of the cluster. */
 	int (*allocate)(struct launcher *l, struct cluster *cluster, char *why);
-	/* False: a cluster of this name has nodes or data here, although the store does not know it; why says where. */
+	/* False: a cluster of this name has nodes or data here, although the state does not know it; why says where. */
 	bool (*is_name_free)(struct launcher *l, const struct control *control, const char *name, char *why);
 	/* The highest id of a broker of the cluster that has a volume, whether the record has that broker or not. */
 	int (*find_highest_broker)(struct launcher *l, const struct cluster *cluster);

@@ -45,7 +45,7 @@ int local_fail(char *why, const char *action, const char *path)
 
 static int allocate_cluster(struct launcher *l, struct cluster *cluster, char *why)
 {
-	int err = local_claim_directory(l, cluster, why);
+	int err = local_reserve_directory(l, cluster, why);
 
 	return err == OK ? local_allocate_addresses(cluster, why) : err;
 }

@@ -105,7 +105,7 @@ void local_find_directory(struct launcher *l, struct cluster *cluster)
 	cluster->has_name_conflict = findings.foreign_volumes > 0 && findings.own_volumes == 0;
 	if (cluster->has_name_conflict)
 		log_os("control", LOG_OS_WARN, "the directory of a cluster belongs to another of that name", directory,
-		       "It is left alone. The store is older than that cluster: restore a newer backup.");
+		       "It is left alone. The state is older than that cluster: restore a newer backup.");
 }
 
 int local_find_highest_broker(struct launcher *l, const struct cluster *cluster)
@@ -143,6 +143,6 @@ int local_vacate_directory(struct launcher *l, const struct cluster *cluster, ch
 	if (findings.foreign_volumes > 0)
 		return local_check_volume_is_own(cluster, findings.foreign, why);
 	visit_entries(directory, "run", inspect_process, &findings);
-	snprintf(why, CONTROL_WHY_BYTES, "waiting for brokers to exit that the store does not know");
+	snprintf(why, CONTROL_WHY_BYTES, "waiting for brokers to exit that the state does not know");
 	return findings.processes == 0 ? OK : E_AGAIN;
 }

@@ -66,7 +66,7 @@ int local_check_volume_is_own(const struct cluster *cluster, const char *volume,
 int local_vacate_directory(struct launcher *l, const struct cluster *cluster, char *why) MUST_CHECK;
 
 /* local_volume.c */
-int local_claim_directory(struct launcher *l, const struct cluster *cluster, char *why) MUST_CHECK;
+int local_reserve_directory(struct launcher *l, const struct cluster *cluster, char *why) MUST_CHECK;
 void local_remember_volume(struct launcher *l, struct node *node);
 enum volume_state local_volume_state(struct launcher *l, struct node *node);
 int local_create_volume(struct launcher *l, struct node *node, char *why) MUST_CHECK;

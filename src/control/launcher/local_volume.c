@@ -42,7 +42,7 @@ static bool path_exists(const char *path)
 }
 
 /* What else is left in a directory with the name of a new cluster, such as logs, is kept. */
-int local_claim_directory(struct launcher *l, const struct cluster *cluster, char *why)
+int local_reserve_directory(struct launcher *l, const struct cluster *cluster, char *why)
 {
 	char path[LOCAL_PATH_BYTES], aside[LOCAL_PATH_BYTES + 64], where[CONTROL_WHY_BYTES];
 

@@ -19,7 +19,7 @@ static void log_change(const struct cluster *cluster, const char *what)
 	char detail[CONTROL_WHY_BYTES];
 
 	snprintf(detail, sizeof detail, "cluster=%s: %s", cluster->name, what);
-	log_os("control", LOG_OS_WARN, "the store was older than a cluster, and is brought up to date", detail,
+	log_os("control", LOG_OS_WARN, "the state was older than a cluster, and is brought up to date", detail,
 	       "Make a new backup.");
 }
 
@@ -98,7 +98,7 @@ static void catch_up_brokers(struct cluster *cluster, const struct meta *meta)
 	cluster->knows_its_brokers = true;
 	while (cluster_count_brokers(cluster) < highest && highest <= CLUSTER_BROKERS_MAX)
 		if (!adopt_broker(cluster, is_published ? meta : NULL, why)) {
-			log_os("control", LOG_OS_WARN, "a broker that the store does not know stays unmanaged", why,
+			log_os("control", LOG_OS_WARN, "a broker that the state does not know stays unmanaged", why,
 			       "Remove the cause, and restart the control plane.");
 			return;
 		}

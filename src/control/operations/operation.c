@@ -257,7 +257,7 @@ static bool is_blocked_by_store(struct operation *op)
 	}
 	op->blocked_ms = op->blocked_ms ? op->blocked_ms : control_now_ms();
 	if (control_now_ms() - op->blocked_ms > STORE_WAIT_MS) {
-		step_set_detail(op, "waiting for the control plane's store");
+		step_set_detail(op, "waiting for the state store");
 		if (op->node)
 			operation_own_node(op, NULL);
 	}

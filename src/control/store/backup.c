@@ -55,7 +55,7 @@ static bool await_response(struct session *s)
 	loop_os_run(s->loop);
 	loop->calls->timer_stop(loop, &s->timer);
 	if (s->err != OK)
-		snprintf(s->why, CONTROL_WHY_BYTES, "the store at %.300s failed: %s; try again", s->store->quorum,
+		snprintf(s->why, CONTROL_WHY_BYTES, "the state store at %.300s failed: %s; try again", s->store->quorum,
 			 err_text(s->err));
 	return s->err == OK;
 }
@@ -141,7 +141,7 @@ static bool collect_records(json_t *nodes, json_t *records, char *why)
 			return false;
 		}
 	}
-	snprintf(why, CONTROL_WHY_BYTES, "the store is empty; check data-dir");
+	snprintf(why, CONTROL_WHY_BYTES, "the state store is empty; check data-dir");
 	return json_object_size(records) > 0;
 }
 
@@ -241,7 +241,7 @@ static bool check_store_is_new(struct session *s, const json_t *records)
 		json_decref(record);
 		if (is_in_use) {
 			snprintf(s->why, CONTROL_WHY_BYTES,
-				 "the store is in use (it has %.200s); restore into a new one", path);
+				 "the state store is in use (it has %.200s); restore into a new one", path);
 			return false;
 		}
 	}

@@ -1,5 +1,5 @@
 /*
- * backup.h - copies the control plane's state to a file, and back into a new store.
+ * backup.h - copies the control plane's state to a file, and back into a new state store.
  *
  * Format 1 is a JSON object: format, creationTime, records { path: record }, and sha256, the digest of `records` in
  * compact form with sorted keys. The responses that are kept for retries are left out.

@@ -108,10 +108,10 @@ def test_a_lost_store_is_restored_and_manages_the_running_clusters_again():
         assert os.stat("backup.json").st_mode & 0o777 == 0o600
         assert "stop it first" in control(plane, "--restore", "backup.json").stderr
         plane.kill()
-        assert "the store is in use" in control(plane, "--restore", "backup.json").stderr
+        assert "the state store is in use" in control(plane, "--restore", "backup.json").stderr
 
         shutil.rmtree(f"{plane.dir}/store")
-        assert "the store is empty" in control(plane, "--backup", "backup.json").stderr
+        assert "the state store is empty" in control(plane, "--backup", "backup.json").stderr
         assert plane.start().env != env and not plane.msk.list_clusters()["ClusterInfoList"]
         assert refusal(plane.msk.create_cluster, **create_request("demo")) == (409, "ConflictException", "clusterName")
         plane.stop()

@@ -404,7 +404,7 @@ static void report_restored(struct bed *b, int32_t id, struct partition_log log)
 static void claim_nothing(struct bed *b, int32_t id)
 {
 	ask(b, 0)->node = id;
-	restore_finish_claims(&b->x, 70, NULL, 0);
+	restore_finish_declaring(&b->x, 70, NULL, 0);
 	commit(b);
 	run_controller(b);
 }

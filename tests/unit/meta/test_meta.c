@@ -171,7 +171,7 @@ Test(meta, alter_configs)
 }
 
 /* Records would have to be compacted before they may be. */
-static int64_t claim_producer_ids(struct bed *b, const char *cluster_id)
+static int64_t reserve_producer_ids(struct bed *b, const char *cluster_id)
 {
 	int64_t first;
 
@@ -185,13 +185,13 @@ Test(meta, clusters_that_start_together_have_different_producer_ids)
 	struct bed b;
 
 	open_bed(&b, 1);
-	int64_t one = claim_producer_ids(&b, "AAAAAAAAAAAAAAAAAAAAAQ");
-	int64_t other = claim_producer_ids(&b, "AAAAAAAAAAAAAAAAAAAAAg");
+	int64_t one = reserve_producer_ids(&b, "AAAAAAAAAAAAAAAAAAAAAQ");
+	int64_t other = reserve_producer_ids(&b, "AAAAAAAAAAAAAAAAAAAAAg");
 
 	cr_assert_gt(llabs(one - other), INT64_C(100) * 365 * 86400000, "a century of the clock");
 	cr_assert(one > 0 && other > 0 && one < INT64_C(1) << 53 && other < INT64_C(1) << 53);
 	commit(&b);
-	cr_assert_eq(claim_producer_ids(&b, "AAAAAAAAAAAAAAAAAAAAAg"), other + CONTROL_PRODUCER_BLOCK);
+	cr_assert_eq(reserve_producer_ids(&b, "AAAAAAAAAAAAAAAAAAAAAg"), other + CONTROL_PRODUCER_BLOCK);
 	close_bed(&b);
 }
 
