@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/text.h"
 #include "controller/balance_in.h"
 
@@ -228,6 +229,7 @@ static void add_move(struct balance *b, const struct balance_item *item)
 	struct balance_move move = { .partition = p, .target.n = item->hosts_n, .reason = find_reason(b, item) };
 
 	for (int32_t i = 0; i < move.target.n; i++) {
+		must(b->hosts[item->hosts[i]].is_alive);
 		move.target.v[i] = b->survey->brokers[item->hosts[i]].id;
 		move.copies |= !meta_ids_has(&p->replicas, move.target.v[i]);
 		move.bytes += meta_ids_has(&p->replicas, move.target.v[i]) ? 0 : p->bytes;

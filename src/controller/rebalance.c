@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/text.h"
 #include "controller/load_meter.h"
 #include "controller/planner.h"
@@ -514,6 +515,7 @@ static void take_submitted(struct rebalance *r, const struct alter_partition_rea
 				return;
 		}
 	r->submitted += r->submitting;
+	must(r->submitted <= r->progress.moves_n);
 	r->step = POLL;
 }
 

@@ -2,6 +2,7 @@
 #include "controller/restore.h"
 
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/mutant.h"
 #include "controller/partition.h"
 #include "meta/level.h"
@@ -73,6 +74,7 @@ void restore_open(struct control *x)
 {
 	struct meta_restore next = copy_restore(x, x->m->brokers_n);
 
+	must(next.resetting);
 	/* A broker that has not seen the restore yet may be adding partitions. They must not escape the reset. */
 	if (x->m->topics_n > 0)
 		control_touch_topics(x);
@@ -120,6 +122,7 @@ bool restore_declare_replica(struct control *x, const struct meta_topic *t, int3
 {
 	struct meta_part p = t->parts[index];
 
+	must(meta_restore_is_open(&x->m->restore));	/* RESTORE-1: no leader is elected without this replica */
 	if (p.version < 0 || !partition_is_reset(&p) || meta_ids_has(&p.replicas, x->node) ||
 	    p.replicas.n == META_REPLICAS_MAX || mutant(UNLISTED_REPLICAS_IGNORED))
 		return false;
@@ -135,6 +138,7 @@ void restore_grow_topic(struct control *x, const struct meta_topic *t, int32_t p
 			       .synced = t->parts[0].synced };
 	struct buf value;
 
+	must(meta_restore_is_open(&x->m->restore) && partitions > t->parts_n);
 	control_touch_topics(x);
 	meta_put_mirror_topic(&value, &t->id, partitions, t->mirror);
 	control_op(x, META_SET, control_path(x, "/topics", str_of(t->name), -1), &value, t->version);

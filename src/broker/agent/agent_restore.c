@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/conf.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
@@ -64,6 +65,7 @@ static void save_position(struct agent *a)
 	struct position *p = &a->restore.position;
 	int file;
 
+	must(!a->restore.lost);		/* the old position is the only sign that the metadata went back */
 	p->era = meta_current_era(&a->m->eras);
 	p->zxid = a->m->zxid;
 	p->quorum = a->m->level.stored >= META_LEVEL_NEWEST ? hash_quorum_addresses(a) : hash_quorum_text(a);
@@ -261,6 +263,7 @@ static bool plan_step(struct agent *a, struct control *x)
 	enum restore_state state = meta_restore_state(&a->m->restore, x->node);
 	bool is_open = meta_restore_is_open(&a->m->restore);
 
+	must(!agent_is_outvoted(a));	/* RESTORE-3 */
 	if (state == RESTORE_DECLARED || (!is_open && state != RESTORE_GIVEN_UP)) {
 		restore_begin(x, x->node);
 		return false;

@@ -6,6 +6,7 @@
  * when they have their markers. Later ones wait until the tier process lifts it, or until the first has waited for
  * BACKUP_BARRIER_US, which breaks it. So does a shard that comes or goes, since it may bring half-done commits.
  */
+#include "base/assert.h"
 #include "base/mutant.h"
 #include "broker/backup_waits.h"
 #include "broker/coordinator/groups.h"
@@ -62,6 +63,7 @@ void txn_barrier_remove_commit(struct gproc *p, uint64_t number)
 {
 	struct txn_barrier *b = &p->txn.barrier;
 
+	must(b->open > 0 && (number > b->last_early || b->early > 0));
 	b->open--;
 	if (number <= b->last_early && --b->early == 0 && b->round != 0 && stamp_shards(p) == b->shards)
 		announce_drained(p);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "control/store/store.h"
 #include "control/tiered_storage.h"
 #include "os/log_os.h"
@@ -132,6 +133,7 @@ void kept_begin_purge(struct control *control, const struct uuid *id, bool is_fo
 {
 	json_t *record = kept_find(control, id);
 
+	must(!backups_find_writer(control, id) && !backups_find_reader(control, id, true));	/* KEPT-1 */
 	backup_put_is_purging(record, json_true());
 	backup_put_is_forced(record, json_boolean(is_forced));
 	backup_drop_obstacle(record);
@@ -159,6 +161,7 @@ static void advance_purge(struct control *control, const struct uuid *id, json_t
 {
 	bool is_forced = json_is_true(backup_get_is_forced(record));
 
+	must(backup_get_is_purging(record));	/* KEPT-2 */
 	if (!tiered_storage_fits(control->tiered_storage, record)) {
 		if (is_forced)
 			kept_forget(control, id);

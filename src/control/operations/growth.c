@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/strings.h"
 #include "client/quorum.h"
 #include "control/autoscaling/usage.h"
@@ -111,6 +112,8 @@ static void begin_growth(struct cluster *cluster, const struct growth_input *in,
 	json_t *spec = json_deep_copy(cluster_get_spec(cluster)), *source = growth_render_volumes(spec);
 	struct operation *op;
 
+	must(plan->size_gib > in->size_gib);	/* GROW-1 */
+	must(plan->size_gib <= in->max_gib && plan->size_gib <= in->room_gib);	/* GROW-3 */
 	ebs_storage_put_volume_size(spec_get_ebs_storage_info(spec), json_integer(plan->size_gib));
 	if (cluster->control->launcher->expands_offline) {
 		op = update_begin(cluster, &operation_update_broker_storage, json_incref(spec), source,

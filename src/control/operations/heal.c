@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "control/monitor.h"
 #include "control/operations/cut_off.h"
 #include "control/operations/disks.h"
@@ -220,14 +221,20 @@ static enum step_result back_off(struct operation *op)
 	return step_elapsed_ms(op) >= delay_ms && !needs_previous_epoch(op) ? STEP_DONE : STEP_WAIT;
 }
 
-static enum step_result replace_volume(struct operation *op, enum volume_state state)
+static enum step_result replace_volume(struct operation *op, const struct volume_facts *facts)
 {
+	enum volume_state state = facts->state;
 	struct launcher *launcher = op->cluster->control->launcher;
 	const char *reason = disks_is_cause(op) ? "the old one is on a bad disk" :
 			     state == VOLUME_FORMATTED ? "the node kept failing on the old one" :
 			     state == VOLUME_TERMINATING || state == VOLUME_RETAINED ? "the old one is being deleted" :
 			     state == VOLUME_UNUSABLE ? "the old one cannot be used" : "the old one is gone";
+	bool has_data = state == VOLUME_FORMATTED || state == VOLUME_TERMINATING || state == VOLUME_RETAINED;
 	char why[CONTROL_WHY_BYTES];
+
+	must(!op->node->process.running);
+	must(facts->has_majority);	/* HEAL-2 */
+	must(!has_data || (facts->partitions_not_elsewhere == 0 && !facts->another_is_filling));  /* HEAL-1, HEAL-7 */
 	int err = launcher->calls->create_volume(launcher, op->node, why);
 
 	if (err == E_AGAIN)
@@ -263,7 +270,7 @@ static enum step_result attach_volume(struct operation *op)
 	case PLAN_NEW_VOLUME:
 		if (!is_metadata_behind(op->node) ||
 		    (facts.state != VOLUME_FORMATTED && facts.state != VOLUME_RETAINED))
-			return replace_volume(op, facts.state);
+			return replace_volume(op, &facts);
 		step_set_detail(op, "waiting for the cluster to notice that the broker has stopped");
 		return STEP_WAIT;
 	case PLAN_WAIT_FOR_MAJORITY:

@@ -1,6 +1,7 @@
 /* last_point.c - see last_point.h. */
 #include "control/operations/last_point.h"
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "base/strings.h"
 #include "client/quorum.h"
@@ -68,6 +69,7 @@ static bool has_point(const struct wish *wish, const struct meta *meta)
 	const struct backup_round *round = meta_backup_round(meta);
 	char names[PLAN_NAMES_BYTES];
 
+	must(wish->is_known);
 	return round->complete_number > wish->after ||
 	       (round->finished_number > wish->after && plan_name_offline(meta, 0, names) > 0);
 }
