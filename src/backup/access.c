@@ -173,8 +173,10 @@ bool restore_topic_acls(struct backup_restore *r, const struct source_topic *top
 	struct rules rules = { .original = topic->stored.name,
 			       .name = r->new_name ? str_of(r->new_name) : topic->stored.name };
 
+	if (!r->target.enforces_acls)
+		return true;
 	arena_init(&rules.arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
-	bool ok = !r->target.enforces_acls || copy_rules(r, topic, &rules);
+	bool ok = copy_rules(r, topic, &rules);
 
 	arena_release(&rules.arena);
 	mem_free(rules.request.creations);

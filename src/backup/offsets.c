@@ -172,8 +172,10 @@ bool backup_read_offsets(struct backup_source *s, const struct source_topic *top
 	}
 	mem_free(r.pending.v);
 	keep_newest(ret, false);
-	return ok && (!r.is_malformed || backup_fail(s, "Use the release that wrote the backup, or a later one.",
-						     "a committed offset has an unknown format"));
+	if (ok && r.is_malformed)
+		return backup_fail(s, "Use the release that wrote the backup, or a later one.",
+				   "a committed offset has an unknown format");
+	return ok;
 }
 
 void backup_offsets_release(struct backup_offsets *offsets)

@@ -24,16 +24,18 @@ bool restore_fail_call(struct backup_source *s, struct str subject, int err, int
 
 bool restore_describe(struct backup_source *s, bool is_current, struct describe_backup_response *ret)
 {
-	const struct describe_backup_request request = { is_current };
-	int err;
+	const struct describe_backup_request request = { .is_current = is_current };
 
 	*ret = (struct describe_backup_response){ .error_code = KAFKA_NONE };
-	for (int i = 0; (err = s->port->call(s->port->ctx, NULL, KAFKA_DESCRIBE_BACKUP, 0, &request, ret)) == OK &&
-			restore_is_passing(ret->error_code) && i < RETRIES;
-	     i++)
+	for (int attempt = 0;; attempt++) {
+		int err = s->port->call(s->port->ctx, NULL, KAFKA_DESCRIBE_BACKUP, 0, &request, ret);
+
+		if (err == OK && ret->error_code == KAFKA_NONE)
+			return true;
+		if (err != OK || !restore_is_passing(ret->error_code) || attempt == RETRIES)
+			return restore_fail_call(s, STR(""), err, ret->error_code, ret->error_message);
 		backup_sleep(s, RETRY_MS);
-	return (err == OK && ret->error_code == KAFKA_NONE) ||
-	       restore_fail_call(s, STR(""), err, ret->error_code, ret->error_message);
+	}
 }
 
 bool restore_send_step(struct backup_source *s, const struct restore_backup_request *request)
@@ -41,10 +43,12 @@ bool restore_send_step(struct backup_source *s, const struct restore_backup_requ
 	struct restore_backup_response response = { .error_code = KAFKA_NONE };
 	int err;
 
-	for (int i = 0; (err = s->port->call(s->port->ctx, NULL, KAFKA_RESTORE_BACKUP, 0, request, &response)) == OK &&
-			restore_is_passing(response.error_code) && i < RETRIES;
-	     i++)
+	for (int attempt = 0;; attempt++) {
+		err = s->port->call(s->port->ctx, NULL, KAFKA_RESTORE_BACKUP, 0, request, &response);
+		if (err != OK || !restore_is_passing(response.error_code) || attempt == RETRIES)
+			break;
 		backup_sleep(s, RETRY_MS);
+	}
 	if (err == OK && response.error_code == KAFKA_NONE)
 		return true;
 	(void)restore_fail_call(s, request->name, err, response.error_code, response.error_message);
@@ -139,9 +143,13 @@ static bool commit_consumer_group(struct backup_source *s, const struct backup_o
 			request.topics[request.topics_n].name = str_of(v[i].topic);
 			request.topics[request.topics_n++].partitions = partitions + i;
 		}
-		partitions[i] = (struct offset_commit_request_offset_commit_request_partition){ v[i].partition,
-												v[i].offset, -1, -1,
-												v[i].metadata };
+		partitions[i] = (struct offset_commit_request_offset_commit_request_partition){
+			.partition_index = v[i].partition,
+			.committed_offset = v[i].offset,
+			.committed_leader_epoch = -1,
+			.commit_timestamp = -1,
+			.committed_metadata = v[i].metadata,
+		};
 		request.topics[request.topics_n - 1].partitions_n++;
 	}
 	bool ok = commit(s, v->group, call_offset_commit, &request);

@@ -76,9 +76,11 @@ static bool load_snapshot(struct backup_restore *r, struct tier_name name)
 
 	if (!backup_load_snapshot(s, name))
 		return false;
-	return wire_decode(&wire_backup_nodes, 0, s->snapshot.nodes.p, (size_t)s->snapshot.nodes.len, &s->arena,
-			   &r->nodes) == OK ||
-	       backup_fail(s, NULL, "the backup's metadata is damaged");
+	struct bytes nodes = s->snapshot.nodes;
+
+	if (wire_decode(&wire_backup_nodes, 0, nodes.p, (size_t)nodes.len, &s->arena, &r->nodes) != OK)
+		return backup_fail(s, NULL, "the backup's metadata is damaged");
+	return true;
 }
 
 /* Selects __consumer_offsets too, unless it is gone. */
@@ -89,7 +91,9 @@ static bool survey_with_offsets(struct backup_restore *r)
 
 	if (offsets)
 		offsets->is_selected = offsets->stored.deleted_ms == 0;
-	if (!backup_survey(s) || (offsets && offsets->is_selected && !backup_read_offsets(s, offsets, &r->offsets)))
+	if (!backup_survey(s))
+		return false;
+	if (offsets && offsets->is_selected && !backup_read_offsets(s, offsets, &r->offsets))
 		return false;
 	r->groups = fit_offsets(r);
 	return true;
@@ -165,13 +169,17 @@ static bool plan_cluster(struct backup_restore *r)
 		t->is_selected = t->stored.deleted_ms == 0;
 		t->offset_partitions = is_restored(t) ? t->stored.partitions : 0;
 	}
-	return backup_decrypt_users(s, r->key, &r->users) && survey_with_offsets(r);
+	if (!backup_decrypt_users(s, r->key, &r->users))
+		return false;
+	return survey_with_offsets(r);
 }
 
 bool backup_plan_restore(struct backup_restore *r)
 {
 	backup_offsets_release(&r->offsets);
-	if (!load_snapshot(r, r->pinned) || !(r->topic ? plan_topic(r) : plan_cluster(r)))
+	if (!load_snapshot(r, r->pinned))
+		return false;
+	if (!(r->topic ? plan_topic(r) : plan_cluster(r)))
 		return false;
 	restore_list_differences(r);
 	return true;
@@ -189,8 +197,9 @@ static bool plan_whole_restore(struct backup_restore *r)
 	for (uint32_t i = 0; i < r->differences_n && !r->has_shown_differences; i++)
 		s->port->show_difference(s->port->ctx, r->differences[i].text);
 	r->has_shown_differences = true;
-	return s->faults == 0 || r->accepts_loss ||
-	       backup_fail(s, HINT_LOSS, "records of the backup are missing or damaged");
+	if (s->faults > 0 && !r->accepts_loss)
+		return backup_fail(s, HINT_LOSS, "records of the backup are missing or damaged");
+	return true;
 }
 
 /* ---- requests ---- */
@@ -202,10 +211,11 @@ static bool send_with(struct backup_source *s, struct restore_backup_request *re
 	struct buf b;
 
 	buf_init(&b, BACKUP_OBJECT_BYTES_MAX);
-	bool ok = wire_encode(type, 0, message, &b) == OK || backup_fail(s, NULL, "a request is too large");
+	int err = wire_encode(type, 0, message, &b);
 
 	*field = bytes_of_buf(&b);
-	ok = ok && restore_send_step(s, request);
+	bool ok = err == OK ? restore_send_step(s, request) : backup_fail(s, NULL, "a request is too large");
+
 	buf_release(&b);
 	return ok;
 }
@@ -279,21 +289,24 @@ static bool create_topic(struct backup_restore *r, const struct source_topic *t)
 	for (int32_t p = 0; p < n; p++) {
 		download.starts[p] = t->partitions[p].start;
 		download.ends[p] = t->partitions[p].end;
-		download.indexes[p] = (struct backup_download_index){ (int64_t)t->partitions[p].index.name.version,
-								      (int64_t)t->partitions[p].index.name.random,
-								      (int32_t)t->partitions[p].index.bytes };
+		download.indexes[p] = (struct backup_download_index){
+			.sequence = (int64_t)t->partitions[p].index.name.version,
+			.random = (int64_t)t->partitions[p].index.name.random,
+			.bytes = (int32_t)t->partitions[p].index.bytes,
+		};
 		request.tiers[p] = t->partitions[p].tier;
 	}
 	/* The cluster goes on from a partition's newest index only if that is the one which it gets. */
 	topic.reusable_below = backup_name_has(s->name, POINT_COMPLETE) ? (int64_t)s->name.version + BACKUP_ROUND_STEP :
 									  t->is_in_point;
 	buf_init(&encoded, BACKUP_OBJECT_BYTES_MAX);
-	bool ok = wire_encode(&wire_backup_topic, 0, &topic, &encoded) == OK ||
-		  backup_fail(s, NULL, "a request is too large");
+	int err = wire_encode(&wire_backup_topic, 0, &topic, &encoded);
 
 	request.topic = bytes_of_buf(&encoded);
 	backup_progress(s, "creating topic %.*s", request.name.len, request.name.p);
-	ok = ok && send_with(s, &request, &request.download, &wire_backup_download, &download);
+	bool ok = err == OK ? send_with(s, &request, &request.download, &wire_backup_download, &download) :
+			      backup_fail(s, NULL, "a request is too large");
+
 	buf_release(&encoded);
 	mem_free(download.indexes);
 	mem_free(offsets);
@@ -397,29 +410,52 @@ static int32_t review_downloads(struct backup_restore *r, const struct describe_
 	return left;
 }
 
-static bool release_topics(struct backup_restore *r)
+static bool release_named_topics(struct backup_source *s, const struct buf *names)
+{
+	for (size_t at = 0; at < names->len; at += strlen((char *)names->p + at) + 1) {
+		const struct restore_backup_request request = { .step = RESTORE_RELEASE,
+								.name = str_of((char *)names->p + at) };
+
+		if (!restore_send_step(s, &request))
+			return false;
+	}
+	return true;
+}
+
+/* It ends when a current description has no topic left, or all that are left have failed for some time. */
+static bool await_downloads(struct backup_restore *r, struct buf *done)
 {
 	struct backup_source *s = &r->source;
 	int64_t healthy_ms = s->port->now_ms(s->port->ctx);
 	struct describe_backup_response state;
 	int32_t left = 1, failing = 0;
-	struct buf done;
-	bool ok = true;
 
-	buf_init(&done, BACKUP_OBJECT_BYTES_MAX);
-	for (bool is_over = false; !is_over && ok && (ok = restore_describe(s, left == 0, &state));) {
+	for (;;) {
 		bool is_current = left == 0;
 
-		buf_reset(&done);
-		left = review_downloads(r, &state, &done, &failing);
-		is_over = is_current && left == 0 && done.len == 0;
-		for (size_t at = 0; ok && at < done.len; at += strlen((char *)done.p + at) + 1)
-			ok = restore_send_step(s, &(struct restore_backup_request){ .step = RESTORE_RELEASE,
-									    .name = str_of((char *)done.p + at) });
-		healthy_ms = failing < left || left == 0 ? s->port->now_ms(s->port->ctx) : healthy_ms;
-		ok = ok && (left == 0 || s->port->now_ms(s->port->ctx) < healthy_ms + ERROR_LASTS_MS);
+		if (!restore_describe(s, is_current, &state))
+			return false;
+		buf_reset(done);
+		left = review_downloads(r, &state, done, &failing);
+		if (is_current && left == 0 && done->len == 0)
+			return true;
+		if (!release_named_topics(s, done))
+			return false;
+		if (failing < left || left == 0)
+			healthy_ms = s->port->now_ms(s->port->ctx);
+		else if (s->port->now_ms(s->port->ctx) >= healthy_ms + ERROR_LASTS_MS)
+			return false;
 		backup_sleep(s, left > 0 ? RETRY_MS : 0);
 	}
+}
+
+static bool release_topics(struct backup_restore *r)
+{
+	struct buf done;
+
+	buf_init(&done, BACKUP_OBJECT_BYTES_MAX);
+	bool ok = await_downloads(r, &done);
+
 	buf_release(&done);
 	return ok;
 }
@@ -431,18 +467,23 @@ static bool await_store(struct backup_source *s, uint64_t old_counter)
 	struct describe_backup_response state;
 	struct tier_name newest;
 
-	for (; restore_describe(s, false, &state); backup_sleep(s, RETRY_MS)) {
+	for (;;) {
+		if (!restore_describe(s, false, &state))
+			return false;
 		if (state.owns_store)
-			return backup_read_claims(s, &newest) &&
-			       (newest.version > old_counter || old_counter == UINT64_MAX ||
-				backup_fail(s, "Make a new cluster with this command's store settings.",
-					    "the brokers have another store, or another rsm.config.key.prefix"));
+			break;
 		if (s->port->now_ms(s->port->ctx) > end_ms)
 			return backup_fail(s, "`moldau health` says whether the brokers can write to their store.",
 					   "no broker has claimed the store in time");
 		backup_progress(s, "taking the store over");
+		backup_sleep(s, RETRY_MS);
 	}
-	return false;
+	if (!backup_read_claims(s, &newest))
+		return false;
+	if (newest.version <= old_counter && old_counter != UINT64_MAX)
+		return backup_fail(s, "Make a new cluster with this command's store settings.",
+				   "the brokers have another store, or another rsm.config.key.prefix");
+	return true;
 }
 
 /* ---- the whole ---- */
@@ -471,26 +512,50 @@ static bool finish(struct backup_restore *r)
 			 &(struct restore_backup_request){ .step = RESTORE_FINISH, .has_users = r->key != NULL });
 }
 
+static bool restore_access(struct backup_restore *r)
+{
+	if (!restore_nodes(&r->source, &r->users, "/users/"))
+		return false;
+	if (!restore_nodes(&r->source, &r->nodes, "/quotas/"))
+		return false;
+	return restore_nodes(&r->source, &r->nodes, "/acls/");
+}
+
 /* Access is set before a topic is released. */
 static bool restore_cluster(struct backup_restore *r, bool resumes)
 {
-	struct backup_source *s = &r->source;
-
-	return (r->is_clone || take_store(r, resumes)) && plan_whole_restore(r) && begin(r, true) &&
-	       restore_nodes(s, &r->nodes, "/config/") && create_topics(r) && commit_offsets(r) &&
-	       restore_nodes(s, &r->users, "/users/") && restore_nodes(s, &r->nodes, "/quotas/") &&
-	       restore_nodes(s, &r->nodes, "/acls/") && release_topics(r) && finish(r);
+	if (!r->is_clone && !take_store(r, resumes))
+		return false;
+	if (!plan_whole_restore(r))
+		return false;
+	if (!begin(r, true))
+		return false;
+	if (!restore_nodes(&r->source, &r->nodes, "/config/"))
+		return false;
+	if (!create_topics(r))
+		return false;
+	if (!commit_offsets(r))
+		return false;
+	if (!restore_access(r))
+		return false;
+	if (!release_topics(r))
+		return false;
+	return finish(r);
 }
 
 static bool restore_topic(struct backup_restore *r)
 {
 	const struct source_topic *topic;
 
-	if (!plan_whole_restore(r) || !create_topics(r))
+	if (!plan_whole_restore(r))
+		return false;
+	if (!create_topics(r))
 		return false;
 	for (topic = r->source.topics; !is_restored(topic);)
 		topic++;
-	if (!restore_topic_acls(r, topic) || (r->offsets.n > 0 && !commit_offsets(r)))
+	if (!restore_topic_acls(r, topic))
+		return false;
+	if (r->offsets.n > 0 && !commit_offsets(r))
 		return false;
 	return release_topics(r);
 }
@@ -507,9 +572,15 @@ static bool add_users(struct backup_restore *r, const struct describe_backup_res
 	r->was_finished = true;
 	if (state->has_users)
 		s->snapshot.users = 0;		/* none is left out */
-	return !r->key || state->has_users ||
-	       (backup_load_snapshot(s, r->is_clone ? (struct tier_name){ 0, 0 } : first) &&
-		backup_decrypt_users(s, r->key, &r->users) && restore_nodes(s, &r->users, "/users/") && finish(r));
+	if (!r->key || state->has_users)
+		return true;
+	if (!backup_load_snapshot(s, r->is_clone ? (struct tier_name){ 0, 0 } : first))
+		return false;
+	if (!backup_decrypt_users(s, r->key, &r->users))
+		return false;
+	if (!restore_nodes(s, &r->users, "/users/"))
+		return false;
+	return finish(r);
 }
 
 bool backup_restore(struct backup_restore *r)

@@ -163,12 +163,15 @@ bool backup_read_claims(struct backup_source *s, struct tier_name *ret_newest)
 	bool ok = true;
 
 	tier_claim_prefix(&s->id, prefix);
-	for (*ret_newest = (struct tier_name){ 0, 0 }; page.ret_more && (ok = list(s, prefix, &page));)
-		for (uint32_t i = 0; i < page.ret_n; i++) {
+	*ret_newest = (struct tier_name){ 0, 0 };
+	while (ok && page.ret_more) {
+		ok = list(s, prefix, &page);
+		for (uint32_t i = 0; ok && i < page.ret_n; i++) {
 			page.after = page.entries[i].key;
 			if (tier_claim_parse(&s->id, str_of(page.after), &claim))
 				*ret_newest = claim;
 		}
+	}
 	mem_free(page.entries);
 	return ok;
 }
@@ -248,8 +251,10 @@ bool backup_list_snapshots(struct backup_source *s)
 	struct lane lane = { .topic = NULL };
 
 	bind_lane(s, &lane, NULL, 0);
-	bool ok = list_snapshots(s, &lane) == OK || fail_as_lane(s, &lane);
+	bool ok = list_snapshots(s, &lane) == OK;
 
+	if (!ok)
+		(void)fail_as_lane(s, &lane);
 	backup_cursor_release(&lane.cursor);
 	return ok;
 }
@@ -312,10 +317,13 @@ bool backup_load_snapshot(struct backup_source *s, struct tier_name name)
 	struct lane lane = { .topic = NULL };
 
 	bind_lane(s, &lane, NULL, 0);
-	while (backup_is_bad_object(get_snapshot(s, &lane, name)) && ++lane.attempts < ATTEMPTS)
-		continue;
-	bool ok = lane.err == OK || fail_as_lane(s, &lane);
+	for (int attempt = 0; attempt < ATTEMPTS; attempt++)
+		if (!backup_is_bad_object(get_snapshot(s, &lane, name)))
+			break;
+	bool ok = lane.err == OK;
 
+	if (!ok)
+		(void)fail_as_lane(s, &lane);
 	if (lane.err == E_CRC || lane.err == E_BAD)
 		s->hint = "It has the metadata. Put it back, or move it away, and the one before it counts.";
 	if (lane.err == E_NOENT && s->snapshots.n > 0)
@@ -339,8 +347,10 @@ bool backup_decrypt_users(struct backup_source *s, const char *key, struct backu
 				      ret) == OK;
 
 	buf_release(&plain);
-	return ok || backup_fail(s, "Give the original's key, or none to do without the users.",
-				 "backup.secrets.key is not the key of this backup");
+	if (!ok)
+		return backup_fail(s, "Give the original's key, or none to do without the users.",
+				   "backup.secrets.key is not the key of this backup");
+	return true;
 }
 
 void backup_source_release(struct backup_source *s)
@@ -398,8 +408,9 @@ static struct bytes encode_tier(struct backup_source *s, const struct backup_cur
 			.manifest_sequence = m->name.version,
 			.manifest_random = m->name.random,
 			.manifest_bytes = m->stored_bytes,
-			.last = { last->name.version, last->name.random, last->start, last->bytes, last->meta_bytes,
-				  last->footer_crc },
+			.last = { .sequence = last->name.version, .random = last->name.random, .start = last->start,
+				  .bytes = last->bytes, .footer_bytes = last->meta_bytes,
+				  .footer_crc = last->footer_crc },
 		};
 	}
 	buf_init(&b, 1024);
@@ -623,6 +634,7 @@ bool backup_survey(struct backup_source *s)
 	bool ok = open_partitions(s);
 
 	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n) && s->until_ms > 0 && ok; t++)
-		ok = !t->is_selected || cut_by_time(s, t);
+		if (t->is_selected)
+			ok = cut_by_time(s, t);
 	return ok;
 }

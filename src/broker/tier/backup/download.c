@@ -38,7 +38,8 @@ static void report_progress(struct download *d, bool is_done, const char *error)
 	d->reported_us = tier_now_us(job->t);
 	backup_set_node(job->t, meta_backup_path(BACKUP_PROGRESS, &job->topic_id, job->partition, room),
 			&wire_backup_progress,
-			&(struct backup_progress){ job->view.end, is_done, str_of(error), d->lost });
+			&(struct backup_progress){
+				.offset = job->view.end, .is_done = is_done, .error = str_of(error), .lost = d->lost });
 }
 
 /* ---- appends ---- */

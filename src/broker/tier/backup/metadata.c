@@ -152,8 +152,10 @@ static bool describe_topic(struct round *r, const struct meta_topic *from, struc
 		.settings = conf ? arena_array(&r->arena, conf->kv_n + 1, sizeof *topic->settings) : NULL,
 	};
 	for (size_t i = 0; topic->settings && i < conf->kv_n; i++)
-		topic->settings[topic->settings_n++] =
-			(struct backup_topic_setting){ str_of(conf->kv[2 * i]), str_of(conf->kv[2 * i + 1]) };
+		topic->settings[topic->settings_n++] = (struct backup_topic_setting){
+			.name = str_of(conf->kv[2 * i]),
+			.value = str_of(conf->kv[2 * i + 1]),
+		};
 	while (topic->indexed_partitions < topic->partitions && !r->makes_point &&
 	       meta_backup_node(t->catalog, BACKUP_INDEXED, &from->id, topic->indexed_partitions))
 		topic->indexed_partitions++;
@@ -210,8 +212,11 @@ static void update_topics(struct tier_job *job)
 
 		topic = is_known ? topic : (struct backup_topic){ .partitions = 0 };
 		topic.deleted_ms = 0;
-		if (strcmp(from->name, "__transaction_state") != 0 && (is_known || !topic_is_restoring(from->mirror)) &&
-		    (describe_topic(r, from, &topic) || is_known))
+		if (strcmp(from->name, "__transaction_state") == 0 || (!is_known && topic_is_restoring(from->mirror)))
+			continue;
+		bool is_described = describe_topic(r, from, &topic);
+
+		if (is_described || is_known)
 			add_topic(r, &topic);
 	}
 	for (uint32_t i = 0; i < nodes.n; i++)
@@ -239,8 +244,8 @@ static void keep_nodes(struct round *r, const struct q_node *v, uint32_t n)
 		if (node->value.len > 0 && !str_is(node->path, directory) &&
 		    (strcmp(directory, "/config/brokers") != 0 || str_is(node->path, "/config/brokers/default")))
 			to->nodes[to->nodes_n++] = (struct backup_nodes_node){
-				str_of_bytes(round_keep(r, node->path.p, (size_t)node->path.len)),
-				round_keep(r, node->value.p, (size_t)node->value.len)
+				.path = str_of_bytes(round_keep(r, node->path.p, (size_t)node->path.len)),
+				.value = round_keep(r, node->value.p, (size_t)node->value.len),
 			};
 }
 

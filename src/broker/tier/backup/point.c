@@ -1,5 +1,6 @@
 /* point.c - the snapshots in the store: the previous one, the next one, and those that expire. See round.h. */
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/conf.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
@@ -368,6 +369,8 @@ static void store_point(struct round *r)
 
 	s->entries = round_keep_message(r, &wire_backup_entries, &r->entries);
 	s->age_ms = complete_ms > 0 && complete_ms <= s->time_ms ? s->time_ms - complete_ms : -1;
+	must(m->previous.version < (uint64_t)r->node.number);	/* BACKUP-3 */
+	must(!r->is_exact || (r->is_complete && !r->may_skip));	/* BACKUP-10 */
 	s->previous_sequence = (int64_t)m->previous.version;
 	if (s->previous_sequence < r->node.point_sequence)
 		backup_note_damage(r->job.t, s->time_ms, "the store has lost the newest one");
@@ -540,6 +543,7 @@ void round_expire_points(struct tier_job *job, tier_step *next)
 	r->after_point = next;
 	update_damage(r);
 	r->expired_snapshots = count_expired(job->t);
+	must(r->expired_snapshots == 0 || r->expired_snapshots < manager_of(r)->snapshots.n);	/* the newest stays */
 	for (uint32_t i = r->expired_snapshots; i-- > 0;)
 		tier_job_doom(
 			job, &(struct tier_key){ job->topic_id, 0, TIER_MANIFEST, manager_of(r)->snapshots.v[i].name });

@@ -89,7 +89,8 @@ void backup_report_age(struct tier *t)
 
 		if (p->role == BACKUP_TRANSACTIONS || p->role == BACKUP_RESTORING)
 			continue;
-		markers += markers < MARKERS_AT_ONCE && mark_as_indexed(t, p);
+		if (markers < MARKERS_AT_ONCE)
+			markers += mark_as_indexed(t, p);
 		if (!is_unsafe(t, p))
 			p->safe_ms = backup_mono_ms(t);
 		else if (!oldest || p->safe_ms < oldest->safe_ms)

@@ -223,9 +223,10 @@ static bool start_upload(struct tier *t, struct backup_partition *p)
 		backup_note_stored(t, p, &p->cut);
 		return false;
 	}
-	return tier_lane_has_room(t, backup_upload_job.lane) &&
-	       meta_backup_node(t->catalog, BACKUP_TOPICS, &p->replica.topic_id, -1) &&
-	       start_job(t, p, &p->transfer, &backup_upload_job);
+	if (!tier_lane_has_room(t, backup_upload_job.lane) ||
+	    !meta_backup_node(t->catalog, BACKUP_TOPICS, &p->replica.topic_id, -1))
+		return false;
+	return start_job(t, p, &p->transfer, &backup_upload_job);
 }
 
 static void report_damage(const struct tier *t, const struct backup_partition *p)
@@ -249,8 +250,13 @@ static void start_jobs(struct tier *t)
 	for (uint32_t i = 0; i < b->led.n; i++) {
 		uint32_t at = (first + i) % b->led.n;
 		struct backup_partition *p = backup_led(t, at);
+		bool has_started = false;
 
-		if (p->role == BACKUP_RESTORING ? start_download(t, p) : uploads && start_upload(t, p))
+		if (p->role == BACKUP_RESTORING)
+			has_started = start_download(t, p);
+		else if (uploads)
+			has_started = start_upload(t, p);
+		if (has_started)
 			b->led.cursor = at + 1;
 		if (may_store && backup_sweep_is_due(t, p))
 			(void)start_job(t, p, &p->upkeep, &backup_sweep_job);

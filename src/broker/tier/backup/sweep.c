@@ -5,6 +5,7 @@
  * were made after it. The same holds for the objects of the tier, for which the sweep leaves a floor.
  */
 #include "base/array.h"
+#include "base/assert.h"
 #include "base/mutant.h"
 #include "broker/tier/backup/backup.h"
 #include "broker/tier/steps/manifests.h"
@@ -100,6 +101,7 @@ static void delete_garbage(struct tier_job *job)
 	struct tier_name *named = mem_alloc(((size_t)c->index.pieces_n + 1) * sizeof *named);
 	uint32_t n = 0;
 
+	must(c->name.random != 0 && c->name.version < c->list_below);	/* BACKUP-5 */
 	named[n++] = c->name;
 	for (int32_t i = 0; i < c->index.pieces_n; i++)
 		named[n++] = backup_piece_entry(&c->index.pieces[i]).name;

@@ -171,12 +171,15 @@ static void add_piece(struct tier_job *job)
 	struct upload *u = (struct upload *)job;
 	const struct tier_entry *e = &u->object.entry;
 	int64_t purge_offset = part_purge_offset(job->t->env->table, job->replica->slot);
+	bool is_usable = e->end > u->index.end;
 
-	if (e->end <= u->index.end || (u->object.has_gaps && !reach_past_compaction(u)) ||
-	    (purge_offset != u->purge_offset && purge_offset > e->start && u->index.pieces_n > 0)) {
+	if (is_usable && u->object.has_gaps)
+		is_usable = reach_past_compaction(u);
+	if (!is_usable || (purge_offset != u->purge_offset && purge_offset > e->start && u->index.pieces_n > 0)) {
 		tier_job_end(job, E_AGAIN);
 		return;
 	}
+	must(e->start == u->index.end);	/* an index has no gap between its pieces */
 	u->index.pieces = mem_resize(u->index.pieces, ((size_t)u->index.pieces_n + 1) * sizeof *u->index.pieces);
 	u->index.pieces[u->index.pieces_n++] = (struct backup_index_piece){
 		.sequence = (int64_t)e->name.version,
@@ -428,6 +431,7 @@ static void choose_sequence(struct upload *u)
 		sequence = sequence > (uint64_t)u->cut.round ? sequence : (uint64_t)u->cut.round;
 		sequence = sequence > p->planned_sequence ? sequence : p->planned_sequence + 1;
 	}
+	must(sequence > u->cursor.name.version);
 	job->proposal.sequence = p->planned_sequence = sequence;
 	p->is_dirty = true;
 }
