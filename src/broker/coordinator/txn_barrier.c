@@ -7,7 +7,6 @@
  * BACKUP_BARRIER_US, which breaks it. So does a shard that comes or goes, since it may bring half-done commits.
  */
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "broker/backup_waits.h"
 #include "broker/coordinator/groups.h"
 
@@ -81,7 +80,7 @@ bool txn_barrier_holds(struct gproc *p, uint64_t number)
 			atomic_store(word(p, BELL_BARRIER_BROKEN), asked);
 		return false;
 	}
-	if (number <= b->last_early || mutant(BARRIER_HOLDS_NOTHING))
+	if (number <= b->last_early)
 		return false;
 	if (!b->has_waiters) {
 		b->timer.fire = on_timeout;
@@ -114,7 +113,7 @@ void txn_barrier_poll(struct gproc *p)
 		b->last_early = b->commits;
 		b->early = b->open;
 	}
-	if (b->early == 0 || mutant(BARRIER_DRAINS_NOTHING))
+	if (b->early == 0)
 		announce_drained(p);
 }
 
