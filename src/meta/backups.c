@@ -93,6 +93,13 @@ const struct backup_round *meta_backup_round(const struct meta *m)
 	return m->backups ? &m->backups->round : &none;
 }
 
+bool meta_backup_has_damaged_point(const struct meta *m)
+{
+	const struct backup_round *round = meta_backup_round(m);
+
+	return round->damaged_sequence > 0 && round->damaged_sequence >= round->oldest_sequence;
+}
+
 const struct meta_backup_node *meta_backup_find(const struct meta *m, struct str path)
 {
 	const struct meta_backups *b = m->backups;

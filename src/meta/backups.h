@@ -61,6 +61,8 @@ struct backup_age {
 /* All zero if there is no such node. Results are valid until the next meta_apply(). */
 const struct backup_state *meta_backup_state(const struct meta *m);
 const struct backup_round *meta_backup_round(const struct meta *m);
+/* Until it has expired. */
+bool meta_backup_has_damaged_point(const struct meta *m);
 const struct meta_backup_node *meta_backup_find(const struct meta *m, struct str path);
 struct meta_backup_range meta_backup_list(const struct meta *m, enum backup_directory directory);
 

@@ -130,7 +130,7 @@ bool agent_backup_is_behind(const struct agent *a)
 
 bool agent_has_damaged_point(const struct agent *a)
 {
-	return meta_backup_round(a->m)->damaged_ms > 0;
+	return meta_backup_has_damaged_point(a->m);
 }
 
 static void ignore_result(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)

@@ -340,7 +340,7 @@ void backups_follow_quorum(void)
 	if (now->number != 0)
 		follow_phases(now);
 	follow_horizon(now->horizon);
-	if (now->damaged_ms > 0 && !objects_have_losses())
+	if (meta_backup_has_damaged_point(world.meta) && !objects_have_losses())
 		violation("BACKUP-WHOLE", "a point is reported as damaged, and the store has lost nothing");
 	const struct seen_round *complete = now->complete_number != 0 ? find_round(now->complete_number) : NULL;
 

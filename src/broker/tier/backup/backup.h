@@ -101,7 +101,7 @@ struct backup_manager {			/* this broker as the one that makes the points */
 	struct tier_name replaced[2];	/* confirmations or plain snapshots of this process, newest first */
 	int64_t safe_ms;		/* reports.c: monotonic; 0: another broker keeps the metadata */
 	struct backup_point_scrub scrub;
-	int64_t damaged_ms;		/* for the round's node */
+	int64_t damaged_sequence;	/* for the round's node */
 };
 
 struct tier_backups {
@@ -188,8 +188,8 @@ bool backup_sweep_is_due(const struct tier *t, const struct backup_partition *p)
 
 /* ---- scrub_points.c ---- */
 
-/* On the manager: a point that stands for times up to this one is missing or damaged. */
-void backup_note_damage(struct tier *t, int64_t needed_until_ms, const char *what);
+/* On the manager: the point with this sequence is missing or damaged. That counts unless it has expired. */
+void backup_note_damage(struct tier *t, int64_t sequence, const char *what);
 
 /* ---- reports.c ---- */
 

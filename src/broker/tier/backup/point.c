@@ -373,7 +373,7 @@ static void store_point(struct round *r)
 	must(!r->is_exact || (r->is_complete && !r->may_skip));	/* BACKUP-10 */
 	s->previous_sequence = (int64_t)m->previous.version;
 	if (s->previous_sequence < r->node.point_sequence)
-		backup_note_damage(r->job.t, s->time_ms, "the store has lost the newest one");
+		backup_note_damage(r->job.t, r->node.point_sequence, "the store has lost the newest one");
 	r->digest = digest_point(r);
 	r->name = make_name(r, (uint64_t)r->node.number, s->time_ms,
 			    (r->is_complete ? POINT_COMPLETE : 0U) | (r->is_exact ? POINT_EXACT : 0U));
@@ -461,8 +461,10 @@ void round_store_point(struct tier_job *job, tier_step *next)
  * A point is what a restore gets for all times up to the next one, so it expires with that one's time. A time in the
  * future, or before that of an earlier point, is of a wrong clock and is passed over. The previous point always stays,
  * also if later ones are damaged.
+ *
+ * Returns the newest one that has reached the retention, below which all have expired; NULL: none has.
  */
-static uint32_t count_expired(const struct tier *t)
+static const struct backup_object *find_oldest_needed(const struct tier *t)
 {
 	const struct backup_manager *m = &t->backups->manager;
 	int64_t latest_ms = 0;
@@ -482,70 +484,108 @@ static uint32_t count_expired(const struct tier *t)
 		latest_ms = time_ms;
 		n = i;
 	}
-	return n;
+	return latest_ms > 0 ? &m->snapshots.v[n] : NULL;
 }
 
 bool round_has_expired_points(const struct tier *t)
 {
 	const struct backup_round *round = meta_backup_round(t->catalog);
+	const struct backup_object *needed = find_oldest_needed(t);
 
-	if (round->damaged_ms > 0 && backup_has_expired(t, round->damaged_ms))
-		return true;
-	return round->point_ms > 0 && (t->backups->manager.own_number != round->number || count_expired(t) > 0);
+	if (round->point_ms == 0)
+		return false;
+	return t->backups->manager.own_number != round->number ||
+	       (needed &&
+		(needed > t->backups->manager.snapshots.v || (int64_t)needed->name.version > round->oldest_sequence));
+}
+
+bool round_choose_expired_points(struct round *r)
+{
+	const struct backup_manager *m = manager_of(r);
+	const struct backup_object *needed = find_oldest_needed(r->job.t);
+	int64_t first = m->snapshots.n > 0 ? (int64_t)m->snapshots.v[0].name.version : 0;
+
+	r->expired_snapshots = needed ? (uint32_t)(needed - m->snapshots.v) : 0;
+	if (r->node.oldest_sequence < BACKUP_FIRST_ROUND)
+		r->node.oldest_sequence = first;
+	if (needed && (int64_t)needed->name.version > r->node.oldest_sequence)
+		r->node.oldest_sequence = (int64_t)needed->name.version;
+	if (first > r->node.oldest_sequence)
+		backup_note_damage(r->job.t, r->node.oldest_sequence, "the store has lost the oldest ones");
+	if (m->damaged_sequence > r->node.damaged_sequence)
+		r->node.damaged_sequence = m->damaged_sequence;
+	return r->expired_snapshots > 0;
+}
+
+/* ---- the horizon ---- */
+
+static void raise_horizon(struct round *r)
+{
+	r->node.horizon = (int64_t)manager_of(r)->snapshots.v[0].name.version + BACKUP_ROUND_STEP;
+}
+
+/* If the oldest point has arrived late, those after it may have entries of an earlier one. */
+static void on_second_point(struct tier_job *job)
+{
+	struct round *r = (struct round *)job;
+	struct backup_snapshot second;
+
+	if (job->err == OK)
+		job->err = backup_decode_snapshot(bytes_of_buf(&r->cursor.body), &r->cursor.arena, &second);
+	if (job->err == OK && (uint64_t)second.previous_sequence >= manager_of(r)->snapshots.v[0].name.version)
+		raise_horizon(r);
+	job->reason = NULL;
+	r->after_point(job);
 }
 
 /*
  * A restore may have gone back to any point of an earlier term, so nothing is swept while one of those is kept. And a
  * put that has failed may still bring an earlier point, which is needed until the oldest one has reached the retention.
  */
-static void raise_horizon(struct tier_job *job)
+static bool may_be_horizon(const struct round *r, struct tier_name oldest)
+{
+	return backup_name_has(oldest, POINT_COMPLETE) && oldest.version >= (uint64_t)r->node.term_number &&
+	       backup_has_expired(r->job.t, backup_name_time_ms(oldest)) &&
+	       (int64_t)oldest.version + BACKUP_ROUND_STEP > r->node.horizon;
+}
+
+static void on_points_deleted(struct tier_job *job)
 {
 	struct round *r = (struct round *)job;
-	struct backup_manager *m = manager_of(r);
+	struct backup_listing *l = &manager_of(r)->snapshots;
 
 	if (job->err != OK) {
 		r->expired.len = 0;
 		r->after_point(job);
 		return;
 	}
-	m->snapshots.n -= r->expired_snapshots;
+	l->n -= r->expired_snapshots;
 	if (r->expired_snapshots > 0)
-		memmove(m->snapshots.v, m->snapshots.v + r->expired_snapshots, m->snapshots.n * sizeof *m->snapshots.v);
-	struct tier_name oldest = m->snapshots.n > 0 ? m->snapshots.v[0].name : (struct tier_name){ 0, 0 };
-
-	r->node.oldest_sequence = (int64_t)oldest.version;
-	if (backup_name_has(oldest, POINT_COMPLETE) && oldest.version >= (uint64_t)r->node.term_number &&
-	    backup_has_expired(job->t, backup_name_time_ms(oldest)) &&
-	    (int64_t)oldest.version + BACKUP_ROUND_STEP > r->node.horizon)
-		r->node.horizon = (int64_t)oldest.version + BACKUP_ROUND_STEP;
+		memmove(l->v, l->v + r->expired_snapshots, l->n * sizeof *l->v);
+	if (l->n == 0 || !may_be_horizon(r, l->v[0].name)) {
+		r->after_point(job);
+		return;
+	}
+	for (uint32_t i = 1; i < l->n; i++) {
+		if (!backup_name_is_point(l->v[i].name))
+			continue;
+		job->next = on_second_point;
+		job->tolerated = TIER_ANY_ERROR;
+		backup_cursor_get_object(&r->cursor, &l->v[i]);
+		return;
+	}
+	raise_horizon(r);
 	r->after_point(job);
-}
-
-/* Points that a manager has deleted without publishing that are below one that has reached the retention. */
-static void update_damage(struct round *r)
-{
-	struct tier *t = r->job.t;
-	const struct backup_manager *m = manager_of(r);
-	struct tier_name oldest = m->snapshots.n > 0 ? m->snapshots.v[0].name : (struct tier_name){ 0, 0 };
-
-	if (r->node.oldest_sequence >= BACKUP_FIRST_ROUND && oldest.version > (uint64_t)r->node.oldest_sequence &&
-	    backup_name_time_ms(oldest) <= tier_time_ms(t))
-		backup_note_damage(t, backup_name_time_ms(oldest), "the store has lost the oldest ones");
-	r->node.damaged_ms = m->damaged_ms > r->node.damaged_ms ? m->damaged_ms : r->node.damaged_ms;
-	if (backup_has_expired(t, r->node.damaged_ms))
-		r->node.damaged_ms = manager_of(r)->damaged_ms = 0;
 }
 
 void round_expire_points(struct tier_job *job, tier_step *next)
 {
 	struct round *r = (struct round *)job;
+	const struct backup_listing *l = &manager_of(r)->snapshots;
 
+	must(r->expired_snapshots == 0 || r->expired_snapshots < l->n);	/* the newest stays */
 	r->after_point = next;
-	update_damage(r);
-	r->expired_snapshots = count_expired(job->t);
-	must(r->expired_snapshots == 0 || r->expired_snapshots < manager_of(r)->snapshots.n);	/* the newest stays */
 	for (uint32_t i = r->expired_snapshots; i-- > 0;)
-		tier_job_doom(
-			job, &(struct tier_key){ job->topic_id, 0, TIER_MANIFEST, manager_of(r)->snapshots.v[i].name });
-	tier_job_try_delete(job, raise_horizon);
+		tier_job_doom(job, &(struct tier_key){ job->topic_id, 0, TIER_MANIFEST, l->v[i].name });
+	tier_job_try_delete(job, on_points_deleted);
 }

@@ -64,16 +64,28 @@ static void publish_outcome(struct tier_job *job)
 {
 	struct round *r = (struct round *)job;
 
-	r->brokers_n = 0;
 	if (meta_backup_has_points(job->t->catalog) && r->node.number != 0)
 		write_node(r, finish);
 	else
 		finish(job);
 }
 
-static void expire_points(struct tier_job *job)
+static void delete_points(struct tier_job *job)
 {
 	round_expire_points(job, publish_outcome);
+}
+
+/* The quorum learns of it first, so that no later manager takes them for lost, whatever its clock says. */
+static void expire_points(struct tier_job *job)
+{
+	struct round *r = (struct round *)job;
+	bool deletes = round_choose_expired_points(r);
+
+	r->brokers_n = 0;
+	if (deletes && meta_backup_has_points(job->t->catalog) && r->node.number != 0)
+		write_node(r, delete_points);
+	else
+		delete_points(job);
 }
 
 static void store_point(struct tier_job *job)

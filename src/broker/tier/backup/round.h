@@ -70,7 +70,9 @@ void round_expire_topics(struct tier_job *job);
 void round_load_previous(struct tier_job *job, tier_step *next);
 /* From r->reported and the metadata; below feature level 5, a plain snapshot. It updates r->node. */
 void round_store_point(struct tier_job *job, tier_step *next);
-/* It updates the horizon, the oldest point and the damage of r->node. */
+/* Updates the oldest and the damaged point of r->node. True: there are points to delete. */
+bool round_choose_expired_points(struct round *r);
+/* Deletes those, and updates the horizon of r->node. */
 void round_expire_points(struct tier_job *job, tier_step *next);
 /* Whether that would find something to do, or does not know. */
 bool round_has_expired_points(const struct tier *t);

@@ -44,39 +44,31 @@ static const struct backup_object *find_point_below(const struct backup_manager 
 
 /* ---- findings ---- */
 
-void backup_note_damage(struct tier *t, int64_t needed_until_ms, const char *what)
+void backup_note_damage(struct tier *t, int64_t sequence, const char *what)
 {
 	struct backup_manager *m = &t->backups->manager;
 
-	needed_until_ms = needed_until_ms < tier_time_ms(t) ? needed_until_ms : tier_time_ms(t);
-	if (needed_until_ms <= m->damaged_ms || backup_has_expired(t, needed_until_ms))
+	if (sequence < BACKUP_FIRST_ROUND || sequence <= m->damaged_sequence ||
+	    sequence < meta_backup_round(t->catalog)->oldest_sequence)
 		return;
-	m->damaged_ms = needed_until_ms;
+	m->damaged_sequence = sequence;
 	t->env->log(t->env, LOG_ERROR, "a restore point is missing or damaged", what,
 		    "Look for a lifecycle rule that deletes objects.");
 }
 
-/* A point that has expired meanwhile is no longer listed, or else its successor has reached the retention. */
 static void note_damaged_point(struct point_scrub *s, struct tier_name name, const char *message)
 {
-	const struct backup_manager *m = manager_of(s);
-	const struct backup_object *found = find_point_below(m, name.version + 1);
+	struct backup_manager *m = manager_of(s);
 	char detail[BACKUP_MESSAGE_BYTES + 40];
 	struct text text = text_open(detail, sizeof detail);
-
-	if (!found || !tier_name_eq(found->name, name))
-		return;
-	while (++found < array_end(m->snapshots.v, m->snapshots.n) && !backup_name_is_point(found->name))
-		continue;
-	bool is_newest = found == array_end(m->snapshots.v, m->snapshots.n);
 
 	text_add(&text, "point_ms=");
 	text_i64(&text, backup_name_time_ms(name));
 	text_add(&text, ": ");
 	text_add(&text, message);
-	backup_note_damage(s->job.t, backup_name_time_ms(is_newest ? name : found->name), detail);
-	if (is_newest)			/* the next round finds that too, and stores another one */
-		manager_of(s)->next_listing_us = 0;
+	backup_note_damage(s->job.t, (int64_t)name.version, detail);
+	if (tier_name_eq(name, m->previous))	/* the next round finds that too, and stores another one */
+		m->next_listing_us = 0;
 }
 
 /* BACKUP-4: the objects of a topic without a node are purged on purpose. */
@@ -313,7 +305,6 @@ static void load_next_pair(struct tier_job *job)
 
 static void load_next_point(struct tier_job *job);
 
-/* round_expire_points() finds the loss of the oldest ones. */
 static void check_predecessor(struct tier_job *job)
 {
 	struct point_scrub *s = (struct point_scrub *)job;
@@ -322,10 +313,10 @@ static void check_predecessor(struct tier_job *job)
 	char detail[80];
 	struct text text = text_open(detail, sizeof detail);
 
-	if (listed && listed->name.version < (uint64_t)s->point.snapshot.previous_sequence) {
+	if (!listed || listed->name.version < (uint64_t)s->point.snapshot.previous_sequence) {
 		text_add(&text, "the store lacks the one before point_ms=");
 		text_i64(&text, backup_name_time_ms(name));
-		backup_note_damage(job->t, backup_name_time_ms(name), detail);
+		backup_note_damage(job->t, s->point.snapshot.previous_sequence, detail);
 	}
 	manager_of(s)->scrub.read_from = name.version;
 	s->points++;
