@@ -17,7 +17,7 @@
 #define QUEUE_MAX 64
 #define RESPONSE_MAX (4U << 20)
 #define RANDOM_POINTS 3
-#define EPOCH_OF_WRONG_CLOCKS 100010000	/* from here on it was lifted by a time in the future */
+#define EPOCH_OF_WRONG_CLOCKS 100003600	/* from here on it was lifted by a time an hour or more ahead */
 #define PATIENCE_US (180 * SECONDS)
 
 static struct {
@@ -211,14 +211,18 @@ static void show_progress(void *ctx, const char *line)
 	trace("restore", "%s", line);
 }
 
-/* The message is about offsets that the operator had given up. */
+/*
+ * The message is about offsets that the operator had given up. So it is if they had been deleted, and a restored quorum
+ * has brought them back into a tier that reported them as unreadable.
+ */
 static bool had_given_up(struct str topic, int32_t partition, const char *message)
 {
 	const char *words = "no object has the offsets from ", *found = strstr(message, words);
+	int64_t offset = found ? strtoll(found + strlen(words), NULL, 10) : INT64_MAX;
 
-	for (const struct partition *p = world.partitions; found && p < world.partitions + world.n_partitions; p++)
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++)
 		if (str_is(topic, p->topic->name) && p->index == partition)
-			return strtoll(found + strlen(words), NULL, 10) < p->given_up_below;
+			return offset < p->given_up_below || (offset < p->log_start && offset < p->unreadable_below);
 	return false;
 }
 

@@ -300,6 +300,8 @@ static void check_commit(struct partition *p, const struct meta_tier *was, const
 	      (unsigned long long)node->sequence, (long long)node->start, (long long)node->end,
 	      (long long)node->unreadable.start, (long long)node->unreadable.end, (unsigned long long)node->aside.from,
 	      (unsigned long long)node->aside.to);
+	if (node->unreadable.end > p->unreadable_below)
+		p->unreadable_below = node->unreadable.end;
 	if (node->accepted_end > p->given_up_below)	/* more may have been found unreadable since the request */
 		p->given_up_below = node->accepted_end;
 	if (node->sequence < was->sequence || (!deletes_tier && (node->start < was->start || node->end < was->end)))
