@@ -272,7 +272,11 @@ static void follow_horizon(int64_t horizon)
 
 		if ((int64_t)oldest.version + BACKUP_ROUND_STEP != horizon || oldest.version - 1 <= seen.last_expired)
 			continue;
-		if (made_ms(oldest) + backups.retention_ms > (int64_t)((world.sim.now_us + CLOCK_MARGIN_US) / MS))
+		/* A new cluster's time may be that of one wrong clock, and its first point then looks old. */
+		bool looks_old = i == 0 && backup_name_time_ms(oldest) < WALL_START_MS - SMALL_STEP_MS;
+
+		if (!looks_old &&
+		    made_ms(oldest) + backups.retention_ms > (int64_t)((world.sim.now_us + CLOCK_MARGIN_US) / MS))
 			violation("POINT-STAYS", "the horizon reaches point %llu before %u ms have passed",
 				  (unsigned long long)oldest.version, backups.retention_ms);
 		seen.last_expired = oldest.version - 1;
