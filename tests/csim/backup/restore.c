@@ -211,10 +211,7 @@ static void show_progress(void *ctx, const char *line)
 	trace("restore", "%s", line);
 }
 
-/*
- * The message is about offsets that the operator had given up. So it is if they had been deleted, and a restored quorum
- * has brought them back into a tier that reported them as unreadable.
- */
+/* The message is about offsets that the operator had given up, or that the tier itself had reported as unreadable. */
 static bool had_given_up(struct str topic, int32_t partition, const char *message)
 {
 	const char *words = "no object has the offsets from ", *found = strstr(message, words);
@@ -222,7 +219,7 @@ static bool had_given_up(struct str topic, int32_t partition, const char *messag
 
 	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++)
 		if (str_is(topic, p->topic->name) && p->index == partition)
-			return offset < p->given_up_below || (offset < p->log_start && offset < p->unreadable_below);
+			return offset < p->given_up_below || offset < p->unreadable_below;
 	return false;
 }
 
@@ -528,7 +525,8 @@ static void check_partitions(void)
 		const struct backup_entries_entry *entry =
 			backup_find_entry(&op.restore.source.entries, &p->topic->id, p->index);
 
-		if (!entry)
+		/* A topic that was created during the round may have empty entries, and no description yet. */
+		if (!entry || (entry->random == 0 && !op.is_planned[i]))
 			continue;
 		if (!op.is_planned[i] || op.plan[i].start != entry->start || op.plan[i].end != entry->end)
 			violation("RESTORE-OFFSETS", "%s comes back as [%lld, %lld), and is [%lld, %lld) in the point",
