@@ -22,7 +22,8 @@ TOOL_FIGURES = [("end_to_end", "mean_ms", "EndToEndLatency: mean, ms"),
                 ("end_to_end", "p99_ms", "EndToEndLatency: p99, ms"),
                 ("steady", "p99_ms", "ProducerPerformance, 10,000/s, 100 partitions: p99, ms"),
                 ("steady", "p999_ms", "the same: p99.9, ms"),
-                ("saturated", "mb_per_s", "ProducerPerformance, saturated, 12 partitions: MB/s")]
+                ("saturated", "mb_per_s", "ProducerPerformance, saturated, 12 partitions: MB/s"),
+                ("large", "mb_per_s", "the same with batches of 256 KiB: MB/s")]
 
 
 def series_of(row: Result) -> str:
