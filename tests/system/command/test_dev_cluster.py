@@ -84,8 +84,9 @@ def test_a_broker_whose_directory_is_deleted_is_refilled(dev):
     wait_for("a copy", lambda: segment.exists() and b"kept" in segment.read_bytes())
     shutil.rmtree(Path(cluster.data, "broker-2").rename(f"{cluster.dir}/deleted"), ignore_errors=True)
     cluster.kills["supervisor"] = 1
+    wait_for("the broker stops", lambda: "the log directory was removed" in cluster.tail(1000), 60)
+    wait_for("it is started again", lambda: cluster.restarts().get("supervisor") == 1, 60)
     wait_for("a new copy", lambda: segment.exists() and b"kept" in segment.read_bytes(), 60)
-    assert "the log directory was removed" in cluster.tail(1000)
 
 
 def test_no_broker_is_killed_for_a_stalled_quorum(dev):
