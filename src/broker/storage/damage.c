@@ -94,6 +94,9 @@ static void examine(struct task *task, const struct housekeeper *h)
 {
 	struct damage_task *d = TASK_OWNER(task, struct damage_task);
 
+	/* Whoever finds the active segment missing, the replica has to go offline. */
+	if (part_damage_state(h->table, d->slot) == PART_DAMAGE_SUSPECTED)
+		part_check_active_segment(h->table, d->slot);
 	d->state = part_damage_state(h->table, d->slot);
 	if (d->state == PART_DAMAGE_DISCARD) {
 		d->discard_err = part_discard_damaged(h->table, d->slot);
