@@ -5,10 +5,10 @@ from pathlib import Path
 import kafka.record.default_records
 import pytest
 
-from authorization_table import batch, error_codes
-from cluster import preload, wait_for
+from cluster import wait_for
 from kafka_schema import Connection
-from replicated import ReplicatedCluster
+
+from .held_disk import produce, start_holding_broker
 
 # While $HELD exists, the storage process leaves a mark CALL:TOPIC there for its first such call on a topic's files. The
 # call returns a second after the mark was renamed. A call of the loop leaves the mark loop:CALL:FILE instead.
@@ -79,20 +79,13 @@ def keyed_batch():
     return bytes(builder.build())
 
 
-def produce(cluster, topic, records, acks):
-    request = {"transactional_id": None, "acks": acks, "timeout_ms": 100_000,
-               "topic_data": [{"name": topic, "partition_data": [{"index": 0, "records": records}]}]}
-    with Connection(cluster.bootstrap, timeout=120) as connection:
-        wait_for(f"{topic} takes a record", lambda: not error_codes(connection.call("Produce", 9, **request)))
-
-
 def pass_held_calls(cluster, held, *expected):
     """Lets each call return only after a record of another topic was acknowledged."""
     def have_passed():
         for mark in held.iterdir():
             assert not mark.name.startswith("loop:"), mark.name
             if mark.suffix != ".passed":
-                produce(cluster, "orders", batch(b"x"), acks=-1)
+                produce(cluster, "orders")
                 mark.rename(f"{mark}.passed")
         return all((held / f"{call}.passed").exists() for call in expected)
 
@@ -101,31 +94,16 @@ def pass_held_calls(cluster, held, *expected):
 
 @pytest.fixture(name="holding")
 def holding_fixture(monkeypatch):
-    cluster = ReplicatedCluster(1, settings={"sandbox": "false", "log.cleaner.backoff.ms": "200",
-                                             "log.retention.check.interval.ms": "500"})
-    held = Path(cluster.dir, "held")
-    try:
-        library = preload(cluster.dir, SLOW_FILE_SYSTEM, "moldau-broker")
-        if not library:
-            pytest.skip("no library can be preloaded")
-        with monkeypatch.context() as patch:
-            patch.setenv("LD_PRELOAD", library)
-            patch.setenv("HELD", str(held))
-            cluster.start()
-        cluster.create_topic("orders")
-        produce(cluster, "orders", batch(b"x"), acks=-1)
-        yield cluster, held
-    finally:
-        if held.exists():
-            held.rename(f"{held}-over")
-        cluster.finish()
+    settings = {"log.cleaner.backoff.ms": "200", "log.retention.check.interval.ms": "500"}
+    with start_holding_broker(monkeypatch, SLOW_FILE_SYSTEM, settings) as holding:
+        yield holding
 
 
 def test_records_pass_reserves_and_the_removal_of_a_topic(holding):
     cluster, held = holding
     cluster.create_topic("bulk")
     held.mkdir()
-    produce(cluster, "bulk", keyed_batch(), acks=1)
+    produce(cluster, "bulk", records=keyed_batch(), acks=1)
     pass_held_calls(cluster, held, "fallocate:bulk", "ftruncate:bulk")
     cluster.moldau("topics", "delete", "bulk")
     pass_held_calls(cluster, held, "rename:bulk", "unlink:bulk", "rmdir:bulk")
@@ -136,7 +114,7 @@ def test_records_pass_retention_and_compaction(holding):
     cluster.create_topic("bulk", configs={"segment.bytes": 1 << 20})
     cluster.create_topic("table", configs={"segment.bytes": 1 << 20})
     for topic in 4 * ["bulk", "table"]:
-        produce(cluster, topic, keyed_batch(), acks=-1)
+        produce(cluster, topic, records=keyed_batch(), acks=-1)
     held.mkdir()
     cluster.moldau("configs", "set", "--topic", "bulk", "retention.bytes=1")
     cluster.moldau("configs", "set", "--topic", "table", "cleanup.policy=compact")

@@ -1,12 +1,10 @@
 """Small records are acknowledged while other work cannot finish. Nothing here depends on how fast the machine is."""
-from pathlib import Path
-
 import pytest
 
-from authorization_table import batch, error_codes
-from cluster import preload, wait_for
-from kafka_schema import Connection
-from replicated import ReplicatedCluster
+from authorization_table import batch
+from cluster import wait_for
+
+from .held_disk import produce, start_holding_broker
 
 # While the directory $HELD exists, the slow calls on files of the topic "bulk" and the syncs of checkpoints and of
 # the log directory do not return. Each leaves a mark there.
@@ -44,41 +42,15 @@ int fsync(int fd) { hold(fd, "sync"); return syscall(SYS_fsync, fd); }
 int close(int fd) { hold(fd, "close"); return syscall(SYS_close, fd); }
 """
 BULK_PARTITIONS = 20        # more than a lane has threads
-SMALL, LARGE = batch(b"x"), batch(bytes(600_000))
-
-
-def request(topic, partition, records, acks):
-    return {"transactional_id": None, "acks": acks, "timeout_ms": 100_000,
-            "topic_data": [{"name": topic, "partition_data": [{"index": partition, "records": records}]}]}
-
-
-def produce(cluster, topic, partition=0, records=SMALL, acks=-1):
-    with Connection(cluster.bootstrap, timeout=120) as connection:
-        wait_for(f"{topic} takes a record", lambda: not error_codes(
-            connection.call("Produce", 9, **request(topic, partition, records, acks))))
+LARGE = batch(bytes(600_000))
 
 
 @pytest.fixture(name="holding")
 def holding_fixture(monkeypatch):
     """A broker with the topics orders and bulk, and the directory whose existence holds its disk."""
-    cluster = ReplicatedCluster(1, settings={"sandbox": "false"})
-    held = Path(cluster.dir, "held")
-    try:
-        library = preload(cluster.dir, HOLDING_DISK, "moldau-broker")
-        if not library:
-            pytest.skip("no library can be preloaded")
-        with monkeypatch.context() as patch:
-            patch.setenv("LD_PRELOAD", library)
-            patch.setenv("HELD", str(held))
-            cluster.start()
-        cluster.create_topic("orders")
+    with start_holding_broker(monkeypatch, HOLDING_DISK, {}) as (cluster, held):
         cluster.create_topic("bulk", BULK_PARTITIONS)
-        produce(cluster, "orders")
         yield cluster, held
-    finally:
-        if held.exists():
-            held.rename(f"{held}-over")
-        cluster.finish()
 
 
 def test_small_records_pass_bulk_syncs_and_checkpoints(holding):
