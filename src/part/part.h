@@ -364,7 +364,7 @@ int part_retain(struct part_table *t, uint32_t slot, const struct part_conf *con
 
 /* Reserves blocks behind the active segment's end: twice what was appended since the last call, 64 MiB
  * at most; with release_idle, gives the reserve back when nothing was. Call every 100 ms or so for slots that are
- * appended to, and for as long as part_has_reserve(). */
+ * appended to, and for as long as part_has_reserve(). Nothing is reserved for PART_REPLICATED. */
 int part_reserve(struct part_table *t, uint32_t slot, const struct part_conf *conf, bool release_idle) MUST_CHECK;
 bool part_has_reserve(struct part_table *t, uint32_t slot);
 

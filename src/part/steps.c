@@ -466,6 +466,9 @@ int part_reserve(struct part_table *t, uint32_t slot, const struct part_conf *co
 		return have == 0 || !release_idle ? OK : trim(t, slot, r, seg, false);
 	if (told != 0 && have == 0)	/* a roll was cut before it gave back what it had to */
 		return trim(t, slot, r, seg, true);
+	/* Appends wait for a reserve, and that may wait for the device. Here nothing else makes them wait for it. */
+	if (conf->durability == PART_REPLICATED)
+		return OK;
 	if (was > pos)			/* another segment */
 		was = 0;
 	grown = pos - was;

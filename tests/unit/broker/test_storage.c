@@ -85,9 +85,20 @@ static void append_megabyte(void)
 	bell_note(the.env.bells, 0);
 }
 
-Test(storage, reserved_blocks_outlast_short_pauses_and_are_released_after_a_long_one)
+Test(storage, no_blocks_are_reserved_for_appends_that_wait_for_no_sync)
 {
 	durability = "replicated";
+	up();
+	for (int i = 0; i < 3; i++) {
+		run_for(1000000);
+		append_megabyte();
+	}
+	run_for(1000000);
+	cr_expect_eq(the.reserves, 0);
+}
+
+Test(storage, reserved_blocks_outlast_short_pauses_and_are_released_after_a_long_one)
+{
 	up();
 	run_for(1000000);
 	the.truncates = 0;
