@@ -81,6 +81,7 @@ struct part_table {
 	uint32_t snapshots_from;	/* from this slot on; */
 	uint32_t snapshots_next;	/* the same of the next one */
 	uint32_t purge_saves;		/* by this checkpoint */
+	uint32_t epoch_flushes;		/* that were due at this checkpoint */
 	uint8_t *scan_buf;		/* LOG_SCAN_BUFFER bytes, made when first needed */
 	struct part_index *index;	/* index.c; of who opens slots */
 	struct part_journal *journal;	/* NULL but on the loop of the storage process */

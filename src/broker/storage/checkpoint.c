@@ -59,6 +59,7 @@ static void publish_checkpoint(struct task *task, const struct housekeeper *h)
 
 	set_callbacks(h->table, c);
 	c->err = part_checkpoint_end(h->table);
+	c->is_behind = part_checkpoint_is_behind(h->table);
 	set_callbacks(h->table, NULL);
 }
 
@@ -69,6 +70,8 @@ static void on_published(struct task *task, struct storage *st)
 	st->checkpointing = false;
 	report_failures(st, c);
 	st->checkpoint_due |= c->err == E_AGAIN;
+	if (c->is_behind)
+		st->quiet_checkpoints = 0;
 	if (c->err == OK || c->err == E_AGAIN)
 		return;
 	st->quiet_checkpoints = 0;

@@ -134,6 +134,7 @@ struct checkpointer {			/* checkpoint.c */
 	struct snapshot_failure *failures;
 	uint32_t failures_n, failures_capacity;
 	int err;
+	bool is_behind;
 };
 
 struct usage {				/* usage.c */

@@ -9,6 +9,8 @@
 #define SNAPSHOT_BYTES (64u << 20)	/* of log between two producer snapshots */
 #define MORE_PRODUCERS 1024u		/* than there were before the lock was taken */
 #define PURGE_SAVES_MAX 32u		/* by one checkpoint */
+#define EPOCH_FLUSHES 64U		/* by one checkpoint, */
+#define EPOCH_FLUSH_SHARE 8U		/* and this fraction of the slots besides */
 #define SNAPSHOTS_MAX 8u		/* written by one checkpoint: each waits for the disk some times */
 #define DEFERRED_SYNCS_MAX 64U		/* each holds a descriptor; further aborted indexes are synced at once */
 #define EPOCHS_SYNCING 2U		/* of epochs_synced */
@@ -283,6 +285,18 @@ static bool has_turn(struct part_table *t, uint32_t slot)
 	return true;
 }
 
+bool part_checkpoint_is_behind(struct part_table *t)
+{
+	return t->epoch_flushes > EPOCH_FLUSHES + part_slots_end(t) / EPOCH_FLUSH_SHARE;
+}
+
+/* After a failover thousands are due at once, and each creates two files while its partition is locked. */
+static bool may_flush_epochs(struct part_table *t)
+{
+	t->epoch_flushes++;
+	return !part_checkpoint_is_behind(t);
+}
+
 /* Keeps leader-epoch-checkpoint current, so that recovery has little to find in the batches. */
 static int flush_epochs(struct part_table *t, uint32_t slot, struct part_record *r)
 {
@@ -340,7 +354,7 @@ static int snapshot(struct part_table *t, uint32_t slot, struct part_record *r, 
 	    (uint32_t)pub.w[W_EPOCH] == atomic_load(&r->epochs_written))
 		return OK;
 	log_path_folder(&folder, t->log_dir, part_name(t, slot), atomic_load(&r->partition));
-	if ((uint32_t)pub.w[W_EPOCH] != atomic_load(&r->epochs_written))
+	if ((uint32_t)pub.w[W_EPOCH] != atomic_load(&r->epochs_written) && (now || may_flush_epochs(t)))
 		err = flush_epochs(t, slot, r);
 	if (!err && before < pub.w[W_END] && (now || atomic_load(&r->snapshot_end) == 0)) {
 		bool due = snapshot_due(t, slot, r, &pub);
@@ -363,7 +377,7 @@ int part_snapshot_now(struct part_table *t, uint32_t slot)
 {
 	if (has_unsynced_snapshot(t, slot))
 		return OK;
-	t->snapshots = t->snapshots_from = 0;	/* the next checkpoint sets its own budget */
+	t->snapshots = t->snapshots_from = t->epoch_flushes = 0;	/* the next checkpoint sets its own budget */
 	return snapshot(t, slot, part_record(t, slot), false, NULL);
 }
 
@@ -434,7 +448,7 @@ static int write_checkpoint(struct part_table *t, bool clean, struct log_ckpt *c
 	for (; c->n < t->ckpt.n; c->n++)	/* they are updated in place, and so stay sorted */
 		c->v[c->n] = t->ckpt.v[c->n];
 	t->snapshots_from = t->snapshots_next;
-	t->snapshots = t->snapshots_next = t->purge_saves = 0;
+	t->snapshots = t->snapshots_next = t->purge_saves = t->epoch_flushes = 0;
 	for (uint32_t i = 0; i < end; i++) {
 		int bad = OK;
 

@@ -15,5 +15,7 @@
 struct log_syncs *part_checkpoint_begin(struct part_table *t);
 /* E_AGAIN: it was cancelled. */
 int part_checkpoint_end(struct part_table *t) MUST_CHECK;
+/* The last checkpoint has left the leader epochs of some replicas to the next one. */
+bool part_checkpoint_is_behind(struct part_table *t);
 
 #endif
