@@ -1,5 +1,6 @@
 /* backup.c - moldau backup status | points | verify | delete | metadata. man/moldau-backup.1 */
 #include "base/array.h"
+#include "base/assert.h"
 #include "session.h"
 #include "store/purge.h"
 #include "tools/admin/admin_command.h"
@@ -30,17 +31,20 @@ enum verb { VERB_STATUS,
 
 /* ---- status ---- */
 
+static json_t *deleted_topic_json(const struct describe_backup_response_deleted_topic *t, int64_t retention_ms)
+{
+	int64_t expires_ms = retention_ms > INT64_MAX - t->deleted_ms ? INT64_MAX : t->deleted_ms + retention_ms;
+
+	return json_pack("{so sI sI}", "name", str_to_json(t->name), "deleted_ms", (json_int_t)t->deleted_ms,
+			 "expires_ms", (json_int_t)expires_ms);
+}
+
 static void print_status_json(const struct describe_backup_response *r)
 {
 	json_t *deleted = json_array();
 
-	for (const struct describe_backup_response_deleted_topic *t = r->deleted_topics;
-	     t < array_end(r->deleted_topics, r->deleted_topics_n); t++)
-		json_array_append_new(deleted, json_pack("{so sI sI}", "name", str_to_json(t->name), "deleted_ms",
-							 (json_int_t)t->deleted_ms, "expires_ms",
-							 (json_int_t)(r->retention_ms > INT64_MAX - t->deleted_ms ?
-									      INT64_MAX :
-									      t->deleted_ms + r->retention_ms)));
+	for (int32_t i = 0; i < r->deleted_topics_n; i++)
+		json_array_append_new(deleted, deleted_topic_json(&r->deleted_topics[i], r->retention_ms));
 	cli_print_json(json_pack("{sb sI sI so so so sb sb so so sb}", "enabled", r->interval_ms > 0, "interval_ms",
 				 (json_int_t)r->interval_ms, "retention_ms", (json_int_t)r->retention_ms, "backup_id",
 				 backup_id_json(&r->backup_id), "age_ms",
@@ -68,26 +72,36 @@ static void print_point(const struct describe_backup_response *r)
 		printable_line(stdout, "The next complete point waits for %.*s.", (int)r->oldest.len, r->oldest.p);
 }
 
+/* Of a cluster whose feature level has no restore points yet. */
+static void print_age(const struct describe_backup_response *r)
+{
+	char room[32];
+
+	if (r->age_ms < 0)
+		puts("Its age is not known: the cluster has no topic yet, or a broker has not reported. See `moldau "
+		     "health`.");
+	else if (r->oldest.len <= 0)
+		puts("Everything is in the store.");
+	else
+		printable_line(stdout, "The oldest thing that is not in the store has waited for %s: %.*s.%s",
+			       backup_duration(r->age_ms, room), (int)r->oldest.len, r->oldest.p,
+			       r->is_behind ? " That is too long; see `moldau health`." : "");
+}
+
 static void print_status(const struct describe_backup_response *r)
 {
 	char id[UUID_TEXT + 1], room[32], more[32];
 
 	uuid_text(&r->backup_id, id);
-	if (r->interval_ms == 0)
+	if (r->interval_ms == 0) {
 		puts("Backups are off. backup.interval.ms turns them on.");
-	else
+	} else {
 		printf("Backup %s, with an interval of %s.\n", id, backup_duration(r->interval_ms, room));
-	if (r->interval_ms > 0 && r->has_points)
-		print_point(r);
-	else if (r->interval_ms > 0 && r->age_ms < 0)
-		puts("Its age is not known: the cluster has no topic yet, or a broker has not reported. See `moldau "
-		     "health`.");
-	else if (r->interval_ms > 0 && r->oldest.len <= 0)
-		puts("Everything is in the store.");
-	else if (r->interval_ms > 0)
-		printable_line(stdout, "The oldest thing that is not in the store has waited for %s: %.*s.%s",
-			       backup_duration(r->age_ms, room), (int)r->oldest.len, r->oldest.p,
-			       r->is_behind ? " That is too long; see `moldau health`." : "");
+		if (r->has_points)
+			print_point(r);
+		else
+			print_age(r);
+	}
 	if (r->is_restoring || r->downloads_n > 0)
 		printf("A restore is not finished. Topics that are left: %d.\n", (int)r->downloads_n);
 	for (const struct describe_backup_response_deleted_topic *t = r->deleted_topics;
@@ -110,7 +124,10 @@ static int show_status(struct kc *k, const struct cli *c)
 		return status;
 	if (r.error_code != KAFKA_NONE)
 		return kc_refused(what, r.error_code, r.error_message);
-	(cli_json(c) ? print_status_json : print_status)(&r);
+	if (cli_json(c))
+		print_status_json(&r);
+	else
+		print_status(&r);
 	return r.is_behind ? CLI_FAILED : CLI_OK;
 }
 
@@ -155,15 +172,24 @@ static void print_points(const struct backup_source *s)
 		puts("The backup has only its newest state. A cluster makes points once its upgrade is finalized.");
 }
 
+static bool read_points(struct backup_session *session, struct backup_source *s)
+{
+	if (!backup_choose(session, s, NULL))
+		return false;
+	return backup_list_snapshots(s);
+}
+
 static int list_points(struct backup_session *session)
 {
 	struct backup_source s = { .port = NULL };
 	int status = CLI_OK;
 
-	if (backup_choose(session, &s, NULL) && backup_list_snapshots(&s))
-		(cli_json(session->cli) ? print_points_json : print_points)(&s);
-	else
+	if (!read_points(session, &s))
 		status = backup_report_error(&s, "cannot list the restore points");
+	else if (cli_json(session->cli))
+		print_points_json(&s);
+	else
+		print_points(&s);
 	backup_source_release(&s);
 	return status;
 }
@@ -207,7 +233,9 @@ static bool read_backup(struct backup_session *session, struct verification *v)
 	if (!backup_choose(session, s, NULL))
 		return false;
 	s->at_ms = cli_time(session->cli, "at", 0);
-	if (!backup_load_snapshot(s, (struct tier_name){ 0, 0 }) || !backup_decrypt_users(s, session->key, &users))
+	if (!backup_load_snapshot(s, (struct tier_name){ 0, 0 }))
+		return false;
+	if (!backup_decrypt_users(s, session->key, &users))
 		return false;
 	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		t->is_selected = (!only || str_is(t->stored.name, only)) && (s->at_ms == 0 || t->is_in_point);
@@ -241,18 +269,21 @@ static void print_verification(const struct verification *v)
 static int verify_backup(struct backup_session *session)
 {
 	struct verification v = { .bytes = 0 };
-	int status = read_backup(session, &v) ? CLI_OK : backup_report_error(&v.source, "cannot verify the backup");
+	int status = CLI_OK;
 
-	if (status == CLI_OK && cli_json(session->cli))
+	if (!read_backup(session, &v))
+		status = backup_report_error(&v.source, "cannot verify the backup");
+	else if (cli_json(session->cli))
 		cli_print_json(json_pack("{sb so si sI sI sO sI so}", "ok", v.source.faults == 0, "backup_id",
 					 backup_id_json(&v.source.id), "partitions", (int)v.partitions, "records",
 					 (json_int_t)v.records, "bytes", (json_int_t)v.bytes, "faults", session->faults,
 					 "time_ms", (json_int_t)v.source.snapshot.time_ms, "complete_ms",
 					 v.source.complete_ms >= 0 ? json_integer(v.source.complete_ms) : json_null()),
 			       JSON_INDENT(2));
-	else if (status == CLI_OK)
+	else
 		print_verification(&v);
-	status = v.source.faults > 0 ? CLI_FAILED : status;
+	if (v.source.faults > 0)
+		status = CLI_FAILED;
 	backup_source_release(&v.source);
 	return status;
 }
@@ -295,7 +326,9 @@ static bool delete_objects(struct backup_session *session, struct backup_source 
 	int64_t since_ms = session->port.now_ms(session);
 	struct tier_name newest;
 
-	if (!backup_choose(session, s, NULL) || !backup_read_claims(s, &newest))
+	if (!backup_choose(session, s, NULL))
+		return false;
+	if (!backup_read_claims(s, &newest))
 		return false;
 	if (!backup_load_snapshot(s, (struct tier_name){ 0, 0 }))
 		s->snapshot.renewal_ms = INT64_MAX;
@@ -308,24 +341,55 @@ static bool delete_objects(struct backup_session *session, struct backup_source 
 	tier_key_prefix(&s->id, NULL, -1, d->purge.prefix);
 	for (store_purge_run(&d->purge); !d->is_done; session->port.wait(session, 100))
 		backup_progress(s, "deleted %llu objects", (unsigned long long)d->purge.deleted);
-	if (d->err == OK && d->purge.deleted == 0)
+	if (d->err != OK)
+		return backup_fail(s, d->purge.hint, "%s", d->purge.message);
+	if (d->purge.deleted == 0)
 		return backup_fail(s, NULL, "the store has no backup with this id");
-	return d->err == OK || backup_fail(s, d->purge.hint, "%s", d->purge.message);
+	return true;
 }
 
 static int delete_cluster(struct backup_session *session)
 {
 	static struct deletion d;
 	struct backup_source source = { .port = NULL };
-	int status = delete_objects(session, &source, &d) ? CLI_OK :
-							    backup_report_error(&source, "cannot delete the backup");
+	int status = CLI_OK;
 
-	if (status == CLI_OK && cli_json(session->cli))
+	if (!delete_objects(session, &source, &d))
+		status = backup_report_error(&source, "cannot delete the backup");
+	else if (cli_json(session->cli))
 		cli_print_json(json_pack("{so sI}", "backup_id", backup_id_json(&source.id), "deleted_objects",
 					 (json_int_t)d.purge.deleted), JSON_INDENT(2));
-	else if (status == CLI_OK)
+	else
 		printf("The backup is deleted, with %llu objects.\n", (unsigned long long)d.purge.deleted);
 	backup_source_release(&source);
+	return status;
+}
+
+static int run_on_store(const struct cli *c, enum verb verb)
+{
+	static struct backup_session session;
+	int status = backup_session_open(&session, c);
+
+	if (status != CLI_OK)
+		return status;
+	if (verb == VERB_POINTS)
+		return list_points(&session);
+	if (verb == VERB_VERIFY)
+		return verify_backup(&session);
+	must(verb == VERB_DELETE);
+	return delete_cluster(&session);
+}
+
+static int run_on_cluster(const struct cli *c, enum verb verb)
+{
+	int status;
+	struct kc *k = backup_connect(c, &status);
+
+	if (!k)
+		return status;
+	must(verb == VERB_STATUS || verb == VERB_DELETE);
+	status = verb == VERB_STATUS ? show_status(k, c) : delete_topic(k, c);
+	kc_close(k);
 	return status;
 }
 
@@ -338,7 +402,6 @@ int cmd_backup(int argc, char **argv)
 		[VERB_DELETE] = { "delete", 0, 0, "" },
 		[VERB_METADATA] = { "metadata", 1, 1, "FILE" },
 	};
-	static struct backup_session session;
 	struct cli c;
 
 	if (!cli_parse(&c, "moldau backup", "moldau backup status|points|verify|delete|metadata [FILE] [OPTION]...\n\n"
@@ -349,7 +412,7 @@ int cmd_backup(int argc, char **argv)
 					    "  moldau backup metadata quorum.copy --quorum 10.0.0.1:9093",
 		       options, argc, argv))
 		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof *verbs), status;
+	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof *verbs);
 
 	if (verb < 0)
 		return CLI_USAGE;
@@ -364,19 +427,7 @@ int cmd_backup(int argc, char **argv)
 		return backup_metadata(&c);
 	if (verb == VERB_STATUS && cli_has(&c, "from"))
 		return admin_command_usage("status asks a cluster, and takes no --from", NULL);
-	if (verb == VERB_POINTS || verb == VERB_VERIFY || cli_has(&c, "from")) {
-		status = backup_session_open(&session, &c);
-		if (status == CLI_OK && verb == VERB_POINTS)
-			return list_points(&session);
-		return status != CLI_OK	   ? status :
-		       verb == VERB_VERIFY ? verify_backup(&session) :
-					     delete_cluster(&session);
-	}
-	struct kc *k = backup_connect(&c, &status);
-
-	if (!k)
-		return status;
-	status = verb == VERB_STATUS ? show_status(k, &c) : delete_topic(k, &c);
-	kc_close(k);
-	return status;
+	if (verb == VERB_POINTS || verb == VERB_VERIFY || cli_has(&c, "from"))
+		return run_on_store(&c, (enum verb)verb);
+	return run_on_cluster(&c, (enum verb)verb);
 }

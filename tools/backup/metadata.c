@@ -15,23 +15,23 @@
 #include "wire/quorum_copy.h"
 #include "wire/quorum_frame.h"
 
-#define SILENCE_US 10000000		/* then the next node is asked */
+#define RESPONSE_TIMEOUT_US 10000000	/* then the next node is asked */
 #define PAUSE_MS 200
 
 struct download {
 	struct quorum *q;
 	struct net_conn *conn;		/* NULL: it is closed */
-	struct loop_timer silence;
+	struct loop_timer timeout;
 	struct buf copy;
-	bool is_over;
+	bool is_done;
 	int err;
 };
 
 static void end_download(struct download *d, int err)
 {
-	if (d->is_over)
+	if (d->is_done)
 		return;
-	d->is_over = true;
+	d->is_done = true;
 	d->err = err;
 	if (d->conn)
 		d->q->net->calls->abort(d->conn);
@@ -63,7 +63,7 @@ static void request_piece(struct download *d)
 		.release_ctx = frame,
 	};
 
-	d->q->loop->calls->timer_set(d->q->loop, &d->silence, SILENCE_US);
+	d->q->loop->calls->timer_set(d->q->loop, &d->timeout, RESPONSE_TIMEOUT_US);
 	d->q->net->calls->send(d->conn, &piece, 1);
 }
 
@@ -86,7 +86,7 @@ static void on_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t le
 	uint64_t total = err == OK ? (uint64_t)mp_int(&m) : 0;
 	struct bytes piece = err == OK ? mp_bin(&m) : BYTES_NULL;
 
-	if (piece.len > 0 && !d->is_over)
+	if (piece.len > 0 && !d->is_done)
 		buf_put(&d->copy, piece.p, (size_t)piece.len);
 	if (type != QF_COPY || id != 1 || !mp_ok(&m) || err > 0 || (err == OK && (piece.len <= 0 || d->copy.bad)))
 		end_download(d, E_BAD);
@@ -94,7 +94,7 @@ static void on_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t le
 		end_download(d, err);
 	else if (d->copy.len >= total)
 		end_download(d, has_right_checksum(&d->copy) ? OK : E_CRC);
-	else if (!d->is_over)
+	else if (!d->is_done)
 		request_piece(d);
 	d->q->net->calls->frame_free(d->q->net, frame);
 }
@@ -116,7 +116,7 @@ static void on_close(void *user, struct net_conn *c, int err)
 	d->q->loop->calls->stop(d->q->loop, 0);
 }
 
-static void on_silence(struct loop_timer *timer)
+static void on_timeout(struct loop_timer *timer)
 {
 	end_download(timer->user, E_TIMEOUT);
 }
@@ -131,12 +131,12 @@ static int download_from(struct download *d, const char *address)
 	struct quorum *q = d->q;
 
 	buf_reset(&d->copy);
-	d->is_over = false;
+	d->is_done = false;
 	if (q->net->calls->connect(q->net, address, &events, d, QF_FRAME_MAX, &d->conn) != OK)
 		return E_CLOSED;
-	q->loop->calls->timer_set(q->loop, &d->silence, SILENCE_US);
+	q->loop->calls->timer_set(q->loop, &d->timeout, RESPONSE_TIMEOUT_US);
 	loop_os_run(q->os_loop);
-	q->loop->calls->timer_stop(q->loop, &d->silence);
+	q->loop->calls->timer_stop(q->loop, &d->timeout);
 	return d->err;
 }
 
@@ -186,7 +186,7 @@ static int write_copy(const struct cli *c, const char *path, const struct buf *c
 int backup_metadata(const struct cli *c)
 {
 	static struct quorum q;
-	static struct download d = { .q = &q, .silence = { .fire = on_silence, .user = &d } };
+	static struct download d = { .q = &q, .timeout = { .fire = on_timeout, .user = &d } };
 	int status = quorum_open(&q, c);
 
 	if (status != CLI_OK)
@@ -195,7 +195,8 @@ int backup_metadata(const struct cli *c)
 		return CLI_UNREACHABLE;
 	buf_init(&d.copy, QUORUM_COPY_BYTES_MAX);
 	status = download_copy(&d);
-	status = status == CLI_OK ? write_copy(c, c->args[1], &d.copy) : status;
+	if (status == CLI_OK)
+		status = write_copy(c, c->args[1], &d.copy);
 	buf_release(&d.copy);
 	return status;
 }

@@ -87,36 +87,50 @@ static void print_json(const struct backup_session *session, const struct backup
 	cli_print_json(add_points(s, report), JSON_INDENT(2));
 }
 
-static void print_topics(const struct backup_restore *r)
+static void add_size_cells(struct cli_table *table, const struct source_topic *t)
 {
-	struct cli_table *table = cli_table_new(6, (const char *const[]){ "TOPIC", ">PARTITIONS", ">OFFSETS", ">BYTES",
-									  ">TIERED", "NOTE" });
+	long long offsets = 0;
+
+	if (!t->is_selected) {
+		for (int i = 0; i < 3; i++)
+			cli_table_cell(table, "-");
+		return;
+	}
+	for (int32_t p = 0; p < t->stored.partitions; p++)
+		offsets += t->partitions[p].end - t->partitions[p].start;
+	cli_table_cell(table, "%lld", offsets);
+	cli_table_cell(table, "%lld", (long long)t->bytes);
+	cli_table_cell(table, "%lld", (long long)t->tiered_bytes);
+}
+
+static void add_note_cell(struct cli_table *table, const struct backup_restore *r, const struct source_topic *t)
+{
+	const char *advice = r->topic ? "; --until chooses it" : "; --topic brings it back";
 	char room[32];
 
-	for (const struct source_topic *t = r->source.topics;
-	     t < array_end(r->source.topics, r->source.topics_n); t++) {
-		long long offsets = 0;
+	if (t->stored.deleted_ms > 0)
+		cli_table_cell(table, "deleted %s ago%s",
+			       backup_duration(backup_wall_ms() - t->stored.deleted_ms, room),
+			       t->is_selected ? "" : advice);
+	else if (!t->is_in_point && t->stored.indexed_partitions < t->stored.partitions)
+		cli_table_cell(table, "its first backup may be incomplete");
+	else
+		cli_table_cell(table, "%s", "");
+}
 
+static void print_topics(const struct backup_restore *r)
+{
+	const struct backup_source *s = &r->source;
+	struct cli_table *table = cli_table_new(6, (const char *const[]){ "TOPIC", ">PARTITIONS", ">OFFSETS", ">BYTES",
+									  ">TIERED", "NOTE" });
+
+	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		if (!is_shown(r, t))
 			continue;
-		for (int32_t p = 0; t->is_selected && p < t->stored.partitions; p++)
-			offsets += t->partitions[p].end - t->partitions[p].start;
 		cli_table_cell(table, "%.*s", (int)t->stored.name.len, t->stored.name.p);
 		cli_table_cell(table, "%d", (int)t->stored.partitions);
-		for (int i = 0; i < 3; i++)
-			cli_table_cell(table, t->is_selected ? "%lld" : "-",
-				       i == 0 ? offsets : (long long)(i == 1 ? t->bytes : t->tiered_bytes));
-		if (t->stored.deleted_ms > 0)
-			cli_table_cell(table, "deleted %s ago%s",
-				       backup_duration(backup_wall_ms() - t->stored.deleted_ms, room),
-				       t->is_selected ? "" :
-				       r->topic	      ? "; --until chooses it" :
-							"; --topic brings it back");
-		else
-			cli_table_cell(table, "%s",
-				       !t->is_in_point && t->stored.indexed_partitions < t->stored.partitions ?
-					       "its first backup may be incomplete" :
-					       "");
+		add_size_cells(table, t);
+		add_note_cell(table, r, t);
 	}
 	cli_table_print(table, stdout);
 }
@@ -160,18 +174,30 @@ static const char *find_usage_error(const struct cli *c)
 	return cli_has(c, "topic") && cli_has(c, "clone") ? "give either --topic or --clone" : NULL;
 }
 
-static bool choose_backup(struct backup_session *session, struct backup_restore *r)
+/* The backup that the cluster makes, for one topic, or else the one that it is being restored from. */
+static bool find_own_backup(struct kc *cluster, const struct backup_restore *r, struct uuid *ret)
 {
 	struct describe_backup_request request;
 	struct describe_backup_response state;
 
 	wire_init(&wire_describe_backup_request, &request);
-	bool is_known = session->cluster &&
-			kc_call(session->cluster, KC_ANY, KAFKA_DESCRIBE_BACKUP, 0, &request, &state) == OK &&
-			state.error_code == KAFKA_NONE;
+	int err = kc_call(cluster, KC_ANY, KAFKA_DESCRIBE_BACKUP, 0, &request, &state);
 
-	return backup_choose(session, &r->source, !is_known ? NULL : r->topic ? &state.backup_id :
-						  uuid_is_zero(&state.source_id) ? NULL : &state.source_id);
+	if (err != OK || state.error_code != KAFKA_NONE)
+		return false;
+	*ret = r->topic ? state.backup_id : state.source_id;
+	return r->topic || !uuid_is_zero(ret);
+}
+
+static bool run_restore(struct backup_session *session, struct backup_restore *r, bool is_dry_run)
+{
+	struct uuid own;
+	bool has_own = session->cluster && find_own_backup(session->cluster, r, &own);
+
+	if (!backup_choose(session, &r->source, has_own ? &own : NULL))
+		return false;
+	r->source.at_ms = cli_time(session->cli, "at", 0);
+	return is_dry_run ? backup_plan_restore(r) : backup_restore(r);
 }
 
 int cmd_restore(int argc, char **argv)
@@ -191,8 +217,13 @@ int cmd_restore(int argc, char **argv)
 	bool is_dry_run = cli_has(&c, "dry-run"), as_json = cli_json(&c);
 	int status = backup_session_open(&session, &c);
 
-	if (status != CLI_OK || (!is_dry_run && !(session.cluster = backup_connect(&c, &status))))
+	if (status != CLI_OK)
 		return status;
+	if (!is_dry_run) {
+		session.cluster = backup_connect(&c, &status);
+		if (!session.cluster)
+			return status;
+	}
 	struct backup_restore r = {
 		.source = { .until_ms = cli_time(&c, "until", -1) },
 		.key = session.key,
@@ -203,11 +234,8 @@ int cmd_restore(int argc, char **argv)
 		.accepts_loss = cli_has(&c, "accept-loss"),
 	};
 
-	bool is_chosen = choose_backup(&session, &r);
-
-	r.source.at_ms = cli_time(&c, "at", 0);
 	status = CLI_OK;
-	if (!is_chosen || !(is_dry_run ? backup_plan_restore(&r) : backup_restore(&r)))
+	if (!run_restore(&session, &r, is_dry_run))
 		status = backup_report_error(&r.source, is_dry_run ? "cannot read the backup" : "cannot restore");
 	else if (as_json)
 		print_json(&session, &r, is_dry_run);
@@ -216,7 +244,8 @@ int cmd_restore(int argc, char **argv)
 					   "This cluster was restored already.");
 	else
 		print_report(&r, is_dry_run);
-	status = is_dry_run && r.source.faults > 0 ? CLI_FAILED : status;
+	if (is_dry_run && r.source.faults > 0)
+		status = CLI_FAILED;
 	backup_restore_release(&r);
 	if (session.cluster)
 		kc_close(session.cluster);

@@ -86,8 +86,9 @@ int backup_session_open(struct backup_session *session, const struct cli *c)
 	if (!conf)
 		return CLI_USAGE;
 	*session = (struct backup_session){
-		.port = { object_store_open(NULL, &settings), crypto_os(), wait_for_store, now_ms, call_cluster,
-			  show_progress, on_fault, show_difference, session },
+		.port = { .store = object_store_open(NULL, &settings), .crypto = crypto_os(), .wait = wait_for_store,
+			  .now_ms = now_ms, .call = call_cluster, .show_progress = show_progress, .on_fault = on_fault,
+			  .show_difference = show_difference, .ctx = session },
 		.cli = c,
 		.key = conf_str(conf, "backup.secrets.key"),
 		.faults = json_array(),
@@ -127,23 +128,28 @@ bool backup_choose(struct backup_session *session, struct backup_source *source,
 	uint32_t n;
 
 	source->port = &session->port;
-	if (from)
-		return uuid_parse(str_of(from), &source->id) ||
-		       backup_fail(source, "Without --from, the backups in the store are listed.",
+	if (from && !uuid_parse(str_of(from), &source->id))
+		return backup_fail(source, "Without --from, the backups in the store are listed.",
 				   "--from wants the 22 characters of a backup's id");
-	source->id = own ? *own : source->id;
+	if (from)
+		return true;
+	if (own)
+		source->id = *own;
 	if (own && backup_list_snapshots(source))
 		return true;
 	if (!backup_find_ids(source, ids, IDS_MAX, &n))
 		return false;
+	if (n == 0)
+		return backup_fail(source, "Give it the original's bucket and rsm.config.key.prefix.",
+				   "the store has no backup");
+	source->id = ids[0];
+	if (n == 1)
+		return true;
 	for (uint32_t i = 0; i < n; i++) {
 		source->id = ids[i];
-		if (n > 1)
-			list_choice(source);
+		list_choice(source);
 	}
-	return n == 1 || backup_fail(source, n > 1 ? "Choose one with --from ID." :
-				     "Give it the original's bucket and rsm.config.key.prefix.",
-				     n > 1 ? "the store has several backups" : "the store has no backup");
+	return backup_fail(source, "Choose one with --from ID.", "the store has several backups");
 }
 
 int backup_report_error(const struct backup_source *source, const char *what)
@@ -172,12 +178,19 @@ const char *backup_time(int64_t ms, char room[BACKUP_TIME_BYTES])
 
 const char *backup_duration(int64_t ms, char room[32])
 {
-	long long s = ms > 0 ? ms / 1000 : 0;
+	static const struct {
+		const char *name;
+		long long seconds;
+	} units[] = { { "days", 86400 }, { "h", 3600 }, { "min", 60 }, { "s", 1 } };
+	long long seconds = ms / 1000;
+	size_t i = 0;
 
-	if (s < 10)
+	if (seconds < 10) {
 		snprintf(room, 32, "%.1f s", ms > 0 ? (double)ms / 1000 : 0);
-	else
-		snprintf(room, 32, "%lld %s", s < 120 ? s : s < 7200 ? s / 60 : s < 172800 ? s / 3600 : s / 86400,
-			 s < 120 ? "s" : s < 7200 ? "min" : s < 172800 ? "h" : "days");
+		return room;
+	}
+	while (seconds < 2 * units[i].seconds)
+		i++;
+	snprintf(room, 32, "%lld %s", seconds / units[i].seconds, units[i].name);
 	return room;
 }
