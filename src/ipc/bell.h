@@ -97,6 +97,7 @@ _Atomic uint16_t *bell_addresses(struct bells *b, unsigned proc, int row);
 /* Room for counters of one process: bell_counters_n words, zeroed at format, never reset by a restart. */
 #define BELL_COUNTERS 1536
 _Atomic uint64_t *bell_counters(struct bells *b, unsigned proc);
+enum bell_last_checkpoint { BELL_NO_CHECKPOINT, BELL_ALL_SYNCED, BELL_NOT_ALL_SYNCED };
 /* 64 shared words for all processes: image generation, drain flag ... */
 enum bell_word {
 	BELL_IMAGE_GEN,		/* newest cluster image; written by the agent */
@@ -109,7 +110,7 @@ enum bell_word {
 	BELL_RESETS,		/* how often the table was thrown away while the broker ran */
 	BELL_VIOLATIONS,	/* children that tried a forbidden system call and ended by it */
 	BELL_HANGS,		/* children that did not answer and were killed */
-	BELL_CLEAN,		/* 1: the storage process wrote a clean checkpoint */
+	BELL_CLEAN,		/* enum bell_last_checkpoint; by the storage process */
 	BELL_BEHIND,		/* enum pacing (broker/pacing.h); by the storage process */
 	BELL_LEAVING,		/* a bit for each worker that takes no clients: it ends, or has ended */
 	BELL_LEASE_MS,		/* monotonic: until then the quorum counts this broker as alive; by the agent */

@@ -12,6 +12,7 @@
 #include "broker/part_conf.h"
 #include "broker/storage/storage.h"
 #include "log/log.h"
+#include "part/recovery/checkpoint.h"
 
 #define TICK_US 500000
 #define CHECKPOINT_TICKS 10		/* 5 s */
@@ -239,7 +240,8 @@ static int turn(void *ctx)
 	int err = checkpoint_last(st, last);
 
 	if (err == OK && last)
-		atomic_store(bell_word(env->bells, BELL_CLEAN), 1);
+		atomic_store(bell_word(env->bells, BELL_CLEAN),
+			     part_checkpoint_is_clean(st->housekeeper.table) ? BELL_ALL_SYNCED : BELL_NOT_ALL_SYNCED);
 	env->loop->calls->stop(env->loop, err == OK ? 0 : 1);
 	return 0;
 }

@@ -451,12 +451,13 @@ int supervise(struct host *h)
 	if (conf_str(h->conf, "pid.file"))
 		unlink(conf_str(h->conf, "pid.file"));
 	bool clean = atomic_load(bell_word(k.bells, BELL_CLEAN)) != 0;
+	bool is_synced = atomic_load(bell_word(k.bells, BELL_CLEAN)) == BELL_ALL_SYNCED;
 	/* A table that was not written back is for the next start. */
 	bool table = k.killed || atomic_load(bell_word(k.bells, BELL_TABLE_GEN)) != 0;
 
 	if (clean || !table || (k.policy.status != SUPER_DONE && !k.killed))
 		keeper_leave(&k);
-	log_os("supervisor", LOG_OS_INFO, clean ? "stopped; everything is on the disk" : "stopped", NULL, NULL);
+	log_os("supervisor", LOG_OS_INFO, is_synced ? "stopped; everything is on the disk" : "stopped", NULL, NULL);
 	mem_free(k.bells);
 	return k.policy.status;
 }

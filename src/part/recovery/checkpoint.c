@@ -492,6 +492,11 @@ int part_checkpoint(struct part_table *t, bool clean)
 	return adopt_checkpoint(t, &c, write_checkpoint(t, clean, &c, NULL));
 }
 
+bool part_checkpoint_is_clean(const struct part_table *t)
+{
+	return t->ckpt.clean;
+}
+
 struct log_syncs *part_checkpoint_begin(struct part_table *t)
 {
 	struct part_unsynced *u = mem_alloc(sizeof *u);

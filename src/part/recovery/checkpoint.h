@@ -11,6 +11,8 @@
 #include "log/syncs.h"
 #include "part/part.h"
 
+/* The last checkpoint found every replica online and synced. */
+bool part_checkpoint_is_clean(const struct part_table *t);
 /* Writes the files. Run the syncs, and then call part_checkpoint_end(). One at a time. */
 struct log_syncs *part_checkpoint_begin(struct part_table *t);
 /* E_AGAIN: it was cancelled. */

@@ -111,7 +111,9 @@ def test_a_listing_that_fails_loses_nothing(single):
     wait_for("the reason is logged", lambda: "a replica could not be opened" in single.log())
     wait_for("it is offline", lambda: single.metrics()["kafka_server_replicamanager_offlinereplicacount"] == 1)
     assert health.wait_for_problem(single, "replica_offline")["name"] == "t"
+    clean_stops = single.log().count("everything is on the disk")
     single.end(single.broker)
+    assert single.log().count("everything is on the disk") == clean_stops == 1
     single.start_broker()
     assert consume(single.bootstrap) == (list(range(RECORDS)), None)
 
