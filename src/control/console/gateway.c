@@ -74,6 +74,8 @@ static const struct call_type call_types[] = {
 	{ READS("DescribeConfigs", DESCRIBE_CONFIGS, 4),
 	  { TOPIC("DescribeTopicDynamicConfiguration", "resources.resource_name") },
 	  .fixed = NULL },
+	{ READS("DescribeBrokerConfigs", DESCRIBE_CONFIGS, 4), { CLUSTER("DescribeClusterDynamicConfiguration") },
+	  .fixed = NULL },
 	{ WRITES("IncrementalAlterConfigs", INCREMENTAL_ALTER_CONFIGS, 1),
 	  { TOPIC("AlterTopicDynamicConfiguration", "resources.resource_name") },
 	  .fixed = NULL },

@@ -5,7 +5,9 @@ import hmac
 import http.client
 import json
 import random
+import re
 import time
+from pathlib import Path
 
 from browser import sign_in_link
 from control_plane import PORT, ControlPlane
@@ -148,3 +150,16 @@ def test_the_gateway_sends_only_its_own_calls_and_survives_bad_input():
             body = {"cluster": "_dev", "call": call, "request": calls[call], "options": {"limit": 1, "ends": {"0": 1}}}
             assert page.send("POST", "/console/kafka", mutate(body, rng)) in (200, 400)
         assert page.send("GET", "/console/session") == 200 and "accessKeyId" in page.body
+
+
+@isolated
+def test_the_gateway_knows_every_call_that_the_pages_make():
+    scripts = (Path(__file__).parents[3] / "src/control/console/page").glob("*.js")
+    pattern = re.compile(r"\b(?:call|send|callEachBroker)\(\s*[\w.]+,\s*'(\w+)'")
+    calls = {call for script in scripts for call in pattern.findall(script.read_text())}
+    assert {"Fetch", "DescribeBrokerConfigs"} <= calls
+    with ControlPlane() as plane:
+        page = Page()
+        page.sign_in(link=new_token(plane))
+        for call in calls:
+            assert page.kafka(call, {}, cluster="absent") == 200 and "does not exist" in page.body["failure"], call
