@@ -14,7 +14,7 @@ from control_plane import ControlPlane
 from isolated import isolated
 from secured import Authority, read, round_trip
 from control.test_control_security import add_topic, bootstrap, client_settings, create
-from x509 import strict_context
+from x509 import make_certificate, strict_context
 
 
 def ca(plane, *arguments):
@@ -50,7 +50,8 @@ def check_unusable_identities(plane, root):
 @isolated
 def test_both_kinds_of_ca_are_replaced_without_an_outage():
     root = Authority(".")
-    root.request("/CN=intermediate", "intermediate", "-CA", root.certificate, "-CAkey", root.key)
+    make_certificate("intermediate.crt", "/CN=intermediate", key="intermediate.key", issuer=root.certificate,
+                     issuer_key=root.key, is_ca=True)
     with ControlPlane() as plane:
         cluster = create(plane)
         add_topic(cluster, "orders")
