@@ -212,11 +212,12 @@ struct txn_result txn_add_partitions(struct txn_shard *s, struct str id, struct 
 	int32_t all_n = sort_distinct(all, old_n + n);
 	int64_t bytes = txn_partition_bytes(all, all_n);
 
-	if (m.state == TXN_ONGOING && all_n == old_n)
+	/* Before version 2 this may begin a later transaction. A deposed coordinator cannot commit the write. */
+	if (m.state == TXN_ONGOING && all_n == old_n && version >= 2)
 		return result;
 	if (bytes > TXN_PARTITION_BYTES_MAX)
 		return failure(KAFKA_INVALID_REQUEST);
-	if (!txn_has_memory_for_list(s->env, txn_partition_bytes(old, old_n), bytes))
+	if (all_n > old_n && !txn_has_memory_for_list(s->env, txn_partition_bytes(old, old_n), bytes))
 		return failure(KAFKA_COORDINATOR_NOT_AVAILABLE);
 	if (m.state != TXN_ONGOING)
 		m.start_ms = s->wall_ms;

@@ -183,7 +183,7 @@ Test(txn, version_1_commits_with_one_epoch)
 	int records = t.log_n;
 
 	cr_assert_eq(add(p, 0, 1), 0);
-	cr_assert_eq(t.log_n, records, "a partition that is already added needs no write");
+	cr_assert_eq(t.log_n, records + 1, "a deposed coordinator could take a later transaction for this one");
 	cr_assert_eq(verify(p, 1), 0);
 	cr_assert_eq(verify(p, 2), KAFKA_TRANSACTION_ABORTABLE);
 	cr_assert_eq(end(p, 0, true).error, 0);
