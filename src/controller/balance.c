@@ -12,6 +12,7 @@
 #define BYTES_MIN (64.0 * 1024 * 1024)
 #define VOLUME_PART_MIN 0.1		/* of one volume: below it, segments that come and go would decide */
 #define SHARE_OF_MEAN_MIN 0.25		/* beside a very hot partition, small differences do not matter */
+#define TRADE_FACTOR 1.25		/* BALANCE-4: the gain in some measures, over the loss in others */
 
 static uint64_t amount_of(const struct survey_partition *p, enum balance_measure measure)
 {
@@ -185,11 +186,30 @@ static int compare_descending(const void *a, const void *b)
 	return (*(const double *)a < *(const double *)b) - (*(const double *)a > *(const double *)b);
 }
 
+/* Where gain and loss are nearly equal, noise would decide, and the next plan would undo this one. */
+static bool is_good_trade(const struct balance *b)
+{
+	double gained = 0, lost = 0;
+
+	for (enum balance_measure m = 0; m < BALANCE_MEASURES; m++) {
+		double gain = 0;
+
+		for (uint32_t h = 0; h < b->hosts_n; h++)
+			gain += balance_penalty(b->hosts[b->hosts_n + h].load[m]) -
+				balance_penalty(b->hosts[h].load[m]);
+		if (gain > 0)
+			gained += gain;
+		else
+			lost -= gain;
+	}
+	return gained >= TRADE_FACTOR * lost;
+}
+
 /* Loads are compared by rank, since it is no gain if another broker becomes the busiest. */
 static bool is_worthwhile(const struct balance *b)
 {
 	double *before = mem_alloc((2 * b->hosts_n + 1) * sizeof *before), *after = before + b->hosts_n;
-	bool gains = b->has_shed;
+	bool gains = false;
 
 	for (enum balance_measure m = 0; m < BALANCE_MEASURES; m++) {
 		for (uint32_t h = 0; h < b->hosts_n; h++) {
@@ -248,7 +268,7 @@ static void add_move(struct balance *b, const struct balance_item *item)
 static void collect_moves(struct balance *b)
 {
 	uint32_t *moved = mem_alloc((b->survey->partitions_n + 1) * sizeof *moved), n = 0;	/* 1 + the item */
-	bool is_kept = is_worthwhile(b);
+	bool is_kept = b->has_shed || (is_worthwhile(b) && is_good_trade(b));
 
 	for (uint32_t i = 0; i < b->items_n && is_kept; i++)
 		if (b->items[i].has_moved) {

@@ -11,6 +11,7 @@
  *              relieves a fuller one).
  *   BALANCE-4  Each move lowers the higher of the two brokers' loads by a part of what it carries. So a plan for the
  *              result of a plan is empty, also with some noise, and a partition that is too hot for any broker stays.
+ *              A plan that makes one measure worse must gain a quarter more in the others.
  *              Only disks that cannot hold their old and their new replicas together need several plans.
  */
 #ifndef CONTROLLER_BALANCE_H

@@ -59,6 +59,12 @@ struct balance {
 	struct balance_heaviest *heaviest;	/* for each host */
 };
 
+/* What the search lowers is the sum of this for all loads. */
+static inline double balance_penalty(double load)
+{
+	return load > BALANCE_AIM ? (load - BALANCE_AIM) * (load - BALANCE_AIM) : 0;
+}
+
 /* False: the items are where they should be. */
 bool balance_search_step(struct balance *b);
 

@@ -41,11 +41,6 @@ static bool is_copy(const struct step *s)
 	return s->to != s->item->hosts[s->place];
 }
 
-static double penalty(double load)
-{
-	return load > BALANCE_AIM ? (load - BALANCE_AIM) * (load - BALANCE_AIM) : 0;
-}
-
 /* The host that the step takes this measure from; s->to if it moves none of it. */
 static uint16_t source_of(const struct step *s, enum balance_measure m)
 {
@@ -62,7 +57,8 @@ static double gain_of(const struct balance *b, const struct step *s)
 		double from = b->hosts[source_of(s, m)].load[m], to = b->hosts[s->to].load[m], w = s->item->weight[m];
 
 		if (source_of(s, m) != s->to)
-			gain += penalty(from) - penalty(from - w) + penalty(to) - penalty(to + w);
+			gain += balance_penalty(from) - balance_penalty(from - w) + balance_penalty(to) -
+				balance_penalty(to + w);
 	}
 	return gain;
 }
@@ -208,7 +204,7 @@ static void consider_copies(struct balance *b, struct step *s, struct step *best
 		double from = b->hosts[source_of(s, m)].load[m];
 
 		weight[m] = m != BALANCE_CLIENTS || s->leads ? item->weight[m] : 0;
-		relief += penalty(from) - penalty(from - weight[m]);
+		relief += balance_penalty(from) - balance_penalty(from - weight[m]);
 	}
 	if (best->item && relief <= best->score)
 		return;
@@ -219,7 +215,7 @@ static void consider_copies(struct balance *b, struct step *s, struct step *best
 		if (load[measure] > ceiling)
 			continue;
 		for (enum balance_measure m = 0; m < BALANCE_MEASURES; m++)
-			gain += penalty(load[m]) - penalty(load[m] + weight[m]);
+			gain += balance_penalty(load[m]) - balance_penalty(load[m] + weight[m]);
 		if (gain <= GAIN_MIN || (best->item && gain <= best->score))
 			continue;
 		s->score = score_of(b, s, gain);

@@ -228,6 +228,31 @@ Test(balance, a_partition_that_is_too_hot_stays_and_its_neighbours_leave)
 	survey_release(&s);
 }
 
+/* Only the third partition can move. That evens out the traffic, and skews the logs by its size. */
+static uint32_t count_copies_for_traffic(uint64_t bytes)
+{
+	const uint64_t rates[] = { 10 * MIB, 6 * MIB, 4 * MIB }, sizes[] = { 10 * GIB - bytes, 10 * GIB, bytes };
+	struct survey s;
+
+	open_cluster(&s, 2, 3);
+	for (uint32_t i = 0; i < 3; i++) {
+		PLACE(&s, i, i % 2);
+		s.partitions[i].in_rate = rates[i];
+		s.partitions[i].bytes = sizes[i];
+		s.partitions[i].isr.n = i == 2;
+	}
+	uint32_t copies = plan_and_move(&s).copies;
+
+	survey_release(&s);
+	return copies;
+}
+
+Test(balance, one_skew_is_not_traded_for_another_that_is_nearly_as_bad)
+{
+	cr_assert_eq(count_copies_for_traffic(3 * GIB), 1);
+	cr_assert_eq(count_copies_for_traffic(52 * GIB / 10), 0);
+}
+
 static void set_volumes(struct survey *s, int64_t total, int64_t foreign_on_first)
 {
 	for (uint32_t i = 0; i < s->brokers_n; i++) {
