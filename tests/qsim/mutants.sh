@@ -7,33 +7,33 @@ list() {
 	cat <<-END
 	BATCH_HALF_DONE         1      30      Q6
 	VERSION_UNCHECKED       1      30      Q6
-	READ_UNAPPLIED          3      30      Q6
+	READ_UNAPPLIED          8      30      Q6
 	READ_NOT_ASKED          1      30      Q6
 	SESSION_EARLY           7      30      Q7
 	EPHEMERAL_OUTLIVES      1      30      Q8
 	IMAGE_FORGETS_SESSIONS  1      30      Q9 Q4
 	IMAGE_FORGETS_TIME      1      30      Q4
-	VOTE_STALE_LOG          11     30      Q1 Q3
-	VOTE_TWICE              14     100     Q1
-	VOTE_UNSYNCED           1      30      Q9
-	TAIL_UNCHECKED          11     30      Q4
+	VOTE_STALE_LOG          2      30      Q1 Q3
+	VOTE_TWICE              5      100     Q1
+	VOTE_UNSYNCED           2      30      Q9
+	TAIL_UNCHECKED          1      30      Q4
 	LOG_UNSYNCED            1      30      Q10 Q3
 	DAMAGE_CUT              191    300     Q10 Q3 Q1 Q4
-	READ_UNCONFIRMED        153    1000    Q6
-	LEARNER_COUNTS          79     150     Q10 Q3
-	LOST_STILL_COUNTS       408    900     Q10 Q3
-	IMAGE_UNSYNCED          519    600     Q10 Q9 Q4
-	SEGMENT_GAP             34     300     Q10
-	COMMIT_UNVERIFIED       15     300     Q4 Q2
+	READ_UNCONFIRMED        61     1000    Q6
+	LEARNER_COUNTS          5      150     Q10 Q3
+	LOST_STILL_COUNTS       46     900     Q10 Q3
+	IMAGE_UNSYNCED          53     600     Q10 Q9 Q4
+	SEGMENT_GAP             1      300     Q10
+	COMMIT_UNVERIFIED       49     300     Q4 Q2
 	FOLDER_UNSYNCED         10     300     Q3 Q4
 	LINK_STALE              1      30      Q15
-	SNAPSHOT_UNSYNCED       117    600     Q10 Q9 Q4
-	VOTE_NOT_AWAITED        544    1200    Q1
-	REPEATED_APPLIED        9      600     Q5
-	IMAGE_FORGETS_ORIGINS   22     600     Q4 Q5
-	STRANGER_UNANSWERED     66     600     Q10
-	TRUSTS_CACHE            227    2000    Q10 Q3 Q1
-	RECOVERED_EARLY         11     300     Q3
+	SNAPSHOT_UNSYNCED       123    600     Q10 Q9 Q4
+	VOTE_NOT_AWAITED        4      1200    Q1
+	REPEATED_APPLIED        8      600     Q5
+	IMAGE_FORGETS_ORIGINS   20     600     Q4 Q5
+	STRANGER_UNANSWERED     41     600     Q10
+	TRUSTS_CACHE            412    2000    Q10 Q3 Q1
+	RECOVERED_EARLY         22     300     Q3
 	END
 }
 zookeeper() {
@@ -42,22 +42,22 @@ zookeeper() {
 	TOLD_TWICE              1      30      Q11
 	ANSWER_FIRST            1      30      Q5 Q11
 	MISSED_UNTOLD           1      30      Q11
-	WATCH_EARLY             13     100     Q11
-	RESET_KEEPS             23     600     Q11
-	OLD_STAYS               1      30      Q12
+	WATCH_EARLY             8      100     Q11
+	RESET_KEEPS             28     600     Q11
+	OLD_STAYS               4      30      Q12
 	READ_OVERTAKES          1      30      Q13
-	WRITE_EARLY             6      30      Q13
+	WRITE_EARLY             9      30      Q13
 	SYNC_LOCAL              3      30      Q6
-	ALONE_KEEPS             48     300     Q12 Q7
-	LEARNER_LOST            66     1000    Q10
+	ALONE_KEEPS             91     300     Q12 Q7
+	LEARNER_LOST            28     1000    Q10
 	END
 }
 liveness() {
 	cat <<-END
 	ALONE_BEATS             79     100     Q10
 	OLD_HOLDER_ENDS         11     30      Q14
-	CLOSING_IS_OVER         819    3000    Q14
-	LATE_ATTACH             5939   6800    Q14
+	CLOSING_IS_OVER         208    3000    Q14
+	LATE_ATTACH             487    6800    Q14
 	END
 }
 late_clients() {

@@ -14,37 +14,37 @@ list() {
 	REPAIR_NOT_CONSISTENT   4      300     W5
 	APPEND_ALLOCATES        1      300     T4
 	LOAD_UNCHECKED          1       300     T5
-	START_GOES_BACK         403     1500    T6
+	START_GOES_BACK         1113    1500    T6
 	WATERMARK_BEFORE_COMMIT 1      300     T7
 	ONLINE_EARLY            1      300     T7
 	ROLL_KEEPS_GENERATION   1      300     T8
 	HINTS_NOT_CLEARED       1      300     T9
-	LINK_WITHOUT_INTENT     25      300     T10
-	MOVED_FORGOTTEN         14      300     T10
-	REPAIR_KEEPS_VERSIONS   28      300     W2
+	LINK_WITHOUT_INTENT     8       300     T10
+	MOVED_FORGOTTEN         36      300     T10
+	REPAIR_KEEPS_VERSIONS   6       300     W2
 	EARLY_HIGH_WATERMARK    2      300     T11
 	REPAIR_NO_ADVANCE       119     300     T11
 	STABLE_IGNORES_OPEN     2      300     T12
 	DELETE_FREES            1      300     T13
 	CUT_KEEPS_GENERATION    2      300     T14
-	GENERATION_NOT_KEPT     2142    6000    T14
+	GENERATION_NOT_KEPT     62      6000    T14
 	ROLL_KEEPS_RESERVE      1      300     T15
-	RESERVE_OUTLIVES_ROLL   45      300     T15
-	ONE_VERSION             4       300     W2
-	READER_NO_RECHECK       733     4000    W4 W5 W9 L1
+	RESERVE_OUTLIVES_ROLL   32      300     T15
+	ONE_VERSION             6       300     W2
+	READER_NO_RECHECK       60      4000    W4 W5 W9 L1
 	DEDUP_FORGOTTEN         16     300     W2
-	CLEAN_FOR_EVER          4466    20000   W1 W3
+	CLEAN_FOR_EVER          2421    20000   W1 W3
 	WAKE_FORGOTTEN          2      300     W7
 	BUSY_FORGOTTEN          4      300     W7
 	RECOVERY_SKIPS_CRC      1       300     L1
 	FOLDER_NOT_SYNCED       1       300     W1 W3
-	FILES_BEFORE_STATE      1322    5000    W1 W3
+	FILES_BEFORE_STATE      1404    5000    W1 W3
 	SNAPSHOT_EARLY          1      300     L4
-	ABORTED_NOT_SYNCED      4       300     W9
-	ABORTED_NOT_CUT         2541    6000    W9
-	INDEX_NOT_CUT           4       300     L6
-	TAIL_NOT_WRITTEN        231     300     L1 W1 W3
-	INDEX_UNCOMMITTED       500     5000    L6
+	ABORTED_NOT_SYNCED      3       300     W9
+	ABORTED_NOT_CUT         1952    6000    W9
+	INDEX_NOT_CUT           43      300     L6
+	TAIL_NOT_WRITTEN        500     5000    L1 W1 W3
+	INDEX_UNCOMMITTED       45      5000    L6
 	END
 }
 compacted() {
