@@ -133,6 +133,12 @@ static int check_marker(const struct part_batch *b, const struct part_producer_v
 	return coordinator_epoch < v->coordinator_epoch ? E_PERM : OK;
 }
 
+/* A deposed coordinator may take a transaction for open that its successor has ended. Nobody would end it again. */
+static bool verifier_was_deposed(const struct part_batch *b, const struct part_producer_version *v)
+{
+	return b->has_verifier_epoch && b->verifier_epoch < v->coordinator_epoch;
+}
+
 /* For a client's batch that is neither a duplicate nor of an old epoch. sequence_err is OK or E_RANGE. */
 static int check_transaction(struct part_batch *b, const struct part_producer_version *v, int sequence_err)
 {
@@ -141,7 +147,7 @@ static int check_transaction(struct part_batch *b, const struct part_producer_ve
 	if (!b->needs_open_txn || (txn_is_open(v) && b->producer_epoch == v->epoch))
 		return sequence_err;
 	/* Before the sequence, because the batch that this one follows may be waiting for the same verification. */
-	if (!b->verified || b->marker_count != v->markers) {
+	if (!b->verified || b->marker_count != v->markers || verifier_was_deposed(b, v)) {
 		b->marker_count = v->markers;
 		return E_CONFLICT;
 	}
@@ -170,7 +176,7 @@ static int check_producer(struct turn *u, struct part_batch *b, struct part_pend
 	else if (b->control)
 		err = check_marker(b, &p->v);
 	else if (b->base_sequence < 0 || b->from_coordinator)
-		err = b->producer_epoch < p->v.epoch ? E_FENCED : OK;
+		err = b->producer_epoch < p->v.epoch ? E_FENCED : verifier_was_deposed(b, &p->v) ? E_CONFLICT : OK;
 	else if ((err = part_sequence(&p->v, b->producer_epoch, b->base_sequence, b->records, &base, &ts)) == OK ||
 		 err == E_RANGE)
 		err = check_transaction(b, &p->v, has_overtaken(u, b, &p->v) ? E_RANGE : err);

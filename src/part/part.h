@@ -159,6 +159,8 @@ struct part_batch {			/* one record batch v2 that passed batch_check() */
 	 * producer came since. Otherwise it gets E_CONFLICT, and marker_count is set for the next attempt. */
 	bool needs_open_txn, verified;
 	uint8_t marker_count;
+	bool has_verifier_epoch;	/* the coordinator that agreed has named its epoch */
+	int32_t verifier_epoch;		/* E_CONFLICT if the producer's last marker is from a later one */
 	bool follows_refused;		/* an earlier batch is to be retried: this one cannot be the producer's first */
 	bool may_overtake;		/* its client may have an earlier batch on its way to another broker */
 	/* out: */

@@ -86,8 +86,8 @@ class Connection(kafka_schema.Connection):
                                      topics=[{"name": topic, "partition_indexes": [0]}])
         return error, response["topics"][0]["partitions"][0]["committed_offset"]
 
-    def marker(self, producer, topic, commit, coordinator_epoch):
+    def marker(self, producer, topic, commit, coordinator_epoch, transaction_version=2):
         return self.retry("WriteTxnMarkers", 2, markers=[{
             "producer_id": producer[0], "producer_epoch": producer[1], "transaction_result": commit,
-            "coordinator_epoch": coordinator_epoch, "transaction_version": 2,
+            "coordinator_epoch": coordinator_epoch, "transaction_version": transaction_version,
             "topics": [{"name": topic, "partition_indexes": [0]}]}])[0]

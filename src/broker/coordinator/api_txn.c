@@ -191,6 +191,7 @@ static add_topic_result *topic_results(struct greq *q, const add_transaction *t,
 
 static void reply_add_partitions(struct greq *q, const struct txn_call *calls)
 {
+	const struct add_partitions_to_txn_request *m = q->msg;
 	struct add_partitions_to_txn_response response;
 
 	wire_init(&wire_add_partitions_to_txn_response, &response);
@@ -204,6 +205,8 @@ static void reply_add_partitions(struct greq *q, const struct txn_call *calls)
 			response.results_by_transaction[i].transactional_id = t.transactional_id;
 			response.results_by_transaction[i].topic_results = topics;
 			response.results_by_transaction[i].topic_results_n = t.topics_n;
+			response.results_by_transaction[i].coordinator_epoch =
+				m->with_coordinator_epoch ? calls[i].coordinator_epoch : -1;
 		} else {
 			response.results_by_topic_v3_and_below = topics;
 			response.results_by_topic_v3_and_below_n = t.topics_n;

@@ -125,6 +125,7 @@ void api_txn_commit_run(struct greq *q, struct gshard *sh)
 
 	if (c->life == sh->life && (q->version >= 5 || c->markers == *api_txn_marker_count(sh, c->op.producer_id))) {
 		resolve_topics(q, &c->op);
+		sh->verifier_epoch = c->call.coordinator_epoch;
 		shard_commit(sh->s, &q->call.call, &c->op);
 	} else if (c->verifications < VERIFICATIONS_MAX) {
 		verify(q, sh);

@@ -155,6 +155,7 @@ struct batches {
 	struct batch_builder builder;
 	struct batch_stamp stamp;
 	int64_t now_ms;
+	int32_t verifier_epoch;		/* -1: none */
 	size_t bytes_max;		/* of a batch as it is stored */
 	uint8_t *bytes[PART_BATCHES_MAX];
 	struct part_batch v[PART_BATCHES_MAX];
@@ -178,10 +179,18 @@ static int finish_batch(struct gproc *p, struct batches *b)
 	memcpy(copy, built, len);
 	b->bytes[b->n] = copy;
 	b->v[b->n++] = (struct part_batch){
-		.head = copy, .rest = copy + BATCH_HEAD, .rest_len = (uint32_t)(len - BATCH_HEAD),
-		.records = records, .max_timestamp = b->now_ms, .producer_id = b->stamp.producer_id,
-		.producer_epoch = b->stamp.producer_epoch, .base_sequence = b->stamp.base_sequence,
-		.transactional = b->stamp.transactional, .from_coordinator = true,
+		.head = copy,
+		.rest = copy + BATCH_HEAD,
+		.rest_len = (uint32_t)(len - BATCH_HEAD),
+		.records = records,
+		.max_timestamp = b->now_ms,
+		.producer_id = b->stamp.producer_id,
+		.producer_epoch = b->stamp.producer_epoch,
+		.base_sequence = b->stamp.base_sequence,
+		.transactional = b->stamp.transactional,
+		.from_coordinator = true,
+		.has_verifier_epoch = b->verifier_epoch >= 0,
+		.verifier_epoch = b->verifier_epoch,
 	};
 	return OK;
 }
@@ -192,7 +201,9 @@ static int build_batches(struct gshard *sh, const struct coordinator_write *writ
 
 	b->stamp = BATCH_STAMP;
 	b->stamp.codec = sh->coordinator->compression;
+	b->verifier_epoch = -1;
 	if (write->producer_id >= 0) {
+		b->verifier_epoch = sh->verifier_epoch;
 		b->stamp.transactional = true;
 		b->stamp.producer_id = write->producer_id;
 		b->stamp.producer_epoch = write->producer_epoch;
@@ -260,7 +271,7 @@ static int append_batches(struct gshard *sh, const struct image_topic *t, struct
 	for (int i = 0; err == OK && i < b->n; i++)
 		if (b->v[i].err)
 			err = i > 0 ? E_FENCED : b->v[i].err;	/* after a partial write only the log has the state */
-	if (err == E_NOSPC || err == E_LIMIT) {
+	if (err == E_NOSPC || err == E_LIMIT || err == E_CONFLICT) {
 		*ret_error = KAFKA_COORDINATOR_NOT_AVAILABLE;
 		return OK;
 	}

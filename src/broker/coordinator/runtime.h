@@ -98,6 +98,7 @@ struct gshard {				/* one partition of a coordinator's topic */
 	struct greq *held_first, *held_last;	/* responses that wait for the high watermark */
 	uint64_t topics_us;		/* next check for deleted topics; 0: none is due */
 	uint32_t marker_counts[64];	/* api_txn_offsets.c */
+	int32_t verifier_epoch;		/* of the coordinator that verified the pending write; -1: unknown */
 
 	/* The transaction coordinator's: */
 	struct txn_runtime *txn;

@@ -34,7 +34,7 @@ struct txn_call {
 	int16_t version;		/* transaction version: ADD, END, MARKERS */
 	bool commit;			/* END, MARKERS */
 	int32_t timeout_ms;		/* INIT */
-	int32_t coordinator_epoch;	/* MARKERS */
+	int32_t coordinator_epoch;	/* MARKERS. Out for ADD and VERIFY; -1: an earlier release has responded */
 	struct txn_partition *partitions;	/* ADD, VERIFY, MARKERS: each gets its own error code */
 	int32_t partitions_n;
 	uint64_t wait_us;		/* how long a temporary error is retried instead of being returned */

@@ -275,6 +275,7 @@ static bool step(struct gshard *sh)
 		return true;
 	} else if ((call = txn_queue_pop(&r->queued)) != NULL) {
 		call->result = decide(r->state, call);
+		call->coordinator_epoch = sh->epoch;
 		if (txn_write_records(r->state) > 0)
 			r->writing = call;
 		else if (refusal_may_be_stale(r->state, call) && groups_lease_in_doubt(sh->p))

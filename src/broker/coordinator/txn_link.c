@@ -70,6 +70,7 @@ static void take_add_result(struct txn_call *call, const struct add_partitions_t
 
 	if (idx >= r->results_by_transaction_n || !str_eq(r->results_by_transaction[idx].transactional_id, call->id))
 		return;
+	call->coordinator_epoch = r->results_by_transaction[idx].coordinator_epoch;
 	for (int32_t i = 0; i < r->results_by_transaction[idx].topic_results_n; i++) {
 		const struct add_partitions_to_txn_response_add_partitions_to_txn_topic_result *t =
 			&r->results_by_transaction[idx].topic_results[i];
@@ -139,7 +140,10 @@ static int32_t topic_run(const struct txn_call *call, int32_t at, int32_t *numbe
 
 static void send_adds(struct connection *c, size_t calls, size_t partitions, int32_t *numbers)
 {
-	struct add_partitions_to_txn_request request = { .transactions = mem_alloc(calls * sizeof(add_transaction)) };
+	struct add_partitions_to_txn_request request = {
+		.transactions = mem_alloc(calls * sizeof(add_transaction)),
+		.with_coordinator_epoch = true,
+	};
 	add_topic *topics = mem_alloc((partitions + 1) * sizeof *topics), *next = topics;
 
 	for (const struct txn_call *call = c->sent.first; call; call = call->next) {

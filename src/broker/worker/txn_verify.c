@@ -13,7 +13,7 @@
 #define REQUEST_VERSION 5
 #define RESPONSE_HEADER_BYTES 5			/* correlation id, no tags */
 #define TIMEOUT_US UINT64_C(10000000)		/* longer than the groups process takes to give up */
-#define ATTEMPTS_MAX 3				/* each further one means that a marker came in between */
+#define ATTEMPTS_MAX 3				/* a marker in between or a deposed coordinator costs one */
 #define MESSAGE_BYTES_MAX ((size_t)64 << 20)
 
 typedef struct add_partitions_to_txn_request_add_partitions_to_txn_topic request_topic;
@@ -111,10 +111,13 @@ static void finish(struct verification *v, const transaction_result *result)
 
 		next = a->next;
 		a->batch.verified = error == KAFKA_NONE;
-		if (a->batch.verified)
-			append_submit(w, a);
-		else
+		if (!result || !a->batch.verified) {
 			refuse(a, error);
+			continue;
+		}
+		a->batch.has_verifier_epoch = result->coordinator_epoch >= 0;
+		a->batch.verifier_epoch = result->coordinator_epoch;
+		append_submit(w, a);
 	}
 }
 
@@ -170,7 +173,11 @@ static int encode_request(struct verification *v, struct buf *ret)
 		.transactional_id = first->transactional_id, .producer_id = first->batch.producer_id,
 		.producer_epoch = first->batch.producer_epoch, .verify_only = !first->batch.epoch_per_txn,
 	};
-	struct add_partitions_to_txn_request request = { .transactions = &transaction, .transactions_n = 1 };
+	struct add_partitions_to_txn_request request = {
+		.transactions = &transaction,
+		.transactions_n = 1,
+		.with_coordinator_epoch = true,
+	};
 	size_t n = 0;
 
 	for (const struct append *a = first; a; a = a->next)
