@@ -49,24 +49,24 @@ list() {
 }
 compacted() {
 	cat <<-END
-	SWAP_UNMARKED           135     5000    T8 W5 L1
-	SWAP_OTHERS_FIRST       1472    5000    L1 W1 W3
-	SWAP_CUTS               179     13000   L1 W1 W3
-	HOLES_UNMARKED          35      9000    W1 W3
+	SWAP_UNMARKED           517     5000    T8 W5 L1
+	SWAP_OTHERS_FIRST       122     5000    L1 W1 W3
+	SWAP_CUTS               3028    13000   L1 W1 W3
+	HOLES_UNMARKED          71      9000    W1 W3
 	END
 }
 journaled() {
 	cat <<-END
 	JOURNAL_NOT_REPLAYED       3    300     W1
-	JOURNAL_RESET_EARLY        18   300     W1
-	JOURNAL_NEW_SEGMENT        81   1000    W1
-	JOURNAL_REPLAY_NOT_SYNCED  34   1000    W1
-	JOURNAL_IGNORES_TRUNCATION 182  2000    W1
-	JOURNAL_ANY_TOPIC          197  2000    W1
+	JOURNAL_RESET_EARLY        1    300     W1
+	JOURNAL_NEW_SEGMENT        116  1000    W1
+	JOURNAL_REPLAY_NOT_SYNCED  6    1000    W1
+	JOURNAL_IGNORES_TRUNCATION 47   2000    W1
+	JOURNAL_ANY_TOPIC          491  2000    W1
 	END
 }
 journaled_compacted() {
-	echo 'JOURNAL_IGNORES_COMPACTION 161 2000 L1 W1'
+	echo 'JOURNAL_IGNORES_COMPACTION 88  2000 L1 W1'
 }
 list | "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
 compacted | MODE=--compact "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
