@@ -36,6 +36,10 @@ summaries == 1 && /^# SKIP: / { unit_skipped += $3 }
 /^REPEATED / { repeated++; notes = notes "    repeated: " substr($0, 10) "\n" }
 /^SKIPPED \[[0-9]+\] / { note_skip(substr($2, 2) + 0, substr($0, index($0, "]") + 2)) }
 / \| skipped: / { note_skip(1, $1 ": " substr($0, index($0, " | skipped: ") + 12)) }
+# A ./check within the step has judged its own skips. Its summary follows the line "took".
+/^    skipped: / { notes = notes $0 "\n" }
+follows_took { skipped += number_before("skipped"); explained += number_before("skipped") }
+{ follows_took = /^took [0-9]+ s$/ }
 /^(=+ )?[0-9]+ (passed|failed|skipped|errors?)(,| in |$)/ {
 	passed += number_before("passed")
 	reported_failures += number_before("failed") + number_before("error")

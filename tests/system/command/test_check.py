@@ -40,6 +40,18 @@ def test_never():
 
 
 @pytest.mark.parametrize(
+    "log, counts",
+    [
+        ("    skipped: a: why\ntook 9 s\n5 passed, 0 failed, 1 skipped\n2 passed, 0 failed\n", "7 0 1 0"),
+        ("5 passed, 0 failed, 1 skipped\n", "5 1 0 0"),
+    ],
+)
+def test_only_a_nested_check_may_judge_its_own_skips(log, counts):
+    script = ["-f", TOOLS / "count-tests.awk", TOOLS / "allowed-skips.txt", "-"]
+    assert run("awk", "-v", "status=0", "-v", "step=s", *script, input=log).stdout.splitlines()[0] == counts
+
+
+@pytest.mark.parametrize(
     "log, shown",
     [
         ("installing: gcc\n", ""),
