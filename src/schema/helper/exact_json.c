@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "schema/decimal.h"
 #include "schema/json_text.h"
@@ -27,12 +28,29 @@ static void replace_numbers(struct str text, struct buf *out)
 	buf_put(out, copied, (size_t)(text.p - copied));
 }
 
+/* jansson overlooks a NUL after a number. replace_numbers() has left that number, which is no place in `numbers`. */
+static bool refuses_nul(struct str text, json_error_t *error)
+{
+	const char *nul = memchr(text.p, '\0', (size_t)text.len);
+
+	if (!nul || !error)
+		return nul != NULL;
+	*error = (json_error_t){ .line = 1, .position = (int)(nul - text.p), .text = "unexpected NUL byte" };
+	for (const char *at = text.p; at < nul; at++) {
+		error->line += *at == '\n';
+		error->column = *at == '\n' ? 0 : error->column + 1;
+	}
+	return true;
+}
+
 json_t *exact_json_parse(struct str text, size_t flags, json_error_t *error)
 {
 	struct buf replaced;
 
 	flags |= JSON_DECODE_ANY | JSON_ALLOW_NUL;
 	text = text.len > 0 ? text : STR("");
+	if (refuses_nul(text, error))
+		return NULL;
 	buf_init(&replaced, SIZE_MAX / 4);
 	replace_numbers(text, &replaced);
 	json_t *value = json_loadb(replaced.len > 0 ? (const char *)replaced.p : "", replaced.len, flags, error);
