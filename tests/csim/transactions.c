@@ -163,11 +163,14 @@ static void send_to_coordinator(void)
 			.producer_id = txn.resumes ? txn.id : -1, .producer_epoch = txn.resumes ? txn.epoch : -1 });
 	} else if (txn.step == STEP_ADD) {
 		client_send(&txn.client, KAFKA_ADD_PARTITIONS_TO_TXN, &(struct add_partitions_to_txn_request){
-			NULL, 0, STR(TRANSACTIONAL_ID), txn.id, txn.epoch, &topic, 1 });
+			.v3_and_below_transactional_id = STR(TRANSACTIONAL_ID), .v3_and_below_producer_id = txn.id,
+			.v3_and_below_producer_epoch = txn.epoch, .v3_and_below_topics = &topic,
+			.v3_and_below_topics_n = 1 });
 	} else if (txn.step == STEP_END) {
 		txn.end_requests++;
 		client_send(&txn.client, KAFKA_END_TXN, &(struct end_txn_request){
-			STR(TRANSACTIONAL_ID), txn.id, txn.epoch, txn.transactions[txn.current].commit_requested });
+			.transactional_id = STR(TRANSACTIONAL_ID), .producer_id = txn.id, .producer_epoch = txn.epoch,
+			.committed = txn.transactions[txn.current].commit_requested });
 	}
 }
 
