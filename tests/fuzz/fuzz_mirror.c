@@ -167,7 +167,7 @@ static void on_done(struct task *t)
 
 static void choose_all(struct task *t)
 {
-	t->is_check = true;
+	t->check.is_running = true;
 	topics_choose(t, NULL, -1);
 }
 

@@ -76,18 +76,18 @@ static void read_side(struct task *t, struct access_side *side, void (*call)(str
 	call(t, (struct task_request){ .node = KAFKA_NO_NODE, .key = KAFKA_DESCRIBE_CLIENT_QUOTAS,
 				       .version = QUOTAS_VERSION, .message = &quotas, .on_result = on_quotas,
 				       .ctx = side });
-	if (t->is_check)
+	if (t->check.is_running)
 		call(t, (struct task_request){ .node = KAFKA_NO_NODE, .key = KAFKA_DESCRIBE_USER_SCRAM_CREDENTIALS,
 					       .message = &users, .on_result = on_users, .ctx = side });
 }
 
 void access_read(struct task *t)
 {
-	if (!t->process->env->security || (!t->is_check && !t->definition->stored.copies_access))
+	if (!t->process->env->security || (!t->check.is_running && !t->definition->stored.copies_access))
 		return;
 	t->access = task_alloc(t, 1, sizeof *t->access);
 	read_side(t, &t->access->source, task_call_source);
-	if (t->is_check)
+	if (t->check.is_running)
 		read_side(t, &t->access->here, task_call_local);
 }
 
@@ -157,7 +157,7 @@ static void add_acl(struct task *t, const acl_resource *resource, int32_t index)
 	}
 	if (!acls_is_fence(resource, index))
 		t->access->acls.creations[t->access->acls.creations_n++] = acl;
-	else if (t->is_check)
+	else if (t->check.is_running)
 		check_add(t, FINDING_ACL, acl.principal, "Its Deny for Write on %s %.*s is taken for a fence of the "
 			  "source, and is not copied.", acl_resource_name(acl.resource_type), SHOWN(acl.resource_name));
 }

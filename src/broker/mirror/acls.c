@@ -100,7 +100,7 @@ static void add_all(struct acl_copy *copy, const struct describe_acls_response *
 		add_resource(copy, &response->resources[i]);
 	for (int32_t i = 0; i < t->topics_n && t->process->env->security->settings.allow_if_no_acl; i++) {
 		const struct task_topic *topic = t->topics[i];
-		bool may_be_closed = !t->source_is_open && topic_is_new(topic) && wants_acls(topic);
+		bool may_be_closed = !t->survey.is_open && topic_is_new(topic) && wants_acls(topic);
 
 		if (topic->has_copied_acls || (!topic->has_source_acls && !may_be_closed))
 			continue;
@@ -143,7 +143,7 @@ static void on_acls(struct task *t, void *ctx, const struct kafka_result *result
 		response = &none;
 	else if (!response || result->code != KAFKA_NONE)
 		return;
-	if (!t->process->env->security->settings.acls && !t->source_is_open)
+	if (!t->process->env->security->settings.acls && !t->survey.is_open)
 		task_warn(t, STR("The source enforces ACLs, and this cluster does not: all can read the copies."));
 	add_all(&copy, response);
 	if (copy.n > ACLS_MAX)
@@ -177,7 +177,7 @@ static void on_default(struct task *t, void *ctx, const struct kafka_result *res
 		if (str_is(response->results[0].configs[i].name, OPEN_SETTING) &&
 		    response->results[0].configs[i].value.len > 0 &&
 		    conf_parse_bool(response->results[0].configs[i].value, &is_open))
-			t->source_is_open = is_open;
+			t->survey.is_open = is_open;
 }
 
 /* Apache Kafka hides the setting's value. */
@@ -190,13 +190,13 @@ void acls_read_default(struct task *t)
 	for (int32_t i = 0; i < t->topics_n; i++)
 		has_new_topic |= topic_is_new(t->topics[i]);
 	if (!has_new_topic || !t->definition->stored.copy_acls || !t->process->env->security ||
-	    t->source_brokers_n == 0)
+	    t->survey.brokers_n == 0)
 		return;
 	request->resources = task_alloc(t, 1, sizeof *request->resources);
 	request->resources[request->resources_n++] = (struct describe_configs_request_describe_configs_resource){
-		.resource_type = RESOURCE_BROKER, .resource_name = task_text(t, "%d", t->source_brokers[0]),
+		.resource_type = RESOURCE_BROKER, .resource_name = task_text(t, "%d", t->survey.brokers[0]),
 		.configuration_keys = &key, .configuration_keys_n = 1 };
-	task_call_source(t, (struct task_request){ .node = t->source_brokers[0], .key = KAFKA_DESCRIBE_CONFIGS,
+	task_call_source(t, (struct task_request){ .node = t->survey.brokers[0], .key = KAFKA_DESCRIBE_CONFIGS,
 						   .version = CONFIGS_VERSION, .version_min = 1, .message = request,
 						   .retry_ms = 1, .on_result = on_default });
 }

@@ -119,7 +119,7 @@ static void define_mirror(struct task *t)
 
 	for (size_t i = 0; i < sizeof next.id.b; i++)
 		next.id.b[i] = (uint8_t)(rng_next(&t->process->env->rng) >> 32);
-	t->adoption_deadline_us = mirror_now_us(t->process) + ADOPTION_US;
+	t->comparisons.adoption_deadline_us = mirror_now_us(t->process) + ADOPTION_US;
 	if (r->adopt)
 		task_require_newest_level(t, "Adoption");
 	if (r->throttle < 0)

@@ -164,6 +164,7 @@ static void adopt_topic(struct task *t, struct adoption *a, struct task_topic *t
 static void begin_topic(struct task *t, struct adoption *a, struct task_topic *topic)
 {
 	int32_t n = topic->existing.partitions;
+	uint64_t deadline_us = t->comparisons.adoption_deadline_us;
 
 	a->wanted = (struct update_mirror_request_topic){
 		.name = topic->name, .topic_id = topic->existing.id, .source_topic_id = topic->source_id,
@@ -172,7 +173,7 @@ static void begin_topic(struct task *t, struct adoption *a, struct task_topic *t
 		.approved_ends = task_alloc(t, (size_t)n, sizeof(int64_t)), .approved_ends_n = n };
 	if (n > topic->source_partitions_n) {
 		refuse(topic, STR("It cannot be adopted: it has more partitions here than at the source."));
-	} else if (t->adoption_deadline_us != 0 && mirror_now_us(t->process) > t->adoption_deadline_us) {
+	} else if (deadline_us != 0 && mirror_now_us(t->process) > deadline_us) {
 		refuse(topic, STR("It has not been compared with the source yet. The mirror goes on with that."));
 		topic->is_delayed = true;
 	}
@@ -180,9 +181,9 @@ static void begin_topic(struct task *t, struct adoption *a, struct task_topic *t
 
 void adoption_adopt_topics(struct task *t)
 {
-	if (!t->job)
-		t->job = task_alloc(t, 1, sizeof(struct adoption));
-	struct adoption *a = t->job;
+	if (!t->comparisons.adoption)
+		t->comparisons.adoption = task_alloc(t, 1, sizeof *t->comparisons.adoption);
+	struct adoption *a = t->comparisons.adoption;
 
 	for (; t->cursor < t->topics_n && !t->topics[t->cursor]->is_adoptable; t->cursor++) {
 		a->phase = AT_START;

@@ -115,7 +115,7 @@ void compare_begin(struct task *t, struct comparison *c, const struct task_topic
 	compare_seek(c, 0, 0);
 	for (int side = 0; side < SIDES; side++) {
 		c->logs[side] = (struct compared_log){
-			.comparison = c, .records = &t->fetched[side],
+			.comparison = c, .records = &t->comparisons.fetched[side],
 			.route = { KAFKA_ROUTE_PARTITION, KAFKA_NO_NODE,
 				   side == SIDE_HERE ? topic->name.p : topic->source_name.p, index, false } };
 		request_offset(t, &c->logs[side], EARLIEST);

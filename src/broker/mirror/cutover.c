@@ -22,8 +22,8 @@ static void choose_topics(struct task *t)
 	const struct promote_mirror_request *promotion = request_message(t);
 	const struct check_mirror_request *check = request_message(t);
 
-	t->is_check = true;
-	t->finds_left_behind = !is_promotion(t);
+	t->check.is_running = true;
+	t->check.finds_left_behind = !is_promotion(t);
 	if (is_promotion(t))
 		topics_choose(t, promotion->topics, promotion->topics_n);
 	else

@@ -251,9 +251,9 @@ static void store_report(struct manager *c, const struct mirror_report *report)
 /* The source may be switched off now, so its failure is none of the mirror's. What was found earlier then stays. */
 static void write_watch_report(struct manager *c, const struct task *t)
 {
-	if (!t->message[0] || t->topics_left_behind > 0)
+	if (!t->message[0] || t->check.topics_left_behind > 0)
 		store_report(c, &(struct mirror_report){ .last_error = STR_NULL, .warnings = t->warnings,
-			.warnings_n = t->warnings_n, .has_left_behind = t->topics_left_behind > 0 });
+			.warnings_n = t->warnings_n, .has_left_behind = t->check.topics_left_behind > 0 });
 }
 
 static void write_report(struct manager *c, struct task *t)
@@ -262,7 +262,7 @@ static void write_report(struct manager *c, struct task *t)
 		.last_error = t->message[0] ? str_of(t->message) : STR_NULL, .warnings = t->warnings,
 		.warnings_n = t->warnings_n, .conflicts = task_alloc(t, (size_t)t->topics_n, sizeof *report.conflicts),
 		.waits = task_alloc(t, (size_t)t->topics_n, sizeof *report.waits),
-		.has_left_behind = t->topics_left_behind > 0 };
+		.has_left_behind = t->check.topics_left_behind > 0 };
 
 	for (int32_t i = 0; i < t->topics_n; i++) {
 		const struct task_topic *topic = t->topics[i];

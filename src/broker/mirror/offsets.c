@@ -115,7 +115,7 @@ static void take_group(struct task *t, const struct list_groups_response_listed_
 	bool is_selected = group ? group->is_selected : (d->stored.detect_groups || d->stored.selection_is_new) &&
 							selection_has(&d->groups, name);
 
-	if (!group && (is_selected || t->is_check)) {
+	if (!group && (is_selected || t->check.is_running)) {
 		if (t->groups.n == GROUPS_MAX)
 			task_fail(t, KAFKA_POLICY_VIOLATION, "A mirror can have at most %d groups.", GROUPS_MAX);
 		else
@@ -137,7 +137,7 @@ static void on_groups(struct task *t, void *ctx, const struct kafka_result *resu
 
 	(void)ctx;
 	if (!response || result->code != KAFKA_NONE) {
-		t->lacks_groups = true;
+		t->offsets.lacks_groups = true;
 		task_note_error(t, result, "ListGroups");
 	}
 	for (int32_t i = 0; response && i < response->groups_n; i++) {
@@ -151,8 +151,8 @@ void offsets_list_groups(struct task *t)
 	static const struct list_groups_request all;
 	const struct mirror_definition *stored = &t->definition->stored;
 
-	if (!t->is_check && (!stored->copy_offsets || stored->include_groups_n == 0)) {
-		t->lacks_groups = false;
+	if (!t->check.is_running && (!stored->copy_offsets || stored->include_groups_n == 0)) {
+		t->offsets.lacks_groups = false;
 		return;
 	}
 	for (struct task_group *group = next_group(t, NULL); group; group = next_group(t, group))
@@ -160,9 +160,9 @@ void offsets_list_groups(struct task *t)
 	for (int32_t i = 0; i < stored->groups_n; i++)
 		if (!find_group(t, stored->groups[i]) && selection_has(&t->definition->groups, stored->groups[i]))
 			add_group(t, stored->groups[i])->is_selected = true;
-	for (int32_t i = 0; i < t->source_brokers_n; i++)
+	for (int32_t i = 0; i < t->survey.brokers_n; i++)
 		task_call_source(t, (struct task_request){
-			.node = t->source_brokers[i], .key = KAFKA_LIST_GROUPS, .version = LIST_GROUPS_VERSION,
+			.node = t->survey.brokers[i], .key = KAFKA_LIST_GROUPS, .version = LIST_GROUPS_VERSION,
 			.message = &all, .retry_ms = 1, .on_result = on_groups });
 }
 
@@ -216,7 +216,7 @@ static struct str copy_metadata(struct task_group *group, struct str metadata)
 /* A reason that will pass is shown only if the group was never copied. */
 static void fail_group(struct task *t, struct task_group *group, const char *reason, bool may_pass)
 {
-	t->lacks_offsets = true;
+	t->offsets.has_failed = true;
 	if (may_pass && group->state)
 		return;
 	group->state = "failed";
@@ -287,7 +287,7 @@ static const struct task_topic *find_topic(struct task *t, struct task_group *gr
 	const struct task_topic *topic = topics_find(t, source_name);
 
 	group->uses_chosen_topic |= topic && check_covers(t, topic);
-	return topic && topic_is_copied(topic) && topic->source_partitions_n > 0 && !t->is_check ? topic : NULL;
+	return topic && topic_is_copied(topic) && topic->source_partitions_n > 0 && !t->check.is_running ? topic : NULL;
 }
 
 /* False: nothing is to be sent, and the commit is freed. */
@@ -297,7 +297,7 @@ static bool is_due(struct task *t, struct group_commit *commit)
 
 	if (commit->partitions == 0 && group->copied_us == 0)
 		group->state = NULL;
-	if (commit->partitions > 0 && (commit->checksum != group->checksum || t->copies_finally ||
+	if (commit->partitions > 0 && (commit->checksum != group->checksum || t->offsets.is_final ||
 				       mirror_now_us(t->process) >= group->copied_us + REFRESH_US))
 		return true;
 	arena_release(&group->arena);
@@ -319,7 +319,7 @@ static void add_offsets(struct task *t, struct group_commit *commit,
 		int64_t offset = fit_offset(topic, p->partition_index, p->committed_offset);
 
 		if (p->error_code != KAFKA_NONE && topic->state == MIRROR_TOPIC_PROMOTING)
-			t->lacks_offsets = true;
+			t->offsets.has_failed = true;
 		if (p->error_code != KAFKA_NONE || offset < 0)
 			continue;
 		partitions[n] = (committed_partition){
@@ -348,7 +348,7 @@ static bool commit_offsets(struct task *t, struct task_group *group, const struc
 		add_offsets(t, commit, &response->topics[i]);
 	if (!is_due(t, commit))
 		return false;
-	must(!t->is_check);
+	must(!t->check.is_running);
 	task_call_local(t, (struct task_request){
 		.route = &group->here, .key = KAFKA_OFFSET_COMMIT, .version = OFFSET_COMMIT_VERSION,
 		.message = &commit->request, .retry_ms = LOCAL_RETRY_MS, .on_result = on_committed, .ctx = commit });
@@ -363,7 +363,7 @@ static bool has_offsets_to_copy(struct task *t, struct task_group *group, const 
 		group->state = NULL;
 		if (!group->is_listed && t->definition->stored.detect_groups)
 			remove_group(t, group);
-	} else if (t->is_check && !group->is_selected) {
+	} else if (t->check.is_running && !group->is_selected) {
 		return result->response && error == KAFKA_NONE;
 	} else if (error == KAFKA_GROUP_AUTHORIZATION_FAILED) {
 		fail_group(t, group, "The source does not allow the mirror to describe the group.", false);
@@ -424,7 +424,7 @@ static void add_share_offsets(struct task *t, struct group_commit *commit, const
 		int64_t offset = fit_offset(topic, index, found->partitions[i].start_offset);
 
 		if (found->partitions[i].error_code != KAFKA_NONE && topic->state == MIRROR_TOPIC_PROMOTING)
-			t->lacks_offsets = true;
+			t->offsets.has_failed = true;
 		if (found->partitions[i].error_code != KAFKA_NONE || offset < 0)
 			continue;
 		wanted.partitions[wanted.partitions_n].partition_index = index;
@@ -482,9 +482,9 @@ static void request_share_offsets(struct task *t, struct task_group *group)
 /* Before a promotion, offsets that a transaction is about to replace must be waited for. */
 static void copy_next_group(struct task *t)
 {
-	if (t->queue_n == 0)
+	if (t->offsets.queue_n == 0)
 		return;
-	struct task_group *group = t->queue[--t->queue_n];
+	struct task_group *group = t->offsets.queue[--t->offsets.queue_n];
 
 	if (group->is_share_group) {
 		request_share_offsets(t, group);
@@ -493,7 +493,7 @@ static void copy_next_group(struct task *t)
 	struct offset_fetch_request *request = task_alloc(t, 1, sizeof *request);
 
 	*request = (struct offset_fetch_request){ .group_id = str_of(group->name), .topics_n = -1,
-						  .require_stable = t->copies_finally };
+						  .require_stable = t->offsets.is_final };
 	task_call_source(t, (struct task_request){
 		.route = &group->at_source, .key = KAFKA_OFFSET_FETCH, .version = OFFSET_FETCH_VERSION,
 		.version_min = OFFSET_FETCH_VERSION, .message = request, .retry_ms = RETRY_MS, .on_result = on_offsets,
@@ -503,9 +503,9 @@ static void copy_next_group(struct task *t)
 /* Groups of earlier rounds are asked for even if they are not listed: their coordinator may be moving. */
 void offsets_copy(struct task *t)
 {
-	t->queue = (struct task_group **)task_alloc(t, t->groups.n, sizeof(void *));
+	t->offsets.queue = (struct task_group **)task_alloc(t, t->groups.n, sizeof(void *));
 	for (struct task_group *group = next_group(t, NULL); group; group = next_group(t, group))
-		t->queue[t->queue_n++] = group;
+		t->offsets.queue[t->offsets.queue_n++] = group;
 	for (int i = 0; i < GROUPS_AT_ONCE; i++)
 		copy_next_group(t);
 }

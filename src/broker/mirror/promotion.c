@@ -68,7 +68,7 @@ static void hold_ready_topics(struct task *t, struct str why)
 	for (int32_t i = 0; i < t->topics_n; i++)
 		if (is_promoting(t->topics[i]) && t->topics[i]->wait.len < 0)
 			t->topics[i]->wait = why;
-	t->copies_finally = false;
+	t->offsets.is_final = false;
 }
 
 /* A whole mirror stops at once, for the sake of transactions that span topics. Only failed topics stay behind. */
@@ -76,7 +76,7 @@ void promotion_judge(struct task *t)
 {
 	bool is_whole = t->definition->stored.state == MIRROR_PROMOTING, others_wait = false;
 
-	t->copies_finally = is_whole;
+	t->offsets.is_final = is_whole;
 	for (int32_t i = 0; i < t->topics_n; i++) {
 		struct task_topic *topic = t->topics[i];
 
@@ -84,7 +84,7 @@ void promotion_judge(struct task *t)
 		if (!is_promoting(topic))
 			continue;
 		topic->wait = find_wait(t, topic);
-		t->copies_finally |= topic->wait.len < 0;
+		t->offsets.is_final |= topic->wait.len < 0;
 		others_wait |= topic->wait.len >= 0 && !has_failed(topic);
 	}
 	if (is_whole && others_wait)
@@ -118,12 +118,12 @@ void promotion_confirm_leaders(struct task *t)
 	struct metadata_request *request = task_alloc(t, 1, sizeof *request);
 
 	request->topics = task_alloc(t, (size_t)t->topics_n, sizeof *request->topics);
-	for (int32_t i = 0; i < t->topics_n && t->copies_finally; i++)
+	for (int32_t i = 0; i < t->topics_n && t->offsets.is_final; i++)
 		if (is_promoting(t->topics[i]) && t->topics[i]->wait.len < 0)
 			request->topics[request->topics_n++].name = t->topics[i]->source_name;
-	for (int32_t i = 0; i < t->source_brokers_n && request->topics_n > 0; i++)
+	for (int32_t i = 0; i < t->survey.brokers_n && request->topics_n > 0; i++)
 		task_call_source(t, (struct task_request){
-			.node = t->source_brokers[i], .key = KAFKA_METADATA, .version = SOURCE_METADATA_VERSION,
+			.node = t->survey.brokers[i], .key = KAFKA_METADATA, .version = SOURCE_METADATA_VERSION,
 			.version_min = SOURCE_METADATA_VERSION_MIN, .message = request, .on_result = on_leaders });
 }
 
@@ -132,9 +132,9 @@ void promotion_stop_topics(struct task *t)
 	struct mirror_definition next = t->definition->stored;
 	bool stops_all = next.state == MIRROR_PROMOTING;
 
-	if (t->copies_finally && (t->lacks_groups || t->lacks_offsets))
+	if (t->offsets.is_final && (t->offsets.lacks_groups || t->offsets.has_failed))
 		hold_ready_topics(t, STR("The offsets of some groups have not been copied yet."));
-	if (!t->copies_finally)
+	if (!t->offsets.is_final)
 		return;
 	struct update_mirror_request *update = update_new(t, t->topics_n);
 

@@ -54,7 +54,7 @@ static bool is_own_copy(const struct task *t, struct str name)
 {
 	struct image_topic here;
 
-	return t->is_own_source &&
+	return t->survey.is_this_cluster &&
 	       (str_has_prefix(name, t->definition->stored.topic_prefix) ||
 		!image_topic_by_name(t->process->image, name, &here) || here.mirror.state != MIRROR_TOPIC_NONE);
 }
@@ -115,7 +115,7 @@ static void take_topic(struct task *t, const source_topic *found)
 
 	if (str_is(found->name, "__consumer_offsets"))	/* a coordinator without a broker lists no groups */
 		for (int32_t i = 0; i < found->partitions_n; i++)
-			t->lacks_groups |= found->partitions[i].leader_id < 0;
+			t->offsets.lacks_groups |= found->partitions[i].leader_id < 0;
 	if (found->error_code != KAFKA_NONE || found->partitions_n <= 0 || (topic && topic->source_partitions))
 		return;
 	if (!topic && (d->stored.detect_topics || d->stored.selection_is_new) && found->name.len > 0 &&
@@ -135,10 +135,10 @@ static void check_source(struct task *t, const struct metadata_response *metadat
 	if (stored->source_cluster_id.len == 0 && metadata->cluster_id.len > 0 &&
 	    metadata->cluster_id.len <= CLUSTER_ID_MAX)	/* the mirror is being created */
 		stored->source_cluster_id = task_copy(t, metadata->cluster_id);
-	t->is_own_source = str_eq(metadata->cluster_id, image_cluster_id(t->process->image));
+	t->survey.is_this_cluster = str_eq(metadata->cluster_id, image_cluster_id(t->process->image));
 	if (!source_check_identity(stored, metadata, why, sizeof why))
 		task_fail(t, KAFKA_INVALID_CONFIG, "%s", why);
-	else if (t->is_own_source && stored->topic_prefix.len == 0)
+	else if (t->survey.is_this_cluster && stored->topic_prefix.len == 0)
 		task_fail(t, KAFKA_INVALID_CONFIG, "The source is this very cluster. It can mirror its own topics only "
 			  "under a prefix.");
 	else if (kafka_cluster_version(source_cluster(t->source), KAFKA_FETCH) < FETCH_VERSION_MIN)
@@ -155,10 +155,10 @@ static void on_metadata(struct task *t, void *ctx, const struct kafka_result *re
 		return;
 	}
 	check_source(t, metadata);
-	t->source_brokers_n = metadata->brokers_n < BROKERS_MAX ? metadata->brokers_n : BROKERS_MAX;
-	t->source_brokers = task_alloc(t, (size_t)t->source_brokers_n, sizeof *t->source_brokers);
-	for (int32_t i = 0; i < t->source_brokers_n; i++)
-		t->source_brokers[i] = metadata->brokers[i].node_id;
+	t->survey.brokers_n = metadata->brokers_n < BROKERS_MAX ? metadata->brokers_n : BROKERS_MAX;
+	t->survey.brokers = task_alloc(t, (size_t)t->survey.brokers_n, sizeof *t->survey.brokers);
+	for (int32_t i = 0; i < t->survey.brokers_n; i++)
+		t->survey.brokers[i] = metadata->brokers[i].node_id;
 	for (int32_t i = 0; i < metadata->topics_n && t->error == KAFKA_NONE; i++) {
 		take_topic(t, &metadata->topics[i]);
 		mirror_beat(t->process);
@@ -354,9 +354,9 @@ static void request_offsets(struct task *t, int32_t broker, int64_t timestamp, s
 
 void survey_list_offsets(struct task *t, int64_t timestamp, struct task_request call)
 {
-	for (int32_t i = 0; i < t->source_brokers_n; i++) {
-		if (t->source_brokers[i] >= 0)
-			request_offsets(t, t->source_brokers[i], timestamp, call);
+	for (int32_t i = 0; i < t->survey.brokers_n; i++) {
+		if (t->survey.brokers[i] >= 0)
+			request_offsets(t, t->survey.brokers[i], timestamp, call);
 		mirror_beat(t->process);
 	}
 }
@@ -464,7 +464,7 @@ void survey_finish_selection(struct task *t)
 	for (int32_t i = 0; i < t->topics_n; i++)
 		if (t->topics[i]->is_delayed)
 			return;
-	if (!next.selection_is_new || (t->lacks_groups && !next.detect_groups))
+	if (!next.selection_is_new || (t->offsets.lacks_groups && !next.detect_groups))
 		return;
 	struct task_group **groups = offsets_sort_groups(t);
 

@@ -216,8 +216,8 @@ static void forget_run(struct task *t)
 {
 	smap_release(&t->by_source_name);
 	arena_release(&t->arena);
-	buf_release(&t->fetched[0]);
-	buf_release(&t->fetched[1]);
+	buf_release(&t->comparisons.fetched[0]);
+	buf_release(&t->comparisons.fetched[1]);
 }
 
 void task_run(struct task *t, task_step *const *steps)

@@ -87,6 +87,35 @@ struct task_group {			/* lasts from one round to the next */
 	struct arena arena;		/* of the commit that is under way: only a few groups hold one at a time */
 };
 
+struct task_survey {			/* what a run has learned about the source cluster */
+	int32_t *brokers;
+	int32_t brokers_n;
+	bool is_this_cluster;
+	bool is_open;			/* it is known to let everyone use a topic that has no ACL */
+};
+
+struct task_offsets {			/* the copying of committed offsets in a run */
+	struct task_group **queue;	/* groups whose offsets are to be copied */
+	int32_t queue_n;
+	bool is_final;			/* a promotion follows */
+	bool lacks_groups;		/* the source may have groups that were not listed */
+	bool has_failed;		/* some group's offsets were not copied */
+};
+
+struct task_check {
+	bool is_running;		/* the steps only add findings */
+	bool finds_left_behind;		/* the check is not that of a promotion */
+	int32_t topics_left_behind;	/* that have been warned of */
+	struct findings *findings;	/* check.c; NULL until it is needed */
+};
+
+struct task_comparisons {		/* of logs here with the source's */
+	struct adoption *adoption;	/* adoption.c; NULL until it is needed */
+	uint64_t adoption_deadline_us;	/* after it no further topic is compared; 0: none */
+	struct verification *verification;	/* verify.c; NULL until it is needed */
+	struct buf fetched[2];		/* for compare.h */
+};
+
 struct task {
 	struct mirror_process *process;
 	struct definition *definition;	/* owned; NULL in a task that only reads statuses */
@@ -113,24 +142,12 @@ struct task {
 	bool repeats;
 	const struct mirror_status_response **statuses;
 	int32_t statuses_n;
-	int32_t *source_brokers;
-	int32_t source_brokers_n;
-	bool is_own_source;
-	bool source_is_open;		/* it is known to let everyone use a topic that has no ACL */
-	bool lacks_groups;		/* the source may have groups that were not listed */
-	bool lacks_offsets;		/* some group's offsets were not copied */
 	bool chooses_all;		/* the request names no topics */
-	bool is_check;			/* the steps only add findings */
-	bool finds_left_behind;		/* the check is not that of a promotion */
-	int32_t topics_left_behind;	/* that have been warned of */
-	struct findings *findings;	/* check.c; NULL until it is needed */
+	struct task_survey survey;
+	struct task_offsets offsets;
+	struct task_check check;
+	struct task_comparisons comparisons;
 	struct access *access;		/* access.c; NULL: it was not read */
-	void *job;			/* of a step that compares logs */
-	struct buf fetched[2];		/* for compare.h */
-	uint64_t adoption_deadline_us;	/* after it no further topic is compared; 0: none */
-	bool copies_finally;		/* offsets, before a promotion */
-	struct task_group **queue;	/* groups whose offsets are to be copied */
-	int32_t queue_n;
 };
 
 /* ---- task.c ---- */

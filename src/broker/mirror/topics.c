@@ -198,7 +198,7 @@ void topics_request_statuses(struct task *t)
 
 	if (t->definition)
 		request->mirror_id = t->definition->stored.id;
-	request->with_producers = t->is_check;
+	request->with_producers = t->check.is_running;
 	t->statuses = (const struct mirror_status_response **)task_alloc(t, image_brokers(image), sizeof(void *));
 	t->statuses_n = 0;
 	for (uint32_t i = 0; i < image_brokers(image); i++) {

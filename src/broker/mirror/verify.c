@@ -31,7 +31,7 @@ static void find_first_partition(struct task *t)
 	const struct verify_mirror_request *r = request_message(t);
 	struct verification *v = task_alloc(t, 1, sizeof *v);
 
-	t->job = v;
+	t->comparisons.verification = v;
 	v->deadline_us = mirror_now_us(t->process) + WORK_US;
 	wire_init(&wire_verify_mirror_response, &v->response);
 	v->response.partitions = task_alloc(t, PARTITIONS_MAX, sizeof *v->response.partitions);
@@ -106,7 +106,7 @@ static bool begin_partition(struct task *t, struct verification *v)
 
 static void verify_partitions(struct task *t)
 {
-	struct verification *v = t->job;
+	struct verification *v = t->comparisons.verification;
 	struct comparison *c = &v->comparison;
 
 	if (v->phase == AT_START) {
@@ -138,7 +138,7 @@ static void verify_partitions(struct task *t)
 static void respond(struct task *t)
 {
 	if (t->error == KAFKA_NONE)
-		request_respond(t->owner, &((struct verification *)t->job)->response);
+		request_respond(t->owner, &t->comparisons.verification->response);
 	else
 		request_refuse(t->owner, t->error, "%s", t->message);
 }

@@ -74,9 +74,10 @@ bool activity_is_watched(const struct mirror_process *p, const struct definition
 /* A source with the promotion's leader epoch has become a copy of this cluster, and grows for that reason. */
 static bool is_compared(const struct task *t, const struct task_topic *topic)
 {
-	if (t->is_check ? !t->finds_left_behind || !topic->is_chosen : !activity_is_watched(t->process, t->definition))
-		return false;
-	return topic->state == MIRROR_TOPIC_PROMOTED && topic->source_partitions_n > 0 &&
+	bool is_wanted = t->check.is_running ? t->check.finds_left_behind && topic->is_chosen :
+					       activity_is_watched(t->process, t->definition);
+
+	return is_wanted && topic->state == MIRROR_TOPIC_PROMOTED && topic->source_partitions_n > 0 &&
 	       topic->source_epoch < topic->record.promoted_epoch &&
 	       selection_has(&t->definition->topics, topic->source_name);
 }
@@ -175,6 +176,6 @@ void activity_warn(struct task *t)
 	for (int32_t i = 0; i < t->topics_n; i++)
 		if (t->topics[i]->left_behind > 0) {
 			task_warn(t, activity_describe_left_behind(t, t->topics[i]));
-			t->topics_left_behind++;
+			t->check.topics_left_behind++;
 		}
 }

@@ -44,9 +44,9 @@ struct findings {
 
 static struct findings *findings_of(struct task *t)
 {
-	if (!t->findings)
-		t->findings = task_alloc(t, 1, sizeof *t->findings);
-	return t->findings;
+	if (!t->check.findings)
+		t->check.findings = task_alloc(t, 1, sizeof *t->check.findings);
+	return t->check.findings;
 }
 
 /* NULL: there are enough of this kind. */
@@ -148,8 +148,8 @@ void check_list_transactions(struct task *t)
 	wire_init(&wire_list_transactions_request, request);
 	request->state_filters = unended;
 	request->state_filters_n = sizeof unended / sizeof *unended;
-	for (int32_t i = 0; i < t->source_brokers_n; i++)
-		task_call_source(t, (struct task_request){ .node = t->source_brokers[i], .key = KAFKA_LIST_TRANSACTIONS,
+	for (int32_t i = 0; i < t->survey.brokers_n; i++)
+		task_call_source(t, (struct task_request){ .node = t->survey.brokers[i], .key = KAFKA_LIST_TRANSACTIONS,
 							   .message = request, .on_result = on_transactions });
 }
 
