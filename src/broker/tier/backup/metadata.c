@@ -16,7 +16,7 @@ struct bytes round_keep(struct round *r, const void *p, size_t len)
 {
 	uint8_t *copy = arena_alloc(&r->arena, len + 1);
 
-	r->ops.bad |= !copy;
+	r->metadata.ops.bad |= !copy;
 	return copy && len > 0 ? (struct bytes){ memcpy(copy, p, len), (int32_t)len } : (struct bytes){ copy, 0 };
 }
 
@@ -25,7 +25,7 @@ struct bytes round_keep_message(struct round *r, const struct wire_type *type, c
 	struct buf b;
 
 	buf_init(&b, BACKUP_OBJECT_BYTES_MAX);
-	r->ops.bad |= wire_encode(type, 0, message, &b) != OK;
+	r->metadata.ops.bad |= wire_encode(type, 0, message, &b) != OK;
 	struct bytes kept = round_keep(r, b.p, b.len);
 
 	buf_release(&b);
@@ -38,7 +38,7 @@ static void add_op(struct round *r, enum q_op_kind kind, struct str path, struct
 {
 	const struct q_op op = { kind, 0, str_of_bytes(round_keep(r, path.p, (size_t)path.len)), value, version };
 
-	buf_put(&r->ops, &op, sizeof op);
+	buf_put(&r->metadata.ops, &op, sizeof op);
 }
 
 static void send_ops(struct tier_job *job);
@@ -52,17 +52,19 @@ static void on_ops_sent(void *ctx, int err, int64_t zxid, const struct q_op_resu
 static void send_ops(struct tier_job *job)
 {
 	struct round *r = (struct round *)job;
-	uint32_t left = (uint32_t)(r->ops.len / sizeof(struct q_op)) - r->sent,
+	uint32_t left = (uint32_t)(r->metadata.ops.len / sizeof(struct q_op)) - r->metadata.sent,
 		 n = left < OPS_AT_ONCE ? left : OPS_AT_ONCE;
 
-	if (r->ops.bad) {
+	if (r->metadata.ops.bad) {
 		tier_job_fail(job, E_LIMIT, "the metadata is too large", NULL);
 	} else if (n == 0) {
-		r->after_ops(job);
+		r->metadata.after_ops(job);
 	} else {
+		const struct q_op *ops = (const struct q_op *)(void *)r->metadata.ops.p + r->metadata.sent;
+
 		job->next = send_ops;
-		r->sent += n;
-		q_multi(job->t->q, (const struct q_op *)(void *)r->ops.p + r->sent - n, n, on_ops_sent, job);
+		r->metadata.sent += n;
+		q_multi(job->t->q, ops, n, on_ops_sent, job);
 	}
 }
 
@@ -70,8 +72,8 @@ static void send_ops(struct tier_job *job)
 void round_expire_topics(struct tier_job *job)
 {
 	struct round *r = (struct round *)job;
-	const struct backup_topic *v = (struct backup_topic *)(void *)r->expired.p;
-	size_t n = r->expired.len / sizeof *v;
+	const struct backup_topic *v = (struct backup_topic *)(void *)r->metadata.expired.p;
+	size_t n = r->metadata.expired.len / sizeof *v;
 	char room[META_PATH_MAX];
 	struct buf value;
 
@@ -87,7 +89,7 @@ void round_expire_topics(struct tier_job *job)
 		add_op(r, Q_DELETE, meta_backup_path(BACKUP_TOPICS, &v[i].id, -1, room), BYTES_NULL, -1);
 		buf_release(&value);
 	}
-	r->after_ops = tier_job_done;
+	r->metadata.after_ops = tier_job_done;
 	send_ops(job);
 }
 
@@ -116,7 +118,7 @@ static void add_topic(struct round *r, const struct backup_topic *topic)
 			.id = topic->id, .name = str_of_bytes(round_keep(r, topic->name.p, (size_t)topic->name.len))
 		};
 
-		buf_put(&r->expired, &copy, sizeof copy);
+		buf_put(&r->metadata.expired, &copy, sizeof copy);
 	} else {
 		r->snapshot.topics[r->snapshot.topics_n++] = message;
 	}
@@ -132,7 +134,7 @@ static void add_topic(struct round *r, const struct backup_topic *topic)
 static bool describe_topic(struct round *r, const struct meta_topic *from, struct backup_topic *topic)
 {
 	const struct tier *t = r->job.t;
-	const struct meta_conf *conf = meta_conf(r->read, "topics", str_of(from->name));
+	const struct meta_conf *conf = meta_conf(r->metadata.state, "topics", str_of(from->name));
 	struct image_topic shown;
 	struct image_part part;
 
@@ -164,7 +166,7 @@ static bool describe_topic(struct round *r, const struct meta_topic *from, struc
 
 static bool exists(const struct round *r, const struct backup_topic *topic)
 {
-	const struct meta_topic *found = meta_topic(r->read, topic->name);
+	const struct meta_topic *found = meta_topic(r->metadata.state, topic->name);
 
 	return found && uuid_eq(&found->id, &topic->id);
 }
@@ -177,7 +179,7 @@ static void add_if_deleted(struct round *r, struct backup_topic *topic)
 		topic->last_sequence = (int64_t)r->job.t->backups->manager.previous.version;
 		topic->last_random = (int64_t)r->job.t->backups->manager.previous.random;
 	}
-	topic->deleted_ms = topic->deleted_ms > 0 ? topic->deleted_ms : r->read_ms;
+	topic->deleted_ms = topic->deleted_ms > 0 ? topic->deleted_ms : r->metadata.read_ms;
 	add_topic(r, topic);
 }
 
@@ -201,12 +203,12 @@ static void update_topics(struct tier_job *job)
 	struct round *r = (struct round *)job;
 	const struct meta *catalog = job->t->catalog;
 	struct meta_backup_range nodes = meta_backup_list(catalog, BACKUP_TOPICS);
+	size_t topics_max = (size_t)r->metadata.state->topics_n + nodes.n + (size_t)r->previous.topics_n;
 	struct backup_topic topic;
 
-	r->snapshot.topics = mem_alloc(((size_t)r->read->topics_n + nodes.n + (size_t)r->previous.topics_n + 1) *
-				       sizeof(struct bytes));
-	for (uint32_t i = 0; i < r->read->topics_n && r->stores; i++) {
-		const struct meta_topic *from = r->read->topics[i];
+	r->snapshot.topics = mem_alloc((topics_max + 1) * sizeof(struct bytes));
+	for (uint32_t i = 0; i < r->metadata.state->topics_n && r->stores; i++) {
+		const struct meta_topic *from = r->metadata.state->topics[i];
 		bool is_known = meta_backup_decode(meta_backup_node(catalog, BACKUP_TOPICS, &from->id, -1),
 						   &wire_backup_topic, &r->arena, &topic);
 
@@ -228,7 +230,7 @@ static void update_topics(struct tier_job *job)
 			add_if_deleted(r, &topic);
 	delete_stale_nodes(r, BACKUP_INDEXED);
 	delete_stale_nodes(r, BACKUP_PROGRESS);
-	r->after_ops = r->after_metadata;
+	r->metadata.after_ops = r->metadata.next;
 	send_ops(job);
 }
 
@@ -236,8 +238,8 @@ static void update_topics(struct tier_job *job)
 
 static void keep_nodes(struct round *r, const struct q_node *v, uint32_t n)
 {
-	struct backup_nodes *to = r->reads == READS ? &r->users : &r->nodes;
-	const char *directory = directories[r->reads - 1];
+	struct backup_nodes *to = r->metadata.reads == READS ? &r->metadata.users : &r->metadata.nodes;
+	const char *directory = directories[r->metadata.reads - 1];
 
 	to->nodes = mem_resize(to->nodes, ((size_t)to->nodes_n + n + 1) * sizeof *to->nodes);
 	for (const struct q_node *node = v; node < array_end(v, n); node++)
@@ -252,10 +254,11 @@ static void keep_nodes(struct round *r, const struct q_node *v, uint32_t n)
 static void note_if_young(struct round *r, const struct q_node *node)
 {
 	struct str name = node->path;
-	const struct meta_topic *topic = meta_path_skip(&name, "/topics/") ? meta_topic(r->read, name) : NULL;
+	const struct meta_topic *topic = meta_path_skip(&name, "/topics/") ? meta_topic(r->metadata.state, name) : NULL;
 
 	if (topic && r->makes_point && node->mzxid > r->noted_zxid)
-		buf_put(node->czxid > r->noted_zxid ? &r->created : &r->changed, &topic->id, sizeof topic->id);
+		buf_put(node->czxid > r->noted_zxid ? &r->metadata.created : &r->metadata.changed, &topic->id,
+			sizeof topic->id);
 }
 
 static void on_directory(void *ctx, int err, int64_t zxid, const struct q_node *v, uint32_t n)
@@ -263,12 +266,12 @@ static void on_directory(void *ctx, int err, int64_t zxid, const struct q_node *
 	struct round *r = ctx;
 
 	(void)zxid;
-	for (uint32_t i = 0; err == OK && r->reads <= READS_OF_TOPICS && i < n; i++) {
-		err = meta_apply(r->read, &(struct meta_change){ .path = v[i].path, .value = v[i].value,
-								 .version = v[i].version });
+	for (uint32_t i = 0; err == OK && r->metadata.reads <= READS_OF_TOPICS && i < n; i++) {
+		err = meta_apply(r->metadata.state, &(struct meta_change){ .path = v[i].path, .value = v[i].value,
+									   .version = v[i].version });
 		note_if_young(r, &v[i]);
 	}
-	if (err == OK && r->reads > READS_OF_TOPICS)
+	if (err == OK && r->metadata.reads > READS_OF_TOPICS)
 		keep_nodes(r, v, n);
 	tier_job_resume(&r->job, err == E_NOENT ? OK : err);
 }
@@ -277,16 +280,16 @@ static void read_next_directory(struct tier_job *job)
 {
 	struct round *r = (struct round *)job;
 
-	r->read_ms = tier_time_ms(job->t);
+	r->metadata.read_ms = tier_time_ms(job->t);
 	job->next = read_next_directory;
-	if (r->reads < (r->stores ? READS : READS_OF_TOPICS))
-		q_get(job->t->q, str_of(directories[r->reads++]), true, on_directory, r);
+	if (r->metadata.reads < (r->stores ? READS : READS_OF_TOPICS))
+		q_get(job->t->q, str_of(directories[r->metadata.reads++]), true, on_directory, r);
 	else
 		update_topics(job);
 }
 
 void round_read_metadata(struct tier_job *job, tier_step *next)
 {
-	((struct round *)job)->after_metadata = next;
+	((struct round *)job)->metadata.next = next;
 	read_next_directory(job);
 }

@@ -50,10 +50,10 @@ static void on_previous(struct tier_job *job)
 		return;
 	job->reason = NULL;
 	if (job->err == OK) {
-		r->after_point(job);
+		r->point.next(job);
 		return;
 	}
-	r->candidates++;
+	r->point.candidates++;
 	get_previous(job);
 }
 
@@ -64,13 +64,13 @@ static void get_previous(struct tier_job *job)
 	struct tier_name name = { 0, 0 };
 
 	for (uint32_t i = m->snapshots.n, passed = 0; i-- > 0 && name.random == 0;)
-		if (!backup_name_has(m->snapshots.v[i].name, POINT_CONFIRMATION) && passed++ == r->candidates)
+		if (!backup_name_has(m->snapshots.v[i].name, POINT_CONFIRMATION) && passed++ == r->point.candidates)
 			name = m->snapshots.v[i].name;
 	m->digest = tier_name_eq(name, m->previous) ? m->digest : 0;
 	m->previous = name;
 	m->previous_body.len = 0;
 	if (name.random == 0) {
-		r->after_point(job);
+		r->point.next(job);
 		return;
 	}
 	job->next = on_previous;
@@ -99,7 +99,7 @@ void round_load_previous(struct tier_job *job, tier_step *next)
 	struct backup_manager *m = manager_of(r);
 	bool is_own = m->own_number != 0 && m->own_number == meta_backup_round(job->t->catalog)->number;
 
-	r->after_point = next;
+	r->point.next = next;
 	if (is_own && tier_now_us(job->t) < m->next_listing_us && decode_previous(r) == OK) {
 		next(job);
 		return;
@@ -123,14 +123,14 @@ static bool has_id(const struct buf *ids, const struct uuid *id)
 
 static void note_lack(struct round *r, const struct meta_topic *topic, int32_t partition)
 {
-	if (!r->is_complete)
+	if (!r->point.is_complete)
 		return;
-	struct text t = text_open(r->subject, sizeof r->subject);
+	struct text t = text_open(r->point.subject, sizeof r->point.subject);
 
 	text_add(&t, topic->name);
 	text_add(&t, "-");
 	text_i64(&t, partition);
-	r->is_complete = r->is_exact = false;
+	r->point.is_complete = r->point.is_exact = false;
 }
 
 static int by_partition_and_epoch(const void *a, const void *b)
@@ -168,8 +168,9 @@ static const struct backup_entries_entry *find_previous(const struct round *r, c
 /* Its records are all younger than the offsets of the round. */
 static bool is_young(const struct round *r, const struct uuid *topic_id, int32_t partition)
 {
-	return has_id(&r->created, topic_id) || (has_id(&r->changed, topic_id) && find_previous(r, topic_id, 0) &&
-						 !find_previous(r, topic_id, partition));
+	return has_id(&r->metadata.created, topic_id) ||
+	       (has_id(&r->metadata.changed, topic_id) && find_previous(r, topic_id, 0) &&
+		!find_previous(r, topic_id, partition));
 }
 
 /* The newer of what the leader has reported and what the previous point has. */
@@ -192,7 +193,7 @@ static struct backup_entries_entry choose_older_entry(const struct round *r,
 /* BACKUP-10: the offsets stay as they were while a partition, or a commit, may be older than they are. */
 static void add_entries(struct round *r, const struct meta_topic *topic, bool are_offsets)
 {
-	bool are_held_back = are_offsets && r->may_skip && !mutant(BACKUP_OFFSETS_AHEAD), is_current;
+	bool are_held_back = are_offsets && r->point.may_skip && !mutant(BACKUP_OFFSETS_AHEAD), is_current;
 
 	for (int32_t p = 0; p < topic->parts_n; p++) {
 		const struct backup_entries_entry *reported = find_reported(r, &topic->id, p, &is_current);
@@ -202,15 +203,15 @@ static void add_entries(struct round *r, const struct meta_topic *topic, bool ar
 			entry = *reported;
 			entry.plain_end = are_offsets ? entry.plain_end : entry.end;
 		} else if (is_young(r, &topic->id, p)) {
-			r->is_exact = false;
+			r->point.is_exact = false;
 		} else {
 			entry = choose_older_entry(r, are_held_back ? NULL : reported, find_previous(r, &topic->id, p));
 			note_lack(r, topic, p);
-			r->may_skip |= !are_offsets;
+			r->point.may_skip |= !are_offsets;
 		}
 		entry.topic_id = topic->id;
 		entry.partition = p;
-		r->entries.entries[r->entries.entries_n++] = entry;
+		r->point.entries.entries[r->point.entries.entries_n++] = entry;
 	}
 }
 
@@ -220,34 +221,34 @@ static void check_coordinators(struct round *r, const struct meta_topic *topic)
 
 	for (int32_t p = 0; p < topic->parts_n; p++) {
 		(void)find_reported(r, &topic->id, p, &is_current);
-		r->is_exact &= is_current;
-		r->may_skip |= !is_current && !is_young(r, &topic->id, p);
+		r->point.is_exact &= is_current;
+		r->point.may_skip |= !is_current && !is_young(r, &topic->id, p);
 	}
 }
 
 static void choose_entries(struct round *r)
 {
-	const struct meta_topic *offsets = meta_topic(r->read, STR("__consumer_offsets"));
+	const struct meta_topic *offsets = meta_topic(r->metadata.state, STR("__consumer_offsets"));
 	size_t n = 1;
 
-	for (uint32_t i = 0; i < r->read->topics_n; i++)
-		n += (size_t)r->read->topics[i]->parts_n;
-	r->entries.entries = mem_alloc(n * sizeof *r->entries.entries);
+	for (uint32_t i = 0; i < r->metadata.state->topics_n; i++)
+		n += (size_t)r->metadata.state->topics[i]->parts_n;
+	r->point.entries.entries = mem_alloc(n * sizeof *r->point.entries.entries);
 	log_sort(r->reported.entries, (uint32_t)r->reported.entries_n, sizeof *r->reported.entries,
 		 by_partition_and_epoch);
-	r->is_complete = true;
-	for (uint32_t i = 0; i < r->read->topics_n; i++) {
-		const struct meta_topic *topic = r->read->topics[i];
+	r->point.is_complete = true;
+	for (uint32_t i = 0; i < r->metadata.state->topics_n; i++) {
+		const struct meta_topic *topic = r->metadata.state->topics[i];
 
 		if (strcmp(topic->name, "__transaction_state") == 0)
 			check_coordinators(r, topic);
 		else if (topic != offsets && !topic_is_restoring(topic->mirror))
 			add_entries(r, topic, false);
 	}
-	r->is_exact &= !r->may_skip;
+	r->point.is_exact &= !r->point.may_skip;
 	if (offsets)
 		add_entries(r, offsets, true);
-	log_sort(r->entries.entries, (uint32_t)r->entries.entries_n, sizeof *r->entries.entries,
+	log_sort(r->point.entries.entries, (uint32_t)r->point.entries.entries_n, sizeof *r->point.entries.entries,
 		 backup_compare_entries);
 }
 
@@ -261,8 +262,8 @@ static struct bytes encrypt_users(struct round *r)
 
 	buf_init(&sealed, BACKUP_OBJECT_BYTES_MAX);
 	if (key && env->security)
-		backup_encrypt(env->security->crypto, str_of(key), round_keep_message(r, &wire_backup_nodes, &r->users),
-			       &sealed);
+		backup_encrypt(env->security->crypto, str_of(key),
+			       round_keep_message(r, &wire_backup_nodes, &r->metadata.users), &sealed);
 	struct bytes kept = round_keep(r, sealed.p, sealed.len);
 
 	buf_release(&sealed);
@@ -291,11 +292,11 @@ static void remove_name(struct round *r, struct tier_name name)
 static void publish_point(struct round *r)
 {
 	r->node.finished_number = r->node.number;
-	r->node.subject = str_of(r->subject);
+	r->node.subject = str_of(r->point.subject);
 	r->node.point_sequence = (int64_t)manager_of(r)->previous.version;
 	r->node.point_ms = backup_name_time_ms(manager_of(r)->previous);
-	r->node.is_exact = r->is_exact;
-	if (r->is_complete) {
+	r->node.is_exact = r->point.is_exact;
+	if (r->point.is_complete) {
 		r->node.complete_number = r->node.number;
 		r->node.complete_ms = r->began_ms;
 	}
@@ -309,18 +310,18 @@ static void on_stored(struct tier_job *job)
 
 	m->safe_ms = r->began_mono_ms;
 	remove_name(r, m->replaced[r->makes_point ? 0 : 1]);
-	add_name(m, r->name, job->body.len);
+	add_name(m, r->point.name, job->body.len);
 	m->replaced[1] = r->makes_point ? (struct tier_name){ 0, 0 } : m->replaced[0];
-	m->replaced[0] = backup_name_is_point(r->name) ? (struct tier_name){ 0, 0 } : r->name;
-	if (!backup_name_has(r->name, POINT_CONFIRMATION)) {
-		m->previous = r->name;
-		m->digest = r->digest;
+	m->replaced[0] = backup_name_is_point(r->point.name) ? (struct tier_name){ 0, 0 } : r->point.name;
+	if (!backup_name_has(r->point.name, POINT_CONFIRMATION)) {
+		m->previous = r->point.name;
+		m->digest = r->point.digest;
 		m->previous_body.len = 0;
 		buf_put(&m->previous_body, job->body.p, job->body.len);
 	}
 	m->own_number = r->node.number;
 	publish_point(r);
-	r->after_point(job);
+	r->point.next(job);
 }
 
 static void put_snapshot(struct tier_job *job)
@@ -329,12 +330,12 @@ static void put_snapshot(struct tier_job *job)
 
 	buf_release(&job->body);
 	buf_init(&job->body, BACKUP_OBJECT_BYTES_MAX);
-	if (backup_encode(&wire_backup_snapshot, &r->snapshot, &job->body) != OK || r->ops.bad) {
+	if (backup_encode(&wire_backup_snapshot, &r->snapshot, &job->body) != OK || r->metadata.ops.bad) {
 		tier_job_fail(job, E_LIMIT, "the metadata is too large", NULL);
 		return;
 	}
 	manager_of(r)->own_number = 0;	/* a put that fails may still arrive */
-	tier_job_put(job, TIER_MANIFEST, r->name,
+	tier_job_put(job, TIER_MANIFEST, r->point.name,
 		     (struct store_put){ .memory = job->body.p, .memory_len = job->body.len, .has_crc = true,
 					 .crc = crc32c(0, job->body.p, job->body.len) },
 		     on_stored);
@@ -350,8 +351,8 @@ static struct tier_name make_name(struct round *r, uint64_t sequence, int64_t ti
 static uint64_t digest_point(struct round *r)
 {
 	const struct backup_snapshot *s = &r->snapshot;
-	struct bytes users = round_keep_message(r, &wire_backup_nodes, &r->users);
-	struct sip hash = sip_begin(&(struct sip_key){ r->is_exact, r->is_complete });
+	struct bytes users = round_keep_message(r, &wire_backup_nodes, &r->metadata.users);
+	struct sip hash = sip_begin(&(struct sip_key){ r->point.is_exact, r->point.is_complete });
 
 	for (int32_t i = 0; i < s->topics_n; i++)
 		sip_more(&hash, s->topics[i].p, (size_t)s->topics[i].len);
@@ -365,29 +366,30 @@ static void store_point(struct round *r)
 {
 	struct backup_manager *m = manager_of(r);
 	struct backup_snapshot *s = &r->snapshot;
-	int64_t complete_ms = r->is_complete ? r->began_ms : r->node.complete_ms;
+	int64_t complete_ms = r->point.is_complete ? r->began_ms : r->node.complete_ms;
 
-	s->entries = round_keep_message(r, &wire_backup_entries, &r->entries);
+	s->entries = round_keep_message(r, &wire_backup_entries, &r->point.entries);
 	s->age_ms = complete_ms > 0 && complete_ms <= s->time_ms ? s->time_ms - complete_ms : -1;
 	must(m->previous.version < (uint64_t)r->node.number);	/* BACKUP-3 */
-	must(!r->is_exact || (r->is_complete && !r->may_skip));	/* BACKUP-10 */
+	must(!r->point.is_exact || (r->point.is_complete && !r->point.may_skip));	/* BACKUP-10 */
 	s->previous_sequence = (int64_t)m->previous.version;
 	if (s->previous_sequence < r->node.point_sequence)
 		backup_note_damage(r->job.t, r->node.point_sequence, "the store has lost the newest one");
-	r->digest = digest_point(r);
-	r->name = make_name(r, (uint64_t)r->node.number, s->time_ms,
-			    (r->is_complete ? POINT_COMPLETE : 0U) | (r->is_exact ? POINT_EXACT : 0U));
-	if (!r->is_complete && m->previous.random != 0 && m->previous.version < (uint64_t)r->node.term_number) {
+	r->point.digest = digest_point(r);
+	r->point.name = make_name(r, (uint64_t)r->node.number, s->time_ms,
+				  (r->point.is_complete ? POINT_COMPLETE : 0U) |
+					  (r->point.is_exact ? POINT_EXACT : 0U));
+	if (!r->point.is_complete && m->previous.random != 0 && m->previous.version < (uint64_t)r->node.term_number) {
 		r->node.finished_number = r->node.number;	/* BACKUP-8 */
-		r->node.subject = str_of(r->subject);
-		r->expired.len = 0;
-		r->after_point(&r->job);
-	} else if (r->digest == m->digest && !r->is_complete) {
+		r->node.subject = str_of(r->point.subject);
+		r->metadata.expired.len = 0;
+		r->point.next(&r->job);
+	} else if (r->point.digest == m->digest && !r->point.is_complete) {
 		publish_point(r);
-		r->after_point(&r->job);
+		r->point.next(&r->job);
 	} else {
-		if (r->digest == m->digest) {
-			r->name = make_name(r, m->previous.version, r->began_ms, POINT_CONFIRMATION);
+		if (r->point.digest == m->digest) {
+			r->point.name = make_name(r, m->previous.version, r->began_ms, POINT_CONFIRMATION);
 			s->topics_n = s->nodes.len = s->secrets.len = 0;
 			s->entries =
 				round_keep_message(r, &wire_backup_entries, &(struct backup_entries){ .round = 0 });
@@ -428,7 +430,7 @@ static void store_plain_snapshot(struct round *r)
 	}
 	r->snapshot.time_ms = r->began_ms;
 	r->snapshot.age_ms = age.ms;
-	r->name = make_name(r, r->cursor.name.version + 1, r->began_ms, 0);
+	r->point.name = make_name(r, r->cursor.name.version + 1, r->began_ms, 0);
 	if (would_lose_offsets(r))
 		tier_job_end(&r->job, E_AGAIN);
 	else
@@ -440,13 +442,13 @@ void round_store_point(struct tier_job *job, tier_step *next)
 	struct round *r = (struct round *)job;
 	struct backup_snapshot *s = &r->snapshot;
 
-	r->after_point = next;
-	s->time_ms = r->read_ms;
+	r->point.next = next;
+	s->time_ms = r->metadata.read_ms;
 	s->renewal_ms = (int64_t)(tier_owner_renewal_us(job->t) / 1000);
 	s->producer_base = control_producer_base(job->t->catalog, image_cluster_id(job->t->image));
-	s->nodes = round_keep_message(r, &wire_backup_nodes, &r->nodes);
+	s->nodes = round_keep_message(r, &wire_backup_nodes, &r->metadata.nodes);
 	s->secrets = encrypt_users(r);
-	s->users = r->users.nodes_n;
+	s->users = r->metadata.users.nodes_n;
 	if (!r->makes_point) {
 		store_plain_snapshot(r);
 		return;
@@ -505,7 +507,7 @@ bool round_choose_expired_points(struct round *r)
 	const struct backup_object *needed = find_oldest_needed(r->job.t);
 	int64_t first = m->snapshots.n > 0 ? (int64_t)m->snapshots.v[0].name.version : 0;
 
-	r->expired_snapshots = needed ? (uint32_t)(needed - m->snapshots.v) : 0;
+	r->point.expired_snapshots = needed ? (uint32_t)(needed - m->snapshots.v) : 0;
 	if (r->node.oldest_sequence < BACKUP_FIRST_ROUND)
 		r->node.oldest_sequence = first;
 	if (needed && (int64_t)needed->name.version > r->node.oldest_sequence)
@@ -514,7 +516,7 @@ bool round_choose_expired_points(struct round *r)
 		backup_note_damage(r->job.t, r->node.oldest_sequence, "the store has lost the oldest ones");
 	if (m->damaged_sequence > r->node.damaged_sequence)
 		r->node.damaged_sequence = m->damaged_sequence;
-	return r->expired_snapshots > 0;
+	return r->point.expired_snapshots > 0;
 }
 
 /* ---- the horizon ---- */
@@ -535,7 +537,7 @@ static void on_second_point(struct tier_job *job)
 	if (job->err == OK && (uint64_t)second.previous_sequence >= manager_of(r)->snapshots.v[0].name.version)
 		raise_horizon(r);
 	job->reason = NULL;
-	r->after_point(job);
+	r->point.next(job);
 }
 
 /*
@@ -555,15 +557,15 @@ static void on_points_deleted(struct tier_job *job)
 	struct backup_listing *l = &manager_of(r)->snapshots;
 
 	if (job->err != OK) {
-		r->expired.len = 0;
-		r->after_point(job);
+		r->metadata.expired.len = 0;
+		r->point.next(job);
 		return;
 	}
-	l->n -= r->expired_snapshots;
-	if (r->expired_snapshots > 0)
-		memmove(l->v, l->v + r->expired_snapshots, l->n * sizeof *l->v);
+	l->n -= r->point.expired_snapshots;
+	if (r->point.expired_snapshots > 0)
+		memmove(l->v, l->v + r->point.expired_snapshots, l->n * sizeof *l->v);
 	if (l->n == 0 || !may_be_horizon(r, l->v[0].name)) {
-		r->after_point(job);
+		r->point.next(job);
 		return;
 	}
 	for (uint32_t i = 1; i < l->n; i++) {
@@ -575,7 +577,7 @@ static void on_points_deleted(struct tier_job *job)
 		return;
 	}
 	raise_horizon(r);
-	r->after_point(job);
+	r->point.next(job);
 }
 
 void round_expire_points(struct tier_job *job, tier_step *next)
@@ -583,9 +585,9 @@ void round_expire_points(struct tier_job *job, tier_step *next)
 	struct round *r = (struct round *)job;
 	const struct backup_listing *l = &manager_of(r)->snapshots;
 
-	must(r->expired_snapshots == 0 || r->expired_snapshots < l->n);	/* the newest stays */
-	r->after_point = next;
-	for (uint32_t i = r->expired_snapshots; i-- > 0;)
+	must(r->point.expired_snapshots == 0 || r->point.expired_snapshots < l->n);	/* the newest stays */
+	r->point.next = next;
+	for (uint32_t i = r->point.expired_snapshots; i-- > 0;)
 		tier_job_doom(job, &(struct tier_key){ job->topic_id, 0, TIER_MANIFEST, l->v[i].name });
 	tier_job_try_delete(job, on_points_deleted);
 }

@@ -24,9 +24,10 @@ static void write_node(struct round *r, tier_step *next)
 {
 	struct buf value;
 
-	r->node.brokers = arena_array(&r->arena, r->brokers_n + 1, sizeof *r->node.brokers);
-	for (r->node.brokers_n = 0; r->node.brokers && r->node.brokers_n < (int32_t)r->brokers_n; r->node.brokers_n++)
-		r->node.brokers[r->node.brokers_n] = r->brokers[r->node.brokers_n].id;
+	r->node.brokers = arena_array(&r->arena, r->wait.brokers_n + 1, sizeof *r->node.brokers);
+	r->node.brokers_n = r->node.brokers ? (int32_t)r->wait.brokers_n : 0;
+	for (int32_t i = 0; i < r->node.brokers_n; i++)
+		r->node.brokers[i] = r->wait.brokers[i].id;
 	r->job.next = next;
 	meta_put_backup(&value, &wire_backup_round, &r->node);
 	const struct q_op op = { r->node_version < 0 ? Q_CREATE : Q_SET, 0, STR(META_BACKUP_ROUND_PATH),
@@ -55,8 +56,8 @@ static void finish(struct tier_job *job)
 
 	m->has_failed = false;
 	m->took_us = tier_now_us(job->t) - m->began_us;
-	m->is_eager = !r->is_complete && m->was_complete;
-	m->was_complete = r->is_complete;
+	m->is_eager = !r->point.is_complete && m->was_complete;
+	m->was_complete = r->point.is_complete;
 	round_expire_topics(job);
 }
 
@@ -81,7 +82,7 @@ static void expire_points(struct tier_job *job)
 	struct round *r = (struct round *)job;
 	bool deletes = round_choose_expired_points(r);
 
-	r->brokers_n = 0;
+	r->wait.brokers_n = 0;
 	if (deletes && meta_backup_has_points(job->t->catalog) && r->node.number != 0)
 		write_node(r, delete_points);
 	else
@@ -113,7 +114,7 @@ static void on_chunk(void *ctx, int err, int64_t zxid, const struct q_node *v, u
 		for (int32_t i = 0; i < some.entries_n; i++)
 			to->entries[to->entries_n++] = some.entries[i];
 	} else {
-		r->is_exact = false;
+		r->point.is_exact = false;
 	}
 	tier_job_resume(&r->job, err == E_NOENT ? OK : err);
 }
@@ -121,26 +122,27 @@ static void on_chunk(void *ctx, int err, int64_t zxid, const struct q_node *v, u
 static void read_next_chunk(struct tier_job *job)
 {
 	struct round *r = (struct round *)job;
+	struct round_wait *w = &r->wait;
 	char room[META_PATH_MAX];
 
-	for (; r->brokers_read < r->brokers_n && r->chunks_read >= r->brokers[r->brokers_read].report.chunks;
-	     r->brokers_read++)
-		r->chunks_read = 0;
-	if (r->brokers_read == r->brokers_n) {
+	for (; w->brokers_read < w->brokers_n && w->chunks_read >= w->brokers[w->brokers_read].report.chunks;
+	     w->brokers_read++)
+		w->chunks_read = 0;
+	if (w->brokers_read == w->brokers_n) {
 		store_point(job);
 		return;
 	}
 	job->next = read_next_chunk;
-	q_get(job->t->q, backup_entries_path(r->brokers[r->brokers_read].id, r->chunks_read++, room), false, on_chunk,
+	q_get(job->t->q, backup_entries_path(w->brokers[w->brokers_read].id, w->chunks_read++, room), false, on_chunk,
 	      r);
 }
 
 static void collect_entries(struct round *r)
 {
-	r->is_exact = !r->has_dropped;
-	for (const struct round_broker *b = r->brokers; b < array_end(r->brokers, r->brokers_n); b++) {
-		r->is_exact &= b->report.is_exact;
-		r->may_skip |= b->report.chunks > 0 && !b->report.is_drained;
+	r->point.is_exact = !r->wait.has_dropped;
+	for (const struct round_broker *b = r->wait.brokers; b < array_end(r->wait.brokers, r->wait.brokers_n); b++) {
+		r->point.is_exact &= b->report.is_exact;
+		r->point.may_skip |= b->report.chunks > 0 && !b->report.is_drained;
 	}
 	read_next_chunk(&r->job);
 }
@@ -151,10 +153,10 @@ static void await_brokers(struct tier_job *job);
 
 static void await_phase(struct round *r, enum backup_phase phase)
 {
-	r->awaited = phase;
-	r->awaited_us = tier_now_us(r->job.t);
-	for (uint32_t i = 0; i < r->brokers_n; i++)
-		r->brokers[i].heard_us = r->awaited_us;
+	r->wait.phase = phase;
+	r->wait.began_us = tier_now_us(r->job.t);
+	for (uint32_t i = 0; i < r->wait.brokers_n; i++)
+		r->wait.brokers[i].heard_us = r->wait.began_us;
 	await_brokers(&r->job);
 }
 
@@ -165,7 +167,7 @@ static void await_uploads(struct tier_job *job)
 
 static bool is_late(const struct round *r, const struct round_broker *b)
 {
-	return b->report.round != r->node.number || b->report.phase < (int8_t)r->awaited;
+	return b->report.round != r->node.number || b->report.phase < (int8_t)r->wait.phase;
 }
 
 /* False: it is left out. */
@@ -183,38 +185,38 @@ static bool hear_broker(const struct round *r, struct round_broker *b)
 	if (!is_late(r, b))
 		return true;
 	return broker && meta_broker_alive(broker) &&
-	       tier_now_us(t) < b->heard_us + (r->awaited == BACKUP_STORED ? UPLOAD_SILENCE_US : SILENCE_US);
+	       tier_now_us(t) < b->heard_us + (r->wait.phase == BACKUP_STORED ? UPLOAD_SILENCE_US : SILENCE_US);
 }
 
 static void pass_phase(struct round *r)
 {
-	if (r->awaited == BACKUP_NOTED)
+	if (r->wait.phase == BACKUP_NOTED)
 		r->noted_zxid = r->job.t->catalog->zxid;
-	if (r->awaited == BACKUP_STORED)
+	if (r->wait.phase == BACKUP_STORED)
 		collect_entries(r);
-	else if (r->awaited == BACKUP_CUT)
+	else if (r->wait.phase == BACKUP_CUT)
 		round_read_metadata(&r->job, await_uploads);
 	else
-		await_phase(r, r->awaited + 1);
+		await_phase(r, r->wait.phase + 1);
 }
 
 static void await_brokers(struct tier_job *job)
 {
 	struct round *r = (struct round *)job;
-	uint64_t pause_us = (tier_now_us(job->t) - r->awaited_us) / POLL_SHARE;
-	uint32_t kept = 0, late = 0, n = r->brokers_n;
+	uint64_t pause_us = (tier_now_us(job->t) - r->wait.began_us) / POLL_SHARE;
+	uint32_t kept = 0, late = 0, n = r->wait.brokers_n;
 
 	if (!tier_catalog_is_ready(job->t) || meta_backup_round(job->t->catalog)->number > r->node.number) {
 		tier_job_end(job, E_CONFLICT);
 		return;
 	}
 	for (uint32_t i = 0; i < n; i++)
-		if (hear_broker(r, &r->brokers[i])) {
-			late += is_late(r, &r->brokers[i]);
-			r->brokers[kept++] = r->brokers[i];
+		if (hear_broker(r, &r->wait.brokers[i])) {
+			late += is_late(r, &r->wait.brokers[i]);
+			r->wait.brokers[kept++] = r->wait.brokers[i];
 		}
-	r->brokers_n = kept;
-	r->has_dropped |= kept < n && r->awaited != BACKUP_STORED;
+	r->wait.brokers_n = kept;
+	r->wait.has_dropped |= kept < n && r->wait.phase != BACKUP_STORED;
 	if (kept < n)
 		write_node(r, await_brokers);
 	else if (late > 0)
@@ -265,10 +267,10 @@ static void announce_round(struct tier_job *job)
 	if (r->node.term_number == 0 || r->node.term != term || is_copy)
 		r->node = (struct backup_round){ .number = r->node.number, .term = term, .term_number = r->node.number,
 						 .first_ms = r->began_ms, .subject = STR("") };
-	r->brokers = mem_alloc(((size_t)catalog->brokers_n + 1) * sizeof *r->brokers);
+	r->wait.brokers = mem_alloc(((size_t)catalog->brokers_n + 1) * sizeof *r->wait.brokers);
 	for (const struct meta_broker *b = catalog->brokers; b < array_end(catalog->brokers, catalog->brokers_n); b++)
 		if (meta_broker_alive(b) && b->details.has_store)
-			r->brokers[r->brokers_n++] = (struct round_broker){ .id = b->id, .version = -1 };
+			r->wait.brokers[r->wait.brokers_n++] = (struct round_broker){ .id = b->id, .version = -1 };
 	write_node(r, await_notes);
 }
 
@@ -301,11 +303,11 @@ static void begin(struct tier_job *job)
 
 	backup_bind_cursor(job, &r->cursor);
 	arena_init(&r->arena, (size_t)16 * BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
-	buf_init(&r->ops, BACKUP_OBJECT_BYTES_MAX);
-	buf_init(&r->expired, BACKUP_OBJECT_BYTES_MAX);
-	buf_init(&r->created, BACKUP_OBJECT_BYTES_MAX);
-	buf_init(&r->changed, BACKUP_OBJECT_BYTES_MAX);
-	r->read = meta_open();
+	buf_init(&r->metadata.ops, BACKUP_OBJECT_BYTES_MAX);
+	buf_init(&r->metadata.expired, BACKUP_OBJECT_BYTES_MAX);
+	buf_init(&r->metadata.created, BACKUP_OBJECT_BYTES_MAX);
+	buf_init(&r->metadata.changed, BACKUP_OBJECT_BYTES_MAX);
+	r->metadata.state = meta_open();
 	r->stores = backup_interval_ms(job->t) > 0;
 	r->makes_point = r->stores && meta_backup_has_points(job->t->catalog);
 	job->t->backups->manager.has_failed = true;
@@ -321,16 +323,16 @@ static void release(struct tier_job *job)
 
 	backup_cursor_release(&r->cursor);
 	arena_release(&r->arena);
-	buf_release(&r->ops);
-	buf_release(&r->expired);
-	buf_release(&r->created);
-	buf_release(&r->changed);
-	meta_free(r->read);
-	mem_free(r->brokers);
+	buf_release(&r->metadata.ops);
+	buf_release(&r->metadata.expired);
+	buf_release(&r->metadata.created);
+	buf_release(&r->metadata.changed);
+	meta_free(r->metadata.state);
+	mem_free(r->wait.brokers);
 	mem_free(r->reported.entries);
-	mem_free(r->entries.entries);
-	mem_free(r->nodes.nodes);
-	mem_free(r->users.nodes);
+	mem_free(r->point.entries.entries);
+	mem_free(r->metadata.nodes.nodes);
+	mem_free(r->metadata.users.nodes);
 	mem_free(r->snapshot.topics);
 }
 

@@ -16,42 +16,55 @@ struct round_broker {
 	struct backup_report report;
 };
 
-struct round {
-	struct tier_job job;
-	struct backup_cursor cursor;
-	struct arena arena;
-	bool stores;			/* backups are on */
-	bool makes_point;		/* and the feature level has points */
-	int64_t began_ms, began_mono_ms, read_ms;
-
-	struct backup_round node;	/* as this job writes it */
-	int32_t node_version;
+struct round_wait {			/* the wait for the brokers, and the reading of their reports */
 	struct round_broker *brokers;
 	uint32_t brokers_n, brokers_read;
 	int32_t chunks_read;
-	enum backup_phase awaited;
-	uint64_t awaited_us;
-	int64_t noted_zxid;		/* by then all had noted their offsets */
+	enum backup_phase phase;	/* that they are to reach */
+	uint64_t began_us;
 	bool has_dropped;
-	struct backup_entries reported;	/* its array is owned */
+};
 
+struct round_metadata {
 	uint32_t reads;
-	struct meta *read;		/* the topics and their settings */
+	int64_t read_ms;
+	struct meta *state;		/* the topics and their settings */
 	struct buf created, changed;	/* of struct uuid: topics whose nodes are younger than noted_zxid */
 	struct backup_nodes nodes, users;
 	struct buf ops, expired;	/* of struct q_op; of struct backup_topic */
 	uint32_t sent;
-	tier_step *after_ops, *after_metadata;
+	tier_step *after_ops, *next;
+};
 
-	struct backup_snapshot previous, snapshot;
-	struct backup_entries previous_entries, entries;	/* the second's array is owned */
+struct round_point {
+	struct backup_entries entries;	/* its array is owned */
 	uint32_t candidates;		/* for the previous point, which were damaged */
 	bool is_complete, is_exact, may_skip;
 	char subject[META_BACKUP_SUBJECT_BYTES];
 	uint64_t digest;
 	struct tier_name name;
 	uint32_t expired_snapshots;
-	tier_step *after_point;
+	tier_step *next;
+};
+
+struct round {
+	struct tier_job job;
+	struct backup_cursor cursor;
+	struct arena arena;
+	bool stores;			/* backups are on */
+	bool makes_point;		/* and the feature level has points */
+	int64_t began_ms, began_mono_ms;
+
+	struct backup_round node;	/* as this job writes it */
+	int32_t node_version;
+	int64_t noted_zxid;		/* by then all brokers had noted their offsets */
+	struct backup_entries reported;	/* its array is owned */
+	struct backup_snapshot previous, snapshot;
+	struct backup_entries previous_entries;
+
+	struct round_wait wait;
+	struct round_metadata metadata;
+	struct round_point point;
 };
 
 /* ---- metadata.c ---- */
@@ -59,7 +72,7 @@ struct round {
 /* Copies into the arena. Without room, the next batch of changes fails the job. */
 struct bytes round_keep(struct round *r, const void *p, size_t len);
 struct bytes round_keep_message(struct round *r, const struct wire_type *type, const void *message);
-/* Fills r->read, r->nodes, r->users and the snapshot's topics, and gives each topic its node. */
+/* Fills r->metadata and the snapshot's topics, and gives each topic its node. */
 void round_read_metadata(struct tier_job *job, tier_step *next);
 /* The last step: hands the topics that have expired to the tier's purge. */
 void round_expire_topics(struct tier_job *job);
