@@ -67,7 +67,19 @@ func config() *sarama.Config {
 func produce(records []*sarama.ProducerMessage, set func(*sarama.Config)) error {
 	c := config()
 	set(c)
-	p, err := sarama.NewSyncProducer([]string{boot}, c)
+	cl, err := sarama.NewClient([]string{boot}, c)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	// If several partitions open one connection at once, sarama can send before it has connected.
+	// Version 1.27 then retries an idempotent producer's records out of order.
+	for _, r := range records {
+		if _, err := cl.Leader(r.Topic, r.Partition); err != nil {
+			return err
+		}
+	}
+	p, err := sarama.NewSyncProducerFromClient(cl)
 	if err != nil {
 		return err
 	}
