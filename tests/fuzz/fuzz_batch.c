@@ -13,6 +13,7 @@
 #include "base/crc32.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "replay.h"
 #include "wire/codec.h"
 #include "wire/downconvert.h"
 #include "wire/msgset.h"
@@ -132,7 +133,7 @@ static void convert(const uint8_t *p, size_t n, struct batch_port *port)
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
-	struct codec_limits lim = CODEC_LIMITS;
+	struct codec_limits lim = FUZZ_CODEC_LIMITS;
 	struct codec *c = codec_new(&lim);
 	const uint8_t *walk = p, *at;
 	size_t left = n;

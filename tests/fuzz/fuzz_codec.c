@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "base/assert.h"
+#include "replay.h"
 #include "wire/codec.h"
 
 #define PLAIN_MAX (8u << 20)
@@ -14,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
-	struct codec_limits lim = CODEC_LIMITS;
+	struct codec_limits lim = FUZZ_CODEC_LIMITS;
 
 	if (n < BATCH_HEAD)
 		return 0;
