@@ -39,7 +39,7 @@ int batch_plain(const uint8_t *p, const struct batch_head *h, struct batch_port 
 
 	if (err != OK)
 		return err == E_LIMIT ? E_LIMIT : E_BAD;
-	*ret = scratch->p;
+	*ret = scratch->len > 0 ? scratch->p : p + BATCH_HEAD;	/* an empty buffer may have no memory */
 	*ret_len = scratch->len;
 	return OK;
 }

@@ -55,6 +55,24 @@ static void expect_all(const uint8_t *p, struct batch_port *port, const char *na
 	buf_release(&scratch);
 }
 
+Test(codec, a_batch_that_decompresses_to_nothing_has_an_address)
+{
+	static const uint8_t empty_frame[] = { 0x28, 0xb5, 0x2f, 0xfd, 0x20, 0, 1, 0, 0 };
+	uint8_t batch[BATCH_HEAD + sizeof empty_frame] = { 0 };
+	struct batch_head head = { .bytes = sizeof batch, .attributes = BATCH_ZSTD };
+	struct codec *c = codec_new(&CODEC_LIMITS);
+	struct buf scratch;
+	const uint8_t *plain;
+	size_t len;
+
+	memcpy(batch + BATCH_HEAD, empty_frame, sizeof empty_frame);
+	buf_init(&scratch, 1 << 20);
+	cr_assert_eq(batch_plain(batch, &head, codec_port(c), &scratch, &plain, &len), OK);
+	cr_assert(plain != NULL && len == 0);
+	buf_release(&scratch);
+	codec_free(c);
+}
+
 Test(codec, golden)
 {
 	struct codec_limits lim = CODEC_LIMITS;
