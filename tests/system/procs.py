@@ -144,6 +144,11 @@ class Pair:
         out = {p: role_of(c) for p, c in children(self.broker.pid).items()}
         return sorted(p for p, r in out.items() if r == role or role is None and r != "waiting")
 
+    def wait_for_spare(self):
+        """The process that waits for a death. Until the broker serves, its starting children look the same."""
+        wait_for("the broker serves", lambda: 'role=supervisor msg="serving"' in self.log(True))
+        return wait_for("a process that waits", lambda: self.pids("waiting"))[0]
+
     def kill_broker(self):
         """kill -9 of every process of it, the supervisor first: nobody is there to replace the others."""
         os.kill(self.broker.pid, signal.SIGSTOP)

@@ -165,9 +165,9 @@ def replace_workers(pair):
 
 def test_a_process_waits_for_the_next_death(pair):
     pair.start()
-    waiting = wait_for("a process that waits", lambda: pair.pids("waiting"))
+    waiting = pair.wait_for_spare()
     os.kill(pair.pids("worker")[0], signal.SIGKILL)
-    wait_for("it is a worker", lambda: waiting[0] in pair.pids("worker") and len(pair.pids("worker")) == 2)
+    wait_for("it is a worker", lambda: waiting in pair.pids("worker") and len(pair.pids("worker")) == 2)
     for how in (lambda p: os.kill(p, signal.SIGKILL), lambda p: pair.broker.send_signal(signal.SIGHUP)):
         old = wait_for("the next one", lambda: pair.pids("waiting"))
         how(old[0])		# killed, or the settings that it has read are old ones
@@ -187,7 +187,7 @@ def test_a_process_waits_for_the_next_death(pair):
 def test_a_stopped_broker_leaves_nobody(pair):
     pair.start()
     for _ in range(10):		# the next one needs the port at once
-        waiting = wait_for("a process that waits", lambda: pair.pids("waiting"))[0]
+        waiting = pair.wait_for_spare()
         os.sched_setscheduler(waiting, os.SCHED_IDLE, os.sched_param(0))
         pair.broker.terminate()
         assert pair.broker.wait(60) == 0
