@@ -51,6 +51,35 @@ static void soften_end_without_transaction(const struct req *q, struct buf *resp
 		be16_put(response->p + at, KAFKA_INVALID_PRODUCER_ID_MAPPING);
 }
 
+/* A consumer names partitions of one group. An admin client mostly asks for all, and does not repeat its request. */
+static bool names_partitions(struct req *q)
+{
+	struct offset_fetch_request m;
+
+	if (!q->frame ||
+	    wire_decode_some(&wire_offset_fetch_request, q->version, q->body, q->body_len, &q->arena, &m, NULL) != OK)
+		return false;
+	return q->version >= 8 ? m.groups_n == 1 && m.groups[0].topics_n >= 0 : m.topics_n >= 0;
+}
+
+/*
+ * After NOT_COORDINATOR to its OffsetFetch, a librdkafka consumer finds the coordinator but does not ask again, and
+ * never starts the partitions (confluentinc/librdkafka#5586). KAFKA_STORAGE_ERROR is the one error after which it does
+ * both. Only empty lists of tagged fields follow the error code: the response's from version 6, the group's from 8.
+ */
+static void make_offset_fetch_retriable(struct req *q, struct buf *response)
+{
+	size_t from_end = q->version >= 8 ? 4 : q->version >= 6 ? 3 :
+								  2;
+
+	if (q->version < 2 || response->len < from_end || !stuck_client_uses_librdkafka(q->conn))
+		return;
+	uint8_t *error = response->p + response->len - from_end;
+
+	if (be16_get(error) == KAFKA_NOT_COORDINATOR && names_partitions(q))
+		be16_put(error, KAFKA_KAFKA_STORAGE_ERROR);
+}
+
 void stuck_client_note_response(struct req *q, struct reply *response)
 {
 	struct conn *c = q->conn;
@@ -61,6 +90,9 @@ void stuck_client_note_response(struct req *q, struct reply *response)
 	case KAFKA_FIND_COORDINATOR:
 		c->stuck.lacks_coordinator[asks_for_transaction(q)] =
 			stuck_client_uses_librdkafka(c) && has_no_coordinator(q, &response->buf);
+		break;
+	case KAFKA_OFFSET_FETCH:
+		make_offset_fetch_retriable(q, &response->buf);
 		break;
 	case KAFKA_ADD_OFFSETS_TO_TXN:
 		c->stuck.commits_offsets = c->stuck.is_transactional = stuck_client_uses_librdkafka(c);

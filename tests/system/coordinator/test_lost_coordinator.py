@@ -8,6 +8,8 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from kafka_schema import Connection
 from txnwire import Connection as TransactionalConnection
 
+NOT_COORDINATOR, KAFKA_STORAGE_ERROR = 16, 56
+
 
 def test_offsets_are_sent_once_the_coordinator_is_back(replicated, caplog):
     cluster = replicated(brokers=2, settings={"offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 2,
@@ -58,6 +60,48 @@ def test_offsets_are_sent_once_the_coordinator_is_back(replicated, caplog):
     producer.commit_transaction(60)
     assert consumer.committed([TopicPartition("t", 0)], 60)[0].offset == 7
     consumer.close()
+
+
+def coordinator_of(cluster, group):
+    with Connection(cluster.brokers[1].address) as connection:
+        return cluster.brokers.get(connection.call("FindCoordinator", 1, key=group, key_type=0)["node_id"])
+
+
+def fetch_offsets_error(broker, software, version, topics):
+    with Connection(broker.address) as connection:
+        connection.call("ApiVersions", 3, client_software_name=software, client_software_version="1")
+        if version < 8:
+            return connection.call("OffsetFetch", version, group_id="g", topics=topics)["error_code"]
+        response = connection.call("OffsetFetch", version, groups=[{"group_id": "g", "topics": topics}])
+        return response["groups"][0]["error_code"]
+
+
+def test_a_consumer_that_asks_the_former_coordinator_starts_at_its_offset(replicated):
+    cluster = replicated(brokers=2, settings={"offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 1})
+    cluster.create_topic("t")
+    producer = Producer({"bootstrap.servers": cluster.bootstrap})
+    for value in b"read", b"next", b"last":
+        producer.produce("t", value)
+    assert producer.flush(60) == 0
+    former = wait_for("a coordinator", lambda: coordinator_of(cluster, "g"))
+    wait_for("it serves the group", lambda: fetch_offsets_error(former, "other", 7, None) == 0)
+    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False})
+    consumer.commit(offsets=[TopicPartition("t", 0, 1)], asynchronous=False)
+
+    move = [{"name": "__consumer_offsets", "partitions": [{"partition_index": 0, "replicas": [3 - former.id]}]}]
+    with Connection(former.address) as connection:
+        connection.call("AlterPartitionReassignments", 0, timeout_ms=60000, topics=move)
+    wait_for("the move", lambda: fetch_offsets_error(former, "other", 7, None) == NOT_COORDINATOR, 60)
+    consumer.assign([TopicPartition("t", 0)])
+    message = consumer.poll(60)
+    assert message is not None and (message.error(), message.value()) == (None, b"next")
+    consumer.close()
+
+    named = [{"name": "t", "partition_indexes": [0]}]
+    for version in range(2, 10):
+        assert fetch_offsets_error(former, "librdkafka", version, named) == KAFKA_STORAGE_ERROR
+        assert fetch_offsets_error(former, "librdkafka", version, None) == NOT_COORDINATOR
+        assert fetch_offsets_error(former, "apache-kafka-java", version, named) == NOT_COORDINATOR
 
 
 def test_a_client_that_has_reconnected_in_the_middle_of_sending_offsets_is_woken(replicated):
