@@ -69,8 +69,7 @@ static bool names_partitions(struct req *q)
  */
 static void make_offset_fetch_retriable(struct req *q, struct buf *response)
 {
-	size_t from_end = q->version >= 8 ? 4 : q->version >= 6 ? 3 :
-								  2;
+	size_t from_end = sizeof(int16_t) + (size_t)(q->version >= 6) + (size_t)(q->version >= 8);
 
 	if (q->version < 2 || response->len < from_end || !stuck_client_uses_librdkafka(q->conn))
 		return;

@@ -11,6 +11,12 @@ from txnwire import Connection as TransactionalConnection
 NOT_COORDINATOR, KAFKA_STORAGE_ERROR = 16, 56
 
 
+def coordinator_of(cluster, key, key_type=0):
+    """As the first broker sees it; None if there is none."""
+    with Connection(cluster.brokers[1].address) as connection:
+        return cluster.brokers.get(connection.call("FindCoordinator", 1, key=key, key_type=key_type)["node_id"])
+
+
 def test_offsets_are_sent_once_the_coordinator_is_back(replicated, caplog):
     cluster = replicated(brokers=2, settings={"offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 2,
                                               "transaction.state.log.replication.factor": 1,
@@ -19,17 +25,14 @@ def test_offsets_are_sent_once_the_coordinator_is_back(replicated, caplog):
     stays, leaves = cluster.brokers[1], cluster.brokers[2]
     cluster.create_topic("t", partitions=1, replicas=2)
 
-    def coordinator(key, key_type):
-        with Connection(stays.address) as connection:
-            return connection.call("FindCoordinator", 1, key=key, key_type=key_type)["node_id"]
-
     def key_of(broker, key_type):
-        return wait_for("a coordinator", lambda: next((k for k in "ab" if coordinator(k, key_type) == broker.id), None))
+        return wait_for("a coordinator",
+                        lambda: next((k for k in "ab" if coordinator_of(cluster, k, key_type) is broker), None))
 
     group, transactional_id = key_of(leaves, 0), key_of(stays, 1)
     consumer = Consumer({"bootstrap.servers": stays.address, "group.id": group})
     leaves.kill()
-    wait_for("the group has no coordinator", lambda: coordinator(group, 0) < 0 and cluster.leader("t") is stays)
+    wait_for("the coordinator is gone", lambda: not coordinator_of(cluster, group) and cluster.leader("t") is stays)
     with Connection(stays.address) as connection:     # finding the other kind of coordinator is no help
         connection.call("ApiVersions", 3, client_software_name="librdkafka", client_software_version="1")
         assert connection.call("FindCoordinator", 2, key=group, key_type=0)["node_id"] < 0
@@ -60,11 +63,6 @@ def test_offsets_are_sent_once_the_coordinator_is_back(replicated, caplog):
     producer.commit_transaction(60)
     assert consumer.committed([TopicPartition("t", 0)], 60)[0].offset == 7
     consumer.close()
-
-
-def coordinator_of(cluster, group):
-    with Connection(cluster.brokers[1].address) as connection:
-        return cluster.brokers.get(connection.call("FindCoordinator", 1, key=group, key_type=0)["node_id"])
 
 
 def fetch_offsets_error(broker, software, version, topics):
