@@ -13,5 +13,6 @@ src_auth_libsasl_a_SOURCES = %D%/iam/iam.c %D%/iam/iam.h %D%/json.h %D%/sasl/jwt
 src_auth_libsasl_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) $(PCRE2_CFLAGS)
 src_auth_libauth_a_SOURCES += %D%/audit_changes.c %D%/audit_changes.h %D%/audit_line.c %D%/audit_line.h \
 	%D%/date.c %D%/date.h %D%/iam/policy_condition.c %D%/iam/policy_condition.h %D%/iam/role_session.c %D%/iam/role_session.h
+src_auth_libauth_a_SOURCES += %D%/initial_users.c %D%/initial_users.h
 PURE_LIBS += src/auth/libauth.a
 AUTH_LIBS = src/auth/libsasl.a src/auth/libauth.a src/wire/libwire.a $(CONF_LIBS) $(JANSSON_LIBS) $(PCRE2_LIBS)

@@ -1,6 +1,7 @@
 /* settings.c - see settings.h. */
 #include "auth/settings.h"
 
+#include "auth/initial_users.h"
 #include "base/strings.h"
 #include "base/text.h"
 
@@ -317,6 +318,16 @@ static int read_authorizer(const struct scope *s, struct security_settings *ret)
 	return read_flag(s, "allow.everyone.if.no.acl.found", &ret->allow_if_no_acl);
 }
 
+static int check_initial_users(const struct conf *conf, char *err)
+{
+	struct initial_users users;
+	const char *why = initial_users_parse(str_of(conf_str(conf, "initial.scram.users")), &users);
+
+	if (why)
+		return refuse(err, "initial.scram.users is invalid: ", str_of(why), "");
+	return OK;
+}
+
 int security_settings_read(const struct conf *conf, struct security_settings *ret, char *err)
 {
 	struct conf_listener listeners[CONF_LISTENERS_MAX];
@@ -325,7 +336,7 @@ int security_settings_read(const struct conf *conf, struct security_settings *re
 	bool sasl = false;
 
 	*ret = (struct security_settings){ .super_users = STR_NULL };
-	if (n < 0 || read_authorizer(&s, ret) != OK)
+	if (n < 0 || read_authorizer(&s, ret) != OK || check_initial_users(conf, err) != OK)
 		return E_BAD;
 	ret->cluster_arn = str_of(look_up(&s, "sasl.iam.cluster.arn"));
 	ret->listeners_n = n;

@@ -436,6 +436,15 @@ static bool same_properties(const struct properties *a, const struct properties 
 	return a->n == b->n;
 }
 
+bool conf_is_reloaded(const struct conf_def *d)
+{
+	/*
+	 * Only the file may change quorum.bootstrap, so it is read-only to clients. If it also needed a restart, a
+	 * broker that outlived the replacement of each quorum node at a new address would find none of them.
+	 */
+	return d->mode != CONF_READ_ONLY || strcmp(d->name, "quorum.bootstrap") == 0;
+}
+
 uint32_t conf_reload(struct conf *c, const struct conf *from,
 		     void (*on_difference)(void *ctx, const struct conf_def *d, bool taken), void *ctx)
 {
@@ -445,7 +454,7 @@ uint32_t conf_reload(struct conf *c, const struct conf *from,
 	if (on_difference && !same_properties(&c->of_listeners, &from->of_listeners))
 		on_difference(ctx, &of_listeners, false);
 	for (uint32_t i = 0; i < conf_defs_n; i++) {
-		bool takes = conf_defs[i].mode != CONF_READ_ONLY;
+		bool takes = conf_is_reloaded(&conf_defs[i]);
 
 		if (same_text(c->value[i], from->value[i]))
 			continue;

@@ -97,8 +97,10 @@ int conf_parse(struct conf *c, const char *file, const char *text, size_t len, c
 /* Rules between settings; OK or E_BAD with err. Call after the last conf_set(). */
 int conf_check(const struct conf *c, char *err);
 
+/* Whether a reload may change it: all but what is read-only, and quorum.bootstrap. */
+bool conf_is_reloaded(const struct conf_def *d);
 /*
- * Takes over from `from` what a reload may change (all but what is read-only);
+ * Takes over from `from` what a reload may change;
  * on_difference is told of each setting that differs.
  * Values taken out stay readable until conf_free(). Returns how many were taken.
  */

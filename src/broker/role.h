@@ -108,6 +108,7 @@ void mirror_peer(struct role_env *env, int fd);
 
 /* The settings that may change did: what was made from them is made anew. */
 void agent_reload(struct role_env *env);
+void tier_reload(struct role_env *env);
 
 /* TERM: finish what is in flight, then loop->stop(loop, 0). */
 void worker_drain(struct role_env *env);

@@ -20,6 +20,7 @@
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/buf.h"
+#include "base/conf.h"
 #include "base/mem.h"
 #include "client/dial.h"
 #include "client/quorum_state.h"
@@ -669,7 +670,11 @@ static void connect_next(struct qclient *q)
 int q_open(struct net *net, struct loop *loop, struct clock *clock, const struct q_options *opt,
 	   const struct q_events *ev, void *user, struct qclient **ret)
 {
-	if (opt->n_addresses < 1 || opt->n_addresses > ADDRESSES_MAX || opt->session_timeout_ms == 0 ||
+	struct str first;
+	bool has_list = conf_list_next(str_of(opt->address_list), &(int32_t){ 0 }, &first);
+
+	if ((opt->n_addresses < 1 && !has_list) || opt->n_addresses > ADDRESSES_MAX ||
+	    opt->session_timeout_ms == 0 ||
 	    (opt->cluster_id && strlen(opt->cluster_id) >= sizeof ((struct qclient *)0)->cluster_id))
 		return E_BAD;
 	struct qclient *q = mem_alloc(sizeof *q);
@@ -678,6 +683,8 @@ int q_open(struct net *net, struct loop *loop, struct clock *clock, const struct
 	q->n_addresses = opt->n_addresses;
 	for (int i = 0; i < q->n_addresses; i++)
 		q->address[i] = mem_strdup(opt->addresses[i], strlen(opt->addresses[i]));
+	if (has_list)
+		q_set_addresses(q, str_of(opt->address_list));
 	q->timeout_ms = opt->session_timeout_ms;
 	q->silence_us = (opt->silence_ms ? opt->silence_ms : SILENCE_MS) * UINT64_C(1000);
 	if (opt->cluster_id)

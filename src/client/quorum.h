@@ -83,6 +83,7 @@ typedef void q_list_done(void *ctx, int err, int64_t zxid, const struct q_node *
 struct q_options {
 	const char *const *addresses;	/* "host:port" */
 	int n_addresses;
+	const char *address_list;	/* "host:port,..." instead of the two above; NULL: none */
 	uint32_t session_timeout_ms;
 	uint32_t silence_ms;		/* a node that is silent for so long is left for another one; 0: 600 */
 	const char *cluster_id;		/* NULL: take what the quorum says; else E_FOREIGN on a mismatch */
@@ -101,6 +102,8 @@ struct q_clocks {			/* what the quorum has last said of the time */
 
 int q_open(struct net *net, struct loop *loop, struct clock *clock, const struct q_options *opt,
 	   const struct q_events *ev, void *user, struct qclient **ret) MUST_CHECK;
+/* For later connections; the present one stays. The list is "HOST:PORT,...", and an empty one changes nothing. */
+void q_set_addresses(struct qclient *q, struct str list);
 void q_close(struct qclient *q);	/* ends the session */
 void q_detach(struct qclient *q);	/* leaves the session to its timeout; frees the handle */
 enum q_state q_state(struct qclient *q);

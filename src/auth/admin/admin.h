@@ -42,6 +42,8 @@ void admin_decide(struct admin *x, int16_t key, const void *request, void *respo
 void admin_fail(int16_t key, void *response, int16_t code, struct str message);
 /* Creates the records with these values, which are from a backup, unless the cluster has them. */
 void admin_restore_records(struct admin *x, enum auth_directory directory, const struct bytes *values, uint32_t n);
+/* Creates the users of initial.scram.users (initial_users.h). It writes nothing if the cluster has ever had a user. */
+void admin_create_initial_users(struct admin *x, struct str setting);
 
 /* ---- for the files of this module ---- */
 

@@ -2,9 +2,12 @@
 #include <stdlib.h>
 
 #include "auth/admin/admin.h"
+#include "auth/initial_users.h"
 #include "auth/sasl/scram.h"
+#include "base/strings.h"
 #include "wire/kafka_error.h"
 
+#define RANDOM_SALT_BYTES 24
 #define VALUE_MAX ((size_t)4 * AUTH_NAME_MAX)
 
 typedef struct describe_user_scram_credentials_response_describe_user_scram_credentials_result user_description;
@@ -172,4 +175,47 @@ void admin_alter_users(struct admin *x, const struct alter_user_scram_credential
 		else
 			alter_user(x, v + first, end - first, result);
 	}
+}
+
+static void fill_upsertion(const struct admin *x, struct initial_user *user, upsertion *ret)
+{
+	enum digest digest = scram_digest(user->mechanism);
+
+	if (user->salt_len == 0) {
+		user->salt_len = RANDOM_SALT_BYTES;
+		x->crypto->random(user->salt, RANDOM_SALT_BYTES);
+	}
+	*ret = (upsertion){
+		.name = user->name,
+		.mechanism = (int8_t)user->mechanism,
+		.iterations = user->iterations,
+		.salt = { user->salt, user->salt_len },
+		.salted_password = { user->salted_password, digest_bytes(digest) },
+	};
+	if (user->password.len >= 0)
+		x->crypto->pbkdf2(digest, bytes_of_str(user->password), ret->salt, user->iterations,
+				  user->salted_password);
+}
+
+void admin_create_initial_users(struct admin *x, struct str setting)
+{
+	/*
+	 * The directory outlives its last user. Were it enough that the user is missing, every start of a broker would
+	 * bring back an administrator who was deleted. Of two brokers that create the directory at once, one fails.
+	 */
+	if (x->state->directory_versions[AUTH_USERS] >= 0)
+		return;
+	struct initial_users *users = admin_alloc(x, 1, sizeof *users);
+
+	if (initial_users_parse(setting, users) != NULL || users->n == 0)
+		return;
+	struct alter_user_scram_credentials_request request = {
+		.upsertions = admin_alloc(x, users->n, sizeof(upsertion)),
+		.upsertions_n = (int32_t)users->n,
+	};
+	struct alter_user_scram_credentials_response response;
+
+	for (uint32_t i = 0; i < users->n; i++)
+		fill_upsertion(x, &users->v[i], &request.upsertions[i]);
+	admin_alter_users(x, &request, &response);
 }

@@ -25,7 +25,6 @@
 #define SETTLE_US 500000		/* an image waits this long for its new partitions to serve */
 #define REPUBLISH_US 500000		/* after an image that could not be published */
 #define IMAGE_MAX (UINT64_C(1) << 30)
-#define ADDRESSES_MAX 16
 
 static const struct q_events events;
 
@@ -318,23 +317,16 @@ static void quorum_open(struct agent *a)
 		STR("/users"), STR("/acls"), STR("/quotas"), STR("/tokens"), STR("/cluster"),
 	};
 	struct role_env *env = a->env;
-	const char *addresses[ADDRESSES_MAX];
 	char name[48];
 	struct text t = text_open(name, sizeof name);
 	struct saved_session saved;
-	struct str one;
-	int n = 0;
 
-	struct str list = str_of(conf_str(env->conf, "quorum.bootstrap"));
-
-	for (int32_t at = 0; n < ADDRESSES_MAX && conf_list_next(list, &at, &one);)
-		addresses[n++] = mem_strdup(one.p, (size_t)one.len);
 	text_add(&t, "broker ");
 	text_i64(&t, env->node_id);
 	text_add(&t, " agent");
 	load(a, "/agent.session", &saved, sizeof saved);
 	struct q_options opt = {
-		.addresses = addresses, .n_addresses = n, .name = name, .liveness_fd = -1,
+		.address_list = conf_str(env->conf, "quorum.bootstrap"), .name = name, .liveness_fd = -1,
 		.session_timeout_ms = (uint32_t)conf_int(env->conf, "broker.session.timeout.ms"),
 		.silence_ms = agent_quorum_silence_ms(a),
 		.cluster_id = a->cluster_id[0] ? a->cluster_id : conf_str(env->conf, "cluster.id"),
@@ -345,8 +337,6 @@ static void quorum_open(struct agent *a)
 	memcpy(opt.password, saved.password, sizeof opt.password);
 	int rc = q_open(env->net, env->loop, env->clock, &opt, &events, a, &a->q);
 
-	for (int i = 0; i < n; i++)
-		mem_free((void *)(uintptr_t)addresses[i]);
 	if (rc != OK) {
 		agent_fail(a, SUPER_FAILED, "cannot open a session with the quorum", err_text(rc),
 			   "See quorum.bootstrap.");
@@ -634,6 +624,7 @@ static void on_tick(struct loop_timer *t)
 		ask_topics(a);
 		if (a->synced) {
 			agent_security_create_key(a);
+			agent_security_create_users(a);
 			agent_audit_flush(a);
 			agent_register(a);
 		}
@@ -782,6 +773,8 @@ void agent_reload(struct role_env *env)
 
 	a->m->conf_stamp++;		/* the image holds the settings of topics, and what was kept of them is old */
 	a->dirty = true;
+	if (a->q)
+		q_set_addresses(a->q, str_of(conf_str(env->conf, "quorum.bootstrap")));
 }
 
 void agent_drain(struct role_env *env)

@@ -77,7 +77,7 @@ struct agent_producer_ids {		/* agent_producer_ids.c */
 struct agent_security {
 	struct auth_cache cache, loading;	/* they go with agent.m and agent.loading */
 	bool changed;			/* since it was last published */
-	bool creating_key;
+	bool creating_key, creating_users;
 	int audit_worker;		/* agent_audit.c: whose lines are being written, */
 	size_t audit_bytes;		/* and how many; 0: none */
 	uint32_t audit_slot;
@@ -253,6 +253,8 @@ void agent_security_adopt(struct agent *a);
 int agent_security_publish(struct agent *a);
 /* While there is a session: a secured cluster gets its broker key. */
 void agent_security_create_key(struct agent *a);
+/* The same for a cluster that has never had a user, and those of initial.scram.users. */
+void agent_security_create_users(struct agent *a);
 /* agent_audit.c; called at each tick. */
 void agent_audit_flush(struct agent *a);
 /* Decides a request for which admin_serves() is true; fills the response and x->ops. */

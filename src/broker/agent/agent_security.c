@@ -106,6 +106,41 @@ void agent_security_create_key(struct agent *a)
 	arena_release(&arena);
 }
 
+/* If another broker was faster, the feed brings its users. */
+static void on_users_created(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
+{
+	struct agent *a = ctx;
+
+	(void)zxid, (void)v, (void)n;
+	a->security.creating_users = false;
+	if (err == OK)
+		agent_log(a, LOG_INFO, "the users of initial.scram.users were created", NULL, NULL);
+}
+
+void agent_security_create_users(struct agent *a)
+{
+	const struct security *security = a->env->security;
+	struct arena arena;
+
+	if (!security || security->state->directory_versions[AUTH_USERS] >= 0 || a->security.creating_users)
+		return;
+	const char *setting = conf_str(a->env->conf, "initial.scram.users");
+
+	if (!setting || agent_security_publish(a) != OK)
+		return;
+	arena_init(&arena, 4096, 1 << 20);
+	struct admin batch = { .state = security->state, .crypto = security->crypto, .arena = &arena };
+	struct control x = { .arena = &arena };
+
+	admin_create_initial_users(&batch, str_of(setting));
+	if (batch.writes_n > 0) {
+		adopt_writes(&x, &batch);
+		a->security.creating_users = true;
+		agent_send_batch(a, &x, on_users_created, a);
+	}
+	arena_release(&arena);
+}
+
 void agent_security_restore(struct agent *a, struct control *x, enum auth_directory directory,
 			    const struct bytes *values, uint32_t n)
 {

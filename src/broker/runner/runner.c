@@ -19,7 +19,7 @@ static const struct role_calls roles[] = {
 	{ "fetcher", PROC_FETCHER, PROC_FETCHER, fetcher_start, fetcher_wake, fetcher_drain, NULL, NULL },
 	{ "fetcher", PROC_SECOND_FETCHER, PROC_SECOND_FETCHER + PROC_FETCHERS_MAX - 2, fetcher_start, fetcher_wake,
 	  fetcher_drain, NULL, NULL },
-	{ "tier", PROC_TIER, PROC_TIER, tier_start, tier_wake, tier_drain, NULL, tier_peer },
+	{ "tier", PROC_TIER, PROC_TIER, tier_start, tier_wake, tier_drain, tier_reload, tier_peer },
 	{ "mirror", PROC_MIRROR, PROC_MIRROR, mirror_start, mirror_wake, mirror_drain, NULL, mirror_peer },
 	{ "worker", 0, PROC_WORKERS_MAX - 1, worker_start, worker_wake, worker_drain, NULL, NULL },
 };

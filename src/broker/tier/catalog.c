@@ -7,7 +7,6 @@
 #include "broker/tier/backup/backup.h"
 #include "meta/level.h"
 
-#define ADDRESSES_MAX 16		/* the limit of q_open() */
 #define SESSION_TIMEOUT_MS 10000	/* nothing depends on this session */
 #define REOPEN_US 200000
 
@@ -105,17 +104,16 @@ void tier_catalog_open(struct tier *t)
 					       STR(META_LEVEL_DIRECTORY), STR(META_TIER_OWNER_PATH),
 					       STR(META_BACKUP_PATH), STR("/brokers") };
 	struct role_env *env = t->env;
-	struct str list = str_of(conf_str(env->conf, "quorum.bootstrap")), one;
-	char *addresses[ADDRESSES_MAX];
 	char name[48], cluster_id[UUID_TEXT + 1];
 	struct text text = text_open(name, sizeof name);
 	struct q_options options = {
-		.addresses = (const char *const *)addresses, .name = name, .cluster_id = cluster_id,
-		.session_timeout_ms = SESSION_TIMEOUT_MS, .liveness_fd = -1,
+		.address_list = conf_str(env->conf, "quorum.bootstrap"),
+		.name = name,
+		.cluster_id = cluster_id,
+		.session_timeout_ms = SESSION_TIMEOUT_MS,
+		.liveness_fd = -1,
 	};
 
-	for (int32_t at = 0; options.n_addresses < ADDRESSES_MAX && conf_list_next(list, &at, &one);)
-		addresses[options.n_addresses++] = mem_strdup(one.p, (size_t)one.len);
 	text_add(&text, "broker ");
 	text_i64(&text, env->node_id);
 	text_add(&text, " tier");
@@ -125,8 +123,6 @@ void tier_catalog_open(struct tier *t)
 	int err = q_open(env->net, env->loop, env->clock, &options, &events, t, &t->q);
 
 	must(err == OK);		/* the agent has opened one with the same addresses */
-	for (int i = 0; i < options.n_addresses; i++)
-		mem_free(addresses[i]);
 	q_subscribe(t->q, prefixes, sizeof prefixes / sizeof *prefixes, 0);
 	tier_schedule_soon(t);
 }

@@ -141,6 +141,14 @@ void tier_peer(struct role_env *env, int fd)
 }
 
 /* No job needs to finish: what it leaves in the store is swept. */
+void tier_reload(struct role_env *env)
+{
+	struct tier *t = env->role;
+
+	if (t->q)
+		q_set_addresses(t->q, str_of(conf_str(env->conf, "quorum.bootstrap")));
+}
+
 void tier_drain(struct role_env *env)
 {
 	struct tier *t = env->role;
