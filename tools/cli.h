@@ -114,6 +114,7 @@ int cmd_access_keys(int argc, char **argv);
 int cmd_ca(int argc, char **argv);
 int cmd_roles(int argc, char **argv);
 int cmd_debug(int argc, char **argv);
+int cmd_hosts(int argc, char **argv);
 int cmd_health(int argc, char **argv);
 int cmd_brokers(int argc, char **argv);
 int cmd_rebalance(int argc, char **argv);

@@ -20,6 +20,10 @@
 #define CONTROL_PLANE_URL "moldau.endpoint.url"
 #define CONTROL_PLANE_CA "moldau.ca.bundle"
 #define AWS_PROFILE "aws.profile"
+#define HOSTS_CLUSTER_ID "moldau.hosts.id"	/* the directory of `moldau hosts` that keeps the profile up to date */
+#define QUORUM_NODES "moldau.quorum"
+#define QUORUM_IDENTITY "moldau.quorum.keystore.location"
+#define QUORUM_CA "moldau.quorum.truststore.location"
 #define REGISTRY_URL "schema.registry.url"
 #define REGISTRY_USER_INFO "basic.auth.user.info"
 #define REGISTRY_TOKEN "bearer.auth.token"

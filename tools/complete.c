@@ -91,17 +91,27 @@ static const struct {
 	void (*offer)(const struct completion *s);
 	const char *words;
 } sources[] = {
-	{ "* --topic", offer_topics, NULL }, { "* --group", offer_groups, NULL },
-	{ "* --cluster", offer_clusters, NULL }, { "* --profile", offer_profiles, NULL },
-	{ "* --output", NULL, "table json" }, { "* --compression", NULL, "none gzip snappy lz4 zstd" },
-	{ "* --acks", NULL, "all 1 0" }, { "* --isolation", NULL, "committed uncommitted" },
-	{ "* --input", NULL, "lines json" }, { "consume --offset", NULL, "beginning end" },
+	{ "* --topic", offer_topics, NULL },
+	{ "* --group", offer_groups, NULL },
+	{ "* --cluster", offer_clusters, NULL },
+	{ "* --profile", offer_profiles, NULL },
+	{ "* --output", NULL, "table json" },
+	{ "* --compression", NULL, "none gzip snappy lz4 zstd" },
+	{ "* --acks", NULL, "all 1 0" },
+	{ "* --isolation", NULL, "committed uncommitted" },
+	{ "* --input", NULL, "lines json" },
+	{ "consume --offset", NULL, "beginning end" },
 	{ "* --*", offer_files, NULL },
-	{ "@(topics|clusters|profile) @(create|attach|list*) *", NULL, "" }, { "groups list *", NULL, "" },
+	{ "@(topics|clusters|profile) @(create|attach|list*) *", NULL, "" },
+	{ "groups list *", NULL, "" },
 	{ "@(topics|produce|consume|perf) *", offer_topics, NULL },
-	{ "groups import 2", offer_files, NULL }, { "groups *", offer_groups, NULL },
-	{ "clusters @(import-ca 1|configure 2)", offer_files, NULL }, { "clusters * 1", offer_clusters, NULL },
-	{ "profile * 1", offer_profiles, NULL }, { "log *", offer_files, NULL },
+	{ "groups import 2", offer_files, NULL },
+	{ "groups *", offer_groups, NULL },
+	{ "clusters @(import-ca 1|configure 2)", offer_files, NULL },
+	{ "clusters * 1", offer_clusters, NULL },
+	{ "profile * 1", offer_profiles, NULL },
+	{ "log *", offer_files, NULL },
+	{ "hosts * 1", offer_files, NULL },
 };
 
 static void offer_values(const struct completion *s, const char *place)

@@ -9,6 +9,13 @@ moldau_SOURCES += %D%/control/iam_command.c %D%/control/iam_command.h %D%/contro
 moldau_SOURCES += %D%/control/clusters.c %D%/control/clusters.h %D%/control/clusters_update.c %D%/control/env_file.c %D%/control/env_file.h %D%/control/msk_client.c %D%/control/msk_client.h %D%/dev/dev_control.c %D%/dev/dev_control.h
 moldau_SOURCES += %D%/admin/listener_check.c %D%/admin/listener_check.h
 moldau_SOURCES += %D%/debug/bundle.c
+moldau_SOURCES += %D%/hosts/administrator.c %D%/hosts/administrator.h %D%/hosts/bucket.c %D%/hosts/bucket.h \
+	%D%/hosts/signer.c %D%/hosts/signer.h %D%/hosts/changes.c %D%/hosts/common.c \
+	%D%/hosts/common.h %D%/hosts/directory.c %D%/hosts/directory.h %D%/hosts/host_probe.c \
+	%D%/hosts/host_probe.h %D%/hosts/host_settings.c %D%/hosts/host_settings.h %D%/hosts/hosts.c \
+	%D%/hosts/init.c %D%/hosts/install.c %D%/hosts/inventory.c %D%/hosts/inventory.h \
+	%D%/hosts/local_host.c %D%/hosts/local_host.h %D%/hosts/services.c %D%/hosts/services.h \
+	%D%/hosts/status.c %D%/hosts/verbs.h
 moldau_CPPFLAGS = $(AM_CPPFLAGS) -DSBINDIR='"$(sbindir)"'
 moldau_CFLAGS = $(AM_CFLAGS) $(MSGPACK_CFLAGS)
 moldau_LDADD = $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) src/group/libgroup.a $(PART_LIBS) $(CONTROL_LIBS) $(LOG_LIBS) $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(CONF_LIBS) $(BASE_LIBS) \

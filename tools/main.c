@@ -55,6 +55,7 @@ static const struct {
 	{ ACCESS, "quotas", cmd_quotas, "list, set, remove client quotas" },
 	{ ACCESS, "configs", cmd_configs, "describe and change the settings of brokers and topics" },
 	{ OPERATION, "dev", cmd_dev, "run a whole cluster (quorum and broker) in the foreground" },
+	{ OPERATION, "hosts", cmd_hosts, "set up a secured cluster on separate hosts; add and replace hosts" },
 	{ OPERATION, "health", cmd_health, "say whether the cluster is healthy, and what is wrong" },
 	{ OPERATION, "debug", cmd_debug, "write one archive for a bug report" },
 	{ OPERATION, "brokers", cmd_brokers, "list, drain, unregister brokers" },

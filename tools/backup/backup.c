@@ -421,8 +421,8 @@ int cmd_backup(int argc, char **argv)
 	if (cli_has(&c, "at") && (verb != VERB_VERIFY || cli_time(&c, "at", 1) <= 0))
 		return admin_command_usage("--at is for verify, and takes a time after 1970", NULL);
 	(void)cli_json(&c);
-	if (verb == VERB_METADATA && (cli_has(&c, "bootstrap") || cli_has(&c, "cluster") || cli_has(&c, "profile")))
-		return admin_command_usage("metadata asks the quorum, which --quorum names", NULL);
+	if (verb == VERB_METADATA && (cli_has(&c, "bootstrap") || cli_has(&c, "cluster")))
+		return admin_command_usage("metadata asks the quorum, which --quorum or --profile names", NULL);
 	if (verb == VERB_METADATA)
 		return backup_metadata(&c);
 	if (verb == VERB_STATUS && cli_has(&c, "from"))

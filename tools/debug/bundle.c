@@ -4,16 +4,15 @@
 #include <glob.h>
 #include <jansson.h>
 #include <limits.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/text.h"
 #include "os/disk/fs_os.h"
+#include "os/run_os.h"
 #include "tools/kclient.h"
 #include "tools/printable.h"
 #include "wire/health_gen.h"
@@ -60,19 +59,9 @@ static void close_member(struct bundle *b, const char *name, int fd, bool is_com
 /* Its exit status, or -1. What it prints goes to fd, and its errors too unless fd is the archive. */
 static int run_program(const char *program, const char *const *words, int fd, bool with_errors)
 {
-	posix_spawn_file_actions_t actions;
-	int status = -1;
-	pid_t pid;
-
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, fd, STDOUT_FILENO);
-	if (with_errors)
-		posix_spawn_file_actions_adddup2(&actions, fd, STDERR_FILENO);
-	bool has_run = fd >= 0 && posix_spawnp(&pid, program, &actions, NULL, (char *const *)words, environ) == 0 &&
-		       waitpid(pid, &status, 0) == pid;
-
-	posix_spawn_file_actions_destroy(&actions);
-	return has_run && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+	if (fd < 0)
+		return -1;
+	return run_os(program, words, (struct run_streams){ RUN_INHERIT, fd, with_errors ? fd : RUN_INHERIT });
 }
 
 /* `command` ends with NULL. A cluster that is not healthy is no failure here. */

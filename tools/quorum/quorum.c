@@ -4,6 +4,8 @@
  * One session a run for the tree's commands; `watch` follows the change feed.
  */
 #include "quorum.h"
+#include "tools/client_config.h"
+#include "tools/profile/profile_file.h"
 
 #include <jansson.h>
 #include <msgpack.h>
@@ -18,6 +20,7 @@
 /* options: moldau-quorum.1 */
 static const struct cli_option options[] = {
 	{ "quorum", true, "HOST:PORT,...", "nodes of the quorum (default 127.0.0.1:9093, or $MOLDAU_QUORUM)" },
+	{ "profile", true, "NAME", "the nodes and certificates of a profile of \"moldau hosts\" instead" },
 	{ "create", false, NULL, "set: create the node, which must not exist" },
 	{ "version", true, "N", "set, delete: only when the node has this version" },
 	{ "observer", false, NULL, "add: the node follows and never votes" },
@@ -365,9 +368,37 @@ static int tree_command(struct quorum *q)
 	return loop_os_run(q->os_loop);
 }
 
+/* The profile that names the quorum, or NULL. Only one that --profile names has to have a quorum. */
+static const json_t *choose_profile(const struct cli *c)
+{
+	static json_t *file;		/* the result points into it */
+	bool is_named = cli_has(c, "profile");
+
+	if (!is_named && (cli_has(c, "quorum") || cli_variable("MOLDAU_QUORUM")))
+		return NULL;
+	file = profile_file_read();
+	if (!file && is_named)
+		exit(CLI_USAGE);
+	const char *name = cli_value(c, "profile", cli_variable("MOLDAU_PROFILE"));
+
+	if (!name)
+		name = json_string_value(json_object_get(file, "current"));
+	const json_t *profile = name ? json_object_get(json_object_get(file, "profiles"), name) : NULL;
+
+	if (json_object_get(profile, QUORUM_NODES))
+		return profile;
+	if (!is_named)
+		return NULL;
+	if (profile_file_find(file, name))
+		cli_error("this profile names no quorum", name, "Give --quorum, or a profile of \"moldau hosts\".");
+	exit(CLI_USAGE);
+}
+
 int quorum_open(struct quorum *q, const struct cli *c)
 {
-	const char *fallback = getenv("MOLDAU_QUORUM");
+	const json_t *profile = choose_profile(c);
+	const char *fallback =
+		profile ? json_string_value(json_object_get(profile, QUORUM_NODES)) : getenv("MOLDAU_QUORUM");
 	const char *given = cli_value(c, "quorum", fallback && *fallback ? fallback : "127.0.0.1:9093");
 	char *list = mem_strdup(given, strlen(given)), *save = NULL;
 
@@ -388,7 +419,7 @@ int quorum_open(struct quorum *q, const struct cli *c)
 	q->os_loop = loop_os_new();
 	q->loop = loop_os_port(q->os_loop);
 	q->net = net_os_new(q->os_loop, 64u << 20);
-	return quorum_tls(q);
+	return quorum_tls(q, profile);
 }
 
 int cmd_quorum(int argc, char **argv)

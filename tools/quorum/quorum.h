@@ -29,7 +29,7 @@ int quorum_status(struct quorum *q);
 int quorum_change(struct quorum *q);
 /* certs DIR node|client|reader NAME [HOST...]: asks nobody */
 int quorum_certs(const struct cli *c);
-/* q->net speaks TLS when the options say so. CLI_OK, or what to end with: it said why. */
-int quorum_tls(struct quorum *q);
+/* q->net speaks TLS when the options or the profile (may be NULL) say so. CLI_OK, or the status after a message. */
+int quorum_tls(struct quorum *q, const struct json_t *profile);
 
 #endif

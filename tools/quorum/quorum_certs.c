@@ -8,6 +8,7 @@
 #include "os/net/net_os.h"
 #include "os/crypto/tls_os.h"
 #include "quorum.h"
+#include "tools/client_config.h"
 
 #define DAYS 825
 #define DAYS_MAX 36500
@@ -69,11 +70,12 @@ int quorum_certs(const struct cli *c)
 	return CLI_OK;
 }
 
-int quorum_tls(struct quorum *q)
+int quorum_tls(struct quorum *q, const json_t *profile)
 {
-	static const char *const names[][2] = {
-		{ "tls-certificate", "MOLDAU_TLS_CERTIFICATE" }, { "tls-key", "MOLDAU_TLS_KEY" },
-		{ "tls-ca", "MOLDAU_TLS_CA" },
+	static const char *const names[][3] = {
+		{ "tls-certificate", "MOLDAU_TLS_CERTIFICATE", QUORUM_IDENTITY },
+		{ "tls-key", "MOLDAU_TLS_KEY", QUORUM_IDENTITY },
+		{ "tls-ca", "MOLDAU_TLS_CA", QUORUM_CA },
 	};
 	const char *v[3];
 	int given = 0;
@@ -83,6 +85,8 @@ int quorum_tls(struct quorum *q)
 	for (int i = 0; i < 3; i++) {
 		const char *fallback = getenv(names[i][1]);
 
+		if (json_object_get(profile, names[i][2]))
+			fallback = json_string_value(json_object_get(profile, names[i][2]));
 		v[i] = cli_value(q->c, names[i][0], fallback && *fallback ? fallback : NULL);
 		given += v[i] != NULL;
 	}

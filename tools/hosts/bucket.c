@@ -1,0 +1,177 @@
+/* bucket.c - see bucket.h. */
+#include "bucket.h"
+
+#include <string.h>
+
+#include "administrator.h"
+#include "base/conf.h"
+#include "base/properties_edit.h"
+#include "base/strings.h"
+#include "store/settings.h"
+
+#define BACKUP_KEY "backup.key"
+#define BACKUP_KEY_BYTES 32
+#define CREDENTIALS "s3.credentials"
+#define STORE_CONF "store.conf"
+#define BUCKET_SETTING "rsm.config.storage.s3.bucket.name"
+#define ENDPOINT_SETTING "rsm.config.storage.s3.endpoint.url"
+#define REGION_SETTING "rsm.config.storage.s3.region"
+#define CREDENTIALS_SETTING "rsm.config.storage.aws.credentials.file"
+#define KEY_SETTING "backup.secrets.key.file"
+#define PREFIX_SETTING "rsm.config.key.prefix"
+
+static const struct {
+	const char *option, *setting;
+} options[] = {
+	{ "bucket", BUCKET_SETTING },
+	{ "bucket-endpoint", ENDPOINT_SETTING },
+	{ "bucket-region", REGION_SETTING },
+	{ "bucket-credentials", CREDENTIALS_SETTING },
+};
+
+#define OPTIONS_N (sizeof options / sizeof *options)
+
+static bool has_options(const struct cli *c)
+{
+	for (size_t i = 0; i < OPTIONS_N; i++)
+		if (cli_has(c, options[i].option))
+			return true;
+	return false;
+}
+
+void bucket_check_options(const struct cli *c)
+{
+	struct store_settings settings;
+	char why[CONF_ERR_BYTES];
+
+	if (!has_options(c))
+		return;
+	if (!cli_has(c, "bucket") || !cli_has(c, "bucket-endpoint") || !cli_has(c, "bucket-credentials"))
+		hosts_fail(CLI_USAGE, "--bucket, --bucket-endpoint and --bucket-credentials go together", NULL, NULL);
+	const char *credentials = hosts_read(cli_value(c, "bucket-credentials", ""));
+
+	if (!strcasestr(credentials, "aws_access_key_id") || !strcasestr(credentials, "aws_secret_access_key"))
+		hosts_fail(CLI_USAGE, "this file has no credentials", cli_value(c, "bucket-credentials", ""),
+			   "It needs the lines aws_access_key_id=... and aws_secret_access_key=...");
+	struct conf *conf = conf_open();
+	int err = conf_set(conf, STR("remote.log.storage.system.enable"), STR("true"), why);
+
+	for (size_t i = 0; err == OK && i < OPTIONS_N; i++)
+		if (cli_has(c, options[i].option))
+			err = conf_set(conf, str_of(options[i].setting), str_of(cli_value(c, options[i].option, "")),
+				       why);
+	if (err != OK || store_settings_read(conf, &settings, why) != OK)
+		hosts_fail(CLI_USAGE, "the options of the bucket are wrong", why, NULL);
+	conf_free(conf);
+}
+
+static struct properties read_first_host(const struct directory *d)
+{
+	return hosts_read_settings(directory_host_file(d, &d->inventory->hosts[0], HOSTS_BROKER_CONF));
+}
+
+/* Brokers that looked into another bucket would find neither their tiered records nor their backup. */
+static void refuse_other_store(const struct directory *d, const struct properties *present)
+{
+	const char *bucket = hosts_setting(present, BUCKET_SETTING);
+	bool has_other_bucket = bucket && strcmp(bucket, cli_value(d->cli, "bucket", "")) != 0;
+
+	if (has_other_bucket || hosts_setting(present, "rsm.config.storage.root"))
+		hosts_fail(CLI_FAILED, "the cluster has another store already", bucket,
+			   "If nothing is stored there yet, change it with --set " BUCKET_SETTING "=NAME.");
+}
+
+static void add_heading(const struct directory *d)
+{
+	for (int i = 0; i < d->inventory->n; i++) {
+		const char *path = directory_host_file(d, &d->inventory->hosts[i], HOSTS_BROKER_CONF);
+
+		hosts_write(path,
+			    hosts_format("%s\n# The bucket has the backups, and the older records of tiered topics.\n",
+					 hosts_read(path)));
+	}
+}
+
+static void set_unless_present(const struct directory *d, const struct properties *present, const char *name,
+			       const char *default_value)
+{
+	const char *value = hosts_setting(present, name);
+
+	directory_set_on_brokers(d, name, value ? value : default_value);
+}
+
+static void distribute(const struct directory *d, const char *name, const char *text)
+{
+	hosts_write(directory_file(d, name), text);
+	for (int i = 0; i < d->inventory->n; i++)
+		hosts_write(directory_host_file(d, &d->inventory->hosts[i], name), text);
+}
+
+/* A new key could not decrypt the users of the backups that exist. */
+static const char *find_or_make_key(const struct directory *d)
+{
+	const char *key = hosts_read_if_exists(directory_host_file(d, &d->inventory->hosts[0], BACKUP_KEY));
+
+	if (!key)
+		key = hosts_read_if_exists(directory_file(d, BACKUP_KEY));
+	if (!key)
+		key = hosts_format("%s\n", administrator_make_secret(BACKUP_KEY_BYTES));
+	return key;
+}
+
+void bucket_apply_options(const struct directory *d)
+{
+	const struct cli *c = d->cli;
+
+	if (!has_options(c))
+		return;
+	struct properties present = read_first_host(d);
+
+	refuse_other_store(d, &present);
+	distribute(d, CREDENTIALS, hosts_read(cli_value(c, "bucket-credentials", "")));
+	if (!hosts_setting(&present, BUCKET_SETTING))
+		add_heading(d);
+	directory_set_on_brokers(d, "remote.log.storage.system.enable", "true");
+	directory_set_on_brokers(d, BUCKET_SETTING, cli_value(c, "bucket", ""));
+	directory_set_on_brokers(d, ENDPOINT_SETTING, cli_value(c, "bucket-endpoint", ""));
+	if (cli_has(c, "bucket-region"))
+		directory_set_on_brokers(d, REGION_SETTING, cli_value(c, "bucket-region", ""));
+	directory_set_on_brokers(d, CREDENTIALS_SETTING, HOSTS_ETC "/" CREDENTIALS);
+	/* A bucket that was configured by hand keeps its prefix, also an empty one: its objects are below that. */
+	if (!hosts_setting(&present, BUCKET_SETTING))
+		set_unless_present(d, &present, PREFIX_SETTING, hosts_format("%s/", d->inventory->name));
+	set_unless_present(d, &present, "backup.interval.ms", "60000");
+	if (hosts_setting(&present, "backup.secrets.key"))
+		return;
+	distribute(d, BACKUP_KEY, find_or_make_key(d));
+	set_unless_present(d, &present, KEY_SETTING, HOSTS_ETC "/" BACKUP_KEY);
+}
+
+static bool is_store_setting(const char *name)
+{
+	return strncmp(name, "rsm.config.", strlen("rsm.config.")) == 0 ||
+	       strncmp(name, "backup.secrets.key", strlen("backup.secrets.key")) == 0;
+}
+
+void bucket_write_store_settings(const struct directory *d)
+{
+	const struct inventory_host *first = &d->inventory->hosts[0];
+	struct properties settings = read_first_host(d);
+	const char *text =
+		"# The cluster's store, for the --config of moldau restore, backup and tier. Do not edit it:\n"
+		"# \"moldau hosts\" writes it again from the first host's " HOSTS_BROKER_CONF ".\n";
+
+	if (!hosts_setting(&settings, "remote.log.storage.system.enable"))
+		return;
+	for (uint32_t i = 0; i < settings.n; i++) {
+		struct str file = str_of(settings.v[i].value);
+		const char *value = settings.v[i].value;
+
+		if (!is_store_setting(settings.v[i].name))
+			continue;
+		if (str_skip_prefix(&file, HOSTS_ETC "/"))
+			value = directory_absolute_file(d, hosts_format("host-%d/%s", first->node, file.p));
+		text = hosts_adopt(properties_edit_set(text, settings.v[i].name, value));
+	}
+	hosts_write(directory_file(d, STORE_CONF), text);
+}

@@ -1,0 +1,69 @@
+/*
+ * common.h - what the verbs of `moldau hosts` share: text, files and messages.
+ *
+ * The command is short-lived and goes through its steps in order. So the texts returned here last as long as the
+ * process, and a failure prints its message and ends the program. Every step can be repeated.
+ */
+#ifndef TOOLS_HOSTS_COMMON_H
+#define TOOLS_HOSTS_COMMON_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "base/buf.h"
+#include "base/properties.h"
+#include "tools/cli.h"
+
+/* The files of a host, in its directory, in its archive, and in HOSTS_ETC once they are installed. */
+#define HOSTS_ETC "/etc/moldau"
+#define HOSTS_BROKER_CONF "broker.conf"
+#define HOSTS_QUORUM_CONF "quorum.conf"
+#define HOSTS_CA "ca.pem"		/* whom the hosts trust */
+#define HOSTS_IDENTITY "host.pem"	/* the host's key and certificate */
+#define HOSTS_LISTENER_IDENTITY "listener.pem"	/* the operator's own, which clients see instead */
+#define HOSTS_MANIFEST "host.json"
+
+#define HOSTS_FILES_MAX 64
+
+struct hosts_files {
+	const char *names[HOSTS_FILES_MAX];	/* sorted */
+	int n;
+};
+
+_Noreturn void hosts_fail(int status, const char *what, const char *detail, const char *hint);
+/* One line of the result. With --output json it goes to the standard error, as progress. */
+void hosts_say(const struct cli *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void hosts_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+void *hosts_alloc(size_t bytes);
+const char *hosts_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Takes over a text of mem_alloc(), which may be NULL. */
+const char *hosts_adopt(char *text);
+/* Takes over the contents, as a text. */
+const char *hosts_adopt_buffer(struct buf *buffer);
+const char *hosts_path(const char *directory, const char *name);
+/* "LIST, NAME", or the name alone if the list is NULL. */
+const char *hosts_enumerate(const char *list, const char *name);
+const char *hosts_replace_all(const char *text, const char *old, const char *new);
+/* The word as a shell takes it, for commands that are printed. */
+const char *hosts_quote(const char *word);
+/* "2028-04-02" */
+const char *hosts_date(int64_t seconds);
+
+const char *hosts_read(const char *path);
+/* NULL: the file does not exist. */
+const char *hosts_read_if_exists(const char *path);
+/* The file as it is, which need not be text. */
+struct bytes hosts_read_bytes(const char *path);
+/* Atomically, for the owner alone. */
+void hosts_write(const char *path, const char *text);
+void hosts_write_bytes(const char *path, struct bytes contents);
+void hosts_make_directory(const char *path);
+/* The files of a host's directory, but for hidden ones and editors' backups. An entry that is no file fails. */
+struct hosts_files hosts_list_files(const char *directory);
+
+struct properties hosts_read_settings(const char *path);
+/* NULL: it is not set, or empty. */
+const char *hosts_setting(const struct properties *settings, const char *name);
+
+#endif

@@ -1,0 +1,264 @@
+/* directory.c - see directory.h. */
+#include "directory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "administrator.h"
+#include "base/conf.h"
+#include "base/properties_edit.h"
+#include "bucket.h"
+#include "host_settings.h"
+#include "os/disk/fs_os.h"
+#include "os/run_os.h"
+
+#define ARCHIVE_BYTES_MAX (16 << 20)
+
+struct directory directory_lock(const struct cli *c)
+{
+	size_t len = strlen(c->args[1]);
+
+	while (len > 1 && c->args[1][len - 1] == '/')
+		len--;
+	struct directory d = { .cli = c, .path = hosts_format("%.*s", (int)len, c->args[1]) };
+	int fd = open(d.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd < 0)
+		hosts_fail(CLI_USAGE, hosts_format("cannot open the directory %s", d.path), strerror(errno),
+			   "Name the directory that \"moldau hosts init\" made.");
+	/* Two commands that add a host at once would give both hosts the same node.id. */
+	if (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+		hosts_fail(CLI_FAILED, "another command is using this directory", d.path, "Wait until it has ended.");
+	return d;
+}
+
+struct directory directory_open(const struct cli *c)
+{
+	struct directory d = directory_lock(c);
+	const char *path = directory_file(&d, DIRECTORY_INVENTORY);
+
+	if (!fs_exists(path))
+		hosts_fail(CLI_USAGE, "this is not the directory of a cluster", hosts_format("%s does not exist", path),
+			   "Name the directory that \"moldau hosts init\" made.");
+	d.inventory = inventory_read(path, NULL);
+	return d;
+}
+
+const char *directory_file(const struct directory *d, const char *name)
+{
+	return hosts_path(d->path, name);
+}
+
+const char *directory_absolute_file(const struct directory *d, const char *name)
+{
+	char *absolute = realpath(d->path, NULL);
+
+	if (!absolute)
+		hosts_fail(CLI_FAILED, hosts_format("cannot find the directory %s", d->path), strerror(errno), NULL);
+	const char *path = hosts_path(absolute, name);
+
+	free(absolute);
+	return path;
+}
+
+const char *directory_of_host(const struct directory *d, const struct inventory_host *host)
+{
+	return hosts_format("%s/host-%d", d->path, host->node);
+}
+
+const char *directory_host_file(const struct directory *d, const struct inventory_host *host, const char *name)
+{
+	return hosts_path(directory_of_host(d, host), name);
+}
+
+const char *directory_archive(const struct directory *d, const struct inventory_host *host)
+{
+	return hosts_format("%s.tar", directory_of_host(d, host));
+}
+
+/* ---- settings ---- */
+
+/* The parser says where the file is wrong, which an edit of its text does not. */
+static const char *read_for_edit(const char *path)
+{
+	(void)hosts_read_settings(path);
+	return hosts_read(path);
+}
+
+void directory_set_on_brokers(const struct directory *d, const char *name, const char *value)
+{
+	for (int i = 0; i < d->inventory->n; i++) {
+		const char *path = directory_host_file(d, &d->inventory->hosts[i], HOSTS_BROKER_CONF);
+
+		hosts_write(path, hosts_adopt(properties_edit_set(read_for_edit(path), name, value)));
+	}
+}
+
+static const char *split_set_option(const char *option, const char **ret_value)
+{
+	size_t len = strcspn(option, "=");
+
+	if (len == 0 || !option[len])
+		hosts_fail(CLI_USAGE, "--set takes NAME=VALUE", option, NULL);
+	*ret_value = option + len + 1;
+	return hosts_format("%.*s", (int)len, option);
+}
+
+void directory_check_set_options(const struct cli *c)
+{
+	struct conf *conf = conf_open();
+	const char *option, *value;
+	char why[CONF_ERR_BYTES];
+
+	for (int i = 0; (option = cli_values(c, "set", i)) != NULL; i++) {
+		const char *name = split_set_option(option, &value);
+
+		/* Providers and their placeholders mean something only on the host, where `install` checks them. */
+		if (strstr(value, "${") || strncmp(name, "config.providers", strlen("config.providers")) == 0)
+			continue;
+		if (conf_set(conf, str_of(name), str_of(value), why) < 0)
+			hosts_fail(CLI_USAGE, "a broker would refuse this setting", why,
+				   "\"man moldau-broker.conf\" lists the settings.");
+	}
+	conf_free(conf);
+}
+
+void directory_apply_set_options(const struct directory *d)
+{
+	const char *option, *value;
+
+	for (int i = 0; (option = cli_values(d->cli, "set", i)) != NULL; i++) {
+		const char *name = split_set_option(option, &value);
+
+		directory_set_on_brokers(d, name, value);
+	}
+}
+
+/* An edited line that has to change names the old address, so the host could not start if it were kept. */
+static void on_conflict(void *path, const char *name)
+{
+	hosts_warn("%s: your change of %s is not carried over; make it again there, and run \"moldau hosts update\"",
+		   (const char *)path, name);
+}
+
+static void merge(const char *from, const char *to, const char *base, const char *wanted)
+{
+	hosts_write(to, hosts_adopt(properties_edit_merge(base, wanted, read_for_edit(from), on_conflict, (void *)to)));
+}
+
+void directory_follow_inventory(const struct directory *d, const struct inventory *before)
+{
+	for (int i = 0; i < before->n; i++) {
+		const struct inventory_host *old = &before->hosts[i];
+		const struct inventory_host *new = inventory_find_node(d->inventory, old->node);
+		const char *broker = directory_host_file(d, old, HOSTS_BROKER_CONF);
+		const char *quorum = directory_host_file(d, old, HOSTS_QUORUM_CONF);
+
+		if (!new)
+			continue;
+		merge(broker, broker, host_settings_broker(before, old), host_settings_broker(d->inventory, new));
+		if (new->has_quorum_node)
+			merge(quorum, quorum, host_settings_quorum(before, old),
+			      host_settings_quorum(d->inventory, new));
+	}
+}
+
+static bool is_for_one_host(const char *name)
+{
+	static const char *const names[] = {
+		HOSTS_BROKER_CONF,
+		HOSTS_QUORUM_CONF,
+		HOSTS_IDENTITY,
+		HOSTS_LISTENER_IDENTITY,
+		HOSTS_MANIFEST,
+	};
+
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+		if (strcmp(name, names[i]) == 0)
+			return true;
+	return false;
+}
+
+void directory_copy_host(const struct directory *d, const struct inventory_host *from, const struct inventory_host *to)
+{
+	struct hosts_files files = hosts_list_files(directory_of_host(d, from));
+
+	hosts_make_directory(directory_of_host(d, to));
+	for (int i = 0; i < files.n; i++)
+		if (!is_for_one_host(files.names[i]))
+			hosts_write_bytes(directory_host_file(d, to, files.names[i]),
+					  hosts_read_bytes(directory_host_file(d, from, files.names[i])));
+	merge(directory_host_file(d, from, HOSTS_BROKER_CONF), directory_host_file(d, to, HOSTS_BROKER_CONF),
+	      host_settings_broker(d->inventory, from), host_settings_broker(d->inventory, to));
+}
+
+/* ---- archives ---- */
+
+static void write_archive(const struct directory *d, const struct inventory_host *host)
+{
+	const char *argv[HOSTS_FILES_MAX + 6] = { "tar", "-cf", "-", "-C", directory_of_host(d, host) };
+	struct hosts_files files = hosts_list_files(directory_of_host(d, host));
+	struct buf archive, errors;
+
+	memcpy(argv + 5, files.names, (size_t)files.n * sizeof *files.names);
+	buf_init(&archive, ARCHIVE_BYTES_MAX);
+	buf_init(&errors, ARCHIVE_BYTES_MAX);
+	int status = run_os_capture(argv, RUN_INHERIT, &archive, &errors);
+	const char *why = hosts_adopt_buffer(&errors);
+
+	if (status < 0)
+		why = "The program tar could not be run.";
+	if (archive.bad)
+		why = "A host's files may have 16 MiB together at most.";
+	if (status != 0 || archive.bad)
+		hosts_fail(CLI_FAILED, hosts_format("cannot write %s", directory_archive(d, host)), why,
+			   "Correct that, and run \"moldau hosts update\" on the directory.");
+	hosts_write_bytes(directory_archive(d, host), (struct bytes){ archive.p, (int32_t)archive.len });
+	buf_release(&archive);
+}
+
+void directory_publish(const struct directory *d)
+{
+	const char *trusted = hosts_read(directory_file(d, HOSTS_CA));
+
+	hosts_write(directory_file(d, DIRECTORY_INVENTORY), inventory_encode(d->inventory, 0));
+	for (int i = 0; i < d->inventory->n; i++) {
+		const struct inventory_host *host = &d->inventory->hosts[i];
+
+		hosts_write(directory_host_file(d, host, HOSTS_CA), trusted);
+		hosts_write(directory_host_file(d, host, HOSTS_MANIFEST), inventory_encode(d->inventory, host->node));
+		write_archive(d, host);
+	}
+	bucket_write_store_settings(d);
+	administrator_update(d);
+}
+
+void directory_show_install(const struct directory *d, const struct inventory_host *host, const char *options)
+{
+	hosts_say(d->cli, "  ssh root@%s moldau hosts install%s - <%s", host->address, options,
+		  hosts_quote(directory_archive(d, host)));
+}
+
+int directory_print_result(const struct directory *d)
+{
+	if (!cli_json(d->cli))
+		return CLI_OK;
+	json_t *hosts = json_array();
+
+	for (int i = 0; i < d->inventory->n; i++) {
+		const struct inventory_host *host = &d->inventory->hosts[i];
+
+		json_array_append_new(hosts, json_pack("{s:i, s:s, s:s, s:b, s:o?}", "node", host->node, "address",
+						       host->address, "zone", host->zone, "quorum",
+						       host->has_quorum_node, "archive",
+						       json_string(directory_archive(d, host))));
+	}
+	cli_print_json(json_pack("{s:s, s:s, s:s, s:o}", "name", d->inventory->name, "profile", d->inventory->profile,
+				 "bootstrap", host_settings_brokers(d->inventory), "hosts", hosts),
+		       JSON_INDENT(2));
+	return CLI_OK;
+}

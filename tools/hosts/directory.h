@@ -1,0 +1,52 @@
+/*
+ * directory.h - the operator's directory of a cluster. man/moldau-hosts.1 lists its files.
+ *
+ * A verb changes the hosts' files first, then stores the inventory, and then writes the archives. So a verb that was
+ * interrupted has either not happened or only lacks archives, and running it again finishes it.
+ */
+#ifndef TOOLS_HOSTS_DIRECTORY_H
+#define TOOLS_HOSTS_DIRECTORY_H
+
+#include "inventory.h"
+
+#define DIRECTORY_INVENTORY "cluster.json"
+#define DIRECTORY_CA_KEY "ca.key"		/* with the CA's certificate and its chain */
+#define DIRECTORY_CLIENTS_CA "clients-ca.pem"	/* whom clients trust, if that is not HOSTS_CA */
+#define DIRECTORY_OPERATOR "operator.pem"	/* the key and certificate with which commands reach the quorum */
+#define DIRECTORY_ADMIN "admin.properties"
+
+struct directory {
+	const struct cli *cli;
+	const char *path;		/* as it was typed */
+	struct inventory *inventory;
+};
+
+/* The directory of the verb's first argument, which stays locked until the program ends. The inventory is not read. */
+struct directory directory_lock(const struct cli *c);
+/* The same with its inventory. */
+struct directory directory_open(const struct cli *c);
+const char *directory_file(const struct directory *d, const char *name);
+/* For files that are used from other working directories. */
+const char *directory_absolute_file(const struct directory *d, const char *name);
+const char *directory_of_host(const struct directory *d, const struct inventory_host *host);
+const char *directory_host_file(const struct directory *d, const struct inventory_host *host, const char *name);
+const char *directory_archive(const struct directory *d, const struct inventory_host *host);
+
+/* Sets a broker setting in the files of all hosts. */
+void directory_set_on_brokers(const struct directory *d, const char *name, const char *value);
+/* Refuses a --set that no broker would take. */
+void directory_check_set_options(const struct cli *c);
+void directory_apply_set_options(const struct directory *d);
+/* Brings the hosts' settings from what `before` needs to what the inventory needs, and keeps the operator's edits. */
+void directory_follow_inventory(const struct directory *d, const struct inventory *before);
+/* Gives a new host the files of an existing one, with the operator's edits, but without its certificates. */
+void directory_copy_host(const struct directory *d, const struct inventory_host *from, const struct inventory_host *to);
+
+/* Stores the inventory, and writes all archives, the administrator's properties and the profile. */
+void directory_publish(const struct directory *d);
+/* Prints the command that installs the host's archive. `options` is empty or begins with a space. */
+void directory_show_install(const struct directory *d, const struct inventory_host *host, const char *options);
+/* With --output json, prints the hosts and their archives. Returns CLI_OK. */
+int directory_print_result(const struct directory *d);
+
+#endif

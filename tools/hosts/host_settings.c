@@ -1,0 +1,189 @@
+/* host_settings.c - see host_settings.h. No comment in a file names its host, since a new host's file is a copy. */
+#include "host_settings.h"
+
+#include <string.h>
+
+#include "base/conf.h"
+#include "base/strings.h"
+
+static const char *append(const char *list, const char *element)
+{
+	if (!list[0])
+		return element;
+	return hosts_format("%s,%s", list, element);
+}
+
+const char *host_settings_brokers(const struct inventory *inventory)
+{
+	const char *list = "";
+
+	for (int i = 0; i < inventory->n; i++)
+		list = append(list, inventory_endpoint(inventory->hosts[i].address, PORT_CLIENTS));
+	return list;
+}
+
+const char *host_settings_quorum_nodes(const struct inventory *inventory)
+{
+	const char *list = "";
+
+	for (int i = 0; i < inventory->n; i++)
+		if (inventory->hosts[i].has_quorum_node)
+			list = append(list, inventory_endpoint(inventory->hosts[i].address, PORT_QUORUM));
+	return list;
+}
+
+static const char *list_voters(const struct inventory *inventory)
+{
+	const char *list = "";
+
+	for (int i = 0; i < inventory->n; i++) {
+		const struct inventory_host *host = &inventory->hosts[i];
+		const char *peer = inventory_endpoint(host->address, PORT_QUORUM_PEERS);
+
+		if (host->has_quorum_node)
+			list = append(list, hosts_format("%d@%s", host->node, peer));
+	}
+	return list;
+}
+
+/*
+ * A host that has a name listens on all its addresses. Debian resolves a machine's own name to 127.0.1.1, so a daemon
+ * that listened on the name would be out of the other hosts' reach.
+ */
+static const char *listen_on(const struct inventory_host *host, int port)
+{
+	if (inventory_is_ip_address(host->address))
+		return inventory_endpoint(host->address, port);
+	return inventory_endpoint("0.0.0.0", port);
+}
+
+static const char *list_listeners(const char *clients, const char *replication)
+{
+	return hosts_format(LISTENER_CLIENTS "://%s," LISTENER_REPLICATION "://%s", clients, replication);
+}
+
+static const char *write_listeners(const struct inventory_host *host)
+{
+	const char *advertised = "";
+
+	if (!inventory_is_ip_address(host->address))
+		advertised = hosts_format("advertised.listeners=%s\n",
+					  list_listeners(inventory_endpoint(host->address, PORT_CLIENTS),
+							 inventory_endpoint(host->address, PORT_REPLICATION)));
+	return hosts_format("# Applications log in at CLIENTS. Only the other brokers are let in at REPLICATION.\n"
+			    "listeners=%s\n%s"
+			    "listener.security.protocol.map=CLIENTS:SASL_SSL,REPLICATION:SASL_SSL\n"
+			    "inter.broker.listener.name=REPLICATION\n"
+			    "listener.name.clients.sasl.enabled.mechanisms=SCRAM-SHA-512\n",
+			    list_listeners(listen_on(host, PORT_CLIENTS), listen_on(host, PORT_REPLICATION)),
+			    advertised);
+}
+
+static const char *write_tls(const struct inventory *inventory)
+{
+	const char *own = "";
+
+	if (inventory->has_own_certificates)
+		own = "listener.name.clients.ssl.keystore.location=" HOSTS_ETC "/" HOSTS_LISTENER_IDENTITY "\n";
+	return hosts_format("# This host's key and certificate, and the CA of the other hosts.\n"
+			    "ssl.keystore.location=" HOSTS_ETC "/" HOSTS_IDENTITY "\n"
+			    "ssl.truststore.location=" HOSTS_ETC "/" HOSTS_CA "\n%s",
+			    own);
+}
+
+const char *host_settings_broker(const struct inventory *inventory, const struct inventory_host *host)
+{
+	return hosts_format(
+		"# A broker of the cluster %s. \"man moldau-broker.conf\" describes every setting.\n"
+		"node.id=%d\n"
+		"# The zone. The replicas of a partition are spread over the zones.\n"
+		"broker.rack=%s\n"
+		"log.dirs=/var/lib/moldau/broker\n"
+		"run.dir=/run/moldau/broker\n"
+		"default.replication.factor=3\n"
+		"auto.create.topics.enable=false\n"
+		"\n%s\n%s\n"
+		"# The quorum keeps the cluster's metadata.\n"
+		"quorum.bootstrap=%s\n"
+		"quorum.tls.certificate=" HOSTS_ETC "/" HOSTS_IDENTITY "\n"
+		"quorum.tls.key=" HOSTS_ETC "/" HOSTS_IDENTITY "\n"
+		"quorum.tls.ca=" HOSTS_ETC "/" HOSTS_CA "\n"
+		"\n"
+		"# Prometheus reads /metrics here, without a login. \"moldau hosts\" reads /ready.\n"
+		"metrics.listeners=%s\n"
+		"\n"
+		"# Whatever no ACL allows is denied, except to the super users.\n"
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
+		"super.users=User:admin\n",
+		inventory->name, host->node, host->zone, write_listeners(host), write_tls(inventory),
+		host_settings_quorum_nodes(inventory), listen_on(host, PORT_BROKER_METRICS));
+}
+
+const char *host_settings_quorum(const struct inventory *inventory, const struct inventory_host *host)
+{
+	const char *peers = "";
+
+	if (!inventory_is_ip_address(host->address))
+		peers = hosts_format("peer.listen=%s\npeer.address=%s\n", listen_on(host, PORT_QUORUM_PEERS),
+				     inventory_endpoint(host->address, PORT_QUORUM_PEERS));
+	return hosts_format(
+		"# A quorum node of the cluster %s. \"man moldau-quorum.conf\" describes every setting.\n"
+		"node.id=%d\n"
+		"data.dir=/var/lib/moldau/quorum\n"
+		"\n"
+		"# Brokers connect here.\n"
+		"listen=%s\n"
+		"# A node with an empty directory looks for the others here. Later it remembers where they are.\n"
+		"voters=%s\n%s"
+		"\n"
+		"# Whoever connects must show a certificate of this CA.\n"
+		"tls.certificate=" HOSTS_ETC "/" HOSTS_IDENTITY "\n"
+		"tls.key=" HOSTS_ETC "/" HOSTS_IDENTITY "\n"
+		"tls.ca=" HOSTS_ETC "/" HOSTS_CA "\n"
+		"\n"
+		"# Prometheus reads /metrics here, without a login. \"moldau hosts\" reads /ready.\n"
+		"metrics=%s\n",
+		inventory->name, host->node, listen_on(host, PORT_QUORUM), list_voters(inventory), peers,
+		listen_on(host, PORT_QUORUM_METRICS));
+}
+
+static struct endpoint parse_endpoint(struct str text, const char *address)
+{
+	const char *colon = memrchr(text.p, ':', (size_t)text.len);
+
+	if (!colon)
+		return (struct endpoint){ NULL, NULL };
+	struct str host = { text.p, (int32_t)(colon - text.p) };
+	const char *port = hosts_format("%.*s", text.len - host.len - 1, colon + 1);
+
+	if (host.len >= 2 && host.p[0] == '[')
+		host = (struct str){ host.p + 1, host.len - 2 };
+	if (host.len == 0 || str_is(host, "0.0.0.0") || str_is(host, "::"))
+		return (struct endpoint){ address, port };
+	return (struct endpoint){ hosts_format("%.*s", host.len, host.p), port };
+}
+
+struct endpoint host_settings_find_endpoint(const char *list, const char *listener, const char *address)
+{
+	struct str element;
+
+	for (int32_t at = 0; list && conf_list_next(str_of(list), &at, &element);) {
+		const char *separator = memmem(element.p, (size_t)element.len, "://", strlen("://"));
+		struct str name = STR_NULL;
+
+		if (separator) {
+			name = str_next_field(&element, ':');
+			(void)str_skip_prefix(&element, "//");
+		}
+		if (!listener || str_is_nocase(name, listener))
+			return parse_endpoint(element, address);
+	}
+	return (struct endpoint){ NULL, NULL };
+}
+
+const char *endpoint_text(struct endpoint endpoint)
+{
+	if (strchr(endpoint.host, ':'))
+		return hosts_format("[%s]:%s", endpoint.host, endpoint.port);
+	return hosts_format("%s:%s", endpoint.host, endpoint.port);
+}

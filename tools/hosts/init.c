@@ -1,0 +1,247 @@
+/* init.c - `moldau hosts init`: makes the directory of a new cluster. */
+#include <dirent.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "administrator.h"
+#include "base/conf.h"
+#include "bucket.h"
+#include "signer.h"
+#include "host_settings.h"
+#include "os/disk/fs_os.h"
+#include "verbs.h"
+
+#define ID_BYTES 12
+
+/* The directory while it has no inventory. Its files are then of no use, and would make a second try fail. */
+static const char *unfinished;
+
+static void remove_unfinished(void)
+{
+	if (unfinished)
+		fs_remove_tree(unfinished);
+}
+
+/* Of the last component of the path. */
+static const char *derive_name(const char *path)
+{
+	size_t end = strlen(path);
+
+	while (end > 0 && path[end - 1] == '/')
+		end--;
+	size_t start = end;
+
+	while (start > 0 && path[start - 1] != '/')
+		start--;
+	const char *name = hosts_format("%.*s", (int)(end - start), path + start);
+
+	if (inventory_is_ip_address(name))
+		hosts_fail(CLI_USAGE, "the first argument is the directory to create, not a host", path,
+			   "For example: moldau hosts init shop 10.0.0.1 10.0.0.2 10.0.0.3");
+	if (!inventory_is_name(name))
+		hosts_fail(CLI_USAGE, "the directory's name cannot be the name of a cluster", path,
+			   "It may have up to 48 letters, digits, \".\", \"_\" and \"-\", such as shop.");
+	return name;
+}
+
+static int read_zones(const struct cli *c, const char **ret)
+{
+	struct str list = str_of(cli_value(c, "zones", "zone-1,zone-2,zone-3")), zone;
+	int n = 0;
+
+	for (int32_t at = 0; n < INVENTORY_HOSTS_MAX && conf_list_next(list, &at, &zone); n++) {
+		ret[n] = hosts_format("%.*s", zone.len, zone.p);
+		if (!inventory_is_name(ret[n]))
+			hosts_fail(CLI_USAGE, "a zone's name has up to 48 letters, digits, \".\", \"_\" and \"-\"",
+				   ret[n], NULL);
+	}
+	if (n == 0 || (cli_has(c, "zones") && n > c->n_args - 2))
+		hosts_fail(CLI_USAGE, "--zones needs at least one zone, and no more zones than there are hosts", NULL,
+			   NULL);
+	return n;
+}
+
+static bool zone_has_quorum_node(const struct inventory *inventory, const char *zone)
+{
+	for (int i = 0; i < inventory->n; i++)
+		if (inventory->hosts[i].has_quorum_node && strcmp(inventory->hosts[i].zone, zone) == 0)
+			return true;
+	return false;
+}
+
+/* A zone with two of the three nodes takes the majority with it when it fails, so each gets a zone of its own. */
+static void place_quorum_nodes(struct inventory *inventory)
+{
+	int placed = 0;
+
+	for (int i = 0; i < inventory->n && placed < INVENTORY_QUORUM_NODES; i++)
+		if (!zone_has_quorum_node(inventory, inventory->hosts[i].zone)) {
+			inventory->hosts[i].has_quorum_node = true;
+			placed++;
+		}
+	for (int i = 0; i < inventory->n && placed < INVENTORY_QUORUM_NODES; i++)
+		if (!inventory->hosts[i].has_quorum_node) {
+			inventory->hosts[i].has_quorum_node = true;
+			placed++;
+			hosts_warn("there are fewer than three zones, so the cluster stops if the zone %s fails",
+				   inventory->hosts[i].zone);
+		}
+}
+
+static struct inventory *plan_cluster(const struct cli *c)
+{
+	struct inventory *inventory = hosts_alloc(sizeof *inventory);
+	const char *zones[INVENTORY_HOSTS_MAX];
+
+	inventory->name = derive_name(c->args[1]);
+	inventory->profile = cli_value(c, "profile", inventory->name);
+	inventory->id = administrator_make_secret(ID_BYTES);
+	inventory->has_own_certificates = cli_has(c, "certificates");
+	if (!inventory_is_name(inventory->profile))
+		hosts_fail(CLI_USAGE, "--profile has up to 48 letters, digits, \".\", \"_\" and \"-\"",
+			   inventory->profile, NULL);
+	for (int i = 2; i < c->n_args; i++) {
+		const char *address = inventory_check_address(c->args[i]);
+
+		if (inventory_find_address(inventory, address))
+			hosts_fail(CLI_USAGE, "a host is named twice", address, NULL);
+		inventory->hosts[inventory->n++] = (struct inventory_host){
+			.node = ++inventory->last_node,
+			.address = address,
+			.is_founder = true,
+		};
+	}
+	if (inventory->n < INVENTORY_QUORUM_NODES)
+		hosts_fail(CLI_USAGE, "a cluster needs at least three hosts to survive the loss of one", NULL,
+			   "For one machine, use \"moldau dev\" or moldau-control.");
+	int zones_n = read_zones(c, zones);
+
+	for (int i = 0; i < inventory->n; i++)
+		inventory->hosts[i].zone = zones[i % zones_n];
+	place_quorum_nodes(inventory);
+	return inventory;
+}
+
+static bool is_empty(const char *path)
+{
+	DIR *directory = opendir(path);
+	bool has_entries = directory == NULL;
+
+	for (const struct dirent *entry; directory && (entry = readdir(directory)) != NULL;)
+		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+			has_entries = true;
+	if (directory)
+		closedir(directory);
+	return !has_entries;
+}
+
+static bool has_same_hosts(const struct inventory *a, const struct inventory *b)
+{
+	if (a->n != b->n || a->has_own_certificates != b->has_own_certificates || strcmp(a->profile, b->profile) != 0)
+		return false;
+	for (int i = 0; i < a->n; i++)
+		if (strcmp(a->hosts[i].address, b->hosts[i].address) != 0 ||
+		    strcmp(a->hosts[i].zone, b->hosts[i].zone) != 0)
+			return false;
+	return true;
+}
+
+/* The hosts may be running with this CA and this password, so a second `init` never replaces them. */
+static struct directory reopen(const struct cli *c, const struct inventory *planned)
+{
+	struct directory d = directory_open(c);
+
+	if (!has_same_hosts(d.inventory, planned))
+		hosts_fail(CLI_FAILED,
+			   hosts_format("%s describes a cluster with other hosts or options already", d.path),
+			   "\"moldau hosts add\" and \"moldau hosts replace\" change the hosts of a cluster.",
+			   hosts_format(
+				   "If none is installed yet, delete the directory, run \"moldau profile delete %s\", "
+				   "and try again.",
+				   d.inventory->profile));
+	if (cli_has(c, "ca") && !signer_is_same(&d))
+		hosts_fail(CLI_FAILED, hosts_format("%s has another CA already", d.path), NULL,
+			   "See \"Replacing the CA\" in moldau-hosts(1).");
+	hosts_say(c, "%s exists already. Its keys, certificates and password stay as they are.", d.path);
+	return d;
+}
+
+static void write_host(const struct directory *d, const struct inventory_host *host, const char *first_user)
+{
+	hosts_make_directory(directory_of_host(d, host));
+	hosts_write(directory_host_file(d, host, HOSTS_BROKER_CONF),
+		    hosts_format("%s%s", host_settings_broker(d->inventory, host), first_user));
+	if (host->has_quorum_node)
+		hosts_write(directory_host_file(d, host, HOSTS_QUORUM_CONF), host_settings_quorum(d->inventory, host));
+}
+
+static struct directory create(const struct cli *c, struct inventory *inventory)
+{
+	struct signer signer = signer_create(c, inventory->name);
+
+	for (int i = 0; i < inventory->n; i++)
+		signer_check_own_certificate(c, inventory, inventory->hosts[i].address);
+	if (fs_exists(c->args[1]) && !is_empty(c->args[1]))
+		hosts_fail(CLI_FAILED, hosts_format("%s exists, and is not an empty directory", c->args[1]), NULL,
+			   "Name a new directory.");
+	administrator_check_profile_is_free(inventory->profile);
+	hosts_make_directory(c->args[1]);
+	struct directory d = directory_lock(c);
+
+	/* Another `init` may have filled it before this one had the lock. */
+	if (!is_empty(d.path))
+		hosts_fail(CLI_FAILED, "another command has written to this directory", d.path, "Try again.");
+	unfinished = d.path;
+	(void)atexit(remove_unfinished);
+	d.inventory = inventory;
+	signer_store(&d, &signer);
+	signer_issue_operator(&d, &signer);
+	const char *first_user = administrator_create(&d);
+
+	for (int i = 0; i < inventory->n; i++) {
+		write_host(&d, &inventory->hosts[i], first_user);
+		signer_issue(&d, &signer, &inventory->hosts[i]);
+	}
+	hosts_write(directory_file(&d, DIRECTORY_INVENTORY), inventory_encode(inventory, 0));
+	unfinished = NULL;
+	hosts_say(c, "Created %s. Its certificates are valid until %s.", d.path, hosts_date(signer.expires_s));
+	return d;
+}
+
+/* The files take a moment to write. Ctrl-C in the middle would leave a directory that is neither empty nor usable. */
+static void defer_interrupts(void)
+{
+	sigset_t signals;
+
+	sigemptyset(&signals);
+	sigaddset(&signals, SIGINT);
+	sigaddset(&signals, SIGTERM);
+	sigaddset(&signals, SIGHUP);
+	sigprocmask(SIG_BLOCK, &signals, NULL);
+}
+
+int hosts_init(const struct cli *c)
+{
+	struct inventory *planned = plan_cluster(c);
+	struct directory d;
+
+	directory_check_set_options(c);
+	bucket_check_options(c);
+	defer_interrupts();
+	if (fs_exists(hosts_path(c->args[1], DIRECTORY_INVENTORY)))
+		d = reopen(c, planned);
+	else
+		d = create(c, planned);
+	bucket_apply_options(&d);
+	directory_apply_set_options(&d);
+	directory_publish(&d);
+	hosts_say(c, "It has the CA's key and the administrator's password: keep it private, and keep a copy.");
+	hosts_say(c, "%s", "");
+	hosts_say(c, "Install each host's archive there, as root:");
+	for (int i = 0; i < d.inventory->n; i++)
+		directory_show_install(&d, &d.inventory->hosts[i], "");
+	hosts_say(c, "Then check the cluster:");
+	hosts_say(c, "  moldau health --profile %s", d.inventory->profile);
+	return directory_print_result(&d);
+}

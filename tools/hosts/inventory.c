@@ -1,0 +1,206 @@
+/* inventory.c - see inventory.h. */
+#include "inventory.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/strings.h"
+
+#define FORMAT 1
+#define NAME_LENGTH_MAX 48		/* the CA's common name has it, and may have 64 characters */
+#define DNS_NAME_MAX 253
+#define DNS_LABEL_MAX 63
+#define DIGITS "0123456789"
+#define LOWER_CASE "abcdefghijklmnopqrstuvwxyz"
+
+/* ---- addresses and names ---- */
+
+bool inventory_is_name(const char *text)
+{
+	size_t len = strspn(text, LOWER_CASE DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._-");
+
+	return len > 0 && len <= NAME_LENGTH_MAX && !text[len] && text[0] != '.' && text[0] != '-';
+}
+
+bool inventory_is_ip_address(const char *address)
+{
+	struct in6_addr binary;
+
+	return inet_pton(AF_INET, address, &binary) == 1 || inet_pton(AF_INET6, address, &binary) == 1;
+}
+
+static bool is_dns_name(const char *name)
+{
+	if (strlen(name) > DNS_NAME_MAX)
+		return false;
+	for (const char *label = name;; label++) {
+		size_t len = strspn(label, LOWER_CASE DIGITS "-");
+
+		if (len == 0 || len > DNS_LABEL_MAX || label[0] == '-')
+			return false;
+		/* A last label of digits, as in 10.0.0.256, is a mistyped address. */
+		if (!label[len])
+			return strspn(label, DIGITS) < len;
+		label += len;
+		if (*label != '.')
+			return false;
+	}
+}
+
+/* NULL: it is neither an address nor a name. */
+static const char *normalize_address(const char *text)
+{
+	size_t len = strlen(text);
+	char *address = hosts_alloc(len + INET6_ADDRSTRLEN);
+	struct in6_addr binary;
+
+	if (len > 2 && text[0] == '[' && text[len - 1] == ']') {
+		text++;
+		len -= 2;
+	}
+	for (size_t i = 0; i < len; i++)
+		address[i] = ascii_lower(text[i]);
+	if (inet_pton(AF_INET6, address, &binary) == 1)
+		return inet_ntop(AF_INET6, &binary, address, INET6_ADDRSTRLEN);
+	if (inventory_is_ip_address(address) || is_dns_name(address))
+		return address;
+	return NULL;
+}
+
+const char *inventory_check_address(const char *text)
+{
+	const char *address = normalize_address(text);
+
+	if (!address)
+		hosts_fail(
+			CLI_USAGE, "this is neither the name nor the address of a host", text,
+			"Write each host as a word of its own, without a port or a user: 10.0.0.1 kafka-2.example.com");
+	if (strcmp(address, "0.0.0.0") == 0 || strcmp(address, "::") == 0)
+		hosts_fail(CLI_USAGE, "other machines cannot connect to this address", text,
+			   "Give the address by which the other hosts and the clients reach the host.");
+	return address;
+}
+
+const char *inventory_endpoint(const char *address, int port)
+{
+	if (strchr(address, ':'))
+		return hosts_format("[%s]:%d", address, port);
+	return hosts_format("%s:%d", address, port);
+}
+
+/* ---- hosts ---- */
+
+struct inventory_host *inventory_find_node(struct inventory *inventory, int node)
+{
+	for (int i = 0; i < inventory->n; i++)
+		if (inventory->hosts[i].node == node)
+			return &inventory->hosts[i];
+	return NULL;
+}
+
+struct inventory_host *inventory_find_address(struct inventory *inventory, const char *address)
+{
+	for (int i = 0; i < inventory->n; i++)
+		if (strcmp(inventory->hosts[i].address, address) == 0)
+			return &inventory->hosts[i];
+	return NULL;
+}
+
+struct inventory *inventory_copy(const struct inventory *inventory)
+{
+	return memcpy(hosts_alloc(sizeof *inventory), inventory, sizeof *inventory);
+}
+
+/* ---- the file ---- */
+
+static bool decode_host(json_t *object, struct inventory *inventory)
+{
+	const char *address, *zone, *former_address = NULL;
+	int node, has_quorum_node, is_founder;
+
+	if (inventory->n == INVENTORY_HOSTS_MAX)
+		return false;
+	if (json_unpack(object, "{s:i, s:s, s:s, s:b, s:b, s?s}", "node", &node, "address", &address, "zone", &zone,
+			"quorum", &has_quorum_node, "founder", &is_founder, "former_address", &former_address) != 0)
+		return false;
+	address = normalize_address(address);
+	if (!address || !inventory_is_name(zone) || node < 1 || node > inventory->last_node)
+		return false;
+	if (inventory_find_node(inventory, node) || inventory_find_address(inventory, address))
+		return false;
+	inventory->hosts[inventory->n++] = (struct inventory_host){
+		.node = node,
+		.address = address,
+		.zone = hosts_format("%s", zone),
+		.has_quorum_node = has_quorum_node,
+		.is_founder = is_founder,
+		.former_address = former_address ? normalize_address(former_address) : NULL,
+	};
+	return true;
+}
+
+static bool decode(json_t *object, struct inventory *ret)
+{
+	const char *name, *id, *profile;
+	int has_own_certificates;
+	json_t *hosts;
+
+	if (json_unpack(object, "{s:s, s:s, s:s, s:b, s:i, s:o}", "name", &name, "id", &id, "profile", &profile,
+			"own_certificates", &has_own_certificates, "last_node", &ret->last_node, "hosts", &hosts) != 0)
+		return false;
+	if (!inventory_is_name(name) || !inventory_is_name(id) || !inventory_is_name(profile))
+		return false;
+	ret->name = hosts_format("%s", name);
+	ret->id = hosts_format("%s", id);
+	ret->profile = hosts_format("%s", profile);
+	ret->has_own_certificates = has_own_certificates;
+	for (size_t i = 0; i < json_array_size(hosts); i++)
+		if (!decode_host(json_array_get(hosts, i), ret))
+			return false;
+	return ret->n > 0 && ret->last_node < INT32_MAX;
+}
+
+struct inventory *inventory_read(const char *path, int *ret_node)
+{
+	struct inventory *inventory = hosts_alloc(sizeof *inventory);
+	json_t *object = json_loads(hosts_read(path), JSON_REJECT_DUPLICATES, NULL);
+	json_int_t format = json_integer_value(json_object_get(object, "format"));
+	bool is_valid = format == FORMAT && decode(object, inventory);
+
+	if (is_valid && ret_node)
+		is_valid = json_unpack(object, "{s:i}", "node", ret_node) == 0 &&
+			   inventory_find_node(inventory, *ret_node);
+	json_decref(object);
+	if (format > FORMAT)
+		hosts_fail(CLI_FAILED, "a newer release of Moldau wrote this file", path, "Use that release here too.");
+	if (!is_valid)
+		hosts_fail(CLI_FAILED, "this file is damaged", path, "Put back a copy. It is not meant to be edited.");
+	return inventory;
+}
+
+const char *inventory_encode(const struct inventory *inventory, int node)
+{
+	json_t *hosts = json_array();
+	json_t *object = json_pack("{s:i, s:s, s:s, s:s, s:b, s:i}", "format", FORMAT, "name", inventory->name, "id",
+				   inventory->id, "profile", inventory->profile, "own_certificates",
+				   inventory->has_own_certificates, "last_node", inventory->last_node);
+
+	for (int i = 0; i < inventory->n; i++) {
+		const struct inventory_host *host = &inventory->hosts[i];
+
+		json_array_append_new(hosts, json_pack("{s:i, s:s, s:s, s:b, s:b, s:s*}", "node", host->node, "address",
+						       host->address, "zone", host->zone, "quorum",
+						       host->has_quorum_node, "founder", host->is_founder,
+						       "former_address", host->former_address));
+	}
+	if (node > 0)
+		json_object_set_new(object, "node", json_integer(node));
+	json_object_set_new(object, "hosts", hosts);
+	char *dumped = json_dumps(object, JSON_INDENT(2));
+	const char *text = hosts_format("%s\n", dumped);
+
+	free(dumped);
+	json_decref(object);
+	return text;
+}

@@ -1,0 +1,53 @@
+/*
+ * inventory.h - which hosts a cluster has. It is stored as cluster.json in the operator's directory, and with a member
+ * "node" as host.json in each host's archive:
+ *
+ *   { "format": 1, "name": "shop", "id": "...", "profile": "shop", "own_certificates": false, "last_node": 3,
+ *     "hosts": [{ "node": 1, "address": "10.0.0.1", "zone": "zone-1", "quorum": true, "founder": true }, ...] }
+ *
+ * A host that has moved also has "former_address".
+ */
+#ifndef TOOLS_HOSTS_INVENTORY_H
+#define TOOLS_HOSTS_INVENTORY_H
+
+#include "common.h"
+
+#define INVENTORY_HOSTS_MAX 256
+#define INVENTORY_QUORUM_NODES 3
+
+struct inventory_host {
+	int node;			/* node.id of its broker and of its quorum node */
+	const char *address, *zone;
+	const char *former_address;	/* before its last move; NULL: it has not moved */
+	bool has_quorum_node;
+	bool is_founder;		/* `init` named it, and it was not replaced since */
+};
+
+struct inventory {
+	const char *name, *profile;
+	const char *id;			/* random; it tells two clusters with one name apart */
+	bool has_own_certificates;	/* clients see the operator's certificates */
+	int last_node;			/* the highest that was ever used */
+	int n;
+	struct inventory_host hosts[INVENTORY_HOSTS_MAX];
+};
+
+/* *ret_node, unless that is NULL, gets the member "node", which must name one of the hosts. */
+struct inventory *inventory_read(const char *path, int *ret_node);
+/* node is 0 for cluster.json. */
+const char *inventory_encode(const struct inventory *inventory, int node);
+struct inventory *inventory_copy(const struct inventory *inventory);
+
+/* NULL: there is none. */
+struct inventory_host *inventory_find_node(struct inventory *inventory, int node);
+struct inventory_host *inventory_find_address(struct inventory *inventory, const char *address);
+
+/* The address in its usual spelling. What cannot be the address of a host ends the program. */
+const char *inventory_check_address(const char *text);
+/* For the names of clusters, profiles and zones. */
+bool inventory_is_name(const char *text);
+bool inventory_is_ip_address(const char *address);
+/* "HOST:PORT", with brackets around an IPv6 address. */
+const char *inventory_endpoint(const char *address, int port);
+
+#endif

@@ -1,0 +1,311 @@
+/* local_host.c - see local_host.h. It also has `moldau hosts restart`. */
+#include "local_host.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <time.h>
+
+#include "base/conf.h"
+#include "base/strings.h"
+#include "host_probe.h"
+#include "os/clock_os.h"
+#include "os/disk/fs_os.h"
+#include "verbs.h"
+
+/* It is empty after a boot, as it must be: a process id of the boot before could be that of a new daemon. */
+#define RUN_DIRECTORY "/run/moldau-hosts"
+#define TIMEOUT_DEFAULT_S 600
+#define POLL_MS 200
+#define CHECK_MS 1000			/* between two questions to the init system */
+#define PROGRESS_MS 5000
+
+struct wait {
+	int64_t start_ms, limit_ms, checked_ms, told_ms;
+};
+
+struct local_host local_host_read(const struct cli *c, const char *directory)
+{
+	struct local_host host = { .cli = c };
+	int node;
+
+	host.inventory = inventory_read(hosts_path(directory, HOSTS_MANIFEST), &node);
+	host.self = inventory_find_node(host.inventory, node);
+	return host;
+}
+
+void local_host_lock(void)
+{
+	hosts_make_directory(RUN_DIRECTORY);
+	int fd = open(RUN_DIRECTORY, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+		hosts_fail(CLI_FAILED, "another \"moldau hosts\" is running on this host", NULL,
+			   "Wait until it has ended, or end it: that is safe at any moment.");
+}
+
+bool local_host_runs(const struct local_host *host, enum service service)
+{
+	return service == SERVICE_BROKER || host->self->has_quorum_node;
+}
+
+static const char *installed_settings(enum service service)
+{
+	return hosts_path(HOSTS_ETC, service_settings_file(service));
+}
+
+bool local_host_has_data(const char *directory, enum service service)
+{
+	const char *file = hosts_path(directory, service_settings_file(service));
+
+	if (!fs_exists(file))
+		return false;
+	struct properties settings = hosts_read_settings(file);
+	const char *data = hosts_setting(&settings, service == SERVICE_BROKER ? "log.dirs" : "data.dir");
+
+	return data && fs_exists(hosts_path(data, service == SERVICE_BROKER ? "meta.properties" : "meta"));
+}
+
+/* ---- settings that wait for a restart ---- */
+
+/* The process id in the name ends the file's meaning at the daemon's next start, whoever causes that. */
+static const char *remembered_settings(enum service service, int64_t pid)
+{
+	return hosts_format(RUN_DIRECTORY "/%s.%lld", service_settings_file(service), (long long)pid);
+}
+
+void local_host_remember_settings(enum service service)
+{
+	int64_t pid = service_pid(service);
+	const char *text = hosts_read_if_exists(installed_settings(service));
+
+	if (pid > 0 && text && !fs_exists(remembered_settings(service, pid)))
+		hosts_write(remembered_settings(service, pid), text);
+}
+
+static bool needs_restart(enum service service, const char *name)
+{
+	/* A quorum node that has data does not look at its voters. */
+	if (service == SERVICE_QUORUM)
+		return strcmp(name, "voters") != 0;
+	const struct conf_def *definition = conf_def(str_of(name));
+
+	return !definition || !conf_is_reloaded(definition);
+}
+
+const char *local_host_pending_settings(enum service service)
+{
+	const char *remembered = remembered_settings(service, service_pid(service));
+	const char *pending = NULL;
+
+	if (!fs_exists(remembered))
+		return NULL;
+	struct properties running = hosts_read_settings(remembered);
+	struct properties installed = hosts_read_settings(installed_settings(service));
+
+	for (uint32_t i = 0; i < installed.n; i++) {
+		const struct property *new = &installed.v[i];
+		const struct property *old = properties_find(&running, new->name);
+
+		if ((!old || strcmp(old->value, new->value) != 0) && needs_restart(service, new->name))
+			pending = hosts_enumerate(pending, new->name);
+	}
+	for (uint32_t i = 0; i < running.n; i++)
+		if (!properties_find(&installed, running.v[i].name) && needs_restart(service, running.v[i].name))
+			pending = hosts_enumerate(pending, running.v[i].name);
+	return pending;
+}
+
+/* ---- waiting ---- */
+
+static int64_t now_ms(void)
+{
+	return (int64_t)(clock_os()->mono_us(clock_os()) / 1000);
+}
+
+static struct wait begin_wait(const struct local_host *host)
+{
+	int64_t now = now_ms();
+
+	return (struct wait){ now, cli_number(host->cli, "timeout", TIMEOUT_DEFAULT_S, 1, 86400) * 1000, now, now };
+}
+
+static void check_services_run(const struct local_host *host, enum service last)
+{
+	for (enum service service = 0; service <= last; service++)
+		if (local_host_runs(host, service) && !service_is_running(service)) {
+			cli_error(hosts_format("%s has ended", service_name(service)), NULL,
+				  "Correct what its log says, and run this command again.");
+			service_show_log(service);
+			exit(CLI_FAILED);
+		}
+}
+
+/* Sleeps a little, shows progress, and ends the program if the time is over or a daemon up to `service` has ended. */
+static void continue_wait(const struct local_host *host, struct wait *wait, enum service service, const char *what)
+{
+	const struct timespec pause = { .tv_nsec = POLL_MS * 1000000L };
+	int64_t now = now_ms();
+	long long waited_s = (now - wait->start_ms) / 1000;
+
+	if (now - wait->checked_ms >= CHECK_MS) {
+		check_services_run(host, service);
+		wait->checked_ms = now;
+	}
+	if (now - wait->start_ms >= wait->limit_ms) {
+		cli_error(hosts_format("still waiting after %lld s until %s", waited_s, what),
+			  "The daemons keep running. \"moldau health\" says what they wait for.", NULL);
+		service_show_log(service);
+		exit(CLI_FAILED);
+	}
+	if (now - wait->told_ms >= PROGRESS_MS) {
+		printable_line(stderr, "waiting until %s (%lld s)", what, waited_s);
+		wait->told_ms = now;
+	}
+	(void)nanosleep(&pause, NULL);
+}
+
+static struct endpoint find_metrics(const struct local_host *host, enum service service)
+{
+	struct properties settings = hosts_read_settings(installed_settings(service));
+	const char *name = service == SERVICE_BROKER ? "metrics.listeners" : "metrics";
+	struct endpoint metrics =
+		host_settings_find_endpoint(hosts_setting(&settings, name), NULL, host->self->address);
+
+	if (!metrics.host)
+		hosts_fail(CLI_FAILED, hosts_format("cannot tell whether %s serves", service_name(service)),
+			   hosts_format("%s does not set %s", installed_settings(service), name),
+			   "Set it, if only to an address of 127.0.0.1.");
+	return metrics;
+}
+
+static void await_ready(const struct local_host *host, enum service service)
+{
+	const char *what = "the broker has joined the cluster and its replicas are in sync";
+	struct endpoint metrics = find_metrics(host, service);
+	struct wait wait = begin_wait(host);
+
+	if (service == SERVICE_QUORUM)
+		what = "the quorum node votes and has a leader";
+	while (!host_probe_page(metrics, "/ready"))
+		continue_wait(host, &wait, service, what);
+}
+
+/* Hosts are installed one after the other, so the first cannot wait for a quorum that needs all three to begin. */
+static const char *await_founding(const struct local_host *host)
+{
+	struct wait wait = begin_wait(host);
+
+	if (!host->self->is_founder || local_host_has_data(HOSTS_ETC, SERVICE_BROKER))
+		return NULL;
+	const char *absent = host_probe_absent_peers(host->inventory, host->self);
+
+	if (!absent)
+		return NULL;
+	/* A daemon that cannot start, as when its port is taken, ends at once. That must not pass for success. */
+	while (now_ms() - wait.start_ms < CHECK_MS || (host->self->has_quorum_node && service_pid(SERVICE_QUORUM) == 0))
+		continue_wait(host, &wait, SERVICE_BROKER, "the daemons have started");
+	check_services_run(host, SERVICE_BROKER);
+	if (local_host_has_data(HOSTS_ETC, SERVICE_BROKER))
+		return NULL;
+	return absent;
+}
+
+const char *local_host_await_serving(const struct local_host *host)
+{
+	const char *absent = await_founding(host);
+
+	if (absent)
+		return absent;
+	for (enum service service = 0; service < SERVICE_N; service++)
+		if (local_host_runs(host, service))
+			await_ready(host, service);
+	return NULL;
+}
+
+void local_host_await_certificates(const struct local_host *host)
+{
+	struct wait wait = begin_wait(host);
+
+	for (;;) {
+		struct certificate_finding finding = host_probe_certificates(host->self, HOSTS_ETC);
+
+		if (finding.state == CERTIFICATE_CURRENT)
+			return;
+		continue_wait(host, &wait, SERVICE_BROKER,
+			      hosts_format("%s shows the installed certificate", finding.where));
+	}
+}
+
+/* ---- restarts ---- */
+
+/* The value of a series without labels; 0 if the page lacks it. */
+static int64_t find_metric(const char *page, const char *name)
+{
+	const char *prefix = hosts_format("\n%s ", name);
+	const char *line = strstr(page, prefix);
+
+	return line ? strtoll(line + strlen(prefix), NULL, 10) : 0;
+}
+
+/* NULL: nothing that this host can see speaks against a restart. */
+static const char *find_restart_risk(const struct local_host *host)
+{
+	struct endpoint metrics = find_metrics(host, SERVICE_BROKER);
+
+	/* The cluster does without a broker that is not in sync already, and a restart may be its repair. */
+	if (!host_probe_page(metrics, "/ready"))
+		return NULL;
+	const char *page = host_probe_page(metrics, "/metrics");
+
+	if (page && find_metric(page, "kafka_server_replicamanager_underreplicatedpartitions") > 0)
+		return "partitions that it leads lack an in-sync replica on another host";
+	const char *absent = host->self->has_quorum_node ? host_probe_absent_peers(host->inventory, host->self) : NULL;
+
+	if (absent)
+		return hosts_format("no quorum node responds at %s", absent);
+	return NULL;
+}
+
+void local_host_check_restart_is_safe(const struct local_host *host)
+{
+	const char *risk = cli_has(host->cli, "force") ? NULL : find_restart_risk(host);
+
+	if (risk)
+		hosts_fail(CLI_FAILED, "a restart of this host could stop the cluster now, so nothing was restarted",
+			   risk, "Wait until \"moldau health\" passes, or add --force.");
+}
+
+void local_host_restart(const struct local_host *host, enum service service)
+{
+	hosts_say(host->cli, "Restarting %s.", service_name(service));
+	service_stop(service);
+	service_start(service);
+	await_ready(host, service);
+}
+
+int hosts_restart(const struct cli *c)
+{
+	services_prepare(c);
+	local_host_lock();
+	if (!fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST))
+		hosts_fail(CLI_FAILED, "\"moldau hosts install\" has not set up this host", NULL,
+			   "Run this command on a host of the cluster.");
+	struct local_host host = local_host_read(c, HOSTS_ETC);
+
+	for (enum service service = 0; service < SERVICE_N; service++)
+		if (local_host_runs(&host, service))
+			service_check_settings(service, installed_settings(service), NULL);
+	local_host_check_restart_is_safe(&host);
+	for (enum service service = 0; service < SERVICE_N; service++)
+		if (local_host_runs(&host, service))
+			local_host_restart(&host, service);
+	hosts_say(c, "Host %d of %s serves, and its replicas are in sync.", host.self->node, host.inventory->name);
+	if (cli_json(c))
+		cli_print_json(json_pack("{s:s, s:i, s:s}", "name", host.inventory->name, "node", host.self->node,
+					 "state", "serving"),
+			       JSON_INDENT(2));
+	return CLI_OK;
+}

@@ -1,0 +1,37 @@
+/* local_host.h - the host that the command runs on: its state, waiting for it, and restarting it. */
+#ifndef TOOLS_HOSTS_LOCAL_HOST_H
+#define TOOLS_HOSTS_LOCAL_HOST_H
+
+#include "inventory.h"
+#include "services.h"
+
+struct local_host {
+	const struct cli *cli;
+	struct inventory *inventory;
+	const struct inventory_host *self;
+};
+
+/* From the manifest in this directory. */
+struct local_host local_host_read(const struct cli *c, const char *directory);
+/* Until the program ends, no other `moldau hosts` changes this host. */
+void local_host_lock(void);
+bool local_host_runs(const struct local_host *host, enum service service);
+/* Whether the data directory that the service's settings in `directory` name has ever belonged to a cluster. */
+bool local_host_has_data(const char *directory, enum service service);
+
+/* Before a settings file is replaced: remembers with which settings the daemon runs. */
+void local_host_remember_settings(enum service service);
+/* The names of the settings that wait for a restart of the daemon, with commas between; NULL: none does. */
+const char *local_host_pending_settings(enum service service);
+
+/* Each ends the program if it has not come true within --timeout. */
+void local_host_await_certificates(const struct local_host *host);
+/* Returns NULL once the host serves. For a new cluster that still lacks hosts, it returns their addresses at once. */
+const char *local_host_await_serving(const struct local_host *host);
+
+/* Ends the program, unless it has --force, if the cluster could not do without this host now. */
+void local_host_check_restart_is_safe(const struct local_host *host);
+/* Waits until it serves again. */
+void local_host_restart(const struct local_host *host, enum service service);
+
+#endif

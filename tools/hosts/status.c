@@ -1,0 +1,69 @@
+/* status.c - `moldau hosts status`: whether each host runs, and with the certificates that the directory has. */
+#include "directory.h"
+#include "host_probe.h"
+#include "os/clock_os.h"
+#include "tools/admin/admin_command.h"
+#include "verbs.h"
+
+static const char *const state_names[] = {
+	[CERTIFICATE_CURRENT] = "current",
+	[CERTIFICATE_OTHER] = "outdated",
+	[CERTIFICATE_NO_RESPONSE] = "unreachable",
+};
+
+static bool has_expired(const struct certificate_finding *finding)
+{
+	return finding->state == CERTIFICATE_CURRENT && finding->expires_s > 0 &&
+	       finding->expires_s <= clock_os()->wall_ms(clock_os()) / 1000;
+}
+
+static json_t *describe_host(const struct inventory_host *host, const struct certificate_finding *finding)
+{
+	const char *state = has_expired(finding) ? "expired" : state_names[finding->state];
+	const char *expires = finding->expires_s > 0 ? hosts_date(finding->expires_s) : NULL;
+
+	return json_pack("{s:i, s:s, s:s, s:s, s:s, s:s?}", "host", host->node, "address", host->address, "zone",
+			 host->zone, "runs", host->has_quorum_node ? "broker,quorum" : "broker", "certificate", state,
+			 "expires", expires);
+}
+
+/* Returns whether there is anything to do. */
+static bool advise(const struct directory *d, const struct inventory_host *host,
+		   const struct certificate_finding *finding)
+{
+	if (has_expired(finding))
+		hosts_say(d->cli, "The certificate of host %d has expired. Run: moldau hosts renew %s", host->node,
+			  hosts_quote(d->path));
+	else if (finding->state == CERTIFICATE_NO_RESPONSE)
+		hosts_say(d->cli, "Host %d does not respond at %s. If it is up and the port is open, run:", host->node,
+			  finding->where);
+	else if (finding->state == CERTIFICATE_OTHER)
+		hosts_say(d->cli, "Host %d shows another certificate at %s than its archive has. Run:", host->node,
+			  finding->where);
+	else
+		return false;
+	if (finding->state != CERTIFICATE_CURRENT)
+		directory_show_install(d, host, "");
+	return true;
+}
+
+int hosts_status(const struct cli *c)
+{
+	static const char *const columns[] = { "host", "address", "zone", "runs", "certificate", "expires", NULL };
+	struct directory d = directory_open(c);
+	struct certificate_finding findings[INVENTORY_HOSTS_MAX];
+	const struct inventory_host *hosts = d.inventory->hosts;
+	const int n = d.inventory->n;
+	json_t *rows = json_array();
+	int status = CLI_OK;
+
+	for (int i = 0; i < n; i++) {
+		findings[i] = host_probe_certificates(&hosts[i], directory_of_host(&d, &hosts[i]));
+		json_array_append_new(rows, describe_host(&hosts[i], &findings[i]));
+	}
+	admin_command_print(c, rows, columns);
+	for (int i = 0; i < n; i++)
+		if (advise(&d, &hosts[i], &findings[i]))
+			status = CLI_FAILED;
+	return status;
+}

@@ -1,0 +1,20 @@
+/* verbs.h - the verbs of `moldau hosts`. Each returns the exit status, unless a failure ends the program. */
+#ifndef TOOLS_HOSTS_VERBS_H
+#define TOOLS_HOSTS_VERBS_H
+
+#include "tools/cli.h"
+
+/* Where the cluster's directory is. */
+int hosts_init(const struct cli *c);
+int hosts_add(const struct cli *c);
+int hosts_replace(const struct cli *c);
+int hosts_remove(const struct cli *c);
+int hosts_renew(const struct cli *c);
+int hosts_update(const struct cli *c);
+int hosts_status(const struct cli *c);
+
+/* On a host, as root. */
+int hosts_install(const struct cli *c);
+int hosts_restart(const struct cli *c);
+
+#endif
