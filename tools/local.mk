@@ -54,7 +54,9 @@ lint: all tests/sim/run$(EXEEXT) tests/qsim/run$(EXEEXT)
 	CC="$(CC)" $(srcdir)/%D%/build/selftest.sh $(srcdir)
 .PHONY: lint
 moldau_SOURCES += %D%/client_config.c %D%/client_config.h %D%/admin/admin_command.c %D%/admin/admin_command.h %D%/admin/acls.c \
-	%D%/admin/users.c %D%/admin/quotas.c %D%/admin/configs.c
+	%D%/admin/acls.h %D%/admin/quotas.c %D%/admin/configs.c
+moldau_SOURCES += %D%/users/users.c %D%/users/users.h %D%/users/create.c %D%/users/grants.c %D%/users/grants.h \
+	%D%/users/app_config.c %D%/users/app_config.h %D%/users/login_check.c %D%/users/login_check.h
 moldau_SOURCES += %D%/admin/cluster_admin.c %D%/admin/cluster_admin.h %D%/admin/brokers.c %D%/admin/health.c %D%/admin/rebalance.c
 moldau_SOURCES += %D%/admin/upgrade.c
 moldau_SOURCES += %D%/complete.c %D%/complete.h %D%/topic_selection.c %D%/topic_selection.h \

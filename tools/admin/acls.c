@@ -1,8 +1,9 @@
 /* acls.c - moldau acls list | add | remove. man/moldau-acls.1 */
+#include "acls.h"
+
 #include <string.h>
 
 #include "admin_command.h"
-#include "auth/records.h"
 #include "base/strings.h"
 
 /* options: moldau-acls.1 */
@@ -41,7 +42,7 @@ static const char *const columns[] = {
 	"resource_type", "name", "pattern_type", "principal", "host", "operation", "permission", NULL,
 };
 
-static void add_row(json_t *rows, const struct acl *acl)
+void acls_add_row(json_t *rows, const struct acl *acl)
 {
 	json_t *row = json_object();
 
@@ -187,7 +188,7 @@ static int describe_matches(struct kc *k, const struct acl *filter, json_t *rows
 		const struct describe_acls_response_describe_acls_resource *resource = &r.resources[i];
 
 		for (int32_t j = 0; j < resource->acls_n; j++)
-			add_row(rows, &(struct acl){
+			acls_add_row(rows, &(struct acl){
 				resource->resource_type, resource->pattern_type, resource->acls[j].operation,
 				resource->acls[j].permission_type, .name = resource->resource_name,
 				.principal = resource->acls[j].principal, .host = resource->acls[j].host });
@@ -236,7 +237,7 @@ static int add_acls(struct kc *k, const struct cli *c)
 
 	for (int32_t i = 0; i < r.results_n && i < b.n; i++)
 		if (r.results[i].error_code == 0)
-			add_row(rows, &b.v[i]);
+			acls_add_row(rows, &b.v[i]);
 		else if (status == CLI_OK)
 			status = kc_refused("cannot add ACLs", r.results[i].error_code, r.results[i].error_message);
 	if (json_array_size(rows) > 0)
@@ -281,10 +282,10 @@ static int remove_acls(struct kc *k, const struct cli *c)
 				status = kc_refused("cannot remove an ACL", m->error_code, m->error_message);
 				continue;
 			}
-			add_row(rows,
-				&(struct acl){ m->resource_type, m->pattern_type, m->operation, m->permission_type,
-						     .name = m->resource_name, .principal = m->principal,
-						     .host = m->host });
+			acls_add_row(rows,
+				     &(struct acl){ m->resource_type, m->pattern_type, m->operation, m->permission_type,
+						    .name = m->resource_name, .principal = m->principal,
+						    .host = m->host });
 		}
 	}
 	if (status == CLI_OK && json_array_size(rows) == 0)

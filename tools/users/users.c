@@ -1,24 +1,31 @@
-/* users.c - moldau users list | set | delete: SCRAM credentials. man/moldau-users.1 */
+/* users.c - moldau users create | list | set | delete: SCRAM credentials. man/moldau-users.1 */
+#include "users.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "admin_command.h"
-#include "auth/records.h"
 #include "base/strings.h"
 #include "os/crypto/crypto_os.h"
 #include "wire/kafka_error.h"
 
 /* options: moldau-users.1 */
 static const struct cli_option options[] = {
-	{ "mechanism", true, "NAME", "set, delete: SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)" },
-	{ "iterations", true, "N", "set: of the password hash, 4096 (default) to 16384" },
-	{ "password-file", true, "FILE", "set: its first line is the password (default: the standard input)" },
+	{ "produce", true, "TOPIC", "create: may write to it, or with a final * to all that begin so; repeatable" },
+	{ "consume", true, "TOPIC", "create: may read it; likewise" },
+	{ "group", true, "GROUP", "create: may consume in this group; likewise" },
+	{ "transactional-id", true, "ID", "create: may use this transactional id; likewise" },
+	{ "client", true, "NAME", "create: print the configuration for java (default), librdkafka or kcat" },
+	{ "ca-file", true, "FILE", "create: where to write the CA for kcat (default kcat-ca.pem)" },
+	{ "password-stdin", false, NULL, "create: read the password from the standard input, and generate none" },
+	{ "reset-password", false, NULL, "create: replace the password if the user exists" },
+	{ "mechanism", true, "NAME", "create, set, delete: SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)" },
+	{ "iterations", true, "N", "create, set: of the password hash, 4096 (default) to 16384" },
+	{ "password-file", true, "FILE", "create, set: its first line is the password" },
 	CLI_COMMON
 };
 
-#define PASSWORD_MAX 1024
 #define SALT_BYTES 24			/* as long as the salt that a broker makes up for an unknown user */
 
 static const char *const mechanism_names[] = { [SCRAM_SHA_256] = "SCRAM-SHA-256", [SCRAM_SHA_512] = "SCRAM-SHA-512" };
@@ -35,15 +42,31 @@ static void add_row(json_t *rows, struct str user, int mechanism, int32_t iterat
 	json_array_append_new(rows, row);
 }
 
-/* Whether --mechanism selects it; ends the program if the option names neither. */
-static bool is_selected(const struct cli *c, int mechanism)
+const char *users_mechanism_name(enum scram_mechanism mechanism)
 {
-	struct str name = str_of(cli_value(c, "mechanism", NULL));
+	return mechanism_names[mechanism];
+}
 
-	if (name.len >= 0 && !str_is_nocase(name, mechanism_names[SCRAM_SHA_256]) &&
-	    !str_is_nocase(name, mechanism_names[SCRAM_SHA_512]))
-		exit(admin_command_usage("--mechanism is SCRAM-SHA-256 or SCRAM-SHA-512", name.p));
-	return name.len < 0 || str_is_nocase(name, mechanism_names[mechanism]);
+enum scram_mechanism users_mechanism_option(const struct cli *c)
+{
+	const char *name = cli_value(c, "mechanism", NULL);
+
+	if (!name)
+		return 0;
+	for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
+		if (str_is_nocase(str_of(name), mechanism_names[m]))
+			return m;
+	exit(admin_command_usage("--mechanism is SCRAM-SHA-256 or SCRAM-SHA-512", name));
+}
+
+static bool is_selected(enum scram_mechanism only, int mechanism)
+{
+	return only == 0 || (int)only == mechanism;
+}
+
+int32_t users_iterations_option(const struct cli *c)
+{
+	return (int32_t)cli_number(c, "iterations", SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX);
 }
 
 /* The users that the arguments name; all if there are none. */
@@ -83,9 +106,7 @@ static int list_users(struct kc *k, const struct cli *c)
 	return CLI_OK;
 }
 
-/* Prints the rows if the change was made, and frees them. */
-static int alter_user(struct kc *k, const struct cli *c, const struct alter_user_scram_credentials_request *q,
-		      json_t *rows)
+static int alter_user(struct kc *k, const struct alter_user_scram_credentials_request *q)
 {
 	struct alter_user_scram_credentials_response r;
 	int status = admin_command_call(k, KC_ANY, KAFKA_ALTER_USER_SCRAM_CREDENTIALS, q, &r, "cannot change the user");
@@ -94,6 +115,12 @@ static int alter_user(struct kc *k, const struct cli *c, const struct alter_user
 		if (r.results[i].error_code != 0)
 			status = kc_refused("cannot change the user", r.results[i].error_code,
 					    r.results[i].error_message);
+	return status;
+}
+
+/* Prints the rows if the change was made, and frees them. */
+static int report_change(const struct cli *c, int status, json_t *rows)
+{
 	if (status == CLI_OK)
 		admin_command_print(c, rows, columns);
 	else
@@ -117,7 +144,7 @@ static bool read_first_line(FILE *f, char *ret, int cap)
 }
 
 /* There is no option for the password itself, because every user of a machine can read command lines. */
-static int read_password(const struct cli *c, char *ret, int cap)
+int users_read_password(const struct cli *c, char ret[PASSWORD_BYTES])
 {
 	const char *path = cli_value(c, "password-file", NULL);
 
@@ -125,13 +152,13 @@ static int read_password(const struct cli *c, char *ret, int cap)
 	if (!path && isatty(STDIN_FILENO)) {
 		const char *typed = getpass("Password: ");
 
-		(void)snprintf(ret, (size_t)cap, "%s", typed ? typed : "");
+		(void)snprintf(ret, PASSWORD_BYTES, "%s", typed ? typed : "");
 	} else {
 		FILE *f = path ? fopen(path, "re") : stdin;
 
 		if (!f)
 			return admin_command_usage(path, strerror(errno));
-		bool is_text = read_first_line(f, ret, cap);
+		bool is_text = read_first_line(f, ret, PASSWORD_BYTES);
 
 		if (path)
 			(void)fclose(f);
@@ -144,24 +171,17 @@ static int read_password(const struct cli *c, char *ret, int cap)
 	return CLI_OK;
 }
 
-static int set_user(struct kc *k, const struct cli *c)
+int users_store_password(struct kc *k, const struct cli *c, const char *password, enum scram_mechanism only)
 {
-	int32_t iterations = (int32_t)cli_number(c, "iterations", SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MIN,
-						 SCRAM_ITERATIONS_MAX);
+	int32_t iterations = users_iterations_option(c);
 	struct alter_user_scram_credentials_request_scram_credential_upsertion upsertions[2];
 	struct alter_user_scram_credentials_request q = { .upsertions = upsertions };
 	uint8_t salts[2][SALT_BYTES], salted[2][DIGEST_BYTES_MAX];
-	char password[PASSWORD_MAX + 3];
-	int status = read_password(c, password, sizeof password);
-
-	if (status != CLI_OK)
-		return status;
-	json_t *rows = json_array();
 
 	for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++) {
 		struct bytes salt = { salts[m - 1], SALT_BYTES };
 
-		if (!is_selected(c, (int)m))
+		if (!is_selected(only, (int)m))
 			continue;
 		crypto_os()->random(salts[m - 1], SALT_BYTES);
 		crypto_os()->pbkdf2(scram_digest(m), bytes_of_str(str_of(password)), salt, iterations, salted[m - 1]);
@@ -169,9 +189,25 @@ static int set_user(struct kc *k, const struct cli *c)
 			.name = str_of(c->args[1]), .mechanism = (int8_t)m, .iterations = iterations, .salt = salt,
 			.salted_password = { salted[m - 1], digest_bytes(scram_digest(m)) },
 		};
-		add_row(rows, str_of(c->args[1]), (int)m, iterations);
 	}
-	return alter_user(k, c, &q, rows);
+	return alter_user(k, &q);
+}
+
+static int set_user(struct kc *k, const struct cli *c)
+{
+	int32_t iterations = users_iterations_option(c);
+	enum scram_mechanism only = users_mechanism_option(c);
+	char password[PASSWORD_BYTES];
+	int status = users_read_password(c, password);
+
+	if (status != CLI_OK)
+		return status;
+	json_t *rows = json_array();
+
+	for (int m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
+		if (is_selected(only, m))
+			add_row(rows, str_of(c->args[1]), m, iterations);
+	return report_change(c, users_store_password(k, c, password, only), rows);
 }
 
 static int delete_user(struct kc *k, const struct cli *c)
@@ -188,14 +224,14 @@ static int delete_user(struct kc *k, const struct cli *c)
 	for (int32_t i = 0; described.results_n > 0 && i < described.results[0].credential_infos_n && i < 2; i++) {
 		int8_t m = described.results[0].credential_infos[i].mechanism;
 
-		if ((m != SCRAM_SHA_256 && m != SCRAM_SHA_512) || !is_selected(c, m))
+		if ((m != SCRAM_SHA_256 && m != SCRAM_SHA_512) || !is_selected(users_mechanism_option(c), m))
 			continue;
 		deletions[q.deletions_n].name = str_of(c->args[1]);
 		deletions[q.deletions_n++].mechanism = m;
 		add_row(rows, str_of(c->args[1]), m, described.results[0].credential_infos[i].iterations);
 	}
 	if (q.deletions_n > 0)
-		return alter_user(k, c, &q, rows);
+		return report_change(c, alter_user(k, &q), rows);
 	json_decref(rows);
 	return kc_refused(c->args[1], KAFKA_RESOURCE_NOT_FOUND, STR("the user has no credential for this mechanism"));
 }
@@ -203,16 +239,28 @@ static int delete_user(struct kc *k, const struct cli *c)
 int cmd_users(int argc, char **argv)
 {
 	static const struct cli_verb verbs[] = {
-		{ "list", 0, 63, "[USER]..." }, { "set", 1, 1, "USER" }, { "delete", 1, 1, "USER" },
+		{ "create", 1, 1, "USER" },
+		{ "list", 0, 63, "[USER]..." },
+		{ "set", 1, 1, "USER" },
+		{ "delete", 1, 1, "USER" },
 	};
-	static int (*const run[])(struct kc *k, const struct cli *c) = { list_users, set_user, delete_user };
+	static int (*const run[])(struct kc * k, const struct cli *c) = {
+		users_create,
+		list_users,
+		set_user,
+		delete_user,
+	};
 	static const struct admin_command command = {
 		"moldau users",
-		"moldau users list|set|delete [USER] [OPTION]...\n\n"
+		"moldau users create|list|set|delete [USER] [OPTION]...\n\n"
+		"  moldau users create billing --produce invoices --consume orders --group billing > app.properties\n"
 		"  moldau users set alice\n"
 		"  moldau users set billing --mechanism SCRAM-SHA-512 --password-file billing.secret\n"
 		"  moldau users delete alice",
-		options, verbs, sizeof verbs / sizeof *verbs, run,
+		options,
+		verbs,
+		sizeof verbs / sizeof *verbs,
+		run,
 	};
 
 	return admin_command_run(&command, argc, argv);

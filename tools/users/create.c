@@ -1,0 +1,429 @@
+/*
+ * create.c - moldau users create: a user, its ACLs, and the configuration of its application.
+ *
+ * The command may be interrupted or repeated, so its steps have this order:
+ *   1. Check everything. An existing user keeps its password unless --reset-password says otherwise, because a running
+ *      application would be locked out.
+ *   2. Add the ACLs, which may be added twice.
+ *   3. Print the configuration.
+ *   4. Store the password. It comes after step 3, so that no user has a generated password that nobody has seen.
+ *   5. Wait until every live broker has the ACLs and accepts the login.
+ */
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "app_config.h"
+#include "base/strings.h"
+#include "grants.h"
+#include "login_check.h"
+#include "os/clock_os.h"
+#include "os/crypto/crypto_os.h"
+#include "os/crypto/keystore_os.h"
+#include "os/disk/file_os.h"
+#include "os/disk/fs_os.h"
+#include "tools/client_config.h"
+#include "users.h"
+#include "wire/kafka_error.h"
+
+#define GENERATED_BYTES 16
+#define BOOTSTRAP_BYTES_MAX (1u << 20)
+#define RETRY_US 100000
+#define PROGRESS_MS 2000
+#define WITHOUT_CONFIGURATION "Name the applications' listener, or use \"moldau users set\" and \"moldau acls add\"."
+
+struct broker {
+	int32_t id;
+	char host[256];
+	uint16_t port;
+	bool is_live;
+};
+
+struct creation {
+	struct kc *k;
+	const struct cli *c;
+	const char *user;
+	char password[PASSWORD_BYTES];
+	bool is_password_given, exists, stores_password;
+	enum scram_mechanism mechanism;
+	struct create_acls_request grants;
+	struct app_config config;
+	struct keystore_pem stores;	/* only `trusted` is set */
+	struct login_check login;
+	struct broker *brokers;		/* at the listener that the command uses; in the client's arena */
+	int32_t brokers_n;
+};
+
+/* ---- the checks ---- */
+
+static int check_value(const struct creation *n, const char *what, const char *value)
+{
+	const char *why = app_config_check_value(n->config.client, value);
+
+	return why ? admin_command_usage(what, why) : CLI_OK;
+}
+
+static int choose_password(struct creation *n)
+{
+	uint8_t random[GENERATED_BYTES];
+
+	n->is_password_given = cli_has(n->c, "password-stdin") || cli_has(n->c, "password-file");
+	if (n->is_password_given)
+		return users_read_password(n->c, n->password);
+	crypto_os()->random(random, sizeof random);
+	hex_encode((struct bytes){ random, sizeof random }, n->password);
+	return CLI_OK;
+}
+
+static int read_options(struct creation *n)
+{
+	const char *client = cli_value(n->c, "client", "java");
+
+	if (!app_client_find(client, &n->config.client))
+		return admin_command_usage("--client is java, librdkafka or kcat", client);
+	if (cli_has(n->c, "ca-file") && n->config.client != APP_KCAT)
+		return admin_command_usage("--ca-file is for --client kcat", "The other configurations hold the CA.");
+	if (strcmp(n->user, "*") == 0)
+		return admin_command_usage("a user cannot be named *", "Its ACLs would apply to everyone.");
+	(void)users_iterations_option(n->c);
+	n->mechanism = users_mechanism_option(n->c);
+	n->config.ca_file = cli_value(n->c, "ca-file", "kcat-ca.pem");
+	int status = grants_read(n->k, n->c, &n->grants);
+
+	if (status == CLI_OK)
+		status = choose_password(n);
+	if (status == CLI_OK)
+		status = check_value(n, "the user's name cannot be used", n->user);
+	if (status == CLI_OK)
+		status = check_value(n, "the password cannot be used", n->password);
+	if (status == CLI_OK)
+		status = check_value(n, "--ca-file cannot be used", n->config.ca_file);
+	return status;
+}
+
+/* The application gets the command's trusted CAs but not its own certificate, so the checks go without it too. */
+static int prepare_tls(struct creation *n)
+{
+	const struct tls_settings *own = &kc_config(n->k)->tls_settings;
+	const struct tls_settings trust = {
+		.truststore = own->truststore,
+		.truststore_password = own->truststore_password,
+		.trusted_pem = own->trusted_pem,
+		.tls12 = true,
+		.tls13 = true,
+		.verify_host = own->verify_host,
+	};
+	char why[CONF_ERR_BYTES];
+
+	if (!kc_config(n->k)->tls)
+		return CLI_OK;
+	if (keystore_os_load(&trust, false, &n->login.tls, why, sizeof why) != OK ||
+	    keystore_os_export(&trust, &n->stores, why, sizeof why) != OK)
+		return admin_command_usage("the client properties cannot be used", why);
+	n->config.has_tls = true;
+	n->config.verifies_host = own->verify_host;
+	n->config.ca_pem = n->stores.trusted;
+	return CLI_OK;
+}
+
+/* Brokers that are down are listed too: the configuration outlasts their absence. */
+static int list_brokers(struct creation *n)
+{
+	const struct describe_cluster_request q = {
+		.endpoint_type = 1,
+		.include_fenced_brokers = kc_version(n->k, KAFKA_DESCRIBE_CLUSTER, 2) == 2,
+	};
+	struct describe_cluster_response r;
+	int err;
+
+	do
+		err = kc_call(n->k, KC_ANY, KAFKA_DESCRIBE_CLUSTER, 2, &q, &r);
+	while (kc_again(n->k, err, KAFKA_NONE));
+	if (err != OK)
+		return kc_fail(n->k, "cannot list the brokers", err);
+	if (r.error_code != KAFKA_NONE)
+		return kc_refused("cannot list the brokers", r.error_code, r.error_message);
+	n->brokers = admin_command_alloc(n->k, (size_t)r.brokers_n, sizeof *n->brokers);
+	n->brokers_n = r.brokers_n;
+	for (int32_t i = 0; i < r.brokers_n; i++) {
+		const struct describe_cluster_response_describe_cluster_broker *b = &r.brokers[i];
+
+		n->brokers[i] = (struct broker){ .id = b->broker_id, .port = (uint16_t)b->port,
+						 .is_live = !b->is_fenced };
+		(void)snprintf(n->brokers[i].host, sizeof n->brokers[i].host, "%.*s", b->host.len, b->host.p);
+	}
+	return CLI_OK;
+}
+
+static int look_up_user(struct creation *n)
+{
+	struct describe_user_scram_credentials_request_user_name name = { str_of(n->user) };
+	const struct describe_user_scram_credentials_request q = { &name, 1 };
+	struct describe_user_scram_credentials_response r;
+	int status = admin_command_call(n->k, KC_ANY, KAFKA_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, &r,
+					"cannot look up the user");
+
+	if (status != CLI_OK)
+		return status;
+	if (r.error_code != KAFKA_NONE || r.results_n != 1)
+		return kc_refused("cannot look up the user", r.error_code, r.error_message);
+	if (r.results->error_code != KAFKA_NONE && r.results->error_code != KAFKA_RESOURCE_NOT_FOUND)
+		return kc_refused("cannot look up the user", r.results->error_code, r.results->error_message);
+	n->exists = r.results->error_code == KAFKA_NONE;
+	n->stores_password = !n->exists || cli_has(n->c, "reset-password");
+	return CLI_OK;
+}
+
+static void use_mechanism(struct creation *n, enum scram_mechanism mechanism)
+{
+	n->config.mechanism = users_mechanism_name(mechanism);
+	n->login.credential = (struct sasl_credential){
+		.crypto = crypto_os(),
+		.mechanism = sasl_mechanism_find(str_of(n->config.mechanism)),
+		.user = str_of(n->user),
+		.secret = str_of(n->password),
+	};
+}
+
+/* OK if a live broker passes the check. Otherwise E_PERM if one refused, and E_CLOSED if none gave a verdict. */
+static int ask_any_broker(struct creation *n, int (*check)(struct login_check *, struct str, uint16_t))
+{
+	int verdict = E_CLOSED;
+
+	for (const struct broker *b = n->brokers; b < n->brokers + n->brokers_n; b++) {
+		int err = b->is_live ? check(&n->login, str_of(b->host), b->port) : E_CLOSED;
+
+		if (err == OK)
+			return OK;
+		if (err == E_PERM)
+			verdict = E_PERM;
+	}
+	return verdict;
+}
+
+static int report_unreachable(const struct creation *n)
+{
+	cli_error("no broker can be reached as the application would reach it", n->login.why,
+		  "Nothing was changed. Check advertised.listeners, and that no client certificate is required.");
+	return CLI_UNREACHABLE;
+}
+
+/* That of --mechanism, or the stronger one that the listener offers. */
+static int choose_mechanism(struct creation *n)
+{
+	use_mechanism(n, n->mechanism ? n->mechanism : SCRAM_SHA_512);
+	int err = ask_any_broker(n, login_check_mechanism);
+
+	if (err == E_PERM && !n->mechanism) {
+		use_mechanism(n, SCRAM_SHA_256);
+		err = ask_any_broker(n, login_check_mechanism);
+	}
+	if (err == E_PERM) {
+		cli_error("the listener that this command uses does not offer this login",
+			  n->mechanism ? n->config.mechanism : "SCRAM", WITHOUT_CONFIGURATION);
+		return CLI_FAILED;
+	}
+	return err == OK ? CLI_OK : report_unreachable(n);
+}
+
+static int check_kept_password(struct creation *n)
+{
+	int err = n->is_password_given ? ask_any_broker(n, login_check_password) : E_PERM;
+
+	if (err != E_PERM)
+		return err == OK ? CLI_OK : report_unreachable(n);
+	cli_error(n->is_password_given ? "the user exists with another password, and nothing was changed" :
+					 "the user exists, and nothing was changed",
+		  n->user,
+		  "Give its password with --password-stdin to keep it. --reset-password replaces it, which locks out "
+		  "applications that have the old one.");
+	return CLI_FAILED;
+}
+
+/* ---- the configuration ---- */
+
+/* A file with other contents may be the CA of another cluster, and is kept. */
+static int write_ca_file(const struct app_config *config)
+{
+	char *present = file_read_text(config->ca_file, NULL);
+	bool is_same = present && strcmp(present, config->ca_pem) == 0;
+
+	if (present && !is_same) {
+		mem_free(present);
+		cli_error("this file exists, and is not the cluster's CA", config->ca_file,
+			  "Nothing was changed. Name another file with --ca-file.");
+		return CLI_FAILED;
+	}
+	mem_free(present);
+	if (!is_same && (errno != ENOENT || fs_replace_file(config->ca_file, config->ca_pem, 0644) != OK)) {
+		cli_error(config->ca_file, strerror(errno), "Nothing was changed. Name another file with --ca-file.");
+		return CLI_FAILED;
+	}
+	printable_line(stderr, "kcat reads the CA from %s. Copy that file along with the configuration.",
+		       config->ca_file);
+	return CLI_OK;
+}
+
+/* For mem_free(). */
+static char *format_bootstrap(const struct creation *n)
+{
+	char address[KAFKA_CLIENT_ADDRESS_MAX];
+	struct buf list;
+
+	buf_init(&list, BOOTSTRAP_BYTES_MAX);
+	for (const struct broker *b = n->brokers; b < n->brokers + n->brokers_n; b++) {
+		bool needs_brackets = b->host[0] != '[' && strchr(b->host, ':');
+
+		(void)snprintf(address, sizeof address, needs_brackets ? "[%s]:%u" : "%s:%u", b->host, b->port);
+		if (list.len > 0)
+			buf_u8(&list, ',');
+		buf_put_str(&list, str_of(address));
+	}
+	char *text = mem_strdup((const char *)list.p, list.len);
+
+	buf_release(&list);
+	return text;
+}
+
+/* The shell has created the file of "> app.properties" for everyone to read. */
+static void make_output_private(void)
+{
+	struct stat status;
+
+	if (fstat(STDOUT_FILENO, &status) == 0 && S_ISREG(status.st_mode) && status.st_size == 0)
+		(void)fchmod(STDOUT_FILENO, status.st_mode & (S_IRWXU | S_IRWXG));
+}
+
+static int print_configuration(struct creation *n)
+{
+	char *bootstrap = format_bootstrap(n);
+
+	n->config.bootstrap = bootstrap;
+	n->config.user = n->user;
+	n->config.password = n->password;
+	json_t *settings = app_config_settings(&n->config);
+
+	make_output_private();
+	if (cli_json(n->c))
+		cli_print_json(json_pack("{s:s, s:s, s:s, s:b, s:b, s:o, s:s, s:O}", "user", n->user,
+					 "password", n->password, "mechanism", n->config.mechanism,
+					 "created", !n->exists, "password_changed", n->stores_password,
+					 "acls", grants_to_json(&n->grants),
+					 "client", cli_value(n->c, "client", "java"), "configuration", settings),
+			       JSON_INDENT(2));
+	else
+		app_config_print(n->config.client, settings);
+	json_decref(settings);
+	mem_free(bootstrap);
+	if (fflush(stdout) == 0 && !ferror(stdout))
+		return CLI_OK;
+	cli_error("cannot write the configuration", strerror(errno), "No password was stored. Run the command again.");
+	return CLI_FAILED;
+}
+
+/* ---- waiting for the brokers ---- */
+
+/* The first live broker that is not ready, with the reason in n->login.why; NULL: all are. */
+static const struct broker *find_unready_broker(struct creation *n)
+{
+	for (const struct broker *b = n->brokers; b < n->brokers + n->brokers_n; b++) {
+		if (!b->is_live)
+			continue;
+		if (login_check_password(&n->login, str_of(b->host), b->port) != OK)
+			return b;
+		if (!grants_are_known(n->k, &n->grants, b->id)) {
+			(void)snprintf(n->login.why, sizeof n->login.why, "it does not list the ACLs");
+			return b;
+		}
+	}
+	return NULL;
+}
+
+static int wait_for_brokers(struct creation *n)
+{
+	uint64_t start_us = clock_os()->mono_us(clock_os());
+	const struct broker *unready;
+	bool is_reported = false;
+	char what[400];
+
+	while ((unready = find_unready_broker(n)) != NULL) {
+		uint64_t waited_ms = (clock_os()->mono_us(clock_os()) - start_us) / 1000;
+
+		(void)snprintf(what, sizeof what, "broker %d at %s:%u does not accept the user yet", unready->id,
+			       unready->host, unready->port);
+		if (waited_ms >= (uint64_t)kc_timeout_ms(n->k)) {
+			cli_error(what, n->login.why,
+				  "The user is stored: keep the configuration. \"moldau health\" says more.");
+			return CLI_FAILED;
+		}
+		if (waited_ms >= PROGRESS_MS && !is_reported) {
+			cli_error(what, n->login.why, "Waiting for it.");
+			is_reported = true;
+		}
+		usleep(RETRY_US);
+		int status = list_brokers(n);	/* one that has failed meanwhile is not waited for */
+
+		if (status != CLI_OK)
+			return status;
+	}
+	return CLI_OK;
+}
+
+static void report_success(const struct creation *n)
+{
+	const char *done = "created";
+
+	if (n->exists)
+		done = n->stores_password ? "replaced the password of" : "kept the password of";
+	printable_line(stderr, "%s the user %s; every live broker accepts its login", done, n->user);
+	if (cli_has(n->c, "consume") && !cli_has(n->c, "group"))
+		printable_line(stderr, "No --group was given. A consumer needs one to join a group or to commit.");
+}
+
+static int run_steps(struct creation *n)
+{
+	static int (*const checks[])(struct creation *) = {
+		read_options,
+		prepare_tls,
+		look_up_user,
+		list_brokers,
+		choose_mechanism,
+	};
+	int status = CLI_OK;
+
+	for (size_t i = 0; status == CLI_OK && i < sizeof checks / sizeof *checks; i++)
+		status = checks[i](n);
+	if (status == CLI_OK && !n->stores_password)
+		status = check_kept_password(n);
+	if (status == CLI_OK && n->config.client == APP_KCAT && n->config.ca_pem)
+		status = write_ca_file(&n->config);
+	if (status == CLI_OK)
+		status = grants_create(n->k, &n->grants);
+	if (status == CLI_OK)
+		status = print_configuration(n);
+	/* For both mechanisms, so that a replaced password works with neither. */
+	if (status == CLI_OK && n->stores_password)
+		status = users_store_password(n->k, n->c, n->password, 0);
+	if (status == CLI_OK)
+		status = wait_for_brokers(n);
+	return status;
+}
+
+int users_create(struct kc *k, const struct cli *c)
+{
+	struct creation creation = { .k = k, .c = c, .user = c->args[1] };
+
+	if (!kc_config(k)->sasl) {
+		cli_error("the listener that this command uses has no logins", NULL, WITHOUT_CONFIGURATION);
+		return CLI_FAILED;
+	}
+	int status = run_steps(&creation);
+
+	if (status == CLI_OK)
+		report_success(&creation);
+	if (creation.login.tls)
+		tls_os_free(creation.login.tls);
+	mem_free(creation.stores.trusted);
+	return status;
+}

@@ -1,0 +1,18 @@
+/* grants.h - the ACLs that the options of `moldau users create` stand for. */
+#ifndef TOOLS_GRANTS_H
+#define TOOLS_GRANTS_H
+
+#include "tools/admin/admin_command.h"
+
+/* Those that return an int return an exit status, and print the reason for any but CLI_OK. */
+
+/* The request lives in the client's arena. */
+int grants_read(struct kc *k, const struct cli *c, struct create_acls_request *ret);
+/* May be repeated. */
+int grants_create(struct kc *k, const struct create_acls_request *grants);
+/* Whether this broker responds, and lists them all. */
+bool grants_are_known(struct kc *k, const struct create_acls_request *grants, int32_t broker);
+/* A new array, with the members of `moldau acls list`. */
+json_t *grants_to_json(const struct create_acls_request *grants);
+
+#endif

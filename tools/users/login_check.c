@@ -1,0 +1,102 @@
+/* login_check.c - see login_check.h. */
+#include "login_check.h"
+
+#include <signal.h>
+#include <stdio.h>
+
+#include "os/clock_os.h"
+#include "os/loop_os.h"
+#include "os/net/net_os.h"
+#include "wire/kafka_error.h"
+#include "wire/kafka_gen.h"
+
+#define RESPONSE_BYTES_MAX (1u << 20)
+#define TIMEOUT_MS 5000
+
+struct attempt {
+	struct login_check *check;
+	bool logs_in, is_done, is_refused;
+	int err;
+};
+
+/* An event loop lasts as long as the process. */
+static struct loop_os *loop;
+static struct net *net;
+
+static int get_tls(void *ctx, struct net_tls **ret_tls)
+{
+	*ret_tls = tls_os_port(((struct attempt *)ctx)->check->tls);
+	return OK;
+}
+
+static int get_credential(void *ctx, struct sasl_credential *ret)
+{
+	const struct attempt *attempt = ctx;
+
+	*ret = attempt->check->credential;
+	return attempt->logs_in ? OK : E_NOENT;
+}
+
+static void on_login_failed(void *ctx, const char *address, const char *why)
+{
+	(void)address, (void)why;
+	((struct attempt *)ctx)->is_refused = true;
+}
+
+static void on_response(void *ctx, int err, const void *response)
+{
+	struct attempt *attempt = ctx;
+
+	if (err == OK && !attempt->logs_in)
+		attempt->is_refused = ((const struct sasl_handshake_response *)response)->error_code != KAFKA_NONE;
+	attempt->err = err;
+	attempt->is_done = true;
+	loop_os_port(loop)->calls->stop(loop_os_port(loop), 0);
+}
+
+static int call_broker(struct attempt *attempt, struct str host, uint16_t port, int16_t key, int16_t version,
+		       const void *request)
+{
+	static const struct kafka_client_security security = {
+		.get_tls = get_tls,
+		.get_credential = get_credential,
+		.on_login_failed = on_login_failed,
+	};
+
+	if (!loop) {
+		loop = loop_os_new();
+		net = net_os_new(loop, UINT64_C(4) * RESPONSE_BYTES_MAX);
+	}
+	struct kafka_client *client = kafka_client_new(&(struct kafka_client_options){
+		.net = net, .loop = loop_os_port(loop), .clock = clock_os(), .client_id = "moldau",
+		.response_bytes_max = RESPONSE_BYTES_MAX, .security = &security, .security_ctx = attempt }, host, port);
+
+	(void)signal(SIGPIPE, SIG_IGN);		/* OpenSSL writes without MSG_NOSIGNAL */
+	kafka_client_send(client, key, version, request, TIMEOUT_MS, on_response, attempt);
+	while (!attempt->is_done)
+		(void)loop_os_run(loop);
+	const struct kafka_failure *failure = kafka_client_failure(client);
+
+	(void)snprintf(attempt->check->why, sizeof attempt->check->why, "%s",
+		       failure->reason == E_PERM ? failure->refusal : err_text(failure->reason));
+	kafka_client_free(client);
+	if (attempt->is_refused)
+		return E_PERM;
+	return attempt->err == OK ? OK : E_CLOSED;
+}
+
+int login_check_password(struct login_check *check, struct str host, uint16_t port)
+{
+	const struct api_versions_request request = { 0 };
+	struct attempt attempt = { .check = check, .logs_in = true };
+
+	return call_broker(&attempt, host, port, KAFKA_API_VERSIONS, 0, &request);
+}
+
+int login_check_mechanism(struct login_check *check, struct str host, uint16_t port)
+{
+	const struct sasl_handshake_request request = { str_of(sasl_mechanism_name(check->credential.mechanism)) };
+	struct attempt attempt = { .check = check };
+
+	return call_broker(&attempt, host, port, KAFKA_SASL_HANDSHAKE, 1, &request);
+}

@@ -1,0 +1,24 @@
+/* users.h - what the verbs of `moldau users` share. */
+#ifndef TOOLS_USERS_H
+#define TOOLS_USERS_H
+
+#include "auth/records.h"
+#include "tools/admin/admin_command.h"
+
+#define PASSWORD_MAX 1024
+#define PASSWORD_BYTES (PASSWORD_MAX + 3)
+
+/* All return an exit status, and print the reason for any but CLI_OK. */
+int users_create(struct kc *k, const struct cli *c);
+/* From --password-file, the terminal or the standard input. */
+int users_read_password(const struct cli *c, char ret[PASSWORD_BYTES]);
+/* Stores it for the user that the command line names, with one mechanism or, for 0, with both. */
+int users_store_password(struct kc *k, const struct cli *c, const char *password, enum scram_mechanism only);
+
+/* That of --mechanism, or 0. Ends the program if the option names neither. */
+enum scram_mechanism users_mechanism_option(const struct cli *c);
+const char *users_mechanism_name(enum scram_mechanism mechanism);
+/* That of --iterations. Ends the program if it is out of range. */
+int32_t users_iterations_option(const struct cli *c);
+
+#endif
