@@ -15,6 +15,7 @@ Release: %{moldau_release}
 Summary: Kafka-compatible streaming cluster with a control plane
 License: None declared; see THIRD-PARTY.txt for the libraries
 AutoReqProv: no
+Provides: user(moldau) group(moldau)
 Requires(pre): /usr/sbin/useradd
 Requires(preun): util-linux
 
@@ -45,6 +46,13 @@ getent passwd moldau >/dev/null || /usr/sbin/useradd --system --user-group --hom
 # Existing directories keep the owner and mode that the administrator gave them.
 [ -e /var/lib/moldau ] || install -d -o moldau -g moldau -m 750 /var/lib/moldau
 [ -e /var/log/moldau ] || install -d -o moldau -g adm -m 750 /var/log/moldau
+# Settings hold passwords and keys, and rpm leaves an edited file with the mode that an earlier release gave it.
+for file in /etc/moldau/broker.conf /etc/moldau/quorum.conf /etc/moldau/control.conf; do
+	if [ "$(stat -c '%%u %%g %%a' "$file" 2>/dev/null)" = "0 0 644" ]; then
+		chgrp moldau "$file"
+		chmod 640 "$file"
+	fi
+done
 if [ -d /run/systemd/system ]; then
 	systemd-tmpfiles --create moldau.conf
 	systemctl daemon-reload
@@ -83,7 +91,7 @@ exit 0
 %files
 %defattr(-,root,root,-)
 %dir /etc/moldau
-%config(noreplace) /etc/moldau/*.conf
+%attr(0640,root,moldau) %config(noreplace) /etc/moldau/*.conf
 %config(noreplace) /etc/logrotate.d/moldau
 /usr/bin/*
 /usr/libexec/moldau
