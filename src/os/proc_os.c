@@ -98,7 +98,7 @@ int proc_write_pid(const char *path)
 	return f && fclose(f) == 0 && ok ? OK : E_IO;
 }
 
-static bool thread_waits(int pid, int thread)
+static char thread_state(int pid, int thread)
 {
 	char path[48], text[400];
 	FILE *f;
@@ -106,17 +106,22 @@ static bool thread_waits(int pid, int thread)
 	snprintf(path, sizeof path, "/proc/%d/task/%d/stat", pid, thread);
 	f = fopen(path, "re");
 	if (!f)
-		return false;
+		return 0;
 	text[fread(text, 1, sizeof text - 1, f)] = 0;
 	fclose(f);
 	const char *name_end = strrchr(text, ')');	/* the name may hold anything */
 
-	return name_end && strncmp(name_end, ") D", 3) == 0;
+	return (char)(name_end && name_end[1] == ' ' ? name_end[2] : 0);
+}
+
+char proc_state(int pid)
+{
+	return thread_state(pid, pid);
 }
 
 bool proc_waits(int pid)
 {
-	return thread_waits(pid, pid);
+	return proc_state(pid) == 'D';
 }
 
 bool proc_has_waiting_thread(int pid)
@@ -130,7 +135,7 @@ bool proc_has_waiting_thread(int pid)
 	if (!threads)
 		return false;
 	for (struct dirent *e; !waits && (e = readdir(threads));)
-		waits = e->d_name[0] != '.' && thread_waits(pid, (int)strtol(e->d_name, NULL, 10));
+		waits = e->d_name[0] != '.' && thread_state(pid, (int)strtol(e->d_name, NULL, 10)) == 'D';
 	closedir(threads);
 	return waits;
 }

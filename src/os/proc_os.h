@@ -19,6 +19,8 @@ bool proc_take(int sock, char *ret_letter, int *ret_fd);
 int proc_place(int fd, int number);
 void proc_keep_on_exec(int fd, bool keep);
 
+/* The letter of proc(5) for its main thread, such as 'T' if a signal has stopped it; 0: unknown. */
+char proc_state(int pid);
 /* It stands in the kernel and waits for a disk (state D in proc(5)): no signal reaches it before that answers. */
 bool proc_waits(int pid);
 /* The same of any of its threads. */

@@ -126,7 +126,8 @@ static char **filter_environment(void)
 	char **environment = (char **)mem_alloc((total + 1) * sizeof *environment);
 
 	for (size_t i = 0; i < total; i++)
-		if (strncmp(environ[i], "NOTIFY_SOCKET=", 14) != 0 && strncmp(environ[i], "WATCHDOG_", 9) != 0)
+		if (strncmp(environ[i], "NOTIFY_SOCKET=", 14) != 0 && strncmp(environ[i], "WATCHDOG_", 9) != 0 &&
+		    strncmp(environ[i], "MOLDAU_WATCHDOG_", 16) != 0)
 			environment[kept++] = environ[i];
 	return environment;
 }

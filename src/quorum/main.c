@@ -27,6 +27,7 @@
 #include "os/loop_os.h"
 #include "os/net/net_os.h"
 #include "os/proc_os.h"
+#include "os/watchdog_os.h"
 #include "os/crypto/tls_os.h"
 #include "quorum/controller/service.h"
 #include "quorum/main_alone.h"
@@ -666,6 +667,7 @@ static int run(const struct settings *s, char *why)
 	int peer_fd = -1;
 
 	d.loop = loop_os_port(d.os_loop);
+	watchdog_os_watch_loop(d.loop, arg_set.log_output);
 	/* First: a busy port is no reason to touch the folder. */
 	int fd = arg_set.listen[0] ? net_os_listen(arg_set.listen, why, WHY) : 0;
 	if (fd < 0)

@@ -21,6 +21,7 @@
 #include "os/clock_os.h"
 #include "os/log_os.h"
 #include "os/proc_os.h"
+#include "os/watchdog_os.h"
 
 #define TICK_MS 50
 #define QUIET_TICKS 40			/* without an event, and with all children serving; then ticks are rarer: */
@@ -401,6 +402,7 @@ static bool tick(struct keeper *k)
 		log_os("supervisor", LOG_OS_INFO, "serving", NULL, NULL);
 		proc_notify("READY=1");
 	}
+	watchdog_os_heartbeat();
 	if (k->watchdog_ms > 0 && now - k->watched_ms >= k->watchdog_ms / 3) {
 		k->watched_ms = now;
 		proc_notify("WATCHDOG=1");
@@ -434,6 +436,7 @@ int supervise(struct host *h)
 	unsetenv(HOST_HANDOVER);
 	if (err != OK || watch_signals(&k) != OK)
 		return SUPER_FAILED;
+	watchdog_os_start(conf_str(h->conf, "log.output"));
 	k.policy.hangs = atomic_load(bell_word(k.bells, BELL_HANGS));
 	for (uint64_t quiet_ticks = 0; !k.end;) {
 		struct pollfd p[] = { { .fd = k.signals, .events = POLLIN }, { .fd = FD_HOLD, .events = POLLIN } };
@@ -446,6 +449,7 @@ int supervise(struct host *h)
 		take_hands(&k);
 		take_signals(&k);
 	}
+	watchdog_os_stop();
 	end_others(&k);
 	keeper_remove_tier_cache(&k);
 	if (conf_str(h->conf, "pid.file"))

@@ -9,11 +9,13 @@ import socket
 import subprocess
 import tempfile
 import time
+from pathlib import Path
 
 import pytest
 
-from cluster import BUILD, children, free_port, wait_for
+from cluster import BUILD, children, free_port, preload, wait_for
 from procs import metadata
+from replicated import has_exited
 from command.test_units import UNITS
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -116,6 +118,80 @@ def test_a_node_starts_without_its_volume_only_after_an_explicit_step(sysv):
     os.rename(f"{sysv.dir}/broker.volume", f"{sysv.dir}/broker")
     status, said = sysv.do("broker", "start")
     assert status == 1 and "is not the directory that this node had" in said, said
+
+
+KILLED = 'msg="the server is frozen and is killed"'
+
+
+def start_watched(sysv):
+    for which in ("quorum", "broker"):
+        with open(f"{sysv.dir}/{which}.default", "a") as f:
+            f.write("WATCHDOG_SECONDS=1\n")
+        assert sysv.do(which, "start")[0] == 0
+
+
+def watchdogs(pid):
+    with open(f"/proc/{pid}/task/{pid}/children") as f:
+        pids = f.read().split()
+    names = subprocess.run(["ps", "-o", "pid=,comm=", *pids], capture_output=True, text=True, check=False).stdout
+    return [int(line.split()[0]) for line in names.splitlines() if line.endswith(" moldau-watchdog")]
+
+
+def test_a_frozen_server_is_killed_and_started_again(sysv):
+    start_watched(sysv)
+    first = watchdogs(sysv.pid("broker"))
+    os.kill(sysv.pid("broker"), signal.SIGUSR2)     # the program is executed anew, and needs a new watchdog
+    wait_for("the upgrade is over", lambda: "every process was replaced" in sysv.log("broker"), 60)
+    assert len(first) == 1 and len(watchdogs(sysv.pid("broker"))) == 1 and watchdogs(sysv.pid("broker")) != first
+    for which, stop in (("broker", os.killpg), ("broker", os.kill), ("quorum", os.killpg)):
+        old = sysv.pid(which)
+        frozen = [old, *children(old), *watchdogs(old)]
+        stop(old, signal.SIGSTOP)
+        wait_for(f"{which} is started again", lambda w=which, o=old: sysv.pid(w) not in (None, o), 60)
+        assert all(map(has_exited, frozen))
+        wait_for("clients are served", lambda: metadata(sysv.port))
+    assert (sysv.log("broker").count(KILLED), sysv.log("quorum").count(KILLED)) == (2, 1)
+
+
+def test_a_pause_of_everything_kills_nothing(sysv):
+    start_watched(sysv)
+    daemons = [sysv.pid("broker"), sysv.pid("quorum")]
+    init_loops = [int(Path(f"{sysv.run}/moldau-{which}.keeper.pid").read_text()) for which in ("broker", "quorum")]
+    for pid in init_loops + daemons:
+        os.killpg(os.getpgid(pid), signal.SIGSTOP)
+    time.sleep(8)       # longer than both limits
+    for pid in init_loops + daemons:
+        os.killpg(os.getpgid(pid), signal.SIGCONT)
+    wait_for("clients are served", lambda: metadata(sysv.port))
+    time.sleep(2)
+    assert [sysv.pid("broker"), sysv.pid("quorum")] == daemons
+    assert KILLED not in sysv.log("broker") + sysv.log("quorum") and "is replaced" not in sysv.log("broker")
+
+
+def test_a_stuck_server_is_killed_but_not_one_that_starts_slowly(tmp_path):
+    """The library holds the quorum node's main thread: before its loop runs, and later in the loop."""
+    library = preload(tmp_path, r"""
+        #define _GNU_SOURCE
+        #include <dlfcn.h>
+        #include <unistd.h>
+        int listen(int fd, int n) { sleep(8); return ((int (*)(int, int))dlsym(RTLD_NEXT, "listen"))(fd, n); }
+        int accept4(int fd, void *a, void *n, int flags) { for (;;) pause(); }""", "moldau-quorum")
+    if not library:
+        pytest.skip("no library can be preloaded here")
+    port = free_port()
+    with open(tmp_path / "log", "w") as log:
+        node = subprocess.Popen([f"{BUILD}/moldau-quorum", "--data-dir", tmp_path / "data", "--listen",
+                                 f"127.0.0.1:{port}", "--pid-file", tmp_path / "pid"], stderr=log,
+                                env=dict(os.environ, LD_PRELOAD=library, MOLDAU_WATCHDOG_SECONDS="1"))
+    try:
+        wait_for("it serves", lambda: (tmp_path / "pid").exists() or node.poll() is not None, 60)
+        time.sleep(2)       # for its first heartbeat
+        assert node.poll() is None
+        with socket.create_connection(("127.0.0.1", port)):
+            assert node.wait(60) == -signal.SIGKILL
+        assert "sends no heartbeats" in (tmp_path / "log").read_text()
+    finally:
+        node.kill()
 
 
 def test_sysv_scripts(sysv):

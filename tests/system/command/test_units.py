@@ -8,6 +8,7 @@ import os
 import re
 import shlex
 import shutil
+import signal
 import socket
 import subprocess
 from pathlib import Path
@@ -72,14 +73,17 @@ def start(unit):
         for name in " ".join(directives(unit, directive)).split():
             os.makedirs(f"{parent}/{name}", exist_ok=True)
     notify = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+    Path(f"/run/{unit}.notify").unlink(missing_ok=True)
     notify.bind(f"/run/{unit}.notify")
     notify.settimeout(60)
+    watchdog = dict(line.split("=") for line in directives(unit, "Environment") if "WATCHDOG" in line)
     with open(f"{unit}.log", "wb") as log:
         daemon = subprocess.Popen(
             command_of(unit),
             stderr=log,
+            start_new_session=True,
             preexec_fn=seccomp_loader(unit),  # noqa: PLW1509
-            env=dict(os.environ, NOTIFY_SOCKET=notify.getsockname(), INVOCATION_ID="1"),
+            env=dict(os.environ, NOTIFY_SOCKET=notify.getsockname(), INVOCATION_ID="1", **watchdog),
         )
     return daemon, notify
 
@@ -111,6 +115,14 @@ def test_all_units_work_under_their_own_system_call_filters():
             daemon.terminate()
             assert daemon.wait(60) == 0, unit
             assert not re.search(r"is replaced|not implemented", Path(f"{unit}.log").read_text()), unit
+        # systemd starts a unit again whose main process was killed.
+        frozen = [start(unit) for unit in UNITS if "control" not in unit]
+        for _, notify in frozen:
+            while b"READY=1" not in notify.recv(4096):
+                continue
+        for daemon, _ in frozen:
+            os.killpg(daemon.pid, signal.SIGSTOP)
+        assert [daemon.wait(60) for daemon, _ in frozen] == [-signal.SIGKILL] * 2
     finally:
         sh("tail -n 20 *.log")
 
