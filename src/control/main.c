@@ -140,6 +140,7 @@ static void start_serving(struct daemon *d)
 		.port = net_os_port(d->listen_fd),
 		.dev_brokers = d->options.dev_brokers,
 		.dev_metrics_port = (uint16_t)strtol(d->options.dev_metrics_port, NULL, 10),
+		.only_cluster = d->options.console_cluster,
 		.serves_any_host = serves_http_to_others(d),
 	};
 	const char *ca_file = d->options.ca_file ? d->options.ca_file : "ca.pem";

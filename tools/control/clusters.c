@@ -405,6 +405,7 @@ static const struct cli_option options[] = {
 	  "attach, set-registry: a Kafka client's properties (to attach, the default is $MOLDAU_COMMAND_CONFIG)" },
 	{ "property", true, "NAME=VALUE", "set-registry: one such property, as basic.auth.user.info=USER:PASSWORD" },
 	{ "bootstrap", true, "HOST:PORT", "attach: the brokers, instead of that file's bootstrap.servers" },
+	{ "profile", true, "NAME", "attach: a cluster of \"moldau profile\", instead of that file" },
 	{ "no-wait", false, NULL, "return once the request is accepted" },
 	{ "endpoint-url", true, "URL", "the control plane (default $AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" },
 	{ "ca-bundle", true, "FILE", "the CA of an https endpoint (default $AWS_CA_BUNDLE, or the system's)" },

@@ -53,6 +53,11 @@ int clusters_cancel(const struct clusters_command *cmd);
 int clusters_run_update(const struct clusters_command *cmd, const char *method, const char *path, json_t *request);
 
 /* clusters_attach.c */
+#define CLUSTERS_ATTACHED_PATH "/moldau/v1/attached-clusters"
+struct client_config;
+/* A new request for that path. region may be NULL. NULL after a message. */
+json_t *clusters_build_attach_request(const struct cli *c, const char *name, const char *region,
+				      struct client_config *config);
 int clusters_attach(const struct clusters_command *cmd);
 int clusters_detach(const struct clusters_command *cmd);
 int clusters_list_attached(const struct clusters_command *cmd);

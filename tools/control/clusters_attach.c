@@ -11,7 +11,6 @@
 #include "tools/control/iam_command.h"
 #include "tools/profile/destination.h"
 
-#define PATH "/moldau/v1/attached-clusters"
 #define REGISTRIES_PATH "/moldau/v1/schema-registries/"
 
 /* Returns NULL after an error message. */
@@ -53,21 +52,21 @@ static json_t *describe_login(struct client_config *config, const char *region)
 	return NULL;
 }
 
-/* Likewise. */
-static json_t *build_request(const struct clusters_command *cmd, struct client_config *config)
+json_t *clusters_build_attach_request(const struct cli *c, const char *name, const char *region,
+				      struct client_config *config)
 {
-	const char *bootstrap = client_config_bootstrap(config, cmd->cli, NULL);
+	const char *bootstrap = client_config_bootstrap(config, c, NULL);
 
 	if (!bootstrap) {
 		cli_error("the cluster's address is missing", NULL,
 			  "Set bootstrap.servers in the file of --command-config, or give --bootstrap HOST:PORT.");
 		return NULL;
 	}
-	json_t *request = json_pack("{s:o, s:o}", "name", record_string(cmd->name),
+	json_t *request = json_pack("{s:o, s:o}", "name", record_string(name),
 				    "bootstrapServers", record_string(bootstrap));
 
 	if ((!config->tls || json_object_set_new(request, "tls", describe_tls(&config->tls_settings)) == 0) &&
-	    (!config->sasl || json_object_set_new(request, "sasl", describe_login(config, cmd->client.region)) == 0))
+	    (!config->sasl || json_object_set_new(request, "sasl", describe_login(config, region)) == 0))
 		return request;
 	json_decref(request);
 	return NULL;
@@ -77,24 +76,30 @@ int clusters_attach(const struct clusters_command *cmd)
 {
 	struct client_config config;
 
-	client_config_read(cmd->cli, &config);
-	json_t *request = build_request(cmd, &config);
+	if (cli_has(cmd->cli, "profile"))
+		destination_resolve(cmd->cli, &config);
+	else
+		client_config_read(cmd->cli, &config);
+	json_t *request = clusters_build_attach_request(cmd->cli, cmd->name, cmd->client.region, &config);
 
 	client_config_release(&config);
 	if (!request)
 		return CLI_USAGE;
-	return iam_change(cmd->cli, &cmd->client, "POST", json_string(PATH), request, "attached ");
+	return iam_change(cmd->cli, &cmd->client, "POST", json_string(CLUSTERS_ATTACHED_PATH), request, "attached ");
 }
 
 int clusters_detach(const struct clusters_command *cmd)
 {
-	return iam_change(cmd->cli, &cmd->client, "DELETE", msk_target(PATH "/", cmd->name, ""), NULL, "detached ");
+	return iam_change(cmd->cli, &cmd->client, "DELETE", msk_target(CLUSTERS_ATTACHED_PATH "/", cmd->name, ""),
+			  NULL, "detached ");
 }
 
 int clusters_list_attached(const struct clusters_command *cmd)
 {
 	static const struct iam_listing listing = {
-		PATH, "attachedClusters", { "NAME", "BOOTSTRAP", "PROTOCOL", "MECHANISM", "ATTACHED" },
+		CLUSTERS_ATTACHED_PATH,
+		"attachedClusters",
+		{ "NAME", "BOOTSTRAP", "PROTOCOL", "MECHANISM", "ATTACHED" },
 		{ "name", "bootstrapServers", "securityProtocol", "saslMechanism", "creationTime" },
 	};
 

@@ -1,47 +1,66 @@
-/* console.c - `moldau console`: prints a link that signs in to the web console. man/moldau-console.1 */
+/* console.c - `moldau console`: serves the web console, or prints a link that signs in to it. man/moldau-console.1 */
 #include <stdio.h>
 
+#include "console_server.h"
 #include "control/console/link.h"
-#include "msk_client.h"
 
 /* options: moldau-console.1 */
 static const struct cli_option options[] = {
+	{ "profile", true, "NAME", "serve the console of this cluster of \"moldau profile\", until Ctrl-C" },
+	{ "bootstrap", true, "HOST:PORT", "the same for the cluster of these brokers" },
+	{ "command-config", true, "FILE", "the same for the cluster of these client properties" },
+	{ "port", true, "PORT", "on which to serve it, at 127.0.0.1 (default 9081, or any free one)" },
 	{ "endpoint-url", true, "URL", "the control plane (default: AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" },
 	{ "output", true, "FORMAT", "table (default) or json" },
 	{ "help", false, NULL, "this text" },
 	{ NULL, false, NULL, NULL },
 };
 
-int cmd_console(int argc, char **argv)
+int console_print_link(const struct cli *c, const struct msk_client *client, const char *path)
 {
 	char token[LINK_TOKEN_BYTES];
-	struct msk_client client;
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau console", "moldau console [--endpoint-url URL] [--output json]\n\n"
-		       "  . data/aws.env && moldau console", options, argc, argv))
-		return CLI_USAGE;
-	if (c.n_args > 0) {
-		cli_error("moldau console takes no arguments", c.args[0], "See moldau console --help.");
-		return CLI_USAGE;
-	}
-	bool as_json = cli_json(&c);
-	int status = msk_client_init(&client, &c);
-
-	if (status != CLI_OK)
-		return status;
-	link_make_token(client.access_key, client.secret, token);
-	json_t *url = json_sprintf("%s://%s/#token=%s", client.endpoint.tls ? "https" : "http",
-				   client.endpoint.authority, token);
+	link_make_token(client->access_key, client->secret, token);
+	json_t *url = json_sprintf("%s://%s%s#token=%s", client->endpoint.tls ? "https" : "http",
+				   client->endpoint.authority, path, token);
 	json_t *out = json_pack("{s:o, s:i}", "url", url, "expires_in_s", LINK_LIFETIME_MINUTES * 60);
 
 	if (!out) {
 		cli_error("the endpoint or AWS_ACCESS_KEY_ID is not UTF-8", NULL, NULL);
 		return CLI_USAGE;
 	}
-	if (as_json)
+	if (cli_json(c))
 		json_dumpf(out, stdout, JSON_COMPACT);
-	puts(as_json ? "" : json_string_value(url));
+	puts(cli_json(c) ? "" : json_string_value(url));
 	json_decref(out);
 	return CLI_OK;
+}
+
+int cmd_console(int argc, char **argv)
+{
+	struct msk_client client;
+	struct cli c;
+
+	if (!cli_parse(&c, "moldau console", "moldau console [OPTION]...\n\n"
+					     "  moldau console --profile shop\n"
+					     "  . data/aws.env && moldau console",
+		       options, argc, argv))
+		return CLI_USAGE;
+	if (c.n_args > 0) {
+		cli_error("moldau console takes no arguments", c.args[0], "See moldau console --help.");
+		return CLI_USAGE;
+	}
+	(void)cli_json(&c);		/* ends the program if the format is wrong */
+	bool serves = cli_has(&c, "profile") || cli_has(&c, "bootstrap") || cli_has(&c, "command-config");
+
+	if (cli_has(&c, serves ? "endpoint-url" : "port")) {
+		cli_error("--port is for a console that this command serves, and --endpoint-url for a control plane's",
+			  NULL, "Give --profile NAME, with or without --port, to serve one.");
+		return CLI_USAGE;
+	}
+	if (serves)
+		return console_serve(&c);
+	int status = msk_client_init(&client, &c);
+
+	return status == CLI_OK ? console_print_link(&c, &client, "/") : status;
 }

@@ -16,6 +16,7 @@
 #include "auth/cache.h"
 #include "base/mutant.h"
 #include "base/stalls.h"
+#include "broker/agent/scrape.h"
 #include "broker/agent/telemetry.h"
 #include "broker/agent/time/time.h"
 #include "broker/cluster_time.h"
@@ -144,6 +145,7 @@ struct agent {
 	struct agent_security security;
 	struct telemetry telemetry;
 	struct health_watch *health;
+	struct scraper scraper;		/* for DescribeProblems; the metrics listeners have another */
 	bool look;			/* the others may have changed */
 	uint64_t publish_us;		/* an image could not be published: when to try again; 0: it could */
 	struct uuid incarnation;

@@ -29,6 +29,7 @@
 #define REQUEST_MAX ((size_t)16 << 20)	/* decoded */
 #define ARENA_MAX ((size_t)1 << 30)	/* of what is decided on it; see control_full() */
 #define ANSWER_MAX (64u << 20)
+#define METRICS_PAGE_MAX ((size_t)15 << 20)	/* leaves room for the problems in a forwarded frame */
 #define DEADLINE_US (UINT64_C(10) * 1000000)
 #define POINT_WAIT_US (UINT64_C(8) * 1000000)	/* of a deletion, and at most half of its timeout */
 #define RETRY_US 20000
@@ -67,6 +68,8 @@ struct job {
 	int64_t round;			/* not 0: a deletion that waits for this round of the backup */
 	struct quorum_inquiry *inquiry;	/* DescribeQuorum, DescribeProblems, and those about an upgrade */
 	struct problem_list problems;	/* DescribeProblems */
+	struct buf metrics_page;	/* likewise, if it was asked for */
+	bool awaits_metrics_page;	/* the scraper refers to this job */
 };
 
 static void job_free(struct job *j)
@@ -74,6 +77,7 @@ static void job_free(struct job *j)
 	j->a->env->net->calls->frame_free(j->a->env->net, j->frame);
 	quorum_inquiry_free(j->inquiry);
 	problem_list_release(&j->problems);
+	buf_release(&j->metrics_page);
 	arena_release(&j->arena);
 	arena_release(&j->made);
 	mem_free(j);
@@ -123,6 +127,44 @@ static void send_answer(struct job *j, uint8_t status, bool body)
 	struct net_piece piece = { .kind = NET_MEM, .mem = p, .len = n, .release = release_mem, .release_ctx = p };
 
 	j->a->env->net->calls->send(j->peer->conn, &piece, 1);
+}
+
+/* ---- DescribeProblems ---- */
+
+static void on_metrics_page(void *ctx, struct buf *page)
+{
+	struct job *j = ctx;
+
+	j->awaits_metrics_page = false;
+	buf_init(&j->metrics_page, METRICS_PAGE_MAX);
+	if (page)
+		buf_put(&j->metrics_page, page->p, page->len);
+	j->a->env->loop->calls->timer_set(j->a->env->loop, &j->a->soon, 0);
+}
+
+static void start_metrics_page(struct job *j)
+{
+	const struct describe_problems_request *request = j->req;
+	const char *query = request->with_topic_metrics ? "partitions=false" : "partitions=false&topics=false";
+
+	if (!request->with_metrics_page)
+		return;
+	j->awaits_metrics_page = true;
+	j->a->scraper.env = j->a->env;
+	scrape_start(&j->a->scraper, SERIES_OWN, query, on_metrics_page, j);
+}
+
+/* The totals stand in for a page that is too large, or that the scraper had no room for. */
+static void describe_problems(struct job *j)
+{
+	const struct describe_problems_request *request = j->req;
+	struct describe_problems_response *response = j->res;
+
+	health_describe(j->a, j->inquiry, &j->problems, response);
+	if (j->metrics_page.len > 0)
+		response->metrics = (struct bytes){ j->metrics_page.p, (int32_t)j->metrics_page.len };
+	else if (request->with_metrics)
+		health_add_metrics(j->a, &j->problems, response);
 }
 
 /* ---- deciding ---- */
@@ -496,6 +538,10 @@ bool agent_jobs(struct agent *a)
 		bool inquiring = j->inquiry && !j->decided &&
 				 !quorum_inquiry_is_complete(j->inquiry, for_problems || is_about_upgrade(j));
 
+		if (j->awaits_metrics_page) {
+			at = &j->next;
+			continue;
+		}
 		/* J2 */
 		if ((j->round != 0 ? agent_awaits_point(a, j->round) :
 				     a->image_zxid < j->zxid || is_taking_effect(j) || inquiring) &&
@@ -518,11 +564,9 @@ bool agent_jobs(struct agent *a)
 		if (a->image_zxid < j->zxid)
 			(void)not_done(j);
 		if (for_problems)
-			health_describe(a, j->inquiry, &j->problems, j->res);
+			describe_problems(j);
 		else if (j->api->key == KAFKA_DESCRIBE_QUORUM)
 			quorum_inquiry_respond(j->inquiry, j->req, j->res);
-		if (for_problems && ((struct describe_problems_request *)j->req)->with_metrics)
-			health_add_metrics(a, &j->problems, j->res);
 		count_unclean_elections(j);
 		send_answer(j, FORWARD_ANSWER, true);
 		job_free(j);
@@ -627,6 +671,8 @@ static void on_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t le
 		j->deadline_us = agent_now_us(a) + DESCRIBE_QUORUM_WAIT_US;
 		j->next = a->waiting;
 		a->waiting = j;
+		if (j->api->key == KAFKA_DESCRIBE_PROBLEMS)
+			start_metrics_page(j);
 		return;
 	}
 	j->deadline_us = deadline(j);

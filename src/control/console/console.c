@@ -37,9 +37,9 @@ struct console *console_open(const struct console_options *options, struct api_s
 	console->options = *options;
 	console->api = api;
 	console->sessions = sessions_open(&console->options);
-	console->sampler = sampler_open(&console->options);
 	console->gateway.options = &console->options;
 	console->gateway.remotes = remotes_open(&console->options);
+	console->sampler = sampler_open(&console->options, console->gateway.remotes);
 	console->gateway.decoders = decoders_open(&console->options);
 	return console;
 }

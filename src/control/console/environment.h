@@ -12,6 +12,7 @@ struct console_options {
 	uint16_t port;			/* of the listener */
 	const char *dev_brokers;	/* "host:port,..." of the brokers of `moldau dev`, by id from 1; or NULL */
 	uint16_t dev_metrics_port;	/* of their /metrics; 0: none */
+	const char *only_cluster;	/* the page shows nothing else; NULL: it shows all. This restricts no access. */
 	bool serves_any_host;		/* the listener has no TLS and is not on loopback, by allow-http */
 };
 

@@ -1,3 +1,4 @@
+src_control_libcontrol_a_SOURCES += %D%/remote_metrics.c %D%/remote_metrics.h
 src_control_libcontrol_a_SOURCES += %D%/access.c %D%/access.h %D%/assets.h %D%/console.c %D%/console.h \
 	%D%/discovery.c %D%/discovery.h %D%/environment.h %D%/exposition.c %D%/exposition.h %D%/gateway.c %D%/gateway.h \
 	%D%/link.c %D%/link.h %D%/records.c %D%/records.h %D%/response.c %D%/response.h %D%/sampler.c %D%/sampler.h \
@@ -7,7 +8,7 @@ src_control_libcontrol_a_SOURCES += %D%/remote.c %D%/remote.h src/control/attach
 src_control_libcontrol_a_SOURCES += %D%/decoders.c %D%/decoders.h %D%/schemas.c %D%/schemas.h %D%/series.c %D%/series.h \
 	src/control/registries.c src/control/registries.h src/control/api/schema_registries.c
 moldau_SOURCES += tools/control/clusters_attach.c
-moldau_SOURCES += tools/control/console.c
+moldau_SOURCES += tools/control/console.c tools/control/console_server.c tools/control/console_server.h
 moldau_control_LDADD += src/wire/libcodec.a $(CODEC_LIBS) src/wire/libwire.a $(BASE_LIBS)
 
 # The page is served as it is written: ES modules, without a bundler. tsc only checks them.

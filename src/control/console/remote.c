@@ -9,7 +9,7 @@
 #include "os/crypto/tls_os.h"
 #include "os/net/net_os.h"
 
-#define CLIENT_ID "moldau-console"
+#define CLIENT_ID "moldau"		/* only this id is offered Moldau's own requests, such as DescribeProblems */
 #define CALLS_MAX 128			/* of one cluster */
 #define RESPONSE_BYTES_MAX (64u << 20)
 #define RECEIVE_BYTES_MAX (UINT64_C(4) * RESPONSE_BYTES_MAX)

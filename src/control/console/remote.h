@@ -1,7 +1,8 @@
 /*
  * remote.h - the console's calls to attached clusters (control/attached.h).
  *
- * A cluster is connected to only while a page asks for its data. Reads share its connections. A write may take long,
+ * A cluster is connected to only while a page or the sampler asks for its data.
+ * Reads share its connections. A write may take long,
  * and has connections of its own. Each cluster has its own limit of calls, and none shares memory for responses with
  * the managed clusters, so one that is absent or slow delays only its own pages.
  */

@@ -6,8 +6,10 @@
 
 #include "base/mem.h"
 #include "control/console/exposition.h"
+#include "control/console/remote_metrics.h"
 #include "control/console/series.h"
 #include "control/security/credentials.h"
+#include "control/store/store.h"
 #include "os/http/http_client_os.h"
 
 #define INTERVAL_US 5000000
@@ -15,6 +17,8 @@
 #define SCRAPE_TIMEOUT_S 4		/* below the interval */
 #define SCRAPE_BYTES_MAX (16u << 20)
 #define SCRAPE_TARGET "/metrics?partitions=false&topics=%s&%s"
+#define REFUSED_PAUSE_MS 60000		/* failed logins fill the logs of an attached cluster, or lock the account */
+#define NO_METRICS_PAUSE_MS 600000	/* it may be replaced by a cluster that has some */
 #define SMALL_BROKER_REPLICAS 4000	/* larger ones are asked for their topics only while a page wants those */
 
 struct sample {
@@ -44,20 +48,26 @@ struct history {			/* of one cluster */
 	uint64_t count;			/* of all samples so far */
 	struct sample samples[SAMPLES_MAX];
 	struct series_table *series;
+	struct remotes *remotes;
+	json_t *attached;		/* a reference to the record of an attached cluster; else NULL */
+	bool has_responded;		/* that cluster has metrics */
+	uint64_t paused_until_ms;
 };
 
 struct sampler {
 	const struct console_options *options;
 	struct transfer_pool *http;
+	struct remotes *remotes;
 	struct history *histories;
 	struct loop_timer timer;
 };
 
-static struct history *find_history(const struct sampler *sampler, const char *arn)
+/* A cluster that is attached under the name of an earlier one has another record, and a history of its own. */
+static struct history *find_history(const struct sampler *sampler, const struct source *source)
 {
 	struct history *history = sampler->histories;
 
-	while (history && strcmp(history->arn, arn) != 0)
+	while (history && (strcmp(history->arn, source->arn) != 0 || history->attached != source->attached))
 		history = history->next;
 	return history;
 }
@@ -114,18 +124,32 @@ static void finish_scrape(struct history *history)
 	history->samples[history->count++ % SAMPLES_MAX] = history->current;
 }
 
-static void on_scraped(void *ctx, const struct http_client_result *result)
+/* page is NULL if the scrape failed. */
+static void on_page(void *ctx, const char *page, size_t len)
 {
 	struct broker_history *broker = ctx;
 	struct exposition now;
 
-	if (result->status == 200) {
-		exposition_parse(result->body, result->body_len, &now);
-		add_scrape(broker, &now, result->body, result->body_len);
+	if (page) {
+		exposition_parse(page, len, &now);
+		add_scrape(broker, &now, page, len);
 	} else {
 		broker->scraped_ms = 0;
 	}
 	finish_scrape(broker->history);
+}
+
+static void on_scraped(void *ctx, const struct http_client_result *result)
+{
+	on_page(ctx, result->status == 200 ? result->body : NULL, result->body_len);
+}
+
+static void prepare_scrape(struct broker_history *broker)
+{
+	broker->had_topics = broker->has_topics;
+	broker->has_topics = series_wants_topics(broker->history->series) ||
+			     (broker->scraped_ms && broker->values[MEASURE_REPLICAS] <= SMALL_BROKER_REPLICAS);
+	broker->history->scrapes++;
 }
 
 static void start_scrape(const struct sampler *sampler, const struct source_broker *from, const char *token,
@@ -136,37 +160,96 @@ static void start_scrape(const struct sampler *sampler, const struct source_brok
 	const struct http_request request = { .method = "GET", .target = target };
 	bool needs_brackets = strchr(from->host, ':') && from->host[0] != '[';
 
-	broker->had_topics = broker->has_topics;
-	broker->has_topics = series_wants_topics(broker->history->series) ||
-			     (broker->scraped_ms && broker->values[MEASURE_REPLICAS] <= SMALL_BROKER_REPLICAS);
+	prepare_scrape(broker);
 	snprintf(target, sizeof target, SCRAPE_TARGET, broker->has_topics ? "true" : "false", token);
 	snprintf(url, sizeof url, needs_brackets ? "http://[%s]:%u" : "http://%s:%u", from->host, from->metrics_port);
-	broker->history->scrapes++;
 	http_client_start(sampler->http, &(struct http_client_options){
 		.base_url = url, .request = &request, .timeout_s = SCRAPE_TIMEOUT_S, .body_bytes_max = SCRAPE_BYTES_MAX,
 		.on_done = on_scraped, .ctx = broker });
 }
 
-static void begin_round(const struct sampler *sampler, const struct source *source, struct history *history)
+/* The round holds one scrape of its own until all are started. */
+static void begin_round(struct history *history)
+{
+	history->current.time_ms = (int64_t)clock_os()->wall_ms(clock_os());
+	for (int i = 0; i < MEASURES_N; i++)
+		history->current.values[i] = NAN;
+	history->produce_seconds = (struct histogram){ 0 };
+	history->scrapes = 1;
+}
+
+/* id is -1 if no broker is at this index now. Rates must not be computed from another broker's counters. */
+static struct broker_history *place_broker(struct history *history, int index, int id)
+{
+	struct broker_history *broker = &history->brokers[index];
+
+	if (id < 0 || !broker->history || broker->id != id)
+		*broker = (struct broker_history){ .history = history, .id = id };
+	return broker;
+}
+
+static void scrape_own_brokers(const struct sampler *sampler, const struct source *source, struct history *history)
 {
 	char token[METRICS_TOKEN_BYTES] = "";
 	struct source_broker found;
 
 	if (source->cluster)
 		credentials_format_metrics_token(source->cluster, token);
-	history->current.time_ms = (int64_t)clock_os()->wall_ms(clock_os());
-	for (int i = 0; i < MEASURES_N; i++)
-		history->current.values[i] = NAN;
-	history->produce_seconds = (struct histogram){ 0 };
-	history->scrapes = 1;
 	for (int i = 0; i < CLUSTER_BROKERS_MAX; i++) {
-		struct broker_history *broker = &history->brokers[i];
 		bool reachable = source_broker_at(source, i, &found) && found.serving && found.metrics_port;
+		struct broker_history *broker = place_broker(history, i, reachable ? found.id : -1);
 
-		if (!reachable || broker->id != found.id)
-			*broker = (struct broker_history){ .history = history, .id = reachable ? found.id : -1 };
 		if (reachable)
 			start_scrape(sampler, &found, token, broker);
+	}
+	finish_scrape(history);
+}
+
+/* The index that the broker had in the last round, or else one that no listed broker has; -1: there is none. */
+static int find_index(const struct history *history, int id)
+{
+	int unused = -1;
+
+	for (int i = CLUSTER_BROKERS_MAX - 1; i >= 0; i--) {
+		if (history->brokers[i].id == id)
+			return i;
+		if (history->brokers[i].id < 0)
+			unused = i;
+	}
+	return unused;
+}
+
+static void forget_unlisted_brokers(struct history *history, const int32_t *ids, int n)
+{
+	for (int i = 0; i < CLUSTER_BROKERS_MAX; i++) {
+		bool is_listed = false;
+
+		for (int j = 0; j < n; j++)
+			is_listed |= history->brokers[i].history && history->brokers[i].id == ids[j];
+		if (!is_listed)
+			place_broker(history, i, -1);
+	}
+}
+
+static void on_attached_brokers(void *ctx, int err, const int32_t *ids, int n)
+{
+	struct history *history = ctx;
+
+	history->has_responded |= err == OK;
+	if (err == E_VERSION)
+		history->paused_until_ms = control_now_ms() + NO_METRICS_PAUSE_MS;
+	else if (err == E_PERM || err == E_BAD)
+		history->paused_until_ms = control_now_ms() + REFUSED_PAUSE_MS;
+	forget_unlisted_brokers(history, ids, n);
+	for (int i = 0; i < n; i++) {
+		int index = ids[i] >= 0 ? find_index(history, ids[i]) : -1;
+
+		if (index < 0)
+			continue;
+		struct broker_history *broker = place_broker(history, index, ids[i]);
+
+		prepare_scrape(broker);
+		remote_metrics_read(history->remotes, history->attached, ids[i], broker->has_topics, on_page, broker);
 	}
 	finish_scrape(history);
 }
@@ -177,29 +260,40 @@ static void sample_cluster(struct sampler *sampler, const char *name)
 
 	if (!source_find(sampler->options, name, &source))
 		return;
-	struct history *history = find_history(sampler, source.arn);
+	struct history *history = find_history(sampler, &source);
 
 	if (!history) {
 		history = mem_alloc(sizeof *history);
 		snprintf(history->arn, sizeof history->arn, "%s", source.arn);
 		history->series = series_table_new();
+		history->remotes = sampler->remotes;
+		history->attached = json_incref(source.attached);
 		history->next = sampler->histories;
 		sampler->histories = history;
 	}
 	history->exists = true;
-	if (history->scrapes == 0)
-		begin_round(sampler, &source, history);
+	if (history->scrapes > 0 || control_now_ms() < history->paused_until_ms)
+		return;
+	begin_round(history);
+	if (source.attached)
+		remote_metrics_list_brokers(sampler->remotes, source.attached, on_attached_brokers, history);
+	else
+		scrape_own_brokers(sampler, &source, history);
 }
 
 static void on_timer(struct loop_timer *timer)
 {
 	struct sampler *sampler = timer->user;
 	struct control *control = sampler->options->control;
+	const char *name;
+	json_t *record;
 
 	control->loop->calls->timer_set(control->loop, timer, INTERVAL_US);
 	sample_cluster(sampler, DEV_CLUSTER_NAME);
 	for (const struct cluster *cluster = control->clusters; cluster; cluster = cluster->next)
 		sample_cluster(sampler, cluster_local_name(cluster));
+	json_object_foreach(store_records(control->store, STORE_ATTACHED), name, record)
+		sample_cluster(sampler, name);
 	for (struct history **link = &sampler->histories, *history; (history = *link) != NULL;) {
 		if (history->exists || history->scrapes > 0) {
 			history->exists = false;
@@ -207,16 +301,18 @@ static void on_timer(struct loop_timer *timer)
 		} else {
 			*link = history->next;
 			series_table_free(history->series);
+			json_decref(history->attached);
 			mem_free(history);
 		}
 	}
 }
 
-struct sampler *sampler_open(const struct console_options *options)
+struct sampler *sampler_open(const struct console_options *options, struct remotes *remotes)
 {
 	struct sampler *sampler = mem_alloc(sizeof *sampler);
 
 	*sampler = (struct sampler){ .options = options, .timer = { .fire = on_timer, .user = sampler } };
+	sampler->remotes = remotes;
 	sampler->http = http_client_pool_new(options->loop);
 	options->control->loop->calls->timer_set(options->control->loop, &sampler->timer, INTERVAL_US);
 	return sampler;
@@ -243,7 +339,7 @@ static json_t *render_sample(const struct sample *sample)
 
 json_t *sampler_render(const struct sampler *sampler, const struct source *source, int64_t since_ms)
 {
-	const struct history *history = find_history(sampler, source->arn);
+	const struct history *history = find_history(sampler, source);
 	json_t *samples = json_array(), *brokers = json_array();
 	uint64_t count = history ? history->count : 0;
 
@@ -257,13 +353,14 @@ json_t *sampler_render(const struct sampler *sampler, const struct source *sourc
 		if (history->brokers[i].scraped_ms)
 			json_array_append_new(brokers, render_values(json_pack("{s:i}", "id", history->brokers[i].id),
 								     history->brokers[i].values));
-	return json_pack("{s:o, s:o}", "samples", samples, "brokers", brokers);
+	return json_pack("{s:o, s:o, s:b}", "samples", samples, "brokers", brokers,
+			 "sampled", !source->attached || (history && history->has_responded));
 }
 
 json_t *sampler_render_one(struct sampler *sampler, const struct source *source, int64_t since_ms, bool is_topic,
 			   const char *name)
 {
-	const struct history *history = find_history(sampler, source->arn);
+	const struct history *history = find_history(sampler, source);
 	const struct series *series = history ? series_ask(history->series, is_topic, name) : NULL;
 	uint64_t count = history ? history->count : 0;
 	json_t *samples = json_array();

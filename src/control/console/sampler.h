@@ -8,13 +8,15 @@
 
 #include <jansson.h>
 
+#include "control/console/remote.h"
 #include "control/console/source.h"
 
 /* The options must outlive the sampler. */
-struct sampler *sampler_open(const struct console_options *options);
+struct sampler *sampler_open(const struct console_options *options, struct remotes *remotes);
 /*
  * A new object { samples: [{ time, MEASURE..., produceP50, produceP99 }], brokers: [{ id, MEASURE... }] }: the samples
  * later than since_ms (wall clock), and the latest values of each broker that responded. Counters are rates per second.
+ * `sampled` is false for an attached cluster that has not given metrics yet, as Apache Kafka never does.
  */
 json_t *sampler_render(const struct sampler *sampler, const struct source *source, int64_t since_ms);
 /* A new object { samples: [{ time, bytesIn, bytesOut, recordsIn, lag }] } of one topic or group (series.h). */

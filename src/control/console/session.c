@@ -119,8 +119,9 @@ static json_t *describe_session(const struct sessions *sessions, const char *key
 
 	if (!key)
 		return json_object();
-	return json_pack("{s:s, s:s, s:s, s:o*}", "accessKeyId", key, "region", options->control->region,
+	return json_pack("{s:s, s:s, s:s, s:o*, s:o*}", "accessKeyId", key, "region", options->control->region,
 			 "version", PACKAGE_VERSION,
+			 "onlyCluster", options->only_cluster ? record_string(options->only_cluster) : NULL,
 			 "devBrokers", options->dev_brokers ? record_string(options->dev_brokers) : NULL);
 }
 

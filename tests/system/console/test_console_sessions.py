@@ -17,11 +17,12 @@ from isolated import isolated
 class Page:
     """Sends what the page sends. A header that is given as None is left out."""
 
-    def __init__(self):
-        self.headers = {"Host": f"127.0.0.1:{PORT}", "Origin": f"http://127.0.0.1:{PORT}"}
+    def __init__(self, port=PORT):
+        self.port = port
+        self.headers = {"Host": f"127.0.0.1:{port}", "Origin": f"http://127.0.0.1:{port}"}
 
     def send(self, method, path, body=None, **headers):
-        connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=60)
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
         given = {**self.headers, **{name.replace("_", "-"): value for name, value in headers.items()}}
         connection.request(
             method,

@@ -2,7 +2,10 @@
 
 const CSRF_ITEM = 'moldau-csrf';
 
-/** @type {{ known: boolean, user?: { accessKeyId: string, region: string, version: string, devBrokers?: string } }} */
+/**
+ * @typedef {{ accessKeyId: string, region: string, version: string, devBrokers?: string, onlyCluster?: string }} User
+ * @type {{ known: boolean, user?: User }}
+ */
 export const session = { known: false };
 
 /** @returns {Promise<any>} */

@@ -1,14 +1,15 @@
 // The first page of an attached cluster: what its brokers say of themselves, and how the console reaches them.
 
-import { msk, url } from './api.js';
+import { msk, session, url } from './api.js';
 import { brokerHref } from './brokers.js';
+import { latestSample } from './charts.js';
 import { count, NONE, number, sum } from './format.js';
 import { openDialog } from './forms.js';
 import { loadBrokers } from './kafka.js';
-import { replicationTile } from './overview.js';
+import { loadTiles, problemsQuery, replicationTile, topologyCard } from './overview.js';
 import { navigate, query } from './state.js';
 import { topicsQuery } from './topics.js';
-import { button, card, copyable, link, loaded, table, tiles } from './ui.js';
+import { badge, button, card, copyable, link, loaded, stateBadge, table, tiles } from './ui.js';
 
 /** @returns {Column<any>[]} */
 const brokerColumns = (cluster) => [
@@ -37,12 +38,21 @@ function connectionCard(cluster) {
   return card(
     'Connection',
     m('.card-body.stack', m('.field.unwrapped', copyable(settings.join('\n')))),
-    button('Detach', () => openDetachDialog(cluster), { class: 'small' }),
+    !session.user?.onlyCluster && button('Detach', () => openDetachDialog(cluster), { class: 'small' }),
   );
+}
+
+/** The verdict of `moldau health`, for a cluster that gives one. @param {Cluster} cluster */
+export function healthBadge({ clusterName, state }) {
+  const problems = problemsQuery(clusterName).data;
+  if (!problems) return latestSample(clusterName).sampled ? badge('Not responding', 'bad') : stateBadge(state);
+  return problems.some(({ severity }) => severity !== 'warning') ? badge('Degraded', 'bad') : badge('Healthy', 'good');
 }
 
 /** @param {Cluster} cluster */
 export function attachedView(cluster) {
+  const sample = latestSample(cluster.clusterName);
+  if (sample.sampled) return [loadTiles(cluster, sample), topologyCard(cluster, sample), connectionCard(cluster)];
   const brokers = query(['brokers', cluster.clusterName], () => loadBrokers(cluster.clusterName));
   const all = topicsQuery(cluster.clusterName).data;
   const topics = all?.filter(({ internal }) => !internal);

@@ -54,18 +54,18 @@ function samplesQuery(cluster, ms, of = {}) {
     async (previous) => {
       const known = previous?.samples ?? [];
       const since = known.at(-1)?.time ?? Date.now() - ms;
-      const { samples, brokers } = await request('POST', '/samples', { cluster, since, ...of });
+      const { samples, brokers, sampled } = await request('POST', '/samples', { cluster, since, ...of });
       const all = [...known, ...samples];
-      return { brokers, samples: all.filter(({ time }) => time >= all.at(-1).time - ms) };
+      return { brokers, sampled, samples: all.filter(({ time }) => time >= all.at(-1).time - ms) };
     },
     2500,
   );
 }
 
-/** The latest sample, with the values of each broker. */
+/** The latest sample, with the values of each broker, and whether the cluster has metrics. */
 export function latestSample(cluster) {
   const { data } = samplesQuery(cluster, RECENT_MS);
-  return { ...data?.samples.at(-1), brokers: data?.brokers ?? [] };
+  return { ...data?.samples.at(-1), brokers: data?.brokers ?? [], sampled: data?.sampled };
 }
 
 const cssColor = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
@@ -163,7 +163,7 @@ function chartsView(cluster, definitions, of) {
   return [
     m(
       '.toolbar.bare',
-      m('span.muted', 'Sampled every 5 seconds, since the control plane started.'),
+      m('span.muted', 'Sampled every 5 seconds, since the console started.'),
       m(
         '.actions',
         segments(RANGES, range, (minutes) => setParameters({ minutes })),

@@ -1,19 +1,19 @@
 // The views below /clusters/NAME.
 
 import { aclsView } from './acls.js';
-import { attachedView } from './attached.js';
+import { session } from './api.js';
+import { attachedView, healthBadge } from './attached.js';
 import { auditView } from './audit.js';
 import { balanceView } from './balance.js';
 import { brokerPage } from './brokers.js';
-import { metricsView } from './charts.js';
+import { latestSample, metricsView } from './charts.js';
 import { clusterHref, clustersQuery } from './fleet.js';
 import { groupPage, groupsView } from './groups.js';
-import { loadProblems } from './kafka.js';
 import { mirrorsView } from './mirrors.js';
-import { hasBrokers, overviewView } from './overview.js';
+import { hasBrokers, overviewView, problemsQuery } from './overview.js';
 import { schemaPage, schemasView } from './schemas.js';
 import { settingsView } from './settings.js';
-import { parameter, query } from './state.js';
+import { parameter } from './state.js';
 import { progressView, timelineView } from './timeline.js';
 import { topicPage, topicsView } from './topics.js';
 import { card, empty, heading, link, loaded, notice, stateBadge, tabs } from './ui.js';
@@ -56,7 +56,7 @@ const isFailing = ({ state, stateInfo }) =>
 /** The list of `moldau health`, after what the control plane has to say. @param {Cluster} cluster */
 function problemsView(cluster) {
   const { clusterArn, clusterName, stateInfo } = cluster;
-  const asked = !clusterArn && query(['problems', clusterName], () => loadProblems(clusterName), 5000);
+  const asked = !clusterArn && problemsQuery(clusterName);
   const problems = (asked ? asked.data : cluster.moldauProblems) ?? [];
   const isListed = problems.some(({ message }) => stateInfo?.message.includes(message));
   const entry = ({ code, message, advice }) =>
@@ -76,11 +76,9 @@ function problemsView(cluster) {
 }
 
 function render(cluster, [section = '', name, topicTab]) {
-  const isSampled = !cluster.attached;
-  const crumbs = [
-    ['/', 'Clusters'],
-    [clusterHref(cluster), cluster.title],
-  ];
+  const isSampled = !cluster.attached || latestSample(cluster.clusterName).sampled || section === 'metrics';
+  const above = session.user?.onlyCluster ? [] : [['/', 'Clusters']];
+  const crumbs = [...above, [clusterHref(cluster), cluster.title]];
   if (section === 'topics' && name) return topicPage(cluster.clusterName, crumbs, name, topicTab, isSampled);
   if (section === 'group') return groupPage(cluster.clusterName, crumbs, parameter('id'), isSampled);
   if (section === 'schema') return schemaPage(cluster.clusterName, crumbs);
@@ -89,7 +87,7 @@ function render(cluster, [section = '', name, topicTab]) {
   const current = offered.find((tab) => tab.name === section);
   if (!current) return notFoundPage('page');
   return [
-    heading(crumbs.slice(0, 1), cluster.title, stateBadge(cluster.state)),
+    heading(above, cluster.title, cluster.attached ? healthBadge(cluster) : stateBadge(cluster.state)),
     tabs(
       offered.map((tab) => [tab.name, tab.title, clusterHref(cluster) + (tab.name && `/${tab.name}`)]),
       section,

@@ -79,13 +79,29 @@ async function callEachBroker(cluster, name, message) {
   return responses.filter(({ error }) => !error);
 }
 
-/** What `moldau health` lists. Apache Kafka and earlier releases give nothing. @returns {Promise<Problem[]>} */
+/** @returns {Problem} */
+const unreachable = (id, error) => ({
+  code: 'broker_unreachable',
+  severity: 'error',
+  message: `broker ${id} does not respond to the console`,
+  advice: error.message,
+});
+
+/**
+ * What `moldau health` lists; undefined if the cluster does not say, as Apache Kafka and earlier releases do not.
+ * @returns {Promise<Problem[] | undefined>}
+ */
 export async function loadProblems(cluster) {
-  const [first, own] = await Promise.all([
-    call(cluster, 'DescribeProblems', { with_cluster: true }).catch(() => undefined),
-    callEachBroker(cluster, 'DescribeProblems', {}).catch(() => []),
-  ]);
-  const all = [...own, first].flatMap((response) => response?.problems ?? []);
+  const first = await call(cluster, 'DescribeProblems', { with_cluster: true }).catch(() => undefined);
+  const brokers = await loadBrokers(cluster).catch(() => undefined);
+  if (!first) return undefined;
+  const own = await Promise.all(
+    (brokers ?? []).map(({ broker_id: id }) =>
+      call(cluster, 'DescribeProblems', {}, id).catch((error) => ({ problems: [unreachable(id, error)] })),
+    ),
+  );
+  const all = [...own, first].flatMap(({ problems }) => problems);
+  if (!brokers && all.length === 0) return undefined;
   return [...groupBy(all, ({ message }) => message).values()].map(([problem]) => problem);
 }
 

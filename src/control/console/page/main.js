@@ -81,7 +81,7 @@ function sidebar(user, segments) {
     m(
       'nav',
       { 'aria-label': 'Main' },
-      item('/', [icon('cluster'), 'Clusters'], !name && section !== 'configurations' && section !== 'audit'),
+      !user.onlyCluster && item('/', [icon('cluster'), 'Clusters'], !name && section !== 'configurations' && section !== 'audit'),
       m(
         '.fleet',
         clustersQuery().data?.map((cluster) =>
@@ -92,7 +92,7 @@ function sidebar(user, segments) {
           ),
         ),
       ),
-      item('/configurations', [icon('settings'), 'Configurations'], section === 'configurations'),
+      !user.onlyCluster && item('/configurations', [icon('settings'), 'Configurations'], section === 'configurations'),
       item('/audit', [icon('lock'), 'Audit trail'], section === 'audit'),
     ),
     m(
@@ -107,6 +107,7 @@ function sidebar(user, segments) {
 function route(segments) {
   const [section, name, ...rest] = segments;
   if (section === 'clusters' && name) return clusterPage(name, rest);
+  if (session.user?.onlyCluster && section !== 'audit') return clusterPage(session.user.onlyCluster, []);
   if (section === 'configurations') return name ? configurationPage(name, notFoundPage) : configurationsPage();
   if (section === 'audit') return auditPage();
   if (section === 'create') return createPage();

@@ -5,7 +5,7 @@ import { describeBackup } from './backups.js';
 import { brokerHref } from './brokers.js';
 import { latestSample } from './charts.js';
 import { byteRate, bytes, compact, count, number, sum } from './format.js';
-import { groupBy, loadBrokers } from './kafka.js';
+import { call, groupBy, loadBrokers, loadProblems } from './kafka.js';
 import { KEYSTORE_SETTINGS, LISTENERS, securityValues } from './security.js';
 import { local, query } from './state.js';
 import { timelineView } from './timeline.js';
@@ -49,6 +49,27 @@ async function loadDevNodes(cluster) {
   });
 }
 
+async function loadAttachedNodes(cluster) {
+  const { brokers } = await call(cluster.clusterName, 'DescribeAllBrokers', {});
+  return brokers
+    .sort((a, b) => a.broker_id - b.broker_id)
+    .map(({ broker_id: id, host, port, rack, is_fenced: isDown }) => ({
+      name: `broker-${id}`,
+      brokerId: id,
+      address: `${host}:${port}`,
+      zone: rack ?? 'No zone',
+      state: isDown ? 'STOPPED' : 'SERVING',
+    }));
+}
+
+function loadNodes(cluster) {
+  if (cluster.attached) return loadAttachedNodes(cluster);
+  return cluster.clusterArn ? loadManagedNodes(cluster) : loadDevNodes(cluster);
+}
+
+/** Of a cluster that the control plane does not manage. */
+export const problemsQuery = (name) => query(['problems', name], () => loadProblems(name), 5000);
+
 const isChangeable = (cluster) => cluster.state === 'ACTIVE' && !cluster.serverless;
 
 const VOLUME_WARNING = 0.85; // as brokers judge it
@@ -90,12 +111,8 @@ function nodeView(cluster, node, sample) {
   );
 }
 
-function topologyCard(cluster, sample) {
-  const nodes = query(
-    ['nodes', cluster.clusterName],
-    () => (cluster.clusterArn ? loadManagedNodes : loadDevNodes)(cluster),
-    700,
-  );
+export function topologyCard(cluster, sample) {
+  const nodes = query(['nodes', cluster.clusterName], () => loadNodes(cluster), 700);
   const serving = nodes.data?.filter(({ state }) => state === 'SERVING').length;
   return card(
     'Nodes',
@@ -189,7 +206,7 @@ function describePartitions(all) {
   return count(total(all), 'partition') + (internal > 0 ? `, ${number(internal)} internal` : '');
 }
 
-function loadTiles(cluster, sample) {
+export function loadTiles(cluster, sample) {
   const all = topicsQuery(cluster.clusterName).data;
   const topics = all?.filter(({ internal }) => !internal);
   return tiles([
