@@ -56,8 +56,6 @@ EXPLAINED = [
     Rule("timeout-zero", "With a timeout of 0 or less Kafka says REQUEST_TIMED_OUT and makes the change all the same; "
          "Moldau waits for it and says what became of it",
          lambda case, api, version, path, k, m: case in ("timeout 0", "timeout -1")),
-    Rule("unknown-server-error", "Kafka runs into an exception of its own (UNKNOWN_SERVER_ERROR) on requests that are "
-         "merely odd; Moldau answers what it can answer, or the error that fits", internal_error),
     Rule("reason-given", "Moldau says why in errorMessage where Kafka leaves it empty",
          lambda case, api, version, path, k, m: path.endswith("rrorMessage") and k in (None, "") and isinstance(m, str)),
     Rule("produce-texts", "The texts about refused records are Moldau's own; codes and indexes of records are Kafka's",
@@ -135,4 +133,8 @@ EXPLAINED = [
     Rule("share-start-offset", "The start offset that Kafka describes for a share group trails the latest "
          "acknowledgements; Moldau's includes them. The lag is the same",
          lambda case, api, version, path, k, m: case.endswith("are finished") and path.endswith("startOffset") and k < m),
+    # Last, since it takes every field of such a response, and would hide the rules above. Whether Kafka fails can
+    # depend on the machine: DescribeLogDirs does in a chroot, where Java finds no mount point for the directory.
+    Rule("unknown-server-error", "Kafka runs into an exception of its own (UNKNOWN_SERVER_ERROR) on requests that are "
+         "merely odd; Moldau answers what it can answer, or the error that fits", internal_error),
 ]
