@@ -1,8 +1,10 @@
 #!/bin/sh
 # install-packages.sh KIND... - installs the missing packages of those kinds (packages.txt) with apt; "build" includes
 # "optional". Needs root only when something is missing. Without apt it installs nothing, and names what is missing.
+# While another program holds one of apt's locks, it waits for up to APT_LOCK_SECONDS (900).
 # Exit status 0: everything is there that is not optional.
 set -u
+lock_seconds=${APT_LOCK_SECONDS:-900}
 list=$(dirname "$0")/packages.txt
 kinds=" $* "
 case $kinds in *" build "*) kinds="$kinds optional " ;; esac
@@ -67,6 +69,29 @@ select_offered() {
 	return $status
 }
 
+# An automatic update may hold a lock on a new machine. apt's own DPkg::Lock::Timeout waits only for that of dpkg, and
+# not for those of the lists and the archives. Exits if the time is over.
+apt_get() {
+	deadline=$(($(date +%s) + lock_seconds)) told=no
+	while :; do
+		errors=$($sudo env LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get "$@" 2>&1 >/dev/null)
+		apt_status=$?
+		holder=$(echo "$errors" | grep -m 1 -e 'Could not get lock' -e 'locked by another process')
+		if [ $apt_status = 0 ] || [ -z "$holder" ]; then
+			[ -z "$errors" ] || echo "$errors" >&2
+			return $apt_status
+		fi
+		if [ "$(date +%s)" -ge $deadline ]; then
+			echo "$holder" >&2
+			echo "apt is still in use after $lock_seconds s. Run this again when that program has ended." >&2
+			exit 1
+		fi
+		[ $told = yes ] || echo "Another program is using apt; waiting for up to $lock_seconds s. ${holder#E: }" >&2
+		told=yes
+		sleep 1
+	done
+}
+
 if ! command -v apt-get >/dev/null; then
 	list_wanted | report_without_apt >&2
 	exit
@@ -83,7 +108,7 @@ if [ "$(id -u)" != 0 ]; then
 	sudo=sudo
 fi
 # One broken source of several need not matter.
-$sudo apt-get update -qq
+apt_get update -qq
 if ! LC_ALL=C apt-cache policy dpkg | grep -q ' Packages$'; then
 	echo "apt has no list of packages. Check the network and apt's sources, then run this again." >&2
 	exit 1
@@ -91,7 +116,7 @@ fi
 offered=$(echo "$rows" | select_offered) || exit 1
 [ -n "$offered" ] || exit 0
 echo "installing:$offered"
-$sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $offered >/dev/null || {
+apt_get install -y -qq --no-install-recommends $offered || {
 	echo "apt-get could not install:$offered" >&2
 	echo "Its own message above says why." >&2
 	exit 1

@@ -1,5 +1,7 @@
 """The parts of ./check: counting, progress, the choice of tests for a change, and the search for packages."""
 
+import fcntl
+import hashlib
 import os
 import shutil
 import subprocess
@@ -120,3 +122,39 @@ def test_without_apt_what_is_missing_is_named(tmp_path):
     checked = install("build", "check")
     assert checked.returncode == 1 and "missing: absent\n" in checked.stderr, checked
     assert checked.stderr.endswith("sudo dnf install none-devel python3-absent-rpm\n")
+
+
+def private_apt(root):
+    """Returns the environment of an apt below root, whose dpkg only notes its arguments in root/installed."""
+    for directory in ("etc/apt/apt.conf.d", "etc/apt/preferences.d", "var/lib/apt/lists/partial", "var/lib/dpkg",
+                      "var/cache/apt/archives/partial", "var/log/apt", "repository", "bin"):
+        (root / directory).mkdir(parents=True)
+    (root / "var/lib/dpkg/status").touch()
+    (root / "repository/empty.deb").write_bytes(b"deb")
+    (root / "repository/Packages").write_text("".join(
+        f"Package: {name}\nVersion: 1\nArchitecture: all\nFilename: ./empty.deb\nSize: 3\n"
+        f"SHA256: {hashlib.sha256(b'deb').hexdigest()}\nDescription: none\n\n" for name in ("dpkg", "moldau-absent")))
+    (root / "etc/apt/sources.list").write_text(f"deb [trusted=yes] file:{root}/repository ./\n")
+    for name, script in ("id", "echo 0"), ("noting-dpkg", f'echo "$@" >>{root}/installed'):
+        (root / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
+        (root / "bin" / name).chmod(0o755)
+    (root / "apt.conf").write_text(f'Dir "{root}"; Dir::State::status "{root}/var/lib/dpkg/status";\n'
+                                   f'Dir::Bin::dpkg "{root}/bin/noting-dpkg"; APT::Sandbox::User "root";\n')
+    return {**os.environ, "APT_CONFIG": str(root / "apt.conf"), "PATH": f"{root}/bin:{os.environ['PATH']}"}
+
+
+@pytest.mark.skipif(not shutil.which("apt-get"), reason="needs apt")
+@pytest.mark.parametrize("lock", ["lib/apt/lists/lock", "lib/dpkg/lock-frontend", "cache/apt/archives/lock"])
+def test_a_lock_of_apt_is_waited_for_until_a_deadline(tmp_path, lock):
+    environment = private_apt(tmp_path)
+    (tmp_path / "packages.txt").write_text("build moldau-absent\n")
+    command = ["/bin/sh", shutil.copy(TOOLS / "install-packages.sh", tmp_path), "build"]
+    with open(tmp_path / "var" / lock, "w") as held:
+        fcntl.lockf(held, fcntl.LOCK_EX)
+        late = run(*command, env={**environment, "APT_LOCK_SECONDS": "0"})
+        assert late.returncode == 1 and lock in late.stderr and "still in use after 0 s" in late.stderr, late
+        waiting = subprocess.Popen(command, env=environment, stderr=subprocess.PIPE, text=True)
+        told = next(line for line in waiting.stderr if "waiting for up to 900 s" in line)
+        assert lock in told and waiting.poll() is None
+    errors = waiting.communicate(timeout=120)[1]
+    assert waiting.returncode == 0 and "--unpack" in (tmp_path / "installed").read_text(), errors
