@@ -220,7 +220,9 @@ static int read_oauth(const struct scope *s, struct listener_security *l)
 
 static int read_mechanisms(const struct scope *s, struct listener_security *l)
 {
-	bool any = l->mechanisms[SASL_BROKER];
+	/* An empty list of its own opens a listener for brokers before it becomes the inter-broker listener. */
+	const char *own = conf_listener_str(s->conf, s->listener, NULL, "sasl.enabled.mechanisms");
+	bool any = l->mechanisms[SASL_BROKER] || (own && !*own);
 	struct str one;
 
 	for (int32_t at = 0; conf_list_next(str_of(look_up(s, "sasl.enabled.mechanisms")), &at, &one);) {

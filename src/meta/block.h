@@ -52,7 +52,7 @@ struct block_broker {
 struct block_endpoint {
 	struct block_text listener, host;
 	uint32_t port;
-	uint32_t pad;
+	uint32_t is_inter_broker;	/* its broker is registered, and connects to the others on this listener */
 };
 
 struct block_group {			/* one that has settings; in order of key */

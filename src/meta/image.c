@@ -394,6 +394,14 @@ bool image_endpoint(const struct image *im, const struct image_broker *b, struct
 	return false;
 }
 
+bool image_is_inter_broker_listener(const struct image *im, struct str listener)
+{
+	for (uint32_t i = 0; i < im->h->endpoints_n; i++)
+		if (im->endpoints[i].is_inter_broker && str_eq(text(im, im->endpoints[i].listener), listener))
+			return true;
+	return false;
+}
+
 struct image_group image_group(const struct image *im, struct str group)
 {
 	char room[GROUP_CONFIG_KEY_MAX];

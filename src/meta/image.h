@@ -209,6 +209,8 @@ bool image_broker_by_id(const struct image *im, int32_t id, struct image_broker 
 /* The endpoint of a broker on the listener the client came in by; false: it has none (trap 19). */
 bool image_endpoint(const struct image *im, const struct image_broker *b, struct str listener,
 		    struct image_endpoint *ret);
+/* Whether a registered broker has this inter-broker listener. Those of release 0.5.0 and earlier do not tell. */
+bool image_is_inter_broker_listener(const struct image *im, struct str listener);
 struct image_group image_group(const struct image *im, struct str group);
 /* Reads the mirrors in order of name. *cursor starts at 0. False: there are no more. */
 bool image_next_mirror(const struct image *im, size_t *cursor, struct image_mirror *ret);

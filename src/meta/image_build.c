@@ -443,6 +443,7 @@ static void fill_brokers(const struct meta *m, struct buf *b, struct block_head 
 		for (int k = 0; k < o->ep_n; k++) {
 			struct block_endpoint e = { .port = o->ep[k].port };
 
+			e.is_inter_broker = o->registered && o->details.inter_broker == k + 1;
 			e.listener = put(b, str_of(o->ep[k].listener));
 			e.host = put(b, str_of(o->ep[k].host));
 			if (b->bad)

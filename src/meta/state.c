@@ -593,6 +593,7 @@ static int apply_incarnation(struct meta_broker *b, const struct meta_change *c)
 	v.directory_level = (int16_t)(mp_end(&r) ? 0 : mp_int(&r));
 	v.has_place = !mp_end(&r);
 	v.place = (uint32_t)(v.has_place ? mp_int(&r) : 0);
+	v.inter_broker = (int32_t)(mp_end(&r) ? 0 : mp_int(&r));
 	if (rc != OK || r.bad)
 		return rc != OK ? rc : E_BAD;
 	b->details = v;

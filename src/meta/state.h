@@ -169,6 +169,7 @@ struct meta_incarnation {		/* what a broker tells the controller when it registe
 	int16_t directory_level;	/* the finalized level at which its log directory was used; 0: none */
 	bool has_place;			/* output only */
 	uint32_t place;			/* broker/place.h */
+	int32_t inter_broker;		/* 1 + the index of its inter-broker listener's endpoint; 0: not known */
 };
 
 struct meta_broker_state {		/* the controller's record of a broker; it outlives registrations */

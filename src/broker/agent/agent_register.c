@@ -215,6 +215,7 @@ static void put_incarnation(const struct agent *a, struct buf *b)
 		.level = META_LEVEL_NEWEST,
 		.directory_level = a->directory_level,
 		.place = broker_place(a->env),
+		.inter_broker = 1 + conf_inter_broker_listener(c, a->listeners, a->listeners_n),
 	};
 
 	if (lacks_accepted_table(a)) {	/* the controller then takes it for the old copy that it is */

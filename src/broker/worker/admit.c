@@ -66,14 +66,23 @@ void admit_init(struct worker *w)
 				atomic_store(&bell_addresses(w->env->bells, w->env->proc, row)[i], 0);
 }
 
+bool admit_takes_brokers(const struct worker *w, int listener)
+{
+	const struct security_settings *settings = &w->env->security->settings;
+
+	if (listener == settings->inter_broker)
+		return true;
+	return w->im && image_is_inter_broker_listener(w->im, settings->listeners[listener].name);
+}
+
 enum admit_verdict admit_over_limit(const struct worker *w, int listener)
 {
 	const struct security *security = w->env->security;
 
+	if (security && security->settings.secured)
+		return admit_takes_brokers(w, listener) ? ADMIT_BROKERS_ONLY : ADMIT_REFUSED;
 	if (!security || listener != security->settings.inter_broker)
 		return ADMIT_REFUSED;
-	if (security->settings.secured)
-		return ADMIT_BROKERS_ONLY;
 	return security->settings.listeners_n > 1 ? ADMIT_ANYBODY : ADMIT_REFUSED;
 }
 

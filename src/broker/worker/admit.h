@@ -30,6 +30,11 @@ struct admit {				/* what a connection took */
 void admit_init(struct worker *w);
 /* False: refused, counted and logged; nothing is held. peer: the address as text. */
 bool admit_take(struct worker *w, int listener, const char *peer, struct admit *ret);
+/*
+ * Whether the broker key logs in on this listener: on this broker's inter-broker listener, and on that of any other
+ * registered broker, so that the setting can be changed one broker at a time. Needs env->security.
+ */
+bool admit_takes_brokers(const struct worker *w, int listener);
 /* What becomes of a connection of this listener that is over some limit. */
 enum admit_verdict admit_over_limit(const struct worker *w, int listener);
 void admit_give(struct worker *w, const struct admit *a);

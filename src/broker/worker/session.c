@@ -289,10 +289,12 @@ static int16_t check_handshake(const struct req *q, enum sasl_mechanism m)
 	if (!q->w->env->security)
 		return KAFKA_ILLEGAL_SASL_STATE;
 	const struct listener_security *l = listener_of(q->conn);
+	bool is_broker = m == SASL_BROKER && admit_takes_brokers(q->w, q->conn->listener);
+	bool is_client = m < SASL_BROKER && l->mechanisms[m];
 
-	if (!l->sasl && !(m == SASL_BROKER && l->mechanisms[m]))
+	if (!l->sasl && !is_broker)
 		return KAFKA_ILLEGAL_SASL_STATE;
-	if (m == SASL_MECHANISM_N || !l->mechanisms[m])
+	if (!is_broker && !is_client)
 		return KAFKA_UNSUPPORTED_SASL_MECHANISM;
 	return s->logged_in && (m != s->mechanism || q->version == 0) ? KAFKA_ILLEGAL_SASL_STATE : KAFKA_NONE;
 }
