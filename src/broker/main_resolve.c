@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "os/disk/file_os.h"
+#include "os/preflight_os.h"
 
 #define VALUE_BYTES_MAX (256u << 10)	/* after expansion; a certificate chain has some kilobytes */
 #define PROVIDER_PACKAGE "org.apache.kafka.common.config.provider."
@@ -19,7 +20,24 @@ struct placeholder {
 	const struct properties *settings;
 	struct buf *out;
 	char why[300];
+	const char *secret;		/* the name of the setting if its value is one; otherwise NULL */
+	host_warning *on_warning;
 };
+
+/* Kafka gives the type of a password also to certificates and to the id of an access key, which are not secret. */
+static bool is_secret(const char *name)
+{
+	struct str own = conf_listener_setting(str_of(name));
+	const struct conf_def *d = conf_def(own.len > 0 ? own : str_of(name));
+
+	return d && d->type == CONF_PASSWORD && !strstr(d->name, ".certificate") && !strstr(d->name, ".key.id");
+}
+
+static void warn_if_readable(const struct placeholder *ph, const char *path)
+{
+	if (ph->secret)
+		preflight_secret(ph->on_warning, path, ph->secret);
+}
 
 static int fail(struct placeholder *ph, const char *what, const char *detail)
 {
@@ -104,6 +122,7 @@ static int expand_file_entry(struct placeholder *ph)
 		buf_put(ph->out, entry->value, strlen(entry->value));
 	else if (rc == OK)
 		rc = fail(ph, "the file has no such key", "");
+	warn_if_readable(ph, ph->path);
 	properties_release(&entries);
 	return rc;
 }
@@ -122,6 +141,7 @@ static int expand_directory_entry(struct placeholder *ph)
 
 	if (!text)
 		return fail(ph, "", strerror(errno));
+	warn_if_readable(ph, path);
 	buf_put(ph->out, text, len);
 	mem_free(text);
 	return OK;
@@ -152,11 +172,14 @@ static bool split_placeholder(char *text, struct placeholder *ph)
 }
 
 /* strict: a provider that is not configured is an error; otherwise its placeholder is ordinary text. */
-static int expand_value(const struct properties *settings, struct property *p, bool strict, char *err)
+static int expand_value(const struct properties *settings, struct property *p, bool strict,
+			host_warning *on_warning, char *err)
 {
 	const char *rest = p->value, *open, *close;
 	struct buf out;
-	struct placeholder ph = { .settings = settings, .out = &out };
+	struct placeholder ph = { .settings = settings, .out = &out, .secret = is_secret(p->name) ? p->name : NULL,
+				  .on_warning = on_warning };
+	bool is_literal = true;
 	char why[CONF_ERR_BYTES] = "";
 	int rc = OK;
 
@@ -165,6 +188,7 @@ static int expand_value(const struct properties *settings, struct property *p, b
 		char *inner = mem_strdup(open + 2, (size_t)(close - open - 2));
 		bool expands = split_placeholder(inner, &ph) && (strict || is_configured(&ph));
 
+		is_literal &= !expands;
 		buf_put(&out, rest, (size_t)((expands ? open : close + 1) - rest));
 		rc = expands ? expand_placeholder(&ph) : OK;
 		if (rc != OK)
@@ -173,6 +197,8 @@ static int expand_value(const struct properties *settings, struct property *p, b
 		mem_free(inner);
 		rest = close + 1;
 	}
+	if (is_literal && p->value[0])
+		warn_if_readable(&ph, p->file);
 	if (rc == OK && rest != p->value) {
 		buf_put(&out, rest, strlen(rest) + 1);
 		if (out.bad)
@@ -236,7 +262,7 @@ int host_resolve_settings(struct properties *settings, host_warning *on_warning,
 			property_message(p, property_suspicion(p), err, CONF_ERR_BYTES);
 			on_warning(NULL, err);
 		}
-		if (expand_value(settings, p, in_file && d && d->type != CONF_PASSWORD, err) != OK)
+		if (expand_value(settings, p, in_file && d && d->type != CONF_PASSWORD, on_warning, err) != OK)
 			return E_BAD;
 	}
 	return read_backup_key(settings, err);

@@ -12,12 +12,14 @@
 #include "broker/main_jwks.h"
 #include "broker/problems.h"
 #include "broker/security.h"
+#include "os/crypto/cert_check_os.h"
 #include "os/crypto/crypto_os.h"
 #include "os/crypto/expiry_os.h"
 #include "os/disk/file_os.h"
 #include "os/crypto/keystore_os.h"
 #include "os/log_os.h"
 #include "os/net/net_os.h"
+#include "os/preflight_os.h"
 #include "os/shm_os.h"
 #include "os/crypto/tls_os.h"
 
@@ -110,20 +112,60 @@ static bool check_listener_files(const struct listener_security *l, char *why)
 
 static void warn_about_listener(const struct listener_security *l, void (*on_warning)(void *ctx, const char *msg))
 {
-	const char *keystore = l->tls ? l->tls_settings.keystore : NULL;
 	char text[WHY_BYTES];
-	struct stat st;
 
 	if (!l->tls && (l->mechanisms[SASL_PLAIN] || l->mechanisms[SASL_OAUTHBEARER])) {
 		(void)snprintf(text, sizeof text, "listener %.*s takes passwords or tokens without TLS; use SASL_SSL",
 			       (int)l->name.len, l->name.p);
 		on_warning(NULL, text);
 	}
-	if (keystore && stat(keystore, &st) == 0 && (st.st_mode & S_IROTH)) {
-		(void)snprintf(text, sizeof text, "every user can read the key store %.200s; run chmod o-r on it",
-			       keystore);
-		on_warning(NULL, text);
+	(void)snprintf(text, sizeof text, "the private key of listener %.*s", (int)l->name.len, l->name.p);
+	if (l->tls)
+		preflight_secret(on_warning, l->tls_settings.keystore, text);
+}
+
+/* Other brokers are taken to have the same trust store, and clients to check the name if brokers do. */
+static void warn_about_certificate(const struct listener_security *l, bool is_inter_broker, struct str host,
+				   void (*on_warning)(void *ctx, const char *msg))
+{
+	const struct tls_settings *settings = &l->tls_settings;
+	struct tls_os *context = NULL;
+	char owner[WHY_BYTES];
+
+	if (!l->tls || keystore_os_load(settings, !is_inter_broker, &context, owner, sizeof owner) != OK)
+		return;
+	const struct cert_check check = { context, owner, on_warning };
+
+	(void)snprintf(owner, sizeof owner, "listener %.*s", (int)l->name.len, l->name.p);
+	cert_check_dates(&check);
+	if (settings->verify_host && host.len > 0)
+		cert_check_name(&check, host, "advertised.listeners");
+	if (is_inter_broker)
+		cert_check_trust(&check, settings->client_auth != TLS_PEER_NOT_ASKED, "ssl.truststore.location");
+	tls_os_free(context);
+}
+
+static void warn_about_certificates(const struct conf *conf, const struct security_settings *settings,
+				    void (*on_warning)(void *ctx, const char *msg))
+{
+	const char *certificate = conf_str(conf, "quorum.tls.certificate"), *key = conf_str(conf, "quorum.tls.key");
+	struct conf_listener listeners[CONF_LISTENERS_MAX];
+	char unused[CONF_ERR_BYTES];
+	struct tls_os *context;
+
+	for (int i = 0, n = conf_listeners(conf, listeners, unused); i < n; i++) {
+		struct str host = listeners[i].adv_host;
+
+		warn_about_certificate(&settings->listeners[i], i == settings->inter_broker,
+				       host.len > 0 ? host : str_of(conf_str(conf, "host.name")), on_warning);
 	}
+	preflight_secret(on_warning, key, "the private key for the quorum");
+	if (!certificate || tls_os_new_encrypted(certificate, key, conf_str(conf, "quorum.tls.key.password"),
+						 conf_str(conf, "quorum.tls.ca"), TLS_CLIENT_NONE, &context, unused,
+						 sizeof unused) != OK)
+		return;
+	cert_check_dates(&(struct cert_check){ context, "quorum.tls.certificate", on_warning });
+	tls_os_free(context);
 }
 
 int security_preflight(const struct conf *conf, void (*on_warning)(void *ctx, const char *msg), char *err)
@@ -141,6 +183,11 @@ int security_preflight(const struct conf *conf, void (*on_warning)(void *ctx, co
 		(void)snprintf(err, CONF_ERR_BYTES, "listener %.*s: %s", (int)l->name.len, l->name.p, why);
 		rc = E_BAD;
 	}
+	if (rc == OK)
+		warn_about_certificates(conf, settings, on_warning);
+	preflight_secret(on_warning, conf_str(conf, "backup.secrets.key.file"), "the key of backups");
+	preflight_secret(on_warning, conf_str(conf, "rsm.config.storage.aws.credentials.file"),
+			 "the store's credentials");
 	if (rc == OK && settings->secured && !conf_is_set(conf, "quorum.tls.certificate"))
 		on_warning(NULL,
 			   "the quorum is reached without TLS: whoever can connect to its port can read credentials "

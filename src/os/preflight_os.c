@@ -175,6 +175,17 @@ void preflight_tls(struct preflight *p, const char *setting, const char *cert, c
 		preflight_fail(p, "%s; see %s", why, setting);
 }
 
+void preflight_secret(void (*on_warning)(void *ctx, const char *msg), const char *path, const char *what)
+{
+	char text[600];
+	struct stat st;
+
+	if (!path || stat(path, &st) != 0 || !S_ISREG(st.st_mode) || !(st.st_mode & S_IROTH))
+		return;
+	snprintf(text, sizeof text, "every user can read %.300s, which holds %.200s; run chmod o-r on it", path, what);
+	on_warning(NULL, text);
+}
+
 /* ---- addresses ---- */
 
 /* An IP address in the IPv6 form, where IPv4 addresses are mapped. */

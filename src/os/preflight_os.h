@@ -36,6 +36,8 @@ void preflight_listener(struct preflight *p, const char *setting, const char *ad
 /* The arguments of tls_os_new_encrypted(). */
 void preflight_tls(struct preflight *p, const char *setting, const char *cert, const char *key, const char *password,
 		   const char *ca);
+/* Warns if every user can read a file that holds a secret. what: "ssl.key.password". path may be NULL or empty. */
+void preflight_secret(void (*on_warning)(void *ctx, const char *msg), const char *path, const char *what);
 /* Records a failure that the caller found. */
 void preflight_fail(struct preflight *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -25,4 +25,5 @@ sbin_PROGRAMS += moldau-quorum
 moldau_quorum_SOURCES = %D%/main.c %D%/main_zk.c %D%/main_zk.h %D%/main_tls.c %D%/main_tls.h %D%/main_import.c \
 	%D%/main_import.h %D%/main_metrics.c %D%/main_metrics.h %D%/main_alone.c %D%/main_alone.h \
 	%D%/main_restore.c %D%/main_restore.h
+moldau_quorum_SOURCES += %D%/main_setting.c %D%/main_setting.h
 moldau_quorum_LDADD = $(QUORUM_LIBS) src/wire/libcodec.a $(OS_LIBS) src/ipc/libipc.a $(BASE_LIBS) $(CODEC_LIBS)

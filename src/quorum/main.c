@@ -34,6 +34,7 @@
 #include "quorum/main_import.h"
 #include "quorum/main_restore.h"
 #include "quorum/main_metrics.h"
+#include "quorum/main_setting.h"
 #include "quorum/main_tls.h"
 #include "quorum/main_zk.h"
 #include "quorum/native/serve.h"
@@ -242,18 +243,11 @@ static bool load_file(const char *path, char *why)
 		}
 		if (!ok)
 			snprintf(why, WHY, "%.200s:%u: %.200s", path, number, inner);
+		if (*value && memmem(p, (size_t)(end - p), "password", strlen("password")))
+			arg_tls.password_file = path;
 	}
 	mem_free(text);
 	return ok;
-}
-
-static bool number(const char *text, uint64_t max, uint64_t *ret)
-{
-	char *end;
-
-	errno = 0;
-	*ret = strtoull(text, &end, 10);
-	return isdigit((unsigned char)text[0]) && *end == 0 && errno == 0 && *ret <= max;
 }
 
 struct settings {
@@ -279,23 +273,6 @@ static char *next_of(char **list)
 	return p;
 }
 
-static bool is_address(const char *s)
-{
-	const char *colon = strrchr(s, ':');
-	uint64_t port;
-
-	return colon && colon != s && strlen(s) < NODE_ADDRESS_MAX && number(colon + 1, 65535, &port) && port > 0;
-}
-
-/* To listen there: the host may be none, the port any. */
-static bool has_port(const char *s)
-{
-	const char *colon = strrchr(s, ':');
-	uint64_t port;
-
-	return strncmp(s, "unix:", 5) == 0 || (colon && number(colon + 1, 65535, &port));
-}
-
 static bool check_voters(struct settings *s, char *why)
 {
 	static char text[sizeof arg_set.voters];
@@ -309,7 +286,7 @@ static bool check_voters(struct settings *s, char *why)
 
 		if (at)
 			*at = 0;
-		if (!at || !number(v, INT32_MAX, &id) || !is_address(at + 1)) {
+		if (!at || !setting_number(v, INT32_MAX, &id) || !setting_is_address(at + 1)) {
 			snprintf(why, WHY, "voters wants ID@HOST:PORT,..., not \"%.100s%s%.100s\"", v, at
 				? "@" : "", at ? at + 1 : "");
 			return false;
@@ -343,7 +320,7 @@ static bool check_join(struct settings *s, char *why)
 
 	memcpy(text, arg_set.join, sizeof text);
 	for (char *v; (v = next_of(&list)) != NULL;) {
-		if (!is_address(v) || s->njoin == PEERS_MAX) {
+		if (!setting_is_address(v) || s->njoin == PEERS_MAX) {
 			snprintf(why, WHY, "join wants up to %d of HOST:PORT, not \"%.200s\"", PEERS_MAX, v);
 			return false;
 		}
@@ -354,19 +331,13 @@ static bool check_join(struct settings *s, char *why)
 	return s->njoin == 0 || s->nvoters == 0;
 }
 
-/* Every address of a machine: good to listen, but whoever dials it finds itself. */
-static bool is_every(const char *s)
-{
-	return s && (s[0] == ':' || strncmp(s, "0.0.0.0:", 8) == 0 || strncmp(s, "[::]:", 5) == 0);
-}
-
 static bool check_peers(struct settings *s, char *why)
 {
-	if (arg_set.peer_listen[0] && !has_port(arg_set.peer_listen)) {
+	if (arg_set.peer_listen[0] && !setting_has_port(arg_set.peer_listen)) {
 		snprintf(why, WHY, "peer-listen wants HOST:PORT");
 		return false;
 	}
-	if (arg_set.peer_address[0] && !is_address(arg_set.peer_address)) {
+	if (arg_set.peer_address[0] && !setting_is_address(arg_set.peer_address)) {
 		snprintf(why, WHY, "peer-address wants HOST:PORT, not \"%.200s\"", arg_set.peer_address);
 		return false;
 	}
@@ -381,7 +352,7 @@ static bool check_peers(struct settings *s, char *why)
 		snprintf(why, WHY, "peer-listen is not set: the other nodes have to reach this one");
 		return false;
 	}
-	if (is_every(s->address) && (s->nvoters > 1 || s->njoin > 0)) {
+	if (setting_is_wildcard(s->address) && (s->nvoters > 1 || s->njoin > 0)) {
 		snprintf(why, WHY, "the other nodes cannot reach this one at %.200s: give its own address in %s",
 			 s->address, s->nvoters > 1 ? "the list of all nodes" : "peer-address");
 		return false;
@@ -439,15 +410,15 @@ static bool check(struct settings *s, char *why)
 		snprintf(why, WHY, "data-dir: %s is not a folder", arg_set.data_dir);
 	else if (arg_set.listen[0] == 0 && !z->from_zoo)
 		snprintf(why, WHY, "listen is not set: HOST:PORT where brokers and tools connect");
-	else if (arg_set.listen[0] && !has_port(arg_set.listen))
+	else if (arg_set.listen[0] && !setting_has_port(arg_set.listen))
 		snprintf(why, WHY, "listen wants HOST:PORT, not \"%s\"", arg_set.listen);
-	else if (arg_set.metrics[0] && !has_port(arg_set.metrics))
+	else if (arg_set.metrics[0] && !setting_has_port(arg_set.metrics))
 		snprintf(why, WHY, "metrics wants HOST:PORT, not \"%s\"", arg_set.metrics);
 	else if (z->admin[0] && !z->listen[0] && !z->secure[0])
 		snprintf(why, WHY, "zookeeper-admin goes with zookeeper-listen or zookeeper-tls-listen");
-	else if (!number(arg_set.node_id, INT32_MAX, &s->node_id))
+	else if (!setting_number(arg_set.node_id, INT32_MAX, &s->node_id))
 		snprintf(why, WHY, "node-id wants a number, not \"%s\"", arg_set.node_id);
-	else if (!number(arg_set.snapshot_bytes, UINT64_MAX / 2, &s->snapshot_bytes))
+	else if (!setting_number(arg_set.snapshot_bytes, UINT64_MAX / 2, &s->snapshot_bytes))
 		snprintf(why, WHY, "snapshot-log-bytes wants a number, not \"%s\"", arg_set.snapshot_bytes);
 	else if (arg_set.cluster_id[0] && !uuid_parse(str_of(arg_set.cluster_id), &id))
 		snprintf(why, WHY, "cluster-id wants 22 characters of base64url, not \"%s\"", arg_set.cluster_id);
@@ -457,9 +428,9 @@ static bool check(struct settings *s, char *why)
 		snprintf(why, WHY, "force-new-quorum wants true or false, not \"%s\"", arg_set.force);
 	else if (s->force + imports() + (arg_set.restore[0] != 0) > 1)
 		snprintf(why, WHY, "force-new-quorum, import-zookeeper and restore exclude each other");
-	else if (!number(arg_set.beat_ms, 10000, &s->beat_ms) || s->beat_ms < 5)
+	else if (!setting_number(arg_set.beat_ms, 10000, &s->beat_ms) || s->beat_ms < 5)
 		snprintf(why, WHY, "heartbeat-ms wants 5 to 10000, not \"%s\"", arg_set.beat_ms);
-	else if (!number(arg_set.elect_ms, 100000, &s->elect_ms) || s->elect_ms < 3 * s->beat_ms)
+	else if (!setting_number(arg_set.elect_ms, 100000, &s->elect_ms) || s->elect_ms < 3 * s->beat_ms)
 		snprintf(why, WHY, "election-timeout-ms wants at least 3 times heartbeat-ms and at most 100000");
 	else
 		return check_peers(s, why) && check_tls(s, why);
@@ -470,6 +441,18 @@ static void print_message(void *ctx, const char *msg)
 {
 	(void)ctx;
 	fprintf(stderr, "moldau-quorum: %s\n", msg);
+}
+
+static void log_warning(void *ctx, const char *msg)
+{
+	(void)ctx;
+	log_os("quorum", LOG_OS_WARN, msg, NULL, NULL);
+}
+
+static void warn_about_security(const struct settings *s, void (*on_warning)(void *ctx, const char *msg))
+{
+	main_tls_warn(&arg_tls, s->nvoters > 1 || s->njoin > 0 ? s->address : NULL, on_warning);
+	zk_main_warn(arg_zk, on_warning);
 }
 
 /* Whether this machine allows the paths and addresses of the settings. */
@@ -701,7 +684,8 @@ static int run(const struct settings *s, char *why)
 	log_os("quorum", LOG_OS_INFO, "started", text, NULL);
 	if (zk_main_conf(arg_zk)->ignored[0])
 		log_os("quorum", LOG_OS_WARN, IGNORED, zk_main_conf(arg_zk)->ignored, NULL);
-	if (is_every(s->address))
+	warn_about_security(s, log_warning);
+	if (setting_is_wildcard(s->address))
 		log_os("quorum", LOG_OS_WARN, "nodes that join cannot reach this one", s->address, "Set peer-address.");
 	if (arg_set.listen[0])
 		net_os_accept(d.os_loop, fd, on_accept, &d);
@@ -777,8 +761,10 @@ int main(int argc, char **argv)
 		print_message(NULL, why);
 		return 1;
 	}
-	if (only_check && !one_shot)
+	if (only_check && !one_shot) {
+		warn_about_security(&settings, print_message);
 		return puts("moldau-quorum: the settings are good") < 0;
+	}
 	if (arg_set.log_output[0] && !one_shot && log_os_open(arg_set.log_output) != OK) {
 		fprintf(stderr, "moldau-quorum: log-output: %s cannot be written\n", arg_set.log_output);
 		return 1;

@@ -6,10 +6,12 @@
 #include <strings.h>
 
 #include "os/clock_os.h"
+#include "os/crypto/cert_check_os.h"
 #include "os/crypto/expiry_os.h"
 #include "os/net/listen_os.h"
 #include "os/net/net_os.h"
 #include "os/crypto/tls_os.h"
+#include "os/preflight_os.h"
 #include "quorum/node/problems.h"
 
 #define CHECK_US 2000000
@@ -40,6 +42,22 @@ int main_tls_covers(const struct main_tls *t, const char *name, const char *addr
 		 "cluster: set tls-certificate, tls-key and tls-ca (\"moldau quorum certs\" makes them), or "
 		 "allow-plaintext=true in a network that nobody else can reach", name, address);
 	return E_PERM;
+}
+
+void main_tls_warn(const struct main_tls *t, const char *peer_address, void (*on_warning)(void *ctx, const char *msg))
+{
+	const struct cert_check check = { t->tls, "tls-certificate", on_warning };
+	const char *port = peer_address ? strrchr(peer_address, ':') : NULL;
+
+	preflight_secret(on_warning, t->password_file, "a password");
+	preflight_secret(on_warning, t->key, "this node's private key");
+	if (!t->tls)
+		return;
+	cert_check_dates(&check);
+	if (!port)
+		return;
+	cert_check_name(&check, (struct str){ peer_address, (int32_t)(port - peer_address) }, "voters or peer-address");
+	cert_check_trust(&check, true, "tls-ca");
 }
 
 void main_tls_use(const struct main_tls *t, struct net *net)

@@ -17,6 +17,7 @@ struct main_tls {			/* as set; empty: not */
 	char certificate[400], key[400], key_password[256], ca[400];
 	char peer_subjects[1024], client_subjects[1024];
 	char allow_plaintext[8];
+	const char *password_file;	/* a file of settings that has a password; NULL: none has */
 	struct tls_os *tls;		/* NULL: plain connections */
 	struct node *node;		/* these are for main_tls_watch() */
 	struct loop *loop;
@@ -28,6 +29,9 @@ struct main_tls {			/* as set; empty: not */
 int main_tls_open(struct main_tls *t, char *why, size_t cap) MUST_CHECK;
 /* The setting `name` has `address`: does TLS, the loopback or the operator's word protect it? E_PERM: why. */
 int main_tls_covers(const struct main_tls *t, const char *name, const char *address, char *why, size_t cap) MUST_CHECK;
+/* Warns of a certificate that others would refuse, and of secrets that every user can read. peer_address: where other
+ * nodes connect; NULL: there are none. */
+void main_tls_warn(const struct main_tls *t, const char *peer_address, void (*on_warning)(void *ctx, const char *msg));
 /* All connections of net are TLS from now on, when there is a certificate. */
 void main_tls_use(const struct main_tls *t, struct net *net);
 /* From now on the node reports when the certificates expire. */

@@ -229,6 +229,13 @@ void zk_main_preflight(const struct zk_main *m, struct preflight *p)
 		      c->key_password, c->ca[0] ? c->ca : NULL);
 }
 
+void zk_main_warn(const struct zk_main *m, void (*on_warning)(void *ctx, const char *msg))
+{
+	preflight_secret(on_warning, m->conf.key, "the private key of the ZooKeeper port");
+	preflight_secret(on_warning, m->conf.key_password_file, "a password");
+	preflight_secret(on_warning, m->conf.users_file, "the passwords of ZooKeeper's users");
+}
+
 int zk_main_listen(struct zk_main *m, char *why)
 {
 	if (m->conf.listen[0]) {

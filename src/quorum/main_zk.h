@@ -23,6 +23,8 @@ int zk_main_member(struct zk_main *m, bool observes, char *node_id, size_t id_ca
 		   uint16_t *ret_port, char *why);
 /* Checks the listeners and the TLS files against this machine. */
 void zk_main_preflight(const struct zk_main *m, struct preflight *p);
+/* Of files with secrets that every user can read. */
+void zk_main_warn(const struct zk_main *m, void (*on_warning)(void *ctx, const char *msg));
 /* Ports are taken (first, so that a busy one stops the start); none when nothing is to be listened on. */
 int zk_main_listen(struct zk_main *m, char *why);
 /* Serves; node is open and not started yet. */

@@ -63,8 +63,8 @@ static void log_daily(bool has_expired, const char *detail, int64_t now_s)
 	       "`moldau health` lists all of them, and says what to do.");
 }
 
-bool expiry_os_check(const struct tls_os *tls, const char *what, int64_t now_ms, struct problem *ret,
-		     char detail[PROBLEM_DETAIL_BYTES])
+bool expiry_os_find(const struct tls_os *tls, const char *what, int64_t now_ms, struct problem *ret,
+		    char detail[PROBLEM_DETAIL_BYTES])
 {
 	SSL_CTX *ctx = tls_os_context(tls);
 	const X509 *own = SSL_CTX_get0_certificate(ctx), *top = own;
@@ -91,6 +91,14 @@ bool expiry_os_check(const struct tls_os *tls, const char *what, int64_t now_ms,
 	snprintf(detail, PROBLEM_DETAIL_BYTES, "%s%s, on %s", due == own ? "" : "the authority ", subject, date);
 	*ret = (struct problem){ end_s <= now_s ? PROBLEM_CERTIFICATE_EXPIRED : PROBLEM_CERTIFICATE_EXPIRING,
 				 str_of(what), -1, detail, 0 };
-	log_daily(ret->code == PROBLEM_CERTIFICATE_EXPIRED, detail, now_s);
+	return true;
+}
+
+bool expiry_os_check(const struct tls_os *tls, const char *what, int64_t now_ms, struct problem *ret,
+		     char detail[PROBLEM_DETAIL_BYTES])
+{
+	if (!expiry_os_find(tls, what, now_ms, ret, detail))
+		return false;
+	log_daily(ret->code == PROBLEM_CERTIFICATE_EXPIRED, detail, now_ms / 1000);
 	return true;
 }

@@ -12,5 +12,8 @@
  */
 bool expiry_os_check(const struct tls_os *tls, const char *what, int64_t now_ms, struct problem *ret,
 		     char detail[PROBLEM_DETAIL_BYTES]);
+/* The same without the line that expiry_os_check() logs once a day. */
+bool expiry_os_find(const struct tls_os *tls, const char *what, int64_t now_ms, struct problem *ret,
+		    char detail[PROBLEM_DETAIL_BYTES]);
 
 #endif
