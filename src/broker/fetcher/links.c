@@ -190,6 +190,38 @@ static bool watch_overdue_leaders(struct fetcher *f)
 	return any;
 }
 
+/* A refusal by TLS or by the login is a fault of the settings, and must not be blamed on the network. */
+static void report_link(const struct link *link, bool is_new)
+{
+	struct role_env *env = link->fetcher->env;
+	const struct kafka_failure *failure = kafka_client_failure(link->client);
+	bool is_refused = failure->reason == E_PERM;
+	char detail[PROBLEM_DETAIL_BYTES];
+	struct text t = text_open(detail, sizeof detail);
+
+	text_add(&t, kafka_client_address(link->client));
+	if (is_refused) {
+		text_add(&t, ": ");
+		text_add(&t, failure->refusal);
+	}
+	report_problem(env, is_refused ? PROBLEM_LINK_REFUSED : PROBLEM_LINK_BROKEN, STR_NULL, link->id, detail);
+	if (is_new)
+		env->log(env, LOG_WARN, "a broker is registered, but cannot be replicated from", detail,
+			 is_refused ? problem_types[PROBLEM_LINK_REFUSED].advice :
+			 "Check the firewall, the route and the MTU between the two, and its advertised.listeners.");
+}
+
+static void report_missing_listener(const struct source *s)
+{
+	char detail[PROBLEM_DETAIL_BYTES];
+	struct text t = text_open(detail, sizeof detail);
+
+	text_add(&t, "the listener ");
+	text_add(&t, inter_broker_listener(s->fetcher->env));
+	text_add(&t, ", which it does not have");
+	report_problem(s->fetcher->env, PROBLEM_LINK_REFUSED, STR_NULL, s->id, detail);
+}
+
 static void judge_link(struct link *link)
 {
 	struct role_env *env = link->fetcher->env;
@@ -207,12 +239,8 @@ static void judge_link(struct link *link)
 	else if (link->good_ticks >= GOOD_TICKS)
 		link->unreachable = false;
 	if (link->unreachable)
-		report_problem(env, PROBLEM_LINK_BROKEN, STR_NULL, link->id, kafka_client_address(link->client));
-	if (link->unreachable && !was_unreachable)
-		env->log(env, LOG_WARN, "a broker is registered, but cannot be replicated from",
-			 kafka_client_address(link->client),
-			 "Check the firewall, the route and the MTU between the two, and its advertised.listeners.");
-	else if (was_unreachable && !link->unreachable)
+		report_link(link, !was_unreachable);
+	else if (was_unreachable)
 		env->log(env, LOG_INFO, "a broker can be replicated from again",
 			 kafka_client_address(link->client), NULL);
 }
@@ -306,8 +334,11 @@ void links_check(struct fetcher *f)
 		kafka_client_free(link->client);
 		mem_free(link);
 	}
-	for (struct source *s = f->sources; s; s = s->next)
+	for (struct source *s = f->sources; s; s = s->next) {
 		s->carried_bulk = false;
+		if (s->epoch != 0 && !s->records)
+			report_missing_listener(s);
+	}
 	withdraw_reachable(f);
 	for (const struct link *link = f->links; link; link = link->next)
 		if (link->unreachable)

@@ -316,6 +316,23 @@ void tls_shared(struct tls_conn *c)
 	SSL_set_quiet_shutdown(c->ssl, 1);
 }
 
+/* OpenSSL's words do not say whose certificate is wrong, or in what way. */
+static const char *explain_verification(long result)
+{
+	switch (result) {
+	case X509_V_ERR_HOSTNAME_MISMATCH:
+	case X509_V_ERR_IP_ADDRESS_MISMATCH:
+		return " (its certificate is not for this name or address)";
+	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+	case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+	case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+	case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+		return " (its certificate is not from a trusted CA)";
+	default:
+		return "";
+	}
+}
+
 static void explain(struct tls_conn *c, unsigned long e)
 {
 	int reason = ERR_GET_REASON(e);
@@ -333,8 +350,8 @@ static void explain(struct tls_conn *c, unsigned long e)
 		words = "it closed the connection during the handshake";
 	bool theirs = verified == X509_V_OK && reason >= SSL_AD_REASON_OFFSET && reason < SSL_AD_REASON_OFFSET + 256;
 
-	snprintf(c->why, sizeof c->why, "%s%.150s", theirs ? "the other side says: " : "",
-		 words ? words : "TLS failed");
+	snprintf(c->why, sizeof c->why, "%s%.120s%s", theirs ? "the other side says: " : "",
+		 words ? words : "TLS failed", explain_verification(verified));
 }
 
 const char *tls_why(const struct tls_conn *c)
