@@ -13,6 +13,8 @@
 
 #include "printable.h"
 
+#define CLI_STILL_WAITING_S 30		/* a command that waits without progress says so this often */
+
 enum cli_exit { CLI_OK = 0, CLI_FAILED = 1, CLI_USAGE = 2, CLI_UNREACHABLE = 3 };
 
 struct cli_option {

@@ -35,6 +35,7 @@ struct kc {
 	struct loop_timer wakeup;
 	int64_t away_ms;	/* since when kc_again() waits; 0: it does not */
 	bool away_told;
+	bool wrong_broker_told;
 
 	/* The last call. */
 	bool is_done;
@@ -81,6 +82,19 @@ static void run_loop(struct kc *k, uint64_t us)
 		signal(SIGPIPE, before);
 }
 
+/* Here and not in kc_fail(), since some commands go on without a broker that fails. */
+static void tell_of_wrong_broker(struct kc *k)
+{
+	char what[64];
+
+	if (k->wrong_broker_told)
+		return;
+	k->wrong_broker_told = true;
+	snprintf(what, sizeof what, "broker %d cannot be asked", k->result.node);
+	cli_error(what, k->failure.refusal,
+		  "Correct advertised.listeners, or connect to a listener on which each broker has an address of its own.");
+}
+
 static void on_done(void *ctx, const struct kafka_result *result)
 {
 	struct kc *k = ctx;
@@ -89,6 +103,8 @@ static void on_done(void *ctx, const struct kafka_result *result)
 	k->result = *result;
 	k->failure = result->failure ? *result->failure : (struct kafka_failure){ .was_open = true };
 	snprintf(k->address, sizeof k->address, "%s", result->address);
+	if (result->err == E_FOREIGN)
+		tell_of_wrong_broker(k);
 	stop_loop(k);
 }
 
@@ -255,6 +271,7 @@ static struct kc *open_client(const struct cli *c, bool keeps_own_id)
 	k->cluster = kafka_cluster_new(&(struct kafka_client_options){
 		k->net, loop_os_port(k->loop), clock_os(), k->config.client_id ? k->config.client_id : CLIENT_ID,
 		RESPONSE_BYTES_MAX, &security, &k->config }, str_of(bootstrap));
+	kafka_cluster_check_identities(k->cluster);
 	int err = kc_call(k, KC_ANY, 0, 0, NULL, NULL);
 
 	if (err == OK)
@@ -362,12 +379,21 @@ int kc_running_brokers(struct kc *k, int32_t **ret_ids, int32_t *ret_n)
 
 /* ---- errors ---- */
 
+const char *kc_reason(const struct kc *k, int err)
+{
+	return err == E_PERM || err == E_FOREIGN ? k->failure.refusal : err_text(err);
+}
+
 int kc_fail(struct kc *k, const char *what, int err)
 {
 	char line[800];
 
 	if (is_ended(k))
 		return CLI_OK;
+	if (err == E_FOREIGN) {
+		cli_error(what, k->failure.refusal, NULL);
+		return CLI_UNREACHABLE;
+	}
 	if (!k->failure.was_open && k->result.node != KAFKA_NO_NODE) {	/* an address that the cluster told us */
 		snprintf(line, sizeof line, "%s: broker %d at %s cannot be reached; see advertised.listeners", what,
 			 k->result.node, k->address);
@@ -375,8 +401,8 @@ int kc_fail(struct kc *k, const char *what, int err)
 			  err_text(err), NULL);
 		return CLI_UNREACHABLE;
 	}
-	snprintf(line, sizeof line, "%s: %s", what, err == E_PERM ? k->failure.refusal : err == E_CLOSED ?
-		 "the broker closed the connection" : err_text(err));
+	snprintf(line, sizeof line, "%s: %s", what,
+		 err == E_CLOSED ? "the broker closed the connection" : kc_reason(k, err));
 	cli_error(line, NULL, err == E_CLOSED && !k->config.sasl ?
 		  "Try again; if it stays, look at the broker's log. A port with SASL needs --command-config." :
 		  err == E_CLOSED || err == E_TIMEOUT ?

@@ -72,6 +72,8 @@ int kc_metadata(struct kc *k, const char *topic, struct metadata_response *ret) 
 int kc_running_brokers(struct kc *k, int32_t **ret_ids, int32_t *ret_n) MUST_CHECK;
 /* Whether a Metadata response has listed any. */
 bool kc_knows_brokers(const struct kc *k);
+/* Why the last call failed with err, in words. */
+const char *kc_reason(const struct kc *k, int err);
 /* Prints why a call failed; returns the exit code. */
 int kc_fail(struct kc *k, const char *what, int err);
 /* "36 TOPIC_ALREADY_EXISTS" with the broker's message when there is one; returns CLI_FAILED. */

@@ -131,7 +131,7 @@ static void add_rules_of_earlier_points(const struct backup_source *s, struct ru
 
 static bool create_rules(struct backup_source *s, const struct create_acls_request *request)
 {
-	for (int attempt = 0;; attempt++) {
+	for (int64_t end_ms = restore_retry_end_ms(s);;) {
 		struct create_acls_response response;
 		struct create_acls_response_acl_creation_result result = { .error_code = KAFKA_NONE };
 		int err = s->port->call(s->port->ctx, NULL, KAFKA_CREATE_ACLS, ACLS_VERSION, request, &response);
@@ -140,7 +140,7 @@ static bool create_rules(struct backup_source *s, const struct create_acls_reque
 			result = response.results[i];
 		if (err == OK && result.error_code == KAFKA_NONE)
 			return true;
-		if (err != OK || !restore_is_passing(result.error_code) || attempt == RETRIES)
+		if (err != OK || !restore_is_passing(result.error_code) || restore_is_late(s, end_ms))
 			return restore_fail_call(s, STR("creating the ACLs"), err, result.error_code,
 						 result.error_message);
 		backup_sleep(s, RETRY_MS);

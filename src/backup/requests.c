@@ -13,8 +13,20 @@ bool restore_is_passing(int16_t code)
 	       code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
+int64_t restore_retry_end_ms(const struct backup_source *s)
+{
+	return s->port->now_ms(s->port->ctx) + RETRY_FOR_MS;
+}
+
+bool restore_is_late(const struct backup_source *s, int64_t end_ms)
+{
+	return s->port->now_ms(s->port->ctx) >= end_ms;
+}
+
 bool restore_fail_call(struct backup_source *s, struct str subject, int err, int16_t code, struct str message)
 {
+	if (err == E_FOREIGN)
+		return backup_fail(s, HINT_AGAIN, "a broker's advertised address leads to another broker");
 	if (err != OK)
 		return backup_fail(s, HINT_AGAIN, "the cluster does not respond: %s", err_text(err));
 	message = message.len > 0 ? message : str_of(kafka_error_name(code));
@@ -27,12 +39,12 @@ bool restore_describe(struct backup_source *s, bool is_current, struct describe_
 	const struct describe_backup_request request = { .is_current = is_current };
 
 	*ret = (struct describe_backup_response){ .error_code = KAFKA_NONE };
-	for (int attempt = 0;; attempt++) {
+	for (int64_t end_ms = restore_retry_end_ms(s);;) {
 		int err = s->port->call(s->port->ctx, NULL, KAFKA_DESCRIBE_BACKUP, 0, &request, ret);
 
 		if (err == OK && ret->error_code == KAFKA_NONE)
 			return true;
-		if (err != OK || !restore_is_passing(ret->error_code) || attempt == RETRIES)
+		if (err != OK || !restore_is_passing(ret->error_code) || restore_is_late(s, end_ms))
 			return restore_fail_call(s, STR(""), err, ret->error_code, ret->error_message);
 		backup_sleep(s, RETRY_MS);
 	}
@@ -43,9 +55,9 @@ bool restore_send_step(struct backup_source *s, const struct restore_backup_requ
 	struct restore_backup_response response = { .error_code = KAFKA_NONE };
 	int err;
 
-	for (int attempt = 0;; attempt++) {
+	for (int64_t end_ms = restore_retry_end_ms(s);;) {
 		err = s->port->call(s->port->ctx, NULL, KAFKA_RESTORE_BACKUP, 0, request, &response);
-		if (err != OK || !restore_is_passing(response.error_code) || attempt == RETRIES)
+		if (err != OK || !restore_is_passing(response.error_code) || restore_is_late(s, end_ms))
 			break;
 		backup_sleep(s, RETRY_MS);
 	}
@@ -91,7 +103,7 @@ static int call_alter_share_offsets(struct backup_source *s, const char *group, 
 
 static bool commit(struct backup_source *s, const char *group, offsets_call *call, const void *request)
 {
-	for (int attempt = 0;; attempt++) {
+	for (int64_t end_ms = restore_retry_end_ms(s);;) {
 		int16_t code = KAFKA_NONE;
 		int err = call(s, group, request, &code);
 
@@ -101,7 +113,7 @@ static bool commit(struct backup_source *s, const char *group, offsets_call *cal
 				  code == KAFKA_NON_EMPTY_GROUP))
 			return backup_fail(s, "Stop its consumers, and run the command again.",
 					   "group %.300s has members, so its offsets cannot be set", group);
-		if (err != OK || !restore_is_passing(code) || attempt == RETRIES)
+		if (err != OK || !restore_is_passing(code) || restore_is_late(s, end_ms))
 			return restore_fail_call(s, str_of(group), err, code, STR_NULL);
 		backup_sleep(s, RETRY_MS);
 	}

@@ -6,7 +6,7 @@
 #include "meta/backups.h"
 
 #define RETRY_MS 200
-#define RETRIES 300
+#define RETRY_FOR_MS 60000	/* a time and not a count, since each call may have its own retries */
 
 static inline bool is_restored(const struct source_topic *t)
 {
@@ -17,6 +17,9 @@ static inline bool is_restored(const struct source_topic *t)
 
 /* The request is worth repeating. */
 bool restore_is_passing(int16_t code);
+/* Until when a request that begins now is repeated, and whether that time is over. */
+int64_t restore_retry_end_ms(const struct backup_source *s);
+bool restore_is_late(const struct backup_source *s, int64_t end_ms);
 bool restore_fail_call(struct backup_source *s, struct str subject, int err, int16_t code, struct str message);
 bool restore_describe(struct backup_source *s, bool is_current, struct describe_backup_response *ret);
 bool restore_send_step(struct backup_source *s, const struct restore_backup_request *request);

@@ -26,6 +26,7 @@ struct running_call {
 	bool has_failed;
 	uint64_t first_failure_us;
 	bool has_timed_out;		/* and the lookup is to tell whether the route has moved since */
+	bool was_misdirected;		/* to another broker, which may have taken over an address since the lookup */
 	struct kafka_result timeout;
 	struct kafka_failure timeout_failure;
 	struct metadata_request metadata;
@@ -131,6 +132,11 @@ static void on_response(void *ctx, struct kafka_result *result)
 	bool leader_lags = kind == KAFKA_ROUTE_PARTITION && result->code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 	bool is_skipped = r->call.route->skip_offline && result->code == KAFKA_LEADER_NOT_AVAILABLE;
 
+	if (result->err == E_FOREIGN && kind != KAFKA_ROUTE_ANY && !r->was_misdirected) {
+		r->was_misdirected = true;
+		look_up_route(r);
+		return;
+	}
 	if (result->err == E_TIMEOUT && may_repeat && kind != KAFKA_ROUTE_ANY && kind != KAFKA_ROUTE_BROKER)
 		check_for_move(r, result);
 	else

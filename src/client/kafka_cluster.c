@@ -2,11 +2,14 @@
 #include "client/kafka_cluster_in.h"
 
 #include "base/conf.h"
+#include "base/text.h"
 #include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
 
 #define DEFAULT_PORT 9092
 #define HOST_CHARS_MAX 255
 #define BROKERS_MAX 1000		/* further ones are not learned */
+#define IDENTITY_VERSION 5		/* of ApiVersions: the first in which a client says whom it means */
 
 struct kafka_endpoint {
 	struct kafka_endpoint *next;
@@ -98,6 +101,14 @@ static void unlist_brokers(struct kafka_cluster *cluster)
 		endpoint->is_listed = false;
 }
 
+static void learn_cluster_id(struct kafka_cluster *cluster, struct str id)
+{
+	struct text t = text_open(cluster->cluster_id, sizeof cluster->cluster_id);
+
+	if (id.len > 0 && id.len < KAFKA_CLUSTER_ID_MAX)
+		text_str(&t, id);
+}
+
 static void learn_from_response(struct kafka_cluster *cluster, int16_t key, const void *response)
 {
 	const struct metadata_response *metadata = response;
@@ -109,11 +120,13 @@ static void learn_from_response(struct kafka_cluster *cluster, int16_t key, cons
 			learn_broker(cluster, metadata->brokers[i].node_id, metadata->brokers[i].host,
 				     metadata->brokers[i].port);
 		kafka_leaders_update(&cluster->leaders, metadata);
+		learn_cluster_id(cluster, metadata->cluster_id);
 	} else if (key == KAFKA_DESCRIBE_CLUSTER && described->error_code == 0) {
 		unlist_brokers(cluster);
 		for (int32_t i = 0; i < described->brokers_n; i++)
 			learn_broker(cluster, described->brokers[i].broker_id, described->brokers[i].host,
 				     described->brokers[i].port);
+		learn_cluster_id(cluster, described->cluster_id);
 	}
 }
 
@@ -239,30 +252,17 @@ static void take_versions(struct kafka_endpoint *endpoint, const struct api_vers
 			endpoint->versions.max[index] = response->api_keys[i].max_version;
 		}
 	}
-	endpoint->has_versions = true;
 }
 
 static void use_endpoint(struct kafka_attempt *attempt, struct kafka_endpoint *endpoint);
 
-static void on_versions(void *ctx, int err, const void *response)
+/* The request has not been sent, so another broker can be tried whatever the request is. */
+static void fail_handshake(struct kafka_attempt *attempt, struct kafka_result result)
 {
-	struct kafka_attempt *attempt = ctx;
 	struct kafka_cluster *cluster = attempt->cluster;
-
-	if (err == OK) {
-		take_versions(attempt->endpoint, response);
-		if (attempt->node == KAFKA_NO_NODE) {
-			cluster->versions = attempt->endpoint->versions;
-			cluster->was_reached = true;
-		}
-		send_request(attempt);
-		return;
-	}
-	struct kafka_result result = describe_failure(attempt->endpoint);
 
 	if (result.err == E_LIMIT)	/* what came is no Kafka frame */
 		result.err = E_BAD;
-	/* The request has not been sent, so another broker can be tried whatever the request is. */
 	if (attempt->node == KAFKA_NO_NODE && result.err != E_PERM && remaining_ms(attempt) > 0 &&
 	    ++attempt->endpoints_tried < count_candidates(cluster)) {
 		cluster->any = next_candidate(cluster, attempt->endpoint, NULL);
@@ -270,6 +270,92 @@ static void on_versions(void *ctx, int err, const void *response)
 	} else {
 		finish_attempt(attempt, &result);
 	}
+}
+
+static void finish_handshake(struct kafka_attempt *attempt)
+{
+	attempt->endpoint->has_versions = true;
+	if (attempt->node == KAFKA_NO_NODE) {
+		attempt->cluster->versions = attempt->endpoint->versions;
+		attempt->cluster->was_reached = true;
+	}
+	send_request(attempt);
+}
+
+/* Another listed broker with the same address; NULL: there is none. */
+static const struct kafka_endpoint *find_twin(const struct kafka_cluster *cluster, const struct kafka_endpoint *broker)
+{
+	for (const struct kafka_endpoint *other = cluster->endpoints; other; other = other->next)
+		if (other != broker && other->is_listed &&
+		    strcmp(kafka_client_address(other->client), kafka_client_address(broker->client)) == 0)
+			return other;
+	return NULL;
+}
+
+static void refuse_wrong_broker(struct kafka_attempt *attempt)
+{
+	const struct kafka_endpoint *meant = attempt->endpoint, *twin = find_twin(attempt->cluster, meant);
+	struct kafka_failure *failure = &attempt->cluster->wrong_broker;
+
+	*failure = (struct kafka_failure){ .reason = E_FOREIGN, .was_open = true };
+	struct text t = text_open(failure->refusal, sizeof failure->refusal);
+
+	text_add(&t, "its advertised address ");
+	text_add(&t, kafka_client_address(meant->client));
+	text_add(&t, twin ? " is also that of broker " : " leads to another broker or cluster");
+	if (twin)
+		text_i64(&t, twin->node);
+	kafka_client_cancel(meant->client);	/* the next lookup may give another address */
+	fail_handshake(attempt, (struct kafka_result){ .err = E_FOREIGN, .failure = failure });
+}
+
+static void on_identity(void *ctx, int err, const void *response)
+{
+	const struct api_versions_response *verdict = response;
+	struct kafka_attempt *attempt = ctx;
+
+	if (err != OK) {
+		fail_handshake(attempt, describe_failure(attempt->endpoint));
+	} else if (verdict->error_code == KAFKA_REBOOTSTRAP_REQUIRED) {
+		refuse_wrong_broker(attempt);
+	} else {
+		finish_handshake(attempt);
+	}
+}
+
+static void check_identity(struct kafka_attempt *attempt)
+{
+	struct kafka_endpoint *endpoint = attempt->endpoint;
+	const struct api_versions_request request = {
+		.client_software_name = STR("moldau"),
+		.client_software_version = STR("1"),
+		.cluster_id = str_of(attempt->cluster->cluster_id),
+		.node_id = endpoint->node,
+	};
+
+	if (endpoint->versions.max[KAFKA_API_VERSIONS] >= IDENTITY_VERSION && request.cluster_id.len > 0) {
+		kafka_client_send(endpoint->client, KAFKA_API_VERSIONS, IDENTITY_VERSION, &request,
+				  remaining_ms(attempt), on_identity, attempt);
+	} else if (find_twin(attempt->cluster, endpoint)) {
+		refuse_wrong_broker(attempt);
+	} else {
+		finish_handshake(attempt);
+	}
+}
+
+static void on_versions(void *ctx, int err, const void *response)
+{
+	struct kafka_attempt *attempt = ctx;
+
+	if (err != OK) {
+		fail_handshake(attempt, describe_failure(attempt->endpoint));
+		return;
+	}
+	take_versions(attempt->endpoint, response);
+	if (attempt->cluster->checks_identities && attempt->endpoint->node != KAFKA_NO_NODE)
+		check_identity(attempt);
+	else
+		finish_handshake(attempt);
 }
 
 static void use_endpoint(struct kafka_attempt *attempt, struct kafka_endpoint *endpoint)
@@ -314,6 +400,11 @@ struct kafka_cluster *kafka_cluster_new(const struct kafka_client_options *optio
 	}
 	cluster->any = cluster->endpoints;
 	return cluster;
+}
+
+void kafka_cluster_check_identities(struct kafka_cluster *cluster)
+{
+	cluster->checks_identities = true;
 }
 
 void kafka_cluster_cancel(struct kafka_cluster *cluster)

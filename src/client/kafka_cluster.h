@@ -31,7 +31,8 @@ struct kafka_route {
 };
 
 struct kafka_result {
-	/* OK, a reason of struct kafka_failure, or E_VERSION: no version that the broker has can carry the request. */
+	/* OK; a reason of struct kafka_failure; E_VERSION: no version that the broker has can carry the request; or
+	 * E_FOREIGN, of kafka_cluster_check_identities(). */
 	int err;
 	int16_t code;			/* Kafka's: the first error anywhere in the response, or that of the lookup */
 	const void *response;		/* NULL: there is none. Valid during the callback, or as long as its storage. */
@@ -64,6 +65,13 @@ bool kafka_may_pass(int err, int16_t code);
 
 /* bootstrap must pass kafka_bootstrap_check(). Nothing is connected before the first call. */
 struct kafka_cluster *kafka_cluster_new(const struct kafka_client_options *options, struct str bootstrap);
+/*
+ * From now on no request goes to a broker other than the one that was meant, as happens when advertised.listeners is
+ * wrong. A call then looks up its route once more, and ends with E_FOREIGN and a failure that has the reason in words.
+ * Brokers are asked who they are [KIP-1242]. Of one that is too old for that, only a shared address is noticed.
+ * The client must make one call at a time.
+ */
+void kafka_cluster_check_identities(struct kafka_cluster *cluster);
 /* Outstanding calls are dropped without their callbacks. cluster may be NULL. */
 void kafka_cluster_free(struct kafka_cluster *cluster);
 /* The same, but the client stays usable. */

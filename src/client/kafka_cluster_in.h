@@ -6,6 +6,7 @@
 #include "wire/kafka_gen.h"
 
 #define KAFKA_KEYS_MAX 128
+#define KAFKA_CLUSTER_ID_MAX 128
 
 struct kafka_versions {
 	int16_t min[KAFKA_KEYS_MAX], max[KAFKA_KEYS_MAX];	/* max -1: the API is not served */
@@ -22,6 +23,9 @@ struct kafka_cluster {
 	struct kafka_endpoint *any;	/* where KAFKA_ROUTE_ANY goes */
 	int bootstrap_n, brokers_n;
 	bool was_reached;
+	bool checks_identities;
+	char cluster_id[KAFKA_CLUSTER_ID_MAX];	/* as last reported; "": it is not known */
+	struct kafka_failure wrong_broker;	/* of the last attempt that ended with E_FOREIGN */
 	struct kafka_versions versions;	/* of `any`, once it was reached */
 	struct kafka_leaders leaders;
 	struct running_call *calls;

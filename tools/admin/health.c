@@ -100,8 +100,10 @@ static void ask_broker(struct kc *k, int32_t broker, struct report *r)
 
 	if (err == E_VERSION) {
 		check_log_directory(k, broker, r);
+	} else if (err == E_FOREIGN) {
+		add_problem(r, PROBLEM_BROKER_ADDRESS_WRONG, STR_NULL, broker, kc_reason(k, err));
 	} else if (err != OK) {
-		add_problem(r, PROBLEM_BROKER_UNREACHABLE, STR_NULL, broker, err_text(err));
+		add_problem(r, PROBLEM_BROKER_UNREACHABLE, STR_NULL, broker, kc_reason(k, err));
 	} else if (m.error_code == KAFKA_NONE) {
 		r->has_quorum_verdict = true;
 		problem_list_merge(&r->problems, &m);

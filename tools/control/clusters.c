@@ -72,6 +72,7 @@ static const json_t *find_open_step(const json_t *operation)
 int clusters_show_progress(const struct clusters_command *cmd, const char *arn, char *previous, size_t cap,
 			   json_t **ret)
 {
+	static time_t shown;
 	json_t *response = NULL;
 	char line[256];
 
@@ -85,6 +86,10 @@ int clusters_show_progress(const struct clusters_command *cmd, const char *arn, 
 	if (step && strcmp(line, previous) != 0) {
 		printable_line(stderr, "  %s", line);
 		snprintf(previous, cap, "%s", line);
+		shown = time(NULL);
+	} else if (step && time(NULL) - shown >= CLI_STILL_WAITING_S) {
+		printable_line(stderr, "  still at %s", line);
+		shown = time(NULL);
 	}
 	if (ret)
 		*ret = json_incref(record_get(response, "clusterOperationInfo"));

@@ -70,8 +70,11 @@ static int call(struct member *m, int16_t key, int want, const void *req, void *
 
 	if (err == OK && m->route.node == KC_ANY)
 		err = E_CLOSED;		/* as if the coordinator were away: there may be one soon */
-	if (err == E_TIMEOUT && m->route.node != KC_ANY)
+	if (err == E_TIMEOUT && m->route.node != KC_ANY) {
+		cli_error("the group's coordinator has not responded yet; waiting for it", NULL,
+			  "It may be waiting for other members; see \"moldau groups describe\".");
 		(void)kc_again(m->k, OK, 0);	/* others may take minutes to join: while it can be found, go on */
+	}
 	if (err != OK)
 		m->route.node = KC_ANY;
 	return err == E_TIMEOUT ? E_CLOSED : err;
