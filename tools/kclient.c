@@ -92,7 +92,7 @@ static void tell_of_wrong_broker(struct kc *k)
 	k->wrong_broker_told = true;
 	snprintf(what, sizeof what, "broker %d cannot be asked", k->result.node);
 	cli_error(what, k->failure.refusal,
-		  "Correct advertised.listeners, or connect to a listener on which each broker has an address of its own.");
+		  "Correct advertised.listeners, or connect to a listener on which each broker has its own address.");
 }
 
 static void on_done(void *ctx, const struct kafka_result *result)

@@ -22,7 +22,8 @@ bool setting_is_address(const char *s)
 	const char *colon = strrchr(s, ':');
 	uint64_t port;
 
-	return colon && colon != s && strlen(s) < NODE_ADDRESS_MAX && setting_number(colon + 1, 65535, &port) && port > 0;
+	return colon && colon != s && strlen(s) < NODE_ADDRESS_MAX && setting_number(colon + 1, 65535, &port) &&
+	       port > 0;
 }
 
 bool setting_has_port(const char *s)

@@ -42,14 +42,18 @@ static int call_cluster(void *ctx, const char *group, int16_t key, int16_t versi
 	return kc_route(k, &route, KC_RETRY, key, version, request, response, &code);
 }
 
-/* A line is repeated only to say that nothing moves. In a log or a pipe, one that differs only in its numbers comes less often. */
+/*
+ * A line is repeated only to say that nothing moves. In a log or a pipe, one that differs only in its numbers comes
+ * less often.
+ */
 static void show_progress(void *ctx, const char *line)
 {
 	struct backup_session *session = ctx;
 	size_t words = strcspn(line, "0123456789");
 	bool is_same_step = strncmp(line, session->progress, words) == 0;
 
-	if (strcmp(line, session->progress) == 0 && now_ms(ctx) >= session->progress_ms + CLI_STILL_WAITING_S * INT64_C(1000)) {
+	if (strcmp(line, session->progress) == 0 &&
+	    now_ms(ctx) >= session->progress_ms + CLI_STILL_WAITING_S * INT64_C(1000)) {
 		session->progress_ms = now_ms(ctx);
 		printable_line(stderr, "still %s; `moldau health` may say why", line);
 	}

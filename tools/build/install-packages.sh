@@ -83,10 +83,11 @@ apt_get() {
 		fi
 		if [ "$(date +%s)" -ge $deadline ]; then
 			echo "$holder" >&2
-			echo "apt is still in use after $lock_seconds s. Run this again when that program has ended." >&2
+			echo "apt is still in use after $lock_seconds s. Run this again when it is free." >&2
 			exit 1
 		fi
-		[ $told = yes ] || echo "Another program is using apt; waiting for up to $lock_seconds s. ${holder#E: }" >&2
+		[ $told = yes ] ||
+			echo "Another program is using apt; waiting for up to $lock_seconds s. ${holder#E: }" >&2
 		told=yes
 		sleep 1
 	done

@@ -124,8 +124,7 @@ void cert_check_trust(const struct cert_check *c, bool also_as_client, const cha
 		warn(c, "other nodes will refuse its certificate, whose extendedKeyUsage must allow serverAuth%s",
 		     also_as_client ? " and clientAuth" : "");
 	else if (result != X509_V_OK)
-		warn(c, "other nodes with the same %s will refuse its certificate (%s). Add the CA that signed it there, "
-			"and put intermediate certificates after the own one",
-		     setting,
-		     X509_verify_cert_error_string(result));
+		warn(c, "other nodes with the same %s will refuse its certificate (%s). Add its CA there, "
+			"and put intermediate certificates after the node's own",
+		     setting, X509_verify_cert_error_string(result));
 }

@@ -73,8 +73,8 @@ def quorum_settings(ca, keystore):
 ])
 def test_a_certificate_that_others_would_refuse_gets_one_warning(tmp_path, program, mistake, words):
     ca = Authority(str(tmp_path))
-    settings = (broker_settings if program == "broker" else quorum_settings)(ca, make_keystore(ca, mistake, "127.0.0.1"))
-    said = warnings_of(program, tmp_path, settings)
+    settings_of = broker_settings if program == "broker" else quorum_settings
+    said = warnings_of(program, tmp_path, settings_of(ca, make_keystore(ca, mistake, "127.0.0.1")))
     assert [words in line for line in said] == [True] * bool(mistake), said
 
 
@@ -139,8 +139,9 @@ def test_health_says_why_brokers_cannot_replicate(pair, mistake, words):
         name = "OTHER" if mistake == "listener" and broker.id == 2 else "REPLICATION"
         broker.settings["listeners"] += f",{name}://{broker.host}:{port}"
         broker.settings.update({
-            "listener.security.protocol.map": f"PLAINTEXT:PLAINTEXT,{name}:SASL_SSL", "inter.broker.listener.name": name,
-            "ssl.keystore.location": make_keystore(ca, mistake, broker.host), "ssl.truststore.location": ca.certificate})
+            "listener.security.protocol.map": f"PLAINTEXT:PLAINTEXT,{name}:SASL_SSL",
+            "inter.broker.listener.name": name, "ssl.truststore.location": ca.certificate,
+            "ssl.keystore.location": make_keystore(ca, mistake, broker.host)})
     pair.start().create_topic("t", partitions=2)
 
     def is_named():
@@ -154,8 +155,8 @@ def test_health_names_a_login_that_fails(pair):
     """Broker 2 advertises, for replication, the port of a listener that takes no brokers."""
     ports = free_port(), free_port()
     for broker in pair.brokers.values():
-        own = f"PLAINTEXT://{broker.address},CLIENT://{broker.host}:{ports[0]},REPLICATION://{broker.host}:{ports[1]}"
-        swapped = f"PLAINTEXT://{broker.address},CLIENT://{broker.host}:{ports[1]},REPLICATION://{broker.host}:{ports[0]}"
+        own, swapped = (f"PLAINTEXT://{broker.address},CLIENT://{broker.host}:{a},REPLICATION://{broker.host}:{b}"
+                        for a, b in (ports, ports[::-1]))
         broker.settings.update({
             "listeners": own, "advertised.listeners": swapped if broker.id == 2 else own,
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CLIENT:SASL_PLAINTEXT,REPLICATION:SASL_PLAINTEXT",
@@ -211,11 +212,12 @@ class OldBroker(socketserver.StreamRequestHandler):
     """Cannot be asked who it is, as Kafka before 4.4. It lists the brokers of server.brokers, all at its own port."""
 
     def handle(self):
+        port = self.server.server_address[1]
         served = {"ApiVersions": 0, "Metadata": 4, "ListGroups": 0}
         responses = {
             "ApiVersions": {"api_keys": [{"api_key": APIS[name].key, "max_version": v} for name, v in served.items()]},
             "Metadata": {"cluster_id": "old", "brokers": [
-                {"node_id": i, "host": "127.0.0.1", "port": self.server.server_address[1]} for i in self.server.brokers]},
+                {"node_id": i, "host": "127.0.0.1", "port": port} for i in self.server.brokers]},
             "ListGroups": {"groups": [{"group_id": "billing", "protocol_type": "consumer"}]}}
         while size := self.rfile.read(4):
             frame = self.rfile.read(struct.unpack(">I", size)[0])
