@@ -89,11 +89,16 @@ struct part_follower {
 	_Atomic uint32_t caught_up_ms, fetched_ms;	/* low half of the monotonic clock */
 };
 
+#define PART_CATCH_UP_UNIT_MS 100u
+#define PART_CATCH_UP_UNKNOWN UINT16_MAX
+
 struct part_followers {
 	struct part_follower v[PART_FOLLOWERS_MAX];
 	_Atomic uint32_t store_fails;	/* bit i: v[i] has said that it cannot read tiered records */
 	_Atomic uint32_t epoch_id;	/* of the leader epoch in the role word; stored before that */
-	uint8_t pad[40];
+	/* How long v[i] took to reach its last target, in PART_CATCH_UP_UNIT_MS. It was padding, which is zero. */
+	_Atomic uint16_t catch_up[PART_FOLLOWERS_MAX];
+	uint8_t pad[10];
 };
 _Static_assert(sizeof(struct part_followers) == 768, "layout 9");
 

@@ -105,6 +105,11 @@ static _Atomic uint32_t *store_failures_of(struct part_table *t, struct part_rec
 	return &((struct part_followers *)part_followers_of(t, r))->store_fails;
 }
 
+static _Atomic uint16_t *catch_up_of(struct part_follower *v, int i)
+{
+	return &((struct part_followers *)v)->catch_up[i];
+}
+
 uint32_t part_role_epoch_id(struct part_table *t, struct part_record *r)
 {
 	if (part_role_kind(atomic_load(&r->role)) != PART_LEADER)
@@ -112,8 +117,11 @@ uint32_t part_role_epoch_id(struct part_table *t, struct part_record *r)
 	return atomic_load(&((struct part_followers *)part_followers_of(t, r))->epoch_id);
 }
 
-static void forget_progress(struct part_follower *f, uint64_t now_ms)
+static void forget_progress(struct part_follower *v, int i, uint64_t now_ms)
 {
+	struct part_follower *f = &v[i];
+
+	atomic_store(catch_up_of(v, i), PART_CATCH_UP_UNKNOWN);
 	atomic_store(&f->end, -1);
 	atomic_store(&f->durable, -1);
 	atomic_store(&f->log_start, -1);
@@ -144,7 +152,7 @@ static uint32_t place_followers(struct part_follower *v, const struct part_assig
 		if (i < 0) {
 			i = find_follower(v, -1);
 			must(i >= 0);
-			forget_progress(&v[i], now_ms);
+			forget_progress(v, i, now_ms);
 			atomic_store(&v[i].id, a->followers[k]);
 		}
 		in_sync |= (a->in_sync >> k & 1) << i;
@@ -180,7 +188,7 @@ static void become_leader(struct part_table *t, struct part_record *r, const str
 	}
 	for (int i = 0; i < PART_FOLLOWERS_MAX; i++)
 		if (removed >> i & 1)	/* it may have left because it lost records */
-			forget_progress(&v[i], now_ms);
+			forget_progress(v, i, now_ms);
 }
 
 static int assign_locked(struct part_table *t, struct part_record *r, const struct part_pub *pub,
@@ -279,21 +287,42 @@ static int64_t join_offset(struct part_record *r, const struct part_pub *pub)
 	return high_watermark > epoch_start ? high_watermark : epoch_start;
 }
 
-/* A follower of a busy partition never has the log end. It keeps up when it reaches what was the log end before. */
-static void update_target(struct part_record *r, struct part_follower *f, int64_t leader_end, uint64_t now_ms)
+/* Mostly the value stays 0, and then its cache line, which all followers share, is not written. */
+static void note_catch_up(struct part_follower *v, int i, uint32_t took_ms)
 {
+	uint32_t took = took_ms / PART_CATCH_UP_UNIT_MS;
+
+	if (took >= PART_CATCH_UP_UNKNOWN)
+		took = PART_CATCH_UP_UNKNOWN - 1;
+	if (atomic_load_explicit(catch_up_of(v, i), memory_order_relaxed) != took)
+		atomic_store_explicit(catch_up_of(v, i), (uint16_t)took, memory_order_relaxed);
+}
+
+/* A follower of a busy partition never has the log end. It keeps up when it reaches what was the log end before. */
+static void update_target(struct part_record *r, struct part_follower *v, int i, int64_t leader_end, uint64_t now_ms)
+{
+	struct part_follower *f = &v[i];
 	int64_t secured = secured_offset(r, f), target = atomic_load(&f->target);
 
-	if (secured >= target || secured >= leader_end)
+	if (secured >= target || secured >= leader_end) {
+		note_catch_up(v, i, secured >= leader_end ? 0 : elapsed_ms(now_ms, &f->caught_up_ms));
 		atomic_store_explicit(&f->caught_up_ms, (uint32_t)now_ms, memory_order_relaxed);
+	}
 	if (target != leader_end && (secured >= target || target == INT64_MAX))
 		atomic_store_explicit(&f->target, leader_end, memory_order_relaxed);
 }
 
-static void update_lag(struct part_record *r, struct part_follower *f, int64_t leader_end, uint64_t now_ms)
+static void update_lag(struct part_record *r, struct part_follower *v, int i, int64_t leader_end, uint64_t now_ms)
 {
-	atomic_store_explicit(&f->fetched_ms, (uint32_t)now_ms, memory_order_relaxed);
-	update_target(r, f, leader_end, now_ms);
+	atomic_store_explicit(&v[i].fetched_ms, (uint32_t)now_ms, memory_order_relaxed);
+	update_target(r, v, i, leader_end, now_ms);
+}
+
+static uint32_t read_catch_up_ms(struct part_follower *v, int i)
+{
+	uint16_t took = atomic_load_explicit(catch_up_of(v, i), memory_order_relaxed);
+
+	return took == PART_CATCH_UP_UNKNOWN ? UINT32_MAX : took * PART_CATCH_UP_UNIT_MS;
 }
 
 static _Atomic uint32_t *broker_fetched_ms(struct part_table *t, int32_t id)
@@ -308,15 +337,17 @@ void part_record_fetch(struct part_table *t, int32_t id, uint64_t now_ms)
 
 /* Nothing is recorded for an idle partition, so the lag of a follower that had all begins when somebody first sees
  * that there is more. */
-static void read_times(struct part_table *t, struct part_record *r, struct part_follower *f, int64_t leader_end,
-		       uint64_t now_ms, struct part_follower_view *v)
+static void read_times(struct part_table *t, struct part_record *r, int i, int64_t leader_end, uint64_t now_ms,
+		       struct part_follower_view *v)
 {
+	struct part_follower *followers = part_followers_of(t, r), *f = &followers[i];
 	bool lags = secured_offset(r, f) < leader_end;
 	uint32_t broker_ms = atomic_load_explicit(broker_fetched_ms(t, v->id), memory_order_relaxed);
 	int32_t broker_silent_ms = (int32_t)((uint32_t)now_ms - broker_ms);
 
 	if (lags && now_ms != 0 && secured_offset(r, f) >= atomic_load(&f->target))
-		update_target(r, f, leader_end, now_ms);
+		update_target(r, followers, i, leader_end, now_ms);
+	v->catch_up_ms = lags && !mutant(SLOW_FOLLOWER_JOINS) ? read_catch_up_ms(followers, i) : 0;
 	v->lag_ms = lags ? elapsed_ms(now_ms, &f->caught_up_ms) : 0;
 	v->silent_ms = elapsed_ms(now_ms, &f->fetched_ms);
 	if (v->in_sync && broker_ms != 0 && broker_silent_ms < (int64_t)v->silent_ms)
@@ -330,9 +361,11 @@ static bool is_known(struct part_follower *f, const struct part_progress *p)
 			     atomic_load(&f->end) == p->offset && atomic_load(&f->log_start) == p->log_start);
 }
 
-static int record_locked(struct part_record *r, const struct part_pub *pub, struct part_follower *f, uint32_t bit,
+static int record_locked(struct part_record *r, const struct part_pub *pub, struct part_follower *v, int i,
 			 const struct part_progress *p, uint64_t now_ms, unsigned *ret_flags)
 {
+	struct part_follower *f = &v[i];
+	uint32_t bit = 1U << i;
 	int32_t newer = (int32_t)((uint32_t)p->broker_epoch - atomic_load(&f->broker_epoch));
 
 	if (p->offset < 0 || p->offset > (int64_t)pub->w[W_END])
@@ -340,7 +373,7 @@ static int record_locked(struct part_record *r, const struct part_pub *pub, stru
 	if (atomic_load(&f->end) >= 0 && newer < 0)
 		return E_FENCED;
 	if (newer != 0) {		/* [KIP-903] */
-		forget_progress(f, now_ms);
+		forget_progress(v, i, now_ms);
 		atomic_store(&f->broker_epoch, (uint32_t)p->broker_epoch);
 	}
 	if (atomic_load(&f->end) < 0) {
@@ -355,7 +388,7 @@ static int record_locked(struct part_record *r, const struct part_pub *pub, stru
 	} else if (p->offset > atomic_load(&f->durable)) {
 		atomic_store(&f->durable, p->offset);
 	}
-	update_lag(r, f, (int64_t)pub->w[W_END], now_ms);
+	update_lag(r, v, i, (int64_t)pub->w[W_END], now_ms);
 	return OK;
 }
 
@@ -382,7 +415,7 @@ int part_record_progress(struct part_table *t, uint32_t slot, const struct part_
 	*ret_wake = 0;
 	if (i < 0)
 		return E_FENCED;
-	struct part_follower *f = part_followers_of(t, r) + i;
+	struct part_follower *v = part_followers_of(t, r), *f = &v[i];
 	_Atomic uint32_t *store_fails = store_failures_of(t, r);
 
 	if (p->store_fails)
@@ -392,14 +425,14 @@ int part_record_progress(struct part_table *t, uint32_t slot, const struct part_
 	/* An idle partition: only times change, which gate nothing. */
 	if (is_known(f, p) && (!p->empty || atomic_load(&r->filling) >> i & 1)) {
 		part_peek(r, &pub, &commit);
-		update_lag(r, f, (int64_t)pub.w[W_END], now_ms);
+		update_lag(r, v, i, (int64_t)pub.w[W_END], now_ms);
 		return OK;
 	}
 	int err = part_hold(t, slot, r, &held, &pub, ret_wake);
 
 	if (err)
 		return err;
-	err = find_led(t, r, p->leader_epoch, p->id) == i ? record_locked(r, &pub, f, 1U << i, p, now_ms, ret_flags) :
+	err = find_led(t, r, p->leader_epoch, p->id) == i ? record_locked(r, &pub, v, i, p, now_ms, ret_flags) :
 							    E_FENCED;
 	if (!err && part_advance(t, r, &pub))
 		*ret_wake |= atomic_load(&r->wait_hw);
@@ -434,7 +467,7 @@ uint32_t part_get_followers(struct part_table *t, uint32_t slot, uint64_t now_ms
 		v->log_start = atomic_load(&f->log_start);
 		v->in_sync = part_role_in_sync(role) >> i & 1;
 		v->store_fails = atomic_load(store_failures_of(t, r)) >> i & 1;
-		read_times(t, r, f, (int64_t)pub.w[W_END], now_ms, v);
+		read_times(t, r, i, (int64_t)pub.w[W_END], now_ms, v);
 		v->joining = atomic_load(&r->joining) >> i & 1;
 		v->caught_up = v->joining ? secured_offset(r, f) >= atomic_load(&r->join_offset) :
 					    v->end >= join_offset(r, &pub);

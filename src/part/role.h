@@ -79,6 +79,8 @@ struct part_follower_view {
 	int64_t end, log_start;		/* -1: not known */
 	uint32_t silent_ms;		/* since its last Fetch, or since the epoch began */
 	uint32_t lag_ms;		/* since it last had all that the leader had; 0: it has now */
+	/* How long it last took to reach what had been the log end. 0: it has all; UINT32_MAX: it never has. */
+	uint32_t catch_up_ms;
 	bool in_sync, store_fails;
 	bool joining;			/* it gates the high watermark, although the ISR does not have it yet */
 	bool caught_up;			/* it may begin to join; if joining: it may be added to the ISR */

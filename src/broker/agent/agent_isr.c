@@ -133,6 +133,15 @@ static uint32_t read_followers(const struct scan *s, const struct meta_part *p, 
 	return n;
 }
 
+/*
+ * ISR-7. The high watermark alone does not show that a follower keeps up: below min_isr it stands still, so one that
+ * has just been removed for its lag would join again at once, and again and again.
+ */
+static bool keeps_up(const struct scan *s, const struct part_follower_view *f)
+{
+	return f->silent_ms < s->join_ms && f->catch_up_ms <= s->lag_max_ms && f->lag_ms <= s->lag_max_ms;
+}
+
 static void review_followers(struct scan *s, struct meta_part *p)
 {
 	struct part_table *table = s->a->env->table;
@@ -146,7 +155,7 @@ static void review_followers(struct scan *s, struct meta_part *p)
 		const struct meta_broker *b = f->in_sync ? NULL : joinable_broker(s, p, f);
 		bool member = f->in_sync && !(removals >> (f - v) & 1);
 
-		if (!f->in_sync && !f->joining && b && f->caught_up && f->silent_ms < s->join_ms) {
+		if (!f->in_sync && !f->joining && b && f->caught_up && keeps_up(s, f)) {
 			int err = part_begin_join(table, p->slot, f->id);
 
 			s->again |= err == OK || err == E_AGAIN;
