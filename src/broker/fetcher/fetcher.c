@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/conf.h"
+#include "base/mutant.h"
 #include "broker/inter_broker.h"
 #include "broker/part_conf.h"
 #include "broker/throttle.h"
@@ -12,6 +13,7 @@
 
 #define STALL_CHECKS 12			/* in the time after which a replica counts as stalled */
 #define LARGE_SESSION 1000		/* partitions; they are checked a tick less often for each so many */
+#define UNUSED_SOURCE_US 60000000	/* its connections are kept so long, since leaders often come back */
 #define RESPONSE_HEADERS_BYTES (16 << 20)	/* of a Fetch response, beside its records */
 #define ARENA_CHUNK (16u << 10)
 #define ARENA_MAX ((size_t)1 << 30)
@@ -50,7 +52,7 @@ static void disconnect(struct source *s)
 	kafka_client_free(s->records);
 	kafka_client_free(s->reports);
 	s->records = s->reports = NULL;
-	s->fetching = s->reporting = s->takes_durable_offsets = false;
+	s->fetching = s->reporting = s->takes_durable_offsets = s->reconnected = false;
 	s->session_id = s->session_epoch = 0;
 	s->silent_ticks = 0;
 	s->fetch_after_us = s->report_after_us = s->backoff_us = 0;
@@ -89,22 +91,36 @@ static struct source *find_source(struct fetcher *f, int32_t id)
 	s = mem_alloc(sizeof *s);
 	*s = (struct source){ .next = f->sources, .fetcher = f, .id = id };
 	f->sources = s;
-	f->sources_n++;
 	return s;
+}
+
+/* Without partitions no Fetch follows that could show that a failing leader has recovered. */
+static bool is_worth_keeping(const struct source *s, uint64_t now)
+{
+	bool is_failing = !s->records || s->failing_since_us != 0 || links_overdue_ticks(s) > 0;
+
+	return s->slots.n > 0 || (!is_failing && now - s->used_us < UNUSED_SOURCE_US);
 }
 
 static void drop_unused_sources(struct fetcher *f)
 {
+	uint64_t now = fetcher_now_us(f);
+
+	f->sources_n = 0;
 	for (struct source **at = &f->sources; *at;) {
 		struct source *s = *at;
 
 		if (s->slots.n > 0) {
+			s->used_us = now;
+			f->sources_n++;
+		}
+		if (is_worth_keeping(s, now)) {
 			at = &s->next;
 			continue;
 		}
 		*at = s->next;
-		f->sources_n--;
 		disconnect(s);
+		mem_free(s->forgotten);
 		mem_free(s->slots.v);
 		mem_free(s->to_fetch.v);
 		mem_free(s->to_report.v);
@@ -126,6 +142,23 @@ static struct replica *replica_at(struct fetcher *f, uint32_t slot)
 	return &f->replicas[slot];
 }
 
+static void begin_following(struct source *s, struct replica *r, const struct image_topic *topic, int32_t partition,
+			    const struct image_part *part)
+{
+	struct fetcher *f = s->fetcher;
+	bool is_listed_to_fetch = r->source == s && r->to_fetch, is_listed_to_report = r->source == s && r->to_report;
+
+	source_forget(r);
+	stall_note_progress(f, r);
+	*r = (struct replica){ .source = s, .slot = part->slot, .topic_id = topic->id, .partition = partition,
+			       .leader_epoch = part->leader_epoch, .leader_high_watermark = -1, .reported_durable = -1,
+			       .session_durable = -1, .progress_us = fetcher_now_us(f), .to_fetch = is_listed_to_fetch,
+			       .to_report = is_listed_to_report };
+	s->gained = true;
+	source_touch(r);
+	part_wait(f->env->table, r->slot);
+}
+
 static void follow(struct fetcher *f, const struct image_topic *topic, int32_t partition, const struct image_part *part)
 {
 	struct source *s = find_source(f, part->leader);
@@ -135,21 +168,12 @@ static void follow(struct fetcher *f, const struct image_topic *topic, int32_t p
 
 	if (r->source == s && r->leader_epoch == part->leader_epoch && r->partition == partition &&
 	    uuid_eq(&r->topic_id, &topic->id)) {
-		s->lost--;
 		if (r->conf.durability != topic->conf.durability || r->throttled != throttled)
 			source_touch(r);
 		if (r->throttled && (!throttled || throttle_open_at(fetcher_throttle(f)) == 0))	/* it waits no longer */
 			r->retry_us = s->fetch_after_us = 0;
 	} else {
-		stall_note_progress(f, r);
-		*r = (struct replica){ .source = s, .slot = part->slot, .topic_id = topic->id, .partition = partition,
-				       .leader_epoch = part->leader_epoch, .leader_high_watermark = -1,
-				       .reported_durable = -1, .session_durable = -1,
-				       .progress_us = fetcher_now_us(f) };
-		/* A new partition can wait for the outstanding Fetch to end; one that has failed over must not. */
-		s->gained |= part->leader_epoch > 0 || s->had <= LARGE_SESSION;
-		source_touch(r);
-		part_wait(f->env->table, r->slot);
+		begin_following(s, r, topic, partition, part);
 	}
 	r->conf = part_conf_of(&topic->conf);
 	r->unclean_election = topic->conf.unclean_election;
@@ -171,10 +195,8 @@ static void follow_image(struct fetcher *f)
 	struct image_topic topic;
 	struct image_part part;
 
-	for (struct source *s = f->sources; s; s = s->next) {
-		s->had = s->lost = s->slots.n;
+	for (struct source *s = f->sources; s; s = s->next)
 		s->slots.n = 0;
-	}
 	for (uint32_t i = 0; i < image_topics(f->image) && image_brokers(f->image) > 1; i++) {
 		image_topic_at(f->image, i, &topic);
 		for (int32_t k = 0; image_part(f->image, &topic, k, &part); k++)
@@ -183,10 +205,13 @@ static void follow_image(struct fetcher *f)
 	}
 	for (struct replica *r = f->replicas; r && r < array_end(f->replicas, f->replicas_n); r++)
 		if (r->source && r->image_gen != f->image_gen) {
+			source_forget(r);
 			r->source = NULL;
 			stall_note_progress(f, r);
 			part_unwait(f->env->table, r->slot);
 		}
+	for (struct source *s = f->sources; s; s = s->next)
+		source_drop_lost(s);
 	drop_unused_sources(f);
 }
 
@@ -215,10 +240,10 @@ static void refresh_image(struct fetcher *f)
 	follow_image(f);
 	for (struct source *s = f->sources; s; s = s->next) {
 		connect_source(s, self_changed);
-		if (s->gained || s->lost > 0) {
-			source_restart_fetch(s);
-			source_touch_all(s);
-		}
+		if (s->gained && mutant(CHANGES_CLOSE_CONNECTIONS))
+			source_reconnect_records(s);
+		if (s->gained)
+			source_interrupt_fetch(s);
 		s->gained = false;
 	}
 }
@@ -252,6 +277,7 @@ static void on_timer(struct loop_timer *timer)
 		source_touch_all(s);
 	}
 	links_check(f);
+	drop_unused_sources(f);
 	fetcher_wake_at(f, f->image ? f->links_due_us : fetcher_now_us(f) + FETCHER_TICK_US);
 }
 

@@ -10,7 +10,9 @@
  *            generation and log end that its request named;
  *   FETCH-2  a high watermark is adopted, and a durable offset reported, only after the leader has found no divergence;
  *   FETCH-3  a replica truncates below its high watermark only with unclean.leader.election.enable. Otherwise it is
- *            set aside whole.
+ *            set aside whole;
+ *   FETCH-4  a change of partitions closes no connection and ends no session. The leader's session forgets a replica
+ *            that is no longer followed before it learns of its successor, so nothing of the old one is left in it.
  */
 #ifndef BROKER_FETCHER_FETCHER_H
 #define BROKER_FETCHER_FETCHER_H
@@ -36,6 +38,16 @@ struct slot_list {
 	uint32_t n, capacity;
 };
 
+struct partition_id {
+	struct uuid topic_id;
+	int32_t partition;
+};
+
+struct flow {				/* how one connection to a leader responds */
+	uint64_t due_us;		/* when the outstanding response, or its next bytes, should have come */
+	uint64_t slack_us;		/* of a slow leader or link: how much later it may come than others */
+};
+
 struct replica {			/* a follower replica; one for each slot of the table */
 	struct source *source;		/* NULL: the slot is not followed */
 	uint32_t slot;
@@ -53,6 +65,7 @@ struct replica {			/* a follower replica; one for each slot of the table */
 	_Atomic uint64_t received;	/* broker/pacing.h */
 	uint32_t received_bytes;	/* in the last response that had records */
 	bool verified;			/* FETCH-2 */
+	bool follows_forgotten;		/* FETCH-4: this Fetch forgets the partition, and the next one adds it */
 	bool was_compared;		/* the table says so */
 	bool sends_digest;		/* the leader lacks the id of its last epoch */
 	bool to_fetch, to_report;	/* it is in that list of its source */
@@ -78,9 +91,13 @@ struct source {				/* a broker that leads partitions which this one follows */
 	int32_t session_id, session_epoch;	/* epoch 0: the next Fetch is a full one */
 	bool fetching, reporting;
 	bool takes_durable_offsets;	/* in the ordinary Fetch; a broker of release bbd1bcb ignores them */
-	bool gained;			/* partitions that need a new session at once, by the image being read */
-	uint32_t had;			/* partitions before that image */
-	uint32_t lost;			/* how many of its partitions that image has not listed so far */
+	bool fetch_waits;		/* the outstanding Fetch may wait for records, and was not interrupted */
+	bool gained;			/* partitions, by the image being read */
+	struct partition_id *forgotten;	/* what its session has, and the next Fetch is to remove */
+	uint32_t forgotten_n, forgotten_capacity;
+	uint64_t used_us;		/* when it last led a partition that is followed here */
+	struct flow records_flow, reports_flow;
+	bool reconnected;		/* since the last response to a Fetch */
 	uint64_t fetch_after_us, report_after_us, backoff_us;
 	uint64_t check_after_us;	/* all its partitions, if there are many */
 	uint64_t failing_since_us;	/* 0: the last Fetch succeeded */
@@ -99,7 +116,7 @@ struct fetcher {
 	struct replica *replicas;	/* by slot */
 	uint32_t replicas_n;
 	struct source *sources;
-	uint32_t sources_n;
+	uint32_t sources_n;		/* those that have partitions */
 	struct link *links;		/* to brokers that are being probed */
 	uint64_t links_due_us;
 	bool needs_witness;		/* BELL_NEEDS_WITNESS, when it was last read */
@@ -140,10 +157,17 @@ void slot_list_add(struct slot_list *list, uint32_t slot);
 void source_touch(struct replica *r);
 /* The same for all of its replicas. */
 void source_touch_all(struct source *s);
+/* The replica is about to be taken from its source, whose session then has to forget it. */
+void source_forget(struct replica *r);
+/* Takes the replicas that it has lost out of its lists. */
+void source_drop_lost(struct source *s);
+/* Has the leader respond to the outstanding Fetch at once, so that the next one can name further partitions. */
+void source_interrupt_fetch(struct source *s);
 /* Sends whichever of the two requests is due. */
 void source_send_requests(struct source *s);
-/* Drops the outstanding Fetch, so that the next one names all partitions at once. */
-void source_restart_fetch(struct source *s);
+/* Each closes a connection that may be dead. What was outstanding is sent again on a new one. */
+void source_reconnect_records(struct source *s);
+void source_reconnect_reports(struct source *s);
 
 /* ---- replica.c ---- */
 
@@ -162,6 +186,8 @@ void replica_log(struct fetcher *f, const struct replica *r, int level, const ch
 
 /* ---- links.c ---- */
 
+/* For how many ticks its leader has been silent, beyond those that a Fetch may wait for records. s may be NULL. */
+uint32_t links_overdue_ticks(const struct source *s);
 /* Does nothing before f->links_due_us. */
 void links_check(struct fetcher *f);
 /* Probes other brokers at once if the agent has just asked for that. */

@@ -5,6 +5,9 @@
  * whose fault it is. A broker that fails is probed until it passes, also when it leads nothing any more. A probe is
  * large in both directions, because a path may lose only full packets.
  *
+ * One connection may be dead while the link works, as when a NAT has forgotten it. So a connection that is silent while
+ * the same leader responds on another one is replaced, and only the silence of the new one counts against the leader.
+ *
  * A link on which a response is arriving is thin and not broken, however long that takes. Time is counted in ticks,
  * and few of them count while this broker stalls itself (base/stalls.h).
  */
@@ -53,8 +56,7 @@ static struct source *find_source(const struct fetcher *f, int32_t id)
 	return s;
 }
 
-/* Beyond those that a Fetch may wait for records. */
-static uint32_t overdue_ticks(const struct source *s)
+uint32_t links_overdue_ticks(const struct source *s)
 {
 	uint32_t allowed = s ? (uint32_t)(s->fetcher->wait_ms / (FETCHER_TICK_US / 1000)) : 0;
 
@@ -82,6 +84,39 @@ static bool is_receiving(struct kafka_client *client, uint32_t *partial_bytes, u
 	return true;
 }
 
+/* ---- dead connections ---- */
+
+static bool is_silent(const struct fetcher *f, const struct flow *flow)
+{
+	uint64_t allowed_us = (uint64_t)failed_ticks_max(f) * FETCHER_TICK_US / 2;
+
+	if (mutant(KEEPS_DEAD_CONNECTIONS))
+		return false;
+	return fetcher_now_us(f) > flow->due_us + (flow->slack_us > allowed_us ? flow->slack_us : allowed_us);
+}
+
+/* The leader has passed a probe. Only once for each silence, so that a Fetch that is merely slow gets to its end. */
+static void check_records_connection(struct source *s)
+{
+	if (!s->fetching || s->reconnected || !is_silent(s->fetcher, &s->records_flow))
+		return;
+	s->fetcher->env->log(s->fetcher->env, LOG_INFO, "a connection to a leader is silent, and is replaced",
+			     kafka_client_address(s->records), NULL);
+	source_reconnect_records(s);
+	source_reconnect_reports(s);	/* whatever dropped one has probably dropped both */
+	s->reconnected = true;
+	s->silent_ticks = 0;
+}
+
+/* The leader has responded to a Fetch. The next report gets twice the time, in case it is merely slow. */
+static void check_reports_connection(struct source *s)
+{
+	if (!s->reporting || s->fetcher->excused_ticks != 0 || !is_silent(s->fetcher, &s->reports_flow))
+		return;
+	s->reports_flow.slack_us = 2 * (fetcher_now_us(s->fetcher) - s->reports_flow.due_us);
+	source_reconnect_reports(s);
+}
+
 /* ---- probes ---- */
 
 static uint32_t probe_timeout_ms(const struct fetcher *f)
@@ -106,8 +141,12 @@ static void on_probed(void *ctx, int err, const void *response)
 		note_witness(link->fetcher, response);
 	link->probing = false;
 	link->passed |= err == OK;
-	if (err == OK && link->failed_ticks >= FAILED_TICKS_MIN && overdue_ticks(s) > 0)
-		source_restart_fetch(s);	/* its connection may be backing off for long, or be gone */
+	if (err != OK || links_overdue_ticks(s) == 0)
+		return;
+	if (link->failed_ticks >= FAILED_TICKS_MIN)
+		source_reconnect_records(s);	/* its connection may be backing off for long, or be gone */
+	else
+		check_records_connection(s);
 }
 
 static void send_probe(struct link *link)
@@ -173,14 +212,18 @@ static bool watch_overdue_leaders(struct fetcher *f)
 	links_seek_witness(f);
 	any |= f->needs_witness;
 	for (struct source *s = f->sources; s; s = s->next) {
-		if (is_receiving(s->records, &s->partial_bytes, f->timeout_ms))
+		if (is_receiving(s->records, &s->partial_bytes, f->timeout_ms)) {
 			s->responded = s->carried_bulk = true;
+			s->records_flow.due_us = fetcher_now_us(f);
+		}
+		if (s->responded)
+			check_reports_connection(s);
 		if (s->responded || (!s->fetching && s->failing_since_us == 0))
 			s->silent_ticks = 0;
 		else
 			s->silent_ticks += f->excused_ticks == 0;
 		s->responded = false;
-		if (overdue_ticks(s) > 0 && image_broker_by_id(f->image, s->id, &b) && !b.fenced) {
+		if (links_overdue_ticks(s) > 0 && image_broker_by_id(f->image, s->id, &b) && !b.fenced) {
 			watch_link(f, &b);
 			any = true;
 		}
@@ -226,7 +269,7 @@ static void judge_link(struct link *link)
 {
 	struct role_env *env = link->fetcher->env;
 	const struct source *s = find_source(link->fetcher, link->id);
-	uint32_t overdue = overdue_ticks(s), failed_max = failed_ticks_max(link->fetcher);
+	uint32_t overdue = links_overdue_ticks(s), failed_max = failed_ticks_max(link->fetcher);
 	bool was_unreachable = link->unreachable;
 
 	link->passed |= is_receiving(link->client, &link->partial_bytes, probe_timeout_ms(link->fetcher));

@@ -7,6 +7,7 @@
 #include "broker/limit.h"
 #include "broker/pacing.h"
 #include "part/tiered_reads.h"
+#include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
 #define FETCH_VERSION 16
@@ -15,6 +16,7 @@
 #define WARN_AFTER_US 5000000		/* a leader that has died is replaced long before */
 #define STORE_US 10000			/* of one response; all others wait meanwhile */
 #define SHARE_MIN_BYTES (1U << 20)
+#define SLACK_FACTOR 4			/* a response may be so many times as late as the last one was */
 
 struct builder {
 	struct fetch_request m;
@@ -52,6 +54,40 @@ void source_touch_all(struct source *s)
 	}
 }
 
+void source_forget(struct replica *r)
+{
+	struct source *s = r->source;
+
+	if (!s || !r->in_session)
+		return;
+	if (s->forgotten_n == s->forgotten_capacity) {
+		s->forgotten_capacity = s->forgotten_capacity * 2 + 16;
+		s->forgotten = mem_resize(s->forgotten, s->forgotten_capacity * sizeof *s->forgotten);
+	}
+	s->forgotten[s->forgotten_n++] = (struct partition_id){ r->topic_id, r->partition };
+}
+
+static void keep_own_slots(const struct source *s, struct slot_list *list)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < list->n; i++)
+		if (s->fetcher->replicas[list->v[i]].source == s)
+			list->v[kept++] = list->v[i];
+	list->n = kept;
+}
+
+void source_drop_lost(struct source *s)
+{
+	keep_own_slots(s, &s->to_fetch);
+	keep_own_slots(s, &s->to_report);
+}
+
+static void note_response(struct flow *flow, uint64_t now)
+{
+	flow->slack_us = now > flow->due_us ? SLACK_FACTOR * (now - flow->due_us) : 0;
+}
+
 static void begin_request(struct source *s, struct builder *b, uint32_t partitions)
 {
 	struct fetcher *f = s->fetcher;
@@ -82,16 +118,16 @@ static struct fetch_request_fetch_partition *add_partition(struct builder *b, co
 	return p;
 }
 
-static void forget_partition(struct builder *b, const struct replica *r)
+static void forget_partition(struct builder *b, struct partition_id id)
 {
 	struct fetch_request_forgotten_topic *v = b->m.forgotten_topics_data;
 	int32_t *n = &b->m.forgotten_topics_data_n;
 
-	if (*n == 0 || !uuid_eq(&v[*n - 1].topic_id, &r->topic_id))
-		v[(*n)++] = (struct fetch_request_forgotten_topic){ .topic_id = r->topic_id,
+	if (*n == 0 || !uuid_eq(&v[*n - 1].topic_id, &id.topic_id))
+		v[(*n)++] = (struct fetch_request_forgotten_topic){ .topic_id = id.topic_id,
 								    .partitions = b->forgotten };
 	v[*n - 1].partitions_n++;
-	*b->forgotten++ = r->partition;
+	*b->forgotten++ = id.partition;
 }
 
 /* ---- records ---- */
@@ -144,8 +180,9 @@ static void on_records(void *ctx, int err, const void *response)
 		return;
 	}
 	s->backoff_us = s->failing_since_us = 0;
-	s->warned = false;
+	s->warned = s->reconnected = false;
 	s->responded = true;
+	note_response(&s->records_flow, began_us);
 	s->takes_durable_offsets |= m->takes_durable_offsets;
 	s->session_id = m->session_id;
 	s->session_epoch = m->session_id == 0 ? 0 : s->session_epoch == INT32_MAX ? 1 : s->session_epoch + 1;
@@ -217,7 +254,7 @@ static bool request_replica(struct source *s, struct builder *b, struct replica 
 		r->in_session = replica_read_history(s->fetcher, r, &v, &history);
 	if (!r->in_session) {
 		if (known)
-			forget_partition(b, r);
+			forget_partition(b, (struct partition_id){ r->topic_id, r->partition });
 		r->verified = false;
 		return false;
 	}
@@ -260,6 +297,20 @@ static int32_t response_bytes_max(const struct fetcher *f)
 	return bytes > 0 ? (int32_t)bytes : 1;
 }
 
+/* FETCH-4. A full Fetch replaces the session anyway. */
+static void forget_lost_partitions(struct source *s, struct builder *b)
+{
+	for (uint32_t i = 0; i < s->forgotten_n && s->session_epoch != 0; i++) {
+		struct partition_id id = s->forgotten[i];
+		struct replica *successor = fetcher_find_replica(s, &id.topic_id, id.partition);
+
+		forget_partition(b, id);
+		if (successor)
+			successor->follows_forgotten = true;
+	}
+	s->forgotten_n = 0;
+}
+
 static void send_fetch(struct source *s, uint64_t now)
 {
 	struct fetcher *f = s->fetcher;
@@ -270,11 +321,15 @@ static void send_fetch(struct source *s, uint64_t now)
 
 	if (s->session_epoch == 0)
 		source_touch_all(s);
-	begin_request(s, &b, s->to_fetch.n);
+	begin_request(s, &b, s->to_fetch.n + s->forgotten_n);
+	forget_lost_partitions(s, &b);
 	for (uint32_t i = 0; i < s->to_fetch.n; i++) {
 		struct replica *r = &f->replicas[s->to_fetch.v[i]];
 
-		if (request_replica(s, &b, r, now)) {
+		if (r->follows_forgotten) {
+			r->follows_forgotten = false;
+			until = now;
+		} else if (request_replica(s, &b, r, now)) {
 			unverified |= !r->verified;
 		} else {
 			left_out++;
@@ -297,11 +352,32 @@ static void send_fetch(struct source *s, uint64_t now)
 	b.m.session_id = s->session_id;
 	b.m.session_epoch = s->session_epoch;
 	s->fetching = true;
+	s->fetch_waits = b.m.max_wait_ms > 0;
+	s->records_flow.due_us = now + (uint64_t)b.m.max_wait_ms * 1000;
 	kafka_client_send(s->records, KAFKA_FETCH, FETCH_VERSION, &b.m, f->timeout_ms + (uint32_t)b.m.max_wait_ms,
 			  on_records, s);
 }
 
-void source_restart_fetch(struct source *s)
+static void ignore_response(void *ctx, int err, const void *response)
+{
+	(void)ctx, (void)err, (void)response;
+}
+
+/* Any request would do. A leader of release 0.5.0 or earlier lets the Fetch wait to its end all the same. */
+void source_interrupt_fetch(struct source *s)
+{
+	static const struct api_versions_request request;
+	struct fetcher *f = s->fetcher;
+
+	s->fetch_after_us = 0;
+	if (!s->fetching || !s->fetch_waits)
+		return;
+	s->fetch_waits = false;
+	kafka_client_send(s->records, KAFKA_API_VERSIONS, 0, &request, f->timeout_ms + (uint32_t)f->wait_ms,
+			  ignore_response, NULL);
+}
+
+void source_reconnect_records(struct source *s)
 {
 	if (s->fetching)
 		kafka_client_cancel(s->records);
@@ -325,6 +401,7 @@ static void on_reported(void *ctx, int err, const void *response)
 		s->report_after_us = fetcher_now_us(s->fetcher) + BACKOFF_MIN_US + s->backoff_us;
 		return;
 	}
+	note_response(&s->reports_flow, fetcher_now_us(s->fetcher));
 	for (int32_t t = 0; t < m->responses_n; t++)
 		for (int32_t i = 0; i < m->responses[t].partitions_n; i++) {
 			const struct fetch_response_partition_data *data = &m->responses[t].partitions[i];
@@ -360,7 +437,15 @@ static void send_report(struct source *s)
 		return;
 	b.m.max_bytes = 0;
 	s->reporting = true;
+	s->reports_flow.due_us = fetcher_now_us(f);
 	kafka_client_send(s->reports, KAFKA_FETCH, FETCH_VERSION, &b.m, f->timeout_ms, on_reported, s);
+}
+
+void source_reconnect_reports(struct source *s)
+{
+	kafka_client_cancel(s->reports);
+	if (s->reporting)
+		on_reported(s, E_CLOSED, NULL);
 }
 
 void source_send_requests(struct source *s)
@@ -368,7 +453,7 @@ void source_send_requests(struct source *s)
 	struct fetcher *f = s->fetcher;
 	uint64_t now = fetcher_now_us(f);
 
-	if (!s->records)
+	if (!s->records || s->slots.n == 0)
 		return;
 	bool behind = read_pacing(f) == PACING_ALL;
 

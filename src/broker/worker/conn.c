@@ -185,6 +185,12 @@ static bool may_begin(const struct conn *c, const uint8_t *frame, uint32_t len)
 	       c->reqs < PIPE_REQS && c->frame_bytes < PIPE_BYTES;
 }
 
+/* Whether the connection is not read before its current request is finished. */
+static bool is_occupied(const struct conn *c)
+{
+	return c->first && c->last->api->key != API_KEY_PRODUCE && !c->last->on_next_request;
+}
+
 static void resume(struct conn *c)
 {
 	struct worker *w = c->w;
@@ -201,7 +207,7 @@ static void resume(struct conn *c)
 		if (c->closing || c->stash)
 			return;
 	}
-	if (!w->ready || c->mute_until_us || (c->first && c->last->api->key != API_KEY_PRODUCE))
+	if (!w->ready || c->mute_until_us || is_occupied(c))
 		return;
 	if (c->muted)
 		w->env->net->calls->unmute(c->nc);
@@ -489,7 +495,7 @@ static void conn_take(struct conn *c, uint8_t *frame, uint32_t len)
 		api_dispatch(q);
 	else
 		api_versions_too_new(q);
-	if (c->first && c->last->api->key != API_KEY_PRODUCE && !c->closing)
+	if (is_occupied(c) && !c->closing)
 		mute(c);
 }
 
@@ -527,6 +533,8 @@ static void on_frame(void *user, struct net_conn *nc, uint8_t *frame, uint32_t l
 		c->stash_us = worker_now_us(w);
 		report_stash(c);
 		mute(c);
+		if (c->first && c->first->on_next_request)
+			c->first->on_next_request(c->first);
 		return;
 	}
 	conn_take(c, frame, len);

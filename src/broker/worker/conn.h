@@ -101,6 +101,8 @@ struct req {
 	/* The client went away while the handler waited. NULL: the handler goes on by itself (C2);
 	 * otherwise it must let go of everything and call req_no_answer(). */
 	void (*on_gone)(struct req *q);
+	/* The client has sent another request, which waits for this. NULL: the connection is not read meanwhile. */
+	void (*on_next_request)(struct req *q);
 	void *op;			/* the handler's own, in the arena */
 	struct req *next;		/* spare list; of the connection, in order */
 	bool close;			/* the connection, after the response; a handler may set it */

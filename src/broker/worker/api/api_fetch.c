@@ -7,7 +7,8 @@
  *     else park: a waiter per partition, a deadline -> ready list -> look again at the turn hook
  *
  * A follower's Fetch also tells its log end, and perhaps its durable offset, which are recorded once. With
- * max_bytes = 0 it reads nothing and tells only its durable offset.
+ * max_bytes = 0 it reads nothing and tells only its durable offset. It stops waiting when another request arrives on
+ * its connection, which is how a follower gets to name further partitions at once.
  *
  * But for a few recent batches, which are copied, no data passes through this process: the answer holds file ranges
  * (P6), and a range that is not in the page cache is brought there off the loop before the answer leaves (P8).
@@ -377,14 +378,18 @@ static bool watch(struct fetch *f, struct fetch_want *want)
 	return true;
 }
 
-static void on_deadline(struct wait_timer *t)
+static void end_wait(struct req *q)
 {
-	struct req *q = (struct req *)((char *)t - offsetof(struct req, timer));
 	struct fetch *f = q->op;
 
 	f->expired = true;
 	if (f->parked)
 		ready_push(f);
+}
+
+static void on_deadline(struct wait_timer *t)
+{
+	end_wait((struct req *)((char *)t - offsetof(struct req, timer)));
 }
 
 static void on_gone(struct req *q)
@@ -596,6 +601,8 @@ void api_fetch(struct req *q)
 		req_close(q);
 		return;
 	}
+	if (f->replica_id >= 0 && m->max_wait_ms > 0)
+		q->on_next_request = end_wait;
 	count_add(w, COUNT_FETCH_REQUESTS, f->s ? f->s->n : f->n);
 	look_after_pause(f);
 }
