@@ -43,6 +43,7 @@ struct net_conn {
 	enum state state;
 	bool muted, adopted, silent;	/* silent: the other machine lost its power */
 	bool accepted;			/* the other end has opened it */
+	bool blackholed;		/* sim_host_drop_flow() */
 	int err;			/* ENDED */
 	struct sim_host *holder;	/* has a duplicate of the descriptor, so the connection outlives its owner */
 	int duplicate;
@@ -79,6 +80,8 @@ static enum sim_link link_to(const struct net_conn *c)
 
 static bool is_dropped(const struct net_conn *to, const struct packet *k)
 {
+	if (to->blackholed)
+		return true;
 	return is_cut(&to->host->w->host[to->far], to->host) || (link_to(to) == SIM_LINK_FIREWALLED && to->accepted) ||
 	       (link_to(to) == SIM_LINK_DROPS_LARGE && k->len > PATH_MTU);
 }
@@ -576,6 +579,7 @@ static void leave(struct net_conn *c)
 
 static void over(struct net_conn *c, bool flush)
 {
+	c->host->closes += c->state != ENDED;
 	if (flush && c->out_len > 0)
 		leave(c);
 	c->out_len = 0;
@@ -740,6 +744,27 @@ void sim_host_release_before(struct sim_host *holder, int fd)
 			if (c->host == holder || c->state == ENDED)	/* this was the last descriptor */
 				over(c, false);
 		}
+}
+
+bool sim_host_drop_flow(struct sim_host *h)
+{
+	struct net_conn *chosen = NULL;
+	uint32_t n = 0;
+
+	for (struct net_conn *c = h->conns; c; c = c->next)
+		if (c->state == OPEN && c->other && !is_local(c) && rng_below(&h->w->sim->rng, ++n) == 0)
+			chosen = c;
+	if (chosen)
+		chosen->blackholed = chosen->other->blackholed = true;
+	return chosen != NULL;
+}
+
+bool sim_host_waits_on_dropped_flow(const struct sim_host *h)
+{
+	for (const struct net_conn *c = h->conns; c; c = c->next)
+		if (c->blackholed && c->state == OPEN && (c->queue || (c->other && c->other->queue)))
+			return true;
+	return false;
 }
 
 bool sim_host_run_hooks(struct sim_host *h)

@@ -50,6 +50,7 @@ struct sim_host {
 	uint64_t clock_us, clock_at_us;		/* mono_us() was clock_us at clock_at_us */
 	struct receive_budget budget;		/* see sim_host_budget() */
 	struct net_conn *conns;
+	uint64_t closes;			/* connections that its processes have closed themselves */
 	struct net_conn *sent;			/* what it sends in this turn waits for its end ... */
 	bool sent_more;				/* ... and on others, too */
 	struct sim_timer *timers;
@@ -116,6 +117,10 @@ bool sim_host_run_hooks(struct sim_host *h);
 void sim_host_flush(struct sim_host *h);
 /* The holder closes the descriptors that dup_fd() returned before `fd`. */
 void sim_host_release_before(struct sim_host *holder, int fd);
+/* One of its connections to other machines loses all packets from now on, in both directions. False: it has none. */
+bool sim_host_drop_flow(struct sim_host *h);
+/* It still has such a connection open, and one end has sent something on it. */
+bool sim_host_waits_on_dropped_flow(const struct sim_host *h);
 /* Its clocks run so much too fast from now on. */
 void sim_host_drift(struct sim_host *h, int32_t ppm);
 bool sim_host_frozen(const struct sim_host *h);

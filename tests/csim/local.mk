@@ -13,7 +13,7 @@ tests_csim_run_SOURCES += %D%/tiers.h %D%/tier/faults.c %D%/tier/checks.c %D%/ti
 tests_csim_run_SOURCES += %D%/mirror/mirrors.h %D%/mirror/mirror_admin.c %D%/mirror/mirror_checks.c
 tests_csim_run_SOURCES += %D%/backup/backups.h %D%/backup/backups.c %D%/backup/points.c %D%/backup/restore.c
 tests_csim_run_SOURCES += %D%/liveness/trial.h %D%/liveness/trial.c %D%/liveness/power.c %D%/liveness/advice.c \
-	%D%/liveness/overload.c %D%/liveness/burst.c
+	%D%/liveness/overload.c %D%/liveness/burst.c %D%/liveness/replication.c
 # These sources of the daemons are compiled again, with their planted bugs; so are those of libpartm.a.
 tests_csim_run_SOURCES += $(src_broker_libfetcher_a_SOURCES) $(src_controller_libcontroller_a_SOURCES)
 tests_csim_run_SOURCES += src/broker/coordinator/share_fetch.c src/group/share_stored.c src/group/consumer.c

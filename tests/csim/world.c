@@ -170,6 +170,8 @@ static void choose_brokers(uint64_t seed)
 	const char *of_clocks = clocks_choose();
 	char settings[2000];
 
+	if (trial == TRIAL_SLOW_FOLLOWERS)	/* so that a follower leaves only for its lag, and soon */
+		lag_ms = 1000;
 	snprintf(settings, sizeof settings, "quorum.bootstrap=%s\nworkers=%u\nbroker.session.timeout.ms=%u\n"
 		 "replica.lag.time.max.ms=%u\nprocess.hang.timeout.ms=%u\nlog.retention.check.interval.ms=500\n"
 		 MEMBERS_SETTINGS

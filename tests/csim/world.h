@@ -106,6 +106,8 @@
 	X(store_outages, "outages of the store") \
 	X(staggered_losses, "power losses in turn") X(advised_losses, "calls on health's advice") \
 	X(overloads, "overloads") X(handovers, "handovers under acks=1") \
+	X(dropped_flows, "connections silently dropped") X(recreations, "topics created in a row") \
+	X(slow_followers, "followers outpaced") \
 	X(transactional_reads, "records read as read_committed") \
 	X(restored_backups, "backups restored") X(restored_records, "  offsets compared") \
 	X(restored_groups, "  groups with an offset") X(lowered_offsets, "  of those, lowered to the end") \

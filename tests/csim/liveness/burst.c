@@ -16,6 +16,8 @@
 #define HANDOVERS_US (10 * SECONDS)
 #define HANDOVERS_RATE 200000
 #define HANDOVERS_RECORD_BYTES 5000
+#define RECREATED_BATCHES 2
+#define RECREATED_RECORD_BYTES 100
 
 static struct {
 	struct kafka_client *client;
@@ -24,10 +26,11 @@ static struct {
 	uint32_t batches, record_bytes;	/* still to be acknowledged */
 	int64_t acknowledged_end;
 	bool is_ending;
+	bool recreates;			/* it deletes the topic when all batches are written, and begins again */
 	int32_t leader;			/* at the last look of handovers_unfinished() */
 } burst;
 
-static const struct meta_part *find_partition(void)
+const struct meta_part *burst_partition(void)
 {
 	const struct meta_topic *t = meta_topic(world.meta, STR(TOPIC));
 
@@ -96,7 +99,7 @@ static void produce(int32_t leader)
 
 static void send_next(struct loop_timer *t)
 {
-	const struct meta_part *part = find_partition();
+	const struct meta_part *part = burst_partition();
 	struct create_topics_request_creatable_topic created = { .name = STR(TOPIC), .num_partitions = 1,
 								 .replication_factor = 3 };
 	struct delete_topics_request_delete_topic_state deleted = { .name = STR(TOPIC) };
@@ -104,10 +107,15 @@ static void send_next(struct loop_timer *t)
 	(void)t;
 	if (!part && burst.is_ending)
 		return;
+	if (!part && burst.recreates && burst.batches == 0) {
+		count(recreations);
+		burst.batches = RECREATED_BATCHES;
+		burst.acknowledged_end = 0;
+	}
 	if (!part)
 		send_to(1, KAFKA_CREATE_TOPICS, 7,
 			&(struct create_topics_request){ .topics = &created, .topics_n = 1, .timeout_ms = TIMEOUT_MS });
-	else if (part->leader >= 0 && burst.is_ending)
+	else if (part->leader >= 0 && (burst.is_ending || (burst.recreates && burst.batches == 0)))
 		send_to(part->leader, KAFKA_DELETE_TOPICS, 6,
 			&(struct delete_topics_request){ .topics = &deleted, .topics_n = 1, .timeout_ms = TIMEOUT_MS });
 	else if (part->leader >= 0 && burst.batches > 0)
@@ -141,9 +149,15 @@ void burst_start(uint32_t batches, uint32_t record_bytes)
 	process_run(&world.clients[1], open_client, NULL);
 }
 
+void burst_start_recreating(void)
+{
+	burst.recreates = true;
+	burst_start(RECREATED_BATCHES, RECREATED_RECORD_BYTES);
+}
+
 static bool has_full_isr(void)
 {
-	return find_partition() && find_partition()->isr.n == find_partition()->replicas.n;
+	return burst_partition() && burst_partition()->isr.n == burst_partition()->replicas.n;
 }
 
 bool burst_is_written(void)
@@ -154,7 +168,7 @@ bool burst_is_written(void)
 bool burst_end(void)
 {
 	burst.is_ending = true;
-	return !find_partition();
+	return !burst_partition();
 }
 
 /* ---- handovers ---- */
@@ -177,7 +191,7 @@ static bool are_all_brokers_staying(void)
 /* The preferred leader returns by itself, which is a handover too. */
 const char *handovers_unfinished(void)
 {
-	const struct meta_part *part = find_partition();
+	const struct meta_part *part = burst_partition();
 
 	if (world.sim.now_us - world.phase_since_us > HANDOVERS_US) {
 		overload_limit_links(0);

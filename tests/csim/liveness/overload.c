@@ -78,6 +78,8 @@ static void check_leader(const struct meta_topic *t, int32_t index)
 
 void overload_follow_quorum(void)
 {
+	if (world.sim.now_us < overload.until_us)
+		replication_follow_quorum();
 	for (uint32_t i = 0; i < world.meta->topics_n && overload.until_us != 0; i++)
 		for (int32_t index = 0; index < world.meta->topics[i]->parts_n; index++)
 			if (world.meta->topics[i]->parts[index].version >= 0)
@@ -90,7 +92,9 @@ void overload_start(void)
 	overload.until_us = world.sim.now_us + OVERLOAD_US;
 	overload.hang_kills = world.result->counters[C_hang_kills];
 	overload_follow_quorum();
-	if (trial == TRIAL_THIN_LINKS) {
+	if (trial >= TRIAL_DEAD_CONNECTION) {
+		replication_start();
+	} else if (trial == TRIAL_THIN_LINKS) {
 		trace("overload", "the links between brokers are thin, and there is a burst");
 		overload_limit_links((uint32_t)random_between(60000, 120000));
 		burst_start(1, BURST_BYTES);
@@ -121,9 +125,13 @@ const char *overload_unfinished(void)
 		return NULL;
 	if (world.result->counters[C_hang_kills] != overload.hang_kills)
 		violation("NO-ELECTION", "nothing has failed, and a supervisor kills a process");
-	if (world.sim.now_us < overload.until_us)
+	if (world.sim.now_us < overload.until_us) {
+		replication_check();
 		return "an overload";
+	}
 	overload_limit_links(0);
+	if (trial >= TRIAL_DEAD_CONNECTION && !replication_end())
+		return "the topic of the trial is not deleted";
 	if (world.sim.now_us < overload.until_us + aftermath_us)
 		return "the time after an overload";
 	if (trial == TRIAL_THIN_LINKS && (!burst_is_written() || !burst_end()))

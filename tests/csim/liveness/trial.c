@@ -6,12 +6,15 @@
 #include "../mirror/mirrors.h"
 
 #define SEEDS_PER_TRIAL 7
+#define SEEDS_PER_REPLICATION_TRIAL 21
+#define FIRST_REPLICATION_SEED 10	/* no multiple of SEEDS_PER_TRIAL */
 
 enum trial_kind trial;
 
 static bool has_own_topic(void)
 {
-	return trial == TRIAL_HANDOVER || trial == TRIAL_THIN_LINKS;
+	return trial == TRIAL_HANDOVER || trial == TRIAL_THIN_LINKS || trial == TRIAL_CHANGES ||
+	       trial == TRIAL_SLOW_FOLLOWERS;
 }
 
 static bool cuts_power(void)
@@ -35,6 +38,8 @@ void trial_choose(uint64_t seed)
 
 	if (seed % SEEDS_PER_TRIAL == 0 && seed < BACKUPS_FIRST_SEED)
 		trial = kinds[seed / SEEDS_PER_TRIAL % (sizeof kinds / sizeof kinds[0])];
+	if (seed % SEEDS_PER_REPLICATION_TRIAL == FIRST_REPLICATION_SEED && seed < BACKUPS_FIRST_SEED)
+		trial = (enum trial_kind)(TRIAL_DEAD_CONNECTION + seed / SEEDS_PER_REPLICATION_TRIAL % 3);
 	mirrors.is_used &= !has_own_topic() && trial != TRIAL_ADVICE;
 }
 

@@ -1,12 +1,13 @@
 /*
  * trial.h - that the cluster serves when it can, and repairs nothing that is not broken.
  *
- * One seed in seven has a trial in place of the outage of outage.c. It begins with a healthy cluster.
+ * Four seeds in 21 have a trial in place of the outage of outage.c. It begins with a healthy cluster.
  *
  *   trial.c      which seed gets which trial
  *   power.c      hosts lose power one after another, and some stay away
  *   advice.c     an operator who does as health says
  *   overload.c   thin links, a low CPU limit, a suspension, slow disks
+ *   replication.c  a dead connection, changes of partitions, slow followers; under the checks of overload.c
  *   burst.c      a producer with acks=1
  */
 #ifndef CSIM_TRIAL_H
@@ -23,6 +24,9 @@ enum trial_kind {
 	TRIAL_LOW_CPU,
 	TRIAL_SUSPENSION,
 	TRIAL_SLOW_DISKS,
+	TRIAL_DEAD_CONNECTION,		/* from here on: replication.c */
+	TRIAL_CHANGES,
+	TRIAL_SLOW_FOLLOWERS,
 };
 
 extern enum trial_kind trial;
@@ -59,8 +63,21 @@ void overload_follow_quorum(void);
 /* Between all brokers; 0: no limit. */
 void overload_limit_links(uint32_t bytes_per_s);
 
+/* ---- replication.c ---- */
+
+void replication_start(void);
+/* Regularly, and after each change of world.meta, until replication_end(). */
+void replication_check(void);
+void replication_follow_quorum(void);
+/* True: nothing of the trial is left. */
+bool replication_end(void);
+
 /* ---- burst.c ---- */
 
+/* NULL: its topic does not exist. */
+const struct meta_part *burst_partition(void);
+/* Creates a topic, writes a few records, deletes it, and so on until burst_end(). */
+void burst_start_recreating(void);
 /* Creates a topic, and writes so many batches of one record to it. */
 void burst_start(uint32_t batches, uint32_t record_bytes);
 /* All are acknowledged, and the ISR is full. */
