@@ -139,6 +139,12 @@ bool image_endpoint(const struct image *im, const struct image_broker *b, struct
 	return str_is(listener, "PLAINTEXT");
 }
 
+bool image_is_inter_broker_listener(const struct image *im, struct str listener)
+{
+	(void)im, (void)listener;
+	return false;
+}
+
 struct image_group image_group(const struct image *im, struct str group)
 {
 	(void)im, (void)group;
