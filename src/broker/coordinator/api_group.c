@@ -539,7 +539,7 @@ void api_group_begin(struct greq *q)
 		find_coordinator(q);
 		return;
 	case KAFKA_OFFSET_FETCH:
-		if (!groups_wait_load(q->p, q->group, q))
+		if (!offset_forward_begin(q) && !groups_wait_load(q->p, q->group, q))
 			api_offset_fetch(q);
 		return;
 	case KAFKA_DESCRIBE_GROUPS:

@@ -433,6 +433,7 @@ void groups_drain(struct role_env *env)
 	struct gproc *p = env->role;
 
 	release_finds(p, true);
+	offset_forward_stop(p);
 	txn_process_stop(p);
 	coordinator_drop_all(&p->groups);
 	share_leader_stop(p);
@@ -444,6 +445,7 @@ void groups_free(struct role_env *env)
 	struct gproc *p = env->role;
 
 	release_finds(p, true);
+	offset_forward_stop(p);
 	txn_process_stop(p);
 	coordinator_release(&p->txn.coordinator);
 	coordinator_release(&p->groups);

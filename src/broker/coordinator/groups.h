@@ -29,6 +29,8 @@
 
 struct gproc;
 struct greq;
+struct offset_forward;
+struct offset_link;
 
 struct gpeer {				/* one worker's stream */
 	struct gproc *p;
@@ -96,6 +98,8 @@ struct gproc {
 	struct net_conn *agent;
 	bool agent_up;
 	struct greq *find_first, *find_last;	/* FindCoordinator before the topic is there */
+	struct offset_forward *forwards;	/* offset_forward.c, with the next one */
+	struct offset_link *offset_links;
 	uint64_t large;			/* bytes of large answers that wait for the log or are being sent */
 	uint64_t crowded, crowded_us;	/* joins refused for memory when it was last logged, and when that was */
 	uint64_t offsets_refused, offsets_refused_us;	/* the same for offsets */
@@ -147,6 +151,13 @@ bool groups_wait_load(struct gproc *p, struct str group, struct greq *q);
 struct gshard *groups_shard(struct gproc *p, struct str group, int16_t *ret_error);
 /* Runs q (api_group_run) on its partition, now or after a stuck write. */
 void groups_run(struct gshard *sh, struct greq *q);
+
+/* ---- offset_forward.c ---------------------------------------------------------------------- */
+
+/* True: this OffsetFetch is for another broker's group, and gets its response later. */
+bool offset_forward_begin(struct greq *q);
+/* Those that wait get what this broker knows. */
+void offset_forward_stop(struct gproc *p);
 
 /* ---- api_group.c --------------------------------------------------------------------------- */
 

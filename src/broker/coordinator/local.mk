@@ -5,7 +5,7 @@ src_broker_libgroups_a_SOURCES = %D%/groups.c %D%/groups.h %D%/groups_topic.c %D
 	%D%/api_txn.c %D%/api_txn.h %D%/api_txn_admin.c %D%/api_txn_offsets.c %D%/txn_call.h %D%/txn_coordinator.c \
 	%D%/txn_barrier.c %D%/txn_completion.c %D%/txn_link.c %D%/txn_markers.c %D%/api_consumer.c \
 	%D%/api_share.c %D%/api_share_group.c %D%/share_cache.c %D%/share_fetch.c %D%/share_lag.c %D%/share_leader.h \
-	%D%/share_sync.c %D%/re2_pattern.cc %D%/re2_pattern.h
+	%D%/offset_forward.c %D%/share_sync.c %D%/re2_pattern.cc %D%/re2_pattern.h
 src_broker_libgroups_a_CPPFLAGS = $(AM_CPPFLAGS) $(PCRE2_CFLAGS) $(RE2_CFLAGS)
 GROUPS_LIBS = src/broker/libgroups.a src/txn/libtxn.a src/group/libgroup.a src/broker/libfetcher.a $(TIER_CLIENT_LIBS) \
 	$(CLIENT_LIBS) $(PCRE2_LIBS) $(RE2_LIBS)

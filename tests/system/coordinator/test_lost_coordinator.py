@@ -3,12 +3,15 @@ import contextlib
 import logging
 import threading
 
+import pytest
+import secured
+from authorization_table import USERS
 from cluster import wait_for
 from confluent_kafka import Consumer, Producer, TopicPartition
 from kafka_schema import Connection
 from txnwire import Connection as TransactionalConnection
 
-NOT_COORDINATOR, KAFKA_STORAGE_ERROR = 16, 56
+NOT_COORDINATOR, GROUP_AUTHORIZATION_FAILED, KAFKA_STORAGE_ERROR = 16, 30, 56
 
 
 def coordinator_of(cluster, key, key_type=0):
@@ -65,31 +68,41 @@ def test_offsets_are_sent_once_the_coordinator_is_back(replicated, caplog):
     consumer.close()
 
 
-def fetch_offsets_error(broker, software, version, topics):
-    with Connection(broker.address) as connection:
+def fetch_offsets(connection, version, topics):
+    """The error code, and the offsets of group g by topic."""
+    if version < 8:
+        group = connection.call("OffsetFetch", version, group_id="g", topics=topics)
+    else:
+        group = connection.call("OffsetFetch", version, groups=[{"group_id": "g", "topics": topics}])["groups"][0]
+    return group["error_code"], {t["name"]: t["partitions"][0]["committed_offset"] for t in group["topics"]}
+
+
+def fetch_offsets_as(broker, software, version, topics, client_id="test"):
+    with Connection(broker.address, client_id=client_id) as connection:
         connection.call("ApiVersions", 3, client_software_name=software, client_software_version="1")
-        if version < 8:
-            return connection.call("OffsetFetch", version, group_id="g", topics=topics)["error_code"]
-        response = connection.call("OffsetFetch", version, groups=[{"group_id": "g", "topics": topics}])
-        return response["groups"][0]["error_code"]
+        return fetch_offsets(connection, version, topics)
 
 
-def test_a_consumer_that_asks_the_former_coordinator_starts_at_its_offset(replicated):
+@pytest.mark.parametrize("software", ["librdkafka", "ClickHouse"])
+def test_a_consumer_that_asks_the_former_coordinator_starts_at_its_offset(replicated, software):
     cluster = replicated(brokers=2, settings={"offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 1})
-    cluster.create_topic("t")
-    producer = Producer({"bootstrap.servers": cluster.bootstrap})
-    for value in b"read", b"next", b"last":
-        producer.produce("t", value)
-    assert producer.flush(60) == 0
+    cluster.create_topic("t", replicas=2)
+    cluster.moldau("produce", "t", stdin="read\nnext\nlast\n")
     former = wait_for("a coordinator", lambda: coordinator_of(cluster, "g"))
-    wait_for("it serves the group", lambda: fetch_offsets_error(former, "other", 7, None) == 0)
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False})
+    current = cluster.brokers[3 - former.id]
+
+    def is_coordinator(broker):
+        """Moldau's own clients get the broker's own response."""
+        return fetch_offsets_as(broker, "other", 7, None, client_id="moldau")[0] == 0
+    wait_for("it serves the group", lambda: is_coordinator(former))
+    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False,
+                         "client.software.name": software})
     consumer.commit(offsets=[TopicPartition("t", 0, 1)], asynchronous=False)
 
-    move = [{"name": "__consumer_offsets", "partitions": [{"partition_index": 0, "replicas": [3 - former.id]}]}]
+    move = [{"name": "__consumer_offsets", "partitions": [{"partition_index": 0, "replicas": [current.id]}]}]
     with Connection(former.address) as connection:
         connection.call("AlterPartitionReassignments", 0, timeout_ms=60000, topics=move)
-    wait_for("the move", lambda: fetch_offsets_error(former, "other", 7, None) == NOT_COORDINATOR, 60)
+    wait_for("the move", lambda: is_coordinator(current) and not is_coordinator(former), 60)
     consumer.assign([TopicPartition("t", 0)])
     message = consumer.poll(60)
     assert message is not None and (message.error(), message.value()) == (None, b"next")
@@ -97,9 +110,32 @@ def test_a_consumer_that_asks_the_former_coordinator_starts_at_its_offset(replic
 
     named = [{"name": "t", "partition_indexes": [0]}]
     for version in range(2, 10):
-        assert fetch_offsets_error(former, "librdkafka", version, named) == KAFKA_STORAGE_ERROR
-        assert fetch_offsets_error(former, "librdkafka", version, None) == NOT_COORDINATOR
-        assert fetch_offsets_error(former, "apache-kafka-java", version, named) == NOT_COORDINATOR
+        for topics in named, None:
+            wait_for("the coordinator's response", lambda v=version, t=topics: (
+                fetch_offsets_as(former, software, v, t) == (0, {"t": 1})))
+    current.kill()
+    expected = KAFKA_STORAGE_ERROR if software == "librdkafka" else NOT_COORDINATOR
+    assert fetch_offsets_as(former, software, 7, named)[0] == expected
+    assert fetch_offsets_as(former, software, 9, None)[0] == NOT_COORDINATOR
+
+
+def test_offsets_from_another_broker_are_subject_to_the_acls_of_the_client():
+    for cluster in secured.serve(brokers=2):
+        for topic in "visible", "hidden":
+            cluster.create_topic(topic)
+            cluster.moldau("groups", "reset", "g", "--topic", topic, "--to-latest")
+
+        def offsets_at_each_broker(version, cluster=cluster):
+            found = []
+            for broker in cluster.brokers.values():
+                with Connection(cluster.address("ADMIN", broker)).login("nobody", USERS["nobody"]) as c:
+                    found.append(fetch_offsets(c, version, None))
+            return found
+        assert offsets_at_each_broker(7) == offsets_at_each_broker(9) == [(GROUP_AUTHORIZATION_FAILED, {})] * 2
+        cluster.moldau("acls", "add", "--allow-principal", "User:nobody", "--consumer", "--topic", "visible",
+                       "--group", "g")
+        for version in 7, 9:
+            wait_for("the permitted offsets", lambda v=version: offsets_at_each_broker(v) == [(0, {"visible": 0})] * 2)
 
 
 def test_a_client_that_has_reconnected_in_the_middle_of_sending_offsets_is_woken(replicated):
