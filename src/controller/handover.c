@@ -10,7 +10,7 @@ bool handover_is_possible(const struct meta_part *p, const struct meta *m, int32
 {
 	const struct meta_broker *from = meta_broker(m, p->leader), *to = meta_broker(m, successor);
 
-	if (m->level.stored < META_LEVEL_NEWEST || mutant(NO_HANDOVER))
+	if (m->level.stored < META_LEVEL_RESTORE_POINTS || mutant(NO_HANDOVER))
 		return false;
 	return from && meta_broker_alive(from) && from != to && meta_broker_eligible(to) &&
 	       meta_ids_has(&p->isr, successor) && !meta_ids_has(&to->unreachable, p->leader);

@@ -86,7 +86,7 @@ enum mover_readiness mover_check_cluster(const struct meta *m, char why[MOVER_TE
 
 	why[0] = 0;
 	/* Below this level a leader is replaced without a handover, which can lose records of acks=1. */
-	if (m->level.stored != META_LEVEL_NEWEST)
+	if (m->level.stored < META_LEVEL_RESTORE_POINTS)
 		return report(MOVER_DISTURBED, why, -1, "the cluster is not upgraded to this release");
 	if (m->restore.resetting || meta_restore_is_open(&m->restore))
 		return report(MOVER_DISTURBED, why, -1, "the cluster is being restored");

@@ -163,7 +163,7 @@ struct bytes meta_backup_message(struct bytes value)
 
 bool meta_backup_has_points(const struct meta *m)
 {
-	return m->level.stored >= META_LEVEL_NEWEST;
+	return m->level.stored >= META_LEVEL_RESTORE_POINTS;
 }
 
 struct backup_report meta_backup_report(const struct meta *m, int32_t broker_id)

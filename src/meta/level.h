@@ -26,8 +26,15 @@ enum meta_level {			/* stored; one for each release */
 		  META_LEVEL_REPLICATION, /* commit bbd1bcb */
 		  META_LEVEL_TIERING, /* commit bbc9dade: tiered storage, mirrors, conditions in policies */
 		  META_LEVEL_BACKUPS, /* commit 6b50d36f: backups, adoption; the first one that is finalized */
-		  META_LEVEL_NEWEST, /* this release */
+		  META_LEVEL_RESTORE_POINTS, /* commit 9b192879: restore points, handovers, history ids, ELECT-4 */
 };
+
+/*
+ * The highest level that this program knows, for the code that announces and finalizes levels. A feature must compare
+ * with the name of its own level instead, or the next release would turn it off in every cluster that is not yet
+ * finalized. tools/build/check-levels.sh lists the files that may use this name.
+ */
+#define META_LEVEL_NEWEST META_LEVEL_RESTORE_POINTS
 
 /* m must follow META_LEVEL_DIRECTORY. To tell levels below META_LEVEL_BACKUPS apart, it must follow /brokers too. */
 enum meta_level meta_level(const struct meta *m);
@@ -42,7 +49,7 @@ static inline enum meta_level image_level(const struct image *im)
 /* What p->durable_copies should be. With a min_isr of 1 every candidate has them all, so it is not needed. */
 static inline int32_t meta_wanted_durable_copies(const struct meta *m, const struct meta_part *p)
 {
-	return m->level.stored >= META_LEVEL_NEWEST && p->synced && p->min_isr > 1 ? p->min_isr : 0;
+	return m->level.stored >= META_LEVEL_RESTORE_POINTS && p->synced && p->min_isr > 1 ? p->min_isr : 0;
 }
 
 /* The highest level that a registered broker can read. It may be above META_LEVEL_NEWEST. */

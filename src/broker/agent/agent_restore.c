@@ -68,7 +68,7 @@ static void save_position(struct agent *a)
 	must(!a->restore.lost);		/* the old position is the only sign that the metadata went back */
 	p->era = meta_current_era(&a->m->eras);
 	p->zxid = a->m->zxid;
-	p->quorum = a->m->level.stored >= META_LEVEL_NEWEST ? hash_quorum_addresses(a) : hash_quorum_text(a);
+	p->quorum = a->m->level.stored >= META_LEVEL_RESTORE_POINTS ? hash_quorum_addresses(a) : hash_quorum_text(a);
 	p->settings_zxid = a->m->settings_mzxid;
 	if (a->m->highest_leader_epoch > p->leader_epoch)
 		p->leader_epoch = a->m->highest_leader_epoch;

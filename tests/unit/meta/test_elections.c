@@ -74,7 +74,7 @@ static int32_t report(int32_t id, int64_t end)
 
 Test(elections, a_former_member_stands_in_for_a_candidate_that_stays_away)
 {
-	open_partition(IDS(1, 2, 3), 2, META_LEVEL_NEWEST);
+	open_partition(IDS(1, 2, 3), 2, META_LEVEL_RESTORE_POINTS);
 	partition_remove_from_isr(&p, 1);
 	lose_all_power();
 	cr_assert_eq(report(2, 10), -1);
@@ -92,7 +92,7 @@ Test(elections, not_before_the_upgrade_is_finalized)
 
 Test(elections, former_members_compare_their_logs_in_the_reverse_order_of_leaving)
 {
-	open_partition(IDS(1, 2, 3, 4, 5), 3, META_LEVEL_NEWEST);
+	open_partition(IDS(1, 2, 3, 4, 5), 3, META_LEVEL_RESTORE_POINTS);
 	partition_remove_from_isr(&p, 1);
 	partition_remove_from_isr(&p, 2);
 	lose_all_power();
@@ -106,7 +106,7 @@ Test(elections, former_members_compare_their_logs_in_the_reverse_order_of_leavin
 
 Test(elections, a_former_member_that_lost_its_disk_does_not_count)
 {
-	open_partition(IDS(1, 2, 3), 2, META_LEVEL_NEWEST);
+	open_partition(IDS(1, 2, 3), 2, META_LEVEL_RESTORE_POINTS);
 	partition_remove_from_isr(&p, 1);
 	cr_assert(partition_drop_candidate(&p, 1));
 	lose_all_power();
@@ -117,7 +117,7 @@ Test(elections, a_former_member_that_lost_its_disk_does_not_count)
 
 Test(elections, a_removed_replica_may_take_a_durable_copy_with_it)
 {
-	open_partition(IDS(1, 2, 3), 2, META_LEVEL_NEWEST);
+	open_partition(IDS(1, 2, 3), 2, META_LEVEL_RESTORE_POINTS);
 	cr_assert(partition_reassign(&p, &IDS(1, 2)));
 	partition_finish_reassignment(&p);
 	struct meta_part confirmed = p;
@@ -139,7 +139,7 @@ static void stop_broker(const char *path)
 
 Test(elections, a_stopping_leader_that_does_not_hand_over_is_replaced_in_time)
 {
-	open_partition(IDS(1, 2, 3), 2, META_LEVEL_NEWEST);
+	open_partition(IDS(1, 2, 3), 2, META_LEVEL_RESTORE_POINTS);
 	stop_broker("/brokers/1/stopping");
 	run_controller(2000);
 	cr_assert(p.leader == 1 && p.hands_over && p.successor == 2);
@@ -151,7 +151,7 @@ Test(elections, a_stopping_leader_that_does_not_hand_over_is_replaced_in_time)
 
 Test(elections, a_healthy_leader_is_never_replaced_by_force)
 {
-	open_partition(IDS(1, 2, 3), 2, META_LEVEL_NEWEST);
+	open_partition(IDS(1, 2, 3), 2, META_LEVEL_RESTORE_POINTS);
 	cr_assert(partition_reassign(&p, &IDS(3, 2)));
 	store();
 	run_controller(2000);
@@ -165,7 +165,7 @@ Test(elections, a_healthy_leader_is_never_replaced_by_force)
 
 Test(elections, a_successor_that_stops_is_replaced)
 {
-	open_partition(IDS(1, 2, 3), 2, META_LEVEL_NEWEST);
+	open_partition(IDS(1, 2, 3), 2, META_LEVEL_RESTORE_POINTS);
 	handover_begin(&p, bed.m, 3);
 	store();
 	run_controller(2000);

@@ -37,7 +37,7 @@ static void open_cluster(void)
 	open_bed(&bed, 3);
 	bed.zxid = 1;
 	cr_assert_eq(create(&bed, "t", 1, 2, NULL, NULL), KAFKA_NONE);
-	bed.m->level.stored = META_LEVEL_NEWEST;
+	bed.m->level.stored = META_LEVEL_RESTORE_POINTS;
 	struct meta_part p = *stored();
 
 	p.replicas = p.isr = IDS(1, 2);
