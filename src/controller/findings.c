@@ -99,6 +99,8 @@ struct finding_counts findings_from_survey(const struct survey *s, struct proble
 {
 	struct finder f = { .list = list, .survey = s };
 
+	if (s->brokers_n == 0)
+		add_finding(&f, PROBLEM_NO_BROKERS, STR_NULL, -1, NULL);
 	for (const struct survey_broker *b = s->brokers; b < array_end(s->brokers, s->brokers_n); b++)
 		if (!b->alive)
 			add_broker_down(&f, b->id, b->replicas > 0);

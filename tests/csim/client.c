@@ -167,6 +167,8 @@ static void on_metadata(struct client *c, const struct metadata_response *r)
 	int32_t broker = -1;
 
 	must(r->topics_n == 1);
+	if (r->brokers_n == 0 && world.phase == PHASE_SETUP)
+		violation("CLIENT-OK", "%s is told by broker %d that a new cluster has no brokers", c->name, c->broker);
 	for (int32_t i = 0; i < r->topics[0].partitions_n; i++)
 		if (r->topics[0].partitions[i].partition_index == c->partition->index)
 			p = &r->topics[0].partitions[i];

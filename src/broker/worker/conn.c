@@ -175,6 +175,8 @@ static bool may_begin(const struct conn *c, const uint8_t *frame, uint32_t len)
 		return false;
 	if (c->checking > 0)		/* C7 */
 		return false;
+	if (w->holds_metadata && len >= 2 && be16_get(frame) == API_KEY_METADATA)	/* C8 */
+		return false;
 	if (produce && w->behind != PACING_NONE && pacing_holds(w->behind, &c->produced, len, worker_now_us(w))) {
 		count_add(w, COUNT_PRODUCE_PAUSES, 1);	/* C6 */
 		return false;

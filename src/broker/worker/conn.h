@@ -22,6 +22,8 @@
  *   C6 no bulk Produce is begun while more is written and not synced than the kernel takes without making
  *      the writer wait (broker/pacing.h): the socket is not read, the client waits (P20).
  *   C7 no request is begun while a batch of an earlier one is checked off the loop: it would overtake it.
+ *   C8 no Metadata request is begun during the first seconds in which the image has no live broker, as at a start.
+ *      librdkafka's admin client takes an empty list for the truth, and fails its call a minute later.
  */
 #ifndef BROKER_CONN_H
 #define BROKER_CONN_H

@@ -22,6 +22,7 @@
 #define IDLE_TICKS 20			/* looks for idle connections every two seconds */
 #define LEADER_SELECTOR "org.apache.kafka.common.replica.LeaderSelector"
 #define DRAIN_US 10000000		/* then what is still open is cut */
+#define METADATA_HOLD_US 10000000	/* then a client, and `moldau health`, learns that there is no broker */
 #define FETCH_MAX ((int64_t)1 << 30)	/* a frame is below 2 GiB, with one batch over it and what stands between */
 #define DECODED_MIN ((size_t)2 << 20)	/* decoded form of one request: at least, and */
 #define DECODED_EACH ((size_t)2048)	/* for each topic of the cluster and each replica of this broker */
@@ -46,6 +47,21 @@ static void replace_image(struct worker *w, struct image *im)
 	away_update(&w->away, old, im, worker_now_us(w));
 	if (old)
 		w->env->image_unmap(w->env, old);
+}
+
+/* conn.h, C8. Any live broker is named as the controller. */
+static void update_metadata_hold(struct worker *w)
+{
+	bool lacks_broker = w->im && image_controller(w->im) < 0;
+	bool was_held = w->holds_metadata;
+
+	if (!lacks_broker)
+		w->no_broker_since_us = 0;
+	else if (w->no_broker_since_us == 0)
+		w->no_broker_since_us = worker_now_us(w);
+	w->holds_metadata = lacks_broker && worker_now_us(w) - w->no_broker_since_us < METADATA_HOLD_US;
+	if (was_held && !w->holds_metadata)
+		conn_resume_all(w);
 }
 
 void worker_image(struct worker *w)
@@ -73,6 +89,7 @@ void worker_image(struct worker *w)
 	w->decoded_max = most < DECODED_MAX ? most : DECODED_MAX;
 	w->arena_max = w->decoded_max + ANSWER_EACH * image_parts(im);
 	replace_image(w, im);
+	update_metadata_hold(w);
 	if (!w->ready) {
 		w->ready = true;
 		env->ready(env);
@@ -130,6 +147,7 @@ static void on_tick(struct loop_timer *t)
 	beat(w);
 	w->im_unread = 0;
 	worker_image(w);
+	update_metadata_hold(w);
 	behind_refresh(w);
 	session_check_all(w);
 	append_retry(w);

@@ -96,6 +96,8 @@ struct worker {
 	_Atomic uint64_t *counters;
 	bool draining;
 	bool ready;
+	bool holds_metadata;		/* conn.h, C8 */
+	uint64_t no_broker_since_us;	/* since when the image has no live broker; 0: it has one */
 	enum pacing behind;		/* BELL_BEHIND as last seen */
 	uint64_t drain_until_us;
 	uint64_t list_bytes;		/* of batches that ListOffsets has in memory */

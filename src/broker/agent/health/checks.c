@@ -146,6 +146,20 @@ static void check_auto_scaling(struct checker *c, const char *key, enum problem_
 		problem_list_add(c->list, &(struct problem){ .code = code, .detail = detail }, -1, -1);
 }
 
+/*
+ * After a power loss of all hosts, the quorum still has the sessions from before it. Until they end, the metadata shows
+ * every broker as alive and every partition as in sync, although nobody has registered.
+ */
+static bool hides_behind_former_session(const struct checker *c)
+{
+	const struct agent *a = c->agent;
+	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
+
+	if (a->registered || read_word(c, BELL_LEASE_MS) != 0)
+		return false;
+	return self && meta_broker_alive(self);
+}
+
 void health_check_broker(struct health_watch *watch, struct problem_list *list)
 {
 	struct agent *a = watch->agent;
@@ -155,6 +169,7 @@ void health_check_broker(struct health_watch *watch, struct problem_list *list)
 
 	add_if(&c, a->away_told || (lease_ms != 0 && lease_ms + LEASE_GRACE_MS < agent_now_us(a) / 1000),
 	       PROBLEM_BROKER_WITHOUT_QUORUM, NULL);
+	add_if(&c, hides_behind_former_session(&c), PROBLEM_BROKER_NOT_REGISTERED, NULL);
 	add_if(&c, read_word(&c, BELL_ISOLATED), PROBLEM_BROKER_ISOLATED, NULL);
 	add_if(&c, a->publish_us != 0, PROBLEM_METADATA_NOT_PUBLISHED, a->env->run_dir);
 	add_if(&c, a->unhosted_told && a->unhosted > 0, PROBLEM_PARTITION_LIMIT, NULL);

@@ -1,0 +1,52 @@
+"""What a client and `moldau health` are told between the opening of a broker's port and its registration."""
+import contextlib
+import shutil
+
+import pytest
+
+import health
+from cluster import preload, wait_for
+from kafka_schema import Connection
+from replicated import ReplicatedCluster
+
+SLOW_SYNCS = """
+#include <sys/syscall.h>
+#include <unistd.h>
+int fdatasync(int fd) { usleep(100000); return syscall(SYS_fdatasync, fd); }
+"""
+
+
+def test_the_first_metadata_response_names_the_broker(monkeypatch, tmp_path):
+    library = preload(tmp_path, SLOW_SYNCS, "moldau-quorum")
+    if not library:
+        pytest.skip("no library can be preloaded")
+    with monkeypatch.context() as patch:
+        patch.setenv("LD_PRELOAD", library)
+        cluster = ReplicatedCluster(1)
+    broker = cluster.brokers[1]
+
+    def first_response():
+        with contextlib.suppress(ConnectionRefusedError), Connection(broker.address, timeout=60) as connection:
+            return connection.call("Metadata", 12, topics=None)
+        return None
+    try:
+        for _ in "a new cluster", "a restart":
+            broker.start(wait=False)
+            response = wait_for("the port is open", first_response)
+            assert [b["node_id"] for b in response["brokers"]] == [1] and response["controller_id"] == 1
+            broker.stop()
+    finally:
+        cluster.finish()
+
+
+def test_health_does_not_take_a_session_from_before_a_power_loss_for_a_broker(replicated):
+    cluster = replicated(brokers=1, settings={"broker.session.timeout.ms": 10000})
+    (node,), broker = cluster.quorum.nodes.values(), cluster.brokers[1]
+    cluster.create_topic("t")
+    node.kill()
+    broker.kill()
+    shutil.rmtree(broker.run_dir)
+    node.start()
+    broker.start()
+    assert "broker_not_registered" in health.codes(cluster)
+    wait_for("health passes", lambda: health.report(cluster)["healthy"], 60)
