@@ -80,6 +80,12 @@ struct disk {
 	void (*on_files_short)(void);	/* may be NULL; to be called when work has to wait because of files_max */
 	uint32_t sync_all_from;		/* DISK_SYNC_ALL is cheaper than this many syncs; 0: the port lacks it */
 	_Atomic uint32_t deleting;	/* large files whose blocks are being freed off the loop */
+	/*
+	 * Set by the loop for one lookup, whose batch headers were brought into the page cache many times and never
+	 * stayed. They are then read without asking is_warm(), since a short wait is better than a consumer that never
+	 * gets on.
+	 */
+	bool reads_cold_headers;
 };
 
 struct disk_calls {

@@ -11,7 +11,7 @@ void log_walk_init(struct log_walk *w, struct disk *d, int file, uint64_t end, b
 	w->disk = d;
 	w->file = file;
 	w->end = end;
-	w->care_warm = care_warm;
+	w->care_warm = care_warm && !d->reads_cold_headers;
 	w->warm_from = w->warm_to = 0;
 	w->win_off = 0;
 	w->win_len = 0;

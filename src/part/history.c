@@ -154,7 +154,8 @@ static int extend_tail(struct part_table *t, uint32_t slot, const struct part_vi
 		return err;
 	uint64_t length = ret_cold->len;
 
-	if (length > 0 && !t->disk->calls->is_warm(t->disk, ret_cold->file, ret_cold->off, sizeof bytes)) {
+	if (length > 0 && !t->disk->reads_cold_headers &&
+	    !t->disk->calls->is_warm(t->disk, ret_cold->file, ret_cold->off, sizeof bytes)) {
 		widen_to_tail(ret_cold, tail);
 		return E_AGAIN;
 	}

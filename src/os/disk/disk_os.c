@@ -185,6 +185,17 @@ static int rest_of(const struct disk_piece *v, int n, size_t skip, struct iovec 
 	return k;
 }
 
+/* A disk whose blocks are larger than DISK_BLOCK refuses our direct writes. False: it was not direct. */
+static bool stop_direct_io(int file)
+{
+	int flags = fcntl(file, F_GETFL);
+
+	if (flags >= 0 && (flags & O_DIRECT) && fcntl(file, F_SETFL, flags & ~O_DIRECT) == 0)
+		return true;
+	errno = EINVAL;
+	return false;
+}
+
 static int d_pwritev(struct disk *d, int file, const struct disk_piece *v, int n, uint64_t off)
 {
 	struct iovec w[IOV_MAX];
@@ -198,6 +209,8 @@ static int d_pwritev(struct disk *d, int file, const struct disk_piece *v, int n
 		ssize_t got = pwritev(file, w, k, (off_t)(off + at));
 
 		if (got < 0 && errno == EINTR)
+			continue;
+		if (got < 0 && errno == EINVAL && stop_direct_io(file))
 			continue;
 		if (got < 0)
 			return os_err(errno);
@@ -246,22 +259,39 @@ static int d_reserve(struct disk *d, int file, uint64_t off, uint64_t bytes)
 #define __NR_cachestat 451
 #endif
 
+/* The unit of the page cache: 16 or 64 KiB on some arm64 machines. */
+static uint64_t page_bytes(void)
+{
+	return (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+/* A file system that cannot tell counts as cached, or nothing would ever be sent from it. */
+static bool is_byte_cached(int file, uint64_t off)
+{
+	char c;
+	struct iovec v = { &c, 1 };
+
+	return preadv2(file, &v, 1, (off_t)off, RWF_NOWAIT) >= 0 || errno == EOPNOTSUPP;
+}
+
 static bool d_is_warm(struct disk *d, int file, uint64_t off, uint64_t len)
 {
 	struct { uint64_t off, len; } range = { off, len };
 	struct { uint64_t cache, dirty, writeback, evicted, recently_evicted; } cs;
-	uint64_t page = 4096;
-	char c;
+	uint64_t page = page_bytes();
 
 	(void)d;
 	if (len == 0)
 		return true;
+	uint64_t last = off + len - 1, pages = last / page - off / page + 1;
+
 	if (syscall(__NR_cachestat, file, &range, &cs, 0) == 0 && cs.cache > 0)
-		return cs.cache >= (off + len + page - 1) / page - off / page;
-	/* Kernels before 6.5, and file systems that keep the pages elsewhere, as overlayfs does: ask for the last byte
-	 * without waiting. Who cannot tell even that would never call it warm, and nobody would be sent it. */
-	struct iovec v = { &c, 1 };
-	return preadv2(file, &v, 1, (off_t)(off + len - 1), RWF_NOWAIT) >= 0 || errno == EOPNOTSUPP;
+		return cs.cache >= pages;
+	/*
+	 * Kernels before 6.5, and file systems that keep the pages elsewhere, as overlayfs does: test both ends. The
+	 * last byte alone would not do, because a former follower has evicted all of its log but the tail.
+	 */
+	return is_byte_cached(file, last) && (pages == 1 || is_byte_cached(file, off));
 }
 
 static int d_rename(struct disk *d, const char *from, const char *to)
@@ -374,6 +404,22 @@ static int sync_file_system(struct disk_os *d, const char *path)
 	return err;
 }
 
+/* Reads a byte of each page of the range, and so waits until all are there. */
+static int read_into_cache(struct disk_os *d, const struct disk_op *op)
+{
+	uint64_t page = page_bytes();
+	int err = OK;
+
+	(void)posix_fadvise(op->file, (off_t)op->off, (off_t)op->len, POSIX_FADV_WILLNEED);
+	for (uint64_t at = op->off; err == OK && at < op->off + op->len; at = (at / page + 1) * page) {
+		size_t got;
+		char c;
+
+		err = d_pread(&d->disk, op->file, &c, 1, at, &got);
+	}
+	return err;
+}
+
 static int evict_pages(struct disk_os *d, const struct disk_op *op)
 {
 	int fd = file_open(d, op->path, O_RDONLY);
@@ -420,17 +466,8 @@ static int op_run(struct disk_os *d, struct disk_op *op)
 		err = d_pread(&d->disk, op->file, op->buf, op->len, op->off, &n);
 		op->ret_len = (uint32_t)n;
 		return err;
-	case DISK_WARM: {
-		char page[4096];
-
-		(void)posix_fadvise(op->file, (off_t)op->off, (off_t)op->len, POSIX_FADV_WILLNEED);
-		for (uint64_t at = 0; at < op->len; at += sizeof page) {
-			err = d_pread(&d->disk, op->file, page, 1, op->off + at, &n);
-			if (err != OK)
-				return err;
-		}
-		return OK;
-	}
+	case DISK_WARM:
+		return read_into_cache(d, op);
 	case DISK_UNLINK:
 		return unlink(op->path) == 0 ? OK : os_err(errno);
 	case DISK_SYNC_ALL:

@@ -173,6 +173,33 @@ Test(worker_reads, each_partition_may_be_cold)
 	end(&e);
 }
 
+static bool never_warm(struct disk *d, int file, uint64_t off, uint64_t len)
+{
+	(void)d, (void)file, (void)off, (void)len;
+	return false;
+}
+
+Test(worker_reads, a_header_that_never_stays_in_the_cache_is_read_in_the_end)
+{
+	struct we e;
+	struct fetch_response a;
+	fetched f;
+	listed l;
+
+	we_up(&e);
+	begin();
+	struct net_conn *c = env_client(&e);
+	put(&e, c, 0, batch_of(3, -1, 0));
+	we_disk_calls.is_warm = never_warm;
+	list(&e, c, 1700000000002, 1, &l);
+	cr_assert(l.error_code == KAFKA_NONE && l.offset == 2, "%d", l.error_code);
+	send_fetch(&e, c, &(struct ask_fetch){ .version = 12, .max_bytes = 1 << 20 });
+	env_turn(&e);
+	cr_assert(got_fetch(c, 12, &a, &f));
+	cr_assert(f.error_code == KAFKA_NONE && f.records.len > 0);
+	end(&e);
+}
+
 /* Trap 61: DeleteRecords may move the start of the log into a batch. */
 Test(worker_reads, nothing_below_the_log_start_is_found)
 {

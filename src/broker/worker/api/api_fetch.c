@@ -452,7 +452,11 @@ static void look(struct fetch *f)
 		req_close(f->q);
 		return;
 	}
+	struct disk *disk = f->q->w->env->disk;
+
+	disk->reads_cold_headers = f->tries >= COLD_TRIES && !f->failed;
 	fetch_read_partitions(f);
+	disk->reads_cold_headers = false;
 	if (f->again && !f->expired) {
 		drop_ranges(f);
 		f->q->on_gone = NULL;	/* on_warm() looks again, whoever is there then */

@@ -251,7 +251,7 @@ static void on_warm(struct disk_op *op, int err)
 	struct list *l = (struct list *)((char *)op - offsetof(struct list, op));
 
 	part_range_release(l->q->w->env->table, &l->range);
-	if (err != OK || ++l->items[l->next].tries == COLD_TRIES)
+	if (err != OK || ++l->items[l->next].tries > COLD_TRIES)
 		l->items[l->next++].a->error_code = KAFKA_KAFKA_STORAGE_ERROR;
 	run(l);
 }
@@ -334,9 +334,12 @@ static bool search(struct list *l, const struct uuid *topic_id, const struct par
 {
 	struct item *it = &l->items[l->next];
 	struct role_env *env = l->q->w->env;
-	int err = find_batch(l, topic_id, v);
 	size_t len;
 
+	env->disk->reads_cold_headers = it->tries == COLD_TRIES;
+	int err = find_batch(l, topic_id, v);
+
+	env->disk->reads_cold_headers = false;
 	if (err == E_CONFLICT || (err == OK && l->range.len == 0 && l->from < v->local_log_start &&
 				  l->range.next_offset <= l->from)) {
 		wait_for_tier(l, it);
