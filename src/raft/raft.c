@@ -73,11 +73,21 @@ struct raft_msg *raft_send(const struct raft *r, struct raft_effects *fx, enum r
 	return m;
 }
 
+/* This node has voted, for itself or another, and has not heard who has won. */
+static bool is_electing(const struct raft *r)
+{
+	return r->leader == RAFT_NOBODY && r->role != RAFT_PRECANDIDATE && r->voted_for != RAFT_NOBODY;
+}
+
+static bool is_in_slow_election(const struct raft *r)
+{
+	return is_electing(r) && r->vote_ms > r->opt.elect_ms / 4;
+}
+
 static void arm(struct raft *r, uint64_t now_ms)
 {
 	/* An election waits for the candidate's disk and then for a voter's, however slow they are. */
-	bool is_electing = r->leader == RAFT_NOBODY && r->role != RAFT_PRECANDIDATE && r->voted_for != RAFT_NOBODY;
-	uint32_t ms = r->opt.elect_ms + (is_electing && r->vote_ms > r->opt.elect_ms / 4 ? 3 * r->vote_ms : 0);
+	uint32_t ms = r->opt.elect_ms + (is_in_slow_election(r) ? 3 * r->vote_ms : 0);
 
 	/* T29: afresh */
 	r->deadline_ms = now_ms + (r->role == RAFT_LEADER ? r->opt.beat_ms : ms + rng_below(&r->rng, ms));
@@ -169,6 +179,12 @@ static void on_timeout(struct raft *r, struct raft_effects *fx, uint64_t now_ms)
 
 	if (r->role == RAFT_LEADER) {
 		raft_leader_timeout(r, fx, now_ms, stalled ? late_ms : 0);
+		arm(r, now_ms);
+	} else if (r->is_persisting && is_electing(r)) {
+		/*
+		 * The vote has not been sent yet, so nobody can have won. A pre-vote would leave right after it, and
+		 * depose the leader that the vote elects.
+		 */
 		arm(r, now_ms);
 	} else if (!promotable(r, now_ms)) {
 		r->leader = RAFT_NOBODY;
@@ -492,6 +508,14 @@ static void on_durable(struct raft *r, const struct raft_event *ev, struct raft_
 	}
 }
 
+/* The time for an election counts from when the vote is sent. After a quick sync nearly all of it is left. */
+static void on_voted(struct raft *r, uint64_t now_ms)
+{
+	r->is_persisting = false;
+	if (is_in_slow_election(r))
+		arm(r, now_ms);
+}
+
 static void on_connection(struct raft *r, const struct raft_event *ev, struct raft_effects *fx)
 {
 	bool up = ev->type == RAFT_EV_UP;
@@ -569,6 +593,9 @@ static int on_event(struct raft *r, const struct raft_event *ev, struct raft_eff
 		return raft_on_propose(r, ev, fx);
 	case RAFT_EV_DURABLE:
 		on_durable(r, ev, fx);
+		return OK;
+	case RAFT_EV_VOTED:
+		on_voted(r, ev->now_ms);
 		return OK;
 	case RAFT_EV_FLUSH:
 		raft_flush(r, fx, ev->now_ms);

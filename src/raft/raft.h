@@ -125,6 +125,7 @@ enum raft_event_type {
 	RAFT_EV_IMAGE_FAILED,		/* the image did not get to `peer`: look again what it has */
 	RAFT_EV_INSTALLED,		/* an image of (index, term) with `config` replaced the whole log, durably */
 	RAFT_EV_TRANSFER,		/* leadership goes to `peer`, RAFT_NOBODY: to the best one */
+	RAFT_EV_VOTED,			/* what fx->persist asked for is durable, and the messages have gone */
 	RAFT_EV_BOOTSTRAP,		/* the first entry of a new quorum: `config` */
 };
 
@@ -229,6 +230,7 @@ struct raft {
 	uint64_t deadline_ms, heard_leader_ms;
 	uint64_t asked_ms;		/* when the last pre-vote was asked for */
 	uint64_t kept_up_ms;		/* leader: when its own disk last had all that the others committed */
+	bool is_persisting;		/* set by a node that persists in the background, until RAFT_EV_VOTED */
 	uint32_t vote_ms;		/* set by the node: how long a vote takes to become durable here */
 	uint64_t moved_ms;		/* when `durable` last moved, or was equal to `last` */
 	uint64_t round, round_ms, round_wanted, round_confirmed, round_seen;

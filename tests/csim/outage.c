@@ -170,11 +170,6 @@ bool outage_affects(int32_t broker_id)
 	return outage.broker && outage.broker->id == broker_id;
 }
 
-bool outage_slows_quorum(void)
-{
-	return outage.kind == SLOW_QUORUM;
-}
-
 /* ---- progress ---- */
 
 static bool has_replica_on(const struct partition *p, const struct broker *b)

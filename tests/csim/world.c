@@ -291,8 +291,6 @@ static uint64_t phase_timeout_us(void)
 {
 	if (world.phase == PHASE_FAULTS && careless.kind == CARELESS_MIXES_HISTORIES)
 		return 8 * PHASE_TIMEOUT_US;	/* its steps wait for pauses between the faults */
-	if (world.phase == PHASE_OUTAGE && outage_slows_quorum())
-		return 2 * PHASE_TIMEOUT_US;	/* each election takes 6 s there, and one may fail */
 	return PHASE_TIMEOUT_US + (has_slow_disk() ? DISK_PROBATION_US : 0);
 }
 

@@ -464,7 +464,6 @@ void faults_on_change(const struct meta_part *part);
 void outage_start(void);
 void outage_stop(void);
 bool outage_affects(int32_t broker_id);
-bool outage_slows_quorum(void);
 const char *outage_unfinished(void);
 
 /* ---- history.c ---- */

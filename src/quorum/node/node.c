@@ -182,7 +182,7 @@ static void do_effects(struct node *n, const struct raft_effects *fx)
 			node_log(n, "the log lacks entries that this node has acknowledged; they are fetched again",
 				 "last=%llu", (unsigned long long)n->raft.last);
 		n->vote_began_ms = n->voting && n->vote_began_ms != 0 ? n->vote_began_ms : node_now_ms(n);
-		n->voting = true;
+		n->voting = n->raft.is_persisting = true;
 		note_sure(n);
 		rlog_vote(&n->log, n->raft.term, n->raft.voted_for, n->raft.recovering);
 	}
@@ -263,6 +263,8 @@ static void on_voted(void *user)
 	for (uint32_t i = 0; i < n->nheld; i++)
 		message_send(n, &n->held[i]);
 	n->nheld = 0;
+	if (n->raft.is_persisting)
+		step(n, RAFT_EV_VOTED, RAFT_NOBODY);
 }
 
 static void answer_image(struct node *n, int err, const char *why)

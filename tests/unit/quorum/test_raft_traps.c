@@ -602,6 +602,33 @@ Test(trap, t29_a_node_that_was_stopped_listens_before_it_asks)
 	done(w);
 }
 
+Test(trap, t29_a_voter_does_not_time_out_while_its_vote_is_synced)
+{
+	struct rw *w = rw_new(3, 3, SEED);
+	struct raft *r = &w->node[1].r;
+	struct raft_msg vote = { .type = RAFT_VOTE, .from = 3, .term = 9, .index = 5, .index_term = 8 };
+	struct raft_effects fx;
+
+	rw_run(w, 400);
+	vote.forced = true;
+	cr_assert_eq(tell(w, 1, vote, &fx), OK);
+	cr_assert(fx.persist && fx.msgs[0].ok);
+	r->is_persisting = true;
+	w->now = r->deadline_ms;
+	cr_assert_eq(rw_step(w, 1, (struct raft_event){ .type = RAFT_EV_TIMEOUT }, &fx), OK);
+	cr_expect(r->role == RAFT_FOLLOWER && fx.nmsgs == 0);
+
+	w->now = r->deadline_ms - 1;
+	r->vote_ms = 800;
+	cr_assert_eq(rw_step(w, 1, (struct raft_event){ .type = RAFT_EV_VOTED }, &fx), OK);
+	cr_expect_geq(r->deadline_ms, w->now + r->opt.elect_ms, "the candidate gets a whole timeout to answer");
+
+	w->now = r->deadline_ms;
+	cr_assert_eq(rw_step(w, 1, (struct raft_event){ .type = RAFT_EV_TIMEOUT }, &fx), OK);
+	cr_expect_eq(r->role, RAFT_PRECANDIDATE);
+	done(w);
+}
+
 Test(trap, t30_windows_are_bounded_and_a_slow_follower_stops_nobody)
 {
 	struct rw *w = led(3);
