@@ -32,28 +32,62 @@ struct meta_ids loss_running_replicas(const struct survey *s, const struct surve
 	return running;
 }
 
-static struct survey_broker *find_emptiest_broker(const struct survey *s)
+static int32_t count_running_in_rack(const struct survey *s, const struct meta_ids *ids, struct str rack)
 {
-	struct survey_broker *emptiest = NULL;
+	int32_t n = 0;
 
-	for (struct survey_broker *b = s->brokers; b < array_end(s->brokers, s->brokers_n); b++)
-		if (b->alive && (!emptiest || b->replicas < emptiest->replicas))
-			emptiest = b;
-	return emptiest;
+	for (int32_t i = 0; i < ids->n; i++)
+		n += is_alive(s, ids->v[i]) && str_eq(survey_find_broker(s, ids->v[i])->rack, rack);
+	return n;
 }
 
-static bool replace_replica(struct loss *loss, struct survey *s, const struct survey_partition *p,
-			    struct survey_call *ret)
+/* The running broker for one more replica: by rack first, then by its number of replicas. NULL: all have one. */
+static struct survey_broker *choose_broker(const struct survey *s, const struct meta_ids *target)
 {
-	struct survey_broker *other = find_emptiest_broker(s);
+	struct survey_broker *best = NULL;
+	int32_t best_mates = 0;
+
+	for (struct survey_broker *b = s->brokers; b < array_end(s->brokers, s->brokers_n); b++) {
+		if (!b->alive || meta_ids_has(target, b->id))
+			continue;
+		int32_t mates = count_running_in_rack(s, target, b->rack);
+
+		if (!best || mates < best_mates || (mates == best_mates && b->replicas < best->replicas)) {
+			best = b;
+			best_mates = mates;
+		}
+	}
+	return best;
+}
+
+static bool replace_replica(struct survey *s, struct meta_ids *target, int32_t id)
+{
+	struct survey_broker *other = choose_broker(s, target);
 
 	if (!other)
 		return false;
 	other->replicas++;
+	for (int32_t i = 0; i < target->n; i++)
+		if (target->v[i] == id)
+			target->v[i] = other->id;
+	return true;
+}
+
+/*
+ * No replica runs, and the partition begins again, so none of them has anything left to give. All are replaced, as far
+ * as there are brokers. A single new one would stay below min.insync.replicas, and refuse every write with acks=all.
+ */
+static bool replace_replicas(struct loss *loss, struct survey *s, const struct survey_partition *p,
+			     struct survey_call *ret)
+{
+	int32_t room = META_REPLICAS_MAX - p->replicas.n - 1;	/* old and new ones are listed together */
+
 	loss->target = p->replicas;
-	for (int32_t i = 0; i < loss->target.n; i++)
-		if (loss->target.v[i] == loss->broker)
-			loss->target.v[i] = other->id;
+	if (!replace_replica(s, &loss->target, loss->broker))
+		return false;
+	for (int32_t i = 0; i < p->replicas.n && room > 0; i++)
+		if (p->replicas.v[i] != loss->broker && replace_replica(s, &loss->target, p->replicas.v[i]))
+			room--;
 	loss->moved = (struct alter_partition_reassignments_request_reassignable_partition){
 		.partition_index = p->index, .replicas = loss->target.v, .replicas_n = loss->target.n
 	};
@@ -71,7 +105,7 @@ static bool replace_replica(struct loss *loss, struct survey *s, const struct su
 bool loss_next_call(struct loss *loss, struct survey *s, const struct survey_partition *p, struct survey_call *ret)
 {
 	if (loss->is_gone && loss_running_replicas(s, p).n == 0)
-		return replace_replica(loss, s, p, ret);
+		return replace_replicas(loss, s, p, ret);
 	loss->index = p->index;
 	loss->elected = (struct elect_leaders_request_topic_partitions){
 		.topic = p->topic, .partitions = &loss->index, .partitions_n = 1

@@ -24,7 +24,7 @@ struct loss {
 
 /* Whether the partition is offline, and goes on without the broker's copy. */
 bool loss_gives_up(const struct loss *loss, const struct survey *s, const struct survey_partition *p);
-/* The replicas on brokers that run. Without one the partition begins again, empty, on another broker. */
+/* The replicas on brokers that run. Without one the partition begins again, empty, on other brokers. */
 struct meta_ids loss_running_replicas(const struct survey *s, const struct survey_partition *p);
 /* An unclean election, or first the reassignment that it needs. False: no broker runs. */
 bool loss_next_call(struct loss *loss, struct survey *s, const struct survey_partition *p, struct survey_call *ret);

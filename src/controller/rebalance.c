@@ -26,7 +26,15 @@
 #define OFFLINE_CHECKS_MAX 30		/* in a row, about a second apart */
 #define REQUEST_TIMEOUT_MS 5000
 
+typedef struct list_partition_reassignments_response_ongoing_partition_reassignment reassignment;
+
 enum step { AWAIT, SURVEY, SUBMIT, POLL, MEASURE, DIAGNOSE, ELECT, VERIFY, END };
+
+struct stuck_move {			/* a reassignment that was under way before, and that the drain replaces */
+	char topic[META_NAME_MAX + 1];
+	int32_t index;
+	struct meta_ids target;
+};
 
 struct rebalance {
 	struct rebalance_options options;
@@ -37,6 +45,8 @@ struct rebalance {
 	struct load_meter meter;	/* has the first of two surveys of the load */
 	struct balance *balance;
 	struct rebalance_move *moves;
+	struct stuck_move *stuck;
+	uint32_t stuck_n;
 	struct rebalance_progress progress;
 	uint32_t submitted, submitting, polls, measured_broker;
 	uint64_t measured_bytes;
@@ -82,6 +92,7 @@ void rebalance_free(struct rebalance *r)
 	load_meter_release(&r->meter);
 	balance_free(r->balance);
 	mem_free(r->moves);
+	mem_free(r->stuck);
 	mem_free(r->drained);
 	mem_free(r);
 }
@@ -213,6 +224,65 @@ static bool is_drained(const struct rebalance *r, int32_t id)
 	return false;
 }
 
+static struct meta_ids target_of(const reassignment *move)
+{
+	struct meta_ids target = { .n = 0 };
+
+	for (int32_t i = 0; i < move->replicas_n && target.n < META_REPLICAS_MAX; i++) {
+		bool is_removed = false;
+
+		for (int32_t k = 0; k < move->removing_replicas_n; k++)
+			is_removed |= move->removing_replicas[k] == move->replicas[i];
+		if (!is_removed)
+			target.v[target.n++] = move->replicas[i];
+	}
+	return target;
+}
+
+static bool has_dead_drained_broker(const struct rebalance *r, const struct meta_ids *ids)
+{
+	for (int32_t i = 0; i < ids->n; i++)
+		if (is_drained(r, ids->v[i]) && !is_alive(&r->verification, ids->v[i]))
+			return true;
+	return false;
+}
+
+/*
+ * A reassignment to a broker that is gone for good never ends, and a drain of that broker would wait for it for ever.
+ * True: by the survey of DIAGNOSE, all that are under way are of this kind. They are in r->stuck then.
+ */
+static bool collect_stuck_moves(struct rebalance *r, const struct list_partition_reassignments_response *m)
+{
+	r->stuck_n = 0;
+	for (int32_t i = 0; i < m->topics_n; i++)
+		for (int32_t k = 0; k < m->topics[i].partitions_n; k++) {
+			struct stuck_move move = { .index = m->topics[i].partitions[k].partition_index,
+						   .target = target_of(&m->topics[i].partitions[k]) };
+			struct text topic = text_open(move.topic, sizeof move.topic);
+
+			if (!has_dead_drained_broker(r, &move.target)) {
+				r->stuck_n = 0;
+				return false;
+			}
+			text_str(&topic, m->topics[i].name);
+			r->stuck = mem_resize(r->stuck, (r->stuck_n + 1) * sizeof *r->stuck);
+			r->stuck[r->stuck_n++] = move;
+		}
+	return r->stuck_n > 0;
+}
+
+/* The survey lists the old replicas beside the new ones, and a plan from that would raise the replication factor. */
+static void assume_stuck_targets(struct rebalance *r)
+{
+	for (const struct stuck_move *move = r->stuck; move < array_end(r->stuck, r->stuck_n); move++) {
+		struct survey_partition *p = survey_find_partition(&r->survey, str_of(move->topic), move->index);
+
+		if (p)
+			p->replicas = move->target;
+	}
+	r->stuck_n = 0;
+}
+
 static void keep_moves(struct rebalance *r, const struct planner_partition *plan)
 {
 	mem_free(r->moves);
@@ -268,6 +338,7 @@ static void make_plan(struct rebalance *r)
 	uint32_t stuck;
 	int32_t topic = 0;
 
+	assume_stuck_targets(r);
 	for (uint32_t i = 0; i < s->brokers_n; i++)
 		brokers[i] = (struct planner_broker){
 			.id = s->brokers[i].id, .rack = s->brokers[i].rack,
@@ -529,9 +600,13 @@ static void take_survey(struct rebalance *r, struct survey *s, const void *respo
 
 static void take_list(struct rebalance *r, const struct list_partition_reassignments_response *m)
 {
+	bool replaces_all = r->has_diagnosis && r->step == AWAIT && collect_stuck_moves(r, m);
+
 	if (r->has_diagnosis)
 		find_obstacle(r, m);
-	if (r->step == AWAIT)
+	if (r->step == AWAIT && replaces_all)
+		r->step = SURVEY;
+	else if (r->step == AWAIT)
 		take_awaited(r, m);
 	else if (r->step == POLL)
 		take_poll(r, m);

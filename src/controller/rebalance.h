@@ -3,7 +3,8 @@
  * waits for them. Driven like a survey (survey.h).
  *
  * It keeps nothing that a new one could not find out: after an interruption, start again. That one waits for the
- * reassignments under way, and plans from what they leave.
+ * reassignments under way, and plans from what they leave. A drain replaces those that would move a replica to, or
+ * keep one on, a drained broker that is down.
  *
  * A partition without a leader cannot move. A balance leaves it alone. If one has to move or is being reassigned, the
  * rebalance waits about 30 s for a leader, and then fails with the partition's name.

@@ -11,6 +11,7 @@ import time
 
 import health
 from cluster import children, free_port, wait_for
+from storage.test_replica_recovery import move
 from storage.test_replication import metadata, numbered, send, wait_to_read
 
 
@@ -42,6 +43,34 @@ def test_two_brokers_serve_after_all_three_failed_in_turn(replicated):
     wait_for_isr(cluster, "t", [1, 2])
     assert not any(send(cluster, "t", numbered(20, 30)))
     wait_to_read(cluster, "t", values(numbered(0, 30)))
+
+
+def lose_all_replicas(replicated, brokers):
+    """Brokers 2, 3 and 4 have the topic t, and are destroyed."""
+    cluster = replicated(brokers=brokers)
+    cluster.create_topic("t")
+    move(cluster, "t", [2, 3, 4])
+    for i in 2, 3, 4:
+        cluster.brokers[i].kill()
+    wait_for("no leader", lambda: cluster.partitions("t")[0]["leader"] == -1)
+    wait_for("three are down", lambda: health.report(cluster)["brokers"]["alive"] == brokers - 3)
+    cluster.moldau(*health.wait_for_problem(cluster, "partition_offline")["advice"].split("`")[1].split()[1:])
+    return cluster
+
+
+def test_a_partition_that_has_lost_all_replicas_begins_again_with_all_of_them(replicated):
+    cluster = lose_all_replicas(replicated, 6)
+    assert not any(send(cluster, "t", numbered(0, 5), acks="all"))
+    wait_for("new replicas", lambda: sorted(cluster.partitions("t")[0]["replicas"]) == [1, 5, 6])
+
+
+def test_a_drain_replaces_a_reassignment_that_waits_for_the_drained_brokers(replicated):
+    cluster = lose_all_replicas(replicated, 4)
+    cluster.add_broker()
+    cluster.add_broker()
+    cluster.moldau("brokers", "drain", "2", "3", "4")
+    assert sorted(cluster.partitions("t")[0]["replicas"]) == [1, 5, 6]
+    assert not any(send(cluster, "t", numbered(0, 5), acks="all"))
 
 
 def test_the_command_that_health_names_brings_back_the_partitions_of_a_broker_that_is_gone(replicated):
