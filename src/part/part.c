@@ -201,7 +201,7 @@ struct uuid part_topic_of(struct part_record *r)
 	return id;
 }
 
-void part_on_checkpoint(struct part_table *t, bool (*keeps)(void *ctx, const struct uuid *topic_id),
+void part_on_checkpoint(struct part_table *t, bool (*keeps)(void *ctx, const struct uuid *topic_id, int32_t partition),
 			void (*failed)(void *ctx, uint32_t slot, int err), void *ctx)
 {
 	t->keeps = keeps;

@@ -65,7 +65,7 @@ void part_on_progress(struct part_table *t, void (*fn)(void *ctx), void *ctx);
 /* What part_checkpoint() asks and tells. keeps: whether a replica that has no slot (yet) still exists, so that its
  * entry stays; NULL: it does. failed, may be NULL: the producers of a replica could not be written; the replica is in
  * the checkpoint all the same. */
-void part_on_checkpoint(struct part_table *t, bool (*keeps)(void *ctx, const struct uuid *topic_id),
+void part_on_checkpoint(struct part_table *t, bool (*keeps)(void *ctx, const struct uuid *topic_id, int32_t partition),
 			void (*failed)(void *ctx, uint32_t slot, int err), void *ctx);
 /* Calls fn with processes to bell_mark() for a slot, from calls that hold a partition's lock for a moment
  * and return no mask (reserve, checkpoint, recovery, leadership): others may have parked on it meanwhile. */

@@ -72,7 +72,7 @@ struct part_table {
 	struct part_pending pending[PART_BATCHES_MAX];
 	struct disk_piece piece[2 * PART_BATCHES_MAX];
 	struct log_ckpt ckpt;		/* what part_checkpoint_load() read, or the one written last */
-	bool (*keeps)(void *ctx, const struct uuid *topic_id);	/* part_on_checkpoint() */
+	bool (*keeps)(void *ctx, const struct uuid *topic_id, int32_t partition);	/* part_on_checkpoint() */
 	void (*failed)(void *ctx, uint32_t slot, int err);
 	void *keeps_ctx;
 	uint64_t ckpt_sequence;

@@ -114,6 +114,9 @@ static void log_line(struct role_env *env, int level, const char *msg, const cha
 {
 	(void)hint;
 	trace(child_of(env)->process.name, "%s%s %s", level > 1 ? "! " : "", msg, detail ? detail : "");
+	if (strstr(msg, "durable records are damaged") && !child_of(env)->broker->disk_ever_failed &&
+	    careless.kind == CARELESS_NONE && !world.empties_directories)
+		violation("NO-FALSE-ALARM", "%s says that %s: %s", child_of(env)->process.name, msg, detail);
 }
 
 static void hold_descriptor(struct role_env *env, int fd)

@@ -266,7 +266,7 @@ static void disturb_disk(void)
 	trace("disks", "FAULT: the disk of b%d %s", b->id, fails ? "fails" : "is full");
 	if (fails) {
 		count(failed_disks);
-		b->disk_failed = true;
+		b->disk_failed = b->disk_ever_failed = true;
 		*(one_in(2) ? &f->eio_write : &f->eio_sync) = 200000;
 	} else {
 		count(full_disks);

@@ -199,6 +199,7 @@ struct broker {
 	struct sim_disk disk;		/* for the simulator's own use */
 	uint32_t boots;
 	bool disk_failed;		/* writes or syncs returned I/O errors since it booted */
+	bool disk_ever_failed;
 	/* The supervisor: its host holds the agent's liveness connection and refuses what no child accepts. */
 	bool running;
 	struct sim_host *host;

@@ -8,13 +8,26 @@ struct snapshot_failure {
 	int err;
 };
 
-/* On the housekeeping thread. */
-static bool topic_exists(void *ctx, const struct uuid *topic_id)
+/*
+ * On the housekeeping thread. The entry of a replica that was moved away while this broker was down has to go. If the
+ * replica were moved back, its new and empty directory would count as having lost the records that the entry names.
+ */
+static bool is_assigned_here(void *ctx, const struct uuid *topic_id, int32_t partition)
 {
 	const struct checkpointer *c = ctx;
 	struct image_topic topic;
+	struct image_part part;
 
-	return !c->image || image_topic_by_id(c->image, topic_id, &topic);
+	if (!c->image)
+		return true;
+	if (!image_topic_by_id(c->image, topic_id, &topic))
+		return false;
+	if (!image_part(c->image, &topic, partition, &part) || part.replicas_n == 0)
+		return true;		/* nothing is known of it */
+	for (int32_t i = 0; i < part.replicas_n; i++)
+		if (part.replicas[i] == c->node_id)
+			return true;
+	return false;
 }
 
 /* The same. */
@@ -50,7 +63,7 @@ static void report_failures(struct storage *st, struct checkpointer *c)
 /* Other tasks write checkpoints too. They keep every entry, and leave failed snapshots to the next one from here. */
 static void set_callbacks(struct part_table *table, struct checkpointer *c)
 {
-	part_on_checkpoint(table, c ? topic_exists : NULL, c ? note_failure : NULL, c);
+	part_on_checkpoint(table, c ? is_assigned_here : NULL, c ? note_failure : NULL, c);
 }
 
 static void publish_checkpoint(struct task *task, const struct housekeeper *h)
@@ -112,6 +125,7 @@ void checkpoint_if_due(struct storage *st)
 	st->checkpoint_due = false;
 	st->checkpointing = true;
 	st->checkpointer.image = st->im;
+	st->checkpointer.node_id = st->env->node_id;
 	housekeeping_submit(st, &st->checkpointer.task, write_checkpoint, on_written);
 }
 
@@ -121,6 +135,7 @@ int checkpoint_last(struct storage *st, bool is_clean)
 
 	must(st->tasks_pending == 0 && !st->checkpointing);
 	c->image = st->im;
+	c->node_id = st->env->node_id;
 	set_callbacks(st->housekeeper.table, c);
 	int err = part_checkpoint(st->housekeeper.table, is_clean);
 

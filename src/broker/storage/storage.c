@@ -203,8 +203,10 @@ static void tick(struct loop_timer *timer)
 	expiry_time_store_if_due(st);
 	journal_tick(st);
 	usage_step(st);
-	if (atomic_exchange(bell_word(env->bells, BELL_SWEEP), 0) != 0)
+	if (atomic_exchange(bell_word(env->bells, BELL_SWEEP), 0) != 0) {
 		reap_sweep(st);
+		st->checkpoint_due = true;	/* to forget the replicas that the agent has set aside */
+	}
 	health_report_evictions(st);
 	if (st->im && !st->unsettled)	/* the replicas of the start are open */
 		scrub_if_due(st);

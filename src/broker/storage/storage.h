@@ -130,6 +130,7 @@ struct reserver {			/* reserve.c */
 struct checkpointer {			/* checkpoint.c */
 	struct task task;
 	struct image *image;		/* that the task reads, and that stays mapped meanwhile; or NULL */
+	int32_t node_id;
 	struct log_syncs *syncs;
 	struct snapshot_failure *failures;
 	uint32_t failures_n, failures_capacity;

@@ -427,8 +427,9 @@ static void keep_others(struct part_table *t, struct log_ckpt *c, const uint8_t 
 	for (uint32_t i = 0; i < c->n; i++) {
 		uint8_t fate = i < t->ckpt.n ? fates[i] : ENTRY_KEPT;
 
-		if (fate == ENTRY_DELETED ||
-		    (fate == ENTRY_NO_SLOT && t->keeps && !t->keeps(t->keeps_ctx, &c->v[i].topic_id)))
+		if (fate == ENTRY_DELETED)
+			continue;
+		if (fate == ENTRY_NO_SLOT && t->keeps && !t->keeps(t->keeps_ctx, &c->v[i].topic_id, c->v[i].partition))
 			continue;
 		c->v[n++] = c->v[i];
 		c->clean &= fate != ENTRY_NO_SLOT;	/* who is written to behind this is not known here */

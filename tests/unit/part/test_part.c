@@ -425,9 +425,9 @@ Test(part, a_checkpoint_keeps_who_waits_for_recovery)
 	down(&w);
 }
 
-static bool gone(void *ctx, const struct uuid *topic_id)
+static bool gone(void *ctx, const struct uuid *topic_id, int32_t partition)
 {
-	(void)ctx, (void)topic_id;
+	(void)ctx, (void)topic_id, (void)partition;
 	return false;
 }
 
