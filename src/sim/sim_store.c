@@ -123,6 +123,7 @@ static void apply_change(struct sim_store *s, struct sim_object *o, bool is_dele
 		return;
 	}
 	s->counts.overwrites += old && (old->bytes != o->bytes || memcmp(old->p, o->p, o->bytes) != 0);
+	o->is_unlisted = s->faults.unlisted && strstr(o->key, s->faults.unlisted) && (!old || old->is_unlisted);
 	s->counts.puts++;
 	s->counts.put_bytes += o->bytes;
 	insert(s, o);
@@ -240,6 +241,8 @@ static int list(struct sim_store *s, struct store_op *op)
 	uint64_t cap = sim_chance(s->sim, s->faults.short_list_ppm) ? between(s, 1, l->cap < 3 ? l->cap : 3) : l->cap;
 
 	for (l->ret_n = 0; l->ret_n < cap && has_prefix(s, i, op->key); i++) {
+		if (s->faults.unlisted && s->objects[i]->is_unlisted)
+			continue;
 		memcpy(l->entries[l->ret_n].key, s->objects[i]->key, STORE_KEY_BYTES);
 		l->entries[l->ret_n++].bytes = s->objects[i]->bytes;
 	}

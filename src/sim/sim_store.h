@@ -21,6 +21,7 @@ struct sim_store_faults {		/* chances in ppm for each request */
 	uint32_t silent_ppm, timeout_us;	/* no response, with or without the effect: E_TIMEOUT at last */
 	uint32_t wrong_bytes_ppm;		/* a get succeeds with a flipped bit */
 	uint32_t short_list_ppm;		/* a list returns fewer keys than it could */
+	const char *unlisted;			/* lists omit what is put meanwhile with this in its key; or NULL */
 	bool down;				/* an outage: every request fails or times out */
 };
 
@@ -34,6 +35,7 @@ struct sim_object {
 	char key[STORE_KEY_BYTES];
 	uint8_t *p;
 	uint64_t bytes;
+	bool is_unlisted;		/* while faults.unlisted is set */
 };
 
 struct sim_store {

@@ -4,6 +4,9 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
+
+#define PASSES_MAX 3			/* the second one finds what was put during the first */
 
 static void note_failure(struct store_purge *purge, const struct store_op *op, int err)
 {
@@ -16,6 +19,16 @@ static void finish(struct store_purge *purge)
 {
 	mem_free(purge->list.list.entries);
 	purge->done(purge, purge->err);
+}
+
+/* A listing may still show what was deleted, so a pass goes on after its last key, and the passes are counted. */
+static void list_next_page(struct store_purge *purge)
+{
+	struct store_list *list = &purge->list.list;
+
+	list->after = list->ret_more ? list->entries[list->ret_n - 1].key : NULL;
+	purge->passes += !list->ret_more;
+	purge->store->calls->submit(purge->store, &purge->list);
 }
 
 static void on_deleted(struct store_op *op, int err);
@@ -42,7 +55,7 @@ static void on_deleted(struct store_op *op, int err)
 	if (purge->in_flight == 0 && purge->err != OK)
 		finish(purge);
 	else if (purge->in_flight == 0)
-		purge->store->calls->submit(purge->store, &purge->list);
+		list_next_page(purge);
 }
 
 static void on_listed(struct store_op *op, int err)
@@ -51,6 +64,17 @@ static void on_listed(struct store_op *op, int err)
 
 	if (err != OK)
 		note_failure(purge, op, err);
+	if (err == OK && op->list.ret_n == 0 && op->list.after) {	/* the rest of this pass has vanished */
+		list_next_page(purge);
+		return;
+	}
+	if (err == OK && op->list.ret_n > 0 && purge->passes == PASSES_MAX) {
+		struct text message = text_open(purge->message, sizeof purge->message);
+
+		text_add(&message, "the store still lists objects that were deleted");
+		purge->hint = "It is tried again. If this lasts, see whether something else writes there.";
+		purge->err = E_AGAIN;
+	}
 	purge->next = 0;
 	for (int i = 0; i < STORE_PURGE_DELETES; i++)
 		delete_next(purge, &purge->deletes[i]);
@@ -61,6 +85,7 @@ static void on_listed(struct store_op *op, int err)
 void store_purge_run(struct store_purge *purge)
 {
 	purge->err = OK;
+	purge->passes = 0;
 	purge->list = (struct store_op){
 		.action = STORE_LIST, .key = purge->prefix, .done = on_listed, .user = purge,
 		.list = { .entries = mem_alloc(STORE_LIST_MAX * sizeof(struct store_entry)), .cap = STORE_LIST_MAX },

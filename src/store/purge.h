@@ -18,7 +18,7 @@ struct store_purge {
 	const char *hint;
 
 	struct store_op list, deletes[STORE_PURGE_DELETES];
-	uint32_t next, in_flight;
+	uint32_t next, in_flight, passes;
 	int err;
 };
 

@@ -12,7 +12,8 @@
 #define HINT_ENDPOINT "Check that " S3 "endpoint.url is the S3 API, with the right scheme and port, and see " S3 \
 	"path.style.access.enabled."
 #define HINT_POLICY "Allow s3:GetObject, s3:PutObject and s3:DeleteObject on the bucket's objects, and s3:ListBucket " \
-	"on the bucket. If the bucket's policy demands encryption, set " S3 "server.side.encryption."
+	"on the bucket. With a KMS key, also allow kms:GenerateDataKey and kms:Decrypt on it. If the bucket's policy " \
+	"demands encryption, set " S3 "server.side.encryption."
 #define HINT_KMS_KEY "Enable the KMS key with which the objects are encrypted."
 #define HINT_EXPIRED "Renew the temporary credentials, with their session token."
 #define HINT_TOKEN "Check " AWS "web.identity.token.file, and that the role trusts the token's issuer and audience."

@@ -24,6 +24,8 @@ tests_csim_run_SOURCES += src/broker/agent/agent_register.c src/txn/store.c
 tests_csim_run_SOURCES += src/broker/mirror/partition.c src/broker/mirror/offsets.c
 tests_csim_run_SOURCES += src/broker/tier/backup/upload.c src/broker/tier/backup/download.c src/backup/restore.c
 tests_csim_run_SOURCES += src/broker/tier/backup/point.c src/broker/tier/backup/sweep.c
+tests_csim_run_SOURCES += src/broker/coordinator/txn_barrier.c
+tests_csim_run_SOURCES += src/broker/tier/owner.c
 tests_csim_run_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 # Not libmem: heap.c takes its place.
 tests_csim_run_LDADD = src/sim/libsim.a $(HOST_LIBS) $(AGENT_LIBS) $(WORKER_LIBS) $(GROUPS_LIBS) src/part/libpartm.a \

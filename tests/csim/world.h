@@ -103,7 +103,8 @@
 	X(objects_set_aside, "histories set aside") X(accepted_losses, "losses in a tier accepted") \
 	X(broken_links, "outages of links") X(stuttering_disks, "disks that stutter") \
 	X(slow_quorums, "quorums with slow disks") X(retries_in_place, "retries on the same connection") \
-	X(store_outages, "outages of the store") \
+	X(store_outages, "outages of the store") X(unlisted_claims, "claims put and not listed") \
+	X(checked_purges, "purges compared with other replicas") \
 	X(staggered_losses, "power losses in turn") X(advised_losses, "calls on health's advice") \
 	X(overloads, "overloads") X(handovers, "handovers under acks=1") \
 	X(dropped_flows, "connections silently dropped") X(recreations, "topics created in a row") \

@@ -2,6 +2,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "broker/place.h"
 #include "broker/tier/backup/backup.h"
 #include "broker/tier/owner/look.h"
@@ -14,6 +15,8 @@
 #define RENEWALS_PER_SWEEP 12
 #define RENEWAL_WITH_BACKUP_US 15000000	/* a restore waits for two to be missed */
 #define LEASE_WAIT_MAX_US 30000000
+#define REPEAT_PAUSE_US 50000		/* doubled for each repeat, up to the lease */
+#define REPEATS_UNTIL_PROBLEM 6
 #define NODE_BYTES 1024
 #define MEMBER_MARK 0x80000000U		/* flipped in the place of a broker that has not been the owner yet */
 
@@ -31,6 +34,8 @@ struct owner_claimant {			/* this broker */
 	struct owner_rival rival;
 	struct store_op op;		/* of a step */
 	char key[TIER_KEY_MAX];
+	bool has_changed_store;		/* that request has succeeded, and it was the last step */
+	uint32_t repeats;		/* of the request, in a row, because the listing did not show its effect */
 };
 
 static uint64_t lease_us(const struct tier *t)
@@ -199,6 +204,24 @@ static void store_node(struct tier *t)
 	buf_release(&value);
 }
 
+static uint64_t repeat_pause_us(const struct tier *t)
+{
+	uint64_t us = 0;
+
+	for (uint32_t i = 0; i < t->owner.claimant->repeats && us < lease_us(t); i++)
+		us = us == 0 ? REPEAT_PAUSE_US : 2 * us;
+	if (mutant(REPEATS_AT_ONCE))
+		return 0;
+	return us < lease_us(t) ? us : lease_us(t);
+}
+
+bool tier_owner_lacks_listing(const struct tier *t)
+{
+	const struct owner_claimant *c = t->owner.claimant;
+
+	return c->repeats >= REPEATS_UNTIL_PROBLEM && c->op.action == STORE_PUT;
+}
+
 static void on_store_changed(struct store_op *op, int err)
 {
 	struct tier *t = op->user;
@@ -209,15 +232,24 @@ static void on_store_changed(struct store_op *op, int err)
 	}
 	if (op->action == STORE_PUT)
 		t->owner.failures = 0;
-	end_look(t, err == OK ? 0 : tier_owner_renewal_us(t));
+	t->owner.claimant->has_changed_store = err == OK;
+	end_look(t, err == OK ? repeat_pause_us(t) : tier_owner_renewal_us(t));
 }
 
 static void change_store(struct tier *t, enum store_action action, struct tier_name claim)
 {
 	static const char body[] = "This says which Moldau cluster owns the objects beside it. Do not remove it.\n";
 	struct owner_claimant *c = t->owner.claimant;
+	char key[TIER_KEY_MAX] = "";
 
-	tier_claim_format(&t->cluster_id, claim, c->key);
+	tier_claim_format(&t->cluster_id, claim, key);
+	/* Where listings lag, the next look asks for the same request. Without a pause that is hundreds a second. */
+	if (c->op.action != action || strcmp(key, c->key) != 0)
+		c->repeats = 0;
+	else if (c->has_changed_store && ++c->repeats == REPEATS_UNTIL_PROBLEM)
+		t->env->log(t->env, LOG_WARN, "the store's listing does not show a change that it has confirmed", key,
+			    "Use a store whose listings are consistent, without a cache in front of it.");
+	memcpy(c->key, key, sizeof c->key);
 	c->op = (struct store_op){ .action = action, .key = c->key, .done = on_store_changed, .user = t,
 				   .put = { .memory = body, .memory_len = sizeof body - 1 } };
 	t->env->store->calls->submit(t->env->store, &c->op);
@@ -274,6 +306,10 @@ static void take_step(struct tier *t, const struct owner_step *step)
 	const struct tier_claims *claims = &c->look.claims;
 	uint64_t renewal_us = tier_owner_renewal_us(t);
 
+	if (step->action != OWNER_PUT_NEXT && step->action != OWNER_DELETE_OLDEST) {
+		c->has_changed_store = false;
+		c->repeats = 0;
+	}
 	switch (step->action) {
 	case OWNER_WAIT:
 		end_look(t, step->pause_us);
@@ -426,7 +462,7 @@ void tier_owner_forget(struct tier *t)
 	t->owner.standing = TIER_UNDECIDED;
 	c->watch.has_begun = false;
 	c->look.is_outdated = true;
-	t->owner.failures = 0;
+	t->owner.failures = c->repeats = 0;
 	c->due_us = 0;
 	c->proposed = (struct meta_tier_claim){ .counter = 0 };
 }

@@ -44,6 +44,8 @@ bool tier_owner_has_lease(const struct tier *t, uint64_t asked_us);
 int tier_owner_ask_for_lease(struct tier *t, uint64_t asked_us) MUST_CHECK;
 /* Whether another cluster has lately been seen to renew its claim. */
 bool tier_owner_has_rival(const struct tier *t);
+/* Whether a claim was put several times, and the store's listing still lacks it. */
+bool tier_owner_lacks_listing(const struct tier *t);
 
 static inline bool tier_is_barred(const struct tier_owner *o)
 {

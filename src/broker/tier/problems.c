@@ -40,6 +40,8 @@ void tier_report_store_problems(struct tier *t)
 		return;
 	if (t->owner.failures >= TIER_UNREACHABLE_AFTER)
 		report(t, PROBLEM_TIER_STORE_UNREACHABLE, STR_NULL, t->env->node_id, t->owner.message);
+	else if (tier_owner_lacks_listing(t))
+		report(t, PROBLEM_TIER_LISTING_LAGS, STR_NULL, t->env->node_id, NULL);
 	else if (tier_is_barred(&t->owner))
 		report(t, codes[t->owner.standing], STR_NULL, t->env->node_id,
 		       tier_owner_has_rival(t) ? "that one is still running" : NULL);

@@ -8,6 +8,7 @@
 
 #define RESOURCE_TOPIC 2
 #define CONFIG_SET 0
+#define CLAIMS_PER_SECOND_MAX 12	/* of a broker */
 #define TIMEOUT_US (2 * SECONDS)	/* of a request that the store never responds to */
 
 typedef struct incremental_alter_configs_request_alterable_config config_change;
@@ -83,6 +84,17 @@ void tiers_forbid_changes(const char *reason)
 	tiers.forbidden = reason;
 }
 
+static void count_unlisted_claim(void)
+{
+	static uint64_t second, puts;
+
+	count(unlisted_claims);
+	puts = second == world.sim.now_us / SECONDS ? puts + 1 : 1;
+	second = world.sim.now_us / SECONDS;
+	if (puts > (uint64_t)CLAIMS_PER_SECOND_MAX * world.n_brokers)
+		violation("BACKS-OFF", "a claim that the store does not list is put %d times in a second", (int)puts);
+}
+
 /* A restored cluster may still store a claim that its quorum had decided on. */
 static void submit_guarded(struct store *store, struct store_op *op)
 {
@@ -90,6 +102,8 @@ static void submit_guarded(struct store *store, struct store_op *op)
 	bool is_change = op->action == STORE_PUT || op->action == STORE_DELETE;
 
 	copy_end_if_too_early();
+	if (op->action == STORE_PUT && bucket.faults.unlisted && strstr(op->key, bucket.faults.unlisted))
+		count_unlisted_claim();
 	if (is_change && tiers.forbidden && !backups.has_struck && !strstr(op->key, ".claim") &&
 	    ((struct guarded_port *)store)->port.bucket == &bucket)
 		violation("TIER-9", "%s %s %s", tiers.forbidden, op->action == STORE_PUT ? "stores" : "deletes",
@@ -319,6 +333,9 @@ void tiers_on_phase(void)
 	if (world.phase == PHASE_OUTAGE && tiers.has_outages) {	/* TIER-7: all clients must be served meanwhile */
 		trace("store", "FAULT: is down, and stays so");
 		bucket.faults.down = true;
+	} else if (world.phase == PHASE_OUTAGE && tiers.stormy.short_list_ppm > 0) {
+		trace("store", "FAULT: lists no new claims");
+		bucket.faults.unlisted = ".claim";
 	} else if (world.phase == PHASE_FAULTS) {
 		bucket.faults = tiers.stormy;
 		if (tiers.has_outages)

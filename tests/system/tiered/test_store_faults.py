@@ -3,13 +3,14 @@ import contextlib
 import ctypes
 import os
 
+import health
 import pytest
 from cluster import children, wait_for
 from isolated import isolated
 from kafka_schema import Connection
 
 from tiered.fault_proxy import FaultProxy
-from tiered.s3_mock import S3Mock, s3_settings, without_claims
+from tiered.s3_mock import Handler, S3Mock, s3_settings, without_claims
 from tiered.tiered_cluster import TieredCluster
 from tiered.tiered_topic import LAST_TIERED, TieredTopic
 
@@ -44,6 +45,28 @@ def test_a_store_that_is_silent_or_refuses_delays_only_the_uploads():
             wait_for("only the segments and a manifest are left",
                      lambda: len(without_claims(s3.objects())) == closed + 1, 60)
             wait_for("nothing waits", lambda: broker.metrics()[UPLOAD_LAG] == 0)
+        finally:
+            cluster.finish()
+
+
+@isolated
+def test_a_claim_that_the_listing_lacks_is_put_again_with_pauses_and_reported():
+    puts = []
+    put_object = Handler.put_object
+
+    def put_unlisted(handler, key, body):
+        puts.append(key)
+        return handler.respond(200, ETag="0") if key.endswith(".claim") else put_object(handler, key, body)
+    with S3Mock() as s3:
+        cluster = TieredCluster(settings=s3_settings(s3.url))
+        try:
+            with pytest.MonkeyPatch.context() as patch:
+                patch.setattr(Handler, "put_object", put_unlisted)
+                topic = TieredTopic(cluster.start()).produce(60)
+                health.wait_for_problem(cluster, "tier_listing_lags")
+                assert len(puts) < 100
+            topic.wait_uploaded()
+            health.wait_until_gone(cluster, "tier_listing_lags")
         finally:
             cluster.finish()
 
