@@ -67,6 +67,7 @@ src_broker_libagent_a_SOURCES += %D%/agent/agent_audit.c %D%/agent/agent_restore
 src_broker_libagent_a_SOURCES += %D%/agent/agent_security.c %D%/agent/telemetry.c %D%/agent/telemetry.h \
 	%D%/agent/prometheus.c %D%/agent/prometheus.h
 src_broker_libagent_a_SOURCES += %D%/agent/time/time.c %D%/agent/time/time.h %D%/agent/time/plan.c %D%/agent/time/plan.h
+src_broker_libagent_a_SOURCES += %D%/agent/compaction/purge_limit.c %D%/purge_limit.h
 src_broker_libagent_a_SOURCES += %D%/agent/agent_disk.c %D%/agent/disk_health.c
 AGENT_LIBS = src/broker/libagent.a src/broker/libhost.a src/broker/libfetcher.a src/controller/libcontroller.a src/broker/libgroups.a $(PCRE2_LIBS) $(RE2_LIBS)
 noinst_LIBRARIES += src/broker/libfetcher.a

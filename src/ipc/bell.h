@@ -149,6 +149,8 @@ enum bell_word {
 	BELL_BACKUP_HOLD_MS,
 	BELL_COMPACTIONS,
 	BELL_FOLLOWER_READ_MS,	/* monotonic: when a consumer last read from a follower; by workers */
+	BELL_PURGE_QUESTION,	/* broker/purge_limit.h */
+	BELL_PURGE_OFFSET,
 	BELL_WORDS = 64
 };
 unsigned bell_self(struct bells *b);

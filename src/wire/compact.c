@@ -257,7 +257,8 @@ int compact_keep(struct compact *c, const uint8_t *batch, size_t len, const uint
 	if (err != OK)
 		return err;
 	/* The horizon covers the whole batch, so it waits until all its records have displaced their older values. */
-	bool horizon = left.marker && !(h.attributes & BATCH_DELETE_HORIZON) && batch_last_offset(&h) < c->end;
+	bool horizon = left.marker && !(h.attributes & BATCH_DELETE_HORIZON) && batch_last_offset(&h) < c->end &&
+		       !c->keeps_tombstones;
 
 	if (left.records == h.records && !horizon && h.records > 0)
 		return OK;

@@ -37,7 +37,7 @@ struct compact {
 	struct compact_key *v;		/* open addressing */
 	uint64_t cap, n;		/* cap: a power of two, or 0 */
 	int64_t end;			/* offset of the first record that did not fit; else INT64_MAX */
-	bool keeps_tombstones;		/* set by the caller: also those whose horizon has passed */
+	bool keeps_tombstones;		/* set by the caller: none is purged, and none gets a horizon */
 	int64_t purged;			/* after the last one that went for that reason; 0: none did */
 	struct buf plain, body, out;
 };

@@ -8,6 +8,7 @@
 
 #include "backup/backups.h"
 #include "base/assert.h"
+#include "part/compaction/purge.h"
 #include "base/mem.h"
 #include "careless/careless.h"
 #include "log/log.h"
@@ -106,6 +107,33 @@ static void check_last_values(struct broker *b, struct partition *p, uint32_t sl
 	mem_free(present);
 }
 
+/* A consumer could read a deleted value from a follower, and go on at the leader, which lacks the tombstone. */
+static void check_purge(const struct broker *leader, struct partition *p, int64_t purged)
+{
+	const struct meta_part *part = quorum_partition(p);
+
+	for (int32_t i = 0; part && i < part->isr.n; i++) {
+		struct broker *b = &world.brokers[part->isr.v[i] - 1];
+		const struct replica *r = &b->replicas[p - world.partitions];
+		struct bytes batches;
+		struct part_view v;
+
+		if (b == leader || !b->table || !r->online || part_view(b->table, r->slot, &p->topic->id, &v) != OK)
+			continue;
+		bool *present = machine_memory.alloc((size_t)p->committed + 1);
+
+		for (int64_t offset = v.log_start, before = -1; offset > before && offset < purged &&
+		     offset < v.high_watermark && read_batches(b, r->slot, &v, offset, &batches);) {
+			before = offset;
+			mark_present(batches, p->committed, present);
+			offset = history_check_batches(p, batches, offset, v.high_watermark, "REPLICAS-AGREE", b->name);
+		}
+		count(checked_purges);
+		records_check_purge(p, present, purged, b->name);
+		mem_free(present);
+	}
+}
+
 /* A leader that no later one has followed yet must hold everything that is committed. */
 static void check_leader(struct broker *b, struct partition *p, uint32_t slot, const struct part_view *v)
 {
@@ -182,6 +210,13 @@ static void inspect_replica(struct broker *b, struct partition *p, uint32_t slot
 	if (!r->online || v.generation != r->view.generation || r->verified < v.local_log_start)
 		r->verified = v.local_log_start;
 	tiers_check_replica(b, p, &v);
+	int64_t purged = part_purge_offset(b->table, slot);
+
+	/* On a follower, and in a recovery, the offset also rises for records that others have compacted. */
+	if (r->online && r->view.leads && v.leads && v.leader_epoch == r->view.leader_epoch && purged > r->purged &&
+	    v.generation == r->view.generation && !careless.metadata_is_stale)
+		check_purge(b, p, purged);
+	r->purged = purged;
 	r->online = true;
 	r->view = v;
 	if (v.log_start > p->log_start)

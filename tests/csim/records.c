@@ -126,3 +126,18 @@ void records_check_last_values(const struct partition *p, const bool *present, c
 				  "was deleted at offset %lld", witness, (long long)offset, p->name, (long long)last);
 	}
 }
+
+void records_check_purge(const struct partition *p, const bool *present, int64_t purged, const char *witness)
+{
+	for (int64_t offset = p->log_start; offset < purged && offset < p->committed; offset++) {
+		if (!present[offset] || !is_visible(p, offset) || is_tombstone(p->records[offset]))
+			continue;
+		int64_t last = p->key_end[key_of(p->records[offset])] - 1;
+
+		if (last > offset && last < purged && is_tombstone(p->records[last]))
+			violation("TOMBSTONE-KEPT", "the leader of %s has purged up to %lld, and %s still has the "
+						    "value at %lld that offset %lld deletes",
+				  p->name, (long long)purged, witness,
+				  (long long)offset, (long long)last);
+	}
+}

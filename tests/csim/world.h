@@ -188,6 +188,7 @@ struct replica {			/* what inspect.c saw last */
 	bool online;
 	uint32_t slot;
 	struct part_view view;
+	int64_t purged;			/* its purge offset */
 	int64_t verified;		/* its records below this offset were compared with the history */
 };
 
@@ -389,6 +390,8 @@ void records_note_committed(struct partition *p);
 bool record_may_be_compacted(const struct partition *p, int64_t offset);
 /* present: by offset, what a replica with all committed records still holds. */
 void records_check_last_values(const struct partition *p, const bool *present, const char *witness);
+/* The same, when another replica has purged tombstones up to `purged`: it has no value that those delete. */
+void records_check_purge(const struct partition *p, const bool *present, int64_t purged, const char *witness);
 
 /* ---- admin.c, producer.c, consumer.c, transactions.c, group.c, operator.c ---- */
 

@@ -619,6 +619,7 @@ static void on_tick(struct loop_timer *t)
 	agent_announce_links(a);
 	agent_report_restore(a);
 	agent_report_missing_store(a);
+	agent_watch_purge_limits(a);
 	bell_beat(a->env->bells, agent_now_us(a) / 1000);
 	if (a->q && q_state(a->q) == Q_READY && !a->failed) {
 		ask_topics(a);
@@ -760,6 +761,7 @@ void agent_wake(struct role_env *env)
 	for (uint32_t slot; (slot = bell_take(env->bells, &all)) != UINT32_MAX;)
 		agent_review_slot(a, slot);	/* a follower has caught up, or a log has failed */
 	a->look = true;			/* storage finished slots */
+	agent_serve_purge_limit(a);
 }
 
 void agent_peer(struct role_env *env, int fd)

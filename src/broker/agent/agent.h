@@ -146,6 +146,7 @@ struct agent {
 	struct telemetry telemetry;
 	struct health_watch *health;
 	struct scraper scraper;		/* for DescribeProblems; the metrics listeners have another */
+	struct purge_limiter *purge_limiter;	/* NULL until the storage process first asks */
 	bool look;			/* the others may have changed */
 	uint64_t publish_us;		/* an image could not be published: when to try again; 0: it could */
 	struct uuid incarnation;
@@ -244,6 +245,13 @@ void agent_announce_links(struct agent *a);
 void agent_report_missing_store(struct agent *a);
 /* At the end of each turn. */
 void agent_hand_over(struct agent *a);
+
+/* ---- compaction/purge_limit.c ---- */
+
+/* When the agent is woken: takes up the question of the storage process, if there is one. */
+void agent_serve_purge_limit(struct agent *a);
+/* At each tick. */
+void agent_watch_purge_limits(struct agent *a);
 
 /* ---- agent_security.c ---- */
 

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "broker/backup_waits.h"
 #include "broker/part_conf.h"
+#include "broker/purge_limit.h"
 #include "broker/storage/storage.h"
 #include "part/compaction/cleaner.h"
 #include "part/compaction/purge.h"
@@ -32,7 +33,7 @@ struct seen {				/* of a slot */
 };
 
 struct candidate {			/* what a task has to do for the slot that is looked at */
-	bool clears, rolls, begins;
+	bool clears, rolls, begins, is_replicated;
 	struct part_conf conf;
 	struct part_compact_conf when;
 	int64_t now_ms, delete_retention_ms;
@@ -47,7 +48,7 @@ struct compactor {
 	struct part_compaction *ending;	/* the round, once the loop has let go of it */
 	struct part_compact_sums sums;
 	struct storage *st;
-	struct loop_timer timer;
+	struct loop_timer timer, limit_timer;
 	struct work work;
 	uint32_t at;			/* slot */
 	struct uuid uncompacted;	/* a topic that this turn has seen; its other slots are usually next */
@@ -97,6 +98,22 @@ static uint64_t backoff_us(const struct compactor *c)
 	return (ms < UINT32_MAX ? ms : UINT32_MAX) * 1000;
 }
 
+/* PURGE-4 */
+static void await_purge_limit(struct loop_timer *timer)
+{
+	struct compactor *c = timer->user;
+	struct role_env *env = c->st->env;
+	bool gives_up = c->st->draining || env->clock->mono_us(env->clock) - c->began_us > PURGE_LIMIT_WAIT_US;
+	int64_t limit = 0;
+
+	if (!purge_limit_take(env, &limit) && !gives_up) {
+		env->loop->calls->timer_set(env->loop, timer, PAUSE_US);
+		return;
+	}
+	part_compact_limit_purges(c->round, limit);
+	work(c);
+}
+
 static void begin(struct compactor *c, struct part_compaction *round)
 {
 	struct role_env *env = c->st->env;
@@ -121,7 +138,13 @@ static void begin(struct compactor *c, struct part_compaction *round)
 	c->began_us = env->clock->mono_us(env->clock);
 	if (c->st->draining)
 		part_compact_stop(round);
-	work(c);
+	if (!c->candidate.is_replicated) {
+		work(c);
+		return;
+	}
+	/* By the time, so that it differs from the last question of a process before this one too. */
+	purge_limit_ask(env, (uint32_t)(c->began_us / 100) | 1, c->at, part_compact_clean_offset(round));
+	await_purge_limit(&c->limit_timer);
 }
 
 static void say_done(struct compactor *c, const struct part_compact_sums *sums)
@@ -259,6 +282,7 @@ static void look_at(struct compactor *c, uint32_t slot)
 	struct role_env *env = c->st->env;
 	struct image_topic topic;
 	struct part_conf conf;
+	struct image_part part;
 	struct part_key key;
 	struct part_view v;
 
@@ -290,6 +314,7 @@ static void look_at(struct compactor *c, uint32_t slot)
 
 	c->candidate = (struct candidate){
 		.clears = is_new, .begins = !rests,
+		.is_replicated = !image_part(c->st->im, &topic, key.partition, &part) || part.replicas_n > 1,
 		.rolls = when.max_lag_ms < INT64_MAX,	/* the active segment must not outlive the lag */
 		.conf = conf, .when = when, .now_ms = time.now_ms,
 		.delete_retention_ms = topic.conf.delete_retention_ms, .active_segment = v.segment_base };
@@ -339,6 +364,7 @@ void compact_start(struct storage *st)
 
 	c->st = st;
 	c->timer = (struct loop_timer){ .fire = next, .user = c };
+	c->limit_timer = (struct loop_timer){ .fire = await_purge_limit, .user = c };
 	c->work = (struct work){ .run = run, .done = done };
 	st->compactor = c;
 	again_in(c, PAUSE_US);

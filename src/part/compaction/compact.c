@@ -727,6 +727,17 @@ int part_compact_next(struct part_table *t, struct part_compaction *c, uint64_t 
 	return err;
 }
 
+int64_t part_compact_clean_offset(const struct part_compaction *c)
+{
+	return c->mark.clean;
+}
+
+void part_compact_limit_purges(struct part_compaction *c, int64_t limit)
+{
+	if (limit < c->purge_limit && !mutant(PURGES_ALONE))
+		c->purge_limit = limit;
+}
+
 bool part_compact_over(const struct part_compaction *c)
 {
 	return c->over;

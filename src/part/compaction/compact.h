@@ -21,7 +21,7 @@
 enum part_clean_flag {
 	PART_CLEAN_ABORTED = 1U << 0,	/* the batch belongs to an aborted transaction: no record of it stays */
 	PART_CLEAN_RETAIN = 1U << 1,	/* the batch must stay, if necessary without records */
-	PART_CLEAN_NO_PURGE = 1U << 2,	/* its tombstones, or the marker, stay although their time is over */
+	PART_CLEAN_NO_PURGE = 1U << 2,	/* its tombstones, or the marker, stay, and their time does not begin */
 };
 
 struct part_cleaner {
@@ -49,6 +49,10 @@ struct part_compact_sums {
 /* *ret NULL: none is due. E_AGAIN: the same, but what was closed lately does not count yet. E_NOENT: not ONLINE. */
 int part_compact_begin(struct part_table *t, uint32_t slot, const struct part_conf *conf,
 		       const struct part_compact_conf *c, int64_t now_ms, struct part_compaction **ret) MUST_CHECK;
+/* Up to where the rounds before this one have compacted the log. */
+int64_t part_compact_clean_offset(const struct part_compaction *c);
+/* Lowers the purge_limit of a round, before its first part_compact_work(). */
+void part_compact_limit_purges(struct part_compaction *c, int64_t limit);
 /* Builds the key map, or rewrites one group of segments. */
 void part_compact_work(struct part_compaction *c, struct part_cleaner *cleaner);
 /* Puts in place what work() wrote. E_AGAIN: the lock is taken, call it again. Others end the round, which begins anew

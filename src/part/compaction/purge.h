@@ -10,6 +10,9 @@
  * PURGE-2 A follower whose log ends below the leader's purge offset starts again with an empty log, unless it did that
  *         in this leader epoch and nothing was purged ahead of it since.
  * PURGE-3 A leader purges nothing that a follower which keeps fetching has still to copy, so that copying ends.
+ * PURGE-4 A tombstone's delete.retention.ms begins only when all replicas have compacted past it, and it is purged only
+ *         while they say so (broker/purge_limit.h). Otherwise a consumer could read the value from a replica that has
+ *         not compacted yet, move to one that has already purged the tombstone, and keep the key for ever.
  */
 #ifndef PART_PURGE_H
 #define PART_PURGE_H

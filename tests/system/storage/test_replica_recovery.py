@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import shutil
 import struct
 import subprocess
 
@@ -112,6 +113,8 @@ def test_deleted_keys_and_aborted_records_do_not_return_with_a_follower(cluster)
     producer.produce("t", b"v", b"aborted", partition=0)
     assert producer.flush(60) == 0
     cluster.brokers[3].stop()
+    shutil.copytree(cluster.brokers[3].log_dir, f"{cluster.dir}/copy")
+    cluster.brokers[3].start()          # nothing is purged while it is away, so it will return with that copy
     producer.abort_transaction(60)
     wait_for("the marker", lambda: list_offset(cluster, "t", -1) == 3, 60)
     assert not any(send(cluster, "t", [(b"deleted", None)]))
@@ -123,10 +126,63 @@ def test_deleted_keys_and_aborted_records_do_not_return_with_a_follower(cluster)
     compact_away(cluster, "t", range(4))
     cluster.brokers[1].stop()           # what it has purged is not forgotten
     cluster.brokers[1].start()
+    cluster.brokers[3].stop()
+    cluster.brokers[3].wipe()
+    shutil.move(f"{cluster.dir}/copy", cluster.brokers[3].log_dir)
+    shutil.rmtree(cluster.brokers[3].run_dir, ignore_errors=True)
     cluster.brokers[3].start()
     move(cluster, "t", [3, 1, 2])
     state = {m.key(): m.value() for m in read_messages(cluster, "t")[0]}
     assert {key for key, value in state.items() if value} == {b"committed", b"filler"}
+
+
+def test_a_tombstone_stays_until_every_replica_has_lost_the_value(cluster):
+    """A consumer reads the value from broker 3, which has not compacted, and goes on at the leader."""
+    cluster.create_topic("t", configs={**COMPACTED, "delete.retention.ms": 100})
+    move(cluster, "t", [1, 2, 3])
+    assert not any(send(cluster, "t", [(b"deleted", b"v")]) + send(cluster, "t", [(b"other", b"v")]))
+    late = cluster.brokers[3]
+    late.stop()
+    late.settings["log.cleaner.backoff.ms"] = 3_600_000
+    late.start()
+    cluster.wait_in_sync("t")
+    assert not any(send(cluster, "t", [(b"deleted", None)]))
+    compact_away(cluster, "t", [0])
+
+    def find_warning():
+        assert not any(send(cluster, "t", [(b"filler", b"v")]))
+        return next((p for p in health.report(cluster)["details"] if p["code"] == "tombstones_kept"), None)
+    assert "t-0 keeps its tombstones, because broker 3" in wait_for("a warning", find_warning, 90)["message"]
+    assert 0 in wait_for("the follower's log", lambda: stored_batches(late, "t"))
+    for broker in cluster.brokers[1], cluster.brokers[2]:
+        assert 2 in wait_for("the log", lambda broker=broker: stored_batches(broker, "t"))
+
+    late.stop()                         # a replica that is down counts too
+    for _ in range(10):
+        find_warning()
+    assert 2 in wait_for("the log", lambda: stored_batches(cluster.brokers[1], "t"))
+    late.settings["log.cleaner.backoff.ms"] = 100
+    late.start()
+    compact_away(cluster, "t", [2])
+    assert 0 not in wait_for("the follower's log", lambda: stored_batches(late, "t"))
+    health.wait_until_gone(cluster, "tombstones_kept")
+
+
+def test_a_replica_that_was_moved_away_while_its_broker_was_down_can_come_back(cluster):
+    cluster.create_topic("t")
+    move(cluster, "t", [1, 2, 3])
+    assert not any(send(cluster, "t", numbered(0, 10)))
+    broker = cluster.brokers[3]
+    broker.stop()
+    move(cluster, "t", [1, 2])
+    broker.start()
+    for stray in wait_for("the replica is set aside", lambda: glob.glob(f"{broker.log_dir}/*-stray")):
+        shutil.rmtree(stray)
+    broker.stop()
+    broker.start()
+    move(cluster, "t", [3, 1, 2])
+    assert read(cluster, "t") == {0: [b"%d" % n for n in range(10)]}
+    assert "damaged" not in broker.log() and not glob.glob(f"{broker.log_dir}/*-damaged")
 
 
 def test_a_follower_returns_to_a_leader_that_was_filled_from_a_compacted_log(cluster):

@@ -6,6 +6,7 @@
 #include "broker/worker/api/guard.h"
 #include "broker/worker/worker.h"
 #include "ipc/replica_traffic.h"
+#include "log/log.h"
 #include "part/stall.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
@@ -21,6 +22,14 @@ struct describer {
 	struct describe_log_dirs_response response;
 	struct describe_log_dirs_response_describe_log_dirs_result directory;
 	int32_t topic, partition;	/* the next one to measure */
+};
+
+struct clean_offset_read {
+	struct work work;		/* first member */
+	struct req *q;
+	struct disk *disk;
+	struct log_path directory;
+	partition_result *out;
 };
 
 static bool is_hosted(struct worker *w, const struct image_topic *t, int32_t index)
@@ -46,7 +55,8 @@ static bool add_topic(struct req *q, struct describer *d, const struct image_top
 	for (int32_t k = 0; k < n; k++)
 		if (is_hosted(q->w, t, indexes ? indexes[k] : k))
 			out->partitions[out->partitions_n++] = (partition_result){
-				.partition_index = indexes ? indexes[k] : k, .tier_bytes = -1, .local_log_start = -1 };
+				.partition_index = indexes ? indexes[k] : k, .tier_bytes = -1, .local_log_start = -1,
+				.clean_offset = -1 };
 	d->directory.topics_n += out->partitions_n > 0;
 	return true;
 }
@@ -139,6 +149,46 @@ static void measure_some(struct wait_timer *timer)
 		req_no_answer(q);
 }
 
+/* On the work thread. A log that was never compacted has no such file. */
+static void read_clean_offset(struct work *work)
+{
+	struct clean_offset_read *read = (struct clean_offset_read *)work;
+	struct log_compacted mark;
+
+	if (log_compacted_read(read->disk, read->directory.s, &mark) == OK && mark.clean > read->out->clean_offset)
+		read->out->clean_offset = mark.clean;
+}
+
+static void on_clean_offset_read(struct work *work)
+{
+	measure_some(&((struct clean_offset_read *)work)->q->timer);
+}
+
+/* Moldau's own field, for PURGE-4. True: the response goes on when compaction-checkpoint has been read. */
+static bool begin_clean_offset(struct req *q, struct describer *d, const struct uuid *topic_id)
+{
+	struct role_env *env = q->w->env;
+	struct api_place place;
+	struct part_view view;
+
+	if (uuid_is_zero(topic_id) || d->directory.topics_n == 0)
+		return false;
+	const topic_result *topic = d->directory.topics;
+	partition_result *out = topic->partitions;
+	struct clean_offset_read *read = arena_alloc(&q->arena, sizeof *read);
+
+	out->clean_offset = 0;
+	api_find(q->w, topic->name, NULL, out->partition_index, -1, &place);
+	if (!read || !place.known || part_view(env->table, place.part.slot, topic_id, &view) != OK)
+		return false;
+	out->clean_offset = view.log_start;	/* retention removes values too */
+	*read = (struct clean_offset_read){ .work = { .run = read_clean_offset, .done = on_clean_offset_read }, .q = q,
+					    .disk = env->disk, .out = out };
+	log_path_folder(&read->directory, env->log_dir, topic->name.p, out->partition_index);
+	env->work->submit(env->work, &read->work);
+	return true;
+}
+
 void api_describe_log_dirs(struct req *q)
 {
 	struct describe_log_dirs_request *m = req_decode(q, &wire_describe_log_dirs_request, sizeof *m);
@@ -174,7 +224,8 @@ void api_describe_log_dirs(struct req *q)
 	list_stalled_replicas(q, d);
 	q->op = d;
 	q->timer.fire = measure_some;
-	measure_some(&q->timer);
+	if (!begin_clean_offset(q, d, &m->compacted_topic))
+		measure_some(&q->timer);
 }
 
 /* A broker has one log directory, so a replica is either in the wanted one already or cannot get there. */
