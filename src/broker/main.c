@@ -35,7 +35,8 @@ static void choose_run_dir(struct host *h)
 	snprintf(h->run_dir, sizeof h->run_dir, "%s/moldau-%u-%08x", base, (unsigned)getuid(), id);
 }
 
-static int find_dirs(struct host *h, char *err)
+/* E_NOENT: this is a child, and the log directory has gone. If it made a new one, replicas would be refilled there. */
+static int find_dirs(struct host *h, bool is_child, char *err)
 {
 	struct str dir;
 	int32_t at = 0;
@@ -43,7 +44,11 @@ static int find_dirs(struct host *h, char *err)
 
 	conf_list_next(str_of(conf_log_dir(h->conf)), &at, &dir);	/* conf_check() saw that there is one */
 	snprintf(rel, sizeof rel, "%.*s", (int)dir.len, dir.p);
-	int made = shm_mkdir(rel);
+	if (is_child && access(rel, F_OK) != 0 && errno == ENOENT) {
+		snprintf(err, CONF_ERR_BYTES, "the log directory was removed: %.200s", rel);
+		return E_NOENT;
+	}
+	int made = is_child ? OK : shm_mkdir(rel);
 	if (made != OK || !realpath(rel, real) || strlen(real) >= sizeof h->log_dir) {
 		snprintf(err, CONF_ERR_BYTES, "cannot use the log directory %.200s: %s; see log.dirs", rel,
 			 strerror(errno));
@@ -177,8 +182,13 @@ int main(int argc, char **argv)
 		return host_check_reload(&h, o.settings) == OK ? SUPER_DONE : SUPER_USAGE;
 	if (st == OK && !o.role && !over)
 		st = host_preflight(&h, o.check ? say_warning : NULL, err);
-	if (st == OK && !o.check)
-		st = find_dirs(&h, err);
+	if (st == OK && !o.check) {
+		st = find_dirs(&h, o.role != NULL, err);
+		if (st == E_NOENT) {
+			log_os("supervisor", LOG_OS_ERROR, err, NULL, NULL);
+			return SUPER_LOST;
+		}
+	}
 	if (st < OK) {
 		if (o.role)
 			log_os("supervisor", LOG_OS_ERROR, err, NULL, NULL);

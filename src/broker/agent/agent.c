@@ -21,7 +21,6 @@
 #define TICK_US 200000
 #define SOON_US 4000			/* for a replica that was locked; storage reports those that it opens */
 #define REOPEN_US 200000		/* at least so long between two new sessions */
-#define AWAY_US 3000000			/* without a session for so long: somebody has to be told */
 #define SETTLE_US 500000		/* an image waits this long for its new partitions to serve */
 #define REPUBLISH_US 500000		/* after an image that could not be published */
 #define IMAGE_MAX (UINT64_C(1) << 30)
@@ -222,6 +221,16 @@ static void identify_storage(struct agent *a, const struct log_dir_meta *before,
 	save(a, "/agent.storage", s, sizeof *s);
 }
 
+/* A new directory beside the table of the old one would be refilled, and count as a copy until that is noticed. */
+static bool has_lost_directory(struct agent *a)
+{
+	if (atomic_load(bell_word(a->env->bells, BELL_TABLE_GEN)) == 0)
+		return false;
+	agent_fail(a, SUPER_LOST, "the log directory was removed or replaced: the broker stops", a->env->log_dir,
+		   "Restore the directory, or start on an empty one, which other replicas then refill.");
+	return true;
+}
+
 /* meta.properties is ours, or is made; the table is opened. cluster null: the quorum was not heard yet, so
  * nothing is written and only a table that is there already is taken. */
 static bool open_storage(struct agent *a, const struct uuid *cluster)
@@ -234,6 +243,8 @@ static bool open_storage(struct agent *a, const struct uuid *cluster)
 
 	if (a->table_open || (rc == E_NOENT && !cluster))
 		return a->table_open;
+	if (rc == E_NOENT && has_lost_directory(a))
+		return false;
 	if (rc == E_NOENT) {
 		meta = (struct log_dir_meta){ .cluster_id = *cluster, .node_id = env->node_id };
 		random_uuid(&env->rng, &meta.dir_id);
@@ -543,25 +554,6 @@ static const struct q_events events = {
 	.on_snapshot_begin = on_snapshot_begin, .on_snapshot_end = on_snapshot_end, .on_live = on_live,
 };
 
-/* The broker waits, or serves what it knows; this says why nothing else happens. */
-static void watch_session(struct agent *a)
-{
-	uint64_t now = agent_now_us(a);
-
-	if (a->failed || (a->q && q_state(a->q) == Q_READY))
-		return;
-	if (a->away_us == 0)
-		a->away_us = now;
-	if (a->away_told || now - a->away_us < AWAY_US)
-		return;
-	a->away_told = true;
-	agent_log(a, LOG_WARN, atomic_load(bell_word(a->env->bells, BELL_IMAGE_GEN)) == 0 ?
-		  "no session with the quorum: the broker waits for it" :
-		  "no session with the quorum: clients are served, but topics and settings cannot change",
-		  conf_str(a->env->conf, "quorum.bootstrap"),
-		  "Start moldau-quorum there (a majority of its nodes), or correct quorum.bootstrap and quorum.tls.*.");
-}
-
 /* Such a read has all that the cluster had when it was asked for, whichever node answers. Each create, growth and
  * delete changes /topics. */
 static void on_topics(void *ctx, int err, int64_t zxid, const struct q_node *v, uint32_t n)
@@ -611,7 +603,7 @@ static void on_tick(struct loop_timer *t)
 	struct agent *a = t->user;
 
 	a->look = true;
-	watch_session(a);
+	agent_watch_session(a);
 	agent_renew_lease(a, TICK_US / 1000);
 	agent_update_time(a);
 	agent_end_stale_handovers(a);

@@ -234,7 +234,8 @@ void agent_review_slot(struct agent *a, uint32_t slot);
 
 /* ---- agent_presence.c ---- */
 
-/* At each tick. */
+/* Both at each tick. */
+void agent_watch_session(struct agent *a);
 void agent_renew_lease(struct agent *a, uint64_t tick_ms);
 /* After which a node of the quorum is left for another. */
 uint32_t agent_quorum_silence_ms(const struct agent *a);

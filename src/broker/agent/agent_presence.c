@@ -18,6 +18,7 @@
 #define PATH_BYTES 64
 #define VALUE_BYTES 256
 #define QUORUM_SILENCE_MS 400		/* at least */
+#define AWAY_US 3000000			/* without a session for so long: somebody has to be told */
 #define WITNESS_MS 600			/* for the fetcher to ask other brokers */
 
 static bool is_connected(const struct agent *a)
@@ -116,6 +117,25 @@ static void update_isolation(struct agent *a, uint64_t now_ms, uint64_t timeout_
 			  "neither the quorum nor other brokers respond", "Check the network and the other hosts.");
 	else
 		agent_log(a, LOG_INFO, "this broker is no longer isolated", NULL, NULL);
+}
+
+/* The broker waits, or serves what it knows; this says why nothing else happens. */
+void agent_watch_session(struct agent *a)
+{
+	uint64_t now = agent_now_us(a);
+
+	if (a->failed || (a->q && q_state(a->q) == Q_READY))
+		return;
+	if (a->away_us == 0)
+		a->away_us = now;
+	if (a->away_told || now - a->away_us < AWAY_US)
+		return;
+	a->away_told = true;
+	agent_log(a, LOG_WARN, atomic_load(bell_word(a->env->bells, BELL_IMAGE_GEN)) == 0 ?
+		  "no session with the quorum: the broker waits for it" :
+		  "no session with the quorum: clients are served, but topics and settings cannot change",
+		  conf_str(a->env->conf, "quorum.bootstrap"),
+		  "Start moldau-quorum there (a majority of its nodes), or correct quorum.bootstrap and quorum.tls.*.");
 }
 
 void agent_renew_lease(struct agent *a, uint64_t tick_ms)

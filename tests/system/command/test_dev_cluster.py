@@ -84,9 +84,20 @@ def test_a_broker_whose_directory_is_deleted_is_refilled(dev):
     wait_for("a copy", lambda: segment.exists() and b"kept" in segment.read_bytes())
     shutil.rmtree(Path(cluster.data, "broker-2").rename(f"{cluster.dir}/deleted"), ignore_errors=True)
     cluster.kills["supervisor"] = 1
-    wait_for("the broker stops", lambda: "the log directory was removed" in cluster.tail(1000), 60)
-    wait_for("it is started again", lambda: cluster.restarts().get("supervisor") == 1, 60)
     wait_for("a new copy", lambda: segment.exists() and b"kept" in segment.read_bytes(), 60)
+    assert "the log directory was removed" in cluster.tail(1000)
+
+
+def test_a_new_agent_does_not_create_a_deleted_directory_again(replicated):
+    broker = replicated(brokers=1).brokers[1]
+    roles = {re.search(r"--role (\w+)", command)[1]: pid for pid, command in children(broker.process.pid).items()}
+    os.kill(roles["storage"], signal.SIGSTOP)       # it would notice too, a little later
+    os.rename(broker.log_dir, f"{broker.log_dir}-deleted")
+    os.kill(roles["agent"], signal.SIGKILL)
+    broker.role_kills += 1
+    wait_for("the new agent notices", lambda: "the log directory was removed" in broker.log())
+    os.kill(roles["storage"], signal.SIGCONT)
+    assert broker.process.wait(60) != 0 and not os.path.exists(broker.log_dir)
 
 
 def test_no_broker_is_killed_for_a_stalled_quorum(dev):
