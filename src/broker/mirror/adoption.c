@@ -88,6 +88,12 @@ static void finish_partition(struct task *t, struct adoption *a, struct task_top
 		refuse(topic, STR("This cluster has a topic of this name with records of its own. \"moldau mirror "
 				  "create "
 				  "--adopt\" can set them aside."));
+	/*
+	 * Nothing below the leader's log start was compared. A replica that was down, or a power loss, can bring
+	 * expired records of this cluster back there, in place of the source's. So every replica begins again, empty.
+	 */
+	if (c->common_end < 0 && source->start < here->start && !topic->existing.is_tiered)
+		a->wanted.partings[a->index] = 0;
 	a->index++;
 	a->phase = AT_START;
 }
@@ -220,6 +226,7 @@ void adoption_consider(struct task *t, struct task_topic *topic, const struct im
 	topic->existing.id = here->id;
 	topic->existing.partitions = here->partitions;
 	topic->existing.is_compacted = here->conf.cleanup & CLEANUP_COMPACT;
+	topic->existing.is_tiered = here->conf.tiered;
 	topic->is_adoptable = stored->selection_is_new && stored->state == MIRROR_ACTIVE &&
 			      image_level(t->process->image) >= META_LEVEL_BACKUPS &&
 			      (stored->adopts || (record->is_abandoned &&

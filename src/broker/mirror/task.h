@@ -35,7 +35,7 @@ struct source_partition {
 struct existing_topic {			/* a writable one that has the name of a selected topic */
 	struct uuid id;
 	int32_t partitions;
-	bool is_compacted;
+	bool is_compacted, is_tiered;
 	struct mirror_topic_record record;	/* zero unless it was a mirror topic */
 };
 

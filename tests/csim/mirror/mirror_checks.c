@@ -147,8 +147,8 @@ static bool check_record(struct reading *r, int64_t offset, uint64_t id)
 {
 	struct partition *p = r->source;
 
-	/* A replica that was down has missed the retention that came before the adoption. */
-	bool has_expired = p->topic->retention_ms >= 0 && offset < r->copy->parting;
+	/* A replica that was down has missed the retention before the adoption. The source has nothing there either. */
+	bool has_expired = p->topic->retention_ms >= 0 && offset < r->copy->parting && offset < p->log_start;
 
 	if (id >> 32 == MIRROR_OWN_PRODUCER && r->copy->state != MIRROR_TOPIC_PROMOTED && !has_expired)
 		violation("MIRROR-READ-ONLY", "%s has a client's record in the copy of %s", r->broker->name, p->name);
