@@ -37,20 +37,26 @@ public class ShareClient {
     }
 
     /** Prints "got PARTITION OFFSET" for each delivery and "confirmed PARTITION OFFSET" for each commit that succeeded. */
+    static final int POLL_RECORDS = 100;
+
     static void work(String[] args, AtomicBoolean stop) {
-        try (var consumer = subscribe(args, Map.of("max.poll.records", 100))) {
+        try (var consumer = subscribe(args, Map.of("max.poll.records", POLL_RECORDS))) {
             consumer.setAcknowledgementCommitCallback((offsets, error) -> {
                 if (error == null)
                     offsets.forEach((partition, own) -> own.forEach(offset -> print("confirmed", partition.partition(), offset)));
             });
-            while (!stop.get())
-                for (var record : consumer.poll(Duration.ofMillis(200)))
+            while (!stop.get()) {
+                var records = consumer.poll(Duration.ofMillis(200));
+                for (var record : records)
                     print("got", record.partition(), record.offset());
+                if (records.count() < POLL_RECORDS)
+                    System.out.println(Thread.currentThread().getName() + " drained all");
+            }
         }
     }
 
     static void print(String event, int partition, long offset) {
-        System.out.println(event + " " + partition + " " + offset);
+        System.out.println(Thread.currentThread().getName() + " " + event + " " + partition + " " + offset);
     }
 
     public static void main(String[] args) throws Exception {
