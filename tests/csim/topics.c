@@ -8,6 +8,7 @@
 #include "tiers.h"
 
 #define INITIAL_PARTITIONS_MAX 2
+#define RETENTION_MS_MIN 1400		/* well above the error that TIER-4 allows the time, or that could not fail */
 
 /* A fault that destroys one copy is only survivable where a second one is required. */
 int32_t topic_copies_needed(void)
@@ -45,7 +46,8 @@ static void choose_cleanup(struct topic *t)
 	t->delete_retention_ms = (int32_t)random_between(0, one_in(2) ? 200 : 2000);
 	t->segment_ms = t->compacted || one_in(2) ? (int32_t)random_between(100, one_in(2) ? 500 : 3000) : -1;
 	t->retention_ms = t->deletes && t->segment_ms > 0 && one_in(t->compacted || t->transactional ? 4 : 2) ?
-			  (int32_t)random_between(100, one_in(2) ? 500 : 4000) : -1;
+				  RETENTION_MS_MIN + (int32_t)random_between(100, one_in(2) ? 500 : 3000) :
+				  -1;
 	t->purged = t->deletes && one_in(2);
 }
 

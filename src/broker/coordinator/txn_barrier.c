@@ -7,6 +7,7 @@
  * BACKUP_BARRIER_US, which breaks it. So does a shard that comes or goes, since it may bring half-done commits.
  */
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "broker/backup_waits.h"
 #include "broker/coordinator/groups.h"
 
@@ -80,7 +81,7 @@ bool txn_barrier_holds(struct gproc *p, uint64_t number)
 			atomic_store(word(p, BELL_BARRIER_BROKEN), asked);
 		return false;
 	}
-	if (number <= b->last_early)
+	if (number <= b->last_early || mutant(BARRIER_HOLDS_NOTHING) || mutant(NO_BARRIER))
 		return false;
 	if (!b->has_waiters) {
 		b->timer.fire = on_timeout;
@@ -113,7 +114,7 @@ void txn_barrier_poll(struct gproc *p)
 		b->last_early = b->commits;
 		b->early = b->open;
 	}
-	if (b->early == 0)
+	if (b->early == 0 || mutant(BARRIER_DRAINS_NOTHING) || mutant(NO_BARRIER))
 		announce_drained(p);
 }
 

@@ -77,8 +77,7 @@ static int64_t larger(int64_t a, int64_t b)
 
 void tiers_note_timestamp(const struct partition *p, int64_t offset, int64_t timestamp)
 {
-	if (p->topic->tiered)
-		offset_of(p, offset)->timestamp = timestamp;
+	offset_of(p, offset)->timestamp = timestamp;
 }
 
 void tiers_note_other_records(const struct partition *p, int64_t end)
@@ -93,7 +92,7 @@ static void check_expired(const struct partition *p, int64_t start, const char *
 
 	/* 0 stands for retention.bytes=0, which also deletes what a wrong clock has dated in the future. */
 	for (; s->expired < start && s->expired < s->offsets_n; s->expired++)
-		if (s->expired >= p->deleted_below && retention_ms != 0 &&
+		if (s->expired >= p->deleted_below && retention_ms != 0 && !record_may_be_compacted(p, s->expired) &&
 		    (retention_ms < 0 || now_ms + TIME_ERROR_MS - s->offsets[s->expired].timestamp < retention_ms))
 			violation("TIER-4", "%s starts %s at offset %lld, but offset %lld is only %lld ms old", witness,
 				  p->name, (long long)start, (long long)s->expired,
