@@ -321,6 +321,7 @@ static void fill_key(struct part_table *t, uint32_t slot, struct part_record *r,
 	atomic_store(&r->syncing, 0);
 	atomic_store(&r->role, part_role_word(key->replicated ? PART_FOLLOWER : PART_SOLE, -1, 0, 0));
 	atomic_store(&r->partition_epoch, -1);
+	atomic_store(&r->is_added, key->is_added);
 	atomic_store(&r->suspect, 0);
 	atomic_store(&r->damage, 0);
 	atomic_store(&r->unreadable, 0);

@@ -96,6 +96,7 @@ struct part_key {
 	int32_t dir;			/* log directory index; 0 today */
 	bool future;			/* a move between directories; false today */
 	bool replicated;		/* part_slot_open() only: it starts as a follower (role.h) */
+	bool is_added;			/* the same: a reassignment adds it, and nobody counts on what it had before */
 	struct part_tier tier;		/* the same: its recovery needs it */
 };
 

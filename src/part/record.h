@@ -228,6 +228,8 @@ struct part_record {
 	_Atomic uint32_t follower_reads;
 	/* Lock owner, after writing leader-epoch-checkpoint: how many of W_EPOCH's count the file has. */
 	_Atomic uint32_t epochs_written;
+	/* part_key.is_added. Written with the key. */
+	_Atomic uint32_t is_added;
 	/* Lock owner, before PART_INTENT_RESET: where the empty log begins. */
 	_Atomic uint64_t reset_offset;
 	/* enum part_damage_state, moved by compare-and-swap; a recovery starts it anew. The offsets are stored before

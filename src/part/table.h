@@ -405,6 +405,8 @@ bool part_avoid_damage(struct part_record *r, int64_t offset, int64_t *limit);
 int part_snapshot_now(struct part_table *t, uint32_t slot) MUST_CHECK;
 /* checkpoint.c, before a replica is recovered or removed: see checkpoint.h. */
 void part_checkpoint_cancel(struct part_table *t, uint32_t slot);
+/* Before a slot is recovered: drops the entry that an earlier replica of an added one has left. */
+int part_checkpoint_forget_former(struct part_table *t, uint32_t slot, struct part_record *r) MUST_CHECK;
 
 /* ---- snapshot.c ------------------------------------------------------------------------------- */
 

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/text.h"
 #include "broker/agent/agent.h"
+#include "controller/partition.h"
 #include "meta/level.h"
 #include "part/history.h"
 #include "broker/limit.h"
@@ -109,12 +110,20 @@ static bool continues_tier(struct agent *a, const struct meta_topic *t, int32_t 
 	return false;
 }
 
+static bool is_added(const struct meta_part *p, int32_t node)
+{
+	struct meta_ids added = partition_select_replicas(p, p->adding);
+
+	return meta_ids_has(&added, node) && !partition_is_candidate(p, node) && !meta_ids_has(&p->former, node);
+}
+
 static void open_slot(struct agent *a, struct meta_topic *t, int32_t idx)
 {
 	struct meta_part *p = &t->parts[idx];
 	/* With a tier, a sole replica too serves nobody before continues_tier() has agreed. After a restore
 	 * it may not be the sole one. */
 	struct part_key key = { .topic_id = t->id, .partition = idx, .tier = effective_tier(a, t, idx),
+				.is_added = is_added(p, a->env->node_id),
 				.replicated = p->replicas.n > 1 || committed_tier(a, t, idx).end > 0 ||
 					      meta_restore_is_open(&a->m->restore) };
 	uint32_t slot;

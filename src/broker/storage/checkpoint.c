@@ -1,18 +1,34 @@
 /* checkpoint.c - periodic checkpoints. Tasks write and publish them; their syncs run on the disk's threads. */
 #include "part/recovery/checkpoint.h"
 
+#include "base/text.h"
 #include "broker/storage/storage.h"
+#include "log/log.h"
+#include "meta/state.h"
 
 struct snapshot_failure {
 	uint32_t slot;
 	int err;
 };
 
+static bool has_directory(const struct checkpointer *c, struct str topic, int32_t partition)
+{
+	char name[META_NAME_MAX + 1];
+	struct text text = text_open(name, sizeof name);
+	struct log_path path;
+	struct uuid id;
+
+	text_str(&text, topic);
+	log_path_folder(&path, c->housekeeper->log_dir, name, partition);
+	return log_topic_id_read(c->housekeeper->disk, path.s, &id) != E_NOENT;
+}
+
 /*
- * On the housekeeping thread. The entry of a replica that was moved away while this broker was down has to go. If the
- * replica were moved back, its new and empty directory would count as having lost the records that the entry names.
+ * On the housekeeping thread. The entry of a replica that was moved away while this broker was down has to go, or no
+ * stop would be clean again. It stays until the agent has set the directory aside, because the image may be that of a
+ * restored quorum, which will yet claim the replica.
  */
-static bool is_assigned_here(void *ctx, const struct uuid *topic_id, int32_t partition)
+static bool replica_exists(void *ctx, const struct uuid *topic_id, int32_t partition)
 {
 	const struct checkpointer *c = ctx;
 	struct image_topic topic;
@@ -27,7 +43,7 @@ static bool is_assigned_here(void *ctx, const struct uuid *topic_id, int32_t par
 	for (int32_t i = 0; i < part.replicas_n; i++)
 		if (part.replicas[i] == c->node_id)
 			return true;
-	return false;
+	return has_directory(c, topic.name, partition);
 }
 
 /* The same. */
@@ -63,7 +79,7 @@ static void report_failures(struct storage *st, struct checkpointer *c)
 /* Other tasks write checkpoints too. They keep every entry, and leave failed snapshots to the next one from here. */
 static void set_callbacks(struct part_table *table, struct checkpointer *c)
 {
-	part_on_checkpoint(table, c ? is_assigned_here : NULL, c ? note_failure : NULL, c);
+	part_on_checkpoint(table, c ? replica_exists : NULL, c ? note_failure : NULL, c);
 }
 
 static void publish_checkpoint(struct task *task, const struct housekeeper *h)
@@ -125,6 +141,7 @@ void checkpoint_if_due(struct storage *st)
 	st->checkpoint_due = false;
 	st->checkpointing = true;
 	st->checkpointer.image = st->im;
+	st->checkpointer.housekeeper = &st->housekeeper;
 	st->checkpointer.node_id = st->env->node_id;
 	housekeeping_submit(st, &st->checkpointer.task, write_checkpoint, on_written);
 }
@@ -135,6 +152,7 @@ int checkpoint_last(struct storage *st, bool is_clean)
 
 	must(st->tasks_pending == 0 && !st->checkpointing);
 	c->image = st->im;
+	c->housekeeper = &st->housekeeper;
 	c->node_id = st->env->node_id;
 	set_callbacks(st->housekeeper.table, c);
 	int err = part_checkpoint(st->housekeeper.table, is_clean);

@@ -130,6 +130,7 @@ struct reserver {			/* reserve.c */
 struct checkpointer {			/* checkpoint.c */
 	struct task task;
 	struct image *image;		/* that the task reads, and that stays mapped meanwhile; or NULL */
+	const struct housekeeper *housekeeper;
 	int32_t node_id;
 	struct log_syncs *syncs;
 	struct snapshot_failure *failures;

@@ -493,6 +493,29 @@ int part_checkpoint(struct part_table *t, bool clean)
 	return adopt_checkpoint(t, &c, write_checkpoint(t, clean, &c, NULL));
 }
 
+/*
+ * A replica that was moved away may still be in the checkpoint when it is moved back, as after a crash that followed
+ * its deletion. Its new directory would then count as having lost the records that the entry names.
+ */
+int part_checkpoint_forget_former(struct part_table *t, uint32_t slot, struct part_record *r)
+{
+	struct uuid topic_id = part_topic_of(r), found;
+	int32_t partition = atomic_load(&r->partition);
+	bool was_open = atomic_load(&r->commit) != atomic_load(&r->commit_before);
+	struct log_path directory;
+	int err = OK;
+
+	if (!atomic_load(&r->is_added) || was_open || !log_ckpt_find(&t->ckpt, &topic_id, partition))
+		return OK;
+	log_path_folder(&directory, t->log_dir, part_name(t, slot), partition);
+	if (log_topic_id_read(t->disk, directory.s, &found) != E_NOENT)
+		return OK;
+	log_ckpt_forget(&t->ckpt, &topic_id, partition);
+	for (int i = 0; i < 2 && !err; i++)	/* neither of the two files may vouch for the new log */
+		err = part_checkpoint(t, false);
+	return err;
+}
+
 bool part_checkpoint_is_clean(const struct part_table *t)
 {
 	return t->ckpt.clean;

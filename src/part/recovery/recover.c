@@ -779,7 +779,9 @@ int part_slot_recover(struct part_table *t, uint32_t slot, bool trusted_clean, i
 
 	if (!r || part_slot_state(t, slot) != PART_OPENING)
 		return E_NOENT;
-	err = part_lock(t, slot, r, &held, &wake);
+	err = part_checkpoint_forget_former(t, slot, r);
+	if (!err)
+		err = part_lock(t, slot, r, &held, &wake);
 	if (err)
 		return err;
 	err = part_recover_locked(t, slot, r, trusted_clean, now_ms);
