@@ -105,8 +105,9 @@ def read_all(cluster):
     return sorted(cluster.moldau("consume", "orders", "-o", "beginning", "-e").stdout.split())
 
 
-def test_brokers_are_secured_in_three_rounds_while_they_serve(cluster):
-    assert cluster.moldau("users", "set", "admin", stdin="secret\n").returncode == 0
+def test_brokers_are_secured_in_rounds_while_they_serve(cluster):
+    for user in "admin", "shop", "stranger":
+        assert cluster.moldau("users", "set", user, stdin="secret\n").returncode == 0
     old = Application("old", cluster.client)
     cluster.roll(lambda broker: {
         "listeners": f"PLAINTEXT://{broker.address},{cluster.secure_listeners(broker)}",
@@ -121,7 +122,7 @@ def test_brokers_are_secured_in_three_rounds_while_they_serve(cluster):
         "bootstrap.servers": ",".join(f"{b.host}:{cluster.ports['SASL_SSL']}" for b in cluster.brokers.values()),
         "security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "admin",
         "sasl.password": "secret", "ssl.ca.location": cluster.ca.certificate}
-    secure = Application("secure", cluster.client)
+    secure = Application("secure", {**cluster.client, "sasl.username": "shop"})
     cluster.roll(lambda _: {"inter.broker.listener.name": "REPLICATION"})
     # Not even the broker key logs in where no broker connects any more, or ever did.
     errors = [cluster.broker_login_error(name) for name in ("PLAINTEXT", "SASL_SSL", "REPLICATION")]
@@ -131,9 +132,15 @@ def test_brokers_are_secured_in_three_rounds_while_they_serve(cluster):
 
     written = old.finish()
     cluster.roll(lambda broker: {"listeners": cluster.secure_listeners(broker), "authorizer.class.name": AUTHORIZER,
-                                 "super.users": "User:admin"})
+                                 "super.users": "User:admin", "allow.everyone.if.no.acl.found": "true"})
+    # Only a broker with an authorizer takes ACLs, so it takes one more round to deny by default.
+    granted = cluster.moldau("acls", "add", "--allow-principal", "User:shop", "--producer", "--topic", "orders")
+    assert granted.returncode == 0, granted
+    cluster.roll(lambda _: {"allow.everyone.if.no.acl.found": "false"})
     written += secure.finish()
     assert read_all(cluster) == sorted(written)
+    cluster.client["sasl.username"] = "stranger"
+    assert "AUTHORIZATION_FAILED" in cluster.moldau("produce", "orders", stdin="x\n").stderr
 
 
 def test_the_quorum_gets_tls_with_one_stop_of_all_nodes(cluster):
