@@ -126,7 +126,7 @@ def test_the_only_copy_is_kept_until_it_is_repaired(single, fault):
     single.start_broker()
     report = single.wait_for_report()
     assert consume(single.bootstrap)[1] == ck.KafkaError.INVALID_MSG
-    health.wait_for_problem(single, "replica_damaged")
+    assert "`moldau log repair --apply t-0`" in health.wait_for_problem(single, "replica_damaged")["advice"]
     assert "Stop the broker" in single.repair("--apply").stderr
     single.end(single.broker)
     plan = single.repair("--output", "json")
