@@ -2,9 +2,9 @@
 if HAVE_CRITERION
 check_PROGRAMS += tests/unit/test_plans.tap
 TESTS += tests/unit/test_plans.tap
-tests_unit_test_plans_tap_SOURCES = %D%/tier/test_owner_plan.c %D%/broker/test_time_plan.c
+tests_unit_test_plans_tap_SOURCES = %D%/tier/test_owner_plan.c %D%/broker/test_time_plan.c %D%/tier/test_store_purge.c
 tests_unit_test_plans_tap_CFLAGS = $(tests_unit_test_cleaner_tap_CFLAGS)
-tests_unit_test_plans_tap_LDADD = src/broker/libtier.a src/broker/libagent.a $(BASE_LIBS) $(CRITERION_LIBS)
+tests_unit_test_plans_tap_LDADD = src/broker/libtier.a src/broker/libagent.a $(STORE_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
 
 check_PROGRAMS += tests/unit/test_tier_formats.tap
 TESTS += tests/unit/test_tier_formats.tap

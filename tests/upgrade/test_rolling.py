@@ -13,6 +13,8 @@ from cluster import BUILD, run, wait_for
 from control_plane import ControlPlane, create_request, ManagedCluster
 from isolated import isolated
 from replicated import ReplicatedCluster
+from storage.test_replica_recovery import COMPACTED, SETTINGS, compact_away, move
+from storage.test_replication import send
 from tiered.test_backup import as_json, destroy, store_of, wait_backed_up
 
 LAST = f"{BUILD}/releases/6b50d36f/build"
@@ -313,6 +315,15 @@ def test_features_of_later_releases_wait_for_finalize(tmp_path):
         finalize(cluster)
         for command in commands:
             cluster.moldau(*command)
+
+
+def test_tombstones_are_purged_while_other_replicas_run_the_earlier_release():
+    with hosts(LAST, SETTINGS) as cluster:
+        cluster.create_topic("t", configs={**COMPACTED, "delete.retention.ms": 100})
+        restart_broker(cluster, 1, BUILD)
+        move(cluster, "t", [1, 2, 3])
+        assert not any(send(cluster, "t", [(b"deleted", b"v"), (b"deleted", None)]))
+        compact_away(cluster, "t", [0, 1])
 
 
 def install(build):

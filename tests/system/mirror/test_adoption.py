@@ -4,6 +4,7 @@ import subprocess
 import confluent_kafka
 
 from cluster import BUILD, wait_for
+from storage.test_replication import log_bytes
 
 from .mirrors import (
     LATEST,
@@ -95,3 +96,22 @@ def test_a_topic_with_nothing_in_common_gets_the_sources_records_below_its_own_s
     mirror.json("set-aside", "--to", str(tmp_path / "aside"))
     mirror.wait_copied("m-other", 10)
     assert values(target, "m-other") == VALUES
+
+
+def test_an_adopted_log_whose_own_records_are_deleted_is_copied_from_the_sources_start(replicated):
+    """Broker 2 is down meanwhile, and still has those records at offsets where the source has others."""
+    source = replicated(brokers=1, settings=SMALL_INTERNAL_TOPICS)
+    target = replicated(brokers=3, settings=SMALL_INTERNAL_TOPICS)
+    for cluster, written in (source, VALUES), (target, [b"ours"] * 3):
+        cluster.create_topic("m-t")
+        fill(cluster, "m-t", written)
+    target.wait_in_sync("m-t")
+    target.brokers[2].stop()
+    delete_records(target, "m-t", 3)
+    mirror = Mirror(target, "m")
+    assert by_name(mirror.create(source, "--adopt")) == {"m-t": 0}
+    mirror.wait_copied("m-t", 10)
+    assert values(target, "m-t") == VALUES
+    target.brokers[2].start()
+    target.wait_in_sync("m-t")
+    wait_for("the follower has lost them", lambda: b"ours" not in (log_bytes(target.brokers[2], "m-t") or b"ours"))
