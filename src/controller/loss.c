@@ -2,6 +2,7 @@
 #include "controller/loss.h"
 
 #include "base/array.h"
+#include "base/mutant.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -85,7 +86,7 @@ static bool replace_replicas(struct loss *loss, struct survey *s, const struct s
 	loss->target = p->replicas;
 	if (!replace_replica(s, &loss->target, loss->broker))
 		return false;
-	for (int32_t i = 0; i < p->replicas.n && room > 0; i++)
+	for (int32_t i = 0; i < p->replicas.n && room > 0 && !mutant(REPLACES_ONE_REPLICA); i++)
 		if (p->replicas.v[i] != loss->broker && replace_replica(s, &loss->target, p->replicas.v[i]))
 			room--;
 	loss->moved = (struct alter_partition_reassignments_request_reassignable_partition){

@@ -230,10 +230,28 @@ static void await_round(void)
 	end_after(AWAIT_ROUND_US);
 }
 
+/* One of the transaction's partitions is cut at once, and the other only when the commit could have its markers. */
+static void delay_one_cut(void)
+{
+	const struct writer *w = &txn.writers[random_below(TRANSACTION_PARTITIONS)];
+	const struct meta_part *part = quorum_partition(w->client.partition);
+
+	if (!part || part->leader < 0 || !world.brokers[part->leader - 1].running)
+		return;
+	struct broker *b = &world.brokers[part->leader - 1];
+
+	for (struct child *c = b->children; c < b->children + b->policy.n; c++)
+		if (c->proc == PROC_TIER && c->process.alive)
+			host_pause(c->process.host, random_between(10 * MS, 100 * MS));
+}
+
 void transactions_note_phase(int phase)
 {
-	if (txn.step == STEP_AWAIT_ROUND && phase == (int)txn.awaited_phase)
-		end_after(random_between(0, 2 * MS));
+	if (txn.step != STEP_AWAIT_ROUND || phase != (int)txn.awaited_phase)
+		return;
+	end_after(random_between(0, 2 * MS));
+	if (phase == BACKUP_DRAINED && one_in(2))
+		delay_one_cut();
 }
 
 /* ---- responses ---- */

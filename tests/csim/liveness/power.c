@@ -35,7 +35,7 @@ static uint32_t wave_of_node(uint32_t i)
 
 static bool is_node_gone(uint32_t i)
 {
-	return world.n_nodes > 1 && is_gone((int32_t)i + 1);
+	return world.n_nodes > 1 && is_gone((int32_t)i + 1) && !trial_loses_all_replicas;
 }
 
 static void boot_hosts(bool gone)
@@ -103,6 +103,8 @@ void power_start(void)
 	power.gone = 1U << gone;
 	if (trial == TRIAL_POWER && world.n_brokers == BROKERS_MAX && one_in(2))
 		power.gone |= 1U << (BROKERS_MAX - 1);
+	for (int32_t i = 0; trial_loses_all_replicas && i < first->replicas.n; i++)
+		power.gone |= 1U << (first->replicas.v[i] - 1);
 	power.quorum_lasts = trial == TRIAL_ADVICE || one_in(2);
 	for (uint32_t i = 0; i < world.n_brokers; i++) {
 		const struct meta_broker *b = meta_broker(world.meta, (int32_t)i + 1);
@@ -200,6 +202,9 @@ const char *power_unfinished(void)
 	if (what && elapsed_us > PATIENCE_US + ELECTION_US)
 		violation("NO-DEAD-END", "the operator has followed health's advice for 10 s, and %s", what);
 	if (what && elapsed_us > PATIENCE_US)
-		advice_follow(is_gone(1) ? 2 : 1);
+		advice_follow(__builtin_ctz(~power.gone) + 1);
+	if (!what && trial_loses_all_replicas && count_returned(quorum_partition(&world.partitions[0])) < 2)
+		violation("NO-DEAD-END", "health's advice has left %s below min.insync.replicas",
+			  world.partitions[0].name);
 	return what ? what : find_stalled_producer();
 }

@@ -10,6 +10,7 @@
 #define FIRST_REPLICATION_SEED 10	/* no multiple of SEEDS_PER_TRIAL */
 
 enum trial_kind trial;
+bool trial_loses_all_replicas;
 
 static bool has_own_topic(void)
 {
@@ -51,6 +52,7 @@ void trial_adjust_world(void)
 		careless.kind = CARELESS_NONE;
 	if (trial != TRIAL_ADVICE)
 		return;
+	trial_loses_all_replicas = world.n_brokers >= 4;
 	careless.kind = CARELESS_ELECTS_UNCLEANLY;
 	world.transaction_version = 0;
 	world.commits_offsets = world.empties_directories = false;
@@ -64,6 +66,8 @@ void trial_adjust_topic(struct topic *t, uint32_t number)
 	t->compacted = false;		/* the checks of compaction allow no loss */
 	t->deletes = true;
 	t->min_isr = number == 0 ? 1 : t->min_isr;
+	if (number == 0 && trial_loses_all_replicas)
+		t->replication_factor = t->min_isr = 2;
 }
 
 void trial_start(void)

@@ -30,6 +30,7 @@ enum trial_kind {
 };
 
 extern enum trial_kind trial;
+extern bool trial_loses_all_replicas;	/* TRIAL_ADVICE: both replicas of the first partition stay away */
 
 /* ---- trial.c ---- */
 
