@@ -203,8 +203,13 @@ static void write_archive(const struct directory *d, const struct inventory_host
 	const char *argv[HOSTS_FILES_MAX + 6] = { "tar", "-cf", "-", "-C", directory_of_host(d, host) };
 	struct hosts_files files = hosts_list_files(directory_of_host(d, host));
 	struct buf archive, errors;
+	int n = 5;
 
-	memcpy(argv + 5, files.names, (size_t)files.n * sizeof *files.names);
+	for (int i = 0; i < files.n; i++)
+		if (strcmp(files.names[i], HOSTS_MANIFEST) != 0)
+			argv[n++] = files.names[i];
+	/* tar reports no error for an archive that ends between two files, so `install` goes by the last one. */
+	argv[n] = HOSTS_MANIFEST;
 	buf_init(&archive, ARCHIVE_BYTES_MAX);
 	buf_init(&errors, ARCHIVE_BYTES_MAX);
 	int status = run_os_capture(argv, RUN_INHERIT, &archive, &errors);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/strings.h"
+#include "os/clock_os.h"
 #include "os/http/http_client_os.h"
 #include "os/net/probe_os.h"
 #include "tools/admin/listener_check.h"
@@ -107,6 +108,29 @@ const char *host_probe_absent_peers(const struct inventory *inventory, const str
 			absent = hosts_enumerate(absent, checks.v[i].address);
 	mem_free(checks.v);
 	return absent;
+}
+
+const char *host_probe_expired_majority(const struct inventory *inventory, const struct inventory_host *self)
+{
+	int64_t now_s = clock_os()->wall_ms(clock_os()) / 1000;
+	const char *port = hosts_format("%d", PORT_QUORUM);
+	const char *expired = NULL;
+	int n = 0;
+
+	for (int i = 0; i < inventory->n; i++) {
+		const struct inventory_host *host = &inventory->hosts[i];
+		struct probe_certificate shown;
+
+		if (!host->has_quorum_node || host == self)
+			continue;
+		if (!probe_os_certificate(host->address, port, "", HOSTS_ETC "/" HOSTS_IDENTITY, &shown))
+			continue;
+		if (shown.expires_s <= now_s) {
+			expired = hosts_enumerate(expired, host->address);
+			n++;
+		}
+	}
+	return n > INVENTORY_QUORUM_NODES / 2 ? expired : NULL;
 }
 
 const char *host_probe_page(struct endpoint metrics, const char *path)

@@ -64,7 +64,8 @@ static int open_archive(const char *path)
 /* tar gets it as its input, since it would take a name with a colon for a file on another machine. */
 static void unpack(int archive)
 {
-	static const char *const argv[] = { "tar", "-xf", "-", "--no-same-owner", "-C", STAGING, NULL };
+	const char *directory = STAGING;
+	const char *const argv[] = { "tar", "-xf", "-", "--no-same-owner", "-C", directory, NULL };
 	struct buf output;
 
 	if (mkdir(HOSTS_ETC, 0755) == 0)
@@ -87,7 +88,7 @@ static void unpack(int archive)
 static void require_file(const char *name)
 {
 	if (!fs_exists(hosts_path(STAGING, name)))
-		hosts_fail(CLI_FAILED, "this is not the archive of a host", hosts_format("it has no %s", name),
+		hosts_fail(CLI_FAILED, "this is not the whole archive of a host", hosts_format("it has no %s", name),
 			   "Use one of the files host-N.tar that \"moldau hosts\" has written.");
 }
 
@@ -356,7 +357,7 @@ static void report(const struct local_host *host, const char *absent, bool has_c
 
 	if (absent) {
 		hosts_say(c, "Host %d of %s waits for %s.", host->self->node, host->inventory->name, absent);
-		hosts_say(c, "Install those hosts next. If they are installed, a firewall blocks that port.");
+		hosts_say(c, "Install those hosts next. If they are installed, check their logs and the firewall.");
 	} else {
 		/* A port that shows the old certificate until the restart would be waited for in vain. */
 		if (!needs_restart)
@@ -411,6 +412,6 @@ int hosts_install(const struct cli *c)
 			has_changed |= start_or_reload(&in, service);
 	if (cli_has(c, "restart"))
 		has_changed |= restart_if_pending(&in.host);
-	report(&in.host, local_host_await_serving(&in.host), has_changed);
+	report(&in.host, local_host_await_serving(&in.host, in.is_first), has_changed);
 	return CLI_OK;
 }

@@ -18,6 +18,9 @@
 /* It is empty after a boot, as it must be: a process id of the boot before could be that of a new daemon. */
 #define RUN_DIRECTORY "/run/moldau-hosts"
 #define TIMEOUT_DEFAULT_S 600
+#define ACTIVE_BROKERS "kafka_controller_kafkacontroller_activebrokercount"
+#define FENCED_BROKERS "kafka_controller_kafkacontroller_fencedbrokercount"
+#define REPLICAS 3
 #define POLL_MS 200
 #define CHECK_MS 1000			/* between two questions to the init system */
 #define PROGRESS_MS 5000
@@ -181,6 +184,15 @@ static struct endpoint find_metrics(const struct local_host *host, enum service 
 	return metrics;
 }
 
+/* The value of a series without labels; 0 if the page lacks it. */
+static int64_t find_metric(const char *page, const char *name)
+{
+	const char *prefix = hosts_format("\n%s ", name);
+	const char *line = strstr(page, prefix);
+
+	return line ? strtoll(line + strlen(prefix), NULL, 10) : 0;
+}
+
 static void await_ready(const struct local_host *host, enum service service)
 {
 	const char *what = "the broker has joined the cluster and its replicas are in sync";
@@ -213,15 +225,44 @@ static const char *await_founding(const struct local_host *host)
 	return absent;
 }
 
-const char *local_host_await_serving(const struct local_host *host)
+/* The last host may be ready a moment before the first, and a topic with three replicas would then be refused. */
+static void await_brokers(const struct local_host *host)
+{
+	struct endpoint metrics = find_metrics(host, SERVICE_BROKER);
+	struct wait wait = begin_wait(host);
+
+	for (;;) {
+		const char *page = host_probe_page(metrics, "/metrics?partitions=false");
+
+		if (page && find_metric(page, ACTIVE_BROKERS) + find_metric(page, FENCED_BROKERS) >= REPLICAS)
+			return;
+		continue_wait(host, &wait, SERVICE_BROKER, "three brokers have joined the cluster");
+	}
+}
+
+/* Hosts are renewed one after the other too, so the first cannot wait for those whose certificates have expired. */
+static const char *find_expired_hosts(const struct local_host *host)
+{
+	if (host_probe_page(find_metrics(host, SERVICE_BROKER), "/ready"))
+		return NULL;
+	const char *expired = host_probe_expired_majority(host->inventory, host->self);
+
+	return expired ? hosts_format("%s, whose certificates have expired", expired) : NULL;
+}
+
+const char *local_host_await_serving(const struct local_host *host, bool is_first_install)
 {
 	const char *absent = await_founding(host);
 
+	if (!absent)
+		absent = find_expired_hosts(host);
 	if (absent)
 		return absent;
 	for (enum service service = 0; service < SERVICE_N; service++)
 		if (local_host_runs(host, service))
 			await_ready(host, service);
+	if (is_first_install && host->self->is_founder)
+		await_brokers(host);
 	return NULL;
 }
 
@@ -240,15 +281,6 @@ void local_host_await_certificates(const struct local_host *host)
 }
 
 /* ---- restarts ---- */
-
-/* The value of a series without labels; 0 if the page lacks it. */
-static int64_t find_metric(const char *page, const char *name)
-{
-	const char *prefix = hosts_format("\n%s ", name);
-	const char *line = strstr(page, prefix);
-
-	return line ? strtoll(line + strlen(prefix), NULL, 10) : 0;
-}
 
 /* NULL: nothing that this host can see speaks against a restart. */
 static const char *find_restart_risk(const struct local_host *host)

@@ -26,8 +26,8 @@ const char *local_host_pending_settings(enum service service);
 
 /* Each ends the program if it has not come true within --timeout. */
 void local_host_await_certificates(const struct local_host *host);
-/* Returns NULL once the host serves. For a new cluster that still lacks hosts, it returns their addresses at once. */
-const char *local_host_await_serving(const struct local_host *host);
+/* Returns NULL once the host serves. If other hosts have to be installed first, it names them at once. */
+const char *local_host_await_serving(const struct local_host *host, bool is_first_install);
 
 /* Ends the program, unless it has --force, if the cluster could not do without this host now. */
 void local_host_check_restart_is_safe(const struct local_host *host);

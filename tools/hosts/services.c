@@ -130,9 +130,12 @@ bool service_is_running(enum service service)
 	const char *output;
 
 	if (has_systemd()) {
-		(void)RUN(&output, "systemctl", "show", "--property=ActiveState,Job", service_name(service));
+		(void)RUN(&output, "systemctl", "show", "--property=ActiveState,SubState,Job", service_name(service));
 		const char *job = strstr(output, "Job=");
 
+		/* systemd calls a daemon that fails at every start "activating", for as long as it tries again. */
+		if (strstr(output, "SubState=auto-restart"))
+			return false;
 		/* A start that waits for the units before it is a job of a unit that is still inactive. */
 		if (job && job[strlen("Job=")] >= '1' && job[strlen("Job=")] <= '9')
 			return true;

@@ -17,7 +17,7 @@ void services_prepare(const struct cli *c);
 
 /* Runs the daemon with -n, and shows its warnings. They name the file `shown_as`, unless that is NULL. */
 void service_check_settings(enum service service, const char *file, const char *shown_as);
-/* Also while it is starting, or is being restarted after a crash. */
+/* Also while it is starting. */
 bool service_is_running(enum service service);
 /* Of the daemon once it serves; 0 before. */
 int64_t service_pid(enum service service);

@@ -101,7 +101,12 @@ void signer_check_own_certificate(const struct cli *c, const struct inventory *i
 	if (!cli_has(c, "certificates"))
 		hosts_fail(CLI_USAGE, "this cluster shows your own certificates to its clients", NULL,
 			   hosts_format("Give --certificates with a directory that has ca.pem and %s.pem.", address));
-	const struct tls_settings settings = { .keystore = find_own(c, address), .truststore = find_own(c, "ca") };
+	const struct tls_settings settings = {
+		.keystore = find_own(c, address),
+		.truststore = find_own(c, "ca"),
+		.tls12 = true,
+		.tls13 = true,
+	};
 
 	if (keystore_os_load(&settings, true, &context, why, sizeof why) != OK)
 		hosts_fail(
