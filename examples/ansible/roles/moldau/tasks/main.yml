@@ -1,0 +1,52 @@
+- name: Check that the cluster has this host
+  ansible.builtin.assert:
+    that: moldau_host | length == 1
+    fail_msg: "{{ moldau_directory }} has no host {{ moldau_address }}. Run \"moldau hosts add\", or set moldau_address."
+    quiet: true
+
+# The link is the last thing that install-services makes, so an interrupted run installs the programs again.
+- name: Look for the programs
+  ansible.builtin.stat:
+    path: /usr/local/bin/moldau
+  register: moldau_programs
+
+- name: Install the programs
+  ansible.builtin.include_tasks: programs.yml
+  when: moldau_bundle != "" and not moldau_programs.stat.exists
+
+- name: Install the host's archive
+  become: true
+  block:
+    - name: Create a private directory
+      ansible.builtin.tempfile:
+        state: directory
+      register: moldau_temporary
+      changed_when: false
+
+    - name: Copy the archive
+      ansible.builtin.copy:
+        src: "{{ moldau_directory }}/host-{{ moldau_host[0].node }}.tar"
+        dest: "{{ moldau_temporary.path }}/host.tar"
+        mode: "0600"
+      diff: false
+      changed_when: false
+
+    - name: Run moldau hosts install
+      ansible.builtin.command:
+        argv: ["{{ moldau_command }}", hosts, install, "{{ moldau_temporary.path }}/host.tar",
+               --timeout, "{{ moldau_wait_seconds }}", --output, json]
+      environment:
+        PATH: "{{ moldau_path }}"
+      register: moldau_install
+      changed_when: moldau_install.rc == 0 and (moldau_install.stdout | from_json).changed
+  always:
+    - name: Delete the copy, which has the host's key
+      ansible.builtin.file:
+        path: "{{ moldau_temporary.path }}"
+        state: absent
+      when: moldau_temporary.path is defined
+      changed_when: false
+
+- name: Restart the host if a setting needs that
+  ansible.builtin.include_tasks: restart.yml
+  when: (moldau_install.stdout | from_json).needs_restart

@@ -1,0 +1,10 @@
+- name: Upgrade one host at a time
+  hosts: moldau
+  gather_facts: false
+  serial: 1
+  any_errors_fatal: true
+  tasks:
+    - name: Upgrade the host
+      ansible.builtin.import_role:
+        name: moldau
+        tasks_from: upgrade
