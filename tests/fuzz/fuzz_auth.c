@@ -6,6 +6,7 @@
 #include "auth/date.h"
 #include "auth/encoding.h"
 #include "auth/cache.h"
+#include "auth/initial_users.h"
 #include "auth/principal_map.h"
 #include "auth/iam/role_session.h"
 #include "auth/sasl/sasl_client.h"
@@ -139,6 +140,7 @@ static void fuzz_settings(struct str input, struct buf *out)
 	principal_map_free(rules);
 	(void)jaas_parse(input, &jaas);
 	jaas_release(&jaas);
+	(void)initial_users_parse(input, &(struct initial_users){ .n = 0 });
 	jwks_free(jwks_parse(input));
 	(void)network_parse(input, &network);
 	must(date_parse(input) >= -1 && date_parse_compact(input) >= -1);

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/conf.h"
 #include "base/mem.h"
+#include "base/properties_edit.h"
 #include "quorum/zookeeper/zk_conf.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
@@ -29,6 +30,30 @@ static void check_round_trip(const struct properties *list)
 	}
 	properties_release(&again);
 	buf_release(&text);
+}
+
+/* Setting and then removing an entry leaves all others. */
+static void check_edits(const struct properties *list, const char *input, size_t len)
+{
+	char *text = text_file_decode(input, len, &len);
+	/* A text cannot hold a NUL, and one that begins with a second byte order mark would be decoded again. */
+	bool is_text = strlen(text) == len && (uint8_t)text[0] < 0x80;
+
+	if (is_text && list->n > 0 && list->n < PROPERTIES_MAX) {
+		const char *name = list->v[list->n / 2].name;
+		char *set = properties_edit_set(text, name, "\\");
+		char *removed = set ? properties_edit_set(set, name, NULL) : NULL;
+		struct properties again = { 0 };
+		char err[CONF_ERR_BYTES];
+
+		if (removed && (uint8_t)removed[0] < 0x80 &&
+		    properties_parse(&again, "again", removed, strlen(removed), err, sizeof err) == OK)
+			must(again.n + 1 >= list->n && again.n <= list->n);
+		properties_release(&again);
+		mem_free(set);
+		mem_free(removed);
+	}
+	mem_free(text);
 }
 
 static void apply_all(const struct properties *list)
@@ -55,6 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 
 	if (properties_parse(&list, "input", (const char *)p, n, err, sizeof err) == OK) {
 		check_round_trip(&list);
+		check_edits(&list, (const char *)p, n);
 		apply_all(&list);
 	}
 	properties_release(&list);

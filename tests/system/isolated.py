@@ -18,13 +18,18 @@ def sh(*commands):
         subprocess.run(command, shell=True, check=True, timeout=30)
 
 
-def isolated(test):
+def isolated_with_users(test):
+    """Like isolated(), for a test that needs more users than root. Only the real root can run it."""
+    return isolated(test, [word for word in UNSHARE if word != "--map-root-user"], "hosts need root and namespaces")
+
+
+def isolated(test, unshare=tuple(UNSHARE), lack="user namespaces are not available"):
     """The test takes no arguments, and starts in an empty directory. Whatever it leaves running ends with it."""
 
     @functools.wraps(test)
     def run():
-        if subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode != 0:
-            pytest.skip("user namespaces are not available")
+        if subprocess.run([*unshare, "true"], capture_output=True, check=False).returncode != 0:
+            pytest.skip(lack)
         code = (
             f"import isolated, {test.__module__} as module; isolated.sh('ip link set lo up'); "
             f"module.{test.__name__}.__wrapped__()"
@@ -37,7 +42,7 @@ def isolated(test):
         )
         with tempfile.TemporaryDirectory(prefix="moldau-isolated-") as directory:
             r = subprocess.run(
-                [*UNSHARE, sys.executable, "-B", "-c", code],
+                [*unshare, sys.executable, "-B", "-c", code],
                 cwd=directory,
                 env=env,
                 capture_output=True,

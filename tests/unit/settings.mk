@@ -1,7 +1,8 @@
 if HAVE_CRITERION
 check_PROGRAMS += tests/unit/test_settings.tap
 TESTS += tests/unit/test_settings.tap
-tests_unit_test_settings_tap_SOURCES = %D%/base/test_properties.c %D%/base/test_setting_values.c %D%/os/test_cpu_quota.c
+tests_unit_test_settings_tap_SOURCES = %D%/base/test_properties.c %D%/base/test_properties_edit.c \
+	%D%/base/test_setting_values.c %D%/os/test_cpu_quota.c
 tests_unit_test_settings_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_settings_tap_LDADD = $(QUORUM_LIBS) $(OS_LIBS) src/ipc/libipc.a $(CONF_LIBS) $(BASE_LIBS) \
 	$(CRITERION_LIBS)

@@ -163,8 +163,8 @@ class S3Mock(http.server.ThreadingHTTPServer):
 
     request_queue_size = 128
 
-    def __init__(self, certificate=None, parent=None, host="127.0.0.1"):
-        super().__init__((host, 0), Handler)
+    def __init__(self, certificate=None, parent=None, host="127.0.0.1", port=0):
+        super().__init__((host, port), Handler)
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(certificate)

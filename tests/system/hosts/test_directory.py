@@ -1,0 +1,210 @@
+"""The verbs of `moldau hosts` that only write the cluster's directory."""
+import json
+import os
+import subprocess
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from cluster import BUILD
+from x509 import make_certificate, openssl
+
+MOLDAU = os.path.abspath(f"{BUILD}/moldau")
+# On the loopback, because `replace` and `remove` try whether the old host still responds.
+HOSTS = "127.72.0.1", "127.72.0.2", "127.72.0.3"
+
+
+@pytest.fixture(autouse=True)
+def in_empty_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("MOLDAU_PROFILES", str(tmp_path / "profiles.json"))
+
+
+def hosts(*arguments, status=0):
+    result = subprocess.run([MOLDAU, "hosts", *arguments], capture_output=True, text=True, timeout=60, check=False)
+    assert result.returncode == status, result.stdout + result.stderr
+    return result
+
+
+def archived(number, name):
+    with tarfile.open(f"shop/host-{number}.tar") as archive:
+        return archive.extractfile(name).read().decode()
+
+
+def profile(name="shop"):
+    return json.loads(Path("profiles.json").read_text())["profiles"][name]
+
+
+def files():
+    return {path: path.read_bytes() for path in Path().rglob("*") if path.is_file() and path.suffix != ".tar"}
+
+
+def append(path, text):
+    Path(path).write_text(Path(path).read_text() + text)
+
+
+def test_a_second_init_replaces_no_secret():
+    hosts("init", "shop", *HOSTS)
+    before = files()
+    assert all(path.stat().st_mode & 0o077 == 0 for path in Path().rglob("*"))
+    assert "exists already" in hosts("init", "shop/", *HOSTS).stdout
+    assert "other hosts" in hosts("init", "shop", *HOSTS[:2], "127.72.0.9", status=1).stderr
+    Path("shop").rename("kept")
+    assert "moldau profile delete shop" in hosts("init", "shop", *HOSTS, status=1).stderr
+    Path("kept").rename("shop")
+    assert files() == before
+
+
+def test_no_archive_has_the_key_of_the_ca_or_the_password():
+    hosts("init", "shop", *HOSTS)
+    password = profile()["sasl.jaas.config"].split('"')[3]
+    key = Path("shop/ca.key").read_text().splitlines()[2]
+    for number in 1, 2, 3:
+        contents = Path(f"shop/host-{number}.tar").read_text()
+        assert "PRIVATE KEY" in contents and password not in contents and key not in contents
+        openssl("verify", "-x509_strict", "-CAfile", "shop/ca.pem", "-verify_ip", HOSTS[number - 1],
+                f"shop/host-{number}/host.pem")
+
+
+@pytest.mark.parametrize(("arguments", "message"), [
+    (["shop", "a", "b"], "at least three hosts"),
+    ([*HOSTS, "127.72.0.4"], "the directory to create"),
+    (["shop", "a,b,c"], "neither the name nor the address"),
+    (["shop", "a:9092", "b", "c"], "without a port"),
+    (["shop", "10.0.0.256", "b", "c"], "neither the name nor the address"),
+    (["shop", "a\nsuper.users=User:x", "b", "c"], "neither the name nor the address"),
+    (["shop", "0.0.0.0", "b", "c"], "cannot connect"),
+    (["shop", "a", "A", "c"], "named twice"),
+    (["shop", "::1", "[0::1]", "c"], "named twice"),
+    (["my shop", *HOSTS], "cannot be the name"),
+    (["shop", *HOSTS, "--zones", "a,b,c,d"], "no more zones"),
+    (["shop", *HOSTS, "--zones", "a b"], "a zone's name"),
+    (["shop", *HOSTS, "--set", "num.partition=3"], "num.partitions"),
+    (["shop", *HOSTS, "--bucket", "kafka"], "go together"),
+])
+def test_wrong_arguments_are_named_and_create_nothing(arguments, message):
+    assert message in hosts("init", *arguments, status=2).stderr
+    assert not list(Path().iterdir())
+
+
+def test_a_directory_with_other_files_is_left_alone():
+    Path("shop").mkdir()
+    Path("shop/notes").write_text("mine")
+    assert "not an empty directory" in hosts("init", "shop", *HOSTS, status=1).stderr
+    assert files() == {Path("shop/notes"): b"mine"}
+
+
+def test_the_quorum_nodes_are_in_different_zones():
+    result = hosts("init", "shop", "a", "b", "c", "d", "fd00::5", "--zones", "x,x,y,y,z", "--output", "json")
+    described = json.loads(result.stdout)
+    assert [host["node"] for host in described["hosts"] if host["quorum"]] == [1, 3, 5]
+    assert "warning" not in result.stderr
+    assert "quorum.bootstrap=a:9093,c:9093,[fd00::5]:9093\n" in archived(2, "broker.conf")
+    assert "the zone x fails" in hosts("init", "two", "a", "b", "c", "--zones", "x,y").stderr
+
+
+def test_a_new_host_gets_the_edits_and_files_of_the_first_and_is_added_once():
+    hosts("init", "shop", *HOSTS, "--set", "num.partitions=4")
+    append("shop/host-1/broker.conf", "# Ours.\nlog.retention.hours=24\n")
+    Path("shop/host-1/jwks.json").write_text("{}")
+    Path("shop/host-1/broker.conf~").write_text("an editor's")
+    hosts("add", "shop", "kafka-4.example")
+    before = files()
+    assert "is already host 4" in hosts("add", "shop", "kafka-4.example").stdout and files() == before
+    settings = archived(4, "broker.conf")
+    for line in ("node.id=4", "broker.rack=zone-1", "num.partitions=4", "# Ours.\nlog.retention.hours=24",
+                 "advertised.listeners=CLIENTS://kafka-4.example:9092,REPLICATION://kafka-4.example:9095"):
+        assert f"\n{line}\n" in settings
+    assert f"//{HOSTS[0]}" not in settings
+    with tarfile.open("shop/host-4.tar") as archive:
+        assert archive.getnames() == ["broker.conf", "ca.pem", "host.pem", "jwks.json", "host.json"]
+    assert profile()["bootstrap.servers"].endswith(",kafka-4.example:9092")
+
+
+def test_the_number_of_a_removed_host_is_not_used_again():
+    hosts("init", "shop", *HOSTS, "127.72.0.4")
+    assert "quorum" in hosts("remove", "shop", "3", status=1).stderr
+    hosts("remove", "shop", "127.72.0.4")
+    assert "nothing to remove" in hosts("remove", "shop", "127.72.0.4").stdout
+    assert not list(Path("shop").glob("host-4*"))
+    assert "is host 5" in hosts("add", "shop", "127.72.0.4").stdout
+
+
+def test_a_replacement_changes_the_addresses_and_keeps_the_edits_and_the_login():
+    hosts("init", "shop", *HOSTS)
+    append("shop/host-2/broker.conf", "log.dirs=/data\nmetrics.listeners=127.72.0.2:9999\n")
+    subprocess.run([MOLDAU, "profile", "set", "shop", "-X", "sasl.jaas.config=changed"], check=True)
+    assert "address of host 1" in hosts("replace", "shop", "2", HOSTS[0], status=2).stderr
+    assert "no such host" in hosts("replace", "shop", "7", "127.72.0.9", status=2).stderr
+    assert "metrics.listeners is not carried over" in hosts("replace", "shop", HOSTS[1], "127.72.0.9").stderr
+    hosts("replace", "shop", HOSTS[1], "127.72.0.9")
+    assert "\nlog.dirs=/data\nmetrics.listeners=127.72.0.9:9404\n" in archived(2, "broker.conf")
+    assert "listen=127.72.0.9:9093\n" in archived(2, "quorum.conf")
+    assert HOSTS[1] not in archived(1, "broker.conf") + archived(1, "quorum.conf") + json.dumps(profile())
+    assert profile()["sasl.jaas.config"] == "changed"
+    openssl("verify", "-CAfile", "shop/ca.pem", "-verify_ip", "127.72.0.9", "shop/host-2/host.pem")
+
+
+def test_a_missing_key_of_the_ca_is_never_replaced():
+    hosts("init", "shop", *HOSTS)
+    Path("shop/ca.key").unlink()
+    before = files()
+    for arguments in ["renew", "shop"], ["add", "shop", "d"], ["replace", "shop", "1"]:
+        assert "key is missing" in hosts(*arguments, status=1).stderr
+    hosts("init", "shop", *HOSTS)
+    hosts("update", "shop")
+    assert files() == before
+
+
+def test_a_moved_directory_gives_a_colleague_the_profile():
+    hosts("init", "shop", *HOSTS)
+    login = profile()["sasl.jaas.config"]
+    Path("shop").rename("it's moved")
+    Path("profiles.json").unlink()
+    assert "<'it'\\''s moved/host-1.tar'" in hosts("update", "it's moved").stdout
+    assert profile()["sasl.jaas.config"] == login
+    assert profile()["ssl.truststore.location"] == os.path.abspath("it's moved/ca.pem")
+
+
+def test_a_renewed_certificate_has_the_advertised_names():
+    hosts("init", "shop", *HOSTS)
+    append("shop/host-1/broker.conf", "advertised.listeners=CLIENTS://public.example:9092,REPLICATION://127.72.0.1:9095\n")
+    hosts("renew", "shop", "--days", "10")
+    openssl("verify", "-CAfile", "shop/ca.pem", "-verify_hostname", "public.example", "shop/host-1/host.pem")
+    openssl("x509", "-in", "shop/host-1/host.pem", "-checkend", 9 * 86400)
+    with pytest.raises(AssertionError):
+        openssl("x509", "-in", "shop/host-1/host.pem", "-checkend", 11 * 86400)
+
+
+def test_hosts_trust_only_the_intermediate_ca_and_clients_its_root():
+    make_certificate("root.pem", "/CN=root", key="root.key")
+    make_certificate("own.pem", "/CN=own", issuer="root.pem", issuer_key="root.key", is_ca=True)
+    assert "cannot be used" in hosts("init", "shop", *HOSTS, "--ca", "own.pem", status=1).stderr
+    append("own.pem", Path("root.pem").read_text())
+    assert "the CA expires" in hosts("init", "shop", *HOSTS, "--ca", "own.pem").stderr
+    assert Path("root.pem").read_text() not in archived(1, "ca.pem")
+    openssl("verify", "-CAfile", profile()["ssl.truststore.location"], "-untrusted", "shop/host-1/host.pem",
+            "shop/host-1/host.pem")
+
+
+def test_the_key_of_the_backups_and_their_bucket_stay():
+    Path("credentials").write_text("aws_access_key_id=a\naws_secret_access_key=b\n")
+    bucket = ["--bucket-endpoint", "http://127.0.0.1:9", "--bucket-credentials", "credentials", "--bucket"]
+    hosts("init", "shop", *HOSTS, *bucket, "kafka", "--set", "backup.interval.ms=5000")
+    before = files()
+    hosts("update", "shop", *bucket, "kafka")
+    assert "another store" in hosts("update", "shop", *bucket, "other", status=1).stderr
+    assert files() == before
+    assert "backup.interval.ms=5000\n" in archived(3, "broker.conf") and len(archived(3, "backup.key")) == 65
+    assert f"={os.getcwd()}/shop/host-1/backup.key\n" in Path("shop/store.conf").read_text()
+
+
+@pytest.mark.parametrize(("old", "new", "message"), [
+    ('"format": 1', '"format": 2', "newer release"), ('"node": 2', '"node": 1', "damaged"),
+    ("127.72.0.2", "a\\nb=c", "damaged"), ("{", "", "damaged")])
+def test_a_damaged_inventory_is_refused(old, new, message):
+    hosts("init", "shop", *HOSTS)
+    inventory = Path("shop/cluster.json")
+    inventory.write_text(inventory.read_text().replace(old, new))
+    assert message in hosts("update", "shop", status=1).stderr
