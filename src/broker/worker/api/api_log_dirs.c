@@ -111,16 +111,17 @@ static void measure_replica(struct worker *w, struct str topic, bool with_traffi
 	uint64_t bytes = 0;
 
 	api_find(w, topic, NULL, out->partition_index, -1, &place);
-	if (place.known && part_log_bytes(w->env->table, place.part.slot, &bytes) == OK)
+	if (!place.known || place.part.slot == PART_SLOT_NONE)	/* it has gone since it was listed */
+		return;
+	if (part_log_bytes(w->env->table, place.part.slot, &bytes) == OK)
 		out->partition_size = (int64_t)bytes;
-	if (place.known && with_traffic) {
+	if (with_traffic) {
 		struct replica_traffic *traffic = bell_replica_traffic(w->env->bells, place.part.slot);
 
 		out->bytes_in = (int64_t)atomic_load_explicit(&traffic->bytes_in, memory_order_relaxed);
 		out->bytes_out = (int64_t)atomic_load_explicit(&traffic->bytes_out, memory_order_relaxed);
 	}
-	if (place.known && place.topic.conf.tiered &&
-	    part_view(w->env->table, place.part.slot, &place.topic.id, &view) == OK) {
+	if (place.topic.conf.tiered && part_view(w->env->table, place.part.slot, &place.topic.id, &view) == OK) {
 		out->tier_bytes = (int64_t)view.tier_bytes;
 		out->local_log_start = view.local_log_start;
 	}
