@@ -214,7 +214,7 @@ static void inspect_replica(struct broker *b, struct partition *p, uint32_t slot
 
 	/* On a follower, and in a recovery, the offset also rises for records that others have compacted. */
 	if (r->online && r->view.leads && v.leads && v.leader_epoch == r->view.leader_epoch && purged > r->purged &&
-	    v.generation == r->view.generation && !careless.metadata_is_stale)
+	    v.generation == r->view.generation && !careless.metadata_is_stale && !world.purges_alone)
 		check_purge(b, p, purged);
 	r->purged = purged;
 	r->online = true;
@@ -298,8 +298,18 @@ const char *inspect_leftovers(void)
 	return found ? what : NULL;
 }
 
+/* In the agent's place. Only so does a leader purge what an absent follower lacks, which PURGE-2 has to notice. */
+static void lift_purge_limit(struct broker *b)
+{
+	if (!world.purges_alone || !b->running || atomic_load(bell_word(b->bells, BELL_PURGE_QUESTION)) == 0)
+		return;
+	atomic_store(bell_word(b->bells, BELL_PURGE_OFFSET), INT64_MAX);
+	atomic_store(bell_word(b->bells, BELL_PURGE_QUESTION), 0);
+}
+
 void inspect_broker(struct broker *b)
 {
+	lift_purge_limit(b);
 	if (copy_is_this_process() || backups.has_struck)
 		return;
 	if (!b->running || atomic_load(bell_word(b->bells, BELL_TABLE_GEN)) == 0)

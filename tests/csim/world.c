@@ -340,6 +340,7 @@ void world_run(uint64_t seed, struct result *result)
 	mirrors_choose(seed);
 	trial_choose(seed);
 	backups.is_used = seed >= BACKUPS_FIRST_SEED && seed < 2 * BACKUPS_FIRST_SEED;
+	world.purges_alone = seed % 4 == 2 && !mirrors.is_used && !backups.is_used;
 	sim_at(&world.sim, &progress, PROGRESS_US);	/* allocates the event queue outside of any process */
 	create_world(seed);
 	while (!backups.is_due)

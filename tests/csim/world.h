@@ -292,6 +292,7 @@ struct world {
 	uint32_t transaction_version;	/* 1 or 2: the last topic is transactional; 0: none is */
 	bool commits_offsets;		/* there is a consumer group, and so __consumer_offsets */
 	bool has_outage;
+	bool purges_alone;		/* as if all other replicas ran release 0.5.0, which has no PURGE-4 */
 	bool clients_stay;		/* on their connection, after an error that names no other broker */
 	bool syncs_required;		/* false: a topic has durability=replicated */
 	uint32_t point_kill_ppm, preempt_ppm;	/* at each crash point and disk call of a broker */
