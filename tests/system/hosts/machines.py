@@ -208,8 +208,8 @@ class Application:
     """An idempotent producer that logs in with SCRAM, and writes numbered records to a topic of its own."""
 
     def __init__(self, topic="ledger"):
-        self.topic, self.sent, self.acknowledged, self.errors = topic, 0, {}, []
-        self.numbers, self.first_unacknowledged = set(), 0
+        self.topic, self.sent, self.acknowledged, self.errors = topic, 0, set(), []
+        self.first_unacknowledged = 0
         moldau("topics", "create", topic, "--partitions", "6")
         self.settings = json.loads(moldau("users", "create", topic, "--produce", topic, "--consume", topic, "--group",
                                           topic, "--client", "librdkafka").stdout) | {"log_level": 0}
@@ -224,12 +224,12 @@ class Application:
         self.thread.start()
 
     def on_delivery(self, error, message):
-        if error:
-            self.errors.append(error)
-        else:
-            self.acknowledged[message.partition(), message.offset()] = int(message.value())
-            self.numbers.add(int(message.value()))
-        while self.first_unacknowledged in self.numbers:
+        number = int(message.value())
+        # librdkafka reports no offset if it learns only from a later batch's response that this one was stored.
+        if error or message.offset() not in (number // 6, None):
+            self.errors.append((number, error, message.offset()))
+        self.acknowledged.add(number)
+        while self.first_unacknowledged in self.acknowledged:
             self.first_unacknowledged += 1
 
     def produce(self):
@@ -252,10 +252,10 @@ class Application:
         self.stopping.set()
         self.thread.join()
         assert self.producer.flush(120) == 0 and not self.errors, self.errors[:3]
-        assert sorted(self.acknowledged.values()) == list(range(self.sent))
+        assert self.first_unacknowledged == self.sent
 
     def check_records(self):
-        """The topic has each acknowledged record at its offset, and no other."""
+        """The topic has each record once, in order, and no other."""
         consumer = confluent_kafka.Consumer({**self.settings, "group.id": self.topic, "enable.partition.eof": True})
         consumer.assign([confluent_kafka.TopicPartition(self.topic, partition, 0) for partition in range(6)])
         found, ended = {}, set()
@@ -269,5 +269,5 @@ class Application:
             return len(ended) == 6
         wait_for("the end of the topic", has_read_all, 120)
         consumer.close()
-        assert found == self.acknowledged, (f"only read: {sorted(found.items() - self.acknowledged.items())[:9]}",
-                                            f"not read: {sorted(self.acknowledged.items() - found.items())[:9]}")
+        expected = {(number % 6, number // 6): number for number in range(self.sent)}
+        assert found == expected, sorted(found.items() ^ expected.items())[:20]
