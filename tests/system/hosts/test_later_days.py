@@ -137,12 +137,17 @@ def test_a_broker_outlives_the_replacement_of_every_quorum_node_and_an_old_host_
     assert hosts[3].daemons() == broker
     application.stop()
     application.settings["bootstrap.servers"] = "10.0.0.4:9092"
+    for host in hosts:
+        host.power_off()
+    for host in hosts:
+        host.boot()
+    wait_healthy(4)
 
     # It still knows the new addresses of the two other quorum nodes.
     sh(f"rm {replaced[2].file('/var/log/moldau')}/*.log")
     replaced[2].boot()
     wait_for("the old host notices", lambda: re.search(" (warn|error) role=agent", replaced[2].log()), 60)
-    wait_for("its quorum node is turned away", lambda: re.search(" (warn|error) role=quorum", replaced[2].log()), 60)
+    wait_for("its quorum node is turned away", lambda: "this node is not a member" in replaced[2].log(), 60)
     wait_healthy(4)
     assert "10.0.0.13:9094" in moldau("quorum", "status").stdout and "10.0.0.13" in moldau("brokers", "list").stdout
     assert "not an address of this host" in replaced[2].install("shop/host-3.tar", check=False).stderr
