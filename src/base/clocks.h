@@ -28,7 +28,24 @@ struct clock_vote {			/* among the voters of the quorum */
 	int64_t offset_ms;		/* the median of the largest group that agrees */
 	int32_t agreeing, heard, voters;
 	int64_t steady_ms;		/* for how long a majority has had that time without a step */
+	bool has_spread;		/* false: an earlier release does not tell it */
+	int64_t spread_ms;		/* between the earliest and the latest clock that is heard */
 };
+
+/*
+ * While expiry waits after a step of the clocks, what was stamped by the new time needs no protection from the step: it
+ * is as old as the new time says. Zero: there is no such wait.
+ */
+struct clock_step {
+	int64_t from_ms;		/* timestamps from here on are of the new time */
+	int64_t size_ms;
+};
+
+/* The timestamp to compare with the expiry time, which has not taken the step. */
+static inline int64_t clock_step_undo(struct clock_step step, int64_t timestamp_ms)
+{
+	return timestamp_ms >= step.from_ms ? timestamp_ms - step.size_ms : timestamp_ms;
+}
 
 static inline bool clocks_agree(int64_t a_ms, int64_t b_ms)
 {

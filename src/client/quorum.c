@@ -384,20 +384,23 @@ static void read_clock_vote(struct qclient *q, struct mp_reader m, uint64_t sent
 {
 	if (!mp_ok(&m) || q->heard_us - sent_us > CLOCK_ROUND_TRIP_MAX_US)
 		return;
-	if (mp_end(&m) || mp_array(&m) < 5) {
+	int n = mp_end(&m) ? 0 : (int)mp_array(&m);
+
+	if (n < 5) {
 		q->clocks = (struct q_clocks){ .heard_us = q->heard_us };
 		return;
 	}
-	int64_t fields[5];
+	int64_t fields[6] = { 0 };	/* release 0.5.0 lacks the last */
 
-	for (int i = 0; i < 5; i++) {
+	for (int i = 0; i < n && i < 6; i++) {
 		fields[i] = mp_int(&m);
 		if (!mp_ok(&m) || fields[i] >= CLOCKS_TIME_MAX || fields[i] <= (i == 0 ? -CLOCKS_TIME_MAX : -1))
 			return;
 	}
 	q->clocks = (struct q_clocks){ .heard_us = q->heard_us, .has_vote = true, .vote = {
 		.offset_ms = fields[0] - (int64_t)((sent_us + q->heard_us) / 2000), .agreeing = (uint16_t)fields[1],
-		.heard = (uint16_t)fields[2], .voters = (uint16_t)fields[3], .steady_ms = fields[4] } };
+		.heard = (uint16_t)fields[2], .voters = (uint16_t)fields[3], .steady_ms = fields[4],
+		.has_spread = n > 5, .spread_ms = fields[5] } };
 }
 
 struct q_clocks q_clocks(const struct qclient *q)

@@ -9,10 +9,11 @@
 
 void meta_put_clock(struct buf *b, const struct meta_clock *clock)
 {
-	mp_put_array(b, 3);
+	mp_put_array(b, 4);
 	mp_put_int(b, META_FORMAT);
 	mp_put_bool(b, clock->opposes_vote);
 	mp_put_int(b, clock->expiry_lag_ms);
+	mp_put_int(b, clock->error_ms);
 }
 
 int meta_clock_apply(struct meta_clock *clock, const struct meta_change *c)
@@ -23,11 +24,15 @@ int meta_clock_apply(struct meta_clock *clock, const struct meta_change *c)
 	*clock = (struct meta_clock){ .present = !c->deleted };
 	if (c->deleted)
 		return OK;
-	mp_array(&r);
+	read.has_error = mp_array(&r) > 3;
 	if (mp_int(&r) != META_FORMAT)
 		return r.bad ? E_BAD : E_VERSION;
 	read.opposes_vote = mp_bool(&r);
 	read.expiry_lag_ms = mp_int(&r);
+	if (read.has_error)
+		read.error_ms = mp_int(&r);
+	if (read.error_ms <= -CLOCKS_TIME_MAX || read.error_ms >= CLOCKS_TIME_MAX)
+		return E_BAD;
 	if (r.bad || read.expiry_lag_ms < 0 || read.expiry_lag_ms >= CLOCKS_TIME_MAX)
 		return E_BAD;
 	*clock = read;

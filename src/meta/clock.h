@@ -1,7 +1,7 @@
 /*
  * clock.h - what a broker tells the others of its time (docs/internals/clocks.md). Earlier releases ignore it.
  *
- *   /brokers/<id>/clock  [1, opposes the vote, expiry lag]  ephemeral; absent if neither holds
+ *   /brokers/<id>/clock  [1, opposes the vote, expiry lag, error]  ephemeral; absent without opposition and lag
  */
 #ifndef META_CLOCK_H
 #define META_CLOCK_H
@@ -15,6 +15,8 @@ struct meta_clock {
 	bool present;
 	bool opposes_vote;		/* its host's clock differs from that of the quorum's majority */
 	int64_t expiry_lag_ms;
+	bool has_error;			/* false: release 0.5.0 does not tell it */
+	int64_t error_ms;		/* if it opposes the vote: how far it is ahead of it */
 };
 
 struct meta_change;

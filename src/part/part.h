@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/clocks.h"
 #include "base/err.h"
 #include "base/str.h"
 #include "io/disk.h"
@@ -352,6 +353,8 @@ struct part_retention {
 	int64_t local_ms, local_bytes;
 	bool rolls_for_local;		/* they may also close the active segment, so that it is uploaded */
 	int64_t expiry_lag_ms;		/* segments and producers expire as if the time were so much earlier */
+	struct clock_step step;		/* but for segments from after this step */
+	bool *keeps_overdue;		/* set if a segment stays only because of that lag; may be NULL */
 	bool *awaits_snapshot;		/* set if a segment stays only for lack of one; may be NULL */
 };
 /*

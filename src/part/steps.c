@@ -168,7 +168,17 @@ static int look(struct retention *k)
 static bool is_expired(const struct retention *k, int64_t since)
 {
 	return k->keep->del && k->keep->retention_ms >= 0 && since >= 0 && since < INT64_MAX &&
-	       k->expiry_ms - since > k->keep->retention_ms;
+	       k->expiry_ms - clock_step_undo(k->keep->step, since) > k->keep->retention_ms;
+}
+
+/* Of the oldest segment that stays. */
+static void note_if_overdue(const struct retention *k, int64_t since)
+{
+	const struct part_retention *keep = k->keep;
+
+	if (keep->keeps_overdue && keep->del && keep->retention_ms >= 0 && since >= 0 &&
+	    k->now_ms - since > keep->retention_ms && !is_expired(k, since))
+		*keep->keeps_overdue = true;
 }
 
 /* left: the log's bytes from this segment on. A timestamp in the future keeps it no longer than one in the past. */
@@ -229,6 +239,10 @@ static uint32_t choose(struct retention *k)
 		}
 		left -= s->bytes;
 	}
+	if (n < k->n)
+		note_if_overdue(k, part_segment_since(&k->v[n]));
+	else if (k->pub.w[W_POS] > 0)
+		note_if_overdue(k, (int64_t)k->pub.w[W_SEG_MAX_TS]);
 	atomic_store(&k->r->tier_due, (uint32_t)(due > n ? due_end : local_start));
 	return n;
 }
@@ -312,7 +326,8 @@ static int roll_old(struct retention *k)
 	int64_t max_ts = (int64_t)k->pub.w[W_SEG_MAX_TS];
 	int64_t ts = max_ts < 0 ? (int64_t)k->pub.w[W_SEG_MADE] : max_ts;
 
-	bool old = k->keep->retention_ms >= 0 && k->expiry_ms - ts > k->keep->retention_ms;
+	bool old = k->keep->retention_ms >= 0 &&
+		   k->expiry_ms - clock_step_undo(k->keep->step, ts) > k->keep->retention_ms;
 	bool goes = k->keep->del && (old || k->keep->retention_bytes == 0);
 	bool old_here = k->keep->local_ms >= 0 && k->now_ms - ts > k->keep->local_ms;
 	bool goes_to_store = k->keep->has_local && k->keep->rolls_for_local && (old_here || k->keep->local_bytes == 0);

@@ -135,6 +135,15 @@ static bool is_tombstone(const struct batch_head *h, const struct batch_record *
 
 enum fate { STAYS, DISPLACED, PURGED };
 
+/* A horizon from before a step of the clocks may lie after it, so the time at which it was set decides. */
+static bool has_horizon_passed(const struct compact_rules *rules, int64_t horizon_ms)
+{
+	bool is_after_step = horizon_ms >= rules->delete_retention_ms &&
+			     horizon_ms - rules->delete_retention_ms >= rules->step.from_ms;
+
+	return rules->now_ms - rules->expiry_lag_ms + (is_after_step ? rules->step.size_ms : 0) >= horizon_ms;
+}
+
 /* C1, C2, C4, C5 */
 static enum fate fate_of(const struct compact *c, const struct batch_head *h, const struct batch_record *r)
 {
@@ -149,7 +158,7 @@ static enum fate fate_of(const struct compact *c, const struct batch_head *h, co
 			return DISPLACED;
 	}
 	return is_tombstone(h, r) && (h->attributes & BATCH_DELETE_HORIZON) &&
-	       c->rules.now_ms - c->rules.expiry_lag_ms >= h->base_timestamp && !c->keeps_tombstones ? PURGED : STAYS;
+	       has_horizon_passed(&c->rules, h->base_timestamp) && !c->keeps_tombstones ? PURGED : STAYS;
 }
 
 /* A record with another distance to the batch's timestamp. */

@@ -17,6 +17,7 @@
 #ifndef WIRE_COMPACT_H
 #define WIRE_COMPACT_H
 
+#include "base/clocks.h"
 #include "base/sip.h"
 #include "wire/batch.h"
 
@@ -25,6 +26,7 @@ struct compact_rules {
 	uint64_t plain_max;		/* bound of all records of a compressed batch */
 	int64_t now_ms;
 	int64_t expiry_lag_ms;		/* a tombstone is purged as if the time were so much earlier */
+	struct clock_step step;		/* but for one whose horizon was set after this step */
 	int64_t delete_retention_ms;
 	struct sip_key secret[2];	/* random: two hashes stand for a key */
 	struct batch_port *port;

@@ -265,6 +265,7 @@ static const char *phase_waits_for(void)
 		what = what ? what : transactions_unfinished();
 		what = what ? what : members_unfinished();
 		what = what ? what : group_unfinished();
+		what = what ? what : clocks_unfinished();
 		return what ? what : backups_unfinished();
 	case PHASE_FINAL_READ:
 		what = producers_unfinished();

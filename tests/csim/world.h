@@ -95,6 +95,7 @@
 	X(second_histories, "second histories let in") X(histories_set_aside, "  replicas set aside") \
 	X(repeated_restores, "restores soon after another") X(clock_steps, "steps of one clock") \
 	X(all_clock_steps, "steps of all clocks") X(clock_boots, "clocks wrong at a start") \
+	X(clocks_apart, "clocks seconds apart") \
 	X(stalls_explained, "stalls with a problem in health") \
 	X(segments_lost, "segments lost by the store") X(stores_restored, "stores that went back") \
 	X(wrong_stores, "wrong stores configured") X(second_clusters, "second clusters on the store") \

@@ -420,6 +420,7 @@ static bool add_broker(struct dev *d, const struct cli *c, int id)
 		return false;
 	BROKER_SET(broker, "node.id=%d", id);
 	BROKER_SET(broker, "group.initial.rebalance.delay.ms=0");	/* as in Kafka's own quickstart */
+	BROKER_SET(broker, "clock.step.wait.ms=0");	/* it is stopped for hours, and expires data as Kafka does */
 	BROKER_SET(broker, "listeners=" LISTENERS, id, d->port);
 	BROKER_SET(broker, "log.dirs=%s", broker_log_dir(d, id, text, sizeof text));
 	BROKER_SET(broker, "run.dir=%s", broker_run_dir(d, id, text, sizeof text));

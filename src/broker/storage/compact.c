@@ -125,6 +125,7 @@ static void begin(struct compactor *c, struct part_compaction *round)
 		.plain_max = BATCH_PLAIN_MAX,
 		.now_ms = time.now_ms,
 		.expiry_lag_ms = time.expiry_lag_ms + backup_lag_ms(env),
+		.step = time.step,
 		.delete_retention_ms = c->candidate.delete_retention_ms,
 	};
 
@@ -303,7 +304,7 @@ static void look_at(struct compactor *c, uint32_t slot)
 	struct part_compact_conf when = {
 		.min_dirty_ppm = topic.conf.min_dirty_ppm, .min_lag_ms = topic.conf.min_compaction_lag_ms,
 		.max_lag_ms = topic.conf.max_compaction_lag_ms, .purge_limit = purge_limit(env, slot),
-		.expiry_lag_ms = time.expiry_lag_ms };
+		.expiry_lag_ms = time.expiry_lag_ms, .step = time.step };
 
 	bool is_new = !uuid_eq(&s->topic, &key.topic_id);
 

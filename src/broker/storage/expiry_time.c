@@ -48,8 +48,12 @@ void expiry_time_store_if_due(struct storage *st)
 {
 	struct expiry_time_copy *c = &st->expiry_time;
 	struct role_env *env = st->env;
-	int64_t ms = cluster_expiry_ms(env);
+	struct cluster_time time = cluster_time(env);
+	int64_t ms = time.now_ms - time.expiry_lag_ms;
 
+	/* Expiry may go by a clock that is far behind then. The next start must not take that for a right time. */
+	if (time.is_doubtful && time.expiry_lag_ms > INTERVAL_MS)
+		return;
 	if (c->syncing || ms <= 0 || atomic_load(bell_word(env->bells, BELL_TIME_OFFSET)) == 0 ||
 	    (ms < c->stored_ms + INTERVAL_MS && ms > c->stored_ms - INTERVAL_MS))
 		return;

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "broker/backup_waits.h"
+#include "broker/problems.h"
 #include "broker/storage/storage.h"
 #include "log/log.h"
 #include "part/recovery/damage.h"
@@ -15,6 +16,8 @@
 #define PASS_PENDING_MAX 8		/* tasks of a pass over all slots */
 #define PAUSE_US 1000
 #define CROWDED_US 20000		/* until some files have gone */
+#define OVERDUE_PASS_US 5000000		/* between passes, while records are refused and expiry lags */
+#define OVERDUE_HOLD_MS 12000		/* more than two of those */
 #define TRIES 200			/* of a partition that others append to all the time */
 
 struct retention_task {
@@ -30,7 +33,7 @@ struct retention_task {
 	int64_t now_ms;
 	int err;
 	uint64_t bytes;			/* that are left */
-	bool awaits_snapshot;
+	bool awaits_snapshot, keeps_overdue;
 	struct buf garbage;		/* paths, each 0-terminated */
 	uint32_t garbage_n;
 };
@@ -122,6 +125,24 @@ static void finish_pass_step(struct storage *st, uint32_t slot, bool was_locked,
 	continue_pass(st);
 }
 
+/* How far expiry lags, if the broker refuses records for lack of space; otherwise 0. */
+static int64_t lag_while_full_ms(const struct storage *st)
+{
+	if (!st->full && !atomic_load(bell_word(st->env->bells, BELL_OVER_LIMIT)))
+		return 0;
+	return cluster_time(st->env).expiry_lag_ms;
+}
+
+static void report_overdue_records(struct storage *st)
+{
+	int64_t lag_ms = lag_while_full_ms(st);
+	char text[CLOCKS_TEXT_BYTES];
+
+	if (lag_ms > 0)
+		hold_problem(st->env, &(struct problem){ PROBLEM_FULL_OF_OVERDUE, STR_NULL, st->env->node_id,
+							 clocks_describe(-lag_ms, text), OVERDUE_HOLD_MS });
+}
+
 static void on_retained(struct task *task, struct storage *st)
 {
 	struct retention_task *r = TASK_OWNER(task, struct retention_task);
@@ -141,6 +162,8 @@ static void on_retained(struct task *task, struct storage *st)
 		bell_mark(st->env->bells, PROC_TIER, r->slot);
 	if (r->awaits_snapshot && !st->full)	/* only a very short local retention is that early */
 		st->checkpoint_due = st->unsettled = true;
+	if (r->keeps_overdue)
+		report_overdue_records(st);
 	if (r->err == OK)
 		storage_kept(st, r->slot, r->bytes);
 	if (r->reason == RETENTION_BY_SIZE || r->reason == RETENTION_BY_TIER)
@@ -182,7 +205,7 @@ void retention_request(struct storage *st, uint32_t slot, enum retention_reason 
 		.has_local = topic.conf.tiered && !topic.conf.copy_disabled,
 		.local_ms = topic.conf.local_retention_ms, .local_bytes = topic.conf.local_retention_bytes,
 		.expiry_lag_ms = time.expiry_lag_ms + backup_lag_ms(st->env), .rolls_for_local = by_age,
-		.awaits_snapshot = &r->awaits_snapshot,
+		.step = time.step, .keeps_overdue = &r->keeps_overdue, .awaits_snapshot = &r->awaits_snapshot,
 	};
 	buf_init(&r->garbage, GARBAGE_MAX * sizeof(struct log_path));
 	s->retaining |= (uint8_t)reason;
@@ -262,4 +285,17 @@ void retention_all(struct storage *st)
 		storage_slot(st, slot)->retention_tries = 0;
 	}
 	continue_pass(st);
+}
+
+/* One more pass follows the end of the lag, so that the space is free at once and not at the next regular one. */
+void retention_all_if_full_and_lagging(struct storage *st)
+{
+	uint64_t now_us = st->env->clock->mono_us(st->env->clock);
+	struct retention_pass *pass = &st->retention;
+	bool is_lagging = lag_while_full_ms(st) > 0;
+
+	if (now_us < pass->lagging_due_us || (!is_lagging && pass->lagging_due_us == 0))
+		return;
+	pass->lagging_due_us = is_lagging ? now_us + OVERDUE_PASS_US : 0;
+	retention_all(st);
 }

@@ -215,6 +215,7 @@ static void tick(struct loop_timer *timer)
 	checkpoint_if_due(st);
 	if (st->ticks % st->retention_ticks == 0)
 		retention_all(st);
+	retention_all_if_full_and_lagging(st);
 }
 
 static bool idle(struct storage *st)

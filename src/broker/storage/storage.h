@@ -118,6 +118,7 @@ struct retention_pass {			/* retention.c */
 	bool is_paused;			/* until that fires */
 	uint32_t at, end;		/* slots */
 	uint32_t pending;		/* tasks */
+	uint64_t lagging_due_us;	/* of retention_all_if_full_and_lagging(); 0: expiry did not lag */
 };
 
 struct reserver {			/* reserve.c */
@@ -297,6 +298,8 @@ void retention_cancel_outdated(struct storage *st);
 void retention_follow_tier(struct storage *st, uint32_t slot);
 /* Starts a pass over all slots, unless the last one is under way. */
 void retention_all(struct storage *st);
+/* The same every few seconds while records are refused for lack of space and expiry lags, so that health can say so. */
+void retention_all_if_full_and_lagging(struct storage *st);
 
 /* Does what a replica's damage state asks for (part/recovery/damage.h). */
 void damage_look(struct storage *st, uint32_t slot);

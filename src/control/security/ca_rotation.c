@@ -128,11 +128,12 @@ void ca_rotation_advance(struct cluster *cluster)
 
 	if (!is_rotating(cluster->record) || count_waiting_nodes(cluster, false) > 0)
 		return;
-	int64_t now_ms = clock_os()->wall_ms(clock_os());
+	int64_t now_ms = control_steady_ms(cluster->control);
+	int64_t settled_ms = now_ms + (cluster->control->launcher->is_remote ? SETTLE_REMOTE_MS : SETTLE_LOCAL_MS);
 
-	if (!rotation_json_settled_ms(rotation)) {
-		rotation_put_settled_ms(rotation, json_integer(
-			now_ms + (cluster->control->launcher->is_remote ? SETTLE_REMOTE_MS : SETTLE_LOCAL_MS)));
+	/* A later time was stored before a restart, by a clock that was ahead. The rotation would stall until then. */
+	if (!rotation_json_settled_ms(rotation) || rotation_get_settled_ms(rotation) > settled_ms) {
+		rotation_put_settled_ms(rotation, json_integer(settled_ms));
 	} else if (now_ms < rotation_get_settled_ms(rotation) ||
 		   !store_is_durable(cluster->control->store, store_revision(cluster->control->store))) {
 		return;

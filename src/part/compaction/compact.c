@@ -115,7 +115,7 @@ static bool is_due(struct part_compaction *c, const struct log_replica *lr, cons
 		if (c->v[i].next <= start)	/* retention takes it */
 			continue;
 		if (conf->min_lag_ms > 0 && c->v[i].next > clean &&
-		    c->now_ms - conf->expiry_lag_ms - since < conf->min_lag_ms)
+		    c->now_ms - conf->expiry_lag_ms - clock_step_undo(conf->step, since) < conf->min_lag_ms)
 			break;
 		total += c->v[i].bytes;
 		dirty += c->v[i].next > clean ? c->v[i].bytes : 0;

@@ -40,6 +40,7 @@ struct part_compact_conf {
 	int64_t min_lag_ms, max_lag_ms;	/* min.compaction.lag.ms, max.compaction.lag.ms */
 	int64_t purge_limit;		/* nothing is purged from this offset on (purge.h) */
 	int64_t expiry_lag_ms;		/* min_lag_ms is judged as if the time were so much earlier */
+	struct clock_step step;		/* but for segments from after this step */
 };
 struct part_compaction;
 struct part_compact_sums {

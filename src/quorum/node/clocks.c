@@ -206,10 +206,11 @@ void node_put_clock_vote(struct node *n, struct buf *b)
 		mp_put_array(b, 0);
 		return;
 	}
-	mp_put_array(b, 5);
+	mp_put_array(b, 6);
 	mp_put_int(b, now.mono_ms + c->vote.offset_ms);
 	mp_put_int(b, c->vote.agreeing);
 	mp_put_int(b, c->vote.heard);
 	mp_put_int(b, c->vote.voters);
 	mp_put_int(b, clock_vote_has_majority(&c->vote) ? now.mono_ms - c->agreed.since_ms : 0);
+	mp_put_int(b, c->vote.spread_ms < CLOCKS_TIME_MAX ? c->vote.spread_ms : CLOCKS_TIME_MAX - 1);
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "../backup/backups.h"
+#include "broker/cluster_time.h"
 #include "careless.h"
 
 #define HOUR_MS INT64_C(3600000)
@@ -11,12 +12,15 @@
 #define STEP_WAIT_MS 12000
 #define ALL_WRONG_MAX_US (4 * SECONDS)	/* with a restart before and after, less than STEP_WAIT_MS */
 #define SETTLED_US (2 * SECONDS)	/* into the faults: every broker has stored a time */
+#define APART_MS 10000			/* more than the tolerance, also with the errors that all hosts have */
+#define EXPIRY_ERROR_MAX_MS 120000	/* all of that, and the drift of a whole run */
 #define ANY_TIMESTAMP "log.message.timestamp.after.max.ms=9223372036854775807\n"
 
 static struct {
 	enum { CLOCKS_RIGHT,
 	       CLOCKS_ONE_WRONG,
-	       CLOCKS_ALL_WRONG } kind;
+	       CLOCKS_ALL_WRONG,
+	       CLOCKS_APART } kind;		/* until the recovery, as without NTP */
 	uint32_t host;			/* of CLOCKS_ONE_WRONG */
 	int64_t errors_ms[BROKERS_MAX];
 	bool is_wrong;
@@ -88,6 +92,20 @@ static void on_step(struct sim_event *e)
 		sim_at(&world.sim, e, random_between(100 * MS, is_free ? 8 * SECONDS : ALL_WRONG_MAX_US));
 }
 
+/* They are behind, so that whatever expires by the earliest one is overdue by the right time too. */
+static void on_drift(struct sim_event *e)
+{
+	(void)e;
+	if (world.phase > PHASE_FAULTS)
+		return;
+	trace("clocks", "FAULT: the clocks are %d s apart", APART_MS / 1000);
+	world.result->counters[C_clocks_apart]++;
+	clocks.is_wrong = true;
+	clocks.stepped_us = world.sim.now_us;
+	for (uint32_t host = 0; host < world.n_brokers; host++)
+		set_clock(host, -(int64_t)((host + clocks.host) % NODES_MAX) * APART_MS);
+}
+
 const char *clocks_choose(void)
 {
 	static char settings[200];
@@ -96,6 +114,8 @@ const char *clocks_choose(void)
 		return "";
 	clocks.kind = one_in(3) ? CLOCKS_ALL_WRONG : CLOCKS_ONE_WRONG;
 	clocks.host = random_below(world.n_brokers);
+	if (one_in(5))
+		clocks.kind = CLOCKS_APART;
 	(void)snprintf(settings, sizeof settings, "clock.step.wait.ms=%d\noffsets.retention.check.interval.ms=1000\n%s",
 		       STEP_WAIT_MS, has_majority_of_right_clocks() ? "" : ANY_TIMESTAMP);
 	return settings;
@@ -107,8 +127,24 @@ void clocks_start(void)
 		return;
 	if (has_majority_of_right_clocks() && one_in(3))
 		step_clocks(choose_error_ms(), false);
-	clocks.step.run = on_step;
+	clocks.step.run = clocks.kind == CLOCKS_APART ? on_drift : on_step;
 	sim_at(&world.sim, &clocks.step, random_between(100 * MS, 4 * SECONDS));
+}
+
+const char *clocks_unfinished(void)
+{
+	if (clocks.kind != CLOCKS_APART || !clocks.is_wrong)
+		return NULL;
+	for (uint32_t i = 0; i < world.n_brokers; i++) {
+		struct broker *b = &world.brokers[i];
+		struct role_env env = { .bells = b->bells, .clock = &b->host->clock };
+		int64_t error_ms = b->running ? cluster_expiry_ms(&env) - world.sim.clock.wall_ms(&world.sim.clock) : 0;
+
+		if (error_ms < -EXPIRY_ERROR_MAX_MS || error_ms > EXPIRY_ERROR_MAX_MS)
+			return "the clocks are seconds apart, and a broker's expiry is off by minutes";
+	}
+	step_clocks(0, false);
+	return NULL;
 }
 
 bool clocks_were_disputed_since(uint64_t us)

@@ -12,6 +12,8 @@
 const char *clocks_choose(void);
 /* After them. */
 void clocks_start(void);
+/* CLOCK-4, at the end of the recovery: NULL, or what is not so yet. Then the clocks are corrected, for health. */
+const char *clocks_unfinished(void);
 /* At some time since then, no majority of the clocks was right. */
 bool clocks_were_disputed_since(uint64_t us);
 /* For the whole run, all clocks are too early to lift a leader epoch. */

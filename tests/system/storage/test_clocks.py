@@ -7,8 +7,8 @@ import shutil
 import time
 
 import pytest
-from cluster import BUILD, free_port, wait_for
-from confluent_kafka import Consumer, TopicPartition
+from cluster import BUILD, Cluster, free_port, wait_for
+from confluent_kafka import Consumer, Producer, TopicPartition
 from health import codes, wait_for_problem, wait_until_gone
 from kazoo.client import KazooClient
 from replicated import ReplicatedCluster
@@ -61,6 +61,18 @@ def hosts(tmp_path):
 
 def values(records):
     return [value for _, value in records]
+
+
+def send_stamped(cluster, topic, records, ahead_s):
+    producer, errors = Producer({"bootstrap.servers": cluster.bootstrap}), []
+    for key, value in records:
+        producer.produce(topic, value, key, timestamp=int((time.time() + ahead_s) * 1000),
+                         on_delivery=lambda error, _: errors.append(error))
+    assert producer.flush(60) == 0 and errors == [None] * len(records), errors
+
+
+def confirm_time(cluster, ahead_s):
+    cluster.moldau("configs", "set", "--broker-defaults", f"clock.confirmed.ms={int(time.time() + ahead_s)}000")
 
 
 def committed_offset(cluster, commit=None):
@@ -124,9 +136,66 @@ def test_expiry_by_age_waits_after_a_step_of_all_clocks_also_across_a_restart(ho
     cluster.start()
     assert_only_size_counts()
     assert abs(broker.metrics()["moldau_expiry_lag_seconds"] - 30 * DAY) < HOUR
-    cluster.moldau("configs", "set", "--broker-defaults", "clock.step.wait.ms=0")
+    cluster.moldau("configs", "set", "--broker-defaults", "log.dirs.max.bytes=1")
+    assert "30 days behind" in wait_for_problem(cluster, "full_of_overdue_records")["message"]
+    confirm_time(cluster, 30 * DAY)
     wait_for("retention by age", lambda: not os.path.exists(f"{broker.log_dir}/t-0/{0:020}.log"))
-    wait_until_gone(cluster, "expiry_waits")
+    wait_until_gone(cluster, "expiry_waits", "full_of_overdue_records")
+    clocks[1].set(60 * DAY)
+    assert "30 days ahead" in wait_for_problem(cluster, "expiry_waits")["message"]
+
+
+def test_what_is_written_after_a_step_expires_and_is_compacted_during_the_wait(hosts):
+    cluster, clocks = hosts(1, {"log.cleaner.backoff.ms": 100})
+    compacted = {"cleanup.policy": "compact", "segment.ms": 200, "min.cleanable.dirty.ratio": 0.01,
+                 "min.compaction.lag.ms": 500, "delete.retention.ms": 500}
+    for name, configs in ("new", {"retention.ms": 500}), ("right", {"retention.ms": DAY * 1000}), ("keys", compacted):
+        cluster.create_topic(name, configs=configs)
+    wait_for("the time is stored", lambda: os.path.exists(f"{cluster.brokers[1].log_dir}/moldau-time"))
+    clocks[1].set(30 * DAY)
+    wait_for_problem(cluster, "expiry_waits")
+    send_stamped(cluster, "right", [(None, b"by a producer whose clock did not step")], 0)
+    send_stamped(cluster, "new", [(None, b"x")], 30 * DAY)
+    send_stamped(cluster, "keys", [(b"k", b"old"), (b"k", None)], 30 * DAY)
+
+    def is_purged():
+        send_stamped(cluster, "keys", [(b"other", b"x")], 30 * DAY)
+        return set(read(cluster, "keys")[0]) == {b"x"}
+    wait_for("the value and its tombstone are gone", is_purged, 60)
+    wait_for("retention by age", lambda: not log_bytes(cluster.brokers[1], "new"))
+    assert len(read(cluster, "right")[0]) == 1 and "expiry_waits" in codes(cluster)
+
+
+def test_with_clocks_seven_seconds_apart_what_is_overdue_by_all_of_them_expires(hosts):
+    cluster, clocks = hosts(3)
+    for name in "overdue", "young":
+        cluster.create_topic(name, configs={"retention.ms": DAY * 1000})
+    clocks[1].set(-7)
+    clocks[3].set(7)
+    wait_for_problem(cluster, "clocks_disagree")
+    send_stamped(cluster, "young", [(None, b"x")], -DAY + HOUR)
+    send_stamped(cluster, "overdue", [(None, b"x")], -3 * DAY)
+    wait_for("retention by age", lambda: not any(log_bytes(broker, "overdue") for broker in cluster.serving()))
+    assert read(cluster, "young") == {0: [b"x"]}
+
+
+def test_moldau_dev_expires_old_records_at_once_after_a_weekend(tmp_path):
+    clock, dev = Clock(tmp_path / "host"), Cluster("--set", "log.retention.check.interval.ms=200", workers=1)
+    with pytest.MonkeyPatch.context() as patch:     # it runs the programs that are beside it
+        shutil.copy(f"{BUILD}/moldau", clock.build)
+        patch.setattr("cluster.BUILD", clock.build)
+        try:
+            dev.start()
+            dev.moldau("topics", "create", "t", "--config", f"retention.ms={DAY * 1000}")
+            dev.moldau("produce", "t", stdin="of Friday\n")
+            wait_for("the time is stored", lambda: glob.glob(f"{dev.data}/*/moldau-time"))
+            first_segment, = glob.glob(f"{dev.data}/*/t-0/*.log")
+            dev.stop()
+            clock.set(60 * HOUR)
+            dev.start()
+            wait_for("retention by age", lambda: not os.path.exists(first_segment))
+        finally:
+            dev.finish()
 
 
 def test_znodes_get_the_time_of_the_majority_and_the_right_one_after_all_were_wrong(hosts):

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/agent/time/plan.h"
+#include "broker/cluster_time.h"
 
 #define RIGHT_MS INT64_C(1700000000000)	/* the offset of a right clock */
 #define HOUR_MS INT64_C(3600000)
@@ -81,6 +82,7 @@ Test(time_plan, brokers_outvote_a_single_voter_and_the_broker_on_its_host)
 		run_for(&b, 1000);	/* until the others have said so */
 		b.facts.brokers_for = !on_that_host;
 		b.facts.brokers_against = 1 + on_that_host;
+		b.facts.brokers_behind_ms = MONTH_MS;
 		run_for(&b, 3 * HOUR_MS);
 		cr_expect(b.plan.status == TIME_DISPUTED && b.plan.is_disputed);
 		cr_expect(b.plan.time.offset_ms == RIGHT_MS && b.plan.expiry_offset_ms == RIGHT_MS);
@@ -122,11 +124,13 @@ Test(time_plan, one_host_with_the_only_voter_deletes_nothing_when_brokers_stop)
 		b.facts.vote.steady_ms = 2 * HOUR_MS;
 		b.facts.brokers_for = 0;
 		b.facts.brokers_against = rows[i].against;
+		b.facts.brokers_behind_ms = rows[i].against * MONTH_MS;
 		b.facts.brokers_down = rows[i].down;
 		run_for(&b, 3 * HOUR_MS);
 		cr_expect(b.plan.status == TIME_STEPPED && b.plan.expiry_offset_ms == RIGHT_MS, "row %zu", i);
 		b.facts.brokers_for = 2;
 		b.facts.brokers_against = b.facts.brokers_down = 0;
+		b.facts.brokers_behind_ms = 0;
 		run_for(&b, HOUR_MS - 1000);
 		cr_expect(b.plan.expiry_offset_ms == RIGHT_MS, "row %zu", i);
 		run_for(&b, 2000);
@@ -247,4 +251,134 @@ Test(time_plan, without_the_quorum_no_clock_counts)
 	b.own_error_ms = MONTH_MS;
 	run_for(&b, 3 * HOUR_MS);
 	cr_expect(b.plan.time.offset_ms == RIGHT_MS && b.plan.expiry_offset_ms == RIGHT_MS && !b.plan.is_disputed);
+}
+
+/* Three voters whose clocks are so far ahead, of which no two agree. This host has the middle one. */
+static void disagree(struct bed *b, int64_t earliest_ms, int64_t middle_ms, int64_t latest_ms)
+{
+	int64_t offsets_ms[] = { RIGHT_MS + earliest_ms, RIGHT_MS + middle_ms, RIGHT_MS + latest_ms };
+
+	b->facts.vote = clocks_vote(offsets_ms, 3, 3);
+	b->own_error_ms = middle_ms;
+}
+
+Test(time_plan, in_a_dispute_expiry_goes_by_the_earliest_clock_and_takes_no_step)
+{
+	static const struct {
+		int64_t earliest_ms, middle_ms, latest_ms, limit_ms;
+	} rows[] = { { -7000, 0, 7000, -7000 }, { -MONTH_MS, 0, MONTH_MS, -MONTH_MS },
+		     { 0, MONTH_MS, 2 * MONTH_MS, 0 } };
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct bed b = running(3, 3);
+
+		disagree(&b, rows[i].earliest_ms, rows[i].middle_ms, rows[i].latest_ms);
+		run_for(&b, 3 * HOUR_MS);
+		cr_expect(b.plan.status == TIME_DISPUTED && b.plan.has_limit, "row %zu", i);
+		cr_expect_eq(b.plan.limit_offset_ms, RIGHT_MS + rows[i].limit_ms, "row %zu", i);
+		cr_expect(b.plan.time.offset_ms == RIGHT_MS && b.plan.expiry_offset_ms == RIGHT_MS, "row %zu", i);
+	}
+}
+
+Test(time_plan, without_the_earliest_clock_nothing_expires_in_a_dispute)
+{
+	for (int lack = 0; lack < 3; lack++) {
+		struct bed b = running(3, 3);
+
+		disagree(&b, -7000, 0, 7000);
+		b.facts.vote.has_spread = lack != 0;
+		b.facts.vote.heard = lack == 1 ? 1 : 3;
+		b.facts.brokers_behind_ms = lack == 2 ? CLOCKS_TIME_MAX : 0;
+		run_for(&b, 1000);
+		cr_expect(b.plan.is_disputed && !b.plan.has_limit, "lack %d", lack);
+	}
+}
+
+Test(time_plan, hosts_that_never_agree_start_and_come_back_from_a_long_stop)
+{
+	enum { NEW_DISK,
+	       RESTARTED,
+	       SUSPENDED };
+
+	for (int kind = NEW_DISK; kind <= SUSPENDED; kind++) {
+		struct bed b = running(3, 3);
+
+		if (kind != SUSPENDED)
+			b.plan = (struct time_plan){ .has_expiry = kind == RESTARTED, .expiry_offset_ms = RIGHT_MS };
+		disagree(&b, MONTH_MS - 7000, MONTH_MS, MONTH_MS + 7000);
+		run_for(&b, HOUR_MS - 1000);
+		cr_expect(kind == NEW_DISK || b.plan.limit_offset_ms == RIGHT_MS, "kind %d", kind);
+		run_for(&b, 2000);
+		cr_expect(b.plan.has_limit && b.plan.limit_offset_ms == RIGHT_MS + MONTH_MS - 7000, "kind %d", kind);
+	}
+}
+
+Test(time_plan, a_drifting_clock_prolongs_no_wait)
+{
+	struct bed b = running(3, 3);
+
+	b.facts.vote.offset_ms += b.own_error_ms = MONTH_MS;
+	run_for(&b, 1000);
+	for (int minute = 0; minute < 60; minute++) {
+		cr_expect_eq(b.plan.expiry_offset_ms, RIGHT_MS);
+		b.facts.brokers_against = b.facts.brokers_near = b.facts.brokers_for = 1;
+		b.facts.brokers_behind_ms = 7000 + minute * 1000;
+		if (minute % 2 == 0)	/* it takes the voters' majority away, too */
+			disagree(&b, MONTH_MS - 7000, MONTH_MS, MONTH_MS + 7000);
+		else
+			b.facts.vote = (struct clock_vote){ RIGHT_MS + MONTH_MS, .agreeing = 2, .heard = 3,
+							    .voters = 3 };
+		run_for(&b, 60000);
+	}
+	cr_expect(b.plan.status == TIME_CONFIRMED && b.plan.expiry_offset_ms == RIGHT_MS + MONTH_MS);
+}
+
+Test(time_plan, a_clock_that_is_far_behind_keeps_only_its_part_of_a_step_in_doubt)
+{
+	struct bed b = running(3, 3);
+
+	b.facts.vote.offset_ms += b.own_error_ms = MONTH_MS;
+	b.facts.brokers_against = b.facts.brokers_for = 1;
+	b.facts.brokers_behind_ms = 2 * HOUR_MS;
+	run_for(&b, 5 * HOUR_MS);
+	cr_expect(b.plan.status == TIME_STEPPED && b.plan.expiry_offset_ms == RIGHT_MS + MONTH_MS - 2 * HOUR_MS);
+}
+
+Test(time_plan, an_operator_ends_one_wait_and_only_for_the_present_time)
+{
+	for (int64_t step_ms = -MONTH_MS; step_ms <= MONTH_MS; step_ms += 2 * MONTH_MS) {
+		struct bed b = running(3, 3);
+
+		b.facts.confirmed_ms = b.facts.now.wall_ms;
+		b.facts.vote.offset_ms += b.own_error_ms = step_ms;
+		run_for(&b, 60000);
+		cr_expect_eq(b.plan.expiry_offset_ms, RIGHT_MS);
+		b.facts.confirmed_ms = b.facts.now.wall_ms;
+		run_for(&b, TICK_MS);
+		cr_expect(b.plan.status == TIME_CONFIRMED && b.plan.expiry_offset_ms == RIGHT_MS + step_ms);
+		b.facts.vote.offset_ms += step_ms;
+		b.own_error_ms += step_ms;
+		run_for(&b, 60000);
+		cr_expect_eq(b.plan.expiry_offset_ms, RIGHT_MS + step_ms);
+	}
+}
+
+Test(time_plan, only_timestamps_of_the_new_time_are_exempt_from_the_wait)
+{
+	struct bed b = running(3, 3);
+
+	cr_expect_eq(time_plan_stepped_ms(&b.plan), 0);
+	b.facts.vote.offset_ms += b.own_error_ms = HOUR_MS / 2;
+	run_for(&b, TICK_MS);
+	int64_t stepped_ms = time_plan_stepped_ms(&b.plan);
+
+	cr_expect_eq(stepped_ms, b.facts.now.wall_ms);
+	for (int64_t now_ms = stepped_ms; now_ms < stepped_ms + 3 * HOUR_MS; now_ms += 60000) {
+		struct clock_step step = cluster_time_step(stepped_ms, now_ms, HOUR_MS / 2);
+		int64_t by_old_time_ms = now_ms - HOUR_MS / 2;
+
+		cr_expect_eq(clock_step_undo(step, now_ms), by_old_time_ms);
+		cr_expect_eq(clock_step_undo(step, by_old_time_ms), by_old_time_ms);
+		cr_expect_eq(clock_step_undo(step, stepped_ms - 60000), stepped_ms - 60000);
+	}
 }

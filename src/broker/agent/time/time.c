@@ -8,18 +8,22 @@
 #include "broker/agent/agent.h"
 #include "broker/cluster_time.h"
 #include "broker/problems.h"
+#include "broker/tallies.h"
 #include "log/expiry_time.h"
 #include "meta/clock.h"
 #include "meta/level.h"
 
 #define WAIT_SETTING "clock.step.wait.ms"
+#define CONFIRMED_SETTING "clock.confirmed.ms"
 #define PATH_BYTES 64
-#define VALUE_BYTES 32
+#define VALUE_BYTES 48
 #define DETAIL_BYTES 120
 
-static void publish_offset(struct agent *a, enum bell_word word, int64_t offset_ms)
+_Static_assert((int)TALLY_END <= (int)TIME_WORD_FIRST, "the counters overlap the words of the time");
+
+static void publish_offset(_Atomic uint64_t *word, int64_t offset_ms)
 {
-	atomic_store(bell_word(a->env->bells, word), (uint64_t)(offset_ms != 0 ? offset_ms : -1));
+	atomic_store(word, (uint64_t)(offset_ms != 0 ? offset_ms : -1));
 }
 
 static void publish(struct agent *a)
@@ -27,9 +31,15 @@ static void publish(struct agent *a)
 	const struct time_plan *p = &a->time.plan;
 	bool is_known = p->has_expiry && !p->is_disputed;
 
-	publish_offset(a, BELL_EXPIRY_OFFSET, is_known ? p->expiry_offset_ms : EXPIRY_OFFSET_UNKNOWN);
+	if (p->has_limit)
+		publish_offset(time_word(a->env, TIME_WORD_LIMIT_OFFSET), p->limit_offset_ms);
+	else
+		atomic_store(time_word(a->env, TIME_WORD_LIMIT_OFFSET), 0);
+	atomic_store(time_word(a->env, TIME_WORD_STEPPED_MS), (uint64_t)time_plan_stepped_ms(p));
+	publish_offset(bell_word(a->env->bells, BELL_EXPIRY_OFFSET),
+		       is_known ? p->expiry_offset_ms : EXPIRY_OFFSET_UNKNOWN);
 	if (p->time.is_set)
-		publish_offset(a, BELL_TIME_OFFSET, p->time.offset_ms);
+		publish_offset(bell_word(a->env->bells, BELL_TIME_OFFSET), p->time.offset_ms);
 }
 
 /* What the last agent has published, or else what the last run of the broker has stored. */
@@ -50,21 +60,32 @@ void agent_load_time(struct agent *a)
 	publish(a);
 }
 
-static int64_t read_wait_ms(const struct agent *a)
+static int64_t read_setting(const struct agent *a, const char *name)
 {
 	struct meta_value v[META_CHAIN_MAX];
-	int64_t ms = conf_int(a->env->conf, WAIT_SETTING);
+	int64_t ms = conf_int(a->env->conf, name);
 
-	if (meta_broker_chain(a->m, a->env->conf, a->env->node_id, conf_def(STR(WAIT_SETTING)), v) > 0)
+	if (meta_broker_chain(a->m, a->env->conf, a->env->node_id, conf_def(str_of(name)), v) > 0)
 		(void)!conf_parse_int(str_of(v[0].value), &ms);
 	return ms;
+}
+
+static void count_opponent(struct time_facts *f, const struct meta_clock *clock)
+{
+	int64_t behind_ms = clock->has_error ? -clock->error_ms : CLOCKS_TIME_MAX;
+
+	f->brokers_against++;
+	f->brokers_near += behind_ms <= TIME_LARGE_STEP_MS && behind_ms >= -TIME_LARGE_STEP_MS;
+	if (behind_ms > f->brokers_behind_ms)
+		f->brokers_behind_ms = behind_ms;
 }
 
 static struct time_facts gather_facts(const struct agent *a)
 {
 	struct q_clocks told = a->q ? q_clocks(a->q) : (struct q_clocks){ .heard_us = 0 };
 	struct time_facts f = { .now = clock_read(a->env->clock), .has_vote = told.has_vote, .vote = told.vote,
-				.wait_ms = read_wait_ms(a) };
+				.wait_ms = read_setting(a, WAIT_SETTING),
+				.confirmed_ms = read_setting(a, CONFIRMED_SETTING) };
 
 	f.has_news = told.heard_us != 0 && q_state(a->q) == Q_READY && a->synced;	/* the brokers count too */
 	for (const struct meta_broker *b = a->m->brokers; b < array_end(a->m->brokers, a->m->brokers_n); b++) {
@@ -74,7 +95,8 @@ static struct time_facts gather_facts(const struct agent *a)
 		if (!b->registered)
 			continue;
 		f.brokers_for += !b->clock.opposes_vote;
-		f.brokers_against += b->clock.opposes_vote;
+		if (b->clock.opposes_vote)
+			count_opponent(&f, &b->clock);
 		if (b->clock.expiry_lag_ms > f.brokers_lag_ms)
 			f.brokers_lag_ms = b->clock.expiry_lag_ms;
 	}
@@ -92,7 +114,7 @@ static void on_announced(void *ctx, int err, int64_t zxid, const struct q_op_res
 static void announce(struct agent *a)
 {
 	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
-	struct meta_clock clock = { .opposes_vote = a->time.plan.opposes_vote,
+	struct meta_clock clock = { .opposes_vote = a->time.plan.opposes_vote, .error_ms = a->time.plan.own_error_ms,
 				    .expiry_lag_ms = time_plan_lag_ms(&a->time.plan) };
 	char path[PATH_BYTES];
 	struct text t = text_open(path, sizeof path);
@@ -100,7 +122,7 @@ static void announce(struct agent *a)
 
 	clock.present = clock.opposes_vote || clock.expiry_lag_ms > 0;
 	if (a->time.announcing || !a->registered || !self ||
-	    (clock.opposes_vote == self->clock.opposes_vote &&
+	    (clock.opposes_vote == self->clock.opposes_vote && clocks_agree(clock.error_ms, self->clock.error_ms) &&
 	     clocks_agree(clock.expiry_lag_ms, self->clock.expiry_lag_ms)))
 		return;
 	text_add(&t, "/brokers/");
@@ -126,7 +148,7 @@ static void report_step(struct agent *a)
 	char detail[DETAIL_BYTES], step[CLOCKS_TEXT_BYTES];
 	struct text t = text_open(detail, sizeof detail);
 
-	text_i64(&t, (p->wait_left_ms + 59999) / 60000);
+	text_i64(&t, (p->wait.left_ms + 59999) / 60000);
 	text_add(&t, " min, because the clocks are ");
 	text_add(&t, clocks_describe(time_plan_lag_ms(p), step));
 	report_problem(a->env, PROBLEM_EXPIRY_WAITS, STR_NULL, a->env->node_id, detail);
@@ -146,7 +168,7 @@ static void report(struct agent *a, struct clock_reading now)
 		report_problem(a->env, PROBLEM_CLOCK_OFF, STR_NULL, a->env->node_id, clocks_describe(error_ms, text));
 	if (now.mono_ms - t->undisputed_ms > CLOCKS_SETTLE_MS)
 		report_problem(a->env, PROBLEM_CLOCKS_DISAGREE, STR_NULL, -1, NULL);
-	if (t->plan.status == TIME_STEPPED)
+	if (t->plan.status == TIME_STEPPED || (t->plan.status == TIME_DISPUTED && t->plan.wait.is_running))
 		report_step(a);
 	if (t->plan.status == TIME_WENT_BACK)
 		report_problem(a->env, PROBLEM_CLOCKS_WENT_BACK, STR_NULL, a->env->node_id,
