@@ -175,7 +175,7 @@ class Rows:
                                    system.bootstrap, TOPIC, "1", "2"], r"(?m)^(?P<per_s>\d+) \d+$")
 
     def tls(self, build: str) -> Figures:
-        cluster, port = ReplicatedCluster(1, build=build), free_port()
+        cluster, port = ReplicatedCluster(1, plaintext=True, build=build), free_port()
         authority, broker = Authority(cluster.dir), cluster.brokers[1]
         broker.settings |= {"listeners": f"{broker.settings['listeners']},SSL://{broker.host}:{port}",
                             "ssl.keystore.location": authority.issue("broker", "/CN=broker")}

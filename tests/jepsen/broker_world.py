@@ -1,4 +1,4 @@
-"""Three hosts of world.py, each with a quorum node and a broker, configured as docs/hosts.md describes."""
+"""Three hosts of world.py, each with a quorum node and a broker, on the files of `moldau hosts init`."""
 import json
 import os
 import shutil
@@ -8,9 +8,10 @@ import tempfile
 
 import world
 from cluster import BUILD, children, wait_for
+from logins import command_options, kcat_options, register
 from replicated import broker_count, has_exited
 
-KAFKA_PORT = 9092
+KAFKA_PORT, REPLICATION_PORT = 9092, 9095
 world.DISK_MB = 1024        # sparse; logs are preallocated
 
 
@@ -20,6 +21,7 @@ class BrokerHost(world.Host):
     def __init__(self, hosts_world, number):
         super().__init__(hosts_world, number)
         self.broker = None
+        self.address = f"{self.ip}:{KAFKA_PORT}"
         self.log_dir = f"{self.folder}/broker"
         self.run_dir = f"{hosts_world.run_root}/{number}"       # stands for the host's /run/moldau
 
@@ -27,22 +29,15 @@ class BrokerHost(world.Host):
         return f"{self.folder}.{daemon}.conf"
 
     def write_conf(self, settings):
-        hosts, issue = self.world.hosts, self.world.issue_certificate
-        quorum = {
-            "node.id": self.number, "data.dir": f"{self.folder}/quorum", "listen": f"{self.ip}:{world.NATIVE}",
-            "voters": ",".join(f"{h.number}@{h.ip}:{world.PEER}" for h in hosts),
-            **{f"tls.{name}": path for name, path in issue(f"quorum-{self.number}", "node", self.ip).items()},
-        }
-        broker = {
-            "node.id": self.number, "broker.rack": f"zone-{self.number}",
-            "listeners": f"PLAINTEXT://{self.ip}:{KAFKA_PORT}", "default.replication.factor": 3,
-            "quorum.bootstrap": ",".join(f"{h.ip}:{world.NATIVE}" for h in hosts),
-            **{f"quorum.tls.{name}": path for name, path in issue(f"broker-{self.number}", "client").items()},
-            "log.dirs": self.log_dir, "run.dir": f"{self.run_dir}/broker", "workers": 2, **settings,
-        }
+        files = self.world.files
+        quorum = {**files.settings(self.number, "quorum"), "data.dir": f"{self.folder}/quorum"}
+        broker = {**files.settings(self.number, "broker"), "log.dirs": self.log_dir,
+                  "run.dir": f"{self.run_dir}/broker", "workers": 2, **settings}
+        register(self.address, files.login)
         for daemon, lines in ("quorum", quorum), ("broker", broker):
             with open(self.conf(daemon), "w") as f:
                 f.writelines(f"{name}={value}\n" for name, value in lines.items())
+            os.chmod(self.conf(daemon), 0o600)
 
     def inside_host(self, *command):
         return ["nsenter", f"--net=/run/netns/{self.ns}", *command]
@@ -100,13 +95,13 @@ class BrokerHost(world.Host):
 
     def problems(self):
         """The code and number of each that `moldau health` lists."""
-        result = subprocess.run([f"{BUILD}/moldau", "health", "--output", "json", "--bootstrap",
-                                 f"{self.ip}:{KAFKA_PORT}"], capture_output=True, text=True, check=False)
+        result = subprocess.run([f"{BUILD}/moldau", "health", "--output", "json", *command_options(self.address)],
+                                capture_output=True, text=True, check=False)
         return [(problem["code"], problem.get("number")) for problem in json.loads(result.stdout)["details"]]
 
     def partitions(self):
         """This broker's view: {(topic, partition): (leader, number of in-sync replicas)}."""
-        result = subprocess.run(["kcat", "-L", "-J", "-m", "2", "-b", f"{self.ip}:{KAFKA_PORT}"], capture_output=True,
+        result = subprocess.run(["kcat", "-L", "-J", "-m", "2", *kcat_options(self.address)], capture_output=True,
                                 text=True, check=False)
         topics = json.loads(result.stdout)["topics"] if result.returncode == 0 else []
         return {(t["topic"], p["partition"]): (p["leader"], len(p["isrs"]))
@@ -118,16 +113,9 @@ class BrokerWorld(world.World):
         super().__init__(0)
         self.run_root = tempfile.mkdtemp(prefix="moldau-jepsen-", dir="/dev/shm")
         self.hosts = [BrokerHost(self, number) for number in (1, 2, 3)]
-        self.bootstrap = ",".join(f"{h.ip}:{KAFKA_PORT}" for h in self.hosts)
+        self.bootstrap = ",".join(h.address for h in self.hosts)
         for host in self.hosts:
             host.write_conf(settings)
-        for name, path in self.issue_certificate("operator", "client").items():
-            os.environ[f"MOLDAU_TLS_{name.upper()}"] = path     # for moldau()
-
-    def issue_certificate(self, name, kind, *addresses):
-        pki = f"{self.dir}/pki"
-        world.sh(f"{BUILD}/moldau", "quorum", "certs", pki, kind, name, *addresses)
-        return {"certificate": f"{pki}/{name}.pem", "key": f"{pki}/{name}.key", "ca": f"{pki}/ca.pem"}
 
     def run_init_scripts(self, daemon, verb):
         statuses = [script.wait() for script in [host.init_script(daemon, verb) for host in self.hosts]]

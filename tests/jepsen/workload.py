@@ -4,6 +4,7 @@ import threading
 import time
 
 import confluent_kafka as ck
+from logins import librdkafka
 
 TOPIC, PARTITIONS = "orders", 6
 RECORDS_PER_SECOND = 3000
@@ -15,7 +16,7 @@ class Producer(threading.Thread):
     def __init__(self, bootstrap):
         super().__init__(daemon=True)
         self.errors = []
-        self.client = ck.Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "log_level": 2,
+        self.client = ck.Producer({**librdkafka(bootstrap), "enable.idempotence": True, "log_level": 2,
                                    "queue.buffering.max.messages": 1000000, "error_cb": self.on_error})
         self.sent = 0                                           # to each partition
         self.acknowledged = [{} for _ in range(PARTITIONS)]     # {number: offset}
@@ -58,7 +59,7 @@ class Producer(threading.Thread):
 class GroupMember(threading.Thread):
     def __init__(self, bootstrap):
         super().__init__(daemon=True)
-        self.client = ck.Consumer({"bootstrap.servers": bootstrap, "group.id": "readers", "log_level": 2,
+        self.client = ck.Consumer({**librdkafka(bootstrap), "group.id": "readers", "log_level": 2,
                                    "auto.offset.reset": "earliest", "auto.commit.interval.ms": 500})
         self.read = [set() for _ in range(PARTITIONS)]          # (offset, number)
         self.highest = [-1] * PARTITIONS
@@ -83,7 +84,7 @@ def number_of(message):
 
 def read_logs(bootstrap):
     """For each partition, the list of (offset, number)."""
-    consumer = ck.Consumer({"bootstrap.servers": bootstrap, "group.id": "final", "enable.partition.eof": True,
+    consumer = ck.Consumer({**librdkafka(bootstrap), "group.id": "final", "enable.partition.eof": True,
                             "enable.auto.commit": False, "check.crcs": True})
     consumer.assign([ck.TopicPartition(TOPIC, p, 0) for p in range(PARTITIONS)])
     logs, ended = [[] for _ in range(PARTITIONS)], set()

@@ -2,6 +2,7 @@
 power can be cut. And what can happen to them. Needs root, iproute2, nftables, e2fsprogs."""
 import ctypes
 import fcntl
+import functools
 import os
 import shutil
 import signal
@@ -14,6 +15,7 @@ import tempfile
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "system"))
 from cluster import BUILD, wait_for  # noqa: E402
+from generated import Generated  # noqa: E402
 
 SHUTDOWN = 0x8004587d                   # _IOR('X', 125, __u32): EXT4_IOC_SHUTDOWN
 NO_LOG_FLUSH = 2
@@ -157,7 +159,8 @@ class Host:
             ["nsenter", f"--net=/run/netns/{self.ns}", self.world.program, "--node-id", str(self.number), "--data-dir", self.folder + "/data",
              "--listen", f"{self.ip}:{NATIVE}", "--peer-listen", f"{self.ip}:{PEER}", "--allow-plaintext", "true",
              "--zookeeper-listen", f"{self.ip}:{ZOOKEEPER}", "--zookeeper-words", "*", "--zookeeper-connections-max", "0",
-             "--zookeeper-tick-ms", "500", "--snapshot-log-bytes", str(LOG_BYTES), *self.options], stderr=open(self.log, "ab"), env=env)
+             "--zookeeper-tick-ms", "500", "--snapshot-log-bytes", str(LOG_BYTES),
+             *self.world.files.quorum_options(self.number), *self.options], stderr=open(self.log, "ab"), env=env)
 
     def kill(self):
         if self.alive():
@@ -208,6 +211,11 @@ class World:
         self.dir = tempfile.mkdtemp(prefix="moldau-jepsen-", dir="/var/tmp")
         self.hosts = [Host(self, i + 1) for i in range(n)]
 
+    @functools.cached_property
+    def files(self):
+        """Of `moldau hosts init`. Only ZooKeeper's clients, which those files do not provide for, have no TLS."""
+        return Generated(self.dir, [f"10.99.0.{i + 1}" for i in range(max(3, len(self.hosts)))])
+
     def make(self):
         sh("ip", "netns", "add", self.hub)
         sh("ip", "-n", self.hub, "link", "add", "hub0", "type", "bridge")
@@ -221,7 +229,8 @@ class World:
         enter(f"/run/netns/{self.hub}")
 
     def moldau(self, *args, seconds=30):
-        r = subprocess.run([os.path.join(BUILD, "moldau"), "quorum", *args, "--timeout", str(seconds), "--quorum",
+        tls = [word for name, path in self.files.operator_tls.items() for word in (f"--tls-{name}", path)]
+        r = subprocess.run([os.path.join(BUILD, "moldau"), "quorum", *args, *tls, "--timeout", str(seconds), "--quorum",
                             ",".join(f"{h.ip}:{NATIVE}" for h in self.hosts)], capture_output=True, text=True,
                            timeout=seconds + 30)
         return r.returncode, r.stdout + r.stderr

@@ -1,10 +1,7 @@
 """The soak's cluster: three brokers with TLS and SCRAM under a control plane, and what is observed of it."""
-import base64
 import collections
 import contextlib
 import glob
-import hashlib
-import hmac
 import os
 import re
 import ssl
@@ -83,7 +80,7 @@ class SoakCluster(ManagedCluster):
     def connect(self, address):
         """For the requests that librdkafka does not have. OSError: the broker is away."""
         with Connection(address, ssl.create_default_context(cafile=f"{self.plane.dir}/ca.pem")) as connection:
-            log_in(connection)
+            connection.login_with_scram(USER, PASSWORD)
             yield connection
 
     def logs(self):
@@ -109,21 +106,3 @@ class SoakCluster(ManagedCluster):
         self.plane.stop()
         subprocess.run([f"{BUILD}/moldau-control", "--data-dir", self.plane.dir, "--stop-clusters"], check=True,
                        timeout=PATIENCE_S)
-
-
-def log_in(connection):
-    def call(api, **values):
-        response = connection.call(api, 1, **values)
-        if not response or response["error_code"] != 0:
-            raise ConnectionError(f"{api}: {response}")
-        return response
-
-    call("SaslHandshake", mechanism="SCRAM-SHA-512")
-    first = f"n={USER},r={os.urandom(16).hex()}"
-    challenge = call("SaslAuthenticate", auth_bytes=f"n,,{first}".encode())["auth_bytes"].decode()
-    fields = dict(field.split("=", 1) for field in challenge.split(","))
-    salted = hashlib.pbkdf2_hmac("sha512", PASSWORD.encode(), base64.b64decode(fields["s"]), int(fields["i"]))
-    key, final = hmac.digest(salted, b"Client Key", "sha512"), f"c=biws,r={fields['r']}"
-    signature = hmac.digest(hashlib.sha512(key).digest(), f"{first},{challenge},{final}".encode(), "sha512")
-    proof = base64.b64encode(bytes(a ^ b for a, b in zip(key, signature, strict=True))).decode()
-    call("SaslAuthenticate", auth_bytes=f"{final},p={proof}".encode())

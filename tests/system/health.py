@@ -4,11 +4,12 @@ import subprocess
 import time
 
 from cluster import BUILD, wait_for
+from logins import command_options
 
 
 def report(cluster, *options):
     address = cluster.serving()[0].address if hasattr(cluster, "serving") else f"127.0.0.1:{cluster.port}"
-    result = subprocess.run([f"{BUILD}/moldau", "health", "--output", "json", "--bootstrap", address, *options],
+    result = subprocess.run([f"{BUILD}/moldau", "health", "--output", "json", *command_options(address), *options],
                             capture_output=True, text=True, timeout=120, check=False)
     assert result.stdout, result.stderr
     found = json.loads(result.stdout)

@@ -1,10 +1,17 @@
 """Any Kafka request and response as dictionaries, encoded by the schemas in proto/kafka. Tagged fields are skipped
 when reading, and written only when the dictionary has them."""
+import base64
 import dataclasses
+import functools
 import glob
+import hashlib
+import hmac
 import os
 import socket
 import struct
+
+import logins
+from x509 import strict_context
 
 SCHEMAS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "proto", "kafka", "*.wire")
 NUMBERS = {"bool": "?", "int8": "b", "int16": "h", "uint16": "H", "int32": "i", "uint32": "I", "int64": "q",
@@ -159,15 +166,27 @@ class Codec:
         return values
 
 
+salted_password = functools.cache(hashlib.pbkdf2_hmac)
+context_trusting = functools.cache(lambda ca_file: strict_context(cafile=ca_file))
+
+
 class Connection:
-    """call() returns the response, or None if the broker closes the connection instead."""
+    """call() returns the response, or None if the broker closes the connection instead.
+
+    Unless `tls` is given, it logs in at an address that logins.py knows."""
 
     def __init__(self, address, tls=None, client_id="test", timeout=30):
         host, port = address.rsplit(":", 1)
+        login = None if tls else logins.find(address)
+        self.client_id = client_id.encode()
         self.socket = socket.create_connection((host, int(port)), timeout)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if login:
+            tls = context_trusting(login.ca_file)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname=host)
-        self.client_id = client_id.encode()
+        if login:
+            self.login_with_scram(login.user, login.password)
 
     def __enter__(self):
         return self
@@ -218,3 +237,22 @@ class Connection:
         response = self.authenticate("PLAIN", f"\0{user}\0{password}".encode())
         assert response["error_code"] == 0, response
         return self
+
+    def login_with_scram(self, user, password):
+        """SCRAM-SHA-512. Raises ConnectionError, and closes the connection, if the broker does not accept it."""
+        def call(api, **values):
+            response = Connection.call(self, api, 1, **values)
+            if not response or response["error_code"] != 0:
+                self.socket.close()
+                raise ConnectionError(f"{api}: {response}")
+            return response
+
+        call("SaslHandshake", mechanism="SCRAM-SHA-512")
+        first = f"n={user},r={os.urandom(16).hex()}"
+        challenge = call("SaslAuthenticate", auth_bytes=f"n,,{first}".encode())["auth_bytes"].decode()
+        fields = dict(field.split("=", 1) for field in challenge.split(","))
+        salted = salted_password("sha512", password.encode(), base64.b64decode(fields["s"]), int(fields["i"]))
+        key, final = hmac.digest(salted, b"Client Key", "sha512"), f"c=biws,r={fields['r']}"
+        signature = hmac.digest(hashlib.sha512(key).digest(), f"{first},{challenge},{final}".encode(), "sha512")
+        proof = base64.b64encode(bytes(a ^ b for a, b in zip(key, signature, strict=True))).decode()
+        call("SaslAuthenticate", auth_bytes=f"{final},p={proof}".encode())

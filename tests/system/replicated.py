@@ -7,9 +7,11 @@
         leader.kill()                           # or freeze() and thaw(), or stop(); wipe() while it is down
         leader.start()
         cluster.wait_in_sync("t")
+
+It runs on the files of `moldau hosts init`, with TLS, SCRAM and ACLs, so clients get their settings from logins.py.
+plaintext=True gives a cluster without any of that.
 """
 import contextlib
-import json
 import os
 import re
 import shutil
@@ -18,6 +20,8 @@ import subprocess
 import tempfile
 import urllib.request
 
+import generated
+import logins
 from cluster import BUILD, children, free_port, wait_for
 from kafka_schema import Connection
 from quorums import Quorum
@@ -47,7 +51,8 @@ class Broker:
         self.run_dir = f"{cluster.run_root}/{node_id}"
         self.log_path = f"{cluster.dir}/broker-{node_id}.log"
         self.settings = {
-            "node.id": node_id, "listeners": f"PLAINTEXT://{self.address}", "broker.rack": self.rack,
+            "node.id": node_id, "broker.rack": self.rack,
+            **(self.plaintext_settings() if cluster.plaintext else self.generated_settings()),
             "log.dirs": self.log_dir, "run.dir": self.run_dir, "workers": 1,
             "metrics.listeners": f"{self.host}:{self.metrics_port}", "group.initial.rebalance.delay.ms": 0,
             "quorum.bootstrap": ",".join(node.address for node in cluster.quorum.nodes.values()), **settings,
@@ -56,6 +61,17 @@ class Broker:
         self.process = None
         self.frozen = False
         self.role_kills = 0
+
+    def plaintext_settings(self):
+        return {"listeners": f"PLAINTEXT://{self.address}"}
+
+    def generated_settings(self):
+        files = generated.on_loopback()
+        settings = files.settings(self.id, "broker")
+        logins.register(self.address, files.login)
+        settings["listeners"] = settings["listeners"].replace(":9092,", f":{self.port},").replace(
+            ":9095", f":{free_port()}")
+        return settings
 
     def start(self, wait=True):
         assert not self.running()
@@ -133,13 +149,22 @@ def has_exited(pid):
 class ReplicatedCluster:
     """`brokers` maps ids to Broker objects; `quorum` is a quorums.Quorum."""
 
-    def __init__(self, brokers=3, quorum=1, settings=None, build=BUILD):
-        self.build = build
+    def __init__(self, brokers=3, quorum=1, settings=None, build=BUILD, plaintext=False):
+        self.build, self.plaintext = build, plaintext
         self.dir = tempfile.mkdtemp(prefix="moldau-replicated-")
         self.run_root = tempfile.mkdtemp(prefix="moldau-replicated-", dir="/dev/shm")
-        self.quorum = Quorum(quorum, prepare=lambda node: setattr(node, "build", build))
+        self.quorum = Quorum(quorum, prepare=self.prepare_quorum_node)
         self.settings = {"default.replication.factor": min(brokers, 3), **(settings or {})}
         self.brokers = {i: Broker(self, i, self.settings) for i in range(1, brokers + 1)}
+
+    def prepare_quorum_node(self, node):
+        """All nodes listen on 127.0.0.1, so all have the files of the first host."""
+        node.build = self.build
+        if self.plaintext:
+            return
+        files = generated.on_loopback()
+        node.options += files.quorum_options(1)
+        node.tls(**files.operator_tls)
 
     def start(self):
         """Starts the brokers that are not running, and waits until each lists all."""
@@ -165,7 +190,7 @@ class ReplicatedCluster:
 
     def moldau(self, *args, stdin=None, check=True):
         """Runs the moldau command against a broker that serves."""
-        result = subprocess.run([os.path.join(BUILD, "moldau"), *args, "--bootstrap", self.serving()[0].address],
+        result = subprocess.run([f"{BUILD}/moldau", *args, *logins.command_options(self.serving()[0].address)],
                                 input=stdin, capture_output=True, text=True, timeout=60, check=False)
         assert not check or result.returncode == 0, (args, result.stdout, result.stderr)
         return result
@@ -179,13 +204,14 @@ class ReplicatedCluster:
 
     def partitions(self, topic, via=None):
         """One broker's view: a list of {"leader": id, "replicas": [ids], "isr": [ids]}; empty if it has none."""
-        address = (via or self.serving()[0]).address
-        result = subprocess.run(["kcat", "-L", "-J", "-b", address], capture_output=True, text=True, timeout=60,
-                                check=False)
-        topics = json.loads(result.stdout)["topics"] if result.returncode == 0 else []
-        found = [p for t in topics if t["topic"] == topic for p in t["partitions"]]
-        return [{"leader": p["leader"], "replicas": [r["id"] for r in p["replicas"]],
-                 "isr": [r["id"] for r in p["isrs"]]} for p in sorted(found, key=lambda p: p["partition"])]
+        try:
+            with Connection((via or self.serving()[0]).address, timeout=5) as connection:
+                response = connection.call("Metadata", 9, topics=[{"name": topic}], allow_auto_topic_creation=False)
+        except OSError:
+            return []
+        found = response["topics"][0]["partitions"] if response else []
+        return [{"leader": p["leader_id"], "replicas": p["replica_nodes"], "isr": p["isr_nodes"]}
+                for p in sorted(found, key=lambda p: p["partition_index"])]
 
     def leader(self, topic, partition=0):
         """Waits until a serving broker leads the partition, and returns it."""

@@ -135,7 +135,7 @@ class SecuredCluster(ReplicatedCluster):
     """ACLs are enforced. admin, of authorization_table.USERS, is a super user on the listener ADMIN."""
 
     def __init__(self, brokers=1, settings=None):
-        super().__init__(brokers)
+        super().__init__(brokers, plaintext=True)      # and then listeners of its own
         self.ca, self.issuer = Authority(self.dir), Issuer(self.dir)
         self.key_set = write_private(f"{self.dir}/jwks.json", self.issuer.key_set)
         users = " ".join(f'user_{name}="{password}"' for name, password in USERS.items())

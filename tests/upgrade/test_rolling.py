@@ -91,7 +91,7 @@ def read_numbers(settings, topic):
 
 @contextlib.contextmanager
 def hosts(build, settings=None):
-    cluster = ReplicatedCluster(quorum=3, build=build, settings={
+    cluster = ReplicatedCluster(quorum=3, plaintext=True, build=build, settings={
         "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3, **(settings or {})})
     try:
         yield cluster.start()

@@ -5,6 +5,7 @@
 #include "broker/storage/storage.h"
 
 #define INTERVAL_MS 60000
+#define DOUBT_MAX_MS 300000		/* half of a large step */
 
 static void on_synced(struct disk_op *op, int err)
 {
@@ -52,7 +53,7 @@ void expiry_time_store_if_due(struct storage *st)
 	int64_t ms = time.now_ms - time.expiry_lag_ms;
 
 	/* Expiry may go by a clock that is far behind then. The next start must not take that for a right time. */
-	if (time.is_doubtful && time.expiry_lag_ms > INTERVAL_MS)
+	if (time.is_doubtful && time.expiry_lag_ms > DOUBT_MAX_MS)
 		return;
 	if (c->syncing || ms <= 0 || atomic_load(bell_word(env->bells, BELL_TIME_OFFSET)) == 0 ||
 	    (ms < c->stored_ms + INTERVAL_MS && ms > c->stored_ms - INTERVAL_MS))

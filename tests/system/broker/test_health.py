@@ -10,6 +10,7 @@ import health
 from cluster import BUILD, free_port, run, wait_for
 from control_plane import with_clock_ahead
 from isolated import isolated, sh
+from logins import command_options, librdkafka
 from replicated import ReplicatedCluster
 from secured import Authority
 
@@ -21,7 +22,7 @@ def test_a_stalled_group_and_many_connections_are_warnings(replicated):
     broker = cluster.brokers[1]
     cluster.create_topic("t")
     cluster.moldau("produce", "t", stdin="x\n" * 10)
-    settings = {"bootstrap.servers": cluster.bootstrap, "enable.auto.commit": False}
+    settings = {**librdkafka(cluster.bootstrap), "enable.auto.commit": False}
     idle, stuck = (Consumer({**settings, "group.id": name}) for name in ("idle", "stuck"))
     for consumer in idle, stuck:
         consumer.commit(offsets=[TopicPartition("t", 0, 1)], asynchronous=False)
@@ -47,7 +48,7 @@ def test_a_stalled_group_and_many_connections_are_warnings(replicated):
 
 @isolated
 def test_a_port_behind_a_firewall_is_a_problem():
-    cluster = ReplicatedCluster(brokers=2)
+    cluster = ReplicatedCluster(brokers=2, plaintext=True)
     ports = {}
     for broker in cluster.brokers.values():
         ports[broker.id] = free_port()
@@ -86,7 +87,7 @@ def test_certificates_and_their_authority_warn_before_they_expire(tmp_path):
             "-days", str(days), "-out", ca.certificate, "-addext", "keyUsage=critical,keyCertSign")
     ca, certificate = Authority(str(tmp_path)), tmp_path / "broker.crt"
     keystore = ca.issue("broker", "/CN=broker")
-    cluster = ReplicatedCluster(brokers=1, settings={
+    cluster = ReplicatedCluster(brokers=1, plaintext=True, settings={
         "ssl.keystore.type": "PEM", "ssl.keystore.location": keystore, "ssl.client.auth": "requested",
         "ssl.truststore.type": "PEM", "ssl.truststore.location": ca.certificate})
     cluster.brokers[1].settings["listeners"] += f",SSL://127.0.0.1:{free_port()}"
@@ -113,7 +114,7 @@ def test_a_transaction_that_holds_a_partition_is_a_warning(replicated):
     """With its coordinator's timeout out of reach, as that of a hanging one is."""
     cluster = replicated(brokers=1)
     cluster.create_topic("t")
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": "slow",
+    producer = Producer({**librdkafka(cluster.bootstrap), "transactional.id": "slow",
                          "transaction.timeout.ms": 900000})
     producer.init_transactions(60)
     producer.begin_transaction()
@@ -146,7 +147,7 @@ def test_a_bundle_has_what_a_report_needs_and_no_secret(replicated, tmp_path):
             files = {m.name.split("/")[1]: archive.extractfile(m).read() for m in archive if m.isfile()}
         assert sorted(files) == sorted(result["contents"])
         return files, result["missing"]
-    files, missing = bundle("a.tar.gz", "--bootstrap", cluster.brokers[1].address)
+    files, missing = bundle("a.tar.gz", *command_options(cluster.brokers[1].address))
     assert missing == [] and "broker 2 is down" in json.loads(files["health.json"])["problems"]
     assert json.loads(files["version.json"])["version"] and b"orders" in files["topics.json"]
     assert b"kafka_server_brokertopicmetrics_messagesin_total" in files["broker-1-metrics.txt"]
@@ -154,5 +155,5 @@ def test_a_bundle_has_what_a_report_needs_and_no_secret(replicated, tmp_path):
     assert files["log-1-large.log"] == b"x" * (4 << 20)
     assert not any(secret in text for text in files.values() for secret in (b"hunter2", b"confidential"))
     assert cluster.moldau("debug", "bundle", "--file", tmp_path / "a.tar.gz", check=False).returncode == 1
-    files, missing = bundle("b.tar.gz", "--bootstrap", cluster.brokers[2].address, "--timeout", "1", "--log", "none")
+    files, missing = bundle("b.tar.gz", *command_options(cluster.brokers[2].address), "--timeout", "1", "--log", "none")
     assert missing == ["the cluster", "log-3-none"] and "log-2-broker-1.log" in files

@@ -9,6 +9,7 @@ from confluent_kafka import Consumer, Producer
 from broker.test_metrics import commit, get
 from cluster import wait_for
 from kafka_schema import Connection
+from logins import librdkafka
 
 TOPIC_METRICS = "kafka_server_BrokerTopicMetrics_"
 LAG = "kafka_consumer_group_ConsumerLagMetrics_Value"
@@ -73,7 +74,7 @@ def check_groups(cluster):
     commit(cluster.bootstrap, "g", "t", {0: 10, 1: 10})
     wait_for_total(cluster, 0, LAG, name="EstimatedMaxTimeLag", groupId="g")
     wait_for_total(cluster, 0, "kafka_consumergroup_members", consumergroup="g")
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "active"})
+    consumer = Consumer({**librdkafka(cluster.bootstrap), "group.id": "active"})
     consumer.subscribe(["t"])
     wait_for_total(cluster, 1, "kafka_consumergroup_members", consumergroup="active")
     consumer.close()
@@ -87,7 +88,7 @@ def check_throttling(cluster):
             {"entity": [{"entity_type": "client-id", "entity_name": "greedy"}],
              "ops": [{"key": "producer_byte_rate", "value": 1000.0}]}])["entries"]
     assert result["error_code"] == 0
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "client.id": "greedy", "log_level": 0})
+    producer = Producer({**librdkafka(cluster.bootstrap), "client.id": "greedy", "log_level": 0})
 
     def is_throttled():
         producer.produce("t", bytes(20_000), partition=0)
@@ -112,7 +113,7 @@ def test_sums_over_the_brokers_are_right_also_after_a_failure(replicated):
     wait_for_total(cluster, 3 * RUNNING, "kafka_server_KafkaServer_Value", name="BrokerState")
     page = scrape(cluster)
     assert total(page, "node_filesystem_size_bytes") >= total(page, "node_filesystem_avail_bytes") > 0
-    assert total(page, "kafka_server_socket_server_metrics_connection_count", listener="PLAINTEXT") > 0
+    assert total(page, "kafka_server_socket_server_metrics_connection_count", listener="CLIENTS") > 0
     wait_for("a rate",
              lambda: total(scrape(cluster), TOPIC_METRICS + "OneMinuteRate", name="BytesInPerSec", topic="t"), 90)
 

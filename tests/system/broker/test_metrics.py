@@ -16,6 +16,7 @@ from confluent_kafka import Consumer, KafkaException, TopicPartition
 from cluster import BUILD, wait_for
 from control_plane import ControlPlane
 from isolated import isolated
+from logins import librdkafka
 
 EXAMPLES = Path(__file__).parents[3] / "examples/monitoring"
 PROGRAMS = Path(BUILD).absolute() / "prometheus/usr/bin"
@@ -50,7 +51,7 @@ def series(cluster, prefix):
 
 
 def commit(bootstrap, group, topic, offsets):
-    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group})
+    consumer = Consumer({**librdkafka(bootstrap), "group.id": group})
 
     def is_committed():
         try:

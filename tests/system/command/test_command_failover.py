@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from cluster import BUILD, wait_for
+from logins import command_options
 
 
 @pytest.fixture
@@ -15,7 +16,7 @@ def start():
     started = []
 
     def start(broker, *arguments, **pipes):
-        command = [os.path.join(BUILD, "moldau"), *arguments, "--bootstrap", broker.address]
+        command = [os.path.join(BUILD, "moldau"), *arguments, *command_options(broker.address)]
         started.append(subprocess.Popen(command, text=True, **pipes))
         return started[-1]
     yield start

@@ -5,6 +5,7 @@ import signal
 import subprocess
 
 from cluster import BUILD, wait_for
+from logins import command_options
 from secured import SecuredCluster
 
 SHORT = ["--seconds", "2", "--warmup", "0"]
@@ -17,7 +18,7 @@ def test_it_reads_back_what_it_sent_across_a_failover(replicated):
     cluster.moldau("produce", "t", stdin="of another producer\n")
     victim = cluster.leader("t")
     with subprocess.Popen([os.path.join(BUILD, "moldau"), "perf", "t", "--rate", "500", "--seconds", "600", "--warmup",
-                           "0", "--record-size", "40", "--output", "json", "--bootstrap", cluster.bootstrap],
+                           "0", "--record-size", "40", "--output", "json", *command_options(cluster.bootstrap)],
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as perf:
         try:
             assert "records/s" in perf.stderr.readline()

@@ -138,7 +138,7 @@ def test_a_cluster_with_the_versions_of_kafka_2_8_in_the_browser():
         "super.users": "User:ANONYMOUS",
         "offsets.topic.num.partitions": 1,
     }
-    cluster = ReplicatedCluster(brokers=1, settings=settings)
+    cluster = ReplicatedCluster(brokers=1, settings=settings, plaintext=True)
     threading.Thread(target=relay_as_kafka_2_8, args=(listener, cluster.brokers[1]), daemon=True).start()
     with running(cluster), ControlPlane() as plane, Browser(plane) as browser:
         assert attach(plane, "legacy", {"bootstrap.servers": f"127.0.0.1:{free_port()},{address}"}).returncode == 0

@@ -16,6 +16,7 @@ from command.test_manual import TOP, shell_blocks
 from console.test_console_attached import running
 from console.test_console_sessions import Page
 from isolated import isolated
+from logins import command_options
 from replicated import ReplicatedCluster, has_exited
 
 DEFAULT_PORT = 9081
@@ -31,7 +32,7 @@ def console_of_three_brokers():
     (command,) = shell_blocks(TOP / "docs/console.md", "run by tests/system/console/test_console_command.py")
     with running(ReplicatedCluster(settings={"metrics.listeners": ""})) as cluster:
         cluster.create_topic("orders", partitions=3)
-        run("moldau", "profile", "create", "shop", "--bootstrap", cluster.bootstrap)
+        run("moldau", "profile", "create", "shop", *command_options(cluster.bootstrap))
         with subprocess.Popen(["sh", "-c", f"exec {command}"], stdout=subprocess.PIPE, text=True) as console:
             try:
                 link = console.stdout.readline().strip()

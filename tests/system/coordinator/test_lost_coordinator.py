@@ -9,6 +9,7 @@ from authorization_table import USERS
 from cluster import wait_for
 from confluent_kafka import Consumer, Producer, TopicPartition
 from kafka_schema import Connection
+from logins import librdkafka
 from txnwire import Connection as TransactionalConnection
 
 NOT_COORDINATOR, GROUP_AUTHORIZATION_FAILED, KAFKA_STORAGE_ERROR = 16, 30, 56
@@ -33,7 +34,7 @@ def test_offsets_are_sent_once_the_coordinator_is_back(replicated, caplog):
                         lambda: next((k for k in "ab" if coordinator_of(cluster, k, key_type) is broker), None))
 
     group, transactional_id = key_of(leaves, 0), key_of(stays, 1)
-    consumer = Consumer({"bootstrap.servers": stays.address, "group.id": group})
+    consumer = Consumer({**librdkafka(stays.address), "group.id": group})
     leaves.kill()
     wait_for("the coordinator is gone", lambda: not coordinator_of(cluster, group) and cluster.leader("t") is stays)
     with Connection(stays.address) as connection:     # finding the other kind of coordinator is no help
@@ -42,7 +43,7 @@ def test_offsets_are_sent_once_the_coordinator_is_back(replicated, caplog):
         assert connection.call("FindCoordinator", 2, key=transactional_id, key_type=1)["node_id"] == stays.id
         assert connection.socket.recv(1) == b""
     # The producer has no reason to connect to the second broker, and so does not notice its return.
-    producer = Producer({"bootstrap.servers": stays.address, "transactional.id": transactional_id,
+    producer = Producer({**librdkafka(stays.address), "transactional.id": transactional_id,
                          "debug": "protocol", "logger": logging.getLogger("producer")})
     caplog.set_level(logging.DEBUG, "producer")
 
@@ -95,7 +96,7 @@ def test_a_consumer_that_asks_the_former_coordinator_starts_at_its_offset(replic
         """Moldau's own clients get the broker's own response."""
         return fetch_offsets_as(broker, "other", 7, None, client_id="moldau")[0] == 0
     wait_for("it serves the group", lambda: is_coordinator(former))
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False,
+    consumer = Consumer({**librdkafka(cluster.bootstrap), "group.id": "g", "enable.auto.commit": False,
                          "client.software.name": software})
     consumer.commit(offsets=[TopicPartition("t", 0, 1)], asynchronous=False)
 

@@ -9,6 +9,7 @@ import threading
 import time
 
 from cluster import run, wait_for
+from logins import kcat_options, librdkafka
 from confluent_kafka import Producer
 
 SECONDS = float(os.environ.get("MOLDAU_TRANSFER_SECONDS", "30"))
@@ -20,7 +21,8 @@ class Workers:
 
     def __init__(self, cluster):
         program = os.path.join(os.path.dirname(__file__), "transfer_worker.py")
-        self.command = [sys.executable, program, cluster.bootstrap]
+        self.command = ["env", f"PYTHONPATH={os.path.dirname(os.path.dirname(program))}", sys.executable, "-B", program,
+                        cluster.bootstrap]
         self.log = os.path.join(cluster.dir, "workers.log")
         self.processes = {}
         self.stopping = threading.Event()
@@ -43,12 +45,13 @@ class Workers:
 
 
 def read(cluster, topic, isolation="read_committed"):
-    lines = run("kcat", "-C", "-e", "-q", "-b", cluster.bootstrap, "-t", topic, "-X", "isolation.level=" + isolation)
+    lines = run("kcat", "-C", "-e", "-q", *kcat_options(cluster.bootstrap), "-t", topic,
+                "-X", "isolation.level=" + isolation)
     return [tuple(line.split()) for line in lines.splitlines()]
 
 
 def feed(cluster, rng, stopping, acknowledged):
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, "log_level": 0})
+    producer = Producer({**librdkafka(cluster.bootstrap), "enable.idempotence": True, "log_level": 0})
     number = 0
     while not stopping.wait(0.06):
         number += 1

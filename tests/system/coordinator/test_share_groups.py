@@ -11,6 +11,7 @@ from authorization_table import TOPIC, USERS, batch, error_codes
 from cluster import children, wait_for
 from confluent_kafka import Producer
 from kafka_schema import Connection
+from logins import librdkafka
 from replicated import ReplicatedCluster
 from sharewire import ACCEPT, REJECT, RELEASE, RENEW, Member, configure, coordinator_call
 
@@ -35,7 +36,7 @@ class Queue:
         configure(self.addresses(), self.group, **settings)
 
     def producer(self, **settings):
-        return Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "log_level": 0,
+        return Producer({**librdkafka(self.cluster.bootstrap), "enable.idempotence": True, "log_level": 0,
                          **settings})
 
     def produce(self, values, producer=None, **options):

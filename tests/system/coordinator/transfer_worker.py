@@ -6,6 +6,7 @@ import random
 import sys
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Message, Producer, TopicPartition
+from logins import librdkafka
 
 TIMEOUT = 10
 
@@ -43,7 +44,7 @@ def transfer(producer: Producer, consumer: Consumer, message: Message) -> None:
 
 def main(bootstrap: str, number: str) -> None:
     """Any error ends the process, and the test starts another one."""
-    common = {"bootstrap.servers": bootstrap, "log_level": 0, "reconnect.backoff.max.ms": 200}
+    common = {**librdkafka(bootstrap), "log_level": 0, "reconnect.backoff.max.ms": 200}
     producer = Producer({**common, "transactional.id": "worker-" + number, "transaction.timeout.ms": 10000,
                          "linger.ms": 1})
     retry(producer.init_transactions)

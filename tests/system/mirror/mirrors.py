@@ -2,11 +2,13 @@
 import json
 import struct
 import uuid
+from pathlib import Path
 
 import confluent_kafka
 
 from cluster import wait_for
 from kafka_schema import Connection
+from logins import librdkafka
 from replicated import ReplicatedCluster
 from secured import write_private
 from txnwire import first_error
@@ -35,6 +37,14 @@ def source_config(target, properties):
                          "".join(f"{name}={value}\n" for name, value in properties.items()))
 
 
+def source_on_the_wire(cluster):
+    """The `source` of CreateMirror, which has the contents of files and no paths."""
+    settings = librdkafka(cluster.bootstrap)
+    if ca_file := settings.pop("ssl.ca.location", None):
+        settings["ssl.truststore.certificates"] = Path(ca_file).read_text()
+    return [{"name": name, "value": value.encode()} for name, value in settings.items()]
+
+
 class Mirror:
     """A mirror of the topics and groups whose names begin with its own, so that tests can share two clusters."""
 
@@ -48,7 +58,7 @@ class Mirror:
         return json.loads(self.command(verb, *args, "--output", "json").stdout)
 
     def create(self, source, *args):
-        properties = source if isinstance(source, dict) else {"bootstrap.servers": source.bootstrap}
+        properties = source if isinstance(source, dict) else librdkafka(source.bootstrap)
         return self.json("create", "--source-config", source_config(self.target, properties), "--topics",
                          f"{self.name}.*", "--groups", f"{self.name}.*", *args)
 
@@ -134,7 +144,7 @@ def batches(cluster, topic, partition=0, with_gaps=False):
 def produce(cluster, topic, values, partition=0, keys=None, **settings):
     """One batch for each value. Returns the error of each, or None."""
     errors = []
-    producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap, "batch.num.messages": 1,
+    producer = confluent_kafka.Producer({**librdkafka(cluster.bootstrap), "batch.num.messages": 1,
                                          "linger.ms": 0, **settings})
     for i, value in enumerate(values):
         producer.produce(topic, value, keys[i] if keys else None, partition=partition,
@@ -149,7 +159,7 @@ def fill(cluster, topic, values, **options):
 
 def read_committed(cluster, topic, partition=0):
     """[(offset, key, value)] up to the last stable offset."""
-    consumer = confluent_kafka.Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": unique("reader"),
+    consumer = confluent_kafka.Consumer({**librdkafka(cluster.bootstrap), "group.id": unique("reader"),
                                          "enable.partition.eof": True, "enable.auto.commit": False,
                                          "fetch.wait.max.ms": 10})
     consumer.assign([confluent_kafka.TopicPartition(topic, partition, confluent_kafka.OFFSET_BEGINNING)])

@@ -4,6 +4,7 @@ import subprocess
 import confluent_kafka
 
 from cluster import BUILD, wait_for
+from logins import librdkafka
 from storage.test_replication import log_bytes
 
 from .mirrors import (
@@ -35,7 +36,7 @@ def test_a_replaced_mirror_goes_on_and_a_failback_sets_the_old_primarys_own_reco
     for topic in topics:
         primary.create_topic(topic)
         fill(primary, topic, VALUES)
-    producer = confluent_kafka.Producer({"bootstrap.servers": primary.bootstrap, "transactional.id": "shop"})
+    producer = confluent_kafka.Producer({**librdkafka(primary.bootstrap), "transactional.id": "shop"})
     producer.init_transactions(60)
     producer.begin_transaction()
     producer.produce("m-open", b"in a transaction")

@@ -9,6 +9,7 @@ import pytest
 import health
 from cluster import wait_for
 from kafka_schema import Connection
+from logins import librdkafka
 from txnwire import crc32c
 
 from .mirrors import (
@@ -172,7 +173,7 @@ def test_a_promotion_waits_for_a_transaction_that_the_source_may_be_committing(s
 
 def test_another_cluster_at_the_address_and_an_old_one_are_refused(source, target, mirror):
     source.newest["Fetch"] = 11
-    config = source_config(target, {"bootstrap.servers": source.bootstrap})
+    config = source_config(target, librdkafka(source.bootstrap))
     assert "2.8 or later" in mirror.command("create", "--source-config", config, check=False).stderr
     source.newest["Fetch"] = 12
     start(mirror, source)

@@ -6,6 +6,7 @@ import threading
 import confluent_kafka
 
 from cluster import wait_for
+from logins import librdkafka
 
 from .mirrors import (
     EARLIEST,
@@ -30,7 +31,7 @@ class Transactions(threading.Thread):
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
-        self.producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": "writer",
+        self.producer = confluent_kafka.Producer({**librdkafka(cluster.bootstrap), "transactional.id": "writer",
                                                   "retry.backoff.ms": 20, "reconnect.backoff.max.ms": 100})
         self.committed, self.stopping, self.ended = [], False, False
 
@@ -94,7 +95,7 @@ def test_after_brokers_died_on_both_sides_every_record_is_at_its_offset_and_a_gr
         assert [value for _, _, value in read_committed(target, ORDERS, partition)] == writer.committed
     last_values = [{key: (offset, value) for offset, key, value in read_committed(c, STATE)} for c in (source, target)]
     assert last_values[0] == last_values[1] and len(last_values[0]) == 5
-    consumer = confluent_kafka.Consumer({"bootstrap.servers": target.bootstrap, "group.id": GROUP,
+    consumer = confluent_kafka.Consumer({**librdkafka(target.bootstrap), "group.id": GROUP,
                                          "auto.offset.reset": "error"})
     consumer.subscribe([ORDERS])
     first = {}

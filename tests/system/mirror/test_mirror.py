@@ -7,6 +7,7 @@ import pytest
 import txnwire
 from cluster import free_port, wait_for
 from kafka_schema import Connection
+from logins import librdkafka
 
 from .mirrors import (
     EARLIEST,
@@ -25,6 +26,7 @@ from .mirrors import (
     serve_broker,
     setting,
     source_config,
+    source_on_the_wire,
     unique,
     wait_committed,
 )
@@ -126,7 +128,7 @@ def test_a_group_that_has_moved_is_not_rewound(source, target, mirror):
     mirror.create(source)
     for group in (member, assigned):
         wait_committed(target, group, topic, 2)
-    consumer = confluent_kafka.Consumer({"bootstrap.servers": target.bootstrap, "group.id": member,
+    consumer = confluent_kafka.Consumer({**librdkafka(target.bootstrap), "group.id": member,
                                          "enable.auto.commit": False})
     consumer.subscribe([topic])
     assert consumer.poll(60).offset() == 2
@@ -236,7 +238,7 @@ def test_a_throttle_and_a_full_volume_hold_the_copy_and_its_promotion_back(sourc
 
 def test_a_cluster_mirrors_itself_only_under_a_prefix(source, mirror):
     own = Mirror(source, mirror.name)
-    config = source_config(source, {"bootstrap.servers": source.bootstrap})
+    config = source_config(source, librdkafka(source.bootstrap))
     refused = own.command("create", "--source-config", config, check=False)
     assert refused.returncode == 1 and "this very cluster" in refused.stderr
     own.create(source, "--prefix", f"{own.name}.")
@@ -254,8 +256,7 @@ def test_a_cluster_mirrors_itself_only_under_a_prefix(source, mirror):
     ({"source": [{"name": "bootstrap.servers", "value": b"127.0.0.1:%d" % free_port()}]}, 8, "cannot be reached"),
 ])
 def test_a_bad_definition_is_refused_with_its_reason(source, target, change, error, text):
-    request = {"name": "refused", "source": [{"name": "bootstrap.servers", "value": source.bootstrap.encode()}],
-               "include_topics": [".*"], **change}
+    request = {"name": "refused", "source": source_on_the_wire(source), "include_topics": [".*"], **change}
     with Connection(target.bootstrap) as c:
         response = c.call("CreateMirror", 0, **request)
     assert response["error_code"] == error and text in response["error_message"]

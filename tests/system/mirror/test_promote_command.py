@@ -10,6 +10,7 @@ import health
 import txnwire
 from cluster import wait_for
 from kafka_schema import Connection
+from logins import librdkafka
 
 from .mirrors import (
     Mirror,
@@ -50,7 +51,8 @@ def add_topic(cluster, name):
 
 
 def test_a_mirror_without_topics_is_not_promoted(source, mirror):
-    mirror.create({"bootstrap.servers": f"PLAINTEXT://{source.bootstrap}, PLAINTEXT://{source.bootstrap}"})
+    mirror.create({**librdkafka(source.bootstrap),
+                   "bootstrap.servers": f"SASL_SSL://{source.bootstrap}, SASL_SSL://{source.bootstrap}"})
     assert mirror.describe()["bootstrap_servers"] == f"{source.bootstrap},{source.bootstrap}"
     unknown = mirror.command("promote", "orders", check=False).stderr
     assert "no topic named orders" in unknown and "topics create" not in unknown
@@ -84,7 +86,7 @@ def test_topics_and_groups_that_were_left_out_are_named(source, target, mirror):
     mirror.create(source)
     for group in (early, deleted):
         wait_committed(target, group, topic, 2)
-        consumer = confluent_kafka.Consumer({"bootstrap.servers": target.bootstrap, "group.id": group,
+        consumer = confluent_kafka.Consumer({**librdkafka(target.bootstrap), "group.id": group,
                                              "enable.auto.commit": False})
         consumer.subscribe([topic])
         assert consumer.poll(60).offset() == 2
@@ -103,7 +105,7 @@ def test_a_producer_and_an_open_transaction_stop_a_promotion_unless_it_is_forced
     busy, paying, quiet = (add_topic(source, f"{mirror.name}-{name}") for name in ("busy", "paying", "quiet"))
     mirror.create(source)
     stop = threading.Event()
-    connected = confluent_kafka.Producer({"bootstrap.servers": source.bootstrap, "linger.ms": 0})
+    connected = confluent_kafka.Producer({**librdkafka(source.bootstrap), "linger.ms": 0})
 
     def write_one():
         connected.produce(busy, b"more", partition=0)

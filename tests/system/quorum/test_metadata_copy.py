@@ -15,7 +15,7 @@ COPY, PUT_BACK = shell_blocks(TOP / "docs/maintenance.md", "run by tests/system/
 
 
 def run(script, node, directory):
-    environment = {**os.environ, "PATH": f"{BUILD}:/usr/bin:/bin", "MOLDAU_QUORUM": node.address}
+    environment = {**(node.env or os.environ), "PATH": f"{BUILD}:/usr/bin:/bin", "MOLDAU_QUORUM": node.address}
     done = subprocess.run(["bash", "-e", "-c", script], cwd=directory, env=environment, capture_output=True, text=True,
                           timeout=120, check=False)
     assert done.returncode == 0, done.stderr

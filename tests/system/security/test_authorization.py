@@ -209,7 +209,7 @@ def test_replication_and_failover(listener):
 
 
 def test_without_an_authorizer(replicated):
-    plain = replicated(brokers=1)
+    plain = replicated(brokers=1, plaintext=True)
     with Connection(plain.brokers[1].address) as c:
         response = c.call("DescribeAcls", 3, resource_type_filter=1, operation=1, permission_type=1)
         assert response["error_code"] == SECURITY_DISABLED

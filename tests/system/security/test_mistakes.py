@@ -121,7 +121,7 @@ def test_secrets_that_every_user_can_read_get_a_warning(tmp_path):
 @pytest.fixture
 def pair():
     """Two brokers that have not been started."""
-    cluster = ReplicatedCluster(brokers=2, settings={"offsets.topic.num.partitions": 2})
+    cluster = ReplicatedCluster(brokers=2, settings={"offsets.topic.num.partitions": 2}, plaintext=True)
     try:
         yield cluster
         cluster.finish()
@@ -195,7 +195,7 @@ def test_no_command_takes_one_broker_for_another(pair):
 
 
 def test_a_command_does_not_write_to_another_cluster_at_an_advertised_address(replicated):
-    other, meant = replicated(brokers=1), ReplicatedCluster(brokers=1)
+    other, meant = replicated(brokers=1, plaintext=True), ReplicatedCluster(brokers=1, plaintext=True)
     try:
         meant.brokers[1].settings["advertised.listeners"] = f"PLAINTEXT://{other.brokers[1].address}"
         other.create_topic("t")

@@ -126,7 +126,7 @@ def test_a_broker_that_advertises_the_address_of_another_is_refused(replicated):
     cluster = replicated(brokers=2, settings={"broker.session.timeout.ms": 2000})
     copied = cluster.brokers[2]
     copied.stop()
-    copied.settings["advertised.listeners"] = f"PLAINTEXT://{cluster.brokers[1].address}"
+    copied.settings["advertised.listeners"] = cluster.brokers[1].settings["listeners"]
     copied.start(wait=False)
     assert copied.process.wait(60) != 0
     assert f"address={cluster.brokers[1].address} broker=1" in copied.log()

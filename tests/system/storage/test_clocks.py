@@ -11,6 +11,7 @@ from cluster import BUILD, Cluster, free_port, wait_for
 from confluent_kafka import Consumer, Producer, TopicPartition
 from health import codes, wait_for_problem, wait_until_gone
 from kazoo.client import KazooClient
+from logins import librdkafka
 from replicated import ReplicatedCluster
 
 from storage.test_replication import log_bytes, numbered, read, send, wait_for_equal_logs
@@ -42,10 +43,10 @@ class Clock:
 
 @pytest.fixture
 def hosts(tmp_path):
-    """Returns a cluster whose host i has broker i, quorum node i and clocks[i]."""
+    """Returns a cluster whose host i has broker i, quorum node i and clocks[i]. TLS needs a right clock."""
     with contextlib.ExitStack() as stack:
         def start(n, settings=None, offset=0, quorum_options=lambda node: []):
-            cluster = ReplicatedCluster(brokers=n, quorum=n, settings=SETTINGS | (settings or {}))
+            cluster = ReplicatedCluster(brokers=n, quorum=n, settings=SETTINGS | (settings or {}), plaintext=True)
             stack.callback(cluster.finish)
             clocks = {i: Clock(tmp_path / f"host-{i}") for i in cluster.brokers}
             for i, node in cluster.quorum.nodes.items():
@@ -64,7 +65,7 @@ def values(records):
 
 
 def send_stamped(cluster, topic, records, ahead_s):
-    producer, errors = Producer({"bootstrap.servers": cluster.bootstrap}), []
+    producer, errors = Producer(librdkafka(cluster.bootstrap)), []
     for key, value in records:
         producer.produce(topic, value, key, timestamp=int((time.time() + ahead_s) * 1000),
                          on_delivery=lambda error, _: errors.append(error))
@@ -76,7 +77,7 @@ def confirm_time(cluster, ahead_s):
 
 
 def committed_offset(cluster, commit=None):
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g"})
+    consumer = Consumer({**librdkafka(cluster.bootstrap), "group.id": "g"})
     with contextlib.closing(consumer):
         if commit:
             consumer.commit(offsets=[TopicPartition("t", 0, commit)], asynchronous=False)

@@ -9,6 +9,7 @@ import pytest
 
 import health
 from cluster import BUILD, preload, wait_for
+from logins import librdkafka
 from procs import Pair
 from storage.test_replication import wait_for_equal_logs
 
@@ -36,7 +37,7 @@ struct dirent *readdir(DIR *d) {
 def produce(bootstrap, first=0, count=RECORDS):
     """Records of 1,000 bytes whose value is their offset."""
     errors = []
-    p = ck.Producer({"bootstrap.servers": bootstrap, "batch.num.messages": 10, "enable.idempotence": True})
+    p = ck.Producer({**librdkafka(bootstrap), "batch.num.messages": 10, "enable.idempotence": True})
     for i in range(first, first + count):
         p.produce("t", value=b"%01000d" % i, on_delivery=lambda e, _: e and errors.append(e))
     assert p.flush(60) == 0 and not errors
@@ -44,7 +45,7 @@ def produce(bootstrap, first=0, count=RECORDS):
 
 def consume(bootstrap, start=0):
     """The offsets that are read until the end or the first error, and that error."""
-    c = ck.Consumer({"bootstrap.servers": bootstrap, "group.id": "none", "enable.auto.commit": False,
+    c = ck.Consumer({**librdkafka(bootstrap), "group.id": "none", "enable.auto.commit": False,
                      "check.crcs": True, "enable.partition.eof": True, "auto.offset.reset": "error",
                      "fetch.wait.max.ms": 50})
     c.assign([ck.TopicPartition("t", 0, start)])

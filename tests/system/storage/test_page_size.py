@@ -3,6 +3,7 @@ import pytest
 from confluent_kafka import Producer
 
 from cluster import preload
+from logins import librdkafka
 from replicated import ReplicatedCluster
 from storage.test_replication import read
 
@@ -41,7 +42,7 @@ def test_cached_records_count_as_cached(monkeypatch, tmp_path):
             patch.setenv("LD_PRELOAD", library)
             cluster.start()
         cluster.create_topic("t")
-        producer = Producer({"bootstrap.servers": cluster.bootstrap, "batch.num.messages": 3})
+        producer = Producer({**librdkafka(cluster.bootstrap), "batch.num.messages": 3})
         values = [b"x" * (200 + n % 700) for n in range(RECORDS)]
         for value in values:
             producer.produce("t", value)

@@ -7,6 +7,7 @@ from cluster import wait_for
 from confluent_kafka import Producer
 from storage.test_replica_recovery import call
 from storage.test_replication import metadata, numbered, send, wait_to_read
+from logins import librdkafka
 from txnwire import batch, first_error
 
 
@@ -27,7 +28,7 @@ def test_a_second_batch_that_overtakes_the_first_waits_for_it(replicated):
 def test_an_idempotent_producer_goes_on_in_a_topic_that_was_created_again(replicated):
     """Were its sequence number refused, librdkafka would end with a fatal error."""
     cluster = replicated(brokers=1)
-    producer, errors = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True}), []
+    producer, errors = Producer({**librdkafka(cluster.bootstrap), "enable.idempotence": True}), []
     for value in b"first", b"second":
         cluster.create_topic("t")
         producer.produce("t", value, partition=0, on_delivery=lambda error, _: errors.append(error))
@@ -63,5 +64,5 @@ def test_a_stopped_broker_is_not_listed_to_clients_that_would_wait_for_it(replic
     cluster.brokers[2].stop()
     stopped = time.monotonic()
     wait_for("it is gone", lambda: [b["node_id"] for b in metadata(cluster.brokers[1])["brokers"]] == [1])
-    producer = Producer({"bootstrap.servers": cluster.brokers[1].address})
+    producer = Producer(librdkafka(cluster.brokers[1].address))
     assert sorted(producer.list_topics("t", 30).brokers) == [1, 2] or time.monotonic() - stopped > 14

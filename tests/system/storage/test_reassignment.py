@@ -6,6 +6,7 @@ import subprocess
 
 import health
 from cluster import BUILD, wait_for
+from logins import command_options
 from storage.test_replication import SteadyProducer, numbered, send, wait_to_read
 
 
@@ -64,7 +65,8 @@ def test_a_throttled_move_waits_and_goes_on_after_the_command_is_killed(replicat
     rate = "follower.replication.throttled.rate"
     cluster.moldau("configs", "set", "--broker-defaults", f"{rate}=200000")
     source = cluster.leader("t")
-    command = subprocess.Popen([f"{BUILD}/moldau", "brokers", "drain", str(source.id), "--bootstrap", source.address],
+    command = subprocess.Popen([f"{BUILD}/moldau", "brokers", "drain", str(source.id),
+                                *command_options(source.address)],
                                stderr=subprocess.PIPE, text=True)
     progress = [command.stderr.readline() for _ in range(2)]
     command.kill()

@@ -11,6 +11,7 @@ import health
 from cluster import wait_for
 from confluent_kafka import Producer
 from kafka_schema import Connection
+from logins import librdkafka
 from replicated import ReplicatedCluster
 from storage.test_disks import fill
 from storage.test_replication import log_bytes, numbered, read, read_messages, send
@@ -82,7 +83,7 @@ def compact_away(cluster, topic, offsets):
 
 
 def transactional(cluster):
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": "app"})
+    producer = Producer({**librdkafka(cluster.bootstrap), "transactional.id": "app"})
     producer.init_transactions(60)
     return producer
 

@@ -9,6 +9,7 @@ import time
 import health
 from cluster import children, wait_for
 from kafka_schema import Connection
+from logins import librdkafka
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
 
@@ -16,7 +17,7 @@ class SteadyProducer:
     """An idempotent producer that sends ascending numbers to each partition until it is stopped."""
 
     def __init__(self, cluster, topic, partitions):
-        self.producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
+        self.producer = Producer({**librdkafka(cluster.bootstrap), "enable.idempotence": True})
         self.topic, self.partitions = topic, partitions
         self.acknowledged, self.errors = 0, []
         self.sent = {p: [] for p in range(partitions)}
@@ -59,7 +60,7 @@ def metadata(broker):
 
 def send(cluster, topic, records, **settings):
     """Sends (key, value) pairs to partition 0; returns the error of each."""
-    producer, errors = Producer({"bootstrap.servers": cluster.bootstrap, **settings}), []
+    producer, errors = Producer({**librdkafka(cluster.bootstrap), **settings}), []
     for key, value in records:
         producer.produce(topic, value, key, partition=0, on_delivery=lambda error, _: errors.append(error))
     assert producer.flush(60) == 0
@@ -71,7 +72,7 @@ def numbered(first, end):
 
 
 def read_messages(cluster, topic, partitions=1, **settings):
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "reader", "enable.auto.commit": False,
+    consumer = Consumer({**librdkafka(cluster.bootstrap), "group.id": "reader", "enable.auto.commit": False,
                          "enable.partition.eof": True, "auto.offset.reset": "earliest", "check.crcs": True, **settings})
     consumer.assign([TopicPartition(topic, p, -2) for p in range(partitions)])
     found, ended, deadline = {p: [] for p in range(partitions)}, set(), time.monotonic() + 60
@@ -156,7 +157,7 @@ def test_a_stalled_fetcher_holds_up_only_its_own_partitions(replicated):
     followed = {i for i, p in enumerate(cluster.partitions("t")) if p["leader"] != follower.id}
     fetchers = [pid for pid, command in children(follower.process.pid).items() if "--role fetcher" in command]
     assert len(fetchers) == 3
-    producer, acknowledged = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True}), []
+    producer, acknowledged = Producer({**librdkafka(cluster.bootstrap), "enable.idempotence": True}), []
 
     def has_acknowledged(count):
         producer.poll(0.05)
@@ -232,7 +233,7 @@ def test_an_isolated_leader_stops_acknowledging(replicated):
     cluster.create_topic("t")
     leader = cluster.leader("t")
     node = cluster.quorum.alive()[0]
-    settings = {"bootstrap.servers": leader.address, "acks": 1, "message.timeout.ms": 1000}
+    settings = {**librdkafka(leader.address), "acks": 1, "message.timeout.ms": 1000}
     node.kill()
     time.sleep(2)  # longer than the session timeout
     assert send(cluster, "t", numbered(0, 10)) == [None] * 10  # followers vouch for the leader
@@ -258,7 +259,7 @@ def test_a_consumer_reads_from_the_follower_in_its_zone(replicated):
     cluster = replicated()
     cluster.create_topic("t")
     follower = followers(cluster, cluster.leader("t"))[0]
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "client.rack": follower.rack})
+    consumer = Consumer({**librdkafka(cluster.bootstrap), "group.id": "g", "client.rack": follower.rack})
     consumer.assign([TopicPartition("t", 0, 0)])
     for n in range(5):
         assert send(cluster, "t", numbered(n, n + 1)) == [None]
@@ -289,9 +290,9 @@ def test_a_new_replica_copies_a_compacted_log_and_one_whose_start_was_deleted(re
     new.stop()  # so that what is read has been through a recovery
     new.start()
     assert cluster.leader("compacted") is new and cluster.leader("short") is new
-    messages = read_messages(cluster, "compacted", **{"bootstrap.servers": new.address})[0]
+    messages = read_messages(cluster, "compacted", **librdkafka(new.address))[0]
     assert [(m.offset(), m.value()) for m in messages] == [(1, b"1"), (3, b"3"), (4, b"4"), (5, b"5")]
-    messages = read_messages(cluster, "short", **{"bootstrap.servers": new.address})[0]
+    messages = read_messages(cluster, "short", **librdkafka(new.address))[0]
     assert messages[0].offset() > 0 and messages[-1].offset() == 499
     assert all(m.value().startswith(b"%dx" % m.offset()) for m in messages)
 
@@ -301,7 +302,7 @@ def test_committed_offsets_gain_replicas_and_survive_their_coordinator(replicate
     cluster.create_topic("t")
 
     def member():
-        return Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False})
+        return Consumer({**librdkafka(cluster.bootstrap), "group.id": "g", "enable.auto.commit": False})
 
     first = member()
     first.commit(offsets=[TopicPartition("t", 0, 7)], asynchronous=False)

@@ -7,6 +7,7 @@ import time
 import health
 import pytest
 from cluster import wait_for
+from logins import librdkafka
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewPartitions
 from storage.test_replica_recovery import move
@@ -97,11 +98,11 @@ def test_partitions_and_retention_that_the_copy_lacks_cost_no_record(replicated)
     cluster.create_topic("grown")
     copy_quorum(cluster)
     cluster.moldau("configs", "set", "--topic", "t", "retention.ms=-1")
-    admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+    admin = AdminClient(librdkafka(cluster.bootstrap))
     admin.create_partitions([NewPartitions("grown", 3)])["grown"].result(60)
     records = numbered(0, 30)
     send(cluster, "t", records)
-    producer = Producer({"bootstrap.servers": cluster.bootstrap})
+    producer = Producer(librdkafka(cluster.bootstrap))
     producer.produce("grown", b"added", partition=2)
     assert producer.flush(60) == 0
     restore_quorum(cluster, forced=False)
@@ -118,7 +119,7 @@ def test_partitions_and_retention_that_the_copy_lacks_cost_no_record(replicated)
 def test_no_empty_partition_replaces_one_that_an_awaited_broker_has(replicated):
     """A tool that keeps topics as they are declared repeats its change as soon as the restored cluster responds."""
     def grow(broker):
-        admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+        admin = AdminClient(librdkafka(cluster.bootstrap))
         return admin.create_partitions([NewPartitions("t", 2, [[broker.id]])])["t"].exception(60)
 
     cluster = replicated(brokers=2, settings=SETTINGS)
@@ -127,7 +128,7 @@ def test_no_empty_partition_replaces_one_that_an_awaited_broker_has(replicated):
     copy_quorum(cluster)
     wait_for("the partition is added", lambda: len(cluster.partitions("t")) == 2 or not grow(late))
     wait_for("both know it", lambda: all(len(cluster.partitions("t", via)) == 2 for via in (early, late)))
-    producer = Producer({"bootstrap.servers": cluster.bootstrap})
+    producer = Producer(librdkafka(cluster.bootstrap))
     producer.produce("t", b"added", partition=1)
     assert producer.flush(60) == 0
     late.stop()

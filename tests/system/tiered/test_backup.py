@@ -11,12 +11,11 @@ from command.test_manual import TOP, shell_blocks
 from confluent_kafka import Consumer, Producer, TopicPartition
 from health import wait_for_problem, wait_until_gone
 from kafka_schema import Connection
+from logins import command_variables, librdkafka
 
 KEY = "backup.secrets.key=" + "k" * 32
 FAST = {"backup.interval.ms": 400, "remote.log.sweep.interval.ms": 2000, "offsets.topic.num.partitions": 2,
-        "transaction.state.log.num.partitions": 1, "backup.secrets.key": "k" * 32,
-        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "super.users": "User:ANONYMOUS"}
+        "transaction.state.log.num.partitions": 1, "backup.secrets.key": "k" * 32}
 
 
 def store_of(cluster):
@@ -49,7 +48,7 @@ def wait_backed_up(cluster):
 
 
 def produce(cluster, topic, values, producer=None, **record):
-    settings = {"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True}
+    settings = {**librdkafka(cluster.bootstrap), "enable.idempotence": True}
     own = Producer(settings) if producer is None else producer
     for value in values:
         own.produce(topic, value, **({"partition": 0} | record))
@@ -58,7 +57,7 @@ def produce(cluster, topic, values, producer=None, **record):
 
 def read(cluster, topic, partition=0):
     """Offsets and values, as a read_committed consumer sees them."""
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "reader", "enable.partition.eof": True,
+    consumer = Consumer({**librdkafka(cluster.bootstrap), "group.id": "reader", "enable.partition.eof": True,
                          "enable.auto.commit": False, "isolation.level": "read_committed", "fetch.wait.max.ms": 10})
     consumer.assign([TopicPartition(topic, partition, -2)])
     records = []
@@ -70,7 +69,7 @@ def read(cluster, topic, partition=0):
 
 
 def committed(cluster, topic, offset=None):
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "app"})
+    consumer = Consumer({**librdkafka(cluster.bootstrap), "group.id": "app"})
     if offset is not None:
         consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
     found = consumer.committed([TopicPartition(topic, 0)], 30)[0].offset
@@ -103,7 +102,7 @@ def test_a_lost_cluster_comes_back_from_the_store(tiered):
     produce(old, "quiet", [b"old"] * 3, timestamp=1000)
     produce(old, "skipped", [b"x"])
     produce(old, "long", [b"%d" % i * 20000 for i in range(100)])
-    writer = Producer({"bootstrap.servers": old.bootstrap, "transactional.id": "t"})
+    writer = Producer({**librdkafka(old.bootstrap), "transactional.id": "t"})
     writer.init_transactions(30)
     for value, end in ((b"kept", writer.commit_transaction), (b"aborted", writer.abort_transaction), (b"open", None)):
         writer.begin_transaction()
@@ -133,7 +132,7 @@ def test_a_lost_cluster_comes_back_from_the_store(tiered):
 
     report = as_json(new, "restore", *store_of(old), "--force")
     assert as_json(new, "restore", "--dry-run", *store_of(old))["groups"] == 1
-    assert (report["groups"], report["quotas"], report["users"], report["users_left_out"]) == (1, 1, 0, 1)
+    assert (report["groups"], report["quotas"], report["users"], report["users_left_out"]) == (1, 1, 0, 2)
     assert {topic: read(new, topic) for topic in expected} == expected
     assert read(new, "txn") == [(0, b"kept"), (5, b"plain")] and read(new, "skipped") == []
     assert (committed(new, "quiet"), committed(new, "txn")) == (2, 6)
@@ -242,7 +241,7 @@ def test_the_runbook_for_a_disaster(tiered, tmp_path):
     assert "quoted.conf:1: the quotation marks" in outcome(new, "restore", "--config", f"{tmp_path}/quoted.conf")[1]
     script, = shell_blocks(TOP / "docs/maintenance.md", "run by tests/system/tiered/test_backup.py")
     done = subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, capture_output=True, text=True, timeout=120,
-                          env={"PATH": f"{BUILD}:/usr/bin:/bin", "MOLDAU_BOOTSTRAP": new.bootstrap}, check=False)
+                          env={"PATH": f"{BUILD}:/usr/bin:/bin", **command_variables(new.bootstrap)}, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stderr.count("making sure") == 1, "progress is not repeated in a pipe"
     assert (read(new, "t"), committed(new, "t")) == ([(0, b"a"), (1, b"b")], 1)
@@ -279,8 +278,9 @@ def test_a_managed_cluster_reaches_no_other_backup(tiered):
     wait_backed_up(other)
     managed = beside(tiered, other)
     no_settings = os.fsdecode(b"\x92\x01\x90")  # as a control plane stores them
-    run(f"{BUILD}/moldau", "quorum", "set", "--create", "/config/brokers/configuration", no_settings,
-        "--quorum", managed.quorum.nodes[1].address)
+    node = managed.quorum.nodes[1]
+    subprocess.run([f"{BUILD}/moldau", "quorum", "set", "--create", "/config/brokers/configuration", no_settings,
+                    "--quorum", node.address], env=node.env, timeout=60, check=True)
     for mode in (("--force",), ("--clone",), ("--topic", "t")):
         assert "only single topics of its own" in outcome(managed, "restore", *store_of(other), *mode)[1]
     destroy(managed)

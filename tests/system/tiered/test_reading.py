@@ -10,6 +10,7 @@ from cluster import wait_for
 from confluent_kafka import Consumer, Producer, TopicPartition
 from kafka.record import MemoryRecords
 from kafka_schema import Connection
+from logins import librdkafka
 from sharewire import ACCEPT, Member, configure
 
 from tiered.tiered_cluster import TieredCluster
@@ -43,7 +44,7 @@ class Topic:
         self.leader = self.leaders[0]
 
     def producer(self, **settings):
-        return Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "log_level": 0,
+        return Producer({**librdkafka(self.cluster.bootstrap), "enable.idempotence": True, "log_level": 0,
                          "batch.num.messages": 3, **settings})
 
     def fill(self, count, start=0, tag=b"", timestamp=lambda n: EPOCH_MS + 10 * n):
@@ -76,7 +77,7 @@ class Topic:
 
     @contextlib.contextmanager
     def consumer(self, offset=0, **settings):
-        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "unused", "log_level": 0,
+        consumer = Consumer({**librdkafka(self.cluster.bootstrap), "group.id": "unused", "log_level": 0,
                              "enable.auto.commit": False, "auto.offset.reset": "error", "check.crcs": True, **settings})
         consumer.assign([TopicPartition(self.name, p, offset) for p in range(self.partitions)])
         try:
@@ -155,13 +156,19 @@ def test_the_special_offsets(history):
     assert [at(EPOCH_MS + ms)[1] for ms in (0, 155, 300, 301, 100_000, 100_001)] == [0, 16, 30, 30, 30, -1]
 
 
-def test_a_follower_serves_its_zone_from_the_store_and_a_replica_is_sent_there(cluster, history):
+def test_a_follower_serves_its_zone_from_the_store(cluster, history):
     follower = next(b for b in cluster.serving() if b is not history.leader)
     wait_for("the follower's local deletion", lambda: not glob.glob(f"{follower.log_dir}/{history.name}-0/{0:020}.log"))
     with history.consumer(**{"client.rack": follower.rack}) as consumer:
         assert take(consumer, 400) == [value(n) for n in range(400)]
     assert follower.metrics()[FETCH_BYTES] > 0
-    assert history.fetch(0, replica_id=follower.id)["error_code"] == MOVED_TO_TIER
+
+
+def test_a_replica_is_sent_to_the_store(tiered):
+    """With logins, only a broker may fetch as a replica."""
+    topic = Topic(tiered(brokers=2, plaintext=True), replicas=2)
+    topic.fill(200)
+    assert topic.fetch(0, replica_id=3 - topic.leader.id)["error_code"] == MOVED_TO_TIER
 
 
 def test_searches_by_time_after_delete_records_inside_the_store(cluster):

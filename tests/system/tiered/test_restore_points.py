@@ -16,6 +16,7 @@ from command.test_manual import TOP
 from confluent_kafka import Consumer, Producer, TopicPartition
 from health import codes, wait_for_problem, wait_until_gone
 from kafka_schema import Connection
+from logins import librdkafka
 from mirror.mirrors import call_coordinator
 from tiered.test_backup import (
     FAST,
@@ -50,7 +51,7 @@ def differences(report):
 
 
 def write_table(cluster, keys, value, producer=None):
-    own = producer if producer is not None else Producer({"bootstrap.servers": cluster.bootstrap})
+    own = producer if producer is not None else Producer(librdkafka(cluster.bootstrap))
     for key in keys:
         own.produce("table", value and b"%d=%s" % (key, value), b"%d" % key)
     assert own.flush(30) == 0
@@ -117,7 +118,7 @@ def test_a_point_has_what_later_mistakes_have_removed(tiered):
     destroy(old)
 
     new = beside(tiered, old)
-    report = as_json(new, "restore", *store_of(old), "--force", "--at", before)
+    report = as_json(new, "restore", *store_of(old), "--force", "--at", before, "--set", KEY)
     assert report["is_exact"] and report["time_ms"] <= int(before) and differences(report) == {"retention_paused"}
     assert (read(new, "orders"), read(new, "payroll"), read_table(new, "table")) == (records, records, good)
     assert (committed(new, "payroll"), share_start(new)) == (2, 1)
@@ -144,7 +145,7 @@ def test_points_outlast_an_empty_cluster_with_the_same_id(tiered):
     node = old.quorum.nodes[1]
     node.stop()
     shutil.rmtree(node.dir)
-    node.options = ["--cluster-id", cluster_id]
+    node.options += ["--cluster-id", cluster_id]
     node.start()
     old.brokers[1].wipe()
     old.start().create_topic("t")
@@ -165,7 +166,7 @@ class Pipeline:
     PARTITIONS = 3
 
     def __init__(self, cluster):
-        settings = {"bootstrap.servers": cluster.bootstrap, "log_level": 0}
+        settings = {**librdkafka(cluster.bootstrap), "log_level": 0}
         self.producer = Producer(settings | {"transactional.id": "pipeline"})
         self.producer.init_transactions(60)
         self.consumer = Consumer(
@@ -198,7 +199,7 @@ def test_an_exactly_once_pipeline_gives_each_input_one_output_after_a_restore(ti
     old = tiered(brokers=3, settings=FAST)
     for topic in "in", "out":
         old.create_topic(topic, Pipeline.PARTITIONS)
-    source, pipeline, numbers = Producer({"bootstrap.servers": old.bootstrap}), Pipeline(old), itertools.count()
+    source, pipeline, numbers = Producer(librdkafka(old.bootstrap)), Pipeline(old), itertools.count()
     stop = threading.Event()
 
     def work():
@@ -242,7 +243,7 @@ def test_every_exact_point_has_the_same_commits_in_all_partitions(tiered):
     """Commits follow each other without a pause, so that without the barrier many cuts would split one."""
     cluster, partitions = tiered(brokers=3, settings=FAST | {"backup.interval.ms": 200}), 6
     cluster.create_topic("t", partitions, replicas=1)
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": "t", "linger.ms": 0,
+    producer = Producer({**librdkafka(cluster.bootstrap), "transactional.id": "t", "linger.ms": 0,
                          "retry.backoff.ms": 1, "log_level": 0})
     producer.init_transactions(60)
     stop = threading.Event()
@@ -295,7 +296,7 @@ def test_a_cluster_that_is_put_back_unnoticed_keeps_nothing_of_the_abandoned_his
     def start_and_produce(value):
         node.start()
         cluster.start()
-        producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": False})
+        producer = Producer({**librdkafka(cluster.bootstrap), "enable.idempotence": False})
         for record in value, b"last":
             produce(cluster, "t", [record], producer, timestamp=timestamp)
 
@@ -447,7 +448,7 @@ def test_a_busy_table_finishes_its_first_backup_in_a_slow_store(tiered):
     slow = {"backup.interval.ms": 0, "remote.log.manager.copy.max.bytes.per.second": 200_000}
     cluster = tiered(settings=CLEANING | slow)
     cluster.create_topic("table", configs=COMPACTED | {"delete.retention.ms": 200, "segment.bytes": 1 << 20})
-    producer = Producer({"bootstrap.servers": cluster.bootstrap})
+    producer = Producer(librdkafka(cluster.bootstrap))
     write_table(cluster, range(1, 1500), b"x" * 1000, producer)
     cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=1000")
 

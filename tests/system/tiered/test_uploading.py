@@ -5,6 +5,7 @@ import time
 
 import pytest
 from cluster import wait_for
+from logins import librdkafka
 from confluent_kafka import Producer
 
 from tiered.tiered_cluster import SEGMENT_BYTES, TieredCluster
@@ -112,7 +113,7 @@ def test_an_old_topic_with_holes_is_copied(cluster):
     """aiven #707, KAFKA-15388"""
     topic = TieredTopic(cluster, configs={"remote.storage.enable": "false", "cleanup.policy": "compact",
                                           "min.cleanable.dirty.ratio": 0.01})
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "batch.num.messages": 1})
+    producer = Producer({**librdkafka(cluster.bootstrap), "batch.num.messages": 1})
     for offset in range(300):
         producer.produce(topic.name, value(offset), key=str(offset if offset % 3 == 0 else "same"), partition=0)
     assert producer.flush(60) == 0

@@ -11,8 +11,8 @@ TOPIC_CONFIGS = {"remote.storage.enable": "true", "segment.bytes": SEGMENT_BYTES
 
 
 class TieredCluster(ReplicatedCluster):
-    def __init__(self, brokers=1, quorum=1, settings=None, build=BUILD):
-        super().__init__(brokers, quorum, settings, build)
+    def __init__(self, brokers=1, quorum=1, settings=None, build=BUILD, plaintext=False):
+        super().__init__(brokers, quorum, settings, build, plaintext)
         self.store = f"{self.dir}/store"
         defaults = {"remote.log.storage.system.enable": "true", "log.retention.check.interval.ms": 200}
         if "rsm.config.storage.s3.bucket.name" not in self.settings:

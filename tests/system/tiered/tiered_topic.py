@@ -7,6 +7,7 @@ import uuid
 from cluster import wait_for
 from confluent_kafka import Consumer, Producer, TopicPartition
 from kafka_schema import Connection
+from logins import librdkafka
 from txnwire import first_error
 
 LATEST, EARLIEST, EARLIEST_LOCAL, LAST_TIERED = -1, -2, -4, -5
@@ -47,7 +48,7 @@ class TieredTopic:
 
     def produce(self, count, timestamp=0, filler=b"x"):
         failures = []
-        producer = Producer({"bootstrap.servers": ",".join(b.address for b in self.cluster.serving()), "log_level": 0,
+        producer = Producer({**librdkafka(",".join(b.address for b in self.cluster.serving())), "log_level": 0,
                              "enable.idempotence": True, "batch.num.messages": 3})
         for offset in range(self.end, self.end + count):
             producer.produce(self.name, value(offset, filler), partition=0, timestamp=timestamp,
@@ -93,7 +94,7 @@ class TieredTopic:
 
     def read(self, start, settings=None):
         """The offsets and values from `start` to the end."""
-        consumer = Consumer({"bootstrap.servers": self.leader().address, "group.id": "unused", "log_level": 0,
+        consumer = Consumer({**librdkafka(self.leader().address), "group.id": "unused", "log_level": 0,
                              "auto.offset.reset": "error", "enable.auto.commit": False, "fetch.wait.max.ms": 50,
                              "fetch.error.backoff.ms": 20, **(settings or {})})
         records = []
