@@ -165,6 +165,15 @@ static void mute(struct conn *c)
 	c->muted = true;
 }
 
+/*
+ * C8. A login waits too: a new cluster gets the users of initial.scram.users just before its first broker registers,
+ * and clients do not try again after a refused login.
+ */
+static bool needs_live_broker(uint16_t key)
+{
+	return key == API_KEY_METADATA || key == KAFKA_SASL_HANDSHAKE;
+}
+
 /* May this frame be begun now? (C1) */
 static bool may_begin(const struct conn *c, const uint8_t *frame, uint32_t len)
 {
@@ -175,7 +184,7 @@ static bool may_begin(const struct conn *c, const uint8_t *frame, uint32_t len)
 		return false;
 	if (c->checking > 0)		/* C7 */
 		return false;
-	if (w->holds_metadata && len >= 2 && be16_get(frame) == API_KEY_METADATA)	/* C8 */
+	if (w->holds_metadata && len >= 2 && needs_live_broker(be16_get(frame)))
 		return false;
 	if (produce && w->behind != PACING_NONE && pacing_holds(w->behind, &c->produced, len, worker_now_us(w))) {
 		count_add(w, COUNT_PRODUCE_PAUSES, 1);	/* C6 */
