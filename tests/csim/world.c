@@ -167,7 +167,7 @@ static void choose_brokers(uint64_t seed)
 	unsigned lag_ms = one_in(2) ? 1000 : 5000, hang_ms = one_in(2) ? 1000 : 4000;
 	unsigned rebalance_s = one_in(2) ? 1 : 5;
 	unsigned fetchers = seed % 2 == 0 ? 1 : 2 + seed / 2 % 2;
-	const char *of_clocks = clocks_choose();
+	const char *of_clocks = clocks_choose(seed);
 	char settings[2000];
 
 	if (trial == TRIAL_SLOW_FOLLOWERS)	/* so that a follower leaves only for its lag, and soon */

@@ -106,7 +106,7 @@ static void on_drift(struct sim_event *e)
 		set_clock(host, -(int64_t)((host + clocks.host) % NODES_MAX) * APART_MS);
 }
 
-const char *clocks_choose(void)
+const char *clocks_choose(uint64_t seed)
 {
 	static char settings[200];
 
@@ -114,7 +114,7 @@ const char *clocks_choose(void)
 		return "";
 	clocks.kind = one_in(3) ? CLOCKS_ALL_WRONG : CLOCKS_ONE_WRONG;
 	clocks.host = random_below(world.n_brokers);
-	if (one_in(5))
+	if (seed % 5 == 3)		/* without a random number, which would change what every seed does */
 		clocks.kind = CLOCKS_APART;
 	(void)snprintf(settings, sizeof settings, "clock.step.wait.ms=%d\noffsets.retention.check.interval.ms=1000\n%s",
 		       STEP_WAIT_MS, has_majority_of_right_clocks() ? "" : ANY_TIMESTAMP);

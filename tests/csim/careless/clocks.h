@@ -9,7 +9,7 @@
 #include "../world.h"
 
 /* Before the brokers exist. Returns their settings. */
-const char *clocks_choose(void);
+const char *clocks_choose(uint64_t seed);
 /* After them. */
 void clocks_start(void);
 /* CLOCK-4, at the end of the recovery: NULL, or what is not so yet. Then the clocks are corrected, for health. */
