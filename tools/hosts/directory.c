@@ -9,10 +9,12 @@
 #include <unistd.h>
 
 #include "administrator.h"
+#include "auth/encoding.h"
 #include "base/conf.h"
 #include "base/properties_edit.h"
 #include "bucket.h"
 #include "host_settings.h"
+#include "os/crypto/crypto_os.h"
 #include "os/disk/fs_os.h"
 #include "os/run_os.h"
 
@@ -226,15 +228,51 @@ static void write_archive(const struct directory *d, const struct inventory_host
 	buf_release(&archive);
 }
 
+static const char *hash(struct bytes contents)
+{
+	uint8_t digest[DIGEST_BYTES_MAX];
+	char *text = hosts_alloc(2 * DIGEST_BYTES_MAX + 1);
+
+	crypto_os()->hash(DIGEST_SHA256, contents, digest);
+	hex_encode((struct bytes){ digest, digest_bytes(DIGEST_SHA256) }, text);
+	return text;
+}
+
+/* A host tells an outdated archive by the revision. A command that has changed no file leaves that as it is. */
+static void advance_revision(const struct directory *d)
+{
+	struct inventory *inventory = d->inventory;
+	const char *digest = "";
+
+	for (int i = 0; i < inventory->n; i++) {
+		struct hosts_files files = hosts_list_files(directory_of_host(d, &inventory->hosts[i]));
+
+		for (int k = 0; k < files.n; k++) {
+			if (strcmp(files.names[k], HOSTS_MANIFEST) == 0)
+				continue;
+			const char *path = directory_host_file(d, &inventory->hosts[i], files.names[k]);
+			const char *chain = hosts_format("%s %s %s", digest, files.names[k], hash(hosts_read_bytes(path)));
+
+			digest = hash(bytes_of_str(str_of(chain)));
+		}
+	}
+	if (inventory->digest && strcmp(inventory->digest, digest) == 0)
+		return;
+	inventory->digest = digest;
+	inventory->revision++;
+}
+
 void directory_publish(const struct directory *d)
 {
 	const char *trusted = hosts_read(directory_file(d, HOSTS_CA));
 
+	for (int i = 0; i < d->inventory->n; i++)
+		hosts_write(directory_host_file(d, &d->inventory->hosts[i], HOSTS_CA), trusted);
+	advance_revision(d);
 	hosts_write(directory_file(d, DIRECTORY_INVENTORY), inventory_encode(d->inventory, 0));
 	for (int i = 0; i < d->inventory->n; i++) {
 		const struct inventory_host *host = &d->inventory->hosts[i];
 
-		hosts_write(directory_host_file(d, host, HOSTS_CA), trusted);
 		hosts_write(directory_host_file(d, host, HOSTS_MANIFEST), inventory_encode(d->inventory, host->node));
 		write_archive(d, host);
 	}

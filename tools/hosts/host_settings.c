@@ -47,14 +47,14 @@ static const char *list_voters(const struct inventory *inventory)
 }
 
 /*
- * A host that has a name listens on all its addresses. Debian resolves a machine's own name to 127.0.1.1, so a daemon
- * that listened on the name would be out of the other hosts' reach.
+ * A host that has a name listens on all its addresses, of IPv4 and IPv6. Debian resolves a machine's own name to
+ * 127.0.1.1, so a daemon that listened on the name would be out of the other hosts' reach.
  */
 static const char *listen_on(const struct inventory_host *host, int port)
 {
 	if (inventory_is_ip_address(host->address))
 		return inventory_endpoint(host->address, port);
-	return inventory_endpoint("0.0.0.0", port);
+	return inventory_endpoint("", port);
 }
 
 static const char *list_listeners(const char *clients, const char *replication)

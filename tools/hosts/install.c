@@ -17,6 +17,7 @@
 #include "base/properties_edit.h"
 #include "base/strings.h"
 #include "local_host.h"
+#include "os/crypto/cert_os.h"
 #include "os/disk/fs_os.h"
 #include "os/net/probe_os.h"
 #include "os/run_os.h"
@@ -155,16 +156,38 @@ static void check_is_unused(void)
 	}
 }
 
+/* It would bring back a shorter retention, a retired CA or an expiring certificate, without a word. */
+static void check_is_not_older(const struct local_host *host)
+{
+	int installed = local_host_read(host->cli, HOSTS_ETC).inventory->revision;
+
+	if (host->inventory->revision < installed)
+		hosts_fail(CLI_FAILED, "this archive is older than the one that is installed",
+			   hosts_format("it has the revision %d, and this host has %d", host->inventory->revision, installed),
+			   "Use the newest copy of the cluster's directory. To go back on purpose, add --force.");
+}
+
+/* The daemons would show it at once, and every new connection between the hosts would fail. */
+static void check_certificate_has_begun(void)
+{
+	if (cert_os_is_premature(hosts_read(hosts_path(STAGING, HOSTS_IDENTITY))))
+		hosts_fail(CLI_FAILED, "by this host's clock, the archive's certificate is not valid yet", NULL,
+			   "Correct this host's clock. If that of the machine with the cluster's directory was wrong, "
+			   "correct it and run \"moldau hosts renew\" there.");
+}
+
 static void check_host(const struct installation *in)
 {
 	if (cli_has(in->host.cli, "force"))
 		return;
+	check_certificate_has_begun();
 	if (in->is_first) {
 		check_address(&in->host);
 		check_is_unused();
 		return;
 	}
 	check_is_same_host(&in->host);
+	check_is_not_older(&in->host);
 	/* A host that was only taken for lost must not get the archive of the one that has replaced it. */
 	if (strcmp(local_host_read(in->host.cli, HOSTS_ETC).self->address, in->host.self->address) != 0)
 		check_address(&in->host);
@@ -213,6 +236,17 @@ static const char *redirect_to_staging(const char *value, const char *name)
 	return hosts_replace_all(value, hosts_format(":%s:", installed), hosts_format(":%s:", staged));
 }
 
+/* After the next power loss, all hosts would start on their empty directories together. */
+static void check_data_is_kept(const struct installation *in, enum service service, const char *file)
+{
+	if (cli_has(in->host.cli, "force") || !local_host_has_data(HOSTS_ETC, service))
+		return;
+	if (!local_host_settings_have_data(file, service))
+		hosts_fail(CLI_FAILED,
+			   hosts_format("the new settings of %s name a directory that lacks its data", service_name(service)),
+			   NULL, "Stop that daemon, move its data there, and run this command again.");
+}
+
 /* The daemon checks the settings against the archive's files, which are not yet where the settings name them. */
 static void check_settings(const struct installation *in, enum service service)
 {
@@ -220,6 +254,7 @@ static void check_settings(const struct installation *in, enum service service)
 	const char *file = hosts_format(STAGING "/.%s", service_settings_file(service));
 
 	hosts_write(file, text);
+	check_data_is_kept(in, service, file);
 	struct properties settings = hosts_read_settings(file);
 
 	for (uint32_t i = 0; i < settings.n; i++) {
@@ -312,8 +347,7 @@ static bool start_or_reload(const struct installation *in, enum service service)
 	/* A daemon that does not serve yet takes no reload, and may be waiting just because of its old files. */
 	if (service_is_running(service) && !in->changed)
 		return false;
-	service_stop(service);
-	service_start(service);
+	service_restart(service);
 	hosts_say(in->host.cli, "Started %s.", service_name(service));
 	return true;
 }

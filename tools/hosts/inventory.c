@@ -142,13 +142,19 @@ static bool decode_host(json_t *object, struct inventory *inventory)
 
 static bool decode(json_t *object, struct inventory *ret)
 {
-	const char *name, *id, *profile;
+	const char *name, *id, *profile, *digest = NULL;
 	int has_own_certificates;
 	json_t *hosts;
 
 	if (json_unpack(object, "{s:s, s:s, s:s, s:b, s:i, s:o}", "name", &name, "id", &id, "profile", &profile,
 			"own_certificates", &has_own_certificates, "last_node", &ret->last_node, "hosts", &hosts) != 0)
 		return false;
+	if (json_unpack(object, "{s?i, s?s}", "revision", &ret->revision, "digest", &digest) != 0)
+		return false;
+	if (ret->revision < 0 || ret->revision == INT32_MAX)
+		return false;
+	if (digest)
+		ret->digest = hosts_format("%s", digest);
 	if (!inventory_is_name(name) || !inventory_is_name(id) || !inventory_is_name(profile))
 		return false;
 	ret->name = hosts_format("%s", name);
@@ -194,8 +200,11 @@ const char *inventory_encode(const struct inventory *inventory, int node)
 						       host->has_quorum_node, "founder", host->is_founder,
 						       "former_address", host->former_address));
 	}
+	json_object_set_new(object, "revision", json_integer(inventory->revision));
 	if (node > 0)
 		json_object_set_new(object, "node", json_integer(node));
+	else if (inventory->digest)
+		json_object_set_new(object, "digest", json_string(inventory->digest));
 	json_object_set_new(object, "hosts", hosts);
 	char *dumped = json_dumps(object, JSON_INDENT(2));
 	const char *text = hosts_format("%s\n", dumped);

@@ -5,7 +5,7 @@
  *   { "format": 1, "name": "shop", "id": "...", "profile": "shop", "own_certificates": false, "last_node": 3,
  *     "hosts": [{ "node": 1, "address": "10.0.0.1", "zone": "zone-1", "quorum": true, "founder": true }, ...] }
  *
- * A host that has moved also has "former_address".
+ * A host that has moved also has "former_address". Both files have "revision", and cluster.json has "digest".
  */
 #ifndef TOOLS_HOSTS_INVENTORY_H
 #define TOOLS_HOSTS_INVENTORY_H
@@ -28,6 +28,8 @@ struct inventory {
 	const char *id;			/* random; it tells two clusters with one name apart */
 	bool has_own_certificates;	/* clients see the operator's certificates */
 	int last_node;			/* the highest that was ever used */
+	int revision;			/* it rises whenever the archives get other contents */
+	const char *digest;		/* of those contents; NULL: unknown */
 	int n;
 	struct inventory_host hosts[INVENTORY_HOSTS_MAX];
 };

@@ -59,16 +59,19 @@ static const char *installed_settings(enum service service)
 	return hosts_path(HOSTS_ETC, service_settings_file(service));
 }
 
-bool local_host_has_data(const char *directory, enum service service)
+bool local_host_settings_have_data(const char *file, enum service service)
 {
-	const char *file = hosts_path(directory, service_settings_file(service));
-
 	if (!fs_exists(file))
 		return false;
 	struct properties settings = hosts_read_settings(file);
 	const char *data = hosts_setting(&settings, service == SERVICE_BROKER ? "log.dirs" : "data.dir");
 
 	return data && fs_exists(hosts_path(data, service == SERVICE_BROKER ? "meta.properties" : "meta"));
+}
+
+bool local_host_has_data(const char *directory, enum service service)
+{
+	return local_host_settings_have_data(hosts_path(directory, service_settings_file(service)), service);
 }
 
 /* ---- settings that wait for a restart ---- */
@@ -282,8 +285,7 @@ void local_host_await_certificates(const struct local_host *host)
 
 /* ---- restarts ---- */
 
-/* NULL: nothing that this host can see speaks against a restart. */
-static const char *find_restart_risk(const struct local_host *host)
+static const char *find_broker_risk(const struct local_host *host)
 {
 	struct endpoint metrics = find_metrics(host, SERVICE_BROKER);
 
@@ -292,13 +294,34 @@ static const char *find_restart_risk(const struct local_host *host)
 		return NULL;
 	const char *page = host_probe_page(metrics, "/metrics");
 
-	if (page && find_metric(page, "kafka_server_replicamanager_underreplicatedpartitions") > 0)
+	if (!page)
+		return "its broker does not show its metrics";
+	if (find_metric(page, "kafka_server_replicamanager_underreplicatedpartitions") > 0)
 		return "partitions that it leads lack an in-sync replica on another host";
-	const char *absent = host->self->has_quorum_node ? host_probe_absent_peers(host->inventory, host->self) : NULL;
+	/* Only a partition's leader counts it as under-replicated, and this broker may be its last follower. */
+	if (find_metric(page, FENCED_BROKERS) > 0)
+		return "another broker is down; if it is gone for good, run \"moldau brokers unregister\"";
+	return NULL;
+}
+
+/* The majority may depend on this quorum node, whatever the state of the broker beside it is. */
+static const char *find_quorum_risk(const struct local_host *host)
+{
+	if (!host->self->has_quorum_node || !host_probe_page(find_metrics(host, SERVICE_QUORUM), "/ready"))
+		return NULL;
+	const char *absent = host_probe_absent_peers(host->inventory, host->self);
 
 	if (absent)
 		return hosts_format("no quorum node responds at %s", absent);
 	return NULL;
+}
+
+/* NULL: nothing that this host can see speaks against a restart. */
+static const char *find_restart_risk(const struct local_host *host)
+{
+	const char *risk = find_quorum_risk(host);
+
+	return risk ? risk : find_broker_risk(host);
 }
 
 void local_host_check_restart_is_safe(const struct local_host *host)
@@ -313,8 +336,7 @@ void local_host_check_restart_is_safe(const struct local_host *host)
 void local_host_restart(const struct local_host *host, enum service service)
 {
 	hosts_say(host->cli, "Restarting %s.", service_name(service));
-	service_stop(service);
-	service_start(service);
+	service_restart(service);
 	await_ready(host, service);
 }
 

@@ -18,6 +18,8 @@ void local_host_lock(void);
 bool local_host_runs(const struct local_host *host, enum service service);
 /* Whether the data directory that the service's settings in `directory` name has ever belonged to a cluster. */
 bool local_host_has_data(const char *directory, enum service service);
+/* The same for the settings in this file. */
+bool local_host_settings_have_data(const char *file, enum service service);
 
 /* Before a settings file is replaced: remembers with which settings the daemon runs. */
 void local_host_remember_settings(enum service service);

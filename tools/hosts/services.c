@@ -1,9 +1,11 @@
 /* services.c - see services.h. */
 #include "services.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/conf.h"
@@ -192,14 +194,26 @@ static void control(enum service service, const char *action)
 		fail_on(action, service_name(service), output);
 }
 
-void service_start(enum service service)
+/* In a session of its own, or Ctrl-C or a broken SSH connection would leave the daemon stopped. */
+void service_restart(enum service service)
 {
-	control(service, "start");
-}
+	int status;
 
-void service_stop(enum service service)
-{
-	control(service, "stop");
+	(void)fflush(NULL);
+	pid_t pid = fork();
+
+	if (pid == 0) {
+		(void)setsid();
+		control(service, "stop");
+		control(service, "start");
+		_exit(CLI_OK);
+	}
+	if (pid < 0 || waitpid(pid, &status, 0) != pid)
+		fail_on("restart", service_name(service), strerror(errno));
+	if (!WIFEXITED(status))
+		fail_on("restart", service_name(service), "The process that was doing it was killed.");
+	if (WEXITSTATUS(status) != CLI_OK)
+		exit(CLI_FAILED);
 }
 
 void service_reload(enum service service)

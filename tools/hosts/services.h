@@ -23,10 +23,11 @@ bool service_is_running(enum service service);
 int64_t service_pid(enum service service);
 /* It is started at every boot from now on. */
 void service_enable(enum service service);
-/* Does not wait until it serves, since a broker does that only when a majority of the quorum runs. */
-void service_start(enum service service);
-/* Waits until it has ended. */
-void service_stop(enum service service);
+/*
+ * Stops it if it runs, and starts it, even if this command is ended in between. Does not wait until it serves, since a
+ * broker does that only when a majority of the quorum runs.
+ */
+void service_restart(enum service service);
 /* It reads its certificates again, and the settings that can change while it runs. */
 void service_reload(enum service service);
 /* Prints the last lines of its log to the standard error, and says where the rest is. */

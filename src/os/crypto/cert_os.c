@@ -409,3 +409,13 @@ int64_t cert_os_describe(const char *pem, char *ret_subject, size_t cap)
 	sk_X509_pop_free(chain, X509_free);
 	return first_end;
 }
+
+bool cert_os_is_premature(const char *pem)
+{
+	STACK_OF(X509) *chain = parse_chain(pem);
+	const X509 *first = sk_X509_value(chain, 0);
+	bool is_premature = first && X509_cmp_current_time(X509_get0_notBefore(first)) > 0;
+
+	sk_X509_pop_free(chain, X509_free);
+	return is_premature;
+}

@@ -43,5 +43,7 @@ char *cert_os_extract_root(const char *pem);
 char *cert_os_import_authority(const char *pem, char *why, size_t cap);
 /* Writes the subject of the first certificate, and returns when the first of all expires, in seconds since 1970. */
 int64_t cert_os_describe(const char *pem, char *ret_subject, size_t cap);
+/* Whether the first certificate in the text is not valid yet, by this machine's clock. */
+bool cert_os_is_premature(const char *pem);
 
 #endif

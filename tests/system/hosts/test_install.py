@@ -1,11 +1,15 @@
 """`moldau hosts install` in careless hands: a mistake is named, changes nothing, and a second try works."""
 import json
+import re
+import shutil
+import ssl
 import tarfile
+import time
 from pathlib import Path
 
 from cluster import wait_for
 from hosts.machines import World, moldau, wait_healthy
-from isolated import isolated_with_users
+from isolated import isolated_with_users, sh
 
 
 def refused(host, archive, message, *options):
@@ -30,6 +34,18 @@ def check_wrong_archives(host):
     refused(host, "link.tar", "only ordinary files")
     refused(host, "other.tar", "not the whole archive")
     refused(host, "shop/host-2.tar", "10.0.0.2, which is not an address of this host")
+
+
+def check_certificate_from_the_future(host):
+    """As if this host's clock were behind. The signature breaks, but the dates are checked first."""
+    shutil.copytree("shop/host-1", "early")
+    text = Path("early/host.pem").read_text()
+    pem = re.search("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", text, re.DOTALL)[0]
+    start = time.strftime("\x17\x0d%y%m%d%H%M%SZ", time.gmtime(time.time() + 600)).encode()
+    early = re.sub(rb"\x17\x0d\d{12}Z", start, ssl.PEM_cert_to_DER_cert(pem), count=1)
+    Path("early/host.pem").write_text(text.replace(pem, ssl.DER_cert_to_PEM_cert(early)))
+    sh("tar -cf early.tar -C early .")
+    refused(host, "early.tar", "Correct this host's clock")
 
 
 def check_trial_installation_is_protected(host):
@@ -71,6 +87,39 @@ def check_edits_on_a_host(host):
     refused(host, "shop/host-1.tar", "nothing was changed")
 
 
+def check_data_directory_moves_with_its_data(host):
+    moldau("hosts", "update", "shop", "--set", "inter.broker.listener.name=REPLICATION",
+           "--set", "log.dirs=/var/lib/moldau/other")
+    refused(host, "shop/host-1.tar", "lacks its data")
+    host.run("/etc/init.d/moldau-broker stop && mv /var/lib/moldau/broker /var/lib/moldau/other")
+    host.install("shop/host-1.tar")
+
+
+def check_restart_needs_the_others(hosts):
+    """No partition exists, so no broker sees an under-replicated one."""
+    hosts[1].run("/etc/init.d/moldau-broker stop")
+    wait_for("the broker is fenced", lambda: "2 of 3 alive" in moldau("health", check=False).stdout)
+    assert "another broker is down" in hosts[0].run("moldau hosts restart", check=False).stderr
+    hosts[2].run("/etc/init.d/moldau-quorum stop")
+    assert "no quorum node responds" in hosts[1].run("moldau hosts restart", check=False).stderr
+    hosts[2].run("/etc/init.d/moldau-quorum start")
+    hosts[1].run("/etc/init.d/moldau-broker start")
+    wait_healthy()
+
+
+def check_interrupted_restart_leaves_nothing_stopped(host):
+    """The init script reads this file. It presses Ctrl-C for the command's process group when it is to stop."""
+    defaults = host.file("/etc/default/moldau-broker")
+    defaults.write_text('[ "$1" != stop ] || kill -s INT -- "-$(cat /root/group)"\n')
+    broker = host.daemons()[0]
+    result = host.run("setsid -w sh -c 'echo $$ >/root/group; exec env --default-signal moldau hosts restart'",
+                      check=False)
+    assert result.returncode != 0 and result.stdout.endswith("Restarting moldau-broker.\n"), result
+    defaults.unlink()
+    wait_for("a new broker", lambda: len(daemons := host.daemons()) == 2 and daemons[0] != broker)
+    wait_healthy()
+
+
 def check_deleted_administrator_stays_deleted(hosts):
     Path("second.properties").write_text(moldau("users", "create", "second").stdout)
     moldau("acls", "add", "--allow-principal", "User:second", "--operation", "All", "--cluster-resource")
@@ -89,7 +138,9 @@ def test_mistakes_change_nothing_and_the_next_try_works():
     moldau("profile", "use", "shop")
     for host in hosts:
         host.unpack_bundle(services=host is not hosts[2])
+    hosts[2].run("chmod 700 /opt/moldau")       # as under umask 077
     check_wrong_archives(hosts[0])
+    check_certificate_from_the_future(hosts[0])
     check_taken_port_is_no_success(hosts[0])
     check_trial_installation_is_protected(hosts[1])
     for _ in range(2):
@@ -103,9 +154,33 @@ def test_mistakes_change_nothing_and_the_next_try_works():
     refused(hosts[0], "second-try/host-1.tar", 'another "moldau hosts init"')
     refused(hosts[0], "shop/host-2.tar", "the archive is for host 2")
     assert "still runs" in moldau("hosts", "replace", "shop", "3", "10.0.0.5", check=False).stderr
+    check_restart_needs_the_others(hosts)
+    check_interrupted_restart_leaves_nothing_stopped(hosts[0])
+    shutil.copy("shop/host-1.tar", "old.tar")
     moldau("hosts", "renew", "shop")
     status = moldau("hosts", "status", "shop", "--output", "json", check=False)
     assert status.returncode == 1 and {host["certificate"] for host in json.loads(status.stdout)} == {"outdated"}
     check_edits_on_a_host(hosts[0])
+    refused(hosts[0], "old.tar", "older than the one that is installed")
+    check_data_directory_moves_with_its_data(hosts[0])
     check_deleted_administrator_stays_deleted(hosts)
+    world.check_logs()
+
+
+@isolated_with_users
+def test_hosts_may_have_addresses_of_ipv6_and_names_for_either_kind():
+    world = World()
+    names = "127.0.0.1 localhost\nfd00::2 six.test\n10.0.0.3 four.test\n"
+    Path("names").write_text(names)
+    sh("ip address add fd00::100/64 dev lan nodad", "mount --bind names /etc/hosts")
+    moldau("hosts", "init", "shop", "fd00::1", "six.test", "four.test")
+    moldau("profile", "use", "shop")
+    hosts = [world.add(f"10.0.0.{number}") for number in (1, 2, 3)]
+    for number, host in enumerate(hosts, 1):
+        host.run(f"ip address add fd00::{number}/64 dev eth0 nodad")
+        host.unpack_bundle()
+    for number, host in enumerate(hosts, 1):
+        host.install(f"shop/host-{number}.tar", "--timeout", "60")
+    wait_healthy()
+    moldau("hosts", "status", "shop")
     world.check_logs()
