@@ -251,7 +251,8 @@ static void advance_revision(const struct directory *d)
 			if (strcmp(files.names[k], HOSTS_MANIFEST) == 0)
 				continue;
 			const char *path = directory_host_file(d, &inventory->hosts[i], files.names[k]);
-			const char *chain = hosts_format("%s %s %s", digest, files.names[k], hash(hosts_read_bytes(path)));
+			const char *contents = hash(hosts_read_bytes(path));
+			const char *chain = hosts_format("%s %s %s", digest, files.names[k], contents);
 
 			digest = hash(bytes_of_str(str_of(chain)));
 		}

@@ -163,7 +163,8 @@ static void check_is_not_older(const struct local_host *host)
 
 	if (host->inventory->revision < installed)
 		hosts_fail(CLI_FAILED, "this archive is older than the one that is installed",
-			   hosts_format("it has the revision %d, and this host has %d", host->inventory->revision, installed),
+			   hosts_format("it has the revision %d, and this host has %d", host->inventory->revision,
+					installed),
 			   "Use the newest copy of the cluster's directory. To go back on purpose, add --force.");
 }
 
@@ -243,7 +244,8 @@ static void check_data_is_kept(const struct installation *in, enum service servi
 		return;
 	if (!local_host_settings_have_data(file, service))
 		hosts_fail(CLI_FAILED,
-			   hosts_format("the new settings of %s name a directory that lacks its data", service_name(service)),
+			   hosts_format("the new settings of %s name a directory that lacks its data",
+					service_name(service)),
 			   NULL, "Stop that daemon, move its data there, and run this command again.");
 }
 
