@@ -22,6 +22,7 @@ class Cluster:
 
     def __init__(self, directory, run_root):
         self.dir, self.run_root, self.build = str(directory), run_root, BUILD
+        self.plaintext = True
         self.quorum = Quorum(3)
         self.ca = Authority(self.dir)
         self.ports = {"SASL_SSL": free_port(), "REPLICATION": free_port()}
