@@ -17,8 +17,8 @@ static void announce(struct bed *b, int id, bool is_current_release)
 	buf_init(&v, 4096);
 	meta_put_incarnation(&v, &(struct meta_incarnation){ .reads_configuration = true });
 	(void)snprintf(path, sizeof path, "/brokers/%d/incarnation", id);
-	/* That of release bbd1bcb ends before the last four members, which take a byte each. */
-	apply(b, false, str_of(path), (struct bytes){ v.p, (int32_t)v.len - 4 * !is_current_release }, 0);
+	/* That of release bbd1bcb ends before the last five members, which take a byte each. */
+	apply(b, false, str_of(path), (struct bytes){ v.p, (int32_t)v.len - 5 * !is_current_release }, 0);
 	buf_release(&v);
 }
 
