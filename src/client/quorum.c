@@ -20,6 +20,7 @@
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/buf.h"
+#include "base/clock_estimate.h"
 #include "base/conf.h"
 #include "base/mem.h"
 #include "client/dial.h"
@@ -397,8 +398,11 @@ static void read_clock_vote(struct qclient *q, struct mp_reader m, uint64_t sent
 		if (!mp_ok(&m) || fields[i] >= CLOCKS_TIME_MAX || fields[i] <= (i == 0 ? -CLOCKS_TIME_MAX : -1))
 			return;
 	}
+	struct clock_exchange exchange = { (int64_t)(sent_us / 1000), (int64_t)(q->heard_us / 1000), fields[0] };
+	int64_t offset_ms = clock_estimate_offset_ms(exchange, q->clocks.has_vote, q->clocks.vote.offset_ms);
+
 	q->clocks = (struct q_clocks){ .heard_us = q->heard_us, .has_vote = true, .vote = {
-		.offset_ms = fields[0] - (int64_t)((sent_us + q->heard_us) / 2000), .agreeing = (uint16_t)fields[1],
+		.offset_ms = offset_ms, .agreeing = (uint16_t)fields[1],
 		.heard = (uint16_t)fields[2], .voters = (uint16_t)fields[3], .steady_ms = fields[4],
 		.has_spread = n > 5, .spread_ms = fields[5] } };
 }

@@ -2,6 +2,7 @@
 #include "quorum/node/clocks.h"
 
 #include "base/be.h"
+#include "base/clock_estimate.h"
 #include "quorum/node/node_in.h"
 #include "quorum/node/problems.h"
 
@@ -116,9 +117,12 @@ void node_on_clock(struct node *n, uint64_t from, const uint8_t *p, uint32_t len
 	    !is_plausible(steady_ms) || steady_ms < 0)
 		return;
 	int64_t read_ms = now.mono_ms - (int64_t)round_trip_ms / 2;
+	struct peer_clock *peer = find_peer(&n->clocks, from);
+	struct clock_exchange exchange = { now.mono_ms - (int64_t)round_trip_ms, now.mono_ms, wall_ms };
+	int64_t offset_ms = clock_estimate_offset_ms(exchange, peer->disk == from, peer->offset_ms);
 
-	*find_peer(&n->clocks, from) = (struct peer_clock){
-		.disk = from, .heard_ms = now.mono_ms, .offset_ms = wall_ms - read_ms,
+	*peer = (struct peer_clock){
+		.disk = from, .heard_ms = now.mono_ms, .offset_ms = offset_ms,
 		.agreed = { .is_set = agreed_ms != 0, .offset_ms = agreed_ms - read_ms,
 			    .since_ms = now.mono_ms - steady_ms },
 	};

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
+#include "base/clock_estimate.h"
 #include "broker/agent/time/plan.h"
 #include "broker/cluster_time.h"
 
@@ -381,4 +382,16 @@ Test(time_plan, only_timestamps_of_the_new_time_are_exempt_from_the_wait)
 		cr_expect_eq(clock_step_undo(step, by_old_time_ms), by_old_time_ms);
 		cr_expect_eq(clock_step_undo(step, stepped_ms - 60000), stepped_ms - 60000);
 	}
+}
+
+Test(time_plan, a_slow_round_trip_does_not_move_the_estimate_of_a_clock)
+{
+	/* The other clock is 5000 ms ahead of ours. The request takes 3200 ms, and the response none. */
+	struct clock_exchange slow = { .sent_ms = 100, .heard_ms = 3300, .told_ms = 8300 };
+	struct clock_exchange fast = { .sent_ms = 4000, .heard_ms = 4010, .told_ms = 9005 };
+
+	cr_expect_eq(clock_estimate_offset_ms(slow, true, 5000), 5000);
+	cr_expect_eq(clock_estimate_offset_ms(slow, false, 0), 6600);
+	cr_expect_eq(clock_estimate_offset_ms(fast, true, 6600), 5000);
+	cr_expect_eq(clock_estimate_offset_ms(fast, true, 4000), 5000);
 }
