@@ -22,7 +22,7 @@ static void start_on(struct bed *b, int id, int release, int directory_level)
 	meta_put_incarnation(&v, &(struct meta_incarnation){ .has_store = true, .level = release,
 							     .directory_level = directory_level });
 	/* Earlier releases end sooner; each of the last members has one byte. */
-	v.len -= release == META_LEVEL_TIERING ? 3 : release == META_LEVEL_REPLICATION ? 5 :
+	v.len -= release == META_LEVEL_TIERING ? 4 : release == META_LEVEL_REPLICATION ? 6 :
 											 0;
 	apply_value(b, "/brokers/", id, "/incarnation", &v);
 }
