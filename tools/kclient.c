@@ -214,10 +214,11 @@ static int get_credential(void *ctx, struct sasl_credential *ret)
 
 static void report_unreachable(const struct kc *k, int err)
 {
+	bool is_refused = err == E_PERM || k->failure.is_handshake_cut;
 	char what[800];
 
 	snprintf(what, sizeof what, "cannot talk to a broker at %s: %s", k->address,
-		 err == E_PERM ? k->failure.refusal : err == E_NOENT ? "no such host" :
+		 is_refused ? k->failure.refusal : err == E_NOENT ? "no such host" :
 		 err != E_CLOSED ? err_text(err) :
 		 k->failure.was_open ? "it closed the connection" : "connection refused");
 	if (k->config.name[0]) {
@@ -227,7 +228,7 @@ static void report_unreachable(const struct kc *k, int err)
 		cli_error(what, origin, err == E_PERM ? "Check the credentials." : NULL);
 		return;
 	}
-	cli_error(what, NULL, err == E_PERM ? "Check the file of --command-config." : k->failure.was_open ?
+	cli_error(what, NULL, is_refused ? "Check the file of --command-config." : k->failure.was_open ?
 		  "Is that the port for Kafka clients? Name another one with --bootstrap HOST:PORT. "
 		  "A port with TLS needs --command-config." :
 		  "Is the cluster running (moldau dev)? Name another broker with --bootstrap HOST:PORT.");
@@ -244,6 +245,16 @@ static void name_cluster_if_destructive(const struct kc *k, const struct cli *c,
 	for (size_t i = 0; k->config.name[0] && c->n_args > 0 && i < sizeof verbs / sizeof *verbs; i++)
 		if (strcmp(c->args[0], verbs[i]) == 0)
 			printable_line(stderr, "%s %s: on %s (%s)", c->program, verbs[i], k->config.name, bootstrap);
+}
+
+/* A worker that dies takes its connections with it, and another one accepts the next at once. */
+static int reach_any_broker(struct kc *k)
+{
+	int err = kc_call(k, KC_ANY, 0, 0, NULL, NULL);
+
+	if (err == E_CLOSED && k->failure.was_open)
+		err = kc_call(k, KC_ANY, 0, 0, NULL, NULL);
+	return err;
 }
 
 static struct kc *open_client(const struct cli *c, bool keeps_own_id)
@@ -272,7 +283,7 @@ static struct kc *open_client(const struct cli *c, bool keeps_own_id)
 		k->net, loop_os_port(k->loop), clock_os(), k->config.client_id ? k->config.client_id : CLIENT_ID,
 		RESPONSE_BYTES_MAX, &security, &k->config }, str_of(bootstrap));
 	kafka_cluster_check_identities(k->cluster);
-	int err = kc_call(k, KC_ANY, 0, 0, NULL, NULL);
+	int err = reach_any_broker(k);
 
 	if (err == OK)
 		return k;

@@ -108,6 +108,7 @@ static void fail_all(struct kafka_client *c, int reason)
 {
 	c->failure.reason = reason;
 	c->failure.was_open = c->link && c->link->open;
+	c->failure.is_handshake_cut = false;
 	abandon_link(c);
 	while (c->first)
 		end_first(c, reason == E_BAD || reason == E_LIMIT ? reason : E_CLOSED);
@@ -310,6 +311,11 @@ static void on_close(void *user, struct net_conn *conn, int err)
 		else
 			fail_all(c, err == E_LIMIT || err == E_NOENT ? err : E_CLOSED);
 		c->failure.was_open = link->open || tls_error;
+		/* A broker that is killed during a handshake must not end a call as a refusal would. */
+		if (tls_error && !link->open && err == E_CLOSED) {
+			c->failure.reason = E_CLOSED;
+			c->failure.is_handshake_cut = true;
+		}
 	}
 	sasl_client_free(link->login);
 	mem_free(link);

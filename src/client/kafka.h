@@ -65,7 +65,9 @@ struct kafka_failure {
 	/* E_NOENT (no such host), E_CLOSED, E_TIMEOUT, E_PERM (TLS or the login was refused), E_BAD or E_LIMIT */
 	int reason;
 	bool was_open;			/* the listener had accepted the connection */
-	char refusal[400];		/* with E_PERM, and the E_FOREIGN of kafka_cluster.h */
+	/* With E_CLOSED: during the TLS handshake. Either the broker's process ended, or its listener has no TLS. */
+	bool is_handshake_cut;
+	char refusal[400];		/* with E_PERM, is_handshake_cut, and the E_FOREIGN of kafka_cluster.h */
 };
 
 struct kafka_client *kafka_client_new(const struct kafka_client_options *options, struct str host, uint16_t port);

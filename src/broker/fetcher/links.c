@@ -238,7 +238,7 @@ static void report_link(const struct link *link, bool is_new)
 {
 	struct role_env *env = link->fetcher->env;
 	const struct kafka_failure *failure = kafka_client_failure(link->client);
-	bool is_refused = failure->reason == E_PERM;
+	bool is_refused = failure->reason == E_PERM || failure->is_handshake_cut;
 	char detail[PROBLEM_DETAIL_BYTES];
 	struct text t = text_open(detail, sizeof detail);
 

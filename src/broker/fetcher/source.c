@@ -147,7 +147,9 @@ static void back_off(struct source *s, int err)
 	if (s->warned || now - s->failing_since_us < WARN_AFTER_US)
 		return;
 	s->warned = true;
-	if (err == E_CLOSED && kafka_client_failure(s->records)->reason == E_PERM)
+	const struct kafka_failure *failure = kafka_client_failure(s->records);
+
+	if (err == E_CLOSED && (failure->reason == E_PERM || failure->is_handshake_cut))
 		return;		/* links.c names the reason */
 	f->env->log(f->env, LOG_WARN, err == E_CLOSED ?
 		    "a leader cannot be reached, so its partitions are not replicated here" :

@@ -229,15 +229,21 @@ static long control_gatherer(BIO *bio, int command, long number, void *pointer)
 	return command == BIO_CTRL_FLUSH;
 }
 
+static BIO_METHOD *gatherer;
+
+static void make_gatherer(void)
+{
+	gatherer = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "gather");
+	if (!gatherer)
+		return;
+	BIO_meth_set_write(gatherer, write_or_gather);
+	BIO_meth_set_ctrl(gatherer, control_gatherer);
+}
+
 static bool use_bulk_io(struct tls_conn *c, int fd)
 {
-	static BIO_METHOD *method;
-
-	if (!method && (method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "gather"))) {
-		BIO_meth_set_write(method, write_or_gather);
-		BIO_meth_set_ctrl(method, control_gatherer);
-	}
-	BIO *out = method ? BIO_new(method) : NULL;
+	static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;	/* a program may have a loop on each of its threads */
+	BIO *out = CRYPTO_THREAD_run_once(&once, make_gatherer) && gatherer ? BIO_new(gatherer) : NULL;
 
 	if (!out)
 		return false;
@@ -333,6 +339,12 @@ static const char *explain_verification(long result)
 	}
 }
 
+/* The connection ended without an alert. */
+static bool is_cut_off(unsigned long e)
+{
+	return e == 0 || ERR_GET_LIB(e) == ERR_LIB_SYS || ERR_GET_REASON(e) == SSL_R_UNEXPECTED_EOF_WHILE_READING;
+}
+
 static void explain(struct tls_conn *c, unsigned long e)
 {
 	int reason = ERR_GET_REASON(e);
@@ -346,7 +358,7 @@ static void explain(struct tls_conn *c, unsigned long e)
 	else if (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST ||
 		 reason == SSL_R_PACKET_LENGTH_TOO_LONG || reason == SSL_R_BAD_PACKET_LENGTH)
 		words = "it does not speak TLS";
-	else if (e == 0 || reason == SSL_R_UNEXPECTED_EOF_WHILE_READING)
+	else if (is_cut_off(e))
 		words = "it closed the connection during the handshake";
 	bool theirs = verified == X509_V_OK && reason >= SSL_AD_REASON_OFFSET && reason < SSL_AD_REASON_OFFSET + 256;
 
@@ -374,9 +386,12 @@ int tls_handshake(struct tls_conn *c, bool *ret_write)
 		ERR_clear_error();
 		return 0;
 	}
-	explain(c, ERR_peek_last_error());
+	unsigned long error = ERR_peek_last_error();
+
+	explain(c, error);
 	ERR_clear_error();
-	return E_PERM;
+	/* A process that ends during the handshake has refused nothing. Its clients must try again. */
+	return is_cut_off(error) ? E_CLOSED : E_PERM;
 }
 
 static int64_t outcome(struct tls_conn *c, int got)
@@ -474,14 +489,12 @@ static int seal_pieces(struct tls_conn *c, const struct net_piece *v, uint32_t n
 }
 
 /* The caller's bytes count as taken only when all of their records have left. Until then it waits for the socket. */
-int64_t tls_write_pieces(struct tls_conn *c, const struct net_piece *v, uint32_t n, uint64_t skip)
+int64_t tls_write_pieces(struct tls_conn *c, const struct net_piece *v, uint32_t n, uint64_t skip, struct buf *spare)
 {
-	static struct buf spare;	/* of this process: only a connection whose socket is full keeps a buffer */
-
 	if (c->sealed.len == 0) {
-		if (spare.cap > 0)
-			c->sealed = spare;
-		spare = (struct buf){ 0 };
+		if (spare->cap > 0)
+			c->sealed = *spare;
+		*spare = (struct buf){ 0 };
 		if (seal_pieces(c, v, n, skip) != OK)
 			return E_IO;
 	}
@@ -493,9 +506,9 @@ int64_t tls_write_pieces(struct tls_conn *c, const struct net_piece *v, uint32_t
 	c->sealed_at += (size_t)sent;
 	if (c->sealed_at < c->sealed.len)
 		return 0;
-	buf_release(&spare);
-	spare = c->sealed;
-	buf_reset(&spare);
+	buf_release(spare);
+	*spare = c->sealed;
+	buf_reset(spare);
 	buf_init(&c->sealed, SEALED_MAX);
 	c->sealed_at = 0;
 	return c->sealed_plain;

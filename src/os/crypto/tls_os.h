@@ -53,7 +53,8 @@ struct tls_conn *tls_connect(struct tls_os *t, int fd, const char *address);
 /* Says goodbye to the other side, unless somebody else keeps the socket: tls_shared(). */
 void tls_free(struct tls_conn *c);
 void tls_shared(struct tls_conn *c);
-/* 1: done; 0: more has to come or to leave first (*ret_write); E_PERM: failed, tls_why() knows. */
+/* 1: done; 0: more has to come or to leave first (*ret_write); E_PERM: either side refused; E_CLOSED: the other
+ * side closed the connection without a reason. tls_why() describes both failures. */
 int tls_handshake(struct tls_conn *c, bool *ret_write);
 /* Bytes, filling v in order; 0: nothing there now; < 0: an enum err. */
 int64_t tls_read(struct tls_conn *c, const struct iovec *v, int k);
@@ -61,9 +62,10 @@ int64_t tls_read(struct tls_conn *c, const struct iovec *v, int k);
  * a 0 the same bytes come first again. */
 int64_t tls_write(struct tls_conn *c, const struct iovec *v, int k, const struct net_piece *file, uint64_t skip);
 /* The same for a whole queue, of whose first piece `skip` bytes were sent: several records with one system call. Only
- * for connections for which tls_writes_in_bulk() is true, which those of keystore_os.h are. */
+ * for connections for which tls_writes_in_bulk() is true, which those of keystore_os.h are. Only a connection
+ * whose socket is full keeps a buffer; the others borrow *spare, which belongs to the caller's thread. */
 bool tls_writes_in_bulk(const struct tls_conn *c);
-int64_t tls_write_pieces(struct tls_conn *c, const struct net_piece *v, uint32_t n, uint64_t skip);
+int64_t tls_write_pieces(struct tls_conn *c, const struct net_piece *v, uint32_t n, uint64_t skip, struct buf *spare);
 /* Bytes wait in memory, of which the socket does not tell. */
 bool tls_pending(const struct tls_conn *c);
 /* Subject of the other side's verified certificate, as RFC 2253 writes it, which may be ""; NULL: it has shown none. */

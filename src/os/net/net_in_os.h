@@ -8,6 +8,7 @@
 #include <event2/event_struct.h>
 #include <sys/queue.h>
 
+#include "base/buf.h"
 #include "base/receive_budget.h"
 #include "os/net/frames_os.h"
 #include "os/net/listen_os.h"
@@ -80,6 +81,7 @@ struct net_os {
 	struct loop_os *loop;
 	struct tls_os *tls;
 	const char *tls_role;		/* in the log */
+	struct buf tls_spare;		/* for tls_write_pieces() */
 	uint32_t refused, refused_tick, refused_lines;	/* not logged; when the last one was; logged in that tick */
 	TAILQ_HEAD(, net_conn) handshakes;	/* paced ones that can go on, oldest first */
 	struct receive_budget budget;

@@ -197,7 +197,7 @@ static int64_t send_once(struct net_conn *c)
 	bool more = false;
 
 	if (c->tls && tls_writes_in_bulk(c->tls))
-		return tls_write_pieces(c->tls, p, c->out_n - c->out_first, c->out_skip);
+		return tls_write_pieces(c->tls, p, c->out_n - c->out_first, c->out_skip, &c->net->tls_spare);
 	if (p->kind == NET_FILE && c->tls)
 		return tls_write(c->tls, NULL, 0, p, c->out_skip);
 	if (p->kind == NET_FILE) {

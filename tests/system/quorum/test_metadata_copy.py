@@ -43,8 +43,13 @@ def test_a_cluster_goes_on_after_its_whole_quorum_is_lost(replicated, tmp_path):
     for number in 2, 1, 3:
         nodes[number].start()
     cluster.quorum.settled([1, 2, 3])
-    wait_for("the copy's users", lambda: "bob" not in cluster.moldau("users", "list").stdout, 60)
-    assert "alice" in cluster.moldau("users", "list").stdout
+
+    def has_users_of_copy():
+        """Brokers start their processes anew when they meet the older state, which may close this connection."""
+        users = cluster.moldau("users", "list", check=False).stdout
+        return "alice" in users and "bob" not in users
+
+    wait_for("the copy's users", has_users_of_copy, 60)
     wait_for_records(cluster, "t", records + records)
     send(cluster, "t", records)
     wait_for_records(cluster, "t", records * 3)

@@ -113,6 +113,22 @@ def test_a_replaced_certificate_is_used_without_a_restart(cluster):
         assert established.call("ApiVersions", 0)["error_code"] == 0
 
 
+def test_a_handshake_that_is_cut_off_is_no_refusal(cluster):
+    """As when brokers are killed. The command goes on to the next address."""
+    properties = cluster.properties("cut", {
+        "security.protocol": "SSL", "ssl.truststore.location": cluster.ca.certificate,
+        "ssl.keystore.location": cluster.ca.issue("cut", "/OU=Services/CN=admin")})
+    with socket.create_server(("127.0.0.1", 0)) as dying:
+        dying.settimeout(60)
+        addresses = [f"127.0.0.1:{dying.getsockname()[1]}"] * 2 + [cluster.address("TLS")]
+        with subprocess.Popen([f"{BUILD}/moldau", "topics", "list", "--bootstrap", ",".join(addresses),
+                               "--command-config", properties], stdout=subprocess.DEVNULL) as command:
+            for size in 65536, 1:       # with unread bytes, closing sends a reset
+                with dying.accept()[0] as connection:
+                    assert connection.recv(size)
+            assert command.wait(60) == 0
+
+
 def test_the_command_uses_pkcs12_and_checks_the_broker(cluster):
     cluster.ca.issue("tool", "/OU=Services/CN=admin")
     run("openssl", "pkcs12", "-export", "-in", f"{cluster.dir}/tool.pem", "-out", f"{cluster.dir}/tool.p12",
