@@ -28,15 +28,7 @@ static void fail(struct backup_cursor *c, int err)
 
 static const struct backup_object *find_object(const struct backup_listing *listing, struct tier_name name)
 {
-	for (uint32_t low = 0, high = listing->n; low < high;) {
-		uint32_t middle = low + (high - low) / 2;
-		int order = tier_name_compare(&listing->v[middle], &name);
-
-		if (order == 0)
-			return &listing->v[middle];
-		*(order < 0 ? &low : &high) = middle + (order < 0);
-	}
-	return NULL;
+	return tier_name_find(listing->v, listing->n, sizeof *listing->v, name);
 }
 
 const struct backup_index_piece *backup_cursor_find_missing(const struct backup_cursor *c)

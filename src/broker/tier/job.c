@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "broker/tier/steps/coroutine.h"
 
 #define LOAD_RETRY_US 100000
 #define LEASE_POLL_US 10000
@@ -131,6 +132,12 @@ void tier_job_end(struct tier_job *job, int err)
 	struct tier *t = job->t;
 	bool overtaken = err == E_FENCED || err == E_CONFLICT || err == E_AGAIN;
 
+	if (coroutine_is_running(job->coroutine)) {	/* steps/await.c calls this again, from the loop's stack */
+		job->err = err;
+		job->is_ending = true;
+		coroutine_yield(job->coroutine);
+		must(false);
+	}
 	if (err != OK && !job->cancelled && !overtaken && !t->draining)
 		tier_job_report_failure(job, err, job->type->errors, job->type->failure);
 	if (job->runner)
@@ -143,6 +150,7 @@ void tier_job_end(struct tier_job *job, int err)
 	t->env->loop->calls->timer_stop(t->env->loop, &job->timer);
 	buf_release(&job->body);
 	tier_deletion_free(job->deletion);
+	coroutine_free(job->coroutine);
 	mem_free(job);
 	if (err == OK)
 		tier_schedule_soon(t);

@@ -6,6 +6,8 @@
  *
  * Each kind of job has a struct of its own, which begins with the job. The calls that several kinds share are in
  * steps/. One that takes several steps keeps its state in a frame, as a function does on the stack.
+ *
+ * A job can also be written as straight code, which is easier to read: see steps/await.h.
  */
 #ifndef BROKER_TIER_JOB_H
 #define BROKER_TIER_JOB_H
@@ -25,6 +27,7 @@ struct tier_job_type {
 	enum counter errors;
 	size_t bytes;			/* of the struct that begins with the job */
 	tier_step *begin;
+	tier_step *run;			/* only with tier_job_run() as its beginning */
 	tier_step *release;		/* may be NULL */
 };
 
@@ -57,6 +60,8 @@ struct tier_job {
 	int tolerated, err;		/* one error with which the next step runs all the same; what it was */
 	const char *reason, *hint;	/* of a failure that is not the store's */
 	uint32_t load_attempts;
+	struct coroutine *coroutine;	/* these three are for steps/await.c */
+	bool may_continue, is_ending;
 
 	/* Its request to the store: */
 	struct store_op op;
@@ -72,6 +77,7 @@ struct tier_job *tier_job_new(struct tier *t, const struct tier_job_type *type, 
 /* The same with the replica's identity and the topic's settings. NULL: its lane is full. */
 struct tier_job *tier_job_for_replica(struct tier *t, const struct tier_job_type *type, struct tier_runner *runner,
 				      struct tier_replica *r, const struct image_topic *topic);
+/* In straight code it does not return. */
 void tier_job_end(struct tier_job *job, int err);
 /* Ends it with these constants in the log. */
 void tier_job_fail(struct tier_job *job, int err, const char *reason, const char *hint);

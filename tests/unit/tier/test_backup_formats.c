@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "backup/format.h"
+#include "backup/quality.h"
 #include "tier/envelope.h"
 
 #define SEEDS 500
@@ -124,4 +125,36 @@ Test(backup_formats, version_1_stays_readable)
 	cr_assert(index.partition == 3 && index.start == 5 && index.end == 9 && index.tier_end == 9);
 	buf_release(&b);
 	arena_release(&arena);
+}
+
+Test(backup_formats, any_one_fact_makes_a_point_inexact)
+{
+	const struct {
+		struct round_facts facts;
+		bool is_complete, may_skip;
+	} cases[] = {
+		{ { .has_silent_broker = true }, true, false },
+		{ { .has_lost_entries = true }, true, false },
+		{ { .has_inexact_broker = true }, true, false },
+		{ { .has_open_commit = true }, true, true },
+		{ { .has_new_coordinator = true }, true, false },
+		{ { .has_unreported_coordinator = true }, true, true },
+		{ { .has_young_partition = true }, true, false },
+		{ { .has_older_partition = true }, false, true },
+		{ { .has_older_offsets = true }, false, false },
+	};
+
+	cr_assert(judge_point(&(struct round_facts){ 0 }).is_exact);
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		struct point_quality quality = judge_point(&cases[i].facts);
+
+		cr_assert(!quality.is_exact, "case %zu", i);
+		cr_assert_eq(quality.is_complete, cases[i].is_complete, "case %zu", i);
+		cr_assert_eq(round_may_skip_records(&cases[i].facts), cases[i].may_skip, "case %zu", i);
+	}
+	cr_assert(broker_is_exact(&(struct broker_facts){ 0 }));
+	cr_assert(!broker_is_exact(&(struct broker_facts){ .has_restarted = true }));
+	cr_assert(!broker_is_exact(&(struct broker_facts){ .has_broken_barrier = true }));
+	cr_assert(!broker_is_exact(&(struct broker_facts){ .has_moved_start = true }));
+	cr_assert(!broker_is_exact(&(struct broker_facts){ .has_moved_cut = true }));
 }

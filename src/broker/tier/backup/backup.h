@@ -7,7 +7,8 @@
 #define BROKER_TIER_BACKUP_BACKUP_H
 
 #include "backup/cursor.h"
-#include "broker/tier/job.h"
+#include "backup/quality.h"
+#include "broker/tier/steps/await.h"
 #include "meta/backups.h"
 
 enum backup_role {			/* of a partition */
@@ -74,7 +75,8 @@ struct backup_member {			/* this broker in the newest round */
 	uint64_t phase_us, progress_us, reported_us;
 	int64_t began_ms, cut_mono_ms;
 	uint64_t compactions;
-	bool has_barrier, is_drained, is_exact;
+	bool has_barrier, is_drained;
+	struct broker_facts facts;
 	struct buf entries;		/* of struct backup_entries_entry, once it has stored them */
 	int32_t chunks_created;		/* by this process */
 };
@@ -159,8 +161,16 @@ void backup_forget_store(struct tier *t);
 void backup_note_take_over(struct tier *t, uint64_t claim);
 /* Creates or replaces a node, and does not wait for the result. */
 void backup_set_node(struct tier *t, struct str path, const struct wire_type *type, const void *message);
+
+/* ---- reading.c ---- */
+
 /* Points the cursor at the job's partition in this cluster's backup. Its calls resume the job with job->next. */
 void backup_bind_cursor(struct tier_job *job, struct backup_cursor *cursor);
+/* The cursor's calls for straight code. All but the first return any error. */
+void backup_await_listing(struct backup_cursor *cursor);
+int backup_await_listed_object(struct backup_cursor *cursor, struct tier_name name);
+int backup_await_object(struct backup_cursor *cursor, const struct backup_object *object);
+int backup_await_open(struct backup_cursor *cursor);
 
 /* ---- cut.c ---- */
 

@@ -89,7 +89,7 @@ static void send_report(struct tier *t)
 		.round = m->round,
 		.phase = (int8_t)m->phase,
 		.is_drained = m->is_drained,
-		.is_exact = m->is_exact,
+		.is_exact = m->round != 0 && broker_is_exact(&m->facts),
 		.chunks = m->phase == BACKUP_STORED ? send_entries(t) : 0,
 	};
 	char room[META_PATH_MAX];
@@ -175,7 +175,8 @@ static bool passes_over(struct backup_member *m, struct backup_partition *p, con
 	bool has_moved = p->noted_round == m->round && view->log_start != p->noted_start;
 
 	p->was_passed_over = has_moved && !p->was_passed_over;
-	m->is_exact &= !has_moved;
+	if (has_moved)
+		m->facts.has_moved_start = true;
 	return p->was_passed_over;
 }
 
@@ -216,7 +217,8 @@ void backup_note_stored(struct tier *t, struct backup_partition *p, const struct
 	p->safe_ms = cut->mono_ms > p->safe_ms ? cut->mono_ms : p->safe_ms;
 	if (p->role == BACKUP_OFFSETS && cut->is_moved)
 		return;
-	t->backups->member.is_exact &= !cut->is_moved;
+	if (cut->is_moved)
+		t->backups->member.facts.has_moved_cut = true;
 	p->entry_round = cut->is_short ? 0 : cut->round;
 	p->entry = (struct backup_entries_entry){
 		.sequence = (int64_t)p->index.name.version,
@@ -296,10 +298,14 @@ void backup_leave_round(struct tier *t)
 	buf_init(&m->entries, BACKUP_OBJECT_BYTES_MAX);
 	m->round = 0;
 	m->phase = BACKUP_IDLE;
-	m->is_drained = m->is_exact = false;
+	m->is_drained = false;
+	m->facts = (struct broker_facts){ .has_restarted = false };
 }
 
-/* A process that has begun the round before this one has taken its cuts along. */
+/*
+ * If this broker has reported in the round already, a former tier process has done that, and its cuts are lost. To cut
+ * again after the others have lifted their barriers would give later states as current, so it reports nothing.
+ */
 static void join_round(struct tier *t)
 {
 	int64_t number = meta_backup_round(t->catalog)->number;
@@ -307,10 +313,10 @@ static void join_round(struct tier *t)
 	backup_leave_round(t);
 	t->backups->member.round = number;
 	if (meta_backup_report(t->catalog, t->env->node_id).round == number) {
+		t->backups->member.facts.has_restarted = true;
 		enter_phase(t, BACKUP_STORED);
 		return;
 	}
-	t->backups->member.is_exact = true;
 	note_offsets(t);
 	enter_phase(t, BACKUP_NOTED);
 }
@@ -349,7 +355,7 @@ static void take_next_step(struct tier *t)
 		cut_partitions(t);
 		enter_phase(t, BACKUP_CUT);
 	} else if (m->phase == BACKUP_CUT && m->has_barrier && have_all_reached(t, BACKUP_CUT)) {
-		m->is_exact &= atomic_load(word(t, BELL_BARRIER_BROKEN)) != (uint64_t)m->round;
+		m->facts.has_broken_barrier = atomic_load(word(t, BELL_BARRIER_BROKEN)) == (uint64_t)m->round;
 		set_barrier(t, false);
 		tier_schedule_soon(t);
 	} else if (m->phase == BACKUP_CUT && !m->has_barrier && has_stored_enough(t)) {

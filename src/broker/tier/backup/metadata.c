@@ -5,33 +5,6 @@
 
 #define OPS_AT_ONCE 200
 
-/* Settings are read before and after the topics, for those that come or go meanwhile. */
-static const char *const directories[] = {
-	"/config/topics", "/topics", "/config/topics", "/config/brokers",
-	"/config/groups", "/acls",   "/quotas",	       "/users",
-};
-enum { READS_OF_TOPICS = 3, READS = sizeof directories / sizeof *directories };
-
-struct bytes round_keep(struct round *r, const void *p, size_t len)
-{
-	uint8_t *copy = arena_alloc(&r->arena, len + 1);
-
-	r->metadata.ops.bad |= !copy;
-	return copy && len > 0 ? (struct bytes){ memcpy(copy, p, len), (int32_t)len } : (struct bytes){ copy, 0 };
-}
-
-struct bytes round_keep_message(struct round *r, const struct wire_type *type, const void *message)
-{
-	struct buf b;
-
-	buf_init(&b, BACKUP_OBJECT_BYTES_MAX);
-	r->metadata.ops.bad |= wire_encode(type, 0, message, &b) != OK;
-	struct bytes kept = round_keep(r, b.p, b.len);
-
-	buf_release(&b);
-	return kept;
-}
-
 /* ---- changes of the quorum ---- */
 
 static void add_op(struct round *r, enum q_op_kind kind, struct str path, struct bytes value, int32_t version)
@@ -41,37 +14,21 @@ static void add_op(struct round *r, enum q_op_kind kind, struct str path, struct
 	buf_put(&r->metadata.ops, &op, sizeof op);
 }
 
-static void send_ops(struct tier_job *job);
-
-static void on_ops_sent(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
+static void send_ops(struct round *r)
 {
-	(void)zxid, (void)v, (void)n;
-	tier_job_resume(ctx, err == E_EXIST || err == E_NOENT ? E_CONFLICT : err);
-}
+	const struct q_op *ops = (const struct q_op *)(void *)r->metadata.ops.p;
+	size_t n = r->metadata.ops.len / sizeof *ops;
 
-static void send_ops(struct tier_job *job)
-{
-	struct round *r = (struct round *)job;
-	uint32_t left = (uint32_t)(r->metadata.ops.len / sizeof(struct q_op)) - r->metadata.sent,
-		 n = left < OPS_AT_ONCE ? left : OPS_AT_ONCE;
-
-	if (r->metadata.ops.bad) {
-		tier_job_fail(job, E_LIMIT, "the metadata is too large", NULL);
-	} else if (n == 0) {
-		r->metadata.after_ops(job);
-	} else {
-		const struct q_op *ops = (const struct q_op *)(void *)r->metadata.ops.p + r->metadata.sent;
-
-		job->next = send_ops;
-		r->metadata.sent += n;
-		q_multi(job->t->q, ops, n, on_ops_sent, job);
-	}
+	round_check_size(r);
+	for (size_t sent = 0; sent < n; sent += OPS_AT_ONCE)
+		tier_await_batch(&r->job, ops + sent, n - sent < OPS_AT_ONCE ? (uint32_t)(n - sent) : OPS_AT_ONCE);
+	r->metadata.ops.len = 0;
 }
 
 /* The purge of a deleted tiered topic also removes its backup, and waits for late puts. */
-void round_expire_topics(struct tier_job *job)
+void round_expire_topics(struct round *r)
 {
-	struct round *r = (struct round *)job;
+	struct tier_job *job = &r->job;
 	const struct backup_topic *v = (struct backup_topic *)(void *)r->metadata.expired.p;
 	size_t n = r->metadata.expired.len / sizeof *v;
 	char room[META_PATH_MAX];
@@ -89,8 +46,7 @@ void round_expire_topics(struct tier_job *job)
 		add_op(r, Q_DELETE, meta_backup_path(BACKUP_TOPICS, &v[i].id, -1, room), BYTES_NULL, -1);
 		buf_release(&value);
 	}
-	r->metadata.after_ops = tier_job_done;
-	send_ops(job);
+	send_ops(r);
 }
 
 /* ---- the topics' nodes ---- */
@@ -183,113 +139,142 @@ static void add_if_deleted(struct round *r, struct backup_topic *topic)
 	add_topic(r, topic);
 }
 
+/* Whether the topic has no more use for its nodes in that directory. */
+static bool is_stale(const struct tier *t, enum backup_directory directory, const struct uuid *topic_id)
+{
+	struct image_topic topic;
+
+	if (directory == BACKUP_INDEXED)
+		return !meta_backup_node(t->catalog, BACKUP_TOPICS, topic_id, -1);
+	return !image_topic_by_id(t->image, topic_id, &topic) || !topic_is_restoring(topic.mirror);
+}
+
 static void delete_stale_nodes(struct round *r, enum backup_directory directory)
 {
-	const struct tier *t = r->job.t;
-	struct meta_backup_range nodes = meta_backup_list(t->catalog, directory);
-	struct image_topic topic;
+	struct meta_backup_range nodes = meta_backup_list(r->job.t->catalog, directory);
 	struct uuid id;
 
 	for (uint32_t i = 0; i < nodes.n; i++)
-		if (meta_backup_topic_id(nodes.v[i]->path, &id) &&
-		    (directory == BACKUP_INDEXED ? !meta_backup_node(t->catalog, BACKUP_TOPICS, &id, -1) :
-		     !image_topic_by_id(t->image, &id, &topic) || !topic_is_restoring(topic.mirror)))
+		if (meta_backup_topic_id(nodes.v[i]->path, &id) && is_stale(r->job.t, directory, &id))
 			add_op(r, Q_DELETE, nodes.v[i]->path, BYTES_NULL, nodes.v[i]->version);
 }
 
-/* A topic that only the last snapshot knows was lost by a restore of the quorum, or was not restored. */
-static void update_topics(struct tier_job *job)
+static void add_existing_topic(struct round *r, const struct meta_topic *from)
 {
-	struct round *r = (struct round *)job;
-	const struct meta *catalog = job->t->catalog;
-	struct meta_backup_range nodes = meta_backup_list(catalog, BACKUP_TOPICS);
-	size_t topics_max = (size_t)r->metadata.state->topics_n + nodes.n + (size_t)r->previous.topics_n;
+	const struct meta_backup_node *node = meta_backup_node(r->job.t->catalog, BACKUP_TOPICS, &from->id, -1);
+	struct backup_topic topic;
+	bool is_known = meta_backup_decode(node, &wire_backup_topic, &r->arena, &topic);
+
+	if (strcmp(from->name, "__transaction_state") == 0)
+		return;
+	/* Until it is whole, a point with it would hide the deleted topic of that name from which it is restored. */
+	if (!is_known && topic_is_restoring(from->mirror))
+		return;
+	if (!is_known)
+		topic = (struct backup_topic){ .partitions = 0 };
+	topic.deleted_ms = 0;
+	if (describe_topic(r, from, &topic) || is_known)
+		add_topic(r, &topic);
+}
+
+/* A topic that only the last snapshot knows was lost by a restore of the quorum, or was not restored. */
+static void add_forgotten_topics(struct round *r)
+{
+	struct backup_topic topic;
+
+	for (const struct bytes *b = r->previous.topics; b < array_end(r->previous.topics, r->previous.topics_n); b++) {
+		if (wire_decode(&wire_backup_topic, 0, b->p, (size_t)b->len, &r->arena, &topic) != OK)
+			continue;
+		if (topic.name.len > META_NAME_MAX)
+			continue;
+		if (!meta_backup_node(r->job.t->catalog, BACKUP_TOPICS, &topic.id, -1))
+			add_if_deleted(r, &topic);
+	}
+}
+
+static void update_topics(struct round *r)
+{
+	const struct meta *state = r->metadata.state;
+	struct meta_backup_range nodes = meta_backup_list(r->job.t->catalog, BACKUP_TOPICS);
+	size_t topics_max = (size_t)state->topics_n + nodes.n + (size_t)r->previous.topics_n;
 	struct backup_topic topic;
 
 	r->snapshot.topics = mem_alloc((topics_max + 1) * sizeof(struct bytes));
-	for (uint32_t i = 0; i < r->metadata.state->topics_n && r->stores; i++) {
-		const struct meta_topic *from = r->metadata.state->topics[i];
-		bool is_known = meta_backup_decode(meta_backup_node(catalog, BACKUP_TOPICS, &from->id, -1),
-						   &wire_backup_topic, &r->arena, &topic);
-
-		topic = is_known ? topic : (struct backup_topic){ .partitions = 0 };
-		topic.deleted_ms = 0;
-		if (strcmp(from->name, "__transaction_state") == 0 || (!is_known && topic_is_restoring(from->mirror)))
-			continue;
-		bool is_described = describe_topic(r, from, &topic);
-
-		if (is_described || is_known)
-			add_topic(r, &topic);
-	}
+	for (uint32_t i = 0; i < state->topics_n && r->stores; i++)
+		add_existing_topic(r, state->topics[i]);
 	for (uint32_t i = 0; i < nodes.n; i++)
 		if (meta_backup_decode(nodes.v[i], &wire_backup_topic, &r->arena, &topic))
 			add_if_deleted(r, &topic);
-	for (const struct bytes *b = r->previous.topics; b < array_end(r->previous.topics, r->previous.topics_n); b++)
-		if (wire_decode(&wire_backup_topic, 0, b->p, (size_t)b->len, &r->arena, &topic) == OK &&
-		    topic.name.len <= META_NAME_MAX && !meta_backup_node(catalog, BACKUP_TOPICS, &topic.id, -1))
-			add_if_deleted(r, &topic);
+	add_forgotten_topics(r);
 	delete_stale_nodes(r, BACKUP_INDEXED);
 	delete_stale_nodes(r, BACKUP_PROGRESS);
-	r->metadata.after_ops = r->metadata.next;
-	send_ops(job);
+	send_ops(r);
 }
 
 /* ---- reading ---- */
 
-static void keep_nodes(struct round *r, const struct q_node *v, uint32_t n)
-{
-	struct backup_nodes *to = r->metadata.reads == READS ? &r->metadata.users : &r->metadata.nodes;
-	const char *directory = directories[r->metadata.reads - 1];
-
-	to->nodes = mem_resize(to->nodes, ((size_t)to->nodes_n + n + 1) * sizeof *to->nodes);
-	for (const struct q_node *node = v; node < array_end(v, n); node++)
-		if (node->value.len > 0 && !str_is(node->path, directory) &&
-		    (strcmp(directory, "/config/brokers") != 0 || str_is(node->path, "/config/brokers/default")))
-			to->nodes[to->nodes_n++] = (struct backup_nodes_node){
-				.path = str_of_bytes(round_keep(r, node->path.p, (size_t)node->path.len)),
-				.value = round_keep(r, node->value.p, (size_t)node->value.len),
-			};
-}
-
 static void note_if_young(struct round *r, const struct q_node *node)
 {
 	struct str name = node->path;
-	const struct meta_topic *topic = meta_path_skip(&name, "/topics/") ? meta_topic(r->metadata.state, name) : NULL;
 
-	if (topic && r->makes_point && node->mzxid > r->noted_zxid)
-		buf_put(node->czxid > r->noted_zxid ? &r->metadata.created : &r->metadata.changed, &topic->id,
-			sizeof topic->id);
+	if (!r->makes_point || node->mzxid <= r->noted_zxid || !meta_path_skip(&name, "/topics/"))
+		return;
+	const struct meta_topic *topic = meta_topic(r->metadata.state, name);
+	struct buf *ids = node->czxid > r->noted_zxid ? &r->metadata.created : &r->metadata.changed;
+
+	if (topic)
+		buf_put(ids, &topic->id, sizeof topic->id);
 }
 
-static void on_directory(void *ctx, int err, int64_t zxid, const struct q_node *v, uint32_t n)
+/* Into r->metadata.state. */
+static void read_state(struct round *r, const char *directory)
 {
-	struct round *r = ctx;
+	struct tier_nodes nodes = tier_await_nodes(&r->job, str_of(directory), true);
 
-	(void)zxid;
-	for (uint32_t i = 0; err == OK && r->metadata.reads <= READS_OF_TOPICS && i < n; i++) {
-		err = meta_apply(r->metadata.state, &(struct meta_change){ .path = v[i].path, .value = v[i].value,
-									   .version = v[i].version });
-		note_if_young(r, &v[i]);
+	for (const struct q_node *node = nodes.v; node < array_end(nodes.v, nodes.n); node++) {
+		const struct meta_change change = { .path = node->path, .value = node->value, .version = node->version };
+		int err = meta_apply(r->metadata.state, &change);
+
+		if (err != OK)
+			tier_job_end(&r->job, err);
+		note_if_young(r, node);
 	}
-	if (err == OK && r->metadata.reads > READS_OF_TOPICS)
-		keep_nodes(r, v, n);
-	tier_job_resume(&r->job, err == E_NOENT ? OK : err);
 }
 
-static void read_next_directory(struct tier_job *job)
+/* The nodes below the directory, as they are. With `only`, just that one. */
+static void copy_nodes(struct round *r, const char *directory, const char *only, struct backup_nodes *to)
 {
-	struct round *r = (struct round *)job;
+	struct tier_nodes nodes = tier_await_nodes(&r->job, str_of(directory), true);
 
-	r->metadata.read_ms = tier_time_ms(job->t);
-	job->next = read_next_directory;
-	if (r->metadata.reads < (r->stores ? READS : READS_OF_TOPICS))
-		q_get(job->t->q, str_of(directories[r->metadata.reads++]), true, on_directory, r);
-	else
-		update_topics(job);
+	to->nodes = mem_resize(to->nodes, ((size_t)to->nodes_n + nodes.n + 1) * sizeof *to->nodes);
+	for (const struct q_node *node = nodes.v; node < array_end(nodes.v, nodes.n); node++) {
+		if (node->value.len <= 0 || str_is(node->path, directory))
+			continue;
+		if (only && !str_is(node->path, only))
+			continue;
+		to->nodes[to->nodes_n++] = (struct backup_nodes_node){
+			.path = str_of_bytes(round_keep(r, node->path.p, (size_t)node->path.len)),
+			.value = round_keep(r, node->value.p, (size_t)node->value.len),
+		};
+	}
 }
 
-void round_read_metadata(struct tier_job *job, tier_step *next)
+void round_read_metadata(struct round *r)
 {
-	((struct round *)job)->metadata.next = next;
-	read_next_directory(job);
+	struct round_metadata *m = &r->metadata;
+
+	/* A topic that is deleted meanwhile has settings only in the first read, and a new one only in the second. */
+	read_state(r, "/config/topics");
+	read_state(r, "/topics");
+	read_state(r, "/config/topics");
+	if (r->stores) {
+		/* The settings of single brokers do not fit another cluster. */
+		copy_nodes(r, "/config/brokers", "/config/brokers/default", &m->nodes);
+		copy_nodes(r, "/config/groups", NULL, &m->nodes);
+		copy_nodes(r, "/acls", NULL, &m->nodes);
+		copy_nodes(r, "/quotas", NULL, &m->nodes);
+		copy_nodes(r, "/users", NULL, &m->users);
+	}
+	m->read_ms = tier_time_ms(r->job.t);
+	update_topics(r);
 }

@@ -1,9 +1,14 @@
 /*
- * round.h - the job of the broker that makes the points.
+ * round.h - the job of the manager, the broker that makes the points. It is straight code (steps/await.h).
  *
- *   round.c     announces the round, waits for the brokers, and publishes the outcome
+ *   round.c     the order of a round's steps, from its announcement to its outcome
+ *   brokers.c   waits for the brokers, and reads what they have reported
  *   metadata.c  reads the quorum, and keeps the topics' nodes
- *   point.c     puts the point together, stores it, and deletes those that have expired
+ *   entries.c   chooses each partition's entry in the point
+ *   point.c     loads the previous point, and stores the next one
+ *   expiry.c    deletes the points that have expired, and raises the horizon
+ *
+ * They note what they see in r->facts, from which backup/quality.h decides what the point may claim.
  */
 #ifndef BROKER_TIER_BACKUP_ROUND_H
 #define BROKER_TIER_BACKUP_ROUND_H
@@ -16,77 +21,89 @@ struct round_broker {
 	struct backup_report report;
 };
 
-struct round_wait {			/* the wait for the brokers, and the reading of their reports */
-	struct round_broker *brokers;
-	uint32_t brokers_n, brokers_read;
-	int32_t chunks_read;
-	enum backup_phase phase;	/* that they are to reach */
-	uint64_t began_us;
-	bool has_dropped;
-};
-
 struct round_metadata {
-	uint32_t reads;
 	int64_t read_ms;
 	struct meta *state;		/* the topics and their settings */
 	struct buf created, changed;	/* of struct uuid: topics whose nodes are younger than noted_zxid */
 	struct backup_nodes nodes, users;
-	struct buf ops, expired;	/* of struct q_op; of struct backup_topic */
-	uint32_t sent;
-	tier_step *after_ops, *next;
-};
-
-struct round_point {
-	struct backup_entries entries;	/* its array is owned */
-	uint32_t candidates;		/* for the previous point, which were damaged */
-	bool is_complete, is_exact, may_skip;
-	char subject[META_BACKUP_SUBJECT_BYTES];
-	uint64_t digest;
-	struct tier_name name;
-	uint32_t expired_snapshots;
-	tier_step *next;
+	struct buf ops;			/* of struct q_op, not sent yet */
+	struct buf expired;		/* of struct backup_topic: deleted topics that no point needs */
 };
 
 struct round {
 	struct tier_job job;
 	struct backup_cursor cursor;
 	struct arena arena;
+	bool is_too_large;		/* the arena had no room for something */
 	bool stores;			/* backups are on */
 	bool makes_point;		/* and the feature level has points */
 	int64_t began_ms, began_mono_ms;
 
 	struct backup_round node;	/* as this job writes it */
 	int32_t node_version;
-	int64_t noted_zxid;		/* by then all brokers had noted their offsets */
+	struct round_broker *brokers;	/* that take part */
+	uint32_t brokers_n;
+	int64_t noted_zxid;		/* by then all of them had noted their offsets */
 	struct backup_entries reported;	/* its array is owned */
+	struct round_metadata metadata;
+
 	struct backup_snapshot previous, snapshot;
 	struct backup_entries previous_entries;
-
-	struct round_wait wait;
-	struct round_metadata metadata;
-	struct round_point point;
+	struct backup_entries entries;	/* of the new point; its array is owned */
+	struct round_facts facts;
+	struct point_quality quality;
+	char subject[META_BACKUP_SUBJECT_BYTES];	/* the first thing that the point lacks */
 };
+
+static inline struct backup_manager *round_manager(const struct round *r)
+{
+	return &r->job.t->backups->manager;
+}
+
+/* ---- round.c ---- */
+
+/* Copies into the arena. Without room, the next round_check_size() fails the job. */
+struct bytes round_keep(struct round *r, const void *p, size_t len);
+struct bytes round_keep_message(struct round *r, const struct wire_type *type, const void *message);
+void round_check_size(struct round *r);
+/* Writes r->node, with r->brokers. The job ends if another broker has begun a round. */
+void round_write_node(struct round *r);
+
+/* ---- brokers.c ---- */
+
+/* Fills r->brokers. */
+void round_invite_brokers(struct round *r);
+/* Until each of them has reached the phase, or is left out. */
+void round_await_brokers(struct round *r, enum backup_phase phase);
+/* Fills r->reported. */
+void round_read_reports(struct round *r);
 
 /* ---- metadata.c ---- */
 
-/* Copies into the arena. Without room, the next batch of changes fails the job. */
-struct bytes round_keep(struct round *r, const void *p, size_t len);
-struct bytes round_keep_message(struct round *r, const struct wire_type *type, const void *message);
 /* Fills r->metadata and the snapshot's topics, and gives each topic its node. */
-void round_read_metadata(struct tier_job *job, tier_step *next);
-/* The last step: hands the topics that have expired to the tier's purge. */
-void round_expire_topics(struct tier_job *job);
+void round_read_metadata(struct round *r);
+/* Hands the topics that have expired to the tier's purge. */
+void round_expire_topics(struct round *r);
+
+/* ---- entries.c ---- */
+
+/* Fills r->entries, from r->reported and the previous point. */
+void round_choose_entries(struct round *r);
 
 /* ---- point.c ---- */
 
 /* Fills r->previous and r->previous_entries. */
-void round_load_previous(struct tier_job *job, tier_step *next);
-/* From r->reported and the metadata; below feature level 5, a plain snapshot. It updates r->node. */
-void round_store_point(struct tier_job *job, tier_step *next);
-/* Updates the oldest and the damaged point of r->node. True: there are points to delete. */
-bool round_choose_expired_points(struct round *r);
+void round_load_previous(struct round *r);
+/* Both update r->node. The second is for a cluster below feature level 5. */
+void round_store_point(struct round *r);
+void round_store_plain_snapshot(struct round *r);
+
+/* ---- expiry.c ---- */
+
+/* Updates the oldest and the damaged point of r->node. Returns how many points, from the oldest on, have expired. */
+uint32_t round_choose_expired_points(struct round *r);
 /* Deletes those, and updates the horizon of r->node. */
-void round_expire_points(struct tier_job *job, tier_step *next);
+void round_delete_points(struct round *r, uint32_t n);
 /* Whether that would find something to do, or does not know. */
 bool round_has_expired_points(const struct tier *t);
 

@@ -36,21 +36,6 @@ void backup_note_take_over(struct tier *t, uint64_t claim)
 		backup_set_node(t, STR(META_BACKUP_PATH), &wire_backup_state, &state);
 }
 
-static void on_cursor_done(struct backup_cursor *cursor, int err)
-{
-	struct tier_job *job = cursor->user;
-
-	job->reason = err == OK ? NULL : cursor->message;
-	tier_job_resume(job, err);
-}
-
-void backup_bind_cursor(struct tier_job *job, struct backup_cursor *cursor)
-{
-	*cursor = (struct backup_cursor){ .store = job->t->env->store, .backup_id = job->t->cluster_id,
-					  .topic_id = job->topic_id, .partition = job->partition,
-					  .done = on_cursor_done, .user = job };
-}
-
 /* ---- the partitions of an image ---- */
 
 static void sweep_after_failure(struct tier_job *job)

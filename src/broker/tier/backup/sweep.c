@@ -14,7 +14,6 @@ struct sweep {
 	struct tier_job job;
 	struct backup_cursor cursor, last;	/* on the anchor, and on that of the last sweep */
 	struct tier_load oldest;	/* of the manifests that the anchor's lists */
-	struct backup_floor floor;
 };
 
 bool backup_protects_tier(const struct tier *t)
@@ -59,44 +58,87 @@ static uint64_t horizon_of(const struct tier *t, const struct backup_partition *
 
 bool backup_sweep_is_due(const struct tier *t, const struct backup_partition *p)
 {
-	if (p->role > BACKUP_OFFSETS || p->upkeep.job || horizon_of(t, p) <= p->swept_below ||
-	    tier_now_us(t) < p->sweep_us)
+	if (p->role > BACKUP_OFFSETS || p->upkeep.job || tier_now_us(t) < p->sweep_us)
 		return false;
-	return p->swept_below == 0 || (p->index.name.random != 0 && !tier_name_eq(p->anchor.name, p->index.name));
+	if (horizon_of(t, p) <= p->swept_below)
+		return false;
+	if (p->swept_below == 0)
+		return true;
+	/* An idle partition costs no requests: when its anchor is its newest index, nothing more can expire. */
+	return p->index.name.random != 0 && !tier_name_eq(p->anchor.name, p->index.name);
 }
 
-static void finish(struct tier_job *job)
+/* ---- the anchors ---- */
+
+/* False: the index or its manifest is missing or damaged. A failure of the store ends the job. */
+static bool open_index(struct sweep *s, struct backup_cursor *cursor)
 {
-	const struct sweep *s = (struct sweep *)job;
-	const struct backup_cursor *c = &s->cursor;
-	struct backup_partition *p = backup_partition_of(job);
+	int err = backup_await_open(cursor);
 
-	p->sweep_us = tier_now_us(job->t) + job->t->sweep_interval_us;
-	p->swept_below = c->next_sequence > 0 ? c->next_sequence : c->list_below;
-	if (c->name.random != 0) {
-		p->anchor = c->opened;
-		p->floor = s->floor;
-	}
-	tier_job_done(job);
+	if (err != OK && !backup_is_bad_object(err))
+		tier_job_end(&s->job, err);
+	s->job.reason = NULL;
+	return err == OK;
 }
 
-static void doom_unless_named(struct tier_job *job, const struct tier_name *named, uint32_t n, enum tier_kind kind,
+/* Returns the sequence from which the partition has to be listed. */
+static uint64_t open_last_anchor(struct sweep *s)
+{
+	const struct backup_partition *p = backup_partition_of(&s->job);
+
+	s->last.tier = CURSOR_NO_TIER;
+	s->last.wanted = p->anchor.name;
+	s->last.wanted_bytes = (uint32_t)p->anchor.bytes;
+	if (s->last.wanted_bytes == 0 || !open_index(s, &s->last))
+		return 0;
+	/* What lies below it is gone, but for its pieces. A versioned bucket would pass over all its delete markers. */
+	return s->last.name.version;
+}
+
+/* ---- the tier's floor ---- */
+
+static void lower_floor(uint64_t *floor, const struct tier_entry *v, uint32_t n, int64_t start)
+{
+	for (const struct tier_entry *e = v; e < array_end(v, n); e++)
+		if (e->end > start && !tier_is_placeholder(e) && e->name.version < *floor)
+			*floor = e->name.version;
+}
+
+/* The lowest sequences among what the anchor's manifest names. If that cannot be read they are 0, which keeps all. */
+static struct backup_floor find_floor(struct sweep *s, bool has_manifest)
+{
+	const struct tier_manifest *m = &s->cursor.manifest;
+	uint64_t sequence = has_manifest ? (uint64_t)s->cursor.index.tier_sequence : 0;
+	struct backup_floor floor = { .segments = sequence, .manifests = sequence, .node = sequence };
+
+	if (m->segments_n > 0)
+		floor.manifests = m->name.version;
+	lower_floor(&floor.segments, m->segments, m->segments_n, m->start);
+	lower_floor(&floor.segments, m->older, m->older_n, m->start);
+	lower_floor(&floor.manifests, m->older, m->older_n, m->start);
+	if (m->older_n == 0)
+		return floor;
+	/* Only the first older manifest is read, since each later one lists segments of later sequences. */
+	s->job.tolerated = TIER_ANY_ERROR;
+	tier_job_load_manifest(&s->job, &s->oldest, m->older[0].name, m->older[0].meta_bytes, tier_job_continue);
+	if (tier_job_wait(&s->job) == OK)
+		lower_floor(&floor.segments, s->oldest.manifest->segments, s->oldest.manifest->segments_n, m->start);
+	else
+		floor.segments = 0;
+	return floor;
+}
+
+/* ---- deleting ---- */
+
+static void doom_unless_named(struct tier_job *job, struct tier_name *named, uint32_t n, enum tier_kind kind,
 			      struct tier_name name)
 {
-	for (uint32_t low = 0, high = n; low < high;) {
-		uint32_t middle = low + (high - low) / 2;
-		int order = tier_name_compare(&named[middle], &name);
-
-		if (order == 0)
-			return;
-		*(order < 0 ? &low : &high) = middle + (order < 0);
-	}
-	tier_job_doom(job, &(struct tier_key){ job->topic_id, job->partition, kind, name });
+	if (!tier_name_find(named, n, sizeof *named, name))
+		tier_job_doom(job, &(struct tier_key){ job->topic_id, job->partition, kind, name });
 }
 
-static void delete_garbage(struct tier_job *job)
+static void doom_garbage(struct sweep *s)
 {
-	const struct sweep *s = (struct sweep *)job;
 	const struct backup_cursor *c = &s->cursor;
 	struct tier_name *named = mem_alloc(((size_t)c->index.pieces_n + 1) * sizeof *named);
 	uint32_t n = 0;
@@ -106,115 +148,49 @@ static void delete_garbage(struct tier_job *job)
 	for (int32_t i = 0; i < c->index.pieces_n; i++)
 		named[n++] = backup_piece_entry(&c->index.pieces[i]).name;
 	log_sort(named, n, sizeof *named, tier_name_compare);
+	/* A piece of a later sequence may belong to an index that is above the horizon, or is not stored yet. */
 	for (const struct backup_object *o = c->objects.v; o < array_end(c->objects.v, c->objects.n); o++)
 		if (o->name.version <= c->name.version)
-			doom_unless_named(job, named, n, o->kind, o->name);
-	for (int32_t i = 0; i < s->last.index.pieces_n; i++)
-		if ((uint64_t)s->last.index.pieces[i].sequence < c->list_from)
-			doom_unless_named(job, named, n, TIER_SEGMENT,
-					  backup_piece_entry(&s->last.index.pieces[i]).name);
+			doom_unless_named(&s->job, named, n, o->kind, o->name);
+	/* The listing has left out the earlier pieces of the last anchor, and no later sweep would find them. */
+	for (int32_t i = 0; i < s->last.index.pieces_n; i++) {
+		struct tier_name piece = backup_piece_entry(&s->last.index.pieces[i]).name;
+
+		if (piece.version < c->list_from)
+			doom_unless_named(&s->job, named, n, TIER_SEGMENT, piece);
+	}
 	mem_free(named);
-	tier_job_delete(job, finish);
 }
 
-static void lower_floor(uint64_t *floor, const struct tier_entry *v, uint32_t n, int64_t start)
-{
-	for (const struct tier_entry *e = v; e < array_end(v, n); e++)
-		if (e->end > start && !tier_is_placeholder(e) && e->name.version < *floor)
-			*floor = e->name.version;
-}
-
-/* Later manifests list segments of later sequences than the first one does. */
-static void add_oldest_segments(struct tier_job *job)
+static void run(struct tier_job *job)
 {
 	struct sweep *s = (struct sweep *)job;
+	struct backup_cursor *c = &s->cursor;
+	struct backup_partition *p = backup_partition_of(job);
 
-	if (job->err == OK)
-		lower_floor(&s->floor.segments, s->oldest.manifest->segments, s->oldest.manifest->segments_n,
-			    s->cursor.manifest.start);
-	else
-		s->floor.segments = 0;
-	tier_job_confirm_leadership(job, delete_garbage);
-}
-
-static void find_floor(struct sweep *s, bool has_manifest)
-{
-	const struct tier_manifest *m = &s->cursor.manifest;
-	uint64_t sequence = has_manifest ? (uint64_t)s->cursor.index.tier_sequence : 0;
-
-	s->floor = (struct backup_floor){ .segments = sequence, .node = sequence,
-					  .manifests = m->segments_n > 0 ? m->name.version : sequence };
-	lower_floor(&s->floor.segments, m->segments, m->segments_n, m->start);
-	lower_floor(&s->floor.segments, m->older, m->older_n, m->start);
-	lower_floor(&s->floor.manifests, m->older, m->older_n, m->start);
-	if (m->older_n == 0) {
-		tier_job_confirm_leadership(&s->job, delete_garbage);
-		return;
-	}
-	s->job.tolerated = TIER_ANY_ERROR;
-	tier_job_load_manifest(&s->job, &s->oldest, m->older[0].name, m->older[0].meta_bytes, add_oldest_segments);
-}
-
-/* An anchor that is damaged stops the deletions until the next one has taken its place. */
-static void on_anchor(struct tier_job *job)
-{
-	struct sweep *s = (struct sweep *)job;
-
-	job->reason = job->err == OK || backup_is_bad_object(job->err) ? NULL : job->reason;
-	if (job->err != OK && !backup_is_bad_object(job->err)) {
-		tier_job_end(job, job->err);
-	} else if (uuid_is_zero(&s->cursor.index.topic_id)) {
-		s->cursor.name = (struct tier_name){ 0, 0 };
-		finish(job);
-	} else {
-		find_floor(s, job->err == OK);
-	}
-}
-
-/* What lies below the last anchor is gone, but for its pieces. A versioned bucket would list its delete markers. */
-static void open_anchor(struct tier_job *job)
-{
-	struct sweep *s = (struct sweep *)job;
-
-	if (job->err != OK && !backup_is_bad_object(job->err)) {
-		tier_job_end(job, job->err);
-		return;
-	}
-	s->cursor.list_from = job->err == OK ? s->last.name.version : 0;
-	job->next = on_anchor;
-	job->tolerated = TIER_ANY_ERROR;
-	backup_cursor_open(&s->cursor);
-}
-
-static void open_last_anchor(struct tier_job *job)
-{
-	struct sweep *s = (struct sweep *)job;
-
-	job->err = OK;
-	if (s->last.wanted_bytes == 0) {
-		open_anchor(job);
-		return;
-	}
-	job->next = open_anchor;
-	job->tolerated = TIER_ANY_ERROR;
-	backup_cursor_open(&s->last);
-}
-
-static void begin(struct tier_job *job)
-{
-	struct sweep *s = (struct sweep *)job;
-	const struct backup_partition *p = backup_partition_of(job);
-
-	backup_bind_cursor(job, &s->cursor);
+	backup_bind_cursor(job, c);
 	backup_bind_cursor(job, &s->last);
-	s->cursor.tier = CURSOR_NAMED_TIER;
-	s->cursor.list_below = mutant(BACKUP_SWEEPS_EARLY) ? INT64_MAX : horizon_of(job->t, p);
+	c->tier = CURSOR_NAMED_TIER;
+	c->list_below = mutant(BACKUP_SWEEPS_EARLY) ? INT64_MAX : horizon_of(job->t, p);
 	if (!meta_backup_has_points(job->t->catalog))
-		s->cursor.wanted = p->index.name;
-	s->last.tier = CURSOR_NO_TIER;
-	s->last.wanted = p->anchor.name;
-	s->last.wanted_bytes = (uint32_t)p->anchor.bytes;
-	tier_job_as_owner(job, open_last_anchor);
+		c->wanted = p->index.name;
+	tier_await_lease(job);
+	c->list_from = open_last_anchor(s);
+	bool has_manifest = open_index(s, c);
+
+	/* Nobody knows which pieces a damaged anchor names, so nothing goes until the next one has taken its place. */
+	if (!uuid_is_zero(&c->index.topic_id)) {
+		struct backup_floor floor = find_floor(s, has_manifest);
+
+		/* A deposed leader may have a horizon and an index that its successor has given up. */
+		tier_await_leadership(job);
+		doom_garbage(s);
+		tier_await_deletion(job);
+		p->anchor = c->opened;
+		p->floor = floor;
+	}
+	p->sweep_us = tier_now_us(job->t) + job->t->sweep_interval_us;
+	p->swept_below = c->next_sequence > 0 ? c->next_sequence : c->list_below;
 }
 
 static void release(struct tier_job *job)
@@ -229,6 +205,7 @@ const struct tier_job_type backup_sweep_job = {
 	.lane = TIER_LANE_BACKUP_UPKEEP,
 	.errors = COUNT_TIER_DELETE_ERRORS,
 	.bytes = sizeof(struct sweep),
-	.begin = begin,
+	.begin = tier_job_run,
+	.run = run,
 	.release = release,
 };

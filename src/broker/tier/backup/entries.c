@@ -1,0 +1,185 @@
+/*
+ * entries.c - chooses each partition's entry in a point. See round.h.
+ *
+ * An entry is *current* if its leader has stored the partition as this round has cut it. Any other partition gets the
+ * newest older entry, so that a point never has less than the one before.
+ */
+#include "base/mutant.h"
+#include "base/text.h"
+#include "broker/tier/backup/round.h"
+
+static int by_partition_and_newest_epoch(const void *a, const void *b)
+{
+	const struct backup_entries_entry *x = a, *y = b;
+	int order = backup_compare_entries(x, y);
+
+	if (order != 0)
+		return order;
+	return (x->leader_epoch < y->leader_epoch) - (x->leader_epoch > y->leader_epoch);
+}
+
+/* Of two brokers that have reported the partition, it is the entry of the later leader. NULL: none has. */
+static const struct backup_entries_entry *find_reported(const struct round *r, const struct uuid *topic_id,
+							int32_t partition)
+{
+	return backup_find_entry(&r->reported, topic_id, partition);
+}
+
+static bool is_current(const struct round *r, const struct backup_entries_entry *reported)
+{
+	const struct image *image = r->job.t->image;
+	struct image_topic topic;
+	struct image_part part;
+
+	if (!reported || reported->as_of_ms != 0)
+		return false;
+	if (!image_topic_by_id(image, &reported->topic_id, &topic) ||
+	    !image_part(image, &topic, reported->partition, &part))
+		return true;
+	/* A leader that was deposed and did not know it may lack records that its successor had committed by then. */
+	return part.leader_epoch <= reported->leader_epoch;
+}
+
+static const struct backup_entries_entry *find_previous(const struct round *r, const struct uuid *topic_id,
+							int32_t partition)
+{
+	/* BACKUP-8: a point of an earlier term may be of another history, with other records at the same offsets. */
+	if (round_manager(r)->previous.version < (uint64_t)r->node.term_number)
+		return NULL;
+	return backup_find_entry(&r->previous_entries, topic_id, partition);
+}
+
+static bool has_id(const struct buf *ids, const struct uuid *id)
+{
+	for (size_t at = 0; at < ids->len; at += sizeof *id)
+		if (memcmp(ids->p + at, id, sizeof *id) == 0)
+			return true;
+	return false;
+}
+
+/*
+ * Whether the partition was created after the offsets were noted. No offset of the round can depend on its records
+ * then, so it counts as empty. Otherwise each new topic would make a point incomplete.
+ */
+static bool is_young(const struct round *r, const struct uuid *topic_id, int32_t partition)
+{
+	if (has_id(&r->metadata.created, topic_id))
+		return true;
+	if (!has_id(&r->metadata.changed, topic_id))
+		return false;
+	/* The topic has grown. */
+	return find_previous(r, topic_id, 0) && !find_previous(r, topic_id, partition);
+}
+
+/* The newer of what the leader has stored and what the previous point has. Both may be NULL. */
+static struct backup_entries_entry choose_older_entry(const struct round *r,
+						      const struct backup_entries_entry *reported,
+						      const struct backup_entries_entry *previous)
+{
+	bool has_index = reported && reported->random != 0;
+	struct backup_entries_entry entry = { .as_of_ms = -1 };
+
+	if (has_index && (!previous || reported->sequence > previous->sequence)) {
+		entry = *reported;
+		if (entry.as_of_ms == 0)
+			entry.as_of_ms = r->began_ms;
+	} else if (previous) {
+		entry = *previous;
+		if (entry.as_of_ms == 0)
+			entry.as_of_ms = r->previous.time_ms;
+	}
+	return entry;
+}
+
+static void note_subject(struct round *r, const struct meta_topic *topic, int32_t partition)
+{
+	if (r->subject[0])
+		return;
+	struct text t = text_open(r->subject, sizeof r->subject);
+
+	text_add(&t, topic->name);
+	text_add(&t, "-");
+	text_i64(&t, partition);
+}
+
+/* reported may be NULL. True: the entry is an older one. */
+static bool add_entry(struct round *r, const struct meta_topic *topic, int32_t partition,
+		      const struct backup_entries_entry *reported)
+{
+	struct backup_entries_entry entry = { .as_of_ms = 0 };
+
+	if (is_current(r, reported)) {
+		entry = *reported;
+	} else if (is_young(r, &topic->id, partition)) {
+		r->facts.has_young_partition = true;
+	} else {
+		entry = choose_older_entry(r, reported, find_previous(r, &topic->id, partition));
+		note_subject(r, topic, partition);
+	}
+	entry.topic_id = topic->id;
+	entry.partition = partition;
+	r->entries.entries[r->entries.entries_n++] = entry;
+	return entry.as_of_ms != 0;
+}
+
+static void add_records(struct round *r, const struct meta_topic *topic)
+{
+	for (int32_t p = 0; p < topic->parts_n; p++) {
+		if (add_entry(r, topic, p, find_reported(r, &topic->id, p))) {
+			r->facts.has_older_partition = true;
+			continue;
+		}
+		struct backup_entries_entry *added = &r->entries.entries[r->entries.entries_n - 1];
+
+		added->plain_end = added->end;
+	}
+}
+
+/* BACKUP-10: with the previous point's offsets, an application repeats records and skips none. */
+static void add_offsets(struct round *r, const struct meta_topic *topic)
+{
+	bool holds_back = round_may_skip_records(&r->facts) && !mutant(BACKUP_OFFSETS_AHEAD);
+
+	for (int32_t p = 0; p < topic->parts_n; p++)
+		if (add_entry(r, topic, p, holds_back ? NULL : find_reported(r, &topic->id, p)))
+			r->facts.has_older_offsets = true;
+}
+
+/* __transaction_state is not stored. Its entries only say that each coordinator has held its commits at the barrier. */
+static void check_coordinators(struct round *r, const struct meta_topic *topic)
+{
+	for (int32_t p = 0; p < topic->parts_n; p++) {
+		if (is_current(r, find_reported(r, &topic->id, p)))
+			continue;
+		if (is_young(r, &topic->id, p))
+			r->facts.has_new_coordinator = true;
+		else
+			r->facts.has_unreported_coordinator = true;
+	}
+}
+
+void round_choose_entries(struct round *r)
+{
+	const struct meta *state = r->metadata.state;
+	const struct meta_topic *offsets = meta_topic(state, STR("__consumer_offsets"));
+	size_t partitions = 0;
+
+	for (uint32_t i = 0; i < state->topics_n; i++)
+		partitions += (size_t)state->topics[i]->parts_n;
+	r->entries.entries = mem_alloc((partitions + 1) * sizeof *r->entries.entries);
+	log_sort(r->reported.entries, (uint32_t)r->reported.entries_n, sizeof *r->reported.entries,
+		 by_partition_and_newest_epoch);
+	for (uint32_t i = 0; i < state->topics_n; i++) {
+		const struct meta_topic *topic = state->topics[i];
+
+		if (strcmp(topic->name, "__transaction_state") == 0)
+			check_coordinators(r, topic);
+		else if (topic != offsets && !topic_is_restoring(topic->mirror))
+			add_records(r, topic);
+	}
+	/* Last, since they depend on what all others lack. */
+	if (offsets)
+		add_offsets(r, offsets);
+	log_sort(r->entries.entries, (uint32_t)r->entries.entries_n, sizeof *r->entries.entries,
+		 backup_compare_entries);
+}

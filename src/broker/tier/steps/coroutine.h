@@ -1,0 +1,24 @@
+/*
+ * coroutine.h - a function that runs on a stack of its own, in the thread of its caller, and can wait there.
+ *
+ * Nothing is unwound when a coroutine is freed, so none of its local variables may own anything while it waits.
+ */
+#ifndef BROKER_TIER_STEPS_COROUTINE_H
+#define BROKER_TIER_STEPS_COROUTINE_H
+
+#include <stdbool.h>
+
+struct coroutine;
+
+/* run() begins with the first coroutine_resume(), and must not return. */
+struct coroutine *coroutine_new(void (*run)(void *arg), void *arg);
+/* From outside. Returns when the coroutine calls coroutine_yield(). */
+void coroutine_resume(struct coroutine *c);
+/* From inside. Returns with the next coroutine_resume(), or never. */
+void coroutine_yield(struct coroutine *c);
+/* Whether the caller is inside. c may be NULL. */
+bool coroutine_is_running(const struct coroutine *c);
+/* From outside. c may be NULL. */
+void coroutine_free(struct coroutine *c);
+
+#endif
