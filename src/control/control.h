@@ -44,6 +44,7 @@ struct control {
 	const char *region, *account_id;	/* for new ARNs */
 	int64_t certificate_lifetime_s;
 	uint64_t balancing_lasting_ms;	/* for which a skew must last; 0: the default */
+	uint64_t balancing_day_ms;	/* by whole ones of which copies are judged; 0: the default */
 	struct publication publication;
 	bool stores_aws_only_options;	/* see api/aws_only.h */
 	bool separates_regions;		/* see api/call.h */

@@ -46,7 +46,9 @@ src_control_libcontrol_a_SOURCES += %D%/autoscaling/plan.c %D%/autoscaling/plan.
 EXTRA_DIST += proto/control/scaling.def
 src_control_libcontrol_a_SOURCES += %D%/health.c %D%/health.h
 src_control_libcontrol_a_SOURCES += %D%/balancing/balancer.c %D%/balancing/balancer.h %D%/balancing/surveyor.c \
-	%D%/balancing/surveyor.h %D%/api/services/rebalancing.c
+	%D%/balancing/surveyor.h %D%/api/services/rebalancing.c %D%/balancing/history.c %D%/balancing/history.h \
+	%D%/balancing/rules.c %D%/balancing/rules.h
+EXTRA_DIST += proto/control/load.def
 src_control_libcontrol_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
 CONTROL_LIBS = src/control/libcontrol.a $(SCHEMA_LIBS) $(STORE_LIBS) $(TIER_FORMAT_LIBS) $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(AUTH_LIBS) $(CONF_LIBS) $(OS_LIBS) src/ipc/libipc.a $(BASE_LIBS) \
 	$(JANSSON_LIBS)

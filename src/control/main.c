@@ -582,6 +582,7 @@ static int run_daemon(struct daemon *d, char *why)
 				     .is_strict = strcmp(d->options.strict, "true") == 0,
 				     .certificate_lifetime_s = strtol(d->options.certificate_lifetime_s, NULL, 10) };
 	control->balancing_lasting_ms = 1000 * strtoull(d->options.rebalance_after_s, NULL, 10);
+	control->balancing_day_ms = 1000 * strtoull(d->options.rebalance_day_s, NULL, 10);
 	if (d->options.port_range)
 		published_configure(&control->publication, d->options.port_range, d->options.advertised_ports);
 	if (!d->tiered_storage && !options_use_kubernetes(&d->options))

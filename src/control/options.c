@@ -45,7 +45,8 @@ static const struct setting {
 	{ "account-id", AT(account_id), "000000000000", "the account in ARNs" },
 	{ "ca-file", AT(ca_file), NULL, "receives the CA that clients of clusters trust (DATA-DIR/ca.pem)" },
 	{ "certificate-lifetime-s", AT(certificate_lifetime_s), "31536000", "of the certificates of nodes" },
-	{ "rebalance-after-s", AT(rebalance_after_s), "60", "how long a skew lasts before partitions move" },
+	{ "rebalance-after-s", AT(rebalance_after_s), "60", "how long a skew lasts before leaderships move" },
+	{ "rebalance-day-s", AT(rebalance_day_s), "86400", "the length of the days by which replicas move" },
 	{ "stop-clusters-on-exit", AT(stop_clusters_on_exit), "false", "true: clusters stop when this daemon does" },
 	{ "pid-file", AT(pid_file), NULL, "receives the process id once the API is served" },
 	{ "log-output", AT(log_output), "stderr", "stderr, syslog or the path of a file" },
@@ -364,6 +365,9 @@ static const char *find_problem(const struct options *options)
 	if (!consists_of(options->rebalance_after_s, "0123456789", 1, 5) ||
 	    strtol(options->rebalance_after_s, NULL, 10) < 3)
 		return "rebalance-after-s must be a number from 3 to 99999";
+	if (!consists_of(options->rebalance_day_s, "0123456789", 1, 6) ||
+	    strtol(options->rebalance_day_s, NULL, 10) < 3)
+		return "rebalance-day-s must be a number from 3 to 999999";
 	if (!consists_of(options->node_log_max_mib, "0123456789", 1, 6))
 		return "node-log-max-mib must be a number from 0 to 999999";
 	if (!!options->backup + !!options->restore + options->stop_clusters > 1)

@@ -14,10 +14,10 @@
 #define SHARE_OF_MEAN_MIN 0.25		/* beside a very hot partition, small differences do not matter */
 #define TRADE_FACTOR 1.25		/* BALANCE-4: the gain in some measures, over the loss in others */
 
-static uint64_t amount_of(const struct survey_partition *p, enum balance_measure measure)
+static uint64_t amount_of(const struct balance *b, const struct survey_partition *p, enum balance_measure measure)
 {
 	if (measure == BALANCE_BYTES)
-		return p->bytes;
+		return b->scope == BALANCE_PAYING_COPIES ? p->mean_bytes : p->bytes;
 	return p->in_rate + (measure == BALANCE_CLIENTS ? p->out_rate : 0);
 }
 
@@ -69,15 +69,16 @@ static double least_total(const struct balance *b, enum balance_measure measure)
 }
 
 /* The mean of the brokers that are left when each replica of more than `limit` has one to itself. */
-static double mean_below(const struct survey *s, enum balance_measure measure, double limit, double brokers)
+static double mean_below(const struct balance *b, enum balance_measure measure, double limit, double brokers)
 {
+	const struct survey *s = b->survey;
 	double sum = 0;
 
 	for (const struct survey_partition *p = s->partitions; p < array_end(s->partitions, s->partitions_n); p++) {
-		if ((double)amount_of(p, measure) > limit)
+		if ((double)amount_of(b, p, measure) > limit)
 			brokers -= carriers_of(p, measure);
 		else
-			sum += (double)amount_of(p, measure) * carriers_of(p, measure);
+			sum += (double)amount_of(b, p, measure) * carriers_of(p, measure);
 	}
 	return brokers > 0 ? sum / brokers : limit;
 }
@@ -88,11 +89,11 @@ static double find_share(const struct balance *b, enum balance_measure measure)
 
 	for (uint32_t h = 0; h < b->hosts_n; h++)
 		alive += b->hosts[h].is_alive;
-	double mean = alive > 0 ? mean_below(b->survey, measure, (double)UINT64_MAX, alive) : 0, share = mean;
+	double mean = alive > 0 ? mean_below(b, measure, (double)UINT64_MAX, alive) : 0, share = mean;
 
 	if (mean * alive < least_total(b, measure))
 		return 0;
-	for (double next; (next = mean_below(b->survey, measure, share, alive)) < share;) {
+	for (double next; (next = mean_below(b, measure, share, alive)) < share;) {
 		share = next;
 		if (share < mean * SHARE_OF_MEAN_MIN)
 			return mean * SHARE_OF_MEAN_MIN;
@@ -105,7 +106,7 @@ static void add_partition(struct balance *b, uint32_t index)
 {
 	const struct survey_partition *p = &b->survey->partitions[index];
 	struct balance_item item = { .partition = index, .bytes = p->bytes, .hosts_n = (uint16_t)p->replicas.n };
-	bool has_leader = meta_ids_has(&p->replicas, p->leader), can_move = has_leader;
+	bool has_leader = meta_ids_has(&p->replicas, p->leader), can_move = has_leader && !p->is_excluded;
 
 	for (int32_t i = 0; i < p->replicas.n; i++) {
 		uint16_t h = (uint16_t)host_of(b, p->replicas.v[i]);
@@ -116,24 +117,25 @@ static void add_partition(struct balance *b, uint32_t index)
 			item.hosts[0] = h;
 	}
 	for (enum balance_measure m = 0; m < BALANCE_MEASURES; m++) {
-		double weight = b->share[m] > 0 ? (double)amount_of(p, m) / b->share[m] : 0;
+		double weight = b->share[m] > 0 ? (double)amount_of(b, p, m) / b->share[m] : 0;
 
 		item.weight[m] = weight < 1 ? (float)weight : 1;
 		for (int32_t i = 0; i < carriers_of(p, m) && (has_leader || m == BALANCE_BYTES); i++) {
 			b->hosts[item.hosts[i]].load[m] += item.weight[m];
-			b->loads[item.hosts[i]].before[m] += amount_of(p, m);
+			b->loads[item.hosts[i]].before[m] += amount_of(b, p, m);
 		}
 	}
 	if (can_move)
 		b->items[b->items_n++] = item;
 }
 
-struct balance *balance_new(const struct survey *s, unsigned ignored)
+struct balance *balance_new(const struct survey *s, enum balance_scope scope, unsigned ignored)
 {
 	struct balance *b = mem_alloc(sizeof *b);
 
 	*b = (struct balance){
 		.survey = s,
+		.scope = scope,
 		.ignored = ignored,
 		.hosts_n = s->brokers_n,
 		.loads = mem_alloc((s->brokers_n + 1) * sizeof *b->loads),
@@ -259,8 +261,8 @@ static void add_move(struct balance *b, const struct balance_item *item)
 	for (enum balance_measure m = 0; m < BALANCE_MEASURES; m++)
 		for (int32_t i = 0; i < carriers_of(p, m); i++) {
 			b->loads[host_of(b, m == BALANCE_CLIENTS ? p->leader : p->replicas.v[i])].after[m] -=
-				amount_of(p, m);
-			b->loads[item->hosts[i]].after[m] += amount_of(p, m);
+				amount_of(b, p, m);
+			b->loads[item->hosts[i]].after[m] += amount_of(b, p, m);
 		}
 	b->moves[b->moves_n++] = move;
 }

@@ -13,6 +13,9 @@
  *              result of a plan is empty, also with some noise, and a partition that is too hot for any broker stays.
  *              A plan that makes one measure worse must gain a quarter more in the others.
  *              Only disks that cannot hold their old and their new replicas together need several plans.
+ *   BALANCE-5  A plan for the lasting load copies a replica only if that takes more traffic off the busier broker in
+ *              30 days than the replica has bytes, or half as many bytes off its disk.
+ *   BALANCE-6  A partition that is excluded counts, and does not move.
  */
 #ifndef CONTROLLER_BALANCE_H
 #define CONTROLLER_BALANCE_H
@@ -30,6 +33,12 @@ enum balance_measure {
 };
 
 #define BALANCE_ALL_MEASURES ((1u << BALANCE_MEASURES) - 1)
+
+enum balance_scope {			/* in each, leaderships move and filling disks are relieved */
+		     BALANCE_ALL_COPIES, /* somebody has asked for an even load now */
+		     BALANCE_NO_COPIES, /* the load may pass */
+		     BALANCE_PAYING_COPIES, /* BALANCE-5. The survey has mean rates, and logs weigh their mean_bytes. */
+};
 
 struct balance_load {			/* of one broker */
 	uint64_t before[BALANCE_MEASURES], after[BALANCE_MEASURES];	/* the second once the plan is made */
@@ -59,7 +68,7 @@ struct balance;
 /* The used part of its volume; 0: not known. */
 double balance_disk_use(const struct survey_broker *broker);
 /* Weighs the brokers. The survey must outlive the result. ignored: a mask of measures whose skew moves nothing. */
-struct balance *balance_new(const struct survey *s, unsigned ignored);
+struct balance *balance_new(const struct survey *s, enum balance_scope scope, unsigned ignored);
 void balance_free(struct balance *b);
 /* In the order of the survey's brokers. */
 const struct balance_load *balance_loads(const struct balance *b);

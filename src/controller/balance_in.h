@@ -46,6 +46,7 @@ struct balance {
 	struct balance_item *items;
 	uint32_t hosts_n, items_n;
 	double share[BALANCE_MEASURES];	/* in the measure's unit; 0: there is too little to balance */
+	enum balance_scope scope;
 	unsigned ignored;
 	struct balance_move *moves;	/* NULL until the plan is made */
 	uint32_t moves_n;

@@ -21,6 +21,8 @@
 #define FILL_MAX 0.75
 #define SHED_FILL_MAX 0.78
 #define SHED_AIM 0.70
+#define PAYBACK_S (30 * 86400.0)	/* BALANCE-5; logs of the default retention hold a quarter of that */
+#define LOGS_PAYBACK 2.0
 
 struct balance_heaviest {
 	struct balance_item *v[HEAVIEST];
@@ -149,6 +151,31 @@ static double margin_of(const struct balance_item *item, enum balance_measure m)
 	return item->weight[m] * (item->weight[m] < 1 ? MARGIN : HOT_MARGIN);
 }
 
+static double higher(double a, double b)
+{
+	return a > b ? a : b;
+}
+
+static double cost_of(const struct balance *b, const struct step *s)
+{
+	return is_copy(s) ? (double)b->survey->partitions[s->item->partition].mean_bytes : 0;
+}
+
+/* BALANCE-5. relief: by how many shares the busiest of the hosts concerned gets lighter. */
+static bool pays(const struct balance *b, enum balance_measure m, double relief, double cost)
+{
+	return b->scope != BALANCE_PAYING_COPIES ||
+	       relief * b->share[m] * (m == BALANCE_BYTES ? LOGS_PAYBACK : PAYBACK_S) >= cost;
+}
+
+static bool step_pays(const struct balance *b, const struct step *s)
+{
+	enum balance_measure m = s->measure;
+	double from = b->hosts[s->relieved].load[m], to = b->hosts[s->to].load[m], w = s->item->weight[m];
+
+	return pays(b, m, from - higher(from - w, to + w), cost_of(b, s));
+}
+
 /* Whether the host is above the aim, and this partition matters for that. */
 static bool burdens(const struct balance *b, const struct balance_item *item, uint16_t host, enum balance_measure m)
 {
@@ -219,7 +246,7 @@ static void consider_copies(struct balance *b, struct step *s, struct step *best
 		if (gain <= GAIN_MIN || (best->item && gain <= best->score))
 			continue;
 		s->score = score_of(b, s, gain);
-		if ((!best->item || s->score > best->score) && may_copy(b, s, FILL_MAX))
+		if ((!best->item || s->score > best->score) && may_copy(b, s, FILL_MAX) && step_pays(b, s))
 			*best = *s;
 	}
 }
@@ -297,9 +324,15 @@ static void find_heaviest(struct balance *b, enum balance_measure m)
 	b->work += b->items_n;
 }
 
-static double higher(double a, double b)
+/* The first step's loads are shifted already. */
+static bool pair_pays(const struct balance *b, const struct pair *pair)
 {
-	return a > b ? a : b;
+	const struct step *first = &pair->first, *second = &pair->second;
+	enum balance_measure m = first->measure;
+	double source = b->hosts[first->relieved].load[m], w = second->item->weight[m];
+	double highest = higher(source, higher(b->hosts[first->to].load[m] - w, b->hosts[second->to].load[m] + w));
+
+	return pays(b, m, source + first->item->weight[m] - highest, cost_of(b, first) + cost_of(b, second));
 }
 
 /* The first step's loads are shifted already. ceiling: what none of the three hosts may be left with. */
@@ -315,7 +348,7 @@ static void consider_pair(struct balance *b, const struct pair *pair, double cei
 		return;
 	double gain = pair->gain + gain_of(b, second);
 
-	if (gain > best->gain)
+	if (gain > best->gain && pair_pays(b, pair))
 		*best = (struct pair){ *first, *second, gain };
 }
 
@@ -412,6 +445,8 @@ static enum balance_phase choose_next_phase(struct balance *b)
 	b->sweeps = is_for_leaders ? b->sweeps + (b->phase == PHASE_LEADERS) : 0;
 	if (b->has_moved && b->sweeps < SWEEPS_MAX * (b->phase == PHASE_LEADERS ? 1 : b->hosts_n))
 		return PHASE_LEADERS;
+	if (b->phase == PHASE_LEADER_PAIRS && b->scope == BALANCE_NO_COPIES)
+		return PHASE_END;
 	/* BALANCE-2: the replicas that move for their writes and sizes give the leaderships new places to go. */
 	if (b->phase == PHASE_COPIES && (find_skewed_measures(b) & ~b->copied) != 0) {
 		b->copied |= find_skewed_measures(b);

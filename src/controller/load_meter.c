@@ -98,6 +98,7 @@ void load_meter_add(struct load_meter *meter, struct survey *s)
 	struct load_meter next = { .survey = *s, .surveys = meter->surveys + 1, .windows = meter->windows,
 				   .history = history, .streaks = streaks };
 
+	next.has_rates = meter->surveys > 0 && has_traffic && is_reported_by_all(earlier);
 	load_meter_release(meter);
 	*meter = next;
 }
@@ -119,7 +120,7 @@ void load_meter_end_window(struct load_meter *meter)
 		h->bytes_in = h->bytes_out = h->ms = 0;
 	}
 	meter->windows++;
-	struct balance *b = balance_new(s, 0);
+	struct balance *b = balance_new(s, BALANCE_NO_COPIES, 0);
 
 	for (uint32_t i = 0; i < s->brokers_n; i++)
 		for (enum balance_measure m = 0; m < BALANCE_MEASURES; m++) {

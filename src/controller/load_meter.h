@@ -14,6 +14,7 @@
 struct load_meter {			/* begins zeroed */
 	struct survey survey;		/* the latest; its rates are those since the one before */
 	uint32_t surveys;
+	bool has_rates;			/* all brokers reported their traffic in the last two */
 	uint32_t windows;		/* that are complete */
 	/* private */
 	struct load_history *history;	/* for each partition of the survey */

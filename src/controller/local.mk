@@ -9,3 +9,4 @@ CONTROLLER_LIBS = src/controller/libcontroller.a $(META_LIBS)
 src_controller_libcontroller_a_SOURCES += %D%/findings.c %D%/findings.h %D%/loss.c %D%/loss.h
 src_controller_libcontroller_a_SOURCES += %D%/balance.c %D%/balance.h %D%/balance_in.h %D%/balance_search.c \
 	%D%/load_meter.c %D%/load_meter.h %D%/mover.c %D%/mover.h
+src_controller_libcontroller_a_SOURCES += %D%/load_week.c %D%/load_week.h

@@ -296,6 +296,8 @@ static void keep_moves(struct rebalance *r, const struct planner_partition *plan
 		if (memcmp(move.target.v, p->replicas.v, (size_t)p->replicas.n * sizeof(int32_t)) == 0 ||
 		    !is_alive(&r->survey, p->leader))
 			continue;
+		if (r->options.is_excluded && r->options.is_excluded(r->options.ctx, p->topic))
+			continue;
 		for (int32_t k = 0; k < move.target.n; k++)
 			move.bytes += meta_ids_has(&p->replicas, move.target.v[k]) ? 0 : p->bytes;
 		r->moves[r->progress.moves_n++] = move;
@@ -370,7 +372,7 @@ static void plan_by_load(struct rebalance *r)
 
 	r->survey = r->meter.survey;
 	r->meter.survey = unused;
-	r->balance = balance_new(&r->survey, 0);
+	r->balance = balance_new(&r->survey, BALANCE_ALL_COPIES, 0);
 	while (balance_step(r->balance))
 		continue;
 	r->progress = (struct rebalance_progress){ .survey = &r->survey, .loads = balance_loads(r->balance) };

@@ -33,6 +33,8 @@ struct survey_partition {
 	uint64_t bytes_in, bytes_out;	/* with_traffic: the sums of its replicas' counters */
 	uint64_t reporters;		/* a hash of the brokers that those are from */
 	uint64_t in_rate, out_rate;	/* bytes a second; load_meter.h fills them in */
+	uint64_t mean_bytes;		/* load_week.h fills it in */
+	bool is_excluded;		/* from balancing; the caller sets it */
 };
 
 struct survey_call {

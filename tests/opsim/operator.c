@@ -84,7 +84,7 @@ static json_t *choose_configuration(size_t among)
 static int create_cluster(void)
 {
 	json_t *body = json_pack("{s:s, s:s, s:i, s:{s:s, s:[s, s, s]}, s:o}", "clusterName", "c",
-				 "kafkaVersion", "3.6.0", "numberOfBrokerNodes", random_percent(60) ? 3 : 6,
+				 "kafkaVersion", "3.6.0", "numberOfBrokerNodes", random_percent(60) && !w.has_pattern ? 3 : 6,
 				 "brokerNodeGroupInfo", "instanceType", "kafka.m5.large",
 				 "clientSubnets", "a", "b", "c",
 				 "configurationInfo", choose_configuration(GOOD_CONFIGURATIONS));

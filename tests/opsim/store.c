@@ -42,13 +42,16 @@ static void send_batch(void)
 	store->due_ms = w.now_ms + (random_percent(60) ? 0 : random_between(0, w.lag_max_ms));
 }
 
+/* The balancer saves its measurements all the time, which must not keep the world from coming to rest. */
 static void commit_batch(void)
 {
+	bool is_change = false;
 	const char *id;
 	json_t *record;
 
 	for (int table = 0; table < STORE_TABLES_N; table++) {
 		json_object_foreach(store->batch[table], id, record) {
+			is_change |= table != STORE_LOADS;
 			if (json_is_null(record))
 				json_object_del(committed[table], id);
 			else
@@ -57,6 +60,8 @@ static void commit_batch(void)
 		json_object_clear(store->batch[table]);
 	}
 	store->durable = store->writing;
+	if (!is_change)
+		return;
 	w.changed_ms = w.now_ms;
 	commits++;
 }

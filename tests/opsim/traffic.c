@@ -23,6 +23,8 @@
 #define CRAMPED_MOVES_MAX 5		/* the same where the volumes have no room for all moves at once */
 #define ROOMY_BYTES (100000 * MIB)
 #define COPY_BYTES_PER_MS 32768
+#define PATTERN_COPY_MS 2000		/* eight minutes of its day */
+#define BATCH_RETENTION_S 20
 
 static struct {
 	struct rng rng;			/* its own, so that the load does not change which faults a seed has */
@@ -53,7 +55,7 @@ void traffic_open(uint64_t seed)
 	choose_rates();
 	for (int i = 0; i < PARTITIONS_MAX; i++)
 		traffic.sizes[i] = (100 + choose(900)) * MIB;
-	traffic.volume_bytes = choose(2) ? (2000 + choose(2000)) * MIB : ROOMY_BYTES;
+	traffic.volume_bytes = choose(2) && !w.has_pattern ? (2000 + choose(2000)) * MIB : ROOMY_BYTES;
 }
 
 static bool is_reassigned(const struct meta_part *part)
@@ -123,9 +125,10 @@ void traffic_step(uint64_t elapsed_ms)
 	for (int i = 0; i < PARTITIONS_MAX; i++) {
 		const struct meta_part *part = metadata_partition(i);
 		int64_t percent = 100 - NOISE_PERCENT + choose(2 * NOISE_PERCENT + 1);
+		int64_t rate = traffic.rates[i] + patterns_extra_rate(i);
 
 		if (part && !metadata_is_offline(part))
-			traffic.counters[part->leader][i] += traffic.rates[i] * (int64_t)elapsed_ms / 100000 * percent;
+			traffic.counters[part->leader][i] += rate * (int64_t)elapsed_ms / 100000 * percent;
 		traffic.is_operators[i] &= part && is_reassigned(part);
 	}
 	if (traffic.restoring_ms > 0 && (!w.faults_on || w.now_ms - traffic.restoring_ms > 40 * SECOND))
@@ -166,7 +169,7 @@ const void *traffic_report(int broker, struct arena *arena)
 
 		*p = (struct describe_log_dirs_response_describe_log_dirs_partition){
 			.partition_index = i % TOPIC_PARTITIONS,
-			.partition_size = traffic.sizes[i],
+			.partition_size = traffic.sizes[i] + patterns_extra_rate(i) * BATCH_RETENTION_S,
 			.bytes_in = traffic.counters[broker][i],
 		};
 		result->topics[result->topics_n++] = (struct describe_log_dirs_response_describe_log_dirs_topic){
@@ -213,6 +216,9 @@ static void check_beginning(int index, const struct meta_part *before, const str
 		violate("THROTTLED", "partition %d is copied without a record", index);
 	count(after->adding ? C_BALANCE_COPY : C_BALANCE_LEADER);
 	traffic.copied_ms[index] = w.now_ms + (uint64_t)traffic.sizes[index] / COPY_BYTES_PER_MS;
+	if (w.has_pattern)
+		traffic.copied_ms[index] = w.now_ms + PATTERN_COPY_MS;
+	patterns_check_move(index, after->adding != 0);
 	if (after->adding && w.faults_on && choose(6) == 0) {
 		traffic.copied_ms[index] = UINT64_MAX;
 		count(C_BALANCE_STUCK);
@@ -275,6 +281,9 @@ void traffic_check_rest(void)
 {
 	if (!w.balances || !w.cluster || !cluster_get_balances_load(w.cluster))
 		return;
+	/* The loads of the faults leave the mean of a week. */
+	for (uint64_t until_ms = w.now_ms + 8 * SHORT_DAY_MS; w.now_ms < until_ms;)
+		world_run_until(w.now_ms + REST_TICK_MS);
 	memset(traffic.moves, 0, sizeof traffic.moves);
 	for (traffic.moved_ms = w.now_ms; w.now_ms - traffic.moved_ms < (has_wave() ? STUCK_MS : REST_MS);) {
 		world_run_until(w.now_ms + REST_TICK_MS);

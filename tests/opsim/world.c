@@ -161,6 +161,7 @@ static void start_control(void)
 	*control = (struct control){ .loop = &loop, .store = model_store_open(), .launcher = model_launcher_open(),
 				     .region = "us-east-1", .account_id = "000000000000",
 				     .balancing_lasting_ms = 3 * SECOND };
+	control->balancing_day_ms = w.has_pattern ? PATTERN_DAY_MS : SHORT_DAY_MS;
 	if (w.published_ports)
 		control->publication = (struct publication){ PUBLISHED_HOST, FIRST_PUBLISHED_PORT,
 							     FIRST_PUBLISHED_PORT + w.published_ports - 1, NULL };
@@ -357,6 +358,7 @@ void world_run(uint64_t seed, struct result *result)
 	result->counters[C_KUBERNETES] = w.is_kubernetes;
 	note("the launcher is %s", w.is_kubernetes ? "Kubernetes" : "local");
 	w.balances = seed % 5 < 2 && !w.old_image && !w.has_backup;
+	w.has_pattern = w.balances && seed % 15 == 5;
 	traffic_open(seed);
 	machines_open();
 	if (w.fills_volumes)
@@ -370,6 +372,10 @@ void world_run(uint64_t seed, struct result *result)
 	operator_create_cluster();
 	settle();
 	operator_create_topics();
+	if (w.has_pattern) {
+		patterns_run();
+		_exit(0);
+	}
 	if (w.fills_volumes && seed % 7 != 0)	/* an overload must start no operation */
 		operator_set_auto_scaling();
 	if (w.old_image)

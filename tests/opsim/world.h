@@ -27,6 +27,8 @@
 #define SECOND UINT64_C(1000)
 #define MINUTE (60 * SECOND)
 #define HOUR (60 * MINUTE)
+#define SHORT_DAY_MS (12 * SECOND)	/* the balancer's, so that it copies replicas during the faults */
+#define PATTERN_DAY_MS (6 * MINUTE)	/* the same in the seeds of patterns.c */
 
 /* Values of num.partitions, and an instance type, with which brokers do not work. */
 #define CRASHES_AT_START "13"
@@ -60,6 +62,8 @@
 	X(C_CLUSTER_RESTORE, "restores of the cluster") X(C_GROWTH_IN_RESTORE, "volumes grown during those") \
 	X(C_RESTORE, "clusters restored from a backup") X(C_RESTORE_RESUMED, "failed restores resumed") \
 	X(C_LAST_POINT, "deletions with a last point") X(C_DELETION_WAITS, "deletions that wait for a bucket") \
+	X(C_PATTERN_DAILY, "daily patterns") X(C_PATTERN_WEEKLY, "weekly patterns") \
+	X(C_PATTERN_COPY, "replicas moved early in those") \
 	X(C_ENDS_OFFLINE, "seeds that end with data lost")
 
 #define X(name, text) name,
@@ -153,6 +157,7 @@ struct world {
 	bool faults_on, is_kubernetes, old_image, deleting;
 	bool fills_volumes, expands_offline;
 	bool balances;			/* it has rebalancing and the newest feature level, and its load changes */
+	bool has_pattern;		/* the seed is one of patterns.c */
 	bool has_backup;		/* the seed is one of backups.c */
 	bool store_is_lost;		/* until the operator restores the backup */
 	uint32_t fault_mask, lag_max_ms, catch_up_percent;
@@ -279,6 +284,13 @@ const void *traffic_report(int broker, struct arena *arena);
 void traffic_check_move(int index, const struct meta_part *before);
 /* After the faults: lets time pass under a steady load. */
 void traffic_check_rest(void);
+
+/* patterns.c */
+void patterns_run(void);
+/* Bytes a second that the partition gets now, beyond its steady rate. */
+int64_t patterns_extra_rate(int index);
+/* The balancer begins this move. */
+void patterns_check_move(int index, bool copies);
 
 /* restores.c */
 void restores_begin(void);

@@ -6,6 +6,7 @@
 #include "base/conf.h"
 #include "tools/admin/admin_command.h"
 #include "tools/admin/groups.h"
+#include "tools/admin/topic_move.h"
 #include "tools/admin/topic_offsets.h"
 #include "tools/admin/topic_sizes.h"
 #include "tools/kclient.h"
@@ -15,7 +16,7 @@
 /* options: moldau-topics.1 */
 static const struct cli_option options[] = {
 	{ "partitions", true, "N", "create, add-partitions: number of partitions (default: the broker's)" },
-	{ "replication-factor", true, "N", "create: copies of each partition (default: the broker's)" },
+	{ "replication-factor", true, "N", "create, move: copies of each partition (default: the broker's)" },
 	{ "config", true, "NAME=VALUE", "create, alter: a setting of the topic; may be given several times" },
 	{ "reset", true, "NAME", "alter: the broker's setting holds again; may be given several times" },
 	{ "if-not-exists", false, NULL, "create: no error when the topic is there already" },
@@ -25,6 +26,9 @@ static const struct cli_option options[] = {
 	  "delete-records: those before this time, as 2026-12-23T10:30:00 (UTC) or 7d (ago)" },
 	{ "all", false, NULL, "delete-records: all that there are now" },
 	{ "dry-run", false, NULL, "delete-records: only show the new start offsets" },
+	{ "to", true, "A,B,C", "move: the brokers that are to have the partition; the first is to lead" },
+	{ "cancel", false, NULL, "move: give the partition its former replicas again" },
+	{ "no-wait", false, NULL, "move: return once the move has begun" },
 	CLI_COMMON
 };
 
@@ -473,18 +477,19 @@ int cmd_topics(int argc, char **argv)
 		{ "alter", 1, TOPICS_MAX, "TOPIC... --config NAME=VALUE" },
 		{ "delete", 1, TOPICS_MAX, "TOPIC..." }, { "add-partitions", 1, 1, "TOPIC --partitions N" },
 		{ "delete-records", 1, 1, "TOPIC[:0,2] --to-offset N|--to-datetime TIME|--all" },
-		{ "groups", 1, 1, "TOPIC" },
+		{ "groups", 1, 1, "TOPIC" }, { "move", 1, 1, "TOPIC:PARTITION --to A,B,C|--cancel" },
 	};
 	static int (*const run[])(struct kc *k, const struct cli *c) = { list, create, describe, alter,
-		delete, add_partitions, topic_offsets_delete_records, groups_of_topic };
+		delete, add_partitions, topic_offsets_delete_records, groups_of_topic, topic_move };
 	static const struct admin_command command = {
 		"moldau topics",
-		"moldau topics list|create|describe|alter|delete|add-partitions|delete-records|groups "
+		"moldau topics list|create|describe|alter|delete|add-partitions|delete-records|groups|move "
 		"[TOPIC]... [OPTION]...\n\n"
 		"  moldau topics create orders --partitions 6 --config retention.ms=86400000\n"
 		"  moldau topics alter orders --config retention.ms=3600000 --reset segment.bytes\n"
 		"  moldau topics add-partitions orders --partitions 12\n"
-		"  moldau topics delete-records orders:0 --to-offset 1000",
+		"  moldau topics delete-records orders:0 --to-offset 1000\n"
+		"  moldau topics move orders:3 --to 4,5,6",
 		options, verbs, sizeof verbs / sizeof *verbs, run,
 	};
 

@@ -195,6 +195,7 @@ static void print_description(const json_t *cluster)
 		if (record_get(cluster, lines[i].path))
 			printable_line(stdout, "%-10s %s", lines[i].label, record_text(cluster, lines[i].path));
 	clusters_print_auto_scaling(record_get(cluster, "moldauAutoScaling"), spec_get_volume_size(cluster));
+	clusters_print_rebalancing_rules(record_get(cluster, "moldauRebalancingRules"));
 	clusters_print_backup(cluster);
 	for (size_t i = 0; i < json_array_size(record_get(cluster, "moldauProblems")); i++) {
 		const json_t *problem = json_array_get(record_get(cluster, "moldauProblems"), i);
@@ -394,6 +395,8 @@ static const struct cli_option options[] = {
 	{ "backup", true, "INTERVAL", "create, restore: keep a backup that is no older than this, such as 1m; or off" },
 	{ "backup-retention", true, "TIME", "create, restore, set-backup: how far back a restore can go (default 7d)" },
 	{ "target", true, "PERCENT", "set-autoscaling: the use of a volume at which all grow, 10 to 80 (default 60)" },
+	{ "exclude", true, "A,B", "set-rebalancing-rules: topics that stay where they are, as logs-*; '' for none" },
+	{ "copy-hours", true, "FROM-TO", "set-rebalancing-rules: when copies may begin, in UTC, as 22-6; or 0-24" },
 	{ "from", true, "BACKUP", "restore: a backup's id, or its cluster's name (default NAME)" },
 	{ "at", true, "TIME", "restore: the last restore point before this time, such as 2h (ago)" },
 	{ "dry-run", false, NULL, "restore: list what is there and how old it is" },
@@ -447,6 +450,7 @@ static const struct cli_verb verbs[] = {
 	{ "list-backups", 0, 0, "" },
 	{ "restore", 1, 1, "NAME" },
 	{ "delete-backup", 1, 1, "BACKUP" },
+	{ "set-rebalancing-rules", 1, 1, "NAME" },
 };
 
 static int (*const run[])(const struct clusters_command *cmd) = {
@@ -476,6 +480,7 @@ static int (*const run[])(const struct clusters_command *cmd) = {
 	clusters_list_backups,
 	clusters_restore,
 	clusters_delete_backup,
+	clusters_set_rebalancing_rules,
 };
 
 int cmd_clusters(int argc, char **argv)
@@ -485,7 +490,7 @@ int cmd_clusters(int argc, char **argv)
 	if (!cli_parse(&c, "moldau clusters", "moldau clusters create|list|describe|delete|scale|set-type|set-version|"
 		       "set-storage|set-monitoring|set-rebalancing|configure|reboot|upgrade|cancel|set-security|"
 		       "set-autoscaling|set-tiered|set-registry|set-backup|list-backups|restore|delete-backup|"
-		       "import-ca|attach|detach|list-attached [NAME] [VALUE] [OPTION]...\n\n"
+		       "set-rebalancing-rules|import-ca|attach|detach|list-attached [NAME] [VALUE] [OPTION]...\n\n"
 		       "  . data/aws.env\n  moldau clusters create demo --brokers 3\n  moldau clusters describe demo\n"
 		       "  moldau clusters scale demo 6\n  moldau clusters configure demo server.properties\n"
 		       "  moldau clusters attach legacy --command-config client.properties",

@@ -52,6 +52,11 @@ int clusters_cancel(const struct clusters_command *cmd);
 /* Takes over the request, which is NULL if an argument was not UTF-8. path follows the cluster's. */
 int clusters_run_update(const struct clusters_command *cmd, const char *method, const char *path, json_t *request);
 
+/* clusters_rebalancing.c */
+int clusters_set_rebalancing_rules(const struct clusters_command *cmd);
+/* Prints the lines of a description for moldauRebalancingRules, which may be NULL. */
+void clusters_print_rebalancing_rules(const json_t *rules);
+
 /* clusters_attach.c */
 #define CLUSTERS_ATTACHED_PATH "/moldau/v1/attached-clusters"
 struct client_config;

@@ -125,6 +125,7 @@ static json_t *render_cluster(const struct call *call, const struct cluster *clu
 	add_backup(cluster, out);
 	add_problems(cluster, out);
 	json_object_set_new(out, "moldauAutoScaling", scaling_describe(cluster));
+	json_object_set(out, "moldauRebalancingRules", cluster_get_balancing_rules(cluster));
 	json_object_set(out, "moldauLocalName", cluster_record_json_local_name(record));
 	json_object_set_new(out, "moldauWarning", render_warning(cluster_record_get_spec(record)));
 	if (call->v2 || cluster_is_serverless(cluster))

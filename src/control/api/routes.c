@@ -170,6 +170,8 @@ static const struct route routes[] = {
 	{ "UpdateBrokerStorage", "DELETE", "/v1/clusters/*/auto-scaling", handle_delete_auto_scaling, "clusterArn",
 	  NULL },
 	{ "DescribeClusterV2", "GET", "/v1/clusters/*/rebalancing", handle_describe_rebalancing, "clusterArn", NULL },
+	{ "UpdateRebalancing", "PUT", "/v1/clusters/*/rebalancing/rules", handle_update_rebalancing_rules, "clusterArn",
+	  rebalancing_rules_shape },
 	{ "UpgradeSoftware", "PUT", "/v1/clusters/*/software", handle_upgrade_software, "clusterArn", upgrade_shape },
 	{ "CancelClusterOperation", "PUT", "/v1/clusters/*/cancel", handle_cancel_operation, "clusterArn",
 	  cancel_shape },

@@ -88,6 +88,8 @@ void handle_update_connectivity(struct call *call);
 void handle_update_monitoring(struct call *call);
 void handle_update_rebalancing(struct call *call);
 void handle_describe_rebalancing(struct call *call);
+extern const struct shape rebalancing_rules_shape[];
+void handle_update_rebalancing_rules(struct call *call);
 void handle_update_storage(struct call *call);
 void handle_upgrade_software(struct call *call);
 void handle_get_compatible_versions(struct call *call);

@@ -6,6 +6,8 @@
 
 #include "base/array.h"
 #include "client/quorum.h"
+#include "control/balancing/history.h"
+#include "control/balancing/rules.h"
 #include "control/balancing/surveyor.h"
 #include "control/monitor.h"
 #include "controller/load_meter.h"
@@ -22,19 +24,33 @@
 #define STALL_MS 600000			/* without progress, after which a wave is cancelled */
 #define DOUBLINGS_MAX 5
 #define REST_FACTOR 10			/* a rest of so many times what a skew must last takes a doubling back */
-#define HISTORY_MAX 100
+#define CALM_SURVEYS 3			/* a disk frees the space of a removed replica with a delay */
+#define LISTED_MOVES_MAX 100
 #define BATCH_CHUNK 16384
+
+enum placement {			/* of the replicas, for the load of whole days */
+	PLACEMENT_UNCHECKED,		/* it or that load may have changed */
+	PLACEMENT_OUTDATED,		/* a plan is due */
+	PLACEMENT_SETTLED,
+	/* It was settled until a disk was relieved, and stays so: copies back would fill the disk at the next peak. */
+	PLACEMENT_RELIEVED,
+};
 
 struct balancer {
 	struct cluster *cluster;
 	struct surveyor surveyor;
 	struct load_meter meter;
+	struct history history;
+	enum placement placement;
+	bool is_even_over_days;		/* when the placement was last checked */
+	bool is_plan_for_days;
 	struct balance *planning;	/* on the meter's survey; NULL: no plan is being made */
 	struct mover mover;
 	enum mover_readiness readiness;
 	char obstacle[MOVER_TEXT_MAX];	/* unless it is ready */
 	uint64_t ticked_ms, survey_due_ms, watched_until_ms;
 	uint64_t surveyed_ms;		/* when the last survey began */
+	uint64_t added_ms;		/* the same of the meter's latest */
 	uint64_t window_ms;		/* the same of the one with which the window began; 0: none has */
 	uint32_t calm_surveys;		/* since the last disturbance or move */
 	uint64_t rested_ms;		/* when `doublings` last changed */
@@ -43,6 +59,7 @@ struct balancer {
 	uint64_t planned_ms;
 	uint64_t known_filling;		/* find_filling_disks() at that time */
 	uint64_t progress, progressed_ms;	/* of the recorded wave, and when that last changed */
+	bool has_new_rules;		/* since the last tick */
 	bool is_writing;
 	uint32_t cancelled;		/* by that batch */
 	json_t *brokers;		/* their loads by the latest survey; may be NULL */
@@ -71,6 +88,7 @@ static struct balancer *get_balancer(struct cluster *cluster)
 	if (!cluster->balancer) {
 		cluster->balancer = mem_alloc(sizeof *cluster->balancer);
 		cluster->balancer->cluster = cluster;
+		history_open(&cluster->balancer->history, cluster);
 	}
 	return cluster->balancer;
 }
@@ -119,6 +137,8 @@ static void forget_windows(struct balancer *b)
 	b->window_ms = 0;
 	b->calm_surveys = 0;
 	b->is_stuck = false;
+	if (b->placement != PLACEMENT_RELIEVED)
+		b->placement = PLACEMENT_UNCHECKED;
 }
 
 static void drop_plan(struct balancer *b)
@@ -126,6 +146,12 @@ static void drop_plan(struct balancer *b)
 	balance_free(b->planning);
 	b->planning = NULL;
 	mover_release(&b->mover);
+}
+
+void balancer_note_rules(struct cluster *cluster)
+{
+	if (cluster->balancer)
+		cluster->balancer->has_new_rules = true;
 }
 
 /* ---- moving ---- */
@@ -152,11 +178,11 @@ static void record_move(struct balancer *b, const struct mover_move *move)
 	log_event(b, move->copies ? "a replica is moved" : "a leadership is moved", text);
 	if (!cluster_get_balancing_moves(b->cluster))
 		cluster_put_balancing_moves(b->cluster, json_array());
-	json_t *history = cluster_get_balancing_moves(b->cluster);
+	json_t *listed = cluster_get_balancing_moves(b->cluster);
 
-	if (json_array_size(history) >= HISTORY_MAX)
-		json_array_remove(history, 0);
-	json_array_append_new(history, json_pack("{s:o, s:s%, s:i, s:i, s:o, s:o, s:I, s:s}", "time", record_now(),
+	if (json_array_size(listed) >= LISTED_MOVES_MAX)
+		json_array_remove(listed, 0);
+	json_array_append_new(listed, json_pack("{s:o, s:s%, s:i, s:i, s:o, s:o, s:I, s:s}", "time", record_now(),
 		"topic", move->topic.p, (size_t)move->topic.len, "partition", move->index, "leader", move->leader,
 		"from", render_ids(&move->from), "to", render_ids(&move->target), "bytes", (json_int_t)move->bytes,
 		"reason", reason));
@@ -234,6 +260,33 @@ static void move_partitions(struct balancer *b, const struct meta *meta, bool st
 
 /* ---- planning ---- */
 
+static void adopt_plan_for_present(struct balancer *b, const struct balance_move *moves, uint32_t n)
+{
+	b->is_stuck = n == 0;
+	if (n == 0)
+		return;
+	mover_start(&b->mover, moves, n);
+	b->doublings += b->doublings < DOUBLINGS_MAX && !b->mover.sheds;
+	b->rested_ms = control_now_ms();
+	if (b->mover.sheds && b->placement == PLACEMENT_SETTLED)
+		b->placement = PLACEMENT_RELIEVED;
+}
+
+/* Leaderships alone are left to the plans for the present load, which would take them back. */
+static void adopt_plan_for_days(struct balancer *b, const struct balance_move *moves, uint32_t n)
+{
+	bool copies = false;
+
+	for (uint32_t i = 0; i < n; i++)
+		copies |= moves[i].copies;
+	if (copies) {
+		mover_start(&b->mover, moves, n);
+		return;
+	}
+	history_note_settled(&b->history, &b->meter.survey);
+	b->placement = PLACEMENT_SETTLED;
+}
+
 static void continue_planning(struct balancer *b)
 {
 	struct control *control = b->cluster->control;
@@ -246,36 +299,79 @@ static void continue_planning(struct balancer *b)
 		}
 	const struct balance_move *moves = balance_moves(b->planning, &n);
 
-	b->is_stuck = n == 0;
-	if (n > 0) {
-		mover_start(&b->mover, moves, n);
-		b->doublings += b->doublings < DOUBLINGS_MAX && !b->mover.sheds;
-		b->rested_ms = control_now_ms();
-	}
+	if (b->is_plan_for_days)
+		adopt_plan_for_days(b, moves, n);
+	else
+		adopt_plan_for_present(b, moves, n);
 	balance_free(b->planning);
 	b->planning = NULL;
 }
 
-/* A disk is judged from the third calm survey on, since it frees the space of a removed replica with a delay. */
-static void consider_planning(struct balancer *b, bool has_new_window)
+static void begin_planning(struct balancer *b, enum balance_scope scope, unsigned ignored)
 {
-	bool sheds = has_filling_disk(b) && b->calm_surveys >= 3;
+	struct survey *s = &b->meter.survey;
+
+	for (uint32_t i = 0; i < s->partitions_n; i++) {
+		struct survey_partition *p = &s->partitions[i];
+		bool is_same_topic = i > 0 && p[-1].topic.p == p->topic.p;
+
+		p->is_excluded = is_same_topic ? p[-1].is_excluded : rules_exclude_topic(b->cluster, p->topic);
+	}
+	b->known_filling = find_filling_disks(b);
+	b->planned_ms = control_now_ms();
+	b->is_plan_for_days = scope == BALANCE_PAYING_COPIES;
+	b->planning = balance_new(s, scope, ignored);
+}
+
+static unsigned find_skewed_measures(const struct survey *s, enum balance_scope scope)
+{
+	struct balance *weighed = balance_new(s, scope, 0);
+	unsigned skewed = 0;
+
+	for (uint32_t i = 0; i < s->brokers_n; i++)
+		skewed |= balance_loads(weighed)[i].skewed;
+	balance_free(weighed);
+	return skewed;
+}
+
+static void check_placement(struct balancer *b)
+{
+	struct survey *s = &b->meter.survey;
+
+	load_week_use_means(&b->history.week, s);
+	if (b->placement == PLACEMENT_RELIEVED)
+		history_note_settled(&b->history, s);
+	b->placement = history_is_still_settled(&b->history, s) ? PLACEMENT_SETTLED : PLACEMENT_OUTDATED;
+	b->is_even_over_days = find_skewed_measures(s, BALANCE_PAYING_COPIES) == 0;
+}
+
+static void consider_plan_for_days(struct balancer *b)
+{
+	if (b->placement == PLACEMENT_SETTLED || b->readiness != MOVER_READY || b->calm_surveys < CALM_SURVEYS ||
+	    load_week_count_days(&b->history.week) == 0)
+		return;
+	bool is_time = rules_allow_copies_now(b->cluster);
+
+	if (b->placement != PLACEMENT_OUTDATED || is_time)
+		check_placement(b);
+	if (b->placement == PLACEMENT_OUTDATED && is_time)
+		begin_planning(b, BALANCE_PAYING_COPIES, 0);
+}
+
+static void consider_plan_for_present(struct balancer *b, bool has_new_window)
+{
+	bool sheds = has_filling_disk(b) && b->calm_surveys >= CALM_SURVEYS;
 	unsigned lasting = b->readiness == MOVER_READY ? load_meter_skewed(&b->meter, LOAD_WINDOWS) : 0;
 
 	b->is_stuck &= sheds || lasting != 0;
 	if (!may_move(b, sheds) || !(sheds || (lasting != 0 && has_new_window)))
 		return;
-	b->known_filling = find_filling_disks(b);
-	b->planned_ms = control_now_ms();
 	load_meter_use_medians(&b->meter);
 	/* A skew that only the plan's own moves would cause may be evened out too. */
 	unsigned recent = b->meter.windows < LOAD_WINDOWS || b->readiness != MOVER_READY ? BALANCE_ALL_MEASURES : 0;
-	struct balance *weighed = balance_new(&b->meter.survey, 0);
 
-	for (uint32_t i = 0; i < b->meter.survey.brokers_n; i++)
-		recent |= balance_loads(weighed)[i].skewed;
-	balance_free(weighed);
-	b->planning = balance_new(&b->meter.survey, recent & ~lasting);
+	recent |= find_skewed_measures(&b->meter.survey, BALANCE_NO_COPIES);
+	begin_planning(b, BALANCE_NO_COPIES, recent & ~lasting);
 }
 
 /* ---- measuring ---- */
@@ -287,7 +383,7 @@ static json_t *render_known(int64_t value, bool is_known)
 
 static json_t *render_brokers(const struct load_meter *meter)
 {
-	struct balance *weighed = balance_new(&meter->survey, 0);
+	struct balance *weighed = balance_new(&meter->survey, BALANCE_NO_COPIES, 0);
 	json_t *brokers = json_array();
 
 	for (uint32_t i = 0; i < meter->survey.brokers_n; i++) {
@@ -328,10 +424,21 @@ static void check_reports(struct balancer *b)
 		}
 }
 
+static void record_load(struct balancer *b)
+{
+	bool has_rates = b->meter.has_rates && is_enabled(b->cluster);
+
+	if (has_rates && history_add(&b->history, &b->meter.survey, b->surveyed_ms, b->surveyed_ms - b->added_ms) &&
+	    b->placement != PLACEMENT_RELIEVED)
+		b->placement = PLACEMENT_UNCHECKED;
+	b->added_ms = b->surveyed_ms;
+}
+
 static void take_survey(struct balancer *b, bool may_plan)
 {
 	load_meter_add(&b->meter, &b->surveyor.survey);
 	b->surveyor.state = SURVEYOR_IDLE;
+	record_load(b);
 	check_reports(b);
 	bool ends_window = b->window_ms > 0 && b->surveyed_ms - b->window_ms >= lasting_ms(b) / LOAD_WINDOWS;
 
@@ -345,7 +452,9 @@ static void take_survey(struct balancer *b, bool may_plan)
 	json_decref(b->brokers);
 	b->brokers = render_brokers(&b->meter);
 	if (may_plan)
-		consider_planning(b, ends_window);
+		consider_plan_for_days(b);
+	if (may_plan && !b->planning)
+		consider_plan_for_present(b, ends_window);
 }
 
 static void start_survey(struct balancer *b)
@@ -362,6 +471,7 @@ static void stop_measuring(struct balancer *b)
 {
 	surveyor_stop(&b->surveyor);
 	load_meter_release(&b->meter);
+	history_close(&b->history);
 	json_decref(b->brokers);
 	b->brokers = NULL;
 }
@@ -388,6 +498,8 @@ static bool is_plan_overtaken(const struct balancer *b)
 {
 	if (b->planning)
 		return false;
+	if (b->is_plan_for_days && !rules_allow_copies_now(b->cluster))
+		return true;
 	return (b->readiness == MOVER_SHEDS_ONLY && !b->mover.sheds) || has_unplanned_filling_disk(b) ||
 	       control_now_ms() - b->planned_ms >= PLAN_LIFETIME_MS;
 }
@@ -398,9 +510,14 @@ static void tick(struct balancer *b, const struct meta *meta, struct balancer_ho
 
 	b->ticked_ms = control_now_ms();
 	check_cluster(b, meta, hold);
-	if (!enabled || b->readiness == MOVER_DISTURBED || is_plan_overtaken(b))
+	bool begins_anew = !enabled || b->readiness == MOVER_DISTURBED || b->has_new_rules;
+
+	if (b->has_new_rules)
+		b->placement = PLACEMENT_UNCHECKED;
+	b->has_new_rules = false;
+	if (begins_anew || is_plan_overtaken(b))
 		drop_plan(b);
-	if (!enabled || b->readiness == MOVER_DISTURBED || b->mover.moves || has_wave(meta))
+	if (begins_anew || b->mover.moves || has_wave(meta))
 		forget_windows(b);
 	if (b->doublings > 0 && b->ticked_ms - b->rested_ms > REST_FACTOR * lasting_ms(b)) {
 		b->doublings--;
@@ -456,6 +573,28 @@ static json_t *render_state(const char *state, json_t *detail)
 	return json_pack("{s:s, s:o}", "state", state, "detail", detail);
 }
 
+/* No leadership helps against the present skew. */
+static json_t *describe_skew(const struct balancer *b)
+{
+	const struct load_week *week = &b->history.week;
+
+	if (has_filling_disk(b))
+		return render_state("UNEVEN", json_string(
+			"A disk is filling, and no other broker can take its replicas. Add storage or brokers."));
+	if (load_week_count_days(week) == 0)
+		return render_state("MEASURING", json_sprintf(
+			"The load is uneven. Replicas move when a whole day has been measured; %d %% of it has been.",
+			(int)(100 * week->today.measured_ms / week->day_ms)));
+	if (b->placement == PLACEMENT_OUTDATED && !rules_allow_copies_now(b->cluster))
+		return render_state("WAITING", json_sprintf("The load is uneven. Replicas move in the hours %s UTC.",
+							    cluster_get_copy_hours(b->cluster)));
+	if (b->placement != PLACEMENT_SETTLED || b->is_even_over_days)
+		return render_state("MEASURING", json_string(
+			"The load is uneven at present. Replicas move if it is so over a whole day."));
+	return render_state("UNEVEN", json_string(
+		"The load is uneven, and no move is allowed or worth its bytes. Add partitions to the busiest topics."));
+}
+
 static json_t *describe_state(const struct balancer *b)
 {
 	const struct meta *meta = b->cluster->monitor ? monitor_metadata(b->cluster) : NULL;
@@ -473,11 +612,9 @@ static json_t *describe_state(const struct balancer *b)
 	if (b->surveyor.state == SURVEYOR_FAILED)
 		return render_state("WAITING", json_string("Nothing moves while a broker does not report its load."));
 	if (b->is_stuck)
-		return render_state("UNEVEN", json_string(has_filling_disk(b) ?
-			"A disk is filling, and no other broker can take its replicas. Add storage or brokers." :
-			"The load is uneven, and no move would help. Add partitions to the busiest topics."));
+		return describe_skew(b);
 	if (b->meter.windows == 0 || load_meter_skewed(&b->meter, 1) != 0)
-		return render_state("MEASURING", json_sprintf("Partitions move when a skew has lasted for %llu s.",
+		return render_state("MEASURING", json_sprintf("Leaders move when a skew has lasted for %llu s.",
 							      (unsigned long long)lasting_ms(b) / 1000));
 	return render_state("BALANCED", json_string("No broker has much more than its share."));
 }
@@ -489,6 +626,8 @@ json_t *balancer_describe(struct cluster *cluster)
 	json_t *out = describe_state(b);
 
 	b->watched_until_ms = control_now_ms() + WATCHED_MS;
+	json_object_set_new(out, "measuredDays", json_integer(load_week_count_days(&b->history.week)));
+	json_object_set_new(out, "rules", rules_describe(cluster));
 	json_object_set_new(out, "brokers", b->brokers ? json_incref(b->brokers) : json_array());
 	json_object_set_new(out, "moves", moves ? json_deep_copy(moves) : json_array());
 	return out;

@@ -1,9 +1,11 @@
 /*
  * balancer.h - keeps the load of a managed cluster even (docs/internals/control-plane.md).
  *
- * It surveys the brokers, plans when a skew has lasted or a disk is filling, and begins the plan's moves while the
- * cluster is healthy and nobody else changes it. What it has measured and planned is not stored. Each plan doubles the
- * time that the next skew must last, so that a load that swings is averaged; a long rest halves it again.
+ * It surveys the brokers, plans, and begins the plan's moves while the cluster is healthy and nobody else changes it.
+ * There are two kinds of plan, and neither is stored:
+ *   - For the present load, when a skew has lasted or a disk is filling. It copies replicas only off such a disk. Each
+ *     doubles the time that the next skew must last, so that a load that swings is averaged; a long rest halves it.
+ *   - For the load of whole days (history.h), when that or the placement has changed, within the hours of rules.h.
  *
  * In the cluster's record:
  *   balancesLoad     it was created or updated with Rebalancing ACTIVE by a release that balances by load
@@ -23,13 +25,18 @@ struct balancer_hold {			/* what else goes on in the cluster */
 
 /* Call this with the spec that a cluster is created or updated with, if that names the status of rebalancing. */
 void balancer_note_request(struct cluster *cluster, const json_t *spec);
+/* After the rules have changed. */
+void balancer_note_rules(struct cluster *cluster);
 /* The reconciler calls this in each pass. */
 void balancer_update(struct cluster *cluster, struct balancer_hold hold);
 /* Before the node is freed. */
 void balancer_forget_node(struct node *node);
 /* After the session with the cluster's quorum has ended. */
 void balancer_close(struct cluster *cluster);
-/* A new object { state, detail, brokers, moves }. Where balancing is off, this has the load measured for a while. */
+/*
+ * A new object { state, detail, measuredDays, rules, brokers, moves }. Where balancing is off, this has the load
+ * measured for a while.
+ */
 json_t *balancer_describe(struct cluster *cluster);
 
 #endif

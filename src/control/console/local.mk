@@ -22,7 +22,7 @@ CONSOLE_PAGE = $(srcdir)/%D%/page/index.html $(srcdir)/%D%/page/logo.svg $(srcdi
 	$(srcdir)/%D%/page/acls.js $(srcdir)/%D%/page/chevron.svg $(srcdir)/%D%/page/configurations.js \
 	$(srcdir)/%D%/page/updates.js $(srcdir)/%D%/page/security.js $(srcdir)/%D%/page/users.js \
 	$(srcdir)/%D%/page/audit.js $(srcdir)/%D%/page/attached.js $(srcdir)/%D%/page/mirrors.js \
-	$(srcdir)/%D%/page/balance.js \
+	$(srcdir)/%D%/page/balance.js $(srcdir)/%D%/page/moves.js \
 	$(srcdir)/%D%/page/brokers.js $(srcdir)/%D%/page/produce.js $(srcdir)/%D%/page/schemas.js \
 	$(srcdir)/%D%/page/highlight.js $(srcdir)/%D%/page/backups.js
 EXTRA_DIST += $(CONSOLE_PAGE) %D%/page/tsconfig.json %D%/page/types.d.ts tools/build/embed.sh

@@ -4,6 +4,7 @@
 #include "control/backups/command.h"
 #include "control/backups/kept.h"
 #include "control/balancing/balancer.h"
+#include "control/balancing/history.h"
 #include "control/published.h"
 #include "control/security/certificates.h"
 #include "control/configuration_layer.h"
@@ -90,9 +91,12 @@ static void reconcile_cluster(struct cluster *cluster)
 		maintain_cluster(cluster);
 		return;
 	}
+	struct control *control = cluster->control;
+
 	monitor_close(cluster);
 	operation_forget_all(cluster);
 	cluster_forget(cluster);
+	history_sweep(control);
 }
 
 static void run_pass(struct loop_timer *timer)
@@ -151,6 +155,7 @@ int reconciler_start(struct control *control)
 		published_follow_host(cluster);
 		resume_if_stopped(cluster);
 	}
+	history_sweep(control);		/* an earlier release may have deleted a cluster */
 	reconciler_wake(control);
 	return OK;
 }

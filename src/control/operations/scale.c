@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "control/balancing/rules.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/broker_steps.h"
@@ -28,10 +29,16 @@ static bool is_surplus(const struct operation *op, const struct node *node)
 
 /* ---- moving ---- */
 
+static bool is_excluded(const void *cluster, struct str topic)
+{
+	return rules_exclude_topic(cluster, topic);
+}
+
 static enum step_result rebalance_partitions(struct operation *op)
 {
 	if (strcmp(spec_get_rebalancing_status(cluster_get_spec(op->cluster)), "PAUSED") != 0)
-		return step_rebalance(op, &(struct rebalance_options){ .balance = true });
+		return step_rebalance(op, &(struct rebalance_options){ .balance = true, .is_excluded = is_excluded,
+								       .ctx = op->cluster });
 	step_set_detail(op, "rebalancing is paused");
 	return STEP_DONE;
 }

@@ -129,7 +129,7 @@ static bool collect_records(json_t *nodes, json_t *records, char *why)
 
 	json_object_foreach(nodes, path, value) {
 		if (find_table(path) == STORE_TABLES_N || find_table(path) == STORE_RESPONSES ||
-		    find_table(path) == STORE_SWEEPS)
+		    find_table(path) == STORE_SWEEPS || find_table(path) == STORE_LOADS)
 			continue;
 		if (json_object_set_new(records, path, parse_node(value)) != 0) {
 			snprintf(why, CONTROL_WHY_BYTES, "the record %.200s is damaged", path);

@@ -42,6 +42,7 @@ const char *const store_table_names[STORE_TABLES_N] = {
 	"sweeps",
 	"registries",
 	"backups",
+	"loads",
 };
 
 struct state_store {
@@ -108,7 +109,7 @@ void store_require_format(json_t *record, int format)
 
 bool store_knows_format(const json_t *record)
 {
-	return record_int(record, "format") >= STORE_FORMAT && record_int(record, "format") <= STORE_FORMAT_5;
+	return record_int(record, "format") >= STORE_FORMAT && record_int(record, "format") <= STORE_FORMAT_6;
 }
 
 static int load_record(struct state_store *s, const char *path, const json_t *value)

@@ -102,11 +102,34 @@ def test_the_load_and_the_moves_are_shown():
             browser.see("Leadership from 1 to 2")
             browser.see("of client traffic, and its share is")
             browser.see("kB/s", "label")
+        browser.click("Edit rules")
+        browser.submit("Save", excluded="hot, logs-*", hours="22-6")
+        browser.see("Excluded topics: hot, logs-*")
+        browser.see("in the hours 22-6 UTC")
+
+
+@isolated
+def test_a_partition_is_moved_by_hand():
+    with ControlPlane() as plane, Browser(plane) as browser:
+        cluster = plane.create("shop", NumberOfBrokerNodes=3, BrokerNodeGroupInfo=brokers_of("kafka", "a"))
+        cluster.create_topic("orders", 1, replica_assignment=[[1, 2]])
+        browser.sign_in()
+        browser.open("/clusters/shop/topics/orders/partitions")
+        browser.click("Move partition 0")
+        browser.submit("Apply", brokers="2, 1")
+        browser.see("Broker 2", "td")
+        browser.click("Move partition 0")
+        browser.submit("Apply", brokers="3, 1")
+        browser.see("Broker 3", "td")
+        browser.click("Move partition 0")
+        browser.fill(brokers="3")
+        browser.click("Apply")
+        browser.see("The replication factor is changed from 2 to 1.", "dialog")
 
 
 @isolated
 def test_a_replica_that_is_copied_for_load_is_not_shown_as_under_replicated():
-    with ControlPlane("--rebalance-after-s", "3") as plane, Browser(plane) as browser:
+    with ControlPlane("--rebalance-after-s", "3", "--rebalance-day-s", "5") as plane, Browser(plane) as browser:
         cluster = plane.create("shop", NumberOfBrokerNodes=2, BrokerNodeGroupInfo=brokers_of("express", "a"))
         cluster.moldau("configs", "set", "--broker", "2", "follower.replication.throttled.rate=1000")
         cluster.create_topic("hot", 4, replica_assignment=[[1]] * 4)

@@ -9,7 +9,7 @@ import time
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 
-from cluster import wait_for
+from cluster import BUILD, wait_for
 from control_plane import ControlPlane
 from isolated import isolated
 
@@ -101,7 +101,7 @@ def test_other_clusters_move_only_when_asked():
 
 @isolated
 def test_six_brokers_even_out_by_copying_and_come_to_rest():
-    with ControlPlane("--rebalance-after-s", "6") as plane:
+    with ControlPlane("--rebalance-after-s", "6", "--rebalance-day-s", "10") as plane:
         cluster = plane.create("demo", NumberOfBrokerNodes=6, BrokerNodeGroupInfo=brokers_of("express", "abc", 10))
         admin = AdminClient({"bootstrap.servers": cluster.bootstrap()})
         cluster.create_topic("hot", 12, replica_assignment=[[1, 2, 3]] * 12)
@@ -118,6 +118,89 @@ def test_six_brokers_even_out_by_copying_and_come_to_rest():
             assert status(cluster)["moves"] == moves
         assert all({broker % 3 for broker in p.replicas} == {0, 1, 2} for p in partitions(admin, "hot"))
         print(f"{len(moves)} moves; the slowest of {len(latencies)} records took {max(latencies):.2f} s")
+
+
+def wait_for_detail(cluster, text):
+    wait_for(text, lambda: text in status(cluster)["detail"], 120)
+
+
+@isolated
+def test_no_replica_is_copied_before_a_whole_day_is_measured():
+    with ControlPlane("--rebalance-after-s", "3") as plane:
+        cluster = plane.create("demo", NumberOfBrokerNodes=2, BrokerNodeGroupInfo=brokers_of("express", "a"))
+        cluster.create_topic("batch", 4, replica_assignment=[[1]] * 4)
+        with steady_load(cluster, "batch", 4):
+            wait_for_detail(cluster, "Replicas move when a whole day has been measured")
+        assert status(cluster)["moves"] == [] and status(cluster)["measuredDays"] == 0
+
+
+@isolated
+def test_copies_keep_to_the_rules_and_the_days_survive_a_restart():
+    with ControlPlane("--rebalance-after-s", "3", "--rebalance-day-s", "10") as plane:
+        cluster = plane.create("demo", NumberOfBrokerNodes=2, BrokerNodeGroupInfo=brokers_of("express", "a"))
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap()})
+        hour = (time.gmtime().tm_hour + 12) % 24
+        hours = f"{hour}-{hour + 1}"
+
+        def set_rules(*options):
+            return plane.clusters("set-rebalancing-rules", "demo", *options)
+
+        for wrong in (["--copy-hours", "22:00-06:00"], ["--exclude", "a|b"], ["--exclude", "a," * 51], []):
+            assert set_rules(*wrong).returncode != 0
+        assert set_rules("--exclude", "other,h*", "--copy-hours", hours).returncode == 0
+        assert "excluded   h*" in plane.clusters("describe", "demo").stdout
+        cluster.create_topic("hot", 4, replica_assignment=[[1]] * 4)
+        assert plane.clusters("set-rebalancing", "demo", "on").returncode == 0
+        with steady_load(cluster, "hot", 4):
+            wait_for_detail(cluster, f"Replicas move in the hours {hours} UTC")
+            plane.kill()
+            plane.start()
+            assert status(cluster)["measuredDays"] > 0
+            assert status(cluster)["rules"] == {"excludedTopics": ["other", "h*"], "copyHours": hours}
+            assert set_rules("--copy-hours", "0-24").returncode == 0
+            wait_for_detail(cluster, "no move is allowed")
+            assert status(cluster)["moves"] == [] and leaders(admin, "hot") == {1: 4}
+            assert set_rules("--exclude", "").returncode == 0
+            wait_for("the copies", lambda: leaders(admin, "hot") == {1: 2, 2: 2}, 120)
+        # Earlier releases know neither the rules nor the table of loads, which a backup therefore leaves out.
+        records = json.loads(plane.run(*plane.command, "--backup", "-").stdout)["records"]
+        assert [record["format"] for record in records.values() if "nodes" in record] == [6]
+        assert not any("/loads/" in path for path in records)
+
+
+@isolated
+def test_one_partition_is_moved_by_hand():
+    with ControlPlane() as plane:
+        cluster = plane.create("demo", NumberOfBrokerNodes=3, BrokerNodeGroupInfo=brokers_of("kafka", "a"))
+        cluster.create_topic("orders", 2, replica_assignment=[[1, 2]] * 2)
+
+        def move(*arguments):
+            command = [f"{BUILD}/moldau", "topics", "move", *arguments]
+            return plane.run(*command, "--bootstrap", cluster.bootstrap(), "--output", "json")
+
+        def placement(*arguments):
+            result = move("orders:1", *arguments)
+            assert result.returncode == 0, result.stderr
+            return json.loads(result.stdout)["replicas"], json.loads(result.stdout)["leader"]
+
+        for wrong in (["orders", "--to", "1,2"], ["orders:0,1", "--to", "1,2"], ["orders:1"], ["orders:1", "--to=x"]):
+            assert move(*wrong).returncode == 2
+        for refused, reason in ((["orders:1", "--to", "3"], "--replication-factor"), (["orders:1", "--to=1,9"], "9"),
+                                (["orders:7", "--to=1,2"], "UNKNOWN"), (["orders:1", "--cancel"], "in progress")):
+            result = move(*refused)
+            assert result.returncode == 1 and reason in result.stderr
+        with steady_load(cluster, "orders", 2):
+            assert placement("--to", "2,1") == ([2, 1], 2)
+            assert placement("--to", "3,2") == ([3, 2], 3)
+            assert placement("--to", "3", "--replication-factor", "1") == ([3], 3)
+        cluster.moldau("configs", "set", "--broker", "1", "follower.replication.throttled.rate=1")
+        cluster.moldau("topics", "alter", "orders", "--config", "follower.replication.throttled.replicas=*")
+        producer = Producer({"bootstrap.servers": cluster.bootstrap()})
+        for _ in range(60):
+            producer.produce("orders", bytes(MIB // 2), partition=1)
+        assert producer.flush(60) == 0
+        assert placement("--to", "1", "--no-wait") == ([1], 3)
+        assert placement("--cancel") == ([3], 3)
 
 
 @isolated

@@ -70,10 +70,10 @@ static unsigned zones_of(const struct meta_ids *ids)
 	return zones;
 }
 
-static struct outcome plan_and_move(struct survey *s)
+static struct outcome plan_and_move_within(struct survey *s, enum balance_scope scope)
 {
 	clock_t began = clock();
-	struct balance *b = balance_new(s, 0);
+	struct balance *b = balance_new(s, scope, 0);
 	struct outcome outcome = { .planning = clock() - began };
 	uint32_t n;
 
@@ -97,6 +97,11 @@ static struct outcome plan_and_move(struct survey *s)
 		balance_explain(&moves[0].reason, outcome.reason);
 	balance_free(b);
 	return outcome;
+}
+
+static struct outcome plan_and_move(struct survey *s)
+{
+	return plan_and_move_within(s, BALANCE_ALL_COPIES);
 }
 
 /* The busiest broker's load in percent of the mean. */
@@ -261,6 +266,34 @@ static void set_volumes(struct survey *s, int64_t total, int64_t foreign_on_firs
 	}
 }
 
+/* Three quarters of the partitions, with 1 KiB/s each, are on the first of two brokers. */
+static uint32_t count_copies(enum balance_scope scope, uint64_t days_of_logs, bool is_excluded)
+{
+	struct survey s;
+
+	open_cluster(&s, 2, 400);
+	for (uint32_t i = 0; i < 400; i++) {
+		PLACE(&s, i, i < 300 ? 0 : 1);
+		s.partitions[i].in_rate = 1024;
+		s.partitions[i].mean_bytes = s.partitions[i].bytes = days_of_logs * 86400 * 1024;
+		s.partitions[i].is_excluded = is_excluded;
+	}
+	set_volumes(&s, 1000000 * GIB, 0);	/* on which such logs do not count */
+	uint32_t copies = plan_and_move_within(&s, scope).copies;
+
+	survey_release(&s);
+	return copies;
+}
+
+Test(balance, a_copy_needs_a_lasting_load_a_gain_above_its_bytes_and_a_topic_that_is_not_excluded)
+{
+	cr_assert_geq(count_copies(BALANCE_PAYING_COPIES, 29, false), 90);
+	cr_assert_eq(count_copies(BALANCE_PAYING_COPIES, 31, false), 0);
+	cr_assert_geq(count_copies(BALANCE_ALL_COPIES, 31, false), 90);
+	cr_assert_eq(count_copies(BALANCE_NO_COPIES, 1, false), 0);
+	cr_assert_eq(count_copies(BALANCE_PAYING_COPIES, 1, true), 0);
+}
+
 Test(balance, a_filling_disk_sheds_within_its_zone_and_only_to_where_there_is_room)
 {
 	struct survey s;
@@ -273,7 +306,7 @@ Test(balance, a_filling_disk_sheds_within_its_zone_and_only_to_where_there_is_ro
 	set_volumes(&s, 64 * GIB, 8 * GIB);
 	assert_rests(&s);
 	set_volumes(&s, 100 * GIB, 35 * GIB);
-	struct outcome outcome = plan_and_move(&s);
+	struct outcome outcome = plan_and_move_within(&s, BALANCE_NO_COPIES);
 
 	cr_assert_str_eq(outcome.reason, "the disk of broker 0 is 85 % full");
 	cr_assert(s.brokers[0].replicas == 35 && s.brokers[3].replicas == 65);

@@ -3,6 +3,7 @@
 import { msk, url } from './api.js';
 import { brokerHref } from './brokers.js';
 import { byteRate, bytes, NONE, number, sentence } from './format.js';
+import { field, input, openDialog } from './forms.js';
 import { query } from './state.js';
 import { badge, button, card, empty, link, loaded, relativeTime, table } from './ui.js';
 import { openRebalancingDialog } from './updates.js';
@@ -50,7 +51,48 @@ const MOVE_COLUMNS = [
   { title: 'Reason', cell: ({ reason }) => reason, wide: true },
 ];
 
-function render(cluster, { state, detail, brokers, moves }) {
+function openRulesDialog(cluster, rules) {
+  const values = { excluded: rules.excludedTopics.join(', '), hours: rules.copyHours };
+  openDialog({
+    title: 'Rules for rebalancing',
+    action: 'Save',
+    body: () => [
+      field(
+        'Excluded topics',
+        input(values, 'excluded', { class: 'mono', placeholder: 'orders, logs-*' }),
+        'Their partitions stay where they are, even on a disk that is filling. * and ? are wildcards.',
+      ),
+      field(
+        'Hours for copies',
+        input(values, 'hours', { class: 'mono', required: true }),
+        'In UTC, such as 22-6; 0-24 is any time. Leaderships move, and filling disks are relieved, at any hour.',
+      ),
+    ],
+    submit: async () => {
+      await msk('PUT', url`/v1/clusters/${cluster.clusterArn}/rebalancing/rules`, {
+        excludedTopics: values.excluded.split(/[\s,]+/).filter(Boolean),
+        copyHours: values.hours.replace(/\s/g, ''),
+      });
+      return 'Saved the rules.';
+    },
+  });
+}
+
+function rulesCard(cluster, rules) {
+  const hours = rules.copyHours === '0-24' ? 'at any hour' : `in the hours ${rules.copyHours} UTC`;
+  return card(
+    'Rules',
+    m(
+      '.card-body',
+      m('p', `Replicas are copied ${hours}, if the load of whole days calls for it.`),
+      m('p', 'Excluded topics: ', m('span.mono.breakable', rules.excludedTopics.join(', ') || 'none')),
+      m('p.hint', 'To move one partition yourself, open the Partitions tab of its topic.'),
+    ),
+    !cluster.serverless && button('Edit rules', () => openRulesDialog(cluster, rules), { class: 'small' }),
+  );
+}
+
+function render(cluster, { state, detail, rules, brokers, moves }) {
   const isOff = state === 'OFF';
   return [
     card(
@@ -65,6 +107,7 @@ function render(cluster, { state, detail, brokers, moves }) {
           disabled: cluster.state !== 'ACTIVE',
         }),
     ),
+    rulesCard(cluster, rules),
     card(
       'Latest moves',
       moves.length > 0

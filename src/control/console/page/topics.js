@@ -16,6 +16,7 @@ import {
   loadTopicSizes,
 } from './kafka.js';
 import { mirroredTopics } from './mirrors.js';
+import { openMoveDialog, targetsQuery } from './moves.js';
 import { openProduceDialog } from './produce.js';
 import { recordsView, reloadRecords } from './records.js';
 import { local, navigate, query } from './state.js';
@@ -194,6 +195,9 @@ function openPartitionsDialog(cluster, topic, current) {
 }
 
 function partitionsView(cluster, topic, partitions, sizes) {
+  const targets = targetsQuery(cluster, topic).data;
+  const moving = ({ partition }) =>
+    targets?.has(partition) && badge(`Moving to ${targets.get(partition).join(', ')}`, 'busy');
   const replica = (p) => (id) => {
     const [kind, title] =
       id === p.leader ? ['leader', 'leader'] : p.isr.includes(id) ? ['', 'in sync'] : ['behind', 'not in sync'];
@@ -207,7 +211,7 @@ function partitionsView(cluster, topic, partitions, sizes) {
       cell: (p) => (p.leader < 0 ? badge('Offline', 'bad') : `Broker ${p.leader}`),
       sortBy: (p) => p.leader,
     },
-    { title: 'Replicas', cell: (p) => p.replicas.map(replica(p)), wide: true },
+    { title: 'Replicas', cell: (p) => [p.replicas.map(replica(p)), moving(p)], wide: true },
     { title: 'Start offset', cell: (p) => number(p.start), numeric: true, optional: true },
     { title: 'End offset', cell: (p) => number(p.end), sortBy: (p) => p.end, numeric: true },
     {
@@ -218,6 +222,14 @@ function partitionsView(cluster, topic, partitions, sizes) {
       optional: true,
     },
     ...tierColumns(sizes, (p) => p.partition),
+    {
+      title: '',
+      cell: (p) =>
+        button('Move', () => openMoveDialog(cluster, p, targets?.get(p.partition)), {
+          class: 'small',
+          'aria-label': `Move partition ${p.partition}`,
+        }),
+    },
   ];
   const add = button([icon('plus'), 'Add partitions'], () => openPartitionsDialog(cluster, topic, partitions.length));
   return m(

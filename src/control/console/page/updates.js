@@ -235,7 +235,7 @@ export const openRebalancingDialog = (cluster, isOn) =>
       m(
         'p',
         isOn
-          ? 'Replicas are spread evenly now. From then on, partitions move whenever the load stays uneven.'
+          ? 'Replicas are spread evenly now. From then on, leaderships follow the load, and replicas that of whole days.'
           : 'Copies that are under way are cancelled, and new brokers get no existing partitions.',
       ),
     input: () => ({ rebalancing: { status: isOn ? 'ACTIVE' : 'PAUSED' } }),
