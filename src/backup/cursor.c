@@ -355,12 +355,17 @@ void backup_cursor_list(struct backup_cursor *c)
 	list_objects(c, on_listed);
 }
 
-static void get_unlisted(struct backup_cursor *c, struct backup_object object, void (*step)(struct backup_cursor *c))
+static void choose_unlisted(struct backup_cursor *c, struct backup_object object)
 {
 	reset(c);
 	c->name = object.name;
 	c->opened = object;
 	set_key(c, true, TIER_MANIFEST, object.name);
+}
+
+static void get_unlisted(struct backup_cursor *c, struct backup_object object, void (*step)(struct backup_cursor *c))
+{
+	choose_unlisted(c, object);
 	get(c, STORE_GET_WHOLE, 0, object.bytes <= BACKUP_OBJECT_BYTES_MAX ? object.bytes : 0, step);
 }
 
@@ -373,10 +378,15 @@ void backup_cursor_open(struct backup_cursor *c)
 {
 	const struct backup_object wanted = { .name = c->wanted, .kind = TIER_MANIFEST, .bytes = c->wanted_bytes };
 
-	if (c->wanted_bytes == 0)
+	if (c->wanted_bytes == 0) {
 		list_objects(c, on_listed_for_open);
-	else
+	} else if (c->wanted_body.len > 0) {
+		choose_unlisted(c, wanted);
+		buf_put(&c->body, c->wanted_body.p, (size_t)c->wanted_body.len);
+		on_index(c);
+	} else {
 		get_unlisted(c, wanted, on_index);
+	}
 }
 
 void backup_cursor_release(struct backup_cursor *c)

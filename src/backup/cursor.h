@@ -39,6 +39,7 @@ struct backup_cursor {			/* zero but for these first members */
 	enum cursor_tier tier;
 	struct tier_name wanted;	/* the index; zero: the newest that is listed */
 	uint32_t wanted_bytes;		/* above 0: that is opened without a listing */
+	struct bytes wanted_body;	/* not empty: and without a request, from these bytes */
 	uint64_t list_from, list_below;	/* sequences; the second is 0 for all */
 	int64_t min_timestamp;		/* above 0: reads pass over what is all older */
 	void (*done)(struct backup_cursor *c, int err);

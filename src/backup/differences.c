@@ -36,7 +36,7 @@ static void compare_topic(struct backup_restore *r, const struct source_topic *t
 
 	for (int32_t p = 0; p < t->stored.partitions; p++)
 		older += t->partitions[p].as_of_ms != 0;
-	if (older > 0 && !is_restored(t))
+	if (older > 0 && !is_restored(t) && !r->source.snapshot.has_offsets_ahead)
 		restore_add_difference(r, "offsets_older",
 				       "The groups' offsets are those of an earlier point, or missing, "
 				       "so that no record is skipped.");
@@ -94,6 +94,22 @@ static void compare_retention(struct backup_restore *r)
 			"records. The setting retention.paused.until.ms has the time. retention.bytes does not wait.");
 }
 
+static void note_offsets_ahead(struct backup_restore *r)
+{
+	const struct backup_source *s = &r->source;
+	char advice[100] = "";
+
+	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++)
+		if (backup_name_has(o->name, POINT_COMPLETE) && o->name.version < s->name.version)
+			(void)snprintf(advice, sizeof advice,
+				       " The last point whose offsets skip nothing is --at %lld.",
+				       (long long)backup_name_time_ms(o->name));
+	restore_add_difference(r, "offsets_ahead",
+			       "The groups' offsets are newer than some partitions or transactions of the point. An "
+			       "application that wrote to those does not repeat the outputs that they lack.%s",
+			       advice);
+}
+
 void restore_list_differences(struct backup_restore *r)
 {
 	const struct backup_source *s = &r->source;
@@ -101,7 +117,11 @@ void restore_list_differences(struct backup_restore *r)
 	r->differences_n = 0;
 	if (s->faults > 0)
 		restore_add_difference(r, "records_missing", "Records are missing or damaged in %u places.", s->faults);
-	if (!r->topic && !backup_is_exact(s))
+	if (s->snapshot.has_offsets_ahead && r->groups > 0)
+		note_offsets_ahead(r);
+	if (!r->topic && s->snapshot.is_partly_exact)
+		restore_add_difference(r, "not_exact", "The point is exact, except for the partitions that are older.");
+	else if (!r->topic && !backup_is_exact(s))
 		restore_add_difference(r, "not_exact",
 				       "%s A transaction of the last moments may be whole in one partition "
 				       "and missing in another, and %s.",

@@ -9,10 +9,14 @@
 #include "wire/batch.h"
 #include "wire/record_gen.h"
 
+#define DELETION_MARGIN_MS 60000	/* between the clocks of the deleting broker and of the coordinator */
+
 struct reader {
 	struct backup_source *source;
+	const struct source_topic *deleted;	/* the topic that is restored, if it was deleted */
 	struct backup_offsets *committed, pending;
 	int64_t plain_end, end;		/* of the partition that is being read */
+	int64_t batch_ms;		/* of the batch that is being read */
 	bool is_malformed;
 };
 
@@ -92,6 +96,16 @@ static int read_share_start(struct bytes value, int64_t *ret)
 	return err;
 }
 
+/* The last point of a deleted topic is made after its deletion, which has removed its offsets. */
+static bool is_of_topic_deletion(const struct reader *r, const struct record_key *key)
+{
+	if (!r->deleted || r->batch_ms < r->deleted->stored.deleted_ms - DELETION_MARGIN_MS)
+		return false;
+	if (key->kind == RECORD_OFFSET)
+		return str_eq(key->topic, r->deleted->stored.name);
+	return uuid_eq(&key->topic_id, &r->deleted->stored.id);
+}
+
 static void read_record(struct reader *r, const struct batch_record *record, int64_t producer_id)
 {
 	struct goffset value = { .offset = -1, .metadata = STR("") };
@@ -101,6 +115,8 @@ static void read_record(struct reader *r, const struct batch_record *record, int
 		return;
 	bool is_share = key.kind != RECORD_OFFSET;
 
+	if (record->value.len < 0 && is_of_topic_deletion(r, &key))
+		return;
 	if (record->value.len >= 0 &&
 	    (is_share ? read_share_start(record->value, &value.offset) : record_offset(record->value, &value)) != OK) {
 		r->is_malformed = true;
@@ -139,6 +155,7 @@ static void read_batch(struct reader *r, const uint8_t *batch, const struct batc
 		return;
 	}
 	r->is_malformed |= batch_codec(head) != BATCH_PLAIN;	/* the coordinator compresses nothing */
+	r->batch_ms = head->max_timestamp;
 	batch_records_init(&records, head, batch + BATCH_HEAD, head->bytes - BATCH_HEAD);
 	while (!r->is_malformed && batch_records_next(&records, &record) == OK)
 		read_record(r, &record, head->attributes & BATCH_TRANSACTIONAL ? head->producer_id : -1);
@@ -164,9 +181,12 @@ bool backup_read_offsets(struct backup_source *s, const struct source_topic *top
 	struct reader r = { .source = s, .committed = ret };
 	bool ok = true;
 
+	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++)
+		if (t->is_selected && t->stored.deleted_ms > 0)
+			r.deleted = t;
 	for (int32_t p = 0; p < topic->stored.partitions && ok && !r.is_malformed; p++) {
 		r.plain_end = topic->partitions[p].plain_end;
-		r.end = backup_is_exact(s) ? topic->partitions[p].end : r.plain_end;
+		r.end = backup_is_exact(s) || s->snapshot.is_partly_exact ? topic->partitions[p].end : r.plain_end;
 		ok = backup_read_partition(s, topic, p, read_run, &r);
 		end_transaction(&r, -1, false);
 	}

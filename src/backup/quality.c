@@ -31,6 +31,18 @@ bool round_may_skip_records(const struct round_facts *facts)
 	return facts->has_unreported_coordinator;
 }
 
+bool round_holds_offsets_back(const struct round_facts *facts, int64_t age_ms, int64_t interval_ms)
+{
+	if (!round_may_skip_records(facts))
+		return false;
+	/*
+	 * Most causes pass with an election. One that lasts, such as a partition that is offline for a weekend, must
+	 * not make every application repeat that weekend. The last complete point keeps the offsets that skip nothing.
+	 * After the clocks have gone back, nobody knows for how long it has lasted.
+	 */
+	return age_ms >= 0 && age_ms - BACKUP_HOLD_BACK_MS <= interval_ms;
+}
+
 static bool has_consistent_cut(const struct round_facts *facts)
 {
 	/* The others have not waited for its barrier, or for its cut before they lifted theirs. */
@@ -56,10 +68,12 @@ static bool has_consistent_cut(const struct round_facts *facts)
 
 struct point_quality judge_point(const struct round_facts *facts)
 {
-	bool is_complete = !facts->has_older_partition && !facts->has_older_offsets;
+	bool is_complete = !facts->has_older_partition && !facts->has_older_offsets && !facts->has_offsets_ahead;
+	bool is_consistent = has_consistent_cut(facts);
 
 	return (struct point_quality){
 		.is_complete = is_complete,
-		.is_exact = is_complete && has_consistent_cut(facts),
+		.is_exact = is_consistent && is_complete,
+		.is_partly_exact = is_consistent && !is_complete,
 	};
 }

@@ -7,6 +7,9 @@
 #define BACKUP_QUALITY_H
 
 #include <stdbool.h>
+#include <stdint.h>
+
+#define BACKUP_HOLD_BACK_MS 10000	/* beyond the interval: time for an election, and for another round */
 
 struct broker_facts {			/* of one broker in one round */
 	bool has_restarted;		/* its tier process, after the round had begun */
@@ -25,16 +28,20 @@ struct round_facts {
 	bool has_young_partition;	/* it was created during the round, so the point has none of its records */
 	bool has_older_partition;	/* its entry is that of an earlier round */
 	bool has_older_offsets;		/* the same for a partition of __consumer_offsets */
+	bool has_offsets_ahead;		/* they are not held back, although round_may_skip_records() */
 };
 
 struct point_quality {
 	bool is_complete;		/* nothing is older than the round */
 	bool is_exact;			/* and every transaction is whole or absent, with its offsets */
+	bool is_partly_exact;		/* that holds only for the partitions that are not older */
 };
 
 bool broker_is_exact(const struct broker_facts *facts);
 /* BACKUP-10: whether the round's offsets may be ahead of outputs that the point lacks. */
 bool round_may_skip_records(const struct round_facts *facts);
+/* Whether the point then keeps the previous one's offsets. age_ms: since the last complete point. */
+bool round_holds_offsets_back(const struct round_facts *facts, int64_t age_ms, int64_t interval_ms);
 struct point_quality judge_point(const struct round_facts *facts);
 
 #endif

@@ -543,10 +543,32 @@ static bool restore_cluster(struct backup_restore *r, bool resumes)
 	return finish(r);
 }
 
+/* BACKUP-11: until then, the newest point may still have the topic as it was an interval before its deletion. */
+static bool await_last_point(struct backup_restore *r)
+{
+	struct describe_backup_response state;
+
+	for (;;) {
+		bool waits = false;
+
+		if (!restore_describe(&r->source, false, &state))
+			return false;
+		for (int32_t i = 0; i < state.deleted_topics_n; i++)
+			if (state.deleted_topics[i].awaits_point && str_is(state.deleted_topics[i].name, r->topic))
+				waits = true;
+		if (!waits)
+			return true;
+		backup_progress(&r->source, "waiting until the last records of %.300s are in the store", r->topic);
+		backup_sleep(&r->source, RETRY_MS);
+	}
+}
+
 static bool restore_topic(struct backup_restore *r)
 {
 	const struct source_topic *topic;
 
+	if (!await_last_point(r))
+		return false;
 	if (!plan_whole_restore(r))
 		return false;
 	if (!create_topics(r))

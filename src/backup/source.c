@@ -224,7 +224,9 @@ static int decode_snapshot(struct backup_source *s)
 			err = E_BAD;
 		else
 			t->is_tiered = is_tiered(&t->stored);
-		t->is_in_point = backup_is_point(s) && t->stored.deleted_ms == 0;
+		/* A deleted topic has entries up to its last point. */
+		t->is_in_point = backup_is_point(s) &&
+				 (t->stored.deleted_ms == 0 || backup_find_entry(&s->entries, &t->stored.id, 0));
 	}
 	return err;
 }

@@ -10,6 +10,7 @@
 #define REPORT_MS_MAX 5000
 #define BEHIND_GRACE_MS 5000
 #define SILENT_REPORTS 3
+#define TOPIC_ARENA_MAX (8 * (size_t)META_BACKUP_VALUE_MAX)
 
 struct meta_backups {
 	struct backup_state state;
@@ -198,6 +199,41 @@ int64_t meta_backup_interval_ms(const struct meta *m, int64_t own_ms)
 	return manager >= 0 ? meta_backup_report(m, manager).interval_ms : own_ms;
 }
 
+/* ---- deleted topics ---- */
+
+bool meta_backup_keeps_deleted(const struct meta *m)
+{
+	if (!meta_backup_has_points(m) || meta_backup_state(m)->is_restoring || meta_backup_manager(m) < 0)
+		return false;
+	/* A broker of an earlier release would delete its logs at once, and as the manager not ask for them. */
+	for (const struct meta_broker *b = m->brokers; b < array_end(m->brokers, m->brokers_n); b++)
+		if (meta_broker_alive(b) && !meta_backup_report(m, b->id).keeps_deleted)
+			return false;
+	return true;
+}
+
+static bool has_name(const struct meta_backup_node *node, struct str name)
+{
+	struct backup_topic topic;
+	struct arena arena;
+
+	arena_init(&arena, 256, TOPIC_ARENA_MAX);
+	bool is_same = meta_backup_decode(node, &wire_backup_topic, &arena, &topic) && str_eq(topic.name, name);
+
+	arena_release(&arena);
+	return is_same;
+}
+
+bool meta_backup_keeps_name(const struct meta *m, struct str name, int64_t now_ms)
+{
+	struct meta_backup_range nodes = meta_backup_list(m, BACKUP_TOPICS);
+
+	for (uint32_t i = 0; i < nodes.n; i++)
+		if (nodes.v[i]->keep_until_ms > 0 && nodes.v[i]->keep_until_ms > now_ms && has_name(nodes.v[i], name))
+			return true;
+	return false;
+}
+
 /* ---- the age ---- */
 
 int64_t backup_report_interval_ms(int64_t interval_ms)
@@ -301,6 +337,22 @@ bool meta_backups_cover(struct str path)
 	return str_is(path, META_BACKUP_PATH) || meta_path_skip(&path, META_BACKUP_PATH "/");
 }
 
+static int64_t read_keep_until_ms(const struct meta_backup_node *node)
+{
+	struct str path = node->path;
+	struct backup_topic topic;
+	struct arena arena;
+	int64_t ms = 0;
+
+	if (!meta_path_skip(&path, META_BACKUP_PATH "/topics/"))
+		return 0;
+	arena_init(&arena, 256, TOPIC_ARENA_MAX);
+	if (meta_backup_decode(node, &wire_backup_topic, &arena, &topic) && !topic.is_discarded)
+		ms = topic.keep_until_ms;
+	arena_release(&arena);
+	return ms;
+}
+
 static struct meta_backup_node *new_node(const struct meta_change *c, struct bytes message)
 {
 	struct meta_backup_node *node = mem_alloc(sizeof *node + (size_t)c->path.len + (size_t)message.len);
@@ -311,6 +363,7 @@ static struct meta_backup_node *new_node(const struct meta_change *c, struct byt
 	*node = (struct meta_backup_node){ .path = { room, c->path.len },
 					   .message = { (uint8_t *)room + c->path.len, message.len },
 					   .version = c->version };
+	node->keep_until_ms = read_keep_until_ms(node);
 	return node;
 }
 

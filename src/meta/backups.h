@@ -45,6 +45,7 @@ struct meta_backup_node {
 	struct str path;
 	struct bytes message;
 	int32_t version;
+	int64_t keep_until_ms;		/* of a BackupTopic, unless that is discarded; otherwise 0 */
 };
 
 struct meta_backup_range {		/* sorted by path */
@@ -93,6 +94,10 @@ bool meta_backup_has_points(const struct meta *m);
 struct backup_report meta_backup_report(const struct meta *m, int32_t broker_id);
 /* The running broker with the lowest id whose settings ask for backups. It makes the points. -1: there is none. */
 int32_t meta_backup_manager(const struct meta *m);
+/* BACKUP-11: whether the logs of a topic that is deleted now would wait for its last point. */
+bool meta_backup_keeps_deleted(const struct meta *m);
+/* Whether those of a deleted topic of this name still do. */
+bool meta_backup_keeps_name(const struct meta *m, struct str name, int64_t now_ms);
 /* The cluster's interval, which is the manager's; without one, own_ms. */
 int64_t meta_backup_interval_ms(const struct meta *m, int64_t own_ms);
 /* Below feature level 5: how often a broker renews its BackupReport. */

@@ -207,6 +207,15 @@ const struct image_conf *meta_topic_conf(struct meta *m, const struct conf *c, i
 	return kept;
 }
 
+struct image_conf meta_resolve_topic_conf(const struct meta *m, const struct conf *c, int32_t self,
+					  const struct meta_topic *t)
+{
+	struct image_conf conf;
+
+	topic_conf(m, c, self, str_of(t->name), meta_replication_factor(&t->parts[0]), &conf);
+	return conf;
+}
+
 static bool is_known(const struct meta_broker *b)
 {
 	return b->registered || b->state.present;

@@ -371,6 +371,9 @@ bool meta_topic_value(const struct meta *m, const struct conf *c, int32_t node, 
 
 /* The resolved settings of a topic whose partition 0 is known; valid until the next call. */
 const struct image_conf *meta_topic_conf(struct meta *m, const struct conf *c, int32_t self, struct meta_topic *t);
+/* The same without the cache. */
+struct image_conf meta_resolve_topic_conf(const struct meta *m, const struct conf *c, int32_t self,
+					  const struct meta_topic *t);
 /* The full block of image.h; b is an empty buffer. It becomes m->base. */
 int meta_image(struct meta *m, const struct conf *c, int32_t self, struct str cluster_id,
 	       uint64_t gen, struct buf *b) MUST_CHECK;

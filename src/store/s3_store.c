@@ -305,7 +305,7 @@ struct store_backend *s3_store_new(const struct store_settings *settings)
 {
 	struct s3_store *store = mem_alloc(sizeof *store);
 
-	store->backend = (struct store_backend){ .run = run, .free_thread_state = transfer_close };
+	store->backend = (struct store_backend){ .run = run, .free_thread_state = transfer_close, .is_remote = true };
 	store->settings = *settings;
 	store->load_error = transfer_load();
 	return &store->backend;

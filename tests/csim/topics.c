@@ -1,6 +1,7 @@
 /* topics.c - the topics that a seed chooses, and what follows when the quorum adds partitions to one or deletes it. */
 #include <stdio.h>
 
+#include "backup/backups.h"
 #include "base/assert.h"
 #include "careless/careless.h"
 #include "liveness/trial.h"
@@ -90,6 +91,9 @@ static void forget_topic(struct topic *t)
 	count(topic_deletions);
 	if (!t->recreated)
 		violation("ACKED-STAYS", "topic %s is gone, but nobody deleted it", t->name);
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++)
+		if (p->topic == t)
+			backups_note_deletion(p);
 	t->id = (struct uuid){ { 0 } };
 	for (struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++) {
 		if (p->topic != t)

@@ -115,6 +115,7 @@
 	X(restored_groups, "  groups with an offset") X(lowered_offsets, "  of those, lowered to the end") \
 	X(earlier_points, "restores to an earlier point") X(checked_points, "restore points checked") \
 	X(exact_points, "  exact ones") X(expired_points, "restore points expired") \
+	X(last_points, "deleted partitions stored") X(offsets_ahead, "points with offsets ahead") \
 	X(lost_backup_objects, "objects of a backup lost")
 
 enum sim_counter {

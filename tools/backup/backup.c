@@ -35,8 +35,8 @@ static json_t *deleted_topic_json(const struct describe_backup_response_deleted_
 {
 	int64_t expires_ms = retention_ms > INT64_MAX - t->deleted_ms ? INT64_MAX : t->deleted_ms + retention_ms;
 
-	return json_pack("{so sI sI}", "name", str_to_json(t->name), "deleted_ms", (json_int_t)t->deleted_ms,
-			 "expires_ms", (json_int_t)expires_ms);
+	return json_pack("{so sI sI sb}", "name", str_to_json(t->name), "deleted_ms", (json_int_t)t->deleted_ms,
+			 "expires_ms", (json_int_t)expires_ms, "awaits_point", t->awaits_point);
 }
 
 static void print_status_json(const struct describe_backup_response *r)
@@ -106,9 +106,10 @@ static void print_status(const struct describe_backup_response *r)
 		printf("A restore is not finished. Topics that are left: %d.\n", (int)r->downloads_n);
 	for (const struct describe_backup_response_deleted_topic *t = r->deleted_topics;
 	     t < array_end(r->deleted_topics, r->deleted_topics_n); t++)
-		printable_line(stdout, "%.*s was deleted %s ago, and its backup stays for another %s.",
+		printable_line(stdout, "%.*s was deleted %s ago, and its backup stays for another %s.%s",
 			       (int)t->name.len, t->name.p, backup_duration(backup_wall_ms() - t->deleted_ms, room),
-			       backup_duration(r->retention_ms - (backup_wall_ms() - t->deleted_ms), more));
+			       backup_duration(r->retention_ms - (backup_wall_ms() - t->deleted_ms), more),
+			       t->awaits_point ? " Its last records are not in the store yet." : "");
 }
 
 static int show_status(struct kc *k, const struct cli *c)
@@ -262,7 +263,9 @@ static void print_verification(const struct verification *v)
 	printf("The %s of %s is %s: %llu records in %u partitions were read.\n",
 	       backup_is_point(s) ? "point" : "backup", backup_time(s->snapshot.time_ms, time),
 	       s->faults == 0 ? "whole" : "damaged", (unsigned long long)v->records, v->partitions);
-	if (backup_is_point(s) && !backup_is_exact(s))
+	if (s->snapshot.is_partly_exact)
+		puts("It is exact, except for some partitions that are older.");
+	else if (backup_is_point(s) && !backup_is_exact(s))
 		printf("It is %s.\n", describe_point(s->name));
 }
 

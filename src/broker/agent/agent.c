@@ -505,7 +505,7 @@ static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint3
 		};
 		int rc = auth_cache_covers(c.path) ? agent_security_apply(a, &c) : meta_apply(m, &c);
 
-		a->gone |= v[i].deleted;
+		a->gone |= v[i].deleted || a->keeps_deleted;
 		bool is_unpublished = meta_tiers_in_catalog(c.path) ||
 				      (meta_backups_cover(c.path) && !str_is(c.path, META_BACKUP_PATH));
 
@@ -624,6 +624,7 @@ static void on_tick(struct loop_timer *t)
 	}
 	if (a->published && !a->gone && !a->dirty && !a->failed && current(a) && agent_may_act(a))
 		agent_tidy_directories(a);
+	a->gone |= a->keeps_deleted;	/* their time, or the volume's room, may have run out */
 	timer(a, t, TICK_US);		/* the turn hook looks at the jobs */
 }
 

@@ -134,6 +134,7 @@ struct agent {
 	uint32_t lost, lost_logged;	/* those whose last copy is in another log directory */
 	uint64_t leader_changes;	/* of the mirror, when the last image was published */
 	uint64_t replica_changes;	/* of the mirror, when slots were freed last */
+	bool keeps_deleted;		/* a slot of a deleted topic waits for the backup */
 	bool none_deleting;		/* no slot is DELETING; unknown at the start */
 	struct stalls stalls;		/* of its tick */
 	uint64_t renewed_ms;		/* last call of agent_renew_lease() */

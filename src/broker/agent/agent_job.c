@@ -18,6 +18,7 @@
 #include "broker/forward.h"
 #include "broker/tallies.h"
 #include "controller/admin.h"
+#include "meta/admin/backup_requests.h"
 #include "meta/admin/tier_requests.h"
 #include "meta/admin/update_mirror.h"
 #include "meta/admin/upgrade.h"
@@ -31,7 +32,7 @@
 #define ANSWER_MAX (64u << 20)
 #define METRICS_PAGE_MAX ((size_t)15 << 20)	/* leaves room for the problems in a forwarded frame */
 #define DEADLINE_US (UINT64_C(10) * 1000000)
-#define POINT_WAIT_US (UINT64_C(8) * 1000000)	/* of a deletion, and at most half of its timeout */
+#define POINT_WAIT_US (UINT64_C(8) * 1000000)	/* for a restore point, and at most half of its timeout */
 #define RETRY_US 20000
 #define TURN_US 50000			/* then others have their turn, and the supervisor sees that we live */
 #define HEAD_BYTES 12			/* id, version, listener, peer length */
@@ -66,6 +67,7 @@ struct job {
 	uint64_t ids;			/* struct control */
 	int64_t zxid;			/* of the batch */
 	int64_t round;			/* not 0: a deletion that waits for this round of the backup */
+	bool awaits_name;		/* a creation that waits for the last point of a deleted topic */
 	struct quorum_inquiry *inquiry;	/* DescribeQuorum, DescribeProblems, and those about an upgrade */
 	struct problem_list problems;	/* DescribeProblems */
 	struct buf metrics_page;	/* likewise, if it was asked for */
@@ -517,6 +519,27 @@ static void answer_at_hand(struct agent *a)
 	job_free(j);
 }
 
+/* BACKUP-11 */
+static bool needs_kept_name(const struct job *j)
+{
+	const struct create_topics_request *q = j->req;
+	int64_t now_ms = cluster_now_ms(j->a->env);
+
+	for (int32_t i = 0; i < q->topics_n && !q->validate_only; i++)
+		if (meta_backup_keeps_name(j->a->m, q->topics[i].name, now_ms))
+			return true;
+	return false;
+}
+
+static bool is_waiting(const struct job *j, bool inquiring)
+{
+	if (j->awaits_name)
+		return needs_kept_name(j);
+	if (j->round != 0)
+		return agent_awaits_point(j->a, j->round);
+	return j->a->image_zxid < j->zxid || is_taking_effect(j) || inquiring;	/* J2 */
+}
+
 bool agent_jobs(struct agent *a)
 {
 	uint64_t now = agent_now_us(a), end = now + TURN_US;
@@ -542,10 +565,7 @@ bool agent_jobs(struct agent *a)
 			at = &j->next;
 			continue;
 		}
-		/* J2 */
-		if ((j->round != 0 ? agent_awaits_point(a, j->round) :
-				     a->image_zxid < j->zxid || is_taking_effect(j) || inquiring) &&
-		    now < j->deadline_us) {
+		if (is_waiting(j, inquiring) && now < j->deadline_us) {
 			at = &j->next;
 			continue;
 		}
@@ -554,8 +574,9 @@ bool agent_jobs(struct agent *a)
 			a->env->log(a->env, LOG_WARN,
 				    "topics are deleted without a last restore point: the backup is too slow", NULL,
 				    "`moldau backup status` says what waits.");
-		if (j->round != 0 || (is_about_upgrade(j) && !j->decided)) {
+		if (j->round != 0 || j->awaits_name || (is_about_upgrade(j) && !j->decided)) {
 			j->round = 0;
+			j->awaits_name = false;
 			j->deadline_us = now + DEADLINE_US;
 			enqueue(is_at_hand(j) ? &a->at_hand_end : &a->queue_end, j);
 			a->env->loop->calls->timer_set(a->env->loop, &a->soon, 0);
@@ -567,6 +588,9 @@ bool agent_jobs(struct agent *a)
 			describe_problems(j);
 		else if (j->api->key == KAFKA_DESCRIBE_QUORUM)
 			quorum_inquiry_respond(j->inquiry, j->req, j->res);
+		if (j->api->key == KAFKA_DELETE_TOPICS && agent_makes_points(a) &&
+		    control_keeps_deleted_logs(a->m, a->env->conf))
+			(void)agent_ask_for_point(a);
 		count_unclean_elections(j);
 		send_answer(j, FORWARD_ANSWER, true);
 		job_free(j);
@@ -618,24 +642,37 @@ static uint64_t deadline(const struct job *j)
 	return agent_now_us(j->a) + (us < DEADLINE_US ? us : DEADLINE_US);
 }
 
-/* True: the job would delete a topic, and first waits for a restore point. */
+static void wait_for_backup(struct job *j, int32_t timeout_ms)
+{
+	uint64_t wait_us = timeout_ms > 0 ? (uint64_t)timeout_ms * 1000 / 2 : POINT_WAIT_US;
+
+	j->deadline_us = agent_now_us(j->a) + (wait_us < POINT_WAIT_US ? wait_us : POINT_WAIT_US);
+	j->next = j->a->waiting;
+	j->a->waiting = j;
+}
+
+/*
+ * True: the job first waits for the last point of a topic. A deletion does so only while its logs could not wait
+ * instead, as during an upgrade.
+ */
 static bool await_last_point(struct job *j)
 {
 	struct agent *a = j->a;
 
-	if (j->api->key != KAFKA_DELETE_TOPICS || !agent_makes_points(a))
+	if (j->api->key == KAFKA_CREATE_TOPICS && a->synced && needs_kept_name(j)) {
+		j->awaits_name = true;
+		wait_for_backup(j, ((struct create_topics_request *)j->req)->timeout_ms);
+		return true;
+	}
+	if (j->api->key != KAFKA_DELETE_TOPICS || !agent_makes_points(a) ||
+	    control_keeps_deleted_logs(a->m, a->env->conf))
 		return false;
 	decide(j);
 	j->decided = false;
 	if (j->x.ops_n == 0)
 		return false;
-	int32_t timeout_ms = ((struct delete_topics_request *)j->req)->timeout_ms;
-	uint64_t wait_us = timeout_ms > 0 ? (uint64_t)timeout_ms * 1000 / 2 : POINT_WAIT_US;
-
 	j->round = agent_ask_for_point(a);
-	j->deadline_us = agent_now_us(a) + (wait_us < POINT_WAIT_US ? wait_us : POINT_WAIT_US);
-	j->next = a->waiting;
-	a->waiting = j;
+	wait_for_backup(j, ((struct delete_topics_request *)j->req)->timeout_ms);
 	return true;
 }
 

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/text.h"
 #include "broker/agent/agent.h"
+#include "broker/agent/backup.h"
 #include "controller/partition.h"
 #include "meta/level.h"
 #include "part/history.h"
@@ -355,6 +356,7 @@ void agent_parts_gone(struct agent *a)
 {
 	struct part_table *table = a->env->table;
 
+	a->keeps_deleted = false;
 	for (uint32_t slot = 0; slot < part_slots_end(table); slot++) {
 		enum part_state s = part_slot_state(table, slot);
 		struct part_key key;
@@ -367,6 +369,10 @@ void agent_parts_gone(struct agent *a)
 
 		if (!agent_replica_is_gone(a, t, key.partition) && (t->version < 0 || uuid_eq(&t->id, &key.topic_id)))
 			continue;
+		if (!t && agent_keeps_for_backup(a, slot, &key)) {
+			a->keeps_deleted = true;
+			continue;
+		}
 		a->none_deleting = false;
 		if (t && uuid_eq(&t->id, &key.topic_id))
 			keep_other_history(a, slot);

@@ -35,6 +35,8 @@ static bool put_aside(struct agent *a, const char *name, struct log_path *ret)
 	log_path_add(&from, name);
 	if (log_topic_id_read(d, from.s, &id) != OK)
 		return false;		/* not one of ours */
+	if (a->keeps_deleted && part_slot_find(a->env->table, &id, partition) != PART_SLOT_NONE)
+		return false;		/* the backup still reads it */
 	memcpy(text, topic.p, (size_t)topic.len);
 	log_path_aside(ret, a->env->log_dir, text, partition, &id, LOG_STRAY);
 	return d->calls->rename(d, from.s, ret->s) == OK && !deleted_topics_contain(a->m, &id);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "auth/encoding.h"
+#include "broker/backup_waits.h"
 #include "broker/security.h"
 #include "meta/admin/backup_requests.h"
 #include "meta/level.h"
@@ -165,6 +166,30 @@ int64_t agent_ask_for_point(struct agent *a)
 bool agent_awaits_point(const struct agent *a, int64_t round)
 {
 	return agent_makes_points(a) && meta_backup_round(a->m)->finished_number < round;
+}
+
+bool agent_keeps_for_backup(const struct agent *a, uint32_t slot, const struct part_key *key)
+{
+	const struct meta_backup_node *node = meta_backup_node(a->m, BACKUP_TOPICS, &key->topic_id, -1);
+	struct backup_topic topic;
+	struct part_view view;
+	struct arena arena;
+
+	if (!node || node->keep_until_ms == 0 || node->keep_until_ms <= cluster_now_ms(a->env))
+		return false;
+	/* The topic may have been deleted to make room. */
+	if (!backup_has_room_to_wait(a->env))
+		return false;
+	if (part_view(a->env->table, slot, &key->topic_id, &view) != OK || !view.leads)
+		return false;
+	arena_init(&arena, 256, 8 * (size_t)META_BACKUP_VALUE_MAX);
+	/* An earlier leader may lack records that its successor has committed. */
+	bool is_last_leader = meta_backup_decode(node, &wire_backup_topic, &arena, &topic) &&
+			      key->partition < topic.leader_epochs_n &&
+			      topic.leader_epochs[key->partition] == view.leader_epoch;
+
+	arena_release(&arena);
+	return is_last_leader;
 }
 
 bool agent_is_restoring(const struct agent *a)

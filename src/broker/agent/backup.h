@@ -17,6 +17,8 @@ bool agent_makes_points(const struct agent *a);
 /* Asks for a point that begins from now on. Returns the argument for agent_awaits_point(), which is above 0. */
 int64_t agent_ask_for_point(struct agent *a);
 bool agent_awaits_point(const struct agent *a, int64_t round);
+/* BACKUP-11: whether the replica in this slot, whose topic is deleted, has to stay for its last point. */
+bool agent_keeps_for_backup(const struct agent *a, uint32_t slot, const struct part_key *key);
 bool agent_is_restoring(const struct agent *a);
 
 #endif

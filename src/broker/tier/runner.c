@@ -16,11 +16,14 @@ bool tier_lane_has_room(const struct tier *t, enum tier_lane lane)
 		[TIER_LANE_RESTART] = 32,
 		[TIER_LANE_REPAIR] = 8,
 		[TIER_LANE_VERIFY] = 16,
-		[TIER_LANE_BACKUP] = 16,
+		[TIER_LANE_BACKUP] = 48,
 		[TIER_LANE_BACKUP_UPKEEP] = 8,
 		[TIER_LANE_DOWNLOAD] = 16,
 	};
 
+	/* One large upload uses the rate up for as long as it runs, and would stop the backup of all others. */
+	if (lane == TIER_LANE_BACKUP && t->running[lane] == 1 && t->slow_backups == 1)
+		return true;
 	if ((lane == TIER_LANE_UPLOAD || lane == TIER_LANE_BACKUP) && t->limits.tier_copy_rate != 0 &&
 	    atomic_load(&t->throttle) > tier_now_us(t) + UPLOAD_ADVANCE_US)
 		return false;

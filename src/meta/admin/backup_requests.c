@@ -92,6 +92,7 @@ void control_describe_backup(struct control *x, const struct uuid *cluster_id, s
 		.has_points = meta_backup_has_points(x->m),
 		.point_ms = meta_backup_round(x->m)->point_ms,
 		.is_exact = meta_backup_round(x->m)->is_exact,
+		.locked_until_ms = meta_backup_round(x->m)->locked_until_ms,
 		.is_pinned = state->is_pinned,
 		.brokers = control_placeable(x),
 		.retention_ms = meta_broker_number(x->m, x->conf, x->node, "backup.retention.ms"),
@@ -111,7 +112,8 @@ void control_describe_backup(struct control *x, const struct uuid *cluster_id, s
 		if (meta_backup_decode(topics.v[i], &wire_backup_topic, x->arena, &topic) && topic.deleted_ms > 0 &&
 		    !topic.is_discarded && !meta_topic_internal(topic.name))
 			ret->deleted_topics[ret->deleted_topics_n++] = (struct describe_backup_response_deleted_topic){
-				control_text(x, "", topic.name, ""), topic.deleted_ms };
+				control_text(x, "", topic.name, ""), topic.deleted_ms, topic.keep_until_ms > x->now_ms
+			};
 	for (uint32_t i = 0; i < x->m->topics_n; i++)
 		if (topic_is_restoring(x->m->topics[i]->mirror))
 			ret->downloads[ret->downloads_n++] = describe_download(x, x->m->topics[i]);
@@ -138,6 +140,59 @@ void control_delete_backup(struct control *x, const struct delete_backup_request
 	ret->error_code = live ? KAFKA_INVALID_REQUEST : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 	ret->error_message = live ? STR("The topic exists. Delete it first, or set backup.enable=false for it.") :
 				    STR("The backup has no deleted topic of this name.");
+}
+
+/* The node may be missing or behind, since only a round brings it up to date. */
+static void describe_deleted_topic(struct control *x, const struct meta_topic *t, struct backup_topic *topic)
+{
+	const struct image_conf conf = meta_resolve_topic_conf(x->m, x->conf, x->node, t);
+	const struct meta_conf *own = meta_conf(x->m, "topics", str_of(t->name));
+
+	topic->id = t->id;
+	topic->name = str_of(t->name);
+	topic->partitions = t->parts_n;
+	topic->replication_factor = (int16_t)meta_replication_factor(&t->parts[0]);
+	topic->retention_ms = conf.retention_ms;
+	topic->retention_bytes = conf.retention_bytes;
+	topic->cleanup = (int8_t)conf.cleanup;
+	topic->is_tiered = conf.tiered;
+	topic->is_excluded = !conf.backed_up;
+	topic->settings_n = own ? (int32_t)own->kv_n : 0;
+	topic->settings = control_alloc(x, (size_t)topic->settings_n, sizeof *topic->settings);
+	for (size_t i = 0; own && i < own->kv_n; i++)
+		topic->settings[i] =
+			(struct backup_topic_setting){ str_of(own->kv[2 * i]), str_of(own->kv[2 * i + 1]) };
+	topic->leader_epochs_n = t->parts_n;
+	topic->leader_epochs = control_alloc(x, (size_t)t->parts_n, sizeof *topic->leader_epochs);
+	for (int32_t p = 0; p < t->parts_n; p++)
+		topic->leader_epochs[p] = t->parts[p].leader_epoch;
+}
+
+bool control_keeps_deleted_logs(const struct meta *m, const struct conf *conf)
+{
+	return meta_backup_keeps_deleted(m) && conf_int(conf, "backup.wait.max.ms") > 0;
+}
+
+void control_keep_logs_for_backup(struct control *x, const struct meta_topic *t)
+{
+	const struct meta_backup_node *node = meta_backup_node(x->m, BACKUP_TOPICS, &t->id, -1);
+	struct backup_topic topic;
+	struct buf value;
+
+	if (!control_keeps_deleted_logs(x->m, x->conf))
+		return;
+	/* All that a topic has while it is being restored is in the store. */
+	if (t->parts_n == 0 || topic_is_restoring(t->mirror) || meta_topic_internal(str_of(t->name)))
+		return;
+	if (!meta_backup_decode(node, &wire_backup_topic, x->arena, &topic))
+		topic = (struct backup_topic){ .partitions = 0 };
+	describe_deleted_topic(x, t, &topic);
+	topic.deleted_ms = x->now_ms;
+	topic.keep_until_ms = x->now_ms + conf_int(x->conf, "backup.wait.max.ms");
+	meta_put_backup(&value, &wire_backup_topic, &topic);
+	control_op(x, node ? META_SET : META_CREATE,
+		   meta_backup_path(BACKUP_TOPICS, &t->id, -1, control_alloc(x, META_PATH_MAX, 1)), &value,
+		   node ? node->version : -1);
 }
 
 /* ---- restoring ---- */
@@ -398,6 +453,12 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 	}
 	if (resume_topic(x, q->name, &download))
 		return;
+	/* The command of an earlier release does not wait, and would bring the topic back without its last records. */
+	if (meta_backup_keeps_name(x->m, topic.name, x->now_ms)) {
+		refuse(ret, KAFKA_POLICY_VIOLATION,
+		       STR("The last records of the deleted topic are not in the store yet. Try again soon."));
+		return;
+	}
 	bool adopts = state->is_restoring && !state->is_clone && uuid_eq(&download.source_id, &state->backup_id) &&
 		      str_eq(q->name, topic.name) && download.until_ms < 0 && topic.deleted_ms == 0 &&
 		      !meta_backup_node(x->m, BACKUP_TOPICS, &topic.id, -1);

@@ -1,6 +1,7 @@
 /* topic_deletion.c - DeleteTopics. */
 #include "meta/admin/admin.h"
 #include "meta/admin/refuse.h"
+#include "meta/admin/backup_requests.h"
 #include "meta/deleted_topics.h"
 #include "wire/kafka_error.h"
 
@@ -70,6 +71,7 @@ static void put_delete(struct control *x, const struct meta_topic *t)
 	control_op(x, META_DELETE, control_path(x, "/topics", name, -1), NULL, t->version);
 	if (c)
 		control_op(x, META_DELETE, control_path(x, "/config/topics", name, -1), NULL, c->version);
+	control_keep_logs_for_backup(x, t);
 }
 
 /*

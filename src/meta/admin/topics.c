@@ -4,6 +4,7 @@
 #include "meta/admin/refuse.h"
 #include "meta/mirrors.h"
 #include "meta/level.h"
+#include "meta/backups.h"
 #include "wire/kafka_error.h"
 
 #define PARTITIONS_A_REQUEST 10000	/* Kafka's limit */
@@ -451,6 +452,11 @@ static int16_t create_one(struct control *x, const struct create_topics_request 
 	int16_t rc = control_full(x) ? refuse(msg, KAFKA_INVALID_REQUEST, CONTROL_TOO_MUCH) :
 		     check_new(x, q, idx, before, rival, msg);
 
+	/* BACKUP-11: its replicas would take the directories of the logs that wait. */
+	if (rc == KAFKA_NONE && !q->validate_only && meta_backup_keeps_name(x->m, t->name, x->now_ms))
+		rc = refuse(msg, KAFKA_REQUEST_TIMED_OUT,
+			    STR("The last records of a deleted topic of this name are not in the backup yet. "
+				"Try again, or give that topic's backup up with `moldau backup delete --topic NAME`."));
 	if (rc == KAFKA_NONE)
 		rc = plan_configs(x, t, p, msg);
 	if (rc == KAFKA_NONE)

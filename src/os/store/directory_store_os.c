@@ -359,7 +359,7 @@ struct store_backend *directory_store_new(const char *root, const char *prefix, 
 {
 	struct directory_store *store = mem_alloc(sizeof *store);
 
-	store->backend = (struct store_backend){ run, mem_free, timeout_ms };
+	store->backend = (struct store_backend){ .run = run, .free_thread_state = mem_free, .timeout_ms = timeout_ms };
 	store->root = mem_strdup(root, strlen(root));
 	store->prefix = mem_strdup(prefix, strlen(prefix));
 	return &store->backend;

@@ -33,6 +33,8 @@
 enum lane_kind { LANE_GET, LANE_PUT, LANE_OTHER, LANES };
 
 static const unsigned threads_max[LANES] = { [LANE_GET] = 32, [LANE_PUT] = 16, [LANE_OTHER] = 8 };
+/* A request to S3 takes some 40 ms whatever its size, and a backup makes thousands in each round. */
+static const unsigned remote_threads_max[LANES] = { [LANE_GET] = 32, [LANE_PUT] = 64, [LANE_OTHER] = 32 };
 
 struct queue {
 	struct store_job *first, **tail;
@@ -674,7 +676,10 @@ struct store *store_pool_new(struct loop_os *loop, struct store_backend *backend
 	pool->store.calls = &calls;
 	pool->backend = backend;
 	for (int i = 0; i < LANES; i++)
-		pool->lanes[i] = (struct lane){ .pool = pool, .threads_max = threads_max[i] };
+		pool->lanes[i] = (struct lane){
+			.pool = pool,
+			.threads_max = backend->is_remote ? remote_threads_max[i] : threads_max[i],
+		};
 	pool->loop = loop ? loop_os_port(loop) : NULL;
 	pool->watch = (struct loop_timer){ .fire = on_watch, .user = pool };
 	must(pthread_mutex_init(&pool->mutex, NULL) == 0 && pthread_mutex_init(&pool->backend_mutex, NULL) == 0);

@@ -24,6 +24,7 @@ struct store_backend {
 	int (*run)(struct store_backend *backend, struct store_job *job, struct store_op *op);
 	void (*free_thread_state)(void *state);	/* see store_job_thread_state(); not called for NULL */
 	uint32_t timeout_ms;		/* without progress; 0: run() never hangs */
+	bool is_remote;			/* its requests mostly wait, so it gets more threads */
 };
 
 /* Lives as long as the process. With loop NULL, the caller uses store_pool_wait() in place of a loop. */

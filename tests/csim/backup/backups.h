@@ -37,6 +37,8 @@ const char *backups_unfinished(void);
 void backups_follow_quorum(void);
 void backups_note_put(const struct sim_object *object);
 void backups_note_delete(const struct sim_object *object);
+/* Its topic has gone, and still has its id. */
+void backups_note_deletion(const struct partition *p);
 /* COMMITTER_GROUP sends this offset for the first time. */
 void backups_note_commit(int64_t offset);
 /* Of all points that were ever stored, in their order. */

@@ -8,6 +8,7 @@
 #include "meta/backups.h"
 
 #define ROUNDS_MAX 8192
+#define DELETED_MAX 256
 #define COMMITS_MAX 4096
 #define CLOCK_MARGIN_US (100 * MS)
 #define WALL_START_MS INT64_C(1700000000000)
@@ -28,7 +29,16 @@ struct seen_round {
 	bool is_comparable;		/* no careless operator rewrites the history after it */
 };
 
+struct deleted_partition {
+	struct uuid topic_id;
+	int32_t index;
+	int64_t committed;
+	uint64_t deleted_us;
+};
+
 static struct {
+	struct deleted_partition deleted[DELETED_MAX];
+	uint32_t deleted_n;
 	struct seen_round rounds[ROUNDS_MAX];
 	struct tier_name points[ROUNDS_MAX];
 	uint32_t rounds_n, points_n;
@@ -180,6 +190,28 @@ static void check_offsets_are_held_back(const struct backup_entries *entries)
 	}
 }
 
+void backups_note_deletion(const struct partition *p)
+{
+	if (backups.is_used && seen.deleted_n < DELETED_MAX)
+		seen.deleted[seen.deleted_n++] =
+			(struct deleted_partition){ p->topic->id, p->index, p->committed, world.sim.now_us };
+}
+
+/* BACKUP-11 */
+static void check_deleted_topics(const struct backup_entries *entries, const struct seen_round *round)
+{
+	for (const struct deleted_partition *p = seen.deleted; p < seen.deleted + seen.deleted_n; p++) {
+		const struct backup_entries_entry *entry = backup_find_entry(entries, &p->topic_id, p->index);
+
+		if (!entry || entry->as_of_ms != 0 || round->began_us <= p->deleted_us)
+			continue;
+		count(last_points);
+		if (entry->end < p->committed)
+			violation("POINT-LAST", "partition %d of a deleted topic ends at %lld, and had reached %lld",
+				  p->index, (long long)entry->end, (long long)p->committed);
+	}
+}
+
 /* A point that is not complete takes entries from the newest one that the store still has. */
 static bool has_lost_fallback(void)
 {
@@ -205,6 +237,7 @@ static void check_point(struct tier_name name, const struct backup_entries *entr
 		return;
 	count(checked_points);
 	check_offsets_are_held_back(entries);
+	check_deleted_topics(entries, round);
 	if (backup_name_has(name, POINT_COMPLETE))
 		check_has_all(entries, &round->began, "POINT", "when its round began");
 	if (seen.claimed && round->number > seen.claimed->number && !has_lost_fallback())

@@ -142,6 +142,7 @@ Test(backup_formats, any_one_fact_makes_a_point_inexact)
 		{ { .has_young_partition = true }, true, false },
 		{ { .has_older_partition = true }, false, true },
 		{ { .has_older_offsets = true }, false, false },
+		{ { .has_offsets_ahead = true, .has_open_commit = true }, false, true },
 	};
 
 	cr_assert(judge_point(&(struct round_facts){ 0 }).is_exact);
@@ -157,4 +158,18 @@ Test(backup_formats, any_one_fact_makes_a_point_inexact)
 	cr_assert(!broker_is_exact(&(struct broker_facts){ .has_broken_barrier = true }));
 	cr_assert(!broker_is_exact(&(struct broker_facts){ .has_moved_start = true }));
 	cr_assert(!broker_is_exact(&(struct broker_facts){ .has_moved_cut = true }));
+}
+
+Test(backup_formats, offsets_wait_for_an_older_partition_only_until_the_backup_is_behind)
+{
+	struct round_facts facts = { .has_older_partition = true };
+
+	cr_assert(!round_holds_offsets_back(&(struct round_facts){ 0 }, 60000, 60000));
+	cr_assert(round_holds_offsets_back(&facts, 60000 + BACKUP_HOLD_BACK_MS, 60000));
+	cr_assert(!round_holds_offsets_back(&facts, 60001 + BACKUP_HOLD_BACK_MS, 60000));
+	cr_assert(!round_holds_offsets_back(&facts, -1, 60000));
+	facts.has_offsets_ahead = true;
+	cr_assert(judge_point(&facts).is_partly_exact);
+	facts.has_open_commit = true;
+	cr_assert(!judge_point(&facts).is_partly_exact);
 }

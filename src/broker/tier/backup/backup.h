@@ -44,9 +44,11 @@ struct backup_partition {		/* one that this broker leads */
 	struct backup_cut cut;
 	int64_t stored_round;		/* below the cut's: an upload is due */
 	int64_t progress_ms;		/* monotonic, of that upload */
+	bool is_slow;			/* it has missed a round, or stores all of the log */
 
 	/* The last index that this leader has stored: */
 	struct backup_object index;	/* zero: there is none */
+	struct bytes index_body;	/* owned; empty if it is large */
 	uint32_t puts;			/* that have succeeded in a row */
 	uint64_t planned_sequence;	/* also if its put has failed */
 	bool is_dirty;			/* another one is needed, whatever the log says */
@@ -153,6 +155,8 @@ bool backup_uses_store(const struct tier *t);
 void backup_list_partitions_soon(struct tier *t);
 /* Brings backups->led up to date. */
 void backup_list_partitions(struct tier *t);
+/* The partition's topic, also a deleted one whose logs wait. Of that, only a few settings are known. */
+bool backup_find_topic(const struct tier *t, const struct backup_partition *p, struct image_topic *ret);
 void backup_schedule(struct tier *t);
 /* A round may be able to go on. */
 void backup_wake(struct tier *t);

@@ -93,6 +93,7 @@ void round_await_brokers(struct round *r, enum backup_phase phase)
 		if (!tier_catalog_is_ready(t) || meta_backup_round(t->catalog)->number > r->node.number)
 			tier_job_end(&r->job, E_CONFLICT);
 		if (leave_out_silent_brokers(r, phase)) {
+			r->has_unheard_broker = true;
 			if (phase != BACKUP_STORED)
 				r->facts.has_silent_broker = true;
 			round_write_node(r);	/* the others stop waiting for it when they see that */
@@ -139,5 +140,7 @@ void round_read_reports(struct round *r)
 		for (int32_t chunk = 0; chunk < b->report.chunks; chunk++)
 			if (!read_entries(r, b->id, chunk))
 				r->facts.has_lost_entries = true;
+		if (r->facts.has_lost_entries || (b->report.chunks == 0 && !b->report.is_exact))
+			r->has_unheard_broker = true;
 	}
 }

@@ -11,6 +11,7 @@
 #define HEARTBEAT_US 5000000		/* while it uploads */
 #define PATIENCE_US_MIN 2000000		/* for uploads of which none ends */
 #define PATIENCE_US_MAX 30000000
+#define SLOW_SHARE 8			/* of the interval, for uploads that are expected to take long */
 #define HOLD_MS 10000			/* renewed with each scan */
 #define CHUNK_ENTRIES 4096
 
@@ -90,6 +91,7 @@ static void send_report(struct tier *t)
 		.phase = (int8_t)m->phase,
 		.is_drained = m->is_drained,
 		.is_exact = m->round != 0 && broker_is_exact(&m->facts),
+		.keeps_deleted = true,
 		.chunks = m->phase == BACKUP_STORED ? send_entries(t) : 0,
 	};
 	char room[META_PATH_MAX];
@@ -195,7 +197,9 @@ static void cut_partitions(struct tier *t)
 			continue;
 		if (passes_over(m, p, &view))
 			continue;
-		p->progress_ms = is_pending(p) ? p->progress_ms : m->cut_mono_ms;
+		p->is_slow = is_pending(p);
+		if (!is_pending(p))
+			p->progress_ms = m->cut_mono_ms;
 		view.high_watermark = view.end;
 		p->cut = (struct backup_cut){
 			.round = m->round,
@@ -214,6 +218,7 @@ void backup_note_stored(struct tier *t, struct backup_partition *p, const struct
 {
 	t->backups->member.progress_us = tier_now_us(t);
 	p->stored_round = cut->round;
+	p->is_slow = false;
 	p->safe_ms = cut->mono_ms > p->safe_ms ? cut->mono_ms : p->safe_ms;
 	if (p->role == BACKUP_OFFSETS && cut->is_moved)
 		return;
@@ -251,17 +256,30 @@ static void collect_entries(struct tier *t)
 	}
 }
 
+/*
+ * The point waits for this broker, so it reports when no upload has ended for a while. The rest go on, and a later
+ * point gets them. A partition that is known to be slow gets less time, or it would delay every point of all others.
+ */
 static bool has_stored_enough(const struct tier *t)
 {
-	uint64_t patience_us = (uint64_t)backup_interval_ms(t) * 1000;
+	uint64_t timeout_us = (uint64_t)backup_interval_ms(t) * 1000;
+	uint32_t pending = 0, slow = 0;
 
-	patience_us = patience_us < PATIENCE_US_MIN ? PATIENCE_US_MIN : patience_us;
-	patience_us =
-		patience_us > PATIENCE_US_MAX && t->running[TIER_LANE_BACKUP] == 0 ? PATIENCE_US_MAX : patience_us;
-	for (uint32_t i = 0; i < t->backups->led.n; i++)
-		if (is_pending(backup_led(t, i)))
-			return tier_now_us(t) > t->backups->member.progress_us + patience_us;
-	return true;
+	for (uint32_t i = 0; i < t->backups->led.n; i++) {
+		const struct backup_partition *p = backup_led(t, i);
+
+		pending += is_pending(p);
+		slow += is_pending(p) && p->is_slow;
+	}
+	if (pending == 0)
+		return true;
+	if (slow == pending)
+		timeout_us /= SLOW_SHARE;
+	if (timeout_us < PATIENCE_US_MIN)
+		timeout_us = PATIENCE_US_MIN;
+	if (timeout_us > PATIENCE_US_MAX && t->running[TIER_LANE_BACKUP] == 0)
+		timeout_us = PATIENCE_US_MAX;
+	return tier_now_us(t) > t->backups->member.progress_us + timeout_us;
 }
 
 /* ---- the round ---- */
@@ -369,6 +387,9 @@ void backup_follow_round(struct tier *t)
 	struct backup_member *m = &t->backups->member;
 	bool takes_part = is_invited(t);
 
+	/* The manager takes a deleted partition that is not reported for lost, so the list must be of this round. */
+	if (takes_part && m->round != meta_backup_round(t->catalog)->number)
+		backup_list_partitions_soon(t);
 	if (takes_part)
 		backup_list_partitions(t);
 	if (!takes_part && m->round != 0)

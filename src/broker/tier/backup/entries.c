@@ -8,6 +8,8 @@
 #include "base/text.h"
 #include "broker/tier/backup/round.h"
 
+#define TRANSACTION_SUBJECT "a transaction or its coordinator"
+
 static int by_partition_and_newest_epoch(const void *a, const void *b)
 {
 	const struct backup_entries_entry *x = a, *y = b;
@@ -135,14 +137,47 @@ static void add_records(struct round *r, const struct meta_topic *topic)
 	}
 }
 
+/*
+ * BACKUP-11. It is the topic's last point unless a later one can have more. A partition that no broker has reported has
+ * lost its log, as by a restart, if all of them were heard.
+ */
+static void add_deleted_topic(struct round *r, struct round_deleted *deleted)
+{
+	char name[META_NAME_MAX + 1] = "";
+	const struct meta_topic topic = { .name = name, .id = deleted->topic.id, .parts_n = deleted->topic.partitions };
+
+	memcpy(name, deleted->topic.name.p, (size_t)deleted->topic.name.len);
+	add_records(r, &topic);
+	/* A cut that was made before the deletion lacks the records that came in between. */
+	deleted->has_last_point = has_id(&r->deleted_before, &topic.id);
+	for (int32_t p = 0; p < topic.parts_n; p++) {
+		const struct backup_entries_entry *reported = find_reported(r, &topic.id, p);
+		bool may_get_more = reported ? !is_current(r, reported) : r->has_unheard_broker;
+
+		if (may_get_more)
+			deleted->has_last_point = false;
+	}
+}
+
 /* BACKUP-10: with the previous point's offsets, an application repeats records and skips none. */
 static void add_offsets(struct round *r, const struct meta_topic *topic)
 {
-	bool holds_back = round_may_skip_records(&r->facts) && !mutant(BACKUP_OFFSETS_AHEAD);
+	int64_t complete_ms = r->node.complete_ms > 0 ? r->node.complete_ms : r->node.first_ms;
+
+	r->holds_offsets = round_holds_offsets_back(&r->facts, r->began_ms - complete_ms, backup_interval_ms(r->job.t));
+	/* To keep offsets that are ahead already would only hide that they are. */
+	if (r->previous.has_offsets_ahead && find_previous(r, &topic->id, 0))
+		r->holds_offsets = false;
+	r->facts.has_offsets_ahead = round_may_skip_records(&r->facts) && !r->holds_offsets;
+	bool holds_back = r->holds_offsets && !mutant(BACKUP_OFFSETS_AHEAD);
 
 	for (int32_t p = 0; p < topic->parts_n; p++)
 		if (add_entry(r, topic, p, holds_back ? NULL : find_reported(r, &topic->id, p)))
 			r->facts.has_older_offsets = true;
+	if (r->facts.has_older_offsets && r->previous.has_offsets_ahead)
+		r->facts.has_offsets_ahead = true;
+	if (r->facts.has_offsets_ahead && !r->subject[0])
+		memcpy(r->subject, TRANSACTION_SUBJECT, sizeof TRANSACTION_SUBJECT);
 }
 
 /* __transaction_state is not stored. Its entries only say that each coordinator has held its commits at the barrier. */
@@ -166,6 +201,8 @@ void round_choose_entries(struct round *r)
 
 	for (uint32_t i = 0; i < state->topics_n; i++)
 		partitions += (size_t)state->topics[i]->parts_n;
+	for (uint32_t i = 0; i < r->metadata.deleted_n; i++)
+		partitions += (size_t)r->metadata.deleted[i].topic.partitions;
 	r->entries.entries = mem_alloc((partitions + 1) * sizeof *r->entries.entries);
 	log_sort(r->reported.entries, (uint32_t)r->reported.entries_n, sizeof *r->reported.entries,
 		 by_partition_and_newest_epoch);
@@ -174,9 +211,12 @@ void round_choose_entries(struct round *r)
 
 		if (strcmp(topic->name, "__transaction_state") == 0)
 			check_coordinators(r, topic);
-		else if (topic != offsets && !topic_is_restoring(topic->mirror))
+		else if (topic != offsets && !topic_is_restoring(topic->mirror) &&
+			 !round_knows_as_deleted(r, &topic->id))
 			add_records(r, topic);
 	}
+	for (uint32_t i = 0; i < r->metadata.deleted_n; i++)
+		add_deleted_topic(r, &r->metadata.deleted[i]);
 	/* Last, since they depend on what all others lack. */
 	if (offsets)
 		add_offsets(r, offsets);

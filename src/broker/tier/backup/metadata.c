@@ -25,65 +25,123 @@ static void send_ops(struct round *r)
 	r->metadata.ops.len = 0;
 }
 
-/* The purge of a deleted tiered topic also removes its backup, and waits for late puts. */
-void round_expire_topics(struct round *r)
+static void write_topic(struct round *r, const struct backup_topic *topic, int32_t version)
 {
-	struct tier_job *job = &r->job;
-	const struct backup_topic *v = (struct backup_topic *)(void *)r->metadata.expired.p;
-	size_t n = r->metadata.expired.len / sizeof *v;
 	char room[META_PATH_MAX];
 	struct buf value;
 
-	if (n > 0 && !job->t->catalog->has_tiers_directory)
-		tier_create_ignoring_result(job->t, STR(META_TIERS_PATH), BYTES_NULL);
-	for (size_t i = 0; i < n; i++) {
-		bool has_node = meta_tier_topic(job->t->catalog, &v[i].id) != NULL;
+	meta_put_backup(&value, &wire_backup_topic, topic);
+	add_op(r, version >= 0 ? Q_SET : Q_CREATE, meta_backup_path(BACKUP_TOPICS, &topic->id, -1, room),
+	       round_keep(r, value.p, value.len), version);
+	buf_release(&value);
+}
 
-		buf_init(&value, META_PATH_MAX);
-		meta_put_tier_topic(&value, v[i].name);
-		add_op(r, has_node ? Q_CHECK : Q_CREATE, meta_tier_path(&v[i].id, -1, room),
-		       round_keep(r, value.p, value.len), -1);
-		add_op(r, Q_DELETE, meta_backup_path(BACKUP_TOPICS, &v[i].id, -1, room), BYTES_NULL, -1);
-		buf_release(&value);
+static void stop_keeping_logs(struct backup_topic *topic)
+{
+	topic->keep_until_ms = 0;
+	topic->leader_epochs_n = 0;
+	topic->is_tiered = false;
+	topic->is_excluded = false;
+}
+
+static void name_last_point(const struct round *r, struct backup_topic *topic)
+{
+	topic->last_sequence = (int64_t)round_manager(r)->previous.version;
+	topic->last_random = (int64_t)round_manager(r)->previous.random;
+}
+
+/* The purge of a deleted tiered topic also removes its backup, and waits for late puts. */
+static void hand_to_purge(struct round *r, const struct round_deleted *expired)
+{
+	const struct uuid *id = &expired->topic.id;
+	bool has_node = meta_tier_topic(r->job.t->catalog, id) != NULL;
+	char room[META_PATH_MAX];
+	struct buf value;
+
+	buf_init(&value, META_PATH_MAX);
+	meta_put_tier_topic(&value, expired->topic.name);
+	add_op(r, has_node ? Q_CHECK : Q_CREATE, meta_tier_path(id, -1, room), round_keep(r, value.p, value.len), -1);
+	/* With its version, since a restore may have brought the topic back meanwhile. */
+	add_op(r, Q_DELETE, meta_backup_path(BACKUP_TOPICS, id, -1, room), BYTES_NULL, expired->version);
+	buf_release(&value);
+}
+
+void round_release_topics(struct round *r)
+{
+	const struct round_deleted *expired = (struct round_deleted *)(void *)r->metadata.expired.p;
+	size_t n = r->metadata.expired.len / sizeof *expired;
+
+	if (n > 0 && !r->job.t->catalog->has_tiers_directory)
+		tier_create_ignoring_result(r->job.t, STR(META_TIERS_PATH), BYTES_NULL);
+	for (size_t i = 0; i < n; i++)
+		hand_to_purge(r, &expired[i]);
+	for (uint32_t i = 0; i < r->metadata.deleted_n; i++) {
+		struct round_deleted *deleted = &r->metadata.deleted[i];
+
+		if (!deleted->has_last_point)
+			continue;
+		stop_keeping_logs(&deleted->topic);
+		if (r->has_point)	/* or else a restore takes its newest indexes */
+			name_last_point(r, &deleted->topic);
+		write_topic(r, &deleted->topic, deleted->version);
 	}
 	send_ops(r);
 }
 
 /* ---- the topics' nodes ---- */
 
-/* The point after its deletion may have come much later, and until then the one before stands. */
+/* Of a deleted topic. */
 static bool has_expired(const struct round *r, const struct backup_topic *topic)
 {
-	const struct backup_listing *points = &r->job.t->backups->manager.snapshots;
+	const struct backup_listing *points = &round_manager(r)->snapshots;
 
+	if (topic->is_discarded)
+		return true;
+	if (topic->keep_until_ms > 0)
+		return false;
+	/* The point after its deletion may have come much later, and until then the one before stands. */
 	if (r->makes_point && points->n > 0 && points->v[0].name.version <= (uint64_t)topic->last_sequence)
 		return false;
 	return backup_has_expired(r->job.t, topic->deleted_ms);
 }
 
+/* The catalog's copy of the topic does not outlast a wait. */
+static struct round_deleted keep_deleted(struct round *r, struct bytes message, int32_t version)
+{
+	struct round_deleted deleted = { .version = version };
+
+	if (wire_decode(&wire_backup_topic, 0, message.p, (size_t)message.len, &r->arena, &deleted.topic) != OK)
+		r->is_too_large = true;
+	return deleted;
+}
+
 static void add_topic(struct round *r, const struct backup_topic *topic)
 {
-	const struct tier *t = r->job.t;
-	const struct meta_backup_node *node = meta_backup_node(t->catalog, BACKUP_TOPICS, &topic->id, -1);
+	const struct meta_backup_node *node = meta_backup_node(r->job.t->catalog, BACKUP_TOPICS, &topic->id, -1);
 	struct bytes message = round_keep_message(r, &wire_backup_topic, topic);
-	char room[META_PATH_MAX];
-	struct buf value;
+	int32_t version = node ? node->version : -1;
 
-	if (topic->deleted_ms > 0 && (topic->is_discarded || has_expired(r, topic))) {
-		struct backup_topic copy = {
-			.id = topic->id, .name = str_of_bytes(round_keep(r, topic->name.p, (size_t)topic->name.len))
-		};
-
-		buf_put(&r->metadata.expired, &copy, sizeof copy);
-	} else {
-		r->snapshot.topics[r->snapshot.topics_n++] = message;
+	if (!node || !str_eq(str_of_bytes(node->message), str_of_bytes(message))) {
+		write_topic(r, topic, version);
+		version++;
 	}
-	if (node && str_eq(str_of_bytes(node->message), str_of_bytes(message)))
+	if (topic->deleted_ms > 0 && has_expired(r, topic)) {
+		struct round_deleted expired = keep_deleted(r, message, version);
+
+		buf_put(&r->metadata.expired, &expired, sizeof expired);
 		return;
-	meta_put_backup(&value, &wire_backup_topic, topic);
-	add_op(r, node ? Q_SET : Q_CREATE, meta_backup_path(BACKUP_TOPICS, &topic->id, -1, room),
-	       round_keep(r, value.p, value.len), node ? node->version : -1);
-	buf_release(&value);
+	}
+	r->snapshot.topics[r->snapshot.topics_n++] = message;
+	if (topic->keep_until_ms > 0)
+		r->metadata.deleted[r->metadata.deleted_n++] = keep_deleted(r, message, version);
+}
+
+bool round_knows_as_deleted(const struct round *r, const struct uuid *topic_id)
+{
+	for (uint32_t i = 0; i < r->metadata.deleted_n; i++)
+		if (uuid_eq(&r->metadata.deleted[i].topic.id, topic_id))
+			return true;
+	return false;
 }
 
 /* False: this broker's image does not have it yet. */
@@ -129,13 +187,18 @@ static bool exists(const struct round *r, const struct backup_topic *topic)
 
 static void add_if_deleted(struct round *r, struct backup_topic *topic)
 {
-	if (exists(r, topic))
+	bool was_kept = topic->keep_until_ms > 0;
+
+	if (!was_kept && exists(r, topic))
 		return;
-	if (topic->deleted_ms == 0 && backup_find_entry(&r->previous_entries, &topic->id, 0)) {
-		topic->last_sequence = (int64_t)r->job.t->backups->manager.previous.version;
-		topic->last_random = (int64_t)r->job.t->backups->manager.previous.random;
-	}
-	topic->deleted_ms = topic->deleted_ms > 0 ? topic->deleted_ms : r->metadata.read_ms;
+	/* No point will come, or no log waits because the quorum does not know the topic. */
+	if (was_kept && (!r->makes_point || !meta_backup_node(r->job.t->catalog, BACKUP_TOPICS, &topic->id, -1)))
+		stop_keeping_logs(topic);
+	if ((was_kept || topic->deleted_ms == 0) && topic->keep_until_ms == 0 &&
+	    backup_find_entry(&r->previous_entries, &topic->id, 0))
+		name_last_point(r, topic);
+	if (topic->deleted_ms == 0)
+		topic->deleted_ms = r->metadata.read_ms;
 	add_topic(r, topic);
 }
 
@@ -167,6 +230,9 @@ static void add_existing_topic(struct round *r, const struct meta_topic *from)
 
 	if (strcmp(from->name, "__transaction_state") == 0)
 		return;
+	/* It was deleted after the state had been read. */
+	if (is_known && topic.keep_until_ms > 0)
+		return;
 	/* Until it is whole, a point with it would hide the deleted topic of that name from which it is restored. */
 	if (!is_known && topic_is_restoring(from->mirror))
 		return;
@@ -187,8 +253,9 @@ static void add_forgotten_topics(struct round *r)
 			continue;
 		if (topic.name.len > META_NAME_MAX)
 			continue;
-		if (!meta_backup_node(r->job.t->catalog, BACKUP_TOPICS, &topic.id, -1))
-			add_if_deleted(r, &topic);
+		if (meta_backup_node(r->job.t->catalog, BACKUP_TOPICS, &topic.id, -1))
+			continue;
+		add_if_deleted(r, &topic);
 	}
 }
 
@@ -200,6 +267,7 @@ static void update_topics(struct round *r)
 	struct backup_topic topic;
 
 	r->snapshot.topics = mem_alloc((topics_max + 1) * sizeof(struct bytes));
+	r->metadata.deleted = mem_alloc((topics_max + 1) * sizeof *r->metadata.deleted);
 	for (uint32_t i = 0; i < state->topics_n && r->stores; i++)
 		add_existing_topic(r, state->topics[i]);
 	for (uint32_t i = 0; i < nodes.n; i++)

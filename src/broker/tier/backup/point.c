@@ -133,6 +133,8 @@ static uint64_t digest_point(struct round *r)
 	struct bytes users = round_keep_message(r, &wire_backup_nodes, &r->metadata.users);
 	struct sip hash = sip_begin(&(struct sip_key){ r->quality.is_exact, r->quality.is_complete });
 
+	sip_more(&hash, &s->is_partly_exact, sizeof s->is_partly_exact);
+	sip_more(&hash, &s->has_offsets_ahead, sizeof s->has_offsets_ahead);
 	for (int32_t i = 0; i < s->topics_n; i++)
 		sip_more(&hash, s->topics[i].p, (size_t)s->topics[i].len);
 	sip_more(&hash, s->nodes.p, (size_t)s->nodes.len);
@@ -279,6 +281,8 @@ void round_store_point(struct round *r)
 	add_metadata(r);
 	s->entries = round_keep_message(r, &wire_backup_entries, &r->entries);
 	s->age_ms = find_age_ms(r);
+	s->is_partly_exact = r->quality.is_partly_exact;
+	s->has_offsets_ahead = r->facts.has_offsets_ahead;
 	s->previous_sequence = (int64_t)m->previous.version;
 	if (s->previous_sequence < r->node.point_sequence)
 		backup_note_damage(r->job.t, r->node.point_sequence, "the store has lost the newest one");
@@ -293,6 +297,7 @@ void round_store_point(struct round *r)
 	}
 	uint64_t digest = digest_point(r);
 
+	r->has_point = true;
 	if (digest != m->digest)
 		put_point(r, digest);
 	else if (r->quality.is_complete)

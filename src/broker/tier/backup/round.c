@@ -108,6 +108,16 @@ static bool begins_term(const struct round *r, int64_t term)
 	return round_manager(r)->previous.version > (uint64_t)r->node.number;
 }
 
+static void list_deleted_topics(struct round *r)
+{
+	struct meta_backup_range nodes = meta_backup_list(r->job.t->catalog, BACKUP_TOPICS);
+	struct uuid id;
+
+	for (uint32_t i = 0; i < nodes.n; i++)
+		if (nodes.v[i]->keep_until_ms > 0 && meta_backup_topic_id(nodes.v[i]->path, &id))
+			buf_put(&r->deleted_before, &id, sizeof id);
+}
+
 static void announce_round(struct round *r)
 {
 	int64_t term = meta_backup_state(r->job.t->catalog)->term_claim;
@@ -118,6 +128,7 @@ static void announce_round(struct round *r)
 			.term = term, .term_number = number, .first_ms = r->began_ms, .subject = STR("")
 		};
 	r->node.number = number;
+	list_deleted_topics(r);
 	round_invite_brokers(r);
 	round_write_node(r);
 	round_manager(r)->own_number = number;
@@ -184,7 +195,11 @@ static void note_success(struct round *r)
 
 	m->has_failed = false;
 	m->took_us = tier_now_us(r->job.t) - m->began_us;
-	m->is_eager = m->was_complete && !r->quality.is_complete;
+	/* The cause may have passed already. But rounds cost money, so one that lasts gets no more of them. */
+	m->is_eager = !r->quality.is_complete && (m->was_complete || r->holds_offsets);
+	for (uint32_t i = 0; i < r->metadata.deleted_n; i++)
+		if (!r->metadata.deleted[i].has_last_point)
+			m->is_eager = true;
 	m->was_complete = r->quality.is_complete;
 }
 
@@ -198,6 +213,7 @@ static void init_round(struct round *r)
 	buf_init(&r->metadata.expired, BACKUP_OBJECT_BYTES_MAX);
 	buf_init(&r->metadata.created, BACKUP_OBJECT_BYTES_MAX);
 	buf_init(&r->metadata.changed, BACKUP_OBJECT_BYTES_MAX);
+	buf_init(&r->deleted_before, BACKUP_OBJECT_BYTES_MAX);
 	r->metadata.state = meta_open();
 	r->stores = backup_interval_ms(t) > 0;
 	r->makes_point = r->stores && meta_backup_has_points(t->catalog);
@@ -222,7 +238,7 @@ static void run(struct tier_job *job)
 		keep_up_without_round(r);
 	}
 	note_success(r);
-	round_expire_topics(r);
+	round_release_topics(r);
 }
 
 static void release(struct tier_job *job)
@@ -235,7 +251,9 @@ static void release(struct tier_job *job)
 	buf_release(&r->metadata.expired);
 	buf_release(&r->metadata.created);
 	buf_release(&r->metadata.changed);
+	buf_release(&r->deleted_before);
 	meta_free(r->metadata.state);
+	mem_free(r->metadata.deleted);
 	mem_free(r->brokers);
 	mem_free(r->reported.entries);
 	mem_free(r->entries.entries);

@@ -21,13 +21,21 @@ struct round_broker {
 	struct backup_report report;
 };
 
+struct round_deleted {			/* a deleted topic, with the version of its node after this round's changes */
+	struct backup_topic topic;	/* in the round's arena */
+	int32_t version;
+	bool has_last_point;		/* in this round */
+};
+
 struct round_metadata {
 	int64_t read_ms;
 	struct meta *state;		/* the topics and their settings */
 	struct buf created, changed;	/* of struct uuid: topics whose nodes are younger than noted_zxid */
 	struct backup_nodes nodes, users;
 	struct buf ops;			/* of struct q_op, not sent yet */
-	struct buf expired;		/* of struct backup_topic: deleted topics that no point needs */
+	struct buf expired;		/* of struct round_deleted: topics that no point needs */
+	struct round_deleted *deleted;	/* those whose logs wait for their last point */
+	uint32_t deleted_n;
 };
 
 struct round {
@@ -43,6 +51,8 @@ struct round {
 	int32_t node_version;
 	struct round_broker *brokers;	/* that take part */
 	uint32_t brokers_n;
+	bool has_unheard_broker;	/* one may have partitions that it has not reported */
+	struct buf deleted_before;	/* of struct uuid: topics whose logs waited when the round was announced */
 	int64_t noted_zxid;		/* by then all of them had noted their offsets */
 	struct backup_entries reported;	/* its array is owned */
 	struct round_metadata metadata;
@@ -50,6 +60,8 @@ struct round {
 	struct backup_snapshot previous, snapshot;
 	struct backup_entries previous_entries;
 	struct backup_entries entries;	/* of the new point; its array is owned */
+	bool holds_offsets;		/* they are the previous point's, so that they skip nothing */
+	bool has_point;			/* the newest one in the store has this round's entries */
 	struct round_facts facts;
 	struct point_quality quality;
 	char subject[META_BACKUP_SUBJECT_BYTES];	/* the first thing that the point lacks */
@@ -82,8 +94,10 @@ void round_read_reports(struct round *r);
 
 /* Fills r->metadata and the snapshot's topics, and gives each topic its node. */
 void round_read_metadata(struct round *r);
-/* Hands the topics that have expired to the tier's purge. */
-void round_expire_topics(struct round *r);
+/* Whether the topic is among r->metadata.deleted. The state, which was read earlier, may still have it. */
+bool round_knows_as_deleted(const struct round *r, const struct uuid *topic_id);
+/* Frees the logs of the deleted topics that have got their last point, and hands expired ones to the tier's purge. */
+void round_release_topics(struct round *r);
 
 /* ---- entries.c ---- */
 

@@ -52,6 +52,7 @@ static void reset_partition(struct backup_partition *p, struct tier_replica iden
 {
 	tier_runner_abandon(&p->transfer);
 	tier_runner_abandon(&p->upkeep);
+	mem_free((void *)p->index_body.p);
 	*p = (struct backup_partition){
 		.replica = identity,
 		.upkeep = { .after_failure = sweep_after_failure },
@@ -89,6 +90,59 @@ static void list_partition(struct tier *t, const struct image_topic *topic, int3
 	tier_replicas_add(&t->backups->led, r);
 }
 
+/* BACKUP-11: the agent keeps the logs that this broker led when their topic was deleted. */
+static void list_deleted_partitions(struct tier *t)
+{
+	struct part_table *table = t->env->table;
+	struct image_topic topic;
+	struct part_view view;
+	struct part_key key;
+
+	for (uint32_t slot = 0; slot < part_slots_end(table); slot++) {
+		const struct tier_replica *listed = tier_replica_find(&t->backups->led, slot);
+
+		if ((listed && listed->listed) || part_slot_state(table, slot) != PART_ONLINE)
+			continue;
+		part_slot_key(table, slot, &key);
+		if (image_topic_by_id(t->image, &key.topic_id, &topic))
+			continue;
+		if (!meta_backup_node(t->catalog, BACKUP_TOPICS, &key.topic_id, -1))
+			continue;
+		if (part_view(table, slot, &key.topic_id, &view) != OK || !view.leads)
+			continue;
+		list_partition(t, &(struct image_topic){ .id = key.topic_id, .name = str_of(key.topic) }, key.partition,
+			       &(struct image_part){ .slot = slot, .leader_epoch = view.leader_epoch });
+	}
+}
+
+bool backup_find_topic(const struct tier *t, const struct backup_partition *p, struct image_topic *ret)
+{
+	const struct tier_replica *r = &p->replica;
+	struct backup_topic topic;
+	struct arena arena;
+
+	if (image_topic_by_id(t->image, &r->topic_id, ret))
+		return true;
+	const struct meta_backup_node *node = meta_backup_node(t->catalog, BACKUP_TOPICS, &r->topic_id, -1);
+
+	if (!node || node->keep_until_ms == 0)
+		return false;
+	arena_init(&arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
+	bool is_last_leader = meta_backup_decode(node, &wire_backup_topic, &arena, &topic) &&
+			      r->partition < topic.leader_epochs_n &&
+			      topic.leader_epochs[r->partition] == r->leader_epoch;
+
+	if (is_last_leader)
+		*ret = (struct image_topic){
+			.id = topic.id,
+			.name = topic.name,
+			.conf = { .cleanup = (uint8_t)topic.cleanup, .tiered = topic.is_tiered,
+				  .backed_up = !topic.is_excluded },
+		};
+	arena_release(&arena);
+	return is_last_leader;
+}
+
 static bool has_own_topic(const struct tier *t)
 {
 	struct image_topic topic = { .internal = true };
@@ -115,6 +169,7 @@ void backup_list_partitions(struct tier *t)
 			if (part.slot != PART_SLOT_NONE && part.leader == t->env->node_id)
 				list_partition(t, &topic, p, &part);
 	}
+	list_deleted_partitions(t);
 	tier_replicas_end(&b->led, drop_partition);
 	b->is_listed = true;
 }
@@ -162,7 +217,7 @@ static bool start_job(struct tier *t, struct backup_partition *p, struct tier_ru
 {
 	struct image_topic topic;
 
-	if (!tier_runner_is_ready(runner, tier_now_us(t)) || !image_topic_by_id(t->image, &p->replica.topic_id, &topic))
+	if (!tier_runner_is_ready(runner, tier_now_us(t)) || !backup_find_topic(t, p, &topic))
 		return false;
 	struct tier_job *job = tier_job_for_replica(t, type, runner, &p->replica, &topic);
 
@@ -196,7 +251,7 @@ static bool index_has_cut(const struct tier *t, const struct backup_partition *p
 	if ((p->first_loss_ms > 0 && backup_has_expired(t, p->first_loss_ms)) ||
 	    (p->puts < 2 && !meta_backup_has_points(t->catalog)))	/* BACKUP-3 */
 		return false;
-	return image_topic_by_id(t->image, &p->replica.topic_id, &topic) && p->was_excluded != topic.conf.backed_up;
+	return backup_find_topic(t, p, &topic) && p->was_excluded != topic.conf.backed_up;
 }
 
 /* BACKUP-4: a topic's node exists before any of its objects does. */
@@ -232,6 +287,9 @@ static void start_jobs(struct tier *t)
 	bool uploads = may_store && backup_interval_ms(t) > 0;
 	uint32_t first = b->led.cursor;
 
+	t->slow_backups = 0;
+	for (uint32_t i = 0; i < b->led.n; i++)
+		t->slow_backups += backup_led(t, i)->is_slow && backup_led(t, i)->transfer.job;
 	for (uint32_t i = 0; i < b->led.n; i++) {
 		uint32_t at = (first + i) % b->led.n;
 		struct backup_partition *p = backup_led(t, at);

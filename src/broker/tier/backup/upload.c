@@ -25,6 +25,7 @@
 #define HISTORIES_MAX 64
 #define COMMIT_POLL_US 5000
 #define COMMIT_POLLS 200
+#define KEPT_INDEX_BYTES_MAX (16U << 10)
 #define WIDER_LISTING 32
 #define WARM_ATTEMPTS (2 * PART_DIGEST_BATCHES)
 
@@ -34,6 +35,7 @@ struct upload {
 	struct backup_cut cut;
 	struct backup_index index;	/* the next one; its arrays are owned */
 	struct tier_name name;
+	bool is_deleted;		/* BACKUP-11: its topic is */
 	bool is_unreadable;		/* the last index is damaged */
 	int32_t matching;		/* so many of its pieces, from the first on, continue in the local log */
 	bool has_lost;			/* a later one has records that the log lacks */
@@ -49,8 +51,21 @@ static bool view_log(const struct upload *u, struct part_view *ret)
 {
 	const struct tier_job *job = &u->object.job;
 
-	return part_view(job->t->env->table, job->replica->slot, &job->topic_id, ret) == OK && ret->leads &&
-	       ret->leader_epoch == job->leader_epoch && ret->generation == u->cut.view.generation;
+	if (part_view(job->t->env->table, job->replica->slot, &job->topic_id, ret) != OK)
+		return false;
+	/* No follower fetches any more, so the high watermark would never reach what was acknowledged with acks=1. */
+	if (u->is_deleted)
+		ret->high_watermark = ret->end;
+	return ret->leads && ret->leader_epoch == job->leader_epoch && ret->generation == u->cut.view.generation;
+}
+
+/* BACKUP-3. A deleted partition gets no other leader, and backup_find_topic() has found this one to be the last. */
+static void confirm_leadership(struct upload *u, tier_step *next)
+{
+	if (u->is_deleted)
+		tier_job_sleep(&u->object.job, 0, next);
+	else
+		tier_job_confirm_leadership(&u->object.job, next);
 }
 
 /* Of the local log up to `end`. False: the step must return, because `again` will run or the job has ended. */
@@ -83,6 +98,15 @@ static bool has_whole_cut(const struct upload *u)
 	return u->index.end >= u->object.job.view.high_watermark || !u->object.job.conf.backed_up;
 }
 
+/* It saves the next upload one of its three requests. */
+static void keep_index_body(struct backup_partition *p, const struct buf *body)
+{
+	mem_free((void *)p->index_body.p);
+	p->index_body = (struct bytes){ NULL, 0 };
+	if (body->len <= KEPT_INDEX_BYTES_MAX)
+		p->index_body = (struct bytes){ memcpy(mem_alloc(body->len), body->p, body->len), (int32_t)body->len };
+}
+
 static void finish(struct tier_job *job)
 {
 	const struct upload *u = (struct upload *)job;
@@ -90,6 +114,7 @@ static void finish(struct tier_job *job)
 
 	p->puts = tier_name_eq(u->cursor.name, p->index.name) ? p->puts + 1 : 1;
 	p->index = (struct backup_object){ u->name, TIER_MANIFEST, job->body.len };
+	keep_index_body(p, &job->body);
 	p->is_dirty = !has_whole_cut(u);
 	p->was_excluded = !job->conf.backed_up;
 	p->start = u->index.start;
@@ -103,10 +128,9 @@ static void finish(struct tier_job *job)
 	tier_job_done(job);
 }
 
-/* BACKUP-3 */
 static void confirm_after_put(struct tier_job *job)
 {
-	tier_job_confirm_leadership(job, finish);
+	confirm_leadership((struct upload *)job, finish);
 }
 
 static void put_index(struct tier_job *job)
@@ -414,7 +438,7 @@ static bool try_plan(struct upload *u)
 	const struct tier_job *job = &u->object.job;
 
 	if (tier_has_gap(&job->conf, &job->node, &job->view) || job->node.end > job->view.high_watermark ||
-	    has_unchecked_tier(job))
+	    (!u->is_deleted && has_unchecked_tier(job)))
 		return false;
 	plan_index(u);
 	return true;
@@ -468,6 +492,8 @@ static void plan_upload(struct tier_job *job)
 		return;
 	}
 	choose_sequence(u);
+	if (u->index.pieces_n == 0)
+		backup_partition_of(job)->is_slow = true;
 	put_next_piece(job);
 }
 
@@ -597,7 +623,7 @@ static void on_open(struct tier_job *job)
 		return;
 	}
 	u->is_unreadable = job->err != OK;
-	tier_job_confirm_leadership(job, compare_pieces);
+	confirm_leadership(u, compare_pieces);
 }
 
 static void open_cursor(struct tier_job *job)
@@ -612,6 +638,7 @@ static void begin(struct tier_job *job)
 	struct upload *u = (struct upload *)job;
 	const struct backup_partition *p = backup_partition_of(job);
 
+	u->is_deleted = !image_topic_by_id(job->t->image, &job->topic_id, &(struct image_topic){ .internal = false });
 	u->cut = p->cut;
 	u->tail.job = job;
 	u->object.bytes_per_s = job->t->limits.tier_copy_rate;
@@ -622,6 +649,8 @@ static void begin(struct tier_job *job)
 	if (p->index.name.version >= BACKUP_FIRST_ROUND) {
 		u->cursor.wanted = p->index.name;
 		u->cursor.wanted_bytes = (uint32_t)p->index.bytes;
+		if (!p->is_dirty)	/* a scrub may have found that the store has lost it */
+			u->cursor.wanted_body = p->index_body;
 	} else {
 		widen_listing(u);
 	}
