@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "../careless/careless.h"
+#include "backup/quality.h"
 #include "backups.h"
 #include "base/array.h"
 #include "base/assert.h"
@@ -39,6 +40,7 @@ struct deleted_partition {
 static struct {
 	struct deleted_partition deleted[DELETED_MAX];
 	uint32_t deleted_n;
+	bool had_offsets_ahead;
 	struct seen_round rounds[ROUNDS_MAX];
 	struct tier_name points[ROUNDS_MAX];
 	uint32_t rounds_n, points_n;
@@ -103,13 +105,21 @@ static struct bytes bytes_of(const struct sim_object *object)
 }
 
 /* Initializes the arena. */
-static struct backup_entries decode_point(const struct sim_object *object, struct arena *arena)
+static struct backup_snapshot decode_snapshot(const struct sim_object *object, struct arena *arena)
 {
 	struct backup_snapshot snapshot;
-	struct backup_entries entries;
 
 	arena_init(arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
 	must(backup_decode_snapshot(bytes_of(object), arena, &snapshot) == OK);
+	return snapshot;
+}
+
+/* The same. */
+static struct backup_entries decode_point(const struct sim_object *object, struct arena *arena)
+{
+	struct backup_snapshot snapshot = decode_snapshot(object, arena);
+	struct backup_entries entries;
+
 	must(backup_decode_entries(&snapshot, arena, &entries) == OK);
 	return entries;
 }
@@ -221,7 +231,19 @@ static bool has_lost_fallback(void)
 	return false;
 }
 
-static void check_point(struct tier_name name, const struct backup_entries *entries)
+/* A point may say so only when no round has been complete for a while. A wrong clock may shorten that. */
+static void check_offsets_may_be_ahead(struct tier_name name, const struct backup_snapshot *snapshot)
+{
+	count(offsets_ahead);
+	if (backup_name_has(name, POINT_COMPLETE))
+		violation("POINT-OFFSETS", "a point with offsets that are ahead is complete");
+	if (snapshot->age_ms >= 0 && snapshot->age_ms < BACKUP_HOLD_BACK_MS && !seen.had_offsets_ahead)
+		violation("POINT-OFFSETS", "the offsets are ahead %lld ms after a complete point",
+			  (long long)snapshot->age_ms);
+}
+
+static void check_point(struct tier_name name, const struct backup_snapshot *snapshot,
+			const struct backup_entries *entries)
 {
 	const struct seen_round *round = find_round((int64_t)name.version);
 
@@ -236,7 +258,10 @@ static void check_point(struct tier_name name, const struct backup_entries *entr
 	if (!round->is_comparable)
 		return;
 	count(checked_points);
-	check_offsets_are_held_back(entries);
+	if (snapshot->has_offsets_ahead)
+		check_offsets_may_be_ahead(name, snapshot);
+	else
+		check_offsets_are_held_back(entries);
 	check_deleted_topics(entries, round);
 	if (backup_name_has(name, POINT_COMPLETE))
 		check_has_all(entries, &round->began, "POINT", "when its round began");
@@ -250,8 +275,8 @@ static void check_point(struct tier_name name, const struct backup_entries *entr
 
 void backups_note_put(const struct sim_object *object)
 {
+	struct arena arena, snapshot_arena;
 	struct tier_key key;
-	struct arena arena;
 
 	if (!parse_point_key(object->key, &key))
 		return;
@@ -265,8 +290,11 @@ void backups_note_put(const struct sim_object *object)
 	memmove(seen.points + at + 1, seen.points + at, (seen.points_n++ - at) * sizeof *seen.points);
 	seen.points[at] = key.name;
 	struct backup_entries entries = decode_point(object, &arena);
+	struct backup_snapshot snapshot = decode_snapshot(object, &snapshot_arena);
 
-	check_point(key.name, &entries);
+	check_point(key.name, &snapshot, &entries);
+	seen.had_offsets_ahead |= snapshot.has_offsets_ahead;
+	arena_release(&snapshot_arena);
 	arena_release(&arena);
 }
 
@@ -450,6 +478,6 @@ void points_check_offsets(const struct backup_restore *plan)
 	     group_sends(offset) < 2))
 		violation("RESTORE-GROUPS", "the group has offset %lld in a partition that ends at %lld, and had %lld",
 			  (long long)offset, (long long)end, (long long)round->acknowledged_offset);
-	if (offset >= 0 && offset < COMMITS_MAX && careless.kind == CARELESS_NONE)
+	if (offset >= 0 && offset < COMMITS_MAX && careless.kind == CARELESS_NONE && !s->snapshot.has_offsets_ahead)
 		check_has_all(&s->entries, &seen.commits[offset], "POINT-OFFSETS", "before the group's commit");
 }
