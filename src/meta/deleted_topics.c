@@ -38,7 +38,7 @@ bool deleted_topics_contain(const struct meta *m, const struct uuid *id)
 	return false;
 }
 
-static bool are_all_brokers_alive(const struct meta *m)
+bool deleted_topics_are_all_brokers_alive(const struct meta *m)
 {
 	for (const struct meta_broker *b = m->brokers; b < array_end(m->brokers, m->brokers_n); b++)
 		if ((b->registered || b->state.present) && !meta_broker_eligible(b))
@@ -46,13 +46,38 @@ static bool are_all_brokers_alive(const struct meta *m)
 	return true;
 }
 
+static void put_ids(struct control *x, const struct uuid *ids, uint32_t n)
+{
+	const struct meta_deleted_topics *d = &x->m->deleted_topics;
+	struct buf value;
+
+	buf_init(&value, (DELETED_TOPICS_MAX + 1) * sizeof *ids);
+	mp_put_array(&value, 2);
+	mp_put_int(&value, META_FORMAT);
+	mp_put_bin(&value, ids, (uint32_t)(n * sizeof *ids));
+	control_op(x, d->present ? META_SET : META_CREATE, STR("/config/" DELETED_TOPICS_NODE), &value,
+		   d->present ? d->version : -1);
+}
+
+void deleted_topics_forget(struct control *x, const struct uuid *id)
+{
+	const struct meta_deleted_topics *d = &x->m->deleted_topics;
+	struct uuid *ids = control_alloc(x, (size_t)d->n + 1, sizeof *ids);
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < d->n; i++)
+		if (!uuid_eq(&d->ids[i], id))
+			ids[n++] = d->ids[i];
+	if (n < d->n)
+		put_ids(x, ids, n);
+}
+
 void deleted_topics_record(struct control *x, const struct delete_topics_response *response)
 {
 	const struct meta_deleted_topics *d = &x->m->deleted_topics;
-	bool prunes = d->n > DELETED_TOPICS_WHILE_ALL_ALIVE && are_all_brokers_alive(x->m);
+	bool prunes = d->n > DELETED_TOPICS_WHILE_ALL_ALIVE && deleted_topics_are_all_brokers_alive(x->m);
 	uint32_t kept = prunes ? DELETED_TOPICS_WHILE_ALL_ALIVE : d->n, n = 0;
 	struct uuid *ids = control_alloc(x, kept + (size_t)response->responses_n, sizeof *ids);
-	struct buf value;
 
 	for (; n < kept; n++)
 		ids[n] = d->ids[d->n - kept + n];
@@ -63,10 +88,5 @@ void deleted_topics_record(struct control *x, const struct delete_topics_respons
 		return;
 	uint32_t first = n > DELETED_TOPICS_MAX ? n - DELETED_TOPICS_MAX : 0;
 
-	buf_init(&value, (DELETED_TOPICS_MAX + 1) * sizeof *ids);
-	mp_put_array(&value, 2);
-	mp_put_int(&value, META_FORMAT);
-	mp_put_bin(&value, ids + first, (uint32_t)((n - first) * sizeof *ids));
-	control_op(x, d->present ? META_SET : META_CREATE, STR("/config/" DELETED_TOPICS_NODE), &value,
-		   d->present ? d->version : -1);
+	put_ids(x, ids + first, n - first);
 }

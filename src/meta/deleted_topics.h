@@ -17,5 +17,9 @@ int deleted_topics_apply(struct meta *m, const struct meta_change *c) MUST_CHECK
 bool deleted_topics_contain(const struct meta *m, const struct uuid *id);
 /* Adds the write of the node to a batch that has deleted the topics without an error in this response. */
 void deleted_topics_record(struct control *x, const struct delete_topics_response *response);
+/* The same for a batch that brings a topic back with its id. */
+void deleted_topics_forget(struct control *x, const struct uuid *id);
+/* If so, none can have missed a deletion. */
+bool deleted_topics_are_all_brokers_alive(const struct meta *m);
 
 #endif

@@ -209,8 +209,11 @@ static bool settle(struct agent *a, struct meta_topic *t, int32_t idx, enum agen
 		p->slot = UINT32_MAX;
 		return true;
 	}
-	if (p->slot == UINT32_MAX && !a->none_deleting && p->partition_epoch > 0 && is_being_deleted(a, t, idx))
-		return false;		/* moved away and back: the old directory has to go first */
+	/* It was moved away and back, or deleted and restored with its id: the old directory has to go first. */
+	bool may_have_been_here = p->partition_epoch > 0 || topic_is_restoring(t->mirror);
+
+	if (p->slot == UINT32_MAX && !a->none_deleting && may_have_been_here && is_being_deleted(a, t, idx))
+		return false;
 	p->reviewed = p->replicas.n > 1 || p->leader < 0;
 	if (p->slot == UINT32_MAX)
 		open_slot(a, t, idx);
@@ -367,7 +370,8 @@ void agent_parts_gone(struct agent *a)
 		part_slot_key(table, slot, &key);
 		const struct meta_topic *t = meta_topic(a->m, str_of(key.topic));
 
-		if (!agent_replica_is_gone(a, t, key.partition) && (t->version < 0 || uuid_eq(&t->id, &key.topic_id)))
+		if (!agent_replica_is_gone(a, t, key.partition) && (t->version < 0 || uuid_eq(&t->id, &key.topic_id)) &&
+		    !agent_is_from_before_undeletion(a, t, slot))
 			continue;
 		if (!t && agent_keeps_for_backup(a, slot, &key)) {
 			a->keeps_deleted = true;

@@ -8,6 +8,7 @@
 #include "broker/security.h"
 #include "meta/admin/backup_requests.h"
 #include "meta/level.h"
+#include "part/role.h"
 #include "wire/kafka_error.h"
 
 /* A request has the nodes of one directory. */
@@ -190,6 +191,24 @@ bool agent_keeps_for_backup(const struct agent *a, uint32_t slot, const struct p
 
 	arena_release(&arena);
 	return is_last_leader;
+}
+
+bool agent_is_from_before_undeletion(const struct agent *a, const struct meta_topic *t, uint32_t slot)
+{
+	struct backup_topic topic;
+	struct arena arena;
+
+	if (t->version < 0 || !topic_is_restoring(t->mirror))
+		return false;
+	const struct meta_backup_node *node = meta_backup_node(a->m, BACKUP_TOPICS, &t->id, -1);
+	int32_t epoch = part_get_role(a->env->table, slot).leader_epoch;
+
+	arena_init(&arena, 256, 8 * (size_t)META_BACKUP_VALUE_MAX);
+	bool is_older = meta_backup_decode(node, &wire_backup_topic, &arena, &topic) && topic.deleted_ms > 0 &&
+			epoch >= 0 && epoch < topic.restored_epoch;
+
+	arena_release(&arena);
+	return is_older;
 }
 
 bool agent_is_restoring(const struct agent *a)

@@ -107,7 +107,7 @@ static void list_objects(struct tier_job *job)
 	tier_job_list(job, &((struct purge *)job)->listing, read_page);
 }
 
-/* The read is linearizable, and an id that has gone never returns. */
+/* The read is linearizable, and an id returns only while the backup has its node (BACKUP-13). */
 static void on_topic(void *ctx, int err, int64_t zxid, const struct q_node *v, uint32_t n)
 {
 	struct tier_job *job = ctx;

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "meta/admin/upgrade.h"
+#include "meta/deleted_topics.h"
 #include "meta/mirrors.h"
 #include "meta/tiers.h"
 #include "wire/kafka_error.h"
@@ -433,6 +434,71 @@ static bool has_valid_tiers(const struct restore_backup_request *q, const struct
 	return err == OK;
 }
 
+/* Whether the catalog still has each partition's tier as the request has it, and one of them has segments. */
+static bool has_same_tiers(const struct meta *m, const struct restore_backup_request *q,
+			   const struct backup_topic *topic)
+{
+	struct meta *wanted = meta_open();
+	char room[META_PATH_MAX];
+	bool is_same = q->tiers_n == topic->partitions, has_segments = false;
+
+	for (int32_t p = 0; p < q->tiers_n && is_same; p++) {
+		const struct meta_change change = { .path = meta_tier_path(&topic->id, p, room), .value = q->tiers[p] };
+		const struct meta_tier *own = meta_tier(m, &topic->id, p), *other = NULL;
+
+		if (change.value.len > 0 && meta_apply(wanted, &change) == OK)
+			other = meta_tier(wanted, &topic->id, p);
+		uint64_t own_manifest = own && meta_tier_has_segments(own) ? own->manifest_random : 0;
+		uint64_t other_manifest = other && meta_tier_has_segments(other) ? other->manifest_random : 0;
+
+		is_same = own_manifest == other_manifest;
+		has_segments |= own_manifest != 0;
+	}
+	meta_free(wanted);
+	return is_same && has_segments;
+}
+
+/*
+ * BACKUP-13: whether a deleted topic gets its id back, and with it its tiered segments, which are then not downloaded.
+ * If not, it is restored as a copy is. *ret is its node.
+ */
+static bool may_undelete(struct control *x, const struct restore_backup_request *q, const struct backup_topic *topic,
+			 const struct backup_download *download, struct backup_topic *ret)
+{
+	const struct meta_backup_node *node = meta_backup_node(x->m, BACKUP_TOPICS, &topic->id, -1);
+
+	/* Only its last state continues what the tier and the backup have under that id. */
+	if (!str_eq(q->name, topic->name) || topic->deleted_ms == 0 || download->until_ms >= 0 ||
+	    download->indexes_n == 0 || download->accepts_loss)
+		return false;
+	/* BACKUP-4: without the node, or once it is discarded, the purge may have begun. */
+	if (!meta_backup_decode(node, &wire_backup_topic, x->arena, ret) || ret->deleted_ms == 0 || ret->is_discarded)
+		return false;
+	if (ret->keep_until_ms > 0 || ret->partitions != topic->partitions)
+		return false;
+	/* A broker that is down, or of an earlier release, would take its old replica for the new one. */
+	if (!deleted_topics_are_all_brokers_alive(x->m) || !meta_backup_keeps_deleted(x->m))
+		return false;
+	/* What an abandoned restore has reported would count for this one. */
+	for (int32_t p = 0; p < topic->partitions; p++)
+		if (meta_backup_node(x->m, BACKUP_PROGRESS, &topic->id, p))
+			return false;
+	return has_same_tiers(x->m, q, topic);
+}
+
+/* The node says that the topic is deleted until it is whole, so that points keep naming its last one. */
+static void undelete_topic(struct control *x, struct backup_topic *own, int64_t reusable_below)
+{
+	const struct meta_backup_node *node = meta_backup_node(x->m, BACKUP_TOPICS, &own->id, -1);
+	struct buf value;
+
+	own->restored_epoch = x->new_leader_epoch;
+	own->reusable_below = reusable_below;
+	meta_put_backup(&value, &wire_backup_topic, own);
+	control_op(x, META_SET, copy_path(x, node), &value, node->version);
+	deleted_topics_forget(x, &own->id);
+}
+
 static void restore_topic(struct control *x, const struct restore_backup_request *q,
 			  struct restore_backup_response *ret)
 {
@@ -440,7 +506,7 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 	struct topic_mirror lock = { MIRROR_TOPIC_RESTORING, q->download };
 	struct create_topics_response created;
 	struct backup_download download;
-	struct backup_topic topic;
+	struct backup_topic topic, deleted;
 
 	if (!decode(x, &wire_backup_topic, q->topic, &topic) || q->download.len > (int32_t)META_BACKUP_VALUE_MAX / 2 ||
 	    !decode(x, &wire_backup_download, q->download, &download) || download.ends_n != topic.partitions ||
@@ -462,10 +528,11 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 	bool adopts = state->is_restoring && !state->is_clone && uuid_eq(&download.source_id, &state->backup_id) &&
 		      str_eq(q->name, topic.name) && download.until_ms < 0 && topic.deleted_ms == 0 &&
 		      !meta_backup_node(x->m, BACKUP_TOPICS, &topic.id, -1);
+	bool undeletes = may_undelete(x, q, &topic, &download, &deleted);
 	struct create_topics_request_creatable_topic plan = plan_topic(x, q->name, &topic);
 
 	x->new_mirrors = &lock;
-	x->new_topic_id = adopts ? &topic.id : NULL;
+	x->new_topic_id = adopts || undeletes ? &topic.id : NULL;
 	x->new_leader_epoch = meta_lift_epoch(q->leader_epoch > 0 ? q->leader_epoch : 0, x->now_ms) + EPOCH_MARGIN;
 	control_create_topics(x, &(struct create_topics_request){ .topics = &plan, .topics_n = 1 }, &created);
 	x->new_mirrors = NULL;
@@ -475,6 +542,8 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 		put_state(x, state);
 	if (ret->error_code == KAFKA_NONE && adopts)
 		adopt_objects(x, q, &topic, download.accepts_loss);
+	if (ret->error_code == KAFKA_NONE && undeletes)
+		undelete_topic(x, &deleted, topic.reusable_below);
 }
 
 /* The download may have used the pause up. */

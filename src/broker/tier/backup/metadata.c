@@ -90,6 +90,21 @@ void round_release_topics(struct round *r)
 
 /* ---- the topics' nodes ---- */
 
+static const struct meta_topic *find_in_state(const struct round *r, const struct backup_topic *topic)
+{
+	const struct meta_topic *found = meta_topic(r->metadata.state, topic->name);
+
+	return found && uuid_eq(&found->id, &topic->id) ? found : NULL;
+}
+
+/* BACKUP-13: a topic that is coming back with its id counts as deleted until it is whole. */
+static bool exists(const struct round *r, const struct backup_topic *topic)
+{
+	const struct meta_topic *found = find_in_state(r, topic);
+
+	return found && !(topic->deleted_ms > 0 && topic_is_restoring(found->mirror));
+}
+
 /* Of a deleted topic. */
 static bool has_expired(const struct round *r, const struct backup_topic *topic)
 {
@@ -97,7 +112,7 @@ static bool has_expired(const struct round *r, const struct backup_topic *topic)
 
 	if (topic->is_discarded)
 		return true;
-	if (topic->keep_until_ms > 0)
+	if (topic->keep_until_ms > 0 || find_in_state(r, topic))
 		return false;
 	/* The point after its deletion may have come much later, and until then the one before stands. */
 	if (r->makes_point && points->n > 0 && points->v[0].name.version <= (uint64_t)topic->last_sequence)
@@ -178,13 +193,6 @@ static bool describe_topic(struct round *r, const struct meta_topic *from, struc
 	return true;
 }
 
-static bool exists(const struct round *r, const struct backup_topic *topic)
-{
-	const struct meta_topic *found = meta_topic(r->metadata.state, topic->name);
-
-	return found && uuid_eq(&found->id, &topic->id);
-}
-
 static void add_if_deleted(struct round *r, struct backup_topic *topic)
 {
 	bool was_kept = topic->keep_until_ms > 0;
@@ -234,7 +242,7 @@ static void add_existing_topic(struct round *r, const struct meta_topic *from)
 	if (is_known && topic.keep_until_ms > 0)
 		return;
 	/* Until it is whole, a point with it would hide the deleted topic of that name from which it is restored. */
-	if (!is_known && topic_is_restoring(from->mirror))
+	if (topic_is_restoring(from->mirror) && (!is_known || topic.deleted_ms > 0))
 		return;
 	if (!is_known)
 		topic = (struct backup_topic){ .partitions = 0 };
