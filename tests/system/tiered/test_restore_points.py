@@ -461,25 +461,47 @@ def test_a_busy_table_finishes_its_first_backup_in_a_slow_store(tiered):
     assert as_json(cluster, "backup", "verify", *store_of(cluster))["records"] >= 1499
 
 
-def test_a_backup_of_6b50d36f_is_restored_whole(tiered, tmp_path):
-    with tarfile.open(TOP / "tests/golden/6b50d36f/backup.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data") if hasattr(tarfile, "data_filter") else archive.extractall(tmp_path)
-    store = {"rsm.config.storage.root": os.fspath(tmp_path / "store")}
+def start_on_golden_backup(tiered, directory, release):
+    with tarfile.open(TOP / f"tests/golden/{release}/backup.tar.xz") as archive:
+        archive.extractall(directory, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
+    store = {"rsm.config.storage.root": os.fspath(directory / "store")}
     cluster = tiered(settings=FAST | store | {"backup.retention.ms": 1 << 42})
     cluster.store = store["rsm.config.storage.root"]
+    return cluster
+
+
+def check_golden_content(restored):
+    assert (read(restored, "plain"), read(restored, "plain", 1)) == ([*enumerate([b"a", b"b", b"c"])], [(0, b"d")])
+    assert (read(restored, "txn"), read(restored, "gone")) == ([(0, b"kept")], [(0, b"last")])
+    assert read(restored, "long") == [(i, b"%d" % i * 20000) for i in range(70)]
+    assert committed(restored, "plain") == 2 and "User:alice" in restored.moldau("acls", "list").stdout
+    assert "alice" in restored.moldau("users", "list").stdout
+
+
+def test_a_backup_of_6b50d36f_is_restored_whole(tiered, tmp_path):
+    cluster = start_on_golden_backup(tiered, tmp_path, "6b50d36f")
     assert as_json(cluster, "backup", "verify", *store_of(cluster))["ok"] and points(cluster) == []
     assert "not_exact" in differences(as_json(cluster, "restore", *store_of(cluster), "--force", "--set", KEY))
     cluster.moldau("restore", *store_of(cluster), "--topic", "gone")
-
-    def check(restored):
-        assert (read(restored, "plain"), read(restored, "plain", 1)) == ([*enumerate([b"a", b"b", b"c"])], [(0, b"d")])
-        assert (read(restored, "txn"), read(restored, "gone")) == ([(0, b"kept")], [(0, b"last")])
-        assert read(restored, "long") == [(i, b"%d" % i * 20000) for i in range(70)]
-        assert committed(restored, "plain") == 2 and "User:alice" in restored.moldau("acls", "list").stdout
-        assert "alice" in restored.moldau("users", "list").stdout
-
-    check(cluster)
+    check_golden_content(cluster)
     wait_backed_up(cluster)
     clone = beside(tiered, cluster, settings=STAGING)
     assert as_json(clone, "restore", *store_of(cluster), "--clone", "--set", KEY)["is_exact"]
-    check(clone)
+    check_golden_content(clone)
+
+
+def test_a_backup_of_9b192879_is_restored_whole(tiered, tmp_path):
+    cluster = start_on_golden_backup(tiered, tmp_path, "9b192879")
+    times, ends = [str(point["time_ms"]) for point in points(cluster)], {}
+    for at in times:
+        assert as_json(cluster, "backup", "verify", *store_of(cluster), "--at", at)["ok"]
+        topics = as_json(cluster, "restore", *store_of(cluster), "--dry-run", "--at", at)["topics"]
+        ends |= {topic["partitions"][0]["end"]: at for topic in topics if topic["name"] == "plain"}
+    assert as_json(cluster, "restore", *store_of(cluster), "--force", "--set", KEY)["is_exact"]
+    cluster.moldau("restore", *store_of(cluster), "--topic", "gone")
+    check_golden_content(cluster)
+    assert committed(cluster, "gone") == 1
+    cluster.moldau("restore", *store_of(cluster), "--topic", "plain", "--as", "earlier", "--at", ends[2])
+    assert read(cluster, "earlier") == [(0, b"a"), (1, b"b")]
+    wait_backed_up(cluster)
+    assert as_json(cluster, "backup", "verify", *store_of(cluster))["ok"]
