@@ -53,6 +53,44 @@ const struct tier_entry *backup_cursor_find_missing_segment(const struct backup_
 	return NULL;
 }
 
+/* ---- keys ---- */
+
+static void add_key(const struct backup_cursor *c, bool in_backup, enum tier_kind kind, struct tier_name name,
+		    struct buf *keys)
+{
+	const struct tier_key key = { c->topic_id, c->partition, kind, name };
+	char text[TIER_KEY_MAX] = "";
+
+	if (name.random == 0)
+		return;
+	(in_backup ? backup_key_format : tier_key_format)(&c->backup_id, &key, text);
+	buf_put(keys, text, sizeof text);
+}
+
+void backup_cursor_add_manifest_keys(const struct backup_cursor *c, struct buf *keys)
+{
+	const struct tier_manifest *m = &c->manifest;
+
+	add_key(c, true, TIER_MANIFEST, c->opened.name, keys);
+	add_key(c, false, TIER_MANIFEST, m->name, keys);
+	for (const struct tier_entry *e = m->older; e < array_end(m->older, m->older_n); e++)
+		if (e->end > c->start)
+			add_key(c, false, TIER_MANIFEST, e->name, keys);
+}
+
+void backup_cursor_add_piece_keys(const struct backup_cursor *c, struct buf *keys)
+{
+	for (int32_t i = 0; i < c->index.pieces_n; i++)
+		add_key(c, true, TIER_SEGMENT, backup_piece_entry(&c->index.pieces[i]).name, keys);
+}
+
+void backup_cursor_add_segment_keys(const struct backup_cursor *c, const struct tier_manifest *m, struct buf *keys)
+{
+	for (const struct tier_entry *e = m->segments; e < array_end(m->segments, m->segments_n); e++)
+		if (e->end > c->start)
+			add_key(c, false, TIER_SEGMENT, e->name, keys);
+}
+
 /* ---- requests ---- */
 
 static void add_page(struct backup_cursor *c)

@@ -100,5 +100,10 @@ void backup_cursor_release(struct backup_cursor *c);
 const struct backup_index_piece *backup_cursor_find_missing(const struct backup_cursor *c);
 /* The same among the segments that the named manifest lists itself. */
 const struct tier_entry *backup_cursor_find_missing_segment(const struct backup_cursor *c);
+/* Appends the keys of the opened index, its manifest and the older ones, TIER_KEY_MAX bytes each. */
+void backup_cursor_add_manifest_keys(const struct backup_cursor *c, struct buf *keys);
+/* The same for its pieces, and for the segments of its manifest or of one of the older ones. */
+void backup_cursor_add_piece_keys(const struct backup_cursor *c, struct buf *keys);
+void backup_cursor_add_segment_keys(const struct backup_cursor *c, const struct tier_manifest *m, struct buf *keys);
 
 #endif

@@ -15,7 +15,8 @@ struct reader {
 	struct backup_source *source;
 	const struct source_topic *deleted;	/* the topic that is restored, if it was deleted */
 	struct backup_offsets *committed, pending;
-	int64_t plain_end, end;		/* of the partition that is being read */
+	int32_t partition;		/* that is being read, with its ends */
+	int64_t plain_end, end;
 	int64_t batch_ms;		/* of the batch that is being read */
 	bool is_malformed;
 };
@@ -161,13 +162,27 @@ static void read_batch(struct reader *r, const uint8_t *batch, const struct batc
 		read_record(r, &record, head->attributes & BATCH_TRANSACTIONAL ? head->producer_id : -1);
 }
 
-static bool read_run(void *ctx, const struct backup_cursor *run)
+/* A transaction that the partition before has left open is aborted. */
+static void begin_partition(struct reader *r, const struct source_topic *topic, int32_t partition)
+{
+	const struct backup_source *s = r->source;
+	const struct source_partition *p = &topic->partitions[partition];
+
+	end_transaction(r, -1, false);
+	r->partition = partition;
+	r->plain_end = p->plain_end;
+	r->end = backup_is_exact(s) || s->snapshot.is_partly_exact ? p->end : p->plain_end;
+}
+
+static bool read_run(void *ctx, struct source_topic *topic, const struct backup_cursor *run)
 {
 	struct reader *r = ctx;
 	const uint8_t *p = run->body.p, *batch;
 	size_t len = run->body.len;
 	struct batch_head head;
 
+	if (run->partition != r->partition)
+		begin_partition(r, topic, run->partition);
 	while (batch_next(&p, &len, &head, &batch) == OK)
 		if (batch_last_offset(&head) >= run->offset &&
 		    head.base_offset < (head.attributes & BATCH_TRANSACTIONAL ? r->end : r->plain_end))
@@ -176,20 +191,17 @@ static bool read_run(void *ctx, const struct backup_cursor *run)
 	return !r->is_malformed;
 }
 
-bool backup_read_offsets(struct backup_source *s, const struct source_topic *topic, struct backup_offsets *ret)
+bool backup_read_offsets(struct backup_source *s, struct source_topic *topic, struct backup_offsets *ret)
 {
-	struct reader r = { .source = s, .committed = ret };
-	bool ok = true;
+	struct reader r = { .source = s, .committed = ret, .partition = -1 };
+	const struct backup_reading reading = { .topic = topic, .is_ordered = true, .visit = read_run, .ctx = &r };
 
 	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++)
 		if (t->is_selected && t->stored.deleted_ms > 0)
 			r.deleted = t;
-	for (int32_t p = 0; p < topic->stored.partitions && ok && !r.is_malformed; p++) {
-		r.plain_end = topic->partitions[p].plain_end;
-		r.end = backup_is_exact(s) || s->snapshot.is_partly_exact ? topic->partitions[p].end : r.plain_end;
-		ok = backup_read_partition(s, topic, p, read_run, &r);
-		end_transaction(&r, -1, false);
-	}
+	bool ok = backup_read_runs(s, &reading);
+
+	end_transaction(&r, -1, false);
 	mem_free(r.pending.v);
 	keep_newest(ret, false);
 	if (ok && r.is_malformed)

@@ -23,7 +23,7 @@ struct backup_offsets {			/* sorted by group, topic and partition */
 };
 
 /* Of a surveyed topic, by BACKUP-10. Offsets of transactions that were open or aborted are left out. */
-bool backup_read_offsets(struct backup_source *s, const struct source_topic *topic, struct backup_offsets *ret);
+bool backup_read_offsets(struct backup_source *s, struct source_topic *topic, struct backup_offsets *ret);
 void backup_offsets_release(struct backup_offsets *offsets);
 
 #endif

@@ -4,26 +4,17 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "backup/lane.h"
 #include "base/array.h"
 #include "meta/tiers.h"
 #include "tier/claim.h"
 #include "wire/batch.h"
 
-#define LANES 32			/* partitions that are opened at once */
-#define ATTEMPTS 3			/* a cluster that runs replaces its objects, and a download may be wrong */
-#define WAIT_MS 100
-#define PENDING 1
 #define PAGE 100
 #define PARTITIONS_MAX 1000000
 #define RENEWAL_MS_MAX 600000
 #define HINT_STORE "`moldau tier check` tries the store."
 #define HINT_NEWER "Use the release that wrote the backup, or a later one."
-
-struct lane {
-	struct backup_cursor cursor;	/* first member */
-	struct source_topic *topic;	/* NULL: it is free */
-	int err, attempts;
-};
 
 bool backup_fail(struct backup_source *s, const char *hint, const char *format, ...)
 {
@@ -66,8 +57,8 @@ static void on_cursor_done(struct backup_cursor *cursor, int err)
 	((struct lane *)cursor)->err = err;
 }
 
-static void bind_lane(const struct backup_source *s, struct lane *lane, const struct source_topic *topic,
-		      int32_t partition)
+void lane_bind(const struct backup_source *s, struct lane *lane, const struct source_topic *topic,
+	       int32_t partition)
 {
 	backup_cursor_release(&lane->cursor);
 	lane->cursor = (struct backup_cursor){ .store = s->port->store, .backup_id = s->id, .partition = partition,
@@ -80,11 +71,14 @@ static void bind_lane(const struct backup_source *s, struct lane *lane, const st
 		lane->cursor.tier = CURSOR_NAMED_TIER;
 		lane->cursor.wanted = topic->partitions[partition].index.name;
 		lane->cursor.list_below = lane->cursor.wanted.version + 1;
+		/* All offsets are read, which finds missing pieces without listing a week of objects. */
+		if (meta_topic_internal(topic->stored.name))
+			lane->cursor.wanted_bytes = (uint32_t)topic->partitions[partition].index.bytes;
 	}
 	lane->attempts = 0;
 }
 
-static struct backup_cursor *arm(struct lane *lane)
+struct backup_cursor *lane_arm(struct lane *lane)
 {
 	lane->err = PENDING;
 	return &lane->cursor;
@@ -97,7 +91,7 @@ static int await_result(const struct backup_source *s, const int *err)
 	return *err;
 }
 
-static bool fail_as_lane(struct backup_source *s, const struct lane *lane)
+bool lane_fail(struct backup_source *s, const struct lane *lane)
 {
 	return backup_fail(s,
 			   lane->err == E_VERSION	   ? HINT_NEWER :
@@ -236,7 +230,7 @@ static int list_snapshots(struct backup_source *s, struct lane *lane)
 	const struct backup_listing *found = &lane->cursor.objects;
 
 	backup_source_release(s);
-	backup_cursor_list(arm(lane));
+	backup_cursor_list(lane_arm(lane));
 	if (await_result(s, &lane->err) != OK)
 		return lane->err;
 	s->snapshots.v = mem_alloc(((size_t)found->n + 1) * sizeof *found->v);
@@ -252,11 +246,11 @@ bool backup_list_snapshots(struct backup_source *s)
 {
 	struct lane lane = { .topic = NULL };
 
-	bind_lane(s, &lane, NULL, 0);
+	lane_bind(s, &lane, NULL, 0);
 	bool ok = list_snapshots(s, &lane) == OK;
 
 	if (!ok)
-		(void)fail_as_lane(s, &lane);
+		(void)lane_fail(s, &lane);
 	backup_cursor_release(&lane.cursor);
 	return ok;
 }
@@ -302,7 +296,7 @@ static int get_snapshot(struct backup_source *s, struct lane *lane, struct tier_
 			       s->at_ms > 0 ? " before that time" : "");
 		return lane->err = E_NOENT;
 	}
-	backup_cursor_get(arm(lane), s->name);
+	backup_cursor_get(lane_arm(lane), s->name);
 	if (await_result(s, &lane->err) != OK)
 		return lane->err;
 	s->body = lane->cursor.body;
@@ -318,14 +312,14 @@ bool backup_load_snapshot(struct backup_source *s, struct tier_name name)
 {
 	struct lane lane = { .topic = NULL };
 
-	bind_lane(s, &lane, NULL, 0);
+	lane_bind(s, &lane, NULL, 0);
 	for (int attempt = 0; attempt < ATTEMPTS; attempt++)
 		if (!backup_is_bad_object(get_snapshot(s, &lane, name)))
 			break;
 	bool ok = lane.err == OK;
 
 	if (!ok)
-		(void)fail_as_lane(s, &lane);
+		(void)lane_fail(s, &lane);
 	if (lane.err == E_CRC || lane.err == E_BAD)
 		s->hint = "It has the metadata. Put it back, or move it away, and the one before it counts.";
 	if (lane.err == E_NOENT && s->snapshots.n > 0)
@@ -357,8 +351,13 @@ bool backup_decrypt_users(struct backup_source *s, const char *key, struct backu
 
 void backup_source_release(struct backup_source *s)
 {
-	for (uint32_t i = 0; i < s->topics_n; i++)
-		mem_free(s->topics[i].partitions);
+	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
+		for (int32_t p = 0; t->partitions && p < t->stored.partitions; p++) {
+			buf_release(&t->partitions[p].index_body);
+			buf_release(&t->partitions[p].boundaries);
+		}
+		mem_free(t->partitions);
+	}
 	mem_free(s->topics);
 	mem_free(s->snapshots.v);
 	s->snapshots = (struct backup_listing){ NULL, 0 };
@@ -427,7 +426,7 @@ static struct bytes encode_tier(struct backup_source *s, const struct backup_cur
 static int find_missing_object(struct lane *lane)
 {
 	struct backup_cursor *c = &lane->cursor;
-	const struct backup_index_piece *piece = backup_cursor_find_missing(c);
+	const struct backup_index_piece *piece = c->wanted_bytes == 0 ? backup_cursor_find_missing(c) : NULL;
 	char key[TIER_KEY_MAX];
 
 	if (c->name.random == 0 && c->partition < lane->topic->stored.indexed_partitions) {
@@ -462,12 +461,12 @@ static bool record_partition(struct backup_source *s, struct lane *lane)
 
 	lane->err = is_open ? find_missing_object(lane) : lane->err;
 	if (backup_is_bad_object(lane->err) && ++lane->attempts < ATTEMPTS) {
-		backup_cursor_open(arm(lane));
+		backup_cursor_open(lane_arm(lane));
 		return true;
 	}
 	lane->topic = NULL;
 	if (lane->err != OK && !backup_is_bad_object(lane->err))
-		return fail_as_lane(s, lane);
+		return lane_fail(s, lane);
 	if (lane->err != OK)
 		backup_note_fault(s, t, c->partition, c->message);
 	struct source_partition *p = &t->partitions[c->partition];
@@ -476,8 +475,12 @@ static bool record_partition(struct backup_source *s, struct lane *lane)
 		p->start = c->start;
 		p->end = c->end;
 	}
-	if (is_open && t->is_in_point)
+	if (is_open && t->is_in_point) {
 		p->index = c->opened;
+		runs_note_objects(p, c);
+	}
+	if (is_open && s->keys)
+		backup_cursor_add_manifest_keys(c, s->keys);
 	p->least_end = c->index.least_end < p->end ? c->index.least_end : p->end;
 	p->plain_end = t->is_in_point ? p->plain_end : p->end;
 	p->tier = is_open && t->is_tiered ? encode_tier(s, c) : (struct bytes){ NULL, 0 };
@@ -516,10 +519,10 @@ static bool open_partitions(struct backup_source *s)
 				ok &= record_partition(s, lane);
 			next = find_next_partition(next, end, &partition);
 			if (!lane->topic && next < end && ok) {
-				bind_lane(s, lane, next, partition++);
+				lane_bind(s, lane, next, partition++);
 				lane->topic = next;
 				opened++;
-				backup_cursor_open(arm(lane));
+				backup_cursor_open(lane_arm(lane));
 			}
 			busy += lane->topic != NULL;
 			waits &= !lane->topic || lane->err == PENDING;
@@ -534,57 +537,14 @@ static bool open_partitions(struct backup_source *s)
 	return ok;
 }
 
-static bool read_runs(struct backup_source *s, const struct source_topic *topic, int32_t partition,
-		      int64_t min_timestamp, backup_visitor *visit, void *ctx)
+static bool end_before_later_batch(void *ctx, struct source_topic *topic, const struct backup_cursor *run)
 {
-	const struct source_partition *p = &topic->partitions[partition];
-	struct lane lane = { .err = E_NOENT };
-	struct backup_cursor *c = &lane.cursor;
-	bool ok = true;
-
-	bind_lane(s, &lane, topic, partition);
-	c->min_timestamp = min_timestamp;
-	if (topic->is_in_point) {	/* the survey has listed, and chosen among the histories */
-		c->wanted_bytes = (uint32_t)p->index.bytes;
-		c->is_tiered = false;
-		c->until_ms = 0;
-	}
-	for (int64_t offset = p->start; offset < p->end && ok;) {
-		if (lane.err != OK)
-			backup_cursor_open(arm(&lane));
-		bool is_open = await_result(s, &lane.err) == OK;
-
-		offset = is_open && c->start > offset ? c->start : offset;
-		if (is_open && offset < p->end)
-			backup_cursor_read(arm(&lane), offset);
-		if (backup_is_bad_object(await_result(s, &lane.err)) && ++lane.attempts < ATTEMPTS)
-			continue;
-		lane.attempts = 0;
-		if (lane.err != OK && !backup_is_bad_object(lane.err))
-			ok = fail_as_lane(s, &lane);
-		else if (lane.err != OK)
-			backup_note_fault(s, topic, partition, c->message);
-		else if (offset >= p->end || !visit(ctx, c))
-			break;
-		offset = is_open ? c->next : p->end;
-	}
-	backup_cursor_release(c);
-	return ok;
-}
-
-bool backup_read_partition(struct backup_source *s, const struct source_topic *topic, int32_t partition,
-			   backup_visitor *visit, void *ctx)
-{
-	return read_runs(s, topic, partition, 0, visit, ctx);
-}
-
-static bool end_before_later_batch(void *ctx, const struct backup_cursor *run)
-{
-	struct source_partition *partition = ctx;
+	struct source_partition *partition = &topic->partitions[run->partition];
 	const uint8_t *p = run->body.p, *batch;
 	size_t len = run->body.len;
 	struct batch_head head;
 
+	(void)ctx;
 	while (batch_next(&p, &len, &head, &batch) == OK && head.base_offset < run->next) {
 		if (head.max_timestamp < run->min_timestamp || batch_last_offset(&head) < run->offset)
 			continue;
@@ -617,7 +577,16 @@ static void read_entries(struct backup_source *s, struct source_topic *t)
 static bool cut_by_time(struct backup_source *s, struct source_topic *t)
 {
 	for (int32_t p = 0; p < t->stored.partitions; p++) {
-		if (!read_runs(s, t, p, s->until_ms + 1, end_before_later_batch, &t->partitions[p]))
+		const struct backup_reading reading = {
+			.topic = t,
+			.has_partition = true,
+			.partition = p,
+			.min_timestamp = s->until_ms + 1,
+			.is_ordered = true,
+			.visit = end_before_later_batch,
+		};
+
+		if (!backup_read_runs(s, &reading))
 			return false;
 		t->is_torn |=
 			(t->stored.cleanup & CLEANUP_COMPACT) && t->partitions[p].end < t->partitions[p].least_end;

@@ -29,6 +29,7 @@ struct source_partition {
 	int64_t as_of_ms;		/* not 0: it is older than the point; -1: by an unknown time */
 	struct backup_object index;	/* zero: the point has none, or there is no point */
 	struct bytes tier;		/* the catalog's node for its tiered segments; empty: it needs none */
+	struct buf index_body, boundaries;	/* for runs.c */
 };
 
 struct source_topic {
@@ -49,6 +50,7 @@ struct backup_source {			/* zero but for these first members */
 	struct uuid id;
 	int64_t until_ms;		/* above 0: partitions end before their first batch with a later record */
 	int64_t at_ms;			/* above 0: the last point up to this time, and not the newest snapshot */
+	struct buf *keys;		/* not NULL: gets those of the objects that are read, TIER_KEY_MAX bytes each */
 
 	struct backup_listing snapshots;	/* with points and confirmations */
 	struct tier_name name;		/* of the one that is loaded */
@@ -65,7 +67,15 @@ struct backup_source {			/* zero but for these first members */
 	int64_t shown_ms;
 };
 
-typedef bool backup_visitor(void *ctx, const struct backup_cursor *run);
+struct backup_reading {			/* of surveyed partitions */
+	struct source_topic *topic;	/* NULL: all that are selected */
+	bool has_partition;		/* only this one of it: */
+	int32_t partition;
+	int64_t min_timestamp;		/* as in the cursor */
+	bool is_ordered;		/* by partition and offset. Otherwise runs come as they arrive */
+	bool (*visit)(void *ctx, struct source_topic *topic, const struct backup_cursor *run);	/* false: enough */
+	void *ctx;
+};
 
 static inline bool backup_is_point(const struct backup_source *s)
 {
@@ -94,9 +104,8 @@ bool backup_list_snapshots(struct backup_source *s);
 bool backup_load_snapshot(struct backup_source *s, struct tier_name name);
 /* Of the selected topics. Missing objects count as faults; a newer format and a failing store are errors. */
 bool backup_survey(struct backup_source *s);
-/* Calls visit() with each run of a surveyed partition, until that returns false. Bad objects count as faults. */
-bool backup_read_partition(struct backup_source *s, const struct source_topic *topic, int32_t partition,
-			   backup_visitor *visit, void *ctx);
+/* Calls visit() once with each run, and has many requests in flight meanwhile. Bad objects count as faults. */
+bool backup_read_runs(struct backup_source *s, const struct backup_reading *reading);
 /* The newest of the claims on the backup's store; zero: there is none. */
 bool backup_read_claims(struct backup_source *s, struct tier_name *ret_newest);
 /* Fails if that rises before two renewals have been missed since since_ms. */

@@ -25,6 +25,7 @@
 #define STORE_KEY_BYTES 256		/* with the final 0 */
 #define STORE_MESSAGE_BYTES 400
 #define STORE_LIST_MAX 1000
+#define STORE_VERSION_BYTES 128
 
 enum store_action {
 	STORE_PUT = 1,
@@ -32,6 +33,12 @@ enum store_action {
 	STORE_GET_WHOLE,		/* an object of at most get.len bytes */
 	STORE_DELETE,			/* of a missing key: OK */
 	STORE_LIST,			/* the keys that begin with `key`, in the order of strcmp() */
+	/* The rest is only for a store that has_versions. */
+	STORE_GET_LOCK_RULE,		/* the bucket's default for Object Lock; the key is empty */
+	STORE_GET_LOCK,			/* of an object */
+	STORE_SET_LOCK,			/* S3 refuses to shorten one */
+	STORE_LIST_DELETED,		/* those of the keys whose newest version is a delete marker */
+	STORE_UNDELETE,			/* removes one such marker */
 };
 
 /* The body is file_len bytes of the file followed by memory_len bytes of memory. Either may be empty. */
@@ -72,15 +79,39 @@ struct store_list {
 	bool ret_more;
 };
 
+struct store_lock {
+	/*
+	 * Of the rule; 0: there is none. STORE_SET_LOCK: from now on, by this machine's clock. The store refuses the
+	 * request if that is far off, so no wrong clock locks an object for years.
+	 */
+	int64_t period_s;
+	int64_t ret_until_s;		/* of an object, since 1970; 0: it has no lock */
+	bool is_compliance;		/* or else in governance mode */
+};
+
+struct store_marker {
+	char key[STORE_KEY_BYTES], version[STORE_VERSION_BYTES];
+	int64_t deleted_s;
+};
+
+struct store_markers {			/* one page. To continue, submit it again as it is */
+	char after[STORE_KEY_BYTES];	/* empty: from the first; afterwards, there are no more */
+	struct store_marker *v;		/* has room for STORE_LIST_MAX */
+	uint32_t ret_n;			/* may be 0 although there are more */
+};
+
 struct store_op {
 	enum store_action action;
-	const char *key;		/* STORE_LIST: empty, or names that each end with a slash */
+	const char *key;		/* of a listing: empty, or names that each end with a slash */
 	struct store_put put;
 	struct store_get get;
 	struct store_list list;
+	struct store_lock lock;
+	struct store_markers markers;
+	char version[STORE_VERSION_BYTES];	/* STORE_UNDELETE */
 	/*
 	 * OK, or:
-	 *   E_NOENT    a get: the store works, and has no such key. A missing bucket or directory is E_IO.
+	 *   E_NOENT    a get, or a lock: the store works, and has no such key. A missing bucket or directory is E_IO.
 	 *   E_RANGE    STORE_GET: the object ends before the range does
 	 *   E_LIMIT    STORE_GET_WHOLE: the object is larger than the buffer
 	 *   E_DAMAGED  a get: the object exists, and is archived or encrypted with a key that cannot be used
@@ -98,6 +129,7 @@ struct store_op {
 
 struct store {
 	const struct store_calls *calls;
+	bool has_versions;		/* it is a bucket, which may keep versions and lock them */
 };
 
 struct store_calls {
@@ -105,6 +137,12 @@ struct store_calls {
 	/* done() comes soon: with E_CLOSED, or with the result if there already is one. No effect unless in flight. */
 	void (*cancel)(struct store *s, struct store_op *op);
 };
+
+/* Whether its key is a prefix, and not that of an object. */
+static inline bool store_takes_prefix(enum store_action action)
+{
+	return action == STORE_LIST || action == STORE_LIST_DELETED || action == STORE_GET_LOCK_RULE;
+}
 
 /* Whether these are valid names, each followed by a slash. */
 static inline bool store_is_prefix(const char *text)

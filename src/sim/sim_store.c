@@ -375,6 +375,6 @@ struct store *sim_store_port_init(struct sim_store_port *p, struct sim_store *bu
 {
 	static const struct store_calls calls = { submit, cancel };
 
-	*p = (struct sim_store_port){ { &calls }, bucket, loop, disk };
+	*p = (struct sim_store_port){ { .calls = &calls }, bucket, loop, disk };
 	return &p->store;
 }

@@ -36,21 +36,40 @@ static void add_parameter(struct signer *s, const char *name, const char *value)
 	s->query[s->to_sign.query_n++] = (struct aws_field){ str_of(name), str_of(value) };
 }
 
-static void add_list_query(struct signer *s, struct text *url, const struct store_settings *settings,
-			   const struct s3_call *call)
+static void add_list_parameters(struct signer *s, const struct store_settings *settings, const struct s3_call *call)
 {
-	struct buf query;
+	bool lists_versions = call->action == STORE_LIST_DELETED;
 
 	snprintf(s->max_keys, sizeof s->max_keys, "%" PRIu32, call->max_keys);
 	snprintf(s->prefix, sizeof s->prefix, "%s%s", settings->prefix, call->key);
 	snprintf(s->after, sizeof s->after, "%s%s", settings->prefix, call->after);
-	add_parameter(s, "list-type", "2");
+	if (lists_versions)
+		add_parameter(s, "versions", "");
+	else
+		add_parameter(s, "list-type", "2");
 	add_parameter(s, "max-keys", s->max_keys);
 	add_parameter(s, "prefix", s->prefix);
 	if (call->continuation[0])
 		add_parameter(s, "continuation-token", call->continuation);
 	else if (call->after[0])
-		add_parameter(s, "start-after", s->after);
+		add_parameter(s, lists_versions ? "key-marker" : "start-after", s->after);
+}
+
+static void add_query(struct signer *s, struct text *url, const struct store_settings *settings,
+		      const struct s3_call *call)
+{
+	struct buf query;
+
+	if (call->action == STORE_LIST || call->action == STORE_LIST_DELETED)
+		add_list_parameters(s, settings, call);
+	else if (call->action == STORE_GET_LOCK_RULE)
+		add_parameter(s, "object-lock", "");
+	else if (call->action == STORE_GET_LOCK || call->action == STORE_SET_LOCK)
+		add_parameter(s, "retention", "");
+	else if (call->action == STORE_UNDELETE)
+		add_parameter(s, "versionId", call->version);
+	else
+		return;
 	buf_init(&query, INT32_MAX);
 	aws_put_query(&query, s->query, s->to_sign.query_n);
 	text_add(url, "?");
@@ -62,7 +81,7 @@ static void add_list_query(struct signer *s, struct text *url, const struct stor
 static void build_url(struct signer *s, const struct store_settings *settings, const struct s3_call *call)
 {
 	struct text url = text_open(s->request->url, sizeof s->request->url);
-	bool is_list = call->action == STORE_LIST;
+	bool is_for_bucket = store_takes_prefix(call->action);
 
 	text_add(&url, settings->endpoint.tls ? "https://" : "http://");
 	text_add(&url, settings->endpoint.host);
@@ -71,15 +90,14 @@ static void build_url(struct signer *s, const struct store_settings *settings, c
 	text_add(&url, "/");
 	if (settings->path_style) {
 		text_add(&url, settings->bucket);
-		text_add(&url, is_list ? "" : "/");
+		text_add(&url, is_for_bucket ? "" : "/");
 	}
-	if (!is_list) {
+	if (!is_for_bucket) {
 		text_add(&url, settings->prefix);
 		text_add(&url, call->key);
 	}
 	s->to_sign.path = (struct str){ url.p + start, (int32_t)(url.len - start) };
-	if (is_list)
-		add_list_query(s, &url, settings, call);
+	add_query(s, &url, settings, call);
 	must(url.len + 1 < url.cap);
 }
 
@@ -116,16 +134,35 @@ static void add_checksum(struct signer *s, uint32_t crc)
 	buf_release(&text);
 }
 
+size_t s3_format_retention(int64_t until_s, bool is_compliance, char ret[S3_RETENTION_BYTES])
+{
+	char date[DATE_COMPACT_BYTES];
+
+	date_format_compact(until_s, date);
+	return (size_t)snprintf(ret, S3_RETENTION_BYTES,
+				"<Retention xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Mode>%s</Mode>"
+				"<RetainUntilDate>%.4s-%.2s-%.5s:%.2s:%.3s</RetainUntilDate></Retention>",
+				is_compliance ? "COMPLIANCE" : "GOVERNANCE", date, date + 4, date + 6, date + 11,
+				date + 13);
+}
+
+static const char *method_of(enum store_action action)
+{
+	if (s3_has_body(action))
+		return "PUT";
+	return action == STORE_DELETE || action == STORE_UNDELETE ? "DELETE" : "GET";
+}
+
 void s3_request_build(const struct crypto *crypto, const struct store_settings *settings,
 		      const struct s3_credentials *credentials, int64_t now_s, const struct s3_call *call,
 		      struct s3_request *ret)
 {
-	const char *payload = call->action == STORE_PUT ? UNSIGNED_PAYLOAD : AWS_EMPTY_PAYLOAD;
+	const char *payload = s3_has_body(call->action) ? UNSIGNED_PAYLOAD : AWS_EMPTY_PAYLOAD;
 	char names[256], date[DATE_COMPACT_BYTES], signature[AWS_SIGNATURE_BYTES], value[900];
 	struct signer s = { .request = ret, .names = text_open(names, sizeof names) };
 
 	date_format_compact(now_s, date);
-	ret->method = call->action == STORE_PUT ? "PUT" : call->action == STORE_DELETE ? "DELETE" : "GET";
+	ret->method = method_of(call->action);
 	s.to_sign = (struct aws_request){ .method = ret->method, .query = s.query, .headers = s.headers,
 					  .signed_headers = names, .payload_hash = payload };
 	build_url(&s, settings, call);

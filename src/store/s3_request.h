@@ -10,6 +10,7 @@
 #define S3_CONTINUATION_BYTES 2048
 #define S3_URL_BYTES 12288
 #define S3_HEADERS_MAX 10
+#define S3_RETENTION_BYTES 256
 
 struct s3_credentials {
 	char key_id[STORE_CREDENTIAL_BYTES], secret[STORE_CREDENTIAL_BYTES];
@@ -21,10 +22,11 @@ struct s3_call {
 	enum store_action action;
 	const char *key;		/* without the settings' prefix */
 	uint64_t off, len;		/* STORE_GET: the range */
-	bool has_crc;			/* STORE_PUT */
+	bool has_crc;			/* of a request with a body */
 	uint32_t crc;
-	const char *after, *continuation;	/* STORE_LIST; each may be empty, and the second has precedence */
+	const char *after, *continuation;	/* listings; each may be empty, and the second has precedence */
 	uint32_t max_keys;
+	const char *version;		/* STORE_UNDELETE */
 };
 
 struct s3_request {
@@ -34,6 +36,13 @@ struct s3_request {
 	char header_text[S3_SESSION_TOKEN_BYTES + STORE_KMS_KEY_BYTES + 2304];
 };
 
+static inline bool s3_has_body(enum store_action action)
+{
+	return action == STORE_PUT || action == STORE_SET_LOCK;
+}
+
+/* The body of STORE_SET_LOCK. Returns its length. */
+size_t s3_format_retention(int64_t until_s, bool is_compliance, char ret[S3_RETENTION_BYTES]);
 void s3_request_build(const struct crypto *crypto, const struct store_settings *settings,
 		      const struct s3_credentials *credentials, int64_t now_s, const struct s3_call *call,
 		      struct s3_request *ret);

@@ -14,6 +14,7 @@
 #define HINT_POLICY "Allow s3:GetObject, s3:PutObject and s3:DeleteObject on the bucket's objects, and s3:ListBucket " \
 	"on the bucket. With a KMS key, also allow kms:GenerateDataKey and kms:Decrypt on it. If the bucket's policy " \
 	"demands encryption, set " S3 "server.side.encryption."
+#define LOCK_YEARS_MAX UINT64_C(100)	/* as in S3 */
 #define HINT_KMS_KEY "Enable the KMS key with which the objects are encrypted."
 #define HINT_EXPIRED "Renew the temporary credentials, with their session token."
 #define HINT_TOKEN "Check " AWS "web.identity.token.file, and that the role trusts the token's issuer and audience."
@@ -83,14 +84,14 @@ static int32_t find_tag(struct str xml, const char *opening, const char *name, c
 	return -1;
 }
 
-/* The content of the next element of this name, after which *xml then begins. Null: there is no complete one. */
+/* The content of the next element of this name, after which *xml then begins. Length -1: none is complete. */
 static struct str take_element(struct str *xml, const char *name)
 {
 	int32_t start, content = find_tag(*xml, "<", name, "> \t\r\n", &start);
 	int32_t end = content < 0 ? -1 : find_tag(skip(*xml, content), "</", name, ">", &start);
 
 	if (end < 0)
-		return STR_NULL;
+		return (struct str){ "", -1 };
 	struct str found = { xml->p + content, start };
 
 	*xml = skip(*xml, content + end);
@@ -179,6 +180,8 @@ void s3_parse_failure(int status, struct str body, struct s3_failure *ret)
 	*ret = (struct s3_failure){ .err = E_IO, .retriable = status >= 500 || status == 429 || status == 408 };
 	snprintf(ret->text, sizeof ret->text, "%03d%s%s%s%s%s%s", status % 1000, *code ? " " : "", code,
 		 *message ? ": " : "", message, *region ? "; region " : "", region);
+	ret->has_no_lock = strcmp(code, "ObjectLockConfigurationNotFoundError") == 0 ||
+			   strcmp(code, "NoSuchObjectLockConfiguration") == 0;
 	for (size_t i = 0; i < sizeof known_codes / sizeof *known_codes; i++) {
 		if (strcmp(code, known_codes[i].code) != 0)
 			continue;
@@ -230,6 +233,94 @@ bool s3_parse_listing(struct str body, const char *prefix, const char *within, c
 		memcpy(list->entries[list->ret_n].key, key.p, (size_t)key.len + 1);
 		list->entries[list->ret_n++].bytes = bytes;
 	}
+	return true;
+}
+
+static bool has_compliance_mode(struct str xml)
+{
+	char mode[16];
+
+	return copy_text(xml, "Mode", mode, sizeof mode) && strcmp(mode, "COMPLIANCE") == 0;
+}
+
+bool s3_parse_lock_rule(struct str body, struct store_lock *ret)
+{
+	struct str configuration = find_element(body, "ObjectLockConfiguration");
+	struct str rule = find_element(configuration, "DefaultRetention");
+	uint64_t days = 0, years = 0;
+
+	*ret = (struct store_lock){ .is_compliance = has_compliance_mode(rule) };
+	if (rule.len < 0)
+		return configuration.len >= 0;
+	(void)parse_count(find_element(rule, "Days"), &days);
+	(void)parse_count(find_element(rule, "Years"), &years);
+	if (days > LOCK_YEARS_MAX * 366 || years > LOCK_YEARS_MAX)
+		return false;
+	ret->period_s = (int64_t)(days + years * 365) * DATE_DAY_S;
+	return ret->period_s > 0;
+}
+
+bool s3_parse_retention(struct str body, struct store_lock *ret)
+{
+	struct str retention = find_element(body, "Retention");
+	char until[64];
+
+	*ret = (struct store_lock){ .is_compliance = has_compliance_mode(retention) };
+	if (!copy_text(retention, "RetainUntilDate", until, sizeof until))
+		return retention.len >= 0;
+	int64_t until_s = date_parse(str_of(until));
+
+	if (until_s < 0 || until_s > INT64_MAX / 1000)
+		return false;
+	ret->ret_until_s = until_s;
+	return true;
+}
+
+/* False: the key is not below the prefixes, or the marker is malformed. */
+static bool add_marker(struct str xml, const char *prefix, const char *within, struct store_markers *markers)
+{
+	char text[2 * STORE_KEY_BYTES], time[64];
+	bool fits = copy_text(xml, "Key", text, sizeof text);
+	struct str key = str_of(text);
+
+	if (!str_skip_prefix(&key, prefix) || strncmp(key.p, within, strlen(within)) != 0)
+		return false;
+	if (!fits || !store_is_key(key.p) || !str_is(find_element(xml, "IsLatest"), "true"))
+		return true;
+	if (markers->ret_n == STORE_LIST_MAX)
+		return false;
+	struct store_marker *marker = &markers->v[markers->ret_n++];
+
+	memcpy(marker->key, key.p, (size_t)key.len + 1);
+	/* A request without a version would add a marker instead of removing one. */
+	if (!copy_text(xml, "VersionId", marker->version, sizeof marker->version) || !marker->version[0])
+		return false;
+	if (!copy_text(xml, "LastModified", time, sizeof time))
+		return false;
+	marker->deleted_s = date_parse(str_of(time));
+	return marker->deleted_s >= 0;
+}
+
+bool s3_parse_markers(struct str body, const char *prefix, const char *within, struct store_markers *markers)
+{
+	struct str page = find_element(body, "ListVersionsResult"), truncated = find_element(page, "IsTruncated");
+	char text[2 * STORE_KEY_BYTES];
+	bool has_next = copy_text(page, "NextKeyMarker", text, sizeof text);
+	struct str next = str_of(text);
+
+	markers->ret_n = 0;
+	for (struct str marker; (marker = take_element(&page, "DeleteMarker")).len >= 0;)
+		if (!add_marker(marker, prefix, within, markers))
+			return false;
+	if (str_is(truncated, "false")) {
+		markers->after[0] = 0;
+		return true;
+	}
+	if (!str_is(truncated, "true") || !has_next || !str_skip_prefix(&next, prefix))
+		return false;
+	if (next.len >= STORE_KEY_BYTES || strcmp(next.p, markers->after) <= 0)
+		return false;
+	memcpy(markers->after, next.p, (size_t)next.len + 1);
 	return true;
 }
 

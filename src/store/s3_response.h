@@ -11,6 +11,7 @@
 struct s3_failure {
 	int err;			/* for store_op.done() */
 	bool retriable;
+	bool has_no_lock;		/* the bucket or the object, which is no error to who asks for it */
 	bool credentials_stale;		/* newer ones may work */
 	const char *hint;		/* may be NULL */
 	char text[240];			/* "403 AccessDenied: Access Denied"; printable ASCII */
@@ -26,6 +27,15 @@ void s3_parse_failure(int status, struct str body, struct s3_failure *ret);
  */
 bool s3_parse_listing(struct str body, const char *prefix, const char *within, const char *after,
 		      struct store_list *list, char *continuation);
+
+/* GetObjectLockConfiguration and GetObjectRetention. False: it is no such response. */
+bool s3_parse_lock_rule(struct str body, struct store_lock *ret);
+bool s3_parse_retention(struct str body, struct store_lock *ret);
+/*
+ * One page of ListObjectVersions, as for s3_parse_listing(). It takes the delete markers that are the newest version of
+ * their key, and sets markers->after. False: it is no such page, or would not lead to a later one.
+ */
+bool s3_parse_markers(struct str body, const char *prefix, const char *within, struct store_markers *markers);
 
 /* Whether this header line is a Content-Range; then it has these values. */
 bool s3_parse_content_range(struct str line, uint64_t *ret_first, uint64_t *ret_last);

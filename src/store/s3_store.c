@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/strings.h"
@@ -15,6 +16,8 @@
 #define S3 "rsm.config.storage.s3."
 #define HINT_API "Check that " S3 "endpoint.url is the S3 API, and that the bucket is a general purpose bucket."
 #define HINT_REACH "Check " S3 "endpoint.url, and that the store can be reached."
+#define HINT_LOCKS "Allow s3:GetBucketObjectLockConfiguration, s3:GetObjectRetention and s3:PutObjectRetention."
+#define HINT_MARKERS "Use credentials that have s3:ListBucketVersions and s3:DeleteObjectVersion."
 #define BACKOFF_US 50000		/* to twice this before the second attempt; then it triples */
 #define ERROR_MAX_BYTES 65536
 #define LISTING_MAX_BYTES (4u << 20)
@@ -37,7 +40,7 @@ struct attempt {
 	struct s3_credentials credentials;
 	struct s3_request request;
 	struct buf body;		/* of a listing or an error */
-	bool has_range, has_etag;
+	bool has_range, has_etag, has_no_lock;
 	uint64_t range_first, range_last;
 	int aborted_with;		/* OK: no callback has aborted the transfer with an error */
 	bool retriable, credentials_stale;
@@ -161,6 +164,22 @@ static int judge_broken_transfer(struct attempt *a, enum transfer_result result)
 	return fail(a, result == TRANSFER_STALLED ? E_TIMEOUT : E_IO, hint, a->transfer.error);
 }
 
+static int judge_version_failure(struct attempt *a, const struct s3_failure *failure)
+{
+	bool needs_permission = failure->err == E_PERM && strstr(failure->text, "AccessDenied");
+	bool is_about_markers = a->op->action == STORE_LIST_DELETED || a->op->action == STORE_UNDELETE;
+
+	if (failure->has_no_lock && a->op->action != STORE_SET_LOCK && !is_about_markers) {
+		a->has_no_lock = true;
+		return OK;
+	}
+	a->retriable = failure->retriable;
+	a->credentials_stale = failure->credentials_stale;
+	if (needs_permission)
+		return fail(a, E_PERM, is_about_markers ? HINT_MARKERS : HINT_LOCKS, failure->text);
+	return fail(a, failure->err, failure->hint, failure->text);
+}
+
 static int judge_response(struct attempt *a)
 {
 	struct store_op *op = a->op;
@@ -181,6 +200,8 @@ static int judge_response(struct attempt *a)
 	s3_parse_failure(status, body_text(a), &failure);
 	if (failure.err == E_NOENT && op->action == STORE_DELETE)
 		return OK;
+	if (op->action > STORE_LIST)
+		return judge_version_failure(a, &failure);
 	a->retriable = failure.retriable;
 	a->credentials_stale = failure.credentials_stale;
 	bool is_about_object = failure.err == E_NOENT || failure.err == E_RANGE || failure.err == E_DAMAGED;
@@ -192,7 +213,7 @@ static int run_attempt(struct attempt *a, bool new_connection)
 {
 	const struct store_settings *settings = &a->store->settings;
 	struct store_op *op = a->op;
-	bool is_put = op->action == STORE_PUT;
+	bool is_put = s3_has_body(op->action);
 
 	a->retriable = a->credentials_stale = a->has_range = a->has_etag = false;
 	a->aborted_with = s3_credentials_get(&a->store->credentials, settings, a->job, op, &a->credentials);
@@ -283,6 +304,80 @@ static int run_list(struct attempt *a)
 	return fail(a, E_IO, "Give the cluster its own rsm.config.key.prefix.", "the listing has no end");
 }
 
+/* ---- locks and versions ---- */
+
+static int run_get_lock(struct attempt *a)
+{
+	int err = run_with_retries(a);
+	struct store_lock *lock = &a->op->lock;
+
+	*lock = (struct store_lock){ .period_s = 0 };
+	if (err != OK || a->has_no_lock)
+		return err;
+	bool is_rule = a->op->action == STORE_GET_LOCK_RULE;
+
+	if (is_rule ? s3_parse_lock_rule(body_text(a), lock) : s3_parse_retention(body_text(a), lock))
+		return OK;
+	return fail(a, E_IO, HINT_API, "the response does not describe a lock");
+}
+
+static int run_set_lock(struct attempt *a)
+{
+	struct store_op *op = a->op;
+	char body[S3_RETENTION_BYTES];
+
+	op->lock.ret_until_s = clock_os()->wall_ms(clock_os()) / 1000 + op->lock.period_s;
+	op->put = (struct store_put){
+		.memory = body,
+		.memory_len = s3_format_retention(op->lock.ret_until_s, op->lock.is_compliance, body),
+	};
+	a->call.has_crc = true;
+	a->call.crc = crc32c(0, body, op->put.memory_len);
+	int err = run_with_retries(a);
+
+	op->put.memory = NULL;
+	return err;
+}
+
+static int run_list_deleted(struct attempt *a)
+{
+	a->call.after = a->op->markers.after;
+	a->call.continuation = "";
+	a->call.max_keys = STORE_LIST_MAX;
+	int err = run_with_retries(a);
+
+	if (err != OK || s3_parse_markers(body_text(a), a->store->settings.prefix, a->op->key, &a->op->markers))
+		return err;
+	return fail(a, E_IO, HINT_API, "the response is not a listing of the prefix's versions");
+}
+
+/* ---- the backend ---- */
+
+static int run_action(struct attempt *a)
+{
+	switch (a->op->action) {
+	case STORE_LIST:
+		return run_list(a);
+	case STORE_GET_LOCK_RULE:
+	case STORE_GET_LOCK:
+		return run_get_lock(a);
+	case STORE_SET_LOCK:
+		return run_set_lock(a);
+	case STORE_LIST_DELETED:
+		return run_list_deleted(a);
+	case STORE_UNDELETE:
+		must(a->op->version[0]);
+		a->call.version = a->op->version;
+		return run_with_retries(a);
+	case STORE_PUT:
+	case STORE_GET:
+	case STORE_GET_WHOLE:
+	case STORE_DELETE:
+		break;
+	}
+	return run_with_retries(a);
+}
+
 static int run(struct store_backend *backend, struct store_job *job, struct store_op *op)
 {
 	struct s3_store *store = (struct s3_store *)backend;
@@ -294,8 +389,8 @@ static int run(struct store_backend *backend, struct store_job *job, struct stor
 		a.call.has_crc = op->put.has_crc || op->put.file_len == 0;
 		a.call.crc = op->put.has_crc ? op->put.crc : crc32c(0, op->put.memory, op->put.memory_len);
 	}
-	buf_init(&a.body, op->action == STORE_LIST ? LISTING_MAX_BYTES : ERROR_MAX_BYTES);
-	int err = op->action == STORE_LIST ? run_list(&a) : run_with_retries(&a);
+	buf_init(&a.body, store_takes_prefix(op->action) ? LISTING_MAX_BYTES : ERROR_MAX_BYTES);
+	int err = run_action(&a);
 
 	buf_release(&a.body);
 	return err;
@@ -305,7 +400,9 @@ struct store_backend *s3_store_new(const struct store_settings *settings)
 {
 	struct s3_store *store = mem_alloc(sizeof *store);
 
-	store->backend = (struct store_backend){ .run = run, .free_thread_state = transfer_close, .is_remote = true };
+	store->backend = (struct store_backend){
+		.run = run, .free_thread_state = transfer_close, .is_remote = true, .has_versions = true
+	};
 	store->settings = *settings;
 	store->load_error = transfer_load();
 	return &store->backend;

@@ -33,6 +33,23 @@ static void check_listing(struct str text, char *continuation)
 		     strcmp(entries[i].key, i > 0 ? entries[i - 1].key : "t/b") > 0);
 }
 
+static void check_locks_and_markers(struct str text)
+{
+	static struct store_marker v[STORE_LIST_MAX];
+	struct store_markers markers = { .after = "t/b", .v = v };
+	struct store_lock lock;
+
+	if (s3_parse_lock_rule(text, &lock))
+		must(lock.period_s >= 0 && lock.period_s < INT64_MAX / 1000000);
+	if (s3_parse_retention(text, &lock))
+		must(lock.ret_until_s >= 0 && lock.ret_until_s <= INT64_MAX / 1000);
+	if (!s3_parse_markers(text, "p/", "t/", &markers))
+		return;
+	must(!markers.after[0] || strcmp(markers.after, "t/b") > 0);
+	for (uint32_t i = 0; i < markers.ret_n; i++)
+		must(store_is_key(v[i].key) && strncmp(v[i].key, "t/", 2) == 0 && v[i].version[0]);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	const struct str text = { n > 0 ? (const char *)p : "", (int32_t)n };
@@ -48,6 +65,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		must(*c >= ' ' && *c <= '~');
 	(void)s3_parse_content_range(text, &first, &last);
 	check_listing(text, continuation);
+	check_locks_and_markers(text);
 	if (!store_endpoint_parse(url, &settings.endpoint))
 		settings.endpoint = (struct store_endpoint){ .host = "host" };
 	must(!strpbrk(settings.endpoint.host, "/@?#"));

@@ -1,4 +1,4 @@
-/* backup.c - moldau backup status | points | verify | delete | metadata. man/moldau-backup.1 */
+/* backup.c - moldau backup status | points | verify | delete | undelete | metadata. man/moldau-backup.1 */
 #include "base/array.h"
 #include "base/assert.h"
 #include "session.h"
@@ -10,12 +10,13 @@
 
 /* options: moldau-backup.1 */
 static const struct cli_option options[] = {
-	{ "config", true, "FILE", "points, verify, delete: a file with the store's settings, such as a broker's" },
+	{ "config", true, "FILE", "all but status: a file with the store's settings, such as a broker's" },
 	{ "set", true, "NAME=VALUE",
-	  "points, verify, delete: a setting that is stronger than the file; may be given several times" },
-	{ "from", true, "ID", "points, verify, delete: the backup; delete removes all objects of its cluster" },
+	  "all but status: a setting that is stronger than the file; may be given several times" },
+	{ "from", true, "ID", "all but status: the backup; delete removes all objects of its cluster" },
 	{ "at", true, "TIME", "verify: the last point before this time, and not the newest" },
 	{ "topic", true, "NAME", "verify, delete: only this topic; delete takes a deleted one" },
+	{ "since", true, "TIME", "undelete: the objects that were deleted from this time on" },
 	{ "quorum", true, "HOST:PORT,...", "metadata: the quorum's nodes (default 127.0.0.1:9093, or $MOLDAU_QUORUM)" },
 	{ "tls-certificate", true, "FILE", "metadata: a broker's or node's, as PEM (or $MOLDAU_TLS_CERTIFICATE)" },
 	{ "tls-key", true, "FILE", "metadata: its key (or $MOLDAU_TLS_KEY)" },
@@ -27,9 +28,15 @@ enum verb { VERB_STATUS,
 	    VERB_POINTS,
 	    VERB_VERIFY,
 	    VERB_DELETE,
+	    VERB_UNDELETE,
 	    VERB_METADATA };
 
 /* ---- status ---- */
+
+static json_t *time_json(int64_t ms)
+{
+	return ms > 0 ? json_integer(ms) : json_null();
+}
 
 static json_t *deleted_topic_json(const struct describe_backup_response_deleted_topic *t, int64_t retention_ms)
 {
@@ -45,14 +52,14 @@ static void print_status_json(const struct describe_backup_response *r)
 
 	for (int32_t i = 0; i < r->deleted_topics_n; i++)
 		json_array_append_new(deleted, deleted_topic_json(&r->deleted_topics[i], r->retention_ms));
-	cli_print_json(json_pack("{sb sI sI so so so sb sb so so sb}", "enabled", r->interval_ms > 0, "interval_ms",
+	cli_print_json(json_pack("{sb sI sI so so so sb sb so so sb so}", "enabled", r->interval_ms > 0, "interval_ms",
 				 (json_int_t)r->interval_ms, "retention_ms", (json_int_t)r->retention_ms, "backup_id",
 				 backup_id_json(&r->backup_id), "age_ms",
 				 r->age_ms >= 0 ? json_integer(r->age_ms) : json_null(), "oldest",
 				 r->oldest.len > 0 ? str_to_json(r->oldest) : json_null(), "is_behind", r->is_behind,
 				 "restoring", r->is_restoring || r->downloads_n > 0, "deleted_topics", deleted,
 				 "point_ms", r->point_ms > 0 ? json_integer(r->point_ms) : json_null(), "is_exact",
-				 r->is_exact),
+				 r->is_exact, "locked_until_ms", time_json(r->locked_until_ms)),
 		       JSON_INDENT(2));
 }
 
@@ -68,6 +75,8 @@ static void print_point(const struct describe_backup_response *r)
 		       r->is_behind ? " That is too long; see `moldau health`." : "");
 	else
 		puts("No complete point is known, so nothing is known to be in the store.");
+	if (r->locked_until_ms > 0)
+		printf("Object Lock protects the newest point until %s.\n", backup_time(r->locked_until_ms, time));
 	if (r->oldest.len > 0)
 		printable_line(stdout, "The next complete point waits for %.*s.", (int)r->oldest.len, r->oldest.p);
 }
@@ -199,13 +208,15 @@ static int list_points(struct backup_session *session)
 
 struct verification {
 	struct backup_source source;
-	const struct source_topic *topic;
 	uint64_t bytes, records, all_bytes;
 	uint32_t partitions;
+	struct buf keys;		/* source.keys, in a bucket with Object Lock */
+	int64_t locked_until_ms;
+	bool has_unknown_locks;
 };
 
 /* The run's checksum was right, so this finds what was wrong when it was uploaded. */
-static bool check_run(void *ctx, const struct backup_cursor *run)
+static bool check_run(void *ctx, struct source_topic *topic, const struct backup_cursor *run)
 {
 	struct verification *v = ctx;
 	const uint8_t *p = run->body.p, *batch;
@@ -218,7 +229,7 @@ static bool check_run(void *ctx, const struct backup_cursor *run)
 		    !(head.attributes & BATCH_CONTROL))
 			v->records += (uint64_t)head.records;
 	if (err != E_NOENT)
-		backup_note_fault(&v->source, v->topic, run->partition, "a batch is damaged");
+		backup_note_fault(&v->source, topic, run->partition, "a batch is damaged");
 	v->bytes += run->body.len;
 	backup_progress(&v->source, "verified %llu of %llu MiB", (unsigned long long)(v->bytes >> 20),
 			(unsigned long long)(v->all_bytes >> 20));
@@ -245,14 +256,24 @@ static bool read_backup(struct backup_session *session, struct verification *v)
 	if (only && v->partitions == 0)
 		return backup_fail(s, "`moldau restore --dry-run` lists what it has.", "the backup has no topic %.300s",
 				   only);
+	buf_init(&v->keys, BACKUP_ARENA_MAX);
+	if (backup_has_lock_rule(s))
+		s->keys = &v->keys;
 	bool ok = backup_survey(s);
 
 	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++)
 		v->all_bytes += t->bytes + t->tiered_bytes;
-	for (v->topic = s->topics; v->topic < s->topics + s->topics_n; v->topic++)
-		for (int32_t p = 0; ok && v->topic->is_selected && p < v->topic->stored.partitions; p++)
-			ok = backup_read_partition(s, v->topic, p, check_run, v);
-	return ok;
+	if (!ok)
+		return false;
+	if (!backup_read_runs(s, &(struct backup_reading){ .visit = check_run, .ctx = v }))
+		return false;
+	/* Credentials that may only read objects still verify them. */
+	if (s->keys && !backup_read_locks(s, &v->locked_until_ms)) {
+		v->has_unknown_locks = true;
+		v->locked_until_ms = 0;
+		printable_line(stderr, "note: the locks could not be read: %s. %s", s->error, s->hint ? s->hint : "");
+	}
+	return true;
 }
 
 static void print_verification(const struct verification *v)
@@ -267,6 +288,10 @@ static void print_verification(const struct verification *v)
 		puts("It is exact, except for some partitions that are older.");
 	else if (backup_is_point(s) && !backup_is_exact(s))
 		printf("It is %s.\n", describe_point(s->name));
+	if (v->locked_until_ms > backup_wall_ms())
+		printf("Object Lock protects all of it until %s.\n", backup_time(v->locked_until_ms, time));
+	else if (s->keys && !v->has_unknown_locks)
+		puts("Object Lock does not protect all of it: some of its objects can be deleted for good.");
 }
 
 static int verify_backup(struct backup_session *session)
@@ -277,17 +302,19 @@ static int verify_backup(struct backup_session *session)
 	if (!read_backup(session, &v))
 		status = backup_report_error(&v.source, "cannot verify the backup");
 	else if (cli_json(session->cli))
-		cli_print_json(json_pack("{sb so si sI sI sO sI so}", "ok", v.source.faults == 0, "backup_id",
+		cli_print_json(json_pack("{sb so si sI sI sO sI so so}", "ok", v.source.faults == 0, "backup_id",
 					 backup_id_json(&v.source.id), "partitions", (int)v.partitions, "records",
 					 (json_int_t)v.records, "bytes", (json_int_t)v.bytes, "faults", session->faults,
 					 "time_ms", (json_int_t)v.source.snapshot.time_ms, "complete_ms",
-					 v.source.complete_ms >= 0 ? json_integer(v.source.complete_ms) : json_null()),
+					 v.source.complete_ms >= 0 ? json_integer(v.source.complete_ms) : json_null(),
+					 "locked_until_ms", time_json(v.locked_until_ms)),
 			       JSON_INDENT(2));
 	else
 		print_verification(&v);
 	if (v.source.faults > 0)
 		status = CLI_FAILED;
 	backup_source_release(&v.source);
+	buf_release(&v.keys);
 	return status;
 }
 
@@ -368,6 +395,26 @@ static int delete_cluster(struct backup_session *session)
 	return status;
 }
 
+/* ---- undelete ---- */
+
+static int undelete_objects(struct backup_session *session)
+{
+	const char *what = "cannot undelete the objects";
+	struct backup_source s = { .port = &session->port };
+	uint64_t removed = 0;
+
+	if (cli_has(session->cli, "from") && !backup_choose(session, &s, NULL))
+		return backup_report_error(&s, what);
+	if (!backup_undelete(&s, cli_time(session->cli, "since", 0), &removed))
+		return backup_report_error(&s, what);
+	if (cli_json(session->cli))
+		cli_print_json(json_pack("{sI}", "removed_markers", (json_int_t)removed), JSON_INDENT(2));
+	else
+		printf("Delete markers that were removed: %llu. Check the result with `moldau backup verify`.\n",
+		       (unsigned long long)removed);
+	return CLI_OK;
+}
+
 static int run_on_store(const struct cli *c, enum verb verb)
 {
 	static struct backup_session session;
@@ -379,6 +426,8 @@ static int run_on_store(const struct cli *c, enum verb verb)
 		return list_points(&session);
 	if (verb == VERB_VERIFY)
 		return verify_backup(&session);
+	if (verb == VERB_UNDELETE)
+		return undelete_objects(&session);
 	must(verb == VERB_DELETE);
 	return delete_cluster(&session);
 }
@@ -403,15 +452,18 @@ int cmd_backup(int argc, char **argv)
 		[VERB_POINTS] = { "points", 0, 0, "" },
 		[VERB_VERIFY] = { "verify", 0, 0, "" },
 		[VERB_DELETE] = { "delete", 0, 0, "" },
+		[VERB_UNDELETE] = { "undelete", 0, 0, "" },
 		[VERB_METADATA] = { "metadata", 1, 1, "FILE" },
 	};
 	struct cli c;
 
-	if (!cli_parse(&c, "moldau backup", "moldau backup status|points|verify|delete|metadata [FILE] [OPTION]...\n\n"
+	if (!cli_parse(&c, "moldau backup", "moldau backup status|points|verify|delete|undelete|metadata "
+					    "[FILE] [OPTION]...\n\n"
 					    "  moldau backup status\n"
 					    "  moldau backup points --config /etc/moldau/broker.conf\n"
 					    "  moldau backup verify --config /etc/moldau/broker.conf\n"
 					    "  moldau backup delete --topic orders\n"
+					    "  moldau backup undelete --config broker.conf --since 2h\n"
 					    "  moldau backup metadata quorum.copy --quorum 10.0.0.1:9093",
 		       options, argc, argv))
 		return CLI_USAGE;
@@ -423,6 +475,8 @@ int cmd_backup(int argc, char **argv)
 		return admin_command_usage("delete needs either --topic NAME or --from ID", NULL);
 	if (cli_has(&c, "at") && (verb != VERB_VERIFY || cli_time(&c, "at", 1) <= 0))
 		return admin_command_usage("--at is for verify, and takes a time after 1970", NULL);
+	if (cli_has(&c, "since") != (verb == VERB_UNDELETE) || cli_time(&c, "since", 1) <= 0)
+		return admin_command_usage("undelete, and nothing else, takes --since with a time after 1970", NULL);
 	(void)cli_json(&c);
 	if (verb == VERB_METADATA && (cli_has(&c, "bootstrap") || cli_has(&c, "cluster")))
 		return admin_command_usage("metadata asks the quorum, which --quorum or --profile names", NULL);
@@ -430,7 +484,7 @@ int cmd_backup(int argc, char **argv)
 		return backup_metadata(&c);
 	if (verb == VERB_STATUS && cli_has(&c, "from"))
 		return admin_command_usage("status asks a cluster, and takes no --from", NULL);
-	if (verb == VERB_POINTS || verb == VERB_VERIFY || cli_has(&c, "from"))
+	if (verb == VERB_POINTS || verb == VERB_VERIFY || verb == VERB_UNDELETE || cli_has(&c, "from"))
 		return run_on_store(&c, (enum verb)verb);
 	return run_on_cluster(&c, (enum verb)verb);
 }

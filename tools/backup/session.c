@@ -148,7 +148,8 @@ bool backup_choose(struct backup_session *session, struct backup_source *source,
 	if (!backup_find_ids(source, ids, IDS_MAX, &n))
 		return false;
 	if (n == 0)
-		return backup_fail(source, "Give it the original's bucket and rsm.config.key.prefix.",
+		return backup_fail(source, "Give it the original's bucket and rsm.config.key.prefix. If the objects "
+				   "of a versioned bucket were deleted, `moldau backup undelete` brings them back.",
 				   "the store has no backup");
 	source->id = ids[0];
 	if (n == 1)

@@ -38,4 +38,13 @@ int64_t backup_wall_ms(void);
 /* metadata.c. Returns the exit status. */
 int backup_metadata(const struct cli *c);
 
+/* ---- bucket.c ---- */
+
+/* Whether the store is a bucket with a default for Object Lock that may be read. */
+bool backup_has_lock_rule(const struct backup_source *s);
+/* When the first lock of the loaded point and of s->keys ends; 0: an object has none. */
+bool backup_read_locks(struct backup_source *s, int64_t *ret_until_ms);
+/* Removes the delete markers from that time on, of the backup s->id or, if that is zero, of the whole store. */
+bool backup_undelete(struct backup_source *s, int64_t since_ms, uint64_t *ret_removed);
+
 #endif

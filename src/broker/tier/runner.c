@@ -18,6 +18,7 @@ bool tier_lane_has_room(const struct tier *t, enum tier_lane lane)
 		[TIER_LANE_VERIFY] = 16,
 		[TIER_LANE_BACKUP] = 48,
 		[TIER_LANE_BACKUP_UPKEEP] = 8,
+		[TIER_LANE_BACKUP_LOCKS] = 2,
 		[TIER_LANE_DOWNLOAD] = 16,
 	};
 

@@ -25,6 +25,7 @@ enum tier_lane {			/* jobs of one lane never wait for those of another */
 		 TIER_LANE_VERIFY, /* beside the replica's other job */
 		 TIER_LANE_BACKUP,
 		 TIER_LANE_BACKUP_UPKEEP, /* its rounds, sweeps and scrubs */
+		 TIER_LANE_BACKUP_LOCKS,
 		 TIER_LANE_DOWNLOAD, /* of a restore */
 		 TIER_LANES
 };

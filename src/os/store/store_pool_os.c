@@ -346,6 +346,7 @@ static void retire(struct thread *thread)
 static void free_job(struct store_job *job)
 {
 	mem_free(job->copy.list.entries);
+	mem_free(job->copy.markers.v);
 	mem_free(job);
 }
 
@@ -390,6 +391,8 @@ static void *thread_main(void *arg)
 		pthread_mutex_unlock(&pool->mutex);
 		if (job->copy.action == STORE_LIST)
 			job->copy.list.entries = mem_alloc(job->copy.list.cap * sizeof(struct store_entry));
+		if (job->copy.action == STORE_LIST_DELETED)
+			job->copy.markers.v = mem_alloc(STORE_LIST_MAX * sizeof(struct store_marker));
 		int err = pool->backend->run(pool->backend, job, &job->copy);
 
 		pthread_mutex_lock(&pool->mutex);
@@ -553,6 +556,7 @@ static struct store_job *new_job(struct lane *lane, struct store_op *op)
 	snprintf(job->key, sizeof job->key, "%s", op->key);
 	job->copy.key = job->key;
 	job->copy.list = (struct store_list){ .cap = op->list.cap };
+	job->copy.markers.v = NULL;
 	if (op->action == STORE_LIST && op->list.after) {
 		snprintf(job->after, sizeof job->after, "%s", op->list.after);
 		job->copy.list.after = job->after;
@@ -588,7 +592,8 @@ static void submit(struct store *store, struct store_op *op)
 	bool is_get = op->action == STORE_GET || op->action == STORE_GET_WHOLE;
 	struct lane *lane = &pool->lanes[is_get ? LANE_GET : op->action == STORE_PUT ? LANE_PUT : LANE_OTHER];
 
-	must(!op->impl && (op->action == STORE_LIST ? store_is_prefix(op->key) : store_is_key(op->key)));
+	must(!op->impl && (store_takes_prefix(op->action) ? store_is_prefix(op->key) : store_is_key(op->key)));
+	must(op->action <= STORE_LIST || store->has_versions);
 	must(op->action != STORE_LIST || (op->list.cap >= 1 && op->list.cap <= STORE_LIST_MAX));
 	must(!is_get || (op->get.len > 0 && (!op->get.on_data || op->action == STORE_GET)));
 	struct store_job *job = new_job(lane, op);
@@ -633,6 +638,12 @@ static void deliver_result(struct store_job *job)
 	} else if (op->action == STORE_LIST) {
 		op->list.ret_n = 0;
 	}
+	op->lock = job->copy.lock;
+	if (err == OK && op->action == STORE_LIST_DELETED) {
+		memcpy(op->markers.after, job->copy.markers.after, sizeof op->markers.after);
+		op->markers.ret_n = job->copy.markers.ret_n;
+		memcpy(op->markers.v, job->copy.markers.v, op->markers.ret_n * sizeof *op->markers.v);
+	}
 	if (err != OK && job->cancelled)
 		err = store_fail(op, E_CLOSED, NULL, "the request was cancelled");
 	job->lane->pool->in_flight--;
@@ -674,6 +685,7 @@ struct store *store_pool_new(struct loop_os *loop, struct store_backend *backend
 	struct pool *pool = mem_alloc(sizeof *pool);
 
 	pool->store.calls = &calls;
+	pool->store.has_versions = backend->has_versions;
 	pool->backend = backend;
 	for (int i = 0; i < LANES; i++)
 		pool->lanes[i] = (struct lane){

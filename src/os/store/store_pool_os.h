@@ -25,6 +25,7 @@ struct store_backend {
 	void (*free_thread_state)(void *state);	/* see store_job_thread_state(); not called for NULL */
 	uint32_t timeout_ms;		/* without progress; 0: run() never hangs */
 	bool is_remote;			/* its requests mostly wait, so it gets more threads */
+	bool has_versions;		/* as in struct store */
 };
 
 /* Lives as long as the process. With loop NULL, the caller uses store_pool_wait() in place of a loop. */

@@ -246,7 +246,7 @@ static void on_fault(void *ctx, struct str topic, int32_t partition, const char 
 }
 
 static const struct store_calls store_calls = { submit, NULL };
-static struct store store = { &store_calls };
+static struct store store = { .calls = &store_calls };
 static const struct backup_port port = {
 	.store = &store,
 	.wait = wait_for_store,
@@ -259,9 +259,9 @@ static const struct backup_port port = {
 
 /* ---- choosing a point ---- */
 
-static bool accept_run(void *ctx, const struct backup_cursor *run)
+static bool accept_run(void *ctx, struct source_topic *topic, const struct backup_cursor *run)
 {
-	(void)ctx, (void)run;
+	(void)ctx, (void)topic, (void)run;
 	return true;
 }
 
@@ -294,9 +294,8 @@ static bool verify_point(int64_t at_ms)
 	if ((!is_loaded && !names_lost_object(s->error) && !has_lost_all_points()) ||
 	    (is_whole && !backup_plan_restore(&plan)))
 		violation("BACKUP-WHOLE", "%s", s->error);
-	for (const struct source_topic *t = s->topics; is_whole && t < array_end(s->topics, s->topics_n); t++)
-		for (int32_t p = 0; t->is_selected && p < t->stored.partitions; p++)
-			must(backup_read_partition(s, t, p, accept_run, NULL));
+	if (is_whole)
+		must(backup_read_runs(s, &(struct backup_reading){ .visit = accept_run }));
 	is_whole &= s->faults == 0;
 	if (is_whole && (careless.kind == CARELESS_NONE || at_ms == 0)) {
 		points_check_offsets(&plan);

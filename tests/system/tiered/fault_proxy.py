@@ -111,7 +111,7 @@ class Handler(socketserver.BaseRequestHandler):
         fault = self.server.choose_fault(kind)
         if expects:
             self.request.sendall(b"HTTP/1.1 100 Continue\r\n\r\n")
-        time.sleep(self.server.delays.get(kind, 0))
+        self.server.delay(kind)
         if fault:
             self.inject(fault, head, read_body(self.request, body_length(head)))
             return
@@ -175,6 +175,7 @@ class FaultProxy(socketserver.ThreadingTCPServer):
         self.rng, self.lock = random.Random(seed), threading.Lock()
         self.requests, self.injected = collections.Counter(), collections.Counter()
         self.late_s, self.late_pending = 1.0, 0
+        self.delayed, self.most_delayed = 0, 0  # requests at once
         self.heal()
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
@@ -187,6 +188,14 @@ class FaultProxy(socketserver.ThreadingTCPServer):
 
     def script(self, kind, *faults):
         self.scripted[kind] += faults
+
+    def delay(self, kind):
+        with self.lock:
+            self.delayed += 1
+            self.most_delayed = max(self.most_delayed, self.delayed)
+        time.sleep(self.delays.get(kind, 0))
+        with self.lock:
+            self.delayed -= 1
 
     def choose_fault(self, kind):
         with self.lock:

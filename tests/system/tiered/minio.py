@@ -45,10 +45,13 @@ class Minio:
         )
         wait_for("MinIO has made the bucket", lambda: self.create_bucket(locks_objects), 60)
         if locks_objects:
-            rule = {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}
-            self.client.put_object_lock_configuration(
-                Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled", "Rule": rule}
-            )
+            self.lock_new_objects(days=1)
+
+    def lock_new_objects(self, days):
+        rule = {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": days}}
+        self.client.put_object_lock_configuration(
+            Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled", "Rule": rule}
+        )
 
     def create_bucket(self, locks_objects):
         assert self.process.poll() is None, f"see {self.dir}/log"

@@ -80,6 +80,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 raise Refusal(404, "NoSuchBucket")
             if self.command in self.server.denied or (not key and "LIST" in self.server.denied):
                 raise Refusal(403, "AccessDenied")
+            if url.query == "object-lock=":
+                raise Refusal(404, "ObjectLockConfigurationNotFoundError")
             if not key:
                 return self.list_objects(dict(urllib.parse.parse_qsl(url.query)))
             getattr(self, self.command.lower() + "_object")(key, body)

@@ -69,7 +69,7 @@ static int run_purge(struct store_purge *purge)
 Test(store_purge, a_listing_that_lags_ends_the_run_with_a_reason)
 {
 	static const struct store_calls calls = { .submit = submit };
-	static struct store store = { &calls };
+	static struct store store = { .calls = &calls };
 	static struct store_purge purge = { .store = &store, .prefix = "p/", .done = on_done };
 
 	memset(bucket.is_listed, true, sizeof bucket.is_listed);

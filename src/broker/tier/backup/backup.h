@@ -34,10 +34,23 @@ struct backup_floor {			/* the lowest sequences of the tier's objects that a poi
 	uint64_t node;			/* of the catalog's node: no point has an earlier one */
 };
 
+struct backup_lock_state {		/* of some objects, under Object Lock */
+	int64_t until_ms;		/* when the first of their locks ends; 0: not known */
+	uint64_t due_us;		/* of the next check */
+	bool has_failed;		/* the last one */
+};
+
+struct backup_bucket_locks {
+	struct tier_runner runner;
+	struct store_lock rule;		/* the bucket's default, as far as it is known */
+	uint64_t rule_us;		/* when that is read again */
+	struct backup_lock_state point;	/* on the manager: of the newest one */
+};
+
 struct backup_partition {		/* one that this broker leads */
 	struct tier_replica replica;	/* first member */
 	struct tier_runner transfer;	/* its upload or download */
-	struct tier_runner upkeep;	/* its sweeps and scrubs */
+	struct tier_runner upkeep;	/* its sweeps, scrubs and locks */
 	enum backup_role role;
 	int64_t noted_round, noted_start, noted_end, drained_round;
 	bool was_passed_over;		/* by the last round, because its start had moved */
@@ -65,6 +78,7 @@ struct backup_partition {		/* one that this broker leads */
 	struct backup_floor floor;
 	int64_t scrubbed_offset;
 	struct tier_name bad_piece;
+	struct backup_lock_state lock;	/* locks.c */
 
 	/* reports.c: */
 	int64_t safe_ms;		/* monotonic: all that was committed by then is in the store */
@@ -114,12 +128,13 @@ struct tier_backups {
 	struct loop_timer soon;
 	struct backup_member member;
 	struct backup_manager manager;
+	struct backup_bucket_locks locks;
 	uint64_t observed_us, scrub_us;
 	uint32_t scrubbed;		/* counts the partitions that have had their turn */
 };
 
 extern const struct tier_job_type backup_upload_job, backup_download_job, backup_round_job, backup_sweep_job,
-	backup_scrub_job, backup_point_scrub_job;
+	backup_scrub_job, backup_point_scrub_job, backup_lock_job, backup_bucket_lock_job;
 
 /* Monotonic, and never 0. */
 static inline int64_t backup_mono_ms(const struct tier *t)
@@ -199,6 +214,14 @@ bool backup_needs_tier_object(const struct tier *t, uint32_t slot, const struct 
 /* For one that was set aside, with all others below the sequence `aside_to`. */
 bool backup_needs_aside_object(const struct tier *t, uint32_t slot, const struct tier_key *key, uint64_t aside_to);
 bool backup_sweep_is_due(const struct tier *t, const struct backup_partition *p);
+
+/* ---- locks.c ---- */
+
+bool backup_bucket_lock_is_due(const struct tier *t);
+bool backup_lock_is_due(const struct tier *t, const struct backup_partition *p);
+/* Until when Object Lock protects all that this broker adds to a point; 0: that is not known. */
+int64_t backup_locked_until_ms(const struct tier *t);
+void backup_report_locks(const struct tier *t);
 
 /* ---- scrub_points.c ---- */
 

@@ -247,6 +247,17 @@ static void note_finished(struct round *r)
 	r->node.subject = str_of(r->subject);
 }
 
+/* Nobody has reported on the older entries of an incomplete point, so it is no better than the one before. */
+static int64_t find_locked_until_ms(const struct round *r)
+{
+	int64_t until_ms = r->quality.is_complete ? backup_locked_until_ms(r->job.t) : r->node.locked_until_ms;
+
+	for (uint32_t i = 0; i < r->brokers_n; i++)
+		if (r->brokers[i].report.locked_until_ms < until_ms)
+			until_ms = r->brokers[i].report.locked_until_ms;
+	return until_ms;
+}
+
 static void note_newest_point(struct round *r)
 {
 	struct tier_name newest = round_manager(r)->previous;
@@ -254,6 +265,7 @@ static void note_newest_point(struct round *r)
 	r->node.point_sequence = (int64_t)newest.version;
 	r->node.point_ms = backup_name_time_ms(newest);
 	r->node.is_exact = r->quality.is_exact;
+	r->node.locked_until_ms = find_locked_until_ms(r);
 	if (r->quality.is_complete) {
 		r->node.complete_number = r->node.number;
 		r->node.complete_ms = r->began_ms;

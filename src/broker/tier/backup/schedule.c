@@ -303,6 +303,8 @@ static void start_jobs(struct tier *t)
 			b->led.cursor = at + 1;
 		if (may_store && backup_sweep_is_due(t, p))
 			(void)start_job(t, p, &p->upkeep, &backup_sweep_job);
+		if (uploads && backup_lock_is_due(t, p))
+			(void)start_job(t, p, &p->upkeep, &backup_lock_job);
 		if (p->damaged_ms > 0)
 			report_damage(t, p);
 	}
@@ -448,6 +450,9 @@ void backup_schedule(struct tier *t)
 	}
 	start_jobs(t);
 	start_scrub(t);
+	if (backup_bucket_lock_is_due(t) && !tier_is_barred(&t->owner))
+		start_cluster_job(t, &t->backups->locks.runner, &backup_bucket_lock_job);
+	backup_report_locks(t);
 	if (meta_backup_has_points(t->catalog))
 		backup_follow_round(t);
 	backup_announce_waits(t);
