@@ -31,16 +31,15 @@ bool round_may_skip_records(const struct round_facts *facts)
 	return facts->has_unreported_coordinator;
 }
 
-bool round_holds_offsets_back(const struct round_facts *facts, int64_t age_ms, int64_t interval_ms)
+bool round_holds_offsets_back(const struct round_facts *facts, int64_t held_ms)
 {
 	if (!round_may_skip_records(facts))
 		return false;
 	/*
 	 * Most causes pass with an election. One that lasts, such as a partition that is offline for a weekend, must
 	 * not make every application repeat that weekend. The last complete point keeps the offsets that skip nothing.
-	 * After the clocks have gone back, nobody knows for how long it has lasted.
 	 */
-	return age_ms >= 0 && age_ms - BACKUP_HOLD_BACK_MS <= interval_ms;
+	return held_ms <= BACKUP_HOLD_BACK_MS;
 }
 
 static bool has_consistent_cut(const struct round_facts *facts)

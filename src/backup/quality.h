@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define BACKUP_HOLD_BACK_MS 10000	/* beyond the interval: time for an election, and for another round */
+#define BACKUP_HOLD_BACK_MS 10000	/* time for an election, and for another round */
 
 struct broker_facts {			/* of one broker in one round */
 	bool has_restarted;		/* its tier process, after the round had begun */
@@ -40,8 +40,8 @@ struct point_quality {
 bool broker_is_exact(const struct broker_facts *facts);
 /* BACKUP-10: whether the round's offsets may be ahead of outputs that the point lacks. */
 bool round_may_skip_records(const struct round_facts *facts);
-/* Whether the point then keeps the previous one's offsets. age_ms: since the last complete point. */
-bool round_holds_offsets_back(const struct round_facts *facts, int64_t age_ms, int64_t interval_ms);
+/* Whether the point then keeps the previous one's offsets. held_ms: for how long that has been so. */
+bool round_holds_offsets_back(const struct round_facts *facts, int64_t held_ms);
 struct point_quality judge_point(const struct round_facts *facts);
 
 #endif

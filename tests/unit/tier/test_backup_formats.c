@@ -160,14 +160,13 @@ Test(backup_formats, any_one_fact_makes_a_point_inexact)
 	cr_assert(!broker_is_exact(&(struct broker_facts){ .has_moved_cut = true }));
 }
 
-Test(backup_formats, offsets_wait_for_an_older_partition_only_until_the_backup_is_behind)
+Test(backup_formats, offsets_wait_for_an_older_partition_only_for_a_while)
 {
 	struct round_facts facts = { .has_older_partition = true };
 
-	cr_assert(!round_holds_offsets_back(&(struct round_facts){ 0 }, 60000, 60000));
-	cr_assert(round_holds_offsets_back(&facts, 60000 + BACKUP_HOLD_BACK_MS, 60000));
-	cr_assert(!round_holds_offsets_back(&facts, 60001 + BACKUP_HOLD_BACK_MS, 60000));
-	cr_assert(!round_holds_offsets_back(&facts, -1, 60000));
+	cr_assert(!round_holds_offsets_back(&(struct round_facts){ 0 }, 0));
+	cr_assert(round_holds_offsets_back(&facts, BACKUP_HOLD_BACK_MS));
+	cr_assert(!round_holds_offsets_back(&facts, BACKUP_HOLD_BACK_MS + 1));
 	facts.has_offsets_ahead = true;
 	cr_assert(judge_point(&facts).is_partly_exact);
 	facts.has_open_commit = true;

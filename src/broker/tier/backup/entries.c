@@ -159,12 +159,24 @@ static void add_deleted_topic(struct round *r, struct round_deleted *deleted)
 	}
 }
 
+/* By this manager's monotonic clock, so that no step of the clocks ends the hold early or makes it last. */
+static int64_t measure_hold_ms(struct round *r)
+{
+	struct backup_manager *m = round_manager(r);
+
+	if (!round_may_skip_records(&r->facts))
+		return 0;
+	if (m->held_since_ms == 0 || m->held_after != r->node.complete_number) {
+		m->held_since_ms = r->began_mono_ms;
+		m->held_after = r->node.complete_number;
+	}
+	return r->began_mono_ms - m->held_since_ms;
+}
+
 /* BACKUP-10: with the previous point's offsets, an application repeats records and skips none. */
 static void add_offsets(struct round *r, const struct meta_topic *topic)
 {
-	int64_t complete_ms = r->node.complete_ms > 0 ? r->node.complete_ms : r->node.first_ms;
-
-	r->holds_offsets = round_holds_offsets_back(&r->facts, r->began_ms - complete_ms, backup_interval_ms(r->job.t));
+	r->holds_offsets = round_holds_offsets_back(&r->facts, measure_hold_ms(r));
 	/* To keep offsets that are ahead already would only hide that they are. */
 	if (r->previous.has_offsets_ahead && find_previous(r, &topic->id, 0))
 		r->holds_offsets = false;
