@@ -1,6 +1,6 @@
 /*
  * s3_credentials.h - the credentials for S3, shared by the threads of a pool: from the settings, from a file, or from
- * STS in exchange for a web identity token. No other source is ever asked.
+ * a service (s3_identity.h). Only the source that the settings name is ever asked.
  *
  * One thread renews them while the others go on with the old ones. If a renewal fails, those stay until they expire.
  */
@@ -15,7 +15,7 @@ struct s3_credentials_source {		/* starts zeroed; guarded by store_job_lock() */
 	bool renewing;
 	uint64_t tried_us, renew_at_us;	/* monotonic */
 	struct store_op failure;	/* message and hint of the last renewal that failed */
-	void *connection;		/* to STS */
+	void *connection;		/* to that service */
 };
 
 /* OK, E_CLOSED, or E_PERM with the request's message. */

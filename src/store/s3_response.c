@@ -1,6 +1,7 @@
 /* s3_response.c - see s3_response.h. */
 #include "store/s3_response.h"
 
+#include <jansson.h>
 #include <stdio.h>
 
 #include "auth/date.h"
@@ -335,6 +336,13 @@ bool s3_parse_content_range(struct str line, uint64_t *ret_first, uint64_t *ret_
 
 /* ---- credentials ---- */
 
+static bool complete_temporary_credentials(const char *expiration, struct s3_credentials *c)
+{
+	c->expires_s = date_parse(str_of(expiration));
+	return store_is_credential(str_of(c->key_id)) && c->secret[0] &&
+	       store_is_credential(str_of(c->session_token)) && c->expires_s > 0;
+}
+
 bool s3_parse_assumed_role(struct str body, struct s3_credentials *ret)
 {
 	struct str found = find_element(body, "Credentials");
@@ -345,9 +353,27 @@ bool s3_parse_assumed_role(struct str body, struct s3_credentials *ret)
 	    !copy_text(found, "SessionToken", ret->session_token, sizeof ret->session_token) ||
 	    !copy_text(found, "Expiration", expiration, sizeof expiration))
 		return false;
-	ret->expires_s = date_parse(str_of(expiration));
-	return store_is_credential(str_of(ret->key_id)) && ret->secret[0] &&
-	       store_is_credential(str_of(ret->session_token)) && ret->expires_s > 0;
+	return complete_temporary_credentials(expiration, ret);
+}
+
+static bool copy_member(const json_t *object, const char *name, char *ret, size_t cap)
+{
+	const char *text = json_string_value(json_object_get(object, name));
+
+	return text && (size_t)snprintf(ret, cap, "%s", text) < cap;
+}
+
+bool s3_parse_agent_credentials(struct str body, struct s3_credentials *ret)
+{
+	json_t *object = body.len > 0 ? json_loadb(body.p, (size_t)body.len, 0, NULL) : NULL;
+	char expiration[64];
+	bool is_whole = copy_member(object, "AccessKeyId", ret->key_id, sizeof ret->key_id) &&
+			copy_member(object, "SecretAccessKey", ret->secret, sizeof ret->secret) &&
+			copy_member(object, "Token", ret->session_token, sizeof ret->session_token) &&
+			copy_member(object, "Expiration", expiration, sizeof expiration);
+
+	json_decref(object);
+	return is_whole && complete_temporary_credentials(expiration, ret);
 }
 
 /* AWS's names in either case, and those of the settings. */

@@ -42,6 +42,8 @@ bool s3_parse_content_range(struct str line, uint64_t *ret_first, uint64_t *ret_
 
 /* A response to AssumeRoleWithWebIdentity. */
 bool s3_parse_assumed_role(struct str body, struct s3_credentials *ret);
+/* The JSON of an agent for containers, or of the instance metadata service. */
+bool s3_parse_agent_credentials(struct str body, struct s3_credentials *ret);
 /* NULL, or what is wrong with the file, without any of its text. */
 const char *s3_parse_credentials_file(struct str text, struct s3_credentials *ret);
 

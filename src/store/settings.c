@@ -129,6 +129,33 @@ static int read_encryption(const struct conf *conf, struct store_settings *s, ch
 	return OK;
 }
 
+static bool is_url_with_path(const char *url)
+{
+	const char *host = strstr(url, "://");
+	struct store_endpoint endpoint;
+	char base[STORE_URL_BYTES];
+
+	if (!host || strlen(url) >= sizeof base || !store_is_credential(str_of(url)))
+		return false;
+	host += strlen("://");
+	snprintf(base, sizeof base, "%.*s", (int)(host + strcspn(host, "/") - url), url);
+	return store_endpoint_parse(base, &endpoint);
+}
+
+static int read_credential_agents(const struct conf *conf, struct store_settings *s, char *err)
+{
+	s->container_url = get(conf, "rsm.config.storage.aws.container.credentials.url");
+	s->container_token_file = get(conf, "rsm.config.storage.aws.container.token.file");
+	s->metadata_url = get(conf, "rsm.config.storage.aws.instance.metadata.url");
+	if (s->container_token_file && !s->container_url)
+		return refuse(err, AWS "container.token.file needs " AWS "container.credentials.url");
+	if (s->container_url && !is_url_with_path(s->container_url))
+		return refuse(err, AWS "container.credentials.url must be http://HOST[:PORT]/PATH or the same with https");
+	if (s->metadata_url && !store_endpoint_parse(s->metadata_url, &s->metadata))
+		return refuse(err, AWS "instance.metadata.url must be http://HOST[:PORT], without a path");
+	return OK;
+}
+
 static int read_credentials(const struct conf *conf, struct store_settings *s, char *err)
 {
 	const char *sts = get(conf, "rsm.config.storage.aws.sts.endpoint.url");
@@ -149,9 +176,11 @@ static int read_credentials(const struct conf *conf, struct store_settings *s, c
 			      "sts.endpoint.url go together");
 	if (sts && !store_endpoint_parse(sts, &s->sts))
 		return refuse(err, AWS "sts.endpoint.url must be https://HOST[:PORT] or http://HOST[:PORT]");
-	if ((s->key_id != NULL) + (s->credentials_file != NULL) + (s->token_file != NULL) > 1)
-		return refuse(err, "set only one of " AWS "access.key.id, " AWS "credentials.file and " AWS
-			      "web.identity.token.file");
+	if (read_credential_agents(conf, s, err) != OK)
+		return E_BAD;
+	if (!!s->key_id + !!s->credentials_file + !!s->token_file + !!s->container_url + !!s->metadata_url > 1)
+		return refuse(err, "set only one of " AWS "access.key.id, .credentials.file, .web.identity.token.file, "
+				   ".container.credentials.url and .instance.metadata.url");
 	return OK;
 }
 

@@ -7,6 +7,7 @@
 
 #define STORE_HOST_BYTES 336		/* a bucket's name, a host name and a port */
 #define STORE_CREDENTIAL_BYTES 256
+#define STORE_URL_BYTES 1024
 #define STORE_KMS_KEY_BYTES 2049
 
 struct store_endpoint {
@@ -30,6 +31,9 @@ struct store_settings {
 	const char *credentials_file;
 	const char *token_file, *role_arn;
 	struct store_endpoint sts;
+	const char *container_url, *container_token_file;	/* the token is optional */
+	const char *metadata_url;
+	struct store_endpoint metadata;
 };
 
 /* Requires conf_has_store(). OK, or E_BAD with a message in err[CONF_ERR_BYTES]. */

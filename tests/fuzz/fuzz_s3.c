@@ -69,7 +69,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	if (!store_endpoint_parse(url, &settings.endpoint))
 		settings.endpoint = (struct store_endpoint){ .host = "host" };
 	must(!strpbrk(settings.endpoint.host, "/@?#"));
-	if (!s3_parse_assumed_role(text, &credentials) && s3_parse_credentials_file(text, &credentials))
+	if (!s3_parse_assumed_role(text, &credentials) && !s3_parse_agent_credentials(text, &credentials) &&
+	    s3_parse_credentials_file(text, &credentials))
 		credentials = (struct s3_credentials){ .key_id = "id", .secret = "secret" };
 	check_request(&settings, &credentials, continuation);
 	mem_free(url);

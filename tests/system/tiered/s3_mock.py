@@ -4,6 +4,7 @@ import base64
 import contextlib
 import datetime
 import http.server
+import json
 import os
 import re
 import shutil
@@ -74,6 +75,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         try:
             if self.command == "POST":
                 return self.assume_role(dict(urllib.parse.parse_qsl(body.decode())))
+            if url.path == "/v1/credentials":
+                return self.serve_pod_identity()
+            if url.path.startswith("/latest/"):
+                return self.serve_instance_metadata(url.path.removeprefix("/latest/"))
             self.authenticate()
             bucket, _, key = url.path[1:].partition("/")
             if bucket != BUCKET:
@@ -146,16 +151,36 @@ class Handler(http.server.BaseHTTPRequestHandler):
         text += "".join(f"<Contents><Key>{escape(key)}</Key><Size>{size}</Size></Contents>" for key, size in page)
         self.respond(200, f'<ListBucketResult xmlns="urn:s3">{text}</ListBucketResult>'.encode())
 
-    def assume_role(self, form):
-        is_known = (form["Action"], form["RoleArn"]) == ("AssumeRoleWithWebIdentity", ROLE_ARN)
-        if not is_known or not self.server.trusts(form["WebIdentityToken"]):
-            raise Refusal(400, "InvalidIdentityToken")
+    def begin_session(self, token_name):
         self.server.sessions += 1
         key_id, token = f"session-{self.server.sessions}", base64.b64encode(os.urandom(900)).decode()
         expires = int(time.time()) + self.server.session_s
         self.server.keys[key_id] = SECRET, token, expires
         date = datetime.datetime.fromtimestamp(expires, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-        members = {"SessionToken": token, "SecretAccessKey": SECRET, "Expiration": date, "AccessKeyId": key_id}
+        return {token_name: token, "SecretAccessKey": SECRET, "Expiration": date, "AccessKeyId": key_id}
+
+    def serve_pod_identity(self):
+        if not self.server.trusts(self.headers["Authorization"], "pods.eks.amazonaws.com"):
+            raise Refusal(400, "InvalidTokenException")
+        self.respond(200, json.dumps({**self.begin_session("Token"), "AccountId": "123456789012"}).encode())
+
+    def serve_instance_metadata(self, path):
+        """Version 2, which wants a token with each request."""
+        if (self.command, path) == ("PUT", "api/token") and self.headers["X-aws-ec2-metadata-token-ttl-seconds"]:
+            return self.respond(200, b"metadata-token")
+        if self.headers["X-aws-ec2-metadata-token"] != "metadata-token":
+            raise Refusal(401, "Unauthorized")
+        if path == "meta-data/iam/security-credentials/" and self.server.instance_role:
+            return self.respond(200, self.server.instance_role.encode())
+        if path != f"meta-data/iam/security-credentials/{self.server.instance_role}" or not self.server.instance_role:
+            raise Refusal(404, "NotFound")
+        self.respond(200, json.dumps({"Code": "Success", **self.begin_session("Token")}, indent=2).encode())
+
+    def assume_role(self, form):
+        is_known = (form["Action"], form["RoleArn"]) == ("AssumeRoleWithWebIdentity", ROLE_ARN)
+        if not is_known or not self.server.trusts(form["WebIdentityToken"]):
+            raise Refusal(400, "InvalidIdentityToken")
+        members = self.begin_session("SessionToken")
         text = "".join(f"<{name}>{value}</{name}>" for name, value in members.items())
         self.respond(200, f"<Response><Result><Credentials>{text}</Credentials></Result></Response>".encode())
 
@@ -178,6 +203,7 @@ class S3Mock(http.server.ThreadingHTTPServer):
         self.denied = set()  # of PUT, GET, DELETE and LIST
         self.archived, self.demanded_headers = set(), {}  # keys; of every PUT
         self.identity_token, self.sessions, self.session_s = IDENTITY_TOKEN, 0, 3600
+        self.instance_role = "brokers"
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     def __exit__(self, *_):
@@ -185,7 +211,7 @@ class S3Mock(http.server.ThreadingHTTPServer):
         self.server_close()
         shutil.rmtree(self.dir, ignore_errors=True)
 
-    def trusts(self, token):
+    def trusts(self, token, audience=None):
         return token == self.identity_token
 
     def path_of(self, key):

@@ -268,6 +268,38 @@ def test_a_web_identity_is_exchanged_before_its_session_ends(open_store, tmp_pat
         assert "400 InvalidIdentityToken" in open_store(settings).put("key").message
 
 
+def test_a_pod_identity_is_renewed_with_the_token_that_the_file_has_then(open_store, tmp_path):
+    file = tmp_path / "token"
+    file.write_text(IDENTITY_TOKEN + "\n")
+    with S3Mock() as s3:
+        settings = without_key(
+            s3.url, aws_container_credentials_url=f"{s3.url}/v1/credentials", aws_container_token_file=file
+        )
+        s3.session_s = 10
+        store = open_store(settings)
+        assert store.put("key").err == "OK" and s3.sessions == 1
+        s3.identity_token, s3.session_s = "renewed", 3600
+        file.write_text("renewed")
+        while s3.sessions == 1:
+            assert store.put("key").err == "OK"
+            time.sleep(0.1)
+        file.write_text("wrong")
+        assert "400 InvalidTokenException" in open_store(settings).put("key").message
+        file.write_text("two\nlines")
+        assert "no authorization token in" in open_store(settings).put("key").message
+
+
+def test_an_instance_profile_is_asked_for_only_at_the_address_that_is_set(open_store):
+    with S3Mock() as s3:
+        settings = without_key(s3.url, aws_instance_metadata_url=s3.url)
+        assert open_store(settings).put("key").err == "OK" and s3.sessions == 1
+        s3.instance_role = "../user-data"
+        assert "no credentials in the response" in open_store(settings).put("key").message
+        s3.instance_role = None
+        assert "security-credentials/: 404" in open_store(settings).put("key").message
+        assert "no credentials for S3 are set" in open_store(without_key(s3.url)).put("key").message
+
+
 def test_https_needs_a_trusted_certificate(tmp_path):
     pem = tmp_path / "server.pem"
     make_certificate(pem, "/CN=s3", LOOPBACK)
@@ -300,6 +332,7 @@ def test_the_check_says_what_to_change(s3):
         (2, "the name alone", {"s3_bucket_name": "s3://bucket"}),
         (2, "go together", {"aws_secret_access_key": None}),
         (2, "set only one of", {"aws_credentials_file": "/file"}),
+        (2, "container.credentials.url must be", {"aws_container_credentials_url": "file:///token"}),
         (2, "not both", {"root": "/directory"}),
     ]:
         result = check(s3_settings(s3.url, **changes))
