@@ -37,7 +37,7 @@ struct block_part {
 	uint8_t replicas_n, isr_n, elr_n, last_known_elr_n;
 	uint8_t adding_n;
 	uint8_t throttled;		/* enum image_throttle */
-	uint16_t pad;
+	uint16_t adding;		/* bit i stands for replica i */
 };
 
 struct block_broker {

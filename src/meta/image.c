@@ -316,7 +316,7 @@ bool image_part(const struct image *im, const struct image_topic *t, int32_t par
 		.elr = ids + p->replicas_n + p->isr_n,
 		.replicas_n = p->replicas_n, .isr_n = p->isr_n, .elr_n = p->elr_n,
 		.last_known_elr = ids + p->replicas_n + p->isr_n + p->elr_n, .last_known_elr_n = p->last_known_elr_n,
-		.adding_n = p->adding_n, .throttled = p->throttled,
+		.adding_n = p->adding_n, .adding = p->adding, .throttled = p->throttled,
 	};
 	return true;
 }

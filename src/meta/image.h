@@ -134,6 +134,7 @@ struct image_part {
 	const int32_t *replicas, *isr, *elr, *last_known_elr;
 	int32_t replicas_n, isr_n, elr_n, last_known_elr_n;
 	int32_t adding_n;		/* replicas that a reassignment is still filling */
+	unsigned adding;		/* which they are: bit i stands for replicas[i] */
 	unsigned throttled;		/* enum image_throttle */
 };
 

@@ -320,7 +320,7 @@ static void fill_parts(struct buf *b, const struct block_head *h, const struct m
 			.partition_epoch = p->partition_epoch, .slot = p->slot, .ids = *numbers_n,
 			.replicas_n = (uint8_t)p->replicas.n, .isr_n = (uint8_t)p->isr.n,
 			.elr_n = (uint8_t)p->elr.n, .last_known_elr_n = (uint8_t)p->last_known_elr.n,
-			.adding_n = (uint8_t)__builtin_popcount(p->adding),
+			.adding_n = (uint8_t)__builtin_popcount(p->adding), .adding = p->adding,
 		};
 		put_ids(numbers, numbers_n, &p->replicas);
 		put_ids(numbers, numbers_n, &p->isr);

@@ -5,10 +5,11 @@
 
 #include "broker/agent/agent.h"
 
+/* A replica that a reassignment is still filling is an extra one. Waiting for it would hold up every drain. */
 static bool is_lagging(const struct image_part *part, int32_t broker_id)
 {
 	for (int32_t i = 0; i < part->replicas_n; i++)
-		if (part->replicas[i] == broker_id)
+		if (part->replicas[i] == broker_id && !(part->adding >> i & 1))
 			return part->leader >= 0 && !image_in_sync(part, broker_id);
 	return false;
 }

@@ -2,8 +2,12 @@
 
 import http.client
 import signal
+import subprocess
 
-from cluster import wait_for
+from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from cluster import BUILD, wait_for
 from control_plane import ControlPlane, create_request, refusal
 from isolated import isolated
 from kafka_schema import Connection
@@ -62,3 +66,27 @@ def test_a_broker_is_ready_only_while_it_is_in_sync_and_reaches_the_quorum():
         for node in "quorum-1", "quorum-2":
             cluster.signal(node, signal.SIGCONT)
         wait_for("all are ready again", lambda: [readiness(broker) for broker in brokers] == [200] * 3, 60)
+
+
+@isolated
+def test_a_broker_stays_ready_while_a_replica_is_moved_to_it():
+    def is_copying():
+        return any(len(p.replicas) == 2 for p in admin.list_topics("bulk", 30).topics["bulk"].partitions.values())
+    throttle = "follower.replication.throttled."
+    with ControlPlane() as plane:
+        cluster = plane.create("demo")
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap()})
+        topic = NewTopic("bulk", 3, replica_assignment=[[1]] * 3, config={throttle + "replicas": "*"})
+        admin.create_topics([topic])["bulk"].result(60)
+        producer = Producer({"bootstrap.servers": cluster.bootstrap()})
+        for number in range(45):
+            producer.produce("bulk", bytes(900000), partition=number % 3)
+        assert producer.flush(120) == 0
+        cluster.moldau("configs", "set", "--broker-defaults", throttle + "rate=1")
+        with subprocess.Popen([f"{BUILD}/moldau", "rebalance", "--bootstrap", cluster.bootstrap()]) as rebalance:
+            wait_for("replicas are being added", is_copying)
+            rebalance.terminate()
+        brokers = cluster.bootstrap().split(",")
+        cluster.create_topic("later", 3)        # so that all brokers know of the moves
+        wait_for("all are ready", lambda: [readiness(broker) for broker in brokers] == [200] * 3)
+        assert is_copying()
