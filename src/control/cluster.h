@@ -23,6 +23,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/problem.h"
 #include "control/control.h"
 #include "control/store/records.h"
 
@@ -53,7 +54,13 @@ struct node_process {			/* as the launcher reports it */
 	bool running;
 	int pid;			/* 0: none, or not meaningful for this launcher */
 	bool failed;			/* it exited with an error or crashed, and was not killed from outside */
-	bool is_stop_withdrawn;		/* reported once: stop() is forgotten, because the volume would go too */
+	bool is_stop_withdrawn;		/* reported once: stop() is forgotten, because it is not safe now */
+	bool is_evicted;		/* the platform is about to end it, for a drain or because it was asked to */
+	bool awaits_eviction;		/* stop() has asked the platform to end it, if the cluster can spare it */
+	bool is_unready;		/* the platform does not count it as available */
+	bool has_old_settings;		/* start() has adopted one that the platform had restarted as it was */
+	bool is_outdated;		/* the operator has changed the template from which it was made */
+	const char *stop_obstacle;	/* NULL, or why no stop can be planned now: a sentence after its name */
 	char exit[320];			/* "exited on signal 9"; after a failure, with the node's own reason */
 };
 
@@ -123,6 +130,7 @@ struct cluster {
 	uint64_t maintained_ms;		/* kept by the reconciler */
 	uint64_t updated_ms;		/* when an update last ended, in this process */
 	uint64_t observed_ms;		/* when operations/status.c last had its metadata */
+	char refusal[PROBLEM_DETAIL_BYTES];	/* kept by refusal.c; empty: there is none */
 	bool had_operation;		/* kept by health.c */
 	bool knows_its_brokers;		/* kept by operations/catch_up.c */
 	bool has_name_conflict;		/* kept by the local launcher: another cluster has the directory of its name */

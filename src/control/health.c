@@ -84,6 +84,10 @@ void health_update(struct cluster *cluster, bool has_operation)
 void health_list(const struct cluster *cluster, struct problem_list *ret)
 {
 	problem_list_init(ret);
+	if (cluster->refusal[0])	/* there may be no broker to list it */
+		problem_list_add(ret,
+				 &(struct problem){ .code = PROBLEM_KUBERNETES_REFUSES, .detail = cluster->refusal },
+				 -1, -1);
 	for (const struct node *node = cluster->nodes; node; node = node->next)
 		if (node->health)
 			problem_list_merge(ret, &(struct describe_problems_response){

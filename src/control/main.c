@@ -20,7 +20,9 @@
 #include "control/console/console.h"
 #include "control/store/election.h"
 #include "control/security/keys.h"
+#include "control/kubernetes/chart_secrets.h"
 #include "control/kubernetes/launcher.h"
+#include "control/kubernetes/templates.h"
 #include "control/launcher/local.h"
 #include "control/log_rotation.h"
 #include "control/monitor.h"
@@ -512,6 +514,8 @@ static struct launcher *open_launcher(struct daemon *d, char *why)
 		.zone_label = strcmp(o->kubernetes.zone_label, "none") == 0 ? NULL : o->kubernetes.zone_label,
 		.request_resources = strcmp(o->kubernetes.resources, "true") == 0,
 		.pod_spec = json_loads(o->kubernetes.pod_spec, 0, NULL),
+		.templates = json_loads(o->kubernetes.templates, 0, NULL),
+		.key_classes = json_loads(o->kubernetes.key_classes, 0, NULL),
 		.tiered_volume = json_loads(o->kubernetes.tiered_volume, 0, NULL),
 		.tiered_account = o->kubernetes.tiered_account,
 		.public_service = o->kubernetes.public_service, .public_host = o->kubernetes.public_host,
@@ -642,6 +646,27 @@ static int back_up_or_restore(struct daemon *d, char *why)
 	return succeeded ? EXIT_SUCCESS : -1;
 }
 
+static bool check_templates(const char *text, char *why)
+{
+	json_t *templates = json_loads(text, 0, NULL);
+	bool valid = templates_check(templates, why);
+
+	json_decref(templates);
+	return valid;
+}
+
+static int create_secrets(const struct options *o)
+{
+	char why[CONTROL_WHY_BYTES];
+
+	proc_hold_signals(false);
+	signal(SIGPIPE, SIG_IGN);
+	if (chart_secrets_create(o->kubernetes.kubeconfig, o->kubernetes.create_secrets, why))
+		return EXIT_SUCCESS;
+	fprintf(stderr, "moldau-control: cannot create the Secrets: %s\n", why);
+	return EXIT_FAILURE;
+}
+
 static int run_command(struct daemon *d)
 {
 	const struct options *o = &d->options;
@@ -676,7 +701,10 @@ int main(int argc, char **argv)
 
 	if (valid)
 		make_paths_absolute(&d.options);
+	if (valid && d.options.kubernetes.create_secrets && !d.options.check_only)
+		return create_secrets(&d.options);
 	if (!valid || !check_listener(&d, why) || !read_chosen_key(&d, why) || !load_tiered_storage(&d, why) ||
+	    !check_templates(d.options.kubernetes.templates, why) ||
 	    (d.options.check_only && !check_machine(&d.options, why))) {
 		fprintf(stderr, "moldau-control: %s\nSee moldau-control --help.\n", why);
 		return EXIT_USAGE;

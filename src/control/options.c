@@ -72,6 +72,8 @@ static const struct setting {
 	{ "kubernetes-zone-label", AT(kubernetes.zone_label), "topology.kubernetes.io/zone", "of subnets; or none" },
 	{ "kubernetes-resources", AT(kubernetes.resources), "true", "false: pods request no CPU or memory" },
 	{ "kubernetes-pod-spec", AT(kubernetes.pod_spec), "{}", "JSON that is merged into each pod's spec" },
+	{ "kubernetes-templates", AT(kubernetes.templates), "{}", "JSON: labels, annotations and pod templates" },
+	{ "kubernetes-key-classes", AT(kubernetes.key_classes), "{}", "JSON: storage classes by KMS key" },
 	{ "kubernetes-public-service", AT(kubernetes.public_service), "LoadBalancer", "public access; or NodePort" },
 	{ "kubernetes-public-host", AT(kubernetes.public_host), NULL, "where clients reach node ports" },
 	{ "kubernetes-public-annotations", AT(kubernetes.public_access.annotations), "{}", "JSON, for Services" },
@@ -85,6 +87,7 @@ static const struct setting {
 	{ "kubernetes-force-delete", AT(kubernetes.force_delete), "true", "false: keep the pods of lost machines" },
 	{ "kubernetes-tiered-volume", AT(kubernetes.tiered_volume), "{}", "JSON: the files that tiered-storage names" },
 	{ "kubernetes-tiered-account", AT(kubernetes.tiered_account), NULL, "the service account of TIERED brokers" },
+	{ "kubernetes-create-secrets", AT(kubernetes.create_secrets), NULL, "JSON: make the chart's Secrets, and exit" },
 	{ "backup", AT(backup), NULL, "write the state to this file, or - for stdout, and exit" },
 	{ "restore", AT(restore), NULL, "fill a new state store from such a file, or - for stdin, and exit" },
 	{ "stop-clusters", 0, NULL, "stop the nodes of all clusters and exit; the daemon must not run" },
@@ -181,6 +184,18 @@ static bool is_json_object(const char *text)
 	bool valid = json_is_object(value);
 
 	json_decref(value);
+	return valid;
+}
+
+static bool is_object_of_names(const char *text)
+{
+	json_t *object = json_loads(text, 0, NULL), *value;
+	bool valid = json_is_object(object);
+	const char *key;
+
+	json_object_foreach(object, key, value)
+		valid &= key[0] && json_is_string(value) && is_printable(json_string_value(value));
+	json_decref(object);
 	return valid;
 }
 
@@ -285,6 +300,8 @@ static const char *find_kubernetes_problem(const struct options *options)
 		return "kubernetes-user must be none, or a user id other than root's";
 	if (!is_json_object(options->kubernetes.pod_spec))
 		return "kubernetes-pod-spec and the annotations must be JSON objects";
+	if (!is_object_of_names(options->kubernetes.key_classes))
+		return "kubernetes-key-classes must be a JSON object whose values are names of storage classes";
 	if (!is_json_object(options->kubernetes.tiered_volume))
 		return "kubernetes-tiered-volume must be a JSON object, such as {\"secret\": {\"secretName\": \"s3\"}}";
 	if (options->kubernetes.tiered_account && !is_printable(options->kubernetes.tiered_account))
@@ -437,6 +454,8 @@ bool options_parse(struct options *options, int argc, char **argv, char *why)
 	for (size_t i = 0; i < SETTINGS_N; i++)
 		if (!*value_of(options, &settings[i]))
 			*value_of(options, &settings[i]) = settings[i].fallback;
+	if (options->kubernetes.create_secrets)		/* it needs no other setting */
+		return true;
 	const char *problem = find_problem(options);
 
 	if (problem)

@@ -24,7 +24,7 @@ struct options {			/* a string is NULL if it is not set and has no default */
 	struct {
 		const char *kubeconfig, *namespace, *installation, *image, *storage_class, *zone_label, *resources;
 		const char *pod_spec, *public_service, *public_host, *user, *force_delete, *volume_expansion;
-		const char *tiered_volume, *tiered_account;
+		const char *tiered_volume, *tiered_account, *templates, *key_classes, *create_secrets;
 		struct balancer_settings {
 			const char *hostname, *annotations, *source_ranges;
 		} public_access, private_access;

@@ -344,6 +344,9 @@ enum meta_source {			/* numbers of DescribeConfigs */
 #define META_AUTO_SCALING "auto-scaling"
 #define META_AUTO_SCALING_AT_MAXIMUM "at-maximum"
 #define META_AUTO_SCALING_BLOCKED "blocked"
+/* The same for what Kubernetes refuses to do for a managed cluster. */
+#define META_LAUNCHER "launcher"
+#define META_LAUNCHER_REFUSAL "refusal"
 /* Whether brokers follow this broker setting while they run: it is dynamic, or a synonym of a topic setting. */
 bool meta_setting_is_live(const struct conf_def *d);
 /* Whether only the control plane may set it: a dynamic value is refused, and one from earlier has no effect. */

@@ -16,11 +16,12 @@
 #define VPC CONNECTIVITY "vpcConnectivity.clientAuthentication."
 #define NETWORK_TYPE CONNECTIVITY "networkType"
 #define PUBLIC_ACCESS CONNECTIVITY "publicAccess.type"
+#define AT_REST "encryptionInfo.encryptionAtRest"
 #define AUTHORITIES "clientAuthentication.tls.certificateAuthorityArnList"
 
 /* A member is on if it is there and not false; but see is_on(). */
 static const char *const paths[] = {
-	"encryptionInfo.encryptionAtRest",
+	AT_REST,
 	"loggingInfo.brokerLogs.cloudWatchLogs.enabled",
 	"loggingInfo.brokerLogs.firehose.enabled",
 	"loggingInfo.brokerLogs.s3.enabled",
@@ -39,6 +40,8 @@ static const char *const paths[] = {
 
 static bool is_on(const json_t *spec, const char *path)
 {
+	if (strcmp(path, AT_REST) == 0 && spec_json_encrypted_class(spec))
+		return false;
 	if (strcmp(path, NETWORK_TYPE) == 0)
 		return strcmp(record_text(spec, path), "DUAL") == 0;
 	if (strcmp(path, PUBLIC_ACCESS) == 0)
@@ -95,6 +98,15 @@ void aws_only_mark_spec(const struct control *control, json_t *spec)
 	json_decref(marks);
 }
 
+void aws_only_choose_encrypted_class(const struct control *control, json_t *spec)
+{
+	json_t *name = json_object_get(control->launcher->key_classes, spec_get_volume_key(spec));
+
+	spec_drop_encrypted_class(spec);
+	if (name)
+		spec_put_encrypted_class(spec, json_incref(name));
+}
+
 void aws_only_require_format(struct cluster *cluster, const json_t *spec)
 {
 	if (!spec_get_without_effect(spec))
@@ -129,6 +141,11 @@ bool aws_only_check(struct call *call, const json_t *before, const json_t *after
 
 	if (!first || call->control->stores_aws_only_options)
 		return true;
+	if (strcmp(first, AT_REST) == 0 && call->control->launcher->key_classes)
+		return call_fail(call, API_BAD_REQUEST, "encryptionAtRest",
+				 "No storage class is named for the key %.200s. Add one to the chart's "
+				 "encryptedStorageClasses (--kubernetes-key-classes), or leave encryptionAtRest out.",
+				 spec_get_volume_key(after));
 	return call_fail(call, API_BAD_REQUEST, strrchr(first, '.') + 1,
 			 "What works only in AWS is not supported: %s. Leave that out, or start the control plane "
 			 "with --aws-only-options store to have it stored without effect.", names);

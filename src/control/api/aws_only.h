@@ -13,6 +13,8 @@
 
 /* Sets withoutEffect, before a new or changed spec is checked. */
 void aws_only_mark_spec(const struct control *control, json_t *spec);
+/* For a new cluster: sets encryptedClass, if the launcher has a storage class for the key of encryptionAtRest. */
+void aws_only_choose_encrypted_class(const struct control *control, json_t *spec);
 /* Whether this is the ARN of a private CA. */
 bool aws_only_is_authority(const char *arn);
 /* Before a cluster gets the spec: keeps releases from opening its record that would not heed withoutEffect. */

@@ -47,6 +47,7 @@ static json_t *render_provisioned(const struct cluster *cluster)
 	spec_drop_configuration_info(out);
 	spec_drop_server_properties(out);
 	spec_drop_without_effect(out);
+	spec_drop_encrypted_class(out);
 	json_object_set_new(out, "currentBrokerSoftwareInfo", render_software(cluster));
 	json_object_set_new(out, "customerActionStatus", json_string("NONE"));
 	if (has_endpoints(cluster))

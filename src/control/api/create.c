@@ -207,6 +207,7 @@ static bool check_spec(struct call *call, json_t *spec, bool is_serverless, json
 	char why[CONTROL_WHY_BYTES];
 
 	aws_only_mark_spec(call->control, spec);
+	aws_only_choose_encrypted_class(call->control, spec);
 	if (!create_check_name(call, name) || !check_software(call, spec) ||
 	    (!is_serverless && !check_subnets(call, spec)) ||
 	    !create_check_broker_count(call, "numberOfBrokerNodes", spec, brokers) ||

@@ -15,13 +15,14 @@
 #define BACKOFF_MIN_MS UINT64_C(200)
 #define BACKOFF_DOUBLINGS_MAX 5
 
-const struct kube_kind_info kube_kinds[KUBE_KINDS_N] = {
+const struct kube_kind_info kube_kinds[KUBE_EVENT + 1] = {
 	[KUBE_POD] = { "Pod", "v1", "pods" },
 	[KUBE_STATEFUL_SET] = { "StatefulSet", "apps/v1", "statefulsets" },
 	[KUBE_SERVICE] = { "Service", "v1", "services" },
 	[KUBE_CLAIM] = { "PersistentVolumeClaim", "v1", "persistentvolumeclaims" },
 	[KUBE_SECRET] = { "Secret", "v1", "secrets" },
 	[KUBE_BUDGET] = { "PodDisruptionBudget", "policy/v1", "poddisruptionbudgets" },
+	[KUBE_EVENT] = { "Event", "v1", "events" },
 };
 
 struct exchange {
@@ -38,6 +39,13 @@ static void on_line(void *ctx, const char *line, size_t len)
 	json_decref(event);
 }
 
+bool kube_is_refused_by_budget(const json_t *body)
+{
+	const json_t *cause = json_array_get(record_get(body, "details.causes"), 0);
+
+	return strcmp(record_text(cause, "reason"), "DisruptionBudget") == 0;
+}
+
 static void on_response(void *ctx, const struct http_client_result *response)
 {
 	struct exchange *exchange = ctx;
@@ -45,7 +53,8 @@ static void on_response(void *ctx, const struct http_client_result *response)
 	uint64_t pause_s = response->retry_after_s < RETRY_AFTER_MAX_S ? response->retry_after_s : RETRY_AFTER_MAX_S;
 	char error[CONTROL_WHY_BYTES];
 
-	if (response->status == 429 || pause_s > 0)
+	/* A budget refuses with 429 too, but that is no reason to hold back other requests. */
+	if ((response->status == 429 || pause_s > 0) && !kube_is_refused_by_budget(body))
 		exchange->api->throttled_until_ms = control_now_ms() + 1000 * (pause_s > 0 ? pause_s : 1);
 	if (response->status < 0)
 		snprintf(error, sizeof error, "the Kubernetes API server is unreachable: %s", response->why);

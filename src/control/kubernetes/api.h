@@ -7,13 +7,25 @@
 
 #include "os/http/http_client_os.h"
 
-enum kube_kind { KUBE_POD, KUBE_STATEFUL_SET, KUBE_SERVICE, KUBE_CLAIM, KUBE_SECRET, KUBE_BUDGET, KUBE_KINDS_N };
+enum kube_kind {
+	KUBE_POD,
+	KUBE_STATEFUL_SET,
+	KUBE_SERVICE,
+	KUBE_CLAIM,
+	KUBE_SECRET,
+	KUBE_BUDGET,
+	KUBE_KINDS_N,			/* of those that are cached */
+	KUBE_EVENT = KUBE_KINDS_N,
+};
+
+/* In a query: the server refuses members that it does not know, instead of dropping them. */
+#define KUBE_STRICT "fieldValidation=Strict"
 
 struct kube_kind_info {
 	const char *name, *api_version, *plural;
 };
 
-extern const struct kube_kind_info kube_kinds[KUBE_KINDS_N];
+extern const struct kube_kind_info kube_kinds[KUBE_EVENT + 1];
 
 struct kube_api {
 	struct transfer_pool *http;
@@ -38,6 +50,8 @@ struct kube_request {
 void kube_api_send(struct kube_api *api, const struct kube_request *request);
 /* Whether the same request may succeed later without anybody's intervention. */
 bool kube_status_is_transient(int status);
+/* Whether this body of a response says that a disruption budget has refused an eviction. */
+bool kube_is_refused_by_budget(const json_t *body);
 /* The delay before the next attempt. */
 uint64_t kube_backoff_ms(int failures);
 

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "control/broker_client.h"
 #include "control/kubernetes/kubeconfig.h"
+#include "control/kubernetes/templates.h"
 #include "control/store/records.h"
 #include "os/log_os.h"
 
@@ -126,7 +127,11 @@ static int destroy_cluster(struct launcher *l, struct cluster *cluster, char *wh
 
 static void open_node(struct launcher *l, struct node *node)
 {
-	node->launcher_data = mem_alloc(sizeof(struct kubernetes_node));
+	struct kubernetes_node *state = mem_alloc(sizeof *state);
+
+	node->launcher_data = state;
+	state->custom_digest = templates_digest(kubernetes_of(l)->options.templates, node);
+	kubernetes_open_inquiries(state);
 	kubernetes_adopt_volume(l, node);
 	kubernetes_adopt_pod(l, node);
 }
@@ -138,6 +143,8 @@ static void close_node(struct launcher *l, struct node *node)
 	(void)l;
 	kafka_client_free(state->client);
 	json_decref(state->certificates);
+	json_decref(state->custom_digest);
+	kubernetes_close_inquiries(state);
 	mem_free(state);
 	node->launcher_data = NULL;
 }
@@ -167,15 +174,41 @@ static void warn_if_refused(struct kubernetes_launcher *k, int err, const char *
 	log_os("control", LOG_OS_WARN, "cannot write a Kubernetes object; retrying", why, NULL);
 }
 
+/* For the objects that are otherwise written only when their contents change. */
+static void update_metadata(struct kubernetes_launcher *k, const struct node *node, enum kube_kind kind,
+			    const char *name)
+{
+	const json_t *cached = kube_find(&k->objects, kind, name);
+	char why[CONTROL_WHY_BYTES];
+
+	if (!cached || kube_is_terminating(cached))
+		return;
+	json_t *changed = json_copy((json_t *)cached);
+
+	json_object_set_new(changed, "metadata", json_deep_copy(record_get(cached, "metadata")));
+	templates_remove_metadata(changed);
+	templates_add_metadata(k->options.templates, node->cluster, changed);
+	if (json_equal(record_get(changed, "metadata"), record_get(cached, "metadata")))
+		json_decref(changed);
+	else
+		warn_if_refused(k, kube_replace(&k->objects, kind, changed, why), why);
+}
+
 /* A pod of an earlier release has no probe for being in sync, but a readiness gate. */
 static void maintain_node(struct launcher *l, struct node *node, node_predicate *is_in_sync)
 {
 	struct kubernetes_launcher *k = kubernetes_of(l);
 	const struct kubernetes_node *state = node->launcher_data;
 	const json_t *pod = kubernetes_find_pod(l, node);
-	char why[CONTROL_WHY_BYTES];
+	char why[CONTROL_WHY_BYTES], name[MANIFEST_NAME_BYTES];
 
-	if (state->stop != STOP_NONE || !pod)
+	kubernetes_inquire(l, node);
+	if (state->stop != STOP_NONE)
+		return;
+	update_metadata(k, node, KUBE_SECRET, manifest_name(node, "", name));
+	for (int64_t volume = 1; volume <= node_get_volume(node); volume++)
+		update_metadata(k, node, KUBE_CLAIM, manifest_claim_name(node, volume, name));
+	if (!pod)
 		return;
 	if (record_get(pod, "spec.readinessGates"))
 		warn_if_refused(k, kube_set_condition(&k->objects, record_text(pod, "metadata.name"), CONDITION_IN_SYNC,
@@ -191,11 +224,8 @@ static void maintain_cluster(struct launcher *l, struct cluster *cluster, node_p
 	struct kubernetes_launcher *k = kubernetes_of(l);
 	char why[CONTROL_WHY_BYTES];
 
-	for (enum node_kind kind = NODE_QUORUM; kind <= NODE_BROKER; kind++) {
-		json_t *budget = manifest_budget(&k->options, cluster, kind);
-
-		warn_if_refused(k, kube_ensure(&k->objects, KUBE_BUDGET, budget, why), why);
-	}
+	for (enum node_kind kind = NODE_QUORUM; kind <= NODE_BROKER; kind++)
+		warn_if_refused(k, kubernetes_ensure_budget(l, cluster, kind, why), why);
 	for (struct node *node = cluster->nodes; node; node = node->next)
 		maintain_node(l, node, is_in_sync);
 }
@@ -229,13 +259,25 @@ bool kubernetes_launcher_is_ready(const struct launcher *l)
 struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kubernetes_options *options, char *why)
 {
 	static const struct launcher_calls calls = {
-		.allocate = allocate_cluster, .destroy = destroy_cluster, .allocate_node = allocate_node,
-		.destroy_node = destroy_node, .open_node = open_node, .close_node = close_node,
-		.start = kubernetes_start, .stop = kubernetes_stop, .poll = kubernetes_poll,
-		.renew_certificates = kubernetes_renew_certificates, .describe_log = describe_log,
-		.volume_state = kubernetes_volume_state, .create_volume = kubernetes_create_volume,
-		.volume_used_bytes = kubernetes_volume_used_bytes, .prepare_node = prepare_node,
-		.maintain = maintain_cluster, .is_name_free = is_name_free, .find_highest_broker = find_highest_broker,
+		.allocate = allocate_cluster,
+		.destroy = destroy_cluster,
+		.allocate_node = allocate_node,
+		.destroy_node = destroy_node,
+		.open_node = open_node,
+		.close_node = close_node,
+		.start = kubernetes_start,
+		.stop = kubernetes_stop,
+		.poll = kubernetes_poll,
+		.renew_certificates = kubernetes_renew_certificates,
+		.describe_log = describe_log,
+		.volume_state = kubernetes_volume_state,
+		.create_volume = kubernetes_create_volume,
+		.volume_used_bytes = kubernetes_volume_used_bytes,
+		.prepare_node = prepare_node,
+		.maintain = maintain_cluster,
+		.is_name_free = is_name_free,
+		.find_highest_broker = find_highest_broker,
+		.find_refusal = kubernetes_find_refusal,
 	};
 	json_t *access = kubeconfig_load(options->kubeconfig, why);
 
@@ -245,7 +287,7 @@ struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kub
 	const char *namespace = options->namespace ? options->namespace : record_text(access, "namespace");
 
 	k->launcher = (struct launcher){ .calls = &calls, .identity = k->identity, .is_remote = true,
-					 .expands_offline = options->expands_offline,
+					 .expands_offline = options->expands_offline, .key_classes = options->key_classes,
 					 .timeout_factor = TIMEOUT_FACTOR, .freeze_grace_ms = FREEZE_GRACE_MS };
 	k->options = *options;
 	k->loop = loop_os_port(loop);

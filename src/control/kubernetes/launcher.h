@@ -31,6 +31,8 @@ struct kubernetes_options {		/* the members must outlive the launcher */
 	bool expands_offline;		/* a volume grows only while no pod has it */
 	bool keeps_unconfirmed_pods;	/* no pod is removed by force */
 	json_t *pod_spec;		/* merged into each pod's spec; may be NULL */
+	json_t *templates;		/* templates.h; may be NULL */
+	json_t *key_classes;		/* struct launcher */
 	json_t *tiered_volume;		/* a volume source for brokers with tiered storage; may be NULL or empty */
 	const char *tiered_account;	/* their service account; may be NULL */
 	const char *public_service;	/* "LoadBalancer" or "NodePort" */

@@ -18,6 +18,7 @@ struct kubernetes_launcher {
 	struct loop_timer publish_timer;
 	json_t *credentials;
 	uint64_t warned_ms;
+	bool may_not_evict;		/* its Role does not allow it */
 };
 
 enum stop_request { STOP_NONE, STOP_CONTROLLED, STOP_FORCED };
@@ -29,12 +30,25 @@ struct kubernetes_node {
 	struct node_process process;
 
 	enum stop_request stop;
+	bool is_stop_planned;		/* KUBE-5 */
 	uint64_t stop_ms;		/* when that was decided, */
 	bool stops_terminating;		/* and whether the claim was being deleted then */
 	char terminating_uid[KUBE_UID_BYTES];
 	uint64_t terminating_ms;	/* since when that pod has been seen terminating */
 	bool fenced;			/* its removal has been logged */
 	json_t *certificates;		/* the manifest of a Secret that is being written, or NULL */
+
+	/* eviction.c */
+	bool is_stop_refused;		/* the present one */
+	int refused_stops;		/* of this process */
+	uint64_t stop_retry_ms;
+	char stop_refusal[CONTROL_WHY_BYTES], stop_obstacle[CONTROL_WHY_BYTES];
+
+	/* admission.c */
+	json_t *custom_digest;		/* templates_digest() */
+	struct kube_inquiry *dry_run, *events;
+	uint64_t podless_ms;		/* since when its StatefulSet lacks its pod, or 0 */
+	uint64_t prompted_ms;
 
 	struct kafka_client *client;	/* asks for used_bytes; may be NULL */
 	uint64_t used_bytes, measure_due_ms;
@@ -53,6 +67,27 @@ int kubernetes_start(struct launcher *l, struct node *node, char *why);
 void kubernetes_stop(struct launcher *l, struct node *node, bool force);
 void kubernetes_poll(struct launcher *l, struct node *node, struct node_process *ret);
 
+/* eviction.c */
+int kubernetes_ensure_budget(struct launcher *l, const struct cluster *cluster, enum node_kind kind, char *why);
+/* KUBE-5. Repeat it until the pod is terminating. E_IO: that is refused for now. */
+int kubernetes_end_pod(struct launcher *l, const json_t *pod, char *why);
+void kubernetes_note_refused_stop(struct node *node, const char *why);
+/* Sets the members of the node's process that planned restarts go by. */
+void kubernetes_observe_pod(struct launcher *l, struct node *node, const json_t *pod);
+
+/* admission.c */
+void kubernetes_open_inquiries(struct kubernetes_node *state);
+void kubernetes_close_inquiries(struct kubernetes_node *state);
+/* Once a second. */
+void kubernetes_inquire(struct launcher *l, struct node *node);
+/* Whether it has what the operator's templates add now. */
+bool kubernetes_has_wanted_template(const struct node *node, const json_t *pod_or_template);
+bool kubernetes_template_is_accepted(const struct node *node);
+/* These two return the API server's words, or "". */
+const char *kubernetes_template_refusal(const struct node *node);
+const char *kubernetes_pod_refusal(const struct node *node);
+const char *kubernetes_find_refusal(struct launcher *l, const struct cluster *cluster);
+
 /* access.c */
 /* The node's Services, its outer addresses and its certificates. The addresses follow the options and the load
  * balancers only with may_move: before a start that gives the node new arguments. */
@@ -61,6 +96,8 @@ int kubernetes_renew_certificates(struct launcher *l, struct node *node, char *w
 
 /* volumes.c */
 void kubernetes_adopt_volume(struct launcher *l, struct node *node);
+/* Whether the node's pod has started on its current claim, and is not terminating. */
+bool kubernetes_pod_holds_volume(struct launcher *l, const struct node *node);
 enum volume_state kubernetes_volume_state(struct launcher *l, struct node *node);
 /* KUBE-4: adds the finalizer to the node's claim, and removes it once the node's pod has the claim. */
 int kubernetes_protect_volume(struct launcher *l, const struct node *node, char *why);

@@ -10,6 +10,7 @@
 #include "control/advertised.h"
 #include "control/kubernetes/api.h"
 #include "control/kubernetes/pod_template.h"
+#include "control/kubernetes/templates.h"
 #include "control/listeners.h"
 #include "control/store/record.h"
 #include "os/crypto/hash_os.h"
@@ -127,15 +128,28 @@ static json_t *build_selector(const struct node *node)
 	return json_pack("{s:s, s:s}", LABEL_CLUSTER_ID, node->cluster->id, LABEL_NODE, node->name);
 }
 
-/* Takes over labels, annotations (which may be NULL) and contents. */
-static json_t *build_object(enum kube_kind kind, const char *name, json_t *labels, json_t *annotations,
+struct owner {				/* of an object; cluster and node may be NULL */
+	const struct kubernetes_options *options;
+	const struct cluster *cluster;
+	const struct node *node;
+};
+
+static struct owner owner_of(const struct kubernetes_options *options, const struct node *node)
+{
+	return (struct owner){ options, node->cluster, node };
+}
+
+/* Takes over annotations (which may be NULL) and contents. */
+static json_t *build_object(enum kube_kind kind, const char *name, struct owner owner, json_t *annotations,
 			    json_t *contents)
 {
+	json_t *labels = build_labels(owner.options, owner.cluster, owner.node);
 	json_t *object = json_pack("{s:s, s:s, s:{s:s, s:o, s:o}, s:o}", "apiVersion", kube_kinds[kind].api_version,
 				   "kind", kube_kinds[kind].name, "metadata", "name", name, "labels", labels,
 				   "annotations", annotations ? annotations : json_object(),
 				   kind == KUBE_SECRET ? "data" : "spec", contents);
 
+	templates_add_metadata(owner.options->templates, owner.cluster, object);
 	return annotate_with_digest(object, ANNOTATION_DIGEST);
 }
 
@@ -146,12 +160,14 @@ json_t *manifest_stateful_set(const struct kubernetes_options *options, const st
 	json_t *template = json_pack("{s:{s:o, s:{}}, s:o}", "metadata", "labels",
 				     build_labels(options, node->cluster, node), "annotations",
 				     "spec", pod_template_spec(options, node));
+
+	templates_apply_to_pod(options->templates, node, template);
 	json_t *spec = json_pack("{s:i, s:s, s:s, s:{s:s}, s:{s:o}, s:o}", "replicas", 1,
 				 "serviceName", manifest_name(node, "", name), "podManagementPolicy", "Parallel",
 				 "updateStrategy", "type", "OnDelete", "selector", "matchLabels", build_selector(node),
 				 "template", annotate_with_digest(template, ANNOTATION_TEMPLATE));
 
-	return build_object(KUBE_STATEFUL_SET, name, build_labels(options, node->cluster, node), NULL, spec);
+	return build_object(KUBE_STATEFUL_SET, name, owner_of(options, node), NULL, spec);
 }
 
 json_t *manifest_kept_stateful_set(const json_t *existing, const struct node *node)
@@ -222,8 +238,7 @@ json_t *manifest_service(const struct kubernetes_options *options, const struct 
 	if (strcmp(type, "LoadBalancer") == 0)		/* an empty list replaces an earlier one */
 		json_object_set_new(spec, "loadBalancerSourceRanges",
 				    balancer->source_ranges ? json_deep_copy(balancer->source_ranges) : json_array());
-	return build_object(KUBE_SERVICE, manifest_service_name(node, kind, name),
-			    build_labels(options, node->cluster, node),
+	return build_object(KUBE_SERVICE, manifest_service_name(node, kind, name), owner_of(options, node),
 			    kind == SERVICE_INTERNAL ? NULL : build_balancer_annotations(balancer, node), spec);
 }
 
@@ -234,15 +249,27 @@ int64_t manifest_volume_gib(const struct node *node)
 	return spec_get_volume_size(cluster_get_spec(node->cluster));
 }
 
+/* If the operator takes a key's class away, its clusters keep the old one: a new volume must be encrypted too. */
+static const char *choose_storage_class(const struct kubernetes_options *options, const struct cluster *cluster)
+{
+	const json_t *spec = cluster_get_spec(cluster);
+	const char *own = templates_storage_class(options->templates, cluster);
+
+	if (!spec_json_encrypted_class(spec))
+		return own ? own : options->storage_class;
+	const json_t *current = json_object_get(options->key_classes, spec_get_volume_key(spec));
+
+	return current ? json_string_value(current) : spec_get_encrypted_class(spec);
+}
+
 json_t *manifest_claim(const struct kubernetes_options *options, const struct node *node, int64_t volume)
 {
 	char name[MANIFEST_NAME_BYTES];
 	json_t *spec = json_pack("{s:[s], s:s*, s:{s:{s:o}}}", "accessModes", "ReadWriteOnce", "storageClassName",
-				 options->storage_class, "resources", "requests", "storage",
+				 choose_storage_class(options, node->cluster), "resources", "requests", "storage",
 				 json_sprintf("%lldGi", (long long)manifest_volume_gib(node)));
 
-	return build_object(KUBE_CLAIM, manifest_claim_name(node, volume, name),
-			    build_labels(options, node->cluster, node), NULL, spec);
+	return build_object(KUBE_CLAIM, manifest_claim_name(node, volume, name), owner_of(options, node), NULL, spec);
 }
 
 double manifest_parse_quantity(const char *text)
@@ -277,7 +304,7 @@ json_t *manifest_certificates(const struct kubernetes_options *options, const st
 		add_secret_value(data, pod_certificate_files[which], pem[which]);
 	if (pod_is_founded(node))
 		add_secret_value(data, POD_FOUNDED_FILE, "true\n");
-	return build_object(KUBE_SECRET, manifest_name(node, "", name), build_labels(options, node->cluster, node),
+	return build_object(KUBE_SECRET, manifest_name(node, "", name), owner_of(options, node),
 			    json_pack("{s:s}", ANNOTATION_HOSTS, hosts), data);
 }
 
@@ -290,11 +317,12 @@ json_t *manifest_credentials(const struct kubernetes_options *options, json_t *v
 	json_object_foreach(values, key, value)
 		add_secret_value(data, key, json_string_value(value));
 	snprintf(name, sizeof name, "%s-credentials", options->installation);
-	return build_object(KUBE_SECRET, name, build_labels(options, NULL, NULL), NULL, data);
+	return build_object(KUBE_SECRET, name, (struct owner){ .options = options }, NULL, data);
 }
 
 /* maxUnavailable would not count a node that is stopped, because its StatefulSet then has no replica. */
-json_t *manifest_budget(const struct kubernetes_options *options, const struct cluster *cluster, enum node_kind kind)
+json_t *manifest_budget(const struct kubernetes_options *options, const struct cluster *cluster, enum node_kind kind,
+			bool is_closed)
 {
 	const char *role = kind == NODE_BROKER ? "broker" : "quorum";
 	int nodes = kind == NODE_BROKER ? cluster_count_brokers(cluster) : CLUSTER_QUORUM_NODES;
@@ -302,7 +330,7 @@ json_t *manifest_budget(const struct kubernetes_options *options, const struct c
 	size_t len = strlen(manifest_prefix(cluster, name));
 
 	snprintf(name + len, sizeof name - len, "%s", role);
-	return build_object(KUBE_BUDGET, name, build_labels(options, cluster, NULL), NULL,
-			    json_pack("{s:i, s:{s:{s:s, s:s}}}", "minAvailable", nodes - 1, "selector", "matchLabels",
-				      LABEL_CLUSTER_ID, cluster->id, LABEL_ROLE, role));
+	return build_object(KUBE_BUDGET, name, (struct owner){ options, cluster, NULL }, NULL,
+			    json_pack("{s:i, s:{s:{s:s, s:s}}}", "minAvailable", is_closed ? nodes : nodes - 1,
+				      "selector", "matchLabels", LABEL_CLUSTER_ID, cluster->id, LABEL_ROLE, role));
 }

@@ -23,6 +23,7 @@
 #define ANNOTATION_HOSTS "moldau/hosts"		/* of a Secret: what its certificates are for */
 #define CONDITION_IN_SYNC "moldau/in-sync"	/* the readiness gate of pods that earlier releases made */
 #define CONTAINER_NAME "moldau"
+#define POD_VOLUME_PATH "/var/lib/moldau"
 
 #define MANIFEST_NAME_BYTES 96
 #define MANIFEST_DIGEST_BYTES 17
@@ -45,7 +46,9 @@ json_t *manifest_claim(const struct kubernetes_options *options, const struct no
 /* hosts becomes ANNOTATION_HOSTS. */
 json_t *manifest_certificates(const struct kubernetes_options *options, const struct node *node,
 			      char *const pem[CERTIFICATE_N], const char *hosts);
-json_t *manifest_budget(const struct kubernetes_options *options, const struct cluster *cluster, enum node_kind kind);
+/* It allows one eviction if all pods are ready, or none if it is_closed. */
+json_t *manifest_budget(const struct kubernetes_options *options, const struct cluster *cluster, enum node_kind kind,
+			bool is_closed);
 /* The Secret INSTALLATION-credentials, from an object of strings. */
 json_t *manifest_credentials(const struct kubernetes_options *options, json_t *values);
 

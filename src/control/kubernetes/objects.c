@@ -8,6 +8,7 @@
 #include "base/str.h"
 #include "control/kubernetes/manifests.h"
 #include "control/kubernetes/pod_status.h"
+#include "control/kubernetes/templates.h"
 #include "control/store/record.h"
 
 #define IN_FLIGHT_MAX 8
@@ -28,6 +29,7 @@ struct kube_write {
 	int failures;			/* in a row */
 	int err;			/* of the last failure */
 	char error[CONTROL_WHY_BYTES];
+	char refusal[CONTROL_WHY_BYTES];	/* the server's own words, if only an operator can help; else empty */
 	uint64_t retry_ms;
 };
 
@@ -80,12 +82,33 @@ bool kube_objects_are_settled(const struct kube_objects *objects, const char *pr
 	return true;
 }
 
+bool kube_is_being_written(const struct kube_objects *objects, enum kube_kind kind, const char *name)
+{
+	for (const struct kube_write *write = objects->writes; write; write = write->next)
+		if (write->kind == kind && strcmp(write->name, name) == 0)
+			return is_pending(write);
+	return false;
+}
+
+static bool is_forgotten(const struct kube_write *write)
+{
+	return !write->in_flight && control_now_ms() > write->retry_ms + FORGET_MS;
+}
+
+const char *kube_find_refusal(const struct kube_objects *objects, const char *prefix)
+{
+	for (const struct kube_write *write = objects->writes; write; write = write->next)
+		if (write->refusal[0] && !is_forgotten(write) && strncmp(write->name, prefix, strlen(prefix)) == 0)
+			return write->refusal;
+	return NULL;
+}
+
 static struct kube_write *find_write(struct kube_objects *objects, enum kube_kind kind, const char *name)
 {
 	struct kube_write **link = &objects->writes;
 
 	for (struct kube_write *write; (write = *link) != NULL;) {
-		if (!write->in_flight && control_now_ms() > write->retry_ms + FORGET_MS) {
+		if (is_forgotten(write)) {
 			*link = write->next;
 			mem_free(write);
 		} else if (write->kind == kind && strcmp(write->name, name) == 0) {
@@ -109,9 +132,28 @@ static void on_written(void *ctx, int status, json_t *body, const char *error)
 	write->objects->in_flight--;
 	write->failures = succeeded ? 0 : write->failures + 1;
 	write->retry_ms = control_now_ms() + (succeeded ? CACHE_DELAY_MS : kube_backoff_ms(write->failures));
-	write->err = kube_status_is_transient(status) ? E_AGAIN : E_IO;
+	write->err = kube_status_is_transient(status) && !kube_is_refused_by_budget(body) ? E_AGAIN : E_IO;
+	if (succeeded)
+		write->refusal[0] = 0;
+	else if (!kube_status_is_transient(status))
+		snprintf(write->refusal, sizeof write->refusal, "%s", record_text(body, "message"));
 	snprintf(write->error, sizeof write->error, "%s",
 		 exists ? "it exists without this installation's labels" : error);
+}
+
+/* What follows the collection in the URL. A mistyped member of an operator's template must not be dropped silently. */
+static json_t *format_suffix(const char *name, const char *method, const json_t *body)
+{
+	bool is_strict = record_get(body, "spec.template.metadata.annotations." ANNOTATION_CUSTOM) != NULL;
+	const char *query = is_strict ? "?" KUBE_STRICT : "";
+
+	if (strcmp(record_text(body, "kind"), "Eviction") == 0)
+		return json_sprintf("/%s/eviction", name);
+	if (strcmp(method, "PATCH") == 0)
+		return json_sprintf("/%s/status", name);
+	if (strcmp(method, "POST") == 0)
+		return json_string(query);
+	return json_sprintf("/%s%s", name, query);
 }
 
 /* Sends the request unless an earlier one is to be awaited. Takes over the body. Never returns OK. */
@@ -120,7 +162,7 @@ static int submit(struct kube_objects *objects, enum kube_kind kind, const char 
 {
 	struct kube_write *write = find_write(objects, kind, name);
 	const char *outage = objects->caches[kind].error;
-	char digest[MANIFEST_DIGEST_BYTES], suffix[NAME_BYTES + 16] = "";
+	char digest[MANIFEST_DIGEST_BYTES];
 
 	manifest_digest(body, digest);
 	if (!write->in_flight && write->failures > 0 && strcmp(digest, write->digest) != 0) {
@@ -129,15 +171,16 @@ static int submit(struct kube_objects *objects, enum kube_kind kind, const char 
 	}
 	if (!is_pending(write) && !outage[0] && objects->in_flight < IN_FLIGHT_MAX &&
 	    control_now_ms() >= objects->api.throttled_until_ms) {
-		if (strcmp(method, "POST") != 0)
-			snprintf(suffix, sizeof suffix, "/%s%s", name, strcmp(method, "PATCH") == 0 ? "/status" : "");
+		json_t *suffix = format_suffix(name, method, body);
+
 		snprintf(write->version, sizeof write->version, "%s", cached_version(write));
 		memcpy(write->digest, digest, sizeof digest);
 		write->in_flight = true;
 		objects->in_flight++;
-		kube_api_send(&objects->api, &(struct kube_request){ .method = method, .kind = kind, .suffix = suffix,
-								     .body = body, .timeout_s = WRITE_TIMEOUT_S,
-								     .on_done = on_written, .ctx = write });
+		kube_api_send(&objects->api, &(struct kube_request){ 
+			.method = method, .kind = kind, .suffix = json_string_value(suffix), .body = body,
+			.timeout_s = WRITE_TIMEOUT_S, .on_done = on_written, .ctx = write });
+		json_decref(suffix);
 	}
 	json_decref(body);
 	bool has_failed = write->failures > 0 && strcmp(digest, write->digest) == 0;
@@ -157,10 +200,11 @@ static int wait_for_deletion(const struct kube_objects *objects, enum kube_kind 
 }
 
 /* What others have added to the cached object stays, and so do the members of spec that the server has filled in. */
-static json_t *merge_manifest(const json_t *cached, json_t *manifest)
+json_t *kube_merge_manifest(const json_t *cached, json_t *manifest)
 {
 	json_t *merged = json_deep_copy(cached);
 
+	templates_remove_metadata(merged);
 	json_object_update_recursive(record_get(merged, "metadata"), record_get(manifest, "metadata"));
 	json_object_update(record_get(merged, "spec"), record_get(manifest, "spec"));
 	if (record_get(manifest, "data"))
@@ -179,9 +223,17 @@ int kube_ensure(struct kube_objects *objects, enum kube_kind kind, json_t *manif
 	else if (kube_is_terminating(cached))
 		err = wait_for_deletion(objects, kind, name, why);
 	else if (!manifest_is_applied(manifest, cached))
-		err = submit(objects, kind, name, "PUT", merge_manifest(cached, manifest), why);
+		err = submit(objects, kind, name, "PUT", kube_merge_manifest(cached, manifest), why);
 	json_decref(manifest);
 	return err;
+}
+
+int kube_replace(struct kube_objects *objects, enum kube_kind kind, json_t *changed, char *why)
+{
+	char name[NAME_BYTES];
+
+	snprintf(name, sizeof name, "%s", record_text(changed, "metadata.name"));
+	return submit(objects, kind, name, "PUT", changed, why);
 }
 
 int kube_set_number(struct kube_objects *objects, enum kube_kind kind, const char *name, const char *member, int value,
@@ -262,4 +314,18 @@ int kube_delete(struct kube_objects *objects, enum kube_kind kind, const char *n
 	if (grace_s != KUBE_DEFAULT_GRACE)
 		json_object_set_new(options, "gracePeriodSeconds", json_integer(grace_s));
 	return submit(objects, kind, name, "DELETE", options, why);
+}
+
+/* The server charges the budget before it checks a precondition, so that is one which seldom fails. */
+int kube_evict(struct kube_objects *objects, const char *pod, char *why)
+{
+	const json_t *cached = kube_find(objects, KUBE_POD, pod);
+
+	if (!cached || kube_is_terminating(cached))
+		return OK;
+	json_t *eviction = json_pack("{s:s, s:s, s:{s:s}, s:{s:{s:s}}}", "apiVersion", "policy/v1", "kind", "Eviction",
+				     "metadata", "name", pod, "deleteOptions", "preconditions", "uid",
+				     record_text(cached, "metadata.uid"));
+
+	return submit(objects, KUBE_POD, pod, "POST", eviction, why);
 }

@@ -6,7 +6,8 @@
  * more. Nothing is sent but in these calls.
  *
  * KUBE-1  Only objects with this installation's labels are changed. The caches hold no others, an object that is not
- *         there is only ever created, and every other request names the cached resource version as a precondition.
+ *         there is only ever created, and every other request names the cached resource version as a precondition
+ *         (an eviction names the uid).
  */
 #ifndef CONTROL_KUBERNETES_OBJECTS_H
 #define CONTROL_KUBERNETES_OBJECTS_H
@@ -28,6 +29,10 @@ void kube_objects_start(struct kube_objects *objects, struct loop *loop, const c
 bool kube_objects_are_listed(const struct kube_objects *objects);
 /* Whether the caches are current, and show all that was written to objects whose names begin like this. */
 bool kube_objects_are_settled(const struct kube_objects *objects, const char *prefix);
+/* Whether a request about this object may yet take effect, or has and is not in the cache. */
+bool kube_is_being_written(const struct kube_objects *objects, enum kube_kind kind, const char *name);
+/* The server's words for a recent write that it has refused to an object whose name begins like this, or NULL. */
+const char *kube_find_refusal(const struct kube_objects *objects, const char *prefix);
 
 /* Valid until the next turn of the loop. NULL: there is none. */
 json_t *kube_find(const struct kube_objects *objects, enum kube_kind kind, const char *name);
@@ -35,6 +40,10 @@ bool kube_is_terminating(const json_t *object);
 
 /* Creates the object, or gives it the manifest's annotations, data and members of spec. Takes over the manifest. */
 int kube_ensure(struct kube_objects *objects, enum kube_kind kind, json_t *manifest, char *why);
+/* A new object: what kube_ensure() writes. */
+json_t *kube_merge_manifest(const json_t *cached, json_t *manifest);
+/* Writes a changed copy of a cached object, and takes that over. Never returns OK. */
+int kube_replace(struct kube_objects *objects, enum kube_kind kind, json_t *changed, char *why);
 /* Sets a number in spec, such as replicas. OK if there is no such object. */
 int kube_set_number(struct kube_objects *objects, enum kube_kind kind, const char *name, const char *member, int value,
 		    char *why);
@@ -46,5 +55,7 @@ int kube_set_finalizer(struct kube_objects *objects, enum kube_kind kind, const 
 int kube_set_condition(struct kube_objects *objects, const char *pod, const char *type, bool value, char *why);
 /* OK once the object is gone. A grace period can only be shortened. */
 int kube_delete(struct kube_objects *objects, enum kube_kind kind, const char *name, int grace_s, char *why);
+/* Deletes a pod if its disruption budget allows that. OK once it is terminating. The budget's refusal is E_IO. */
+int kube_evict(struct kube_objects *objects, const char *pod, char *why);
 
 #endif

@@ -13,8 +13,7 @@
 #include "control/tiered_storage.h"
 #include "os/identity_os.h"
 
-#define VOLUME_PATH "/var/lib/moldau"
-#define DATA_PATH VOLUME_PATH "/data"	/* the top of a volume may hold lost+found */
+#define DATA_PATH POD_VOLUME_PATH "/data"	/* the top of a volume may hold lost+found */
 #define RUN_PATH "/run/moldau"
 #define TLS_PATH "/etc/moldau/tls"
 #define TIERED_PATH "/etc/moldau/tiered-storage"
@@ -96,7 +95,8 @@ static json_t *build_arguments(const struct kubernetes_options *options, const s
 
 /*
  * A broker must fit on a machine of its instance type, beside a quorum node and what Kubernetes keeps for itself.
- * CPU has no limit: throttling would add latency, and the number of workers bounds it already.
+ * Its limits are that type's. Without any, a ResourceQuota would refuse the pod, and so would a LimitRange whose default
+ * is below the request.
  */
 static json_t *build_resources(const struct kubernetes_options *options, const struct node *node)
 {
@@ -105,13 +105,15 @@ static json_t *build_resources(const struct kubernetes_options *options, const s
 	if (!options->request_resources)
 		return json_object();
 	if (node->kind == NODE_QUORUM)
-		return json_pack("{s:{s:s, s:s}}", "requests", "cpu", "250m", "memory", "256Mi");
+		return json_pack("{s:{s:s, s:s}, s:{s:s, s:s}}", "requests", "cpu", "250m", "memory", "256Mi",
+				 "limits", "cpu", "2", "memory", "4Gi");
 	int memory_gib = catalog_instance_memory_gib(type);
 
-	return json_pack("{s:{s:o, s:o}, s:{s:o}}", "requests",
+	return json_pack("{s:{s:o, s:o}, s:{s:o, s:o}}", "requests",
 			 "cpu", json_sprintf("%d", catalog_instance_cpus(type) - 1),
 			 "memory", json_sprintf("%dGi", memory_gib / 2),
-			 "limits", "memory", json_sprintf("%dGi", memory_gib));
+			 "limits", "cpu", json_sprintf("%d", catalog_instance_cpus(type)),
+			 "memory", json_sprintf("%dGi", memory_gib));
 }
 
 static json_t *build_probe(const struct node *node, int period_s, int failures)
@@ -152,7 +154,7 @@ static json_t *build_container(const struct kubernetes_options *options, const s
 			 "env", build_environment(node),
 			 "resources", build_resources(options, node), "startupProbe", build_probe(node, 2, 1800),
 			 "readinessProbe", build_readiness_probe(), "livenessProbe", build_probe(node, 10, 6),
-			 "volumeMounts", build_mount("data", VOLUME_PATH), build_mount("run", RUN_PATH),
+			 "volumeMounts", build_mount("data", POD_VOLUME_PATH), build_mount("run", RUN_PATH),
 			 build_mount("tls", TLS_PATH), "terminationMessagePolicy", "FallbackToLogsOnError",
 			 "securityContext", "allowPrivilegeEscalation", 0, "readOnlyRootFilesystem", 1,
 			 "capabilities", "drop", "ALL");

@@ -3,13 +3,14 @@
  *
  * Kubernetes restarts containers and replaces pods by itself, also while no control plane runs. A node's process is one
  * run of its container. When that ends, the node counts as stopped until it is started, which adopts the next run if
- * its pod has the current template. A stopped node's StatefulSet has no replica.
+ * its pod has the current template or is ready. A stopped node's StatefulSet has no replica.
  *
  * KUBE-2  A pod is removed without its kubelet's confirmation only when that is overdue and the cluster no longer
  *         counts on the node: a broker's registration, and with it its lease, has ended; a quorum node does not
  *         respond. The replacement has the same ReadWriteOnce claim, so it starts only after the volume has left the
  *         old machine.
- * KUBE-3  A node gives up an image that works only in a restart that a user has asked for.
+ * KUBE-3  A node gives up an image that works only in a restart that a user has asked for, or for a changed
+ *         template.
  */
 #include "control/kubernetes/launcher_in.h"
 
@@ -82,23 +83,35 @@ static void fence_if_overdue(struct launcher *l, struct node *node, const json_t
 	kube_delete(objects, KUBE_POD, name, 0, ignored);
 }
 
-/* KUBE-4 */
+static bool ends_pod_first(const struct kubernetes_node *state, const json_t *pod)
+{
+	return state->is_stop_planned && pod_latest_run(pod)[0] && !kube_is_terminating(pod);
+}
+
+/* KUBE-4, KUBE-5 */
 static bool may_stop_now(struct launcher *l, struct node *node, bool *ret_is_withdrawn)
 {
 	struct kube_objects *objects = &kubernetes_of(l)->objects;
 	struct kubernetes_node *state = node->launcher_data;
 	char name[MANIFEST_NAME_BYTES];
 	const json_t *set = kube_find(objects, KUBE_STATEFUL_SET, manifest_name(node, "", name));
+	const json_t *pod = kubernetes_find_pod(l, node);
 
 	switch (plan_stop(&(struct stop_facts){
 		.is_under_way = record_int(set, "spec.replicas") == 0,
 		.keeps_data = cluster_is_in_state(node->cluster, "ACTIVE"),
 		.is_terminating = kubernetes_volume_state(l, node) == VOLUME_TERMINATING,
-		.was_terminating = state->stops_terminating, .age_ms = control_now_ms() - state->stop_ms })) {
+		.was_terminating = state->stops_terminating,
+		.age_ms = control_now_ms() - state->stop_ms,
+		.ends_pod_first = ends_pod_first(state, pod),
+		.was_refused = state->is_stop_refused })) {
 	case STOP_PLAN_PROTECT_FIRST:
 		return kubernetes_protect_volume(l, node, node->obstacle) == OK;
 	case STOP_PLAN_WITHDRAW:
-		*ret_is_withdrawn = kube_objects_are_settled(objects, name);
+		if (ends_pod_first(state, pod))		/* no other request has been sent, also during an outage */
+			*ret_is_withdrawn = !kube_is_being_written(objects, KUBE_POD, record_text(pod, "metadata.name"));
+		else
+			*ret_is_withdrawn = kube_objects_are_settled(objects, name);
 		return false;
 	case STOP_PLAN_GO:
 		break;
@@ -113,6 +126,11 @@ static void continue_stop(struct launcher *l, struct node *node)
 	const json_t *pod = kubernetes_find_pod(l, node);
 	char name[MANIFEST_NAME_BYTES];
 
+	if (ends_pod_first(state, pod)) {
+		if (kubernetes_end_pod(l, pod, node->obstacle) == E_IO)
+			kubernetes_note_refused_stop(node, node->obstacle);
+		return;
+	}
 	if (kube_set_number(objects, KUBE_STATEFUL_SET, manifest_name(node, "", name), "replicas", 0,
 			    node->obstacle) != OK || !pod)
 		return;
@@ -129,7 +147,10 @@ void kubernetes_stop(struct launcher *l, struct node *node, bool force)
 	if (state->stop == STOP_NONE) {
 		state->stop_ms = control_now_ms();
 		state->stops_terminating = kubernetes_volume_state(l, node) == VOLUME_TERMINATING;
+		state->is_stop_refused = false;
+		state->is_stop_planned = true;
 	}
+	state->is_stop_planned &= plan_needs_budget(node);
 	state->stop = force || state->stop == STOP_FORCED ? STOP_FORCED : STOP_CONTROLLED;
 }
 
@@ -140,11 +161,29 @@ void kubernetes_poll(struct launcher *l, struct node *node, struct node_process 
 
 	if (state->process.running && !(is_own_pod(state, pod) && pod_is_in_run(pod, state->run)))
 		pod_describe_exit(is_own_pod(state, pod) ? pod : NULL, &state->process);
+	kubernetes_observe_pod(l, node, pod);
 	*ret = state->process;
 	if (state->stop != STOP_NONE && may_stop_now(l, node, &ret->is_stop_withdrawn))
 		continue_stop(l, node);
 	if (ret->is_stop_withdrawn)
 		state->stop = STOP_NONE;
+}
+
+static bool is_made_from(const json_t *pod, const json_t *set)
+{
+	return json_equal(record_get(pod, "metadata.annotations." ANNOTATION_TEMPLATE),
+			  record_get(set, "spec.template.metadata.annotations." ANNOTATION_TEMPLATE));
+}
+
+/* Kubernetes restarts a node by itself, from the old template. */
+static bool must_be_replaced(struct launcher *l, struct node *node, const json_t *pod, const json_t *set)
+{
+	if (is_made_from(pod, set))
+		return false;
+	if (kubernetes_volume_state(l, node) == VOLUME_TERMINATING)	/* that would go with the pod */
+		return false;
+	/* KUBE-5: the cluster may count on one that is ready, so only a planned restart replaces that. */
+	return !pod_has_condition(pod, "Ready") || !kubernetes_pod_holds_volume(l, node);
 }
 
 static int adopt_next_run(struct launcher *l, struct node *node, char *why)
@@ -158,12 +197,11 @@ static int adopt_next_run(struct launcher *l, struct node *node, char *why)
 
 	if (outage[0]) {
 		snprintf(why, CONTROL_WHY_BYTES, "%s", outage);
+	} else if (!pod && kubernetes_pod_refusal(node)[0]) {
+		snprintf(why, CONTROL_WHY_BYTES, "Kubernetes refuses its pod: %.480s", kubernetes_pod_refusal(node));
 	} else if (!pod || record_int(set, "status.observedGeneration") < record_int(set, "metadata.generation")) {
 		snprintf(why, CONTROL_WHY_BYTES, "StatefulSet %s has no pod yet; its events say why", name);
-	} else if (kube_is_terminating(pod) ||
-		   (kubernetes_volume_state(l, node) != VOLUME_TERMINATING &&	/* that would go with the pod */
-		    !json_equal(record_get(pod, "metadata.annotations." ANNOTATION_TEMPLATE),
-				record_get(set, "spec.template.metadata.annotations." ANNOTATION_TEMPLATE)))) {
+	} else if (kube_is_terminating(pod) || must_be_replaced(l, node, pod, set)) {
 		int err = kube_is_terminating(pod) ? OK : kubernetes_protect_volume(l, node, why);
 
 		if (err == OK)
@@ -174,6 +212,7 @@ static int adopt_next_run(struct launcher *l, struct node *node, char *why)
 		return err;
 	} else if (pod_latest_run(pod)[0] && strcmp(pod_latest_run(pod), state->run) != 0) {
 		adopt_run(state, pod);
+		state->process.has_old_settings = !is_made_from(pod, set);
 		return OK;
 	} else {
 		pod_describe_wait(pod, why);
@@ -190,10 +229,11 @@ static const char *find_template_image(const json_t *set)
 void kubernetes_note_served_image(struct launcher *l, struct node *node)
 {
 	char name[MANIFEST_NAME_BYTES];
-	const char *image = find_template_image(kube_find(&kubernetes_of(l)->objects, KUBE_STATEFUL_SET,
-							  manifest_name(node, "", name)));
+	const json_t *set = kube_find(&kubernetes_of(l)->objects, KUBE_STATEFUL_SET, manifest_name(node, "", name));
+	const char *image = find_template_image(set);
 
-	if (!node->serving || !image[0] || strcmp(node_get_served_image(node), image) == 0)
+	if (!node->serving || !image[0] || strcmp(node_get_served_image(node), image) == 0 ||
+	    !is_made_from(kubernetes_find_pod(l, node), set))
 		return;
 	node_put_served_image(node, json_string(image));
 	node_mark_untried_image(node, false);
@@ -216,7 +256,10 @@ static json_t *build_stateful_set(const struct kubernetes_options *options, cons
 {
 	const char *served = node_get_served_image(node);
 
-	if (keeps_image(options, set, node))
+	/* A changed template may be what lets the pod be admitted. A refused one must not keep the node down. */
+	if (set && !node_get_stale(node) && kubernetes_template_refusal(node)[0])
+		return manifest_kept_stateful_set(set, node);
+	if (keeps_image(options, set, node) && kubernetes_has_wanted_template(node, record_get(set, "spec.template")))
 		return manifest_kept_stateful_set(set, node);
 	node_mark_untried_image(node, served[0] && strcmp(served, options->image) != 0);
 	return manifest_stateful_set(options, node);
@@ -245,6 +288,8 @@ int kubernetes_start(struct launcher *l, struct node *node, char *why)
 	}
 	int err = kubernetes_ensure_access(l, node, !set || node_get_stale(node), why);
 
+	if (err == OK && !set)		/* a budget that counts fewer nodes would allow a second eviction */
+		err = kubernetes_ensure_budget(l, node->cluster, node->kind, why);
 	if (err == OK)
 		err = kube_ensure(&k->objects, KUBE_STATEFUL_SET, build_stateful_set(&k->options, set, node), why);
 	return err == OK ? adopt_next_run(l, node, why) : err;

@@ -68,7 +68,7 @@ void kubernetes_adopt_volume(struct launcher *l, struct node *node)
 }
 
 /* Kubernetes keeps a deleted claim for as long as a pod has it, and restarts that pod's container on it. */
-static bool is_held_by_pod(struct launcher *l, const struct node *node)
+bool kubernetes_pod_holds_volume(struct launcher *l, const struct node *node)
 {
 	const json_t *pod = kubernetes_find_pod(l, node);
 
@@ -84,8 +84,9 @@ enum volume_state kubernetes_volume_state(struct launcher *l, struct node *node)
 	if (!claim)
 		return VOLUME_MISSING;
 	if (kube_is_terminating(claim))
-		return is_held_by_pod(l, node) ? VOLUME_TERMINATING :
-		       kube_has_finalizer(claim, FINALIZER_STOPPED) ? VOLUME_RETAINED : VOLUME_MISSING;
+		return kubernetes_pod_holds_volume(l, node)	    ? VOLUME_TERMINATING :
+		       kube_has_finalizer(claim, FINALIZER_STOPPED) ? VOLUME_RETAINED :
+								      VOLUME_MISSING;
 	if (strcmp(record_text(claim, "status.phase"), "Lost") == 0)
 		return VOLUME_UNUSABLE;
 	return node->serving || node_get_volume_served(node) ? VOLUME_FORMATTED : VOLUME_BLANK;
@@ -107,7 +108,7 @@ int kubernetes_protect_volume(struct launcher *l, const struct node *node, char 
 
 int kubernetes_unprotect_mounted_volume(struct launcher *l, const struct node *node, char *why)
 {
-	return node->process.running && is_held_by_pod(l, node) ? set_protection(l, node, false, why) : OK;
+	return node->process.running && kubernetes_pod_holds_volume(l, node) ? set_protection(l, node, false, why) : OK;
 }
 
 int kubernetes_create_volume(struct launcher *l, struct node *node, char *why)

@@ -32,6 +32,7 @@ struct launcher {
 	 * a node that cannot be reached from here may be well, and volumes cannot shrink. */
 	bool is_remote;
 	bool expands_offline;		/* a volume grows between stop() and start(), once prepare_node() has asked */
+	const json_t *key_classes;	/* storage classes by the KMS key that they encrypt with; NULL: it has none */
 	uint32_t timeout_factor;	/* for the timeouts of steps and of probes */
 	uint32_t freeze_grace_ms;	/* added to the time after which a broker counts as frozen */
 };
@@ -81,6 +82,8 @@ struct launcher_calls {
 	int64_t (*shared_free_bytes)(struct launcher *l, const struct cluster *cluster);
 	/* Gives a running node the volume size and the public addresses of a changed spec. */
 	int (*prepare_node)(struct launcher *l, struct node *node, char *why);
+	/* What the platform refuses to do for the cluster, in its own words, or NULL. */
+	const char *(*find_refusal)(struct launcher *l, const struct cluster *cluster);
 	/* Called once a second for a cluster that is being created or is active. */
 	void (*maintain)(struct launcher *l, struct cluster *cluster, node_predicate *is_in_sync);
 };

@@ -170,6 +170,10 @@ static enum step_result fence_working_node(struct operation *op)
 		step_set_detail(op, "waiting to see whether %s works", node->name);
 		return STEP_WAIT;
 	}
+	if (node->process.stop_obstacle) {
+		step_set_detail(op, "%s %s; it is left running", node->name, node->process.stop_obstacle);
+		return STEP_DONE;
+	}
 	if (is_terminating && node->volume_terminating && can_leave_terminating_volume(node)) {
 		monitor_shut_down_node(node);
 	} else if (is_cut_off && cut_off_may_restart(node)) {
@@ -441,9 +445,9 @@ void heal_faulty_nodes(struct cluster *cluster)
 	for (struct node *node = cluster->nodes; node; node = node->next) {
 		struct fault fault = diagnose_node(node);
 
-		if (!fault.code)
+		if (!fault.code && !node->process.stop_obstacle)
 			fault = diagnose_volume(node);
-		if (!fault.code)
+		if (!fault.code && !node->process.stop_obstacle)
 			fault = diagnose_links(node);
 		if (fault.code && !operation_find_for_node(node) && !node_get_transient(node) &&
 		    !is_fault_in_doubt(node))

@@ -45,6 +45,7 @@ static const struct operation_type *const types[] = {
 	&operation_update_backup,
 	&operation_restore_backup,
 	&operation_grow_volumes,
+	&operation_update_pod_template,
 };
 
 void operation_save(struct operation *op)
@@ -213,11 +214,12 @@ static enum step_result run_step(struct operation *op, json_t *record)
 	enum step_result result = op->type->prepare ? op->type->prepare(op) : STEP_DONE;
 	uint32_t timeout_s = step->timeout_s;
 
+	op->is_held_up = false;
 	if (result == STEP_DONE)
 		result = operation_is_rolling_back(op) ? op->type->undo(op) : step->run(op);
 	if (timeout_s < STEP_LONG_TIMEOUT_S)
 		timeout_s *= op->cluster->control->launcher->timeout_factor;
-	op->is_held_up = result == STEP_WAIT && report_obstacle(op);
+	op->is_held_up |= result == STEP_WAIT && report_obstacle(op);
 	if (result == STEP_WAIT && control_now_ms() - op->progress_ms > timeout_s * UINT64_C(1000))
 		return step_fail(op, "TIMEOUT", "%s made no progress for %u s: %s", step->name, timeout_s,
 				 step_get_detail(record));

@@ -28,7 +28,7 @@ struct operation {
 	json_t *record;
 	struct node *node;		/* the one that it is about, or NULL */
 	bool running;
-	bool is_held_up;		/* the current step's detail is the obstacle of a node */
+	bool is_held_up;		/* the current step's detail says what the launcher waits for */
 	bool is_resumed;		/* an earlier process began it */
 	uint64_t step_started_ms;	/* in this process; 0: the current step has not been called yet */
 	uint64_t progress_ms;		/* when the current step last made progress */

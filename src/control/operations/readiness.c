@@ -15,10 +15,14 @@ static struct unready_node judge_node(struct node *node, const struct meta *meta
 		return (struct unready_node){ .node = node, .what = "does not serve" };
 	if (control_now_ms() < node->trusted_from_ms)
 		return (struct unready_node){ .node = node, .what = "has just started" };
+	if (node->process.is_evicted && !node->stop_requested)
+		return (struct unready_node){ .node = node, .what = "is being evicted" };
 	if (node->stop_requested || (broker && broker->stopping))
 		return (struct unready_node){ .node = node, .what = "is stopping" };
 	int lagging = broker ? plan_summarize_replicas(meta, node->id).lagging : 0;
 
+	if (lagging == 0 && node->process.is_unready)
+		return (struct unready_node){ .node = node, .what = "has a pod that is not ready" };
 	return (struct unready_node){ lagging > 0 ? node : NULL, "is catching up", lagging };
 }
 
@@ -30,6 +34,8 @@ struct unready_node readiness_find_other_unready(const struct cluster *cluster, 
 	for (struct node *node = cluster->nodes; node && !unready.node; node = node->next)
 		if (node != except)
 			unready = judge_node(node, meta);
+		else if (node->process.stop_obstacle)
+			unready = (struct unready_node){ .node = node, .what = node->process.stop_obstacle };
 	return unready;
 }
 

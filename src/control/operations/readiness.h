@@ -12,7 +12,7 @@ struct unready_node {
 
 /*
  * The first node that an operation is at work on, or, apart from `except`, that does not serve or is not in sync.
- * except may be NULL.
+ * That is `except` itself if its launcher cannot stop it now. except may be NULL.
  */
 struct unready_node readiness_find_unready(const struct cluster *cluster, const struct node *except);
 /* The same, but an operation may be at work on `except`. */

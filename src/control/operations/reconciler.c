@@ -20,6 +20,7 @@
 #include "control/operations/plan.h"
 #include "control/operations/status.h"
 #include "control/operations/update.h"
+#include "control/refusal.h"
 #include "control/replicators/driver.h"
 #include "control/store/records.h"
 #include "control/store/store.h"
@@ -45,6 +46,7 @@ static void maintain_cluster(struct cluster *cluster)
 		return;
 	cluster->maintained_ms = control_now_ms();
 	launcher->calls->maintain(launcher, cluster, is_in_sync);
+	refusal_update(cluster);
 }
 
 static void update_configuration_layer(struct cluster *cluster)
@@ -79,6 +81,7 @@ static void reconcile_cluster(struct cluster *cluster)
 		certificates_renew(cluster);
 		heal_faulty_nodes(cluster);
 		update_restore_stale_nodes(cluster);
+		update_replace_outdated_nodes(cluster);
 		if (cluster->monitor)
 			growth_update(cluster);
 		if (!operation_find_active(cluster))

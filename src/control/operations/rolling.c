@@ -108,6 +108,13 @@ bool update_can_restart_stale_node(const struct cluster *cluster)
 	return update_find_stale_node(cluster) && !find_obstacle(cluster, choose_next_node(cluster)).node;
 }
 
+static bool is_due_to_launcher(struct unready_node obstacle)
+{
+	const struct node_process *process = &obstacle.node->process;
+
+	return process->stop_obstacle || process->is_evicted || process->is_unready;
+}
+
 static bool waits_for_clients(const struct operation *op, const struct node *next)
 {
 	const struct meta *meta = monitor_metadata(op->cluster);
@@ -139,6 +146,7 @@ enum step_result update_restart_nodes(struct operation *op)
 	}
 	if (obstacle.node) {
 		report(op, obstacle.what, obstacle.node);
+		op->is_held_up = is_due_to_launcher(obstacle);
 		if (obstacle.lagging > 0)
 			step_note_progress(op, -obstacle.lagging);
 		return STEP_WAIT;

@@ -86,11 +86,16 @@ struct operation *update_begin(struct cluster *cluster, const struct operation_t
 	return op;
 }
 
+static bool may_begin_unasked(const struct cluster *cluster)
+{
+	if (!cluster_is_in_state(cluster, "ACTIVE") || operation_find_active(cluster))
+		return false;
+	return cluster->updated_ms == 0 || control_now_ms() - cluster->updated_ms >= RESTORE_DELAY_MS;
+}
+
 void update_restore_stale_nodes(struct cluster *cluster)
 {
-	if (!cluster_is_in_state(cluster, "ACTIVE") || operation_find_active(cluster) ||
-	    (cluster->updated_ms > 0 && control_now_ms() - cluster->updated_ms < RESTORE_DELAY_MS) ||
-	    !update_can_restart_stale_node(cluster))
+	if (!may_begin_unasked(cluster) || !update_can_restart_stale_node(cluster))
 		return;
 	struct operation *op = update_begin(cluster, &operation_restore_settings,
 					    json_deep_copy(cluster_get_spec(cluster)), json_object(),
@@ -99,6 +104,33 @@ void update_restore_stale_nodes(struct cluster *cluster)
 	for (struct node *node = cluster->nodes; node; node = node->next)
 		if (node_get_stale(node))
 			update_add_restart(op, node);
+}
+
+void update_replace_outdated_nodes(struct cluster *cluster)
+{
+	bool is_due = false;
+
+	for (const struct node *node = cluster->nodes; node; node = node->next) {
+		if (node->process.stop_obstacle)
+			return;
+		is_due |= node->process.is_outdated;
+	}
+	if (is_due && may_begin_unasked(cluster))
+		update_begin(cluster, &operation_update_pod_template, json_deep_copy(cluster_get_spec(cluster)),
+			     json_object(), json_object());
+}
+
+/* The nodes are chosen anew in each pass: the operator may correct a template with which this waits for a pod. */
+static enum step_result restart_outdated_nodes(struct operation *op)
+{
+	for (struct node *node = op->cluster->nodes; node; node = node->next) {
+		if (!node->process.is_outdated || node_get_stale(node))
+			continue;
+		update_add_restart(op, node);
+		operation_save(op);
+		node_mark_stale(node, true);
+	}
+	return update_restart_nodes(op);
 }
 
 enum step_result update_apply_settings(struct operation *op)
@@ -166,6 +198,7 @@ static enum step_result restart_if_listed(struct operation *op)
 #define APPLY { "APPLY_SETTINGS", update_apply_settings, STEP_TIMEOUT_S }
 
 static const struct step restart_steps[] = { RESTART, { 0 } };
+static const struct step template_steps[] = { { "RESTART_NODES", restart_outdated_nodes, STEP_LONG_TIMEOUT_S }, { 0 } };
 static const struct step live_steps[] = {
 	PREPARE, { "RESTART_NODES", restart_if_listed, STEP_LONG_TIMEOUT_S }, APPLY, { 0 },
 };
@@ -188,6 +221,7 @@ const struct operation_type operation_update_connectivity = UPDATE("UPDATE_CONNE
 const struct operation_type operation_update_security = UPDATE("UPDATE_SECURITY", restart_steps);
 const struct operation_type operation_upgrade_software = UPDATE("UPGRADE_SOFTWARE", restart_steps);
 const struct operation_type operation_restore_settings = UPDATE("RESTORE_SETTINGS", restart_steps);
+const struct operation_type operation_update_pod_template = UPDATE("UPDATE_POD_TEMPLATE", template_steps);
 const struct operation_type operation_reboot = {
 	.name = "REBOOT_NODE", .state_prefix = "REBOOT", .cluster_state = "REBOOTING_BROKER", .steps = restart_steps,
 	.prepare = update_prepare, .undo = update_undo, .on_end = update_end,

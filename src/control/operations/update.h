@@ -19,7 +19,7 @@
 extern const struct operation_type operation_update_type, operation_update_version, operation_update_configuration,
 	operation_update_monitoring, operation_update_broker_storage, operation_update_storage,
 	operation_update_connectivity, operation_upgrade_software, operation_reboot, operation_update_security,
-	operation_restore_settings, operation_update_backup;
+	operation_restore_settings, operation_update_backup, operation_update_pod_template;
 /* scale.c */
 extern const struct operation_type operation_add_brokers, operation_remove_brokers, operation_update_rebalancing;
 /* topics.c; the record has `topic` and `request`, the API call's input with its configs decoded. They are no
@@ -35,6 +35,8 @@ struct operation *update_begin(struct cluster *cluster, const struct operation_t
 void update_add_restart(struct operation *op, struct node *node);
 /* Begins operation_restore_settings if a rollback has left stale nodes, and they can be restarted now. */
 void update_restore_stale_nodes(struct cluster *cluster);
+/* Begins operation_update_pod_template if there are outdated nodes, and their launcher can stop them. */
+void update_replace_outdated_nodes(struct cluster *cluster);
 /* The first, or NULL. */
 struct node *update_find_stale_node(const struct cluster *cluster);
 /* Whether the node may be failing because of what the running update gives it. */

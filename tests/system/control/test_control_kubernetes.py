@@ -171,6 +171,32 @@ def test_a_public_cluster_that_allows_everyone_is_warned_about():
         wait_for("a warning", lambda: 'open to all of its users" detail="open"' in Path("log").read_text())
 
 
+@isolated
+def test_a_key_selects_its_storage_class_and_the_charts_secrets_are_created_once():
+    def encrypted(name, key):
+        return create_request(name, EncryptionInfo={"EncryptionAtRest": {"DataVolumeKMSKeyId": key}})
+
+    def create_secrets():
+        request = {"api": {"metadata": {"name": "api"}, "hosts": ["msk.test"]}}
+        return subprocess.run([f"{BUILD}/moldau-control", "--kubeconfig", "kubeconfig", "--kubernetes-create-secrets",
+                               json.dumps(request)], capture_output=True, text=True, timeout=60, check=False)
+
+    api = ApiServer()
+    assert create_secrets().stdout == "Secret api is created\n"
+    data = api.objects["secrets"].pop()["stringData"]
+    assert ["PRIVATE KEY" in data[key] for key in ("ca.crt", "tls.crt", "tls.key")] == [False, False, True]
+    api.refusals["secrets"] = (409, "AlreadyExists")
+    assert create_secrets().stdout == "Secret api exists already\n"
+    api.refusals["secrets"] = (403, "Forbidden")
+    assert "refused: Forbidden" in create_secrets().stderr
+    del api.refusals["secrets"]
+    with ControlPlane(*OPTIONS, "--kubernetes-key-classes", '{"alias/pay": "encrypted"}') as plane:
+        assert refusal(plane.msk.create_cluster, **encrypted("a", "other"))[::2] == (400, "encryptionAtRest")
+        plane.msk.create_cluster(**encrypted("a", "alias/pay"))
+        claim = wait_for("a claim", lambda: api.objects["persistentvolumeclaims"])[0]
+        assert claim["spec"]["storageClassName"] == "encrypted" and "no effect" not in plane.clusters("list").stderr
+
+
 def test_wrong_settings_are_named():
     for options, text in (
         (["--launcher", "docker"], "local or kubernetes"),
@@ -179,6 +205,8 @@ def test_wrong_settings_are_named():
         ([*OPTIONS, "--store", "a:1"], "store-tls-certificate"),
         ([*OPTIONS, "--kubernetes-installation", "a,b=c"], "kubernetes-installation"),
         ([*OPTIONS, "--kubernetes-pod-spec", "[]"], "JSON objects"),
+        ([*OPTIONS, "--kubernetes-templates", '{"clusters": {"a": {"label": {}}}}'], "label of cluster a: there is no"),
+        ([*OPTIONS, "--kubernetes-key-classes", '{"key": 1}'], "names of storage classes"),
         ([*OPTIONS, "--kubernetes-public-service", "NodePort"], "kubernetes-public-host"),
         ([*OPTIONS, "--kubernetes-private-ranges", '["10.0.0.0/33"]'], "10.0.0.0/8"),
         ([*OPTIONS, "--kubernetes-private-hostname", "b-{broker_id}.example.com"], "{cluster}"),

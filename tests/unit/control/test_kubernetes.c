@@ -6,7 +6,10 @@
 #include "control/advertised.h"
 #include "control/kubernetes/cache.h"
 #include "control/kubernetes/manifests.h"
+#include "control/kubernetes/objects.h"
 #include "control/kubernetes/pod_status.h"
+#include "control/kubernetes/stop_plan.h"
+#include "control/kubernetes/templates.h"
 #include "control/launcher/exit_reason.h"
 #include "control/store/record.h"
 #include "control/tiered_storage.h"
@@ -98,7 +101,8 @@ Test(kubernetes, a_broker_gets_its_zone_resources_claim_and_addresses)
 
 	cr_assert(json_equal(record_get(spec, "nodeSelector"), parse("{'zone': 'a', 'pool': 'fast'}")));
 	cr_assert(json_equal(record_get(json_array_get(record_get(spec, "containers"), 0), "resources"),
-			     parse("{'requests': {'cpu': '7', 'memory': '16Gi'}, 'limits': {'memory': '32Gi'}}")));
+			     parse("{'requests': {'cpu': '7', 'memory': '16Gi'},"
+				   "'limits': {'cpu': '8', 'memory': '32Gi'}}")));
 	cr_assert_str_eq(record_text(json_array_get(record_get(spec, "volumes"), 0), "persistentVolumeClaim.claimName"),
 			 "demo-1a2b3c4d-broker-60-data-2");
 	cr_assert_str_eq(record_text(own(manifest_claim(&options, broker, 2)), "spec.resources.requests.storage"),
@@ -206,6 +210,97 @@ Test(kubernetes, custom_listeners_change_what_is_advertised_and_not_what_is_boun
 			parse("{'" ADVERTISED_SETTING "': 'CLIENT_SECURE://b-{broker_id}.test:9000+{broker_id}'}"));
 	cr_assert(has_argument(broker, "listeners=CLIENT_SECURE://:9094,REPLICATION://:9093"));
 	cr_assert(has_argument(broker, "advertised.listeners=CLIENT_SECURE://b-60.test:9060,REPLICATION://b:9093"));
+}
+
+Test(kubernetes, templates_are_merged_for_all_clusters_then_for_a_role_and_then_for_one_cluster)
+{
+	struct node *broker = make_broker("demo", "a"), *other = make_broker("other", "a");
+	char why[CONTROL_WHY_BYTES];
+
+	cr_assert_null(templates_digest(parse("{'labels': {}, 'clusters': {'other': {'labels': {'a': 'b'}}}}"), broker));
+	options.templates = parse("{'podTemplate': {'spec': {'priorityClassName': 'all', 'containers': ["
+		"{'name': 'agent', 'image': 'a', 'env': [{'name': 'A', 'value': '1'}]}]}},"
+		"'brokerTemplate': {'spec': {'priorityClassName': 'brokers', 'containers': ["
+		"{'name': 'moldau', 'resources': {'limits': {'cpu': null}}}]}},"
+		"'clusters': {'demo': {'podTemplate': {'spec': {'priorityClassName': 'demo', 'containers': ["
+		"{'name': 'agent', 'env': [{'name': 'A', 'value': '2'}, {'name': 'B'}]}]}}}}}");
+	cr_assert(templates_check(options.templates, why), "%s", why);
+	json_t *containers = record_get(pod_spec_of(broker), "containers");
+
+	cr_assert(json_equal(record_get(json_array_get(containers, 0), "resources.limits"), parse("{'memory': '32Gi'}")));
+	cr_assert(json_equal(json_array_get(containers, 1),
+			     parse("{'name': 'agent', 'image': 'a', 'env': [{'name': 'A', 'value': '2'}, {'name': 'B'}]}")));
+	cr_assert(has_argument(broker, "workers=4"));
+	cr_assert_str_eq(record_text(pod_spec_of(broker), "priorityClassName"), "demo");
+	cr_assert_str_eq(record_text(pod_spec_of(other), "priorityClassName"), "brokers");
+	cr_assert_str_eq(record_text(pod_spec_of(other->cluster->nodes), "priorityClassName"), "all");
+	cr_assert_not(json_equal(own(templates_digest(options.templates, broker)),
+				 own(templates_digest(options.templates, other))));
+}
+
+Test(kubernetes, a_template_cannot_take_over_what_the_launcher_relies_on)
+{
+	static const char *const cases[][2] = {
+		{ "[]", "JSON objects" },
+		{ "{'labels': {'moldau/node': 'x'}}", "Moldau's own" },
+		{ "{'labels': {'a': 1}}", "strings" },
+		{ "{'podTemplate': {'metadata': {'annotations': null}}}", "must be objects" },
+		{ "{'podTemplate': {'metadata': {'name': 'x'}}}", "only labels" },
+		{ "{'podTemplate': {'tolerations': []}}", "metadata and spec" },
+		{ "{'brokerTemplate': {'spec': {'containers': null}}}", "must be lists" },
+		{ "{'brokerTemplate': {'spec': {'containers': [{'name': 'a', 'env': [{}]}]}}}", "needs a name" },
+		{ "{'quorumTemplate': {'spec': {'containers': [{'name': 'moldau', 'args': null}]}}}", "args" },
+		{ "{'clusters': {'a': {'podTemplate': {'spec': {'volumes': [{'name': 'data'}]}}}}}", "of cluster a" },
+		{ "{'storageClass': 'a'}", "no such member" },
+	};
+	char why[CONTROL_WHY_BYTES];
+
+	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+		cr_assert(!templates_check(parse(cases[i][0]), why) && strstr(why, cases[i][1]), "%s", cases[i][0]);
+}
+
+Test(kubernetes, a_label_that_the_operator_removes_leaves_the_object_and_those_of_others_stay)
+{
+	struct node *broker = make_broker("demo", "a");
+
+	options.templates = parse("{'labels': {'team': 'a', 'old': 'b'}, 'annotations': {'owner': 'c'}}");
+	json_t *service = own(manifest_service(&options, broker, SERVICE_INTERNAL));
+
+	cr_assert_str_eq(record_text(service, "metadata.annotations.owner"), "c");
+	json_object_set_new(record_get(service, "metadata.labels"), "foreign", json_string("d"));
+	options.templates = parse("{'labels': {'team': 'a'}, 'clusters': {'demo': {'labels': {'team': 'e'}}}}");
+	json_t *merged = own(kube_merge_manifest(service, own(manifest_service(&options, broker, SERVICE_INTERNAL))));
+
+	cr_assert(!record_get(merged, "metadata.labels.old") && !record_get(merged, "metadata.annotations.owner"));
+	cr_assert_str_eq(record_text(merged, "metadata.labels.team"), "e");
+	cr_assert_str_eq(record_text(merged, "metadata.labels.foreign"), "d");
+}
+
+Test(kubernetes, an_encrypted_cluster_never_gets_a_volume_of_another_class)
+{
+	struct node *broker = make_broker("demo", "a");
+
+	options.storage_class = "all";
+	options.templates = parse("{'clusters': {'demo': {'storageClass': 'own'}}}");
+	cr_assert_str_eq(record_text(own(manifest_claim(&options, broker, 1)), "spec.storageClassName"), "own");
+	templates_merge(record_get(broker->cluster->record, "spec"), parse("{'encryptedClass': 'first',"
+		"'encryptionInfo': {'encryptionAtRest': {'dataVolumeKMSKeyId': 'key'}}}"));
+	cr_assert_str_eq(record_text(own(manifest_claim(&options, broker, 1)), "spec.storageClassName"), "first");
+	options.key_classes = parse("{'key': 'second'}");
+	cr_assert_str_eq(record_text(own(manifest_claim(&options, broker, 1)), "spec.storageClassName"), "second");
+}
+
+Test(kubernetes, a_planned_stop_that_is_refused_or_late_is_withdrawn)
+{
+	struct stop_facts facts = { .keeps_data = true, .ends_pod_first = true };
+
+	cr_assert_eq(plan_stop(&facts), STOP_PLAN_PROTECT_FIRST);
+	facts.was_refused = true;
+	cr_assert_eq(plan_stop(&facts), STOP_PLAN_WITHDRAW);
+	facts = (struct stop_facts){ .keeps_data = true, .ends_pod_first = true, .age_ms = PLANNED_STOP_MS };
+	cr_assert_eq(plan_stop(&facts), STOP_PLAN_WITHDRAW);
+	facts.ends_pod_first = false;
+	cr_assert_eq(plan_stop(&facts), STOP_PLAN_PROTECT_FIRST);
 }
 
 Test(kubernetes, quantities_have_binary_and_decimal_units)

@@ -146,6 +146,15 @@ static void check_auto_scaling(struct checker *c, const char *key, enum problem_
 		problem_list_add(c->list, &(struct problem){ .code = code, .detail = detail }, -1, -1);
 }
 
+static void check_launcher(struct checker *c)
+{
+	const char *detail = meta_conf_get(c->agent->m, "brokers", STR(META_LAUNCHER), META_LAUNCHER_REFUSAL);
+
+	if (detail)
+		problem_list_add(c->list, &(struct problem){ .code = PROBLEM_KUBERNETES_REFUSES, .detail = detail },
+				 -1, -1);
+}
+
 /*
  * After a power loss of all hosts, the quorum still has the sessions from before it. Until they end, the metadata shows
  * every broker as alive and every partition as in sync, although nobody has registered.
@@ -178,6 +187,7 @@ void health_check_broker(struct health_watch *watch, struct problem_list *list)
 		return;
 	check_replicas(&c);
 	check_backup(&c);
+	check_launcher(&c);
 	check_auto_scaling(&c, META_AUTO_SCALING_AT_MAXIMUM, PROBLEM_STORAGE_AT_MAXIMUM);
 	check_auto_scaling(&c, META_AUTO_SCALING_BLOCKED, PROBLEM_STORAGE_CANNOT_GROW);
 	if (a->env->image_map(a->env, &image) != OK)

@@ -1,0 +1,83 @@
+/* eviction.c - planned stops, which share a cluster's disruption budgets with node drains. See KUBE-5. */
+#include "control/kubernetes/launcher_in.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "control/kubernetes/pod_status.h"
+#include "control/store/record.h"
+#include "os/log_os.h"
+
+/* In the message of RBAC. A Role of an earlier release does not allow evictions. */
+#define NOT_PERMITTED "cannot create resource \"pods/eviction\""
+
+int kubernetes_ensure_budget(struct launcher *l, const struct cluster *cluster, enum node_kind kind, char *why)
+{
+	struct kubernetes_launcher *k = kubernetes_of(l);
+	enum budget_plan plan = plan_budget(cluster, kind);
+
+	if (plan != BUDGET_KEEP)
+		return kube_ensure(&k->objects, KUBE_BUDGET,
+				   manifest_budget(&k->options, cluster, kind, plan == BUDGET_CLOSE), why);
+	snprintf(why, CONTROL_WHY_BYTES, "waiting to see whether the other nodes serve");
+	return E_AGAIN;
+}
+
+int kubernetes_end_pod(struct launcher *l, const json_t *pod, char *why)
+{
+	struct kubernetes_launcher *k = kubernetes_of(l);
+	const char *name = record_text(pod, "metadata.name");
+
+	/* The request fails if the pod has become ready since. */
+	if (!pod_has_condition(pod, "Ready") || k->may_not_evict)
+		return kube_delete(&k->objects, KUBE_POD, name, KUBE_DEFAULT_GRACE, why);
+	int err = kube_evict(&k->objects, name, why);
+
+	if (err != E_IO || !strstr(why, NOT_PERMITTED))
+		return err;
+	k->may_not_evict = true;
+	log_os("control", LOG_OS_WARN, "pods are deleted without asking their disruption budget", why,
+	       "Allow creating pods/eviction, and restart the control plane.");
+	return E_AGAIN;
+}
+
+void kubernetes_note_refused_stop(struct node *node, const char *why)
+{
+	struct kubernetes_node *state = node->launcher_data;
+
+	state->is_stop_refused = true;
+	state->stop_retry_ms = control_now_ms() + plan_stop_retry_ms(++state->refused_stops);
+	snprintf(state->stop_refusal, sizeof state->stop_refusal, "%s", why);
+}
+
+static const char *find_stop_obstacle(struct launcher *l, const struct node *node)
+{
+	const struct kubernetes_node *state = node->launcher_data;
+	const char *outage = kubernetes_of(l)->objects.caches[KUBE_POD].error;
+
+	if (outage[0])
+		return outage;
+	if (kubernetes_template_refusal(node)[0])
+		return kubernetes_template_refusal(node);
+	if (state->process.is_outdated && !kubernetes_template_is_accepted(node))
+		return "its new pod template is being checked";
+	return control_now_ms() < state->stop_retry_ms ? state->stop_refusal : NULL;
+}
+
+void kubernetes_observe_pod(struct launcher *l, struct node *node, const json_t *pod)
+{
+	struct kubernetes_node *state = node->launcher_data;
+	struct node_process *process = &state->process;
+
+	process->is_evicted = process->running && kube_is_terminating(pod);
+	process->awaits_eviction = state->stop != STOP_NONE && state->is_stop_planned;
+	process->is_unready = process->running && !pod_has_condition(pod, "Ready");
+	process->is_outdated = process->running && !kubernetes_has_wanted_template(node, pod);
+	const char *obstacle = process->running ? find_stop_obstacle(l, node) : NULL;
+
+	if (obstacle)
+		snprintf(state->stop_obstacle, sizeof state->stop_obstacle, "cannot be stopped now: %.480s", obstacle);
+	process->stop_obstacle = obstacle ? state->stop_obstacle : NULL;
+	if (!process->running)
+		state->refused_stops = 0;
+}
