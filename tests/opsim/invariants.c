@@ -26,7 +26,7 @@ static bool is_excused(void)
 
 static bool stays(const struct machine *m)
 {
-	return machine_works(m) && !m->process.stop_asked && !m->pod.deleting;
+	return machine_works(m) && (!m->process.stop_asked || m->process.awaits_budget) && !m->pod.deleting;
 }
 
 void check_published_port(struct machine *m)
@@ -71,6 +71,12 @@ void check_stop(struct machine *m)
 {
 	check_restart_for_links(m);
 	backups_check_stop(m);
+	if (!m->process.awaits_budget)
+		check_planned_stop(m);
+}
+
+void check_planned_stop(struct machine *m)
+{
 	if (!machine_works(m) || m->process.cut_off || m->pod.deleting || !machine_volume(m)->serial || is_excused())
 		return;
 	if (!m->is_broker && stays(&w.machines[0]) + stays(&w.machines[1]) + stays(&w.machines[2]) < QUORUM_NODES)
@@ -409,5 +415,7 @@ const char *check_difference(void)
 	for (struct machine *m = w.machines; m < w.machines + MACHINES; m++)
 		if (find_machine_difference(m))
 			return describe_difference(m, find_machine_difference(m));
+	if (w.cluster && policies_find_difference())
+		return policies_find_difference();
 	return w.cluster ? find_state_difference() : NULL;
 }

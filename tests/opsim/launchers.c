@@ -14,6 +14,9 @@ struct model_node {			/* Kubernetes only */
 	struct node_process process;
 	bool stop, force, stops_terminating;
 	uint64_t stop_ms, terminating_ms;
+	bool is_planned, is_refused;
+	int refusals;
+	uint64_t retry_ms;
 };
 
 static struct machine *machine_of(const struct node *node)
@@ -34,6 +37,8 @@ static json_t *build_settings(const struct node *node)
 	if (node->kind == NODE_BROKER)
 		json_object_set(settings, "instanceType",
 				record_get(node->cluster->record, "spec.brokerNodeGroupInfo.instanceType"));
+	if (policies_template() > 0)
+		json_object_set_new(settings, "template", json_integer(policies_template()));
 	return settings;
 }
 
@@ -281,9 +286,21 @@ static bool protect_volume(struct node *node)
 	return !cluster_is_in_state(node->cluster, "ACTIVE") || set_finalizer(node, true);
 }
 
+static bool ensure_budget(const struct cluster *cluster, enum node_kind kind)
+{
+	int nodes = kind == NODE_BROKER ? cluster_count_brokers(cluster) : QUORUM_NODES;
+	enum budget_plan plan = plan_budget(cluster, kind);
+
+	if (plan != BUDGET_KEEP)
+		policies_set_budget(kind == NODE_BROKER, nodes - (plan == BUDGET_OPEN), quorum_works());
+	return plan != BUDGET_KEEP;
+}
+
 static void kubernetes_maintain(struct launcher *l, struct cluster *cluster, node_predicate *is_in_sync)
 {
 	(void)l, (void)is_in_sync;
+	ensure_budget(cluster, NODE_QUORUM);
+	ensure_budget(cluster, NODE_BROKER);
 	for (struct node *node = cluster->nodes; node; node = node->next) {
 		const struct pod *pod = &machine_of(node)->view.pod;
 
@@ -348,6 +365,35 @@ static void delete_pod(struct node *node, uint64_t grace_ms)
 	control_crash_point();
 }
 
+/* As kubernetes_end_pod(). False: the budget refuses. */
+static bool end_pod(struct node *node)
+{
+	struct machine *m = machine_of(node);
+	const struct pod *seen = &m->view.pod;
+
+	if (m->pod.uid != seen->uid || m->pod.deleting || (!seen->ready && m->pod.ready))
+		return true;		/* the precondition of the request fails */
+	if (seen->ready && !policies_allow_eviction(m))
+		return false;
+	w.result->counters[C_EVICTION] += seen->ready;
+	check_planned_stop(m);
+	m->process.awaits_budget = false;
+	delete_pod(node, MINUTE);
+	return true;
+}
+
+static void observe_pod(struct model_node *state, const struct pod *pod)
+{
+	struct node_process *process = &state->process;
+	bool is_held_up = w.now_ms < w.launcher_outage_until_ms || w.now_ms < state->retry_ms;
+
+	process->is_evicted = process->running && pod->deleting;
+	process->awaits_eviction = state->stop && state->is_planned;
+	process->is_unready = process->running && !pod->ready;
+	process->is_outdated = process->running && record_int(pod->settings, "template") != policies_template();
+	process->stop_obstacle = process->running && is_held_up ? "cannot be stopped now" : NULL;
+}
+
 static void kubernetes_stop(struct launcher *l, struct node *node, bool force)
 {
 	struct model_node *state = node->launcher_data;
@@ -355,7 +401,11 @@ static void kubernetes_stop(struct launcher *l, struct node *node, bool force)
 	if (!state->stop) {
 		state->stop_ms = w.now_ms;
 		state->stops_terminating = kubernetes_volume_state(l, node) == VOLUME_TERMINATING;
+		state->is_refused = false;
+		state->is_planned = true;
 	}
+	state->is_planned &= plan_needs_budget(node);
+	machine_of(node)->process.awaits_budget = state->is_planned && !machine_of(node)->pod.deleting;
 	note_stop(machine_of(node), force);
 	state->stop = true;
 	state->force |= force;
@@ -369,20 +419,32 @@ static void kubernetes_poll(struct launcher *l, struct node *node, struct node_p
 
 	if (state->process.running && !(pod->uid == state->pod_uid && pod->run == state->run && pod->running))
 		describe_exit(pod->uid == state->pod_uid && pod->failed && !pod->deleting, &state->process);
+	observe_pod(state, pod);
 	*ret = state->process;
-	if (!state->stop || w.now_ms < w.launcher_outage_until_ms)
+	bool ends_pod_first = state->is_planned && pod->run > 0 && !pod->deleting;
+
+	if (!state->stop)
 		return;
 	enum stop_plan plan = plan_stop(&(struct stop_facts){
 		.is_under_way = m->replicas == 0, .keeps_data = cluster_is_in_state(node->cluster, "ACTIVE"),
 		.is_terminating = kubernetes_volume_state(l, node) == VOLUME_TERMINATING,
-		.was_terminating = state->stops_terminating, .age_ms = w.now_ms - state->stop_ms });
+		.was_terminating = state->stops_terminating, .age_ms = w.now_ms - state->stop_ms,
+		.ends_pod_first = ends_pod_first, .was_refused = state->is_refused });
 
+	if (w.now_ms < w.launcher_outage_until_ms && !(plan == STOP_PLAN_WITHDRAW && ends_pod_first))
+		return;
 	if (plan == STOP_PLAN_WITHDRAW) {
 		note("the stop of %s is withdrawn", m->name);
 		count(C_STOP_WITHDRAWN);
 		ret->is_stop_withdrawn = true;
 		state->stop = state->force = m->process.stop_asked = m->process.kill_asked = false;
-	} else if (plan == STOP_PLAN_GO || protect_volume(node)) {
+	} else if (plan != STOP_PLAN_GO && !protect_volume(node)) {
+		return;
+	} else if (ends_pod_first) {
+		state->is_refused = !end_pod(node);
+		if (state->is_refused)
+			state->retry_ms = w.now_ms + plan_stop_retry_ms(++state->refusals);
+	} else {
 		if (m->replicas > 0 && m->pod.uid != pod->uid)
 			check_release(m);
 		m->replicas = 0;
@@ -406,6 +468,8 @@ static int kubernetes_start(struct launcher *l, struct node *node, char *why)
 	describe_exit(false, &state->process);
 	if (is_out(why))
 		return E_AGAIN;
+	if (!m->template && !ensure_budget(node->cluster, node->kind))
+		return E_AGAIN;
 	json_t *settings = build_settings(node);
 
 	if (json_equal(settings, m->template))
@@ -417,12 +481,14 @@ static int kubernetes_start(struct launcher *l, struct node *node, char *why)
 	control_crash_point();
 	snprintf(why, CONTROL_WHY_BYTES, "its pod does not run yet");
 	bool is_current = json_equal(pod->settings, m->template) && pod->volume == m->volume;
+	bool may_stay = kubernetes_volume_state(l, node) == VOLUME_TERMINATING || (pod->ready && pod->volume == m->volume);
 
-	if (pod->uid && (pod->deleting || (!is_current && kubernetes_volume_state(l, node) != VOLUME_TERMINATING))) {
-		if (pod->deleting || protect_volume(node))
+	if (pod->uid && (pod->deleting || (!is_current && !may_stay))) {
+		if ((pod->deleting || protect_volume(node)) && pod->ready == m->pod.ready)	/* the precondition */
 			delete_pod(node, MINUTE);
 	} else if (pod->run > (pod->uid == state->pod_uid ? state->run : 0)) {
 		*state = (struct model_node){ pod->uid, pod->run, .process.running = true };
+		state->process.has_old_settings = !is_current;
 		return OK;
 	}
 	return E_AGAIN;
@@ -455,9 +521,15 @@ struct launcher *model_launcher_open(void)
 		.shared_free_bytes = storage_free_bytes,
 	};
 	static const struct launcher_calls kubernetes_calls = {
-		COMMON_CALLS, .start = kubernetes_start, .stop = kubernetes_stop, .poll = kubernetes_poll,
-		.volume_state = kubernetes_volume_state, .create_volume = kubernetes_create_volume,
-		.prepare_node = kubernetes_prepare_node, .maintain = kubernetes_maintain,
+		COMMON_CALLS,
+		.start = kubernetes_start,
+		.stop = kubernetes_stop,
+		.poll = kubernetes_poll,
+		.volume_state = kubernetes_volume_state,
+		.create_volume = kubernetes_create_volume,
+		.prepare_node = kubernetes_prepare_node,
+		.maintain = kubernetes_maintain,
+		.find_refusal = policies_find_refusal,
 	};
 	static struct launcher local = { &local_calls, .identity = "", .timeout_factor = 1 };
 	static struct launcher kubernetes = { &kubernetes_calls, .identity = "", .is_remote = true, .timeout_factor = 5,

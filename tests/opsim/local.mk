@@ -3,6 +3,7 @@ tests_opsim_run_SOURCES = %D%/run.c %D%/world.c %D%/world.h %D%/store.c %D%/clie
 	%D%/requests.c %D%/machines.c %D%/launchers.c %D%/faults.c %D%/operator.c %D%/invariants.c
 tests_opsim_run_SOURCES += %D%/overload.c %D%/storage.c %D%/traffic.c %D%/restores.c %D%/backups.c
 tests_opsim_run_SOURCES += %D%/patterns.c
+tests_opsim_run_SOURCES += %D%/policies.c
 tests_opsim_run_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
 # Its own store, clock and clients come first, and so take the place of those in the libraries.
 tests_opsim_run_LDFLAGS = $(AM_LDFLAGS) -Wl,--allow-multiple-definition

@@ -106,7 +106,7 @@ void process_end(struct machine *m, bool failed)
 	m->process.state = PROCESS_NONE;
 	m->process.frozen = m->process.cut_off = false;
 	m->process.failed = m->pod.failed = failed;
-	m->pod.running = false;
+	m->pod.running = m->pod.ready = false;
 	if (!m->pod.deleting)
 		m->pod.due_ms = w.now_ms + (m->pod.run > 2 ? 10 * SECOND : SECOND);
 	if (failed)
@@ -190,7 +190,7 @@ static void step_pod(struct machine *m)
 {
 	struct pod *pod = &m->pod;
 
-	if (!pod->uid && m->replicas > 0) {
+	if (!pod->uid && m->replicas > 0 && policies_admit_pod()) {
 		*pod = (struct pod){ .uid = ++w.serials, .settings = m->template, .volume = m->volume,
 				     .due_ms = w.now_ms + random_between(100, 1500) };
 		note("%s gets a pod", m->name);

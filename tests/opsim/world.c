@@ -270,6 +270,7 @@ static void tick(uint64_t limit_ms)
 		elapsed_ms = limit_ms - w.now_ms;
 	w.now_ms += elapsed_ms;
 	faults_step();
+	policies_step(elapsed_ms);
 	machines_step();
 	metadata_step();
 	traffic_step(elapsed_ms);
@@ -360,6 +361,7 @@ void world_run(uint64_t seed, struct result *result)
 	w.balances = seed % 5 < 2 && !w.old_image && !w.has_backup;
 	w.has_pattern = w.balances && seed % 15 == 5;
 	traffic_open(seed);
+	policies_open(seed);
 	machines_open();
 	if (w.fills_volumes)
 		storage_open();

@@ -54,6 +54,9 @@
 	X(C_CLAIM_RETAINED, "claims kept by their finalizer") X(C_CLAIM_RESCUED, "of those bound again") \
 	X(C_LINKS, "brokers with broken links") X(C_LINKS_RESTART, "restarts of those") \
 	X(C_OVERLOAD, "overloads") \
+	X(C_DRAIN, "pods evicted by a drain") X(C_EVICTION, "pods evicted by the control plane") \
+	X(C_EVICTION_REFUSED, "evictions refused") X(C_POD_REFUSED, "seeds with a pod refused") \
+	X(C_TEMPLATE_CHANGE, "changes of the pod template") \
 	X(C_GROWTH, "volumes grown by auto-scaling") X(C_GROWTH_BESIDE, "operations beside those") \
 	X(C_AT_MAXIMUM, "seeds that end at the maximum") X(C_NO_ROOM, "seeds that end without room") \
 	X(C_BALANCE_LEADER, "leaderships moved for load") X(C_BALANCE_COPY, "replicas moved for load") \
@@ -98,6 +101,7 @@ struct process {
 	int volume;
 	bool old_release, frozen, cut_off, failed;
 	bool stop_asked, kill_asked;	/* by the control plane */
+	bool awaits_budget;		/* that stop is planned, and may yet be refused */
 	uint64_t silent_ms, recovery_ms;	/* since when it is frozen; until when that or a cut lasts */
 };
 
@@ -105,7 +109,8 @@ struct pod {
 	int uid;			/* 0: there is none */
 	json_t *settings;
 	int volume, run;
-	bool running, failed, deleting;
+	bool running, failed, deleting, ready;
+	uint64_t probed_ms;
 	uint64_t due_ms;		/* of the next start of its container, or of the end of its grace period */
 };
 
@@ -251,6 +256,18 @@ void pod_remove(struct machine *m);
 /* launchers.c */
 struct launcher *model_launcher_open(void);
 
+/* policies.c */
+void policies_open(uint64_t seed);
+void policies_step(uint64_t elapsed_ms);
+void policies_set_budget(bool is_broker, int min_available, bool knows_all_nodes);
+bool policies_allow_eviction(const struct machine *m);
+bool policies_admit_pod(void);
+const char *policies_find_refusal(struct launcher *l, const struct cluster *cluster);
+/* The number of the operator's present pod template. */
+int policies_template(void);
+/* As check_difference(). */
+const char *policies_find_difference(void);
+
 /* faults.c */
 void faults_inject(void);
 void faults_step(void);
@@ -324,6 +341,8 @@ int64_t operator_override(void);
 /* invariants.c */
 void check_published_port(struct machine *m);
 void check_stop(struct machine *m);
+/* A pod is ended by a drain, or for a stop that has waited for its budget. */
+void check_planned_stop(struct machine *m);
 void check_give_up(struct machine *m, int volume);
 void check_replacement(struct machine *m, int volume);
 void check_after_tick(uint64_t elapsed_ms);

@@ -1,0 +1,196 @@
+/*
+ * policies.c - a company's Kubernetes: readiness and disruption budgets, a third party that drains machines at any
+ * moment, admission that refuses pods, and an operator who changes the pods' template.
+ */
+#include "control/cluster.h"
+#include "control/store/record.h"
+#include "world.h"
+
+#define PROBE_INTERVAL_MS (3 * SECOND)
+#define NODE_GRACE_MS (50 * SECOND)	/* until Kubernetes notices a lost machine */
+#define DRAIN_PATIENCE_MS MINUTE
+#define SILENT_REFUSAL_MAX_MS (10 * SECOND)
+
+static struct {
+	struct rng rng;
+	bool drains, has_admission;
+	int min_available[2];		/* by is_broker */
+	struct machine *drained;	/* whose pod the third party keeps trying to evict, or NULL */
+	uint64_t drain_end_ms, next_event_ms, refusal_end_ms, unreported_ms;
+	uint64_t budget_ms;		/* when the control plane last saw to the budgets, knowing all nodes */
+	int template;
+} policies;
+
+void policies_open(uint64_t seed)
+{
+	rng_init(&policies.rng, ~seed);
+	policies.drains = w.is_kubernetes && rng_below(&policies.rng, 4) > 0;
+	policies.has_admission = w.is_kubernetes && rng_below(&policies.rng, 2) > 0;
+}
+
+/* ---- readiness and budgets ---- */
+
+/* The rule of /ready, written apart from broker/agent/readiness.c. */
+static bool is_in_sync(const struct machine *m)
+{
+	for (int index = 0; index < PARTITIONS_MAX && m->is_broker; index++) {
+		const struct meta_part *part = metadata_partition(index);
+
+		for (int32_t i = 0; part && part->leader >= 0 && i < part->replicas.n; i++)
+			if (part->replicas.v[i] == m->id && !(part->adding >> i & 1) && !meta_ids_has(&part->isr, m->id))
+				return false;
+	}
+	return machine_works(m) && quorum_works();
+}
+
+static void probe_pod(struct machine *m)
+{
+	struct pod *pod = &m->pod;
+	bool was_ready = pod->ready;
+
+	if (!pod->running) {
+		pod->ready = false;
+	} else if (machine_is_down(m)) {
+		pod->ready &= w.now_ms < pod->probed_ms + NODE_GRACE_MS;
+	} else if (w.now_ms >= pod->probed_ms + PROBE_INTERVAL_MS) {
+		pod->probed_ms = w.now_ms;
+		pod->ready = is_in_sync(m);
+	}
+	if (pod->ready != was_ready)
+		note("the pod of %s is %s", m->name, pod->ready ? "ready" : "not ready");
+}
+
+void policies_set_budget(bool is_broker, int min_available, bool knows_all_nodes)
+{
+	if (w.now_ms < w.launcher_outage_until_ms)
+		return;
+	if (policies.min_available[is_broker] != min_available)
+		note("the budget of the %s asks for %d", is_broker ? "brokers" : "quorum", min_available);
+	policies.min_available[is_broker] = min_available;
+	if (is_broker && knows_all_nodes)
+		policies.budget_ms = w.now_ms;
+}
+
+/* As the API server decides it, on its own view and in one step with the deletion. */
+bool policies_allow_eviction(const struct machine *m)
+{
+	int available = 0, wanted = policies.min_available[m->is_broker];
+
+	for (const struct machine *other = w.machines; other < w.machines + MACHINES; other++)
+		available += other->is_broker == m->is_broker && other->pod.ready && !other->pod.deleting;
+	bool is_allowed = m->pod.ready ? available > wanted : available >= wanted && wanted > 0;
+
+	w.result->counters[C_EVICTION_REFUSED] += !is_allowed;
+	return is_allowed;
+}
+
+/* ---- the third party ---- */
+
+/* Only a control plane that runs can tell the budget of a lost machine before Kubernetes notices it. */
+static bool is_budget_blind(void)
+{
+	bool has_false_pod = false;
+
+	for (struct machine *m = w.machines; m < w.machines + MACHINES; m++)
+		has_false_pod |= m->pod.ready && !m->pod.deleting && machine_is_down(m);
+	return has_false_pod && w.now_ms - policies.budget_ms > 2 * SECOND;
+}
+
+/* A deleted claim ends with its pod, whoever evicts that. The manual says so, and it is no part of this model. */
+static void step_drain(struct machine *m)
+{
+	if (w.now_ms >= policies.drain_end_ms || !w.faults_on || m->has_doomed_claim || machine_volume(m)->terminating) {
+		policies.drained = NULL;
+		return;
+	}
+	w.changed_ms = w.now_ms;
+	if (w.now_ms < w.launcher_outage_until_ms || !m->pod.running || m->pod.deleting || !policies_allow_eviction(m))
+		return;
+	note("a drain evicts the pod of %s", m->name);
+	count(C_DRAIN);
+	if (!is_budget_blind())
+		check_planned_stop(m);
+	pod_delete(m, MINUTE);
+	policies.drained = NULL;
+}
+
+static void begin_event(void)
+{
+	struct machine *m = &w.machines[rng_below(&policies.rng, MACHINES)];
+	uint32_t kind = rng_below(&policies.rng, 20);
+
+	policies.next_event_ms = w.now_ms + rng_below(&policies.rng, 8 * SECOND);
+	if (kind == 0 && policies.has_admission) {
+		note("admission refuses pods");
+		policies.refusal_end_ms = w.now_ms + rng_below(&policies.rng, 3 * MINUTE);
+	} else if (kind == 1 && policies.has_admission) {
+		note("operator: changes the pod template");
+		count(C_TEMPLATE_CHANGE);
+		policies.template ++;
+		control_crash(rng_below(&policies.rng, 3 * SECOND));
+	} else if (policies.drains && !policies.drained && m->pod.uid) {
+		policies.drained = m;
+		policies.drain_end_ms = w.now_ms + DRAIN_PATIENCE_MS;
+	}
+}
+
+/* ---- admission ---- */
+
+bool policies_admit_pod(void)
+{
+	return !w.faults_on || w.now_ms >= policies.refusal_end_ms;
+}
+
+const char *policies_find_refusal(struct launcher *l, const struct cluster *cluster)
+{
+	(void)l, (void)cluster;
+	for (const struct machine *m = w.machines; m < w.machines + MACHINES; m++)
+		if (m->replicas > 0 && !m->pod.uid && !policies_admit_pod())
+			return "exceeded quota";
+	return NULL;
+}
+
+static bool is_refusal_listed(void)
+{
+	return meta_conf_get(w.truth, "brokers", STR(META_LAUNCHER), META_LAUNCHER_REFUSAL) != NULL;
+}
+
+static void check_refusal_is_listed(uint64_t elapsed_ms)
+{
+	bool is_due = policies_find_refusal(NULL, NULL) && w.cluster && cluster_is_in_state(w.cluster, "ACTIVE") &&
+		      quorum_works();
+
+	w.result->counters[C_POD_REFUSED] |= is_refusal_listed();
+	if (!is_due || is_refusal_listed())
+		policies.unreported_ms = 0;
+	else
+		policies.unreported_ms += elapsed_ms < SECOND ? elapsed_ms : SECOND;
+	if (policies.unreported_ms > SILENT_REFUSAL_MAX_MS)
+		violate("SAYS-WHY", "admission refuses a pod, and health does not say so");
+}
+
+int policies_template(void)
+{
+	return policies.template;
+}
+
+const char *policies_find_difference(void)
+{
+	for (const struct machine *m = w.machines; m < w.machines + MACHINES; m++)
+		if (m->pod.uid && record_int(m->pod.settings, "template") != policies.template)
+			return "a pod has an old template";
+	return is_refusal_listed() ? "health lists a refusal that is over" : NULL;
+}
+
+void policies_step(uint64_t elapsed_ms)
+{
+	if (!w.is_kubernetes)
+		return;
+	for (struct machine *m = w.machines; m < w.machines + MACHINES; m++)
+		probe_pod(m);
+	if (w.faults_on && w.now_ms >= policies.next_event_ms)
+		begin_event();
+	if (policies.drained)
+		step_drain(policies.drained);
+	check_refusal_is_listed(elapsed_ms);
+}
