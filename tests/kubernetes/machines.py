@@ -138,7 +138,7 @@ class Machines(threading.Thread):
         self.kube.call("POST", "persistentvolumes", {
             "metadata": {"name": path.name, "annotations": {"pv.kubernetes.io/provisioned-by": "test/directory"}},
             "spec": {"capacity": claim["spec"]["resources"]["requests"], "accessModes": claim["spec"]["accessModes"],
-                     "storageClassName": "standard", "hostPath": {"path": str(path)},
+                     "storageClassName": claim["spec"]["storageClassName"], "hostPath": {"path": str(path)},
                      "claimRef": {key: metadata[key] for key in ("name", "namespace", "uid")},
                      "nodeAffinity": {"required": {"nodeSelectorTerms": [
                          {"matchExpressions": [{"key": ZONE, "operator": "In", "values": [zone]}]}]}}}})

@@ -32,7 +32,8 @@ class Pod:
         self.kube, self.manifest, self.volume_paths = kube, manifest, volume_paths
         metadata = manifest["metadata"]
         self.name, self.namespace, self.node = metadata["name"], metadata["namespace"], manifest["spec"]["nodeName"]
-        self.container, = manifest["spec"]["containers"]
+        self.container, *self.sidecars = manifest["spec"]["containers"]      # those are reported, but not run
+        self.is_job = manifest["spec"]["restartPolicy"] == "Never"
         self.security = {**ASSIGNED_USER, **manifest["spec"]["securityContext"]}
         number = next(NUMBERS)
         self.link, self.ip = f"pod{number}", f"10.244.{number // 250}.{number % 250 + 1}"
@@ -153,10 +154,10 @@ class Pod:
         if self.process and not self.is_running() and not self.ended:
             self.ended = {"terminated": {"exitCode": self.process.returncode, "reason": "Error",
                                          "containerID": self.container_id}}
-            self.restart_at = time.monotonic() + (10 if self.runs > 1 else 0)
+            self.restart_at = float("inf") if self.is_job else time.monotonic() + (10 if self.runs > 1 else 0)
         elif not self.is_running() and time.monotonic() >= self.restart_at:
             self.start()
-        elif self.is_running() and time.monotonic() - self.probed_at > (3 if self.is_ready else 0):
+        elif self.is_running() and not self.is_job and time.monotonic() - self.probed_at > (3 if self.is_ready else 0):
             self.is_ready, self.probed_at = self.probe_readiness(), time.monotonic()
 
     def probe_readiness(self):
@@ -181,8 +182,13 @@ class Pod:
                      "lastState": self.previous or {}}
         if (container, ready) == self.reported and conditions.get("Ready") == str(ready):
             return
-        status = {**manifest["status"], "phase": "Running", "podIP": self.ip, "podIPs": [{"ip": self.ip}],
-                  "containerStatuses": [container],
+        phase = "Running"
+        if self.is_job and self.ended:
+            phase = "Failed" if self.process.returncode else "Succeeded"
+        sidecars = [{"name": sidecar["name"], "image": sidecar["image"], "imageID": "", "ready": True,
+                     "restartCount": 0, "state": {"running": {}}} for sidecar in self.sidecars]
+        status = {**manifest["status"], "phase": phase, "podIP": self.ip, "podIPs": [{"ip": self.ip}],
+                  "containerStatuses": [*sidecars, container],
                   "conditions": [*(c for c in manifest["status"].get("conditions", []) if c["type"] != "Ready"),
                                  {"type": "Ready", "status": str(ready), "lastTransitionTime": now()}]}
         self.kube.call("PUT", f"pods/{self.name}/status", {**manifest, "status": status}, self.namespace)

@@ -18,26 +18,18 @@ from pathlib import Path
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from chart import CHART, MOLDAU, TOP, VALUES, helm, manual_values, upgrade
 from cluster import children
 from control_plane import OFFLINE_AWS, refusal
-from kube import HOST, Kubernetes, make_certificate, make_stub_network, sh, write_kubeconfig
-from machines import CAPACITY, EXTERNAL_DNS, ZONE, ZONES, Machines
-from managed import Installation, Load, say
+from kube import HOST, make_certificate, sh, write_kubeconfig
+from machines import CAPACITY, EXTERNAL_DNS, ZONES
+from managed import Installation, Load
 from pod import BROKEN_IMAGE
 from tiered.s3_mock import BUCKET, KEY_ID, REGION, ROLE_ARN, SECRET, S3Mock
 
-TOP = Path(__file__).parents[2]
-CHART = TOP / "packaging/helm/moldau"
-MOLDAU = "bundle/rootfs/usr/bin/moldau"
-VALUES = ["--set", "image=moldau:test", "--set-json", f'control.nodeSelector={{"{ZONE}": "system"}}']
 M5_LARGE = {"cpu": "1800m", "memory": "5500Mi", "pods": "29"}       # less than any cloud's Kubernetes leaves of it
 SECURE = {"EncryptionInfo": {"EncryptionInTransit": {"ClientBroker": "TLS"}},
           "ClientAuthentication": {"Sasl": {"Scram": {"Enabled": True}}}}
-
-
-def helm(*arguments):
-    subprocess.run(["helm", *arguments, "--namespace", "moldau", "--wait", "--timeout", "10m"], check=True,
-                   stdout=subprocess.DEVNULL)
 
 
 def in_container(pod):
@@ -60,34 +52,6 @@ def run_manual(site, heading, ending=""):
 
 
 @pytest.fixture(scope="module")
-def site(request):
-    assert os.getenv("KUBERNETES_TEST_DIRECTORY") == os.getcwd(), "start this with tests/kubernetes/run"
-    os.environ.update(OFFLINE_AWS)
-    make_stub_network()
-    kube = Kubernetes()
-    kube.start_proxy()
-    machines = Machines(kube)
-    kube.call("POST", "namespaces",
-              {"metadata": {"name": "moldau", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
-    say("Kubernetes is ready")
-    site = Installation(kube, machines, "moldau", "moldau")
-    try:
-        helm("install", "moldau", CHART, *VALUES)
-        Path("api-ca.pem").write_text(site.secret("moldau-api-tls")["ca.crt"])
-        site.connect("https://moldau.moldau.svc:9080", "api-ca.pem")
-        say("the chart is installed")
-        yield site
-    finally:
-        machines.stop()
-        kube.stop()
-        for log in sorted(Path("logs").iterdir()) if request.session.testsfailed or not hasattr(site, "msk") else []:
-            print(f"--- {log.name}\n{log.read_text(errors='replace')[-2500 if 'control' in log.name else -500:]}")
-    for log in Path("logs").iterdir():
-        for bad in ("must:", "a process ended and is replaced"):
-            assert bad not in log.read_text(errors="replace"), (log, bad)
-
-
-@pytest.fixture(scope="module")
 def cluster(site):
     cluster = site.create("Demo_1").wait_until_well()
     cluster.wait_for_operation("CREATE_COMPLETE")
@@ -97,12 +61,6 @@ def cluster(site):
 @pytest.fixture(scope="module")
 def load(site, cluster):
     return Load(site, cluster.bootstrap())
-
-
-@pytest.fixture(autouse=True)
-def announce(request):
-    print()
-    say(request.node.name)
 
 
 def find_leader(site):
@@ -458,6 +416,8 @@ def test_private_and_public_access_through_load_balancers(site):
 
 def test_the_certificates_are_replaced_by_those_of_the_chart(site):
     credentials = site.secret("moldau-credentials")
+    for name in "moldau-api-tls", "moldau-store-tls":       # of the first installation
+        site.delete(f"secrets/{name}")
     subprocess.run(["helm", "upgrade", "moldau", CHART, *VALUES, "--namespace", "moldau"], check=True,
                    stdout=subprocess.DEVNULL)
     run_manual(site, "Replacing the certificates")
@@ -477,21 +437,17 @@ def s3_certificate(site):
 
 
 def use_bucket(site, s3, *options, **credentials):
-    def control_pods():
-        return {pod.name for pod in list(site.machines.pods.values()) if pod.name.startswith("moldau-control")}
-
-    old = control_pods()
+    """The addresses are always those of the mock."""
     values = {"bucket": BUCKET, "endpoint": s3.url, "region": REGION, "caSecret": "s3", **credentials}
-    helm("upgrade", "moldau", CHART, *VALUES, "--set-json", f"tieredStorage={json.dumps(values)}", *options)
-    site.wait("the old replicas are gone", lambda: not old & control_pods())
+    upgrade(site, "--set-json", f"tieredStorage={json.dumps(values)}", *options)
 
 
-def test_tiered_storage_with_a_key_and_then_with_a_web_identity(site, s3_certificate):
+def test_tiered_storage_with_a_key_a_web_identity_and_a_pod_identity(site, s3_certificate):
     accounts = set()
 
-    def review(token):
-        status = site.kube.call("POST", "tokenreviews", {"spec": {"token": token, "audiences": ["sts.amazonaws.com"]}})
-        accounts.add(status["status"].get("user", {}).get("username"))
+    def review(token, audience="sts.amazonaws.com"):
+        status = site.kube.call("POST", "tokenreviews", {"spec": {"token": token, "audiences": [audience]}})
+        accounts.add((audience, status["status"].get("user", {}).get("username")))
         return status["status"].get("authenticated")
 
     def moldau(arguments, stdin=None):
@@ -512,14 +468,27 @@ def test_tiered_storage_with_a_key_and_then_with_a_web_identity(site, s3_certifi
         site.wait("the first records are only in the bucket", local_start)
         assert moldau("consume old --from-beginning --count 4000") == records
 
-        use_bucket(site, s3, webIdentity={"roleArn": ROLE_ARN, "stsEndpoint": s3.url})
-        for broker in "1", "2":
-            cluster.finish(site.msk.reboot_broker(ClusterArn=cluster.arn, BrokerIds=[broker])["ClusterOperationArn"])
-        del s3.keys[KEY_ID]
-        assert moldau("consume old --from-beginning --count 4000") == records
+        moved = subprocess.run(["helm", "upgrade", "moldau", CHART, "--namespace", "moldau", "--reuse-values", "--set",
+                                "tieredStorage.prefix=new"], capture_output=True, text=True, timeout=600, check=False)
+        assert "cannot change while a cluster uses them" in moved.stderr
+
+        irsa, pod_identity = manual_values("A bucket without stored keys")[1::2]
+        for file, credentials in ((irsa, {"webIdentity": {"roleArn": ROLE_ARN, "stsEndpoint": s3.url}}),
+                                  (pod_identity, {"podIdentity": {"url": f"{s3.url}/v1/credentials"}})):
+            old_keys = list(s3.keys)
+            use_bucket(site, s3, "--values", file, **credentials)
+            for broker in "1", "2":
+                reboot = site.msk.reboot_broker(ClusterArn=cluster.arn, BrokerIds=[broker])
+                cluster.finish(reboot["ClusterOperationArn"])
+            for key in old_keys:
+                del s3.keys[key]
+            assert moldau("consume old --from-beginning --count 4000") == records
         cluster.delete()
         assert s3.objects() == {}
-        assert accounts == {f"system:serviceaccount:moldau:moldau-{name}" for name in ("control", "tiered-storage")}
+        assert accounts >= {(audience, f"system:serviceaccount:moldau:moldau-{name}") for audience, name in (
+            ("sts.amazonaws.com", "tiered-storage"), ("pods.eks.amazonaws.com", "tiered-storage"),
+            ("pods.eks.amazonaws.com", "control"))}
+        assert all(name for _, name in accounts)
 
 
 def test_a_deleted_cluster_is_restored_with_the_interval_and_the_key_of_the_chart(site, s3_certificate):
@@ -570,6 +539,7 @@ def test_a_kubeconfig_node_ports_and_renewed_certificates(site):
              "--kubernetes-image", "moldau:test", "--kubernetes-public-service", "NodePort",
              "--kubernetes-public-host", HOST,
              "--kubernetes-pod-spec", json.dumps({"readinessGates": [{"conditionType": "moldau/in-sync"}]}),
+             "--kubernetes-templates", json.dumps({"labels": {"team": "streaming"}}),
              "--kubernetes-resources", "false", "--certificate-lifetime-s", "180"], stderr=log)
     outside = Installation(site.kube, site.machines, "moldau", "outside")
     outside.connect("http://127.0.0.1:9080")

@@ -2,15 +2,25 @@
 image: ""
 imagePullSecrets: []
 
-# The class of all volumes; empty: the default class. It should bind with WaitForFirstConsumer and allow expansion.
+# On every object and pod, also those of clusters. A change restarts the nodes of each cluster, one at a time.
+commonLabels: {}
+commonAnnotations: {}
+# Merged into the template of every pod, as "kubectl patch" would. Moldau's own container is called "moldau" in each.
+# control, store, nodes and clusters have further templates, which are merged in after this one.
+podTemplate: {}
+
+# The class of new volumes; empty: the default class. It should bind with WaitForFirstConsumer and allow expansion.
 storageClass: ""
+# The class for each KMS key that a cluster may name in encryptionAtRest. The class must encrypt with that key.
+encryptedStorageClasses: {}
+# The end of the full names of Services, for the certificates.
+clusterDomain: cluster.local
 # A node runs where this label has the name of its subnet. "none": anywhere.
 zoneLabel: topology.kubernetes.io/zone
 # The user, group and fsGroup of all pods. "none" leaves them to the platform, as OpenShift requires.
 userId: 10001
 
-# Existing Secrets with the keys tls.crt, tls.key and ca.crt. Empty: Helm makes a CA at the first install and then keeps
-# it, which needs access to the cluster. Argo CD and "helm template" have none, so set both there.
+# Existing Secrets with the keys tls.crt, tls.key and ca.crt. Empty: a job makes one at the first install, and it is kept.
 certificates:
   # For the names by which the API is reached.
   apiSecret: ""
@@ -23,30 +33,49 @@ control:
   hostnames: []
   # Further options of moldau-control(8), such as {region: eu-west-1}.
   settings: {}
+  # With these requests, the limits default to 2 CPUs and 2Gi.
   resources:
     requests: {cpu: 100m, memory: 128Mi}
   # For the pods of the control plane and of its store.
   nodeSelector: {}
   tolerations: []
+  podTemplate: {}
 
 # The quorum of three that holds the control plane's state.
 store:
   size: 1Gi
   # false: its nodes may share a machine, whose loss then stops the control plane.
   spread: true
+  # With these requests, the limits default to 1 CPU and 1Gi.
   resources:
     requests: {cpu: 100m, memory: 128Mi}
+  podTemplate: {}
 
 # The brokers and quorum nodes of clusters.
 nodes:
   # false: no CPU or memory is requested, and a broker has one worker.
   requestResources: true
-  # Merged into the spec of each pod, such as {priorityClassName: high}.
+  # For all nodes, for brokers, and for quorum nodes. A change restarts those nodes, one at a time. For example:
+  #   brokerTemplate:
+  #     metadata:
+  #       labels: {team: streaming}
+  #       annotations: {karpenter.sh/do-not-disrupt: "true"}
+  #     spec:
+  #       containers:
+  #         - name: moldau
+  #           resources: {requests: {memory: 6Gi}}
+  podTemplate: {}
+  brokerTemplate: {}
+  quorumTemplate: {}
+  # Merged into the spec of each pod before those. Its lists replace Moldau's, and a change restarts nothing.
   podSpec: {}
   # false: the pod of a machine that does not respond is never removed by force, and its healing waits for you.
   forceDelete: true
   # offline: the storage driver expands only detached volumes, so brokers are stopped for it, one at a time.
   volumeExpansion: online
+
+# For single clusters, by name: labels, annotations, podTemplate, brokerTemplate, quorumTemplate and storageClass.
+clusters: {}
 
 # The bucket of backups, and of clusters with the storage mode TIERED. Without one, both are refused.
 tieredStorage:
@@ -62,6 +91,12 @@ tieredStorage:
     roleArn: ""
     stsEndpoint: ""
     audience: sts.amazonaws.com
+  # Or EKS Pod Identity, with an association for each of those accounts: http://169.254.170.23/v1/credentials.
+  podIdentity:
+    url: ""
+  # Or the instance profile of the machines, which all their pods can use: http://169.254.169.254.
+  instanceProfile:
+    url: ""
   # An existing Secret whose key "ca.crt" has the authority of the endpoints. Empty: the public ones.
   caSecret: ""
   # Further rsm.config.* settings of moldau-broker.conf(5).

@@ -69,6 +69,7 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- if .port }}
 {{- /* A replica listens only once it has reached the store and the API server; a restart would not help it. */}}
 startupProbe:
   tcpSocket: {port: {{ .port }}}
@@ -84,24 +85,30 @@ livenessProbe:
   timeoutSeconds: 10
   failureThreshold: 6
 {{- end }}
+{{- end }}
 
 {{- define "moldau.budget" -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ .root.Release.Name }}-{{ .component }}
-  labels: {{- include "moldau.selector" . | nindent 4 }}
+  {{- include "moldau.metadata" . | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "moldau.selector" . | nindent 6 }}
 {{- end }}
 
+{{/* Not empty if the credentials of tieredStorage are those of a service account. */}}
+{{- define "moldau.hasIdentity" -}}
+{{ or (.webIdentity).roleArn (.podIdentity).url "" }}
+{{- end }}
+
 {{/* The file of moldau-control --tiered-storage. */}}
 {{- define "moldau.tieredSettings" -}}
 {{- $identity := .webIdentity | default dict }}
-{{- if eq (empty .credentialsSecret) (empty $identity.roleArn) }}
-{{- fail "tieredStorage needs either credentialsSecret or webIdentity.roleArn" }}
+{{- if ne 1 (list .credentialsSecret $identity.roleArn (.podIdentity).url (.instanceProfile).url | compact | len) }}
+{{- fail "tieredStorage needs one of credentialsSecret, webIdentity.roleArn, podIdentity.url and instanceProfile.url" }}
 {{- end -}}
 rsm.config.storage.s3.bucket.name={{ .bucket }}
 rsm.config.storage.s3.endpoint.url={{ required "set tieredStorage.endpoint; it has no default" .endpoint }}
@@ -109,6 +116,11 @@ rsm.config.storage.s3.region={{ .region | default "us-east-1" }}
 rsm.config.key.prefix={{ .prefix | default "" }}
 {{- if .credentialsSecret }}
 rsm.config.storage.aws.credentials.file=/etc/moldau/tiered-storage/credentials
+{{- else if (.podIdentity).url }}
+rsm.config.storage.aws.container.credentials.url={{ .podIdentity.url }}
+rsm.config.storage.aws.container.token.file=/etc/moldau/tiered-storage/token
+{{- else if (.instanceProfile).url }}
+rsm.config.storage.aws.instance.metadata.url={{ .instanceProfile.url }}
 {{- else }}
 rsm.config.storage.aws.web.identity.token.file=/etc/moldau/tiered-storage/token
 rsm.config.storage.aws.role.arn={{ $identity.roleArn }}
@@ -130,8 +142,9 @@ rsm.config.storage.s3.ca.file=/etc/moldau/tiered-storage/ca.crt
 {{- $sources = append $sources (dict "secret" (dict "name" $secret "items" (list (dict "key" $key "path" $key)))) }}
 {{- end }}
 {{- end }}
-{{- if (.webIdentity).roleArn }}
-{{- $token := dict "path" "token" "audience" (.webIdentity.audience | default "sts.amazonaws.com") }}
+{{- if include "moldau.hasIdentity" . }}
+{{- $audience := (.podIdentity).url | empty | ternary ((.webIdentity).audience | default "sts.amazonaws.com") "pods.eks.amazonaws.com" }}
+{{- $token := dict "path" "token" "audience" $audience }}
 {{- $sources = append $sources (dict "serviceAccountToken" $token) }}
 {{- end }}
 {{- dict "projected" (dict "defaultMode" 288 "sources" $sources) | toJson }}

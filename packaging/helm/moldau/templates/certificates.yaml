@@ -1,44 +1,87 @@
-{{- /* Two CAs, whose keys are not kept: one for the API, and one that admits the replicas to the store. */}}
+{{- /*
+Two CAs, whose keys are not kept: one for the API, and one that admits the replicas to the store. A job makes their
+Secrets, because certificates that Helm made would differ each time that the chart is rendered.
+*/}}
 {{- $name := .Release.Name }}
-{{- $days := 3650 }}
-{{- if not (.Values.certificates).apiSecret }}
+{{- $domain := .Values.clusterDomain | default "cluster.local" }}
+{{- $service := printf "%s.%s.svc" $name .Release.Namespace }}
+{{- $hosts := dict "store" list "api" (concat (list "localhost" "127.0.0.1" $name (printf "%s.%s" $name .Release.Namespace)
+  $service (printf "%s.%s" $service $domain)) (.Values.control.hostnames | default list)) }}
+{{- range until 3 }}
+{{- $host := include "moldau.storeHost" (dict "root" $ "index" .) }}
+{{- $_ := set $hosts "store" (concat $hosts.store (list $host (printf "%s.%s" $host $domain))) }}
+{{- end }}
+{{- $missing := dict }}
+{{- range $kind, $component := dict "api" "control" "store" "store" }}
+{{- if not (get ($.Values.certificates | default dict) (print $kind "Secret")) }}
+{{- $secretName := printf "%s-%s-tls" $name $kind }}
+{{- $existing := lookup "v1" "Secret" $.Release.Namespace $secretName }}
+{{- if not $existing }}
+{{- /* Helm would otherwise remove it as the Secret of the same name that an earlier release of the chart had. */}}
+{{- $metadata := include "moldau.metadata" (dict "root" $ "component" $component
+  "annotations" (dict "helm.sh/resource-policy" "keep")) | fromYaml }}
+{{- $_ := set $missing $kind (dict "metadata" (set $metadata "name" $secretName) "hosts" (get $hosts $kind)) }}
+{{- else if dig "metadata" "annotations" "meta.helm.sh/release-name" "" $existing }}
+---
+# An earlier release of the chart has made it.
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ $name }}-api-tls
-  labels: {{- include "moldau.selector" (dict "root" . "component" "control") | nindent 4 }}
-{{- with lookup "v1" "Secret" .Release.Namespace (print $name "-api-tls") }}
-data: {{ toJson .data }}
-{{- else }}
-{{- $ca := genCA (print $name " API CA") $days }}
-{{- $names := list "localhost" $name (printf "%s.%s" $name .Release.Namespace) (printf "%s.%s.svc" $name .Release.Namespace) }}
-{{- $api := genSignedCert "moldau-api" (list "127.0.0.1") (concat $names .Values.control.hostnames) $days $ca }}
-data:
-  ca.crt: {{ b64enc $ca.Cert }}
-  tls.crt: {{ b64enc $api.Cert }}
-  tls.key: {{ b64enc $api.Key }}
+  name: {{ $secretName }}
+  {{- include "moldau.metadata" (dict "root" $ "component" $component) | nindent 2 }}
+data: {{ toJson $existing.data }}
 {{- end }}
 {{- end }}
-{{- if not (.Values.certificates).storeSecret }}
+{{- end }}
+{{- if $missing }}
+{{- $hook := dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $job := dict "root" . "component" "certificates" }}
+{{- $before := merge (dict "annotations" (merge (dict "helm.sh/hook-weight" "-1") $hook)) $job }}
+{{- $spec := include "moldau.certificatesSpec" (merge (dict "secrets" $missing) $job) }}
+{{- $template := include "moldau.podTemplate" (merge (dict "spec" $spec "own" .Values.control.podTemplate) $job) | fromJson }}
+{{- /* A sidecar would keep the job from ending. */}}
+{{- $_ := set $template.spec "containers" (list (first $template.spec.containers)) }}
+{{- $_ := set $template.metadata.labels "sidecar.istio.io/inject" "false" }}
+{{- $_ := set $template.spec "serviceAccountName" (print $name "-certificates") }}
 ---
 apiVersion: v1
-kind: Secret
+kind: ServiceAccount
 metadata:
-  name: {{ $name }}-store-tls
-  labels: {{- include "moldau.selector" (dict "root" . "component" "store") | nindent 4 }}
-{{- with lookup "v1" "Secret" .Release.Namespace (print $name "-store-tls") }}
-data: {{ toJson .data }}
-{{- else }}
-{{- $ca := genCA (print $name " store CA") $days }}
-{{- $hosts := list }}
-{{- range until 3 }}
-{{- $hosts = append $hosts (include "moldau.storeHost" (dict "root" $ "index" .)) }}
+  name: {{ $name }}-certificates
+  {{- include "moldau.metadata" $before | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}-certificates
+  {{- include "moldau.metadata" $before | nindent 2 }}
+rules:
+  - {apiGroups: [""], resources: [secrets], verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}-certificates
+  {{- include "moldau.metadata" $before | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-certificates}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}-certificates, namespace: {{ .Release.Namespace | quote }}}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-certificates
+  {{- include "moldau.metadata" (merge (dict "annotations" $hook) $job) | nindent 2 }}
+spec:
+  backoffLimit: 2
+  template: {{ toJson $template }}
 {{- end }}
-{{- $store := genSignedCert "moldau-store" nil $hosts $days $ca }}
-{{- $control := genSignedCert "moldau-control" nil nil $days $ca }}
-data:
-  ca.crt: {{ b64enc $ca.Cert }}
-  store.pem: {{ print $store.Key $store.Cert | b64enc }}
-  control.pem: {{ print $control.Key $control.Cert | b64enc }}
-{{- end }}
+
+{{- define "moldau.certificatesSpec" -}}
+{{ include "moldau.podSpec" . }}
+restartPolicy: Never
+containers:
+  - {{ include "moldau.container" . | nindent 4 | trim }}
+    resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {cpu: 500m, memory: 256Mi}}
+    args: [moldau-control, --kubernetes-create-secrets, {{ toJson .secrets | replace "$" "$$" | toJson }}]
 {{- end }}

@@ -25,6 +25,12 @@
   "kubernetes-private-annotations" ($private.annotations | default dict | toJson)
   "kubernetes-private-hostname" ($private.hostname | default "")
   "kubernetes-private-ranges" ($private.sourceRanges | default list | toJson) }}
+{{- with include "moldau.nodeTemplates" . }}
+{{- $_ := set $settings "kubernetes-templates" . }}
+{{- end }}
+{{- with .Values.encryptedStorageClasses }}
+{{- $_ := set $settings "kubernetes-key-classes" (toJson .) }}
+{{- end }}
 {{- $backup := .Values.backup | default dict }}
 {{- $tiered := merge (dict "backupKeySecret" $backup.keySecret) (.Values.tieredStorage | default dict) }}
 {{- if and (or $backup.intervalMs $backup.keySecret) (not $tiered.bucket) }}
@@ -39,7 +45,7 @@
 {{- if $tiered.bucket }}
 {{- $_ := set $settings "tiered-storage" "/etc/moldau/control/tiered-storage.conf" }}
 {{- $_ := set $settings "kubernetes-tiered-volume" (include "moldau.tieredVolume" $tiered) }}
-{{- if ($tiered.webIdentity).roleArn }}
+{{- if include "moldau.hasIdentity" $tiered }}
 {{- $_ := set $settings "kubernetes-tiered-account" (print .Release.Name "-tiered-storage") }}
 {{- end }}
 {{- end }}
@@ -48,7 +54,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ .Release.Name }}-control
-  labels: {{- include "moldau.selector" $control | nindent 4 }}
+  {{- include "moldau.metadata" $control | nindent 2 }}
 data:
   store.conf: |
     {{- range $name, $value := $storeSettings }}
@@ -63,7 +69,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ .Release.Name }}
-  labels: {{- include "moldau.selector" $control | nindent 4 }}
+  {{- include "moldau.metadata" $control | nindent 2 }}
 spec:
   selector: {{- include "moldau.selector" $control | nindent 4 }}
   ports:
@@ -73,58 +79,61 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ .Release.Name }}-control
-  labels: {{- include "moldau.selector" $control | nindent 4 }}
+  {{- include "moldau.metadata" $control | nindent 2 }}
 spec:
   replicas: {{ .Values.control.replicas }}
   selector:
     matchLabels: {{- include "moldau.selector" $control | nindent 6 }}
-  template:
-    metadata:
-      labels: {{- include "moldau.selector" $control | nindent 8 }}
-      {{- if $tiered.bucket }}
-      annotations:
-        checksum/tiered-storage: {{ include "moldau.tieredSettings" $tiered | sha256sum | quote }}
-      {{- end }}
-    spec:
-      {{- include "moldau.podSpec" $control | nindent 6 }}
-      serviceAccountName: {{ .Release.Name }}-control
-      containers:
-        - {{ include "moldau.container" $control | nindent 10 | trim }}
-          resources: {{ toJson .Values.control.resources }}
-          env:
-            - name: POD_IP
-              valueFrom:
-                fieldRef: {fieldPath: status.podIP}
-            - {name: MOLDAU_RELOAD_DIRECTORY, value: /etc/moldau/api}
-          args:
-            - moldau-control
-            - --replica-ip
-            - $(POD_IP)
-            {{- range $name, $value := mergeOverwrite $settings $storeSettings .Values.control.settings }}
-            {{- /* Helm reads the numbers of a values file as floats, and would print large ones with an exponent. */}}
-            {{- with kindIs "float64" $value | ternary (int64 $value) $value | toString }}
-            - --{{ $name }}
-            - {{ replace "$" "$$" . | quote }}
-            {{- end }}
-            {{- end }}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/moldau}
-            - {name: api-tls, mountPath: /etc/moldau/api}
-            - {name: store-tls, mountPath: /etc/moldau/store}
-            - {name: settings, mountPath: /etc/moldau/control}
-            {{- if $tiered.bucket }}
-            - {name: tiered-storage, mountPath: /etc/moldau/tiered-storage}
-            {{- end }}
-      volumes:
-        {{- if $tiered.bucket }}
-        - {{ set (include "moldau.tieredVolume" $tiered | fromJson) "name" "tiered-storage" | toJson }}
-        {{- end }}
-        - {name: data, emptyDir: {}}
-        - name: settings
-          configMap: {name: {{ .Release.Name }}-control}
-        - name: api-tls
-          secret: {secretName: {{ include "moldau.apiSecret" . | quote }}, defaultMode: 288}
-        - name: store-tls
-          secret: {secretName: {{ include "moldau.storeSecret" . | quote }}, defaultMode: 288}
+  {{- $spec := include "moldau.controlSpec" (merge (dict "tiered" $tiered
+    "settings" (mergeOverwrite $settings $storeSettings .Values.control.settings)) $control) }}
+  {{- $annotations := dict }}
+  {{- if $tiered.bucket }}
+  {{- $_ := set $annotations "checksum/tiered-storage" (include "moldau.tieredSettings" $tiered | sha256sum) }}
+  {{- end }}
+  template: {{ include "moldau.podTemplate" (dict "root" . "component" "control" "spec" $spec "annotations" $annotations
+    "own" .Values.control.podTemplate) }}
 ---
 {{ include "moldau.budget" $control }}
+
+{{- define "moldau.controlSpec" -}}
+{{ include "moldau.podSpec" . }}
+serviceAccountName: {{ .root.Release.Name }}-control
+containers:
+  - {{ include "moldau.container" . | nindent 4 | trim }}
+    resources: {{ include "moldau.resources" (dict "resources" .root.Values.control.resources "limits" (dict "cpu" "2" "memory" "2Gi")) }}
+    env:
+      - name: POD_IP
+        valueFrom:
+          fieldRef: {fieldPath: status.podIP}
+      - {name: MOLDAU_RELOAD_DIRECTORY, value: /etc/moldau/api}
+    args:
+      - moldau-control
+      - --replica-ip
+      - $(POD_IP)
+      {{- range $name, $value := .settings }}
+      {{- /* Helm reads the numbers of a values file as floats, and would print large ones with an exponent. */}}
+      {{- with kindIs "float64" $value | ternary (int64 $value) $value | toString }}
+      - --{{ $name }}
+      - {{ replace "$" "$$" . | quote }}
+      {{- end }}
+      {{- end }}
+    volumeMounts:
+      - {name: data, mountPath: /var/lib/moldau}
+      - {name: api-tls, mountPath: /etc/moldau/api}
+      - {name: store-tls, mountPath: /etc/moldau/store}
+      - {name: settings, mountPath: /etc/moldau/control}
+      {{- if .tiered.bucket }}
+      - {name: tiered-storage, mountPath: /etc/moldau/tiered-storage}
+      {{- end }}
+volumes:
+  {{- if .tiered.bucket }}
+  - {{ set (include "moldau.tieredVolume" .tiered | fromJson) "name" "tiered-storage" | toJson }}
+  {{- end }}
+  - {name: data, emptyDir: {}}
+  - name: settings
+    configMap: {name: {{ .root.Release.Name }}-control}
+  - name: api-tls
+    secret: {secretName: {{ include "moldau.apiSecret" .root | quote }}, defaultMode: 288}
+  - name: store-tls
+    secret: {secretName: {{ include "moldau.storeSecret" .root | quote }}, defaultMode: 288}
+{{- end }}

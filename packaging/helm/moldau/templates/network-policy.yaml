@@ -27,11 +27,9 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ $name }}-{{ $target }}
-  labels: {{ toJson $control }}
-  {{- if eq $target "nodes" }}
-  # The clusters outlive the release.
-  annotations: {helm.sh/resource-policy: keep}
-  {{- end }}
+  {{- /* The clusters outlive the release. */}}
+  {{- $annotations := eq $target "nodes" | ternary (dict "helm.sh/resource-policy" "keep") dict }}
+  {{- include "moldau.metadata" (dict "root" $ "component" "control" "annotations" $annotations) | nindent 2 }}
 spec:
   podSelector:
     matchLabels: {{ toJson $labels }}

@@ -4,7 +4,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ .Release.Name }}-brokers
-  labels: {{ toJson (merge (include "moldau.selector" (dict "root" . "component" "control") | fromYaml) ($monitor.labels | default dict)) }}
+  {{- include "moldau.metadata" (dict "root" . "component" "control" "labels" $monitor.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:

@@ -3,14 +3,14 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ .Release.Name }}-control
-  labels: {{- include "moldau.selector" $control | nindent 4 }}
+  {{- include "moldau.metadata" $control | nindent 2 }}
 ---
 # Only this namespace, and only the requests that moldau-control makes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ .Release.Name }}-control
-  labels: {{- include "moldau.selector" $control | nindent 4 }}
+  {{- include "moldau.metadata" $control | nindent 2 }}
 rules:
   - apiGroups: [""]
     resources: [services, persistentvolumeclaims, secrets]
@@ -25,6 +25,12 @@ rules:
     resources: [pods]
     verbs: [list, watch, delete]
   - apiGroups: [""]
+    resources: [pods/eviction] # a planned restart asks the disruption budget, as a drain does
+    verbs: [create]
+  - apiGroups: [""]
+    resources: [events] # why a pod was not admitted
+    verbs: [list]
+  - apiGroups: [""]
     resources: [pods/status] # the readiness gate of pods that earlier releases made
     verbs: [patch]
 ---
@@ -32,7 +38,11 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ .Release.Name }}-control
-  labels: {{- include "moldau.selector" $control | nindent 4 }}
+  {{- include "moldau.metadata" $control | nindent 2 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .Release.Name }}-control}
 subjects:
-  - {kind: ServiceAccount, name: {{ .Release.Name }}-control, namespace: {{ .Release.Namespace | quote }}}
+  {{- $account := print .Release.Name "-control" }}
+  {{- range list .Values.podTemplate .Values.control.podTemplate }}
+  {{- $account = dig "spec" "serviceAccountName" $account (. | default dict) }}
+  {{- end }}
+  - {kind: ServiceAccount, name: {{ quote $account }}, namespace: {{ .Release.Namespace | quote }}}

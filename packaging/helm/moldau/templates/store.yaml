@@ -7,7 +7,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $.Release.Name }}-store-{{ . }}
-  labels: {{- include "moldau.selector" $store | nindent 4 }}
+  {{- include "moldau.metadata" $store | nindent 2 }}
 spec:
   publishNotReadyAddresses: true
   selector:
@@ -21,7 +21,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ .Release.Name }}-store
-  labels: {{- include "moldau.selector" $store | nindent 4 }}
+  {{- include "moldau.metadata" $store | nindent 2 }}
 spec:
   replicas: 3
   serviceName: {{ .Release.Name }}-store
@@ -29,38 +29,21 @@ spec:
   minReadySeconds: 5
   selector:
     matchLabels: {{- include "moldau.selector" $store | nindent 6 }}
-  template:
-    metadata:
-      labels: {{- include "moldau.selector" $store | nindent 8 }}
-    spec:
-      {{- include "moldau.podSpec" $store | nindent 6 }}
-      automountServiceAccountToken: false
-      containers:
-        - {{ include "moldau.container" $store | nindent 10 | trim }}
-          resources: {{ toJson .Values.store.resources }}
-          env:
-            - name: POD_INDEX
-              valueFrom:
-                fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
-            - {name: MOLDAU_RELOAD_DIRECTORY, value: /etc/moldau/store}
-          args: [
-            moldau-quorum, --node-id, "$(POD_INDEX)", --data-dir, /var/lib/moldau/data,
-            --listen, ":9093", --peer-listen, ":2888", --voters, {{ join "," $voters | quote }},
-            --metrics, ":9404",
-            --tls-certificate, {{ include "moldau.storeFile" (dict "root" . "component" "store" "kind" "crt") }},
-            --tls-key, {{ include "moldau.storeFile" (dict "root" . "component" "store" "kind" "key") }},
-            --tls-ca, /etc/moldau/store/ca.crt,
-            --peer-subjects, CN=moldau-store, --client-subjects, "CN=moldau-store;CN=moldau-control",
-            --snapshot-log-bytes, "4194304"]
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/moldau}
-            - {name: tls, mountPath: /etc/moldau/store}
-      volumes:
-        - name: tls
-          secret: {secretName: {{ include "moldau.storeSecret" . | quote }}, defaultMode: 288}
+  {{- $spec := include "moldau.storeSpec" (merge (dict "voters" $voters) $store) }}
+  template: {{ include "moldau.podTemplate" (dict "root" . "component" "store" "spec" $spec "own" .Values.store.podTemplate) }}
+  {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-store") }}
+  # Kubernetes allows no change here, so the store keeps the class and the labels with which it was installed.
+  volumeClaimTemplates: {{ toJson .spec.volumeClaimTemplates }}
+  {{- else }}
   volumeClaimTemplates:
     - metadata:
         name: data
+        {{- with .Values.commonLabels }}
+        labels: {{ toJson . }}
+        {{- end }}
+        {{- with .Values.commonAnnotations }}
+        annotations: {{ toJson . }}
+        {{- end }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storageClass }}
@@ -68,5 +51,34 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ .Values.store.size | quote }}}
+  {{- end }}
 ---
 {{ include "moldau.budget" $store }}
+
+{{- define "moldau.storeSpec" -}}
+{{ include "moldau.podSpec" . }}
+automountServiceAccountToken: false
+containers:
+  - {{ include "moldau.container" . | nindent 4 | trim }}
+    resources: {{ include "moldau.resources" (dict "resources" .root.Values.store.resources "limits" (dict "cpu" "1" "memory" "1Gi")) }}
+    env:
+      - name: POD_INDEX
+        valueFrom:
+          fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+      - {name: MOLDAU_RELOAD_DIRECTORY, value: /etc/moldau/store}
+    args: [
+      moldau-quorum, --node-id, "$(POD_INDEX)", --data-dir, /var/lib/moldau/data,
+      --listen, ":9093", --peer-listen, ":2888", --voters, {{ join "," .voters | quote }},
+      --metrics, ":9404",
+      --tls-certificate, {{ include "moldau.storeFile" (dict "root" .root "component" "store" "kind" "crt") }},
+      --tls-key, {{ include "moldau.storeFile" (dict "root" .root "component" "store" "kind" "key") }},
+      --tls-ca, /etc/moldau/store/ca.crt,
+      --peer-subjects, CN=moldau-store, --client-subjects, "CN=moldau-store;CN=moldau-control",
+      --snapshot-log-bytes, "4194304"]
+    volumeMounts:
+      - {name: data, mountPath: /var/lib/moldau}
+      - {name: tls, mountPath: /etc/moldau/store}
+volumes:
+  - name: tls
+    secret: {secretName: {{ include "moldau.storeSecret" .root | quote }}, defaultMode: 288}
+{{- end }}
