@@ -87,7 +87,7 @@ static const struct setting {
 	{ "kubernetes-force-delete", AT(kubernetes.force_delete), "true", "false: keep the pods of lost machines" },
 	{ "kubernetes-tiered-volume", AT(kubernetes.tiered_volume), "{}", "JSON: the files that tiered-storage names" },
 	{ "kubernetes-tiered-account", AT(kubernetes.tiered_account), NULL, "the service account of TIERED brokers" },
-	{ "kubernetes-create-secrets", AT(kubernetes.create_secrets), NULL, "JSON: make the chart's Secrets, and exit" },
+	{ "kubernetes-create-secrets", AT(kubernetes.create_secrets), NULL, "JSON: make these Secrets, and exit" },
 	{ "backup", AT(backup), NULL, "write the state to this file, or - for stdout, and exit" },
 	{ "restore", AT(restore), NULL, "fill a new state store from such a file, or - for stdin, and exit" },
 	{ "stop-clusters", 0, NULL, "stop the nodes of all clusters and exit; the daemon must not run" },

@@ -150,7 +150,7 @@ static int read_credential_agents(const struct conf *conf, struct store_settings
 	if (s->container_token_file && !s->container_url)
 		return refuse(err, AWS "container.token.file needs " AWS "container.credentials.url");
 	if (s->container_url && !is_url_with_path(s->container_url))
-		return refuse(err, AWS "container.credentials.url must be http://HOST[:PORT]/PATH or the same with https");
+		return refuse(err, AWS "container.credentials.url must be http[s]://HOST[:PORT]/PATH");
 	if (s->metadata_url && !store_endpoint_parse(s->metadata_url, &s->metadata))
 		return refuse(err, AWS "instance.metadata.url must be http://HOST[:PORT], without a path");
 	return OK;

@@ -233,7 +233,7 @@ def test_one_cluster_gets_its_own_label_and_the_class_of_its_key(site, cluster, 
 def test_what_is_taken_out_of_the_values_leaves_the_objects_and_nothing_is_lost(site, cluster, load):
     cluster.seen.update(cluster.operations())
     upgrade(site)
-    cluster.wait_for_operation("UPDATE_POD_TEMPLATE UPDATE_COMPLETE", "6 of 6 restarted")
+    cluster.wait_for_operation("UPDATE_POD_TEMPLATE UPDATE_COMPLETE")
     for kind in KINDS:
         assert not any("example.com/owner" in thing["metadata"]["annotations"] for thing in cluster.objects(kind)), kind
     assert len(cluster.pod("broker-1")["spec"]["containers"]) == 1

@@ -481,7 +481,8 @@ static int kubernetes_start(struct launcher *l, struct node *node, char *why)
 	control_crash_point();
 	snprintf(why, CONTROL_WHY_BYTES, "its pod does not run yet");
 	bool is_current = json_equal(pod->settings, m->template) && pod->volume == m->volume;
-	bool may_stay = kubernetes_volume_state(l, node) == VOLUME_TERMINATING || (pod->ready && pod->volume == m->volume);
+	bool may_stay = kubernetes_volume_state(l, node) == VOLUME_TERMINATING ||
+			(pod->ready && pod->volume == m->volume);
 
 	if (pod->uid && (pod->deleting || (!is_current && !may_stay))) {
 		if ((pod->deleting || protect_volume(node)) && pod->ready == m->pod.ready)	/* the precondition */

@@ -37,7 +37,8 @@ static bool is_in_sync(const struct machine *m)
 		const struct meta_part *part = metadata_partition(index);
 
 		for (int32_t i = 0; part && part->leader >= 0 && i < part->replicas.n; i++)
-			if (part->replicas.v[i] == m->id && !(part->adding >> i & 1) && !meta_ids_has(&part->isr, m->id))
+			if (part->replicas.v[i] == m->id && !(part->adding >> i & 1) &&
+			    !meta_ids_has(&part->isr, m->id))
 				return false;
 	}
 	return machine_works(m) && quorum_works();
@@ -99,7 +100,8 @@ static bool is_budget_blind(void)
 /* A deleted claim ends with its pod, whoever evicts that. The manual says so, and it is no part of this model. */
 static void step_drain(struct machine *m)
 {
-	if (w.now_ms >= policies.drain_end_ms || !w.faults_on || m->has_doomed_claim || machine_volume(m)->terminating) {
+	if (w.now_ms >= policies.drain_end_ms || !w.faults_on || m->has_doomed_claim ||
+	    machine_volume(m)->terminating) {
 		policies.drained = NULL;
 		return;
 	}

@@ -153,7 +153,7 @@ bool chart_secrets_create(const char *kubeconfig, const char *request, char *why
 	if (done)
 		done = send_secrets(kubeconfig, secrets, why);
 	else
-		snprintf(why, CONTROL_WHY_BYTES, "each Secret needs metadata, and hosts with 1 to %d names or addresses",
+		snprintf(why, CONTROL_WHY_BYTES, "each Secret needs metadata and 1 to %d hosts",
 			 HOSTS_MAX);
 	json_decref(parsed);
 	json_decref(secrets);

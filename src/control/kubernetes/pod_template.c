@@ -95,7 +95,7 @@ static json_t *build_arguments(const struct kubernetes_options *options, const s
 
 /*
  * A broker must fit on a machine of its instance type, beside a quorum node and what Kubernetes keeps for itself.
- * Its limits are that type's. Without any, a ResourceQuota would refuse the pod, and so would a LimitRange whose default
+ * Its limits are that type's. Without any, a ResourceQuota would refuse it, and so would a LimitRange whose default
  * is below the request.
  */
 static json_t *build_resources(const struct kubernetes_options *options, const struct node *node)

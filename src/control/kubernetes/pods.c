@@ -109,7 +109,8 @@ static bool may_stop_now(struct launcher *l, struct node *node, bool *ret_is_wit
 		return kubernetes_protect_volume(l, node, node->obstacle) == OK;
 	case STOP_PLAN_WITHDRAW:
 		if (ends_pod_first(state, pod))		/* no other request has been sent, also during an outage */
-			*ret_is_withdrawn = !kube_is_being_written(objects, KUBE_POD, record_text(pod, "metadata.name"));
+			*ret_is_withdrawn = !kube_is_being_written(objects, KUBE_POD,
+								   record_text(pod, "metadata.name"));
 		else
 			*ret_is_withdrawn = kube_objects_are_settled(objects, name);
 		return false;

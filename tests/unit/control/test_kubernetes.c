@@ -217,7 +217,9 @@ Test(kubernetes, templates_are_merged_for_all_clusters_then_for_a_role_and_then_
 	struct node *broker = make_broker("demo", "a"), *other = make_broker("other", "a");
 	char why[CONTROL_WHY_BYTES];
 
-	cr_assert_null(templates_digest(parse("{'labels': {}, 'clusters': {'other': {'labels': {'a': 'b'}}}}"), broker));
+	cr_assert_null(templates_digest(parse("{'labels': {},"
+					      "'clusters': {'other': {'labels': {'a': 'b'}}}}"),
+					broker));
 	options.templates = parse("{'podTemplate': {'spec': {'priorityClassName': 'all', 'containers': ["
 		"{'name': 'agent', 'image': 'a', 'env': [{'name': 'A', 'value': '1'}]}]}},"
 		"'brokerTemplate': {'spec': {'priorityClassName': 'brokers', 'containers': ["
@@ -227,9 +229,11 @@ Test(kubernetes, templates_are_merged_for_all_clusters_then_for_a_role_and_then_
 	cr_assert(templates_check(options.templates, why), "%s", why);
 	json_t *containers = record_get(pod_spec_of(broker), "containers");
 
-	cr_assert(json_equal(record_get(json_array_get(containers, 0), "resources.limits"), parse("{'memory': '32Gi'}")));
+	cr_assert(json_equal(record_get(json_array_get(containers, 0), "resources.limits"),
+			     parse("{'memory': '32Gi'}")));
 	cr_assert(json_equal(json_array_get(containers, 1),
-			     parse("{'name': 'agent', 'image': 'a', 'env': [{'name': 'A', 'value': '2'}, {'name': 'B'}]}")));
+			     parse("{'name': 'agent', 'image': 'a',"
+				   "'env': [{'name': 'A', 'value': '2'}, {'name': 'B'}]}")));
 	cr_assert(has_argument(broker, "workers=4"));
 	cr_assert_str_eq(record_text(pod_spec_of(broker), "priorityClassName"), "demo");
 	cr_assert_str_eq(record_text(pod_spec_of(other), "priorityClassName"), "brokers");
