@@ -6,7 +6,7 @@
 #include "base/crc32c.h"
 #include "base/text.h"
 
-#define PAGE 500
+#define PAGE STORE_LIST_MAX
 #define RUN_BYTES_MAX ((size_t)INT32_MAX)
 
 static void fail(struct backup_cursor *c, int err)

@@ -308,7 +308,9 @@ static void read_state(struct round *r, const char *directory)
 	struct tier_nodes nodes = tier_await_nodes(&r->job, str_of(directory), true);
 
 	for (const struct q_node *node = nodes.v; node < array_end(nodes.v, nodes.n); node++) {
-		const struct meta_change change = { .path = node->path, .value = node->value, .version = node->version };
+		const struct meta_change change = {
+			.path = node->path, .value = node->value, .version = node->version
+		};
 		int err = meta_apply(r->metadata.state, &change);
 
 		if (err != OK)
