@@ -705,7 +705,7 @@ static struct part_table *journal_and_delete(struct rig *g)
 	struct part_table *t = enter(g, &g->storage);
 
 	must(part_journal_add(t, g->slot, 1 << 12) == OK && part_journal_write(t, &file, &err) && err == OK);
-	part_journal_finish(t, g->storage.disk.disk.calls->sync(&g->storage.disk.disk, file), NULL, NULL);
+	must(part_journal_finish(t, g->storage.disk.disk.calls->sync(&g->storage.disk.disk, file), NULL, NULL) == OK);
 	part_slot_delete(t, g->slot);
 	while (part_slot_reap(t, g->slot) == E_AGAIN)
 		continue;

@@ -27,12 +27,13 @@ static void ignore_slot(void *ctx, uint32_t slot)
 static void finish_round(struct world *w, struct proc *p)
 {
 	struct disk *d = &p->disk.disk;
-	int err = p->round_err != OK ? p->round_err : d->calls->sync(d, p->round_file);
+	int err = p->unsynced[0].err != OK ? p->unsynced[0].err : d->calls->sync(d, p->unsynced[0].file);
 
 	world_point(w, "sync_ended");
-	part_journal_finish(p->table, err, ignore_slot, NULL);
+	err = part_journal_finish(p->table, err, ignore_slot, NULL);
 	trace(w, p, "journaled", "%d", err);
-	p->in_round = false;
+	p->unsynced_n--;
+	memmove(p->unsynced, p->unsynced + 1, p->unsynced_n * sizeof *p->unsynced);
 }
 
 void journal_end_reset(struct proc *p)
@@ -44,7 +45,7 @@ void journal_end_reset(struct proc *p)
 
 void journal_step(struct world *w, struct proc *p)
 {
-	if (p->in_round) {
+	if (p->unsynced_n > 0 && (!part_journal_may_begin(p->table) || rng_below(&w->sim.rng, 3) != 0)) {
 		finish_round(w, p);
 		return;
 	}
@@ -65,5 +66,5 @@ void journal_step(struct world *w, struct proc *p)
 
 			trace(w, p, "journal", "%d: %d", i, err);
 		}
-	p->in_round = part_journal_write(p->table, &p->round_file, &p->round_err);
+	p->unsynced_n += part_journal_write(p->table, &p->unsynced[p->unsynced_n].file, &p->unsynced[p->unsynced_n].err);
 }

@@ -220,7 +220,8 @@ static void attach(struct world *w, struct proc *p)
 	else
 		part_on_wake(p->table, on_wake, w);
 	p->alive = err == OK;
-	p->started = p->syncing = p->in_round = p->clean = p->done = false;
+	p->started = p->syncing = p->clean = p->done = false;
+	p->unsynced_n = 0;
 	p->checkpoint = p->reset = NULL;
 	memset(p->wait, 0, sizeof p->wait);
 }

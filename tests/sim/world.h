@@ -19,6 +19,7 @@
 #include "base/rng.h"
 #include "heap.h"
 #include "part/compaction/compact.h"
+#include "part/journal/journal.h"
 #include "sim/sim.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_lock.h"
@@ -135,8 +136,8 @@ struct proc {
 	jmp_buf death;
 	struct part_sync job;			/* storage: in flight */
 	bool syncing;
-	bool in_round;			/* of the journal: written, and not synced yet */
-	int round_file, round_err;
+	struct { int file, err; } unsynced[PART_JOURNAL_ROUNDS_MAX];	/* rounds of the journal, the oldest first */
+	unsigned unsynced_n;
 	struct log_syncs *checkpoint, *reset;	/* written, and not synced yet; the second of a journal file */
 	bool clean;			/* the checkpoint it found was of a clean stop */
 	bool done;			/* it wrote the checkpoint of a clean stop */

@@ -1,9 +1,10 @@
 /*
- * journal.c - runs the rounds of the journal (part/journal/journal.h): one at a time, for all partitions that were
- * appended to since the last one began.
+ * journal.c - runs the rounds of the journal (part/journal/journal.h), each for all partitions that were appended to
+ * since the last one began.
  *
  * While the disk syncs quickly the process waits for it, which saves two thread switches a round. On a slower disk the
- * sync runs off the loop.
+ * sync runs off the loop, and the syncs of small rounds overlap: a network volume serves many requests at once, and an
+ * append would otherwise wait for the rest of the running sync and then for its own.
  *
  * A sync in place writes two blocks besides the records and takes longer, but the records are written once. So a busy
  * partition is synced in place as soon as its appends pile up between rounds, as they do when the disk is the limit.
@@ -22,20 +23,29 @@
 #define ROTATE_TICKS 10			/* 5 s */
 #define QUICK_SYNC_US 2000
 
+struct round {
+	struct journaler *journaler;
+	struct disk_op op;
+	struct sync_wait *waits;
+	uint32_t waits_n, waits_capacity;
+	uint64_t began_us;
+	bool is_synced;			/* or has failed; it may still wait for an earlier round */
+	int err;
+};
+
 struct journaler {
 	struct task task;		/* writes a reset */
 	struct log_syncs *reset_syncs;
 	struct storage *st;
 	struct slot_queue queue;
-	struct sync_wait *waits;	/* of the round */
-	uint32_t waits_n, waits_capacity;
-	struct disk_op op;
-	bool syncing;			/* off the loop */
+	struct round rounds[PART_JOURNAL_ROUNDS_MAX];	/* a ring */
+	unsigned oldest, unfinished;
+	struct loop_timer pause;	/* until the next overlapping round */
 	bool recycle_due, rotate_due;
 	bool resetting;			/* a file; its task or its syncs are in flight */
 	uint64_t full_log_us;		/* broker/limit.h */
 	bool failing;			/* it was logged */
-	uint64_t began_us, took_us;	/* of the last write and sync; 0: not known */
+	uint64_t began_us, took_us;	/* of the newest round, and of the last synced one; 0: not known */
 };
 
 int journal_start(struct storage *st)
@@ -81,24 +91,41 @@ static void sync_instead(void *ctx, uint32_t slot)
 	sync_in_place(ctx, slot);
 }
 
-static void finish_round(struct journaler *j, int err)
+static void finish_oldest_round(struct journaler *j)
 {
 	struct role_env *env = j->st->env;
+	struct round *round = &j->rounds[j->oldest];
 
-	j->took_us = env->clock->mono_us(env->clock) - j->began_us;
-	j->syncing = false;
+	j->oldest = (j->oldest + 1) % PART_JOURNAL_ROUNDS_MAX;
+	j->unfinished--;
+	int err = part_journal_finish(env->table, round->err, sync_instead, j->st);
+
 	if (err != OK && !j->failing)
 		env->log(env, LOG_WARN, "the journal cannot be written, so partitions are synced one by one",
 			 err_text(err), NULL);
 	j->failing = err != OK;
-	part_journal_finish(env->table, err, sync_instead, j->st);
-	for (uint32_t i = 0; i < j->waits_n && err == OK; i++)
-		sync_observe_wait(j->st, j->waits[i]);
+	for (uint32_t i = 0; i < round->waits_n && err == OK; i++)
+		sync_observe_wait(j->st, round->waits[i]);
+}
+
+/* Replay stops at the first gap, so a round counts only when all before it do. */
+static void end_sync(struct round *round, int err)
+{
+	struct journaler *j = round->journaler;
+	struct clock *clock = j->st->env->clock;
+
+	j->took_us = clock->mono_us(clock) - round->began_us;
+	round->is_synced = true;
+	/* The writeback that failed may have been that of an earlier round, whose own sync then finds nothing to do. */
+	for (unsigned i = 0; i < j->unfinished && err != OK; i++)
+		j->rounds[(j->oldest + i) % PART_JOURNAL_ROUNDS_MAX].err = err;
+	while (j->unfinished > 0 && j->rounds[j->oldest].is_synced)
+		finish_oldest_round(j);
 }
 
 static void on_synced(struct disk_op *op, int err)
 {
-	finish_round(op->buf, err);
+	end_sync(op->buf, err);
 }
 
 static void on_reset(void *ctx)
@@ -132,17 +159,17 @@ static void recycle_files(struct journaler *j)
 		housekeeping_submit(j->st, &j->task, write_reset, on_reset_written);
 }
 
-static void take_wait(struct journaler *j, struct slot *s)
+static void take_wait(struct round *round, struct slot *s)
 {
-	if (j->waits_n == j->waits_capacity) {
-		j->waits_capacity = j->waits_capacity * 2 + 64;
-		j->waits = mem_resize(j->waits, j->waits_capacity * sizeof *j->waits);
+	if (round->waits_n == round->waits_capacity) {
+		round->waits_capacity = round->waits_capacity * 2 + 64;
+		round->waits = mem_resize(round->waits, round->waits_capacity * sizeof *round->waits);
 	}
-	j->waits[j->waits_n++] = s->wait;
+	round->waits[round->waits_n++] = s->wait;
 	s->wait.since_us = 0;
 }
 
-static void fill_round(struct journaler *j)
+static void fill_round(struct journaler *j, struct round *round)
 {
 	static const struct limit full = {
 		COUNT_LIMIT_JOURNAL, LOG_WARN, "the journal has no room, so partitions are synced one by one",
@@ -150,7 +177,7 @@ static void fill_round(struct journaler *j)
 	};
 	struct storage *st = j->st;
 
-	j->waits_n = 0;
+	round->waits_n = 0;
 	for (uint32_t left = j->queue.n; left > 0; left--) {	/* a sync in place may queue its slot again */
 		uint32_t slot = slot_queue_peek(&j->queue);
 		const struct slot *s = storage_slot(st, slot);
@@ -162,12 +189,43 @@ static void fill_round(struct journaler *j)
 		(void)slot_queue_pop(&j->queue);
 		storage_slot(st, slot)->queued = false;
 		if (err == OK)
-			take_wait(j, storage_slot(st, slot));
+			take_wait(round, storage_slot(st, slot));
 		if (err == E_NOSPC)
 			limit_report(st->env, &full, &j->full_log_us, NULL);
 		if (err != OK && err != E_AGAIN)
 			sync_in_place(st, slot);
 	}
+}
+
+static void end_pause(struct loop_timer *timer)
+{
+	(void)timer;			/* the end of this turn begins the round */
+}
+
+/* Rounds that began in a burst would end in one, and leave a gap of a whole sync. So they are spread evenly. */
+static bool is_round_due(struct journaler *j, uint64_t now_us)
+{
+	struct loop *loop = j->st->env->loop;
+	uint64_t due_us = j->began_us + j->took_us / PART_JOURNAL_ROUNDS_MAX;
+
+	if (j->unfinished == 0)
+		return true;
+	if (j->rotate_due && !j->resetting)	/* under steady load the files would never take turns */
+		return false;
+	if (!part_journal_may_begin(j->st->env->table))
+		return false;
+	if (now_us >= due_us)
+		return true;
+	j->pause.fire = end_pause;
+	loop->calls->timer_set(loop, &j->pause, due_us - now_us);
+	return false;
+}
+
+static bool is_recycling_due(const struct journaler *j)
+{
+	if (j->rotate_due && j->unfinished > 0)
+		return false;
+	return j->recycle_due && !j->resetting && !j->st->draining;
 }
 
 bool journal_run_round(struct storage *st)
@@ -177,24 +235,30 @@ bool journal_run_round(struct storage *st)
 	int file;
 	int err;
 
-	if (j->syncing)
-		return false;
-	if (j->recycle_due && !j->resetting && !st->draining)
+	if (is_recycling_due(j))
 		recycle_files(j);
-	if (j->queue.n == 0)
+	if (j->queue.n == 0 || !is_round_due(j, env->clock->mono_us(env->clock)))
 		return false;
-	fill_round(j);
-	j->began_us = env->clock->mono_us(env->clock);
+	struct round *round = &j->rounds[(j->oldest + j->unfinished) % PART_JOURNAL_ROUNDS_MAX];
+
+	fill_round(j, round);
+	round->began_us = env->clock->mono_us(env->clock);
 	if (!part_journal_write(env->table, &file, &err))
-		return j->queue.n > 0;
-	if (err != OK || (j->took_us > 0 && j->took_us < QUICK_SYNC_US)) {
-		finish_round(j, err != OK ? err : env->disk->calls->sync(env->disk, file));
+		return j->queue.n > 0 && j->unfinished == 0;
+	round->journaler = j;
+	round->is_synced = false;
+	round->err = OK;
+	j->began_us = round->began_us;
+	j->unfinished++;
+	bool is_quick = j->took_us > 0 && j->took_us < QUICK_SYNC_US && j->unfinished == 1;
+
+	if (err != OK || is_quick) {
+		end_sync(round, err != OK ? err : env->disk->calls->sync(env->disk, file));
 		return j->queue.n > 0;
 	}
-	j->syncing = true;
-	j->op = (struct disk_op){ .what = DISK_SYNC, .lane = DISK_LANE_JOURNAL, .file = file, .buf = j,
-				  .done = on_synced };
-	env->disk->calls->submit(env->disk, &j->op);
+	round->op = (struct disk_op){ .what = DISK_SYNC, .lane = DISK_LANE_JOURNAL, .file = file, .buf = round,
+				      .done = on_synced };
+	env->disk->calls->submit(env->disk, &round->op);
 	return false;
 }
 
@@ -206,7 +270,7 @@ void journal_tick(struct storage *st)
 
 bool journal_idle(const struct storage *st)
 {
-	return !st->journaler->syncing && !st->journaler->resetting && st->journaler->queue.n == 0;
+	return st->journaler->unfinished == 0 && !st->journaler->resetting && st->journaler->queue.n == 0;
 }
 
 void journal_stop(struct storage *st)

@@ -36,6 +36,7 @@ struct tls_conn {
 	char *subject;
 	bool bulk;
 	bool drained;			/* the last read found no whole record */
+	bool was_short;			/* the socket had fewer bytes than the last recv() asked for */
 	bool gathering;			/* tls_write_pieces() is encrypting */
 	int fd;
 	struct buf sealed;		/* records that the socket has not taken yet, from sealed_at on */
@@ -223,36 +224,53 @@ static int write_or_gather(BIO *bio, const char *p, int len)
 	return (int)sent;
 }
 
-static long control_gatherer(BIO *bio, int command, long number, void *pointer)
+static int read_socket(BIO *bio, char *p, int len)
 {
-	(void)bio, (void)number, (void)pointer;
+	struct tls_conn *c = BIO_get_data(bio);
+	ssize_t got = recv(c->fd, p, (size_t)len, MSG_DONTWAIT);
+
+	BIO_clear_retry_flags(bio);
+	if (got < 0 && (errno == EAGAIN || errno == EINTR))
+		BIO_set_retry_read(bio);
+	if (got == 0)
+		BIO_set_flags(bio, BIO_FLAGS_IN_EOF);
+	c->was_short = got < len;
+	return (int)got;
+}
+
+static long control_socket(BIO *bio, int command, long number, void *pointer)
+{
+	(void)number, (void)pointer;
+	if (command == BIO_CTRL_EOF)
+		return BIO_test_flags(bio, BIO_FLAGS_IN_EOF) != 0;
 	return command == BIO_CTRL_FLUSH;
 }
 
-static BIO_METHOD *gatherer;
+static BIO_METHOD *socket_method;
 
-static void make_gatherer(void)
+static void make_socket_method(void)
 {
-	gatherer = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "gather");
-	if (!gatherer)
+	socket_method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "gather");
+	if (!socket_method)
 		return;
-	BIO_meth_set_write(gatherer, write_or_gather);
-	BIO_meth_set_ctrl(gatherer, control_gatherer);
+	BIO_meth_set_write(socket_method, write_or_gather);
+	BIO_meth_set_read(socket_method, read_socket);
+	BIO_meth_set_ctrl(socket_method, control_socket);
 }
 
 static bool use_bulk_io(struct tls_conn *c, int fd)
 {
 	static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;	/* a program may have a loop on each of its threads */
-	BIO *out = CRYPTO_THREAD_run_once(&once, make_gatherer) && gatherer ? BIO_new(gatherer) : NULL;
+	BIO *bio = CRYPTO_THREAD_run_once(&once, make_socket_method) && socket_method ? BIO_new(socket_method) : NULL;
 
-	if (!out)
+	if (!bio)
 		return false;
 	c->bulk = true;
 	c->fd = fd;
 	buf_init(&c->sealed, SEALED_MAX);
-	BIO_set_data(out, c);
-	BIO_set_init(out, 1);
-	SSL_set0_wbio(c->ssl, out);
+	BIO_set_data(bio, c);
+	BIO_set_init(bio, 1);
+	SSL_set_bio(c->ssl, bio, bio);
 	return true;
 }
 
@@ -422,6 +440,9 @@ int64_t tls_read(struct tls_conn *c, const struct iovec *v, int k)
 			}
 			at += (size_t)got;
 			sum += got;
+			/* Another SSL_read() would only learn that the socket is empty, by a system call. */
+			if (c->was_short && !SSL_has_pending(c->ssl))
+				return sum;
 		}
 	return sum;
 }

@@ -599,7 +599,7 @@ struct disk *disk_os_new(struct loop_os *loop, int threads)
 	d->disk.sync_all_from = SYNC_ALL_FROM;
 	for (int i = 0; i < DISK_LANES; i++) {
 		struct lane *lane = &d->lanes[i];
-		int most = i == DISK_LANE_ORDINARY || i == DISK_LANE_BULK ? THREADS_MAX : 1;
+		int most = i == DISK_LANE_BACKGROUND || i == DISK_LANE_DELETE ? 1 : THREADS_MAX;
 
 		lane->disk = d;
 		lane->threads = threads < most ? threads : most;

@@ -5,6 +5,8 @@
  *   large frames  into their places, some with one call: often they are all of one size
  */
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -23,6 +25,7 @@
 #define GUESS_MAX ((1u << 21) - 64)	/* of a buffer for a frame whose length is not known yet */
 #define AT_ONCE 8u			/* frames with one call ... */
 #define AT_ONCE_BYTES (512u << 10)	/* ... and their bytes: what was read first is in the cache still */
+#define NAGLE_BYTES (64u << 10)		/* a sender holds back less than one segment, which is at most this */
 
 static void deliver(struct net_conn *c)
 {
@@ -317,6 +320,18 @@ static uint32_t read_large(struct net_conn *c, bool *ret_more)
 	return got;
 }
 
+/*
+ * A sender with Nagle's algorithm keeps the rest of a frame until its beginning is acknowledged, and the kernel delays
+ * that by 40 ms in the hope of a response. librdkafka 2.0, for one, writes a request over TLS in pieces.
+ */
+static void ask_for_rest(const struct net_conn *c)
+{
+	int on = 1;
+
+	if (c->state == OPEN && !c->unix_socket && c->frame && c->frame_len - c->frame_got < NAGLE_BYTES)
+		(void)setsockopt(c->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
+}
+
 void net_read(struct net_conn *c)
 {
 	uint32_t total = 0;
@@ -329,6 +344,8 @@ void net_read(struct net_conn *c)
 
 		total += direct ? read_large(c, &more) : read_scratch(c, &more);
 	}
+	if (total > 0 && !more)
+		ask_for_rest(c);
 	guard_account(c);
 	c->last_turn = c->delivered - c->turn_from;
 	if (c->tls && c->state == OPEN && c->starved_since == 0 && tls_pending(c->tls))

@@ -11,6 +11,7 @@
 
 #define ROUND_BYTES (1U << 20)		/* one write: io/disk.h */
 #define GROWTH_BLOCKS_MAX 128U
+#define OVERLAP_BYTES (64U << 10)	/* of unfinished rounds; see part_journal_may_begin() */
 
 static struct journal_slot *slot_of(struct part_journal *j, uint32_t slot)
 {
@@ -84,11 +85,37 @@ static int publish_durable(struct part_table *t, const struct journal_replica *r
 	return err;
 }
 
+/* The index in the ring of the round that is being filled, and of its descriptor. */
+static unsigned next_round(const struct part_journal *j)
+{
+	must(j->unfinished < PART_JOURNAL_ROUNDS_MAX);
+	return (j->oldest + j->unfinished) % PART_JOURNAL_ROUNDS_MAX;
+}
+
+bool part_journal_may_begin(struct part_table *t)
+{
+	const struct part_journal *j = t->journal;
+	uint32_t bytes = 0;
+
+	/* Replay stops at a failed round, and would miss all that follow it. */
+	if (j->failure != OK || j->unfinished == PART_JOURNAL_ROUNDS_MAX)
+		return false;
+	for (unsigned i = 0; i < j->unfinished; i++)
+		bytes += j->rounds[(j->oldest + i) % PART_JOURNAL_ROUNDS_MAX].bytes;
+	/* A round repeats what unfinished ones have of its partitions (JOURNAL-1). A busy disk has no time for that. */
+	return bytes < OVERLAP_BYTES;
+}
+
+static void close_descriptors(struct part_table *t, const struct journal_file *f, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		t->disk->calls->close(t->disk, f->descriptors[i]);
+}
+
 static void close_file(struct part_table *t, struct journal_file *f)
 {
-	if (f->file >= 0)
-		t->disk->calls->close(t->disk, f->file);
-	f->file = -1;
+	if (f->writable)
+		close_descriptors(t, f, PART_JOURNAL_ROUNDS_MAX);
 	f->writable = false;
 }
 
@@ -96,6 +123,7 @@ static bool switch_files(struct part_table *t)
 {
 	struct part_journal *j = t->journal;
 
+	must(j->unfinished == 0);
 	if (!j->files[!j->current].writable)
 		return false;
 	close_file(t, &j->files[j->current]);
@@ -111,6 +139,8 @@ static int reserve_record(struct part_table *t, uint32_t bytes)
 	bool fits = f->writable && f->used + j->buffered + bytes <= j->conf.file_bytes;
 
 	if (j->buffered > 0 && (!fits || j->buffered + bytes > ROUND_BYTES - DISK_BLOCK))
+		return E_SHORT;
+	if (!fits && j->unfinished > 0)		/* their syncs still use the descriptors */
 		return E_SHORT;
 	if (!fits && !switch_files(t))
 		return E_NOSPC;
@@ -150,7 +180,7 @@ static int add_tail(struct part_table *t, uint32_t slot, const struct journal_re
 	memcpy(p + sizeof record, name, record.name_bytes);
 	log_journal_seal(p);
 	j->buffered += prefix + copy.bytes;
-	append_replica(&j->round, replica);
+	append_replica(&j->rounds[next_round(j)].replicas, replica);
 	return OK;
 }
 
@@ -186,7 +216,7 @@ static void grow_file(struct part_table *t, struct journal_file *f, uint32_t end
 
 	for (uint32_t i = 0; i < n; i++)
 		blocks[i] = (struct disk_piece){ t->journal->zeros, DISK_BLOCK };
-	(void)t->disk->calls->pwritev(t->disk, f->file, blocks, (int)n, end);
+	(void)t->disk->calls->pwritev(t->disk, f->descriptors[0], blocks, (int)n, end);
 	f->size = end + n * DISK_BLOCK;
 }
 
@@ -197,14 +227,19 @@ bool part_journal_write(struct part_table *t, int *ret_file, int *ret_err)
 	uint32_t start = f->used - f->used % DISK_BLOCK;
 	uint32_t filled = f->used % DISK_BLOCK + j->buffered;
 	uint32_t padded = (filled + DISK_BLOCK - 1) / DISK_BLOCK * DISK_BLOCK;
+	struct journal_round *round = &j->rounds[next_round(j)];
 
-	if (j->round.n == 0)
+	if (round->replicas.n == 0)
 		return false;
-	for (uint32_t i = 0; i < j->round.n; i++)
-		part_journal_note(j, j->current, &j->round.v[i]);
+	must(j->failure == OK);
+	for (uint32_t i = 0; i < round->replicas.n; i++)
+		part_journal_note(j, j->current, &round->replicas.v[i]);
 	memset(j->buffer + filled, 0, padded - filled);
-	*ret_file = f->file;
-	*ret_err = t->disk->calls->pwritev(t->disk, f->file, &(struct disk_piece){ j->buffer, padded }, 1, start);
+	*ret_file = f->descriptors[next_round(j)];
+	*ret_err = t->disk->calls->pwritev(t->disk, *ret_file, &(struct disk_piece){ j->buffer, padded }, 1, start);
+	j->failure = *ret_err;
+	j->unfinished++;
+	round->bytes = j->buffered;
 	if (*ret_err == OK && start + padded > f->size)
 		grow_file(t, f, start + padded);
 	memmove(j->buffer, j->buffer + filled - filled % DISK_BLOCK, filled % DISK_BLOCK);
@@ -213,21 +248,31 @@ bool part_journal_write(struct part_table *t, int *ret_file, int *ret_err)
 	return true;
 }
 
-void part_journal_finish(struct part_table *t, int err, void (*on_failed)(void *ctx, uint32_t slot), void *ctx)
+int part_journal_finish(struct part_table *t, int err, void (*on_failed)(void *ctx, uint32_t slot), void *ctx)
 {
 	struct part_journal *j = t->journal;
+	struct journal_replicas *replicas = &j->rounds[j->oldest].replicas;
 
-	if (err) {			/* replay would stop at this round, so none may follow it */
+	must(j->unfinished > 0);
+	if (err == OK)
+		err = j->failure;	/* replay would stop at the failed round, and miss this one */
+	if (err != OK)
+		j->failure = err;
+	j->oldest = (j->oldest + 1) % PART_JOURNAL_ROUNDS_MAX;
+	j->unfinished--;
+	if (j->failure != OK && j->unfinished == 0) {
 		close_file(t, &j->files[j->current]);
 		j->files[j->current].used = 0;
+		j->failure = OK;
 	}
-	for (uint32_t i = 0; i < j->round.n; i++) {
+	for (uint32_t i = 0; i < replicas->n; i++) {
 		if (err)
-			on_failed(ctx, j->round.v[i].slot);
+			on_failed(ctx, replicas->v[i].slot);
 		else
-			(void)publish_durable(t, &j->round.v[i]);
+			(void)publish_durable(t, &replicas->v[i]);
 	}
-	j->round.n = 0;
+	replicas->n = 0;
+	return err;
 }
 
 /* ---- recycling ---- */
@@ -282,12 +327,18 @@ static void reopen_file(struct part_table *t, unsigned which)
 	f->replicas.n = f->released = 0;
 	f->used = LOG_JOURNAL_RECORDS_AT;
 	log_journal_path(&path, t->log_dir, which);
-	f->writable = t->disk->calls->open(t->disk, path.s, DISK_DIRECT, &f->file) == OK;
+	for (unsigned i = 0; i < PART_JOURNAL_ROUNDS_MAX; i++) {
+		if (t->disk->calls->open(t->disk, path.s, DISK_DIRECT, &f->descriptors[i]) != OK) {
+			close_descriptors(t, f, i);
+			return;
+		}
+	}
+	f->writable = true;
 }
 
 static void rotate_files(struct part_table *t)
 {
-	if (t->journal->files[t->journal->current].replicas.n > 0)
+	if (t->journal->files[t->journal->current].replicas.n > 0 && t->journal->unfinished == 0)
 		(void)switch_files(t);
 }
 
@@ -365,7 +416,8 @@ void part_journal_release(struct part_table *t)
 		mem_free(j->files[which].replicas.v);
 	}
 	log_syncs_release(&j->reset.syncs);
-	mem_free(j->round.v);
+	for (unsigned i = 0; i < PART_JOURNAL_ROUNDS_MAX; i++)
+		mem_free(j->rounds[i].replicas.v);
 	mem_free(j->memory);
 	mem_free(j->slots);
 	mem_free(j);

@@ -2,15 +2,17 @@
  * journal.h - makes small appends of many partitions durable with one sync. Storage process only.
  *
  * A round is part_journal_add() for each partition, part_journal_write(), a sync of the file that it returns, and
- * part_journal_finish(), which advances the partitions' durable offsets. One round is under way at a time. The two
- * files take turns: while one is written, the partitions that the other names are synced in place, and then it is
- * reset. log/journal.h has the invariants.
+ * part_journal_finish(), which advances the partitions' durable offsets. The syncs of several rounds may overlap, but
+ * the rounds are finished in their order. The two files take turns: while one is written, the partitions that the other
+ * names are synced in place, and then it is reset. log/journal.h has the invariants.
  */
 #ifndef PART_JOURNAL_H
 #define PART_JOURNAL_H
 
 #include "log/syncs.h"
 #include "part/part.h"
+
+#define PART_JOURNAL_ROUNDS_MAX 3	/* that are written and not finished */
 
 struct part_journal_conf {
 	uint32_t file_bytes;		/* of each file */
@@ -41,18 +43,24 @@ int part_slot_recover_journaled(struct part_table *t, uint32_t slot, bool truste
 				struct part_journaled *journaled) MUST_CHECK;
 void part_journal_mark_replayed(struct part_table *t, uint32_t slot);
 
+/* Whether another round may begin. That is always so when all rounds are finished. */
+bool part_journal_may_begin(struct part_table *t);
 /*
  * Takes what is not durable yet into the round. OK, also if there is nothing. E_AGAIN: the partition is locked, and the
- * caller is woken. E_SHORT: the round is full. E_NOSPC (both files are full) and any other error: sync the partition
- * in place. That includes E_LIMIT: it is more than tail_bytes, which is at most that of the configuration.
+ * caller is woken. E_SHORT: the round is full, or the file is and has unfinished rounds. E_NOSPC (both files are full)
+ * and any other error: sync the partition in place. That includes E_LIMIT: it is more than tail_bytes, which is at most
+ * that of the configuration.
  */
 int part_journal_add(struct part_table *t, uint32_t slot, uint32_t tail_bytes) MUST_CHECK;
 /* False: the round is empty, and over. Otherwise sync *ret_file unless *ret_err, and call part_journal_finish(). */
 bool part_journal_write(struct part_table *t, int *ret_file, int *ret_err);
-/* If the write or sync failed, on_failed is called for each partition of the round, to sync it in place. */
-void part_journal_finish(struct part_table *t, int err, void (*on_failed)(void *ctx, uint32_t slot), void *ctx);
+/*
+ * Ends the oldest round. If its write or sync failed, or that of a round that overlaps it, on_failed is called for each
+ * of its partitions, to sync it in place, and that error is returned.
+ */
+int part_journal_finish(struct part_table *t, int err, void (*on_failed)(void *ctx, uint32_t slot), void *ctx);
 
-/* Between rounds. Resets files that are not needed; with `rotate`, closes the current one if the other is free. */
+/* Resets files that are not needed. With `rotate`, closes the current one if the other is free and no round is open. */
 void part_journal_recycle(struct part_table *t, bool rotate);
 /*
  * The same for one file, without waiting for the device. If it returns true, call part_journal_write_reset(), which may

@@ -55,8 +55,6 @@ int part_journal_open(struct part_table *t, const struct part_journal_conf *conf
 	t->journal = mem_alloc(sizeof *t->journal);
 	t->journal->conf = *conf;
 	rng_init(&t->journal->rng, conf->seed);
-	for (unsigned which = 0; which < LOG_JOURNAL_FILES; which++)
-		t->journal->files[which].file = -1;
 	part_counts(t, &counts);
 	for (uint32_t i = 0, end; i < found.n; i = end) {
 		end = log_journal_replica_end(&found, i);

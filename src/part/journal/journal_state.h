@@ -23,7 +23,9 @@ struct journal_replicas {
 
 struct journal_file {
 	bool writable;			/* otherwise it is closed, and waits to be reset */
-	int file;			/* -1: not open */
+	/* Open while it is writable. Linux reports a failed writeback only once to each descriptor, so of two syncs
+	 * that shared one, that whose records were lost might succeed. */
+	int descriptors[PART_JOURNAL_ROUNDS_MAX];
 	uint64_t nonce;
 	uint32_t used, size;		/* bytes */
 	struct journal_replicas replicas;
@@ -33,6 +35,11 @@ struct journal_file {
 struct journal_slot {
 	uint32_t index[LOG_JOURNAL_FILES];	/* into each file's replicas; a hint */
 	struct journal_replica unpublished;	/* durable, but the partition was locked; end is 0 if there is none */
+};
+
+struct journal_round {
+	struct journal_replicas replicas;
+	uint32_t bytes;			/* of its records, once it is written */
 };
 
 struct journal_reset {
@@ -54,7 +61,10 @@ struct part_journal {
 	uint8_t *zeros;			/* a block */
 	uint8_t *buffer;		/* the used part of the file's last block, then the records of the round */
 	uint32_t buffered;		/* bytes of those records */
-	struct journal_replicas round;
+	/* A ring: the rounds that are written and not finished, then the one that is being filled. */
+	struct journal_round rounds[PART_JOURNAL_ROUNDS_MAX];
+	unsigned oldest, unfinished;
+	int failure;			/* of an unfinished round, or of one that overlapped those */
 	struct journal_reset reset;	/* from part_journal_begin_reset() to its end */
 };
 

@@ -329,6 +329,73 @@ static void append(uint32_t slot, uint64_t segment_bytes, int64_t ts)
 	append_with(slot, (struct part_conf){ .segment_bytes = segment_bytes, .index_interval_bytes = 4096 }, ts);
 }
 
+/* Returns the sync of the journal that begins for it, which is then the caller's to end; NULL: none begins. */
+static struct disk_op *append_after(uint64_t us)
+{
+	the.now_us += us;
+	append_with(0, (struct part_conf){ .segment_bytes = 1 << 20, .durability = PART_QUORUM }, wall(NULL));
+	storage_wake(&the.env);
+	(void)the.hook(the.hook_ctx);
+	struct disk_op *op = the.ops;
+
+	if (!op || op->lane != DISK_LANE_JOURNAL)
+		return NULL;
+	the.ops = op->next;
+	return op;
+}
+
+/* Returns the offset below which the partition is durable then. */
+static int64_t end_sync(struct disk_op *op, int err)
+{
+	struct part_view v;
+
+	op->done(op, err);
+	cr_assert_eq(part_view(the.env.table, 0, &(struct uuid){ { 1 } }, &v), OK);
+	return v.durable;
+}
+
+/* Returns the end of the log. */
+static int64_t start_with_syncs_of_30_ms(void)
+{
+	struct disk_op *first;
+
+	up();
+	run_for(1000000);
+	while (!(first = append_after(0)))
+		finish_disk_ops();
+	the.now_us += 30000;
+	return end_sync(first, OK);
+}
+
+Test(storage, slow_syncs_of_the_journal_overlap_evenly_and_count_in_their_order)
+{
+	int64_t end = start_with_syncs_of_30_ms();
+	struct disk_op *first = append_after(0);
+
+	cr_assert_null(append_after(0), "it waits for a third of a sync");
+	struct disk_op *second = append_after(10000), *third = append_after(10000);
+
+	cr_assert(first && second && third);
+	cr_assert(first->file != second->file && second->file != third->file && third->file != first->file);
+	cr_assert_null(append_after(10000), "three at most");
+	cr_expect_eq(end_sync(second, OK), end);
+	cr_expect_eq(end_sync(first, OK), end + 3);
+	cr_expect_eq(end_sync(third, OK), end + 4);
+}
+
+Test(storage, a_failed_sync_of_the_journal_fails_those_that_overlap_it)
+{
+	int64_t end = start_with_syncs_of_30_ms();
+	struct disk_op *first = append_after(0), *second = append_after(10000), *third = append_after(10000);
+
+	the.dir_err = E_IO;	/* lets it log */
+	cr_expect_eq(end_sync(second, E_IO), end);
+	cr_expect_eq(end_sync(first, OK), end);
+	cr_expect_eq(end_sync(third, OK), end);
+	the.dir_err = OK;
+	cr_expect_gt(count_pending_syncs(DISK_LANE_ORDINARY), 0, "the partition is synced in place");
+}
+
 Test(storage, retention_reads_no_directory_on_the_loop)
 {
 	up();
