@@ -11,5 +11,5 @@ if HAVE_NGHTTP2
 bench_coord_gen_SOURCES += %D%/coord/etcd.c
 bench_coord_gen_CPPFLAGS += -DHAVE_NGHTTP2
 endif
-EXTRA_DIST += %D%/tls %D%/tiered %D%/backup %D%/with_minio.py %D%/kafka_tools.py %D%/regress_rows.py
+EXTRA_DIST += %D%/tls %D%/tiered %D%/backup %D%/with_minio.py %D%/kafka_tools.py %D%/production.py %D%/regress_rows.py
 dist_noinst_SCRIPTS += %D%/bench %D%/neighbours %D%/mirror %D%/regress %D%/scrape %D%/write-cost %D%/roles

@@ -65,18 +65,28 @@ class System:
         self.port = free_port()
         self.bootstrap = ",".join(f"127.0.0.{i}:{self.port}" for i in self.brokers)
         self.processes: list[subprocess.Popen[bytes]] = []
+        self.variables: dict[str, str] = {}     # added to the servers' environment
 
-    def spawn(self, command: list[str]) -> subprocess.Popen[bytes]:
-        with open(f"{self.dir}/log", "ab") as log:
-            process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+    def spawn(self, command: list[str], stdin: str = "") -> subprocess.Popen[bytes]:
+        with open(f"{self.dir}/log", "ab") as log, tempfile.TemporaryFile() as given:
+            given.write(stdin.encode())
+            given.seek(0)
+            process = subprocess.Popen(command, stdin=given, stdout=log, stderr=log, env=os.environ | self.variables,
                                        start_new_session=True)
         self.processes.append(process)
         return process
 
+    def connect(self, broker: int, timeout: float) -> contextlib.AbstractContextManager[Any]:
+        return socket.create_connection((f"127.0.0.{broker}", self.port), timeout)
+
+    def client_settings(self, client: str) -> dict[str, str]:
+        """What "librdkafka" or "java" needs besides the bootstrap servers."""
+        return {}
+
     def call(self, broker: int, request: Any, timeout: float) -> bytes:
         """Sends a request of kafka-python's over a new connection, and returns the body of the response."""
         frame = struct.pack(">hhih5s", request.API_KEY, request.API_VERSION, 0, 5, b"bench") + request.encode()
-        with socket.create_connection((f"127.0.0.{broker}", self.port), timeout) as s, s.makefile("rb") as stream:
+        with self.connect(broker, timeout) as s, s.makefile("rb") as stream:
             s.sendall(struct.pack(">i", len(frame)) + frame)
             return stream.read(struct.unpack(">i", stream.read(4))[0])[4:]
 
@@ -196,11 +206,18 @@ class Kafka(System):
         self.java = ["java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
                      "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", class_path]
         self.nodes: dict[int, subprocess.Popen[bytes]] = {}
+        self.protocol = "PLAINTEXT"
+
+    def more_settings(self, node: int) -> dict[str, str]:
+        return {}
+
+    def format_options(self) -> list[str]:
+        return []
 
     def start(self) -> float:
         """Creating is formatting the directories and starting the nodes, until each broker lists all."""
         began, port = time.monotonic(), free_port()
-        roles = {i: ("broker", f"PLAINTEXT://127.0.0.{i}:{self.port}") for i in BROKERS}
+        roles = {i: ("broker", f"{self.protocol}://127.0.0.{i}:{self.port}") for i in BROKERS}
         roles |= {10 + i: ("controller", f"CONTROLLER://127.0.0.{i}:{port}") for i in BROKERS}
         voters = ",".join(f"{10 + i}@127.0.0.{i}:{port}" for i in BROKERS)
         if self.combined:
@@ -211,8 +228,10 @@ class Kafka(System):
                 f.write(f"process.roles={role}\nnode.id={node}\nlisteners={listener}\nlog.dirs={self.dir}/{node}\n"
                         f"controller.listener.names=CONTROLLER\ncontroller.quorum.voters={voters}\n"
                         f"broker.rack=zone-{node % 3}\noffsets.topic.replication.factor={len(self.brokers)}\n")
+                f.writelines(f"{name}={value}\n" for name, value in self.more_settings(node).items())
         for process in [self.spawn([*self.java, "kafka.tools.StorageTool", "format", "-t", "bW9sZGF1LWZhaWxvdmVyLg",
-                                    "-c", f"{self.dir}/{node}.properties"]) for node in roles]:
+                                    "-c", f"{self.dir}/{node}.properties", *self.format_options()])
+                        for node in roles]:
             if process.wait() != 0:
                 raise RuntimeError("Kafka could not format its directories")
         for node in roles:

@@ -15,9 +15,12 @@ METRICS = [("records_per_s", "records/s"), ("cores", "server CPU, cores"), ("cpu
            ("memory_mb", "memory, MB"), ("p50_ms", "p50, ms"), ("p99_ms", "p99, ms"), ("max_ms", "max, ms")]
 # colour and marker
 SERIES = {"Moldau": ("#0072b2", "o"), "Moldau, replicated": ("#009e73", "D"), "Kafka": ("#d55e00", "s"),
-          "Kafka, flush.messages=1": ("#cc79a7", "^")}
+          "Kafka, flush.messages=1": ("#cc79a7", "^"), "Moldau in plaintext": ("#56b4e9", "v")}
+PLAINTEXT = "moldau in plaintext"   # the name of that system in a run with --production
+SECURITY_CPU_MAX = 1.25
 TARGET_COLUMNS = {"p99": "p99 (≤ 1)", "memory": "memory (≤ 1/20)", "throughput": "records/s (≥ 1)",
-                  "throughput_replicated": "records/s, replicated (≥ 2)"}
+                  "throughput_replicated": "records/s, replicated (≥ 2)",
+                  "security_cpu": f"CPU / own in plaintext (≤ {SECURITY_CPU_MAX})"}
 TOOL_FIGURES = [("end_to_end", "mean_ms", "EndToEndLatency: mean, ms"),
                 ("end_to_end", "p99_ms", "EndToEndLatency: p99, ms"),
                 ("steady", "p99_ms", "ProducerPerformance, 10,000/s, 100 partitions: p99, ms"),
@@ -56,7 +59,10 @@ def check_targets(results: Result) -> list[Result]:
         targets.append({"workload": label, "target": name, "ratio": round(ratio, 3), "met": met, **more})
 
     for label, rows in by_workload(results).items():
-        ours, unsynced, kafka, _ = (rows.get(series) for series in SERIES)
+        ours, unsynced, kafka, _, plaintext = (rows.get(series) for series in SERIES)
+        if ours and plaintext:
+            ratio = ours["cpu_us"] / plaintext["cpu_us"]
+            add(label, "security_cpu", ratio, ratio <= SECURITY_CPU_MAX)
         if not ours or not kafka:
             continue
         ratios = {key: ours[key] / max(kafka[key], 1e-9) for key, _ in METRICS}
@@ -121,6 +127,10 @@ def notes(results: Result) -> list[str]:
     lines += [f"Kafka with {warmup['replicas']} of each node was warmed up for {warmup['seconds']} s, and its CPU time "
               f"for a record was {'' if warmup['steady'] else 'NOT yet '}steady then."
               for warmup in results.get("jvm_warmups", [])]
+    if results.get("production"):
+        lines.append("Both systems had TLS for clients and between brokers, SCRAM and ACLs. Moldau took backups.")
+    if results.get("sync_delay_ms"):
+        lines.append(f"Every sync of both systems took {results['sync_delay_ms']:g} ms longer.")
     if results["disk_mb_per_s"]:
         lines.append(f"The disk makes {results['disk_mb_per_s']:,} MB/s durable, for all replicas together; "
                      f"{DISK_SHARE} of that also meets the target of the default durability.")

@@ -1,7 +1,9 @@
-// Load BOOTSTRAP TOPIC RATE WARMUP_SECONDS SECONDS PASSES - the counterpart of load.c for Kafka's Java clients.
+// Load BOOTSTRAP TOPIC RATE WARMUP_SECONDS SECONDS PASSES [NAME VALUE]...
+// The counterpart of load.c for Kafka's Java clients.
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -29,13 +31,12 @@ public class Load {
 	volatile boolean stopping;
 	long sent, measured, maxUs;
 
-	Load(String bootstrap, String topic) {
+	Load(Map<String, Object> settings, String topic) {
 		this.topic = topic;
 		new Random(1).nextBytes(noise);
-		producer = new KafkaProducer<>(Map.<String, Object>of("bootstrap.servers", bootstrap),
-			new ByteArraySerializer(), new ByteArraySerializer());
-		consumer = new KafkaConsumer<>(Map.<String, Object>of("bootstrap.servers", bootstrap, "group.id", topic,
-			"auto.offset.reset", "earliest"), new ByteArrayDeserializer(), new ByteArrayDeserializer());
+		producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer());
+		settings.putAll(Map.of("group.id", topic, "auto.offset.reset", "earliest"));
+		consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
 	}
 
 	static long nowUs() {
@@ -152,7 +153,11 @@ public class Load {
 	}
 
 	public static void main(String[] args) throws InterruptedException {
-		new Load(args[0], args[1]).run(Long.parseLong(args[2]), Long.parseLong(args[3]), Long.parseLong(args[4]),
+		var settings = new HashMap<String, Object>(Map.of("bootstrap.servers", args[0]));
+
+		for (int i = 6; i < args.length; i += 2)
+			settings.put(args[i], args[i + 1]);
+		new Load(settings, args[1]).run(Long.parseLong(args[2]), Long.parseLong(args[3]), Long.parseLong(args[4]),
 			Integer.parseInt(args[5]));
 	}
 }

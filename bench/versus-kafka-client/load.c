@@ -1,7 +1,8 @@
 /*
  * load.c - the client of bench/versus-kafka: an idempotent librdkafka producer and a consumer group, otherwise default.
  *
- * usage: load BOOTSTRAP TOPIC RATE WARMUP_SECONDS SECONDS PASSES      RATE 0: as fast as possible
+ * usage: load BOOTSTRAP TOPIC RATE WARMUP_SECONDS SECONDS PASSES [NAME VALUE]...
+ * RATE 0 is as fast as possible. The names and values are further settings of both clients.
  * Each pass prints "begin" before its records, "end" once all are read back and checked, and then a JSON object.
  */
 #include <librdkafka/rdkafka.h>
@@ -42,16 +43,22 @@ static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *message, v
 }
 
 /* settings: names and values, then NULL. */
-static rd_kafka_t *open_client(rd_kafka_type_t type, const char *const *settings)
+static bool configure(rd_kafka_conf_t *conf, const char *const *settings, char *error, size_t error_cap)
+{
+	while (*settings && rd_kafka_conf_set(conf, settings[0], settings[1], error, error_cap) == RD_KAFKA_CONF_OK)
+		settings += 2;
+	return !*settings;
+}
+
+static rd_kafka_t *open_client(rd_kafka_type_t type, const char *const *common, const char *const *settings)
 {
 	rd_kafka_conf_t *conf = rd_kafka_conf_new();
 	char error[512] = "";
+	bool is_valid = configure(conf, common, error, sizeof error) && configure(conf, settings, error, sizeof error);
 
-	while (*settings && rd_kafka_conf_set(conf, settings[0], settings[1], error, sizeof error) == RD_KAFKA_CONF_OK)
-		settings += 2;
 	if (type == RD_KAFKA_PRODUCER)
 		rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
-	rd_kafka_t *client = *settings ? NULL : rd_kafka_new(type, conf, error, sizeof error);
+	rd_kafka_t *client = is_valid ? rd_kafka_new(type, conf, error, sizeof error) : NULL;
 
 	if (!client) {
 		fprintf(stderr, "load: %s\n", error);
@@ -173,13 +180,13 @@ static void run_pass(rd_kafka_t *producer, rd_kafka_topic_t *topic, long rate, l
 
 int main(int argc, char **argv)
 {
-	if (argc != 7)
+	if (argc < 7 || argc % 2 == 0)
 		return 2;
-	const char *topic = argv[2];
+	const char *topic = argv[2], *const *common = (const char *const *)argv + 7;
 	long rate = strtol(argv[3], NULL, 10), seconds = strtol(argv[5], NULL, 10);
-	rd_kafka_t *producer = open_client(RD_KAFKA_PRODUCER, (const char *[]){
+	rd_kafka_t *producer = open_client(RD_KAFKA_PRODUCER, common, (const char *[]){
 		"bootstrap.servers", argv[1], "enable.idempotence", "true", NULL });
-	rd_kafka_t *consumer = open_client(RD_KAFKA_CONSUMER, (const char *[]){
+	rd_kafka_t *consumer = open_client(RD_KAFKA_CONSUMER, common, (const char *[]){
 		"bootstrap.servers", argv[1], "group.id", topic, "auto.offset.reset", "earliest", NULL });
 	rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1);
 	rd_kafka_topic_t *handle = rd_kafka_topic_new(producer, topic, NULL);
