@@ -110,6 +110,24 @@ static void note_offsets_ahead(struct backup_restore *r)
 			       advice);
 }
 
+bool restore_shortens_history(const struct backup_restore *r)
+{
+	bool continues = r->target.is_known && !r->topic && !r->is_clone && r->target.interval_ms > 0;
+
+	return continues && r->target.retention_ms < r->source.snapshot.retention_ms;
+}
+
+static void compare_backups(struct backup_restore *r)
+{
+	if (r->target.is_known && !r->topic && !r->is_clone && r->target.interval_ms <= 0)
+		restore_add_difference(r, "backups_end", "This cluster has no backup.interval.ms, so it makes no "
+							 "backups. Set it on every broker.");
+	if (restore_shortens_history(r))
+		restore_add_difference(r, "backup_retention_shorter",
+				       "backup.retention.ms is %lld here, and was %lld. Older points will be deleted.",
+				       (long long)r->target.retention_ms, (long long)r->source.snapshot.retention_ms);
+}
+
 void restore_list_differences(struct backup_restore *r)
 {
 	const struct backup_source *s = &r->source;
@@ -132,6 +150,12 @@ void restore_list_differences(struct backup_restore *r)
 	if (s->until_ms > 0 && s->at_ms == s->until_ms)
 		restore_add_difference(r, "earlier_point", "The topic is compacted, so it is taken from the last point "
 							   "before that time.");
+	if (r->oldest_left_out + r->newest_left_out > 0)
+		restore_add_difference(r, "until_leaves_out",
+				       "--until leaves out %lld offsets that the topic had at that time: retention has "
+				       "deleted them since, or they follow a record with a later timestamp. --at with "
+				       "the same time brings them back.",
+				       (long long)(r->oldest_left_out + r->newest_left_out));
 	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		if (t->is_selected)
 			compare_topic(r, t);
@@ -143,4 +167,5 @@ void restore_list_differences(struct backup_restore *r)
 	}
 	compare_access(r);
 	compare_retention(r);
+	compare_backups(r);
 }

@@ -146,18 +146,16 @@ static bool plan_topic(struct backup_restore *r)
 {
 	struct backup_source *s = &r->source;
 	struct source_topic *topic = survey_topic(r);
-	bool has_point = false;
 
-	for (uint32_t i = 0; topic && topic->is_torn && i < s->snapshots.n; i++)
-		has_point |= backup_name_is_point(s->snapshots.v[i].name) &&
-			     backup_name_time_ms(s->snapshots.v[i].name) <= s->until_ms;
-	if (has_point && s->at_ms <= 0) {
+	if (topic && topic->is_torn && s->at_ms <= 0 && backup_has_point_before(s, s->until_ms)) {
 		s->at_ms = s->until_ms;
 		topic = load_snapshot(r, (struct tier_name){ 0, 0 }) ? survey_topic(r) : NULL;
 	}
 	if (topic && topic->is_torn)
 		backup_note_fault(s, topic, 0,
 				  "compaction has removed values of that time, which later ones had replaced");
+	if (topic && s->until_ms > 0)
+		return restore_compare_until(r, topic);
 	return topic != NULL;
 }
 
@@ -199,6 +197,14 @@ static bool plan_whole_restore(struct backup_restore *r)
 	r->has_shown_differences = true;
 	if (s->faults > 0 && !r->accepts_loss)
 		return backup_fail(s, HINT_LOSS, "records of the backup are missing or damaged");
+	/* That retention has taken the oldest records since is normal, and only noted. */
+	if (r->newest_left_out > 0 && !r->accepts_loss)
+		return backup_fail(s, "Give --at instead of --until. With --accept-loss, the rest is restored.",
+				   "--until would leave out the last records that the topic had at that time");
+	/* The points that a second try needs would be gone within seconds. */
+	if (restore_shortens_history(r) && !r->accepts_shorter_retention && !r->has_begun)
+		return backup_fail(s, "Raise it on every broker, or add --accept-shorter-retention.",
+				   "this cluster's backup.retention.ms is shorter than the original's");
 	return true;
 }
 
@@ -232,6 +238,7 @@ static bool begin(struct backup_restore *r, bool is_final)
 		.is_pinned = is_final && backup_is_point(s),
 		.snapshot_sequence = (int64_t)s->name.version,
 		.snapshot_random = (int64_t)s->name.random,
+		.time_option = restore_time_option(r),
 		.producer_base = has_own_range ? 0 : s->snapshot.producer_base + PRODUCER_MARGIN,
 	};
 
@@ -284,6 +291,9 @@ static bool create_topic(struct backup_restore *r, const struct source_topic *t)
 		.ends_n = n,
 		.indexes = mem_alloc((size_t)n * sizeof *download.indexes),
 		.indexes_n = t->is_in_point ? n : 0,
+		.point_sequence = t->is_in_point ? (int64_t)s->name.version : 0,
+		.point_random = t->is_in_point ? (int64_t)s->name.random : 0,
+		.time_option = restore_time_option(r),
 	};
 
 	for (int32_t p = 0; p < n; p++) {
@@ -489,17 +499,17 @@ static bool await_store(struct backup_source *s, uint64_t old_counter)
 /* ---- the whole ---- */
 
 /* The backup is read again once the original can no longer change it. */
-static bool take_store(struct backup_restore *r, bool resumes)
+static bool take_store(struct backup_restore *r)
 {
 	struct backup_source *s = &r->source;
 	int64_t since_ms = s->port->now_ms(s->port->ctx);
 	struct tier_name newest = { .version = UINT64_MAX };
 
-	if (!resumes && !backup_read_claims(s, &newest))
+	if (!r->has_begun && !backup_read_claims(s, &newest))
 		return false;
 	if (!plan_whole_restore(r))
 		return false;
-	if (!resumes && !r->is_forced && !backup_watch_claims(s, newest, since_ms))
+	if (!r->has_begun && !r->is_forced && !backup_watch_claims(s, newest, since_ms))
 		return false;
 	if (!begin(r, false))
 		return false;
@@ -522,9 +532,9 @@ static bool restore_access(struct backup_restore *r)
 }
 
 /* Access is set before a topic is released. */
-static bool restore_cluster(struct backup_restore *r, bool resumes)
+static bool restore_cluster(struct backup_restore *r)
 {
-	if (!r->is_clone && !take_store(r, resumes))
+	if (!r->is_clone && !take_store(r))
 		return false;
 	if (!plan_whole_restore(r))
 		return false;
@@ -569,12 +579,16 @@ static bool restore_topic(struct backup_restore *r)
 
 	if (!await_last_point(r))
 		return false;
+	if (!restore_resume_topic(r))
+		return false;
 	if (!plan_whole_restore(r))
 		return false;
 	if (!create_topics(r))
 		return false;
 	for (topic = r->source.topics; !is_restored(topic);)
 		topic++;
+	if (!restore_check_topic(r, topic))
+		return false;
 	if (!restore_topic_acls(r, topic))
 		return false;
 	if (r->offsets.n > 0 && !commit_offsets(r))
@@ -618,19 +632,20 @@ bool backup_restore(struct backup_restore *r)
 		.enforces_acls = state.enforces_acls,
 		.allows_without_acl = state.allows_without_acl,
 		.brokers = state.brokers,
+		.interval_ms = state.interval_ms,
+		.retention_ms = state.retention_ms,
 	};
 	if (r->topic)
 		return restore_topic(r);
-	bool has_begun = uuid_eq(&state.source_id, &s->id) && state.is_clone == r->is_clone;
-
-	if (has_begun && !state.is_restoring)
+	r->has_begun = uuid_eq(&state.source_id, &s->id) && state.is_clone == r->is_clone;
+	if (r->has_begun && !restore_resume_cluster(r, &state))
+		return false;
+	if (r->has_begun && !state.is_restoring)
 		return add_users(r, &state);
-	if (!has_begun && !state.is_empty)
+	if (!r->has_begun && !state.is_empty)
 		return backup_fail(s, "Make a new one, and keep clients away from it. --topic restores one topic.",
 				   "the cluster is not new: it has or had topics");
-	if (has_begun && state.is_pinned)
-		r->pinned = (struct tier_name){ (uint64_t)state.snapshot_sequence, (uint64_t)state.snapshot_random };
-	return restore_cluster(r, has_begun);
+	return restore_cluster(r);
 }
 
 void backup_restore_release(struct backup_restore *r)

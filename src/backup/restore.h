@@ -17,21 +17,25 @@ struct backup_difference {		/* between the point and what the cluster gets */
 struct backup_target {			/* the cluster; all zero in a dry run */
 	bool is_known, has_points, enforces_acls, allows_without_acl;
 	int32_t brokers;
+	int64_t interval_ms, retention_ms;	/* of its own backups */
 };
 
 struct backup_restore {			/* zero but for these first members */
 	struct backup_source source;
 	const char *key;		/* backup.secrets.key; may be NULL */
 	const char *topic, *new_name;	/* NULL: the whole cluster; the same name */
-	bool is_clone, is_forced, accepts_loss;
+	const char *time_option;	/* such as "--at 1h", as it was typed; NULL: there is none */
+	bool is_clone, is_forced, accepts_loss, accepts_shorter_retention;
 
 	struct tier_name pinned;	/* the point of an earlier run; zero: there was none */
 	struct backup_target target;
 	struct backup_nodes nodes, users;
 	struct backup_offsets offsets;
 	uint32_t groups;		/* that have an offset in a selected topic */
+	int64_t oldest_left_out, newest_left_out;	/* offsets that --at would bring, and --until does not */
 	struct backup_difference *differences;
 	uint32_t differences_n;
+	bool has_begun;			/* an earlier run has begun to restore the whole cluster */
 	bool has_shown_differences;
 	bool was_finished;		/* by an earlier run, so this one has only added the users */
 };

@@ -274,6 +274,14 @@ static struct tier_name choose_snapshot(const struct backup_source *s)
 	return best;
 }
 
+bool backup_has_point_before(const struct backup_source *s, int64_t time_ms)
+{
+	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++)
+		if (backup_name_is_point(o->name) && backup_name_time_ms(o->name) <= time_ms)
+			return true;
+	return false;
+}
+
 static int64_t find_complete_ms(const struct backup_source *s)
 {
 	int64_t ms = s->snapshot.age_ms >= 0 ? s->snapshot.time_ms - s->snapshot.age_ms : -1;

@@ -100,6 +100,7 @@ void backup_sleep(const struct backup_source *s, int ms);
 bool backup_find_ids(struct backup_source *s, struct uuid *ret, uint32_t max, uint32_t *ret_n);
 /* Fills only `snapshots`. */
 bool backup_list_snapshots(struct backup_source *s);
+bool backup_has_point_before(const struct backup_source *s, int64_t time_ms);
 /* name zero: by at_ms. It replaces the one before. */
 bool backup_load_snapshot(struct backup_source *s, struct tier_name name);
 /* Of the selected topics. Missing objects count as faults; a newer format and a failing store are errors. */

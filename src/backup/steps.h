@@ -31,8 +31,24 @@ bool restore_commit_group(struct backup_source *s, const struct backup_offset *v
 /* For a single topic that exists in the cluster, and is not released yet. */
 bool restore_topic_acls(struct backup_restore *r, const struct source_topic *topic);
 
+/* ---- resume.c ---- */
+
+struct str restore_time_option(const struct backup_restore *r);
+/* Both set r->pinned to the point of an earlier run, and fail if this run asks for another. */
+bool restore_resume_cluster(struct backup_restore *r, const struct describe_backup_response *state);
+bool restore_resume_topic(struct backup_restore *r);
+/* Fails unless the cluster is restoring the single topic to the ends of this plan. */
+bool restore_check_topic(struct backup_restore *r, const struct source_topic *t);
+
+/* ---- until.c ---- */
+
+/* Sets oldest_left_out and newest_left_out. */
+bool restore_compare_until(struct backup_restore *r, const struct source_topic *t);
+
 /* ---- differences.c ---- */
 
+/* The restored cluster would continue the backup, and expire points that the original would have kept. */
+bool restore_shortens_history(const struct backup_restore *r);
 void restore_add_difference(struct backup_restore *r, const char *kind, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 /* Replaces the list by what follows from the plan and the target. */

@@ -399,6 +399,8 @@ int meta_backups_apply(struct meta *m, const struct meta_change *c)
 	struct meta_backups *b = m->backups = m->backups ? m->backups : mem_alloc(sizeof *b);
 	uint32_t at = lower_bound(b, c->path);
 
+	if (str_is(c->path, META_BACKUP_PATH))
+		b->state.time_option = STR("");	/* it points into the node that is freed */
 	if (meta_backup_find(m, c->path)) {
 		mem_free(b->nodes[at]);
 		memmove((void *)(b->nodes + at), (void *)(b->nodes + at + 1), (--b->n - at) * pointer);

@@ -6,6 +6,8 @@
 #include "tools/admin/cluster_admin.h"
 #include "wire/kafka_error.h"
 
+#define FUTURE_MS 60000		/* clocks differ; time zones differ by more */
+
 /* options: moldau-restore.1 */
 static const struct cli_option options[] = {
 	{ "config", true, "FILE", "a file with the store's settings, such as a broker's" },
@@ -16,6 +18,7 @@ static const struct cli_option options[] = {
 	{ "clone", false, NULL, "make a second cluster, which never changes the original's objects" },
 	{ "force", false, NULL, "do not wait to see whether the original still runs" },
 	{ "accept-loss", false, NULL, "go on without the records of missing or damaged objects" },
+	{ "accept-shorter-retention", false, NULL, "go on although this cluster keeps its backup for less long" },
 	{ "topic", true, "NAME", "only this topic, also a deleted one, into a running cluster" },
 	{ "as", true, "NEW", "with --topic: under this name" },
 	{ "until", true, "TIME", "with --topic: without later records; ISO 8601, or such as 15m for that long ago" },
@@ -189,6 +192,24 @@ static bool find_own_backup(struct kc *cluster, const struct backup_restore *r, 
 	return r->topic || !uuid_is_zero(ret);
 }
 
+/* A local time without its zone is read as UTC. East of it that lies ahead, and would silently mean the newest point. */
+static bool check_time(struct backup_source *s)
+{
+	int64_t asked_ms = s->at_ms > 0 ? s->at_ms : s->until_ms, now_ms = backup_wall_ms();
+	char asked[BACKUP_TIME_BYTES], now[BACKUP_TIME_BYTES];
+
+	if (asked_ms <= now_ms + FUTURE_MS)
+		return true;
+	backup_time(now_ms, now);
+	if (!backup_list_snapshots(s))
+		return false;
+	for (uint32_t i = 0; i < s->snapshots.n; i++)	/* the brokers' clocks may have been ahead of this one */
+		if (backup_name_time_ms(s->snapshots.v[i].name) + FUTURE_MS >= asked_ms)
+			return true;
+	return backup_fail(s, "A time without a zone is UTC. Add your zone, as in 10:30+01:00, or give such as 15m.",
+			   "%s is in the future; it is %s now", backup_time(asked_ms, asked), now);
+}
+
 static bool run_restore(struct backup_session *session, struct backup_restore *r, bool is_dry_run)
 {
 	struct uuid own;
@@ -197,6 +218,8 @@ static bool run_restore(struct backup_session *session, struct backup_restore *r
 	if (!backup_choose(session, &r->source, has_own ? &own : NULL))
 		return false;
 	r->source.at_ms = cli_time(session->cli, "at", 0);
+	if (!check_time(&r->source))
+		return false;
 	return is_dry_run ? backup_plan_restore(r) : backup_restore(r);
 }
 
@@ -224,7 +247,12 @@ int cmd_restore(int argc, char **argv)
 		if (!session.cluster)
 			return status;
 	}
+	const char *time_name = cli_has(&c, "until") ? "until" : "at";
+	char time_option[64];
+
+	snprintf(time_option, sizeof time_option, "--%s %s", time_name, cli_value(&c, time_name, ""));
 	struct backup_restore r = {
+		.time_option = cli_has(&c, time_name) ? time_option : NULL,
 		.source = { .until_ms = cli_time(&c, "until", -1) },
 		.key = session.key,
 		.topic = cli_value(&c, "topic", NULL),
@@ -232,6 +260,7 @@ int cmd_restore(int argc, char **argv)
 		.is_clone = cli_has(&c, "clone"),
 		.is_forced = cli_has(&c, "force"),
 		.accepts_loss = cli_has(&c, "accept-loss"),
+		.accepts_shorter_retention = cli_has(&c, "accept-shorter-retention"),
 	};
 
 	status = CLI_OK;

@@ -112,6 +112,7 @@ static bool spawn_command(struct restore_command *command, const struct control 
 		argv[n++] = "--force";
 	if (json_is_true(restore_get_accept_loss(restore)))
 		argv[n++] = "--accept-loss";
+	argv[n++] = "--accept-shorter-retention";	/* it has the original's, unless the request names another */
 	if (shm_mkdir(command->directory) != OK)
 		return false;
 	if (!write_settings(store, build_store_settings(control, restore)))

@@ -37,6 +37,11 @@ static struct str copy_path(struct control *x, const struct meta_backup_node *no
 	return control_text(x, "", node->path, "");
 }
 
+static struct str copy_text(struct control *x, struct str text)
+{
+	return text.len > 0 ? control_text(x, "", text, "") : STR("");
+}
+
 static bool is_empty(const struct meta *m)
 {
 	return !has_own_topics(m) && !m->backups && m->tiers_n == 0 && meta_tier_owner(m)->claim.counter == 0 &&
@@ -56,6 +61,10 @@ static struct describe_backup_response_download describe_download(struct control
 		download = (struct backup_download){ .ends_n = 0 };
 	d.ends = download.ends;
 	d.ends_n = download.ends_n;
+	d.point_sequence = download.point_sequence;
+	d.point_random = download.point_random;
+	d.time_option = copy_text(x, download.time_option);
+	d.until_ms = download.until_ms;
 	for (int32_t p = 0; p < download.ends_n && p < download.starts_n; p++) {
 		struct backup_progress progress;
 
@@ -95,6 +104,7 @@ void control_describe_backup(struct control *x, const struct uuid *cluster_id, s
 		.is_exact = meta_backup_round(x->m)->is_exact,
 		.locked_until_ms = meta_backup_round(x->m)->locked_until_ms,
 		.is_pinned = state->is_pinned,
+		.time_option = copy_text(x, state->time_option),
 		.brokers = control_placeable(x),
 		.retention_ms = meta_broker_number(x->m, x->conf, x->node, "backup.retention.ms"),
 		.oldest = age.subject[0] ? control_text(x, age.subject, STR(""), "") : STR_NULL,
@@ -238,7 +248,14 @@ static void begin_restore(struct control *x, const struct restore_backup_request
 		refuse(ret, KAFKA_POLICY_VIOLATION, STR("The cluster is not new: it has or had topics."));
 		return;
 	}
+	/* Two commands ran at once. The topics of the first would get the offsets of the second. */
+	if (now->is_pinned && state.is_pinned &&
+	    (state.snapshot_sequence != now->snapshot_sequence || state.snapshot_random != now->snapshot_random)) {
+		refuse(ret, KAFKA_POLICY_VIOLATION, STR("Another run has begun to restore another point."));
+		return;
+	}
 	if (now->is_pinned) {
+		state.time_option = now->time_option;
 		state.snapshot_sequence = now->snapshot_sequence;
 		state.snapshot_random = now->snapshot_random;
 		state.is_pinned = true;

@@ -120,6 +120,7 @@ static void add_metadata(struct round *r)
 
 	s->time_ms = r->metadata.read_ms;
 	s->renewal_ms = (int64_t)(tier_owner_renewal_us(t) / 1000);
+	s->retention_ms = t->limits.backup_retention_ms;
 	s->producer_base = control_producer_base(t->catalog, image_cluster_id(t->image));
 	s->nodes = round_keep_message(r, &wire_backup_nodes, &r->metadata.nodes);
 	s->secrets = encrypt_users(r);

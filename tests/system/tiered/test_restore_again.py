@@ -1,0 +1,126 @@
+"""A restore gives what its last run has asked for, or refuses that run (docs/backup.md)."""
+
+import subprocess
+import time
+
+from cluster import BUILD, wait_for
+from logins import command_options
+from tiered.test_backup import (
+    FAST,
+    as_json,
+    beside,
+    committed,
+    destroy,
+    outcome,
+    produce,
+    read,
+    store_of,
+    wait_backed_up,
+)
+from tiered.test_restore_points import differences, now
+
+
+def interrupt(cluster, topic, *args):
+    """The brokers' store must lack the records, so that the restore cannot end first."""
+    with subprocess.Popen([f"{BUILD}/moldau", "restore", *args, *command_options(cluster.bootstrap)]) as command:
+        try:
+            wait_for("the topic", lambda: topic in cluster.moldau("topics", "list").stdout.split(), 60)
+        finally:
+            command.terminate()
+
+
+def hide_records(cluster, hidden):
+    """Overwrites the pieces with zeros, and notes in `hidden` what they were."""
+    for path in cluster.objects(".segment"):
+        with open(path, "r+b") as piece:
+            if b"payload" in (content := piece.read()):
+                hidden[path] = content
+                piece.seek(0)
+                piece.write(bytes(len(content)))
+
+
+def put_back(hidden):
+    for path, content in hidden.items():
+        with open(path, "r+b") as piece:
+            piece.write(content)
+
+
+def test_a_second_run_keeps_its_point_or_is_refused(tiered):
+    old = tiered(settings=FAST)
+    old.create_topic("orders")
+    produce(old, "orders", [b"payload"] * 3)
+    committed(old, "orders", 2)
+    wait_backed_up(old)
+    right, good = now(), read(old, "orders")
+    produce(old, "orders", [b"bad payload"] * 2)
+    committed(old, "orders", 5)
+    wait_backed_up(old)
+    wrong, hidden = now(), {}
+    destroy(old)
+    hide_records(old, hidden)
+
+    short = beside(tiered, old, settings={"backup.retention.ms": 3600000})
+    status, said = outcome(short, "restore", *store_of(old), "--force")
+    assert status == 1 and "backup.retention.ms is shorter" in said
+    status, said = outcome(short, "restore", *store_of(old), "--dry-run", "--at", str(int(now()) + 3600000))
+    assert status == 1 and "is in the future" in said
+    destroy(short)
+
+    new = beside(tiered, old, settings={"backup.interval.ms": 0})
+    whole = *store_of(old), "--force"
+    interrupt(new, "orders", *whole, "--at", right)
+    for other in ["--at", wrong], []:
+        status, said = outcome(new, "restore", *whole, *other)
+        assert status == 1 and f"another time, with --at {right}" in said
+    copy = *store_of(old), "--topic", "orders", "--as", "copy"
+    interrupt(new, "copy", *copy, "--at", wrong)
+    status, said = outcome(new, "restore", *copy, "--at", right)
+    assert status == 1 and "delete the topic to cancel it" in said
+    new.moldau("topics", "delete", "copy")
+
+    put_back(hidden)
+    assert "backups_end" in differences(as_json(new, "restore", *whole, "--at", right))
+    assert (read(new, "orders"), committed(new, "orders")) == (good, 2)
+    assert outcome(new, "restore", *whole, "--at", wrong)[0] == 1
+    new.moldau("restore", *copy, "--at", right)
+    assert read(new, "copy") == good
+
+
+def test_a_relative_time_means_the_point_of_the_first_run(tiered):
+    cluster = tiered(settings=FAST)
+    cluster.create_topic("orders")
+    produce(cluster, "orders", [b"payload"] * 3)
+    wait_backed_up(cluster)
+    copy, hidden = (*store_of(cluster), "--topic", "orders", "--as", "copy", "--at", "0s"), {}
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=3600000")
+    hide_records(cluster, hidden)
+    interrupt(cluster, "copy", *copy)
+    put_back(hidden)
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=400")
+    produce(cluster, "orders", [b"later"])
+    wait_backed_up(cluster)
+    (topic,) = as_json(cluster, "restore", *copy)["topics"]
+    assert topic["partitions"][0]["end"] == len(read(cluster, "copy")) == 3
+
+
+def test_until_says_what_it_leaves_out(tiered):
+    cluster = tiered(settings=FAST)
+    for topic in "emptied", "trimmed", "skewed":
+        cluster.create_topic(topic)
+        produce(cluster, topic, [b"a", b"b"])
+    produce(cluster, "skewed", [b"ahead"], timestamp=int(time.time() + 3000) * 1000)
+    wait_backed_up(cluster)
+    before = now()
+    cluster.moldau("topics", "delete-records", "emptied", "--to-offset", "2")
+    cluster.moldau("topics", "delete-records", "trimmed", "--to-offset", "1")
+    wait_backed_up(cluster)
+
+    def until(topic, *more):
+        return "restore", *store_of(cluster), "--topic", topic, "--as", f"{topic}-until", "--until", before, *more
+
+    for topic in "emptied", "skewed":
+        status, said = outcome(cluster, *until(topic))
+        assert status == 1 and "Give --at instead" in said
+    assert "until_leaves_out" in differences(as_json(cluster, *until("trimmed")))
+    cluster.moldau(*until("skewed", "--accept-loss"))
+    assert read(cluster, "skewed-until") == [(0, b"a"), (1, b"b")]
