@@ -326,7 +326,7 @@ static int64_t choose_first_day(const struct load_week *week, const struct surve
 	if (week_before && is_within(today, &week_before, 1, s->brokers_n))
 		first_day = 0;
 	else if (!is_within(today, earlier, n, s->brokers_n))
-		first_day = week->today.number;
+		first_day = week->today.number + 1;
 	while (n > 0)
 		mem_free(earlier[--n]);
 	mem_free(today);
@@ -377,36 +377,65 @@ unsigned load_week_add(struct load_week *week, const struct survey *s, int64_t n
 	return changed;
 }
 
-static bool is_in_mean(const struct load_week *week, const struct load_day *day)
+/* -1: there is none. */
+static int64_t find_latest_day(const struct load_week *week)
 {
-	return day->measured_ms > 0 && day->number >= week->first_day;
+	int64_t latest = -1;
+
+	for (const struct load_day *day = week->days; day < week->days + LOAD_WEEK_DAYS; day++)
+		if (day->measured_ms > 0 && day->number > latest)
+			latest = day->number;
+	return latest;
+}
+
+bool load_week_is_unusual(const struct load_week *week)
+{
+	return find_latest_day(week) < week->first_day;
+}
+
+bool load_week_is_renewed(const struct load_week *week)
+{
+	return find_latest_day(week) == week->first_day;
+}
+
+/* A bit for each of `days`. */
+static unsigned select_days(const struct load_week *week)
+{
+	int64_t latest = find_latest_day(week), first = week->first_day < latest ? week->first_day : latest;
+	unsigned selected = 0;
+
+	for (int i = 0; i < LOAD_WEEK_DAYS && week->today.number - latest <= 2; i++)
+		if (week->days[i].measured_ms > 0 && week->days[i].number >= first)
+			selected |= 1u << i;
+	return selected;
 }
 
 uint32_t load_week_count_days(const struct load_week *week)
 {
-	bool is_recent = false;
+	unsigned selected = select_days(week);
 	uint32_t n = 0;
 
-	for (const struct load_day *day = week->days; day < week->days + LOAD_WEEK_DAYS; day++) {
-		n += is_in_mean(week, day);
-		is_recent |= is_in_mean(week, day) && week->today.number - day->number <= 2;
-	}
-	return is_recent ? n : 0;
+	for (int i = 0; i < LOAD_WEEK_DAYS; i++)
+		n += selected >> i & 1;
+	return n;
 }
 
 void load_week_use_means(const struct load_week *week, struct survey *s)
 {
 	uint32_t n = load_week_count_days(week);
+	unsigned selected = select_days(week);
 
 	must(n > 0);
 	for (struct survey_partition *p = s->partitions; p < array_end(s->partitions, s->partitions_n); p++) {
 		double sums[LOAD_VALUES] = { 0 };
 		uint64_t key = key_of(p);
 
-		for (const struct load_day *day = week->days; day < week->days + LOAD_WEEK_DAYS; day++) {
-			const float *mean = find_means(day, key);
+		for (int i = 0; i < LOAD_WEEK_DAYS; i++) {
+			if (!(selected >> i & 1))
+				continue;
+			const float *mean = find_means(&week->days[i], key);
 
-			for (enum load_value v = 0; v < LOAD_VALUES && is_in_mean(week, day); v++)
+			for (enum load_value v = 0; v < LOAD_VALUES; v++)
 				sums[v] += mean[v];
 		}
 		p->in_rate = (uint64_t)(sums[LOAD_IN_RATE] / n);

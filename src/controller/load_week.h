@@ -4,8 +4,9 @@
  * Pure. Days are counted from the first measurement. The lasting load is the mean of whole days:
  *
  *   WEEK-1  A day counts if nine tenths of it were measured. Otherwise the same day of the week before stays.
- *   WEEK-2  After a day on which a broker's traffic was unlike that of all the last seven, the mean begins anew with
- *           that day. So a load that has changed for good is known after one day, and not a little more each day.
+ *   WEEK-2  After a day on which a broker's traffic was unlike that of all the last seven, that day alone is the
+ *           mean. It begins anew with the next, since the change may have come in the middle of the first. So a load
+ *           that has changed for good is known after one whole day, and not a little more each day.
  *   WEEK-3  After a day that was like the one a week before, the mean is that of the whole week again.
  *
  * So the mean stays the same from the second period of a daily or a weekly pattern on.
@@ -47,6 +48,10 @@ void load_week_release(struct load_week *week);
 unsigned load_week_add(struct load_week *week, const struct survey *s, int64_t now_ms, uint64_t elapsed_ms);
 /* The days in the mean. 0 also if the latest of them is more than two days ago. */
 uint32_t load_week_count_days(const struct load_week *week);
+/* Whether the latest whole day was unlike all before it. */
+bool load_week_is_unusual(const struct load_week *week);
+/* Whether the mean has just begun anew, with the day after an unusual one. */
+bool load_week_is_renewed(const struct load_week *week);
 /* Gives the survey the mean rates and mean_bytes. There must be a day. */
 void load_week_use_means(const struct load_week *week, struct survey *s);
 

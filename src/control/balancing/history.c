@@ -165,7 +165,7 @@ static json_t *render_conditions(const struct cluster *cluster)
 			 cluster_get_excluded_topics(cluster));
 }
 
-void history_note_settled(struct history *history, const struct survey *s)
+static void record_settled(struct history *history, const struct survey *s, bool is_renewed)
 {
 	double *profile = load_profile_new(s);
 	json_t *numbers = json_array();
@@ -178,8 +178,15 @@ void history_note_settled(struct history *history, const struct survey *s)
 	settled_put_profile(history->settled, numbers);
 	settled_put_conditions(history->settled, render_conditions(history->cluster));
 	settled_put_days(history->settled, json_integer(load_week_count_days(&history->week)));
+	settled_put_first_day(history->settled, json_integer(history->week.first_day));
+	settled_put_is_renewed(history->settled, json_boolean(is_renewed));
 	history->save_due_ms = 0;
 	save_if_due(history);
+}
+
+void history_note_settled(struct history *history, const struct survey *s)
+{
+	record_settled(history, s, false);
 }
 
 static bool has_profile_of(const json_t *settled, const struct survey *s)
@@ -207,11 +214,21 @@ bool history_is_still_settled(struct history *history, const struct survey *s)
 			  has_profile_of(history->settled, s);
 
 	json_decref(conditions);
-	/* A part of a week may differ from the whole by nearly the tolerance, and noise would later add the rest. */
-	if (is_settled && settled_get_days(history->settled) < LOAD_WEEK_DAYS &&
-	    load_week_count_days(&history->week) == LOAD_WEEK_DAYS)
-		history_note_settled(history, s);
-	return is_settled;
+	if (!is_settled)
+		return false;
+	/* An unusual day is planned for now. If it were just within the tolerance, noise would decide on a later day. */
+	if (load_week_is_unusual(&history->week) && settled_get_first_day(history->settled) != history->week.first_day)
+		return false;
+	/*
+	 * A mixed day or a part of a week may differ from the lasting load by nearly the tolerance, and noise would later
+	 * add the rest. Each is corrected only once, or a load that changes in small steps would never be planned for.
+	 */
+	if (load_week_is_renewed(&history->week) && !json_is_true(settled_get_is_renewed(history->settled)))
+		record_settled(history, s, true);
+	else if (load_week_count_days(&history->week) == LOAD_WEEK_DAYS &&
+		 settled_get_days(history->settled) < LOAD_WEEK_DAYS)
+		record_settled(history, s, false);
+	return true;
 }
 
 void history_sweep(struct control *control)

@@ -58,6 +58,14 @@ static void assert_mean(struct bed *b, uint32_t days, double rate)
 	cr_assert_float_eq(b->s.partitions[0].mean_bytes, rate, 2);
 }
 
+/* The first day counts only until there is a second. */
+static uint32_t count_days_after_change(uint32_t days)
+{
+	if (days == 1)
+		return 1;
+	return days <= 7 ? days - 1 : 7;
+}
+
 Test(load_week, a_nightly_batch_has_one_mean_from_the_first_day_on)
 {
 	struct bed b;
@@ -67,7 +75,7 @@ Test(load_week, a_nightly_batch_has_one_mean_from_the_first_day_on)
 		pass_hours(&b, 2, 12000);
 		cr_assert(day > 1 || load_week_count_days(&b.week) == 0);
 		pass_hours(&b, 22, 0);
-		assert_mean(&b, day < 7 ? day : 7, 1000);
+		assert_mean(&b, count_days_after_change(day), 1000);
 	}
 	close_bed(&b);
 }
@@ -95,8 +103,20 @@ Test(load_week, a_lasting_change_is_known_after_one_day)
 	pass_hours(&b, 10 * 24, 1000);
 	for (uint32_t day = 1; day <= 10; day++) {
 		pass_hours(&b, 24, 3000);
-		assert_mean(&b, day < 7 ? day : 7, 3000);
+		assert_mean(&b, count_days_after_change(day), 3000);
 	}
+	close_bed(&b);
+}
+
+Test(load_week, the_day_in_which_the_load_changed_leaves_the_mean)
+{
+	struct bed b;
+
+	open_bed(&b, 2);
+	pass_hours(&b, 10 * 24 + 1, 1000);
+	pass_hours(&b, 23 + 24, 1500);
+	assert_mean(&b, 1, 1500);
+	cr_assert(load_week_is_renewed(&b.week));
 	close_bed(&b);
 }
 
@@ -117,7 +137,7 @@ Test(load_week, a_day_with_a_gap_does_not_count_and_old_days_expire)
 	struct bed b;
 
 	open_bed(&b, 2);
-	pass_hours(&b, 7 * 24, 1000);
+	pass_hours(&b, 8 * 24, 1000);
 	b.now_ms += 3 * HOUR_MS;
 	pass_hours(&b, 21, 9000);
 	assert_mean(&b, 7, 1000);
@@ -134,7 +154,7 @@ Test(load_week, a_clock_that_goes_back_loses_no_day)
 	struct bed b;
 
 	open_bed(&b, 2);
-	pass_hours(&b, 36, 1000);
+	pass_hours(&b, 60, 1000);
 	b.now_ms -= 400 * DAY_MS;
 	pass_hours(&b, 12, 1000);
 	assert_mean(&b, 2, 1000);
