@@ -156,6 +156,14 @@ int cluster_count_brokers(const struct cluster *cluster)
 	return (int)json_array_size(cluster_get_nodes(cluster)) - CLUSTER_QUORUM_NODES;
 }
 
+bool cluster_has_two_zones(const struct cluster *cluster)
+{
+	const json_t *first = node_get_zone(cluster_find_node(cluster, NODE_QUORUM, 1));
+
+	return !json_equal(first, node_get_zone(cluster_find_node(cluster, NODE_QUORUM, 2))) &&
+	       json_equal(first, node_get_zone(cluster_find_node(cluster, NODE_QUORUM, 3)));
+}
+
 struct node *cluster_add_broker(struct cluster *cluster)
 {
 	json_t *record = add_node_record(cluster_get_nodes(cluster), NODE_BROKER,

@@ -10,7 +10,7 @@
  *   portOffset         added to MSK's port numbers; present once the launcher has allocated addresses
  *   launcher           the identity of the launcher that did, unless that is the local one
  *   nodes              [{ kind, id, zone, addedTime, address, certificateRenewalMs }], with the flags volumeServed,
- *                      stale and transient
+ *                      stale, transient and isInOtherZone (kubernetes/zones.c)
  *   authority          the cluster's CA with its private key (certificates.h)
  *   scramSecrets       ARNs (secrets.h)
  * configuration_layer.h, backups/backups.h and balancing/balancer.h add some; published.h, tiered_storage.h,
@@ -112,9 +112,10 @@ struct layer_writer {			/* kept by configuration_layer.c */
 	uint64_t revision;		/* of the store, which must be durable first */
 };
 
-struct growth_timers {			/* kept by operations/growth.c */
+struct growth_timers {			/* kept by operations/growth.c and volumes.c */
 	int64_t failed_sequence;	/* of the operation after which retry_ms was set */
-	uint64_t retry_ms, report_ms;
+	uint64_t failed_ms, retry_ms;
+	uint64_t ask_ms, behind_since_ms;	/* for volumes that are too small */
 };
 
 struct cluster {
@@ -131,6 +132,7 @@ struct cluster {
 	uint64_t updated_ms;		/* when an update last ended, in this process */
 	uint64_t observed_ms;		/* when operations/status.c last had its metadata */
 	char refusal[PROBLEM_DETAIL_BYTES];	/* kept by refusal.c; empty: there is none */
+	uint64_t notice_due_ms;		/* kept by notices.c */
 	bool had_operation;		/* kept by health.c */
 	bool knows_its_brokers;		/* kept by operations/catch_up.c */
 	bool has_name_conflict;		/* kept by the local launcher: another cluster has the directory of its name */
@@ -159,6 +161,8 @@ void cluster_save(struct cluster *cluster);
 void cluster_advance_version(struct cluster *cluster);
 
 int cluster_count_brokers(const struct cluster *cluster);
+/* Whether its subnets name exactly two zones. The first and the third quorum node then have the same one. */
+bool cluster_has_two_zones(const struct cluster *cluster);
 /* Adds the broker with the next id. It has no address yet. */
 struct node *cluster_add_broker(struct cluster *cluster);
 /* Frees a node that nothing refers to any more. */

@@ -66,3 +66,5 @@ src_control_libcontrol_a_SOURCES += %D%/backups/backups.c %D%/backups/backups.h 
 	%D%/backups/command.h %D%/backups/kept.c %D%/backups/kept.h %D%/operations/restore.c %D%/operations/restore.h \
 	%D%/operations/last_point.c %D%/operations/last_point.h %D%/api/backup_routes.h %D%/api/services/backups.c
 EXTRA_DIST += proto/control/backup.def proto/control/restore.def
+src_control_libcontrol_a_SOURCES += %D%/autoscaling/forecast.c %D%/autoscaling/forecast.h %D%/notices.c %D%/notices.h \
+	%D%/operations/volumes.c %D%/operations/volumes.h

@@ -18,6 +18,7 @@
  *   /config/brokers/configuration   the same, by the control plane; see META_CONFIGURATION
  *   /config/brokers/copies          the same, by the control plane; brokers do not use it
  *   /config/brokers/auto-scaling    the same, by the control plane; see META_AUTO_SCALING
+ *   /config/brokers/launcher        likewise; see META_LAUNCHER
  *   /config/brokers/balancing       the same, by the control plane; see balancing.h
  *   /config/groups/<key>            the same; group_config.h has the key
  *   /config/client-metrics/<key>    the same, with keys like those of groups
@@ -344,9 +345,11 @@ enum meta_source {			/* numbers of DescribeConfigs */
 #define META_AUTO_SCALING "auto-scaling"
 #define META_AUTO_SCALING_AT_MAXIMUM "at-maximum"
 #define META_AUTO_SCALING_BLOCKED "blocked"
-/* The same for what Kubernetes refuses to do for a managed cluster. */
+/* The same for what Kubernetes refuses a managed cluster, or does not give it. */
 #define META_LAUNCHER "launcher"
 #define META_LAUNCHER_REFUSAL "refusal"
+#define META_LAUNCHER_VOLUME_BEHIND "volume-behind"
+#define META_LAUNCHER_QUORUM_ZONE "quorum-zone"
 /* Whether brokers follow this broker setting while they run: it is dynamic, or a synonym of a topic setting. */
 bool meta_setting_is_live(const struct conf_def *d);
 /* Whether only the control plane may set it: a dynamic value is refused, and one from earlier has no effect. */

@@ -405,6 +405,8 @@ static const char *find_state_difference(void)
 		return "partitions are offline, and stateInfo does not name them";
 	if (!offline_topic && message[0] && !strstr(message, "disk"))
 		return message;
+	if (w.is_kubernetes && volumes_find_difference())
+		return volumes_find_difference();
 	return w.fills_volumes ? storage_find_difference() : NULL;
 }
 

@@ -48,12 +48,16 @@ static void describe_exit(bool failed, struct node_process *ret)
 	snprintf(ret->exit, sizeof ret->exit, failed ? "exited with status 1" : "is not running");
 }
 
-static void make_volume(struct machine *m, int volume)
+static void make_volume(const struct node *node, int volume)
 {
+	int64_t gib = spec_get_volume_size(cluster_get_spec(node->cluster));
+	struct machine *m = machine_of(node);
+
 	if (volume == VOLUMES_MAX)
 		violate("ENDS", "%s gets one new volume after another", m->name);
 	note("%s gets volume %d", m->name, volume);
-	m->volumes[volume] = (struct volume){ .serial = ++w.serials };
+	m->volumes[volume] = (struct volume){ .serial = ++w.serials, .asked_gib = gib, .device_gib = gib,
+					      .mounted_gib = gib };
 	m->last_made = volume > m->last_made ? volume : m->last_made;
 	control_crash_point();
 }
@@ -235,7 +239,7 @@ static int local_create_volume(struct launcher *l, struct node *node, char *why)
 		return E_IO;
 	why[0] = 0;
 	check_replacement(m, m->volume);
-	make_volume(m, ++m->volume);
+	make_volume(node, ++m->volume);
 	return OK;
 }
 
@@ -318,7 +322,7 @@ static int kubernetes_create_volume(struct launcher *l, struct node *node, char 
 	(void)l;
 	if (!(m->view.claims >> (volume + 1) & 1)) {
 		if (!is_out(why) && !m->volumes[volume + 1].serial)
-			make_volume(m, volume + 1);
+			make_volume(node, volume + 1);
 		snprintf(why, CONTROL_WHY_BYTES, "the claim is being created");
 		return E_AGAIN;
 	}
@@ -497,12 +501,9 @@ static int kubernetes_start(struct launcher *l, struct node *node, char *why)
 
 static int kubernetes_prepare_node(struct launcher *l, struct node *node, char *why)
 {
-	(void)l, (void)node;
-	if (w.fills_volumes && w.faults_on && random_percent(3)) {
-		snprintf(why, CONTROL_WHY_BYTES, "the quota is exceeded");
-		return E_IO;
-	}
-	return !is_out(why) ? OK : random_percent(2) ? E_IO : E_AGAIN;
+	if (is_out(why))
+		return random_percent(2) ? E_IO : E_AGAIN;
+	return volumes_ask(l, node, why);
 }
 
 struct launcher *model_launcher_open(void)
@@ -528,6 +529,8 @@ struct launcher *model_launcher_open(void)
 		.poll = kubernetes_poll,
 		.volume_state = kubernetes_volume_state,
 		.create_volume = kubernetes_create_volume,
+		.volume_gib = volumes_get_gib,
+		.expand_volume = volumes_ask,
 		.prepare_node = kubernetes_prepare_node,
 		.maintain = kubernetes_maintain,
 		.find_refusal = policies_find_refusal,
@@ -536,6 +539,7 @@ struct launcher *model_launcher_open(void)
 	static struct launcher kubernetes = { &kubernetes_calls, .identity = "", .is_remote = true, .timeout_factor = 5,
 					      .freeze_grace_ms = 10000 };
 
+	kubernetes.expansion_interval_s = 6 * HOUR / SECOND;
 	kubernetes.expands_offline = w.expands_offline;
 	return w.is_kubernetes ? &kubernetes : &local;
 }

@@ -2,7 +2,7 @@ check_PROGRAMS += tests/opsim/run
 tests_opsim_run_SOURCES = %D%/run.c %D%/world.c %D%/world.h %D%/store.c %D%/clients.c %D%/metadata.c %D%/metadata.h \
 	%D%/requests.c %D%/machines.c %D%/launchers.c %D%/faults.c %D%/operator.c %D%/invariants.c
 tests_opsim_run_SOURCES += %D%/overload.c %D%/storage.c %D%/traffic.c %D%/restores.c %D%/backups.c
-tests_opsim_run_SOURCES += %D%/patterns.c
+tests_opsim_run_SOURCES += %D%/patterns.c %D%/volumes.c
 tests_opsim_run_SOURCES += %D%/policies.c
 tests_opsim_run_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
 # Its own store, clock and clients come first, and so take the place of those in the libraries.

@@ -76,10 +76,8 @@ static void check_history(void)
 	json_decref(status);
 }
 
-void patterns_run(void)
+void patterns_run(bool is_weekly)
 {
-	bool is_weekly = random_percent(40);
-
 	metadata_create_topic("both", 2);
 	metadata_create_topic("deliveries", 3);
 	pattern.excludes = random_percent(25);

@@ -37,6 +37,7 @@ void storage_describe(const struct machine *m, struct describe_log_dirs_response
 		.total_bytes = -1,
 	};
 	directory->topics->partitions = arena_alloc(arena, sizeof *directory->topics->partitions);
+	directory->topics->name = STR("accounts");
 	directory->topics->partitions_n = 1;
 	directory->topics->partitions->partition_size = s.used[m->id - 1];
 	*ret = (struct describe_log_dirs_response){ .results = directory, .results_n = 1 };
@@ -64,6 +65,14 @@ static bool is_at_target(int64_t used, int64_t size_gib)
 	double percent = json_number_value(scaling_get_target_value(cluster_get_auto_scaling(w.cluster)));
 
 	return percent > 0 && (double)used * 100 >= percent * (double)(size_gib * GIB);
+}
+
+bool storage_needs_more(const struct machine *m, int64_t volume_gib)
+{
+	int64_t limit_gib = limit_in_force_gib();
+
+	return volume_gib > limit_gib && is_at_target(s.used[m->id - 1], limit_gib) &&
+	       limit_gib < scaling_get_max_gib(cluster_get_auto_scaling(w.cluster));
 }
 
 /* One that an earlier process began was judged then, perhaps under another policy. */

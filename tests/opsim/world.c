@@ -279,6 +279,8 @@ static void tick(uint64_t limit_ms)
 	check_after_tick(elapsed_ms);
 	if (w.fills_volumes)
 		storage_step(elapsed_ms);
+	if (w.is_kubernetes)
+		volumes_step(elapsed_ms);
 }
 
 void world_run_until(uint64_t until_ms)
@@ -363,6 +365,8 @@ void world_run(uint64_t seed, struct result *result)
 	traffic_open(seed);
 	policies_open(seed);
 	machines_open();
+	if (w.is_kubernetes)
+		volumes_open();
 	if (w.fills_volumes)
 		storage_open();
 	metadata_open();
@@ -375,7 +379,7 @@ void world_run(uint64_t seed, struct result *result)
 	settle();
 	operator_create_topics();
 	if (w.has_pattern) {
-		patterns_run();
+		patterns_run(seed % 45 == 20);
 		_exit(0);
 	}
 	if (w.fills_volumes && seed % 7 != 0)	/* an overload must start no operation */

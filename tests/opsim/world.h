@@ -65,6 +65,7 @@
 	X(C_CLUSTER_RESTORE, "restores of the cluster") X(C_GROWTH_IN_RESTORE, "volumes grown during those") \
 	X(C_RESTORE, "clusters restored from a backup") X(C_RESTORE_RESUMED, "failed restores resumed") \
 	X(C_LAST_POINT, "deletions with a last point") X(C_DELETION_WAITS, "deletions that wait for a bucket") \
+	X(C_VOLUME_RATIONED, "volumes modified after six hours") X(C_VOLUME_UNMOUNTED, "volumes modified without a pod") \
 	X(C_PATTERN_DAILY, "daily patterns") X(C_PATTERN_WEEKLY, "weekly patterns") \
 	X(C_PATTERN_COPY, "replicas moved early in those") \
 	X(C_ENDS_OFFLINE, "seeds that end with data lost")
@@ -88,6 +89,8 @@ struct volume {
 	bool stranded;			/* on a machine that never returns */
 	enum meta_disk disk;
 	uint64_t repair_ms;		/* when the operator repairs it, or deletes its claim if it is stranded */
+	int64_t asked_gib, device_gib, mounted_gib;	/* volumes.c: of the claim, the device and its file system */
+	uint64_t modification_due_ms, modified_ms;
 	int64_t ends[PARTITIONS_MAX];	/* of its logs */
 };
 
@@ -289,6 +292,18 @@ int64_t storage_free_bytes(struct launcher *l, const struct cluster *cluster);
 /* As check_difference(). */
 const char *storage_find_difference(void);
 void storage_check_rest(void);
+/* Whether auto-scaling wants the broker to have more than its limit, and a volume of that size would give it more. */
+bool storage_needs_more(const struct machine *m, int64_t volume_gib);
+
+/* volumes.c */
+struct node;
+void volumes_open(void);
+void volumes_step(uint64_t elapsed_ms);
+/* The launcher's volume_gib() and expand_volume(). */
+int64_t volumes_get_gib(struct launcher *l, const struct node *node);
+int volumes_ask(struct launcher *l, struct node *node, char *why);
+/* As check_difference(). */
+const char *volumes_find_difference(void);
 
 /* traffic.c */
 void traffic_open(uint64_t seed);
@@ -303,7 +318,7 @@ void traffic_check_move(int index, const struct meta_part *before);
 void traffic_check_rest(void);
 
 /* patterns.c */
-void patterns_run(void);
+void patterns_run(bool is_weekly);
 /* Bytes a second that the partition gets now, beyond its steady rate. */
 int64_t patterns_extra_rate(int index);
 /* The balancer begins this move. */

@@ -125,7 +125,8 @@ static json_t *render_cluster(const struct call *call, const struct cluster *clu
 
 	add_backup(cluster, out);
 	add_problems(cluster, out);
-	json_object_set_new(out, "moldauAutoScaling", scaling_describe(cluster));
+	if (!serverless_hides_size(call, cluster))
+		json_object_set_new(out, "moldauAutoScaling", scaling_describe(cluster));
 	json_object_set(out, "moldauRebalancingRules", cluster_get_balancing_rules(cluster));
 	json_object_set(out, "moldauLocalName", cluster_record_json_local_name(record));
 	json_object_set_new(out, "moldauWarning", render_warning(cluster_record_get_spec(record)));
@@ -221,8 +222,10 @@ static json_t *render_node(const struct node *node)
 	const char *type = spec_get_instance_type(cluster_get_spec(cluster));
 	json_t *arn = json_sprintf("%.*s:%s/%s/%d", (int)(resource - cluster->arn), cluster->arn,
 				   node_get_kind(node), resource + strlen(":cluster/"), node->id);
-	json_t *health = json_pack("{s:s, s:O, s:s, s:o*}", "name", node->name, "zone", zone, "state",
-				   node->serving ? "SERVING" : node->process.running ? "NOT_SERVING" : "STOPPED",
+	json_t *health = json_pack("{s:s, s:s, s:s, s:o*}", "name", node->name, "zone",
+				   node_get_is_in_other_zone(node) ? "(another)" : json_string_value(zone), "state",
+				   node->serving ? "SERVING" : node->process.running ? "NOT_SERVING" :
+										       "STOPPED",
 				   "pid", node->process.pid ? json_integer(node->process.pid) : NULL);
 
 	if (is_broker)

@@ -8,6 +8,7 @@
 #include "control/api/security.h"
 #include "control/api/serverless.h"
 #include "control/attached.h"
+#include "control/autoscaling/target.h"
 #include "control/backups/backups.h"
 #include "control/balancing/balancer.h"
 #include "control/catalog.h"
@@ -148,6 +149,11 @@ static bool check_software(struct call *call, const json_t *spec)
 	return true;
 }
 
+static bool is_express(const json_t *spec)
+{
+	return strncmp(spec_get_instance_type(spec), "express.", strlen("express.")) == 0;
+}
+
 json_t *create_build_spec(json_t *provisioned)
 {
 	json_t *spec = json_pack("{s:{s:s, s:{s:{s:i}}}, s:s, s:s}", "brokerNodeGroupInfo", "brokerAZDistribution",
@@ -156,8 +162,7 @@ json_t *create_build_spec(json_t *provisioned)
 
 	security_add_defaults(spec);
 	json_object_update_recursive(spec, provisioned);
-	if (strncmp(spec_get_instance_type(spec), "express.", strlen("express.")) == 0 &&
-	    !spec_json_rebalancing_status(spec))
+	if (is_express(spec) && !spec_json_rebalancing_status(spec))
 		spec_put_rebalancing(spec, json_pack("{s:s}", "status", "ACTIVE"));
 	spec_drop_cluster_name(spec);
 	spec_drop_tags(spec);
@@ -241,6 +246,16 @@ static json_t *select_provisioned(struct call *call)
 	return NULL;
 }
 
+/* In MSK the storage of Express brokers and of serverless clusters has no size. A request that names one gets it. */
+static bool has_elastic_storage(const struct call *call, const struct cluster *cluster)
+{
+	const json_t *provisioned = record_get(call->input, "provisioned");
+
+	if (cluster_is_serverless(cluster))
+		return true;
+	return is_express(cluster_get_spec(cluster)) && !spec_json_volume_size(provisioned ? provisioned : call->input);
+}
+
 struct cluster *create_begin(struct call *call, json_t *spec, json_t *tags, json_t *serverless)
 {
 	const char *name = json_string_value(spec_get_cluster_name(call->input));
@@ -260,6 +275,8 @@ struct cluster *create_begin(struct call *call, json_t *spec, json_t *tags, json
 		tiered_storage_assign(cluster);
 	if (spec_get_backup(spec))
 		backups_assign(cluster);
+	if (has_elastic_storage(call, cluster))
+		scaling_set_default(cluster);
 	balancer_note_request(cluster, spec);
 	aws_only_require_format(cluster, spec);
 	aws_only_log_warning(name, spec);

@@ -7,6 +7,7 @@
 #include "control/store/store.h"
 
 #define POLICY_ARN "arn:aws:autoscaling:%s:%s:scalingPolicy:%s:resource/kafka/%s:policyName/%s"
+#define OWN_POLICY_NAME "storage"
 #define SERVICE_ROLE \
 	"aws-service-role/kafka.application-autoscaling.amazonaws.com/" \
 	"AWSServiceRoleForApplicationAutoScaling_KafkaCluster"
@@ -69,6 +70,24 @@ void scaling_set_policy(struct cluster *cluster, const char *name, json_t *confi
 		scaling_put_policy(target, policy);
 	}
 	scaling_policy_put_configuration(policy, configuration);
+	scaling_policy_drop_is_default(policy);
+}
+
+void scaling_set_own_policy(struct cluster *cluster)
+{
+	scaling_set_policy(cluster, OWN_POLICY_NAME,
+			   json_pack("{s:i, s:{s:s}}", "TargetValue", SCALING_PERCENT_DEFAULT,
+				     "PredefinedMetricSpecification", "PredefinedMetricType", SCALING_METRIC));
+}
+
+void scaling_set_default(struct cluster *cluster)
+{
+	json_t *target = scaling_ensure_target(cluster);
+
+	scaling_put_max_gib(target, json_integer(SCALING_GIB_MAX));
+	scaling_set_own_policy(cluster);
+	scaling_policy_put_is_default(scaling_get_policy(target), json_true());
+	scaling_save(cluster);
 }
 
 void scaling_save(struct cluster *cluster)

@@ -2,8 +2,10 @@
 #include "control/autoscaling/usage.h"
 
 #include "base/mem.h"
+#include "control/autoscaling/forecast.h"
 #include "control/broker_client.h"
 #include "control/launcher/launcher.h"
+#include "control/monitor.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_gen.h"
 
@@ -11,20 +13,16 @@
 #define INTERVAL_MS 1000		/* and a millisecond for each replica */
 #define INTERVAL_MAX_MS 30000
 #define TIMEOUT_MS 20000
-#define RATE_WINDOW_MS 30000		/* a rate is that of the last one to two of these */
+#define HORIZON_MIN_S 600		/* where a step is possible at any time */
 #define OWN_FILE_SYSTEM_PERCENT 80	/* at least this much of a volume is left for files */
 #define FREE_MARGIN_SHARE 20		/* of the free space: for indexes, journals and the quorums */
 #define GIB_SHIFT 30
 
-struct sample {
-	uint64_t bytes, ms;
-};
-
 struct node_usage {
 	struct kafka_client *client;
-	struct sample latest, recent, older;	/* ms 0: there is none */
-	uint64_t due_ms;
-	bool is_outstanding;
+	struct forecast forecast;
+	uint64_t bytes, due_ms;
+	bool has_bytes, is_outstanding;
 };
 
 void usage_forget_node(struct node *node)
@@ -32,6 +30,7 @@ void usage_forget_node(struct node *node)
 	if (!node->usage)
 		return;
 	kafka_client_free(node->usage->client);
+	forecast_release(&node->usage->forecast);
 	mem_free(node->usage);
 	node->usage = NULL;
 }
@@ -54,21 +53,11 @@ static uint64_t count_file_system(const struct node *node,
 		       0;
 }
 
-static void add_sample(struct node_usage *usage, uint64_t bytes)
-{
-	usage->latest = (struct sample){ .bytes = bytes, .ms = control_now_ms() };
-	if (usage->older.ms == 0)
-		usage->older = usage->recent = usage->latest;
-	if (usage->latest.ms - usage->recent.ms >= RATE_WINDOW_MS) {
-		usage->older = usage->recent;
-		usage->recent = usage->latest;
-	}
-}
-
 static void on_response(void *ctx, int err, const void *response)
 {
 	const struct describe_log_dirs_response *r = response;
 	struct node *node = ctx;
+	const struct meta *meta = monitor_metadata(node->cluster);
 	uint64_t bytes = 0, interval_ms = INTERVAL_MS;
 
 	node->usage->is_outstanding = false;
@@ -83,16 +72,23 @@ static void on_response(void *ctx, int err, const void *response)
 				bytes += size > 0 ? (uint64_t)size : 0;
 				interval_ms++;
 			}
-		add_sample(node->usage, all_files > bytes ? all_files : bytes);
+		node->usage->bytes = all_files > bytes ? all_files : bytes;
+		node->usage->has_bytes = true;
+		if (meta)
+			forecast_add(&node->usage->forecast, meta, directory, control_now_ms());
 	}
 	node->usage->due_ms = control_now_ms() + (interval_ms < INTERVAL_MAX_MS ? interval_ms : INTERVAL_MAX_MS);
 }
 
 static void measure_node(struct node *node)
 {
+	uint32_t interval_s = node->cluster->control->launcher->expansion_interval_s;
+
 	if (!node->usage) {
 		node->usage = mem_alloc(sizeof *node->usage);
-		*node->usage = (struct node_usage){ .client = broker_client_open(node) };
+		node->usage->client = broker_client_open(node);
+		node->usage->forecast.broker = node->id;
+		node->usage->forecast.horizon_s = interval_s > HORIZON_MIN_S ? interval_s : HORIZON_MIN_S;
 	}
 	if (node->usage->is_outstanding || control_now_ms() < node->usage->due_ms)
 		return;
@@ -117,15 +113,12 @@ size_t usage_read(const struct cluster *cluster, struct volume_reading ret[CLUST
 	size_t n = 0;
 
 	for (const struct node *node = cluster->nodes; node && n < CLUSTER_BROKERS_MAX; node = node->next) {
-		if (!node->usage || node->usage->latest.ms == 0)
+		if (!node->usage || !node->usage->has_bytes)
 			continue;
-		struct sample from = node->usage->older, to = node->usage->latest;
-		bool has_grown = to.ms > from.ms && to.bytes > from.bytes;
-
 		ret[n++] = (struct volume_reading){
 			.broker = node->id,
-			.used_bytes = to.bytes,
-			.bytes_per_s = has_grown ? (to.bytes - from.bytes) * 1000 / (to.ms - from.ms) : 0,
+			.used_bytes = node->usage->bytes,
+			.forecast_bytes = node->usage->forecast.bytes,
 		};
 	}
 	return n;
@@ -145,7 +138,7 @@ static int64_t sum_used_bytes(const struct cluster *cluster)
 	int64_t bytes = 0;
 
 	for (const struct node *node = cluster->nodes; node; node = node->next)
-		bytes += node->usage ? (int64_t)node->usage->latest.bytes : 0;
+		bytes += node->usage ? (int64_t)node->usage->bytes : 0;
 	return bytes;
 }
 

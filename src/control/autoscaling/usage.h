@@ -1,5 +1,5 @@
 /*
- * usage.h - how much each broker of a cluster with a scalable target stores, and how fast that grows.
+ * usage.h - how much each broker of a cluster with a scalable target stores, and how much more it will.
  *
  * Brokers are asked with DescribeLogDirs, which all releases serve: every second, or less often if they have many
  * replicas. Nothing is stored.

@@ -15,6 +15,7 @@
 #define TIMEOUT_FACTOR 5		/* a pod may wait for a new machine, its image and its volume */
 /* The kubelet reports an exit late, and has restarted the container by then. A needless new pod costs many seconds. */
 #define FREEZE_GRACE_MS 10000
+#define EXPANSION_INTERVAL_S 21600	/* EBS allows a volume about four modifications a day */
 #define PUBLISH_INTERVAL_US 1000000
 #define WARNING_INTERVAL_MS 60000
 
@@ -134,6 +135,7 @@ static void open_node(struct launcher *l, struct node *node)
 	kubernetes_open_inquiries(state);
 	kubernetes_adopt_volume(l, node);
 	kubernetes_adopt_pod(l, node);
+	kubernetes_adopt_zone(l, node);
 }
 
 static void close_node(struct launcher *l, struct node *node)
@@ -217,6 +219,8 @@ static void maintain_node(struct launcher *l, struct node *node, node_predicate 
 	warn_if_refused(k, kubernetes_unprotect_mounted_volume(l, node, why), why);
 	kubernetes_note_served_image(l, node);
 	kubernetes_measure_volume(node);
+	if (node->serving)
+		kubernetes_adopt_zone(l, node);
 }
 
 static void maintain_cluster(struct launcher *l, struct cluster *cluster, node_predicate *is_in_sync)
@@ -274,6 +278,8 @@ struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kub
 		.create_volume = kubernetes_create_volume,
 		.volume_used_bytes = kubernetes_volume_used_bytes,
 		.prepare_node = prepare_node,
+		.volume_gib = kubernetes_volume_gib,
+		.expand_volume = kubernetes_expand_volume,
 		.maintain = maintain_cluster,
 		.is_name_free = is_name_free,
 		.find_highest_broker = find_highest_broker,
@@ -290,6 +296,8 @@ struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kub
 					 .expands_offline = options->expands_offline,
 					 .key_classes = options->key_classes,
 					 .timeout_factor = TIMEOUT_FACTOR, .freeze_grace_ms = FREEZE_GRACE_MS };
+	k->launcher.has_zones = options->zone_label != NULL;
+	k->launcher.expansion_interval_s = EXPANSION_INTERVAL_S;
 	k->options = *options;
 	k->loop = loop_os_port(loop);
 	k->objects.api = (struct kube_api){ .http = http_client_pool_new(loop), .access = access,

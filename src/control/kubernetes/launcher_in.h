@@ -36,6 +36,7 @@ struct kubernetes_node {
 	char terminating_uid[KUBE_UID_BYTES];
 	uint64_t terminating_ms;	/* since when that pod has been seen terminating */
 	bool fenced;			/* its removal has been logged */
+	uint64_t unschedulable_ms;	/* since when its pod has found no machine in another zone, or 0 */
 	json_t *certificates;		/* the manifest of a Secret that is being written, or NULL */
 
 	/* eviction.c */
@@ -103,7 +104,18 @@ enum volume_state kubernetes_volume_state(struct launcher *l, struct node *node)
 int kubernetes_protect_volume(struct launcher *l, const struct node *node, char *why);
 int kubernetes_unprotect_mounted_volume(struct launcher *l, const struct node *node, char *why);
 int kubernetes_create_volume(struct launcher *l, struct node *node, char *why);
+/* Gives a node whose pod has never been scheduled its next claim, and deletes the old one unless that is bound. */
+int kubernetes_exchange_unused_claim(struct launcher *l, struct node *node, char *why);
+int64_t kubernetes_volume_gib(struct launcher *l, const struct node *node);
 int kubernetes_expand_volume(struct launcher *l, struct node *node, char *why);
+
+/* zones.c. These do nothing but for the third quorum node of a cluster with two zones. */
+/* When the node gets a new volume. */
+void kubernetes_try_other_zone(struct launcher *l, struct node *node);
+/* Makes the record say where the node's pod is. */
+void kubernetes_adopt_zone(struct launcher *l, struct node *node);
+/* Before a start. */
+int kubernetes_give_up_other_zone_if_due(struct launcher *l, struct node *node, char *why);
 
 /* expansion.c */
 /* Whether the node's claim asks for the size in the spec, and grows only once its pod is gone. */

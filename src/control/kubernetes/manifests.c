@@ -162,6 +162,8 @@ json_t *manifest_stateful_set(const struct kubernetes_options *options, const st
 				     "spec", pod_template_spec(options, node));
 
 	templates_apply_to_pod(options->templates, node, template);
+	if (options->zone_label && node_get_is_in_other_zone(node))
+		pod_template_require_other_zone(options, node, record_get(template, "spec"));
 	json_t *spec = json_pack("{s:i, s:s, s:s, s:{s:s}, s:{s:o}, s:o}", "replicas", 1,
 				 "serviceName", manifest_name(node, "", name), "podManagementPolicy", "Parallel",
 				 "updateStrategy", "type", "OnDelete", "selector", "matchLabels", build_selector(node),

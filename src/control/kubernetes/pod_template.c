@@ -223,3 +223,37 @@ json_t *pod_template_spec(const struct kubernetes_options *options, const struct
 		add_tiered_storage(options, spec);
 	return spec;
 }
+
+/* The member, which is first made like the empty one if it is not of that type. Takes over `empty`. */
+static json_t *ensure_member(json_t *object, const char *name, json_t *empty)
+{
+	json_t *member = json_object_get(object, name);
+
+	if (member && json_typeof(member) == json_typeof(empty)) {
+		json_decref(empty);
+		return member;
+	}
+	json_object_set_new(object, name, empty);
+	return empty;
+}
+
+/* Terms are alternatives, so each of the operator's gets the requirement. NotIn alone would allow a machine of no zone. */
+void pod_template_require_other_zone(const struct kubernetes_options *options, const struct node *node, json_t *spec)
+{
+	json_t *affinity = ensure_member(ensure_member(spec, "affinity", json_object()), "nodeAffinity", json_object());
+	json_t *required = ensure_member(affinity, "requiredDuringSchedulingIgnoredDuringExecution", json_object());
+	json_t *terms = ensure_member(required, "nodeSelectorTerms", json_array());
+
+	json_object_del(json_object_get(spec, "nodeSelector"), options->zone_label);
+	if (json_array_size(terms) == 0)
+		json_array_append_new(terms, json_object());
+	for (size_t i = 0; i < json_array_size(terms); i++) {
+		if (!json_is_object(json_array_get(terms, i)))
+			continue;
+		json_t *expressions = ensure_member(json_array_get(terms, i), "matchExpressions", json_array());
+
+		json_array_append_new(expressions, json_pack("{s:s, s:s}", "key", options->zone_label, "operator", "Exists"));
+		json_array_append_new(expressions, json_pack("{s:s, s:s, s:o}", "key", options->zone_label, "operator", "NotIn",
+			"values", json_deep_copy(spec_get_client_subnets(cluster_get_spec(node->cluster)))));
+	}
+}

@@ -11,6 +11,9 @@ extern const char *const pod_certificate_files[CERTIFICATE_N];
 
 /* A new PodSpec. */
 json_t *pod_template_spec(const struct kubernetes_options *options, const struct node *node);
+/* Changes a finished spec so that the pod runs in a zone that is not one of its cluster's (zones.c). */
+void pod_template_require_other_zone(const struct kubernetes_options *options, const struct node *node, json_t *spec);
+
 /*
  * Beside the certificates of a quorum node whose cluster has been created. Kubernetes restarts containers by itself,
  * also on volumes that have come back empty, and three such nodes would otherwise found a new cluster.

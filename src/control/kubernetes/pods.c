@@ -292,6 +292,8 @@ int kubernetes_start(struct launcher *l, struct node *node, char *why)
 	if (err == OK && !set)		/* a budget that counts fewer nodes would allow a second eviction */
 		err = kubernetes_ensure_budget(l, node->cluster, node->kind, why);
 	if (err == OK)
+		err = kubernetes_give_up_other_zone_if_due(l, node, why);
+	if (err == OK)
 		err = kube_ensure(&k->objects, KUBE_STATEFUL_SET, build_stateful_set(&k->options, set, node), why);
 	return err == OK ? adopt_next_run(l, node, why) : err;
 }

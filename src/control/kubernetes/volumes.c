@@ -126,8 +126,42 @@ int kubernetes_create_volume(struct launcher *l, struct node *node, char *why)
 	why[0] = 0;
 	if (old && !kube_is_terminating(old))
 		snprintf(why, CONTROL_WHY_BYTES, "the old one is kept in claim %s", record_text(old, "metadata.name"));
+	kubernetes_try_other_zone(l, node);
 	use_volume(node, volume + 1);
 	return OK;
+}
+
+int kubernetes_exchange_unused_claim(struct launcher *l, struct node *node, char *why)
+{
+	const json_t *old = find_claim(l, node, node_get_volume(node));
+	int err = kubernetes_create_volume(l, node, why);
+
+	if (err == OK && old && !record_get(old, "spec.volumeName"))
+		kube_delete(&kubernetes_of(l)->objects, KUBE_CLAIM, record_text(old, "metadata.name"),
+			    KUBE_DEFAULT_GRACE, why);
+	return err;
+}
+
+int64_t kubernetes_volume_gib(struct launcher *l, const struct node *node)
+{
+	const json_t *claim = find_claim(l, node, node_get_volume(node));
+
+	if (!claim || kube_is_terminating(claim))
+		return 0;
+	return (int64_t)(manifest_parse_quantity(record_text(claim, "status.capacity.storage")) / GIB);
+}
+
+static void describe_expansion(const json_t *claim, char *ret)
+{
+	const json_t *conditions = record_get(claim, "status.conditions");
+	const char *name = record_text(claim, "metadata.name");
+
+	snprintf(ret, CONTROL_WHY_BYTES, "claim %s is being expanded%s", name,
+		 pod_has_condition(claim, "FileSystemResizePending") ? ", which ends only while a pod has it" : "");
+	for (size_t i = 0; i < json_array_size(conditions); i++)
+		if (strstr(record_text(json_array_get(conditions, i), "type"), "ResizeError"))
+			snprintf(ret, CONTROL_WHY_BYTES, "claim %s is not expanded: %s", name,
+				 record_text(json_array_get(conditions, i), "message"));
 }
 
 int kubernetes_expand_volume(struct launcher *l, struct node *node, char *why)
@@ -147,6 +181,6 @@ int kubernetes_expand_volume(struct launcher *l, struct node *node, char *why)
 	}
 	if (manifest_parse_quantity(record_text(claim, "status.capacity.storage")) >= bytes)
 		return OK;
-	snprintf(why, CONTROL_WHY_BYTES, "claim %s is being expanded", record_text(claim, "metadata.name"));
+	describe_expansion(claim, why);
 	return E_AGAIN;
 }

@@ -33,6 +33,8 @@ struct launcher {
 	bool is_remote;
 	bool expands_offline;		/* a volume grows between stop() and start(), once prepare_node() has asked */
 	const json_t *key_classes;	/* storage classes by the KMS key that they encrypt with; NULL: it has none */
+	bool has_zones;			/* a node's zone decides where it runs, and zones fail on their own */
+	uint32_t expansion_interval_s;	/* that may have to pass before a volume can grow again */
 	uint32_t timeout_factor;	/* for the timeouts of steps and of probes */
 	uint32_t freeze_grace_ms;	/* added to the time after which a broker counts as frozen */
 };
@@ -80,6 +82,9 @@ struct launcher_calls {
 	bool (*is_port_free)(struct launcher *l, int port);
 	/* If the cluster's volumes share a file system: the bytes that are free on it. */
 	int64_t (*shared_free_bytes)(struct launcher *l, const struct cluster *cluster);
+	/* Both or neither. The size that the node's volume has now, or 0; and asks for that of the spec until OK. */
+	int64_t (*volume_gib)(struct launcher *l, const struct node *node);
+	int (*expand_volume)(struct launcher *l, struct node *node, char *why);
 	/* Gives a running node the volume size and the public addresses of a changed spec. */
 	int (*prepare_node)(struct launcher *l, struct node *node, char *why);
 	/* What the platform refuses to do for the cluster, in its own words, or NULL. */

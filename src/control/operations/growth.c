@@ -5,13 +5,13 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/strings.h"
-#include "client/quorum.h"
 #include "control/autoscaling/usage.h"
 #include "control/configuration_layer.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
+#include "control/notices.h"
 #include "control/operations/update.h"
+#include "control/operations/volumes.h"
 #include "control/store/store.h"
 #include "os/log_os.h"
 
@@ -19,7 +19,6 @@
 #define GIB (1024.0 * 1024 * 1024)
 #define RETRY_MS 60000			/* after a failure; it doubles with each further one */
 #define RETRY_DOUBLINGS_MAX 6
-#define REPORT_INTERVAL_MS 1000
 #define DETAIL_BYTES 300
 
 json_t *growth_render_volumes(const json_t *spec)
@@ -70,7 +69,7 @@ static enum step_result expand_volumes(struct operation *op)
 
 	if (spec_get_volume_size(cluster_get_spec(op->cluster)) < gib)
 		set_size(op->cluster, gib);
-	enum step_result result = update_prepare_brokers(op);
+	enum step_result result = volumes_expand(op);
 
 	if (result == STEP_FAILED) {	/* an update may have given the brokers the new size meanwhile */
 		set_size(op->cluster, growth_read_size(operation_get_source(op)));
@@ -154,7 +153,24 @@ static void note_failure(struct cluster *cluster, const struct operation *latest
 		doublings += growth_is_cause(op);
 	}
 	cluster->growth.failed_sequence = operation_get_sequence(latest);
+	cluster->growth.failed_ms = control_now_ms();
 	cluster->growth.retry_ms = control_now_ms() + ((uint64_t)RETRY_MS << doublings);
+}
+
+/*
+ * A driver may carry a request out long after its operation has failed. That size is used first, since asking for a
+ * larger one could mean hours of waiting again.
+ */
+static void prefer_late_growth(struct cluster *cluster, const struct growth_input *in, struct growth_plan *plan)
+{
+	int64_t granted_gib = volumes_find_largest_gib(cluster);
+
+	if (granted_gib <= in->size_gib)
+		return;
+	if (plan->size_gib > granted_gib)
+		plan->size_gib = granted_gib;
+	if (cluster->growth.retry_ms > cluster->growth.failed_ms + RETRY_MS)
+		cluster->growth.retry_ms = cluster->growth.failed_ms + RETRY_MS;
 }
 
 static bool may_begin(const struct cluster *cluster)
@@ -171,31 +187,16 @@ static bool may_begin(const struct cluster *cluster)
 
 /* ---- problems ---- */
 
-static void ignore_result(void *ctx, int err, int64_t zxid, const struct q_op_result *results, uint32_t n)
-{
-	(void)ctx, (void)err, (void)zxid, (void)results, (void)n;
-}
-
-/* key NULL: there is no problem. A write that fails is repeated, since the metadata then still differs. */
+/* key NULL: there is no problem. */
 static void report_problem(struct cluster *cluster, const struct meta *meta, const char *key, const char *detail)
 {
-	const struct meta_conf *old = meta_conf(meta, "brokers", STR(META_AUTO_SCALING));
-	const char *old_detail = key ? meta_conf_get(meta, "brokers", STR(META_AUTO_SCALING), key) : NULL;
-	bool is_current = key ? old_detail && strcmp(old_detail, detail) == 0 : !old || old->kv_n == 0;
+	static const char *const keys[] = { META_AUTO_SCALING_AT_MAXIMUM, META_AUTO_SCALING_BLOCKED };
 	char text[CONTROL_WHY_BYTES];
-	struct buf value;
 
-	if (is_current || control_now_ms() < cluster->growth.report_ms)
-		return;
-	cluster->growth.report_ms = control_now_ms() + REPORT_INTERVAL_MS;
-	buf_init(&value, 2 * DETAIL_BYTES);
-	meta_put_conf(&value, (const struct str[]){ str_of(key), str_of(detail) }, key ? 1 : 0);
-	q_multi(monitor_quorum_client(cluster),
-		&(struct q_op){ .kind = old ? Q_SET : Q_CREATE, .path = STR("/config/brokers/" META_AUTO_SCALING),
-				.value = bytes_of_buf(&value), .version = old ? old->version : -1 },
-		1, ignore_result, NULL);
-	buf_release(&value);
-	if (!key)
+	for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
+		if (!key || strcmp(key, keys[i]) != 0)
+			notices_set(cluster, meta, META_AUTO_SCALING, keys[i], NULL);
+	if (!key || !notices_set(cluster, meta, META_AUTO_SCALING, key, detail))
 		return;
 	snprintf(text, sizeof text, "cluster=%s %s: %s", cluster->name, key, detail);
 	log_os("control", LOG_OS_WARN, "the volumes of a cluster cannot grow", text, NULL);
@@ -252,6 +253,7 @@ static void follow_target(struct cluster *cluster, const struct meta *meta, cons
 		plan = growth_plan(&in);
 	}
 	note_failure(cluster, latest);
+	prefer_late_growth(cluster, &in, &plan);
 	const char *key = describe_problem(&in, &plan, latest, detail);
 	bool is_uncertain = !key || plan.obstacle == GROWTH_NO_ROOM;
 

@@ -20,6 +20,7 @@
 #include "control/operations/plan.h"
 #include "control/operations/status.h"
 #include "control/operations/update.h"
+#include "control/operations/volumes.h"
 #include "control/refusal.h"
 #include "control/replicators/driver.h"
 #include "control/store/records.h"
@@ -82,8 +83,10 @@ static void reconcile_cluster(struct cluster *cluster)
 		heal_faulty_nodes(cluster);
 		update_restore_stale_nodes(cluster);
 		update_replace_outdated_nodes(cluster);
-		if (cluster->monitor)
+		if (cluster->monitor) {
 			growth_update(cluster);
+			volumes_update(cluster);
+		}
 		if (!operation_find_active(cluster))
 			feature_level_finalize(cluster);
 		status_update(cluster);

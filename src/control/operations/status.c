@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "control/monitor.h"
+#include "control/notices.h"
 #include "control/operations/disks.h"
 #include "control/operations/plan.h"
 #include "control/operations/update.h"
@@ -77,10 +78,32 @@ static const char *describe_stale_node(const struct cluster *cluster, const stru
 	return "RESTART_PENDING";
 }
 
+/* The zone that has a majority of the quorum although the brokers have two, or NULL. */
+static const char *find_fatal_zone(const struct cluster *cluster)
+{
+	const struct node *third = cluster_find_node(cluster, NODE_QUORUM, CLUSTER_QUORUM_NODES);
+
+	if (!cluster->control->launcher->has_zones || !cluster_has_two_zones(cluster) ||
+	    node_get_is_in_other_zone(third))
+		return NULL;
+	return json_string_value(node_get_zone(third));
+}
+
+static const char *describe_fatal_zone(const struct cluster *cluster, const struct meta *meta, char *ret_message)
+{
+	(void)meta;
+	if (!find_fatal_zone(cluster))
+		return NULL;
+	snprintf(ret_message, CONTROL_WHY_BYTES, "two of the three quorum nodes are in %.128s, so the cluster stops if "
+		 "that zone fails; give it a third zone (kubernetes.md, \"Two subnets\")", find_fatal_zone(cluster));
+	return "QUORUM_IN_ONE_ZONE";
+}
+
 static const char *describe_cluster(const struct cluster *cluster, const struct meta *meta, char *ret_message)
 {
 	static status_check *const checks[] = { describe_retained_volume, describe_offline_partitions,
-						describe_terminating_volume, disks_describe, describe_stale_node };
+						describe_terminating_volume, disks_describe, describe_stale_node,
+						describe_fatal_zone };
 	const char *code = NULL;
 
 	if (!meta) {
@@ -105,6 +128,8 @@ void status_update(struct cluster *cluster)
 		return;
 	const char *code = describe_cluster(cluster, meta, message);
 
+	if (meta)
+		notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_QUORUM_ZONE, find_fatal_zone(cluster));
 	if (strcmp(message, cluster_get_state_info_message(cluster)) == 0)
 		return;
 	cluster_set_state(cluster, "ACTIVE", code, message);

@@ -6,6 +6,7 @@
 #include "control/configuration.h"
 #include "control/configuration_layer.h"
 #include "control/launcher/launcher.h"
+#include "control/operations/volumes.h"
 #include "control/store/record.h"
 #include "control/settings.h"
 
@@ -161,17 +162,19 @@ void update_end(struct operation *op, bool succeeded)
 		cluster_advance_version(op->cluster);
 }
 
-enum step_result update_prepare_brokers(struct operation *op)
+static enum step_result prepare_brokers(struct operation *op)
 {
 	struct launcher *launcher = op->cluster->control->launcher;
 	enum step_result result = STEP_DONE;
 	char why[CONTROL_WHY_BYTES];
+	bool has_grown = volumes_find_largest_gib(op->cluster) >= spec_get_volume_size(cluster_get_spec(op->cluster));
 
 	step_set_detail(op, "the volumes and addresses are ready");
 	for (struct node *node = op->cluster->nodes; node && launcher->calls->prepare_node; node = node->next) {
 		int err = node->kind == NODE_BROKER ? launcher->calls->prepare_node(launcher, node, why) : OK;
 
-		if (err == OK)
+		/* A volume grows only while it is mounted, and a broker that is down must not hold the others up. */
+		if (err == OK || (err == E_AGAIN && !node->serving && has_grown))
 			continue;
 		step_set_detail(op, "%s: %s", node->name, why);
 		result = STEP_WAIT;
@@ -192,7 +195,7 @@ static enum step_result restart_if_listed(struct operation *op)
 
 #define PREPARE \
 	{ \
-		"PREPARE_BROKERS", update_prepare_brokers, STEP_LONG_TIMEOUT_S \
+		"PREPARE_BROKERS", prepare_brokers, STEP_LONG_TIMEOUT_S \
 	}
 #define RESTART { "RESTART_NODES", update_restart_nodes, STEP_LONG_TIMEOUT_S }
 #define APPLY { "APPLY_SETTINGS", update_apply_settings, STEP_TIMEOUT_S }

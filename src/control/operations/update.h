@@ -44,7 +44,6 @@ bool update_is_trying_node(const struct node *node);
 
 /* For the types of updates: the steps, and what comes before and after them. */
 enum step_result update_prepare(struct operation *op);
-enum step_result update_prepare_brokers(struct operation *op);
 enum step_result update_restart_nodes(struct operation *op);
 enum step_result update_apply_settings(struct operation *op);
 enum step_result update_undo(struct operation *op);

@@ -162,3 +162,19 @@ def test_a_filling_volume_grows_under_a_producer_as_far_as_the_file_system_allow
         sh("mount -o remount,size=2t data")
         wait_for("more room", lambda: size_of(cluster) >= 12)
         wait_for("no problem", lambda: not problems_of(cluster))
+
+
+@isolated
+def test_express_storage_grows_unless_it_is_given_a_size():
+    with ControlPlane() as plane:
+        group = {"InstanceType": "express.m7g.large", "ClientSubnets": ["a"]}
+        scaling = plane.client("application-autoscaling")
+        elastic = plane.create("elastic", NumberOfBrokerNodes=1, BrokerNodeGroupInfo=group)
+        plane.create("fixed", NumberOfBrokerNodes=1,
+                     BrokerNodeGroupInfo={**group, "StorageInfo": {"EbsStorageInfo": {"VolumeSize": 5}}})
+        [target] = scaling.describe_scalable_targets(ServiceNamespace="kafka")["ScalableTargets"]
+        assert (target["ResourceId"], target["MaxCapacity"]) == (elastic.arn, 16384)
+        assert "they grow at 60 %, up to 16384 GiB" in plane.clusters("describe", "elastic").stdout
+        # A definition that brings its own policy must not find the place taken.
+        scaling.put_scaling_policy(**policy_of(elastic.arn, 70, "own"))
+        assert refusal(scaling.put_scaling_policy, **policy_of(elastic.arn, 50, "second"))[1] == "ValidationException"

@@ -158,6 +158,9 @@ def test_a_serverless_cluster_has_only_iam_and_shows_no_size():
 
         described = plane.clusters("describe", "s").stdout
         assert "SERVERLESS" in described and described.count(" SERVING") == 6
+        assert "they grow at 60 %" in described
+        scaling = plane.client("application-autoscaling")
+        assert scaling.describe_scalable_targets(ServiceNamespace="kafka")["ScalableTargets"] == []
         assert plane.clusters("delete", "s").returncode == 0 and msk.list_clusters_v2()["ClusterInfoList"] == []
 
 

@@ -138,21 +138,13 @@ static void check_backup(struct checker *c)
 		problem_list_add(c->list, &(struct problem){ .code = PROBLEM_RESTORE_UNFINISHED }, -1, -1);
 }
 
-static void check_auto_scaling(struct checker *c, const char *key, enum problem_code code)
+/* A problem that the control plane has found. */
+static void check_notice(struct checker *c, const char *resource, const char *key, enum problem_code code)
 {
-	const char *detail = meta_conf_get(c->agent->m, "brokers", STR(META_AUTO_SCALING), key);
+	const char *detail = meta_conf_get(c->agent->m, "brokers", str_of(resource), key);
 
 	if (detail)
 		problem_list_add(c->list, &(struct problem){ .code = code, .detail = detail }, -1, -1);
-}
-
-static void check_launcher(struct checker *c)
-{
-	const char *detail = meta_conf_get(c->agent->m, "brokers", STR(META_LAUNCHER), META_LAUNCHER_REFUSAL);
-
-	if (detail)
-		problem_list_add(c->list, &(struct problem){ .code = PROBLEM_KUBERNETES_REFUSES, .detail = detail },
-				 -1, -1);
 }
 
 /*
@@ -187,9 +179,11 @@ void health_check_broker(struct health_watch *watch, struct problem_list *list)
 		return;
 	check_replicas(&c);
 	check_backup(&c);
-	check_launcher(&c);
-	check_auto_scaling(&c, META_AUTO_SCALING_AT_MAXIMUM, PROBLEM_STORAGE_AT_MAXIMUM);
-	check_auto_scaling(&c, META_AUTO_SCALING_BLOCKED, PROBLEM_STORAGE_CANNOT_GROW);
+	check_notice(&c, META_LAUNCHER, META_LAUNCHER_REFUSAL, PROBLEM_KUBERNETES_REFUSES);
+	check_notice(&c, META_AUTO_SCALING, META_AUTO_SCALING_AT_MAXIMUM, PROBLEM_STORAGE_AT_MAXIMUM);
+	check_notice(&c, META_AUTO_SCALING, META_AUTO_SCALING_BLOCKED, PROBLEM_STORAGE_CANNOT_GROW);
+	check_notice(&c, META_LAUNCHER, META_LAUNCHER_VOLUME_BEHIND, PROBLEM_VOLUME_BEHIND);
+	check_notice(&c, META_LAUNCHER, META_LAUNCHER_QUORUM_ZONE, PROBLEM_QUORUM_IN_ONE_ZONE);
 	if (a->env->image_map(a->env, &image) != OK)
 		return;
 	check_connections(&c, image);

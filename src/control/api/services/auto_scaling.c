@@ -16,10 +16,8 @@
 #define TARGET_PREFIX "AnyScaleFrontendService."
 #define ACTION_PREFIX "application-autoscaling:"
 #define GROW_ACTION "kafka:UpdateBrokerStorage"
-#define OWN_POLICY_NAME "storage"
 #define ID_CHARS_MAX 1600
 #define PAGE_MAX 50
-#define DEFAULT_PERCENT 60
 
 #define NAMESPACE \
 	{ \
@@ -127,9 +125,15 @@ const struct shape put_auto_scaling_shape[] = {
 	{ 0 },
 };
 
+/* That of a serverless cluster is the control plane's own affair. */
+static json_t *get_visible_target(const struct cluster *cluster)
+{
+	return cluster && !cluster_is_serverless(cluster) ? cluster_get_auto_scaling(cluster) : NULL;
+}
+
 static json_t *get_target(const struct call *call)
 {
-	return call->cluster ? cluster_get_auto_scaling(call->cluster) : NULL;
+	return get_visible_target(call->cluster);
 }
 
 static void save_and_respond(struct call *call, json_t *output)
@@ -195,7 +199,7 @@ static void put_policy(struct call *call)
 	const char *name = record_text(call->input, "PolicyName");
 	const json_t *old = scaling_get_policy(get_target(call));
 
-	if (old && strcmp(scaling_policy_get_name(old), name) != 0) {
+	if (old && !scaling_policy_get_is_default(old) && strcmp(scaling_policy_get_name(old), name) != 0) {
 		call_fail(call, API_INVALID_SCALING, NULL, "A target can have only one policy for " SCALING_METRIC
 			  ". Change or delete its policy %s.", scaling_policy_get_name(old));
 		return;
@@ -265,7 +269,7 @@ static void add_item(json_t *items, const char *key, const struct cluster *clust
 
 static void add_target(const struct call *call, const struct cluster *cluster, json_t *items)
 {
-	const json_t *target = cluster_get_auto_scaling(cluster);
+	const json_t *target = get_visible_target(cluster);
 
 	if (target && passes_filter(record_get(call->input, "ResourceIds"), cluster->arn))
 		add_item(items, cluster->arn, cluster,
@@ -279,7 +283,7 @@ static void add_target(const struct call *call, const struct cluster *cluster, j
 
 static void add_policy(const struct call *call, const struct cluster *cluster, json_t *items)
 {
-	const json_t *policy = scaling_get_policy(cluster_get_auto_scaling(cluster));
+	const json_t *policy = scaling_get_policy(get_visible_target(cluster));
 
 	if (policy && passes_filter(record_get(call->input, "PolicyNames"), scaling_policy_get_name(policy)))
 		add_item(items, cluster->arn, cluster,
@@ -490,9 +494,8 @@ void handle_put_auto_scaling(struct call *call)
 		scaling_put_min_gib(target, json_integer(max_gib));
 	scaling_suspended_put_growth(scaling_get_suspended(target), json_false());
 	if (!policy)
-		scaling_set_policy(call->cluster, OWN_POLICY_NAME,
-				   json_pack("{s:i, s:{s:s}}", "TargetValue", DEFAULT_PERCENT,
-					     "PredefinedMetricSpecification", "PredefinedMetricType", SCALING_METRIC));
+		scaling_set_own_policy(call->cluster);
+	scaling_policy_drop_is_default(scaling_get_policy(target));
 	if (percent)
 		scaling_configuration_put_target_value(scaling_policy_get_configuration(scaling_get_policy(target)),
 						       json_incref(percent));
