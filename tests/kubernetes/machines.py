@@ -121,15 +121,27 @@ class Machines(threading.Thread):
             machine = metadata.get("annotations", {}).get("volume.kubernetes.io/selected-node")
             if machine and f"pv-{metadata['uid']}" not in volumes:
                 self.provision(claim, self.zones[machine])
-            elif claim["status"].get("capacity", size) != size and not (
-                    self.expands_offline and any(metadata["name"] in pod.volume_paths for pod in self.pods.values())):
-                self.kube.call("PATCH", f"persistentvolumes/{claim['spec']['volumeName']}",
-                               {"spec": {"capacity": size}})
-                self.kube.call("PATCH", f"persistentvolumeclaims/{metadata['name']}/status",
-                               {"status": {"capacity": size}}, metadata["namespace"])
+            elif claim["status"].get("capacity", size) != size:
+                self.expand(claim, volumes[claim["spec"]["volumeName"]])
         for name in (name for name, volume in volumes.items() if volume["status"]["phase"] == "Released"):
             self.kube.call("DELETE", f"persistentvolumes/{name}")
             shutil.rmtree(f"volumes/{name}", ignore_errors=True)
+
+    def expand(self, claim, volume):
+        """The driver grows the device. Only a kubelet grows the file system, and so the claim's capacity."""
+        name, size = claim["metadata"]["name"], claim["spec"]["resources"]["requests"]
+        users = [pod for pod in self.pods.values() if name in pod.volume_paths]
+        if volume["spec"]["capacity"] != size:
+            if self.expands_offline and users:
+                return
+            self.kube.call("PATCH", f"persistentvolumes/{volume['metadata']['name']}", {"spec": {"capacity": size}})
+            status = {"conditions": [{"type": "FileSystemResizePending", "status": "True"}]}
+        elif any(pod.node not in self.lost for pod in users):
+            status = {"capacity": size, "conditions": None}
+        else:
+            return
+        self.kube.call("PATCH", f"persistentvolumeclaims/{name}/status", {"status": status},
+                       claim["metadata"]["namespace"])
 
     def provision(self, claim, zone):
         metadata = claim["metadata"]

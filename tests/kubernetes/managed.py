@@ -53,16 +53,16 @@ class Installation:
         credentials = self.secret(f"{self.name}-credentials")
         self.broker_ca = f"{self.name}-brokers.pem"
         Path(self.broker_ca).write_text(credentials["ca.pem"])
-        self.msk, self.secrets = (boto3.client(
+        self.msk, self.secrets, self.scaling = (boto3.client(
             service, endpoint_url=url, verify=ca_file, region_name=credentials["AWS_DEFAULT_REGION"],
             aws_access_key_id=credentials["AWS_ACCESS_KEY_ID"],
             aws_secret_access_key=credentials["AWS_SECRET_ACCESS_KEY"],
             config=botocore.config.Config(retries={"max_attempts": 12, "mode": "standard"}, connect_timeout=5),
-        ) for service in ("kafka", "secretsmanager"))
+        ) for service in ("kafka", "secretsmanager", "application-autoscaling"))
 
-    def create(self, name, zones=ZONES, **changes):
+    def create(self, name, zones=ZONES, volume_gib=100, **changes):
         group = {"InstanceType": "kafka.m5.large", "ClientSubnets": zones,
-                 "StorageInfo": {"EbsStorageInfo": {"VolumeSize": 100}}}
+                 "StorageInfo": {"EbsStorageInfo": {"VolumeSize": volume_gib}}}
         request = create_request(name, BrokerNodeGroupInfo=group, NumberOfBrokerNodes=len(zones), **changes)
         return Cluster(self, self.msk.create_cluster(**request)["ClusterArn"])
 
