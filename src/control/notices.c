@@ -37,14 +37,12 @@ static void encode_resource(struct buf *out, const struct meta_conf *old, const 
 	mem_free(kv);
 }
 
-/* The text may be a driver's or a webhook's own. It must not break a line, or JSON when it is truncated. */
-static const char *copy_printable(const char *text, char ret[CONTROL_WHY_BYTES])
+void notices_copy_printable(char *to, size_t cap, const char *text)
 {
-	snprintf(ret, CONTROL_WHY_BYTES, "%s", text);
-	for (char *c = ret; *c; c++)
+	snprintf(to, cap, "%s", text);
+	for (char *c = to; *c; c++)
 		if ((unsigned char)*c < ' ' || (unsigned char)*c > '~')
 			*c = *c == '\n' ? ' ' : '?';
-	return ret;
 }
 
 bool notices_set(struct cluster *cluster, const struct meta *meta, const char *resource, const char *key,
@@ -55,8 +53,10 @@ bool notices_set(struct cluster *cluster, const struct meta *meta, const char *r
 	char path[META_PATH_MAX], printable[CONTROL_WHY_BYTES];
 	struct buf value;
 
-	if (detail)
-		detail = copy_printable(detail, printable);
+	if (detail) {
+		notices_copy_printable(printable, sizeof printable, detail);
+		detail = printable;
+	}
 	bool is_current = detail ? old_detail && strcmp(old_detail, detail) == 0 : !old_detail;
 
 	if (is_current || control_now_ms() < cluster->notice_due_ms)

@@ -14,5 +14,7 @@
  */
 bool notices_set(struct cluster *cluster, const struct meta *meta, const char *resource, const char *key,
 		 const char *detail);
+/* For a driver's or a webhook's text, which must not break a line of the log, or JSON when it is truncated. */
+void notices_copy_printable(char *to, size_t cap, const char *text);
 
 #endif

@@ -83,8 +83,9 @@ static json_t *choose_configuration(size_t among)
 
 static int create_cluster(void)
 {
+	int brokers = random_percent(60) && !w.has_pattern ? 3 : 6;
 	json_t *body = json_pack("{s:s, s:s, s:i, s:{s:s, s:[s, s, s]}, s:o}", "clusterName", "c",
-				 "kafkaVersion", "3.6.0", "numberOfBrokerNodes", random_percent(60) && !w.has_pattern ? 3 : 6,
+				 "kafkaVersion", "3.6.0", "numberOfBrokerNodes", brokers,
 				 "brokerNodeGroupInfo", "instanceType", "kafka.m5.large",
 				 "clientSubnets", "a", "b", "c",
 				 "configurationInfo", choose_configuration(GOOD_CONFIGURATIONS));

@@ -23,7 +23,8 @@ int64_t patterns_extra_rate(int index)
 {
 	int topic = index / TOPIC_PARTITIONS;
 
-	if (pattern.period_ms == 0 || (w.now_ms + pattern.from_ms[topic]) % pattern.period_ms >= pattern.length_ms[topic])
+	if (pattern.period_ms == 0 ||
+	    (w.now_ms + pattern.from_ms[topic]) % pattern.period_ms >= pattern.length_ms[topic])
 		return 0;
 	return pattern.batch_rates[index];
 }

@@ -109,8 +109,10 @@ void volumes_step(uint64_t elapsed_ms)
 
 const char *volumes_find_difference(void)
 {
+	int64_t gib = spec_get_volume_size(cluster_get_spec(w.cluster));
+
 	for (int id = 1; id <= cluster_count_brokers(w.cluster); id++)
-		if (machine_volume(machine_find(true, id))->mounted_gib < spec_get_volume_size(cluster_get_spec(w.cluster)))
+		if (machine_volume(machine_find(true, id))->mounted_gib < gib)
 			return "a volume is smaller than described";
 	if (meta_conf_get(w.truth, "brokers", STR(META_LAUNCHER), META_LAUNCHER_VOLUME_BEHIND))
 		return "a volume is said to be behind, and none is";

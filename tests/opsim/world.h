@@ -65,7 +65,8 @@
 	X(C_CLUSTER_RESTORE, "restores of the cluster") X(C_GROWTH_IN_RESTORE, "volumes grown during those") \
 	X(C_RESTORE, "clusters restored from a backup") X(C_RESTORE_RESUMED, "failed restores resumed") \
 	X(C_LAST_POINT, "deletions with a last point") X(C_DELETION_WAITS, "deletions that wait for a bucket") \
-	X(C_VOLUME_RATIONED, "volumes modified after six hours") X(C_VOLUME_UNMOUNTED, "volumes modified without a pod") \
+	X(C_VOLUME_RATIONED, "volumes modified after six hours") \
+	X(C_VOLUME_UNMOUNTED, "volumes modified without a pod") \
 	X(C_PATTERN_DAILY, "daily patterns") X(C_PATTERN_WEEKLY, "weekly patterns") \
 	X(C_PATTERN_COPY, "replicas moved early in those") \
 	X(C_ENDS_OFFLINE, "seeds that end with data lost")

@@ -62,13 +62,13 @@ uint64_t growth_forecast(const struct topic_growth *topic, uint32_t horizon_s)
 {
 	double bytes = limit(topic->bytes_per_s * horizon_s, FORECAST_MAX);
 	double segments = (double)topic->replicas * (double)topic->segment_bytes;
+	double retained = (double)topic->replicas * (double)topic->retention_bytes;
 
 	if (topic->retention_ms >= 0)
 		bytes = limit(bytes,
 			      topic->bytes_per_s * ((double)topic->retention_ms / 1000 + RETENTION_CHECK_S) + segments);
 	if (topic->retention_bytes >= 0)
-		bytes = limit(bytes,
-			      (double)topic->replicas * (double)topic->retention_bytes + segments - (double)topic->bytes);
+		bytes = limit(bytes, retained + segments - (double)topic->bytes);
 	return bytes > 0 ? (uint64_t)bytes : 0;
 }
 

@@ -592,7 +592,7 @@ static json_t *describe_skew(const struct balancer *b)
 		return render_state("MEASURING", json_string(
 			"The load is uneven at present. Replicas move if it is so over a whole day."));
 	return render_state("UNEVEN", json_string(
-		"The load is uneven, and no move is allowed or worth its bytes. Add partitions to the busiest topics."));
+		"The load is uneven, and no move is allowed or worth its bytes. Add partitions to busy topics."));
 }
 
 static json_t *describe_state(const struct balancer *b)

@@ -216,12 +216,13 @@ bool history_is_still_settled(struct history *history, const struct survey *s)
 	json_decref(conditions);
 	if (!is_settled)
 		return false;
-	/* An unusual day is planned for now. If it were just within the tolerance, noise would decide on a later day. */
+	/* An unusual day is planned for now. If it were just within the tolerance, noise would decide later. */
 	if (load_week_is_unusual(&history->week) && settled_get_first_day(history->settled) != history->week.first_day)
 		return false;
 	/*
-	 * A mixed day or a part of a week may differ from the lasting load by nearly the tolerance, and noise would later
-	 * add the rest. Each is corrected only once, or a load that changes in small steps would never be planned for.
+	 * A mixed day or a part of a week may differ from the lasting load by nearly the tolerance, and noise would
+	 * later add the rest. Each is corrected only once, or a load that changes in small steps would never be
+	 * planned for.
 	 */
 	if (load_week_is_renewed(&history->week) && !json_is_true(settled_get_is_renewed(history->settled)))
 		record_settled(history, s, true);

@@ -237,14 +237,16 @@ static json_t *ensure_member(json_t *object, const char *name, json_t *empty)
 	return empty;
 }
 
-/* Terms are alternatives, so each of the operator's gets the requirement. NotIn alone would allow a machine of no zone. */
+/* Terms are alternatives, so each of the operator's gets the requirement. NotIn alone allows a machine of no zone. */
 void pod_template_require_other_zone(const struct kubernetes_options *options, const struct node *node, json_t *spec)
 {
 	json_t *affinity = ensure_member(ensure_member(spec, "affinity", json_object()), "nodeAffinity", json_object());
 	json_t *required = ensure_member(affinity, "requiredDuringSchedulingIgnoredDuringExecution", json_object());
 	json_t *terms = ensure_member(required, "nodeSelectorTerms", json_array());
+	const json_t *zones = spec_get_client_subnets(cluster_get_spec(node->cluster));
+	const char *label = options->zone_label;
 
-	json_object_del(json_object_get(spec, "nodeSelector"), options->zone_label);
+	json_object_del(json_object_get(spec, "nodeSelector"), label);
 	if (json_array_size(terms) == 0)
 		json_array_append_new(terms, json_object());
 	for (size_t i = 0; i < json_array_size(terms); i++) {
@@ -252,8 +254,8 @@ void pod_template_require_other_zone(const struct kubernetes_options *options, c
 			continue;
 		json_t *expressions = ensure_member(json_array_get(terms, i), "matchExpressions", json_array());
 
-		json_array_append_new(expressions, json_pack("{s:s, s:s}", "key", options->zone_label, "operator", "Exists"));
-		json_array_append_new(expressions, json_pack("{s:s, s:s, s:o}", "key", options->zone_label, "operator", "NotIn",
-			"values", json_deep_copy(spec_get_client_subnets(cluster_get_spec(node->cluster)))));
+		json_array_append_new(expressions, json_pack("{s:s, s:s}", "key", label, "operator", "Exists"));
+		json_array_append_new(expressions, json_pack("{s:s, s:s, s:o}", "key", label, "operator", "NotIn",
+							     "values", json_deep_copy(zones)));
 	}
 }

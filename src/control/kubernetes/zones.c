@@ -69,8 +69,8 @@ int kubernetes_give_up_other_zone_if_due(struct launcher *l, struct node *node, 
 
 	if (err != OK)
 		return err;
-	log_os("control", LOG_OS_WARN, "there is no machine in a third zone for a cluster's quorum", node->cluster->name,
-	       NULL);
+	log_os("control", LOG_OS_WARN, "there is no machine in a third zone for a cluster's quorum",
+	       node->cluster->name, NULL);
 	set_in_other_zone(node, false);
 	return OK;
 }

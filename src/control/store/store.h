@@ -18,7 +18,7 @@
 #define STORE_FORMAT_3 3		/* `localName` and `spec.withoutEffect` of a cluster; `region` of a secret */
 #define STORE_FORMAT_4 4		/* a cluster has backups */
 #define STORE_FORMAT_5 5		/* `autoScaling` of a cluster, and its operations */
-#define STORE_FORMAT_6 6		/* `balancingRules` of a cluster; `isInOtherZone` of a node; the table of loads */
+#define STORE_FORMAT_6 6		/* `balancingRules` of a cluster; `isInOtherZone` of a node; loads */
 #define STORE_RECORD_BYTES_MAX (1u << 20)	/* as compact JSON; the API's limits must keep each record below it */
 
 enum store_table { STORE_CLUSTERS,

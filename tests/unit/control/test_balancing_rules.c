@@ -7,8 +7,8 @@
 
 Test(balancing_rules, hours)
 {
-	static const char *const wrong[] = { "", "3", "3-", "-3", "3-3", "24-1", "0-25", "1-2,", ",1-2", "1-2 ", "001-2",
-					     "1:00-2:00", "1--2", "+1-2" };
+	static const char *const wrong[] = { "", "3", "3-", "-3", "3-3", "24-1", "0-25", "1-2,", ",1-2", "1-2 ",
+					     "001-2", "1:00-2:00", "1--2", "+1-2" };
 
 	cr_assert_eq(rules_parse_hours("0-24"), 0xffffff);
 	cr_assert_eq(rules_parse_hours("22-6"), 0xc0003f);
@@ -30,7 +30,8 @@ Test(balancing_rules, any_set_of_hours_can_be_written)
 
 		for (int hour = 0; hour < 24; hour++)
 			if (hours >> hour & 1)
-				len += snprintf(text + len, sizeof text - len, "%s%d-%d", len ? "," : "", hour, hour + 1);
+				len += snprintf(text + len, sizeof text - len, "%s%d-%d", len ? "," : "",
+						hour, hour + 1);
 		cr_assert_eq(rules_parse_hours(text), hours, "%s", text);
 		text[rng_below(&rng, len)] = rng_below(&rng, 256);
 		cr_assert_leq(rules_parse_hours(text), 0xffffff);

@@ -96,7 +96,9 @@ static void set_in_sync(struct bed *b, bool is_in_sync)
 
 static void put(struct bed *b, const char *path, struct buf *value)
 {
-	cr_assert_eq(meta_apply(b->meta, &(struct meta_change){ .path = str_of(path), .value = bytes_of_buf(value) }), OK);
+	struct meta_change change = { .path = str_of(path), .value = bytes_of_buf(value) };
+
+	cr_assert_eq(meta_apply(b->meta, &change), OK);
 	buf_reset(value);
 }
 
@@ -117,7 +119,9 @@ static void open_bed(struct bed *b, const struct str *settings, uint32_t pairs)
 static void grow(struct bed *b, int seconds, int64_t bytes_per_s)
 {
 	for (int i = 0; i <= seconds; i++) {
-		struct describe_log_dirs_response_describe_log_dirs_partition partition = { .partition_size = b->bytes };
+		struct describe_log_dirs_response_describe_log_dirs_partition partition = {
+			.partition_size = b->bytes,
+		};
 		struct describe_log_dirs_response_describe_log_dirs_topic topic = { .name = STR("t"),
 										    .partitions = &partition,
 										    .partitions_n = 1 };
@@ -145,7 +149,8 @@ static double forecast_gib(int seconds, int64_t bytes_per_s, const struct str *s
 	return finish_in_gib(&b);
 }
 
-#define SETTINGS(...) (const struct str[]){ __VA_ARGS__ }, sizeof((const struct str[]){ __VA_ARGS__ }) / sizeof(struct str) / 2
+#define SETTINGS(...) \
+	(const struct str[]){ __VA_ARGS__ }, sizeof((const struct str[]){ __VA_ARGS__ }) / sizeof(struct str) / 2
 
 Test(forecast, a_lasting_rate_counts_in_full_and_a_burst_twelve_times)
 {
@@ -164,7 +169,8 @@ Test(forecast, it_has_no_more_than_retention_keeps)
 	cr_assert_float_eq(forecast_gib(10000, MIB, SETTINGS(STR("remote.storage.enable"), STR("true"),
 							     STR("local.retention.ms"), STR("600000"))),
 			   minutes_15 + segment, 0.1);
-	cr_assert_float_eq(forecast_gib(10000, MIB, SETTINGS(STR("local.retention.ms"), STR("600000"))), unbounded, 0.1);
+	cr_assert_float_eq(forecast_gib(10000, MIB, SETTINGS(STR("local.retention.ms"), STR("600000"))),
+			   unbounded, 0.1);
 	cr_assert_float_eq(forecast_gib(10000, MIB, SETTINGS(STR("cleanup.policy"), STR("compact"),
 							     STR("retention.ms"), STR("600000"))), unbounded, 0.1);
 }
