@@ -14,6 +14,7 @@ PORT = 6443
 TOKEN = "test-admin"
 GROUPS = {"statefulsets": "apps/v1", "deployments": "apps/v1", "poddisruptionbudgets": "policy/v1",
           "storageclasses": "storage.k8s.io/v1", "rolebindings": "rbac.authorization.k8s.io/v1",
+          "roles": "rbac.authorization.k8s.io/v1",
           "networkpolicies": "networking.k8s.io/v1", "tokenreviews": "authentication.k8s.io/v1"}
 
 

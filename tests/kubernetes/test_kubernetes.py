@@ -526,10 +526,13 @@ def read_certificate(site, host, port):
 
 
 def test_a_kubeconfig_node_ports_and_renewed_certificates(site):
-    """Its pods have the readiness gate of earlier releases."""
+    """Its pods have the readiness gate of earlier releases, and its Role is that of those."""
+    rules = [rule for rule in site.get("roles/moldau-control")["rules"]
+             if rule["resources"] not in (["pods/eviction"], ["events"])]
+    site.kube.call("POST", "roles", {"metadata": {"name": "outside"}, "rules": rules}, "moldau")
     site.kube.call("POST", "rolebindings", {
         "metadata": {"name": "outside"}, "subjects": [{"kind": "User", "name": "outside"}],
-        "roleRef": {"kind": "Role", "name": "moldau-control"}}, "moldau")
+        "roleRef": {"kind": "Role", "name": "outside"}}, "moldau")
     write_kubeconfig("outside.conf", {"client-certificate": "client.crt", "client-key-data": base64.b64encode(
         Path("client.key").read_bytes()).decode()}, "moldau")
     with open("logs/outside-control.log", "wb") as log:
@@ -546,6 +549,7 @@ def test_a_kubeconfig_node_ports_and_renewed_certificates(site):
     cluster = outside.create("9-ports", ["zone-a", "zone-c"], **SECURE)
     (host, port), _ = use_public_access(outside, cluster)
     assert host == HOST and int(port) >= 30000
+    assert "pods are deleted without asking their disruption budget" in Path("logs/outside-control.log").read_text()
     pod, first = cluster.pod("broker-1")["metadata"]["uid"], read_certificate(outside, host, port)
     outside.wait("the broker has a new certificate", lambda: read_certificate(outside, host, port) != first)
     assert cluster.pod("broker-1")["metadata"]["uid"] == pod

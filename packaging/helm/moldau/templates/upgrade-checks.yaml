@@ -26,7 +26,12 @@
 
 {{- /* The control plane would not start. */}}
 {{- $tiered := .Values.tieredStorage | default dict }}
-{{- $wanted := dict "rsm.config.storage.s3.bucket.name=" $tiered.bucket "rsm.config.key.prefix=" $tiered.prefix }}
+{{- $wanted := dict }}
+{{- if not (hasKey (.Values.control.settings | default dict) "tiered-storage") }}
+{{- range $setting, $value := dict "rsm.config.storage.s3.bucket.name" $tiered.bucket "rsm.config.key.prefix" $tiered.prefix }}
+{{- $_ := set $wanted (print $setting "=") (get ($tiered.settings | default dict) $setting | default $value) }}
+{{- end }}
+{{- end }}
 {{- range $set := (lookup "apps/v1" "StatefulSet" $namespace "").items }}
 {{- if eq (dig "metadata" "labels" "moldau/installation" "" $set) $name }}
 {{- range $argument := (first $set.spec.template.spec.containers).args }}
