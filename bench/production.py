@@ -6,6 +6,8 @@ import contextlib
 import os
 import shutil
 import signal
+import subprocess
+import sys
 import time
 from pathlib import Path
 from typing import Any
@@ -18,8 +20,18 @@ from systems import BROKERS, Kafka, System
 
 APPLICATION, APPLICATION_PASSWORD = "application", "application-secret"
 BACKUP_INTERVAL_MS = 10_000     # so that every row meets a backup; `moldau hosts init` sets a minute
+CONFLUENT_KAFKA = "2.16.0"
 SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule"
 TOPIC, GROUP, PREFIXED, ALL_OPERATIONS, ALLOW = 2, 3, 4, 2, 3
+
+
+def fetch_librdkafka(cache: str) -> str:
+    """The path of a current library, from its makers' wheel. Before 2.6.1 its SCRAM is refused by Kafka 4."""
+    directory = Path(cache, f"confluent-kafka-{CONFLUENT_KAFKA}").absolute()
+    if not directory.exists():
+        subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--only-binary", ":all:", "--target",
+                        directory, f"confluent-kafka=={CONFLUENT_KAFKA}"], check=True)
+    return str(next(directory.glob("confluent_kafka.libs/librdkafka*")))
 
 
 def jaas(user: str, password: str) -> str:
