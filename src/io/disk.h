@@ -49,7 +49,7 @@ enum disk_what {
 
 enum disk_lane {			/* a request never queues behind one of another lane */
 	DISK_LANE_ORDINARY,
-	DISK_LANE_JOURNAL,		/* one at a time */
+	DISK_LANE_JOURNAL,
 	DISK_LANE_BULK,			/* syncs of many bytes */
 	DISK_LANE_BACKGROUND,		/* syncs that nobody waits for; one at a time */
 	DISK_LANE_DELETE,		/* chosen by the port */
