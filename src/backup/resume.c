@@ -26,7 +26,7 @@ static bool follow(struct backup_restore *r, const struct earlier_run *earlier)
 	struct backup_source *s = &r->source;
 	int64_t until_ms = s->until_ms > 0 ? s->until_ms : -1;
 
-	/* "1h" is a later time with every run. Records of one point with the offsets of a later one would be skipped. */
+	/* "1h" is a later time in every run. With the offsets of a later point, consumers would skip records. */
 	if (is_same_option(r, earlier)) {
 		r->pinned = earlier->point;
 		s->until_ms = earlier->until_ms;

@@ -66,5 +66,6 @@ void journal_step(struct world *w, struct proc *p)
 
 			trace(w, p, "journal", "%d: %d", i, err);
 		}
-	p->unsynced_n += part_journal_write(p->table, &p->unsynced[p->unsynced_n].file, &p->unsynced[p->unsynced_n].err);
+	if (part_journal_write(p->table, &p->unsynced[p->unsynced_n].file, &p->unsynced[p->unsynced_n].err))
+		p->unsynced_n++;
 }

@@ -192,7 +192,7 @@ static bool find_own_backup(struct kc *cluster, const struct backup_restore *r, 
 	return r->topic || !uuid_is_zero(ret);
 }
 
-/* A local time without its zone is read as UTC. East of it that lies ahead, and would silently mean the newest point. */
+/* A local time without its zone is read as UTC. East of UTC it lies ahead, and would mean the newest point. */
 static bool check_time(struct backup_source *s)
 {
 	int64_t asked_ms = s->at_ms > 0 ? s->at_ms : s->until_ms, now_ms = backup_wall_ms();
