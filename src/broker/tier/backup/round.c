@@ -104,7 +104,7 @@ static bool begins_term(const struct round *r, int64_t term)
 	/* The cluster has taken the store over. */
 	if (r->node.term != term)
 		return true;
-	/* A round is announced before its point is stored, so only a quorum that was restored from a copy misses one. */
+	/* A round is announced before its point is stored, so only a quorum restored from a copy misses one. */
 	return round_manager(r)->previous.version > (uint64_t)r->node.number;
 }
 
