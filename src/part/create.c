@@ -49,6 +49,9 @@ int part_create_files(struct part_table *t, uint32_t slot)
 	struct part_record *r = part_record(t, slot);
 	struct uuid topic = part_topic_of(r);
 
+	/* After a crash, the entry from before it was moved away would make this directory count as damaged. */
+	if (atomic_load(&r->is_added) && t->ckpt_names_removed)
+		return E_EXIST;
 	log_path_aside(&stray, t->log_dir, part_name(t, slot), atomic_load(&r->partition), &topic, LOG_STRAY);
 	if (log_topic_id_read(d, stray.s, &found) != E_NOENT)
 		return E_EXIST;

@@ -107,6 +107,7 @@ int part_slot_reap(struct part_table *t, uint32_t slot)
 	err = is_kept ? part_rename_aside(t, slot) : reap_folder(t, r, slot);
 	if (err)
 		return err;
+	t->ckpt_names_removed |= log_ckpt_find(&t->ckpt, &topic_id, partition) != NULL;
 	log_ckpt_forget(&t->ckpt, &topic_id, partition);
 	part_set_life(r, PART_FREE);
 	return OK;

@@ -76,6 +76,7 @@ struct part_table {
 	void (*failed)(void *ctx, uint32_t slot, int err);
 	void *keeps_ctx;
 	uint64_t ckpt_sequence;
+	bool ckpt_names_removed;	/* the file still has the entry of a replica that was removed from `ckpt` */
 	struct part_unsynced *unsynced;	/* the checkpoint that part_checkpoint_begin() wrote; NULL: none */
 	uint32_t snapshots;		/* written by this checkpoint, */
 	uint32_t snapshots_from;	/* from this slot on; */

@@ -479,6 +479,7 @@ static int adopt_checkpoint(struct part_table *t, struct log_ckpt *c, int err)
 		return err;
 	}
 	t->ckpt_sequence++;
+	t->ckpt_names_removed = false;	/* a removal cancels a checkpoint that was begun with its entry */
 	log_ckpt_release(&t->ckpt);
 	t->ckpt = *c;
 	return OK;
@@ -505,7 +506,9 @@ int part_checkpoint_forget_former(struct part_table *t, uint32_t slot, struct pa
 	struct log_path directory;
 	int err = OK;
 
-	if (!atomic_load(&r->is_added) || was_open || !log_ckpt_find(&t->ckpt, &topic_id, partition))
+	if (!atomic_load(&r->is_added) || was_open)
+		return OK;
+	if (!t->ckpt_names_removed && !log_ckpt_find(&t->ckpt, &topic_id, partition))
 		return OK;
 	log_path_folder(&directory, t->log_dir, part_name(t, slot), partition);
 	if (log_topic_id_read(t->disk, directory.s, &found) != E_NOENT)
