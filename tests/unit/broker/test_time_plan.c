@@ -231,6 +231,21 @@ Test(time_plan, an_empty_broker_waits_with_the_others)
 	cr_expect(b.plan.status == TIME_STEPPED && b.plan.expiry_offset_ms == RIGHT_MS - MONTH_MS);
 }
 
+Test(time_plan, a_broker_without_a_stored_time_takes_no_lag_from_before_a_boot_of_all_hosts)
+{
+	struct bed b = running(3, 3);
+
+	b.plan = (struct time_plan){ .has_expiry = false };
+	b.facts.is_unregistered = true;
+	b.facts.brokers_lag_ms = MONTH_MS / 2;
+	run_for(&b, 3000);
+	cr_expect(!b.plan.has_expiry);
+	b.facts.is_unregistered = false;
+	b.facts.brokers_lag_ms = MONTH_MS;
+	run_for(&b, 1000);
+	cr_expect(b.plan.status == TIME_STEPPED && b.plan.expiry_offset_ms == RIGHT_MS - MONTH_MS);
+}
+
 Test(time_plan, a_broker_without_a_stored_time_gives_the_others_a_minute_to_return)
 {
 	struct bed b = running(3, 3);

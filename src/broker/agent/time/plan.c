@@ -73,6 +73,9 @@ static bool is_confirmed_by_operator(const struct time_facts *f, int64_t offset_
 /* Without a stored time a broker cannot see a step at its start. One that is down may come back and announce it. */
 static bool awaits_other_brokers(struct time_plan *p, const struct time_facts *f)
 {
+	/* After a boot of all hosts the old registrations last as long as its own, with lags from before the step. */
+	if (f->is_unregistered)
+		return true;
 	if (f->brokers_down > 0)
 		p->brokers_down_ms = f->now.mono_ms;
 	if (p->brokers_down_ms == 0 || f->brokers_lag_ms > 0)

@@ -87,6 +87,7 @@ static struct time_facts gather_facts(const struct agent *a)
 				.wait_ms = read_setting(a, WAIT_SETTING),
 				.confirmed_ms = read_setting(a, CONFIRMED_SETTING) };
 
+	f.is_unregistered = !a->registered;
 	f.has_news = told.heard_us != 0 && q_state(a->q) == Q_READY && a->synced;	/* the brokers count too */
 	for (const struct meta_broker *b = a->m->brokers; b < array_end(a->m->brokers, a->m->brokers_n); b++) {
 		if (b->id == a->env->node_id)
