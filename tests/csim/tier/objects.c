@@ -69,6 +69,9 @@ static void visit_segments(struct walk *w, const struct tier_manifest *m, int64_
 	for (const struct tier_entry *s = m->segments; s < array_end(m->segments, m->segments_n); s++) {
 		if (s->end <= start || s->start >= w->node->end)
 			continue;
+		/* A borrowed manifest may be older than the expiry that has rightly deleted this segment. */
+		if (mishaps_leave_objects() && s->end <= w->node->start)
+			continue;
 		if (w->next < 0 ? s->start > w->node->start && !w->result.is_borrowed : s->start != w->next)
 			violation("TIER-2", "a segment of %s starts at offset %lld instead of %lld", w->p->name,
 				  (long long)s->start, (long long)(w->next < 0 ? w->node->start : w->next));
