@@ -93,7 +93,8 @@ static void propose_manifest(struct rebuild *b)
 	struct part_table *table = job->t->env->table;
 	int64_t end = b->next.end;
 
-	tier_job_propose_manifest(job, &b->next, &b->chosen[b->first].entry);
+	/* A borrowed manifest may list segments below the start, which stay in the store until an expiry reads it. */
+	tier_job_propose_manifest(job, &b->next, b->borrows ? NULL : &b->chosen[b->first].entry);
 	if (end == job->node.end)
 		return;
 	bool knows_epoch = end > job->view.local_log_start && part_purge_offset(table, job->replica->slot) < end;
