@@ -155,7 +155,7 @@ void restore_list_differences(struct backup_restore *r)
 				       "--until leaves out %lld offsets that the topic had at that time: retention has "
 				       "deleted them since, or they follow a record with a later timestamp. --at with "
 				       "the same time brings them back.",
-				       (long long)(r->oldest_left_out + r->newest_left_out));
+				       (long long)r->oldest_left_out + r->newest_left_out);
 	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		if (t->is_selected)
 			compare_topic(r, t);
