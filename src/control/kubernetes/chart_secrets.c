@@ -134,7 +134,8 @@ static bool send_secrets(const char *kubeconfig, json_t *secrets, char *why)
 	const char *namespace = record_text(access, "namespace");
 
 	c = (struct creation){
-		.api = { http_client_pool_new(loop), access, namespace[0] ? namespace : "default" },
+		.api = { .http = http_client_pool_new(loop), .access = access,
+			 .namespace = namespace[0] ? namespace : "default" },
 		.loop = loop_os_port(loop),
 		.timer = { .fire = create_next, .user = &c },
 		.secrets = secrets,
