@@ -77,8 +77,11 @@ bool backup_read_locks(struct backup_source *s, int64_t *ret_until_ms)
 	*locks = (struct backup_locks){
 		.store = s->port->store, .lanes = BACKUP_LOCK_LANES_MAX, .keys = s->keys, .done = on_locks, .user = &err
 	};
-	for (backup_locks_run(locks); err == PENDING; s->port->wait(s->port->ctx, WAIT_MS))
+	backup_locks_run(locks);
+	while (err == PENDING) {
 		backup_progress(s, "read the locks of %llu objects", (unsigned long long)locks->objects);
+		s->port->wait(s->port->ctx, WAIT_MS);
+	}
 	*ret_until_ms = locks->first_end_s * 1000;
 	if (err != OK)
 		(void)backup_fail(s, locks->hint, "%s", locks->message);
