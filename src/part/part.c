@@ -348,7 +348,7 @@ int part_slot_open(struct part_table *t, const struct part_key *key, uint32_t *r
 		*ret_slot = slot;
 		return E_EXIST;
 	}
-	slot = part_index_free(t);
+	slot = part_index_free(t, key);
 	if (slot == NIL) {
 		if (end == t->lim.parts)
 			return E_LIMIT;

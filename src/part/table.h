@@ -92,7 +92,7 @@ struct part_table {
 
 /* index.c: NIL when there is none. Find: the slot of a replica that is there; free: one that nobody has. */
 uint32_t part_index_find(struct part_table *t, const struct part_key *key);
-uint32_t part_index_free(struct part_table *t);
+uint32_t part_index_free(struct part_table *t, const struct part_key *key);
 void part_index_add(struct part_table *t, uint32_t slot, const struct part_key *key);
 void part_index_freed(struct part_table *t, uint32_t slot);	/* now or soon */
 void part_index_release(struct part_table *t);

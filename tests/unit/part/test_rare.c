@@ -199,13 +199,27 @@ Test(rare, segments_are_put_in_order)
 	}
 }
 
-static uint32_t open_partition(struct world *w, int32_t partition)
+static uint32_t open_partition(struct world *w, uint8_t topic_number, int32_t partition)
 {
-	struct part_key key = { .topic_id = { { 5 } }, .partition = partition, .topic = "many" };
+	struct part_key key = { .topic_id = { { topic_number } }, .partition = partition, .topic = "many" };
 	uint32_t slot;
 
 	cr_assert_eq(part_slot_open(w->t, &key, &slot), OK);
 	return slot;
+}
+
+Test(rare, a_slot_goes_to_another_partition_of_its_topic_only_when_the_table_is_full)
+{
+	struct world w = { .lim = { .parts = 3, .producers = 64 } };
+
+	up(&w);
+	uint32_t slot = open_partition(&w, 5, 100);
+
+	part_slot_delete(w.t, slot);
+	cr_assert_eq(part_slot_reap(w.t, slot), OK);
+	cr_assert_neq(open_partition(&w, 5, 101), slot);
+	cr_assert_eq(open_partition(&w, 5, 102), slot);
+	down(&w);
 }
 
 Test(rare, slots_of_a_large_deletion_are_not_searched_at_each_opening_but_are_used_again)
@@ -216,15 +230,15 @@ Test(rare, slots_of_a_large_deletion_are_not_searched_at_each_opening_but_are_us
 
 	up(&w);
 	while (partition < SLOTS)
-		(void)open_partition(&w, partition++);
+		(void)open_partition(&w, 5, partition++);
 	for (uint32_t slot = 1; slot <= SLOTS; slot++)
 		part_slot_delete(w.t, slot);
-	cr_assert_eq(open_partition(&w, partition++), SLOTS + 1);
+	cr_assert_eq(open_partition(&w, 6, partition++), SLOTS + 1);
 	for (uint32_t slot = 1; slot <= SLOTS; slot++)
 		cr_assert_eq(part_slot_reap(w.t, slot), OK);
-	cr_assert_eq(open_partition(&w, partition++), SLOTS + 2);
+	cr_assert_eq(open_partition(&w, 6, partition++), SLOTS + 2);
 	for (int i = 0; i < SLOTS; i++)
-		(void)open_partition(&w, partition++);
+		(void)open_partition(&w, 6, partition++);
 	cr_assert_lt(part_slots_end(w.t), SLOTS + 16);
 	down(&w);
 }
