@@ -11,6 +11,7 @@
 #include "base/strings.h"
 #include "control/api/server.h"
 #include "control/api/sigv4.h"
+#include "control/balancing/balancer.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/operation.h"
@@ -309,6 +310,7 @@ struct control *control_plane_open(void)
 void control_plane_close(void)
 {
 	while (control.clusters) {
+		balancer_close(control.clusters);	/* as the real monitor does when it is closed */
 		control.clusters->monitor = NULL;
 		operation_forget_all(control.clusters);
 		cluster_forget(control.clusters);
