@@ -152,6 +152,7 @@ const struct kafka_api kafka_own_apis[] = {
 	OWN(DELETE_BACKUP, "DeleteBackup", delete_backup, AGENT)
 	OWN(RESTORE_BACKUP, "RestoreBackup", restore_backup, AGENT)
 	OWN(DESCRIBE_PROBLEMS, "DescribeProblems", describe_problems, AGENT)
+	OWN(DESCRIBE_TRAFFIC, "DescribeTraffic", describe_traffic, WORKER)
 };
 const uint32_t kafka_own_apis_n = sizeof kafka_own_apis / sizeof *kafka_own_apis;
 
