@@ -153,6 +153,7 @@ const struct kafka_api kafka_own_apis[] = {
 	OWN(RESTORE_BACKUP, "RestoreBackup", restore_backup, AGENT)
 	OWN(DESCRIBE_PROBLEMS, "DescribeProblems", describe_problems, AGENT)
 	OWN(DESCRIBE_TRAFFIC, "DescribeTraffic", describe_traffic, WORKER)
+	OWN(DESCRIBE_GROUP_HEALTH, "DescribeGroupHealth", describe_group_health, GROUPS)
 };
 const uint32_t kafka_own_apis_n = sizeof kafka_own_apis / sizeof *kafka_own_apis;
 

@@ -96,6 +96,9 @@ static const struct guard_rule rules[] = {
 	{ KAFKA_CONSUMER_GROUP_DESCRIBE, .flags = GUARD_HIDE_ASSIGNED, .levels = {
 		ANY_REQUEST, EACH("group_ids", "groups", NULL, "group_id", NEEDS(DESCRIBE, GROUP, NULL)) },
 	  .listing = { NULL, "groups", GROUP(DESCRIBE) } },
+	/* The groups process checks the topics and transactional ids of the response. */
+	{ KAFKA_DESCRIBE_GROUP_HEALTH, .levels = {
+		ANY_REQUEST, EACH("group_ids", "groups", NULL, "group_id", NEEDS(DESCRIBE, GROUP, NULL)) } },
 	{ KAFKA_DELETE_GROUPS, .levels = {
 		ANY_REQUEST, EACH("groups_names", "results", NULL, "group_id", NEEDS(DELETE, GROUP, NULL)) } },
 
