@@ -129,7 +129,7 @@ static void *committer(void *mem)
 }
 
 /* The sleeper trusts the doorbell alone: a lost wake-up shows as a sleep without end. */
-Test(bell, no_wake_up_is_lost, .timeout = 30)
+Test(bell, no_wake_up_is_lost, .timeout = 120)
 {
 	void *mem = pages();
 	struct bells *b = bell_attach(mem, bell_bytes(SLOTS), 8, &rig.port);

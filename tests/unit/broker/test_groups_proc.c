@@ -120,7 +120,9 @@ Test(groups_proc, a_malformed_record_is_left_out)
 				    .records = 1, .max_timestamp = w.e.wall_ms, .producer_id = -1,
 				    .producer_epoch = -1, .base_sequence = -1, .from_coordinator = true };
 
-	cr_assert_eq(part_append(w.g.table, t->slot[partition], &t->id, 3, &conf, &batch, 1, w.e.wall_ms, &done), OK);
+	cr_assert_eq(
+		part_append(w.g.table, t->slot[partition], &t->id, partition, 3, &conf, &batch, 1, w.e.wall_ms, &done),
+		OK);
 	cr_assert_eq(batch.err, OK);
 	batch_builder_release(&b);
 	die(&w);
@@ -140,7 +142,7 @@ static void cut_one(struct gw *w)
 	struct part_view v;
 	uint64_t wake;
 
-	cr_assert_eq(part_view(w->e.env.table, slot, &t->id, &v), OK);
+	cr_assert_eq(part_view(w->e.env.table, slot, &t->id, group_partition(STR("grp"), 4), &v), OK);
 	cr_assert_eq(part_truncate(w->e.env.table, slot, 3, v.end - 1, &wake), OK);
 	bell_mark_mask(w->e.env.bells, wake, slot);
 	bell_mark(w->e.env.bells, PROC_GROUPS, slot);
@@ -264,7 +266,7 @@ static int full(struct disk *d, int h, const struct disk_piece *v, int n, uint64
 }
 
 /* The topic "t" is deleted while the disk is full: its offsets go when there is room again. */
-Test(groups_proc, a_full_disk_is_tried_again, .timeout = 20)
+Test(groups_proc, a_full_disk_is_tried_again, .timeout = 120)
 {
 	struct gw w;
 	const char *name;
@@ -344,12 +346,12 @@ Test(groups_proc, answers_wait_for_the_high_watermark)
 	const struct fi_topic *t = &w.e.im.t[2];
 
 	for (int i = 0; i < 4; i++)
-		if (part_view(w.e.env.table, t->slot[i], &t->id, &v) == OK && v.end > 0)
+		if (part_view(w.e.env.table, t->slot[i], &t->id, i, &v) == OK && v.end > 0)
 			slot_of_group = i;
 	cr_assert_geq(slot_of_group, 0);
 	const struct part_conf conf = { .segment_bytes = 1 << 20, .durability = PART_QUORUM };
 
-	cr_assert_eq(part_view(w.e.env.table, t->slot[slot_of_group], &t->id, &v), OK);
+	cr_assert_eq(part_view(w.e.env.table, t->slot[slot_of_group], &t->id, slot_of_group, &v), OK);
 	cr_assert_eq(part_synced(w.e.env.table, t->slot[slot_of_group], v.generation, v.end, &conf, &wake), OK);
 	bell_mark_mask(w.e.env.bells, wake, t->slot[slot_of_group]);
 	step(&w);

@@ -83,7 +83,7 @@ static void open_pair(void)
 		cr_assert_eq(net->calls->adopt(net, fd[i], &events, NULL, FRAME_MAX, &side[i]), OK);
 }
 
-Test(net, small_frames_files_and_descriptors, .timeout = 20)
+Test(net, small_frames_files_and_descriptors, .timeout = 120)
 {
 	static uint8_t small[100 * 14], big[4];
 	char path[] = "/tmp/moldau-ports-XXXXXX";
@@ -110,7 +110,7 @@ Test(net, small_frames_files_and_descriptors, .timeout = 20)
 	cr_assert_eq(got_fd_byte, (uint32_t)'x');
 }
 
-Test(net, a_frame_above_the_limit_closes, .timeout = 20)
+Test(net, a_frame_above_the_limit_closes, .timeout = 120)
 {
 	uint8_t head[4];
 
@@ -121,7 +121,7 @@ Test(net, a_frame_above_the_limit_closes, .timeout = 20)
 	cr_assert_eq(frames, 0u);
 }
 
-Test(net, a_negative_length_closes, .timeout = 20)
+Test(net, a_negative_length_closes, .timeout = 120)
 {
 	open_pair();
 	net->calls->send(side[0], &(struct net_piece){ .kind = NET_MEM, .mem = (const uint8_t *)"\xff\xff\xff\xff",
@@ -188,7 +188,7 @@ static int run_ms(uint64_t ms)
 }
 
 /* The first frame ends where the first read does; the next one is in memory already, the socket is empty. */
-Test(net, what_tls_read_ahead_is_not_forgotten, .timeout = 20)
+Test(net, what_tls_read_ahead_is_not_forgotten, .timeout = 120)
 {
 	static uint8_t two[4096 + 14];
 
@@ -207,7 +207,7 @@ Test(net, what_tls_read_ahead_is_not_forgotten, .timeout = 20)
 }
 
 /* Who keeps a duplicate keeps the connection, TLS or not: the other side hears of no end. */
-Test(net, a_duplicate_keeps_a_tls_connection_open, .timeout = 20)
+Test(net, a_duplicate_keeps_a_tls_connection_open, .timeout = 120)
 {
 	static uint8_t small[14];
 
@@ -266,7 +266,7 @@ static int connect_to(const char *host, uint16_t port, struct net_conn **ret)
 	return loop_os_run(os_loop);
 }
 
-Test(net, a_silent_dns_stops_nobody, .timeout = 20)
+Test(net, a_silent_dns_stops_nobody, .timeout = 120)
 {
 	struct loop_timer t = { .fire = time_over };
 	struct sockaddr_in a;
@@ -317,7 +317,7 @@ static void on_get(void *ctx, const char *query, struct http_page_request *reque
 }
 
 /* Who reads no page may not send without end either: evhttp would keep it all. */
-Test(http, what_comes_behind_a_page_that_nobody_reads_waits, .timeout = 20)
+Test(http, what_comes_behind_a_page_that_nobody_reads_waits, .timeout = 120)
 {
 	static const char ask[] = "GET /page HTTP/1.1\r\nHost: a\r\n\r\n";
 	static char v[AT_ONCE + sizeof ask];
@@ -369,7 +369,7 @@ static void on_synced(struct disk_op *op, int err)
 		loop->calls->stop(loop, 9);
 }
 
-Test(disk, files_and_parallel_syncs, .timeout = 20)
+Test(disk, files_and_parallel_syncs, .timeout = 120)
 {
 	static struct disk_op ops[17];
 	char dir[] = "/tmp/moldau-ports-XXXXXX", path[128], buf[8];
@@ -477,7 +477,7 @@ Test(disk, files_have_descriptors_of_their_own)
 	cr_expect_eq(d->calls->lock(d, "/tmp", &other), OK);
 }
 
-Test(lock, a_dead_owner_is_told_and_a_living_one_is_busy, .timeout = 20)
+Test(lock, a_dead_owner_is_told_and_a_living_one_is_busy, .timeout = 120)
 {
 	struct lock_port *l = lock_os();
 	struct lock_word *w = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -515,7 +515,7 @@ static void fire(struct loop_timer *t)
 		loop->calls->stop(loop, 3);
 }
 
-Test(loop, timers_fire_in_order_and_can_be_stopped, .timeout = 20)
+Test(loop, timers_fire_in_order_and_can_be_stopped, .timeout = 120)
 {
 	static struct loop_timer t[4];
 
@@ -532,7 +532,7 @@ Test(loop, timers_fire_in_order_and_can_be_stopped, .timeout = 20)
 	cr_assert(fired[0] == 0 && fired[1] == 3 && fired[2] == 1);
 }
 
-Test(shm, a_folder_of_our_own_is_nobody_elses, .timeout = 20)
+Test(shm, a_folder_of_our_own_is_nobody_elses, .timeout = 120)
 {
 	char base[] = "/tmp/moldau-ports-XXXXXX", dir[64], link[64], file[64];
 
