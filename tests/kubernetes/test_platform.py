@@ -217,7 +217,8 @@ def test_one_cluster_gets_its_own_label_and_the_class_of_its_key(site, cluster, 
     upgrade(site, *values, "--set", "clusters=null")
     payments = site.create("payments", ["zone-a"], **encrypted)
     payments.wait_for_operation("CREATE_IN_PROGRESS", "it needs the label cost-center")
-    site.wait("its description says so", lambda: "cost-center" in payments.info()["StateInfo"]["Message"])
+    site.wait("its description says so",
+              lambda: "cost-center" in payments.info().get("StateInfo", {}).get("Message", ""))
     upgrade(site, *values)
     payments.wait_until_well()
     assert {claim["spec"]["storageClassName"] for claim in payments.objects("persistentvolumeclaims")} == {
