@@ -168,16 +168,21 @@ bool meta_broker_eligible(const struct meta_broker *b)
 	return b && meta_broker_alive(b) && !b->stopping;
 }
 
+bool meta_has_broker_without_replication(const struct meta *m)
+{
+	for (uint32_t i = 0; i < m->brokers_n; i++)
+		if (m->brokers[i].registered && !m->brokers[i].details.present)
+			return true;
+	return false;
+}
+
 bool meta_can_replicate(const struct meta *m)
 {
 	bool controlled = false;
 
-	for (uint32_t i = 0; i < m->brokers_n; i++) {
-		if (m->brokers[i].registered && !m->brokers[i].details.present)
-			return false;
+	for (uint32_t i = 0; i < m->brokers_n; i++)
 		controlled |= m->brokers[i].state.present;
-	}
-	return controlled;
+	return controlled && !meta_has_broker_without_replication(m);
 }
 
 bool meta_topic_internal(struct str name)

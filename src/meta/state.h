@@ -314,6 +314,7 @@ bool meta_broker_alive(const struct meta_broker *b);
 bool meta_broker_eligible(const struct meta_broker *b);
 /* A controller is at work, and no registered broker is of a release without replication. */
 bool meta_can_replicate(const struct meta *m);
+bool meta_has_broker_without_replication(const struct meta *m);
 bool meta_topic_internal(struct str name);
 /* "" is the cluster's default resource. NULL: not set there. */
 const char *meta_conf_get(const struct meta *m, const char *kind, struct str name, const char *key);

@@ -418,6 +418,15 @@ static void give_up(struct job *j)
 	j->peer = NULL;
 }
 
+/*
+ * The brokers of a new cluster are listed as soon as they register, and the controller accepts them a sync later. A
+ * client that comes between would be told to upgrade. Only a quorum that has no controller lets the deadline pass.
+ */
+static bool awaits_controller(const struct job *j)
+{
+	return j->x.refused_replication && !meta_has_broker_without_replication(j->a->m);
+}
+
 /* The queue's first; true: it is done with and the next may come. */
 static bool go_on(struct job *j)
 {
@@ -438,6 +447,10 @@ static bool go_on(struct job *j)
 	}
 	if (!over)
 		decide(j);
+	if (!over && awaits_controller(j)) {
+		j->retry_us = now + RETRY_US;
+		return false;
+	}
 	if (!over && j->x.ops_n > 0) {
 		if (!a->q || q_state(a->q) != Q_READY || !a->told || !agent_may_act(a))
 			return false;

@@ -37,6 +37,7 @@ struct control {
 	int32_t node;
 	int16_t version;		/* of the request */
 	bool no_replication;		/* !meta_can_replicate() */
+	bool refused_replication;	/* for that reason, in this request */
 	bool (*is_pattern)(struct str expression);	/* whether a regular expression is valid; NULL: all are */
 	uint32_t new_subscriptions;	/* to client metrics, in this request so far */
 	struct rng *rng;

@@ -139,6 +139,7 @@ static int16_t check_replicas(struct control *x, int32_t n, int16_t code, struct
 {
 	if (!x->no_replication || n <= 1)
 		return KAFKA_NONE;
+	x->refused_replication = true;
 	return refuse(msg, code, STR("The replication factor can only be 1 until the quorum and all brokers are "
 				     "upgraded to a release with replication."));
 }

@@ -39,6 +39,29 @@ def test_the_first_metadata_response_names_the_broker(monkeypatch, tmp_path):
         cluster.finish()
 
 
+def test_a_replicated_topic_can_be_created_as_soon_as_a_new_cluster_lists_its_brokers(monkeypatch, tmp_path):
+    library = preload(tmp_path, SLOW_SYNCS, "moldau-quorum")
+    if not library:
+        pytest.skip("no library can be preloaded")
+    with monkeypatch.context() as patch:
+        patch.setenv("LD_PRELOAD", library)
+        cluster = ReplicatedCluster(2)
+
+    def create():
+        with contextlib.suppress(ConnectionRefusedError), Connection(cluster.brokers[1].address, timeout=60) as kafka:
+            if len(kafka.call("Metadata", 12, topics=None)["brokers"]) == 2:
+                return kafka.call("CreateTopics", 7, timeout_ms=60000, topics=[
+                    {"name": "t", "num_partitions": 1, "replication_factor": 2}])["topics"]
+        return None
+    try:
+        for broker in cluster.brokers.values():
+            broker.start(wait=False)
+        topic, = wait_for("both brokers are listed", create)
+        assert (topic["error_code"], topic["error_message"]) == (0, None)
+    finally:
+        cluster.finish()
+
+
 def test_health_does_not_take_a_session_from_before_a_power_loss_for_a_broker(replicated):
     cluster = replicated(brokers=1, settings={"broker.session.timeout.ms": 10000})
     (node,), broker = cluster.quorum.nodes.values(), cluster.brokers[1]
