@@ -311,6 +311,7 @@ bool image_part(const struct image *im, const struct image_topic *t, int32_t par
 	const int32_t *ids = im->numbers + p->ids;
 
 	*ret = (struct image_part){
+		.index = partition,
 		.leader = p->leader, .leader_epoch = p->leader_epoch, .partition_epoch = p->partition_epoch,
 		.slot = p->slot, .replicas = ids, .isr = ids + p->replicas_n,
 		.elr = ids + p->replicas_n + p->isr_n,

@@ -127,6 +127,7 @@ struct image_topic {
 };
 
 struct image_part {
+	int32_t index;			/* in its topic */
 	int32_t leader;			/* node id; -1: none */
 	int32_t leader_epoch;
 	int32_t partition_epoch;

@@ -555,7 +555,7 @@ static int append_all(struct turn *u, int n)
 	return err ? err : last;
 }
 
-static int append(struct turn u, const struct uuid *topic_id, int32_t expect_epoch, int n)
+static int append(struct turn u, const struct uuid *topic_id, int32_t partition, int32_t expect_epoch, int n)
 {
 	struct part_table *t = u.t;
 	struct part_record *r = u.r;
@@ -568,7 +568,7 @@ static int append(struct turn u, const struct uuid *topic_id, int32_t expect_epo
 
 	must(n > 0 && n <= PART_BATCHES_MAX);
 	*ret = (struct part_appended){ .wake_mask = 0 };
-	if (!r || !part_is(r, topic_id))
+	if (!r || !part_holds(r, topic_id, partition))
 		return E_NOENT;
 	for (int i = 0; i < n; i++)
 		ids += u.v[i].producer_id >= 0;
@@ -582,7 +582,7 @@ static int append(struct turn u, const struct uuid *topic_id, int32_t expect_epo
 	if (mutant(APPEND_ALLOCATES))
 		mem_free(mem_alloc(1));
 	err = E_NOENT;
-	if (!part_is(r, topic_id))
+	if (!part_holds(r, topic_id, partition))
 		goto out;
 	err = E_AGAIN;
 	if (part_rollback_pending(r) || part_appends_paused(r)) {	/* since just now; the next attempt waits */
@@ -614,32 +614,32 @@ out:
 	return err;
 }
 
-int part_append(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
+int part_append(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t partition,
 		int32_t expect_epoch, const struct part_conf *conf, struct part_batch *v, int n,
 		int64_t now_ms, struct part_appended *ret)
 {
 	struct turn u = { .t = t, .slot = slot, .r = part_record(t, slot), .conf = conf, .v = v, .ret = ret,
 		.now_ms = now_ms };
 
-	return append(u, topic_id, expect_epoch, n);
+	return append(u, topic_id, partition, expect_epoch, n);
 }
 
-int part_append_replicated(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t leader_epoch,
-			   const struct part_conf *conf, struct part_batch *v, int n, int64_t now_ms,
-			   struct part_appended *ret)
+int part_append_replicated(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t partition,
+			   int32_t leader_epoch, const struct part_conf *conf, struct part_batch *v, int n,
+			   int64_t now_ms, struct part_appended *ret)
 {
 	struct turn u = { .t = t, .slot = slot, .r = part_record(t, slot), .conf = conf, .v = v, .ret = ret,
 		.now_ms = now_ms, .replicated = true };
 
-	return append(u, topic_id, leader_epoch, n);
+	return append(u, topic_id, partition, leader_epoch, n);
 }
 
-int part_append_mirrored(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t leader_epoch,
-			 const struct part_conf *conf, struct part_batch *v, int n, int64_t now_ms,
-			 struct part_appended *ret)
+int part_append_mirrored(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t partition,
+			 int32_t leader_epoch, const struct part_conf *conf, struct part_batch *v, int n,
+			 int64_t now_ms, struct part_appended *ret)
 {
 	struct turn u = { .t = t, .slot = slot, .r = part_record(t, slot), .conf = conf, .v = v, .ret = ret,
 		.now_ms = now_ms, .mirrored = true };
 
-	return append(u, topic_id, leader_epoch, n);
+	return append(u, topic_id, partition, leader_epoch, n);
 }

@@ -80,29 +80,17 @@ uint32_t part_index_find(struct part_table *t, const struct part_key *key)
 		enum part_state s = part_slot_state(t, slot);
 		struct part_record *r = part_record(t, slot);
 
-		if (s != PART_FREE && s != PART_DELETING && part_is(r, &key->topic_id) &&
-		    atomic_load(&r->partition) == key->partition)
+		if (s != PART_FREE && s != PART_DELETING && part_holds(r, &key->topic_id, key->partition))
 			return slot;
 	}
 	return NIL;
 }
 
 /*
- * Readers and writers tell replicas apart by their topic id. A process that was paused with an old image would take
- * another partition of the same topic for the one that the slot had, and read or append there.
- */
-static bool had_other_partition(struct part_table *t, uint32_t slot, const struct part_key *key)
-{
-	struct part_record *r = part_record(t, slot);
-
-	return part_is(r, &key->topic_id) && atomic_load(&r->partition) != key->partition;
-}
-
-/*
  * Slots that are still DELETING have to be looked at again. Doing so for each slot that is opened would take seconds
  * after a large deletion, so the search goes back only as far as the calls since then have paid for.
  */
-static uint32_t find_free(struct part_table *t, struct part_index *x, const struct part_key *key, bool takes_any)
+static uint32_t find_free(struct part_table *t, struct part_index *x)
 {
 	uint32_t end = atomic_load(&t->h->parts_end);
 
@@ -115,27 +103,23 @@ static uint32_t find_free(struct part_table *t, struct part_index *x, const stru
 	for (; x->at < end; x->at++) {
 		enum part_state s = part_slot_state(t, x->at);
 
-		if (s == PART_FREE && (takes_any || !had_other_partition(t, x->at, key)))
-			return x->at;
-		if (s == PART_DELETING || s == PART_FREE)
+		if (s == PART_DELETING)
 			part_index_freed(t, x->at);
+		if (s == PART_FREE)
+			return x->at;
 	}
 	return NIL;
 }
 
-uint32_t part_index_free(struct part_table *t, const struct part_key *key)
+uint32_t part_index_free(struct part_table *t)
 {
 	struct part_index *x = index_of(t);
-	uint32_t slot = find_free(t, x, key, false);
+	uint32_t slot = find_free(t, x);
 
 	if (slot != NIL || atomic_load(&t->h->parts_end) < t->lim.parts)
 		return slot;
 	x->at = 0;			/* the last resort: others may have given one up */
-	slot = find_free(t, x, key, false);
-	if (slot != NIL)
-		return slot;
-	x->at = 0;
-	return find_free(t, x, key, true);
+	return find_free(t, x);
 }
 
 void part_index_add(struct part_table *t, uint32_t slot, const struct part_key *key)

@@ -348,7 +348,7 @@ int part_slot_open(struct part_table *t, const struct part_key *key, uint32_t *r
 		*ret_slot = slot;
 		return E_EXIST;
 	}
-	slot = part_index_free(t, key);
+	slot = part_index_free(t);
 	if (slot == NIL) {
 		if (end == t->lim.parts)
 			return E_LIMIT;
@@ -383,8 +383,7 @@ uint32_t part_slot_find(struct part_table *t, const struct uuid *topic_id, int32
 		struct part_record *r = part_record(t, i);
 		enum part_state s = part_slot_state(t, i);
 
-		if (s != PART_FREE && s != PART_DELETING && part_is(r, topic_id) &&
-		    atomic_load(&r->partition) == partition)
+		if (s != PART_FREE && s != PART_DELETING && part_holds(r, topic_id, partition))
 			return i;
 	}
 	return PART_SLOT_NONE;

@@ -200,7 +200,7 @@ struct part_appended {
  * be used even after an error (others may have parked on the lock). n <= PART_BATCHES_MAX.
  * now_ms: wall clock.
  */
-int part_append(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
+int part_append(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t partition,
 		int32_t expect_epoch, const struct part_conf *conf, struct part_batch *v, int n,
 		int64_t now_ms, struct part_appended *ret) MUST_CHECK;
 
@@ -226,7 +226,7 @@ struct part_view {			/* a consistent copy of the published state, taken without 
 };
 
 /* E_NOENT: not ONLINE or another replica in the slot; E_DAMAGED. */
-int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
+int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t partition,
 	      struct part_view *ret) MUST_CHECK;
 /* The size of an ONLINE replica's segments; a system call for each. */
 int part_log_bytes(struct part_table *t, uint32_t slot, uint64_t *ret) MUST_CHECK;
@@ -288,7 +288,7 @@ struct part_producer_seen {		/* what DescribeProducers shows */
 };
 /* The producers that are known now. E_LIMIT: there are *ret_n of them, which is more than max;
  * E_AGAIN: the lock is taken. *ret_wake: processes to mark, whatever is returned. */
-int part_producers(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
+int part_producers(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t partition,
 		   struct part_producer_seen *v, uint32_t max, uint32_t *ret_n, uint64_t *ret_wake) MUST_CHECK;
 
 struct part_epoch_end {

@@ -398,7 +398,7 @@ static void show(const struct part_producer *p, const struct part_producer_versi
 	};
 }
 
-int part_producers(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
+int part_producers(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t partition,
 		   struct part_producer_seen *v, uint32_t max, uint32_t *ret_n, uint64_t *ret_wake)
 {
 	struct part_record *r = part_record(t, slot);
@@ -412,7 +412,7 @@ int part_producers(struct part_table *t, uint32_t slot, const struct uuid *topic
 	int err = part_lock(t, slot, r, &held, ret_wake);
 	if (err)
 		return err;
-	if (!part_online(r) || !part_is(r, topic_id)) {
+	if (!part_online(r) || !part_holds(r, topic_id, partition)) {
 		err = E_NOENT;
 	} else if (r->producers_n > max) {
 		*ret_n = r->producers_n;

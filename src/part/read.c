@@ -16,19 +16,19 @@
 #define SEGMENTS_ONCE 32	/* of a search by time: each takes some 20 us, and there may be thousands */
 #define BATCHES_ONCE 1024	/* of the same: a segment may have millions */
 
-static bool here(struct part_record *r, const struct uuid *topic_id)
+static bool here(struct part_record *r, const struct uuid *topic_id, int32_t partition)
 {
-	return part_online(r) && part_is(r, topic_id);
+	return part_online(r) && part_holds(r, topic_id, partition);
 }
 
-int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
+int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t partition,
 	      struct part_view *ret)
 {
 	struct part_record *r = part_record(t, slot);
 	struct part_pub p;
 	uint64_t c, hw, synced, durable, log_start, local_start, role;
 
-	if (!r || !here(r, topic_id))
+	if (!r || !here(r, topic_id, partition))
 		return E_NOENT;
 	do {
 		/* Words of their own first: they never lie above what is published after them. */
@@ -42,7 +42,7 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id,
 		/* The log start is raised first: a higher local start must not pass for records in the store. */
 	} while ((!mutant(READER_NO_RECHECK) && atomic_load(&r->commit) != c) ||
 		 (local_start > log_start && atomic_load(&r->log_start) != log_start));
-	if (!here(r, topic_id))
+	if (!here(r, topic_id, partition))
 		return E_NOENT;
 	if (p.w[W_END] > INT64_MAX || p.w[W_SEG] > p.w[W_END])
 		return E_DAMAGED;

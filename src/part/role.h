@@ -106,9 +106,9 @@ bool part_has_follower_reads(struct part_table *t, uint32_t slot);
  * Appends batches of another cluster without sequence checks. They get this leader's epoch. Each must begin at the log
  * end, or the call fails with E_RANGE. Otherwise as part_append(); now_ms is the wall clock.
  */
-int part_append_mirrored(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t leader_epoch,
-			 const struct part_conf *conf, struct part_batch *v, int n, int64_t now_ms,
-			 struct part_appended *ret) MUST_CHECK;
+int part_append_mirrored(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t partition,
+			 int32_t leader_epoch, const struct part_conf *conf, struct part_batch *v, int n,
+			 int64_t now_ms, struct part_appended *ret) MUST_CHECK;
 
 /*
  * As part_follow_truncate(), for the leader of a topic that a mirror has adopted. Nothing may be appended in this
@@ -122,9 +122,9 @@ int part_truncate_adopted(struct part_table *t, uint32_t slot, int32_t leader_ep
  * Appends batches of the leader unchanged, without sequence checks. Each must begin at the log end and must not lower
  * the leader epoch, or the call fails with E_RANGE. Otherwise as part_append(); now_ms is the wall clock.
  */
-int part_append_replicated(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t leader_epoch,
-			   const struct part_conf *conf, struct part_batch *v, int n, int64_t now_ms,
-			   struct part_appended *ret) MUST_CHECK;
+int part_append_replicated(struct part_table *t, uint32_t slot, const struct uuid *topic_id, int32_t partition,
+			   int32_t leader_epoch, const struct part_conf *conf, struct part_batch *v, int n,
+			   int64_t now_ms, struct part_appended *ret) MUST_CHECK;
 /* Adopts the leader's high watermark and log start offset, as far as this log reaches. */
 int part_follow_offsets(struct part_table *t, uint32_t slot, int32_t leader_epoch, int64_t high_watermark,
 			int64_t log_start) MUST_CHECK;

@@ -92,7 +92,7 @@ struct part_table {
 
 /* index.c: NIL when there is none. Find: the slot of a replica that is there; free: one that nobody has. */
 uint32_t part_index_find(struct part_table *t, const struct part_key *key);
-uint32_t part_index_free(struct part_table *t, const struct part_key *key);
+uint32_t part_index_free(struct part_table *t);
 void part_index_add(struct part_table *t, uint32_t slot, const struct part_key *key);
 void part_index_freed(struct part_table *t, uint32_t slot);	/* now or soon */
 void part_index_release(struct part_table *t);
@@ -122,6 +122,11 @@ static inline bool part_is(struct part_record *r, const struct uuid *id)
 	memcpy(w, id, sizeof w);
 	return atomic_load_explicit(&r->topic_id[0], memory_order_acquire) == w[0] &&
 	       atomic_load_explicit(&r->topic_id[1], memory_order_acquire) == w[1];
+}
+/* A caller's slot number may be older than the slot's key, and the slot may now hold another partition of its topic. */
+static inline bool part_holds(struct part_record *r, const struct uuid *topic_id, int32_t partition)
+{
+	return part_is(r, topic_id) && atomic_load_explicit(&r->partition, memory_order_acquire) == partition;
 }
 static inline bool part_online(struct part_record *r)
 {

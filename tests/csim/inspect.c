@@ -118,7 +118,8 @@ static void check_purge(const struct broker *leader, struct partition *p, int64_
 		struct bytes batches;
 		struct part_view v;
 
-		if (b == leader || !b->table || !r->online || part_view(b->table, r->slot, &p->topic->id, &v) != OK)
+		if (b == leader || !b->table || !r->online ||
+		    part_view(b->table, r->slot, &p->topic->id, p->index, &v) != OK)
 			continue;
 		bool *present = machine_memory.alloc((size_t)p->committed + 1);
 
@@ -195,7 +196,7 @@ static void inspect_replica(struct broker *b, struct partition *p, uint32_t slot
 	struct replica *r = &b->replicas[p - world.partitions];
 	struct part_view v;
 
-	if (part_view(b->table, slot, topic_id, &v) != OK || !unclean_replica_counts(b, p, slot, &v)) {
+	if (part_view(b->table, slot, topic_id, p->index, &v) != OK || !unclean_replica_counts(b, p, slot, &v)) {
 		r->online = false;
 		return;
 	}
@@ -334,7 +335,7 @@ static bool view_replica(const struct broker *b, const struct uuid *topic_id, in
 {
 	uint32_t slot = b->table ? part_slot_find(b->table, topic_id, index) : PART_SLOT_NONE;
 
-	return slot != PART_SLOT_NONE && part_view(b->table, slot, topic_id, ret) == OK;
+	return slot != PART_SLOT_NONE && part_view(b->table, slot, topic_id, index, ret) == OK;
 }
 
 bool inspect_successor_may_have_more(const struct meta_topic *t, int32_t index)

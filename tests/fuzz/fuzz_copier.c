@@ -110,7 +110,7 @@ static struct part_view view_partition(void)
 {
 	struct part_view view;
 
-	must(part_view(fuzz.env.table, fuzz.slot, &topic_id, &view) == OK);
+	must(part_view(fuzz.env.table, fuzz.slot, &topic_id, 0, &view) == OK);
 	return view;
 }
 

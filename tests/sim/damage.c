@@ -98,7 +98,7 @@ static struct part_view view(struct world *w)
 {
 	struct part_view v;
 
-	must(part_view(w->table, w->slot, &topic, &v) == OK);
+	must(part_view(w->table, w->slot, &topic, 0, &v) == OK);
 	return v;
 }
 
@@ -111,7 +111,7 @@ static void append(struct world *w, int32_t *sequence)
 	uint64_t len = LOG_HEAD_BYTES + spec.body;
 	struct part_appended done;
 
-	must(part_append(w->table, w->slot, &topic, -1, &w->conf, &b, 1, 1000, &done) == OK && b.err == OK);
+	must(part_append(w->table, w->slot, &topic, 0, -1, &w->conf, &b, 1, 1000, &done) == OK && b.err == OK);
 	struct part_view v = view(w);
 
 	*sequence += (int32_t)spec.records;

@@ -271,7 +271,7 @@ static int16_t append_batch(struct rig *g, const struct testbatch *batch)
 	struct part_batch b = testbatch_make(batch, buf);
 	struct part_appended out;
 
-	must(part_append(enter(g, &g->worker), g->slot, &topic, -1, &g->conf, &b, 1, 1000, &out) == OK);
+	must(part_append(enter(g, &g->worker), g->slot, &topic, 0, -1, &g->conf, &b, 1, 1000, &out) == OK);
 	leave(g);
 	return b.err ? b.kafka_error : b.duplicate ? -1 : 0;
 }
@@ -291,7 +291,7 @@ static struct part_view view(struct rig *g)
 {
 	struct part_view v;
 
-	must(part_view(enter(g, &g->worker), g->slot, &topic, &v) == OK);
+	must(part_view(enter(g, &g->worker), g->slot, &topic, 0, &v) == OK);
 	leave(g);
 	return v;
 }

@@ -42,7 +42,7 @@ static bool cut_meanwhile(struct world *w, struct proc *p, int part, const struc
 	struct part_view now;
 
 	return at >= v->high_watermark && (t->slot == PART_SLOT_NONE ||
-	       part_view(p->table, t->slot, &t->topic, &now) != OK || now.generation != v->generation);
+	       part_view(p->table, t->slot, &t->topic, part, &now) != OK || now.generation != v->generation);
 }
 
 /* Reads the batch at pos of a range; false: broken, or it was cut since. */
@@ -217,7 +217,7 @@ static bool is_same(struct world *w, struct proc *p, int part, const struct uuid
 {
 	struct part_view now;
 
-	return part_view(p->table, w->part[part].slot, topic, &now) == OK && now.generation == v->generation;
+	return part_view(p->table, w->part[part].slot, topic, part, &now) == OK && now.generation == v->generation;
 }
 
 static void check_time(struct world *w, struct proc *p, int part, const struct uuid *topic,
@@ -293,7 +293,7 @@ void scan_whole(struct world *w, struct proc *p, int part)
 
 	struct uuid topic = t->topic;
 
-	if (t->slot == PART_SLOT_NONE || part_view(p->table, t->slot, &topic, &v) != OK ||
+	if (t->slot == PART_SLOT_NONE || part_view(p->table, t->slot, &topic, part, &v) != OK ||
 	    !uuid_eq(&topic, &t->topic))
 		return;
 	check_view(w, part, &v);
@@ -304,7 +304,7 @@ void scan_whole(struct world *w, struct proc *p, int part)
 	}
 	int64_t clean = compacting ? compact_clean(w, part) : 0;
 
-	if (!read_all(w, p, part, &v, &s) || part_view(p->table, t->slot, &topic, &after) != OK ||
+	if (!read_all(w, p, part, &v, &s) || part_view(p->table, t->slot, &topic, part, &after) != OK ||
 	    after.generation != v.generation || !uuid_eq(&topic, &t->topic))
 		return;
 	count(C_scan);
@@ -340,7 +340,7 @@ void read_somewhere(struct world *w, struct proc *p, int part)
 	struct part_range r;
 	struct log_head h;
 
-	if (part_view(p->table, t->slot, &topic, &v) != OK || !uuid_eq(&topic, &t->topic))
+	if (part_view(p->table, t->slot, &topic, part, &v) != OK || !uuid_eq(&topic, &t->topic))
 		return;
 	check_view(w, part, &v);
 	if (v.end == v.log_start)

@@ -139,7 +139,7 @@ static void forget_cut(struct world *w, struct proc *p, int part)
 {
 	struct part_view v;
 
-	if (part_view(p->table, w->part[part].slot, &w->part[part].topic, &v) != OK)
+	if (part_view(p->table, w->part[part].slot, &w->part[part].topic, part, &v) != OK)
 		return;
 	for (int i = 0; i < PRODUCERS; i++) {
 		struct producer *d = &w->prod[i];
@@ -224,12 +224,13 @@ static void answers(struct world *w, struct proc *p, int part, struct call *c)
 	}
 }
 
-static int append(struct world *w, struct proc *p, uint32_t slot, const struct uuid *topic, int32_t epoch,
+static int append(struct world *w, struct proc *p, int part, const struct uuid *topic, int32_t epoch,
 		  struct part_batch *v, int n, struct part_appended *ret)
 {
 	p->appending = true;
 	p->allocs = UINT64_MAX;
-	int err = part_append(p->table, slot, topic, epoch, &w->conf, v, n, w->sim.clock.wall_ms(&w->sim.clock), ret);
+	int err = part_append(p->table, w->part[part].slot, topic, part, epoch, &w->conf, v, n,
+			      w->sim.clock.wall_ms(&w->sim.clock), ret);
 
 	p->appending = false;
 	return err;
@@ -246,7 +247,7 @@ static void produce(struct world *w, struct proc *p, int part)
 	if (c.n == 0)
 		return;
 	p->wait[part].lock = p->wait[part].lock_rung = false;
-	int err = append(w, p, w->part[part].slot, &c.topic, epoch, c.v, c.n, &c.ret);
+	int err = append(w, p, part, &c.topic, epoch, c.v, c.n, &c.ret);
 
 	world_ring(w, c.ret.wake_mask, part);
 	trace(w, p, "append", "%d: %d batches: %d, end %lld", part, c.n, err, (long long)c.ret.ticket.end_offset);
@@ -297,7 +298,7 @@ static void poll_acks(struct world *w, struct proc *p, int part)
 
 	p->wait[part].hw = p->wait[part].hw_rung = false;
 	part_wait(p->table, t->slot);
-	if (part_view(p->table, t->slot, &t->topic, &v) != OK)
+	if (part_view(p->table, t->slot, &t->topic, part, &v) != OK)
 		return;
 	check_view(w, part, &v);
 	for (int i = 0; i < PRODUCERS; i++) {
@@ -349,7 +350,7 @@ static void ghost(struct world *w, struct proc *p)
 	w->ghost.tag = 0;
 	if (w->part[part].slot == PART_SLOT_NONE)
 		return;
-	int err = append(w, p, w->part[part].slot, &w->ghost_topic, w->epoch, &b, 1, &ret);
+	int err = append(w, p, part, &w->ghost_topic, w->epoch, &b, 1, &ret);
 
 	world_ring(w, ret.wake_mask, part);
 	count(C_ghost);
@@ -373,7 +374,7 @@ static void truncate(struct world *w, struct proc *p, int part)
 	if (w->ghost_part == part)
 		w->ghost.tag = 0;
 	w->hold = true;
-	if (part_view(p->table, t->slot, &t->topic, &v) == OK && v.end > v.high_watermark) {
+	if (part_view(p->table, t->slot, &t->topic, part, &v) == OK && v.end > v.high_watermark) {
 		int64_t to = v.high_watermark +
 			     rng_below(&w->sim.rng, (uint32_t)(v.end - v.high_watermark));
 		int err = part_truncate(p->table, t->slot, v.leader_epoch, to, &wake);
@@ -490,7 +491,7 @@ static void move_start(struct world *w, struct proc *p, int part)
 	struct part_view v;
 	uint64_t wake = 0;
 
-	if (part_view(p->table, t->slot, &t->topic, &v) != OK || v.high_watermark <= v.log_start)
+	if (part_view(p->table, t->slot, &t->topic, part, &v) != OK || v.high_watermark <= v.log_start)
 		return;
 	/* Also below where it starts already: that changes nothing. */
 	int64_t to = rng_below(&w->sim.rng, 3) ? v.log_start : 0;
@@ -570,7 +571,7 @@ static bool life(struct world *w, struct proc *p, int part)
 		scan_whole(w, p, part);
 		return true;
 	}
-	if (part_view(p->table, t->slot, &t->topic, &v) == OK && v.leader_epoch < w->epoch) {
+	if (part_view(p->table, t->slot, &t->topic, part, &v) == OK && v.leader_epoch < w->epoch) {
 		int err = part_become_leader(p->table, t->slot, w->epoch);
 
 		if (accept(w, err, "leader"))
@@ -589,7 +590,7 @@ static void stop(struct world *w, struct proc *p)
 		if (offline(w, p, i))
 			continue;
 		if (w->part[i].slot == PART_SLOT_NONE ||
-		    part_view(p->table, w->part[i].slot, &w->part[i].topic, &v) != OK)
+		    part_view(p->table, w->part[i].slot, &w->part[i].topic, i, &v) != OK)
 			return;
 		if (v.synced < v.end || v.high_watermark < v.end) {
 			sync_start(w, p, i);

@@ -383,7 +383,7 @@ static int64_t synced_of(struct world *w, int part)
 	if (!p->alive)
 		attach(w, p);
 	if (p->alive && w->part[part].slot != PART_SLOT_NONE &&
-	    part_view(p->table, w->part[part].slot, &w->part[part].topic, &v) == OK)
+	    part_view(p->table, w->part[part].slot, &w->part[part].topic, part, &v) == OK)
 		ret = v.durable;
 	return ret;
 }

@@ -252,7 +252,7 @@ static bool wait_for(struct part_table *t, int part, const struct part_ticket *k
 	struct part_view v;
 
 	for (int i = 0; i < 2000 && !S->stop; i++) {
-		if (part_view(t, G.slot[part], &G.topic, &v))
+		if (part_view(t, G.slot[part], &G.topic, part, &v))
 			return false;
 		if (v.generation == k->generation && v.high_watermark >= k->end_offset)
 			return true;
@@ -305,7 +305,7 @@ static void worker_turn(struct part_table *t, int id, uint8_t (*buf)[61 + BODY_M
 		if (seq > c->sent)
 			c->sent = seq;
 	}
-	int err = part_append(t, G.slot[part], &G.topic, 0, &G.conf[part], v, n, 1000, &out);
+	int err = part_append(t, G.slot[part], &G.topic, part, 0, &G.conf[part], v, n, 1000, &out);
 	if (err == E_AGAIN)
 		return;
 	if (err == E_DAMAGED)
@@ -343,7 +343,7 @@ static void stranger(struct part_table *t, uint8_t *buf)
 	be64_put(buf + 43, (uint64_t)b.producer_id);
 	be32_put(buf + 17, crc32c(0, buf + 21, 40 + b.rest_len));
 	/* At a time that is long over for retention, as what it sends. */
-	if (part_append(t, G.slot[part], &G.topic, 0, &G.conf[part], &b, 1, 1, &out) == OK && b.err)
+	if (part_append(t, G.slot[part], &G.topic, part, 0, &G.conf[part], &b, 1, 1, &out) == OK && b.err)
 		violate(V_REFUSED);
 }
 
@@ -423,7 +423,7 @@ static void reader_turn(struct part_table *t, struct part_view *seen)
 	struct part_view v, *old = &seen[part];
 	struct part_range r;
 
-	if (part_view(t, G.slot[part], &G.topic, &v))
+	if (part_view(t, G.slot[part], &G.topic, part, &v))
 		return;
 	if (v.commit < old->commit || v.end < old->end || v.high_watermark < old->high_watermark ||
 	    v.high_watermark > v.end || v.segment_base > (uint64_t)v.end ||
@@ -592,7 +592,7 @@ static void check_part(struct part_table *t, int part, uint64_t *batches)
 
 	for (int p = 0; p < PRODUCERS; p++)
 		k.next[p] = part == PARTS - 1 ? -1 : 0;
-	if (part_view(t, G.slot[part], &G.topic, &v) || log_segments(&lr, &base, &n) || n == 0) {
+	if (part_view(t, G.slot[part], &G.topic, part, &v) || log_segments(&lr, &base, &n) || n == 0) {
 		violate(V_STATE);
 		log_files_free(files);
 		return;
@@ -650,7 +650,7 @@ static void restart(struct part_table *t)
 	bool clean;
 
 	for (int i = 0; i < PARTS; i++)
-		if (part_view(t, G.slot[i], &G.topic, &before[i]))
+		if (part_view(t, G.slot[i], &G.topic, i, &before[i]))
 			before[i].end = -1;
 	part_table_free(t);
 	uint64_t bytes = part_table_bytes(&G.lim);
@@ -665,7 +665,7 @@ static void restart(struct part_table *t)
 
 		must(part_slot_open(t, &key, &G.slot[i]) == OK);
 		if (part_slot_recover(t, G.slot[i], clean, 1000) ||
-		    part_view(t, G.slot[i], &G.topic, &after) || after.end != before[i].end ||
+		    part_view(t, G.slot[i], &G.topic, i, &after) || after.end != before[i].end ||
 		    after.log_start < before[i].log_start - 100000) {
 			violate(V_RESTART);
 			continue;
@@ -679,7 +679,7 @@ static void restart(struct part_table *t)
 			if (last->n == 0 || c->sent - acked(c) > 6)
 				continue;
 			struct part_batch b = make(buf, p, i, last->seq);
-			int err = part_append(t, G.slot[i], &G.topic, -1, &G.conf[i], &b, 1, 1000, &out);
+			int err = part_append(t, G.slot[i], &G.topic, i, -1, &G.conf[i], &b, 1, 1000, &out);
 			if (err || b.err || !b.duplicate || b.base_offset != last->offset)
 				violate(V_DEDUP);
 		}

@@ -39,6 +39,14 @@ static void open_slot(struct world *w)
 	cr_assert_eq(part_slot_state(w->t, w->slot), PART_OPENING);
 }
 
+static int32_t partition_of(struct world *w)
+{
+	struct part_key key;
+
+	part_slot_key(w->t, w->slot, &key);
+	return key.partition;
+}
+
 static void make_table(struct world *w)
 {
 	w->mem = mem_alloc(part_table_bytes(&w->lim));
@@ -88,7 +96,7 @@ static int append(struct world *w, const struct testbatch *v, int n, struct part
 
 	for (int i = 0; i < n; i++)
 		b[i] = testbatch_make(&v[i], buf[i]);
-	int err = part_append(w->t, w->slot, &topic, -1, &w->conf, b, n, 1000, &w->out);
+	int err = part_append(w->t, w->slot, &topic, partition_of(w), -1, &w->conf, b, n, 1000, &w->out);
 	if (ret)
 		memcpy(ret, b, (size_t)n * sizeof *b);
 	return err;
@@ -98,7 +106,7 @@ static struct part_view view(struct world *w)
 {
 	struct part_view v;
 
-	cr_assert_eq(part_view(w->t, w->slot, &topic, &v), OK);
+	cr_assert_eq(part_view(w->t, w->slot, &topic, partition_of(w), &v), OK);
 	return v;
 }
 

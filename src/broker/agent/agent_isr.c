@@ -370,7 +370,7 @@ static bool review_damaged_replica(struct scan *s, struct meta_part *p, const st
 	return true;
 }
 
-static void review_partition(struct scan *s, struct meta_topic *t, struct meta_part *p)
+static void review_partition(struct scan *s, struct meta_topic *t, int32_t index, struct meta_part *p)
 {
 	struct role_env *env = s->a->env;
 	struct part_role role = part_get_role(env->table, p->slot);
@@ -388,7 +388,7 @@ static void review_partition(struct scan *s, struct meta_topic *t, struct meta_p
 			review_failed_replica(s, p);
 		return;
 	}
-	if (part_view(env->table, p->slot, &t->id, &view) != OK)
+	if (part_view(env->table, p->slot, &t->id, index, &view) != OK)
 		return;
 	if (view.last_epoch > p->leader_epoch) {	/* the quorum was restored from an older copy */
 		p->leader_epoch = view.last_epoch + 1;
@@ -422,7 +422,7 @@ static void review_topic(struct scan *s, struct meta_topic *t)
 			continue;
 		struct meta_part p = t->parts[k];
 
-		review_partition(s, t, &p);
+		review_partition(s, t, k, &p);
 		s->changed += partition_propose(&s->x, t, k, &p);
 	}
 	t->review_due = s->again || s->changed != changed || s->changed == BATCH_PARTITIONS;

@@ -181,7 +181,7 @@ bool agent_keeps_for_backup(const struct agent *a, uint32_t slot, const struct p
 	/* The topic may have been deleted to make room. */
 	if (!backup_has_room_to_wait(a->env))
 		return false;
-	if (part_view(a->env->table, slot, &key->topic_id, &view) != OK || !view.leads)
+	if (part_view(a->env->table, slot, &key->topic_id, key->partition, &view) != OK || !view.leads)
 		return false;
 	arena_init(&arena, 256, 8 * (size_t)META_BACKUP_VALUE_MAX);
 	/* An earlier leader may lack records that its successor has committed. */

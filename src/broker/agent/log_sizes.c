@@ -75,7 +75,7 @@ int64_t log_sizes_get(struct log_sizes *sizes, struct role_env *env, const struc
 {
 	struct part_view view;
 
-	if (slot == PART_SLOT_NONE || part_view(env->table, slot, &topic->id, &view) != OK)
+	if (slot == PART_SLOT_NONE || part_view(env->table, slot, &topic->id, partition, &view) != OK)
 		return -1;
 	if (view.segment_base == 0)
 		return (int64_t)view.segment_bytes;

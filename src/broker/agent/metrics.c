@@ -185,7 +185,7 @@ static void count_partition(struct role_env *env, const struct image *im, const 
 	g->under_min_isr += p->isr_n < image_min_isr(t, p);
 	g->at_min_isr += p->isr_n == image_min_isr(t, p);
 	g->reassigning += p->adding_n > 0;
-	if (p->replicas_n == 1 || part_view(env->table, p->slot, &t->id, &v) != OK)
+	if (p->replicas_n == 1 || part_view(env->table, p->slot, &t->id, p->index, &v) != OK)
 		return;
 	for (uint32_t i = part_get_followers(env->table, p->slot, 0, followers); i-- > 0;)
 		if (followers[i].end >= 0 && v.end - followers[i].end > (int64_t)g->max_lag)

@@ -197,7 +197,8 @@ static void render_tiers(struct scrape *scrape)
 		for (int32_t p = 0; topic.conf.tiered && image_part(scrape->image, &topic, p, &part); p++) {
 			cut_off += part.slot != PART_SLOT_NONE &&
 				   (!conf_has_store(env->conf) || part_tier_is_unreachable(env->table, part.slot));
-			if (part.leader != env->node_id || part_view(env->table, part.slot, &topic.id, &view) != OK)
+			if (part.leader != env->node_id ||
+			    part_view(env->table, part.slot, &topic.id, part.index, &view) != OK)
 				continue;
 			int64_t since_ms = part_get_upload_wait(env->table, part.slot);
 

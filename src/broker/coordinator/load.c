@@ -43,8 +43,8 @@ static void refuse(struct gload *l, const char *why)
 	struct part_view v;
 	char message[80];
 
-	if (part_view(env->table, sh->slot, &sh->topic, &v) != OK || v.generation != l->view.generation ||
-	    v.log_start > l->at) {
+	if (part_view(env->table, sh->slot, &sh->topic, sh->partition, &v) != OK ||
+	    v.generation != l->view.generation || v.log_start > l->at) {
 		coordinator_reload(sh);	/* cut, recovered or shortened by retention meanwhile: that is another log */
 		return;
 	}
@@ -174,7 +174,7 @@ static void next_chunk(struct gload *l)
 	struct role_env *env = sh->p->env;
 	struct part_view v;
 
-	if (part_view(env->table, sh->slot, &sh->topic, &v) != OK)
+	if (part_view(env->table, sh->slot, &sh->topic, sh->partition, &v) != OK)
 		return;			/* not recovered yet */
 	if (v.leader_epoch < sh->epoch)
 		return;			/* the log has not heard of this epoch yet */

@@ -261,7 +261,8 @@ static int append_batches(struct gshard *sh, const struct image_topic *t, struct
 	struct role_env *env = sh->p->env;
 	struct part_conf conf = part_conf_of(&t->conf);
 	struct part_appended appended = { .wake_mask = 0 };
-	int err = part_append(env->table, sh->slot, &sh->topic, sh->epoch, &conf, b->v, b->n, b->now_ms, &appended);
+	int err = part_append(env->table, sh->slot, &sh->topic, sh->partition, sh->epoch, &conf, b->v, b->n, b->now_ms,
+			      &appended);
 
 	bell_mark_mask(env->bells, appended.wake_mask, sh->slot);
 	if (err == OK && b->v[0].err && b->v[0].kafka_error == KAFKA_INVALID_PRODUCER_EPOCH) {
@@ -314,8 +315,8 @@ static bool is_committed(struct gshard *sh, int64_t end)
 {
 	struct part_view view;
 
-	return part_view(sh->p->env->table, sh->slot, &sh->topic, &view) == OK && view.generation == sh->generation &&
-	       view.high_watermark >= end;
+	return part_view(sh->p->env->table, sh->slot, &sh->topic, sh->partition, &view) == OK &&
+	       view.generation == sh->generation && view.high_watermark >= end;
 }
 
 bool coordinator_await_commit(struct gshard *sh, int64_t end)
@@ -356,7 +357,8 @@ static bool log_was_replaced(const struct gshard *sh)
 {
 	struct part_view view;
 
-	return part_view(sh->p->env->table, sh->slot, &sh->topic, &view) == OK && view.generation != sh->generation;
+	return part_view(sh->p->env->table, sh->slot, &sh->topic, sh->partition, &view) == OK &&
+	       view.generation != sh->generation;
 }
 
 bool coordinator_poll(struct coordinator *c, bool all, uint32_t slot)

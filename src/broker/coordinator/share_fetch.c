@@ -486,7 +486,7 @@ static void visit(struct share_item *item)
 	if (!sp->loaded || sp->reads_done < item->read_needed || sp->durable_version < sp->start_version || sp->reading)
 		return;
 	part_wait(table, sp->slot);
-	int err = part_view(table, sp->slot, &sp->id.topic, &view);
+	int err = part_view(table, sp->slot, &sp->id.topic, sp->id.partition, &view);
 
 	if (err || !view.leads || view.leader_epoch != sp->leader_epoch) {
 		set_log_error(item, err ? err : E_FENCED);

@@ -123,7 +123,7 @@ static void add_partition(struct lag_query *query, const share_offsets_topic *to
 	    !image_part(p->im, &t, partition->partition_index, &part) || part.leader < 0)
 		return;
 	if (part.leader == p->env->node_id) {
-		if (part.slot != PART_SLOT_NONE && part_view(p->env->table, part.slot, &t.id, &view) == OK)
+		if (part.slot != PART_SLOT_NONE && part_view(p->env->table, part.slot, &t.id, part.index, &view) == OK)
 			set_lag(partition, finished, view.high_watermark);
 		return;
 	}

@@ -17,6 +17,7 @@ struct marker_target {
 	uint32_t slot;
 	int32_t leader_epoch;
 	struct uuid topic_id;
+	int32_t partition;
 	struct part_ticket ticket;
 };
 
@@ -71,8 +72,8 @@ static int16_t append_to_log(struct gproc *p, const struct txn_call *call, const
 
 	batch_marker(bytes, 0, target->leader_epoch, call->producer.id, call->producer.epoch,
 		     call->commit ? BATCH_COMMIT : BATCH_ABORT, call->coordinator_epoch, now_ms);
-	int err = part_append(env->table, target->slot, &target->topic_id, target->leader_epoch, &conf, &batch, 1,
-			      now_ms, &appended);
+	int err = part_append(env->table, target->slot, &target->topic_id, target->partition, target->leader_epoch,
+			      &conf, &batch, 1, now_ms, &appended);
 
 	bell_mark_mask(env->bells, appended.wake_mask, target->slot);
 	if (err == E_AGAIN)
@@ -115,7 +116,8 @@ static int16_t append_marker(struct gproc *p, const struct txn_call *call, const
 		return error;
 	if (str_is(tp->topic, p->txn.coordinator.ops->topic))
 		return KAFKA_INVALID_TOPIC_EXCEPTION;
-	*target = (struct marker_target){ .slot = part.slot, .leader_epoch = part.leader_epoch, .topic_id = topic.id };
+	*target = (struct marker_target){ .slot = part.slot, .leader_epoch = part.leader_epoch, .topic_id = topic.id,
+		.partition = part.index };
 	if (!str_is(tp->topic, p->groups.ops->topic))
 		return append_to_log(p, call, &topic, target);
 	if (tp->partition >= p->groups.partitions)
@@ -128,7 +130,7 @@ static int16_t await_commit(struct gproc *p, const struct marker_target *target)
 	struct part_view view;
 
 	part_wait(p->env->table, target->slot);	/* groups_wake() withdraws it */
-	int err = part_view(p->env->table, target->slot, &target->topic_id, &view);
+	int err = part_view(p->env->table, target->slot, &target->topic_id, target->partition, &view);
 
 	if (err)
 		return storage_error(p, target->slot, err);

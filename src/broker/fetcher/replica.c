@@ -59,7 +59,7 @@ bool replica_is_ready(struct fetcher *f, struct replica *r, struct part_view *re
 	if (r->retry_us != 0 && fetcher_now_us(f) < r->retry_us)
 		return false;
 	r->retry_us = 0;
-	if (part_view(f->env->table, r->slot, &r->topic_id, ret) == OK) {
+	if (part_view(f->env->table, r->slot, &r->topic_id, r->partition, ret) == OK) {
 		struct part_role role = part_get_role(f->env->table, r->slot);
 
 		if (role.kind == PART_FOLLOWER && role.leader_epoch == r->leader_epoch)
@@ -243,8 +243,8 @@ static int flush_batches(struct appender *a)
 	if (n == 0)
 		return OK;
 	a->n = 0;
-	int err = part_append_replicated(env->table, a->r->slot, &a->r->topic_id, a->r->leader_epoch, &a->r->conf,
-					 a->f->batches, n, cluster_now_ms(env), &done);
+	int err = part_append_replicated(env->table, a->r->slot, &a->r->topic_id, a->r->partition, a->r->leader_epoch,
+					 &a->r->conf, a->f->batches, n, cluster_now_ms(env), &done);
 
 	if (a->r->conf.durability == PART_REPLICATED && (done.wake_mask & storage)) {	/* nobody waits for the sync */
 		bell_note(env->bells, a->r->slot);

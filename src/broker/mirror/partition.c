@@ -87,7 +87,7 @@ void partition_note_disturbance(struct copy_partition *p)
 /* False: this broker does not lead it yet, or no longer. A log that is not as it was left is compared again. */
 static bool view_log(struct copy_partition *p, struct part_view *ret)
 {
-	if (part_view(process_of(p)->env->table, p->slot, &p->topic->id, ret) != OK || !ret->leads ||
+	if (part_view(process_of(p)->env->table, p->slot, &p->topic->id, p->index, ret) != OK || !ret->leads ||
 	    ret->leader_epoch != p->leader_epoch)
 		return false;
 	if (ret->end != p->end || ret->generation != p->generation) {

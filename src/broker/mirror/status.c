@@ -93,7 +93,7 @@ static void describe_partition(struct copy_partition *p, bool with_producers, st
 		.copied_ms = p->complete_ms, .open_producers_n = -1, .lag_ms = -1,
 		.is_throttled = is_throttled(p), .own_end = rejoin_has_own_records(p) ? p->end : 0,
 		.is_rejoined = p->is_rejoined };
-	if (part_view(p->topic->copier->process->env->table, p->slot, &p->topic->id, &view) != OK)
+	if (part_view(p->topic->copier->process->env->table, p->slot, &p->topic->id, p->index, &view) != OK)
 		return;
 	status->log_start = view.log_start;
 	status->high_watermark = view.high_watermark;

@@ -114,7 +114,7 @@ int writer_finish(struct writer *w)
 	if (n == 0)
 		return OK;
 	w->n = 0;
-	int err = part_append_mirrored(env->table, p->slot, &p->topic->id, p->leader_epoch, &p->topic->conf,
+	int err = part_append_mirrored(env->table, p->slot, &p->topic->id, p->index, p->leader_epoch, &p->topic->conf,
 				       w->batches, n, mirror_wall_ms(w->process), &done);
 
 	if (p->topic->conf.durability == PART_REPLICATED && (done.wake_mask & storage)) {	/* nobody waits */
@@ -186,7 +186,7 @@ int partition_open_producers(struct copy_partition *p, struct part_producer_seen
 		uint64_t wake = 0;
 
 		seen = mem_resize(seen, n * sizeof *seen);
-		err = part_producers(env->table, p->slot, &p->topic->id, seen, n, &n, &wake);
+		err = part_producers(env->table, p->slot, &p->topic->id, p->index, seen, n, &n, &wake);
 		bell_mark_mask(env->bells, wake, p->slot);
 	}
 	*ret = seen;

@@ -297,7 +297,7 @@ static void look_at(struct compactor *c, uint32_t slot)
 		return;
 	}
 	/* While a tier is being turned off, it would bring back values whose tombstones were purged. */
-	if (part_view(env->table, slot, &key.topic_id, &v) != OK || v.tier_start < v.tier_end)
+	if (part_view(env->table, slot, &key.topic_id, key.partition, &v) != OK || v.tier_start < v.tier_end)
 		return;
 	struct seen *s = seen_of(c, slot);
 	struct cluster_time time = cluster_time(env);

@@ -29,7 +29,8 @@ static void recover_replica(struct task *task, const struct housekeeper *h)
 	r->err = part_slot_recover_journaled(h->table, r->slot, r->is_clean_start, r->now_ms, &r->journaled);
 	part_counts(h->table, &after);
 	part_slot_key(h->table, r->slot, &key);
-	if (after.torn_tails != before.torn_tails && part_view(h->table, r->slot, &key.topic_id, &v) == OK)
+	if (after.torn_tails != before.torn_tails &&
+	    part_view(h->table, r->slot, &key.topic_id, key.partition, &v) == OK)
 		r->torn_at = v.end;
 }
 

@@ -132,7 +132,7 @@ static bool read_chunk(struct scrubber *s)
 	struct part_view v;
 
 	part_slot_key(env->table, s->slot, &key);
-	if (part_view(env->table, s->slot, s->entered ? &s->topic_id : &key.topic_id, &v) != OK ||
+	if (part_view(env->table, s->slot, s->entered ? &s->topic_id : &key.topic_id, key.partition, &v) != OK ||
 	    part_damage_state(env->table, s->slot) != PART_INTACT || storage_slot(s->st, s->slot)->is_owned)
 		return false;
 	if (!s->entered) {

@@ -60,7 +60,7 @@ static void account(struct storage *st, uint32_t slot)
 	struct part_view v;
 
 	part_slot_key(st->env->table, slot, &key);
-	if (part_view(st->env->table, slot, &key.topic_id, &v) != OK)
+	if (part_view(st->env->table, slot, &key.topic_id, key.partition, &v) != OK)
 		return;
 	uint64_t from = v.segment_base == s->seg && v.segment_bytes >= s->pos ? s->pos : 0;
 	uint64_t more = v.synced < v.end ? v.segment_bytes - from : 0;

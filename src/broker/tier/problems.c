@@ -65,7 +65,8 @@ void tier_report_untiered_replicas(struct tier *t)
 		if (part_slot_state(table, slot) != PART_ONLINE || part_tier_stamp(table, slot) != 0)
 			continue;
 		part_slot_key(table, slot, &key);
-		if (part_view(table, slot, &key.topic_id, &view) != OK || view.local_log_start <= view.log_start)
+		if (part_view(table, slot, &key.topic_id, key.partition, &view) != OK ||
+		    view.local_log_start <= view.log_start)
 			continue;
 		t->found_untiered = true;
 		if (found_before)

@@ -37,7 +37,7 @@ static void restart_replica(struct tier_job *job)
 	struct role_env *env = job->t->env;
 	uint32_t slot = job->replica->slot;
 	struct part_view view;
-	int err = part_view(env->table, slot, &job->topic_id, &view);
+	int err = part_view(env->table, slot, &job->topic_id, job->partition, &view);
 
 	tier_partition_of(job)->store.confirmed |= ((struct restart *)job)->last_footer.footer != NULL;
 	if (!err)

@@ -199,7 +199,7 @@ static bool look_at_replica(struct tier_look *l)
 	if (!uuid_eq(&l->topic.id, &r->topic_id) && !image_topic_by_id(l->t->image, &r->topic_id, &l->topic))
 		return false;
 	if (!image_part(l->t->image, &l->topic, r->partition, &l->part) ||
-	    part_view(table, r->slot, &r->topic_id, &l->view) != OK)
+	    part_view(table, r->slot, &r->topic_id, r->partition, &l->view) != OK)
 		return false;
 	const struct meta_tier *node = meta_tier(l->t->catalog, &r->topic_id, r->partition);
 

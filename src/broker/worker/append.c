@@ -28,7 +28,7 @@ static int gather(struct worker *w, struct wait_slot *ws)
 
 	for (struct append *a = ws->head; a && n < PART_BATCHES_MAX; a = a->next) {
 		bytes += BATCH_HEAD + a->batch.rest_len;
-		if (n > 0 && (bytes > WRITE_MAX || a->epoch != first->epoch ||
+		if (n > 0 && (bytes > WRITE_MAX || a->epoch != first->epoch || a->partition != first->partition ||
 			      !uuid_eq(&a->topic_id, &first->topic_id)))
 			break;
 		if (a->prepare)
@@ -78,7 +78,7 @@ static void run_slot(struct worker *w, uint32_t slot)
 		struct part_conf conf = first->conf;
 		int n = gather(w, ws);
 		uint64_t began_us = worker_now_us(w);
-		int err = part_append(w->env->table, slot, &first->topic_id, first->epoch, &conf,
+		int err = part_append(w->env->table, slot, &first->topic_id, first->partition, first->epoch, &conf,
 				      w->append_v, n, worker_time_ms(w), &ret);
 		uint64_t ended_us = worker_now_us(w);
 

@@ -18,15 +18,15 @@ struct append {				/* embedded by the caller; its until done() */
 	uint32_t slot;
 	int32_t epoch;			/* leader epoch that the caller saw */
 	struct uuid topic_id;
+	int32_t partition;
 	struct part_conf conf;
 	struct part_batch batch;	/* in and out */
 	uint8_t head[BATCH_HEAD];
 	int err;			/* of the call; OK: look at batch.err */
 	struct part_appended ret;	/* valid when err is OK */
 	uint64_t began_us, ended_us;	/* the same: of the write */
-	/* For a transactional batch (txn_verify.h); the caller sets the first three: */
+	/* For a transactional batch (txn_verify.h); the caller sets the first two: */
 	struct str transactional_id;
-	int32_t partition;
 	int16_t produce_version;
 	int16_t verify_attempts;
 	int32_t verify_idx;		/* of its result in the coordinator's response */

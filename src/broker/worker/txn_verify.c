@@ -38,7 +38,7 @@ static const struct append *find_partition(const struct verification *v, const s
 {
 	const struct append *a = v->first;
 
-	while (a && (a->slot != like->slot || !uuid_eq(&a->topic_id, &like->topic_id)))
+	while (a && (a->partition != like->partition || !uuid_eq(&a->topic_id, &like->topic_id)))
 		a = a->next;
 	return a;
 }

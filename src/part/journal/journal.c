@@ -58,7 +58,7 @@ void part_journal_note(struct part_journal *j, unsigned which, const struct jour
 
 static bool is_in_slot(struct part_record *r, const struct journal_replica *replica)
 {
-	return r && part_is(r, &replica->topic_id) && atomic_load(&r->partition) == replica->partition;
+	return r && part_holds(r, &replica->topic_id, replica->partition);
 }
 
 /* ---- rounds ---- */
@@ -195,7 +195,7 @@ int part_journal_add(struct part_table *t, uint32_t slot, uint32_t tail_bytes)
 		return E_AGAIN;
 	replica = (struct journal_replica){ .topic_id = part_topic_of(r), .partition = atomic_load(&r->partition),
 					    .slot = slot };
-	int err = part_view(t, slot, &replica.topic_id, &v);
+	int err = part_view(t, slot, &replica.topic_id, replica.partition, &v);
 
 	if (err)
 		return err;
@@ -289,7 +289,7 @@ static bool is_needed(struct part_table *t, const struct journal_replica *replic
 
 	if (!is_in_slot(r, replica) || state == PART_FREE || state == PART_DELETING || mutant(JOURNAL_RESET_EARLY))
 		return false;
-	if (part_view(t, replica->slot, &replica->topic_id, &v) != OK)
+	if (part_view(t, replica->slot, &replica->topic_id, replica->partition, &v) != OK)
 		return true;
 	return v.generation == replica->generation && v.synced < replica->end;
 }

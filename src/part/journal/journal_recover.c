@@ -71,7 +71,7 @@ int part_journal_open(struct part_table *t, const struct part_journal_conf *conf
 
 static bool is_same(struct part_record *r, const struct uuid *topic_id, int32_t partition)
 {
-	return partition == atomic_load(&r->partition) && part_is(r, topic_id);
+	return part_holds(r, topic_id, partition);
 }
 
 /* Iterates over what both files have of the record's replica. *cursor starts at 0. */

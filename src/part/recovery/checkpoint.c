@@ -403,7 +403,7 @@ static bool add_entry(struct part_table *t, uint32_t slot, struct log_ckpt *c, u
 		fates[was - t->ckpt.v] = s == PART_DELETING ? ENTRY_DELETED : ENTRY_KEPT;
 	if (s == PART_FREE || s == PART_DELETING)
 		return false;
-	if (s != PART_ONLINE || part_view(t, slot, &id, &v)) {
+	if (s != PART_ONLINE || part_view(t, slot, &id, partition, &v)) {
 		c->clean = false;	/* its files may have changed since that entry */
 		return was != NULL;
 	}

@@ -215,7 +215,8 @@ static bool open_replica(struct broker *b, uint32_t index, struct reading *ret)
 	if (uuid_is_zero(&ret->copy->id) || !b->table || ret->copy->is_adopting)
 		return false;
 	ret->slot = part_slot_find(b->table, &ret->copy->id, ret->source->index);
-	if (ret->slot == PART_SLOT_NONE || part_view(b->table, ret->slot, &ret->copy->id, &ret->view) != OK)
+	if (ret->slot == PART_SLOT_NONE ||
+	    part_view(b->table, ret->slot, &ret->copy->id, ret->source->index, &ret->view) != OK)
 		return false;
 	/* One that was out of sync during an adoption truncates when it hears from its leader. */
 	if (ret->view.leader_epoch >= 0 && ret->view.leader_epoch < ret->copy->rejoined_epoch &&

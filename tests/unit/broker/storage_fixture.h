@@ -335,7 +335,7 @@ static int64_t log_start(uint32_t slot)
 	struct uuid id = { { 1 } };
 	struct part_view v;
 
-	cr_assert_eq(part_view(the.env.table, slot, &id, &v), OK);
+	cr_assert_eq(part_view(the.env.table, slot, &id, (int32_t)slot, &v), OK);
 	return v.log_start;
 }
 

@@ -333,7 +333,7 @@ Test(agent_parts, who_could_not_lead_tries_again)
 	w.disk->full = false;
 	turn(&w);
 	turn(&w);
-	cr_assert_eq(part_view(w.env.table, 0, &old_id, &v), OK);
+	cr_assert_eq(part_view(w.env.table, 0, &old_id, 0, &v), OK);
 	cr_assert_eq(v.leader_epoch, 3);
 }
 

@@ -54,13 +54,13 @@ static struct part_view diverge(int32_t epoch, int64_t end, int64_t log_start)
 	env.bells = bell_attach(pages, bell_bytes(16), PROC_FETCHER, NULL);
 	env.table = w.t;
 	f.env = &env;
-	cr_assert_eq(part_view(w.t, w.slot, &topic, &v), OK);
+	cr_assert_eq(part_view(w.t, w.slot, &topic, 0, &v), OK);
 	struct replica r = { .source = &source, .slot = w.slot, .topic_id = topic, .leader_epoch = LEADER_EPOCH,
 			     .offset = v.end, .generation = v.generation, .unclean_election = true };
 
 	replica_apply_response(&f, &r, &data);
 	cr_assert_eq(part_slot_recover(w.t, w.slot, false, 1000), OK);
-	cr_assert_eq(part_view(w.t, w.slot, &topic, &v), OK);
+	cr_assert_eq(part_view(w.t, w.slot, &topic, 0, &v), OK);
 	mem_free(env.bells);
 	mem_free(pages);
 	down(&w);

@@ -7,7 +7,7 @@ static struct part_view log_of_group(struct gw *w, uint32_t *ret_slot)
 	struct part_view v;
 
 	*ret_slot = t->slot[group_partition(STR("grp"), 4)];
-	cr_assert_eq(part_view(w->g.table, *ret_slot, &t->id, &v), OK);
+	cr_assert_eq(part_view(w->g.table, *ret_slot, &t->id, group_partition(STR("grp"), 4), &v), OK);
 	return v;
 }
 
@@ -59,7 +59,9 @@ static void append_much(struct gw *w, int32_t bytes)
 				    .records = 1, .max_timestamp = w->e.wall_ms, .producer_id = -1,
 				    .producer_epoch = -1, .base_sequence = -1, .from_coordinator = true };
 
-	cr_assert_eq(part_append(w->g.table, slot, &w->e.im.t[2].id, 3, &conf, &batch, 1, w->e.wall_ms, &done), OK);
+	cr_assert_eq(part_append(w->g.table, slot, &w->e.im.t[2].id, group_partition(STR("grp"), 4), 3, &conf, &batch,
+				 1, w->e.wall_ms, &done),
+		     OK);
 	cr_assert_eq(batch.err, OK);
 	batch_builder_release(&b);
 	mem_free(much);

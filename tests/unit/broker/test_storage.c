@@ -20,13 +20,13 @@ Test(storage, many_small_segments_are_synced)
 					       .body = BODY };
 		struct part_batch b = testbatch_make(&one, bytes);
 
-		cr_assert_eq(part_append(the.env.table, 0, &id, -1, &conf, &b, 1, 1700000000000, &done), OK);
+		cr_assert_eq(part_append(the.env.table, 0, &id, 0, -1, &conf, &b, 1, 1700000000000, &done), OK);
 		cr_assert_eq(b.err, OK);
 		bell_note(the.env.bells, 0);
 	}
 	for (uint64_t end = the.now_us + 20000000; the.now_us < end;)
 		turn();
-	cr_assert_eq(part_view(the.env.table, 0, &id, &v), OK);
+	cr_assert_eq(part_view(the.env.table, 0, &id, 0, &v), OK);
 	cr_expect_eq(v.end, SEGMENTS);
 	cr_expect_eq(v.synced, SEGMENTS);
 }
@@ -50,7 +50,7 @@ Test(storage, what_retention_took_is_not_synced)
 						       .ts = 1700000000000, .body = BODY };
 			struct part_batch b = testbatch_make(&one, bytes);
 
-			cr_assert_eq(part_append(the.env.table, 0, &id, -1, &conf, &b, 1, 1700000000000, &done), OK);
+			cr_assert_eq(part_append(the.env.table, 0, &id, 0, -1, &conf, &b, 1, 1700000000000, &done), OK);
 			cr_assert_eq(b.err, OK);
 		}
 		bell_note(the.env.bells, 0);
@@ -80,7 +80,7 @@ static void append_megabyte(void)
 								  .ts = 1700000000000, .body = BODY }, bytes);
 	struct part_appended done;
 
-	cr_assert_eq(part_append(the.env.table, 0, &id, -1, &conf, &b, 1, 1700000000000, &done), OK);
+	cr_assert_eq(part_append(the.env.table, 0, &id, 0, -1, &conf, &b, 1, 1700000000000, &done), OK);
 	cr_assert_eq(b.err, OK);
 	bell_note(the.env.bells, 0);
 }
@@ -130,7 +130,7 @@ static int append_default_batches(int n)
 					       .body = BODY };
 		struct part_batch b = testbatch_make(&one, bytes);
 
-		cr_assert_eq(part_append(the.env.table, 0, &id, -1, &conf, &b, 1, 1700000000000, &done), OK);
+		cr_assert_eq(part_append(the.env.table, 0, &id, 0, -1, &conf, &b, 1, 1700000000000, &done), OK);
 	}
 	bell_mark(the.env.bells, PROC_STORAGE, 0);
 	storage_wake(&the.env);
@@ -277,7 +277,9 @@ Test(storage, at_most_eight_syncs_queue_in_the_background)
 		for (uint32_t slot = 0; slot < 12; slot++) {
 			struct part_batch b = testbatch_make(&one, bytes);
 
-			cr_assert_eq(part_append(the.env.table, slot, &id, -1, &conf, &b, 1, one.ts, &done), OK);
+			cr_assert_eq(
+				part_append(the.env.table, slot, &id, (int32_t)slot, -1, &conf, &b, 1, one.ts, &done),
+				OK);
 			bell_note(the.env.bells, slot);
 		}
 		the.disk_stalled = true;
@@ -320,7 +322,7 @@ static void append_with(uint32_t slot, struct part_conf conf, int64_t ts)
 	uint8_t room[1000];
 	struct part_batch b = testbatch_make(&(struct testbatch){ -1, 0, -1, 1, ts, 200, false, 0 }, room);
 
-	cr_assert_eq(part_append(the.env.table, slot, &id, -1, &conf, &b, 1, 1000, &out), OK);
+	cr_assert_eq(part_append(the.env.table, slot, &id, (int32_t)slot, -1, &conf, &b, 1, 1000, &out), OK);
 	bell_mark_mask(the.env.bells, out.wake_mask, slot);
 }
 
@@ -350,7 +352,7 @@ static int64_t end_sync(struct disk_op *op, int err)
 	struct part_view v;
 
 	op->done(op, err);
-	cr_assert_eq(part_view(the.env.table, 0, &(struct uuid){ { 1 } }, &v), OK);
+	cr_assert_eq(part_view(the.env.table, 0, &(struct uuid){ { 1 } }, 0, &v), OK);
 	return v.durable;
 }
 
@@ -421,7 +423,7 @@ Test(storage, appends_are_acknowledged_while_housekeeping_hangs_and_the_heartbea
 		append_with(0, (struct part_conf){ .segment_bytes = 600, .durability = PART_QUORUM }, wall(NULL));
 		storage_wake(&the.env);
 		run_for(500000);
-		cr_assert_eq(part_view(the.env.table, 0, &id, &v), OK);
+		cr_assert_eq(part_view(the.env.table, 0, &id, 0, &v), OK);
 		cr_assert_eq(v.high_watermark, i + 1);
 	}
 	cr_assert_eq(bell_last_beat(the.env.bells, PROC_STORAGE), beat_ms);
@@ -447,7 +449,7 @@ Test(storage, a_sync_without_descriptors_is_tried_again)
 	the.dir_err = OK;
 	for (uint64_t end = the.now_us + 1000000; the.now_us < end;)
 		turn();
-	cr_assert_eq(part_view(the.env.table, 0, &id, &v), OK);
+	cr_assert_eq(part_view(the.env.table, 0, &id, 0, &v), OK);
 	cr_assert_eq(v.high_watermark, 2, "producers wait for it");
 }
 
@@ -469,7 +471,7 @@ Test(storage, a_sync_after_a_roll_is_tried_again)
 	the.dir_err = OK;
 	for (uint64_t end = the.now_us + 400000; the.now_us < end;)
 		turn();
-	cr_assert_eq(part_view(the.env.table, 0, &id, &v), OK);
+	cr_assert_eq(part_view(the.env.table, 0, &id, 0, &v), OK);
 	cr_expect(v.segment_base == 1 && v.synced == 1);
 }
 
@@ -611,7 +613,7 @@ static void append_keys(int n, bool none)
 		struct part_batch one = { .head = head, .rest = p + BATCH_HEAD, .records = 1,
 			.rest_len = (uint32_t)(len - BATCH_HEAD), .max_timestamp = 1700000000000 + i,
 			.producer_id = -1, .producer_epoch = -1, .base_sequence = -1 };
-		cr_assert_eq(part_append(the.env.table, 0, &id, -1, &conf, &one, 1, 1700000000000, &out), OK);
+		cr_assert_eq(part_append(the.env.table, 0, &id, 0, -1, &conf, &one, 1, 1700000000000, &out), OK);
 		cr_assert_eq(one.err, OK);
 		bell_mark_mask(the.env.bells, out.wake_mask, 0);
 	}
@@ -626,7 +628,7 @@ static int count_batches(int64_t *ret_first)
 	struct part_view v;
 	int n = 0;
 
-	cr_assert_eq(part_view(the.env.table, 0, &id, &v), OK);
+	cr_assert_eq(part_view(the.env.table, 0, &id, 0, &v), OK);
 	*ret_first = -1;
 	for (int64_t at = 0; at < v.end; n++, at = r.next_offset) {
 		cr_assert_eq(part_read(the.env.table, 0, &v, at, v.end, 1, true, &r), OK);
@@ -653,7 +655,7 @@ Test(storage, a_compacted_log_keeps_the_last_record_of_each_key)
 	the.dirty = "0.3";
 	up();
 	append_keys(RECORDS, false);
-	cr_assert_eq(part_view(the.env.table, 0, &id, &v), OK);
+	cr_assert_eq(part_view(the.env.table, 0, &id, 0, &v), OK);
 	int64_t active = (int64_t)v.segment_base;
 
 	cr_assert_eq(count_batches(&first), RECORDS);
@@ -695,7 +697,7 @@ Test(storage, who_reads_a_compacted_log_comes_to_its_end)
 		append_keys(100, true);
 		cr_assert_eq(part_roll_if_due(the.env.table, 0, &conf, 1700000001000, &wake), OK);
 		compact_now();
-		cr_assert_eq(part_view(the.env.table, 0, &id, &v), OK);
+		cr_assert_eq(part_view(the.env.table, 0, &id, 0, &v), OK);
 		cr_assert_eq((int64_t)v.segment_base, v.end);
 		cr_assert_eq(part_read(the.env.table, 0, &v, 0, v.end, 1 << 20, true, &r), OK);
 		cr_expect_eq(r.next_offset, v.end);

@@ -129,7 +129,7 @@ Test(worker, acks_all_waits_for_the_sync)
 	cr_assert(!got_produce(c, 9, &p));
 	cr_assert_eq(we_frames, 0, "who waits for others holds none of the memory that their requests need");
 	cr_assert(!got_fetch(reader, 12, &a, &f), "nobody reads what a power loss could take back");
-	cr_assert_eq(part_view(e.env.table, slot, &e.im.t[1].id, &v), OK);
+	cr_assert_eq(part_view(e.env.table, slot, &e.im.t[1].id, 0, &v), OK);
 	cr_assert_eq(v.end, 2);
 	cr_assert_eq(part_synced(e.env.table, slot, v.generation, v.end, &conf, &wake), OK);
 	bell_mark_mask(e.env.bells, wake, slot);

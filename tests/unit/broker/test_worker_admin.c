@@ -63,7 +63,7 @@ Test(worker_admin, delete_records)
 			cr_assert_eq(d.error_code, t[i].error, "%d: %d", (int)i, d.error_code);
 			cr_assert_eq(d.low_watermark, t[i].low, "%d", (int)i);
 		}
-	cr_assert_eq(part_view(e.env.table, e.im.t[0].slot[0], &e.im.t[0].id, &v), OK);
+	cr_assert_eq(part_view(e.env.table, e.im.t[0].slot[0], &e.im.t[0].id, 0, &v), OK);
 	cr_assert_eq(v.log_start, 10);
 	cr_assert_eq(v.end, 10);
 	end(&e);

@@ -30,7 +30,7 @@ static struct part_view view_of(int partition)
 {
 	struct part_view v;
 
-	cr_assert_eq(part_view(e.env.table, e.im.t[TOPIC].slot[partition], &e.im.t[TOPIC].id, &v), OK);
+	cr_assert_eq(part_view(e.env.table, e.im.t[TOPIC].slot[partition], &e.im.t[TOPIC].id, partition, &v), OK);
 	return v;
 }
 

@@ -65,7 +65,7 @@ static void append_batch(struct model *m, const uint8_t *p, size_t len)
 		.producer_epoch = h.producer_epoch, .base_sequence = h.base_sequence,
 		.transactional = h.attributes & BATCH_TRANSACTIONAL, .control = h.attributes & BATCH_CONTROL };
 
-	cr_assert_eq(part_append(m->w.t, m->w.slot, &topic, -1, &m->w.conf, &b, 1, m->now_ms, &m->w.out), OK);
+	cr_assert_eq(part_append(m->w.t, m->w.slot, &topic, 0, -1, &m->w.conf, &b, 1, m->now_ms, &m->w.out), OK);
 	cr_assert(b.err == OK && b.base_offset == m->end, "seed %lu: error %d", m->seed, b.err);
 	m->end += h.records;
 }

@@ -130,7 +130,7 @@ Test(purge, a_follower_below_the_purge_offset_starts_again_once)
 	be32_put(bytes + 57, 1);
 	be32_put(bytes + 17, crc32c(0, bytes + 21, 40 + 20));
 	cr_assert_eq(part_assign_role(w.t, w.slot, &follow, 0), OK);
-	cr_assert_eq(part_append_replicated(w.t, w.slot, &topic, 5, &w.conf, &batch, 1, 1000, &w.out), OK);
+	cr_assert_eq(part_append_replicated(w.t, w.slot, &topic, 0, 5, &w.conf, &batch, 1, 1000, &w.out), OK);
 	for (int checkpoints = 0; checkpoints < 2; checkpoints++) {
 		restart(&w);
 		cr_assert_eq(part_purge_offset(w.t, w.slot), 10);
@@ -155,7 +155,7 @@ static struct part_history history_without_id(struct world *w, uint32_t batches_
 	struct part_range cold;
 	struct part_view v;
 
-	cr_assert_eq(part_view(w->t, w->slot, &topic, &v), OK);
+	cr_assert_eq(part_view(w->t, w->slot, &topic, 0, &v), OK);
 	cr_assert_eq(part_read_digest(w->t, w->slot, &v, v.end, batches_max, &history.digest, &cold), OK);
 	return history;
 }

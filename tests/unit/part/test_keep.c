@@ -383,14 +383,14 @@ Test(keep, thousands_of_producers_expire_at_once)
 		put(&w, i * 1000, 0, 1, i % 3 ? 1000 : 2000, 10);
 	w.conf.max_producer_age_ms = 500;
 	retain(&w, -1, 2000);
-	cr_assert_eq(part_producers(w.t, w.slot, &topic, v, ALL, &n, &wake), OK);
+	cr_assert_eq(part_producers(w.t, w.slot, &topic, 0, v, ALL, &n, &wake), OK);
 	cr_assert_eq(n, ALL / 3, "%u", n);
 	for (int i = 0; i < ALL; i++) {
 		cr_assert_eq(append(&w, &(struct testbatch){ i * 1000, 0, 0, 1, 2000, 10, false, 0 }, 1, &b), OK);
 		cr_assert_eq(b.duplicate, i % 3 == 0, "%d", i);
 	}
 	retain(&w, -1, 9000);
-	cr_assert_eq(part_producers(w.t, w.slot, &topic, v, ALL, &n, &wake), OK);
+	cr_assert_eq(part_producers(w.t, w.slot, &topic, 0, v, ALL, &n, &wake), OK);
 	cr_assert_eq(n, 0);
 	down(&w);
 }
@@ -741,7 +741,7 @@ Test(keep, a_folder_that_lost_its_id_goes_with_its_topic)
 	reap(w.t, w.slot);
 	cr_assert_eq(part_slot_open(w.t, &again, &next), OK);
 	cr_assert_eq(part_slot_recover(w.t, next, false, 1000), OK);
-	cr_assert_eq(part_view(w.t, next, &again.topic_id, &v), OK);
+	cr_assert_eq(part_view(w.t, next, &again.topic_id, again.partition, &v), OK);
 	cr_assert_eq(v.end, 0);
 	down(&w);
 }
@@ -767,7 +767,7 @@ Test(keep, a_folder_is_its_who_lives)
 	cr_assert_null(md_find(w.disk, "/d/t-0/00000000000000000010.producers"), "of the other topic");
 	cr_assert_eq(err, E_AGAIN);
 	reap(w.t, w.slot);
-	cr_assert_eq(part_view(w.t, next, &again.topic_id, &v), OK);
+	cr_assert_eq(part_view(w.t, next, &again.topic_id, again.partition, &v), OK);
 	cr_assert_eq(v.end, 0);
 	reap(w.t, next);
 	cr_assert_eq(files_in(w.disk, "/d/t-0"), 0);

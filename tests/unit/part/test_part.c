@@ -779,9 +779,9 @@ Test(part, trust)
 	cr_assert_eq(part_slot_check(w.t, w.slot), E_DAMAGED);
 	cr_assert_eq(part_slot_recover(w.t, w.slot, false, 1000), OK);
 	cr_assert_eq(view(&w).end, 0);
-	cr_assert_eq(part_append(w.t, w.slot, &(struct uuid){ { 5 } }, -1, &w.conf,
+	cr_assert_eq(part_append(w.t, w.slot, &(struct uuid){ { 5 } }, 0, -1, &w.conf,
 				 &(struct part_batch){ .records = 1 }, 1, 1, &w.out), E_NOENT);
-	cr_assert_eq(part_append(w.t, w.slot, &topic, 4, &w.conf,
+	cr_assert_eq(part_append(w.t, w.slot, &topic, 0, 4, &w.conf,
 				 &(struct part_batch){ .records = 1 }, 1, 1, &w.out), E_FENCED);
 	down(&w);
 }

@@ -24,7 +24,7 @@ static struct part_batch begin_transaction(struct world *w, int marker_count)
 	b.needs_open_txn = true;
 	b.verified = marker_count >= 0;
 	b.marker_count = (uint8_t)marker_count;
-	cr_assert_eq(part_append(w->t, w->slot, &topic, -1, &w->conf, &b, 1, 1000, &w->out), OK);
+	cr_assert_eq(part_append(w->t, w->slot, &topic, 0, -1, &w->conf, &b, 1, 1000, &w->out), OK);
 	return b;
 }
 

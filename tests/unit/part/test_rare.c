@@ -173,7 +173,7 @@ Test(rare, a_batch_that_no_reader_takes_is_refused)
 	w.disk->fail_err = E_NOSPC;
 	struct part_batch b = testbatch_make(&(struct testbatch){ -1, 0, -1, 1, 1000, 10, false, 0 }, bytes);
 	b.rest_len = LOG_BATCH_MAX;
-	cr_assert_eq(part_append(w.t, w.slot, &topic, -1, &w.conf, &b, 1, 1000, &w.out), OK);
+	cr_assert_eq(part_append(w.t, w.slot, &topic, 0, -1, &w.conf, &b, 1, 1000, &w.out), OK);
 	cr_assert_eq(b.kafka_error, 18);
 	down(&w);
 }
@@ -199,26 +199,40 @@ Test(rare, segments_are_put_in_order)
 	}
 }
 
-static uint32_t open_partition(struct world *w, uint8_t topic_number, int32_t partition)
+static uint32_t open_partition(struct world *w, int32_t partition)
 {
-	struct part_key key = { .topic_id = { { topic_number } }, .partition = partition, .topic = "many" };
+	struct part_key key = { .topic_id = { { 5 } }, .partition = partition, .topic = "many" };
 	uint32_t slot;
 
 	cr_assert_eq(part_slot_open(w->t, &key, &slot), OK);
 	return slot;
 }
 
-Test(rare, a_slot_goes_to_another_partition_of_its_topic_only_when_the_table_is_full)
+/* A process with an old image still names the slot that a moved replica had. */
+Test(rare, another_partition_of_the_topic_in_a_slot_is_neither_read_nor_appended_to)
 {
-	struct world w = { .lim = { .parts = 3, .producers = 64 } };
+	struct part_key other = { .topic_id = topic, .partition = 1, .topic = "t" };
+	struct world w = { .lim = { .parts = 1, .producers = 64 } };
+	struct part_producer_seen seen;
+	struct part_view view;
+	uint8_t room[1000];
+	uint32_t slot, n;
+	uint64_t wake;
 
 	up(&w);
-	uint32_t slot = open_partition(&w, 5, 100);
+	part_slot_delete(w.t, w.slot);
+	while (part_slot_reap(w.t, w.slot) == E_AGAIN)
+		continue;
+	cr_assert_eq(part_slot_open(w.t, &other, &slot), OK);
+	cr_assert_eq(slot, w.slot);
+	cr_assert_eq(part_slot_recover(w.t, slot, false, 1000), OK);
+	struct part_batch b = testbatch_make(&(struct testbatch){ -1, 0, -1, 1, 1000, 200, false, 0 }, room);
 
-	part_slot_delete(w.t, slot);
-	cr_assert_eq(part_slot_reap(w.t, slot), OK);
-	cr_assert_neq(open_partition(&w, 5, 101), slot);
-	cr_assert_eq(open_partition(&w, 5, 102), slot);
+	cr_assert_eq(part_append(w.t, slot, &topic, 0, -1, &w.conf, &b, 1, 1000, &w.out), E_NOENT);
+	cr_assert_eq(part_view(w.t, slot, &topic, 0, &view), E_NOENT);
+	cr_assert_eq(part_producers(w.t, slot, &topic, 0, &seen, 1, &n, &wake), E_NOENT);
+	cr_assert_eq(part_view(w.t, slot, &topic, 1, &view), OK);
+	cr_assert_eq(view.end, 0);
 	down(&w);
 }
 
@@ -230,15 +244,15 @@ Test(rare, slots_of_a_large_deletion_are_not_searched_at_each_opening_but_are_us
 
 	up(&w);
 	while (partition < SLOTS)
-		(void)open_partition(&w, 5, partition++);
+		(void)open_partition(&w, partition++);
 	for (uint32_t slot = 1; slot <= SLOTS; slot++)
 		part_slot_delete(w.t, slot);
-	cr_assert_eq(open_partition(&w, 6, partition++), SLOTS + 1);
+	cr_assert_eq(open_partition(&w, partition++), SLOTS + 1);
 	for (uint32_t slot = 1; slot <= SLOTS; slot++)
 		cr_assert_eq(part_slot_reap(w.t, slot), OK);
-	cr_assert_eq(open_partition(&w, 6, partition++), SLOTS + 2);
+	cr_assert_eq(open_partition(&w, partition++), SLOTS + 2);
 	for (int i = 0; i < SLOTS; i++)
-		(void)open_partition(&w, 6, partition++);
+		(void)open_partition(&w, partition++);
 	cr_assert_lt(part_slots_end(w.t), SLOTS + 16);
 	down(&w);
 }

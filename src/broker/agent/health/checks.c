@@ -86,7 +86,7 @@ static void check_transaction(struct checker *c, const struct meta_topic *topic,
 	char detail[PROBLEM_DETAIL_BYTES];
 	struct part_view view;
 
-	if (part->leader != c->env->node_id || part_view(c->env->table, part->slot, &topic->id, &view) != OK ||
+	if (part->leader != c->env->node_id || part_view(c->env->table, part->slot, &topic->id, index, &view) != OK ||
 	    view.last_stable >= view.high_watermark) {
 		held->since_us = 0;
 	} else if (held->since_us == 0 || held->offset != view.last_stable) {

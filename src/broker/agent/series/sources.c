@@ -270,7 +270,8 @@ static int64_t read_log(const struct series_inputs *in, const struct replica *r,
 
 	if (field == REPLICA_SIZE)
 		return log_sizes_get(in->sizes, in->env, &r->topic, r->index, r->part.slot, in->measuring_until_us);
-	if (r->part.slot == PART_SLOT_NONE || part_view(in->env->table, r->part.slot, &r->topic.id, &view) != OK)
+	if (r->part.slot == PART_SLOT_NONE ||
+	    part_view(in->env->table, r->part.slot, &r->topic.id, r->index, &view) != OK)
 		return -1;
 	if (field == REPLICA_UNSTABLE)
 		return view.high_watermark - view.last_stable;

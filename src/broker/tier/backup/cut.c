@@ -22,8 +22,8 @@ static _Atomic uint64_t *word(const struct tier *t, enum bell_word which)
 
 static bool view_as_leader(const struct tier *t, const struct backup_partition *p, struct part_view *ret)
 {
-	return part_view(t->env->table, p->replica.slot, &p->replica.topic_id, ret) == OK && ret->leads &&
-	       ret->leader_epoch == p->replica.leader_epoch;
+	return part_view(t->env->table, p->replica.slot, &p->replica.topic_id, p->replica.partition, ret) == OK &&
+	       ret->leads && ret->leader_epoch == p->replica.leader_epoch;
 }
 
 static bool is_pending(const struct backup_partition *p)

@@ -55,8 +55,8 @@ static int append_queue(struct download *d)
 	if (n == 0)
 		return OK;
 	d->n = 0;
-	int err = part_append_mirrored(env->table, job->replica->slot, &job->topic_id, job->leader_epoch, &conf,
-				       d->batches, n, tier_time_ms(job->t), &done);
+	int err = part_append_mirrored(env->table, job->replica->slot, &job->topic_id, job->partition,
+				       job->leader_epoch, &conf, d->batches, n, tier_time_ms(job->t), &done);
 
 	bell_mark_mask(env->bells, done.wake_mask & ~(UINT64_C(1) << env->proc), job->replica->slot);
 	for (int i = 0; i < n && err == OK; i++)
@@ -120,7 +120,8 @@ static int abort_transactions(struct download *d, int64_t below)
 		uint64_t wake = 0;
 
 		seen = mem_resize(seen, n * sizeof *seen);
-		err = part_producers(env->table, job->replica->slot, &job->topic_id, seen, n, &n, &wake);
+		err = part_producers(env->table, job->replica->slot, &job->topic_id, job->partition, seen, n, &n,
+				     &wake);
 		bell_mark_mask(env->bells, wake, job->replica->slot);
 	}
 	for (uint32_t i = 0; i < n && err == OK && d->queued_end < below; i++) {
@@ -159,8 +160,8 @@ static bool refresh_view(struct download *d)
 {
 	struct tier_job *job = &d->job;
 
-	if (part_view(job->t->env->table, job->replica->slot, &job->topic_id, &job->view) != OK || !job->view.leads ||
-	    job->view.leader_epoch != job->leader_epoch) {
+	if (part_view(job->t->env->table, job->replica->slot, &job->topic_id, job->partition, &job->view) != OK ||
+	    !job->view.leads || job->view.leader_epoch != job->leader_epoch) {
 		tier_job_end(job, E_FENCED);
 		return false;
 	}

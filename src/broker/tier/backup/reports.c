@@ -67,8 +67,8 @@ static bool is_unsafe(const struct tier *t, const struct backup_partition *p)
 {
 	struct part_view view;
 
-	if (part_view(t->env->table, p->replica.slot, &p->replica.topic_id, &view) != OK || !view.leads ||
-	    view.leader_epoch != p->replica.leader_epoch || p->index.name.random == 0)
+	if (part_view(t->env->table, p->replica.slot, &p->replica.topic_id, p->replica.partition, &view) != OK ||
+	    !view.leads || view.leader_epoch != p->replica.leader_epoch || p->index.name.random == 0)
 		return true;
 	return !p->was_excluded && view.high_watermark > p->end;
 }

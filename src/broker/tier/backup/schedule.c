@@ -108,7 +108,7 @@ static void list_deleted_partitions(struct tier *t)
 			continue;
 		if (!meta_backup_node(t->catalog, BACKUP_TOPICS, &key.topic_id, -1))
 			continue;
-		if (part_view(table, slot, &key.topic_id, &view) != OK || !view.leads)
+		if (part_view(table, slot, &key.topic_id, key.partition, &view) != OK || !view.leads)
 			continue;
 		list_partition(t, &(struct image_topic){ .id = key.topic_id, .name = str_of(key.topic) }, key.partition,
 			       &(struct image_part){ .slot = slot, .leader_epoch = view.leader_epoch });
@@ -233,8 +233,8 @@ static bool start_download(struct tier *t, struct backup_partition *p)
 	struct part_view view;
 
 	if (p->transfer.job || !tier_lane_has_room(t, backup_download_job.lane) || is_downloaded(t, &p->replica) ||
-	    part_view(t->env->table, p->replica.slot, &p->replica.topic_id, &view) != OK || !view.leads ||
-	    view.leader_epoch != p->replica.leader_epoch)
+	    part_view(t->env->table, p->replica.slot, &p->replica.topic_id, p->replica.partition, &view) != OK ||
+	    !view.leads || view.leader_epoch != p->replica.leader_epoch)
 		return false;
 	return start_job(t, p, &p->transfer, &backup_download_job);
 }

@@ -51,7 +51,7 @@ static bool view_log(const struct upload *u, struct part_view *ret)
 {
 	const struct tier_job *job = &u->object.job;
 
-	if (part_view(job->t->env->table, job->replica->slot, &job->topic_id, ret) != OK)
+	if (part_view(job->t->env->table, job->replica->slot, &job->topic_id, job->partition, ret) != OK)
 		return false;
 	/* No follower fetches any more, so the high watermark would never reach what was acknowledged with acks=1. */
 	if (u->is_deleted)

@@ -40,7 +40,7 @@ bool tier_may_claim_first(const struct tier *t)
 		const struct tier_replica *r = t->hosted.v[i];
 		const struct meta_tier *node = meta_tier(t->catalog, &r->topic_id, r->partition);
 
-		if (part_view(t->env->table, r->slot, &r->topic_id, &view) != OK ||
+		if (part_view(t->env->table, r->slot, &r->topic_id, r->partition, &view) != OK ||
 		    (view.local_log_start > view.log_start &&
 		     view.local_log_start > (node ? meta_tier_highest_end(node) : 0)) ||
 		    (node && meta_tier_has_segments(node) && !tier_hosted(t, i)->store.confirmed))
@@ -69,7 +69,7 @@ bool tier_can_refill_store(const struct tier *t, bool was_owner)
 		const struct tier_replica *r = t->hosted.v[i];
 		const struct meta_tier *node = meta_tier(t->catalog, &r->topic_id, r->partition);
 
-		if (part_view(t->env->table, r->slot, &r->topic_id, &view) != OK ||
+		if (part_view(t->env->table, r->slot, &r->topic_id, r->partition, &view) != OK ||
 		    view.local_log_start > view.log_start)
 			return false;
 		stored -= node && meta_tier_has_segments(node) && view.high_watermark >= node->end;

@@ -161,7 +161,7 @@ void tier_job_commit(struct tier_job *job, tier_step *next)
 {
 	struct part_view now;
 
-	if (part_view(job->t->env->table, job->replica->slot, &job->topic_id, &now) != OK ||
+	if (part_view(job->t->env->table, job->replica->slot, &job->topic_id, job->partition, &now) != OK ||
 	    now.generation != job->view.generation)
 		tier_job_end(job, E_FENCED);
 	else

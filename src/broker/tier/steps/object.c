@@ -81,7 +81,7 @@ static void put_object(struct tier_object_job *o)
 	int err = finish_footer(o);
 
 	/* Retention may have removed the aborted index while it was read. */
-	if (part_view(t->env->table, job->replica->slot, &job->topic_id, &now) != OK ||
+	if (part_view(t->env->table, job->replica->slot, &job->topic_id, job->partition, &now) != OK ||
 	    (now.local_log_start > o->start && now.local_log_start >= o->end && !o->is_hole))
 		err = E_FENCED;
 	if (err) {

@@ -430,7 +430,7 @@ static bool one(struct list *l)
 	if (place.error != KAFKA_NONE)
 		return true;
 	l->slot = place.part.slot;
-	int err = part_view(w->env->table, l->slot, &place.topic.id, &v);
+	int err = part_view(w->env->table, l->slot, &place.topic.id, it->partition, &v);
 	if (err != OK) {
 		it->a->error_code = api_part_error(w, l->slot, err);
 		return true;

@@ -121,7 +121,8 @@ static void measure_replica(struct worker *w, struct str topic, bool with_traffi
 		out->bytes_in = (int64_t)atomic_load_explicit(&traffic->bytes_in, memory_order_relaxed);
 		out->bytes_out = (int64_t)atomic_load_explicit(&traffic->bytes_out, memory_order_relaxed);
 	}
-	if (place.topic.conf.tiered && part_view(w->env->table, place.part.slot, &place.topic.id, &view) == OK) {
+	if (place.topic.conf.tiered &&
+	    part_view(w->env->table, place.part.slot, &place.topic.id, place.part.index, &view) == OK) {
 		out->tier_bytes = (int64_t)view.tier_bytes;
 		out->local_log_start = view.local_log_start;
 	}
@@ -180,7 +181,7 @@ static bool begin_clean_offset(struct req *q, struct describer *d, const struct 
 
 	out->clean_offset = 0;
 	api_find(q->w, topic->name, NULL, out->partition_index, -1, &place);
-	if (!read || !place.known || part_view(env->table, place.part.slot, topic_id, &view) != OK)
+	if (!read || !place.known || part_view(env->table, place.part.slot, topic_id, place.part.index, &view) != OK)
 		return false;
 	out->clean_offset = view.log_start;	/* retention removes values too */
 	*read = (struct clean_offset_read){ .work = { .run = read_clean_offset, .done = on_clean_offset_read }, .q = q,

@@ -291,7 +291,7 @@ static bool acknowledged(struct part_op *p)
 {
 	struct worker *w = p->op->q->w;
 	struct part_view v;
-	int err = part_view(w->env->table, p->slot, &p->a.topic_id, &v);
+	int err = part_view(w->env->table, p->slot, &p->a.topic_id, p->index, &v);
 
 	if (err != OK) {
 		p->error = api_part_error(w, p->slot, err);
@@ -468,7 +468,7 @@ static void begin_append(struct part_op *p, const struct api_place *place)
 	p->error = p->checked.error;
 	p->slot = place->part.slot;
 	if (p->error != KAFKA_NONE) {
-		if (!p->checked.early && part_view(w->env->table, p->slot, &place->topic.id, &v) == OK)
+		if (!p->checked.early && part_view(w->env->table, p->slot, &place->topic.id, p->index, &v) == OK)
 			p->log_start = v.log_start;	/* trap 43 */
 		count_add(w, COUNT_BYTES_REJECTED, p->sent);
 		traffic_add(w->env->bells, &place->topic.id, TRAFFIC_BYTES_REJECTED, p->sent);

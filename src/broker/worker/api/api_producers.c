@@ -38,7 +38,8 @@ static int take(struct worker *w, const struct api_place *place, struct arena *a
 		*ret = arena_array(arena, room, sizeof **ret);
 		if (!*ret)
 			return E_LIMIT;
-		int err = part_producers(w->env->table, place->part.slot, &place->topic.id, *ret, room, ret_n, &wake);
+		int err = part_producers(w->env->table, place->part.slot, &place->topic.id, place->part.index, *ret,
+					 room, ret_n, &wake);
 		worker_wake_mask(w, wake, place->part.slot);
 		if (err != E_LIMIT)
 			return err;

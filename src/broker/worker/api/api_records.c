@@ -45,7 +45,7 @@ static int move_start(struct worker *w, const struct api_place *place, int64_t *
 	uint32_t slot = place->part.slot;
 	struct part_view v;
 	uint64_t wake = 0;
-	int err = part_view(w->env->table, slot, &place->topic.id, &v);
+	int err = part_view(w->env->table, slot, &place->topic.id, place->part.index, &v);
 
 	if (err == OK && *offset == TO_HIGH_WATERMARK)
 		*offset = v.high_watermark;
@@ -53,7 +53,7 @@ static int move_start(struct worker *w, const struct api_place *place, int64_t *
 		err = part_set_log_start(w->env->table, slot, *offset, &wake);
 	worker_wake_mask(w, wake, slot);
 	if (err == OK)
-		err = part_view(w->env->table, slot, &place->topic.id, &v);
+		err = part_view(w->env->table, slot, &place->topic.id, place->part.index, &v);
 	if (err != OK)
 		return err;
 	*ret_low = replication_low_watermark(w, slot, v.log_start);

@@ -512,7 +512,7 @@ static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
 	g->topic_id = place->topic.id;
 	g->hides_fillers = f->replica_id < 0 && f->q->version >= FETCH_FIRST_BATCH_VERSION &&
 			   fetch_may_meet_fillers(&place->topic);
-	int err = part_view(w->env->table, g->slot, &place->topic.id, &v);
+	int err = part_view(w->env->table, g->slot, &place->topic.id, want->partition, &v);
 	if (err != OK) {
 		set_error(f, g, api_part_error(w, g->slot, err));
 		expose_damage(f, g, place);
@@ -563,8 +563,9 @@ bool fetch_has_moved(const struct fetch *f, const struct fetch_want *want, const
 {
 	struct part_view v;
 
-	return part_view(f->q->w->env->table, want->slot, &got->topic_id, &v) != OK || limit_of(f, &v) != want->limit ||
-	       v.high_watermark != got->high_watermark || v.log_start != got->log_start || v.end < want->offset;
+	return part_view(f->q->w->env->table, want->slot, &got->topic_id, want->partition, &v) != OK ||
+	       limit_of(f, &v) != want->limit || v.high_watermark != got->high_watermark ||
+	       v.log_start != got->log_start || v.end < want->offset;
 }
 
 /*
@@ -597,7 +598,7 @@ bool fetch_is_worth_a_look(struct fetch *f, struct fetch_want *want)
 
 	find(f, want, &place);
 	if (place.error != KAFKA_NONE || place.part.slot != want->slot ||
-	    part_view(f->q->w->env->table, want->slot, &place.topic.id, &v) != OK)
+	    part_view(f->q->w->env->table, want->slot, &place.topic.id, want->partition, &v) != OK)
 		return true;
 	if (f->replica_id >= 0 && (!want->recorded || follower_has_news(f, want, &v)))
 		return true;
