@@ -40,7 +40,7 @@ src_broker_libhost_a_SOURCES = %D%/main_role.c %D%/supervisor/main_super.c %D%/s
 	%D%/runner/runner.c %D%/runner/runner.h %D%/runner/shared.c %D%/runner/shared.h
 src_broker_libhost_a_SOURCES += %D%/main_security.c %D%/main_security.h %D%/main_jwks.c %D%/main_jwks.h
 src_broker_libhost_a_SOURCES += %D%/latency.h %D%/agent/readiness.c %D%/agent/readiness.h \
-	%D%/agent/scrape.c %D%/agent/scrape.h \
+	%D%/agent/scrape.c %D%/agent/scrape.h %D%/agent/group_lag.c %D%/agent/group_lag.h \
 	%D%/agent/log_sizes.c %D%/agent/log_sizes.h
 src_broker_libhost_a_SOURCES += %D%/storage/create.c %D%/storage/health.c %D%/storage/sync.c %D%/storage/journal.c \
 	%D%/storage/backlog.c %D%/storage/checkpoint.c %D%/storage/position.c %D%/limit.h \
@@ -61,7 +61,7 @@ src_broker_libagent_a_SOURCES = %D%/agent/agent.c %D%/agent/agent_register.c %D%
 src_broker_libagent_a_SOURCES += %D%/agent/agent_isr.c %D%/agent/agent_presence.c %D%/agent/describe_quorum.c \
 	%D%/agent/describe_quorum.h
 src_broker_libagent_a_SOURCES += %D%/agent/health/watch.c %D%/agent/health/watch.h %D%/agent/health/checks.c \
-	%D%/agent/health/groups.c %D%/agent/health/mirrors.c %D%/agent/group_lag.c %D%/agent/group_lag.h \
+	%D%/agent/health/mirrors.c \
 	%D%/problems.h %D%/volume.h
 src_broker_libagent_a_SOURCES += %D%/agent/agent_audit.c %D%/agent/agent_restore.c %D%/agent/agent_producer_ids.c
 src_broker_libagent_a_SOURCES += %D%/agent/agent_security.c %D%/agent/telemetry.c %D%/agent/telemetry.h \

@@ -79,6 +79,15 @@ static struct str leader_id(const struct group *g)
 	return g->leader ? g->leader->id : STR("");
 }
 
+/* Before the member is removed, or after it was added. c is its request, or NULL. */
+static void note_rebalance(struct gmember *m, enum rebalance_cause cause, const struct group_call *c, struct str reason)
+{
+	rebalance_note(m->g, &(struct rebalance_event){
+		.cause = cause, .member = m->id, .client_id = m->client_id, .client_host = m->client_host,
+		.reason = reason, .session_ms = m->session_ms, .poll_interval_ms = m->rebalance_ms,
+		.joined_ms = m->joined_ms, .correlation = c ? c->correlation : 0 });
+}
+
 /* ---- sessions ------------------------------------------------------------------------------ */
 
 static void session_fire(struct gtimer *t);
@@ -129,6 +138,7 @@ static void session_fire(struct gtimer *t)
 		return;
 	}
 out:
+	note_rebalance(m, REBALANCE_SESSION_TIMEOUT, NULL, STR_NULL);
 	drop_member(m);
 	rebalance(g);
 }
@@ -217,8 +227,10 @@ static void sync_fire(struct gtimer *t)
 	/* Who never synced is out (trap 68). */
 	for (struct gmember *m = g->first, *next; m; m = next) {
 		next = m->next;
-		if (m->owes_sync)
-			drop_member(m);
+		if (!m->owes_sync)
+			continue;
+		note_rebalance(m, REBALANCE_TIMEOUT, NULL, STR_NULL);
+		drop_member(m);
 	}
 	prepare(g);
 }
@@ -255,8 +267,10 @@ static void complete_join(struct group *g)
 	g->initial = false;
 	for (struct gmember *m = g->first, *next; m; m = next) {
 		next = m->next;
-		if (!m->join && m->instance.len < 0)
-			member_remove(g, m);
+		if (m->join || m->instance.len >= 0)
+			continue;
+		note_rebalance(m, REBALANCE_TIMEOUT, NULL, STR_NULL);
+		member_remove(g, m);
 	}
 	if (g->members.n && !elect(g)) {
 		/* Static members only, and none came: wait again (trap 66). */
@@ -346,6 +360,7 @@ static void add_member(struct group *g, struct group_call *c, const struct join_
 		g->newcomer = true;
 	if (p)
 		pending_remove(g, p);
+	note_rebalance(m, REBALANCE_JOINED, c, op->reason);
 	park_join(m, c);
 	session_restart(m, g->s->conf->new_member_ms);
 	rebalance(g);
@@ -354,6 +369,10 @@ static void add_member(struct group *g, struct group_call *c, const struct join_
 static void update_member(struct group *g, struct gmember *m, struct group_call *c,
 			  const struct join_op *op)
 {
+	if (member_changes_topics(m, op->protos, op->protos_n))
+		note_rebalance(m, REBALANCE_SUBSCRIPTION, c, op->reason);
+	else if (g->state != GROUP_PREPARING)
+		note_rebalance(m, REBALANCE_REQUESTED, c, op->reason);
 	member_set_protos(g, m, op->protos, op->protos_n);
 	set_timeouts(m, op);
 	park_join(m, c);
@@ -393,6 +412,7 @@ static void static_again(struct group *g, struct gmember *m, struct group_call *
 	end_sync(m, GE_FENCED_INSTANCE);
 	member_rename(g, m, id);
 	m->is_new = false;		/* known by its instance: its parked join keeps it, as Kafka has it */
+	note_rebalance(m, REBALANCE_JOINED, c, op->reason);
 	park_join(m, c);
 	session_restart(m, m->session_ms);
 	rebalance(g);
@@ -450,21 +470,6 @@ static void join_new(struct group *g, struct group_call *c, const struct join_op
 	text_drop(&id);
 }
 
-static bool same_protos(const struct gmember *m, const struct join_op *op)
-{
-	if (m->protos_n != op->protos_n)
-		return false;
-	for (int32_t i = 0; i < m->protos_n; i++) {
-		struct bytes a = m->protos[i].metadata, b = op->protos[i].metadata;
-		int32_t b_len = b.len > 0 ? b.len : 0;
-
-		if (!str_eq(m->protos[i].name, op->protos[i].name) || a.len != b_len ||
-		    (a.len > 0 && memcmp(a.p, b.p, (size_t)a.len) != 0))
-			return false;
-	}
-	return true;
-}
-
 static void join_again(struct group *g, struct group_call *c, const struct join_op *op)
 {
 	struct shard *s = g->s;
@@ -475,7 +480,7 @@ static void join_again(struct group *g, struct group_call *c, const struct join_
 		return;
 	}
 	struct gmember *m = member_find(g, op->member);
-	bool same = same_protos(m, op), leads = g->leader == m;
+	bool same = member_has_protos(m, op->protos, op->protos_n), leads = g->leader == m;
 
 	switch (g->state) {
 	case GROUP_PREPARING:
@@ -678,6 +683,7 @@ void classic_synced(struct shard *s, struct group *g, int32_t generation, int16_
 	must(g->state == GROUP_COMPLETING && g->generation == generation);
 	if (error) {
 		fail_syncs(g, error);
+		rebalance_note(g, &(struct rebalance_event){ .cause = REBALANCE_WRITE_FAILED });
 		prepare(g);
 		return;
 	}
@@ -719,14 +725,20 @@ void classic_heartbeat(struct shard *s, struct group_call *c, const struct heart
 
 /* ---- LeaveGroup ---------------------------------------------------------------------------- */
 
-static int16_t leave_one(struct group *g, const struct leave_member *l)
+static void remove_leaving(struct gmember *m, const struct group_call *c, const struct leave_member *l)
+{
+	note_rebalance(m, REBALANCE_LEFT, c, l->reason);
+	drop_member(m);
+}
+
+static int16_t leave_one(struct group *g, const struct group_call *c, const struct leave_member *l)
 {
 	if (l->member.len <= 0) {	/* an administrator names the instance (trap 70) */
 		struct gmember *m = l->instance.len >= 0 ? member_by_instance(g, l->instance) : NULL;
 
 		if (!m)
 			return GE_UNKNOWN_MEMBER;
-		drop_member(m);
+		remove_leaving(m, c, l);
 		return GE_NONE;
 	}
 	struct gpending *p = pending_find(g, l->member);
@@ -738,7 +750,7 @@ static int16_t leave_one(struct group *g, const struct leave_member *l)
 	int16_t e = known(g, l->member, l->instance);
 
 	if (!e)
-		drop_member(member_find(g, l->member));
+		remove_leaving(member_find(g, l->member), c, l);
 	return e;
 }
 
@@ -754,7 +766,7 @@ void classic_leave(struct shard *s, struct group_call *c, struct leave_op *op)
 		return;
 	}
 	for (int32_t i = 0; i < op->n; i++) {
-		op->v[i].error = g ? leave_one(g, &op->v[i]) : GE_UNKNOWN_MEMBER;
+		op->v[i].error = g ? leave_one(g, c, &op->v[i]) : GE_UNKNOWN_MEMBER;
 		any |= op->v[i].error == GE_NONE;
 	}
 	if (any && g->members.n < before)

@@ -9,7 +9,33 @@
 
 typedef struct consumer_group_heartbeat_request heartbeat_request;
 
+static struct consumer_timeouts timeouts_of(const struct shard *s, struct str group)
+{
+	struct consumer_timeouts timeouts = s->conf->consumer.timeouts;
+
+	if (s->port->group_timeouts)
+		s->port->group_timeouts(s->port, group, &timeouts);
+	return timeouts;
+}
+
+static int32_t session_timeout_ms(const struct consumer_member *m)
+{
+	const classic_metadata *classic = m->metadata.classic_member_metadata;
+
+	return classic ? classic->session_timeout_ms : timeouts_of(m->g->s, m->g->id).session_ms;
+}
+
 /* ---- leaving ---- */
+
+void consumer_note_removal(const struct consumer_member *m, enum rebalance_cause cause, const struct group_call *c,
+			   struct str reason)
+{
+	rebalance_note_write(m->g->s, m->g->id, &(struct rebalance_event){
+		.cause = cause, .member = m->id, .client_id = m->metadata.client_id,
+		.client_host = m->metadata.client_host, .reason = reason, .session_ms = session_timeout_ms(m),
+		.poll_interval_ms = m->metadata.rebalance_timeout_ms, .joined_ms = m->joined_ms,
+		.correlation = c ? c->correlation : 0 });
+}
 
 void consumer_remove_members(struct group *g, struct consumer_member *const *members, int32_t n)
 {
@@ -24,39 +50,29 @@ void consumer_remove_members(struct group *g, struct consumer_member *const *mem
 		consumer_write_assignment_epoch(g->s, g->id, cg->epoch + 1);
 }
 
-static void expire(struct consumer_member *m, struct gtimer *timer)
+static void expire(struct consumer_member *m, struct gtimer *timer, enum rebalance_cause cause)
 {
 	timers_set(&m->g->s->timers, timer, m->g->s->mono + REMOVAL_RETRY_MS);
 	consumer_remove_members(m->g, &m, 1);
+	consumer_note_removal(m, cause, NULL, STR_NULL);
 }
 
 static void on_session_timeout(struct gtimer *timer)
 {
-	expire(SMAP_OF(timer, struct consumer_member, session_timer), timer);
+	expire(SMAP_OF(timer, struct consumer_member, session_timer), timer, REBALANCE_SESSION_TIMEOUT);
 }
 
 static void on_rebalance_timeout(struct gtimer *timer)
 {
-	expire(SMAP_OF(timer, struct consumer_member, rebalance_timer), timer);
-}
-
-static struct consumer_timeouts timeouts_of(const struct shard *s, struct str group)
-{
-	struct consumer_timeouts timeouts = s->conf->consumer.timeouts;
-
-	if (s->port->group_timeouts)
-		s->port->group_timeouts(s->port, group, &timeouts);
-	return timeouts;
+	expire(SMAP_OF(timer, struct consumer_member, rebalance_timer), timer, REBALANCE_TIMEOUT);
 }
 
 void consumer_restart_session(struct consumer_member *m)
 {
-	const classic_metadata *classic = m->metadata.classic_member_metadata;
 	struct shard *s = m->g->s;
 
 	m->session_timer.fire = on_session_timeout;
-	timers_set(&s->timers, &m->session_timer,
-		   s->mono + (classic ? classic->session_timeout_ms : timeouts_of(s, m->g->id).session_ms));
+	timers_set(&s->timers, &m->session_timer, s->mono + session_timeout_ms(m));
 }
 
 void consumer_start_rebalance_timer(struct consumer_member *m)
@@ -79,7 +95,8 @@ static bool same_subscription(const member_metadata_value *a, const member_metad
 	return true;
 }
 
-bool consumer_update_member(struct shard *s, struct str group, struct str member, const member_metadata_value *metadata)
+bool consumer_update_member(struct shard *s, const struct group_call *c, struct str group, struct str member,
+			    const member_metadata_value *metadata, struct str reason)
 {
 	const struct group *g = group_find(s, group);
 	const struct consumer_group *cg = g ? g->consumer : NULL;
@@ -87,8 +104,13 @@ bool consumer_update_member(struct shard *s, struct str group, struct str member
 
 	if (m && consumer_same_metadata(m, metadata))
 		return false;
-	if (!m || !same_subscription(&m->metadata, metadata))
+	if (!m || !same_subscription(&m->metadata, metadata)) {
 		consumer_write_epoch(s, group, (cg ? cg->epoch : FIRST_EPOCH) + 1, cg ? cg->metadata_hash : 0);
+		rebalance_note_write(s, group, &(struct rebalance_event){
+			.cause = m ? REBALANCE_SUBSCRIPTION : REBALANCE_JOINED, .member = member,
+			.client_id = metadata->client_id, .client_host = metadata->client_host, .reason = reason,
+			.correlation = c->correlation });
+	}
 	consumer_write_member(s, group, member, metadata);
 	return true;
 }
@@ -272,10 +294,12 @@ static void leave(struct shard *s, struct group_call *c, struct consumer_heartbe
 		refuse(s, c, op, why);
 		return;
 	}
-	if (r->member_epoch == CONSUMER_EPOCH_STATIC_LEFT)
+	if (r->member_epoch == CONSUMER_EPOCH_STATIC_LEFT) {
 		write_static_assignment(m, m->id, CONSUMER_EPOCH_STATIC_LEFT);
-	else
+	} else {
 		consumer_remove_members(g, &m, 1);
+		consumer_note_removal(m, REBALANCE_LEFT, c, STR_NULL);
+	}
 	op->response.member_id = r->member_id;
 	op->response.member_epoch = r->member_epoch;
 	reply_after(s, c, &op->response);
@@ -365,6 +389,8 @@ static void respond(struct shard *s, struct group_call *c, void *context)
 		    (r->subscribed_topic_names_n >= 0 || r->subscribed_topic_regex.len >= 0);
 
 	must(m);
+	if (c->resumes > 0)		/* a heartbeat that wrote nothing has not changed the group's state */
+		rebalances_end_if_stable(m->g);
 	consumer_restart_session(m);
 	op->response.member_id = r->member_id;
 	op->response.member_epoch = m->current.epoch;
@@ -404,7 +430,7 @@ static struct refusal update_group(struct shard *s, struct group_call *c, const 
 
 	if (!(m && consumer_same_metadata(m, &metadata)) && !consumer_has_memory(s, g, m, &metadata))
 		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE, "Members use all of groups.memory.bytes." };
-	if (!consumer_update_member(s, r->group_id, r->member_id, &metadata))
+	if (!consumer_update_member(s, c, r->group_id, r->member_id, &metadata, STR_NULL))
 		consumer_update_targets(g, c);
 	return ACCEPTED;
 }

@@ -70,6 +70,21 @@ int consumer_parse_classic(struct shard *s, const struct group_proto *protocols,
 	return OK;
 }
 
+void consumer_add_classic_assignment(const struct gmember *m, int32_t epoch, struct partition_set *set)
+{
+	struct consumer_protocol_assignment a;
+	struct arena arena;
+
+	if (!str_is(m->g->protocol_type, "consumer"))
+		return;
+	arena_init(&arena, 1024, CONSUMER_ARENA_MAX);
+	if (decode_embedded(&wire_consumer_protocol_assignment, m->assignment, &arena, &a) == OK)
+		for (int32_t i = 0; i < a.assigned_partitions_n; i++)
+			add_by_name(m->g->s, set, a.assigned_partitions[i].topic, a.assigned_partitions[i].partitions,
+				    a.assigned_partitions[i].partitions_n, epoch);
+	arena_release(&arena);
+}
+
 struct bytes consumer_classic_assignment(const struct consumer_member *m, const struct partition_set *partitions,
 					 struct arena *arena)
 {

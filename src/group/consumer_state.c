@@ -170,6 +170,7 @@ static struct consumer_member *find_or_add_member(struct shard *s, const struct 
 	m = mem_alloc(sizeof *m);
 	m->g = g;
 	m->id = text_keep(k->member);
+	m->joined_ms = s->loading ? -1 : s->mono;
 	m->encoded = BYTES_NULL;
 	m->metadata.instance_id = STR_NULL;
 	m->current.previous_epoch = -1;

@@ -44,6 +44,7 @@ struct consumer_member {
 	struct partition_set target;
 	struct member_assignment current;
 	int64_t bytes;			/* its part of group_port.members_bytes */
+	int64_t joined_ms;		/* monotonic; -1: before this shard was loaded */
 	bool leaving;			/* only within shard_leave(), to count it once */
 	struct gtimer session_timer;
 	struct gtimer rebalance_timer;	/* for revoking partitions, or for a classic member's next join or sync */
@@ -96,8 +97,11 @@ void consumer_restart_session(struct consumer_member *m);
 void consumer_start_rebalance_timer(struct consumer_member *m);
 /* Leaves a write that makes a member as the metadata says, and a new group epoch if that can change the targets.
  * Returns whether it did; false: the member is like that already. */
-bool consumer_update_member(struct shard *s, struct str group, struct str member,
-			    const member_metadata_value *metadata);
+bool consumer_update_member(struct shard *s, const struct group_call *c, struct str group, struct str member,
+			    const member_metadata_value *metadata, struct str reason);
+/* Puts into the group's history why the write that was left removes the member. c is its request, or NULL. */
+void consumer_note_removal(const struct consumer_member *m, enum rebalance_cause cause, const struct group_call *c,
+			   struct str reason);
 /* Leaves a write that gives a static member's metadata and partitions to a new member id. */
 void consumer_replace_static(const struct consumer_member *old, struct str id);
 /* Leaves a write of the member's next step towards its target, if there is one. owned: what the member says it has;
@@ -115,6 +119,8 @@ bool consumer_downgrade(struct group *g, struct consumer_member *const *leaving,
 /* The metadata of a classic member from its JoinGroup protocols, and the partitions that it says it owns. */
 int consumer_parse_classic(struct shard *s, const struct group_proto *protocols, int32_t n, struct arena *arena,
 			   member_metadata_value *metadata, struct partition_set *ret_owned) MUST_CHECK;
+/* Adds the partitions of a classic consumer to the set, with this epoch and unsorted; none if they cannot be read. */
+void consumer_add_classic_assignment(const struct gmember *m, int32_t epoch, struct partition_set *set);
 /* The member's partitions as a classic assignment, in the arena. Null: the arena is full. */
 struct bytes consumer_classic_assignment(const struct consumer_member *m, const struct partition_set *partitions,
 					 struct arena *arena);

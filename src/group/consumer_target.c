@@ -348,6 +348,8 @@ bool consumer_update_targets(struct group *g, struct group_call *c)
 	int64_t hash = hash_subscriptions(&subs);
 	int32_t epoch = cg->epoch > cg->assignment_epoch ? cg->epoch : cg->assignment_epoch + 1;
 
+	if (!outdated && hash != cg->metadata_hash)
+		rebalance_note_write(g->s, g->id, &(struct rebalance_event){ .cause = REBALANCE_TOPICS });
 	outdated |= hash != cg->metadata_hash;
 	if (outdated) {
 		consumer_write_epoch(g->s, g->id, epoch, hash);

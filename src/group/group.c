@@ -92,6 +92,11 @@ bool group_is_empty(const struct group *g)
 	return g->consumer ? consumer_member_count(g) == 0 : g->state == GROUP_EMPTY;
 }
 
+uint32_t group_member_count(const struct group *g)
+{
+	return g->consumer ? consumer_member_count(g) : g->members.n;
+}
+
 void group_free(struct group *g)
 {
 	struct shard *s = g->s;
@@ -100,6 +105,7 @@ void group_free(struct group *g)
 	consumer_free(g);
 	share_free(g);
 	offsets_free(g);
+	rebalances_free(g);
 	must(!g->votes.n);
 	smap_release(&g->votes);
 	smap_release(&g->members);
@@ -125,6 +131,8 @@ void group_move(struct group *g, enum group_state to)
 	g->previous = g->state;
 	g->state = to;
 	g->state_ms = g->s->wall;
+	if (to == GROUP_STABLE || to == GROUP_EMPTY)
+		rebalances_end(g);
 }
 
 const char *group_state_name(const struct group *g)
@@ -223,6 +231,21 @@ void member_set_protos(struct group *g, struct gmember *m, const struct group_pr
 	protos_free(old, old_n);
 }
 
+bool member_has_protos(const struct gmember *m, const struct group_proto *v, int32_t n)
+{
+	if (m->protos_n != n)
+		return false;
+	for (int32_t i = 0; i < m->protos_n; i++) {
+		struct bytes a = m->protos[i].metadata, b = v[i].metadata;
+		int32_t b_len = b.len > 0 ? b.len : 0;
+
+		if (!str_eq(m->protos[i].name, v[i].name) || a.len != b_len ||
+		    (a.len > 0 && memcmp(a.p, b.p, (size_t)a.len) != 0))
+			return false;
+	}
+	return true;
+}
+
 struct bytes member_metadata(struct gmember *m, struct str protocol)
 {
 	if (m->chosen >= m->protos_n || !str_eq(m->protos[m->chosen].name, protocol))
@@ -294,6 +317,25 @@ static bool mark_topics(const struct smap *topics, struct bytes m)
 		at += len;
 	}
 	return n >= 0;
+}
+
+/* The part of such a subscription that lists its topics, as far as it can be read. */
+static struct str topics_field(struct bytes m)
+{
+	int64_t at = 6;
+
+	if (m.len < at)
+		return STR("");
+	for (uint32_t n = be32_get(m.p + 2); n > 0 && at + 2 <= m.len; n--)
+		at += 2 + be16_get(m.p + at);
+	return (struct str){ (const char *)m.p + 2, (int32_t)(at < m.len ? at : m.len) - 2 };
+}
+
+/* The rest of a subscription changes with each step of a cooperative rebalance. */
+bool member_changes_topics(const struct gmember *m, const struct group_proto *v, int32_t n)
+{
+	return str_is(m->g->protocol_type, "consumer") && m->protos_n > 0 && n > 0 &&
+	       !str_eq(topics_field(m->protos[0].metadata), topics_field(v[0].metadata));
 }
 
 static void mark_all(const struct smap *topics, bool subscribed)
@@ -383,6 +425,7 @@ struct gmember *member_add(struct group *g, struct str id, struct str instance, 
 	struct gmember *m = mem_alloc(sizeof *m);
 
 	m->g = g;
+	m->joined_ms = g->s->loading ? -1 : g->s->mono;
 	m->id = text_keep(id);
 	m->instance = text_keep(instance);
 	m->client_id = text_keep(client_id.len < 0 ? STR("") : client_id);

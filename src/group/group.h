@@ -21,6 +21,7 @@
 #define GROUP_GROUP_H
 
 #include "base/buf.h"
+#include "group/health/rebalances.h"
 #include "group/omap.h"
 #include "group/shard.h"
 #include "group/smap.h"
@@ -46,6 +47,7 @@ struct gmember {
 	struct group *g;
 	struct str id, instance, client_id, client_host;	/* owned */
 	int32_t session_ms, rebalance_ms;
+	int64_t joined_ms;			/* monotonic; -1: before this shard was loaded */
 	struct group_proto *protos;		/* owned; in order of preference */
 	int32_t protos_n;
 	int32_t chosen;				/* where member_metadata() found the last one */
@@ -106,6 +108,7 @@ struct group {
 	bool initial;				/* join_timer is the initial delay's */
 	struct gtimer join_timer, sync_timer;
 	struct smap topics;			/* committed offsets */
+	struct rebalance_history history;
 };
 
 enum write_then {				/* what shard_written() goes on with */
@@ -136,6 +139,7 @@ struct shard_write {
 	void (*resume)(struct shard *s, struct group_call *c, void *op);	/* instead of the response */
 	void *resume_op;
 	const struct offset_commit_op *txn;	/* the records are this transactional commit; else NULL */
+	struct rebalance *rebalances;		/* that it causes: see rebalance_note_write() */
 };
 
 struct shard {
@@ -169,6 +173,8 @@ void group_free(struct group *g);		/* parked calls must be answered before */
 void group_reset_classic(struct group *g);
 /* It has no members of either protocol. */
 bool group_is_empty(const struct group *g);
+/* Of a classic or a consumer group. */
+uint32_t group_member_count(const struct group *g);
 /* Frees it if nobody knows of it: it came with a member id that was given out and not used. */
 void group_forget(struct group *g);
 void group_move(struct group *g, enum group_state to);
@@ -190,6 +196,7 @@ struct group_proto *member_swap_protos(struct group *g, struct gmember *m, struc
 struct group_proto *protos_copy(const struct group_proto *v, int32_t n);
 void protos_free(struct group_proto *v, int32_t n);
 int64_t protos_bytes(const struct group_proto *v, int32_t n);
+bool member_has_protos(const struct gmember *m, const struct group_proto *v, int32_t n);
 struct bytes member_metadata(struct gmember *m, struct str protocol);
 struct gpending *pending_add(struct group *g, struct str id);
 struct gpending *pending_find(const struct group *g, struct str id);
@@ -201,6 +208,8 @@ bool group_supports(const struct group *g, struct str type, const struct group_p
 struct str group_vote(const struct group *g);
 /* Marks those of topics (struct gtopic) that a member reads; all, if a subscription cannot be read. */
 void group_mark_subscribed(const struct group *g, const struct smap *topics);
+/* Whether the member would read other topics with these protocols. */
+bool member_changes_topics(const struct gmember *m, const struct group_proto *v, int32_t n);
 int32_t group_max_rebalance_ms(const struct group *g);
 const char *group_check(const struct group *g);
 
@@ -232,6 +241,7 @@ void reply_after(struct shard *s, struct group_call *c, const void *response);
 /* Applies an OffsetCommit value. Errors as shard_replay(). */
 int offset_replay(struct shard *s, const struct record_key *k, struct bytes value) MUST_CHECK;
 void offset_drop(struct group *g, struct str topic, int32_t partition);
+void offset_forget_progress(struct group *g, struct goffset *o);
 void offsets_free(struct group *g);
 /* Expiry (trap 74): leaves a write; true: there is more. */
 bool offsets_expire(struct shard *s);

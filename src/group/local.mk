@@ -8,6 +8,11 @@ GROUP_SOURCES = src/group/classic.c src/group/group.c src/group/group.h src/grou
 	src/group/share.h src/group/share_group.c src/group/share_state.h src/group/share_stored.c \
 	src/group/share_window.c src/group/share_window.h src/group/memory.c src/group/release_format.c \
 	src/group/release_format.h
+GROUP_SOURCES += src/group/health/findings.c src/group/health/findings.h src/group/health/log_ends.c \
+	src/group/health/log_ends.h src/group/health/positions.c src/group/health/positions.h \
+	src/group/health/progress.c src/group/health/progress.h src/group/health/rebalances.c \
+	src/group/health/rebalances.h src/group/health/watch.c src/group/health/watch.h src/group/health/wording.c \
+	src/group/health/wording.h
 src_group_libgroup_a_SOURCES = $(GROUP_SOURCES)
 PURE_LIBS += src/group/libgroup.a
 check_LIBRARIES += src/group/libgroupm.a

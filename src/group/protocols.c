@@ -42,6 +42,7 @@ static void finish_join(struct shard *s, struct group_call *c, void *context)
 	struct consumer_member *m = consumer_member_find(group_find(s, op->group), op->member);
 
 	must(m);
+	rebalances_end_if_stable(m->g);
 	consumer_restart_session(m);
 	consumer_start_rebalance_timer(m);	/* until its SyncGroup */
 	s->port->reply(s->port, c, &(struct join_answer){
@@ -71,7 +72,8 @@ static void join_consumer_group(struct shard *s, struct group_call *c, void *con
 		write_resume(s, c, op, join_consumer_group);
 	} else if (!(m && consumer_same_metadata(m, &metadata)) && !consumer_has_memory(s, g, m, &metadata)) {
 		refuse_join(s, c, GE_NOT_AVAILABLE, op->member);
-	} else if (consumer_update_member(s, op->group, op->member, &metadata) || consumer_update_targets(g, c)) {
+	} else if (consumer_update_member(s, c, op->group, op->member, &metadata, op->reason) ||
+		   consumer_update_targets(g, c)) {
 		write_resume(s, c, op, join_consumer_group);
 	} else {
 		consumer_reconcile(m, &owned);
@@ -243,8 +245,10 @@ void shard_leave(struct shard *s, struct group_call *c, struct leave_op *op)
 		l->error = !m || m->leaving ? GE_UNKNOWN_MEMBER : GE_NONE;
 		if (!l->error && l->member.len > 0 && !str_eq(m->id, l->member))
 			l->error = GE_FENCED_INSTANCE;
-		if (!l->error)
-			(leaving[n++] = m)->leaving = true;
+		if (l->error)
+			continue;
+		(leaving[n++] = m)->leaving = true;
+		consumer_note_removal(m, REBALANCE_LEFT, c, l->reason);
 	}
 	for (int32_t i = 0; i < n; i++)
 		leaving[i]->leaving = false;

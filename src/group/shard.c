@@ -344,6 +344,7 @@ void shard_written(struct shard *s, int16_t error)
 			   : shard_replay(s, key, value);
 		must(!e);		/* our own bytes */
 	}
+	rebalances_written(s, error == GE_NONE);
 	enum write_then then = w->then;
 	struct group_call *c = w->call;
 	void (*resume)(struct shard *, struct group_call *, void *) = w->resume;

@@ -90,6 +90,7 @@ struct group_call {			/* one request; embedded in the process' own */
 	struct str client_id;		/* as in the request header; null: "" */
 	struct str client_host;		/* "/127.0.0.1" */
 	struct arena *arena;		/* answers are built here; lives until reply() or fail() */
+	int32_t correlation;		/* of the request header; 0: not known */
 	int resumes;			/* zero at first; the writes that it has continued after */
 };
 
@@ -98,6 +99,8 @@ struct group_topic {			/* a view, valid during the operation */
 	struct uuid id;
 	int32_t partitions;
 };
+
+struct rebalance;
 
 struct group_port {
 	/* response: the generated struct of the call's API. Encoded before it returns. */
@@ -121,11 +124,17 @@ struct group_port {
 	/* Overrides the broker's timeouts with the group's own settings. May be NULL. */
 	void (*group_timeouts)(struct group_port *p, struct str group, struct consumer_timeouts *timeouts);
 	struct consumer_timeouts (*share_timeouts)(struct group_port *p, struct str group);
+	/* Tell of a new entry in a group's history (health/rebalances.h), and that it is stable again. May be NULL. */
+	void (*on_rebalance)(struct group_port *p, struct str group, const struct rebalance *entry);
+	void (*on_stable)(struct group_port *p, struct str group, int64_t duration_ms, uint32_t members);
 	int64_t offsets_bytes;		/* kept by the shards: groups, their offsets and their share partitions */
 	uint64_t offsets_refused;	/* since they would take more than offsets_bytes_max */
 	int64_t members_bytes;		/* kept by the shards: what their members' protocols and assignments take */
 	uint64_t crowded;		/* joins that were refused since they would take more than members_bytes_max */
 	int64_t offsets_bytes_loaded, members_bytes_loaded;	/* the two sums after the last load */
+	struct rebalance *oldest_rebalance, *latest_rebalance;	/* kept by the shards: of all their groups */
+	int64_t rebalances_bytes;
+	uint32_t progress_n;		/* kept by the shards: offsets that have a struct lag_progress */
 };
 
 struct shard;
@@ -182,6 +191,7 @@ struct join_op {
 	int32_t session_ms, rebalance_ms;	/* v0 has no rebalance timeout: the session's (trap 65) */
 	const struct group_proto *protos;	/* in order of preference; lives as long as the call */
 	int32_t protos_n;
+	struct str reason;			/* the client's (KIP-800); may be null */
 };
 struct join_member {
 	struct str id, instance;
@@ -226,6 +236,7 @@ void shard_heartbeat(struct shard *s, struct group_call *c, const struct heartbe
 struct leave_member {
 	struct str member, instance;
 	int16_t error;				/* out */
+	struct str reason;			/* as in a join */
 };
 struct leave_op {
 	struct str group;

@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/utf8.h"
 #include "wire/wire.h"
 
 #define ARENA_CHUNK 4096
@@ -28,19 +29,6 @@ void problem_list_release(struct problem_list *list)
 	problem_list_init(list);
 }
 
-/* The length of the UTF-8 character at p, or 0 if there is none. */
-static int32_t measure_character(const uint8_t *p, int32_t left)
-{
-	int32_t len = p[0] < 0x80 ? 1 : p[0] < 0xc2 ? 0 : p[0] < 0xe0 ? 2 : p[0] < 0xf0 ? 3 : p[0] < 0xf5 ? 4 : 0;
-	uint8_t low = p[0] == 0xe0 ? 0xa0 : p[0] == 0xf0 ? 0x90 : 0x80;
-	uint8_t high = p[0] == 0xed ? 0x9f : p[0] == 0xf4 ? 0x8f : 0xbf;
-
-	for (int32_t i = 1; i < len; i++, low = 0x80, high = 0xbf)
-		if (i >= left || p[i] < low || p[i] > high)
-			return 0;
-	return p[0] == 0 ? 0 : len;
-}
-
 /* A group's id may be any bytes, and a text may have been cut within a character. */
 static struct str copy_text(struct problem_list *list, struct str text)
 {
@@ -50,13 +38,7 @@ static struct str copy_text(struct problem_list *list, struct str text)
 	char *copy = arena_alloc(&list->arena, (size_t)len + 1);
 
 	must(copy != NULL);
-	for (int32_t at = 0; at < len;) {
-		int32_t n = measure_character((const uint8_t *)text.p + at, len - at);
-
-		memcpy(copy + at, n > 0 ? text.p + at : "?", n > 0 ? (size_t)n : 1);
-		at += n > 0 ? n : 1;
-	}
-	return (struct str){ copy, len };
+	return (struct str){ copy, utf8_copy_valid(text, len, copy) };
 }
 
 static listed_problem describe_rest(const listed_problem *of, char message[TEXT_BYTES])

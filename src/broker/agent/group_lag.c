@@ -32,7 +32,6 @@ struct survey {
 	int steps;			/* that are not finished */
 	bool complete, with_members;
 	lag_survey_fn *on_done;
-	group_sums_fn *on_sums;		/* in its place */
 	void *ctx;
 };
 
@@ -54,24 +53,6 @@ static int compare_by_group(const void *a, const void *b)
 	return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-static void pass_sums(const struct survey *survey)
-{
-	struct group_sum *sums = mem_alloc((survey->n + 1) * sizeof *sums);
-	size_t n = 0;
-
-	for (size_t i = 0; survey->positions && i < survey->n; i++) {
-		const struct lag_position *p = &survey->positions[i];
-
-		if (i == 0 || !str_eq(p->group, p[-1].group))
-			sums[n++].id = p->group;
-		sums[n - 1].committed += (uint64_t)p->committed;
-		sums[n - 1].lag += lag_position_lag(p);
-		sums[n - 1].partitions += p->end >= 0;
-	}
-	survey->on_sums(survey->ctx, sums, n);
-	mem_free(sums);
-}
-
 void group_lag_free(struct lag_survey *result)
 {
 	struct survey *survey = (struct survey *)result;
@@ -87,11 +68,6 @@ static void finish_step(struct survey *survey)
 	if (survey->positions && survey->n > 0)
 		qsort(survey->positions, survey->n, sizeof *survey->positions, compare_by_group);
 	kafka_client_free(survey->coordinator);
-	if (survey->on_sums) {
-		pass_sums(survey);
-		group_lag_free(&survey->result);
-		return;
-	}
 	survey->result.positions = survey->positions;
 	survey->result.positions_n = survey->n;
 	survey->result.is_complete = survey->complete;
@@ -313,8 +289,7 @@ static void on_groups(void *ctx, int err, const void *response)
 		request.groups[i].group_id = listed->groups[i].group_id;
 		request.groups[i].topics_n = -1;
 	}
-	if (survey->on_done)
-		keep_groups(survey, listed);
+	keep_groups(survey, listed);
 	survey->steps++;
 	kafka_client_send(survey->coordinator, KAFKA_OFFSET_FETCH, 8, &request, TIMEOUT_MS, on_committed_offsets,
 			  survey);
@@ -336,18 +311,15 @@ static bool coordinates_groups(const struct role_env *env, const struct image *i
 	return false;
 }
 
-static void start_survey(const struct survey *wanted, const struct image *image)
+void group_lag_survey(struct role_env *env, const struct image *image, bool with_members, lag_survey_fn *on_done,
+		      void *ctx)
 {
-	struct str active[] = { STR("Stable"), STR("PreparingRebalance"), STR("CompletingRebalance"),
-				STR("Assigning"), STR("Reconciling") };
-	struct list_groups_request request = { .states_filter = active };
+	struct list_groups_request request = { .states_filter_n = 0 };
 	struct survey *survey = mem_alloc(sizeof *survey);
-	struct role_env *env = wanted->env;
 
-	*survey = *wanted;
-	survey->steps = 1;
+	*survey = (struct survey){ .env = env, .steps = 1, .with_members = with_members, .on_done = on_done,
+				   .ctx = ctx };
 	survey->result.has_groups = survey->complete = !coordinates_groups(env, image);
-	request.states_filter_n = survey->on_sums ? (int32_t)(sizeof active / sizeof *active) : 0;
 	arena_init(&survey->arena, ARENA_CHUNK, ARENA_MAX);
 	if (!survey->complete)
 		survey->coordinator = inter_broker_client(env, image, env->node_id, CLIENT_ID, RESPONSE_BYTES_MAX);
@@ -356,16 +328,4 @@ static void start_survey(const struct survey *wanted, const struct image *image)
 				  TIMEOUT_MS, on_groups, survey);
 	else
 		finish_step(survey);
-}
-
-void group_lag_survey(struct role_env *env, const struct image *image, bool with_members, lag_survey_fn *on_done,
-		      void *ctx)
-{
-	start_survey(&(struct survey){ .env = env, .with_members = with_members, .on_done = on_done, .ctx = ctx },
-		     image);
-}
-
-void group_lag_sum_active(struct role_env *env, const struct image *image, group_sums_fn *on_sums, void *ctx)
-{
-	start_survey(&(struct survey){ .env = env, .on_sums = on_sums, .ctx = ctx }, image);
 }

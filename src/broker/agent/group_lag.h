@@ -41,15 +41,4 @@ void group_lag_survey(struct role_env *env, const struct image *image, bool with
 		      void *ctx);
 void group_lag_free(struct lag_survey *result);
 
-struct group_sum {
-	struct str id;
-	uint64_t committed;		/* the sum of its offsets; it may wrap around */
-	int64_t lag, partitions;	/* of those whose end is known */
-};
-
-typedef void group_sums_fn(void *ctx, const struct group_sum *groups, size_t n);
-
-/* The same survey of the groups that have members. They are sorted by id, and valid during the call. */
-void group_lag_sum_active(struct role_env *env, const struct image *image, group_sums_fn *on_sums, void *ctx);
-
 #endif

@@ -9,7 +9,9 @@
 #include "base/assert.h"
 #include "broker/coordinator/api_group.h"
 #include "broker/coordinator/api_txn.h"
+#include "broker/coordinator/health/health.h"
 #include "group/smap.h"
+#include "wire/health_gen.h"
 #include "wire/kafka_error.h"
 
 /* ---- frames -------------------------------------------------------------------------------- */
@@ -145,7 +147,7 @@ static void join_run(struct greq *q, struct gshard *sh)
 		.group = m->group_id, .member = m->member_id, .instance = m->group_instance_id,
 		.protocol_type = m->protocol_type, .session_ms = m->session_timeout_ms,
 		.rebalance_ms = m->rebalance_timeout_ms < 0 ? m->session_timeout_ms : m->rebalance_timeout_ms,
-		.protos = v, .protos_n = n });
+		.protos = v, .protos_n = n, .reason = m->reason });
 }
 
 static void join_reply(struct greq *q, const struct join_answer *j)
@@ -235,8 +237,9 @@ static void leave_run(struct greq *q, struct gshard *sh)
 		return;
 	}
 	for (int32_t i = 0; i < n; i++)
-		v[i] = q->version < 3 ? (struct leave_member){ m->member_id, STR_NULL, 0 }
-			: (struct leave_member){ m->members[i].member_id, m->members[i].group_instance_id, 0 };
+		v[i] = q->version < 3 ? (struct leave_member){ .member = m->member_id, .instance = STR_NULL }
+			: (struct leave_member){ .member = m->members[i].member_id, .reason = m->members[i].reason,
+						 .instance = m->members[i].group_instance_id };
 	*op = (struct leave_op){ m->group_id, v, n };
 	shard_leave(sh->s, &q->call.call, op);
 }
@@ -547,6 +550,9 @@ void api_group_begin(struct greq *q)
 		return;
 	case KAFKA_CONSUMER_GROUP_DESCRIBE:
 		api_consumer_describe(q);
+		return;
+	case KAFKA_DESCRIBE_GROUP_HEALTH:
+		api_describe_group_health(q);
 		return;
 	case KAFKA_LIST_GROUPS:
 		list_groups(q);

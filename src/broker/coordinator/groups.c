@@ -9,6 +9,7 @@
 #include "base/be.h"
 #include "base/conf.h"
 #include "broker/coordinator/api_txn.h"
+#include "broker/coordinator/health/health.h"
 #include "broker/forward.h"
 #include "broker/tier_client/tier_client.h"
 #include "wire/codec.h"
@@ -298,7 +299,7 @@ static int parse(struct greq *q, const uint8_t *f, uint32_t len)
 		q->identity = (struct bytes){ (const uint8_t *)end + 1, (int32_t)peer - host_len };
 	q->call = (struct gcall){ .q = q, .call = {
 		.version = q->version, .client_id = h.client_id.len < 0 ? STR("") : h.client_id,
-		.client_host = { host, host_len }, .arena = &q->arena } };
+		.client_host = { host, host_len }, .arena = &q->arena, .correlation = h.correlation_id } };
 	/* Bytes behind the body are no error, as in Kafka. */
 	return wire_decode_some(q->api->request, q->version, k + used, left - used, &q->arena, q->msg, NULL);
 }
@@ -420,6 +421,7 @@ static void on_timer(struct loop_timer *t)
 	coordinator_poll(&p->groups, true, 0);
 	txn_process_tick(p);
 	share_leader_tick(p);
+	group_health_tick(p);
 	part_files_trim(p->env->table);
 	int64_t next = coordinator_next_deadline(&p->groups);
 
@@ -450,6 +452,7 @@ void groups_free(struct role_env *env)
 	coordinator_release(&p->txn.coordinator);
 	coordinator_release(&p->groups);
 	share_leader_stop(p);
+	group_health_free(p);
 	env->loop->calls->timer_stop(env->loop, &p->timer);
 	if (p->im)
 		env->image_unmap(env, p->im);
@@ -475,6 +478,7 @@ int groups_start(struct role_env *env)
 	p->tier = tier_client_new(env, on_tier_response, p);
 	share_leader_init(p);
 	group_coordinator_init(p);
+	group_health_init(p);
 	txn_process_init(p);
 	p->codec = codec_new(&CODEC_LIMITS);
 	p->timer = (struct loop_timer){ .fire = on_timer, .user = p };

@@ -90,6 +90,7 @@ struct gproc {
 	struct coordinator groups;	/* on __consumer_offsets */
 	struct txn_process txn;
 	struct share_leader share;
+	struct group_health *health;
 	struct codec *codec;
 	struct tier_client *tier;
 	uint64_t timeout_us;		/* offsets.commit.timeout.ms */

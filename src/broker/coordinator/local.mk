@@ -6,6 +6,9 @@ src_broker_libgroups_a_SOURCES = %D%/groups.c %D%/groups.h %D%/groups_topic.c %D
 	%D%/txn_barrier.c %D%/txn_completion.c %D%/txn_link.c %D%/txn_markers.c %D%/api_consumer.c \
 	%D%/api_share.c %D%/api_share_group.c %D%/share_cache.c %D%/share_fetch.c %D%/share_lag.c %D%/share_leader.h \
 	%D%/offset_forward.c %D%/share_sync.c %D%/re2_pattern.cc %D%/re2_pattern.h
+src_broker_libgroups_a_SOURCES += %D%/health/api_health.c %D%/health/health.c %D%/health/health.h \
+	%D%/health/inquiry.c %D%/health/inquiry.h %D%/health/inquiry_ends.c %D%/health/inquiry_records.c \
+	%D%/health/inquiry_transactions.c
 src_broker_libgroups_a_CPPFLAGS = $(AM_CPPFLAGS) $(PCRE2_CFLAGS) $(RE2_CFLAGS)
 GROUPS_LIBS = src/broker/libgroups.a src/txn/libtxn.a src/group/libgroup.a src/broker/libfetcher.a $(TIER_CLIENT_LIBS) \
 	$(CLIENT_LIBS) $(PCRE2_LIBS) $(RE2_LIBS)

@@ -358,7 +358,7 @@ int16_t sim_beat(struct sim *t, const char *group, const char *member, int32_t g
 int16_t sim_leave(struct sim *t, const char *group, const char *member, const char *instance)
 {
 	struct sim_call *c = sim_call(t, 5);
-	struct leave_member m = { str_of(member), str_of(instance), 0 };
+	struct leave_member m = { .member = str_of(member), .instance = str_of(instance) };
 	struct leave_op op = { str_of(group), &m, 1 };
 
 	c->kind = K_LEAVE;

@@ -390,7 +390,7 @@ static void rejoin(struct member *m)
 	uint64_t assigned = 0;
 
 	shard_join(t.s, c, &(struct join_op){ GROUP, str_of(m->id), STR_NULL, STR("consumer"), SESSION_MS,
-					      2 * SESSION_MS, &protocol, 1 });
+					      2 * SESSION_MS, &protocol, 1, STR_NULL });
 	m->joined = false;
 	if (!complete_call())
 		return;

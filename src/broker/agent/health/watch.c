@@ -1,7 +1,6 @@
 /* watch.c - see watch.h. */
 #include "broker/agent/health/watch.h"
 
-#include "base/conf.h"
 #include "broker/agent/metrics.h"
 #include "broker/agent/prometheus.h"
 #include "client/quorum_probe.h"
@@ -177,16 +176,13 @@ static void on_timer(struct loop_timer *timer)
 {
 	struct health_watch *watch = timer->user;
 	struct role_env *env = watch->agent->env;
-	uint64_t stall_ms = (uint64_t)conf_int(env->conf, "group.stall.warning.ms");
 	struct image *image;
 
-	env->loop->calls->timer_set(env->loop, timer, 1000 * (stall_ms > 0 && stall_ms < HEALTH_INTERVAL_MS ?
-							      stall_ms : HEALTH_INTERVAL_MS));
+	env->loop->calls->timer_set(env->loop, timer, HEALTH_INTERVAL_MS * UINT64_C(1000));
 	check_broker(watch);
 	check_metadata(watch);
 	if (!watch->agent->published || watch->agent->failed || env->image_map(env, &image) != OK)
 		return;
-	health_watch_groups(watch, image);
 	health_watch_mirrors(watch, image);
 	env->image_unmap(env, image);
 }

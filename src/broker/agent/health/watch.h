@@ -41,10 +41,6 @@ struct health_watch {
 	struct health_memory broker, metadata, quorum;
 	struct held_offset *held;	/* by slot */
 	uint32_t held_n;
-	struct group_progress *groups;	/* by id */
-	size_t groups_n;
-	uint64_t groups_due_us;
-	bool surveys_groups;
 	struct kafka_client *mirror_client;	/* while its response is awaited */
 	struct describe_problems_response_listener listeners[CONF_LISTENERS_MAX];
 };
@@ -52,8 +48,7 @@ struct health_watch {
 /* checks.c */
 void health_check_broker(struct health_watch *watch, struct problem_list *list);
 void health_check_quorum(const struct agent *a, const struct quorum_inquiry *inquiry, struct problem_list *list);
-/* groups.c and mirrors.c: at each interval. They ask other processes, and report on the agent's board. */
-void health_watch_groups(struct health_watch *watch, const struct image *image);
+/* mirrors.c: at each interval. It asks the mirror process, and reports on the agent's board. */
 void health_watch_mirrors(struct health_watch *watch, const struct image *image);
 
 #endif

@@ -1,0 +1,385 @@
+/* findings.c - see findings.h. */
+#include "group/health/findings.h"
+
+#include "group/health/positions.h"
+#include "group/health/wording.h"
+
+#define SENTENCE_BYTES 1024
+#define TOPIC_FINDINGS FINDING_REBALANCING	/* the kinds before it are about partitions */
+
+typedef struct describe_group_health_response_finding reported_finding;
+typedef struct describe_group_health_response_partition reported_partition;
+typedef struct describe_group_health_response_rebalance reported_rebalance;
+typedef struct describe_group_health_response_topic reported_topic;
+
+static const enum problem_code problem_of[GROUP_FINDINGS] = {
+	[FINDING_STUCK] = PROBLEM_GROUP_STALLED,
+	[FINDING_BLOCKED] = PROBLEM_GROUP_BLOCKED,
+	[FINDING_FALLING_BEHIND] = PROBLEM_GROUP_FALLING_BEHIND,
+	[FINDING_NEAR_RETENTION] = PROBLEM_GROUP_NEAR_RETENTION,
+	[FINDING_REBALANCING] = PROBLEM_GROUP_REBALANCING,
+};
+
+struct tally {				/* of the partitions with one kind of finding */
+	int32_t partitions, warnings;
+	int64_t lag;			/* of the warnings */
+	struct position worst;
+	struct lag_verdict verdict;	/* of the worst */
+};
+
+static bool has_finding(const struct lag_verdict *verdict, enum group_finding kind)
+{
+	if (kind == FINDING_NEAR_RETENTION)
+		return verdict->risk != RISK_NONE;
+	if (kind == FINDING_STUCK)
+		return verdict->status == LAG_STUCK;
+	return verdict->status == (kind == FINDING_BLOCKED ? LAG_BLOCKED : LAG_FALLING_BEHIND);
+}
+
+/* An abandoned group is past saving, and would otherwise be a warning until its offsets expire. */
+static bool is_warning(const struct lag_verdict *verdict)
+{
+	return verdict->risk != RISK_DELETED || (verdict->status != LAG_NO_CONSUMER && verdict->lag > 0);
+}
+
+static bool is_worse(const struct lag_verdict *a, const struct lag_verdict *b)
+{
+	if (is_warning(a) != is_warning(b))
+		return is_warning(a);
+	return a->lag_ms > b->lag_ms;
+}
+
+static struct lag_verdict judge_position(struct positions *all, struct position *position,
+					 struct tally tallies[TOPIC_FINDINGS])
+{
+	positions_find_consumer(all, position);
+	struct lag_verdict verdict = lag_judge(position->offset->progress, &position->input);
+
+	for (enum group_finding kind = 0; kind < TOPIC_FINDINGS; kind++) {
+		struct tally *tally = &tallies[kind];
+
+		if (!has_finding(&verdict, kind))
+			continue;
+		if (tally->partitions++ == 0 || is_worse(&verdict, &tally->verdict)) {
+			tally->worst = *position;
+			tally->verdict = verdict;
+		}
+		if (is_warning(&verdict)) {
+			tally->warnings++;
+			tally->lag += verdict.lag;
+		}
+	}
+	return verdict;
+}
+
+/* ---- problems ---- */
+
+void shard_group_problems(struct shard *s, const struct lag_watch *watch, struct str group,
+			  void (*on_problem)(void *ctx, const struct problem *problem), void *ctx)
+{
+	struct tally tallies[TOPIC_FINDINGS] = { 0 };
+	struct group *g = group_find(s, group);
+	char detail[PROBLEM_DETAIL_BYTES];
+	struct problem problem = { .name = group, .number = -1, .detail = detail };
+	struct position position;
+	struct positions all;
+
+	if (!g)
+		return;
+	positions_open(&all, g, watch);
+	while (positions_next_topic(&all))
+		while (positions_next(&all, &position))
+			if (position.offset->progress)
+				(void)judge_position(&all, &position, tallies);
+	positions_close(&all);
+	for (enum group_finding kind = 0; kind < TOPIC_FINDINGS; kind++) {
+		struct text text = text_open(detail, sizeof detail);
+
+		if (tallies[kind].warnings == 0)
+			continue;
+		wording_count(&text, tallies[kind].warnings, "partition");
+		text_add(&text, ", with a lag of ");
+		text_i64(&text, tallies[kind].lag);
+		problem.code = problem_of[kind];
+		on_problem(ctx, &problem);
+	}
+	if (rebalances_judge(g, watch->now_ms, watch->window_ms).rounds > 0)
+		on_problem(ctx, &(struct problem){ .code = PROBLEM_GROUP_REBALANCING, .name = group, .number = -1 });
+}
+
+/* ---- sentences: each follows "Partition 3 of orders", and returns the advice ---- */
+
+static void add_owner(struct text *out, const struct position *position)
+{
+	if (!position->owner)
+		return;
+	text_add(out, "; ");
+	wording_client(out, position->owner->client_id, position->owner->client_host);
+	text_add(out, " holds it");
+}
+
+static const char *tell_stuck(struct text *out, const struct tally *tally)
+{
+	text_add(out, " has been at offset ");
+	text_i64(out, tally->worst.input.offset);
+	text_add(out, " for ");
+	wording_duration(out, tally->verdict.still_ms);
+	add_owner(out, &tally->worst);
+	return "See the consumer's log. If it cannot process that record, correct the consumer, or stop the group's "
+	       "consumers and skip the record.";
+}
+
+static const char *tell_blocked(struct text *out, const struct tally *tally)
+{
+	const struct log_ends *ends = tally->worst.ends;
+
+	text_add(out, " waits at offset ");
+	text_i64(out, ends->stable);
+	text_add(out, " for a transaction");
+	if (ends->transaction.producer_id >= 0) {
+		text_add(out, " of producer ");
+		text_i64(out, ends->transaction.producer_id);
+	}
+	text_add(out, ends->transaction.is_timed ? " that has been open for " : " that has been open for at least ");
+	wording_duration(out, tally->worst.input.now_ms - ends->transaction.began_ms);
+	return "Consumers with read_committed cannot pass it. Let its producer commit or abort it, or end it with "
+	       "`moldau transactions`.";
+}
+
+static void add_rate(struct text *out, int64_t records, int64_t span_ms, int64_t unit_ms)
+{
+	text_i64(out, (int64_t)((double)records * (double)unit_ms / (double)span_ms + 0.5));
+}
+
+static const char *tell_falling_behind(struct text *out, const struct tally *tally)
+{
+	const struct lag_verdict *verdict = &tally->verdict;
+	bool is_slow = verdict->consumed < verdict->span_ms / 100;	/* below ten a second */
+	int64_t unit_ms = is_slow ? 60000 : 1000;
+
+	text_add(out, " is ");
+	wording_duration(out, verdict->lag_ms);
+	text_add(out, " behind and losing ground: it gets ");
+	add_rate(out, verdict->produced, verdict->span_ms, unit_ms);
+	text_add(out, is_slow ? " records a minute, and " : " records a second, and ");
+	add_rate(out, verdict->consumed, verdict->span_ms, unit_ms);
+	text_add(out, " are consumed");
+	add_owner(out, &tally->worst);
+	return "Make the consumer faster, or add consumers. A group can use as many as its topics have partitions.";
+}
+
+static const char *tell_near_retention(struct text *out, const struct tally *tally)
+{
+	const struct lag_verdict *verdict = &tally->verdict;
+
+	if (verdict->risk == RISK_DELETED) {
+		text_add(out, " starts ");
+		wording_count(out, verdict->risk_amount, "offset");
+		text_add(out, " after the group's commit: those records were deleted before it committed them");
+	} else if (verdict->risk == RISK_SIZE) {
+		text_add(out, " has unread records that take about ");
+		text_i64(out, verdict->risk_amount);
+		text_add(out, " % of retention.bytes");
+	} else if (verdict->risk_amount > 0) {
+		text_add(out, " has unread records that retention.ms allows to be deleted in ");
+		wording_duration(out, verdict->risk_amount);
+	} else {
+		text_add(out, " has unread records that retention.ms allows to be deleted now");
+	}
+	add_owner(out, &tally->worst);
+	return problem_types[PROBLEM_GROUP_NEAR_RETENTION].advice;
+}
+
+static void tell_churn(struct text *out, const struct rebalance_churn *churn)
+{
+	text_add(out, "The group keeps rebalancing: members have dropped out ");
+	wording_count(out, churn->rounds, "time");
+	text_add(out, " in ");
+	wording_duration(out, churn->period_ms);
+	text_add(out, ". ");
+	if (churn->culprit_times > 1) {
+		wording_count(out, churn->culprit_times, "time");
+		text_add(out, ", ");
+	} else {
+		text_add(out, "The last time, ");
+	}
+	rebalance_describe(&churn->culprit, out);
+	text_add(out, ".");
+}
+
+/* ---- the report ---- */
+
+struct reporter {
+	const struct report_access *access;
+	bool with_details;
+	struct arena *arena;
+	bool is_full;			/* the arena was, and the report is not to be used */
+};
+
+static void *allocate(struct reporter *r, size_t n, size_t size)
+{
+	void *v = arena_array(r->arena, n + 1, size);
+
+	r->is_full |= !v;
+	return v;
+}
+
+static struct str keep_text(struct reporter *r, const struct text *text)
+{
+	char *copy = allocate(r, text->len, 1);
+
+	return copy ? (struct str){ memcpy(copy, text->p, text->len), (int32_t)text->len } : STR("");
+}
+
+static reported_finding new_finding(struct reporter *r, enum group_finding kind, const struct text *message,
+				    const char *advice)
+{
+	return (reported_finding){ .code = str_of(problem_types[problem_of[kind]].code), .is_warning = true,
+				   .message = keep_text(r, message), .advice = str_of(advice), .partition = -1,
+				   .record_offset = -1 };
+}
+
+static void add_transactional_id(struct reporter *r, const struct log_transaction *transaction,
+				 reported_finding *finding)
+{
+	struct str id = { transaction->id, transaction->id_len };
+
+	if (!id.p || !r->access->shows_transaction(r->access->ctx, id))
+		return;
+	finding->transactional_ids = allocate(r, 1, sizeof *finding->transactional_ids);
+	if (finding->transactional_ids)
+		finding->transactional_ids[finding->transactional_ids_n++] = id;
+}
+
+static reported_finding report_finding(struct reporter *r, enum group_finding kind, struct str topic,
+				       const struct tally *tally)
+{
+	static const char *(*const tell[TOPIC_FINDINGS])(struct text * out, const struct tally *tally) = {
+		[FINDING_STUCK] = tell_stuck,
+		[FINDING_BLOCKED] = tell_blocked,
+		[FINDING_FALLING_BEHIND] = tell_falling_behind,
+		[FINDING_NEAR_RETENTION] = tell_near_retention,
+	};
+	char sentence[SENTENCE_BYTES];
+	struct text out = text_open(sentence, sizeof sentence);
+
+	text_add(&out, "Partition ");
+	text_i64(&out, tally->worst.key.partition);
+	text_add(&out, " of ");
+	text_str(&out, topic);
+	const char *advice = tell[kind](&out, tally);
+
+	if (tally->partitions > 1) {
+		text_add(&out, ". The same finding applies to ");
+		wording_count(&out, tally->partitions - 1, "more partition");
+	}
+	text_add(&out, ".");
+	reported_finding finding = new_finding(r, kind, &out, advice);
+
+	finding.is_warning = tally->warnings > 0;
+	finding.partition = tally->worst.key.partition;
+	if (kind == FINDING_STUCK)
+		finding.record_offset = tally->verdict.next;
+	if (kind == FINDING_BLOCKED)
+		add_transactional_id(r, &tally->worst.ends->transaction, &finding);
+	return finding;
+}
+
+static size_t count_offsets(const struct omap *offsets)
+{
+	struct omap_at at = { 0 };
+	size_t n = 0;
+
+	while (omap_each(offsets, &at))
+		n++;
+	return n;
+}
+
+static reported_topic report_topic(struct reporter *r, struct positions *all)
+{
+	struct tally tallies[TOPIC_FINDINGS] = { 0 };
+	reported_topic topic = { .name = all->topic->name };
+	struct position position;
+
+	if (r->with_details)
+		topic.partitions = allocate(r, count_offsets(&all->topic->offsets), sizeof *topic.partitions);
+	while (positions_next(all, &position)) {
+		struct lag_verdict verdict = judge_position(all, &position, tallies);
+
+		if (topic.partitions)
+			topic.partitions[topic.partitions_n++] = (reported_partition){
+				.partition_index = position.key.partition, .lag_ms = verdict.lag_ms,
+				.status = str_of(lag_status_name(verdict.status)), .catch_up_ms = verdict.catch_up_ms };
+	}
+	for (enum group_finding kind = 0; kind < TOPIC_FINDINGS; kind++) {
+		if (tallies[kind].partitions == 0)
+			continue;
+		if (!topic.findings)
+			topic.findings = allocate(r, TOPIC_FINDINGS, sizeof *topic.findings);
+		if (topic.findings)
+			topic.findings[topic.findings_n++] = report_finding(r, kind, topic.name, &tallies[kind]);
+	}
+	return topic;
+}
+
+static void report_topics(struct reporter *r, struct group *g, const struct lag_watch *watch,
+			  group_health_report *report)
+{
+	struct positions all;
+
+	report->topics = allocate(r, g->topics.n, sizeof *report->topics);
+	positions_open(&all, g, watch);
+	while (report->topics && positions_next_topic(&all))
+		if (r->access->shows_topic(r->access->ctx, all.topic->name))
+			report->topics[report->topics_n++] = report_topic(r, &all);
+	positions_close(&all);
+}
+
+static void report_churn(struct reporter *r, const struct rebalance_churn *churn, group_health_report *report)
+{
+	char sentence[SENTENCE_BYTES];
+	struct text out = text_open(sentence, sizeof sentence);
+
+	tell_churn(&out, churn);
+	report->findings = allocate(r, 1, sizeof *report->findings);
+	if (report->findings)
+		report->findings[report->findings_n++] =
+			new_finding(r, FINDING_REBALANCING, &out, rebalance_advice(churn->culprit.cause));
+}
+
+static void report_rebalances(struct reporter *r, const struct group *g, group_health_report *report)
+{
+	char sentence[SENTENCE_BYTES];
+
+	report->rebalances = allocate(r, REBALANCES_OF_GROUP_MAX, sizeof *report->rebalances);
+	for (const struct rebalance *entry = g->history.latest; entry && report->rebalances; entry = entry->earlier) {
+		struct text out = text_open(sentence, sizeof sentence);
+
+		rebalance_describe(&entry->event, &out);
+		report->rebalances[report->rebalances_n++] = (reported_rebalance){
+			.time_ms = entry->wall_ms, .duration_ms = entry->duration_ms,
+			.cause = str_of(rebalance_cause_name(entry->event.cause)), .client_id = entry->event.client_id,
+			.client_host = entry->event.client_host, .member_id = entry->event.member,
+			.message = keep_text(r, &out) };
+	}
+}
+
+int shard_group_health(struct shard *s, const struct lag_watch *watch, bool with_details,
+		       const struct report_access *access, struct arena *arena, group_health_report *report)
+{
+	struct reporter r = { .access = access, .with_details = with_details, .arena = arena };
+	struct group *g = group_find(s, report->group_id);
+
+	if (!g) {
+		report->error_code = GE_GROUP_NOT_FOUND;
+		return OK;
+	}
+	struct rebalance_churn churn = rebalances_judge(g, watch->now_ms, watch->window_ms);
+
+	if (watch->window_ms > 0 && churn.rounds > 0)
+		report_churn(&r, &churn, report);
+	report_topics(&r, g, watch, report);
+	if (with_details)
+		report_rebalances(&r, g, report);
+	return r.is_full ? E_LIMIT : OK;
+}

@@ -1,0 +1,57 @@
+/*
+ * log_ends.h - what a coordinator knows of one partition in which its groups have offsets.
+ *
+ * It asks the leader once a round. Times are of its own monotonic clock, so that no host's or producer's clock counts.
+ */
+#ifndef GROUP_HEALTH_LOG_ENDS_H
+#define GROUP_HEALTH_LOG_ENDS_H
+
+#include "group/smap.h"
+
+#define LOG_ARRIVALS_MAX 10
+
+struct log_key {
+	struct uuid topic;		/* a new topic of the same name starts anew */
+	int32_t partition;
+};
+
+struct log_arrival {
+	int64_t end, ms;
+};
+
+struct log_sample {			/* -1: the leader has not told */
+	int64_t start, stable, end;
+	int64_t bytes;
+};
+
+struct log_transaction {		/* the open one at the last stable offset */
+	int64_t producer_id;		/* -1: not known */
+	char *id;			/* owned; NULL: not known */
+	int32_t id_len;
+	bool is_timed;			/* by its coordinator. Otherwise it began at began_ms or earlier. */
+	int64_t began_ms;
+};
+
+struct log_ends {
+	struct smap_node by_key;
+	struct log_key key;
+	bool is_used, wants_bounds, wants_bytes, wants_transaction;	/* by some group, in the last pass */
+	struct log_sample arriving;	/* for the process, while it asks */
+	bool is_known;			/* the leader responded in the last round */
+	int64_t start, stable, end;
+	int64_t previous_end;		/* a round earlier; -1: not known */
+	int64_t bytes;			/* -1: not known */
+	int64_t retention_ms, retention_bytes;	/* -1: no limit */
+	struct log_transaction transaction;	/* while stable < end */
+	struct log_arrival arrivals[LOG_ARRIVALS_MAX];	/* the oldest first */
+	int32_t arrivals_n;
+};
+
+void log_ends_init(struct log_ends *ends, const struct log_key *key);
+void log_ends_release(struct log_ends *ends);
+/* The result of a round. */
+void log_ends_update(struct log_ends *ends, const struct log_sample *sample, int64_t now_ms);
+/* About how long ago the record at this offset arrived. *ret_is_bound: before the first round, so at least so long. */
+int64_t log_ends_age_ms(const struct log_ends *ends, int64_t offset, int64_t now_ms, bool *ret_is_bound);
+
+#endif
