@@ -1,6 +1,8 @@
 /* topic_sizes.c - see topic_sizes.h. */
 #include "tools/admin/topic_sizes.h"
 
+#include "tools/route.h"
+
 static int32_t get_number(const json_t *partition, const char *name)
 {
 	return (int32_t)json_integer_value(json_object_get(partition, name));
@@ -61,4 +63,37 @@ void topic_sizes_add(struct kc *k, const char *topic, json_t *partitions)
 	json_array_foreach(partitions, i, partition)
 		if (!json_object_get(partition, "local_bytes"))
 			ask_leader(k, topic, get_number(partition, "leader"), partitions);
+}
+
+static int add_directories(void *sums, int32_t broker, const void *response)
+{
+	const struct describe_log_dirs_response *directories = response;
+
+	(void)broker;
+	for (int32_t d = 0; d < directories->results_n; d++)
+		for (int32_t t = 0; t < directories->results[d].topics_n; t++) {
+			const struct describe_log_dirs_response_describe_log_dirs_topic *topic =
+				&directories->results[d].topics[t];
+			size_t len = (size_t)topic->name.len;
+			json_int_t bytes = json_integer_value(json_object_getn(sums, topic->name.p, len));
+
+			for (int32_t i = 0; i < topic->partitions_n; i++)
+				bytes += topic->partitions[i].partition_size;
+			json_object_setn_new(sums, topic->name.p, len, json_integer(bytes));
+		}
+	return CLI_OK;
+}
+
+static void clear_sums(void *sums)
+{
+	json_object_clear(sums);
+}
+
+int topic_sizes_sum_disks(struct kc *k, json_t *bytes_by_topic)
+{
+	struct describe_log_dirs_request request = { .topics_n = -1 };
+	struct describe_log_dirs_response response;
+
+	return route_call_all(k, &(struct route_broadcast){ "sizes", KAFKA_DESCRIBE_LOG_DIRS, 4, &request, &response,
+							    add_directories, clear_sums, bytes_by_topic });
 }

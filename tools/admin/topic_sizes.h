@@ -11,5 +11,7 @@
  * if the leader does not tell it, as for a user who may not describe the cluster.
  */
 void topic_sizes_add(struct kc *k, const char *topic, json_t *partitions);
+/* Sets each topic's name in the object to the bytes of all its replicas on running brokers. Returns an exit code. */
+int topic_sizes_sum_disks(struct kc *k, json_t *bytes_by_topic);
 
 #endif

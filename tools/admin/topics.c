@@ -7,6 +7,7 @@
 #include "tools/admin/admin_command.h"
 #include "tools/admin/groups.h"
 #include "tools/admin/topic_move.h"
+#include "tools/admin/cluster_admin.h"
 #include "tools/admin/topic_offsets.h"
 #include "tools/admin/topic_sizes.h"
 #include "tools/kclient.h"
@@ -21,6 +22,7 @@ static const struct cli_option options[] = {
 	{ "reset", true, "NAME", "alter: the broker's setting holds again; may be given several times" },
 	{ "if-not-exists", false, NULL, "create: no error when the topic is there already" },
 	{ "internal", false, NULL, "list: internal topics too" },
+	{ "sizes", false, NULL, "list: also the space that all replicas take on the brokers' disks" },
 	{ "to-offset", true, "N", "delete-records: those before this offset" },
 	{ "to-datetime", true, "TIME",
 	  "delete-records: those before this time, as 2026-12-23T10:30:00 (UTC) or 7d (ago)" },
@@ -72,7 +74,17 @@ static json_t *ids(const int32_t *v, int32_t n)
 	return j;
 }
 
-static int list(struct kc *k, const struct cli *c)
+static void show_size(const json_t *sizes, struct str topic, struct cli_table *t, json_t *row)
+{
+	json_t *bytes = json_object_getn(sizes, topic.p, (size_t)topic.len);
+	char size[SIZE_TEXT_MAX];
+
+	cli_table_cell(t, "%s", format_size(size, bytes ? json_integer_value(bytes) : -1));
+	json_object_set(row, "bytes", bytes ? bytes : json_null());
+}
+
+/* sizes may be NULL. */
+static int list_with_sizes(struct kc *k, const struct cli *c, const json_t *sizes)
 {
 	struct metadata_response m;
 	int err = kc_metadata(k, NULL, &m);
@@ -82,7 +94,8 @@ static int list(struct kc *k, const struct cli *c)
 	if (m.topics_n > 1)
 		qsort(m.topics, (size_t)m.topics_n, sizeof *m.topics, by_name);
 	json_t *j = json_array();
-	struct cli_table *t = cli_table_new(3, (const char *const[]){ "TOPIC", "PARTITIONS", "REPLICAS" });
+	struct cli_table *t = cli_table_new(sizes ? 4 : 3,
+					    (const char *const[]){ "TOPIC", "PARTITIONS", "REPLICAS", ">SIZE" });
 	for (int32_t i = 0; i < m.topics_n; i++) {
 		struct metadata_response_metadata_response_topic *mt = &m.topics[i];
 		int32_t replicas = mt->partitions_n > 0 ? mt->partitions[0].replica_nodes_n : 0;
@@ -94,9 +107,21 @@ static int list(struct kc *k, const struct cli *c)
 		cli_table_cell(t, "%.*s", (int)mt->name.len, mt->name.p);
 		cli_table_cell(t, "%d", mt->partitions_n);
 		cli_table_cell(t, "%d", replicas);
+		if (sizes)
+			show_size(sizes, mt->name, t, json_array_get(j, json_array_size(j) - 1));
 	}
 	show(c, j, t);
 	return CLI_OK;
+}
+
+static int list(struct kc *k, const struct cli *c)
+{
+	json_t *sizes = cli_has(c, "sizes") ? json_object() : NULL;
+	int status = sizes ? topic_sizes_sum_disks(k, sizes) : CLI_OK;
+	int listed = list_with_sizes(k, c, sizes);
+
+	json_decref(sizes);
+	return listed != CLI_OK ? listed : status;
 }
 
 static void add_ids_cell(struct cli_table *t, const json_t *v)
