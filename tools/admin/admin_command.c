@@ -8,7 +8,7 @@
 
 #define COLUMNS_MAX 8
 
-int admin_command_run(const struct admin_command *command, int argc, char **argv)
+int admin_command_run_with_own_id(const struct admin_command *command, const char *own_verb, int argc, char **argv)
 {
 	struct cli c;
 
@@ -18,7 +18,7 @@ int admin_command_run(const struct admin_command *command, int argc, char **argv
 
 	if (verb < 0)
 		return CLI_USAGE;
-	struct kc *k = kc_open(&c);
+	struct kc *k = strcmp(command->verbs[verb].name, own_verb) == 0 ? kc_open_with_own_id(&c) : kc_open(&c);
 
 	if (!k)
 		return CLI_UNREACHABLE;
@@ -26,6 +26,11 @@ int admin_command_run(const struct admin_command *command, int argc, char **argv
 
 	kc_close(k);
 	return status;
+}
+
+int admin_command_run(const struct admin_command *command, int argc, char **argv)
+{
+	return admin_command_run_with_own_id(command, "", argc, argv);
 }
 
 int admin_command_call(struct kc *k, int32_t node, int16_t key, const void *request, void *response, const char *what)

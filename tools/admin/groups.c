@@ -49,7 +49,7 @@ static void forget(struct listed *v, uint32_t n)
 
 struct description {			/* of several groups */
 	const char *topic;		/* only its partitions are shown; NULL: all */
-	bool with_seconds;
+	bool with_seconds, with_health;
 	struct cli_table *members, *offsets;
 	json_t *all;
 };
@@ -282,9 +282,19 @@ static uint32_t keep_topic(struct progress *v, uint32_t n, const char *topic)
 	return kept;
 }
 
+static void show_status(const struct progress *progress, const json_t *health, struct cli_table *table, json_t *row)
+{
+	json_t *status = groups_partition_status(health, progress->topic, progress->partition);
+
+	cli_table_cell(table, "%s", json_string_value(json_object_get(status, "status")));
+	groups_duration_cell(table, json_object_get(status, "lag_ms"));
+	groups_duration_cell(table, json_object_get(status, "catch_up_ms"));
+	json_object_update_new(row, status);
+}
+
 /* -1: not known. Frees v. */
 static void show_progress(struct kc *k, const char *group, struct progress *v, uint32_t n,
-			  const struct description *d, json_t *to)
+			  const struct description *d, const json_t *health, json_t *to)
 {
 	int32_t unreachable = KC_ANY;	/* a leader that has used up the timeout is not waited for again */
 	struct cli_table *t = d->offsets;
@@ -323,6 +333,7 @@ static void show_progress(struct kc *k, const char *group, struct progress *v, u
 			number_cell(t, seconds);
 			json_object_set_new(o, "lag_seconds", json_integer(seconds));
 		}
+		show_status(c, health, t, o);
 		json_array_append_new(to, o);
 		mem_free(c->member);
 	}
@@ -376,10 +387,28 @@ static int describe_one(struct kc *k, const char *group, const struct descriptio
 	bool share = g == &consumer && str_is(g->protocol_type, "share");
 
 	status = (share ? groups_share_offsets : groups_committed)(k, &route, &v, &n);
-	show_progress(k, group, v, n, d, offsets);
-	json_array_append_new(d->all, json_pack("{ss so so so}", "group", group, "state", state, "members", members,
-		"offsets", offsets));
+	json_t *health = d->with_health && status == CLI_OK ? groups_load_health(k, &route, true) : NULL;
+
+	show_progress(k, group, v, n, d, health, offsets);
+	json_array_append_new(d->all, json_pack("{ss so so so sO? sO? sO?}", "group", group, "state", state,
+		"members", members, "offsets", offsets, "findings", json_object_get(health, "findings"),
+		"rebalances", json_object_get(health, "rebalances"),
+		"watched_ms", json_object_get(health, "watched_ms")));
+	json_decref(health);
 	return status;
+}
+
+static struct cli_table *new_offsets_table(bool with_seconds)
+{
+	const char *heads[11] = { "GROUP", "TOPIC", "PARTITION", ">COMMITTED", ">LOG-END", ">LAG", "MEMBER" };
+	int n = 7;
+
+	if (with_seconds)
+		heads[n++] = ">LAG-SECONDS";
+	heads[n++] = "STATUS";
+	heads[n++] = "BEHIND";
+	heads[n++] = "CATCH-UP";
+	return cli_table_new(n, heads);
 }
 
 /* The groups of `names`, or all if there are none. */
@@ -389,8 +418,7 @@ static int describe_groups(struct kc *k, const char *const *names, int names_n, 
 	uint32_t n = 0;
 	int status = names_n > 0 ? CLI_OK : list_all(k, &v, &n);
 
-	d->offsets = cli_table_new(7 + d->with_seconds, (const char *const[]){ "GROUP", "TOPIC", "PARTITION",
-		">COMMITTED", ">LOG-END", ">LAG", "MEMBER", ">LAG-SECONDS" });
+	d->offsets = new_offsets_table(d->with_seconds);
 	d->members = cli_table_new(4, (const char *const[]){ "GROUP", "STATE", "MEMBER", "HOST" });
 	d->all = json_array();
 	for (int i = 0; i < names_n + (int)n && status != CLI_UNREACHABLE; i++) {
@@ -448,11 +476,13 @@ int groups_of_topic(struct kc *k, const struct cli *c)
 
 static int describe(struct kc *k, const struct cli *c)
 {
-	struct description d = { .with_seconds = cli_has(c, "lag-seconds") };
+	struct description d = { .with_seconds = cli_has(c, "lag-seconds"), .with_health = true };
 	int status = describe_groups(k, c->args + 1, c->n_args - 1, &d);
 	struct cli_table *m = d.members, *t = d.offsets;
 	json_t *all = d.all;
 
+	for (size_t i = 0; !cli_json(c) && i < json_array_size(all); i++)
+		groups_print_findings(json_array_get(all, i));
 	if (cli_json(c) || cli_table_rows(m) == 0)
 		cli_table_free(m);
 	else
@@ -463,6 +493,8 @@ static int describe(struct kc *k, const struct cli *c)
 		putchar('\n');
 		cli_table_print(t, stdout);
 	}
+	for (size_t i = 0; !cli_json(c) && c->n_args > 1 && i < json_array_size(all); i++)
+		groups_print_rebalances(json_array_get(all, i));
 	if (cli_json(c))
 		cli_print_json(all, JSON_INDENT(2));
 	else
@@ -521,5 +553,5 @@ int cmd_groups(int argc, char **argv)
 		options, verbs, sizeof verbs / sizeof *verbs, run,
 	};
 
-	return admin_command_run(&command, argc, argv);
+	return admin_command_run_with_own_id(&command, "describe", argc, argv);
 }

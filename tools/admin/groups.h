@@ -45,4 +45,18 @@ int groups_describe_consumer(struct kc *k, struct kafka_route *group,
 /* As groups_committed(), for the start offsets and lags of a share group. */
 int groups_share_offsets(struct kc *k, struct kafka_route *group, struct progress **v, uint32_t *n) MUST_CHECK;
 
+/*
+ * groups_health.c: an object with findings, rebalances, watched_ms, and the statuses of partitions. NULL, without a
+ * message: the coordinator does not tell, as Apache Kafka and earlier releases do not.
+ */
+json_t *groups_load_health(struct kc *k, struct kafka_route *group, bool with_details);
+/* A new reference to an object with status, lag_ms and catch_up_ms. health may be NULL. */
+json_t *groups_partition_status(const json_t *health, const char *topic, int32_t partition);
+void groups_duration_cell(struct cli_table *table, const json_t *ms);
+/* Its sentence, on one line. */
+void groups_print_finding(const char *prefix, const json_t *finding);
+/* Both take an element of the JSON of `moldau groups describe`. */
+void groups_print_findings(const json_t *group);
+void groups_print_rebalances(const json_t *group);
+
 #endif

@@ -5,6 +5,7 @@
 #include "cluster_admin.h"
 #include "control/health.h"
 #include "controller/findings.h"
+#include "groups.h"
 #include "listener_check.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -30,6 +31,7 @@ struct report {
 	bool has_quorum_verdict;	/* a broker's, which knows more than DescribeQuorum */
 	struct listener_checks listeners;
 	int32_t quorum_leader, voters, voters_alive;
+	json_t *findings;		/* an array for each problem */
 };
 
 static void add_problem(struct report *r, enum problem_code code, struct str name, int32_t number, const char *detail)
@@ -190,6 +192,40 @@ static void mark_optional_replicas(struct kc *k, const struct survey *s)
 		}
 }
 
+/*
+ * A problem of a group names no topic and no client, because Describe on the cluster is enough to see it. Those are
+ * asked for with the user's permissions on the group.
+ */
+static json_t *load_findings(struct kc *k, const listed_problem *problem)
+{
+	json_t *own = json_array(), *finding;
+	size_t i;
+
+	if (!str_is(problem->subject, problem_subject_name(SUBJECT_GROUP)) || problem->name.len <= 0)
+		return own;
+	struct kafka_route route = route_to_group(problem->name.p);
+
+	kc_limit_wait(k, LIST_TIMEOUT_MS);
+	json_t *health = groups_load_health(k, &route, false);
+
+	kc_limit_wait(k, 0);
+	json_array_foreach(json_object_get(health, "findings"), i, finding)
+		if (str_is(problem->code, json_string_value(json_object_get(finding, "code"))))
+			json_array_append(own, finding);
+	json_decref(health);
+	return own;
+}
+
+static json_t *details_to_json(const struct report *r)
+{
+	json_t *details = health_to_json(&r->problems);
+
+	for (size_t i = 0; i < json_array_size(details); i++)
+		if (json_array_size(json_array_get(r->findings, i)) > 0)
+			json_object_set(json_array_get(details, i), "findings", json_array_get(r->findings, i));
+	return details;
+}
+
 static json_t *messages_to_json(const struct problem_list *list, bool errors)
 {
 	json_t *messages = json_array();
@@ -200,7 +236,7 @@ static json_t *messages_to_json(const struct problem_list *list, bool errors)
 	return messages;
 }
 
-static void print_problem(const listed_problem *p)
+static void print_problem(const listed_problem *p, const json_t *findings)
 {
 	time_t seconds = (time_t)(p->since_ms / 1000);
 	char since[64] = "";
@@ -209,6 +245,8 @@ static void print_problem(const listed_problem *p)
 	if (p->since_ms >= 0 && gmtime_r(&seconds, &utc))
 		strftime(since, sizeof since, ", since %Y-%m-%d %H:%M:%S UTC", &utc);
 	printable_line(stdout, "- %s%.*s", problem_is_error(p) ? "" : "warning: ", p->message.len, p->message.p);
+	for (size_t i = 0; i < json_array_size(findings); i++)
+		groups_print_finding("  ", json_array_get(findings, i));
 	printable_line(stdout, "  %.*s (%.*s%s)", p->advice.len, p->advice.p, p->code.len, p->code.p, since);
 }
 
@@ -227,7 +265,7 @@ static void print_report(const struct cli *c, const struct survey *s, const stru
 			"partitions", "total", (int)s->partitions_n, "offline", (int)r->partitions.offline,
 			"under_replicated", (int)r->partitions.under_replicated,
 			"problems", messages_to_json(list, true),
-			"warnings", messages_to_json(list, false), "details", health_to_json(list)), JSON_INDENT(2));
+			"warnings", messages_to_json(list, false), "details", details_to_json(r)), JSON_INDENT(2));
 		return;
 	}
 	printf("cluster     %s\n", state);
@@ -241,7 +279,7 @@ static void print_report(const struct cli *c, const struct survey *s, const stru
 	if (list->n > 0)
 		putchar('\n');
 	for (int32_t i = 0; i < list->n; i++)
-		print_problem(&list->v[i]);
+		print_problem(&list->v[i], json_array_get(r->findings, (size_t)i));
 }
 
 static int check_health(struct kc *k, const struct cli *c, const struct survey *s)
@@ -254,7 +292,11 @@ static int check_health(struct kc *k, const struct cli *c, const struct survey *
 	check_quorum(k, &r);
 	r.partitions = findings_from_survey(s, &r.problems);
 	check_mirrors(k, &r);
+	r.findings = json_array();
+	for (int32_t i = 0; i < r.problems.n; i++)
+		json_array_append_new(r.findings, load_findings(k, &r.problems.v[i]));
 	print_report(c, s, &r);
+	json_decref(r.findings);
 	int status = r.problems.errors == 0 ? CLI_OK : CLI_FAILED;
 
 	problem_list_release(&r.problems);

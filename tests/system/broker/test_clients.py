@@ -40,7 +40,7 @@ def test_moldau_command(cluster):
                                         "--exit-at-end").stdout.splitlines())
     g = json.loads(cluster.moldau("groups", "describe", group, "--output", "json").stdout)[0]
     assert g["offsets"] == [{"topic": name, "partition": 1, "committed_offset": 5, "log_end_offset": end,
-                             "lag": max(end - 5, 0)}]
+                             "lag": max(end - 5, 0), "status": "unknown", "lag_ms": None, "catch_up_ms": None}]
     cluster.moldau("topics", "add-partitions", name, "--partitions", "5")
     wait_for("five partitions", lambda: len(json.loads(cluster.moldau(
         "topics", "describe", name, "--output", "json").stdout)[0]["partitions"]) == 5)

@@ -169,7 +169,9 @@ def test_a_group_shows_who_has_what(cluster):
     assert [(o["partition"], o["committed_offset"], o["lag"], o["member"]) for o in g["offsets"]] == [
         (0, -1, -1, member), (1, 0, 0, member)]
     lines = cluster.moldau("groups", "describe", "cmd-b").stdout.splitlines()
-    assert [x.split()[1:] for x in lines[-2:]] == [["cmd-m", "0", "-", "0", "-", member], ["cmd-m", "1", "0", "0", "0", member]]
+    assert [x.split()[1:7] for x in lines if " cmd-m " in x] == [["cmd-m", "0", "-", "0", "-", member],
+                                                                ["cmd-m", "1", "0", "0", "0", member]]
+    assert lines[-1].endswith(" joined")
     r = cluster.moldau("groups", "reset", "cmd-b", "--to-latest", check=False)
     assert r.returncode == 1 and "stop them first" in r.stderr, r
     c.close()

@@ -217,7 +217,8 @@ def test_moldau_groups_shows_a_share_group(cluster):
     assert a.acknowledge((0, 0, ACCEPT), (2, 2, ACCEPT)) == 0
     listed = json.loads(cluster.moldau("groups", "list", "--output", "json").stdout)
     assert {"group": "shown", "state": "Stable", "protocol_type": "share", "type": "share"} in listed
-    wanted = [{"topic": "shown", "partition": 0, "committed_offset": 1, "log_end_offset": 5, "lag": 3, "member": "a"}]
+    wanted = [{"topic": "shown", "partition": 0, "committed_offset": 1, "log_end_offset": 5, "lag": 3, "member": "a",
+               "status": "unknown", "lag_ms": None, "catch_up_ms": None}]
     wait_for("its offsets", lambda: json.loads(
         cluster.moldau("groups", "describe", "shown", "--output", "json").stdout)[0]["offsets"] == wanted)
 

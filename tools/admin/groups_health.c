@@ -1,0 +1,211 @@
+/* groups_health.c - what the coordinator has found out about a group, for `moldau groups` and `moldau health`. */
+#include <time.h>
+
+#include "base/strings.h"
+#include "base/utf8.h"
+#include "group/health/wording.h"
+#include "groups.h"
+#include "wire/health_gen.h"
+
+#define REBALANCES_SHOWN 10
+#define DURATION_BYTES 40
+
+static json_t *text_to_json(struct str text)
+{
+	char *valid = mem_alloc((text.len > 0 ? (size_t)text.len : 0) + 1);
+	json_t *json = json_stringn(valid, (size_t)utf8_copy_valid(text, text.len, valid));
+
+	mem_free(valid);
+	return json;
+}
+
+static json_t *number_or_null(int64_t number)
+{
+	return number < 0 ? json_null() : json_integer(number);
+}
+
+static void add_findings(json_t *all, struct str topic, const struct describe_group_health_response_finding *findings,
+			 int32_t n)
+{
+	for (int32_t i = 0; i < n; i++) {
+		const struct describe_group_health_response_finding *f = &findings[i];
+		json_t *id = f->transactional_ids_n > 0 ? text_to_json(*f->transactional_ids) : json_null();
+
+		json_array_append_new(all, json_pack("{so sb so so so so so so}", "code", text_to_json(f->code),
+			"is_warning", f->is_warning, "message", text_to_json(f->message),
+			"advice", text_to_json(f->advice), "topic", topic.len < 0 ? json_null() : text_to_json(topic),
+			"partition", number_or_null(f->partition), "record_offset", number_or_null(f->record_offset),
+			"transactional_id", id));
+	}
+}
+
+static void add_statuses(json_t *statuses, const struct describe_group_health_response_topic *topic)
+{
+	for (int32_t i = 0; i < topic->partitions_n; i++) {
+		const struct describe_group_health_response_partition *p = &topic->partitions[i];
+		char key[300];
+
+		snprintf(key, sizeof key, "%.*s:%d", topic->name.len, topic->name.p, p->partition_index);
+		json_object_set_new(statuses, key, json_pack("{so so so}", "status", text_to_json(p->status),
+			"lag_ms", number_or_null(p->lag_ms), "catch_up_ms", number_or_null(p->catch_up_ms)));
+	}
+}
+
+static json_t *report_to_json(const struct describe_group_health_response_group *g)
+{
+	json_t *findings = json_array(), *statuses = json_object(), *rebalances = json_array();
+
+	add_findings(findings, STR_NULL, g->findings, g->findings_n);
+	for (int32_t i = 0; i < g->topics_n; i++) {
+		add_findings(findings, g->topics[i].name, g->topics[i].findings, g->topics[i].findings_n);
+		add_statuses(statuses, &g->topics[i]);
+	}
+	for (int32_t i = 0; i < g->rebalances_n; i++) {
+		const struct describe_group_health_response_rebalance *r = &g->rebalances[i];
+
+		json_array_append_new(rebalances, json_pack("{sI so so so so so so}", "time_ms", (json_int_t)r->time_ms,
+			"duration_ms", number_or_null(r->duration_ms), "cause", text_to_json(r->cause),
+			"client_id", text_to_json(r->client_id), "host", text_to_json(r->client_host),
+			"member", text_to_json(r->member_id), "message", text_to_json(r->message)));
+	}
+	return json_pack("{so so so so}", "findings", findings, "statuses", statuses, "rebalances", rebalances,
+			 "watched_ms", number_or_null(g->watched_ms));
+}
+
+json_t *groups_load_health(struct kc *k, struct kafka_route *group, bool with_details)
+{
+	struct str id = str_of(group->key);
+	struct describe_group_health_request request = { &id, 1, with_details };
+	struct describe_group_health_response response;
+	int16_t code;
+
+	if (kc_route(k, group, KC_NO_RETRY, KAFKA_DESCRIBE_GROUP_HEALTH, 0, &request, &response, &code) != OK ||
+	    code != 0 || response.groups_n != 1)
+		return NULL;
+	return report_to_json(response.groups);
+}
+
+json_t *groups_partition_status(const json_t *health, const char *topic, int32_t partition)
+{
+	char key[300];
+
+	snprintf(key, sizeof key, "%s:%d", topic, partition);
+	json_t *status = json_object_get(json_object_get(health, "statuses"), key);
+
+	if (status)
+		return json_incref(status);
+	return json_pack("{ss sn sn}", "status", "unknown", "lag_ms", "catch_up_ms");
+}
+
+/* ---- printing ---- */
+
+static const char *text_of(const json_t *object, const char *key)
+{
+	return json_string_value(json_object_get(object, key));
+}
+
+static long long number_of(const json_t *object, const char *key)
+{
+	return json_integer_value(json_object_get(object, key));
+}
+
+void groups_duration_cell(struct cli_table *table, const json_t *ms)
+{
+	char bytes[DURATION_BYTES];
+	struct text text = text_open(bytes, sizeof bytes);
+
+	if (json_is_integer(ms))
+		wording_duration(&text, json_integer_value(ms));
+	cli_table_cell(table, "%s", json_is_integer(ms) ? bytes : "-");
+}
+
+/* As one word for a shell, since the command is there to be pasted. The caller frees it. */
+static char *quote_word(const char *word)
+{
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+	size_t len = strlen(word), bytes = 4 * len + 3;
+
+	if (len > 0 && strspn(word, plain) == len)
+		return mem_strdup(word, len);
+	struct text quoted = text_open(mem_alloc(bytes), bytes);
+
+	text_add(&quoted, "'");
+	for (const char *at = word; *at; at++)
+		if (*at == '\'')
+			text_add(&quoted, "'\\''");
+		else
+			text_put(&quoted, at, 1);
+	text_add(&quoted, "'");
+	return quoted.p;
+}
+
+static void print_steps(const char *group, const json_t *finding)
+{
+	long long partition = number_of(finding, "partition"), offset = number_of(finding, "record_offset");
+	char *topic = quote_word(text_of(finding, "topic")), *word = quote_word(group);
+
+	printable_line(stdout, "  Show it:  moldau consume %s --partition %lld --offset %lld --count 1 --show all",
+		       topic, partition, offset);
+	printable_line(stdout, "  Skip it:  moldau groups reset %s --topic %s:%lld --to-offset %lld --dry-run", word,
+		       topic, partition, offset + 1);
+	mem_free(topic);
+	mem_free(word);
+}
+
+void groups_print_finding(const char *prefix, const json_t *finding)
+{
+	const char *id = text_of(finding, "transactional_id");
+
+	printable_line(stdout, "%s%s%s%s%s", prefix, text_of(finding, "message"), id ? " Its transactional id is " : "",
+		       id ? id : "", id ? "." : "");
+}
+
+void groups_print_findings(const json_t *group)
+{
+	const json_t *findings = json_object_get(group, "findings");
+	const char *name = text_of(group, "group");
+
+	for (size_t i = 0; i < json_array_size(findings); i++) {
+		const json_t *finding = json_array_get(findings, i);
+		char *prefix = mem_alloc(strlen(name) + 3);
+
+		snprintf(prefix, strlen(name) + 3, "%s: ", name);
+		groups_print_finding(prefix, finding);
+		mem_free(prefix);
+		printable_line(stdout, "  %s", text_of(finding, "advice"));
+		if (json_is_integer(json_object_get(finding, "record_offset")) && text_of(finding, "topic"))
+			print_steps(name, finding);
+		putchar('\n');
+	}
+}
+
+void groups_print_rebalances(const json_t *group)
+{
+	const json_t *rebalances = json_object_get(group, "rebalances");
+
+	if (!json_is_array(rebalances)) {
+		putchar('\n');
+		printable_line(stdout, "Findings and rebalances of %s are not known: its coordinator did not tell.",
+			       text_of(group, "group"));
+	}
+	if (json_array_size(rebalances) == 0)
+		return;
+	struct cli_table *table =
+		cli_table_new(4, (const char *const[]){ "GROUP", "REBALANCED (UTC)", "TOOK", "WHY" });
+
+	for (size_t i = 0; i < json_array_size(rebalances) && i < REBALANCES_SHOWN; i++) {
+		const json_t *rebalance = json_array_get(rebalances, i);
+		time_t seconds = (time_t)(number_of(rebalance, "time_ms") / 1000);
+		char when[DURATION_BYTES] = "-";
+		struct tm utc;
+
+		if (gmtime_r(&seconds, &utc))
+			strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", &utc);
+		cli_table_cell(table, "%s", text_of(group, "group"));
+		cli_table_cell(table, "%s", when);
+		groups_duration_cell(table, json_object_get(rebalance, "duration_ms"));
+		cli_table_cell(table, "%s", text_of(rebalance, "message"));
+	}
+	putchar('\n');
+	cli_table_print(table, stdout);
+}
