@@ -15,7 +15,7 @@ moldau_control_LDADD += src/wire/libcodec.a $(CODEC_LIBS) src/wire/libwire.a $(B
 CONSOLE_PAGE = $(srcdir)/%D%/page/index.html $(srcdir)/%D%/page/logo.svg $(srcdir)/%D%/page/style.css \
 	$(srcdir)/%D%/page/api.js $(srcdir)/%D%/page/charts.js $(srcdir)/%D%/page/cluster.js \
 	$(srcdir)/%D%/page/create.js $(srcdir)/%D%/page/fleet.js $(srcdir)/%D%/page/format.js \
-	$(srcdir)/%D%/page/forms.js $(srcdir)/%D%/page/groups.js $(srcdir)/%D%/page/kafka.js \
+	$(srcdir)/%D%/page/findings.js $(srcdir)/%D%/page/forms.js $(srcdir)/%D%/page/groups.js $(srcdir)/%D%/page/kafka.js \
 	$(srcdir)/%D%/page/main.js $(srcdir)/%D%/page/overview.js $(srcdir)/%D%/page/reader.js \
 	$(srcdir)/%D%/page/records.js $(srcdir)/%D%/page/settings.js $(srcdir)/%D%/page/state.js \
 	$(srcdir)/%D%/page/timeline.js $(srcdir)/%D%/page/topics.js $(srcdir)/%D%/page/ui.js \

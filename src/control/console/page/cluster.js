@@ -8,7 +8,7 @@ import { balanceView } from './balance.js';
 import { brokerPage } from './brokers.js';
 import { latestSample, metricsView } from './charts.js';
 import { clusterHref, clustersQuery } from './fleet.js';
-import { groupPage, groupsView } from './groups.js';
+import { groupHref, groupPage, groupsView } from './groups.js';
 import { mirrorsView } from './mirrors.js';
 import { hasBrokers, overviewView, problemsQuery } from './overview.js';
 import { schemaPage, schemasView } from './schemas.js';
@@ -59,8 +59,10 @@ function problemsView(cluster) {
   const asked = !clusterArn && problemsQuery(clusterName);
   const problems = (asked ? asked.data : cluster.moldauProblems) ?? [];
   const isListed = problems.some(({ message }) => stateInfo?.message.includes(message));
-  const entry = ({ code, message, advice }) =>
-    m('li', { 'data-problem': code }, message, m('.subtitle', `${advice} (${code})`));
+  const subjectLink = (subject, name) =>
+    subject === 'group' && name && ['. ', link(groupHref(clusterName, name), 'See why')];
+  const entry = ({ code, message, advice, subject, name }) =>
+    m('li', { 'data-problem': code }, message, subjectLink(subject, name), m('.subtitle', `${advice} (${code})`));
   const group = (tone, own) => own.length > 0 && notice(tone, m('ul.problems', own.map(entry)));
   return [
     stateInfo && !isListed && notice(isFailing(cluster) ? 'bad' : 'busy', stateInfo.message),

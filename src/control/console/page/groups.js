@@ -2,6 +2,7 @@
 
 import { url } from './api.js';
 import { lagChartView } from './charts.js';
+import { findingBadges, findingsView, loadHealth, rebalancesCard, statusColumns } from './findings.js';
 import { count, NONE, number, sum } from './format.js';
 import { confirmDeletion, field, input, numberInput, openDialog, select } from './forms.js';
 import {
@@ -44,7 +45,7 @@ const RESETS = [
 ];
 
 // A group's id may be "..", which a browser would remove from a path.
-const groupHref = (cluster, id) => url`/clusters/${cluster}/group?id=${id}`;
+export const groupHref = (cluster, id) => url`/clusters/${cluster}/group?id=${id}`;
 
 /** In requests of a size that the console takes. */
 async function describeMany(cluster, groups) {
@@ -54,10 +55,20 @@ async function describeMany(cluster, groups) {
   return new Map(described.map((group) => [group.id, group]));
 }
 
+/** The same, each with its `health` if that is known. */
+async function describeWithHealth(cluster, groups, withDetails) {
+  const described = await describeMany(cluster, groups);
+  for (let at = 0; at < groups.length; at += GROUPS_IN_REQUEST) {
+    for (const [id, health] of await loadHealth(cluster, groups.slice(at, at + GROUPS_IN_REQUEST), withDetails))
+      described.get(id).health = health;
+  }
+  return described;
+}
+
 /** @returns {Column<any>[]} */
-const nameColumns = (cluster) => [
+const nameColumns = (cluster, healthOf = (_group) => undefined) => [
   { title: 'Group', cell: ({ id }) => link(groupHref(cluster, id), m('bdi', id)), sortBy: ({ id }) => id, wide: true },
-  { title: 'State', cell: ({ state }) => stateBadge(state) },
+  { title: 'State', cell: (group) => [stateBadge(group.state), findingBadges(healthOf(group))] },
 ];
 
 /** Sorting by lag needs that of all groups, so a long list is sorted that way only on request. */
@@ -66,14 +77,14 @@ function groupsTable(cluster, all) {
   const byLag = parameter('sort') ? parameter('sort').endsWith('Lag') : all.length <= GROUPS_IN_REQUEST;
   const wanted = byLag ? all : pageOf(sortRows(nameColumns(cluster), groups));
   const key = ['group details', cluster, byLag || wanted.map(({ id }) => id)];
-  const details = query(key, () => describeMany(cluster, wanted));
+  const details = query(key, () => describeWithHealth(cluster, wanted, false));
   const detail = ({ id }) => details.data?.get(id);
   const lagOf = (group) => detail(group)?.lag || 0;
   return [
     details.error && notice('bad', details.error.message),
     pagedTable(
       [
-        ...nameColumns(cluster),
+        ...nameColumns(cluster, (group) => detail(group)?.health),
         { title: 'Topics', cell: (group) => m('.clipped', detail(group)?.topics.join(', ') || NONE), optional: true },
         { title: 'Members', cell: (group) => number(detail(group)?.members.length), numeric: true },
         { title: 'Lag', cell: (group) => number(detail(group)?.lag), sortBy: lagOf, numeric: true },
@@ -241,6 +252,7 @@ function groupContent(cluster, group, isSampled) {
             { title: 'Committed', cell: (p) => number(p.committed), numeric: true },
             { title: 'End offset', cell: (p) => number(p.end), numeric: true, optional: true },
             { title: 'Lag', cell: (p) => number(p.lag), sortBy: (p) => p.lag || 0, numeric: true },
+            ...(group.health && !isShareGroup(group) ? statusColumns(group.health) : []),
             { title: '', cell: lagBar, wide: true, optional: true },
           ],
           partitions,
@@ -264,27 +276,29 @@ function groupContent(cluster, group, isSampled) {
           group.members,
         ),
       ),
+    !isShareGroup(group) && rebalancesCard(group.health),
   ];
 }
 
 export function groupPage(cluster, crumbs, id, isSampled) {
   const found = query(
     ['group', cluster, id],
-    async () =>
-      describeGroups(
-        cluster,
-        (await loadGroups(cluster)).filter((group) => group.id === id),
-      ),
+    async () => {
+      const listed = (await loadGroups(cluster)).filter((group) => group.id === id);
+      return describeWithHealth(cluster, listed, true);
+    },
     2000,
   );
-  const group = found.data?.[0];
+  const currentGroup = () => found.data?.get(id);
+  const group = currentGroup();
   return [
     heading(
       [...crumbs, [url`/clusters/${cluster}/groups`, 'Consumer groups']],
       id,
-      group && stateBadge(group.state),
+      group && [stateBadge(group.state), findingBadges(group.health)],
       group && groupActions(cluster, group),
     ),
+    group?.health && findingsView(cluster, group.health, currentGroup),
     loaded(found, () =>
       group
         ? groupContent(cluster, group, isSampled)

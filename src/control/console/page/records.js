@@ -60,7 +60,7 @@ function hexDump(hex) {
 }
 
 /** @param {Field} data */
-function preview(data) {
+export function preview(data) {
   if (!data || data.size === 0) return m('span.muted', data ? 'empty' : 'null');
   if (data.type && data.decoded) return [m('span.chip', PRIMITIVES[data.type]), ' ', data.decoded];
   if (data.decoded !== undefined) return m('bdi', data.decoded, data.decodedTruncated && '…');

@@ -54,6 +54,8 @@ interface KafkaRecord {
 interface Problem {
   code: string;
   severity: string;
+  subject?: string;
+  name?: string;
   message: string;
   advice: string;
 }

@@ -1,0 +1,149 @@
+// What the coordinator has found out about a group: its findings, the status of each partition, and its rebalances.
+
+import { url } from './api.js';
+import { count, duration, NONE, number, sentence } from './format.js';
+import { openDialog } from './forms.js';
+import { commitOffsets, groupBy, partitionKey, send } from './kafka.js';
+import { loadRecord } from './reader.js';
+import { preview } from './records.js';
+import { query } from './state.js';
+import { badge, button, card, facts, link, loaded, notice, relativeTime, table } from './ui.js';
+
+const PREVIEW_BYTES = 512;
+const STATUS_TONES = { keeping_up: 'good', catching_up: 'good', stuck: 'bad', blocked: 'bad', falling_behind: 'busy' };
+const FINDING_TITLES = {
+  group_stalled: 'Stuck',
+  group_blocked: 'Blocked',
+  group_rebalancing: 'Keeps rebalancing',
+  group_falling_behind: 'Falling behind',
+  group_near_retention: 'Near retention',
+};
+
+const toHealth = ({ findings, topics, rebalances, watched_ms: watchedMs }) => ({
+  findings: [...findings, ...topics.flatMap((t) => t.findings.map((finding) => ({ ...finding, topic: t.name })))],
+  statuses: new Map(
+    topics.flatMap((t) => t.partitions.map((p) => [partitionKey({ topic: t.name, partition: p.partition_index }), p])),
+  ),
+  rebalances,
+  watchedMs,
+});
+
+/**
+ * By the ids of these entries of loadGroups(). Apache Kafka and earlier releases do not tell: theirs are left out.
+ * @returns {Promise<Map<string, any>>}
+ */
+export async function loadHealth(cluster, groups, withDetails) {
+  const responses = await Promise.all(
+    [...groupBy(groups, ({ broker }) => broker)].map(([broker, own]) => {
+      const request = { group_ids: own.map(({ id }) => id), with_details: withDetails };
+      return send(cluster, 'DescribeGroupHealth', request, broker).catch(() => ({ groups: [] }));
+    }),
+  );
+  const known = responses.flatMap((response) => response.groups).filter(({ error }) => !error);
+  return new Map(known.map((group) => [group.group_id, toHealth(group)]));
+}
+
+/** One for each kind of warning that the group has. */
+export const findingBadges = (health) =>
+  [...groupBy(health?.findings.filter((finding) => finding.is_warning) ?? [], ({ code }) => code).keys()].map(
+    (code) => [' ', badge(FINDING_TITLES[code] ?? sentence(code), 'bad')],
+  );
+
+const orUnknown = (ms) => (ms >= 0 ? ms : undefined);
+
+/** For the table of a group's partitions. @returns {Column<any>[]} */
+export function statusColumns(health) {
+  const statusOf = (p) => health.statuses.get(partitionKey(p)) ?? { status: 'unknown' };
+  const statusView = ({ status }) =>
+    status === 'unknown' ? NONE : badge(sentence(status), STATUS_TONES[status] ?? 'idle');
+  return [
+    {
+      title: 'Behind',
+      cell: (p) => duration(orUnknown(statusOf(p).lag_ms)),
+      sortBy: (p) => statusOf(p).lag_ms ?? -1,
+      numeric: true,
+    },
+    { title: 'Catch-up', cell: (p) => duration(orUnknown(statusOf(p).catch_up_ms)), numeric: true, optional: true },
+    { title: 'Status', cell: (p) => statusView(statusOf(p)), sortBy: (p) => statusOf(p).status },
+  ];
+}
+
+/** `currentGroup` gives the group as it is now, because its consumers are stopped while the dialog is open. */
+function openSkipDialog(cluster, currentGroup, { topic, partition, record_offset: offset }) {
+  const load = () => loadRecord(cluster, topic, { partition, offset }, { bytesMax: PREVIEW_BYTES });
+  const record = () => query(['skipped record', cluster, topic, partition, offset], load, Infinity);
+  const committed = () =>
+    currentGroup()?.partitions.find((p) => p.topic === topic && p.partition === partition)?.committed;
+  const obstacle = () => {
+    const members = currentGroup()?.members.length;
+    if (!(committed() <= offset)) return 'The group is no longer at this record.';
+    return members > 0 && `Stop the group's consumers first. It still has ${count(members, 'member')}.`;
+  };
+  openDialog({
+    title: 'Skip this record',
+    action: 'Skip record',
+    danger: true,
+    body: () => [
+      m('p', `The group will go on after this record of partition ${partition} of ${topic}. It stays in the topic.`),
+      loaded(record(), ({ key, value }) =>
+        facts([
+          ['Key', preview(key)],
+          ['Value', preview(value)],
+        ]),
+      ),
+      facts([
+        ['Offset now', number(committed())],
+        ['Offset after', m('strong', number(offset + 1))],
+      ]),
+      obstacle() && notice('busy', obstacle()),
+    ],
+    ready: () => !obstacle(),
+    submit: async () => {
+      await commitOffsets(cluster, currentGroup(), [{ topic, partition, target: offset + 1 }]);
+      return `Skipped offset ${offset} of partition ${partition}.`;
+    },
+  });
+}
+
+function recordActions(cluster, currentGroup, finding) {
+  const { topic, partition, record_offset: offset } = finding;
+  const href = url`/clusters/${cluster}/topics/${topic}?from=offset&at=${offset}&partition=${partition}`;
+  return m(
+    '.actions',
+    link(href, 'Show the record', { class: 'button small' }),
+    button('Skip it…', () => openSkipDialog(cluster, currentGroup, finding), { class: 'small' }),
+  );
+}
+
+export const findingsView = (cluster, health, currentGroup) =>
+  health.findings.map((finding) =>
+    notice(
+      finding.is_warning ? 'bad' : 'busy',
+      m(
+        '.finding',
+        { 'data-finding': finding.code },
+        m(
+          'strong',
+          finding.message,
+          finding.transactional_ids.map((id) => [' Its transactional id is ', m('bdi', id), '.']),
+        ),
+        m('.subtitle', finding.advice),
+        finding.record_offset >= 0 && recordActions(cluster, currentGroup, finding),
+      ),
+    ),
+  );
+
+/** @type {Column<any>[]} */
+const REBALANCE_COLUMNS = [
+  { title: 'When', cell: (entry) => relativeTime(entry.time_ms) },
+  { title: 'Why', cell: (entry) => m('bdi', { title: entry.member_id }, entry.message), wide: true },
+  { title: 'Took', cell: (entry) => (entry.duration_ms < 0 ? 'not over' : duration(entry.duration_ms)), numeric: true },
+];
+
+export function rebalancesCard(health) {
+  const note = (text) => card('Rebalances', m('.card-body.muted', text));
+  if (!health) return note('Not known: the coordinator does not report them.');
+  const period = `in the ${duration(health.watchedMs)} since this broker became the coordinator`;
+  if (health.rebalances.length === 0) return note(`None ${period}.`);
+  return card('Rebalances', table(REBALANCE_COLUMNS, health.rebalances), m('span.muted', `The latest ${period}`));
+}
