@@ -1,0 +1,253 @@
+"""Incidents of consumer groups, with real clients beside healthy applications: one command names cause and client.
+
+The output that docs/troubleshooting.md shows for them is compared with the real one."""
+import json
+import os
+import re
+import shlex
+import subprocess
+import time
+from pathlib import Path
+
+import health
+from browser import Browser
+from cluster import BUILD, wait_for
+from control_plane import ControlPlane
+from incidents.applications import BROKER_SETTINGS, INCIDENTS, POISON_OFFSET, TOPICS, Applications
+from isolated import isolated
+from logins import command_options
+from tiered.tiered_cluster import TieredCluster
+
+MANUAL = Path(__file__).resolve().parents[3] / "docs/troubleshooting.md"
+TIMEOUT_S = 180
+
+
+def without_figures(line):
+    line = re.sub(r"[0-9a-f]{8}-[0-9a-f-]{27}", "ID", line)
+    line = re.sub(r"\d+ (ms|seconds|minutes|hours|days)\b|\d+(\.\d+)? ?[kKMG]i?B\b", "0", line)
+    return " ".join(re.sub(r"\d+", "0", line).replace("a second", "a minute").split())
+
+
+def expect_manual(cluster, command):
+    """Every line that the manual shows after this command must be in its output, apart from the figures."""
+    blocks = re.findall(rf"^```text\n\$ {re.escape(command)}\n(.*?)^```$", MANUAL.read_text(), re.MULTILINE | re.DOTALL)
+    output = []
+
+    def is_shown():
+        time.sleep(0.3)
+        output[:] = cluster.moldau(*command.split()[1:], check=False).stdout.splitlines()
+        lines = {"", *map(without_figures, output)}
+        return any(set(map(without_figures, block.splitlines())) <= lines for block in blocks)
+    try:
+        wait_for(f"{command} prints what the manual shows", is_shown, 90)
+    finally:
+        print(command, *output, sep="\n")
+
+
+def describe(cluster, *groups):
+    time.sleep(0.3)
+    result = cluster.moldau("groups", "describe", *groups, "--output", "json", check=False)
+    return {group["group"]: group for group in json.loads(result.stdout or "[]")}
+
+
+def codes(cluster, group):
+    """None while it is not known."""
+    findings = describe(cluster, group).get(group, {}).get("findings")
+    return None if findings is None else [finding["code"] for finding in findings]
+
+
+def test_five_incidents_beside_healthy_applications(replicated):
+    cluster = replicated(settings=BROKER_SETTINGS)
+    for name, partitions in TOPICS.items():
+        cluster.create_topic(name, partitions)
+    with Applications(cluster.bootstrap) as applications:
+        applications.start_traffic()
+        healthy = applications.start_healthy()
+        transaction = applications.start_incidents()
+        unnamed = dict(INCIDENTS)
+
+        def are_all_named():
+            time.sleep(0.5)
+            output = cluster.moldau("health", check=False).stdout
+            assert not [group for group in healthy if f"group {group} " in output], output
+            for group, (code, text) in list(unnamed.items()):
+                if re.search(rf"^- warning: group {group} .*\n  .*{text}.*\n  .*\({code},", output, re.MULTILINE):
+                    del unnamed[group]
+            return not unnamed
+        try:
+            wait_for("moldau health names every cause", are_all_named, TIMEOUT_S)
+        finally:
+            print(unnamed, cluster.moldau("groups", "describe", check=False).stdout)
+
+        groups = describe(cluster)
+        assert [groups[name]["findings"] for name in healthy] == [[], [], []]
+        assert [p["status"] for name in ("audit", "nightly") for p in groups[name]["offsets"]] == [
+            "keeping_up", "no_consumer"]
+        assert groups["audit"]["offsets"][0]["lag"] == 7
+        assert [p["status"] == "stuck" for p in groups["billing"]["offsets"]] == [False, True, False]
+        assert groups["billing"]["offsets"][1]["lag_ms"] >= 10000
+        logs = "".join(broker.log() for broker in cluster.brokers.values())
+        assert re.search(r'"a group rebalances" detail="group=shipping cause=session_timeout member=shipping-2-', logs)
+        assert re.search(r'"a group has rebalanced" detail="group=shipping members=1 duration_ms=\d+"', logs)
+        metrics = [broker.metrics() for broker in cluster.brokers.values()]
+        for name in ("moldau_group_rebalances_total", 'moldau_group_rebalance_causes_total{cause="session_timeout"}',
+                     'moldau_group_rebalance_causes_total{cause="returned"}'):
+            assert sum(page[name] for page in metrics) >= 2, name
+        for command in "health", "groups describe billing", "groups describe shipping":
+            expect_manual(cluster, f"moldau {command}")
+
+        # The two steps, as they are printed.
+        output = cluster.moldau("groups", "describe", "billing").stdout
+        assert output.startswith("billing: Partition 1 of orders has been at offset 39")
+        show, skip = (shlex.split(re.search(f"{step} it: +moldau (.*)", output)[1]) for step in ("Show", "Skip"))
+        assert cluster.moldau(*show).stdout.rstrip().endswith(f"order {POISON_OFFSET}")
+        assert cluster.moldau(*skip).stdout.split()[-2:] == ["39", "40"]
+        assert describe(cluster, "billing")["billing"]["offsets"][1]["committed_offset"] == 39
+        applications.stop("billing-1", "shipping-2", "reports-1", "analytics-1")
+        cluster.moldau(*[word for word in skip if word != "--dry-run"])
+        assert describe(cluster, "billing")["billing"]["offsets"][1]["committed_offset"] == 40
+        transaction.commit_transaction(90)
+        health.wait_until_gone(cluster, *(code for code, _ in INCIDENTS.values()))
+
+
+def test_a_finding_follows_its_coordinator_and_shows_only_what_the_user_may_describe(replicated, tmp_path):
+    cluster = replicated(settings={**BROKER_SETTINGS, "group.stall.warning.ms": 2000,
+                                   "offsets.topic.num.partitions": 1})
+    cluster.create_topic("payments")
+    with Applications(cluster.bootstrap) as applications:
+        applications.start_hanging_transaction()
+        wait_for("the finding", lambda: codes(cluster, "ledger") == ["group_blocked"], TIMEOUT_S)
+        cluster.wait_in_sync("__consumer_offsets")
+        cluster.leader("__consumer_offsets").stop()
+
+        def find():
+            findings = describe(cluster, "ledger").get("ledger", {}).get("findings")
+            return findings and findings[0]["transactional_id"] == "checkout-7"
+        wait_for("the next coordinator has found it too", find, TIMEOUT_S)
+        cluster.start()
+        wait_for("the same with all brokers", find, TIMEOUT_S)
+
+        cluster.moldau("users", "set", "guest", stdin="guest-secret-1\n")
+        options = command_options(cluster.brokers[1].address)
+        settings = re.sub(r'username="[^"]*" password="[^"]*"', 'username="guest" password="guest-secret-1"',
+                          Path(options[-1]).read_text())
+        (tmp_path / "guest").write_text(settings + "\nclient.id=guest\n")
+
+        def grant(*resource, shown, hidden):
+            def is_shown():
+                time.sleep(0.3)
+                output = "".join(subprocess.run([f"{BUILD}/moldau", *words, *options[:-1], tmp_path / "guest"],
+                                                capture_output=True, text=True, timeout=120, check=False).stdout
+                                 for words in (["health"], ["groups", "describe", "ledger"]))
+                assert not [word for word in hidden if word in output], output
+                return shown in output
+            cluster.moldau("acls", "add", "--allow-principal", "User:guest", "--operation", "Describe", *resource)
+            wait_for(f"guest sees {shown}", is_shown, TIMEOUT_S)
+        grant("--cluster-resource", shown="group ledger waits", hidden=["payments", "ledger-1", "checkout-7"])
+        grant("--group", "ledger", shown="ledger-1", hidden=["of payments", "checkout-7"])
+        grant("--topic", "payments", shown="ledger: Partition 0 of payments", hidden=["checkout-7"])
+        grant("--transactional-id", "checkout-7", shown="checkout-7", hidden=[])
+
+
+def test_unread_records_near_their_retention_are_a_warning(replicated):
+    cluster = replicated(brokers=1, settings={**BROKER_SETTINGS, "group.stall.warning.ms": 1000})
+    cluster.create_topic("aged", configs={"retention.ms": 10 * 3600000})
+    cluster.create_topic("large", configs={"retention.bytes": 100000})
+    cluster.create_topic("kept", configs={"retention.ms": 10 * 3600000, "cleanup.policy": "compact"})
+    applications = Applications(cluster.bootstrap)
+    for topic, size in ("aged", 10), ("large", 10000), ("kept", 10):
+        applications.write_old(topic, [os.urandom(size) for _ in range(9)], age_s=9 * 3600)
+        applications.commit(topic, topic, 0)
+    wait_for("the findings", lambda: codes(cluster, "aged") == codes(cluster, "large") == ["group_near_retention"], 90)
+    groups = describe(cluster)
+    assert re.search(r"retention.ms allows to be deleted in \d+ minutes", groups["aged"]["findings"][0]["message"])
+    assert "about 9" in groups["large"]["findings"][0]["message"] and groups["kept"]["findings"] == []
+    assert groups["aged"]["offsets"][0]["lag_ms"] >= 9 * 3600000
+    health.wait_for_problem(cluster, "group_near_retention")
+    cluster.moldau("topics", "alter", "aged", "--config", "retention.ms=-1")
+    cluster.moldau("groups", "delete", "large")
+    health.wait_until_gone(cluster, "group_near_retention")
+
+
+def test_the_record_is_found_in_the_store_and_after_compaction():
+    cluster = TieredCluster(settings={**BROKER_SETTINGS, "group.stall.warning.ms": 1000, "log.cleaner.backoff.ms": 100})
+    try:
+        cluster.start()
+        cluster.create_tiered_topic("tiered")
+        cluster.create_topic("compacted", configs={"cleanup.policy": "compact", "segment.ms": 100,
+                                                   "min.cleanable.dirty.ratio": 0.01})
+        with Applications(cluster.bootstrap) as applications:
+            applications.write_old("tiered", [bytes(100000)] * 40, age_s=3600)
+            applications.write_old("compacted", ["a", "b", "b", "b", "c"], age_s=3600, key_of=str)
+            applications.write_old("compacted", ["d"], age_s=0, key_of=str)
+            wait_for("the compaction", lambda: "compacted-0: up to offset" in cluster.brokers[1].log(), 90)
+            wait_for("the first segment is only in the store",
+                     lambda: f"{0:020}.log" not in os.listdir(f"{cluster.brokers[1].log_dir}/tiered-0"), 90)
+            for topic, offset in ("tiered", 1), ("compacted", 3):
+                applications.commit(topic, topic, 1)
+                applications.consume(f"{topic}-1", topic, lambda *_: False)
+                wait_for("the finding", lambda topic=topic: codes(cluster, topic) == ["group_stalled"], 90)
+                group = describe(cluster, topic)[topic]
+                assert group["findings"][0]["record_offset"] == offset and group["offsets"][0]["lag_ms"] >= 3600000
+    finally:
+        cluster.finish()
+
+
+def test_a_filling_disk_is_traced_to_its_topic(replicated):
+    cluster = replicated(brokers=1, settings={"log.dirs.max.bytes": 64 << 20})
+    for name in "clicks", "orders":
+        cluster.create_topic(name)
+    cluster.moldau("produce", "orders", stdin="order\n" * 1000)
+    cluster.moldau("produce", "clicks", stdin=("x" * 99999 + "\n") * 590)
+    health.wait_for_problem(cluster, "volume_filling")
+    expect_manual(cluster, "moldau health")
+    expect_manual(cluster, "moldau topics list --sizes")
+
+
+@isolated
+def test_the_console_shows_each_incident_within_three_clicks():
+    options = [word for name, value in BROKER_SETTINGS.items() for word in ("--set", f"{name}={value}")]
+    with ControlPlane(*options, dev=True) as plane, Browser(plane) as browser:
+        wait_for("the broker", lambda: plane.run(f"{BUILD}/moldau", "health").returncode == 0)
+        for name, partitions in TOPICS.items():
+            created = plane.run(f"{BUILD}/moldau", "topics", "create", name, "--partitions", str(partitions))
+            assert created.returncode == 0, created.stderr
+
+        def open_finding(group):
+            browser.open("/")
+            browser.click("moldau dev")
+            browser.act(f"//li[@data-problem='{INCIDENTS[group][0]}'][contains(., 'group {group} ')]/a",
+                        lambda link: link.click())
+            wait_for(group, lambda: time.sleep(0.2) or re.search(INCIDENTS[group][1], browser.text(".finding")), 90)
+
+        def save_screenshot(name):
+            if directory := os.getenv("MOLDAU_SCREENSHOTS"):
+                browser.driver.save_screenshot(f"{directory}/{name}.png")
+
+        with Applications("127.0.0.1:9092") as applications:
+            applications.start_traffic()
+            healthy = applications.start_healthy()
+            applications.start_incidents()
+            browser.sign_in()
+            for group in INCIDENTS:
+                open_finding(group)
+                save_screenshot(group)
+            browser.click("Consumer groups")
+            for title in "Stuck", "Blocked", "Keeps rebalancing", "Falling behind":
+                browser.see(title, "tbody")
+            assert {row[0]: row[1] for row in browser.rows() if row[0] in healthy} == {
+                "search": "Stable", "audit": "Stable", "nightly": "Empty"}
+            save_screenshot("groups")
+
+            open_finding("billing")
+            browser.click("Show the record")
+            browser.see(f"order {POISON_OFFSET}", "tbody tr:first-child")
+            open_finding("billing")
+            browser.click("Skip it…")
+            browser.see(f"order {POISON_OFFSET}", "dialog")
+            browser.see("Stop the group's consumers first", "dialog")
+            save_screenshot("skip")
+            applications.stop("billing-1")
+            browser.click("Skip record")
+            browser.see("Skipped offset 39 of partition 1.")
+            assert "orders,1,40" in plane.run(f"{BUILD}/moldau", "groups", "export", "billing").stdout
