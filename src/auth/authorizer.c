@@ -195,6 +195,12 @@ bool authorizer_allows(const struct authorizer *a, const struct identity *who, e
 	return is_granted(a, judge(a->state, who, operation, resource, name, true));
 }
 
+bool authorizer_has_deny_acl(const struct authorizer *a, const struct identity *who, enum acl_operation operation,
+			     enum acl_resource resource, struct str name)
+{
+	return judge(a->state, who, operation, resource, name, true).denied;
+}
+
 bool authorizer_allows_some_write(const struct authorizer *a, const struct identity *who)
 {
 	const struct auth_state *s = a->state;

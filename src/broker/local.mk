@@ -23,6 +23,10 @@ src_broker_libworker_a_SOURCES += %D%/worker/api/fetch_read.c %D%/worker/api/fet
 	%D%/worker/api/fetch_fillers.c %D%/worker/api/fetch_fillers.h
 src_broker_libworker_a_SOURCES += %D%/worker/away.c %D%/worker/away.h %D%/worker/refusals.c %D%/worker/refusals.h
 src_broker_libworker_a_SOURCES += %D%/worker/stuck_client.c %D%/worker/stuck_client.h
+src_broker_libworker_a_SOURCES += %D%/worker/traffic/gather.c %D%/worker/traffic/ledger.c %D%/worker/traffic/ledger.h \
+	%D%/worker/traffic/reasons.c %D%/worker/traffic/reasons.h %D%/worker/traffic/report.c \
+	%D%/worker/traffic/report.h %D%/worker/traffic/summary.c %D%/worker/traffic/summary.h \
+	%D%/worker/traffic/traffic.c %D%/worker/traffic/traffic.h %D%/worker/traffic/window.h
 WORKER_LIBS = src/broker/libworker.a $(TIER_CLIENT_LIBS) $(AUTH_LIBS)
 # How workers and the groups process read tiered data.
 noinst_LIBRARIES += src/broker/libtierclient.a

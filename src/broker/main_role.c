@@ -110,6 +110,8 @@ static void handed_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_
 		worker_adopt(&r->run.env, fd, frame[0]);
 	else if (fd >= 0)
 		close(fd);
+	else if (len > 1)
+		worker_report_traffic(&r->run.env, c, frame, len);
 	r->run.env.net->calls->frame_free(r->run.env.net, frame);
 }
 
@@ -144,7 +146,7 @@ static void on_handed(void *ctx, int fd)
 	struct child *r = ctx;
 	struct net_conn *c;
 
-	must(r->run.env.net->calls->adopt(r->run.env.net, fd, &handed_events, r, 16, &c) == OK);
+	must(r->run.env.net->calls->adopt(r->run.env.net, fd, &handed_events, r, WORKER_PEER_FRAME_MAX, &c) == OK);
 }
 
 static uint32_t conns_of(struct child *r, int worker)

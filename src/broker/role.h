@@ -100,6 +100,9 @@ void mirror_wake(struct role_env *env);
 
 /* Worker: a client connection was accepted by, or handed to, this worker. */
 void worker_adopt(struct role_env *env, int fd, int listener_idx);
+/* Worker: another worker asks, on worker-<n>.sock, for this one's part of a DescribeTraffic response. */
+#define WORKER_PEER_FRAME_MAX 1024
+void worker_report_traffic(struct role_env *env, struct net_conn *nc, const uint8_t *frame, uint32_t len);
 /* Another process of this broker connected (to <role>.sock in run_dir); fd is the role's now. */
 void agent_peer(struct role_env *env, int fd);
 void groups_peer(struct role_env *env, int fd);

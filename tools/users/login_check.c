@@ -68,7 +68,7 @@ static int call_broker(struct attempt *attempt, struct str host, uint16_t port, 
 		net = net_os_new(loop, UINT64_C(4) * RESPONSE_BYTES_MAX);
 	}
 	struct kafka_client *client = kafka_client_new(&(struct kafka_client_options){
-		.net = net, .loop = loop_os_port(loop), .clock = clock_os(), .client_id = "moldau",
+		.net = net, .loop = loop_os_port(loop), .clock = clock_os(), .client_id = "moldau-login-check",
 		.response_bytes_max = RESPONSE_BYTES_MAX, .security = &security, .security_ctx = attempt }, host, port);
 
 	(void)signal(SIGPIPE, SIG_IGN);		/* OpenSSL writes without MSG_NOSIGNAL */

@@ -5,6 +5,7 @@
 
 #include "base/crc32c.h"
 #include "broker/security.h"
+#include "broker/worker/traffic/reasons.h"
 #include "broker/worker/worker.h"
 
 #define LOG_EVERY_US 1000000
@@ -14,6 +15,7 @@ static void refused(struct worker *w, const char *setting, const char *peer)
 	uint64_t now = worker_now_us(w);
 
 	count_add(w, COUNT_CONNECTIONS_REFUSED, 1);
+	reasons_note_limit(w, peer, setting);
 	if (w->refused_log_us && now - w->refused_log_us < LOG_EVERY_US)
 		return;
 	w->refused_log_us = now;

@@ -9,6 +9,7 @@
 #include "broker/limit.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/guard.h"
+#include "broker/worker/traffic/reasons.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 #include "wire/wire.h"
@@ -134,6 +135,7 @@ static void conn_free(struct conn *c)
 	if (c->next)
 		c->next->prev = c->prev;
 	w->conns_n--;
+	traffic_end_connection(c);
 	admit_give(w, &c->admit);
 	session_release(&c->session);
 	refusals_release(&c->refusals);
@@ -255,6 +257,7 @@ static void first_end(struct conn *c)
 		c->last = NULL;
 	c->reqs--;
 	c->used_us = worker_now_us(c->w);
+	traffic_end_request(q, c->used_us);
 	if (q->committed_us != 0)
 		latency_observe(c->w->counters, LATENCY_RESPONSE, c->used_us - q->committed_us);
 	if (q->reply && !c->closing)
@@ -470,6 +473,7 @@ static void conn_take(struct conn *c, uint8_t *frame, uint32_t len)
 	bool versions = api && api->key == API_KEY_API_VERSIONS;
 
 	if (!known && !versions) {	/* trap 6 */
+		reasons_note_version(c, h.client_id, api ? api->name : NULL, h.version);
 		refuse(c, frame);
 		return;
 	}
@@ -582,16 +586,25 @@ static bool on_short(void *user, struct net_conn *nc, uint64_t *ret_bytes)
 	return worker_now_us(c->w) - c->used_us >= WAITS_US;
 }
 
+static bool on_odd_length(void *user, struct net_conn *nc, uint32_t length)
+{
+	(void)nc;
+	reasons_note_frame_length(user, length);
+	return false;
+}
+
 static void on_close(void *user, struct net_conn *nc, int err)
 {
 	struct conn *c = user;
+	const struct net_calls *net = c->w->env->net->calls;
 
-	(void)nc;
 	(void)err;
 	if (c->refused) {
 		mem_free(c);
 		return;
 	}
+	if (net->tls_error && net->tls_error(nc))
+		reasons_note_tls(c, net->tls_error(nc));
 	c->closing = true;
 	c->nc = NULL;
 	while (c->first) {
@@ -614,7 +627,7 @@ void conn_adopt(struct worker *w, int fd, int listener)
 {
 	static const struct net_events events = {
 		.on_frame = on_frame, .on_drained = on_drained, .on_close = on_close, .on_gone = on_gone,
-		.on_short = on_short,
+		.on_short = on_short, .on_odd_length = on_odd_length,
 	};
 	struct conn *c = mem_alloc(sizeof *c);
 

@@ -39,6 +39,7 @@
 #include "broker/worker/refusals.h"
 #include "broker/worker/session.h"
 #include "broker/worker/stuck_client.h"
+#include "broker/worker/traffic/traffic.h"
 #include "broker/worker/wait.h"
 #include "io/net.h"
 
@@ -70,6 +71,7 @@ struct conn {
 	uint64_t used_us;		/* last frame or answer */
 	struct admit admit;
 	struct stuck_client stuck;
+	struct conn_traffic traffic;
 	bool muted;			/* the port delivers no frame */
 	bool closing;			/* close() was called: nothing is taken any more */
 	bool refused;			/* by a limit of connections: it is in no list */

@@ -422,8 +422,7 @@ static int32_t java_hash(const uint8_t *p, size_t len)
 	return (int32_t)h;
 }
 
-/* The group id is the first field of every request about one group. */
-static struct str first_string(const struct req *q)
+struct str relay_first_string(const struct req *q)
 {
 	const uint8_t *p = q->body, *end = p + q->body_len;
 	uint32_t n = 0;
@@ -449,12 +448,12 @@ static struct str first_string(const struct req *q)
 
 bool relay_names_transaction(const struct req *q)
 {
-	return q->api->key == KAFKA_INIT_PRODUCER_ID && first_string(q).len >= 0;
+	return q->api->key == KAFKA_INIT_PRODUCER_ID && relay_first_string(q).len >= 0;
 }
 
 struct relay *relay_route(struct worker *w, struct req *q)
 {
-	struct str group = w->env->groups > 1 ? first_string(q) : STR_NULL;
+	struct str group = w->env->groups > 1 ? relay_first_string(q) : STR_NULL;
 
 	if (group.len <= 0)
 		return w->groups[0];

@@ -27,6 +27,8 @@ void relay_request(struct relay *r, struct req *q);
  * the groups process goes to txn_verify_on_response(). Waits for the
  * peer if it is not connected (yet); false: too many wait already. */
 bool relay_own(struct relay *r, const uint8_t *frame, uint32_t len);
+/* The first field of the body, which is the group id in every request about one group. Null: it is cut off. */
+struct str relay_first_string(const struct req *q);
 /* Whether an InitProducerId request has a transactional id: then the transaction coordinator serves it. */
 bool relay_names_transaction(const struct req *q);
 /* The coordinator process that owns the group of a request. */

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "broker/security.h"
 #include "broker/worker/throttle.h"
+#include "broker/worker/traffic/reasons.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -116,8 +117,9 @@ static bool map_certificate(struct conn *c, const char *subject, struct buf *nam
 	return ok && !str_is(str_of_bytes(bytes_of_buf(name)), ANONYMOUS);
 }
 
-static bool establish_without_sasl(struct conn *c)
+static bool establish_without_sasl(struct req *q)
 {
+	struct conn *c = q->conn;
 	const char *subject = c->w->env->net->calls->subject(c->nc);
 	struct buf name;
 
@@ -133,6 +135,7 @@ static bool establish_without_sasl(struct conn *c)
 		session_log(c, "no rule of ssl.principal.mapping.rules gives a name for the certificate", subject,
 			    subject[0] ? NULL : "It has no subject. Add a SAN: rule for its subjectAltName.");
 		audit_refused_login(c, "Certificate:", str_of(subject));
+		reasons_note_login(q, str_of(subject), NULL, "no rule gives a name for it");
 	}
 	buf_release(&name);
 	return ok;
@@ -262,7 +265,7 @@ bool session_permits(struct req *q)
 		return false;
 	if (s->over_limit && s->phase == SESSION_NEW)
 		return key == KAFKA_API_VERSIONS || key == KAFKA_SASL_HANDSHAKE;
-	if (s->phase == SESSION_NEW && !listener_of(c)->sasl && !establish_without_sasl(c))
+	if (s->phase == SESSION_NEW && !listener_of(c)->sasl && !establish_without_sasl(q))
 		return false;
 	if (s->phase == SESSION_EXCHANGE || s->phase == SESSION_BARE_EXCHANGE)
 		return key == KAFKA_SASL_AUTHENTICATE;
@@ -272,9 +275,11 @@ bool session_permits(struct req *q)
 		return true;
 	if (s->logged_in) {
 		session_log(c, "a connection is closed because its session has expired", s->names, NULL);
+		reasons_note_expired_session(q);
 		return false;
 	}
 	count_add(q->w, COUNT_LOGINS_FAILED, 1);
+	reasons_note_missing_login(q);
 	session_log(c, "a request came before the SASL login", q->api->name,
 		    "Set the client's security.protocol to this listener's protocol.");
 	return false;
@@ -329,7 +334,10 @@ void api_sasl_handshake(struct req *q)
 		text_str(&t, m->mechanism);
 		count_add(q->w, COUNT_LOGINS_FAILED, 1);
 		session_log(c, "a client asked for a SASL mechanism that is not enabled", name, NULL);
+		reasons_note_mechanism(q, m->mechanism, offered, r.mechanisms_n);
 		q->close = true;
+	} else if (q->w->env->security && !listener_of(c)->sasl && !c->session.logged_in) {
+		reasons_note_needless_login(q);
 	}
 	req_answer(q, &wire_sasl_handshake_response, &r);
 }
@@ -389,6 +397,8 @@ static void refuse_login(struct req *q, const struct sasl_server *exchange, cons
 	count_add(q->w, COUNT_LOGINS_FAILED, 1);
 	session_log(q->conn, "a login was refused", what, NULL);
 	audit_refused_login(q->conn, "User:", str_of_bytes(bytes_of_buf(&exchange->name)));
+	reasons_note_login(q, str_of_bytes(bytes_of_buf(&exchange->name)), sasl_mechanism_name(exchange->mechanism),
+			   why);
 	q->timer.fire = on_failure_delay_over;
 	wait_timer_set(&q->w->waits, &q->timer,
 		       worker_now_us(q->w) + (uint64_t)q->w->env->security->settings.failed_login_delay_ms * 1000);
@@ -449,6 +459,8 @@ static void finish_login(struct req *q, struct sasl_server *exchange, enum sasl_
 	if (lifetime_ms > 0)
 		c->session.deadline_us = worker_now_us(q->w) + (uint64_t)lifetime_ms * 1000;
 	count_add(q->w, COUNT_LOGINS, 1);
+	if (c->software[0] && !bare)	/* Java's client names its software only after the login */
+		traffic_identify(q);
 	free_exchange(exchange);
 	send_token(q, bare, token, lifetime_ms);
 }

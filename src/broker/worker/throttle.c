@@ -3,6 +3,7 @@
 
 #include "base/strings.h"
 #include "broker/security.h"
+#include "broker/worker/traffic/reasons.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 
@@ -77,6 +78,7 @@ bool throttle_admits_connection(struct conn *c)
 	if (limit.rate <= 0 || quota_try_charge(security_quota_table(env), limit, 1, worker_now_us(c->w)))
 		return true;
 	count_add(c->w, COUNT_CONNECTIONS_REFUSED, 1);
+	reasons_note_limit(c->w, env->net->calls->peer(c->nc), "its quota connection_creation_rate is reached");
 	session_log(c, "connections are refused", "connection_creation_rate is reached", NULL);
 	return false;
 }

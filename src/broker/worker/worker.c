@@ -11,6 +11,7 @@
 #include "broker/limit.h"
 #include "broker/tier_client/tier_client.h"
 #include "broker/worker/relay.h"
+#include "broker/worker/traffic/ledger.h"
 #include "broker/worker/txn_verify.h"
 #include "wire/codec.h"
 #include "wire/kafka_api.h"
@@ -88,6 +89,7 @@ void worker_image(struct worker *w)
 	size_t most = DECODED_MIN + DECODED_EACH * ((size_t)part_slots_end(env->table) + image_topics(im));
 	w->decoded_max = most < DECODED_MAX ? most : DECODED_MAX;
 	w->arena_max = w->decoded_max + ANSWER_EACH * image_parts(im);
+	ledger_reserve_slots(w->ledger, part_slots_end(env->table));
 	replace_image(w, im);
 	update_metadata_hold(w);
 	if (!w->ready) {
@@ -111,7 +113,8 @@ static void behind_refresh(struct worker *w)
 
 static void beat(struct worker *w)
 {
-	bell_beat(w->env->bells, worker_now_us(w) / 1000);
+	w->beat_us = worker_now_us(w);
+	bell_beat(w->env->bells, w->beat_us / 1000);
 }
 
 static int on_turn(void *ctx)
@@ -275,6 +278,7 @@ int worker_start(struct role_env *env)
 	w->codec = codec_new(&CODEC_LIMITS);
 	w->work_codec = codec_new(&CODEC_LIMITS);
 	w->sessions = fetch_cache_new(w->conf.fetch_sessions, &env->rng, &w->waits);
+	w->ledger = ledger_new();
 	admit_init(w);
 	w->agent = relay_new(w, "agent", FORWARD_AGENT_MAX);
 	w->mirror = relay_new(w, "mirror", FORWARD_AGENT_MAX);
@@ -320,6 +324,7 @@ void worker_free(struct role_env *env)
 	}
 	reply_spares_free(w);
 	arena_release(&w->guard_arena);
+	ledger_free(w->ledger);
 	mem_free(w->append_v);
 	mem_free(w);
 	env->role = NULL;

@@ -26,6 +26,7 @@
 struct codec;
 struct fetch;
 struct fetch_cache;
+struct ledger;
 struct part_batch;
 struct relay;
 struct tier_client;
@@ -87,9 +88,12 @@ struct worker {
 	struct fetch_cache *sessions;
 	struct creating creating[WORKER_CREATING];
 	unsigned ticks;
+	uint64_t beat_us;		/* the end of the last turn: a time that costs no reading of the clock */
 	struct relay *agent, *mirror;
 	struct relay *groups[PROC_GROUPS_MAX];
 	struct tier_client *tier;
+	struct ledger *ledger;		/* traffic/ledger.h */
+	uint32_t gatherings;		/* DescribeTraffic requests that wait for other workers */
 	struct verification *verifications;	/* txn_verify.c; those that are not sent yet come first */
 	uint32_t verification_correlation;
 	struct loop_timer tick;		/* heartbeat, image, retries of what was parked on a lock */

@@ -31,6 +31,7 @@ static void (*handler(int16_t key))(struct req *q)
 	case API_KEY_DESCRIBE_PRODUCERS: return api_describe_producers;
 	case KAFKA_ALTER_REPLICA_LOG_DIRS: return api_alter_replica_log_dirs;
 	case API_KEY_DESCRIBE_TOPIC_PARTITIONS: return api_describe_topic_partitions;
+	case KAFKA_DESCRIBE_TRAFFIC: return api_describe_traffic;
 	case KAFKA_SASL_HANDSHAKE: return api_sasl_handshake;
 	case KAFKA_SASL_AUTHENTICATE: return api_sasl_authenticate;
 	case KAFKA_DESCRIBE_ACLS:
@@ -81,6 +82,7 @@ static bool may_be_stale(const struct kafka_api *api)
 	case KAFKA_FETCH:
 	case KAFKA_PRODUCE:
 	case KAFKA_DESCRIBE_PROBLEMS:
+	case KAFKA_DESCRIBE_TRAFFIC:
 	case KAFKA_DESCRIBE_QUORUM:
 	case KAFKA_DESCRIBE_LOG_DIRS:
 		return false;
@@ -126,6 +128,7 @@ void api_dispatch(struct req *q)
 		req_close(q);
 		return;
 	}
+	traffic_begin_request(q);
 	struct throttle_timer timer = throttle_begin(q);
 
 	audit_begin(q);

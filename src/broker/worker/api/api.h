@@ -75,6 +75,7 @@ void api_offset_for_leader_epoch(struct req *q);
 void api_metadata(struct req *q);
 void api_versions(struct req *q);
 void api_describe_log_dirs(struct req *q);
+void api_describe_traffic(struct req *q);
 void api_describe_cluster(struct req *q);
 void api_describe_security(struct req *q);
 void api_delete_records(struct req *q);

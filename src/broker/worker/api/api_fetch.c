@@ -283,6 +283,18 @@ static void count_outcomes(const struct fetch *f)
 	}
 }
 
+static void count_traffic(const struct fetch *f, uint64_t now_us)
+{
+	for (uint32_t i = 0; i < f->n && f->replica_id < 0; i++) {
+		const struct fetch_got *got = &f->got[i];
+		const struct partition_outcome outcome = {
+			.slot = got->slot, .topic_id = &got->topic_id, .bytes = got->range.len, .error = got->error,
+		};
+
+		traffic_count_read(f->q, &outcome, now_us);
+	}
+}
+
 static void finish(struct fetch *f)
 {
 	struct req *q = f->q;
@@ -307,6 +319,7 @@ static void finish(struct fetch *f)
 	session_answer(f, &a);
 	plan_pause(f);
 	count_outcomes(f);
+	count_traffic(f, w->beat_us);
 	for (uint32_t i = 0; i < f->n; i++) {
 		if (f->got[i].error != KAFKA_NONE)
 			count_add(w, COUNT_FETCH_FAILED, 1);

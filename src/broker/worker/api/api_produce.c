@@ -19,6 +19,7 @@
 #include "broker/part_conf.h"
 #include "broker/worker/api/produce_check.h"
 #include "broker/worker/api/replication.h"
+#include "broker/worker/traffic/reasons.h"
 #include "broker/worker/worker.h"
 #include "ipc/replica_traffic.h"
 #include "ipc/topic_traffic.h"
@@ -38,6 +39,7 @@ struct part_op {			/* one partition of one request */
 	struct produce_checked checked;
 	struct batch_position position;
 	struct uuid known_topic;	/* zero if the topic does not exist */
+	uint32_t known_slot;		/* PART_SLOT_NONE if this broker has no replica */
 	uint32_t slot;
 	uint32_t sent;			/* bytes */
 	int32_t index;
@@ -165,6 +167,19 @@ static void observe_stages(const struct produce *op, uint64_t now_us)
 	q->committed_us = now_us;
 }
 
+static void count_traffic(const struct part_op *p, uint64_t now_us)
+{
+	struct partition_outcome outcome = { .slot = p->known_slot, .topic_id = &p->known_topic, .error = p->error };
+
+	if (p->error == KAFKA_NONE) {
+		outcome.bytes = p->checked.bytes;
+		outcome.records = p->a.batch.records;
+	} else {
+		reasons_note_batch(p->op->q, &p->known_topic, p->error, p->checked.message, p->sent);
+	}
+	traffic_count_write(p->op->q, &outcome, now_us);
+}
+
 static void count_outcomes(const struct produce *op, uint64_t now_us)
 {
 	struct req *q = op->q;
@@ -175,6 +190,7 @@ static void count_outcomes(const struct produce *op, uint64_t now_us)
 
 		written_us = p->a.ended_us > written_us ? p->a.ended_us : written_us;
 		tally_error(q->w->counters, TALLY_PRODUCE_ERRORS, p->error);
+		count_traffic(p, now_us);
 		if (uuid_is_zero(&p->known_topic))
 			continue;
 		traffic_add(q->w->env->bells, &p->known_topic, TRAFFIC_PRODUCES, 1);
@@ -500,8 +516,10 @@ static bool find_place(struct part_op *p, struct str name, const struct uuid *id
 	struct req *q = p->op->q;
 
 	api_find(q->w, name, id, p->index, -1, place);
-	if (place->known)
+	if (place->known) {
 		p->known_topic = place->topic.id;
+		p->known_slot = place->part.slot;
+	}
 	if (place->known && internal_refused(q, &place->topic))
 		place->error = KAFKA_INVALID_TOPIC_EXCEPTION;
 	if (place->error == KAFKA_NOT_LEADER_OR_FOLLOWER && place->known) {
@@ -657,7 +675,7 @@ static struct produce *make(struct req *q, struct produce_request *m)
 			*p = (struct part_op){
 				.op = op, .index = m->topic_data[t].partition_data[i].index,
 				.base_offset = -1, .append_time_ms = -1, .log_start = -1,
-				.leader = -1, .leader_epoch = -1,
+				.leader = -1, .leader_epoch = -1, .known_slot = PART_SLOT_NONE,
 			};
 	return op;
 }

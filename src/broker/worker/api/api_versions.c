@@ -6,6 +6,7 @@
  */
 #include <stdio.h>
 
+#include "base/strings.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
@@ -121,6 +122,9 @@ void api_versions(struct req *q)
 	if (a.error_code == KAFKA_NONE && q->version >= 3 && q->conn)
 		snprintf(q->conn->software, sizeof q->conn->software, "%.*s %.*s", m->client_software_name.len,
 			 m->client_software_name.p, m->client_software_version.len, m->client_software_version.p);
+	/* Where a broker may log in without SASL being required, its next request decides who it is. */
+	if (q->conn && q->conn->software[0] && !str_has_prefix(q->client_id, STR("moldau-")))
+		traffic_identify(q);
 	if (a.error_code != KAFKA_NONE || (fill_apis(q, &a) && fill_features(q, &a)))
 		req_answer(q, &wire_api_versions_response, &a);
 	else

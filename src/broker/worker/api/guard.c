@@ -6,6 +6,7 @@
 #include "broker/security.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/guard_rules.h"
+#include "broker/worker/traffic/reasons.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -79,6 +80,7 @@ static void log_denial(struct req *q, enum acl_operation operation, enum acl_res
 	text_add(&t, ":");
 	text_str(&t, name);
 	count_add(q->w, COUNT_DENIED, 1);
+	reasons_note_denial(q, operation, resource, name);
 	session_log(q->conn, "access was denied", what, NULL);
 	if (!q->audit)			/* otherwise the line of the change says it */
 		audit_event(q->conn, STR_NULL, q->api->name,

@@ -1,0 +1,328 @@
+/* reasons.c - see reasons.h. */
+#include "broker/worker/traffic/reasons.h"
+
+#include <stdio.h>
+
+#include "base/text.h"
+#include "broker/security.h"
+#include "broker/worker/traffic/ledger.h"
+#include "broker/worker/worker.h"
+#include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
+
+#define LOGIN_CHECK_CLIENT_ID "moldau-login-check"
+#define SET(field, ...) snprintf(field, sizeof(field), __VA_ARGS__)
+
+/* A request that waits may have given up its frame, and with it its client id. */
+static void begin(struct ledger_refusal *r, const char *kind, const struct conn *c, struct str client_id)
+{
+	*r = (struct ledger_refusal){ .kind = kind };
+	if (c->traffic.client)
+		r->who = c->traffic.client->who;
+	else
+		ledger_set_who(&r->who, c->session.identity.principal, c->w->env->net->calls->peer(c->nc), client_id);
+}
+
+static void note(struct worker *w, const struct ledger_refusal *r)
+{
+	ledger_note_refusal(w->ledger, r, worker_now_us(w));
+}
+
+static const char *listener_name(const struct conn *c)
+{
+	return c->w->env->listeners[c->listener].name;
+}
+
+static const char *listener_protocol(const struct conn *c)
+{
+	return c->w->env->listeners[c->listener].protocol;
+}
+
+/* ---- permissions ---- */
+
+/* Whether single quotes make one word of it in every shell, and a terminal shows it as it is. */
+static bool can_be_quoted(struct str s)
+{
+	for (int32_t i = 0; i < s.len; i++)
+		if ((uint8_t)s.p[i] < ' ' || (uint8_t)s.p[i] > '~' || s.p[i] == '\'' || s.p[i] == '\\')
+			return false;
+	return s.len > 0 && s.len <= LEDGER_NAME_BYTES;
+}
+
+static void add_shell_word(struct text *t, struct str s)
+{
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:@/";
+	const char *quote = "";
+
+	for (int32_t i = 0; i < s.len; i++)
+		if (!strchr(plain, s.p[i]))
+			quote = "'";
+	text_add(t, quote);
+	text_str(t, s);
+	text_add(t, quote);
+}
+
+/* The client chooses the name. With a wildcard, it would have the administrator grant it everything. */
+static void write_grant(struct ledger_refusal *r, struct str principal, enum acl_operation operation,
+			enum acl_resource resource, struct str name)
+{
+	static const char *const options[] = {
+		[ACL_TOPIC] = " --topic ",
+		[ACL_GROUP] = " --group ",
+		[ACL_TRANSACTIONAL_ID] = " --transactional-id ",
+	};
+	struct text t = text_open(r->command, sizeof r->command);
+
+	if (!can_be_quoted(principal) || !can_be_quoted(name) || str_is(name, "*") || str_is(principal, "User:*"))
+		return;
+	text_add(&t, "moldau acls add --allow-principal ");
+	add_shell_word(&t, principal);
+	text_add(&t, " --operation ");
+	text_add(&t, acl_operation_name((int)operation));
+	if (resource == ACL_CLUSTER) {
+		text_add(&t, " --cluster-resource");
+		return;
+	}
+	text_add(&t, options[resource]);
+	add_shell_word(&t, name);
+}
+
+/* Clients ask for metadata and for their coordinator first, so Describe is mostly the first of two that are missing. */
+static const char *advise_on_acl(enum acl_operation operation, enum acl_resource resource)
+{
+	if (operation == ACL_DESCRIBE && resource == ACL_TOPIC)
+		return "No ACL allows it. For a producer grant Write instead, and for a consumer Read; "
+		       "both include Describe.";
+	if (operation == ACL_DESCRIBE && resource == ACL_GROUP)
+		return "No ACL allows it. For a consumer grant Read instead, which includes Describe.";
+	if (operation == ACL_DESCRIBE && resource == ACL_TRANSACTIONAL_ID)
+		return "No ACL allows it. For a producer grant Write instead, which includes Describe.";
+	if (operation == ACL_CREATE && resource == ACL_TOPIC)
+		return "No ACL allows it. If the client does not create its topics itself, create the topic "
+		       "or correct its name.";
+	if (operation == ACL_IDEMPOTENT_WRITE)
+		return "It may write to no topic. Grant it Write on its topic, which is enough.";
+	return "No ACL allows it.";
+}
+
+static void advise_on_denial(struct ledger_refusal *r, const struct req *q, enum acl_operation operation,
+			     enum acl_resource resource, struct str name)
+{
+	const struct identity *who = &q->conn->session.identity;
+	const char *action = authorizer_iam_action(operation, resource);
+
+	if (operation == ACL_CLUSTER_ACTION) {
+		SET(r->advice, "Only brokers may send this %s request.", q->api->name);
+	} else if (who->kind == IDENTITY_READER) {
+		SET(r->advice, "A replicator may only read.");
+	} else if (who->kind == IDENTITY_ACCESS_KEY) {
+		SET(r->advice, "ACLs do not apply to an access key. Its policy must allow %s.",
+		    action ? action : "this");
+	} else if (authorizer_has_deny_acl(&q->w->env->security->authorizer, who, operation, resource, name)) {
+		SET(r->advice, "A Deny ACL forbids it, whatever other ACLs allow. `moldau acls list` shows it.");
+	} else {
+		SET(r->advice, "%s", advise_on_acl(operation, resource));
+		if (operation != ACL_IDEMPOTENT_WRITE)
+			write_grant(r, who->principal, operation, resource, name);
+	}
+}
+
+void reasons_note_denial(const struct req *q, enum acl_operation operation, enum acl_resource resource, struct str name)
+{
+	static const char *const kinds[] = {
+		[ACL_TOPIC] = "topic",
+		[ACL_GROUP] = "group",
+		[ACL_TRANSACTIONAL_ID] = "transactional id",
+	};
+	const char *operation_name = acl_operation_name((int)operation);
+	struct ledger_client *client = q->conn->traffic.client;
+	struct ledger_refusal r;
+
+	if (client)
+		window_advance(&client->window, q->start_us)[COUNTED_ERRORS]++;
+	begin(&r, "acl", q->conn, q->client_id);
+	if (resource == ACL_CLUSTER) {
+		SET(r.message, "It lacks the permission %s on the cluster.", operation_name);
+	} else if (name.len > LEDGER_NAME_BYTES || name.len <= 0) {
+		/* The ACLs, which say who may see this, cannot be applied to a part of a name. */
+		SET(r.message, "It lacks the permission %s on a %s whose name has %d bytes.", operation_name,
+		    kinds[resource], name.len > 0 ? name.len : 0);
+	} else {
+		r.resource = (int)resource;
+		ledger_set_name(&r.name, name);
+		SET(r.message, "It lacks the permission %s on %s %.*s.", operation_name, kinds[resource], name.len,
+		    name.p);
+	}
+	advise_on_denial(&r, q, operation, resource, name);
+	note(q->w, &r);
+}
+
+/* ---- logins ---- */
+
+void reasons_note_login(const struct req *q, struct str user, const char *mechanism, const char *why)
+{
+	char principal[2 * LEDGER_NAME_BYTES];
+	struct text t = text_open(principal, sizeof principal);
+	struct ledger_refusal r;
+
+	begin(&r, "login", q->conn, q->client_id);
+	/* `moldau users create` tries a new user's login until every broker knows the user. */
+	r.may_be_harmless = str_is(q->client_id, LOGIN_CHECK_CLIENT_ID);
+	if (user.len > 0) {
+		text_add(&t, mechanism ? "User:" : "Certificate:");
+		text_str(&t, user);
+		ledger_set_name(&r.who.principal, (struct str){ principal, (int32_t)t.len });
+	}
+	SET(r.message, "Its login with %s failed: %s.", mechanism ? mechanism : "a certificate", why);
+	SET(r.advice, "%s", mechanism ? "Check the client's credentials and sasl.mechanism." :
+					"Check ssl.principal.mapping.rules.");
+	note(q->w, &r);
+}
+
+void reasons_note_mechanism(const struct req *q, struct str asked, const struct str *offered, int32_t offered_n)
+{
+	struct ledger_refusal r;
+
+	begin(&r, "login", q->conn, q->client_id);
+	struct text t = text_open(r.advice, sizeof r.advice);
+
+	SET(r.message, "It asked for the SASL mechanism %.*s, which listener %s does not offer.",
+	    asked.len < 40 ? asked.len : 40, asked.len > 0 ? asked.p : "", listener_name(q->conn));
+	for (int32_t i = 0; i < offered_n; i++) {
+		text_add(&t, i == 0 ? "Set the client's sasl.mechanism to " : " or ");
+		text_str(&t, offered[i]);
+	}
+	text_add(&t, offered_n > 0 ? "." : "");
+	note(q->w, &r);
+}
+
+void reasons_note_missing_login(const struct req *q)
+{
+	struct ledger_refusal r;
+
+	begin(&r, "login", q->conn, q->client_id);
+	SET(r.message, "It sent a request without the SASL login that listener %s needs.", listener_name(q->conn));
+	SET(r.advice, "Set the client's security.protocol to %s.", listener_protocol(q->conn));
+	note(q->w, &r);
+}
+
+void reasons_note_needless_login(const struct req *q)
+{
+	struct ledger_refusal r;
+
+	begin(&r, "login", q->conn, q->client_id);
+	SET(r.message, "It tried to log in on listener %s, which has no SASL.", listener_name(q->conn));
+	SET(r.advice, "Check the client's port. This one is for security.protocol=%s.", listener_protocol(q->conn));
+	note(q->w, &r);
+}
+
+void reasons_note_expired_session(const struct req *q)
+{
+	struct ledger_refusal r;
+
+	begin(&r, "login", q->conn, q->client_id);
+	SET(r.message, "Its connection was closed, because its session had expired.");
+	SET(r.advice, "The client did not log in again in time. Old clients cannot; they reconnect.");
+	note(q->w, &r);
+}
+
+/* ---- connections ---- */
+
+void reasons_note_tls(const struct conn *c, const char *why)
+{
+	struct ledger_refusal r;
+
+	begin(&r, "tls", c, STR(""));
+	/* Healthy clients drop a bootstrap connection that they no longer need. But so do some that
+	 * distrust the CA. */
+	r.may_be_harmless = strstr(why, "closed the connection") != NULL;
+	SET(r.message, "Its TLS handshake on listener %s failed: %s.", listener_name(c), why);
+	SET(r.advice, "The client needs security.protocol=%s, must trust the cluster's CA, and must use a host name "
+		      "that the broker's certificate has. Its own certificate, if any, must be from a trusted CA.",
+	    listener_protocol(c));
+	note(c->w, &r);
+}
+
+void reasons_note_frame_length(const struct conn *c, uint32_t length)
+{
+	struct ledger_refusal r;
+
+	if (c->session.phase == SESSION_EXCHANGE) {
+		begin(&r, "login", c, STR(""));
+		SET(r.message, "A message of its login was too large for listener %s.", listener_name(c));
+		SET(r.advice, "The last one had %u bytes. Use a smaller token, or raise sasl.server.max.receive.size.",
+		    length);
+	} else if (c->traffic.is_identified || c->session.logged_in) {
+		begin(&r, "size", c, STR(""));
+		SET(r.message, "It sent a request above the %u bytes of socket.request.max.bytes.",
+		    c->w->conf.max_frame);
+		SET(r.advice, "The last one had %u bytes. Lower the client's max.request.size.", length);
+	} else {
+		begin(&r, "protocol", c, STR(""));
+		SET(r.message, "It speaks %s to listener %s.",
+		    length >> 16 == NET_TLS_LENGTH ? "TLS" : "something other than Kafka's protocol", listener_name(c));
+		SET(r.advice, "Check the client's port. This one is for security.protocol=%s.", listener_protocol(c));
+	}
+	note(c->w, &r);
+}
+
+void reasons_note_version(const struct conn *c, struct str client_id, const char *api, int16_t version)
+{
+	struct ledger_refusal r;
+
+	begin(&r, "protocol", c, client_id);
+	if (api)
+		SET(r.message, "It sent version %d of %s, which this broker does not serve.", version, api);
+	else
+		SET(r.message, "It sent a request of a kind that this broker does not know.");
+	SET(r.advice, "Let the client negotiate its versions, or upgrade it.");
+	note(c->w, &r);
+}
+
+void reasons_note_limit(struct worker *w, const char *address, const char *why)
+{
+	struct ledger_refusal r = { .kind = "limit" };
+
+	ledger_set_who(&r.who, STR(""), address, STR(""));
+	SET(r.message, "Its connection was refused: %s.", why);
+	SET(r.advice, "`moldau clients` shows who holds the connections. Close some, or raise the limit.");
+	note(w, &r);
+}
+
+/* ---- records and quotas ---- */
+
+void reasons_note_batch(const struct req *q, const struct uuid *topic_id, int16_t error, const char *why,
+			uint32_t bytes)
+{
+	struct ledger_refusal r;
+	struct image_topic topic;
+
+	if (!q->conn || kafka_error_retriable(error) || !image_topic_by_id(q->w->im, topic_id, &topic))
+		return;
+	bool is_too_large = error == KAFKA_MESSAGE_TOO_LARGE && bytes > topic.conf.max_message_bytes;
+
+	begin(&r, is_too_large ? "size" : "record", q->conn, q->client_id);
+	r.resource = ACL_TOPIC;
+	ledger_set_name(&r.name, topic.name);
+	if (is_too_large) {
+		SET(r.message, "It sent a batch above the %lld bytes of max.message.bytes to topic %.*s.",
+		    (long long)topic.conf.max_message_bytes, topic.name.len, topic.name.p);
+		SET(r.advice, "The last one had %u bytes. Send smaller records or batches, or raise the topic's limit.",
+		    bytes);
+	} else {
+		SET(r.message, "Its batch for topic %.*s was refused with %s: %s", topic.name.len, topic.name.p,
+		    kafka_error_name(error), why ? why : kafka_error_text(error));
+		SET(r.advice, "A retry of the same batch gets the same error.");
+	}
+	note(q->w, &r);
+}
+
+void reasons_note_quota(const struct req *q)
+{
+	struct ledger_refusal r;
+
+	begin(&r, "quota", q->conn, q->client_id);
+	SET(r.message, "It is slowed down by its quota %s.", quota_key_name(q->throttled_by));
+	SET(r.advice, "The last pause was %u ms. `moldau quotas list` shows the quota.", q->throttle_ms);
+	note(q->w, &r);
+}
