@@ -103,3 +103,14 @@ bool field_lacks_registry(const struct field *field)
 	return field->state == FIELD_PLAIN && !has_registry(field) && !schema_id_is_zero(field->envelope.id) &&
 	       !may_be_long(&field->envelope);
 }
+
+const char *field_find_obstacle(const struct field *field)
+{
+	if (field->state == FIELD_FAILED)
+		return field->why;
+	if (field->state == FIELD_PLAIN && frame_is_glue(field->envelope.whole))
+		return "AWS Glue's serializer has written it, and its schema was not given";
+	if (field_lacks_registry(field) && primitive_guess(field->envelope.whole) == PRIMITIVE_NONE)
+		return "no schema registry is set for this cluster";
+	return NULL;
+}

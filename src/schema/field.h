@@ -45,5 +45,7 @@ void field_set_decoded(struct field *field, struct bytes json);
 struct bytes field_get_text(struct field *field);
 /* Whether it is plain only for want of a registry. */
 bool field_lacks_registry(const struct field *field);
+/* NULL, or why its text is not known although it has one. A field that is still untried has no obstacle. */
+const char *field_find_obstacle(const struct field *field);
 
 #endif

@@ -76,7 +76,7 @@ bool json_text_is_number(struct str token)
 	return skip_digits(&token) && token.len == 0;
 }
 
-static struct str take_value(struct str *rest)
+struct str json_text_take_value(struct str *rest)
 {
 	const struct str first = json_text_take_token(rest);
 	int depth = 0;
@@ -96,14 +96,14 @@ struct str json_text_get_member(struct str object, size_t position)
 	for (size_t i = 0; i <= position; i++) {
 		for (int before = 0; before < 3; before++)	/* "{" or ",", the name, and ":" */
 			(void)json_text_take_token(&object);
-		value = take_value(&object);
+		value = json_text_take_value(&object);
 	}
 	return value;
 }
 
 bool json_text_is_one_value(struct str text)
 {
-	const struct str value = take_value(&text);
+	const struct str value = json_text_take_value(&text);
 
 	if (value.len == 0 || text.len > 0 || memchr(value.p, '\n', (size_t)value.len))
 		return false;
@@ -226,4 +226,27 @@ bool json_text_unescape(struct str text, struct buf *out)
 		else
 			buf_u8(out, (uint8_t)text.p[at++]);
 	return !out->bad && out->len < (size_t)text.len;
+}
+
+struct str json_text_unquote(struct str token, struct buf *scratch)
+{
+	static const char letters[] = "bfnrt", characters[] = "\b\f\n\r\t";
+	const struct str text = { token.p + 1, token.len - 2 };
+
+	if (!memchr(text.p, '\\', (size_t)text.len))
+		return text;
+	buf_reset(scratch);
+	for (int32_t at = 0; at < text.len;) {
+		if (text.p[at] != '\\' || at + 1 == text.len) {
+			buf_u8(scratch, (uint8_t)text.p[at++]);
+		} else if (text.p[at + 1] == 'u') {
+			at += put_escaped(scratch, text, at);
+		} else {
+			const char *known = memchr(letters, text.p[at + 1], sizeof letters - 1);
+
+			buf_u8(scratch, (uint8_t)(known ? characters[known - letters] : text.p[at + 1]));
+			at += 2;
+		}
+	}
+	return str_of_bytes(bytes_of_buf(scratch));
 }

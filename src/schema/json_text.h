@@ -10,6 +10,10 @@
 
 /* Removes a string with its quotation marks, a number, a word or a punctuation mark from *rest. Empty at the end. */
 struct str json_text_take_token(struct str *rest);
+/* The same for a whole value, such as an object. Empty if it does not end. */
+struct str json_text_take_value(struct str *rest);
+/* What a string of at least its two quotation marks stands for. The result may be in `scratch`. */
+struct str json_text_unquote(struct str token, struct buf *scratch);
 /* Whether the token is a number by JSON's grammar. */
 bool json_text_is_number(struct str token);
 /* The value of an object's member, by its position from 0. Empty if there is none. */

@@ -106,6 +106,17 @@ static const struct serde_entry *find_entry(struct serde *serde, const struct en
 	return entry;
 }
 
+struct schema *serde_keep_schema(struct serde *serde, bool is_key, const json_t *definition)
+{
+	struct schema **kept = &serde->given[is_key];
+
+	if (!*kept || !json_equal((*kept)->definition, definition)) {
+		schema_free(*kept);
+		*kept = schema_new(json_deep_copy(definition), 0);
+	}
+	return *kept;
+}
+
 /* ---- decoding ---- */
 
 /* The result is valid until the next call. */
@@ -240,6 +251,8 @@ bool serde_encode_instead(struct serde *serde, struct schema *schema, const stru
 void serde_release(struct serde *serde)
 {
 	clear_cache(serde);
+	schema_free(serde->given[0]);
+	schema_free(serde->given[1]);
 	converter_release(&serde->converter);
 	registry_free(serde->registry);
 	buf_release(&serde->joined);

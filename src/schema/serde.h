@@ -40,6 +40,7 @@ struct serde {				/* starts zeroed */
 	struct serde_entry cached[SERDE_CACHED_MAX];
 	unsigned next_replaced;
 	size_t cached_bytes;
+	struct schema *given[2];	/* of serde_keep_schema(), for values and for keys */
 	struct buf joined;		/* a header's indexes and the data */
 };
 
@@ -57,6 +58,10 @@ enum serde_result serde_decode(struct serde *serde, struct schema *schema, const
 			       struct buf *out, char *why);
 /* Adds the same work to the converter's batch. Returns false if there is no room, or the schema is not at hand. */
 bool serde_add_to_batch(struct serde *serde, struct schema *schema, const struct envelope *envelope);
+
+/* The schema of a definition (protocol.h), which is loaded only once while it stays the same. It is valid until the
+ * next call with this is_key. */
+struct schema *serde_keep_schema(struct serde *serde, bool is_key, const json_t *definition);
 
 /* A new schema, or NULL. Version 0 is the latest. message is as in protocol.h, and may be NULL. */
 struct schema *serde_find_subject(struct serde *serde, const char *subject, int64_t version, const char *message,

@@ -92,3 +92,12 @@ tests_fuzz_fuzz_schema_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_schema_LDADD = $(FORMATS_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/schema
 TESTS += tests/fuzz/fuzz_schema
+
+FILTER_TEST_LIBS = $(SCHEMA_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a $(AUTH_LIBS) $(BASE_LIBS) $(JANSSON_LIBS)
+check_PROGRAMS += tests/fuzz/fuzz_filter
+tests_fuzz_fuzz_filter_SOURCES = %D%/fuzz_filter.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_filter_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/filter"'
+tests_fuzz_fuzz_filter_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_filter_LDADD = $(FILTER_TEST_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/filter
+TESTS += tests/fuzz/fuzz_filter

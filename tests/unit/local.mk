@@ -300,3 +300,15 @@ TESTS += tests/unit/test_backup_formats.tap
 tests_unit_test_backup_formats_tap_SOURCES = %D%/tier/test_backup_formats.c
 tests_unit_test_backup_formats_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_backup_formats_tap_LDADD = $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) $(PART_LIBS) $(META_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
+
+# Record filters, and what a worker remembers of its clients.
+if HAVE_CRITERION
+check_PROGRAMS += tests/unit/test_filter.tap tests/unit/test_ledger.tap
+TESTS += tests/unit/test_filter.tap tests/unit/test_ledger.tap
+tests_unit_test_filter_tap_SOURCES = %D%/schema/test_filter.c
+tests_unit_test_filter_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS)
+tests_unit_test_filter_tap_LDADD = $(FILTER_TEST_LIBS) $(CRITERION_LIBS)
+tests_unit_test_ledger_tap_SOURCES = %D%/broker/test_ledger.c
+tests_unit_test_ledger_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS)
+tests_unit_test_ledger_tap_LDADD = $(WORKER_LIBS) src/wire/libwire.a $(BASE_LIBS) $(CRITERION_LIBS)
+endif

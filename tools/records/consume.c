@@ -25,6 +25,7 @@ static const struct cli_option options[] = {
 	{ "count", true, "N", "stop after this many records" },
 	{ "exit-at-end", false, NULL, "stop at the end of all partitions" },
 	{ "isolation", true, "LEVEL", "committed leaves out aborted and open transactions (default uncommitted)" },
+	{ "filter", true, "EXPRESSION", "only records that pass, as in 'value.total > 100 and headers.trace'" },
 	{ "match-key", true, "REGEX", "only records whose key matches" },
 	{ "match-value", true, "REGEX", "only records whose value matches" },
 	{ "match-header", true, "NAME[=REGEX]", "only records with such a header" },
@@ -474,6 +475,7 @@ int cmd_consume(int argc, char **argv)
 	if (!cli_parse(&c, "moldau consume", "moldau consume TOPIC... [OPTION]...\n\n"
 		       "  moldau consume orders --last 10 --show all\n"
 		       "  moldau consume orders --from 15m --match-header trace=77 --isolation committed\n"
+		       "  moldau consume orders --last 10 --filter 'value.items[*].sku == \"A-1\"'\n"
 		       "  moldau consume orders --group billing --from-beginning\n"
 		       "  moldau consume orders -p 0 -o 100 -n 1 -f '%o %k %s\\n'", options, argc, argv))
 		return CLI_USAGE;

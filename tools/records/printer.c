@@ -9,12 +9,13 @@
 #include "base/strings.h"
 #include "record_format.h"
 #include "record_json.h"
+#include "schema/filter.h"
 #include "schema/json_text.h"
 
 #define FILTERS_MAX 64			/* cli.h: options of a line */
 #define WARNINGS_MAX 10
 
-struct filter {
+struct pattern_filter {
 	enum record_part part;		/* PARTS: a header */
 	struct str header;
 	pcre2_code *pattern;		/* NULL: the header only has to be there */
@@ -30,8 +31,10 @@ struct printer {
 	bool has_noted_abort, has_noted_long_keys, has_noted_registry;
 	struct record_format format;
 	char own_format[64];
-	struct filter filters[FILTERS_MAX];
+	struct pattern_filter filters[FILTERS_MAX];
 	int filters_n;
+	struct filter *expressions[FILTERS_MAX];
+	int expressions_n;
 	pcre2_match_data *match;
 	struct schemas schemas;
 	bool uses_text[PARTS];
@@ -183,12 +186,12 @@ static bool add_filter(struct printer *p, enum record_part part, const char *tex
 {
 	size_t name_len = part == PARTS ? strcspn(text, "=") : 0;
 	const char *pattern = part != PARTS ? text : text[name_len] ? text + name_len + 1 : NULL;
-	struct filter *filter = &p->filters[p->filters_n++];
+	struct pattern_filter *filter = &p->filters[p->filters_n++];
 	PCRE2_UCHAR why[200];
 	PCRE2_SIZE at;
 	int error;
 
-	*filter = (struct filter){ part, { text, (int32_t)name_len }, NULL };
+	*filter = (struct pattern_filter){ part, { text, (int32_t)name_len }, NULL };
 	if (part != PARTS)
 		p->uses_text[part] = true;
 	if (!pattern)
@@ -202,6 +205,22 @@ static bool add_filter(struct printer *p, enum record_part part, const char *tex
 	return false;
 }
 
+static bool add_expression(struct printer *p, const char *text)
+{
+	char why[SCHEMA_WHY_BYTES], what[SCHEMA_WHY_BYTES + 32];
+	struct filter *filter = filter_parse(str_of(text), why);
+
+	if (!filter) {
+		(void)snprintf(what, sizeof what, "--filter is not valid: %s", why);
+		cli_error(what, text, "An example: --filter 'value.total > 100 and headers.source == \"shop\"'");
+		return false;
+	}
+	p->uses_text[PART_KEY] |= filter_reads_key(filter);
+	p->uses_text[PART_VALUE] |= filter_reads_value(filter);
+	p->expressions[p->expressions_n++] = filter;
+	return true;
+}
+
 static bool read_filters(struct printer *p)
 {
 	static const char *const options[] = { "match-key", "match-value", "match-header" };
@@ -211,6 +230,9 @@ static bool read_filters(struct printer *p)
 		for (int i = 0; (text = cli_values(p->c, options[part], i)) != NULL; i++)
 			if (!add_filter(p, (enum record_part)part, text))
 				return false;
+	for (int i = 0; (text = cli_values(p->c, "filter", i)) != NULL; i++)
+		if (!add_expression(p, text))
+			return false;
 	return true;
 }
 
@@ -293,6 +315,8 @@ void printer_free(struct printer *p)
 {
 	for (int i = 0; i < p->filters_n; i++)
 		pcre2_code_free(p->filters[i].pattern);
+	for (int i = 0; i < p->expressions_n; i++)
+		filter_free(p->expressions[i]);
 	for (int part = 0; part < PARTS; part++)
 		field_release(&p->fields[part]);
 	pcre2_match_data_free(p->match);
@@ -305,7 +329,7 @@ void printer_free(struct printer *p)
 
 /* ---- filtering ---- */
 
-static enum verdict match_bytes(struct printer *p, const struct filter *filter, struct bytes text)
+static enum verdict match_bytes(struct printer *p, const struct pattern_filter *filter, struct bytes text)
 {
 	PCRE2_SPTR subject = text.len > 0 ? text.p : (PCRE2_SPTR)"";
 	int found = pcre2_match(filter->pattern, subject, (size_t)text.len, 0, 0, p->match, NULL);
@@ -317,7 +341,7 @@ static enum verdict match_bytes(struct printer *p, const struct filter *filter, 
 }
 
 /* Many writers of JSON escape all that is not ASCII. */
-static enum verdict match_text(struct printer *p, const struct filter *filter, struct bytes text)
+static enum verdict match_text(struct printer *p, const struct pattern_filter *filter, struct bytes text)
 {
 	if (!filter->pattern || text.len < 0)
 		return filter->pattern ? REJECTED : ACCEPTED;
@@ -328,7 +352,7 @@ static enum verdict match_text(struct printer *p, const struct filter *filter, s
 	return verdict;
 }
 
-static enum verdict match_field(struct printer *p, const struct filter *filter)
+static enum verdict match_field(struct printer *p, const struct pattern_filter *filter)
 {
 	struct field *field = get_field(p, filter->part);
 	enum verdict verdict = match_text(p, filter, field_get_text(field));
@@ -343,7 +367,7 @@ static enum verdict match_field(struct printer *p, const struct filter *filter)
 	return UNSEARCHED;
 }
 
-static enum verdict match_headers(struct printer *p, const struct filter *filter, struct batch_record record)
+static enum verdict match_headers(struct printer *p, const struct pattern_filter *filter, struct batch_record record)
 {
 	enum verdict best = REJECTED;
 	struct batch_header header;
@@ -357,14 +381,33 @@ static enum verdict match_headers(struct printer *p, const struct filter *filter
 	return best;
 }
 
+static enum verdict match_expression(struct printer *p, struct filter *filter)
+{
+	enum filter_verdict verdict =
+		filter_apply(filter, &p->fetched->record, &p->fields[PART_KEY], &p->fields[PART_VALUE]);
+
+	if (verdict != FILTER_UNKNOWN)
+		return verdict == FILTER_ACCEPTED ? ACCEPTED : REJECTED;
+	enum record_part part = field_find_obstacle(&p->fields[PART_VALUE]) ? PART_VALUE : PART_KEY;
+
+	(void)snprintf(p->unsearched_why, sizeof p->unsearched_why, "its %s cannot be decoded: %s", part_names[part],
+		       field_find_obstacle(&p->fields[part]));
+	return UNSEARCHED;
+}
+
 static enum verdict apply_filters(struct printer *p)
 {
 	enum verdict worst = ACCEPTED;
 
 	for (int i = 0; i < p->filters_n && worst != REJECTED; i++) {
-		const struct filter *filter = &p->filters[i];
+		const struct pattern_filter *filter = &p->filters[i];
 		enum verdict verdict = filter->part == PARTS ? match_headers(p, filter, p->fetched->record) :
 							       match_field(p, filter);
+
+		worst = verdict < worst ? verdict : worst;
+	}
+	for (int i = 0; i < p->expressions_n && worst != REJECTED; i++) {
+		enum verdict verdict = match_expression(p, p->expressions[i]);
 
 		worst = verdict < worst ? verdict : worst;
 	}
