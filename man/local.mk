@@ -11,5 +11,6 @@ EXTRA_DIST += tools/build/settings-man.awk
 dist_man_MANS += %D%/moldau-acls.1 %D%/moldau-users.1 %D%/moldau-quotas.1 %D%/moldau-configs.1
 dist_man_MANS += %D%/moldau-transactions.1 %D%/moldau-profile.1 %D%/moldau-schema.8
 dist_man_MANS += %D%/moldau-brokers.1 %D%/moldau-debug.1 %D%/moldau-health.1 %D%/moldau-rebalance.1
+dist_man_MANS += %D%/moldau-clients.1 %D%/moldau-top.1
 dist_man_MANS += %D%/moldau-hosts.1 %D%/moldau-perf.1 %D%/moldau-mirror.1
 dist_man_MANS += %D%/moldau-backup.1 %D%/moldau-restore.1 %D%/moldau-tier.1 %D%/moldau-upgrade.1

@@ -393,7 +393,7 @@ void cli_error(const char *what, const char *detail, const char *hint)
 struct cli_table {
 	int columns, cells, cap;
 	char **text;
-	uint32_t right;			/* a bit a column */
+	uint32_t right, always_right;	/* a bit a column */
 };
 
 struct cli_table *cli_table_new(int columns, const char *const *heads)
@@ -402,10 +402,11 @@ struct cli_table *cli_table_new(int columns, const char *const *heads)
 
 	t->columns = columns;
 	for (int i = 0; i < columns; i++) {
-		bool right = heads[i][0] == '>';
+		size_t marks = strspn(heads[i], ">");
 
-		t->right |= (uint32_t)right << i;
-		cli_table_cell(t, "%s", heads[i] + right);
+		t->right |= (uint32_t)(marks > 0) << i;
+		t->always_right |= (uint32_t)(marks > 1) << i;
+		cli_table_cell(t, "%s", heads[i] + marks);
 	}
 	return t;
 }
@@ -446,7 +447,7 @@ void cli_table_print(struct cli_table *t, FILE *to)
 			known |= k >= t->columns && strcmp(t->text[k], "-") != 0;
 		}
 		bool last = col == t->columns - 1;
-		if (number && known)
+		if ((number && known) || (t->always_right >> col & 1))
 			fprintf(to, "%*s", width, t->text[i]);
 		else
 			fprintf(to, "%-*s", last ? 0 : width, t->text[i]);

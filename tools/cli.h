@@ -83,7 +83,7 @@ void cli_near_try(struct cli_near *n, const char *name);
 void cli_error(const char *what, const char *detail, const char *hint);
 
 /* An aligned table: columns are as wide as their widest cell; numbers to the right. A head ">LAG" says that this
- * is a column of numbers, even when "-" is all that it has. */
+ * is a column of numbers, even when "-" is all that it has. With ">>IN/S" they may have fractions and units. */
 struct cli_table;
 struct json_t;
 struct cli_table *cli_table_new(int columns, const char *const *heads);
@@ -118,6 +118,8 @@ int cmd_roles(int argc, char **argv);
 int cmd_debug(int argc, char **argv);
 int cmd_hosts(int argc, char **argv);
 int cmd_health(int argc, char **argv);
+int cmd_top(int argc, char **argv);
+int cmd_clients(int argc, char **argv);
 int cmd_brokers(int argc, char **argv);
 int cmd_rebalance(int argc, char **argv);
 int cmd_mirror(int argc, char **argv);

@@ -440,7 +440,8 @@ static const char *next_step(int16_t code)
 	case KAFKA_TOPIC_AUTHORIZATION_FAILED:
 	case KAFKA_GROUP_AUTHORIZATION_FAILED:
 	case KAFKA_CLUSTER_AUTHORIZATION_FAILED:
-		return "The broker's log names the missing permission; \"moldau acls add\" grants it.";
+		return "\"moldau clients refusals\" and the broker's log name the missing permission; "
+		       "\"moldau acls add\" grants it.";
 	case KAFKA_NON_EMPTY_GROUP:
 		return "End them first; \"moldau groups describe\" shows where they are.";
 	default:

@@ -57,6 +57,8 @@ static const struct {
 	{ OPERATION, "dev", cmd_dev, "run a whole cluster (quorum and broker) in the foreground" },
 	{ OPERATION, "hosts", cmd_hosts, "set up a secured cluster on separate hosts; add and replace hosts" },
 	{ OPERATION, "health", cmd_health, "say whether the cluster is healthy, and what is wrong" },
+	{ OPERATION, "top", cmd_top, "show the busiest topics, partitions and clients, and hot keys" },
+	{ OPERATION, "clients", cmd_clients, "list who is connected, and who was refused and why" },
 	{ OPERATION, "debug", cmd_debug, "write one archive for a bug report" },
 	{ OPERATION, "brokers", cmd_brokers, "list, drain, unregister brokers" },
 	{ OPERATION, "rebalance", cmd_rebalance, "spread replicas and leaders evenly over the brokers" },

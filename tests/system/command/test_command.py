@@ -497,7 +497,9 @@ def complete(cluster, *words):
 
 def test_completion(cluster):
     cluster.moldau("topics", "create", "cmd-c", "--partitions", "1")
-    assert complete(cluster, "to") == ["topics"]
+    assert complete(cluster, "to") == ["topics", "top"]
+    assert complete(cluster, "clients", "") == ["list", "refusals"]
+    assert complete(cluster, "top", "--sort", "e") == ["errors"]
     assert complete(cluster, "topics", "de") == ["describe", "delete", "delete-records"]
     assert complete(cluster, "topics", "create", "--par") == ["--partitions"]
     assert "cmd-c" in complete(cluster, "topics", "describe", "cmd")

@@ -1,0 +1,208 @@
+"""`moldau top` and `moldau clients` with several workers, failures, odd names, and users who may see little."""
+
+import contextlib
+import json
+import os
+import pty
+import select
+import signal
+import socket
+import ssl
+import subprocess
+import termios
+
+import pytest
+
+import logins
+from authorization_table import batch
+from cluster import BUILD, children, wait_for
+from kafka_schema import Connection, context_trusting
+
+PASSWORD = "a password of the test"
+ESCAPE = "\x1b[2J\x1b]0;title\x07\0\u202e"
+
+
+def ask(cluster, *arguments, check=True):
+    return json.loads(cluster.moldau(*arguments, "--output", "json", check=check).stdout)
+
+
+def write(connection, topic, value=b"x"):
+    response = connection.call("Produce", 9, acks=1, timeout_ms=30000, topic_data=[
+        {"name": topic, "partition_data": [{"index": 0, "records": batch(value)}]}])
+    return response["responses"][0]["partition_responses"][0]["error_code"]
+
+
+def options_of_user(name):
+    module = "org.apache.kafka.common.security.scram.ScramLoginModule"
+    return ["--property", f'sasl.jaas.config={module} required username="{name}" password="{PASSWORD}";']
+
+
+def add_user(cluster, name, *grants):
+    cluster.moldau("users", "create", name, "--password-stdin", *grants, stdin=PASSWORD + "\n")
+    return options_of_user(name)
+
+
+def connect_without_login(cluster, client_id):
+    address = cluster.brokers[1].address
+    return Connection(address, context_trusting(logins.find(address).ca_file), client_id)
+
+
+def log_in(cluster, user, client_id):
+    connection = connect_without_login(cluster, client_id)
+    connection.login_with_scram(user, PASSWORD)
+    return connection
+
+
+def test_the_workers_of_a_broker_are_added_up_and_one_may_fail(replicated):
+    cluster = replicated(brokers=1, settings={"workers": 3, "process.hang.timeout.ms": 60000}, plaintext=True)
+    cluster.create_topic("t")
+    cluster.create_topic("unused")
+    with contextlib.ExitStack() as stack:
+        for _ in range(9):
+            connection = stack.enter_context(Connection(cluster.bootstrap, client_id="app" + ESCAPE))
+            connection.call("ApiVersions", 3, client_software_name="lib", client_software_version="1.2")
+            wait_for("a write", lambda connection=connection: write(connection, "t") == 0)
+        (client,) = ask(cluster, "clients", "--topic", "t")["clients"]
+        assert [client[name] for name in ("client_id", "software", "software_version", "connections")] == [
+            "app" + ESCAPE, "lib", "1.2", 9]
+        assert ([use["topic"] for use in client["writes"]], client["reads"]) == (["t"], [])
+        assert (client["produce_version"], client["fetch_version"]) == (9, None)
+        for command in ("clients", "top"):
+            text = cluster.moldau(command).stdout
+            assert r"app\x1b[2J\x1b]0;title\x07\x00" in text and text.replace("\n", "").isprintable()
+    assert ask(cluster, "clients", "--topic", "unused")["clients"] == []
+    assert cluster.moldau("clients", "--topic", "misspelled", check=False).returncode == 1
+    wait_for("it has gone", lambda: ask(cluster, "clients", "--topic", "t")["clients"][0]["connections"] == 0)
+    assert "app" not in cluster.moldau("clients").stdout
+    cluster.brokers[1].kill_role("worker")
+    wait_for("all workers report", lambda: cluster.moldau("top", check=False).returncode == 0)
+
+    # The command may itself be handed to the stopped worker.
+    stopped = max(pid for pid, line in children(cluster.brokers[1].process.pid).items() if "--role worker" in line)
+    with contextlib.ExitStack() as stack:
+        for _ in range(12):
+            stack.enter_context(Connection(cluster.bootstrap)).call("Metadata", 1, topics=[])
+        os.kill(stopped, signal.SIGSTOP)
+        try:
+            wait_for("the gap is told", lambda: "1 of the workers of broker 1 did not report" in cluster.moldau(
+                "top", "--timeout", "4", check=False).stderr, 90)
+        finally:
+            os.kill(stopped, signal.SIGCONT)
+
+
+def test_a_broker_that_hangs_or_is_down(replicated):
+    cluster = replicated(settings={"broker.session.timeout.ms": 60000}, plaintext=True)
+    cluster.brokers[3].freeze()
+    result = cluster.moldau("top", "--timeout", "2", "--output", "json", check=False)
+    assert result.returncode == 1 and "the traffic of broker 3 is not known" in result.stderr
+    assert json.loads(result.stdout)["brokers"][2] == {"id": 3, "state": "not known"}
+    cluster.brokers[3].thaw()
+    cluster.brokers[3].stop()
+    wait_for("it is down", lambda: "3 (down)" in cluster.moldau("top", check=False).stdout)
+    assert [broker["state"] for broker in ask(cluster, "top")["brokers"]] == ["known", "known", "down"]
+
+
+def test_each_refusal_has_its_reason(replicated):
+    cluster = replicated(brokers=1, settings={"workers": 2})
+    broker = cluster.brokers[1]
+    cluster.create_topic("small", configs={"max.message.bytes": 100})
+    cluster.create_topic("compacted", configs={"cleanup.policy": "compact"})
+    add_user(cluster, "app", "--produce", "small", "--produce", "compacted")
+    cluster.moldau("acls", "add", "--deny-principal", "User:app", "--operation", "All", "--topic", "forbidden")
+    with log_in(cluster, "app", "writer") as connection:
+        wait_for("the size", lambda: write(connection, "small", b"x" * 50) == 10)
+        wait_for("the key", lambda: write(connection, "compacted") == 87)
+        wait_for("the Deny ACL", lambda: write(connection, "forbidden") and "A Deny ACL" in cluster.moldau(
+            "clients", "refusals").stdout)
+        for topic in ("*", "a b;$(id)", "it's", ESCAPE, "x" * 300):
+            assert write(connection, topic) == 29
+    with pytest.raises(ConnectionError):
+        log_in(cluster, "nobody", "stranger")
+    with connect_without_login(cluster, "hasty") as connection:
+        assert connection.call("Metadata", 1, topics=[]) is None
+    with connect_without_login(cluster, "kerberos") as connection:
+        assert connection.call("SaslHandshake", 1, mechanism="GSSAPI")["error_code"] == 33
+    with pytest.raises(ssl.SSLError), socket.create_connection((broker.host, broker.port)) as plain:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_socket(plain, server_hostname=broker.host)
+    socket.create_connection((broker.host, broker.port)).close()     # a load balancer's check is no refusal
+    with socket.create_connection((broker.host, broker.port)) as undecided:     # nor is a client's change of mind
+        undecided.sendall(b"\x16\x03\x01")
+    wait_for("the log has it", lambda: "closed the connection during the handshake" in broker.log())
+
+    wait_for("the handshake", lambda: "TLS handshake" in cluster.moldau("clients", "refusals").stdout)
+    refusals = [r for r in ask(cluster, "clients", "refusals")["refusals"] if r["client_id"] != "moldau"]
+
+    def find(kind, text):
+        (refusal,) = [r for r in refusals if r["kind"] == kind and text in r["summary"] + r["advice"]]
+        return refusal
+
+    assert find("size", "above the 100 bytes of max.message.bytes")["topic"] == "small"
+    assert find("record", "INVALID_RECORD")["topic"] == "compacted"
+    assert find("login", "Its login with SCRAM-SHA-512 failed")["principal"] == "User:nobody"
+    assert find("login", "security.protocol to SASL_SSL")["client_id"] == "hasty"
+    assert find("login", "sasl.mechanism to SCRAM-SHA-")["client_id"] == "kerberos"
+    assert "unknown ca" in find("tls", "127.0.0.1")["summary"]
+    assert "topic" not in find("acl", "whose name has 300 bytes")
+    assert [r["command"] for r in refusals if "command" in r and r.get("topic") not in ("small", "compacted")] == [
+        "moldau acls add --allow-principal User:app --operation Write --topic 'a b;$(id)'"]
+    assert cluster.moldau("clients", "refusals").stdout.replace("\n", "").isprintable()
+
+
+def test_only_those_who_may_describe_a_resource_see_it(replicated):
+    cluster = replicated(brokers=1, settings={"workers": 2})
+    for topic in ("public", "secret"):
+        cluster.create_topic(topic)
+    add_user(cluster, "app", "--produce", "public", "--produce", "secret", "--consume", "public", "--group", "secret-a")
+    as_viewer = add_user(cluster, "viewer", "--produce", "public")
+    with log_in(cluster, "app", "writer") as connection:
+        def see(*arguments):
+            for topic in ("public", "secret"):
+                wait_for("a write", lambda topic=topic: write(connection, topic) == 0)
+            return cluster.moldau(*arguments, "--output", "json", check=False)
+
+        assert write(connection, "secret-b") == 29
+        for group in ("secret-a", "secret-c"):
+            connection.call("OffsetCommit", 2, group_id=group, generation_id_or_member_epoch=-1, member_id="",
+                            topics=[])
+        assert all(f'"{name}"' in see("clients").stdout for name in ("secret", "secret-a", "secret-b", "secret-c"))
+        top = json.loads(see("top", *as_viewer).stdout)
+        assert ([t["topic"] for t in top["topics"]], top["clients"], top["findings"]) == (["public"], None, [])
+        assert top["brokers"][0]["leaders"] == 1
+        assert top["brokers"][0]["bytes_in_per_second"] == top["topics"][0]["bytes_in_per_second"]
+        refused = see("clients", *as_viewer)
+        assert (refused.returncode, refused.stdout) == (1, "") and "Describe on the cluster" in refused.stderr
+
+        cluster.moldau("acls", "add", "--allow-principal", "User:viewer", "--operation", "Describe",
+                       "--cluster-resource")
+        wait_for("the ACL applies", lambda: see("clients", *as_viewer).returncode == 0)
+        for command in (["clients"], ["clients", "refusals"], ["top"]):
+            assert "secret" not in see(*command, *as_viewer).stdout
+        assert '"writer"' in see("clients", *as_viewer).stdout
+        assert see("clients", "refusals", "--topic", "secret-b", *as_viewer).returncode == 1
+
+
+def test_top_in_a_terminal(replicated):
+    cluster = replicated(brokers=1, plaintext=True)
+    ours, theirs = pty.openpty()
+    modes, shown = termios.tcgetattr(theirs), bytearray()
+
+    def see(text):
+        while text not in shown:
+            assert select.select([ours], [], [], 60)[0], shown
+            shown.extend(os.read(ours, 65536))
+        shown.clear()
+
+    for end in (lambda top: os.write(ours, b"q"), lambda top: top.send_signal(signal.SIGINT)):
+        with subprocess.Popen([f"{BUILD}/moldau", "top", "--bootstrap", cluster.bootstrap], stdin=theirs,
+                              stdout=theirs) as top:
+            try:
+                see(b"By bytes")
+                os.write(ours, b"e")
+                see(b"By errors")
+                end(top)
+                assert top.wait(60) == 0
+            finally:
+                top.kill()
+        assert termios.tcgetattr(theirs) == modes
+    os.close(ours)
+    os.close(theirs)
