@@ -24,6 +24,7 @@ struct decoder {			/* kept for another registry when it is idle, since threads d
 struct decoders {
 	const struct console_options *options;
 	struct decoder *first;
+	json_t *no_registry;		/* stands for the record of the clusters that have none */
 	struct loop_timer sweep;
 };
 
@@ -47,7 +48,8 @@ struct decoders *decoders_open(const struct console_options *options)
 {
 	struct decoders *decoders = mem_alloc(sizeof *decoders);
 
-	*decoders = (struct decoders){ options, .sweep = { .fire = on_sweep, .user = decoders } };
+	*decoders = (struct decoders){ options, .no_registry = json_object(),
+				       .sweep = { .fire = on_sweep, .user = decoders } };
 	return decoders;
 }
 
@@ -73,12 +75,14 @@ static struct decoder *find_or_add_decoder(struct decoders *decoders, json_t *re
 {
 	struct loop *loop = decoders->options->control->loop;
 	struct decoder *decoder = decoders->first;
-	struct registry *registry;
+	struct registry *registry = NULL;
 
 	while (decoder && decoder->record != record)
 		decoder = decoder->next;
-	if (decoder || !(registry = registries_open(record, why)))
+	if (decoder)
 		return decoder;
+	if (record != decoders->no_registry && !(registry = registries_open(record, why)))
+		return NULL;
 	decoder = find_unused(decoders, record);
 	serde_release(&decoder->serde);
 	json_decref(decoder->record);
@@ -106,12 +110,12 @@ static void finish_job(struct work *work)
 
 bool decoders_submit(struct decoders *decoders, json_t *record, struct decoder_job *job, char *why)
 {
-	struct decoder *decoder = find_or_add_decoder(decoders, record, why);
+	struct decoder *decoder = find_or_add_decoder(decoders, record ? record : decoders->no_registry, why);
 
 	if (!decoder)
 		return false;
 	if (decoder->jobs == JOBS_MAX) {
-		(void)snprintf(why, SCHEMA_WHY_BYTES, "Too many requests wait for the schema registry. Try again.");
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "Too many requests wait to be decoded. Try again.");
 		return false;
 	}
 	decoder->jobs++;

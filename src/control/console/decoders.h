@@ -2,6 +2,7 @@
  * decoders.h - runs the console's work with schemas off the loop, since a registry or a record may take seconds.
  *
  * Each cluster whose registry is in use has a thread and a moldau-schema process, so one delays only its own pages.
+ * The clusters without a registry share one.
  */
 #ifndef CONTROL_CONSOLE_DECODERS_H
 #define CONTROL_CONSOLE_DECODERS_H
@@ -20,7 +21,8 @@ struct decoder_job {			/* embedded by the caller */
 
 /* The options must outlive it. */
 struct decoders *decoders_open(const struct console_options *options);
-/* record: of control/registries.h. Returns false, with why (SCHEMA_WHY_BYTES), if the job will not be run. */
+/* record: of control/registries.h, or NULL for work without one. Returns false, with why (SCHEMA_WHY_BYTES), if the job
+ * will not be run. */
 bool decoders_submit(struct decoders *decoders, json_t *record, struct decoder_job *job, char *why);
 
 #endif

@@ -12,6 +12,7 @@
 #include "control/console/response.h"
 #include "control/console/source.h"
 #include "control/console/summary.h"
+#include "control/console/traffic.h"
 #include "control/console/wire_json.h"
 #include "control/store/record.h"
 #include "wire/kafka_api.h"
@@ -37,6 +38,7 @@ struct call_type {
 	struct access_rule shows;	/* of the response */
 	const char *fixed;		/* members of the request that the page cannot choose, as JSON */
 	json_t *(*render)(const void *response, const json_t *call);	/* NULL: wire_to_json() */
+	void (*filter)(const struct access *access, json_t *response);	/* for what one rule cannot say */
 	int16_t version_min;		/* older ones have other members, which the rules do not cover */
 	int rendered_depth;		/* levels of arrays whose elements render() makes JSON of; 0: all */
 };
@@ -57,6 +59,8 @@ static const struct call_type call_types[] = {
 	{ READS("TopicSummary", METADATA, 9), .shows = TOPIC("DescribeTopic", "topics.name"), .fixed = NO_AUTO_CREATE,
 	  .render = summary_render_topics, .rendered_depth = 1 },
 	{ READS("DescribeLogDirs", DESCRIBE_LOG_DIRS, 4), .shows = TOPIC("DescribeTopic", "results.topics.name") },
+	{ READS("DescribeTraffic", DESCRIBE_TRAFFIC, 0), .fixed = "{\"topic\":null}",
+	  .filter = traffic_filter_response },
 	{ READS("TopicSizes", DESCRIBE_LOG_DIRS, 4), .shows = TOPIC("DescribeTopic", "topics.name"),
 	  .render = summary_render_sizes, .rendered_depth = 2 },
 	{ READS("ListPartitionReassignments", LIST_PARTITION_REASSIGNMENTS, 0),
@@ -128,7 +132,7 @@ struct gateway_call {
 	struct kafka_client *client;	/* NULL for an attached cluster */
 	struct access access;		/* its strings are in `input` */
 	struct buf changes;		/* for the audit trail */
-	struct decoder_job job;		/* of a Fetch from a cluster that has a schema registry */
+	struct decoder_job job;		/* of a Fetch with a schema registry, a schema or a filter */
 	struct buf fetched;		/* its response */
 	json_t *decoded;
 };
@@ -246,11 +250,12 @@ static void on_result(void *ctx, const struct kafka_result *result)
 	struct gateway_call *call = ctx;
 	const struct call_type *type = call->type;
 	const struct wire_type *response_type = kafka_api(type->key)->response;
-	json_t *registry = result->response && type->key == KAFKA_FETCH &&
-			   !json_is_true(record_get(call->input, "options.raw")) ?
-			   registries_find(call->gateway->options->control, record_text(call->input, "cluster")) : NULL;
+	bool decodes = result->response && type->key == KAFKA_FETCH &&
+		       !json_is_true(record_get(call->input, "options.raw"));
+	json_t *registry =
+		decodes ? registries_find(call->gateway->options->control, record_text(call->input, "cluster")) : NULL;
 
-	if (registry) {
+	if (registry || (result->response && type->key == KAFKA_FETCH && records_may_take_long(call->input))) {
 		start_decoding(call, registry, result->response);
 		return;
 	}
@@ -262,6 +267,8 @@ static void on_result(void *ctx, const struct kafka_result *result)
 
 		access_filter(&call->access, &type->shows, output);
 		access_filter_members(&call->access, output);
+		if (type->filter)
+			type->filter(&call->access, output);
 		response_send_json(call->exchange, 200, output, NULL);
 	} else {
 		respond_with_failure(call->exchange, result);

@@ -3,6 +3,7 @@ src_control_libcontrol_a_SOURCES += %D%/access.c %D%/access.h %D%/assets.h %D%/c
 	%D%/discovery.c %D%/discovery.h %D%/environment.h %D%/exposition.c %D%/exposition.h %D%/gateway.c %D%/gateway.h \
 	%D%/link.c %D%/link.h %D%/records.c %D%/records.h %D%/response.c %D%/response.h %D%/sampler.c %D%/sampler.h \
 	%D%/session.c %D%/session.h %D%/source.c %D%/source.h %D%/summary.c %D%/summary.h %D%/wire_json.c %D%/wire_json.h
+src_control_libcontrol_a_SOURCES += %D%/traffic.c %D%/traffic.h
 src_control_libcontrol_a_SOURCES += %D%/remote.c %D%/remote.h src/control/attached.c src/control/attached.h \
 	src/control/api/attached_clusters.c
 src_control_libcontrol_a_SOURCES += %D%/decoders.c %D%/decoders.h %D%/schemas.c %D%/schemas.h %D%/series.c %D%/series.h \
@@ -22,6 +23,7 @@ CONSOLE_PAGE = $(srcdir)/%D%/page/index.html $(srcdir)/%D%/page/logo.svg $(srcdi
 	$(srcdir)/%D%/page/acls.js $(srcdir)/%D%/page/chevron.svg $(srcdir)/%D%/page/configurations.js \
 	$(srcdir)/%D%/page/updates.js $(srcdir)/%D%/page/security.js $(srcdir)/%D%/page/users.js \
 	$(srcdir)/%D%/page/audit.js $(srcdir)/%D%/page/attached.js $(srcdir)/%D%/page/mirrors.js \
+	$(srcdir)/%D%/page/clients.js $(srcdir)/%D%/page/traffic.js $(srcdir)/%D%/page/schema-file.js \
 	$(srcdir)/%D%/page/balance.js $(srcdir)/%D%/page/moves.js \
 	$(srcdir)/%D%/page/brokers.js $(srcdir)/%D%/page/produce.js $(srcdir)/%D%/page/schemas.js \
 	$(srcdir)/%D%/page/highlight.js $(srcdir)/%D%/page/backups.js

@@ -8,7 +8,7 @@
 #include "control/store/record.h"
 #include "os/clock_os.h"
 #include "os/http/http_server_os.h"
-#include "schema/field.h"
+#include "schema/filter.h"
 #include "schema/json_text.h"
 #include "wire/codec.h"
 #include "wire/outcome.h"
@@ -28,6 +28,7 @@
 struct scan {
 	int64_t limit, bytes_max;
 	const char *key, *contains, *header;	/* NULL: any */
+	struct filter *filter;		/* likewise */
 	bool hides_aborted, is_read_committed;
 	struct codec *codec;
 	struct buf plain;
@@ -199,10 +200,20 @@ static void render_origin(const struct field *field, json_t *out)
 	if (field->type != PRIMITIVE_NONE || field->state == FIELD_PLAIN)
 		json_object_set_new(out, "type", json_string(primitive_get_name(
 			field->type != PRIMITIVE_NONE ? field->type : primitive_guess(field->envelope.whole))));
-	else if (id.number != 0)
+	else if (id.number != 0 && !field->schema)
 		json_object_set_new(out, "schemaId", json_integer(id.number));
-	else
+	else if (!field->schema)
 		json_object_set_new(out, "schemaGuid", json_string(guid));
+}
+
+static void render_glue_version(struct bytes whole, json_t *out)
+{
+	char version[PRIMITIVE_UUID_CHARS + 1];
+
+	if (!frame_is_glue(whole))
+		return;
+	primitive_format_uuid(whole.p + GLUE_FRAME_BYTES - sizeof(struct uuid), version);
+	json_object_set_new(out, "glueVersion", json_string(version));
 }
 
 static json_t *render_key_or_value(struct scan *scan, struct field *field)
@@ -212,6 +223,7 @@ static json_t *render_key_or_value(struct scan *scan, struct field *field)
 									      bytes_of_buf(&field->decoded);
 	int32_t len = text.len < scan->bytes_max ? text.len : (int32_t)scan->bytes_max;
 
+	render_glue_version(field->envelope.whole, out);
 	if (text.len < 0)
 		return out;
 	render_origin(field, out);
@@ -330,11 +342,21 @@ static void set_field(struct scan *scan, struct field *field, const struct batch
 	field_set(field, &envelope);
 }
 
+static bool passes_filter(struct scan *scan, const struct batch_record *record)
+{
+	enum filter_verdict verdict = filter_apply(scan->filter, record, &scan->key_field, &scan->value_field);
+
+	scan->is_late = clock_os()->mono_us(clock_os()) > scan->deadline_us;
+	return verdict == FILTER_ACCEPTED;
+}
+
 static bool record_matches(struct scan *scan, const struct batch_record *record)
 {
 	set_field(scan, &scan->key_field, record);
 	set_field(scan, &scan->value_field, record);
 	if ((scan->header && !has_header(*record, scan->header)) || (scan->key && !key_equals(scan, scan->key)))
+		return false;
+	if (scan->filter && !passes_filter(scan, record))
 		return false;
 	return !scan->contains || headers_contain(scan, *record, scan->contains) ||
 	       contains(scan, get_text(scan, &scan->key_field), scan->contains) ||
@@ -344,11 +366,7 @@ static bool record_matches(struct scan *scan, const struct batch_record *record)
 /* NULL, or why the search has not seen the field's text. A field that it has not needed is still untried. */
 static const char *find_search_obstacle(const struct scan *scan, const struct field *field)
 {
-	if (field->state == FIELD_FAILED)
-		return field->why;
-	if (scan->is_raw || !field_lacks_registry(field) || primitive_guess(field->envelope.whole) != PRIMITIVE_NONE)
-		return NULL;
-	return "no schema registry is set for this cluster";
+	return scan->is_raw && field->state != FIELD_FAILED ? NULL : field_find_obstacle(field);
 }
 
 static void count_if_unsearched(const struct scan *scan, struct cursor *cursor)
@@ -444,10 +462,34 @@ static struct cursor open_cursor(const json_t *call, int32_t partition)
 	return cursor;
 }
 
+bool records_may_take_long(const json_t *call)
+{
+	return record_get(call, "options.filter") || record_get(call, "options.keySchema") ||
+	       record_get(call, "options.valueSchema");
+}
+
+static void open_field(struct field *field, bool is_key, const json_t *call, struct serde *serde)
+{
+	const json_t *definition = record_get(call, is_key ? "options.keySchema" : "options.valueSchema");
+
+	field_init(field, is_key);
+	field->serde = json_is_true(record_get(call, "options.raw")) ? NULL : serde;
+	field->type = primitive_by_name(record_text(call, is_key ? "options.keyType" : "options.valueType"));
+	if (field->serde && json_is_object(definition))
+		field->schema = serde_keep_schema(serde, is_key, definition);
+}
+
 json_t *records_render_decoded(const void *response, const json_t *call, struct serde *serde)
 {
 	const struct fetch_response *fetch = response;
-	struct scan scan = { .limit = clamp(record_int(call, "options.limit"), LIMIT_MAX),
+	const char *expression = json_string_value(record_get(call, "options.filter"));
+	char why[SCHEMA_WHY_BYTES];
+	struct filter *filter = expression ? filter_parse(str_of(expression), why) : NULL;
+
+	if (expression && !filter)
+		return json_pack("{s:s++}", "failure", "The filter is not valid: ", why, ".");
+	struct scan scan = { .filter = filter,
+			     .limit = clamp(record_int(call, "options.limit"), LIMIT_MAX),
 			     .key = json_string_value(record_get(call, "options.key")),
 			     .contains = json_string_value(record_get(call, "options.contains")),
 			     .header = json_string_value(record_get(call, "options.header")),
@@ -463,11 +505,8 @@ json_t *records_render_decoded(const void *response, const json_t *call, struct 
 			       scan.limit == 1 ? SINGLE_FIELD_MAX : LIST_FIELD_MAX);
 	buf_init(&scan.plain, PLAIN_BATCH_MAX);
 	buf_init(&scan.scratch, PLAIN_BATCH_MAX);
-	field_init(&scan.key_field, true);
-	field_init(&scan.value_field, false);
-	scan.key_field.serde = scan.value_field.serde = serde;
-	scan.key_field.type = primitive_by_name(record_text(call, "options.keyType"));
-	scan.value_field.type = primitive_by_name(record_text(call, "options.valueType"));
+	open_field(&scan.key_field, true, call, serde);
+	open_field(&scan.value_field, false, call, serde);
 	for (int32_t i = 0; fetch->responses_n > 0 && i < fetch->responses[0].partitions_n; i++) {
 		const struct fetch_response_partition_data *data = &fetch->responses[0].partitions[i];
 		struct cursor cursor = open_cursor(call, data->partition_index);
@@ -478,6 +517,7 @@ json_t *records_render_decoded(const void *response, const json_t *call, struct 
 	buf_release(&scan.scratch);
 	field_release(&scan.key_field);
 	field_release(&scan.value_field);
+	filter_free(filter);
 	codec_free(scan.codec);
 	return json_pack("{s:o*, s:o}", "error", wire_error_to_json(fetch->error_code), "partitions", partitions);
 }

@@ -5,7 +5,8 @@
  * control characters other than white space. text or hex may be a prefix; then "truncated" is true. With a registry,
  * a key or value that names its schema also has `schemaId` or `schemaGuid`, and either `decoded` (JSON text, of which
  * `decodedTruncated` says the same) or the `reason` why it has none. One of Kafka's own serializers has its `type`
- * (schema/primitive.h) in place of the id; without an option, that is guessed.
+ * (schema/primitive.h) in place of the id; without an option, that is guessed. One with the frame of AWS Glue has the
+ * `glueVersion` of its schema.
  */
 #ifndef CONTROL_CONSOLE_RECORDS_H
 #define CONTROL_CONSOLE_RECORDS_H
@@ -36,12 +37,16 @@ bool records_from_json(const json_t *json, struct arena *arena, struct bytes *re
  *   key          only records with exactly this key
  *   contains     only records whose key, value or headers hold this text
  *   header       only records with this header: NAME or NAME=VALUE
+ *   filter       only records that pass it (schema/filter.h); one that is not valid gives { failure }
+ *   keySchema    a definition (schema/protocol.h) by which all keys are decoded; valueSchema likewise
  *   hideAborted  no records of aborted transactions
  *   keyType      the type of all keys; valueType likewise
  *   raw          nothing is decoded
  */
 json_t *records_render_fetch(const void *response, const json_t *call);
-/* The same with a registry. Searches see the decoded text. It blocks. */
+/* Whether the options have a filter or a schema, which are work for another thread. */
+bool records_may_take_long(const json_t *call);
+/* The same with a registry, or with those options. Searches see the decoded text. It blocks. */
 json_t *records_render_decoded(const void *response, const json_t *call, struct serde *serde);
 
 #endif

@@ -10,12 +10,13 @@ from selenium.webdriver.common.keys import Keys
 from broker.test_metrics import commit
 from browser import Browser
 from cluster import BUILD, wait_for
+from command.test_filters import GLUE_VERSION, glue
 from command.test_schemas import AVRO_BYTES, AVRO_DEFAULTS
 from console.test_console_data import CLIENT, create_topics, produce
 from console.test_console_sessions import Page
 from control_plane import ControlPlane
 from isolated import isolated
-from schema_registry import Registry, framed, guid_of
+from schema_registry import SCHEMAS, Registry, framed, guid_of
 
 ANY_HOST = ("--control-listen", "0.0.0.0", "--allow-http")
 TOPICS = "/clusters/_dev/topics"
@@ -68,6 +69,8 @@ def decode_records(browser, registry):
     see_values(browser, '{"id":1,"state":"NEW"', "not decoded the registry says", "plain", '{"name":"Al"}')
     browser.fill(q='"price":"-0.05"' + Keys.ENTER)
     see_values(browser, '{"id":1')
+    browser.fill(match="Filter by field", q="value.price < 0 or key == 'k1'" + Keys.ENTER)
+    see_values(browser, '{"id":1', '{"name":"Al"}')
     browser.fill(match="Key equals", q="k1" + Keys.ENTER)
     see_values(browser, '{"name":"Al"}')
     browser.click("Record 0/3")
@@ -245,6 +248,8 @@ def secure_a_cluster(browser):
     browser.click("Copy")
     browser.see("Copied.", ".toast")
     browser.click("broker-2")
+    browser.see("Busiest partitions")
+    browser.click("Settings")
     browser.fill(search="broker.rack")
     wait_for("the broker's zone", lambda: [row[:2] for row in browser.rows()] == [["broker.rack", "b"]])
     browser.open("/clusters/shop/access")
@@ -310,3 +315,30 @@ def test_schemas_transactions_groups_and_access():
         read_the_tier(browser)
         moldau(plane, "clusters", "create", "shop", "--zones", "a,b", "--auth", "iam,scram")
         secure_a_cluster(browser)
+
+
+@isolated
+def test_filters_and_records_of_aws_glue():
+    with ControlPlane(dev=True) as plane, Browser(plane) as browser:
+        create_topics(glue=1)
+        produce("glue", [{"value": glue(b"\2a\2\x0e"), "headers": {"source": "shop"}},
+                         {"value": glue(b"\2b\2\x10", compressed=True)}])
+        browser.sign_in()
+        browser.open(f"{TOPICS}/glue?from=oldest")
+        see_values(browser, *[f"AWS Glue schema version {GLUE_VERSION}"] * 2)
+        browser.fill(match="Filter by field", q="value.zip >" + Keys.ENTER)
+        browser.see("The filter is not valid: at its end", ".notice")
+        browser.fill(q="value.zip > 7" + Keys.ENTER)
+        browser.see("2 records could not be decoded", ".notice")
+        browser.click("Schema")
+        browser.submit("Save", schema=json.dumps(json.loads((SCHEMAS / "address.avsc").read_text())))
+        see_values(browser, '{"city":"b","zip":8}')
+        browser.driver.refresh()    # the filter and the schema still apply
+        see_values(browser, '{"city":"b","zip":8}')
+        browser.fill(q="headers.source == 'shop' and value.city" + Keys.ENTER)
+        see_values(browser, '{"city":"a","zip":7}')
+        browser.click("Record 0/0")
+        browser.see(f"AWS Glue's schema version {GLUE_VERSION}")
+        browser.click("Schema")
+        browser.submit("Save", schema="{")
+        browser.see("the schema cannot be used", ".notice")

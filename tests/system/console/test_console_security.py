@@ -1,5 +1,7 @@
 """Security through the console: listeners, users and ACLs in a real browser, and what an access key's policy allows."""
 
+import json
+
 from confluent_kafka import Producer
 
 from browser import Browser
@@ -87,6 +89,17 @@ def test_the_policy_of_a_key_applies_to_data():
             assert [topic["name"] for topic in reader.body["topics"]] == ["public-a"]
         assert [fetch("public-a"), fetch("secret"), fetch("public-a", "secret")] == [200, 403, 403]
         assert "kafka-cluster:ReadData" in reader.body["failure"]
+        partitions = [{"index": 0, "records": [{"value": {"text": "x"}}]}]
+
+        def has_traffic():
+            root.kafka("Produce", {"topic_data": [{"name": t["name"], "partition_data": partitions} for t in topics]})
+            for page in (root, reader):
+                assert page.kafka("DescribeTraffic", {"max_topics": 9, "max_partitions": 9, "max_clients": 9}) == 200
+            return len(root.body["partitions"]) == 2 and reader.body["partitions"]
+
+        wait_for("the traffic of both topics", has_traffic)
+        assert "secret" not in json.dumps(reader.body) and reader.body["clients_error_code"] == 31
+        assert (reader.body["leaders"], reader.body["total"]) == (1, reader.body["topics"][0]["counts"])
         refused = {
             "Produce": {"topic_data": [{"name": "public-a"}]},
             "CreateTopics": {"topics": topics[:1]},

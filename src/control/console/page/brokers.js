@@ -1,12 +1,13 @@
-// The page of one broker: its settings.
+// The page of one broker: its traffic, its leaders and its settings.
 
 import { url } from './api.js';
+import { brokerLeadersView, brokerTrafficView } from './clients.js';
 import { NONE } from './format.js';
 import { checkbox } from './forms.js';
 import { call } from './kafka.js';
 import { local, query } from './state.js';
 import { explainValue } from './topics.js';
-import { heading, loaded, matchesSearch, pagedTable, searchBox } from './ui.js';
+import { heading, loaded, matchesSearch, pagedTable, searchBox, tabs } from './ui.js';
 
 const SOURCE_DEFAULT = 5;
 const SOURCES = { 2: 'This broker, at run time', 3: 'All brokers, at run time', 4: 'At the start' };
@@ -42,18 +43,33 @@ const COLUMNS = [
   },
 ];
 
-export function brokerPage(cluster, crumbs, id) {
+function settingsView(cluster, id) {
   const options = local('broker', () => ({ changed: false }));
   const isShown = (s) => matchesSearch(s.name) && !(options.changed && s.config_source === SOURCE_DEFAULT);
+  return m(
+    'section.card',
+    m('.toolbar', searchBox('Search settings'), checkbox(options, 'changed', 'Only what is set')),
+    loaded(
+      query(['broker settings', cluster, id], () => loadSettings(cluster, id), 10000),
+      (all) => pagedTable(COLUMNS, all.filter(isShown)),
+    ),
+  );
+}
+
+const TABS = [
+  { name: '', title: 'Traffic', view: (cluster, id) => brokerTrafficView(cluster, id) },
+  { name: 'leaders', title: 'Leaders', view: (cluster, id) => brokerLeadersView(cluster, id) },
+  { name: 'settings', title: 'Settings', view: settingsView },
+];
+
+export function brokerPage(cluster, crumbs, id, tabName) {
+  const current = TABS.find(({ name }) => name === tabName) ?? TABS[0];
   return [
     heading(crumbs, `Broker ${id}`),
-    m(
-      'section.card',
-      m('.toolbar', searchBox('Search settings'), checkbox(options, 'changed', 'Only what is set')),
-      loaded(
-        query(['broker settings', cluster, id], () => loadSettings(cluster, id), 10000),
-        (all) => pagedTable(COLUMNS, all.filter(isShown)),
-      ),
+    tabs(
+      TABS.map(({ name, title }) => [name, title, brokerHref(cluster, id) + (name && `/${name}`)]),
+      current.name,
     ),
+    current.view(cluster, id),
   ];
 }

@@ -7,6 +7,7 @@ import { auditView } from './audit.js';
 import { balanceView } from './balance.js';
 import { brokerPage } from './brokers.js';
 import { latestSample, metricsView } from './charts.js';
+import { trafficFindingsView, trafficView } from './clients.js';
 import { clusterHref, clustersQuery } from './fleet.js';
 import { groupHref, groupPage, groupsView } from './groups.js';
 import { mirrorsView } from './mirrors.js';
@@ -27,6 +28,7 @@ const TABS = [
   { name: '', title: 'Overview', view: (cluster) => (cluster.attached ? attachedView : overviewView)(cluster) },
   { name: 'topics', title: 'Topics', view: (cluster) => topicsView(cluster.clusterName), data: true },
   { name: 'groups', title: 'Consumer groups', view: (cluster) => groupsView(cluster.clusterName), data: true },
+  { name: 'traffic', title: 'Traffic', view: (cluster) => trafficView(cluster.clusterName), data: true },
   { name: 'schemas', title: 'Schemas', view: (cluster) => schemasView(cluster.clusterName) },
   { name: 'mirrors', title: 'Mirrors', view: (cluster) => mirrorsView(cluster.clusterName), data: true },
   { name: 'metrics', title: 'Metrics', view: (cluster) => metricsView(cluster.clusterName), data: true, sampled: true },
@@ -84,7 +86,7 @@ function render(cluster, [section = '', name, topicTab]) {
   if (section === 'topics' && name) return topicPage(cluster.clusterName, crumbs, name, topicTab, isSampled);
   if (section === 'group') return groupPage(cluster.clusterName, crumbs, parameter('id'), isSampled);
   if (section === 'schema') return schemaPage(cluster.clusterName, crumbs);
-  if (section === 'brokers' && /^\d+$/.test(name)) return brokerPage(cluster.clusterName, crumbs, name);
+  if (section === 'brokers' && /^\d+$/.test(name)) return brokerPage(cluster.clusterName, crumbs, name, topicTab);
   const offered = TABS.filter((tab) => (cluster.clusterArn || !tab.managed) && (isSampled || !tab.sampled));
   const current = offered.find((tab) => tab.name === section);
   if (!current) return notFoundPage('page');
@@ -95,6 +97,7 @@ function render(cluster, [section = '', name, topicTab]) {
       section,
     ),
     problemsView(cluster),
+    section === '' && hasBrokers(cluster) && trafficFindingsView(cluster.clusterName),
     cluster.moldauWarning && notice('bad', cluster.moldauWarning),
     cluster.activeOperationArn && cluster.state !== 'DELETING' && progressView(cluster),
     current.data && !hasBrokers(cluster)

@@ -4,7 +4,9 @@
 
 import {
   byLeader,
+  EARLIEST,
   groupBy,
+  LATEST,
   listOffsets,
   loadPartitions,
   loadTopic,
@@ -18,6 +20,7 @@ import {
 const PAGE_RECORDS = 50;
 const KEPT_WHILE_TAILING = 200;
 const PREVIEW_BYTES = 512;
+const SAMPLE_BYTES = 100;
 const SEARCH_WINDOW = 20000;
 const WINDOW_MAX = 1 << 30;
 const FETCH_BYTES = 1 << 20;
@@ -112,6 +115,20 @@ export async function loadRecord(cluster, topic, { partition, offset }, options,
   return { ...record, partition };
 }
 
+/**
+ * About the newest `count` records of a partition, as far as one response has them, with the starts of their fields.
+ * @returns {Promise<KafkaRecord[]>}
+ */
+export async function loadNewestRecords(cluster, topic, partition, count) {
+  const own = (await loadPartitions(cluster, [topic])).filter((p) => p.partition === partition);
+  const [start, end] = await Promise.all(
+    [EARLIEST, LATEST].map(async (time) => (await listOffsets(cluster, own, time)).get(partitionKey(own[0]))),
+  );
+  if (!(start < end)) return [];
+  const cursor = { ...own[0], next: Math.max(start, end - count), end };
+  return (await fetchOnce(cluster, topic, [cursor], { limit: count, bytesMax: SAMPLE_BYTES }))[0].records;
+}
+
 /** @param {KafkaRecord} record */
 export const isWhole = ({ key, value, headersTruncated }) =>
   !headersTruncated && ![key, value].some((data) => data?.truncated || data?.decodedTruncated);
@@ -139,7 +156,7 @@ export class Reader {
     this.topic = topic;
     this.selection = selection;
     this.backwards = selection.from === 'newest';
-    this.searching = ['key', 'contains', 'header'].some((name) => selection.filter?.[name]);
+    this.searching = ['key', 'contains', 'header', 'filter'].some((name) => selection.filter?.[name]);
   }
 
   get finished() {

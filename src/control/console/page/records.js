@@ -5,6 +5,7 @@ import { input, select } from './forms.js';
 import { highlightJson } from './highlight.js';
 import { openResendDialog } from './produce.js';
 import { isWhole, loadRecord, Reader } from './reader.js';
+import { givenSchemas, openSchemaFileDialog } from './schema-file.js';
 import { schemaHref } from './schemas.js';
 import { local, parameter, query, setParameters } from './state.js';
 import {
@@ -28,6 +29,7 @@ const DOWNLOAD_BYTES = 16 << 20;
 const DUMP_BYTES = 4096;
 const PRIMITIVE_BYTES_MAX = 16;
 const FORM_FIELDS = ['from', 'at', 'partition', 'match', 'q', 'aborted', 'keys', 'values'];
+const PLACEHOLDERS = { header: 'name or name=value', filter: 'value.total > 100 and headers.source == "shop"' };
 const TRANSACTIONS = {
   committed: 'Its transaction was committed.',
   aborted: 'Its transaction was aborted, so consumers with read_committed skip it.',
@@ -43,7 +45,11 @@ const browser = () =>
     saved: -1, // records of the download that is being prepared
   }));
 
-const chosenTypes = (form) => ({ keyType: form.keys, valueType: form.values });
+const chosenDecoding = (cluster, topic, form) => ({
+  keyType: form.keys,
+  valueType: form.values,
+  ...givenSchemas(cluster, topic),
+});
 
 /** After a record was written to the topic. */
 export function reloadRecords() {
@@ -65,6 +71,7 @@ export function preview(data) {
   if (data.type && data.decoded) return [m('span.chip', PRIMITIVES[data.type]), ' ', data.decoded];
   if (data.decoded !== undefined) return m('bdi', data.decoded, data.decodedTruncated && '…');
   if (data.reason) return [m('span.chip.failed', 'not decoded'), ' ', data.reason];
+  if (data.glueVersion) return [m('span.chip', 'AWS Glue'), ` schema version ${data.glueVersion}`];
   if (data.hex !== undefined) return [m('span.chip', 'binary'), ' ', data.hex.slice(0, 128).replace(/../g, '$& ')];
   return m('bdi', data.text, data.truncated && '…');
 }
@@ -87,8 +94,9 @@ function formatLine(topic, record) {
   });
   const decoded = (name, data) => {
     if (data?.decoded === undefined || data.type) return '';
-    const id = data.schemaId ? `id":${data.schemaId}` : `guid":"${data.schemaGuid}"`;
-    return `,"${name}_schema_${id},"${name}_decoded":${data.decoded}`;
+    const id = data.schemaId ? `,"${name}_schema_id":${data.schemaId}` : '';
+    const guid = data.schemaGuid ? `,"${name}_schema_guid":"${data.schemaGuid}"` : '';
+    return `${id}${guid},"${name}_decoded":${data.decoded}`;
   };
   return `${plain.slice(0, -1)}${decoded('key', key)}${decoded('value', value)}}\n`;
 }
@@ -101,7 +109,7 @@ async function downloadAll(cluster, topic, partitions, records) {
     for (const shown of records) {
       state.saved = lines.length;
       m.redraw();
-      const options = { bytesMax: DOWNLOAD_BYTES };
+      const options = { ...givenSchemas(cluster, topic), bytesMax: DOWNLOAD_BYTES };
       const record = isWhole(shown) ? shown : await loadRecord(cluster, topic, shown, options, partitions);
       if (!isWhole(record))
         throw new Error(`The record ${shown.partition}/${shown.offset} cannot be saved whole. Use "moldau consume".`);
@@ -131,6 +139,7 @@ function partView(cluster, topic, record, part, title) {
       m('span.muted', bytes(data.size), cut && ', of which the start is shown'),
       schema && link(schemaHref(cluster, schema, `${topic}-${part}`), `Schema ${schema}`),
       data.type && m('span.chip', PRIMITIVES[data.type]),
+      data.glueVersion && m('span.muted', `AWS Glue's schema version ${data.glueVersion}`),
       m('.actions', !truncated && copyButton(text ?? data.hex), button('Download', save, { class: 'small' })),
     ),
     data.reason && notice('busy', `Not decoded: ${data.reason}`),
@@ -139,9 +148,9 @@ function partView(cluster, topic, record, part, title) {
 }
 
 function detailView(cluster, topic, { partition, offset }) {
-  const types = chosenTypes(browser().form);
-  const key = ['record', cluster, topic, partition, offset, types.keyType, types.valueType];
-  const load = () => loadRecord(cluster, topic, { partition, offset }, { ...types, bytesMax: DETAIL_BYTES });
+  const decoding = chosenDecoding(cluster, topic, browser().form);
+  const key = ['record', cluster, topic, partition, offset, decoding];
+  const load = () => loadRecord(cluster, topic, { partition, offset }, { ...decoding, bytesMax: DETAIL_BYTES });
   return m(
     '.stack',
     loaded(query(key, load, Infinity), (record) => [
@@ -225,9 +234,9 @@ function openReader(cluster, topic, form) {
     at: Math.max(0, (form.from === 'time' ? Date.parse(form.at) : parseInt(form.at, 10)) || 0),
     partition: form.partition === '' ? undefined : Number(form.partition),
     filter: {
-      [['key', 'header'].includes(form.match) ? form.match : 'contains']: form.q || undefined,
+      [['key', 'header', 'filter'].includes(form.match) ? form.match : 'contains']: form.q || undefined,
       hideAborted: form.aborted === 'hide',
-      ...chosenTypes(form),
+      ...chosenDecoding(cluster, topic, form),
     },
   });
   reader.loadPage();
@@ -238,7 +247,10 @@ function openReader(cluster, topic, form) {
 const isUnexplained = (data) =>
   data && data.size <= PRIMITIVE_BYTES_MAX && (data.type || (data.hex !== undefined && data.decoded === undefined));
 
-function toolbar(partitions) {
+/** @param {Field} data */
+const mayNeedSchema = (data) => data?.hex !== undefined && data.decoded === undefined && data.size > 0;
+
+function toolbar(cluster, topic, partitions) {
   const state = browser();
   const { form } = state;
   const applying = (name, label, also = {}) => ({
@@ -248,7 +260,11 @@ function toolbar(partitions) {
       restart();
     },
   });
-  const placeholder = form.match === 'header' ? 'name or name=value' : 'Search records';
+  const placeholder = PLACEHOLDERS[form.match] ?? 'Search records';
+  const offersSchema =
+    Object.values(givenSchemas(cluster, topic)).some(Boolean) ||
+    state.reader?.unsearched ||
+    state.reader?.records.some(({ key, value }) => [key, value].some(mayNeedSchema));
   const hasTransactions = form.aborted || state.reader?.records.some(({ transaction }) => transaction);
   // It is offered only where some of the data is neither text nor of a schema.
   const typeChooser = (name, part, title) =>
@@ -293,11 +309,13 @@ function toolbar(partitions) {
         ['', 'Contains'],
         ['key', 'Key equals'],
         ['header', 'Has header'],
+        ['filter', 'Filter by field'],
       ],
       applying('match', 'Kind of search'),
     ),
     m(
       'label.search',
+      { class: form.match === 'filter' ? 'expression' : '' },
       icon('search'),
       input(form, 'q', { type: 'search', placeholder, ...applying('q', 'Search records') }),
     ),
@@ -315,6 +333,7 @@ function toolbar(partitions) {
       ),
     m(
       '.actions',
+      Boolean(offersSchema) && button('Schema', () => openSchemaFileDialog(cluster, topic, restart)),
       iconButton('reload', 'Reload', restart),
       button(state.tailing ? [icon('pause'), 'Pause'] : [icon('play'), 'Tail'], toggleTail),
     ),
@@ -375,7 +394,7 @@ export function recordsView(cluster, topic, partitions) {
         reader.stopped = true;
       },
     },
-    toolbar(partitions),
+    toolbar(cluster, topic, partitions),
     [...reader.problems].slice(0, 3).map((problem) => notice('bad', problem)),
     reader.unsearched > 0 && notice('bad', describeUnsearched(reader)),
     reader.records.length > 0

@@ -2,7 +2,8 @@
 
 import { url } from './api.js';
 import { topicChartsView } from './charts.js';
-import { bytes, count, duration, NONE, number, parsePairs, sum } from './format.js';
+import { topicRates } from './clients.js';
+import { byteRate, bytes, count, duration, NONE, number, parsePairs, sum } from './format.js';
 import { checkbox, confirmDeletion, field, input, numberInput, openDialog, select, textarea } from './forms.js';
 import { consumersView } from './groups.js';
 import {
@@ -130,10 +131,17 @@ function tierColumns(sizes, keyOf) {
     : [];
 }
 
+/** @returns {Column<any>} */
+function rateColumn(title, rates, member) {
+  const rateOf = ({ name }) => rates && Math.round(rates.get(name)?.[member] ?? 0);
+  return { title, cell: (topic) => byteRate(rateOf(topic)), sortBy: (topic) => rateOf(topic) ?? 0, numeric: true };
+}
+
 export function topicsView(cluster) {
   const options = local('topics', () => ({ internal: false }));
   // Sizes cost the brokers more than the list does, so they come after it.
   const sizes = topicsQuery(cluster).data && query(['sizes', cluster], () => loadTopicSizes(cluster), 15000).data;
+  const rates = topicsQuery(cluster).data && topicRates(cluster);
   const mirrored = mirroredTopics(cluster);
   const create = button([icon('plus'), 'Create topic'], () => openCreateDialog(cluster), { class: 'primary' });
   /** @type {Column<any>[]} */
@@ -151,6 +159,8 @@ export function topicsView(cluster) {
     },
     { title: 'Partitions', cell: (t) => number(t.partitions), sortBy: (t) => t.partitions, numeric: true },
     { title: 'Replication factor', cell: (t) => t.replicas, sortBy: (t) => t.replicas, numeric: true, optional: true },
+    rateColumn('In', rates, 'bytes_in'),
+    rateColumn('Out', rates, 'bytes_out'),
     {
       title: 'Size on disk',
       cell: (t) => bytes(sizes?.get(t.name)?.disk),

@@ -32,6 +32,7 @@ type Field = {
   truncated: boolean;
   schemaId?: number;
   schemaGuid?: string;
+  glueVersion?: string;
   type?: string;
   decoded?: string;
   decodedTruncated?: boolean;
