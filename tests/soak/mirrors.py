@@ -58,7 +58,8 @@ class Mirrors:
         """After the readers have everything."""
         assert self.reader.offsets == self.original.offsets, (self.reader.offsets, self.original.offsets)
         for run, name in (self.cluster.command, "back"), (self.on_standby, "out"):
-            promoted = run("mirror", "promote", name, "--timeout", str(PATIENCE_S), "--output", "json")
+            promoted = run("mirror", "promote", name, "--timeout", str(PATIENCE_S), "--output", "json",
+                           "--accept-not-carried-over")
             assert promoted.returncode == 0, promoted.stderr
             assert json.loads(promoted.stdout)["failed_partitions"] == 0, promoted.stdout
         errors, producer = [], Producer({**self.cluster.client_settings, "enable.idempotence": True})

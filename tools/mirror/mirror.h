@@ -48,6 +48,8 @@ json_t *mirror_read_source(const char *path);
 void mirror_print_created(const struct cli *c, const struct create_mirror_response *response);
 void mirror_print_list(const struct cli *c, const struct describe_mirrors_response *response);
 void mirror_print_description(const struct cli *c, const struct describe_mirrors_response_mirror *mirror);
+/* The tables of a response to CheckMirror. */
+void mirror_print_check(const struct cli *c, const json_t *response);
 /* As a table. Consumes a reference. title may be NULL. */
 void mirror_print_findings(const struct cli *c, const char *title, json_t *findings);
 

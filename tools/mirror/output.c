@@ -27,6 +27,15 @@ static json_t *get_rows(const json_t *object, const char *key)
 	return json_incref(json_object_get(object, key));
 }
 
+void mirror_print_check(const struct cli *c, const json_t *response)
+{
+	print_section(c, NULL, get_rows(response, "totals"),
+		      (const char *const[]){ "kind", "copied", "left_out", "not_carried_over", NULL });
+	print_section(c, "Items:", get_rows(response, "items"),
+		      (const char *const[]){ "fate", "kind", "name", "message", NULL });
+	mirror_print_findings(c, "Findings:", get_rows(response, "findings"));
+}
+
 static void print_warnings(const json_t *object)
 {
 	const json_t *warnings = json_object_get(object, "warnings");

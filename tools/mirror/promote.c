@@ -98,11 +98,41 @@ static bool is_asked_for(const struct topic_names *names, struct str topic)
 
 /* ---- check ---- */
 
+static int32_t count_not_carried(const struct check_mirror_response *response)
+{
+	int32_t n = 0;
+
+	for (int32_t i = 0; i < response->totals_n; i++)
+		n += response->totals[i].not_carried_over;
+	return n;
+}
+
+static void print_verdict(const struct check_mirror_response *response, bool is_ready)
+{
+	int32_t not_carried = count_not_carried(response);
+
+	if (response->totals_n == 0)
+		puts("The broker runs an earlier release, and has taken no inventory of the source.");
+	if (response->findings_n == 0)
+		puts("\nNothing would block a promotion, and nothing would be lost.");
+	else if (str_is(response->findings[0].kind, "left_behind"))
+		puts("\nThe promoted topics lack records of the source.");
+	else if (!is_ready)
+		puts("\nThe mirror is not ready: a loss stops a promotion, and an obstacle holds its topic back.");
+	else if (not_carried > 0)
+		printf("\nNo record would be lost, but %d item%s not carried over. Follow the warnings, or promote "
+		       "with "
+		       "--accept-not-carried-over.\n",
+		       not_carried, not_carried == 1 ? " is" : "s are");
+	else
+		puts("\nA promotion would go ahead. Read the warnings first.");
+}
+
 int mirror_check(struct kc *k, const struct cli *c)
 {
 	static const char what[] = "cannot check the mirror";
 	struct topic_names names = mirror_read_topics(c);
-	struct check_mirror_request request = { str_of(c->args[1]), names.v, names.n };
+	struct check_mirror_request request = { str_of(c->args[1]), names.v, names.n, cli_has(c, "inventory") };
 	struct check_mirror_response response;
 	int status = !mirror_is_supported(k, what) ? CLI_FAILED :
 		     admin_command_call(k, KC_ANY, KAFKA_CHECK_MIRROR, &request, &response, what);
@@ -113,21 +143,20 @@ int mirror_check(struct kc *k, const struct cli *c)
 	if (status != CLI_OK)
 		return status;
 	json_t *result = wire_to_json(&wire_check_mirror_response, 0, &response);
-	json_t *findings = json_incref(json_object_get(result, "findings"));
 	bool is_ready = response.findings_n == 0 || str_is(response.findings[0].severity, "warning");
 
-	json_decref(result);
 	if (cli_json(c)) {
-		cli_print_json(json_pack("{s:s, s:b, s:o}", "name", c->args[1], "ready", is_ready, "findings",
-					 findings),
+		cli_print_json(json_pack("{s:s, s:b, s:i, s:O, s:O, s:O*}", "name", c->args[1], "ready", is_ready,
+					 "not_carried_over", count_not_carried(&response),
+					 "findings", json_object_get(result, "findings"),
+					 "totals", json_object_get(result, "totals"),
+					 "items", request.with_items ? json_object_get(result, "items") : NULL),
 			       JSON_INDENT(2));
-		return is_ready ? CLI_OK : CLI_FAILED;
+	} else {
+		mirror_print_check(c, result);
+		print_verdict(&response, is_ready);
 	}
-	mirror_print_findings(c, NULL, findings);
-	puts(response.findings_n == 0 ? "Nothing would block a promotion, and nothing would be lost." :
-	     str_is(response.findings[0].kind, "left_behind") ? "\nThe promoted topics lack records of the source." :
-	     is_ready ? "\nA promotion would go ahead. Read the warnings first." :
-	     "\nThe mirror is not ready: a loss stops a promotion, and an obstacle holds its topic back.");
+	json_decref(result);
 	return is_ready ? CLI_OK : CLI_FAILED;
 }
 
@@ -324,7 +353,8 @@ static int request_promotion(struct kc *k, const struct cli *c, struct topic_nam
 	static const char what[] = "cannot promote the mirror";
 	struct promote_mirror_request request = {
 		.name = str_of(c->args[1]), .topics = names->v, .topics_n = names->n, .force = cli_has(c, "force"),
-		.checks = true, .timeout_ms = (int32_t)(timeout_ms(c) + BROKER_GRACE_MS) };
+		.checks = true, .timeout_ms = (int32_t)(timeout_ms(c) + BROKER_GRACE_MS),
+		.needs_all_carried_over = !cli_has(c, "accept-not-carried-over") };
 	struct promote_mirror_response response;
 	int status = admin_command_call(k, KC_ANY, KAFKA_PROMOTE_MIRROR, &request, &response, what);
 
@@ -338,7 +368,11 @@ static int request_promotion(struct kc *k, const struct cli *c, struct topic_nam
 
 		snprintf(reason, sizeof reason, "%.*s", response.error_message.len > 0 ?
 			 (int)response.error_message.len : 0, response.error_message.p);
-		cli_error(what, reason, "Nothing was changed. --force keeps only what was copied so far.");
+		if (response.not_carried_over > 0)
+			cli_error(what, reason, "Nothing was changed. Follow the warnings above, or confirm them with "
+						"--accept-not-carried-over.");
+		else
+			cli_error(what, reason, "Nothing was changed. --force keeps only what was copied so far.");
 		return CLI_FAILED;
 	}
 	if (response.topics_n > 0)

@@ -7,7 +7,7 @@
 #include "auth/records.h"
 #include "base/crc32c.h"
 #include "base/strings.h"
-#include "broker/mirror/task.h"
+#include "broker/mirror/check/inventory.h"
 #include "broker/security.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -16,7 +16,6 @@
 #define QUOTAS_VERSION 1
 #define STORED_BYTES_MAX (300 << 10)	/* of each request, within MIRROR_DEFINITION_MAX */
 #define ENTRIES_MAX 100000
-#define SHOWN(text) ((text).len < 200 ? (text).len : 200), (text).p
 
 typedef struct create_acls_request_acl_creation acl_entry;
 
@@ -24,7 +23,7 @@ struct access_side {			/* NULL: it does not tell */
 	const struct describe_acls_response *acls;
 	const struct describe_client_quotas_response *quotas;
 	const struct describe_user_scram_credentials_response *users;
-	bool denies_acls, has_failed;
+	bool denies_acls, denies_quotas, has_failed;
 };
 
 struct access {
@@ -54,7 +53,10 @@ static void on_acls(struct task *t, void *ctx, const struct kafka_result *result
 
 static void on_quotas(struct task *t, void *ctx, const struct kafka_result *result)
 {
-	((struct access_side *)ctx)->quotas = keep(t, ctx, &wire_describe_client_quotas_response, result);
+	struct access_side *side = ctx;
+
+	side->quotas = keep(t, side, &wire_describe_client_quotas_response, result);
+	side->denies_quotas = result->code == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 }
 
 static void on_users(struct task *t, void *ctx, const struct kafka_result *result)
@@ -143,23 +145,59 @@ static bool concerns_mirror(const struct task *t, const acl_resource *resource)
 			   covers_a_topic(t, is_wildcard(resource) ? STR("") : resource->resource_name);
 }
 
+static struct str describe_acl(struct task *t, const acl_entry *acl)
+{
+	return task_text(t, "%s %s on %s %.*s%s", acl->permission_type == ACL_DENY ? "Deny" : "Allow",
+			 acl_operation_name(acl->operation), acl_resource_name(acl->resource_type),
+			 SHOWN(acl->resource_name), acl->resource_pattern_type == ACL_PREFIXED ? "*" : "");
+}
+
+static bool is_here(struct task *t, const acl_entry *acl)
+{
+	return smap_find(&t->access->known, make_key(t, &wire_create_acls_request_acl_creation, ACLS_VERSION, acl));
+}
+
+/* For an ACL that no mirror copies, or that is for a topic or group which this one does not select. */
+static void add_uncopied_acl(struct task *t, const acl_resource *resource, int32_t index)
+{
+	acl_entry acl = make_acl(resource, index);
+
+	if (!t->check.is_running)
+		return;
+	struct str text = describe_acl(t, &acl);
+
+	if (is_here(t, &acl))
+		inventory_add_copied(t, ITEM_ACL, acl.principal, text);
+	else if (acl.resource_type == ACL_TOPIC || acl.resource_type == ACL_GROUP)
+		inventory_add_left_out(t, ITEM_ACL, acl.principal, text);
+	else
+		inventory_add_not_carried(t, ITEM_ACL, acl.principal,
+					  "%s is a right to operate the source, and is never "
+					  "copied. If it is needed here, use \"moldau acls add\".",
+					  text.p);
+}
+
 static void add_acl(struct task *t, const acl_resource *resource, int32_t index)
 {
 	struct str prefix = t->definition->stored.topic_prefix;
 	acl_entry acl = make_acl(resource, index);
 
-	if (acl.resource_type == ACL_CLUSTER && acl.operation != ACL_IDEMPOTENT_WRITE)	/* the rest is for operators */
+	if (acl.resource_type == ACL_CLUSTER && acl.operation != ACL_IDEMPOTENT_WRITE) {	/* for operators */
+		add_uncopied_acl(t, resource, index);
 		return;
+	}
 	if (acl.resource_type == ACL_TOPIC && prefix.len > 0) {
 		acl.resource_name = task_text(t, "%.*s%.*s", prefix.len, prefix.p,
 					      is_wildcard(resource) ? 0 : acl.resource_name.len, acl.resource_name.p);
 		acl.resource_pattern_type = (int8_t)(is_wildcard(resource) ? ACL_PREFIXED : acl.resource_pattern_type);
 	}
-	if (!acls_is_fence(resource, index))
+	if (!acls_is_fence(resource, index)) {
 		t->access->acls.creations[t->access->acls.creations_n++] = acl;
-	else if (t->check.is_running)
+	} else if (t->check.is_running) {
 		check_add(t, FINDING_ACL, acl.principal, "Its Deny for Write on %s %.*s is taken for a fence of the "
 			  "source, and is not copied.", acl_resource_name(acl.resource_type), SHOWN(acl.resource_name));
+		inventory_add_left_out(t, ITEM_ACL, acl.principal, describe_acl(t, &acl));
+	}
 }
 
 static void list_acls(struct task *t)
@@ -171,14 +209,20 @@ static void list_acls(struct task *t)
 		n += (size_t)(found->resources[i].acls_n > 0 ? found->resources[i].acls_n : 0);
 	if (n > ENTRIES_MAX) {
 		task_warn(t, task_text(t, "The source has more than %d ACLs, so they are left out.", ENTRIES_MAX));
+		inventory_add_not_carried(t, ITEM_ACL, STR(""), "The source has more than %d ACLs, so they are neither "
+								"compared nor copied.",
+					  ENTRIES_MAX);
 		return;
 	}
 	t->access->acls.creations = task_alloc(t, n, sizeof(acl_entry));
 	for (int32_t i = 0; found && i < found->resources_n; i++) {
 		bool is_wanted = found->resources[i].acls_n > 0 && concerns_mirror(t, &found->resources[i]);
 
-		for (int32_t k = 0; is_wanted && k < found->resources[i].acls_n; k++)
-			add_acl(t, &found->resources[i], k);
+		for (int32_t k = 0; k < found->resources[i].acls_n; k++)
+			if (is_wanted)
+				add_acl(t, &found->resources[i], k);
+			else
+				add_uncopied_acl(t, &found->resources[i], k);
 		mirror_beat(t->process);
 	}
 }
@@ -354,7 +398,6 @@ static void list_known(struct task *t)
 	const struct access_side *here = &t->access->here;
 
 	for (int32_t i = 0; here->acls && i < here->acls->resources_n; i++) {
-		check_placeholder(t, &here->acls->resources[i]);
 		for (int32_t k = 0; k < here->acls->resources[i].acls_n; k++) {
 			acl_entry acl = make_acl(&here->acls->resources[i], k);
 
@@ -368,38 +411,55 @@ static void list_known(struct task *t)
 		add_known(t, task_text(t, "user %.*s", SHOWN(here->users->results[i].user)));
 }
 
-static void check_acls(struct task *t)
+static void check_acls(struct task *t, bool are_stored)
 {
 	const struct access *a = t->access;
 
-	if (a->acls.creations_n > 0 && !a->here.acls)
-		check_add(t, FINDING_ACL, STR(""), "The source has ACLs, but this cluster does not enforce ACLs.");
-	for (int32_t i = 0; i < a->acls.creations_n && a->here.acls; i++) {
+	if (a->acls.creations_n > 0 && !a->here.acls) {
+		inventory_add_not_carried(t, ITEM_ACL, STR(""),
+					  "The source has ACLs, but this cluster does not enforce "
+					  "ACLs.");
+		return;
+	}
+	for (int32_t i = 0; a->here.acls && i < a->here.acls->resources_n; i++)
+		check_placeholder(t, &a->here.acls->resources[i]);
+	for (int32_t i = 0; i < a->acls.creations_n; i++) {
 		const acl_entry *acl = &a->acls.creations[i];
+		struct str text = describe_acl(t, acl);
 
-		if (!smap_find(&a->known, make_key(t, &wire_create_acls_request_acl_creation, ACLS_VERSION, acl)))
-			check_add(t, FINDING_ACL, acl->principal, "%s %s on %s %.*s%s is not here. Add it, or use "
-				  "--copy-access.", acl->permission_type == ACL_DENY ? "Deny" : "Allow",
-				  acl_operation_name(acl->operation), acl_resource_name(acl->resource_type),
-				  SHOWN(acl->resource_name), acl->resource_pattern_type == ACL_PREFIXED ? "*" : "");
+		if (are_stored || is_here(t, acl))
+			inventory_add_copied(t, ITEM_ACL, acl->principal, text);
+		else
+			inventory_add_not_carried(t, ITEM_ACL, acl->principal, "%s is not here. Add it, or use "
+									       "--copy-access.",
+						  text.p);
 	}
 }
 
-static void check_quotas(struct task *t)
+static void check_quota(struct task *t, const struct alter_client_quotas_request_entry_data *quota, bool is_stored)
 {
-	const struct access *a = t->access;
+	struct str name = quota->entity[0].entity_name.len < 0 ? STR("<default>") : quota->entity[0].entity_name;
 
-	for (int32_t i = 0; i < a->quotas.entries_n; i++) {
-		const struct alter_client_quotas_request_entry_data *quota = &a->quotas.entries[i];
+	for (int32_t i = 0; i < quota->ops_n; i++) {
+		struct str text = task_text(t, "%.*s=%.0f", SHOWN(quota->ops[i].key), quota->ops[i].value);
 
-		for (int32_t k = 0; k < quota->ops_n; k++)
-			if (!smap_find(&a->known, make_quota_key(t, *quota, k)))
-				check_add(t, FINDING_QUOTA, quota->entity[0].entity_name.len < 0 ? STR("<default>") :
-					  quota->entity[0].entity_name, "The quota %.*s=%.0f of this %.*s is not here. "
-					  "Set it, or use --copy-access.", SHOWN(quota->ops[k].key),
-					  quota->ops[k].value,
-					  SHOWN(quota->entity[0].entity_type));
+		if (is_stored || smap_find(&t->access->known, make_quota_key(t, *quota, i)))
+			inventory_add_copied(t, ITEM_QUOTA, name, text);
+		else
+			inventory_add_not_carried(t, ITEM_QUOTA, name,
+						  "The quota %s of this %.*s is not here. Set it, or "
+						  "use --copy-access.",
+						  text.p, SHOWN(quota->entity[0].entity_type));
 	}
+}
+
+static void check_user(struct task *t, struct str name)
+{
+	if (smap_find(&t->access->known, task_text(t, "user %.*s", SHOWN(name))))
+		inventory_add_copied(t, ITEM_USER, name, STR("This cluster has a user of this name."));
+	else
+		inventory_add_not_carried(t, ITEM_USER, name, "This SCRAM user is not here, and passwords cannot be "
+							      "copied. Create it with \"moldau users set\".");
 }
 
 void access_check(struct task *t)
@@ -410,21 +470,23 @@ void access_check(struct task *t)
 	if (!a)
 		return;
 	if (a->source.denies_acls || a->source.has_failed || a->here.has_failed) {
-		check_add(t, FINDING_ACL, STR(""), "ACLs, quotas and users were not compared. The mirror needs "
-			  "Describe "
-			  "on the source's cluster for that.");
+		inventory_add_not_carried(t, ITEM_ACL, STR(""), "ACLs, quotas and users were not compared. The mirror "
+								"needs Describe on the source's cluster for that.");
 		return;
 	}
+	if (a->source.denies_quotas)
+		inventory_add_not_carried(t, ITEM_QUOTA, STR(""), "Quotas were not compared. The mirror needs "
+								  "DescribeConfigs on the source's cluster for that.");
 	smap_init(&a->known, rng_next(&t->process->env->rng));
-	list_access(t);
 	list_known(t);
-	if (!stored->copies_access || stored->access_checksum != (int32_t)a->checksum) {
-		check_acls(t);
-		check_quotas(t);
-	}
+	list_access(t);
+	/* The definition has them, so the promotion will apply them. */
+	bool are_stored = stored->copies_access && stored->access_checksum == (int32_t)a->checksum;
+
+	check_acls(t, are_stored);
+	for (int32_t i = 0; i < a->quotas.entries_n; i++)
+		check_quota(t, &a->quotas.entries[i], are_stored);
 	for (int32_t i = 0; a->source.users && i < a->source.users->results_n; i++)
-		if (!smap_find(&a->known, task_text(t, "user %.*s", SHOWN(a->source.users->results[i].user))))
-			check_add(t, FINDING_USER, a->source.users->results[i].user, "This SCRAM user is not here, and "
-				  "passwords cannot be copied. Create it with \"moldau users set\".");
+		check_user(t, a->source.users->results[i].user);
 	smap_release(&a->known);
 }

@@ -1,4 +1,5 @@
 /* cutover.c - CheckMirror, PromoteMirror, ControlMirror and SetMirrorAccess. See request.h. */
+#include "broker/mirror/check/inventory.h"
 #include "broker/mirror/request.h"
 #include "broker/mirror_status.h"
 #include "wire/kafka_error.h"
@@ -37,12 +38,16 @@ static void watch_producers(struct task *t)
 
 #define CHECK_STEPS \
 	task_open_source, survey_read_metadata, survey_read_settings, check_read_ends, check_list_transactions, \
-		offsets_list_groups, offsets_list_local_groups, offsets_copy, access_read, activity_find_recent, \
+		offsets_list_groups, offsets_list_local_groups, offsets_copy, access_read, \
+		group_settings_list, group_settings_copy, inventory_read_broker_settings, \
+		inventory_compare_broker_settings, inventory_compare_topic_settings, inventory_list_uncopied, \
+		activity_find_recent, \
 		activity_find_last, watch_producers, topics_request_statuses, topics_take_statuses, check_read_ends, \
 		activity_read_ends, activity_compare_ends, check_judge, access_check
 
 static void respond_with_findings(struct task *t)
 {
+	const struct check_mirror_request *request = request_message(t);
 	struct check_mirror_response response = { .error_message = STR_NULL };
 
 	if (t->error != KAFKA_NONE) {
@@ -50,6 +55,7 @@ static void respond_with_findings(struct task *t)
 		return;
 	}
 	response.findings = check_list(t, &response.findings_n);
+	inventory_describe(t, request->with_items, &response);
 	request_respond(t->owner, &response);
 }
 
@@ -94,6 +100,16 @@ static void keep_findings(struct task *t, struct mirror_definition *next)
 	}
 }
 
+/* A loss is the better reason to give, and a forced promotion cannot ask the source. */
+static int32_t count_unconfirmed(struct task *t)
+{
+	const struct promote_mirror_request *r = request_message(t);
+
+	if (!r->needs_all_carried_over || r->force || check_finds_loss(t))
+		return 0;
+	return inventory_count_not_carried(t);
+}
+
 /* A request that is repeated changes nothing, since each change of the definition starts the manager's work anew. */
 static void begin_promotion(struct task *t)
 {
@@ -108,6 +124,8 @@ static void begin_promotion(struct task *t)
 		task_fail(t, KAFKA_POLICY_VIOLATION, "The promotion would lose records.");
 	else if (!r->force && next.is_paused && advances)
 		task_fail(t, KAFKA_INVALID_REQUEST, "The mirror is paused. Resume it first.");
+	else if (advances && count_unconfirmed(t) > 0)
+		task_fail(t, KAFKA_POLICY_VIOLATION, "Some of what the source has is not carried over.");
 	if (t->error != KAFKA_NONE || !advances)
 		return;
 	if (t->chooses_all && next.state < wanted)
@@ -156,6 +174,8 @@ static void respond_to_promotion(struct task *t)
 		.topics = task_alloc(t, (size_t)t->topics_n, sizeof *response.topics) };
 	const finding *found = check_list(t, &response.findings_n);
 
+	if (t->error == KAFKA_POLICY_VIOLATION)
+		response.not_carried_over = count_unconfirmed(t);
 	response.findings = task_alloc(t, (size_t)response.findings_n, sizeof *response.findings);
 	for (int32_t i = 0; i < response.findings_n; i++)
 		response.findings[i] = FINDING_AS(promote_mirror_response, found[i]);

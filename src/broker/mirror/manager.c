@@ -182,6 +182,8 @@ static task_step *const survey_steps[] = {
 	promotion_judge,
 	promotion_confirm_leaders,
 	offsets_list_groups,
+	group_settings_list,
+	group_settings_copy,
 	offsets_copy,
 	promotion_stop_topics,
 	survey_finish_selection,

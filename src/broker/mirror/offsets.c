@@ -4,8 +4,8 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
+#include "broker/mirror/check/inventory.h"
 #include "broker/mirror/copier.h"
-#include "broker/mirror/task.h"
 #include "group/mirrored_offset.h"
 #include "wire/kafka_error.h"
 
@@ -81,6 +81,13 @@ void offsets_release_groups(struct task *t)
 	smap_release(&t->groups);
 }
 
+bool offsets_group_has_moved(const struct task *t, struct str name)
+{
+	const struct task_group *group = find_group(t, name);
+
+	return group && (group->is_used_here || (group->state && strcmp(group->state, "moved") == 0));
+}
+
 static int compare_groups(const void *a, const void *b)
 {
 	return str_cmp((*(struct task_group *const *)a)->by_name.key, (*(struct task_group *const *)b)->by_name.key);
@@ -108,9 +115,18 @@ static void take_group(struct task *t, const struct list_groups_response_listed_
 	struct str name = listed->group_id;
 	bool is_share_group = str_is(listed->protocol_type, "share");
 
-	if (name.len <= 0 || name.len > GROUP_NAME_MAX || memchr(name.p, 0, (size_t)name.len) ||
-	    (!has_offsets(listed->protocol_type) && !is_share_group))
+	if (name.len <= 0 || name.len > GROUP_NAME_MAX || memchr(name.p, 0, (size_t)name.len)) {
+		if (selection_has(&d->groups, name))
+			inventory_add_not_carried(t, ITEM_GROUP, name,
+						  "Its id is empty, has a zero byte or has more than "
+						  "%d bytes, so its offsets are not copied.",
+						  GROUP_NAME_MAX);
 		return;
+	}
+	if (!has_offsets(listed->protocol_type) && !is_share_group) {
+		inventory_add_copied(t, ITEM_GROUP, name, STR("It has no offsets. Its members form it again here."));
+		return;
+	}
 	struct task_group *group = find_group(t, name);
 	bool is_selected = group ? group->is_selected : (d->stored.detect_groups || d->stored.selection_is_new) &&
 							selection_has(&d->groups, name);
@@ -128,6 +144,7 @@ static void take_group(struct task *t, const struct list_groups_response_listed_
 	group->has_members = listed->group_state.len > 0 && !str_is(listed->group_state, "Empty") &&
 			     !str_is(listed->group_state, "Dead");
 	group->is_share_group = is_share_group;
+	group->is_streams_group = str_is(listed->protocol_type, "streams");
 	group->at_source.node = broker;
 }
 

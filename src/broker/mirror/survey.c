@@ -1,7 +1,7 @@
 /* survey.c - steps that read the source's topics and settings, and make this cluster's follow. See task.h. */
 #include "auth/records.h"
 #include "base/strings.h"
-#include "broker/mirror/task.h"
+#include "broker/mirror/check/inventory.h"
 #include "meta/admin/update_mirror.h"
 #include "wire/kafka_error.h"
 
@@ -41,12 +41,26 @@ bool topic_is_new(const struct task_topic *topic)
 	return uuid_is_zero(&topic->id) && topic->conflict.len < 0 && !topic->is_adopted;
 }
 
+bool survey_copies_setting(struct str name)
+{
+	for (int32_t i = 0; i < KEYS_N; i++)
+		if (str_eq(copied_settings[i], name))
+			return true;
+	return false;
+}
+
 /* ---- Metadata ---- */
+
+/* Not every topic of MSK is one: __amazon_msk_connect_offsets_* has the positions of the user's connectors. */
+static bool belongs_to_brokers(struct str name)
+{
+	return meta_topic_internal(name) || str_is(name, "__remote_log_metadata") ||
+	       str_has_prefix(name, STR("__amazon_msk_canary"));
+}
 
 static bool is_internal(const source_topic *topic)
 {
-	return topic->is_internal || meta_topic_internal(topic->name) || str_is(topic->name, "__remote_log_metadata") ||
-	       str_has_prefix(topic->name, STR("__amazon_msk_"));
+	return topic->is_internal || belongs_to_brokers(topic->name);
 }
 
 /* A cluster that mirrors itself must not copy the copies. */
@@ -127,6 +141,27 @@ static void take_topic(struct task *t, const source_topic *found)
 		take_partitions(t, topic, found);
 }
 
+/* For a topic that take_topic() has passed over. check.c judges the others. */
+static void add_to_inventory(struct task *t, const source_topic *found)
+{
+	const struct definition *d = t->definition;
+
+	if (!t->check.is_running || !t->chooses_all || topics_find(t, found->name))
+		return;
+	if (belongs_to_brokers(found->name) || is_own_copy(t, found->name))
+		return;
+	if (!selection_has(&d->topics, found->name))
+		inventory_add_left_out(t, ITEM_TOPIC, found->name, STR("The mirror does not select it."));
+	else if (!d->stored.detect_topics && !d->stored.selection_is_new)
+		inventory_add_left_out(t, ITEM_TOPIC, found->name, STR("The mirror takes no new topics."));
+	else if (found->is_internal)
+		inventory_add_not_carried(t, ITEM_TOPIC, found->name, "The source calls it an internal topic, so it is "
+								      "not copied.");
+	else
+		inventory_add_not_carried(t, ITEM_TOPIC, found->name, "The source lists it with an error, or without "
+					  "partitions, so it is not copied. Repair it there, or exclude it.");
+}
+
 static void check_source(struct task *t, const struct metadata_response *metadata)
 {
 	struct mirror_definition *stored = &t->definition->stored;
@@ -161,6 +196,7 @@ static void on_metadata(struct task *t, void *ctx, const struct kafka_result *re
 		t->survey.brokers[i] = metadata->brokers[i].node_id;
 	for (int32_t i = 0; i < metadata->topics_n && t->error == KAFKA_NONE; i++) {
 		take_topic(t, &metadata->topics[i]);
+		add_to_inventory(t, &metadata->topics[i]);
 		mirror_beat(t->process);
 		if (t->topics_n > TOPICS_MAX)
 			task_fail(t, KAFKA_POLICY_VIOLATION, "A mirror can have at most %d topics.", TOPICS_MAX);

@@ -76,7 +76,7 @@ struct task_group {			/* lasts from one round to the next */
 	struct smap_node by_name;
 	char *name;
 	struct kafka_route at_source, here;
-	bool is_listed, is_share_group, is_used_here;
+	bool is_listed, is_share_group, is_streams_group, is_used_here;
 	bool is_selected, has_members, uses_chosen_topic;	/* for a check, which also takes the other groups */
 	const char *state;		/* NULL: it has no offsets in the mirror's topics */
 	const char *reason;
@@ -107,6 +107,8 @@ struct task_check {
 	bool finds_left_behind;		/* the check is not that of a promotion */
 	int32_t topics_left_behind;	/* that have been warned of */
 	struct findings *findings;	/* check.c; NULL until it is needed */
+	struct inventory *inventory;	/* inventory.c; likewise */
+	struct broker_settings *broker_settings;	/* settings.c */
 };
 
 struct task_comparisons {		/* of logs here with the source's */
@@ -148,6 +150,7 @@ struct task {
 	struct task_check check;
 	struct task_comparisons comparisons;
 	struct access *access;		/* access.c; NULL: it was not read */
+	struct group_settings *group_settings;	/* group_settings.c */
 };
 
 /* ---- task.c ---- */
@@ -239,6 +242,8 @@ void survey_update_topics(struct task *t);
 void survey_finish_selection(struct task *t);
 /* Whether it is to be created here. */
 bool topic_is_new(const struct task_topic *topic);
+/* Whether a topic's setting of this name follows the source. */
+bool survey_copies_setting(struct str name);
 
 /* ---- adoption.c ---- */
 
@@ -296,6 +301,11 @@ enum finding_kind {			/* in the order in which they are shown */
 		    FINDING_ACL,
 		    FINDING_QUOTA,
 		    FINDING_USER,
+		    FINDING_TOKEN,
+		    FINDING_TOPIC_SETTING,
+		    FINDING_GROUP_SETTING,
+		    FINDING_BROKER_SETTING,
+		    FINDING_CLIENT_METRICS,
 		    FINDING_KINDS,
 };
 
@@ -319,6 +329,13 @@ void offsets_copy(struct task *t);
 /* The groups in order of name. */
 struct task_group **offsets_sort_groups(struct task *t);
 void offsets_release_groups(struct task *t);
+/* Whether the group has had members here, or has committed here itself. */
+bool offsets_group_has_moved(const struct task *t, struct str name);
+
+/* ---- group_settings.c: steps, in this order, after offsets_list_groups() ---- */
+
+void group_settings_list(struct task *t);
+void group_settings_copy(struct task *t);
 
 /* ---- promotion.c: steps, in this order, with offsets_copy() before the last ---- */
 

@@ -165,7 +165,11 @@ static void promote(struct caller *c, const struct topic *topic, bool force)
 			copy->promised_end = world.partitions[i].committed;
 	}
 	plan.promoted_first |= topic == world.topics;
-	*request = (struct promote_mirror_request){ STR(MIRROR_NAME), name, topic ? 1 : -1, force, one_in(4), 0 };
+	*request = (struct promote_mirror_request){ .name = STR(MIRROR_NAME),
+						    .topics = name,
+						    .topics_n = topic ? 1 : -1,
+						    .force = force,
+						    .checks = one_in(4) };
 	request->timeout_ms = world.phase == PHASE_FAULTS && one_in(3) ? 300 : 0;
 	call(c, KAFKA_PROMOTE_MIRROR, 0, request, NULL);
 }

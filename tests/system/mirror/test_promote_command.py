@@ -95,7 +95,8 @@ def test_topics_and_groups_that_were_left_out_are_named(source, target, mirror):
     target.moldau("groups", "delete", deleted)
     commit(source, deleted, topic, 8)
     wait_for("one is in use here", lambda: [g["state"] for g in mirror.describe()["groups"]] == ["copied", "moved"])
-    promoted = mirror.command("promote")
+    assert mirror.command("promote", check=False).returncode == 1
+    promoted = mirror.command("promote", "--accept-not-carried-over")
     assert taken in promoted.stderr and early in promoted.stderr and deleted not in promoted.stderr
     assert [committed(target, group, topic)["committed_offset"] for group in (early, deleted)] == [2, 8]
     assert {taken, early} <= {finding["name"] for finding in mirror.describe()["findings"]}

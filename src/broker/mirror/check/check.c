@@ -7,12 +7,13 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "broker/mirror/check/inventory.h"
 #include "broker/mirror/copier.h"
-#include "broker/mirror/task.h"
 #include "wire/kafka_error.h"
 
 #define FINDINGS_OF_KIND_MAX 50
 #define TRANSACTIONS_MAX 10000
+#define REPORTED_GROUPS_MAX 1000
 
 static const struct {
 	const char *name;
@@ -32,6 +33,11 @@ static const struct {
 	[FINDING_ACL] = { "acl", FINDING_WARNING },
 	[FINDING_QUOTA] = { "quota", FINDING_WARNING },
 	[FINDING_USER] = { "user", FINDING_WARNING },
+	[FINDING_TOKEN] = { "token", FINDING_WARNING },
+	[FINDING_TOPIC_SETTING] = { "topic_setting", FINDING_WARNING },
+	[FINDING_GROUP_SETTING] = { "group_setting", FINDING_WARNING },
+	[FINDING_BROKER_SETTING] = { "broker_setting", FINDING_WARNING },
+	[FINDING_CLIENT_METRICS] = { "client_metrics", FINDING_WARNING },
 };
 
 struct findings {
@@ -233,23 +239,63 @@ static void judge_topic(struct task *t, const struct task_topic *topic)
 
 /* ---- the rest ---- */
 
-static void judge_group(struct task *t, const struct task_group *group)
+/* Null: the group's offsets will be here. reported: the manager's reason, which has also tried to commit them. */
+static struct str find_group_obstacle(const struct task_group *group, struct str reported)
+{
+	if (group->state && group->reason)
+		return str_of(group->reason);
+	if (group->uses_chosen_topic && group->is_used_here && !group->is_share_group)
+		return STR("It has had members here, so its offsets are not copied. Delete it here with "
+			   "\"moldau groups delete\" to have them copied.");
+	if (group->uses_chosen_topic && reported.len > 0)
+		return reported;
+	if (group->uses_chosen_topic && group->is_streams_group)
+		return STR("Its offsets are copied, but this cluster does not serve group.protocol=streams. Start the "
+			   "application here with group.protocol=classic.");
+	return STR_NULL;
+}
+
+static struct str find_reported_reason(const struct mirror_report *report, struct str name)
+{
+	for (int32_t i = 0; i < report->groups_n; i++)
+		if (report->groups[i].reason.len > 0 && str_eq(report->groups[i].name, name))
+			return report->groups[i].reason;
+	return STR_NULL;
+}
+
+static void judge_group(struct task *t, const struct task_group *group, const struct mirror_report *troubled)
 {
 	struct str name = str_of(group->name);
+	struct str obstacle = find_group_obstacle(group, find_reported_reason(troubled, name));
 
-	if (group->state && group->reason)
-		check_add(t, FINDING_GROUP, name, "%s", group->reason);
-	if (!group->uses_chosen_topic)
-		return;
-	if (group->has_members)
+	if (group->uses_chosen_topic && group->has_members)
 		check_add(t, FINDING_MEMBERS, name, "It has members at the source. What they read from now on is read "
 			  "again here.");
-	if (!group->is_selected)
+	if (group->uses_chosen_topic && !group->is_selected)
 		check_add(t, FINDING_GROUP, name, "It reads these topics, but the mirror does not select it.");
-	else if (group->is_used_here && !group->is_share_group)
-		check_add(t, FINDING_GROUP, name, "It has had members here, so its offsets are not copied. Delete it "
-			  "here "
-			  "with \"moldau groups delete\" to have them copied.");
+	if (!group->is_selected)
+		inventory_add_left_out(t, ITEM_GROUP, name, STR("The mirror does not select it."));
+	else if (obstacle.len >= 0)
+		inventory_add_not_carried(t, ITEM_GROUP, name, "%.*s", obstacle.len, obstacle.p);
+	else if (!group->uses_chosen_topic)
+		inventory_add_left_out(t, ITEM_GROUP, name, STR("It has no offsets in these topics."));
+	else
+		inventory_add_copied(t, ITEM_GROUP, name, STR(""));
+}
+
+/* Only the first groups that have a reason are kept, since each group is looked for among them. */
+static struct mirror_report read_report(struct task *t)
+{
+	struct mirror_report report;
+	int32_t kept = 0;
+
+	if (!describe_find_report(t, &t->definition->stored.id, &report))
+		return (struct mirror_report){ .groups_n = 0 };
+	for (int32_t i = 0; i < report.groups_n && kept < REPORTED_GROUPS_MAX; i++)
+		if (report.groups[i].reason.len > 0)
+			report.groups[kept++] = report.groups[i];
+	report.groups_n = kept;
+	return report;
 }
 
 static bool has_group_finding(struct task *t, struct str name)
@@ -262,24 +308,37 @@ static bool has_group_finding(struct task *t, struct str name)
 	return false;
 }
 
-/* What only the manager knows; without the source, that includes the topics which are left out. */
-static void judge_report(struct task *t)
+/* Without the source, only the manager knows which groups and topics are left out. */
+static void judge_report(struct task *t, const struct mirror_report *report)
 {
-	struct mirror_report report;
+	for (int32_t i = 0; i < report->groups_n; i++)
+		if (!has_group_finding(t, report->groups[i].name))
+			check_add(t, FINDING_GROUP, report->groups[i].name, "%.*s", report->groups[i].reason.len,
+				  report->groups[i].reason.p);
+	for (int32_t i = 0; i < report->conflicts_n && t->chooses_all; i++) {
+		struct task_topic *topic = topics_find(t, report->conflicts[i].source_name);
 
-	if (!describe_find_report(t, &t->definition->stored.id, &report))
-		return;
-	for (int32_t i = 0; i < report.groups_n; i++)
-		if (report.groups[i].reason.len > 0 && !has_group_finding(t, report.groups[i].name))
-			check_add(t, FINDING_GROUP, report.groups[i].name, "%.*s", report.groups[i].reason.len,
-				  report.groups[i].reason.p);
-	for (int32_t i = 0; i < report.conflicts_n && t->chooses_all; i++) {
-		const struct task_topic *topic = topics_find(t, report.conflicts[i].source_name);
-
-		if (!topic || topic_is_new(topic))
-			check_add(t, FINDING_TOPIC, report.conflicts[i].name, "%.*s", report.conflicts[i].reason.len,
-				  report.conflicts[i].reason.p);
+		/* This cluster has refused to create it, which the check does not try. */
+		if (topic && topic_is_new(topic))
+			topic->conflict = task_copy(t, report->conflicts[i].reason);
+		else if (!topic)
+			check_add(t, FINDING_TOPIC, report->conflicts[i].name, "%.*s", report->conflicts[i].reason.len,
+				  report->conflicts[i].reason.p);
 	}
+}
+
+static void judge_any_topic(struct task *t, const struct task_topic *topic)
+{
+	if (check_covers(t, topic))
+		judge_topic(t, topic);
+	else if (topic->left_behind > 0)
+		check_add(t, FINDING_LEFT_BEHIND, topic->name, "%s", activity_describe_left_behind(t, topic).p);
+	if (!t->chooses_all && !topic->is_chosen)
+		return;
+	if (topic->conflict.len >= 0)
+		inventory_add_not_carried(t, ITEM_TOPIC, topic->name, "%s", topic->conflict.p);
+	else
+		inventory_add_copied(t, ITEM_TOPIC, topic->name, STR(""));
 }
 
 static void judge_lost_offsets(struct task *t)
@@ -297,22 +356,18 @@ static void judge_lost_offsets(struct task *t)
 void check_judge(struct task *t)
 {
 	struct task_group **groups = offsets_sort_groups(t);
+	const struct mirror_report report = read_report(t);
 
 	if (t->message[0])
 		check_add(t, FINDING_SOURCE, STR(""), "%s", t->message);
 	if (t->definition->stored.is_paused)
 		check_add(t, FINDING_SOURCE, STR(""), "The mirror is paused.");
-	for (int32_t i = 0; i < t->topics_n; i++) {
-		if (check_covers(t, t->topics[i]))
-			judge_topic(t, t->topics[i]);
-		else if (t->topics[i]->left_behind > 0)
-			check_add(t, FINDING_LEFT_BEHIND, t->topics[i]->name, "%s",
-				  activity_describe_left_behind(t, t->topics[i]).p);
-		else if (t->chooses_all && t->topics[i]->conflict.len >= 0)
-			check_add(t, FINDING_TOPIC, t->topics[i]->name, "%s", t->topics[i]->conflict.p);
+	for (uint32_t i = 0; i < t->groups.n; i++) {
+		judge_group(t, groups[i], &report);
+		mirror_beat(t->process);
 	}
-	for (uint32_t i = 0; i < t->groups.n; i++)
-		judge_group(t, groups[i]);
-	judge_report(t);
+	judge_report(t, &report);
+	for (int32_t i = 0; i < t->topics_n; i++)
+		judge_any_topic(t, t->topics[i]);
 	judge_lost_offsets(t);
 }

@@ -79,14 +79,27 @@ const findingColumns = [
   { title: 'Finding', cell: ({ message }) => m('span.breakable', message) },
 ];
 
+/** @type {Column<any>[]} */
+const totalColumns = [
+  { title: 'The source has', cell: ({ kind }) => kind.replace('_', ' ') },
+  { title: 'Copied', cell: ({ copied }) => String(copied) },
+  { title: 'Left out', cell: ({ left_out }) => String(left_out) },
+  { title: 'Not carried over', cell: ({ not_carried_over }) => String(not_carried_over) },
+];
+
+function totalsOf(totals) {
+  const rows = totals.filter((total) => total.copied + total.left_out + total.not_carried_over > 0);
+  return rows.length > 0 && table(totalColumns, rows);
+}
+
 const findingsOf = (findings) => findings.length > 0 && table(findingColumns, findings.slice(0, ROWS_MAX));
 
 /** A view of the rehearsal, which takes some seconds. */
 function startCheck(cluster, { name }) {
   let view = () => m('p', 'Checking the source…');
   call(cluster, 'CheckMirror', { name, topics: null })
-    .then(({ findings }) => {
-      view = () => findingsOf(findings) || m('p', 'Nothing would block a promotion, or be lost.');
+    .then(({ findings, totals = [] }) => {
+      view = () => [totalsOf(totals), findingsOf(findings) || m('p', 'Nothing would block a promotion, or be lost.')];
     })
     .catch((error) => {
       view = () => notice('bad', error.message);
@@ -107,7 +120,7 @@ const cancelPromotion = (cluster, { name }) =>
   });
 
 function openPromoteDialog(cluster, mirror) {
-  const values = { force: false };
+  const values = { force: false, accepts: false };
   const checkView = startCheck(cluster, mirror);
   openDialog({
     title: `Promote ${mirror.name}`,
@@ -120,10 +133,17 @@ function openPromoteDialog(cluster, mirror) {
           'is not copied any more. This cannot be undone.',
       ),
       checkView(),
+      checkbox(values, 'accepts', 'Accept what is not carried over', 'The warnings above name those items.'),
       checkbox(values, 'force', 'Do not wait for the source', 'Records that were not copied yet will be missing.'),
     ],
     submit: async () => {
-      await call(cluster, 'PromoteMirror', { name: mirror.name, topics: null, force: values.force, checks: true });
+      await call(cluster, 'PromoteMirror', {
+        name: mirror.name,
+        topics: null,
+        force: values.force,
+        checks: true,
+        needs_all_carried_over: !values.accepts,
+      });
       return 'The promotion has begun.';
     },
   });

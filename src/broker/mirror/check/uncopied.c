@@ -1,0 +1,79 @@
+/* uncopied.c - lists the source's delegation tokens and its subscriptions to client metrics. See inventory.h. */
+#include "broker/mirror/check/inventory.h"
+#include "meta/admin/admin.h"
+#include "wire/kafka_error.h"
+
+#define TOKENS_VERSION 3
+#define SUBSCRIPTIONS_MAX 1000		/* that are compared with each other */
+
+/* A source without tokens responds with an error, and one that hides some lists only the others. */
+static void on_tokens(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct describe_delegation_token_response *response = result->response;
+
+	(void)ctx;
+	for (int32_t i = 0; response && i < response->tokens_n; i++)
+		inventory_add_not_carried(
+			t, ITEM_TOKEN, response->tokens[i].principal_name,
+			"Moldau has no delegation tokens, so the token %.*s will not log in here. Give "
+			"its application a SCRAM user.",
+			SHOWN(response->tokens[i].token_id));
+}
+
+static bool has_subscription(const struct list_config_resources_response *list, struct str name)
+{
+	for (int32_t i = 0; list && i < list->config_resources_n && i < SUBSCRIPTIONS_MAX; i++)
+		if (str_eq(list->config_resources[i].resource_name, name))
+			return true;
+	return false;
+}
+
+static void on_local_subscriptions(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct list_config_resources_response *source = ctx;
+
+	for (int32_t i = 0; i < source->config_resources_n; i++) {
+		struct str name = source->config_resources[i].resource_name;
+
+		if (has_subscription(result->response, name))
+			inventory_add_copied(t, ITEM_CLIENT_METRICS, name, STR("This cluster has one of this name."));
+		else
+			inventory_add_not_carried(t, ITEM_CLIENT_METRICS, name,
+						  "This subscription to client metrics is "
+						  "not copied. Create it here with kafka-client-metrics.sh.");
+	}
+}
+
+/* Version 0 of ListConfigResources lists only such subscriptions. */
+static const struct list_config_resources_request all_subscriptions = { .resource_types_n = 0 };
+
+static void on_source_subscriptions(struct task *t, void *ctx, const struct kafka_result *result)
+{
+	const struct list_config_resources_response *response = result->response;
+
+	(void)ctx;
+	if (!response || response->config_resources_n <= 0)
+		return;
+	const void *kept = task_keep_response(t, &wire_list_config_resources_response, result);
+
+	if (kept)
+		task_call_local(t, (struct task_request){
+			.node = t->process->env->node_id, .key = KAFKA_LIST_CONFIG_RESOURCES,
+			.message = &all_subscriptions, .retry_ms = 1, .on_result = on_local_subscriptions,
+			.ctx = (void *)(uintptr_t)kept });	/* NOLINT(performance-no-int-to-ptr) */
+}
+
+void inventory_list_uncopied(struct task *t)
+{
+	static const struct describe_delegation_token_request all_tokens = { .owners_n = -1 };
+	const struct kafka_cluster *source = source_cluster(t->source);
+
+	if (kafka_cluster_version(source, KAFKA_DESCRIBE_DELEGATION_TOKEN) >= 1)
+		task_call_source(t, (struct task_request){
+			.node = KAFKA_NO_NODE, .key = KAFKA_DESCRIBE_DELEGATION_TOKEN, .version = TOKENS_VERSION,
+			.version_min = 1, .message = &all_tokens, .on_result = on_tokens });
+	if (kafka_cluster_version(source, KAFKA_LIST_CONFIG_RESOURCES) >= 0)
+		task_call_source(t, (struct task_request){
+			.node = KAFKA_NO_NODE, .key = KAFKA_LIST_CONFIG_RESOURCES, .message = &all_subscriptions,
+			.on_result = on_source_subscriptions });
+}

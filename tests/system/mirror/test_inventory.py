@@ -1,0 +1,102 @@
+"""A move gives each item of the source a fate, and leaves nothing behind without a confirmation."""
+import json
+from pathlib import Path
+
+import pytest
+
+from cluster import wait_for
+from kafka_schema import Connection
+from logins import librdkafka
+
+from .mirrors import Mirror, commit, fill, read_committed, serve_broker, source_config, wait_committed
+
+GROUP, CLIENT_METRICS = 32, 16
+CONNECT_OFFSETS = "__amazon_msk_connect_offsets_orders_0a1b2c3d-2"
+
+
+@pytest.fixture(scope="module")
+def source():
+    yield from serve_broker({"transaction.max.timeout.ms": 3600000, "offsets.retention.minutes": 60,
+                             "log.retention.ms": 168 * 3600000, "replica.lag.time.max.ms": 20000,
+                             "group.share.max.delivery.count.limit": 20})
+
+
+@pytest.fixture(scope="module")
+def target():
+    yield from serve_broker({})
+
+
+def set_config(cluster, kind, name, key, value):
+    with Connection(cluster.bootstrap) as c:
+        response = c.call("IncrementalAlterConfigs", 1, resources=[
+            {"resource_type": kind, "resource_name": name, "configs": [{"name": key, "value": value}]}])
+    assert response["responses"][0]["error_code"] == 0, response
+
+
+def own_settings(cluster, group):
+    with Connection(cluster.bootstrap) as c:
+        result, = c.call("DescribeConfigs", 4, resources=[
+            {"resource_type": GROUP, "resource_name": group, "configuration_keys": None}])["results"]
+    return {config["name"]: config["value"] for config in result["configs"] if config["config_source"] == 8}
+
+
+def items_by_fate(mirror):
+    checked = json.loads(mirror.command("check", "--inventory", "--output", "json", check=False).stdout)
+    fates = {"copied": set(), "left_out": set(), "not_carried_over": set()}
+    for item in checked["items"]:
+        fates[item["fate"]].add((item["kind"], item["name"]))
+    for fate in fates:
+        assert sum(total[fate] for total in checked["totals"]) == [i["fate"] for i in checked["items"]].count(fate)
+    return fates
+
+
+def test_each_item_has_a_fate_and_a_promotion_needs_a_confirmation_for_what_is_not_carried_over(source, target):
+    for topic in "orders", "scratch", "taken", CONNECT_OFFSETS, "__amazon_msk_canary":
+        source.create_topic(topic)
+        fill(source, topic, [b"1", b"2"])
+    target.create_topic("taken")
+    source.moldau("topics", "alter", "orders", "--config", "retention.ms=5000000", "--config", "flush.messages=7")
+    for group in "billing", "tests":
+        commit(source, group, "orders", 1)
+    set_config(source, GROUP, "queue", "share.isolation.level", "read_committed")      # it has had no member yet
+    set_config(source, GROUP, "queue", "share.delivery.count.limit", "20")             # above the target's limit
+    set_config(source, GROUP, "tests", "share.auto.offset.reset", "earliest")
+    set_config(source, CLIENT_METRICS, "all", "interval.ms", "60000")
+    source.moldau("quotas", "set", "--user", "app", "producer_byte_rate=123456")
+    mirror = Mirror(target, "old")
+    mirror.command("create", "--source-config", source_config(target, librdkafka(source.bootstrap)),
+                   "--exclude-topics", "scratch", "--exclude-groups", "tests")
+    wait_committed(target, "billing", "orders", 1)
+    mirror.wait_copied(CONNECT_OFFSETS, 2)
+    wait_for("the group's setting is copied", lambda: own_settings(target, "queue"), 60)
+    assert own_settings(target, "queue") == {"share.isolation.level": "read_committed"}
+    assert own_settings(target, "tests") == {}
+
+    fates = items_by_fate(mirror)
+    assert fates["not_carried_over"] == {
+        ("topic", "taken"), ("topic_setting", "orders"), ("group_setting", "queue"), ("quota", "app"),
+        ("broker_setting", "transaction.max.timeout.ms"), ("broker_setting", "group.share.max.delivery.count.limit"),
+        ("client_metrics", "all")}
+    assert fates["left_out"] == {("topic", "scratch"), ("group", "tests"), ("group_setting", "tests")}
+    assert {("topic", "orders"), ("topic", CONNECT_OFFSETS), ("group", "billing"), ("group_setting", "queue"),
+            ("topic_setting", "orders"), ("broker_setting", "log.retention.ms"),
+            ("broker_setting", "offsets.retention.minutes")} <= fates["copied"]
+    assert not any(("topic", "__amazon_msk_canary") in items for items in fates.values())
+    printed = mirror.command("check").stdout
+    assert "7 items are not carried over" in printed and "flush.messages=7 is not copied" in printed
+    assert printed.splitlines()[0] in (Path(__file__).parents[3] / "docs/migration.md").read_text()
+
+    refused = mirror.command("promote", check=False)
+    assert refused.returncode == 1 and "--accept-not-carried-over" in refused.stderr
+    assert "It is 3600000 at the source, and 900000 here" in refused.stderr
+    assert mirror.describe()["promotion"] is None
+
+    target.moldau("topics", "alter", "orders", "--config", "flush.messages=7")
+    set_config(target, CLIENT_METRICS, "all", "interval.ms", "60000")
+    assert {kind for kind, _ in items_by_fate(mirror)["not_carried_over"]} == {
+        "topic", "group_setting", "quota", "broker_setting"}
+    set_config(source, GROUP, "queue", "share.auto.offset.reset", "earliest")          # just before the promotion
+    assert mirror.json("promote", "--accept-not-carried-over")["state"] == "promoted"
+    assert own_settings(target, "queue") == {"share.isolation.level": "read_committed",
+                                             "share.auto.offset.reset": "earliest"}
+    assert len(read_committed(target, CONNECT_OFFSETS)) == 2
