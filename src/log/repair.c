@@ -222,3 +222,49 @@ int log_repair(const struct log_replica *r, const struct log_damage *damage, uin
 	}
 	return err;
 }
+
+/* Without a checkpoint entry, nothing proves that any record was durable. */
+int log_repair_read_bounds(struct disk *disk, const char *directory, struct log_inspection *in)
+{
+	struct log_ckpt checkpoint;
+	struct uuid topic_id;
+	int err = log_topic_id_read(disk, directory, &topic_id);
+
+	if (!err)
+		err = log_ckpt_read(disk, in->replica->log_dir, &checkpoint);
+	if (err)
+		return err;
+	const struct log_ckpt_entry *entry = log_ckpt_find(&checkpoint, &topic_id, in->replica->partition);
+
+	err = entry ? log_durable_end(in->replica, entry, &in->durable_end) : E_NOENT;
+	if (!err)
+		in->log_start = in->from = entry->local_log_start;
+	log_ckpt_release(&checkpoint);
+	return err;
+}
+
+int log_repair_inspect(struct log_inspection *in)
+{
+	const uint64_t *bases;
+	uint32_t n = 0;
+	int err = log_segments(in->replica, &bases, &n);
+
+	if (err)
+		return err;
+	if (n > 0 && (int64_t)bases[0] > in->log_start)	/* the broker starts the log at its first file */
+		in->log_start = in->from = (int64_t)bases[0];
+	return log_inspect(in);
+}
+
+/* A partition table that outlived a killed broker describes the old files; the next generation makes it invalid. */
+int log_repair_apply(struct disk *disk, const struct log_replica *r, const struct log_damage *damage, uint32_t n)
+{
+	struct log_dir_meta meta;
+	int err = log_dir_meta_read(disk, r->log_dir, &meta);
+
+	if (err)
+		return err;
+	meta.table_generation++;
+	err = log_dir_meta_write(disk, r->log_dir, &meta);
+	return err ? err : log_repair(r, damage, n);
+}

@@ -15,4 +15,10 @@ int log_durable_end(const struct log_replica *r, const struct log_ckpt_entry *en
 /* damage: everything that log_inspect() found, in its order. */
 int log_repair(const struct log_replica *r, const struct log_damage *damage, uint32_t n) MUST_CHECK;
 
+/* The steps of `moldau log repair`, in this order. The inspection comes with its replica and its callbacks. */
+int log_repair_read_bounds(struct disk *disk, const char *directory, struct log_inspection *in) MUST_CHECK;
+int log_repair_inspect(struct log_inspection *in) MUST_CHECK;
+int log_repair_apply(struct disk *disk, const struct log_replica *r, const struct log_damage *damage,
+		     uint32_t n) MUST_CHECK;
+
 #endif

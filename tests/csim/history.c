@@ -66,10 +66,12 @@ void history_check(struct partition *p, int64_t offset, uint64_t id, const char 
 			  (long long)offset, p->name, (unsigned long long)id, (unsigned long long)p->records[offset]);
 }
 
-static void check_gap(const struct partition *p, int64_t from, int64_t to, const char *invariant, const char *witness)
+static void check_gap(struct partition *p, int64_t from, int64_t to, const char *invariant, const char *witness)
 {
 	for (int64_t offset = from; offset < to; offset++) {
-		if (record_may_be_compacted(p, offset))
+		if (offset == p->committed && offset < p->given_up_below)	/* a repair has left the offset empty */
+			append_record(p, RECORD_ABORT_MARKER, witness);
+		else if (record_may_be_compacted(p, offset))
 			count(compacted_records);
 		else if (offset >= p->given_up_below && (!p->topic->compacted || offset >= p->log_start))
 			violation(invariant, "%s: %s continues at offset %lld instead of %lld", witness, p->name,

@@ -252,7 +252,7 @@ struct partition {
 	int64_t log_start;		/* the highest that any replica had */
 	int64_t deleted_below;		/* the highest offset of any DeleteRecords request */
 	int64_t unreadable_below;	/* the highest offset up to which the tier has reported unreadable records */
-	int64_t given_up_below;		/* the tier's end when the operator last turned tiering off */
+	int64_t given_up_below;		/* the tier's end when tiering was last turned off, or the end of a repair */
 	int64_t key_end[KEYS_MAX];	/* after the last record of the key that consumers see; 0: there is none */
 	bool has_clients;
 	uint32_t next_sequence[PRODUCERS_EACH];

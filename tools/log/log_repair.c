@@ -103,60 +103,21 @@ static bool flush_journal(const struct repair *r)
 	return !err;
 }
 
-/* Without a checkpoint entry, nothing proves that any record was durable. */
-static int read_bounds(const struct repair *r, struct log_inspection *ret)
-{
-	struct log_ckpt checkpoint;
-	struct uuid topic_id;
-	int err = log_topic_id_read(r->disk, r->directory, &topic_id);
-
-	if (!err)
-		err = log_ckpt_read(r->disk, r->log_dir, &checkpoint);
-	if (err)
-		return err;
-	const struct log_ckpt_entry *entry = log_ckpt_find(&checkpoint, &topic_id, r->replica.partition);
-
-	err = entry ? log_durable_end(&r->replica, entry, &ret->durable_end) : E_NOENT;
-	if (!err)
-		ret->log_start = ret->from = entry->local_log_start;
-	log_ckpt_release(&checkpoint);
-	return err;
-}
-
 static bool inspect(struct repair *r)
 {
 	struct log_inspection in = { .replica = &r->replica, .on_damage = on_damage, .on_batch = on_batch, .ctx = r };
-	const uint64_t *bases;
-	uint32_t n = 0;
-	int err = read_bounds(r, &in);
+	int err = log_repair_read_bounds(r->disk, r->directory, &in);
 
 	if (err) {
 		cli_error("cannot tell which records were durable", err_text(err),
 			  "That takes the partition's partition.metadata and the moldau-checkpoint files above it.");
 		return false;
 	}
-	err = log_segments(&r->replica, &bases, &n);
-	if (!err && n > 0 && (int64_t)bases[0] > in.log_start)	/* the broker starts the log at its first file */
-		in.log_start = in.from = (int64_t)bases[0];
-	if (!err)
-		err = log_inspect(&in);
+	err = log_repair_inspect(&in);
 	if (err)
 		cli_error("a file of the partition cannot be read", err_text(err),
 			  "Check permissions. With bad sectors, replace the file by a copy made with ddrescue.");
 	return !err;
-}
-
-/* A partition table that outlived a killed broker describes the old files; the next generation makes it invalid. */
-static int apply(struct repair *r)
-{
-	struct log_dir_meta meta;
-	int err = log_dir_meta_read(r->disk, r->log_dir, &meta);
-
-	if (err)
-		return err;
-	meta.table_generation++;
-	err = log_dir_meta_write(r->disk, r->log_dir, &meta);
-	return err ? err : log_repair(&r->replica, r->damage, r->n);
 }
 
 static long long lost_offsets(const struct repair *r)
@@ -219,7 +180,7 @@ int log_repair_command(const struct cli *c, const char *directory)
 	if (locate_partition(r, directory) && (!cli_has(c, "apply") || (lock_log_dir(r) && flush_journal(r))) &&
 	    inspect(r)) {
 		bool applied = r->n > 0 && cli_has(c, "apply");
-		int err = applied ? apply(r) : OK;
+		int err = applied ? log_repair_apply(r->disk, &r->replica, r->damage, r->n) : OK;
 
 		if (err)
 			cli_error("the repair did not finish", err_text(err), "Remove the cause and run it again.");

@@ -58,6 +58,8 @@ bool second_history_is_under_way(void);
 /* Its next step has long waited for whole copies, so the faults pause. */
 bool second_history_needs_calm(void);
 /* At the end of a run. */
+/* In the recovery phase. */
+void second_history_repair(void);
 void second_history_check(void);
 
 /* ---- unclean.c ---- */

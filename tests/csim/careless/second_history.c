@@ -6,13 +6,23 @@
  * Each partition then continues one of the two histories, as after an unclean election. The replicas of the other must
  * be set aside.
  */
+#include <stdio.h>
+
+#include "../liveness/trial.h"
+#include "base/assert.h"
 #include "careless.h"
 #include "clocks.h"
+#include "log/journal.h"
 #include "log/log.h"
+#include "log/repair.h"
+#include "part/recovery/damage.h"
 
 #define RETRY_US (100 * MS)
 #define OVERDUE_RETRIES 100
 #define RETRIES_MAX 250
+#define DAMAGE_MAX 64
+#define OPEN_FILES 16
+#define PATIENCE_US (5 * SECONDS)	/* of the operator */
 
 struct branch {				/* of one partition, in the first history */
 	uint64_t last_record;		/* that the returning broker had below its high watermark, */
@@ -73,22 +83,9 @@ static void merge_branch(struct partition *p, const struct branch *branch)
 	unclean_await_election(p);
 }
 
-/* The saved disk may have a replica that was half deleted. As the only one it would need a repair by hand. */
-static bool returns_without_only_replica(void)
-{
-	for (uint32_t i = 0; i < world.n_partitions; i++) {
-		const struct meta_part *m = quorum_partition(&world.partitions[i]);
-
-		if (!second.branches[i].had_replica && m && m->replicas.n == 1 &&
-		    meta_ids_has(&m->replicas, second.returning->id))
-			return true;
-	}
-	return false;
-}
-
 static bool let_in(void)
 {
-	if (returns_without_only_replica() || !careless_force_quorum())
+	if (!careless_force_quorum())
 		return false;
 	trace("operator", "FAULT: lets %s in, with another history", second.returning->name);
 	count(second_histories);
@@ -162,6 +159,71 @@ bool second_history_is_under_way(void)
 bool second_history_needs_calm(void)
 {
 	return second.next != DONE && second.retries > OVERDUE_RETRIES;
+}
+
+struct found_damage {
+	struct log_damage v[DAMAGE_MAX];
+	uint32_t n;
+};
+
+static bool on_damage(void *ctx, const struct log_damage *damage)
+{
+	struct found_damage *found = ctx;
+
+	must(found->n < DAMAGE_MAX);
+	found->v[found->n++] = *damage;
+	return true;
+}
+
+/* What health advises for a damaged replica that is the only one: stop the broker, and run `moldau log repair`. */
+static void repair_log(struct broker *b, struct partition *p)
+{
+	struct disk *disk = &b->disk.disk;
+	struct log_replica replica = { .log_dir = LOG_DIR, .topic = p->topic->name, .partition = p->index };
+	struct found_damage found = { .n = 0 };
+	struct log_inspection in = { .replica = &replica, .on_damage = on_damage, .ctx = &found };
+	char directory[64];
+
+	trace("operator", "runs `moldau log repair --apply %s` on %s", p->name, b->name);
+	count(advised_losses);
+	broker_kill(b, 0, 100 * MS);
+	snprintf(directory, sizeof directory, LOG_DIR "/%s", p->name);
+	replica.files = log_files_new(disk, OPEN_FILES);
+	int err = log_journal_flush(disk, LOG_DIR);
+
+	if (!err)
+		err = log_repair_read_bounds(disk, directory, &in);
+	if (!err)
+		err = log_repair_inspect(&in);
+	if (!err)
+		err = log_repair_apply(disk, &replica, found.v, found.n);
+	log_files_free(replica.files);
+	if (err)
+		violation("NO-DEAD-END", "the repair that health names for %s fails: %s", p->name, err_text(err));
+	if (found.n > 0)
+		p->given_up_below = found.v[found.n - 1].end_offset;
+}
+
+/* The saved disk may lack the only replica of a partition, or have half of it. Then health must name a command. */
+void second_history_repair(void)
+{
+	struct broker *b = second.returning;
+
+	if (!second.has_returned || world.sim.now_us - world.phase_since_us < PATIENCE_US)
+		return;
+	for (uint32_t i = 0; i < world.n_partitions && b->running && b->table; i++) {
+		struct partition *p = &world.partitions[i];
+		const struct meta_part *m = quorum_partition(p);
+
+		if (second.branches[i].had_replica || !m || m->replicas.n != 1 || m->replicas.v[0] != b->id)
+			continue;
+		uint32_t slot = part_slot_find(b->table, &p->topic->id, p->index);
+
+		if (slot != PART_SLOT_NONE && part_damage_state(b->table, slot) >= PART_DAMAGE_CONFIRMED)
+			repair_log(b, p);
+		else if (m->leader < 0)
+			advice_follow(b->id);
+	}
 }
 
 static bool has_set_aside(struct broker *b, const struct partition *p)
