@@ -12,6 +12,7 @@ from pathlib import Path
 import health
 from browser import Browser
 from cluster import BUILD, wait_for
+from console.test_console_sessions import Page
 from control_plane import ControlPlane
 from incidents.applications import BROKER_SETTINGS, INCIDENTS, POISON_OFFSET, TOPICS, Applications
 from isolated import isolated
@@ -202,6 +203,26 @@ def test_a_filling_disk_is_traced_to_its_topic(replicated):
     health.wait_for_problem(cluster, "volume_filling")
     expect_manual(cluster, "moldau health")
     expect_manual(cluster, "moldau topics list --sizes")
+
+
+@isolated
+def test_the_policy_of_a_key_applies_to_findings_in_the_console():
+    with ControlPlane("--set", "group.stall.warning.ms=1000", dev=True) as plane:
+        def ask_with(*actions):
+            statement = {"Effect": "Allow", "Action": [f"kafka-cluster:{name}" for name in actions], "Resource": "*"}
+            key, page = plane.create_key(f"key-{len(actions)}", [statement]), Page()
+            assert page.sign_in(accessKeyId=key["accessKeyId"], secretAccessKey=key["secretAccessKey"]) == 200
+            page.kafka("DescribeGroupHealth", {"group_ids": ["ledger"], "with_details": True})
+            return [word for word in ("ledger-1", "payments", "checkout-7") if word in json.dumps(page.body)]
+
+        wait_for("the topic", lambda: plane.run(f"{BUILD}/moldau", "topics", "create", "payments").returncode == 0, 90)
+        with Applications("127.0.0.1:9092") as applications:
+            applications.start_hanging_transaction()
+            wait_for("the finding",
+                     lambda: time.sleep(0.3) or "checkout-7" in plane.run(f"{BUILD}/moldau", "health").stdout, 90)
+            actions = ["Connect", "DescribeGroup", "DescribeTopic", "DescribeTransactionalId"]
+            assert [ask_with(*actions[:n]) for n in range(1, 5)] == [
+                [], ["ledger-1"], ["ledger-1", "payments"], ["ledger-1", "payments", "checkout-7"]]
 
 
 @isolated
