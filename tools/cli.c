@@ -431,28 +431,45 @@ static bool is_number(const char *s)
 	return *s != 0 && strspn(s, "-0123456789") == strlen(s);
 }
 
+struct column_layout {
+	int width;
+	bool is_right;
+};
+
+static struct column_layout measure_column(const struct cli_table *t, int column)
+{
+	/* "-" may be a missing number or a missing word. */
+	bool number = true, known = t->right >> column & 1;
+	int width = 0;
+
+	for (int k = column; k < t->cells; k += t->columns) {
+		int w = (int)strlen(t->text[k]);
+
+		width = w > width ? w : width;
+		if (k >= t->columns && !is_number(t->text[k]))
+			number = false;
+		known |= k >= t->columns && strcmp(t->text[k], "-") != 0;
+	}
+	return (struct column_layout){ width, (number && known) || (t->always_right >> column & 1) };
+}
+
 void cli_table_print(struct cli_table *t, FILE *to)
 {
+	struct column_layout *layouts = mem_alloc((size_t)t->columns * sizeof *layouts);
+
+	for (int column = 0; column < t->columns; column++)
+		layouts[column] = measure_column(t, column);
 	for (int i = 0; i < t->cells; i++) {
-		int col = i % t->columns, width = 0;
-		/* "-" may be a missing number or a missing word. */
-		bool number = true, known = t->right >> col & 1;
+		struct column_layout layout = layouts[i % t->columns];
+		bool last = i % t->columns == t->columns - 1;
 
-		for (int k = col; k < t->cells; k += t->columns) {
-			int w = (int)strlen(t->text[k]);
-
-			width = w > width ? w : width;
-			if (k >= t->columns && !is_number(t->text[k]))
-				number = false;
-			known |= k >= t->columns && strcmp(t->text[k], "-") != 0;
-		}
-		bool last = col == t->columns - 1;
-		if ((number && known) || (t->always_right >> col & 1))
-			fprintf(to, "%*s", width, t->text[i]);
+		if (layout.is_right)
+			fprintf(to, "%*s", layout.width, t->text[i]);
 		else
-			fprintf(to, "%-*s", last ? 0 : width, t->text[i]);
+			fprintf(to, "%-*s", last ? 0 : layout.width, t->text[i]);
 		fputs(last ? "\n" : "  ", to);
 	}
+	mem_free(layouts);
 	cli_table_free(t);
 }
 
