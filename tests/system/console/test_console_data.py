@@ -172,7 +172,7 @@ def show_both_sizes(browser):
     admin.create_topics([NewTopic("tiered", 1, config=config)])["tiered"].result(30)
     produce("tiered", [{"value": bytes(600 << 10)}] * 3)
     browser.open("/clusters/_dev/topics/tiered/partitions")
-    wait_for("both sizes", lambda: [row[-2:] for row in browser.rows()] == [["1.84 MB", "1.23 MB"]], 60)
+    wait_for("both sizes", lambda: [row[-3:-1] for row in browser.rows()] == [["1.84 MB", "1.23 MB"]], 60)
     browser.see("and 1.84 MB on disk", ".tiles")
     browser.open("/clusters/_dev/topics?q=tiered")
     wait_for("both sizes in the list", lambda: ["1.84 MB", "1.23 MB"] in [row[-2:] for row in browser.rows()], 60)
