@@ -9,7 +9,7 @@
 #include "group/health/rebalances.h"
 #include "group/health/wording.h"
 
-#define PASS_STEP_WORK 20000		/* groups and offsets; then requests have their turn */
+#define PASS_STEP_WORK 5000		/* groups and offsets; then requests have their turn */
 #define REPORT_INTERVAL_MS 1000
 #define REPORT_HOLD_MS 5000
 #define REPORTED_OF_CODE_MAX (PROBLEMS_NAMED_MAX + 1)	/* the last one makes the board say that there are more */
