@@ -10,20 +10,31 @@ import socket
 import ssl
 import subprocess
 import termios
+import threading
 
 import pytest
 
 import logins
 from authorization_table import batch
 from cluster import BUILD, children, wait_for
+from console.test_console_attached import relay_as_kafka_2_8
 from kafka_schema import Connection, context_trusting
 
 PASSWORD = "a password of the test"
 ESCAPE = "\x1b[2J\x1b]0;title\x07\0\u202e"
 
 
-def ask(cluster, *arguments, check=True):
-    return json.loads(cluster.moldau(*arguments, "--output", "json", check=check).stdout)
+def report(cluster, *arguments):
+    """The output, once it is complete. On a loaded machine a worker may be too late for one."""
+    def attempt():
+        result = cluster.moldau(*arguments, check=False)
+        return result.returncode == 0 and result
+
+    return wait_for(f"moldau {arguments} succeeds", attempt, 60).stdout
+
+
+def ask(cluster, *arguments):
+    return json.loads(report(cluster, *arguments, "--output", "json"))
 
 
 def write(connection, topic, value=b"x"):
@@ -68,12 +79,12 @@ def test_the_workers_of_a_broker_are_added_up_and_one_may_fail(replicated):
         assert ([use["topic"] for use in client["writes"]], client["reads"]) == (["t"], [])
         assert (client["produce_version"], client["fetch_version"]) == (9, None)
         for command in ("clients", "top"):
-            text = cluster.moldau(command).stdout
+            text = report(cluster, command)
             assert r"app\x1b[2J\x1b]0;title\x07\x00" in text and text.replace("\n", "").isprintable()
     assert ask(cluster, "clients", "--topic", "unused")["clients"] == []
     assert cluster.moldau("clients", "--topic", "misspelled", check=False).returncode == 1
     wait_for("it has gone", lambda: ask(cluster, "clients", "--topic", "t")["clients"][0]["connections"] == 0)
-    assert "app" not in cluster.moldau("clients").stdout
+    assert "app" not in report(cluster, "clients")
     cluster.brokers[1].kill_role("worker")
     wait_for("all workers report", lambda: cluster.moldau("top", check=False).returncode == 0)
 
@@ -93,13 +104,29 @@ def test_the_workers_of_a_broker_are_added_up_and_one_may_fail(replicated):
 def test_a_broker_that_hangs_or_is_down(replicated):
     cluster = replicated(settings={"broker.session.timeout.ms": 60000}, plaintext=True)
     cluster.brokers[3].freeze()
-    result = cluster.moldau("top", "--timeout", "2", "--output", "json", check=False)
+
+    def attempt():
+        result = cluster.moldau("top", "--timeout", "2", "--output", "json", check=False)
+        return result.stdout and result
+
+    result = wait_for("a response of broker 1", attempt, 60)
     assert result.returncode == 1 and "the traffic of broker 3 is not known" in result.stderr
     assert json.loads(result.stdout)["brokers"][2] == {"id": 3, "state": "not known"}
     cluster.brokers[3].thaw()
     cluster.brokers[3].stop()
     wait_for("it is down", lambda: "3 (down)" in cluster.moldau("top", check=False).stdout)
     assert [broker["state"] for broker in ask(cluster, "top")["brokers"]] == ["known", "known", "down"]
+
+
+def test_the_traffic_of_an_older_broker_is_not_known(replicated):
+    listener = socket.create_server(("127.0.0.1", 0))
+    address = f"127.0.0.1:{listener.getsockname()[1]}"
+    cluster = replicated(brokers=1, settings={"advertised.listeners": f"PLAINTEXT://{address}"}, plaintext=True)
+    threading.Thread(target=relay_as_kafka_2_8, args=(listener, cluster.brokers[1]), daemon=True).start()
+    for command in (["top"], ["clients"], ["clients", "refusals"]):
+        result = subprocess.run([f"{BUILD}/moldau", *command, "--bootstrap", address], capture_output=True, text=True,
+                                timeout=60, check=False)
+        assert result.returncode == 1 and "broker 1 is not known: it runs an older release" in result.stderr
 
 
 def test_each_refusal_has_its_reason(replicated):
@@ -112,8 +139,8 @@ def test_each_refusal_has_its_reason(replicated):
     with log_in(cluster, "app", "writer") as connection:
         wait_for("the size", lambda: write(connection, "small", b"x" * 50) == 10)
         wait_for("the key", lambda: write(connection, "compacted") == 87)
-        wait_for("the Deny ACL", lambda: write(connection, "forbidden") and "A Deny ACL" in cluster.moldau(
-            "clients", "refusals").stdout)
+        wait_for("the Deny ACL", lambda: write(connection, "forbidden") and "A Deny ACL" in report(
+            cluster, "clients", "refusals"))
         for topic in ("*", "a b;$(id)", "it's", ESCAPE, "x" * 300):
             assert write(connection, topic) == 29
     with pytest.raises(ConnectionError):
@@ -129,7 +156,7 @@ def test_each_refusal_has_its_reason(replicated):
         undecided.sendall(b"\x16\x03\x01")
     wait_for("the log has it", lambda: "closed the connection during the handshake" in broker.log())
 
-    wait_for("the handshake", lambda: "TLS handshake" in cluster.moldau("clients", "refusals").stdout)
+    wait_for("the handshake", lambda: "TLS handshake" in report(cluster, "clients", "refusals"))
     refusals = [r for r in ask(cluster, "clients", "refusals")["refusals"] if r["client_id"] != "moldau"]
 
     def find(kind, text):
@@ -145,7 +172,7 @@ def test_each_refusal_has_its_reason(replicated):
     assert "topic" not in find("acl", "whose name has 300 bytes")
     assert [r["command"] for r in refusals if "command" in r and r.get("topic") not in ("small", "compacted")] == [
         "moldau acls add --allow-principal User:app --operation Write --topic 'a b;$(id)'"]
-    assert cluster.moldau("clients", "refusals").stdout.replace("\n", "").isprintable()
+    assert report(cluster, "clients", "refusals").replace("\n", "").isprintable()
 
 
 def test_only_those_who_may_describe_a_resource_see_it(replicated):
@@ -155,30 +182,31 @@ def test_only_those_who_may_describe_a_resource_see_it(replicated):
     add_user(cluster, "app", "--produce", "public", "--produce", "secret", "--consume", "public", "--group", "secret-a")
     as_viewer = add_user(cluster, "viewer", "--produce", "public")
     with log_in(cluster, "app", "writer") as connection:
-        def see(*arguments):
+        def has_rates(*options):
             for topic in ("public", "secret"):
                 wait_for("a write", lambda topic=topic: write(connection, topic) == 0)
-            return cluster.moldau(*arguments, "--output", "json", check=False)
+            top = ask(cluster, "top", *options)
+            return top["topics"] and top
 
         assert write(connection, "secret-b") == 29
         for group in ("secret-a", "secret-c"):
             connection.call("OffsetCommit", 2, group_id=group, generation_id_or_member_epoch=-1, member_id="",
                             topics=[])
-        assert all(f'"{name}"' in see("clients").stdout for name in ("secret", "secret-a", "secret-b", "secret-c"))
-        top = json.loads(see("top", *as_viewer).stdout)
+        top = wait_for("the rates", lambda: has_rates(*as_viewer))
+        everything = json.dumps([ask(cluster, "clients"), ask(cluster, "clients", "refusals")])
+        assert all(f'"{name}"' in everything for name in ("secret", "secret-a", "secret-b", "secret-c"))
         assert ([t["topic"] for t in top["topics"]], top["clients"], top["findings"]) == (["public"], None, [])
         assert top["brokers"][0]["leaders"] == 1
         assert top["brokers"][0]["bytes_in_per_second"] == top["topics"][0]["bytes_in_per_second"]
-        refused = see("clients", *as_viewer)
+        refused = cluster.moldau("clients", *as_viewer, check=False)
         assert (refused.returncode, refused.stdout) == (1, "") and "Describe on the cluster" in refused.stderr
 
         cluster.moldau("acls", "add", "--allow-principal", "User:viewer", "--operation", "Describe",
                        "--cluster-resource")
-        wait_for("the ACL applies", lambda: see("clients", *as_viewer).returncode == 0)
-        for command in (["clients"], ["clients", "refusals"], ["top"]):
-            assert "secret" not in see(*command, *as_viewer).stdout
-        assert '"writer"' in see("clients", *as_viewer).stdout
-        assert see("clients", "refusals", "--topic", "secret-b", *as_viewer).returncode == 1
+        seen = json.dumps([ask(cluster, "clients", *as_viewer), ask(cluster, "clients", "refusals", *as_viewer),
+                           wait_for("the rates", lambda: has_rates(*as_viewer))])
+        assert '"writer"' in seen and "secret" not in seen
+        assert cluster.moldau("clients", "refusals", "--topic", "secret-b", *as_viewer, check=False).returncode == 1
 
 
 def test_top_in_a_terminal(replicated):

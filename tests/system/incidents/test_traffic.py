@@ -19,7 +19,7 @@ from confluent_kafka import Consumer, KafkaException, Producer
 
 from browser import Browser
 from cluster import BUILD, wait_for
-from command.test_clients import PASSWORD, options_of_user
+from command.test_clients import PASSWORD, ask, options_of_user
 from console.test_console_attached import running
 from isolated import isolated
 from logins import command_options, librdkafka
@@ -100,7 +100,7 @@ class Shop:
                 return
 
     def json(self, *arguments):
-        return json.loads(self.cluster.moldau(*arguments, "--output", "json", check=False).stdout)
+        return ask(self.cluster, *arguments)
 
     def wait_for_finding(self, command, kind):
         """The findings, once one is of that kind. At no time is one about a healthy application."""
@@ -168,7 +168,7 @@ def test_a_hot_key(shop):
 
     # Whoever may describe the topic but not read it learns neither the key nor the client.
     shop.add_user("watcher", "--produce", "clicks")
-    seen = shop.cluster.moldau("top", "--output", "json", *options_of_user("watcher")).stdout
+    seen = json.dumps(shop.json("top", *options_of_user("watcher")))
     assert "clicks" in seen and not re.search("tenant|tracker|orders", seen), seen
 
 
