@@ -19,6 +19,7 @@ static bool is_internal(const struct req *q)
 		"moldau-offsets",
 		"moldau-metrics",
 		"moldau-compaction",
+		"moldau-group-health",
 		"moldau-probe",
 		"moldau-control",
 		"moldau-console",
