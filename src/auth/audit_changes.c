@@ -219,6 +219,22 @@ static void describe_discard(struct reflect request, struct description *d)
 		add_item(&d->detail, "dry-run", STR(""));
 }
 
+static void describe_restore(struct reflect request, struct description *d)
+{
+	struct str name = reflect_str(request, "name");
+
+	text_add(&d->resource, name.len > 0 ? "Topic:" : "Cluster");
+	text_str(&d->resource, name);
+	if (reflect_str(request, "topic").len > 0)
+		add_item(&d->detail, "from=", reflect_str(request, "topic"));
+	if (reflect_str(request, "time_option").len > 0)
+		add_item(&d->detail, "", reflect_str(request, "time_option"));
+	if (reflect_str(request, "taken_back").len > 0)
+		add_item(&d->detail, "take-back", STR(""));
+	if (reflect_number(request, "validate_only"))
+		add_item(&d->detail, "dry-run", STR(""));
+}
+
 static void describe_mirror_control(struct reflect request, struct description *d)
 {
 	static const char *const actions[] = { "", "cancel", "time-out", "pause", "resume", "set-aside" };
@@ -256,6 +272,8 @@ static const struct audited_list lists[] = {
 	{ KAFKA_DISCARD_TIERED_RECORDS, NULL, "Topic:", "topic", NULL, NULL, describe_discard },
 	{ KAFKA_DELETE_BACKUP, NULL, "Topic:", "topic", NULL, NULL, NULL },
 	{ KAFKA_RESTORE_BACKUP, NULL, NULL, NULL, NULL, NULL, describe_cluster },
+	{ KAFKA_START_RESTORE, NULL, NULL, NULL, NULL, NULL, describe_restore },
+	{ KAFKA_CANCEL_RESTORE, NULL, NULL, NULL, NULL, NULL, describe_restore },
 	{ KAFKA_FINALIZE_UPGRADE, NULL, NULL, NULL, NULL, NULL, describe_cluster },
 	{ KAFKA_UNREGISTER_BROKER, NULL, NULL, NULL, NULL, NULL, describe_cluster },
 	{ KAFKA_CREATE_MIRROR, NULL, "Mirror:", "name", NULL, NULL, describe_mirror },

@@ -159,7 +159,8 @@ void restore_list_differences(struct backup_restore *r)
 	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		if (t->is_selected)
 			compare_topic(r, t);
-		else if (!r->topic && !meta_topic_internal(t->stored.name))
+		else if (!r->topic && !meta_topic_internal(t->stored.name) &&
+			 restore_find_topic(s, t->stored.name) == t)
 			restore_add_difference(r, "topic_deleted",
 					       "%.*s was deleted before the point. --at with an earlier "
 					       "time, or --topic, brings it back.",

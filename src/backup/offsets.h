@@ -11,6 +11,7 @@ struct backup_offset {
 	struct uuid topic_id;		/* zero: not known */
 	const struct source_topic *source;	/* for the caller */
 	bool is_share;			/* the start offset of a share group, whose topic has only an id */
+	bool is_refused;		/* for the caller */
 	int32_t partition;
 	int64_t offset;			/* -1: it was deleted */
 	int64_t position;		/* of its record */

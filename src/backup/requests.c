@@ -4,6 +4,7 @@
 #include "wire/kafka_gen.h"
 
 #define OFFSET_COMMIT_VERSION 8
+#define OFFSET_FETCH_VERSION 5
 #define HINT_AGAIN "Run the command again: it goes on where it has stopped."
 
 bool restore_is_passing(int16_t code)
@@ -27,11 +28,17 @@ bool restore_fail_call(struct backup_source *s, struct str subject, int err, int
 {
 	if (err == E_FOREIGN)
 		return backup_fail(s, HINT_AGAIN, "a broker's advertised address leads to another broker");
-	if (err != OK)
-		return backup_fail(s, HINT_AGAIN, "the cluster does not respond: %s", err_text(err));
 	message = message.len > 0 ? message : str_of(kafka_error_name(code));
-	return backup_fail(s, NULL, "%.*s%s%.*s", subject.len, subject.p, subject.len > 0 ? ": " : "", message.len,
-			   message.p);
+	if (err != OK)
+		(void)backup_fail(s, HINT_AGAIN, "the cluster does not respond: %s", err_text(err));
+	else
+		(void)backup_fail(s, NULL, "%.*s%s%.*s", subject.len, subject.len > 0 ? subject.p : "",
+				  subject.len > 0 ? ": " : "", message.len, message.p);
+	if (err != OK || restore_is_passing(code))
+		s->failure = FAILURE_TRANSIENT;
+	else if (code == KAFKA_RESOURCE_NOT_FOUND)
+		s->failure = FAILURE_FINAL;
+	return false;
 }
 
 bool restore_describe(struct backup_source *s, bool is_current, struct describe_backup_response *ret)
@@ -175,4 +182,52 @@ bool restore_commit_group(struct backup_source *s, const struct backup_offset *v
 {
 	backup_progress(s, "setting the offsets of group %.200s", v->group);
 	return v->is_share ? commit_share_group(s, v, n) : commit_consumer_group(s, v, n);
+}
+
+/* -1: it has none. */
+static int64_t find_fetched_offset(const struct offset_fetch_response *response, int32_t partition)
+{
+	for (int32_t i = 0; i < response->topics_n; i++)
+		for (int32_t k = 0; k < response->topics[i].partitions_n; k++)
+			if (response->topics[i].partitions[k].partition_index == partition)
+				return response->topics[i].partitions[k].committed_offset;
+	return -1;
+}
+
+static bool fetch_offsets(struct backup_source *s, const char *group, const struct offset_fetch_request *request,
+			  struct offset_fetch_response *ret)
+{
+	for (int64_t end_ms = restore_retry_end_ms(s);;) {
+		int err = s->port->call(s->port->ctx, group, KAFKA_OFFSET_FETCH, OFFSET_FETCH_VERSION, request, ret);
+		int16_t code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+
+		if (err == OK && (ret->error_code != KAFKA_NONE || ret->topics_n > 0))
+			code = ret->error_code;
+		if (code == KAFKA_NONE)
+			return true;
+		if (err != OK || !restore_is_passing(code) || restore_is_late(s, end_ms))
+			return restore_fail_call(s, str_of(group), err, code, STR_NULL);
+		backup_sleep(s, RETRY_MS);
+	}
+}
+
+bool restore_compare_group(struct backup_source *s, const struct backup_offset *v, size_t n)
+{
+	struct offset_fetch_request_offset_fetch_request_topic topic = { str_of(v->topic),
+									 mem_alloc(n * sizeof(int32_t)), (int32_t)n };
+	const struct offset_fetch_request request = { .group_id = str_of(v->group), .topics = &topic, .topics_n = 1 };
+	struct offset_fetch_response response;
+
+	for (size_t i = 0; i < n; i++)
+		topic.partition_indexes[i] = v[i].partition;
+	bool ok = fetch_offsets(s, v->group, &request, &response);
+
+	mem_free(topic.partition_indexes);
+	for (size_t i = 0; ok && i < n; i++) {
+		if (find_fetched_offset(&response, v[i].partition) == v[i].offset)
+			continue;
+		ok = backup_fail(s, HINT_AGAIN, "group %.300s has not kept the offsets that it was given", v->group);
+		s->failure = FAILURE_TRANSIENT;
+	}
+	return ok;
 }

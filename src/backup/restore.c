@@ -8,205 +8,9 @@
 #include "wire/kafka_gen.h"
 
 #define TAKE_OVER_MS 110000
-#define ERROR_LASTS_MS 12000		/* longer than the pause after which a leader tries again */
+#define LAST_POINT_MS 120000
 #define NODES_AT_ONCE 500
 #define PRODUCER_MARGIN (INT64_C(1) << 48)	/* more than any clock adds to the original's base before 2059 */
-#define HINT_LOSS "Put the objects back, or choose another point with --at. With --accept-loss, all else is restored."
-
-/* ---- the plan ---- */
-
-/* Of several with that name, the one that existed at until_ms, or else the last. */
-static struct source_topic *find_topic(const struct backup_source *s, struct str name)
-{
-	struct source_topic *best = NULL;
-	int64_t best_ms = 0;
-
-	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
-		int64_t ended_ms = t->stored.deleted_ms > 0 ? t->stored.deleted_ms : INT64_MAX;
-		bool both_existed = s->until_ms > 0 && ended_ms > s->until_ms && best_ms > s->until_ms;
-
-		if (str_eq(t->stored.name, name) && (both_existed ? ended_ms < best_ms : ended_ms > best_ms)) {
-			best = t;
-			best_ms = ended_ms;
-		}
-	}
-	return best;
-}
-
-static const struct source_topic *find_topic_of(const struct backup_source *s, const struct backup_offset *o,
-						const struct source_topic *last)
-{
-	const struct source_topic *t = last && str_is(last->stored.name, o->topic) ? last : NULL;
-
-	if (!t && !o->is_share)
-		t = find_topic(s, str_of(o->topic));
-	for (uint32_t i = 0; i < s->topics_n && !t && o->is_share; i++)
-		t = uuid_eq(&s->topics[i].stored.id, &o->topic_id) ? &s->topics[i] : NULL;
-	if (!t || o->partition < 0 || o->partition >= t->offset_partitions)
-		return NULL;
-	return uuid_is_zero(&o->topic_id) || uuid_eq(&o->topic_id, &t->stored.id) ? t : NULL;
-}
-
-/* Keeps the offsets of the restored partitions, none of them past the end. Returns the number of their groups. */
-static uint32_t fit_offsets(struct backup_restore *r)
-{
-	const struct source_topic *topic = NULL;
-	uint32_t groups = 0;
-	size_t kept = 0;
-
-	for (struct backup_offset *o = r->offsets.v; o < array_end(r->offsets.v, r->offsets.n); o++) {
-		topic = find_topic_of(&r->source, o, topic);
-		if (!topic) {
-			mem_free(o->group);
-			continue;
-		}
-		if (o->offset > topic->partitions[o->partition].end && !mutant(RESTORE_OFFSET_AHEAD))
-			o->offset = topic->partitions[o->partition].end;
-		o->source = topic;
-		groups += kept == 0 || strcmp(r->offsets.v[kept - 1].group, o->group) != 0;
-		r->offsets.v[kept++] = *o;
-	}
-	r->offsets.n = kept;
-	return groups;
-}
-
-static bool load_snapshot(struct backup_restore *r, struct tier_name name)
-{
-	struct backup_source *s = &r->source;
-
-	if (!backup_load_snapshot(s, name))
-		return false;
-	struct bytes nodes = s->snapshot.nodes;
-
-	if (wire_decode(&wire_backup_nodes, 0, nodes.p, (size_t)nodes.len, &s->arena, &r->nodes) != OK)
-		return backup_fail(s, NULL, "the backup's metadata is damaged");
-	return true;
-}
-
-/* Selects __consumer_offsets too, unless it is gone. */
-static bool survey_with_offsets(struct backup_restore *r)
-{
-	struct backup_source *s = &r->source;
-	struct source_topic *offsets = find_topic(s, STR("__consumer_offsets"));
-
-	if (offsets)
-		offsets->is_selected = offsets->stored.deleted_ms == 0;
-	if (!backup_survey(s))
-		return false;
-	if (offsets && offsets->is_selected && !backup_read_offsets(s, offsets, &r->offsets))
-		return false;
-	r->groups = fit_offsets(r);
-	return true;
-}
-
-static bool is_listed(const struct backup_source *s, struct tier_name name)
-{
-	for (uint32_t i = 0; i < s->snapshots.n; i++)
-		if (tier_name_eq(s->snapshots.v[i].name, name))
-			return true;
-	return false;
-}
-
-/* A deleted topic is taken from the last point that had it. A copy gets no offsets, and neither does a part. */
-static struct source_topic *survey_topic(struct backup_restore *r)
-{
-	struct backup_source *s = &r->source;
-	struct source_topic *topic = find_topic(s, str_of(r->topic));
-
-	if (!topic || meta_topic_internal(topic->stored.name)) {
-		(void)backup_fail(s, "`moldau restore --dry-run` lists what it has.", "the backup has no topic %.300s",
-				  r->topic);
-		return NULL;
-	}
-	const struct tier_name last = { (uint64_t)topic->stored.last_sequence, (uint64_t)topic->stored.last_random };
-	int64_t deleted_ms = topic->stored.deleted_ms;
-	struct uuid id = topic->stored.id;
-
-	if (deleted_ms > 0 && last.version < s->name.version && is_listed(s, last)) {
-		if (!load_snapshot(r, last))
-			return NULL;
-		for (topic = s->topics; topic < s->topics + s->topics_n && !uuid_eq(&topic->stored.id, &id);)
-			topic++;
-		if (topic == s->topics + s->topics_n) {
-			(void)backup_fail(s, NULL, "the backup's metadata is damaged");
-			return NULL;
-		}
-		topic->stored.deleted_ms = deleted_ms;
-	}
-	bool has_offsets =
-		topic->is_in_point && s->until_ms <= 0 && (!r->new_name || strcmp(r->new_name, r->topic) == 0);
-
-	topic->is_selected = true;
-	topic->offset_partitions = topic->stored.partitions;
-	return (has_offsets ? survey_with_offsets(r) : backup_survey(s)) ? topic : NULL;
-}
-
-/* Compaction has removed values of that time from the newest state, so the point of that time takes its place. */
-static bool plan_topic(struct backup_restore *r)
-{
-	struct backup_source *s = &r->source;
-	struct source_topic *topic = survey_topic(r);
-
-	if (topic && topic->is_torn && s->at_ms <= 0 && backup_has_point_before(s, s->until_ms)) {
-		s->at_ms = s->until_ms;
-		topic = load_snapshot(r, (struct tier_name){ 0, 0 }) ? survey_topic(r) : NULL;
-	}
-	if (topic && topic->is_torn)
-		backup_note_fault(s, topic, 0,
-				  "compaction has removed values of that time, which later ones had replaced");
-	if (topic && s->until_ms > 0)
-		return restore_compare_until(r, topic);
-	return topic != NULL;
-}
-
-static bool plan_cluster(struct backup_restore *r)
-{
-	struct backup_source *s = &r->source;
-
-	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
-		t->is_selected = t->stored.deleted_ms == 0;
-		t->offset_partitions = is_restored(t) ? t->stored.partitions : 0;
-	}
-	if (!backup_decrypt_users(s, r->key, &r->users))
-		return false;
-	return survey_with_offsets(r);
-}
-
-bool backup_plan_restore(struct backup_restore *r)
-{
-	backup_offsets_release(&r->offsets);
-	if (!load_snapshot(r, r->pinned))
-		return false;
-	if (!(r->topic ? plan_topic(r) : plan_cluster(r)))
-		return false;
-	restore_list_differences(r);
-	return true;
-}
-
-static bool plan_whole_restore(struct backup_restore *r)
-{
-	struct backup_source *s = &r->source;
-
-	if (!backup_plan_restore(r))
-		return false;
-	if (backup_is_point(s) && !r->target.has_points)
-		return backup_fail(s, "Upgrade all its nodes, and run `moldau upgrade finalize`.",
-				   "the cluster's feature level is too low for a restore point");
-	for (uint32_t i = 0; i < r->differences_n && !r->has_shown_differences; i++)
-		s->port->show_difference(s->port->ctx, r->differences[i].text);
-	r->has_shown_differences = true;
-	if (s->faults > 0 && !r->accepts_loss)
-		return backup_fail(s, HINT_LOSS, "records of the backup are missing or damaged");
-	/* That retention has taken the oldest records since is normal, and only noted. */
-	if (r->newest_left_out > 0 && !r->accepts_loss)
-		return backup_fail(s, "Give --at instead of --until. With --accept-loss, the rest is restored.",
-				   "--until would leave out the last records that the topic had at that time");
-	/* The points that a second try needs would be gone within seconds. */
-	if (restore_shortens_history(r) && !r->accepts_shorter_retention && !r->has_begun)
-		return backup_fail(s, "Raise it on every broker, or add --accept-shorter-retention.",
-				   "this cluster's backup.retention.ms is shorter than the original's");
-	return true;
-}
 
 /* ---- requests ---- */
 
@@ -242,6 +46,7 @@ static bool begin(struct backup_restore *r, bool is_final)
 		.producer_base = has_own_range ? 0 : s->snapshot.producer_base + PRODUCER_MARGIN,
 	};
 
+	r->has_changed = true;
 	return send_with(s, &request, &request.state, &wire_backup_state, &state);
 }
 
@@ -266,7 +71,7 @@ static bool restore_nodes(struct backup_source *s, const struct backup_nodes *al
 	return true;
 }
 
-static bool create_topic(struct backup_restore *r, const struct source_topic *t)
+bool restore_create_topic(struct backup_restore *r, const struct source_topic *t)
 {
 	struct backup_source *s = &r->source;
 	int32_t n = t->stored.partitions;
@@ -294,6 +99,7 @@ static bool create_topic(struct backup_restore *r, const struct source_topic *t)
 		.point_sequence = t->is_in_point ? (int64_t)s->name.version : 0,
 		.point_random = t->is_in_point ? (int64_t)s->name.random : 0,
 		.time_option = restore_time_option(r),
+		.operation_id = r->operation_id,
 	};
 
 	for (int32_t p = 0; p < n; p++) {
@@ -327,147 +133,9 @@ static bool create_topic(struct backup_restore *r, const struct source_topic *t)
 static bool create_topics(struct backup_restore *r)
 {
 	for (const struct source_topic *t = r->source.topics; t < array_end(r->source.topics, r->source.topics_n); t++)
-		if (is_restored(t) && !create_topic(r, t))
+		if (is_restored(t) && !restore_create_topic(r, t))
 			return false;
 	return true;
-}
-
-/* ---- offsets ---- */
-
-/*
- * Leaves the offsets of the partitions that nobody can have read yet. Those that an earlier run has created keep that
- * run's ends, while the original of a clone goes on.
- */
-static void fit_offsets_to_downloads(struct backup_restore *r, const struct describe_backup_response *state)
-{
-	for (struct source_topic *t = r->source.topics; t < array_end(r->source.topics, r->source.topics_n); t++)
-		t->offset_partitions = 0;
-	for (const struct describe_backup_response_download *d = state->downloads;
-	     d < array_end(state->downloads, state->downloads_n); d++) {
-		struct source_topic *t = find_topic(&r->source, d->topic);
-
-		if (!t || !is_restored(t))
-			continue;
-		t->offset_partitions = d->ends_n < t->stored.partitions ? d->ends_n : t->stored.partitions;
-		for (int32_t i = 0; i < t->offset_partitions; i++) {
-			struct source_partition *p = &t->partitions[i];
-
-			p->end = d->ends[i];
-			p->start = p->start < p->end ? p->start : p->end;
-		}
-	}
-	(void)fit_offsets(r);
-}
-
-static bool commit_offsets(struct backup_restore *r)
-{
-	const struct backup_offset *v = r->offsets.v;
-	struct describe_backup_response state;
-	bool ok = restore_describe(&r->source, true, &state);
-
-	if (ok)
-		fit_offsets_to_downloads(r, &state);
-	for (size_t first = 0, end = 0; ok && first < r->offsets.n; first = end) {
-		while (end < r->offsets.n && strcmp(v[end].group, v[first].group) == 0 &&
-		       v[end].is_share == v[first].is_share)
-			end++;
-		if (restore_commit_group(&r->source, v + first, end - first))
-			continue;
-		ok = r->topic != NULL;	/* the groups of a running cluster may be at work */
-		if (ok)
-			restore_add_difference(r, "offsets_not_set", "%.400s. `moldau groups reset` sets them.",
-					       r->source.error);
-	}
-	return ok;
-}
-
-/* ---- waiting ---- */
-
-static void add_name(struct buf *names, struct str name)
-{
-	buf_put(names, name.p, (size_t)name.len);
-	buf_u8(names, 0);
-}
-
-/* Adds the topics that are whole to `done`. Returns how many others there are. */
-static int32_t review_downloads(struct backup_restore *r, const struct describe_backup_response *state,
-				struct buf *done, int32_t *ret_failing)
-{
-	const char *only = r->new_name ? r->new_name : r->topic;
-	int64_t offsets = 0;
-	int32_t left = 0;
-
-	*ret_failing = 0;
-	for (const struct describe_backup_response_download *d = state->downloads;
-	     d < array_end(state->downloads, state->downloads_n); d++) {
-		if (only && !str_is(d->topic, only))
-			continue;
-		if (d->is_done)
-			add_name(done, d->topic);
-		if (d->is_done && d->offsets_lost > 0)
-			restore_add_difference(r, "records_missing", "%.*s lacks the records of %lld offsets.",
-					       d->topic.len, d->topic.p, (long long)d->offsets_lost);
-		left += !d->is_done;
-		offsets += d->offsets_left;
-		*ret_failing += d->error.len > 0;
-		if (d->error.len > 0)
-			(void)backup_fail(&r->source,
-					  "Brokers go on trying; they need the same store as this command. Run it "
-					  "again when the cause is removed, or with --accept-loss.",
-					  "%.*s, %.*s", d->topic.len, d->topic.p, d->error.len, d->error.p);
-	}
-	backup_progress(&r->source, "downloading: %d topics and %lld offsets are left", left, (long long)offsets);
-	return left;
-}
-
-static bool release_named_topics(struct backup_source *s, const struct buf *names)
-{
-	for (size_t at = 0; at < names->len; at += strlen((char *)names->p + at) + 1) {
-		const struct restore_backup_request request = { .step = RESTORE_RELEASE,
-								.name = str_of((char *)names->p + at) };
-
-		if (!restore_send_step(s, &request))
-			return false;
-	}
-	return true;
-}
-
-/* It ends when a current description has no topic left, or all that are left have failed for some time. */
-static bool await_downloads(struct backup_restore *r, struct buf *done)
-{
-	struct backup_source *s = &r->source;
-	int64_t healthy_ms = s->port->now_ms(s->port->ctx);
-	struct describe_backup_response state;
-	int32_t left = 1, failing = 0;
-
-	for (;;) {
-		bool is_current = left == 0;
-
-		if (!restore_describe(s, is_current, &state))
-			return false;
-		buf_reset(done);
-		left = review_downloads(r, &state, done, &failing);
-		if (is_current && left == 0 && done->len == 0)
-			return true;
-		if (!release_named_topics(s, done))
-			return false;
-		if (failing < left || left == 0)
-			healthy_ms = s->port->now_ms(s->port->ctx);
-		else if (s->port->now_ms(s->port->ctx) >= healthy_ms + ERROR_LASTS_MS)
-			return false;
-		backup_sleep(s, left > 0 ? RETRY_MS : 0);
-	}
-}
-
-static bool release_topics(struct backup_restore *r)
-{
-	struct buf done;
-
-	buf_init(&done, BACKUP_OBJECT_BYTES_MAX);
-	bool ok = await_downloads(r, &done);
-
-	buf_release(&done);
-	return ok;
 }
 
 /* old_counter UINT64_MAX: an earlier run has asked for the store. */
@@ -507,7 +175,7 @@ static bool take_store(struct backup_restore *r)
 
 	if (!r->has_begun && !backup_read_claims(s, &newest))
 		return false;
-	if (!plan_whole_restore(r))
+	if (!restore_plan_and_check(r))
 		return false;
 	if (!r->has_begun && !r->is_forced && !backup_watch_claims(s, newest, since_ms))
 		return false;
@@ -536,7 +204,7 @@ static bool restore_cluster(struct backup_restore *r)
 {
 	if (!r->is_clone && !take_store(r))
 		return false;
-	if (!plan_whole_restore(r))
+	if (!restore_plan_and_check(r))
 		return false;
 	if (!begin(r, true))
 		return false;
@@ -544,56 +212,65 @@ static bool restore_cluster(struct backup_restore *r)
 		return false;
 	if (!create_topics(r))
 		return false;
-	if (!commit_offsets(r))
+	if (!restore_commit_offsets(r))
 		return false;
 	if (!restore_access(r))
 		return false;
-	if (!release_topics(r))
+	if (!restore_release_topics(r))
 		return false;
 	return finish(r);
 }
 
 /* BACKUP-11: until then, the newest point may still have the topic as it was an interval before its deletion. */
-static bool await_last_point(struct backup_restore *r)
+bool restore_await_last_point(struct backup_source *s, const char *topic)
 {
 	struct describe_backup_response state;
 
-	for (;;) {
+	for (int64_t end_ms = s->port->now_ms(s->port->ctx) + LAST_POINT_MS;;) {
 		bool waits = false;
 
-		if (!restore_describe(&r->source, false, &state))
+		if (!restore_describe(s, false, &state))
 			return false;
 		for (int32_t i = 0; i < state.deleted_topics_n; i++)
-			if (state.deleted_topics[i].awaits_point && str_is(state.deleted_topics[i].name, r->topic))
+			if (state.deleted_topics[i].awaits_point && str_is(state.deleted_topics[i].name, topic))
 				waits = true;
 		if (!waits)
 			return true;
-		backup_progress(&r->source, "waiting until the last records of %.300s are in the store", r->topic);
-		backup_sleep(&r->source, RETRY_MS);
+		if (restore_is_late(s, end_ms))
+			return backup_fail(s, "`moldau backup status` says what the backup waits for. Then try again.",
+					   "the last records of the deleted topic %.300s are not in the store yet",
+					   topic);
+		backup_progress(s, "waiting until the last records of %.300s are in the store", topic);
+		backup_sleep(s, RETRY_MS);
 	}
+}
+
+bool restore_fill_topic(struct backup_restore *r)
+{
+	if (!restore_topic_acls(r, restore_selected_topic(r)))
+		return false;
+	if (r->offsets.n > 0 && !restore_commit_offsets(r))
+		return false;
+	return restore_await_topic(r);
 }
 
 static bool restore_topic(struct backup_restore *r)
 {
-	const struct source_topic *topic;
+	struct uuid id;
 
-	if (!await_last_point(r))
+	if (!restore_await_last_point(&r->source, r->topic))
 		return false;
 	if (!restore_resume_topic(r))
 		return false;
-	if (!plan_whole_restore(r))
+	if (!restore_plan_and_check(r))
 		return false;
 	if (!create_topics(r))
 		return false;
-	for (topic = r->source.topics; !is_restored(topic);)
-		topic++;
-	if (!restore_check_topic(r, topic))
+	if (!restore_check_topic(r, &id))
 		return false;
-	if (!restore_topic_acls(r, topic))
+	if (!restore_fill_topic(r))
 		return false;
-	if (r->offsets.n > 0 && !commit_offsets(r))
-		return false;
-	return release_topics(r);
+	return restore_release_topic(&r->source, restore_new_name(r));
 }
 
 /*
@@ -619,6 +296,19 @@ static bool add_users(struct backup_restore *r, const struct describe_backup_res
 	return finish(r);
 }
 
+void restore_note_target(struct backup_restore *r, const struct describe_backup_response *state)
+{
+	r->target = (struct backup_target){
+		.is_known = true,
+		.has_points = state->has_points,
+		.enforces_acls = state->enforces_acls,
+		.allows_without_acl = state->allows_without_acl,
+		.brokers = state->brokers,
+		.interval_ms = state->interval_ms,
+		.retention_ms = state->retention_ms,
+	};
+}
+
 bool backup_restore(struct backup_restore *r)
 {
 	struct backup_source *s = &r->source;
@@ -626,15 +316,7 @@ bool backup_restore(struct backup_restore *r)
 
 	if (!restore_describe(s, false, &state))
 		return false;
-	r->target = (struct backup_target){
-		.is_known = true,
-		.has_points = state.has_points,
-		.enforces_acls = state.enforces_acls,
-		.allows_without_acl = state.allows_without_acl,
-		.brokers = state.brokers,
-		.interval_ms = state.interval_ms,
-		.retention_ms = state.retention_ms,
-	};
+	restore_note_target(r, &state);
 	if (r->topic)
 		return restore_topic(r);
 	r->has_begun = uuid_eq(&state.source_id, &s->id) && state.is_clone == r->is_clone;

@@ -26,7 +26,12 @@ struct backup_restore {			/* zero but for these first members */
 	const char *topic, *new_name;	/* NULL: the whole cluster; the same name */
 	const char *time_option;	/* such as "--at 1h", as it was typed; NULL: there is none */
 	bool is_clone, is_forced, accepts_loss, accepts_shorter_retention;
+	struct uuid original_id;	/* not zero: which topic of that name */
+	bool means_deleted;		/* or else the last deleted one */
+	struct uuid operation_id;	/* not zero: the cluster carries it out (operation.h) */
+	bool skips_offsets;		/* a preview does without them */
 
+	struct tier_name chosen;	/* the point that the request means; a deleted topic comes from its last one */
 	struct tier_name pinned;	/* the point of an earlier run; zero: there was none */
 	struct backup_target target;
 	struct backup_nodes nodes, users;
@@ -37,12 +42,16 @@ struct backup_restore {			/* zero but for these first members */
 	uint32_t differences_n;
 	bool has_begun;			/* an earlier run has begun to restore the whole cluster */
 	bool has_shown_differences;
+	bool has_changed;		/* this run may have changed the cluster */
 	bool was_finished;		/* by an earlier run, so this one has only added the users */
 };
 
 /* Selects and surveys. It needs no cluster, and changes nothing. */
 bool backup_plan_restore(struct backup_restore *r);
 bool backup_restore(struct backup_restore *r);
+/* After either. The result points into r and the arena. is_stored: it is cut to the size of a node of the quorum. */
+void backup_make_report(const struct backup_restore *r, bool is_stored, struct arena *arena,
+			struct restore_report *ret);
 void backup_restore_release(struct backup_restore *r);
 
 #endif

@@ -93,22 +93,3 @@ bool restore_resume_topic(struct backup_restore *r)
 						.until_ms = d->until_ms,
 						.hint = HINT_TOPIC });
 }
-
-bool restore_check_topic(struct backup_restore *r, const struct source_topic *t)
-{
-	struct describe_backup_response state;
-
-	if (!t->is_in_point)		/* its newest indexes count, and those change between runs */
-		return true;
-	if (!restore_describe(&r->source, true, &state))
-		return false;
-	const struct describe_backup_response_download *d = find_download(r, &state);
-	bool is_same = d && d->ends_n == t->stored.partitions;
-
-	for (int32_t p = 0; is_same && p < d->ends_n; p++)
-		is_same = d->ends[p] == t->partitions[p].end;
-	if (is_same)
-		return true;
-	return backup_fail(&r->source, HINT_TOPIC, "another run has restored, or is restoring, other records as %.300s",
-			   r->new_name ? r->new_name : r->topic);
-}

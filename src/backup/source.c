@@ -24,6 +24,7 @@ bool backup_fail(struct backup_source *s, const char *hint, const char *format, 
 	(void)vsnprintf(s->error, sizeof s->error, format, arguments);
 	va_end(arguments);
 	s->hint = hint;
+	s->failure = FAILURE_LASTING;
 	return false;
 }
 
@@ -336,6 +337,56 @@ bool backup_load_snapshot(struct backup_source *s, struct tier_name name)
 	return ok;
 }
 
+static bool names_topic(struct bytes object, struct str name)
+{
+	struct backup_snapshot snapshot;
+	struct backup_topic topic;
+	struct arena arena;
+
+	arena_init(&arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
+	bool is_readable = backup_decode_snapshot(object, &arena, &snapshot) == OK, is_named = !is_readable;
+
+	for (int32_t i = 0; is_readable && i < snapshot.topics_n && !is_named; i++)
+		is_named = wire_decode(&wire_backup_topic, 0, snapshot.topics[i].p, (size_t)snapshot.topics[i].len,
+				       &arena, &topic) == OK &&
+			   str_eq(topic.name, name);
+	arena_release(&arena);
+	return is_named;
+}
+
+/*
+ * Points go on naming a deleted topic until it expires, so a binary search will do. One that cannot be read counts as
+ * having the topic, so that no usable point is hidden.
+ */
+bool backup_find_first_point(struct backup_source *s, struct str topic, uint32_t *ret_index)
+{
+	struct lane lane = { .topic = NULL };
+	uint32_t low = 0, high = s->snapshots.n;
+	bool ok = true;
+
+	lane_bind(s, &lane, NULL, 0);
+	while (ok && low < high) {
+		uint32_t middle = low + (high - low) / 2, at = middle;
+
+		while (at < high && !backup_name_is_point(s->snapshots.v[at].name))
+			at++;
+		if (at == high) {
+			high = middle;
+			continue;
+		}
+		backup_cursor_get_object(lane_arm(&lane), &s->snapshots.v[at]);
+		if (await_result(s, &lane.err) != OK && !backup_is_bad_object(lane.err))
+			ok = lane_fail(s, &lane);
+		else if (lane.err != OK || names_topic(bytes_of_buf(&lane.cursor.body), topic))
+			high = middle;
+		else
+			low = at + 1;
+	}
+	backup_cursor_release(&lane.cursor);
+	*ret_index = low;
+	return ok;
+}
+
 bool backup_decrypt_users(struct backup_source *s, const char *key, struct backup_nodes *ret)
 {
 	struct bytes sealed = s->snapshot.secrets;
@@ -367,6 +418,8 @@ void backup_source_release(struct backup_source *s)
 		mem_free(t->partitions);
 	}
 	mem_free(s->topics);
+	mem_free(s->first_faults);
+	s->first_faults = NULL;
 	mem_free(s->snapshots.v);
 	s->snapshots = (struct backup_listing){ NULL, 0 };
 	s->topics = NULL;
@@ -380,6 +433,14 @@ void backup_source_release(struct backup_source *s)
 void backup_note_fault(struct backup_source *s, const struct source_topic *topic, int32_t partition,
 		       const char *message)
 {
+	if (s->faults < BACKUP_FAULTS_KEPT) {
+		s->first_faults = mem_resize(s->first_faults, ((size_t)s->faults + 1) * sizeof *s->first_faults);
+		struct backup_fault *fault = &s->first_faults[s->faults];
+
+		fault->topic = topic->stored.name;
+		fault->partition = partition;
+		(void)snprintf(fault->message, sizeof fault->message, "%s", message);
+	}
 	s->faults++;
 	s->port->on_fault(s->port->ctx, topic->stored.name, partition, message);
 }

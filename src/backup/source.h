@@ -38,11 +38,26 @@ struct source_topic {
 	bool is_in_point;		/* or else its newest indexes count */
 	bool is_torn;			/* by until_ms, below records that have replaced earlier ones */
 	bool is_selected;		/* by the caller, before backup_survey() */
+	bool is_awaited;		/* by a restore: the cluster has begun its download, which has not ended */
 	int32_t offset_partitions;	/* by a restore: so many, from the first on, get their groups' offsets */
 	struct source_partition *partitions;	/* after the survey, like the rest */
 	int32_t leader_epoch;		/* the highest */
 	uint64_t bytes, tiered_bytes;
 	int64_t newest_ms;		/* when the last of its indexes was stored */
+};
+
+enum backup_failure {
+	FAILURE_LASTING,		/* until somebody removes the cause */
+	FAILURE_TRANSIENT,		/* a broker or the quorum did not respond in time */
+	FAILURE_FINAL,			/* another attempt would be wrong */
+};
+
+#define BACKUP_FAULTS_KEPT 20
+
+struct backup_fault {
+	struct str topic;
+	int32_t partition;
+	char message[BACKUP_MESSAGE_BYTES];
 };
 
 struct backup_source {			/* zero but for these first members */
@@ -60,6 +75,8 @@ struct backup_source {			/* zero but for these first members */
 	struct source_topic *topics;
 	uint32_t topics_n;
 	uint32_t faults;		/* calls of on_fault() */
+	struct backup_fault *first_faults;	/* of those, up to BACKUP_FAULTS_KEPT */
+	enum backup_failure failure;
 	char error[BACKUP_MESSAGE_BYTES + 400];
 	const char *hint;
 	struct arena arena;
@@ -101,6 +118,8 @@ bool backup_find_ids(struct backup_source *s, struct uuid *ret, uint32_t max, ui
 /* Fills only `snapshots`. */
 bool backup_list_snapshots(struct backup_source *s);
 bool backup_has_point_before(const struct backup_source *s, int64_t time_ms);
+/* In `snapshots`: the index of the first point that has a topic of this name; snapshots.n if none has. */
+bool backup_find_first_point(struct backup_source *s, struct str topic, uint32_t *ret_index);
 /* name zero: by at_ms. It replaces the one before. */
 bool backup_load_snapshot(struct backup_source *s, struct tier_name name);
 /* Of the selected topics. Missing objects count as faults; a newer format and a failing store are errors. */

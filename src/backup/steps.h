@@ -13,6 +13,43 @@ static inline bool is_restored(const struct source_topic *t)
 	return t->is_selected && !meta_topic_internal(t->stored.name);
 }
 
+/* Of a single topic. */
+static inline struct str restore_new_name(const struct backup_restore *r)
+{
+	return str_of(r->new_name ? r->new_name : r->topic);
+}
+
+/* ---- plan.c ---- */
+
+/* Of several with that name, the one that existed at until_ms, or else the last. NULL: there is none. */
+struct source_topic *restore_find_topic(const struct backup_source *s, struct str name);
+/* Of a plan for a single topic. */
+struct source_topic *restore_selected_topic(const struct backup_restore *r);
+/* Keeps the offsets of the restored partitions, none of them past the end. Returns the number of their groups. */
+uint32_t restore_fit_offsets(struct backup_restore *r);
+/* Plans, and fails if that would lose what the options do not give up. */
+bool restore_plan_and_check(struct backup_restore *r);
+
+/* ---- restore.c ---- */
+
+void restore_note_target(struct backup_restore *r, const struct describe_backup_response *state);
+/* Of every deleted topic of that name. It gives up after two minutes. */
+bool restore_await_last_point(struct backup_source *s, const char *topic);
+bool restore_create_topic(struct backup_restore *r, const struct source_topic *t);
+/* Gives the single topic its ACLs and offsets, and then waits as restore_await_topic() does. */
+bool restore_fill_topic(struct backup_restore *r);
+
+/* ---- result.c ---- */
+
+bool restore_commit_offsets(struct backup_restore *r);
+/* Fails unless the cluster is restoring the single topic to the ends of this plan. A broker of 0.5.0 gives no id. */
+bool restore_check_topic(struct backup_restore *r, struct uuid *ret_id);
+/* Until its leaders have those ends. It then compares the groups' offsets with the plan. */
+bool restore_await_topic(struct backup_restore *r);
+bool restore_release_topic(struct backup_source *s, struct str name);
+/* For the whole cluster: releases each topic when it is whole, and fails if one has gone instead. */
+bool restore_release_topics(struct backup_restore *r);
+
 /* ---- requests.c ---- */
 
 /* The request is worth repeating. */
@@ -25,6 +62,8 @@ bool restore_describe(struct backup_source *s, bool is_current, struct describe_
 bool restore_send_step(struct backup_source *s, const struct restore_backup_request *request);
 /* The offsets of one group, each with its source. */
 bool restore_commit_group(struct backup_source *s, const struct backup_offset *v, size_t n);
+/* Fails unless the consumer group has these offsets, which are of one topic. */
+bool restore_compare_group(struct backup_source *s, const struct backup_offset *v, size_t n);
 
 /* ---- access.c ---- */
 
@@ -37,8 +76,6 @@ struct str restore_time_option(const struct backup_restore *r);
 /* Both set r->pinned to the point of an earlier run, and fail if this run asks for another. */
 bool restore_resume_cluster(struct backup_restore *r, const struct describe_backup_response *state);
 bool restore_resume_topic(struct backup_restore *r);
-/* Fails unless the cluster is restoring the single topic to the ends of this plan. */
-bool restore_check_topic(struct backup_restore *r, const struct source_topic *t);
 
 /* ---- until.c ---- */
 

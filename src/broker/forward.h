@@ -24,6 +24,7 @@
  * with it what others wait for. */
 #define FORWARD_AGENT_MAX (UINT32_C(16) << 20)
 #define FORWARD_GROUPS_MAX (UINT32_C(128) << 20)
+#define FORWARD_TIER_MAX 2048
 #define FORWARD_HEAD_MAX 8192		/* what is before it in a frame */
 
 enum forward_status { FORWARD_ANSWER = 0, FORWARD_CLOSE = 1, FORWARD_LATER = 2 };

@@ -97,6 +97,8 @@ src_broker_libtier_a_SOURCES += %D%/tier/backup/backup.h %D%/tier/backup/schedul
 	%D%/tier/backup/scrub_points.c %D%/tier/backup/reports.c %D%/backup_waits.h \
 	%D%/tier/backup/brokers.c %D%/tier/backup/entries.c %D%/tier/backup/expiry.c %D%/tier/backup/reading.c \
 	%D%/tier/backup/locks.c
+src_broker_libtier_a_SOURCES += %D%/tier/restore/task.c %D%/tier/restore/task.h %D%/tier/restore/restores.h \
+	%D%/tier/restore/operations.c %D%/tier/restore/queries.c
 src_broker_libtier_a_SOURCES += %D%/tier/steps/await.c %D%/tier/steps/await.h %D%/tier/steps/coroutine.c \
 	%D%/tier/steps/coroutine.h
 src_broker_libtier_a_SOURCES += %D%/tier/reads.c %D%/tier/reads.h %D%/tier/cache.c %D%/tier/cache.h \

@@ -5,7 +5,7 @@
 #include "client/kafka_cluster.h"
 #include "wire/kafka_gen.h"
 
-#define KAFKA_KEYS_MAX 128
+#define KAFKA_KEYS_MAX 160
 #define KAFKA_CLUSTER_ID_MAX 128
 
 struct kafka_versions {

@@ -31,7 +31,14 @@
 
 enum backup_directory { BACKUP_TOPICS, BACKUP_INDEXED, BACKUP_BROKERS, BACKUP_PROGRESS, BACKUP_DIRECTORIES };
 
-enum restore_step { RESTORE_BEGIN, RESTORE_NODES, RESTORE_TOPIC, RESTORE_RELEASE, RESTORE_FINISH };	/* sent */
+enum restore_step {			/* sent */
+		    RESTORE_BEGIN,
+		    RESTORE_NODES,
+		    RESTORE_TOPIC,
+		    RESTORE_RELEASE,
+		    RESTORE_FINISH,
+		    RESTORE_REMOVE, /* an operation deletes the topic that it takes back */
+};
 
 enum backup_phase {			/* of a broker in a round; stored. The next follows when all are in this */
 		    BACKUP_IDLE,
@@ -98,6 +105,15 @@ int32_t meta_backup_manager(const struct meta *m);
 bool meta_backup_keeps_deleted(const struct meta *m);
 /* Whether those of a deleted topic of this name still do. */
 bool meta_backup_keeps_name(const struct meta *m, struct str name, int64_t now_ms);
+
+/* The leader epoch in which this broker led the partition when its topic was deleted; -1: it did not. */
+static inline int32_t backup_last_epoch_of(const struct backup_topic *topic, int32_t partition, int32_t broker_id)
+{
+	if (partition >= topic->leaders_n || partition >= topic->leader_epochs_n)
+		return -1;
+	return topic->leaders[partition] == broker_id ? topic->leader_epochs[partition] : -1;
+}
+
 /* The cluster's interval, which is the manager's; without one, own_ms. */
 int64_t meta_backup_interval_ms(const struct meta *m, int64_t own_ms);
 /* Below feature level 5: how often a broker renews its BackupReport. */

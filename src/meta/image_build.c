@@ -532,7 +532,7 @@ static void fill_tier_limits(const struct meta *m, const struct conf *c, int32_t
 	limits->backup_retention_ms = (int64_t)own_long(m, c, self, "backup.retention.ms");
 	if (meta_level(m) >= META_LEVEL_BACKUPS)
 		limits->backup_interval_ms = (int64_t)own_long(m, c, self, "backup.interval.ms");
-	limits->uses_tiering = m->uses_tiering || m->backups || limits->backup_interval_ms > 0;
+	limits->uses_tiering = m->uses_tiering || m->backups || m->operations || limits->backup_interval_ms > 0;
 }
 
 static int build_block(struct meta *m, const struct conf *c, int32_t self, struct str cluster_id, uint64_t gen,

@@ -9,6 +9,7 @@
 #include "meta/level.h"
 #include "meta/links.h"
 #include "meta/mirrors.h"
+#include "meta/restore_operations.h"
 #include "meta/tiers.h"
 #include "wire/mp.h"
 
@@ -70,6 +71,7 @@ void meta_free(struct meta *m)
 		endpoints_free(&m->brokers[i]);
 	meta_tiers_release(m);
 	meta_backups_release(m);
+	meta_operations_release(m);
 	mem_free(m->topics);
 	mem_free(m->unsettled);
 	mem_free(m->confs);
@@ -725,6 +727,8 @@ int meta_apply(struct meta *m, const struct meta_change *c)
 		m->has_cluster_directory = !c->deleted;
 	if (meta_backups_cover(c->path))
 		return meta_backups_apply(m, c);
+	if (meta_operations_cover(c->path))
+		return meta_operations_apply(m, c);
 	if (meta_tiers_cover(c->path))
 		return meta_tiers_apply(m, c);
 	if (str_is(top, "config") && str_is(a, DELETED_TOPICS_NODE) && b.len < 0)

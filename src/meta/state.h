@@ -41,6 +41,7 @@
  *   /tokens/mirror-<name>           see mirrors.h, also for more members of /topics/<name>
  *   /cluster/tiers, /config/features/tiered-storage  see tiers.h
  *   /cluster/backup                 see backups.h
+ *   /cluster/restores               see restore_operations.h
  *
  * Invariants: M1 topics and configs are sorted by name. M2 an unknown path is ignored, an unknown
  * format number is E_VERSION.
@@ -252,6 +253,7 @@ struct meta {
 	bool uses_tiering;		/* META_TIERING_PATH exists */
 	bool has_cluster_directory, has_tiers_directory;
 	struct meta_backups *backups;	/* NULL: the cluster has never made or restored a backup */
+	struct meta_operations *operations;	/* NULL: it has never been asked to carry a restore out */
 	int32_t topics_version;		/* of /topics; -1: not seen */
 	int64_t topics_mzxid;		/* its last change */
 	struct meta_mirror_node *mirrors;	/* sorted by name */

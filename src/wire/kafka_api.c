@@ -154,8 +154,14 @@ const struct kafka_api kafka_own_apis[] = {
 	OWN(DESCRIBE_PROBLEMS, "DescribeProblems", describe_problems, AGENT)
 	OWN(DESCRIBE_TRAFFIC, "DescribeTraffic", describe_traffic, WORKER)
 	OWN(DESCRIBE_GROUP_HEALTH, "DescribeGroupHealth", describe_group_health, GROUPS)
+	OWN(START_RESTORE, "StartRestore", start_restore, AGENT)
+	OWN(CANCEL_RESTORE, "CancelRestore", cancel_restore, AGENT)
+	OWN(DESCRIBE_RESTORES, "DescribeRestores", describe_restores, AGENT)
+	OWN(PLAN_RESTORE, "PlanRestore", plan_restore, TIER)
+	OWN(LIST_RESTORE_POINTS, "ListRestorePoints", list_restore_points, TIER)
 };
 const uint32_t kafka_own_apis_n = sizeof kafka_own_apis / sizeof *kafka_own_apis;
+_Static_assert(sizeof kafka_own_apis / sizeof *kafka_own_apis <= KAFKA_OWN_KEYS_MAX, "clients would miss some");
 
 const struct kafka_api *kafka_api(int16_t key)
 {

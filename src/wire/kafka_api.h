@@ -15,7 +15,7 @@
 #include "wire/wire.h"
 
 /* Which process of a broker answers. */
-enum api_server { API_NONE, API_WORKER, API_AGENT, API_GROUPS, API_MIRROR };
+enum api_server { API_NONE, API_WORKER, API_AGENT, API_GROUPS, API_MIRROR, API_TIER };
 
 enum api_quota {
 	QUOTA_NONE,			/* never delayed */
@@ -41,7 +41,7 @@ extern const uint32_t kafka_apis_n;
 
 /* Moldau's own requests (proto/mirror.wire) have keys from here on, far from Kafka's and from other vendors'. */
 #define KAFKA_OWN_KEY_FIRST 30000
-#define KAFKA_OWN_KEYS_MAX 24
+#define KAFKA_OWN_KEYS_MAX 48
 extern const struct kafka_api kafka_own_apis[];
 extern const uint32_t kafka_own_apis_n;
 

@@ -50,6 +50,8 @@ int16_t client_version(const struct client *c, int16_t key)
 	case KAFKA_ALTER_SHARE_GROUP_OFFSETS:
 	case KAFKA_DESCRIBE_BACKUP:
 	case KAFKA_RESTORE_BACKUP:
+	case KAFKA_START_RESTORE:
+	case KAFKA_CANCEL_RESTORE:
 	case KAFKA_TAKE_OVER_STORE:
 	case KAFKA_DISCARD_TIERED_RECORDS:
 		return kafka_api(key)->max;

@@ -11,7 +11,8 @@ tests_csim_run_SOURCES += %D%/blindness.c %D%/blindness.h
 tests_csim_run_SOURCES += %D%/tiers.h %D%/tier/faults.c %D%/tier/checks.c %D%/tier/objects.c %D%/tier/mishaps.c \
 	%D%/tier/copy.c
 tests_csim_run_SOURCES += %D%/mirror/mirrors.h %D%/mirror/mirror_admin.c %D%/mirror/mirror_checks.c
-tests_csim_run_SOURCES += %D%/backup/backups.h %D%/backup/backups.c %D%/backup/points.c %D%/backup/restore.c
+tests_csim_run_SOURCES += %D%/backup/backups.h %D%/backup/backups.c %D%/backup/points.c %D%/backup/restore.c \
+	%D%/backup/requests.c
 tests_csim_run_SOURCES += %D%/liveness/trial.h %D%/liveness/trial.c %D%/liveness/power.c %D%/liveness/advice.c \
 	%D%/liveness/overload.c %D%/liveness/burst.c %D%/liveness/replication.c
 # These sources of the daemons are compiled again, with their planted bugs; so are those of libpartm.a.
@@ -24,6 +25,7 @@ tests_csim_run_SOURCES += src/broker/agent/agent_register.c src/txn/store.c
 tests_csim_run_SOURCES += src/broker/mirror/partition.c src/broker/mirror/offsets.c
 tests_csim_run_SOURCES += src/broker/tier/backup/upload.c src/broker/tier/backup/download.c src/backup/restore.c
 tests_csim_run_SOURCES += src/broker/tier/backup/entries.c src/broker/tier/backup/sweep.c
+tests_csim_run_SOURCES += src/backup/plan.c src/meta/admin/restore_requests.c
 tests_csim_run_SOURCES += src/broker/coordinator/txn_barrier.c
 tests_csim_run_SOURCES += src/broker/tier/owner.c
 tests_csim_run_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS

@@ -116,6 +116,9 @@
 	X(earlier_points, "restores to an earlier point") X(checked_points, "restore points checked") \
 	X(exact_points, "  exact ones") X(expired_points, "restore points expired") \
 	X(last_points, "deleted partitions stored") X(offsets_ahead, "points with offsets ahead") \
+	X(requested_restores, "restores by the cluster") X(requested_topics, "  of single topics") \
+	X(kept_topics, "  that kept the present one") X(replaced_restores, "  changed requests") \
+	X(cancelled_restores, "  cancelled ones") \
 	X(lost_backup_objects, "objects of a backup lost")
 
 enum sim_counter {

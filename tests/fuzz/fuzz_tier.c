@@ -8,7 +8,7 @@
 #include "base/be.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
-#include "meta/backups.h"
+#include "meta/restore_operations.h"
 #include "meta/tiers.h"
 #include "tier/builder.h"
 #include "tier/envelope.h"
@@ -97,6 +97,9 @@ static void use_backup(const uint8_t *p, size_t n)
 	(void)backup_key_parse(&(struct uuid){ { 0 } }, (struct str){ (const char *)p, (int32_t)n }, &key);
 	if (meta_apply(m, &(struct meta_change){ .path = STR(META_BACKUP_PATH), .value = { p, (int32_t)n } }) == OK)
 		must(meta_backup_find(m, STR(META_BACKUP_PATH)) != NULL);
+	if (meta_apply(m, &(struct meta_change){ .path = STR(META_OPERATIONS_PATH "/t"),
+						 .value = { p, (int32_t)n } }) == OK)
+		must(meta_operation_by_name(m, meta_operation_at(m, 0)->op.name) != NULL);
 	meta_free(m);
 	arena_init(&arena, BACKUP_ARENA_CHUNK, 1U << 24);
 	buf_init(&b, BACKUP_OBJECT_BYTES_MAX);

@@ -15,8 +15,9 @@ from isolated import isolated
 from replicated import ReplicatedCluster
 from storage.test_replica_recovery import COMPACTED, SETTINGS, compact_away, move
 from storage.test_replication import send
-from tiered.test_backup import as_json, destroy, store_of, wait_backed_up
+from tiered.test_backup import as_json, destroy, outcome, produce, read, store_of, wait_backed_up
 
+WITHOUT_OPERATIONS = f"{BUILD}/releases/9b192879/build"
 LAST = f"{BUILD}/releases/6b50d36f/build"
 WITHOUT_LEVELS = f"{BUILD}/releases/bbc9dade/build"
 WITHOUT_TIERING = f"{BUILD}/releases/bbd1bcb/build"
@@ -282,6 +283,23 @@ def test_a_backup_goes_on_through_an_upgrade_and_gets_points_with_finalize(tmp_p
         for topic in load.topics:
             numbers = read_numbers({"bootstrap.servers": new.bootstrap}, topic)
             assert numbers == [list(range(rounds * 10))] * PARTITIONS
+
+
+def test_one_upgraded_broker_restores_a_topic_and_takes_none_back(tmp_path):
+    with hosts(WITHOUT_OPERATIONS, store_settings(tmp_path) | {"backup.interval.ms": 1000}) as cluster:
+        cluster.store = tmp_path
+        cluster.create_topic("t", PARTITIONS)
+        for partition in range(PARTITIONS):
+            produce(cluster, "t", [b"a"], partition=partition)
+        wait_backed_up(cluster)
+        assert "earlier release" in outcome(cluster, "topics", "restore", "t", "--as", "copy")[1]
+        restart_broker(cluster, 1, BUILD)
+        assert "could not be kept" in outcome(cluster, "topics", "restore", "t", "--at", "0s", "--yes")[1]
+        cluster.moldau("topics", "delete", "t")
+        cluster.moldau("topics", "restore", "t")
+        restart_broker(cluster, 1, WITHOUT_OPERATIONS)
+        assert [read(cluster, "t", partition) for partition in range(PARTITIONS)] == [[(0, b"a")]] * PARTITIONS
+        assert not any("makes no sense" in broker.log() for broker in cluster.brokers.values())
 
 
 def test_features_of_later_releases_wait_for_finalize(tmp_path):

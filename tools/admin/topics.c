@@ -10,6 +10,7 @@
 #include "tools/admin/cluster_admin.h"
 #include "tools/admin/topic_offsets.h"
 #include "tools/admin/topic_sizes.h"
+#include "tools/backup/restore.h"
 #include "tools/kclient.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -27,10 +28,17 @@ static const struct cli_option options[] = {
 	{ "to-datetime", true, "TIME",
 	  "delete-records: those before this time, as 2026-12-23T10:30:00 (UTC) or 7d (ago)" },
 	{ "all", false, NULL, "delete-records: all that there are now" },
-	{ "dry-run", false, NULL, "delete-records: only show the new start offsets" },
+	{ "dry-run", false, NULL, "delete-records, restore: only show what would change" },
 	{ "to", true, "A,B,C", "move: the brokers that are to have the partition; the first is to lead" },
-	{ "cancel", false, NULL, "move: give the partition its former replicas again" },
-	{ "no-wait", false, NULL, "move: return once the move has begun" },
+	{ "cancel", false, NULL, "move, restore: cancel the one that is under way" },
+	{ "no-wait", false, NULL, "move, restore: return once it has begun" },
+	{ "at", true, "TIME", "restore: the last point before this time; ISO 8601, or such as 2h for that long ago" },
+	{ "as", true, "NEW", "restore: as a copy under this name" },
+	{ "keep-as", true, "NAME", "restore: the name under which the present topic is kept" },
+	{ "yes", false, NULL, "restore: take an existing topic back without asking" },
+	{ "replace", false, NULL, "restore: take the place of a running one that has asked for something else" },
+	{ "watch", false, NULL, "restore: wait for the one that is under way" },
+	{ "accept-loss", false, NULL, "restore: go on without the records of missing or damaged objects" },
 	CLI_COMMON
 };
 
@@ -503,18 +511,21 @@ int cmd_topics(int argc, char **argv)
 		{ "delete", 1, TOPICS_MAX, "TOPIC..." }, { "add-partitions", 1, 1, "TOPIC --partitions N" },
 		{ "delete-records", 1, 1, "TOPIC[:0,2] --to-offset N|--to-datetime TIME|--all" },
 		{ "groups", 1, 1, "TOPIC" }, { "move", 1, 1, "TOPIC:PARTITION --to A,B,C|--cancel" },
+		{ "restore", 1, 1, "TOPIC [--at TIME]" },
 	};
 	static int (*const run[])(struct kc *k, const struct cli *c) = { list, create, describe, alter,
-		delete, add_partitions, topic_offsets_delete_records, groups_of_topic, topic_move };
+		delete, add_partitions, topic_offsets_delete_records, groups_of_topic, topic_move,
+		restore_topic_command };
 	static const struct admin_command command = {
 		"moldau topics",
-		"moldau topics list|create|describe|alter|delete|add-partitions|delete-records|groups|move "
+		"moldau topics list|create|describe|alter|delete|add-partitions|delete-records|groups|move|restore "
 		"[TOPIC]... [OPTION]...\n\n"
 		"  moldau topics create orders --partitions 6 --config retention.ms=86400000\n"
 		"  moldau topics alter orders --config retention.ms=3600000 --reset segment.bytes\n"
 		"  moldau topics add-partitions orders --partitions 12\n"
 		"  moldau topics delete-records orders:0 --to-offset 1000\n"
-		"  moldau topics move orders:3 --to 4,5,6",
+		"  moldau topics move orders:3 --to 4,5,6\n"
+		"  moldau topics restore orders --at 2h",
 		options, verbs, sizeof verbs / sizeof *verbs, run,
 	};
 

@@ -1,7 +1,8 @@
-/* backup.c - moldau backup status | points | verify | delete | undelete | metadata. man/moldau-backup.1 */
+/* backup.c - moldau backup status | points | restores | verify | delete | undelete | metadata. man/moldau-backup.1 */
+#include "backup/operation.h"
 #include "base/array.h"
 #include "base/assert.h"
-#include "session.h"
+#include "restore.h"
 #include "store/purge.h"
 #include "tools/admin/admin_command.h"
 #include "tools/admin/cluster_admin.h"
@@ -15,7 +16,7 @@ static const struct cli_option options[] = {
 	  "all but status: a setting that is stronger than the file; may be given several times" },
 	{ "from", true, "ID", "all but status: the backup; delete removes all objects of its cluster" },
 	{ "at", true, "TIME", "verify: the last point before this time, and not the newest" },
-	{ "topic", true, "NAME", "verify, delete: only this topic; delete takes a deleted one" },
+	{ "topic", true, "NAME", "points, verify, delete: only this topic; delete takes a deleted one" },
 	{ "since", true, "TIME", "undelete: the objects that were deleted from this time on" },
 	{ "quorum", true, "HOST:PORT,...", "metadata: the quorum's nodes (default 127.0.0.1:9093, or $MOLDAU_QUORUM)" },
 	{ "tls-certificate", true, "FILE", "metadata: a broker's or node's, as PEM (or $MOLDAU_TLS_CERTIFICATE)" },
@@ -26,6 +27,7 @@ static const struct cli_option options[] = {
 
 enum verb { VERB_STATUS,
 	    VERB_POINTS,
+	    VERB_RESTORES,
 	    VERB_VERIFY,
 	    VERB_DELETE,
 	    VERB_UNDELETE,
@@ -143,64 +145,88 @@ static int show_status(struct kc *k, const struct cli *c)
 
 /* ---- points ---- */
 
-static void print_points_json(const struct backup_source *s)
+static const char *describe_point(bool is_complete, bool is_exact)
+{
+	if (is_exact)
+		return "exact";
+	return is_complete ? "not exact" : "not exact; some partitions are older";
+}
+
+static void print_points_json(const struct list_restore_points_response *r)
 {
 	json_t *points = json_array();
 
-	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++)
-		if (backup_name_is_point(o->name))
-			json_array_append_new(points, json_pack("{sI sb sb}", "time_ms",
-								(json_int_t)backup_name_time_ms(o->name), "is_complete",
-								backup_name_has(o->name, POINT_COMPLETE), "is_exact",
-								backup_name_has(o->name, POINT_EXACT)));
-	cli_print_json(json_pack("{so so}", "backup_id", backup_id_json(&s->id), "points", points), JSON_INDENT(2));
+	for (int32_t i = 0; i < r->points_n; i++)
+		json_array_append_new(points, json_pack("{sI sb sb}", "time_ms", (json_int_t)r->points[i].time_ms,
+							"is_complete", r->points[i].is_complete, "is_exact",
+							r->points[i].is_exact));
+	cli_print_json(json_pack("{so so}", "backup_id", backup_id_json(&r->backup_id), "points", points),
+		       JSON_INDENT(2));
 }
 
-static const char *describe_point(struct tier_name name)
+static void print_points(const struct cli *c, const struct list_restore_points_response *r)
 {
-	if (backup_name_has(name, POINT_EXACT))
-		return "exact";
-	return backup_name_has(name, POINT_COMPLETE) ? "not exact" : "not exact; some partitions are older";
-}
-
-static void print_points(const struct backup_source *s)
-{
-	struct cli_table *table = cli_table_new(3, (const char *const[]){ "TIME", ">AGE", "STATE" });
 	char time[BACKUP_TIME_BYTES], room[32];
-	bool has_point = false;
 
-	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++) {
-		if (!backup_name_is_point(o->name))
-			continue;
-		has_point = true;
-		cli_table_cell(table, "%s", backup_time(backup_name_time_ms(o->name), time));
-		cli_table_cell(table, "%s", backup_duration(backup_wall_ms() - backup_name_time_ms(o->name), room));
-		cli_table_cell(table, "%s", describe_point(o->name));
+	if (cli_json(c)) {
+		print_points_json(r);
+		return;
+	}
+	struct cli_table *table = cli_table_new(3, (const char *const[]){ "TIME", ">AGE", "STATE" });
+
+	for (const struct list_restore_points_response_point *p = r->points; p < array_end(r->points, r->points_n);
+	     p++) {
+		cli_table_cell(table, "%s", backup_time(p->time_ms, time));
+		cli_table_cell(table, "%s", backup_duration(backup_wall_ms() - p->time_ms, room));
+		cli_table_cell(table, "%s", describe_point(p->is_complete, p->is_exact));
 	}
 	cli_table_print(table, stdout);
-	if (!has_point)
+	if (r->points_n == 0 && cli_has(c, "topic"))
+		puts("No point has that topic.");
+	else if (r->points_n == 0)
 		puts("The backup has only its newest state. A cluster makes points once its upgrade is finalized.");
 }
 
-static bool read_points(struct backup_session *session, struct backup_source *s)
+static struct str read_topic_option(const struct cli *c)
 {
-	if (!backup_choose(session, s, NULL))
-		return false;
-	return backup_list_snapshots(s);
+	return cli_has(c, "topic") ? str_of(cli_value(c, "topic", "")) : STR_NULL;
 }
 
 static int list_points(struct backup_session *session)
 {
+	const struct list_restore_points_request request = { .topic = read_topic_option(session->cli) };
+	struct list_restore_points_response response = { .total = 0 };
 	struct backup_source s = { .port = NULL };
+	struct arena arena;
 	int status = CLI_OK;
 
-	if (!read_points(session, &s))
-		status = backup_report_error(&s, "cannot list the restore points");
-	else if (cli_json(session->cli))
-		print_points_json(&s);
+	arena_init(&arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
+	if (backup_choose(session, &s, NULL) && backup_list_points(&s, &request, &arena, &response))
+		print_points(session->cli, &response);
 	else
-		print_points(&s);
+		status = backup_report_error(&s, "cannot list the restore points");
+	arena_release(&arena);
 	backup_source_release(&s);
+	return status;
+}
+
+static int list_points_by_cluster(const struct cli *c)
+{
+	struct list_restore_points_request request = { .topic = read_topic_option(c) };
+	struct list_restore_points_response response;
+	int status;
+
+	if (!backup_read_source_option(c, &request.source_id))
+		return CLI_USAGE;
+	struct kc *k = backup_connect_for_operations(c, &status);
+
+	if (!k)
+		return status;
+	status =
+		backup_call_reader(k, KAFKA_LIST_RESTORE_POINTS, &request, &response, "cannot list the restore points");
+	if (status == CLI_OK)
+		print_points(c, &response);
+	kc_close(k);
 	return status;
 }
 
@@ -287,7 +313,7 @@ static void print_verification(const struct verification *v)
 	if (s->snapshot.is_partly_exact)
 		puts("It is exact, except for some partitions that are older.");
 	else if (backup_is_point(s) && !backup_is_exact(s))
-		printf("It is %s.\n", describe_point(s->name));
+		printf("It is %s.\n", describe_point(backup_name_has(s->name, POINT_COMPLETE), false));
 	if (v->locked_until_ms > backup_wall_ms())
 		printf("Object Lock protects all of it until %s.\n", backup_time(v->locked_until_ms, time));
 	else if (s->keys && !v->has_unknown_locks)
@@ -450,6 +476,7 @@ int cmd_backup(int argc, char **argv)
 	static const struct cli_verb verbs[] = {
 		[VERB_STATUS] = { "status", 0, 0, "" },
 		[VERB_POINTS] = { "points", 0, 0, "" },
+		[VERB_RESTORES] = { "restores", 0, 0, "" },
 		[VERB_VERIFY] = { "verify", 0, 0, "" },
 		[VERB_DELETE] = { "delete", 0, 0, "" },
 		[VERB_UNDELETE] = { "undelete", 0, 0, "" },
@@ -457,10 +484,10 @@ int cmd_backup(int argc, char **argv)
 	};
 	struct cli c;
 
-	if (!cli_parse(&c, "moldau backup", "moldau backup status|points|verify|delete|undelete|metadata "
+	if (!cli_parse(&c, "moldau backup", "moldau backup status|points|restores|verify|delete|undelete|metadata "
 					    "[FILE] [OPTION]...\n\n"
 					    "  moldau backup status\n"
-					    "  moldau backup points --config /etc/moldau/broker.conf\n"
+					    "  moldau backup points --topic orders\n"
 					    "  moldau backup verify --config /etc/moldau/broker.conf\n"
 					    "  moldau backup delete --topic orders\n"
 					    "  moldau backup undelete --config broker.conf --since 2h\n"
@@ -484,6 +511,10 @@ int cmd_backup(int argc, char **argv)
 		return backup_metadata(&c);
 	if (verb == VERB_STATUS && cli_has(&c, "from"))
 		return admin_command_usage("status asks a cluster, and takes no --from", NULL);
+	if (verb == VERB_RESTORES)
+		return restore_list_operations(&c);
+	if (verb == VERB_POINTS && !backup_names_store(&c))
+		return list_points_by_cluster(&c);
 	if (verb == VERB_POINTS || verb == VERB_VERIFY || verb == VERB_UNDELETE || cli_has(&c, "from"))
 		return run_on_store(&c, (enum verb)verb);
 	return run_on_cluster(&c, (enum verb)verb);

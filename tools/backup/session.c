@@ -10,9 +10,13 @@
 #include "store/open.h"
 #include "tools/admin/cluster_admin.h"
 #include "tools/tier/store_options.h"
+#include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
+#include "wire/reflect.h"
 
 #define IDS_MAX 20
 #define PIPED_PROGRESS_MS 10000
+#define READING_MS 600000		/* for a broker that reads a large backup */
 
 static void wait_for_store(void *ctx, int ms)
 {
@@ -65,6 +69,11 @@ static void show_progress(void *ctx, const char *line)
 	printable_line(stderr, "%s", line);
 }
 
+void backup_show_progress(struct backup_session *session, const char *line)
+{
+	show_progress(session, line);
+}
+
 static void on_fault(void *ctx, struct str topic, int32_t partition, const char *message)
 {
 	struct backup_session *session = ctx;
@@ -104,17 +113,92 @@ int backup_session_open(struct backup_session *session, const struct cli *c)
 	return CLI_OK;
 }
 
-struct kc *backup_connect(const struct cli *c, int *ret_status)
+static struct kc *connect_for(const struct cli *c, int16_t key, const char *hint, int *ret_status)
 {
 	struct kc *k = kc_open_with_own_id(c);
 
 	*ret_status = k ? CLI_FAILED : CLI_UNREACHABLE;
-	if (!k || kc_version(k, KAFKA_DESCRIBE_BACKUP, 0) >= 0)
+	if (!k || kc_version(k, key, 0) >= 0)
 		return k;
-	cli_error("this broker runs an earlier release", NULL,
-		  "Upgrade it, or give --bootstrap a broker that is upgraded.");
+	cli_error("this broker runs an earlier release", NULL, hint);
 	kc_close(k);
 	return NULL;
+}
+
+struct kc *backup_connect(const struct cli *c, int *ret_status)
+{
+	return connect_for(c, KAFKA_DESCRIBE_BACKUP, "Upgrade it, or give --bootstrap a broker that is upgraded.",
+			   ret_status);
+}
+
+struct kc *backup_connect_for_operations(const struct cli *c, int *ret_status)
+{
+	return connect_for(c, KAFKA_START_RESTORE,
+			   "Give --bootstrap a broker that is upgraded, or --config the store's settings.",
+			   ret_status);
+}
+
+/* A broker without a store has no tier process, and could only close the connection. */
+static int check_store(struct kc *k, const char *what)
+{
+	const struct describe_backup_request request = { .is_current = false };
+	struct describe_backup_response state;
+	struct kafka_route route = { .kind = KAFKA_ROUTE_ANY, .node = KAFKA_NO_NODE };
+	int16_t code;
+	int err = kc_route(k, &route, KC_RETRY, KAFKA_DESCRIBE_BACKUP, 0, &request, &state, &code);
+
+	if (err != OK)
+		return kc_fail(k, what, err);
+	if (code != KAFKA_NONE)
+		return kc_refused(what, code, state.error_message);
+	if (state.has_store)
+		return CLI_OK;
+	cli_error(what, "the broker has no store, and so no backup", "docs/backup.md says how to turn backups on.");
+	return CLI_FAILED;
+}
+
+int backup_call_reader(struct kc *k, int16_t key, const void *request, void *response, const char *what)
+{
+	struct kafka_route route = { .kind = KAFKA_ROUTE_ANY, .node = KAFKA_NO_NODE };
+	int status = check_store(k, what);
+	int16_t code;
+
+	if (status != CLI_OK)
+		return status;
+	kc_allow_for_work(k, READING_MS);
+	int err = kc_route(k, &route, KC_RETRY, key, 0, request, response, &code);
+
+	kc_allow_for_work(k, 0);
+	if (err != OK)
+		return kc_fail(k, what, err);
+	struct reflect fields = reflect_of(kafka_api(key)->response, 0, response);
+
+	if (code == KAFKA_NONE)
+		return CLI_OK;
+	if (code != KAFKA_POLICY_VIOLATION)
+		return kc_refused(what, code, reflect_str(fields, "error_message"));
+	return backup_print_error(what, reflect_str(fields, "error_message"), reflect_str(fields, "hint"));
+}
+
+bool backup_read_source_option(const struct cli *c, struct uuid *ret)
+{
+	const char *from = cli_value(c, "from", NULL);
+
+	*ret = (struct uuid){ .b = { 0 } };
+	if (!from || uuid_parse(str_of(from), ret))
+		return true;
+	cli_error("--from wants the 22 characters of a backup's id", NULL, NULL);
+	return false;
+}
+
+int backup_print_error(const char *what, struct str detail, struct str hint)
+{
+	cli_error(what, NULL, NULL);
+	if (detail.len > 0)
+		printable_line(stderr, "  %.*s", (int)detail.len, detail.p);
+	if (hint.len > 0)
+		printable_line(stderr, "  %.*s", (int)hint.len, hint.p);
+	return CLI_FAILED;
 }
 
 static void list_choice(struct backup_source *source)
@@ -182,6 +266,17 @@ const char *backup_time(int64_t ms, char room[BACKUP_TIME_BYTES])
 	size_t len = gmtime_r(&seconds, &utc) ? strftime(room, BACKUP_TIME_BYTES, "%Y-%m-%dT%H:%M:%S", &utc) : 0;
 
 	snprintf(room + len, BACKUP_TIME_BYTES - len, ".%03dZ", (int)(ms % 1000));
+	return room;
+}
+
+const char *backup_local_time(int64_t ms, char room[BACKUP_TIME_BYTES])
+{
+	time_t seconds = (time_t)(ms / 1000);
+	struct tm local;
+
+	tzset();
+	if (!localtime_r(&seconds, &local) || strftime(room, BACKUP_TIME_BYTES, "%Y-%m-%d %H:%M:%S %z", &local) == 0)
+		room[0] = 0;
 	return room;
 }
 

@@ -20,19 +20,37 @@ struct backup_session {
 	int64_t progress_ms;
 };
 
+/* Otherwise the cluster is asked, which has the store's settings. */
+static inline bool backup_names_store(const struct cli *c)
+{
+	return cli_has(c, "config") || cli_has(c, "set");
+}
+
 /* CLI_OK, or the exit code after a message. */
 int backup_session_open(struct backup_session *session, const struct cli *c);
 /* NULL after a message; *ret_status is the exit code. */
 struct kc *backup_connect(const struct cli *c, int *ret_status);
+/* The same for a broker that serves the requests about restore operations. */
+struct kc *backup_connect_for_operations(const struct cli *c, int *ret_status);
+/* For one of those that read the store, which needs a tier process. Returns the exit code. */
+int backup_call_reader(struct kc *k, int16_t key, const void *request, void *response, const char *what);
+/* False after a message: --from is no id. Without it, *ret is zero. */
+bool backup_read_source_option(const struct cli *c, struct uuid *ret);
+/* To stderr. A line is repeated only to say that nothing moves. */
+void backup_show_progress(struct backup_session *session, const char *line);
 /* Sets source->id: by --from, or `own` if the store has that, or the only one. own may be NULL. */
 bool backup_choose(struct backup_session *session, struct backup_source *source, const struct uuid *own);
 /* Prints the source's error, and returns CLI_FAILED. */
 int backup_report_error(const struct backup_source *source, const char *what);
+/* The same with a broker's words, which may be empty. */
+int backup_print_error(const char *what, struct str detail, struct str hint);
 json_t *backup_id_json(const struct uuid *id);
 /* Such as "90 s" or "3 days"; the result is in `room`. */
 const char *backup_duration(int64_t ms, char room[32]);
 /* In ISO 8601, as --at takes it. */
 const char *backup_time(int64_t ms, char room[BACKUP_TIME_BYTES]);
+/* Such as "2026-12-30 11:30:00 +0100". */
+const char *backup_local_time(int64_t ms, char room[BACKUP_TIME_BYTES]);
 int64_t backup_wall_ms(void);
 
 /* metadata.c. Returns the exit status. */

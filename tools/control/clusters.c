@@ -29,6 +29,12 @@ static int fetch_cluster(const struct clusters_command *cmd, const char *arn, js
 	return status;
 }
 
+int clusters_list_by_name(const struct clusters_command *cmd, json_t **ret)
+{
+	return msk_list(&cmd->client, msk_target("/v1/clusters?clusterNameFilter=", cmd->name, "&" OPERATOR_VIEW),
+			"clusterInfoList", ret);
+}
+
 int clusters_find(const struct clusters_command *cmd, json_t **ret)
 {
 	json_t *candidates = NULL;
@@ -38,9 +44,7 @@ int clusters_find(const struct clusters_command *cmd, json_t **ret)
 	if (strncmp(cmd->name, "arn:", 4) == 0)
 		status = fetch_cluster(cmd, cmd->name, ret);
 	else
-		status = msk_list(&cmd->client,
-				  msk_target("/v1/clusters?clusterNameFilter=", cmd->name, "&" OPERATOR_VIEW),
-				  "clusterInfoList", &candidates);
+		status = clusters_list_by_name(cmd, &candidates);
 	for (size_t i = 0; status == CLI_OK && i < json_array_size(candidates); i++) {
 		if (strcmp(record_text(json_array_get(candidates, i), "clusterName"), cmd->name) != 0)
 			continue;

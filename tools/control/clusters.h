@@ -10,6 +10,8 @@ struct clusters_command {
 	const char *name;		/* the argument: a cluster's name or ARN */
 };
 
+/* *ret is a new array of the ClusterInfos whose names begin with the argument. */
+int clusters_list_by_name(const struct clusters_command *cmd, json_t **ret);
 /* *ret is the new ClusterInfo of the cluster that the argument names. */
 int clusters_find(const struct clusters_command *cmd, json_t **ret);
 /* Prints the operation's current step unless it is in `previous` already. *ret, if wanted, is its new description. */

@@ -247,15 +247,42 @@ int clusters_delete_backup(const struct clusters_command *cmd)
 
 /* ---- restoring ---- */
 
+/*
+ * The time that --at means; 0: the newest point. An unfinished restore into this cluster keeps its own, if that was
+ * asked for in the same words, or if there are none now: "2h" is a later time in each run.
+ */
+static int choose_time(const struct clusters_command *cmd, const char *id, int64_t *ret_ms)
+{
+	const char *option = cli_value(cmd->cli, "at", NULL);
+	json_t *clusters = NULL;
+
+	*ret_ms = cli_time(cmd->cli, "at", 0);
+	if (cli_has(cmd->cli, "dry-run"))
+		return CLI_OK;
+	int status = clusters_list_by_name(cmd, &clusters);
+
+	for (size_t i = 0; i < json_array_size(clusters); i++) {
+		const json_t *cluster = json_array_get(clusters, i), *begun = record_get(cluster, "moldauRestore");
+
+		if (strcmp(record_text(cluster, "clusterName"), cmd->name) != 0 ||
+		    strcmp(record_text(begun, "backupId"), id) != 0)
+			continue;
+		if (!option || strcmp(record_text(begun, "timeOption"), option) == 0)
+			*ret_ms = record_int(begun, "atMs");
+	}
+	json_decref(clusters);
+	return status;
+}
+
 /* *ret is what `moldau restore --dry-run --output json` prints. */
-static int read_contents(const struct clusters_command *cmd, const char *id, json_t **ret)
+static int read_contents(const struct clusters_command *cmd, const char *id, int64_t at_ms, json_t **ret)
 {
 	char previous[LINE_BYTES] = "", query[LINE_BYTES];
 	int len = snprintf(query, sizeof query, "?withoutUsers=%s",
 			   cli_has(cmd->cli, "without-users") ? "true" : "false");
 
-	if (cli_has(cmd->cli, "at"))
-		snprintf(query + len, sizeof query - (size_t)len, "&atMs=%lld", (long long)cli_time(cmd->cli, "at", 0));
+	if (at_ms > 0 || cli_has(cmd->cli, "at"))
+		snprintf(query + len, sizeof query - (size_t)len, "&atMs=%lld", (long long)at_ms);
 	for (;; poll(NULL, 0, POLL_INTERVAL_MS)) {
 		json_t *response = NULL;
 		int status = msk_call(&cmd->client, "GET", msk_target(BACKUPS "/", id, query), NULL, &response);
@@ -358,15 +385,20 @@ int clusters_restore(const struct clusters_command *cmd)
 	json_t *backup, *request = NULL, *contents = NULL, *response = NULL;
 	int status = find_backup(cmd, cli_value(cmd->cli, "from", cmd->name), &backup);
 	const char *id = record_text(backup, "backupId");
+	int64_t at_ms = 0;
 
 	if (status == CLI_OK && !(request = build_restore_request(cmd, record_get(backup, "clusterArn") != NULL)))
 		status = CLI_USAGE;
 	if (status == CLI_OK)
-		status = read_contents(cmd, id, &contents);
+		status = choose_time(cmd, id, &at_ms);
+	if (status == CLI_OK)
+		status = read_contents(cmd, id, at_ms, &contents);
 	if (status == CLI_OK)
 		status = report_contents(cmd, contents);
-	if (status == CLI_OK && cli_has(cmd->cli, "at"))	/* a relative time would move on */
+	if (status == CLI_OK && cli_has(cmd->cli, "at")) {	/* a relative time would move on */
 		json_object_set(request, "atMs", record_get(contents, "time_ms"));
+		json_object_set_new(request, "timeOption", json_string(cli_value(cmd->cli, "at", "")));
+	}
 	if (status == CLI_OK && !cli_has(cmd->cli, "dry-run")) {
 		status = msk_call(&cmd->client, "POST", msk_target(BACKUPS "/", id, "/restore"), json_incref(request),
 				  &response);

@@ -135,6 +135,7 @@ struct agent {
 	uint64_t leader_changes;	/* of the mirror, when the last image was published */
 	uint64_t replica_changes;	/* of the mirror, when slots were freed last */
 	bool keeps_deleted;		/* a slot of a deleted topic waits for the backup */
+	bool has_reopened_deleted;
 	bool none_deleting;		/* no slot is DELETING; unknown at the start */
 	struct stalls stalls;		/* of its tick */
 	uint64_t renewed_ms;		/* last call of agent_renew_lease() */
@@ -185,6 +186,8 @@ void agent_parts(struct agent *a);
 bool agent_topic_pending(const struct agent *a, struct str name);
 /* Frees the slots of replicas that are no longer hosted here; before topics of the same name get theirs. */
 void agent_parts_gone(struct agent *a);
+/* Gives a slot to a replica of a deleted topic, unless it has one. */
+void agent_open_deleted_replica(struct agent *a, struct str topic, const struct uuid *id, int32_t partition);
 /* t may be NULL. */
 bool agent_replica_is_gone(const struct agent *a, const struct meta_topic *t, int32_t partition);
 

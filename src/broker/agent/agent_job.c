@@ -272,6 +272,9 @@ static void decide(struct job *j)
 	case KAFKA_DESCRIBE_BACKUP:
 	case KAFKA_DELETE_BACKUP:
 	case KAFKA_RESTORE_BACKUP:
+	case KAFKA_START_RESTORE:
+	case KAFKA_CANCEL_RESTORE:
+	case KAFKA_DESCRIBE_RESTORES:
 		agent_decide_backup_request(j->a, &j->x, j->caller.peer, j->api->key, j->req, j->res);
 		break;
 	case KAFKA_DESCRIBE_UPGRADE:
@@ -395,6 +398,8 @@ static bool not_done(struct job *j)
 	case KAFKA_DESCRIBE_BACKUP: REFUSE_ALL(describe_backup);
 	case KAFKA_DELETE_BACKUP: REFUSE_ALL(delete_backup);
 	case KAFKA_RESTORE_BACKUP: REFUSE_ALL(restore_backup);
+	case KAFKA_START_RESTORE: REFUSE_ALL(start_restore);
+	case KAFKA_CANCEL_RESTORE: REFUSE_ALL(cancel_restore);
 	case KAFKA_FINALIZE_UPGRADE: REFUSE_ALL(finalize_upgrade);
 	case KAFKA_ELECT_LEADERS:
 		refuse_elections(j->res, code, why);
@@ -601,7 +606,7 @@ bool agent_jobs(struct agent *a)
 			describe_problems(j);
 		else if (j->api->key == KAFKA_DESCRIBE_QUORUM)
 			quorum_inquiry_respond(j->inquiry, j->req, j->res);
-		if (j->api->key == KAFKA_DELETE_TOPICS && agent_makes_points(a) &&
+		if (agent_deletes_topics(j->api->key, j->req) && agent_makes_points(a) &&
 		    control_keeps_deleted_logs(a->m, a->env->conf))
 			(void)agent_ask_for_point(a);
 		count_unclean_elections(j);

@@ -146,6 +146,19 @@ static void open_slot(struct agent *a, struct meta_topic *t, int32_t idx)
 		bell_mark(a->env->bells, PROC_STORAGE, slot);
 }
 
+void agent_open_deleted_replica(struct agent *a, struct str topic, const struct uuid *id, int32_t partition)
+{
+	struct part_key key = { .topic_id = *id, .partition = partition, .replicated = true };
+	struct part_tier tier = committed_tier(a, &(struct meta_topic){ .id = *id }, partition);
+	uint32_t slot;
+
+	if (tier.end > 0)
+		key.tier = tier;
+	memcpy(key.topic, topic.p, (size_t)topic.len);
+	if (part_slot_open(a->env->table, &key, &slot) == OK)
+		bell_mark(a->env->bells, PROC_STORAGE, slot);
+}
+
 enum agent_trust agent_trust(const struct agent *a)
 {
 	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
@@ -359,6 +372,7 @@ void agent_parts_gone(struct agent *a)
 {
 	struct part_table *table = a->env->table;
 
+	agent_reopen_for_backup(a);
 	a->keeps_deleted = false;
 	for (uint32_t slot = 0; slot < part_slots_end(table); slot++) {
 		enum part_state s = part_slot_state(table, slot);

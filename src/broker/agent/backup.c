@@ -6,7 +6,9 @@
 #include "auth/encoding.h"
 #include "broker/backup_waits.h"
 #include "broker/security.h"
+#include "log/log.h"
 #include "meta/admin/backup_requests.h"
+#include "meta/admin/restore_requests.h"
 #include "meta/level.h"
 #include "part/role.h"
 #include "wire/kafka_error.h"
@@ -44,51 +46,67 @@ static bool is_control_plane(struct agent *a, struct str peer)
 }
 
 /* The clusters of a control plane share a store, and their administrators must not reach each other's objects. */
-static bool reaches_other_tenant(struct control *x, const struct uuid *cluster_id,
+static bool reaches_other_tenant(struct control *x, const struct uuid *backup_id,
 				 const struct restore_backup_request *q)
 {
-	const struct uuid *backup_id = &meta_backup_state(x->m)->backup_id;
 	struct backup_download download;
 
 	if (!meta_conf(x->m, "brokers", STR(META_CONFIGURATION)))
 		return false;
 	if (q->step != RESTORE_TOPIC)
-		return q->step != RESTORE_RELEASE;
+		return q->step != RESTORE_RELEASE && q->step != RESTORE_REMOVE;
 	return q->download.len > 0 &&
 	       wire_decode(&wire_backup_download, 0, q->download.p, (size_t)q->download.len, x->arena,
 			   &download) == OK &&
-	       !uuid_eq(&download.source_id, uuid_is_zero(backup_id) ? cluster_id : backup_id);
+	       !uuid_eq(&download.source_id, backup_id);
+}
+
+static void take_restore_step(struct agent *a, struct control *x, const struct restore_backup_request *q,
+			      struct restore_backup_response *r)
+{
+	if (control_step_needs_round(x->m, q) && agent_makes_points(a))
+		(void)agent_ask_for_point(a);
+	control_take_restore_step(x, q, r);
+	if (q->step == RESTORE_NODES && r->error_code == KAFKA_NONE)
+		restore_access(a, x, q->nodes);
+}
+
+bool agent_deletes_topics(int16_t key, const void *request)
+{
+	if (key == KAFKA_RESTORE_BACKUP)
+		return ((const struct restore_backup_request *)request)->step == RESTORE_REMOVE;
+	return key == KAFKA_DELETE_TOPICS;
 }
 
 void agent_decide_backup_request(struct agent *a, struct control *x, struct str peer, int16_t key, const void *request,
 				 void *response)
 {
-	struct uuid cluster_id = { .b = { 0 } };
+	struct uuid backup_id = meta_backup_state(x->m)->backup_id;
 
-	(void)uuid_parse(str_of(a->cluster_id), &cluster_id);
+	if (uuid_is_zero(&backup_id))
+		(void)uuid_parse(str_of(a->cluster_id), &backup_id);
 	if (key == KAFKA_DESCRIBE_BACKUP) {
 		struct describe_backup_response *r = response;
 
-		control_describe_backup(x, &cluster_id, r);
+		control_describe_backup(x, &backup_id, r);
+		r->has_store = conf_has_store(a->env->conf);
 		r->enforces_acls = a->env->security && a->env->security->settings.acls;
 		r->allows_without_acl = r->enforces_acls && a->env->security->settings.allow_if_no_acl;
 		if (((const struct describe_backup_request *)request)->is_current)
 			control_touch_topics(x);
 	} else if (key == KAFKA_DELETE_BACKUP) {
 		control_delete_backup(x, request, response);
-	} else if (reaches_other_tenant(x, &cluster_id, request) && !is_control_plane(a, peer)) {
-		*(struct restore_backup_response *)response = (struct restore_backup_response){
-			0, KAFKA_POLICY_VIOLATION,
-			STR("A managed cluster restores only single topics of its own backup. For a whole backup, use "
-			    "`moldau clusters restore`.")
-		};
+	} else if (key == KAFKA_START_RESTORE) {
+		control_start_restore(x, &backup_id, request, response);
+	} else if (key == KAFKA_CANCEL_RESTORE) {
+		control_cancel_restore(x, request, response);
+	} else if (key == KAFKA_DESCRIBE_RESTORES) {
+		control_describe_restores(x, request, response);
+	} else if (reaches_other_tenant(x, &backup_id, request) && !is_control_plane(a, peer)) {
+		*(struct restore_backup_response *)response =
+			(struct restore_backup_response){ 0, KAFKA_POLICY_VIOLATION, STR(RESTORE_MANAGED_REFUSAL) };
 	} else {
-		const struct restore_backup_request *q = request;
-		struct restore_backup_response *r = response;
-
-		control_restore_backup(x, q, r);
-		if (q->step == RESTORE_NODES && r->error_code == KAFKA_NONE)
-			restore_access(a, x, q->nodes);
+		take_restore_step(a, x, request, response);
 	}
 }
 
@@ -169,28 +187,92 @@ bool agent_awaits_point(const struct agent *a, int64_t round)
 	return agent_makes_points(a) && meta_backup_round(a->m)->finished_number < round;
 }
 
-bool agent_keeps_for_backup(const struct agent *a, uint32_t slot, const struct part_key *key)
+/* The node may be NULL. Initializes the arena. False: the topic's logs do not wait, or cannot. */
+static bool read_waiting_topic(const struct agent *a, const struct meta_backup_node *node, struct arena *arena,
+			       struct backup_topic *ret)
 {
-	const struct meta_backup_node *node = meta_backup_node(a->m, BACKUP_TOPICS, &key->topic_id, -1);
-	struct backup_topic topic;
-	struct part_view view;
-	struct arena arena;
-
+	arena_init(arena, 256, 8 * (size_t)META_BACKUP_VALUE_MAX);
 	if (!node || node->keep_until_ms == 0 || node->keep_until_ms <= cluster_now_ms(a->env))
 		return false;
 	/* The topic may have been deleted to make room. */
 	if (!backup_has_room_to_wait(a->env))
 		return false;
-	if (part_view(a->env->table, slot, &key->topic_id, key->partition, &view) != OK || !view.leads)
-		return false;
-	arena_init(&arena, 256, 8 * (size_t)META_BACKUP_VALUE_MAX);
-	/* An earlier leader may lack records that its successor has committed. */
-	bool is_last_leader = meta_backup_decode(node, &wire_backup_topic, &arena, &topic) &&
-			      key->partition < topic.leader_epochs_n &&
-			      topic.leader_epochs[key->partition] == view.leader_epoch;
+	return meta_backup_decode(node, &wire_backup_topic, arena, ret);
+}
 
+/* After a power loss the log may be shorter than what its leader had committed, and than what the backup has. */
+static bool resumes_leadership(const struct agent *a, uint32_t slot, int32_t epoch)
+{
+	struct part_table *table = a->env->table;
+
+	if (epoch < 0 || !a->storage.clean)
+		return false;
+	if (part_slot_state(table, slot) == PART_OPENING)
+		return true;
+	if (part_slot_state(table, slot) != PART_ONLINE)
+		return false;
+	struct part_role role = part_get_role(table, slot);
+
+	if (role.leader_epoch >= 0 || role.suspect)
+		return false;
+	int err = part_become_leader(table, slot, epoch);
+
+	return err == OK || err == E_AGAIN;
+}
+
+bool agent_keeps_for_backup(const struct agent *a, uint32_t slot, const struct part_key *key)
+{
+	struct backup_topic topic;
+	struct part_view view;
+	struct arena arena;
+	bool keeps = read_waiting_topic(a, meta_backup_node(a->m, BACKUP_TOPICS, &key->topic_id, -1), &arena, &topic);
+
+	/* An earlier leader may lack records that its successor has committed. */
+	if (keeps && part_view(a->env->table, slot, &key->topic_id, key->partition, &view) == OK && view.leads)
+		keeps = key->partition < topic.leader_epochs_n &&
+			topic.leader_epochs[key->partition] == view.leader_epoch;
+	else if (keeps)
+		keeps = resumes_leadership(a, slot, backup_last_epoch_of(&topic, key->partition, a->env->node_id));
 	arena_release(&arena);
-	return is_last_leader;
+	return keeps;
+}
+
+/* Without its directory, the slot would get an empty log, and the backup would take that for the last state. */
+static bool has_directory(const struct agent *a, const struct backup_topic *topic, int32_t partition)
+{
+	char name[META_NAME_MAX + 20];
+	struct log_path path;
+	struct uuid id;
+
+	(void)snprintf(name, sizeof name, "/%.*s-%d", topic->name.len, topic->name.p, partition);
+	log_path_init(&path, a->env->log_dir);
+	log_path_add(&path, name);
+	return log_topic_id_read(a->env->disk, path.s, &id) == OK && uuid_eq(&id, &topic->id);
+}
+
+static void reopen_logs(struct agent *a, const struct backup_topic *topic)
+{
+	if (topic->name.len > META_NAME_MAX || meta_topic(a->m, topic->name))
+		return;
+	for (int32_t p = 0; p < topic->partitions; p++)
+		if (backup_last_epoch_of(topic, p, a->env->node_id) >= 0 && has_directory(a, topic, p))
+			agent_open_deleted_replica(a, topic->name, &topic->id, p);
+}
+
+void agent_reopen_for_backup(struct agent *a)
+{
+	struct meta_backup_range nodes = meta_backup_list(a->m, BACKUP_TOPICS);
+	struct backup_topic topic;
+	struct arena arena;
+
+	if (a->has_reopened_deleted || !a->storage.clean || agent_trust(a) == AGENT_OTHER_DIRECTORY)
+		return;
+	a->has_reopened_deleted = true;
+	for (uint32_t i = 0; i < nodes.n; i++) {
+		if (read_waiting_topic(a, nodes.v[i], &arena, &topic))
+			reopen_logs(a, &topic);
+		arena_release(&arena);
+	}
 }
 
 bool agent_is_from_before_undeletion(const struct agent *a, const struct meta_topic *t, uint32_t slot)
@@ -213,6 +295,11 @@ bool agent_is_from_before_undeletion(const struct agent *a, const struct meta_to
 
 bool agent_is_restoring(const struct agent *a)
 {
+	const struct meta_operation *node;
+
+	for (uint32_t i = 0; (node = meta_operation_at(a->m, i)) != NULL; i++)
+		if (restore_is_running(&node->op) && node->op.has_changed)
+			return true;
 	for (uint32_t i = 0; a->m->backups && i < a->m->topics_n; i++)
 		if (topic_is_restoring(a->m->topics[i]->mirror))
 			return true;

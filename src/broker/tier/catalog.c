@@ -5,7 +5,9 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "broker/tier/backup/backup.h"
+#include "broker/tier/restore/restores.h"
 #include "meta/level.h"
+#include "meta/restore_operations.h"
 
 #define SESSION_TIMEOUT_MS 10000	/* nothing depends on this session */
 #define REOPEN_US 200000
@@ -47,6 +49,8 @@ static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint3
 		return;
 	follow_backup_id(t);
 	backup_wake(t);
+	if (t->catalog->operations)
+		restores_schedule(t);
 	if (m->tiers_n > topics)	/* the image may say already that it is not tiered */
 		tier_list_replicas(t);
 	if (tier_owner_has_news(t))
@@ -102,7 +106,7 @@ void tier_catalog_open(struct tier *t)
 	};
 	static const struct str prefixes[] = { STR(META_TIERS_PATH), STR("/config/topics"),
 					       STR(META_LEVEL_DIRECTORY), STR(META_TIER_OWNER_PATH),
-					       STR(META_BACKUP_PATH), STR("/brokers") };
+					       STR(META_BACKUP_PATH), STR("/brokers"), STR(META_OPERATIONS_PATH) };
 	struct role_env *env = t->env;
 	char name[48], cluster_id[UUID_TEXT + 1];
 	struct text text = text_open(name, sizeof name);

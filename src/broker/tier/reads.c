@@ -11,11 +11,12 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "broker/forward.h"
 #include "broker/limit.h"
 #include "broker/tier/cache.h"
 #include "tier/builder.h"
 
-#define REQUEST_BYTES_MAX 256
+#define REQUEST_BYTES_MAX (FORWARD_TIER_MAX + FORWARD_HEAD_MAX)
 #define LOOKUPS_AHEAD_MAX 1024		/* with this many lookups, nothing more is read ahead */
 
 enum stage { STAGE_START, STAGE_MANIFEST, STAGE_OLDER_MANIFEST, STAGE_FOOTER };
@@ -292,6 +293,12 @@ static void on_frame(void *user, struct net_conn *conn, uint8_t *frame, uint32_t
 	struct tier_reads *r = peer->reads;
 	struct net *net = r->in.env->net;
 	struct tier_request request;
+
+	/* A read begins with its version, and a forwarded request with the highest byte of a counter. */
+	if (len > 0 && frame[0] == 0 && r->in.on_forwarded) {
+		r->in.on_forwarded(r->in.ctx, conn, frame, len);
+		return;
+	}
 	bool valid = tier_request_decode(frame, len, &request);
 
 	net->calls->frame_free(net, frame);
@@ -314,8 +321,9 @@ static void on_close(void *user, struct net_conn *conn, int err)
 {
 	struct peer *peer = user;
 
-	(void)conn;
 	(void)err;
+	if (peer->reads->in.on_closed)
+		peer->reads->in.on_closed(peer->reads->in.ctx, conn);
 	for (struct lookup *l = peer->reads->lookups; l; l = l->next)
 		if (l->peer == peer)
 			l->peer = NULL;

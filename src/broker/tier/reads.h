@@ -17,6 +17,9 @@ struct tier_reads_env {
 	void *ctx;
 	/* The segment with this offset could not be read; -1: a manifest is missing or damaged. May be NULL. */
 	void (*on_failure)(void *ctx, const struct uuid *topic_id, int32_t partition, int64_t offset);
+	/* Workers also forward requests here (broker/forward.h). It takes the frame over. Both may be NULL. */
+	void (*on_forwarded)(void *ctx, struct net_conn *conn, uint8_t *frame, uint32_t len);
+	void (*on_closed)(void *ctx, const struct net_conn *conn);
 };
 
 struct tier_reads *tier_reads_new(const struct tier_reads_env *env);

@@ -6,6 +6,7 @@
 #include "broker/tier/backup/backup.h"
 #include "broker/tier/partition.h"
 #include "broker/tier/reads.h"
+#include "broker/tier/restore/restores.h"
 #include "tier/builder.h"
 
 #define TICK_US 200000
@@ -40,6 +41,16 @@ static void on_read_failure(void *ctx, const struct uuid *topic_id, int32_t part
 		else
 			tier_sweep_now(p);
 	}
+}
+
+static void on_forwarded_request(void *ctx, struct net_conn *conn, uint8_t *frame, uint32_t len)
+{
+	restores_serve(ctx, conn, frame, len);
+}
+
+static void on_peer_closed(void *ctx, const struct net_conn *conn)
+{
+	restores_forget_connection(ctx, conn);
 }
 
 uint64_t tier_scan_interval_us(const struct tier *t)
@@ -83,6 +94,7 @@ static void on_tick(struct loop_timer *timer)
 		return;
 	tier_schedule(t);
 	backup_schedule(t);
+	restores_schedule(t);
 	tier_owner_tick(t);
 	tier_schedule_purges(t);
 }
@@ -111,6 +123,8 @@ int tier_start(struct role_env *env)
 		.find_tier = find_tier,
 		.ctx = t,
 		.on_failure = on_read_failure,
+		.on_forwarded = on_forwarded_request,
+		.on_closed = on_peer_closed,
 	});
 	tier_owner_start(t);
 	env->loop->calls->timer_set(env->loop, &t->tick, IDLE_TICK_US);

@@ -27,6 +27,8 @@ struct tier {
 	struct uuid own_id;		/* of the cluster */
 	struct uuid cluster_id;		/* in the keys of objects: that, or after a restore the original's */
 	struct tier_backups *backups;	/* NULL until the cluster has to do with backups */
+	struct restore_runner *runners;	/* these two are lists, of restore/ */
+	struct restore_query *queries;
 	struct tier_loader *loader;
 	struct tier_reads *reads;
 	struct tier_owner owner;

@@ -282,6 +282,7 @@ int worker_start(struct role_env *env)
 	admit_init(w);
 	w->agent = relay_new(w, "agent", FORWARD_AGENT_MAX);
 	w->mirror = relay_new(w, "mirror", FORWARD_AGENT_MAX);
+	w->backup = relay_new(w, "tier", FORWARD_TIER_MAX);
 	for (int i = 0; i < env->groups; i++) {
 		name[sizeof name - 2] = (char)('0' + i);
 		w->groups[i] = relay_new(w, name, FORWARD_GROUPS_MAX);
@@ -308,6 +309,7 @@ void worker_free(struct role_env *env)
 	relay_free(w->agent);
 	tier_client_free(w->tier);
 	relay_free(w->mirror);
+	relay_free(w->backup);
 	fetch_cache_free(w->sessions);
 	codec_free(w->codec);
 	codec_free(w->work_codec);

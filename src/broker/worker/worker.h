@@ -89,7 +89,7 @@ struct worker {
 	struct creating creating[WORKER_CREATING];
 	unsigned ticks;
 	uint64_t beat_us;		/* the end of the last turn: a time that costs no reading of the clock */
-	struct relay *agent, *mirror;
+	struct relay *agent, *mirror, *backup;
 	struct relay *groups[PROC_GROUPS_MAX];
 	struct tier_client *tier;
 	struct ledger *ledger;		/* traffic/ledger.h */

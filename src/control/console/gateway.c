@@ -10,6 +10,7 @@
 #include "control/console/access.h"
 #include "control/console/records.h"
 #include "control/console/response.h"
+#include "control/console/restores.h"
 #include "control/console/source.h"
 #include "control/console/summary.h"
 #include "control/console/traffic.h"
@@ -22,6 +23,8 @@
 #define CALLS_MAX 128
 #define READ_TIMEOUT_MS 5000
 #define WRITE_TIMEOUT_MS 20000		/* above the timeout_ms of the requests */
+#define STORE_TIMEOUT_MS 30000		/* for a broker that reads the backup */
+#define NEEDS_MAX 5
 #define RESPONSE_BYTES_MAX (64u << 20)
 #define RESPONSE_VALUES_MAX 1000000	/* of an attached cluster: the loop renders them, and also heals clusters */
 #define ARENA_CHUNK (16u << 10)
@@ -34,7 +37,7 @@ struct call_type {
 	const char *name;
 	int16_t key, version;		/* a version that names topics, which policies do too */
 	uint32_t timeout_ms;
-	struct access_rule needs[2];	/* of the request */
+	struct access_rule needs[NEEDS_MAX];	/* of the request */
 	struct access_rule shows;	/* of the response */
 	const char *fixed;		/* members of the request that the page cannot choose, as JSON */
 	json_t *(*render)(const void *response, const json_t *call);	/* NULL: wire_to_json() */
@@ -48,6 +51,9 @@ struct call_type {
 #define GROUP(action, path) { "kafka-cluster:" action, "group", path }
 #define READS(name, key, version) name, KAFKA_##key, version, READ_TIMEOUT_MS
 #define WRITES(name, key, version) name, KAFKA_##key, version, WRITE_TIMEOUT_MS
+#define READS_STORE(name, key) name, KAFKA_##key, 0, STORE_TIMEOUT_MS
+#define MAY_RESTORE \
+	CLUSTER("AlterCluster"), CLUSTER("AlterClusterDynamicConfiguration"), TOPIC("CreateTopic", "name")
 #define NO_AUTO_CREATE "{\"allow_auto_topic_creation\":false}"
 #define TIMEOUT "{\"timeout_ms\":15000}"
 
@@ -115,6 +121,21 @@ static const struct call_type call_types[] = {
 	{ WRITES("CreateAcls", CREATE_ACLS, 3), { CLUSTER("AlterCluster") }, .fixed = NULL },
 	{ WRITES("DeleteAcls", DELETE_ACLS, 3), { CLUSTER("AlterCluster") }, .fixed = NULL },
 	{ READS("DescribeProblems", DESCRIBE_PROBLEMS, 0), { CLUSTER("DescribeCluster") }, .fixed = NULL },
+	{ READS("DescribeBackup", DESCRIBE_BACKUP, 0), { CLUSTER("DescribeCluster") },
+	  .shows = TOPIC("DescribeTopic", "deleted_topics.name"), .fixed = "{\"is_current\":false}",
+	  .render = restores_render_backup },
+	{ READS("DescribeRestores", DESCRIBE_RESTORES, 0), { CLUSTER("DescribeCluster") },
+	  .shows = TOPIC("DescribeTopic", "operations.name"), .render = restores_render_list },
+	{ READS_STORE("ListRestorePoints", LIST_RESTORE_POINTS),
+	  { CLUSTER("DescribeCluster"), TOPIC("DescribeTopic", "topic") }, .fixed = "{\"max_points\":200}" },
+	{ READS_STORE("PlanRestore", PLAN_RESTORE), { CLUSTER("DescribeCluster"), TOPIC("DescribeTopic", "topic") },
+	  .render = restores_render_plan },
+	{ WRITES("RestoreTopic", START_RESTORE, 0), { MAY_RESTORE, TOPIC("ReadData", "topic") },
+	  .fixed = "{\"taken_back\":null}", .render = restores_render_start },
+	{ WRITES("TakeTopicBack", START_RESTORE, 0),
+	  { MAY_RESTORE, TOPIC("ReadData", "topic"), TOPIC("DeleteTopic", "taken_back") },
+	  .render = restores_render_start },
+	{ WRITES("CancelRestore", CANCEL_RESTORE, 0), { MAY_RESTORE }, .render = restores_render_cancel },
 	{ READS("DescribeMirrors", DESCRIBE_MIRRORS, 0), { CLUSTER("DescribeCluster") }, .fixed = NULL },
 	{ WRITES("CreateMirror", CREATE_MIRROR, 0), { CLUSTER("AlterMirror") }, .fixed = NULL },
 	{ WRITES("PromoteMirror", PROMOTE_MIRROR, 0), { CLUSTER("AlterMirror") }, .fixed = NULL },
@@ -311,10 +332,10 @@ static void set_fixed_members(const struct call_type *type, json_t *request)
 static bool is_allowed(struct gateway_call *call, json_t *request, char *why)
 {
 	static const struct access_rule connect = CLUSTER("Connect");
-	bool allowed = access_check(&call->access, &connect, request, why) &&
-		       access_check(&call->access, &call->type->needs[0], request, why) &&
-		       access_check(&call->access, &call->type->needs[1], request, why);
+	bool allowed = access_check(&call->access, &connect, request, why);
 
+	for (int i = 0; i < NEEDS_MAX && allowed; i++)
+		allowed = access_check(&call->access, &call->type->needs[i], request, why);
 	if (!allowed)
 		audit_call(call, AUDIT_ACCESS, call->access.checked, NULL, "AccessDeniedException");
 	else if (!audit_covers(call->type->key))	/* the others are written with their results */

@@ -8,12 +8,14 @@ src_control_libcontrol_a_SOURCES += %D%/remote.c %D%/remote.h src/control/attach
 	src/control/api/attached_clusters.c
 src_control_libcontrol_a_SOURCES += %D%/decoders.c %D%/decoders.h %D%/schemas.c %D%/schemas.h %D%/series.c %D%/series.h \
 	src/control/registries.c src/control/registries.h src/control/api/schema_registries.c
+src_control_libcontrol_a_SOURCES += %D%/restores.c %D%/restores.h
 moldau_SOURCES += tools/control/clusters_attach.c
 moldau_SOURCES += tools/control/console.c tools/control/console_server.c tools/control/console_server.h
 moldau_control_LDADD += src/wire/libcodec.a $(CODEC_LIBS) src/wire/libwire.a $(BASE_LIBS)
 
 # The page is served as it is written: ES modules, without a bundler. tsc only checks them.
 CONSOLE_PAGE = $(srcdir)/%D%/page/index.html $(srcdir)/%D%/page/logo.svg $(srcdir)/%D%/page/style.css \
+	$(srcdir)/%D%/page/restores.js \
 	$(srcdir)/%D%/page/api.js $(srcdir)/%D%/page/charts.js $(srcdir)/%D%/page/cluster.js \
 	$(srcdir)/%D%/page/create.js $(srcdir)/%D%/page/fleet.js $(srcdir)/%D%/page/format.js \
 	$(srcdir)/%D%/page/findings.js $(srcdir)/%D%/page/forms.js $(srcdir)/%D%/page/groups.js $(srcdir)/%D%/page/kafka.js \

@@ -59,6 +59,7 @@ static struct describe_backup_response_download describe_download(struct control
 
 	if (!decode(x, &wire_backup_download, t->mirror.record, &download))
 		download = (struct backup_download){ .ends_n = 0 };
+	d.id = t->id;
 	d.ends = download.ends;
 	d.ends_n = download.ends_n;
 	d.point_sequence = download.point_sequence;
@@ -109,6 +110,7 @@ void control_describe_backup(struct control *x, const struct uuid *cluster_id, s
 		.retention_ms = meta_broker_number(x->m, x->conf, x->node, "backup.retention.ms"),
 		.oldest = age.subject[0] ? control_text(x, age.subject, STR(""), "") : STR_NULL,
 		.is_empty = is_empty(x->m),
+		.is_managed = meta_conf(x->m, "brokers", STR(META_CONFIGURATION)) != NULL,
 		.owns_store = owner->claim.counter > 0 && owner->take_over_until_ms == 0,
 		.is_restoring = state->is_restoring,
 		.is_clone = state->is_clone,
@@ -175,8 +177,12 @@ static void describe_deleted_topic(struct control *x, const struct meta_topic *t
 			(struct backup_topic_setting){ str_of(own->kv[2 * i]), str_of(own->kv[2 * i + 1]) };
 	topic->leader_epochs_n = t->parts_n;
 	topic->leader_epochs = control_alloc(x, (size_t)t->parts_n, sizeof *topic->leader_epochs);
-	for (int32_t p = 0; p < t->parts_n; p++)
+	topic->leaders_n = t->parts_n;
+	topic->leaders = control_alloc(x, (size_t)t->parts_n, sizeof *topic->leaders);
+	for (int32_t p = 0; p < t->parts_n; p++) {
 		topic->leader_epochs[p] = t->parts[p].leader_epoch;
+		topic->leaders[p] = t->parts[p].leader;
+	}
 }
 
 bool control_keeps_deleted_logs(const struct meta *m, const struct conf *conf)
@@ -602,7 +608,7 @@ static void release_topic(struct control *x, const struct restore_backup_request
 	renew_pause(x, q->name);
 }
 
-static struct str find_obstacle(struct control *x)
+struct str control_find_restore_obstacle(struct control *x)
 {
 	for (const struct meta_broker *b = x->m->brokers; b < array_end(x->m->brokers, x->m->brokers_n); b++)
 		if (b->registered && !b->details.has_store)
@@ -615,7 +621,7 @@ void control_restore_backup(struct control *x, const struct restore_backup_reque
 			    struct restore_backup_response *ret)
 {
 	struct backup_state state = *meta_backup_state(x->m);
-	struct str obstacle = find_obstacle(x);
+	struct str obstacle = control_find_restore_obstacle(x);
 
 	wire_init(&wire_restore_backup_response, ret);
 	if (obstacle.len >= 0) {

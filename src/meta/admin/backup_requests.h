@@ -11,6 +11,8 @@ void control_delete_backup(struct control *x, const struct delete_backup_request
 /* Of RESTORE_NODES it takes only the settings; users, ACLs and quotas are the caller's. */
 void control_restore_backup(struct control *x, const struct restore_backup_request *q,
 			    struct restore_backup_response *ret);
+/* Why the cluster cannot take any step of a restore; null: it can. */
+struct str control_find_restore_obstacle(struct control *x);
 /* BACKUP-11: whether the logs of a topic that is deleted now wait for its last point. */
 bool control_keeps_deleted_logs(const struct meta *m, const struct conf *conf);
 /* If so, it says that in the batch that deletes the topic. */

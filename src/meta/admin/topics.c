@@ -5,6 +5,7 @@
 #include "meta/mirrors.h"
 #include "meta/level.h"
 #include "meta/backups.h"
+#include "meta/restore_operations.h"
 #include "wire/kafka_error.h"
 
 #define PARTITIONS_A_REQUEST 10000	/* Kafka's limit */
@@ -458,6 +459,10 @@ static int16_t create_one(struct control *x, const struct create_topics_request 
 		rc = refuse(msg, KAFKA_REQUEST_TIMED_OUT,
 			    STR("The last records of a deleted topic of this name are not in the backup yet. "
 				"Try again, or give that topic's backup up with `moldau backup delete --topic NAME`."));
+	/* BACKUP-15: a producer that is still running would create it while the restore makes room. */
+	if (rc == KAFKA_NONE && !is_restore(x) && meta_operation_reserving(x->m, t->name))
+		rc = refuse(msg, KAFKA_REQUEST_TIMED_OUT,
+			    STR("A restore is about to create this topic; see `moldau backup restores`."));
 	if (rc == KAFKA_NONE)
 		rc = plan_configs(x, t, p, msg);
 	if (rc == KAFKA_NONE)

@@ -5,8 +5,6 @@
 
 #include "../careless/careless.h"
 
-#define WEEK_MS 604800000
-
 struct backups backups;
 
 static struct sim_event disaster, loss;
@@ -17,7 +15,7 @@ const char *backups_settings(void)
 
 	if (!backups.is_used)
 		return settings;
-	backups.retention_ms = one_in(3) ? WEEK_MS : (uint32_t)random_between(500, 6000);
+	backups.retention_ms = one_in(3) ? BACKUPS_WEEK_MS : (uint32_t)random_between(500, 6000);
 	snprintf(settings, sizeof settings, "backup.interval.ms=%u\nbackup.retention.ms=%u\n%s",
 		 200U << random_below(4), backups.retention_ms,
 		 backups.retention_ms % 2 == 1 ? "backup.wait.max.ms=0\n" : "");

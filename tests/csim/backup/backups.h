@@ -4,6 +4,7 @@
  *   backups.c   which seeds, what the store loses, and when the disaster comes
  *   points.c    compares each restore point with the history
  *   restore.c   the operator who runs the restore, and reads the new cluster
+ *   requests.c  the same operator, when the cluster carries restores out: he repeats, changes and cancels them
  */
 #ifndef CSIM_BACKUPS_H
 #define CSIM_BACKUPS_H
@@ -12,6 +13,7 @@
 #include "backup/restore.h"
 
 #define BACKUPS_FIRST_SEED 1000000
+#define BACKUPS_WEEK_MS 604800000
 #define BACKUPS_ID ((struct uuid){ { [15] = 1 } })
 
 struct backups {
@@ -21,6 +23,13 @@ struct backups {
 	bool has_goal;			/* the faults are over, and the backup is to catch up */
 	bool has_caught_up;		/* before the disaster */
 	uint32_t retention_ms;
+};
+
+struct backups_plan {			/* what a point has of world.partitions */
+	int64_t at_ms;			/* that chooses it; 0: it is the newest */
+	struct source_partition partitions[PARTITIONS_MAX];
+	bool is_planned[PARTITIONS_MAX];
+	int64_t offset;			/* of COMMITTER_GROUP */
 };
 
 extern struct backups backups;
@@ -58,5 +67,20 @@ void points_check_offsets(const struct backup_restore *plan);
 void backups_lose_all_and_restore(void);
 /* After the disaster, only the operator who restores gets a connection. */
 bool backups_keep_away(const struct client *c);
+/* These run the simulator. The first goes to the group's coordinator, or with NULL to any broker. */
+void backups_call(const char *group, int16_t key, const void *request, void *response);
+void backups_run_for(uint64_t us);
+/* For the violation if the operator's time runs out. */
+void backups_await(const char *what, struct str detail);
+/* The topic of this name has the records that the plan has of t, and no later ones. */
+void backups_check_topic(const struct topic *t, const char *name, const struct backups_plan *plan);
+void backups_check_group(const struct backups_plan *plan);
+
+/* ---- requests.c ---- */
+
+/* Both plans may be the same. Returns the one whose restore was reported as done. */
+const struct backups_plan *backups_request_cluster(const struct backups_plan plans[2], bool is_clone, bool is_forced);
+/* On the new cluster, which has what `present` has. */
+void backups_request_topic(const struct backups_plan plans[2], const struct backups_plan *present);
 
 #endif

@@ -17,6 +17,7 @@
 #define QUEUE_MAX 64
 #define RESPONSE_MAX (4U << 20)
 #define RANDOM_POINTS 3
+#define MARKERS_MAX 2
 #define EPOCH_OF_WRONG_CLOCKS 100003600	/* from here on it was lifted by a time an hour or more ahead */
 #define PATIENCE_US (180 * SECONDS)
 
@@ -32,9 +33,9 @@ static struct {
 	uint32_t queued, mishaps_left;
 	uint64_t deadline_us;
 	struct backup_restore restore;
-	struct source_partition plan[PARTITIONS_MAX];
-	bool is_planned[PARTITIONS_MAX];
-	int64_t planned_offset;		/* of COMMITTER_GROUP */
+	struct backups_plan plan;	/* of the restore by the command */
+	struct backups_plan verified;	/* of the last point that was found whole */
+	const char *topic;		/* that is being read */
 	bool has_hole;			/* a point lacks records that the cluster had lost too */
 } op;
 
@@ -88,7 +89,7 @@ static void do_nothing(struct sim_event *e)
 	(void)e;
 }
 
-static void run_for(uint64_t us)
+void backups_run_for(uint64_t us)
 {
 	static struct sim_event end = { .run = do_nothing };
 	uint64_t until_us = world.sim.now_us + us;
@@ -101,11 +102,16 @@ static void run_for(uint64_t us)
 		must(sim_step(&world.sim));
 }
 
+void backups_await(const char *what, struct str detail)
+{
+	(void)backup_fail(&op.restore.source, NULL, "%s %.*s", what, detail.len, detail.len > 0 ? detail.p : "");
+}
+
 static void wait_for_store(void *ctx, int ms)
 {
 	(void)ctx;
 	if (op.queued == 0) {
-		run_for((uint64_t)ms * MS);
+		backups_run_for((uint64_t)ms * MS);
 		return;
 	}
 	struct store_op *q = op.queue[--op.queued];
@@ -152,7 +158,7 @@ static bool try_call(int32_t broker, int16_t key, const void *request, void *res
 	op.response_len = 0;
 	process_run(op.client.process, connect_client, NULL);
 	for (int i = 0; i < 600 && op.response_len == 0 && op.client.conn; i++)
-		run_for(5 * MS);
+		backups_run_for(5 * MS);
 	op.request = NULL;
 	arena_reset(&op.arena);
 	if (op.response_len > 0)
@@ -162,22 +168,21 @@ static bool try_call(int32_t broker, int16_t key, const void *request, void *res
 }
 
 /* The first one counts: a later run may find what the new cluster has added to the backup. */
-static void note_plan(const struct backup_source *s)
+static void note_plan(const struct backup_source *s, struct backups_plan *plan)
 {
 	for (uint32_t i = 0; i < world.n_partitions; i++)
 		for (const struct source_topic *t = s->topics;
-		     t < array_end(s->topics, s->topics_n) && !op.is_planned[i]; t++) {
+		     t < array_end(s->topics, s->topics_n) && !plan->is_planned[i]; t++) {
 			const struct partition *p = &world.partitions[i];
 
-			op.is_planned[i] = t->is_selected && uuid_eq(&t->stored.id, &p->topic->id) &&
-					   p->index < t->stored.partitions;
-			if (op.is_planned[i])
-				op.plan[i] = t->partitions[p->index];
+			plan->is_planned[i] = t->is_selected && uuid_eq(&t->stored.id, &p->topic->id) &&
+					      p->index < t->stored.partitions;
+			if (plan->is_planned[i])
+				plan->partitions[i] = t->partitions[p->index];
 		}
 }
 
-/* To the group's coordinator, or with NULL to any broker. */
-static void call_until_answered(const char *group, int16_t key, const void *request, void *response)
+void backups_call(const char *group, int16_t key, const void *request, void *response)
 {
 	struct find_coordinator_response found = { .node_id = 0 };
 
@@ -185,14 +190,14 @@ static void call_until_answered(const char *group, int16_t key, const void *requ
 				    &(struct find_coordinator_request){ .key = str_of(group) }, &found) ||
 			  found.error_code != KAFKA_NONE)) ||
 	       !try_call(found.node_id, key, request, response))
-		run_for(50 * MS);
+		backups_run_for(50 * MS);
 }
 
 static int call(void *ctx, const char *group, int16_t key, int16_t version, const void *request, void *response)
 {
 	(void)ctx, (void)version;
 	if (key == KAFKA_RESTORE_BACKUP && ((const struct restore_backup_request *)request)->step == RESTORE_TOPIC)
-		note_plan(&op.restore.source);
+		note_plan(&op.restore.source, &op.plan);
 	if (op.mishaps_left > 0 && one_in(12)) {
 		op.mishaps_left--;
 		if (one_in(2))
@@ -201,7 +206,7 @@ static int call(void *ctx, const char *group, int16_t key, int16_t version, cons
 
 		broker_kill(&world.brokers[random_below(world.n_brokers)], 0, downtime_us);
 	}
-	call_until_answered(group, key, request, response);
+	backups_call(group, key, request, response);
 	return OK;
 }
 
@@ -299,7 +304,11 @@ static bool verify_point(int64_t at_ms)
 	is_whole &= s->faults == 0;
 	if (is_whole && (careless.kind == CARELESS_NONE || at_ms == 0)) {
 		points_check_offsets(&plan);
-		op.planned_offset = points_find_offset(&plan);
+		op.plan.offset = points_find_offset(&plan);
+	}
+	if (is_whole) {
+		op.verified = (struct backups_plan){ .at_ms = at_ms, .offset = op.plan.offset };
+		note_plan(s, &op.verified);
 	}
 	backup_restore_release(&plan);
 	return is_whole;
@@ -325,6 +334,15 @@ static int64_t choose_point(void)
 	if (backups.has_caught_up && !op.has_hole)
 		violation("BACKUP-WHOLE", "the newest point is not whole, although the backup has caught up");
 	return chosen_ms;
+}
+
+/* Another whole point, for an operator who changes his mind. Without one, *plan stays. */
+static void choose_other_point(struct backups_plan *plan)
+{
+	struct tier_name name = points_name(random_below(points_count()));
+
+	if (careless.kind == CARELESS_NONE && points_is_stored(name) && verify_point(backup_name_time_ms(name)))
+		*plan = op.verified;
 }
 
 /* ---- the new cluster ---- */
@@ -375,7 +393,7 @@ static void check_batches(const struct partition *p, const struct fetch_response
 static const struct fetch_response_partition_data *fetch(const struct partition *p, int64_t offset)
 {
 	static struct fetch_response response;
-	const struct meta_topic *t = meta_topic(world.meta, str_of(p->topic->name));
+	const struct meta_topic *t = meta_topic(world.meta, str_of(op.topic));
 	struct fetch_request_fetch_partition partition;
 	struct fetch_request request;
 
@@ -409,7 +427,7 @@ static void check_last_values(struct partition *p, int64_t start, int64_t end, c
 	records_check_last_values(p, present, "the restored cluster");
 }
 
-static void check_partition(struct partition *p, struct source_partition restored)
+static void check_records(struct partition *p, struct source_partition restored)
 {
 	int64_t offset = restored.start;
 
@@ -446,7 +464,7 @@ static void check_partition(struct partition *p, struct source_partition restore
 			offset = restored.start;
 		}
 		if (!data || data->error_code != KAFKA_NONE) {
-			run_for(50 * MS);
+			backups_run_for(50 * MS);
 			continue;
 		}
 		int64_t next = history_check_batches(p, data->records, offset, restored.end, "RESTORE-OFFSETS",
@@ -461,6 +479,48 @@ static void check_partition(struct partition *p, struct source_partition restore
 	free(present);
 }
 
+/* After the point's end there are only the markers that abort its open transactions. */
+static void check_end(const struct partition *p, int64_t end)
+{
+	const struct fetch_response_partition_data *data;
+
+	backups_await("no leader shows the end of", str_of(p->name));
+	while (!(data = fetch(p, end)) || (data->error_code != KAFKA_NONE && kafka_error_retriable(data->error_code)))
+		backups_run_for(50 * MS);
+	/* Retention may have passed the markers too. */
+	if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE && p->topic->transactional && p->topic->retention_ms >= 0)
+		return;
+	if (data->error_code != KAFKA_NONE || data->high_watermark > end + (p->topic->transactional ? MARKERS_MAX : 0))
+		violation("RESTORE-REQUEST", "%s-%d ends at %lld with %s, and at %lld in the point that was asked for",
+			  op.topic, p->index, (long long)data->high_watermark, kafka_error_name(data->error_code),
+			  (long long)end);
+}
+
+/* On a copy of the history, which the checks cut back to the point. */
+static void check_partition(const struct partition *p, const char *topic, struct source_partition restored)
+{
+	struct partition *own = &world.partitions[p - world.partitions], before = *p;
+	size_t bytes = (size_t)p->committed * sizeof *p->records;
+	uint64_t *records = malloc(bytes + 1);
+
+	if (bytes > 0)
+		memcpy(records, p->records, bytes);
+	op.topic = topic;
+	check_end(p, restored.end);
+	check_records(own, restored);
+	*own = before;
+	if (bytes > 0)
+		memcpy(own->records, records, bytes);
+	free(records);
+}
+
+void backups_check_topic(const struct topic *t, const char *name, const struct backups_plan *plan)
+{
+	for (uint32_t i = 0; i < world.n_partitions; i++)
+		if (world.partitions[i].topic == t && plan->is_planned[i])
+			check_partition(&world.partitions[i], name, plan->partitions[i]);
+}
+
 static int64_t fetch_committed_offset(const struct partition *p)
 {
 	struct offset_fetch_request_offset_fetch_request_topic topic = { str_of(p->topic->name), &(int32_t){ 0 }, 1 };
@@ -470,20 +530,24 @@ static int64_t fetch_committed_offset(const struct partition *p)
 	struct offset_fetch_response response;
 
 	(void)backup_fail(&op.restore.source, NULL, "the group's offset cannot be fetched");
-	for (;; run_for(50 * MS)) {
-		call_until_answered(COMMITTER_GROUP, KAFKA_OFFSET_FETCH, &request, &response);
+	for (;; backups_run_for(50 * MS)) {
+		backups_call(COMMITTER_GROUP, KAFKA_OFFSET_FETCH, &request, &response);
 		if (response.error_code == KAFKA_NONE && response.topics[0].partitions[0].error_code == KAFKA_NONE)
 			return response.topics[0].partitions[0].committed_offset;
 	}
 }
 
-static void check_group(const struct partition *p, int64_t end)
+void backups_check_group(const struct backups_plan *plan)
 {
-	int64_t offset = fetch_committed_offset(p);
+	const struct partition *p = world.partitions;
 
-	if (offset != op.planned_offset)
+	if (!world.commits_offsets || !plan->is_planned[0])
+		return;
+	int64_t offset = fetch_committed_offset(p), end = plan->partitions[0].end;
+
+	if (offset != plan->offset)
 		violation("RESTORE-GROUPS", "the group has offset %lld in %s, and %lld in the point", (long long)offset,
-			  p->name, (long long)op.planned_offset);
+			  p->name, (long long)plan->offset);
 	world.result->counters[C_restored_groups] += offset >= 0;
 	world.result->counters[C_lowered_offsets] += offset == end;
 }
@@ -500,7 +564,7 @@ static void check_producer_ids(int64_t old_next)
 	for (int32_t broker = 1; broker <= (int32_t)world.n_brokers && !op.restore.is_clone; broker++) {
 		while (!try_call(broker, KAFKA_INIT_PRODUCER_ID, &request, &response) ||
 		       response.error_code != KAFKA_NONE)
-			run_for(50 * MS);
+			backups_run_for(50 * MS);
 		if (response.producer_id < old_next)
 			violation("RESTORE-IDS", "broker %d hands out id %lld, and the original had reached %lld",
 				  broker, (long long)response.producer_id, (long long)old_next);
@@ -525,17 +589,17 @@ static void check_partitions(void)
 			backup_find_entry(&op.restore.source.entries, &p->topic->id, p->index);
 
 		/* A topic that was created during the round may have empty entries, and no description yet. */
-		if (!entry || (entry->random == 0 && !op.is_planned[i]))
+		if (!entry || (entry->random == 0 && !op.plan.is_planned[i]))
 			continue;
-		if (!op.is_planned[i] || op.plan[i].start != entry->start || op.plan[i].end != entry->end)
+		if (!op.plan.is_planned[i] || op.plan.partitions[i].start != entry->start ||
+		    op.plan.partitions[i].end != entry->end)
 			violation("RESTORE-OFFSETS", "%s comes back as [%lld, %lld), and is [%lld, %lld) in the point",
-				  p->name, (long long)op.plan[i].start, (long long)op.plan[i].end,
+				  p->name, (long long)op.plan.partitions[i].start, (long long)op.plan.partitions[i].end,
 				  (long long)entry->start, (long long)entry->end);
-		check_partition(p, op.plan[i]);
+		check_partition(p, p->topic->name, op.plan.partitions[i]);
 		check_epoch(p, entry);
-		if (world.commits_offsets && p->topic == &world.topics[0] && p->index == 0)
-			check_group(p, op.plan[i].end);
 	}
+	backups_check_group(&op.plan);
 }
 
 /* A request that was under way may still arrive. */
@@ -562,9 +626,32 @@ static void lose_all(void)
 		quorum_node_restore(&world.nodes[i], NULL, false, SECONDS);
 }
 
+static void restore_by_command(void)
+{
+	struct backup_restore *r = &op.restore;
+
+	for (; !backup_restore(r); backups_run_for(300 * MS))
+		trace("restore", "fails: %s", r->source.error);
+	if (r->was_finished)
+		violation("RESTORE", "it counts as finished before it was");
+	check_partitions();
+}
+
+static void restore_by_request(const struct backups_plan plans[2])
+{
+	const struct backups_plan *done = backups_request_cluster(plans, op.restore.is_clone, op.restore.is_forced);
+
+	op.plan = *done;
+	for (uint32_t i = 0; i < world.n_partitions; i++)
+		if (done->is_planned[i])
+			check_partition(&world.partitions[i], world.partitions[i].topic->name, done->partitions[i]);
+	backups_check_group(done);
+}
+
 void backups_lose_all_and_restore(void)
 {
 	static const struct client_calls client_calls = { NULL, on_ready, on_response };
+	static struct backups_plan plans[2];
 	struct backup_restore *r = &op.restore;
 	int64_t old_next_producer_id = world.meta->producers_next;
 
@@ -576,18 +663,24 @@ void backups_lose_all_and_restore(void)
 	op.mishaps_left = random_below(4);
 	*r = (struct backup_restore){ .source = { .port = &port, .id = BACKUPS_ID }, .is_clone = one_in(5) };
 	r->is_forced = !r->is_clone && !one_in(4);
-	run_for(4 * SECONDS);
+	backups_run_for(4 * SECONDS);
 	bucket.on_put = NULL;
 	r->source.at_ms = choose_point();
 	if (r->source.at_ms < 0)
 		return;
 	must(verify_point(r->source.at_ms));
+	plans[0] = plans[1] = op.verified;
+	choose_other_point(&plans[1]);
+	op.plan.offset = plans[0].offset;
 	world.result->counters[C_earlier_points] += r->source.at_ms > 0;
-	for (; !backup_restore(r); run_for(300 * MS))
-		trace("restore", "fails: %s", r->source.error);
-	if (r->was_finished)
-		violation("RESTORE", "it counts as finished before it was");
+	if (one_in(2))
+		restore_by_command();
+	else
+		restore_by_request(plans);
 	count(restored_backups);
-	check_partitions();
 	check_producer_ids(old_next_producer_id);
+	op.deadline_us = world.sim.now_us + PATIENCE_US;
+	/* Otherwise the new cluster expires the points within seconds. */
+	if (careless.kind == CARELESS_NONE && (r->is_clone || backups.retention_ms == BACKUPS_WEEK_MS))
+		backups_request_topic(plans, &op.plan);
 }

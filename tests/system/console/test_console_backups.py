@@ -5,7 +5,7 @@ from cluster import wait_for
 from control.test_control_operations import configure
 from control_plane import ControlPlane
 from isolated import isolated
-from tiered.test_managed_backup import QUICK, directories, fill, launch, listed, read
+from tiered.test_managed_backup import QUICK, SMALL, directories, fill, launch, listed, read, wait_backed_up
 
 
 @isolated
@@ -44,3 +44,33 @@ def test_a_cluster_is_backed_up_deleted_and_restored():
         browser.fill(name="new", backup=True)
         browser.click("Create cluster")
         browser.see("interval 1 min", ".backup")
+
+
+@isolated
+def test_a_topic_is_deleted_restored_and_taken_back():
+    with ControlPlane() as plane, Browser(plane) as browser:
+        shop = launch(plane, "create", "shop", *SMALL, "--backup", "400ms")
+        fill(shop)
+        browser.sign_in()
+        browser.open("/clusters/shop/topics/orders")
+        browser.click("Delete")
+        browser.see("The backup keeps the topic for 7 d.", "dialog")
+        browser.submit("Delete", confirmation="orders")
+        browser.click("Restore orders")
+        browser.see("2 offsets in 1 partition", "dialog")
+        browser.submit("Restore")
+        browser.see("with 2 offsets", ".restores")
+        assert read(shop) == "one\ntwo\n"
+
+        wait_backed_up(shop)
+        browser.open("/clusters/shop/topics/orders/backup")
+        browser.see("2 offsets in 1 partition", "main")
+        assert len(browser.texts(".points line")) >= 2
+        shop.moldau("produce", "orders", stdin="bad\n")
+        browser.click("Restore this point")
+        browser.fill(mode="Take orders back")
+        browser.fill(keptName="spoiled")
+        browser.click("Restore")
+        browser.see("What it had before is in spoiled.", ".restores")
+        assert read(shop) == "one\ntwo\n"
+        assert shop.moldau("consume", "spoiled", "-o", "beginning", "-e") == "one\ntwo\nbad\n"

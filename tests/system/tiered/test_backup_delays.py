@@ -91,6 +91,26 @@ def test_a_topic_that_is_deleted_while_the_store_is_away_loses_nothing(tiered):
     assert "without a last restore point" not in cluster.brokers[1].log()
 
 
+def test_a_deleted_topic_loses_nothing_when_its_leader_restarts(tiered):
+    cluster = tiered(brokers=2, settings=HOURLY)
+    cluster.create_topic("t", 2, replicas=2)
+    wait_for("the first point", lambda: points(cluster))
+    known = len(points(cluster))
+    with cluster.store_away():
+        for partition in 0, 1:
+            produce(cluster, "t", [b"a", b"b"], partition=partition)
+        cluster.moldau("topics", "delete", "t")
+        cluster.brokers[1].stop()
+        cluster.brokers[1].start(wait=False)
+        cluster.brokers[2].stop()
+        cluster.brokers[1].wait_serving()
+    wait_for("a point without the second leader", lambda: len(points(cluster)) > known, 60)
+    assert awaiting_topics(cluster) == ["t"]
+    cluster.brokers[2].start()
+    assert "records_older" not in differences(as_json(cluster, "topics", "restore", "t"))
+    assert read(cluster, "t", 0) == read(cluster, "t", 1) == [(0, b"a"), (1, b"b")]
+
+
 def test_the_logs_of_a_deleted_topic_go_with_its_last_point_or_its_backup(tiered):
     cluster = tiered(settings=HOURLY)
     for topic in "stored", "discarded":

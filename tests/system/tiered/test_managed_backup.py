@@ -330,3 +330,30 @@ def test_a_new_control_plane_restores_from_the_bucket_and_the_key_alone():
             clusters(plane, "delete", "shop")
             clusters(plane, "delete-backup", "shop")
             assert s3.objects() == {}
+
+
+@isolated
+def test_a_topic_comes_back_by_the_name_of_its_cluster_and_a_relative_time_keeps_its_point():
+    with ControlPlane() as plane:
+        shop = launch(plane, "create", "shop", *SMALL, "--backup", "400ms")
+        fill(shop)
+        shop.moldau("topics", "delete", "orders")
+        for command in "backup points", "restore --topic orders":
+            done = plane.run(f"{BUILD}/moldau", *command.split(), "--cluster", "shop")
+            assert done.returncode == 0, done.stderr
+        assert read(shop) == "one\ntwo\n"
+        for command in "backup points", "restore --topic orders --as copy":
+            done = plane.run(f"{BUILD}/moldau", *command.split(), "--cluster", "shop", "--from", "A" * 21 + "Q")
+            assert done.returncode == 1 and "managed cluster" in done.stderr
+
+        wait_backed_up(shop)
+        pieces = {p: p.read_bytes() for p in Path(f"{plane.dir}/tier").rglob("*.segment") if b"two" in p.read_bytes()}
+        for piece, whole in pieces.items():
+            piece.write_bytes(whole.replace(b"two", b"owt"))
+        clone = "restore", "clone", "--from", "shop", "--clone", "--at", "0s"
+        assert "the restore is unfinished" in failure(plane, *clone)
+        for piece, whole in pieces.items():
+            piece.write_bytes(whole)
+        shop.moldau("produce", "orders", stdin="later\n")
+        wait_backed_up(shop)
+        assert launch(plane, *clone).moldau("consume", "orders", "-o", "beginning", "-e") == "one\ntwo\n"

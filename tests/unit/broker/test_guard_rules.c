@@ -46,8 +46,8 @@ static void check_rule(const struct guard_rule *rule, const struct kafka_api *ap
 			response = entry_type(response, version, l->out);
 		cr_assert(!l->key_in || reflect_field(request, version, l->key_in), "%s", api->name);
 		cr_assert(!l->key_out || reflect_field(response, version, l->key_out), "%s", api->name);
-		check_name(&l->checks[0], request, version, api->name);
-		check_name(&l->checks[1], request, version, api->name);
+		for (int k = 0; k < GUARD_CHECKS; k++)
+			check_name(&l->checks[k], request, version, api->name);
 		decides |= l->checks[0].operation != 0;
 	}
 	if (rule->listing.outer)

@@ -131,7 +131,8 @@ static void upload(const struct model_log *m, const struct shape *shape)
 static void start_reads(void)
 {
 	w.loader = tier_loader_new(&w.env[TIER], &cluster);
-	w.reads = tier_reads_new(&(struct tier_reads_env){ &w.env[TIER], w.loader, &cluster, find_tier, NULL, NULL });
+	w.reads = tier_reads_new(&(struct tier_reads_env){
+		.env = &w.env[TIER], .loader = w.loader, .cluster_id = &cluster, .find_tier = find_tier });
 }
 
 static void start_processes(const char *cache_size)

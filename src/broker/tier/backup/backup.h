@@ -110,8 +110,10 @@ struct backup_manager {			/* this broker as the one that makes the points */
 	struct tier_runner runner;	/* of the rounds */
 	uint64_t began_us, took_us;	/* of the last round */
 	bool has_failed, is_eager, was_complete;
+	bool owes_last_point;		/* to a deleted topic */
 	int64_t held_since_ms;		/* monotonic: the first round that held the offsets back, */
 	int64_t held_after;		/* after the complete round with this number */
+	int64_t leader_absent_ms;	/* monotonic: since when a deleted topic waits for its leader; 0: none does */
 	int64_t own_number;		/* of the last round; 0: what follows is not known */
 	uint64_t next_listing_us;
 	struct backup_listing snapshots;

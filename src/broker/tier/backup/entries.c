@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "broker/tier/backup/round.h"
 
+#define LEADER_WAIT_MS 300000		/* for a deleted topic's leader, which may be restarting */
 #define TRANSACTION_SUBJECT "a transaction or its coordinator"
 
 static int by_partition_and_newest_epoch(const void *a, const void *b)
@@ -137,9 +138,26 @@ static void add_records(struct round *r, const struct meta_topic *topic)
 	}
 }
 
+/* The wait has a limit, since nobody can create or restore the topic meanwhile. */
+static bool awaits_leader(struct round *r, const struct backup_topic *topic, int32_t partition)
+{
+	struct backup_manager *m = round_manager(r);
+	int32_t leader = partition < topic->leaders_n ? topic->leaders[partition] : -1;
+
+	if (leader < 0 || topic->keep_until_ms <= r->began_ms)
+		return false;
+	for (uint32_t i = 0; i < r->brokers_n; i++)
+		if (r->brokers[i].id == leader)
+			return false;
+	r->has_absent_leader = true;
+	if (m->leader_absent_ms == 0)
+		m->leader_absent_ms = r->began_mono_ms;
+	return r->began_mono_ms - m->leader_absent_ms < LEADER_WAIT_MS;
+}
+
 /*
- * BACKUP-11. It is the topic's last point unless a later one can have more. A partition that no broker has reported has
- * lost its log, as by a restart, if all of them were heard.
+ * BACKUP-11. It is the topic's last point unless a later one can have more. A partition that its leader has not
+ * reported has lost its log, as by a power loss, if all brokers were heard.
  */
 static void add_deleted_topic(struct round *r, struct round_deleted *deleted)
 {
@@ -152,9 +170,10 @@ static void add_deleted_topic(struct round *r, struct round_deleted *deleted)
 	deleted->has_last_point = has_id(&r->deleted_before, &topic.id);
 	for (int32_t p = 0; p < topic.parts_n; p++) {
 		const struct backup_entries_entry *reported = find_reported(r, &topic.id, p);
-		bool may_get_more = reported ? !is_current(r, reported) : r->has_unheard_broker;
 
-		if (may_get_more)
+		if (reported && is_current(r, reported))
+			continue;
+		if (reported || r->has_unheard_broker || awaits_leader(r, &deleted->topic, p))
 			deleted->has_last_point = false;
 	}
 }
@@ -229,6 +248,8 @@ void round_choose_entries(struct round *r)
 	}
 	for (uint32_t i = 0; i < r->metadata.deleted_n; i++)
 		add_deleted_topic(r, &r->metadata.deleted[i]);
+	if (!r->has_absent_leader)
+		round_manager(r)->leader_absent_ms = 0;
 	/* Last, since they depend on what all others lack. */
 	if (offsets)
 		add_offsets(r, offsets);

@@ -40,6 +40,7 @@ static void stop_keeping_logs(struct backup_topic *topic)
 {
 	topic->keep_until_ms = 0;
 	topic->leader_epochs_n = 0;
+	topic->leaders_n = 0;
 	topic->is_tiered = false;
 	topic->is_excluded = false;
 }

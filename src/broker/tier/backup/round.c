@@ -197,9 +197,10 @@ static void note_success(struct round *r)
 	m->took_us = tier_now_us(r->job.t) - m->began_us;
 	/* The cause may have passed already. But rounds cost money, so one that lasts gets no more of them. */
 	m->is_eager = !r->quality.is_complete && (m->was_complete || r->holds_offsets);
+	m->owes_last_point = false;
 	for (uint32_t i = 0; i < r->metadata.deleted_n; i++)
 		if (!r->metadata.deleted[i].has_last_point)
-			m->is_eager = true;
+			m->is_eager = m->owes_last_point = true;
 	m->was_complete = r->quality.is_complete;
 }
 

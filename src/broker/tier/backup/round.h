@@ -52,6 +52,7 @@ struct round {
 	struct round_broker *brokers;	/* that take part */
 	uint32_t brokers_n;
 	bool has_unheard_broker;	/* one may have partitions that it has not reported */
+	bool has_absent_leader;		/* that of a deleted topic takes no part */
 	struct buf deleted_before;	/* of struct uuid: topics whose logs waited when the round was announced */
 	int64_t noted_zxid;		/* by then all of them had noted their offsets */
 	struct backup_entries reported;	/* its array is owned */

@@ -3,6 +3,7 @@
 #include "broker/tier/backup/backup.h"
 
 #define UPKEEP_US 2000000		/* between two rounds that store no point */
+#define LAST_POINT_PAUSE_US 8000000
 #define SCRUBS_PER_SWEEP 20
 #define EAGER_SHARE 8			/* of the interval, after a round that lacked a partition */
 
@@ -90,28 +91,50 @@ static void list_partition(struct tier *t, const struct image_topic *topic, int3
 	tier_replicas_add(&t->backups->led, r);
 }
 
+/*
+ * The leader epoch of a deleted topic's replica; -1: it is not needed. One that the agent is opening again after a
+ * restart counts too, or the manager would take it for lost.
+ */
+static int32_t find_last_epoch(const struct tier *t, uint32_t slot, const struct part_key *key)
+{
+	const struct meta_backup_node *node = meta_backup_node(t->catalog, BACKUP_TOPICS, &key->topic_id, -1);
+	struct backup_topic topic;
+	struct part_view view;
+	struct arena arena;
+	int32_t epoch = -1;
+
+	if (!node)
+		return -1;
+	if (part_view(t->env->table, slot, &key->topic_id, key->partition, &view) == OK && view.leads)
+		return view.leader_epoch;
+	arena_init(&arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
+	if (node->keep_until_ms > 0 && meta_backup_decode(node, &wire_backup_topic, &arena, &topic))
+		epoch = backup_last_epoch_of(&topic, key->partition, t->env->node_id);
+	arena_release(&arena);
+	return epoch;
+}
+
 /* BACKUP-11: the agent keeps the logs that this broker led when their topic was deleted. */
 static void list_deleted_partitions(struct tier *t)
 {
 	struct part_table *table = t->env->table;
 	struct image_topic topic;
-	struct part_view view;
 	struct part_key key;
 
 	for (uint32_t slot = 0; slot < part_slots_end(table); slot++) {
 		const struct tier_replica *listed = tier_replica_find(&t->backups->led, slot);
+		enum part_state state = part_slot_state(table, slot);
 
-		if ((listed && listed->listed) || part_slot_state(table, slot) != PART_ONLINE)
+		if ((listed && listed->listed) || (state != PART_ONLINE && state != PART_OPENING))
 			continue;
 		part_slot_key(table, slot, &key);
 		if (image_topic_by_id(t->image, &key.topic_id, &topic))
 			continue;
-		if (!meta_backup_node(t->catalog, BACKUP_TOPICS, &key.topic_id, -1))
-			continue;
-		if (part_view(table, slot, &key.topic_id, key.partition, &view) != OK || !view.leads)
-			continue;
-		list_partition(t, &(struct image_topic){ .id = key.topic_id, .name = str_of(key.topic) }, key.partition,
-			       &(struct image_part){ .slot = slot, .leader_epoch = view.leader_epoch });
+		int32_t epoch = find_last_epoch(t, slot, &key);
+
+		if (epoch >= 0)
+			list_partition(t, &(struct image_topic){ .id = key.topic_id, .name = str_of(key.topic) },
+				       key.partition, &(struct image_part){ .slot = slot, .leader_epoch = epoch });
 	}
 }
 
@@ -369,6 +392,9 @@ static uint64_t pause_between_rounds_us(const struct tier *t)
 		return t->backups->has_new_topic && interval_us / 2 > UPKEEP_US ? UPKEEP_US : interval_us / 2;
 	if (meta_backup_decode(node, &wire_backup_wish, NULL, &wish) && wish.after >= m->own_number)
 		return 0;
+	/* Nobody can create or restore that topic meanwhile, however long the interval is. */
+	if (m->owes_last_point && interval_us / EAGER_SHARE > LAST_POINT_PAUSE_US)
+		return m->took_us + LAST_POINT_PAUSE_US;
 	if (m->is_eager)
 		return m->took_us + interval_us / EAGER_SHARE;
 	return m->took_us < interval_us / 4 ? interval_us - 2 * m->took_us : interval_us / 2;

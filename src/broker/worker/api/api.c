@@ -61,6 +61,7 @@ bool api_serves(const struct kafka_api *api, int16_t version)
 	case API_WORKER: return handler(api->key) != NULL;
 	case API_AGENT:
 	case API_MIRROR:
+	case API_TIER:
 	case API_GROUPS: return true;
 	case API_NONE: return false;
 	}
@@ -109,6 +110,9 @@ static void route(struct req *q)
 		break;
 	case API_MIRROR:
 		relay_request(w->mirror, q);
+		break;
+	case API_TIER:
+		relay_request(w->backup, q);
 		break;
 	case API_NONE:
 		req_close(q);

@@ -213,7 +213,7 @@ static int16_t apply_checks(const struct pass *p, int level, struct reflect entr
 	const struct guard_check *checks = p->rule->levels[level].checks;
 	int16_t code = KAFKA_NONE;
 
-	for (int i = 0; i < 2 && checks[i].operation && code == KAFKA_NONE; i++)
+	for (int i = 0; i < GUARD_CHECKS && checks[i].operation && code == KAFKA_NONE; i++)
 		code = apply_check(p, checks[i], entry, true);
 	return code;
 }

@@ -166,6 +166,18 @@ static const struct guard_rule rules[] = {
 	{ KAFKA_DESCRIBE_BACKUP, .levels = { REQUEST(CLUSTER(DESCRIBE)) } },
 	{ KAFKA_DELETE_BACKUP, .levels = { REQUEST(CLUSTER(ALTER), NEEDS(DELETE, TOPIC, "topic")) } },
 	{ KAFKA_RESTORE_BACKUP, .levels = { REQUEST(CLUSTER(ALTER), CLUSTER(ALTER_CONFIGS)) } },
+	/* The brokers carry it out with their own permissions, so it needs all that it may do to a topic. */
+	{ KAFKA_START_RESTORE, .levels = {
+		REQUEST(CLUSTER(ALTER), CLUSTER(ALTER_CONFIGS), NEEDS(READ, TOPIC, "topic"),
+			NEEDS(CREATE, TOPIC, "name", .or_cluster = ACL_CREATE),
+			NEEDS(DELETE, TOPIC, "taken_back", .selector = GUARD_IF_NOT_NULL)) } },
+	{ KAFKA_CANCEL_RESTORE, .levels = {
+		REQUEST(CLUSTER(ALTER), CLUSTER(ALTER_CONFIGS),
+			NEEDS(CREATE, TOPIC, "name", .or_cluster = ACL_CREATE)) } },
+	{ KAFKA_DESCRIBE_RESTORES, .levels = { REQUEST(CLUSTER(DESCRIBE)) } },
+	{ KAFKA_PLAN_RESTORE, .levels = { REQUEST(CLUSTER(DESCRIBE), NEEDS(DESCRIBE, TOPIC, "topic")) } },
+	{ KAFKA_LIST_RESTORE_POINTS, .levels = {
+		REQUEST(CLUSTER(DESCRIBE), NEEDS(DESCRIBE, TOPIC, "topic", .selector = GUARD_IF_NOT_NULL)) } },
 	{ KAFKA_FINALIZE_UPGRADE, .levels = { REQUEST(CLUSTER(ALTER)) } },
 	{ KAFKA_DESCRIBE_PROBLEMS, .levels = { REQUEST(CLUSTER(DESCRIBE)) } },
 	{ KAFKA_DESCRIBE_TRAFFIC, .flags = GUARD_BY_HANDLER },

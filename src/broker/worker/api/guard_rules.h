@@ -18,6 +18,7 @@
 #include "auth/records.h"
 
 #define GUARD_LEVELS 4
+#define GUARD_CHECKS 5
 
 /* For checks whose resource type depends on the request. */
 enum guard_selector {
@@ -41,7 +42,7 @@ struct guard_level {
 	const char *in, *out;		/* arrays of the request and of the response */
 	/* Fields of equal names are copied to the response; so is key_in (NULL: the entry itself) to key_out. */
 	const char *key_in, *key_out;
-	struct guard_check checks[2];
+	struct guard_check checks[GUARD_CHECKS];
 	const char *also_in;		/* a second array of the request that `out` mirrors */
 };
 

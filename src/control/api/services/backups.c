@@ -58,6 +58,7 @@ const struct shape restore_backup_shape[] = {
 	{ "clusterName", SHAPE_STRING, .required = true, .min = 1, .max = 64 },
 	{ "provisioned", SHAPE_OBJECT, .members = changes_shape },
 	{ "atMs", SHAPE_INTEGER, .min = 1, .max = TIME_MS_MAX },
+	{ "timeOption", SHAPE_STRING, .min = 1, .max = 80 },
 	FLAG("clone"),
 	FLAG("force"),
 	FLAG("acceptLoss"),
@@ -331,14 +332,25 @@ static struct cluster *find_unfinished(const struct call *call, const json_t *re
 static bool resume_restore(struct call *call, json_t *restore)
 {
 	const struct operation *running = update_find_running(call->cluster);
+	const json_t *begun = cluster_get_restore(call->cluster);
+	bool asks_for_other_point =
+		restore_json_at_ms(restore) && restore_get_at_ms(restore) != restore_get_at_ms(begun);
 
-	if (cluster_is_in_state(call->cluster, "CREATING") || (running && running->type == &operation_restore_backup))
+	if (cluster_is_in_state(call->cluster, "CREATING") || (running && running->type == &operation_restore_backup)) {
+		/* To join the running restore would report a point that it does not bring back. */
+		if (asks_for_other_point)
+			return call_fail(call, API_CONFLICT, "atMs",
+					 "The cluster %s is being restored to another point. Delete it to start anew.",
+					 call->cluster->name);
 		return true;
+	}
 	if (!updates_check_cluster(call))
 		return false;
 	restore_put_is_closed(restore, json_boolean(backups_is_closed(call->cluster)));
-	if (!restore_json_at_ms(restore))
-		restore_put_at_ms(restore, json_incref(restore_json_at_ms(cluster_get_restore(call->cluster))));
+	if (!restore_json_at_ms(restore)) {
+		restore_put_at_ms(restore, json_incref(restore_json_at_ms(begun)));
+		restore_put_time_option(restore, json_incref(restore_json_time_option(begun)));
+	}
 	cluster_put_restore(call->cluster, json_incref(restore));
 	operation_begin(call->cluster, &operation_restore_backup, NULL);
 	return true;

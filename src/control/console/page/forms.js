@@ -109,14 +109,17 @@ export function dialogView() {
   );
 }
 
-/** Asks for the name to be typed before `remove` runs. */
+/** Asks for the name to be typed before `remove` runs. `consequence` is a text, or a function that gives it. */
 export function confirmDeletion(kind, name, consequence, remove) {
   const values = { confirmation: '' };
   openDialog({
     title: `Delete ${kind}`,
     action: 'Delete',
     danger: true,
-    body: () => [m('p', consequence), field(['Type ', m('code', name), ' to confirm'], input(values, 'confirmation'))],
+    body: () => [
+      m('p', typeof consequence === 'function' ? consequence() : consequence),
+      field(['Type ', m('code', name), ' to confirm'], input(values, 'confirmation')),
+    ],
     ready: () => values.confirmation === name,
     submit: async () => {
       await remove();

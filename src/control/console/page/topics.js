@@ -20,6 +20,7 @@ import { mirroredTopics } from './mirrors.js';
 import { openMoveDialog, targetsQuery } from './moves.js';
 import { openProduceDialog } from './produce.js';
 import { recordsView, reloadRecords } from './records.js';
+import { backupOf, deletedTopicsCard, describeDeletion, restorePointsView, restoresCard } from './restores.js';
 import { local, navigate, query } from './state.js';
 import {
   badge,
@@ -137,7 +138,7 @@ function rateColumn(title, rates, member) {
   return { title, cell: (topic) => byteRate(rateOf(topic)), sortBy: (topic) => rateOf(topic) ?? 0, numeric: true };
 }
 
-export function topicsView(cluster) {
+function listView(cluster) {
   const options = local('topics', () => ({ internal: false }));
   // Sizes cost the brokers more than the list does, so they come after it.
   const sizes = topicsQuery(cluster).data && query(['sizes', cluster], () => loadTopicSizes(cluster), 15000).data;
@@ -183,6 +184,12 @@ export function topicsView(cluster) {
     }),
   );
 }
+
+export const topicsView = (cluster) => [
+  restoresCard(cluster),
+  listView(cluster),
+  deletedTopicsCard(cluster, topicsQuery(cluster).data),
+];
 
 function openPartitionsDialog(cluster, topic, current) {
   const values = { count: String(current + 1) };
@@ -342,7 +349,9 @@ function settingsView(cluster, topic) {
 }
 
 function confirmTopicDeletion(cluster, topic) {
-  confirmDeletion('topic', topic, 'All of its records are deleted. This cannot be undone.', async () => {
+  const setting = () => settingsQuery(cluster, topic).data?.find(({ name }) => name === 'backup.enable');
+  const consequence = () => describeDeletion(cluster, setting() && setting().value !== 'false');
+  confirmDeletion('topic', topic, consequence, async () => {
     await call(cluster, 'DeleteTopics', { topic_names: [topic] });
     navigate(url`/clusters/${cluster}/topics`);
   });
@@ -366,6 +375,7 @@ function topicContent(cluster, topic, tab, partitions, isSampled) {
     { name: 'consumers', title: 'Consumers', view: () => consumersView(cluster, topic) },
     ...(isSampled ? [{ name: 'charts', title: 'Charts', view: () => topicChartsView(cluster, topic) }] : []),
     { name: 'partitions', title: 'Partitions', view: () => partitionsView(cluster, topic, partitions, sizes) },
+    ...(backupOf(cluster) ? [{ name: 'backup', title: 'Backup', view: () => restorePointsView(cluster, topic) }] : []),
     { name: 'settings', title: 'Settings', view: () => settingsView(cluster, topic) },
   ];
   const current = views.find(({ name }) => name === tab) ?? views[0];

@@ -1,0 +1,153 @@
+/* restore_operations.c - see restore_operations.h. */
+#include "meta/restore_operations.h"
+
+#include "base/mem.h"
+#include "base/text.h"
+
+struct meta_operations {
+	struct meta_operation **v;	/* few, and in no order */
+	uint32_t n;
+};
+
+const char *restore_state_name(const struct restore_operation *op)
+{
+	if (op->stage == STAGE_DONE)
+		return "done";
+	if (op->stage == STAGE_CANCELLED)
+		return "cancelled";
+	if (!restore_is_running(op))
+		return "failed";
+	return op->error.len > 0 ? "retrying" : "running";
+}
+
+bool restore_decode_operation(struct bytes message, struct restore_operation *ret)
+{
+	struct arena arena;
+
+	arena_init(&arena, 256, 256);	/* it has no array */
+	bool is_valid = message.len > 0 &&
+			wire_decode(&wire_restore_operation, 0, message.p, (size_t)message.len, &arena, ret) == OK;
+
+	arena_release(&arena);
+	return is_valid && ret->topic.len <= META_NAME_MAX && ret->name.len <= META_NAME_MAX &&
+	       ret->kept_name.len <= META_NAME_MAX;
+}
+
+struct str meta_operation_path(struct str name, char room[META_PATH_MAX])
+{
+	struct text t = text_open(room, META_PATH_MAX);
+
+	text_add(&t, META_OPERATIONS_PATH "/");
+	text_str(&t, name.len > 0 ? name : STR("@cluster"));
+	return (struct str){ t.p, (int32_t)t.len };
+}
+
+const struct meta_operation *meta_operation_at(const struct meta *m, uint32_t i)
+{
+	return m->operations && i < m->operations->n ? m->operations->v[i] : NULL;
+}
+
+const struct meta_operation *meta_operation_by_name(const struct meta *m, struct str name)
+{
+	const struct meta_operation *node;
+
+	for (uint32_t i = 0; (node = meta_operation_at(m, i)) != NULL; i++)
+		if (str_eq(node->op.name, name))
+			break;
+	return node;
+}
+
+const struct meta_operation *meta_operation_by_id(const struct meta *m, const struct uuid *id)
+{
+	const struct meta_operation *node;
+
+	for (uint32_t i = 0; (node = meta_operation_at(m, i)) != NULL; i++)
+		if (uuid_eq(&node->op.id, id))
+			break;
+	return node;
+}
+
+const struct meta_operation *meta_operation_reserving(const struct meta *m, struct str name)
+{
+	const struct meta_operation *node;
+
+	if (name.len <= 0)
+		return NULL;
+	for (uint32_t i = 0; (node = meta_operation_at(m, i)) != NULL; i++)
+		if (restore_is_running(&node->op) && (str_eq(node->op.name, name) || str_eq(node->op.kept_name, name)))
+			break;
+	return node;
+}
+
+/* ---- the feed ---- */
+
+bool meta_operations_cover(struct str path)
+{
+	return str_is(path, META_OPERATIONS_PATH) || meta_path_skip(&path, META_OPERATIONS_PATH "/");
+}
+
+static void forget_operation(struct meta_operations *all, struct str path)
+{
+	for (uint32_t i = 0; i < all->n; i++) {
+		if (!str_eq(all->v[i]->path, path))
+			continue;
+		mem_free(all->v[i]);
+		all->v[i] = all->v[--all->n];
+		return;
+	}
+}
+
+/* NULL: it is malformed. */
+static struct meta_operation *read_operation(const struct meta_change *c)
+{
+	struct bytes message = meta_backup_message(c->value);
+
+	if (message.len <= 0)
+		return NULL;
+	struct meta_operation *node = mem_alloc(sizeof *node + (size_t)c->path.len + (size_t)message.len);
+	char *room = (char *)(node + 1);
+
+	node->path = (struct str){ memcpy(room, c->path.p, (size_t)c->path.len), c->path.len };
+	node->message = (struct bytes){ memcpy(room + c->path.len, message.p, (size_t)message.len), message.len };
+	node->version = c->version;
+	if (restore_decode_operation(node->message, &node->op))
+		return node;
+	mem_free(node);
+	return NULL;
+}
+
+int meta_operations_apply(struct meta *m, const struct meta_change *c)
+{
+	bool is_directory = str_is(c->path, META_OPERATIONS_PATH);
+
+	if (is_directory && c->deleted)
+		meta_operations_release(m);
+	if (c->deleted && m->operations)
+		forget_operation(m->operations, c->path);
+	if (c->deleted)
+		return OK;
+	if (!m->operations)
+		m->operations = mem_alloc(sizeof *m->operations);
+	if (is_directory)
+		return OK;
+	struct meta_operations *all = m->operations;
+	struct meta_operation *node = read_operation(c);
+
+	if (!node)
+		return E_BAD;
+	forget_operation(all, c->path);
+	all->v = (struct meta_operation **)mem_resize((void *)all->v, (all->n + 1) * sizeof(void *));
+	all->v[all->n++] = node;
+	return OK;
+}
+
+void meta_operations_release(struct meta *m)
+{
+	if (!m->operations)
+		return;
+	while (m->operations->n > 0)
+		mem_free(m->operations->v[--m->operations->n]);
+	mem_free((void *)m->operations->v);
+	mem_free(m->operations);
+	m->operations = NULL;
+}

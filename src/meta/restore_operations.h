@@ -1,0 +1,69 @@
+/*
+ * restore_operations.h - the restores that the cluster carries out by itself (docs/internals/backup.md#operations).
+ *
+ *   META_OPERATIONS_PATH/<name>   [1, RestoreOperation]; the name is that of the topic that it creates, or "@cluster"
+ *
+ * Earlier releases ignore these nodes. The agents write the requests, and a tier process the progress.
+ */
+#ifndef META_RESTORE_OPERATIONS_H
+#define META_RESTORE_OPERATIONS_H
+
+#include "meta/backups.h"
+
+#define META_OPERATIONS_PATH "/cluster/restores"
+#define RESTORE_FUTURE_MS 60000		/* clocks differ; time zones differ by more */
+#define RESTORE_FUTURE_ERROR "that time is in the future"
+#define RESTORE_FUTURE_HINT "A time without a zone is UTC. Add your zone, as in 10:30+01:00, or give such as 15m."
+#define RESTORE_MANAGED_REFUSAL \
+	"A managed cluster restores only single topics of its own backup. For a whole backup, use " \
+	"`moldau clusters restore`."
+
+enum restore_stage {			/* stored, and passed in this order */
+		     STAGE_PLANNING,
+		     STAGE_REMOVING, /* the topic that has the name is deleted, and gets its last point */
+		     STAGE_RESTORING,
+		     STAGE_RELEASING, /* the result was compared with the request */
+		     STAGE_KEEPING, /* the removed topic is restored under its other name */
+		     STAGE_RELEASING_KEPT,
+		     STAGE_DONE,
+		     STAGE_FAILED,
+		     STAGE_CANCELLED,
+};
+
+struct meta_operation {
+	struct str path;
+	struct bytes message;
+	int32_t version;
+	struct restore_operation op;	/* points into the message */
+};
+
+static inline bool restore_is_running(const struct restore_operation *op)
+{
+	return op->stage < STAGE_DONE;
+}
+
+static inline bool restore_is_in_future(int64_t at_ms, int64_t until_ms, int64_t now_ms)
+{
+	return at_ms > now_ms + RESTORE_FUTURE_MS || until_ms > now_ms + RESTORE_FUTURE_MS;
+}
+
+/* "running", "retrying", "done", "failed" or "cancelled". */
+const char *restore_state_name(const struct restore_operation *op);
+/* *ret points into the message. */
+bool restore_decode_operation(struct bytes message, struct restore_operation *ret);
+/* name empty: that of the whole cluster. The result is in `room`. */
+struct str meta_operation_path(struct str name, char room[META_PATH_MAX]);
+
+/* Results are valid until the next meta_apply(). NULL: there is no such one. */
+const struct meta_operation *meta_operation_at(const struct meta *m, uint32_t i);
+const struct meta_operation *meta_operation_by_name(const struct meta *m, struct str name);
+const struct meta_operation *meta_operation_by_id(const struct meta *m, const struct uuid *id);
+/* BACKUP-15: the running one that is to create a topic of this name. */
+const struct meta_operation *meta_operation_reserving(const struct meta *m, struct str name);
+
+/* For state.c. */
+bool meta_operations_cover(struct str path);
+int meta_operations_apply(struct meta *m, const struct meta_change *c) MUST_CHECK;
+void meta_operations_release(struct meta *m);
+
+#endif

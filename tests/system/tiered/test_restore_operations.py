@@ -1,0 +1,200 @@
+"""The cluster carries a restore out by itself (docs/restoring-a-topic.md)."""
+
+import re
+import subprocess
+
+from cluster import BUILD, wait_for
+from command.test_manual import TOP, shell_blocks
+from confluent_kafka import Producer
+from logins import command_options, command_variables, librdkafka
+from tiered.test_backup import (
+    FAST,
+    as_json,
+    beside,
+    committed,
+    destroy,
+    outcome,
+    produce,
+    read,
+    store_of,
+    wait_backed_up,
+)
+from tiered.test_restore_again import hide_records, put_back
+from tiered.test_restore_points import now
+
+GOOD, ALL = [(0, b"payload"), (1, b"payload")], [(0, b"payload"), (1, b"payload"), (2, b"bad payload")]
+
+
+def with_bad_record(tiered, **options):
+    """A cluster whose topic has GOOD at the first time that is returned, and ALL at the second."""
+    cluster = tiered(**({"settings": FAST} | options))
+    cluster.create_topic("orders")
+    produce(cluster, "orders", [b"payload"] * 2)
+    committed(cluster, "orders", 1)
+    wait_backed_up(cluster)
+    right = now()
+    produce(cluster, "orders", [b"bad payload"])
+    committed(cluster, "orders", 3)
+    wait_backed_up(cluster)
+    return cluster, right, now()
+
+
+def restores(cluster):
+    return {op["name"]: op for op in as_json(cluster, "backup", "restores")}
+
+
+def topics(cluster):
+    return {topic["name"] for topic in as_json(cluster, "topics", "list")}
+
+
+def wait_downloading(cluster, name):
+    wait_for("the download", lambda: "downloading" in (restores(cluster)[name]["progress"] or ""), 60)
+
+
+def test_a_topic_is_taken_back_and_the_present_one_is_kept(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    refused = cluster.moldau("topics", "restore", "orders", "--at", right, stdin="", check=False)
+    assert refused.returncode == 1 and "--yes" in refused.stderr and restores(cluster) == {}
+    assert re.search(r"point is of .* [+-]\d{4} \(.*Z\)", refused.stdout)
+    assert "gets 2 offsets" in refused.stdout and "has 3 offsets, is kept as orders-before-restore" in refused.stdout
+    assert "Give the time" in outcome(cluster, "topics", "restore", "orders", "--yes")[1]
+    assert "in the future" in outcome(cluster, "topics", "restore", "orders", "--at", str(int(now()) + 3600000))[1]
+
+    report = as_json(cluster, "topics", "restore", "orders", "--at", right, "--yes")
+    assert (report["groups"], report["operation"]["kept_as"]) == (1, "orders-before-restore")
+    assert (read(cluster, "orders"), committed(cluster, "orders")) == (GOOD, 1)
+    assert read(cluster, "orders-before-restore") == ALL
+    assert cluster.moldau("topics", "restore", "orders", "--watch").returncode == 0
+
+    cluster.moldau("configs", "set", "--topic", "orders", "backup.enable=false")
+    assert "could not be kept" in outcome(cluster, "topics", "restore", "orders", "--at", right, "--yes")[1]
+
+
+def test_a_restore_is_resumed_replaced_and_cancelled(tiered):
+    cluster, right, wrong = with_bad_record(tiered)
+    back, hidden = ("topics", "restore", "orders", "--yes"), {}
+    hide_records(cluster, hidden)
+    cluster.moldau(*back, "--at", wrong, "--no-wait")
+    wait_downloading(cluster, "orders")
+    first = restores(cluster)["orders"]["id"]
+    assert as_json(cluster, *back, "--at", wrong, "--no-wait")["operation"]["id"] == first
+    status, said = outcome(cluster, *back, "--at", right)
+    assert status == 1 and f"running, with --at {wrong}" in said and "--replace" in said
+    by_command = "restore", *store_of(cluster), "--topic", "orders", "--at", wrong
+    assert "carrying a restore out" in outcome(cluster, *by_command)[1]
+
+    command = [f"{BUILD}/moldau", *back, "--at", wrong, *command_options(cluster.bootstrap)]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watcher:
+        assert "asked for before" in watcher.stdout.readline()
+        cluster.moldau(*back, "--at", right, "--replace", "--no-wait")
+        assert watcher.wait(60) == 1, "it must not take the other request's success for its own"
+    wait_downloading(cluster, "orders")
+    assert as_json(cluster, "topics", "restore", "orders", "--cancel", "--no-wait")["operation"]["is_undo"]
+    put_back(hidden)
+    wait_for("the undoing", lambda: restores(cluster)["orders"]["state"] == "done", 90)
+    assert (read(cluster, "orders"), committed(cluster, "orders"), topics(cluster)) == (ALL, 3, {"orders"})
+
+
+def test_a_restore_outlives_its_runner_and_keeps_clients_from_its_name(tiered):
+    settings = FAST | {"offsets.topic.replication.factor": 3, "auto.create.topics.enable": "true"}
+    cluster, right, _ = with_bad_record(tiered, brokers=3, settings=settings)
+    hidden = {}
+    hide_records(cluster, hidden)
+    asker = Producer({**librdkafka(cluster.bootstrap), "allow.auto.create.topics": True})
+    cluster.moldau("topics", "restore", "orders", "--at", right, "--yes", "--keep-as", "kept", "--no-wait")
+
+    def is_downloading():
+        for name in "orders", "kept":
+            asker.list_topics(name, 30)
+        return "downloading" in (restores(cluster)["orders"]["progress"] or "")
+
+    wait_for("the download", is_downloading, 60)
+    assert topics(cluster) == {"orders"}
+    for broker in cluster.brokers.values():
+        broker.kill_role("tier")
+    for broker in cluster.brokers.values():
+        broker.kill()
+        broker.start()
+    put_back(hidden)
+    wait_for("the restore", lambda: restores(cluster)["orders"]["state"] == "done", 120)
+    assert (read(cluster, "orders"), committed(cluster, "orders"), read(cluster, "kept")) == (GOOD, 1, ALL)
+
+
+def test_a_restore_fails_if_its_topic_is_deleted(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    hide_records(cluster, {})
+    copy = "topics", "restore", "orders", "--as", "copy"
+    cluster.moldau(*copy, "--at", right, "--no-wait")
+    wait_downloading(cluster, "copy")
+    cluster.moldau("topics", "delete", "copy")
+    wait_for("the failure", lambda: restores(cluster)["copy"]["state"] == "failed", 60)
+    status, said = outcome(cluster, *copy, "--watch")
+    assert status == 1 and "was deleted" in said and topics(cluster) == {"orders"}
+
+
+def test_a_new_cluster_restores_itself(tiered):
+    old, right, wrong = with_bad_record(tiered)
+    old.moldau("users", "set", "alice", stdin="secret-password\n")
+    wait_backed_up(old)
+    assert "not new" in outcome(old, "restore")[1]
+    destroy(old)
+    new = beside(tiered, old, settings={"backup.interval.ms": 0})
+    assert [topic["name"] for topic in as_json(new, "restore", "--dry-run")["topics"]] == ["orders"]
+    new.moldau("restore", "--force", "--at", right, "--no-wait")
+    new.brokers[1].kill_role("tier")
+    assert as_json(new, "restore", "--watch")["groups"] == 1
+    assert (read(new, "orders"), committed(new, "orders")) == (GOOD, 1)
+    assert "another time" in outcome(new, "restore", "--force", "--at", wrong)[1]
+
+
+def test_a_restore_needs_the_permissions_for_what_it_does(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    cluster.moldau("users", "set", "bob", stdin="secret-password\n")
+    login = librdkafka(cluster.bootstrap) | {"sasl.username": "bob", "sasl.password": "secret-password"}
+
+    def as_bob(*args):
+        options = [word for name, value in login.items() for word in ("-X", f"{name}={value}")]
+        command = [f"{BUILD}/moldau", "topics", "restore", "orders", "--at", right, *args, *options]
+        return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+
+    def allow(*words):
+        cluster.moldau("acls", "add", "--allow-principal", "User:bob", *words)
+
+    assert "CLUSTER_AUTHORIZATION_FAILED" in as_bob("--as", "copy").stderr
+    allow("--cluster-resource", "--operation", "Alter", "--operation", "AlterConfigs", "--operation", "Create")
+    assert "TOPIC_AUTHORIZATION_FAILED" in as_bob("--as", "copy").stderr
+    allow("--topic", "orders", "--operation", "Read")
+    assert as_bob("--as", "copy").returncode == 0 and read(cluster, "copy") == GOOD
+    assert "TOPIC_AUTHORIZATION_FAILED" in as_bob("--yes").stderr and read(cluster, "orders") == ALL
+
+
+def run_blocks(cluster, blocks, time, directory):
+    environment = {"PATH": f"{BUILD}:/usr/bin:/bin", **command_variables(cluster.bootstrap)}
+    (directory / "broker.conf").write_text(f"rsm.config.storage.root={cluster.store}\n")
+    for script in blocks:
+        script = script.replace("--at 2h", f"--at {time}").replace("--keep-as", "--yes --keep-as")
+        script = script.replace("new-broker:9092", cluster.bootstrap)
+        done = subprocess.run(["bash", "-e", "-c", script], capture_output=True, text=True, timeout=120,
+                              cwd=directory, env=environment, check=False)
+        print(script, done.stderr, done.stdout, sep="")
+        assert done.returncode == 0, done.stderr
+
+
+def test_the_commands_of_the_manual(tiered, tmp_path):
+    label = "run by tests/system/tiered/test_restore_operations.py"
+    old, right, _ = with_bad_record(tiered)
+    old.moldau("topics", "delete", "orders")
+    run_blocks(old, shell_blocks(TOP / "docs/restoring-a-topic.md", label), right, tmp_path)
+    assert read(old, "orders") == read(old, "orders-then") == GOOD and read(old, "orders-bad") == ALL
+    of_copy, of_all = (as_json(old, "backup", "points", *only)["points"] for only in (["--topic", "orders-then"], []))
+    assert len(of_copy) < len(of_all)
+
+    wait_backed_up(old)
+    destroy(old)
+    new = beside(tiered, old)
+    new.store = old.store
+    restore, *others = shell_blocks(TOP / "docs/backup.md", label)
+    run_blocks(new, [restore], right, tmp_path)
+    wait_backed_up(new)
+    run_blocks(new, others, right, tmp_path)
+    assert read(new, "orders") == read(new, "orders-before") == GOOD

@@ -1,0 +1,106 @@
+/* report.c - prints what a restore will bring back, or has brought back. See restore.h. */
+#include "base/array.h"
+#include "restore.h"
+#include "tools/admin/cluster_admin.h"
+
+/* ---- JSON ---- */
+
+static json_t *topic_json(const struct restore_report_topic *t)
+{
+	json_t *partitions = json_array();
+
+	for (int32_t p = 0; p < t->starts_n && p < t->ends_n; p++)
+		json_array_append_new(partitions, json_pack("{si sI sI}", "partition", (int)p, "start",
+							    (json_int_t)t->starts[p], "end", (json_int_t)t->ends[p]));
+	return json_pack("{so so sb sI sI sI so}", "name", str_to_json(t->name), "deleted_ms",
+			 t->deleted_ms > 0 ? json_integer(t->deleted_ms) : json_null(), "selected", t->is_selected,
+			 "offsets", (json_int_t)t->offsets, "bytes", (json_int_t)t->bytes, "tiered_bytes",
+			 (json_int_t)t->tiered_bytes, "partitions", partitions);
+}
+
+json_t *restore_report_json(const struct restore_report *r, bool is_dry_run)
+{
+	json_t *topics = json_array(), *differences = json_array(), *faults = json_array();
+
+	for (int32_t i = 0; i < r->topics_n; i++)
+		json_array_append_new(topics, topic_json(&r->topics[i]));
+	for (int32_t i = 0; i < r->differences_n; i++)
+		json_array_append_new(differences, json_pack("{so so}", "kind", str_to_json(r->differences[i].kind),
+							     "message", str_to_json(r->differences[i].message)));
+	for (const struct restore_report_fault *f = r->faults; f < array_end(r->faults, r->faults_n); f++)
+		json_array_append_new(faults, json_pack("{so si so}", "topic", str_to_json(f->topic), "partition",
+							(int)f->partition, "message", str_to_json(f->message)));
+	return json_pack("{so sb sb sI so so si si si si si so sb so sI so}", "backup_id",
+			 backup_id_json(&r->backup_id), "dry_run", is_dry_run, "was_finished", r->was_finished,
+			 "time_ms", (json_int_t)r->time_ms, "complete_ms",
+			 r->complete_ms >= 0 ? json_integer(r->complete_ms) : json_null(), "topics", topics, "groups",
+			 (int)r->groups, "acls", (int)r->acls, "quotas", (int)r->quotas, "users", (int)r->users,
+			 "users_left_out", (int)r->users_left_out, "faults", faults, "is_exact", r->is_exact,
+			 "differences", differences, "points", (json_int_t)r->points, "first_point_ms",
+			 r->points > 0 ? json_integer(r->first_point_ms) : json_null());
+}
+
+/* ---- text ---- */
+
+static void add_size_cells(struct cli_table *table, const struct restore_report_topic *t)
+{
+	const int64_t sizes[] = { t->offsets, t->bytes, t->tiered_bytes };
+
+	for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++)
+		cli_table_cell(table, t->is_selected ? "%lld" : "-", (long long)sizes[i]);
+}
+
+static void add_note_cell(struct cli_table *table, const struct restore_report_topic *t, bool is_single)
+{
+	const char *advice = is_single ? "; --until chooses it" : "; --topic brings it back";
+	char room[32];
+
+	if (t->deleted_ms > 0)
+		cli_table_cell(table, "deleted %s ago%s", backup_duration(backup_wall_ms() - t->deleted_ms, room),
+			       t->is_selected ? "" : advice);
+	else
+		cli_table_cell(table, "%s", t->may_be_incomplete ? "its first backup may be incomplete" : "");
+}
+
+static void print_topics(const struct restore_report *r, bool is_single)
+{
+	struct cli_table *table = cli_table_new(6, (const char *const[]){ "TOPIC", ">PARTITIONS", ">OFFSETS", ">BYTES",
+									  ">TIERED", "NOTE" });
+
+	for (const struct restore_report_topic *t = r->topics; t < array_end(r->topics, r->topics_n); t++) {
+		cli_table_cell(table, "%.*s", (int)t->name.len, t->name.p);
+		cli_table_cell(table, "%d", (int)t->partitions);
+		add_size_cells(table, t);
+		add_note_cell(table, t, is_single);
+	}
+	cli_table_print(table, stdout);
+	if (r->topics_left_out > 0)
+		printf("And %d more topics.\n", (int)r->topics_left_out);
+}
+
+void restore_print_report(const struct restore_report *r, bool is_single, bool is_dry_run)
+{
+	char id[UUID_TEXT + 1], time[BACKUP_TIME_BYTES], room[32];
+
+	if (r->was_finished) {
+		puts(r->users > 0 ? "This cluster was restored already. It has the backup's users now." :
+				    "This cluster was restored already.");
+		return;
+	}
+	uuid_text(&r->backup_id, id);
+	printf("Backup %s: %s of %s", id, r->is_point ? "the point" : "its metadata is", backup_time(r->time_ms, time));
+	if (r->complete_ms >= 0)
+		printf(", with all records that are older than %s",
+		       backup_duration(backup_wall_ms() - r->complete_ms, room));
+	puts(".");
+	print_topics(r, is_single);
+	if (is_single)
+		printf("Groups: %d.\n", (int)r->groups);
+	else
+		printf("Groups: %d. ACLs: %d. Quotas: %d. Users: %d.\n", (int)r->groups, (int)r->acls, (int)r->quotas,
+		       (int)r->users);
+	for (int32_t i = 0; i < r->differences_n; i++)
+		printable_line(stdout, "* %.*s", (int)r->differences[i].message.len, r->differences[i].message.p);
+	if (!is_dry_run)
+		puts("The restore is finished. Transactions that were open are aborted.");
+}
