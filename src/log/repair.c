@@ -27,7 +27,8 @@ static struct log_path segment_path(const struct log_replica *r, uint64_t base, 
 	return p;
 }
 
-int log_durable_end(const struct log_replica *r, const struct log_ckpt_entry *entry, int64_t *ret)
+/* The offset below which the checkpoint entry proves the log durable, given the truncations since. */
+static int log_durable_end(const struct log_replica *r, const struct log_ckpt_entry *entry, int64_t *ret)
 {
 	struct log_cut cuts[LOG_CUTS_MAX];
 	struct log_path directory;

@@ -10,8 +10,6 @@
 
 #include "log/inspect.h"
 
-/* The offset below which the checkpoint entry proves the log durable, given the truncations since. */
-int log_durable_end(const struct log_replica *r, const struct log_ckpt_entry *entry, int64_t *ret) MUST_CHECK;
 /* damage: everything that log_inspect() found, in its order. */
 int log_repair(const struct log_replica *r, const struct log_damage *damage, uint32_t n) MUST_CHECK;
 
