@@ -96,6 +96,7 @@ const findingsOf = (findings) => findings.length > 0 && table(findingColumns, fi
 
 /** A view of the rehearsal, which takes some seconds. */
 function startCheck(cluster, { name }) {
+  /** @type {() => any} */
   let view = () => m('p', 'Checking the source…');
   call(cluster, 'CheckMirror', { name, topics: null })
     .then(({ findings, totals = [] }) => {
