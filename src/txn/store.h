@@ -43,7 +43,7 @@ struct txn_record {
 
 struct txn_shard {
 	struct txn_env *env;
-	int64_t mono_ms, wall_ms, expiry_lag_ms;
+	int64_t mono_ms, wall_ms, expiry_lag_ms, possible_delay_ms;
 	bool loaded;
 	struct smap transactions;
 	struct timers timers;

@@ -8,6 +8,7 @@
 #include "wire/kafka_error.h"
 
 #define LAST_CLIENT_EPOCH (INT16_MAX - 1)	/* TXN-4 */
+#define POSSIBLE_DELAY_MAX_MS 900000		/* the longest timeout by default; this clock may be years off */
 #define TICK_RECORDS_MAX 1000			/* of one write; the remaining deadlines follow in the next */
 #define TICK_BYTES_MAX 65536
 #define TICK_RETRY_MS 1000			/* if that write fails */
@@ -219,8 +220,12 @@ struct txn_result txn_add_partitions(struct txn_shard *s, struct str id, struct 
 		return failure(KAFKA_INVALID_REQUEST);
 	if (all_n > old_n && !txn_has_memory_for_list(s->env, txn_partition_bytes(old, old_n), bytes))
 		return failure(KAFKA_COORDINATOR_NOT_AVAILABLE);
+	/*
+	 * A start that is too early would have the next coordinator, which knows the right time, abort the transaction
+	 * before its timeout. One that is too late gives it at most its whole timeout once more.
+	 */
 	if (m.state != TXN_ONGOING)
-		m.start_ms = s->wall_ms;
+		m.start_ms = s->wall_ms + s->possible_delay_ms;
 	m.state = TXN_ONGOING;
 	m.version = version;
 	m.last_epoch = -1;		/* the client has evidently received its epoch */
@@ -371,6 +376,13 @@ void txn_complete(struct txn_shard *s, struct str id)
 void txn_set_expiry_lag(struct txn_shard *s, int64_t lag_ms)
 {
 	s->expiry_lag_ms = lag_ms;
+}
+
+void txn_set_possible_delay(struct txn_shard *s, int64_t delay_ms)
+{
+	s->possible_delay_ms = delay_ms < 0 ? 0 : delay_ms;
+	if (s->possible_delay_ms > POSSIBLE_DELAY_MAX_MS)
+		s->possible_delay_ms = POSSIBLE_DELAY_MAX_MS;
 }
 
 void txn_set_time(struct txn_shard *s, int64_t mono_ms, int64_t wall_ms)

@@ -103,6 +103,8 @@ void txn_loaded(struct txn_shard *s, int64_t log_end);
 void txn_set_time(struct txn_shard *s, int64_t mono_ms, int64_t wall_ms);
 /* Ages are judged as if the time were so much earlier. */
 void txn_set_expiry_lag(struct txn_shard *s, int64_t lag_ms);
+/* While the time is in doubt: how far this host's own clock is ahead of it. Otherwise 0. */
+void txn_set_possible_delay(struct txn_shard *s, int64_t delay_ms);
 /* The monotonic time of the next timeout or expiration, or INT64_MAX. */
 int64_t txn_next_deadline(const struct txn_shard *s);
 /* Aborts transactions that timed out and removes expired ids. May leave a write. */

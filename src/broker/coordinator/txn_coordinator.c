@@ -228,6 +228,7 @@ static void loaded(struct gshard *sh)
 static void set_time(struct gshard *sh, int64_t mono_ms, struct cluster_time time)
 {
 	txn_set_expiry_lag(sh->txn->state, time.expiry_lag_ms);
+	txn_set_possible_delay(sh->txn->state, time.is_doubtful ? time.host_error_ms : 0);
 	txn_set_time(sh->txn->state, mono_ms, time.now_ms);
 }
 

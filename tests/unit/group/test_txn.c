@@ -344,6 +344,20 @@ Test(txn, a_transaction_that_seems_hours_old_gets_its_timeout_from_the_next_coor
 	cr_assert_eq(info().state, TXN_PREPARE_ABORT);
 }
 
+Test(txn, a_transaction_that_began_while_the_time_was_behind_gets_its_timeout_from_the_next_coordinator)
+{
+	struct txn_producer p = init(NO_PRODUCER).producer;
+
+	txn_set_possible_delay(t.s, 6000);
+	cr_assert_eq(add(p, 2, 1), 0);
+	t.now_ms += 6000;
+	fail_over();
+	pass(999);
+	cr_assert_eq(info().state, TXN_ONGOING);
+	pass(1);
+	cr_assert_eq(info().state, TXN_PREPARE_ABORT);
+}
+
 Test(txn, an_id_that_seems_long_expired_gets_an_hour_from_the_next_coordinator)
 {
 	struct txn_info unused;
