@@ -333,7 +333,8 @@ static int64_t choose_point(void)
 		return careless.kind != CARELESS_NONE || chosen_ms < 0 || one_in(3) ? 0 : chosen_ms;
 	if (backups.has_caught_up && !op.has_hole)
 		violation("BACKUP-WHOLE", "the newest point is not whole, although the backup has caught up");
-	return chosen_ms;
+	/* An earlier point may be of a history that the operator has given up, and that the model no longer has. */
+	return careless.kind >= CARELESS_RESTORES_ALL ? -1 : chosen_ms;
 }
 
 /* Another whole point, for an operator who changes his mind. Without one, *plan stays. */
