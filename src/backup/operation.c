@@ -96,6 +96,15 @@ static bool choose_backup(struct backup_restore *r, const struct backup_host *ho
 	return !uuid_is_zero(&s->id) || choose_only_backup(s);
 }
 
+static bool check_time(struct backup_source *s, const struct backup_host *host)
+{
+	bool is_in_future;
+
+	if (!backup_is_in_future(s, host->cluster_ms(host->ctx), &is_in_future))
+		return false;
+	return !is_in_future || backup_fail(s, RESTORE_FUTURE_HINT, "that time is in the future");
+}
+
 /* ---- the record ---- */
 
 static bool save(struct backup_attempt *a, struct backup_source *s)
@@ -237,6 +246,9 @@ static bool plan_topic(struct backup_attempt *a, struct backup_restore *r)
 {
 	if (!choose_backup(r, a->host, true))
 		return false;
+	/* A step of the clocks must not stop an operation that has its point. */
+	if (a->op.point_sequence == 0 && !check_time(&r->source, a->host))
+		return false;
 	if (!restore_await_last_point(&r->source, r->topic))
 		return false;
 	return restore_plan_and_check(r);
@@ -299,6 +311,8 @@ static bool restore_whole_cluster(struct backup_attempt *a, struct backup_restor
 {
 	if (!choose_backup(r, a->host, false))
 		return false;
+	if (!a->op.has_changed && !check_time(&r->source, a->host))
+		return false;
 	/* A clone makes a backup of its own, which would leave a later attempt with a choice. */
 	a->op.source_id = r->source.id;
 	if (!save(a, &r->source))
@@ -360,9 +374,7 @@ static bool preview(struct backup_restore *r, const struct backup_host *host)
 {
 	struct backup_source *s = &r->source;
 
-	if (restore_is_in_future(s->at_ms, s->until_ms, host->cluster_ms(host->ctx)))
-		return backup_fail(s, RESTORE_FUTURE_HINT, RESTORE_FUTURE_ERROR);
-	if (!choose_backup(r, host, true))
+	if (!choose_backup(r, host, true) || !check_time(s, host))
 		return false;
 	if (r->topic && !restore_await_last_point(s, r->topic))
 		return false;

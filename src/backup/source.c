@@ -10,6 +10,7 @@
 #include "tier/claim.h"
 #include "wire/batch.h"
 
+#define FUTURE_MS 60000			/* clocks differ; time zones differ by more */
 #define PAGE 100
 #define PARTITIONS_MAX 1000000
 #define RENEWAL_MS_MAX 600000
@@ -254,6 +255,22 @@ bool backup_list_snapshots(struct backup_source *s)
 		(void)lane_fail(s, &lane);
 	backup_cursor_release(&lane.cursor);
 	return ok;
+}
+
+bool backup_is_in_future(struct backup_source *s, int64_t now_ms, bool *ret)
+{
+	int64_t asked_ms = s->at_ms > 0 ? s->at_ms : s->until_ms;
+
+	*ret = asked_ms > now_ms + FUTURE_MS;
+	if (!*ret)
+		return true;
+	if (!backup_list_snapshots(s))
+		return false;
+	/* A point that was made while the clocks were ahead could otherwise not be chosen by its time. */
+	for (uint32_t i = 0; i < s->snapshots.n; i++)
+		if (backup_name_time_ms(s->snapshots.v[i].name) + FUTURE_MS >= asked_ms)
+			*ret = false;
+	return true;
 }
 
 /*

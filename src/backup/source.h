@@ -117,6 +117,11 @@ void backup_sleep(const struct backup_source *s, int ms);
 bool backup_find_ids(struct backup_source *s, struct uuid *ret, uint32_t max, uint32_t *ret_n);
 /* Fills only `snapshots`. */
 bool backup_list_snapshots(struct backup_source *s);
+/*
+ * Whether the time that is asked for lies after now and after every point. A local time without its zone is read as
+ * UTC. East of UTC it lies ahead, and would mean the newest point. False: the store cannot be listed.
+ */
+bool backup_is_in_future(struct backup_source *s, int64_t now_ms, bool *ret);
 bool backup_has_point_before(const struct backup_source *s, int64_t time_ms);
 /* In `snapshots`: the index of the first point that has a topic of this name; snapshots.n if none has. */
 bool backup_find_first_point(struct backup_source *s, struct str topic, uint32_t *ret_index);

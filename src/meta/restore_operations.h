@@ -11,8 +11,6 @@
 #include "meta/backups.h"
 
 #define META_OPERATIONS_PATH "/cluster/restores"
-#define RESTORE_FUTURE_MS 60000		/* clocks differ; time zones differ by more */
-#define RESTORE_FUTURE_ERROR "that time is in the future"
 #define RESTORE_FUTURE_HINT "A time without a zone is UTC. Add your zone, as in 10:30+01:00, or give such as 15m."
 #define RESTORE_MANAGED_REFUSAL \
 	"A managed cluster restores only single topics of its own backup. For a whole backup, use " \
@@ -40,11 +38,6 @@ struct meta_operation {
 static inline bool restore_is_running(const struct restore_operation *op)
 {
 	return op->stage < STAGE_DONE;
-}
-
-static inline bool restore_is_in_future(int64_t at_ms, int64_t until_ms, int64_t now_ms)
-{
-	return at_ms > now_ms + RESTORE_FUTURE_MS || until_ms > now_ms + RESTORE_FUTURE_MS;
 }
 
 /* "running", "retrying", "done", "failed" or "cancelled". */

@@ -66,22 +66,18 @@ static bool find_own_backup(struct kc *cluster, const struct backup_restore *r, 
 	return r->topic || !uuid_is_zero(ret);
 }
 
-/* A local time without its zone is read as UTC. East of UTC it lies ahead, and would mean the newest point. */
 static bool check_time(struct backup_source *s)
 {
 	int64_t asked_ms = s->at_ms > 0 ? s->at_ms : s->until_ms, now_ms = backup_wall_ms();
 	char asked[BACKUP_TIME_BYTES], now[BACKUP_TIME_BYTES];
+	bool is_in_future;
 
-	if (asked_ms <= now_ms + RESTORE_FUTURE_MS)
-		return true;
-	backup_time(now_ms, now);
-	if (!backup_list_snapshots(s))
+	if (!backup_is_in_future(s, now_ms, &is_in_future))
 		return false;
-	for (uint32_t i = 0; i < s->snapshots.n; i++)	/* the brokers' clocks may have been ahead of this one */
-		if (backup_name_time_ms(s->snapshots.v[i].name) + RESTORE_FUTURE_MS >= asked_ms)
-			return true;
-	return backup_fail(s, RESTORE_FUTURE_HINT, "%s is in the future; it is %s now",
-			   backup_time(asked_ms, asked), now);
+	if (!is_in_future)
+		return true;
+	return backup_fail(s, RESTORE_FUTURE_HINT, "%s is in the future; it is %s now", backup_time(asked_ms, asked),
+			   backup_time(now_ms, now));
 }
 
 static bool run_restore(struct backup_session *session, struct backup_restore *r, bool is_dry_run)

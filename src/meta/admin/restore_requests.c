@@ -242,9 +242,6 @@ static int16_t check_request(struct control *x, const struct uuid *backup_id, co
 	/* The clusters of a control plane share a store, and must not reach each other's objects. */
 	if (is_foreign && meta_conf(x->m, "brokers", STR(META_CONFIGURATION)))
 		return refuse(ret_message, KAFKA_POLICY_VIOLATION, STR(RESTORE_MANAGED_REFUSAL));
-	if (restore_is_in_future(q->at_ms, q->until_ms, x->now_ms))
-		return refuse(ret_message, KAFKA_INVALID_REQUEST,
-			      STR("That time is in the future. " RESTORE_FUTURE_HINT));
 	if (q->time_option.len > OPTION_BYTES_MAX || q->at_ms < 0 || q->until_ms < 0 ||
 	    (q->at_ms > 0 && q->until_ms > 0) || (is_whole && (q->name.len > 0 || q->until_ms > 0)))
 		return refuse(ret_message, KAFKA_INVALID_REQUEST, STR("The options of the restore contradict."));
