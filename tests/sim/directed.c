@@ -50,7 +50,7 @@ struct rig {
 	struct proc *running;
 	bool used_before;		/* the slot, by another topic: at the next start */
 	bool journaling;		/* from the next start on */
-	uint32_t slot;
+	uint32_t slot;			/* also the index of its partition */
 	const char *broken;		/* what was shown to be wrong */
 };
 
@@ -271,7 +271,7 @@ static int16_t append_batch(struct rig *g, const struct testbatch *batch)
 	struct part_batch b = testbatch_make(batch, buf);
 	struct part_appended out;
 
-	must(part_append(enter(g, &g->worker), g->slot, &topic, 0, -1, &g->conf, &b, 1, 1000, &out) == OK);
+	must(part_append(enter(g, &g->worker), g->slot, &topic, (int32_t)g->slot, -1, &g->conf, &b, 1, 1000, &out) == OK);
 	leave(g);
 	return b.err ? b.kafka_error : b.duplicate ? -1 : 0;
 }
@@ -291,7 +291,7 @@ static struct part_view view(struct rig *g)
 {
 	struct part_view v;
 
-	must(part_view(enter(g, &g->worker), g->slot, &topic, 0, &v) == OK);
+	must(part_view(enter(g, &g->worker), g->slot, &topic, (int32_t)g->slot, &v) == OK);
 	leave(g);
 	return v;
 }
