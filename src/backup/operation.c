@@ -214,7 +214,13 @@ static bool check_former_topic(struct backup_attempt *a, struct backup_source *s
 {
 	struct job job;
 	struct backup_source *own = &job.restore.source;
+	struct describe_backup_response state;
 
+	if (!restore_describe(s, false, &state))
+		return false;
+	/* A new clone has no point yet, and the removal waits for its first one. */
+	if (state.point_ms <= 0)
+		return true;
 	init_kept_job(&job, a);
 	bool ok = choose_backup(&job.restore, a->host, true) && backup_load_snapshot(own, (struct tier_name){ 0, 0 });
 
