@@ -271,7 +271,8 @@ static int16_t append_batch(struct rig *g, const struct testbatch *batch)
 	struct part_batch b = testbatch_make(batch, buf);
 	struct part_appended out;
 
-	must(part_append(enter(g, &g->worker), g->slot, &topic, (int32_t)g->slot, -1, &g->conf, &b, 1, 1000, &out) == OK);
+	must(part_append(enter(g, &g->worker), g->slot, &topic, (int32_t)g->slot, -1, &g->conf, &b, 1, 1000, &out) ==
+	     OK);
 	leave(g);
 	return b.err ? b.kafka_error : b.duplicate ? -1 : 0;
 }
