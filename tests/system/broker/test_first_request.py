@@ -16,13 +16,17 @@ int fdatasync(int fd) { usleep(100000); return syscall(SYS_fdatasync, fd); }
 """
 
 
-def test_the_first_metadata_response_names_the_broker(monkeypatch, tmp_path):
+def cluster_with_slow_quorum(monkeypatch, tmp_path, brokers):
     library = preload(tmp_path, SLOW_SYNCS, "moldau-quorum")
     if not library:
         pytest.skip("no library can be preloaded")
     with monkeypatch.context() as patch:
         patch.setenv("LD_PRELOAD", library)
-        cluster = ReplicatedCluster(1)
+        return ReplicatedCluster(brokers)
+
+
+def test_the_first_metadata_response_names_the_broker(monkeypatch, tmp_path):
+    cluster = cluster_with_slow_quorum(monkeypatch, tmp_path, brokers=1)
     broker = cluster.brokers[1]
 
     def first_response():
@@ -40,12 +44,7 @@ def test_the_first_metadata_response_names_the_broker(monkeypatch, tmp_path):
 
 
 def test_a_replicated_topic_can_be_created_as_soon_as_a_new_cluster_lists_its_brokers(monkeypatch, tmp_path):
-    library = preload(tmp_path, SLOW_SYNCS, "moldau-quorum")
-    if not library:
-        pytest.skip("no library can be preloaded")
-    with monkeypatch.context() as patch:
-        patch.setenv("LD_PRELOAD", library)
-        cluster = ReplicatedCluster(2)
+    cluster = cluster_with_slow_quorum(monkeypatch, tmp_path, brokers=2)
 
     def create():
         with contextlib.suppress(ConnectionRefusedError), Connection(cluster.brokers[1].address, timeout=60) as kafka:
