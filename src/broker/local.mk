@@ -111,7 +111,7 @@ src_broker_libmirror_a_SOURCES = %D%/mirror/mirror.h %D%/mirror/process.c %D%/mi
 	%D%/mirror/promotion.c %D%/mirror/manager.c %D%/mirror/describe.c %D%/mirror/request.c \
 	%D%/mirror/request.h %D%/mirror/admin.c %D%/mirror/cutover.c %D%/mirror/check/check.c %D%/mirror/check/activity.c %D%/mirror/access.c \
 	%D%/mirror/check/inventory.c %D%/mirror/check/inventory.h %D%/mirror/check/settings.c \
-	%D%/mirror/check/broker_settings.c %D%/mirror/check/uncopied.c %D%/mirror/group_settings.c \
+	%D%/mirror/check/broker_settings.c %D%/mirror/check/uncopied.c %D%/mirror/group_settings.c %D%/own_request.h \
 	%D%/mirror/compare.c %D%/mirror/compare.h %D%/mirror/verify.c %D%/mirror/adoption.c %D%/mirror/rejoin.c
 sbin_PROGRAMS += moldau-broker
 moldau_broker_SOURCES = %D%/main.c

@@ -8,6 +8,7 @@
 #include "base/be.h"
 #include "broker/forward.h"
 #include "broker/mirror/copier.h"
+#include "broker/own_request.h"
 #include "wire/kafka_error.h"
 #include "wire/reflect.h"
 
@@ -90,18 +91,8 @@ void request_refuse(struct request *q, int16_t error, const char *format, ...)
 
 static bool decode_request(struct request *q, const uint8_t *p, size_t len)
 {
-	struct request_header header;
-	size_t used = 0;
-
-	if (wire_decode_some(&wire_request_header, 2, p, len, &q->arena, &header, &used) != OK)
-		return false;
-	q->api = kafka_api(header.request_api_key);
-	q->correlation = header.correlation_id;
-	if (!q->api || q->api->served_by != API_MIRROR || header.request_api_version != 0)
-		return false;
-	q->message = arena_alloc(&q->arena, q->api->request->size);
-	return q->message &&
-	       wire_decode_some(q->api->request, 0, p + used, len - used, &q->arena, q->message, NULL) == OK;
+	q->message = own_request_decode(p, len, API_MIRROR, &q->arena, &q->api, &q->correlation);
+	return q->message != NULL;
 }
 
 static void serve(struct request *q)

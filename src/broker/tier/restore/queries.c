@@ -3,6 +3,7 @@
 #include "broker/forward.h"
 #include "broker/tier/restore/restores.h"
 #include "broker/tier/restore/task.h"
+#include "broker/own_request.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/reflect.h"
@@ -76,18 +77,8 @@ static void run_query(struct restore_task *task)
 
 static bool decode_request(struct restore_query *q, const uint8_t *p, size_t len)
 {
-	struct request_header header;
-	size_t used = 0;
-
-	if (wire_decode_some(&wire_request_header, 2, p, len, &q->arena, &header, &used) != OK)
-		return false;
-	q->api = kafka_api(header.request_api_key);
-	q->correlation = header.correlation_id;
-	if (!q->api || q->api->served_by != API_TIER || header.request_api_version != 0)
-		return false;
-	q->request = arena_alloc(&q->arena, q->api->request->size);
-	if (!q->request ||
-	    wire_decode_some(q->api->request, 0, p + used, len - used, &q->arena, q->request, NULL) != OK)
+	q->request = own_request_decode(p, len, API_TIER, &q->arena, &q->api, &q->correlation);
+	if (!q->request)
 		return false;
 	/* A longer name would be cut, and so be another than the one whose permission was checked. */
 	struct str topic = reflect_str(reflect_of(q->api->request, 0, q->request), "topic");
