@@ -57,10 +57,10 @@ struct image_conf {			/* a topic's effective settings; names and units as Kafka'
 };
 
 struct image_features {
-	int16_t lowered[FEATURES_N];	/* see wire/kafka_feature.h */
+	int16_t lowered[FEATURES_N];	/* by an administrator or by the feature level: wire/kafka_feature.h */
 	uint8_t has_subscriptions;	/* to client metrics */
 	uint8_t level;			/* see image_level() */
-	uint8_t pad[4];
+	uint8_t pad[2];
 };
 
 struct image_limits {			/* of this broker, all workers together */

@@ -320,7 +320,7 @@ bool meta_has_broker_without_replication(const struct meta *m);
 bool meta_topic_internal(struct str name);
 /* "" is the cluster's default resource. NULL: not set there. */
 const char *meta_conf_get(const struct meta *m, const char *kind, struct str name, const char *key);
-/* The stored level of a feature, or FEATURE_NOT_LOWERED. */
+/* The level to which an administrator or the feature level has lowered a feature, or FEATURE_NOT_LOWERED. */
 int16_t meta_lowered_feature(const struct meta *m, enum feature feature);
 
 /* Values and paths of nodes. */

@@ -13,6 +13,7 @@ static const struct {
 	[FEATURE_GROUP] = { "group.version", 40, 1 },
 	[FEATURE_SHARE] = { "share.version", 41, 1 },
 	[FEATURE_ELR] = { "eligible.leader.replicas.version", 40, 1 },
+	[FEATURE_STREAMS] = { "streams.version", 42, 1 },
 };
 
 static int16_t metadata_level(int release)
@@ -41,7 +42,7 @@ int16_t feature_max_level(enum feature feature, int release)
 	if (feature == FEATURE_METADATA)
 		return metadata_level(release);
 	if (release < features[feature].since ||
-	    (feature == FEATURE_SHARE && kafka_api(KAFKA_SHARE_FETCH)->served_by == API_NONE))
+	    (feature == FEATURE_STREAMS && kafka_api(KAFKA_STREAMS_GROUP_HEARTBEAT)->served_by == API_NONE))
 		return 0;
 	return features[feature].level;
 }

@@ -10,7 +10,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum feature { FEATURE_METADATA, FEATURE_TRANSACTION, FEATURE_GROUP, FEATURE_SHARE, FEATURE_ELR, FEATURES_N };
+enum feature {
+	FEATURE_METADATA,
+	FEATURE_TRANSACTION,
+	FEATURE_GROUP,
+	FEATURE_SHARE,
+	FEATURE_ELR,
+	FEATURE_STREAMS,
+	FEATURES_N
+};
+
+#define FEATURE_SHARE_DEAD_LETTERS 2	/* the level of share.version that has them [KIP-1191] */
 
 #define FEATURE_NOT_LOWERED (-1)
 #define FEATURE_METADATA_MIN 7		/* 3.3-IV3 */

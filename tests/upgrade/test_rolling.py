@@ -149,7 +149,7 @@ def finalize(cluster):
     wait_for("all nodes are upgraded", lambda: status(cluster)["can_finalize"])
     assert "raised the feature level" in cluster.moldau("upgrade", "finalize").stdout
     for broker in cluster.brokers.values():
-        wait_for("the directory has the level", lambda b=broker: "moldau.feature.level=5" in
+        wait_for("the directory has the level", lambda b=broker: "moldau.feature.level=6" in
                  Path(b.log_dir, "meta.properties").read_text())
 
 
