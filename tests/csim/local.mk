@@ -17,7 +17,7 @@ tests_csim_run_SOURCES += %D%/liveness/trial.h %D%/liveness/trial.c %D%/liveness
 	%D%/liveness/overload.c %D%/liveness/burst.c %D%/liveness/replication.c
 # These sources of the daemons are compiled again, with their planted bugs; so are those of libpartm.a.
 tests_csim_run_SOURCES += $(src_broker_libfetcher_a_SOURCES) $(src_controller_libcontroller_a_SOURCES)
-tests_csim_run_SOURCES += src/broker/coordinator/share_fetch.c src/group/share_stored.c src/group/consumer.c
+tests_csim_run_SOURCES += src/broker/coordinator/share/share_fetch.c src/group/share_stored.c src/group/consumer.c
 tests_csim_run_SOURCES += src/broker/tier/steps/commit.c src/broker/tier/tail.c src/broker/tier/sweep.c \
 	src/broker/tier/steps/object.c src/broker/tier/owner/plan.c src/broker/tier/rebuild.c src/broker/tier/catalog_changes.c
 tests_csim_run_SOURCES += src/broker/agent/agent_restore.c src/broker/agent/time/plan.c

@@ -20,7 +20,7 @@
 
 #include "base/buf.h"
 #include "broker/coordinator/runtime.h"
-#include "broker/coordinator/share_leader.h"
+#include "broker/coordinator/share/share_leader.h"
 #include "broker/coordinator/txn_call.h"
 #include "broker/role.h"
 #include "group/shard.h"

@@ -4,11 +4,12 @@ src_broker_libgroups_a_SOURCES = %D%/groups.c %D%/groups.h %D%/groups_topic.c %D
 	%D%/group_coordinator.c %D%/api_group.c %D%/api_group.h %D%/api_offsets.c %D%/pattern.c %D%/pattern.h \
 	%D%/api_txn.c %D%/api_txn.h %D%/api_txn_admin.c %D%/api_txn_offsets.c %D%/txn_call.h %D%/txn_coordinator.c \
 	%D%/txn_barrier.c %D%/txn_completion.c %D%/txn_link.c %D%/txn_markers.c %D%/api_consumer.c \
-	%D%/api_share.c %D%/api_share_group.c %D%/share_cache.c %D%/share_fetch.c %D%/share_lag.c %D%/share_leader.h \
-	%D%/offset_forward.c %D%/share_sync.c %D%/re2_pattern.cc %D%/re2_pattern.h
+	%D%/offset_forward.c %D%/re2_pattern.cc %D%/re2_pattern.h
 src_broker_libgroups_a_SOURCES += %D%/health/api_health.c %D%/health/health.c %D%/health/health.h \
 	%D%/health/inquiry.c %D%/health/inquiry.h %D%/health/inquiry_ends.c %D%/health/inquiry_records.c \
 	%D%/health/inquiry_transactions.c
+src_broker_libgroups_a_SOURCES += %D%/share/api_share.c %D%/share/api_share_group.c %D%/share/share_cache.c \
+	%D%/share/share_fetch.c %D%/share/share_lag.c %D%/share/share_leader.h %D%/share/share_sync.c
 src_broker_libgroups_a_CPPFLAGS = $(AM_CPPFLAGS) $(PCRE2_CFLAGS) $(RE2_CFLAGS)
 GROUPS_LIBS = src/broker/libgroups.a src/txn/libtxn.a src/group/libgroup.a src/broker/libfetcher.a $(TIER_CLIENT_LIBS) \
 	$(CLIENT_LIBS) $(PCRE2_LIBS) $(RE2_LIBS)

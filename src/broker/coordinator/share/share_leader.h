@@ -17,8 +17,8 @@
  *
  * Callbacks only record what happened and queue work, which is done in a turn of its own.
  */
-#ifndef BROKER_COORDINATOR_SHARE_LEADER_H
-#define BROKER_COORDINATOR_SHARE_LEADER_H
+#ifndef BROKER_COORDINATOR_SHARE_SHARE_LEADER_H
+#define BROKER_COORDINATOR_SHARE_SHARE_LEADER_H
 
 #include "group/share_window.h"
 #include "group/smap.h"
