@@ -72,19 +72,19 @@ src_wire_libcodec_a_SOURCES = %D%/codec.c
 src_wire_libcodec_a_CPPFLAGS = $(AM_CPPFLAGS) $(CODEC_CFLAGS)
 # After libcodec.a in LDADD: $(CODEC_LIBS).
 
-# The table in docs/compatibility.md, between two marker lines.
+# The table in docs/internals/kafka-apis.md, between two marker lines.
 noinst_PROGRAMS += tools/build/api_table
 tools_build_api_table_SOURCES = tools/build/api_table.c
 tools_build_api_table_LDADD = src/wire/libwire.a $(BASE_LIBS)
-CLEANFILES += compatibility.md.new
-compatibility.md.new: tools/build/api_table$(EXEEXT) $(srcdir)/docs/compatibility.md
-	$(AM_V_GEN){ sed '/^<!-- make update-api-table/q' $(srcdir)/docs/compatibility.md && \
+CLEANFILES += kafka-apis.md.new
+kafka-apis.md.new: tools/build/api_table$(EXEEXT) $(srcdir)/docs/internals/kafka-apis.md
+	$(AM_V_GEN){ sed '/^<!-- make update-api-table/q' $(srcdir)/docs/internals/kafka-apis.md && \
 		tools/build/api_table$(EXEEXT) && \
-		sed -n '/^<!-- end of the generated part/,$$p' $(srcdir)/docs/compatibility.md; } >$@.tmp && mv $@.tmp $@
+		sed -n '/^<!-- end of the generated part/,$$p' $(srcdir)/docs/internals/kafka-apis.md; } >$@.tmp && mv $@.tmp $@
 .PHONY: update-api-table lint-api-table
-update-api-table: compatibility.md.new
-	cp compatibility.md.new $(srcdir)/docs/compatibility.md
-lint-api-table: compatibility.md.new
-	@diff -u $(srcdir)/docs/compatibility.md compatibility.md.new || \
-		{ echo "docs/compatibility.md is stale: run make update-api-table" >&2; exit 1; }
+update-api-table: kafka-apis.md.new
+	cp kafka-apis.md.new $(srcdir)/docs/internals/kafka-apis.md
+lint-api-table: kafka-apis.md.new
+	@diff -u $(srcdir)/docs/internals/kafka-apis.md kafka-apis.md.new || \
+		{ echo "docs/internals/kafka-apis.md is stale: run make update-api-table" >&2; exit 1; }
 lint: lint-api-table

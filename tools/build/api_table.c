@@ -1,4 +1,4 @@
-/* api_table.c - prints the part of docs/compatibility.md that follows from the API table (wire/kafka_api.h). */
+/* api_table.c - prints the part of docs/internals/kafka-apis.md that follows from wire/kafka_api.h. */
 #include <stdio.h>
 
 #include "wire/kafka_api.h"
