@@ -34,7 +34,7 @@ src_broker_libtierclient_a_SOURCES = %D%/tier_client/tier_client.c %D%/tier_clie
 	%D%/tier_client/tier_protocol.c %D%/tier_client/tier_protocol.h %D%/tier_client/tier_read.c \
 	%D%/tier_client/tier_read.h
 TIER_CLIENT_LIBS = src/broker/libtierclient.a
-EXTRA_DIST += proto/counters.def
+EXTRA_DIST += proto/counters.def proto/metrics.def proto/quorum_metrics.def
 # What every process of the broker starts with: the supervisor's policy and doing, the roles' host.
 noinst_LIBRARIES += src/broker/libhost.a
 src_broker_libhost_a_SOURCES = %D%/main_role.c %D%/supervisor/main_super.c %D%/supervisor/main_open.c \

@@ -4,14 +4,30 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "os/crypto/tls_os.h"
 
-static void metric(struct buf *b, const char *name, const char *type, uint64_t v)
+enum quorum_metric {
+#define METRIC(id, name, type, help) METRIC_##id,
+#include "proto/quorum_metrics.def"
+#undef METRIC
+};
+
+static const struct {
+	const char *name, *comments;
+} metrics[] = {
+#define METRIC(id, name, type, help) { name, "# HELP " name " " help "\n# TYPE " name " " type "\n" },
+#include "proto/quorum_metrics.def"
+#undef METRIC
+};
+
+static void metric(struct buf *b, enum quorum_metric id, uint64_t v)
 {
-	char line[256];
-	int n = snprintf(line, sizeof line, "# TYPE moldau_quorum_%s %s\nmoldau_quorum_%s %llu\n", name, type, name,
+	char line[512];
+	int n = snprintf(line, sizeof line, "%s%s %llu\n", metrics[id].comments, metrics[id].name,
 			 (unsigned long long)v);
 
+	must(n > 0 && (size_t)n < sizeof line);
 	buf_put(b, line, (size_t)n);
 }
 
@@ -29,10 +45,10 @@ static void members(const struct node *node, const struct node_stats *st, struct
 		if (st->leads && m->voter && st->last - m->match > lag)
 			lag = st->last - m->match;
 	}
-	metric(b, "has_leader", "gauge", r.leader_known);
-	metric(b, "voters", "gauge", voters);
-	metric(b, "voters_reached", "gauge", reached);
-	metric(b, "voter_lag_max_entries", "gauge", lag);
+	metric(b, METRIC_HAS_LEADER, r.leader_known);
+	metric(b, METRIC_VOTERS, voters);
+	metric(b, METRIC_VOTERS_REACHED, reached);
+	metric(b, METRIC_VOTER_LAG_MAX_ENTRIES, lag);
 }
 
 void main_metrics(struct node *node, struct serve *serve, const struct zk *front, struct tls_os *tls, struct buf *b)
@@ -40,42 +56,42 @@ void main_metrics(struct node *node, struct serve *serve, const struct zk *front
 	struct node_stats st;
 
 	node_stats(node, &st);
-	metric(b, "leader", "gauge", st.leads);
+	metric(b, METRIC_LEADER, st.leads);
 	members(node, &st, b);
-	metric(b, "clock_error_seconds", "gauge", (uint64_t)llabs(node_clock_error_ms(node)) / 1000);
-	metric(b, "term", "gauge", st.term);
-	metric(b, "commit_index", "gauge", st.commit);
-	metric(b, "applied_index", "gauge", st.applied);
-	metric(b, "zxid", "gauge", (uint64_t)coord_zxid(node_coord(node)));
-	metric(b, "nodes", "gauge", coord_nodes(node_coord(node)));
-	metric(b, "sessions", "gauge", coord_sessions(node_coord(node)));
-	metric(b, "connections", "gauge", serve_connections(serve));
-	metric(b, "log_segments", "gauge", st.log_segments);
-	metric(b, "proposals_total", "counter", st.proposals);
-	metric(b, "log_syncs_total", "counter", st.syncs);
-	metric(b, "snapshots_total", "counter", st.snapshots);
-	metric(b, "elections_won_total", "counter", st.elections);
-	metric(b, "forwarded_proposals_total", "counter", st.forwarded);
-	metric(b, "repeated_proposals_total", "counter", st.repeated);
-	metric(b, "read_barriers_total", "counter", st.reads);
-	metric(b, "images_sent_total", "counter", st.snapshots_sent);
-	metric(b, "images_received_total", "counter", st.snapshots_received);
-	metric(b, "dropped_peer_messages_total", "counter", st.dropped_messages);
-	metric(b, "torn_bytes_at_start", "gauge", st.torn_bytes);
+	metric(b, METRIC_CLOCK_ERROR_SECONDS, (uint64_t)llabs(node_clock_error_ms(node)) / 1000);
+	metric(b, METRIC_TERM, st.term);
+	metric(b, METRIC_COMMIT_INDEX, st.commit);
+	metric(b, METRIC_APPLIED_INDEX, st.applied);
+	metric(b, METRIC_ZXID, (uint64_t)coord_zxid(node_coord(node)));
+	metric(b, METRIC_NODES, coord_nodes(node_coord(node)));
+	metric(b, METRIC_SESSIONS, coord_sessions(node_coord(node)));
+	metric(b, METRIC_CONNECTIONS, serve_connections(serve));
+	metric(b, METRIC_LOG_SEGMENTS, st.log_segments);
+	metric(b, METRIC_PROPOSALS_TOTAL, st.proposals);
+	metric(b, METRIC_LOG_SYNCS_TOTAL, st.syncs);
+	metric(b, METRIC_SNAPSHOTS_TOTAL, st.snapshots);
+	metric(b, METRIC_ELECTIONS_WON_TOTAL, st.elections);
+	metric(b, METRIC_FORWARDED_PROPOSALS_TOTAL, st.forwarded);
+	metric(b, METRIC_REPEATED_PROPOSALS_TOTAL, st.repeated);
+	metric(b, METRIC_READ_BARRIERS_TOTAL, st.reads);
+	metric(b, METRIC_IMAGES_SENT_TOTAL, st.snapshots_sent);
+	metric(b, METRIC_IMAGES_RECEIVED_TOTAL, st.snapshots_received);
+	metric(b, METRIC_DROPPED_PEER_MESSAGES_TOTAL, st.dropped_messages);
+	metric(b, METRIC_TORN_BYTES_AT_START, st.torn_bytes);
 	if (tls)
-		metric(b, "certificate_expires_seconds", "gauge", (uint64_t)tls_os_expires(tls));
+		metric(b, METRIC_CERTIFICATE_EXPIRES_SECONDS, (uint64_t)tls_os_expires(tls));
 	if (front) {
 		struct zk_stats z;
 
 		zk_stats(front, &z);
-		metric(b, "zookeeper_connections", "gauge", z.connections);
-		metric(b, "zookeeper_outstanding_requests", "gauge", z.outstanding);
-		metric(b, "zookeeper_watches", "gauge", z.watches);
-		metric(b, "zookeeper_requests_total", "counter", z.received);
-		metric(b, "zookeeper_answers_total", "counter", z.sent);
-		metric(b, "zookeeper_rejected_connections_total", "counter", z.rejected);
-		metric(b, "zookeeper_failed_authentications_total", "counter", z.auth_failed);
-		metric(b, "zookeeper_throttled_requests_total", "counter", z.throttled);
+		metric(b, METRIC_ZOOKEEPER_CONNECTIONS, z.connections);
+		metric(b, METRIC_ZOOKEEPER_OUTSTANDING_REQUESTS, z.outstanding);
+		metric(b, METRIC_ZOOKEEPER_WATCHES, z.watches);
+		metric(b, METRIC_ZOOKEEPER_REQUESTS_TOTAL, z.received);
+		metric(b, METRIC_ZOOKEEPER_ANSWERS_TOTAL, z.sent);
+		metric(b, METRIC_ZOOKEEPER_REJECTED_CONNECTIONS_TOTAL, z.rejected);
+		metric(b, METRIC_ZOOKEEPER_FAILED_AUTHENTICATIONS_TOTAL, z.auth_failed);
+		metric(b, METRIC_ZOOKEEPER_THROTTLED_REQUESTS_TOTAL, z.throttled);
 	}
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "auth/encoding.h"
+#include "broker/agent/prometheus.h"
 #include "broker/backup_waits.h"
 #include "broker/security.h"
 #include "log/log.h"
@@ -126,15 +127,12 @@ static struct backup_age backup_age(const struct agent *a)
 void agent_render_backup_age(const struct agent *a, struct buf *page)
 {
 	int64_t ms = backup_age(a).ms;
-	char text[300];
-	int len = snprintf(text, sizeof text,
-			   "# HELP moldau_backup_age_seconds Since the newest complete restore point "
-			   "was last current\n# TYPE moldau_backup_age_seconds gauge\nmoldau_backup_age_seconds "
-			   "%.3f\n",
-			   (double)ms / 1000);
 
-	if (ms >= 0)
-		buf_put(page, text, (size_t)len);
+	if (ms < 0)
+		return;
+	prometheus_describe(page, METRIC_BACKUP_AGE);
+	prometheus_begin(page, metric_name(METRIC_BACKUP_AGE));
+	prometheus_end_seconds(page, (uint64_t)ms * 1000);
 }
 
 const char *agent_backup_obstacle(const struct agent *a)

@@ -17,19 +17,17 @@ enum series {
 	LAG, LAG_SECONDS, PARTITIONS, FAILED, WAITING, BYTES, LOST, CONFLICTS, FAILED_GROUPS, SURVEY_FAILING, SERIES_N,
 };
 
-static const struct {
-	const char *name, *type, *help;
-} families[SERIES_N] = {
-	{ "moldau_mirror_lag", "gauge", "Offsets that the source has and this broker's partitions lack, where known" },
-	{ "moldau_mirror_lag_seconds", "gauge", "How far the slowest of them is behind in time, where known" },
-	{ "moldau_mirror_partitions", "gauge", "Read-only partitions that this broker leads" },
-	{ "moldau_mirror_failed_partitions", "gauge", "Of those, the ones that cannot be copied" },
-	{ "moldau_mirror_waiting_partitions", "gauge", "Of those, the ones that wait for source, replicas or room" },
-	{ "moldau_mirror_bytes_total", "counter", "Bytes copied" },
-	{ "moldau_mirror_lost_offsets_total", "counter", "Offsets that the source deleted before they were copied" },
-	{ "moldau_mirror_conflicts", "gauge", "Selected topics that are not copied; one broker reports them" },
-	{ "moldau_mirror_failed_groups", "gauge", "Groups whose offsets cannot be copied; one broker reports them" },
-	{ "moldau_mirror_survey_failing", "gauge", "1 on one broker while it cannot list the source's contents" },
+static const enum metric families[SERIES_N] = {
+	METRIC_MIRROR_LAG,
+	METRIC_MIRROR_LAG_SECONDS,
+	METRIC_MIRROR_PARTITIONS,
+	METRIC_MIRROR_FAILED,
+	METRIC_MIRROR_WAITING,
+	METRIC_MIRROR_BYTES,
+	METRIC_MIRROR_LOST,
+	METRIC_MIRROR_CONFLICTS,
+	METRIC_MIRROR_FAILED_GROUPS,
+	METRIC_MIRROR_SURVEY_FAILING,
 };
 
 struct inquiry {
@@ -99,9 +97,9 @@ static void on_status(void *ctx, int err, const void *response)
 	struct inquiry inquiry = *(struct inquiry *)ctx;
 
 	for (enum series series = 0; series < SERIES_N && err == OK; series++) {
-		prometheus_family(inquiry.page, families[series].name, families[series].type, families[series].help);
+		prometheus_describe(inquiry.page, families[series]);
 		for (int32_t i = 0; i < status->mirrors_n; i++) {
-			prometheus_begin(inquiry.page, families[series].name);
+			prometheus_begin(inquiry.page, metric_name(families[series]));
 			prometheus_label(inquiry.page, "mirror", status->mirrors[i].name);
 			prometheus_end(inquiry.page, mirror_value(&status->mirrors[i], series));
 		}

@@ -7,6 +7,16 @@
 
 #include "base/text.h"
 
+static const struct {
+	const char *name, *type, *help;
+} metrics[] = {
+#define SUBJECT(heading)
+#define METRIC(id, name, type, labels, help) { name, type, help },
+#include "proto/metrics.def"
+#undef METRIC
+#undef SUBJECT
+};
+
 static void put(struct buf *page, const char *text)
 {
 	buf_put(page, text, strlen(text));
@@ -27,6 +37,28 @@ void prometheus_family(struct buf *page, const char *name, const char *type, con
 
 	for (size_t i = 0; i < sizeof pieces / sizeof pieces[0]; i++)
 		put(page, pieces[i]);
+}
+
+const char *metric_name(enum metric metric)
+{
+	return metrics[metric].name;
+}
+
+const char *metric_help(enum metric metric)
+{
+	return metrics[metric].help;
+}
+
+void prometheus_describe(struct buf *page, enum metric metric)
+{
+	prometheus_family(page, metrics[metric].name, metrics[metric].type, metrics[metric].help);
+}
+
+void prometheus_put(struct buf *page, enum metric metric, int64_t value)
+{
+	prometheus_describe(page, metric);
+	prometheus_begin(page, metrics[metric].name);
+	prometheus_end(page, value);
 }
 
 void prometheus_begin(struct buf *page, const char *name)

@@ -5,6 +5,22 @@
 #include "base/buf.h"
 #include "base/str.h"
 
+enum metric {
+#define SUBJECT(heading)
+#define METRIC(id, name, type, labels, help) METRIC_##id,
+#include "proto/metrics.def"
+#undef METRIC
+#undef SUBJECT
+};
+
+const char *metric_name(enum metric metric);
+const char *metric_help(enum metric metric);
+/* The HELP and TYPE lines, which stand before a metric's series. */
+void prometheus_describe(struct buf *page, enum metric metric);
+/* Those two lines and the value, for a metric without labels. */
+void prometheus_put(struct buf *page, enum metric metric, int64_t value);
+
+/* The HELP and TYPE lines of a row of counters.def or series.def. */
 void prometheus_family(struct buf *page, const char *name, const char *type, const char *help);
 void prometheus_begin(struct buf *page, const char *name);
 /* The value may hold any bytes. Those that are not UTF-8, which would make Prometheus refuse the page, become \xNN. */

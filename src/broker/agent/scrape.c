@@ -36,13 +36,6 @@ struct scrape {
 	void *ctx;
 };
 
-static void render_gauge(struct buf *page, const char *name, const char *help, int64_t value)
-{
-	prometheus_family(page, name, "gauge", help);
-	prometheus_begin(page, name);
-	prometheus_end(page, value);
-}
-
 static void begin_series(struct buf *page, const char *family, const char *suffix, const char *label, const char *value)
 {
 	char name[64];
@@ -80,7 +73,7 @@ static void render_histogram(struct role_env *env, enum latency_class class, con
 
 static void render_latencies(struct role_env *env, struct buf *page)
 {
-	static const char requests[] = "moldau_request_duration_seconds", stages[] = "moldau_produce_stage_seconds";
+	const char *requests = metric_name(METRIC_REQUEST_DURATION), *stages = metric_name(METRIC_PRODUCE_STAGES);
 	static const char *const names[LATENCY_STAGES_END] = {
 		"Produce",
 		"FetchConsumer",
@@ -98,11 +91,10 @@ static void render_latencies(struct role_env *env, struct buf *page)
 		"response",
 	};
 
-	prometheus_family(page, requests, "histogram",
-			  "Time from a request's arrival to its response, with waiting for replicas or records");
+	prometheus_describe(page, METRIC_REQUEST_DURATION);
 	for (int i = 0; i < LATENCY_REQUESTS_N; i++)
 		render_histogram(env, (enum latency_class)i, requests, "request", names[i], page);
-	prometheus_family(page, stages, "histogram", "Time that the stages of a Produce with acks=all take");
+	prometheus_describe(page, METRIC_PRODUCE_STAGES);
 	for (int i = LATENCY_REQUESTS_N; i < LATENCY_STAGES_END; i++)
 		render_histogram(env, (enum latency_class)i, stages, "stage", names[i], page);
 }
@@ -113,7 +105,7 @@ static void render_latencies(struct role_env *env, struct buf *page)
 		if (atomic_load_explicit(&(table).cells[cell].key, memory_order_acquire) == (key))
 
 /* These have names of their own, so that a sum over the brokers' totals counts nothing twice. */
-static void render_topic_traffic(struct scrape *scrape, enum traffic_kind kind, const char *name, const char *help)
+static void render_topic_traffic(struct scrape *scrape, enum traffic_kind kind, enum metric metric)
 {
 	struct traffic_table table = bell_traffic(scrape->scraper->env->bells);
 	struct buf *page = &scrape->page;
@@ -121,7 +113,7 @@ static void render_topic_traffic(struct scrape *scrape, enum traffic_kind kind, 
 
 	if (!scrape->by_topic)
 		return;
-	prometheus_family(page, name, "counter", help);
+	prometheus_describe(page, metric);
 	for (uint32_t i = 0; i < image_topics(scrape->image); i++) {
 		image_topic_at(scrape->image, i, &topic);
 		uint64_t key = traffic_key(&topic.id), sum = 0;
@@ -134,7 +126,7 @@ static void render_topic_traffic(struct scrape *scrape, enum traffic_kind kind, 
 		}
 		if (!seen)
 			continue;
-		prometheus_begin(page, name);
+		prometheus_begin(page, metric_name(metric));
 		prometheus_label(page, "topic", topic.name);
 		prometheus_end(page, (int64_t)sum);
 	}
@@ -172,11 +164,8 @@ static void render_volume(struct scrape *scrape)
 {
 	struct disk_space space = volume_space(scrape->scraper->env);
 
-	render_gauge(&scrape->page, "moldau_volume_size_bytes",
-		     "Size of the file system of log.dirs, or log.dirs.max.bytes if that leaves less room",
-		     (int64_t)space.total_bytes);
-	render_gauge(&scrape->page, "moldau_volume_used_bytes", "What is in use of that",
-		     (int64_t)(space.total_bytes - space.free_bytes));
+	prometheus_put(&scrape->page, METRIC_VOLUME_SIZE, (int64_t)space.total_bytes);
+	prometheus_put(&scrape->page, METRIC_VOLUME_USED, (int64_t)(space.total_bytes - space.free_bytes));
 }
 
 /* Of the partitions that this broker leads, so that a sum over the brokers counts each once. */
@@ -191,7 +180,7 @@ static void render_tiers(struct scrape *scrape)
 	struct part_view view;
 
 	if (scrape->by_partition)
-		prometheus_family(page, "moldau_log_tier_bytes", "gauge", "Bytes of a partition in the store");
+		prometheus_describe(page, METRIC_PARTITION_TIER_BYTES);
 	for (uint32_t i = 0; i < image_topics(scrape->image); i++) {
 		image_topic_at(scrape->image, i, &topic);
 		for (int32_t p = 0; topic.conf.tiered && image_part(scrape->image, &topic, p, &part); p++) {
@@ -207,18 +196,16 @@ static void render_tiers(struct scrape *scrape)
 			partitions++;
 			if (!scrape->by_partition)
 				continue;
-			prometheus_begin(page, "moldau_log_tier_bytes");
+			prometheus_begin(page, metric_name(METRIC_PARTITION_TIER_BYTES));
 			prometheus_label(page, "topic", topic.name);
 			prometheus_label_number(page, "partition", p);
 			prometheus_end(page, (int64_t)view.tier_bytes);
 		}
 	}
-	render_gauge(page, "moldau_tier_partitions", "Tiered partitions that this broker leads", partitions);
-	render_gauge(page, "moldau_tier_bytes", "Bytes that they have in the store", bytes);
-	render_gauge(page, "moldau_tier_upload_lag_seconds", "How long their oldest segment has waited for its upload",
-		     (now_ms - oldest_ms) / 1000);
-	render_gauge(page, "moldau_tier_partitions_without_store",
-		     "Tiered replicas here, if this broker has no store or not the one with their objects", cut_off);
+	prometheus_put(page, METRIC_TIER_PARTITIONS, partitions);
+	prometheus_put(page, METRIC_TIER_BYTES, bytes);
+	prometheus_put(page, METRIC_TIER_UPLOAD_LAG, (now_ms - oldest_ms) / 1000);
+	prometheus_put(page, METRIC_TIER_WITHOUT_STORE, cut_off);
 }
 
 static void render_cluster_state(struct role_env *env, const struct image *image, struct buf *page)
@@ -232,28 +219,21 @@ static void render_cluster_state(struct role_env *env, const struct image *image
 		image_broker_at(image, i, &broker);
 		fenced += broker.fenced;
 	}
-	render_gauge(page, "moldau_quorum_lease", "1 while the quorum is known to count this broker as alive", leased);
-	render_gauge(page, "kafka_controller_kafkacontroller_activecontrollercount",
-		     "1 on the broker that clients are told is the controller, while it reaches the quorum",
-		     leased && image_controller(image) == env->node_id);
-	render_gauge(page, "kafka_controller_kafkacontroller_activebrokercount",
-		     "Live brokers; every broker reports it", image_brokers(image) - fenced);
-	render_gauge(page, "kafka_controller_kafkacontroller_fencedbrokercount",
-		     "Brokers that are down; every broker reports it", fenced);
-	render_gauge(page, "kafka_controller_kafkacontroller_globaltopiccount", "Topics; every broker reports it",
-		     image_topics(image));
-	render_gauge(page, "kafka_controller_kafkacontroller_globalpartitioncount",
-		     "Partitions; every broker reports it", image_parts(image));
+	prometheus_put(page, METRIC_QUORUM_LEASE, leased);
+	prometheus_put(page, METRIC_ACTIVE_CONTROLLER, leased && image_controller(image) == env->node_id);
+	prometheus_put(page, METRIC_ACTIVE_BROKERS, image_brokers(image) - fenced);
+	prometheus_put(page, METRIC_FENCED_BROKERS, fenced);
+	prometheus_put(page, METRIC_TOPICS, image_topics(image));
+	prometheus_put(page, METRIC_PARTITIONS, image_parts(image));
 }
 
 static void render_clock(struct role_env *env, struct buf *page)
 {
 	struct cluster_time time = cluster_time(env);
 
-	render_gauge(page, "moldau_clock_error_seconds", "This host's distance from the cluster's time, if over 5 s",
-		     (time.host_error_ms < 0 ? -time.host_error_ms : time.host_error_ms) / 1000);
-	render_gauge(page, "moldau_expiry_lag_seconds", "How far expiry by age is behind the cluster's time",
-		     time.expiry_lag_ms / 1000);
+	prometheus_put(page, METRIC_CLOCK_ERROR,
+		       (time.host_error_ms < 0 ? -time.host_error_ms : time.host_error_ms) / 1000);
+	prometheus_put(page, METRIC_EXPIRY_LAG, time.expiry_lag_ms / 1000);
 }
 
 static void send_page(struct scrape *scrape)
@@ -402,9 +382,9 @@ void scrape_start(struct scraper *scraper, unsigned sets, const char *query,
 		return;
 	}
 	free_cells_of_deleted_topics(env, image);
-	render_topic_traffic(scrape, TRAFFIC_RECORDS_IN, "moldau_topic_messagesin_total", "Records appended");
-	render_topic_traffic(scrape, TRAFFIC_BYTES_IN, "moldau_topic_bytesin_total", "Bytes appended");
-	render_topic_traffic(scrape, TRAFFIC_BYTES_OUT, "moldau_topic_bytesout_total", "Bytes sent to consumers");
+	render_topic_traffic(scrape, TRAFFIC_RECORDS_IN, METRIC_TOPIC_RECORDS_IN);
+	render_topic_traffic(scrape, TRAFFIC_BYTES_IN, METRIC_TOPIC_BYTES_IN);
+	render_topic_traffic(scrape, TRAFFIC_BYTES_OUT, METRIC_TOPIC_BYTES_OUT);
 	render_volume(scrape);
 	render_tiers(scrape);
 	if (env->role)

@@ -13,7 +13,6 @@
 #define CLIENT_MAX_BYTES ((size_t)1 << 20)	/* of one client's series */
 #define TOTAL_MAX_BYTES ((size_t)32 << 20)
 #define KEPT_INTERVALS 3
-#define FAMILY "moldau_client_metric"
 
 struct pushed_metrics {
 	struct uuid instance;
@@ -178,7 +177,7 @@ static void render_point(void *ctx, const struct otlp_point *point)
 		else
 			text_i64(&attributes, point->attributes[i].number);
 	}
-	prometheus_begin(out, FAMILY);
+	prometheus_begin(out, metric_name(METRIC_CLIENT));
 	prometheus_label(out, "name", point->metric);
 	prometheus_label(out, "client_id", rendering->client->attributes[CLIENT_ID]);
 	prometheus_label(out, "client_instance_id", rendering->client->attributes[CLIENT_INSTANCE_ID]);
@@ -239,7 +238,7 @@ void telemetry_render(struct telemetry *telemetry, uint64_t now_us, struct buf *
 {
 	forget_clients(telemetry, now_us, NULL);
 	if (telemetry->clients_n > 0)
-		prometheus_family(page, FAMILY, "untyped", "The latest value that a client pushed to this broker");
+		prometheus_describe(page, METRIC_CLIENT);
 	for (uint32_t i = 0; i < telemetry->clients_n; i++)
 		buf_put(page, telemetry->clients[i].series, telemetry->clients[i].len);
 }

@@ -123,7 +123,7 @@ static void render_code(struct buf *page, const struct problem_list *list, struc
 
 	for (int32_t i = 0; i < list->n; i++)
 		n += str_eq(list->v[i].code, code);
-	prometheus_begin(page, "moldau_problems");
+	prometheus_begin(page, metric_name(METRIC_PROBLEMS));
 	prometheus_label(page, "code", code);
 	prometheus_label(page, "severity", severity);
 	prometheus_end(page, n);
@@ -139,8 +139,7 @@ static void render_when_ready(struct loop_timer *timer)
 		return;
 	}
 	list_problems(r.agent, r.inquiry, &list);
-	prometheus_family(r.page, "moldau_problems", "gauge",
-			  "Problems that moldau health lists; one broker reports those of the whole cluster");
+	prometheus_describe(r.page, METRIC_PROBLEMS);
 	for (const struct problem_type *type = problem_types; type < problem_types + PROBLEMS_N; type++)
 		render_code(r.page, &list, str_of(type->code), str_of(problem_severity_name(type->severity)));
 	problem_list_release(&list);

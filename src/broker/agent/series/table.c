@@ -98,16 +98,15 @@ static const char *describe_row(const struct series_row *row)
 		return "As in Amazon MSK and Strimzi";
 	switch (row->source) {
 	case SOURCE_REPLICAS:
-		return "Bytes in the segments of a replica";
+		return metric_help(METRIC_REPLICA_SIZE);
 	case SOURCE_LOG_BYTES:
-		return "Bytes in the segments of all replicas here";
+		return metric_help(METRIC_LOG_SIZE);
 	case SOURCE_POSITIONS:
-		return row->argument == LAG_COMMITTED ? "The committed offset" :
-							"High watermark less the committed offset";
+		return metric_help(row->argument == LAG_COMMITTED ? METRIC_GROUP_OFFSET : METRIC_GROUP_LAG);
 	case SOURCE_POSITION_SUMS:
-		return "Lag in all partitions of a topic";
+		return metric_help(METRIC_GROUP_LAG_SUM);
 	default:
-		return "0 if a coordinator or leader did not respond, so that some lag is missing from this page";
+		return metric_help(METRIC_GROUP_LAG_COMPLETE);
 	}
 }
 
