@@ -54,6 +54,16 @@ lint: all tests/sim/run$(EXEEXT) tests/qsim/run$(EXEEXT)
 	$(srcdir)/%D%/build/check-shape.sh $(srcdir)
 	CC="$(CC)" $(srcdir)/%D%/build/selftest.sh $(srcdir)
 .PHONY: lint
+
+# The manual's pages of settings and metrics, from proto/.
+dist_noinst_SCRIPTS += %D%/build/reference.py
+update-reference:
+	CC="$(CC)" $(srcdir)/%D%/build/reference.py
+lint-reference:
+	CC="$(CC)" $(srcdir)/%D%/build/reference.py --check
+lint: lint-reference
+.PHONY: update-reference lint-reference
+
 moldau_SOURCES += %D%/client_config.c %D%/client_config.h %D%/admin/admin_command.c %D%/admin/admin_command.h %D%/admin/acls.c \
 	%D%/admin/acls.h %D%/admin/quotas.c %D%/admin/configs.c
 moldau_SOURCES += %D%/users/users.c %D%/users/users.h %D%/users/create.c %D%/users/grants.c %D%/users/grants.h \
