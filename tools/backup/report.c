@@ -90,7 +90,7 @@ void restore_print_report(const struct restore_report *r, bool is_single, bool i
 	uuid_text(&r->backup_id, id);
 	printf("Backup %s: %s of %s", id, r->is_point ? "the point" : "its metadata is", backup_time(r->time_ms, time));
 	if (r->complete_ms >= 0)
-		printf(", with all records that are older than %s",
+		printf(". Records of the last %s may be missing",
 		       backup_duration(backup_wall_ms() - r->complete_ms, room));
 	puts(".");
 	print_topics(r, is_single);

@@ -330,7 +330,7 @@ static void print_contents(const json_t *contents)
 	printf("Backup %s: this is its state of %s", record_text(contents, "backup_id"),
 	       backup_time(record_int(contents, "time_ms"), time));
 	if (json_is_integer(record_get(contents, "complete_ms")))
-		printf(", and it has all records that are older than %s",
+		printf(". Records of the last %s may be missing",
 		       backup_duration(backup_wall_ms() - record_int(contents, "complete_ms"), room));
 	puts(".");
 	if (record_int(contents, "points") > 1)
