@@ -2,25 +2,32 @@
 
 The blocks of a page run one after the other in one shell, beside what ./quickstart starts. A comment on the line before
 a block changes that: "run by PATH" names another test that runs it, "not run: REASON" says why none can, and "runs
-until it is stopped" is for a server, which must print that it is ready."""
+until it is stopped" is for a server, which must print that it is ready. manual.py has the rules for the output
+that a page shows."""
 
 import os
 import re
 import subprocess
+import urllib.request
 from pathlib import Path
 
 from cluster import BUILD, wait_for
 from control_plane import ControlPlane
 from isolated import isolated
+from manual import BLOCK, PAGES, TOP, Example, examples, run_in_one_shell
+from procs import Pair
 
-TOP = Path(__file__).resolve().parents[3]
-PAGES = [TOP / "README.md", *sorted(TOP.glob("docs/*.md"))]
-BLOCK = re.compile(r"^(?:<!-- (.*) -->\n)?```(\w*)\n((?s:.*?))^```$", re.MULTILINE)
 SERVER = "runs until it is stopped"
+# A script is faster than a reader, so it lets a new topic's replicas get in sync before it asks for the health.
+WAIT_FOR_HEALTH = """moldau() {
+    [ "$1" != health ] || for _ in $(seq 300); do command moldau "$@" >/dev/null && break; sleep 0.2; done
+    command moldau "$@"
+}
+"""
 
 
 def shell_blocks(page, comment):
-    return [text for found, language, text in BLOCK.findall(page.read_text()) if language == "sh" and found == comment]
+    return [example.script for example in examples(page, comment)]
 
 
 def search_path():
@@ -39,18 +46,39 @@ def test_every_block_is_run_or_says_why_not():
                 assert comment in ("", SERVER) or comment.startswith("not run: "), (page.name, comment)
 
 
+def test_shown_output_must_match_apart_from_what_varies():
+    def missing(shown, output):
+        return Example(Path("page.md"), "heading", "", "true", shown).missing(output)
+    assert not missing("took 3 s on 2026-12-30T05:21:50.658Z\n...\nA  B", "x\nA B\ntook 12 ms on 2027-01-02T10:00:00Z")
+    assert not missing("broker 3 is ...", "broker 3 is down")
+    for line in "brokers 3 of 3 alive", "brokers 2 of 3", "brokers 3 ...":
+        assert missing(line, "brokers 2 of 3 alive") == [line]
+
+
 @isolated
-def test_the_commands_succeed():
-    path, scripts = search_path(), {page.name: "".join(shell_blocks(page, "")) for page in PAGES}
-    assert not [name for name, script in scripts.items() if "sudo" in script], "such a block must not run here"
+def test_the_commands_succeed_and_print_what_the_pages_show():
+    path, pages = search_path(), {page.name: examples(page, "") for page in PAGES}
+    assert not [example for blocks in pages.values() for example in blocks if "sudo" in example.script]
     with ControlPlane(dev=True) as plane:
         wait_for("the broker", lambda: plane.run(f"{BUILD}/moldau", "health").returncode == 0)
-        results = {name: plane.run("bash", "-eo", "pipefail", "-c", script, PATH=path, MOLDAU_PROFILES="profiles.json")
-                   for name, script in scripts.items() if script}
-        for name, result in results.items():
-            assert result.returncode == 0, f"{name}: {result.stderr}"
-        assert {"hello, world", "1001", '{"id":7,"price":"12.50","note":null}'} <= set(
-            results["getting-started.md"].stdout.splitlines())
+        environment = {**os.environ, **plane.env, "PATH": path, "MOLDAU_PROFILES": "profiles.json"}
+        for blocks in filter(None, pages.values()):
+            blocks[0].script = WAIT_FOR_HEALTH + blocks[0].script
+            run_in_one_shell(blocks, env=environment)
+
+
+def test_the_reference_has_every_metric_of_a_broker():
+    listed = set(re.findall(r"`(\w+)`", (TOP / "docs/metrics-reference.md").read_text()))
+    pair = Pair()
+    try:
+        pair.start()
+        pair.moldau("topics", "create", "t")
+        url = f"http://127.0.0.1:{pair.metrics_port}/metrics?names=msk&names=strimzi"
+        with urllib.request.urlopen(url, timeout=60) as response:
+            served = set(re.findall(r"^# TYPE (\S+)", response.read().decode(), re.MULTILINE))
+    finally:
+        pair.finish()
+    assert len(served) > 200 and served <= listed, served - listed
 
 
 @isolated

@@ -10,6 +10,7 @@ from pathlib import Path
 from cluster import BUILD, wait_for
 from control_plane import OFFLINE_AWS, ControlPlane, create_request, refusal
 from isolated import isolated
+from manual import examples
 from console.test_console_sessions import Page
 
 DENIED = (403, "AccessDeniedException", None)
@@ -90,8 +91,8 @@ def test_policies_name_resources_and_keys_expire():
 
 @isolated
 def test_the_manual_works_when_it_is_followed_literally():
-    page = (Path(__file__).parents[3] / "docs/managed-security.md").read_text()
-    commands = "".join(block.split("```")[0] for block in page.split("```sh\n")[1:])
+    blocks = examples("managed-security.md", "run by tests/system/control/test_control_keys.py")
+    commands = "".join(example.script for example in blocks)
     checks = """
         moldau acls list --command-config alice.properties
         moldau clusters describe secure --output json > described.json
@@ -104,6 +105,8 @@ def test_the_manual_works_when_it_is_followed_literally():
         r = subprocess.run(["bash", "-e", "-c", commands + checks], capture_output=True, text=True, timeout=500,
                            env={**OFFLINE_AWS, "PATH": "/usr/bin:/bin", "HOME": os.getcwd()}, check=False)
         assert r.returncode == 0, r.stderr
+        for example in blocks:
+            example.compare(r.stdout)
         for text in ("created orders", "User:alice", "hello\n", "assumed-role/billing/nightly",
                      "SECURITY: UPDATE_COMPLETE"):
             assert text in r.stdout

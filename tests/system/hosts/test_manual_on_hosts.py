@@ -1,45 +1,33 @@
-"""The shell blocks of hosts.md, security.md and maintenance.md, run as printed on machines with init scripts."""
+"""The examples of the pages on separate hosts, run as printed on machines with init scripts."""
 import os
 import re
 import subprocess
 from pathlib import Path
 
 from cluster import wait_for
-from hosts.machines import BUNDLE, TOP, Application, World, moldau, playbook, wait_healthy
+from hosts.machines import BUNDLE, Application, World, moldau, playbook, wait_healthy
 from isolated import isolated_with_users
+from manual import examples
 from tiered import s3_mock
 
-MARK = "<!-- run by tests/system/hosts/test_manual_on_hosts.py -->\n"
-PAGES = "hosts.md", "security.md", "maintenance.md"
-
-
-def without_numbers(line):
-    return re.sub(r"\d{4}-\d\d-\d\d|(?<=led by node )\d", "#", line).strip()
+LABEL = "run by tests/system/hosts/test_manual_on_hosts.py"
+PAGES = "hosts.md", "security.md", "maintenance.md", "lost-host.md", "restoring-a-cluster.md"
 
 
 class Manual:
-    """Each marked block, with the output that the page shows for it, under the heading that it stands below."""
+    """The examples with that label, by the heading that they stand below."""
 
     def __init__(self):
         self.blocks = {}
-        for page in PAGES:
-            for section in re.split(r"^#{2,3} ", (TOP / "docs" / page).read_text(), flags=re.MULTILINE)[1:]:
-                for text in section.split(MARK)[1:]:
-                    script = re.match(r"```sh\n(.*?)^```", text, re.DOTALL | re.MULTILINE)[1]
-                    shown = "".join(re.findall(r"^```text\n(.*?)^```", text, re.DOTALL | re.MULTILINE))
-                    self.blocks.setdefault(section.splitlines()[0], []).append((script, shown))
+        for example in (example for page in PAGES for example in examples(page, LABEL)):
+            self.blocks.setdefault(example.heading, []).append(example)
 
     def run(self, heading):
         """Runs the next block of that section, and returns what it prints."""
-        script, shown = self.blocks[heading].pop(0)
-        result = subprocess.run(["bash", "-eo", "pipefail", "-c", script], stdin=subprocess.DEVNULL, text=True,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300, check=False)
-        print(f"$ {script}{result.stdout}", flush=True)
-        assert result.returncode == 0, heading
-        printed = {without_numbers(line) for line in result.stdout.splitlines()}
-        missing = [line for line in shown.splitlines() if line != "..." and without_numbers(line) not in printed]
-        assert not missing, (heading, missing)
-        return result.stdout
+        return self.blocks[heading].pop(0).run()
+
+    def repeat_until_shown(self, heading, status):
+        return self.blocks[heading].pop(0).repeat_until_shown(status)
 
     def unused(self):
         return [heading for heading, blocks in self.blocks.items() if blocks]
@@ -103,13 +91,15 @@ def brokers_with_replicas(topic):
 def replace_host(world, manual, hosts):
     hosts[2].power_off()
     wait_for("health names the lost host", lambda: "broker_down" in moldau("health", check=False).stdout, 60)
+    manual.repeat_until_shown("1. Find out what is down", status=1)
     refused = hosts[0].run("moldau hosts restart", check=False)
     assert refused.returncode == 1 and "nothing was restarted" in refused.stderr, refused
     daemons = [host.daemons() for host in hosts[:2]]
     hosts[2] = world.add("10.0.0.5")
-    hosts[2].unpack_bundle()
-    manual.run("Replacing a host")
-    assert "restart" not in manual.run("Replacing a host")
+    manual.run("2. Install Moldau on an empty machine")
+    manual.run("3. Give it the lost host's place")
+    assert "restart" not in manual.run("4. Tell the other hosts")
+    manual.repeat_until_shown("5. Check the cluster", status=0)
     assert [host.daemons() for host in hosts[:2]] == daemons
     assert "10.0.0.5:9094" in moldau("quorum", "status").stdout
 
@@ -133,6 +123,10 @@ def lose_last_copy(manual):
         moldau("produce", "scratch", "-p", partition, stdin="x\n")
     manual.run("Replacing a disk")
     wait_for("health names the command", lambda: "accept-loss" in moldau("health", check=False).stdout, 60)
+    lost = re.search(r"scratch-\d", moldau("health", check=False).stdout)[0]
+    for example in manual.blocks["The last copy is lost"]:
+        example.shown = example.shown.replace("scratch-2", lost)  # replicas are placed at random
+    manual.repeat_until_shown("The last copy is lost", status=1)
     manual.run("The last copy is lost")
     wait_healthy()
 
@@ -150,7 +144,7 @@ def recover_from_disaster(world, manual, hosts, application):
     for number, host in enumerate(hosts, 1):
         host.unpack_bundle()
         host.install(f"shop/host-{number}.tar")
-    assert "ledger" in manual.run("After a disaster")
+    assert "ledger" in manual.run("A cluster on separate hosts")
     application.check_records()
 
 

@@ -202,7 +202,7 @@ def test_a_filling_disk_is_traced_to_its_topic(replicated):
     cluster.moldau("produce", "clicks", stdin=("x" * 99999 + "\n") * 590)
     health.wait_for_problem(cluster, "volume_filling")
     expect_manual(cluster, "moldau health")
-    expect_manual(cluster, "moldau topics list --sizes")
+    assert re.search(r"^clicks +1 +1 +\d+\.\d MiB$", cluster.moldau("topics", "list", "--sizes").stdout, re.MULTILINE)
 
 
 @isolated

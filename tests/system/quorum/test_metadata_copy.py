@@ -6,12 +6,13 @@ import subprocess
 from pathlib import Path
 
 from cluster import BUILD, wait_for
-from command.test_manual import TOP, shell_blocks
+from manual import examples
 from quorums import Load, Node, Quorum
 from storage.test_replication import numbered, send
 from storage.test_restore import SETTINGS, wait_for_records
 
-COPY, PUT_BACK = shell_blocks(TOP / "docs/maintenance.md", "run by tests/system/quorum/test_metadata_copy.py")
+EXAMPLES = examples("lost-quorum.md", "run by tests/system/quorum/test_metadata_copy.py")
+COPY, PUT_BACK = (example.script for example in EXAMPLES)
 
 
 def run(script, node, directory):
@@ -19,6 +20,7 @@ def run(script, node, directory):
     done = subprocess.run(["bash", "-e", "-c", script], cwd=directory, env=environment, capture_output=True, text=True,
                           timeout=120, check=False)
     assert done.returncode == 0, done.stderr
+    return done.stdout
 
 
 def test_a_cluster_goes_on_after_its_whole_quorum_is_lost(replicated, tmp_path):
@@ -28,7 +30,9 @@ def test_a_cluster_goes_on_after_its_whole_quorum_is_lost(replicated, tmp_path):
     cluster.moldau("users", "set", "alice", stdin="secret-password\n")
     records = numbered(0, 20)
     send(cluster, "t", records)
-    run(COPY, cluster.quorum.followers()[0], tmp_path)
+    printed = run(COPY, cluster.quorum.followers()[0], tmp_path)
+    EXAMPLES[0].record(printed)
+    EXAMPLES[0].compare(printed)
     assert (tmp_path / "quorum.copy").stat().st_mode & 0o777 == 0o600
     cluster.moldau("users", "set", "bob", stdin="secret-password\n")
     send(cluster, "t", records)

@@ -8,11 +8,11 @@ import time
 from pathlib import Path
 
 from cluster import BUILD, wait_for
-from command.test_manual import TOP, shell_blocks
 from control.test_control_operations import configure
 from control.test_control_store import control, restore
 from control_plane import ControlPlane, ManagedCluster, refusal
 from isolated import isolated
+from manual import examples
 from replicated import broker_count
 from tiered.s3_mock import KEY_ID, SECRET, S3Mock, without_key
 from tiered.test_storage_mode import RECORDS, TWO_BROKERS, fill_tiered_topic, write_properties
@@ -202,6 +202,12 @@ def test_a_backup_is_reached_only_with_the_right_to_its_cluster():
         assert read(launch(plane, "restore", "theirs", "--force", **as_key(member))) == "secret\nplans\n"
 
 
+def run_example(plane, page, heading):
+    (example,) = (example for example in examples(page, "run by tests/system/tiered/test_managed_backup.py")
+                  if example.heading == heading)
+    example.run(env={**os.environ, **plane.env, "PATH": f"{BUILD}:/usr/bin:/bin"})
+
+
 @isolated
 def test_the_runbook_for_a_managed_cluster_and_a_restore_that_is_interrupted():
     with ControlPlane() as plane:
@@ -214,9 +220,7 @@ def test_the_runbook_for_a_managed_cluster_and_a_restore_that_is_interrupted():
         old.kill_all()
         shutil.rmtree(f"{old.dir}/volumes")
         plane.start()
-        script, = shell_blocks(TOP / "docs/maintenance.md", "run by tests/system/tiered/test_managed_backup.py")
-        done = plane.run("bash", "-e", "-c", script, PATH=f"{BUILD}:/usr/bin:/bin")
-        assert done.returncode == 0, done.stderr
+        run_example(plane, "restoring-a-cluster.md", "If its volumes are lost")
         new = launch(plane, "describe", "shop")
         assert read(new, 4000, "t") == RECORDS and read(new) == "one\ntwo\n"
 
@@ -236,13 +240,11 @@ def test_the_runbook_for_a_managed_cluster_and_a_restore_that_is_interrupted():
 @isolated
 def test_the_commands_of_the_manual():
     with ControlPlane() as plane:
-        script, = shell_blocks(TOP / "docs/backup.md", "run by tests/system/tiered/test_managed_backup.py")
-        for line in script.splitlines():
-            done = plane.run("bash", "-c", line, PATH=f"{BUILD}:/usr/bin:/bin")
-            assert done.returncode == 0, done.stderr
-            if "clusters create" in line:
-                clusters(plane, "set-backup", "shop", "400ms")
-                fill(launch(plane, "describe", "shop"))
+        run_example(plane, "backup.md", "Managed clusters")
+        clusters(plane, "set-backup", "shop", "400ms")
+        fill(launch(plane, "describe", "shop"))
+        clusters(plane, "delete", "shop")
+        run_example(plane, "restoring-a-cluster.md", "If it was deleted")
         assert read(launch(plane, "describe", "shop")) == "one\ntwo\n"
 
 

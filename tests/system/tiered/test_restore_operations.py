@@ -1,12 +1,12 @@
-"""The cluster carries a restore out by itself (docs/restoring-a-topic.md)."""
+"""The cluster carries a restore out by itself (docs/restoring-a-topic.md, docs/restoring-a-cluster.md)."""
 
 import re
 import subprocess
 
 from cluster import BUILD, wait_for
-from command.test_manual import TOP, shell_blocks
 from confluent_kafka import Producer
 from logins import command_options, command_variables, librdkafka
+from manual import examples
 from tiered.test_backup import (
     FAST,
     as_json,
@@ -168,23 +168,20 @@ def test_a_restore_needs_the_permissions_for_what_it_does(tiered):
     assert "TOPIC_AUTHORIZATION_FAILED" in as_bob("--yes").stderr and read(cluster, "orders") == ALL
 
 
-def run_blocks(cluster, blocks, time, directory):
+def run_examples(cluster, blocks, time, directory):
     environment = {"PATH": f"{BUILD}:/usr/bin:/bin", **command_variables(cluster.bootstrap)}
     (directory / "broker.conf").write_text(f"rsm.config.storage.root={cluster.store}\n")
-    for script in blocks:
-        script = script.replace("--at 2h", f"--at {time}").replace("--keep-as", "--yes --keep-as")
-        script = script.replace("new-broker:9092", cluster.bootstrap)
-        done = subprocess.run(["bash", "-e", "-c", script], capture_output=True, text=True, timeout=120,
-                              cwd=directory, env=environment, check=False)
-        print(script, done.stderr, done.stdout, sep="")
-        assert done.returncode == 0, done.stderr
+    for example in blocks:
+        script = example.script.replace("--at 1h", f"--at {time}").replace("--keep-as", "--yes --keep-as")
+        example.script = script.replace("new-broker:9092", cluster.bootstrap)
+        example.run(cwd=directory, env=environment)
 
 
 def test_the_commands_of_the_manual(tiered, tmp_path):
     label = "run by tests/system/tiered/test_restore_operations.py"
     old, right, _ = with_bad_record(tiered)
     old.moldau("topics", "delete", "orders")
-    run_blocks(old, shell_blocks(TOP / "docs/restoring-a-topic.md", label), right, tmp_path)
+    run_examples(old, examples("restoring-a-topic.md", label), right, tmp_path)
     assert read(old, "orders") == read(old, "orders-then") == GOOD and read(old, "orders-bad") == ALL
     of_copy, of_all = (as_json(old, "backup", "points", *only)["points"] for only in (["--topic", "orders-then"], []))
     assert len(of_copy) < len(of_all)
@@ -193,8 +190,8 @@ def test_the_commands_of_the_manual(tiered, tmp_path):
     destroy(old)
     new = beside(tiered, old)
     new.store = old.store
-    restore, *others = shell_blocks(TOP / "docs/backup.md", label)
-    run_blocks(new, [restore], right, tmp_path)
+    restore, *others = examples("restoring-a-cluster.md", label)
+    run_examples(new, [restore], right, tmp_path)
     wait_backed_up(new)
-    run_blocks(new, others, right, tmp_path)
+    run_examples(new, [*examples("backup.md", label), *others], right, tmp_path)
     assert read(new, "orders") == read(new, "orders-before") == GOOD

@@ -1,6 +1,6 @@
 """Random requests of the members of random groups, to both brokers (run --groups N): what no case thinks of.
 
-What docs/kafka-differences.md says of sequences is left out: each group has an offset from the start, an id that did not join
+What docs/internals/kafka-diff.md says of sequences is left out: each group has an offset from the start, an id that did not join
 does not leave, and a member does not ask while its last request waits."""
 import random
 import select
