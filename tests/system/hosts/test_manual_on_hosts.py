@@ -133,8 +133,9 @@ def lose_last_copy(manual):
 
 def recover_from_disaster(world, manual, hosts, application):
     def is_backed_up():
-        verified = moldau("restore", "--config", "shop/store.conf", "--dry-run", "--output", "json", check=False)
-        return verified.returncode == 0 and "last-topic" in verified.stdout
+        verified = moldau("restore", "--config", "shop/store.conf", "--dry-run", check=False)
+        is_complete = "older than the point" not in verified.stdout
+        return verified.returncode == 0 and "last-topic" in verified.stdout and is_complete
     moldau("configs", "set", "--broker-defaults", "backup.interval.ms=1000")
     moldau("topics", "create", "last-topic")
     wait_for("a restore point after the last record", is_backed_up, 120)
