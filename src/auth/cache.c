@@ -2,7 +2,9 @@
 #include "auth/cache.h"
 
 #include "base/mem.h"
+#include "base/search.h"
 #include "base/strings.h"
+#include "base/vector.h"
 #include "wire/mp.h"
 
 struct auth_node {
@@ -29,17 +31,7 @@ bool auth_cache_covers(struct str path)
 
 static uint32_t find_position(const struct auth_cache *m, struct str path)
 {
-	uint32_t low = 0, high = m->n;
-
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (str_cmp(node_path(m->nodes[middle]), path) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return lower_bound(i, m->n, str_cmp(node_path(m->nodes[i]), path) < 0);
 }
 
 bool auth_cache_has(const struct auth_cache *m, struct str path)
@@ -84,10 +76,7 @@ int auth_cache_apply(struct auth_cache *m, struct auth_origin origin, struct byt
 	}
 	if (value.len < 0)
 		return OK;
-	if (m->n == m->cap) {
-		m->cap = m->cap ? m->cap * 2 : 16;
-		m->nodes = mem_resize(m->nodes, m->cap * sizeof(struct auth_node *));
-	}
+	vector_make_room(m->nodes, m->n, m->cap);
 	struct auth_node *node = mem_alloc(sizeof *node + (size_t)path.len + (size_t)value.len);
 
 	*node = (struct auth_node){ .created = origin.created, .version = origin.version, .path_len = path.len,

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
+
 static const char *base64_digits(enum base64_alphabet alphabet)
 {
 	return alphabet == BASE64_URL ? "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_" :
@@ -14,7 +16,7 @@ void base64_append(struct buf *b, enum base64_alphabet alphabet, struct bytes da
 	const char *digits = base64_digits(alphabet);
 
 	for (int32_t at = 0; at < data.len; at += 3) {
-		int32_t n = data.len - at < 3 ? data.len - at : 3;
+		int32_t n = min(data.len - at, 3);
 		uint32_t group = 0;
 
 		for (int32_t i = 0; i < 3; i++)

@@ -1,6 +1,7 @@
 /* quota.c - see quota.h. */
 #include "auth/quota.h"
 
+#include "base/minmax.h"
 #include "base/sip.h"
 
 #define PROBES 16
@@ -20,8 +21,8 @@ static uint64_t hash_entity(enum quota_key key, struct str first, struct str sec
 	const struct sip_key fixed = { (uint64_t)key, (uint64_t)(first.len < 0) << 1 | (second.len < 0) };
 	struct sip s = sip_begin(&fixed);
 
-	sip_more(&s, first.len > 0 ? first.p : "", first.len > 0 ? (size_t)first.len : 0);
-	sip_more(&s, second.len > 0 ? second.p : "", second.len > 0 ? (size_t)second.len : 0);
+	sip_more(&s, first.len > 0 ? first.p : "", (size_t)max(first.len, 0));
+	sip_more(&s, second.len > 0 ? second.p : "", (size_t)max(second.len, 0));
 	return sip_end(s);
 }
 

@@ -2,6 +2,7 @@
 #include "auth/records.h"
 
 #include "auth/iam/aws_signature.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "base/text.h"
 #include "wire/mp.h"
@@ -262,7 +263,7 @@ const uint8_t *signing_keys_find(const struct signing_keys *s, int64_t day, stru
 void auth_encode_blob(struct bytes blob, struct buf *value)
 {
 	begin_value(value, 1);
-	mp_put_bin(value, blob.len > 0 ? (const void *)blob.p : "", blob.len > 0 ? (uint32_t)blob.len : 0);
+	mp_put_bin(value, blob.len > 0 ? (const void *)blob.p : "", (uint32_t)max(blob.len, 0));
 }
 
 bool auth_decode_blob(struct bytes value, struct bytes *ret)

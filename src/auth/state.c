@@ -5,6 +5,7 @@
 
 #include "auth/reader_key.h"
 #include "base/mem.h"
+#include "base/search.h"
 #include "base/strings.h"
 #include "wire/mp.h"
 
@@ -55,24 +56,14 @@ static int compare_keys(const void *a, const void *b)
 	return order != 0 ? order : x->secret.len - y->secret.len;
 }
 
-static uint32_t lower_bound(const void *key, const void *v, uint32_t n, size_t size, compare_fn *compare)
+static uint32_t find_position(const void *key, const void *v, uint32_t n, size_t size, compare_fn *compare)
 {
-	uint32_t low = 0;
-
-	while (low < n) {
-		uint32_t middle = low + (n - low) / 2;
-
-		if (compare((const char *)v + middle * size, key) < 0)
-			low = middle + 1;
-		else
-			n = middle;
-	}
-	return low;
+	return lower_bound(i, n, compare((const char *)v + i * size, key) < 0);
 }
 
 static const void *find(const void *key, const void *v, uint32_t n, size_t size, compare_fn *compare)
 {
-	uint32_t at = lower_bound(key, v, n, size, compare);
+	uint32_t at = find_position(key, v, n, size, compare);
 
 	return at < n && compare((const char *)v + at * size, key) == 0 ? (const char *)v + at * size : NULL;
 }
@@ -99,7 +90,7 @@ bool auth_has_reader(const struct auth_state *s, struct str name)
 
 uint32_t auth_seek_acl(const struct auth_state *s, const struct acl *key)
 {
-	return lower_bound(key, s->acls, s->acls_n, sizeof *s->acls, auth_compare_acls);
+	return find_position(key, s->acls, s->acls_n, sizeof *s->acls, auth_compare_acls);
 }
 
 /* The capacity is the next power of two, so it need not be stored. */

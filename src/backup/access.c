@@ -7,6 +7,7 @@
 #include "auth/records.h"
 #include "backup/steps.h"
 #include "base/array.h"
+#include "base/vector.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
 
@@ -44,8 +45,7 @@ static void add_rule(struct rules *rules, const struct acl *acl, bool is_in_clus
 	rules->found++;
 	if (is_in_cluster && applies_to(acl->pattern, acl->name, rules->name))
 		return;
-	q->creations = mem_resize(q->creations, ((size_t)q->creations_n + 1) * sizeof *q->creations);
-	q->creations[q->creations_n++] = (struct create_acls_request_acl_creation){
+	const struct create_acls_request_acl_creation creation = {
 		.resource_type = ACL_TOPIC,
 		.resource_name = rules->name,
 		.resource_pattern_type = ACL_LITERAL,
@@ -54,6 +54,8 @@ static void add_rule(struct rules *rules, const struct acl *acl, bool is_in_clus
 		.operation = acl->operation,
 		.permission_type = acl->permission,
 	};
+
+	vector_append(q->creations, q->creations_n, creation);
 }
 
 static bool add_rules_of_cluster(struct backup_restore *r, struct rules *rules)

@@ -4,7 +4,9 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/minmax.h"
 #include "base/text.h"
+#include "base/vector.h"
 
 #define PAGE STORE_LIST_MAX
 #define RUN_BYTES_MAX ((size_t)INT32_MAX)
@@ -98,7 +100,7 @@ static void add_page(struct backup_cursor *c)
 	struct backup_listing *l = c->listing;
 	struct tier_key key;
 
-	l->v = mem_resize(l->v, ((size_t)l->n + c->op.list.ret_n + 1) * sizeof *l->v);
+	vector_resize(l->v, (size_t)l->n + c->op.list.ret_n + 1);
 	must(c->op.list.entries != NULL);
 	for (uint32_t i = 0; i < c->op.list.ret_n; i++) {
 		const struct store_entry *e = &c->op.list.entries[i];
@@ -243,7 +245,7 @@ static void on_manifest(struct backup_cursor *c)
 	}
 	if (c->manifest.start > c->start || c->name.random == 0 || c->index.start == c->index.end)
 		c->start = c->manifest.start;
-	c->end = c->manifest.end > c->end ? c->manifest.end : c->end;
+	c->end = max(c->end, c->manifest.end);
 	c->done(c, OK);
 }
 
@@ -467,7 +469,7 @@ static void get_run(struct backup_cursor *c)
 		fail(c, E_BAD);
 		return;
 	}
-	c->next = run->end < c->next ? run->end : c->next;
+	c->next = min(c->next, run->end);
 	if (!is_passed_over(c, run->max_timestamp))
 		get(c, STORE_GET, run->position, run->bytes, on_run);
 }

@@ -4,6 +4,7 @@
 
 #include "backup/steps.h"
 #include "base/array.h"
+#include "base/vector.h"
 
 void restore_add_difference(struct backup_restore *r, const char *kind, const char *format, ...)
 {
@@ -15,8 +16,7 @@ void restore_add_difference(struct backup_restore *r, const char *kind, const ch
 	va_end(arguments);
 	if (r->differences_n > 0 && strcmp(r->differences[r->differences_n - 1].text, difference.text) == 0)
 		return;
-	r->differences = mem_resize(r->differences, ((size_t)r->differences_n + 1) * sizeof difference);
-	r->differences[r->differences_n++] = difference;
+	vector_append(r->differences, r->differences_n, difference);
 }
 
 static bool is_excluded(const struct backup_topic *topic)

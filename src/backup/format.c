@@ -1,6 +1,8 @@
 /* format.c - see format.h. */
 #include "backup/format.h"
 
+#include "base/minmax.h"
+#include "base/search.h"
 #include "tier/envelope.h"
 #include "tier/footer.h"
 
@@ -64,7 +66,7 @@ static int decode(const struct tier_format *format, const struct wire_type *type
 {
 	struct mp_reader body;
 	uint32_t crc;
-	int err = tier_envelope_open(format, object.p, object.len > 0 ? (size_t)object.len : 0, &body, &crc);
+	int err = tier_envelope_open(format, object.p, (size_t)max(object.len, 0), &body, &crc);
 
 	return err ? err : wire_decode(type, 0, body.p, body.len, arena, ret) == OK ? OK : E_BAD;
 }
@@ -123,19 +125,11 @@ const struct backup_entries_entry *backup_find_entry(const struct backup_entries
 						     int32_t partition)
 {
 	const struct backup_entries_entry wanted = { .topic_id = *topic_id, .partition = partition };
-	int32_t low = 0;
+	int32_t at = lower_bound(i, entries->entries_n, backup_compare_entries(&entries->entries[i], &wanted) < 0);
 
-	for (int32_t high = entries->entries_n; low < high;) {
-		int32_t middle = low + (high - low) / 2;
-
-		if (backup_compare_entries(&entries->entries[middle], &wanted) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	if (low >= entries->entries_n || backup_compare_entries(&entries->entries[low], &wanted) != 0)
+	if (at >= entries->entries_n || backup_compare_entries(&entries->entries[at], &wanted) != 0)
 		return NULL;
-	return &entries->entries[low];
+	return &entries->entries[at];
 }
 
 struct tier_entry backup_piece_entry(const struct backup_index_piece *piece)

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "group/omap.h"
 #include "group/records.h"
 #include "wire/batch.h"
@@ -61,7 +63,7 @@ static void add_offset(struct reader *r, const struct backup_offset *offset)
 		if (o == r->committed)
 			keep_newest(o, true);
 		o->capacity = 2 * o->n + 1024;
-		o->v = mem_resize(o->v, o->capacity * sizeof *o->v);
+		vector_resize(o->v, o->capacity);
 	}
 	o->v[o->n++] = *offset;
 }
@@ -125,7 +127,7 @@ static void read_record(struct reader *r, const struct batch_record *record, int
 	}
 	key.topic = is_share ? STR("") : key.topic;
 	size_t group_bytes = (size_t)key.group.len + 1, topic_bytes = (size_t)key.topic.len + 1;
-	int32_t metadata_len = value.metadata.len > 0 ? value.metadata.len : 0;
+	int32_t metadata_len = max(value.metadata.len, 0);
 	char *group = mem_alloc(group_bytes + topic_bytes + (size_t)metadata_len);
 
 	memcpy(group, key.group.p, group_bytes - 1);

@@ -1,6 +1,7 @@
 /* result.c - sets the offsets, waits for the downloads, and compares both with the plan. See steps.h. */
 #include "backup/steps.h"
 #include "base/array.h"
+#include "base/minmax.h"
 
 #define ERROR_LASTS_MS 12000		/* longer than the pause after which a leader tries again */
 #define HINT_DOWNLOAD \
@@ -63,12 +64,12 @@ static bool follow_downloads(struct backup_restore *r, const struct describe_bac
 		if (!has_planned_ends(d, t))
 			return fail_with_other_records(&r->source, d->topic);
 		t->is_awaited = true;
-		t->offset_partitions = d->ends_n < t->stored.partitions ? d->ends_n : t->stored.partitions;
+		t->offset_partitions = min(d->ends_n, t->stored.partitions);
 		for (int32_t i = 0; i < t->offset_partitions; i++) {
 			struct source_partition *p = &t->partitions[i];
 
 			p->end = d->ends[i];
-			p->start = p->start < p->end ? p->start : p->end;
+			p->start = min(p->start, p->end);
 		}
 	}
 	(void)restore_fit_offsets(r);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "backup/steps.h"
+#include "base/minmax.h"
 
 #define HINT_TOPIC "Run it as before to finish it, or delete the topic to cancel it."
 #define HINT_CLUSTER "Run it as before to finish it. Another point needs another new cluster."
@@ -35,7 +36,7 @@ static bool follow(struct backup_restore *r, const struct earlier_run *earlier)
 	/* The port's next call may overwrite the response that has this text. */
 	char option[80];
 
-	(void)snprintf(option, sizeof option, "%.*s", earlier->time_option.len > 0 ? earlier->time_option.len : 0,
+	(void)snprintf(option, sizeof option, "%.*s", max(earlier->time_option.len, 0),
 		       earlier->time_option.p);
 	if (!backup_load_snapshot(s, (struct tier_name){ 0, 0 }))
 		return false;

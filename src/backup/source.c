@@ -6,6 +6,8 @@
 
 #include "backup/lane.h"
 #include "base/array.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "meta/tiers.h"
 #include "tier/claim.h"
 #include "wire/batch.h"
@@ -175,7 +177,7 @@ bool backup_read_claims(struct backup_source *s, struct tier_name *ret_newest)
 bool backup_watch_claims(struct backup_source *s, struct tier_name newest, int64_t since_ms)
 {
 	const struct tier_known_claims known = { .claim = newest };
-	int64_t renewal_ms = s->snapshot.renewal_ms < RENEWAL_MS_MAX ? s->snapshot.renewal_ms : RENEWAL_MS_MAX;
+	int64_t renewal_ms = min(s->snapshot.renewal_ms, RENEWAL_MS_MAX);
 
 	for (struct tier_name now;; backup_sleep(s, 500)) {
 		int64_t left_ms = since_ms + renewal_ms * 5 / 2 - s->port->now_ms(s->port->ctx);
@@ -451,7 +453,7 @@ void backup_note_fault(struct backup_source *s, const struct source_topic *topic
 		       const char *message)
 {
 	if (s->faults < BACKUP_FAULTS_KEPT) {
-		s->first_faults = mem_resize(s->first_faults, ((size_t)s->faults + 1) * sizeof *s->first_faults);
+		vector_resize(s->first_faults, (size_t)s->faults + 1);
 		struct backup_fault *fault = &s->first_faults[s->faults];
 
 		fault->topic = topic->stored.name;
@@ -467,7 +469,7 @@ static int64_t newest_timestamp(const struct tier_entry *v, uint32_t n, int64_t 
 	for (const struct tier_entry *e = v; e < array_end(v, n); e++) {
 		int64_t timestamp = e->max_timestamp >= 0 ? e->max_timestamp : e->uploaded_ms;
 
-		max = timestamp > max ? timestamp : max;
+		max = max(max, timestamp);
 	}
 	return max;
 }
@@ -567,11 +569,11 @@ static bool record_partition(struct backup_source *s, struct lane *lane)
 	}
 	if (is_open && s->keys)
 		backup_cursor_add_manifest_keys(c, s->keys);
-	p->least_end = c->index.least_end < p->end ? c->index.least_end : p->end;
+	p->least_end = min(c->index.least_end, p->end);
 	p->plain_end = t->is_in_point ? p->plain_end : p->end;
 	p->tier = is_open && t->is_tiered ? encode_tier(s, c) : (struct bytes){ NULL, 0 };
-	t->leader_epoch = c->index.leader_epoch > t->leader_epoch ? c->index.leader_epoch : t->leader_epoch;
-	t->newest_ms = c->index.time_ms > t->newest_ms ? c->index.time_ms : t->newest_ms;
+	t->leader_epoch = max(t->leader_epoch, c->index.leader_epoch);
+	t->newest_ms = max(t->newest_ms, c->index.time_ms);
 	t->tiered_bytes += tier_manifest_bytes(&c->manifest);
 	for (int32_t i = 0; i < c->index.pieces_n; i++)
 		t->bytes += (uint64_t)c->index.pieces[i].bytes;
@@ -635,7 +637,7 @@ static bool end_before_later_batch(void *ctx, struct source_topic *topic, const 
 		if (head.max_timestamp < run->min_timestamp || batch_last_offset(&head) < run->offset)
 			continue;
 		if (head.base_offset < partition->end)
-			partition->end = head.base_offset > partition->start ? head.base_offset : partition->start;
+			partition->end = max(head.base_offset, partition->start);
 		return false;
 	}
 	return true;

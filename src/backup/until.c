@@ -6,14 +6,16 @@
  */
 #include "backup/steps.h"
 
+#include "base/minmax.h"
+
 struct lack {				/* offsets that the point of that time has, and the plan has not */
 	int64_t oldest, newest;
 };
 
 static void add_lack(struct lack *lack, const struct backup_entries_entry *then, const struct source_partition *now)
 {
-	int64_t kept_start = now->start > then->start ? now->start : then->start;
-	int64_t kept_end = now->end < then->end ? now->end : then->end;
+	int64_t kept_start = max(now->start, then->start);
+	int64_t kept_end = min(now->end, then->end);
 
 	if (kept_start >= kept_end) {
 		lack->newest += then->end - then->start;

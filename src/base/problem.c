@@ -3,6 +3,8 @@
 
 #include <stdatomic.h>
 
+#include "base/minmax.h"
+
 #define READ_TRIES 1000			/* a writer that died in an entry never finishes it */
 
 _Static_assert(PROBLEMS_N <= PROBLEM_CODES_MAX, "a board has a cell for every code");
@@ -56,7 +58,7 @@ void problem_board_report(struct problem_board *board, const struct problem *pro
 		const struct problem_entry *entry = &board->slots[slot].entry;
 
 		if (entry->period.until_us <= now_us) {
-			vacant = slot < vacant ? slot : vacant;
+			vacant = min(vacant, slot);
 		} else if (is_about(entry, problem)) {
 			write_entry(board, slot, problem, (struct problem_period){ entry->period.since_ms, until_us });
 			return;

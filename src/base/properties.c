@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/text.h"
+#include "base/vector.h"
 
 #define REPLACEMENT_CHARACTER 0xfffd
 
@@ -257,8 +259,7 @@ static void add_entry(struct properties *list, const struct property *p)
 		list->n--;
 		memmove(earlier, earlier + 1, (size_t)(list->v + list->n - earlier) * sizeof *earlier);
 	}
-	list->v = mem_resize(list->v, (list->n + 1) * sizeof *list->v);
-	list->v[list->n++] = *p;
+	vector_append(list->v, list->n, *p);
 }
 
 /* False: the entry holds a NUL character. */
@@ -273,7 +274,7 @@ static bool parse_entry(const struct reader *r, struct properties *list)
 	p.value = unescape(r->logical.p + value_at, r->logical.len - value_at, list->keep_bytes, &value_len,
 			   &p.malformed);
 	p.literal = mem_strdup((const char *)r->literal.p + literal_at, r->literal.len - literal_at);
-	size_t line_at = literal_at < (size_t)r->first.len ? literal_at : (size_t)r->first.len;
+	size_t line_at = min(literal_at, (size_t)r->first.len);
 
 	p.literal_line = mem_strdup(r->first.p + line_at, (size_t)r->first.len - line_at);
 	if (strlen(p.name) != name_len || strlen(p.value) != value_len) {

@@ -1,6 +1,8 @@
 /* stalls.c - see stalls.h. */
 #include "base/stalls.h"
 
+#include "base/minmax.h"
+
 static bool is_late(const struct stalls *s, uint64_t now_ms)
 {
 	return s->due_ms != 0 && now_ms >= s->due_ms + STALL_MIN_MS;
@@ -8,7 +10,7 @@ static bool is_late(const struct stalls *s, uint64_t now_ms)
 
 static uint64_t length_after(uint64_t began_ms, uint64_t ended_ms, uint64_t from_ms)
 {
-	return ended_ms - (began_ms > from_ms ? began_ms : from_ms);
+	return ended_ms - max(began_ms, from_ms);
 }
 
 static uint64_t span_start(uint64_t now_ms, uint64_t span_ms)

@@ -1,6 +1,8 @@
 /* utf8.c - see utf8.h. */
 #include "base/utf8.h"
 
+#include "base/minmax.h"
+
 /* The length of the UTF-8 character at p, or 0 if there is none. */
 static int32_t measure_character(const uint8_t *p, int32_t left)
 {
@@ -22,7 +24,7 @@ static int32_t measure_character(const uint8_t *p, int32_t left)
 
 int32_t utf8_copy_valid(struct str text, int32_t max, char *ret)
 {
-	int32_t len = text.len < max ? text.len : max;
+	int32_t len = min(text.len, max);
 
 	for (int32_t at = 0; at < len;) {
 		int32_t n = measure_character((const uint8_t *)text.p + at, len - at);
@@ -30,5 +32,5 @@ int32_t utf8_copy_valid(struct str text, int32_t max, char *ret)
 		memcpy(ret + at, n > 0 ? text.p + at : "?", n > 0 ? (size_t)n : 1);
 		at += n > 0 ? n : 1;
 	}
-	return len > 0 ? len : 0;
+	return max(len, 0);
 }

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/vector.h"
 
 /* A working broker registers again within a few quorum commits. Clients of a frozen broker wait for the session
  * timeout plus this. */
@@ -53,7 +54,7 @@ static struct watched_broker *find_or_add_broker(struct freeze_detector *detecto
 	for (uint32_t i = 0; i < detector->n_brokers; i++)
 		if (detector->brokers[i].id == id)
 			return &detector->brokers[i];
-	detector->brokers = mem_resize(detector->brokers, (detector->n_brokers + 1) * sizeof *detector->brokers);
+	vector_resize(detector->brokers, detector->n_brokers + 1);
 	detector->brokers[detector->n_brokers] = (struct watched_broker){ .id = id, .deadline_us = NEVER };
 	return &detector->brokers[detector->n_brokers++];
 }

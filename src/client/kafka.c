@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "wire/kafka_api.h"
 
@@ -79,7 +80,7 @@ static void arm_timer(struct kafka_client *c)
 	uint64_t now = now_us(c), due = c->ended ? now : UINT64_MAX;
 
 	for (const struct pending *p = c->first; p; p = p->next)
-		due = p->deadline_us < due ? p->deadline_us : due;
+		due = min(due, p->deadline_us);
 	if (due != UINT64_MAX)
 		c->options.loop->calls->timer_set(c->options.loop, &c->timer, due > now ? due - now : 0);
 }
@@ -438,7 +439,7 @@ void kafka_client_extend_timeouts(struct kafka_client *c, uint32_t timeout_ms)
 	uint64_t deadline_us = now_us(c) + (uint64_t)timeout_ms * 1000;
 
 	for (struct pending *p = c->first; p; p = p->next)
-		p->deadline_us = p->deadline_us > deadline_us ? p->deadline_us : deadline_us;
+		p->deadline_us = max(p->deadline_us, deadline_us);
 }
 
 const char *kafka_client_address(const struct kafka_client *c)

@@ -9,6 +9,7 @@
 #include "client/kafka_cluster_in.h"
 
 #include "base/array.h"
+#include "base/minmax.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -190,7 +191,8 @@ static void start_lookup(struct running_call *r, int16_t key, int16_t version, c
 {
 	uint32_t timeout_ms = r->call.request.timeout_ms;
 	const struct kafka_request request = {
-		key, version, message, .timeout_ms = timeout_ms < LOOKUP_TIMEOUT_MS ? timeout_ms : LOOKUP_TIMEOUT_MS };
+		key, version, message, .timeout_ms = min(timeout_ms, LOOKUP_TIMEOUT_MS)
+	};
 
 	start_attempt(r, KAFKA_NO_NODE, &request, 0, on_done);
 }

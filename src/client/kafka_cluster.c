@@ -2,6 +2,7 @@
 #include "client/kafka_cluster_in.h"
 
 #include "base/conf.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -370,7 +371,7 @@ static void use_endpoint(struct kafka_attempt *attempt, struct kafka_endpoint *e
 		send_request(attempt);
 	else
 		kafka_client_send(endpoint->client, KAFKA_API_VERSIONS, 0, &request,
-				  remaining_ms(attempt) / (uint32_t)(shares > 1 ? shares : 1), on_versions, attempt);
+				  remaining_ms(attempt) / (uint32_t)max(shares, 1), on_versions, attempt);
 }
 
 void kafka_attempt_start(struct kafka_attempt *attempt)

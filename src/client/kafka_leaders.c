@@ -1,6 +1,9 @@
 /* kafka_leaders.c - the leaders of partitions, as Metadata last reported them. See kafka_cluster.h. */
 #include "client/kafka_cluster_in.h"
 
+#include "base/search.h"
+#include "base/vector.h"
+
 struct topic_leaders {
 	char *name;
 	int32_t name_len;
@@ -18,26 +21,15 @@ static int compare_name(const struct topic_leaders *topic, struct str name)
 /* *ret_at: where the topic is, or belongs. */
 static bool find_topic(const struct kafka_leaders *leaders, struct str name, size_t *ret_at)
 {
-	size_t low = 0;
+	size_t at = lower_bound(i, leaders->n, compare_name(&leaders->topics[i], name) < 0);
 
-	for (size_t high = leaders->n; low < high;) {
-		size_t middle = low + (high - low) / 2;
-
-		if (compare_name(&leaders->topics[middle], name) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	*ret_at = low;
-	return low < leaders->n && compare_name(&leaders->topics[low], name) == 0;
+	*ret_at = at;
+	return at < leaders->n && compare_name(&leaders->topics[at], name) == 0;
 }
 
 static void insert_topic(struct kafka_leaders *leaders, size_t at, struct str name)
 {
-	if (leaders->n == leaders->capacity) {
-		leaders->capacity = 2 * leaders->capacity + 4;
-		leaders->topics = mem_resize(leaders->topics, leaders->capacity * sizeof *leaders->topics);
-	}
+	vector_make_room(leaders->topics, leaders->n, leaders->capacity);
 	memmove(&leaders->topics[at + 1], &leaders->topics[at], (leaders->n++ - at) * sizeof *leaders->topics);
 	leaders->topics[at] = (struct topic_leaders){ mem_strdup(name.p, (size_t)name.len), name.len, NULL, 0 };
 }
@@ -52,7 +44,7 @@ static void remove_topic(struct kafka_leaders *leaders, size_t at)
 static void set_nodes(struct topic_leaders *topic, const struct metadata_response_metadata_response_topic *from)
 {
 	topic->partitions_n = from->partitions_n;
-	topic->nodes = mem_resize(topic->nodes, (size_t)from->partitions_n * sizeof *topic->nodes);
+	vector_resize(topic->nodes, from->partitions_n);
 	for (int32_t i = 0; i < from->partitions_n; i++)
 		topic->nodes[i] = KAFKA_NO_NODE;
 	for (int32_t i = 0; i < from->partitions_n; i++) {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "control/backups/backups.h"
 #include "control/catalog.h"
 #include "control/configuration.h"
@@ -85,7 +86,7 @@ static json_t *build_broker_settings(const struct node *node, int workers_max)
 	json_object_set_new(settings, "metrics.listeners", build_metrics_listeners(node));
 	json_object_set_new(settings, "quorum.bootstrap",
 			    cluster_connect_string(node->cluster, NODE_QUORUM, PORT_QUORUM));
-	json_object_set_new(settings, "workers", json_sprintf("%d", workers < workers_max ? workers : workers_max));
+	json_object_set_new(settings, "workers", json_sprintf("%d", min(workers, workers_max)));
 	add_memory_settings(spec_get_instance_type(spec), settings);
 	/* MSK's defaults. */
 	json_object_set_new(settings, "auto.create.topics.enable", json_string("false"));

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "control/store/record.h"
 #include "meta/admin/admin.h"
 #include "wire/kafka_error.h"
@@ -78,7 +79,7 @@ static struct topic_verdict make_verdict(int16_t code, struct str message)
 	struct topic_verdict verdict = { .code = code };
 
 	snprintf(verdict.message, sizeof verdict.message, "%s: %.*s", kafka_error_name(code),
-		 message.len > 0 ? (int)message.len : 0, message.len > 0 ? message.p : "");
+		 (int)max(message.len, 0), message.len > 0 ? message.p : "");
 	return verdict;
 }
 

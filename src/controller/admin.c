@@ -1,6 +1,7 @@
 /* admin.c - see admin.h. Error codes are those of Kafka's ReplicationControlManager. */
 #include "controller/admin.h"
 
+#include "base/minmax.h"
 #include "controller/handover.h"
 #include "controller/partition.h"
 #include "controller/restore.h"
@@ -25,14 +26,14 @@ struct named {
 
 static void *new_array(struct control *x, int32_t n, size_t size)
 {
-	return control_alloc(x, n > 0 ? (size_t)n : 0, size);
+	return control_alloc(x, (size_t)max(n, 0), size);
 }
 
 static struct named track_names(struct control *x, const struct str *names, int32_t n)
 {
 	struct named named = { .x = x, .partitions = (bool **)new_array(x, n, sizeof(bool *)) };
 
-	named.first = control_set(x, names, n > 0 ? n : 0, &named.topics);
+	named.first = control_set(x, names, max(n, 0), &named.topics);
 	return named;
 }
 

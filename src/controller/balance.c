@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "controller/balance_in.h"
 
@@ -65,7 +66,7 @@ static double least_total(const struct balance *b, enum balance_measure measure)
 	for (const struct balance_host *host = b->hosts; host < b->hosts + b->hosts_n; host++)
 		if (host->total_bytes > 0 && (smallest == 0 || host->total_bytes < smallest))
 			smallest = host->total_bytes;
-	return smallest * VOLUME_PART_MIN > BYTES_MIN ? smallest * VOLUME_PART_MIN : BYTES_MIN;
+	return max(smallest * VOLUME_PART_MIN, BYTES_MIN);
 }
 
 /* The mean of the brokers that are left when each replica of more than `limit` has one to itself. */
@@ -119,7 +120,7 @@ static void add_partition(struct balance *b, uint32_t index)
 	for (enum balance_measure m = 0; m < BALANCE_MEASURES; m++) {
 		double weight = b->share[m] > 0 ? (double)amount_of(b, p, m) / b->share[m] : 0;
 
-		item.weight[m] = weight < 1 ? (float)weight : 1;
+		item.weight[m] = (float)min(weight, 1);
 		for (int32_t i = 0; i < carriers_of(p, m) && (has_leader || m == BALANCE_BYTES); i++) {
 			b->hosts[item.hosts[i]].load[m] += item.weight[m];
 			b->loads[item.hosts[i]].before[m] += amount_of(b, p, m);

@@ -7,6 +7,7 @@
  */
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "controller/balance_in.h"
 
 #define STEP_WORK 200000
@@ -151,11 +152,6 @@ static double margin_of(const struct balance_item *item, enum balance_measure m)
 	return item->weight[m] * (item->weight[m] < 1 ? MARGIN : HOT_MARGIN);
 }
 
-static double higher(double a, double b)
-{
-	return a > b ? a : b;
-}
-
 static double cost_of(const struct balance *b, const struct step *s)
 {
 	return is_copy(s) ? (double)b->survey->partitions[s->item->partition].mean_bytes : 0;
@@ -173,7 +169,7 @@ static bool step_pays(const struct balance *b, const struct step *s)
 	enum balance_measure m = s->measure;
 	double from = b->hosts[s->relieved].load[m], to = b->hosts[s->to].load[m], w = s->item->weight[m];
 
-	return pays(b, m, from - higher(from - w, to + w), cost_of(b, s));
+	return pays(b, m, from - max(from - w, to + w), cost_of(b, s));
 }
 
 /* Whether the host is above the aim, and this partition matters for that. */
@@ -330,7 +326,7 @@ static bool pair_pays(const struct balance *b, const struct pair *pair)
 	const struct step *first = &pair->first, *second = &pair->second;
 	enum balance_measure m = first->measure;
 	double source = b->hosts[first->relieved].load[m], w = second->item->weight[m];
-	double highest = higher(source, higher(b->hosts[first->to].load[m] - w, b->hosts[second->to].load[m] + w));
+	double highest = max(source, max(b->hosts[first->to].load[m] - w, b->hosts[second->to].load[m] + w));
 
 	return pays(b, m, source + first->item->weight[m] - highest, cost_of(b, first) + cost_of(b, second));
 }
@@ -357,7 +353,7 @@ static void complete_pair(struct balance *b, const struct step *first, struct pa
 {
 	enum balance_measure m = first->measure;
 	const struct balance_heaviest *list = &b->heaviest[first->to];
-	double ceiling = b->hosts[first->relieved].load[m] - higher(margin_of(first->item, m), BALANCE_GAIN_MIN);
+	double ceiling = b->hosts[first->relieved].load[m] - max(margin_of(first->item, m), BALANCE_GAIN_MIN);
 	struct pair pair = { .first = *first, .gain = gain_of(b, first) };
 
 	if (b->hosts[first->relieved].load[m] - first->item->weight[m] > ceiling)

@@ -2,6 +2,7 @@
 #include "controller/load_meter.h"
 
 #include "base/assert.h"
+#include "base/minmax.h"
 
 struct rates {
 	float in, out;
@@ -152,11 +153,11 @@ unsigned load_meter_skewed(const struct load_meter *meter, uint32_t windows)
 
 static uint64_t median(float a, float b, float c)
 {
-	float low = a < b ? a : b, high = a < b ? b : a;
+	float low = min(a, b), high = max(a, b);
 
 	if (c < low)
 		return (uint64_t)low;
-	return (uint64_t)(c < high ? c : high);
+	return (uint64_t)min(c, high);
 }
 
 void load_meter_use_medians(struct load_meter *meter)

@@ -6,6 +6,9 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/be.h"
+#include "base/minmax.h"
+#include "base/search.h"
+#include "base/vector.h"
 
 #define TOLERANCE 0.08			/* of a broker's mean load */
 #define TOTAL_FACTOR 1.25
@@ -53,17 +56,9 @@ static int compare_weights(const void *left, const void *right)
 
 static struct load_entry *find_entry(const struct load_day *day, uint64_t key)
 {
-	uint32_t low = 0, high = day->entries_n;
+	uint32_t at = lower_bound(i, day->entries_n, day->entries[i].key < key);
 
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (day->entries[middle].key < key)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low < day->entries_n && day->entries[low].key == key ? &day->entries[low] : NULL;
+	return at < day->entries_n && day->entries[at].key == key ? &day->entries[at] : NULL;
 }
 
 static const float *find_means(const struct load_day *day, uint64_t key)
@@ -108,7 +103,7 @@ static void condense_day(struct load_day *day)
 		day->others[v] = (float)(sum / (day->entries_n - LOAD_DAY_ENTRIES_MAX));
 	}
 	day->entries_n = LOAD_DAY_ENTRIES_MAX;
-	day->entries = mem_resize(day->entries, day->entries_n * sizeof *day->entries);
+	vector_resize(day->entries, day->entries_n);
 	qsort(day->entries, day->entries_n, sizeof *day->entries, compare_keys);
 }
 
@@ -120,7 +115,7 @@ static void add_missing_entries(struct load_day *day, const struct survey *s)
 		if (find_entry(day, key_of(p)))
 			continue;
 		if (n == day->entries_n)
-			day->entries = mem_resize(day->entries, ((size_t)n + s->partitions_n) * sizeof *day->entries);
+			vector_resize(day->entries, (size_t)n + s->partitions_n);
 		day->entries[n] = (struct load_entry){ .key = key_of(p) };
 		memcpy(day->entries[n++].mean, day->others, sizeof day->others);
 	}
@@ -158,7 +153,7 @@ static void add_to_day(struct load_day *day, const struct survey *s, uint64_t ms
 static void encode_values(const float *values, struct buf *out)
 {
 	for (enum load_value v = 0; v < LOAD_VALUES; v++) {
-		float value = values[v] < VALUE_MAX ? values[v] : VALUE_MAX;
+		float value = min(values[v], VALUE_MAX);
 		uint32_t bits;
 
 		memcpy(&bits, &value, sizeof bits);
@@ -367,7 +362,7 @@ unsigned load_week_add(struct load_week *week, const struct survey *s, int64_t n
 		week->origin_ms = from_ms - passed_ms;
 	while (from_ms < now_ms) {
 		int64_t number = (from_ms - week->origin_ms) / day_ms, end_ms = week->origin_ms + (number + 1) * day_ms;
-		int64_t to_ms = end_ms < now_ms ? end_ms : now_ms;
+		int64_t to_ms = min(end_ms, now_ms);
 
 		if (number != week->today.number)
 			changed |= begin_day(week, s, number);
@@ -401,7 +396,7 @@ bool load_week_is_renewed(const struct load_week *week)
 /* A bit for each of `days`. */
 static unsigned select_days(const struct load_week *week)
 {
-	int64_t latest = find_latest_day(week), first = week->first_day < latest ? week->first_day : latest;
+	int64_t latest = find_latest_day(week), first = min(week->first_day, latest);
 	unsigned selected = 0;
 
 	for (int i = 0; i < LOAD_WEEK_DAYS && week->today.number - latest <= 2; i++)

@@ -2,6 +2,7 @@
 #include "controller/partition.h"
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "meta/level.h"
 
@@ -61,7 +62,7 @@ static void retire_candidates(struct meta_part *p)
 
 static void set_durable_copies(struct meta_part *p, int32_t copies)
 {
-	p->durable_copies = copies > 0 ? copies : 0;
+	p->durable_copies = max(copies, 0);
 	if (p->durable_copies == 0)
 		p->former.n = 0;
 }
@@ -497,7 +498,7 @@ static void keep_replicas(struct meta_part *p, const struct meta_ids *kept)
 	struct meta_ids isr = intersect_ids(kept, &p->isr);
 
 	set_replicas(p, kept);
-	p->min_isr = p->min_isr < kept->n ? p->min_isr : kept->n;
+	p->min_isr = min(p->min_isr, kept->n);
 	p->synced &= kept->n > 1;
 	partition_set_isr(p, &isr);
 	p->elr = intersect_ids(&p->elr, kept);
@@ -555,7 +556,7 @@ int32_t partition_wanted_min_isr(const struct meta_part *p, int32_t configured)
 
 	if (target.n < replicas && intersect_ids(&target, &p->isr).n == target.n)
 		replicas = target.n;
-	return configured < replicas ? configured : replicas;
+	return min(configured, replicas);
 }
 
 /* ISR-6: where syncs count, a target of fewer than min_isr replicas waits until the leader has lowered min_isr. */

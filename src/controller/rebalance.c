@@ -11,7 +11,9 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/text.h"
+#include "base/vector.h"
 #include "controller/load_meter.h"
 #include "controller/planner.h"
 #include "wire/kafka_api.h"
@@ -265,8 +267,7 @@ static bool collect_stuck_moves(struct rebalance *r, const struct list_partition
 				return false;
 			}
 			text_str(&topic, m->topics[i].name);
-			r->stuck = mem_resize(r->stuck, (r->stuck_n + 1) * sizeof *r->stuck);
-			r->stuck[r->stuck_n++] = move;
+			vector_append(r->stuck, r->stuck_n, move);
 		}
 	return r->stuck_n > 0;
 }
@@ -535,7 +536,7 @@ static void take_poll(struct rebalance *r, const struct list_partition_reassignm
 			bytes -= move ? move->bytes : 0;
 		}
 	r->progress.moves_done = r->submitted - under_way;
-	r->progress.bytes_done = bytes > r->progress.bytes_done ? bytes : r->progress.bytes_done;
+	r->progress.bytes_done = max(r->progress.bytes_done, bytes);
 	if (r->progress.moves_done == r->progress.moves_n) {
 		r->step = ELECT;
 	} else if (r->submitted < r->progress.moves_n && under_way <= wave_moves(r) / 2) {
@@ -559,7 +560,7 @@ static void take_copied_bytes(struct rebalance *r, const struct describe_log_dir
 			uint64_t bytes = (uint64_t)t->partitions[k].partition_size;
 
 			if (move && !meta_ids_has(&move->partition->replicas, broker))
-				r->measured_bytes += bytes < move->partition->bytes ? bytes : move->partition->bytes;
+				r->measured_bytes += min(bytes, move->partition->bytes);
 		}
 	}
 }

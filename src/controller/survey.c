@@ -2,7 +2,9 @@
 #include "controller/survey.h"
 
 #include "base/assert.h"
+#include "base/search.h"
 #include "base/text.h"
+#include "base/vector.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -58,48 +60,35 @@ static struct str copy_string(struct survey *s, struct str from)
 
 struct survey_broker *survey_find_broker(const struct survey *s, int32_t id)
 {
-	for (uint32_t low = 0, high = s->brokers_n; low < high;) {
-		uint32_t middle = low + (high - low) / 2;
+	uint32_t at = lower_bound(i, s->brokers_n, s->brokers[i].id < id);
 
-		if (s->brokers[middle].id == id)
-			return &s->brokers[middle];
-		if (s->brokers[middle].id < id)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return NULL;
+	return at < s->brokers_n && s->brokers[at].id == id ? &s->brokers[at] : NULL;
+}
+
+static int compare_partition(const struct survey_partition *p, struct str topic, int32_t index)
+{
+	int order = str_cmp(p->topic, topic);
+
+	return order != 0 ? order : (p->index > index) - (p->index < index);
 }
 
 struct survey_partition *survey_find_partition(const struct survey *s, struct str topic, int32_t index)
 {
-	for (uint32_t low = 0, high = s->partitions_n; low < high;) {
-		uint32_t middle = low + (high - low) / 2;
-		struct survey_partition *p = &s->partitions[middle];
-		int order = str_cmp(p->topic, topic);
+	uint32_t at = lower_bound(i, s->partitions_n, compare_partition(&s->partitions[i], topic, index) < 0);
 
-		if (order == 0 && p->index == index)
-			return p;
-		if (order < 0 || (order == 0 && p->index < index))
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return NULL;
+	if (at == s->partitions_n || compare_partition(&s->partitions[at], topic, index) != 0)
+		return NULL;
+	return &s->partitions[at];
 }
 
 static struct survey_broker *find_or_add_broker(struct survey *s, int32_t id)
 {
-	struct survey_broker *found = survey_find_broker(s, id);
-	uint32_t at = s->brokers_n;
+	uint32_t at = lower_bound(i, s->brokers_n, s->brokers[i].id < id);
+	const struct survey_broker unknown = { .id = id, .host = STR_NULL, .rack = STR_NULL, .bytes = -1,
+					       .free_bytes = -1, .total_bytes = -1 };
 
-	if (found)
-		return found;
-	s->brokers = mem_resize(s->brokers, ++s->brokers_n * sizeof *s->brokers);
-	for (; at > 0 && s->brokers[at - 1].id > id; at--)
-		s->brokers[at] = s->brokers[at - 1];
-	s->brokers[at] = (struct survey_broker){ .id = id, .host = STR_NULL, .rack = STR_NULL, .bytes = -1,
-						 .free_bytes = -1, .total_bytes = -1 };
+	if (at == s->brokers_n || s->brokers[at].id != id)
+		vector_insert(s->brokers, s->brokers_n, at, unknown);
 	return &s->brokers[at];
 }
 
@@ -131,10 +120,7 @@ static struct meta_ids to_ids(const int32_t *v, int32_t n)
 
 static void add_partition(struct survey *s, struct str topic, const described_partition *p)
 {
-	if (s->partitions_n == s->partitions_cap) {
-		s->partitions_cap = s->partitions_cap * 2 + 64;
-		s->partitions = mem_resize(s->partitions, s->partitions_cap * sizeof *s->partitions);
-	}
+	vector_make_room(s->partitions, s->partitions_n, s->partitions_cap);
 	struct survey_partition *to = &s->partitions[s->partitions_n++];
 
 	*to = (struct survey_partition){

@@ -3,6 +3,8 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 
 #define JOURNAL_MAGIC 0x4e4a4c4dU	/* "MLJN" */
 #define NAME_MAX_BYTES 249U
@@ -52,7 +54,7 @@ int log_journal_reset(struct disk *d, const char *log_dir, unsigned which, uint6
 	int file;
 
 	h.crc = crc32c(0, &h, sizeof h - sizeof h.crc);
-	keep_bytes = keep_bytes > sizeof h ? keep_bytes : sizeof h;
+	keep_bytes = max(keep_bytes, sizeof h);
 	log_journal_path(&path, log_dir, which);
 	int err = d->calls->open(d, path.s, DISK_CREATE, &file);
 
@@ -92,11 +94,7 @@ static size_t take_record(struct reader *rd, const uint8_t *p, size_t bytes, uin
 	if (r.nonce != nonce || r.data_bytes > LOG_JOURNAL_DATA_MAX || r.name_bytes == 0 ||
 	    r.name_bytes > NAME_MAX_BYTES || record_bytes(&r) > bytes || r.crc != record_crc(p, &r))
 		return 0;
-	if (j->n == rd->capacity) {
-		rd->capacity = rd->capacity * 2 + 64;
-		j->v = mem_resize(j->v, rd->capacity * sizeof *j->v);
-	}
-	j->v[j->n++] = (struct log_journal_entry){ r, which, at };
+	vector_push(j->v, j->n, rd->capacity, (struct log_journal_entry){ r, which, at });
 	return record_bytes(&r);
 }
 

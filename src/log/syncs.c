@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "base/vector.h"
 #include "log/log.h"
 
 struct log_sync {
@@ -13,10 +14,7 @@ struct log_sync {
 
 static struct log_sync *add_sync(struct log_syncs *s, enum disk_what what, int file)
 {
-	if (s->n == s->capacity) {
-		s->capacity = s->capacity * 2 + 4;
-		s->v = mem_resize(s->v, s->capacity * sizeof *s->v);
-	}
+	vector_make_room(s->v, s->n, s->capacity);
 	s->v[s->n] = (struct log_sync){ .op = { .what = what, .file = file }, .err = E_AGAIN };
 	return &s->v[s->n++];
 }

@@ -3,7 +3,10 @@
 
 #include "base/array.h"
 #include "base/clocks.h"
+#include "base/minmax.h"
+#include "base/search.h"
 #include "base/text.h"
+#include "base/vector.h"
 #include "meta/level.h"
 #include "wire/mp.h"
 
@@ -65,19 +68,9 @@ bool meta_backup_topic_id(struct str path, struct uuid *ret)
 	return path.len - at >= UUID_TEXT && uuid_parse((struct str){ path.p + at, UUID_TEXT }, ret);
 }
 
-static uint32_t lower_bound(const struct meta_backups *b, struct str path)
+static uint32_t find_position(const struct meta_backups *b, struct str path)
 {
-	uint32_t low = 0, high = b ? b->n : 0;
-
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (str_cmp(b->nodes[middle]->path, path) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return lower_bound(i, b ? b->n : 0, str_cmp(b->nodes[i]->path, path) < 0);
 }
 
 const struct backup_state *meta_backup_state(const struct meta *m)
@@ -104,7 +97,7 @@ bool meta_backup_has_damaged_point(const struct meta *m)
 const struct meta_backup_node *meta_backup_find(const struct meta *m, struct str path)
 {
 	const struct meta_backups *b = m->backups;
-	uint32_t at = lower_bound(b, path);
+	uint32_t at = find_position(b, path);
 
 	return b && at < b->n && str_eq(b->nodes[at]->path, path) ? b->nodes[at] : NULL;
 }
@@ -121,10 +114,10 @@ struct meta_backup_range meta_backup_list(const struct meta *m, enum backup_dire
 {
 	char room[META_PATH_MAX];
 	struct str prefix = meta_backup_path(directory, NULL, -1, room);
-	uint32_t first = lower_bound(m->backups, prefix);
+	uint32_t first = find_position(m->backups, prefix);
 
 	room[prefix.len - 1]++;		/* the first path after the directory */
-	uint32_t n = lower_bound(m->backups, prefix) - first;
+	uint32_t n = find_position(m->backups, prefix) - first;
 
 	return (struct meta_backup_range){ n > 0 ? m->backups->nodes + first : NULL, n };
 }
@@ -238,7 +231,7 @@ bool meta_backup_keeps_name(const struct meta *m, struct str name, int64_t now_m
 
 int64_t backup_report_interval_ms(int64_t interval_ms)
 {
-	return interval_ms / 4 < REPORT_MS_MAX ? interval_ms / 4 : REPORT_MS_MAX;
+	return min(interval_ms / 4, REPORT_MS_MAX);
 }
 
 static bool is_too_old(int64_t age_ms, int64_t interval_ms)
@@ -397,7 +390,7 @@ int meta_backups_apply(struct meta *m, const struct meta_change *c)
 	if (!c->deleted && message.len < 0)
 		return E_BAD;
 	struct meta_backups *b = m->backups = m->backups ? m->backups : mem_alloc(sizeof *b);
-	uint32_t at = lower_bound(b, c->path);
+	uint32_t at = find_position(b, c->path);
 
 	if (str_is(c->path, META_BACKUP_PATH))
 		b->state.time_option = STR("");	/* it points into the node that is freed */
@@ -407,9 +400,7 @@ int meta_backups_apply(struct meta *m, const struct meta_change *c)
 	}
 	if (c->deleted)
 		return str_is(c->path, META_BACKUP_ROUND_PATH) ? read_round(b, NULL) : OK;
-	b->nodes = (struct meta_backup_node **)mem_resize((void *)b->nodes, (b->n + 1) * pointer);
-	memmove((void *)(b->nodes + at + 1), (void *)(b->nodes + at), (b->n++ - at) * pointer);
-	b->nodes[at] = new_node(c, message);
+	vector_insert(b->nodes, b->n, at, new_node(c, message));
 	if (str_is(c->path, META_BACKUP_ROUND_PATH))
 		return read_round(b, b->nodes[at]);
 	return str_is(c->path, META_BACKUP_PATH) ? read_state(b, b->nodes[at]) : OK;

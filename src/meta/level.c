@@ -1,6 +1,7 @@
 /* level.c - see level.h. */
 #include "meta/level.h"
 
+#include "base/minmax.h"
 #include "base/text.h"
 #include "wire/mp.h"
 
@@ -56,8 +57,8 @@ static struct census take_census(const struct meta *m)
 			continue;
 		int level = meta_broker_level(b);
 
-		c.lowest = level < c.lowest ? level : c.lowest;
-		c.highest = level > c.highest ? level : c.highest;
+		c.lowest = min(c.lowest, level);
+		c.highest = max(c.highest, level);
 		if (b->details.directory_level > c.directory_level)
 			c.directory_level = b->details.directory_level;
 	}
@@ -76,7 +77,7 @@ enum meta_level meta_level(const struct meta *m)
 	/* Nobody has seen the release that ran before. If it was the last one, its features must go on working. */
 	if (level == 0)
 		level = c.down > 0 ? META_LEVEL_REPLICATION : META_LEVEL_TIERING;
-	return (enum meta_level)(c.lowest < level ? c.lowest : level);
+	return (enum meta_level)min(c.lowest, level);
 }
 
 int meta_level_due(const struct meta *m, bool single_node_quorum)
@@ -90,7 +91,7 @@ int meta_level_due(const struct meta *m, bool single_node_quorum)
 	int finalized = all_up && (is_new || is_single) && c.lowest > c.directory_level ? c.lowest : c.directory_level;
 
 	if (finalized >= META_LEVEL_BACKUPS && finalized > m->level.stored)
-		return finalized < META_LEVEL_NEWEST ? finalized : META_LEVEL_NEWEST;
+		return min(finalized, META_LEVEL_NEWEST);
 	if (m->level.stored >= META_LEVEL_BACKUPS)
 		return 0;
 	if (m->level.stored == 0 && c.lowest < META_LEVEL_TIERING)

@@ -2,6 +2,7 @@
 #include "meta/mirrors.h"
 
 #include "base/mem.h"
+#include "base/vector.h"
 #include "wire/mp.h"
 
 #define PREFIX_LEN ((int32_t)sizeof MIRROR_PATH_PREFIX - 1)
@@ -73,10 +74,9 @@ int meta_mirrors_apply(struct meta *m, const struct meta_change *c)
 
 	if (r.bad || definition.len <= 0)
 		return E_BAD;
-	m->mirrors = mem_resize(m->mirrors, (m->mirrors_n + 1) * sizeof *m->mirrors);
-	memmove(&m->mirrors[at + 1], &m->mirrors[at], (m->mirrors_n++ - at) * sizeof *m->mirrors);
-	m->mirrors[at] = (struct meta_mirror_node){ .name = mem_strdup(name.p, (size_t)name.len), .version = c->version,
-						    .definition = copy_bytes(definition) };
+	vector_insert(m->mirrors, m->mirrors_n, at,
+		      (struct meta_mirror_node){ .name = mem_strdup(name.p, (size_t)name.len), .version = c->version,
+						    .definition = copy_bytes(definition) });
 	return OK;
 }
 

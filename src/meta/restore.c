@@ -2,6 +2,7 @@
 #include "meta/restore.h"
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "meta/state.h"
 #include "wire/mp.h"
 
@@ -133,7 +134,7 @@ bool meta_restore_is_open(const struct meta_restore *r)
 
 int32_t meta_restore_first_epoch(const struct meta_restore *r, int32_t leader_epoch)
 {
-	int32_t seen = r->leader_epoch > leader_epoch ? r->leader_epoch : leader_epoch;
+	int32_t seen = max(r->leader_epoch, leader_epoch);
 
 	return seen < INT32_MAX / 2 ? seen + RESTORE_EPOCHS : leader_epoch;
 }

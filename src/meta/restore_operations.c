@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/vector.h"
 
 struct meta_operations {
 	struct meta_operation **v;	/* few, and in no order */
@@ -136,8 +137,7 @@ int meta_operations_apply(struct meta *m, const struct meta_change *c)
 	if (!node)
 		return E_BAD;
 	forget_operation(all, c->path);
-	all->v = (struct meta_operation **)mem_resize((void *)all->v, (all->n + 1) * sizeof(void *));
-	all->v[all->n++] = node;
+	vector_append(all->v, all->n, node);
 	return OK;
 }
 

@@ -2,7 +2,9 @@
 #include "meta/tiers.h"
 
 #include "base/mem.h"
+#include "base/search.h"
 #include "base/text.h"
+#include "base/vector.h"
 #include "wire/mp.h"
 
 #define TIERING_FORMAT 2
@@ -12,24 +14,14 @@
 #define PARTITION_MAX 1000000
 
 /* Index of the first topic whose id is not below this one. */
-static uint32_t lower_bound(const struct meta *m, const struct uuid *id)
+static uint32_t find_position(const struct meta *m, const struct uuid *id)
 {
-	uint32_t low = 0, high = m->tiers_n;
-
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (memcmp(&m->tiers[middle]->id, id, sizeof *id) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return lower_bound(i, m->tiers_n, memcmp(&m->tiers[i]->id, id, sizeof *id) < 0);
 }
 
 static struct meta_tier_topic *find_topic(const struct meta *m, const struct uuid *id)
 {
-	uint32_t at = lower_bound(m, id);
+	uint32_t at = find_position(m, id);
 
 	return at < m->tiers_n && uuid_eq(&m->tiers[at]->id, id) ? m->tiers[at] : NULL;
 }
@@ -51,15 +43,11 @@ const struct meta_tier *meta_tier(const struct meta *m, const struct uuid *topic
 
 static struct meta_tier_topic *add_topic(struct meta *m, const struct uuid *id)
 {
-	uint32_t at = lower_bound(m, id);
+	uint32_t at = find_position(m, id);
 	struct meta_tier_topic *t = mem_alloc(sizeof *t);
-	const size_t pointer = sizeof(struct meta_tier_topic *);
 
 	t->id = *id;
-	m->tiers = (struct meta_tier_topic **)mem_resize((void *)m->tiers, (m->tiers_n + 1) * pointer);
-	memmove((void *)(m->tiers + at + 1), (void *)(m->tiers + at), (m->tiers_n - at) * pointer);
-	m->tiers_n++;
-	m->tiers[at] = t;
+	vector_insert(m->tiers, m->tiers_n, at, t);
 	return t;
 }
 
@@ -162,7 +150,7 @@ static int apply_partition(struct meta *m, struct meta_tier_topic *t, struct str
 	if (err || !conf_parse_int(number, &p) || p < 0 || p > PARTITION_MAX)
 		return err ? err : E_BAD;
 	if (p >= t->parts_n)
-		t->parts = mem_resize(t->parts, ((size_t)p + 1) * sizeof *t->parts);
+		vector_resize(t->parts, (size_t)p + 1);
 	while (t->parts_n <= p)
 		t->parts[t->parts_n++] = (struct meta_tier){ .version = -1 };
 	t->parts[p] = tier;
@@ -270,7 +258,7 @@ int meta_tiers_apply(struct meta *m, const struct meta_change *c)
 
 	if (c->deleted && (!t || partition.len <= 0)) {
 		if (t)
-			remove_topic(m, lower_bound(m, &id));
+			remove_topic(m, find_position(m, &id));
 		return OK;
 	}
 	t = t ? t : add_topic(m, &id);

@@ -1,4 +1,5 @@
 /* values.c - the values of the nodes that state.c reads. See state.h. */
+#include "base/minmax.h"
 #include "meta/state.h"
 #include "wire/mp.h"
 
@@ -58,7 +59,7 @@ void meta_put_part(struct buf *b, const struct meta_part *p)
 	put_ids(b, &p->elr);
 	if (plain)
 		return;
-	mp_put_int(b, p->min_isr > 1 ? p->min_isr : 1);
+	mp_put_int(b, max(p->min_isr, 1));
 	mp_put_bool(b, p->synced);
 	put_ids(b, &p->last_known_elr);
 	put_ids(b, &p->reported);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "os/disk/file_os.h"
 
 #define CPU_SETS 8	/* of 1,024 CPUs each: the kernel refuses a mask that is smaller than its own */
@@ -166,5 +167,5 @@ unsigned cpu_available(void)
 	long n = sched_getaffinity(0, sizeof mask, mask) == 0 ? CPU_COUNT_S(sizeof mask, mask)
 							      : sysconf(_SC_NPROCESSORS_ONLN);
 
-	return tighter(n < 1 ? 1 : (unsigned)n, cpu_quota("/proc/self/cgroup", "/proc/self/mountinfo"));
+	return tighter((unsigned)max(n, 1), cpu_quota("/proc/self/cgroup", "/proc/self/mountinfo"));
 }

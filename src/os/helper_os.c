@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "base/poison.h"
 #include "os/priv_os.h"
 
@@ -82,7 +83,7 @@ bool helper_os_write(int fd, const void *bytes, size_t len)
 
 		if (n < 0 && errno != EINTR)
 			return false;
-		done += n > 0 ? (size_t)n : 0;
+		done += (size_t)max(n, 0);
 	}
 	return true;
 }
@@ -94,7 +95,7 @@ bool helper_os_read(int fd, void *ret, size_t len)
 
 		if (n == 0 || (n < 0 && errno != EINTR))
 			return false;
-		done += n > 0 ? (size_t)n : 0;
+		done += (size_t)max(n, 0);
 	}
 	return true;
 }

@@ -8,6 +8,8 @@
  */
 #include "part/table.h"
 
+#include "base/minmax.h"
+
 #define SAMPLED_PARTITIONS 64U	/* looked at for each slot that is needed */
 
 static uint32_t producer_count(struct part_table *t, uint32_t slot)
@@ -43,7 +45,7 @@ static void evict_from(struct part_table *t, uint32_t slot)
 void part_stock(struct part_table *t, uint32_t slot, uint32_t n)
 {
 	uint32_t end = part_slots_end(t);
-	uint32_t sampled = end < SAMPLED_PARTITIONS ? end : SAMPLED_PARTITIONS;
+	uint32_t sampled = min(end, SAMPLED_PARTITIONS);
 
 	part_stock_free(t, n);
 	if (t->stock_n >= n)

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "part/table.h"
 
@@ -132,8 +133,8 @@ static void widen_to_tail(struct part_range *cold, const struct tail *tail)
 {
 	uint64_t before = tail->batches > 0 ? tail->bytes / tail->batches * PART_DIGEST_BATCHES : 0;
 
-	before = before < TAIL_BYTES ? before : TAIL_BYTES;
-	before = before < cold->off ? before : cold->off;
+	before = min(before, TAIL_BYTES);
+	before = min(before, cold->off);
 	cold->off -= before;
 	cold->len = before + LOG_HEAD_BYTES;
 }
@@ -182,7 +183,7 @@ int part_read_digest(struct part_table *t, uint32_t slot, const struct part_view
 	int err = OK;
 
 	*ret = PART_DIGEST_NONE;
-	batches_max = batches_max < PART_DIGEST_BATCHES ? batches_max : PART_DIGEST_BATCHES;
+	batches_max = min(batches_max, PART_DIGEST_BATCHES);
 	do
 		err = extend_tail(t, slot, view, &tail, ret_cold);
 	while (err == OK && tail.batches < batches_max && tail.bytes < TAIL_BYTES);

@@ -5,13 +5,14 @@
  * are only rewritten while the role word does not count them.
  */
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "part/table.h"
 
 static uint32_t elapsed_ms(uint64_t now_ms, _Atomic uint32_t *then_ms)
 {
 	int32_t ms = (int32_t)((uint32_t)now_ms - atomic_load_explicit(then_ms, memory_order_relaxed));
 
-	return ms > 0 ? (uint32_t)ms : 0;
+	return (uint32_t)max(ms, 0);
 }
 
 struct part_follower *part_followers_of(struct part_table *t, struct part_record *r)
@@ -63,7 +64,7 @@ static int32_t durable_copies_needed(enum part_durability durability, int32_t me
 		return 1;
 	if (durability == PART_ALL)
 		return members;
-	return all_but > min_isr + joining ? all_but : min_isr + joining;
+	return max(all_but, min_isr + joining);
 }
 
 uint64_t part_committable(struct part_table *t, struct part_record *r, uint64_t role, uint64_t end)
@@ -85,17 +86,17 @@ uint64_t part_committable(struct part_table *t, struct part_record *r, uint64_t 
 			continue;
 		int64_t follower_end = atomic_load(&v[i].end);
 
-		to = follower_end < to ? follower_end : to;	/* ISR-1 */
+		to = min(to, follower_end);	/* ISR-1 */
 		insert_descending(durable, members++, atomic_load(&v[i].durable));
 	}
 	if (durability != PART_REPLICATED) {
 		int32_t joining = __builtin_popcount(counted & ~in_sync);
 		int32_t needed = durable_copies_needed(awaits_all ? PART_ALL : durability, members, min_isr, joining);
-		int64_t enough = durable[(needed < members ? needed : members) - 1];
+		int64_t enough = durable[min(needed, members) - 1];
 
-		to = enough < to ? enough : to;
+		to = min(to, enough);
 	}
-	return to > 0 ? (uint64_t)to : 0;
+	return (uint64_t)max(to, 0);
 }
 
 /* ---- roles ---- */
@@ -284,7 +285,7 @@ static int64_t join_offset(struct part_record *r, const struct part_pub *pub)
 
 	if (part_last_epoch(pub) == part_role_epoch(atomic_load(&r->role)))
 		epoch_start = atomic_load(&r->epochs[((uint32_t)pub->w[W_EPOCH] - 1) % PART_EPOCHS].start);
-	return high_watermark > epoch_start ? high_watermark : epoch_start;
+	return max(high_watermark, epoch_start);
 }
 
 /* Mostly the value stays 0, and then its cache line, which all followers share, is not written. */
@@ -351,7 +352,7 @@ static void read_times(struct part_table *t, struct part_record *r, int i, int64
 	v->lag_ms = lags ? elapsed_ms(now_ms, &f->caught_up_ms) : 0;
 	v->silent_ms = elapsed_ms(now_ms, &f->fetched_ms);
 	if (v->in_sync && broker_ms != 0 && broker_silent_ms < (int64_t)v->silent_ms)
-		v->silent_ms = broker_silent_ms > 0 ? (uint32_t)broker_silent_ms : 0;
+		v->silent_ms = (uint32_t)max(broker_silent_ms, 0);
 }
 
 static bool is_known(struct part_follower *f, const struct part_progress *p)

@@ -3,6 +3,7 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 
 #define SEED_BYTES_MAX ((size_t)256 << 20)
 #define WRITE_BYTES ((size_t)1 << 20)	/* the disk port's limit */
@@ -30,7 +31,7 @@ static int write_file(struct disk *disk, const char *path, const struct buf *b)
 	if (err)
 		return err;
 	for (size_t at = 0; at < b->len && !err; at += WRITE_BYTES) {
-		const struct disk_piece piece = { b->p + at, b->len - at < WRITE_BYTES ? b->len - at : WRITE_BYTES };
+		const struct disk_piece piece = { b->p + at, min(b->len - at, WRITE_BYTES) };
 
 		err = disk->calls->pwritev(disk, file, &piece, 1, at);
 	}

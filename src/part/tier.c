@@ -2,6 +2,7 @@
 #include "part/tier.h"
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "part/seed.h"
 #include "part/table.h"
 
@@ -41,7 +42,7 @@ static int raise_log_start(struct part_table *t, uint32_t slot, _Atomic uint64_t
 	int err = part_hold(t, slot, r, &held, &pub, &wake);
 
 	if (!err) {
-		part_raise_log_start(r, atomic_load(word) < most ? atomic_load(word) : most);
+		part_raise_log_start(r, min(atomic_load(word), most));
 		part_unlock(t, r, held, &wake);
 		wake |= part_wakes_others(t, r);
 	}

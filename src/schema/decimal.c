@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "base/strings.h"
 
 #define EXPONENT_MAX INT64_C(100000000000000000)
@@ -102,7 +103,7 @@ bool decimal_is_multiple(const struct decimal *number, const struct decimal *div
 		modulus = modulus * 10 + decimal_get_digit(divisor, i);
 	if (zeros < 0 || modulus == 0)
 		return number->digits == 0;
-	for (int64_t i = 0; i < number->digits + (zeros < USEFUL_ZEROS_MAX ? zeros : USEFUL_ZEROS_MAX); i++)
+	for (int64_t i = 0; i < number->digits + min(zeros, USEFUL_ZEROS_MAX); i++)
 		rest = (rest * 10 + decimal_get_digit(number, i)) % modulus;
 	return rest == 0;
 }

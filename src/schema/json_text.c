@@ -3,6 +3,8 @@
 
 #include <jansson.h>
 
+#include "base/minmax.h"
+
 #define UNICODE_ESCAPE_CHARS 6
 
 static bool is_space(char c)
@@ -35,7 +37,7 @@ static int32_t measure_token(struct str text)
 	int32_t len = text.p[0] == '"' ? measure_string(text) : 1;
 
 	if (text.p[0] == '"' || is_punctuation(text.p[0]))
-		return len < text.len ? len : text.len;
+		return min(len, text.len);
 	while (len < text.len && text.p[len] != '"' && !is_punctuation(text.p[len]) && !is_space(text.p[len]))
 		len++;
 	return len;

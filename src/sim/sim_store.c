@@ -6,6 +6,8 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/minmax.h"
+#include "base/search.h"
 
 enum fate { FATE_NORMAL, FATE_ERROR, FATE_LOST_RESPONSE, FATE_LATE, FATE_SILENT };
 
@@ -46,17 +48,7 @@ void sim_store_release(struct sim_store *s)
 /* The index in s->objects of the first key that is not below this one. */
 static uint32_t seek(const struct sim_store *s, const char *key)
 {
-	uint32_t low = 0, high = s->n;
-
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (strcmp(s->objects[middle]->key, key) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return lower_bound(i, s->n, strcmp(s->objects[i]->key, key) < 0);
 }
 
 struct sim_object *sim_store_find(const struct sim_store *s, const char *key)
@@ -238,7 +230,7 @@ static int list(struct sim_store *s, struct store_op *op)
 	struct store_list *l = &op->list;
 	bool continues = l->after && strcmp(l->after, op->key) >= 0;
 	uint32_t i = seek(s, continues ? l->after : op->key) + (continues && sim_store_find(s, l->after));
-	uint64_t cap = sim_chance(s->sim, s->faults.short_list_ppm) ? between(s, 1, l->cap < 3 ? l->cap : 3) : l->cap;
+	uint64_t cap = sim_chance(s->sim, s->faults.short_list_ppm) ? between(s, 1, min(l->cap, 3)) : l->cap;
 
 	for (l->ret_n = 0; l->ret_n < cap && has_prefix(s, i, op->key); i++) {
 		if (s->faults.unlisted && s->objects[i]->is_unlisted)

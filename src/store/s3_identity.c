@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "os/clock_os.h"
 #include "os/disk/file_os.h"
@@ -39,7 +40,7 @@ struct exchange {
 static size_t read_body(struct transfer *t, void *buf, size_t cap)
 {
 	struct str *unsent = &((struct exchange *)t)->unsent;
-	size_t len = (size_t)unsent->len < cap ? (size_t)unsent->len : cap;
+	size_t len = min((size_t)unsent->len, cap);
 
 	memcpy(buf, unsent->p, len);
 	*unsent = (struct str){ unsent->p + len, unsent->len - (int32_t)len };

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "os/clock_os.h"
 #include "os/crypto/crypto_os.h"
@@ -116,7 +117,7 @@ static bool receive_object(struct attempt *a, const char *p, size_t len)
 			a->aborted_with = fail(a, E_LIMIT, NULL, "the object is larger than expected");
 		if (n == 0)
 			return false;
-		n = n < len ? n : len;
+		n = min(n, len);
 		memcpy(room, p, n);
 		p += n;
 		len -= n;

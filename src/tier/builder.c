@@ -5,6 +5,9 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/minmax.h"
+#include "base/search.h"
+#include "base/vector.h"
 #include "tier/splitter.h"
 #include "wire/batch.h"
 
@@ -46,8 +49,7 @@ static void add_epoch(struct tier_footer *f, const struct log_head *h)
 		return;
 	if (f->epochs_n == LOG_EPOCHS_MAX)
 		memmove(f->epochs, f->epochs + 1, --f->epochs_n * sizeof *f->epochs);
-	f->epochs = mem_resize(f->epochs, (f->epochs_n + 1) * sizeof *f->epochs);
-	f->epochs[f->epochs_n++] = (struct log_epoch){ .epoch = h->leader_epoch, .start = h->base_offset };
+	vector_append(f->epochs, f->epochs_n, (struct log_epoch){ .epoch = h->leader_epoch, .start = h->base_offset });
 }
 
 /* ---- producers ------------------------------------------------------------------------------ */
@@ -109,11 +111,8 @@ static void set_producers(struct tier_builder *b)
 
 static void add_abort_marker(struct tier_builder *b, const struct log_head *h)
 {
-	if (b->markers_n == b->markers_capacity) {
-		b->markers_capacity = 2 * b->markers_capacity + 16;
-		b->markers = mem_resize(b->markers, b->markers_capacity * sizeof *b->markers);
-	}
-	b->markers[b->markers_n++] = (struct abort_marker){ h->producer_id, h->base_offset };
+	vector_push(b->markers, b->markers_n, b->markers_capacity,
+		    (struct abort_marker){ h->producer_id, h->base_offset });
 }
 
 static void advance_producer(struct tier_builder *b, const struct log_head *h)
@@ -124,7 +123,7 @@ static void advance_producer(struct tier_builder *b, const struct log_head *h)
 		.epoch = h->producer_epoch, .transactional = (h->attributes & LOG_ATTR_TRANSACTIONAL) != 0,
 		.control = (h->attributes & LOG_ATTR_CONTROL) != 0, .coordinator_epoch = -1,
 	};
-	uint32_t kept = h->bytes < TIER_SPLITTER_KEEPS ? h->bytes : TIER_SPLITTER_KEEPS;
+	uint32_t kept = min(h->bytes, TIER_SPLITTER_KEEPS);
 	const uint8_t *body = b->splitter.first + LOG_HEAD_BYTES;
 	uint64_t open_transactions = 0;
 
@@ -174,8 +173,7 @@ static void close_run(struct tier_builder *b)
 {
 	struct tier_footer *f = &b->footer;
 
-	f->runs = mem_resize(f->runs, (f->runs_n + 1) * sizeof *f->runs);
-	f->runs[f->runs_n++] = b->run;
+	vector_append(f->runs, f->runs_n, b->run);
 	b->run = (struct tier_run){ .start = b->run.end, .end = b->run.end, .position = b->run.position + b->run.bytes,
 				    .max_timestamp = -1 };
 }
@@ -243,19 +241,10 @@ static int by_producer_and_offset(const void *a, const void *b)
 static int64_t find_marker(const struct tier_builder *b, const struct part_aborted *txn)
 {
 	const struct abort_marker begin = { txn->producer_id, txn->first_offset };
-	uint32_t low = 0;
-	uint32_t high = b->markers_n;
+	uint32_t at = lower_bound(i, b->markers_n, by_producer_and_offset(&b->markers[i], &begin) < 0);
 
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (by_producer_and_offset(&b->markers[middle], &begin) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	if (low < b->markers_n && b->markers[low].producer_id == txn->producer_id)
-		return b->markers[low].offset;
+	if (at < b->markers_n && b->markers[at].producer_id == txn->producer_id)
+		return b->markers[at].offset;
 	return b->run.end;
 }
 

@@ -2,6 +2,7 @@
 #include "tier/footer.h"
 
 #include "base/mem.h"
+#include "base/search.h"
 #include "tier/envelope.h"
 
 #define RUN_FIELDS 4
@@ -13,18 +14,9 @@ static const struct tier_format format = { .magic = 0x4d4c5453U /* "MLTS" */, .v
 
 const struct tier_run *tier_footer_find_run(const struct tier_footer *f, int64_t offset)
 {
-	uint32_t low = 0;
-	uint32_t high = f->runs_n;
+	uint32_t at = lower_bound(i, f->runs_n, f->runs[i].end <= offset);
 
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (f->runs[middle].end <= offset)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low < f->runs_n && f->runs[low].start <= offset ? &f->runs[low] : NULL;
+	return at < f->runs_n && f->runs[at].start <= offset ? &f->runs[at] : NULL;
 }
 
 bool tier_footer_fits(const struct tier_footer *f, uint32_t crc, const struct tier_entry *entry)

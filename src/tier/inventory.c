@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "base/vector.h"
 
 enum rank {				/* of a segment that holds the next offset; the highest is chosen */
 	RANK_NONE,
@@ -24,10 +25,7 @@ struct choice {				/* goes from the end of the plan to its start */
 
 static struct tier_item *add_item(struct tier_inventory *inv, struct tier_name name)
 {
-	if (inv->n == inv->capacity) {
-		inv->capacity = 2 * inv->capacity + 64;
-		inv->items = mem_resize(inv->items, inv->capacity * sizeof *inv->items);
-	}
+	vector_make_room(inv->items, inv->n, inv->capacity);
 	inv->items[inv->n] = (struct tier_item){ .entry.name = name };
 	return &inv->items[inv->n++];
 }

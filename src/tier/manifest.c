@@ -3,6 +3,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/search.h"
+#include "base/vector.h"
 #include "tier/envelope.h"
 
 #define ENTRY_FIELDS 9
@@ -63,17 +65,7 @@ void tier_manifest_describe(struct tier_manifest *m, struct str topic, struct st
 /* How many entries end at or before the offset. */
 static uint32_t count_before(const struct tier_entry *v, uint32_t n, int64_t offset)
 {
-	uint32_t low = 0;
-
-	while (low < n) {
-		uint32_t middle = low + (n - low) / 2;
-
-		if (v[middle].end <= offset)
-			low = middle + 1;
-		else
-			n = middle;
-	}
-	return low;
+	return lower_bound(i, n, v[i].end <= offset);
 }
 
 static const struct tier_entry *find_entry(const struct tier_entry *v, uint32_t n, int64_t offset)
@@ -125,8 +117,7 @@ static struct tier_entry summarize(const struct tier_manifest *m, int64_t from)
 
 static void push_entry(struct tier_entry **v, uint32_t *n, struct tier_entry entry)
 {
-	*v = mem_resize(*v, (*n + 1) * sizeof entry);
-	(*v)[(*n)++] = entry;
+	vector_append(*v, *n, entry);
 }
 
 int tier_manifest_append(struct tier_manifest *m, const struct tier_entry *segment, uint32_t segments_max)

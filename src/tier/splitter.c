@@ -2,16 +2,17 @@
 #include "tier/splitter.h"
 
 #include "base/crc32c.h"
+#include "base/minmax.h"
 #include "wire/batch.h"
 
 /* Takes bytes until the batch has `until`. Those of its body continue the batch's CRC. */
 static void take(struct tier_splitter *s, const uint8_t **p, size_t *n, uint32_t until)
 {
-	uint32_t bytes = until - s->seen < *n ? until - s->seen : (uint32_t)*n;
+	uint32_t bytes = (uint32_t)min(until - s->seen, *n);
 	uint32_t room = s->seen < sizeof s->first ? (uint32_t)sizeof s->first - s->seen : 0;
 
 	if (room > 0 && bytes > 0)
-		memcpy(s->first + s->seen, *p, bytes < room ? bytes : room);
+		memcpy(s->first + s->seen, *p, min(bytes, room));
 	if (s->seen >= LOG_HEAD_BYTES && !s->skips_crc)
 		s->crc = crc32c(s->crc, *p, bytes);
 	s->seen += bytes;

@@ -7,6 +7,8 @@
  */
 #include "txn/store.h"
 
+#include "base/minmax.h"
+
 #define UNUSED_IDLE_MS INT64_C(60000)		/* before an id may go that has not had a transaction */
 #define USED_IDLE_MS INT64_C(600000)		/* that has had one */
 #define REUSED_IDLE_MS INT64_C(86400000)	/* that has had more, or a second producer */
@@ -58,7 +60,7 @@ void txn_idle_begin(struct txn *t)
 	int64_t idle_ms = t->reused ? REUSED_IDLE_MS : t->m.state == TXN_EMPTY ? UNUSED_IDLE_MS : USED_IDLE_MS;
 	int64_t now_ms = t->shard->wall_ms - t->shard->expiry_lag_ms, since_ms = t->m.updated_ms;
 
-	since_ms = since_ms < 0 ? 0 : since_ms < now_ms ? since_ms : now_ms;	/* it may be another host's clock */
+	since_ms = since_ms < 0 ? 0 : min(since_ms, now_ms);	/* it may be another host's clock */
 	t->queued_as_reused = t->reused;
 	timers_set(queue_of(t), &t->evictable, t->shard->mono_ms - (now_ms - since_ms) + idle_ms);
 }

@@ -10,7 +10,9 @@
 
 #include "base/assert.h"
 #include "base/be.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
+#include "base/vector.h"
 #include "wire/record_gen.h"
 #include "wire/wire.h"
 
@@ -37,7 +39,7 @@ struct txn_shard *txn_shard_new(struct txn_env *env, uint64_t seed)
 
 static void keep_value(struct txn *t, struct bytes value)
 {
-	int64_t more = (value.len > 0 ? value.len : 0) - (t->value.len > 0 ? t->value.len : 0);
+	int64_t more = max(value.len, 0) - max(t->value.len, 0);
 
 	t->shard->env->memory_bytes += more;
 	t->shard->env->list_bytes += more;
@@ -211,7 +213,7 @@ static int64_t expiry_deadline(const struct txn *t)
 {
 	const struct txn_shard *s = t->shard;
 	int64_t period_ms = s->env->id_expiration_ms, deadline_ms = deadline_after(s, t->m.updated_ms, period_ms);
-	int64_t earliest_ms = s->mono_ms + (period_ms < DOUBTFUL_ID_KEPT_MS ? period_ms : DOUBTFUL_ID_KEPT_MS);
+	int64_t earliest_ms = s->mono_ms + min(period_ms, DOUBTFUL_ID_KEPT_MS);
 
 	return is_long_overdue(s, t->m.updated_ms, period_ms) && deadline_ms < earliest_ms ? earliest_ms : deadline_ms;
 }
@@ -327,10 +329,7 @@ void txn_loaded(struct txn_shard *s, int64_t log_end)
 
 static struct txn_record *begin_record(struct txn_shard *s, struct str id)
 {
-	if (s->write_n == s->write_cap) {
-		s->write_cap = s->write_cap ? s->write_cap * 2 : 4;
-		s->write = mem_resize(s->write, s->write_cap * sizeof *s->write);
-	}
+	vector_make_room(s->write, s->write_n, s->write_cap);
 	struct txn_record *r = &s->write[s->write_n++];
 	struct transaction_log_key key = { .transactional_id = id };
 

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
+#include "base/search.h"
 #include "txn/store.h"
 #include "wire/kafka_error.h"
 
@@ -235,18 +237,9 @@ struct txn_result txn_add_partitions(struct txn_shard *s, struct str id, struct 
 
 static bool contains(const struct txn_partition *sorted, int32_t n, const struct txn_partition *wanted)
 {
-	for (int32_t low = 0, high = n; low < high;) {
-		int32_t middle = low + (high - low) / 2;
-		int order = txn_partition_order(wanted, &sorted[middle]);
+	int32_t at = lower_bound(i, n, txn_partition_order(&sorted[i], wanted) < 0);
 
-		if (order == 0)
-			return true;
-		if (order < 0)
-			high = middle;
-		else
-			low = middle + 1;
-	}
-	return false;
+	return at < n && txn_partition_order(&sorted[at], wanted) == 0;
 }
 
 struct txn_result txn_verify_partitions(struct txn_shard *s, struct str id, struct txn_producer producer,
@@ -380,7 +373,7 @@ void txn_set_expiry_lag(struct txn_shard *s, int64_t lag_ms)
 
 void txn_set_possible_delay(struct txn_shard *s, int64_t delay_ms)
 {
-	s->possible_delay_ms = delay_ms < 0 ? 0 : delay_ms;
+	s->possible_delay_ms = max(delay_ms, 0);
 	if (s->possible_delay_ms > POSSIBLE_DELAY_MAX_MS)
 		s->possible_delay_ms = POSSIBLE_DELAY_MAX_MS;
 }

@@ -3,6 +3,7 @@
 
 #include "base/be.h"
 #include "base/crc32.h"
+#include "base/minmax.h"
 
 #define MESSAGE_SIZE_AT 8
 #define MESSAGE_CRC_AT 12
@@ -11,7 +12,7 @@
 
 static size_t field_size(struct bytes field)
 {
-	return field.len > 0 ? (size_t)field.len : 0;
+	return (size_t)max(field.len, 0);
 }
 
 static size_t message_size(int8_t magic, const struct batch_record *record)

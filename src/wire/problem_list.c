@@ -3,7 +3,9 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/utf8.h"
+#include "base/vector.h"
 #include "wire/wire.h"
 
 #define ARENA_CHUNK 4096
@@ -34,7 +36,7 @@ static struct str copy_text(struct problem_list *list, struct str text)
 {
 	if (text.len < 0)
 		return text;
-	int32_t len = text.len < TEXT_BYTES ? text.len : TEXT_BYTES;
+	int32_t len = min(text.len, TEXT_BYTES);
 	char *copy = arena_alloc(&list->arena, (size_t)len + 1);
 
 	must(copy != NULL);
@@ -76,9 +78,7 @@ static void insert_entry(struct problem_list *list, listed_problem entry)
 	list->errors += problem_is_error(&entry);
 	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
 		*texts[i] = copy_text(list, *texts[i]);
-	list->v = mem_resize(list->v, (size_t)(list->n + 1) * sizeof *list->v);
-	memmove(list->v + at + 1, list->v + at, (size_t)(list->n++ - at) * sizeof *list->v);
-	list->v[at] = entry;
+	vector_insert(list->v, list->n, at, entry);
 }
 
 static bool has_same_subject(const listed_problem *a, const listed_problem *b)

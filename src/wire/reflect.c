@@ -1,6 +1,7 @@
 /* reflect.c - see reflect.h. */
 #include "wire/reflect.h"
 
+#include "base/minmax.h"
 #include "wire/wire_obj.h"
 
 struct member {
@@ -98,7 +99,7 @@ struct reflect_array reflect_array(struct reflect r, const char *name)
 		return (struct reflect_array){ 0 };
 	int32_t n = wire_count(f, r.object);
 
-	return (struct reflect_array){ f, wire_pointer((uint8_t *)r.object + f->at), n > 0 ? n : 0, r.version };
+	return (struct reflect_array){ f, wire_pointer((uint8_t *)r.object + f->at), max(n, 0), r.version };
 }
 
 struct reflect reflect_at(struct reflect_array a, int32_t i)

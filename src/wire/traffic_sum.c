@@ -4,6 +4,8 @@
 #include <stddef.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
+
 #define HOT_RECORDS_PER_S 50		/* below both of these, no partition is a burden */
 #define HOT_BYTES_PER_S 100000
 #define HOT_FACTOR 4			/* over the mean of the other partitions */
@@ -403,17 +405,10 @@ static struct rank rank_of(const struct describe_traffic_response_counts *counts
 	return rank;
 }
 
-static int32_t clamp(int32_t max, int32_t n)
-{
-	if (max < 0)
-		return 0;
-	return max < n ? max : n;
-}
-
 /* The rows have their counts at counts_at. Returns how many were dropped. */
 static int32_t keep_busiest(void *rows, int32_t *n, size_t size, size_t counts_at, int order, int32_t max)
 {
-	int32_t all = *n, kept = clamp(max, all);
+	int32_t all = *n, kept = clamp(max, 0, all);
 	struct rank *ranks = mem_alloc((size_t)all * sizeof *ranks);
 	char *v = rows, *sorted = mem_alloc((size_t)kept * size);
 
@@ -452,7 +447,7 @@ void traffic_sum_keep_first(struct describe_traffic_response *r, const struct de
 	int32_t dropped = keep_busiest(r->topics, &r->topics_n, sizeof *r->topics,
 				       offsetof(struct describe_traffic_response_topic, counts), request->order,
 				       request->max_topics);
-	int32_t refusals_n = clamp(request->max_refusals, r->refusals_n);
+	int32_t refusals_n = clamp(request->max_refusals, 0, r->refusals_n);
 
 	r->omitted_topics = add32(r->omitted_topics, dropped);
 	(void)keep_busiest(r->partitions, &r->partitions_n, sizeof *r->partitions,

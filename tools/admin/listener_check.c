@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/array.h"
+#include "base/vector.h"
 #include "os/loop_os.h"
 #include "os/net/net_os.h"
 
@@ -17,7 +18,7 @@ void listener_checks_add(struct listener_checks *checks, int32_t broker, struct 
 {
 	bool is_ipv6 = host.len > 0 && host.p[0] != '[' && memchr(host.p, ':', (size_t)host.len);
 
-	checks->v = mem_resize(checks->v, (checks->n + 1) * sizeof *checks->v);
+	vector_resize(checks->v, checks->n + 1);
 	struct listener_check *check = &checks->v[checks->n++];
 
 	*check = (struct listener_check){ .broker = broker };

@@ -1,5 +1,7 @@
 /* transactions.c - moldau transactions list | describe | terminate. See man/moldau-transactions.1. */
 #include "base/array.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "tools/route.h"
 #include "transactions.h"
 
@@ -39,7 +41,7 @@ int64_t transactions_age_seconds(int64_t since_ms)
 {
 	int64_t age = (int64_t)time(NULL) - since_ms / 1000;
 
-	return age > 0 ? age : 0;
+	return max(age, 0);
 }
 
 static json_t *object_with_id(const char *id)
@@ -54,7 +56,7 @@ static json_t *object_with_id(const char *id)
 
 static char *copy_text(struct str text)
 {
-	return mem_strdup(text.len > 0 ? text.p : "", text.len > 0 ? (size_t)text.len : 0);
+	return mem_strdup(text.len > 0 ? text.p : "", (size_t)max(text.len, 0));
 }
 
 struct listing {
@@ -81,7 +83,7 @@ static int add_to_listing(void *user, int32_t broker, const void *message)
 			  "Use Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort.");
 		return CLI_USAGE;
 	}
-	list->v = mem_resize(list->v, (list->n + (size_t)response->transaction_states_n + 1) * sizeof *list->v);
+	vector_resize(list->v, list->n + (size_t)response->transaction_states_n + 1);
 	for (int32_t i = 0; i < response->transaction_states_n; i++)
 		list->v[list->n++] = (struct listed_transaction){
 			.id = copy_text(response->transaction_states[i].transactional_id),

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "tools/route.h"
 #include "transactions.h"
 #include "wire/kafka_api.h"
@@ -42,7 +44,7 @@ static int find_partitions(struct kc *k, const struct cli *c, struct location **
 	     t < array_end(m.topics, m.topics_n); t++) {
 		if (t->error_code && topic)
 			return kc_refused(topic, t->error_code, STR_NULL);
-		*ret = mem_resize(*ret, (*ret_n + (size_t)t->partitions_n + 1) * sizeof **ret);
+		vector_resize(*ret, *ret_n + (size_t)t->partitions_n + 1);
 		for (int32_t i = 0; i < t->partitions_n; i++) {
 			struct location *at = &(*ret)[*ret_n];
 
@@ -86,7 +88,7 @@ static int add_producers(struct kc *k, struct kafka_route *route, const struct l
 
 		at.partition = p->partition_index;
 		at.leader = n == 1 ? route->node : v->leader;
-		list->v = mem_resize(list->v, (list->n + (size_t)p->active_producers_n + 1) * sizeof *list->v);
+		vector_resize(list->v, list->n + (size_t)p->active_producers_n + 1);
 		for (int32_t j = 0; j < p->active_producers_n; j++)
 			list->v[list->n++] = (struct producer){ at, p->active_producers[j] };
 	}
@@ -269,9 +271,11 @@ static int write_abort_marker(struct kc *k, const struct producer *p)
 	int32_t partition = p->at.partition;
 	struct write_txn_markers_request_writable_txn_marker_topic topic = { str_of(p->at.topic), &partition, 1 };
 	struct write_txn_markers_request_writable_txn_marker marker = {
-		.producer_id = p->state.producer_id, .producer_epoch = (int16_t)p->state.producer_epoch,
-		.topics = &topic, .topics_n = 1,
-		.coordinator_epoch = p->state.coordinator_epoch > 0 ? p->state.coordinator_epoch : 0,
+		.producer_id = p->state.producer_id,
+		.producer_epoch = (int16_t)p->state.producer_epoch,
+		.topics = &topic,
+		.topics_n = 1,
+		.coordinator_epoch = max(p->state.coordinator_epoch, 0),
 	};
 	struct write_txn_markers_request request = { .markers = &marker, .markers_n = 1 };
 	struct write_txn_markers_response r;

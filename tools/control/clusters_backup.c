@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "clusters.h"
 #include "control/store/record.h"
 #include "tools/backup/session.h"
@@ -174,7 +175,7 @@ void clusters_print_kept_backup(const json_t *cluster)
 
 int clusters_find_deletable(const struct clusters_command *cmd, json_t **ret)
 {
-	int64_t wait_s = cmd->client.timeout_s < CATCH_UP_MAX_S ? cmd->client.timeout_s : CATCH_UP_MAX_S;
+	int64_t wait_s = min(cmd->client.timeout_s, CATCH_UP_MAX_S);
 	int64_t end_ms = backup_wall_ms() + wait_s * 1000;
 	char age[32], detail[LINE_BYTES] = "It has no complete restore point yet.";
 

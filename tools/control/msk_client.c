@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "auth/iam/role_session.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "control/api/sigv4.h"
 #include "control/store/record.h"
@@ -100,7 +101,7 @@ static int send_signed(const struct msk_client *client, struct http_request requ
 		return E_BAD;
 	}
 	buf_reset(ret_body);
-	int timeout_s = client->timeout_s < RESPONSE_TIMEOUT_S ? client->timeout_s : RESPONSE_TIMEOUT_S;
+	int timeout_s = min(client->timeout_s, RESPONSE_TIMEOUT_S);
 
 	return http_client_call(&client->endpoint, &request, timeout_s, ret_body, why, cap);
 }
@@ -136,7 +137,7 @@ int msk_call(const struct msk_client *client, const char *method, json_t *target
 	char *text = input ? json_dumps(input, JSON_COMPACT) : NULL, invocation_id[RECORD_UUID_BYTES], why[512] = "";
 	const struct http_request request = { .method = method, .target = json_string_value(target),
 					      .body = text ? text : "", .body_len = text ? strlen(text) : 0 };
-	time_t give_up = time(NULL) + (client->timeout_s < RETRY_FOR_S ? client->timeout_s : RETRY_FOR_S);
+	time_t give_up = time(NULL) + min(client->timeout_s, RETRY_FOR_S);
 	struct buf body;
 	int status;
 

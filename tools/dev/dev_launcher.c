@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "tools/cli.h"
 #include "client/freeze_detector.h"
 #include "os/clock_os.h"
@@ -215,7 +216,7 @@ static void handle_exit(struct dev_launcher *launcher, struct dev_process *proce
 	kill(-process->pid, SIGKILL);	/* the children of a killed supervisor hold its ports and tables */
 	process->pid = 0;
 	process->early_exits = now - process->started_ms < EARLY_EXIT_MS ? process->early_exits + 1 : 0;
-	int steps = process->early_exits < BACKOFF_STEPS_MAX ? process->early_exits : BACKOFF_STEPS_MAX;
+	int steps = min(process->early_exits, BACKOFF_STEPS_MAX);
 
 	process->restart_at_ms = now + (steps > 1 ? (uint64_t)steps * BACKOFF_STEP_MS : 0);
 	if (refused_to_start(process))

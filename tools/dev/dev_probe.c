@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/be.h"
+#include "base/minmax.h"
 #include "wire/kafka_gen.h"
 #include "wire/mp.h"
 #include "wire/quorum_frame.h"
@@ -51,7 +52,7 @@ static uint32_t exchange(struct sockaddr_in address, const uint8_t *request, siz
 	ssize_t sent = is_connected ? send(fd, request, len, MSG_NOSIGNAL) : -1;
 
 	if (sent == (ssize_t)len && receive_all(fd, length, sizeof length)) {
-		n = be32_get(length) < cap ? be32_get(length) : cap;
+		n = min(be32_get(length), cap);
 		if (!receive_all(fd, ret, n))
 			n = 0;
 	}

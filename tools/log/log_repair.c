@@ -12,6 +12,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "base/vector.h"
 #include "log/journal.h"
 #include "log/repair.h"
 #include "os/disk/disk_os.h"
@@ -35,8 +36,7 @@ static bool on_damage(void *ctx, const struct log_damage *damage)
 {
 	struct repair *r = ctx;
 
-	r->damage = mem_resize(r->damage, (r->n + 1) * sizeof *r->damage);
-	r->damage[r->n++] = *damage;
+	vector_append(r->damage, r->n, *damage);
 	return true;
 }
 

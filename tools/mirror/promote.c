@@ -6,7 +6,9 @@
 #include <time.h>
 
 #include "base/conf.h"
+#include "base/minmax.h"
 #include "base/strings.h"
+#include "base/vector.h"
 #include "broker/mirror_status.h"
 #include "control/console/wire_json.h"
 #include "mirror.h"
@@ -24,8 +26,7 @@ static volatile sig_atomic_t is_interrupted;
 
 static void add_name(struct topic_names *names, struct str name)
 {
-	names->v = mem_resize(names->v, (size_t)(names->n + 1) * sizeof *names->v);
-	names->v[names->n++] = (struct str){ mem_strdup(name.p, (size_t)name.len), name.len };
+	vector_append(names->v, names->n, (struct str){ mem_strdup(name.p, (size_t)name.len), name.len });
 }
 
 /* A carriage return ends a line too. */
@@ -203,7 +204,7 @@ static struct progress measure_progress(const struct topic_names *names,
 	p.is_done = p.pending == 0 && (names->n >= 0 || str_is(mirror->state, "promoted"));
 	if (str_is(mirror->promotion, "cancelled") || str_is(mirror->promotion, "timed out"))
 		snprintf(p.ending, sizeof p.ending, "%.*s", (int)mirror->promotion.len, mirror->promotion.p);
-	snprintf(p.reason, sizeof p.reason, "%.*s", reason.len > 0 ? (int)reason.len : 0,
+	snprintf(p.reason, sizeof p.reason, "%.*s", (int)max(reason.len, 0),
 		 reason.len > 0 ? reason.p : "");
 	return p;
 }

@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "broker/mirror_status.h"
 #include "mirror.h"
 #include "tools/admin/admin_command.h"
@@ -73,7 +75,7 @@ static int find_start(struct kc *k, const struct own_range *range, int64_t *ret)
 	struct fetch_response_partition_data data = { 0 };
 	int status = fetch_records(k, range, range->offsets.own_end - 1, &data);
 
-	*ret = data.log_start_offset > range->offsets.own_from ? data.log_start_offset : range->offsets.own_from;
+	*ret = max(data.log_start_offset, range->offsets.own_from);
 	return status;
 }
 
@@ -83,7 +85,7 @@ static int write_batches(struct kc *k, const struct own_range *range, int64_t of
 		struct fetch_response_partition_data data = { 0 };
 		int status = fetch_records(k, range, offset, &data);
 		const uint8_t *next = data.records.p, *batch;
-		size_t left = data.records.len > 0 ? (size_t)data.records.len : 0;
+		size_t left = (size_t)max(data.records.len, 0);
 		struct batch_head head;
 
 		if (status != CLI_OK)
@@ -166,7 +168,7 @@ static struct own_range *list_ranges(const struct describe_mirrors_response_mirr
 
 			if (p->own_end <= 0)
 				continue;
-			ranges = mem_resize(ranges, (*ret_n + 1) * sizeof *ranges);
+			vector_resize(ranges, *ret_n + 1);
 			ranges[*ret_n].offsets = (struct control_mirror_request_partition){ p->partition_index,
 											    p->own_from, p->own_end };
 			snprintf(ranges[(*ret_n)++].topic, sizeof ranges->topic, "%.*s",

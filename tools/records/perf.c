@@ -5,6 +5,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "tools/admin/admin_command.h"
 #include "os/clock_os.h"
 #include "wire/kafka_api.h"
@@ -104,7 +106,7 @@ static int create_topic(struct perf *p)
 	if (err != OK)
 		return kc_fail(k, "cannot list the brokers", err);
 	if (p->topic.replication_factor == 0)
-		p->topic.replication_factor = (int16_t)(brokers_n < REPLICAS ? brokers_n : REPLICAS);
+		p->topic.replication_factor = (int16_t)min(brokers_n, REPLICAS);
 	int status = admin_command_call(k, KC_ANY, KAFKA_CREATE_TOPICS, &q, &r, "cannot create the topic");
 
 	if (status == CLI_OK && r.topics_n == 1 && r.topics[0].error_code != KAFKA_NONE)
@@ -166,13 +168,11 @@ static void assign_lanes(struct perf *p)
 				lane = !lane || p->lanes[i].partitions_n < lane->partitions_n ? &p->lanes[i] : lane;
 			}
 		if (!lane || count < p->connections) {
-			p->lanes = mem_resize(p->lanes, (size_t)(p->lanes_n + 1) * sizeof *p->lanes);
+			vector_resize(p->lanes, p->lanes_n + 1);
 			lane = &p->lanes[p->lanes_n++];
 			*lane = (struct perf_lane){ .run = &p->run };
 		}
-		lane->partitions = mem_resize(lane->partitions,
-					      (size_t)(lane->partitions_n + 1) * sizeof *lane->partitions);
-		lane->partitions[lane->partitions_n++] = (struct perf_partition){ .index = index };
+		vector_append(lane->partitions, lane->partitions_n, (struct perf_partition){ .index = index });
 	}
 }
 
@@ -218,7 +218,7 @@ static int print_result(struct perf *p)
 
 	for (int32_t i = 1; i < p->lanes_n; i++) {
 		perf_latencies_merge(l, &p->lanes[i].latencies);
-		end_us = p->lanes[i].produced_us > end_us ? p->lanes[i].produced_us : end_us;
+		end_us = max(end_us, p->lanes[i].produced_us);
 	}
 	if (l->count == 0 && missing == 0) {
 		cli_error("no record was sent after the warm-up", NULL, "Raise --rate or --seconds.");

@@ -5,7 +5,9 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/be.h"
+#include "base/minmax.h"
 #include "base/rng.h"
+#include "base/search.h"
 #include "perf.h"
 #include "tools/route.h"
 #include "wire/codec.h"
@@ -44,8 +46,8 @@ static void add_latency(struct perf_latencies *l, uint64_t us)
 {
 	uint32_t shift = 0;
 
-	l->max_us = us > l->max_us ? us : l->max_us;
-	for (us = us < UINT32_MAX ? us : UINT32_MAX; us / 2 >= PERF_SUB_BUCKETS; us /= 2)
+	l->max_us = max(l->max_us, us);
+	for (us = min(us, UINT32_MAX); us / 2 >= PERF_SUB_BUCKETS; us /= 2)
 		shift++;
 	l->buckets[(uint64_t)shift * PERF_SUB_BUCKETS + us]++;
 	l->count++;
@@ -56,7 +58,7 @@ void perf_latencies_merge(struct perf_latencies *sum, const struct perf_latencie
 	for (int i = 0; i < PERF_BUCKETS; i++)
 		sum->buckets[i] += more->buckets[i];
 	sum->count += more->count;
-	sum->max_us = more->max_us > sum->max_us ? more->max_us : sum->max_us;
+	sum->max_us = max(sum->max_us, more->max_us);
 }
 
 double perf_latencies_percentile_ms(const struct perf_latencies *l, double percent)
@@ -68,7 +70,7 @@ double perf_latencies_percentile_ms(const struct perf_latencies *l, double perce
 	uint32_t shift = at < PERF_SUB_BUCKETS ? 0 : at / PERF_SUB_BUCKETS - 1;
 	uint64_t us = (uint64_t)(at - shift * PERF_SUB_BUCKETS + 1) << shift;
 
-	return (double)(us < l->max_us ? us : l->max_us) / 1000;
+	return (double)min(us, l->max_us) / 1000;
 }
 
 /* ---- leaders ---- */
@@ -135,17 +137,9 @@ static void fail_run(struct perf_run *run, struct kc *k, const char *what, int e
 
 static struct perf_partition *find_partition(struct perf_lane *lane, int32_t index)
 {
-	for (int32_t low = 0, high = lane->partitions_n; low < high;) {
-		int32_t middle = low + (high - low) / 2;
+	int32_t at = lower_bound(i, lane->partitions_n, lane->partitions[i].index < index);
 
-		if (lane->partitions[middle].index == index)
-			return &lane->partitions[middle];
-		if (lane->partitions[middle].index < index)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return NULL;
+	return at < lane->partitions_n && lane->partitions[at].index == index ? &lane->partitions[at] : NULL;
 }
 
 /* ---- the producer ---- */
@@ -303,7 +297,7 @@ static bool check_record(struct perf_lane *lane, struct perf_partition *p, struc
 
 static int read_batches(struct reader *reader, struct perf_partition *p, struct bytes records, uint64_t now)
 {
-	size_t len = records.len > 0 ? (size_t)records.len : 0, plain_len;
+	size_t len = (size_t)max(records.len, 0), plain_len;
 	const uint8_t *batch, *plain;
 	struct batch_head head;
 	int err;

@@ -6,6 +6,7 @@
 #include <pcre2.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "record_format.h"
 #include "record_json.h"
@@ -376,7 +377,7 @@ static enum verdict match_headers(struct printer *p, const struct pattern_filter
 		enum verdict verdict = str_eq(header.key, filter->header) ? match_text(p, filter, header.value) :
 									    REJECTED;
 
-		best = verdict > best ? verdict : best;
+		best = max(best, verdict);
 	}
 	return best;
 }
@@ -404,12 +405,12 @@ static enum verdict apply_filters(struct printer *p)
 		enum verdict verdict = filter->part == PARTS ? match_headers(p, filter, p->fetched->record) :
 							       match_field(p, filter);
 
-		worst = verdict < worst ? verdict : worst;
+		worst = min(worst, verdict);
 	}
 	for (int i = 0; i < p->expressions_n && worst != REJECTED; i++) {
 		enum verdict verdict = match_expression(p, p->expressions[i]);
 
-		worst = verdict < worst ? verdict : worst;
+		worst = min(worst, verdict);
 	}
 	return worst;
 }

@@ -2,6 +2,7 @@
 #include "reader.h"
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "os/clock_os.h"
 #include "wire/codec.h"
 #include "wire/kafka_error.h"
@@ -97,7 +98,7 @@ static int deliver_batches(struct reader *reader, struct cursor *cursor,
 				      .log_start = data->log_start_offset, .stable = data->last_stable_offset,
 				      .high_watermark = data->high_watermark };
 	struct outcome_walk walk = outcome_walk_begin(data, is_read_committed);
-	size_t left = data->records.len > 0 ? (size_t)data->records.len : 0;
+	size_t left = (size_t)max(data->records.len, 0);
 	const uint8_t *at = data->records.p, *batch;
 	int64_t end = cursor->next;	/* of the batches that were read whole */
 	int err = OK;
@@ -119,7 +120,7 @@ static int deliver_batches(struct reader *reader, struct cursor *cursor,
 	}
 	if (err == E_AGAIN || deliver_group(reader, cursor) == E_AGAIN)
 		return OK;
-	cursor->next = end > cursor->next ? end : cursor->next;
+	cursor->next = max(cursor->next, end);
 	return err == E_NOENT || err == E_SHORT ? OK : err;
 }
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/minmax.h"
 #include "base/strings.h"
 
 #define DIRECTIVES "aAbBcCdDeFgGhHIjklmMnpPrRsStTuUVwWxXyYzZ%"
@@ -69,7 +70,7 @@ static bool put_fraction(struct str *layout, int64_t ms, struct buf *out)
 		return false;
 	int shown = snprintf(text, sizeof text, "%c%03d000000", layout->p[0], get_milliseconds(ms));
 
-	shown = len < shown ? len : shown;
+	shown = min(shown, len);
 	while (layout->p[1] == '9' && shown > 1 && text[shown - 1] == '0')
 		shown--;
 	buf_put(out, text, shown > 1 ? (size_t)shown : 0);

@@ -1,6 +1,7 @@
 /* clients.c - moldau clients: who is connected, and who was refused. man/moldau-clients.1 */
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "base/text.h"
 #include "findings.h"
 #include "os/clock_os.h"
@@ -205,7 +206,7 @@ static int64_t read_max_age_ms(const struct cli *c, enum verb verb)
 		return verb == REFUSALS || cli_has(c, "topic") ? DEFAULT_AGE_MS : OVERVIEW_RECENT_MS;
 	int64_t since_ms = cli_time(c, "since", 0), age_ms = (int64_t)clock_os()->wall_ms(clock_os()) - since_ms;
 
-	return age_ms > 0 ? age_ms : 0;
+	return max(age_ms, 0);
 }
 
 static int print(const struct cli *c, enum verb verb, struct overview *o,

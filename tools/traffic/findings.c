@@ -4,6 +4,7 @@
 #include <stdarg.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "tools/admin/admin_command.h"
 
 #define SENTENCE_BYTES 8192
@@ -55,7 +56,7 @@ static json_t *describe_refusal(struct overview *o, const struct describe_traffi
 
 	if (r->count > 1)
 		snprintf(times, sizeof times, "%lld times in %s, last", (long long)r->count,
-			 overview_duration(o, r->first_age_ms > 1000 ? r->first_age_ms : 1000));
+			 overview_duration(o, max(r->first_age_ms, 1000)));
 	set_sentence(finding, "summary", "%s: %s %s %s ago.", client, overview_text(o, r->message), times,
 		     overview_duration(o, r->last_age_ms));
 	set_sentence(finding, "advice", "%s", overview_text(o, r->advice));

@@ -3,6 +3,7 @@
 
 #include "auth/records.h"
 #include "base/crc32c.h"
+#include "base/minmax.h"
 #include "os/clock_os.h"
 #include "schema/json_text.h"
 #include "tools/records/reader.h"
@@ -43,7 +44,7 @@ static bool may_read(struct kc *k, const char *topic)
 
 static int32_t start_len(const struct sampled_key *key)
 {
-	return key->len < HOT_KEY_BYTES ? key->len : HOT_KEY_BYTES;
+	return min(key->len, HOT_KEY_BYTES);
 }
 
 static bool on_record(void *ctx, const struct fetched_record *fetched)

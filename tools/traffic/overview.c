@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "tools/admin/admin_command.h"
 #include "tools/admin/cluster_admin.h"
@@ -168,7 +169,7 @@ void overview_print_gaps(const struct overview *o, FILE *to)
 
 const char *overview_text(struct overview *o, struct str s)
 {
-	char *text = alloc(o, s.len > 0 ? (size_t)s.len : 0, strlen("\\x00")), *end = text;
+	char *text = alloc(o, (size_t)max(s.len, 0), strlen("\\x00")), *end = text;
 
 	for (int32_t i = 0; i < s.len; i++) {
 		if (s.p[i] == '\0')

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "findings.h"
 #include "screen.h"
 #include "tools/admin/admin_command.h"
@@ -58,7 +59,7 @@ static int32_t count_rows(const struct top *t)
 		return (int32_t)cli_number(t->c, "limit", DEFAULT_ROWS, 1, OVERVIEW_ROWS_MAX);
 	int tables = t->o.brokers_n > DEFAULT_ROWS ? 4 : 3;
 	int rows = screen_rows() - FRAME_ROWS - (tables == 3 ? t->o.brokers_n : 0) -
-		   FINDING_ROWS * (int)(findings_n < FINDINGS_ON_SCREEN ? findings_n : FINDINGS_ON_SCREEN);
+		   FINDING_ROWS * (int)min(findings_n, FINDINGS_ON_SCREEN);
 
 	return rows < tables ? 1 : rows / tables;
 }
@@ -72,7 +73,7 @@ static int load(struct top *t)
 		.max_topics = OVERVIEW_ROWS_MAX,
 		.max_partitions = limit,
 		.max_refusals = OVERVIEW_ROWS_MAX,
-		.max_clients = limit > CLIENTS_OF_BROKER ? limit : CLIENTS_OF_BROKER,
+		.max_clients = max(limit, CLIENTS_OF_BROKER),
 		.max_age_ms = OVERVIEW_RECENT_MS,
 	};
 	int status = overview_load(t->k, t->c, &request, &t->o);

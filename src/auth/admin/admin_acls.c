@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "auth/admin/admin.h"
+#include "base/minmax.h"
 #include "wire/kafka_error.h"
 #include "wire/wire.h"
 
@@ -128,7 +129,7 @@ static void write_new_acls(struct admin *x, struct acl *v, uint32_t n)
 
 void admin_create_acls(struct admin *x, const struct create_acls_request *q, struct create_acls_response *r)
 {
-	uint32_t n = q->creations_n > 0 ? (uint32_t)q->creations_n : 0, valid_n = 0;
+	uint32_t n = (uint32_t)max(q->creations_n, 0), valid_n = 0;
 
 	*r = (struct create_acls_response){ .results = admin_alloc(x, n, sizeof *r->results), .results_n = (int32_t)n };
 	if (!x->acls || n > ADMIN_ENTRIES_MAX || x->state->acls_n + n > ADMIN_RECORDS_MAX) {
@@ -189,7 +190,7 @@ static void apply_filter(struct admin *x, const struct acl *filter, bool *doomed
 
 void admin_delete_acls(struct admin *x, const struct delete_acls_request *q, struct delete_acls_response *r)
 {
-	uint32_t n = q->filters_n > 0 ? (uint32_t)q->filters_n : 0, budget = ADMIN_ENTRIES_MAX;
+	uint32_t n = (uint32_t)max(q->filters_n, 0), budget = ADMIN_ENTRIES_MAX;
 
 	*r = (struct delete_acls_response){ .filter_results = admin_alloc(x, n, sizeof(filter_result)),
 					    .filter_results_n = (int32_t)n };

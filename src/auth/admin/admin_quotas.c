@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "auth/admin/admin.h"
+#include "base/minmax.h"
 #include "wire/kafka_error.h"
 
 #define VALUE_MAX ((size_t)4 * AUTH_NAME_MAX)
@@ -205,7 +206,7 @@ static void alter_entity(struct admin *x, struct pending *p, bool validate_only)
 void admin_alter_quotas(struct admin *x, const struct alter_client_quotas_request *q,
 			struct alter_client_quotas_response *r)
 {
-	uint32_t n = q->entries_n > 0 ? (uint32_t)q->entries_n : 0, valid_n = 0;
+	uint32_t n = (uint32_t)max(q->entries_n, 0), valid_n = 0;
 	struct pending *valid = admin_alloc(x, n, sizeof *valid);
 
 	*r = (struct alter_client_quotas_response){ .entries = admin_alloc(x, n, sizeof *r->entries),
@@ -214,7 +215,7 @@ void admin_alter_quotas(struct admin *x, const struct alter_client_quotas_reques
 		const alteration *a = &q->entries[i];
 		alter_result *result = &r->entries[i];
 
-		result->entity = admin_alloc(x, a->entity_n > 0 ? (size_t)a->entity_n : 0, sizeof *result->entity);
+		result->entity = admin_alloc(x, (size_t)max(a->entity_n, 0), sizeof *result->entity);
 		for (; result->entity_n < a->entity_n; result->entity_n++) {
 			result->entity[result->entity_n].entity_type = a->entity[result->entity_n].entity_type;
 			result->entity[result->entity_n].entity_name = a->entity[result->entity_n].entity_name;

@@ -4,6 +4,7 @@
 #include "auth/admin/admin.h"
 #include "auth/initial_users.h"
 #include "auth/sasl/scram.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "wire/kafka_error.h"
 
@@ -150,8 +151,8 @@ static void alter_user(struct admin *x, const struct change *v, uint32_t n, alte
 void admin_alter_users(struct admin *x, const struct alter_user_scram_credentials_request *q,
 		       struct alter_user_scram_credentials_response *r)
 {
-	uint32_t deletions = q->deletions_n > 0 ? (uint32_t)q->deletions_n : 0;
-	uint32_t n = deletions + (q->upsertions_n > 0 ? (uint32_t)q->upsertions_n : 0);
+	uint32_t deletions = (uint32_t)max(q->deletions_n, 0);
+	uint32_t n = deletions + (uint32_t)max(q->upsertions_n, 0);
 	struct change *v = admin_alloc(x, n, sizeof *v);
 
 	*r = (struct alter_user_scram_credentials_response){ .results = admin_alloc(x, n, sizeof *r->results) };

@@ -2,6 +2,7 @@
 #include "auth/iam/role_session.h"
 
 #include "auth/encoding.h"
+#include "base/minmax.h"
 #include "wire/mp.h"
 
 #define FORMAT 1
@@ -97,7 +98,7 @@ void role_token_encode(const struct crypto *crypto, const uint8_t *role_key, str
 bool role_token_decode(struct str token, struct role_token *ret)
 {
 	int32_t len = token.len > 0 ? base64_decode(BASE64_URL, token, ret->room, sizeof ret->room) : -1;
-	struct mp_reader r = mp_of(ret->room, len > 0 ? (size_t)len : 0);
+	struct mp_reader r = mp_of(ret->room, (size_t)max(len, 0));
 
 	if (mp_array(&r) != 3 || !role_session_decode(mp_bin(&r), &ret->session))
 		return false;

@@ -2,6 +2,7 @@
 #include "auth/sasl/jaas.h"
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 
 struct scanner {
@@ -69,7 +70,7 @@ static struct str take_token(struct scanner *s)
 
 const char *jaas_parse(struct str text, struct jaas *ret)
 {
-	size_t len = text.len > 0 ? (size_t)text.len : 0;
+	size_t len = (size_t)max(text.len, 0);
 
 	/* A token takes at least one character and gains a 0; an option takes at least three. */
 	*ret = (struct jaas){ .memory = mem_alloc(2 * len + 1) };

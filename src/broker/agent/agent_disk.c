@@ -3,6 +3,7 @@
 
 #include <stdatomic.h>
 
+#include "base/minmax.h"
 #include "base/text.h"
 #include "broker/agent/agent.h"
 #include "part/recovery/damage.h"
@@ -47,7 +48,7 @@ static void poll_probe(struct agent_disk *watch)
 {
 	struct disk_probe_result result = watch->probe->poll(watch->probe), *worst = &watch->worst;
 
-	worst->waited_us = result.waited_us > worst->waited_us ? result.waited_us : worst->waited_us;
+	worst->waited_us = max(worst->waited_us, result.waited_us);
 	worst->err = result.err != OK ? result.err : worst->err;
 	worst->nearly_full |= result.nearly_full;
 }

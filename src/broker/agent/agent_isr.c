@@ -6,6 +6,7 @@
  * starts from the cache and the partition table again.
  */
 #include "base/array.h"
+#include "base/minmax.h"
 #include "broker/agent/agent.h"
 #include "broker/tallies.h"
 #include "controller/handover.h"
@@ -76,7 +77,7 @@ static bool may_be_cut_off(const struct scan *s, const struct meta_part *p, cons
 			   uint32_t n)
 {
 	/* A short replica.lag.time.max.ms must not remove them before their silence counts. */
-	uint64_t pause_ms = s->lag_max_ms / 2 < s->pause_ms ? s->lag_max_ms / 2 : s->pause_ms;
+	uint64_t pause_ms = min(s->lag_max_ms / 2, s->pause_ms);
 	uint64_t heard_ms = UINT64_MAX;
 
 	for (const struct part_follower_view *f = v; f < array_end(v, n); f++)
@@ -490,12 +491,12 @@ static void read_limits(struct scan *s, const struct conf *conf)
 	uint64_t wait_ms = (uint64_t)conf_int(conf, "replica.fetch.wait.max.ms");
 	uint64_t session_ms = (uint64_t)conf_int(conf, "broker.session.timeout.ms");
 
-	s->lag_max_ms = lag_max_ms < INT32_MAX ? (uint32_t)lag_max_ms : INT32_MAX;
-	s->pause_ms = 2 * wait_ms > PAUSE_MS ? 2 * wait_ms : PAUSE_MS;
-	s->silence_ms = session_ms / 3 > SILENCE_MS ? session_ms / 3 : SILENCE_MS;
-	s->silence_ms = s->silence_ms > 2 * s->pause_ms ? s->silence_ms : 2 * s->pause_ms;
-	s->reports_ms = (session_ms > REPORTS_MS ? session_ms : REPORTS_MS) + wait_ms;
-	s->join_ms = session_ms / 2 > JOIN_TIMEOUT_MS ? session_ms / 2 : JOIN_TIMEOUT_MS;
+	s->lag_max_ms = (uint32_t)min(lag_max_ms, INT32_MAX);
+	s->pause_ms = max(2 * wait_ms, PAUSE_MS);
+	s->silence_ms = max(session_ms / 3, SILENCE_MS);
+	s->silence_ms = max(s->silence_ms, 2 * s->pause_ms);
+	s->reports_ms = max(session_ms, REPORTS_MS) + wait_ms;
+	s->join_ms = max(session_ms / 2, JOIN_TIMEOUT_MS);
 }
 
 static void count_isr_changes(struct agent *a)

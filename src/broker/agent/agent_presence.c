@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "base/conf.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "broker/agent/agent.h"
 #include "broker/problems.h"
@@ -36,7 +37,7 @@ uint32_t agent_quorum_silence_ms(const struct agent *a)
 {
 	int64_t ms = conf_int(a->env->conf, "broker.session.timeout.ms") / 4;
 
-	return ms > QUORUM_SILENCE_MS ? (uint32_t)ms : QUORUM_SILENCE_MS;
+	return (uint32_t)max(ms, QUORUM_SILENCE_MS);
 }
 
 enum followers {
@@ -105,7 +106,7 @@ static void update_isolation(struct agent *a, uint64_t now_ms, uint64_t timeout_
 	bool lacks_lease = now_ms >= atomic_load(bell_word(bells, BELL_LEASE_MS));
 
 	if (a->table_open && (lacks_lease || !is_connected(a)))
-		followers = survey_followers(a, now_ms, timeout_ms > 2 * wait_ms ? timeout_ms : 2 * wait_ms);
+		followers = survey_followers(a, now_ms, max(timeout_ms, 2 * wait_ms));
 	bool needs_witness = followers == FOLLOWERS_NONE && !is_connected(a) && knows_other_brokers(a);
 	bool is_unwitnessed = lacks_witness(a, needs_witness, now_ms, timeout_ms);
 	bool isolated = lacks_lease && (followers == FOLLOWERS_SILENT || is_unwitnessed);

@@ -5,6 +5,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 
 #define MAX_AGE_US 60000000
 #define PATH_BYTES 4400
@@ -47,13 +49,8 @@ static void add_segment(void *ctx, const char *name)
 
 static struct closed_segments *entry_of(struct log_sizes *sizes, struct role_env *env, uint32_t slot)
 {
-	if (slot >= sizes->slots) {
-		uint32_t slots = part_slots_end(env->table) > slot ? part_slots_end(env->table) : slot + 1;
-
-		sizes->by_slot = mem_resize(sizes->by_slot, slots * sizeof *sizes->by_slot);
-		memset(sizes->by_slot + sizes->slots, 0, (slots - sizes->slots) * sizeof *sizes->by_slot);
-		sizes->slots = slots;
-	}
+	if (slot >= sizes->slots)
+		vector_extend(sizes->by_slot, sizes->slots, max(part_slots_end(env->table), slot + 1));
 	return &sizes->by_slot[slot];
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "broker/agent/prometheus.h"
 #include "broker/inter_broker.h"
 #include "broker/mirror_status.h"
@@ -70,7 +71,7 @@ static int64_t largest_lag_ms(const struct mirror_status_response_mirror *m)
 
 	for (const struct mirror_status_response_topic *t = m->topics; t && t < array_end(m->topics, m->topics_n); t++)
 		for (int32_t k = 0; k < t->partitions_n; k++)
-			largest = t->partitions[k].lag_ms > largest ? t->partitions[k].lag_ms : largest;
+			largest = max(largest, t->partitions[k].lag_ms);
 	return largest;
 }
 

@@ -5,7 +5,9 @@
 
 #include "base/array.h"
 #include "base/conf.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
+#include "base/vector.h"
 #include "broker/inter_broker.h"
 #include "broker/part_conf.h"
 #include "broker/throttle.h"
@@ -69,9 +71,9 @@ static void connect_source(struct source *s, bool self_changed)
 		return;
 	disconnect(s);
 	s->epoch = b.epoch;
-	largest = (largest > s->fetcher->response_bytes ? largest : s->fetcher->response_bytes) +
-		RESPONSE_HEADERS_BYTES;
-	uint32_t bytes_max = largest < INT32_MAX ? (uint32_t)largest : INT32_MAX;
+	largest = max(largest, s->fetcher->response_bytes) +
+		  RESPONSE_HEADERS_BYTES;
+	uint32_t bytes_max = (uint32_t)min(largest, INT32_MAX);
 
 	s->records = inter_broker_client(env, s->fetcher->image, s->id, "moldau-fetcher", bytes_max);
 	s->reports = inter_broker_client(env, s->fetcher->image, s->id, "moldau-fetcher", bytes_max);
@@ -132,13 +134,8 @@ static void drop_unused_sources(struct fetcher *f)
 
 static struct replica *replica_at(struct fetcher *f, uint32_t slot)
 {
-	if (slot >= f->replicas_n) {
-		uint32_t n = slot + slot / 2 + 16;
-
-		f->replicas = mem_resize(f->replicas, n * sizeof *f->replicas);
-		memset(f->replicas + f->replicas_n, 0, (n - f->replicas_n) * sizeof *f->replicas);
-		f->replicas_n = n;
-	}
+	if (slot >= f->replicas_n)
+		vector_extend(f->replicas, f->replicas_n, slot + slot / 2 + 16);
 	return &f->replicas[slot];
 }
 
@@ -315,7 +312,7 @@ int fetcher_start(struct role_env *env)
 	f->response_bytes = (int32_t)conf_int(env->conf, "replica.fetch.response.max.bytes");
 	f->timeout_ms = (uint32_t)conf_int(env->conf, "replica.socket.timeout.ms");
 	f->backoff_max_us = (uint64_t)conf_int(env->conf, "replica.fetch.backoff.ms") * 1000;
-	f->stall_us = 2000 * (uint64_t)(lag_ms < INT32_MAX ? lag_ms : INT32_MAX);
+	f->stall_us = 2000 * (uint64_t)min(lag_ms, INT32_MAX);
 	for (uint32_t slot = 0; slot < part_slots_end(env->table); slot++)	/* of the fetcher before this one */
 		if (is_own_slot(f, slot))
 			part_set_stall(env->table, slot, (struct part_stall){ PART_NOT_STALLED, 0 });

@@ -14,6 +14,7 @@
 #include <stdatomic.h>
 
 #include "base/conf.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "base/stalls.h"
 #include "base/text.h"
@@ -68,7 +69,7 @@ static uint32_t failed_ticks_max(const struct fetcher *f)
 {
 	int64_t ticks = conf_int(f->env->conf, "broker.session.timeout.ms") * 2 / 3 / TICK_MS;
 
-	return ticks > FAILED_TICKS_MIN ? (uint32_t)ticks : FAILED_TICKS_MIN;
+	return (uint32_t)max(ticks, FAILED_TICKS_MIN);
 }
 
 /* Whether more of a response has arrived since the last call. It then gets its whole time again. */
@@ -92,7 +93,7 @@ static bool is_silent(const struct fetcher *f, const struct flow *flow)
 
 	if (mutant(KEEPS_DEAD_CONNECTIONS))
 		return false;
-	return fetcher_now_us(f) > flow->due_us + (flow->slack_us > allowed_us ? flow->slack_us : allowed_us);
+	return fetcher_now_us(f) > flow->due_us + max(flow->slack_us, allowed_us);
 }
 
 /* The leader has passed a probe. Only once for each silence, so that a Fetch that is merely slow gets to its end. */

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/conf.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "base/text.h"
 #include "broker/fetcher/fetcher.h"
@@ -206,7 +207,7 @@ static void truncate_diverged(struct fetcher *f, struct replica *r, const struct
 		return;
 	}
 	int64_t own_end = own.end_offset < 0 ? v->end : own.end_offset;
-	int64_t offset = own_end < leader_end ? own_end : leader_end;
+	int64_t offset = min(own_end, leader_end);
 
 	if (mutant(TRUNCATES_TO_HIGH_WATERMARK) && v->high_watermark < offset)
 		offset = v->high_watermark;
@@ -294,7 +295,7 @@ static int fill_gap(struct appender *a, int64_t until, int32_t epoch)
 	int err = OK;
 
 	while (a->end < until && err == OK) {
-		int64_t offsets = until - a->end < INT32_MAX ? until - a->end : INT32_MAX;
+		int64_t offsets = min(until - a->end, INT32_MAX);
 		uint8_t batch[BATCH_HEAD];
 		struct batch_head h;
 
@@ -309,7 +310,7 @@ static int fill_gap(struct appender *a, int64_t until, int32_t epoch)
 /* E_RANGE with *ret_base: the first batch begins before the log end, as after a log start within a batch. */
 static int append_records(struct appender *a, struct bytes records, int64_t *ret_base)
 {
-	size_t left = records.len > 0 ? (size_t)records.len : 0;
+	size_t left = (size_t)max(records.len, 0);
 	const uint8_t *next = records.p, *batch;
 	struct batch_head h;
 	int err = OK;
@@ -413,7 +414,7 @@ void replica_apply_response(struct fetcher *f, struct replica *r, const struct f
 		r->obstacle = PART_STALL_REFUSED;
 		if (data->error_code == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE) {
 			replica_ask_for_tier_end(f, r);
-			r->backoff_us = r->backoff_us < TIER_BACKOFF_US ? r->backoff_us : TIER_BACKOFF_US;
+			r->backoff_us = min(r->backoff_us, TIER_BACKOFF_US);
 		}
 		back_off(f, r);
 	} else if (data->diverging_epoch.end_offset >= 0) {

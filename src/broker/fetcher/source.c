@@ -2,7 +2,9 @@
 #include <stdatomic.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
+#include "base/vector.h"
 #include "broker/fetcher/fetcher.h"
 #include "broker/limit.h"
 #include "broker/pacing.h"
@@ -26,11 +28,7 @@ struct builder {
 
 void slot_list_add(struct slot_list *list, uint32_t slot)
 {
-	if (list->n == list->capacity) {
-		list->capacity = list->capacity * 2 + 16;
-		list->v = mem_resize(list->v, list->capacity * sizeof *list->v);
-	}
-	list->v[list->n++] = slot;
+	vector_push(list->v, list->n, list->capacity, slot);
 }
 
 void source_touch(struct replica *r)
@@ -60,11 +58,8 @@ void source_forget(struct replica *r)
 
 	if (!s || !r->in_session)
 		return;
-	if (s->forgotten_n == s->forgotten_capacity) {
-		s->forgotten_capacity = s->forgotten_capacity * 2 + 16;
-		s->forgotten = mem_resize(s->forgotten, s->forgotten_capacity * sizeof *s->forgotten);
-	}
-	s->forgotten[s->forgotten_n++] = (struct partition_id){ r->topic_id, r->partition };
+	vector_push(s->forgotten, s->forgotten_n, s->forgotten_capacity,
+		    (struct partition_id){ r->topic_id, r->partition });
 }
 
 static void keep_own_slots(const struct source *s, struct slot_list *list)
@@ -138,7 +133,7 @@ static void back_off(struct source *s, int err)
 	uint64_t now = fetcher_now_us(f);
 
 	s->backoff_us = s->backoff_us < BACKOFF_MIN_US ? BACKOFF_MIN_US : s->backoff_us * 2;
-	s->backoff_us = s->backoff_us < f->backoff_max_us ? s->backoff_us : f->backoff_max_us;
+	s->backoff_us = min(s->backoff_us, f->backoff_max_us);
 	s->fetch_after_us = now + s->backoff_us;
 	s->session_epoch = 0;
 	s->takes_durable_offsets = false;
@@ -164,9 +159,9 @@ static void adjust_share(struct fetcher *f, uint64_t bytes, uint64_t took_us)
 		return;
 	uint64_t most = (uint64_t)f->response_bytes, fits = bytes * STORE_US / (took_us + 1);
 
-	fits = fits < most ? fits : most;
+	fits = min(fits, most);
 	f->share_bytes = f->share_bytes == 0 ? fits : (3 * f->share_bytes + fits) / 4;
-	f->share_bytes = f->share_bytes > SHARE_MIN_BYTES ? f->share_bytes : SHARE_MIN_BYTES;
+	f->share_bytes = max(f->share_bytes, SHARE_MIN_BYTES);
 }
 
 static void on_records(void *ctx, int err, const void *response)
@@ -203,7 +198,7 @@ static void on_records(void *ctx, int err, const void *response)
 			if (r && r->in_session) {
 				source_touch(r);
 				replica_apply_response(f, r, data);
-				bytes += data->records.len > 0 ? (uint64_t)data->records.len : 0;
+				bytes += (uint64_t)max(data->records.len, 0);
 			}
 			bell_beat(f->env->bells, fetcher_now_us(f) / 1000);
 		}
@@ -268,7 +263,7 @@ static bool request_replica(struct source *s, struct builder *b, struct replica 
 	if (v.end == v.local_log_start && v.end < v.tier_end && v.tier_start < v.tier_end &&
 	    may_skip_tiered_records(s->fetcher, r))
 		replica_ask_for_tier_end(s->fetcher, r);	/* it copies meanwhile, in case the store is away */
-	struct fetch_request_fetch_partition *p = add_partition(b, r, r->fetch_from > v.end ? r->fetch_from : v.end);
+	struct fetch_request_fetch_partition *p = add_partition(b, r, max(r->fetch_from, v.end));
 
 	p->last_fetched_epoch = v.end > v.local_log_start ? v.last_epoch : -1;
 	p->last_epoch_id = history.epoch_id;
@@ -335,7 +330,7 @@ static void send_fetch(struct source *s, uint64_t now)
 			unverified |= !r->verified;
 		} else {
 			left_out++;
-			until = r->retry_us < until ? r->retry_us : until;
+			until = min(until, r->retry_us);
 		}
 		r->to_fetch = !r->verified || r->throttled;
 		if (r->to_fetch)

@@ -6,6 +6,7 @@
  */
 #include "auth/records.h"
 #include "base/crc32c.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "broker/mirror/check/inventory.h"
 #include "broker/security.h"
@@ -206,7 +207,7 @@ static void list_acls(struct task *t)
 	size_t n = 0;
 
 	for (int32_t i = 0; found && i < found->resources_n; i++)
-		n += (size_t)(found->resources[i].acls_n > 0 ? found->resources[i].acls_n : 0);
+		n += (size_t)max(found->resources[i].acls_n, 0);
 	if (n > ENTRIES_MAX) {
 		task_warn(t, task_text(t, "The source has more than %d ACLs, so they are left out.", ENTRIES_MAX));
 		inventory_add_not_carried(t, ITEM_ACL, STR(""), "The source has more than %d ACLs, so they are neither "

@@ -1,4 +1,5 @@
 /* admin.c - the administrators' requests of proto/mirror.wire. See request.h. */
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "broker/mirror/request.h"
 #include "meta/admin/update_mirror.h"
@@ -11,7 +12,7 @@
 #define DESCRIBED_MAX 64		/* creations that race may pass MIRRORS_MAX */
 #define SHOWN_MAX 128			/* bytes of a name in a message */
 
-#define SHOWN(name) ((name).len < SHOWN_MAX ? (name).len : SHOWN_MAX), (name).p
+#define SHOWN(name) min((name).len, SHOWN_MAX), (name).p
 
 static void refuse_unknown(struct request *q, struct str name)
 {

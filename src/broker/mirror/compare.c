@@ -1,6 +1,7 @@
 /* compare.c - see compare.h. */
 #include "broker/mirror/compare.h"
 
+#include "base/minmax.h"
 #include "wire/kafka_error.h"
 
 #define FETCH_VERSION 12
@@ -205,7 +206,7 @@ static int64_t find_covered_end(const struct compared_log *log)
 
 static void pass_batch(struct comparison *c, const struct batch_head *head, int64_t *counter, bool is_common)
 {
-	*counter += batch_last_offset(head) + 1 - (head->base_offset > c->offset ? head->base_offset : c->offset);
+	*counter += batch_last_offset(head) + 1 - max(head->base_offset, c->offset);
 	c->offset = batch_last_offset(head) + 1;
 	if (!is_common)
 		return;
@@ -215,7 +216,7 @@ static void pass_batch(struct comparison *c, const struct batch_head *head, int6
 
 static void note_difference(struct task *t, struct comparison *c, const struct batch_head *head, const char *what)
 {
-	c->offset = head->base_offset > c->offset ? head->base_offset : c->offset;
+	c->offset = max(c->offset, head->base_offset);
 	c->difference = task_text(t, "At offset %lld %s.", (long long)c->offset, what);
 }
 
@@ -262,7 +263,7 @@ static bool compare_next(struct task *t, struct comparison *c, struct batch_curs
 	if (here->batch && c->ends_at_own_batch && here->head.leader_epoch >= c->own_epoch &&
 	    here->head.base_offset < c->end)
 		c->end = here->head.base_offset;
-	limit = c->end < limit ? c->end : limit;
+	limit = min(limit, c->end);
 	bool has_source = source->batch && source->head.base_offset < limit;
 	bool has_here = here->batch && here->head.base_offset < limit;
 
@@ -285,7 +286,7 @@ void compare_advance(struct task *t, struct comparison *c)
 	for (int side = 0; side < SIDES; side++) {
 		int64_t covered = find_covered_end(&c->logs[side]);
 
-		limit = covered < limit ? covered : limit;
+		limit = min(limit, covered);
 		cursors[side] = (struct batch_cursor){ .next = c->logs[side].records->p,
 						       .left = c->logs[side].records->len };
 		seek_batch(&cursors[side], c->offset);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/vector.h"
 #include "broker/part_conf.h"
 #include "wire/kafka_error.h"
 
@@ -120,12 +121,7 @@ static void assign_partition(struct copier *c, struct copy_partition *p)
 	p->link = link;
 	if (!link)
 		return;
-	if (link->partitions_n == link->capacity) {
-		link->capacity = 2 * link->capacity + 16;
-		link->partitions = (struct copy_partition **)mem_resize((void *)link->partitions,
-									link->capacity * sizeof(void *));
-	}
-	link->partitions[link->partitions_n++] = p;
+	vector_push(link->partitions, link->partitions_n, link->capacity, p);
 }
 
 static void assign_links(struct copier *c)
@@ -325,8 +321,7 @@ static void follow_topic(struct copier *c, const struct image_topic *topic, cons
 	t->is_adopting = record->partings_n == topic->partitions && record->approved_ends_n == topic->partitions;
 	t->keeps_start = record->keeps_start;
 	if (topic->partitions > t->partitions_n)
-		t->partitions = (struct copy_partition **)mem_resize((void *)t->partitions,
-								     (size_t)topic->partitions * sizeof(void *));
+		vector_resize(t->partitions, topic->partitions);
 	while (t->partitions_n < topic->partitions)
 		t->partitions[t->partitions_n++] = NULL;
 	for (int32_t i = 0; image_part(c->process->image, topic, i, &part); i++) {

@@ -1,4 +1,5 @@
 /* cutover.c - CheckMirror, PromoteMirror, ControlMirror and SetMirrorAccess. See request.h. */
+#include "base/minmax.h"
 #include "broker/mirror/check/inventory.h"
 #include "broker/mirror/request.h"
 #include "broker/mirror_status.h"
@@ -132,7 +133,7 @@ static void begin_promotion(struct task *t)
 		next.state = wanted;
 	keep_findings(t, &next);
 	next.promotion_ms = mirror_wall_ms(t->process);
-	next.promotion_timeout_ms = r->timeout_ms > 0 ? r->timeout_ms : 0;
+	next.promotion_timeout_ms = max(r->timeout_ms, 0);
 	next.promotion_is_forced = r->force;
 	next.promotion_end = PROMOTION_NOT_ENDED;
 	update_definition(t, &next);

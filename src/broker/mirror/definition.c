@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "broker/coordinator/pattern.h"
 
@@ -25,7 +26,7 @@ static bool compile_list(const struct str *expressions, int32_t n, struct patter
 		ret->v[ret->n] = pattern_compile(expression, error);
 		if (!ret->v[ret->n]) {
 			(void)snprintf(why, DEFINITION_ERROR_BYTES, "'%.*s' is not a regular expression: %s.",
-				       expression.len < 200 ? expression.len : 200, expression.p, error);
+				       min(expression.len, 200), expression.p, error);
 			return false;
 		}
 	}
@@ -169,5 +170,5 @@ enum mirror_topic_state definition_topic_state(const struct definition *d, enum 
 					d->stored.state == MIRROR_PROMOTING ? MIRROR_TOPIC_PROMOTING :
 									      MIRROR_TOPIC_STOPPING;
 
-	return stored > least ? stored : least;
+	return max(stored, least);
 }

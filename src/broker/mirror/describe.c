@@ -1,5 +1,6 @@
 /* describe.c - one mirror of DescribeMirrors, from its definition and the brokers' statuses. See task.h. */
 #include "base/array.h"
+#include "base/minmax.h"
 #include "broker/mirror/copier.h"
 #include "broker/mirror/task.h"
 
@@ -83,7 +84,7 @@ static void describe_topic(struct task *t, const struct task_topic *topic, bool 
 
 		knows_lag &= p.lag >= 0;
 		add_lag(&ret->lag, p.lag);
-		ret->lag_ms = p.lag_ms > ret->lag_ms ? p.lag_ms : ret->lag_ms;
+		ret->lag_ms = max(ret->lag_ms, p.lag_ms);
 		ret->failed_partitions += str_is(p.state, "failed");
 		if (topic->state == MIRROR_TOPIC_STOPPING && ret->reason.len < 0 && p.reason.len >= 0)
 			ret->reason = task_text(t, "Partition %d: %.*s", i, p.reason.len, p.reason.p);
@@ -91,7 +92,7 @@ static void describe_topic(struct task *t, const struct task_topic *topic, bool 
 			ret->partitions[i] = p;
 	}
 	add_lag(&mirror->lag, ret->lag);
-	mirror->lag_ms = ret->lag_ms > mirror->lag_ms ? ret->lag_ms : mirror->lag_ms;
+	mirror->lag_ms = max(mirror->lag_ms, ret->lag_ms);
 	mirror->failed_partitions += ret->failed_partitions;
 	if (!knows_lag)
 		ret->lag = -1;

@@ -1,5 +1,6 @@
 /* link.c - the requests to one of the source's brokers: Fetch in a session, and ListOffsets. See copier.h. */
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "broker/mirror/copier.h"
 #include "broker/throttle.h"
 #include "wire/kafka_error.h"
@@ -177,7 +178,7 @@ static uint64_t apply_topic(struct link *link, const struct fetch_response_fetch
 		struct copy_partition *p = copier_find(link->copier, topic->topic, &topic->topic_id,
 						       data->partition_index);
 
-		bytes += data->records.len > 0 ? (uint64_t)data->records.len : 0;
+		bytes += (uint64_t)max(data->records.len, 0);
 		if (!p || p->link != link || !p->in_session)
 			continue;
 		if (is_same_position(p->sent, partition_position(p)) &&	/* COPY-1 */
@@ -206,7 +207,7 @@ static void honor_throttle(struct link *link, int32_t throttle_ms, uint64_t now)
 {
 	struct copier *c = link->copier;
 
-	link->throttled_us = now + (uint64_t)(throttle_ms < THROTTLE_MAX_MS ? throttle_ms : THROTTLE_MAX_MS) * 1000;
+	link->throttled_us = now + (uint64_t)min(throttle_ms, THROTTLE_MAX_MS) * 1000;
 	link->send_after_us = link->throttled_us;
 	if (c->metadata_due_us < link->throttled_us)
 		c->metadata_due_us = link->throttled_us;
@@ -290,7 +291,7 @@ static int32_t choose_response_bytes(const struct copier *c)
 		bytes = of_budget;
 	if (c->rate > 0 && of_rate < bytes)
 		bytes = of_rate;
-	return bytes > RESPONSE_BYTES_MIN ? (int32_t)bytes : RESPONSE_BYTES_MIN;
+	return (int32_t)max(bytes, RESPONSE_BYTES_MIN);
 }
 
 static struct fetch_builder begin_fetch(struct link *link)
@@ -354,7 +355,7 @@ void link_send(struct link *link)
 
 	if (link->is_busy || link->awaits_metadata || link->partitions_n == 0)
 		return;
-	due = due > link->send_after_us ? due : link->send_after_us;
+	due = max(due, link->send_after_us);
 	if (now < due) {
 		copier_wake_at(c, due);
 		return;

@@ -7,6 +7,7 @@
  */
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "broker/mirror/copier.h"
 #include "broker/mirror/task.h"
@@ -149,7 +150,7 @@ static void watch_promotion(struct task *t)
 			int64_t lag = !status || status->source_end < 0 ? LAG_MAX :
 				      status->source_end - status->high_watermark;
 
-			left += 1 + (uint64_t)(lag < 0 ? 0 : lag < LAG_MAX ? lag : LAG_MAX);
+			left += 1 + (uint64_t)clamp(lag, 0, LAG_MAX);
 		}
 	if (left == 0 || c->least_left == 0 || left < c->least_left) {
 		c->least_left = left;
@@ -345,12 +346,12 @@ static uint64_t choose_survey_pause(struct routine *r, const struct task *t)
 
 	r->took_us[r->runs++ % RUNS_COMPARED] = t->message[0] ? 0 : mirror_now_us(t->process) - r->began_us;
 	for (int i = 0; i < RUNS_COMPARED; i++)
-		shortest_us = r->took_us[i] < shortest_us ? r->took_us[i] : shortest_us;
+		shortest_us = min(shortest_us, r->took_us[i]);
 	uint64_t pause_us = is_urgent ? shortest_us : shortest_us * PERIOD_PER_WORK;
 
 	if (t->message[0])
 		return FAILED_PERIOD_US;
-	return pause_us < least_us ? least_us : pause_us > PERIOD_MAX_US ? PERIOD_MAX_US : pause_us;
+	return clamp(pause_us, least_us, PERIOD_MAX_US);
 }
 
 static void on_task_done(struct task *t)

@@ -2,6 +2,7 @@
 #include <stdatomic.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "broker/mirror/compare.h"
 #include "broker/mirror/copier.h"
@@ -27,11 +28,6 @@ struct warming {
 static struct mirror_process *process_of(const struct copy_partition *p)
 {
 	return p->topic->copier->process;
-}
-
-static int64_t larger(int64_t a, int64_t b)
-{
-	return a > b ? a : b;
 }
 
 static void pause_for(struct copy_partition *p, uint64_t us)
@@ -156,7 +152,7 @@ static void read_last_batch(struct copy_partition *p, const struct part_view *vi
 {
 	int64_t offset = view->end - 1;
 
-	for (int i = 0; i < GAPS_SKIPPED_MAX && offset >= larger(view->local_log_start, p->source_start); i++) {
+	for (int i = 0; i < GAPS_SKIPPED_MAX && offset >= max(view->local_log_start, p->source_start); i++) {
 		int err = p->warming ? E_AGAIN : read_header(p, view, offset, &p->last);
 
 		if (err == E_NOENT)
@@ -165,7 +161,7 @@ static void read_last_batch(struct copy_partition *p, const struct part_view *vi
 			return;
 		if (!batch_is_filler(&p->last)) {
 			p->phase = PHASE_COMPARE;
-			p->last_timestamp = larger(p->last.max_timestamp, 0);
+			p->last_timestamp = max(p->last.max_timestamp, 0);
 			return;
 		}
 		offset = p->last.base_offset - 1;
@@ -191,12 +187,12 @@ static void compare_last_batch(struct copy_partition *p, const struct batch_head
 /* The first offset that is wanted and that the source has. */
 static int64_t lowest_offset(const struct copy_partition *p)
 {
-	return larger(p->first_offset, p->source_start);
+	return max(p->first_offset, p->source_start);
 }
 
 struct fetch_position partition_position(const struct copy_partition *p)
 {
-	int64_t offset = p->phase == PHASE_COMPARE ? batch_last_offset(&p->last) : larger(p->end, lowest_offset(p));
+	int64_t offset = p->phase == PHASE_COMPARE ? batch_last_offset(&p->last) : max(p->end, lowest_offset(p));
 
 	return (struct fetch_position){
 		.offset = p->phase == PHASE_READ_LAST ? -2 : offset,
@@ -269,7 +265,7 @@ bool partition_wants_fetch(struct copy_partition *p, struct fetch_position *ret,
 
 void partition_set_source_start(struct copy_partition *p, int64_t offset)
 {
-	int64_t wanted = partition_position(p).offset, had = larger(p->end, lowest_offset(p));
+	int64_t wanted = partition_position(p).offset, had = max(p->end, lowest_offset(p));
 	struct mirror *m = p->topic->copier->mirror;
 
 	p->needs_source_start = false;
@@ -283,7 +279,7 @@ void partition_set_source_start(struct copy_partition *p, int64_t offset)
 		return;
 	}
 	p->retry_us = 0;
-	p->source_start = larger(p->source_start, offset);
+	p->source_start = max(p->source_start, offset);
 	if (p->phase == PHASE_COMPARE)
 		p->phase = PHASE_COPY;
 	if (offset <= had || p->end == 0)
@@ -303,7 +299,7 @@ static bool is_healthy(const struct copy_partition *p)
 
 static bool has_records(const struct copy_partition *p)
 {
-	return p->end > (p->topic->keeps_start ? p->log_start : larger(p->log_start, lowest_offset(p)));
+	return p->end > (p->topic->keeps_start ? p->log_start : max(p->log_start, lowest_offset(p)));
 }
 
 static void advance_complete_time(struct copy_partition *p, int64_t complete_ms)
@@ -343,7 +339,7 @@ static bool may_hide_tombstone(const struct copy_partition *p)
 /* The markers of open transactions may have been deleted at the source, and so have those transactions' records. */
 static int fill_up_to(struct copy_partition *p, struct writer *w, int64_t offset)
 {
-	int64_t deleted = offset < p->source_start ? offset : p->source_start;
+	int64_t deleted = min(offset, p->source_start);
 	int err = writer_end(w) == p->end && p->end < deleted ? writer_abort_transactions(w, deleted) : OK;
 
 	return err == OK ? writer_fill_gap(w, offset) : err;
@@ -473,7 +469,7 @@ void partition_apply_response(struct copy_partition *p, const struct fetch_respo
 	}
 	p->out_of_range = 0;
 	p->obstacle = NULL;
-	p->source_end = larger(data->high_watermark, 0);
+	p->source_end = max(data->high_watermark, 0);
 	if (!has_records(p))
 		advance_complete_time(p, p->link->sent_ms);
 	if (data->records.len > 0)
@@ -481,7 +477,7 @@ void partition_apply_response(struct copy_partition *p, const struct fetch_respo
 	else if (p->phase == PHASE_COPY)
 		p->error = NULL;
 	if (p->phase == PHASE_COPY && !p->failure && data->log_start_offset <= p->sent.offset)
-		p->source_start = larger(p->source_start, data->log_start_offset);
+		p->source_start = max(p->source_start, data->log_start_offset);
 	if (partition_keep_up(p))
 		p->topic->copier->upkeep_us = 0;
 }

@@ -6,6 +6,7 @@
 #include "auth/date.h"
 #include "auth/sasl/jaas.h"
 #include "auth/sasl/sasl_client.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "broker/security.h"
 #include "wire/kafka_error.h"
@@ -174,7 +175,7 @@ struct source *source_open(struct role_env *env, const struct mirror_definition 
 	const char *client_id = get_value(s, "client.id");
 	struct kafka_client_options options = {
 		.net = env->net, .loop = env->loop, .clock = env->clock, .client_id = client_id ? client_id : CLIENT_ID,
-		.response_bytes_max = largest < INT32_MAX ? (uint32_t)largest : INT32_MAX, .security = &security,
+		.response_bytes_max = (uint32_t)min(largest, INT32_MAX), .security = &security,
 		.security_ctx = s };
 
 	s->cluster = kafka_cluster_new(&options, get_text(s, "bootstrap.servers"));
@@ -244,6 +245,6 @@ bool source_check_identity(const struct mirror_definition *definition, const str
 	if (str_eq(metadata->cluster_id, expected))
 		return true;
 	(void)snprintf(text, cap, "The cluster at the source's address has the id %.*s instead of %.*s.",
-		       found.len < 100 ? found.len : 100, found.p, expected.len < 100 ? expected.len : 100, expected.p);
+		       min(found.len, 100), found.p, min(expected.len, 100), expected.p);
 	return false;
 }

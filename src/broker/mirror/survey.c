@@ -1,5 +1,6 @@
 /* survey.c - steps that read the source's topics and settings, and make this cluster's follow. See task.h. */
 #include "auth/records.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "broker/mirror/check/inventory.h"
 #include "meta/admin/update_mirror.h"
@@ -190,7 +191,7 @@ static void on_metadata(struct task *t, void *ctx, const struct kafka_result *re
 		return;
 	}
 	check_source(t, metadata);
-	t->survey.brokers_n = metadata->brokers_n < BROKERS_MAX ? metadata->brokers_n : BROKERS_MAX;
+	t->survey.brokers_n = min(metadata->brokers_n, BROKERS_MAX);
 	t->survey.brokers = task_alloc(t, (size_t)t->survey.brokers_n, sizeof *t->survey.brokers);
 	for (int32_t i = 0; i < t->survey.brokers_n; i++)
 		t->survey.brokers[i] = metadata->brokers[i].node_id;
@@ -473,7 +474,7 @@ void survey_update_topics(struct task *t)
 		if (!follows_source(topic) ||
 		    (more <= 0 && topic->settings_n == 0 && !mirror_needs_epoch(&topic->record, topic->source_epoch)))
 			continue;
-		added += more > 0 ? more : 0;
+		added += max(more, 0);
 		if (at > 0 && added > PARTITIONS_PER_CALL)
 			break;
 		if (topic_is_new(topic))

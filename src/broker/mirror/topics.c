@@ -1,4 +1,5 @@
 /* topics.c - a task's table of topics, their statuses, and UpdateMirror. See task.h. */
+#include "base/minmax.h"
 #include "broker/coordinator/pattern.h"
 #include "broker/mirror/task.h"
 #include "broker/mirror_status.h"
@@ -94,7 +95,7 @@ void topics_choose(struct task *t, const struct str *names, int32_t n)
 		else if (!is_pattern || !choose_matching(t, names[i]))
 			task_fail(t, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "The mirror has no topic %s %.*s.",
 				  is_pattern ? "that matches" : "named",
-				  names[i].len < META_NAME_MAX ? names[i].len : META_NAME_MAX, names[i].p);
+				  min(names[i].len, META_NAME_MAX), names[i].p);
 	}
 }
 

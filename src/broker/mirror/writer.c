@@ -3,6 +3,8 @@
 
 #include "base/assert.h"
 #include "base/be.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "broker/counters.h"
 #include "broker/mirror/copier.h"
 #include "ipc/replica_traffic.h"
@@ -185,7 +187,7 @@ int partition_open_producers(struct copy_partition *p, struct part_producer_seen
 	for (int attempt = 0; attempt < 2 && err == E_LIMIT; attempt++) {
 		uint64_t wake = 0;
 
-		seen = mem_resize(seen, n * sizeof *seen);
+		vector_resize(seen, n);
 		err = part_producers(env->table, p->slot, &p->topic->id, p->index, seen, n, &n, &wake);
 		bell_mark_mask(env->bells, wake, p->slot);
 	}
@@ -206,7 +208,7 @@ int writer_abort_transactions(struct writer *w, int64_t until)
 	must(w->n == 0);		/* MIRROR-6: a gathered batch could open another */
 	for (uint32_t i = 0; i < n && w->end < until && err == OK; i++) {
 		batch_marker(w->heads[w->n], w->end, w->partition->leader_epoch, open[i].id, open[i].epoch, BATCH_ABORT,
-			     open[i].coordinator_epoch > 0 ? open[i].coordinator_epoch : 0, mirror_wall_ms(w->process));
+			     max(open[i].coordinator_epoch, 0), mirror_wall_ms(w->process));
 		err = add_own_batch(w);
 	}
 	mem_free(open);

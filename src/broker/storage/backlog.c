@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "broker/limit.h"
 #include "broker/storage/storage.h"
 #include "ipc/fetchers.h"
@@ -61,9 +62,9 @@ static uint64_t pause_us(const struct backlog *b)
 	uint64_t half = b->unsynced_max / 2, bulk_half = bulk_limit(b) / 2;
 	uint64_t for_all = b->unsynced > half ? OPEN_US * (b->unsynced - half) / (b->unsynced_max - b->unsynced) : 0;
 	uint64_t for_bulk = b->bulk > bulk_half ? OPEN_US * (b->bulk - bulk_half) / bulk_half * b->bulk / bulk_half : 0;
-	uint64_t us = for_all > for_bulk ? for_all : for_bulk;
+	uint64_t us = max(for_all, for_bulk);
 
-	return us < longest_pause_us(b) ? us : longest_pause_us(b);
+	return min(us, longest_pause_us(b));
 }
 
 static void report_backlog(struct storage *st)
@@ -186,9 +187,9 @@ void backlog_end_bulk_sync(struct storage *st, uint64_t bytes)
 		return;
 	uint64_t limit = (b->bulk_max + b->synced * BULK_US / b->busy_us) / 2;
 
-	b->bulk_max = limit < BULK_MIN ? BULK_MIN : limit < b->unsynced_max ? limit : b->unsynced_max;
+	b->bulk_max = limit < BULK_MIN ? BULK_MIN : min(limit, b->unsynced_max);
 	b->bulk_peak -= b->bulk_peak / PEAK_DECAY;
-	b->bulk_peak = b->bulk_peak > b->bulk_max ? b->bulk_peak : b->bulk_max;
+	b->bulk_peak = max(b->bulk_peak, b->bulk_max);
 	b->busy_us = b->synced = 0;
 }
 
@@ -197,8 +198,7 @@ void backlog_init(struct storage *st)
 	uint64_t share = st->env->memory_bytes / MEMORY_SHARE;
 
 	st->backlog = (struct backlog){
-		.unsynced_max = share < UNSYNCED_MIN ? UNSYNCED_MIN : share < UNSYNCED_MAX ? share :
-											     UNSYNCED_MAX,
+		.unsynced_max = clamp(share, UNSYNCED_MIN, UNSYNCED_MAX),
 		.bulk_max = 4 * BULK_MIN,
 		.bulk_peak = 4 * BULK_MIN,
 		.timer = { .fire = pace_writers, .user = st },

@@ -2,6 +2,7 @@
 #include "part/recovery/checkpoint.h"
 
 #include "base/text.h"
+#include "base/vector.h"
 #include "broker/storage/storage.h"
 #include "log/log.h"
 #include "meta/state.h"
@@ -51,11 +52,8 @@ static void note_failure(void *ctx, uint32_t slot, int err)
 {
 	struct checkpointer *c = ctx;
 
-	if (c->failures_n == c->failures_capacity) {
-		c->failures_capacity = c->failures_capacity * 2 + 8;
-		c->failures = mem_resize(c->failures, c->failures_capacity * sizeof *c->failures);
-	}
-	c->failures[c->failures_n++] = (struct snapshot_failure){ .slot = slot, .err = err };
+	vector_push(c->failures, c->failures_n, c->failures_capacity,
+		    (struct snapshot_failure){ .slot = slot, .err = err });
 }
 
 /* The checkpoint was written all the same. Of a full disk usage.c tells. */

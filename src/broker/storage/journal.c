@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/vector.h"
 #include "broker/limit.h"
 #include "broker/storage/storage.h"
 
@@ -161,11 +162,7 @@ static void recycle_files(struct journaler *j)
 
 static void take_wait(struct round *round, struct slot *s)
 {
-	if (round->waits_n == round->waits_capacity) {
-		round->waits_capacity = round->waits_capacity * 2 + 64;
-		round->waits = mem_resize(round->waits, round->waits_capacity * sizeof *round->waits);
-	}
-	round->waits[round->waits_n++] = s->wait;
+	vector_push(round->waits, round->waits_n, round->waits_capacity, s->wait);
 	s->wait.since_us = 0;
 }
 

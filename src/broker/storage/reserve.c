@@ -2,6 +2,7 @@
  * reserve.c - has the housekeeping thread reserve blocks ahead of active replicas, release them, and check that their
  * segments are still there. One task serves all slots of a look.
  */
+#include "base/vector.h"
 #include "broker/storage/storage.h"
 #include "part/recovery/damage.h"
 
@@ -38,10 +39,7 @@ bool reserve_add(struct storage *st, uint32_t slot, const struct part_conf *conf
 		s->idle_looks++;
 	if (r->task.is_pending || st->draining)
 		return false;
-	if (r->n == r->capacity) {
-		r->capacity = r->capacity * 2 + 16;
-		r->v = mem_resize(r->v, r->capacity * sizeof *r->v);
-	}
+	vector_make_room(r->v, r->n, r->capacity);
 	bool releases = is_release_due(st, slot);
 
 	r->releases += releases;

@@ -9,6 +9,7 @@
 
 #include "base/conf.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "broker/storage/storage.h"
 #include "part/recovery/damage.h"
 #include "wire/batch.h"
@@ -102,7 +103,7 @@ static void find_range(struct task *task, const struct housekeeper *h)
 {
 	struct scrubber *s = TASK_OWNER(task, struct scrubber);
 
-	s->err = part_read(h->table, s->slot, &s->view, s->at, s->end < s->view.synced ? s->end : s->view.synced,
+	s->err = part_read(h->table, s->slot, &s->view, s->at, min(s->end, s->view.synced),
 			   CHUNK_BYTES, true, &s->range);
 }
 

@@ -10,6 +10,8 @@
  * ahead of them (reserve.c).
  */
 #include "base/mem.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "broker/latency.h"
 #include "broker/storage/storage.h"
 #include "part/journal/journal.h"
@@ -43,10 +45,7 @@ void sync_activate(struct storage *st, uint32_t slot)
 
 	if (s->active)
 		return;
-	if (st->active_n == st->active_cap) {
-		st->active_cap = st->active_cap ? st->active_cap * 2 : 64;
-		st->active = mem_resize(st->active, st->active_cap * sizeof *st->active);
-	}
+	vector_make_room(st->active, st->active_n, st->active_cap);
 	s->active = true;
 	s->looks = 0;
 	st->active[st->active_n++] = slot;
@@ -92,7 +91,7 @@ void storage_kept(struct storage *st, uint32_t slot, uint64_t bytes)
 	uint64_t most = bytes > 0 ? bytes : 1;		/* an empty log still has a folder and producers to sync */
 	uint64_t gone = s->unsynced > most ? s->unsynced - most : 0;
 
-	s->covered -= gone < s->covered ? gone : s->covered;	/* the oldest */
+	s->covered -= min(gone, s->covered);	/* the oldest */
 	backlog_remove(st, s, gone);
 }
 
@@ -301,7 +300,7 @@ static bool keep_size(struct storage *st, uint32_t slot)
 	if (s->kept_seg == s->seg)
 		return true;
 	/* WHY: a closed segment stays until the high watermark has passed it, which may be after the last roll. */
-	uint64_t removable = s->high_watermark < s->seg ? s->high_watermark : s->seg;
+	uint64_t removable = min(s->high_watermark, s->seg);
 
 	if (s->kept_seg != removable && now >= s->rest_until_us)
 		retention_request(st, slot, RETENTION_BY_SIZE, removable);

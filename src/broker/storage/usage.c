@@ -6,6 +6,7 @@
  */
 #include <stdatomic.h>
 
+#include "base/minmax.h"
 #include "base/text.h"
 #include "broker/storage/storage.h"
 
@@ -19,7 +20,7 @@
 static bool is_disk_full(struct storage *st, const struct disk_space *space)
 {
 	uint64_t now = st->env->clock->mono_us(st->env->clock);
-	uint64_t room = space->total_bytes / ROOM_SHARE < ROOM_BYTES ? space->total_bytes / ROOM_SHARE : ROOM_BYTES;
+	uint64_t room = min(space->total_bytes / ROOM_SHARE, ROOM_BYTES);
 	struct part_counts counts;
 
 	part_counts(st->env->table, &counts);

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/conf.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "broker/limit.h"
 #include "broker/throttle.h"
@@ -185,11 +186,6 @@ static bool is_leased(const struct cached_run *r, uint64_t now)
 
 /* ---- room ----------------------------------------------------------------------------------- */
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 /* The cache's share of the log directory, or of the run directory. */
 static uint64_t measure_room(const struct tier_cache *c, bool in_memory)
 {
@@ -212,10 +208,10 @@ static void measure_capacity(struct tier_cache *c)
 	bool over_limit = atomic_load(bell_word(c->env->bells, BELL_OVER_LIMIT));
 	uint64_t disk_room = over_limit || now_us(c) < c->disk_retry_us ? 0 : measure_room(c, false);
 
-	c->run_dir_room = disk_room < RUN_DIR_BYTES_MAX ? smaller(measure_room(c, true), RUN_DIR_BYTES_MAX) : 0;
+	c->run_dir_room = disk_room < RUN_DIR_BYTES_MAX ? min(measure_room(c, true), RUN_DIR_BYTES_MAX) : 0;
 	c->prefers_memory = c->run_dir_room > disk_room;
-	c->capacity = c->volume_bytes > 0 ? smaller(c->size, c->volume_bytes / VOLUME_SHARE) : c->size;
-	c->capacity = smaller(c->capacity, c->prefers_memory ? c->run_dir_room : disk_room);
+	c->capacity = c->volume_bytes > 0 ? min(c->size, c->volume_bytes / VOLUME_SHARE) : c->size;
+	c->capacity = min(c->capacity, c->prefers_memory ? c->run_dir_room : disk_room);
 }
 
 /* Even the one run that is always admitted must leave room in the run directory, where the partition table grows. */
@@ -432,7 +428,7 @@ static void schedule(struct tier_cache *c)
 		uint64_t open_at_us = throttle_open_at(&c->paid_until_us);
 
 		if (open_at_us > now) {
-			delay_us = smaller(open_at_us - now, IDLE_TICK_US);
+			delay_us = min(open_at_us - now, IDLE_TICK_US);
 			break;
 		}
 		if (!make_room(c, r->run.bytes)) {
@@ -486,7 +482,7 @@ uint32_t tier_cache_finish(struct tier_cache *c, const struct tier_request *requ
 	for (struct cached_run *r = c->runs; r; r = r->next)
 		if (r->run.end == request->offset && r->requested && is_of_partition(r, &key)) {
 			r->finished = true;
-			window = r->window > window ? r->window : window;
+			window = max(window, r->window);
 		}
 	trim_finished(c);
 	schedule(c);
@@ -503,7 +499,7 @@ static uint32_t limit_to_share(const struct tier_cache *c, uint32_t window, uint
 		readers += r->window > 0 && !r->finished && is_leased(r, now);
 	uint64_t share = c->capacity / 2 / run_bytes / (readers > 0 ? readers : 1);
 
-	return (uint32_t)smaller(window, share > 0 ? share : 1);
+	return (uint32_t)min(window, max(share, 1));
 }
 
 uint32_t tier_cache_request(struct tier_cache *c, const struct tier_run_ref *ref, const struct tier_request *request,
@@ -519,7 +515,7 @@ uint32_t tier_cache_request(struct tier_cache *c, const struct tier_run_ref *ref
 	if (!r)
 		r = add_run(c, ref);
 	if (window > 0 && r->state != RUN_READY)	/* the window grows for as long as its reader has to wait */
-		window = (uint32_t)smaller(WINDOW_GROWTH * (uint64_t)window, WINDOW_MAX);
+		window = (uint32_t)min(WINDOW_GROWTH * (uint64_t)window, WINDOW_MAX);
 	if (window == 0 && !search && r->window == 0)
 		window = request->offset == r->run.start ? WINDOW_AT_START : 1;
 	if (window > 0)

@@ -3,6 +3,8 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 
 #define BLOCK_BYTES (16U << 10)		/* a block ends with the batch that reaches it */
 #define BLOCKS_STEP 64
@@ -28,7 +30,7 @@ static void add_batch(struct tier_download *d, const struct log_head *h)
 
 	if (f->blocks_n == 0 || d->batch_position - f->blocks[f->blocks_n - 1].position >= BLOCK_BYTES) {
 		if (f->blocks_n % BLOCKS_STEP == 0)
-			f->blocks = mem_resize(f->blocks, (f->blocks_n + BLOCKS_STEP) * sizeof *f->blocks);
+			vector_resize(f->blocks, f->blocks_n + BLOCKS_STEP);
 		f->blocks[f->blocks_n++] = (struct tier_block){ .max_timestamp = -1, .position = d->batch_position };
 	}
 	struct tier_block *block = &f->blocks[f->blocks_n - 1];
@@ -55,7 +57,7 @@ static bool on_data(struct store_op *op, const void *data, size_t len)
 	struct disk *disk = d->env->disk;
 
 	for (const uint8_t *p = data; len > 0 && d->fault == TIER_FAULT_NONE;) {
-		struct disk_piece piece = { p, len < WRITE_BYTES_MAX ? len : WRITE_BYTES_MAX };
+		struct disk_piece piece = { p, min(len, WRITE_BYTES_MAX) };
 
 		d->crc = crc32c(d->crc, p, piece.len);
 		set_fault(d, TIER_FAULT_BYTES, split_batches(d, p, piece.len));

@@ -1,4 +1,5 @@
 /* catalog_changes.c - the changes of a partition's node that need no store. See partition.h. */
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "broker/tier/partition.h"
 
@@ -48,7 +49,7 @@ static int64_t wanted_start(const struct tier_look *l)
 {
 	const struct meta_tier *node = &l->node;
 	uint64_t tail_bytes = tier_tail_bytes(l->p, &l->view);
-	int64_t start = l->view.log_start > node->start ? l->view.log_start : node->start;
+	int64_t start = max(l->view.log_start, node->start);
 
 	if (start >= node->end) {
 		bool follows_disk = l->p->store.checked && tier_gap_was_given_up(node, &l->view);
@@ -115,8 +116,8 @@ static bool report_local_start(const struct tier_look *l, int32_t settings_versi
 	if ((starts->reported & bit) != 0 && own <= starts->highest)
 		return false;
 	starts->reported |= bit;
-	starts->lowest = own < starts->lowest ? own : starts->lowest;
-	starts->highest = own > starts->highest ? own : starts->highest;
+	starts->lowest = min(starts->lowest, own);
+	starts->highest = max(starts->highest, own);
 	return change_node(l, next, settings_version);
 }
 
@@ -125,7 +126,7 @@ static bool delete_tier(const struct tier_look *l, int64_t given_up_end, int32_t
 	struct meta_tier next = meta_tier_emptied(&l->node, 0);
 
 	must(l->r->leads && !l->topic.conf.tiered && settings_version >= 0);	/* TIER-10 */
-	next.emptied_end = given_up_end > l->node.emptied_end ? given_up_end : l->node.emptied_end;
+	next.emptied_end = max(given_up_end, l->node.emptied_end);
 	return change_node(l, next, settings_version);
 }
 
@@ -148,7 +149,7 @@ static bool give_up_tier(const struct tier_look *l, int32_t settings_version)
 	    starts->reported != (1U << l->part.replicas_n) - 1 || starts->highest > node->end)
 		return false;
 	if (starts->highest <= starts->lowest || starts->highest <= node->start)
-		return delete_tier(l, starts->highest > node->start ? starts->highest : node->start, settings_version);
+		return delete_tier(l, max(starts->highest, node->start), settings_version);
 	if (starts->lowest <= node->start)
 		return false;
 	return change_start(l, starts->lowest, settings_version);

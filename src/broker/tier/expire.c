@@ -3,6 +3,7 @@
  * deletes them once that is committed (TIER-5). One job looks into one older manifest at most.
  */
 #include "base/array.h"
+#include "base/minmax.h"
 #include "broker/backup_waits.h"
 #include "broker/tier/backup/backup.h"
 #include "broker/tier/partition.h"
@@ -66,7 +67,7 @@ static int64_t choose_segments(struct expiry *e, const struct tier_entry *v, uin
 			e->knows_first = true;
 			break;
 		}
-		start = s->end > start ? s->end : start;
+		start = max(start, s->end);
 		if (!tier_is_placeholder(s))
 			doom(job, TIER_SEGMENT, s->name);
 	}

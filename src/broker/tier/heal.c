@@ -5,6 +5,8 @@
  */
 #include "base/array.h"
 #include "base/mem.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "broker/tier/partition.h"
 #include "broker/tier/steps/manifests.h"
 #include "broker/tier/steps/object.h"
@@ -72,7 +74,7 @@ static void commit_heal(struct tier_job *job)
 	if (h->old.end == job->node.end && h->upload.is_hole)
 		job->proposal.last_epoch = -1;
 	if (unreadable->start < unreadable->end && unreadable->end == h->old.end)
-		unreadable->end = h->old.start > unreadable->start ? h->old.start : unreadable->start;
+		unreadable->end = max(h->old.start, unreadable->start);
 	if (unreadable->start < unreadable->end && unreadable->start == h->old.start)
 		unreadable->start = h->old.end;
 	if (keeps_start)
@@ -113,7 +115,7 @@ static bool has_same_content(const struct heal *h)
 
 	for (const struct tier_entry *e = h->parts; e < array_end(h->parts, h->parts_n); e++) {
 		bytes += e->bytes;
-		max_timestamp = e->max_timestamp > max_timestamp ? e->max_timestamp : max_timestamp;
+		max_timestamp = max(max_timestamp, e->max_timestamp);
 	}
 	return bytes == h->old.bytes &&
 	       (max_timestamp == h->old.max_timestamp || h->old.max_timestamp == h->old.uploaded_ms);
@@ -121,8 +123,8 @@ static bool has_same_content(const struct heal *h)
 
 static void add_part(struct heal *h, struct tier_entry part)
 {
-	h->parts = mem_resize(h->parts, (h->parts_n + 1) * sizeof *h->parts);
-	part.end = part.end < h->old.end ? part.end : h->old.end;
+	vector_resize(h->parts, h->parts_n + 1);
+	part.end = min(part.end, h->old.end);
 	h->parts[h->parts_n++] = part;
 	h->upload.start = part.end;
 }

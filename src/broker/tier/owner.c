@@ -2,6 +2,7 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "broker/place.h"
 #include "broker/tier/backup/backup.h"
@@ -44,7 +45,7 @@ static uint64_t lease_us(const struct tier *t)
 
 	if (us < LEASE_MIN_US)
 		return LEASE_MIN_US;
-	return us > LEASE_MAX_US ? LEASE_MAX_US : us;
+	return min(us, LEASE_MAX_US);
 }
 
 uint64_t tier_owner_renewal_us(const struct tier *t)
@@ -53,7 +54,7 @@ uint64_t tier_owner_renewal_us(const struct tier *t)
 
 	if (us > RENEWAL_WITH_BACKUP_US && backup_uses_store(t))
 		us = RENEWAL_WITH_BACKUP_US;
-	return us > 2 * lease_us(t) ? us : 2 * lease_us(t);
+	return max(us, 2 * lease_us(t));
 }
 
 static uint64_t duration_us(const struct tier *t, enum owner_duration duration)
@@ -212,7 +213,7 @@ static uint64_t repeat_pause_us(const struct tier *t)
 		us = us == 0 ? REPEAT_PAUSE_US : 2 * us;
 	if (mutant(REPEATS_AT_ONCE))
 		return 0;
-	return us < lease_us(t) ? us : lease_us(t);
+	return min(us, lease_us(t));
 }
 
 bool tier_owner_lacks_listing(const struct tier *t)
@@ -267,9 +268,9 @@ static void propose_claim(struct tier *t, uint64_t above, bool begins_term)
 {
 	struct meta_tier_owner *node = &t->owner.claimant->look.node;
 
-	above = above > node->claim.counter ? above : node->claim.counter;
+	above = max(above, node->claim.counter);
 	node->next.random = node->next.counter > 0 ? node->next.random : rng_next(&t->env->rng) | 1;
-	node->next.counter = (above > node->next.counter ? above : node->next.counter) + 1;
+	node->next.counter = max(above, node->next.counter) + 1;
 	node->next_begins_term = begins_term;
 	t->owner.claimant->proposed = node->next;
 	store_node(t);

@@ -1,6 +1,7 @@
 /* problems.c - what the tier process tells `moldau health`. See partition.h. */
 #include "broker/problems.h"
 
+#include "base/minmax.h"
 #include "base/text.h"
 #include "broker/tier/backup/backup.h"
 #include "broker/tier/partition.h"
@@ -21,7 +22,7 @@ static void report_offsets(const struct tier_look *l, enum problem_code code, in
 	char detail[64];
 	struct text t = text_open(detail, sizeof detail);
 
-	text_i64(&t, start > l->view.log_start ? start : l->view.log_start);
+	text_i64(&t, max(start, l->view.log_start));
 	text_add(&t, " to ");
 	text_i64(&t, end - 1);
 	report(l->t, code, l->topic.name, l->r->partition, detail);

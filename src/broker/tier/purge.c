@@ -8,6 +8,7 @@
  */
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/vector.h"
 #include "broker/tier/backup/backup.h"
 #include "wire/mp.h"
 
@@ -170,8 +171,7 @@ static struct tier_deleted *find_deleted(struct tier *t, const struct uuid *topi
 	struct tier_deleted *d = mem_alloc(sizeof *d);
 
 	*d = (struct tier_deleted){ .topic_id = *topic_id, .empty_since_us = now, .runner.retry_us = now + later };
-	t->deleted = (struct tier_deleted **)mem_resize((void *)t->deleted, (t->deleted_n + 1) * sizeof(void *));
-	t->deleted[t->deleted_n++] = d;
+	vector_append(t->deleted, t->deleted_n, d);
 	return d;
 }
 

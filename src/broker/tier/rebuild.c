@@ -10,7 +10,9 @@
  */
 #include "base/array.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
+#include "base/vector.h"
 #include "broker/tier/partition.h"
 #include "broker/tier/steps/examine.h"
 #include "broker/tier/steps/manifests.h"
@@ -159,7 +161,7 @@ static void set_foreign_objects_aside(struct rebuild *b)
 		*aside = (struct meta_tier_aside){ .from = aside->from < aside->to ? aside->from : first,
 						   .to = b->next_sequence,
 						   .since_ms = b->plan.now_ms };
-	job->proposal.sequence = b->next_sequence > job->proposal.sequence ? b->next_sequence : job->proposal.sequence;
+	job->proposal.sequence = max(job->proposal.sequence, b->next_sequence);
 }
 
 static void use_choice(struct tier_job *job)
@@ -218,7 +220,7 @@ static void judge_guess(struct tier_job *job)
 
 	if (b->examination.finding == TIER_DIFFERENT || has_other_epoch(b)) {
 		b->plan.aside_from = 0;
-		b->plan.aside_to = b->next_sequence > b->plan.sequence ? b->next_sequence : b->plan.sequence;
+		b->plan.aside_to = max(b->next_sequence, b->plan.sequence);
 		if (!b->borrows)
 			job->proposal.aside = (struct meta_tier_aside){ .to = b->plan.aside_to,
 									.since_ms = b->plan.now_ms };
@@ -422,8 +424,8 @@ static void read_page(struct tier_job *job)
 		if (key.kind == TIER_SEGMENT) {
 			tier_inventory_add_listed(&b->inventory, key.name, e->bytes);
 		} else if (e->bytes <= TIER_MANIFEST_BYTES_MAX) {
-			b->manifests = mem_resize(b->manifests, (b->manifests_n + 1) * sizeof *b->manifests);
-			b->manifests[b->manifests_n++] = (struct listed_manifest){ key.name, (uint32_t)e->bytes };
+			vector_append(b->manifests, b->manifests_n,
+				      (struct listed_manifest){ key.name, (uint32_t)e->bytes });
 		}
 	}
 	if (b->listing.has_more) {

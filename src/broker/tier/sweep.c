@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/vector.h"
 #include "broker/tier/backup/backup.h"
 #include "broker/tier/partition.h"
 #include "broker/tier/steps/manifests.h"
@@ -129,7 +130,7 @@ static void read_page(struct tier_job *job)
 
 static void add_named(struct sweep *s, const struct tier_manifest *m, int64_t start)
 {
-	s->named = mem_resize(s->named, ((size_t)s->named_n + m->segments_n + 1) * sizeof *s->named);
+	vector_resize(s->named, (size_t)s->named_n + m->segments_n + 1);
 	s->named[s->named_n++] = (struct named){ .name = m->name };
 	for (const struct tier_entry *e = m->segments; e < array_end(m->segments, m->segments_n); e++)
 		if (e->end > start)

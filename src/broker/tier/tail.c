@@ -1,5 +1,6 @@
 /* tail.c - a leader's local log after the tier's end: its size, and which segments wait for an upload. */
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "broker/tier/partition.h"
 
@@ -41,9 +42,9 @@ void tier_skip_tail(struct tier_partition *p, int64_t end)
 
 static int64_t upload_start(const struct tier_look *l)
 {
-	int64_t start = l->node.end > l->view.local_log_start ? l->node.end : l->view.local_log_start;
+	int64_t start = max(l->node.end, l->view.local_log_start);
 
-	return l->p->tail->empty_until > start ? l->p->tail->empty_until : start;
+	return max(l->p->tail->empty_until, start);
 }
 
 /* It takes system calls, so it is done once for each segment. */

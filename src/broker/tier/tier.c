@@ -3,6 +3,7 @@
 
 #include "base/conf.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "broker/tier/backup/backup.h"
 #include "broker/tier/partition.h"
 #include "broker/tier/reads.h"
@@ -57,7 +58,7 @@ uint64_t tier_scan_interval_us(const struct tier *t)
 {
 	uint64_t us = (uint64_t)t->hosted.n * TICK_US_EACH;
 
-	return us > TICK_US ? us : TICK_US;
+	return max(us, TICK_US);
 }
 
 void tier_refresh_image(struct tier *t)

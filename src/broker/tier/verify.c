@@ -4,6 +4,7 @@
  * otherwise noted in the catalog, where the other replicas and `moldau health` see it.
  */
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "broker/tier/partition.h"
 #include "broker/tier/steps/examine.h"
 #include "broker/tier/steps/manifests.h"
@@ -67,7 +68,7 @@ static void end_walk(struct tier_job *job)
 	struct walk *walk = &verifier_of(job)->walk;
 	uint64_t now_us = tier_now_us(job->t), pause_us = WALK_PAUSE_FACTOR * (now_us - walk->began_us);
 
-	pause_us = pause_us > WALK_PAUSE_MIN_US ? pause_us : WALK_PAUSE_MIN_US;
+	pause_us = max(pause_us, WALK_PAUSE_MIN_US);
 	if (pause_us < job->t->sweep_interval_us / WALKS_PER_SWEEP)
 		pause_us = job->t->sweep_interval_us / WALKS_PER_SWEEP;
 	walk->state = job->replica->leads ? WALK_ENDED : WALK_RESTS;
@@ -82,7 +83,7 @@ static void advance(struct verification *v, int64_t offset)
 
 	must(v->purpose != FOR_RETENTION ||
 	     v->examination.finding == TIER_READABLE || v->examination.finding == TIER_SAME);	/* TIER-8 */
-	v->offset = offset < v->end ? offset : v->end;
+	v->offset = min(offset, v->end);
 	if (v->purpose == FOR_READER)
 		verifier->suspect_offset = -1;
 	else if (v->purpose == FOR_WALK)
@@ -216,11 +217,6 @@ static void start_verification(const struct tier_look *l, enum purpose purpose, 
 	begin(&v->job);
 }
 
-static int64_t larger(int64_t a, int64_t b)
-{
-	return a > b ? a : b;
-}
-
 static bool is_walk_of(const struct walk *walk, const struct meta_tier *node)
 {
 	return memcmp(&walk->of, &node->unreadable, sizeof walk->of) == 0 && walk->accepted_end == node->accepted_end;
@@ -230,15 +226,15 @@ static bool is_walk_of(const struct walk *walk, const struct meta_tier *node)
 static bool is_walk_due(const struct tier_look *l)
 {
 	struct walk *walk = &l->p->verifier->walk;
-	int64_t lowest = larger(l->node.start, l->r->leads ? 0 : l->view.local_log_start);
-	int64_t start = larger(l->node.unreadable.start, lowest);
+	int64_t lowest = max(l->node.start, l->r->leads ? 0 : l->view.local_log_start);
+	int64_t start = max(l->node.unreadable.start, lowest);
 
 	if (start >= l->node.unreadable.end)
 		return false;
 	if (!is_walk_of(walk, &l->node) || (walk->state == WALK_RESTS && l->now_us >= walk->due_us))
 		*walk = (struct walk){ .state = WALK_RUNS, .of = l->node.unreadable,
 					    .accepted_end = l->node.accepted_end, .began_us = l->now_us };
-	walk->offset = larger(walk->offset, start);
+	walk->offset = max(walk->offset, start);
 	return walk->state == WALK_RUNS && walk->offset < l->node.unreadable.end;
 }
 
@@ -247,10 +243,10 @@ static bool start_due_verification(const struct tier_look *l, int64_t due_end)
 {
 	struct tier_verifier *verifier = l->p->verifier;
 	const struct meta_tier *node = &l->node;
-	int64_t from = larger(larger(verifier->verified_end, l->view.local_log_start), node->start);
+	int64_t from = max(max(verifier->verified_end, l->view.local_log_start), node->start);
 	int64_t suspect = verifier->suspect_offset;
 
-	due_end = due_end < node->end ? due_end : node->end;
+	due_end = min(due_end, node->end);
 	if (suspect < node->start || suspect >= node->end ||
 	    (suspect >= node->unreadable.start && suspect < node->unreadable.end))
 		verifier->suspect_offset = -1;

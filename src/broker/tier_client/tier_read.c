@@ -2,6 +2,8 @@
 #include "broker/tier_client/tier_read.h"
 
 #include "base/array.h"
+#include "base/minmax.h"
+#include "base/search.h"
 #include "part/tiered_reads.h"
 
 struct cursor {
@@ -58,18 +60,9 @@ static int close_cursor(const struct tier_query *q, struct cursor *c, int err, s
 /* The first block that ends after the offset, which is below the file's end. */
 static const struct tier_block *find_block(const struct tier_file *file, int64_t offset)
 {
-	uint32_t low = 0;
-	uint32_t high = file->blocks_n - 1;
+	uint32_t at = lower_bound(i, file->blocks_n - 1, file->blocks[i].end <= offset);
 
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (file->blocks[middle].end <= offset)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return &file->blocks[low];
+	return &file->blocks[at];
 }
 
 static uint32_t end_position(const struct tier_file *file, const struct tier_block *block)
@@ -80,7 +73,7 @@ static uint32_t end_position(const struct tier_file *file, const struct tier_blo
 /* What is on the disk is read there. */
 static int64_t clip_to_tier(const struct tier_query *q, int64_t offset)
 {
-	return offset < q->view->local_log_start ? offset : q->view->local_log_start;
+	return min(offset, q->view->local_log_start);
 }
 
 /* ---- by offset ------------------------------------------------------------------------------ */

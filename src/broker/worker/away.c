@@ -2,6 +2,7 @@
 #include "broker/worker/away.h"
 
 #include "base/mem.h"
+#include "base/vector.h"
 
 void away_update(struct away *away, const struct image *old, const struct image *next, uint64_t now_us)
 {
@@ -17,8 +18,8 @@ void away_update(struct away *away, const struct image *old, const struct image 
 		image_broker_at(next, i, &after);
 		if (!after.fenced || (old && (!image_broker_by_id(old, after.id, &before) || before.fenced)))
 			continue;
-		away->brokers = mem_resize(away->brokers, (away->n + 1) * sizeof *away->brokers);
-		away->brokers[away->n++] = (struct away_broker){ after.id, now_us + AWAY_LISTED_US, old != NULL };
+		vector_append(away->brokers, away->n,
+			      (struct away_broker){ after.id, now_us + AWAY_LISTED_US, old != NULL });
 	}
 }
 

@@ -5,7 +5,10 @@
 
 #include "base/be.h"
 #include "base/mem.h"
+#include "base/minmax.h"
+#include "base/search.h"
 #include "base/sip.h"
+#include "base/vector.h"
 #include "wire/batch.h"
 
 #define PRODUCER_AT 43
@@ -20,7 +23,7 @@ struct batch_position refusals_position_of(struct bytes topic, int32_t partition
 		return (struct batch_position){ .sequence = -1 };
 	struct sip hash = sip_begin(&key);
 
-	sip_more(&hash, topic.p, topic.len > 0 ? (size_t)topic.len : 0);
+	sip_more(&hash, topic.p, (size_t)max(topic.len, 0));
 	sip_more(&hash, &partition, sizeof partition);
 	sip_more(&hash, records.p + PRODUCER_AT, PRODUCER_BYTES);
 	return (struct batch_position){
@@ -31,18 +34,10 @@ struct batch_position refusals_position_of(struct bytes topic, int32_t partition
 /* Sets ret_index to where the stream is, or belongs. */
 static bool find_stream(const struct refusals *r, uint64_t stream, uint32_t *ret_index)
 {
-	uint32_t low = 0, high = r->n;
+	uint32_t at = lower_bound(i, r->n, r->last[i].stream < stream);
 
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-
-		if (r->last[middle].stream < stream)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	*ret_index = low;
-	return low < r->n && r->last[low].stream == stream;
+	*ret_index = at;
+	return at < r->n && r->last[at].stream == stream;
 }
 
 /* Sequence numbers wrap at 2^31. */
@@ -64,10 +59,7 @@ static void insert_stream(struct refusals *r, uint32_t i, struct batch_position 
 {
 	if (r->n == REFUSALS_MAX)
 		r->n = i = 0;
-	if (r->n == r->capacity) {
-		r->capacity = r->capacity ? 2 * r->capacity : 4;
-		r->last = mem_resize(r->last, r->capacity * sizeof *r->last);
-	}
+	vector_make_room(r->last, r->n, r->capacity);
 	memmove(&r->last[i + 1], &r->last[i], (r->n++ - i) * sizeof *r->last);
 	r->last[i] = at;
 }

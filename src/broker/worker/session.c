@@ -2,6 +2,7 @@
 #include "broker/worker/session.h"
 
 #include "auth/sasl/sasl_server.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "base/text.h"
 #include "broker/security.h"
@@ -412,7 +413,7 @@ static int64_t session_lifetime_ms(struct req *q, const struct sasl_server *exch
 
 	if (exchange->expires_ms != 0 && (limit == 0 || left < limit))
 		limit = left > 0 ? left : 1;
-	return limit < LIFETIME_MAX_MS ? limit : LIFETIME_MAX_MS;
+	return min(limit, LIFETIME_MAX_MS);
 }
 
 static const char *check_new_identity(const struct conn *c, const struct sasl_server *exchange)

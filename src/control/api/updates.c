@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/conf.h"
+#include "base/minmax.h"
 #include "control/api/aws/strict.h"
 #include "control/api/aws_only.h"
 #include "control/api/routes.h"
@@ -203,7 +204,7 @@ static void measure_volumes(const struct cluster *cluster, double *ret_total, do
 			0;
 
 		*ret_total += bytes;
-		*ret_largest = bytes > *ret_largest ? bytes : *ret_largest;
+		*ret_largest = max(*ret_largest, bytes);
 	}
 }
 
@@ -257,7 +258,7 @@ void handle_update_broker_count(struct call *call)
 	const char *key = target > now ? "createdBrokerIds" : "deletedBrokerIds";
 	json_t *ids = json_array();
 
-	for (int64_t id = (target < now ? target : now) + 1; id <= (target < now ? now : target); id++)
+	for (int64_t id = min(target, now) + 1; id <= max(target, now); id++)
 		json_array_append_new(ids, json_real((double)id));
 	change_put_broker_count_update_info(operation_get_target(op),
 					    json_pack("{s:o}", key, ids));

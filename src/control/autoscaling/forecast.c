@@ -6,6 +6,7 @@
 #include "base/conf.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "control/autoscaling/plan.h"
 
 #define AS_TOTAL_RETENTION (-2)
@@ -115,7 +116,7 @@ static uint64_t forecast_topic(const struct topic_settings *settings, const stru
 void forecast_add(struct forecast *forecast, const struct meta *meta,
 		  const struct describe_log_dirs_response_describe_log_dirs_result *directory, uint64_t now_ms)
 {
-	uint32_t n = directory->topics_n > 0 ? (uint32_t)directory->topics_n : 0;
+	uint32_t n = (uint32_t)max(directory->topics_n, 0);
 	struct topic_sample *samples = mem_alloc((n + 1) * sizeof *samples);
 	struct conf *defaults = conf_open();
 

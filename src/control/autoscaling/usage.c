@@ -2,6 +2,7 @@
 #include "control/autoscaling/usage.h"
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "control/autoscaling/forecast.h"
 #include "control/broker_client.h"
 #include "control/launcher/launcher.h"
@@ -69,15 +70,15 @@ static void on_response(void *ctx, int err, const void *response)
 			for (int32_t p = 0; p < directory->topics[t].partitions_n; p++) {
 				int64_t size = directory->topics[t].partitions[p].partition_size;
 
-				bytes += size > 0 ? (uint64_t)size : 0;
+				bytes += (uint64_t)max(size, 0);
 				interval_ms++;
 			}
-		node->usage->bytes = all_files > bytes ? all_files : bytes;
+		node->usage->bytes = max(all_files, bytes);
 		node->usage->has_bytes = true;
 		if (meta)
 			forecast_add(&node->usage->forecast, meta, directory, control_now_ms());
 	}
-	node->usage->due_ms = control_now_ms() + (interval_ms < INTERVAL_MAX_MS ? interval_ms : INTERVAL_MAX_MS);
+	node->usage->due_ms = control_now_ms() + min(interval_ms, INTERVAL_MAX_MS);
 }
 
 static void measure_node(struct node *node)
@@ -88,7 +89,7 @@ static void measure_node(struct node *node)
 		node->usage = mem_alloc(sizeof *node->usage);
 		node->usage->client = broker_client_open(node);
 		node->usage->forecast.broker = node->id;
-		node->usage->forecast.horizon_s = interval_s > HORIZON_MIN_S ? interval_s : HORIZON_MIN_S;
+		node->usage->forecast.horizon_s = max(interval_s, HORIZON_MIN_S);
 	}
 	if (node->usage->is_outstanding || control_now_ms() < node->usage->due_ms)
 		return;
@@ -129,7 +130,7 @@ static int64_t count_volumes(const struct cluster *cluster)
 {
 	int64_t wanted = spec_get_number_of_broker_nodes(cluster_get_spec(cluster));
 
-	return wanted > cluster_count_brokers(cluster) ? wanted : cluster_count_brokers(cluster);
+	return max(wanted, cluster_count_brokers(cluster));
 }
 
 /* A broker without a reading counts as empty, which leaves less room than there is. */

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/conf.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "control/backups/kept.h"
 #include "control/monitor.h"
 #include "control/store/store.h"
@@ -153,7 +154,7 @@ static int64_t find_highest_setting(const struct cluster *cluster, const struct 
 	for (int id = 1; id <= cluster_count_brokers(cluster); id++) {
 		int64_t value = meta_broker_number(meta, defaults, id, name);
 
-		highest = value > highest ? value : highest;
+		highest = max(highest, value);
 	}
 	return highest;
 }
@@ -249,7 +250,7 @@ int64_t backups_retention_ms(const struct cluster *cluster)
 		ms = cluster_get_backup_retention_ms(cluster);
 	else if (spec_json_backup_retention_ms(spec))
 		ms = spec_get_backup_retention_ms(spec);
-	return ms < BACKUP_RETENTION_MS_MAX ? ms : BACKUP_RETENTION_MS_MAX;
+	return min(ms, BACKUP_RETENTION_MS_MAX);
 }
 
 struct cluster *backups_find_writer(const struct control *control, const struct uuid *id)

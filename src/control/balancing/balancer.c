@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
 #include "client/quorum.h"
 #include "control/balancing/history.h"
 #include "control/balancing/rules.h"
@@ -462,7 +463,7 @@ static void start_survey(struct balancer *b)
 	uint64_t interval_ms = (lasting_ms(b) >> b->doublings) / LOAD_WINDOWS;
 
 	b->surveyed_ms = control_now_ms();
-	b->survey_due_ms = b->surveyed_ms + (interval_ms < SURVEY_INTERVAL_MS ? interval_ms : SURVEY_INTERVAL_MS) +
+	b->survey_due_ms = b->surveyed_ms + min(interval_ms, SURVEY_INTERVAL_MS) +
 			   b->meter.survey.partitions_n / PARTITIONS_PER_MS;
 	surveyor_start(&b->surveyor, b->cluster);
 }

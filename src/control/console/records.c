@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "control/console/wire_json.h"
 #include "control/store/record.h"
@@ -157,7 +158,7 @@ static json_t *render_field(struct scan *scan, struct bytes field, int64_t bytes
 {
 	if (field.len < 0)
 		return json_null();
-	int32_t len = field.len < bytes_max ? field.len : (int32_t)bytes_max;
+	int32_t len = (int32_t)min(field.len, bytes_max);
 	json_t *text = render_printable(field, len);
 
 	scan->rendered_bytes += (size_t)len + 100;
@@ -221,7 +222,7 @@ static json_t *render_key_or_value(struct scan *scan, struct field *field)
 	json_t *out = render_field(scan, field->envelope.whole, scan->bytes_max);
 	struct bytes text = decode_field(scan, field)->state == FIELD_PLAIN ? guess_number(scan, field) :
 									      bytes_of_buf(&field->decoded);
-	int32_t len = text.len < scan->bytes_max ? text.len : (int32_t)scan->bytes_max;
+	int32_t len = (int32_t)min(text.len, scan->bytes_max);
 
 	render_glue_version(field->envelope.whole, out);
 	if (text.len < 0)
@@ -249,8 +250,8 @@ static json_t *render_headers(struct scan *scan, struct batch_record record, boo
 
 	*ret_is_whole = true;
 	while (json_array_size(headers) < count_max && batch_header_next(&record, &header) == OK) {
-		int64_t bytes_max = bytes_left > HEADER_FIELD_MAX ? bytes_left : HEADER_FIELD_MAX;
-		int32_t name_len = header.key.len < HEADER_FIELD_MAX ? header.key.len : HEADER_FIELD_MAX;
+		int64_t bytes_max = max(bytes_left, HEADER_FIELD_MAX);
+		int32_t name_len = min(header.key.len, HEADER_FIELD_MAX);
 		json_t *key = records_text_to_json((struct str){ header.key.p, name_len });
 		struct str shown = { json_string_value(key), (int32_t)json_string_length(key) };
 
@@ -413,7 +414,7 @@ static json_t *render_partition(struct scan *scan, const struct fetch_response_p
 				struct cursor *cursor)
 {
 	const uint8_t *at = data->records.p, *batch;
-	size_t left = data->records.len > 0 ? (size_t)data->records.len : 0;
+	size_t left = (size_t)max(data->records.len, 0);
 	struct outcome_walk walk = outcome_walk_begin(data, scan->is_read_committed);
 	json_t *unreadable = NULL;
 	struct batch_head head;
@@ -433,7 +434,7 @@ static json_t *render_partition(struct scan *scan, const struct fetch_response_p
 						  (long long)head.base_offset, (long long)after - 1,
 						  err == E_LIMIT ? "larger than 64 MiB" : "damaged");
 		if (!cursor->stopped && after > cursor->next)
-			cursor->next = after < cursor->end ? after : cursor->end;
+			cursor->next = min(after, cursor->end);
 	}
 	return json_pack("{s:i, s:o*, s:o*, s:o, s:I, s:I, s:I, s:I, s:o*}", "partition", data->partition_index,
 			 "error", wire_error_to_json(data->error_code), "unreadable", unreadable,
@@ -442,7 +443,7 @@ static json_t *render_partition(struct scan *scan, const struct fetch_response_p
 			 "unsearched", (json_int_t)cursor->unsearched, "unsearchedReason", cursor->unsearched_reason);
 }
 
-static int64_t clamp(int64_t value, int64_t max)
+static int64_t within_limit(int64_t value, int64_t max)
 {
 	return value < 1 || value > max ? max : value;
 }
@@ -489,7 +490,7 @@ json_t *records_render_decoded(const void *response, const json_t *call, struct 
 	if (expression && !filter)
 		return json_pack("{s:s++}", "failure", "The filter is not valid: ", why, ".");
 	struct scan scan = { .filter = filter,
-			     .limit = clamp(record_int(call, "options.limit"), LIMIT_MAX),
+			     .limit = within_limit(record_int(call, "options.limit"), LIMIT_MAX),
 			     .key = json_string_value(record_get(call, "options.key")),
 			     .contains = json_string_value(record_get(call, "options.contains")),
 			     .header = json_string_value(record_get(call, "options.header")),
@@ -501,8 +502,8 @@ json_t *records_render_decoded(const void *response, const json_t *call, struct 
 			     .deadline_us = clock_os()->mono_us(clock_os()) + DECODING_US_MAX };
 	json_t *partitions = json_array();
 
-	scan.bytes_max = clamp(record_int(call, "options.bytesMax"),
-			       scan.limit == 1 ? SINGLE_FIELD_MAX : LIST_FIELD_MAX);
+	scan.bytes_max = within_limit(record_int(call, "options.bytesMax"),
+				      scan.limit == 1 ? SINGLE_FIELD_MAX : LIST_FIELD_MAX);
 	buf_init(&scan.plain, PLAIN_BATCH_MAX);
 	buf_init(&scan.scratch, PLAIN_BATCH_MAX);
 	open_field(&scan.key_field, true, call, serde);

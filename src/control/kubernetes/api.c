@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "control/control.h"
 #include "control/store/record.h"
 #include "os/disk/file_os.h"
@@ -50,7 +51,7 @@ static void on_response(void *ctx, const struct http_client_result *response)
 {
 	struct exchange *exchange = ctx;
 	json_t *body = json_loadb(response->body, response->body_len, JSON_ALLOW_NUL, NULL);
-	uint64_t pause_s = response->retry_after_s < RETRY_AFTER_MAX_S ? response->retry_after_s : RETRY_AFTER_MAX_S;
+	uint64_t pause_s = min(response->retry_after_s, RETRY_AFTER_MAX_S);
 	char error[CONTROL_WHY_BYTES];
 
 	/* A budget refuses with 429 too, but that is no reason to hold back other requests. */
@@ -61,7 +62,7 @@ static void on_response(void *ctx, const struct http_client_result *response)
 	else
 		snprintf(error, sizeof error, "the Kubernetes API server responded %d: %s", response->status,
 			 record_text(body, "message"));
-	exchange->request.on_done(exchange->request.ctx, response->status < 0 ? 0 : response->status, body, error);
+	exchange->request.on_done(exchange->request.ctx, max(response->status, 0), body, error);
 	json_decref(body);
 	mem_free(exchange);
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/conf.h"
+#include "base/minmax.h"
 #include "control/kubernetes/pod_status.h"
 #include "control/store/record.h"
 
@@ -58,7 +59,7 @@ void kubernetes_adopt_volume(struct launcher *l, struct node *node)
 	int64_t recorded = node_get_volume(node);
 	int64_t mounted = pod && !kube_is_terminating(pod) ? find_mounted_volume(node, record_get(pod, "spec")) : 0;
 	int64_t planned = find_mounted_volume(node, record_get(set, "spec.template.spec"));
-	int64_t volume = mounted > 0 ? mounted : planned > recorded ? planned : recorded;
+	int64_t volume = mounted > 0 ? mounted : max(planned, recorded);
 	bool is_adopted = recorded == 0 && node_get_volume_served(node);	/* operations/catch_up.h */
 
 	if (volume != recorded)

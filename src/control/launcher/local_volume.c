@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "os/disk/fs_os.h"
 #include "os/log_os.h"
 #include "os/shm_os.h"
@@ -185,7 +186,7 @@ int64_t local_shared_free_bytes(struct launcher *l, const struct cluster *cluste
 					 fs_free_bytes(local_node_path(l, node, "volumes", "", path)) :
 					 UINT64_MAX;
 
-		least = bytes < least ? bytes : least;
+		least = min(least, bytes);
 	}
 	return least == UINT64_MAX ? 0 : (int64_t)least;
 }

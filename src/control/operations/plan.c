@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
 
 #define FAILURES_WITHOUT_DELAY 3
 #define BACKOFF_MIN_MS UINT64_C(500)
@@ -31,7 +32,7 @@ static void add_partition(struct replica_summary *summary, const struct meta *me
 	summary->not_elsewhere += !has_leader || part->leader == broker_id;
 	summary->sole_in_sync += in_sync && part->isr.n == 1 && part->replicas.n > 1;
 	summary->needed += !has_leader || others_in_sync == 0 ||
-			   others_in_sync < (part->min_isr < others ? part->min_isr : others);
+			   others_in_sync < min(part->min_isr, others);
 }
 
 struct replica_summary plan_summarize_replicas(const struct meta *meta, int32_t broker_id)
@@ -135,5 +136,5 @@ uint64_t plan_backoff_ms(int failures, bool is_needed)
 
 	for (int n = FAILURES_WITHOUT_DELAY + 1; n < failures && ms < max_ms; n++)
 		ms *= 2;
-	return ms < max_ms ? ms : max_ms;
+	return min(ms, max_ms);
 }

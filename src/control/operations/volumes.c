@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/notices.h"
@@ -24,7 +25,7 @@ int64_t volumes_find_largest_gib(const struct cluster *cluster)
 	for (const struct node *node = cluster->nodes; node && launcher->calls->volume_gib; node = node->next) {
 		int64_t gib = node->kind == NODE_BROKER ? launcher->calls->volume_gib(launcher, node) : 0;
 
-		largest = gib > largest ? gib : largest;
+		largest = max(largest, gib);
 	}
 	return largest;
 }

@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "meta/admin/upgrade.h"
 #include "meta/deleted_topics.h"
 #include "meta/mirrors.h"
@@ -72,7 +73,7 @@ static struct describe_backup_response_download describe_download(struct control
 		if (!meta_backup_decode(meta_backup_node(x->m, BACKUP_PROGRESS, &t->id, p), &wire_backup_progress,
 					x->arena, &progress))
 			progress = (struct backup_progress){ .offset = 0 };
-		int64_t offset = progress.offset > download.starts[p] ? progress.offset : download.starts[p];
+		int64_t offset = max(progress.offset, download.starts[p]);
 
 		d.offsets_left += offset < download.ends[p] ? download.ends[p] - offset : 0;
 		d.is_done &= progress.is_done;
@@ -349,11 +350,11 @@ static void pin_setting(struct control *x, struct create_topics_request_creatabl
 /* Until when retention by time waits; null if it need not. A longer wait than its own would fill the disks. */
 static struct str plan_pause(struct control *x, int64_t retention_ms)
 {
-	int64_t pause_ms = retention_ms < PAUSE_MS_MIN ? PAUSE_MS_MIN : retention_ms;
+	int64_t pause_ms = max(retention_ms, PAUSE_MS_MIN);
 
 	if (retention_ms < 0 || !meta_backup_has_points(x->m))
 		return STR_NULL;
-	return control_num(x, "", x->now_ms + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX), "", 0, "");
+	return control_num(x, "", x->now_ms + min(pause_ms, PAUSE_MS_MAX), "", 0, "");
 }
 
 static struct create_topics_request_creatable_topic plan_topic(struct control *x, struct str name,
@@ -364,8 +365,7 @@ static struct create_topics_request_creatable_topic plan_topic(struct control *x
 	struct create_topics_request_creatable_topic t = {
 		.name = name,
 		.num_partitions = from->partitions,
-		.replication_factor = (int16_t)(from->replication_factor < brokers ? from->replication_factor :
-										     brokers),
+		.replication_factor = (int16_t)min(from->replication_factor, brokers),
 		.configs = control_alloc(x, (size_t)from->settings_n + 4, sizeof *t.configs),
 	};
 	struct str pause = plan_pause(x, from->cleanup & CLEANUP_DELETE ? from->retention_ms : -1);
@@ -556,7 +556,7 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 
 	x->new_mirrors = &lock;
 	x->new_topic_id = adopts || undeletes ? &topic.id : NULL;
-	x->new_leader_epoch = meta_lift_epoch(q->leader_epoch > 0 ? q->leader_epoch : 0, x->now_ms) + EPOCH_MARGIN;
+	x->new_leader_epoch = meta_lift_epoch(max(q->leader_epoch, 0), x->now_ms) + EPOCH_MARGIN;
 	control_create_topics(x, &(struct create_topics_request){ .topics = &plan, .topics_n = 1 }, &created);
 	x->new_mirrors = NULL;
 	x->new_topic_id = NULL;

@@ -1,6 +1,7 @@
 /* restore_requests.c - see restore_requests.h. */
 #include "meta/admin/restore_requests.h"
 
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "meta/admin/backup_requests.h"
 #include "meta/admin/refuse.h"
@@ -174,7 +175,7 @@ static bool is_name_free(struct control *x, struct str name, const struct restor
 static int16_t choose_kept_name(struct control *x, struct str wanted, struct restore_operation *op,
 				struct str *ret_message)
 {
-	struct str stem = { op->name.p, op->name.len < KEPT_STEM_MAX ? op->name.len : KEPT_STEM_MAX };
+	struct str stem = { op->name.p, min(op->name.len, KEPT_STEM_MAX) };
 	struct str first = control_text(x, "", stem, KEPT_SUFFIX);
 
 	op->kept_name = wanted.len > 0 ? wanted : first;

@@ -1,6 +1,7 @@
 /* tier_requests.c - see tier_requests.h. They only change the catalog; the tier processes do the rest. */
 #include "meta/admin/tier_requests.h"
 
+#include "base/minmax.h"
 #include "meta/tiers.h"
 #include "wire/kafka_error.h"
 
@@ -21,7 +22,7 @@ static void ask_for_take_over(struct control *x, const struct take_over_store_re
 			      struct take_over_store_response *ret)
 {
 	struct meta_tier_owner owner = *meta_tier_owner(x->m);
-	int32_t wait_ms = q->wait_ms < WAIT_MIN_MS ? WAIT_MIN_MS : q->wait_ms;
+	int32_t wait_ms = max(q->wait_ms, WAIT_MIN_MS);
 	struct buf value;
 
 	wire_init(&wire_take_over_store_response, ret);
@@ -33,7 +34,7 @@ static void ask_for_take_over(struct control *x, const struct take_over_store_re
 						  STR("No topic of this cluster has ever been tiered.");
 		return;
 	}
-	owner.take_over_until_ms = x->now_ms + (wait_ms < META_TAKE_OVER_MAX_MS ? wait_ms : META_TAKE_OVER_MAX_MS);
+	owner.take_over_until_ms = x->now_ms + min(wait_ms, META_TAKE_OVER_MAX_MS);
 	owner.take_over = q->force ? META_TAKE_OVER_FORCED : META_TAKE_OVER_ASKED;
 	buf_init(&value, NODE_BYTES);
 	meta_put_tier_owner(&value, &owner);
@@ -50,11 +51,11 @@ static void add_loss(struct discard_tiered_records_response *ret, int32_t partit
 static void accept_losses(struct meta_tier *node, int32_t partition, bool is_tiered,
 			  struct discard_tiered_records_response *ret)
 {
-	int64_t kept_end = node->starts.highest < node->end ? node->starts.highest : node->end;
+	int64_t kept_end = min(node->starts.highest, node->end);
 
 	if (meta_tier_has_unreadable(node)) {
 		add_loss(ret, partition, STR("unreadable"),
-			 node->unreadable.start > node->start ? node->unreadable.start : node->start,
+			 max(node->unreadable.start, node->start),
 			 node->unreadable.end);
 		node->accepted_end = node->unreadable.end;
 	}

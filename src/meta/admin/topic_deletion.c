@@ -1,4 +1,5 @@
 /* topic_deletion.c - DeleteTopics. */
+#include "base/minmax.h"
 #include "meta/admin/admin.h"
 #include "meta/admin/refuse.h"
 #include "meta/admin/backup_requests.h"
@@ -126,7 +127,7 @@ void control_delete_topics(struct control *x, const struct delete_topics_request
 			   struct delete_topics_response *res)
 {
 	bool names = q->topic_names_n > 0;
-	int32_t n = names ? q->topic_names_n : q->topics_n > 0 ? q->topics_n : 0;
+	int32_t n = names ? q->topic_names_n : max(q->topics_n, 0);
 	struct str *msg = control_alloc(x, (size_t)n, sizeof *msg);
 	const uint8_t *twice = doomed_twice(x, q, n, msg);
 	const struct meta_topic **by_id = names ? NULL : doomed_by_id(x, q, n);

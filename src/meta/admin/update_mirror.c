@@ -2,6 +2,7 @@
 #include "meta/admin/update_mirror.h"
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "meta/admin/upgrade.h"
 #include "meta/mirrors.h"
 #include "wire/kafka_error.h"
@@ -202,8 +203,8 @@ static int16_t choose_replication_factor(struct control *x, int16_t at_source)
 {
 	int64_t usual = conf_int(x->conf, "default.replication.factor"), most = control_placeable(x);
 
-	most = most < META_REPLICAS_MAX ? most : META_REPLICAS_MAX;
-	most = most < at_source ? most : at_source;
+	most = min(most, META_REPLICAS_MAX);
+	most = min(most, at_source);
 	return (int16_t)(most > usual ? most : -1);
 }
 

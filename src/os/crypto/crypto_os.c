@@ -11,6 +11,7 @@
 #include <openssl/rsa.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 
 #define RSA_BITS_MIN 2048		/* [RFC 7518 3.3] */
 #define COORDINATE_BYTES_MAX 66		/* P-521 */
@@ -102,7 +103,7 @@ static int encode_ecdsa_signature(struct bytes signature, int32_t half, uint8_t 
 	int len = i2d_ECDSA_SIG(sig, ret);
 
 	ECDSA_SIG_free(sig);
-	return len > 0 ? len : 0;
+	return max(len, 0);
 }
 
 static bool verify_signature(enum signature_scheme scheme, enum digest d, const struct public_key *k,

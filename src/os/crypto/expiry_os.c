@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/minmax.h"
 #include "os/log_os.h"
 
 #define DAY_S INT64_C(86400)
@@ -26,7 +27,7 @@ static bool is_due(const X509 *certificate, int64_t now_s)
 {
 	int64_t quarter_s = (end_of(certificate) - to_seconds(X509_get0_notBefore(certificate))) / 4;
 
-	return end_of(certificate) - now_s < (quarter_s < WARNING_S ? quarter_s : WARNING_S);
+	return end_of(certificate) - now_s < min(quarter_s, WARNING_S);
 }
 
 static const X509 *choose_first_due(const X509 *so_far, const X509 *other, int64_t now_s)

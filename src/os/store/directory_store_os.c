@@ -14,6 +14,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "io/disk.h"
 #include "os/clock_os.h"
 
@@ -93,8 +95,8 @@ static bool write_buffer(int fd, const uint8_t *p, size_t len)
 		if (written < 0 && !(direct && errno == EINVAL))
 			return false;
 		direct = false;
-		p += written > 0 ? written : 0;
-		len -= written > 0 ? (size_t)written : 0;
+		p += max(written, 0);
+		len -= (size_t)max(written, 0);
 	}
 	return true;
 }
@@ -275,11 +277,7 @@ static bool read_names(const struct request *r, DIR *directory, const char *afte
 		if (is_directory ? !store_is_prefix(key) || strncmp(key, after, len) < 0 :
 				   !store_is_key(key) || strcmp(key, after) <= 0)
 			continue;
-		if (names->n == names->cap) {
-			names->cap = names->cap ? 2 * names->cap : 64;
-			names->v = mem_resize(names->v, names->cap * sizeof *names->v);
-		}
-		names->v[names->n++] = mem_strdup(key, len);
+		vector_push(names->v, names->n, names->cap, mem_strdup(key, len));
 	}
 	if (errno != 0 && errno != ENOENT)
 		return false;

@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "os/clock_os.h"
 #include "os/limit_os.h"
 
@@ -215,7 +216,7 @@ static int read_body(struct store_job *job, void *buf, size_t cap, size_t *ret_l
 
 	if (put->bytes_per_s > 0 && cap > put->bytes_per_s / PIECES_PER_S)
 		cap = put->bytes_per_s / PIECES_PER_S + 1;
-	len = len < cap ? len : cap;
+	len = min(len, cap);
 	if (!pace(job, len))
 		return E_CLOSED;
 	if (at < put->file_len) {
@@ -455,8 +456,8 @@ static bool may_probe(const struct lane *lane, const char *key)
 		if (job && job->op) {
 			is_probed |= !key || strcmp(job->key, key) == 0;
 		} else if (job && (key ? has_hung_on(thread, key) : job->hung_us > lane->responded_us)) {
-			first_us = job->hung_us < first_us ? job->hung_us : first_us;
-			last_us = job->hung_us > last_us ? job->hung_us : last_us;
+			first_us = min(first_us, job->hung_us);
+			last_us = max(last_us, job->hung_us);
 		}
 	}
 	return last_us == 0 || (!is_probed && now - last_us >= (last_us - first_us) / PROBE_PAUSE_SHARE);

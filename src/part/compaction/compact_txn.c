@@ -3,6 +3,7 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/search.h"
 
 #define MARKER_BYTES_MAX 256U	/* a transaction marker has 78 bytes, a few more with a delete horizon */
 #define CRC_FROM 21		/* the checksum of a batch covers everything from the attributes on */
@@ -34,20 +35,12 @@ static int compare(int64_t a, int64_t b)
 }
 
 /* Returns the first of n sorted elements that is not less than the key, or NULL. */
-static const void *lower_bound(const void *v, uint32_t n, size_t size, const void *key,
-			       int (*order)(const void *a, const void *b))
+static const void *find_from(const void *v, uint32_t n, size_t size, const void *key,
+			     int (*order)(const void *a, const void *b))
 {
-	uint32_t lo = 0;
+	uint32_t at = lower_bound(i, n, order((const uint8_t *)v + i * size, key) < 0);
 
-	for (uint32_t hi = n; lo < hi;) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (order((const uint8_t *)v + mid * size, key) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo < n ? (const uint8_t *)v + lo * size : NULL;
+	return at < n ? (const uint8_t *)v + at * size : NULL;
 }
 
 /* ---- active producers ------------------------------------------------------------------------- */
@@ -94,7 +87,7 @@ int compact_txns_copy_producers(struct compact_txns *x, struct part_table *t, ui
 bool compact_txns_is_last_of_producer(const struct compact_txns *x, const struct log_head *h)
 {
 	const struct compact_producer key = { .id = h->producer_id };
-	const struct compact_producer *p = lower_bound(x->active, x->active_n, sizeof key, &key, by_producer_id);
+	const struct compact_producer *p = find_from(x->active, x->active_n, sizeof key, &key, by_producer_id);
 
 	if (!p || p->id != h->producer_id)
 		return false;
@@ -208,8 +201,8 @@ bool compact_txns_is_aborted(const struct compact_txns *x, const struct log_head
 
 	if (!is_transactional_data(h))
 		return false;
-	const struct log_aborted *a = lower_bound(x->aborted.p, aborted_count(x), sizeof key, &key,
-						  by_producer_and_marker);
+	const struct log_aborted *a = find_from(x->aborted.p, aborted_count(x), sizeof key, &key,
+						by_producer_and_marker);
 
 	return a && a->producer_id == h->producer_id && a->first_offset <= h->base_offset;
 }

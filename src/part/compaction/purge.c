@@ -1,6 +1,7 @@
 /* purge.c - see purge.h. */
 #include "part/compaction/purge.h"
 
+#include "base/minmax.h"
 #include "part/table.h"
 
 int64_t part_purge_limit(struct part_table *t, uint32_t slot, uint64_t now_ms, uint64_t silence_ms)
@@ -10,7 +11,7 @@ int64_t part_purge_limit(struct part_table *t, uint32_t slot, uint64_t now_ms, u
 
 	for (uint32_t i = part_get_followers(t, slot, now_ms, v); i-- > 0;)
 		if (v[i].silent_ms <= silence_ms && v[i].end < limit)
-			limit = v[i].end > 0 ? v[i].end : 0;
+			limit = max(v[i].end, 0);
 	return limit;
 }
 
@@ -55,7 +56,7 @@ int part_save_purge(struct part_table *t, uint32_t slot, struct part_record *r, 
 	uint64_t purged = atomic_load(&r->purged), saved = atomic_load(&r->purged_saved);
 	struct log_path directory;
 
-	offset = offset > purged ? offset : purged;
+	offset = max(offset, purged);
 	if (!(saved & PART_PURGE_NO_FILE) && offset <= saved)
 		return OK;
 	log_path_folder(&directory, t->log_dir, part_name(t, slot), atomic_load(&r->partition));

@@ -6,6 +6,8 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "part/journal/journal_state.h"
 #include "part/recent.h"
 
@@ -15,23 +17,14 @@
 
 static struct journal_slot *slot_of(struct part_journal *j, uint32_t slot)
 {
-	if (slot >= j->slots_n) {
-		uint32_t n = slot + slot / 2 + 16;
-
-		j->slots = mem_resize(j->slots, n * sizeof *j->slots);
-		memset(j->slots + j->slots_n, 0, (n - j->slots_n) * sizeof *j->slots);
-		j->slots_n = n;
-	}
+	if (slot >= j->slots_n)
+		vector_extend(j->slots, j->slots_n, slot + slot / 2 + 16);
 	return &j->slots[slot];
 }
 
 static void append_replica(struct journal_replicas *list, const struct journal_replica *replica)
 {
-	if (list->n == list->capacity) {
-		list->capacity = list->capacity * 2 + 16;
-		list->v = mem_resize(list->v, list->capacity * sizeof *list->v);
-	}
-	list->v[list->n++] = *replica;
+	vector_push(list->v, list->n, list->capacity, *replica);
 }
 
 static struct journal_replica *find_slot(struct part_journal *j, unsigned which, uint32_t slot)
@@ -212,7 +205,7 @@ int part_journal_add(struct part_table *t, uint32_t slot, uint32_t tail_bytes)
 static void grow_file(struct part_table *t, struct journal_file *f, uint32_t end)
 {
 	struct disk_piece blocks[GROWTH_BLOCKS_MAX];
-	uint32_t n = end / 2 / DISK_BLOCK < GROWTH_BLOCKS_MAX ? end / 2 / DISK_BLOCK : GROWTH_BLOCKS_MAX;
+	uint32_t n = min(end / 2 / DISK_BLOCK, GROWTH_BLOCKS_MAX);
 
 	for (uint32_t i = 0; i < n; i++)
 		blocks[i] = (struct disk_piece){ t->journal->zeros, DISK_BLOCK };

@@ -1,6 +1,7 @@
 /* damage.c - see damage.h. */
 #include "part/recovery/damage.h"
 
+#include "base/minmax.h"
 #include "log/inspect.h"
 #include "part/table.h"
 
@@ -184,7 +185,7 @@ bool part_skip_missing_start(struct part_table *t, uint32_t slot, struct part_da
 	if (lost >= first || (state == PART_DAMAGE_SUSPECTED && log_start >= first) ||
 	    (first > atomic_load(&r->tier_end) && !is_last_copy_below(t, slot, first)))
 		return false;
-	*ret = (struct part_damage){ .first_offset = lost < log_start ? lost : log_start, .end_offset = first };
+	*ret = (struct part_damage){ .first_offset = min(lost, log_start), .end_offset = first };
 	int err = skip_to(t, slot, r, first, &wake);
 
 	part_tell(t, slot, wake);

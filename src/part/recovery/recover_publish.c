@@ -1,6 +1,8 @@
 /* recover_publish.c - the last step of a recovery: what was found in the files becomes the record. */
 #include "part/recovery/recover_in.h"
 
+#include "base/minmax.h"
+
 /* Producers from private memory into slots; those that find no slot are the oldest of a full slab. */
 static void publish_producers(struct recovery *k)
 {
@@ -26,18 +28,18 @@ static uint64_t recovered_high_watermark(const struct recovery *k)
 
 	if (part_role_kind(atomic_load(&k->r->role)) == PART_SOLE || mutant(RECOVERY_COMMITS_ALL))
 		return k->end;
-	known = known > start ? known : start;
-	return known < k->end ? known : k->end;
+	known = max(known, start);
+	return min(known, k->end);
 }
 
 /* A log that was compacted without a purge offset may lack tombstones wherever it has holes. */
 static void publish_purge_offset(const struct recovery *k)
 {
-	uint64_t known = k->purge_saved ? k->saved_purge : k->holes < k->base ? k->holes : k->base;
+	uint64_t known = k->purge_saved ? k->saved_purge : min(k->holes, k->base);
 
 	atomic_store(&k->r->purged_saved, k->purge_saved ? known : known | PART_PURGE_NO_FILE);
-	known = known > k->purged ? known : k->purged;
-	atomic_store(&k->r->purged, known < k->end ? known : k->end);
+	known = max(known, k->purged);
+	atomic_store(&k->r->purged, min(known, k->end));
 }
 
 /* The last stable offset waits for it, unless it is below the high watermark. T12 */
@@ -70,11 +72,11 @@ void part_recovery_find_starts(struct recovery *k, bool intact)
 /* Segments that have left a tiered log since the checkpoint are in the store. */
 static void publish_starts(const struct recovery *k)
 {
-	uint64_t local = k->log_start > k->segment.v[0] ? k->log_start : k->segment.v[0];
+	uint64_t local = max(k->log_start, k->segment.v[0]);
 	bool has_tier = (atomic_load(&k->r->tiered) || k->tiers_start < k->log_start || k->tiered_start >= local) &&
 			!mutant(RECOVERY_HIDES_TIER);
 
-	local = local < k->end ? local : k->end;
+	local = min(local, k->end);
 	atomic_store(&k->r->log_start, has_tier && k->tiers_start < local ? k->tiers_start : local);
 	atomic_store(&k->r->local_log_start, local);
 }

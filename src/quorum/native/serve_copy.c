@@ -6,6 +6,7 @@
 
 #include "base/be.h"
 #include "base/crc32c.h"
+#include "base/minmax.h"
 #include "wire/quorum_copy.h"
 
 #define PIECE_BYTES (1u << 20)
@@ -53,7 +54,7 @@ void serve_copy(struct conn *c, uint32_t id, struct mp_reader *m)
 
 	serve_answer(&b, QF_COPY, 5, id, OK);
 	mp_put_int(&b, (int64_t)copy->len);
-	mp_put_bin(&b, copy->p + offset, left < PIECE_BYTES ? (uint32_t)left : PIECE_BYTES);
+	mp_put_bin(&b, copy->p + offset, (uint32_t)min(left, PIECE_BYTES));
 	if (left <= PIECE_BYTES)
 		serve_drop_copy(c);
 	serve_reply(c, &b);

@@ -1,6 +1,8 @@
 /* disk.c - what a node does about its own disk being full or slow. */
 #include "quorum/node/node_in.h"
 
+#include "base/minmax.h"
+
 #define SPACE_CHECK_US 500000u
 #define ROOM_ASK_MS 500u
 #define VOTE_MS_MAX 10000u
@@ -61,6 +63,6 @@ void node_note_vote_time(struct node *n)
 {
 	uint64_t ms = n->vote_began_ms != 0 ? node_now_ms(n) - n->vote_began_ms : 0;
 
-	n->raft.vote_ms = ms < VOTE_MS_MAX ? (uint32_t)ms : VOTE_MS_MAX;
+	n->raft.vote_ms = (uint32_t)min(ms, VOTE_MS_MAX);
 	n->vote_began_ms = 0;
 }

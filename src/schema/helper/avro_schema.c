@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/vector.h"
 #include "schema/helper/avro_in.h"
 
 /* NOLINTBEGIN(misc-no-recursion): at most FORMAT_DEPTH_MAX deep */
@@ -72,8 +73,7 @@ static bool define_name(struct parser *p, struct type *type, const json_t *schem
 	type->name = mem_strdup(json_string_value(full), json_string_length(full));
 	json_decref(full);
 	json_object_set_new(p->indexes, type->name, json_integer((json_int_t)p->named_n));
-	p->named = mem_resize(p->named, (p->named_n + 1) * sizeof(struct type *));
-	p->named[p->named_n++] = type;
+	vector_append(p->named, p->named_n, type);
 	return true;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "base/vector.h"
 #include "broker/agent/agent.h"
 #include "broker/inter_broker.h"
 #include "broker/problems.h"
@@ -80,7 +81,7 @@ static void update_lag(struct purge_limiter *l, const struct inquiry *q)
 	if (lag) {
 		lag->is_suspect |= q->has_failed || q->question != 0;
 	} else if (q->limit < q->own_offset) {
-		l->lags = mem_resize(l->lags, (l->lags_n + 1) * sizeof *l->lags);
+		vector_resize(l->lags, l->lags_n + 1);
 		lag = &l->lags[l->lags_n++];
 		*lag = (struct lag){ .topic_id = q->topic_id, .partition = q->partition, .offset = q->own_offset,
 				     .since_us = now_us, .is_suspect = q->has_failed };

@@ -2,6 +2,8 @@
 #include <stdio.h>
 
 #include "base/conf.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "broker/agent/backup.h"
 #include "broker/agent/health/watch.h"
 #include "broker/volume.h"
@@ -70,7 +72,7 @@ static void check_connections(struct checker *c, const struct image *image)
 		uint64_t n = atomic_load(&bell_load(c->env->bells, (unsigned)i)->conns);
 
 		all += n;
-		most = n > most ? n : most;
+		most = max(most, n);
 	}
 	snprintf(detail, sizeof detail, "%llu of %llu", (unsigned long long)all, (unsigned long long)limit);
 	add_if(c, is_near(all, limit), PROBLEM_CONNECTIONS_NEAR_LIMIT, detail);
@@ -103,14 +105,11 @@ static void check_replicas(struct checker *c)
 	struct part_table *table = c->env->table;
 	const struct meta *m = c->agent->m;
 	int64_t limit_ms = conf_int(c->env->conf, "transaction.max.timeout.ms") + TRANSACTION_MARGIN_MS;
-	uint64_t limit_us = (uint64_t)(limit_ms < TRANSACTION_MS_MAX ? limit_ms : TRANSACTION_MS_MAX) * 1000;
+	uint64_t limit_us = (uint64_t)min(limit_ms, TRANSACTION_MS_MAX) * 1000;
 	uint32_t slots = part_slots_end(table);
 
-	if (slots > watch->held_n) {
-		watch->held = mem_resize(watch->held, slots * sizeof *watch->held);
-		memset(watch->held + watch->held_n, 0, (slots - watch->held_n) * sizeof *watch->held);
-		watch->held_n = slots;
-	}
+	if (slots > watch->held_n)
+		vector_extend(watch->held, watch->held_n, slots);
 	for (uint32_t t = 0; t < m->topics_n; t++)
 		for (int32_t index = 0; index < m->topics[t]->parts_n; index++) {
 			uint32_t slot = m->topics[t]->parts[index].slot;

@@ -1,6 +1,8 @@
 /* meter.c - see meter.h. */
 #include "broker/agent/series/meter.h"
 
+#include "base/minmax.h"
+
 #define KEPT_IN_A_TICK 0.9277		/* exp(-0.015 * 5), as in Kafka's reservoirs */
 #define WEIGHT_MIN 0.01			/* that of one sample after five minutes */
 #define NEGLIGIBLE 1e-9
@@ -41,7 +43,7 @@ double meter_quantile_ms(const double weights[LATENCY_WORDS], double quantile)
 			continue;
 		double share = (quantile * total - below) / weights[i];
 
-		result_us = low + (high - low) * (share < 1 ? share : 1);
+		result_us = low + (high - low) * min(share, 1);
 		if (share <= 1)
 			break;
 		below += weights[i];

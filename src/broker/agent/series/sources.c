@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "broker/agent/metrics.h"
 #include "broker/volume.h"
 #include "meta/state.h"
@@ -336,7 +337,7 @@ static enum series_step next_log_bytes(const struct series_inputs *in, struct se
 	enum series_step step = advance_partition(in, cursor, &r);
 	int64_t bytes = step == SERIES_FOUND ? read_log(in, &r, REPLICA_SIZE) : 0;
 
-	cursor->sum += bytes > 0 ? bytes : 0;
+	cursor->sum += max(bytes, 0);
 	if (step != SERIES_END)
 		return SERIES_SKIPPED;
 	return cursor->inner++ == 0 ? yield_value(ret, (double)cursor->sum) : SERIES_END;

@@ -2,6 +2,7 @@
 #include "broker/agent/time/plan.h"
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
 
 #define INHERIT_MS 60000		/* for the other brokers to start and announce their lag */
@@ -16,19 +17,9 @@ struct clocks {
 	int64_t earliest_ms;		/* of the clocks that could be the right one */
 };
 
-static int64_t earlier(int64_t a_ms, int64_t b_ms)
-{
-	return a_ms < b_ms ? a_ms : b_ms;
-}
-
-static int64_t later(int64_t a_ms, int64_t b_ms)
-{
-	return a_ms > b_ms ? a_ms : b_ms;
-}
-
 static bool is_near(int64_t a_ms, int64_t b_ms)
 {
-	return later(a_ms, b_ms) - earlier(a_ms, b_ms) <= TIME_LARGE_STEP_MS;
+	return max(a_ms, b_ms) - min(a_ms, b_ms) <= TIME_LARGE_STEP_MS;
 }
 
 /* ---- what the clocks say ---- */
@@ -43,10 +34,10 @@ static struct clocks read_clocks(const struct time_facts *f)
 
 	c.voted_ms = c.has_vote ? f->vote.offset_ms : c.own_ms;
 	c.steady_ms = c.has_vote ? f->vote.steady_ms : 0;
-	c.earliest_ms = earlier(c.own_ms, c.voted_ms - f->brokers_behind_ms);
+	c.earliest_ms = min(c.own_ms, c.voted_ms - f->brokers_behind_ms);
 	c.knows_earliest = f->brokers_behind_ms < CLOCKS_TIME_MAX;
 	if (c.has_vote && !clock_vote_has_majority(&f->vote)) {
-		c.earliest_ms = earlier(c.earliest_ms, c.voted_ms - f->vote.spread_ms);
+		c.earliest_ms = min(c.earliest_ms, c.voted_ms - f->vote.spread_ms);
 		c.knows_earliest &= f->vote.has_spread && 2 * f->vote.heard > f->vote.voters;
 	}
 	return c;
@@ -98,7 +89,7 @@ static void inherit_lag(struct time_plan *p, const struct time_facts *f)
 	if (f->now.mono_ms >= p->inherits_until_ms || f->brokers_lag_ms == 0)
 		return;
 	p->inherits_until_ms = 0;
-	p->expiry_offset_ms = earlier(p->expiry_offset_ms, p->time.offset_ms - f->brokers_lag_ms);
+	p->expiry_offset_ms = min(p->expiry_offset_ms, p->time.offset_ms - f->brokers_lag_ms);
 }
 
 /* A stopped broker cannot object, and the one with the wrong clock may be all that is left. */
@@ -121,8 +112,8 @@ static int64_t count_wait(struct time_plan *p, const struct time_facts *f, const
 	if (!has_support || !is_near(target_ms, c->voted_ms))
 		p->opposed_ms = now_ms;
 	if (p->opposed_ms != 0)
-		credit_ms = earlier(credit_ms, now_ms - p->opposed_ms);
-	return later(now_ms - p->wait.since_ms, credit_ms);
+		credit_ms = min(credit_ms, now_ms - p->opposed_ms);
+	return max(now_ms - p->wait.since_ms, credit_ms);
 }
 
 /* CLOCK-1. `goal_ms` is the time that the expiry time would take if there were no doubt. */
@@ -136,22 +127,22 @@ static void advance_expiry(struct time_plan *p, const struct time_facts *f, cons
 		p->wait = (struct expiry_wait){ .is_running = false };
 		return;
 	}
-	int64_t target_ms = earlier(goal_ms, c->earliest_ms);
+	int64_t target_ms = min(goal_ms, c->earliest_ms);
 	int64_t lasted_ms = count_wait(p, f, c, target_ms);
 
-	p->wait.left_ms = earlier(goal_ms - p->expiry_offset_ms, f->wait_ms) - lasted_ms;
+	p->wait.left_ms = min(goal_ms - p->expiry_offset_ms, f->wait_ms) - lasted_ms;
 	if (p->wait.left_ms > 0)
 		return;
 	/* A clock that is far behind keeps the rest of the step in doubt, for which the wait starts again. */
-	p->expiry_offset_ms = is_near(target_ms, goal_ms) ? goal_ms : later(target_ms, p->expiry_offset_ms);
-	p->wait = (struct expiry_wait){ .left_ms = earlier(goal_ms - p->expiry_offset_ms, f->wait_ms) };
+	p->expiry_offset_ms = is_near(target_ms, goal_ms) ? goal_ms : max(target_ms, p->expiry_offset_ms);
+	p->wait = (struct expiry_wait){ .left_ms = min(goal_ms - p->expiry_offset_ms, f->wait_ms) };
 }
 
 /* CLOCK-4. The expiry time itself stays, as the last time that is known to have been right (CLOCK-3). */
 static void limit_expiry(struct time_plan *p, int64_t earliest_ms)
 {
 	p->has_limit = p->has_expiry && p->time.is_set;
-	p->limit_offset_ms = earlier(earlier(p->expiry_offset_ms, p->time.offset_ms), earliest_ms);
+	p->limit_offset_ms = min(min(p->expiry_offset_ms, p->time.offset_ms), earliest_ms);
 }
 
 /* ---- while no time has a majority ---- */
@@ -159,13 +150,13 @@ static void limit_expiry(struct time_plan *p, int64_t earliest_ms)
 /* For a broker that starts during a dispute. What it stamps too early would expire early, so it errs the other way. */
 static int64_t guess_offset_ms(const struct time_plan *p, const struct clocks *c)
 {
-	int64_t earlier_ms = earlier(c->own_ms, c->voted_ms), later_ms = later(c->own_ms, c->voted_ms);
+	int64_t earlier_ms = min(c->own_ms, c->voted_ms), later_ms = max(c->own_ms, c->voted_ms);
 
 	if (!p->has_expiry)
 		return later_ms;
 	if (p->expiry_offset_ms - earlier_ms <= TIME_LARGE_STEP_MS)
 		return earlier_ms;
-	return later(later_ms, p->expiry_offset_ms);
+	return max(later_ms, p->expiry_offset_ms);
 }
 
 static void keep_time_in_dispute(struct time_plan *p, const struct time_facts *f, const struct clocks *c)
@@ -195,15 +186,15 @@ static void step_in_dispute(struct time_plan *p, const struct time_facts *f, con
 		p->wait = (struct expiry_wait){ .is_running = false };
 		return;
 	}
-	int64_t goal_ms = earlier(c->earliest_ms, p->time.offset_ms);
+	int64_t goal_ms = min(c->earliest_ms, p->time.offset_ms);
 
 	/* A first expiry time from a clock that is far behind would make that clock the better guess. */
-	if (is_near(goal_ms, later(c->own_ms, c->voted_ms)))
+	if (is_near(goal_ms, max(c->own_ms, c->voted_ms)))
 		start_expiry(p, f, goal_ms);
 	if (!p->has_expiry)
 		return;
 	inherit_lag(p, f);
-	advance_expiry(p, f, c, later(goal_ms, p->expiry_offset_ms));
+	advance_expiry(p, f, c, max(goal_ms, p->expiry_offset_ms));
 	limit_expiry(p, c->earliest_ms);
 }
 
@@ -213,9 +204,9 @@ static void step_in_dispute(struct time_plan *p, const struct time_facts *f, con
 static bool waits_after_step_back(struct time_plan *p, const struct time_facts *f, const struct clocks *c)
 {
 	int64_t step_ms = p->has_expiry ? p->expiry_offset_ms - c->voted_ms : 0;
-	int64_t lasted_ms = later(f->now.mono_ms - p->candidate.since_ms, c->steady_ms);
+	int64_t lasted_ms = max(f->now.mono_ms - p->candidate.since_ms, c->steady_ms);
 
-	if (step_ms <= TIME_LARGE_STEP_MS || lasted_ms >= earlier(step_ms, f->wait_ms) ||
+	if (step_ms <= TIME_LARGE_STEP_MS || lasted_ms >= min(step_ms, f->wait_ms) ||
 	    is_confirmed_by_operator(f, c->voted_ms))
 		return false;
 	p->status = TIME_WENT_BACK;

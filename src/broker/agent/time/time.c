@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/conf.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "base/text.h"
 #include "broker/agent/agent.h"
@@ -76,8 +77,7 @@ static void count_opponent(struct time_facts *f, const struct meta_clock *clock)
 
 	f->brokers_against++;
 	f->brokers_near += behind_ms <= TIME_LARGE_STEP_MS && behind_ms >= -TIME_LARGE_STEP_MS;
-	if (behind_ms > f->brokers_behind_ms)
-		f->brokers_behind_ms = behind_ms;
+	f->brokers_behind_ms = max(f->brokers_behind_ms, behind_ms);
 }
 
 static struct time_facts gather_facts(const struct agent *a)
@@ -98,8 +98,7 @@ static struct time_facts gather_facts(const struct agent *a)
 		f.brokers_for += !b->clock.opposes_vote;
 		if (b->clock.opposes_vote)
 			count_opponent(&f, &b->clock);
-		if (b->clock.expiry_lag_ms > f.brokers_lag_ms)
-			f.brokers_lag_ms = b->clock.expiry_lag_ms;
+		f.brokers_lag_ms = max(f.brokers_lag_ms, b->clock.expiry_lag_ms);
 	}
 	return f;
 }

@@ -1,5 +1,7 @@
 /* brokers.c - the manager's wait for the brokers of a round, and their reports. See round.h. */
 #include "base/array.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "broker/tier/backup/round.h"
 
 #define POLL_US_MIN 2000
@@ -78,7 +80,7 @@ static uint64_t choose_pause_us(uint64_t waited_us)
 
 	if (us < POLL_US_MIN)
 		return POLL_US_MIN;
-	return us < POLL_US_MAX ? us : POLL_US_MAX;
+	return min(us, POLL_US_MAX);
 }
 
 void round_await_brokers(struct round *r, enum backup_phase phase)
@@ -123,7 +125,7 @@ static bool read_entries(struct round *r, int32_t broker_id, int32_t chunk)
 		return false;
 	size_t n = (size_t)all->entries_n + (size_t)some.entries_n;
 
-	all->entries = mem_resize(all->entries, (n + 1) * sizeof *all->entries);
+	vector_resize(all->entries, n + 1);
 	for (int32_t i = 0; i < some.entries_n; i++)
 		all->entries[all->entries_n++] = some.entries[i];
 	return true;

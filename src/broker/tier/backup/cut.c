@@ -2,6 +2,7 @@
  * cut.c - this broker's part in a round: it notes where its partitions end, in step with the other brokers, and reports
  * the indexes that have them. See enum backup_phase.
  */
+#include "base/minmax.h"
 #include "base/text.h"
 #include "broker/backup_waits.h"
 #include "broker/tier/backup/backup.h"
@@ -65,7 +66,7 @@ static int32_t send_entries(struct tier *t)
 
 	for (int32_t at = 0; at < n; at += CHUNK_ENTRIES, chunk++) {
 		const struct backup_entries some = { .round = m->round, .entries = v + at,
-						     .entries_n = n - at < CHUNK_ENTRIES ? n - at : CHUNK_ENTRIES };
+						     .entries_n = min(n - at, CHUNK_ENTRIES) };
 		struct str path = backup_entries_path(t->env->node_id, chunk, room);
 
 		if (chunk >= m->chunks_created) {
@@ -76,7 +77,7 @@ static int32_t send_entries(struct tier *t)
 		q_multi(t->q, &(struct q_op){ Q_SET, 0, path, bytes_of_buf(&value), -1 }, 1, on_entries_sent, t);
 		buf_release(&value);
 	}
-	m->chunks_created = chunk > m->chunks_created ? chunk : m->chunks_created;
+	m->chunks_created = max(m->chunks_created, chunk);
 	return chunk;
 }
 
@@ -220,7 +221,7 @@ void backup_note_stored(struct tier *t, struct backup_partition *p, const struct
 	t->backups->member.progress_us = tier_now_us(t);
 	p->stored_round = cut->round;
 	p->is_slow = false;
-	p->safe_ms = cut->mono_ms > p->safe_ms ? cut->mono_ms : p->safe_ms;
+	p->safe_ms = max(p->safe_ms, cut->mono_ms);
 	if (p->role == BACKUP_OFFSETS && cut->is_moved)
 		return;
 	if (cut->is_moved)

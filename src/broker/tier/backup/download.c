@@ -4,7 +4,9 @@
  */
 #include "base/be.h"
 #include "base/crc32c.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
+#include "base/vector.h"
 #include "broker/part_conf.h"
 #include "broker/tier/backup/backup.h"
 #include "part/role.h"
@@ -100,7 +102,7 @@ static int queue_gap(struct download *d, int64_t until)
 	while (d->queued_end < until && err == OK) {
 		int64_t offsets = until - d->queued_end;
 
-		batch_make_gap(d->heads[d->n], d->queued_end, offsets < INT32_MAX ? (int32_t)offsets : INT32_MAX,
+		batch_make_gap(d->heads[d->n], d->queued_end, (int32_t)min(offsets, INT32_MAX),
 			       d->job.leader_epoch);
 		err = queue_batch(d, d->heads[d->n]);
 	}
@@ -119,7 +121,7 @@ static int abort_transactions(struct download *d, int64_t below)
 	while (err == E_LIMIT) {
 		uint64_t wake = 0;
 
-		seen = mem_resize(seen, n * sizeof *seen);
+		vector_resize(seen, n);
 		err = part_producers(env->table, job->replica->slot, &job->topic_id, job->partition, seen, n, &n,
 				     &wake);
 		bell_mark_mask(env->bells, wake, job->replica->slot);
@@ -129,7 +131,7 @@ static int abort_transactions(struct download *d, int64_t below)
 			continue;
 		batch_marker(d->heads[d->n], d->queued_end, job->leader_epoch, seen[i].id, seen[i].epoch,
 			     mutant(RESTORE_COMMITS_OPEN) ? BATCH_COMMIT : BATCH_ABORT,
-			     seen[i].coordinator_epoch > 0 ? seen[i].coordinator_epoch : 0, tier_time_ms(job->t));
+			     max(seen[i].coordinator_epoch, 0), tier_time_ms(job->t));
 		err = queue_batch(d, d->heads[d->n]);
 	}
 	mem_free(seen);
@@ -246,8 +248,8 @@ static void on_failure(struct download *d, bool is_read)
 		tier_job_log(job, LOG_ERROR, "records are missing from the backup, and the restore goes on after them",
 			     " first_offset=", d->offset, NULL);
 		d->failures = 0;
-		d->lost += (d->cursor.next < d->end ? d->cursor.next : d->end) - d->offset;
-		d->offset = d->cursor.next < d->end ? d->cursor.next : d->end;
+		d->lost += min(d->cursor.next, d->end) - d->offset;
+		d->offset = min(d->cursor.next, d->end);
 		pass_offsets(job);
 	} else {
 		report_progress(d, false, d->cursor.message);
@@ -273,7 +275,7 @@ static void read_next_run(struct tier_job *job)
 
 	if (!refresh_view(d))
 		return;
-	d->offset = job->view.end > d->offset ? job->view.end : d->offset;
+	d->offset = max(d->offset, job->view.end);
 	if (d->offset >= d->end) {
 		finish(job);
 	} else if (job->view.high_watermark < d->awaited) {
@@ -296,7 +298,7 @@ static void on_open(struct tier_job *job)
 	    !(d->accepts_loss && backup_is_bad_object(job->err) && d->failures + 1 >= TIER_LOST_AFTER)) {
 		on_failure(d, false);
 	} else if (d->cursor.start > d->offset) {
-		d->offset = d->start = d->cursor.start < d->end ? d->cursor.start : d->end;
+		d->offset = d->start = min(d->cursor.start, d->end);
 		pass_offsets(job);
 	} else {
 		read_next_run(job);

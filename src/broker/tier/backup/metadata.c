@@ -1,5 +1,6 @@
 /* metadata.c - reads the metadata for a snapshot, and brings the topics' nodes up to date. See round.h. */
 #include "base/array.h"
+#include "base/vector.h"
 #include "broker/tier/backup/round.h"
 #include "meta/admin/admin.h"
 
@@ -325,7 +326,7 @@ static void copy_nodes(struct round *r, const char *directory, const char *only,
 {
 	struct tier_nodes nodes = tier_await_nodes(&r->job, str_of(directory), true);
 
-	to->nodes = mem_resize(to->nodes, ((size_t)to->nodes_n + nodes.n + 1) * sizeof *to->nodes);
+	vector_resize(to->nodes, (size_t)to->nodes_n + nodes.n + 1);
 	for (const struct q_node *node = nodes.v; node < array_end(nodes.v, nodes.n); node++) {
 		if (node->value.len <= 0 || str_is(node->path, directory))
 			continue;

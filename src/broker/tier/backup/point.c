@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/conf.h"
 #include "base/sip.h"
+#include "base/vector.h"
 #include "broker/security.h"
 #include "broker/tier/backup/round.h"
 #include "meta/admin/admin.h"
@@ -69,7 +70,7 @@ static void list_points(struct round *r, bool is_own)
 	m->next_listing_us = is_own ? tier_now_us(t) + SWEEPS_PER_LISTING * t->sweep_interval_us : 0;
 	m->own_number = 0;
 	backup_await_listing(&r->cursor);
-	m->snapshots.v = mem_resize(m->snapshots.v, ((size_t)found->n + 1) * sizeof *m->snapshots.v);
+	vector_resize(m->snapshots.v, (size_t)found->n + 1);
 	for (m->snapshots.n = 0; m->snapshots.n < found->n; m->snapshots.n++)
 		m->snapshots.v[m->snapshots.n] = found->v[m->snapshots.n];
 }
@@ -155,8 +156,7 @@ static struct tier_name make_name(struct round *r, uint64_t sequence, int64_t ti
 
 static void add_name(struct backup_listing *l, struct tier_name name, uint64_t bytes)
 {
-	l->v = mem_resize(l->v, ((size_t)l->n + 1) * sizeof *l->v);
-	l->v[l->n++] = (struct backup_object){ .name = name, .kind = TIER_MANIFEST, .bytes = bytes };
+	vector_append(l->v, l->n, (struct backup_object){ .name = name, .kind = TIER_MANIFEST, .bytes = bytes });
 }
 
 /* The object is deleted with the points that have expired. */

@@ -2,6 +2,7 @@
  * reports.c - a cluster below feature level 5 has no points, since it may have brokers of release 6b50d36f. Its newest
  * indexes count, and each broker reports the age of what it has not stored.
  */
+#include "base/minmax.h"
 #include "base/text.h"
 #include "broker/tier/backup/backup.h"
 
@@ -77,7 +78,7 @@ void backup_report_age(struct tier *t)
 {
 	struct tier_backups *b = t->backups;
 	uint64_t report_us = (uint64_t)backup_report_interval_ms(t->limits.backup_interval_ms) * 1000;
-	uint64_t pause_us = report_us / 4 < OBSERVE_US_MAX ? report_us / 4 : OBSERVE_US_MAX;
+	uint64_t pause_us = min(report_us / 4, OBSERVE_US_MAX);
 	const struct backup_partition *oldest = NULL;
 	uint32_t markers = 0;
 

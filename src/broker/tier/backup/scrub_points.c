@@ -7,6 +7,7 @@
  * names is checked by scrub.c and by the tier.
  */
 #include "base/array.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "broker/tier/backup/backup.h"
 
@@ -139,7 +140,7 @@ static int64_t skip_shared_objects(const struct backup_index *index, const struc
 	int64_t first_piece = index->pieces_n > 0 ? index->pieces[0].start : index->end;
 
 	if (offset < first_piece && offset >= later->start && offset < later->tier_end)
-		offset = later->tier_end < first_piece ? later->tier_end : first_piece;
+		offset = min(later->tier_end, first_piece);
 	for (const struct backup_index_piece *p = index->pieces; p < array_end(index->pieces, index->pieces_n); p++) {
 		while (other < others_end && other->start < p->start)
 			other++;
@@ -176,7 +177,7 @@ static void read_next_run(struct tier_job *job)
 	const struct backup_index *index = &s->index.index;
 	int64_t offset = manager_of(s)->scrub.offset;
 
-	offset = skip_shared_objects(index, &s->later_index.index, offset > index->start ? offset : index->start);
+	offset = skip_shared_objects(index, &s->later_index.index, max(offset, index->start));
 	if (offset >= index->end) {
 		finish_entry(s);
 	} else if (s->reads >= READS_AT_ONCE) {

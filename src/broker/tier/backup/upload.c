@@ -5,7 +5,9 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
+#include "base/vector.h"
 #include "broker/backup_waits.h"
 #include "broker/tier/backup/backup.h"
 #include "broker/tier/partition.h"
@@ -122,7 +124,7 @@ static void finish(struct tier_job *job)
 	p->generation = job->view.generation;
 	p->tier_manifest = job->node.manifest_random;
 	p->first_loss_ms = u->index.histories_n > 0 ? u->index.histories[0].lost_ms : 0;
-	p->damaged_ms = u->index.damaged_ms > p->damaged_ms ? u->index.damaged_ms : p->damaged_ms;
+	p->damaged_ms = max(p->damaged_ms, u->index.damaged_ms);
 	if (has_whole_cut(u))
 		backup_note_stored(job->t, p, &u->cut);
 	tier_job_done(job);
@@ -204,8 +206,7 @@ static void add_piece(struct tier_job *job)
 		return;
 	}
 	must(e->start == u->index.end);	/* an index has no gap between its pieces */
-	u->index.pieces = mem_resize(u->index.pieces, ((size_t)u->index.pieces_n + 1) * sizeof *u->index.pieces);
-	u->index.pieces[u->index.pieces_n++] = (struct backup_index_piece){
+	const struct backup_index_piece piece = {
 		.sequence = (int64_t)e->name.version,
 		.random = (int64_t)e->name.random,
 		.start = e->start,
@@ -217,6 +218,8 @@ static void add_piece(struct tier_job *job)
 		.last_epoch = u->object.last_epoch,
 		.digest = PART_DIGEST_NONE,
 	};
+
+	vector_append(u->index.pieces, u->index.pieces_n, piece);
 	u->index.end = e->end;
 	u->stored_bytes += e->bytes;
 	backup_partition_of(job)->progress_ms = backup_mono_ms(job->t);
@@ -376,7 +379,7 @@ static int64_t refer_to_tier(struct upload *u)
 	index->tier_sequence = (int64_t)node->sequence;
 	if (index->start >= node->end || !meta_tier_has_segments(node) ||
 	    (!job->conf.tiered && job->view.local_log_start <= index->start)) {
-		index->start = job->view.local_log_start > index->start ? job->view.local_log_start : index->start;
+		index->start = max(index->start, job->view.local_log_start);
 		return index->start;
 	}
 	index->tier_end = node->end;
@@ -399,7 +402,7 @@ static void plan_index(struct upload *u)
 		.leader_epoch = job->leader_epoch,
 		.pieces = mem_alloc(((size_t)base->pieces_n + 1) * sizeof *base->pieces),
 		.pieces_n = u->matching,
-		.damaged_ms = base->damaged_ms > damaged_ms ? base->damaged_ms : damaged_ms,
+		.damaged_ms = max(base->damaged_ms, damaged_ms),
 	};
 	for (int32_t i = 0; i < u->matching; i++)
 		u->index.pieces[i] = base->pieces[i];
@@ -452,7 +455,7 @@ static void choose_sequence(struct upload *u)
 	uint64_t sequence = u->cursor.name.version + 1;
 
 	if (u->cut.round >= BACKUP_FIRST_ROUND) {
-		sequence = sequence > (uint64_t)u->cut.round ? sequence : (uint64_t)u->cut.round;
+		sequence = max(sequence, (uint64_t)u->cut.round);
 		sequence = sequence > p->planned_sequence ? sequence : p->planned_sequence + 1;
 	}
 	must(sequence > u->cursor.name.version);

@@ -1,6 +1,7 @@
 /* watch.c - see watch.h. */
 #include "broker/tier/owner/watch.h"
 
+#include "base/minmax.h"
 #include "broker/cluster_time.h"
 
 #define RIVAL_RENEWALS 2		/* that another cluster must miss before it counts as gone */
@@ -28,7 +29,7 @@ static uint64_t request_end_us(int64_t until_ms, uint64_t now_us, int64_t now_ms
 bool owner_watch_node(struct owner_watch *w, const struct meta_tier_owner *node, uint64_t now_us, int64_t now_ms)
 {
 	if (!w->has_begun) {
-		w->inherited = node->next.counter > node->claim.counter ? node->next.counter : node->claim.counter;
+		w->inherited = max(node->next.counter, node->claim.counter);
 		w->standing_us = w->claim.since_us = w->next.since_us = w->version.since_us = now_us;
 		w->has_begun = true;
 	}

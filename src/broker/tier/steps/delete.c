@@ -1,6 +1,7 @@
 /* delete.c - deletes the objects that a job has doomed, a few at a time and only under a lease. See job.h. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/vector.h"
 #include "broker/tier/job.h"
 
 #define DELETES_AT_ONCE 4
@@ -38,11 +39,7 @@ void tier_job_doom(struct tier_job *job, const struct tier_key *key)
 {
 	struct tier_deletion *d = deletion_of(job);
 
-	if (d->doomed_n == d->capacity) {
-		d->capacity = 2 * d->capacity + 16;
-		d->doomed = mem_resize(d->doomed, d->capacity * sizeof *d->doomed);
-	}
-	d->doomed[d->doomed_n++] = *key;
+	vector_push(d->doomed, d->doomed_n, d->capacity, *key);
 }
 
 static void on_deleted(struct store_op *op, int err);

@@ -2,6 +2,7 @@
 #include "broker/tier/steps/manifests.h"
 
 #include "base/crc32c.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "broker/tier/partition.h"
 
@@ -306,7 +307,7 @@ void tier_job_propose_manifest(struct tier_job *job, const struct tier_manifest 
 
 	if (p->sequence <= m->name.version)
 		p->sequence = m->name.version + 1;
-	p->start = m->start > p->start ? m->start : p->start;
+	p->start = max(p->start, m->start);
 	p->end = m->end;
 	p->bytes = tier_manifest_bytes(m);
 	p->max_timestamp = max_timestamp(m->segments, m->segments_n, max_timestamp(m->older, m->older_n, -1));

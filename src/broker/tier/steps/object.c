@@ -3,7 +3,9 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
+#include "base/vector.h"
 #include "broker/throttle.h"
 #include "broker/tier/steps/local_read.h"
 #include "part/recovery/damage.h"
@@ -58,7 +60,7 @@ static int finish_footer(struct tier_object_job *o)
 	int err = o->is_hole || mutant(TIER_FORGETS_ABORTED) ? OK : E_LIMIT;
 
 	for (uint32_t max = ABORTED_FIRST; err == E_LIMIT && max <= ABORTED_MAX; max *= 4) {
-		aborted = mem_resize(aborted, max * sizeof *aborted);
+		vector_resize(aborted, max);
 		err = part_aborted(job->t->env->table, job->replica->slot, &job->view, o->start,
 				   tier_builder_end(s->builder), aborted, max, &n);
 	}
@@ -117,7 +119,7 @@ static uint64_t step_bytes(const struct scan *s)
 {
 	uint64_t left = s->read.range.len - s->scanned;
 
-	return left < STEP_BYTES ? left : STEP_BYTES;
+	return min(left, STEP_BYTES);
 }
 
 static void scan_next(struct tier_job *job);
@@ -186,7 +188,7 @@ static void put_hole(struct tier_object_job *o)
 	uint8_t batch[BATCH_HEAD];
 	int32_t epoch = part_epoch_at(job->t->env->table, job->replica->slot, o->start);
 
-	batch_make_gap(batch, o->start, offsets < INT32_MAX ? (int32_t)offsets : INT32_MAX, epoch > 0 ? epoch : 0);
+	batch_make_gap(batch, o->start, (int32_t)min(offsets, INT32_MAX), max(epoch, 0));
 	buf_put(&job->body, batch, sizeof batch);
 	s->read.range = (struct part_range){ .file = -1 };
 	if (tier_builder_feed(s->builder, batch, sizeof batch) != OK)

@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "base/be.h"
+#include "base/minmax.h"
 #include "broker/worker/worker.h"
 #include "io/work.h"
 #include "wire/codec.h"
@@ -39,9 +40,11 @@ static size_t convert_range(struct job *job, struct range_read *read, uint64_t r
 	struct buf *out = &job->response;
 	size_t start = out->len;
 	struct downconvert options = {
-		.magic = job->in.q->version >= 2 ? 1 : 0, .from_offset = read->want->offset,
-		.max_bytes = (size_t)(room < read->want->max_bytes ? room : read->want->max_bytes),
-		.port = codec_port(job->in.q->w->work_codec), .scratch = scratch,
+		.magic = job->in.q->version >= 2 ? 1 : 0,
+		.from_offset = read->want->offset,
+		.max_bytes = (size_t)min(room, read->want->max_bytes),
+		.port = codec_port(job->in.q->w->work_codec),
+		.scratch = scratch,
 	};
 	int err = downconvert_batches(&options, read->op.buf, read->op.len, out);
 	size_t size = out->len - start;

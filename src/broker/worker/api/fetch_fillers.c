@@ -1,6 +1,7 @@
 /* fetch_fillers.c - see fetch_fillers.h. */
 #include "broker/worker/api/fetch_fillers.h"
 
+#include "base/minmax.h"
 #include "broker/worker/worker.h"
 #include "wire/batch.h"
 
@@ -20,7 +21,7 @@ static int read_header(struct header_reader *r, uint64_t at, struct batch_head *
 	if (at + BATCH_HEAD > r->at + r->len) {
 		uint64_t left = r->range->len - at;
 		int err = r->disk->calls->pread(r->disk, r->range->file, r->window,
-						left < WINDOW_BYTES ? left : WINDOW_BYTES, r->range->off + at, &r->len);
+						min(left, WINDOW_BYTES), r->range->off + at, &r->len);
 
 		r->at = at;
 		if (err != OK)
@@ -58,7 +59,7 @@ static int copy_without_fillers(struct fetch *f, struct fetch_got *g)
 	struct role_env *env = f->q->w->env;
 	uint8_t *to = fetch_cache_copy_buffer(f->q->w->sessions) + f->copied;
 	size_t room = f->copy_max - f->copied, got;
-	int err = env->disk->calls->pread(env->disk, g->range.file, to, room < g->range.len ? room : g->range.len,
+	int err = env->disk->calls->pread(env->disk, g->range.file, to, min(room, g->range.len),
 					  g->range.off, &got);
 
 	if (err != OK)

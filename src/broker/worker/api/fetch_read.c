@@ -1,6 +1,7 @@
 /* fetch_read.c - what a Fetch finds in each of its partitions. See fetch_read.h. */
 #include "broker/worker/api/fetch_read.h"
 
+#include "base/minmax.h"
 #include "broker/tier_client/tier_read.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/fetch_convert.h"
@@ -191,8 +192,8 @@ static bool copy_range(struct fetch *f, const struct fetch_want *want, struct fe
 	struct worker *w = f->q->w;
 	struct part_copy copy = { .room = f->copy_max - f->copied };
 
-	copy.room = copy.room < room ? copy.room : room;
-	copy.room = copy.room < COPY_MAX ? copy.room : COPY_MAX;
+	copy.room = min(copy.room, room);
+	copy.room = min(copy.room, COPY_MAX);
 	if (copy.room == 0)
 		return false;
 	copy.to = fetch_cache_copy_buffer(w->sessions) + f->copied;
@@ -297,7 +298,7 @@ static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_go
 	uint64_t left = bytes_left(f, want);
 	/* Trap 47. Before version 3, consumers do not rotate their partitions to give each a turn at being first. */
 	bool first = f->bytes == 0 || (f->q->version < 3 && left > 0);
-	uint32_t room = left < want->max_bytes ? (uint32_t)left : want->max_bytes;
+	uint32_t room = (uint32_t)min(left, want->max_bytes);
 
 	want->keeps_up |= want->offset >= want->limit;
 	if (want->offset >= want->limit || (!first && room == 0) || must_put_off_download(f, want, g, v))
@@ -547,7 +548,7 @@ void fetch_read_partitions(struct fetch *f)
 
 	f->bytes = f->there = f->cold = f->awaited = f->copied = f->awaited_n = 0;
 	f->at_once = f->again = false;
-	f->copy_max = affordable < FETCH_COPY_BYTES ? (uint32_t)affordable : FETCH_COPY_BYTES;
+	f->copy_max = (uint32_t)min(affordable, FETCH_COPY_BYTES);
 	if (q->version < FETCH_FIRST_BATCH_VERSION)
 		f->copy_max = 0;
 	for (uint32_t i = 0; i < f->n; i++) {

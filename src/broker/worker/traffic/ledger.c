@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/sip.h"
 #include "base/text.h"
 
@@ -46,7 +47,7 @@ void ledger_reserve_slots(struct ledger *l, uint32_t slots_end)
 /* It does not end within a character of UTF-8, which would make all of the name invalid. */
 void ledger_set_name(struct ledger_name *name, struct str text)
 {
-	int32_t len = text.len > 0 ? text.len : 0;
+	int32_t len = max(text.len, 0);
 
 	if (len > LEDGER_NAME_BYTES) {
 		len = LEDGER_NAME_BYTES;

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/text.h"
 #include "broker/security.h"
 #include "broker/worker/traffic/ledger.h"
@@ -146,7 +147,7 @@ void reasons_note_denial(const struct req *q, enum acl_operation operation, enum
 	} else if (name.len > LEDGER_NAME_BYTES || name.len <= 0) {
 		/* The ACLs, which say who may see this, cannot be applied to a part of a name. */
 		SET(r.message, "It lacks the permission %s on a %s whose name has %d bytes.", operation_name,
-		    kinds[resource], name.len > 0 ? name.len : 0);
+		    kinds[resource], max(name.len, 0));
 	} else {
 		r.resource = (int)resource;
 		ledger_set_name(&r.name, name);
@@ -187,7 +188,7 @@ void reasons_note_mechanism(const struct req *q, struct str asked, const struct 
 	struct text t = text_open(r.advice, sizeof r.advice);
 
 	SET(r.message, "It asked for the SASL mechanism %.*s, which listener %s does not offer.",
-	    asked.len < 40 ? asked.len : 40, asked.len > 0 ? asked.p : "", listener_name(q->conn));
+	    min(asked.len, 40), asked.len > 0 ? asked.p : "", listener_name(q->conn));
 	for (int32_t i = 0; i < offered_n; i++) {
 		text_add(&t, i == 0 ? "Set the client's sasl.mechanism to " : " or ");
 		text_str(&t, offered[i]);

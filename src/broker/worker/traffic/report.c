@@ -2,6 +2,7 @@
 #include "broker/worker/traffic/report.h"
 
 #include "auth/records.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "broker/worker/traffic/ledger.h"
 #include "broker/worker/worker.h"
@@ -248,7 +249,7 @@ static bool add_slots(struct report *r)
 			.counts = counts,
 			.counts_n = COUNTED_N,
 			.writer = (int64_t)p->writer,
-			.writer_bytes = lead < counts[COUNTED_BYTES_IN] ? lead : counts[COUNTED_BYTES_IN],
+			.writer_bytes = min(lead, counts[COUNTED_BYTES_IN]),
 		};
 		counts += COUNTED_N;
 	}

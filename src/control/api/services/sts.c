@@ -9,6 +9,7 @@
 #include "auth/date.h"
 #include "auth/sasl/jwt.h"
 #include "base/conf.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "control/api/credential_routes.h"
 #include "control/security/keys.h"
@@ -123,7 +124,7 @@ static int64_t choose_duration_s(struct call *call, const json_t *role)
 	if (call->caller.session && max > SESSION_S_DEFAULT)
 		max = SESSION_S_DEFAULT;
 	if (!record_get(call->input, "DurationSeconds"))
-		return max < SESSION_S_DEFAULT ? max : SESSION_S_DEFAULT;
+		return min(max, SESSION_S_DEFAULT);
 	if (conf_parse_int(str_of(record_text(call->input, "DurationSeconds")), &duration) && duration > 0 &&
 	    duration <= max)
 		return duration;
