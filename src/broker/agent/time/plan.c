@@ -1,4 +1,32 @@
-/* plan.c - see plan.h, which has the states and the rules. */
+/*
+ * plan.c - see plan.h, which has the states and the rules.
+ *
+ * No state depends on the one before, so any can follow any other. Each tick asks these questions:
+ *
+ *   Has the quorum responded lately? ------------------------------------ no --> TIME_UNCONFIRMED
+ *      | yes
+ *   Has a time a majority, or is there no vote? ------------------------- no --> TIME_DISPUTED
+ *      | yes
+ *   Is it far before the expiry time, and is that wait not over? -------- yes -> TIME_WENT_BACK
+ *      | no
+ *   Is it a step to which other brokers may still object? --------------- yes -> TIME_UNCONFIRMED
+ *      | no: the broker's time follows it
+ *   Is there an expiry time, or may one be started now? ----------------- no --> TIME_UNCONFIRMED
+ *      | yes: the expiry time advances as far as CLOCK-1 allows
+ *   Is the expiry time still far behind? -------------------------------- yes -> TIME_STEPPED
+ *      | no
+ *   TIME_CONFIRMED
+ *
+ * What outlasts a tick, beside the times and their waits, are four flags:
+ *
+ *   flag         is set                                       is cleared
+ *   is_disputed  in TIME_DISPUTED and TIME_WENT_BACK          when the broker's time follows a majority
+ *   is_guessed   in TIME_DISPUTED, if there was no time yet   likewise
+ *   has_limit    in both, if there is an expiry time          likewise, and while the earliest clock is unknown
+ *   has_expiry   by the stored time, or by start_expiry()     never
+ *
+ * TIME_UNCONFIRMED clears none of them, so a broker that loses the quorum during a dispute stays as careful as it was.
+ */
 #include "broker/agent/time/plan.h"
 
 #include "base/assert.h"
@@ -17,73 +45,121 @@ struct clocks {
 	int64_t earliest_ms;		/* of the clocks that could be the right one */
 };
 
+static bool is_far_after(int64_t a_ms, int64_t b_ms)
+{
+	return a_ms - b_ms > TIME_LARGE_STEP_MS;
+}
+
 static bool is_near(int64_t a_ms, int64_t b_ms)
 {
-	return max(a_ms, b_ms) - min(a_ms, b_ms) <= TIME_LARGE_STEP_MS;
+	return !is_far_after(a_ms, b_ms) && !is_far_after(b_ms, a_ms);
 }
 
 /* ---- what the clocks say ---- */
 
-/*
- * A voter that a majority of the voters contradicts is wrong. A broker may not be, since a quorum may have a single
- * node, or all of its nodes on one host.
- */
 static struct clocks read_clocks(const struct time_facts *f)
 {
 	struct clocks c = { .has_vote = f->has_vote && !mutant(OWN_CLOCK_COUNTS), .own_ms = clock_offset_ms(f->now) };
 
-	c.voted_ms = c.has_vote ? f->vote.offset_ms : c.own_ms;
-	c.steady_ms = c.has_vote ? f->vote.steady_ms : 0;
+	c.voted_ms = c.own_ms;
+	if (c.has_vote) {
+		c.voted_ms = f->vote.offset_ms;
+		c.steady_ms = f->vote.steady_ms;
+	}
+
+	/*
+	 * Any broker's clock may be the right one, even against the whole quorum: that may have a single node, or all
+	 * of its nodes on one host. Going by the vote alone, that host's wrong clock would delete records.
+	 */
 	c.earliest_ms = min(c.own_ms, c.voted_ms - f->brokers_behind_ms);
 	c.knows_earliest = f->brokers_behind_ms < CLOCKS_TIME_MAX;
-	if (c.has_vote && !clock_vote_has_majority(&f->vote)) {
-		c.earliest_ms = min(c.earliest_ms, c.voted_ms - f->vote.spread_ms);
-		c.knows_earliest &= f->vote.has_spread && 2 * f->vote.heard > f->vote.voters;
-	}
+
+	/* A voter that a majority of the voters contradicts is wrong, and delays no expiry. */
+	if (!c.has_vote || clock_vote_has_majority(&f->vote))
+		return c;
+
+	/*
+	 * Without a majority, any voter may be the right one. If half of them are not heard, or the quorum does not
+	 * tell the spread, the right clock may be earlier than all that are known.
+	 */
+	c.earliest_ms = min(c.earliest_ms, c.voted_ms - f->vote.spread_ms);
+	if (!f->vote.has_spread || 2 * f->vote.heard <= f->vote.voters)
+		c.knows_earliest = false;
 	return c;
 }
 
-/* Brokers count too, for the same reason. */
+/* Brokers count beside the voters. Otherwise the host of a single voter would impose its clock on all other hosts. */
 static bool has_majority(const struct time_plan *p, const struct time_facts *f)
 {
-	int32_t in_favour = f->vote.agreeing + f->brokers_for + !p->opposes_vote;
-	int32_t against = f->vote.heard - f->vote.agreeing + f->brokers_against + p->opposes_vote;
+	int32_t in_favour = f->vote.agreeing + f->brokers_for;
+	int32_t against = f->vote.heard - f->vote.agreeing + f->brokers_against;
 
-	return clock_vote_has_majority(&f->vote) && in_favour > against;
+	if (!clock_vote_has_majority(&f->vote))
+		return false;
+	if (p->opposes_vote)
+		against++;
+	else
+		in_favour++;
+	return in_favour > against;
 }
 
-/* CLOCK-5 */
+/*
+ * The setting counts only while it is near the time in question. One that an operator has left in place would otherwise
+ * end the wait after every later step, also after a wrong one (CLOCK-5).
+ */
 static bool is_confirmed_by_operator(const struct time_facts *f, int64_t offset_ms)
 {
-	return f->confirmed_ms > 0 && f->confirmed_ms < CLOCKS_TIME_MAX &&
-	       is_near(f->confirmed_ms, f->now.mono_ms + offset_ms);
+	if (f->confirmed_ms <= 0 || f->confirmed_ms >= CLOCKS_TIME_MAX)
+		return false;
+	return is_near(f->confirmed_ms, f->now.mono_ms + offset_ms);
 }
 
 /* ---- the expiry time ---- */
 
-/* Without a stored time a broker cannot see a step at its start. One that is down may come back and announce it. */
+/*
+ * A broker without a stored time cannot see that all clocks have stepped before its start. Only the others can tell it,
+ * by announcing their lag. If it did not wait for them, it would expire its producers and store a retried batch twice.
+ */
 static bool awaits_other_brokers(struct time_plan *p, const struct time_facts *f)
 {
-	/* After a boot of all hosts the old registrations last as long as its own, with lags from before the step. */
+	int64_t now_ms = f->now.mono_ms;
+
+	/*
+	 * After a boot of all hosts the old registrations last as long as this broker's own. Their lags are from before
+	 * the step, and a broker that took one over would delete records early.
+	 */
 	if (f->is_unregistered)
 		return true;
 	if (f->brokers_down > 0)
-		p->brokers_down_ms = f->now.mono_ms;
+		p->brokers_down_ms = now_ms;
+
+	/* Nobody was missing, or one has announced the lag that this broker was waiting for. */
 	if (p->brokers_down_ms == 0 || f->brokers_lag_ms > 0)
 		return false;
-	return f->now.mono_ms - p->brokers_down_ms < CLOCKS_SETTLE_MS && f->now.mono_ms - p->time.since_ms < INHERIT_MS;
+
+	/* A broker that never returns must not stop expiry here for good. */
+	if (now_ms - p->time.since_ms >= INHERIT_MS)
+		return false;
+
+	/* One that has just returned needs a moment to announce its lag. */
+	return now_ms - p->brokers_down_ms < CLOCKS_SETTLE_MS;
 }
 
 static void start_expiry(struct time_plan *p, const struct time_facts *f, int64_t offset_ms)
 {
-	if (p->has_expiry || awaits_other_brokers(p, f))
+	if (p->has_expiry)
+		return;
+	if (awaits_other_brokers(p, f))
 		return;
 	p->has_expiry = true;
 	p->expiry_offset_ms = offset_ms;
 	p->inherits_until_ms = f->now.mono_ms + INHERIT_MS;
 }
 
-/* Otherwise a broker with a new disk would delete, as a leader, what the others are keeping. */
+/*
+ * Soon after start_expiry(), the broker takes over the others' lag once. Otherwise a broker with a new disk would
+ * delete, as a leader, what the others are keeping.
+ */
 static void inherit_lag(struct time_plan *p, const struct time_facts *f)
 {
 	if (f->now.mono_ms >= p->inherits_until_ms || f->brokers_lag_ms == 0)
@@ -92,23 +168,41 @@ static void inherit_lag(struct time_plan *p, const struct time_facts *f)
 	p->expiry_offset_ms = min(p->expiry_offset_ms, p->time.offset_ms - f->brokers_lag_ms);
 }
 
-/* A stopped broker cannot object, and the one with the wrong clock may be all that is left. */
+/*
+ * The objection of a broker vanishes when it stops. If that counted as consent, the host with the only voter and a
+ * wrong clock would delete records once it was the last one running.
+ */
 static bool has_enough_brokers(const struct time_facts *f)
 {
 	return f->brokers_down <= f->brokers_for + f->brokers_near;
 }
 
-/*
- * For how long the target has been unopposed. A clock that drifts moves the target only a little, which does not start
- * the count again (CLOCK-4). The quorum's count holds too, so a broker that returns to a steady cluster does not wait.
- */
+static void end_wait(struct time_plan *p)
+{
+	p->wait = (struct expiry_wait){ .is_running = false };
+}
+
+/* For how long the target has been unopposed. */
 static int64_t count_wait(struct time_plan *p, const struct time_facts *f, const struct clocks *c, int64_t target_ms)
 {
+	int64_t now_ms = f->now.mono_ms;
 	bool has_support = c->knows_earliest && has_enough_brokers(f);
-	int64_t now_ms = f->now.mono_ms, credit_ms = c->steady_ms;
 
-	if (!has_support || !p->wait.is_running || !is_near(target_ms, p->wait.target_offset_ms))
+	/*
+	 * The time spent waiting for one step proves nothing about another. But a clock that drifts moves the target a
+	 * little at each tick, and if that counted as another step, no wait would ever end (CLOCK-4).
+	 */
+	bool is_same_step = p->wait.is_running && is_near(target_ms, p->wait.target_offset_ms);
+
+	if (!has_support || !is_same_step)
 		p->wait = (struct expiry_wait){ .is_running = true, .target_offset_ms = target_ms, .since_ms = now_ms };
+
+	/*
+	 * The quorum's count holds too, or each broker that returns to a steady cluster would wait as after a step.
+	 * That count knows nothing of the brokers, so only the part since their last objection is believed.
+	 */
+	int64_t credit_ms = c->steady_ms;
+
 	if (!has_support || !is_near(target_ms, c->voted_ms))
 		p->opposed_ms = now_ms;
 	if (p->opposed_ms != 0)
@@ -116,29 +210,59 @@ static int64_t count_wait(struct time_plan *p, const struct time_facts *f, const
 	return max(now_ms - p->wait.since_ms, credit_ms);
 }
 
-/* CLOCK-1. `goal_ms` is the time that the expiry time would take if there were no doubt. */
+static bool needs_wait(const struct time_plan *p, const struct time_facts *f, int64_t goal_ms)
+{
+	if (mutant(EXPIRY_FOLLOWS_STEPS) || mutant(OWN_CLOCK_COUNTS))
+		return false;
+
+	/* Every reboot looks like a small step, and would otherwise hold expiry up. */
+	if (!is_far_after(goal_ms, p->expiry_offset_ms))
+		return false;
+	if (f->wait_ms == 0)
+		return false;
+	return !is_confirmed_by_operator(f, goal_ms);
+}
+
+/* As long as the step, so that a stop of a quarter of an hour does not cost the whole clock.step.wait.ms. */
+static int64_t wait_for_step_ms(const struct time_facts *f, int64_t step_ms)
+{
+	return min(step_ms, f->wait_ms);
+}
+
+/* `goal_ms` is the time that the expiry time would take if there were no doubt. */
 static void advance_expiry(struct time_plan *p, const struct time_facts *f, const struct clocks *c, int64_t goal_ms)
 {
-	bool needs_no_wait = f->wait_ms == 0 || is_confirmed_by_operator(f, goal_ms) || mutant(EXPIRY_FOLLOWS_STEPS) ||
-			     mutant(OWN_CLOCK_COUNTS);
-
-	if (goal_ms - p->expiry_offset_ms <= TIME_LARGE_STEP_MS || needs_no_wait) {
+	if (!needs_wait(p, f, goal_ms)) {
 		p->expiry_offset_ms = goal_ms;
-		p->wait = (struct expiry_wait){ .is_running = false };
+		end_wait(p);
 		return;
 	}
+
+	/*
+	 * The target is a time that every clock has reached, and it is taken only after the wait. Otherwise one wrong
+	 * clock, or a wrong time server, would delete the records of the whole cluster at once (CLOCK-1).
+	 */
 	int64_t target_ms = min(goal_ms, c->earliest_ms);
 	int64_t lasted_ms = count_wait(p, f, c, target_ms);
 
-	p->wait.left_ms = min(goal_ms - p->expiry_offset_ms, f->wait_ms) - lasted_ms;
+	p->wait.left_ms = wait_for_step_ms(f, goal_ms - p->expiry_offset_ms) - lasted_ms;
 	if (p->wait.left_ms > 0)
 		return;
+
 	/* A clock that is far behind keeps the rest of the step in doubt, for which the wait starts again. */
-	p->expiry_offset_ms = is_near(target_ms, goal_ms) ? goal_ms : max(target_ms, p->expiry_offset_ms);
-	p->wait = (struct expiry_wait){ .left_ms = min(goal_ms - p->expiry_offset_ms, f->wait_ms) };
+	if (is_near(target_ms, goal_ms))
+		p->expiry_offset_ms = goal_ms;
+	else
+		p->expiry_offset_ms = max(p->expiry_offset_ms, target_ms);
+	end_wait(p);
+	p->wait.left_ms = wait_for_step_ms(f, goal_ms - p->expiry_offset_ms);
 }
 
-/* CLOCK-4. The expiry time itself stays, as the last time that is known to have been right (CLOCK-3). */
+/*
+ * While the time is in doubt, what is overdue by every clock still expires. Otherwise clocks that are a few seconds
+ * apart would fill the disks (CLOCK-4). The limit is separate from the expiry time, which stays as the last time that
+ * is known to have been right: a step back is measured from it (CLOCK-3).
+ */
 static void limit_expiry(struct time_plan *p, int64_t earliest_ms)
 {
 	p->has_limit = p->has_expiry && p->time.is_set;
@@ -147,31 +271,51 @@ static void limit_expiry(struct time_plan *p, int64_t earliest_ms)
 
 /* ---- while no time has a majority ---- */
 
-/* For a broker that starts during a dispute. What it stamps too early would expire early, so it errs the other way. */
+/*
+ * For a broker that starts during a dispute. If it took its own clock and that was behind, the offsets that it stored
+ * would expire as soon as the time was known. So it errs towards the later time.
+ */
 static int64_t guess_offset_ms(const struct time_plan *p, const struct clocks *c)
 {
-	int64_t earlier_ms = min(c->own_ms, c->voted_ms), later_ms = max(c->own_ms, c->voted_ms);
+	int64_t earlier_ms = min(c->own_ms, c->voted_ms);
+	int64_t later_ms = max(c->own_ms, c->voted_ms);
 
 	if (!p->has_expiry)
 		return later_ms;
-	if (p->expiry_offset_ms - earlier_ms <= TIME_LARGE_STEP_MS)
+
+	/* The stored time shows that the earlier clock has not gone back. */
+	if (!is_far_after(p->expiry_offset_ms, earlier_ms))
 		return earlier_ms;
 	return max(later_ms, p->expiry_offset_ms);
 }
 
+/* The broker's time goes on with the monotonic clock, except in these cases. */
 static void keep_time_in_dispute(struct time_plan *p, const struct time_facts *f, const struct clocks *c)
 {
-	bool is_own_behind = p->has_expiry && p->expiry_offset_ms - c->own_ms > TIME_LARGE_STEP_MS;
+	int64_t now_ms = f->now.mono_ms;
 
-	p->is_guessed |= !p->time.is_set;
-	if (p->opposes_vote && f->brokers_against > 0)
-		/* The brokers outvote the quorum. That is good enough for later timestamps only (CLOCK-3). */
-		timeline_follow(&p->time, is_own_behind ? p->expiry_offset_ms : c->own_ms, 0, f->now.mono_ms);
-	else if (p->is_guessed)
-		timeline_follow(&p->time, guess_offset_ms(p, c), 0, f->now.mono_ms);
-	else if (c->knows_earliest && c->earliest_ms - p->time.offset_ms > TIME_LARGE_STEP_MS)
-		/* Every clock has stepped, as after a suspend. Expiry could never pass a time that stayed behind. */
-		timeline_follow(&p->time, c->earliest_ms, 0, f->now.mono_ms);
+	if (!p->time.is_set)
+		p->is_guessed = true;
+
+	/*
+	 * The brokers outvote the quorum, so this broker takes its own clock. That is not evidence enough for a large
+	 * step back, after which new records would look old (CLOCK-3).
+	 */
+	if (p->opposes_vote && f->brokers_against > 0) {
+		if (p->has_expiry && is_far_after(p->expiry_offset_ms, c->own_ms))
+			timeline_follow(&p->time, p->expiry_offset_ms, 0, now_ms);
+		else
+			timeline_follow(&p->time, c->own_ms, 0, now_ms);
+		return;
+	}
+	if (p->is_guessed) {
+		timeline_follow(&p->time, guess_offset_ms(p, c), 0, now_ms);
+		return;
+	}
+
+	/* Every clock has stepped, as after a suspend. Expiry could never pass a time that stayed behind. */
+	if (c->knows_earliest && is_far_after(c->earliest_ms, p->time.offset_ms))
+		timeline_follow(&p->time, c->earliest_ms, 0, now_ms);
 }
 
 static void step_in_dispute(struct time_plan *p, const struct time_facts *f, const struct clocks *c)
@@ -181,67 +325,111 @@ static void step_in_dispute(struct time_plan *p, const struct time_facts *f, con
 	p->opposed_ms = f->now.mono_ms;
 	p->candidate.is_set = false;
 	keep_time_in_dispute(p, f, c);
+
+	/* The clock that is not known may be the right one, so no record is sure to be overdue. */
 	p->has_limit = false;
 	if (!c->knows_earliest) {
-		p->wait = (struct expiry_wait){ .is_running = false };
+		end_wait(p);
 		return;
 	}
 	int64_t goal_ms = min(c->earliest_ms, p->time.offset_ms);
 
-	/* A first expiry time from a clock that is far behind would make that clock the better guess. */
+	/*
+	 * Hosts that never agree still need a first expiry time. It must not come from a clock that is far behind,
+	 * because guess_offset_ms() would then take that clock, and stamp records too early.
+	 */
 	if (is_near(goal_ms, max(c->own_ms, c->voted_ms)))
 		start_expiry(p, f, goal_ms);
 	if (!p->has_expiry)
 		return;
 	inherit_lag(p, f);
+
+	/* A clock that is behind lowers only the limit, never the expiry time. */
 	advance_expiry(p, f, c, max(goal_ms, p->expiry_offset_ms));
 	limit_expiry(p, c->earliest_ms);
 }
 
 /* ---- while a time has a majority ---- */
 
-/* CLOCK-3. The broker's time goes on from the expiry time meanwhile. */
-static bool waits_after_step_back(struct time_plan *p, const struct time_facts *f, const struct clocks *c)
+/*
+ * All clocks may be years behind for a second. An offset that was committed with that time would expire when they are
+ * right again. So a large step back waits as a step forward does (CLOCK-3).
+ */
+static bool must_wait_after_step_back(const struct time_plan *p, const struct time_facts *f, const struct clocks *c)
 {
-	int64_t step_ms = p->has_expiry ? p->expiry_offset_ms - c->voted_ms : 0;
+	if (!p->has_expiry || !is_far_after(p->expiry_offset_ms, c->voted_ms))
+		return false;
 	int64_t lasted_ms = max(f->now.mono_ms - p->candidate.since_ms, c->steady_ms);
 
-	if (step_ms <= TIME_LARGE_STEP_MS || lasted_ms >= min(step_ms, f->wait_ms) ||
-	    is_confirmed_by_operator(f, c->voted_ms))
+	if (lasted_ms >= wait_for_step_ms(f, p->expiry_offset_ms - c->voted_ms))
 		return false;
-	p->status = TIME_WENT_BACK;
-	p->step_back_ms = step_ms;
-	p->is_disputed = true;
-	p->wait = (struct expiry_wait){ .is_running = false };
-	timeline_follow(&p->time, p->expiry_offset_ms, 0, f->now.mono_ms);
-	limit_expiry(p, c->voted_ms);
-	return true;
+	return !is_confirmed_by_operator(f, c->voted_ms);
 }
 
-/* Other brokers may not have objected yet. They are not waited for if three clocks agree, or all there are. */
+/* Each of the two times takes its safe side: timestamps go on from the expiry time, and expiry goes by the vote. */
+static void wait_after_step_back(struct time_plan *p, const struct time_facts *f, const struct clocks *c)
+{
+	p->status = TIME_WENT_BACK;
+	p->step_back_ms = p->expiry_offset_ms - c->voted_ms;
+	p->is_disputed = true;
+	end_wait(p);
+	timeline_follow(&p->time, p->expiry_offset_ms, 0, f->now.mono_ms);
+	limit_expiry(p, c->voted_ms);
+}
+
+/*
+ * Right after a step of the vote, the other brokers have not objected yet and seem to be in favour. A broker that
+ * followed at once would stamp records by a single voter's wrong clock until they do.
+ */
 static bool may_follow_vote(const struct time_plan *p, const struct time_facts *f, const struct clocks *c)
 {
-	if (!p->time.is_set || p->is_guessed || !f->has_vote || clocks_agree(p->time.offset_ms, c->voted_ms))
+	/* The broker has no better time to keep. */
+	if (!p->time.is_set || p->is_guessed || !f->has_vote)
 		return true;
+
+	/* It is no step. */
+	if (clocks_agree(p->time.offset_ms, c->voted_ms))
+		return true;
+
+	/* The others have had their time to object. */
 	if (f->now.mono_ms - p->candidate.since_ms >= CLOCKS_SETTLE_MS)
 		return true;
-	return !p->opposes_vote && (f->vote.agreeing > 1 || f->brokers_for + f->brokers_against == 0);
+
+	/* They are not waited for if three clocks agree, this host's among them, or if no other broker runs. */
+	if (p->opposes_vote)
+		return false;
+	return f->vote.agreeing > 1 || f->brokers_for + f->brokers_against == 0;
 }
 
 static void step_with_majority(struct time_plan *p, const struct time_facts *f, const struct clocks *c)
 {
 	timeline_follow(&p->candidate, c->voted_ms, 0, f->now.mono_ms);
-	if (waits_after_step_back(p, f, c) || !may_follow_vote(p, f, c))
+	if (must_wait_after_step_back(p, f, c)) {
+		wait_after_step_back(p, f, c);
 		return;
-	timeline_follow(&p->time, c->voted_ms, c->steady_ms, f->now.mono_ms);	/* CLOCK-2 */
-	p->is_disputed = p->is_guessed = p->has_limit = false;
+	}
+	if (!may_follow_vote(p, f, c))
+		return;
+
+	/*
+	 * Timestamps come from the majority. By its own clock, a host that is wrong would refuse records, or stamp them
+	 * so that they expire early (CLOCK-2).
+	 */
+	timeline_follow(&p->time, c->voted_ms, c->steady_ms, f->now.mono_ms);
+	p->is_disputed = false;
+	p->is_guessed = false;
+	p->has_limit = false;
+
 	start_expiry(p, f, p->time.offset_ms);
 	if (!p->has_expiry)
 		return;
 	inherit_lag(p, f);
 	advance_expiry(p, f, c, p->time.offset_ms);
-	p->status = time_plan_lag_ms(p) > 0 ? TIME_STEPPED : TIME_CONFIRMED;
 	must(p->expiry_offset_ms <= p->time.offset_ms);
+	if (time_plan_lag_ms(p) > 0)
+		p->status = TIME_STEPPED;
+	else
+		p->status = TIME_CONFIRMED;
 }
 
 /* ---- the interface ---- */
@@ -250,11 +438,17 @@ void time_plan_step(struct time_plan *p, const struct time_facts *f)
 {
 	const struct clocks c = read_clocks(f);
 
+	/* Without the quorum nothing would show that this host's clock is wrong, so neither time follows it. */
 	p->status = TIME_UNCONFIRMED;
 	if (!f->has_news)
 		return;
-	p->opposes_vote = c.has_vote && clock_vote_has_majority(&f->vote) && !clocks_agree(c.own_ms, c.voted_ms);
-	p->own_error_ms = p->opposes_vote ? c.own_ms - c.voted_ms : 0;
+
+	p->opposes_vote = false;
+	p->own_error_ms = 0;
+	if (c.has_vote && clock_vote_has_majority(&f->vote) && !clocks_agree(c.own_ms, c.voted_ms)) {
+		p->opposes_vote = true;
+		p->own_error_ms = c.own_ms - c.voted_ms;
+	}
 	if (c.has_vote && !has_majority(p, f))
 		step_in_dispute(p, f, &c);
 	else
@@ -263,9 +457,11 @@ void time_plan_step(struct time_plan *p, const struct time_facts *f)
 
 int64_t time_plan_lag_ms(const struct time_plan *p)
 {
-	int64_t lag_ms = p->has_expiry && p->time.is_set ? p->time.offset_ms - p->expiry_offset_ms : 0;
-
-	return lag_ms > TIME_LARGE_STEP_MS ? lag_ms : 0;
+	if (!p->has_expiry || !p->time.is_set)
+		return 0;
+	if (!is_far_after(p->time.offset_ms, p->expiry_offset_ms))
+		return 0;
+	return p->time.offset_ms - p->expiry_offset_ms;
 }
 
 int64_t time_plan_stepped_ms(const struct time_plan *p)
