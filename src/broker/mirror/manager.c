@@ -4,6 +4,39 @@
  * The survey follows the source. The upkeep needs only this cluster, so that a source which is gone delays neither a
  * forced promotion nor a deletion: it makes stopped topics writable, and stores what the partitions' leaders found.
  * For a day after a promotion, the survey also looks for records that still reach the source, and then only for those.
+ *
+ * The states of a mirror (enum mirror_state), and who changes them:
+ *
+ *            PromoteMirror             survey: no topic               upkeep: every broker
+ *                                      has to wait                    takes writes
+ *   ACTIVE ----------------> PROMOTING ----------------> FORCED -------------------------> PROMOTED
+ *    |  ^                      |   |                      ^  ^
+ *    |  '----------------------'   '----------------------'  |
+ *    |   cancelled, or upkeep:      PromoteMirror, forced    |
+ *    |   no progress                                         |
+ *    '-------------------------------------------------------'
+ *
+ *               DeleteMirror            upkeep: every broker takes writes
+ *   any state ---------------> DELETING ---------------------------------> removed
+ *
+ *   state              the survey                                   the upkeep
+ *   ACTIVE, PROMOTING  survey_steps, unless the mirror is paused    runs
+ *   FORCED, DELETING   does not run                                 runs
+ *   PROMOTED           watch_steps, for a day unless it was forced  does not run
+ *
+ * The states of a topic (enum mirror_topic_state). It is at least as far as its mirror: see definition_topic_state().
+ *
+ *            PromoteMirror             survey: it has                upkeep: all its
+ *                                      caught up                     partitions have stopped
+ *   COPYING ---------------> PROMOTING ---------------> STOPPING -------------------------> PROMOTED
+ *    |  ^                      |                         ^
+ *    |  '----------------------'                         |
+ *    |   cancelled, or upkeep: no progress               |
+ *    '---------------------------------------------------'
+ *      forced, or deleted, or upkeep: no longer selected; also from PROMOTING
+ *
+ * The manager keeps nothing that must survive, and each change is conditional on the definition's version. So another
+ * broker can take over at any step, and two managers at once do no harm.
  */
 #include <stdio.h>
 
@@ -17,12 +50,13 @@
 #define PERIOD_US 2000000
 #define PERIOD_MAX_US 30000000
 #define PERIOD_PER_WORK 10		/* a large source is surveyed less often */
-#define RUNS_COMPARED 4
+#define RUNS_COMPARED 4			/* surveys, of which the shortest sets the pause */
 #define PROMOTING_PERIOD_US 100000
 #define FAILED_PERIOD_US 1000000
 #define CREATION_US 5000000		/* for which a new mirror is left to the broker that creates it */
 #define PROMOTION_TIMEOUT_US (600 * UINT64_C(1000000))
 #define LAG_MAX (INT64_C(1) << 40)	/* also stands for one that is not known */
+#define STORES_PER_TOMBSTONE_TIME 16	/* of a topic's copied_ms */
 #define TOPICS_PER_UPDATE 1000
 #define REPORT_BYTES_MAX ((size_t)64 << 20)
 
@@ -39,51 +73,105 @@ struct routine {
 struct manager {
 	struct mirror *mirror;
 	int32_t version;		/* of the definition that the tasks have */
-	uint64_t states;		/* a sum over the topics, which changes with their states */
+	uint64_t states;		/* see digest_topic_states() */
 	struct routine survey, upkeep;
 	struct buf report;
-	uint64_t least_left, progressed_us;	/* of a promotion: its partitions and their lag; 0: there is none */
+	uint64_t least_left;		/* of a promotion, by measure_promotion(); 0: there is none */
+	uint64_t progressed_us;		/* when that last fell */
 	bool has_failed;		/* the last survey */
 };
 
 /* ---- the upkeep ---- */
 
+static bool is_adopting(const struct task_topic *topic)
+{
+	return topic->record.partings_n > 0;
+}
+
+static bool has_failed(const partition_status *status)
+{
+	return status && status->failure != FAILURE_NONE;
+}
+
+/*
+ * An adoption ends only when every partition says that no replica in sync has records of its own. One that still had
+ * them could become the leader, and two histories would be mixed (MIRROR-4).
+ */
 static bool is_rejoined(const struct task_topic *topic)
 {
+	if (!is_adopting(topic))
+		return false;
 	for (int32_t i = 0; i < topic->partitions; i++)
 		if (!topic->statuses[i] || !topic->statuses[i]->is_rejoined)
 			return false;
-	return topic->record.partings_n > 0;
+	return true;
 }
 
 static bool has_left_selection(const struct definition *d, const struct task_topic *topic)
 {
-	return !selection_has(&d->topics, topic->source_name) && !selection_is_unsure(&d->topics);
+	if (selection_has(&d->topics, topic->source_name))
+		return false;
+
+	/*
+	 * A match that takes too many steps is abandoned, and looks like a mismatch. Stopping makes the topic writable,
+	 * so believing it would end the copying of a topic that is still selected.
+	 */
+	return !selection_is_unsure(&d->topics);
 }
 
-/* 0: what is stored is recent enough. */
-static int64_t find_copied_ms(const struct task_topic *topic, int64_t now_ms)
+/* The time up to which all partitions have what the source had; 0: not known. */
+static int64_t find_complete_ms(const struct task_topic *topic)
 {
-	int64_t oldest = INT64_MAX;
+	int64_t oldest_ms = INT64_MAX;
 
 	for (int32_t i = 0; i < topic->partitions; i++) {
-		int64_t copied_ms = topic->statuses[i] ? topic->statuses[i]->copied_ms : 0;
+		const partition_status *status = topic->statuses[i];
 
-		if (copied_ms < oldest && !(topic->statuses[i] && topic->statuses[i]->failure != FAILURE_NONE))
-			oldest = copied_ms;
+		/* A partition whose leader has not responded may be the one that lags. */
+		if (!status)
+			return 0;
+
+		/* One that has failed for good copies nothing more, and would hold the time of the others back. */
+		if (!has_failed(status))
+			oldest_ms = min(oldest_ms, status->copied_ms);
 	}
-	if (oldest == INT64_MAX || topic->tombstone_ms < 0 ||
-	    !mirror_time_replaces(oldest, topic->record.copied_ms, now_ms))
+	if (oldest_ms == INT64_MAX)
 		return 0;
-	int64_t gain_ms = oldest - topic->record.copied_ms;
-
-	return gain_ms < 0 || gain_ms > topic->tombstone_ms / 16 ? oldest : 0;
+	return oldest_ms;
 }
 
+/*
+ * The source purges a tombstone after delete.retention.ms. A copy that was last complete before that may never get it,
+ * and would keep the deleted value. A new leader can notice this only if the time is in the metadata. Returns the time
+ * to store, or 0 to keep the stored one.
+ */
+static int64_t find_copied_ms(const struct task_topic *topic, int64_t now_ms)
+{
+	int64_t stored_ms = topic->record.copied_ms;
+
+	/* Only a compacted topic loses tombstones. */
+	if (topic->tombstone_ms < 0)
+		return 0;
+	int64_t complete_ms = find_complete_ms(topic);
+
+	if (!mirror_time_replaces(complete_ms, stored_ms, now_ms))
+		return 0;
+
+	/* The clocks were set back. The stored time is in the future, and would hide any lag until then. */
+	if (complete_ms < stored_ms)
+		return complete_ms;
+
+	/* Storing every small gain would change the metadata of each compacted topic at each run. */
+	if (complete_ms - stored_ms <= topic->tombstone_ms / STORES_PER_TOMBSTONE_TIME)
+		return 0;
+	return complete_ms;
+}
+
+/* A failure that only its leader remembered would be forgotten at the next election, and the copying would go on. */
 static void add_failures(struct task *t, const struct task_topic *topic, struct update_mirror_request_topic *wanted)
 {
 	for (int32_t i = 0; i < topic->partitions; i++) {
-		if (!topic->statuses[i] || topic->statuses[i]->failure == FAILURE_NONE)
+		if (!has_failed(topic->statuses[i]))
 			continue;
 		if (!wanted->failures)
 			wanted->failures = task_alloc(t, (size_t)topic->partitions, sizeof *wanted->failures);
@@ -92,77 +180,147 @@ static void add_failures(struct task *t, const struct task_topic *topic, struct 
 	}
 }
 
+/* What should change in the topic's record. A member that is zero changes nothing. */
+static struct update_mirror_request_topic plan_record(struct task *t, const struct task_topic *topic)
+{
+	struct update_mirror_request_topic wanted = { .name = topic->name, .topic_id = topic->id,
+						      .is_abandoned = topic_is_abandoned(t, topic) };
+
+	/*
+	 * A topic becomes writable only when all its leaders have stopped copying and have aborted the source's open
+	 * transactions. Nobody else would end those, and they would block read_committed consumers (MIRROR-6).
+	 */
+	if (topic_is_stopped(topic))
+		wanted.state = MIRROR_TOPIC_PROMOTED;
+	if (!topic_is_copied(topic))
+		return wanted;
+
+	if (has_left_selection(t->definition, topic))
+		wanted.state = MIRROR_TOPIC_STOPPING;
+	wanted.copied_ms = find_copied_ms(topic, mirror_wall_ms(t->process));
+	wanted.ends_adoption = is_rejoined(topic);
+	add_failures(t, topic, &wanted);
+	return wanted;
+}
+
+static bool changes_record(const struct update_mirror_request_topic *wanted)
+{
+	return wanted->state != MIRROR_TOPIC_NONE || wanted->copied_ms != 0 || wanted->failures_n > 0 ||
+	       wanted->ends_adoption;
+}
+
+/* The step repeats until it has seen all topics, with one request each time. */
 static void update_records(struct task *t)
 {
 	struct update_mirror_request *update = update_new(t, TOPICS_PER_UPDATE);
 
 	for (; t->cursor < t->topics_n && update->topics_n < TOPICS_PER_UPDATE; t->cursor++) {
-		const struct task_topic *topic = t->topics[t->cursor];
-		struct update_mirror_request_topic *wanted = update_add_topic(update, topic);
+		struct update_mirror_request_topic wanted = plan_record(t, t->topics[t->cursor]);
 
-		wanted->is_abandoned = topic_is_abandoned(t, topic);
-		if (topic_is_stopped(topic))
-			wanted->state = MIRROR_TOPIC_PROMOTED;
-		else if (topic_is_copied(topic) && has_left_selection(t->definition, topic))
-			wanted->state = MIRROR_TOPIC_STOPPING;
-		if (topic_is_copied(topic)) {
-			wanted->copied_ms = find_copied_ms(topic, mirror_wall_ms(t->process));
-			wanted->ends_adoption = is_rejoined(topic);
-			add_failures(t, topic, wanted);
-		}
-		update->topics_n -= wanted->state == 0 && wanted->copied_ms == 0 && wanted->failures_n == 0 &&
-				    !wanted->ends_adoption;
+		if (changes_record(&wanted))
+			update->topics[update->topics_n++] = wanted;
 	}
 	t->repeats = t->cursor < t->topics_n;
 	if (update->topics_n > 0)
 		update_send(t, update, NULL, NULL);
 }
 
-/* Not before every broker takes writes, so that whoever waits for the end can produce at once. */
+static bool is_writable_everywhere(const struct task *t)
+{
+	for (int32_t i = 0; i < t->topics_n; i++)
+		if (t->topics[i]->state != MIRROR_TOPIC_PROMOTED || t->topics[i]->is_read_only_somewhere)
+			return false;
+	return true;
+}
+
 static void finish_mirror(struct task *t)
 {
 	struct mirror_definition next = t->definition->stored;
-	struct update_mirror_request *update = update_new(t, 0);
 
-	for (int32_t i = 0; i < t->topics_n; i++)
-		if (t->topics[i]->state != MIRROR_TOPIC_PROMOTED || t->topics[i]->is_read_only_somewhere)
-			return;
-	update->remove = true;
-	if (next.state == MIRROR_DELETING)
-		update_send(t, update, NULL, NULL);
-	if (next.state != MIRROR_FORCED)
+	/*
+	 * Whoever waits for the end produces at once. A broker whose image is older would refuse that with
+	 * POLICY_VIOLATION, so the metadata alone is not enough.
+	 */
+	if (!is_writable_everywhere(t))
 		return;
-	next.state = MIRROR_PROMOTED;
-	update_definition(t, &next);
+
+	if (next.state == MIRROR_DELETING) {
+		struct update_mirror_request *update = update_new(t, 0);
+
+		update->remove = true;
+		update_send(t, update, NULL, NULL);
+	} else if (next.state == MIRROR_FORCED) {
+		next.state = MIRROR_PROMOTED;
+		update_definition(t, &next);
+	}
 }
 
-/* Whoever asked for it may have given up and gone back to the source, which must not be cut off hours later. */
+/* A lag that is not known counts as the largest, so that a leader which falls silent does not pass for progress. */
+static uint64_t measure_lag(const partition_status *status)
+{
+	if (!status || status->source_end < 0)
+		return LAG_MAX;
+	return (uint64_t)clamp(status->source_end - status->high_watermark, 0, LAG_MAX);
+}
+
+/*
+ * What a promotion has left to do; 0: there is none. The mirror and each partition count as 1 beside their lag, because
+ * a promotion may also wait without any: for an open transaction, or for the offsets of a group.
+ */
+static uint64_t measure_promotion(const struct task *t)
+{
+	uint64_t left = 0;
+
+	if (t->definition->stored.state == MIRROR_PROMOTING)
+		left++;
+	for (int32_t i = 0; i < t->topics_n; i++) {
+		const struct task_topic *topic = t->topics[i];
+
+		if (topic->state != MIRROR_TOPIC_PROMOTING)
+			continue;
+		for (int32_t k = 0; k < topic->partitions; k++)
+			left += 1 + measure_lag(topic->statuses[k]);
+	}
+	return left;
+}
+
+static uint64_t promotion_timeout_us(const struct definition *d)
+{
+	if (d->stored.promotion_timeout_ms > 0)
+		return (uint64_t)d->stored.promotion_timeout_ms * 1000;
+	return PROMOTION_TIMEOUT_US;
+}
+
+/*
+ * Ends a promotion that makes no progress. Whoever asked for it may have given up and gone back to the source. If it
+ * stayed, it would complete at some quiet moment hours later, and the copying would stop without anybody knowing.
+ */
 static void watch_promotion(struct task *t)
 {
 	struct manager *c = ((struct routine *)t->owner)->manager;
-	int32_t timeout_ms = t->definition->stored.promotion_timeout_ms;
-	uint64_t now = mirror_now_us(t->process), left = t->definition->stored.state == MIRROR_PROMOTING;
+	uint64_t now_us = mirror_now_us(t->process);
+	uint64_t left = measure_promotion(t);
+	bool was_waiting = c->least_left > 0;
 
-	for (int32_t i = 0; i < t->topics_n; i++)
-		for (int32_t k = 0; t->topics[i]->state == MIRROR_TOPIC_PROMOTING && k < t->topics[i]->partitions;
-		     k++) {
-			const partition_status *status = t->topics[i]->statuses[k];
-			int64_t lag = !status || status->source_end < 0 ? LAG_MAX :
-				      status->source_end - status->high_watermark;
-
-			left += 1 + (uint64_t)clamp(lag, 0, LAG_MAX);
-		}
-	if (left == 0 || c->least_left == 0 || left < c->least_left) {
+	/* Only a new minimum is progress. Under a producer that goes on, the lag rises and falls for ever. */
+	if (!was_waiting || left < c->least_left) {
 		c->least_left = left;
-		c->progressed_us = now;
+		c->progressed_us = now_us;
 	}
-	if (now - c->progressed_us > (timeout_ms > 0 ? (uint64_t)timeout_ms * 1000 : PROMOTION_TIMEOUT_US) &&
-	    promotion_end(t, PROMOTION_TIMED_OUT))
+	if (now_us - c->progressed_us <= promotion_timeout_us(t->definition))
+		return;
+	if (promotion_end(t, PROMOTION_TIMED_OUT))
 		mirror_log(c->mirror, LOG_WARN, "a promotion has timed out", "its topics are copied on");
 }
 
 static task_step *const upkeep_steps[] = {
-	topics_request_statuses, topics_load, access_apply, update_records, finish_mirror, watch_promotion, NULL,
+	topics_request_statuses,
+	topics_load,
+	access_apply,
+	update_records,
+	finish_mirror,
+	watch_promotion,
+	NULL,
 };
 
 static task_step *const survey_steps[] = {
@@ -177,6 +335,10 @@ static task_step *const survey_steps[] = {
 	adoption_adopt_topics,
 	access_read,
 	access_store,
+	/*
+	 * The order from here to promotion_stop_topics matters: first the high watermarks here, then the source's ends,
+	 * its leaders and its offsets. Then equal ends prove that nothing is missing which the source had acknowledged.
+	 */
 	topics_request_statuses,
 	topics_take_statuses,
 	promotion_read_ends,
@@ -194,6 +356,7 @@ static task_step *const survey_steps[] = {
 	NULL,
 };
 
+/* The check before a promotion can miss a producer that writes seldom. Its records would be left behind unnoticed. */
 static task_step *const watch_steps[] = {
 	task_open_source,
 	topics_load,
@@ -205,6 +368,17 @@ static task_step *const watch_steps[] = {
 };
 
 /* ---- the report ---- */
+
+/* Also one that has not ended the run. */
+static bool has_met_error(const struct task *t)
+{
+	return t->message[0] != 0;
+}
+
+static bool was_cut_short(const struct task *t)
+{
+	return t->error != KAFKA_NONE;
+}
 
 static void report_groups(struct task *t, struct mirror_report *report)
 {
@@ -222,18 +396,22 @@ static void report_groups(struct task *t, struct mirror_report *report)
 			};
 }
 
-/* A survey that was cut short has seen no conflicts or warnings. Without detect_topics, only the first sees any. */
+/* What a survey has not looked for stays as it was reported last. Otherwise it would seem to have been solved. */
 static void keep_findings(struct manager *c, struct task *t, struct mirror_report *report)
 {
 	struct mirror_report last;
 
 	if (wire_decode(&wire_mirror_report, 0, c->report.p, c->report.len, &t->arena, &last) != OK)
 		return;
-	if (report->conflicts_n == 0 && (t->error != KAFKA_NONE || !t->definition->stored.detect_topics)) {
+
+	/* Without detect_topics, only the first survey looks for topics to create, and so for conflicts. */
+	bool has_sought_conflicts = !was_cut_short(t) && t->definition->stored.detect_topics;
+
+	if (report->conflicts_n == 0 && !has_sought_conflicts) {
 		report->conflicts = last.conflicts;
 		report->conflicts_n = last.conflicts_n;
 	}
-	if (t->error != KAFKA_NONE) {
+	if (was_cut_short(t)) {
 		report->warnings = last.warnings;
 		report->warnings_n = last.warnings_n;
 		report->has_left_behind = last.has_left_behind;
@@ -251,44 +429,92 @@ static void store_report(struct manager *c, const struct mirror_report *report)
 	c->report = encoded;
 }
 
-/* The source may be switched off now, so its failure is none of the mirror's. What was found earlier then stays. */
 static void write_watch_report(struct manager *c, const struct task *t)
 {
-	if (!t->message[0] || t->check.topics_left_behind > 0)
-		store_report(c, &(struct mirror_report){ .last_error = STR_NULL, .warnings = t->warnings,
-			.warnings_n = t->warnings_n, .has_left_behind = t->check.topics_left_behind > 0 });
+	const struct mirror_report report = {
+		.last_error = STR_NULL,
+		.warnings = t->warnings,
+		.warnings_n = t->warnings_n,
+		.has_left_behind = t->check.topics_left_behind > 0,
+	};
+
+	/*
+	 * After a promotion the source may be switched off, which is no error of the mirror. Nor must it erase the
+	 * warning of records that were left behind there.
+	 */
+	if (has_met_error(t) && !report.has_left_behind)
+		return;
+	store_report(c, &report);
+}
+
+static void report_conflicts(struct task *t, struct mirror_report *report)
+{
+	report->conflicts = task_alloc(t, (size_t)t->topics_n, sizeof *report->conflicts);
+	for (int32_t i = 0; i < t->topics_n; i++) {
+		const struct task_topic *topic = t->topics[i];
+
+		if (topic->conflict.len < 0)
+			continue;
+		report->conflicts[report->conflicts_n++] = (struct mirror_report_conflict){
+			.name = topic->name,
+			.source_name = topic->source_name,
+			.reason = topic->conflict,
+		};
+	}
+}
+
+static void report_waits(struct task *t, struct mirror_report *report)
+{
+	report->waits = task_alloc(t, (size_t)t->topics_n, sizeof *report->waits);
+	for (int32_t i = 0; i < t->topics_n; i++) {
+		const struct task_topic *topic = t->topics[i];
+		struct str reason = topic->wait;
+
+		if (topic->state != MIRROR_TOPIC_PROMOTING)
+			continue;
+
+		/* The survey has not judged the topic. Without this, its promotion would wait with no reason given. */
+		if (reason.len < 0 && was_cut_short(t))
+			reason = report->last_error;
+		if (reason.len >= 0)
+			report->waits[report->waits_n++] = (struct mirror_report_wait){ topic->name, reason };
+	}
+}
+
+/* Only a change is logged, since a source that is down fails a survey every second. */
+static void log_outcome(struct manager *c, const struct task *t)
+{
+	if (c->has_failed == has_met_error(t))
+		return;
+	c->has_failed = has_met_error(t);
+	if (c->has_failed)
+		mirror_log(c->mirror, LOG_WARN, "a mirror cannot follow its source", "%s", t->message);
+	else
+		mirror_log(c->mirror, LOG_INFO, "a mirror follows its source again", "%s", t->message);
 }
 
 static void write_report(struct manager *c, struct task *t)
 {
 	struct mirror_report report = {
-		.last_error = t->message[0] ? str_of(t->message) : STR_NULL, .warnings = t->warnings,
-		.warnings_n = t->warnings_n, .conflicts = task_alloc(t, (size_t)t->topics_n, sizeof *report.conflicts),
-		.waits = task_alloc(t, (size_t)t->topics_n, sizeof *report.waits),
-		.has_left_behind = t->check.topics_left_behind > 0 };
+		.last_error = STR_NULL,
+		.warnings = t->warnings,
+		.warnings_n = t->warnings_n,
+		.has_left_behind = t->check.topics_left_behind > 0,
+	};
 
-	for (int32_t i = 0; i < t->topics_n; i++) {
-		const struct task_topic *topic = t->topics[i];
-		struct str wait = t->error != KAFKA_NONE && topic->wait.len < 0 ? report.last_error : topic->wait;
-
-		if (topic->conflict.len >= 0)
-			report.conflicts[report.conflicts_n++] =
-				(struct mirror_report_conflict){
-					.name = topic->name,
-					.source_name = topic->source_name,
-					.reason = topic->conflict,
-				};
-		if (topic->state == MIRROR_TOPIC_PROMOTING && wait.len >= 0)
-			report.waits[report.waits_n++] = (struct mirror_report_wait){ topic->name, wait };
-	}
+	if (has_met_error(t))
+		report.last_error = str_of(t->message);
+	report_conflicts(t, &report);
+	report_waits(t, &report);
 	report_groups(t, &report);
 	keep_findings(c, t, &report);
 	store_report(c, &report);
-	if (c->has_failed != (t->message[0] != 0))
-		mirror_log(c->mirror, t->message[0] ? LOG_WARN : LOG_INFO,
-			   t->message[0] ? "a mirror cannot follow its source" : "a mirror follows its source again",
-			   "%s", t->message);
-	c->has_failed = t->message[0] != 0;
+	log_outcome(c, t);
+}
+
+static bool follows_source(const struct definition *d)
+{
+	return d->stored.state <= MIRROR_PROMOTING;
 }
 
 static bool is_only_watched(const struct mirror *m)
@@ -298,10 +524,15 @@ static bool is_only_watched(const struct mirror *m)
 
 struct bytes manager_report(const struct manager *c)
 {
-	bool is_surveyed = c->mirror->definition->stored.state <= MIRROR_PROMOTING ||
-			   (c->survey.steps == watch_steps && is_only_watched(c->mirror));
+	if (c->report.len == 0)
+		return BYTES_NULL;
+	if (follows_source(c->mirror->definition))
+		return bytes_of_buf(&c->report);
+	if (c->survey.steps == watch_steps && is_only_watched(c->mirror))
+		return bytes_of_buf(&c->report);
 
-	return c->report.len > 0 && is_surveyed ? bytes_of_buf(&c->report) : BYTES_NULL;
+	/* No survey renews the report any more, so its errors and warnings would be shown for ever. */
+	return BYTES_NULL;
 }
 
 /* ---- when they run ---- */
@@ -321,57 +552,104 @@ static bool has_topic_in_state(const struct task *t, enum mirror_topic_state sta
 	return false;
 }
 
-/* Not one that waits for the operator, which may last for days. */
-static bool has_adoption_under_way(const struct task *t)
+/* It needs the operator's consent to a truncation, or a leader or the source to come back. That may last for days. */
+static bool is_adoption_blocked(const struct task_topic *topic)
 {
-	for (int32_t i = 0; i < t->topics_n; i++) {
-		const struct task_topic *topic = t->topics[i];
-		bool waits = topic->record.partings_n == 0;
+	for (int32_t i = 0; i < topic->partitions; i++) {
+		const partition_status *status = topic->statuses[i];
 
-		for (int32_t k = 0; !waits && k < topic->partitions; k++)
-			waits = !topic->statuses[k] || topic->statuses[k]->own_end > 0 ||
-				topic->statuses[k]->state == COPY_FAILED;
-		if (!waits)
+		if (!status || status->own_end > 0 || status->state == COPY_FAILED)
 			return true;
 	}
 	return false;
 }
 
-/* By the shortest of the last runs: time that was spent waiting for a broker which is down is no sign of size. */
-static uint64_t choose_survey_pause(struct routine *r, const struct task *t)
+static bool has_adoption_under_way(const struct task *t)
 {
-	bool is_urgent = t->definition->stored.state == MIRROR_PROMOTING ||
-			 has_topic_in_state(t, MIRROR_TOPIC_PROMOTING);
-	uint64_t shortest_us = UINT64_MAX, least_us = is_urgent ? PROMOTING_PERIOD_US : PERIOD_US;
+	for (int32_t i = 0; i < t->topics_n; i++)
+		if (is_adopting(t->topics[i]) && !is_adoption_blocked(t->topics[i]))
+			return true;
+	return false;
+}
 
-	r->took_us[r->runs++ % RUNS_COMPARED] = t->message[0] ? 0 : mirror_now_us(t->process) - r->began_us;
+/* While a topic stops or is being adopted, it is neither copied nor writable, and only the upkeep ends that. */
+static uint64_t choose_upkeep_pause(const struct task *t)
+{
+	if (!follows_source(t->definition) || has_topic_in_state(t, MIRROR_TOPIC_STOPPING))
+		return PROMOTING_PERIOD_US;
+	if (has_adoption_under_way(t))
+		return PROMOTING_PERIOD_US;
+	return PERIOD_US;
+}
+
+/*
+ * The shortest of the last runs shows how large the source is. A single run may have spent its time waiting for a
+ * broker that is down, and new topics and offsets would then wait for PERIOD_MAX_US just after a failure.
+ */
+static uint64_t shortest_run_us(const struct routine *r)
+{
+	uint64_t shortest_us = UINT64_MAX;
+
 	for (int i = 0; i < RUNS_COMPARED; i++)
 		shortest_us = min(shortest_us, r->took_us[i]);
-	uint64_t pause_us = is_urgent ? shortest_us : shortest_us * PERIOD_PER_WORK;
+	return shortest_us;
+}
 
-	if (t->message[0])
+static uint64_t choose_survey_pause(struct routine *r, const struct task *t)
+{
+	uint64_t *took_us = &r->took_us[r->runs++ % RUNS_COMPARED];
+
+	if (has_met_error(t)) {
+		*took_us = 0;
 		return FAILED_PERIOD_US;
-	return clamp(pause_us, least_us, PERIOD_MAX_US);
+	}
+	*took_us = mirror_now_us(t->process) - r->began_us;
+
+	/* During a promotion the producers are stopped, and each pause adds to their outage. */
+	if (t->definition->stored.state == MIRROR_PROMOTING || has_topic_in_state(t, MIRROR_TOPIC_PROMOTING))
+		return clamp(shortest_run_us(r), PROMOTING_PERIOD_US, PERIOD_MAX_US);
+
+	/* At a fixed period, the surveys of a large source would follow each other without a break. */
+	return clamp(shortest_run_us(r) * PERIOD_PER_WORK, PERIOD_US, PERIOD_MAX_US);
+}
+
+static void schedule_next_run(struct routine *r, uint64_t pause_us)
+{
+	/* The run may have read the image before the change, which would then wait for a whole pause. */
+	if (r->is_wanted_again)
+		pause_us = 0;
+	set_timer(r, pause_us);
+}
+
+static void finish_watch(struct routine *r, struct task *t)
+{
+	uint64_t pause_us = PERIOD_MAX_US;	/* a source that was switched off is asked seldom */
+
+	write_watch_report(r->manager, t);
+	if (!has_met_error(t))
+		pause_us = choose_survey_pause(r, t);
+	if (is_only_watched(r->manager->mirror))
+		schedule_next_run(r, pause_us);
+}
+
+static void finish_survey(struct routine *r, struct task *t)
+{
+	/* A change of the definition has overtaken the run. Reporting that would blame the source. */
+	if (t->error != MIRROR_STALE_DEFINITION)
+		write_report(r->manager, t);
+	schedule_next_run(r, choose_survey_pause(r, t));
 }
 
 static void on_task_done(struct task *t)
 {
 	struct routine *r = t->owner;
-	bool is_stopping = t->definition->stored.state > MIRROR_PROMOTING ||
-			   has_topic_in_state(t, MIRROR_TOPIC_STOPPING);
-	uint64_t pause_us = is_stopping || has_adoption_under_way(t) ? PROMOTING_PERIOD_US : PERIOD_US;
 
-	if (r->steps == watch_steps) {
-		write_watch_report(r->manager, t);
-		pause_us = t->message[0] ? PERIOD_MAX_US : choose_survey_pause(r, t);
-		if (!is_only_watched(r->manager->mirror))
-			return;
-	} else if (r == &r->manager->survey) {
-		if (t->error != MIRROR_STALE_DEFINITION)
-			write_report(r->manager, t);
-		pause_us = choose_survey_pause(r, t);
-	}
-	set_timer(r, r->is_wanted_again ? 0 : pause_us);
+	if (r->steps == watch_steps)
+		finish_watch(r, t);
+	else if (r->steps == survey_steps)
+		finish_survey(r, t);
+	else
+		schedule_next_run(r, choose_upkeep_pause(t));
 }
 
 static void on_timer(struct loop_timer *timer)
@@ -408,7 +686,11 @@ static void start_routine(struct routine *r, uint64_t after_us)
 	set_timer(r, after_us);
 }
 
-static uint64_t sum_states(const struct image *image)
+/*
+ * A number that changes when a mirror topic goes to another state. Two changes in one image can cancel each other out.
+ * That is harmless: the number only shortens a pause, and the next run finds them.
+ */
+static uint64_t digest_topic_states(const struct image *image)
 {
 	struct image_topic topic;
 	uint64_t sum = 0;
@@ -421,27 +703,53 @@ static uint64_t sum_states(const struct image *image)
 	return sum;
 }
 
-void manager_follow_image(struct manager *c)
+static void start_survey(struct manager *c)
 {
 	const struct definition *d = c->mirror->definition;
-	uint64_t states = sum_states(c->mirror->process->image);
+	uint64_t after_us = 0;
 
-	if (c->version != d->version) {
-		stop_routine(&c->survey);
-		stop_routine(&c->upkeep);
-		c->least_left = 0;
-		c->survey.steps = is_only_watched(c->mirror) ? watch_steps : survey_steps;
-		if (c->survey.steps == watch_steps)
-			buf_reset(&c->report);
-		if (c->survey.steps == watch_steps || (d->stored.state <= MIRROR_PROMOTING && !d->stored.is_paused))
-			start_routine(&c->survey, d->version == 0 ? CREATION_US : 0);
-		if (d->stored.state != MIRROR_PROMOTED)
-			start_routine(&c->upkeep, 0);
+	/*
+	 * The broker that creates a mirror makes the first survey itself, and tells the operator what it has found. The
+	 * manager gives it time for that, and then finishes what is left.
+	 */
+	if (d->version == 0)
+		after_us = CREATION_US;
+
+	if (is_only_watched(c->mirror)) {
+		/* What the last survey has reported was about the copying, which is over. */
+		buf_reset(&c->report);
+		c->survey.steps = watch_steps;
+		start_routine(&c->survey, after_us);
+		return;
+	}
+	c->survey.steps = survey_steps;
+	if (follows_source(d) && !d->stored.is_paused)
+		start_routine(&c->survey, after_us);
+}
+
+/* A task has its own copy of the definition, and its changes are refused once that is outdated. So it is replaced. */
+static void restart_routines(struct manager *c)
+{
+	stop_routine(&c->survey);
+	stop_routine(&c->upkeep);
+	c->least_left = 0;		/* a new promotion must not inherit the time that the last one has waited */
+	start_survey(c);
+	if (c->mirror->definition->stored.state != MIRROR_PROMOTED)
+		start_routine(&c->upkeep, 0);
+}
+
+void manager_follow_image(struct manager *c)
+{
+	int32_t version = c->mirror->definition->version;
+	uint64_t states = digest_topic_states(c->mirror->process->image);
+
+	if (c->version != version) {
+		restart_routines(c);
 	} else if (c->states != states) {
 		run_soon(&c->survey);
 		run_soon(&c->upkeep);
 	}
-	c->version = d->version;
+	c->version = version;
 	c->states = states;
 }
 
