@@ -60,12 +60,17 @@ static int16_t check_partition(struct named *named, int32_t entry, const struct 
 
 static int16_t elect_preferred(const struct meta *m, struct meta_part *p)
 {
-	if (p->leader == p->replicas.v[0])
+	int32_t preferred = p->replicas.v[0];
+
+	if (p->leader == preferred)
 		return KAFKA_ELECTION_NOT_NEEDED;
-	if (!meta_ids_has(&p->isr, p->replicas.v[0]) || !meta_broker_eligible(meta_broker(m, p->replicas.v[0])) ||
-	    !partition_is_as_well_connected(p, m, p->replicas.v[0]))
+	if (!meta_ids_has(&p->isr, preferred) || !meta_broker_eligible(meta_broker(m, preferred)))
 		return KAFKA_PREFERRED_LEADER_NOT_AVAILABLE;
-	handover_begin(p, m, p->replicas.v[0]);
+
+	/* The controller would take the leadership away again at once. */
+	if (!partition_is_as_well_connected(p, m, preferred))
+		return KAFKA_PREFERRED_LEADER_NOT_AVAILABLE;
+	handover_begin(p, m, preferred);
 	return KAFKA_NONE;
 }
 
@@ -76,8 +81,14 @@ static int16_t elect_any(const struct meta *m, struct meta_part *p)
 
 	if (leader && meta_broker_alive(leader))
 		return KAFKA_ELECTION_NOT_NEEDED;
-	if (unclean < 0 || p->leader >= 0)
+	if (unclean < 0)
 		return KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE;
+
+	/* It is a sole replica, or the controller has yet to replace it, which may well be possible without a loss. */
+	if (p->leader >= 0)
+		return KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE;
+
+	/* The request allows a loss, but does not ask for one. */
 	if (clean >= 0)
 		partition_elect(p, clean);
 	else

@@ -1,4 +1,14 @@
-/* handover.c - see handover.h. */
+/*
+ * handover.c - see handover.h.
+ *
+ *                     handover_begin()                 the successor has the whole log,
+ *                                                      or an urgent handover has timed out
+ *     the leader leads ---------------> it hands over -------------------------------------> the successor leads
+ *       |    ^                               |                                                   ^
+ *       |    '-------------------------------'                                                   |
+ *       |     the successor has left the ISR, or the reason has passed                           |
+ *       '------------------------ handover_begin(), where none is possible ----------------------'
+ */
 #include "controller/handover.h"
 
 #include "base/assert.h"
@@ -10,10 +20,18 @@ bool handover_is_possible(const struct meta_part *p, const struct meta *m, int32
 {
 	const struct meta_broker *from = meta_broker(m, p->leader), *to = meta_broker(m, successor);
 
+	/* A leader of an earlier release would never see the request. */
 	if (m->level.stored < META_LEVEL_RESTORE_POINTS || mutant(NO_HANDOVER))
 		return false;
-	return from && meta_broker_alive(from) && from != to && meta_broker_eligible(to) &&
-	       meta_ids_has(&p->isr, successor) && !meta_ids_has(&to->unreachable, p->leader);
+
+	/* It is the leader that completes a handover, so it must be running. */
+	if (!from || !meta_broker_alive(from))
+		return false;
+	if (from == to || !meta_broker_eligible(to))
+		return false;
+
+	/* Appends would pause for a successor that does not get the rest of the log. */
+	return meta_ids_has(&p->isr, successor) && !meta_ids_has(&to->unreachable, p->leader);
 }
 
 void handover_begin(struct meta_part *p, const struct meta *m, int32_t successor)
@@ -30,17 +48,26 @@ bool handover_is_urgent(const struct meta_part *p, const struct meta *m)
 {
 	const struct meta_broker *leader = meta_broker(m, p->leader);
 
-	return !meta_broker_eligible(leader) || leader->disk >= META_DISK_SLOW || leader->disk_full ||
-	       partition_better_connected_leader(p, m) >= 0;
+	if (!meta_broker_eligible(leader))
+		return true;
+	if (leader->disk >= META_DISK_SLOW || leader->disk_full)
+		return true;
+	return partition_better_connected_leader(p, m) >= 0;
 }
 
-/* A leader with broken links leaves the ISR, as if it were fenced, unless the ISR needs it. It returns if it can. */
 void handover_complete(struct meta_part *p, const struct meta *m)
 {
 	int32_t successor = p->successor;
+	bool has_broken_links = partition_better_connected_leader(p, m) >= 0;
 
 	must(p->hands_over);
-	if (partition_better_connected_leader(p, m) >= 0 && p->isr.n != p->min_isr)
+
+	/*
+	 * A leader with broken links leaves the ISR as if it were fenced, or the successor's high watermark would wait
+	 * for it. It joins again if it can. It stays where the ISR would otherwise fall below min_isr, and commit
+	 * nothing at all.
+	 */
+	if (has_broken_links && p->isr.n != p->min_isr)
 		partition_remove_from_isr(p, p->leader);
 	partition_elect(p, successor);
 }

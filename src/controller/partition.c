@@ -1,4 +1,36 @@
-/* partition.c - see partition.h. */
+/*
+ * partition.c - see partition.h.
+ *
+ * Each replica is in at most one of four sets, by what is known of its log:
+ *
+ *   isr             It has every committed record, and the high watermark waits for it.
+ *   elr             It has every committed record, because the high watermark has stood still since it left.
+ *   last_known_elr  It was in one of these two, but has restarted in a way that loses what was not synced.
+ *   former          It was in one of these three. It may lack later records, but has kept what it had synced.
+ *
+ *        .---------------------- from any set or none: catches up, or is elected ----------------------.
+ *        v                                                                                             |
+ *       isr --- leaves ---> elr --- unclean restart ---> last_known_elr                                |
+ *                            |                              |                                          |
+ *                            '------------------------------'--- the ISR has min_isr ---> former ------'
+ *                                                                members                    |
+ *       from any set: its disk is lost, or it is removed ---> none <--- copies confirmed ---'
+ *
+ * So a member that leaves an ISR which stays large enough passes through the ELR in one step. It becomes a former
+ * candidate only while durable_copies is known.
+ *
+ * The partition as a whole is in one of these states:
+ *
+ *                  the leader leaves the ISR              a member of the ISR or the ELR is alive
+ *     has a leader -------------------------> no leader -----------------------------------------> has a leader
+ *                                               |    ^
+ *                         a replica reports     |    | a report has become void: clear_reports()
+ *                         where its log ends    v    |
+ *                                             reports ----------- reports_suffice() -------------> has a leader
+ *
+ * `reported` is the set of those who have reported, and `longest` the best log among them. A restore of the quorum
+ * empties all four sets, whatever the state (partition_reset()).
+ */
 #include "controller/partition.h"
 
 #include "base/assert.h"
@@ -7,7 +39,9 @@
 #include "meta/level.h"
 
 #define VALUE_MAX 4096			/* bytes of a partition's node */
-#define RANK_CONNECTED 3
+#define RANK_CAN_COMMIT 2
+#define RANK_NOT_CUT_OFF 1
+#define RANK_CONNECTED (RANK_CAN_COMMIT + RANK_NOT_CUT_OFF)
 
 static void add_id(struct meta_ids *ids, int32_t id)
 {
@@ -46,7 +80,19 @@ static void clear_reports(struct meta_part *p)
 	p->committed_end = 0;
 }
 
-/* ELECT-4: they may hold the only durable copy beside one of the ISR's. */
+static int32_t count_all_candidates(const struct meta_part *p)
+{
+	return p->isr.n + p->elr.n + p->last_known_elr.n;
+}
+
+/* ---- the sets of replicas ---- */
+
+/*
+ * The high watermark moves on without these replicas, so they can no longer lead unseen. They are remembered all the
+ * same. A record may be synced only on one of them and on one member of the ISR. If all power fails and that member
+ * stays away, the partition could otherwise not be served by the two hosts that are back (ELECT-4). The latest to leave
+ * come first.
+ */
 static void retire_candidates(struct meta_part *p)
 {
 	struct meta_ids former = p->elr;
@@ -57,9 +103,11 @@ static void retire_candidates(struct meta_part *p)
 		add_id(&former, p->former.v[i]);
 	if (p->durable_copies > 0)
 		p->former = former;
-	p->elr.n = p->last_known_elr.n = 0;
+	p->elr.n = 0;
+	p->last_known_elr.n = 0;
 }
 
+/* Without the number of copies, no election can tell whether enough former candidates have reported. */
 static void set_durable_copies(struct meta_part *p, int32_t copies)
 {
 	p->durable_copies = max(copies, 0);
@@ -76,6 +124,10 @@ void partition_confirm_copies(struct meta_part *p, int32_t copies)
 
 void partition_set_isr(struct meta_part *p, const struct meta_ids *isr)
 {
+	/*
+	 * Whoever leaves has every committed record at this moment. If it were forgotten, the partition would have to
+	 * wait for the last member alone, and would lose records if that one lost its disk [KIP-966].
+	 */
 	for (int32_t i = 0; i < p->isr.n; i++)
 		add_id(&p->elr, p->isr.v[i]);
 	p->isr = *isr;
@@ -84,11 +136,16 @@ void partition_set_isr(struct meta_part *p, const struct meta_ids *isr)
 		remove_id(&p->last_known_elr, isr->v[i]);
 		remove_id(&p->former, isr->v[i]);
 	}
-	if (isr->n > 0 && isr->n >= p->min_isr)		/* the high watermark moves on without them */
+
+	/* This ISR can commit records that the other candidates lack. Electing one of them would lose those. */
+	if (isr->n > 0 && isr->n >= p->min_isr)
 		retire_candidates(p);
 	if (!meta_ids_has(isr, p->leader))
 		p->leader = -1;
-	p->hands_over &= p->leader >= 0 && meta_ids_has(isr, p->successor);
+
+	/* Nobody is left to hand over, or the successor is no longer sure to have the committed records. */
+	if (p->leader < 0 || !meta_ids_has(isr, p->successor))
+		p->hands_over = false;
 }
 
 void partition_remove_from_isr(struct meta_part *p, int32_t id)
@@ -115,18 +172,35 @@ bool partition_is_candidate(const struct meta_part *p, int32_t id)
 void partition_mark_unclean(struct meta_part *p, int32_t id)
 {
 	partition_remove_from_isr(p, id);
+
+	/*
+	 * A member of the ELR is elected without a look at its log. This one may have lost committed records with its
+	 * page cache, and the other replicas would truncate theirs to match it.
+	 */
 	if (meta_ids_has(&p->elr, id) && !mutant(UNCLEAN_STAYS_ELIGIBLE)) {
 		remove_id(&p->elr, id);
 		add_id(&p->last_known_elr, id);
 	}
+
+	/* Its log may now be shorter than it has reported. */
 	if (meta_ids_has(&p->reported, id))
 		clear_reports(p);
 }
 
-/* ELECT-3: lost disks have left too few candidates, so the other replicas report too. */
+/*
+ * Lost disks have left fewer than min_isr candidates, so none of them need have a durable copy of a committed record.
+ * For example, the leader loses unsynced records with its power, one follower loses its disk, and the other has just
+ * left the ISR. Only that follower has the records now, and electing the last candidate would lose them. So all
+ * replicas report (ELECT-3).
+ */
 static bool needs_all_reports(const struct meta_part *p)
 {
-	return p->synced && p->isr.n == 0 && p->elr.n + p->last_known_elr.n < p->min_isr;
+	/*
+	 * With durability=replicated no replica is sure to have a durable copy, so waiting for all would prove nothing.
+	 */
+	if (!p->synced)
+		return false;
+	return p->isr.n == 0 && count_all_candidates(p) < p->min_isr;
 }
 
 static bool may_hold_durable_copy(const struct meta_part *p, int32_t id)
@@ -137,22 +211,36 @@ static bool may_hold_durable_copy(const struct meta_part *p, int32_t id)
 bool partition_drop_candidate(struct meta_part *p, int32_t id)
 {
 	if (!may_hold_durable_copy(p, id)) {
+		/* No set counts on it, but it would be elected for a log that it no longer has. */
 		if (p->reported.n > 0 && p->longest == id)
 			clear_reports(p);
 		return true;
 	}
-	if (partition_is_candidate(p, id) && p->isr.n + p->elr.n + p->last_known_elr.n == 1) {
+
+	/*
+	 * The last candidate stays, so that the partition waits for its disk to return. Without any candidate it would
+	 * look as after a restore of the quorum, and would elect an outdated or empty log.
+	 */
+	if (partition_is_candidate(p, id) && count_all_candidates(p) == 1) {
 		set_durable_copies(p, 0);
 		return false;
 	}
 	partition_mark_unclean(p, id);
 	remove_id(&p->last_known_elr, id);
 	remove_id(&p->former, id);
+
+	/*
+	 * Its copy may have been one of those counted. With the old number, an election would stop waiting too early.
+	 */
 	set_durable_copies(p, p->durable_copies - 1);
+
+	/* The other replicas must now compare their logs with the longest, and the reports so far lack its epoch. */
 	if (needs_all_reports(p))
-		clear_reports(p);	/* they lack the epoch */
+		clear_reports(p);
 	return true;
 }
+
+/* ---- reports of log ends ---- */
 
 static bool have_reported(const struct meta_part *p, const struct meta_ids *ids)
 {
@@ -166,21 +254,39 @@ bool partition_awaits_report(const struct meta_part *p, int32_t id)
 {
 	if (p->leader >= 0 || meta_ids_has(&p->reported, id))
 		return false;
-	return meta_ids_has(&p->last_known_elr, id) || meta_ids_has(&p->former, id) || partition_is_reset(p) ||
-	       (needs_all_reports(p) && p->elr.n == 0 && p->reported.n > 0 &&
-		have_reported(p, &p->last_known_elr));
+	if (partition_is_reset(p))
+		return true;
+	if (meta_ids_has(&p->last_known_elr, id) || meta_ids_has(&p->former, id))
+		return true;
+
+	/* A member of the ELR needs no report: it is elected as soon as it is alive. */
+	if (!needs_all_reports(p) || p->elr.n > 0)
+		return false;
+
+	/*
+	 * Any other replica may end in records that were never committed, and so be longer than a log that has
+	 * committed records at those offsets. It counts only if it continues the candidates' longest log, so it reports
+	 * after them.
+	 */
+	return p->reported.n > 0 && have_reported(p, &p->last_known_elr);
 }
 
-/* A replica that was a candidate later than another had every committed record that the other has. */
+/* The order in which replicas must report: the candidates, then the former ones from the latest on, then the others. */
 static int32_t report_rank(const struct meta_part *p, int32_t id)
 {
-	int32_t i = 0;
-
-	while (i < p->former.n && p->former.v[i] != id)
-		i++;
-	return partition_is_candidate(p, id) ? -1 : i;
+	if (partition_is_candidate(p, id))
+		return -1;
+	for (int32_t i = 0; i < p->former.n; i++)
+		if (p->former.v[i] == id)
+			return i;
+	return p->former.n;
 }
 
+/*
+ * A replica that was a candidate later than another had every committed record that the other has. So the other must
+ * show that its log continues this one. If its report stayed, a tail that was never committed could outdo committed
+ * records by its length.
+ */
 void partition_begin_report(struct meta_part *p, int32_t id)
 {
 	for (int32_t i = 0; i < p->reported.n; i++)
@@ -201,12 +307,19 @@ void partition_report_log_end(struct meta_part *p, int32_t id, int64_t end)
 
 void partition_report_log_epoch(struct meta_part *p, int32_t id, int32_t epoch)
 {
-	if (p->longest != id || (!needs_all_reports(p) && p->former.n == 0))
+	if (p->longest != id)
+		return;
+
+	/* Only a replica that is no candidate compares its log with the longest, for which it needs the epoch. */
+	if (!needs_all_reports(p) && p->former.n == 0)
 		return;
 	p->longest_epoch = epoch;
 	p->has_longest_epoch = true;
 }
 
+/*
+ * A broker that is gone may return with another log. If it had the longest, the partition would also wait for it alone.
+ */
 void partition_expire_reports(struct meta_part *p, const struct meta *m)
 {
 	for (int32_t i = 0; i < p->reported.n; i++)
@@ -214,39 +327,63 @@ void partition_expire_reports(struct meta_part *p, const struct meta *m)
 			clear_reports(p);
 }
 
+/* ---- after a restore of the quorum ---- */
+
+/*
+ * The ISR of a restored quorum may be older than the replicas. If one of its members were elected, the followers would
+ * truncate to that leader what was committed after the copy was made.
+ */
 void partition_reset(struct meta_part *p)
 {
 	p->leader = -1;
-	p->isr.n = p->elr.n = p->last_known_elr.n = 0;
+	p->isr.n = 0;
+	p->elr.n = 0;
+	p->last_known_elr.n = 0;
 	p->hands_over = false;
 	set_durable_copies(p, 0);
-	p->adding = 0;			/* so that no cancellation drops the replica with the records */
+
+	/* The reassignment may have ended since. Cancelling it would then drop the replica that has the records. */
+	p->adding = 0;
 	p->lost_directory = (struct uuid){ { 0 } };
 	clear_reports(p);
 }
 
 bool partition_is_reset(const struct meta_part *p)
 {
-	return p->leader < 0 && p->isr.n + p->elr.n + p->last_known_elr.n == 0;
+	return p->leader < 0 && count_all_candidates(p) == 0;
 }
 
-/* The log of a later leader has all that earlier ones committed. One whose records have expired has no epoch. */
 static bool is_later_log(const struct meta_part *p, const struct partition_log *log)
 {
-	if (!p->has_longest_epoch || p->longest_epoch < 0 || log->epoch < 0 || log->epoch == p->longest_epoch)
-		return log->end > p->longest_end;
-	return log->epoch > p->longest_epoch;
+	/* A log whose records have all expired has no epoch. */
+	bool has_epochs = p->has_longest_epoch && p->longest_epoch >= 0 && log->epoch >= 0;
+
+	/*
+	 * The log of a later leader has all that earlier ones committed. By length alone, a deposed leader's tail that
+	 * was never committed could win against it.
+	 */
+	if (has_epochs && log->epoch != p->longest_epoch)
+		return log->epoch > p->longest_epoch;
+	return log->end > p->longest_end;
 }
 
 void partition_report_restored_log(struct meta_part *p, int32_t id, const struct partition_log *log)
 {
 	must(partition_is_reset(p));
-	if (log->high_watermark > p->committed_end) {	/* RESTORE-2: the others compare their logs with it */
+
+	/*
+	 * This replica knows of more committed records than those who have reported. Their logs were not checked for
+	 * these, and the best so far may lack them. So they all report again (RESTORE-2).
+	 */
+	if (log->high_watermark > p->committed_end) {
 		clear_reports(p);
 		p->committed_end = log->high_watermark;
 		p->committed_epoch = log->epoch;
 	}
-	if (p->reported.n == 0 || (log->has_committed && is_later_log(p, log))) {
+	bool is_first = p->reported.n == 0;
+
+	/* A log that lacks a committed record does not lead, however late its epoch. */
+	if (is_first || (log->has_committed && is_later_log(p, log))) {
 		p->longest = id;
 		p->longest_end = log->end;
 		p->longest_epoch = log->epoch;
@@ -255,7 +392,7 @@ void partition_report_restored_log(struct meta_part *p, int32_t id, const struct
 	add_id(&p->reported, id);
 }
 
-/* But for those whose brokers were unregistered. */
+/* But for those whose brokers were unregistered, which is how an operator ends the wait for one that is gone. */
 static bool have_all_replicas_reported(const struct meta_part *p, const struct meta *m)
 {
 	for (int32_t i = 0; i < p->replicas.n; i++) {
@@ -267,7 +404,12 @@ static bool have_all_replicas_reported(const struct meta_part *p, const struct m
 	return true;
 }
 
-/* The first living replica of `among` in the order of preference; one that is stopping only if there is no other. */
+/* ---- elections ---- */
+
+/*
+ * The first living replica of `among` in the order of preference. One that is stopping would have to be replaced again
+ * at once, but is better than no leader.
+ */
 static int32_t first_alive(const struct meta_part *p, const struct meta *m, const struct meta_ids *among)
 {
 	int32_t stopping = -1;
@@ -294,43 +436,92 @@ static int32_t count_candidates(const struct meta_part *p, const struct meta_ids
 	return n;
 }
 
-/* ELECT-4 */
+/*
+ * Every committed record is on the disks of durable_copies of the candidates and former candidates. While fewer than
+ * that are missing, one of those who have reported has it. With one more missing, the only copies could all be away
+ * (ELECT-4).
+ */
 static bool has_durable_copy_reported(const struct meta_part *p)
 {
 	int32_t missing = 0;
 
-	for (int32_t i = 0; i < p->replicas.n; i++)
-		missing += may_hold_durable_copy(p, p->replicas.v[i]) && !meta_ids_has(&p->reported, p->replicas.v[i]);
-	return missing < p->durable_copies && !mutant(FORMER_IGNORED);
+	if (mutant(FORMER_IGNORED))
+		return false;
+	for (int32_t i = 0; i < p->replicas.n; i++) {
+		int32_t id = p->replicas.v[i];
+
+		if (may_hold_durable_copy(p, id) && !meta_ids_has(&p->reported, id))
+			missing++;
+	}
+	return missing < p->durable_copies;
 }
 
+/* Whether the longest log that was reported has every committed record. The ISR is empty. */
 static bool reports_suffice(const struct meta_part *p, const struct meta *m)
 {
-	int32_t candidates = p->elr.n + p->last_known_elr.n, reported = count_candidates(p, &p->reported);
-
 	if (p->reported.n == 0)
 		return false;
 	if (mutant(ONE_REPORT_ELECTS))
 		return true;
-	if (partition_is_reset(p))	/* RESTORE-1 */
-		return !meta_restore_is_open(&m->restore) && have_all_replicas_reported(p, m);
+
+	/*
+	 * After a restore of the quorum nobody knows which replicas were in sync, so any one may be the only one with
+	 * the records. So may a broker that has yet to declare a replica which the restored metadata lacks (RESTORE-1).
+	 */
+	if (partition_is_reset(p)) {
+		if (meta_restore_is_open(&m->restore))
+			return false;
+		return have_all_replicas_reported(p, m);
+	}
+
+	/*
+	 * Otherwise a partition would stay offline for one host that does not return, although the others have it all.
+	 */
 	if (has_durable_copy_reported(p))
 		return true;
+
+	/* Too few candidates are left for the last rule to hold, and the only durable copy may be on any replica. */
 	if (needs_all_reports(p))
 		return have_reported(p, &p->replicas);
-	/* Without syncs ELECT-2 does not hold, so a member of the ELR is worth waiting for. */
-	return (p->synced || p->elr.n == 0) && (reported >= p->min_isr || reported == candidates);
+
+	/*
+	 * With durability=replicated, every replica that has reported may have lost committed records. A member of the
+	 * ELR has lost none, so it is worth waiting for.
+	 */
+	if (!p->synced && p->elr.n > 0)
+		return false;
+
+	/*
+	 * At most min_isr - 1 candidates lack a durable copy of a committed record (ISR-2), so one of any min_isr has
+	 * it. With fewer reports, after a power loss the first host to boot could be elected without it (ELECT-2).
+	 */
+	int32_t reported = count_candidates(p, &p->reported);
+
+	if (reported >= p->min_isr)
+		return true;
+
+	/*
+	 * With durability=replicated there may be fewer candidates than that. Then the longest log is the best guess.
+	 */
+	return reported == p->elr.n + p->last_known_elr.n;
 }
 
 int32_t partition_clean_leader(const struct meta_part *p, const struct meta *m)
 {
+	/* A member of the ISR or the ELR has every committed record, so its log need not be looked at (ELECT-1). */
 	if (p->isr.n > 0)
 		return first_alive(p, m, &p->isr);
 	int32_t eligible = first_alive(p, m, &p->elr);
 
 	if (eligible >= 0)
 		return eligible;
-	return reports_suffice(p, m) && is_alive(m, p->longest) ? p->longest : -1;
+	if (!reports_suffice(p, m))
+		return -1;
+
+	/* The second longest is no substitute: only the longest log is known to be complete. */
+	if (!is_alive(m, p->longest))
+		return -1;
+	return p->longest;
 }
 
 int32_t partition_unclean_leader(const struct meta_part *p, const struct meta *m)
@@ -343,10 +534,18 @@ int32_t partition_unclean_leader(const struct meta_part *p, const struct meta *m
 		return p->longest;
 	struct meta_ids others = p->replicas;
 
-	/* An outdated copy has more than the directory that replaced the last one. */
-	for (int32_t i = 0; i < p->last_known_elr.n && !uuid_is_zero(&p->lost_directory); i++)
-		remove_id(&others, p->last_known_elr.v[i]);
-	return first_alive(p, m, &others) >= 0 ? first_alive(p, m, &others) : first_alive(p, m, &p->replicas);
+	/*
+	 * The last candidate is still listed although its directory was replaced. It would lead with an empty log, and
+	 * the others would truncate theirs. Even an outdated copy has more.
+	 */
+	if (!uuid_is_zero(&p->lost_directory))
+		for (int32_t i = 0; i < p->last_known_elr.n; i++)
+			remove_id(&others, p->last_known_elr.v[i]);
+	int32_t outdated = first_alive(p, m, &others);
+
+	if (outdated >= 0)
+		return outdated;
+	return first_alive(p, m, &p->replicas);
 }
 
 void partition_elect(struct meta_part *p, int32_t id)
@@ -359,21 +558,49 @@ void partition_elect(struct meta_part *p, int32_t id)
 	clear_reports(p);
 }
 
-/* Higher is better. First, min_isr replicas must be able to copy from it; then it should not be cut off. */
+/*
+ * The other candidates are forgotten, because the new leader's log replaces theirs. One that stayed a candidate could
+ * later be elected for records that were given up here.
+ */
+void partition_elect_unclean(struct meta_part *p, int32_t id)
+{
+	p->isr = (struct meta_ids){ .v = { id }, .n = 1 };
+	p->elr.n = 0;
+	p->last_known_elr.n = 0;
+	set_durable_copies(p, 0);
+	partition_elect(p, id);
+}
+
+/* ---- leaders that should give way ---- */
+
+/* How well the broker would lead, by its links alone. Higher is better. */
 static int rank_links(const struct meta_part *p, const struct meta *m, int32_t id)
 {
 	const struct meta_broker *leader = meta_broker(m, id);
 	int32_t copies = 0, blocked = 0;
+	int rank = 0;
 
 	if (!leader || leader->broken_links == 0)
 		return RANK_CONNECTED;
 	for (int32_t i = 0; i < p->replicas.n; i++) {
 		const struct meta_broker *b = meta_broker(m, p->replicas.v[i]);
 
-		if (b && meta_broker_alive(b))
-			*(meta_ids_has(&b->unreachable, id) ? &blocked : &copies) += 1;
+		if (!b || !meta_broker_alive(b))
+			continue;
+		if (meta_ids_has(&b->unreachable, id))
+			blocked++;
+		else
+			copies++;
 	}
-	return 2 * (blocked == 0 || copies >= p->min_isr) + !leader->cut_off;
+
+	/* This counts most: a leader from which fewer than min_isr replicas can copy commits nothing. */
+	if (blocked == 0 || copies >= p->min_isr)
+		rank += RANK_CAN_COMMIT;
+
+	/* Only one end of a broken link gives way, which is enough for all other brokers to reach each other. */
+	if (!leader->cut_off)
+		rank += RANK_NOT_CUT_OFF;
+	return rank;
 }
 
 bool partition_is_as_well_connected(const struct meta_part *p, const struct meta *m, int32_t id)
@@ -389,10 +616,20 @@ int32_t partition_better_connected_leader(const struct meta_part *p, const struc
 	for (int32_t i = 0; i < p->replicas.n && best_rank < RANK_CONNECTED; i++) {
 		int32_t id = p->replicas.v[i];
 
-		if ((meta_ids_has(&p->isr, id) || meta_ids_has(&p->elr, id)) &&
-		    meta_broker_eligible(meta_broker(m, id)) && rank_links(p, m, id) > best_rank) {
+		/*
+		 * The ELR counts too. A leader that nobody reaches removes its followers from the ISR, and could
+		 * otherwise never be replaced.
+		 */
+		if (!meta_ids_has(&p->isr, id) && !meta_ids_has(&p->elr, id))
+			continue;
+		if (!meta_broker_eligible(meta_broker(m, id)))
+			continue;
+		int rank = rank_links(p, m, id);
+
+		/* Only a better one, so that a fault of all links moves no leader. */
+		if (rank > best_rank) {
 			best = id;
-			best_rank = rank_links(p, m, id);
+			best_rank = rank;
 		}
 	}
 	return best;
@@ -402,19 +639,31 @@ int32_t partition_leader_with_better_disk(const struct meta_part *p, const struc
 {
 	const struct meta_broker *leader = meta_broker(m, p->leader);
 
-	if (!leader || leader->disk < META_DISK_SLOW || (leader->disk_recovering && !mutant(RECOVERING_DISK_GIVES_WAY)))
+	if (!leader || leader->disk < META_DISK_SLOW)
+		return -1;
+
+	/* Disks that were slow together recover at different times, and the first would get all the leaderships. */
+	if (leader->disk_recovering && !mutant(RECOVERING_DISK_GIVES_WAY))
 		return -1;
 	for (int32_t i = 0; i < p->replicas.n; i++) {
 		const struct meta_broker *b = meta_broker(m, p->replicas.v[i]);
 
-		if (meta_broker_eligible(b) && b->disk == META_DISK_OK && !b->disk_full &&
-		    meta_ids_has(&p->isr, b->id) && partition_is_as_well_connected(p, m, b->id))
+		if (!meta_broker_eligible(b) || !meta_ids_has(&p->isr, b->id))
+			continue;
+
+		/* A successor with a fault of its own would only have to give way in turn. */
+		if (b->disk != META_DISK_OK || b->disk_full)
+			continue;
+		if (partition_is_as_well_connected(p, m, b->id))
 			return b->id;
 	}
 	return -1;
 }
 
-/* Below min_isr nothing could be committed either, and a new leader could not tell where the committed log ends. */
+/*
+ * With two of three disks full, the third broker must not lead alone. It could commit nothing, and as a new leader it
+ * could not even tell where the committed log ends, so that groups could not read their offsets.
+ */
 static bool has_enough_members_with_room(const struct meta_part *p, const struct meta *m, struct meta_ids *ret)
 {
 	*ret = (struct meta_ids){ .n = 0 };
@@ -431,31 +680,35 @@ int32_t partition_leader_with_room(const struct meta_part *p, const struct meta 
 {
 	struct meta_ids with_room;
 
-	if (!has_enough_members_with_room(p, m, &with_room) || meta_ids_has(&with_room, p->leader))
+	if (!has_enough_members_with_room(p, m, &with_room))
+		return -1;
+	if (meta_ids_has(&with_room, p->leader))
 		return -1;
 	int32_t successor = first_alive(p, m, &with_room);
 
-	if (meta_broker_eligible(meta_broker(m, successor)) && partition_is_as_well_connected(p, m, successor))
-		return successor;
-	return -1;
+	if (!meta_broker_eligible(meta_broker(m, successor)))
+		return -1;
+	if (!partition_is_as_well_connected(p, m, successor))
+		return -1;
+	return successor;
 }
 
+/* The high watermark waits for every member of the ISR, and one with a full disk cannot copy. */
 void partition_remove_full_followers(struct meta_part *p, const struct meta *m)
 {
 	struct meta_ids with_room;
 
-	if (has_enough_members_with_room(p, m, &with_room) && with_room.n < p->isr.n &&
-	    meta_ids_has(&with_room, p->leader))
+	if (!has_enough_members_with_room(p, m, &with_room))
+		return;
+
+	/* A full leader would depose itself. The controller gives it a successor first. */
+	if (!meta_ids_has(&with_room, p->leader))
+		return;
+	if (with_room.n < p->isr.n)
 		partition_set_isr(p, &with_room);
 }
 
-void partition_elect_unclean(struct meta_part *p, int32_t id)
-{
-	p->isr = (struct meta_ids){ .v = { id }, .n = 1 };
-	p->elr.n = p->last_known_elr.n = 0;
-	set_durable_copies(p, 0);
-	partition_elect(p, id);
-}
+/* ---- reassignments ---- */
 
 struct meta_ids partition_select_replicas(const struct meta_part *p, unsigned mask)
 {
@@ -477,19 +730,26 @@ static struct meta_ids intersect_ids(const struct meta_ids *a, const struct meta
 	return both;
 }
 
-/* The others may take a durable copy each with them. */
 static void set_replicas(struct meta_part *p, const struct meta_ids *kept)
 {
 	int32_t copies = p->durable_copies;
 
-	for (int32_t i = 0; i < p->replicas.n; i++)
-		copies -= !meta_ids_has(kept, p->replicas.v[i]) && may_hold_durable_copy(p, p->replicas.v[i]);
+	/* Each removed replica may take a durable copy with it, on which no election may count any more. */
+	for (int32_t i = 0; i < p->replicas.n; i++) {
+		int32_t id = p->replicas.v[i];
+
+		if (!meta_ids_has(kept, id) && may_hold_durable_copy(p, id))
+			copies--;
+	}
+
+	/* The longest log may be that of a removed replica. */
 	if (intersect_ids(&p->reported, kept).n < p->reported.n)
 		clear_reports(p);
 	p->former = intersect_ids(&p->former, kept);
 	set_durable_copies(p, copies);
 	p->replicas = *kept;
-	p->adding = p->removing = 0;
+	p->adding = 0;
+	p->removing = 0;
 }
 
 /* At least one of `kept` is in the ISR. */
@@ -498,8 +758,11 @@ static void keep_replicas(struct meta_part *p, const struct meta_ids *kept)
 	struct meta_ids isr = intersect_ids(kept, &p->isr);
 
 	set_replicas(p, kept);
+
+	/* The ISR could never reach a minimum above the number of replicas, and nothing would be committed. */
 	p->min_isr = min(p->min_isr, kept->n);
-	p->synced &= kept->n > 1;
+	if (kept->n <= 1)
+		p->synced = false;
 	partition_set_isr(p, &isr);
 	p->elr = intersect_ids(&p->elr, kept);
 	p->last_known_elr = intersect_ids(&p->last_known_elr, kept);
@@ -514,7 +777,8 @@ bool partition_reassign(struct meta_part *p, const struct meta_ids *target)
 	uint16_t adding = 0, removing = 0;
 
 	for (int32_t i = 0; i < target->n; i++)
-		adding |= (uint16_t)(!meta_ids_has(&settled, target->v[i]) << i);
+		if (!meta_ids_has(&settled, target->v[i]))
+			adding |= (uint16_t)(1u << i);
 	for (int32_t i = 0; i < p->replicas.n; i++) {
 		if (meta_ids_has(target, p->replicas.v[i]))
 			continue;
@@ -529,7 +793,6 @@ bool partition_reassign(struct meta_part *p, const struct meta_ids *target)
 	return true;
 }
 
-/* By ISR-2, min_isr - 1 candidates may lack a durable copy, so at least min_isr must stay if any goes. */
 bool partition_cancel_reassignment(struct meta_part *p)
 {
 	struct meta_ids before = partition_select_replicas(p, ~(unsigned)p->adding);
@@ -537,12 +800,20 @@ bool partition_cancel_reassignment(struct meta_part *p)
 	bool drops_candidates = count_candidates(p, &added) > 0;
 	int32_t staying = count_candidates(p, &before);
 
+	/*
+	 * A record may be synced on the leader and on a new replica, and be only in the memory of the third. If the
+	 * leader leaves the ISR and the new replica is dropped, a power loss of that third loses the record. Up to
+	 * min_isr - 1 candidates may lack a durable copy (ISR-2), so min_isr must stay, or else all the earlier
+	 * replicas.
+	 */
 	if (drops_candidates && staying < p->min_isr && staying < before.n)
 		return false;
 	if (intersect_ids(&before, &p->isr).n > 0) {
 		keep_replicas(p, &before);
 		return true;
 	}
+
+	/* None of the earlier replicas is in sync, so the new ones may be all that can serve the partition. */
 	if (drops_candidates)
 		return false;
 	set_replicas(p, &before);
@@ -559,7 +830,6 @@ int32_t partition_wanted_min_isr(const struct meta_part *p, int32_t configured)
 	return min(configured, replicas);
 }
 
-/* ISR-6: where syncs count, a target of fewer than min_isr replicas waits until the leader has lowered min_isr. */
 void partition_finish_reassignment(struct meta_part *p)
 {
 	if ((p->adding | p->removing) == 0 || p->leader < 0)
@@ -567,28 +837,95 @@ void partition_finish_reassignment(struct meta_part *p)
 	struct meta_ids target = partition_select_replicas(p, ~(unsigned)p->removing);
 	struct meta_ids added = partition_select_replicas(p, p->adding);
 	int32_t in_sync = intersect_ids(&target, &p->isr).n;
-	bool lowers = in_sync == target.n && !p->synced;
 
-	if (intersect_ids(&added, &p->isr).n == added.n && in_sync > 0 && (in_sync >= p->min_isr || lowers))
-		keep_replicas(p, &target);
+	/* Removing the old replicas before the new ones are filled would leave fewer copies than were asked for. */
+	if (intersect_ids(&added, &p->isr).n < added.n || in_sync == 0)
+		return;
+	if (in_sync < p->min_isr) {
+		/* The partition would take no writes until the rest of the target had caught up. */
+		if (in_sync < target.n)
+			return;
+
+		/*
+		 * The target is smaller than min_isr, and the durable copies of a record may all be on the replicas
+		 * that go. So the leader lowers min_isr first, once all members have synced what is committed (ISR-6).
+		 */
+		if (p->synced)
+			return;
+	}
+	keep_replicas(p, &target);
 }
 
-static bool gains_replica(const struct meta_part *now, const struct meta_part *next)
+/* ---- writing the result ---- */
+
+/* Whether `a` has a replica that `b` lacks. */
+static bool has_other_replica(const struct meta_part *a, const struct meta_part *b)
 {
-	return intersect_ids(&next->replicas, &now->replicas).n < next->replicas.n;
+	return intersect_ids(&a->replicas, &b->replicas).n < a->replicas.n;
+}
+
+static bool same_leadership(const struct meta_part *a, const struct meta_part *b)
+{
+	if (a->leader != b->leader || a->leader_epoch != b->leader_epoch || a->partition_epoch != b->partition_epoch)
+		return false;
+	if (a->hands_over != b->hands_over)
+		return false;
+	return !a->hands_over || a->successor == b->successor;
+}
+
+static bool same_replicas(const struct meta_part *a, const struct meta_part *b)
+{
+	return same_ids(&a->replicas, &b->replicas) && a->adding == b->adding && a->removing == b->removing;
+}
+
+static bool same_candidates(const struct meta_part *a, const struct meta_part *b)
+{
+	return same_ids(&a->isr, &b->isr) && same_ids(&a->elr, &b->elr) &&
+	       same_ids(&a->last_known_elr, &b->last_known_elr) && same_ids(&a->former, &b->former);
+}
+
+static bool same_durability(const struct meta_part *a, const struct meta_part *b)
+{
+	return a->min_isr == b->min_isr && a->synced == b->synced && a->durable_copies == b->durable_copies &&
+	       uuid_eq(&a->lost_directory, &b->lost_directory);
+}
+
+static bool same_reports(const struct meta_part *a, const struct meta_part *b)
+{
+	return same_ids(&a->reported, &b->reported) && a->committed_end == b->committed_end;
 }
 
 static bool same_state(const struct meta_part *a, const struct meta_part *b)
 {
-	return a->leader == b->leader && a->leader_epoch == b->leader_epoch &&
-	       a->partition_epoch == b->partition_epoch &&
-	       a->min_isr == b->min_isr && a->synced == b->synced && same_ids(&a->replicas, &b->replicas) &&
-	       same_ids(&a->isr, &b->isr) && same_ids(&a->elr, &b->elr) &&
-	       same_ids(&a->last_known_elr, &b->last_known_elr) && same_ids(&a->reported, &b->reported) &&
-	       uuid_eq(&a->lost_directory, &b->lost_directory) && a->adding == b->adding &&
-	       a->removing == b->removing && a->committed_end == b->committed_end &&
-	       a->durable_copies == b->durable_copies && same_ids(&a->former, &b->former) &&
-	       a->hands_over == b->hands_over && (!a->hands_over || a->successor == b->successor);
+	return same_leadership(a, b) && same_replicas(a, b) && same_candidates(a, b) && same_durability(a, b) &&
+	       same_reports(a, b);
+}
+
+static int32_t next_leader_epoch(const struct control *x, const struct meta_part *now, const struct meta_part *next)
+{
+	int32_t epoch = next->leader_epoch;
+	bool loses_replica = has_other_replica(now, next);
+
+	/*
+	 * A removed replica may be added again at once, with an empty log. In the same epoch it would join the ISR on
+	 * the progress that its last Fetch had told.
+	 */
+	if (next->leader != now->leader || loses_replica)
+		epoch++;
+	if (next->leader < 0)
+		return epoch;
+
+	/* Clients have seen the epochs that the restore has lost, and ignore a leader with a lower one. */
+	if (partition_is_reset(now))
+		epoch = meta_restore_first_epoch(&x->m->restore, epoch);
+
+	/*
+	 * The whole ISR was down, so the cluster may have been put back from a copy that nobody has noticed. The time
+	 * usually lifts the epoch above those of the lost history, which its clients have seen.
+	 */
+	if (next->replicas.n > 1 && !meta_ids_has(&now->isr, next->leader))
+		epoch = meta_lift_epoch(epoch, x->now_ms);
+	return epoch;
 }
 
 bool partition_propose(struct control *x, const struct meta_topic *t, int32_t index, const struct meta_part *next)
@@ -599,19 +936,23 @@ bool partition_propose(struct control *x, const struct meta_topic *t, int32_t in
 	if (same_state(now, next))
 		return false;
 	struct meta_part p = *next;
+	int32_t wanted_copies = meta_wanted_durable_copies(x->m, &p);
 
-	if (p.durable_copies > meta_wanted_durable_copies(x->m, &p))	/* later records get no more */
-		set_durable_copies(&p, meta_wanted_durable_copies(x->m, &p));
+	/* After min_isr has fallen, new records get fewer copies, and an election must not count on the old number. */
+	if (p.durable_copies > wanted_copies)
+		set_durable_copies(&p, wanted_copies);
 	p.partition_epoch = now->partition_epoch + 1;
-	/* A removed replica may be added again, empty. What it fetched before must not count for it then. */
-	p.leader_epoch += p.leader != now->leader || gains_replica(next, now);
-	if (partition_is_reset(now) && p.leader >= 0)
-		p.leader_epoch = meta_restore_first_epoch(&x->m->restore, p.leader_epoch);
-	if (p.leader >= 0 && p.replicas.n > 1 && !meta_ids_has(&now->isr, p.leader))
-		p.leader_epoch = meta_lift_epoch(p.leader_epoch, x->now_ms);
-	if (gains_replica(now, next))	/* agents delete no replica on a metadata cache that is older than /topics */
+	p.leader_epoch = next_leader_epoch(x, now, next);
+
+	/*
+	 * An agent deletes a replica only if its metadata cache is as new as /topics. Otherwise one with an outdated
+	 * cache could delete the replica that is being added here.
+	 */
+	if (has_other_replica(next, now))
 		control_touch_topics(x);
-	control_check_topics(x);	/* a new topic of the same name has the same versions */
+
+	/* The topic may have been deleted and created again, and the new partition's node has the same versions. */
+	control_check_topics(x);
 	buf_init(&value, VALUE_MAX);
 	meta_put_part(&value, &p);
 	control_op(x, META_SET, control_path(x, "/topics", str_of(t->name), index), &value, now->version);

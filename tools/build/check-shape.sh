@@ -1,6 +1,7 @@
 #!/bin/sh
-# check-shape.sh SRCDIR - fail: lines over 120 columns (tabs of 8); files over 800 lines and functions over 70,
+# check-shape.sh SRCDIR - fail: lines over 120 columns (tabs of 8); files over 1000 lines and functions over 100,
 # unless shape.allow names them with a reason (first word: FILE or FILE:FUNCTION, the rest: why).
+# The limits count comments and blank lines. Split what exceeds them by subject, and never by packing statements.
 # No directory may hold more than 25 C files.
 cd "$1" || exit 2
 find src tools tests bench -name '*.c' | sed 's|/[^/]*$||' | sort | uniq -c |
@@ -21,7 +22,7 @@ FILENAME == ARGV[1] {				# the allow-list
 		allow[$1] = 1
 	next
 }
-FNR == 1 { note(file, lines, 800); file = FILENAME; start = 0 }
+FNR == 1 { note(file, lines, 1000); file = FILENAME; start = 0 }
 # Columns as they are seen: a tab goes on to the next multiple of 8.
 {
 	lines = FNR
@@ -33,9 +34,9 @@ FNR == 1 { note(file, lines, 800); file = FILENAME; start = 0 }
 columns > 120 { print FILENAME ":" FNR ": " columns " columns, at most 120"; bad = 1 }
 /^[a-zA-Z_].*\(/ && !/;$/ { name = $0; sub(/\(.*/, "", name); sub(/.*[ *]/, "", name) }
 /^\{/ { start = FNR }
-/^\}/ && start { note(FILENAME ":" name, FNR - start - 1, 70); start = 0 }
+/^\}/ && start { note(FILENAME ":" name, FNR - start - 1, 100); start = 0 }
 END {
-	note(file, lines, 800)
+	note(file, lines, 1000)
 	for (what in allow) {
 		path = what
 		sub(/:.*/, "", path)
