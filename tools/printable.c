@@ -17,11 +17,27 @@ static bool is_printable(uint32_t c)
 	       !(c >= 0x2066 && c <= 0x2069) && !(c >= 0xd800 && c <= 0xdfff) && c <= 0x10ffff;
 }
 
+/* By its first byte; 0: no character begins so. */
+static size_t expected_length(unsigned char first)
+{
+	if (first < 0x80)
+		return 1;
+	if (first < 0xc0)
+		return 0;
+	if (first < 0xe0)
+		return 2;
+	if (first < 0xf0)
+		return 3;
+	if (first < 0xf8)
+		return 4;
+	return 0;
+}
+
 /* The character at the start of the data. Without one, *ret_len is 1. */
 static uint32_t read_character(const unsigned char *p, size_t available, size_t *ret_len)
 {
 	static const uint32_t least[] = { 0, 0, 0x80, 0x800, 0x10000 };
-	size_t len = *p < 0x80 ? 1 : *p < 0xc0 ? 0 : *p < 0xe0 ? 2 : *p < 0xf0 ? 3 : *p < 0xf8 ? 4 : 0;
+	size_t len = expected_length(*p);
 	uint32_t c = len == 1 ? *p : *p & (0x7fu >> len);
 
 	*ret_len = 1;

@@ -68,12 +68,22 @@ static void describe_topic(struct reflect entry, struct description *d)
 	add_settings(entry, true, &d->detail);
 }
 
+static const char *resource_prefix(int64_t type)
+{
+	if (type == CONFIG_TYPE_TOPIC)
+		return "Topic:";
+	if (type == CONFIG_TYPE_GROUP)
+		return "Group:";
+	if (type == CONFIG_TYPE_BROKER)
+		return "Broker:";
+	return "Cluster:";
+}
+
 static void describe_settings(struct reflect entry, struct description *d)
 {
 	int64_t type = reflect_number(entry, "resource_type");
 
-	text_add(&d->resource, type == CONFIG_TYPE_TOPIC ? "Topic:" : type == CONFIG_TYPE_GROUP ? "Group:" :
-			       type == CONFIG_TYPE_BROKER ? "Broker:" : "Cluster:");
+	text_add(&d->resource, resource_prefix(type));
 	text_str(&d->resource, reflect_str(entry, "resource_name"));
 	add_settings(entry, type == CONFIG_TYPE_TOPIC || type == CONFIG_TYPE_GROUP, &d->detail);
 }

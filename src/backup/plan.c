@@ -89,7 +89,8 @@ uint32_t restore_fit_offsets(struct backup_restore *r)
 		if (o->offset > topic->partitions[o->partition].end && !mutant(RESTORE_OFFSET_AHEAD))
 			o->offset = topic->partitions[o->partition].end;
 		o->source = topic;
-		groups += kept == 0 || strcmp(r->offsets.v[kept - 1].group, o->group) != 0;
+		if (kept == 0 || strcmp(r->offsets.v[kept - 1].group, o->group) != 0)
+			groups++;
 		r->offsets.v[kept++] = *o;
 	}
 	r->offsets.n = kept;

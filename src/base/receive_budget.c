@@ -16,8 +16,14 @@ static uint64_t threshold(const struct receive_budget *b, const struct budget_fr
 
 static void dequeue(struct receive_budget *b, struct budget_frame *f)
 {
-	*(f->older ? &f->older->newer : &b->oldest) = f->newer;
-	*(f->newer ? &f->newer->older : &b->newest) = f->older;
+	if (f->older)
+		f->older->newer = f->newer;
+	else
+		b->oldest = f->newer;
+	if (f->newer)
+		f->newer->older = f->older;
+	else
+		b->newest = f->older;
 	f->older = f->newer = NULL;
 }
 
@@ -48,7 +54,10 @@ bool budget_may_read(struct receive_budget *b, struct budget_frame *f, uint64_t 
 	if (f->len > 0 && f->state == BUDGET_READING) {
 		f->state = BUDGET_WAITING;
 		f->older = b->newest;
-		*(b->newest ? &b->newest->newer : &b->oldest) = f;
+		if (b->newest)
+			b->newest->newer = f;
+		else
+			b->oldest = f;
 		b->newest = f;
 	}
 	return false;

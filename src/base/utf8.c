@@ -3,18 +3,46 @@
 
 #include "base/minmax.h"
 
+/* By its first byte; 0: no character begins so. */
+static int32_t expected_length(uint8_t first)
+{
+	if (first < 0x80)
+		return 1;
+	if (first < 0xc2)
+		return 0;
+	if (first < 0xe0)
+		return 2;
+	if (first < 0xf0)
+		return 3;
+	if (first < 0xf5)
+		return 4;
+	return 0;
+}
+
+/* These bounds exclude overlong forms, surrogates, and what is above U+10FFFF. */
+static uint8_t lowest_second_byte(uint8_t first)
+{
+	if (first == 0xe0)
+		return 0xa0;
+	if (first == 0xf0)
+		return 0x90;
+	return 0x80;
+}
+
+static uint8_t highest_second_byte(uint8_t first)
+{
+	if (first == 0xed)
+		return 0x9f;
+	if (first == 0xf4)
+		return 0x8f;
+	return 0xbf;
+}
+
 /* The length of the UTF-8 character at p, or 0 if there is none. */
 static int32_t measure_character(const uint8_t *p, int32_t left)
 {
-	int32_t len = p[0] < 0x80 ? 1 : p[0] < 0xc2 ? 0 :
-				p[0] < 0xe0	    ? 2 :
-				p[0] < 0xf0	    ? 3 :
-				p[0] < 0xf5	    ? 4 :
-						      0;
-	uint8_t low = p[0] == 0xe0 ? 0xa0 : p[0] == 0xf0 ? 0x90 :
-							   0x80;
-	uint8_t high = p[0] == 0xed ? 0x9f : p[0] == 0xf4 ? 0x8f :
-							    0xbf;
+	int32_t len = expected_length(p[0]);
+	uint8_t low = lowest_second_byte(p[0]), high = highest_second_byte(p[0]);
 
 	for (int32_t i = 1; i < len; i++, low = 0x80, high = 0xbf)
 		if (i >= left || p[i] < low || p[i] > high)

@@ -55,7 +55,7 @@ static inline void *vector_reallocate(void *v, size_t n, size_t size)
 \
 		must(at_ <= (size_t)(n)); \
 		vector_resize(v, (size_t)(n) + 1); \
-		memmove((void *)((v) + at_ + 1), (void *)((v) + at_), ((size_t)(n) - at_) * sizeof *(v)); \
+		memmove((void *)((v) + at_ + 1), (void *)((v) + at_), ((size_t)(n)-at_) * sizeof *(v)); \
 		(v)[at_] = element_; \
 		(n)++; \
 	} while (0)

@@ -373,7 +373,10 @@ void kafka_client_submit(struct kafka_client *c, const struct kafka_request *req
 			       .on_response = on_response, .ctx = ctx, .one_way = request->one_way,
 			       .storage = request->storage };
 	must(p->api && p->api->request);
-	*(c->last ? &c->last->next : &c->first) = p;
+	if (c->last)
+		c->last->next = p;
+	else
+		c->first = p;
 	c->last = p;
 	int err = encode_request(c, p, request->message);
 

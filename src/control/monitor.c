@@ -391,7 +391,8 @@ bool monitor_has_majority(const struct cluster *cluster, const struct node *exce
 	int serving = 0;
 
 	for (const struct node *node = cluster->nodes; node; node = node->next)
-		serving += node->kind == NODE_QUORUM && node != except && node->serving;
+		if (node->kind == NODE_QUORUM && node != except && node->serving)
+			serving++;
 	return serving > CLUSTER_QUORUM_NODES / 2;
 }
 

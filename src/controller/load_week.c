@@ -333,7 +333,8 @@ static unsigned begin_day(struct load_week *week, const struct survey *s, int64_
 	int64_t slot = week->today.number % LOAD_WEEK_DAYS;
 	unsigned changed = 0;
 
-	if (week->today.measured_ms >= week->day_ms / 10 * 9) {	/* WEEK-1 */
+	/* A day that was measured only in part may lack its peak, so that of the week before stays (WEEK-1). */
+	if (week->today.measured_ms >= week->day_ms / 10 * 9) {
 		condense_day(&week->today);
 		week->first_day = choose_first_day(week, s);
 		clear_day(&week->days[slot]);

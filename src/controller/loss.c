@@ -38,7 +38,8 @@ static int32_t count_running_in_rack(const struct survey *s, const struct meta_i
 	int32_t n = 0;
 
 	for (int32_t i = 0; i < ids->n; i++)
-		n += is_alive(s, ids->v[i]) && str_eq(survey_find_broker(s, ids->v[i])->rack, rack);
+		if (is_alive(s, ids->v[i]) && str_eq(survey_find_broker(s, ids->v[i])->rack, rack))
+			n++;
 	return n;
 }
 

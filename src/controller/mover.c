@@ -206,7 +206,8 @@ static bool fits_into_wave(const struct mover_move *move, struct mover_move *con
 		uint32_t received = 0;
 
 		for (uint32_t k = 0; k < n && !meta_ids_has(&move->from, id); k++)
-			received += meta_ids_has(&wave[k]->target, id) && !meta_ids_has(&wave[k]->from, id);
+			if (meta_ids_has(&wave[k]->target, id) && !meta_ids_has(&wave[k]->from, id))
+				received++;
 		if (received >= MOVER_BROKER_COPIES_MAX)
 			return false;
 	}

@@ -50,8 +50,9 @@ static int32_t rack_mates(const struct plan *k, const struct planner_partition *
 	for (int32_t i = 0; i < p->target.n; i++) {
 		int32_t other = i == except ? -1 : find_broker(k, p->target.v[i]);
 
-		n += other >= 0 && k->brokers[other].use != PLANNER_DRAINED &&
-		     str_eq(k->brokers[other].rack, k->brokers[b].rack);
+		if (other >= 0 && k->brokers[other].use != PLANNER_DRAINED &&
+		    str_eq(k->brokers[other].rack, k->brokers[b].rack))
+			n++;
 	}
 	return n;
 }

@@ -349,7 +349,8 @@ static void make_plan(struct rebalance *r)
 			       s->brokers[i].alive ? PLANNER_AVAILABLE : PLANNER_DOWN,
 		};
 	for (uint32_t i = 0; i < s->partitions_n; i++) {
-		topic += i > 0 && s->partitions[i].topic.p != s->partitions[i - 1].topic.p;
+		if (i > 0 && s->partitions[i].topic.p != s->partitions[i - 1].topic.p)
+			topic++;
 		plan[i] = (struct planner_partition){ .topic = topic, .bytes = s->partitions[i].bytes,
 						      .replicas = s->partitions[i].replicas };
 	}

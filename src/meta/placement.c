@@ -12,7 +12,8 @@ static int32_t rank_in_rack(const struct meta *m, const struct meta_broker *b)
 	int32_t n = 0;
 
 	for (const struct meta_broker *other = m->brokers; other < b; other++)
-		n += meta_broker_eligible(other) && str_eq(rack_of(other), rack_of(b));
+		if (meta_broker_eligible(other) && str_eq(rack_of(other), rack_of(b)))
+			n++;
 	return n;
 }
 
@@ -52,7 +53,8 @@ static int32_t replicas_in_rack(const struct meta *m, const struct meta_ids *rep
 	for (int32_t i = 0; i < replicas->n; i++) {
 		const struct meta_broker *b = meta_broker(m, replicas->v[i]);
 
-		n += b && str_eq(rack_of(b), rack);
+		if (b && str_eq(rack_of(b), rack))
+			n++;
 	}
 	return n;
 }

@@ -68,7 +68,8 @@ static uint32_t select_ids(const struct log_epoch *v, uint32_t n, int32_t after,
 	uint32_t count = 0, first = n;
 
 	for (; first > 0 && v[first - 1].epoch > after && count < max; first--)
-		count += v[first - 1].id != 0 && v[first - 1].start < end;
+		if (v[first - 1].id != 0 && v[first - 1].start < end)
+			count++;
 	for (uint32_t i = first, at = 0; at < count; i++)
 		if (v[i].id != 0)
 			ret[at++] = v[i];

@@ -86,7 +86,8 @@ uint64_t part_committable(struct part_table *t, struct part_record *r, uint64_t 
 			continue;
 		int64_t follower_end = atomic_load(&v[i].end);
 
-		to = min(to, follower_end);	/* ISR-1 */
+		/* Any member may be elected, so none may lack a committed record (ISR-1). */
+		to = min(to, follower_end);
 		insert_descending(durable, members++, atomic_load(&v[i].durable));
 	}
 	if (durability != PART_REPLICATED) {
@@ -381,7 +382,9 @@ static int record_locked(struct part_record *r, const struct part_pub *pub, stru
 		*ret_flags |= PART_PROGRESS_FIRST;
 		atomic_fetch_and(&r->filling, ~bit);
 	}
-	if (p->empty)			/* PURGE-2 */
+
+	/* A follower that starts with an empty log cannot keep a value whose tombstone was purged (PURGE-2). */
+	if (p->empty)
 		atomic_fetch_or(&r->filling, bit);
 	if (!p->durable) {
 		atomic_store(&f->log_start, p->log_start);

@@ -54,7 +54,10 @@ void sim_host_drift(struct sim_host *h, int32_t ppm)
 static void timer_drop(struct sim_timer *x)
 {
 	sim_cancel(x->host->w->sim, &x->event);
-	*(x->prev ? &x->prev->next : &x->host->timers) = x->next;
+	if (x->prev)
+		x->prev->next = x->next;
+	else
+		x->host->timers = x->next;
 	if (x->next)
 		x->next->prev = x->prev;
 	mem_free(x);

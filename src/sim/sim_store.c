@@ -114,7 +114,8 @@ static void apply_change(struct sim_store *s, struct sim_object *o, bool is_dele
 		mem_free(o);
 		return;
 	}
-	s->counts.overwrites += old && (old->bytes != o->bytes || memcmp(old->p, o->p, o->bytes) != 0);
+	if (old && (old->bytes != o->bytes || memcmp(old->p, o->p, o->bytes) != 0))
+		s->counts.overwrites++;
 	o->is_unlisted = s->faults.unlisted && strstr(o->key, s->faults.unlisted) && (!old || old->is_unlisted);
 	s->counts.puts++;
 	s->counts.put_bytes += o->bytes;

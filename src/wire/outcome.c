@@ -54,6 +54,11 @@ enum outcome outcome_of_batch(struct outcome_walk *walk, const struct batch_head
 
 const char *outcome_name(enum outcome outcome)
 {
-	return outcome == OUTCOME_COMMITTED ? "committed" : outcome == OUTCOME_ABORTED ? "aborted" :
-	       outcome == OUTCOME_PENDING ? "pending" : NULL;
+	if (outcome == OUTCOME_COMMITTED)
+		return "committed";
+	if (outcome == OUTCOME_ABORTED)
+		return "aborted";
+	if (outcome == OUTCOME_PENDING)
+		return "pending";
+	return NULL;
 }

@@ -51,7 +51,8 @@ static int find_partitions(struct kc *k, const struct cli *c, struct location **
 			*at = (struct location){ .partition = t->partitions[i].partition_index,
 						 .leader = t->partitions[i].leader_id };
 			snprintf(at->topic, sizeof at->topic, "%.*s", (int)t->name.len, t->name.p);
-			*ret_n += only < 0 || at->partition == only;
+			if (only < 0 || at->partition == only)
+				(*ret_n)++;
 		}
 	}
 	return topic && *ret_n == 0 ? kc_refused(topic, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, STR_NULL) : CLI_OK;

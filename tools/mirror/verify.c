@@ -34,7 +34,8 @@ static void add_partition(struct totals *totals, const struct verify_mirror_resp
 	totals->compacted += p->compacted;
 	totals->not_copied += is_finished ? p->not_copied : 0;
 	totals->finished += is_finished;
-	totals->unequal += is_finished && !str_is(p->state, "equal");
+	if (is_finished && !str_is(p->state, "equal"))
+		totals->unequal++;
 }
 
 static void print_totals(const struct cli *c, const struct totals *totals)

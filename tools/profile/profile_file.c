@@ -20,8 +20,14 @@ static void find_path(char ret[PATH_MAX])
 	const char *own = cli_variable("MOLDAU_PROFILES"), *base = cli_variable("XDG_CONFIG_HOME");
 	const char *home = cli_variable("HOME");
 
-	(void)snprintf(ret, PATH_MAX, "%s%s", own ? own : base ? base : home ? home : "",
-		       own ? "" : base ? "/moldau/profiles.json" : home ? "/.config/moldau/profiles.json" : "");
+	if (own)
+		(void)snprintf(ret, PATH_MAX, "%s", own);
+	else if (base)
+		(void)snprintf(ret, PATH_MAX, "%s/moldau/profiles.json", base);
+	else if (home)
+		(void)snprintf(ret, PATH_MAX, "%s/.config/moldau/profiles.json", home);
+	else
+		ret[0] = 0;
 }
 
 static bool is_well_formed(const json_t *file)

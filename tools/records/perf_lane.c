@@ -313,7 +313,8 @@ static int read_batches(struct reader *reader, struct perf_partition *p, struct 
 			return err;
 		batch_records_init(&it, &head, plain, plain_len);
 		while (batch_records_next(&it, &r) == OK)
-			n += r.offset >= p->offset && check_record(reader->lane, p, r.value, now);
+			if (r.offset >= p->offset && check_record(reader->lane, p, r.value, now))
+				n++;
 		reader->lane->run->received += n;
 		p->offset = batch_last_offset(&head) + 1;
 	}

@@ -106,7 +106,8 @@ static void split_line(struct record_input *input, struct str line, struct input
 	const char *at = separator && *separator ? memmem(line.p, (size_t)line.len, separator, strlen(separator)) :
 			 NULL;
 
-	input->keyless += separator && !at && !input->key;
+	if (separator && !at && !input->key)
+		input->keyless++;
 	if (at) {
 		ret->parts[PART_KEY] = (struct bytes){ (const uint8_t *)line.p, (int32_t)(at - line.p) };
 		at += strlen(separator);

@@ -88,7 +88,8 @@ static int count_key(const struct sample *sample, const struct sampled_key *key)
 	int n = 0;
 
 	for (int i = 0; i < sample->n; i++)
-		n += sample->keys[i].len == key->len && sample->keys[i].checksum == key->checksum;
+		if (sample->keys[i].len == key->len && sample->keys[i].checksum == key->checksum)
+			n++;
 	return n;
 }
 

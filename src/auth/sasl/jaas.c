@@ -31,6 +31,17 @@ static bool take_char(struct scanner *s, char c)
 	return true;
 }
 
+static char unescape(char c)
+{
+	if (c == 'n')
+		return '\n';
+	if (c == 't')
+		return '\t';
+	if (c == 'r')
+		return '\r';
+	return c;
+}
+
 static bool copy_quoted(struct scanner *s, char quote)
 {
 	while (s->at < s->text.len) {
@@ -38,10 +49,8 @@ static bool copy_quoted(struct scanner *s, char quote)
 
 		if (c == quote)
 			return true;
-		if (c == '\\' && s->at < s->text.len) {
-			c = s->text.p[s->at++];
-			c = (char)(c == 'n' ? '\n' : c == 't' ? '\t' : c == 'r' ? '\r' : c);
-		}
+		if (c == '\\' && s->at < s->text.len)
+			c = unescape(s->text.p[s->at++]);
 		*s->out++ = c;
 	}
 	return false;

@@ -17,7 +17,8 @@ static uint32_t count_failed_replicas(struct part_table *table)
 	uint32_t n = 0;
 
 	for (uint32_t slot = 0, end = part_slots_end(table); slot < end; slot++)
-		n += part_slot_state(table, slot) == PART_OFFLINE && part_damage_state(table, slot) == PART_INTACT;
+		if (part_slot_state(table, slot) == PART_OFFLINE && part_damage_state(table, slot) == PART_INTACT)
+			n++;
 	return n;
 }
 

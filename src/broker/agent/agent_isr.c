@@ -169,7 +169,8 @@ static void review_followers(struct scan *s, struct meta_part *p)
 		if (member)
 			isr.v[isr.n++] = f->id;
 		differs |= member != f->in_sync;
-		s->shrunk += f->in_sync && !member;
+		if (f->in_sync && !member)
+			s->shrunk++;
 	}
 	if (differs)
 		partition_set_isr(p, &isr);

@@ -137,8 +137,13 @@ void agent_render_backup_age(const struct agent *a, struct buf *page)
 
 const char *agent_backup_obstacle(const struct agent *a)
 {
-	return interval_ms(a) == 0 ? NULL : !conf_has_store(a->env->conf) ? "it has no store" :
-	       a->m->level.stored > 0 && meta_level(a->m) < META_LEVEL_BACKUPS ? "the upgrade is not finalized" : NULL;
+	if (interval_ms(a) == 0)
+		return NULL;
+	if (!conf_has_store(a->env->conf))
+		return "it has no store";
+	if (a->m->level.stored > 0 && meta_level(a->m) < META_LEVEL_BACKUPS)
+		return "the upgrade is not finalized";
+	return NULL;
 }
 
 bool agent_backup_is_behind(const struct agent *a)

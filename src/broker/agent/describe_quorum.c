@@ -90,15 +90,18 @@ static void describe_members(struct quorum_inquiry *inquiry, const struct quorum
 	for (uint32_t i = 0; i < s->members_n; i++) {
 		const struct quorum_member *m = &s->members[i];
 		bool measured = s->role == QUORUM_LEADER;
+		bool is_caught_up = m->reachable && measured && m->match >= s->commit;
+		const replica_state state = {
+			.replica_id = m->id,
+			.log_end_offset = measured ? m->match : -1,
+			.last_fetch_timestamp = m->reachable ? now_ms : -1,
+			.last_caught_up_timestamp = is_caught_up ? now_ms : -1,
+		};
 
-		*(m->voter ? &p->current_voters[p->current_voters_n++] : &p->observers[p->observers_n++]) =
-			(replica_state){
-				.replica_id = m->id,
-				.log_end_offset = measured ? m->match : -1,
-				.last_fetch_timestamp = m->reachable ? now_ms : -1,
-				.last_caught_up_timestamp = m->reachable && measured && m->match >= s->commit ?
-				now_ms : -1,
-			};
+		if (m->voter)
+			p->current_voters[p->current_voters_n++] = state;
+		else
+			p->observers[p->observers_n++] = state;
 		inquiry->listeners[i] = parse_listener(m->address);
 		inquiry->nodes[i] = (struct describe_quorum_response_node){ m->id, &inquiry->listeners[i], 1 };
 	}

@@ -184,8 +184,9 @@ static void render_tiers(struct scrape *scrape)
 	for (uint32_t i = 0; i < image_topics(scrape->image); i++) {
 		image_topic_at(scrape->image, i, &topic);
 		for (int32_t p = 0; topic.conf.tiered && image_part(scrape->image, &topic, p, &part); p++) {
-			cut_off += part.slot != PART_SLOT_NONE &&
-				   (!conf_has_store(env->conf) || part_tier_is_unreachable(env->table, part.slot));
+			if (part.slot != PART_SLOT_NONE &&
+			    (!conf_has_store(env->conf) || part_tier_is_unreachable(env->table, part.slot)))
+				cut_off++;
 			if (part.leader != env->node_id ||
 			    part_view(env->table, part.slot, &topic.id, part.index, &view) != OK)
 				continue;

@@ -396,7 +396,8 @@ void replica_apply_response(struct fetcher *f, struct replica *r, const struct f
 {
 	struct part_view v;
 
-	if (!replica_is_ready(f, r, &v) || v.generation != r->generation || v.end != r->offset) {	/* FETCH-1 */
+	/* The log has changed since the request, so the response is about one that no longer exists (FETCH-1). */
+	if (!replica_is_ready(f, r, &v) || v.generation != r->generation || v.end != r->offset) {
 		r->verified = false;
 	} else if (data->kinship == PART_OTHER_HISTORY) {
 		set_aside(f, r, "the leader has another history: this replica is set aside with its own", " epoch=",

@@ -271,7 +271,9 @@ static bool request_replica(struct source *s, struct builder *b, struct replica 
 	p->log_start_offset = v.log_start;
 	p->store_fails = r->store_fails = store_fails;
 	p->partition_max_bytes = s->fetcher->partition_bytes;
-	if (r->verified && r->conf.durability != PART_REPLICATED)	/* FETCH-2 */
+
+	/* Records that the leader has not compared may be divergent, and must not count as durable copies (FETCH-2). */
+	if (r->verified && r->conf.durability != PART_REPLICATED)
 		p->durable_offset = durable_offset(&v);
 	r->session_durable = s->takes_durable_offsets ? p->durable_offset : -1;
 	if (s->takes_durable_offsets || !known)

@@ -168,8 +168,13 @@ static void take_leaders(struct copier *c, const struct metadata_response_metada
 		/* A broker with old metadata may name a deposed leader, whose log would seem to have diverged. */
 		if (!p || (from->leader_epoch >= 0 && from->leader_epoch < p->last_epoch))
 			continue;
+
+		/*
+		 * Without the epoch of the last batch, a new leader of the source could not report a divergence
+		 * (COPY-2).
+		 */
 		if (from->leader_epoch != p->source_epoch && p->last_epoch < 0)
-			p->phase = PHASE_READ_LAST;	/* COPY-2 */
+			p->phase = PHASE_READ_LAST;
 		p->source_leader = from->leader_id;
 		p->source_epoch = from->leader_epoch;
 		if (from->leader_id < 0)

@@ -166,9 +166,9 @@ struct str definition_source_name(const struct definition *d, struct str name)
 
 enum mirror_topic_state definition_topic_state(const struct definition *d, enum mirror_topic_state stored)
 {
-	enum mirror_topic_state least = d->stored.state == MIRROR_ACTIVE ? MIRROR_TOPIC_COPYING :
-					d->stored.state == MIRROR_PROMOTING ? MIRROR_TOPIC_PROMOTING :
-									      MIRROR_TOPIC_STOPPING;
-
-	return max(stored, least);
+	if (d->stored.state == MIRROR_ACTIVE)
+		return max(stored, MIRROR_TOPIC_COPYING);
+	if (d->stored.state == MIRROR_PROMOTING)
+		return max(stored, MIRROR_TOPIC_PROMOTING);
+	return max(stored, MIRROR_TOPIC_STOPPING);
 }

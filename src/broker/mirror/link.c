@@ -181,7 +181,12 @@ static uint64_t apply_topic(struct link *link, const struct fetch_response_fetch
 		bytes += (uint64_t)max(data->records.len, 0);
 		if (!p || p->link != link || !p->in_session)
 			continue;
-		if (is_same_position(p->sent, partition_position(p)) &&	/* COPY-1 */
+
+		/*
+		 * The partition may have moved on since the request, and the response would not continue its log
+		 * (COPY-1).
+		 */
+		if (is_same_position(p->sent, partition_position(p)) &&
 		    (data->records.len <= 0 || mirror_now_us(link->copier->process) < deadline_us))
 			partition_apply_response(p, data);
 		else

@@ -57,7 +57,8 @@ static void on_removed(struct task *task, struct storage *st)
 		st->env->log(st->env, LOG_ERROR, "what is left of deleted replicas could not be removed",
 			     err_text(r->err), NULL);
 	if (r->is_of_pass) {
-		st->reaper.at += r->slot != PART_SLOT_NONE && r->err != E_AGAIN;
+		if (r->slot != PART_SLOT_NONE && r->err != E_AGAIN)
+			st->reaper.at++;
 		st->reaper.is_running = false;
 	}
 	mem_free(r);

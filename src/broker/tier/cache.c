@@ -496,7 +496,8 @@ static uint32_t limit_to_share(const struct tier_cache *c, uint32_t window, uint
 	uint32_t readers = 0;
 
 	for (const struct cached_run *r = c->runs; r; r = r->next)
-		readers += r->window > 0 && !r->finished && is_leased(r, now);
+		if (r->window > 0 && !r->finished && is_leased(r, now))
+			readers++;
 	uint64_t share = c->capacity / 2 / run_bytes / (readers > 0 ? readers : 1);
 
 	return (uint32_t)min(window, max(share, 1));

@@ -156,7 +156,8 @@ static bool is_first_to_purge(const struct tier *t, const struct uuid *topic_id)
 		image_broker_at(t->image, i, &broker);
 		if (broker.id == t->env->node_id)
 			rank = alive;
-		alive += !broker.fenced || broker.id == t->env->node_id;
+		if (!broker.fenced || broker.id == t->env->node_id)
+			alive++;
 	}
 	return alive > 0 && (uint32_t)(topic_id->b[14] << 8 | topic_id->b[15]) % alive == rank;
 }
@@ -198,8 +199,12 @@ void tier_schedule_purges(struct tier *t)
 	for (uint32_t i = 0; i < t->catalog->tiers_n; i++) {
 		const struct meta_tier_topic *node = t->catalog->tiers[i];
 
+		/*
+		 * While a deleted topic has its node in the backup, restore points still need its tiered objects
+		 * (BACKUP-4).
+		 */
 		if (!node->name || image_topic_by_id(t->image, &node->id, &topic) ||
-		    meta_backup_node(t->catalog, BACKUP_TOPICS, &node->id, -1))	/* BACKUP-4 */
+		    meta_backup_node(t->catalog, BACKUP_TOPICS, &node->id, -1))
 			continue;
 		struct tier_deleted *d = find_deleted(t, &node->id);
 

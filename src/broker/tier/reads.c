@@ -53,7 +53,10 @@ static void advance(struct lookup *l);
 static void free_lookup(struct lookup *l)
 {
 	tier_load_release(&l->load);
-	*(l->previous ? &l->previous->next : &l->reads->lookups) = l->next;
+	if (l->previous)
+		l->previous->next = l->next;
+	else
+		l->reads->lookups = l->next;
 	if (l->next)
 		l->next->previous = l->previous;
 	l->reads->lookups_n--;

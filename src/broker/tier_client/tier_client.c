@@ -277,7 +277,8 @@ static uint32_t count_pending(const struct tier_query *q)
 	uint32_t n = 0;
 
 	for (const struct entry *e = q->client->buckets[q->slot % BUCKETS]; e; e = e->next)
-		n += e->pending && e->slot == q->slot;
+		if (e->pending && e->slot == q->slot)
+			n++;
 	return n;
 }
 

@@ -46,7 +46,10 @@ static const struct append *find_partition(const struct verification *v, const s
 static void enqueue(struct verification *v, struct append *a)
 {
 	a->next = NULL;
-	*(v->last ? &v->last->next : &v->first) = a;
+	if (v->last)
+		v->last->next = a;
+	else
+		v->first = a;
 	v->last = a;
 }
 

@@ -73,8 +73,13 @@ static const struct operation *find_running_change(const struct cluster *cluster
 
 static const char *status_during(const struct operation *op)
 {
-	return !op ? "ACTIVE" : op->type == &operation_create_topic ? "CREATING" :
-	       op->type == &operation_update_topic ? "UPDATING" : "DELETING";
+	if (!op)
+		return "ACTIVE";
+	if (op->type == &operation_create_topic)
+		return "CREATING";
+	if (op->type == &operation_update_topic)
+		return "UPDATING";
+	return "DELETING";
 }
 
 static json_t *render_identity(const struct cluster *cluster, const char *topic)
@@ -205,8 +210,13 @@ void handle_describe_topic_partitions(struct call *call)
 
 static const char *parameter_of(int16_t code)
 {
-	return code == KAFKA_INVALID_CONFIG ? "configs" : code == KAFKA_INVALID_PARTITIONS ? "partitionCount" :
-	       code == KAFKA_INVALID_REPLICATION_FACTOR ? "replicationFactor" : "topicName";
+	if (code == KAFKA_INVALID_CONFIG)
+		return "configs";
+	if (code == KAFKA_INVALID_PARTITIONS)
+		return "partitionCount";
+	if (code == KAFKA_INVALID_REPLICATION_FACTOR)
+		return "replicationFactor";
+	return "topicName";
 }
 
 static bool check_change(struct call *call, const struct meta *meta, const char *topic, bool create)

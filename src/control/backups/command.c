@@ -252,7 +252,8 @@ const struct command_status *command_poll_dry_run(struct control *control, json_
 	int n = 0;
 
 	for (struct restore_command *command = control->backup.commands; command; command = command->next) {
-		n += command->dry_run && !command->is_released;
+		if (command->dry_run && !command->is_released)
+			n++;
 		if (!command->is_released && json_equal(command->dry_run, restore))
 			found = command;
 	}

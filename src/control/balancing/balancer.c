@@ -267,7 +267,8 @@ static void adopt_plan_for_present(struct balancer *b, const struct balance_move
 	if (n == 0)
 		return;
 	mover_start(&b->mover, moves, n);
-	b->doublings += b->doublings < DOUBLINGS_MAX && !b->mover.sheds;
+	if (b->doublings < DOUBLINGS_MAX && !b->mover.sheds)
+		b->doublings++;
 	b->rested_ms = control_now_ms();
 	if (b->mover.sheds && b->placement == PLACEMENT_SETTLED)
 		b->placement = PLACEMENT_RELIEVED;

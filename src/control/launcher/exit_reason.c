@@ -28,7 +28,8 @@ static void append_field(struct node_process *process, const char *line, const c
 	for (; *separator; separator++)
 		append_char(process, *separator);
 	for (value += strlen(field); *value && *value != '"' && *value != '\n'; value++) {
-		value += value[0] == '\\' && value[1];
+		if (value[0] == '\\' && value[1])
+			value++;
 		append_char(process, *value);
 	}
 }

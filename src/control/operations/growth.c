@@ -226,7 +226,8 @@ static bool has_all_readings(const struct cluster *cluster, size_t readings_n)
 	size_t serving = 0;
 
 	for (const struct node *node = cluster->nodes; node; node = node->next)
-		serving += node->kind == NODE_BROKER && node->serving;
+		if (node->kind == NODE_BROKER && node->serving)
+			serving++;
 	return serving > 0 && readings_n == serving;
 }
 

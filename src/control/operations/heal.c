@@ -61,7 +61,10 @@ static struct fault diagnose_node(const struct node *node)
 	return fault;
 }
 
-/* HEAL-6 */
+/*
+ * The volume still works. Giving it up while another node is not in sync could leave a partition without a copy
+ * (HEAL-6).
+ */
 static bool can_leave_terminating_volume(const struct node *node)
 {
 	const struct meta *meta = monitor_metadata(node->cluster);
@@ -225,14 +228,24 @@ static enum step_result back_off(struct operation *op)
 	return step_elapsed_ms(op) >= delay_ms && !needs_previous_epoch(op) ? STEP_DONE : STEP_WAIT;
 }
 
+static const char *why_replaced(const struct operation *op, enum volume_state state)
+{
+	if (disks_is_cause(op))
+		return "the old one is on a bad disk";
+	if (state == VOLUME_FORMATTED)
+		return "the node kept failing on the old one";
+	if (state == VOLUME_TERMINATING || state == VOLUME_RETAINED)
+		return "the old one is being deleted";
+	if (state == VOLUME_UNUSABLE)
+		return "the old one cannot be used";
+	return "the old one is gone";
+}
+
 static enum step_result replace_volume(struct operation *op, const struct volume_facts *facts)
 {
 	enum volume_state state = facts->state;
 	struct launcher *launcher = op->cluster->control->launcher;
-	const char *reason = disks_is_cause(op) ? "the old one is on a bad disk" :
-			     state == VOLUME_FORMATTED ? "the node kept failing on the old one" :
-			     state == VOLUME_TERMINATING || state == VOLUME_RETAINED ? "the old one is being deleted" :
-			     state == VOLUME_UNUSABLE ? "the old one cannot be used" : "the old one is gone";
+	const char *reason = why_replaced(op, state);
 	bool has_data = state == VOLUME_FORMATTED || state == VOLUME_TERMINATING || state == VOLUME_RETAINED;
 	char why[CONTROL_WHY_BYTES];
 
@@ -401,7 +414,8 @@ static void begin_healing(struct node *node, const struct fault *fault)
 		node->failures = 0;
 	node->failures++;
 	node->failed_starts = node->has_served ? 0 : node->failed_starts + has_failed;
-	node->crashes += !node_get_stale(node) && (has_failed || (node->frozen && !node->has_served));
+	if (!node_get_stale(node) && (has_failed || (node->frozen && !node->has_served)))
+		node->crashes++;
 	struct operation *op = operation_begin(node->cluster, type, node);
 
 	operation_put_cause(op,

@@ -27,7 +27,8 @@ static enum step_result wait_until_serving(struct operation *op, enum node_kind 
 
 	for (const struct node *node = op->cluster->nodes; node; node = node->next) {
 		total += node->kind == kind;
-		serving += node->kind == kind && node->serving;
+		if (node->kind == kind && node->serving)
+			serving++;
 	}
 	step_set_detail(op, "%d of %d %s serve", serving, total, kind == NODE_BROKER ? "brokers" : "quorum nodes");
 	return serving == total ? STEP_DONE : STEP_WAIT;

@@ -27,12 +27,16 @@ static void add_partition(struct replica_summary *summary, const struct meta *me
 	int others = part->replicas.n - 1, others_in_sync = part->isr.n - in_sync;
 
 	summary->total++;
-	summary->lagging += has_leader && !in_sync;
+	if (has_leader && !in_sync)
+		summary->lagging++;
 	summary->offline += !has_leader;
-	summary->not_elsewhere += !has_leader || part->leader == broker_id;
-	summary->sole_in_sync += in_sync && part->isr.n == 1 && part->replicas.n > 1;
-	summary->needed += !has_leader || others_in_sync == 0 ||
-			   others_in_sync < min(part->min_isr, others);
+	if (!has_leader || part->leader == broker_id)
+		summary->not_elsewhere++;
+	if (in_sync && part->isr.n == 1 && part->replicas.n > 1)
+		summary->sole_in_sync++;
+	if (!has_leader || others_in_sync == 0 ||
+	    others_in_sync < min(part->min_isr, others))
+		summary->needed++;
 }
 
 struct replica_summary plan_summarize_replicas(const struct meta *meta, int32_t broker_id)
@@ -79,9 +83,18 @@ int plan_name_offline(const struct meta *meta, int32_t above_id, char ret[PLAN_N
 
 static bool is_volume_suspect(const struct volume_facts *facts)
 {
-	bool keeps_failing = facts->failed_starts >= PLAN_FAILED_STARTS_MAX && !facts->has_new_settings;  /* HEAL-5 */
+	/* A node that has never served on this volume would fail on the next one too (HEAL-3). */
+	if (!facts->has_served)
+		return false;
+	if (facts->has_bad_disk)
+		return true;
 
-	return (keeps_failing || facts->has_bad_disk) && facts->has_served;	/* HEAL-3 */
+	/*
+	 * The settings that an update is trying may be the cause, and the data would be given up for nothing (HEAL-5).
+	 */
+	if (facts->has_new_settings)
+		return false;
+	return facts->failed_starts >= PLAN_FAILED_STARTS_MAX;
 }
 
 enum volume_plan plan_volume(const struct volume_facts *facts)
@@ -89,15 +102,23 @@ enum volume_plan plan_volume(const struct volume_facts *facts)
 	bool works = facts->state == VOLUME_FORMATTED || facts->state == VOLUME_TERMINATING ||
 		     (facts->state == VOLUME_BLANK && !facts->has_served);
 
+	/* The deleted volume still has its data, which may be the last copy of a partition (HEAL-7). */
 	if (facts->state == VOLUME_RETAINED && facts->has_majority &&
 	    (facts->another_is_filling || facts->partitions_not_elsewhere > 0))
-		return PLAN_WAIT_FOR_COPIES;	/* HEAL-7 */
+		return PLAN_WAIT_FOR_COPIES;
+
+	/* A node gets an empty volume only while a majority of the quorum serves without it (HEAL-2). */
 	if (!works)
-		return facts->has_majority ? PLAN_NEW_VOLUME : PLAN_WAIT_FOR_MAJORITY;	/* HEAL-2 */
+		return facts->has_majority ? PLAN_NEW_VOLUME : PLAN_WAIT_FOR_MAJORITY;
 	if (facts->state != VOLUME_TERMINATING && !is_volume_suspect(facts))
 		return PLAN_KEEP_VOLUME;
+
+	/*
+	 * A volume that works is not given up while it may have the only copy of records or of metadata (HEAL-1,
+	 * HEAL-2, HEAL-6).
+	 */
 	if (!facts->has_majority || facts->another_is_filling || facts->partitions_not_elsewhere > 0 || facts->is_back)
-		return PLAN_KEEP_VOLUME;	/* HEAL-1, HEAL-2, HEAL-6 */
+		return PLAN_KEEP_VOLUME;
 	return PLAN_NEW_VOLUME;
 }
 
@@ -106,8 +127,10 @@ static bool most_other_disks_are_well(const struct meta *meta, int32_t broker_id
 	int others = 0, well = 0;
 
 	for (const struct meta_broker *b = meta->brokers; b < array_end(meta->brokers, meta->brokers_n); b++) {
-		others += b->id != broker_id && b->state.present;
-		well += b->id != broker_id && meta_broker_eligible(b) && b->disk == META_DISK_OK;
+		if (b->id != broker_id && b->state.present)
+			others++;
+		if (b->id != broker_id && meta_broker_eligible(b) && b->disk == META_DISK_OK)
+			well++;
 	}
 	return 2 * well > others;
 }

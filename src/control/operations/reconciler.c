@@ -110,8 +110,9 @@ static void run_pass(struct loop_timer *timer)
 	struct control *control = timer->user;
 	bool busy = false;
 
+	/* Another control plane may lead by now, and two would start and stop the same nodes (ELECT-2). */
 	if (control->election && !election_is_leader(control->election))
-		return;			/* ELECT-2 */
+		return;
 	for (const struct cluster *cluster = control->clusters; cluster; cluster = cluster->next)
 		busy |= operation_find_active(cluster) != NULL;
 	/* First, so that an operation that begins in this pass can ask for the next one at once. */

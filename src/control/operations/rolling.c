@@ -25,7 +25,8 @@ static void report(struct operation *op, const char *what, const struct node *no
 		bool is_left = other == op->node || node_get_stale(other);
 
 		left += is_left;
-		total += is_left || update_lists_node(op, other);
+		if (is_left || update_lists_node(op, other))
+			total++;
 	}
 	step_set_detail(op, "%s%d of %d restarted%s%s%s%s", operation_is_rolling_back(op) ? "rolling back: " : "",
 			total - left, total, node ? "; " : "", node ? node->name : "", node ? " " : "", what);

@@ -52,7 +52,8 @@ static int count_waiting_nodes(const struct cluster *cluster, bool only_running)
 	int n = 0;
 
 	for (const struct node *node = cluster->nodes; node; node = node->next)
-		n += certificates_are_due(node) && (node->process.running || !only_running);
+		if (certificates_are_due(node) && (node->process.running || !only_running))
+			n++;
 	return n;
 }
 

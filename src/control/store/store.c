@@ -240,7 +240,9 @@ static void write_changes(struct state_store *s)
 	struct batch batch = { .ops = mem_alloc(capacity * sizeof *batch.ops) };
 
 	json_object_clear(s->in_flight);
-	if (s->leader_path)		/* ELECT-1 */
+
+	/* Without this check, a deposed leader could overwrite its successor's state (ELECT-1). */
+	if (s->leader_path)
 		add_op(&batch, Q_CHECK, s->leader_path, NULL);
 	add_write(s, &batch, STORE_ROOT, json_null());	/* always: its version counts the batches */
 	if (store_needs_reserve(s)) {

@@ -299,8 +299,9 @@ static void restore_settings(struct control *x, const char *kind, struct str nam
 	for (uint32_t i = 0; i < stored; i++) {
 		struct str key = kv[2 * (size_t)pairs] = mp_str(&r), text = kv[2 * (size_t)pairs + 1] = mp_str(&r);
 
-		pairs += key.len > 0 && text.len >= 0 &&
-			 !meta_conf_get(x->m, kind, name, control_text(x, "", key, "").p);
+		if (key.len > 0 && text.len >= 0 &&
+		    !meta_conf_get(x->m, kind, name, control_text(x, "", key, "").p))
+			pairs++;
 	}
 	if (is_known && mp_ok(&r) && pairs > own_n && control_conf_fits(kv, pairs))
 		control_put_conf(x, kind, name, kv, pairs);

@@ -477,7 +477,10 @@ static int16_t check_step(struct control *x, const struct meta_operation *node, 
 	if (!node || node->version < q->operation_version)
 		return refuse(ret_message, KAFKA_REQUEST_TIMED_OUT,
 			      STR("This broker has not heard of the restore yet."));
-	/* BACKUP-14 */
+
+	/*
+	 * A runner that was replaced or cancelled could otherwise still create, delete or release a topic (BACKUP-14).
+	 */
 	if (node->version > q->operation_version)
 		return refuse(ret_message, KAFKA_POLICY_VIOLATION, STR("The restore was cancelled, or has moved on."));
 	if (uuid_is_zero(&node->op.new_id) || has_id(meta_topic(x->m, q->name), &node->op.new_id))

@@ -338,6 +338,17 @@ static int list(struct request *r)
 	return list_directory(r, after);
 }
 
+static int perform(struct request *r, enum store_action action)
+{
+	if (action == STORE_PUT)
+		return put(r);
+	if (action == STORE_DELETE)
+		return delete (r);
+	if (action == STORE_LIST)
+		return list(r);
+	return get(r);
+}
+
 static int run(struct store_backend *backend, struct store_job *job, struct store_op *op)
 {
 	struct request r = { .store = (struct directory_store *)backend, .job = job, .op = op };
@@ -346,8 +357,7 @@ static int run(struct store_backend *backend, struct store_job *job, struct stor
 	if (r.root < 0)
 		return store_fail(op, E_IO, HINT_ROOT, "cannot open %s: %s", r.store->root, strerror(errno));
 	snprintf(r.path, sizeof r.path, "%s%s", r.store->prefix, op->key);
-	int err = op->action == STORE_PUT ? put(&r) : op->action == STORE_DELETE ? delete(&r) :
-		  op->action == STORE_LIST ? list(&r) : get(&r);
+	int err = perform(&r, op->action);
 
 	close(r.root);
 	return err;

@@ -194,7 +194,9 @@ int part_journal_add(struct part_table *t, uint32_t slot, uint32_t tail_bytes)
 		return err;
 	if (v.durable >= v.end)
 		return part_high_watermark_lags(t, r, (uint64_t)v.end) ? E_LIMIT : OK;
-	if (atomic_load(&r->synced_base) != v.segment_base && !mutant(JOURNAL_NEW_SEGMENT))	/* JOURNAL-1 */
+
+	/* A power loss could take the segment's file, and the journal would have nothing to replay into (JOURNAL-1). */
+	if (atomic_load(&r->synced_base) != v.segment_base && !mutant(JOURNAL_NEW_SEGMENT))
 		return E_LIMIT;
 	replica.generation = v.generation;
 	replica.end = v.end;

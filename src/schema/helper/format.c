@@ -91,10 +91,15 @@ const char *format_describe_type(const json_t *value)
 {
 	if (json_is_number(value))
 		return strpbrk(exact_json_get_text(value), ".eE") ? "a floating-point number" : "an integer";
-	return json_is_object(value) ? "an object" : json_is_array(value) ? "an array" :
-					     json_is_string(value)	  ? "a string" :
-					     json_is_boolean(value)	  ? "a boolean" :
-									    "null";
+	if (json_is_object(value))
+		return "an object";
+	if (json_is_array(value))
+		return "an array";
+	if (json_is_string(value))
+		return "a string";
+	if (json_is_boolean(value))
+		return "a boolean";
+	return "null";
 }
 
 bool format_read_real(struct conversion *c, const char *text, bool is_float, double *ret)
@@ -202,6 +207,17 @@ static bool decode_any(struct loaded_schema *slot, struct conversion *c, struct 
 	return decode_data(slot, c, data, FRAMING_CONFLUENT);
 }
 
+static enum framing framing_to_encode(int operation)
+{
+	if (operation == SCHEMA_ENCODE_FRAMED)
+		return FRAMING_CONFLUENT;
+	if (operation == SCHEMA_ENCODE_GLUE)
+		return FRAMING_GLUE;
+	if (operation == SCHEMA_ENCODE_GIVEN)
+		return FRAMING_GIVEN;
+	return FRAMING_NONE;
+}
+
 static bool convert(struct loaded_schema *slot, int operation, struct conversion *c)
 {
 	const struct bytes in = { c->in, (int32_t)c->in_len };
@@ -210,10 +226,7 @@ static bool convert(struct loaded_schema *slot, int operation, struct conversion
 		return decode_any(slot, c, in);
 	if (operation == SCHEMA_DECODE || operation == SCHEMA_DECODE_FRAMED)
 		return decode_data(slot, c, in, operation == SCHEMA_DECODE ? FRAMING_NONE : FRAMING_CONFLUENT);
-	c->framing = operation == SCHEMA_ENCODE_FRAMED ? FRAMING_CONFLUENT :
-		     operation == SCHEMA_ENCODE_GLUE   ? FRAMING_GLUE :
-		     operation == SCHEMA_ENCODE_GIVEN  ? FRAMING_GIVEN :
-							 FRAMING_NONE;
+	c->framing = framing_to_encode(operation);
 	return slot->format->encode(slot->schema, c);
 }
 

@@ -100,7 +100,8 @@ static void add_name(json_t *documents, const char *uri, json_t *schema)
 {
 	size_t len = strlen(uri);
 
-	len -= len > 0 && uri[len - 1] == '#';
+	if (len > 0 && uri[len - 1] == '#')
+		len--;
 	if (!json_object_getn(documents, uri, len))
 		json_object_setn_nocheck(documents, uri, len, schema);
 }

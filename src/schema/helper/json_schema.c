@@ -29,13 +29,26 @@ static bool give_up(struct scope s, const char *what, const char *text)
 	return format_fail(s.c, "the schema's %s %.200s cannot be followed", what, text);
 }
 
+static const char *name_of_type(const json_t *value)
+{
+	if (json_is_object(value))
+		return "object";
+	if (json_is_array(value))
+		return "array";
+	if (json_is_string(value))
+		return "string";
+	if (json_is_number(value))
+		return "number";
+	if (json_is_boolean(value))
+		return "boolean";
+	return "null";
+}
+
 static bool has_type(const json_t *value, const char *name)
 {
 	struct decimal number;
 	bool is_whole = exact_json_get_decimal(value, &number) && decimal_is_whole(&number);
-	const char *own = json_is_object(value) ? "object" : json_is_array(value) ? "array" :
-			  json_is_string(value) ? "string" : json_is_number(value) ? "number" :
-			  json_is_boolean(value) ? "boolean" : "null";
+	const char *own = name_of_type(value);
 
 	return name && (strcmp(name, own) == 0 || (is_whole && strcmp(name, "integer") == 0));
 }
@@ -147,7 +160,8 @@ static bool validate_array(struct scope s, const json_t *schema, json_t *value)
 	size_t i, contained = 0;
 
 	json_array_foreach(value, i, element) {
-		contained += wanted && validate(s, wanted, element);
+		if (wanted && validate(s, wanted, element))
+			contained++;
 		if (!validate_part(s, i < json_array_size(first) ? json_array_get(first, i) : rest, element, NULL, i))
 			return false;
 		for (size_t before = 0; is_set && before < i; before++)

@@ -393,8 +393,9 @@ static enum series_step yield_group_count(const struct series_inputs *in, enum g
 	};
 
 	for (size_t i = 0; i < in->lag->groups_n; i++)
-		ret->value += filter == GROUPS_ALL || str_is(in->lag->groups[i].state, states[filter][0]) ||
-			      str_is(in->lag->groups[i].state, states[filter][1]);
+		if (filter == GROUPS_ALL || str_is(in->lag->groups[i].state, states[filter][0]) ||
+		    str_is(in->lag->groups[i].state, states[filter][1]))
+			ret->value++;
 	return in->lag->has_groups ? SERIES_FOUND : SERIES_END;
 }
 

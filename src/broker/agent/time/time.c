@@ -76,7 +76,8 @@ static void count_opponent(struct time_facts *f, const struct meta_clock *clock)
 	int64_t behind_ms = clock->has_error ? -clock->error_ms : CLOCKS_TIME_MAX;
 
 	f->brokers_against++;
-	f->brokers_near += behind_ms <= TIME_LARGE_STEP_MS && behind_ms >= -TIME_LARGE_STEP_MS;
+	if (behind_ms <= TIME_LARGE_STEP_MS && behind_ms >= -TIME_LARGE_STEP_MS)
+		f->brokers_near++;
 	f->brokers_behind_ms = max(f->brokers_behind_ms, behind_ms);
 }
 
@@ -92,7 +93,8 @@ static struct time_facts gather_facts(const struct agent *a)
 	for (const struct meta_broker *b = a->m->brokers; b < array_end(a->m->brokers, a->m->brokers_n); b++) {
 		if (b->id == a->env->node_id)
 			continue;
-		f.brokers_down += !b->registered && meta_broker_known(b);
+		if (!b->registered && meta_broker_known(b))
+			f.brokers_down++;
 		if (!b->registered)
 			continue;
 		f.brokers_for += !b->clock.opposes_vote;

@@ -271,7 +271,8 @@ static bool has_stored_enough(const struct tier *t)
 		const struct backup_partition *p = backup_led(t, i);
 
 		pending += is_pending(p);
-		slow += is_pending(p) && p->is_slow;
+		if (is_pending(p) && p->is_slow)
+			slow++;
 	}
 	if (pending == 0)
 		return true;

@@ -271,8 +271,12 @@ static bool index_has_cut(const struct tier *t, const struct backup_partition *p
 	    p->tier_manifest != p->cut.node.manifest_random || (view->log_start > p->start && p->start < p->end) ||
 	    (!p->was_excluded && view->high_watermark != p->end))
 		return false;
+
+	/*
+	 * Without points a leader puts two indexes, so that a former leader's late put is not the last one (BACKUP-3).
+	 */
 	if ((p->first_loss_ms > 0 && backup_has_expired(t, p->first_loss_ms)) ||
-	    (p->puts < 2 && !meta_backup_has_points(t->catalog)))	/* BACKUP-3 */
+	    (p->puts < 2 && !meta_backup_has_points(t->catalog)))
 		return false;
 	return backup_find_topic(t, p, &topic) && p->was_excluded != topic.conf.backed_up;
 }
@@ -312,7 +316,8 @@ static void start_jobs(struct tier *t)
 
 	t->slow_backups = 0;
 	for (uint32_t i = 0; i < b->led.n; i++)
-		t->slow_backups += backup_led(t, i)->is_slow && backup_led(t, i)->transfer.job;
+		if (backup_led(t, i)->is_slow && backup_led(t, i)->transfer.job)
+			t->slow_backups++;
 	for (uint32_t i = 0; i < b->led.n; i++) {
 		uint32_t at = (first + i) % b->led.n;
 		struct backup_partition *p = backup_led(t, at);

@@ -41,7 +41,7 @@ struct upload {
 	bool is_unreadable;		/* the last index is damaged */
 	int32_t matching;		/* so many of its pieces, from the first on, continue in the local log */
 	bool has_lost;			/* a later one has records that the log lacks */
-	int64_t least_end;		/* BACKUP-9 */
+	int64_t least_end;		/* below it, what replaced compacted records is missing (BACKUP-9) */
 	int64_t purge_offset, local_start, listed_span;
 	uint64_t stored_bytes;
 	uint32_t polls, warm_attempts;
@@ -257,7 +257,7 @@ static void keep_pieces(struct upload *u, int32_t from, int32_t to)
 	u->index.pieces_n = to - from;
 }
 
-/* BACKUP-6 */
+/* Keeps the list of the histories whose records the log has lost, and the backup still has (BACKUP-6). */
 static void update_histories(struct upload *u, bool has_lost)
 {
 	struct tier_job *job = &u->object.job;
@@ -578,7 +578,8 @@ static void compare_pieces(struct tier_job *job)
 		if (topic.reusable_below > 0 && u->cursor.name.version >= (uint64_t)topic.reusable_below)
 			u->matching = 0;
 		adopt_restored_pieces(u, &now);
-	} else if (base->claim < meta_backup_state(job->t->catalog)->term_claim) {	/* BACKUP-7 */
+	} else if (base->claim < meta_backup_state(job->t->catalog)->term_claim) {
+		/* After a take-over the store may be an incomplete copy, or may have been purged in part (BACKUP-7). */
 		u->matching = 0;
 	} else if (!tier_name_eq(u->cursor.name, p->index.name) || p->generation != now.generation) {
 		compare_next_piece(job);

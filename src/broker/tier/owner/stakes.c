@@ -72,7 +72,8 @@ bool tier_can_refill_store(const struct tier *t, bool was_owner)
 		if (part_view(t->env->table, r->slot, &r->topic_id, r->partition, &view) != OK ||
 		    view.local_log_start > view.log_start)
 			return false;
-		stored -= node && meta_tier_has_segments(node) && view.high_watermark >= node->end;
+		if (node && meta_tier_has_segments(node) && view.high_watermark >= node->end)
+			stored--;
 	}
 	return (t->hosted.n > 0 || claims_without_replicas(t)) && stored == 0;
 }

@@ -54,10 +54,13 @@ static bool is_restricted(const struct req *q)
 
 static int16_t denial_code(enum acl_resource resource)
 {
-	return resource == ACL_TOPIC ? KAFKA_TOPIC_AUTHORIZATION_FAILED :
-	       resource == ACL_GROUP ? KAFKA_GROUP_AUTHORIZATION_FAILED :
-	       resource == ACL_TRANSACTIONAL_ID ? KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED :
-						  KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+	if (resource == ACL_TOPIC)
+		return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+	if (resource == ACL_GROUP)
+		return KAFKA_GROUP_AUTHORIZATION_FAILED;
+	if (resource == ACL_TRANSACTIONAL_ID)
+		return KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+	return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 }
 
 static void log_denial(struct req *q, enum acl_operation operation, enum acl_resource resource, struct str name)

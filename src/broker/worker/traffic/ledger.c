@@ -264,7 +264,7 @@ void ledger_note_writer(struct ledger_partition *partition, const struct ledger_
 
 /* ---- refusals ---- */
 
-/* LEDGER-3 */
+/* An address with many refusals replaces one of its own, so that it cannot push out those of all others (LEDGER-3). */
 static uint32_t take_refusal_entry(struct ledger *l, const char *address)
 {
 	uint32_t oldest = 0, oldest_of_address = 0, of_address = 0;
