@@ -59,7 +59,7 @@ static bool has_consistent_cut(const struct round_facts *facts)
 	if (facts->has_new_coordinator || facts->has_unreported_coordinator)
 		return false;
 	/* A transaction may have written to it and to an older partition, and be committed in that one. */
-	if (facts->has_young_partition)
+	if (facts->has_new_partition)
 		return false;
 	/* An application would read again the input of transactions whose outputs the point has. */
 	return !facts->has_older_offsets;

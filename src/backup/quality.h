@@ -25,7 +25,7 @@ struct round_facts {
 	bool has_open_commit;		/* one from before the barrier lacked markers at the cut */
 	bool has_new_coordinator;	/* __transaction_state was created during the round */
 	bool has_unreported_coordinator;	/* a partition of it had no leader, or got another one */
-	bool has_young_partition;	/* it was created during the round, so the point has none of its records */
+	bool has_new_partition;	/* it was created during the round, so the point has none of its records */
 	bool has_older_partition;	/* its entry is that of an earlier round */
 	bool has_older_offsets;		/* the same for a partition of __consumer_offsets */
 	bool has_offsets_ahead;		/* they are not held back, although round_may_skip_records() */

@@ -142,10 +142,10 @@ static bool delete_claims(struct machine *chosen)
 }
 
 /* The claim is deleted when the broker is next asked to stop. */
-static bool doom_claim(struct machine *m)
+static bool lose_claim_at_stop(struct machine *m)
 {
-	m->has_doomed_claim = w.is_kubernetes && m->is_broker;
-	return m->has_doomed_claim;
+	m->loses_claim_at_stop = w.is_kubernetes && m->is_broker;
+	return m->loses_claim_at_stop;
 }
 
 static bool strand_volume(struct machine *m)
@@ -252,7 +252,7 @@ static const struct fault {
 	{ "crash of the control plane", crash_control, C_N, false },
 	{ "an older store", restore_store, C_STORE_OLDER, true },
 	{ "a lost store", lose_store, C_STORE_LOST, true },
-	{ "claim deleted at the next stop", doom_claim, C_CLAIM_DELETED, false },
+	{ "claim deleted at the next stop", lose_claim_at_stop, C_CLAIM_DELETED, false },
 	{ "broken links", break_links, C_LINKS, true },
 };
 
@@ -308,11 +308,11 @@ void faults_step(void)
 			p->frozen = p->cut_off = false;
 			w.disturbed_ms = w.now_ms;
 		}
-		if (m->has_doomed_claim && p->stop_asked && p->state != PROCESS_NONE &&
+		if (m->loses_claim_at_stop && p->stop_asked && p->state != PROCESS_NONE &&
 		    w.now_ms >= w.launcher_outage_until_ms && random_percent(60)) {
 			note("the claim of %s is deleted", m->name);
 			machine_volume(m)->terminating = true;
-			m->has_doomed_claim = false;
+			m->loses_claim_at_stop = false;
 		}
 		step_volume(m, machine_volume(m));
 	}
@@ -328,7 +328,7 @@ void faults_end(void)
 	w.calm_ms = w.now_ms;
 	for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) {
 		m->kills_left = 0;
-		m->has_doomed_claim = false;
+		m->loses_claim_at_stop = false;
 		m->links_broken_until_ms = 0;
 		m->down_until_ms = m->down_until_ms ? w.now_ms : 0;
 	}

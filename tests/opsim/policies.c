@@ -100,7 +100,7 @@ static bool is_budget_blind(void)
 /* A deleted claim ends with its pod, whoever evicts that. The manual says so, and it is no part of this model. */
 static void step_drain(struct machine *m)
 {
-	if (w.now_ms >= policies.drain_end_ms || !w.faults_on || m->has_doomed_claim ||
+	if (w.now_ms >= policies.drain_end_ms || !w.faults_on || m->loses_claim_at_stop ||
 	    machine_volume(m)->terminating) {
 		policies.drained = NULL;
 		return;

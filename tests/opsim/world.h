@@ -133,7 +133,7 @@ struct machine {
 	int last_made;			/* the highest number of a claim that was ever made */
 	uint64_t down_until_ms;
 	int kills_left;
-	bool has_doomed_claim;
+	bool loses_claim_at_stop;
 	uint64_t links_broken_until_ms;	/* to all other brokers, but not to the quorum or the control plane */
 	bool restart_mends_links;
 	/* A broker's session, and its partition table. */

@@ -158,8 +158,9 @@ void admin_create_acls(struct admin *x, const struct create_acls_request *q, str
 		write_new_acls(x, valid, valid_n);
 }
 
-/* Marks the matches of one filter in `doomed`; *budget is how many more may be reported. */
-static void apply_filter(struct admin *x, const struct acl *filter, bool *doomed, uint32_t *budget, filter_result *r)
+/* Marks the matches of one filter in `is_deleted`; *budget is how many more may be reported. */
+static void apply_filter(struct admin *x, const struct acl *filter, bool *is_deleted, uint32_t *budget,
+			 filter_result *r)
 {
 	const struct auth_state *s = x->state;
 	uint32_t n = 0;
@@ -178,7 +179,7 @@ static void apply_filter(struct admin *x, const struct acl *filter, bool *doomed
 
 		if (!matches(filter, acl))
 			continue;
-		doomed[i] = true;
+		is_deleted[i] = true;
 		r->matching_acls[r->matching_acls_n++] = (struct delete_acls_response_delete_acls_matching_acl){
 			.error_message = STR_NULL, .resource_type = acl->resource, .pattern_type = acl->pattern,
 			.resource_name = admin_copy(x, acl->name), .principal = admin_copy(x, acl->principal),
@@ -199,7 +200,7 @@ void admin_delete_acls(struct admin *x, const struct delete_acls_request *q, str
 			   x->acls ? TOO_MANY : DISABLED);
 		return;
 	}
-	bool *doomed = admin_alloc(x, x->state->acls_n, sizeof *doomed);
+	bool *is_deleted = admin_alloc(x, x->state->acls_n, sizeof *is_deleted);
 
 	for (uint32_t i = 0; i < n; i++) {
 		const struct delete_acls_request_delete_acls_filter *f = &q->filters[i];
@@ -211,13 +212,13 @@ void admin_delete_acls(struct admin *x, const struct delete_acls_request *q, str
 
 		r->filter_results[i].error_message = STR_NULL;
 		if (is_valid_filter(&filter))
-			apply_filter(x, &filter, doomed, &budget, &r->filter_results[i]);
+			apply_filter(x, &filter, is_deleted, &budget, &r->filter_results[i]);
 		else
 			r->filter_results[i] = (filter_result){ .error_code = KAFKA_INVALID_REQUEST,
 								.error_message = INVALID_FILTER };
 	}
 	admin_begin_batch(x, AUTH_ACLS, ADMIN_ENTRIES_MAX - budget);
 	for (uint32_t i = 0; i < x->state->acls_n; i++)
-		if (doomed[i])
+		if (is_deleted[i])
 			admin_delete(x, &x->state->acls[i].origin);
 }

@@ -170,10 +170,10 @@ bool agent_makes_points(const struct agent *a)
 /* Both are sent, since another broker may be creating the node. */
 int64_t agent_ask_for_point(struct agent *a)
 {
-	const struct backup_wish wish = { .after = meta_backup_round(a->m)->number };
+	const struct backup_wish request = { .after = meta_backup_round(a->m)->number };
 	struct buf value;
 
-	meta_put_backup(&value, &wire_backup_wish, &wish);
+	meta_put_backup(&value, &wire_backup_wish, &request);
 	struct q_op op = { .kind = Q_CREATE, .path = STR(META_BACKUP_WISH_PATH), .value = bytes_of_buf(&value),
 			   .version = -1 };
 
@@ -182,7 +182,7 @@ int64_t agent_ask_for_point(struct agent *a)
 	op.kind = Q_SET;
 	q_multi(a->q, &op, 1, ignore_result, NULL);
 	buf_release(&value);
-	return wish.after + 1;
+	return request.after + 1;
 }
 
 bool agent_awaits_point(const struct agent *a, int64_t round)

@@ -18,11 +18,11 @@ struct expiry {
 	bool leaves_orphans;		/* older manifests were dropped unread */
 };
 
-static void doom(struct tier_job *job, enum tier_kind kind, struct tier_name name)
+static void mark_for_deletion(struct tier_job *job, enum tier_kind kind, struct tier_name name)
 {
 	const struct tier_key key = tier_job_key(job, kind, name);
 
-	tier_job_doom(job, &key);
+	tier_job_mark_for_deletion(job, &key);
 }
 
 static void delete_expired(struct tier_job *job)
@@ -48,7 +48,7 @@ static void commit_manifest(struct tier_job *job)
 	tier_job_commit(job, delete_expired);
 }
 
-/* Dooms the oldest segments of the list that are due. Returns the new start. */
+/* Marks the oldest segments of the list that are due for deletion. Returns the new start. */
 static int64_t choose_segments(struct expiry *e, const struct tier_entry *v, uint32_t n)
 {
 	struct tier_job *job = &e->job;
@@ -69,7 +69,7 @@ static int64_t choose_segments(struct expiry *e, const struct tier_entry *v, uin
 		}
 		start = max(start, s->end);
 		if (!tier_is_placeholder(s))
-			doom(job, TIER_SEGMENT, s->name);
+			mark_for_deletion(job, TIER_SEGMENT, s->name);
 	}
 	return start;
 }
@@ -87,8 +87,8 @@ static void drop_segments(struct tier_job *job)
 		return;
 	}
 	if (older && start >= older->end)
-		doom(job, TIER_MANIFEST, older->name);
-	doom(job, TIER_MANIFEST, tier_manifest_name(&job->node));
+		mark_for_deletion(job, TIER_MANIFEST, older->name);
+	mark_for_deletion(job, TIER_MANIFEST, tier_manifest_name(&job->node));
 	if (tier_manifest_drop(m, start, older) != OK) {
 		tier_job_fail(job, E_BAD, "an older manifest does not fit the current one", NULL);
 	} else if (m->start < m->end) {

@@ -140,8 +140,8 @@ void tier_job_list(struct tier_job *job, struct tier_listing *listing, tier_step
 
 /* ---- steps/delete.c ---- */
 
-void tier_job_doom(struct tier_job *job, const struct tier_key *key);
-/* Deletes what was doomed. */
+void tier_job_mark_for_deletion(struct tier_job *job, const struct tier_key *key);
+/* Deletes what was marked. */
 void tier_job_delete(struct tier_job *job, tier_step *next);
 /* The same, but after a failure the step runs too, with job->err. A sweep tries again. */
 void tier_job_try_delete(struct tier_job *job, tier_step *next);

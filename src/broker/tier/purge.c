@@ -83,7 +83,7 @@ static void read_page(struct tier_job *job)
 	struct purge *p = (struct purge *)job;
 
 	for (uint32_t i = 0; i < p->listing.n; i++)
-		tier_job_doom(job, &p->listing.v[i].key);
+		tier_job_mark_for_deletion(job, &p->listing.v[i].key);
 	if (p->listing.n > 0) {
 		p->found_objects = true;
 		p->deleted->empty_since_us = tier_now_us(job->t);

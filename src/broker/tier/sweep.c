@@ -64,7 +64,7 @@ static void conclude(struct sweep *s)
 	uint64_t now_us = tier_now_us(job->t);
 	uint32_t missing = note_missing(s);
 
-	must(!s->found_uncommitted);	/* TIER-5: no commit can name what is doomed */
+	must(!s->found_uncommitted);	/* TIER-5: no commit can name what is marked for deletion */
 	sweeper->due_us = now_us + job->t->sweep_interval_us;
 	if (missing == 0) {
 		tier_job_try_delete(job, tier_job_done);
@@ -92,11 +92,11 @@ static void judge_object(struct sweep *s, const struct tier_key *key)
 		s->found_uncommitted = true;
 	} else if (key->name.version < node->aside.from || key->name.version >= node->aside.to) {
 		if (!backup_needs_tier_object(s->job.t, s->job.replica->slot, key))
-			tier_job_doom(&s->job, key);
+			tier_job_mark_for_deletion(&s->job, key);
 		s->unnamed_hash += key->kind == TIER_SEGMENT ? key->name.random : 0;
 	} else if (!meta_tier_keeps_aside(node)) {
 		if (!backup_needs_aside_object(s->job.t, s->job.replica->slot, key, node->aside.to))
-			tier_job_doom(&s->job, key);
+			tier_job_mark_for_deletion(&s->job, key);
 		s->found_discarded = true;
 	}
 }

@@ -28,7 +28,7 @@ static void delete_old_manifest(struct tier_job *job)
 	tier_count(job->t, COUNT_TIER_COPY_BYTES, u->object.entry.bytes);
 	if (meta_tier_has_segments(&job->node) && !backup_protects_tier(job->t) &&
 	    !(m->older_n > 0 && tier_name_eq(m->older[m->older_n - 1].name, old.name)))
-		tier_job_doom(job, &old);
+		tier_job_mark_for_deletion(job, &old);
 	tier_job_try_delete(job, tier_job_done);
 }
 

@@ -29,17 +29,17 @@ struct creation {
 static char *issue(const char *authority, const char *name, const json_t *hosts)
 {
 	const char *names[HOSTS_MAX];
-	struct cert_wish wish = { .name = name, .unit = "moldau", .hosts = names,
+	struct cert_wish subject = { .name = name, .unit = "moldau", .hosts = names,
 				  .nhosts = (int)json_array_size(hosts) };
 
-	if (wish.nhosts > HOSTS_MAX)
+	if (subject.nhosts > HOSTS_MAX)
 		return NULL;
-	for (int i = 0; i < wish.nhosts; i++) {
+	for (int i = 0; i < subject.nhosts; i++) {
 		names[i] = json_string_value(json_array_get(hosts, (size_t)i));
 		if (!names[i])
 			return NULL;
 	}
-	return cert_os_sign(authority, &wish, LIFETIME_S);
+	return cert_os_sign(authority, &subject, LIFETIME_S);
 }
 
 /* Takes over the text. False: it is NULL. */
@@ -70,14 +70,14 @@ static bool put_store_identities(json_t *data, const char *authority, const json
 
 static bool add_secret(json_t *secrets, const json_t *request, const char *kind)
 {
-	const json_t *wish = json_object_get(request, kind), *hosts = record_get(wish, "hosts");
+	const json_t *spec = json_object_get(request, kind), *hosts = record_get(spec, "hosts");
 	bool is_for_api = strcmp(kind, "api") == 0;
 
-	if (!wish)
+	if (!spec)
 		return true;
 	char *authority = cert_os_create_authority(is_for_api ? "Moldau API CA" : "Moldau store CA");
 	json_t *data = json_object();
-	bool valid = authority && json_array_size(hosts) > 0 && json_is_object(record_get(wish, "metadata")) &&
+	bool valid = authority && json_array_size(hosts) > 0 && json_is_object(record_get(spec, "metadata")) &&
 		     put_value(data, "ca.crt", cert_os_extract_authority(authority));
 
 	if (valid && is_for_api)
@@ -86,7 +86,7 @@ static bool add_secret(json_t *secrets, const json_t *request, const char *kind)
 		valid = put_store_identities(data, authority, hosts);
 	if (valid)
 		json_array_append_new(secrets, json_pack("{s:s, s:s, s:O, s:O}", "apiVersion", "v1", "kind", "Secret",
-							 "metadata", record_get(wish, "metadata"), "stringData", data));
+							 "metadata", record_get(spec, "metadata"), "stringData", data));
 	json_decref(data);
 	mem_free(authority);
 	return valid;

@@ -88,7 +88,10 @@ static bool ends_pod_first(const struct kubernetes_node *state, const json_t *po
 	return state->is_stop_planned && pod_latest_run(pod)[0] && !kube_is_terminating(pod);
 }
 
-/* KUBE-4, KUBE-5 */
+/*
+ * Ending a pod at the wrong moment lets a deleted claim go with its data (KUBE-4), or takes a second node down beside a
+ * drain (KUBE-5).
+ */
 static bool may_stop_now(struct launcher *l, struct node *node, bool *ret_is_withdrawn)
 {
 	struct kube_objects *objects = &kubernetes_of(l)->objects;

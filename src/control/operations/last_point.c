@@ -17,7 +17,7 @@
 #define BROKEN_WAIT_MS 60000		/* for a quorum and a broker, which may be starting */
 #define EXPLAIN_AFTER_MS 5000
 
-struct wish {
+struct point_request {
 	int64_t after;			/* the last round that may have begun before the deletion */
 	bool is_known;			/* `after` is */
 	int64_t nonce;
@@ -31,17 +31,17 @@ static void ignore_result(void *ctx, int err, int64_t zxid, const struct q_op_re
 
 static void ask_for_round(struct operation *op, const struct meta *meta)
 {
-	struct wish *wish = op->state;
+	struct point_request *request = op->state;
 	const struct backup_round *round = meta_backup_round(meta);
 	const struct str path = STR(META_BACKUP_WISH_PATH);
 	struct buf value;
 
-	if (!meta->backups || (wish->asked_ms != 0 && control_now_ms() - wish->asked_ms < ASK_INTERVAL_MS) ||
-	    (wish->is_known && round->number > wish->after && round->finished_number < round->number))
+	if (!meta->backups || (request->asked_ms != 0 && control_now_ms() - request->asked_ms < ASK_INTERVAL_MS) ||
+	    (request->is_known && round->number > request->after && round->finished_number < round->number))
 		return;
-	wish->asked_ms = control_now_ms();
+	request->asked_ms = control_now_ms();
 	meta_put_backup(&value, &wire_backup_wish,
-			&(struct backup_wish){ .after = round->number, .nonce = wish->nonce });
+			&(struct backup_wish){ .after = round->number, .nonce = request->nonce });
 	const struct q_op write = { .kind = meta_backup_find(meta, path) ? Q_SET : Q_CREATE, .path = path,
 				    .value = bytes_of_buf(&value), .version = -1 };
 
@@ -49,29 +49,29 @@ static void ask_for_round(struct operation *op, const struct meta *meta)
 	buf_release(&value);
 }
 
-/* The metadata may be late, so only a round that it shows after the wish itself has surely begun later. */
-static void find_own_wish(struct wish *wish, const struct meta *meta)
+/* The metadata may be late, so only a round that it shows after the request itself has surely begun later. */
+static void find_own_request(struct point_request *request, const struct meta *meta)
 {
 	struct backup_wish seen;
 
-	if (wish->is_known ||
+	if (request->is_known ||
 	    !meta_backup_decode(meta_backup_find(meta, STR(META_BACKUP_WISH_PATH)), &wire_backup_wish, NULL, &seen) ||
-	    seen.nonce != wish->nonce)
+	    seen.nonce != request->nonce)
 		return;
-	wish->is_known = true;
-	wish->after = meta_backup_round(meta)->number;
-	wish->asked_ms = 0;
+	request->is_known = true;
+	request->after = meta_backup_round(meta)->number;
+	request->asked_ms = 0;
 }
 
 /* No point can be complete while a partition has no leader. */
-static bool has_point(const struct wish *wish, const struct meta *meta)
+static bool has_point(const struct point_request *request, const struct meta *meta)
 {
 	const struct backup_round *round = meta_backup_round(meta);
 	char names[PLAN_NAMES_BYTES];
 
-	must(wish->is_known);
-	return round->complete_number > wish->after ||
-	       (round->finished_number > wish->after && plan_name_offline(meta, 0, names) > 0);
+	must(request->is_known);
+	return round->complete_number > request->after ||
+	       (round->finished_number > request->after && plan_name_offline(meta, 0, names) > 0);
 }
 
 static bool has_own_topic(const struct meta *meta)
@@ -91,11 +91,11 @@ static enum step_result go_on_without(struct operation *op, const char *reason)
 
 static enum step_result keep_waiting(struct operation *op, const struct meta *meta)
 {
-	const struct wish *wish = op->state;
+	const struct point_request *request = op->state;
 
 	if (json_is_true(operation_get_is_forced(op)) && step_elapsed_ms(op) >= FORCED_WAIT_MS)
 		return go_on_without(op, "the deletion was forced");
-	if (control_now_ms() - wish->working_ms >= BROKEN_WAIT_MS)
+	if (control_now_ms() - request->working_ms >= BROKEN_WAIT_MS)
 		return go_on_without(op, "the cluster does not work");
 	struct str subject = meta && meta_backup_round(meta)->subject.len > 0 ? meta_backup_round(meta)->subject :
 										STR("the store");
@@ -119,14 +119,14 @@ enum step_result last_point_await(struct operation *op)
 		return STEP_DONE;
 	}
 	if (!op->state) {
-		struct wish *first = op->state = mem_alloc(sizeof *first);
+		struct point_request *first = op->state = mem_alloc(sizeof *first);
 
 		op->release_state = mem_free;
 		first->working_ms = control_now_ms();
 		os_random(&first->nonce, sizeof first->nonce);
 	}
 	const struct meta *meta = step_need_metadata(op);
-	struct wish *wish = op->state;
+	struct point_request *request = op->state;
 
 	if (!meta)
 		return keep_waiting(op, NULL);
@@ -136,13 +136,13 @@ enum step_result last_point_await(struct operation *op)
 	}
 	if (!meta_backup_has_points(meta))
 		return go_on_without(op, "its upgrade is not finalized");
-	find_own_wish(wish, meta);
-	if (wish->is_known && has_point(wish, meta)) {
+	find_own_request(request, meta);
+	if (request->is_known && has_point(request, meta)) {
 		step_set_detail(op, "the last restore point is stored");
 		return STEP_DONE;
 	}
 	if (meta_backup_manager(meta) >= 0)
-		wish->working_ms = control_now_ms();
+		request->working_ms = control_now_ms();
 	ask_for_round(op, meta);
 	return keep_waiting(op, meta);
 }

@@ -110,21 +110,21 @@ char *certificates_issue(const struct node *node, enum node_certificate which)
 	const struct control *control = node->cluster->control;
 	const char *authority = cluster_get_authority(node->cluster);
 	const char *hosts[4] = { node_get_address(node) };
-	struct cert_wish wish = { .name = node->name, .unit = node->kind == NODE_QUORUM ? UNIT_QUORUM : UNIT_SYSTEM,
+	struct cert_wish wanted = { .name = node->name, .unit = node->kind == NODE_QUORUM ? UNIT_QUORUM : UNIT_SYSTEM,
 				  .hosts = hosts, .nhosts = 1 };
 
 	if (which == CERTIFICATE_SERVER) {
 		authority = server_identity(control);
-		wish.unit = node->cluster->name;
+		wanted.unit = node->cluster->name;
 		if (node_json_public_host(node))
-			hosts[wish.nhosts++] = node_get_public_host(node);
+			hosts[wanted.nhosts++] = node_get_public_host(node);
 		if (node_json_private_host(node))
-			hosts[wish.nhosts++] = node_get_private_host(node);
+			hosts[wanted.nhosts++] = node_get_private_host(node);
 		if (published_host(node))
-			hosts[wish.nhosts++] = published_host(node);
+			hosts[wanted.nhosts++] = published_host(node);
 	}
 	char *pem = which == CERTIFICATE_CLUSTER_CA ? list_trusted(node->cluster->record, authority) :
-						      cert_os_sign(authority, &wish, control->certificate_lifetime_s);
+						      cert_os_sign(authority, &wanted, control->certificate_lifetime_s);
 
 	must(pem != NULL);
 	return pem;
@@ -132,8 +132,8 @@ char *certificates_issue(const struct node *node, enum node_certificate which)
 
 char *certificates_issue_for_control(const struct cluster *cluster)
 {
-	const struct cert_wish wish = { .name = "moldau-control", .unit = UNIT_SYSTEM };
-	char *pem = cert_os_sign(cluster_get_authority(cluster), &wish,
+	const struct cert_wish wanted = { .name = "moldau-control", .unit = UNIT_SYSTEM };
+	char *pem = cert_os_sign(cluster_get_authority(cluster), &wanted,
 				 cluster->control->certificate_lifetime_s);
 
 	must(pem != NULL);

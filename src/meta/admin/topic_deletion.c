@@ -7,7 +7,7 @@
 #include "wire/kafka_error.h"
 
 /* The topics whose ids the request gives, in its order: one pass over the cluster's. */
-static const struct meta_topic **doomed_by_id(struct control *x, const struct delete_topics_request *q, int32_t n)
+static const struct meta_topic **find_topics_by_id(struct control *x, const struct delete_topics_request *q, int32_t n)
 {
 	const struct meta_topic **ret = control_alloc(x, (size_t)n, sizeof(void *));
 	struct str *id = control_alloc(x, (size_t)n, sizeof *id);
@@ -81,7 +81,7 @@ static void put_delete(struct control *x, const struct meta_topic *t)
  */
 enum { TWICE_NOT, TWICE, TWICE_MIXED, TWICE_SILENT };
 
-static uint8_t *doomed_twice(struct control *x, const struct delete_topics_request *q, int32_t n, struct str *msg)
+static uint8_t *find_named_twice(struct control *x, const struct delete_topics_request *q, int32_t n, struct str *msg)
 {
 	bool names = q->topic_names_n > 0;
 	uint8_t *rc = control_alloc(x, (size_t)n, 1);
@@ -129,8 +129,8 @@ void control_delete_topics(struct control *x, const struct delete_topics_request
 	bool names = q->topic_names_n > 0;
 	int32_t n = names ? q->topic_names_n : max(q->topics_n, 0);
 	struct str *msg = control_alloc(x, (size_t)n, sizeof *msg);
-	const uint8_t *twice = doomed_twice(x, q, n, msg);
-	const struct meta_topic **by_id = names ? NULL : doomed_by_id(x, q, n);
+	const uint8_t *twice = find_named_twice(x, q, n, msg);
+	const struct meta_topic **by_id = names ? NULL : find_topics_by_id(x, q, n);
 
 	wire_init(&wire_delete_topics_response, res);
 	res->responses = control_alloc(x, (size_t)n, sizeof *res->responses);

@@ -139,7 +139,7 @@ Test(backup_formats, any_one_fact_makes_a_point_inexact)
 		{ { .has_open_commit = true }, true, true },
 		{ { .has_new_coordinator = true }, true, false },
 		{ { .has_unreported_coordinator = true }, true, true },
-		{ { .has_young_partition = true }, true, false },
+		{ { .has_new_partition = true }, true, false },
 		{ { .has_older_partition = true }, false, true },
 		{ { .has_older_offsets = true }, false, false },
 		{ { .has_offsets_ahead = true, .has_open_commit = true }, false, true },

@@ -64,7 +64,7 @@ static bool has_id(const struct buf *ids, const struct uuid *id)
  * Whether the partition was created after the offsets were noted. No offset of the round can depend on its records
  * then, so it counts as empty. Otherwise each new topic would make a point incomplete.
  */
-static bool is_young(const struct round *r, const struct uuid *topic_id, int32_t partition)
+static bool is_new_in_round(const struct round *r, const struct uuid *topic_id, int32_t partition)
 {
 	if (has_id(&r->metadata.created, topic_id))
 		return true;
@@ -113,8 +113,8 @@ static bool add_entry(struct round *r, const struct meta_topic *topic, int32_t p
 
 	if (is_current(r, reported)) {
 		entry = *reported;
-	} else if (is_young(r, &topic->id, partition)) {
-		r->facts.has_young_partition = true;
+	} else if (is_new_in_round(r, &topic->id, partition)) {
+		r->facts.has_new_partition = true;
 	} else {
 		entry = choose_older_entry(r, reported, find_previous(r, &topic->id, partition));
 		note_subject(r, topic, partition);
@@ -217,7 +217,7 @@ static void check_coordinators(struct round *r, const struct meta_topic *topic)
 	for (int32_t p = 0; p < topic->parts_n; p++) {
 		if (is_current(r, find_reported(r, &topic->id, p)))
 			continue;
-		if (is_young(r, &topic->id, p))
+		if (is_new_in_round(r, &topic->id, p))
 			r->facts.has_new_coordinator = true;
 		else
 			r->facts.has_unreported_coordinator = true;

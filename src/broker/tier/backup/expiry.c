@@ -122,7 +122,8 @@ void round_delete_points(struct round *r, uint32_t n)
 
 	must(n == 0 || n < points->n);	/* the newest stays */
 	for (uint32_t i = n; i-- > 0;)
-		tier_job_doom(&r->job, &(struct tier_key){ r->job.topic_id, 0, TIER_MANIFEST, points->v[i].name });
+		tier_job_mark_for_deletion(&r->job,
+					   &(struct tier_key){ r->job.topic_id, 0, TIER_MANIFEST, points->v[i].name });
 	if (tier_await_deletion_or_error(&r->job) != OK) {
 		r->metadata.expired.len = 0;	/* a point that stays must not lose its topics */
 		return;

@@ -291,7 +291,7 @@ static void update_topics(struct round *r)
 
 /* ---- reading ---- */
 
-static void note_if_young(struct round *r, const struct q_node *node)
+static void note_if_new_in_round(struct round *r, const struct q_node *node)
 {
 	struct str name = node->path;
 
@@ -317,7 +317,7 @@ static void read_state(struct round *r, const char *directory)
 
 		if (err != OK)
 			tier_job_end(&r->job, err);
-		note_if_young(r, node);
+		note_if_new_in_round(r, node);
 	}
 }
 

@@ -166,7 +166,7 @@ static void remove_name(struct round *r, struct tier_name name)
 
 	if (name.random == 0)
 		return;
-	tier_job_doom(&r->job, &(struct tier_key){ r->job.topic_id, 0, TIER_MANIFEST, name });
+	tier_job_mark_for_deletion(&r->job, &(struct tier_key){ r->job.topic_id, 0, TIER_MANIFEST, name });
 	for (uint32_t i = l->n; i-- > 0;) {
 		if (!tier_name_eq(l->v[i].name, name))
 			continue;

@@ -30,7 +30,7 @@ struct round_deleted {			/* a deleted topic, with the version of its node after 
 struct round_metadata {
 	int64_t read_ms;
 	struct meta *state;		/* the topics and their settings */
-	struct buf created, changed;	/* of struct uuid: topics whose nodes are younger than noted_zxid */
+	struct buf created, changed;	/* of struct uuid: topics whose nodes have changed since noted_zxid */
 	struct backup_nodes nodes, users;
 	struct buf ops;			/* of struct q_op, not sent yet */
 	struct buf expired;		/* of struct round_deleted: topics that no point needs */

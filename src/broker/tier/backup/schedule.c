@@ -387,7 +387,7 @@ static uint64_t pause_between_rounds_us(const struct tier *t)
 	const struct backup_manager *m = &t->backups->manager;
 	uint64_t interval_us = (uint64_t)backup_interval_ms(t) * 1000;
 	const struct meta_backup_node *node = meta_backup_find(t->catalog, STR(META_BACKUP_WISH_PATH));
-	struct backup_wish wish;
+	struct backup_wish request;
 
 	if (interval_us == 0)
 		return UPKEEP_US;
@@ -395,7 +395,7 @@ static uint64_t pause_between_rounds_us(const struct tier *t)
 		return 0;
 	if (!meta_backup_has_points(t->catalog))
 		return t->backups->has_new_topic && interval_us / 2 > UPKEEP_US ? UPKEEP_US : interval_us / 2;
-	if (meta_backup_decode(node, &wire_backup_wish, NULL, &wish) && wish.after >= m->own_number)
+	if (meta_backup_decode(node, &wire_backup_wish, NULL, &request) && request.after >= m->own_number)
 		return 0;
 	/* Nobody can create or restore that topic meanwhile, however long the interval is. */
 	if (m->owes_last_point && interval_us / EAGER_SHARE > LAST_POINT_PAUSE_US)

@@ -130,14 +130,14 @@ static struct backup_floor find_floor(struct sweep *s, bool has_manifest)
 
 /* ---- deleting ---- */
 
-static void doom_unless_named(struct tier_job *job, struct tier_name *named, uint32_t n, enum tier_kind kind,
+static void mark_unless_named(struct tier_job *job, struct tier_name *named, uint32_t n, enum tier_kind kind,
 			      struct tier_name name)
 {
 	if (!tier_name_find(named, n, sizeof *named, name))
-		tier_job_doom(job, &(struct tier_key){ job->topic_id, job->partition, kind, name });
+		tier_job_mark_for_deletion(job, &(struct tier_key){ job->topic_id, job->partition, kind, name });
 }
 
-static void doom_garbage(struct sweep *s)
+static void mark_garbage(struct sweep *s)
 {
 	const struct backup_cursor *c = &s->cursor;
 	struct tier_name *named = mem_alloc(((size_t)c->index.pieces_n + 1) * sizeof *named);
@@ -151,13 +151,13 @@ static void doom_garbage(struct sweep *s)
 	/* A piece of a later sequence may belong to an index that is above the horizon, or is not stored yet. */
 	for (const struct backup_object *o = c->objects.v; o < array_end(c->objects.v, c->objects.n); o++)
 		if (o->name.version <= c->name.version)
-			doom_unless_named(&s->job, named, n, o->kind, o->name);
+			mark_unless_named(&s->job, named, n, o->kind, o->name);
 	/* The listing has left out the earlier pieces of the last anchor, and no later sweep would find them. */
 	for (int32_t i = 0; i < s->last.index.pieces_n; i++) {
 		struct tier_name piece = backup_piece_entry(&s->last.index.pieces[i]).name;
 
 		if (piece.version < c->list_from)
-			doom_unless_named(&s->job, named, n, TIER_SEGMENT, piece);
+			mark_unless_named(&s->job, named, n, TIER_SEGMENT, piece);
 	}
 	mem_free(named);
 }
@@ -184,7 +184,7 @@ static void run(struct tier_job *job)
 
 		/* A deposed leader may have a horizon and an index that its successor has given up. */
 		tier_await_leadership(job);
-		doom_garbage(s);
+		mark_garbage(s);
 		tier_await_deletion(job);
 		p->anchor = c->opened;
 		p->floor = floor;

@@ -270,7 +270,8 @@ static void update_histories(struct upload *u, bool has_lost)
 			index->histories[index->histories_n++] = base->histories[i];
 	if (!has_lost)
 		return;
-	index->histories_n -= index->histories_n >= HISTORIES_MAX;
+	if (index->histories_n >= HISTORIES_MAX)
+		index->histories_n--;
 	index->histories[index->histories_n++] = (struct backup_index_history){
 		.sequence = (int64_t)u->cursor.name.version,
 		.random = (int64_t)u->cursor.name.random,

@@ -30,7 +30,7 @@ void tier_await_lease(struct tier_job *job);
 void tier_await_leadership(struct tier_job *job);
 /* Stores job->body. */
 void tier_await_put(struct tier_job *job, enum tier_kind kind, struct tier_name name);
-/* Of what was doomed. */
+/* Of what was marked. */
 void tier_await_deletion(struct tier_job *job);
 /* The same, but it returns any error of the store. */
 int tier_await_deletion_or_error(struct tier_job *job);

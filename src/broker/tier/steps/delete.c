@@ -1,4 +1,4 @@
-/* delete.c - deletes the objects that a job has doomed, a few at a time and only under a lease. See job.h. */
+/* delete.c - deletes the objects that a job has marked, a few at a time and only under a lease. See job.h. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/vector.h"
@@ -12,8 +12,8 @@ struct request {
 };
 
 struct tier_deletion {
-	struct tier_key *doomed;
-	uint32_t doomed_n, capacity, in_flight;
+	struct tier_key *marked;
+	uint32_t marked_n, capacity, in_flight;
 	struct request requests[DELETES_AT_ONCE];
 	bool ignores_failure;
 	tier_step *next;
@@ -31,15 +31,15 @@ void tier_deletion_free(struct tier_deletion *d)
 	if (!d)
 		return;
 	must(d->in_flight == 0);
-	mem_free(d->doomed);
+	mem_free(d->marked);
 	mem_free(d);
 }
 
-void tier_job_doom(struct tier_job *job, const struct tier_key *key)
+void tier_job_mark_for_deletion(struct tier_job *job, const struct tier_key *key)
 {
 	struct tier_deletion *d = deletion_of(job);
 
-	vector_push(d->doomed, d->doomed_n, d->capacity, *key);
+	vector_push(d->marked, d->marked_n, d->capacity, *key);
 }
 
 static void on_deleted(struct store_op *op, int err);
@@ -48,10 +48,10 @@ static void delete_next(struct tier_job *job, struct request *r)
 {
 	struct tier_deletion *d = job->deletion;
 
-	if (d->doomed_n == 0 || job->err != OK || job->cancelled)
+	if (d->marked_n == 0 || job->err != OK || job->cancelled)
 		return;
 	must(job->had_lease && job->t->owner.standing == TIER_OWNER);	/* TIER-9 */
-	tier_job_format_key(job, &d->doomed[--d->doomed_n], r->key);
+	tier_job_format_key(job, &d->marked[--d->marked_n], r->key);
 	r->op = (struct store_op){ .action = STORE_DELETE, .key = r->key, .done = on_deleted, .user = job };
 	d->in_flight++;
 	tier_count(job->t, COUNT_TIER_DELETE_REQUESTS, 1);
@@ -94,7 +94,7 @@ static void continue_deleting(struct tier_job *job)
 		if (job->runner->after_failure)
 			job->runner->after_failure(job);
 	}
-	if (job->err == OK && job->deletion->doomed_n > 0)
+	if (job->err == OK && job->deletion->marked_n > 0)
 		tier_job_as_owner(job, start_deletes);
 	else
 		job->deletion->next(job);
