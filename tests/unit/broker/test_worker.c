@@ -4,11 +4,11 @@
 #include "broker/worker/api/api.h"
 #include "broker/forward.h"
 #include "broker/worker/relay.h"
-#include "broker/worker/api/topic_create.h"
 #include "wire/batch.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
+#include "wire/topic_name.h"
 #include "wire/wire.h"
 
 Test(worker, produce_and_fetch_in_every_version)

@@ -10,6 +10,7 @@
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
+#include "wire/topic_name.h"
 #include "wire/wire.h"
 
 #define NO_OPERATIONS INT32_MIN

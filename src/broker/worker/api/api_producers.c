@@ -6,10 +6,10 @@
 #include <stddef.h>
 
 #include "broker/worker/api/api.h"
-#include "broker/worker/api/topic_create.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
+#include "wire/topic_name.h"
 #include "wire/wire.h"
 
 #define RETRY_US 2000u

@@ -9,11 +9,11 @@
 
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/replication.h"
-#include "broker/worker/api/topic_create.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
+#include "wire/topic_name.h"
 #include "wire/wire.h"
 
 #define TO_HIGH_WATERMARK (-1)

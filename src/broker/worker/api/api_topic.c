@@ -8,10 +8,10 @@
 
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/guard.h"
-#include "broker/worker/api/topic_create.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
+#include "wire/topic_name.h"
 #include "wire/wire.h"
 
 typedef struct describe_topic_partitions_request request;

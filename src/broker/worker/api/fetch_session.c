@@ -3,9 +3,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "broker/worker/api/topic_create.h"
 #include "log/log.h"
 #include "wire/kafka_error.h"
+#include "wire/topic_name.h"
 
 #define BUCKETS 256
 #define BYTES_MAX ((uint64_t)64 << 20)	/* of the partitions that all sessions remember */

@@ -12,26 +12,6 @@
 #define ASK_AGAIN_US (UINT64_C(1) * 1000000)
 #define FRAME_MAX 1024
 
-bool topic_name_ok(struct str name)
-{
-	if (name.len < 1 || name.len > 249 || str_is(name, ".") || str_is(name, ".."))
-		return false;
-	for (int32_t i = 0; i < name.len; i++) {
-		char c = name.p[i];
-
-		if (!((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-		      c == '.' || c == '_' || c == '-'))
-			return false;
-	}
-	return true;
-}
-
-bool topic_is_internal(struct str name)
-{
-	return str_is(name, "__consumer_offsets") || str_is(name, "__transaction_state") ||
-	       str_is(name, "__share_group_state");
-}
-
 /* The entry to remember this name in; NULL: it was asked for a moment ago. */
 static struct creating *entry_for(struct worker *w, struct str name)
 {

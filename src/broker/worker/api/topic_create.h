@@ -10,10 +10,6 @@
 
 struct worker;
 
-/* Trap 24: 1-249 of [a-zA-Z0-9._-], not "." or "..". */
-bool topic_name_ok(struct str name);
-/* Trap 26: exactly three names. */
-bool topic_is_internal(struct str name);
 /* Asks the agent to make the topic with the cluster's defaults; once in a while per name. The client
  * meanwhile learns that it does not exist, and asks again (trap 21). True: it was asked for now. */
 bool topic_create(struct worker *w, struct str name);
