@@ -1,4 +1,4 @@
-/* configs.c - moldau configs describe | set | reset: settings of brokers and topics. man/moldau-configs.1 */
+/* configs.c - moldau configs describe | set | reset: settings of brokers, topics and groups. man/moldau-configs.1 */
 #include "admin_command.h"
 #include "base/strings.h"
 
@@ -7,6 +7,7 @@ static const struct cli_option options[] = {
 	{ "broker", true, "ID", "the settings of this broker" },
 	{ "broker-defaults", false, NULL, "the settings that hold for all brokers" },
 	{ "topic", true, "NAME", "the settings of this topic" },
+	{ "group", true, "ID", "the settings of this consumer, share or streams group" },
 	{ "all", false, NULL, "describe: also those that have their default value" },
 	CLI_COMMON
 };
@@ -14,9 +15,11 @@ static const struct cli_option options[] = {
 #define NAMES_MAX 63			/* cli.h: words of a line */
 #define RESOURCE_TOPIC 2
 #define RESOURCE_BROKER 4
+#define RESOURCE_GROUP 32
 #define OPERATION_SET 0
 #define OPERATION_DELETE 1
 #define SOURCE_DEFAULT 5
+#define SOURCE_GROUP 8
 
 struct resource {
 	int8_t type;
@@ -32,10 +35,15 @@ static int find_resource(struct kc *k, const struct cli *c, struct resource *ret
 
 	cli_require_single(c, "broker");
 	cli_require_single(c, "topic");
-	if (cli_has(c, "broker") + cli_has(c, "broker-defaults") + cli_has(c, "topic") != 1)
-		return admin_command_usage("give exactly one of --broker, --broker-defaults and --topic", NULL);
-	*ret = (struct resource){ cli_has(c, "topic") ? RESOURCE_TOPIC : RESOURCE_BROKER,
-				  str_of(cli_value(c, "topic", cli_value(c, "broker", ""))), KC_ANY };
+	cli_require_single(c, "group");
+	if (cli_has(c, "broker") + cli_has(c, "broker-defaults") + cli_has(c, "topic") + cli_has(c, "group") != 1)
+		return admin_command_usage("give exactly one of --broker, --broker-defaults, --topic and --group",
+					   NULL);
+	*ret = (struct resource){ RESOURCE_BROKER, str_of(cli_value(c, "broker", "")), KC_ANY };
+	if (cli_has(c, "topic"))
+		*ret = (struct resource){ RESOURCE_TOPIC, str_of(cli_value(c, "topic", "")), KC_ANY };
+	if (cli_has(c, "group"))
+		*ret = (struct resource){ RESOURCE_GROUP, str_of(cli_value(c, "group", "")), KC_ANY };
 	if (!cli_has(c, "broker"))
 		return CLI_OK;
 	ret->node = (int32_t)cli_number(c, "broker", 0, 0, INT32_MAX);
@@ -59,6 +67,8 @@ static void add_row(json_t *rows, const struct describe_configs_response_describ
 	admin_command_set(row, "name", setting->name);
 	admin_command_set(row, "value", setting->value);
 	admin_command_set(row, "source", str_of(sources[known ? setting->config_source : 0]));
+	if (setting->config_source == SOURCE_GROUP)
+		admin_command_set(row, "source", STR("group"));
 	json_object_set_new(row, "read_only", json_boolean(setting->read_only));
 	json_object_set_new(row, "sensitive", json_boolean(setting->is_sensitive));
 	json_array_append_new(rows, row);
