@@ -555,7 +555,7 @@ void classic_join(struct shard *s, struct group_call *c, const struct join_op *o
 		refuse_join(s, c, GE_UNKNOWN_MEMBER, op->member);
 		return;
 	}
-	if (g ? g->share || !group_supports(g, op->protocol_type, op->protos, op->protos_n)
+	if (g ? g->share || g->streams || !group_supports(g, op->protocol_type, op->protos, op->protos_n)
 	      : op->protocol_type.len <= 0 || op->protos_n <= 0) {
 		refuse_join(s, c, GE_INCONSISTENT_PROTOCOL, op->member);
 		return;

@@ -315,6 +315,8 @@ static struct refusal admit(struct shard *s, struct group *g, const heartbeat_re
 		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE, "Groups use all of offsets.memory.bytes." };
 	if (g && g->share)
 		return (struct refusal){ KAFKA_GROUP_ID_NOT_FOUND, "The group is a share group." };
+	if (g && g->streams)
+		return (struct refusal){ KAFKA_GROUP_ID_NOT_FOUND, "The group is a streams group." };
 	if (g && !g->consumer && g->first) {
 		const char *why = consumer_upgrade(g);
 

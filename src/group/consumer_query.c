@@ -63,6 +63,8 @@ int16_t shard_consumer_check_fetch(struct shard *s, struct str group, struct str
 {
 	const struct group *g = group_find(s, group);
 
+	if (g && g->streams)
+		return streams_check_fetch(g, member, epoch);
 	if (!g || !g->consumer || (member.len <= 0 && epoch < 0))
 		return KAFKA_NONE;
 	const struct consumer_member *m = consumer_member_find(g, member);

@@ -89,11 +89,15 @@ bool group_is_empty(const struct group *g)
 {
 	if (g->share)
 		return share_member_count(g) == 0;
+	if (g->streams)
+		return streams_member_count(g) == 0;
 	return g->consumer ? consumer_member_count(g) == 0 : g->state == GROUP_EMPTY;
 }
 
 uint32_t group_member_count(const struct group *g)
 {
+	if (g->streams)
+		return streams_member_count(g);
 	return g->consumer ? consumer_member_count(g) : g->members.n;
 }
 
@@ -104,6 +108,7 @@ void group_free(struct group *g)
 	group_reset_classic(g);
 	consumer_free(g);
 	share_free(g);
+	streams_free(g);
 	offsets_free(g);
 	rebalances_free(g);
 	must(!g->votes.n);
@@ -120,8 +125,8 @@ void group_free(struct group *g)
 
 void group_forget(struct group *g)
 {
-	if (g->state == GROUP_EMPTY && !g->consumer && !g->share && !g->stored && !g->pending.n && !g->topics.n &&
-	    !g->s->w.on)
+	if (g->state == GROUP_EMPTY && !g->consumer && !g->share && !g->streams && !g->stored && !g->pending.n &&
+	    !g->topics.n && !g->s->w.on)
 		group_free(g);
 }
 
@@ -139,6 +144,8 @@ const char *group_state_name(const struct group *g)
 {
 	if (g->share)
 		return states[group_is_empty(g) ? GROUP_EMPTY : GROUP_STABLE].name;
+	if (g->streams)
+		return streams_state_name(g);
 	return g->consumer ? consumer_state_name(g) : states[g->state].name;
 }
 
@@ -349,6 +356,8 @@ void group_mark_subscribed(const struct group *g, const struct smap *topics)
 	mark_all(topics, false);
 	if (g->consumer && !consumer_mark_subscribed(g, topics))
 		mark_all(topics, true);
+	if (g->streams)
+		streams_mark_subscribed(g, topics);
 	if (!str_is(g->protocol_type, "consumer"))
 		return;
 	for (struct gmember *m = g->first; m; m = m->next)

@@ -2,8 +2,8 @@
  * group.h - one group and its members, as the files of this folder share them.
  *
  * A group has committed offsets and the state of the classic protocol, which is drawn below. A consumer group
- * (consumer_state.h) is the same object with a `consumer` part, and a share group (share_state.h) one with a `share`
- * part; their classic part stays Empty.
+ * (consumer_state.h) is the same object with a `consumer` part, a share group (share_state.h) one with a `share` part,
+ * and a streams group (streams/state.h) one with a `streams` part; their classic part stays Empty.
  *
  *        +--------- a member joins ----------+
  *        |                                   v
@@ -86,8 +86,9 @@ struct gtopic {
 struct group {
 	struct smap_node by_id;
 	struct shard *s;
-	struct consumer_group *consumer;	/* both NULL: a classic group */
+	struct consumer_group *consumer;	/* all three NULL: a classic group */
 	struct share_group *share;
+	struct streams_group *streams;
 	enum group_state state, previous;
 	int64_t state_ms;			/* wall clock of the last change; -1: not known */
 	bool stored;				/* the log has a metadata record of it */
@@ -173,7 +174,7 @@ void group_free(struct group *g);		/* parked calls must be answered before */
 void group_reset_classic(struct group *g);
 /* It has no members of either protocol. */
 bool group_is_empty(const struct group *g);
-/* Of a classic or a consumer group. */
+/* Of any group but a share group. */
 uint32_t group_member_count(const struct group *g);
 /* Frees it if nobody knows of it: it came with a member id that was given out and not used. */
 void group_forget(struct group *g);
@@ -290,6 +291,25 @@ uint32_t share_member_count(const struct group *g);
 bool share_has_state(const struct group *g);
 /* As shard_topics_gone(), for the states of its partitions. */
 bool share_topics_gone(const struct group *g);
+
+/* ---- streams/: for a group that has a streams part --------------------------------------------- */
+
+int streams_replay(struct shard *s, const struct record_key *k, struct bytes value) MUST_CHECK;
+/* Starts the members' timers after the load. */
+void streams_loaded(struct group *g);
+/* Removes the streams part, if there is one. */
+void streams_free(struct group *g);
+/* It must be empty. */
+void streams_write_group_gone(const struct group *g);
+uint32_t streams_member_count(const struct group *g);
+const char *streams_state_name(const struct group *g);
+/* Marks those of topics (struct gtopic) that the members read. */
+void streams_mark_subscribed(const struct group *g, const struct smap *topics);
+/* Kafka's error codes for a commit, and for an OffsetFetch, with this member and epoch. */
+int16_t streams_check_commit(const struct group *g, int16_t version, const struct offset_commit_op *op);
+int16_t streams_check_fetch(const struct group *g, struct str member, int32_t epoch);
+/* Why its members get no tasks, if that has been so for after_ms; else null. It names topics. */
+struct str streams_obstacle(const struct group *g, int64_t now_ms, int64_t after_ms);
 
 /* ---- classic.c ------------------------------------------------------------------------------ */
 

@@ -13,6 +13,11 @@ GROUP_SOURCES += src/group/health/findings.c src/group/health/findings.h src/gro
 	src/group/health/progress.c src/group/health/progress.h src/group/health/rebalances.c \
 	src/group/health/rebalances.h src/group/health/watch.c src/group/health/watch.h src/group/health/wording.c \
 	src/group/health/wording.h
+GROUP_SOURCES += src/group/streams/describe.c src/group/streams/heartbeat.c src/group/streams/members.c \
+	src/group/streams/query.c src/group/streams/response.c src/group/streams/state.c src/group/streams/state.h \
+	src/group/streams/sticky.c src/group/streams/sticky.h src/group/streams/stored.c src/group/streams/streams.h \
+	src/group/streams/targets.c src/group/streams/tasks.c src/group/streams/tasks.h src/group/streams/topology.c \
+	src/group/streams/topology.h src/group/streams/topology_topics.c
 src_group_libgroup_a_SOURCES = $(GROUP_SOURCES)
 PURE_LIBS += src/group/libgroup.a
 check_LIBRARIES += src/group/libgroupm.a

@@ -196,7 +196,7 @@ static bool admit_mirrored(struct shard *s, const struct group *g, struct offset
 
 static bool has_had_member(const struct group *g)
 {
-	return g->share || g->consumer || g->state != GROUP_EMPTY || g->protocol_type.len > 0;
+	return g->share || g->consumer || g->streams || g->state != GROUP_EMPTY || g->protocol_type.len > 0;
 }
 
 void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op *op)
@@ -211,6 +211,8 @@ void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op
 		e = GE_GROUP_NOT_FOUND;
 	else if (g && g->consumer)
 		e = consumer_check_commit(g, c->version, op);
+	else if (g && g->streams)
+		e = streams_check_commit(g, c->version, op);
 	else if (g)
 		e = commit_allowed(g, op);
 	else if (op->generation >= 0)
@@ -295,6 +297,8 @@ static void write_deletion(const struct group *g)
 		share_write_group_gone(g);
 	else if (g->consumer)
 		consumer_write_group_gone(g);
+	else if (g->streams)
+		streams_write_group_gone(g);
 	else
 		write_group_gone(g->s, g->id);
 }
@@ -375,9 +379,9 @@ void shard_delete(struct shard *s, struct group_call *c, struct str group)
 /* From when the retention counts; INT64_MAX: the offset stays (trap 74). */
 static int64_t counts_from(const struct group *g, const struct gtopic *t, const struct goffset *o)
 {
-	if (g->consumer && t->subscribed)
+	if ((g->consumer || g->streams) && t->subscribed)
 		return INT64_MAX;
-	if (!g->consumer && g->protocol_type.len <= 0)
+	if (!g->consumer && !g->streams && g->protocol_type.len <= 0)
 		return o->committed_ms;
 	if (g->state == GROUP_EMPTY)	/* a consumer without a group, or an administrator, may have committed since */
 		return g->state_ms > o->committed_ms ? g->state_ms : o->committed_ms;

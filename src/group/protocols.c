@@ -123,11 +123,33 @@ static struct join_op *keep_join(struct shard *s, struct group_call *c, const st
 	return copy ? kept : NULL;
 }
 
+/* A Streams application that was stopped may go back to the classic protocol. Its offsets stay. */
+static void join_empty_streams_group(struct group *g, struct group_call *c, const struct join_op *op)
+{
+	if (op->member.len > 0) {
+		refuse_join(g->s, c, GE_UNKNOWN_MEMBER, op->member);
+		return;
+	}
+	struct join_op *kept = keep_join(g->s, c, op, false);
+
+	if (!kept) {
+		refuse_join(g->s, c, GE_UNKNOWN, STR(""));
+		return;
+	}
+	streams_write_group_gone(g);
+	write_resume(g->s, c, kept, join_classic_group);
+}
+
 void shard_join(struct shard *s, struct group_call *c, const struct join_op *op)
 {
-	struct group *g = consumer_group_find(s, op->group);
+	struct group *g = group_find(s, op->group);
+	bool is_timeout_valid = op->session_ms >= s->conf->min_session_ms && op->session_ms <= s->conf->max_session_ms;
 
-	if (!g || op->session_ms < s->conf->min_session_ms || op->session_ms > s->conf->max_session_ms) {
+	if (g && is_timeout_valid && g->streams && group_is_empty(g)) {
+		join_empty_streams_group(g, c, op);
+		return;
+	}
+	if (!g || !g->consumer || !is_timeout_valid) {
 		classic_join(s, c, op);
 		return;
 	}

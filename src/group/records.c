@@ -334,6 +334,19 @@ int record_key(struct bytes key, struct record_key *ret)
 	case RECORD_SHARE_MEMBER:
 	case RECORD_SHARE_PARTITION:
 		return share_key(&r, ret);
+	case RECORD_STREAMS_EPOCH:
+	case RECORD_STREAMS_ASSIGNMENT_EPOCH:
+	case RECORD_STREAMS_TOPOLOGY:
+		ret->kind = RECORD_STREAMS;
+		ret->group = get_text(&r);
+		return r.bad || ret->group.len < 0 ? E_BAD : OK;
+	case RECORD_STREAMS_MEMBER:
+	case RECORD_STREAMS_TARGET:
+	case RECORD_STREAMS_CURRENT:
+		ret->kind = RECORD_STREAMS;
+		ret->group = get_text(&r);
+		ret->member = get_text(&r);
+		return r.bad || ret->group.len < 0 || ret->member.len < 0 ? E_BAD : OK;
 	default:
 		ret->kind = RECORD_OTHER;
 		return OK;

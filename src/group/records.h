@@ -4,7 +4,7 @@
 
 #include "group/group.h"
 
-enum record_kind { RECORD_OFFSET, RECORD_GROUP, RECORD_CONSUMER, RECORD_SHARE, RECORD_OTHER };
+enum record_kind { RECORD_OFFSET, RECORD_GROUP, RECORD_CONSUMER, RECORD_SHARE, RECORD_STREAMS, RECORD_OTHER };
 
 enum record_type {			/* Kafka's numbers; 0 and 1 are offsets */
 	RECORD_CLASSIC_GROUP = 2,
@@ -15,6 +15,12 @@ enum record_type {			/* Kafka's numbers; 0 and 1 are offsets */
 	RECORD_CONSUMER_CURRENT = 8,
 	RECORD_SHARE_MEMBER = 10,
 	RECORD_SHARE_EPOCH = 11,
+	RECORD_STREAMS_EPOCH = 17,
+	RECORD_STREAMS_MEMBER = 19,
+	RECORD_STREAMS_ASSIGNMENT_EPOCH = 20,
+	RECORD_STREAMS_TARGET = 21,
+	RECORD_STREAMS_CURRENT = 22,
+	RECORD_STREAMS_TOPOLOGY = 23,
 	/* Moldau's own, which Kafka's tools skip: the key and value of a ShareSnapshot of __share_group_state. */
 	RECORD_SHARE_PARTITION = 1000,
 };

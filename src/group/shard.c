@@ -210,6 +210,8 @@ int shard_replay(struct shard *s, struct bytes key, struct bytes value)
 		return consumer_replay(s, &k, value);
 	if (k.kind == RECORD_SHARE)
 		return share_replay(s, &k, value);
+	if (k.kind == RECORD_STREAMS)
+		return streams_replay(s, &k, value);
 	if (k.kind == RECORD_OFFSET)
 		txn_offsets_supersede(s, key);
 	if (k.kind == RECORD_OFFSET && value.len >= 0)
@@ -241,6 +243,9 @@ void shard_loaded(struct shard *s)
 			consumer_loaded(g);
 		} else if (g->share) {
 			share_loaded(g);
+		} else if (g->streams) {
+			group_reset_classic(g);
+			streams_loaded(g);
 		} else if (!g->stored && !g->topics.n) {
 			group_free(g);		/* what its tombstones left */
 		} else {
@@ -313,7 +318,7 @@ void reply_after(struct shard *s, struct group_call *c, const void *response)
 	s->w.response = response;
 }
 
-#define RESUMES_MAX 16			/* an operation needs five; more would mean that it never ends */
+#define RESUMES_MAX 16			/* an operation needs six; more would mean that it never ends */
 
 void write_resume(struct shard *s, struct group_call *c, void *op,
 		  void (*resume)(struct shard *s, struct group_call *c, void *op))
@@ -389,10 +394,12 @@ void shard_each(struct shard *s, void (*on)(void *ctx, const struct group_about 
 	for (struct smap_node *n = NULL; (n = smap_each(&s->groups, n)) != NULL;) {
 		const struct group *g = SMAP_OF(n, struct group, by_id);
 		struct str protocol_type = g->protocol_type.len < 0 ? STR("") : g->protocol_type;
-		const char *type = g->share ? "share" : g->consumer ? "consumer" : "classic";
+		const char *type = g->share ? "share" : g->consumer ? "consumer" : g->streams ? "streams" : "classic";
 
+		if (g->share || g->consumer || g->streams)
+			protocol_type = str_of(type);
 		on(ctx, &(struct group_about){
-			.id = g->id, .protocol_type = g->share || g->consumer ? str_of(type) : protocol_type,
+			.id = g->id, .protocol_type = protocol_type,
 			.state = group_state_name(g), .type = type });
 	}
 }
@@ -402,7 +409,7 @@ void shard_describe(struct shard *s, struct str group, struct arena *a, struct d
 	const struct group *g = group_find(s, group);
 
 	*ret = (struct describe_answer){ .state = "Dead", .protocol_type = STR(""), .protocol = STR("") };
-	if (!g || g->consumer || g->share) {
+	if (!g || g->consumer || g->share || g->streams) {
 		ret->error = GE_GROUP_NOT_FOUND;
 		return;
 	}

@@ -70,6 +70,16 @@ struct share_conf {			/* group.share.* */
 	int32_t max_size;
 };
 
+#define STREAMS_RACK_TAGS_BYTES 128
+
+struct streams_settings {		/* of one streams group: its own streams.*, or else group.streams.* */
+	int32_t session_ms, heartbeat_ms, max_size;
+	int32_t standbys, initial_delay_ms;
+	int32_t task_offset_interval_ms;	/* this and the next are only passed on to the members */
+	int64_t acceptable_lag;
+	char rack_tags[STREAMS_RACK_TAGS_BYTES];	/* separated by commas */
+};
+
 struct shard_conf {			/* Kafka's setting of each */
 	int32_t min_session_ms;		/* group.min.session.timeout.ms */
 	int32_t max_session_ms;		/* group.max.session.timeout.ms */
@@ -100,7 +110,9 @@ struct group_topic {			/* a view, valid during the operation */
 	int32_t partitions;
 };
 
+struct create_topics_request_creatable_topic;
 struct rebalance;
+struct text;
 
 struct group_port {
 	/* response: the generated struct of the call's API. Encoded before it returns. */
@@ -111,7 +123,7 @@ struct group_port {
 	void (*parked)(struct group_port *p, struct group_call *c);
 	/* The id that a topic has now; zero: there is none. Values of OffsetCommit below 4 do not name it. */
 	struct uuid (*topic_id)(struct group_port *p, struct str topic);
-	/* Only consumer groups (consumer.h) and share groups (share.h) use the next seven. */
+	/* Classic groups use none of the next nine. */
 	bool (*topic_by_name)(struct group_port *p, struct str name, struct group_topic *ret);
 	bool (*topic_by_id)(struct group_port *p, const struct uuid *id, struct group_topic *ret);
 	/* Changes whenever a topic is created, deleted or gets more partitions. */
@@ -124,6 +136,10 @@ struct group_port {
 	/* Overrides the broker's timeouts with the group's own settings. May be NULL. */
 	void (*group_timeouts)(struct group_port *p, struct str group, struct consumer_timeouts *timeouts);
 	struct consumer_timeouts (*share_timeouts)(struct group_port *p, struct str group);
+	struct streams_settings (*streams_settings)(struct group_port *p, struct str group);
+	/* Begins to create a streams group's topics for the caller. Adds to `obstacle` why that fails. */
+	void (*create_topics)(struct group_port *p, struct group_call *c, struct str group,
+			      struct create_topics_request_creatable_topic *topics, int32_t n, struct text *obstacle);
 	/* Tell of a new entry in a group's history (health/rebalances.h), and that it is stable again. May be NULL. */
 	void (*on_rebalance)(struct group_port *p, struct str group, const struct rebalance *entry);
 	void (*on_stable)(struct group_port *p, struct str group, int64_t duration_ms, uint32_t members);
@@ -148,7 +164,7 @@ void shard_free(struct shard *s, int16_t error);
 /* ---- loading ------------------------------------------------------------------------------- */
 
 /* One record of the log, in order. E_VERSION: a newer value than we know; E_BAD: malformed. Record
- * types of others (streams groups) are skipped: OK. */
+ * types that we never write are skipped: OK. */
 int shard_replay(struct shard *s, struct bytes key, struct bytes value) MUST_CHECK;
 /* The same for a record of a transactional batch: an offset stays pending until its producer's marker. */
 int shard_replay_transactional(struct shard *s, int64_t producer_id, struct bytes key, struct bytes value) MUST_CHECK;

@@ -10,9 +10,10 @@
 
 #include "base/str.h"
 #include "meta/image.h"
+#include "meta/streams_config.h"
 
 #define BLOCK_MAGIC 0x4d4f4c44494d4731u	/* "MOLDIMG1" */
-#define BLOCK_VERSION 11
+#define BLOCK_VERSION 12
 
 struct block_text {
 	uint32_t at;
@@ -58,6 +59,8 @@ struct block_endpoint {
 struct block_group {			/* one that has settings; in order of key */
 	struct block_text key;
 	struct image_group conf;
+	struct streams_config streams;
+	struct block_text streams_rack_tags;
 };
 
 /* Of a delta: the image's topics from `first` on are base_n of the base's, and then its own up to the next run. */

@@ -63,6 +63,9 @@ static bool contents_ok(const struct image *im)
 	for (uint32_t i = 0; i < h->groups_n; i++)
 		if (!text_ok(h, im->groups[i].key))
 			return false;
+	for (uint32_t i = 0; i < h->groups_n; i++)
+		if (!text_ok(h, im->groups[i].streams_rack_tags))
+			return false;
 	return text_ok(h, h->cluster_id) && text_ok(h, h->mirrors) && h->mirrors.len >= 0;
 }
 
@@ -403,7 +406,12 @@ bool image_is_inter_broker_listener(const struct image *im, struct str listener)
 	return false;
 }
 
-struct image_group image_group(const struct image *im, struct str group)
+static struct str group_text(const struct image *im, struct block_text t)
+{
+	return t.len < 0 ? STR_NULL : (struct str){ (const char *)im->p + t.at, t.len };
+}
+
+static const struct block_group *find_group(const struct image *im, struct str group)
 {
 	char room[GROUP_CONFIG_KEY_MAX];
 	struct str key = im->h->groups_n > 0 ? group_config_key(group, room) : STR_NULL;
@@ -414,13 +422,32 @@ struct image_group image_group(const struct image *im, struct str group)
 		int order = str_cmp(key, (struct str){ (const char *)im->p + g->key.at, g->key.len });
 
 		if (order == 0)
-			return g->conf;
+			return g;
 		if (order < 0)
 			high = middle;
 		else
 			low = middle + 1;
 	}
-	return (struct image_group){ 0 };
+	return NULL;
+}
+
+bool image_streams_config(const struct image *im, struct str group, struct streams_config *ret,
+			  struct str *ret_rack_tags)
+{
+	const struct block_group *g = find_group(im, group);
+
+	if (!g)
+		return false;
+	*ret = g->streams;
+	*ret_rack_tags = group_text(im, g->streams_rack_tags);
+	return true;
+}
+
+struct image_group image_group(const struct image *im, struct str group)
+{
+	const struct block_group *g = find_group(im, group);
+
+	return g ? g->conf : (struct image_group){ 0 };
 }
 
 bool image_next_mirror(const struct image *im, size_t *cursor, struct image_mirror *ret)

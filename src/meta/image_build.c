@@ -504,6 +504,30 @@ static struct image_group group_settings(const struct meta *m, struct str key)
 	return g;
 }
 
+/* -1: the group has no value of its own. */
+static int64_t streams_number(const struct meta *m, struct str key, const char *name)
+{
+	const char *text = meta_conf_get(m, "groups", key, name);
+	int64_t number;
+
+	if (text && conf_parse_int(conf_trim(str_of(text)), &number) && number >= 0)
+		return number;
+	return -1;
+}
+
+static void put_streams_config(const struct meta *m, struct str key, struct buf *b, struct block_group *g)
+{
+	g->streams = (struct streams_config){
+		.session_ms = streams_number(m, key, STREAMS_CONFIG_SESSION),
+		.heartbeat_ms = streams_number(m, key, STREAMS_CONFIG_HEARTBEAT),
+		.standbys = streams_number(m, key, STREAMS_CONFIG_STANDBYS),
+		.initial_delay_ms = streams_number(m, key, STREAMS_CONFIG_INITIAL_DELAY),
+		.task_offset_interval_ms = streams_number(m, key, STREAMS_CONFIG_OFFSET_INTERVAL),
+		.acceptable_lag = streams_number(m, key, STREAMS_CONFIG_ACCEPTABLE_LAG),
+	};
+	g->streams_rack_tags = put(b, str_of(meta_conf_get(m, "groups", key, STREAMS_CONFIG_RACK_TAGS)));
+}
+
 static void fill_groups(const struct meta *m, struct buf *b, const struct block_head *h)
 {
 	for (uint32_t i = 0, n = 0; i < m->confs_n; i++) {
@@ -511,8 +535,9 @@ static void fill_groups(const struct meta *m, struct buf *b, const struct block_
 
 		if (key.len < 0)
 			continue;
-		struct block_group g = { put(b, key), group_settings(m, key) };
+		struct block_group g = { .key = put(b, key), .conf = group_settings(m, key) };
 
+		put_streams_config(m, key, b, &g);
 		if (b->bad)
 			return;
 		((struct block_group *)(void *)(b->p + h->groups))[n++] = g;

@@ -2,7 +2,7 @@
 noinst_LIBRARIES += src/meta/libmeta.a
 src_meta_libmeta_a_SOURCES = %D%/state.c %D%/state.h %D%/settings.c %D%/image.c %D%/image.h %D%/block.h \
 	%D%/image_build.c %D%/admin/admin.c %D%/admin/admin.h %D%/admin/topics.c %D%/admin/config.c \
-	%D%/admin/group.c %D%/group_config.c %D%/group_config.h \
+	%D%/admin/group.c %D%/admin/streams_group.c %D%/group_config.c %D%/group_config.h %D%/streams_config.h \
 	%D%/admin/resources.c %D%/admin/features.c %D%/subscription.c %D%/subscription.h \
 	%D%/admin/refuse.h %D%/admin/topic_deletion.c \
 	%D%/placement.c %D%/deleted_topics.c %D%/deleted_topics.h

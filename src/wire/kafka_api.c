@@ -115,8 +115,8 @@ const struct kafka_api kafka_apis[] = {
 	LIVE(86, DELETE_SHARE_GROUP_STATE, "DeleteShareGroupState", delete_share_group_state, NONE, NONE)
 	LIVE(87, READ_SHARE_GROUP_STATE_SUMMARY, "ReadShareGroupStateSummary", read_share_group_state_summary,
 	     NONE, NONE)
-	LIVE(88, STREAMS_GROUP_HEARTBEAT, "StreamsGroupHeartbeat", streams_group_heartbeat, NONE, REQUEST)
-	LIVE(89, STREAMS_GROUP_DESCRIBE, "StreamsGroupDescribe", streams_group_describe, NONE, REQUEST)
+	LIVE(88, STREAMS_GROUP_HEARTBEAT, "StreamsGroupHeartbeat", streams_group_heartbeat, GROUPS, REQUEST)
+	LIVE(89, STREAMS_GROUP_DESCRIBE, "StreamsGroupDescribe", streams_group_describe, GROUPS, REQUEST)
 	LIVE(90, DESCRIBE_SHARE_GROUP_OFFSETS, "DescribeShareGroupOffsets", describe_share_group_offsets, GROUPS,
 	     REQUEST)
 	LIVE(91, ALTER_SHARE_GROUP_OFFSETS, "AlterShareGroupOffsets", alter_share_group_offsets, GROUPS, REQUEST)

@@ -27,6 +27,7 @@ EXPECTED = {
     "UnregisterBroker": {CLUSTER}, "DescribeTransactions": {TRANSACTION}, "ListTransactions": set(),
     "ConsumerGroupHeartbeat": {GROUP}, "ConsumerGroupDescribe": {GROUP}, "ListConfigResources": {CLUSTER},
     "DescribeTopicPartitions": {TOPIC}, "AlterReplicaLogDirs": {CLUSTER},
+    "StreamsGroupHeartbeat": {GROUP}, "StreamsGroupDescribe": {GROUP},
     "ShareGroupHeartbeat": {GROUP}, "ShareGroupDescribe": {GROUP}, "ShareFetch": {GROUP}, "ShareAcknowledge": {GROUP},
     "DescribeShareGroupOffsets": {GROUP}, "AlterShareGroupOffsets": {GROUP}, "DeleteShareGroupOffsets": {GROUP},
     "ReadShareGroupState": {CLUSTER}, "WriteShareGroupState": {CLUSTER},
@@ -37,7 +38,7 @@ PER_RESOURCE = {
     "Produce", "Fetch", "ListOffsets", "Metadata", "OffsetCommit", "OffsetFetch", "DescribeGroups", "CreateTopics",
     "DeleteRecords", "OffsetForLeaderEpoch", "DescribeConfigs", "AlterConfigs", "CreatePartitions", "DeleteGroups",
     "IncrementalAlterConfigs", "DescribeProducers", "DescribeTransactions", "DescribeTopicPartitions",
-    "ConsumerGroupDescribe", "ShareGroupDescribe", "DescribeShareGroupOffsets",
+    "ConsumerGroupDescribe", "StreamsGroupDescribe", "ShareGroupDescribe", "DescribeShareGroupOffsets",
 }
 
 

@@ -91,6 +91,7 @@ class Codec:
         self.structures, self.version, self.flexible = api.sides[side], version, version in api.flexible
         self.data, self.at = b"", 0
         self.reads_tags = api.name == "ApiVersions"     # its features; other tagged fields are skipped
+        self.keeps_null = api.name == "StreamsGroupHeartbeat"       # its null arrays mean "unchanged", not "none"
 
     def fields(self, structure):
         return [f for f in self.structures[structure] if self.version in f.versions]
@@ -109,6 +110,8 @@ class Codec:
         return self.encode_length(-1 if data is None else len(data), "h" if kind == "string" else "i") + (data or b"")
 
     def encode_field(self, f, value):
+        if not f.array and f.kind in self.structures and f.default is None and value is not None:
+            return b"\1" + self.encode_value(f.kind, value)       # a nullable structure that is present
         if not f.array:
             return self.encode_value(f.kind, value)
         return self.encode_length(-1 if value is None else len(value), "i") + \
@@ -149,7 +152,8 @@ class Codec:
 
     def decode_field(self, f):
         if f.array:
-            return [self.decode_value(f.kind) for _ in range(self.take_length("i"))]
+            n = self.take_length("i")
+            return None if n < 0 and self.keeps_null else [self.decode_value(f.kind) for _ in range(n)]
         if f.kind in self.structures and f.default is None and self.take_number("b") < 0:
             return None
         return self.decode_value(f.kind)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "meta/image.h"
+#include "meta/streams_config.h"
 
 #define FI_TOPICS 8
 #define FI_PARTS 4
@@ -142,6 +143,13 @@ bool image_endpoint(const struct image *im, const struct image_broker *b, struct
 bool image_is_inter_broker_listener(const struct image *im, struct str listener)
 {
 	(void)im, (void)listener;
+	return false;
+}
+
+bool image_streams_config(const struct image *im, struct str group, struct streams_config *ret,
+			  struct str *ret_rack_tags)
+{
+	(void)im, (void)group, (void)ret, (void)ret_rack_tags;
 	return false;
 }
 

@@ -373,27 +373,30 @@ static int describe_one(struct kc *k, const char *group, const struct descriptio
 		return kc_refused(group, code, STR_NULL);
 	if (err != OK || r.groups_n != 1)
 		return kc_fail(k, "cannot describe the group", err != OK ? err : E_BAD);
-	struct describe_groups_response_described_group *g = &r.groups[0], consumer;
+	struct describe_groups_response_described_group *g = &r.groups[0];
+	struct described_group newer = { .tasks = NULL };
 	struct progress *v = NULL;
 	uint32_t n = 0;
 	if (!str_is(g->group_state, "Dead"))	/* which stands for any group that is not a classic one */
 		add_assigned(k, g, &v, &n);
-	else if ((status = groups_describe_consumer(k, &route, g = &consumer, &v, &n)) != CLI_OK)
+	else if ((status = groups_describe_consumer(k, &route, &newer, &v, &n)) == CLI_OK)
+		g = &newer.classic;
+	else
 		return status;
 	json_t *members = json_array(), *offsets = json_array();
 	for (int32_t i = 0; i < g->members_n || i == 0; i++)
 		show_member(group, g, i, d->members, members);
 	json_t *state = json_stringn(g->group_state.p, (size_t)g->group_state.len);
-	bool share = g == &consumer && str_is(g->protocol_type, "share");
+	bool share = g == &newer.classic && str_is(g->protocol_type, "share");
 
 	status = (share ? groups_share_offsets : groups_committed)(k, &route, &v, &n);
 	json_t *health = d->with_health && status == CLI_OK ? groups_load_health(k, &route, true) : NULL;
 
 	show_progress(k, group, v, n, d, health, offsets);
-	json_array_append_new(d->all, json_pack("{ss so so so sO? sO? sO?}", "group", group, "state", state,
+	json_array_append_new(d->all, json_pack("{ss so so so sO? sO? sO? so*}", "group", group, "state", state,
 		"members", members, "offsets", offsets, "findings", json_object_get(health, "findings"),
 		"rebalances", json_object_get(health, "rebalances"),
-		"watched_ms", json_object_get(health, "watched_ms")));
+		"watched_ms", json_object_get(health, "watched_ms"), "tasks", newer.tasks));
 	json_decref(health);
 	return status;
 }
@@ -487,6 +490,8 @@ static int describe(struct kc *k, const struct cli *c)
 		cli_table_free(m);
 	else
 		cli_table_print(m, stdout);
+	for (size_t i = 0; !cli_json(c) && i < json_array_size(all); i++)
+		groups_print_tasks(json_array_get(all, i));
 	if (cli_json(c) || cli_table_rows(t) == 0) {
 		cli_table_free(t);
 	} else {

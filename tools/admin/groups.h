@@ -38,10 +38,19 @@ int groups_import(struct kc *k, const struct cli *c);
 int groups_export(struct kc *k, const struct cli *c);
 /* Adds the offsets that a file, or "-", has for the group. Returns false after an error message. */
 bool groups_read_offsets(const char *path, const char *group, struct progress **v, uint32_t *n);
-/* groups_consumer.c: a consumer group or share group in the shape of a classic one, valid until the next call, and its
- * members' partitions. The protocol type of a share group is "share". Returns an exit code. */
-int groups_describe_consumer(struct kc *k, struct kafka_route *group,
-			     struct describe_groups_response_described_group *ret, struct progress **v, uint32_t *n);
+
+struct described_group {
+	/* Valid until the next call. The protocol type of a share group is "share". */
+	struct describe_groups_response_described_group classic;
+	json_t *tasks;			/* a new reference for a streams group; else it is left alone */
+};
+
+/* groups_consumer.c: a group of any newer type in the shape of a classic one, and its members' partitions. Returns an
+ * exit code. */
+int groups_describe_consumer(struct kc *k, struct kafka_route *group, struct described_group *described,
+			     struct progress **v, uint32_t *n);
+/* Takes an element of the JSON of `moldau groups describe`. */
+void groups_print_tasks(const json_t *group);
 /* As groups_committed(), for the start offsets and lags of a share group. */
 int groups_share_offsets(struct kc *k, struct kafka_route *group, struct progress **v, uint32_t *n) MUST_CHECK;
 

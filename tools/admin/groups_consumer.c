@@ -1,4 +1,4 @@
-/* groups_consumer.c - describes consumer groups (KIP-848) and share groups (KIP-932) for `moldau groups`. */
+/* groups_consumer.c - describes consumer, share and streams groups for `moldau groups`. */
 #include "groups.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -35,18 +35,146 @@ static void add_shared(const struct share_group_describe_response_member *m, str
 	}
 }
 
-static int describe_share(struct kc *k, struct kafka_route *group,
-			  struct describe_groups_response_described_group *ret, struct progress **v, uint32_t *n)
+/* ---- streams groups ---- */
+
+static void add_task(const struct streams_group_describe_response_subtopology *sub, int32_t partition,
+		     struct str member, struct progress **v, uint32_t *n)
+{
+	for (int32_t i = 0; i < sub->source_topics_n; i++)
+		add_member(groups_progress(v, n, sub->source_topics[i], partition), member);
+	for (int32_t i = 0; i < sub->repartition_source_topics_n; i++)
+		add_member(groups_progress(v, n, sub->repartition_source_topics[i].name, partition), member);
+}
+
+static void add_active_tasks(const struct streams_group_describe_response_topology *topology,
+			     const struct streams_group_describe_response_member *m, struct progress **v, uint32_t *n)
+{
+	for (int32_t i = 0; topology && i < m->assignment.active_tasks_n; i++) {
+		const struct streams_group_describe_response_task_ids *tasks = &m->assignment.active_tasks[i];
+
+		for (int32_t k = 0; k < topology->subtopologies_n; k++) {
+			if (!str_eq(topology->subtopologies[k].subtopology_id, tasks->subtopology_id))
+				continue;
+			for (int32_t p = 0; p < tasks->partitions_n; p++)
+				add_task(&topology->subtopologies[k], tasks->partitions[p], m->member_id, v, n);
+		}
+	}
+}
+
+/* As Kafka Streams names them: 0_3 is partition 3 of subtopology 0. */
+static json_t *name_tasks(const struct streams_group_describe_response_task_ids *tasks, int32_t n)
+{
+	json_t *names = json_array();
+
+	for (int32_t i = 0; i < n; i++)
+		for (int32_t p = 0; p < tasks[i].partitions_n; p++)
+			json_array_append_new(names, json_sprintf("%.*s_%d", tasks[i].subtopology_id.len,
+								  tasks[i].subtopology_id.p, tasks[i].partitions[p]));
+	return names;
+}
+
+static json_t *describe_tasks(const struct streams_group_describe_response_member *m)
+{
+	return json_pack("{s:s#, s:s#, s:o, s:o}", "member", m->member_id.p, (int)m->member_id.len,
+			 "process", m->process_id.p, (int)m->process_id.len,
+			 "active", name_tasks(m->assignment.active_tasks, m->assignment.active_tasks_n),
+			 "standby", name_tasks(m->assignment.standby_tasks, m->assignment.standby_tasks_n));
+}
+
+static int describe_streams(struct kc *k, struct kafka_route *group, struct described_group *ret, struct progress **v,
+			    uint32_t *n)
+{
+	struct str id = str_of(group->key);
+	struct streams_group_describe_request request = { .group_ids = &id, .group_ids_n = 1 };
+	struct streams_group_describe_response response;
+	int16_t code;
+
+	if (kc_version(k, KAFKA_STREAMS_GROUP_DESCRIBE, 0) < 0)
+		return kc_refused(group->key, KAFKA_GROUP_ID_NOT_FOUND, STR_NULL);
+	int err = route_call(k, group, KAFKA_STREAMS_GROUP_DESCRIBE, 0, &request, &response, &code);
+
+	/* Kafka lists the request, and refuses it, while its feature is off. */
+	if (code == KAFKA_UNSUPPORTED_VERSION)
+		code = KAFKA_GROUP_ID_NOT_FOUND;
+	if (code)
+		return kc_refused(group->key, code, STR_NULL);
+	if (err != OK || response.groups_n != 1)
+		return kc_fail(k, "cannot describe the group", err != OK ? err : E_BAD);
+	const struct streams_group_describe_response_described_group *g = response.groups;
+
+	ret->classic = (struct describe_groups_response_described_group){
+		.group_state = g->group_state,
+		.members_n = g->members_n,
+		.members = arena_array(kc_arena(k), (size_t)g->members_n + 1, sizeof *ret->classic.members),
+	};
+	if (!ret->classic.members)
+		return kc_fail(k, "cannot describe the group", E_LIMIT);
+	ret->tasks = json_array();
+	for (int32_t i = 0; i < g->members_n; i++) {
+		ret->classic.members[i].member_id = g->members[i].member_id;
+		ret->classic.members[i].client_host = g->members[i].client_host;
+		add_active_tasks(g->topology, &g->members[i], v, n);
+		json_array_append_new(ret->tasks, describe_tasks(&g->members[i]));
+	}
+	return CLI_OK;
+}
+
+static void tasks_cell(struct cli_table *table, const json_t *names)
+{
+	struct buf list;
+
+	buf_init(&list, SIZE_MAX);
+	for (size_t i = 0; i < json_array_size(names); i++) {
+		if (i > 0)
+			buf_u8(&list, ',');
+		buf_put(&list, json_string_value(json_array_get(names, i)),
+			json_string_length(json_array_get(names, i)));
+	}
+	if (list.len == 0)
+		buf_u8(&list, '-');
+	cli_table_cell(table, "%.*s", (int)list.len, (const char *)list.p);
+	buf_release(&list);
+}
+
+void groups_print_tasks(const json_t *group)
+{
+	const json_t *tasks = json_object_get(group, "tasks");
+
+	if (json_array_size(tasks) == 0)
+		return;
+	struct cli_table *table = cli_table_new(
+		5, (const char *const[]){ "GROUP", "PROCESS", "MEMBER", "ACTIVE-TASKS", "STANDBY-TASKS" });
+
+	for (size_t i = 0; i < json_array_size(tasks); i++) {
+		const json_t *member = json_array_get(tasks, i);
+
+		cli_table_cell(table, "%s", json_string_value(json_object_get(group, "group")));
+		cli_table_cell(table, "%s", json_string_value(json_object_get(member, "process")));
+		cli_table_cell(table, "%s", json_string_value(json_object_get(member, "member")));
+		tasks_cell(table, json_object_get(member, "active"));
+		tasks_cell(table, json_object_get(member, "standby"));
+	}
+	putchar('\n');
+	cli_table_print(table, stdout);
+}
+
+/* ---- share groups and consumer groups ---- */
+
+static int describe_share(struct kc *k, struct kafka_route *group, struct described_group *described,
+			  struct progress **v, uint32_t *n)
 {
 	struct str id = str_of(group->key);
 	struct share_group_describe_request request = { .group_ids = &id, .group_ids_n = 1 };
 	struct share_group_describe_response response;
+	struct describe_groups_response_described_group *ret = &described->classic;
 	int16_t code;
 
 	if (kc_version(k, KAFKA_SHARE_GROUP_DESCRIBE, 1) < 0)
 		return kc_refused(group->key, KAFKA_GROUP_ID_NOT_FOUND, STR_NULL);
 	int err = route_call(k, group, KAFKA_SHARE_GROUP_DESCRIBE, 1, &request, &response, &code);
 
+	if (code == KAFKA_GROUP_ID_NOT_FOUND || code == KAFKA_UNSUPPORTED_VERSION)
+		return describe_streams(k, group, described, v, n);
 	if (code)
 		return kc_refused(group->key, code, STR_NULL);
 	if (err != OK || response.groups_n != 1)
@@ -96,9 +224,10 @@ int groups_share_offsets(struct kc *k, struct kafka_route *group, struct progres
 	return CLI_OK;
 }
 
-int groups_describe_consumer(struct kc *k, struct kafka_route *group,
-			     struct describe_groups_response_described_group *ret, struct progress **v, uint32_t *n)
+int groups_describe_consumer(struct kc *k, struct kafka_route *group, struct described_group *described,
+			     struct progress **v, uint32_t *n)
 {
+	struct describe_groups_response_described_group *ret = &described->classic;
 	struct str id = str_of(group->key);
 	struct consumer_group_describe_request request = { .group_ids = &id, .group_ids_n = 1 };
 	struct consumer_group_describe_response response;
@@ -109,7 +238,7 @@ int groups_describe_consumer(struct kc *k, struct kafka_route *group,
 	int err = route_call(k, group, KAFKA_CONSUMER_GROUP_DESCRIBE, 0, &request, &response, &code);
 
 	if (code == KAFKA_GROUP_ID_NOT_FOUND)
-		return describe_share(k, group, ret, v, n);
+		return describe_share(k, group, described, v, n);
 	if (code)
 		return kc_refused(group->key, code, STR_NULL);
 	if (err != OK || response.groups_n != 1)

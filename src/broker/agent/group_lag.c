@@ -227,7 +227,17 @@ static void on_consumer_groups(void *ctx, int err, const void *response)
 	finish_step(ctx);
 }
 
-/* Each of the two protocols of groups has its own request. */
+static void on_streams_groups(void *ctx, int err, const void *response)
+{
+	const struct streams_group_describe_response *described = response;
+
+	for (int32_t i = 0; err == OK && i < described->groups_n; i++)
+		set_members(ctx, described->groups[i].group_id, described->groups[i].error_code,
+			    described->groups[i].members_n);
+	finish_step(ctx);
+}
+
+/* Each protocol of groups has its own request. */
 static void ask_for_members(struct survey *survey, const struct list_groups_response *listed)
 {
 	size_t n = (size_t)listed->groups_n;
@@ -235,22 +245,30 @@ static void ask_for_members(struct survey *survey, const struct list_groups_resp
 	struct consumer_group_describe_request consumer = {
 		.group_ids = arena_array(&survey->arena, n, sizeof(struct str)),
 	};
+	struct streams_group_describe_request streams = {
+		.group_ids = arena_array(&survey->arena, n, sizeof(struct str)),
+	};
 
-	for (size_t i = 0; i < n && classic.groups && consumer.group_ids; i++) {
+	for (size_t i = 0; i < n && classic.groups && consumer.group_ids && streams.group_ids; i++) {
 		if (str_is(listed->groups[i].group_state, "Empty"))
 			continue;
 		if (str_is_nocase(listed->groups[i].group_type, "classic"))
 			classic.groups[classic.groups_n++] = listed->groups[i].group_id;
 		else if (str_is_nocase(listed->groups[i].group_type, "consumer"))
 			consumer.group_ids[consumer.group_ids_n++] = listed->groups[i].group_id;
+		else if (str_is_nocase(listed->groups[i].group_type, "streams"))
+			streams.group_ids[streams.group_ids_n++] = listed->groups[i].group_id;
 	}
-	survey->steps += (classic.groups_n > 0) + (consumer.group_ids_n > 0);
+	survey->steps += (classic.groups_n > 0) + (consumer.group_ids_n > 0) + (streams.group_ids_n > 0);
 	if (classic.groups_n > 0)
 		kafka_client_send(survey->coordinator, KAFKA_DESCRIBE_GROUPS, 5, &classic, TIMEOUT_MS,
 				  on_classic_groups, survey);
 	if (consumer.group_ids_n > 0)
 		kafka_client_send(survey->coordinator, KAFKA_CONSUMER_GROUP_DESCRIBE, 0, &consumer, TIMEOUT_MS,
 				  on_consumer_groups, survey);
+	if (streams.group_ids_n > 0)
+		kafka_client_send(survey->coordinator, KAFKA_STREAMS_GROUP_DESCRIBE, 0, &streams, TIMEOUT_MS,
+				  on_streams_groups, survey);
 }
 
 static void keep_groups(struct survey *survey, const struct list_groups_response *listed)

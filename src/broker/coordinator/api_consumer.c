@@ -61,16 +61,11 @@ void api_consumer_describe(struct greq *q)
 
 /* ---- the port ---- */
 
-static struct gproc *process_of(struct group_port *port)
-{
-	return (struct gproc *)(void *)((char *)port - offsetof(struct gproc, port));
-}
-
 static bool topic_by_name(struct group_port *port, struct str name, struct group_topic *ret)
 {
 	struct image_topic t;
 
-	if (!image_topic_by_name(process_of(port)->im, name, &t))
+	if (!image_topic_by_name(groups_process_of(port)->im, name, &t))
 		return false;
 	*ret = (struct group_topic){ t.name, t.id, t.partitions };
 	return true;
@@ -80,7 +75,7 @@ static bool topic_by_id(struct group_port *port, const struct uuid *id, struct g
 {
 	struct image_topic t;
 
-	if (!image_topic_by_id(process_of(port)->im, id, &t))
+	if (!image_topic_by_id(groups_process_of(port)->im, id, &t))
 		return false;
 	*ret = (struct group_topic){ t.name, t.id, t.partitions };
 	return true;
@@ -107,7 +102,7 @@ static uint64_t hash_topics(struct gproc *p)
 /* What a regular expression matches depends on the ACLs too. */
 static uint64_t topics_version(struct group_port *port)
 {
-	struct gproc *p = process_of(port);
+	struct gproc *p = groups_process_of(port);
 
 	return hash_topics(p) + 2 * atomic_load(bell_word(p->env->bells, BELL_SECURITY_GEN));
 }
@@ -132,7 +127,7 @@ static const char *check_regex(struct group_port *port, struct group_call *c, st
 static void match_topics(struct group_port *port, struct group_call *c, struct str expression, void *ctx,
 			 void (*on_match)(void *ctx, struct str topic))
 {
-	struct gproc *p = process_of(port);
+	struct gproc *p = groups_process_of(port);
 	struct pattern *pattern = pattern_compile(expression, NULL);
 	struct bytes identity = ((struct gcall *)c)->q->identity;	/* as in Kafka, of the member that is asking */
 	struct image_topic t;

@@ -365,8 +365,8 @@ static void describe_groups(struct greq *q)
 struct filter {				/* a request's list may be long, what is asked of it are a few constants */
 	const struct str *v;
 	int32_t n;
-	const char *name[12];		/* that were looked for, and whether they are in it */
-	bool in[12];
+	const char *name[20];		/* that were looked for, and whether they are in it */
+	bool in[20];
 	int names;
 };
 
@@ -524,6 +524,8 @@ static struct str group_of(const struct greq *q)
 		return ((const struct offset_delete_request *)q->msg)->group_id;
 	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
 		return ((const struct consumer_group_heartbeat_request *)q->msg)->group_id;
+	case KAFKA_STREAMS_GROUP_HEARTBEAT:
+		return ((const struct streams_group_heartbeat_request *)q->msg)->group_id;
 	case KAFKA_OFFSET_FETCH: {
 		const struct offset_fetch_request *m = q->msg;
 
@@ -551,6 +553,9 @@ void api_group_begin(struct greq *q)
 	case KAFKA_CONSUMER_GROUP_DESCRIBE:
 		api_consumer_describe(q);
 		return;
+	case KAFKA_STREAMS_GROUP_DESCRIBE:
+		api_streams_describe(q);
+		return;
 	case KAFKA_DESCRIBE_GROUP_HEALTH:
 		api_describe_group_health(q);
 		return;
@@ -567,6 +572,7 @@ void api_group_begin(struct greq *q)
 	case KAFKA_OFFSET_COMMIT:
 	case KAFKA_OFFSET_DELETE:
 	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
+	case KAFKA_STREAMS_GROUP_HEARTBEAT:
 		break;
 	default:
 		groups_close(q);
@@ -612,6 +618,9 @@ void api_group_run(struct greq *q, struct gshard *sh)
 		return;
 	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
 		api_consumer_heartbeat_run(q, sh);
+		return;
+	case KAFKA_STREAMS_GROUP_HEARTBEAT:
+		api_streams_heartbeat_run(q, sh);
 		return;
 	case KAFKA_OFFSET_FETCH:	/* it waited for the load */
 		api_offset_fetch(q);
@@ -698,7 +707,7 @@ void api_group_reply(struct group_port *port, struct group_call *c, const void *
 	case KAFKA_DELETE_GROUPS:
 		deleted(q, *(const int16_t *)response);
 		return;
-	default:			/* consumer and share groups give the response itself */
+	default:			/* consumer, share and streams groups give the response itself */
 		api_answer(q, response);
 	}
 }
@@ -733,6 +742,9 @@ void api_group_fail(struct group_port *port, struct group_call *c, int16_t error
 		return;
 	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
 		api_consumer_heartbeat_fail(q, error);
+		return;
+	case KAFKA_STREAMS_GROUP_HEARTBEAT:
+		api_streams_heartbeat_fail(q, error);
 		return;
 	case KAFKA_OFFSET_FETCH:	/* gives the partition's code itself */
 		api_offset_fetch(q);

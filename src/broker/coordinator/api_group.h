@@ -32,4 +32,10 @@ void api_consumer_heartbeat_run(struct greq *q, struct gshard *sh);
 void api_consumer_heartbeat_fail(struct greq *q, int16_t error);
 void api_consumer_describe(struct greq *q);
 
+/* api_streams.c */
+void api_streams_init(struct gproc *p);
+void api_streams_heartbeat_run(struct greq *q, struct gshard *sh);
+void api_streams_heartbeat_fail(struct greq *q, int16_t error);
+void api_streams_describe(struct greq *q);
+
 #endif

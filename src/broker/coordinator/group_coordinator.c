@@ -164,21 +164,16 @@ static const struct coordinator_ops ops = {
 
 /* ---- setup ---- */
 
-static struct gproc *process_of(struct group_port *port)
-{
-	return (struct gproc *)(void *)((char *)port - offsetof(struct gproc, port));
-}
-
 static struct uuid topic_id(struct group_port *port, struct str topic)
 {
 	struct image_topic t;
 
-	return image_topic_by_name(process_of(port)->im, topic, &t) ? t.id : (struct uuid){ { 0 } };
+	return image_topic_by_name(groups_process_of(port)->im, topic, &t) ? t.id : (struct uuid){ { 0 } };
 }
 
 static void group_timeouts(struct group_port *port, struct str group, struct consumer_timeouts *timeouts)
 {
-	struct image_group own = image_group(process_of(port)->im, group);
+	struct image_group own = image_group(groups_process_of(port)->im, group);
 
 	if (own.session_ms > 0)
 		timeouts->session_ms = own.session_ms;
@@ -188,7 +183,7 @@ static void group_timeouts(struct group_port *port, struct str group, struct con
 
 static struct consumer_timeouts share_timeouts(struct group_port *port, struct str group)
 {
-	struct image_group conf = share_group_conf(process_of(port), group);
+	struct image_group conf = share_group_conf(groups_process_of(port), group);
 
 	return (struct consumer_timeouts){ conf.share_session_ms, conf.share_heartbeat_ms };
 }
@@ -216,6 +211,7 @@ void group_coordinator_init(struct gproc *p)
 		.share.max_size = (int32_t)conf_int(c, "group.share.max.size"),
 	};
 	api_consumer_init(p);
+	api_streams_init(p);
 	coordinator_init(&p->groups, p, &ops);
 	if (compression >= 0 && compression < BATCH_CODEC_N)
 		p->groups.compression = (unsigned)compression;

@@ -21,6 +21,7 @@
 #include "base/buf.h"
 #include "broker/coordinator/runtime.h"
 #include "broker/coordinator/share/share_leader.h"
+#include "broker/coordinator/streams_topics.h"
 #include "broker/coordinator/txn_call.h"
 #include "broker/role.h"
 #include "group/shard.h"
@@ -90,6 +91,8 @@ struct gproc {
 	struct coordinator groups;	/* on __consumer_offsets */
 	struct txn_process txn;
 	struct share_leader share;
+	struct streams_settings streams_defaults;
+	struct streams_topics streams_topics;
 	struct group_health *health;
 	struct codec *codec;
 	struct tier_client *tier;
@@ -105,6 +108,11 @@ struct gproc {
 	uint64_t crowded, crowded_us;	/* joins refused for memory when it was last logged, and when that was */
 	uint64_t offsets_refused, offsets_refused_us;	/* the same for offsets */
 };
+
+static inline struct gproc *groups_process_of(struct group_port *port)
+{
+	return (struct gproc *)(void *)((char *)port - offsetof(struct gproc, port));
+}
 
 /* ---- groups.c ------------------------------------------------------------------------------ */
 
@@ -138,6 +146,11 @@ void groups_free(struct role_env *env);
 
 /* Asks the agent to create a coordinator's topic; at most once a second. */
 void groups_create_topic(struct coordinator *c);
+/* Does nothing if there is a connection, or one is being opened. */
+void groups_connect_agent(struct gproc *p);
+/* Asks the agent for a client's topics; streams_topics_on_response() may follow. False: not connected yet. */
+bool groups_request_topics(struct gproc *p, uint32_t serial, struct create_topics_request_creatable_topic *topics,
+			   int32_t n);
 /* Asks the agent for a producer id; txn_process_add_producer_id() follows. False: not connected yet. */
 bool groups_request_producer_id(struct gproc *p);
 

@@ -5,9 +5,11 @@
 #include "broker/forward.h"
 #include "broker/coordinator/groups.h"
 
-#define ANSWER_MAX ((uint32_t)1 << 20)
+#define ANSWER_MAX ((uint32_t)64 << 20)	/* it repeats all settings of each topic that was created */
 #define INIT_PRODUCER_ID_VERSION 4
+#define CREATE_TOPICS_VERSION 5
 #define RESPONSE_HEADER_BYTES 5
+#define REQUEST_MAX ((size_t)8 << 20)	/* the topics of the largest topology fit */
 
 /* -1: the response has none. */
 static int64_t producer_id_of(const uint8_t *response, uint32_t len)
@@ -23,6 +25,19 @@ static int64_t producer_id_of(const uint8_t *response, uint32_t len)
 	return decoded && r.error_code == 0 ? r.producer_id : -1;
 }
 
+static void pass_on_created_topics(struct gproc *p, uint32_t serial, const uint8_t *response, uint32_t len)
+{
+	struct create_topics_response r;
+	struct arena arena;
+
+	arena_init(&arena, 4096, 4 * (size_t)ANSWER_MAX);
+	if (len > RESPONSE_HEADER_BYTES &&
+	    wire_decode(&wire_create_topics_response, CREATE_TOPICS_VERSION, response + RESPONSE_HEADER_BYTES,
+			len - RESPONSE_HEADER_BYTES, &arena, &r) == OK)
+		streams_topics_on_response(&p->streams_topics, serial, &r);
+	arena_release(&arena);
+}
+
 static void agent_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t len)
 {
 	struct gproc *p = user;
@@ -30,6 +45,8 @@ static void agent_frame(void *user, struct net_conn *c, uint8_t *frame, uint32_t
 	(void)c;
 	if (len >= 9 && be64_get(frame) == KAFKA_INIT_PRODUCER_ID)	/* of a topic, the image tells */
 		txn_process_add_producer_id(p, frame[8] == FORWARD_ANSWER ? producer_id_of(frame + 9, len - 9) : -1);
+	if (len >= 9 && be32_get(frame) != 0 && frame[8] == FORWARD_ANSWER)
+		pass_on_created_topics(p, be32_get(frame), frame + 9, len - 9);
 	p->env->net->calls->frame_free(p->env->net, frame);
 }
 
@@ -44,13 +61,15 @@ static void agent_closed(void *user, struct net_conn *c, int err)
 	p->txn.producer_ids_requested = 0;
 }
 
-static void send_request(struct gproc *p, int16_t key, int16_t version, const void *request)
+/* serial is that of groups_request_topics(), or 0. */
+static void send_request(struct gproc *p, uint32_t serial, int16_t key, int16_t version, const void *request)
 {
 	struct buf b;
 
-	buf_init(&b, 4096);
+	buf_init(&b, REQUEST_MAX);
 	buf_be32(&b, 0);
-	buf_be64(&b, (uint64_t)key);	/* as the id, it tells what a reply is */
+	buf_be32(&b, serial);
+	buf_be32(&b, (uint32_t)key);	/* as the id, these two tell what a reply is */
 	buf_u8(&b, FORWARD_VERSION);
 	buf_u8(&b, 0);
 	buf_be16(&b, 6);
@@ -72,20 +91,27 @@ static void send_request(struct gproc *p, int16_t key, int16_t version, const vo
 	buf_release(&b);
 }
 
+static void send_create_topics(struct gproc *p, uint32_t serial, struct create_topics_request_creatable_topic *topics,
+			       int32_t n)
+{
+	struct create_topics_request m;
+
+	wire_init(&wire_create_topics_request, &m);
+	m.topics = topics;
+	m.topics_n = n;
+	m.timeout_ms = 30000;
+	send_request(p, serial, KAFKA_CREATE_TOPICS, CREATE_TOPICS_VERSION, &m);
+}
+
 static void send_create(struct coordinator *c)
 {
 	/* Replicas and settings are the controller's to choose for these topics. */
 	struct create_topics_request_creatable_topic t = {
 		.name = str_of(c->ops->topic), .num_partitions = c->partitions, .replication_factor = -1,
 	};
-	struct create_topics_request m;
 
-	wire_init(&wire_create_topics_request, &m);
-	m.topics = &t;
-	m.topics_n = 1;
-	m.timeout_ms = 30000;
 	c->create_wanted = false;
-	send_request(c->p, KAFKA_CREATE_TOPICS, 5, &m);
+	send_create_topics(c->p, 0, &t, 1);
 }
 
 static void agent_connected(void *user, struct net_conn *c, int err)
@@ -103,7 +129,7 @@ static void agent_connected(void *user, struct net_conn *c, int err)
 	coordinator_poll(&p->txn.coordinator, true, 0);		/* calls may wait for a producer id */
 }
 
-static void connect_agent(struct gproc *p)
+void groups_connect_agent(struct gproc *p)
 {
 	static const struct net_events ev = { .on_frame = agent_frame, .on_close = agent_closed,
 					      .on_connect = agent_connected };
@@ -130,7 +156,18 @@ void groups_create_topic(struct coordinator *c)
 	if (p->agent_up)
 		send_create(c);
 	else
-		connect_agent(p);
+		groups_connect_agent(p);
+}
+
+bool groups_request_topics(struct gproc *p, uint32_t serial, struct create_topics_request_creatable_topic *topics,
+			   int32_t n)
+{
+	if (!p->agent_up) {
+		groups_connect_agent(p);
+		return false;
+	}
+	send_create_topics(p, serial, topics, n);
+	return true;
 }
 
 bool groups_request_producer_id(struct gproc *p)
@@ -138,11 +175,11 @@ bool groups_request_producer_id(struct gproc *p)
 	struct init_producer_id_request m;
 
 	if (!p->agent_up) {
-		connect_agent(p);
+		groups_connect_agent(p);
 		return false;
 	}
 	wire_init(&wire_init_producer_id_request, &m);
 	m.transactional_id = STR_NULL;
-	send_request(p, KAFKA_INIT_PRODUCER_ID, INIT_PRODUCER_ID_VERSION, &m);
+	send_request(p, 0, KAFKA_INIT_PRODUCER_ID, INIT_PRODUCER_ID_VERSION, &m);
 	return true;
 }

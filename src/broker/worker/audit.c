@@ -8,6 +8,7 @@
 #include "base/strings.h"
 #include "broker/audit_queue.h"
 #include "broker/security.h"
+#include "broker/worker/api/guard.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 
@@ -180,6 +181,43 @@ static struct reflect name_topics(struct worker *w, struct reflect request, stru
 		reflect_set_str(entry, "name", id_text ? str_of(id_text) : topic.name);
 	}
 	return request;
+}
+
+static bool may_create(struct req *q, struct str topic)
+{
+	return guard_allows_listing(q, ACL_CREATE, ACL_CLUSTER, STR(ACL_CLUSTER_NAME)) ||
+	       guard_allows(q, ACL_CREATE, ACL_TOPIC, topic);
+}
+
+static void audit_missing_topics(struct req *q, const struct streams_group_heartbeat_request_topic_info *topics,
+				 int32_t n)
+{
+	struct image_topic found;
+
+	for (int32_t i = 0; i < n; i++)
+		if (!image_topic_by_name(q->w->im, topics[i].name, &found) && may_create(q, topics[i].name))
+			audit_automatic_creation(q->conn, topics[i].name);
+}
+
+/* A member that joins a streams group has the missing internal topics of its topology created. */
+void audit_streams_heartbeat(struct req *q)
+{
+	struct arena arena;
+
+	if (q->api->key != KAFKA_STREAMS_GROUP_HEARTBEAT || !q->w->env->security || !q->w->im)
+		return;
+	arena_init(&arena, SCRATCH_CHUNK, SCRATCH_MAX);
+	struct reflect decoded = decode(&arena, q->api->request, q->version,
+					(struct bytes){ q->body, (int32_t)q->body_len });
+	const struct streams_group_heartbeat_request *request = decoded.object;
+
+	for (int32_t i = 0; request && request->topology && i < request->topology->subtopologies_n; i++) {
+		const struct streams_group_heartbeat_request_subtopology *sub = &request->topology->subtopologies[i];
+
+		audit_missing_topics(q, sub->repartition_source_topics, sub->repartition_source_topics_n);
+		audit_missing_topics(q, sub->state_changelog_topics, sub->state_changelog_topics_n);
+	}
+	arena_release(&arena);
 }
 
 /* The control plane, which logs in like a broker, writes its own lines with the principals of its users. */

@@ -23,6 +23,8 @@ struct audit_state {			/* of a worker */
 
 /* Before a request is authorized. Sets q->audit if the request changes something. */
 void audit_begin(struct req *q);
+/* For each request that the guard has let pass. It does nothing unless that is a StreamsGroupHeartbeat. */
+void audit_streams_heartbeat(struct req *q);
 /* For a request with q->audit set. reply NULL: it has no response. */
 void audit_finish(struct req *q, const struct reply *reply);
 /* One event that is no request of the above. principal null: the connection's. result: "OK", or Kafka's error. */

@@ -190,6 +190,7 @@ bool relay_error(struct req *q)
 	case 66: TOP(list_transactions); return true;
 	case 68: TOP(consumer_group_heartbeat); return true;
 	case 76: TOP(share_group_heartbeat); return true;
+	case 88: TOP(streams_group_heartbeat); return true;
 	case 91: TOP(alter_share_group_offsets); return true;
 	case 92: TOP(delete_share_group_offsets); return true;
 	default: return false;

@@ -101,6 +101,8 @@ static const struct call_type call_types[] = {
 	  .fixed = NULL },
 	{ READS("ShareGroupDescribe", SHARE_GROUP_DESCRIBE, 1), { GROUP("DescribeGroup", "group_ids") },
 	  .fixed = NULL },
+	{ READS("StreamsGroupDescribe", STREAMS_GROUP_DESCRIBE, 0), { GROUP("DescribeGroup", "group_ids") },
+	  .fixed = NULL },
 	{ READS("DescribeShareGroupOffsets", DESCRIBE_SHARE_GROUP_OFFSETS, 1),
 	  { GROUP("DescribeGroup", "groups.group_id") }, .shows = TOPIC("DescribeTopic", "groups.topics.topic_name") },
 	{ READS("DescribeGroupHealth", DESCRIBE_GROUP_HEALTH, 0), { GROUP("DescribeGroup", "group_ids") },

@@ -3,6 +3,7 @@
 
 #include "group/health/positions.h"
 #include "group/health/wording.h"
+#include "group/streams/state.h"
 
 #define SENTENCE_BYTES 1024
 #define TOPIC_FINDINGS FINDING_REBALANCING	/* the kinds before it are about partitions */
@@ -18,6 +19,7 @@ static const enum problem_code problem_of[GROUP_FINDINGS] = {
 	[FINDING_FALLING_BEHIND] = PROBLEM_GROUP_FALLING_BEHIND,
 	[FINDING_NEAR_RETENTION] = PROBLEM_GROUP_NEAR_RETENTION,
 	[FINDING_REBALANCING] = PROBLEM_GROUP_REBALANCING,
+	[FINDING_NOT_READY] = PROBLEM_GROUP_NOT_READY,
 };
 
 struct tally {				/* of the partitions with one kind of finding */
@@ -74,6 +76,14 @@ static struct lag_verdict judge_position(struct positions *all, struct position 
 
 /* ---- problems ---- */
 
+/* Every first start is not ready for a heartbeat or two, while its internal topics are created. */
+struct str group_obstacle(const struct group *g, const struct lag_watch *watch)
+{
+	if (!g->streams || watch->window_ms == 0)
+		return STR_NULL;
+	return streams_obstacle(g, watch->now_ms, watch->window_ms / LAG_ROUNDS_IN_WINDOW);
+}
+
 void shard_group_problems(struct shard *s, const struct lag_watch *watch, struct str group,
 			  void (*on_problem)(void *ctx, const struct problem *problem), void *ctx)
 {
@@ -105,6 +115,8 @@ void shard_group_problems(struct shard *s, const struct lag_watch *watch, struct
 	}
 	if (rebalances_judge(g, watch->now_ms, watch->window_ms).rounds > 0)
 		on_problem(ctx, &(struct problem){ .code = PROBLEM_GROUP_REBALANCING, .name = group, .number = -1 });
+	if (group_obstacle(g, watch).len >= 0)
+		on_problem(ctx, &(struct problem){ .code = PROBLEM_GROUP_NOT_READY, .name = group, .number = -1 });
 }
 
 /* ---- sentences: each follows "Partition 3 of orders", and returns the advice ---- */
@@ -341,10 +353,35 @@ static void report_churn(struct reporter *r, const struct rebalance_churn *churn
 	struct text out = text_open(sentence, sizeof sentence);
 
 	tell_churn(&out, churn);
-	report->findings = allocate(r, 1, sizeof *report->findings);
-	if (report->findings)
-		report->findings[report->findings_n++] =
-			new_finding(r, FINDING_REBALANCING, &out, rebalance_advice(churn->culprit.cause));
+	report->findings[report->findings_n++] =
+		new_finding(r, FINDING_REBALANCING, &out, rebalance_advice(churn->culprit.cause));
+}
+
+static void report_obstacle(struct reporter *r, const struct topology *t, struct str obstacle,
+			    group_health_report *report)
+{
+	static const char *const advice[STREAMS_STATUSES] = {
+		[STREAMS_MISSING_SOURCE_TOPICS] =
+			"Create the source topics, or correct their names in the application.",
+		[STREAMS_INCORRECTLY_PARTITIONED_TOPICS] = "Give joined topics the same number of partitions, and "
+							   "reset the application if its sources grew.",
+		[STREAMS_MISSING_INTERNAL_TOPICS] = "Allow the application to create its topics, and check its "
+						    "replication.factor and topic settings.",
+	};
+	char sentence[SENTENCE_BYTES];
+	struct text out = text_open(sentence, sizeof sentence);
+	bool shows_topics = true;
+
+	if (t->status == STREAMS_READY)	/* the members will learn that from their next heartbeats */
+		return;
+	for (int32_t i = 0; i < t->topics_n && shows_topics; i++)
+		shows_topics = r->access->shows_topic(r->access->ctx, t->topics[i].name);
+	text_add(&out, "The application gets no tasks. ");
+	if (shows_topics)
+		text_str(&out, obstacle);
+	else
+		text_add(&out, "Its topics are missing, or have the wrong number of partitions.");
+	report->findings[report->findings_n++] = new_finding(r, FINDING_NOT_READY, &out, advice[t->status]);
 }
 
 static void report_rebalances(struct reporter *r, const struct group *g, group_health_report *report)
@@ -376,8 +413,12 @@ int shard_group_health(struct shard *s, const struct lag_watch *watch, bool with
 	}
 	struct rebalance_churn churn = rebalances_judge(g, watch->now_ms, watch->window_ms);
 
+	if (!(report->findings = allocate(&r, GROUP_FINDINGS - TOPIC_FINDINGS, sizeof *report->findings)))
+		return E_LIMIT;
 	if (watch->window_ms > 0 && churn.rounds > 0)
 		report_churn(&r, &churn, report);
+	if (group_obstacle(g, watch).len >= 0)
+		report_obstacle(&r, g->streams->topology, group_obstacle(g, watch), report);
 	report_topics(&r, g, watch, report);
 	if (with_details)
 		report_rebalances(&r, g, report);

@@ -11,6 +11,8 @@
 #include "group/health/watch.h"
 #include "wire/health_gen.h"
 
+struct group;
+
 typedef struct describe_group_health_response_group group_health_report;
 
 enum group_finding {
@@ -19,8 +21,12 @@ enum group_finding {
 	FINDING_FALLING_BEHIND,
 	FINDING_NEAR_RETENTION,
 	FINDING_REBALANCING,
+	FINDING_NOT_READY,
 	GROUP_FINDINGS
 };
+
+/* Why a streams group's members have had no tasks for a tenth of the window; else null. */
+struct str group_obstacle(const struct group *g, const struct lag_watch *watch);
 
 /* Calls on_problem for each of the group's warnings. Its detail names no topic and no client. */
 void shard_group_problems(struct shard *s, const struct lag_watch *watch, struct str group,

@@ -3,6 +3,7 @@
 
 #include "group/consumer_state.h"
 #include "group/mirrored_offset.h"
+#include "group/streams/state.h"
 
 void positions_open(struct positions *all, struct group *g, const struct lag_watch *watch)
 {
@@ -56,6 +57,22 @@ static void add_owned(struct positions *all, const struct partition_set *set, in
 		partition_set_add(&all->owned, (struct set_partition){ set->v[i].topic, set->v[i].partition, owner });
 }
 
+static void add_owned_tasks(struct positions *all, const struct task_set *set, int32_t owner)
+{
+	struct topology *t = all->g->streams->topology;
+
+	if (!t)
+		return;
+	topology_resolve(t, all->g->s->port);
+	for (int32_t i = 0; i < set->n && set->v[i].role == TASK_ACTIVE; i++) {
+		const struct subtopology *sub = topology_find_subtopology(t, set->v[i].subtopology);
+
+		for (int32_t k = 0; sub && k < sub->inputs.n; k++)
+			partition_set_add(&all->owned,
+					  (struct set_partition){ sub->inputs.v[k]->id, set->v[i].partition, owner });
+	}
+}
+
 static void read_assignments(struct positions *all)
 {
 	const struct group *g = all->g;
@@ -66,6 +83,11 @@ static void read_assignments(struct positions *all)
 		all->owners[n] = (struct position_owner){ m->metadata.client_id, m->metadata.client_host };
 		add_owned(all, &m->current.assigned, n);
 		add_owned(all, &m->current.revoking, n);
+	}
+	for (const struct streams_member *m = NULL; g->streams && (m = streams_member_next(g, m)) != NULL; n++) {
+		all->owners[n] = (struct position_owner){ m->metadata.client_id, m->metadata.client_host };
+		add_owned_tasks(all, &m->current.assigned, n);
+		add_owned_tasks(all, &m->current.revoking, n);
 	}
 	/* During a rebalance the last assignment counts, so that a group which never ends one is found stuck. */
 	for (const struct gmember *m = g->first; m && !g->consumer; m = m->next, n++) {

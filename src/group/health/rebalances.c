@@ -167,7 +167,7 @@ void rebalances_written(struct shard *s, bool has_succeeded)
 			add_entry(g, &entry->event, group_member_count(g) == 0);
 		mem_free(entry);
 	}
-	if (g && g->consumer)
+	if (g && (g->consumer || g->streams))
 		rebalances_end_if_stable(g);
 }
 
@@ -186,7 +186,7 @@ void rebalances_end(struct group *g)
 
 void rebalances_end_if_stable(struct group *g)
 {
-	if (g->history.is_rebalancing && (group_is_empty(g) || strcmp(consumer_state_name(g), "Stable") == 0))
+	if (g->history.is_rebalancing && (group_is_empty(g) || strcmp(group_state_name(g), "Stable") == 0))
 		rebalances_end(g);
 }
 

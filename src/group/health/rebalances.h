@@ -64,7 +64,7 @@ void rebalance_note_write(struct shard *s, struct str group, const struct rebala
 void rebalances_written(struct shard *s, bool has_succeeded);
 /* The group is stable or empty. */
 void rebalances_end(struct group *g);
-/* For a consumer group, whose state follows from those of its members. */
+/* For a consumer group or a streams group, whose state follows from those of its members. */
 void rebalances_end_if_stable(struct group *g);
 void rebalances_free(struct group *g);
 

@@ -1,6 +1,7 @@
 /* watch.c - see watch.h. */
 #include "group/health/watch.h"
 
+#include "group/health/findings.h"
 #include "group/health/positions.h"
 
 void lag_watch_init(struct lag_watch *watch, int64_t window_ms, uint64_t seed)
@@ -141,6 +142,7 @@ uint32_t shard_watch(struct shard *s, struct lag_watch *watch, void (*on_suspect
 		struct position position;
 		struct positions all;
 
+		is_suspect |= group_obstacle(g, watch).len >= 0;
 		positions_open(&all, g, watch);
 		while (positions_next_topic(&all))
 			for (; positions_next(&all, &position); work++)

@@ -158,9 +158,19 @@ int16_t control_check_tiering(struct control *x, struct str topic, const struct 
 /* Adds to the batch what must exist before a topic has these settings. */
 void control_mark_tiering(struct control *x, const struct str *kv, uint32_t pairs);
 
+/* ---- streams_group.c: for group.c ---- */
+
+#define CONTROL_STREAMS_SETTINGS 11
+
+/* As control_group_setting(). */
+const char *control_streams_setting(struct control *x, struct str key, int idx, struct conf_def *ret_def,
+				    struct meta_value *ret_chain, int *ret_n);
+/* Checks those of a group's settings that begin with "streams.". Returns why they are refused, or null. */
+struct str control_check_streams(struct control *x, const struct str *kv, uint32_t pairs);
+
 /* ---- control_group.c ---- */
 
-#define CONTROL_GROUP_SETTINGS 10
+#define CONTROL_GROUP_SETTINGS (10 + CONTROL_STREAMS_SETTINGS)
 
 /* The key under which a group's settings are stored, or Kafka's error code. */
 int16_t control_group_key(struct control *x, struct str group, struct str *ret_key, struct str *ret_msg);

@@ -1,6 +1,8 @@
 /* group.c - describes and validates the dynamic settings of groups (group_config.h). */
+#include "base/strings.h"
 #include "meta/admin/admin.h"
 #include "meta/group_config.h"
+#include "meta/streams_config.h"
 #include "wire/kafka_error.h"
 
 #define SOURCE_GROUP 8			/* DescribeConfigs: DYNAMIC_GROUP_CONFIG */
@@ -8,7 +10,7 @@
 enum { SESSION, HEARTBEAT, SHARE_SESSION, SHARE_HEARTBEAT, LOCK, DELIVERY_LIMIT, RECORD_LOCKS, NUMBERS };
 enum { RESET, ISOLATION, RENEW, CHOICES };
 #define SETTINGS (NUMBERS + CHOICES)
-_Static_assert(SETTINGS == CONTROL_GROUP_SETTINGS, "callers make room for all of them");
+_Static_assert(SETTINGS + CONTROL_STREAMS_SETTINGS == CONTROL_GROUP_SETTINGS, "callers make room for all of them");
 
 /* Those whose default and bounds are settings of the broker. */
 static const struct {
@@ -66,7 +68,7 @@ const char *control_group_setting(struct control *x, struct str key, int idx, st
 				  struct meta_value *ret_chain, int *ret_n)
 {
 	if (idx >= SETTINGS)
-		return NULL;
+		return control_streams_setting(x, key, idx - SETTINGS, ret_def, ret_chain, ret_n);
 	if (idx >= NUMBERS)
 		return describe_choice(x, key, &choices[idx - NUMBERS], ret_def, ret_chain, ret_n);
 	const char *own = meta_conf_get(x->m, "groups", key, settings[idx].name);
@@ -103,6 +105,8 @@ static struct str check_pair(struct control *x, struct str name, struct str valu
 {
 	int k = 0;
 
+	if (str_has_prefix(name, STR(STREAMS_CONFIG_PREFIX)))
+		return STR_NULL;	/* control_check_streams() has seen it */
 	while (k < NUMBERS && !str_is(name, settings[k].name))
 		k++;
 	if (k == NUMBERS)
@@ -117,7 +121,7 @@ static struct str check_pair(struct control *x, struct str name, struct str valu
 
 int16_t control_check_group(struct control *x, const struct str *kv, uint32_t pairs, struct str *ret_msg)
 {
-	struct str why = STR_NULL;
+	struct str why = control_check_streams(x, kv, pairs);
 	int64_t values[NUMBERS];
 
 	for (int k = 0; k < NUMBERS; k++)

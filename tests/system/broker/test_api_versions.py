@@ -78,7 +78,7 @@ def test_features_are_lowered_and_raised_on_all_brokers(cluster):
         assert (before["metadata.version"], before["transaction.version"], before["group.version"]) == (33, 2, 1)
         for upgrade_type, refused in [(UPGRADE, {"group.version": 0}), (UPGRADE, {"group.version": 2}),
                                       (DOWNGRADE, {"group.version": 0, "metadata.version": 30}),
-                                      (UPGRADE, {"streams.version": 1}), (DOWNGRADE, {"group.version": -1})]:
+                                      (UPGRADE, {"kraft.version": 1}), (DOWNGRADE, {"group.version": -1})]:
             assert update_features(one, upgrade_type, refused) == INVALID_UPDATE_VERSION
         assert update_features(one, DOWNGRADE, {"group.version": 0}, validate_only=True) == 0
         assert levels(one) == before

@@ -7,9 +7,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/conf.h"
 #include "broker/mirror/check/inventory.h"
 #include "broker/mirror/copier.h"
 #include "wire/kafka_error.h"
+#include "wire/kafka_release.h"
 
 #define FINDINGS_OF_KIND_MAX 50
 #define TRANSACTIONS_MAX 10000
@@ -239,8 +241,16 @@ static void judge_topic(struct task *t, const struct task_topic *topic)
 
 /* ---- the rest ---- */
 
+static bool serves_streams_groups(const struct task *t)
+{
+	int release = kafka_release_parse(str_of(conf_str(t->process->env->conf, "kafka.version")));
+	int16_t lowered = image_limits(t->process->image).features.lowered[FEATURE_STREAMS];
+
+	return feature_level(FEATURE_STREAMS, release, lowered) > 0;
+}
+
 /* Null: the group's offsets will be here. reported: the manager's reason, which has also tried to commit them. */
-static struct str find_group_obstacle(const struct task_group *group, struct str reported)
+static struct str find_group_obstacle(const struct task *t, const struct task_group *group, struct str reported)
 {
 	if (group->state && group->reason)
 		return str_of(group->reason);
@@ -249,9 +259,10 @@ static struct str find_group_obstacle(const struct task_group *group, struct str
 			   "\"moldau groups delete\" to have them copied.");
 	if (group->uses_chosen_topic && reported.len > 0)
 		return reported;
-	if (group->uses_chosen_topic && group->is_streams_group)
-		return STR("Its offsets are copied, but this cluster does not serve group.protocol=streams. Start the "
-			   "application here with group.protocol=classic.");
+	if (group->uses_chosen_topic && group->is_streams_group && !serves_streams_groups(t))
+		return STR("Its offsets are copied, but group.protocol=streams needs a finalized upgrade, a "
+			   "kafka.version of 4.2 or later, and the feature streams.version. Change this cluster, or "
+			   "start the application here with group.protocol=classic.");
 	return STR_NULL;
 }
 
@@ -266,7 +277,7 @@ static struct str find_reported_reason(const struct mirror_report *report, struc
 static void judge_group(struct task *t, const struct task_group *group, const struct mirror_report *troubled)
 {
 	struct str name = str_of(group->name);
-	struct str obstacle = find_group_obstacle(group, find_reported_reason(troubled, name));
+	struct str obstacle = find_group_obstacle(t, group, find_reported_reason(troubled, name));
 
 	if (group->uses_chosen_topic && group->has_members)
 		check_add(t, FINDING_MEMBERS, name, "It has members at the source. What they read from now on is read "

@@ -136,8 +136,10 @@ void api_dispatch(struct req *q)
 	struct throttle_timer timer = throttle_begin(q);
 
 	audit_begin(q);
-	if (guard_request(q) && !api_refuse_if_disabled(q))
+	if (guard_request(q) && !api_refuse_if_disabled(q)) {
+		audit_streams_heartbeat(q);
 		route(q);
+	}
 	throttle_end(w, timer);
 }
 

@@ -357,6 +357,8 @@ static enum outcome apply_rule(struct pass *p, struct reflect response, struct b
 	const struct guard_level *first = &p->rule->levels[1];
 	int16_t code = apply_checks(p, 0, p->request);
 
+	if (code == KAFKA_NONE && p->rule->key == KAFKA_STREAMS_GROUP_HEARTBEAT)
+		code = guard_check_topology(p->q, p->request.object);
 	if (code != KAFKA_NONE) {
 		refuse_entry(p, 0, p->request, response, code);
 		return p->exhausted ? OUTCOME_CLOSE : OUTCOME_RESPOND;
@@ -593,6 +595,8 @@ static void complete_response(struct pass *p, struct reflect response, struct by
 		hide_shared_topics(p->q, response.object);
 	else if (p->rule->flags & GUARD_HIDE_ASSIGNED)
 		hide_assigned_topics(p->q, response.object);
+	if (p->rule->key == KAFKA_STREAMS_GROUP_DESCRIBE)
+		guard_hide_topologies(p->q, response.object);
 	if (encoded_denied.len == 0)
 		return;
 	struct reflect denied = decode(p->arena, response.type, p->q->version, encoded_denied);

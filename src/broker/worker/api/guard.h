@@ -28,4 +28,13 @@ int32_t guard_operations(struct req *q, enum acl_resource resource, struct str n
 /* Replaces the place of a Fetch partition with an error unless the client may read it. name: null for a topic id. */
 void guard_fetch(struct req *q, bool as_replica, struct str name, struct api_place *place);
 
+/* ---- guard_topology.c: every topic of a streams group's topology needs Describe ---- */
+
+struct streams_group_describe_response;
+struct streams_group_heartbeat_request;
+
+/* Returns Kafka's error code. */
+int16_t guard_check_topology(struct req *q, const struct streams_group_heartbeat_request *request);
+void guard_hide_topologies(struct req *q, struct streams_group_describe_response *response);
+
 #endif

@@ -102,6 +102,12 @@ static const struct guard_rule rules[] = {
 	{ KAFKA_DELETE_GROUPS, .levels = {
 		ANY_REQUEST, EACH("groups_names", "results", NULL, "group_id", NEEDS(DELETE, GROUP, NULL)) } },
 
+	/* Streams groups. guard_topology.c checks their topics, and the groups process who may create missing ones. */
+	{ KAFKA_STREAMS_GROUP_HEARTBEAT, .levels = { REQUEST(GROUP(READ)) } },
+	{ KAFKA_STREAMS_GROUP_DESCRIBE, .levels = {
+		ANY_REQUEST, EACH("group_ids", "groups", NULL, "group_id", NEEDS(DESCRIBE, GROUP, NULL)) },
+	  .listing = { NULL, "groups", GROUP(DESCRIBE) } },
+
 	/* Share groups. A session outlives the request that named its topics, so the groups process checks those. */
 	{ KAFKA_SHARE_FETCH, .levels = { REQUEST(GROUP(READ)) } },
 	{ KAFKA_SHARE_ACKNOWLEDGE, .levels = { REQUEST(GROUP(READ)) } },

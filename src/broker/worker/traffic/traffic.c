@@ -76,6 +76,7 @@ void traffic_begin_request(struct req *q)
 	case KAFKA_OFFSET_COMMIT:
 	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
 	case KAFKA_SHARE_GROUP_HEARTBEAT:
+	case KAFKA_STREAMS_GROUP_HEARTBEAT:
 		ledger_note_group(client, relay_first_string(q));
 		break;
 	default:

@@ -15,6 +15,7 @@ const FINDING_TITLES = {
   group_stalled: 'Stuck',
   group_blocked: 'Blocked',
   group_rebalancing: 'Keeps rebalancing',
+  group_not_ready: 'Gets no tasks',
   group_falling_behind: 'Falling behind',
   group_near_retention: 'Near retention',
 };

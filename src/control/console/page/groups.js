@@ -229,6 +229,11 @@ function groupActions(cluster, group) {
   ];
 }
 
+const TASK_COLUMNS = [
+  { title: 'Active tasks', cell: (member) => m('span.mono', member.activeTasks.join(' ') || NONE) },
+  { title: 'Standby tasks', cell: (member) => m('span.mono', member.standbyTasks.join(' ') || NONE) },
+];
+
 function groupContent(cluster, group, isSampled) {
   const longest = group.partitions.reduce((max, p) => Math.max(max, p.lag || 0), 1);
   const lagBar = (p) => m('.meter', m('div', { style: { width: `${(100 * (p.lag || 0)) / longest}%` } }));
@@ -267,6 +272,7 @@ function groupContent(cluster, group, isSampled) {
             { title: 'Host', cell: (member) => member.client_host },
             { title: 'Member id', cell: (member) => m('span.mono', member.member_id), wide: true, optional: true },
             { title: 'Partitions', cell: (member) => number(member.partitions.length), numeric: true },
+            ...(group.members[0].activeTasks ? TASK_COLUMNS : []),
             {
               title: 'Lag',
               cell: (member) => number(sum(partitions.map((p) => (p.member === member && p.lag) || 0))),

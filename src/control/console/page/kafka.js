@@ -287,6 +287,32 @@ async function loadAssignedMembers(cluster, groups, broker) {
   ]);
 }
 
+/** As Kafka Streams names them: 0_3 is partition 3 of subtopology 0. */
+const taskNames = (tasks) =>
+  tasks.flatMap(({ subtopology_id: subtopology, partitions }) => partitions.map((p) => `${subtopology}_${p}`));
+
+function taskPartitions(topology, tasks) {
+  return tasks.flatMap(({ subtopology_id: id, partitions }) => {
+    const subtopology = topology?.subtopologies?.find((s) => s.subtopology_id === id);
+    if (!subtopology) return [];
+    const topics = [...subtopology.source_topics, ...subtopology.repartition_source_topics.map(({ name }) => name)];
+    return topics.flatMap((topic) => partitions.map((partition) => ({ topic, partition })));
+  });
+}
+
+async function loadStreamsMembers(cluster, groups, broker) {
+  const response = await call(cluster, 'StreamsGroupDescribe', { group_ids: groups.map(({ id }) => id) }, broker);
+  return response.groups.map((group) => [
+    group.group_id,
+    group.members.map((member) => ({
+      ...member,
+      partitions: taskPartitions(group.topology, member.assignment.active_tasks),
+      activeTasks: taskNames(member.assignment.active_tasks),
+      standbyTasks: taskNames(member.assignment.standby_tasks),
+    })),
+  ]);
+}
+
 async function loadClassicMembers(cluster, groups, broker) {
   const response = await call(cluster, 'DescribeGroups', { groups: groups.map(({ id }) => id) }, broker);
   return response.groups.map((group) => [
@@ -300,9 +326,10 @@ async function loadClassicMembers(cluster, groups, broker) {
 
 /** @returns {Promise<Map<string, any[]>>} */
 async function loadMembers(cluster, groups, broker) {
+  const loaders = { consumer: loadAssignedMembers, share: loadAssignedMembers, streams: loadStreamsMembers };
   const lists = await Promise.all(
     [...groupBy(groups, ({ type }) => type.toLowerCase())].map(([type, own]) =>
-      (['consumer', 'share'].includes(type) ? loadAssignedMembers : loadClassicMembers)(cluster, own, broker),
+      (loaders[type] ?? loadClassicMembers)(cluster, own, broker),
     ),
   );
   return new Map(lists.flat());

@@ -98,6 +98,7 @@ class Kafka:
             "share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
             "share.coordinator.state.topic.num.partitions": "1", "group.share.assignment.interval.ms": "0",
             "group.share.assignor.offload.enable": "false",
+            "group.streams.assignment.interval.ms": "0", "group.streams.assignor.offload.enable": "false",
             **SETTINGS}
         with open(self.conf, "w") as f:
             f.writelines(f"{k}={v}\n" for k, v in lines.items())

@@ -31,7 +31,7 @@ def internal_error(case, api, version, path, kafka, moldau):
 EXPLAINED = [
     Rule("apis-not-served", "APIs that Moldau does not serve are not advertised, so that no client tries them",
          lambda case, api, version, path, k, m: m == "<none>" and re.search(r"apiKeys\[\d+\]$", path)),
-    Rule("features-not-served", "A feature is listed only where its protocol is served: streams groups and KRaft are not",
+    Rule("features-not-served", "A feature is listed only where its protocol is served: KRaft is not",
          lambda case, api, version, path, k, m: m == "<none>" and re.match(r"(supported|finalized)Features\[", path)),
     Rule("null-is-minus-one", "Kafka reads every negative array count as null; Moldau closes the connection on any but -1",
          lambda case, api, version, path, k, m: case == "array count -2"),
@@ -107,6 +107,15 @@ EXPLAINED = [
          lambda case, api, version, path, k, m: api == "EndTxn" and version >= 5 and (k, m) == (48, 120)),
     Rule("consumer-group-texts", "The error messages about consumer groups are Moldau's own; the codes are Kafka's",
          lambda case, api, version, path, k, m: api.startswith("ConsumerGroup") and path.endswith("rrorMessage") and k and m),
+    Rule("streams-texts", "The messages and status details of streams groups are Moldau's own; the codes are Kafka's",
+         lambda case, api, version, path, k, m: (api.startswith("StreamsGroup") or case.startswith("streams.")) and
+         path.endswith(("rrorMessage", "statusDetail")) and k and m),
+    Rule("streams-endpoint-epoch", "The epoch of a streams group's endpoints is a hash of them, so that it means the "
+         "same at the next coordinator; Kafka counts from 0",
+         lambda case, api, version, path, k, m: path == "endpointInformationEpoch"),
+    Rule("streams-group-lost", "A member whose streams group is gone gets UNKNOWN_MEMBER_ID and joins again; Kafka's "
+         "GROUP_ID_NOT_FOUND ends the application",
+         lambda case, api, version, path, k, m: case == "member of a lost streams group" and (k, m) == (69, 25)),
     Rule("acl-filter-unknown", "Kafka closes the connection on a DescribeAcls filter with UNKNOWN fields; Moldau responds "
          "with an error",
          lambda case, api, version, path, k, m: api == "DescribeAcls" and case.startswith("defaults")),

@@ -1,0 +1,158 @@
+"""Streams groups (KIP-1071) on a real broker with ACLs. tests/interop/streams-groups runs Kafka Streams itself."""
+import json
+
+import pytest
+import secured
+from authorization_table import GROUP, TOPIC, USERS, error_codes
+from broker.test_metric_names import wait_for_total
+from cluster import wait_for
+
+COORDINATOR_ERRORS = (14, 15, 16)
+UNSUPPORTED_VERSION, MISSING_SOURCE_TOPICS, MISSING_INTERNAL_TOPICS = 35, 1, 3
+KINDS = "active_tasks", "standby_tasks", "warmup_tasks"
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    yield from secured.serve(settings={"group.streams.initial.rebalance.delay.ms": 0, "group.stall.warning.ms": 2000,
+                                       "group.streams.session.timeout.ms": 600000})
+
+
+class Member:
+    """Of an application that reads the topic of its own name, and has one store."""
+
+    def __init__(self, cluster, group, name, connection=None, port=None, **changelog):
+        self.connection = connection or cluster.connect("ADMIN").login("admin", USERS["admin"])
+        self.connection.call("FindCoordinator", 3, key=group)
+        self.fields = {"group_id": group, "member_id": name, "member_epoch": 0, "endpoint_information_epoch": -1,
+                       **{kind: [] for kind in KINDS}}
+        self.joining = {
+            "rebalance_timeout_ms": 600000, "process_id": "process-" + name,
+            "user_endpoint": port and {"host": "h", "port": port},
+            "topology": {"subtopologies": [{"subtopology_id": "0", "source_topics": [group], "state_changelog_topics": [
+                {"name": group + "-changelog", "topic_configs": [{"key": "cleanup.policy", "value": "compact"}],
+                 **changelog}]}]}}
+        self.endpoints = None
+
+    def heartbeat(self):
+        def attempt():
+            joining = self.joining if self.fields["member_epoch"] == 0 else {}
+            response = self.connection.call("StreamsGroupHeartbeat", 1, **self.fields, **joining)
+            return response["error_code"] not in COORDINATOR_ERRORS and response
+        response = wait_for("the coordinator", attempt)
+        if response["error_code"] == 0:
+            self.fields.update({name: response[name] for name in ("member_epoch", "endpoint_information_epoch", *KINDS)
+                                if response[name] is not None})
+            if response["partitions_by_user_endpoint"] is not None:
+                self.endpoints = {e["user_endpoint"]["port"]: sum(len(t["partitions"]) for t in e["active_partitions"])
+                                  for e in response["partitions_by_user_endpoint"]}
+        return response
+
+    def tasks(self):
+        """Its numbers of active and standby tasks after a heartbeat."""
+        assert self.heartbeat()["error_code"] == 0
+        return tuple(sum(len(t["partitions"]) for t in self.fields[kind]) for kind in KINDS[:2])
+
+    def status(self):
+        return {s["status_code"]: s["status_detail"] for s in self.heartbeat()["status"]}
+
+    def leave(self):
+        self.fields["member_epoch"] = -1
+        assert self.heartbeat()["error_code"] == 0
+
+
+def problems(cluster):
+    return [p["code"] for p in json.loads(cluster.moldau("health", "--output", "json", check=False).stdout)["details"]]
+
+
+def test_tasks_standbys_and_endpoints_survive_the_coordinator(cluster):
+    cluster.create_topic("shop", partitions=4)
+    [setting] = cluster.json("configs", "set", "--group", "shop", "streams.num.standby.replicas=1")
+    assert (setting["value"], setting["source"]) == ("1", "group")
+    a, b = (Member(cluster, "shop", name, port=port) for name, port in (("a", 1), ("b", 2)))
+    wait_for("two of each", lambda: (a.tasks(), b.tasks(), a.tasks()) == ((2, 2),) * 3)
+    assert a.endpoints == {1: 2, 2: 2}
+    assert cluster.json("configs", "describe", "--topic", "shop-changelog", "cleanup.policy")[0]["value"] == "compact"
+    before = dict(a.fields)
+    cluster.brokers[1].kill_role("groups")
+    assert (a.tasks(), b.tasks()) == ((2, 2), (2, 2)) and a.fields == before
+
+    [described] = cluster.json("groups", "describe", "shop")
+    assert described["state"] == "Stable" and sorted(p["member"] for p in described["offsets"]) == list("aabb")
+    assert sorted(task for m in described["tasks"] for task in m["standby"]) == ["0_0", "0_1", "0_2", "0_3"]
+    assert "STANDBY-TASKS" in cluster.moldau("groups", "describe", "shop").stdout
+    assert [g["type"] for g in cluster.json("groups", "list") if g["group"] == "shop"] == ["streams"]
+    assert not error_codes(a.connection.call(
+        "OffsetCommit", 9, group_id="shop", member_id="a", generation_id_or_member_epoch=a.fields["member_epoch"],
+        topics=[{"name": "shop", "partitions": [{"partition_index": 0, "committed_offset": 0}]}]))
+    wait_for_total(cluster, 2, "kafka_consumergroup_members", consumergroup="shop")
+    wait_for_total(cluster, 0, "kafka_consumergroup_lag", consumergroup="shop")
+    b.leave()
+    assert a.tasks() == (4, 0) and a.endpoints == {1: 4}
+
+
+def test_health_says_why_an_application_gets_no_tasks(cluster):
+    member = Member(cluster, "late", "a", replication_factor=3)
+    assert member.status() == {MISSING_SOURCE_TOPICS: "Source topics are missing: late."}
+    wait_for("the warning", lambda: "group_not_ready" in problems(cluster))
+    cluster.create_topic("late")
+    refusal = "Creating late-changelog failed"
+    wait_for("the refusal", lambda: refusal in member.status().get(MISSING_INTERNAL_TOPICS, ""))
+    assert refusal in cluster.moldau("groups", "describe", "late").stdout
+    cluster.create_topic("late-changelog")
+    wait_for("its task", lambda: member.tasks() == (1, 0))
+    wait_for("the warning ends", lambda: "group_not_ready" not in problems(cluster))
+
+
+def test_a_member_sees_and_creates_only_what_it_may(cluster):
+    def allow(user, operation, *resource):
+        cluster.moldau("acls", "add", "--allow-principal", "User:" + user, "--operation", operation, *resource)
+
+    cluster.create_topic("secret")
+    member = Member(cluster, "secret", "a", cluster.connect("ADMIN").login("half", USERS["half"]))
+    assert member.heartbeat()["error_code"] == GROUP
+    allow("half", "Read", "--group", "secret")
+    allow("half", "Read", "--topic", "secret")
+    assert member.heartbeat()["error_code"] == TOPIC
+    allow("half", "Write", "--topic", "secret-changelog")
+    assert "not authorized to create secret-changelog" in member.status()[MISSING_INTERNAL_TOPICS]
+    allow("nobody", "Describe", "--group", "secret")
+    with cluster.connect("ADMIN").login("nobody", USERS["nobody"]) as outsider:
+        [hidden] = outsider.call("StreamsGroupDescribe", 1, group_ids=["secret"])["groups"]
+    assert (hidden["error_code"], hidden["topology"], hidden["members"]) == (TOPIC, None, [])
+    assert "secret-changelog" not in cluster.moldau("topics", "list").stdout
+    allow("half", "Create", "--topic", "secret-changelog")
+    member.fields["member_epoch"] = 0
+    wait_for("its task", lambda: member.tasks() == (1, 0))
+    assert "action=AutoCreateTopic resource=Topic:secret-changelog" in cluster.log()
+
+
+def test_iam_needs_the_actions_of_a_consumer_and_create_topic(cluster):
+    def join(key, *more):
+        names = "Connect", "DescribeGroup", "AlterGroup", "DescribeTopic", *more
+        actions = ["kafka-cluster:" + name for name in names]
+        cluster.put_access_key(key, "secret", [(True, actions, ["*"])])
+
+        def log_in():
+            c = cluster.connect("IAM")
+            token = secured.bearer(secured.iam_token(key, "secret"))
+            return c.authenticate("OAUTHBEARER", token)["error_code"] == 0 and c
+        return Member(cluster, "aws", key, wait_for("the key logs in", log_in))
+
+    cluster.create_topic("aws", partitions=2)
+    assert "not authorized" in join("READER").status()[MISSING_INTERNAL_TOPICS]
+    creator = join("CREATOR", "CreateTopic")
+    wait_for("its task", lambda: creator.tasks() == (1, 0))
+
+
+def test_streams_version_0_turns_the_protocol_off(cluster):
+    member = Member(cluster, "off", "a")
+
+    def set_level(level, upgrade_type):
+        assert not error_codes(member.connection.call("UpdateFeatures", 1, timeout_ms=60000, feature_updates=[
+            {"feature": "streams.version", "max_version_level": level, "upgrade_type": upgrade_type}]))
+    set_level(0, 2)
+    assert member.heartbeat()["error_code"] == UNSUPPORTED_VERSION
+    set_level(1, 1)
+    assert member.heartbeat()["error_code"] == 0
+    member.leave()
