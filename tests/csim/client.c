@@ -35,8 +35,9 @@ int16_t client_version(const struct client *c, int16_t key)
 	case KAFKA_ADD_PARTITIONS_TO_TXN:
 	case KAFKA_FIND_COORDINATOR:
 		return 3;
-	case KAFKA_LIST_OFFSETS:
 	case KAFKA_OFFSET_COMMIT:
+		return c->commits_with_epoch ? 9 : 7;
+	case KAFKA_LIST_OFFSETS:
 	case KAFKA_OFFSET_FETCH:
 	case KAFKA_CREATE_TOPICS:
 		return 7;
@@ -46,6 +47,7 @@ int16_t client_version(const struct client *c, int16_t key)
 	case KAFKA_LEAVE_GROUP:
 	case KAFKA_CONSUMER_GROUP_HEARTBEAT:
 	case KAFKA_SHARE_GROUP_HEARTBEAT:
+	case KAFKA_STREAMS_GROUP_HEARTBEAT:
 	case KAFKA_SHARE_FETCH:
 	case KAFKA_ALTER_SHARE_GROUP_OFFSETS:
 	case KAFKA_DESCRIBE_BACKUP:

@@ -33,6 +33,7 @@ struct client {
 	struct net_conn *conn;
 	bool ready;			/* connected to the chosen broker */
 	bool backs_off;			/* on conn, whose responses are dropped meanwhile */
+	bool commits_with_epoch;	/* as a member of a streams group must */
 	bool wants_metadata;		/* conn was opened to ask for it */
 	int16_t key;			/* of the requests in flight, which are all of one API */
 	int32_t sent, received;		/* correlation ids */

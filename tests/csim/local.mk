@@ -5,6 +5,8 @@ tests_csim_run_SOURCES = %D%/run.c %D%/run_seed.h %D%/world.c %D%/world.h %D%/pr
 	%D%/inspect.c %D%/operator.c %D%/outage.c %D%/records.c %D%/topics.c %D%/transactions.c \
 	tests/sim/heap.c tests/sim/heap.h
 tests_csim_run_SOURCES += %D%/members.c %D%/members.h %D%/member_classic.c %D%/member_heartbeat.c %D%/share.c
+tests_csim_run_SOURCES += %D%/member_streams.c
+tests_csim_run_SOURCES += src/group/streams/members.c src/group/streams/query.c src/group/streams/topology_topics.c
 tests_csim_run_SOURCES += %D%/careless/careless.h %D%/careless/careless.c %D%/careless/unclean.c \
 	%D%/careless/second_history.c %D%/careless/clocks.c %D%/careless/clocks.h
 tests_csim_run_SOURCES += %D%/blindness.c %D%/blindness.h

@@ -10,7 +10,7 @@
 #define EPOCH_LEAVE (-1)
 #define EPOCH_LEAVE_STATIC (-2)
 
-static struct str member_id(struct member *m)
+struct str member_id(struct member *m)
 {
 	if (m->id[0] == 0)
 		snprintf(m->id, sizeof m->id, "%s-%u", m->client.name, m->life);
@@ -27,7 +27,7 @@ static uint32_t partition_bits(const int32_t *partitions, int32_t n)
 }
 
 /* Java's consumers rejoin after these errors. The last one also answers a member whose group was converted. */
-static int16_t on_error(struct member *m, int16_t error)
+int16_t member_on_error(struct member *m, int16_t error)
 {
 	if (error == KAFKA_UNRELEASED_INSTANCE_ID) {	/* its previous life has crashed, and its session goes on */
 		member_wait(m, MEMBER_HEARTBEAT_MS);
@@ -80,7 +80,7 @@ static int16_t on_consumer_response(struct member *m, int16_t key, const void *r
 
 	(void)key;
 	if (r->error_code != KAFKA_NONE)
-		return on_error(m, r->error_code);
+		return member_on_error(m, r->error_code);
 	if (!r->assignment)
 		violation("CLIENT-OK", "%s gets no assignment for a full heartbeat", m->client.name);
 	for (int32_t i = 0; i < r->assignment->topic_partitions_n; i++) {
@@ -130,7 +130,7 @@ static int16_t on_share_response(struct member *m, int16_t key, const void *resp
 
 	(void)key;
 	if (r->error_code != KAFKA_NONE)
-		return on_error(m, r->error_code);
+		return member_on_error(m, r->error_code);
 	if (!r->assignment)
 		violation("CLIENT-OK", "%s gets no assignment for a full heartbeat", m->client.name);
 	for (int32_t i = 0; i < r->assignment->topic_partitions_n; i++) {

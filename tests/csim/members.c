@@ -18,7 +18,7 @@
 #define LEASE_MARGIN_US (10 * MS)	/* coordinators count in milliseconds, and timers may fire early */
 #define LIFE_US_MAX (20 * SECONDS)
 
-static struct member_group consumers = { .id = "consumers" }, queue = { .id = "queue" };
+static struct member_group consumers = { .id = "consumers" }, queue = { .id = "queue" }, application = { .id = "app" };
 
 struct assignment group_subscription(const struct member_group *g)
 {
@@ -47,19 +47,23 @@ static bool expiry_may_be_pending(const struct member *m)
 					       group_partition(str_of(m->group->id), INTERNAL_PARTITIONS));
 }
 
-static bool has_lease(const struct member *m)
+bool member_has_lease(const struct member *m)
 {
 	return world.sim.now_us < m->lease_us;
 }
 
 static void check_one_owner(const struct member *m)
 {
-	for (const struct member *other = consumers.members; other < consumers.members + consumers.n_members; other++)
-		if (other != m && has_lease(m) && has_lease(other) && uuid_eq(&m->owned.topic, &other->owned.topic) &&
+	const struct member_group *g = m->group;
+
+	for (const struct member *other = g->members; other < g->members + g->n_members; other++)
+		if (other != m && member_has_lease(m) && member_has_lease(other) &&
+		    uuid_eq(&m->owned.topic, &other->owned.topic) &&
 		    (m->owned.partitions & other->owned.partitions) != 0)
 			violation("ONE-OWNER", "%s (%s, epoch %d) owns the partitions %#x of %s, and %s (%s, epoch %d) "
-				  "owns %#x", m->client.name, m->protocol->name, m->epoch, m->owned.partitions,
-				  consumers.topic->name, other->client.name, other->protocol->name, other->epoch,
+					       "owns %#x",
+				  m->client.name, m->protocol->name, m->epoch, m->owned.partitions,
+				  g->topic->name, other->client.name, other->protocol->name, other->epoch,
 				  other->owned.partitions);
 }
 
@@ -74,7 +78,7 @@ void member_confirmed(struct member *m, struct assignment owned)
 	if (m->coordinator_epoch >= 0 && m->coordinator_epoch == current_coordinator_epoch(m) &&
 	    !expiry_may_be_pending(m))
 		m->lease_us = m->sent_us + MEMBER_SESSION_MS * MS - LEASE_MARGIN_US;
-	if (m->group == &consumers)
+	if (m->group != &queue)
 		check_one_owner(m);
 }
 
@@ -84,6 +88,7 @@ void member_rejoin(struct member *m)
 		trace(m->client.name, "gives up %#x", m->owned.partitions);
 	m->owned = (struct assignment){ 0 };
 	m->epoch = m->assigned_over = 0;
+	m->standbys = 0;
 	m->lease_us = 0;
 	m->stable = false;
 	member_wait(m, 10);
@@ -178,7 +183,7 @@ static void start_group(struct member_group *g, uint32_t n_members)
 
 		*m = (struct member){ .client.calls = &calls, .group = g, .next = { .fire = send_next, .user = m } };
 		snprintf(m->client.name, sizeof m->client.name, "%s%u", g->id, i);
-		m->instance = g == &consumers && one_in(3) ? str_of(m->client.name) : STR_NULL;
+		m->instance = g != &queue && one_in(3) ? str_of(m->client.name) : STR_NULL;
 		client_start(&m->client, i > 0 && one_in(2) ? random_between(0, 10 * SECONDS) : 0);
 		m->client.timeout_us = (MEMBER_SESSION_MS + 2000) * MS;	/* a JoinGroup waits for a rebalance timeout */
 		begin_life(m);
@@ -193,6 +198,10 @@ void members_start(void)
 		queue.protocols[i] = &share_protocol;
 	}
 	start_group(&consumers, (uint32_t)random_between(2, MEMBERS_EACH));
+	if (world.has_streams_group) {
+		application.protocols[0] = application.protocols[1] = &streams_protocol;
+		start_group(&application, MEMBERS_EACH);
+	}
 	if (one_in(3))
 		return;
 	start_group(&queue, (uint32_t)random_between(1, 2));
@@ -201,6 +210,8 @@ void members_start(void)
 
 bool members_have_their_topics(void)
 {
+	if (application.n_members > 0 && !streams_has_its_topics())
+		return false;
 	return queue.n_members == 0 || meta_topic(world.meta, STR("__share_group_state"));
 }
 
@@ -211,7 +222,7 @@ static const char *group_unsettled(const struct member_group *g)
 	uint32_t unowned = all.partitions;
 
 	for (const struct member *m = g->members; m < g->members + g->n_members; m++) {
-		if (!m->stable || !has_lease(m)) {
+		if (!m->stable || !member_has_lease(m)) {
 			snprintf(what, sizeof what, "%s (%s) is no stable member", m->client.name, m->protocol->name);
 			return what;
 		}
@@ -231,5 +242,7 @@ const char *members_unfinished(void)
 		what = group_unsettled(&consumers);
 	if (world.phase == PHASE_RECOVERY && queue.n_members > 0 && !what)
 		what = group_unsettled(&queue);
+	if (world.phase == PHASE_RECOVERY && application.n_members > 0 && !what)
+		what = streams_unsettled(&application);
 	return what || queue.n_members == 0 ? what : share_unfinished();
 }

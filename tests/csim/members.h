@@ -4,6 +4,7 @@
  *   members.c           the life of a member, and who owns which partition
  *   member_classic.c    JoinGroup, SyncGroup and Heartbeat
  *   member_heartbeat.c  ConsumerGroupHeartbeat (KIP-848) and ShareGroupHeartbeat (KIP-932)
+ *   member_streams.c    StreamsGroupHeartbeat (KIP-1071), and the commits of such members
  *   share.c             what the members of a share group fetch and acknowledge
  */
 #ifndef CSIM_MEMBERS_H
@@ -51,6 +52,9 @@ struct member {
 	bool stable;			/* its last response asked for nothing */
 	int32_t joined_generation;	/* of the SyncGroup in flight */
 	int32_t assigned_over;		/* as a classic leader: 1 + the partitions that it assigned, or -1; else 0 */
+	uint32_t standbys;		/* of a streams group, whose `owned` has a bit for each active task */
+	bool is_ready;			/* the same: its last response had no status */
+	uint32_t taken_over;		/* the same: tasks of the commit in flight that another member owned already */
 };
 
 struct member_group {
@@ -61,7 +65,7 @@ struct member_group {
 	uint32_t n_members;
 };
 
-extern const struct member_protocol classic_protocol, consumer_protocol, share_protocol;
+extern const struct member_protocol classic_protocol, consumer_protocol, share_protocol, streams_protocol;
 
 /* ---- members.c ---- */
 
@@ -69,10 +73,24 @@ extern const struct member_protocol classic_protocol, consumer_protocol, share_p
 struct assignment group_subscription(const struct member_group *g);
 /* The coordinator has accepted the request in flight from a member of the group, which now owns these partitions. */
 void member_confirmed(struct member *m, struct assignment owned);
+/* No coordinator may have expired the member yet. */
+bool member_has_lease(const struct member *m);
 /* The member gives up its partitions and its epoch, and joins again. */
 void member_rejoin(struct member *m);
 /* Sends the next request after about this time. */
 void member_wait(struct member *m, uint64_t ms);
+
+/* ---- member_heartbeat.c ---- */
+
+struct str member_id(struct member *m);
+/* Handles a heartbeat's error as Java's clients do. Returns as member_protocol.on_response. */
+int16_t member_on_error(struct member *m, int16_t error);
+
+/* ---- member_streams.c ---- */
+
+bool streams_has_its_topics(void);
+/* NULL when every task is active somewhere, and has its standby. */
+const char *streams_unsettled(const struct member_group *g);
 
 /* ---- share.c ---- */
 

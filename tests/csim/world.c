@@ -345,6 +345,7 @@ void world_run(uint64_t seed, struct result *result)
 	trial_choose(seed);
 	backups.is_used = seed >= BACKUPS_FIRST_SEED && seed < 2 * BACKUPS_FIRST_SEED;
 	world.purges_alone = seed % 4 == 2 && !mirrors.is_used && !backups.is_used;
+	world.has_streams_group = seed % 3 == 1;	/* not drawn, so that the other seeds stay as they are */
 	sim_at(&world.sim, &progress, PROGRESS_US);	/* allocates the event queue outside of any process */
 	create_world(seed);
 	while (!backups.is_due)

@@ -79,6 +79,7 @@
 	X(throttles, "throttles changed") X(outages, "lasting outages") \
 	X(compacted_replicas, "compacted replicas compared") X(compacted_records, "records found compacted") \
 	X(reassignments, "reassignments ended") X(transactions, "transactions ended") \
+	X(fenced_commits, "commits of former owners refused") \
 	X(assignments, "assignments changed") X(share_acknowledgements, "share records acknowledged") \
 	X(mirrored_records, "records compared in mirror topics") X(mirrored_offsets, "copied offsets checked") \
 	X(mirror_promotions, "mirror partitions promoted") X(mirror_restarts, "mirror topics deleted") \
@@ -296,6 +297,7 @@ struct world {
 	bool had_slow_disk;		/* by the controller, at some time */
 	uint32_t transaction_version;	/* 1 or 2: the last topic is transactional; 0: none is */
 	bool commits_offsets;		/* there is a consumer group, and so __consumer_offsets */
+	bool has_streams_group;		/* if it commits offsets */
 	bool has_outage;
 	bool purges_alone;		/* as if all other replicas ran release 0.5.0, which has no PURGE-4 */
 	bool clients_stay;		/* on their connection, after an error that names no other broker */
@@ -446,10 +448,12 @@ const char *group_unfinished(void);
 /* ---- members.c ---- */
 
 #define MEMBERS_SETTINGS "group.min.session.timeout.ms=3000\ngroup.initial.rebalance.delay.ms=300\n" \
-	"group.consumer.session.timeout.ms=3000\ngroup.consumer.heartbeat.interval.ms=400\n" \
-	"group.share.session.timeout.ms=3000\ngroup.share.heartbeat.interval.ms=400\n" \
-	"group.share.record.lock.duration.ms=1000\ngroup.share.delivery.count.limit=10\n" \
-	"group.share.partition.max.record.locks=100\n"
+			 "group.consumer.session.timeout.ms=3000\ngroup.consumer.heartbeat.interval.ms=400\n" \
+			 "group.streams.session.timeout.ms=3000\ngroup.streams.heartbeat.interval.ms=400\n" \
+			 "group.streams.initial.rebalance.delay.ms=300\ngroup.streams.num.standby.replicas=1\n" \
+			 "group.share.session.timeout.ms=3000\ngroup.share.heartbeat.interval.ms=400\n" \
+			 "group.share.record.lock.duration.ms=1000\ngroup.share.delivery.count.limit=10\n" \
+			 "group.share.partition.max.record.locks=100\n"
 
 void members_start(void);
 bool members_have_their_topics(void);

@@ -12,6 +12,7 @@ import pytest
 from cluster import BUILD, run, wait_for
 from control_plane import ControlPlane, create_request, ManagedCluster
 from isolated import isolated
+from kafka_schema import Connection
 from replicated import ReplicatedCluster
 from storage.test_replica_recovery import COMPACTED, SETTINGS, compact_away, move
 from storage.test_replication import send
@@ -300,6 +301,31 @@ def test_one_upgraded_broker_restores_a_topic_and_takes_none_back(tmp_path):
         restart_broker(cluster, 1, WITHOUT_OPERATIONS)
         assert [read(cluster, "t", partition) for partition in range(PARTITIONS)] == [[(0, b"a")]] * PARTITIONS
         assert not any("makes no sense" in broker.log() for broker in cluster.brokers.values())
+
+
+def test_streams_groups_wait_for_finalize():
+    with hosts(WITHOUT_OPERATIONS) as cluster:
+        cluster.create_topic("shop")
+        for number in 1, 2, 3:
+            restart_quorum_node(cluster, number, BUILD)
+            restart_broker(cluster, number, BUILD)
+        setting = "configs", "set", "--group", "shop", "streams.initial.rebalance.delay.ms=0"
+
+        def join():
+            with Connection(cluster.brokers[1].address) as c:
+                found = c.call("FindCoordinator", 3, key="shop")
+            if found["error_code"] != 0:
+                return None
+            with Connection(cluster.brokers[found["node_id"]].address) as c:
+                return c.call("StreamsGroupHeartbeat", 1, group_id="shop", member_id="a", rebalance_timeout_ms=60000,
+                              active_tasks=[], standby_tasks=[], warmup_tasks=[],
+                              topology={"subtopologies": [{"subtopology_id": "0", "source_topics": ["shop"]}]})
+
+        assert "moldau upgrade finalize" in wait_for("the coordinator", join)["error_message"]
+        assert "moldau upgrade finalize" in cluster.moldau(*setting, check=False).stderr
+        finalize(cluster)
+        cluster.moldau(*setting)
+        wait_for("its task", lambda: (join() or {}).get("active_tasks"))
 
 
 def test_features_of_later_releases_wait_for_finalize(tmp_path):
