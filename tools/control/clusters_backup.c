@@ -375,6 +375,10 @@ static json_t *build_restore_request(const struct clusters_command *cmd, bool ha
 	const struct cli *c = cmd->cli;
 	json_t *changes = clusters_build_create_request(cmd, !has_original);
 
+	/* The backup has the users and their ACLs, so nobody would expect the restored cluster to be open. */
+	if (changes && !has_original && !cli_has(c, "auth"))
+		printable_line(stderr, "Warning: this control plane does not know the original cluster, so the new one "
+				       "lets every client in without a login. Add --auth to require one.");
 	json_object_del(changes, "clusterName");
 	return json_pack("{s:s, s:o, s:b, s:b, s:b, s:b}", "clusterName", cmd->name, "provisioned", changes, "clone",
 			 cli_has(c, "clone"), "force", cli_has(c, "force"), "acceptLoss", cli_has(c, "accept-loss"),
