@@ -73,6 +73,14 @@ static const char *choose_listener(struct client_config *config, const json_t *s
 	return record_get(strings, "bootstrapBrokerString") ? "bootstrapBrokerString" : "bootstrapBrokerStringTls";
 }
 
+/* Of the last broker in a list of addresses. */
+static int last_port(const char *bootstrap)
+{
+	const char *colon = strrchr(bootstrap, ':');
+
+	return colon ? (int)strtol(colon + 1, NULL, 10) : 0;
+}
+
 static bool add_listener(struct client_config *config, const char *cluster, const json_t *strings)
 {
 	const char *listener = choose_listener(config, strings), *sasl = strstr(listener, "Sasl");
@@ -86,6 +94,9 @@ static bool add_listener(struct client_config *config, const char *cluster, cons
 		return false;
 	}
 	set_property(config, "bootstrap.servers", record_text(strings, listener));
+	if (sasl && record_get(strings, "bootstrapBrokerStringSaslScram"))
+		config->scram_port_offset = last_port(record_text(strings, "bootstrapBrokerStringSaslScram")) -
+					    last_port(record_text(strings, listener));
 	set_property(config, "security.protocol", sasl ? "SASL_SSL" : is_plain ? "PLAINTEXT" : "SSL");
 	if (sasl && !client_config_get(config, "sasl.mechanisms"))
 		set_default(config, "sasl.mechanism", strcmp(sasl, "SaslIam") == 0 ? "AWS_MSK_IAM" : "SCRAM-SHA-512");

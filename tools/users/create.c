@@ -51,7 +51,7 @@ struct creation {
 	struct app_config config;
 	struct keystore_pem stores;	/* only `trusted` is set */
 	struct login_check login;
-	struct broker *brokers;		/* at the listener that the command uses; in the client's arena */
+	struct broker *brokers;		/* at the application's listener; in the client's arena */
 	int32_t brokers_n;
 };
 
@@ -148,9 +148,10 @@ static int list_brokers(struct creation *n)
 	n->brokers_n = r.brokers_n;
 	for (int32_t i = 0; i < r.brokers_n; i++) {
 		const struct describe_cluster_response_describe_cluster_broker *b = &r.brokers[i];
+		/* A managed cluster's administrator logs in by IAM, on a listener that takes no password. */
+		int port = b->port + kc_config(n->k)->scram_port_offset;
 
-		n->brokers[i] = (struct broker){ .id = b->broker_id, .port = (uint16_t)b->port,
-						 .is_live = !b->is_fenced };
+		n->brokers[i] = (struct broker){ .id = b->broker_id, .port = (uint16_t)port, .is_live = !b->is_fenced };
 		(void)snprintf(n->brokers[i].host, sizeof n->brokers[i].host, "%.*s", b->host.len, b->host.p);
 	}
 	return CLI_OK;

@@ -90,6 +90,22 @@ def test_policies_name_resources_and_keys_expire():
 
 
 @isolated
+def test_an_administrator_with_iam_creates_an_application_with_scram():
+    with ControlPlane() as plane:
+        def moldau(*arguments):
+            done = plane.run(f"{BUILD}/moldau", *arguments)
+            assert done.returncode == 0, done.stderr
+            return done.stdout
+
+        moldau("clusters", "create", "shop", "--zones", "a", "--brokers", "1", "--auth", "iam,scram")
+        moldau("topics", "create", "orders", "--cluster", "shop")
+        properties = moldau("users", "create", "app", "--consume", "orders", "--cluster", "shop")
+        assert ":9096" in properties and ":9098" not in properties
+        Path("app.properties").write_text(properties)
+        assert "orders" in moldau("topics", "list", "--command-config", "app.properties")
+
+
+@isolated
 def test_the_manual_works_when_it_is_followed_literally():
     blocks = examples("managed-security.md", "run by tests/system/control/test_control_keys.py")
     commands = "".join(example.script for example in blocks)
