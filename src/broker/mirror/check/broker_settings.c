@@ -12,8 +12,10 @@
 
 /* These describe the source's hosts, its replication and its tuning. The target has its own, by design. */
 static const char *const operational_prefixes[] = {
+	"add.partitions.to.txn.",
 	"advertised.",
 	"alter.log.dirs.",
+	"auto.include.jmx.",
 	"auto.leader.",
 	"background.",
 	"broker.",
@@ -21,6 +23,7 @@ static const char *const operational_prefixes[] = {
 	"controller.",
 	"control.plane.",
 	"cordoned.",
+	"cruise.control.",
 	"early.start.",
 	"follower.",
 	"group.coordinator.",
@@ -28,6 +31,7 @@ static const char *const operational_prefixes[] = {
 	"inter.broker.",
 	"internal.",
 	"kafka.metrics.",
+	"kraft.",
 	"leader.",
 	"listener",
 	"log.cleaner.backoff.",
@@ -36,6 +40,7 @@ static const char *const operational_prefixes[] = {
 	"log.dir",
 	"log.flush.",
 	"log.index.",
+	"log.initial.",
 	"log.local.",
 	"log.message.format.",
 	"log.preallocate",
@@ -56,6 +61,7 @@ static const char *const operational_prefixes[] = {
 	"offsets.topic.",
 	"password.",
 	"process.",
+	"prometheus.",
 	"queued.",
 	"quota.window.",
 	"remote.",
@@ -104,6 +110,8 @@ static const char *const operational_suffixes[] = {
 	".cache.slots",
 	".purge.interval.requests",
 	".assignors",
+	".assignment.interval.ms",
+	".assignor.offload.enable",
 	".warning.ms",
 };
 
@@ -114,7 +122,9 @@ static const char *const operational_names[] = {
 	"group.initial.rebalance.delay.ms",
 	"host.name",
 	"port",
+	"producer.id.expiration.check.interval.ms",
 	"super.users",
+	"unclean.leader.election.interval.ms",
 };
 
 /* Despite their prefixes: they decide which principal a client is, and so what its ACLs allow. */
@@ -130,6 +140,7 @@ static const char *const upper_limits[] = {
 	"group.consumer.max.size",
 	"group.share.max.size",
 	"group.share.partition.max.record.locks",
+	"group.streams.max.size",
 	"max.connections",
 	"max.connections.per.ip",
 	"message.max.bytes",
