@@ -10,7 +10,9 @@ import pytest
 
 from cluster import BUILD
 
-UNSHARE = ["unshare", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+WITH_NAMESPACES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "with-namespaces")
+NAMESPACES = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+UNSHARE = [WITH_NAMESPACES, *NAMESPACES]
 
 
 def sh(*commands):
@@ -20,7 +22,7 @@ def sh(*commands):
 
 def isolated_with_users(test):
     """Like isolated(), for a test that needs more users than root. Only the real root can run it."""
-    return isolated(test, [word for word in UNSHARE if word != "--map-root-user"], "hosts need root and namespaces")
+    return isolated(test, [WITH_NAMESPACES, "--real-root", *NAMESPACES], "hosts need root and namespaces")
 
 
 def isolated(test, unshare=tuple(UNSHARE), lack="user namespaces are not available"):

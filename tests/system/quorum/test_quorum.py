@@ -16,6 +16,7 @@ import urllib.request
 import pytest
 
 from cluster import BUILD, free_port, loop_seconds, wait_for
+from isolated import WITH_NAMESPACES
 from quorums import Load, pack, unpack
 from zkwire import Wire
 
@@ -417,11 +418,11 @@ def test_many_small_requests_leave_time_to_others(quorum):
 
 
 def test_a_full_disk_is_told():
-    if subprocess.run(["unshare", "-rm", "true"], capture_output=True).returncode != 0:
+    if subprocess.run([WITH_NAMESPACES, "-m", "true"], capture_output=True).returncode != 0:
         pytest.skip("nothing can be mounted here")
     q, port = Quorum(), free_port()
     os.mkdir(q.dir + "/data")
-    q.through = ["unshare", "-rm", "sh", "-c", f'mount -t tmpfs -o size=15m none {q.dir}/data && exec "$@"', "sh"]
+    q.through = [WITH_NAMESPACES, "-m", "sh", "-c", f'mount -t tmpfs -o size=15m none {q.dir}/data && exec "$@"', "sh"]
     q.start("--zookeeper-listen", f"127.0.0.1:{port}")
     wait_for("a leader", lambda: "serving as leader" in q.text())
     assert q.q("create", "/a", "x") == "E_NOSPC"
