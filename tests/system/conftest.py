@@ -13,10 +13,18 @@ from cluster import Late
 from replicated import ReplicatedCluster
 
 TRIES = 3
+# Their files take longest. Begun last, one would run on while the other workers are idle.
+SLOW_DIRECTORIES = "tiered", "control", "storage", "mirror", "coordinator", "hosts", "broker"
 
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "alone: no other test may run at the same time")
+
+
+def pytest_collection_modifyitems(items):
+    """The sort is stable, so the tests of a file keep their order."""
+    ranks = {name: rank for rank, name in enumerate(SLOW_DIRECTORIES)}
+    items.sort(key=lambda item: ranks.get(item.path.parent.name, len(ranks)))
 
 
 @contextlib.contextmanager

@@ -320,21 +320,22 @@ def test_limits_refuse_what_is_new_and_keep_what_exists(replicated):
         assert open_session(b, "b", 2000) == SHARE_SESSION_LIMIT_REACHED
     assert a.acknowledge((0, 0, ACCEPT)) == 0
 
-    def commit(group, offset):
+    def commit(c, group, offset):
         def attempt():
-            with Connection(broker.address) as c:
-                codes = error_codes(c.call("OffsetCommit", 8, group_id=group, topics=[{"name": "limits", "partitions": [
-                    {"committed_offset": offset, "committed_metadata": "m" * 4000}]}]))
+            codes = error_codes(c.call("OffsetCommit", 8, group_id=group, topics=[{"name": "limits", "partitions": [
+                {"committed_offset": offset, "committed_metadata": "m" * 4000}]}]))
             return not codes & {14, 15, 16} and [codes]
         return wait_for("the coordinator", attempt)[0]
 
-    stored = next(i for i in range(1000) if commit(f"g{i}", 1))
-    assert 350 < stored < 450 and commit("another", 1) == {INVALID_COMMIT_OFFSET_SIZE}
+    with Connection(broker.address) as c:
+        stored = next(i for i in range(1000) if commit(c, f"g{i}", 1))
+        assert 350 < stored < 450 and commit(c, "another", 1) == {INVALID_COMMIT_OFFSET_SIZE}
     wait_for("the log says so", lambda: "offsets.memory.bytes" in broker.log())
     broker.stop()
     broker.settings["offsets.memory.bytes"] = 1 << 20
     broker.start()
-    assert not any(commit(f"g{i}", 2) for i in range(stored)), "every offset was loaded, and can be replaced"
+    with Connection(broker.address) as c:
+        assert not any(commit(c, f"g{i}", 2) for i in range(stored)), "every offset was loaded, and can be replaced"
     a.disconnect()
     assert sorted(take(a, 2)) == [1, 2] and a.acknowledge((1, 2, ACCEPT, ACCEPT)) == 0
 
