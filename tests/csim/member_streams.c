@@ -148,8 +148,11 @@ static int16_t on_heartbeat(struct member *m, const struct streams_group_heartbe
 	check_one_process(m);
 	m->stable = !delays;
 	/* A process that was paused goes on as if it still had its tasks. */
-	if (world.phase == PHASE_FAULTS && one_in(25))
+	if (world.phase <= PHASE_FAULTS && one_in(30)) {
 		wait_ms = 3 * MEMBER_SESSION_MS;
+		m->stop_us += wait_ms * MS;
+		trace(m->client.name, "pauses");
+	}
 	member_wait(m, wait_ms);
 	return KAFKA_NONE;
 }
@@ -186,6 +189,7 @@ static void send_commit(struct member *m)
 	r.topics = &topic;
 	r.topics_n = 1;
 	m->taken_over = m->owned.partitions & STATEFUL_BITS & tasks_of_others(m);
+	trace(m->client.name, "commits in epoch %d; others own %#x", m->epoch, tasks_of_others(m));
 	m->client.commits_with_epoch = true;
 	client_send(&m->client, KAFKA_OFFSET_COMMIT, &r);
 }
@@ -214,9 +218,9 @@ static int16_t on_commit(struct member *m, const struct offset_commit_response *
 static void send_next(struct member *m)
 {
 	bool has_just_committed = m->client.key == KAFKA_OFFSET_COMMIT;
+	bool wants_commit = !member_has_lease(m) || (world.phase <= PHASE_FAULTS && one_in(3));
 
-	if (world.phase == PHASE_FAULTS && (m->owned.partitions & STATEFUL_BITS) != 0 && !has_just_committed &&
-	    (!member_has_lease(m) || one_in(3)))
+	if (wants_commit && (m->owned.partitions & STATEFUL_BITS) != 0 && !has_just_committed)
 		send_commit(m);
 	else
 		send_heartbeat(m, m->epoch);
