@@ -52,6 +52,36 @@ static const char *invalid_join(const heartbeat_request *r)
 	return NULL;
 }
 
+static int64_t count_tasks(const reported_tasks *v, int32_t n)
+{
+	int64_t tasks = 0;
+
+	for (int32_t i = 0; i < n; i++)
+		tasks += v[i].partitions_n;
+	return tasks;
+}
+
+static bool has_long_id(const reported_tasks *v, int32_t n)
+{
+	for (int32_t i = 0; i < n; i++)
+		if (v[i].subtopology_id.len > TOPOLOGY_ID_BYTES_MAX)
+			return true;
+	return false;
+}
+
+/* Reports are copied and sorted. One as large as a request can be would take a gigabyte, and stop all groups. */
+static bool is_report_too_large(const heartbeat_request *r)
+{
+	int64_t active = count_tasks(r->active_tasks, r->active_tasks_n);
+	int64_t standby = count_tasks(r->standby_tasks, r->standby_tasks_n);
+
+	if (active + standby > STREAMS_REPORTED_TASKS_MAX)
+		return true;
+	if (r->task_offsets_n > STREAMS_REPORTED_TASKS_MAX || r->task_end_offsets_n > STREAMS_REPORTED_TASKS_MAX)
+		return true;
+	return has_long_id(r->active_tasks, r->active_tasks_n) || has_long_id(r->standby_tasks, r->standby_tasks_n);
+}
+
 static const char *invalid_request(const heartbeat_request *r)
 {
 	bool has_tasks = r->active_tasks_n >= 0;
@@ -68,6 +98,8 @@ static const char *invalid_request(const heartbeat_request *r)
 		return "MemberEpoch is invalid.";
 	if (r->member_epoch == STREAMS_EPOCH_STATIC_LEFT && r->instance_id.len < 0)
 		return "InstanceId can't be null.";
+	if (is_report_too_large(r))
+		return "The member reports more tasks than a thread may have, or a subtopology id that is too long.";
 	if (r->member_epoch == 0)
 		return invalid_join(r);
 	if (has_tasks != (r->standby_tasks_n >= 0) || has_tasks != (r->warmup_tasks_n >= 0))
@@ -282,19 +314,14 @@ static struct refusal update_member(struct heartbeat *h, const struct streams_ba
 
 /* ---- a member that stays ---- */
 
-static void note_shutdown(struct group *g, const heartbeat_request *r)
-{
-	if (r->shutdown_application && g->streams->shutdown_member.len < 0)
-		g->streams->shutdown_member = text_keep(r->member_id);
-}
-
 static void note_reports(const struct heartbeat *h)
 {
 	if (h->r->task_offsets_n >= 0)
 		streams_keep_offsets(h->m, &h->m->offsets, h->r->task_offsets, h->r->task_offsets_n);
 	if (h->r->task_end_offsets_n >= 0)
 		streams_keep_offsets(h->m, &h->m->end_offsets, h->r->task_end_offsets, h->r->task_end_offsets_n);
-	note_shutdown(h->g, h->r);
+	if (h->r->shutdown_application)
+		streams_request_shutdown(h->g, h->r->member_id);
 }
 
 /* Takes the first step that is needed before the member can be reconciled. It has left a write if there was one. */
@@ -397,7 +424,8 @@ static void leave(struct shard *s, struct group_call *c, struct streams_heartbea
 		refuse(s, c, op, why);
 		return;
 	}
-	note_shutdown(g, r);
+	if (r->shutdown_application)
+		streams_request_shutdown(g, r->member_id);
 	if (r->member_epoch == STREAMS_EPOCH_STATIC_LEFT)
 		streams_suspend_static(m);
 	else

@@ -147,6 +147,35 @@ static void drop_current(struct streams_member *m)
 	text_drop(&m->current_record);
 }
 
+/*
+ * The request lasts until the members that run now have gone. It must not wait for an empty group: an instance that
+ * obeys stays a member until its session ends, so one that is restarted at once would be told to shut down for ever.
+ */
+void streams_request_shutdown(struct group *g, struct str member)
+{
+	struct streams_group *sg = g->streams;
+
+	if (sg->stopping_members > 0)
+		return;
+	for (struct streams_member *m = NULL; (m = streams_member_next(g, m)) != NULL;) {
+		m->is_stopping = m->current.epoch != STREAMS_EPOCH_STATIC_LEFT;
+		sg->stopping_members += m->is_stopping;
+	}
+	if (sg->stopping_members > 0)
+		sg->shutdown_member = text_keep(member);
+}
+
+static void note_stopped(struct streams_member *m)
+{
+	struct streams_group *sg = m->g->streams;
+
+	if (!m->is_stopping)
+		return;
+	m->is_stopping = false;
+	if (--sg->stopping_members == 0)
+		text_drop(&sg->shutdown_member);
+}
+
 static void remove_member(struct streams_member *m)
 {
 	struct streams_group *sg = m->g->streams;
@@ -164,13 +193,11 @@ static void remove_member(struct streams_member *m)
 	smap_del(&sg->members, &m->by_id);
 	if (!s->loading)
 		m->g->state_ms = s->wall;
+	note_stopped(m);
 	text_drop(&m->id);
 	mem_free(m);
-	if (sg->members.n > 0)
-		return;
-	/* The application has stopped. Its next start must not be told to shut down, or inherit a warning. */
-	text_drop(&sg->shutdown_member);
-	sg->not_ready_ms = -1;
+	if (sg->members.n == 0)		/* the application's next start must not inherit a warning */
+		sg->not_ready_ms = -1;
 }
 
 /* ---- groups ---- */
@@ -248,7 +275,6 @@ void streams_free(struct group *g)
 	smap_release(&sg->statics);
 	text_drop(&sg->basis.rack_tags);
 	text_drop(&sg->obstacle);
-	text_drop(&sg->shutdown_member);
 	mem_free(sg);
 	g->streams = NULL;
 }
@@ -265,6 +291,12 @@ void streams_loaded(struct group *g)
 		if (m->current.state == STREAMS_UNREVOKED)
 			streams_start_rebalance_timer(m);
 	}
+	/*
+	 * The retention of offsets counts from when the last member left. Kafka Streams commits only what has changed,
+	 * so a quiet partition's offset would otherwise expire at once, and its records would be processed again.
+	 */
+	if (g->streams->members.n == 0)
+		g->state_ms = g->streams->assignment_ms;
 }
 
 /* ---- replay ---- */
@@ -351,6 +383,8 @@ static int replay_current(struct shard *s, const struct record_key *k, struct by
 	timers_stop(&s->timers, &m->rebalance_timer);
 	if (!s->loading && current.state == STREAMS_UNREVOKED)
 		streams_start_rebalance_timer(m);
+	if (current.epoch == STREAMS_EPOCH_STATIC_LEFT)
+		note_stopped(m);
 	return OK;
 }
 
@@ -376,9 +410,13 @@ static int replay_assignment_epoch(struct shard *s, const struct record_key *k, 
 	struct streams_group_target_assignment_metadata_value v;
 	int err = record_decode_value(&wire_streams_group_target_assignment_metadata_value, value, arena, &v);
 
-	if (!err)
-		find_or_add_group(s, k->group)->streams->assignment_epoch = v.assignment_epoch;
-	return err;
+	if (err)
+		return err;
+	struct streams_group *sg = find_or_add_group(s, k->group)->streams;
+
+	sg->assignment_epoch = v.assignment_epoch;
+	sg->assignment_ms = v.assignment_timestamp;
+	return OK;
 }
 
 static int replay_topology(struct shard *s, const struct record_key *k, struct bytes value)

@@ -62,6 +62,7 @@ struct streams_member {
 	uint64_t endpoint_hash;		/* its part of streams_group.endpoints_hash */
 	int64_t bytes;			/* its part of group_port.members_bytes */
 	int64_t joined_ms;		/* monotonic; -1: before this shard was loaded */
+	bool is_stopping;		/* it ran when the application was asked to shut down; not stored */
 	struct gtimer session_timer, rebalance_timer;
 };
 
@@ -74,6 +75,7 @@ struct streams_basis {			/* what the group epoch stands for, besides the members
 
 struct streams_group {
 	int32_t epoch, assignment_epoch;
+	int64_t assignment_ms;		/* wall clock of that epoch, which the last member's leaving also raises */
 	struct streams_basis basis;
 	struct topology *topology;	/* NULL only if its record is malformed, or while the log is read */
 	struct smap members, statics;
@@ -83,6 +85,7 @@ struct streams_group {
 	int64_t not_ready_ms;		/* monotonic: since when heartbeats find the topology not ready; -1: it is */
 	struct str obstacle;		/* owned: what the last of those was told */
 	struct str shutdown_member;	/* owned: it has asked all members to stop; null: none has */
+	int32_t stopping_members;	/* the request ends when there is none */
 };
 
 /* ---- state.c ---- */
@@ -98,6 +101,8 @@ bool streams_has_memory(struct shard *s, const struct group *g, const struct str
 /* Keeps those of the reported offsets whose tasks exist, in place of *offsets, which are m's. */
 void streams_keep_offsets(struct streams_member *m, struct task_offsets *offsets,
 			  const struct streams_group_heartbeat_request_task_offset *reported, int32_t n);
+/* Makes all responses tell their members to stop, unless they do already. */
+void streams_request_shutdown(struct group *g, struct str member);
 
 /* ---- stored.c ---- */
 

@@ -17,6 +17,8 @@
 #include "group/shard.h"
 #include "wire/kafka_gen.h"
 
+#define STREAMS_REPORTED_TASKS_MAX 200000	/* in one heartbeat: its tasks, and each list of offsets */
+
 enum streams_status {			/* Kafka's numbers, in a heartbeat's response */
 		      STREAMS_READY = -1, /* is not sent */
 		      STREAMS_STALE_TOPOLOGY,

@@ -203,6 +203,17 @@ static bool check_topic(const struct topology_topic *topic, struct text *why)
 	return true;
 }
 
+/* An id is repeated in the records of every member, and compared for every task. */
+static bool check_id(struct str id, struct text *why)
+{
+	if (id.len <= TOPOLOGY_ID_BYTES_MAX)
+		return true;
+	text_add(why, "A subtopology's id may have at most ");
+	text_i64(why, TOPOLOGY_ID_BYTES_MAX);
+	text_add(why, " bytes.");
+	return false;
+}
+
 static bool check_size(const stored_topology *stored, struct text *why)
 {
 	if (stored->subtopologies_n <= TOPOLOGY_SUBTOPOLOGIES_MAX && count_names(stored) <= TOPOLOGY_NAMES_MAX)
@@ -227,6 +238,8 @@ static bool index_and_check(struct topology *t, struct text *why)
 	collect_topics(t);
 	t->subtopologies = allocate(t, n, sizeof *t->subtopologies);
 	for (int32_t i = 0; i < n; i++) {
+		if (!check_id(stored[i].subtopology_id, why))
+			return false;
 		if (i > 0 && str_eq(stored[i - 1].subtopology_id, stored[i].subtopology_id))
 			return refuse(why, "Subtopology ", stored[i].subtopology_id, " occurs twice.");
 		t->subtopologies[i].stored = &stored[i];

@@ -13,6 +13,7 @@
 
 #define TOPOLOGY_SUBTOPOLOGIES_MAX 1000
 #define TOPOLOGY_NAMES_MAX 10000	/* mentions of topics */
+#define TOPOLOGY_ID_BYTES_MAX 64	/* of a subtopology; Kafka Streams uses numbers */
 #define TOPOLOGY_BYTES_MAX (4 << 20)
 #define TOPOLOGY_MESSAGE_BYTES 1400	/* has room for four topic names */
 

@@ -459,11 +459,19 @@ Test(streams, a_source_that_is_its_own_changelog_is_never_created)
 	cr_assert(t.members->active == all_tasks(3, 4) && t.partitions[CHANGELOG] == 0);
 }
 
+static struct str too_long_id(void)
+{
+	static char id[TOPOLOGY_ID_BYTES_MAX + 1];
+
+	memset(id, '1', sizeof id);
+	return (struct str){ id, sizeof id };
+}
+
 Test(streams, invalid_topologies_are_refused_and_store_nothing)
 {
 	struct application valid = t.app;
 
-	for (int fault = 0; fault < 8; fault++) {
+	for (int fault = 0; fault < 9; fault++) {
 		struct application *a = &t.app;
 
 		*a = valid;
@@ -488,6 +496,9 @@ Test(streams, invalid_topologies_are_refused_and_store_nothing)
 			break;
 		case 6:
 			a->subtopologies[0].repartition_sink_topics_n = 0;
+			break;
+		case 7:
+			a->subtopologies[0].subtopology_id = too_long_id();
 			break;
 		default:
 			a->left = a->right;
@@ -648,7 +659,7 @@ Test(streams, a_static_member_comes_back_to_its_tasks)
 	cr_assert_eq(send_heartbeat(m, m->epoch, false), KAFKA_FENCED_INSTANCE_ID);
 }
 
-Test(streams, a_request_to_shut_down_lasts_until_the_group_is_empty)
+Test(streams, a_request_to_shut_down_lasts_until_the_members_have_gone)
 {
 	settle(2);
 	cr_assert_eq(send_heartbeat(t.members, -1, true), KAFKA_NONE);
@@ -659,6 +670,68 @@ Test(streams, a_request_to_shut_down_lasts_until_the_group_is_empty)
 	drop_tasks(&t.members[1]);
 	settle(1);
 	cr_assert_eq(status(), STREAMS_READY);
+}
+
+/* Kafka Streams 4.4 does not leave the group when it ends with an error, so this group is never empty. */
+Test(streams, an_application_that_is_restarted_at_once_gets_past_a_request_to_shut_down)
+{
+	settle(1);
+	cr_assert_eq(send_heartbeat(t.members, t.members->epoch, true), KAFKA_NONE);
+	pass_time(SESSION_MS / 2);
+	cr_assert_eq(send_heartbeat(&t.members[1], 0, false), KAFKA_NONE);
+	cr_assert_eq(status(), STREAMS_SHUTDOWN_APPLICATION);
+	pass_time(SESSION_MS / 2);
+	cr_assert_eq(send_heartbeat(&t.members[2], 0, false), KAFKA_NONE);
+	cr_assert_eq(status(), STREAMS_READY);
+}
+
+Test(streams, static_members_that_have_all_shut_down_may_start_again)
+{
+	t.members[0].instance = "i";
+	t.members[1].instance = "j";
+	settle(2);
+	cr_assert_eq(send_heartbeat(&t.members[0], -2, true), KAFKA_NONE);
+	heartbeat(&t.members[1]);
+	cr_assert_eq(status(), STREAMS_SHUTDOWN_APPLICATION);
+	cr_assert_eq(send_heartbeat(&t.members[1], -2, false), KAFKA_NONE);
+	drop_tasks(&t.members[0]);
+	drop_tasks(&t.members[1]);
+	settle(2);
+	cr_assert_eq(status(), STREAMS_READY);
+}
+
+static int16_t send_report(sent_tasks tasks, int32_t offsets_n)
+{
+	struct streams_group_heartbeat_request r;
+	struct streams_heartbeat_op op = { .request = &r };
+
+	wire_init(&wire_streams_group_heartbeat_request, &r);
+	r.group_id = GROUP;
+	r.member_id = str_of(t.members->id);
+	r.member_epoch = t.members->epoch;
+	r.active_tasks = r.standby_tasks = &tasks;
+	r.active_tasks_n = r.standby_tasks_n = 1;
+	r.warmup_tasks_n = 0;
+	r.task_offsets = mem_alloc(((size_t)offsets_n + 1) * sizeof *r.task_offsets);
+	r.task_offsets_n = offsets_n;
+	shard_streams_heartbeat(t.s, new_call(1), &op);
+	append_writes();
+	mem_free(r.task_offsets);
+	return op.response.error_code;
+}
+
+Test(streams, a_report_that_would_take_long_to_sort_is_refused)
+{
+	int32_t half = STREAMS_REPORTED_TASKS_MAX / 2;
+	int32_t *partitions = mem_alloc(((size_t)half + 1) * sizeof *partitions);
+
+	settle(1);
+	cr_assert_eq(send_report((sent_tasks){ STR("0"), partitions, half }, 0), KAFKA_NONE);
+	cr_assert_eq(send_report((sent_tasks){ STR("0"), partitions, half + 1 }, 0), KAFKA_INVALID_REQUEST);
+	cr_assert_eq(send_report((sent_tasks){ too_long_id(), partitions, 1 }, 0), KAFKA_INVALID_REQUEST);
+	cr_assert_eq(send_report((sent_tasks){ STR("0"), partitions, 1 }, STREAMS_REPORTED_TASKS_MAX + 1),
+		     KAFKA_INVALID_REQUEST);
+	mem_free(partitions);
 }
 
 Test(streams, offsets_outlast_both_changes_of_protocol)
@@ -696,6 +769,22 @@ Test(streams, offsets_expire_only_after_the_members_have_gone)
 	cr_assert_eq(shard_groups(t.s), 0);
 	/* As after a restore to an earlier time: the member joins again, where Kafka would end the application. */
 	cr_assert_eq(send_heartbeat(t.members, t.members->epoch, false), KAFKA_UNKNOWN_MEMBER_ID);
+}
+
+/* Kafka Streams commits only what has changed, so the offset of a quiet partition may be of any age. */
+Test(streams, a_new_coordinator_counts_the_retention_from_when_the_last_member_left)
+{
+	t.settings.session_ms = 10 * t.conf.retention_ms;
+	settle(1);
+	cr_assert_eq(commit("m0", t.members->epoch, 0, false), KAFKA_NONE);
+	pass_time(2 * t.conf.retention_ms);
+	cr_assert_eq(send_heartbeat(t.members, -1, false), KAFKA_NONE);
+	fail_over(t.log_n);
+	pass_time(t.conf.retention_ms / 2);
+	cr_assert_eq(committed(0), 7);
+	fail_over(t.log_n);
+	pass_time(t.conf.retention_ms / 2);
+	cr_assert_eq(shard_groups(t.s), 0);
 }
 
 /* ---- random histories ---- */
