@@ -12,7 +12,9 @@ from selenium.webdriver.common.keys import Keys
 from browser import Browser
 from cluster import Cluster, wait_for
 from control_plane import ControlPlane
+from coordinator.test_streams_groups import Member
 from isolated import isolated
+from kafka_schema import Connection
 from broker.test_metrics import commit
 
 CLIENT = {"bootstrap.servers": "127.0.0.1:9092"}
@@ -136,6 +138,42 @@ def reset_a_group(browser):
     assert len(browser.texts("canvas")) == 9
 
 
+def show_a_streams_group(browser):
+    def member(name):
+        return Member(None, "shop", name, Connection(CLIENT["bootstrap.servers"], client_id=name))
+
+    def see_members(*rows):
+        """Each row has the client, its number of partitions, its active and standby tasks, and its lag."""
+        def are_shown():
+            a.tasks(), b.tasks()
+            return sorted([row[0], *row[3:]] for row in browser.rows() if row[0] in ("a", "b")) == list(rows)
+        wait_for("the members", are_shown, 60)
+
+    a, b = member("a"), member("b")
+    assert a.tasks() == b.tasks() == (0, 0)
+    browser.open("/clusters/_dev/groups")
+    browser.click("shop")
+    browser.see("streams protocol")
+    see_members(["a", "0", "–", "–", "0"], ["b", "0", "–", "–", "0"])
+    browser.see("Not ready")
+    create_topics(shop=2)
+    produce("shop", [{"value": "v", "partition": 1}] * 5)
+    wait_for("the tasks", lambda: (a.tasks(), b.tasks(), a.tasks()) == ((1, 1),) * 3)
+    b.connection.call("OffsetCommit", 9, group_id="shop", member_id="b",
+                      generation_id_or_member_epoch=b.fields["member_epoch"],
+                      topics=[{"name": "shop", "partitions": [{"partition_index": 1, "committed_offset": 2}]}])
+    see_members(["a", "1", "0_0", "0_1", "0"], ["b", "1", "0_1", "0_0", "3"])
+    browser.see("Stable")
+    a.leave()
+    b.leave()
+    browser.see("Empty")
+    browser.click("Reset offsets")
+    browser.fill(to="Shift by a number of records", at="-1")
+    browser.see("1\t2\t1\t4", "dialog")
+    browser.submit("Reset offsets")
+    wait_for("the new offset", lambda: ["shop", "1", "–", "1", "5", "4"] in [row[:6] for row in browser.rows()], 60)
+
+
 def mirror_a_topic(browser):
     browser.open("/clusters/_dev/mirrors")
     browser.click("Create mirror")
@@ -178,19 +216,31 @@ def show_both_sizes(browser):
     wait_for("both sizes in the list", lambda: ["1.84 MB", "1.23 MB"] in [row[-2:] for row in browser.rows()], 60)
 
 
+def open_dev_console(browser):
+    def find_link():
+        return next((word for word in Path("log").read_text().split() if "#token=" in word), None)
+
+    browser.driver.get(wait_for("the link", find_link))
+    browser.see("moldau dev")
+
+
 @isolated
 def test_records_topics_groups_and_charts():
     with ControlPlane(dev=True) as plane, Browser(plane) as browser:
         create_topics(t=3, odd=1)
-        browser.driver.get(
-            wait_for(
-                "the link", lambda: next((word for word in Path("log").read_text().split() if "#token=" in word), None)
-            )
-        )
-        browser.see("moldau dev")
+        open_dev_console(browser)
         browse_and_tail(browser)
         show_odd_records(browser)
         change_a_topic(browser)
         reset_a_group(browser)
         mirror_a_topic(browser)
         show_both_sizes(browser)
+
+
+@isolated
+def test_a_streams_group():
+    settings = "num.standby.replicas=1", "initial.rebalance.delay.ms=0", "session.timeout.ms=600000"
+    options = [word for setting in settings for word in ("--set", "group.streams." + setting)]
+    with ControlPlane(*options, dev=True) as plane, Browser(plane) as browser:
+        open_dev_console(browser)
+        show_a_streams_group(browser)

@@ -9,10 +9,12 @@ import time
 from cluster import BUILD, run, wait_for
 from command.test_manual import TOP, shell_blocks
 from confluent_kafka import Consumer, Producer, TopicPartition
+from coordinator.test_streams_groups import Member
 from health import wait_for_problem, wait_until_gone
 from kafka_schema import Connection
 from logins import command_variables, librdkafka
 
+UNKNOWN_MEMBER_ID = 25
 KEY = "backup.secrets.key=" + "k" * 32
 FAST = {"backup.interval.ms": 400, "remote.log.sweep.interval.ms": 2000, "offsets.topic.num.partitions": 2,
         "transaction.state.log.num.partitions": 1, "backup.secrets.key": "k" * 32}
@@ -160,6 +162,40 @@ def test_a_lost_cluster_comes_back_from_the_store(tiered):
     assert read(third, "long") == [*expected["long"], (100, b"new")]
     assert committed(third, "quiet") == 2
     destroy(third)
+
+
+def test_a_streams_group_comes_back_with_its_offsets_settings_and_state(tiered):
+    def run_application(cluster):
+        """The standbys show that the group has its setting."""
+        a, b = (Member(cluster, "app", name, Connection(cluster.bootstrap)) for name in "ab")
+        wait_for("one of each", lambda: (a.tasks(), b.tasks(), a.tasks()) == ((1, 1),) * 3)
+        return a
+
+    def group_type(cluster):
+        return {g["group"]: g["type"] for g in as_json(cluster, "groups", "list")}.get("app")
+
+    old = tiered(brokers=1, settings=FAST | {"group.streams.session.timeout.ms": 600000})
+    old.create_topic("app", 2)
+    old.moldau("configs", "set", "--group", "app", "streams.num.standby.replicas=1",
+               "streams.initial.rebalance.delay.ms=0")
+    member = run_application(old)
+    produce(old, "app", [b"order"] * 3)
+    produce(old, "app-changelog", [b"2"], key=b"count")
+    response = member.connection.call(
+        "OffsetCommit", 9, group_id="app", member_id="a", generation_id_or_member_epoch=member.fields["member_epoch"],
+        topics=[{"name": "app", "partitions": [{"partition_index": 0, "committed_offset": 2}]}])
+    assert response["topics"][0]["partitions"][0]["error_code"] == 0
+    wait_backed_up(old)
+    new = beside(tiered, old)
+    destroy(old)
+
+    new.moldau("restore", *store_of(old), "--force")
+    assert group_type(new) == "classic"
+    member.connection = Connection(new.bootstrap)
+    assert member.heartbeat()["error_code"] == UNKNOWN_MEMBER_ID, "a thread that still runs must join again"
+    run_application(new)
+    assert (group_type(new), committed(new, "app"), read(new, "app-changelog")) == ("streams", 2, [(0, b"2")])
+    assert as_json(new, "configs", "describe", "--topic", "app-changelog", "cleanup.policy")[0]["value"] == "compact"
 
 
 def test_a_deleted_topic_comes_back_until_its_backup_is_deleted(tiered):
