@@ -26,10 +26,11 @@
 
 typedef struct streams_group_member_metadata_value streams_metadata;
 
-enum streams_member_state {		/* Kafka's numbers, as stored in the log */
-			    STREAMS_STABLE = 1,
-			    STREAMS_UNREVOKED, /* it has tasks to give up before it may take the next epoch */
-			    STREAMS_UNRELEASED, /* it waits for tasks that others have not given up */
+/* Kafka's numbers, as stored in the log. */
+enum streams_member_state {
+	STREAMS_STABLE = 1,
+	STREAMS_UNREVOKED, /* it has tasks to give up before it may take the next epoch */
+	STREAMS_UNRELEASED, /* it waits for tasks that others have not given up */
 };
 
 struct streams_assignment {

@@ -13,11 +13,12 @@
 
 #include "base/str.h"
 
-enum claim_kind {			/* why a member is a good place for a task; the best first */
-		  CLAIM_TARGET, /* it is active in the member's previous target */
-		  CLAIM_ACTIVE, /* the member still runs it */
-		  CLAIM_STANDBY,
-		  CLAIM_FILES, /* the member has reported an offset of state that is left on its disk */
+/* Why a member is a good place for a task; the best first. */
+enum claim_kind {
+	CLAIM_TARGET, /* it is active in the member's previous target */
+	CLAIM_ACTIVE, /* the member still runs it */
+	CLAIM_STANDBY,
+	CLAIM_FILES, /* the member has reported an offset of state that is left on its disk */
 };
 
 struct sticky_claim {

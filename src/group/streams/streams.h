@@ -19,16 +19,17 @@
 
 #define STREAMS_REPORTED_TASKS_MAX 200000	/* in one heartbeat: its tasks, and each list of offsets */
 
-enum streams_status {			/* Kafka's numbers, in a heartbeat's response */
-		      STREAMS_READY = -1, /* is not sent */
-		      STREAMS_STALE_TOPOLOGY,
-		      STREAMS_MISSING_SOURCE_TOPICS,
-		      STREAMS_INCORRECTLY_PARTITIONED_TOPICS,
-		      STREAMS_MISSING_INTERNAL_TOPICS,
-		      STREAMS_SHUTDOWN_APPLICATION,
-		      STREAMS_ASSIGNMENT_DELAYED,
-		      STREAMS_MISSING_CLIENT_TAGS,
-		      STREAMS_STATUSES
+/* Kafka's numbers, in a heartbeat's response. */
+enum streams_status {
+	STREAMS_READY = -1, /* is not sent */
+	STREAMS_STALE_TOPOLOGY,
+	STREAMS_MISSING_SOURCE_TOPICS,
+	STREAMS_INCORRECTLY_PARTITIONED_TOPICS,
+	STREAMS_MISSING_INTERNAL_TOPICS,
+	STREAMS_SHUTDOWN_APPLICATION,
+	STREAMS_ASSIGNMENT_DELAYED,
+	STREAMS_MISSING_CLIENT_TAGS,
+	STREAMS_STATUSES
 };
 
 struct streams_heartbeat_op {
