@@ -209,6 +209,12 @@ void consumer_loaded(struct group *g)
 		if (m->current.state == MEMBER_UNREVOKED)
 			consumer_start_rebalance_timer(m);
 	}
+	/*
+	 * The retention of offsets counts from when the last member left. A client that commits only what has changed
+	 * would otherwise lose the offset of a quiet partition at the next check.
+	 */
+	if (g->consumer->members.n == 0)
+		g->state_ms = g->consumer->assignment_ms;
 }
 
 /* ---- replay ---- */
@@ -327,9 +333,13 @@ static int replay_assignment_epoch(struct shard *s, const struct record_key *k, 
 	struct consumer_group_target_assignment_metadata_value v;
 	int err = record_decode_value(&wire_consumer_group_target_assignment_metadata_value, value, arena, &v);
 
-	if (!err)
-		find_or_add_group(s, k->group)->consumer->assignment_epoch = v.assignment_epoch;
-	return err;
+	if (err)
+		return err;
+	struct consumer_group *cg = find_or_add_group(s, k->group)->consumer;
+
+	cg->assignment_epoch = v.assignment_epoch;
+	cg->assignment_ms = v.assignment_timestamp;
+	return OK;
 }
 
 /* The tombstones of a member, and those of a group, are written together. The last of them removes everything. */

@@ -52,6 +52,7 @@ struct consumer_member {
 
 struct consumer_group {
 	int32_t epoch, assignment_epoch;
+	int64_t assignment_ms;		/* wall clock of that epoch, which the last member's leaving also raises */
 	int64_t metadata_hash;		/* of the subscribed topics when the targets were computed */
 	struct smap members, statics;
 	struct smap owners;		/* partitions that some member has assigned or is revoking */

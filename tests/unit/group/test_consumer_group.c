@@ -474,10 +474,8 @@ static void check_converged(void)
 	cr_assert(str_is(described.group_state, "Stable") && described.members_n == MEMBERS);
 }
 
-static void run_history(uint64_t seed)
+static void set_up(uint64_t seed)
 {
-	int serial = 0;
-
 	memset(&t, 0, sizeof t);
 	rng_init(&t.rng, seed);
 	arena_init(&t.arena, 4096, 1 << 20);
@@ -490,6 +488,22 @@ static void run_history(uint64_t seed)
 	for (int i = 0; i < TOPICS; i++)
 		t.partitions[i] = 1 + rng_below(&t.rng, 6);
 	load();
+}
+
+static void tear_down(void)
+{
+	unload();
+	arena_release(&t.arena);
+	for (int i = 0; i < t.log_n; i++)
+		forget_record(i);
+	cr_assert_eq(mem_live(), 0);
+}
+
+static void run_history(uint64_t seed)
+{
+	int serial = 0;
+
+	set_up(seed);
 	for (int i = 0; i < MEMBERS; i++)
 		replace_member(&t.members[i], serial++);
 	run_member(&t.members[0]);
@@ -519,15 +533,47 @@ static void run_history(uint64_t seed)
 	for (int i = 0; i < 12; i++)
 		run_round();
 	check_converged();
-	unload();
-	arena_release(&t.arena);
-	for (int i = 0; i < t.log_n; i++)
-		forget_record(i);
-	cr_assert_eq(mem_live(), 0);
+	tear_down();
 }
 
 Test(consumer_group, random_histories_never_share_a_partition_and_converge)
 {
 	for (uint64_t seed = 0; seed < 300; seed++)
 		run_history(seed);
+}
+
+static int64_t offset_after(int64_t ms)
+{
+	struct offset_found found;
+
+	t.now_ms += ms;
+	shard_now(t.s, t.now_ms, t.now_ms);
+	while (shard_tick(t.s))
+		append_writes();
+	shard_offset(t.s, GROUP, STR("a"), &(struct uuid){ { 0 } }, 0, &found);
+	return found.offset;
+}
+
+Test(consumer_group, the_next_coordinator_counts_the_retention_from_the_last_leaving)
+{
+	struct offset_commit offset = { .topic = STR("a"), .topic_id = { { 1 } }, .offset = 7 };
+	struct member *m = t.members;
+
+	set_up(1);
+	t.conf.retention_ms = 100000;
+	t.conf.check_ms = 1000;
+	t.conf.metadata_max = 10;
+	t.conf.consumer.timeouts.session_ms = 1000000;
+	*m = (struct member){ .id = "m", .topics = 1 };
+	heartbeat(m, false);
+	shard_commit(t.s, new_call(KAFKA_OFFSET_COMMIT, 9),
+		     &(struct offset_commit_op){ GROUP, STR("m"), STR_NULL, m->epoch, -1, &offset, 1, false, -1, -1 });
+	append_writes();
+	cr_assert_eq(offset_after(200000), 7);
+	heartbeat(m, true);
+	unload();
+	load();
+	cr_assert_eq(offset_after(50000), 7);
+	cr_assert_eq(offset_after(60000), -1);
+	tear_down();
 }
