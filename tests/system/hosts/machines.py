@@ -34,8 +34,9 @@ done
 host=${1#*@}
 shift
 pid=$(cat "%s/$host.pid" 2>/dev/null) || { echo "ssh: connect to host $host: No route to host" >&2; exit 255; }
-exec nsenter --target "$pid" --net --mount --pid --wd=/ \\
-    env -i HOME=/root PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin sh -c "$*"
+# Without --root, entering the mount namespace would leave a chroot, and the command would change the real host.
+exec nsenter --target "$pid" --net --mount --pid --root \\
+    env -C / -i HOME=/root PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin sh -c "$*"
 """
 BOOT = f"""set -e
 for directory in {" ".join(PRIVATE_DIRECTORIES)}; do mount --bind "$0/$directory" "/$directory"; done
@@ -87,12 +88,19 @@ class Machine:
         assert (line := self.process.stdout.readline()) == "booted\n", line
         self.pid = int(subprocess.check_output(["pgrep", "-P", str(self.process.pid)]))
         Path(f"machines/{self.name}.pid").write_text(str(self.pid))
+        self.assert_private()
         # The same hardware address for the same IP address, so that nobody has to wait for its ARP cache.
         hardware = f"02:00:00:00:00:{int(self.address.rsplit('.', 1)[1]):02x}"
         sh(f"ip link add v{self.pid} type veth peer name eth0 address {hardware} netns {self.pid}",
            f"ip link set v{self.pid} master lan up")
         self.run(f"ip address add {self.address}/24 dev eth0 && ip link set eth0 up")
         self.start_services()
+
+    def assert_private(self):
+        """Before anything is installed: commands must see this machine's directories, not those of the real host."""
+        seen = self.run(f"cd / && stat -c %d:%i {' '.join(PRIVATE_DIRECTORIES)}").stdout.split()
+        own = [(self.root / directory).stat() for directory in PRIVATE_DIRECTORIES]
+        assert seen == [f"{status.st_dev}:{status.st_ino}" for status in own]
 
     def start_services(self):
         self.run("for s in /etc/rc2.d/S*moldau-*; do [ ! -e $s ] || MOLDAU_START_WAITS=no $s start; done")
