@@ -37,7 +37,7 @@ struct client_config {
 	char *bootstrap;		/* bootstrap.servers; NULL: not set */
 	const char *client_id;		/* NULL: not set */
 	char name[256];			/* "the cluster shop", "the profile legacy"; "": it is known by its address */
-	int scram_port_offset;		/* from a managed cluster's IAM listener, if that is used, to its SCRAM listener */
+	int scram_port_offset;		/* from a managed cluster's IAM listener, if used, to its SCRAM listener */
 
 	struct tls_settings tls_settings;
 	enum sasl_mechanism mechanism;
