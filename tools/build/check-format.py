@@ -15,6 +15,7 @@ TOP = Path(__file__).resolve().parents[2]
 COLUMNS_MAX = 120
 # clang-format cannot set a comment off with tabs, as the project does.
 BEFORE_COMMENT = re.compile(r"(?<=\S)[ \t]+(?=/\*)")
+LAYOUT = re.compile(r'[\s\\"]')
 
 
 def git(*arguments: str) -> str:
@@ -53,7 +54,9 @@ def format_lines(name: str, numbers: set[int]) -> tuple[list[str], list[str]]:
     result: list[str] = []
     for _, old, old_end, new, new_end in difflib.SequenceMatcher(None, before, lines, autojunk=False).get_opcodes():
         fits = all(len(line.rstrip("\n").expandtabs()) <= COLUMNS_MAX for line in lines[new:new_end])
-        result += lines[new:new_end] if fits else before[old:old_end]
+        # The difference may show a line as moved. Taking only one half of that move would delete or repeat it.
+        is_whole = LAYOUT.sub("", "".join(lines[new:new_end])) == LAYOUT.sub("", "".join(before[old:old_end]))
+        result += lines[new:new_end] if fits and is_whole else before[old:old_end]
     return before, result
 
 
