@@ -89,6 +89,15 @@ void security_encode_identity(const struct identity *who, struct buf *out)
 	mp_put_bin(out, &who->address, sizeof who->address);
 }
 
+struct bytes security_identity_of_peer(struct str peer)
+{
+	const char *end = peer.len > 0 ? memchr(peer.p, 0, (size_t)peer.len) : NULL;
+
+	if (!end)
+		return (struct bytes){ NULL, 0 };
+	return (struct bytes){ (const uint8_t *)end + 1, (int32_t)(peer.p + peer.len - end - 1) };
+}
+
 bool security_allows(struct role_env *env, struct bytes identity, enum acl_operation operation,
 		     enum acl_resource resource, struct str name)
 {

@@ -38,6 +38,14 @@ void shard_share_read_state(struct shard *s, struct group_call *c,
 void shard_share_write_state(struct shard *s, struct group_call *c,
 			     const struct write_share_group_state_request *request);
 
+bool shard_share_has_members(struct shard *s, struct str group);
+/*
+ * To be called every few seconds. Visits the partitions whose records wait for dead letters and whose state has not
+ * changed since the previous call, and visits them again at every fifth call.
+ */
+void shard_share_visit_waiting(struct shard *s, struct str group,
+			       void (*visit)(void *ctx, const struct uuid *topic, int32_t partition), void *ctx);
+
 /* As shard_share_describe(). Each lag is the number of finished records after the start offset, or -1: the caller knows
  * where the logs end. */
 int shard_share_describe_offsets(struct shard *s, const share_offsets_query *query, struct arena *arena,

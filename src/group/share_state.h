@@ -35,6 +35,8 @@ struct share_stored {			/* the durable state of one partition */
 	struct smap_node by_key;
 	uint8_t key[SHARE_KEY_BYTES];
 	bool missing;			/* the last check did not find its topic */
+	bool archiving;			/* some of its records wait for their dead letters */
+	uint16_t checks;		/* by shard_share_visit_waiting(), since it was written */
 	int32_t len;
 	uint8_t value[];		/* a ShareSnapshot value of version 0, with its version */
 };

@@ -12,6 +12,7 @@
 #define STORED_BYTES 96			/* of a partition's state without its value */
 #define NEW_VALUE_BYTES 48		/* of a value without runs */
 #define RUN_BYTES 20
+#define CHECKS_PER_VISIT 5
 
 typedef struct share_snapshot_value snapshot;
 typedef struct alter_share_group_offsets_request_alter_share_group_offsets_request_topic alter_topic;
@@ -104,7 +105,7 @@ static void remove_stored(struct group *g, struct share_stored *stored)
 	mem_free(stored);
 }
 
-static int check_value(struct bytes value)
+static int check_value(struct bytes value, bool *ret_archiving)
 {
 	struct arena arena;
 	snapshot v;
@@ -114,6 +115,8 @@ static int check_value(struct bytes value)
 
 	if (!err && (v.start_offset < -1 || v.start_offset > SHARE_OFFSET_MAX))
 		err = E_BAD;
+	for (int32_t i = 0; !err && i < v.state_batches_n; i++)
+		*ret_archiving |= v.state_batches[i].delivery_state == SHARE_ARCHIVING;
 	arena_release(&arena);
 	return err;
 }
@@ -123,7 +126,8 @@ int share_stored_replay(struct shard *s, const struct record_key *k, struct byte
 	struct key key = key_of(&k->topic_id, k->partition);
 	struct group *g = group_find(s, k->group);
 	struct share_stored *stored = find_stored(g, key.bytes);
-	int err = value.len >= 0 ? check_value(value) : OK;
+	bool archiving = false;
+	int err = value.len >= 0 ? check_value(value, &archiving) : OK;
 
 	if (!err && stored)
 		remove_stored(g, stored);
@@ -131,6 +135,7 @@ int share_stored_replay(struct shard *s, const struct record_key *k, struct byte
 		return err;
 	g = share_find_or_add(s, k->group);
 	stored = mem_alloc(sizeof *stored + (size_t)value.len);
+	stored->archiving = archiving;
 	stored->len = value.len;
 	memcpy(stored->key, key.bytes, SHARE_KEY_BYTES);
 	memcpy(stored->value, value.p, (size_t)value.len);
@@ -169,6 +174,26 @@ bool share_topics_gone(const struct group *g)
 		any |= missing;
 	}
 	return any;
+}
+
+bool shard_share_has_members(struct shard *s, struct str group)
+{
+	const struct group *g = group_find(s, group);
+
+	return g && g->share && g->share->members.n > 0;
+}
+
+void shard_share_visit_waiting(struct shard *s, struct str group,
+			       void (*visit)(void *ctx, const struct uuid *topic, int32_t partition), void *ctx)
+{
+	const struct group *g = group_find(s, group);
+
+	for (struct share_stored *stored = NULL; g && g->share && (stored = next_stored(g, stored)) != NULL;) {
+		struct uuid id = topic_of(stored);
+
+		if (stored->archiving && stored->checks++ % CHECKS_PER_VISIT == 1)
+			visit(ctx, &id, (int32_t)be32_get(stored->key + sizeof id));
+	}
 }
 
 /* ---- the leaders' reads and writes ---- */

@@ -38,6 +38,8 @@ static struct share_record *reach(struct share_window *w, int64_t offset)
 /* Drops the first `count` entries, and the finished ones that follow. */
 static void trim(struct share_window *w, int32_t count)
 {
+	for (int32_t i = 0; i < count; i++)
+		w->archiving -= w->v[i].state == SHARE_ARCHIVING;
 	while (count < w->n && is_finished(&w->v[count]))
 		count++;
 	w->start += count;
@@ -69,19 +71,27 @@ void share_window_advance(struct share_window *w, int64_t offset)
 	w->version++;
 }
 
+/* The order in which durable states replace each other (SHARE-2). -1: it is no durable state. */
+static int rank_of(int state)
+{
+	static const int ranks[] = { [SHARE_AVAILABLE] = 0, [SHARE_ACQUIRED] = -1, [SHARE_ARCHIVING] = 1,
+				     [SHARE_ACKNOWLEDGED] = 2, [SHARE_ARCHIVED] = 3 };
+
+	return state >= SHARE_AVAILABLE && state <= SHARE_ARCHIVED ? ranks[state] : -1;
+}
+
 bool share_window_merge(struct share_window *w, struct share_run run)
 {
-	bool finished = run.state == SHARE_ACKNOWLEDGED || run.state == SHARE_ARCHIVED;
-
 	if (w->start < 0 || run.first < 0 || run.first > run.last || run.last > SHARE_OFFSET_MAX ||
-	    run.last - w->start >= SHARE_WINDOW_MAX || run.deliveries < 0 ||
-	    (!finished && run.state != SHARE_AVAILABLE))
+	    run.last - w->start >= SHARE_WINDOW_MAX || run.deliveries < 0 || rank_of(run.state) < 0)
 		return false;
 	for (int64_t offset = run.first > w->start ? run.first : w->start; offset <= run.last; offset++) {
 		struct share_record *r = reach(w, offset);
 
-		if (run.state > r->state)
+		if (rank_of(run.state) > rank_of(r->state)) {
+			w->archiving += (run.state == SHARE_ARCHIVING) - (r->state == SHARE_ARCHIVING);
 			r->state = (uint8_t)run.state;
+		}
 		if (run.deliveries > r->deliveries)
 			r->deliveries = run.deliveries;
 	}
@@ -181,6 +191,15 @@ void share_window_skip(struct share_window *w, const struct share_rules *rules, 
 	}
 }
 
+/* A record that is acquired may yet be rejected, and that acknowledgement would be confirmed without a letter. */
+void share_window_expire(struct share_window *w, const struct share_rules *rules, int64_t log_start)
+{
+	if (rules->dead_letters || w->archiving > 0)
+		share_window_skip(w, rules, w->start, log_start - 1);
+	else
+		share_window_advance(w, log_start);
+}
+
 /* With a limit of 2, every released record would be delivered alone. */
 bool share_is_last_attempt(const struct share_rules *rules, int32_t deliveries)
 {
@@ -235,9 +254,20 @@ int16_t share_window_check_ack(const struct share_window *w, uint32_t owner, int
 	return KAFKA_NONE;
 }
 
-static void release_record(struct share_record *r, const struct share_rules *rules)
+static void give_up(struct share_window *w, struct share_record *r, const struct share_rules *rules, bool rejected)
 {
-	r->state = r->deliveries >= rules->delivery_limit ? SHARE_ARCHIVED : SHARE_AVAILABLE;
+	r->state = rules->dead_letters ? SHARE_ARCHIVING : SHARE_ARCHIVED;
+	r->version = w->version;
+	r->rejected = rejected;
+	w->archiving += rules->dead_letters;
+}
+
+static void release_record(struct share_window *w, struct share_record *r, const struct share_rules *rules)
+{
+	if (r->deliveries >= rules->delivery_limit)
+		give_up(w, r, rules, false);
+	else
+		r->state = SHARE_AVAILABLE;
 }
 
 void share_window_ack(struct share_window *w, const struct share_rules *rules, int64_t first, int64_t last,
@@ -254,11 +284,13 @@ void share_window_ack(struct share_window *w, const struct share_rules *rules, i
 				w->next_expiry_ms = rules->deadline_ms;
 			continue;
 		}
+		w->version++;
 		if (type == SHARE_ACK_RELEASE)
-			release_record(r, rules);
+			release_record(w, r, rules);
+		else if (type == SHARE_ACK_REJECT)
+			give_up(w, r, rules, true);
 		else
 			r->state = type == SHARE_ACK_ACCEPT ? SHARE_ACKNOWLEDGED : SHARE_ARCHIVED;
-		w->version++;
 	}
 	trim(w, 0);
 }
@@ -272,11 +304,44 @@ void share_window_unlock(struct share_window *w, const struct share_rules *rules
 		if (r->state != SHARE_ACQUIRED)
 			continue;
 		if (r->owner == owner || r->deadline_ms <= now_ms) {
-			release_record(r, rules);
 			w->version++;
+			release_record(w, r, rules);
 		} else if (r->deadline_ms < w->next_expiry_ms) {
 			w->next_expiry_ms = r->deadline_ms;
 		}
 	}
+	trim(w, 0);
+}
+
+/* ---- dead letters ---- */
+
+/* After a failover, as in Kafka, only the delivery count tells why a record failed. */
+int32_t share_window_failures(const struct share_window *w, int32_t delivery_limit, uint64_t version,
+			      struct share_failure *ret, int32_t max)
+{
+	int32_t n = 0;
+
+	for (int32_t i = 0; i < w->n && n < max && n < w->archiving; i++) {
+		const struct share_record *r = &w->v[i];
+		bool was_merged = r->version == 0;
+
+		if (r->state == SHARE_ARCHIVING && r->version <= version)
+			ret[n++] = (struct share_failure){ w->start + i, r->deliveries,
+							   was_merged ? r->deliveries < delivery_limit : r->rejected };
+	}
+	return n;
+}
+
+void share_window_archive(struct share_window *w, const struct share_failure *failures, int32_t n)
+{
+	for (int32_t i = 0; i < n; i++) {
+		must(failures[i].offset >= w->start && failures[i].offset < end_of(w));
+		struct share_record *r = &w->v[failures[i].offset - w->start];
+
+		must(r->state == SHARE_ARCHIVING);
+		r->state = SHARE_ARCHIVED;
+		w->archiving--;
+	}
+	w->version++;
 	trim(w, 0);
 }

@@ -6,7 +6,9 @@
  *
  *     Available --acquire--> Acquired --accept--> Acknowledged
  *         ^                     |  |
- *         +--release, timeout---+  +--reject, or a release at the delivery limit--> Archived
+ *         +--release, timeout---+  +--reject, or a release at the delivery limit--> [Archiving -->] Archived
+ *
+ * In a group with a dead-letter topic, a record is Archiving, and so not finished, until its letter is written.
  *
  * Invariants:
  *   SHARE-1 A record is acquired by at most one owner, and only its owner acknowledges it.
@@ -24,20 +26,29 @@
 #define SHARE_OFFSET_MAX (INT64_MAX - 2 * SHARE_WINDOW_MAX)
 
 /* Both have the numbers of Kafka's protocol. */
-enum share_state { SHARE_AVAILABLE = 0, SHARE_ACQUIRED = 1, SHARE_ACKNOWLEDGED = 2, SHARE_ARCHIVED = 4 };
+enum share_state { SHARE_AVAILABLE,
+		   SHARE_ACQUIRED,
+		   SHARE_ACKNOWLEDGED,
+		   SHARE_ARCHIVING,
+		   SHARE_ARCHIVED };
 enum share_ack { SHARE_ACK_GAP, SHARE_ACK_ACCEPT, SHARE_ACK_RELEASE, SHARE_ACK_REJECT, SHARE_ACK_RENEW };
 
 struct share_record {
-	int64_t deadline_ms;		/* of the lock, while it is acquired */
+	union {
+		int64_t deadline_ms;	/* of the lock, while it is acquired */
+		uint64_t version;	/* of the window, since which it is Archiving */
+	};
 	uint32_t owner;			/* while it is acquired */
 	int16_t deliveries;
 	uint8_t state;
+	bool rejected;			/* while it is Archiving; this is not durable */
 };
 
 struct share_window {			/* SHARE_WINDOW_EMPTY at first */
 	int64_t start;			/* -1: not chosen yet */
 	struct share_record *v;
 	int32_t n, cap;
+	int32_t archiving;		/* entries in that state */
 	int64_t next_expiry_ms;		/* no lock expires before this */
 	uint64_t version;		/* counts the changes of the durable state */
 };
@@ -53,6 +64,13 @@ struct share_rules {
 	int32_t window;			/* entries, at most SHARE_WINDOW_MAX */
 	int32_t delivery_limit;
 	int64_t deadline_ms;		/* of a lock that is taken or renewed now */
+	bool dead_letters;
+};
+
+struct share_failure {			/* a record that is Archiving */
+	int64_t offset;
+	int16_t deliveries;
+	bool rejected;			/* otherwise it has reached the delivery limit */
 };
 
 void share_window_release(struct share_window *w);
@@ -75,6 +93,8 @@ int32_t share_window_finished(const struct share_window *w);
 int64_t share_window_next(const struct share_window *w, const struct share_rules *rules);
 /* Archives the available offsets of a range that has nothing to deliver, as far as the window reaches. */
 void share_window_skip(struct share_window *w, const struct share_rules *rules, int64_t first, int64_t last);
+/* The log now starts at this offset. Records that have or may get a dead letter stay, even if they are below it. */
+void share_window_expire(struct share_window *w, const struct share_rules *rules, int64_t log_start);
 /*
  * Acquires the first run of available offsets in [first, last]. False: there is none that the window reaches.
  * A record's last attempt is delivered alone, so that a record that crashes its consumers does not take its neighbors
@@ -90,5 +110,13 @@ void share_window_ack(struct share_window *w, const struct share_rules *rules, i
 		      const int8_t *types, int32_t types_n);
 /* Releases what the owner has acquired (0: nobody), and every lock whose deadline is not after now_ms. */
 void share_window_unlock(struct share_window *w, const struct share_rules *rules, uint32_t owner, int64_t now_ms);
+
+/* ---- dead letters ---- */
+
+/* Lists the first records that were Archiving in this version of the window and still are. Returns their number. */
+int32_t share_window_failures(const struct share_window *w, int32_t delivery_limit, uint64_t version,
+			      struct share_failure *ret, int32_t max);
+/* Finishes records that share_window_failures() has listed. */
+void share_window_archive(struct share_window *w, const struct share_failure *failures, int32_t n);
 
 #endif

@@ -13,7 +13,7 @@
 #include "meta/streams_config.h"
 
 #define BLOCK_MAGIC 0x4d4f4c44494d4731u	/* "MOLDIMG1" */
-#define BLOCK_VERSION 12
+#define BLOCK_VERSION 13
 
 struct block_text {
 	uint32_t at;
@@ -56,11 +56,18 @@ struct block_endpoint {
 	uint32_t is_inter_broker;	/* its broker is registered, and connects to the others on this listener */
 };
 
+struct block_dead_letters {		/* see dead_letters.h; all 0 for a group that names no topic */
+	struct block_text topic, prefix, topic_author, copy_author;
+	uint8_t copies, topic_enabled, auto_create;
+	uint8_t pad[5];
+};
+
 struct block_group {			/* one that has settings; in order of key */
 	struct block_text key;
 	struct image_group conf;
 	struct streams_config streams;
 	struct block_text streams_rack_tags;
+	struct block_dead_letters dead_letters;
 };
 
 /* Of a delta: the image's topics from `first` on are base_n of the base's, and then its own up to the next run. */

@@ -3,7 +3,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/strings.h"
 #include "meta/block.h"
+#include "meta/dead_letters.h"
 #include "meta/group_config.h"
 #include "wire/mp.h"
 
@@ -29,6 +31,12 @@ static bool fits(const struct block_head *h, uint64_t at, uint64_t n, uint64_t s
 static bool text_ok(const struct block_head *h, struct block_text t)
 {
 	return t.len == -1 || (t.len >= 0 && t.at <= h->bytes && (uint64_t)t.len <= h->bytes - t.at);
+}
+
+static bool dead_letters_ok(const struct block_head *h, const struct block_dead_letters *letters)
+{
+	return text_ok(h, letters->topic) && text_ok(h, letters->prefix) && text_ok(h, letters->topic_author) &&
+	       text_ok(h, letters->copy_author);
 }
 
 static bool contents_ok(const struct image *im)
@@ -61,7 +69,7 @@ static bool contents_ok(const struct image *im)
 		    im->endpoints[i].port > 65535)
 			return false;
 	for (uint32_t i = 0; i < h->groups_n; i++)
-		if (!text_ok(h, im->groups[i].key))
+		if (!text_ok(h, im->groups[i].key) || !dead_letters_ok(h, &im->groups[i].dead_letters))
 			return false;
 	for (uint32_t i = 0; i < h->groups_n; i++)
 		if (!text_ok(h, im->groups[i].streams_rack_tags))
@@ -406,11 +414,6 @@ bool image_is_inter_broker_listener(const struct image *im, struct str listener)
 	return false;
 }
 
-static struct str group_text(const struct image *im, struct block_text t)
-{
-	return t.len < 0 ? STR_NULL : (struct str){ (const char *)im->p + t.at, t.len };
-}
-
 static const struct block_group *find_group(const struct image *im, struct str group)
 {
 	char room[GROUP_CONFIG_KEY_MAX];
@@ -419,7 +422,7 @@ static const struct block_group *find_group(const struct image *im, struct str g
 	for (uint32_t low = 0, high = im->h->groups_n; low < high;) {
 		uint32_t middle = low + (high - low) / 2;
 		const struct block_group *g = &im->groups[middle];
-		int order = str_cmp(key, (struct str){ (const char *)im->p + g->key.at, g->key.len });
+		int order = str_cmp(key, text(im, g->key));
 
 		if (order == 0)
 			return g;
@@ -439,7 +442,7 @@ bool image_streams_config(const struct image *im, struct str group, struct strea
 	if (!g)
 		return false;
 	*ret = g->streams;
-	*ret_rack_tags = group_text(im, g->streams_rack_tags);
+	*ret_rack_tags = text(im, g->streams_rack_tags);
 	return true;
 }
 
@@ -448,6 +451,39 @@ struct image_group image_group(const struct image *im, struct str group)
 	const struct block_group *g = find_group(im, group);
 
 	return g ? g->conf : (struct image_group){ 0 };
+}
+
+bool image_dead_letters(const struct image *im, struct str group, struct image_dead_letters *ret)
+{
+	const struct block_group *g = find_group(im, group);
+
+	if (!g || g->dead_letters.topic.len <= 0)
+		return false;
+	*ret = (struct image_dead_letters){
+		.topic = text(im, g->dead_letters.topic),
+		.prefix = text(im, g->dead_letters.prefix),
+		.topic_author = bytes_of_str(text(im, g->dead_letters.topic_author)),
+		.copy_author = bytes_of_str(text(im, g->dead_letters.copy_author)),
+		.copies = g->dead_letters.copies,
+		.topic_enabled = g->dead_letters.topic_enabled,
+		.auto_create = g->dead_letters.auto_create,
+	};
+	return true;
+}
+
+struct str image_next_dead_letter_group(const struct image *im, uint32_t *cursor, char room[GROUP_CONFIG_KEY_MAX])
+{
+	while (*cursor < im->h->groups_n) {
+		const struct block_group *g = &im->groups[(*cursor)++];
+
+		if (g->dead_letters.topic.len <= 0 || g->key.len > GROUP_CONFIG_KEY_MAX)
+			continue;
+		struct str id = percent_decode(text(im, g->key), room);
+
+		if (id.len > 0)
+			return id;
+	}
+	return STR_NULL;
 }
 
 bool image_next_mirror(const struct image *im, size_t *cursor, struct image_mirror *ret)

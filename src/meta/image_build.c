@@ -2,9 +2,11 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/strings.h"
 #include "meta/backups.h"
 #include "meta/balancing.h"
 #include "meta/block.h"
+#include "meta/dead_letters.h"
 #include "meta/group_config.h"
 #include "meta/level.h"
 #include "meta/mirrors.h"
@@ -528,7 +530,49 @@ static void put_streams_config(const struct meta *m, struct str key, struct buf 
 	g->streams_rack_tags = put(b, str_of(meta_conf_get(m, "groups", key, STREAMS_CONFIG_RACK_TAGS)));
 }
 
-static void fill_groups(const struct meta *m, struct buf *b, const struct block_head *h)
+static bool is_true(const char *text)
+{
+	bool value;
+
+	return text && conf_parse_bool(conf_trim(str_of(text)), &value) && value;
+}
+
+/* An author that cannot be decoded is empty, which is allowed nothing. */
+static struct block_text put_author(struct buf *b, const char *encoded)
+{
+	struct block_text author = put(b, encoded ? str_of(encoded) : STR_NULL);
+
+	if (b->bad || author.len < 0)
+		return author;
+	char *text = (char *)b->p + author.at;
+	struct str decoded = percent_decode((struct str){ text, author.len }, text);
+
+	author.len = decoded.len < 0 ? 0 : decoded.len;
+	return author;
+}
+
+static struct block_dead_letters put_dead_letters(const struct meta *m, const struct conf *c, int32_t self,
+						  struct str key, struct buf *b)
+{
+	const char *stored = meta_conf_get(m, "groups", key, DEAD_LETTERS_TOPIC);
+	struct str topic = conf_trim(str_of(stored ? stored : ""));
+	struct block_dead_letters letters = { .copies = is_true(meta_conf_get(m, "groups", key, DEAD_LETTERS_COPY)) };
+	struct meta_value v[META_CHAIN_MAX];
+
+	if (topic.len == 0)
+		return (struct block_dead_letters){ 0 };
+	letters.topic = put(b, topic);
+	letters.topic_enabled = meta_topic(m, topic) && is_true(meta_conf_get(m, "topics", topic, DEAD_LETTERS_ENABLE));
+	letters.topic_author = put_author(b, meta_conf_get(m, "groups", key, DEAD_LETTERS_TOPIC_AUTHOR));
+	letters.copy_author = put_author(b, meta_conf_get(m, "groups", key, DEAD_LETTERS_COPY_AUTHOR));
+	must(meta_broker_chain(m, c, self, conf_def(STR(DEAD_LETTERS_PREFIX)), v) > 0);
+	letters.prefix = put(b, conf_trim(str_of(v[0].value)));
+	must(meta_broker_chain(m, c, self, conf_def(STR(DEAD_LETTERS_AUTO_CREATE)), v) > 0);
+	letters.auto_create = is_true(v[0].value);
+	return letters;
+}
+
+static void fill_groups(const struct meta *m, const struct conf *c, struct buf *b, const struct block_head *h)
 {
 	for (uint32_t i = 0, n = 0; i < m->confs_n; i++) {
 		struct str key = group_key(m->confs[i]);
@@ -538,6 +582,7 @@ static void fill_groups(const struct meta *m, struct buf *b, const struct block_
 		struct block_group g = { .key = put(b, key), .conf = group_settings(m, key) };
 
 		put_streams_config(m, key, b, &g);
+		g.dead_letters = put_dead_letters(m, c, h->self, key, b);
 		if (b->bad)
 			return;
 		((struct block_group *)(void *)(b->p + h->groups))[n++] = g;
@@ -607,7 +652,7 @@ static int build_block(struct meta *m, const struct conf *c, int32_t self, struc
 	if (h.limits.follower_rate == 0)	/* only now, so that it does not apply to the topics' own lists */
 		h.limits.follower_rate = meta_balancing_rate(m);
 	fill_brokers(m, b, &h);
-	fill_groups(m, b, &h);
+	fill_groups(m, c, b, &h);
 	h.cluster_id = put(b, cluster_id);
 	h.mirrors.at = (uint32_t)b->len;
 	meta_put_mirrors(b, m);

@@ -6,6 +6,7 @@ src_meta_libmeta_a_SOURCES = %D%/state.c %D%/state.h %D%/settings.c %D%/image.c 
 	%D%/admin/resources.c %D%/admin/features.c %D%/subscription.c %D%/subscription.h \
 	%D%/admin/refuse.h %D%/admin/topic_deletion.c \
 	%D%/placement.c %D%/deleted_topics.c %D%/deleted_topics.h
+src_meta_libmeta_a_SOURCES += %D%/dead_letters.h %D%/admin/dead_letters.c
 src_meta_libmeta_a_SOURCES += %D%/tiers.c %D%/tiers.h %D%/admin/tiering.c
 src_meta_libmeta_a_SOURCES += %D%/mirrors.c %D%/mirrors.h %D%/admin/update_mirror.c %D%/admin/update_mirror.h
 src_meta_libmeta_a_SOURCES += %D%/clock.c %D%/clock.h %D%/level.c %D%/level.h %D%/admin/upgrade.c %D%/admin/upgrade.h

@@ -11,7 +11,7 @@ static const struct {
 	[FEATURE_METADATA] = { "metadata.version", 0, 0 },
 	[FEATURE_TRANSACTION] = { "transaction.version", 40, 2 },
 	[FEATURE_GROUP] = { "group.version", 40, 1 },
-	[FEATURE_SHARE] = { "share.version", 41, 1 },
+	[FEATURE_SHARE] = { "share.version", 41, FEATURE_SHARE_DEAD_LETTERS },
 	[FEATURE_ELR] = { "eligible.leader.replicas.version", 40, 1 },
 	[FEATURE_STREAMS] = { "streams.version", 42, 1 },
 };
@@ -44,6 +44,8 @@ int16_t feature_max_level(enum feature feature, int release)
 	if (release < features[feature].since ||
 	    (feature == FEATURE_STREAMS && kafka_api(KAFKA_STREAMS_GROUP_HEARTBEAT)->served_by == API_NONE))
 		return 0;
+	if (feature == FEATURE_SHARE && release < 44)
+		return FEATURE_SHARE_DEAD_LETTERS - 1;
 	return features[feature].level;
 }
 

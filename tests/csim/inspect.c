@@ -11,6 +11,7 @@
 #include "part/compaction/purge.h"
 #include "base/mem.h"
 #include "careless/careless.h"
+#include "letters.h"
 #include "log/log.h"
 #include "meta/image.h"
 #include "part/role.h"
@@ -364,43 +365,62 @@ static void copy_ids(struct meta_ids *to, const int32_t *ids, int32_t n)
 		to->v[to->n] = ids[to->n];
 }
 
-/* The partition as the broker's newest image has it; without replicas when it has none. */
-static struct meta_part read_image(struct broker *b, const char *name, int32_t index)
+void inspect_image(struct broker *b, void (*visit)(const struct image *im, void *ctx), void *ctx)
 {
-	struct meta_part ret = { .leader = -1, .leader_epoch = -1 };
 	struct shm *shm = &b->shm.port;
-	struct image_topic topic;
-	struct image_part part;
 	struct image *im, *base = NULL;
 	const void *block, *base_block = NULL;
 	char path[64];
 	size_t bytes, base_bytes = 0;
 
 	if (!b->running)
-		return ret;
+		return;
 	snprintf(path, sizeof path, RUN_DIR "/image-%llu",
 		 (unsigned long long)atomic_load(bell_word(b->bells, BELL_IMAGE_GEN)));
 	if (shm->calls->map_ro(shm, path, &block, &bytes) != OK)
-		return ret;
+		return;
 	if (image_base_gen(block, bytes) != 0) {
 		snprintf(path, sizeof path, RUN_DIR "/image-%llu", (unsigned long long)image_base_gen(block, bytes));
 		must(shm->calls->map_ro(shm, path, &base_block, &base_bytes) == OK);
 		must(image_open(base_block, base_bytes, &base) == OK);
 	}
 	must(image_open_delta(block, bytes, base, &im) == OK);
-	if (image_topic_by_name(im, str_of(name), &topic) && image_part(im, &topic, index, &part)) {
-		ret.leader = part.leader;
-		ret.leader_epoch = part.leader_epoch;
-		copy_ids(&ret.replicas, part.replicas, part.replicas_n);
-		copy_ids(&ret.isr, part.isr, part.isr_n);
-		copy_ids(&ret.elr, part.elr, part.elr_n);
-	}
+	visit(im, ctx);
 	image_close(im);
 	shm->calls->unmap(shm, block, bytes);
 	image_close(base);
 	if (base_block)
 		shm->calls->unmap(shm, base_block, base_bytes);
-	return ret;
+}
+
+struct part_query {
+	const char *name;
+	int32_t index;
+	struct meta_part found;
+};
+
+static void find_part(const struct image *im, void *ctx)
+{
+	struct part_query *q = ctx;
+	struct image_topic topic;
+	struct image_part part;
+
+	if (!image_topic_by_name(im, str_of(q->name), &topic) || !image_part(im, &topic, q->index, &part))
+		return;
+	q->found.leader = part.leader;
+	q->found.leader_epoch = part.leader_epoch;
+	copy_ids(&q->found.replicas, part.replicas, part.replicas_n);
+	copy_ids(&q->found.isr, part.isr, part.isr_n);
+	copy_ids(&q->found.elr, part.elr, part.elr_n);
+}
+
+/* The partition as the broker's newest image has it; without replicas when it has none. */
+static struct meta_part read_image(struct broker *b, const char *name, int32_t index)
+{
+	struct part_query q = { name, index, { .leader = -1, .leader_epoch = -1 } };
+
+	inspect_image(b, find_part, &q);
+	return q.found;
 }
 
 static const char *isr_incomplete(struct broker *b, const char *name, int32_t index, int32_t replicas_min)
@@ -426,6 +446,8 @@ const char *inspect_isr_incomplete(struct broker *b)
 		what = isr_incomplete(b, "__consumer_offsets", i, INTERNAL_REPLICAS);
 	for (int32_t i = 0; i < INTERNAL_PARTITIONS && world.transaction_version > 0 && !what; i++)
 		what = isr_incomplete(b, "__transaction_state", i, INTERNAL_REPLICAS);
+	for (int32_t i = 0; i < letters_partitions() && !what; i++)
+		what = isr_incomplete(b, LETTERS_TOPIC, i, LETTERS_REPLICAS);
 	return what;
 }
 

@@ -10,6 +10,9 @@
  */
 #include "members.h"
 
+#include "careless/careless.h"
+#include "letters.h"
+
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -212,7 +215,10 @@ bool members_have_their_topics(void)
 {
 	if (application.n_members > 0 && !streams_has_its_topics())
 		return false;
-	return queue.n_members == 0 || meta_topic(world.meta, STR("__share_group_state"));
+	/* The checks of a share group cannot go back in time, as its records do when all directories are restored. */
+	if (letters_are_used() && careless.kind == CARELESS_RESTORES_QUORUM)
+		return letters_partitions() > 0;
+	return queue.n_members == 0;
 }
 
 static const char *group_unsettled(const struct member_group *g)

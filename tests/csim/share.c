@@ -3,16 +3,19 @@
  *
  * A member has a connection and a share session for each of its partitions. It accepts most records, and rejects,
  * releases or forgets a few. The group has the default share.auto.offset.reset, which is `latest`.
+ * With dead letters, some records are poison: they are never accepted.
  */
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "group/share_window.h"
-#include "members.h"
+#include "letters.h"
 
 #define ACKNOWLEDGEMENTS_MAX 256	/* of one request: more than the locks of a partition */
 #define LOST_RESPONSES_MAX 3		/* in a row with one record; each counts as a delivery */
 #define DELIVERY_TIMEOUT_US (20 * SECONDS)	/* in the last phase */
+#define REJECTED_EVERY 7		/* offsets that are poison */
+#define RELEASED_EVERY 101
 
 enum delivery {
 	UNDELIVERED,
@@ -23,6 +26,8 @@ enum delivery {
 struct record_state {
 	enum delivery delivery;
 	uint64_t confirmed_us;		/* when its acknowledgement was; 0: it was not */
+	bool accepted, rejected;	/* a member has sent that */
+	bool has_letter;		/* after the last fault */
 };
 
 struct ledger {				/* of one partition */
@@ -81,7 +86,7 @@ static void follow_topic(void)
 		struct ledger *l = &share.ledgers[i];
 
 		for (int64_t offset = 0; offset < l->capacity; offset++)
-			l->records[offset] = (struct record_state){ UNDELIVERED, 0 };
+			l->records[offset] = (struct record_state){ .delivery = UNDELIVERED };
 		*l = (struct ledger){ .records = l->records, .capacity = l->capacity, .first = INT64_MAX };
 		for (struct fetcher *f = share.fetchers[i]; f < share.fetchers[i] + MEMBERS_EACH; f++)
 			f->client.leader_epoch = -1;
@@ -118,7 +123,7 @@ static void send_fetch(struct loop_timer *t)
 		client_reconnect(c);
 		return;
 	}
-	if (!is_assigned(f) && f->n_acknowledgements == 0) {
+	if ((!is_assigned(f) && f->n_acknowledgements == 0) || (letters_are_used() && !letters_are_in_force())) {
 		client_set_timer(c, t, MEMBER_HEARTBEAT_MS * MS);
 		return;
 	}
@@ -130,6 +135,8 @@ static void send_fetch(struct loop_timer *t)
 			(struct share_fetch_request_acknowledgement_batch){ offset, offset, type, 1 };
 		if (*type == SHARE_ACK_ACCEPT || *type == SHARE_ACK_REJECT)
 			state_of(f->ledger, offset)->delivery = FINISHED;
+		state_of(f->ledger, offset)->accepted |= *type == SHARE_ACK_ACCEPT;
+		state_of(f->ledger, offset)->rejected |= *type == SHARE_ACK_REJECT;
 	}
 	int32_t max_records = one_in(4) && world.phase <= PHASE_FAULTS ? 1 + (int32_t)random_below(3) : 500;
 
@@ -191,7 +198,11 @@ static void on_record(struct fetcher *f, int64_t offset, int16_t deliveries)
 		share.first_partitions = group_subscription(share.group).partitions;
 	if (offset < f->ledger->first)
 		f->ledger->first = offset;
-	if (!misbehaves)
+	if (letters_are_used() && offset % REJECTED_EVERY == 1)
+		acknowledge(f, offset, SHARE_ACK_REJECT);
+	else if (letters_are_used() && offset % RELEASED_EVERY == 2)
+		acknowledge(f, offset, SHARE_ACK_RELEASE);
+	else if (!misbehaves)
 		acknowledge(f, offset, SHARE_ACK_ACCEPT);
 	else if (!one_in(8))		/* otherwise its lock expires */
 		acknowledge(f, offset, one_in(2) ? SHARE_ACK_RELEASE : SHARE_ACK_REJECT);
@@ -312,6 +323,7 @@ void share_start(struct member_group *g)
 	share.exact = one_in(2);
 	for (int i = 0; i < PARTITIONS_MAX; i++)
 		share.ledgers[i].first = INT64_MAX;
+	letters_start(g);
 }
 
 /* Markers are not delivered, nor what was removed from the log. */
@@ -321,6 +333,11 @@ static bool is_due(const struct partition *p, int64_t offset)
 	       p->records[offset] != RECORD_COMMIT_MARKER && p->records[offset] != RECORD_ABORT_MARKER;
 }
 
+static bool is_finished(const struct record_state *state)
+{
+	return letters_are_used() ? state->accepted || state->has_letter : state->delivery == FINISHED;
+}
+
 /* The first record that is due and not finished; -1: there is none. */
 static int64_t first_unfinished(const struct partition *p, struct ledger *l)
 {
@@ -328,7 +345,7 @@ static int64_t first_unfinished(const struct partition *p, struct ledger *l)
 
 	if (!added && l->checked < l->first)
 		l->checked = l->first;
-	while (l->checked < p->committed && (!is_due(p, l->checked) || state_of(l, l->checked)->delivery == FINISHED))
+	while (l->checked < p->committed && (!is_due(p, l->checked) || is_finished(state_of(l, l->checked))))
 		l->checked++;
 	return l->checked < p->committed ? l->checked : -1;
 }
@@ -352,11 +369,60 @@ const char *share_unfinished(void)
 
 		if (offset < 0)
 			continue;
-		snprintf(what, sizeof what, "offset %lld of %s is %s", (long long)offset, p->name,
-			 state_of(l, offset)->delivery == DELIVERED ? "not delivered again" : "never delivered");
+		static const char *const texts[] = {
+			[UNDELIVERED] = "never delivered",
+			[DELIVERED] = "not delivered again",
+			[FINISHED] = "given up without a dead letter",
+		};
+		enum delivery delivery = state_of(l, offset)->delivery;
+
+		snprintf(what, sizeof what, "offset %lld of %s is %s", (long long)offset, p->name, texts[delivery]);
 		if (world.sim.now_us - world.phase_since_us > DELIVERY_TIMEOUT_US)
-			violation("SHARE-ALL", "%s", what);
+			violation(delivery == FINISHED ? "LETTER-KEPT" : "SHARE-ALL", "%s", what);
 		return what;
 	}
 	return NULL;
+}
+
+/* ---- dead letters ---- */
+
+static const struct partition *find_partition(int64_t index)
+{
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++)
+		if (is_subscribed(p) && p->index == index)
+			return p;
+	violation("LETTER-TRUE", "the share group's topic has no partition %lld", (long long)index);
+}
+
+void share_on_letter(const struct dead_letter *letter, bool is_final)
+{
+	const struct partition *p = find_partition(letter->partition);
+	long long offset = letter->offset;
+
+	if (offset < 0 || offset >= p->committed || (letter->has_copy && letter->id != p->records[offset]))
+		violation("LETTER-TRUE", "the dead letter of offset %lld of %s has another record", offset, p->name);
+	struct record_state *state = state_of(&share.ledgers[p - world.partitions], offset);
+
+	if (!state->rejected && letter->deliveries < SHARE_DELIVERY_LIMIT)
+		violation("LETTER-TRUE", "offset %lld of %s has a dead letter, and has not failed", offset, p->name);
+	if (!letter->has_copy && is_due(p, offset))
+		violation("LETTER-TRUE", "offset %lld of %s is still there, and was not copied", offset, p->name);
+	if (state->confirmed_us == 0)
+		state->confirmed_us = world.sim.now_us;	/* so it must not be delivered again */
+	state->has_letter |= is_final;
+	count(dead_letters);
+	world.result->counters[C_letters_without_copy] += !letter->has_copy;
+}
+
+void share_check_restored(int32_t partition, int64_t start_offset)
+{
+	const struct partition *p = find_partition(partition);
+	struct ledger *l = &share.ledgers[p - world.partitions];
+
+	for (int64_t offset = l->first; offset < start_offset && offset < p->committed; offset++) {
+		if (is_due(p, offset) && !is_finished(state_of(l, offset)))
+			violation("LETTER-KEPT", "the restored group is past offset %lld of %s without a letter",
+				  (long long)offset, p->name);
+		world.result->counters[C_restored_letters] += state_of(l, offset)->has_letter;
+	}
 }

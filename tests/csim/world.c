@@ -13,6 +13,7 @@
 #include "blindness.h"
 #include "careless/careless.h"
 #include "careless/clocks.h"
+#include "letters.h"
 #include "liveness/trial.h"
 #include "mirror/mirrors.h"
 #include "tiers.h"
@@ -343,6 +344,7 @@ void world_run(uint64_t seed, struct result *result)
 	sim_init(&world.sim, seed);
 	mirrors_choose(seed);
 	trial_choose(seed);
+	letters_choose(seed);
 	backups.is_used = seed >= BACKUPS_FIRST_SEED && seed < 2 * BACKUPS_FIRST_SEED;
 	world.purges_alone = seed % 4 == 2 && !mirrors.is_used && !backups.is_used;
 	world.has_streams_group = seed % 3 == 1;	/* not drawn, so that the other seeds stay as they are */

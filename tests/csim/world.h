@@ -86,6 +86,7 @@
 	X(mirror_cancellations, "promotions cancelled") X(mirror_adoptions, "mirror partitions adopted") \
 	X(mirror_failbacks, "of those, with own records") X(mirror_verifications, "mirror partitions verified") \
 	X(share_redeliveries, "share records delivered again") \
+	X(dead_letters, "dead letters read") X(letters_without_copy, "  of removed records") \
 	X(manifests_lost, "manifests lost by the store") \
 	X(tier_uploads, "segments uploaded") X(tier_deletions, "objects deleted") X(tiers_deleted, "tiers turned off") \
 	X(tier_restarts, "replicas started at the tier's end") X(tiered_reads, "records read from the store") \
@@ -119,7 +120,7 @@
 	X(last_points, "deleted partitions stored") X(offsets_ahead, "points with offsets ahead") \
 	X(requested_restores, "restores by the cluster") X(requested_topics, "  of single topics") \
 	X(kept_topics, "  that kept the present one") X(replaced_restores, "  changed requests") \
-	X(cancelled_restores, "  cancelled ones") \
+	X(cancelled_restores, "  cancelled ones") X(restored_letters, "dead letters restored") \
 	X(lost_backup_objects, "objects of a backup lost")
 
 enum sim_counter {
@@ -501,6 +502,8 @@ void history_check_leader(struct partition *p, int32_t epoch, int32_t broker_id)
 void inspect_broker(struct broker *b);
 /* The broker's partition table is about to go away. */
 void inspect_detach(struct broker *b);
+/* Calls visit() with the broker's newest image, if it runs and has one. */
+void inspect_image(struct broker *b, void (*visit)(const struct image *im, void *ctx), void *ctx);
 /* NULL when, in the broker's newest image, every partition has a leader and a full ISR; otherwise what is missing. */
 const char *inspect_isr_incomplete(struct broker *b);
 bool inspect_mirror_isr_is_incomplete(struct broker *b);

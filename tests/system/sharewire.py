@@ -1,4 +1,5 @@
 """A share consumer (KIP-932) written by hand, so that tests decide on each request."""
+import json
 import struct
 
 from cluster import wait_for
@@ -7,17 +8,19 @@ from kafka_schema import Connection
 
 ACCEPT, RELEASE, REJECT, RENEW = 1, 2, 3, 4
 SESSION_ERRORS = (122, 123)
+LETTER_TOPIC, COPY = "errors.deadletterqueue.topic.name", "errors.deadletterqueue.copy.record.enable"
+LETTERS_ENABLED = {"errors.deadletterqueue.group.enable": "true"}
 
 
-def coordinator_call(addresses, group, api, version, **values):
+def coordinator_call(addresses, group, api, version, connect=Connection, **values):
     """Repeats a request until the group's coordinator has served it."""
     def attempt():
         try:
-            with Connection(addresses()[0]) as c:
+            with connect(addresses()[0]) as c:
                 found = c.call("FindCoordinator", 3, key=group)
             if not found or found["error_code"]:
                 return None
-            with Connection(f"{found['host']}:{found['port']}") as c:
+            with connect(f"{found['host']}:{found['port']}") as c:
                 response = c.call(api, version, **values)
         except OSError:
             return None
@@ -54,19 +57,27 @@ def delivered(partition):
     return found
 
 
+def read_letters(cluster, topic):
+    """Each dead letter as its key, its value and its headers, whose names have lost Kafka's prefix."""
+    lines = cluster.moldau("consume", topic, "-o", "beginning", "-e", "-f", "json").stdout.splitlines()
+    return [{"key": record["key"], "value": record["value"],
+             **{header["key"].removeprefix("__dlq.errors."): header["value"] for header in record["headers"]}}
+            for record in map(json.loads, lines)]
+
+
 class Member:
     """Consumes partition 0 of a topic from its leader. addresses() lists the brokers that serve."""
 
-    def __init__(self, addresses, group, name, topic):
-        self.addresses, self.group, self.topic = addresses, group, topic
+    def __init__(self, addresses, group, name, topic, open_connection=Connection):
+        self.addresses, self.group, self.topic, self.open_connection = addresses, group, topic, open_connection
         self.identity = {"group_id": group, "member_id": name}
         self.connection, self.topic_id, self.session_epoch = None, None, 0
         self.joined = self.heartbeat(0, subscribed_topic_names=[topic])
         assert self.joined["error_code"] == 0, self.joined
 
     def heartbeat(self, epoch, **values):
-        return coordinator_call(self.addresses, self.group, "ShareGroupHeartbeat", 1, member_epoch=epoch,
-                                **self.identity, **values)
+        return coordinator_call(self.addresses, self.group, "ShareGroupHeartbeat", 1, self.open_connection,
+                                member_epoch=epoch, **self.identity, **values)
 
     def disconnect(self):
         if self.connection:
@@ -78,7 +89,7 @@ class Member:
         assert self.heartbeat(-1)["error_code"] == 0
 
     def connect(self):
-        with Connection(self.addresses()[0]) as c:
+        with self.open_connection(self.addresses()[0]) as c:
             metadata = c.call("Metadata", 12, topics=[{"name": self.topic}])
         if not metadata or not metadata["topics"][0]["partitions"]:
             raise ConnectionError
@@ -87,7 +98,7 @@ class Member:
         address = next((f"{b['host']}:{b['port']}" for b in metadata["brokers"] if b["node_id"] == leader), None)
         if address not in self.addresses():
             raise ConnectionError
-        self.connection = Connection(address)
+        self.connection = self.open_connection(address)
 
     def call(self, api, acks, **values):
         """The response for the partition. None: there is none, or the session was lost; the next call opens another."""
@@ -125,7 +136,8 @@ class Member:
     def progress(self):
         """The group's start offset and lag. The lag is unknown while the leader does not respond."""
         def describe():
-            response = coordinator_call(self.addresses, self.group, "DescribeShareGroupOffsets", 1, groups=[
+            response = coordinator_call(self.addresses, self.group, "DescribeShareGroupOffsets", 1,
+                                        self.open_connection, groups=[
                 {"group_id": self.group, "topics": [{"topic_name": self.topic, "partitions": [0]}]}])
             partition = response["groups"][0]["topics"][0]["partitions"][0]
             return (partition["start_offset"] < 0 or partition["lag"] >= 0) and (partition["start_offset"],

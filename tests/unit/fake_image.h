@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "meta/dead_letters.h"
 #include "meta/image.h"
 #include "meta/streams_config.h"
 
@@ -157,6 +158,18 @@ struct image_group image_group(const struct image *im, struct str group)
 {
 	(void)im, (void)group;
 	return (struct image_group){ 0 };
+}
+
+bool image_dead_letters(const struct image *im, struct str group, struct image_dead_letters *ret)
+{
+	(void)im, (void)group, (void)ret;
+	return false;
+}
+
+struct str image_next_dead_letter_group(const struct image *im, uint32_t *cursor, char room[GROUP_CONFIG_KEY_MAX])
+{
+	(void)im, (void)cursor, (void)room;
+	return STR_NULL;
 }
 
 #endif

@@ -14,6 +14,7 @@ from control_plane import ControlPlane, create_request, ManagedCluster
 from isolated import isolated
 from kafka_schema import Connection
 from replicated import ReplicatedCluster
+from sharewire import COPY, LETTER_TOPIC, LETTERS_ENABLED, REJECT, Member, configure, read_letters
 from storage.test_replica_recovery import COMPACTED, SETTINGS, compact_away, move
 from storage.test_replication import send
 from tiered.test_backup import as_json, destroy, outcome, produce, read, store_of, wait_backed_up
@@ -359,6 +360,43 @@ def test_features_of_later_releases_wait_for_finalize(tmp_path):
         finalize(cluster)
         for command in commands:
             cluster.moldau(*command)
+
+
+def test_dead_letters_wait_for_finalize():
+    def addresses():
+        return [broker.address for broker in cluster.serving()]
+
+    def share_version():
+        with Connection(addresses()[0]) as c:
+            features = c.call("ApiVersions", 3, client_software_name="test", client_software_version="1")
+        return next(f["max_version_level"] for f in features["finalized_features"] if f["name"] == "share.version")
+
+    def reject(offset):
+        member = Member(addresses, "jobs", "a", "jobs")
+        wait_for("the rejection", lambda: member.poll(1) and member.acknowledge((offset, offset, REJECT)) == 0, 60)
+        wait_for("the record is archived", lambda: member.progress()[0] == offset + 1, 60)
+        member.leave()
+
+    with hosts(WITHOUT_OPERATIONS) as cluster:
+        cluster.create_topic("jobs")
+        cluster.create_topic("dlq.jobs", configs=LETTERS_ENABLED)
+        cluster.moldau("produce", "jobs", stdin="old\nmixed\nupgraded\nfinalized\n")
+        configure(addresses(), "jobs", share_auto_offset_reset="earliest")
+        reject(0)
+        for number in 1, 2, 3:
+            restart_quorum_node(cluster, number, BUILD)
+        for offset, numbers in (1, [1]), (2, [2, 3]):
+            for number in numbers:
+                restart_broker(cluster, number, BUILD)
+            refused = cluster.moldau("configs", "set", "--group", "jobs", f"{LETTER_TOPIC}=dlq.jobs", check=False)
+            assert refused.returncode == 1 and "moldau upgrade finalize" in refused.stderr, refused
+            assert share_version() == 1
+            reject(offset)
+        finalize(cluster)
+        wait_for("share.version is 2", lambda: share_version() == 2)
+        configure(addresses(), "jobs", 58000, **{LETTER_TOPIC: "dlq.jobs", COPY: "true"})
+        reject(3)
+        assert {letter["value"] for letter in read_letters(cluster, "dlq.jobs")} == {"finalized"}
 
 
 def test_tombstones_are_purged_while_other_replicas_run_the_earlier_release():

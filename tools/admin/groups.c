@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "groups.h"
 #include "os/clock_os.h"
+#include "tools/letters/letters.h"
 #include "tools/records/reader.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -20,8 +21,13 @@ static const struct cli_option options[] = {
 	{ "to-offset", true, "N", "reset: to this offset" },
 	{ "to-datetime", true, "TIME", "reset: to the first record from then on, as 2026-12-23T10:30:00 (UTC)" },
 	{ "shift-by", true, "N", "reset: N records after the committed offset; negative: before it" },
-	{ "dry-run", false, NULL, "reset, import: only show what would be committed" },
+	{ "dry-run", false, NULL, "reset, import, resend: only show what would be done" },
 	{ "lag-seconds", false, NULL, "describe: also show the age of the first record that is not committed" },
+	{ "all", false, NULL, "dead-letters: also those that were sent again" },
+	{ "count", true, "N", "dead-letters: at most so many (default 100)" },
+	{ "letter", true, "PARTITION:OFFSET", "resend: only this letter; may be given several times" },
+	{ "to", true, "TOPIC", "resend: to this topic instead of each record's own" },
+	{ "dead-letter-topic", true, "TOPIC", "dead-letters, resend: this one instead of the group's" },
 	CLI_COMMON
 };
 
@@ -544,16 +550,18 @@ int cmd_groups(int argc, char **argv)
 		{ "list", 0, 0, "" }, { "describe", 0, GROUPS_MAX, "[GROUP]..." },
 		{ "reset", 1, 1, "GROUP --to-earliest|--to-latest|--to-offset N|..." },
 		{ "delete", 1, GROUPS_MAX, "GROUP..." }, { "export", 1, 1, "GROUP" }, { "import", 2, 2, "GROUP FILE" },
+		{ "dead-letters", 1, 1, "GROUP" }, { "resend", 1, 1, "GROUP" },
 	};
 	static int (*const run[])(struct kc *k, const struct cli *c) = {
-		list, describe, groups_reset, delete, groups_export, groups_import,
+		list, describe, groups_reset, delete, groups_export, groups_import, letters_list, letters_resend,
 	};
 	static const struct admin_command command = {
 		"moldau groups",
-		"moldau groups list|describe|reset|delete|export|import [GROUP]... [OPTION]...\n\n"
+		"moldau groups list|describe|reset|delete|export|import|dead-letters|resend [GROUP]... [OPTION]...\n\n"
 		"  moldau groups describe billing --lag-seconds\n"
 		"  moldau groups reset billing --topic orders:2 --shift-by 1\n"
 		"  moldau groups export billing > offsets.csv\n"
+		"  moldau groups resend workers --letter 0:17\n"
 		"  moldau groups reset billing --topic orders --to-datetime 2026-12-23T10:30:00 --dry-run",
 		options, verbs, sizeof verbs / sizeof *verbs, run,
 	};

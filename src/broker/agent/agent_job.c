@@ -16,6 +16,7 @@
 #include "broker/agent/describe_quorum.h"
 #include "broker/agent/health/watch.h"
 #include "broker/forward.h"
+#include "broker/security.h"
 #include "broker/tallies.h"
 #include "controller/admin.h"
 #include "meta/admin/backup_requests.h"
@@ -188,6 +189,11 @@ static void init_producer_id(struct job *j)
 	r->producer_epoch = 0;
 }
 
+static bool caller_may_write(const struct control *x, struct str topic)
+{
+	return security_allows(x->may_write_ctx, x->identity, ACL_WRITE, ACL_TOPIC, topic);
+}
+
 static void begin(struct job *j)
 {
 	struct agent *a = j->a;
@@ -198,6 +204,8 @@ static void begin(struct job *j)
 		.m = a->m, .conf = a->env->conf, .node = a->env->node_id, .version = j->version,
 		.no_replication = !meta_can_replicate(a->m), .is_pattern = telemetry_is_pattern,
 		.rng = &a->env->rng, .now_ms = cluster_now_ms(a->env), .ids = j->ids, .arena = &j->made,
+		.identity = security_identity_of_peer(j->caller.peer),
+		.may_write = caller_may_write, .may_write_ctx = a->env,
 	};
 }
 

@@ -37,11 +37,9 @@ static void restore_access(struct agent *a, struct control *x, struct bytes enco
 /* Only brokers and the control plane have the broker key. */
 static bool is_control_plane(struct agent *a, struct str peer)
 {
-	const char *end = peer.len > 0 ? memchr(peer.p, 0, (size_t)peer.len) : NULL;
-
-	if (!end || !a->env->security || !a->env->security->settings.secured)
+	if (!a->env->security || !a->env->security->settings.secured)
 		return false;
-	struct bytes identity = { (const uint8_t *)end + 1, (int32_t)(peer.p + peer.len - end - 1) };
+	struct bytes identity = security_identity_of_peer(peer);
 
 	return security_allows(a->env, identity, ACL_CLUSTER_ACTION, ACL_CLUSTER, STR("kafka-cluster"));
 }

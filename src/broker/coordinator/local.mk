@@ -10,7 +10,8 @@ src_broker_libgroups_a_SOURCES += %D%/health/api_health.c %D%/health/health.c %D
 	%D%/health/inquiry.c %D%/health/inquiry.h %D%/health/inquiry_ends.c %D%/health/inquiry_records.c \
 	%D%/health/inquiry_transactions.c
 src_broker_libgroups_a_SOURCES += %D%/share/api_share.c %D%/share/api_share_group.c %D%/share/share_cache.c \
-	%D%/share/share_fetch.c %D%/share/share_lag.c %D%/share/share_leader.h %D%/share/share_sync.c
+	%D%/share/share_fetch.c %D%/share/share_lag.c %D%/share/share_leader.h %D%/share/share_sync.c \
+	%D%/share/letter_reminder.c %D%/share/letter_target.c %D%/share/letter_writer.c %D%/share/share_letters.h
 src_broker_libgroups_a_CPPFLAGS = $(AM_CPPFLAGS) $(PCRE2_CFLAGS) $(RE2_CFLAGS)
 GROUPS_LIBS = src/broker/libgroups.a src/txn/libtxn.a src/group/libgroup.a src/broker/libfetcher.a $(TIER_CLIENT_LIBS) \
 	$(CLIENT_LIBS) $(PCRE2_LIBS) $(RE2_LIBS)

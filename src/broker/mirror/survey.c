@@ -20,12 +20,26 @@
 
 /* What decides which records a topic keeps and takes; nothing about replication, durability or tiering. */
 static const struct str copied_settings[] = {
-	STR("cleanup.policy"), STR("retention.ms"), STR("retention.bytes"), STR("delete.retention.ms"),
-	STR("min.compaction.lag.ms"), STR("max.compaction.lag.ms"), STR("min.cleanable.dirty.ratio"),
-	STR("segment.bytes"), STR("segment.ms"), STR("segment.jitter.ms"), STR("max.message.bytes"),
-	STR("compression.type"), STR("compression.gzip.level"), STR("compression.lz4.level"),
-	STR("compression.zstd.level"), STR("message.timestamp.type"), STR("message.timestamp.before.max.ms"),
-	STR("message.timestamp.after.max.ms"), STR("message.timestamp.difference.max.ms"),
+	STR("cleanup.policy"),
+	STR("retention.ms"),
+	STR("retention.bytes"),
+	STR("delete.retention.ms"),
+	STR("min.compaction.lag.ms"),
+	STR("max.compaction.lag.ms"),
+	STR("min.cleanable.dirty.ratio"),
+	STR("segment.bytes"),
+	STR("segment.ms"),
+	STR("segment.jitter.ms"),
+	STR("max.message.bytes"),
+	STR("errors.deadletterqueue.group.enable"),
+	STR("compression.type"),
+	STR("compression.gzip.level"),
+	STR("compression.lz4.level"),
+	STR("compression.zstd.level"),
+	STR("message.timestamp.type"),
+	STR("message.timestamp.before.max.ms"),
+	STR("message.timestamp.after.max.ms"),
+	STR("message.timestamp.difference.max.ms"),
 };
 
 #define KEYS_N ((int32_t)(sizeof copied_settings / sizeof *copied_settings))

@@ -31,6 +31,7 @@
 #define ARENA_MAX ((size_t)16 << 20)
 #define CONFIG_RESOURCE_TOPIC 2
 #define CONFIG_RESOURCE_BROKER 4
+#define CONFIG_RESOURCE_GROUP 32
 #define NO_BROKER "No broker is serving this request right now."
 
 struct call_type {
@@ -91,6 +92,9 @@ static const struct call_type call_types[] = {
 	  { TOPIC("DescribeTopicDynamicConfiguration", "resources.resource_name") },
 	  .fixed = NULL },
 	{ READS("DescribeBrokerConfigs", DESCRIBE_CONFIGS, 4), { CLUSTER("DescribeClusterDynamicConfiguration") },
+	  .fixed = NULL },
+	{ READS("DescribeGroupConfigs", DESCRIBE_CONFIGS, 4),
+	  { GROUP("DescribeGroupDynamicConfiguration", "resources.resource_name") },
 	  .fixed = NULL },
 	{ WRITES("IncrementalAlterConfigs", INCREMENTAL_ALTER_CONFIGS, 1),
 	  { TOPIC("AlterTopicDynamicConfiguration", "resources.resource_name") },
@@ -320,6 +324,16 @@ static void on_response(void *ctx, int err, const void *response)
 						.address = kafka_client_address(call->client) });
 }
 
+/* The page must not choose it, or the permission for one kind of resource would do for another. */
+static int resource_type_of(const struct call_type *type)
+{
+	if (!type->needs[0].kind)
+		return CONFIG_RESOURCE_BROKER;
+	if (strcmp(type->needs[0].kind, "group") == 0)
+		return CONFIG_RESOURCE_GROUP;
+	return CONFIG_RESOURCE_TOPIC;
+}
+
 static void set_fixed_members(const struct call_type *type, json_t *request)
 {
 	json_t *resources = json_object_get(request, "resources");
@@ -328,7 +342,7 @@ static void set_fixed_members(const struct call_type *type, json_t *request)
 		json_object_update_new(request, json_loads(type->fixed, 0, NULL));
 	for (size_t i = 0; i < json_array_size(resources); i++)
 		json_object_set_new(json_array_get(resources, i), "resource_type",
-				    json_integer(type->needs[0].kind ? CONFIG_RESOURCE_TOPIC : CONFIG_RESOURCE_BROKER));
+				    json_integer(resource_type_of(type)));
 }
 
 static bool is_allowed(struct gateway_call *call, json_t *request, char *why)

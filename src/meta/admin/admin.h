@@ -39,6 +39,9 @@ struct control {
 	bool no_replication;		/* !meta_can_replicate() */
 	bool refused_replication;	/* for that reason, in this request */
 	bool (*is_pattern)(struct str expression);	/* whether a regular expression is valid; NULL: all are */
+	struct bytes identity;		/* of the caller (broker/security.h); empty: the broker has no logins */
+	bool (*may_write)(const struct control *x, struct str topic);	/* the caller; NULL: to every topic */
+	void *may_write_ctx;
 	uint32_t new_subscriptions;	/* to client metrics, in this request so far */
 	struct rng *rng;
 	int64_t now_ms;			/* the cluster's time; producer ids are not below it */
@@ -170,7 +173,7 @@ struct str control_check_streams(struct control *x, const struct str *kv, uint32
 
 /* ---- control_group.c ---- */
 
-#define CONTROL_GROUP_SETTINGS (10 + CONTROL_STREAMS_SETTINGS)
+#define CONTROL_GROUP_SETTINGS (12 + CONTROL_STREAMS_SETTINGS)
 
 /* The key under which a group's settings are stored, or Kafka's error code. */
 int16_t control_group_key(struct control *x, struct str group, struct str *ret_key, struct str *ret_msg);
@@ -180,5 +183,22 @@ const char *control_group_setting(struct control *x, struct str key, int idx, st
 				  struct meta_value *ret_chain, int *ret_n);
 /* Checks all settings of a group: name, value, name, value ... */
 int16_t control_check_group(struct control *x, const struct str *kv, uint32_t pairs, struct str *ret_msg);
+
+/* ---- dead_letters.c ---- */
+
+struct group_change {
+	struct str key;			/* of the group */
+	const struct str *named;	/* the settings that the request sets or deletes */
+	int32_t named_n;
+	struct str *kv;			/* all of the group's settings afterwards */
+	uint32_t pairs;
+};
+
+/* Removes the pairs that only the broker may set. Returns how many are left. */
+uint32_t control_remove_authors(struct str *kv, uint32_t pairs);
+/* Why a group cannot have this dead-letter topic; null: it can. */
+struct str control_check_dead_letter_topic(struct control *x, struct str topic);
+/* Refuses what the caller or the feature level does not allow; otherwise adds the authors to change->kv. */
+int16_t control_authorize_dead_letters(struct control *x, struct group_change *change, struct str *ret_msg);
 
 #endif

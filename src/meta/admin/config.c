@@ -455,6 +455,14 @@ static int16_t check_resource(struct control *x, int8_t type, struct str name, s
 	return KAFKA_INVALID_REQUEST;
 }
 
+static int16_t check_group_change(struct control *x, struct group_change *change, struct str *msg)
+{
+	change->pairs = control_remove_authors(change->kv, change->pairs);
+	int16_t rc = control_check_group(x, change->kv, change->pairs, msg);
+
+	return rc != KAFKA_NONE ? rc : control_authorize_dead_letters(x, change, msg);
+}
+
 /* All changes of one resource, or none. */
 static int16_t alter(struct control *x, int8_t type, struct str name, const struct change *v, int32_t n,
 		     bool replace, bool validate_only, struct str *msg)
@@ -500,8 +508,13 @@ static int16_t alter(struct control *x, int8_t type, struct str name, const stru
 		rc = control_check_together(x, kv, pairs, msg);
 	if (rc == KAFKA_NONE && topic)
 		rc = control_check_tiering(x, name, kv, pairs, msg);
-	if (rc == KAFKA_NONE && type == RESOURCE_GROUP)
-		rc = control_check_group(x, kv, pairs, msg);
+	if (rc == KAFKA_NONE && type == RESOURCE_GROUP) {
+		struct group_change change = { name, key + had, all - had, kv, pairs };
+
+		rc = check_group_change(x, &change, msg);
+		kv = change.kv;
+		pairs = change.pairs;
+	}
 	if (rc == KAFKA_NONE && type == RESOURCE_CLIENT_METRICS)
 		rc = subscription_check(x, name, kv, pairs, msg);
 	if (rc == KAFKA_NONE && !control_conf_fits(kv, pairs)) {

@@ -1,6 +1,7 @@
 /* group.c - describes and validates the dynamic settings of groups (group_config.h). */
 #include "base/strings.h"
 #include "meta/admin/admin.h"
+#include "meta/dead_letters.h"
 #include "meta/group_config.h"
 #include "meta/streams_config.h"
 #include "wire/kafka_error.h"
@@ -8,7 +9,12 @@
 #define SOURCE_GROUP 8			/* DescribeConfigs: DYNAMIC_GROUP_CONFIG */
 
 enum { SESSION, HEARTBEAT, SHARE_SESSION, SHARE_HEARTBEAT, LOCK, DELIVERY_LIMIT, RECORD_LOCKS, NUMBERS };
-enum { RESET, ISOLATION, RENEW, CHOICES };
+enum { RESET,
+       ISOLATION,
+       RENEW,
+       LETTER_TOPIC,
+       LETTER_COPY,
+       CHOICES };
 #define SETTINGS (NUMBERS + CHOICES)
 _Static_assert(SETTINGS + CONTROL_STREAMS_SETTINGS == CONTROL_GROUP_SETTINGS, "callers make room for all of them");
 
@@ -40,6 +46,10 @@ static const struct conf_def choices[CHOICES] = {
 			.doc = "With read_committed, a share group gets only the records of committed transactions." },
 	[RENEW] = { .name = GROUP_CONFIG_RENEW, .def = "true", .valid = "", .type = CONF_BOOLEAN,
 		    .doc = "Whether the members of a share group may renew their locks." },
+	[LETTER_TOPIC] = { .name = DEAD_LETTERS_TOPIC, .def = "", .valid = "", .type = CONF_STRING,
+			   .doc = "The topic that gets a dead letter for each record that a share group gives up." },
+	[LETTER_COPY] = { .name = DEAD_LETTERS_COPY, .def = "false", .valid = "", .type = CONF_BOOLEAN,
+			  .doc = "Whether a dead letter has the record's key, value and headers." },
 };
 
 int16_t control_group_key(struct control *x, struct str group, struct str *ret_key, struct str *ret_msg)
@@ -61,7 +71,8 @@ static const char *describe_choice(struct control *x, struct str key, const stru
 	ret_def->mode = CONF_CLUSTER_WIDE;
 	*ret_n = own != NULL;
 	ret_chain[0] = (struct meta_value){ choice->name, own, (enum meta_source)SOURCE_GROUP, 1 };
-	return own ? own : choice->def;
+	ret_chain[(*ret_n)++] = (struct meta_value){ choice->name, choice->def, META_DEFAULT, 1 };
+	return ret_chain[0].value;
 }
 
 const char *control_group_setting(struct control *x, struct str key, int idx, struct conf_def *ret_def,
@@ -96,8 +107,11 @@ static struct str check_choice(struct control *x, struct str name, struct str va
 	if (str_is(name, GROUP_CONFIG_ISOLATION))
 		return str_is(value, "read_committed") || str_is(value, "read_uncommitted") ? STR_NULL
 			: STR(GROUP_CONFIG_ISOLATION " must be read_committed or read_uncommitted.");
-	if (str_is(name, GROUP_CONFIG_RENEW))
-		return conf_parse_bool(value, &enabled) ? STR_NULL : STR(GROUP_CONFIG_RENEW " must be true or false.");
+	if (str_is(name, GROUP_CONFIG_RENEW) || str_is(name, DEAD_LETTERS_COPY))
+		return conf_parse_bool(value, &enabled) ? STR_NULL :
+							  control_text(x, "", name, " must be true or false.");
+	if (str_is(name, DEAD_LETTERS_TOPIC))
+		return control_check_dead_letter_topic(x, value);
 	return control_text(x, "Unknown group config name: ", name, "");
 }
 

@@ -30,6 +30,7 @@ struct backups_plan {			/* what a point has of world.partitions */
 	struct source_partition partitions[PARTITIONS_MAX];
 	bool is_planned[PARTITIONS_MAX];
 	int64_t offset;			/* of COMMITTER_GROUP */
+	bool has_offsets_ahead;		/* of its records */
 };
 
 extern struct backups backups;

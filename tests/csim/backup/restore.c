@@ -9,6 +9,7 @@
 
 #include "../careless/careless.h"
 #include "../client.h"
+#include "../letters.h"
 #include "backups.h"
 #include "base/array.h"
 #include "base/assert.h"
@@ -307,7 +308,8 @@ static bool verify_point(int64_t at_ms)
 		op.plan.offset = points_find_offset(&plan);
 	}
 	if (is_whole) {
-		op.verified = (struct backups_plan){ .at_ms = at_ms, .offset = op.plan.offset };
+		op.verified = (struct backups_plan){ .at_ms = at_ms, .offset = op.plan.offset,
+						     .has_offsets_ahead = s->snapshot.has_offsets_ahead };
 		note_plan(s, &op.verified);
 	}
 	backup_restore_release(&plan);
@@ -673,12 +675,15 @@ void backups_lose_all_and_restore(void)
 	plans[0] = plans[1] = op.verified;
 	choose_other_point(&plans[1]);
 	op.plan.offset = plans[0].offset;
+	op.plan.has_offsets_ahead = plans[0].has_offsets_ahead;
 	world.result->counters[C_earlier_points] += r->source.at_ms > 0;
 	if (one_in(2))
 		restore_by_command();
 	else
 		restore_by_request(plans);
 	count(restored_backups);
+	if (careless.kind == CARELESS_NONE && !op.plan.has_offsets_ahead)
+		letters_check_restored();
 	check_producer_ids(old_next_producer_id);
 	op.deadline_us = world.sim.now_us + PATIENCE_US;
 	/* Otherwise the new cluster expires the points within seconds. */

@@ -4,7 +4,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
-/** Java's share consumer: ShareClient explicit|work BOOTSTRAP GROUP TOPIC. The group starts at the earliest offset. */
+/** Java's share consumer: ShareClient explicit|work|poison BOOTSTRAP GROUP TOPIC. The group starts at the earliest offset. */
 public class ShareClient {
     static KafkaShareConsumer<String, String> subscribe(String[] args, Map<String, Object> more) {
         Map<String, Object> settings = new HashMap<>(more);
@@ -55,6 +55,23 @@ public class ShareClient {
         }
     }
 
+    /** Rejects the records whose values begin with "reject", and releases those with "release" each time. */
+    static void poison(String[] args, AtomicBoolean stop) {
+        try (var consumer = subscribe(args, Map.of("share.acknowledgement.mode", "explicit"))) {
+            while (!stop.get())
+                for (var record : consumer.poll(Duration.ofMillis(200))) {
+                    var type = switch (record.value().split(" ")[0]) {
+                        case "release" -> AcknowledgeType.RELEASE;
+                        case "reject" -> AcknowledgeType.REJECT;
+                        default -> AcknowledgeType.ACCEPT;
+                    };
+                    if (type == AcknowledgeType.ACCEPT)
+                        System.out.println(record.value());
+                    consumer.acknowledge(record, type);
+                }
+        }
+    }
+
     static void print(String event, int partition, long offset) {
         System.out.println(Thread.currentThread().getName() + " " + event + " " + partition + " " + offset);
     }
@@ -70,7 +87,7 @@ public class ShareClient {
         });
         AtomicBoolean stop = new AtomicBoolean();
         for (int i = 0; i < 4; i++)
-            new Thread(() -> work(args, stop)).start();
+            new Thread(args[0].equals("poison") ? () -> poison(args, stop) : () -> work(args, stop)).start();
         System.in.readAllBytes();
         stop.set(true);
     }

@@ -17,6 +17,7 @@ from console.test_console_sessions import Page
 from control_plane import ControlPlane
 from isolated import isolated
 from schema_registry import SCHEMAS, Registry, framed, guid_of
+from sharewire import COPY, LETTER_TOPIC, REJECT, Member, configure
 
 ANY_HOST = ("--control-listen", "0.0.0.0", "--allow-http")
 TOPICS = "/clusters/_dev/topics"
@@ -342,3 +343,31 @@ def test_filters_and_records_of_aws_glue():
         browser.click("Schema")
         browser.submit("Save", schema="{")
         browser.see("the schema cannot be used", ".notice")
+
+
+@isolated
+def test_a_share_groups_page_lists_its_dead_letters_and_sends_them_again():
+    with ControlPlane(dev=True) as plane, Browser(plane) as browser:
+        addresses = [CLIENT["bootstrap.servers"]]
+        create_topics(jobs=1)
+        moldau(plane, "topics", "create", "dlq.jobs", "--config", "errors.deadletterqueue.group.enable=true")
+        produce("jobs", [{"value": value, "headers": {"trace": "t"}} for value in ("<b>first</b>", "second")])
+        member = Member(lambda: addresses, "workers", "a", "jobs")
+        for offset, copies in enumerate(("true", "false")):
+            configure(addresses, "workers", 50000 + offset, share_auto_offset_reset="earliest",
+                      **{LETTER_TOPIC: "dlq.jobs", COPY: copies})
+            assert list(member.fetch(1)) == [offset] and member.acknowledge((offset, offset, REJECT)) == 0
+            wait_for("the letter", lambda done=offset + 1: member.progress()[0] == done)
+        browser.sign_in()
+        browser.open("/clusters/_dev/group?id=workers")
+        for text in "<b>first</b>", "no copy", "Rejected":
+            browser.see(text, "tbody tr")
+        for offset in 0, 1:
+            browser.act(f"//tr[contains(., 'jobs-0 at {offset}')]//button", lambda button: button.click())
+            browser.submit("Send")
+            browser.see(f"Sent to jobs, partition 0 at offset {2 + offset}")
+        records = [(record["value"], record["headers"]) for record in consume(plane, "jobs")]
+        assert records[2:] == records[:2]
+        moldau(plane, "groups", "resend", "workers")
+        browser.driver.refresh()
+        wait_for("both are marked", lambda: browser.texts("tbody .badge") == ["Sent again"] * 2)

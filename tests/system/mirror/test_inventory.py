@@ -2,15 +2,17 @@
 import json
 from pathlib import Path
 
+import health
 import pytest
 
 from cluster import wait_for
 from kafka_schema import Connection
 from logins import librdkafka
+from sharewire import COPY, LETTER_TOPIC, LETTERS_ENABLED, REJECT, Member, configure, read_letters
 
 from .mirrors import Mirror, commit, fill, read_committed, serve_broker, source_config, wait_committed
 
-GROUP, CLIENT_METRICS = 32, 16
+BROKER, GROUP, CLIENT_METRICS = 4, 32, 16
 CONNECT_OFFSETS = "__amazon_msk_connect_offsets_orders_0a1b2c3d-2"
 
 
@@ -100,3 +102,30 @@ def test_each_item_has_a_fate_and_a_promotion_needs_a_confirmation_for_what_is_n
     assert own_settings(target, "queue") == {"share.isolation.level": "read_committed",
                                              "share.auto.offset.reset": "earliest"}
     assert len(read_committed(target, CONNECT_OFFSETS)) == 2
+
+
+def test_a_group_keeps_its_dead_letters_and_they_wait_for_the_promotion(source, target):
+    settings = {LETTER_TOPIC: "dlq.work", COPY: "true"}
+    source.create_topic("work")
+    source.create_topic("dlq.work", configs=LETTERS_ENABLED)
+    fill(source, "work", [b"poison"])
+    for name, value in settings.items():
+        set_config(source, GROUP, "workers", name, value)
+    set_config(source, BROKER, "", "errors.deadletterqueue.auto.create.topics.enable", "true")
+    mirror = Mirror(target, "letters")
+    mirror.command("create", "--source-config", source_config(target, librdkafka(source.bootstrap)),
+                   "--topics", "work|dlq.work", "--groups", "workers")
+    mirror.wait_copied("work", 1)
+    wait_for("the group's settings are copied", lambda: own_settings(target, "workers") == settings, 60)
+    fates = items_by_fate(mirror)
+    assert {("group_setting", "workers"), ("topic_setting", "dlq.work")} <= fates["copied"]
+    assert ("broker_setting", "errors.deadletterqueue.auto.create.topics.enable") in fates["not_carried_over"]
+
+    configure([target.bootstrap], "workers", share_auto_offset_reset="earliest")
+    member = Member(lambda: [target.bootstrap], "workers", "a", "work")
+    assert list(member.fetch()) == [0] and member.acknowledge((0, 0, REJECT)) == 0
+    assert "dlq.work is a mirror" in health.wait_for_problem(target, "dead_letters_blocked")["message"]
+    assert member.progress() == (0, 1)
+    mirror.command("promote", "--accept-not-carried-over")
+    wait_for("the record is archived", lambda: member.progress() == (1, 0), 60)
+    assert [letter["value"] for letter in read_letters(target, "dlq.work")] == ["poison"]

@@ -11,7 +11,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from kafka.record import MemoryRecords
 from kafka_schema import Connection
 from logins import librdkafka
-from sharewire import ACCEPT, Member, configure
+from sharewire import ACCEPT, COPY, LETTER_TOPIC, LETTERS_ENABLED, REJECT, Member, configure, read_letters
 
 from tiered.tiered_cluster import TieredCluster
 
@@ -355,3 +355,15 @@ def test_a_replica_that_started_at_the_tiers_end_knows_the_epochs_in_the_store(c
     with topic.consumer() as consumer:
         assert take(consumer, 300) == [value(n) for n in range(300)]
     cluster.start()
+
+
+def test_a_dead_letter_is_a_copy_of_a_record_in_the_store(cluster):
+    topic = Topic(cluster).fill(250)
+    cluster.create_topic(f"dlq.{topic.name}", configs=LETTERS_ENABLED)
+    addresses = [broker.address for broker in cluster.serving()]
+    configure(addresses, topic.name, share_auto_offset_reset="earliest",
+              **{LETTER_TOPIC: f"dlq.{topic.name}", COPY: "true"})
+    member = Member(lambda: addresses, topic.name, "a", topic.name)
+    assert list(member.fetch(1)) == [0] and member.acknowledge((0, 0, REJECT)) == 0
+    wait_for("the record is archived", lambda: member.progress()[0] == 1, 60)
+    assert read_letters(cluster, f"dlq.{topic.name}")[0]["value"] == value(0).decode()

@@ -23,7 +23,7 @@ struct world {
 
 static struct share_rules rules_of(const struct world *x)
 {
-	return (struct share_rules){ WINDOW, LIMIT, x->now + LOCK_MS };
+	return (struct share_rules){ WINDOW, LIMIT, x->now + LOCK_MS, false };
 }
 
 static bool finished(const struct share_record *r)
@@ -64,7 +64,8 @@ static void acquire(struct world *x, uint32_t owner)
 	cr_assert(run.deliveries < LIMIT || run.first == run.last, "a last attempt comes alone");
 	for (struct share_record *r = &x->model[run.first]; r <= &x->model[run.last]; r++) {
 		cr_assert(r->state == SHARE_AVAILABLE && r->deliveries + 1 == run.deliveries);
-		*r = (struct share_record){ rules.deadline_ms, owner, run.deliveries, SHARE_ACQUIRED };
+		*r = (struct share_record){ .deadline_ms = rules.deadline_ms, .owner = owner,
+					    .deliveries = run.deliveries, .state = SHARE_ACQUIRED };
 	}
 }
 
@@ -209,7 +210,7 @@ Test(share_window, random_histories_match_the_model)
 
 Test(share_window, a_gap_of_any_size_is_passed_once_the_records_before_it_are_finished)
 {
-	struct share_rules rules = { WINDOW, LIMIT, 1 };
+	struct share_rules rules = { WINDOW, LIMIT, 1, false };
 	struct share_window w = SHARE_WINDOW_EMPTY;
 	struct share_run run;
 
@@ -225,8 +226,12 @@ Test(share_window, a_gap_of_any_size_is_passed_once_the_records_before_it_are_fi
 Test(share_window, malformed_runs_are_refused)
 {
 	static const struct share_run bad[] = {
-		{ -1, 5, SHARE_ARCHIVED, 1 }, { 12, 11, SHARE_ARCHIVED, 1 }, { 11, 11, SHARE_ACQUIRED, 1 },
-		{ 11, 11, 3, 1 }, { 11, 11, SHARE_AVAILABLE, -1 }, { 11, 10 + SHARE_WINDOW_MAX, SHARE_AVAILABLE, 1 },
+		{ -1, 5, SHARE_ARCHIVED, 1 },
+		{ 12, 11, SHARE_ARCHIVED, 1 },
+		{ 11, 11, SHARE_ACQUIRED, 1 },
+		{ 11, 11, 5, 1 },
+		{ 11, 11, SHARE_AVAILABLE, -1 },
+		{ 11, 10 + SHARE_WINDOW_MAX, SHARE_AVAILABLE, 1 },
 		{ 11, INT64_MAX, SHARE_AVAILABLE, 1 },
 	};
 	struct share_window w = SHARE_WINDOW_EMPTY;
@@ -235,4 +240,81 @@ Test(share_window, malformed_runs_are_refused)
 	share_window_advance(&w, 10);
 	for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
 		cr_assert(!share_window_merge(&w, bad[i]) && w.n == 0, "run %zu", i);
+}
+
+/* Offsets 0 to 4 are acquired. */
+static struct share_window acquire_five(const struct share_rules *rules)
+{
+	struct share_window w = SHARE_WINDOW_EMPTY;
+	struct share_run run;
+
+	share_window_advance(&w, 0);
+	cr_assert(share_window_acquire(&w, rules, 1, 0, 4, true, &run) && run.last == 4);
+	return w;
+}
+
+static void acknowledge_one(struct share_window *w, const struct share_rules *rules, int64_t offset, int8_t type)
+{
+	share_window_ack(w, rules, offset, offset, &type, 1);
+}
+
+Test(share_window, a_failed_record_holds_the_start_until_it_is_archived)
+{
+	struct share_rules rules = { WINDOW, 1, 1, true };
+	struct share_window w = acquire_five(&rules);
+	struct share_failure failures[5];
+
+	acknowledge_one(&w, &rules, 0, SHARE_ACK_REJECT);
+	uint64_t after_first = w.version;
+
+	acknowledge_one(&w, &rules, 1, SHARE_ACK_RELEASE);
+	acknowledge_one(&w, &rules, 2, SHARE_ACK_ACCEPT);
+	acknowledge_one(&w, &rules, 3, SHARE_ACK_GAP);
+	share_window_unlock(&w, &rules, 0, 1);
+	cr_assert(w.start == 0 && w.archiving == 3 && share_window_finished(&w) == 2);
+	cr_assert_eq(share_window_next(&w, &rules), 5);
+	cr_assert_eq(share_window_failures(&w, 1, after_first - 1, failures, 5), 0, "its state is not durable yet");
+	cr_assert_eq(share_window_failures(&w, 1, after_first, failures, 5), 1);
+	cr_assert_eq(share_window_failures(&w, 1, w.version, failures, 5), 3);
+	cr_assert(failures[0].offset == 0 && failures[0].rejected && failures[0].deliveries == 1);
+	cr_assert(failures[1].offset == 1 && !failures[1].rejected && failures[2].offset == 4);
+	share_window_archive(&w, failures, 2);
+	cr_assert(w.start == 4 && w.archiving == 1);
+	share_window_archive(&w, failures + 2, 1);
+	cr_assert(w.start == 5 && w.archiving == 0 && w.n == 0);
+}
+
+Test(share_window, the_start_of_the_log_passes_no_record_that_may_get_a_dead_letter)
+{
+	struct share_rules rules = { WINDOW, LIMIT, 1, true };
+	struct share_window w = acquire_five(&rules);
+	struct share_failure failures[5];
+
+	share_window_ack(&w, &rules, 0, 3, (int8_t[]){ SHARE_ACK_RELEASE, SHARE_ACK_REJECT, SHARE_ACK_ACCEPT,
+						       SHARE_ACK_RELEASE }, 4);
+	share_window_expire(&w, &rules, 1000);
+	cr_assert(w.start == 1 && share_window_next(&w, &rules) == -1);
+	cr_assert_eq(share_window_check_ack(&w, 1, 4, 4), KAFKA_NONE);
+	acknowledge_one(&w, &rules, 4, SHARE_ACK_REJECT);
+	cr_assert_eq(share_window_failures(&w, LIMIT, w.version, failures, 5), 2);
+	share_window_archive(&w, failures, 2);
+	share_window_expire(&w, &rules, 1000);
+	cr_assert(w.start == 1000 && w.n == 0);
+}
+
+Test(share_window, merging_never_makes_a_finished_record_wait_for_a_dead_letter)
+{
+	struct share_window w = SHARE_WINDOW_EMPTY;
+	struct share_failure failures[5];
+
+	share_window_advance(&w, 0);
+	cr_assert(share_window_merge(&w, (struct share_run){ 1, 1, SHARE_ACKNOWLEDGED, 1 }));
+	cr_assert(share_window_merge(&w, (struct share_run){ 0, 4, SHARE_ARCHIVING, 1 }));
+	cr_assert(share_window_merge(&w, (struct share_run){ 2, 2, SHARE_ARCHIVED, 1 }));
+	cr_assert(share_window_merge(&w, (struct share_run){ 4, 4, SHARE_AVAILABLE, LIMIT }));
+	cr_assert(w.archiving == 3 && share_window_failures(&w, LIMIT, 0, failures, 5) == 3);
+	cr_assert(failures[1].offset == 3 && failures[1].rejected && failures[2].offset == 4 && !failures[2].rejected);
+	share_window_advance(&w, 4);
+	cr_assert_eq(w.archiving, 1);
+	share_window_release(&w);
 }

@@ -264,6 +264,7 @@ static void add_requested(struct setup *s)
 			if (s->updates_session && !item->fetched) {
 				item->fetched = true;
 				item->read_needed = ++item->partition->reads_wanted;
+				item->partition->wants_state |= item->allowed && s->call->group->has_dead_letters;
 			}
 			acknowledge(item, r, s->request->is_renew_ack);
 		}

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/conf.h"
 #include "broker/coordinator/groups.h"
+#include "broker/coordinator/share/share_letters.h"
 
 #define SESSION_IDLE_US UINT64_C(600000000)	/* a session normally ends with its connection */
 #define REFUSAL_LOG_INTERVAL_US UINT64_C(60000000)
@@ -86,13 +87,23 @@ static int64_t group_size(struct str id)
 	return (int64_t)sizeof(struct served_group) + id.len;
 }
 
+static void follow_settings(struct served_group *group)
+{
+	struct image_dead_letters letters;
+
+	group->conf = share_group_conf(group->p, group->id);
+	group->has_dead_letters =
+		image_dead_letters(group->p->im, group->id, &letters) && letters_are_supported(group->p);
+}
+
 static struct served_group *add_group(struct gproc *p, struct str id)
 {
 	struct served_group *group = mem_alloc(sizeof *group);
 
 	if (p->share.groups.seed == 0)
 		smap_init(&p->share.groups, rng_next(&p->env->rng) | 1);
-	*group = (struct served_group){ .p = p, .id = copy_text(id), .conf = share_group_conf(p, id) };
+	*group = (struct served_group){ .p = p, .id = copy_text(id) };
+	follow_settings(group);
 	smap_init(&group->partitions, p->share.groups.seed);
 	smap_init(&group->sessions, p->share.groups.seed);
 	smap_add(&p->share.groups, &group->by_id, group->id);
@@ -140,6 +151,7 @@ void share_partition_changed(struct share_partition *sp)
 	sp->accounted = entries;
 	if (share_sync_is_due(sp))
 		share_sync_queue(sp->group);
+	share_letters_queue(sp);
 	wake_calls(sp);
 }
 
@@ -150,6 +162,7 @@ void share_partition_reset(struct share_partition *sp)
 	sp->life++;
 	sp->durable_version = sp->start_version = 0;
 	sp->search_from = sp->search_timestamp = 0;
+	sp->letters.failing_since_us = sp->letters.retry_us = 0;
 	share_partition_changed(sp);
 }
 
@@ -161,7 +174,8 @@ struct share_rules share_partition_rules(const struct share_partition *sp)
 
 	if (p->share.bytes > p->share.bytes_max && window > ASSURED_ENTRIES + sp->accounted)
 		window = ASSURED_ENTRIES + sp->accounted;
-	return (struct share_rules){ window, conf->delivery_limit, (int64_t)(now_us(p) / 1000) + conf->lock_ms };
+	return (struct share_rules){ window, conf->delivery_limit, (int64_t)(now_us(p) / 1000) + conf->lock_ms,
+				     sp->group->has_dead_letters };
 }
 
 static void set_leadership(struct share_partition *sp, int32_t leader_epoch, uint32_t slot)
@@ -321,6 +335,7 @@ static void run_queued(struct loop_timer *timer)
 
 	share_calls_run(p);
 	p->share.run_scheduled = false;
+	share_letters_run(p);
 	share_sync_run(p);
 	if (p->share.queued_first)
 		share_leader_schedule(p);
@@ -344,9 +359,10 @@ static void tick_group(struct served_group *group, uint64_t now)
 		next = next_partition(group, sp);
 		if (sp->window.next_expiry_ms <= (int64_t)(now / 1000))
 			unlock(sp, 0);
+		share_letters_tick(sp);
 		if (share_sync_is_due(sp))
 			share_sync_queue(group);
-		else if (sp->references == 0 && sp->window.next_expiry_ms == INT64_MAX)
+		else if (sp->references == 0 && sp->window.next_expiry_ms == INT64_MAX && sp->window.archiving == 0)
 			free_partition(sp);
 	}
 }
@@ -371,12 +387,13 @@ void share_leader_tick(struct gproc *p)
 		if (call->retry)
 			share_call_wake(call);
 	share_sync_tick(p);
+	letter_reminders_tick(p);
 }
 
 void share_leader_follow_image(struct gproc *p)
 {
 	for (struct served_group *group = NULL; (group = next_group(p, group)) != NULL;) {
-		group->conf = share_group_conf(p, group->id);
+		follow_settings(group);
 		for (struct share_partition *sp = NULL; (sp = next_partition(group, sp)) != NULL;)
 			follow_leadership(sp);
 	}
@@ -421,6 +438,8 @@ void share_leader_stop(struct gproc *p)
 	for (struct served_group *group = NULL; (group = next_group(p, group)) != NULL;)
 		for (struct share_session *session; (session = next_session(group, NULL)) != NULL;)
 			share_session_close(session);
+	share_letters_stop(p);
+	letter_reminders_stop(p);
 	for (struct served_group *group = next_group(p, NULL), *next; group; group = next) {
 		next = next_group(p, group);
 		for (struct share_partition *sp = next_partition(group, NULL), *after; sp; sp = after) {

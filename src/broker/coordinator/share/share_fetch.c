@@ -474,6 +474,17 @@ static void choose_start(struct share_item *item, const struct part_view *view)
 		set_start(item->partition, conf->reset == IMAGE_RESET_EARLIEST ? view->log_start : latest);
 }
 
+/* Waking the calls without a change would spin while a record below the log's start waits for its dead letter. */
+static void expire_records(struct share_partition *sp, int64_t log_start)
+{
+	struct share_rules rules = share_partition_rules(sp);
+	uint64_t version = sp->window.version;
+
+	share_window_expire(&sp->window, &rules, log_start);
+	if (sp->window.version != version)
+		share_partition_changed(sp);
+}
+
 /* May start a read, or set the item's error. */
 static void visit(struct share_item *item)
 {
@@ -493,10 +504,8 @@ static void visit(struct share_item *item)
 	} else if (sp->window.start < 0) {
 		choose_start(item, &view);
 	} else {
-		if (view.log_start > sp->window.start) {
-			share_window_advance(&sp->window, view.log_start);
-			share_partition_changed(sp);
-		}
+		if (view.log_start > sp->window.start)
+			expire_records(sp, view.log_start);
 		read_records(item, &view);
 	}
 }

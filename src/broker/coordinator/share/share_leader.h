@@ -7,6 +7,8 @@
  *
  *     api_share.c  ->  share_fetch.c  ->  share_cache.c  <-  share_sync.c  ->  the group's coordinator
  *
+ * share_letters.h has the dead letters.
+ *
  * Invariants:
  *   SHARE-6 An acknowledgement is confirmed only after the coordinator has committed a state that includes it.
  *   SHARE-7 A session acquires from a partition only after a read of its state that began after the session added it,
@@ -20,6 +22,7 @@
 #ifndef BROKER_COORDINATOR_SHARE_SHARE_LEADER_H
 #define BROKER_COORDINATOR_SHARE_SHARE_LEADER_H
 
+#include "base/problem.h"
 #include "group/share_window.h"
 #include "group/smap.h"
 #include "io/loop.h"
@@ -36,6 +39,13 @@ struct shard;
 struct share_id {			/* without padding: its bytes are a key */
 	struct uuid topic;
 	int32_t partition;
+};
+
+struct letter_progress {		/* of one partition; see letter_writer.c */
+	bool busy;			/* it is queued, or a writer has it */
+	struct share_partition *next;	/* in the queue */
+	uint64_t failing_since_us;	/* 0: the last attempt has not failed */
+	uint64_t retry_us, state_checked_us;
 };
 
 struct share_partition {
@@ -59,12 +69,15 @@ struct share_partition {
 	uint64_t durable_version;	/* of the window */
 	uint64_t start_version;		/* the version that chose the start offset (SHARE-8) */
 	uint64_t reads_wanted, reads_done;	/* SHARE-7 */
+	bool wants_state;		/* it is read even if no call waits for it, because it may have dead letters */
 	int16_t state_error;		/* why the last read of the state failed for good; 0: it did not */
 
 	bool reading;			/* a call reads its log; the others wait for that */
 	uint32_t record_bytes;		/* a recent average, which sizes the reads */
 	int64_t search_from;		/* where the search for the start offset by time continues, */
 	int64_t search_timestamp;	/* and what it looks for; 0: it has not begun */
+
+	struct letter_progress letters;
 };
 
 struct session_partition {
@@ -92,6 +105,8 @@ struct served_group {
 	struct str id;			/* owned */
 	struct smap partitions, sessions;
 	struct image_group conf;	/* with the broker's values where the group has none */
+	bool has_dead_letters;
+	char letter_fault[PROBLEM_DETAIL_BYTES];	/* why the last attempt to write some failed */
 	struct state_request *request;	/* to the coordinator; one at a time */
 	bool read_last;			/* reads and writes take turns */
 	uint64_t retry_us;		/* no request before this */
@@ -144,6 +159,9 @@ struct share_leader {			/* its part of the process */
 	struct served_group *sync_first, *sync_last;
 	struct state_link *links;
 	struct lag_query *lag_queries;
+	struct letter_writers *letter_writers;	/* NULL until there is a letter to write */
+	struct letter_reminder *reminders;
+	uint64_t reminded_us;
 	struct loop_timer run_timer;
 	bool run_scheduled;
 	struct image_group defaults;

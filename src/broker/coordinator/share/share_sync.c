@@ -51,7 +51,8 @@ static uint64_t now_us(const struct gproc *p)
 
 static bool needs_read(const struct share_partition *sp)
 {
-	return sp->leader_epoch >= 0 && sp->items && (!sp->loaded || sp->reads_done < sp->reads_wanted);
+	return sp->leader_epoch >= 0 && (sp->items || sp->wants_state) &&
+	       (!sp->loaded || sp->reads_done < sp->reads_wanted);
 }
 
 static bool needs_write(const struct share_partition *sp)
@@ -101,6 +102,7 @@ static void take_error(struct share_partition *sp, int16_t error)
 	delay(sp->group, is_temporary(error) ? RETRY_US : REFUSED_RETRY_US);
 	if (is_temporary(error))
 		return;
+	sp->wants_state = false;
 	/* Java's consumers throw on most other codes. */
 	sp->state_error = error == KAFKA_FENCED_LEADER_EPOCH || error == KAFKA_FENCED_STATE_EPOCH
 		? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_UNKNOWN_SERVER_ERROR;
@@ -139,6 +141,7 @@ static void take_read(const struct request_item *item, const struct read_share_g
 		take_error(sp, KAFKA_UNKNOWN_SERVER_ERROR);
 	} else {
 		sp->reads_done = item->covers;
+		sp->wants_state &= sp->reads_done < sp->reads_wanted;
 		sp->state_error = KAFKA_NONE;
 	}
 }

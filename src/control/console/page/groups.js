@@ -15,6 +15,7 @@ import {
   loadTopic,
   partitionKey,
 } from './kafka.js';
+import { lettersCard } from './letters.js';
 import { navigate, parameter, query } from './state.js';
 import { topicHref } from './topics.js';
 import {
@@ -282,7 +283,7 @@ function groupContent(cluster, group, isSampled) {
           group.members,
         ),
       ),
-    !isShareGroup(group) && rebalancesCard(group.health),
+    isShareGroup(group) ? lettersCard(cluster, group) : rebalancesCard(group.health),
   ];
 }
 

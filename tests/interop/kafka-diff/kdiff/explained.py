@@ -134,10 +134,8 @@ EXPLAINED = [
     Rule("older-versions", "The versions that Kafka 4 dropped are served and advertised, for clients older than Kafka 2.1",
          lambda case, api, version, path, k, m: (path.endswith("].minVersion") and path.startswith("apiKeys") and m < k)
          or re.match(r"key (0|1|2|8|19|20|23|29|30|31|32|34|35) v\d below the range", case)),
-    Rule("share-version", "share.version is 1: level 2 adds dead-letter queues, which Moldau does not have",
-         lambda case, api, version, path, k, m: "Features[share.version]" in path and (k, m) == (2, 1)),
     Rule("share-group-texts", "The error messages about share groups are Moldau's own or absent; the codes are Kafka's",
-         lambda case, api, version, path, k, m: ("Share" in api or case.startswith("share_"))
+         lambda case, api, version, path, k, m: ("Share" in api or case.startswith(("share_", "errors_")))
          and path.endswith("rrorMessage") and k),
     Rule("share-start-offset", "The start offset that Kafka describes for a share group trails the latest "
          "acknowledgements; Moldau's includes them. The lag is the same",

@@ -75,6 +75,8 @@ def run(d):
         deliveries(d, version)
     sessions(d)
     administration(d)
+    for copies in "false", "true":
+        dead_letters(d, copies)
 
 
 def settings(d):
@@ -85,9 +87,42 @@ def settings(d):
                          ("share_delivery_count_limit", ("1", "11", "3")),
                          ("share_record_lock_duration_ms", ("14999", "15000")),
                          ("share_partition_max_record_locks", ("99", "100")),
-                         ("share_renew_acknowledge_enable", ("maybe", "false"))):
+                         ("share_renew_acknowledge_enable", ("maybe", "false")),
+                         ("errors_deadletterqueue_copy_record_enable", ("maybe", "true")),
+                         ("errors_deadletterqueue_topic_name", ("__dlq", "", "without-prefix", "dlq.missing"))):
         for value in values:
             set_config(d, f"{name}={value}", group, **{name: value})
+    d.ask("dead letters", "DescribeConfigs", 4, {"includeSynonyms": True, "resources": [
+        {"resourceType": 32, "resourceName": name, "configurationKeys": [
+            "errors.deadletterqueue.topic.name", "errors.deadletterqueue.copy.record.enable",
+            "share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable"]}
+        for name in (group, d.unique("share"))]})
+
+
+def dead_letters(d, copies):
+    """Each letter is awaited, so that both brokers put the same ones into a batch."""
+    topic = d.topic(1, count=3)
+    letters = d.topic(2, {"errors.deadletterqueue.group.enable": "true"}, "dlq." + topic)
+    group, a = new_group(d, topic, share_delivery_count_limit="2", errors_deadletterqueue_topic_name=letters,
+                         errors_deadletterqueue_copy_record_enable=copies)
+
+    def compare_letter(case, offset):
+        fetch = {"maxBytes": 1 << 20, "topics": [{"topic": letters, "partitions": [
+            {"partition": 0, "fetchOffset": offset, "partitionMaxBytes": 1 << 20}]}]}
+        found = d.until("Fetch", 12, fetch, lambda r: r["responses"][0]["partitions"][0]["records"])
+        kafka, moldau = ([(batch["producerIdOfBatch"], [{**r, "recordTimestamp": 0} for r in batch["records"]])
+                          for batch in d.codec.batches(side["responses"][0]["partitions"][0]["records"])]
+                         for side in found.side)
+        d.result(f"the dead letter of {case}, copies: {copies}", [("", kafka, moldau)] if kafka != moldau else [])
+
+    a.fetch("with dead letters")
+    a.acknowledge("with dead letters", (0, 2, ACCEPT, REJECT, RELEASE))
+    compare_letter("a rejected record", 0)
+    a.fetch("the last attempt, with dead letters")
+    a.acknowledge("the last release, with dead letters", (2, 2, RELEASE))
+    compare_letter("a record at the delivery limit", 1)
+    Member(d, group, "b", topic).join().fetch("nothing is left after dead letters", maxWaitMs=50)
+    describe_offsets(d, "dead letters are finished", group)
 
 
 def membership(d):

@@ -1,0 +1,249 @@
+/* letter_topic.c - finds a group's dead-letter topic, and reads its letters; see letters.h. */
+#include "base/conf.h"
+#include "base/mem.h"
+#include "base/strings.h"
+#include "group/share_letter.h"
+#include "letters.h"
+#include "meta/dead_letters.h"
+#include "tools/admin/admin_command.h"
+#include "wire/kafka_error.h"
+
+#define CONFIG_RESOURCE_GROUP 32
+#define RESENT_SUFFIX ".resent"
+
+/* ---- letters ---- */
+
+static struct bytes copy_bytes(struct bytes from, uint8_t **at)
+{
+	struct bytes copy = { *at, from.len };
+
+	if (from.len > 0) {
+		memcpy(*at, from.p, (size_t)from.len);
+		*at += from.len;
+	}
+	return copy;
+}
+
+void letter_set_record(struct letter *letter, const struct batch_record *record)
+{
+	struct bytes headers = { record->header_at, (int32_t)(record->header_end - record->header_at) };
+	size_t bytes = (size_t)headers.len + 1;
+
+	bytes += record->key.len > 0 ? (size_t)record->key.len : 0;
+	bytes += record->value.len > 0 ? (size_t)record->value.len : 0;
+	mem_free(letter->memory);
+	uint8_t *at = letter->memory = mem_alloc(bytes);
+
+	letter->record = *record;
+	letter->record.key = copy_bytes(record->key, &at);
+	letter->record.value = copy_bytes(record->value, &at);
+	letter->record.header_at = copy_bytes(headers, &at).p;
+	letter->record.header_end = at;
+}
+
+static int64_t parse_number(struct str text, int64_t max)
+{
+	int64_t number;
+
+	return text.len > 0 && conf_parse_int(text, &number) && number >= 0 && number <= max ? number : -1;
+}
+
+/* Text that does not fit would name something else. */
+static void copy_text(struct str text, char *ret, size_t cap)
+{
+	bool fits = text.len > 0 && (size_t)text.len < cap && !memchr(text.p, 0, (size_t)text.len);
+
+	ret[0] = 0;
+	if (fits)
+		(void)snprintf(ret, cap, "%.*s", text.len, text.p);
+}
+
+static void take_header(struct letter *letter, struct str name, struct str value)
+{
+	if (str_is(name, LETTER_HEADER_TOPIC))
+		copy_text(value, letter->topic, sizeof letter->topic);
+	else if (str_is(name, LETTER_HEADER_PARTITION))
+		letter->source_partition = parse_number(value, INT32_MAX);
+	else if (str_is(name, LETTER_HEADER_OFFSET))
+		letter->source_offset = parse_number(value, INT64_MAX - 1);
+	else if (str_is(name, LETTER_HEADER_DELIVERIES))
+		letter->deliveries = parse_number(value, INT32_MAX);
+	else if (str_is(name, LETTER_HEADER_OMITTED))
+		copy_text(value, letter->omitted, sizeof letter->omitted);
+	else if (str_is(name, LETTER_HEADER_MESSAGE) && str_is(value, LETTER_MESSAGE_REJECTED))
+		letter->reason = "rejected";
+	else if (str_is(name, LETTER_HEADER_MESSAGE) && str_is(value, LETTER_MESSAGE_EXCEEDED))
+		letter->reason = "delivery_limit";
+	else if (!str_has_prefix(name, STR(LETTER_HEADER_PREFIX)))
+		letter->has_copy = true;
+}
+
+/* Several groups may share a dead-letter topic. */
+static bool on_record(void *ctx, const struct fetched_record *fetched)
+{
+	struct letter_topic *t = ctx;
+	struct batch_record record = fetched->record;
+	struct letter letter = {
+		.partition = fetched->partition,
+		.offset = record.offset,
+		.timestamp = record.timestamp,
+		.source_partition = -1,
+		.source_offset = -1,
+		.deliveries = -1,
+		.reason = "unknown",
+		.has_copy = record.key.len >= 0 || record.value.len >= 0,
+	};
+	struct batch_header header;
+	bool is_of_group = false;
+
+	while (batch_header_next(&record, &header) == OK) {
+		if (str_is(header.key, LETTER_HEADER_GROUP))
+			is_of_group = str_is(str_of_bytes(header.value), t->group);
+		else
+			take_header(&letter, header.key, str_of_bytes(header.value));
+	}
+	if (is_of_group) {
+		letter_set_record(&letter, &fetched->record);
+		t->chunk[t->chunk_n++] = letter;
+	}
+	return t->chunk_n < LETTERS_CHUNK;
+}
+
+static json_t *number_or_null(int64_t number)
+{
+	return number < 0 ? json_null() : json_integer(number);
+}
+
+static void set_text_or_null(json_t *object, const char *key, const char *text)
+{
+	cli_json_bytes(object, key, (const uint8_t *)text, text[0] ? (int32_t)strlen(text) : -1);
+}
+
+json_t *letter_to_json(const struct letter *letter)
+{
+	json_t *o = json_pack("{s:i, s:I, s:I}", "partition", letter->partition, "offset", (json_int_t)letter->offset,
+			      "timestamp", (json_int_t)letter->timestamp);
+
+	set_text_or_null(o, "source_topic", letter->topic);
+	json_object_set_new(o, "source_partition", number_or_null(letter->source_partition));
+	json_object_set_new(o, "source_offset", number_or_null(letter->source_offset));
+	json_object_set_new(o, "deliveries", number_or_null(letter->deliveries));
+	json_object_set_new(o, "reason", json_string(letter->reason));
+	json_object_set_new(o, "has_copy", json_boolean(letter->has_copy));
+	set_text_or_null(o, "copy_omitted", letter->omitted);
+	return o;
+}
+
+/* ---- the topic ---- */
+
+static int find_name(struct letter_topic *t)
+{
+	struct str key = STR(DEAD_LETTERS_TOPIC);
+	struct describe_configs_request_describe_configs_resource asked = {
+		.resource_type = CONFIG_RESOURCE_GROUP,
+		.resource_name = str_of(t->group),
+		.configuration_keys = &key,
+		.configuration_keys_n = 1,
+	};
+	struct describe_configs_request request = { .resources = &asked, .resources_n = 1 };
+	struct describe_configs_response response;
+	const char *what = "cannot look up the group's dead-letter topic";
+	int status = admin_command_call(t->k, KC_ANY, KAFKA_DESCRIBE_CONFIGS, &request, &response, what);
+
+	if (status != CLI_OK)
+		return status;
+	if (response.results_n != 1)
+		return kc_fail(t->k, what, E_BAD);
+	if (response.results[0].error_code)
+		return kc_refused(what, response.results[0].error_code, response.results[0].error_message);
+	if (response.results[0].configs_n == 1)
+		copy_text(conf_trim(response.results[0].configs[0].value), t->name, sizeof t->name);
+	if (t->name[0])
+		return CLI_OK;
+	cli_error("the group has no dead-letter topic", t->group,
+		  "Set its " DEAD_LETTERS_TOPIC ", or name a topic with --dead-letter-topic.");
+	return CLI_FAILED;
+}
+
+int letter_topic_open(struct letter_topic *t, struct kc *k, const struct cli *c)
+{
+	size_t bytes = strlen(c->args[1]) + sizeof RESENT_SUFFIX;
+	char *resent = mem_alloc(bytes);
+	struct metadata_response metadata;
+
+	(void)snprintf(resent, bytes, "%s" RESENT_SUFFIX, c->args[1]);
+	*t = (struct letter_topic){ .k = k, .group = c->args[1], .resent = route_to_group(resent),
+				    .chunk = mem_alloc(LETTERS_CHUNK * sizeof *t->chunk) };
+	reader_init(&t->reader, k);
+	t->reader.only_committed = true;
+	t->reader.on_record = on_record;
+	t->reader.ctx = t;
+	cli_require_single(c, "dead-letter-topic");
+	copy_text(str_of(cli_value(c, "dead-letter-topic", "")), t->name, sizeof t->name);
+	if (cli_has(c, "dead-letter-topic") && !t->name[0])
+		return admin_command_usage("--dead-letter-topic needs the name of a topic", NULL);
+	int status = t->name[0] ? CLI_OK : find_name(t);
+
+	if (status == CLI_OK)
+		status = route_describe_topic(k, t->name, &metadata);
+	if (status != CLI_OK)
+		return status;
+	t->partitions = metadata.topics[0].partitions_n;
+	return groups_committed(k, &t->resent, &t->positions, &t->positions_n);
+}
+
+static void clear_chunk(struct letter_topic *t)
+{
+	while (t->chunk_n > 0)
+		mem_free(t->chunk[--t->chunk_n].memory);
+}
+
+void letter_topic_close(struct letter_topic *t)
+{
+	clear_chunk(t);
+	reader_release(&t->reader);
+	mem_free(t->chunk);
+	mem_free(t->positions);
+	mem_free((void *)(uintptr_t)t->resent.key);
+}
+
+int64_t letter_topic_position(const struct letter_topic *t, int32_t partition)
+{
+	for (uint32_t i = 0; i < t->positions_n; i++)
+		if (t->positions[i].partition == partition && strcmp(t->positions[i].topic, t->name) == 0)
+			return t->positions[i].offset;
+	return -1;
+}
+
+int letter_topic_seek(struct letter_topic *t, int32_t partition, bool from_start, struct cursor *ret)
+{
+	int64_t position = letter_topic_position(t, partition);
+
+	*ret = cursor_at(t->name, partition, 0);
+	int status = reader_find_offset(&t->reader, ret, ROUTE_EARLIEST, &ret->next);
+
+	if (status == CLI_OK)
+		status = reader_find_offset(&t->reader, ret, ROUTE_LATEST, &ret->stop);
+	if (!from_start && position > ret->next)
+		ret->next = position;
+	return status;
+}
+
+int letter_topic_read(struct letter_topic *t, struct cursor *cursor)
+{
+	int64_t wanted = cursor->next;
+	int16_t code;
+
+	clear_chunk(t);
+	int err = reader_fetch(&t->reader, cursor, 0, &code);
+
+	if (err == OK && code == KAFKA_OFFSET_OUT_OF_RANGE) {	/* retention may have been faster */
+		int status = reader_skip_to_start(&t->reader, cursor);
+
+		if (status != CLI_OK || cursor->next > wanted)
+			return status;
+	}
+	if (err != OK || code != KAFKA_NONE || reader_is_stalled(&t->reader, cursor))
+		return reader_fail(&t->reader, cursor, "cannot read the dead letters", err, code);
+	return CLI_OK;
+}

@@ -1,0 +1,64 @@
+/*
+ * letters.h - `moldau groups dead-letters` and `resend`: the dead letters of a share group [KIP-1191].
+ *
+ * Both work as any client does, with the user's own permissions. How far the letters were sent again is
+ * the committed offset of the consumer group GROUP.resent in the dead-letter topic.
+ */
+#ifndef TOOLS_LETTERS_LETTERS_H
+#define TOOLS_LETTERS_LETTERS_H
+
+#include "tools/admin/groups.h"
+#include "tools/records/reader.h"
+
+#define LETTERS_TOPIC_BYTES 250
+#define LETTERS_CHUNK 1000
+
+struct letter {
+	int32_t partition;		/* of the dead-letter topic, as are the next two */
+	int64_t offset, timestamp;
+	char topic[LETTERS_TOPIC_BYTES];	/* of the record that failed; "": the letter does not name it */
+	int64_t source_partition, source_offset, deliveries;	/* -1: the letter does not say */
+	const char *reason;		/* "rejected", "delivery_limit" or "unknown" */
+	char omitted[32];		/* why it has no copy although it should; "": it does not say */
+	bool has_copy;
+	struct batch_record record;	/* points into `memory` */
+	uint8_t *memory;
+};
+
+struct letter_topic {
+	struct kc *k;
+	const char *group;
+	char name[LETTERS_TOPIC_BYTES];
+	int32_t partitions;
+	struct kafka_route resent;	/* to the group GROUP.resent */
+	struct progress *positions;	/* its offsets */
+	uint32_t positions_n;
+	struct reader reader;
+	struct letter *chunk;		/* what was read last: LETTERS_CHUNK at most */
+	size_t chunk_n;
+};
+
+/* Those that return an int return an exit status, and have printed a failure. */
+
+/* ---- letter_topic.c ---- */
+
+/* Close it also after a failure. */
+int letter_topic_open(struct letter_topic *t, struct kc *k, const struct cli *c);
+void letter_topic_close(struct letter_topic *t);
+/* The letters below this offset were sent again. */
+int64_t letter_topic_position(const struct letter_topic *t, int32_t partition);
+/* A cursor up to the partition's present end: from its start, or else from its position. */
+int letter_topic_seek(struct letter_topic *t, int32_t partition, bool from_start, struct cursor *ret);
+/* Replaces the chunk with the group's letters of one Fetch. There may be none before the cursor's end. */
+int letter_topic_read(struct letter_topic *t, struct cursor *cursor);
+/* Replaces the letter's record with a copy of this one. */
+void letter_set_record(struct letter *letter, const struct batch_record *record);
+/* A new object. */
+json_t *letter_to_json(const struct letter *letter);
+
+/* ---- list.c, resend.c ---- */
+
+int letters_list(struct kc *k, const struct cli *c);
+int letters_resend(struct kc *k, const struct cli *c);
+
+#endif

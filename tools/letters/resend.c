@@ -1,0 +1,428 @@
+/*
+ * resend.c - `moldau groups resend`; see letters.h.
+ *
+ * A letter's copy is sent if it has one, since the offset that it names may belong to another record by now. The
+ * position is committed after each batch, so an interrupted run repeats at most one.
+ */
+#include "base/conf.h"
+#include "base/crc32c.h"
+#include "base/mem.h"
+#include "base/strings.h"
+#include "group/share_letter.h"
+#include "letters.h"
+#include "os/clock_os.h"
+#include "tools/admin/admin_command.h"
+#include "wire/codec.h"
+#include "wire/kafka_error.h"
+
+#define BATCH_BYTES (256 << 10)		/* or one record */
+#define SOURCE_FETCH_BYTES (16 << 10)	/* or one batch */
+#define CLOCK_SKEW_MS 60000
+#define PROGRESS_US 5000000
+
+struct resend {
+	struct letter_topic letters;
+	const struct cli *c;
+	bool is_dry_run;
+	bool commits;			/* it sends all letters, and not chosen ones */
+	const char *to;			/* NULL: each record's own topic and partition */
+	int32_t to_partitions;
+	struct progress *sources;	/* the partitions that the group reads */
+	uint32_t sources_n;
+	struct reader source_reader;
+	struct letter *wanted;		/* whose record is being read; NULL once it is found */
+	struct letter *batch[LETTERS_CHUNK];	/* of the chunk, for one partition */
+	size_t batch_n, batch_bytes;
+	json_t *seen;			/* an object with a member for each record of this run */
+	json_t *missing;		/* the letters whose records are gone */
+	json_int_t sent, duplicates;
+	uint64_t progress_us;
+};
+
+static const char *destination_topic(const struct resend *r, const struct letter *letter)
+{
+	return r->to ? r->to : letter->topic;
+}
+
+static int32_t destination_partition(const struct resend *r, const struct letter *letter)
+{
+	int32_t partition = letter->source_partition > 0 ? (int32_t)letter->source_partition : 0;
+
+	return r->to ? partition % r->to_partitions : partition;
+}
+
+/* ---- sending ---- */
+
+static int commit(struct resend *r, int32_t partition, int64_t offset)
+{
+	const struct groups_who nobody = { "", -1 };
+	const char *what = "cannot record which letters were sent again";
+	int16_t code = KAFKA_NONE;
+
+	if (!r->commits || r->is_dry_run)
+		return CLI_OK;
+	int err = groups_commit(r->letters.k, &r->letters.resent, &nobody, r->letters.name, partition, offset, &code);
+
+	if (err != OK)
+		return kc_fail(r->letters.k, what, err);
+	return code ? kc_refused(what, code, STR_NULL) : CLI_OK;
+}
+
+static int add_record(struct batch_builder *builder, const struct letter *letter)
+{
+	struct batch_record record = letter->record;
+	struct batch_header *headers = mem_alloc(((size_t)record.headers + 1) * sizeof *headers);
+	int32_t n = 0;
+
+	while (batch_header_next(&record, &headers[n]) == OK)
+		n += !letter->has_copy || !str_has_prefix(headers[n].key, STR(LETTER_HEADER_PREFIX));
+	int err = batch_builder_add(builder, clock_os()->wall_ms(clock_os()), record.key, record.value, headers, n);
+
+	mem_free(headers);
+	return err;
+}
+
+/* Errors of route_call(). */
+static int produce(struct resend *r, struct letter *const *letters, size_t n, unsigned codec, int16_t *ret_code)
+{
+	struct kafka_route route =
+		route_to_partition(destination_topic(r, *letters), destination_partition(r, *letters));
+	struct produce_request_partition_produce_data data = { .index = route.partition };
+	struct produce_request_topic_produce_data topic = {
+		.name = str_of(route.key),
+		.partition_data = &data,
+		.partition_data_n = 1,
+	};
+	struct produce_request request = {
+		.transactional_id = STR_NULL,
+		.acks = -1,
+		.timeout_ms = kc_patience_ms(r->letters.k),
+		.topic_data = &topic,
+		.topic_data_n = 1,
+	};
+	struct produce_response response;
+	struct batch_stamp stamp = BATCH_STAMP;
+	struct batch_builder builder;
+	size_t len = 0;
+	int err = OK;
+
+	stamp.codec = codec;
+	batch_builder_init(&builder, BATCH_PLAIN_MAX);
+	for (size_t i = 0; i < n && err == OK; i++)
+		err = add_record(&builder, letters[i]);
+	if (err == OK)
+		err = batch_builder_finish(&builder, &stamp, codec_port(r->source_reader.codec), &data.records.p, &len);
+	data.records.len = (int32_t)len;
+	if (err == OK)
+		err = route_call(r->letters.k, &route, KAFKA_PRODUCE, 9, &request, &response, ret_code);
+	if (err == OK && *ret_code == KAFKA_NONE && response.responses_n != 1)
+		err = E_BAD;
+	batch_builder_release(&builder);
+	return err;
+}
+
+static int fail_to_send(struct resend *r, const struct letter *letter, int err, int16_t code)
+{
+	char what[LETTERS_TOPIC_BYTES + 80];
+
+	(void)snprintf(what, sizeof what, "cannot send letter %d:%lld to %s", letter->partition,
+		       (long long)letter->offset, destination_topic(r, letter));
+	return err != OK ? kc_fail(r->letters.k, what, err) : kc_refused(what, code, STR_NULL);
+}
+
+static int flush(struct resend *r)
+{
+	size_t step = r->batch_n, n = r->batch_n;
+
+	r->batch_n = r->batch_bytes = 0;
+	for (size_t at = 0; at < n;) {
+		int16_t code = KAFKA_NONE;
+		int err = r->is_dry_run ? OK : produce(r, &r->batch[at], step, BATCH_PLAIN, &code);
+
+		/* The record may have fitted its topic only because it was compressed. */
+		if (err == OK && code == KAFKA_MESSAGE_TOO_LARGE && step == 1)
+			err = produce(r, &r->batch[at], step, BATCH_ZSTD, &code);
+		if (err == OK && code == KAFKA_MESSAGE_TOO_LARGE && step > 1) {
+			step = 1;
+			continue;
+		}
+		if (err != OK || code != KAFKA_NONE)
+			return fail_to_send(r, r->batch[at], err, code);
+		at += step;
+		r->sent += (json_int_t)step;
+		int status = commit(r, r->batch[at - 1]->partition, r->batch[at - 1]->offset + 1);
+
+		if (status != CLI_OK)
+			return status;
+	}
+	/* Records from the source topics can be much larger than the chunk of their letters. */
+	for (size_t i = 0; i < n; i++) {
+		mem_free(r->batch[i]->memory);
+		r->batch[i]->memory = NULL;
+	}
+	return CLI_OK;
+}
+
+static int add_to_batch(struct resend *r, struct letter *letter)
+{
+	size_t bytes = (size_t)(letter->record.header_end - letter->memory);
+	int status = CLI_OK;
+
+	if (r->batch_n > 0 && (strcmp(destination_topic(r, r->batch[0]), destination_topic(r, letter)) != 0 ||
+			       destination_partition(r, r->batch[0]) != destination_partition(r, letter) ||
+			       r->batch_bytes + bytes > BATCH_BYTES))
+		status = flush(r);
+	if (status != CLI_OK)
+		return status;
+	r->batch[r->batch_n++] = letter;
+	r->batch_bytes += bytes;
+	return CLI_OK;
+}
+
+/* ---- one letter ---- */
+
+/* A record that is newer than its letter is another one: its topic was created again, or restored. */
+static bool on_source_record(void *ctx, const struct fetched_record *fetched)
+{
+	struct resend *r = ctx;
+
+	if (fetched->record.timestamp - CLOCK_SKEW_MS <= r->wanted->timestamp) {
+		letter_set_record(r->wanted, &fetched->record);
+		r->wanted = NULL;
+	}
+	return false;
+}
+
+/* Leaves r->wanted set if the record is gone. */
+static int read_source(struct resend *r, struct letter *letter)
+{
+	struct cursor cursor = cursor_at(letter->topic, (int32_t)letter->source_partition, letter->source_offset);
+
+	r->wanted = letter;
+	cursor.stop = cursor.next + 1;
+	while (letter->source_offset >= 0 && !cursor_is_at_end(&cursor)) {
+		int16_t code;
+		int err = reader_fetch(&r->source_reader, &cursor, 0, &code);
+
+		if (err == OK && code == KAFKA_OFFSET_OUT_OF_RANGE)
+			break;
+		if (err != OK || code != KAFKA_NONE || reader_is_stalled(&r->source_reader, &cursor))
+			return reader_fail(&r->source_reader, &cursor, "cannot read a letter's record", err, code);
+	}
+	return CLI_OK;
+}
+
+/* Whoever may write to the dead-letter topic could otherwise have this user read from or write to any topic. */
+static bool group_reads(const struct resend *r, const struct letter *letter)
+{
+	for (uint32_t i = 0; i < r->sources_n; i++)
+		if (r->sources[i].partition == letter->source_partition &&
+		    strcmp(r->sources[i].topic, letter->topic) == 0)
+			return true;
+	return false;
+}
+
+static int refuse_foreign(const struct resend *r, const struct letter *letter)
+{
+	char what[LETTERS_TOPIC_BYTES + 120], hint[LETTERS_TOPIC_BYTES + 200];
+
+	(void)snprintf(what, sizeof what, "letter %d:%lld is of %s-%lld, which the group does not read",
+		       letter->partition, (long long)letter->offset, letter->topic,
+		       (long long)letter->source_partition);
+	(void)snprintf(hint, sizeof hint, "Send copies elsewhere with --to TOPIC, or pass it with "
+					  "\"moldau groups reset GROUP.resent --topic %s:%d --to-offset %lld\".",
+		       r->letters.name,
+		       letter->partition, (long long)letter->offset + 1);
+	cli_error(what, NULL, hint);
+	return CLI_FAILED;
+}
+
+/* A broker that fails after it has written a letter leaves a second one. */
+static bool is_duplicate(struct resend *r, const struct letter *letter)
+{
+	size_t bytes = (size_t)(letter->record.header_at - letter->memory);
+	char key[LETTERS_TOPIC_BYTES + 80];
+
+	(void)snprintf(key, sizeof key, "%s %lld %lld %x", letter->topic, (long long)letter->source_partition,
+		       (long long)letter->source_offset, crc32c(0, letter->memory, bytes));
+	if (json_object_get(r->seen, key))
+		return true;
+	json_object_set_new_nocheck(r->seen, key, json_true());
+	return false;
+}
+
+static int send_letter(struct resend *r, struct letter *letter)
+{
+	if ((!r->to || !letter->has_copy) && !group_reads(r, letter)) {
+		int status = flush(r);
+
+		return status != CLI_OK ? status : refuse_foreign(r, letter);
+	}
+	if (is_duplicate(r, letter)) {
+		r->duplicates++;
+		return CLI_OK;
+	}
+	r->wanted = NULL;
+	int status = letter->has_copy ? CLI_OK : read_source(r, letter);
+
+	if (status != CLI_OK)
+		return status;
+	if (!r->wanted)
+		return add_to_batch(r, letter);
+	printable_line(stderr, "moldau: letter %d:%lld has no copy, and %s-%lld no longer has offset %lld",
+		       letter->partition, (long long)letter->offset, letter->topic, (long long)letter->source_partition,
+		       (long long)letter->source_offset);
+	json_array_append_new(r->missing, letter_to_json(letter));
+	return CLI_OK;
+}
+
+/* ---- the command ---- */
+
+static void show_progress(struct resend *r)
+{
+	uint64_t now = clock_os()->mono_us(clock_os());
+
+	if (now - r->progress_us < PROGRESS_US)
+		return;
+	r->progress_us = now;
+	printable_line(stderr, "moldau: %lld records so far", (long long)r->sent);
+}
+
+/* The cursor stops where the partition ended at first: records that fail again must not keep the command going. */
+static int send_range(struct resend *r, struct cursor *cursor)
+{
+	int status = CLI_OK;
+
+	while (status == CLI_OK && !cursor_is_at_end(cursor)) {
+		status = letter_topic_read(&r->letters, cursor);
+		for (size_t i = 0; status == CLI_OK && i < r->letters.chunk_n; i++) {
+			status = send_letter(r, &r->letters.chunk[i]);
+			show_progress(r);
+		}
+		if (status == CLI_OK)
+			status = flush(r);
+		if (cursor->next > cursor->stop)
+			cursor->next = cursor->stop;
+		if (status == CLI_OK)
+			status = commit(r, cursor->route.partition, cursor->next);
+	}
+	return status;
+}
+
+static int send_all(struct resend *r)
+{
+	struct cursor *cursors = mem_alloc((size_t)r->letters.partitions * sizeof *cursors);
+	int status = CLI_OK;
+
+	for (int32_t i = 0; status == CLI_OK && i < r->letters.partitions; i++)
+		status = letter_topic_seek(&r->letters, i, false, &cursors[i]);
+	for (int32_t i = 0; status == CLI_OK && i < r->letters.partitions; i++)
+		status = send_range(r, &cursors[i]);
+	mem_free(cursors);
+	return status;
+}
+
+static bool parse_letter(const char *text, int64_t *ret_partition, int64_t *ret_offset)
+{
+	struct str rest = str_of(text), partition = str_next_field(&rest, ':');
+
+	return rest.len > 0 && conf_parse_int(partition, ret_partition) && conf_parse_int(rest, ret_offset) &&
+	       *ret_partition >= 0 && *ret_offset >= 0;
+}
+
+static json_int_t count_handled(const struct resend *r)
+{
+	return r->sent + r->duplicates + (json_int_t)json_array_size(r->missing);
+}
+
+static int send_chosen(struct resend *r, const char *text)
+{
+	json_int_t before = count_handled(r);
+	int64_t partition = 0, offset = 0;
+	struct cursor cursor = { .stop = 0 };
+	int status = CLI_OK;
+
+	if (parse_letter(text, &partition, &offset) && partition < r->letters.partitions)
+		status = letter_topic_seek(&r->letters, (int32_t)partition, true, &cursor);
+	if (status == CLI_OK && offset >= cursor.next && offset < cursor.stop) {
+		cursor.next = offset;
+		cursor.stop = offset + 1;
+		status = send_range(r, &cursor);
+	}
+	if (status != CLI_OK || count_handled(r) > before)
+		return status;
+	cli_error("the group has no such letter", text, "\"moldau groups dead-letters GROUP --all\" lists them.");
+	return CLI_FAILED;
+}
+
+static int send_letters(struct resend *r)
+{
+	struct kafka_route group = route_to_group(r->letters.group);
+	struct metadata_response metadata;
+	int status = r->to ? route_describe_topic(r->letters.k, r->to, &metadata) : CLI_OK;
+	const char *chosen;
+
+	if (status == CLI_OK && r->to)
+		r->to_partitions = metadata.topics[0].partitions_n;
+	if (status == CLI_OK && r->to && r->to_partitions <= 0)
+		status = kc_fail(r->letters.k, "cannot find the topic", E_BAD);
+	if (status == CLI_OK)
+		status = groups_share_offsets(r->letters.k, &group, &r->sources, &r->sources_n);
+	if (status == CLI_OK && r->commits)
+		return send_all(r);
+	for (int i = 0; status == CLI_OK && (chosen = cli_values(r->c, "letter", i)) != NULL; i++)
+		status = send_chosen(r, chosen);
+	return status;
+}
+
+static void print_summary(const struct resend *r)
+{
+	size_t missing = json_array_size(r->missing);
+
+	if (cli_json(r->c)) {
+		cli_print_json(json_pack("{s:I, s:I, s:O, s:b}", "sent", r->sent, "duplicates", r->duplicates,
+					 "missing", r->missing, "dry_run", r->is_dry_run),
+			       JSON_INDENT(2));
+		return;
+	}
+	printf("%s %lld record%s again", r->is_dry_run ? "would send" : "sent", (long long)r->sent,
+	       r->sent == 1 ? "" : "s");
+	if (r->duplicates > 0)
+		printf("; duplicate letters: %lld", (long long)r->duplicates);
+	if (missing > 0)
+		printf("; records that are gone: %zu", missing);
+	putchar('\n');
+}
+
+int letters_resend(struct kc *k, const struct cli *c)
+{
+	struct resend r = { .c = c, .is_dry_run = cli_has(c, "dry-run"), .commits = !cli_has(c, "letter"),
+			    .to = cli_value(c, "to", NULL), .progress_us = clock_os()->mono_us(clock_os()) };
+	int64_t partition, offset;
+	const char *chosen;
+
+	cli_require_single(c, "to");
+	for (int i = 0; (chosen = cli_values(c, "letter", i)) != NULL; i++)
+		if (!parse_letter(chosen, &partition, &offset))
+			return admin_command_usage("--letter takes PARTITION:OFFSET", chosen);
+	int status = letter_topic_open(&r.letters, k, c);
+
+	r.seen = json_object();
+	r.missing = json_array();
+	reader_init(&r.source_reader, k);
+	r.source_reader.fetch_bytes = SOURCE_FETCH_BYTES;
+	r.source_reader.on_record = on_source_record;
+	r.source_reader.ctx = &r;
+	if (status == CLI_OK) {
+		status = send_letters(&r);
+		print_summary(&r);
+	}
+	if (status == CLI_OK && json_array_size(r.missing) > 0)
+		status = CLI_FAILED;
+	json_decref(r.seen);
+	json_decref(r.missing);
+	mem_free(r.sources);
+	reader_release(&r.source_reader);
+	letter_topic_close(&r.letters);
+	return status;
+}
