@@ -453,9 +453,7 @@ static void fetch(struct letter_writer *w)
 /* SHARE-12 */
 static int32_t list_failures(const struct share_partition *sp, struct share_failure *ret, int32_t max)
 {
-	uint64_t version = mutant(LETTER_BEFORE_STATE) ? UINT64_MAX : sp->durable_version;
-
-	return share_window_failures(&sp->window, sp->group->conf.delivery_limit, version, ret, max);
+	return share_window_failures(&sp->window, sp->group->conf.delivery_limit, sp->durable_version, ret, max);
 }
 
 static void start(struct letter_writer *w, struct share_partition *sp)
