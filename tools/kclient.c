@@ -231,7 +231,8 @@ static void report_unreachable(const struct kc *k, int err)
 	cli_error(what, NULL, is_refused ? "Check the file of --command-config." : k->failure.was_open ?
 		  "Is that the port for Kafka clients? Name another one with --bootstrap HOST:PORT. "
 		  "A port with TLS needs --command-config." :
-		  "Is the cluster running (moldau dev)? Name another broker with --bootstrap HOST:PORT.");
+		  "Is the cluster running (moldau dev)? Name another broker with --bootstrap HOST:PORT. "
+		  "--profile NAME and --cluster NAME choose a cluster by its name.");
 }
 
 /* The cluster may come from a variable or a profile that the user has forgotten about. */

@@ -137,6 +137,19 @@ static int describe_settings(struct kc *k, const struct cli *c)
 	return status == CLI_OK ? print_settings(k, c, &resource) : status;
 }
 
+static int report_refusal(int16_t code, struct str message)
+{
+	int status = kc_refused("cannot change the settings", code, message);
+
+	/* The broker uses Kafka's words, which do not say what to do instead. */
+	if (str_skip_prefix(&message, "Cannot update these configs dynamically: [") && message.len > 0 &&
+	    message.p[message.len - 1] == ']')
+		fputs("  Brokers read that setting when they start. Change it with \"moldau clusters configure\", with "
+		      "\"moldau hosts update --set\", or in the broker's file.\n",
+		      stderr);
+	return status;
+}
+
 static int alter_settings(struct kc *k, const struct cli *c, int8_t operation)
 {
 	struct incremental_alter_configs_request_alterable_config changes[NAMES_MAX];
@@ -165,8 +178,7 @@ static int alter_settings(struct kc *k, const struct cli *c, int8_t operation)
 	status = admin_command_call(k, resource.node, KAFKA_INCREMENTAL_ALTER_CONFIGS, &q, &r,
 				    "cannot change the settings");
 	if (status == CLI_OK && r.responses_n > 0 && r.responses[0].error_code != 0)
-		return kc_refused("cannot change the settings", r.responses[0].error_code,
-				  r.responses[0].error_message);
+		return report_refusal(r.responses[0].error_code, r.responses[0].error_message);
 	return status == CLI_OK ? print_settings(k, c, &resource) : status;
 }
 

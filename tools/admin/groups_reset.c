@@ -139,9 +139,11 @@ static int commit(struct kc *k, struct kafka_route *group, const struct progress
 
 	if (err != OK)
 		return kc_fail(k, "cannot commit the offset", err);
-	return code == 0 ? CLI_OK :
-	       kc_refused(group->key, code, code == KAFKA_UNKNOWN_MEMBER_ID ?
-			  STR("the group has members: stop them first, or they go on from where they are") : STR_NULL);
+	if (code == KAFKA_UNKNOWN_MEMBER_ID)
+		return kc_refused(group->key, code,
+				  STR("the group has members: stop them first. One that was killed stays a member "
+				      "until its session times out, usually after 45 seconds."));
+	return code == 0 ? CLI_OK : kc_refused(group->key, code, STR_NULL);
 }
 
 /* Commits the offset in `end` of each partition. */

@@ -29,6 +29,7 @@ struct report {
 	struct finding_counts partitions;
 	uint32_t brokers_alive;
 	bool has_quorum_verdict;	/* a broker's, which knows more than DescribeQuorum */
+	bool is_quorum_unknown;		/* no broker has told this user anything about it */
 	struct listener_checks listeners;
 	int32_t quorum_leader, voters, voters_alive;
 	json_t *findings;		/* an array for each problem */
@@ -46,6 +47,13 @@ static void add_quorum_problem(struct report *r, enum problem_code code, int32_t
 		add_problem(r, code, STR_NULL, node, detail);
 }
 
+static const char *explain_quorum_refusal(int16_t code)
+{
+	if (code == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+		return "CLUSTER_AUTHORIZATION_FAILED; log in as a user with the permission Describe on the cluster";
+	return kafka_error_name(code);
+}
+
 static void check_quorum(struct kc *k, struct report *r)
 {
 	struct describe_quorum_request_partition_data partition = { 0 };
@@ -56,8 +64,9 @@ static void check_quorum(struct kc *k, struct report *r)
 
 	r->quorum_leader = -1;
 	if (err != OK || m.topics_n != 1 || m.topics[0].partitions_n != 1) {
+		r->is_quorum_unknown = !r->has_quorum_verdict;
 		add_quorum_problem(r, PROBLEM_QUORUM_UNKNOWN, -1,
-				   err != OK ? err_text(err) : kafka_error_name(m.error_code));
+				   err != OK ? err_text(err) : explain_quorum_refusal(m.error_code));
 		return;
 	}
 	const struct describe_quorum_response_partition_data *p = m.topics[0].partitions;
@@ -270,7 +279,9 @@ static void print_report(const struct cli *c, const struct survey *s, const stru
 	}
 	printf("cluster     %s\n", state);
 	printf("brokers     %u of %u alive\n", r->brokers_alive, s->brokers_n);
-	if (r->quorum_leader < 0)
+	if (r->is_quorum_unknown)
+		printf("quorum      unknown\n");
+	else if (r->quorum_leader < 0)
 		printf("quorum      no leader\n");
 	else
 		printf("quorum      %d of %d alive, led by node %d\n", r->voters_alive, r->voters, r->quorum_leader);

@@ -63,20 +63,23 @@ struct member *member_new(struct kc *k, const char *group, const char *const *to
 
 /* ---- the coordinator ---- */
 
-static int call(struct member *m, int16_t key, int want, const void *req, void *resp)
+/* *ret_code is the response's error, or that of a refused search for the coordinator, which no wait would end. */
+static int call(struct member *m, int16_t key, int want, const void *req, void *resp, int16_t *ret_code)
 {
-	int16_t code;
-	int err = kc_route(m->k, &m->route, KC_NO_RETRY, key, want, req, resp, &code);
+	int err = kc_route(m->k, &m->route, KC_NO_RETRY, key, want, req, resp, ret_code);
+	bool is_refused = *ret_code != 0 && !kafka_may_pass(OK, *ret_code);
 
-	if (err == OK && m->route.node == KC_ANY)
+	if (err == OK && m->route.node == KC_ANY && !is_refused)
 		err = E_CLOSED;		/* as if the coordinator were away: there may be one soon */
 	if (err == E_TIMEOUT && m->route.node != KC_ANY) {
 		cli_error("the group's coordinator has not responded yet; waiting for it", NULL,
 			  "It may be waiting for other members; see \"moldau groups describe\".");
 		(void)kc_again(m->k, OK, 0);	/* others may take minutes to join: while it can be found, go on */
 	}
-	if (err != OK)
+	if (err != OK) {
 		m->route.node = KC_ANY;
+		*ret_code = 0;
+	}
 	return err == E_TIMEOUT ? E_CLOSED : err;
 }
 
@@ -269,8 +272,7 @@ static int sync_group(struct member *m, struct peer *v, int n, int16_t *ret_code
 		q.assignments[i] = (struct sync_group_request_sync_group_request_assignment){ str_of(v[i].id),
 											      assignment_of(m, &v[i]) };
 	do {
-		err = call(m, KAFKA_SYNC_GROUP, 4, &q, &r);
-		*ret_code = err == OK ? r.error_code : 0;
+		err = call(m, KAFKA_SYNC_GROUP, 4, &q, &r, ret_code);
 	} while (again(m, err, *ret_code));
 	if (err == OK && *ret_code == 0)
 		take_assignment(m, r.assignment);
@@ -302,9 +304,9 @@ static int join(struct member *m, int16_t *ret_code)
 	q.protocol_type = STR("consumer");
 	q.protocols = &range;
 	q.protocols_n = 1;
+	*ret_code = 0;
 	do {
-		err = bad ? bad : call(m, KAFKA_JOIN_GROUP, 6, &q, &r);
-		*ret_code = err == OK ? r.error_code : 0;
+		err = bad ? bad : call(m, KAFKA_JOIN_GROUP, 6, &q, &r, ret_code);
 	} while (again(m, err, *ret_code));
 	buf_release(&b);
 	if (err != OK || (*ret_code != 0 && *ret_code != KAFKA_MEMBER_ID_REQUIRED))
@@ -387,8 +389,7 @@ int member_beat(struct member *m, bool *ret_again)
 	q.generation_id = m->generation;
 	q.member_id = str_of(m->id);
 	do {
-		err = call(m, KAFKA_HEARTBEAT, 3, &q, &r);
-		code = err == OK ? r.error_code : 0;
+		err = call(m, KAFKA_HEARTBEAT, 3, &q, &r, &code);
 	} while (again(m, err, code));
 	if (err != OK)
 		return kc_fail(m->k, "cannot stay in the group", err);
@@ -414,6 +415,7 @@ void member_leave(struct member *m)
 							  .reason = STR_NULL };
 	struct leave_group_request q;
 	struct leave_group_response r;
+	int16_t code;
 
 	wire_init(&wire_leave_group_request, &q);
 	q.group_id = str_of(m->group);
@@ -424,7 +426,7 @@ void member_leave(struct member *m)
 		q.members_n = 1;
 	}
 	if (m->id[0] != 0)
-		(void)!call(m, KAFKA_LEAVE_GROUP, 4, &q, &r);
+		(void)!call(m, KAFKA_LEAVE_GROUP, 4, &q, &r, &code);
 	forget_shared(m);
 	mem_free(m->shared);
 	mem_free(m->committed);

@@ -104,6 +104,21 @@ def test_the_java_properties_are_ascii_and_serve_the_command_too(cluster, tmp_pa
                    input=b"hello\n", timeout=60, check=True)
 
 
+def test_the_command_names_the_permission_that_an_application_lacks(cluster, tmp_path):
+    cluster.create_topic("narrow")
+    (tmp_path / "app.properties").write_text(create(cluster, "narrow", "--consume", "narrow", "--group", "own").stdout)
+
+    def as_application(*args):
+        return subprocess.run([f"{BUILD}/moldau", *args, "--command-config", tmp_path / "app.properties"],
+                              capture_output=True, text=True, timeout=90, check=False)
+
+    consumer = as_application("consume", "narrow", "--group", "other")
+    assert consumer.returncode == 1 and "GROUP_AUTHORIZATION_FAILED" in consumer.stderr, consumer
+    health = as_application("health")
+    assert health.returncode == 1 and "quorum      unknown\n" in health.stdout, health
+    assert "the permission Describe on the cluster" in health.stdout
+
+
 def test_a_second_try_keeps_the_password_unless_it_is_told_to_replace_it(cluster):
     first = json.loads(create(cluster, "twice", "--group", "a", "--output", "json").stdout)
     assert (first["created"], first["password_changed"], first["mechanism"]) == (True, True, "SCRAM-SHA-512")
