@@ -93,6 +93,19 @@ static bool run_restore(struct backup_session *session, struct backup_restore *r
 	return is_dry_run ? backup_plan_restore(r) : backup_restore(r);
 }
 
+static void drop_shown_differences(const struct backup_session *session, struct restore_report *report)
+{
+	int32_t kept = 0;
+
+	for (int32_t i = 0; i < report->differences_n; i++) {
+		struct str message = report->differences[i].message;
+
+		if (!json_object_getn(session->notes, message.p, (size_t)message.len))
+			report->differences[kept++] = report->differences[i];
+	}
+	report->differences_n = kept;
+}
+
 static void print_result(const struct backup_session *session, const struct backup_restore *r, bool is_dry_run)
 {
 	struct restore_report report;
@@ -106,6 +119,7 @@ static void print_result(const struct backup_session *session, const struct back
 		json_object_set(json, "faults", session->faults);	/* all of them */
 		cli_print_json(json, JSON_INDENT(2));
 	} else {
+		drop_shown_differences(session, &report);
 		restore_print_report(&report, r->topic != NULL, is_dry_run);
 	}
 	arena_release(&arena);

@@ -91,7 +91,9 @@ static void on_fault(void *ctx, struct str topic, int32_t partition, const char 
 
 static void show_difference(void *ctx, const char *line)
 {
-	(void)ctx;
+	struct backup_session *session = ctx;
+
+	json_object_set_new_nocheck(session->notes, line, json_true());
 	printable_line(stderr, "note: %s", line);
 }
 
@@ -109,6 +111,7 @@ int backup_session_open(struct backup_session *session, const struct cli *c)
 		.cli = c,
 		.key = conf_str(conf, "backup.secrets.key"),
 		.faults = json_array(),
+		.notes = json_object(),
 	};
 	return CLI_OK;
 }

@@ -16,6 +16,7 @@ struct backup_session {
 	struct kc *cluster;		/* NULL: the command needs none */
 	const char *key;		/* backup.secrets.key, or NULL */
 	json_t *faults;
+	json_t *notes;			/* its keys are the differences that have been shown */
 	char progress[400];		/* the last line that was shown, at progress_ms */
 	int64_t progress_ms;
 };

@@ -173,7 +173,11 @@ static void read_last_line(const char *path, char ret[COMMAND_TEXT_BYTES])
 	if (len == 0 || tail[len - 1] != '\n')
 		return;
 	tail[len - 1] = 0;
-	snprintf(ret, COMMAND_TEXT_BYTES, "%s", strrchr(tail, '\n') ? strrchr(tail, '\n') + 1 : tail);
+	const char *line = strrchr(tail, '\n') ? strrchr(tail, '\n') + 1 : tail;
+
+	/* A note is no step of the restore, and the backup's description has shown it already. */
+	if (strncmp(line, "note: ", strlen("note: ")) != 0)
+		snprintf(ret, COMMAND_TEXT_BYTES, "%s", line);
 }
 
 static const char *find_line(const char *text, const char *prefix)

@@ -1,6 +1,7 @@
 /* restore_requests.c - see restore_requests.h. */
 #include "meta/admin/restore_requests.h"
 
+#include "base/array.h"
 #include "base/minmax.h"
 #include "base/mutant.h"
 #include "meta/admin/backup_requests.h"
@@ -184,7 +185,8 @@ static int16_t choose_kept_name(struct control *x, struct str wanted, struct res
 	if (str_eq(op->kept_name, op->name) || meta_topic_internal(op->kept_name) ||
 	    !is_name_free(x, op->kept_name, op))
 		return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS,
-			      STR("The name under which the present topic is to be kept is taken."));
+			      control_text(x, "The present topic cannot be kept as ", op->kept_name,
+					   ", because that name is taken. Choose another name for it."));
 	return control_check_name(x, op->kept_name, ret_message);
 }
 
@@ -229,6 +231,19 @@ static int16_t check_names(struct control *x, const struct start_restore_request
 	return KAFKA_NONE;
 }
 
+/* False also while no broker is registered, since nothing is known then. */
+static bool all_brokers_lack_store(const struct control *x)
+{
+	bool has_broker = false;
+
+	for (const struct meta_broker *b = x->m->brokers; b < array_end(x->m->brokers, x->m->brokers_n); b++) {
+		if (b->registered && b->details.has_store)
+			return false;
+		has_broker |= b->registered;
+	}
+	return has_broker;
+}
+
 static int16_t check_request(struct control *x, const struct uuid *backup_id, const struct start_restore_request *q,
 			     struct str *ret_message)
 {
@@ -236,6 +251,10 @@ static int16_t check_request(struct control *x, const struct uuid *backup_id, co
 	bool is_foreign = is_whole || (!uuid_is_zero(&q->source_id) && !uuid_eq(&q->source_id, backup_id));
 	struct str obstacle = control_find_restore_obstacle(x);
 
+	/* Advice on the store's settings would suggest that there is a backup to get the topic from. */
+	if (!is_foreign && all_brokers_lack_store(x))
+		obstacle = STR("This cluster has no store, and so no backup. `moldau backup status` says how to turn "
+			       "backups on.");
 	if (obstacle.len < 0)
 		obstacle = control_require_level(x, META_LEVEL_RESTORE_POINTS, "A restore without --config");
 	if (obstacle.len >= 0)

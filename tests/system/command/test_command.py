@@ -173,7 +173,7 @@ def test_a_group_shows_who_has_what(cluster):
                                                                 ["cmd-m", "1", "0", "0", "0", member]]
     assert lines[-1].endswith(" joined")
     r = cluster.moldau("groups", "reset", "cmd-b", "--to-latest", check=False)
-    assert r.returncode == 1 and "stop them first" in r.stderr, r
+    assert r.returncode == 1 and "stop them first" in r.stderr and "session times out" in r.stderr, r
     c.close()
     names = [x["group"] for x in json.loads(cluster.moldau("groups", "list", "--output", "json").stdout)]
     assert "cmd-b" in names and names == sorted(names)
@@ -616,3 +616,18 @@ def test_a_run_folder_that_others_can_write_to_is_refused(tmp_path):
     os.remove(f"{run}/quorum.restarts")
     os.rmdir(run)
     c.finish()
+
+
+def test_a_setting_that_needs_a_restart_is_refused_with_the_ways_to_change_it(cluster):
+    r = cluster.moldau("configs", "set", "--broker-defaults", "group.stall.warning.ms=10000", check=False)
+    assert r.returncode == 1 and "moldau hosts update --set" in r.stderr, r
+
+
+def test_a_restore_without_a_store_says_that_there_is_no_backup():
+    c = Cluster("--set", "remote.log.storage.system.enable=false").start()
+    try:
+        r = c.moldau("topics", "restore", "orders", "--at", "1h", check=False)
+        assert r.returncode == 1 and "no store, and so no backup" in r.stderr, r
+        assert "moldau clusters set-backup" in c.moldau("backup", "status", check=False).stdout
+    finally:
+        c.finish()

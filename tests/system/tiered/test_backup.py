@@ -280,6 +280,7 @@ def test_the_runbook_for_a_disaster(tiered, tmp_path):
                           env={"PATH": f"{BUILD}:/usr/bin:/bin", **command_variables(new.bootstrap)}, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stderr.count("making sure") == 1, "progress is not repeated in a pipe"
+    assert (done.stdout + done.stderr).count("retention by time waits") == 2, "once for each of the two commands"
     assert (read(new, "t"), committed(new, "t")) == ([(0, b"a"), (1, b"b")], 1)
     assert "alice" in new.moldau("users", "list").stdout
     destroy(new)

@@ -205,7 +205,7 @@ def test_a_backup_is_reached_only_with_the_right_to_its_cluster():
 def run_example(plane, page, heading):
     (example,) = (example for example in examples(page, "run by tests/system/tiered/test_managed_backup.py")
                   if example.heading == heading)
-    example.run(env={**os.environ, **plane.env, "PATH": f"{BUILD}:/usr/bin:/bin"})
+    return example.run(env={**os.environ, **plane.env, "PATH": f"{BUILD}:/usr/bin:/bin"})
 
 
 @isolated
@@ -244,7 +244,8 @@ def test_the_commands_of_the_manual():
         clusters(plane, "set-backup", "shop", "400ms")
         fill(launch(plane, "describe", "shop"))
         clusters(plane, "delete", "shop")
-        run_example(plane, "restoring-a-cluster.md", "If it was deleted")
+        output = run_example(plane, "restoring-a-cluster.md", "If it was deleted")
+        assert output.count("retention by time waits") == 1
         assert read(launch(plane, "describe", "shop")) == "one\ntwo\n"
 
 

@@ -183,6 +183,8 @@ def test_the_commands_of_the_manual(tiered, tmp_path):
     old.moldau("topics", "delete", "orders")
     run_examples(old, examples("restoring-a-topic.md", label), right, tmp_path)
     assert read(old, "orders") == read(old, "orders-then") == GOOD and read(old, "orders-bad") == ALL
+    again = outcome(old, "topics", "restore", "orders", "--at", right, "--keep-as", "orders-bad", "--yes")[1]
+    assert "cannot be kept as orders-bad, because that name is taken" in again
     of_copy, of_all = (as_json(old, "backup", "points", *only)["points"] for only in (["--topic", "orders-then"], []))
     assert len(of_copy) < len(of_all)
 
