@@ -491,7 +491,7 @@ static int describe(struct kc *k, const struct cli *c)
 	json_t *all = d.all;
 
 	for (size_t i = 0; !cli_json(c) && i < json_array_size(all); i++)
-		groups_print_findings(json_array_get(all, i));
+		groups_print_findings(c, json_array_get(all, i));
 	if (cli_json(c) || cli_table_rows(m) == 0)
 		cli_table_free(m);
 	else

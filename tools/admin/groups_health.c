@@ -122,7 +122,7 @@ void groups_duration_cell(struct cli_table *table, const json_t *ms)
 /* As one word for a shell, since the command is there to be pasted. The caller frees it. */
 static char *quote_word(const char *word)
 {
-	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:,/";
 	size_t len = strlen(word), bytes = 4 * len + 3;
 
 	if (len > 0 && strspn(word, plain) == len)
@@ -139,15 +139,39 @@ static char *quote_word(const char *word)
 	return quoted.p;
 }
 
-static void print_steps(const char *group, const json_t *finding)
+/*
+ * The options with which the user chose the cluster; the caller frees them. Without them, a pasted command would skip
+ * a record on the default cluster. --property is left out, because it may hold a password.
+ */
+static char *quote_destination(const struct cli *c)
+{
+	static const char *const names[] = { "profile", "cluster", "bootstrap", "command-config" };
+	char *options = mem_strdup("", 0);
+
+	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+		if (!cli_has(c, names[i]))
+			continue;
+		char *value = quote_word(cli_value(c, names[i], ""));
+		size_t len = strlen(options), added = strlen(names[i]) + strlen(value) + sizeof " -- ";
+
+		options = mem_resize(options, len + added);
+		snprintf(options + len, added, " --%s %s", names[i], value);
+		mem_free(value);
+	}
+	return options;
+}
+
+static void print_steps(const struct cli *c, const char *group, const json_t *finding)
 {
 	long long partition = number_of(finding, "partition"), offset = number_of(finding, "record_offset");
 	char *topic = quote_word(text_of(finding, "topic")), *word = quote_word(group);
+	char *destination = quote_destination(c);
 
-	printable_line(stdout, "  Show it:  moldau consume %s --partition %lld --offset %lld --count 1 --show all",
-		       topic, partition, offset);
-	printable_line(stdout, "  Skip it:  moldau groups reset %s --topic %s:%lld --to-offset %lld --dry-run", word,
-		       topic, partition, offset + 1);
+	printable_line(stdout, "  Show it:  moldau consume %s --partition %lld --offset %lld --count 1 --show all%s",
+		       topic, partition, offset, destination);
+	printable_line(stdout, "  Skip it:  moldau groups reset %s --topic %s:%lld --to-offset %lld%s --dry-run", word,
+		       topic, partition, offset + 1, destination);
+	mem_free(destination);
 	mem_free(topic);
 	mem_free(word);
 }
@@ -160,7 +184,7 @@ void groups_print_finding(const char *prefix, const json_t *finding)
 		       id ? id : "", id ? "." : "");
 }
 
-void groups_print_findings(const json_t *group)
+void groups_print_findings(const struct cli *c, const json_t *group)
 {
 	const json_t *findings = json_object_get(group, "findings");
 	const char *name = text_of(group, "group");
@@ -174,7 +198,7 @@ void groups_print_findings(const json_t *group)
 		mem_free(prefix);
 		printable_line(stdout, "  %s", text_of(finding, "advice"));
 		if (json_is_integer(json_object_get(finding, "record_offset")) && text_of(finding, "topic"))
-			print_steps(name, finding);
+			print_steps(c, name, finding);
 		putchar('\n');
 	}
 }

@@ -16,7 +16,7 @@ from console.test_console_sessions import Page
 from control_plane import ControlPlane
 from incidents.applications import BROKER_SETTINGS, INCIDENTS, POISON_OFFSET, TOPICS, Applications
 from isolated import isolated
-from logins import command_options
+from logins import command_options, command_variables
 from tiered.tiered_cluster import TieredCluster
 
 MANUAL = Path(__file__).resolve().parents[3] / "docs/troubleshooting.md"
@@ -29,6 +29,11 @@ def without_figures(line):
     return " ".join(re.sub(r"\d+", "0", line).replace("a second", "a minute").split())
 
 
+def run_as_printed(words, check=True, env=None):
+    """Adds no option that names the cluster."""
+    return subprocess.run([f"{BUILD}/moldau", *words], stdout=subprocess.PIPE, text=True, timeout=60, check=check, env=env).stdout
+
+
 def expect_manual(cluster, command):
     """Every line that the manual shows after this command must be in its output, apart from the figures."""
     blocks = re.findall(rf"^```text\n\$ {re.escape(command)}\n(.*?)^```$", MANUAL.read_text(), re.MULTILINE | re.DOTALL)
@@ -36,7 +41,8 @@ def expect_manual(cluster, command):
 
     def is_shown():
         time.sleep(0.3)
-        output[:] = cluster.moldau(*command.split()[1:], check=False).stdout.splitlines()
+        variables = {**os.environ, **command_variables(cluster.serving()[0].address)}
+        output[:] = run_as_printed(command.split()[1:], check=False, env=variables).splitlines()
         lines = {"", *map(without_figures, output)}
         return any(set(map(without_figures, block.splitlines())) <= lines for block in blocks)
     try:
@@ -101,11 +107,11 @@ def test_five_incidents_beside_healthy_applications(replicated):
         output = cluster.moldau("groups", "describe", "billing").stdout
         assert output.startswith("billing: Partition 1 of orders has been at offset 39")
         show, skip = (shlex.split(re.search(f"{step} it: +moldau (.*)", output)[1]) for step in ("Show", "Skip"))
-        assert cluster.moldau(*show).stdout.rstrip().endswith(f"order {POISON_OFFSET}")
-        assert cluster.moldau(*skip).stdout.split()[-2:] == ["39", "40"]
+        assert run_as_printed(show).rstrip().endswith(f"order {POISON_OFFSET}")
+        assert run_as_printed(skip).split()[-2:] == ["39", "40"]
         assert describe(cluster, "billing")["billing"]["offsets"][1]["committed_offset"] == 39
         applications.stop("billing-1", "shipping-2", "reports-1", "analytics-1")
-        cluster.moldau(*[word for word in skip if word != "--dry-run"])
+        run_as_printed([word for word in skip if word != "--dry-run"])
         assert describe(cluster, "billing")["billing"]["offsets"][1]["committed_offset"] == 40
         transaction.commit_transaction(90)
         health.wait_until_gone(cluster, *(code for code, _ in INCIDENTS.values()))
