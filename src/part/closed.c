@@ -103,6 +103,42 @@ int64_t part_segment_since(const struct part_segment *s)
 	return s->max_ts < 0 ? s->closed : s->max_ts;
 }
 
+/* -1 if it has none, or cannot be read. */
+static int64_t read_last_timestamp(struct disk *d, const struct log_replica *lr, const struct part_segment *s)
+{
+	struct log_index_entry near_end;
+	struct log_walk w;
+	struct log_head h = { .max_timestamp = -1 };
+	uint32_t handle;
+	int file, err = OK;
+
+	if (s->bytes == 0 || log_files_get(lr, s->base, LOG_SEGMENT, 0, &file, &handle) != OK)
+		return -1;
+	log_index_find_pos(lr, s->base, log_index_count(lr, s->base), (uint32_t)(s->bytes - 1), &near_end);
+	log_walk_init(&w, d, file, s->bytes, false);
+	for (uint64_t pos = near_end.pos; !err && pos < s->bytes; pos += h.bytes)
+		err = log_walk_head(&w, pos, &h);
+	log_files_put(lr->files, handle);
+	return err ? -1 : h.max_timestamp;
+}
+
+int64_t part_segment_since_before_step(struct disk *d, const struct log_replica *lr, const struct part_segment *s,
+				       struct clock_step step)
+{
+	int64_t since = part_segment_since(s);
+
+	if (step.size_ms == 0 || since < step.from_ms || since == INT64_MAX)
+		return since;
+
+	/*
+	 * A timestamp of the new time proves the age only of the records before it. If the step is wrong, a producer
+	 * with a right clock may have written to the segment long after that, and its records would expire early.
+	 */
+	if (s->max_ts >= 0 && read_last_timestamp(d, lr, s) < step.from_ms)
+		return since;
+	return clock_step_undo(step, since);
+}
+
 int part_retire(struct part_table *t, const struct log_replica *lr, uint64_t base)
 {
 	int err = OK;

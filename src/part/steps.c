@@ -168,16 +168,21 @@ static int look(struct retention *k)
 static bool is_expired(const struct retention *k, int64_t since)
 {
 	return k->keep->del && k->keep->retention_ms >= 0 && since >= 0 && since < INT64_MAX &&
-	       k->expiry_ms - clock_step_undo(k->keep->step, since) > k->keep->retention_ms;
+	       k->expiry_ms - since > k->keep->retention_ms;
+}
+
+static int64_t since_before_step(const struct retention *k, const struct part_segment *s)
+{
+	return part_segment_since_before_step(k->t->disk, &k->lr, s, k->keep->step);
 }
 
 /* Of the oldest segment that stays. */
-static void note_if_overdue(const struct retention *k, int64_t since)
+static void note_if_overdue(const struct retention *k, int64_t since, int64_t for_expiry)
 {
 	const struct part_retention *keep = k->keep;
 
 	if (keep->keeps_overdue && keep->del && keep->retention_ms >= 0 && since >= 0 &&
-	    k->now_ms - since > keep->retention_ms && !is_expired(k, since))
+	    k->now_ms - since > keep->retention_ms && !is_expired(k, for_expiry))
 		*keep->keeps_overdue = true;
 }
 
@@ -224,7 +229,7 @@ static uint32_t choose(struct retention *k)
 	for (uint32_t i = 0; i < k->n && k->v[i].next <= hw; i++) {
 		const struct part_segment *s = &k->v[i];
 
-		is_oldest = s->next <= k->start || (is_oldest && is_expired(k, part_segment_since(s))) ||
+		is_oldest = s->next <= k->start || (is_oldest && is_expired(k, since_before_step(k, s))) ||
 			    (k->keep->del && k->keep->retention_bytes >= 0 &&
 			     left - s->bytes >= (uint64_t)k->keep->retention_bytes);
 		if (is_oldest && s->next > k->start)
@@ -239,10 +244,12 @@ static uint32_t choose(struct retention *k)
 		}
 		left -= s->bytes;
 	}
+	int64_t active_since = (int64_t)k->pub.w[W_SEG_MAX_TS];
+
 	if (n < k->n)
-		note_if_overdue(k, part_segment_since(&k->v[n]));
+		note_if_overdue(k, part_segment_since(&k->v[n]), since_before_step(k, &k->v[n]));
 	else if (k->pub.w[W_POS] > 0)
-		note_if_overdue(k, (int64_t)k->pub.w[W_SEG_MAX_TS]);
+		note_if_overdue(k, active_since, clock_step_undo(k->keep->step, active_since));
 	atomic_store(&k->r->tier_due, (uint32_t)(due > n ? due_end : local_start));
 	return n;
 }

@@ -315,6 +315,9 @@ int part_closed_in(struct part_table *t, const struct log_replica *lr, struct pa
 		   struct part_segment **ret_v, uint32_t *ret_n) MUST_CHECK;
 /* The age of a segment is that of its youngest record, as Kafka has it, or else counts from when it was closed. */
 int64_t part_segment_since(const struct part_segment *s);
+/* The same, to compare with an expiry time that has not taken the step. It may read the disk. */
+int64_t part_segment_since_before_step(struct disk *d, const struct log_replica *lr, const struct part_segment *s,
+				       struct clock_step step);
 /* Under the lock: its files get names that are no longer the log's. */
 int part_retire(struct part_table *t, const struct log_replica *lr, uint64_t base) MUST_CHECK;
 

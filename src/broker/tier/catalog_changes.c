@@ -56,9 +56,9 @@ static int64_t wanted_start(const struct tier_look *l)
 
 		return follows_disk && l->view.local_log_start > start ? l->view.local_log_start : start;
 	}
-	if (tier_is_expired(&l->topic.conf, clock_step_undo(l->step, node->max_timestamp), tail_bytes, l->expiry_ms))
+	if (tier_is_expired(&l->topic.conf, node->max_timestamp, tail_bytes, l->expiry_ms))
 		return node->end;
-	if (start < node->first_end && tier_is_expired(&l->topic.conf, clock_step_undo(l->step, node->first_timestamp),
+	if (start < node->first_end && tier_is_expired(&l->topic.conf, node->first_timestamp,
 						       node->bytes - node->first_bytes + tail_bytes, l->expiry_ms))
 		return node->first_end;
 	return start;

@@ -53,16 +53,13 @@ static int64_t choose_segments(struct expiry *e, const struct tier_entry *v, uin
 {
 	struct tier_job *job = &e->job;
 	uint64_t bytes = tier_manifest_bytes(&e->next) + tier_tail_bytes(tier_partition_of(job), &job->view);
-	struct cluster_time time = cluster_time(job->t->env);
-	int64_t start = job->node.start, expiry_ms = time.now_ms - time.expiry_lag_ms - backup_lag_ms(job->t->env);
+	int64_t start = job->node.start, expiry_ms = cluster_expiry_ms(job->t->env) - backup_lag_ms(job->t->env);
 
 	for (const struct tier_entry *s = v; s < array_end(v, n); s++) {
 		if (s->end <= e->next.start)	/* an older manifest still lists it */
 			continue;
 		bytes -= s->bytes;
-		int64_t timestamp = clock_step_undo(time.step, tier_entry_timestamp(s));
-
-		if (s->end > start && !tier_is_expired(&job->conf, timestamp, bytes, expiry_ms)) {
+		if (s->end > start && !tier_is_expired(&job->conf, tier_entry_timestamp(s), bytes, expiry_ms)) {
 			e->first = *s;
 			e->knows_first = true;
 			break;

@@ -51,7 +51,6 @@ struct tier_look {			/* what a scan knows of one replica */
 	struct meta_tier node;
 	uint64_t now_us;
 	int64_t now_ms, expiry_ms;	/* broker/cluster_time.h */
-	struct clock_step step;
 };
 
 static inline struct tier_partition *tier_hosted(const struct tier *t, uint32_t i)

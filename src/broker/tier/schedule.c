@@ -222,10 +222,8 @@ static bool look_at_replica(struct tier_look *l)
 /* It begins after the replica that got the last job, so that all have their turn. */
 void tier_schedule(struct tier *t)
 {
-	struct cluster_time time = cluster_time(t->env);
 	struct tier_look l = { .t = t, .now_us = tier_now_us(t), .now_ms = tier_time_ms(t),
-			       .expiry_ms = time.now_ms - time.expiry_lag_ms - backup_lag_ms(t->env),
-			       .step = time.step };
+			       .expiry_ms = cluster_expiry_ms(t->env) - backup_lag_ms(t->env) };
 	uint32_t first = t->hosted.cursor;
 
 	tier_report_store_problems(t);

@@ -101,6 +101,16 @@ static int64_t oldest(struct part_compaction *c, const struct log_replica *lr, u
 	return h.max_timestamp;
 }
 
+static bool is_within_min_lag(const struct part_compaction *c, const struct log_replica *lr,
+			      const struct part_compact_conf *conf, const struct part_segment *s)
+{
+	if (conf->min_lag_ms <= 0)
+		return false;
+	int64_t since = part_segment_since_before_step(c->disk, lr, s, conf->step);
+
+	return c->now_ms - conf->expiry_lag_ms - since < conf->min_lag_ms;
+}
+
 /* Keeps in v what may be written again. */
 static bool is_due(struct part_compaction *c, const struct log_replica *lr, const struct part_compact_conf *conf,
 		   uint64_t limit, uint64_t start)
@@ -110,12 +120,9 @@ static bool is_due(struct part_compaction *c, const struct log_replica *lr, cons
 	bool late = false;
 
 	for (uint32_t i = 0; i < c->n && c->v[i].next <= limit; i++) {
-		int64_t since = part_segment_since(&c->v[i]);
-
 		if (c->v[i].next <= start)	/* retention takes it */
 			continue;
-		if (conf->min_lag_ms > 0 && c->v[i].next > clean &&
-		    c->now_ms - conf->expiry_lag_ms - clock_step_undo(conf->step, since) < conf->min_lag_ms)
+		if (c->v[i].next > clean && is_within_min_lag(c, lr, conf, &c->v[i]))
 			break;
 		total += c->v[i].bytes;
 		dirty += c->v[i].next > clean ? c->v[i].bytes : 0;

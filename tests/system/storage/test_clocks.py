@@ -150,12 +150,16 @@ def test_what_is_written_after_a_step_expires_and_is_compacted_during_the_wait(h
     cluster, clocks = hosts(1, {"log.cleaner.backoff.ms": 100})
     compacted = {"cleanup.policy": "compact", "segment.ms": 200, "min.cleanable.dirty.ratio": 0.01,
                  "min.compaction.lag.ms": 500, "delete.retention.ms": 500}
-    for name, configs in ("new", {"retention.ms": 500}), ("right", {"retention.ms": DAY * 1000}), ("keys", compacted):
+    for_a_day = {"retention.ms": DAY * 1000, "segment.ms": 60 * DAY * 1000}
+    for name, configs in ("new", {"retention.ms": 500}), ("right", for_a_day), ("mixed", for_a_day), ("keys", compacted):
         cluster.create_topic(name, configs=configs)
     wait_for("the time is stored", lambda: os.path.exists(f"{cluster.brokers[1].log_dir}/moldau-time"))
     clocks[1].set(30 * DAY)
     wait_for_problem(cluster, "expiry_waits")
     send_stamped(cluster, "right", [(None, b"by a producer whose clock did not step")], 0)
+    send_stamped(cluster, "mixed", [(None, b"by the new time")], 30 * DAY)
+    send_stamped(cluster, "mixed", [(None, b"young by the old time, in the same segment")], HOUR / 2)
+    cluster.moldau("configs", "set", "--topic", "mixed", "retention.ms=1")
     send_stamped(cluster, "new", [(None, b"x")], 30 * DAY)
     send_stamped(cluster, "keys", [(b"k", b"old"), (b"k", None)], 30 * DAY)
 
@@ -165,6 +169,7 @@ def test_what_is_written_after_a_step_expires_and_is_compacted_during_the_wait(h
     wait_for("the value and its tombstone are gone", is_purged, 60)
     wait_for("retention by age", lambda: not log_bytes(cluster.brokers[1], "new"))
     assert len(read(cluster, "right")[0]) == 1 and "expiry_waits" in codes(cluster)
+    assert log_bytes(cluster.brokers[1], "mixed") and len(read(cluster, "mixed")[0]) == 2
 
 
 def test_with_clocks_seven_seconds_apart_what_is_overdue_by_all_of_them_expires(hosts):
