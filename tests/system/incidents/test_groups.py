@@ -31,7 +31,8 @@ def without_figures(line):
 
 def run_as_printed(words, check=True, env=None):
     """Adds no option that names the cluster."""
-    return subprocess.run([f"{BUILD}/moldau", *words], stdout=subprocess.PIPE, text=True, timeout=60, check=check, env=env).stdout
+    return subprocess.run([f"{BUILD}/moldau", *words], stdout=subprocess.PIPE, text=True, timeout=60, check=check,
+                          env=env).stdout
 
 
 def expect_manual(cluster, command):

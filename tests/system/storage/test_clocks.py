@@ -151,7 +151,8 @@ def test_what_is_written_after_a_step_expires_and_is_compacted_during_the_wait(h
     compacted = {"cleanup.policy": "compact", "segment.ms": 200, "min.cleanable.dirty.ratio": 0.01,
                  "min.compaction.lag.ms": 500, "delete.retention.ms": 500}
     for_a_day = {"retention.ms": DAY * 1000, "segment.ms": 60 * DAY * 1000}
-    for name, configs in ("new", {"retention.ms": 500}), ("right", for_a_day), ("mixed", for_a_day), ("keys", compacted):
+    topics = {"new": {"retention.ms": 500}, "right": for_a_day, "mixed": for_a_day, "keys": compacted}
+    for name, configs in topics.items():
         cluster.create_topic(name, configs=configs)
     wait_for("the time is stored", lambda: os.path.exists(f"{cluster.brokers[1].log_dir}/moldau-time"))
     clocks[1].set(30 * DAY)
