@@ -225,13 +225,8 @@ static int replay_member(struct shard *s, const struct record_key *k, struct byt
 	struct arena arena;
 
 	arena_init(&arena, 256, CONSUMER_ARENA_MAX);
-	uint8_t *copy = arena_alloc(&arena, (size_t)value.len + 1);
-	int err = copy ? OK : E_BAD;
+	int err = record_decode_copy(&wire_consumer_group_member_metadata_value, &value, &arena, &metadata);
 
-	if (!err) {
-		value.p = memcpy(copy, value.p, (size_t)value.len);
-		err = record_decode_value(&wire_consumer_group_member_metadata_value, value, &arena, &metadata);
-	}
 	if (err) {
 		arena_release(&arena);
 		return err;

@@ -364,6 +364,16 @@ int record_decode_value(const struct wire_type *type, struct bytes value, struct
 	return err ? E_BAD : OK;
 }
 
+int record_decode_copy(const struct wire_type *type, struct bytes *value, struct arena *arena, void *ret)
+{
+	uint8_t *copy = arena_alloc(arena, (size_t)value->len + 1);
+
+	if (!copy)
+		return E_BAD;
+	value->p = memcpy(copy, value->p, (size_t)value->len);
+	return record_decode_value(type, *value, arena, ret);
+}
+
 /* A value's reader behind its version; both kinds of value have 0 .. 4, of which 4 is flexible. */
 static int open_value(struct bytes value, struct reader *ret, int16_t *ret_version)
 {

@@ -56,6 +56,8 @@ int record_key(struct bytes key, struct record_key *ret) MUST_CHECK;
 int record_offset(struct bytes value, struct goffset *ret) MUST_CHECK;
 /* A value that begins with its version, into the generated struct of its type. */
 int record_decode_value(const struct wire_type *type, struct bytes value, struct arena *arena, void *ret) MUST_CHECK;
+/* The same for a result that outlasts the caller's buffer: *value then points to a copy in the arena. */
+int record_decode_copy(const struct wire_type *type, struct bytes *value, struct arena *arena, void *ret) MUST_CHECK;
 int record_group_open(struct bytes value, struct record_group *ret) MUST_CHECK;
 int record_group_member(struct record_group *g, struct record_member *ret) MUST_CHECK;
 

@@ -152,13 +152,8 @@ static int replay_member(struct shard *s, const struct record_key *k, struct byt
 	struct arena arena;
 
 	arena_init(&arena, 256, SHARE_ARENA_MAX);
-	uint8_t *copy = arena_alloc(&arena, (size_t)value.len + 1);
-	int err = E_BAD;
+	int err = record_decode_copy(&wire_share_group_member_metadata_value, &value, &arena, &v);
 
-	if (copy) {
-		value.p = memcpy(copy, value.p, (size_t)value.len);
-		err = record_decode_value(&wire_share_group_member_metadata_value, value, &arena, &v);
-	}
 	if (err || !(seats = arena_array(&arena, (size_t)v.subscribed_topic_names_n + 1, sizeof *seats))) {
 		arena_release(&arena);
 		return err ? err : E_BAD;

@@ -475,12 +475,22 @@ static struct str group_key(const struct meta_conf *c)
 	return strncmp(c->key, "groups/", 7) == 0 && c->kv_n > 0 ? str_of(c->key + 7) : STR_NULL;
 }
 
-static int32_t group_setting(const struct meta *m, struct str key, const char *name)
+/* -1: the group has no value of its own. */
+static int64_t group_number(const struct meta *m, struct str key, const char *name)
 {
 	const char *text = meta_conf_get(m, "groups", key, name);
-	int64_t ms;
+	int64_t number;
 
-	return text && conf_parse_int(conf_trim(str_of(text)), &ms) && ms > 0 && ms <= INT32_MAX ? (int32_t)ms : 0;
+	if (text && conf_parse_int(conf_trim(str_of(text)), &number) && number >= 0)
+		return number;
+	return -1;
+}
+
+static int32_t group_setting(const struct meta *m, struct str key, const char *name)
+{
+	int64_t ms = group_number(m, key, name);
+
+	return ms > 0 && ms <= INT32_MAX ? (int32_t)ms : 0;
 }
 
 static struct image_group group_settings(const struct meta *m, struct str key)
@@ -506,26 +516,15 @@ static struct image_group group_settings(const struct meta *m, struct str key)
 	return g;
 }
 
-/* -1: the group has no value of its own. */
-static int64_t streams_number(const struct meta *m, struct str key, const char *name)
-{
-	const char *text = meta_conf_get(m, "groups", key, name);
-	int64_t number;
-
-	if (text && conf_parse_int(conf_trim(str_of(text)), &number) && number >= 0)
-		return number;
-	return -1;
-}
-
 static void put_streams_config(const struct meta *m, struct str key, struct buf *b, struct block_group *g)
 {
 	g->streams = (struct streams_config){
-		.session_ms = streams_number(m, key, STREAMS_CONFIG_SESSION),
-		.heartbeat_ms = streams_number(m, key, STREAMS_CONFIG_HEARTBEAT),
-		.standbys = streams_number(m, key, STREAMS_CONFIG_STANDBYS),
-		.initial_delay_ms = streams_number(m, key, STREAMS_CONFIG_INITIAL_DELAY),
-		.task_offset_interval_ms = streams_number(m, key, STREAMS_CONFIG_OFFSET_INTERVAL),
-		.acceptable_lag = streams_number(m, key, STREAMS_CONFIG_ACCEPTABLE_LAG),
+		.session_ms = group_number(m, key, STREAMS_CONFIG_SESSION),
+		.heartbeat_ms = group_number(m, key, STREAMS_CONFIG_HEARTBEAT),
+		.standbys = group_number(m, key, STREAMS_CONFIG_STANDBYS),
+		.initial_delay_ms = group_number(m, key, STREAMS_CONFIG_INITIAL_DELAY),
+		.task_offset_interval_ms = group_number(m, key, STREAMS_CONFIG_OFFSET_INTERVAL),
+		.acceptable_lag = group_number(m, key, STREAMS_CONFIG_ACCEPTABLE_LAG),
 	};
 	g->streams_rack_tags = put(b, str_of(meta_conf_get(m, "groups", key, STREAMS_CONFIG_RACK_TAGS)));
 }

@@ -307,13 +307,8 @@ static int replay_member(struct shard *s, const struct record_key *k, struct byt
 	struct arena arena;
 
 	arena_init(&arena, 256, STREAMS_ARENA_MAX);
-	uint8_t *copy = arena_alloc(&arena, (size_t)value.len + 1);
-	int err = E_BAD;
+	int err = record_decode_copy(&wire_streams_group_member_metadata_value, &value, &arena, &metadata);
 
-	if (copy) {
-		value.p = memcpy(copy, value.p, (size_t)value.len);
-		err = record_decode_value(&wire_streams_group_member_metadata_value, value, &arena, &metadata);
-	}
 	if (err) {
 		arena_release(&arena);
 		return err;
