@@ -112,6 +112,7 @@ def test_a_member_sees_and_creates_only_what_it_may(cluster):
     member = Member(cluster, "secret", "a", cluster.connect("ADMIN").login("half", USERS["half"]))
     assert member.heartbeat()["error_code"] == GROUP
     allow("half", "Read", "--group", "secret")
+    member.connection.call("FindCoordinator", 3, key="secret")  # the first one was refused, and created no coordinator
     allow("half", "Read", "--topic", "secret")
     assert member.heartbeat()["error_code"] == TOPIC
     allow("half", "Write", "--topic", "secret-changelog")
