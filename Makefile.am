@@ -42,6 +42,10 @@ include src/client/local.mk
 include src/os/local.mk
 include src/store/local.mk
 include src/schema/local.mk
+include src/lake/local.mk
+include src/channel/remote/local.mk
+include src/channel/decoder/local.mk
+include src/channel/local.mk
 include src/quorum/local.mk
 include src/broker/local.mk
 include src/broker/coordinator/local.mk

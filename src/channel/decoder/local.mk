@@ -1,0 +1,1 @@
+# The decoder of a channel, over moldau-schema.
