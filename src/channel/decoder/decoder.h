@@ -1,0 +1,22 @@
+/*
+ * decoder.h - the decoder of channel/ports.h: finds the schema of each value, and has moldau-schema turn it into a row.
+ *
+ * Schemas and values are parsed only in that confined process. docs/channel-columns.md has the mapping of types.
+ */
+#ifndef CHANNEL_DECODER_DECODER_H
+#define CHANNEL_DECODER_DECODER_H
+
+#include "base/properties.h"
+#include "channel/ports.h"
+
+/*
+ * Reads `topic`, the registry's settings and value.schema.*, and the files that they name. It neither connects nor
+ * starts a process. NULL: why (CHANNEL_WHY_BYTES) names the setting that is wrong.
+ */
+struct decoder *decoder_open(const struct properties *settings, char *why);
+/* decoder may be NULL. */
+void decoder_free(struct decoder *decoder);
+/* Whether it is one of those settings, other than `topic`. */
+bool decoder_knows_setting(const char *name);
+
+#endif
