@@ -62,3 +62,23 @@ int32_t utf8_copy_valid(struct str text, int32_t max, char *ret)
 	}
 	return max(len, 0);
 }
+
+bool utf8_is_valid(struct str text)
+{
+	const uint8_t *p = (const uint8_t *)text.p;
+	int32_t at = 0;
+
+	for (uint64_t word; text.len - at >= (int32_t)sizeof word; at += (int32_t)sizeof word) {
+		memcpy(&word, p + at, sizeof word);
+		if (word & UINT64_C(0x8080808080808080))
+			break;
+	}
+	while (at < text.len) {
+		int32_t n = p[at] < 0x80 ? 1 : measure_character(p + at, text.len - at);
+
+		if (n == 0)
+			return false;
+		at += n;
+	}
+	return true;
+}

@@ -9,5 +9,7 @@
  * character. Returns how many it has copied. It writes no final 0.
  */
 int32_t utf8_copy_valid(struct str text, int32_t max, char *ret);
+/* Here a 0 is a character like any other. */
+bool utf8_is_valid(struct str text);
 
 #endif

@@ -13,6 +13,7 @@
 
 #define PARQUET_WHY_BYTES 256
 #define COLUMN_BOUND_BYTES 64
+#define PARQUET_ROW_VALUES_MAX (4 << 20)	/* of primitive columns in one row, nulls included */
 
 enum parquet_codec { PARQUET_UNCOMPRESSED, PARQUET_SNAPPY, PARQUET_GZIP, PARQUET_ZSTD };
 
@@ -42,7 +43,10 @@ struct parquet_writer;
 struct parquet_schema *parquet_schema_new(const json_t *columns, enum parquet_codec codec, char *why);
 void parquet_schema_free(struct parquet_schema *schema);
 
-/* Whether the bytes are exactly one row of the schema, with a value in every required field. If not, why says so. */
+/*
+ * Whether the bytes are exactly one row of the schema, with a value in every required field, UTF-8 in every string,
+ * every decimal within its precision and every time within a day. If not, why says so.
+ */
 bool parquet_check_row(const struct parquet_schema *schema, struct bytes row, char *why);
 /* The value of the top-level column of this index, which has 8 bytes, in a checked row. False: it is null. */
 bool parquet_get_int64(const struct parquet_schema *schema, struct bytes row, size_t column, int64_t *ret);
