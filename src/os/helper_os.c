@@ -62,18 +62,36 @@ bool helper_os_start(const char *program, int timeout_s, struct helper_process *
 	return true;
 }
 
-bool helper_os_stop(struct helper_process *process)
+static enum helper_end classify_signal(int number)
+{
+	switch (number) {
+	case SIGPROF:
+		return HELPER_OUT_OF_TIME;
+	case SIGABRT:
+	case SIGBUS:
+	case SIGFPE:
+	case SIGILL:
+	case SIGSEGV:
+	case SIGSYS:
+	case SIGTRAP:
+		return HELPER_CRASHED;
+	default:
+		return HELPER_STOPPED;
+	}
+}
+
+enum helper_end helper_os_stop(struct helper_process *process)
 {
 	int status = 0;
 
 	if (process->pid == 0)
-		return false;
+		return HELPER_STOPPED;
 	kill(process->pid, SIGKILL);
 	while (waitpid(process->pid, &status, 0) < 0 && errno == EINTR)
 		continue;
 	close(process->fd);
 	*process = (struct helper_process){ 0 };
-	return WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF;
+	return WIFSIGNALED(status) ? classify_signal(WTERMSIG(status)) : HELPER_STOPPED;
 }
 
 bool helper_os_write(int fd, const void *bytes, size_t len)

@@ -15,10 +15,16 @@ struct helper_process {
 	int fd;
 };
 
+enum helper_end {
+	HELPER_STOPPED,			/* it has exited, or was killed from outside or by helper_os_stop() */
+	HELPER_OUT_OF_TIME,		/* of helper_os_limit_cpu() */
+	HELPER_CRASHED,			/* by a signal that a program brings upon itself */
+};
+
 /* Reads and writes of the stream fail after timeout_s without progress. Returns false with errno set. */
 bool helper_os_start(const char *program, int timeout_s, struct helper_process *ret);
-/* Kills it if it still runs. Returns whether it had used up the time of helper_os_limit_cpu(). */
-bool helper_os_stop(struct helper_process *process);
+/* Kills it if it still runs. */
+enum helper_end helper_os_stop(struct helper_process *process);
 
 /* Both block, and return false if not all bytes were transferred. */
 bool helper_os_write(int fd, const void *bytes, size_t len);

@@ -15,7 +15,12 @@
 #define RESPONSE_TIMEOUT_S 30		/* for a process that gets no CPU; its own limit is much lower */
 #define BATCH_BYTES_MAX (256 << 10)
 
-enum outcome { DONE, REFUSED, TIMED_OUT, CRASHED };
+enum outcome { DONE,
+	       REFUSED,
+	       TIMED_OUT,
+	       CRASHED,
+	       INTERRUPTED,
+	       UNSTARTED };
 
 struct schema *schema_new(json_t *definition, int32_t id)
 {
@@ -37,26 +42,6 @@ void schema_free(struct schema *schema)
 static void stop_process(struct converter *converter)
 {
 	(void)helper_os_stop(&converter->process);
-}
-
-static bool start_process(struct converter *converter, char *why)
-{
-	char path[PATH_MAX];
-
-	if (converter->process.pid != 0)
-		return true;
-	if (!spawn_find_program(PROGRAM, SBINDIR, path, sizeof path)) {
-		(void)snprintf(why, SCHEMA_WHY_BYTES, PROGRAM " is neither beside this program nor in %s", SBINDIR);
-		return false;
-	}
-	if (!helper_os_start(path, RESPONSE_TIMEOUT_S, &converter->process)) {
-		(void)snprintf(why, SCHEMA_WHY_BYTES, "cannot start " PROGRAM ": %s", strerror(errno));
-		return false;
-	}
-	converter->generation++;
-	converter->slots_used = 0;
-	converter->has_converted = false;
-	return true;
 }
 
 static enum outcome receive_response(int fd, struct buf *out, char *why)
@@ -100,13 +85,47 @@ static enum outcome exchange(struct converter *converter, enum schema_operation 
 
 	if (outcome != CRASHED)
 		return outcome;
-	if (helper_os_stop(&converter->process)) {
+	enum helper_end end = helper_os_stop(&converter->process);
+
+	if (end == HELPER_STOPPED) {
+		(void)snprintf(why, SCHEMA_WHY_BYTES, PROGRAM " was killed, or does not respond");
+		return INTERRUPTED;
+	}
+	if (end == HELPER_OUT_OF_TIME) {
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "it takes more than %d seconds", SCHEMA_CPU_S);
 		return TIMED_OUT;
 	}
 	(void)snprintf(why, SCHEMA_WHY_BYTES, "it needs more than %d MiB of memory, or made " PROGRAM " fail",
 		       SCHEMA_MEMORY_MIB);
 	return CRASHED;
+}
+
+static bool start_process(struct converter *converter, char *why)
+{
+	char path[PATH_MAX];
+
+	if (converter->process.pid != 0)
+		return true;
+	if (!spawn_find_program(PROGRAM, SBINDIR, path, sizeof path)) {
+		(void)snprintf(why, SCHEMA_WHY_BYTES, PROGRAM " is neither beside this program nor in %s", SBINDIR);
+		return false;
+	}
+	if (!helper_os_start(path, RESPONSE_TIMEOUT_S, &converter->process)) {
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "cannot start " PROGRAM ": %s", strerror(errno));
+		return false;
+	}
+	converter->generation++;
+	converter->slots_used = 0;
+	converter->has_converted = false;
+	/* A process that cannot work at all must not look like the fault of a schema or a record. */
+	enum outcome outcome = exchange(converter, SCHEMA_PING, 0, (struct bytes){ 0 }, NULL, why);
+
+	if (outcome == DONE)
+		return true;
+	if (outcome != REFUSED)
+		(void)snprintf(why, SCHEMA_WHY_BYTES, PROGRAM " fails at its start");
+	stop_process(converter);
+	return false;
 }
 
 static enum outcome send_definition(struct converter *converter, struct schema *schema, char *why)
@@ -126,22 +145,28 @@ static bool is_loaded(const struct converter *converter, const struct schema *sc
 	return converter->process.pid != 0 && schema->loaded_in == converter->generation;
 }
 
+static bool has_died(enum outcome outcome)
+{
+	return outcome == CRASHED || outcome == INTERRUPTED;
+}
+
 bool converter_load(struct converter *converter, struct schema *schema, char *why)
 {
+	converter->is_at_fault = false;
 	if (is_loaded(converter, schema))
 		return true;
-	if (converter->slots_used == SCHEMA_SLOTS)
+	if (converter->slots_used == SCHEMA_SLOTS && !schema->defect)
 		stop_process(converter);
 	while (!schema->defect) {
 		bool is_fresh = converter->process.pid == 0;
-
-		if (!start_process(converter, why))
-			return false;
-		enum outcome outcome = send_definition(converter, schema, why);
+		enum outcome outcome = start_process(converter, why) ? send_definition(converter, schema, why) : UNSTARTED;
 
 		if (outcome == DONE)
 			return true;
-		if (outcome != CRASHED || is_fresh)
+		converter->is_at_fault = outcome == UNSTARTED || (outcome == INTERRUPTED && is_fresh);
+		if (converter->is_at_fault)
+			return false;
+		if (!has_died(outcome) || is_fresh)
 			schema->defect = mem_strdup(why, strlen(why));
 	}
 	(void)snprintf(why, SCHEMA_WHY_BYTES, "the schema cannot be used: %s", schema->defect);
@@ -158,7 +183,8 @@ bool converter_run(struct converter *converter, struct schema *schema, enum sche
 		converter->has_converted = true;
 		enum outcome outcome = exchange(converter, operation, schema->slot, in, out, why);
 
-		if (outcome != CRASHED || is_first)
+		converter->is_at_fault = outcome == INTERRUPTED;
+		if (!has_died(outcome) || is_first)
 			return outcome == DONE;
 	}
 	return false;
@@ -193,17 +219,25 @@ void converter_run_batch(struct converter *converter, struct buf *responses)
 	buf_reset(&converter->batch);
 }
 
-struct bytes converter_take_result(struct bytes *responses)
+bool converter_take_response(struct bytes *responses, struct bytes *ret, bool *ret_is_done)
 {
 	const uint8_t *header = responses->p;
 	int32_t left = responses->len - SCHEMA_RESPONSE_HEADER_BYTES;
 
 	if (left < 0 || be32_get(header + 1) > (uint32_t)left)
-		return BYTES_NULL;
-	const struct bytes result = { header + SCHEMA_RESPONSE_HEADER_BYTES, (int32_t)be32_get(header + 1) };
+		return false;
+	*ret = (struct bytes){ header + SCHEMA_RESPONSE_HEADER_BYTES, (int32_t)be32_get(header + 1) };
+	*ret_is_done = header[0] != 0;
+	*responses = (struct bytes){ ret->p + ret->len, left - ret->len };
+	return true;
+}
 
-	*responses = (struct bytes){ result.p + result.len, left - result.len };
-	return header[0] ? result : BYTES_NULL;
+struct bytes converter_take_result(struct bytes *responses)
+{
+	struct bytes result;
+	bool is_done;
+
+	return converter_take_response(responses, &result, &is_done) && is_done ? result : BYTES_NULL;
 }
 
 void converter_release(struct converter *converter)

@@ -27,6 +27,7 @@ struct converter {			/* starts zeroed */
 	uint64_t generation;		/* counts the processes */
 	int slots_used;
 	bool has_converted;		/* the running process has seen a record */
+	bool is_at_fault;		/* the last load or run has failed, and not for its schema or its record */
 	struct buf batch;		/* requests */
 };
 
@@ -52,6 +53,8 @@ bool converter_add_to_batch(struct converter *converter, const struct schema *sc
 void converter_run_batch(struct converter *converter, struct buf *responses);
 /* Removes the next result from those responses. Null: it has none. */
 struct bytes converter_take_result(struct bytes *responses);
+/* The same, but *ret is the reason if it has failed. Returns false if no response is left. */
+bool converter_take_response(struct bytes *responses, struct bytes *ret, bool *ret_is_done);
 
 void converter_release(struct converter *converter);
 

@@ -108,6 +108,16 @@ bool decimal_is_multiple(const struct decimal *number, const struct decimal *div
 	return rest == 0;
 }
 
+__int128 decimal_power_of_ten(int exponent)
+{
+	static const int64_t powers[] = { 1, 10, 100, 1000, 10000, 100000, 1000000, 10000000, 100000000, 1000000000 };
+	__int128 power = powers[exponent % 9];
+
+	for (; exponent >= 9; exponent -= 9)
+		power *= powers[9];
+	return power;
+}
+
 static bool rounds_to(double value, int direction, const struct decimal *typed)
 {
 	char text[REAL_DIGITS_MAX + DECIMAL_REAL_BYTES];

@@ -24,6 +24,9 @@ bool decimal_is_whole(const struct decimal *number);
 /* The divisor is not zero, and has at most DECIMAL_DIVISOR_DIGITS_MAX digits. */
 bool decimal_is_multiple(const struct decimal *number, const struct decimal *divisor);
 
+/* For an exponent from 0 to 38. */
+__int128 decimal_power_of_ten(int exponent);
+
 /*
  * The nearest float or double to the number in the text. Returns false if that differs from it by a unit of the last
  * digit, or more. So a float keeps 0.1 and 0.10000000149011612, but neither 16777217 nor 1e-50.

@@ -3,17 +3,18 @@ noinst_LIBRARIES += src/schema/libschema.a src/schema/libformats.a
 src_schema_libschema_a_SOURCES = %D%/converter.c %D%/converter.h %D%/iso_time.c %D%/iso_time.h %D%/protocol.h \
 	%D%/registry.c %D%/registry.h %D%/serde.c %D%/serde.h %D%/field.c %D%/field.h %D%/primitive.c %D%/primitive.h \
 	%D%/frame.h %D%/decimal.c %D%/decimal.h %D%/json_text.c %D%/json_text.h %D%/filter.c %D%/filter.h \
-	%D%/filter_in.h %D%/filter_parse.c
+	%D%/filter_in.h %D%/filter_parse.c %D%/schema_file.c %D%/schema_file.h
 src_schema_libschema_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DSBINDIR='"$(sbindir)"'
 SCHEMA_LIBS = src/schema/libschema.a -lm
 
 src_schema_libformats_a_SOURCES = %D%/helper/format.c %D%/helper/format.h %D%/helper/avro_in.h \
 	%D%/helper/avro_decode.c %D%/helper/avro_encode.c %D%/helper/avro_logical.c %D%/helper/avro_schema.c \
 	%D%/helper/exact_json.c %D%/helper/exact_json.h %D%/helper/json_references.c %D%/helper/json_references.h \
-	%D%/helper/json_schema.c
+	%D%/helper/json_schema.c %D%/helper/shape.c %D%/helper/shape.h %D%/helper/avro_read.h %D%/helper/avro_rows.c \
+	%D%/helper/json_columns.c %D%/helper/json_rows.c %D%/helper/json_rows.h
 if HAVE_PROTOBUF
 src_schema_libformats_a_SOURCES += %D%/helper/protobuf.cc %D%/helper/protobuf_imports.c %D%/helper/protobuf_imports.h \
-	%D%/helper/protobuf_values.cc %D%/helper/protobuf_values.hh
+	%D%/helper/protobuf_values.cc %D%/helper/protobuf_values.hh %D%/helper/protobuf_rows.cc %D%/helper/protobuf_rows.hh
 else
 src_schema_libformats_a_SOURCES += %D%/helper/protobuf_missing.c
 endif

@@ -7,6 +7,10 @@
  * A definition is the JSON object { type, schema, references: [{ name, schema }], message }. `type` is AVRO, PROTOBUF
  * or JSON. The references are all direct and indirect ones, each after those that it needs. `message` names one of the
  * messages of a Protobuf schema; the default is the first.
+ *
+ * A variant (4 bytes) is the one of a schema's messages that a record has; 0 is the default, and the only one in Avro
+ * and JSON. Its columns are as in lake/row.h, without ids and `required`. A field with SCHEMA_ON_DEMAND is nearly
+ * always null, so that a table needs it only when it has a value.
  */
 #ifndef SCHEMA_PROTOCOL_H
 #define SCHEMA_PROTOCOL_H
@@ -18,6 +22,11 @@
 #define SCHEMA_WHY_BYTES 512
 #define SCHEMA_CPU_S 2			/* for each request */
 #define SCHEMA_MEMORY_MIB 512
+#define SCHEMA_VARIANT_BYTES 4
+#define SCHEMA_ON_DEMAND "on-demand"
+#define SCHEMA_NO_PROTOBUF \
+	"Moldau was built without Protobuf: install libprotobuf-dev and libprotoc-dev (dnf: protobuf-devel), " \
+	"then configure and build it again"
 
 /* "Framed" is what follows the schema id in Confluent's format, where Protobuf begins with the message's indexes. */
 enum schema_operation {
@@ -29,7 +38,13 @@ enum schema_operation {
 	SCHEMA_DECODE_ANY,		/* a whole record: with Confluent's frame, with AWS Glue's, or with none */
 	SCHEMA_ENCODE_GLUE,		/* what follows Glue's frame, uncompressed */
 	SCHEMA_ENCODE_GIVEN,		/* without a frame, for the message whose indexes stand before the JSON */
-	SCHEMA_BATCH,			/* requests to decode, one after the other; the result is their responses */
+	SCHEMA_BATCH,			/* requests to decode, one after the other; the result is their first responses */
+	SCHEMA_PING,			/* succeeds if the process works, and is confined */
+	SCHEMA_COLUMNS,			/* of a variant */
+	SCHEMA_ROW_FRAMED,		/* as SCHEMA_DECODE_FRAMED, to a variant and a row with its columns */
+	SCHEMA_ROW_ANY,			/* the same for SCHEMA_DECODE_ANY */
 };
+
+#define schema_operation_makes_row(operation) ((operation) == SCHEMA_ROW_FRAMED || (operation) == SCHEMA_ROW_ANY)
 
 #endif

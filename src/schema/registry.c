@@ -31,6 +31,8 @@ struct registry {
 	int servers_n, current;
 	char *authorization, *ca_pem;
 	int status;			/* of the last request; 0: it had no response of a registry */
+	bool is_definite;		/* see registry_has_failed_definitely() */
+	bool is_path_unknown;		/* the status was 404, without a code for what is missing */
 	uint64_t paused_until_ms;
 	char failure[SCHEMA_WHY_BYTES];
 };
@@ -168,6 +170,8 @@ static void explain_failure(struct registry *registry, int status, const json_t 
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "the response of %s (HTTP %d) is not a schema registry's",
 			       registry->servers[registry->current].endpoint.authority, status);
 	registry->status = status == 404 && !has_code ? 0 : status;
+	registry->is_definite = status == 404 && json_integer_value(json_object_get(body, "error_code")) / 100 == 404;
+	registry->is_path_unknown = status == 404 && !registry->is_definite;
 }
 
 static char *format_target(const struct server *server, const struct target *target)
@@ -224,6 +228,8 @@ static json_t *send_get(struct registry *registry, const struct target *target, 
 static json_t *get(struct registry *registry, struct target target, json_type expected, char *why)
 {
 	registry->status = 0;
+	registry->is_definite = false;
+	registry->is_path_unknown = false;
 	if (target.subject && strspn(target.subject, ".") == strlen(target.subject)) {
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "\"%.100s\" cannot be the name of a subject", target.subject);
 		return NULL;
@@ -248,6 +254,11 @@ static json_t *get(struct registry *registry, struct target target, json_type ex
 bool registry_has_denied_existence(const struct registry *registry)
 {
 	return registry->status == 404;
+}
+
+bool registry_has_failed_definitely(const struct registry *registry)
+{
+	return registry->is_definite;
 }
 
 static json_t *get_even_if_deleted(struct registry *registry, struct target target, json_type expected, char *why)
@@ -381,6 +392,16 @@ json_t *registry_get_schema(struct registry *registry, struct schema_id id, cons
 		(void)snprintf(path, sizeof path, "/schemas/guids/%s", guid);
 	const struct target target = { .start = path, .hint = id.number != 0 ? subject : NULL };
 	json_t *body = get_with_hint(registry, target, JSON_OBJECT, why);
+
+	/* A registry that has no GUIDs does not know the path either, and must be told from a wrong URL. */
+	if (!body && id.number == 0 && registry->is_path_unknown) {
+		json_t *subjects = registry_list_subjects(registry, ignored);
+
+		registry->is_definite = subjects != NULL;
+		registry->status = subjects ? 404 : 0;
+		json_decref(subjects);
+		return NULL;
+	}
 	const json_t *owner = json_object_get(body, "subject");
 	/* References are in the context of the schema's subject, which older registries do not name. */
 	json_t *uses = !owner && id.number != 0 && json_array_size(json_object_get(body, "references")) > 0 ?
@@ -409,6 +430,7 @@ static bool add_references(struct registry *registry, const json_t *schema, stru
 		    now_ms() > r->deadline_ms) {
 			(void)snprintf(why, SCHEMA_WHY_BYTES, "its references exceed %d schemas, %u MiB or %d seconds",
 				       REFERENCES_MAX, RESPONSE_BYTES_MAX >> 20, RESOLVE_TIMEOUT_MS / 1000);
+			registry->is_definite = now_ms() <= r->deadline_ms;
 			return false;
 		}
 		json_object_set_new(r->seen, name, json_true());

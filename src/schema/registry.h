@@ -50,6 +50,11 @@ json_t *registry_get_schema(struct registry *registry, struct schema_id id, cons
 json_t *registry_list_uses(struct registry *registry, int32_t id, const char *subject, char *why);
 /* Whether the last call has failed because the registry has no such thing. */
 bool registry_has_denied_existence(const struct registry *registry);
+/*
+ * Stricter: whether it is sure that a working registry lacks the subject, version or schema, or that the references of
+ * a schema exceed the limits. The 404 of a wrong URL does not count.
+ */
+bool registry_has_failed_definitely(const struct registry *registry);
 /* The definition (protocol.h) of such a schema, with all that it refers to. */
 json_t *registry_resolve(struct registry *registry, const json_t *schema, char *why);
 

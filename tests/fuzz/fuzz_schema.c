@@ -1,9 +1,11 @@
-/* fuzz_schema.c - what moldau-schema parses: records and JSON in each format, schemas, times and numbers. */
+/* fuzz_schema.c - what moldau-schema parses: records and JSON in each format, rows, schemas, times and numbers. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "channel/decoder/columns.h"
+#include "channel/decoder/projection.h"
 #include "schema/decimal.h"
 #include "schema/helper/format.h"
 #include "schema/iso_time.h"
@@ -75,6 +77,44 @@ static void decode_twice(struct loaded_schema *slot, const void *data, size_t le
 	must(out[0].len == out[2].len && memcmp(out[0].p, out[2].p, out[0].len) == 0);
 }
 
+/* Every row fits a table that has grown for its schema, also one that had other columns before. */
+static void make_row(struct loaded_schema *slot, int operation, struct bytes data, struct buf out[3])
+{
+	char why[CHANNEL_WHY_BYTES];
+
+	if (!run(slot, operation, data.p, (size_t)data.len, &out[0]))
+		return;
+	must(run(slot, SCHEMA_COLUMNS, out[0].p, SCHEMA_VARIANT_BYTES, &out[1]));
+	const struct bytes row = { out[0].p + SCHEMA_VARIANT_BYTES, (int32_t)out[0].len - SCHEMA_VARIANT_BYTES };
+	json_t *fields = json_loadb((const char *)out[1].p, out[1].len, 0, NULL);
+	struct table_columns table = { json_pack("[{s:i, s:s, s:s}]", "id", 1, "name", "old", "type", "int"), 1 };
+
+	must(json_is_array(fields));
+	struct projection *projection = columns_evolve(&table, fields, true, why) == OK ?
+						projection_new(fields, table.fields, why) :
+						NULL;
+
+	if (projection) {
+		buf_reset(&out[2]);
+		must(projection_apply(projection, row, &out[2], why) == OK || out[2].bad || strstr(why, "old"));
+		buf_reset(&out[2]);
+		(void)projection_apply(projection, data, &out[2], why);	/* as from a process that was taken over */
+	}
+	projection_free(projection);
+	json_decref(table.fields);
+	json_decref(fields);
+}
+
+/* The input is a schema, and after a 0 a value of it. */
+static void make_row_of_own_schema(const char *type, const uint8_t *p, size_t n, struct buf out[3])
+{
+	const uint8_t *end = n > 0 ? memchr(p, 0, n) : NULL;
+	struct loaded_schema given;
+
+	if (end && load(&given, type, (const char *)p, (size_t)(end - p), out))
+		make_row(&given, SCHEMA_ROW_ANY, (struct bytes){ end + 1, (int32_t)(p + n - end - 1) }, out);
+}
+
 static void parse_time(const uint8_t *p, size_t n)
 {
 	char *text = mem_strdup((const char *)p, n), formatted[ISO_TIME_BYTES];
@@ -129,6 +169,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		decode_twice(&fixed[i], p, n, out);
 		(void)run(&fixed[i], SCHEMA_DECODE_ANY, p, n, out);
 		(void)run(&fixed[i], SCHEMA_ENCODE_GIVEN, p, n, out);
+		make_row(&fixed[i], SCHEMA_ROW_FRAMED, (struct bytes){ p, (int32_t)n }, out);
+		make_row_of_own_schema(schemas[i].type, p, n, out);
 		if (run(&fixed[i], SCHEMA_ENCODE_FRAMED, p, n, &out[3]))
 			decode_twice(&fixed[i], out[3].p, out[3].len, out);
 		if (load(&given, schemas[i].type, (const char *)p, n, out) && given.format == &json_schema_format)

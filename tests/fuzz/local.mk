@@ -89,7 +89,7 @@ check_PROGRAMS += tests/fuzz/fuzz_schema
 tests_fuzz_fuzz_schema_SOURCES = %D%/fuzz_schema.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_schema_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/schema"'
 tests_fuzz_fuzz_schema_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
-tests_fuzz_fuzz_schema_LDADD = $(FORMATS_LIBS)
+tests_fuzz_fuzz_schema_LDADD = $(DECODER_LIBS) $(FORMATS_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/schema
 TESTS += tests/fuzz/fuzz_schema
 

@@ -301,6 +301,20 @@ tests_unit_test_backup_formats_tap_SOURCES = %D%/tier/test_backup_formats.c
 tests_unit_test_backup_formats_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_backup_formats_tap_LDADD = $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) $(PART_LIBS) $(META_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
 
+# Values into rows. The test starts moldau-schema, which must be beside it.
+if HAVE_CRITERION
+check_PROGRAMS += tests/unit/test_rows.tap
+TESTS += tests/unit/test_rows.tap
+tests_unit_test_rows_tap_SOURCES = %D%/schema/test_rows.c %D%/schema/test_evolution.c %D%/schema/test_decoder.c \
+	%D%/schema/decoder_bed.c %D%/schema/decoder_bed.h
+tests_unit_test_rows_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_rows_tap_LDADD = $(DECODER_LIBS) $(FILTER_TEST_LIBS) $(CRITERION_LIBS)
+EXTRA_tests_unit_test_rows_tap_DEPENDENCIES = tests/unit/moldau-schema
+endif
+CLEANFILES += tests/unit/moldau-schema
+tests/unit/moldau-schema: moldau-schema$(EXEEXT)
+	$(AM_V_GEN)$(MKDIR_P) tests/unit && ln -sf ../../moldau-schema$(EXEEXT) $@
+
 # Record filters, and what a worker remembers of its clients.
 if HAVE_CRITERION
 check_PROGRAMS += tests/unit/test_filter.tap tests/unit/test_ledger.tap

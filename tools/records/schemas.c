@@ -7,17 +7,11 @@
 
 #include "base/conf.h"
 #include "base/mem.h"
+#include "base/vector.h"
 #include "os/disk/file_os.h"
-
-#define IMPORTS_MAX 200
+#include "schema/schema_file.h"
 
 const char *const part_names[PARTS] = { "key", "value" };
-
-struct imports {
-	const struct cli *c;
-	const char *schema_path;
-	json_t *references, *seen;
-};
 
 static json_t *read_file(const char *path)
 {
@@ -31,80 +25,19 @@ static json_t *read_file(const char *path)
 	return string;
 }
 
-/* In the directories of --proto-path, and then beside the schema. */
-static bool find_import(const struct imports *imports, const char *name, char ret[PATH_MAX])
-{
-	const char *directory, *slash = strrchr(imports->schema_path, '/');
-
-	for (int i = 0; (directory = cli_values(imports->c, "proto-path", i)) != NULL; i++)
-		if (snprintf(ret, PATH_MAX, "%s/%s", directory, name) < PATH_MAX && access(ret, F_OK) == 0)
-			return true;
-	return snprintf(ret, PATH_MAX, "%.*s%s", slash ? (int)(slash + 1 - imports->schema_path) : 0,
-			imports->schema_path, name) < PATH_MAX && access(ret, F_OK) == 0;
-}
-
-static const char *skip_comment(const char *at)
-{
-	const char *end = strncmp(at, "/*", 2) == 0 ? strstr(at + 2, "*/") : NULL;
-
-	return end ? end + 2 : strncmp(at, "//", 2) == 0 ? strchrnul(at, '\n') : at;
-}
-
-/* The next quoted name that ends in ".proto", or NULL; only imports have such. *at moves past it. */
-static json_t *take_import_name(const char **at)
-{
-	for (const char *p = *at; *p;) {
-		const char *end = *p == '"' || *p == '\'' ? strchr(p + 1, *p) : NULL;
-
-		if (end && end - p > (int)strlen(".proto") && strncmp(end - strlen(".proto"), ".proto", 6) == 0) {
-			*at = end + 1;
-			return json_stringn(p + 1, (size_t)(end - p - 1));
-		}
-		p = end ? end + 1 : skip_comment(p) > p ? skip_comment(p) : p + 1;
-	}
-	return NULL;
-}
-
-/* What is not found may be built in, or not be needed. NOLINTNEXTLINE(misc-no-recursion): IMPORTS_MAX deep */
-static bool add_imports(struct imports *imports, const char *text)
-{
-	bool is_valid = true;
-	char path[PATH_MAX];
-
-	for (json_t *name; is_valid && (name = take_import_name(&text)) != NULL; json_decref(name)) {
-		if (json_object_get(imports->seen, json_string_value(name)) ||
-		    json_object_size(imports->seen) == IMPORTS_MAX ||
-		    !find_import(imports, json_string_value(name), path))
-			continue;
-		json_object_set_new(imports->seen, json_string_value(name), json_true());
-		json_t *other = read_file(path);
-
-		is_valid = other && add_imports(imports, json_string_value(other));
-		json_array_append_new(imports->references, json_pack("{s:O, s:o}", "name", name, "schema", other));
-	}
-	return is_valid;
-}
-
-static const char *find_file_type(const char *path)
-{
-	const char *extension = strrchr(path, '.');
-
-	return !extension ? NULL : strcasecmp(extension, ".avsc") == 0 ? "AVRO" :
-	       strcasecmp(extension, ".proto") == 0 ? "PROTOBUF" : strcasecmp(extension, ".json") == 0 ? "JSON" : NULL;
-}
-
 static struct schema *load_file(const struct cli *c, const char *path, const char *message)
 {
-	struct imports imports = { c, path, json_array(), json_object() };
-	const char *type = find_file_type(path);
-	json_t *text = read_file(path), *definition = NULL;
+	struct schema_file file = { path, schema_file_find_type(path), .message = message };
+	const char **directories = NULL;
 
-	if (text && (strcmp(type, "PROTOBUF") != 0 || add_imports(&imports, json_string_value(text))))
-		definition = json_pack("{s:s, s:O, s:O, s:s*}", "type", type, "schema", text,
-				       "references", imports.references, "message", message);
-	json_decref(text);
-	json_decref(imports.references);
-	json_decref(imports.seen);
+	for (const char *next; (next = cli_values(c, "proto-path", (int)file.directories_n)) != NULL;)
+		vector_append(directories, file.directories_n, next);
+	file.directories = directories;
+	json_t *definition = schema_file_read(&file);
+
+	mem_free((void *)directories);
+	if (!definition)
+		cli_error(file.failed_path, file.failure, NULL);
 	return definition ? schema_new(definition, 0) : NULL;
 }
 
@@ -137,7 +70,7 @@ static int load_schema(struct schemas *schemas, const struct cli *c, enum record
 		cli_error("a message is named without its schema", message, "Give --key-schema or --value-schema too.");
 	if (!name)
 		return message ? CLI_USAGE : CLI_OK;
-	bool is_file = find_file_type(name) && (!takes_subject || access(name, F_OK) == 0);
+	bool is_file = schema_file_find_type(name) && (!takes_subject || access(name, F_OK) == 0);
 
 	if (!is_file && !takes_subject) {
 		cli_error("the schema is not a file that ends in .avsc, .proto or .json", name,

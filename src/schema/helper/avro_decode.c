@@ -1,82 +1,11 @@
-/* avro_decode.c - Avro's binary encoding to JSON. What is read is removed from the conversion's input. */
+/* avro_decode.c - Avro's binary encoding to JSON. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/strings.h"
-#include "schema/helper/avro_in.h"
+#include "schema/helper/avro_read.h"
 #include "schema/json_text.h"
-
-#define MISMATCH "it does not match the schema: "
-
-/* ---- reading ---- */
-
-static bool take_bytes(struct conversion *c, uint64_t len, struct bytes *ret)
-{
-	*ret = (struct bytes){ c->in, 0 };
-	if (len > c->in_len)
-		return format_fail(c, MISMATCH "it ends too early");
-	if (len > 0)
-		c->in += len;
-	c->in_len -= len;
-	ret->len = (int32_t)len;
-	return true;
-}
-
-static bool take_long(struct conversion *c, int64_t *ret)
-{
-	uint64_t zigzag = 0;
-	struct bytes byte;
-
-	*ret = 0;
-	for (int shift = 0; take_bytes(c, 1, &byte) && byte.len == 1; shift += 7) {
-		if (shift == 63 && byte.p[0] > 1)
-			return format_fail(c, MISMATCH "a number has more than 64 bits");
-		zigzag |= (uint64_t)(byte.p[0] & 0x7f) << shift;
-		if (byte.p[0] < 0x80) {
-			*ret = (int64_t)(zigzag >> 1) ^ -(int64_t)(zigzag & 1);
-			return true;
-		}
-	}
-	return false;
-}
-
-static bool take_sized_bytes(struct conversion *c, struct bytes *ret)
-{
-	int64_t len;
-
-	*ret = BYTES_NULL;
-	if (!take_long(c, &len))
-		return false;
-	return len >= 0 ? take_bytes(c, (uint64_t)len, ret) : format_fail(c, MISMATCH "a length is negative");
-}
-
-/* Of a union's branch or an enum's symbol. */
-static bool take_index(struct conversion *c, const struct type *type, size_t *ret)
-{
-	int64_t index;
-
-	*ret = 0;
-	if (!take_long(c, &index))
-		return false;
-	if (index < 0 || (uint64_t)index >= type->n)
-		return format_fail(c, MISMATCH "%.200s has no %s %lld", type->name,
-				   type->kind == AVRO_UNION ? "branch" : "symbol", (long long)index);
-	*ret = (size_t)index;
-	return true;
-}
-
-/* A negative count is followed by the block's size. */
-static bool take_block_count(struct conversion *c, uint64_t *ret)
-{
-	int64_t count, size;
-	bool is_valid = take_long(c, &count);
-
-	*ret = count < 0 ? -(uint64_t)count : (uint64_t)count;
-	return is_valid && (count >= 0 || take_long(c, &size));
-}
-
-/* ---- printing ---- */
 
 static void put(struct conversion *c, const char *text)
 {
@@ -112,7 +41,7 @@ static void put_name(struct conversion *c, struct str name)
 
 static bool print_text(struct conversion *c, struct bytes *ret)
 {
-	if (!take_sized_bytes(c, ret))
+	if (!avro_take_sized_bytes(c, ret))
 		return false;
 	if (!json_text_is_utf8(str_of_bytes(*ret)))
 		return format_fail(c, "a string is not UTF-8");
@@ -124,10 +53,10 @@ static bool print_boolean(struct conversion *c)
 {
 	struct bytes byte;
 
-	if (!take_bytes(c, 1, &byte) || byte.len != 1)
+	if (!avro_take_bytes(c, 1, &byte) || byte.len != 1)
 		return false;
 	if (byte.p[0] > 1)
-		return format_fail(c, MISMATCH "a boolean is %d", byte.p[0]);
+		return format_fail(c, AVRO_MISMATCH "a boolean is %d", byte.p[0]);
 	put(c, byte.p[0] ? "true" : "false");
 	return true;
 }
@@ -137,10 +66,10 @@ static bool print_integer(struct conversion *c, const struct type *type)
 	char text[LOGICAL_TEXT_BYTES];
 	int64_t number;
 
-	if (!take_long(c, &number))
+	if (!avro_take_long(c, &number))
 		return false;
 	if (type->kind == AVRO_INT32 && (number < INT32_MIN || number > INT32_MAX))
-		return format_fail(c, MISMATCH "%lld is too large for an int", (long long)number);
+		return format_fail(c, AVRO_MISMATCH "%lld is too large for an int", (long long)number);
 	if (logical_format_time(type, number, text))
 		put_name(c, str_of(text));
 	else
@@ -156,7 +85,7 @@ static bool print_real(struct conversion *c, bool is_float)
 	double number;
 	float small;
 
-	if (!take_bytes(c, is_float ? sizeof small : sizeof number, &bytes))
+	if (!avro_take_bytes(c, is_float ? sizeof small : sizeof number, &bytes))
 		return false;
 	for (int32_t i = bytes.len; i-- > 0;)
 		bits = bits << 8 | bytes.p[i];
@@ -179,7 +108,7 @@ static bool print_binary(struct conversion *c, const struct type *type)
 	char text[LOGICAL_TEXT_BYTES];
 	struct bytes bytes;
 
-	if (!(type->kind == AVRO_FIXED ? take_bytes(c, type->n, &bytes) : take_sized_bytes(c, &bytes)))
+	if (!(type->kind == AVRO_FIXED ? avro_take_bytes(c, type->n, &bytes) : avro_take_sized_bytes(c, &bytes)))
 		return false;
 	if (type->logical != LOGICAL_DECIMAL)
 		put_string(c, bytes, true);
@@ -194,15 +123,13 @@ static bool print_symbol(struct conversion *c, const struct type *type)
 {
 	size_t index;
 
-	if (!take_index(c, type, &index))
+	if (!avro_take_index(c, type, &index))
 		return false;
 	put_name(c, type->names[index]);
 	return true;
 }
 
 /* NOLINTBEGIN(misc-no-recursion): at most FORMAT_DEPTH_MAX deep */
-
-static bool print_value(struct conversion *c, const struct type *type);
 
 /* Values such as null take no input, so it is the size of the output that ends a long array of them. */
 static bool print_part(struct conversion *c, const struct type *type, struct str name, size_t index)
@@ -212,7 +139,7 @@ static bool print_part(struct conversion *c, const struct type *type, struct str
 	if (name.len >= 0)
 		buf_u8(c->out, ':');
 	format_enter(c, name.p, name.len < 0 ? index : (size_t)name.len);
-	bool is_valid = print_value(c, type);
+	bool is_valid = avro_print_value(c, type);
 
 	format_leave(c);
 	return is_valid && !c->out->bad;
@@ -241,7 +168,7 @@ static bool print_elements(struct conversion *c, const struct type *type)
 	for (size_t i = 0;; i++, left--) {
 		struct bytes key = BYTES_NULL;
 
-		if (left == 0 && !take_block_count(c, &left))
+		if (left == 0 && !avro_take_block_count(c, &left))
 			return false;
 		if (left == 0)
 			break;
@@ -260,22 +187,22 @@ static bool print_union(struct conversion *c, const struct type *type)
 {
 	size_t index;
 
-	if (!take_index(c, type, &index))
+	if (!avro_take_index(c, type, &index))
 		return false;
 	const struct type *chosen = type->parts[index];
 
 	if (is_optional(type) || chosen->kind == AVRO_NULL)
-		return print_value(c, chosen);
+		return avro_print_value(c, chosen);
 	buf_u8(c->out, '{');
 	put_name(c, str_of(chosen->name));
 	buf_u8(c->out, ':');
-	bool is_valid = print_value(c, chosen);
+	bool is_valid = avro_print_value(c, chosen);
 
 	buf_u8(c->out, '}');
 	return is_valid;
 }
 
-static bool print_value(struct conversion *c, const struct type *type)
+bool avro_print_value(struct conversion *c, const struct type *type)
 {
 	struct bytes text;
 
@@ -312,7 +239,7 @@ static bool print_value(struct conversion *c, const struct type *type)
 
 bool decode_avro(void *schema, struct conversion *c)
 {
-	if (!print_value(c, schema))
+	if (!avro_print_value(c, schema))
 		return false;
-	return c->in_len == 0 || format_fail(c, MISMATCH "bytes are left over");
+	return c->in_len == 0 || format_fail(c, AVRO_MISMATCH "bytes are left over");
 }

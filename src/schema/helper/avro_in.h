@@ -51,6 +51,10 @@ static inline bool is_optional(const struct type *u)
 
 bool decode_avro(void *schema, struct conversion *c);
 bool encode_avro(void *schema, struct conversion *c);
+struct shape *describe_avro(void *schema, uint32_t variant, struct shaper *shaper);
+bool write_avro_row(void *schema, const struct shape *root, struct conversion *c);
+/* Removes one value from the input, and appends its JSON. */
+bool avro_print_value(struct conversion *c, const struct type *type);
 
 /* avro_logical.c. Formatting fails for a value that has no such text, and parsing for a text that is not valid. */
 void logical_annotate(struct type *type, const json_t *schema);

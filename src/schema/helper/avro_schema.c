@@ -207,4 +207,5 @@ static void *load_avro(json_t *definition, struct conversion *c)
 	return root;
 }
 
-const struct format avro_format = { "AVRO", load_avro, decode_avro, encode_avro };
+const struct format avro_format = { "AVRO", load_avro, decode_avro, encode_avro,
+				    .describe = describe_avro, .write_row = write_avro_row };

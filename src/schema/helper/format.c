@@ -11,11 +11,19 @@
 #include <zlib.h>
 
 #include "base/strings.h"
+#include "base/vector.h"
 #include "schema/decimal.h"
 #include "schema/frame.h"
+#include "schema/helper/shape.h"
 
 #define PATH_BYTES_MAX 200
 #define INFLATE_PIECE_BYTES 4096
+
+struct variant {
+	uint32_t number;
+	const struct shape *root;	/* NULL: it has no columns */
+	char *defect;			/* why not */
+};
 
 static size_t print_path(struct conversion *c)
 {
@@ -148,6 +156,51 @@ static bool load_definition(struct loaded_schema *slot, struct conversion *c)
 	return slot->format != NULL;
 }
 
+/* ---- rows ---- */
+
+/* A failure is kept too: it would cost time and memory again for each record. */
+static const struct shape *find_shape(struct loaded_schema *slot, uint32_t number, struct conversion *c)
+{
+	size_t i = 0;
+
+	while (i < slot->variants_n && slot->variants[i].number != number)
+		i++;
+	if (i == slot->variants_n) {
+		struct shape *root = slot->format->describe(slot->schema, number, &(struct shaper){ .c = c });
+
+		if (root)
+			shape_finish(root);
+		vector_append(slot->variants, slot->variants_n,
+			      (struct variant){ number, root, root ? NULL : mem_strdup(c->why, strlen(c->why)) });
+	}
+	if (!slot->variants[i].root)
+		format_fail(c, "the schema cannot be used: %s", slot->variants[i].defect);
+	return slot->variants[i].root;
+}
+
+static bool describe_columns(struct loaded_schema *slot, struct conversion *c)
+{
+	if (c->in_len != SCHEMA_VARIANT_BYTES)
+		return format_fail(c, "the request names no variant");
+	const struct shape *root = find_shape(slot, be32_get(c->in), c);
+
+	if (root)
+		shape_append_columns(root, c->out);
+	return root != NULL;
+}
+
+static bool write_row(struct loaded_schema *slot, struct conversion *c)
+{
+	uint32_t variant = 0;
+
+	if (slot->format->take_variant && !slot->format->take_variant(slot->schema, c, &variant))
+		return false;
+	const struct shape *root = find_shape(slot, variant, c);
+
+	buf_be32(c->out, variant);
+	return root && slot->format->write_row(slot->schema, root, c);
+}
+
 /* ---- frames ---- */
 
 static bool decode_data(struct loaded_schema *slot, struct conversion *c, struct bytes data, enum framing framing)
@@ -157,7 +210,7 @@ static bool decode_data(struct loaded_schema *slot, struct conversion *c, struct
 	c->in = data.p;
 	c->in_len = (size_t)data.len;
 	c->framing = framing;
-	if (slot->format->decode(slot->schema, c))
+	if (c->wants_row ? write_row(slot, c) : slot->format->decode(slot->schema, c))
 		return true;
 	c->out->len = start;
 	return false;
@@ -222,7 +275,12 @@ static bool convert(struct loaded_schema *slot, int operation, struct conversion
 {
 	const struct bytes in = { c->in, (int32_t)c->in_len };
 
-	if (operation == SCHEMA_DECODE_ANY)
+	c->wants_row = schema_operation_makes_row(operation);
+	if (operation == SCHEMA_COLUMNS)
+		return describe_columns(slot, c);
+	if (operation == SCHEMA_ROW_FRAMED)
+		return decode_data(slot, c, in, FRAMING_CONFLUENT);
+	if (operation == SCHEMA_DECODE_ANY || operation == SCHEMA_ROW_ANY)
 		return decode_any(slot, c, in);
 	if (operation == SCHEMA_DECODE || operation == SCHEMA_DECODE_FRAMED)
 		return decode_data(slot, c, in, operation == SCHEMA_DECODE ? FRAMING_NONE : FRAMING_CONFLUENT);

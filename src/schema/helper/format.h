@@ -29,6 +29,7 @@ struct conversion {
 	const uint8_t *in;
 	size_t in_len;
 	enum framing framing;
+	bool wants_row;			/* of decoding; otherwise JSON */
 	struct buf *out;
 	char why[SCHEMA_WHY_BYTES];
 	struct {
@@ -39,21 +40,31 @@ struct conversion {
 	int depth;
 };
 
+struct shape;
+struct shaper;
+
 struct format {
 	const char *name;
 	void *(*load)(json_t *definition, struct conversion *c);	/* NULL: c->why says why not */
 	bool (*decode)(void *schema, struct conversion *c);
 	bool (*encode)(void *schema, struct conversion *c);
+
+	/* Rows (shape.h). The first removes from the input what names its variant; without it, there is only 0. */
+	bool (*take_variant)(void *schema, struct conversion *c, uint32_t *ret);
+	struct shape *(*describe)(void *schema, uint32_t variant, struct shaper *shaper);
+	bool (*write_row)(void *schema, const struct shape *root, struct conversion *c);
 };
 
 struct loaded_schema {
 	const struct format *format;	/* NULL: the slot is unused */
 	void *schema;
+	struct variant *variants;	/* those whose columns were needed */
+	size_t variants_n;
 };
 
 extern const struct format avro_format, json_schema_format, protobuf_format;
 
-/* Carries out one request of protocol.h, other than SCHEMA_BATCH. */
+/* Carries out one request of protocol.h, other than SCHEMA_BATCH and SCHEMA_PING. */
 bool format_run(struct loaded_schema *slot, int operation, struct conversion *c);
 
 /* Sets c->why, with a path such as "items[2].price" in front. Returns false. */

@@ -11,6 +11,7 @@
 
 #include "schema/decimal.h"
 #include "schema/helper/json_references.h"
+#include "schema/helper/json_rows.h"
 #include "schema/json_text.h"
 
 /* NOLINTBEGIN(misc-no-recursion): at most 2 * FORMAT_DEPTH_MAX deep */
@@ -321,4 +322,5 @@ static void *load_json(json_t *definition, struct conversion *c)
 	return json_references_load(definition, c);
 }
 
-const struct format json_schema_format = { "JSON", load_json, decode_json, encode_json };
+const struct format json_schema_format = { "JSON", load_json, decode_json, encode_json,
+					   .describe = describe_json, .write_row = write_json_row };

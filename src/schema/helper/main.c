@@ -8,6 +8,8 @@
 #include "os/helper_os.h"
 #include "schema/helper/format.h"
 
+#define BATCH_ROW_BYTES_MAX (1 << 20)
+
 static bool send_response(bool is_done, const void *payload, size_t len)
 {
 	uint8_t header[SCHEMA_RESPONSE_HEADER_BYTES] = { is_done };
@@ -16,31 +18,46 @@ static bool send_response(bool is_done, const void *payload, size_t len)
 	return helper_os_write(STDOUT_FILENO, header, sizeof header) && helper_os_write(STDOUT_FILENO, payload, len);
 }
 
-/* The parent sends a request that has failed here once more, alone, so the reason is left out. */
+/*
+ * The parent sends a request that has no response here once more. That is so for one whose result finds no room, since
+ * it may fit when it is alone.
+ */
 static bool run_batch(struct loaded_schema slots[SCHEMA_SLOTS], struct conversion *batch)
 {
 	struct buf *out = batch->out;
+	struct conversion c = { .out = out };
 
 	for (size_t at = 0; batch->in_len - at >= SCHEMA_REQUEST_HEADER_BYTES;) {
 		const uint8_t *header = batch->in + at;
-		struct conversion c = { header + SCHEMA_REQUEST_HEADER_BYTES, be32_get(header + 2), .out = out };
-		size_t start = out->len + SCHEMA_RESPONSE_HEADER_BYTES;
+		size_t before = out->len, start = before + SCHEMA_RESPONSE_HEADER_BYTES;
 
+		c.in = header + SCHEMA_REQUEST_HEADER_BYTES;
+		c.in_len = be32_get(header + 2);
 		at += SCHEMA_REQUEST_HEADER_BYTES + c.in_len;
-		if (at > batch->in_len || !buf_room(out, SCHEMA_RESPONSE_HEADER_BYTES))
-			return format_fail(batch, "the batch is not valid, or its result is too large");
-		out->p[start - SCHEMA_RESPONSE_HEADER_BYTES] = 0;
-		if (format_run(&slots[header[1]], header[0], &c))
-			out->p[start - SCHEMA_RESPONSE_HEADER_BYTES] = 1;
-		else
+		if (at > batch->in_len)
+			return format_fail(batch, "the batch is not valid");
+		if (schema_operation_makes_row(header[0]) && before > BATCH_ROW_BYTES_MAX)
+			break;
+		bool is_done = buf_room(out, SCHEMA_RESPONSE_HEADER_BYTES) && format_run(&slots[header[1]], header[0], &c);
+
+		if (!is_done && !out->bad) {
 			out->len = start;
-		be32_put(out->p + start - sizeof(uint32_t), (uint32_t)(out->len - start));
+			buf_put(out, c.why, strlen(c.why));
+		}
+		if (out->bad) {
+			out->len = before;
+			break;
+		}
+		out->p[before] = is_done;
+		be32_put(out->p + before + 1, (uint32_t)(out->len - start));
 	}
 	return true;
 }
 
 static bool run_request(struct loaded_schema slots[SCHEMA_SLOTS], const uint8_t *header, struct conversion *c)
 {
+	if (header[0] == SCHEMA_PING)
+		return true;
 	return header[0] == SCHEMA_BATCH ? run_batch(slots, c) : format_run(&slots[header[1]], header[0], c);
 }
 
@@ -74,7 +91,7 @@ int main(int argc, char **argv)
 
 	(void)argv;
 	if (argc > 1 || isatty(STDIN_FILENO)) {
-		(void)fputs("moldau-schema is started by moldau and moldau-control; see man moldau-schema.\n", stderr);
+		(void)fputs("moldau-schema is started by Moldau's other programs; see man moldau-schema.\n", stderr);
 		return 2;
 	}
 	json_object_seed(0);		/* reads /dev/urandom */

@@ -19,6 +19,7 @@
 #include <google/protobuf/stubs/strutil.h>
 #endif
 
+#include "schema/helper/protobuf_rows.hh"
 #include "schema/helper/protobuf_values.hh"
 
 extern "C" {
@@ -339,20 +340,12 @@ size_t remove_unknown_fields(pb::Message *message)
 	return before - message->ByteSizeLong();
 }
 
-bool decode_protobuf(void *schema, struct conversion *c)
+bool print_message(parsed_proto *parsed, pb::Message *message, struct conversion *c)
 {
-	auto *parsed = static_cast<parsed_proto *>(schema);
-	pb::io::CodedInputStream input(c->in, static_cast<int>(c->in_len));
-	const pb::Descriptor *type = read_type(parsed, c->framing, &input);
+	const pb::Descriptor *type = message->GetDescriptor();
 	pb::util::JsonPrintOptions options;
 	std::string json;
 
-	if (!type)
-		return format_fail(c, "its indexes name no message of the schema");
-	std::unique_ptr<pb::Message> message(parsed->factory.GetPrototype(type)->New());
-
-	if (!message->ParseFromCodedStream(&input) || !input.ConsumedEntireMessage())
-		return format_fail(c, "it is no valid %.200s", std::string(type->full_name()).c_str());
 	options.preserve_proto_field_names = true;
 	/* In proto2, that would invent values for fields that are absent. */
 #if GOOGLE_PROTOBUF_VERSION >= 5026000
@@ -360,8 +353,8 @@ bool decode_protobuf(void *schema, struct conversion *c)
 #else
 	options.always_print_primitive_fields = is_proto3(parsed, type->file());
 #endif
-	size_t unknown_bytes = remove_unknown_fields(message.get());
-	bool is_wrapped = protobuf_wrap_unknown(parsed, message.get());
+	size_t unknown_bytes = remove_unknown_fields(message);
+	bool is_wrapped = protobuf_wrap_unknown(parsed, message);
 	const auto status = print_json(*message, &json, options);
 
 	if (is_wrapped)
@@ -370,6 +363,73 @@ bool decode_protobuf(void *schema, struct conversion *c)
 		json.insert(json.size() - 1, (json.size() > 2 ? "," : "") + std::string("\"@unknown_bytes\":") +
 						     std::to_string(unknown_bytes));
 	return finish(c, status, json);
+}
+
+/* Removes the indexes from the input. */
+const pb::Descriptor *take_type(const parsed_proto *parsed, struct conversion *c)
+{
+	pb::io::CodedInputStream input(c->in, static_cast<int>(c->in_len));
+	const pb::Descriptor *type = read_type(parsed, c->framing, &input);
+
+	if (!type)
+		format_fail(c, "its indexes name no message of the schema");
+	if (input.CurrentPosition() > 0)
+		c->in += input.CurrentPosition();
+	c->in_len -= static_cast<size_t>(input.CurrentPosition());
+	return type;
+}
+
+std::unique_ptr<pb::Message> parse_message(parsed_proto *parsed, const pb::Descriptor *type, struct conversion *c)
+{
+	pb::io::CodedInputStream input(c->in, static_cast<int>(c->in_len));
+	std::unique_ptr<pb::Message> message(parsed->factory.GetPrototype(type)->New());
+
+	if (message->ParseFromCodedStream(&input) && input.ConsumedEntireMessage())
+		return message;
+	format_fail(c, "it is no valid %.200s", std::string(type->full_name()).c_str());
+	return nullptr;
+}
+
+bool decode_protobuf(void *schema, struct conversion *c)
+{
+	auto *parsed = static_cast<parsed_proto *>(schema);
+	const pb::Descriptor *type = take_type(parsed, c);
+	const auto message = type ? parse_message(parsed, type, c) : nullptr;
+
+	return message && print_message(parsed, message.get(), c);
+}
+
+/* Variant 0 is the chosen message, and the others count from 1 in by_name. */
+bool take_variant(void *schema, struct conversion *c, uint32_t *ret)
+{
+	const auto *parsed = static_cast<parsed_proto *>(schema);
+	const pb::Descriptor *type = take_type(parsed, c);
+	const auto &all = parsed->by_name;
+
+	*ret = 0;
+	if (type && type != parsed->chosen)
+		*ret = 1 + static_cast<uint32_t>(std::find(all.begin(), all.end(), type) - all.begin());
+	return type != nullptr;
+}
+
+struct shape *describe_protobuf(void *schema, uint32_t variant, struct shaper *shaper)
+{
+	const auto *parsed = static_cast<parsed_proto *>(schema);
+
+	if (variant > parsed->by_name.size()) {
+		format_fail(shaper->c, "it has no such message");
+		return nullptr;
+	}
+	return protobuf_describe(variant == 0 ? parsed->chosen : parsed->by_name[variant - 1], shaper);
+}
+
+bool write_protobuf_row(void *schema, const struct shape *root, struct conversion *c)
+{
+	auto *parsed = static_cast<parsed_proto *>(schema);
+	const auto message = parse_message(parsed, static_cast<const pb::Descriptor *>(root->detail), c);
+	const auto print = [=](pb::Message *part) { return print_message(parsed, part, c); };
+
+	return message && protobuf_write_row(*message, root, print, c);
 }
 
 /* Writes the indexes, or removes them from the input. */
@@ -427,4 +487,5 @@ bool encode_protobuf(void *schema, struct conversion *c)
 
 } // namespace
 
-const struct format protobuf_format = { "PROTOBUF", load_protobuf, decode_protobuf, encode_protobuf };
+const struct format protobuf_format = { "PROTOBUF", load_protobuf, decode_protobuf, encode_protobuf,
+					take_variant, describe_protobuf, write_protobuf_row };

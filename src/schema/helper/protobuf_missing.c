@@ -4,8 +4,7 @@
 static void *refuse_schema(json_t *definition, struct conversion *c)
 {
 	(void)definition;
-	format_fail(c, "Moldau was built without Protobuf: install libprotobuf-dev and libprotoc-dev "
-		    "(dnf: protobuf-devel), then configure and build it again");
+	format_fail(c, SCHEMA_NO_PROTOBUF);
 	return NULL;
 }
 

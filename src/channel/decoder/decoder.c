@@ -1,0 +1,491 @@
+/*
+ * decoder.c - see decoder.h.
+ *
+ * A call waits for the registry only for its first value. It sends that value to moldau-schema together with all that
+ * follow and whose schemas are loaded. The rows come back with their schemas' own columns. Where those are not the
+ * table's, a projection rearranges them.
+ */
+#include "channel/decoder/decoder.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/minmax.h"
+#include "base/strings.h"
+#include "base/utf8.h"
+#include "channel/decoder/columns.h"
+#include "channel/decoder/schemas.h"
+#include "schema/primitive.h"
+
+#define VALUES_MAX 2048			/* of one call */
+#define RESULT_BYTES_ENOUGH (1 << 20)	/* a call ends after the value that reaches this */
+#define RESULT_BYTES_MAX (SCHEMA_PAYLOAD_BYTES_MAX + 2 * RESULT_BYTES_ENOUGH)
+#define BUFFER_BYTES_KEPT (4 << 20)
+
+struct pending {			/* a value of the call */
+	struct known_schema *known;	/* NULL: it has none, which is its reason */
+	struct schema_id id;
+	enum { AS_DECODED,
+	       AS_PROJECTED,
+	       AS_REASON } result;
+	size_t start;			/* of the last two, in `results` */
+};
+
+struct schema_decoder {
+	struct decoder port;
+	struct schemas schemas;
+	struct table_columns table;
+	uint64_t table_version;
+	bool may_evolve;
+	size_t alone_n;			/* so many values are sent one by one, since their batch has failed */
+
+	struct pending pending[VALUES_MAX];
+	struct buf joined;		/* a header's indexes and the data */
+	struct buf responses, results;
+};
+
+struct call {
+	struct schema_decoder *d;
+	struct decoding *values;
+	size_t n;
+	uint64_t now_ms;
+	struct table_columns *ret_wanted;
+	char *why;
+};
+
+/* ---- columns ---- */
+
+static int first_columns(struct decoder *decoder, struct table_columns *ret, char *why)
+{
+	struct schemas *schemas = &((struct schema_decoder *)decoder)->schemas;
+	int error = schemas_update_given(schemas, true, why);
+	struct table_columns table = { 0 };
+
+	if (error == E_NOENT) {
+		*ret = (struct table_columns){ .fields = json_array() };
+		return OK;
+	}
+	if (error != OK)
+		return error;
+	const struct layout *layout = schemas_get_layout(schemas, &schemas->given, 0, why);
+
+	if (!layout)
+		return schemas->given.schema->defect ? E_BAD : E_AGAIN;
+	if (!layout->fields) {
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "%s", layout->defect);
+		return E_BAD;
+	}
+	table.fields = json_array();
+	if (columns_evolve(&table, layout->fields, false, why) != OK) {
+		json_decref(table.fields);
+		return E_BAD;
+	}
+	*ret = table;
+	return OK;
+}
+
+static void set_columns(struct decoder *decoder, const struct table_columns *columns, bool may_evolve)
+{
+	struct schema_decoder *d = (struct schema_decoder *)decoder;
+
+	d->table.last_id = columns->last_id;
+	if (d->may_evolve == may_evolve && json_equal(d->table.fields, columns->fields))
+		return;
+	json_decref(d->table.fields);
+	d->table.fields = json_deep_copy(columns->fields);
+	d->may_evolve = may_evolve;
+	d->table_version++;
+}
+
+/* OK: the table needs no change; E_CONFLICT; E_BAD. A schema that would not fit even then must not change the table. */
+static int propose_columns(const struct call *call, const struct layout *layout, bool with_all)
+{
+	const struct table_columns *table = &call->d->table;
+	struct table_columns wanted = { json_deep_copy(table->fields), table->last_id };
+	int error = columns_evolve(&wanted, layout->fields, with_all, call->why);
+
+	if (error == OK && !json_equal(wanted.fields, table->fields)) {
+		struct projection *trial = projection_new(layout->fields, wanted.fields, call->why);
+
+		error = trial ? E_CONFLICT : E_BAD;
+		projection_free(trial);
+	}
+	if (error != E_CONFLICT) {
+		json_decref(wanted.fields);
+		return error;
+	}
+	(void)snprintf(call->why, CHANNEL_WHY_BYTES, "a schema needs more or wider columns");
+	*call->ret_wanted = wanted;
+	return E_CONFLICT;
+}
+
+/* Gives the layout a projection or a defect for the present columns. OK, or E_CONFLICT. */
+static int fit_layout(const struct call *call, struct layout *layout)
+{
+	const struct schema_decoder *d = call->d;
+	char defect[CHANNEL_WHY_BYTES];
+
+	if (!layout->fields || layout->table_version == d->table_version)
+		return OK;
+	int error = d->may_evolve ? propose_columns(call, layout, false) : OK;
+
+	if (error == E_CONFLICT)
+		return error;
+	projection_free(layout->projection);
+	mem_free(layout->defect);
+	layout->projection = error == OK ? projection_new(layout->fields, d->table.fields, call->why) : NULL;
+	layout->defect = NULL;
+	layout->table_version = d->table_version;
+	/* The record would be counted as delivered, with nothing of its value. */
+	if (layout->projection && !d->may_evolve && projection_drops_all(layout->projection)) {
+		projection_free(layout->projection);
+		layout->projection = NULL;
+		(void)snprintf(call->why, CHANNEL_WHY_BYTES, "none of its fields has a column, and evolution is off");
+	}
+	if (!layout->projection) {
+		(void)snprintf(defect, sizeof defect, "its schema does not fit the table: %.550s", call->why);
+		layout->defect = mem_strdup(defect, strlen(defect));
+	}
+	return OK;
+}
+
+/* ---- results ---- */
+
+/* Reasons quote records, and may have been truncated within a character. */
+static void give_reason(const struct call *call, size_t index, struct str reason)
+{
+	struct schema_decoder *d = call->d;
+	char text[CHANNEL_WHY_BYTES];
+	int32_t len = utf8_copy_valid(reason, sizeof text, text);
+
+	d->pending[index].result = AS_REASON;
+	d->pending[index].start = d->results.len;
+	buf_put(&d->results, text, (size_t)len);
+	buf_u8(&d->results, '\0');
+}
+
+static void explain_missing_schema(struct schema_id id, char *why)
+{
+	char guid[PRIMITIVE_UUID_CHARS + 1];
+
+	primitive_format_uuid(id.guid.b, guid);
+	if (schema_id_is_zero(id))
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "it names no schema, before its data or in a header");
+	else if (id.number != 0)
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "the registry has no schema %d, or not its references",
+			       id.number);
+	else
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "the registry has no schema %s, or not its references", guid);
+}
+
+/* OK: the value has a row or a reason; E_CONFLICT. */
+static int project_row(const struct call *call, size_t index, const struct layout *layout, struct bytes row)
+{
+	struct schema_decoder *d = call->d;
+	struct pending *pending = &d->pending[index];
+
+	pending->result = AS_DECODED;
+	call->values[index].row = row;
+	if (projection_is_identity(layout->projection))
+		return OK;
+	pending->result = AS_PROJECTED;
+	pending->start = d->results.len;
+	int error = projection_apply(layout->projection, row, &d->results, call->why);
+
+	call->values[index].row.len = (int32_t)(d->results.len - pending->start);
+	if (error == OK)
+		return OK;
+	d->results.len = pending->start;
+	d->results.bad = false;
+	if (error == E_CONFLICT && d->may_evolve && propose_columns(call, layout, true) == E_CONFLICT)
+		return E_CONFLICT;
+	give_reason(call, index, str_of(call->why));
+	return OK;
+}
+
+/* Takes the result of SCHEMA_ROW_FRAMED or SCHEMA_ROW_ANY. OK, E_CONFLICT or E_AGAIN. */
+static int take_row(const struct call *call, size_t index, struct bytes result)
+{
+	struct schema_decoder *d = call->d;
+
+	if (result.len < SCHEMA_VARIANT_BYTES) {
+		(void)snprintf(call->why, CHANNEL_WHY_BYTES, "the response of moldau-schema is not valid");
+		return E_AGAIN;
+	}
+	struct layout *layout = schemas_get_layout(&d->schemas, d->pending[index].known, be32_get(result.p), call->why);
+	int error = layout ? fit_layout(call, layout) : E_AGAIN;
+
+	if (error != OK)
+		return error;
+	if (!layout->projection) {
+		give_reason(call, index, str_of(layout->defect));
+		return OK;
+	}
+	return project_row(call, index, layout,
+			   (struct bytes){ result.p + SCHEMA_VARIANT_BYTES, result.len - SCHEMA_VARIANT_BYTES });
+}
+
+/* `results` has stopped growing, and so moving. */
+static void point_to_results(const struct call *call, size_t n)
+{
+	const struct schema_decoder *d = call->d;
+
+	for (size_t i = 0; i < n; i++) {
+		const struct pending *pending = &d->pending[i];
+		struct decoding *value = &call->values[i];
+
+		value->reason = NULL;
+		if (pending->result == AS_PROJECTED && value->row.len > 0)
+			value->row.p = d->results.p + pending->start;
+		if (pending->result == AS_REASON) {
+			value->row = BYTES_NULL;
+			value->reason = (const char *)d->results.p + pending->start;
+		}
+	}
+}
+
+/* ---- requests ---- */
+
+static struct envelope open_envelope(const struct decoding *value)
+{
+	return serde_open_envelope("", false, value->value, value->schema_header);
+}
+
+/* Notes the value's schema, or that it has none. Returns false if the registry must be asked. */
+static bool find_schema(const struct call *call, size_t index, struct schema_id id)
+{
+	struct schemas *schemas = &call->d->schemas;
+	struct pending *pending = &call->d->pending[index];
+
+	pending->id = id;
+	pending->known = schemas->source == FROM_RECORDS ? schemas_find(schemas, id) : &schemas->given;
+	return pending->known || schema_id_is_zero(id) || denials_is_final(&schemas->denials, id, call->now_ms);
+}
+
+static void note_unknown_ids(const struct call *call)
+{
+	struct schemas *schemas = &call->d->schemas;
+
+	for (size_t i = 1; i < call->n; i++) {
+		const struct schema_id id = open_envelope(&call->values[i]).id;
+
+		/* The wait for the first value would begin anew at each call. */
+		if (denials_share_place(id, call->d->pending[0].id))
+			continue;
+		if (!schema_id_is_zero(id) && !schemas_find(schemas, id))
+			denials_note_record(&schemas->denials, id, call->now_ms);
+	}
+}
+
+static int fetch_first_schema(const struct call *call)
+{
+	struct schemas *schemas = &call->d->schemas;
+	struct pending *first = &call->d->pending[0];
+
+	if (schemas->source != FROM_RECORDS && schemas_update_given(schemas, false, call->why) != OK)
+		return E_AGAIN;
+	if (find_schema(call, 0, open_envelope(&call->values[0]).id))
+		return OK;
+	int error = schemas_fetch(schemas, first->id, &first->known, call->why);
+
+	if (error == E_NOENT) {
+		note_unknown_ids(call);
+		explain_missing_schema(first->id, call->why);
+	}
+	return error == OK || error == E_BAD ? OK : E_AGAIN;
+}
+
+/* *ret_in is valid until the next call. */
+static enum schema_operation choose_operation(struct schema_decoder *d, const struct envelope *envelope,
+					      struct bytes *ret_in)
+{
+	*ret_in = envelope->whole;
+	if (envelope->header_rest.len > 0) {
+		buf_reset(&d->joined);
+		buf_put_str(&d->joined, str_of_bytes(envelope->header_rest));
+		buf_put_str(&d->joined, str_of_bytes(envelope->whole));
+		*ret_in = bytes_of_buf(&d->joined);
+		return SCHEMA_ROW_FRAMED;
+	}
+	if (d->schemas.source != FROM_RECORDS)
+		return SCHEMA_ROW_ANY;
+	if (envelope->header_rest.len < 0)
+		*ret_in = (struct bytes){ ret_in->p + CONFLUENT_FRAME_BYTES, ret_in->len - CONFLUENT_FRAME_BYTES };
+	return SCHEMA_ROW_FRAMED;
+}
+
+/* Returns how many of the first values are in the converter's batch, or have no schema. */
+static size_t fill_batch(const struct call *call)
+{
+	struct schema_decoder *d = call->d;
+
+	for (size_t i = 0; i < call->n; i++) {
+		const struct envelope envelope = open_envelope(&call->values[i]);
+		struct bytes in;
+
+		if (i > 0 && !find_schema(call, i, envelope.id))
+			return i;
+		if (!d->pending[i].known)
+			continue;
+		enum schema_operation operation = choose_operation(d, &envelope, &in);
+
+		if (!converter_add_to_batch(&d->schemas.converter, d->pending[i].known->schema, operation, in))
+			return i;
+	}
+	return call->n;
+}
+
+/* Returns how many values have a result. If none has, *ret_error is OK only if the batch has failed. */
+static size_t decode_batch(const struct call *call, size_t n, int *ret_error)
+{
+	struct schema_decoder *d = call->d;
+	size_t i = 0;
+
+	converter_run_batch(&d->schemas.converter, &d->responses);
+	struct bytes responses = bytes_of_buf(&d->responses), result;
+
+	*ret_error = OK;
+	for (bool is_done; i < n && d->results.len < RESULT_BYTES_ENOUGH; i++) {
+		if (!d->pending[i].known) {
+			explain_missing_schema(d->pending[i].id, call->why);
+			give_reason(call, i, str_of(call->why));
+			continue;
+		}
+		if (!converter_take_response(&responses, &result, &is_done))
+			break;
+		if (!is_done)
+			give_reason(call, i, str_of_bytes(result));
+		else if ((*ret_error = take_row(call, i, result)) != OK)
+			break;
+	}
+	if (i > 0 && *ret_error == E_CONFLICT) {
+		json_decref(call->ret_wanted->fields);
+		call->ret_wanted->fields = NULL;
+	}
+	return i;
+}
+
+static int decode_first_alone(const struct call *call)
+{
+	struct schema_decoder *d = call->d;
+	const struct envelope envelope = open_envelope(&call->values[0]);
+	struct bytes in;
+
+	buf_reset(&d->responses);
+	enum schema_operation operation = choose_operation(d, &envelope, &in);
+	int error = schemas_run(&d->schemas, d->pending[0].known, operation, in, &d->responses, call->why);
+
+	if (error == OK)
+		return take_row(call, 0, bytes_of_buf(&d->responses));
+	if (error == E_AGAIN)
+		return error;
+	give_reason(call, 0, str_of(call->why));
+	return OK;
+}
+
+static int decode_some(const struct call *call, size_t *ret_n)
+{
+	struct schema_decoder *d = call->d;
+	struct known_schema *first = d->pending[0].known;
+	int error = OK;
+
+	buf_reset(&d->results);
+	if (first && !converter_load(&d->schemas.converter, first->schema, call->why) &&
+	    d->schemas.converter.is_at_fault)
+		return E_AGAIN;
+	size_t batched = first && d->alone_n > 0 ? 0 : fill_batch(call);
+
+	*ret_n = batched > 0 ? decode_batch(call, batched, &error) : 0;
+	if (*ret_n > 0)
+		return OK;
+	if (error != OK)
+		return error;
+	d->alone_n = max(d->alone_n, batched);
+	error = decode_first_alone(call);
+	if (error != OK)
+		return error;
+	d->alone_n -= d->alone_n > 0;
+	*ret_n = 1;
+	return OK;
+}
+
+static bool has_reason(const struct schema_decoder *d, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (d->pending[i].result == AS_REASON)
+			return true;
+	return false;
+}
+
+/* The values may have a version that was registered since the subject was read. */
+static int decode_again_if_outdated(const struct call *call, size_t *ret_n)
+{
+	struct schemas *schemas = &call->d->schemas;
+
+	if (schemas->source != FROM_SUBJECT || !has_reason(call->d, *ret_n))
+		return OK;
+	int32_t id = schemas->given.schema->id;
+
+	if (schemas_update_given(schemas, true, call->why) != OK)
+		return E_AGAIN;
+	return schemas->given.schema->id == id ? OK : decode_some(call, ret_n);
+}
+
+static void shrink_buffer(struct buf *buffer)
+{
+	if (buffer->cap > BUFFER_BYTES_KEPT)
+		buf_release(buffer);
+}
+
+static int decode(struct decoder *decoder, struct decoding *values, size_t n, size_t *ret_n,
+		  struct table_columns *ret_wanted, char *why)
+{
+	struct schema_decoder *d = (struct schema_decoder *)decoder;
+	const struct call call = { d, values, min(n, (size_t)VALUES_MAX), schemas_now_ms(), ret_wanted, why };
+	size_t done = 0;
+
+	must(n > 0 && d->table.fields);
+	shrink_buffer(&d->joined);
+	shrink_buffer(&d->responses);
+	shrink_buffer(&d->results);
+	schemas_limit_memory(&d->schemas);
+	int error = fetch_first_schema(&call);
+
+	if (error == OK)
+		error = decode_some(&call, &done);
+	if (error == OK)
+		error = decode_again_if_outdated(&call, &done);
+	*ret_n = error == OK ? done : 0;
+	point_to_results(&call, *ret_n);
+	return error;
+}
+
+struct decoder *decoder_open(const struct properties *settings, char *why)
+{
+	static const struct decoder_calls calls = { first_columns, set_columns, decode };
+	struct schema_decoder *d = mem_alloc(sizeof *d);
+
+	d->port.calls = &calls;
+	buf_init(&d->joined, INT32_MAX);
+	buf_init(&d->responses, SCHEMA_PAYLOAD_BYTES_MAX);
+	buf_init(&d->results, RESULT_BYTES_MAX);
+	if (schemas_configure(&d->schemas, settings, why))
+		return &d->port;
+	decoder_free(&d->port);
+	return NULL;
+}
+
+void decoder_free(struct decoder *decoder)
+{
+	struct schema_decoder *d = (struct schema_decoder *)decoder;
+
+	if (!d)
+		return;
+	schemas_release(&d->schemas);
+	json_decref(d->table.fields);
+	buf_release(&d->joined);
+	buf_release(&d->responses);
+	buf_release(&d->results);
+	mem_free(d);
+}

@@ -1,0 +1,138 @@
+/* settings.c - the settings of the decoder: schemas_configure() and decoder_knows_setting(). */
+#include <errno.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/strings.h"
+#include "base/utf8.h"
+#include "channel/decoder/decoder.h"
+#include "channel/decoder/schemas.h"
+#include "os/disk/file_os.h"
+#include "schema/schema_file.h"
+
+#define URL "schema.registry.url"
+#define CA "schema.registry.ssl.ca.location"
+#define USER_INFO "basic.auth.user.info"
+#define TOKEN "bearer.auth.token"
+#define SUBJECT "value.schema.subject"
+#define SCHEMA_FILE "value.schema.file"
+#define TYPE "value.schema.type"
+#define MESSAGE "value.schema.message"
+
+bool decoder_knows_setting(const char *name)
+{
+	static const char *const names[] = { URL, CA, USER_INFO, TOKEN, SUBJECT, SCHEMA_FILE, TYPE, MESSAGE };
+
+	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+		if (strcmp(names[i], name) == 0)
+			return true;
+	return false;
+}
+
+/* An empty value is none. */
+static const char *get_setting(const struct properties *settings, const char *name)
+{
+	const struct property *setting = properties_find(settings, name);
+
+	return setting && setting->value[0] ? setting->value : NULL;
+}
+
+static bool refuse(char *why, const char *name, const char *reason)
+{
+	(void)snprintf(why, CHANNEL_WHY_BYTES, "%s: %.500s", name, reason);
+	return false;
+}
+
+static bool refuse_file(char *why, const char *name, const char *path, const char *reason)
+{
+	(void)snprintf(why, CHANNEL_WHY_BYTES, "%s: %.400s: %.100s", name, path, reason);
+	return false;
+}
+
+static bool open_registry(struct schemas *schemas, const struct properties *settings, char *why)
+{
+	const char *login = get_setting(settings, USER_INFO), *ca = get_setting(settings, CA);
+	size_t user_len = login ? strcspn(login, ":") : 0, ca_len;
+	char *ca_pem = ca ? file_read_text(ca, &ca_len) : NULL, reason[SCHEMA_WHY_BYTES];
+
+	if (ca && !ca_pem)
+		return refuse_file(why, CA, ca, strerror(errno));
+	char *user = login ? mem_strdup(login, user_len) : NULL;
+	const struct registry_settings registry = { .url = get_setting(settings, URL), .user = user,
+						    .password = login && login[user_len] ? login + user_len + 1 : NULL,
+						    .token = get_setting(settings, TOKEN), .ca_pem = ca_pem };
+
+	schemas->registry = registry_open(&registry, reason);
+	mem_free(user);
+	mem_free(ca_pem);
+	return schemas->registry || refuse(why, URL, reason);
+}
+
+static const char *parse_type(const char *name)
+{
+	static const char *const types[] = { "AVRO", "PROTOBUF", "JSON" };
+
+	for (size_t i = 0; i < sizeof types / sizeof types[0]; i++)
+		if (str_is_nocase(str_of(name), types[i]))
+			return types[i];
+	return NULL;
+}
+
+static bool read_file(struct schemas *schemas, const struct properties *settings, char *why)
+{
+	const char *type = get_setting(settings, TYPE);
+	struct schema_file file = { .path = get_setting(settings, SCHEMA_FILE), .message = schemas->message };
+
+	file.type = type ? parse_type(type) : schema_file_find_type(file.path);
+	if (!file.type && type)
+		return refuse(why, TYPE, "it must be avro, protobuf or json");
+	if (!file.type)
+		return refuse(why, TYPE, "it is needed, since the file does not end in .avsc, .proto or .json");
+	if (file.message && strcmp(file.type, "PROTOBUF") != 0)
+		return refuse(why, MESSAGE, "only a Protobuf schema has messages");
+	json_t *definition = schema_file_read(&file);
+
+	if (!definition)
+		return refuse_file(why, SCHEMA_FILE, file.failed_path, file.failure);
+	schemas->source = FROM_FILE;
+	schemas->given.schema = schema_new(definition, 0);
+	return true;
+}
+
+static bool choose_subject(struct schemas *schemas, const struct properties *settings, char *why)
+{
+	const char *subject = get_setting(settings, SUBJECT), *topic = get_setting(settings, "topic");
+
+	if (subject) {
+		schemas->source = FROM_SUBJECT;
+		schemas->subject = mem_strdup(subject, strlen(subject));
+		return true;
+	}
+	if (schemas->message)
+		return refuse(why, MESSAGE, "it needs " SCHEMA_FILE " or " SUBJECT);
+	if (!topic)
+		return refuse(why, "topic", "it is required");
+	size_t bytes = strlen(topic) + sizeof "-value";
+
+	schemas->subject = mem_alloc(bytes);
+	(void)snprintf(schemas->subject, bytes, "%s-value", topic);
+	return true;
+}
+
+bool schemas_configure(struct schemas *schemas, const struct properties *settings, char *why)
+{
+	const char *message = get_setting(settings, MESSAGE), *file = get_setting(settings, SCHEMA_FILE);
+
+	if (message && !utf8_is_valid(str_of(message)))
+		return refuse(why, MESSAGE, "it is not UTF-8");
+	schemas->message = message ? mem_strdup(message, strlen(message)) : NULL;
+	if (file && get_setting(settings, SUBJECT))
+		return refuse(why, SCHEMA_FILE, "give either this or " SUBJECT);
+	if (file)
+		return read_file(schemas, settings, why);
+	if (get_setting(settings, TYPE))
+		return refuse(why, TYPE, "it needs " SCHEMA_FILE);
+	if (!get_setting(settings, URL))
+		return refuse(why, URL, "values with a schema need either this or " SCHEMA_FILE);
+	return choose_subject(schemas, settings, why) && open_registry(schemas, settings, why);
+}
