@@ -30,6 +30,18 @@ static int64_t wall_s(void)
 	return clock_os()->wall_ms(clock_os()) / 1000;
 }
 
+static void lock(struct store_job *job)
+{
+	if (job)
+		store_job_lock(job);
+}
+
+static void unlock(struct store_job *job)
+{
+	if (job)
+		store_job_unlock(job);
+}
+
 static int read_credentials_file(const char *path, struct store_op *failure, struct s3_credentials *ret)
 {
 	size_t len;
@@ -52,14 +64,14 @@ static void renew(struct s3_credentials_source *source, const struct store_setti
 	struct store_op failure = { 0 };
 
 	source->renewing = true;
-	store_job_unlock(job);
+	unlock(job);
 	int err = settings->credentials_file ? read_credentials_file(settings->credentials_file, &failure, scratch) :
 					       s3_identity_fetch(&source->connection, settings, job, &failure, scratch);
 	int64_t life_s = err == OK ? scratch->expires_s - wall_s() : 0;
 
-	store_job_lock(job);
+	lock(job);
 	source->renewing = false;
-	if (err != OK && store_job_is_cancelled(job))
+	if (err != OK && job && store_job_is_cancelled(job))
 		return;
 	if (err == OK)
 		source->current = *scratch;
@@ -71,6 +83,11 @@ static void renew(struct s3_credentials_source *source, const struct store_setti
 									       RETRY_US);
 }
 
+bool s3_credentials_are_set(const struct store_settings *settings)
+{
+	return settings->key_id || settings->credentials_file || s3_identity_is_set(settings);
+}
+
 int s3_credentials_get(struct s3_credentials_source *source, const struct store_settings *settings,
 		       struct store_job *job, struct store_op *op, struct s3_credentials *ret)
 {
@@ -80,14 +97,14 @@ int s3_credentials_get(struct s3_credentials_source *source, const struct store_
 		ret->session_token[0] = 0;
 		return OK;
 	}
-	if (!settings->credentials_file && !s3_identity_is_set(settings))
+	if (!s3_credentials_are_set(settings))
 		return store_fail(op, E_PERM, HINT_NONE, "no credentials for S3 are set");
-	store_job_lock(job);
+	lock(job);
 	while (source->renewing && !is_usable(&source->current)) {
-		store_job_unlock(job);
+		unlock(job);
 		if (!store_job_sleep(job, WAIT_US))
 			return E_CLOSED;
-		store_job_lock(job);
+		lock(job);
 	}
 	/* The wall clock may have jumped past their end. */
 	bool expired = !is_usable(&source->current) && now_us() - source->tried_us > RETRY_US;
@@ -98,7 +115,7 @@ int s3_credentials_get(struct s3_credentials_source *source, const struct store_
 	int err = is_usable(ret) ? OK : store_fail(op, E_PERM, source->failure.hint, "%s", source->failure.message[0] ?
 						   source->failure.message : "the credentials have expired");
 
-	store_job_unlock(job);
+	unlock(job);
 	return err;
 }
 
@@ -107,7 +124,7 @@ bool s3_credentials_refused(struct s3_credentials_source *source, const struct s
 {
 	if (settings->key_id)
 		return false;
-	store_job_lock(job);
+	lock(job);
 	const struct s3_credentials *c = &source->current;
 	bool replaced = strcmp(c->key_id, refused->key_id) != 0 ||
 			strcmp(c->session_token, refused->session_token) != 0;
@@ -115,6 +132,6 @@ bool s3_credentials_refused(struct s3_credentials_source *source, const struct s
 
 	if (!replaced && may_renew)
 		source->renew_at_us = 0;
-	store_job_unlock(job);
+	unlock(job);
 	return replaced || may_renew;
 }

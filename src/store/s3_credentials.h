@@ -3,6 +3,7 @@
  * a service (s3_identity.h). Only the source that the settings name is ever asked.
  *
  * One thread renews them while the others go on with the old ones. If a renewal fails, those stay until they expire.
+ * A caller with one thread and no pool passes NULL as the job.
  */
 #ifndef STORE_S3_CREDENTIALS_H
 #define STORE_S3_CREDENTIALS_H
@@ -18,6 +19,8 @@ struct s3_credentials_source {		/* starts zeroed; guarded by store_job_lock() */
 	void *connection;		/* to that service */
 };
 
+/* Whether the settings name any source. */
+bool s3_credentials_are_set(const struct store_settings *settings);
 /* OK, E_CLOSED, or E_PERM with the request's message. */
 int s3_credentials_get(struct s3_credentials_source *source, const struct store_settings *settings,
 		       struct store_job *job, struct store_op *op, struct s3_credentials *ret);

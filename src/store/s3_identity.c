@@ -93,7 +93,7 @@ static int send_request(struct exchange *x, const char *method, const char *head
 		.body_len = (uint64_t)x->unsent.len,
 		.read_body = body ? read_body : NULL,
 		.on_body = collect_response,
-		.is_cancelled = is_cancelled,
+		.is_cancelled = x->job ? is_cancelled : NULL,
 	};
 	enum transfer_result result = transfer_run(x->connection, &x->transfer);
 

@@ -6,20 +6,15 @@
 
 #include "auth/date.h"
 #include "auth/encoding.h"
-#include "auth/iam/aws_signature.h"
 #include "base/assert.h"
 
-/* Hashing a segment would cost more than all the rest of its upload. Its CRC-32C is signed. */
-#define UNSIGNED_PAYLOAD "UNSIGNED-PAYLOAD"
 #define LIST_PARAMETERS_MAX 4
 
 struct signer {
 	struct s3_request *request;
-	size_t headers_n, text_used;
 	struct aws_request to_sign;
-	struct aws_field query[LIST_PARAMETERS_MAX], headers[S3_HEADERS_MAX];
+	struct aws_field query[LIST_PARAMETERS_MAX];
 	char max_keys[16], prefix[2 * STORE_KEY_BYTES], after[2 * STORE_KEY_BYTES];	/* the values of the query */
-	struct text names;
 };
 
 void s3_add_encoded(struct text *text, struct str value)
@@ -101,37 +96,64 @@ static void build_url(struct signer *s, const struct store_settings *settings, c
 	must(url.len + 1 < url.cap);
 }
 
-static void add_header(struct signer *s, const char *name, const char *value)
+static const char *add_header(struct text *lines, struct str name, struct str value)
 {
-	char *line = s->request->header_text + s->text_used;
-	size_t cap = sizeof s->request->header_text - s->text_used;
-	size_t len = (size_t)snprintf(line, cap, "%s: %s", name, value);
+	const char *line = lines->p + lines->len;
 
-	must(len < cap && s->headers_n < S3_HEADERS_MAX);
-	s->text_used += len + 1;
-	s->headers[s->headers_n] = (struct aws_field){ str_of(name), str_of(line + strlen(name) + strlen(": ")) };
-	s->request->headers[s->headers_n++] = line;
-	s->request->headers[s->headers_n] = NULL;
+	text_str(lines, name);
+	text_add(lines, ": ");
+	text_str(lines, value);
+	text_put(lines, "", 1);
+	must(lines->len + 1 < lines->cap);
+	return line;
 }
 
-/* To be called in the order of the names. */
-static void add_signed_header(struct signer *s, const char *name, const char *value)
+void s3_request_sign(const struct crypto *crypto, const struct s3_credentials *credentials,
+		     const struct aws_scope *scope, const struct aws_request *request, struct s3_request *ret)
 {
-	add_header(s, name, value);
-	text_add(&s->names, s->names.len > 0 ? ";" : "");
-	text_add(&s->names, name);
+	char names_text[512], signature[AWS_SIGNATURE_BYTES], value[1200];
+	struct text names = text_open(names_text, sizeof names_text);
+	struct text lines = text_open(ret->header_text, sizeof ret->header_text);
+	struct aws_request to_sign = *request;
+	size_t n = 0;
+
+	must(request->headers_n < S3_HEADERS_MAX);
+	for (size_t i = 0; i < request->headers_n; i++) {
+		const struct aws_field *header = &request->headers[i];
+
+		if (header->value.len < 0)
+			continue;
+		text_add(&names, n > 0 ? ";" : "");
+		text_str(&names, header->name);
+		ret->headers[n++] = add_header(&lines, header->name, header->value);
+	}
+	to_sign.signed_headers = names_text;
+	bool is_signed = aws_signature(crypto, str_of(credentials->secret), scope, &to_sign, signature);
+
+	must(is_signed);
+	snprintf(value, sizeof value, AWS_ALGORITHM " Credential=%s/%.8s/%.*s/%.*s/aws4_request, SignedHeaders=%s, "
+						    "Signature=%s",
+		 credentials->key_id, scope->date.p, scope->region.len, scope->region.p,
+		 scope->service.len, scope->service.p, names_text, signature);
+	ret->headers[n++] = add_header(&lines, STR("authorization"), str_of(value));
+	ret->headers[n] = NULL;
+	ret->method = request->method;
 }
 
-static void add_checksum(struct signer *s, uint32_t crc)
+void s3_format_checksum(uint32_t crc, char ret[S3_CHECKSUM_BYTES])
 {
 	const uint8_t bytes[] = { (uint8_t)(crc >> 24), (uint8_t)(crc >> 16), (uint8_t)(crc >> 8), (uint8_t)crc };
 	struct buf text;
 
-	buf_init(&text, 64);
+	buf_init(&text, S3_CHECKSUM_BYTES);
 	base64_append(&text, BASE64_STANDARD, (struct bytes){ bytes, sizeof bytes });
-	buf_u8(&text, 0);
-	add_signed_header(s, "x-amz-checksum-crc32c", (const char *)text.p);
+	snprintf(ret, S3_CHECKSUM_BYTES, "%.*s", (int)text.len, (const char *)text.p);
 	buf_release(&text);
+}
+
+struct str s3_session_token(const struct s3_credentials *credentials)
+{
+	return credentials->session_token[0] ? str_of(credentials->session_token) : STR_NULL;
 }
 
 size_t s3_format_retention(int64_t until_s, bool is_compliance, char ret[S3_RETENTION_BYTES])
@@ -157,36 +179,28 @@ void s3_request_build(const struct crypto *crypto, const struct store_settings *
 		      const struct s3_credentials *credentials, int64_t now_s, const struct s3_call *call,
 		      struct s3_request *ret)
 {
-	const char *payload = s3_has_body(call->action) ? UNSIGNED_PAYLOAD : AWS_EMPTY_PAYLOAD;
-	char names[256], date[DATE_COMPACT_BYTES], signature[AWS_SIGNATURE_BYTES], value[900];
-	struct signer s = { .request = ret, .names = text_open(names, sizeof names) };
+	const char *payload = s3_has_body(call->action) ? S3_UNSIGNED_PAYLOAD : AWS_EMPTY_PAYLOAD;
+	char date[DATE_COMPACT_BYTES], range[64], checksum[S3_CHECKSUM_BYTES];
+	bool is_put = call->action == STORE_PUT;
 
 	date_format_compact(now_s, date);
-	ret->method = method_of(call->action);
-	s.to_sign = (struct aws_request){ .method = ret->method, .query = s.query, .headers = s.headers,
-					  .signed_headers = names, .payload_hash = payload };
-	build_url(&s, settings, call);
-	add_signed_header(&s, "host", settings->endpoint.host);
-	if (call->action == STORE_GET) {
-		snprintf(value, sizeof value, "bytes=%" PRIu64 "-%" PRIu64, call->off, call->off + call->len - 1);
-		add_signed_header(&s, "range", value);
-	}
-	if (call->has_crc && settings->checksum)
-		add_checksum(&s, settings->falsifies_checksum ? ~call->crc : call->crc);
-	add_signed_header(&s, "x-amz-content-sha256", payload);
-	add_signed_header(&s, "x-amz-date", date);
-	if (credentials->session_token[0])
-		add_signed_header(&s, "x-amz-security-token", credentials->session_token);
-	if (call->action == STORE_PUT && settings->encryption)
-		add_signed_header(&s, "x-amz-server-side-encryption", settings->encryption);
-	if (call->action == STORE_PUT && settings->kms_key)
-		add_signed_header(&s, "x-amz-server-side-encryption-aws-kms-key-id", settings->kms_key);
-	s.to_sign.headers_n = s.headers_n;
+	snprintf(range, sizeof range, "bytes=%" PRIu64 "-%" PRIu64, call->off, call->off + call->len - 1);
+	s3_format_checksum(settings->falsifies_checksum ? ~call->crc : call->crc, checksum);
 	const struct aws_scope scope = { str_of(date), str_of(settings->region), STR("s3") };
-	bool is_signed = aws_signature(crypto, str_of(credentials->secret), &scope, &s.to_sign, signature);
+	const struct aws_field headers[] = {
+		{ STR("host"), str_of(settings->endpoint.host) },
+		{ STR("range"), call->action == STORE_GET ? str_of(range) : STR_NULL },
+		{ STR("x-amz-checksum-crc32c"), call->has_crc && settings->checksum ? str_of(checksum) : STR_NULL },
+		{ STR("x-amz-content-sha256"), str_of(payload) },
+		{ STR("x-amz-date"), str_of(date) },
+		{ STR("x-amz-security-token"), s3_session_token(credentials) },
+		{ STR("x-amz-server-side-encryption"), is_put ? str_of(settings->encryption) : STR_NULL },
+		{ STR("x-amz-server-side-encryption-aws-kms-key-id"), is_put ? str_of(settings->kms_key) : STR_NULL },
+	};
+	struct signer s = { .request = ret };
 
-	must(is_signed);
-	snprintf(value, sizeof value, AWS_ALGORITHM " Credential=%s/%.8s/%s/s3/aws4_request, SignedHeaders=%s, "
-		 "Signature=%s", credentials->key_id, date, settings->region, names, signature);
-	add_header(&s, "authorization", value);
+	s.to_sign = (struct aws_request){ .method = method_of(call->action), .query = s.query, .headers = headers,
+					  .headers_n = sizeof headers / sizeof *headers, .payload_hash = payload };
+	build_url(&s, settings, call);
+	s3_request_sign(crypto, credentials, &scope, &s.to_sign, ret);
 }

@@ -202,19 +202,51 @@ void s3_parse_failure(int status, struct str body, struct s3_failure *ret)
 	}
 }
 
+/* False: it is no page of a listing. */
+static bool parse_continuation(struct str page, char *continuation)
+{
+	struct str truncated = find_element(page, "IsTruncated");
+
+	continuation[0] = 0;
+	if (!str_is(truncated, "true"))
+		return str_is(truncated, "false");
+	return copy_text(page, "NextContinuationToken", continuation, S3_CONTINUATION_BYTES) && continuation[0];
+}
+
+bool s3_parse_keys(struct str body, void (*on_key)(void *ctx, struct str key), void *ctx, char *continuation)
+{
+	struct str page = find_element(body, "ListBucketResult");
+	char key[S3_KEY_BYTES_MAX];
+
+	if (!parse_continuation(page, continuation))
+		return false;
+	for (struct str object; (object = take_element(&page, "Contents")).len >= 0;) {
+		struct str text = find_element(object, "Key");
+		int32_t len = 0;
+
+		while (text.len > 0 && len < S3_KEY_BYTES_MAX)
+			key[len++] = take_character(&text);
+		if (text.len != 0)
+			return false;
+		on_key(ctx, (struct str){ key, len });
+	}
+	return true;
+}
+
+bool s3_parse_copy_result(struct str body)
+{
+	return find_element(body, "CopyObjectResult").len >= 0;
+}
+
 bool s3_parse_listing(struct str body, const char *prefix, const char *within, const char *after,
 		      struct store_list *list, char *continuation)
 {
-	struct str page = find_element(body, "ListBucketResult"), truncated = find_element(page, "IsTruncated");
+	struct str page = find_element(body, "ListBucketResult");
 	char text[2 * STORE_KEY_BYTES];
 
-	continuation[0] = 0;
-	list->ret_more = str_is(truncated, "true");
-	if (!list->ret_more && !str_is(truncated, "false"))
+	if (!parse_continuation(page, continuation))
 		return false;
-	if (list->ret_more && (!copy_text(page, "NextContinuationToken", continuation, S3_CONTINUATION_BYTES) ||
-			       !continuation[0]))
-		return false;
+	list->ret_more = continuation[0] != 0;
 	for (struct str object; (object = take_element(&page, "Contents")).len >= 0;) {
 		bool fits = copy_text(object, "Key", text, sizeof text);
 		struct str key = str_of(text);

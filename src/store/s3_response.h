@@ -8,6 +8,8 @@
 
 #include "store/s3_request.h"
 
+#define S3_KEY_BYTES_MAX 1024
+
 struct s3_failure {
 	int err;			/* for store_op.done() */
 	bool retriable;
@@ -27,6 +29,11 @@ void s3_parse_failure(int status, struct str body, struct s3_failure *ret);
  */
 bool s3_parse_listing(struct str body, const char *prefix, const char *within, const char *after,
 		      struct store_list *list, char *continuation);
+
+/* Likewise, but calls on_key() for every key of the page, whatever its characters. False: it is no such page. */
+bool s3_parse_keys(struct str body, void (*on_key)(void *ctx, struct str key), void *ctx, char *continuation);
+/* Whether CopyObject has succeeded. It may fail after its status 200 has been sent. */
+bool s3_parse_copy_result(struct str body);
 
 /* GetObjectLockConfiguration and GetObjectRetention. False: it is no such response. */
 bool s3_parse_lock_rule(struct str body, struct store_lock *ret);

@@ -11,8 +11,7 @@
 #define DIGITS "0123456789"
 #define NAME_CHARACTERS DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz._-"
 #define HOST_NAME_MAX_BYTES 253
-#define BUCKET_MAX_BYTES 63
-#define REGION_MAX_BYTES 63
+#define NAME_MAX_BYTES 63
 #define SECRETS_KEY_LENGTH_MIN 32
 #define PREFIX_MAX_BYTES 200
 #define ATTEMPTS 4
@@ -30,11 +29,11 @@ static int refuse(char *err, const char *message)
 	return E_BAD;
 }
 
-static bool is_name(const char *text, size_t max)
+bool store_is_name(const char *text)
 {
 	size_t len = strspn(text, NAME_CHARACTERS);
 
-	return len > 0 && len <= max && !text[len] && text[0] != '.';
+	return len > 0 && len <= NAME_MAX_BYTES && !text[len] && text[0] != '.';
 }
 
 bool store_is_credential(struct str text)
@@ -81,32 +80,36 @@ static bool allows_virtual_host(const char *host, const char *bucket)
 	return host[0] != '[' && host[strspn(host, DIGITS ".:")] != 0 && strchr(host, '.') && !strchr(bucket, '.');
 }
 
-static int read_bucket(const struct conf *conf, struct store_settings *s, char *err)
+bool store_address_bucket(struct store_endpoint *endpoint, enum store_addressing addressing, const char *bucket)
+{
+	size_t len = strlen(bucket);
+
+	if (addressing == STORE_ADDRESSING_PATH)
+		return true;
+	if (addressing == STORE_ADDRESSING_AUTOMATIC && !allows_virtual_host(endpoint->host, bucket))
+		return true;
+	memmove(endpoint->host + len + 1, endpoint->host, strlen(endpoint->host) + 1);
+	memcpy(endpoint->host, bucket, len);
+	endpoint->host[len] = '.';
+	return false;
+}
+
+static int read_endpoint(const struct conf *conf, struct store_settings *s, char *err)
 {
 	const char *style = "rsm.config.storage.s3.path.style.access.enabled";
+	const char *url = conf_str(conf, "rsm.config.storage.s3.endpoint.url");
 
-	s->bucket = get(conf, "rsm.config.storage.s3.bucket.name");
 	s->region = conf_str(conf, "rsm.config.storage.s3.region");
 	s->ca_file = get(conf, "rsm.config.storage.s3.ca.file");
 	s->checksum = conf_bool(conf, "rsm.config.storage.s3.checksum.enabled");
 	s->timeout_ms = (uint32_t)conf_int(conf, "rsm.config.storage.s3.progress.timeout.ms");
 	s->attempts = ATTEMPTS;
-	if (!is_name(s->bucket, BUCKET_MAX_BYTES))
-		return refuse(err, S3 "bucket.name must be the name alone, without s3:// or a path; a path belongs in "
-			      "rsm.config.key.prefix");
-	if (!is_name(s->region, REGION_MAX_BYTES))
+	if (conf_is_set(conf, style))
+		s->addressing = conf_bool(conf, style) ? STORE_ADDRESSING_PATH : STORE_ADDRESSING_HOST;
+	if (!store_is_name(s->region))
 		return refuse(err, S3 "region must be a name such as eu-central-1");
-	if (!store_endpoint_parse(conf_str(conf, "rsm.config.storage.s3.endpoint.url"), &s->endpoint))
+	if (url && !store_endpoint_parse(url, &s->endpoint))
 		return refuse(err, S3 "endpoint.url must be https://HOST[:PORT] or http://HOST[:PORT], without a path");
-	s->path_style = conf_is_set(conf, style) ? conf_bool(conf, style) :
-						   !allows_virtual_host(s->endpoint.host, s->bucket);
-	if (!s->path_style) {
-		size_t len = strlen(s->bucket);
-
-		memmove(s->endpoint.host + len + 1, s->endpoint.host, strlen(s->endpoint.host) + 1);
-		memcpy(s->endpoint.host, s->bucket, len);
-		s->endpoint.host[len] = '.';
-	}
 	return OK;
 }
 
@@ -129,27 +132,30 @@ static int read_encryption(const struct conf *conf, struct store_settings *s, ch
 	return OK;
 }
 
-static bool is_url_with_path(const char *url)
+const char *store_url_parse(const char *url, struct store_endpoint *ret)
 {
 	const char *host = strstr(url, "://");
-	struct store_endpoint endpoint;
 	char base[STORE_URL_BYTES];
 
 	if (!host || strlen(url) >= sizeof base || !store_is_credential(str_of(url)))
-		return false;
+		return NULL;
 	host += strlen("://");
-	snprintf(base, sizeof base, "%.*s", (int)(host + strcspn(host, "/") - url), url);
-	return store_endpoint_parse(base, &endpoint);
+	const char *path = host + strcspn(host, "/");
+
+	snprintf(base, sizeof base, "%.*s", (int)(path - url), url);
+	return store_endpoint_parse(base, ret) ? path : NULL;
 }
 
 static int read_credential_agents(const struct conf *conf, struct store_settings *s, char *err)
 {
+	struct store_endpoint container;
+
 	s->container_url = get(conf, "rsm.config.storage.aws.container.credentials.url");
 	s->container_token_file = get(conf, "rsm.config.storage.aws.container.token.file");
 	s->metadata_url = get(conf, "rsm.config.storage.aws.instance.metadata.url");
 	if (s->container_token_file && !s->container_url)
 		return refuse(err, AWS "container.token.file needs " AWS "container.credentials.url");
-	if (s->container_url && !is_url_with_path(s->container_url))
+	if (s->container_url && !store_url_parse(s->container_url, &container))
 		return refuse(err, AWS "container.credentials.url must be http[s]://HOST[:PORT]/PATH");
 	if (s->metadata_url && !store_endpoint_parse(s->metadata_url, &s->metadata))
 		return refuse(err, AWS "instance.metadata.url must be http://HOST[:PORT], without a path");
@@ -192,6 +198,13 @@ bool store_prefix_parse(const char *text, char ret[STORE_KEY_BYTES])
 	return len <= PREFIX_MAX_BYTES && store_is_prefix(ret);
 }
 
+int store_settings_read_service(const struct conf *conf, struct store_settings *ret, char *err)
+{
+	if (read_endpoint(conf, ret, err) != OK || read_encryption(conf, ret, err) != OK)
+		return E_BAD;
+	return read_credentials(conf, ret, err);
+}
+
 int store_settings_read(const struct conf *conf, struct store_settings *ret, char *err)
 {
 	const char *source = conf_str(conf, "backup.source.key.prefix"), *key = conf_str(conf, "backup.secrets.key");
@@ -210,9 +223,14 @@ int store_settings_read(const struct conf *conf, struct store_settings *ret, cha
 		ret->timeout_ms = (uint32_t)conf_int(conf, "rsm.config.storage.root.timeout.ms");
 		return OK;
 	}
-	if (read_bucket(conf, ret, err) != OK || read_encryption(conf, ret, err) != OK)
+	ret->bucket = get(conf, "rsm.config.storage.s3.bucket.name");
+	if (!store_is_name(ret->bucket))
+		return refuse(err, S3 "bucket.name must be the name alone, without s3:// or a path; a path belongs in "
+				      "rsm.config.key.prefix");
+	if (store_settings_read_service(conf, ret, err) != OK)
 		return E_BAD;
-	return read_credentials(conf, ret, err);
+	ret->path_style = store_address_bucket(&ret->endpoint, ret->addressing, ret->bucket);
+	return OK;
 }
 
 const char *store_settings_missing(const struct conf *conf)
