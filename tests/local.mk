@@ -19,6 +19,7 @@ include tests/unit/settings.mk
 include tests/unit/control.mk
 include tests/unit/security.mk
 include tests/unit/store.mk
+include tests/unit/lake.mk
 include tests/system/local.mk
 include tests/fresh/local.mk
 EXTRA_DIST += tests/upgrade

@@ -1,0 +1,309 @@
+/* catalog.c - the catalog of channel/ports.h, by Iceberg's REST API. */
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/strings.h"
+#include "channel/remote/catalog_client.h"
+#include "channel/remote/catalog_response.h"
+#include "channel/remote/remote.h"
+
+#define TABLE_NAME_BYTES_MAX 512
+#define WAREHOUSE_BYTES_MAX 1024
+#define NAMESPACE_SEPARATOR "%1F"
+
+struct remote_catalog {
+	struct catalog port;		/* first member */
+	struct catalog_client client;
+	char warehouse[WAREHOUSE_BYTES_MAX + 1];
+	json_t *namespace, *name;	/* an array of its levels, and a string */
+	json_t *config;			/* NULL: it has yet to be fetched, and the paths are not set */
+	char namespaces_path[CATALOG_PATH_BYTES], namespace_path[CATALOG_PATH_BYTES];
+	char tables_path[CATALOG_PATH_BYTES], table_path[CATALOG_PATH_BYTES];
+};
+
+/* ---- the catalog's configuration ---- */
+
+/* The catalog has encoded what must be encoded. This only keeps the text within its part of the path. */
+static void add_encoded_text(struct text *path, const char *text)
+{
+	char encoded[3];
+
+	for (; *text; text++)
+		text_put(path, encoded, percent_encode_byte(*text, "/%:", encoded));
+}
+
+/* A catalog may move its API to another path. Another server would get our credentials, so it is not followed. */
+static void add_base_path(const struct remote_catalog *c, struct text *path)
+{
+	const char *url = catalog_config_property(c->config, "uri"), *base = NULL;
+	struct store_endpoint endpoint;
+
+	if (url)
+		base = store_url_parse(url, &endpoint);
+	if (!base || endpoint.tls != c->client.endpoint.tls || strcmp(endpoint.host, c->client.endpoint.host) != 0)
+		base = c->client.base_path;
+	add_encoded_text(path, base);
+	if (path->len == 0 || path->p[path->len - 1] != '/')
+		text_add(path, "/");
+}
+
+/* False: they are too long. */
+static bool build_paths(struct remote_catalog *c)
+{
+	const char *prefix = catalog_config_property(c->config, "prefix");
+	const char *separator = catalog_config_property(c->config, "namespace-separator");
+	struct text path = text_open(c->table_path, sizeof c->table_path);
+
+	add_base_path(c, &path);
+	text_add(&path, "v1/");
+	add_encoded_text(&path, prefix ? prefix : "");
+	text_add(&path, path.p[path.len - 1] == '/' ? "namespaces" : "/namespaces");
+	memcpy(c->namespaces_path, path.p, path.len + 1);
+	text_add(&path, "/");
+	for (size_t i = 0; i < json_array_size(c->namespace); i++) {
+		if (i > 0)
+			add_encoded_text(&path, separator && *separator ? separator : NAMESPACE_SEPARATOR);
+		s3_add_encoded(&path, str_of(json_string_value(json_array_get(c->namespace, i))));
+	}
+	memcpy(c->namespace_path, path.p, path.len + 1);
+	text_add(&path, "/tables");
+	memcpy(c->tables_path, path.p, path.len + 1);
+	text_add(&path, "/");
+	s3_add_encoded(&path, str_of(json_string_value(c->name)));
+	return path.len + 1 < path.cap;
+}
+
+static void forget_config(struct remote_catalog *c)
+{
+	json_decref(c->config);
+	c->config = NULL;
+}
+
+static int fetch_config(struct remote_catalog *c, char *why)
+{
+	char path[CATALOG_PATH_BYTES];
+	struct catalog_request request = { .verb = "read the catalog's configuration", .path = path,
+					   .parameter = { STR("warehouse"), str_of(c->warehouse) } };
+
+	if (c->config)
+		return OK;
+	snprintf(path, sizeof path, "%s/v1/config", c->client.base_path);
+	int err = catalog_client_send(&c->client, &request, &c->config, why);
+
+	/* Other results would be taken to be about the table. */
+	if (err != OK)
+		return err == E_PERM ? E_PERM : E_IO;
+	if (c->config && build_paths(c))
+		return OK;
+	forget_config(c);
+	return remote_fail(why, E_IO, "the response to %.200s is not the configuration of a REST catalog. Check "
+			   "iceberg.catalog.url.", path);
+}
+
+/* The request's path is one of the catalog's, which are set here. */
+static int send_request(struct remote_catalog *c, struct catalog_request *request, json_t **ret, char *why)
+{
+	int err = fetch_config(c, why);
+
+	*ret = NULL;
+	if (err != OK)
+		return err;
+	err = catalog_client_send(&c->client, request, ret, why);
+	/* A warehouse that has been created again may have another prefix. */
+	if (request->status == 404 && err != E_NOENT)
+		forget_config(c);
+	return err;
+}
+
+/* ---- the table ---- */
+
+/* Takes the result. NULL: it has no metadata. */
+static json_t *take_metadata(json_t *result)
+{
+	json_t *metadata = json_object_get(result, "metadata");
+
+	metadata = json_object_size(metadata) > 0 ? json_incref(metadata) : NULL;
+	json_decref(result);
+	return metadata;
+}
+
+static int load_table(struct catalog *catalog, json_t **ret, char *why)
+{
+	struct remote_catalog *c = (struct remote_catalog *)catalog;
+	struct catalog_request request = { .verb = "load the table", .path = c->table_path };
+	struct vended vended;
+	json_t *result;
+	int err = send_request(c, &request, &result, why);
+
+	*ret = NULL;
+	if (err != OK)
+		return err == E_CONFLICT ? E_IO : err;
+	catalog_parse_vended(c->config, result, &vended);
+	*ret = take_metadata(result);
+	if (!*ret)
+		return remote_fail(why, E_IO, "the catalog's response has no metadata of the table");
+	storage_set_vended(c->client.storage, &vended);
+	return OK;
+}
+
+/* The change has been made, so no failure may say that it has not. */
+static int load_after_change(struct remote_catalog *c, json_t **ret, char *why)
+{
+	return load_table(&c->port, ret, why) == OK ? OK : E_IO;
+}
+
+static int renew_vended(void *catalog, char *why)
+{
+	json_t *metadata;
+	int err = load_table(catalog, &metadata, why);
+
+	json_decref(metadata);
+	return err;
+}
+
+/* Parents first, for the catalogs that want them. Only the namespace itself must succeed, or exist already. */
+static int create_namespace(struct remote_catalog *c, char *why)
+{
+	json_t *levels = json_array(), *body = json_pack("{sOs{}}", "namespace", levels, "properties"), *response;
+	struct catalog_request request = { .verb = "create the namespace", .path = c->namespaces_path, .body = body };
+	int err = OK;
+
+	for (size_t i = 0; i < json_array_size(c->namespace); i++) {
+		json_array_append(levels, json_array_get(c->namespace, i));
+		err = send_request(c, &request, &response, why);
+		json_decref(response);
+	}
+	json_decref(levels);
+	json_decref(body);
+	return err == E_CONFLICT ? OK : err;
+}
+
+/* A principal may be allowed to create tables in a namespace that it may not look at. */
+static int ensure_namespace(struct remote_catalog *c, char *why)
+{
+	struct catalog_request request = { .verb = "load the namespace", .path = c->namespace_path };
+	json_t *response;
+	int err = send_request(c, &request, &response, why);
+
+	json_decref(response);
+	if (err == E_NOENT)
+		return create_namespace(c, why);
+	return err == E_IO ? E_IO : OK;
+}
+
+static int create_table(struct catalog *catalog, const json_t *table, json_t **ret, char *why)
+{
+	struct remote_catalog *c = (struct remote_catalog *)catalog;
+	struct catalog_request request = { .verb = "create the table", .path = c->tables_path };
+	int err = ensure_namespace(c, why);
+	json_t *result;
+
+	*ret = NULL;
+	if (err != OK)
+		return err;
+	json_t *body = json_deep_copy(table);
+
+	json_object_set(body, "name", c->name);
+	json_object_set_new(body, "stage-create", json_false());	/* S3 Tables requires the member */
+	request.body = body;
+	err = send_request(c, &request, &result, why);
+	json_decref(body);
+	json_decref(result);
+	/* Not all catalogs vend credentials in their response to the creation. */
+	return err == OK ? load_after_change(c, ret, why) : err;
+}
+
+static int commit_table(struct catalog *catalog, const json_t *change, json_t **ret, char *why)
+{
+	struct remote_catalog *c = (struct remote_catalog *)catalog;
+	json_t *body = json_deep_copy(change), *result;
+	struct catalog_request request = { .verb = "commit to the table", .path = c->table_path, .body = body };
+
+	json_object_set_new(body, "identifier", json_pack("{sOsO}", "namespace", c->namespace, "name", c->name));
+	int err = send_request(c, &request, &result, why);
+
+	json_decref(body);
+	*ret = take_metadata(result);
+	return err == OK && !*ret ? load_after_change(c, ret, why) : err;
+}
+
+/* ---- the settings ---- */
+
+static bool parse_table_name(struct remote_catalog *c, const char *text)
+{
+	struct str rest = str_of(text);
+
+	c->namespace = json_array();
+	if (rest.len <= 0 || rest.len > TABLE_NAME_BYTES_MAX)
+		return false;
+	while (rest.len >= 0) {
+		struct str part = str_next_field(&rest, '.');
+
+		if (c->name)
+			json_array_append_new(c->namespace, c->name);
+		c->name = part.len > 0 ? json_stringn(part.p, (size_t)part.len) : NULL;
+		if (!c->name)
+			return false;
+	}
+	return json_array_size(c->namespace) > 0;
+}
+
+static int read_settings(struct remote_catalog *c, const struct properties *settings, struct storage *storage,
+			 char *why)
+{
+	const char *warehouse = remote_setting(settings, "iceberg.warehouse");
+
+	if (!parse_table_name(c, remote_setting(settings, "iceberg.table")))
+		return remote_fail(why, E_BAD, "iceberg.table must be NAMESPACE.TABLE, of at most 512 bytes");
+	if (warehouse && strlen(warehouse) > WAREHOUSE_BYTES_MAX)
+		return remote_fail(why, E_BAD, "iceberg.warehouse must have at most 1,024 bytes");
+	snprintf(c->warehouse, sizeof c->warehouse, "%s", warehouse ? warehouse : "");
+	return catalog_client_open(&c->client, settings, storage, why);
+}
+
+struct catalog *catalog_open(const struct properties *settings, struct buckets *buckets, char *why)
+{
+	static const struct catalog_calls calls = {
+		.load = load_table, .create = create_table, .commit = commit_table
+	};
+	struct remote_catalog *c = mem_alloc(sizeof *c);
+	struct storage *storage = storage_of_buckets(buckets);
+
+	c->port.calls = &calls;
+	if (read_settings(c, settings, storage, why) != OK) {
+		catalog_free(&c->port);
+		return NULL;
+	}
+	storage->renew = renew_vended;
+	storage->renew_ctx = c;
+	return &c->port;
+}
+
+void catalog_free(struct catalog *catalog)
+{
+	struct remote_catalog *c = (struct remote_catalog *)catalog;
+
+	if (!c)
+		return;
+	if (c->client.storage && c->client.storage->renew_ctx == c)
+		c->client.storage->renew = NULL;
+	catalog_client_release(&c->client);
+	json_decref(c->namespace);
+	json_decref(c->name);
+	json_decref(c->config);
+	mem_free(c);
+}
+
+bool remote_knows_setting(const char *name)
+{
+	static const char *const names[] = {
+		"iceberg.catalog.url", "iceberg.warehouse", "iceberg.ca.location", "iceberg.table", "iceberg.auth",
+		"iceberg.token", "iceberg.oauth.credential", "iceberg.oauth.url", "iceberg.oauth.scope",
+		"iceberg.signing.name",
+	};
+
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+		if (strcmp(name, names[i]) == 0)
+			return true;
+	return storage_knows_setting(name);
+}
