@@ -45,7 +45,7 @@ const char *client_config_get(const struct client_config *config, const char *na
 	return value && *value ? value : NULL;
 }
 
-static bool is_known(const struct property *p)
+bool client_config_knows_property(const struct property *p)
 {
 	static const char *const names[] = {
 		"bootstrap.servers",
@@ -100,7 +100,7 @@ static bool is_known(const struct property *p)
 
 bool client_config_check_property(const struct property *property)
 {
-	if (is_known(property))
+	if (client_config_knows_property(property))
 		return true;
 	if (property->file)
 		(void)fprintf(stderr, "moldau: %s:%u: this setting has no effect here\n", property->file,

@@ -54,7 +54,8 @@ void client_config_read_file(const char *path, struct client_config *ret);
 /* The two steps of that, between which properties may be added. The first does nothing if path is NULL or "". */
 void client_config_add_file(struct client_config *config, const char *path);
 void client_config_apply(struct client_config *config);
-/* Whether the property has an effect. Prints a warning if not. */
+/* Whether the property has an effect. The second prints a warning if not. */
+bool client_config_knows_property(const struct property *property);
 bool client_config_check_property(const struct property *property);
 /* NULL if the property is not set, or empty. */
 const char *client_config_get(const struct client_config *config, const char *name);

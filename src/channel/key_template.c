@@ -140,17 +140,15 @@ bool key_template_has_partition(const char *template)
 	return has_variable(template, PARTITION);
 }
 
-int64_t key_template_find_period(const char *template, int64_t time_ms)
+int64_t key_template_period_ms(const char *template)
 {
-	int64_t minutes = time_ms / 60000;
-
 	if (has_variable(template, MINUTE))
-		return minutes;
+		return INT64_C(60) * 1000;
 	if (has_variable(template, HOUR))
-		return minutes / 60;
+		return INT64_C(3600) * 1000;
 	/* Months and years consist of whole days, so one object a day is right for them too. */
 	for (enum variable v = YEAR; v <= DAY; v++)
 		if (has_variable(template, v))
-			return minutes / 60 / 24;
-	return 0;
+			return INT64_C(1000) * DATE_DAY_S;
+	return INT64_MAX;
 }

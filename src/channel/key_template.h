@@ -25,7 +25,7 @@ const char *key_template_check(const char *prefix, const char *template);
 void key_template_expand(const char *template, const struct key_values *values, struct text *out);
 /* Whether each partition has objects of its own. */
 bool key_template_has_partition(const char *template);
-/* Records may share an object only if this is the same for their times. */
-int64_t key_template_find_period(const char *template, int64_t time_ms);
+/* Records may share an object only if their times are in the same period of this length, counted from 1970. */
+int64_t key_template_period_ms(const char *template);
 
 #endif

@@ -1,0 +1,306 @@
+/*
+ * channel.c - the life of a channel; see channel.h.
+ *
+ *            +------------------------------ a conflict, or any problem ---------------------------+
+ *            v                                                                                     |
+ *   load the progress --> publish its objects --> check the history, if in doubt --> read --> commit
+ *            |                     ^                                                   ^           |
+ *            +-> none: make one ---+                                                   +-----------+
+ *
+ * A suspension is no state of its own. The channel goes on looking, and so notices when its cause has gone.
+ */
+#include <stdio.h>
+
+#include "base/minmax.h"
+#include "base/mutant.h"
+#include "base/strings.h"
+#include "base/vector.h"
+#include "channel/channel_in.h"
+#include "channel/iceberg/table.h"
+#include "channel/objects.h"
+
+#define POLL_MS 500
+#define RELOAD_INTERVAL_MS 30000	/* an idle channel must notice a rollback, or a dropped table */
+#define MAINTENANCE_INTERVAL_MS 60000
+#define GROUP_INTERVAL_MS 3600000	/* brokers expire the offsets of a group that commits none */
+#define GROUP_RETRY_MS 5000
+
+struct runner {
+	struct channel ch;
+	bool doubts_history;
+	int64_t loaded_ms, group_due_ms, maintenance_due_ms;
+};
+
+/* ---- the group ---- */
+
+static void commit_to_group(struct runner *r)
+{
+	struct channel *ch = &r->ch;
+	size_t n = min(ch->base.positions_n, (size_t)ch->topic.partitions);
+	int64_t *offsets = mem_alloc(n * sizeof *offsets);
+	char note[SOURCE_NOTE_BYTES];
+
+	for (size_t i = 0; i < n; i++)
+		offsets[i] = ch->base.positions[i].next;
+	(void)snprintf(note, sizeof note, "%s/%s", ch->settings->id, ch->base.series);
+	int err = ch->ports.source->calls->commit_offsets(ch->ports.source, offsets, n, note, ch->why);
+
+	mem_free(offsets);
+	r->group_due_ms = channel_now_ms(ch) + (err == OK ? GROUP_INTERVAL_MS : GROUP_RETRY_MS);
+	if (err == OK || ch->status.concerns[CONCERN_CLUSTER].problem != CHANNEL_NO_PROBLEM)
+		status_clear(ch, CONCERN_GROUP);
+	else
+		(void)status_fail(ch, CONCERN_GROUP, CHANNEL_GROUP_UNWRITABLE);
+}
+
+/* The series that this very channel has delivered to before, or "". One of the same name has another id. */
+static int find_earlier_series(struct channel *ch, char ret[PROGRESS_ID_BYTES])
+{
+	char note[SOURCE_NOTE_BYTES];
+
+	memcpy(ret, ch->base.series, PROGRESS_ID_BYTES);
+	if (ret[0])
+		return OK;
+	int err = ch->ports.source->calls->read_note(ch->ports.source, note, ch->why);
+
+	/* A channel that may not use its group has never left a note there. */
+	if (err == E_PERM)
+		return OK;
+	if (err != OK)
+		return status_fail(ch, CONCERN_CLUSTER, CHANNEL_CLUSTER_UNAVAILABLE);
+	struct str series = str_of(note);
+
+	if (str_is(str_next_field(&series, '/'), ch->settings->id) && series.len == PROGRESS_ID_BYTES - 1)
+		memcpy(ret, series.p, PROGRESS_ID_BYTES);
+	return OK;
+}
+
+/* ---- opening ---- */
+
+static int store_first_progress(struct channel *ch, int64_t start)
+{
+	struct offset_query *starts = NULL;
+	int err = ch->destination->calls->prepare(ch);
+
+	if (err == OK)
+		err = history_find_offsets(ch, start, &starts);
+	if (err == OK) {
+		channel_draw_id(ch, ch->next.series);
+		ch->next.topic_id = ch->topic.id;
+		for (int32_t i = 0; i < ch->topic.partitions; i++)
+			vector_append(ch->next.positions, ch->next.positions_n,
+				      position_at(starts[i].offset, starts[i].leader_epoch));
+		err = ch->destination->calls->bind(ch);
+	}
+	mem_free(starts);
+	return err == OK ? delivery_commit(ch) : err;
+}
+
+/*
+ * The destination has no progress. If it had one, starting again would either double the records that are left there,
+ * or fill a table that its owner has dropped.
+ */
+static int start_series(struct channel *ch, const struct stored *stored)
+{
+	const struct channel_settings *settings = ch->settings;
+	char lost[PROGRESS_ID_BYTES];
+	int err = OK;
+
+	memcpy(lost, stored->lost_series, sizeof lost);
+	if (!lost[0])
+		err = find_earlier_series(ch, lost);
+	if (err != OK)
+		return err;
+	bool is_resumed = lost[0] && settings->resume_token && strcmp(settings->resume_token, lost) == 0;
+
+	if (lost[0] && !is_resumed && !mutant(STARTS_AGAIN)) {
+		(void)snprintf(ch->status.resume_token, sizeof ch->status.resume_token, "%s", lost);
+		return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_MISSING, "%s", settings->is_iceberg ?
+				     "the table was dropped, or replaced by one without the channel's progress" :
+				     "the object that has the channel's progress was deleted");
+	}
+	progress_release(&ch->base);
+	ch->last_number = stored->last_number;
+	delivery_begin(ch);
+	return store_first_progress(ch, is_resumed ? settings->resume_from : settings->start);
+}
+
+static int open_destination(struct runner *r)
+{
+	struct channel *ch = &r->ch;
+	struct stored stored = { 0 };
+	/* Both are tried, so that a new channel shows all that is wrong at once. */
+	int described = channel_describe_topic(ch);
+	int err = ch->destination->calls->load(ch, true, &stored);
+
+	r->loaded_ms = channel_now_ms(ch);
+	if (err != OK)
+		return err;
+	if (stored.progress.number == 0)
+		return described == OK ? start_series(ch, &stored) : described;
+	progress_release(&ch->base);
+	ch->base = stored.progress;
+	ch->last_number = stored.last_number;
+	ch->status.has_started = true;
+	delivery_begin(ch);
+	reading_note_commit(ch);
+	if (!mutant(FORGETS_UNPUBLISHED))
+		err = objects_publish(ch);
+	return err == OK ? described : err;
+}
+
+static int open_channel(struct runner *r)
+{
+	struct channel *ch = &r->ch;
+
+	/* The last delivery's files have the old columns. */
+	files_drop(&ch->files);
+	int err = open_destination(r);
+
+	if (err == OK)
+		err = ch->destination->calls->bind(ch);
+	if (err != OK)
+		return err;
+	ch->status.has_started = true;
+	status_clear(ch, CONCERN_DESTINATION);
+	status_clear(ch, CONCERN_COMMIT);
+	status_clear(ch, CONCERN_STORE);
+	/* A commit would end an operator's token, so nothing is read before the check that may need it. */
+	if (r->doubts_history || !uuid_eq(&ch->topic.id, &ch->base.topic_id) || history_is_resumed(ch))
+		err = history_check(ch);
+	if (err != OK)
+		return err;
+	r->doubts_history = false;
+	status_clear(ch, CONCERN_HISTORY);
+	reading_restart(ch, false);
+	commit_to_group(r);
+	status_report(ch);
+	return OK;
+}
+
+/* ---- delivering ---- */
+
+static void maintain(struct runner *r)
+{
+	struct channel *ch = &r->ch;
+	int64_t interval_ms = min(10 * ch->settings->freshness_ms, MAINTENANCE_INTERVAL_MS);
+	char letters[OBJECT_URL_BYTES];
+	int err = ch->destination->calls->maintain(ch);
+
+	files_locate_letters(ch, letters);
+	/* A channel without dead letters may have no right to list their location, and that is no problem. */
+	if (err == OK && objects_remove_orphans(ch, letters) != OK && ch->base.dead_letters > 0)
+		err = E_IO;
+	if (err == OK)
+		status_clear(ch, CONCERN_MAINTENANCE);
+	else
+		(void)status_fail(ch, CONCERN_MAINTENANCE, CHANNEL_MAINTENANCE_FAILING);
+	r->maintenance_due_ms = channel_now_ms(ch) + interval_ms;
+}
+
+static int reload(struct runner *r)
+{
+	struct channel *ch = &r->ch;
+	struct stored stored = { 0 };
+	int err = ch->destination->calls->load(ch, true, &stored);
+
+	if (err == OK && !delivery_is_current(ch, &stored))
+		err = E_CONFLICT;
+	progress_release(&stored.progress);
+	r->loaded_ms = channel_now_ms(ch);
+	return err;
+}
+
+/* While the delivery is empty, so that the table's columns and partitions may change. */
+static int tend_destination(struct runner *r, bool has_committed)
+{
+	struct channel *ch = &r->ch;
+	bool must_reload = channel_now_ms(ch) - r->loaded_ms >= RELOAD_INTERVAL_MS;
+
+	if (!has_committed && !must_reload)
+		return OK;
+	int err = must_reload ? reload(r) : OK;
+
+	if (err != OK)
+		return err;
+	if (channel_now_ms(ch) >= r->maintenance_due_ms)
+		maintain(r);
+	return ch->destination->calls->bind(ch);
+}
+
+static int commit(struct runner *r)
+{
+	int err = delivery_commit(&r->ch);
+
+	if (err != OK)
+		return err;
+	r->loaded_ms = channel_now_ms(&r->ch);
+	status_report(&r->ch);
+	commit_to_group(r);
+	return OK;
+}
+
+static int deliver(struct runner *r)
+{
+	struct channel *ch = &r->ch;
+	int64_t wait_ms = POLL_MS;
+
+	if (ch->due_ms > 0)
+		wait_ms = clamp(ch->due_ms - channel_now_ms(ch), 0, wait_ms);
+	int err = channel_is_stopping(ch) ? OK : reading_poll(ch, (uint32_t)wait_ms);
+	bool has_lost_topic = err == E_FOREIGN || (err == OK && reading_has_diverged(ch));
+
+	if (has_lost_topic) {
+		r->doubts_history = true;
+		/* What was read is committed records that the topic may no longer have. */
+		err = ch->due_ms > 0 ? delivery_commit(ch) : OK;
+		return err == OK ? E_CONFLICT : err;
+	}
+	/* A poll that has failed may have added a row without its position, so that delivery is never committed. */
+	if (err != OK)
+		return err;
+	bool is_due = channel_now_ms(ch) >= ch->due_ms || files_are_too_many(ch) || channel_is_stopping(ch);
+	bool commits = ch->due_ms > 0 && is_due;
+
+	if (commits)
+		err = commit(r);
+	if (err != OK || channel_is_stopping(ch))
+		return err == OK ? E_CLOSED : err;
+	if (channel_now_ms(ch) >= r->group_due_ms)
+		commit_to_group(r);
+	return ch->due_ms == 0 ? tend_destination(r, commits) : OK;
+}
+
+void channel_run(const struct channel_settings *settings, const struct channel_ports *ports)
+{
+	struct runner *r = mem_alloc(sizeof *r);
+	struct channel *ch = &r->ch;
+
+	ch->settings = settings;
+	ch->ports = *ports;
+	ch->destination = settings->is_iceberg ? iceberg_destination_new() : s3_destination_new(settings);
+	reading_init(&ch->reading);
+	rows_init(&ch->rows, settings->key_template);
+	files_init(&ch->files);
+	status_report(ch);
+	for (unsigned failures = 0; !channel_is_stopping(ch); failures++) {
+		int err = open_channel(r);
+		int64_t number = ch->base.number;
+
+		while (err == OK)
+			err = deliver(r);
+		if (ch->base.number != number)
+			failures = 0;
+		/* Also after a conflict: of two processes for one channel, the loser leaves the other its turn. */
+		(void)channel_back_off(ch, failures);
+	}
+	status_report(ch);
+	ch->destination->calls->end_delivery(ch);
+	ch->destination->calls->free(ch->destination);
+	files_release(&ch->files);
+	rows_release(&ch->rows);
+	reading_release(&ch->reading);
+	progress_release(&ch->base);
+	progress_release(&ch->next);
+	mem_free(r);
+}

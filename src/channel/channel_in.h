@@ -1,0 +1,120 @@
+/*
+ * channel_in.h - what the files of a channel share.
+ *
+ * Functions that use a port wait and try again while it fails, and the status says so. Unless their comment names
+ * other results, they return OK, or else:
+ *   E_CONFLICT   the stored progress is no longer the one from which the delivery began
+ *   E_CLOSED     the channel is stopping
+ *   E_AGAIN      something is wrong that a problem describes
+ * After each of these the delivery is dropped, and the channel begins again from what is stored.
+ */
+#ifndef CHANNEL_CHANNEL_IN_H
+#define CHANNEL_CHANNEL_IN_H
+
+#include "channel/channel.h"
+#include "channel/files.h"
+#include "channel/progress.h"
+#include "channel/reading.h"
+#include "channel/rows.h"
+#include "channel/status.h"
+
+/* What load() finds. */
+struct stored {
+	struct progress progress;	/* number 0: there is none */
+	/* The highest number that was ever committed. After a rollback of the table it is above the progress's. */
+	int64_t last_number;
+	char lost_series[PROGRESS_ID_BYTES];	/* without a progress: a trace shows that this one was here; or "" */
+};
+
+struct destination {
+	const struct destination_calls *calls;
+	char location[CHANNEL_LOCATION_BYTES];	/* of the table or the objects; empty until it is known */
+	size_t files_max;			/* of a delivery */
+	enum time_partition partition;		/* of the table's present spec */
+	int32_t partition_column_id;
+};
+
+struct destination_calls {
+	/* One attempt. Without `adopts` it only looks, and leaves what the other calls work on as it is. */
+	int (*load)(struct channel *ch, bool adopts, struct stored *ret);
+	/* After a load() without a progress: makes the table, or checks the bucket. E_CONFLICT: load again. */
+	int (*prepare)(struct channel *ch);
+	/* Before a delivery, while no file is open: calls rows_set_columns(). */
+	int (*bind)(struct channel *ch);
+	/* Stores these columns in place of those that came from values, and binds again. No file is open. */
+	int (*evolve)(struct channel *ch, const struct table_columns *wanted);
+	/* Uploads a finished file of the delivery, and takes over its statistics. */
+	int (*add_file)(struct channel *ch, const struct finished_file *file);
+	/* Stores ch->next if the stored progress is still ch->base (CHANNEL-2, CHANNEL-3). */
+	int (*commit)(struct channel *ch);
+	/* Forgets the delivery's files, whether they were committed or not. */
+	void (*end_delivery)(struct channel *ch);
+	/* Between deliveries. It makes one attempt, and returns a port's error, with ch->why. That stops nothing. */
+	int (*maintain)(struct channel *ch);
+	void (*free)(struct destination *destination);
+};
+
+struct channel {
+	const struct channel_settings *settings;
+	struct channel_ports ports;
+	struct destination *destination;
+
+	struct progress base;		/* as it is stored */
+	int64_t last_number;		/* as in struct stored */
+	struct progress next;		/* as it will be after the delivery */
+	int64_t due_ms;			/* when the delivery is to be committed; 0: it has nothing yet */
+
+	struct topic_description topic;
+	struct reading reading;
+	struct rows rows;
+	struct files files;
+	struct status status;
+	char why[CHANNEL_WHY_BYTES];	/* of the last failure */
+};
+
+/* Monotonic, and above 0. */
+static inline int64_t channel_now_ms(const struct channel *ch)
+{
+	return 1 + (int64_t)(ch->ports.clock->mono_us(ch->ports.clock) / 1000);
+}
+
+static inline bool channel_is_stopping(const struct channel *ch)
+{
+	return ch->ports.host->is_stopping(ch->ports.host);
+}
+
+/* ---- delivery.c ---- */
+
+/* The time of day, for people and for snapshots. No decision about a record depends on it. */
+int64_t channel_wall_ms(const struct channel *ch);
+void channel_draw_id(struct channel *ch, char ret[PROGRESS_ID_BYTES]);
+/* Waits longer for each failure in a row, which are counted from 0. OK or E_CLOSED. */
+int channel_back_off(struct channel *ch, unsigned failures);
+/* The same within a delivery. Now and then it looks whether the delivery can still be committed. */
+int channel_wait_to_repeat(struct channel *ch, unsigned failures);
+/* Asks for the topic's id and partitions, once. */
+int channel_describe_topic(struct channel *ch);
+
+/* Drops the delivery, and begins one that follows ch->base. */
+void delivery_begin(struct channel *ch);
+/* ch->next has changed, so a commit is due within the freshness. */
+void delivery_note_change(struct channel *ch);
+/* Commits, publishes, and begins the next one. */
+int delivery_commit(struct channel *ch);
+/* Whether what load() has found is still what the delivery began from. */
+bool delivery_is_current(const struct channel *ch, const struct stored *stored);
+/* After a commit that has failed: OK if it is stored nevertheless, E_AGAIN if it may be repeated, or E_CONFLICT. */
+int delivery_find_outcome(const struct channel *ch, const struct stored *stored);
+
+/* ---- history.c ---- */
+
+/* Looks for each partition's last record. OK: the channel may go on. E_AGAIN: it is suspended, or cannot tell yet. */
+int history_check(struct channel *ch);
+/* Whether the settings resume a suspension of the present progress and topic. */
+bool history_is_resumed(const struct channel *ch);
+/* The offsets of a time, SOURCE_EARLIEST or SOURCE_LATEST, for each of the topic's partitions; mem_free() them. */
+int history_find_offsets(struct channel *ch, int64_t time_ms, struct offset_query **ret);
+
+struct destination *s3_destination_new(const struct channel_settings *settings);
+
+#endif

@@ -1,0 +1,282 @@
+/*
+ * maintenance.c - expires the channel's snapshots, and removes its files that no snapshot has. See table.h.
+ *
+ * Each round decides from the table and the bucket alone, so what a crash leaves undone is done by the next. Data files
+ * that were committed are never removed here: if another engine has rewritten them, that engine's expiry removes them.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "auth/json.h"
+#include "base/conf.h"
+#include "base/mutant.h"
+#include "base/strings.h"
+#include "base/vector.h"
+#include "channel/iceberg/metadata.h"
+#include "channel/iceberg/table.h"
+#include "channel/objects.h"
+
+#define EXPIRED_AT_ONCE 100		/* each costs a listing, during which no record is read */
+
+struct own_snapshot {
+	int64_t id, number, time_ms;
+	char delivery[PROGRESS_ID_BYTES];
+};
+
+struct own_snapshots {			/* by ascending number */
+	struct own_snapshot *v;
+	size_t n, capacity;
+};
+
+/* The number and the delivery in the name of one of the channel's files. */
+static bool parse_name(const char *url, const char *prefix, int64_t *ret_number, char ret_delivery[PROGRESS_ID_BYTES])
+{
+	struct str rest = str_of(url);
+
+	if (rest.len <= 0 || !str_skip_prefix(&rest, prefix))
+		return false;
+	struct str number = str_next_field(&rest, '-');
+	struct str delivery = rest.len > 0 ? str_next_field(&rest, '-') : STR_NULL;
+
+	if (number.len < TABLE_NUMBER_DIGITS || delivery.len != PROGRESS_ID_BYTES - 1)
+		return false;
+	memcpy(ret_delivery, delivery.p, PROGRESS_ID_BYTES - 1);
+	ret_delivery[PROGRESS_ID_BYTES - 1] = 0;
+	return conf_parse_int(number, ret_number);
+}
+
+static int compare_numbers(const void *a, const void *b)
+{
+	const struct own_snapshot *x = a, *y = b;
+
+	return (x->number > y->number) - (x->number < y->number);
+}
+
+static struct own_snapshots list_own_snapshots(const struct channel *ch)
+{
+	const json_t *snapshots = json_object_get(table_of(ch)->metadata, "snapshots");
+	struct own_snapshots own = { 0 };
+	char prefix[OBJECT_URL_BYTES];
+
+	table_make_prefix(ch, "metadata/snap-", prefix);
+	for (size_t i = 0; i < json_array_size(snapshots); i++) {
+		const json_t *snapshot = json_array_get(snapshots, i);
+		struct own_snapshot one = { .id = metadata_get_number(snapshot, "snapshot-id", NO_SNAPSHOT),
+					    .time_ms = metadata_get_number(snapshot, "timestamp-ms", INT64_MAX) };
+
+		if (parse_name(json_member_str(snapshot, "manifest-list").p, prefix, &one.number, one.delivery))
+			vector_push(own.v, own.n, own.capacity, one);
+	}
+	if (own.n > 1)
+		qsort(own.v, own.n, sizeof *own.v, compare_numbers);
+	return own;
+}
+
+static bool has_number(const struct own_snapshots *own, int64_t number)
+{
+	return own->n > 0 &&
+	       bsearch(&(struct own_snapshot){ .number = number }, own->v, own->n, sizeof *own->v, compare_numbers);
+}
+
+/* ---- expiry ---- */
+
+static bool is_referenced(const json_t *metadata, int64_t id)
+{
+	const char *name;
+	json_t *ref;
+
+	json_object_foreach(json_object_get(metadata, "refs"), name, ref)
+		if (metadata_get_number(ref, "snapshot-id", NO_SNAPSHOT) == id)
+			return true;
+	return metadata_get_current_id(metadata) == id;
+}
+
+static bool has_expired(const struct channel *ch, const struct own_snapshots *own, size_t at)
+{
+	const struct own_snapshot *snapshot = &own->v[at];
+
+	/* After a rollback the table's property is ahead, and only this snapshot has the true progress. */
+	if (snapshot->number == ch->base.number && !mutant(EXPIRES_ITS_PROGRESS))
+		return false;
+	if (at + 1 == own->n || is_referenced(table_of(ch)->metadata, snapshot->id))
+		return false;
+	/* A query may have begun on it just before its successor, however old it was then. */
+	int64_t replaced_ms = own->v[at + 1].time_ms, now_ms = channel_wall_ms(ch);
+
+	/* After one commit by a clock that was ahead, all later ones have that time, and none would ever expire. */
+	if (replaced_ms > now_ms)
+		replaced_ms = now_ms - (int64_t)(own->n - at - 2) * ch->settings->freshness_ms;
+	return replaced_ms < now_ms - ch->settings->snapshot_retention_ms;
+}
+
+/* Only the snapshot tells which delivery has won its number, so this comes before its expiry. */
+static int remove_losing_data(struct channel *ch, const struct own_snapshot *winner)
+{
+	struct buckets *buckets = ch->ports.buckets;
+	char prefix[OBJECT_URL_BYTES], listed[OBJECT_URL_BYTES + 24], delivery[PROGRESS_ID_BYTES];
+	bool may_have_more = true;
+	int err = OK;
+
+	table_make_prefix(ch, "data/", prefix);
+	(void)snprintf(listed, sizeof listed, "%s" TABLE_NUMBER_FORMAT "-", prefix,
+		       (long long)winner->number + mutant(REMOVES_LIVE_DATA));
+	while (err == OK && may_have_more) {
+		json_t *urls = json_array();
+		size_t removed = 0;
+		int64_t number;
+
+		err = buckets->calls->list(buckets, listed, urls, ch->why);
+		for (size_t i = 0; err == OK && i < json_array_size(urls); i++) {
+			const char *url = json_string_value(json_array_get(urls, i));
+
+			if (!parse_name(url, prefix, &number, delivery) || strcmp(delivery, winner->delivery) == 0)
+				continue;
+			/* A store that ignores the prefix of a listing must not cost another commit its files. */
+			if (!str_has_prefix(str_of(url), str_of(listed)))
+				continue;
+			err = buckets->calls->remove(buckets, url, ch->why);
+			removed++;
+		}
+		may_have_more = removed > 0 && json_array_size(urls) >= OBJECTS_LISTED_MAX;
+		json_decref(urls);
+	}
+	return err;
+}
+
+static int remove_snapshots(struct channel *ch, json_t *ids)
+{
+	json_t *request = table_begin_request(ch, true), *metadata = NULL;
+
+	table_add_update(request, json_pack("{ss sO}", "action", "remove-snapshots", "snapshot-ids", ids));
+	int err = ch->ports.catalog->calls->commit(ch->ports.catalog, request, &metadata, ch->why);
+
+	json_decref(request);
+	/* Someone else has committed. That is no failure, and the next round sees it. */
+	if (err == E_CONFLICT)
+		return OK;
+	return err == OK ? table_adopt(ch, metadata) : err;
+}
+
+static int expire_snapshots(struct channel *ch)
+{
+	struct own_snapshots own = list_own_snapshots(ch);
+	json_t *ids = json_array();
+	int err = OK;
+
+	for (size_t i = 0; err == OK && i < own.n && json_array_size(ids) < EXPIRED_AT_ONCE; i++) {
+		if (!has_expired(ch, &own, i) || channel_is_stopping(ch))
+			continue;
+		err = remove_losing_data(ch, &own.v[i]);
+		json_array_append_new(ids, json_integer(own.v[i].id));
+	}
+	if (err == OK && json_array_size(ids) > 0)
+		err = remove_snapshots(ch, ids);
+	json_decref(ids);
+	mem_free(own.v);
+	return err;
+}
+
+/* ---- manifests and lists ---- */
+
+/* The channel's manifests in a list, as the keys of a new object. A list never changes, so it is read once. */
+static int read_own_manifests(struct channel *ch, const char *list_url, json_t **ret)
+{
+	struct manifest_list list = { 0 };
+	char prefix[OBJECT_URL_BYTES];
+
+	*ret = json_incref(json_object_get(table_of(ch)->listed_manifests, list_url));
+	if (*ret)
+		return OK;
+	int err = table_read_list(ch, list_url, &list);
+
+	if (err == OK)
+		*ret = json_object();
+	table_make_prefix(ch, "metadata/", prefix);
+	for (size_t i = 0; err == OK && i < list.n; i++) {
+		/* By the name alone, since another engine may write s3a:// where the channel has s3://. */
+		const char *name = strrchr(list.v[i].path, '/');
+
+		if (name && str_has_prefix(str_of(name), str_of(strrchr(prefix, '/'))))
+			json_object_set_new(*ret, name, json_true());
+	}
+	manifest_list_release(&list);
+	return err;
+}
+
+/*
+ * A snapshot has the manifests of its parent, or fewer, and its own new ones. So a manifest whose snapshot has gone is
+ * alive only if some snapshot without a parent has it.
+ */
+static int find_live_manifests(struct channel *ch, json_t *live)
+{
+	struct table *table = table_of(ch);
+	const json_t *snapshots = json_object_get(table->metadata, "snapshots");
+	json_t *read = json_object();
+	int err = OK;
+
+	for (size_t i = 0; err == OK && i < json_array_size(snapshots); i++) {
+		const json_t *snapshot = json_array_get(snapshots, i);
+		int64_t parent = metadata_get_number(snapshot, "parent-snapshot-id", NO_SNAPSHOT);
+		const char *url = json_member_str(snapshot, "manifest-list").p;
+		json_t *manifests;
+
+		if (!url || metadata_find_snapshot(table->metadata, parent))
+			continue;
+		if (mutant(READS_ONE_LIST) && i > 0)
+			break;
+		err = read_own_manifests(ch, url, &manifests);
+		if (err == OK) {
+			json_object_update(live, manifests);
+			json_object_set_new(read, url, manifests);
+		}
+	}
+	json_decref(table->listed_manifests);
+	table->listed_manifests = read;
+	return err;
+}
+
+static int remove_dead_files(struct channel *ch, const char *kind, const struct own_snapshots *own, const json_t *live)
+{
+	struct buckets *buckets = ch->ports.buckets;
+	char prefix[OBJECT_URL_BYTES], delivery[PROGRESS_ID_BYTES];
+	json_t *urls = json_array();
+	int64_t number;
+
+	table_make_prefix(ch, kind, prefix);
+	int err = buckets->calls->list(buckets, prefix, urls, ch->why);
+
+	for (size_t i = 0; err == OK && i < json_array_size(urls) && !channel_is_stopping(ch); i++) {
+		const char *url = json_string_value(json_array_get(urls, i));
+
+		if (!parse_name(url, prefix, &number, delivery) || has_number(own, number))
+			continue;
+		/* A higher number may be that of a delivery under way, or of a commit that this process has not seen. */
+		if (number > ch->last_number && !mutant(REMOVES_NEXT_MANIFESTS))
+			continue;
+		if (!json_object_get(live, strrchr(url, '/')))
+			err = buckets->calls->remove(buckets, url, ch->why);
+	}
+	json_decref(urls);
+	return err;
+}
+
+int table_maintain(struct channel *ch)
+{
+	if (!ch->settings->maintains_table)
+		return OK;
+	int err = expire_snapshots(ch);
+	struct own_snapshots own = list_own_snapshots(ch);
+	json_t *live = json_object();
+	/* Until a snapshot of the channel has expired, every number has its snapshot, and nothing can be dead. */
+	bool may_have_dead = (int64_t)own.n < ch->last_number;
+
+	if (err == OK && may_have_dead)
+		err = find_live_manifests(ch, live);
+	if (err == OK && may_have_dead)
+		err = remove_dead_files(ch, "metadata/snap-", &own, live);
+	if (err == OK && may_have_dead)
+		err = remove_dead_files(ch, "metadata/", &own, live);
+	json_decref(live);
+	mem_free(own.v);
+	return err;
+}

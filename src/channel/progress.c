@@ -1,0 +1,189 @@
+/* progress.c - see progress.h. */
+#include "channel/progress.h"
+
+#include <stddef.h>
+#include <stdio.h>
+
+#include "auth/json.h"
+#include "base/strings.h"
+#include "base/vector.h"
+
+/* So large that nothing reaches it, and so small that adding to it cannot overflow. */
+#define NUMBER_MAX (INT64_MAX - (INT64_C(1) << 40))
+
+static const struct {
+	const char *name;
+	size_t at;
+} numbers[] = {
+	{ "number", offsetof(struct progress, number) },
+	{ "time_ms", offsetof(struct progress, time_ms) },
+	{ "rows", offsetof(struct progress, rows) },
+	{ "dead_letters", offsetof(struct progress, dead_letters) },
+	{ "missed_offsets", offsetof(struct progress, missed_offsets) },
+	{ "objects", offsetof(struct progress, objects) },
+	{ "last_letter_ms", offsetof(struct progress, last_letter_ms) },
+	{ "last_gap_ms", offsetof(struct progress, last_gap_ms) },
+	{ "snapshot_id", offsetof(struct progress, snapshot_id) },
+	{ "snapshot_sequence", offsetof(struct progress, snapshot_sequence) },
+};
+
+#define NUMBERS (sizeof numbers / sizeof *numbers)
+
+static int append_text(const char *p, size_t len, void *out)
+{
+	buf_put(out, p, len);
+	return 0;
+}
+
+void progress_write(const struct progress *progress, struct buf *out)
+{
+	json_t *positions = json_array();
+	char topic_id[UUID_TEXT + 1];
+
+	for (size_t i = 0; i < progress->positions_n; i++) {
+		const struct position *p = &progress->positions[i];
+
+		json_array_append_new(positions, json_pack("[IIIi]", (json_int_t)p->next, (json_int_t)p->last,
+							   (json_int_t)p->checksum, p->epoch));
+	}
+	uuid_text(&progress->topic_id, topic_id);
+	json_t *j = json_pack("{si ss ss ss so}", "format", PROGRESS_FORMAT, "series", progress->series, "delivery",
+			      progress->delivery, "topic_id", topic_id, "offsets", positions);
+
+	for (size_t i = 0; i < NUMBERS; i++) {
+		int64_t value;
+
+		memcpy(&value, (const char *)progress + numbers[i].at, sizeof value);
+		if (value > 0)
+			json_object_set_new(j, numbers[i].name, json_integer(value));
+	}
+	if (progress->last_gap[0])
+		json_object_set_new(j, "last_gap", json_string(progress->last_gap));
+	if (json_array_size(progress->unpublished) > 0)
+		json_object_set(j, "unpublished", progress->unpublished);
+	if (progress->columns.fields) {
+		json_object_set(j, "columns", progress->columns.fields);
+		json_object_set_new(j, "last_column_id", json_integer(progress->columns.last_id));
+	}
+	(void)json_dump_callback(j, append_text, out, JSON_COMPACT);
+	json_decref(j);
+}
+
+static bool read_id(const json_t *j, const char *name, char ret[PROGRESS_ID_BYTES])
+{
+	struct str text = json_member_str(j, name);
+
+	if (text.len != PROGRESS_ID_BYTES - 1)
+		return false;
+	for (int32_t i = 0; i < text.len; i++)
+		if (hex_digit_value(text.p[i]) < 0)
+			return false;
+	memcpy(ret, text.p, PROGRESS_ID_BYTES);
+	return true;
+}
+
+static bool read_positions(json_t *list, struct progress *ret)
+{
+	if (json_array_size(list) == 0 || json_array_size(list) > PROGRESS_PARTITIONS_MAX)
+		return false;
+	vector_extend(ret->positions, ret->positions_n, json_array_size(list));
+	for (size_t i = 0; i < ret->positions_n; i++) {
+		json_int_t next, last, checksum, epoch;
+
+		if (json_unpack(json_array_get(list, i), "[IIII!]", &next, &last, &checksum, &epoch) != 0)
+			return false;
+		if (last < -1 || last >= next || next > NUMBER_MAX || epoch < -1 || epoch > INT32_MAX)
+			return false;
+		if (checksum < NO_CHECKSUM || (checksum != NO_CHECKSUM && last < 0))
+			return false;
+		ret->positions[i] = (struct position){ next, last, checksum, (int32_t)epoch };
+	}
+	return true;
+}
+
+static bool read_unpublished(json_t *list, struct progress *ret)
+{
+	if (list && !json_is_array(list))
+		return false;
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		const char *from, *to;
+
+		if (json_unpack(json_array_get(list, i), "[ss!]", &from, &to) != 0)
+			return false;
+		if (strlen(from) >= OBJECT_URL_BYTES || strlen(to) >= OBJECT_URL_BYTES)
+			return false;
+	}
+	ret->unpublished = json_incref(list);
+	return true;
+}
+
+static bool read_members(json_t *j, struct progress *ret)
+{
+	for (size_t i = 0; i < NUMBERS; i++) {
+		const json_t *member = json_object_get(j, numbers[i].name);
+		int64_t value = json_integer_value(member);
+
+		if ((member && !json_is_integer(member)) || value < 0 || value > NUMBER_MAX)
+			return false;
+		memcpy((char *)ret + numbers[i].at, &value, sizeof value);
+	}
+	struct str gap = json_member_str(j, "last_gap");
+	json_t *columns = json_object_get(j, "columns");
+	json_int_t last_column_id = json_integer_value(json_object_get(j, "last_column_id"));
+
+	if (gap.len >= PROGRESS_GAP_BYTES || last_column_id < 0 || last_column_id > INT32_MAX / 2)
+		return false;
+	if (gap.len > 0)
+		memcpy(ret->last_gap, gap.p, (size_t)gap.len);
+	if (columns && !json_is_array(columns))
+		return false;
+	ret->columns = (struct table_columns){ json_incref(columns), (int32_t)last_column_id };
+	if (ret->number < 1 || !read_id(j, "series", ret->series) || !read_id(j, "delivery", ret->delivery))
+		return false;
+	if (!uuid_parse(json_member_str(j, "topic_id"), &ret->topic_id))
+		return false;
+	return read_positions(json_object_get(j, "offsets"), ret) &&
+	       read_unpublished(json_object_get(j, "unpublished"), ret);
+}
+
+bool progress_read(struct str text, struct progress *ret, char *why)
+{
+	json_t *j = json_parse_object(text, NULL);
+	json_int_t format = json_integer_value(json_object_get(j, "format"));
+
+	*ret = (struct progress){ 0 };
+	bool is_valid = format == PROGRESS_FORMAT && read_members(j, ret);
+
+	json_decref(j);
+	if (is_valid)
+		return true;
+	progress_release(ret);
+	if (format > PROGRESS_FORMAT)
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "the channel's progress has format %lld, from a later release",
+			       (long long)format);
+	else
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "the channel's stored progress is damaged");
+	return false;
+}
+
+void progress_copy(struct progress *to, const struct progress *from)
+{
+	must(to != from);
+	progress_release(to);
+	*to = *from;
+	to->positions = NULL;
+	if (from->positions_n > 0) {
+		vector_resize(to->positions, from->positions_n);
+		memcpy(to->positions, from->positions, from->positions_n * sizeof *from->positions);
+	}
+	to->unpublished = json_deep_copy(from->unpublished);
+	json_incref(to->columns.fields);
+}
+
+void progress_release(struct progress *progress)
+{
+	mem_free(progress->positions);
+	json_decref(progress->unpublished);
+	json_decref(progress->columns.fields);
+	*progress = (struct progress){ 0 };
+}

@@ -1,0 +1,62 @@
+/*
+ * progress.h - what a channel stores with its data in each commit (CHANNEL-1). No system calls.
+ *
+ * Its stored form is one line of JSON, channel progress 1.
+ */
+#ifndef CHANNEL_PROGRESS_H
+#define CHANNEL_PROGRESS_H
+
+#include "channel/ports.h"
+
+#define PROGRESS_FORMAT 1
+#define PROGRESS_ID_BYTES 17		/* 16 hexadecimal digits and the final 0 */
+#define PROGRESS_BYTES_MAX (32u << 20)
+#define PROGRESS_PARTITIONS_MAX 1000000
+#define PROGRESS_GAP_BYTES 200
+#define NO_CHECKSUM (-1)
+
+/*
+ * Offsets alone do not show that a topic was restored, or that a leader has lost records. So a position also has the
+ * checksum of the last record that was read, and the channel looks for that record whenever the log may have changed.
+ * If there is no such record, or compaction has removed it, the leaders' epochs still tell whether the log was cut.
+ */
+struct position {
+	int64_t next;			/* all below is delivered, aborted, or named by a dead letter */
+	int64_t last;			/* the offset of that record; without one, the offset before the first wanted */
+	int64_t checksum;		/* or NO_CHECKSUM */
+	int32_t epoch;			/* of a leader whose log had all up to `last`; -1: not known */
+};
+
+struct progress {			/* starts zeroed */
+	char series[PROGRESS_ID_BYTES];		/* is drawn with the first progress of a destination, and stays */
+	char delivery[PROGRESS_ID_BYTES];
+	int64_t number;				/* of the delivery */
+	int64_t time_ms;
+	struct uuid topic_id;
+	struct position *positions;		/* by partition */
+	size_t positions_n;
+	json_t *unpublished;			/* [[staged URL, final URL]] (CHANNEL-4); may be NULL */
+
+	int64_t rows, dead_letters, missed_offsets, objects;
+	int64_t last_letter_ms, last_gap_ms;	/* 0: there was none */
+	char last_gap[PROGRESS_GAP_BYTES];
+
+	struct table_columns columns;		/* only of Parquet in S3, which has no catalog; fields may be NULL */
+	int64_t snapshot_id, snapshot_sequence;	/* only in Iceberg: of the commit */
+};
+
+static inline struct position position_at(int64_t offset, int32_t epoch)
+{
+	return (struct position){ offset, offset - 1, NO_CHECKSUM, epoch };
+}
+
+/* Appends it, without a final 0. */
+void progress_write(const struct progress *progress, struct buf *out);
+/* False: it is damaged or from a later release, as why (CHANNEL_WHY_BYTES) says, and *ret is zeroed. */
+bool progress_read(struct str text, struct progress *ret, char *why);
+/* Replaces *to. */
+void progress_copy(struct progress *to, const struct progress *from);
+/* Leaves it zeroed. */
+void progress_release(struct progress *progress);
+
+#endif

@@ -1,0 +1,293 @@
+/* rows.c - records into rows and entries; see rows.h. columns.c has the rest of that header. */
+#include "channel/rows.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "channel/channel_in.h"
+#include "channel/key_template.h"
+#include "channel/letters.h"
+#include "lake/row.h"
+#include "schema/json_text.h"
+
+#define ROW_BYTES_MAX (256u << 20)
+#define ROW_BYTES_KEPT (1u << 20)	/* of the buffer, after a large row */
+#define HOUR_US (INT64_C(3600) * 1000000)
+#define SCHEMA_HEADER "__value_schema_id"
+
+void rows_init(struct rows *rows, const char *key_template)
+{
+	*rows = (struct rows){ .time_column = -1, .decodings = mem_alloc(ROWS_GROUP_MAX * sizeof *rows->decodings) };
+	buf_init(&rows->row, ROW_BYTES_MAX);
+	if (key_template) {
+		rows->period_ms = key_template_period_ms(key_template);
+		rows->splits_partitions = key_template_has_partition(key_template);
+	}
+}
+
+void rows_release(struct rows *rows)
+{
+	parquet_schema_free(rows->schema);
+	json_decref(rows->columns);
+	buf_release(&rows->row);
+	mem_free(rows->decodings);
+}
+
+/* Kafka's -1 is no time, and readers fail on the whole table for one time beyond the year 9999. */
+static bool has_time(const struct batch_record *record)
+{
+	return record->timestamp >= 0 && record->timestamp <= KEY_TIME_MS_MAX;
+}
+
+/* ---- plain objects ---- */
+
+static bool is_json(struct bytes value, char *why)
+{
+	json_error_t error;
+	json_t *j = json_loadb((const char *)value.p, (size_t)value.len,
+			       JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, &error);
+
+	if (!j) {
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "the value is not JSON: %s", error.text);
+		return false;
+	}
+	json_decref(j);
+	return true;
+}
+
+static bool check_value(enum value_converter converter, struct bytes value, char *why)
+{
+	if (value.len < 0)
+		return true;
+	if (converter == CONVERTER_JSON)
+		return is_json(value, why);
+	if (converter == CONVERTER_STRING && !json_text_is_utf8(str_of_bytes(value))) {
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "the value is not UTF-8");
+		return false;
+	}
+	return true;
+}
+
+static void put_entry(struct buf *out, enum value_converter converter, struct bytes value)
+{
+	if (converter == CONVERTER_BYTES) {
+		buf_be32(out, (uint32_t)value.len);
+		buf_put_str(out, str_of_bytes(value));
+		return;
+	}
+	if (converter == CONVERTER_STRING)
+		buf_put_str(out, str_of_bytes(value));
+	else if (value.len < 0)
+		buf_put_str(out, STR("null"));
+	else
+		json_text_compact(str_of_bytes(value), out);
+	buf_u8(out, '\n');
+}
+
+/* ---- rows ---- */
+
+static void put_fixed(struct buf *row, const void *value, size_t bytes)
+{
+	uint8_t *room = buf_room(row, 1 + bytes);
+
+	if (room) {
+		room[0] = ROW_PRESENT;
+		memcpy(room + 1, value, bytes);
+	}
+}
+
+static void put_bytes(struct buf *row, struct bytes value)
+{
+	if (value.len < 0) {
+		buf_u8(row, ROW_NULL);
+		return;
+	}
+	put_fixed(row, &value.len, sizeof value.len);
+	buf_put_str(row, str_of_bytes(value));
+}
+
+static bool put_headers(struct buf *row, struct batch_record record, char *why)
+{
+	struct batch_header header;
+
+	put_fixed(row, &record.headers, sizeof record.headers);
+	while (batch_header_next(&record, &header) == OK) {
+		if (!json_text_is_utf8(header.key)) {
+			(void)snprintf(why, CHANNEL_WHY_BYTES, "the key of a header is not UTF-8");
+			return false;
+		}
+		buf_u8(row, ROW_PRESENT);
+		put_bytes(row, bytes_of_str(header.key));
+		put_bytes(row, header.value);
+	}
+	return true;
+}
+
+/* `decoded` is null for a tombstone, and without a schema. */
+static bool put_row(struct channel *ch, int32_t partition, const struct batch_record *record, struct bytes decoded,
+		    char *why)
+{
+	struct buf *row = &ch->rows.row;
+	uint8_t is_tombstone = record->value.len < 0;
+
+	put_fixed(row, &partition, sizeof partition);
+	put_fixed(row, &record->offset, sizeof record->offset);
+	if (has_time(record))
+		put_fixed(row, &(int64_t){ record->timestamp * 1000 }, sizeof(int64_t));
+	else
+		buf_u8(row, ROW_NULL);
+	put_bytes(row, record->key);
+	if (!put_headers(row, *record, why))
+		return false;
+	put_fixed(row, &is_tombstone, 1);
+	if (ch->settings->converter != CONVERTER_SCHEMA)
+		put_bytes(row, record->value);
+	buf_put_str(row, str_of_bytes(decoded));
+	for (size_t i = 0; decoded.len < 0 && i < ch->rows.value_columns_n; i++)
+		buf_u8(row, ROW_NULL);
+	return row->bad || parquet_check_row(ch->rows.schema, bytes_of_buf(row), why);
+}
+
+/* The table's partition of the row. False: Iceberg has none for so distant a time. */
+static bool find_table_period(const struct channel *ch, int64_t *ret, char *why)
+{
+	const struct rows *rows = &ch->rows;
+	int64_t length_us = ch->destination->partition == PARTITION_BY_HOUR ? HOUR_US : 24 * HOUR_US;
+	int64_t time_us;
+
+	*ret = FILE_NO_PERIOD;
+	if (rows->time_column < 0)
+		return true;
+	if (!parquet_get_int64(rows->schema, bytes_of_buf(&rows->row), (size_t)rows->time_column, &time_us))
+		return true;
+	/* Times before 1970 round down too, or a query for their day would skip the file. */
+	*ret = time_us / length_us - (time_us % length_us < 0);
+	if (*ret >= INT32_MIN && *ret <= INT32_MAX)
+		return true;
+	(void)snprintf(why, CHANNEL_WHY_BYTES, "the time that partitions the table is out of range");
+	return false;
+}
+
+/* Fills ch->rows.row. False: why says what is wrong with the record. */
+static bool convert_record(struct channel *ch, const struct record_place *place, const struct batch_record *record,
+			   struct bytes decoded, struct file_key *ret_key, char *why)
+{
+	const struct channel_settings *settings = ch->settings;
+
+	if (!check_value(settings->converter, record->value, why))
+		return false;
+	if (!settings->is_parquet)
+		put_entry(&ch->rows.row, settings->converter, record->value);
+	else if (!put_row(ch, place->partition, record, decoded, why))
+		return false;
+	if (ch->rows.row.bad) {
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "the row would have more than %u MiB", ROW_BYTES_MAX >> 20);
+		return false;
+	}
+	ret_key->partition = -1;
+	if (settings->is_iceberg)
+		return find_table_period(ch, &ret_key->period, why);
+	ret_key->period = place->time_ms / ch->rows.period_ms;
+	if (ch->rows.splits_partitions)
+		ret_key->partition = place->partition;
+	return true;
+}
+
+static int add_record(struct channel *ch, int32_t partition, const struct batch_record *record, struct bytes decoded)
+{
+	struct record_place place = { partition, record->offset, has_time(record) ? record->timestamp : 0 };
+	char why[CHANNEL_WHY_BYTES];
+	struct file_key key;
+
+	buf_reset(&ch->rows.row);
+	if (!convert_record(ch, &place, record, decoded, &key, why))
+		return letters_add_record(ch, partition, record, why);
+	ch->next.rows++;
+	return files_add(ch, key, &place, bytes_of_buf(&ch->rows.row));
+}
+
+/* ---- values with a schema ---- */
+
+static struct bytes find_schema_header(struct batch_record record)
+{
+	struct bytes found = BYTES_NULL;
+	struct batch_header header;
+
+	while (record.headers > 0 && batch_header_next(&record, &header) == OK)
+		if (str_eq(header.key, STR(SCHEMA_HEADER)))
+			found = header.value;
+	return found;
+}
+
+/* The open files lack the new columns, and stay valid, since readers find columns by their ids. */
+static int evolve_columns(struct channel *ch, const struct table_columns *wanted)
+{
+	int err = files_finish(ch);
+
+	if (err == OK)
+		err = ch->destination->calls->evolve(ch, wanted);
+	json_decref(wanted->fields);
+	return err;
+}
+
+/* Decodes some of the values from records[*done] on, and adds those records and the tombstones between them. */
+static int add_decoded(struct channel *ch, int32_t partition, const struct batch_record *records, size_t n, size_t *done,
+		       bool *ret_waits)
+{
+	struct decoder *decoder = ch->ports.decoder;
+	struct decoding *decodings = ch->rows.decodings;
+	struct table_columns wanted;
+	size_t values = 0, decoded;
+
+	for (size_t i = *done; i < n; i++)
+		if (records[i].value.len >= 0)
+			decodings[values++] = (struct decoding){ .value = records[i].value,
+								 .schema_header = find_schema_header(records[i]) };
+	int err = decoder->calls->decode(decoder, decodings, values, &decoded, &wanted, ch->why);
+
+	if (err == E_CONFLICT)
+		return evolve_columns(ch, &wanted);
+	if (err != OK && mutant(GIVES_UP_ON_REGISTRY))
+		return letters_add_record(ch, partition, &records[(*done)++], ch->why);
+	if (err != OK) {
+		*ret_waits = true;
+		return OK;
+	}
+	must(decoded > 0 && decoded <= values);
+	for (const struct decoding *d = decodings; err == OK && d < decodings + decoded;) {
+		const struct batch_record *record = &records[(*done)++];
+
+		if (record->value.len < 0) {
+			err = add_record(ch, partition, record, BYTES_NULL);
+			continue;
+		}
+		if (d->row.len >= 0)
+			err = add_record(ch, partition, record, d->row);
+		else
+			err = letters_add_record(ch, partition, record, d->reason);
+		d++;
+	}
+	return err;
+}
+
+int rows_add(struct channel *ch, int32_t partition, const struct batch_record *records, size_t n, size_t *ret_n)
+{
+	bool has_schema = ch->settings->converter == CONVERTER_SCHEMA;
+	bool waits = false;
+	int err = OK;
+
+	must(n <= ROWS_GROUP_MAX);
+	for (*ret_n = 0; err == OK && *ret_n < n && !waits;) {
+		if (has_schema && records[*ret_n].value.len >= 0)
+			err = add_decoded(ch, partition, records, n, ret_n, &waits);
+		else
+			err = add_record(ch, partition, &records[(*ret_n)++], BYTES_NULL);
+	}
+	if (ch->rows.row.cap > ROW_BYTES_KEPT) {
+		buf_release(&ch->rows.row);
+		buf_init(&ch->rows.row, ROW_BYTES_MAX);
+	}
+	return err;
+}

@@ -1,0 +1,49 @@
+/* settings.h - the settings of a channel, as man/moldau-channel.8 describes them. No system calls. */
+#ifndef CHANNEL_SETTINGS_H
+#define CHANNEL_SETTINGS_H
+
+#include "base/properties.h"
+#include "channel/ports.h"
+#include "lake/parquet.h"
+
+#define CHANNEL_NAME_MAX 256
+#define CHANNEL_LOCATION_BYTES 1100
+
+enum value_converter { CONVERTER_BYTES,
+		       CONVERTER_STRING,
+		       CONVERTER_JSON,
+		       CONVERTER_SCHEMA };
+enum time_partition { PARTITION_BY_NONE,
+		      PARTITION_BY_HOUR,
+		      PARTITION_BY_DAY };
+
+/* The strings belong to the properties. One that is not set is NULL, and a location is then empty. */
+struct channel_settings {
+	const char *name, *id, *topic;
+	int64_t start;			/* SOURCE_EARLIEST or SOURCE_LATEST */
+	int64_t freshness_ms;
+	size_t memory_bytes;
+	enum value_converter converter;
+	bool may_evolve;
+	bool is_iceberg, is_parquet;
+	enum parquet_codec compression;
+
+	char location[CHANNEL_LOCATION_BYTES];		/* of an S3 channel; like the next, without a final slash */
+	char dead_letters[CHANNEL_LOCATION_BYTES];
+	const char *key_template, *storage_class;
+
+	enum time_partition partition;
+	const char *partition_column;
+	bool maintains_table;
+	int64_t snapshot_retention_ms;
+
+	const char *resume_token;
+	int64_t resume_from;		/* as `start`, or a time */
+};
+
+/* False: why (CHANNEL_WHY_BYTES) names the setting, and says what it takes. */
+bool channel_settings_read(const struct properties *properties, struct channel_settings *ret, char *why);
+/* Whether channel_settings_read() reads it. The ports have settings of their own. */
+bool channel_knows_setting(const char *name);
+
+#endif

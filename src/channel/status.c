@@ -1,0 +1,204 @@
+/* status.c - see status.h. */
+#include "channel/status.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/minmax.h"
+#include "base/utf8.h"
+#include "channel/channel_in.h"
+
+#define REPORT_INTERVAL_MS 250
+#define GRACE_MS 5000			/* a leader change or one throttled request is no problem for an operator */
+#define GAP_SHOWN_MS (INT64_C(24) * 3600 * 1000)
+#define LETTERS_SHOWN_MS (INT64_C(3600) * 1000)
+
+static const struct {
+	const char *code, *hint;
+} problems[] = {
+	[CHANNEL_CLUSTER_UNAVAILABLE] = { "cluster_unavailable",
+		"Check the cluster and its address. The channel goes on by itself when the brokers respond." },
+	[CHANNEL_TOPIC_MISSING] = { "topic_missing", "Create or restore the topic, or delete the channel." },
+	[CHANNEL_PARTITION_UNREADABLE] = { "partition_unreadable",
+		"See \"moldau health\" of the cluster. The other partitions are still delivered." },
+	[CHANNEL_STORE_UNAVAILABLE] = { "store_unavailable",
+		"Check the bucket and its endpoint. Nothing is lost while the topic keeps its records." },
+	[CHANNEL_CATALOG_UNAVAILABLE] = { "catalog_unavailable",
+		"Check the catalog and its address. Nothing is lost while the topic keeps its records." },
+	[CHANNEL_REGISTRY_UNAVAILABLE] = { "registry_unavailable",
+					   "Check the schema registry. The records wait, and become no dead letters." },
+	[CHANNEL_ACCESS_DENIED] = { "access_denied", "Correct the channel's credentials, or grant it this access." },
+	[CHANNEL_MAINTENANCE_FAILING] = { "maintenance_failing",
+		"Records are still delivered. Turn the maintenance off if the catalog does it, as S3 Tables does." },
+	[CHANNEL_GROUP_UNWRITABLE] = { "group_unwritable",
+		"Records are still delivered. The channel needs Read on its group, which must have no members." },
+	[CHANNEL_OFFSETS_MISSED] = { "offsets_missed",
+		"The dead letters name all such offsets. Keep the topic's records for longer than the channel may lag." },
+	[CHANNEL_DEAD_LETTERS] = { "dead_letters", "Each dead letter has its record and the reason." },
+	[CHANNEL_TOPIC_REPLACED] = { "topic_replaced",
+		"Resume the channel: from the earliest offsets if the topic is new, or from the time of its restore." },
+	[CHANNEL_TOPIC_TRUNCATED] = { "topic_truncated",
+		"Resume the channel from the time at which the topic was restored or lost its records." },
+	[CHANNEL_DESTINATION_MISSING] = { "destination_missing",
+					  "Bring it back, or resume the channel to deliver the topic anew." },
+	[CHANNEL_DESTINATION_UNUSABLE] = { "destination_unusable",
+					   "Correct that, or create a channel with another destination." },
+};
+
+static bool suspends(enum channel_problem problem)
+{
+	return problem >= CHANNEL_TOPIC_REPLACED;
+}
+
+int status_fail(struct channel *ch, enum concern concern, enum channel_problem problem)
+{
+	__typeof__(*ch->status.concerns) *slot = &ch->status.concerns[concern];
+	bool is_new = slot->problem != problem;
+
+	if (slot->problem == CHANNEL_NO_PROBLEM)
+		slot->since_ms = channel_now_ms(ch);
+	if (is_new)
+		slot->is_logged = false;
+	slot->problem = problem;
+	/* It may quote a server, and JSON takes only UTF-8. */
+	slot->message[utf8_copy_valid(str_of(ch->why), CHANNEL_WHY_BYTES - 1, slot->message)] = 0;
+	if (is_new)
+		status_report(ch);
+	return E_AGAIN;
+}
+
+int status_fail_port(struct channel *ch, enum concern concern, enum channel_problem problem, int err)
+{
+	return status_fail(ch, concern, err == E_PERM ? CHANNEL_ACCESS_DENIED : problem);
+}
+
+int status_refuse(struct channel *ch, enum concern concern, enum channel_problem problem, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void)vsnprintf(ch->why, sizeof ch->why, format, arguments);
+	va_end(arguments);
+	return status_fail(ch, concern, problem);
+}
+
+void status_clear(struct channel *ch, enum concern concern)
+{
+	__typeof__(*ch->status.concerns) *slot = &ch->status.concerns[concern];
+
+	if (slot->is_logged)
+		ch->ports.host->log(ch->ports.host, "a problem has ended", problems[slot->problem].code, NULL);
+	slot->problem = CHANNEL_NO_PROBLEM;
+	slot->is_logged = false;
+}
+
+static void add_problem(json_t *list, enum channel_problem problem, const char *message, int64_t since_wall_ms)
+{
+	json_t *entry = json_pack("{ss ss ss sI}", "code", problems[problem].code, "message", message, "hint",
+				  problems[problem].hint, "since_ms", (json_int_t)since_wall_ms);
+
+	/* Who shows only one problem shows the first. */
+	json_array_insert_new(list, suspends(problem) ? 0 : json_array_size(list), entry);
+}
+
+/* Returns whether one of them suspends the channel. */
+static bool list_concerns(struct channel *ch, json_t *list)
+{
+	bool is_suspended = false;
+
+	for (enum concern concern = 0; concern < CONCERNS; concern++) {
+		__typeof__(*ch->status.concerns) *slot = &ch->status.concerns[concern];
+		int64_t age_ms = channel_now_ms(ch) - slot->since_ms;
+
+		if (slot->problem == CHANNEL_NO_PROBLEM)
+			continue;
+		if (age_ms < GRACE_MS && ch->status.has_started && !suspends(slot->problem))
+			continue;
+		add_problem(list, slot->problem, slot->message, channel_wall_ms(ch) - age_ms);
+		is_suspended |= suspends(slot->problem);
+		if (!slot->is_logged)
+			ch->ports.host->log(ch->ports.host, problems[slot->problem].code, slot->message,
+					    problems[slot->problem].hint);
+		slot->is_logged = true;
+	}
+	return is_suspended;
+}
+
+/* These come from the stored progress, so that a restart does not hide them. */
+static void list_losses(struct channel *ch, json_t *list)
+{
+	const struct progress *base = &ch->base;
+	char location[OBJECT_URL_BYTES], message[OBJECT_URL_BYTES + 100];
+
+	if (base->last_gap_ms > 0 && channel_wall_ms(ch) - base->last_gap_ms < GAP_SHOWN_MS)
+		add_problem(list, CHANNEL_OFFSETS_MISSED, base->last_gap, base->last_gap_ms);
+	if (base->last_letter_ms > 0 && channel_wall_ms(ch) - base->last_letter_ms < LETTERS_SHOWN_MS) {
+		files_locate_letters(ch, location);
+		(void)snprintf(message, sizeof message, "records could not be converted, and are in %s/", location);
+		add_problem(list, CHANNEL_DEAD_LETTERS, message, base->last_letter_ms);
+	}
+}
+
+static void add_lag(const struct channel *ch, json_t *status)
+{
+	int64_t lag = 0, freshness_ms = 0;
+
+	for (size_t i = 0; i < ch->reading.partitions_n; i++) {
+		const struct partition *p = &ch->reading.partitions[i];
+		int64_t committed = i < ch->base.positions_n ? ch->base.positions[i].next : 0;
+
+		lag += max(p->end - committed, 0);
+		if (p->waiting_since_ms > 0)
+			freshness_ms = max(freshness_ms, channel_now_ms(ch) - p->waiting_since_ms);
+	}
+	/* Zero would claim that everything is delivered. */
+	bool is_known = ch->base.number > 0 && ch->reading.knows_ends;
+
+	json_object_set_new(status, "lag", is_known ? json_integer(lag) : json_null());
+	json_object_set_new(status, "freshness_ms", is_known ? json_integer(freshness_ms) : json_null());
+}
+
+void status_report(struct channel *ch)
+{
+	const struct channel_settings *settings = ch->settings;
+	const struct status *s = &ch->status;
+	json_t *list = json_array();
+	bool is_suspended = list_concerns(ch, list);
+	const char *state = s->has_started ? "ACTIVE" : "STARTING";
+	const char *token = NULL;
+
+	list_losses(ch, list);
+	if (is_suspended)
+		state = "SUSPENDED";
+	if (is_suspended && s->concerns[CONCERN_DESTINATION].problem != CHANNEL_DESTINATION_UNUSABLE)
+		token = s->resume_token;
+	json_t *status = json_pack("{ss ss ss ss ss so ss?}", "name", settings->name, "id", settings->id, "topic",
+				   settings->topic, "destination", ch->destination->location, "state", state,
+				   "problems", list, "resume_token", token);
+	const struct {
+		const char *name;
+		int64_t value;
+	} figures[] = {
+		{ "rows", ch->base.rows },
+		{ "dead_letters", ch->base.dead_letters },
+		{ "missed_offsets", ch->base.missed_offsets },
+		{ "commits", ch->base.number },
+		{ "bytes_in", s->bytes_in },
+		{ "bytes_processed", s->bytes_processed },
+		{ "bytes_out", s->bytes_out },
+		{ "dead_letter_objects", s->letter_objects },
+		{ "last_commit_ms", ch->base.time_ms },
+	};
+
+	add_lag(ch, status);
+	for (size_t i = 0; i < sizeof figures / sizeof *figures; i++)
+		json_object_set_new(status, figures[i].name, json_integer(figures[i].value));
+	ch->status.reported_ms = channel_now_ms(ch);
+	ch->ports.host->report(ch->ports.host, status);
+}
+
+void status_report_if_due(struct channel *ch)
+{
+	if (channel_now_ms(ch) - ch->status.reported_ms >= REPORT_INTERVAL_MS)
+		status_report(ch);
+}

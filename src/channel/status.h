@@ -1,0 +1,71 @@
+/* status.h - a channel's problems and figures, and the status that it reports. */
+#ifndef CHANNEL_STATUS_H
+#define CHANNEL_STATUS_H
+
+#include "channel/ports.h"
+
+#define RESUME_TOKEN_BYTES 64
+
+struct channel;
+
+/* Each has at most one problem, which its next success ends. */
+enum concern {
+	CONCERN_CLUSTER,
+	CONCERN_PARTITIONS,
+	CONCERN_HISTORY,
+	CONCERN_REGISTRY,
+	CONCERN_STORE,
+	CONCERN_COMMIT,
+	CONCERN_LOAD,
+	CONCERN_DESTINATION,
+	CONCERN_MAINTENANCE,
+	CONCERN_GROUP,
+	CONCERNS
+};
+
+enum channel_problem {
+	CHANNEL_NO_PROBLEM,
+	CHANNEL_CLUSTER_UNAVAILABLE,
+	CHANNEL_TOPIC_MISSING,
+	CHANNEL_PARTITION_UNREADABLE,
+	CHANNEL_STORE_UNAVAILABLE,
+	CHANNEL_CATALOG_UNAVAILABLE,
+	CHANNEL_REGISTRY_UNAVAILABLE,
+	CHANNEL_ACCESS_DENIED,
+	CHANNEL_MAINTENANCE_FAILING,
+	CHANNEL_GROUP_UNWRITABLE,
+	CHANNEL_OFFSETS_MISSED,
+	CHANNEL_DEAD_LETTERS,
+	/* These suspend the channel. */
+	CHANNEL_TOPIC_REPLACED,
+	CHANNEL_TOPIC_TRUNCATED,
+	CHANNEL_DESTINATION_MISSING,
+	CHANNEL_DESTINATION_UNUSABLE,
+};
+
+struct status {
+	struct {
+		enum channel_problem problem;
+		int64_t since_ms;	/* monotonic */
+		bool is_logged;
+		char message[CHANNEL_WHY_BYTES];
+	} concerns[CONCERNS];
+	char resume_token[RESUME_TOKEN_BYTES];
+	bool has_started;
+	int64_t reported_ms;
+	int64_t bytes_in, bytes_processed, bytes_out, letter_objects;
+};
+
+/* The concern has this problem, which ch->why describes. Returns E_AGAIN. */
+int status_fail(struct channel *ch, enum concern concern, enum channel_problem problem);
+/* The same after a port has returned err: a refusal of the credentials is a problem of its own. */
+int status_fail_port(struct channel *ch, enum concern concern, enum channel_problem problem, int err);
+/* The same with a message. */
+int status_refuse(struct channel *ch, enum concern concern, enum channel_problem problem, const char *format, ...)
+	__attribute__((format(printf, 4, 5)));
+void status_clear(struct channel *ch, enum concern concern);
+void status_report(struct channel *ch);
+/* At most a few times a second. */
+void status_report_if_due(struct channel *ch);
+
+#endif

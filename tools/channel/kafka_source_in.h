@@ -1,0 +1,46 @@
+/* kafka_source_in.h - what kafka_source.c and kafka_fetch.c share. The event loop runs only while a call waits. */
+#ifndef TOOLS_CHANNEL_KAFKA_SOURCE_IN_H
+#define TOOLS_CHANNEL_KAFKA_SOURCE_IN_H
+
+#include "client/kafka_cluster.h"
+#include "os/loop_os.h"
+#include "tools/channel/kafka_source.h"
+
+struct leader {
+	int32_t node;			/* KAFKA_NO_NODE: the partition has none */
+	int32_t epoch;
+};
+
+struct kafka_source {
+	struct source source;
+	struct client_config *config;
+	const char *topic, *group;
+	struct loop_os *loop;
+	struct net *net;
+	struct kafka_cluster *cluster;
+	struct loop_timer wakeup;
+	uint64_t tls_loaded_us;
+	struct kafka_route coordinator;
+
+	struct uuid topic_id;
+	struct leader *leaders;		/* by partition */
+	size_t leaders_n;
+
+	struct broker_fetch **fetches;	/* one for each broker that has led a partition */
+	size_t fetches_n;
+	struct fetched *results;	/* of the last poll */
+	size_t results_n, results_capacity;
+};
+
+/* Runs the loop until a callback ends it, or for at most so long. */
+void kafka_source_run_loop(struct kafka_source *source, uint64_t us);
+void kafka_source_stop_loop(struct kafka_source *source);
+/* For a call without a response. Returns E_PERM or E_IO. */
+int kafka_source_explain_failure(const struct kafka_result *result, char *why);
+/* For an error code in a response. Likewise. */
+int kafka_source_explain_code(int16_t code, char *why);
+
+size_t kafka_source_poll(struct source *source, const int64_t *offsets, size_t n, uint32_t wait_ms,
+			 const struct fetched **ret);
+
+#endif

@@ -1,0 +1,290 @@
+/* main.c - moldau-channel: one channel from a file of settings. man/moldau-channel.8 */
+#include <getopt.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "channel/channel.h"
+#include "channel/decoder/decoder.h"
+#include "channel/remote/remote.h"
+#include "client/kafka_cluster.h"
+#include "config.h"
+#include "os/clock_os.h"
+#include "os/crypto/crypto_os.h"
+#include "os/disk/file_os.h"
+#include "os/log_os.h"
+#include "os/proc_os.h"
+#include "tools/channel/kafka_source.h"
+#include "tools/channel/status_server.h"
+
+#define ROLE "channel"
+#define STOP_SECONDS 9			/* for the last commit; what is not committed is read again */
+#define GROUP_PREFIX "moldau-channel-"
+
+static const char usage[] = "usage: moldau-channel [--check] [--pid-file FILE] [--log-output OUTPUT] FILE\n"
+			    "Copies a topic to S3 or to an Iceberg table. \"man moldau-channel\" has the settings.\n";
+
+struct options {
+	const char *file, *pid_file, *log_output;
+	bool only_checks;
+};
+
+static volatile sig_atomic_t stop_signal, is_log_rotated;
+static char **arguments;		/* for the restart on SIGHUP */
+static const char *pid_file;
+
+/* ---- the host ---- */
+
+static bool is_stopping(struct channel_host *host)
+{
+	(void)host;
+	return stop_signal != 0;
+}
+
+static void sleep_ms(struct channel_host *host, uint32_t ms)
+{
+	if (!is_stopping(host))
+		(void)nanosleep(&(struct timespec){ ms / 1000, (long)(ms % 1000) * 1000000 }, NULL);
+}
+
+static void draw_random(struct channel_host *host, void *ret, size_t bytes)
+{
+	(void)host;
+	crypto_os()->random(ret, bytes);
+}
+
+static void write_log(struct channel_host *host, const char *message, const char *detail, const char *hint)
+{
+	(void)host;
+	if (is_log_rotated) {
+		is_log_rotated = false;
+		(void)log_os_reopen();
+	}
+	log_os(ROLE, hint ? LOG_OS_WARN : LOG_OS_INFO, message, detail, hint);
+}
+
+static void report_status(struct channel_host *host, json_t *status)
+{
+	(void)host;
+	status_server_put(status);
+}
+
+/* ---- signals ---- */
+
+/* Also from a signal handler. A channel has no state of its own, so to start again is to read its settings again. */
+static void __attribute__((noreturn)) end_process(void)
+{
+	if (stop_signal == SIGHUP) {
+		(void)alarm(0);
+		proc_hold_signals(true);
+		(void)execvp(arguments[0], arguments);
+		_exit(1);
+	}
+	if (pid_file)
+		(void)unlink(pid_file);
+	_exit(0);
+}
+
+static void on_stop(int signo)
+{
+	if (stop_signal == 0)
+		(void)alarm(STOP_SECONDS);
+	if (stop_signal == 0 || stop_signal == SIGHUP)
+		stop_signal = signo;
+}
+
+static void on_rotation(int signo)
+{
+	(void)signo;
+	is_log_rotated = true;
+}
+
+static void on_alarm(int signo)
+{
+	(void)signo;
+	end_process();
+}
+
+static void handle_signals(void)
+{
+	static const int stopping[] = { SIGTERM, SIGINT, SIGHUP };
+	sigset_t none;
+
+	for (size_t i = 0; i < sizeof stopping / sizeof *stopping; i++)
+		(void)sigaction(stopping[i], &(struct sigaction){ .sa_handler = on_stop, .sa_flags = SA_RESTART }, NULL);
+	(void)sigaction(SIGALRM, &(struct sigaction){ .sa_handler = on_alarm }, NULL);
+	(void)sigaction(SIGUSR1, &(struct sigaction){ .sa_handler = on_rotation, .sa_flags = SA_RESTART }, NULL);
+	(void)signal(SIGPIPE, SIG_IGN);
+	sigemptyset(&none);
+	(void)sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
+/* ---- settings ---- */
+
+static void __attribute__((noreturn)) refuse(const char *file, const char *why)
+{
+	printable_line(stderr, "moldau-channel: %s: %s", file, why);
+	exit(CLI_USAGE);
+}
+
+static struct options read_options(int argc, char **argv)
+{
+	static const struct option long_options[] = {
+		{ "check", no_argument, NULL, 'n' },
+		{ "pid-file", required_argument, NULL, 'p' },
+		{ "log-output", required_argument, NULL, 'l' },
+		{ "help", no_argument, NULL, 'h' },
+		{ "version", no_argument, NULL, 'V' },
+		{ 0 },
+	};
+	struct options options = { 0 };
+	int letter;
+
+	while ((letter = getopt_long(argc, argv, "c:nh", long_options, NULL)) != -1) {
+		switch (letter) {
+		case 'c':
+			options.file = optarg;
+			break;
+		case 'n':
+			options.only_checks = true;
+			break;
+		case 'p':
+			options.pid_file = optarg;
+			break;
+		case 'l':
+			options.log_output = optarg;
+			break;
+		case 'h':
+			exit(fputs(usage, stdout) < 0);
+		case 'V':
+			exit(puts("moldau-channel " PACKAGE_VERSION) < 0);
+		default:
+			(void)fputs(usage, stderr);
+			exit(CLI_USAGE);
+		}
+	}
+	if (argc - optind != (options.file ? 0 : 1)) {
+		(void)fputs(usage, stderr);
+		exit(CLI_USAGE);
+	}
+	if (!options.file)
+		options.file = argv[optind];
+	return options;
+}
+
+static const char *get_setting(const struct properties *properties, const char *name, const char *fallback)
+{
+	const struct property *property = properties_find(properties, name);
+
+	return property && property->value[0] ? property->value : fallback;
+}
+
+static bool is_own_setting(const char *name)
+{
+	static const char *const names[] = { "group.id", "status.listener", "status.file", "log.output", "log.level" };
+
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+		if (strcmp(name, names[i]) == 0)
+			return true;
+	return channel_knows_setting(name) || remote_knows_setting(name) || decoder_knows_setting(name);
+}
+
+/* A misspelt setting, such as that of the schema, would otherwise fill a table with the wrong columns. */
+static void read_client_settings(const char *file, const struct properties *properties, struct client_config *ret)
+{
+	char why[CHANNEL_WHY_BYTES];
+	struct str invalid;
+
+	for (uint32_t i = 0; i < properties->n; i++) {
+		const struct property *property = &properties->v[i];
+
+		if (is_own_setting(property->name))
+			continue;
+		if (!client_config_knows_property(property)) {
+			/* The line is not quoted, since it may be the rest of a secret. */
+			(void)snprintf(why, sizeof why, "line %u has an unknown setting; see \"man moldau-channel\"",
+				       property->line);
+			refuse(file, why);
+		}
+		properties_set(&ret->properties, property->name, strlen(property->name), property->value);
+	}
+	client_config_apply(ret);
+	if (!ret->bootstrap || !kafka_bootstrap_check(str_of(ret->bootstrap), &invalid))
+		refuse(file, "bootstrap.servers: it must be HOST:PORT, or several of those with commas");
+}
+
+static void open_ports(const char *file, const struct properties *properties, const struct channel_settings *settings,
+		       struct channel_ports *ports)
+{
+	static struct client_config client;
+	static char group[sizeof GROUP_PREFIX + CHANNEL_NAME_MAX];
+	char why[CHANNEL_WHY_BYTES];
+
+	read_client_settings(file, properties, &client);
+	(void)snprintf(group, sizeof group, GROUP_PREFIX "%s", settings->name);
+	ports->source = kafka_source_new(&client, settings->topic, get_setting(properties, "group.id", group));
+	ports->buckets = buckets_open(properties, why);
+	if (!ports->buckets)
+		refuse(file, why);
+	if (settings->is_iceberg && !(ports->catalog = catalog_open(properties, ports->buckets, why)))
+		refuse(file, why);
+	if (settings->converter == CONVERTER_SCHEMA && !(ports->decoder = decoder_open(properties, why)))
+		refuse(file, why);
+}
+
+static bool start_daemon(const struct options *options, const struct properties *properties)
+{
+	const char *output = options->log_output ? options->log_output : get_setting(properties, "log.output", "stderr");
+	char why[CHANNEL_WHY_BYTES];
+
+	log_os_least(get_setting(properties, "log.level", "info"));
+	if (log_os_open(output) != OK) {
+		log_os(ROLE, LOG_OS_ERROR, "the log cannot be opened", output, "Correct log.output.");
+		return false;
+	}
+	if (!status_server_start(get_setting(properties, "status.listener", NULL),
+				 get_setting(properties, "status.file", NULL), why)) {
+		log_os(ROLE, LOG_OS_ERROR, "the channel cannot start", why, NULL);
+		return false;
+	}
+	if (proc_write_pid(options->pid_file) != OK) {
+		log_os(ROLE, LOG_OS_ERROR, "the pid file cannot be written", options->pid_file, NULL);
+		return false;
+	}
+	pid_file = options->pid_file;
+	proc_notify("READY=1");
+	return true;
+}
+
+int main(int argc, char **argv)
+{
+	static struct channel_host host = { sleep_ms, is_stopping, draw_random, write_log, report_status };
+	static struct properties properties;
+	static struct channel_settings settings;
+	static struct channel_ports ports;
+	char why[CHANNEL_WHY_BYTES];
+
+	arguments = argv;
+	handle_signals();
+	struct options options = read_options(argc, argv);
+
+	if (file_read_properties(&properties, options.file, why, sizeof why) != OK) {
+		printable_line(stderr, "moldau-channel: %s", why);
+		return CLI_USAGE;
+	}
+	if (!channel_settings_read(&properties, &settings, why))
+		refuse(options.file, why);
+	ports = (struct channel_ports){ .host = &host, .clock = clock_os() };
+	open_ports(options.file, &properties, &settings, &ports);
+	if (options.only_checks)
+		return CLI_OK;
+	if (!start_daemon(&options, &properties))
+		return CLI_FAILED;
+	log_os(ROLE, LOG_OS_INFO, "the channel starts", settings.name, NULL);
+	channel_run(&settings, &ports);
+	decoder_free(ports.decoder);
+	log_os(ROLE, LOG_OS_INFO, "the channel has stopped", settings.name, NULL);
+	end_process();
+}
