@@ -13,6 +13,7 @@ include tests/sim/local.mk
 include tests/qsim/local.mk
 include tests/csim/local.mk
 include tests/opsim/local.mk
+include tests/chansim/local.mk
 include tests/torture/local.mk
 include tests/fuzz/local.mk
 include tests/unit/settings.mk

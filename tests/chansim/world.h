@@ -1,0 +1,239 @@
+/*
+ * world.h - the simulator of channels: src/channel against a model of a topic, a bucket, a catalog and a registry.
+ *
+ * Each channel process is a thread, since its calls block. Only one thread runs at a time, and it passes the turn to
+ * whichever is next in simulated time, so a seed replays exactly. docs/internals/channels.md lists the invariants.
+ */
+#ifndef TESTS_CHANSIM_WORLD_H
+#define TESTS_CHANSIM_WORLD_H
+
+#include <pthread.h>
+#include <semaphore.h>
+
+#include "base/rng.h"
+#include "channel/channel.h"
+#include "channel/progress.h"
+#include "wire/batch.h"
+
+#define PROCESSES 2
+#define PARTITIONS_MAX 6
+#define PRODUCERS 2
+#define START_WALL_MS INT64_C(1800000000000)
+#define S3_LOCATION "s3://lake/orders"
+#define VALUE_BYTES 10			/* the record's id, the version of its schema, and whether it is poison */
+
+enum service { SERVICE_CLUSTER,
+	       SERVICE_STORE,
+	       SERVICE_CATALOG,
+	       SERVICE_REGISTRY,
+	       SERVICES };
+
+/* What becomes of a request. */
+enum fate { FATE_SERVED,
+	    FATE_REFUSED,
+	    FATE_RESPONSE_LOST,
+	    FATE_LATE };
+
+enum history_event { HISTORY_KEPT,
+		     HISTORY_CUT,
+		     HISTORY_RESTORED,
+		     HISTORY_MOVED,
+		     HISTORY_RECREATED };
+
+struct record {				/* its id is its index in world.records */
+	int32_t partition;
+	int64_t offset, timestamp;
+	bool is_committed, is_poison;
+	bool is_gone;			/* compacted, cut off or deleted with its topic: it may be delivered or not */
+	bool has_expired;		/* it is delivered, or named by a gap */
+	bool is_before_start;		/* it may be delivered or not */
+	int rows, letters;		/* found by the checks */
+};
+
+struct stored_batch {
+	uint8_t *bytes;
+	struct batch_head head;
+	size_t first_id;		/* of its records, which have consecutive ones */
+	int64_t written_ms;
+};
+
+struct transaction {
+	int64_t producer_id, first, marker;	/* marker is -1 while it is open */
+	bool is_aborted;
+};
+
+struct log {
+	struct stored_batch *batches;
+	size_t batches_n, batches_capacity;
+	struct transaction *transactions;
+	size_t transactions_n, transactions_capacity;
+	struct {
+		int32_t epoch;
+		int64_t start;
+	} * epochs;
+	size_t epochs_n;
+	int64_t start, end;
+	int64_t offline_until_ms;
+};
+
+struct object {
+	char *url;
+	uint8_t *bytes;
+	size_t len;
+	uint64_t version;
+	bool is_late;			/* it was put when its delivery's number was taken already */
+};
+
+struct late_request {
+	int64_t due_ms;
+	char *url, *other;		/* of the bucket; `other` is a put's condition, or a copy's source */
+	enum { LATE_PUT,
+	       LATE_COPY,
+	       LATE_REMOVE,
+	       LATE_COMMIT } kind;
+	struct buf content;
+	json_t *request;
+};
+
+struct process {
+	struct channel_host host;
+	struct clock clock;
+	struct source source;
+	struct buckets buckets;
+	struct catalog catalog;
+	struct decoder decoder;
+	struct channel_settings settings;
+	char resume_token[80];
+
+	pthread_t thread;
+	sem_t turn;
+	bool runs, has_thread;
+	bool is_stopping, is_killed;
+	int64_t wake_ms, paused_until_ms, restart_ms;
+	int64_t clock_error_ms;
+	json_t *status;
+
+	struct uuid topic_id;		/* this and the next two: as it was last described */
+	int32_t partitions;
+	int32_t epochs[PARTITIONS_MAX];
+	struct fetched fetched[PARTITIONS_MAX];
+	struct fetch_response_partition_data data[PARTITIONS_MAX];
+	struct arena arena;
+
+	struct table_columns columns;
+	struct buf rows;
+};
+
+struct world {
+	uint64_t seed;
+	struct rng rng;
+	bool traces;
+	const char *broken;		/* the first invariant that has failed */
+	int64_t now_ms, tick_ms;
+	int64_t calm_ms, quiet_ms;	/* when the faults end, and when the producers do */
+	bool is_over;
+	struct channel_settings settings;
+	struct process processes[PROCESSES];
+	size_t processes_n;
+	sem_t main_turn;
+
+	unsigned failure_percent;
+	int64_t down_until_ms[SERVICES];
+	struct late_request *late;
+	size_t late_n, late_capacity;
+
+	struct uuid topic_id;
+	int32_t partitions;
+	struct log logs[PARTITIONS_MAX];
+	int64_t missing_until_ms;	/* the topic does not exist until then */
+	char note[SOURCE_NOTE_BYTES];
+	struct record *records;
+	size_t records_n, records_capacity;
+	int schema_version;
+	enum history_event history;
+	int64_t history_ms;		/* when that has happened */
+
+	struct object *objects;		/* sorted by URL */
+	size_t objects_n, objects_capacity;
+	uint64_t versions, calm_version;	/* the last one, and the last one when the faults ended */
+	json_t *table;			/* NULL: there is none */
+	int64_t last_number;		/* that the channel has committed to it */
+	char series[PROGRESS_ID_BYTES];
+	unsigned tables_made;
+	bool was_dropped, was_rolled_back, was_expired_by_others;
+	bool awaits_commit;		/* of the channel, after a rollback */
+	bool has_progress;
+	json_t *committed_files;	/* all data files that a snapshot has ever had, as keys */
+};
+
+extern struct world world;
+
+static inline uint32_t draw(uint32_t n)
+{
+	return rng_below(&world.rng, n);
+}
+
+static inline bool one_in(uint32_t n)
+{
+	return draw(n) == 0;
+}
+
+static inline bool is_calm(void)
+{
+	return world.now_ms >= world.calm_ms;
+}
+
+#define process_of(pointer, member) ((struct process *)((char *)(pointer)-offsetof(struct process, member)))
+
+/* run.c */
+void trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void fail(const char *invariant, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void world_tick(void);
+
+/* process.c */
+void processes_run(void);
+void process_start(struct process *p);
+/* Lets the time pass that a request needs to arrive, and decides its fate. */
+enum fate request_begin(struct process *p, enum service service, char *why);
+/* The same for its response. Returns err, or E_IO if the response does not arrive. */
+int request_end(struct process *p, enum fate fate, int err);
+void process_wait(struct process *p, int64_t ms);
+
+/* topic.c */
+extern const struct source_calls topic_calls;
+void topic_create(void);
+void topic_produce(bool ends_transactions);
+void topic_change_leader(void);
+void topic_expire(void);
+void topic_compact(void);
+void topic_add_partition(void);
+void topic_change_history(enum history_event event);
+void topic_release(void);
+
+/* bucket.c */
+extern const struct buckets_calls bucket_calls;
+const struct object *bucket_find(const char *url);
+void bucket_store(const char *url, struct bytes content);
+void bucket_remove(const char *url);
+void bucket_add_late(struct late_request request);
+void bucket_serve_late(void);
+void bucket_release(void);
+
+/* catalog.c */
+extern const struct catalog_calls catalog_calls;
+int catalog_apply(const json_t *request);
+void engine_compact(void);
+void engine_expire(void);
+void engine_roll_back(void);
+void engine_add_column(void);
+
+/* values.c */
+extern const struct decoder_calls decoder_calls;
+
+/* checks.c */
+/* Appends the ids of a snapshot's rows, and adds the URLs of its files to `urls`. Each may be NULL. */
+void check_snapshot(const json_t *snapshot, struct buf *ids, json_t *urls);
+void check_records(bool is_final);
+void check_orphans(void);
+
+#endif
