@@ -47,7 +47,7 @@ getent passwd moldau >/dev/null || /usr/sbin/useradd --system --user-group --hom
 [ -e /var/lib/moldau ] || install -d -o moldau -g moldau -m 750 /var/lib/moldau
 [ -e /var/log/moldau ] || install -d -o moldau -g adm -m 750 /var/log/moldau
 # Settings hold passwords and keys, and rpm leaves an edited file with the mode that an earlier release gave it.
-for file in /etc/moldau/broker.conf /etc/moldau/quorum.conf /etc/moldau/control.conf; do
+for file in /etc/moldau/broker.conf /etc/moldau/quorum.conf /etc/moldau/control.conf /etc/moldau/channel.conf; do
 	if [ "$(stat -c '%%u %%g %%a' "$file" 2>/dev/null)" = "0 0 644" ]; then
 		chgrp moldau "$file"
 		chmod 640 "$file"
@@ -62,7 +62,7 @@ if [ "$1" -gt 1 ] && [ ! -d /run/systemd/system ] &&
 	[ "$(readlink /proc/$$/ns/net)" != "$(readlink /proc/$PPID/ns/net)" ]; then
 	echo "moldau: rpm runs this script without the network, which a service would inherit. Restart them yourself." >&2
 elif [ "$1" -gt 1 ]; then
-	for name in moldau-quorum moldau-broker moldau-control; do
+	for name in moldau-quorum moldau-broker moldau-control moldau-channel; do
 		service_do try-restart $name || echo "moldau: $name could not be restarted; see its log" >&2
 	done
 fi
@@ -72,10 +72,10 @@ exit 0
 %{define_service_do}
 [ "$1" = 0 ] || exit 0
 # The broker needs the quorum for its controlled shutdown.
-for name in moldau-control moldau-broker moldau-quorum; do
+for name in moldau-channel moldau-control moldau-broker moldau-quorum; do
 	service_do stop $name || echo "moldau: $name could not be stopped" >&2
 done
-[ ! -d /run/systemd/system ] || systemctl --quiet disable moldau-control moldau-broker moldau-quorum moldau.target
+[ ! -d /run/systemd/system ] || systemctl --quiet disable moldau-channel moldau-control moldau-broker moldau-quorum moldau.target
 # Managed clusters outlive the control plane.
 data_dir=$(sed -n 's/^[[:space:]]*data\.dir[[:space:]]*=[[:space:]]*//p' /etc/moldau/control.conf | tail -n 1)
 if [ -d "$data_dir" ]; then

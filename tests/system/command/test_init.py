@@ -325,4 +325,4 @@ def test_an_install_below_a_folder_with_a_blank_in_its_name(tmp_path):
         return {f for _, _, files in os.walk(root) for f in files}
 
     assert {"moldau-broker.service", "moldau.target", "quorum.conf"} < make("install-data-local")
-    assert make("uninstall-local") == {"broker.conf", "control.conf", "quorum.conf"} and other.exists()
+    assert make("uninstall-local") == {"broker.conf", "channel.conf", "control.conf", "quorum.conf"} and other.exists()

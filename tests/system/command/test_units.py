@@ -116,7 +116,7 @@ def test_all_units_work_under_their_own_system_call_filters():
             assert daemon.wait(60) == 0, unit
             assert not re.search(r"is replaced|not implemented", Path(f"{unit}.log").read_text()), unit
         # systemd starts a unit again whose main process was killed.
-        frozen = [start(unit) for unit in UNITS if "control" not in unit]
+        frozen = [start(unit) for unit in UNITS if "broker" in unit or "quorum" in unit]
         for _, notify in frozen:
             while b"READY=1" not in notify.recv(4096):
                 continue
