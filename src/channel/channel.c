@@ -80,8 +80,13 @@ static int find_earlier_series(struct channel *ch, char ret[PROGRESS_ID_BYTES])
 static int store_first_progress(struct channel *ch, int64_t start)
 {
 	struct offset_query *starts = NULL;
+	char letters[OBJECT_URL_BYTES];
 	int err = ch->destination->calls->prepare(ch);
 
+	files_locate_letters(ch, letters);
+	/* Whoever creates the channel is to learn of this, and not whoever is on call at its first dead letter. */
+	if (err == OK)
+		err = objects_try_location(ch, letters);
 	if (err == OK)
 		err = history_find_offsets(ch, start, &starts);
 	if (err == OK) {

@@ -11,6 +11,7 @@
 #include "channel/channel_in.h"
 #include "channel/key_template.h"
 #include "channel/objects.h"
+#include "lake/row.h"
 #include "wire/codec.h"
 
 #define FILE_BYTES_MAX ((size_t)INT32_MAX)	/* memory.bytes and one batch stay below it */
@@ -142,12 +143,53 @@ int files_add(struct channel *ch, struct file_key key, const struct record_place
 	return err;
 }
 
+/* A table's bucket may take nothing but the kinds of file that tables have, as that of SeaweedFS does. */
+static bool has_letters_in_table(const struct channel *ch)
+{
+	return ch->settings->is_iceberg && !ch->settings->dead_letters[0];
+}
+
+const char *files_get_letter_extension(const struct channel *ch)
+{
+	return has_letters_in_table(ch) ? ".parquet" : ".jsonl";
+}
+
 void files_locate_letters(const struct channel *ch, char ret[OBJECT_URL_BYTES])
 {
 	if (ch->settings->dead_letters[0])
 		(void)snprintf(ret, OBJECT_URL_BYTES, "%s", ch->settings->dead_letters);
+	else if (has_letters_in_table(ch))
+		(void)snprintf(ret, OBJECT_URL_BYTES, "%s/data/_dead_letters", ch->destination->location);
 	else
 		(void)snprintf(ret, OBJECT_URL_BYTES, "%s/_dead_letters", ch->destination->location);
+}
+
+/* Replaces the lines by a Parquet file that has them in its only column. */
+static void wrap_letters(struct buf *letters)
+{
+	json_t *columns = json_pack("[{si ss sb ss}]", "id", 1, "name", "letter", "required", true, "type", "string");
+	char why[PARQUET_WHY_BYTES];
+	struct parquet_schema *schema = parquet_schema_new(columns, PARQUET_ZSTD, why);
+	struct parquet_writer *writer = parquet_writer_new(schema);
+	struct file_statistics statistics;
+	struct buf row;
+
+	buf_init(&row, FILE_BYTES_MAX);
+	for (struct str rest = str_of_bytes(bytes_of_buf(letters)); rest.len > 0;) {
+		struct str line = str_next_field(&rest, '\n');
+
+		buf_reset(&row);
+		buf_u8(&row, ROW_PRESENT);
+		buf_put(&row, &line.len, sizeof line.len);
+		buf_put_str(&row, line);
+		parquet_writer_add(writer, bytes_of_buf(&row));
+	}
+	buf_reset(letters);
+	parquet_writer_finish(writer, letters, &statistics);
+	mem_free(statistics.columns);
+	buf_release(&row);
+	parquet_schema_free(schema);
+	json_decref(columns);
 }
 
 static int finish_letters(struct channel *ch)
@@ -160,8 +202,10 @@ static int finish_letters(struct channel *ch)
 	must(!files->letters.bad);
 	files_locate_letters(ch, location);
 	date_format_compact(min(channel_wall_ms(ch), KEY_TIME_MS_MAX) / 1000, date);
-	(void)snprintf(url, sizeof url, "%s/%s/%s-%s-%lld.jsonl", location, ch->settings->name, date, ch->next.delivery,
-		       (long long)files->letter_objects++);
+	(void)snprintf(url, sizeof url, "%s/%s/%s-%s-%lld%s", location, ch->settings->name, date, ch->next.delivery,
+		       (long long)files->letter_objects++, files_get_letter_extension(ch));
+	if (has_letters_in_table(ch))
+		wrap_letters(&files->letters);
 	files->finished_n++;
 	int err = objects_stage(ch, location, url, bytes_of_buf(&files->letters));
 

@@ -51,5 +51,7 @@ int files_finish(struct channel *ch);
 bool files_are_too_many(const struct channel *ch);
 /* Where dead letters go, without a final slash. */
 void files_locate_letters(const struct channel *ch, char ret[OBJECT_URL_BYTES]);
+/* With its dot. */
+const char *files_get_letter_extension(const struct channel *ch);
 
 #endif

@@ -4,11 +4,18 @@
 #include <stdio.h>
 
 #include "base/mutant.h"
+#include "base/strings.h"
 #include "channel/channel_in.h"
 
 /* Hive, Athena and Spark skip directories that begin with an underscore. */
 #define STAGED_FORMAT "%s/_moldau/staged/%s-"
 #define NUMBER_FORMAT "%012lld"
+
+/* None in an S3 channel, so that a reader of all *.parquet below the prefix meets no staged object. */
+static const char *get_staged_extension(const struct channel *ch)
+{
+	return ch->settings->is_iceberg && !ch->settings->dead_letters[0] ? files_get_letter_extension(ch) : "";
+}
 
 int objects_put(struct channel *ch, const char *url, struct bytes content)
 {
@@ -36,8 +43,9 @@ int objects_stage(struct channel *ch, const char *location, const char *url, str
 	if (mutant(PUBLISHES_BEFORE_COMMIT))
 		return objects_put(ch, url, content);
 	/* The series keeps a process that still works on a dropped table from removing the new table's objects. */
-	(void)snprintf(staged, sizeof staged, STAGED_FORMAT NUMBER_FORMAT "-%s-%zu", location, ch->next.series,
-		       (long long)ch->next.number, ch->next.delivery, json_array_size(ch->next.unpublished));
+	(void)snprintf(staged, sizeof staged, STAGED_FORMAT NUMBER_FORMAT "-%s-%zu%s", location, ch->next.series,
+		       (long long)ch->next.number, ch->next.delivery, json_array_size(ch->next.unpublished),
+		       get_staged_extension(ch));
 	json_array_append_new(ch->next.unpublished, json_pack("[ss]", staged, url));
 	return objects_put(ch, staged, content);
 }
@@ -84,6 +92,27 @@ int objects_publish(struct channel *ch)
 			return err;
 	}
 	return OK;
+}
+
+int objects_try_location(struct channel *ch, const char *location)
+{
+	struct buckets *buckets = ch->ports.buckets;
+	const struct object_options options = { 0 };
+	char urls[2][OBJECT_URL_BYTES], why[CHANNEL_WHY_BYTES];
+
+	for (int i = 0; i < 2; i++)
+		(void)snprintf(urls[i], sizeof urls[i], "%s/_moldau/probe-%d%s", location, i, get_staged_extension(ch));
+	int err = buckets->calls->put(buckets, urls[0], bytes_of_str(STR("probe")), &options, NULL, why);
+
+	if (err == OK)
+		err = buckets->calls->copy(buckets, urls[0], urls[1], &options, why);
+	for (int i = 0; err == OK && i < 2; i++)
+		err = buckets->calls->remove(buckets, urls[i], why);
+	if (err == OK)
+		return OK;
+	(void)snprintf(ch->why, sizeof ch->why, "the channel must put, copy and delete objects in %.200s: %.300s",
+		       location, why);
+	return status_fail_port(ch, CONCERN_STORE, CHANNEL_STORE_UNAVAILABLE, err);
 }
 
 int objects_remove_orphans(struct channel *ch, const char *location)

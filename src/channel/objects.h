@@ -14,6 +14,8 @@ int objects_put(struct channel *ch, const char *url, struct bytes content);
 int objects_stage(struct channel *ch, const char *location, const char *url, struct bytes content);
 /* Copies the staged objects of ch->base to their keys, and removes them. */
 int objects_publish(struct channel *ch);
+/* One attempt at all that staging and publishing need there. */
+int objects_try_location(struct channel *ch, const char *location);
 /* After objects_publish(): one attempt to remove the staged objects of deliveries that have lost (CHANNEL-5). */
 int objects_remove_orphans(struct channel *ch, const char *location);
 

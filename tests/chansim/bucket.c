@@ -8,6 +8,7 @@
 #include "world.h"
 
 #define LATE_MS_MOST 60000
+#define NUMBER_AT (sizeof "/data/SSSSSSSS-SSSS-SSSS-KKKK-" - 1)
 
 static size_t find_place(const char *url)
 {
@@ -44,8 +45,8 @@ void bucket_store(const char *url, struct bytes content)
 				 (size_t)content.len, .version = ++world.versions };
 	const char *data = strstr(url, "/data/");
 
-	if (data && strlen(data) > strlen("/data/") + PROGRESS_ID_BYTES)
-		object.is_late = strtoll(data + strlen("/data/") + PROGRESS_ID_BYTES, NULL, 10) <= world.last_number;
+	if (data && strlen(data) > NUMBER_AT)
+		object.is_late = strtoll(data + NUMBER_AT, NULL, 10) <= world.last_number;
 	bucket_remove(url);
 	size_t at = find_place(url);
 

@@ -49,7 +49,7 @@ static void add_snapshot(json_t *snapshot)
 	trace("snapshot %s", text.p);
 	must(progress_read(text, &progress, why));
 	world.last_number = progress.number;
-	memcpy(world.series, progress.series, sizeof world.series);
+	memcpy(world.series, progress.series, sizeof world.series - 1);
 	world.has_progress = true;
 	world.awaits_commit = false;
 	progress_release(&progress);

@@ -195,7 +195,7 @@ static bool is_orphan(const struct object *object, const json_t *referenced)
 	if (strstr(url, "/metadata/") && strstr(url, world.series))
 		return !json_object_get(referenced, url);
 	/* The winner of a number is known only while its snapshot is, and only until then can a loser be found. */
-	if (strstr(url, "/data/") && !object->is_late && !world.was_expired_by_others)
+	if (strstr(url, "/data/") && !strstr(url, "/_dead_letters/") && !object->is_late && !world.was_expired_by_others)
 		return !json_object_get(world.committed_files, url);
 	return false;
 }

@@ -14,6 +14,7 @@
 
 /* Behind the partition, the offset, the timestamp, and the key's length. */
 #define ROW_KEY_AT (5 + 9 + 9 + 5)
+#define LETTER_AT 5			/* a file of dead letters stays lines of JSON */
 
 static struct written {
 	const struct parquet_writer *writer;
@@ -44,7 +45,14 @@ static void forget_written(struct written *file)
 
 void __wrap_parquet_writer_add(struct parquet_writer *writer, struct bytes row)
 {
-	buf_put(&find_written(writer)->ids, row.p + ROW_KEY_AT, 8);
+	struct buf *ids = &find_written(writer)->ids;
+
+	if (row.p[LETTER_AT] == '{') {
+		buf_put(ids, row.p + LETTER_AT, (size_t)row.len - LETTER_AT);
+		buf_u8(ids, '\n');
+	} else {
+		buf_put(ids, row.p + ROW_KEY_AT, 8);
+	}
 	__real_parquet_writer_add(writer, row);
 }
 

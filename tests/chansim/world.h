@@ -158,7 +158,7 @@ struct world {
 	uint64_t versions, calm_version;	/* the last one, and the last one when the faults ended */
 	json_t *table;			/* NULL: there is none */
 	int64_t last_number;		/* that the channel has committed to it */
-	char series[PROGRESS_ID_BYTES];
+	char series[9];			/* as the names of its files begin */
 	unsigned tables_made;
 	bool was_dropped, was_rolled_back, was_expired_by_others;
 	bool awaits_commit;		/* of the channel, after a rollback */

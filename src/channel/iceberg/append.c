@@ -1,5 +1,6 @@
 /* append.c - commits a delivery as a snapshot of the table; see table.h. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "auth/json.h"
 #include "base/conf.h"
@@ -22,13 +23,14 @@ struct append {
 	char list_url[OBJECT_URL_BYTES];
 };
 
-static char *make_url(struct channel *ch, const char *kind, const char *mark, unsigned serial, const char *extension)
+static char *make_url(struct channel *ch, enum table_file kind)
 {
 	char prefix[OBJECT_URL_BYTES], url[2 * OBJECT_URL_BYTES];
 
 	table_make_prefix(ch, kind, prefix);
-	int len = snprintf(url, sizeof url, "%s" TABLE_NUMBER_FORMAT "-%s-%s%u.%s", prefix, (long long)ch->next.number,
-			   ch->next.delivery, mark, serial, extension);
+	int len = snprintf(url, sizeof url, "%s" TABLE_NUMBER_FORMAT "-m%0*llu%u.%s", prefix,
+			   (long long)ch->next.number, TABLE_DELIVERY_DIGITS, strtoull(ch->next.delivery, NULL, 16),
+			   table_of(ch)->names_used++, kind == TABLE_DATA ? "parquet" : "avro");
 
 	return mem_strdup(url, (size_t)len);
 }
@@ -36,8 +38,7 @@ static char *make_url(struct channel *ch, const char *kind, const char *mark, un
 int table_add_file(struct channel *ch, const struct finished_file *file)
 {
 	struct table *table = table_of(ch);
-	struct data_file entry = { make_url(ch, "data/", "", (unsigned)table->files_n, "parquet"), file->content.len,
-				   .statistics = file->statistics };
+	struct data_file entry = { make_url(ch, TABLE_DATA), file->content.len, .statistics = file->statistics };
 
 	if (file->key.period != FILE_NO_PERIOD) {
 		entry.has_partition = true;
@@ -64,7 +65,7 @@ void table_end_delivery(struct channel *ch)
 static int put_manifest(struct channel *ch, struct buf *content, struct manifest_file *entry)
 {
 	must(!content->bad);
-	entry->path = make_url(ch, "metadata/", "m", table_of(ch)->names_used++, "avro");
+	entry->path = make_url(ch, TABLE_MANIFEST);
 	int err = objects_put(ch, entry->path, bytes_of_buf(content));
 
 	buf_release(content);
@@ -119,7 +120,7 @@ static int merge_manifests(struct channel *ch, const struct snapshot_identity *s
 	char prefix[OBJECT_URL_BYTES];
 	struct buf content;
 
-	table_make_prefix(ch, "metadata/", prefix);
+	table_make_prefix(ch, TABLE_MANIFEST, prefix);
 	for (size_t i = 0; i < list->n && n < MERGED_AT_ONCE; i++) {
 		if (may_merge(ch, &list->v[i], prefix)) {
 			entries[n] = list->v[i];
@@ -151,7 +152,7 @@ static int merge_manifests(struct channel *ch, const struct snapshot_identity *s
 static int put_list(struct channel *ch, struct append *append, const struct manifest_list *inherited)
 {
 	struct manifest_file *entries = mem_alloc((inherited->n + 1) * sizeof *entries);
-	char *url = make_url(ch, "metadata/snap-", "", table_of(ch)->names_used++, "avro");
+	char *url = make_url(ch, TABLE_LIST);
 	struct buf content;
 	size_t n = 0;
 

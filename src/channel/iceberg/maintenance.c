@@ -17,10 +17,11 @@
 #include "channel/objects.h"
 
 #define EXPIRED_AT_ONCE 100		/* each costs a listing, during which no record is read */
+#define DELIVERY_BYTES (TABLE_DELIVERY_DIGITS + 1)
 
 struct own_snapshot {
 	int64_t id, number, time_ms;
-	char delivery[PROGRESS_ID_BYTES];
+	char delivery[DELIVERY_BYTES];
 };
 
 struct own_snapshots {			/* by ascending number */
@@ -29,19 +30,18 @@ struct own_snapshots {			/* by ascending number */
 };
 
 /* The number and the delivery in the name of one of the channel's files. */
-static bool parse_name(const char *url, const char *prefix, int64_t *ret_number, char ret_delivery[PROGRESS_ID_BYTES])
+static bool parse_name(const char *url, const char *prefix, int64_t *ret_number, char ret_delivery[DELIVERY_BYTES])
 {
 	struct str rest = str_of(url);
 
 	if (rest.len <= 0 || !str_skip_prefix(&rest, prefix))
 		return false;
 	struct str number = str_next_field(&rest, '-');
-	struct str delivery = rest.len > 0 ? str_next_field(&rest, '-') : STR_NULL;
 
-	if (number.len < TABLE_NUMBER_DIGITS || delivery.len != PROGRESS_ID_BYTES - 1)
+	if (number.len != TABLE_NUMBER_DIGITS || rest.len <= DELIVERY_BYTES || rest.p[0] != 'm')
 		return false;
-	memcpy(ret_delivery, delivery.p, PROGRESS_ID_BYTES - 1);
-	ret_delivery[PROGRESS_ID_BYTES - 1] = 0;
+	memcpy(ret_delivery, rest.p + 1, TABLE_DELIVERY_DIGITS);
+	ret_delivery[TABLE_DELIVERY_DIGITS] = 0;
 	return conf_parse_int(number, ret_number);
 }
 
@@ -58,7 +58,7 @@ static struct own_snapshots list_own_snapshots(const struct channel *ch)
 	struct own_snapshots own = { 0 };
 	char prefix[OBJECT_URL_BYTES];
 
-	table_make_prefix(ch, "metadata/snap-", prefix);
+	table_make_prefix(ch, TABLE_LIST, prefix);
 	for (size_t i = 0; i < json_array_size(snapshots); i++) {
 		const json_t *snapshot = json_array_get(snapshots, i);
 		struct own_snapshot one = { .id = metadata_get_number(snapshot, "snapshot-id", NO_SNAPSHOT),
@@ -113,11 +113,11 @@ static bool has_expired(const struct channel *ch, const struct own_snapshots *ow
 static int remove_losing_data(struct channel *ch, const struct own_snapshot *winner)
 {
 	struct buckets *buckets = ch->ports.buckets;
-	char prefix[OBJECT_URL_BYTES], listed[OBJECT_URL_BYTES + 24], delivery[PROGRESS_ID_BYTES];
+	char prefix[OBJECT_URL_BYTES], listed[OBJECT_URL_BYTES + 24], delivery[DELIVERY_BYTES];
 	bool may_have_more = true;
 	int err = OK;
 
-	table_make_prefix(ch, "data/", prefix);
+	table_make_prefix(ch, TABLE_DATA, prefix);
 	(void)snprintf(listed, sizeof listed, "%s" TABLE_NUMBER_FORMAT "-", prefix,
 		       (long long)winner->number + mutant(REMOVES_LIVE_DATA));
 	while (err == OK && may_have_more) {
@@ -191,7 +191,7 @@ static int read_own_manifests(struct channel *ch, const char *list_url, json_t *
 
 	if (err == OK)
 		*ret = json_object();
-	table_make_prefix(ch, "metadata/", prefix);
+	table_make_prefix(ch, TABLE_MANIFEST, prefix);
 	for (size_t i = 0; err == OK && i < list.n; i++) {
 		/* By the name alone, since another engine may write s3a:// where the channel has s3://. */
 		const char *name = strrchr(list.v[i].path, '/');
@@ -235,10 +235,10 @@ static int find_live_manifests(struct channel *ch, json_t *live)
 	return err;
 }
 
-static int remove_dead_files(struct channel *ch, const char *kind, const struct own_snapshots *own, const json_t *live)
+static int remove_dead_files(struct channel *ch, enum table_file kind, const struct own_snapshots *own, const json_t *live)
 {
 	struct buckets *buckets = ch->ports.buckets;
-	char prefix[OBJECT_URL_BYTES], delivery[PROGRESS_ID_BYTES];
+	char prefix[OBJECT_URL_BYTES], delivery[DELIVERY_BYTES];
 	json_t *urls = json_array();
 	int64_t number;
 
@@ -273,9 +273,9 @@ int table_maintain(struct channel *ch)
 	if (err == OK && may_have_dead)
 		err = find_live_manifests(ch, live);
 	if (err == OK && may_have_dead)
-		err = remove_dead_files(ch, "metadata/snap-", &own, live);
+		err = remove_dead_files(ch, TABLE_LIST, &own, live);
 	if (err == OK && may_have_dead)
-		err = remove_dead_files(ch, "metadata/", &own, live);
+		err = remove_dead_files(ch, TABLE_MANIFEST, &own, live);
 	json_decref(live);
 	mem_free(own.v);
 	return err;

@@ -83,9 +83,12 @@ void table_add_update(json_t *request, json_t *update)
 	json_array_append_new(json_object_get(request, "updates"), update);
 }
 
-void table_make_prefix(const struct channel *ch, const char *kind, char ret[OBJECT_URL_BYTES])
+void table_make_prefix(const struct channel *ch, enum table_file kind, char ret[OBJECT_URL_BYTES])
 {
-	(void)snprintf(ret, OBJECT_URL_BYTES, "%s/%s%s-", ch->destination->location, kind, ch->next.series);
+	const char *series = ch->next.series;
+
+	(void)snprintf(ret, OBJECT_URL_BYTES, "%s/%s/%.8s-%.4s-%.4s-%04d-", ch->destination->location,
+		       kind == TABLE_DATA ? "data" : "metadata", series, series + 8, series + 12, (int)kind);
 }
 
 int table_read_list(struct channel *ch, const char *url, struct manifest_list *list)

@@ -6,12 +6,17 @@
 #include "lake/manifest.h"
 
 /*
- * The channel's files are LOCATION/data/STEM-N.parquet, LOCATION/metadata/STEM-mN.avro for manifests, and
- * LOCATION/metadata/snap-STEM-N.avro for lists. A stem is SERIES-NUMBER-DELIVERY, so that the files of one number can be
- * listed, and their names tell an orphan (CHANNEL-5).
+ * The name of each of the channel's files tells its series, kind, number and delivery, so that the files of one number
+ * can be listed, and an orphan can be told by its name (CHANNEL-5). Some table buckets take only names of the form
+ * UUID-mDIGITS, so that is how they are arranged:
+ *
+ *   SSSSSSSS-SSSS-SSSS-KKKK-NNNNNNNNNNNN-mDDDDDDDDDDDDDDDDDDDDI.EXTENSION     D is decimal, and I counts the files
  */
+enum table_file { TABLE_DATA, TABLE_MANIFEST, TABLE_LIST };
+
 #define TABLE_NUMBER_FORMAT "%012lld"
 #define TABLE_NUMBER_DIGITS 12
+#define TABLE_DELIVERY_DIGITS 20
 
 struct table {
 	struct destination destination;
@@ -22,7 +27,7 @@ struct table {
 
 	struct data_file *files;	/* of the delivery */
 	size_t files_n, files_capacity;
-	unsigned names_used;		/* by its manifests and lists */
+	unsigned names_used;		/* by those, and by its manifests and lists */
 
 	json_t *listed_manifests;	/* maintenance.c: the channel's manifests in some lists, by the list's URL */
 };
@@ -38,8 +43,8 @@ int table_adopt(struct channel *ch, json_t *metadata);
 /* A request without updates that holds only for this table, and with `pins_snapshot`, for its current snapshot. */
 json_t *table_begin_request(const struct channel *ch, bool pins_snapshot);
 void table_add_update(json_t *request, json_t *update);
-/* "LOCATION/" + kind + "SERIES-", with which the URLs of the channel's files of a kind begin. */
-void table_make_prefix(const struct channel *ch, const char *kind, char ret[OBJECT_URL_BYTES]);
+/* What the URLs of the channel's files of a kind have before their number. */
+void table_make_prefix(const struct channel *ch, enum table_file kind, char ret[OBJECT_URL_BYTES]);
 /* One attempt. Returns a port's error, or E_BAD for a damaged list, with ch->why. */
 int table_read_list(struct channel *ch, const char *url, struct manifest_list *list);
 
