@@ -8,6 +8,7 @@ since 1970, a time or a timestamp the microseconds, a decimal a Decimal, a uuid 
 list of (key, value). NaN equals nothing, so compare rows that may have one by repr().
 """
 
+import contextlib
 import decimal
 import glob
 import json
@@ -107,7 +108,6 @@ class Lake:
         self.s3 = boto3.client("s3", endpoint_url=STORE_URL, region_name=REGION, aws_access_key_id=KEY_ID,
                                aws_secret_access_key=SECRET)
         self.start()
-        self.s3.create_bucket(Bucket=OBJECT_BUCKET)
         self.catalog = RestCatalog("lake", uri=CATALOG_URL, warehouse=f"s3://{TABLE_BUCKET}/", prefix=TABLE_BUCKET, **{
             "s3.endpoint": STORE_URL, "client.region": REGION, "client.access-key-id": KEY_ID,
             "client.secret-access-key": SECRET, "rest.sigv4-enabled": "true", "rest.signing-name": "s3",
@@ -116,10 +116,15 @@ class Lake:
     def start(self):
         command = [f"{HOME}/weed/bin/weed", "mini", "-dir", self.dir, "-ip", "127.0.0.1", "-ip.bind", "127.0.0.1",
                    "-webdav=false", "-admin.ui=false", "-master.telemetry=false"]
-        env = os.environ | {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET}
+        env = os.environ | {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET,
+                            "S3TABLES_DEFAULT_BUCKET": TABLE_BUCKET}  # or else a client needs iceberg.prefix
         with open(f"{self.dir}/log", "ab") as log:
             self.process = subprocess.Popen(command, cwd=self.dir, env=env, stdout=log, stderr=log)
         wait_for("SeaweedFS has its table bucket", self.create_table_bucket, 120)
+        with contextlib.suppress(self.s3.exceptions.BucketAlreadyExists, self.s3.exceptions.BucketAlreadyOwnedByYou):
+            self.s3.create_bucket(Bucket=OBJECT_BUCKET)
+        # Its first put waits some seconds for the volume server.
+        self.s3.put_object(Bucket=OBJECT_BUCKET, Key="first", Body=bytes(1 << 20))
 
     @staticmethod
     def create_table_bucket():

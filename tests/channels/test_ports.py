@@ -28,12 +28,16 @@ def test_the_catalog(lake, name):
         update = {"action": "set-properties", "updates": {"p": "1"}}
         return tool.call("commit", request={"requirements": [requirement], "updates": [update]})
 
-    with LakeTool(lake.storage_settings() | lake.catalog_settings(f"{name}.t")) as tool:
+    settings = lake.storage_settings() | lake.catalog_settings(f"{name}.t")
+    with LakeTool(settings) as tool:
         result = tool.call("load")
         assert result.err == "E_NOENT", result.why
         location = tool.succeed("create", request=TABLE).metadata["location"]
         assert lake.catalog.load_table(f"{name}.t").location() == location
         assert commit(5).err == "E_CONFLICT"
         assert commit(None).metadata["properties"]["p"] == "1"
+        for prefix, err in ("lake", "OK"), ("other", "E_NOENT"):
+            with LakeTool(settings | {"iceberg.prefix": prefix}) as other:
+                assert other.call("load").err == err
         lake.catalog.drop_table(f"{name}.t")
         assert tool.call("load").err == commit(None).err == "E_NOENT"

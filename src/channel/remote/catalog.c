@@ -8,13 +8,13 @@
 #include "channel/remote/remote.h"
 
 #define TABLE_NAME_BYTES_MAX 512
-#define WAREHOUSE_BYTES_MAX 1024
+#define SETTING_BYTES_MAX 1024
 #define NAMESPACE_SEPARATOR "%1F"
 
 struct remote_catalog {
 	struct catalog port;		/* first member */
 	struct catalog_client client;
-	char warehouse[WAREHOUSE_BYTES_MAX + 1];
+	char warehouse[SETTING_BYTES_MAX + 1], prefix[SETTING_BYTES_MAX + 1];	/* each may be empty */
 	json_t *namespace, *name;	/* an array of its levels, and a string */
 	json_t *config;			/* NULL: it has yet to be fetched, and the paths are not set */
 	char namespaces_path[CATALOG_PATH_BYTES], namespace_path[CATALOG_PATH_BYTES];
@@ -47,16 +47,24 @@ static void add_base_path(const struct remote_catalog *c, struct text *path)
 		text_add(path, "/");
 }
 
+/* As in Iceberg's own clients, a setting counts more than the catalog's default, and less than its override. */
+static const char *choose_prefix(const struct remote_catalog *c)
+{
+	const char *stated = catalog_config_property(c->config, "prefix");
+	bool is_override = json_object_get(json_object_get(c->config, "overrides"), "prefix") != NULL;
+
+	return stated && (is_override || !c->prefix[0]) ? stated : c->prefix;
+}
+
 /* False: they are too long. */
 static bool build_paths(struct remote_catalog *c)
 {
-	const char *prefix = catalog_config_property(c->config, "prefix");
 	const char *separator = catalog_config_property(c->config, "namespace-separator");
 	struct text path = text_open(c->table_path, sizeof c->table_path);
 
 	add_base_path(c, &path);
 	text_add(&path, "v1/");
-	add_encoded_text(&path, prefix ? prefix : "");
+	add_encoded_text(&path, choose_prefix(c));
 	text_add(&path, path.p[path.len - 1] == '/' ? "namespaces" : "/namespaces");
 	memcpy(c->namespaces_path, path.p, path.len + 1);
 	text_add(&path, "/");
@@ -252,12 +260,14 @@ static int read_settings(struct remote_catalog *c, const struct properties *sett
 			 char *why)
 {
 	const char *warehouse = remote_setting(settings, "iceberg.warehouse");
+	const char *prefix = remote_setting(settings, "iceberg.prefix");
 
 	if (!parse_table_name(c, remote_setting(settings, "iceberg.table")))
 		return remote_fail(why, E_BAD, "iceberg.table must be NAMESPACE.TABLE, of at most 512 bytes");
-	if (warehouse && strlen(warehouse) > WAREHOUSE_BYTES_MAX)
-		return remote_fail(why, E_BAD, "iceberg.warehouse must have at most 1,024 bytes");
+	if (str_of(warehouse).len > SETTING_BYTES_MAX || str_of(prefix).len > SETTING_BYTES_MAX)
+		return remote_fail(why, E_BAD, "iceberg.warehouse and iceberg.prefix must have at most 1,024 bytes");
 	snprintf(c->warehouse, sizeof c->warehouse, "%s", warehouse ? warehouse : "");
+	snprintf(c->prefix, sizeof c->prefix, "%s", prefix ? prefix : "");
 	return catalog_client_open(&c->client, settings, storage, why);
 }
 
@@ -299,7 +309,7 @@ bool remote_knows_setting(const char *name)
 	static const char *const names[] = {
 		"iceberg.catalog.url", "iceberg.warehouse", "iceberg.ca.location", "iceberg.table", "iceberg.auth",
 		"iceberg.token", "iceberg.oauth.credential", "iceberg.oauth.url", "iceberg.oauth.scope",
-		"iceberg.signing.name",
+		"iceberg.signing.name", "iceberg.prefix",
 	};
 
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
