@@ -114,8 +114,10 @@ class Lake:
             "rest.signing-region": REGION})
 
     def start(self):
-        command = [f"{HOME}/weed/bin/weed", "mini", "-dir", self.dir, "-ip", "127.0.0.1", "-ip.bind", "127.0.0.1",
-                   "-webdav=false", "-admin.ui=false", "-master.telemetry=false"]
+        # Its parts talk over Unix sockets with fixed names in /tmp, which another SeaweedFS would take over.
+        own_tmp = 'exec 3<"$0" && mount --bind . /tmp && exec /proc/self/fd/3 "$@"'
+        command = ["unshare", "--mount", "sh", "-c", own_tmp, f"{HOME}/weed/bin/weed", "mini", "-dir", "/tmp", "-ip",
+                   "127.0.0.1", "-ip.bind", "127.0.0.1", "-webdav=false", "-admin.ui=false", "-master.telemetry=false"]
         env = os.environ | {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET,
                             "S3TABLES_DEFAULT_BUCKET": TABLE_BUCKET}  # or else a client needs iceberg.prefix
         with open(f"{self.dir}/log", "ab") as log:
@@ -123,8 +125,8 @@ class Lake:
         wait_for("SeaweedFS has its table bucket", self.create_table_bucket, 120)
         with contextlib.suppress(self.s3.exceptions.BucketAlreadyExists, self.s3.exceptions.BucketAlreadyOwnedByYou):
             self.s3.create_bucket(Bucket=OBJECT_BUCKET)
-        # Its first put waits some seconds for the volume server.
-        self.s3.put_object(Bucket=OBJECT_BUCKET, Key="first", Body=bytes(1 << 20))
+        for _ in range(2):  # all puts but the first wait until it has run for 15 s, longer than a channel would
+            self.s3.put_object(Bucket=OBJECT_BUCKET, Key="ready", Body=b"ready")
 
     @staticmethod
     def create_table_bucket():
