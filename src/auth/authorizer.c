@@ -2,6 +2,7 @@
 #include "auth/authorizer.h"
 
 #include "auth/iam/role_session.h"
+#include "auth/reader_key.h"
 #include "base/conf.h"
 #include "base/strings.h"
 #include "base/text.h"
@@ -178,6 +179,33 @@ bool authorizer_allows_connect(const struct authorizer *a, const struct identity
 	return policy_allows(a, who, "kafka-cluster:Connect", a->cluster_arn);
 }
 
+/* ---- replicators and channels (reader_key.h) ---- */
+
+static bool channel_permits(struct str user, enum acl_operation operation, enum acl_resource resource, struct str name)
+{
+	(void)str_next_field(&user, ':');
+	struct str topic = str_next_field(&user, ':'), group = user;
+
+	if (operation != ACL_READ && operation != ACL_DESCRIBE)
+		return false;
+	if (name.len <= 0)
+		return false;
+	if (resource == ACL_TOPIC)
+		return str_eq(name, topic);
+	return resource == ACL_GROUP && str_eq(name, group);
+}
+
+static bool reader_permits(const struct identity *who, enum acl_operation operation, enum acl_resource resource,
+			   struct str name)
+{
+	struct str user = who->principal;
+
+	if (str_skip_prefix(&user, "Broker:") && reader_is_channel(user))
+		return channel_permits(user, operation, resource, name);
+	return operation == ACL_DESCRIBE || (resource == ACL_TOPIC && operation == ACL_READ) ||
+	       ((resource == ACL_TOPIC || resource == ACL_CLUSTER) && operation == ACL_DESCRIBE_CONFIGS);
+}
+
 /* ---- all identities ---- */
 
 bool authorizer_allows(const struct authorizer *a, const struct identity *who, enum acl_operation operation,
@@ -186,8 +214,7 @@ bool authorizer_allows(const struct authorizer *a, const struct identity *who, e
 	if (who->kind == IDENTITY_BROKER || operation == ACL_CLUSTER_ACTION)
 		return who->kind == IDENTITY_BROKER;
 	if (who->kind == IDENTITY_READER)
-		return operation == ACL_DESCRIBE || (resource == ACL_TOPIC && operation == ACL_READ) ||
-		       ((resource == ACL_TOPIC || resource == ACL_CLUSTER) && operation == ACL_DESCRIBE_CONFIGS);
+		return reader_permits(who, operation, resource, name);
 	if (who->kind == IDENTITY_ACCESS_KEY)
 		return policy_permits(a, who, operation, resource, name);
 	if (!a->acls || who->super_user)
@@ -210,6 +237,8 @@ bool authorizer_allows_some_write(const struct authorizer *a, const struct ident
 
 		return key && policy_names_action(key->policy, STR("kafka-cluster:WriteData"));
 	}
+	if (who->kind == IDENTITY_READER)	/* an ACL for User:* is not for it */
+		return false;
 	/* Only the wildcard matches the empty name, so this stands for every topic without ACLs of its own. */
 	if (authorizer_allows(a, who, ACL_WRITE, ACL_TOPIC, STR("")))
 		return true;

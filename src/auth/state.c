@@ -85,6 +85,7 @@ const struct auth_quota *auth_find_quota(const struct auth_state *s, const struc
 
 bool auth_has_reader(const struct auth_state *s, struct str name)
 {
+	name = reader_node_name(name);
 	return find(&name, s->readers, s->readers_n, sizeof *s->readers, compare_names) != NULL;
 }
 

@@ -434,7 +434,7 @@ static const char *check_new_identity(const struct conn *c, const struct sasl_se
 	    !has_same_user(c->w->env->security->state, name, exchange->user_created))
 		return "the user was deleted";
 	if (exchange->kind == IDENTITY_READER && !auth_has_reader(c->w->env->security->state, name))
-		return "the replicator does not exist";
+		return "the replicator or channel does not exist";
 	return NULL;
 }
 

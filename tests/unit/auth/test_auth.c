@@ -374,3 +374,27 @@ Test(auth, a_quota_limits_the_rate_over_time)
 	cr_assert_float_eq(sent, 101e6, 0.2e6, "100 seconds, and the burst of one");
 	mem_free(table);
 }
+
+Test(auth, a_channel_may_only_read_and_describe_its_topic_and_its_group)
+{
+	const struct identity who = { IDENTITY_READER,
+				      .principal = STR("Broker:channel-1a2b:orders:moldau-channel-a") };
+	const char *const asked[] = { "orders", "orders2", "order", "moldau-channel-a", "moldau-channel-b", "*", "",
+				      ACL_CLUSTER_NAME };
+	const struct auth_state state = { 0 };
+
+	for (int acls = 0; acls < 2; acls++) {
+		const struct authorizer a = { &state, .acls = acls, .allow_if_no_acl = true };
+
+		cr_assert_not(authorizer_allows_some_write(&a, &who));
+		for (size_t i = 0; i < sizeof asked / sizeof *asked; i++)
+			for (enum acl_resource resource = ACL_TOPIC; resource <= ACL_USER; resource++)
+				for (enum acl_operation op = ACL_ALL; op <= ACL_TWO_PHASE_COMMIT; op++) {
+					bool is_own = (resource == ACL_TOPIC && i == 0) ||
+						      (resource == ACL_GROUP && i == 3);
+
+					cr_assert_eq(authorizer_allows(&a, &who, op, resource, str_of(asked[i])),
+						     is_own && (op == ACL_READ || op == ACL_DESCRIBE), "%s", asked[i]);
+				}
+	}
+}

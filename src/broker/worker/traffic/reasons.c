@@ -115,7 +115,7 @@ static void advise_on_denial(struct ledger_refusal *r, const struct req *q, enum
 	if (operation == ACL_CLUSTER_ACTION) {
 		SET(r->advice, "Only brokers may send this %s request.", q->api->name);
 	} else if (who->kind == IDENTITY_READER) {
-		SET(r->advice, "A replicator may only read.");
+		SET(r->advice, "A replicator may only read, and a channel only its own topic and group.");
 	} else if (who->kind == IDENTITY_ACCESS_KEY) {
 		SET(r->advice, "ACLs do not apply to an access key. Its policy must allow %s.",
 		    action ? action : "this");
