@@ -54,6 +54,7 @@ include src/control/kubernetes/local.mk
 include src/sim/local.mk
 include tools/local.mk
 include src/control/console/local.mk
+include src/control/channels/local.mk
 include tests/local.mk
 include bench/local.mk
 include man/local.mk

@@ -111,6 +111,7 @@ void cli_json_bytes(struct json_t *o, const char *name, const uint8_t *p, int32_
 
 int cmd_dev(int argc, char **argv);
 int cmd_console(int argc, char **argv);
+int cmd_channels(int argc, char **argv);
 int cmd_clusters(int argc, char **argv);
 int cmd_access_keys(int argc, char **argv);
 int cmd_ca(int argc, char **argv);

@@ -7,6 +7,7 @@
 
 #include "control/store/record.h"
 #include "tools/admin/groups.h"
+#include "tools/control/channels.h"
 #include "tools/control/msk_client.h"
 #include "tools/profile/profile_file.h"
 
@@ -70,6 +71,16 @@ static void offer_clusters(const struct completion *s)
 	json_decref(clusters);
 }
 
+static void offer_channels(const struct completion *s)
+{
+	json_t *channels = NULL;
+
+	(void)channels_list_for(&s->c, &channels);
+	for (size_t i = 0; i < json_array_size(channels); i++)
+		offer(s, str_of(record_text(json_array_get(channels, i), "channelName")));
+	json_decref(channels);
+}
+
 static void offer_profiles(const struct completion *s)
 {
 	json_t *file = profile_file_read(), *profiles = json_object_get(file, "profiles");
@@ -96,6 +107,11 @@ static const struct {
 	{ "* --cluster", offer_clusters, NULL },
 	{ "* --profile", offer_profiles, NULL },
 	{ "* --output", NULL, "table json" },
+	{ "channels --@(start|from)", NULL, "earliest latest" },
+	{ "channels --values", NULL, "raw string json schema" },
+	{ "channels --partition", NULL, "hour day none" },
+	{ "channels --format", NULL, "records parquet" },
+	{ "channels --compression", NULL, "none gzip snappy zstd" },
 	{ "* --compression", NULL, "none gzip snappy lz4 zstd" },
 	{ "* --acks", NULL, "all 1 0" },
 	{ "* --isolation", NULL, "committed uncommitted" },
@@ -105,13 +121,14 @@ static const struct {
 	{ "@(top|clients) --@(broker|limit|interval|since|principal|client-id|address)", NULL, "" },
 	{ "consume --filter", NULL, "" },
 	{ "* --*", offer_files, NULL },
-	{ "@(topics|clusters|profile) @(create|attach|list*) *", NULL, "" },
+	{ "@(topics|clusters|channels|profile) @(create|attach|list*) *", NULL, "" },
 	{ "groups list *", NULL, "" },
 	{ "@(topics|produce|consume|perf) *", offer_topics, NULL },
 	{ "groups import 2", offer_files, NULL },
 	{ "groups *", offer_groups, NULL },
 	{ "clusters @(import-ca 1|configure 2)", offer_files, NULL },
 	{ "clusters * 1", offer_clusters, NULL },
+	{ "channels * 1", offer_channels, NULL },
 	{ "profile * 1", offer_profiles, NULL },
 	{ "log *", offer_files, NULL },
 	{ "hosts * 1", offer_files, NULL },

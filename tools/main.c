@@ -70,6 +70,7 @@ static const struct {
 	{ OPERATION, "quorum", cmd_quorum, "status and members of the coordination service, its tree" },
 	{ OPERATION, "log", cmd_log, "print what is in segment files, or repair a damaged partition" },
 	{ CONTROL_PLANE, "clusters", cmd_clusters, "create, change, delete managed clusters; attach others" },
+	{ CONTROL_PLANE, "channels", cmd_channels, "copy topics to Iceberg tables or to S3, each record once" },
 	{ CONTROL_PLANE, "console", cmd_console, "serve a cluster's web console, or sign in to a running one" },
 	{ CONTROL_PLANE, "access-keys", cmd_access_keys, "create, list, revoke the access keys of the control plane" },
 	{ CONTROL_PLANE, "roles", cmd_roles, "create, list, delete roles for temporary credentials" },

@@ -133,6 +133,7 @@ struct cluster {
 	uint64_t observed_ms;		/* when operations/status.c last had its metadata */
 	char refusal[PROBLEM_DETAIL_BYTES];	/* kept by refusal.c; empty: there is none */
 	uint64_t notice_due_ms;		/* kept by notices.c */
+	uint64_t channel_notice_ms;	/* kept by channels/problems.c */
 	bool had_operation;		/* kept by health.c */
 	bool knows_its_brokers;		/* kept by operations/catch_up.c */
 	bool has_name_conflict;		/* kept by the local launcher: another cluster has the directory of its name */

@@ -34,6 +34,15 @@ struct control_backup {			/* see backups/ */
 	int64_t counted_ms;		/* monotonic: the records' keptMs count up to then */
 };
 
+struct control_channels {		/* see channels/ */
+	struct loop_os *loop;
+	json_t *defaults;		/* channels/defaults.h; may be NULL */
+	const char *dev_brokers;	/* of `moldau dev`, which can have channels too; may be NULL */
+	struct managed_channel *all;
+	struct transfer_pool *http;	/* NULL until it is needed, as is the next */
+	struct work_port *work;
+};
+
 struct control {
 	int64_t clock_offset_ms;	/* of control_steady_ms(); 0: not read yet */
 	struct loop *loop;
@@ -51,6 +60,7 @@ struct control {
 	bool is_strict;			/* see api/aws/strict.h */
 	struct tiered_storage *tiered_storage;	/* NULL: there is no object store */
 	struct control_backup backup;
+	struct control_channels channels;
 	struct cluster *clusters;
 	struct replicator_driver *replicator_drivers;	/* kept by replicators/driver.c */
 	json_t *compiled_policies;	/* by access key; filled by keys.c */

@@ -50,7 +50,7 @@ src_control_libcontrol_a_SOURCES += %D%/balancing/balancer.c %D%/balancing/balan
 	%D%/balancing/rules.c %D%/balancing/rules.h
 EXTRA_DIST += proto/control/load.def
 src_control_libcontrol_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
-CONTROL_LIBS = src/control/libcontrol.a $(SCHEMA_LIBS) $(STORE_LIBS) $(TIER_FORMAT_LIBS) $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(AUTH_LIBS) $(CONF_LIBS) $(OS_LIBS) src/ipc/libipc.a $(BASE_LIBS) \
+CONTROL_LIBS = src/control/libcontrol.a src/channel/libchannel.a $(SCHEMA_LIBS) $(STORE_LIBS) $(TIER_FORMAT_LIBS) $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(AUTH_LIBS) $(CONF_LIBS) $(OS_LIBS) src/ipc/libipc.a $(BASE_LIBS) \
 	$(JANSSON_LIBS)
 
 sbin_PROGRAMS += moldau-control

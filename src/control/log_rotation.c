@@ -22,7 +22,7 @@ static void rotate_logs(struct work *work)
 	const struct rotation *rotation = (const struct rotation *)work;
 	glob_t logs;
 
-	if (glob("{clusters/*/logs,store}/*.log", GLOB_BRACE | GLOB_NOSORT, NULL, &logs) != 0)
+	if (glob("{clusters/*/logs,channels/*,store}/*.log", GLOB_BRACE | GLOB_NOSORT, NULL, &logs) != 0)
 		return;
 	for (size_t i = 0; i < logs.gl_pathc; i++)
 		fs_rotate_in_place(logs.gl_pathv[i], rotation->max_bytes);

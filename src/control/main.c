@@ -14,6 +14,7 @@
 #include "config.h"
 #include "control/api/server.h"
 #include "control/backups/command.h"
+#include "control/channels/defaults.h"
 #include "control/published.h"
 #include "control/store/backup.h"
 #include "control/security/certificates.h"
@@ -74,7 +75,8 @@ struct daemon {
 	bool serving;
 	json_t *published_rotation;	/* of the installation's CA, as ca.pem has it */
 	char directory[PATH_MAX], broker_program[PATH_MAX], quorum_program[PATH_MAX];
-	char command_program[PATH_MAX], default_key_file[PATH_MAX + 16];
+	json_t *channel_defaults;	/* may be NULL */
+	char channel_program[PATH_MAX], command_program[PATH_MAX], default_key_file[PATH_MAX + 16];
 };
 
 static void fail_startup(struct daemon *d, const char *message, const char *detail, const char *hint)
@@ -429,6 +431,13 @@ static bool load_tiered_storage(struct daemon *d, char *why)
 	return !d->options.tiered_storage || d->tiered_storage;
 }
 
+static bool load_channel_defaults(struct daemon *d, char *why)
+{
+	if (d->options.channel_defaults)
+		d->channel_defaults = channel_defaults_load(d->options.channel_defaults, why);
+	return !d->options.channel_defaults || d->channel_defaults;
+}
+
 /* For -n. A store that does not work is no reason not to start. */
 static int report_valid_settings(const struct daemon *d)
 {
@@ -498,12 +507,15 @@ static struct balancer_options parse_balancer(const struct balancer_settings *se
 static struct launcher *open_launcher(struct daemon *d, char *why)
 {
 	const struct options *o = &d->options;
+	bool has_channels = spawn_find_program("moldau-channel", SBINDIR, d->channel_program,
+					       sizeof d->channel_program);
 
 	if (!options_use_kubernetes(o))
 		return local_launcher_open(&(struct local_options){
 			.directory = d->directory,
 			.broker_program = d->broker_program,
 			.quorum_program = d->quorum_program,
+			.channel_program = has_channels ? d->channel_program : NULL,
 			.work = work_os_new(d->loop),
 			.cgroup = o->cgroup,
 		});
@@ -518,6 +530,7 @@ static struct launcher *open_launcher(struct daemon *d, char *why)
 		.key_classes = json_loads(o->kubernetes.key_classes, 0, NULL),
 		.tiered_volume = json_loads(o->kubernetes.tiered_volume, 0, NULL),
 		.tiered_account = o->kubernetes.tiered_account,
+		.channel_secret = o->kubernetes.channel_secret, .channel_account = o->kubernetes.channel_account,
 		.public_service = o->kubernetes.public_service, .public_host = o->kubernetes.public_host,
 		.user_id = (int)strtol(o->kubernetes.user, NULL, 10),
 		.expands_offline = strcmp(o->kubernetes.volume_expansion, "offline") == 0,
@@ -594,6 +607,8 @@ static int run_daemon(struct daemon *d, char *why)
 	if (d->tiered_storage)
 		tiered_storage_start(d->tiered_storage, d->loop);
 	control->tiered_storage = d->tiered_storage;
+	control->channels = (struct control_channels){ d->loop, d->channel_defaults,
+						       .dev_brokers = d->options.dev_brokers };
 	configure_backups(d);
 	control->launcher = open_launcher(d, why);
 	if (!control->launcher || (!d->options.store && !start_store_server(d, why)))
@@ -704,7 +719,7 @@ int main(int argc, char **argv)
 	if (valid && d.options.kubernetes.create_secrets && !d.options.check_only)
 		return create_secrets(&d.options);
 	if (!valid || !check_listener(&d, why) || !read_chosen_key(&d, why) || !load_tiered_storage(&d, why) ||
-	    !check_templates(d.options.kubernetes.templates, why) ||
+	    !load_channel_defaults(&d, why) || !check_templates(d.options.kubernetes.templates, why) ||
 	    (d.options.check_only && !check_machine(&d.options, why))) {
 		fprintf(stderr, "moldau-control: %s\nSee moldau-control --help.\n", why);
 		return EXIT_USAGE;

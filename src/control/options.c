@@ -64,6 +64,7 @@ static const struct setting {
 	{ "tiered-storage", AT(tiered_storage), NULL, "file that names the store of TIERED clusters (DATA-DIR/tier)" },
 	{ "backup-interval-ms", AT(backup_interval_ms), "0", "of new clusters that name none; 0: no backups" },
 	{ "backup-key-file", AT(backup_key_file), NULL, "encrypts the users in backups (DATA-DIR/backup.key)" },
+	{ "channel-defaults", AT(channel_defaults), NULL, "file with the S3 endpoint and the catalog of channels" },
 	{ "kubeconfig", AT(kubernetes.kubeconfig), NULL, "file with the API server (the pod's service account)" },
 	{ "kubernetes-namespace", AT(kubernetes.namespace), NULL, "of all clusters (the credential's own)" },
 	{ "kubernetes-installation", AT(kubernetes.installation), "moldau", "the label of this daemon's objects" },
@@ -87,6 +88,8 @@ static const struct setting {
 	{ "kubernetes-force-delete", AT(kubernetes.force_delete), "true", "false: keep the pods of lost machines" },
 	{ "kubernetes-tiered-volume", AT(kubernetes.tiered_volume), "{}", "JSON: the files that tiered-storage names" },
 	{ "kubernetes-tiered-account", AT(kubernetes.tiered_account), NULL, "the service account of TIERED brokers" },
+	{ "kubernetes-channel-secret", AT(kubernetes.channel_secret), NULL, "the files that channel-defaults names" },
+	{ "kubernetes-channel-account", AT(kubernetes.channel_account), NULL, "the service account of such channels" },
 	{ "kubernetes-create-secrets", AT(kubernetes.create_secrets), NULL, "JSON: make these Secrets, and exit" },
 	{ "backup", AT(backup), NULL, "write the state to this file, or - for stdout, and exit" },
 	{ "restore", AT(restore), NULL, "fill a new state store from such a file, or - for stdin, and exit" },
@@ -306,6 +309,10 @@ static const char *find_kubernetes_problem(const struct options *options)
 		return "kubernetes-tiered-volume must be a JSON object, such as {\"secret\": {\"secretName\": \"s3\"}}";
 	if (options->kubernetes.tiered_account && !is_printable(options->kubernetes.tiered_account))
 		return "kubernetes-tiered-account must be a name";
+	if (options->kubernetes.channel_secret && !is_printable(options->kubernetes.channel_secret))
+		return "kubernetes-channel-secret must be a name";
+	if (options->kubernetes.channel_account && !is_printable(options->kubernetes.channel_account))
+		return "kubernetes-channel-account must be a name";
 	if (options->stop_clusters || strcmp(options->stop_clusters_on_exit, "true") == 0)
 		return "clusters on Kubernetes cannot be stopped by stop-clusters or stop-clusters-on-exit";
 	return find_access_problem(options);

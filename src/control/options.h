@@ -20,11 +20,12 @@ struct options {			/* a string is NULL if it is not set and has no default */
 	const char *dev_brokers, *dev_metrics_port, *console_cluster;
 	const char *store, *store_tls_certificate, *store_tls_key, *store_tls_ca, *replica_ip;
 	const char *launcher;		/* "local" or "kubernetes" */
-	const char *cgroup, *tiered_storage, *backup_interval_ms, *backup_key_file;
+	const char *cgroup, *tiered_storage, *backup_interval_ms, *backup_key_file, *channel_defaults;
 	struct {
 		const char *kubeconfig, *namespace, *installation, *image, *storage_class, *zone_label, *resources;
 		const char *pod_spec, *public_service, *public_host, *user, *force_delete, *volume_expansion;
 		const char *tiered_volume, *tiered_account, *templates, *key_classes, *create_secrets;
+		const char *channel_secret, *channel_account;
 		struct balancer_settings {
 			const char *hostname, *annotations, *source_ranges;
 		} public_access, private_access;

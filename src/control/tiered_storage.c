@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/strings.h"
 #include "control/backups/backups.h"
 #include "control/store/records.h"
 #include "control/store/store.h"
@@ -160,6 +161,22 @@ bool tiered_storage_fits(const struct tiered_storage *tiered, const json_t *reco
 	const char *identity = cluster_record_get_tiered_storage(record);
 
 	return !identity[0] || (tiered && strcmp(identity, tiered->identity) == 0);
+}
+
+/* The endpoint does not count, because one service can have many names. */
+bool tiered_storage_overlaps(const struct tiered_storage *tiered, const char *location)
+{
+	const char *mark = strstr(location, "://");
+
+	if (!tiered || tiered->settings.root || !mark)
+		return false;
+	struct str own = str_of(tiered->identity + strlen("s3://")), other = str_of(mark + strlen("://"));
+
+	while (other.len > 0 && other.p[other.len - 1] == '/')
+		other.len--;
+	if (str_has_prefix(other, own))
+		return true;
+	return other.len < own.len && str_has_prefix(own, other) && own.p[other.len] == '/';
 }
 
 /* ---- clusters ---- */

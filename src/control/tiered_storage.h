@@ -24,6 +24,8 @@ void tiered_storage_start(struct tiered_storage *tiered, struct loop_os *loop);
 bool tiered_storage_check(const struct tiered_storage *tiered, char *why);
 /* Whether a cluster with this record finds its objects there. tiered may be NULL. */
 bool tiered_storage_fits(const struct tiered_storage *tiered, const json_t *record);
+/* Whether the store may have objects below this location, s3://BUCKET[/PREFIX], or has it below its own. */
+bool tiered_storage_overlaps(const struct tiered_storage *tiered, const char *location);
 
 bool tiered_storage_is_in_spec(const json_t *spec);
 bool tiered_storage_is_used(const struct cluster *cluster);

@@ -12,6 +12,7 @@
 #include "control/api/server.h"
 #include "control/api/sigv4.h"
 #include "control/balancing/balancer.h"
+#include "control/channels/channels.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/operation.h"
@@ -19,6 +20,7 @@
 #include "control/security/certificates.h"
 #include "control/security/keys.h"
 #include "control/store/store.h"
+#include "meta/level.h"
 #include "meta/state.h"
 #include "os/log_os.h"
 #include "wire/mp.h"
@@ -226,6 +228,8 @@ static void create_metadata(void)
 	buf_init(&value, 4096);
 	for (int id = 1; id <= replicas.n; id++)
 		register_broker(id, &value);
+	meta_put_level(&value, META_LEVEL_STREAMS);
+	apply_node(META_LEVEL_PATH, &value);
 	meta_put_topic(&value, &(struct uuid){ { 1 } }, 1);
 	apply_node("/topics/t", &value);
 	meta_put_part(&value, &(struct meta_part){ .leader = 1, .replicas = replicas, .isr = replicas });
@@ -309,6 +313,8 @@ struct control *control_plane_open(void)
 
 void control_plane_close(void)
 {
+	while (control.channels.all)
+		channels_forget(control.channels.all);
 	while (control.clusters) {
 		balancer_close(control.clusters);	/* as the real monitor does when it is closed */
 		control.clusters->monitor = NULL;

@@ -586,6 +586,7 @@ static const struct cli_option options[] = {
 	{ "account-id", true, "DIGITS", "the account in ARNs (default 000000000000)" },
 	{ "aws-only-options", true, "refuse|store", "KMS keys, log delivery and such (default refuse)" },
 	{ "strict", false, NULL, "refuse what Amazon MSK refuses" },
+	{ "channel-defaults", true, "FILE", "the S3 endpoint and the catalog of channels that name none" },
 	{ "tiered-storage", true, "FILE", "the store of managed TIERED clusters (default a directory)" },
 	{ "help", false, NULL, "this text" },
 	{ NULL, false, NULL, NULL },

@@ -21,9 +21,17 @@
 static const struct {
 	const char *name, *renamed;
 } passed_on[] = {
-	{ "advertised-host", NULL }, { "port-range", NULL }, { "access-key-file", NULL }, { "region", NULL },
-	{ "account-id", NULL }, { "aws-only-options", NULL }, { "control-tls-certificate", "tls-certificate" },
-	{ "control-tls-key", "tls-key" }, { "tiered-storage", NULL }, { "advertised-ports", NULL },
+	{ "advertised-host", NULL },
+	{ "port-range", NULL },
+	{ "access-key-file", NULL },
+	{ "region", NULL },
+	{ "account-id", NULL },
+	{ "aws-only-options", NULL },
+	{ "control-tls-certificate", "tls-certificate" },
+	{ "control-tls-key", "tls-key" },
+	{ "tiered-storage", NULL },
+	{ "advertised-ports", NULL },
+	{ "channel-defaults", NULL },
 };
 
 /* The same for options without a value. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "control/api/channels/channel_routes.h"
 #include "control/attached.h"
 #include "control/backups/kept.h"
 #include "control/registries.h"
@@ -84,6 +85,9 @@ static json_t *format_resource(const struct call *call, const char *operation)
 	if (strcmp(operation, "CreateReplicator") == 0)
 		return json_sprintf("arn:aws:kafka:%s:%s:replicator/%s/*", call_region(call), control->account_id,
 				    record_text(call->input, "replicatorName"));
+	if (strcmp(operation, "DescribeChannel") == 0 || strcmp(operation, "UpdateChannel") == 0 ||
+	    strcmp(operation, "DeleteChannel") == 0)
+		return json_incref(json_array_get(call->target.segments, CHANNEL_ARN_SEGMENT));
 	if (strcmp(operation, "CreateVpcConnection") == 0)
 		return json_sprintf("arn:aws:kafka:%s:%s:vpc-connection/*", call_region(call), control->account_id);
 	if (strcmp(operation, "moldau:AttachCluster") == 0 || strcmp(operation, "moldau:DetachCluster") == 0)

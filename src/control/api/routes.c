@@ -6,10 +6,12 @@
 
 #include "control/api/auto_scaling_routes.h"
 #include "control/api/backup_routes.h"
+#include "control/api/channels/channel_routes.h"
 #include "control/api/credential_routes.h"
 #include "control/api/permissions.h"
 #include "control/api/security.h"
 #include "control/api/serverless.h"
+#include "control/channels/channels.h"
 #include "control/replicators/replicator.h"
 
 struct route {
@@ -149,7 +151,17 @@ static const struct route routes[] = {
 	{ "ListVpcConnections", "GET", "/v1/vpc-connections", handle_list_vpc_connections, NULL, NULL },
 	{ "RejectClientVpcConnection", "PUT", "/v1/clusters/*/client-vpc-connection", handle_reject_vpc_connection,
 	  "clusterArn", reject_vpc_connection_shape },
+	{ "CreateChannel", "POST", "/v1/clusters/*/channels", handle_create_channel, "clusterArn",
+	  create_channel_shape },
+	{ "DeleteChannel", "DELETE", "/v1/clusters/*/channels/*", handle_delete_channel, "clusterArn", NULL },
+	{ "DescribeChannel", "GET", "/v1/clusters/*/channels/*", handle_describe_channel, "clusterArn", NULL },
+	{ "ListChannels", "GET", "/v1/clusters/*/channels", handle_list_channels, "clusterArn", NULL },
+	{ "UpdateChannel", "PUT", "/v1/clusters/*/channels/*", handle_update_channel, "clusterArn",
+	  update_channel_shape },
 	/* Not in MSK's API. */
+	{ "UpdateChannel", "PUT", "/v1/clusters/*/channels/*/resume", handle_resume_channel, "clusterArn",
+	  resume_channel_shape },
+	{ "ListClustersV2", "GET", "/moldau/v1/dev-cluster", handle_describe_dev_cluster, NULL, NULL },
 	{ "moldau:AttachCluster", "POST", "/moldau/v1/attached-clusters", handle_attach_cluster, NULL,
 	  attach_cluster_shape },
 	{ "moldau:DetachCluster", "DELETE", "/moldau/v1/attached-clusters/*", handle_detach_cluster, NULL, NULL },
@@ -176,11 +188,6 @@ static const struct route routes[] = {
 	{ "CancelClusterOperation", "PUT", "/v1/clusters/*/cancel", handle_cancel_operation, "clusterArn",
 	  cancel_shape },
 
-	{ "CreateChannel", "POST", "/v1/clusters/*/channels", REFUSED },
-	{ "DeleteChannel", "DELETE", "/v1/clusters/*/channels/*", REFUSED },
-	{ "DescribeChannel", "GET", "/v1/clusters/*/channels/*", REFUSED },
-	{ "ListChannels", "GET", "/v1/clusters/*/channels", REFUSED },
-	{ "UpdateChannel", "PUT", "/v1/clusters/*/channels/*", REFUSED },
 	{ "CreateAssessment", "POST", "/v1/clusters/*/assessments", REFUSED },
 	{ "DeleteAssessment", "DELETE", "/v1/clusters/*/assessments/*", REFUSED },
 	{ "DescribeAssessment", "GET", "/v1/clusters/*/assessments/*", REFUSED },
@@ -218,13 +225,16 @@ static bool resolve_cluster(struct call *call, const char *parameter)
 	return call_fail(call, API_NOT_FOUND, parameter, "The cluster %.300s does not exist.", call->resource);
 }
 
-/* Tags are for replicators and VPC connections too. */
+/* Tags are for replicators, channels and VPC connections too. The brokers of `moldau dev` can have channels. */
 static bool names_other_resource(const struct route *route, const struct call *call)
 {
 	struct cluster *target;
 
+	if (strstr(route->path, "/channels"))
+		return channels_is_dev_cluster(call->control, call->resource);
 	return strcmp(route->cluster_parameter, "resourceArn") == 0 &&
 	       (replicator_find(call->control, replicator_get_arn, call->resource) ||
+		channels_find(call->control, channel_get_arn, call->resource) ||
 		vpc_connections_find(call->control, call->resource, &target));
 }
 

@@ -74,7 +74,8 @@ bool serverless_check_operation(struct call *call, const struct cluster *cluster
 	bool shows_size = strcmp(operation, "DescribeCluster") == 0 || strcmp(operation, "ListNodes") == 0 ||
 			  strcmp(operation, "ListClusterOperations") == 0 ||
 			  strcmp(operation, "GetCompatibleKafkaVersions") == 0;
-	bool is_update = strncmp(operation, "Update", strlen("Update")) == 0 && strcmp(operation, "UpdateTopic") != 0;
+	bool is_update = strncmp(operation, "Update", strlen("Update")) == 0 &&
+			 strcmp(operation, "UpdateTopic") != 0 && strcmp(operation, "UpdateChannel") != 0;
 	bool needs_brokers = is_update || strcmp(operation, "RebootBroker") == 0 || strstr(operation, "ScramSecret") ||
 			     strstr(operation, "TopicReassignment");
 

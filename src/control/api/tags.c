@@ -1,5 +1,6 @@
 /* tags.c - ListTagsForResource, TagResource and UntagResource. */
 #include "control/api/routes.h"
+#include "control/channels/channels.h"
 #include "control/replicators/replicator.h"
 #include "control/security/credentials.h"
 #include "control/store/records.h"
@@ -10,16 +11,22 @@ static json_t *get_owner(const struct call *call)
 {
 	struct cluster *target;
 	json_t *connection = vpc_connections_find(call->control, call->resource, &target);
+	const struct managed_channel *channel = channels_find(call->control, channel_get_arn, call->resource);
 
+	if (channel)
+		return channel->record;
 	return call->cluster ? call->cluster->record : connection ? connection :
 	       replicator_find(call->control, replicator_get_arn, call->resource);
 }
 
 static void save_owner(const struct call *call)
 {
+	struct managed_channel *channel = channels_find(call->control, channel_get_arn, call->resource);
 	struct cluster *target;
 
-	if (call->cluster) {
+	if (channel) {
+		channels_save(channel);
+	} else if (call->cluster) {
 		cluster_save(call->cluster);
 		credentials_note_change(call->control);
 	} else if (vpc_connections_find(call->control, call->resource, &target)) {

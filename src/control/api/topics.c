@@ -12,6 +12,7 @@
 #include "control/api/permissions.h"
 #include "control/api/routes.h"
 #include "control/backups/backups.h"
+#include "control/channels/channels.h"
 #include "control/configuration.h"
 #include "control/monitor.h"
 #include "control/operations/update.h"
@@ -298,6 +299,9 @@ void handle_delete_topic(struct call *call)
 	uuid_text(&t->id, id);
 	if (meta_topic_internal(str_of(t->name)))
 		call_fail(call, API_BAD_REQUEST, "topicName", "%s is an internal topic.", t->name);
+	else if (channels_count(call->control, call->cluster->arn, t->name) > 0)
+		call_fail(call, API_BAD_REQUEST, "topicName", "The topic %s has a channel. Delete that first.",
+			  t->name);
 	else if (!allows_deletion(call->cluster))
 		call_fail(call, API_BAD_REQUEST, "topicName",
 			  "Topic deletion is disabled: the cluster's configuration has delete.topic.enable=false.");

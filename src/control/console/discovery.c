@@ -4,10 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "control/channels/channels.h"
 #include "control/cluster.h"
 #include "control/console/access.h"
 #include "control/console/link.h"
 #include "control/console/response.h"
+#include "control/registries.h"
 #include "control/store/record.h"
 #include "control/settings.h"
 
@@ -35,6 +37,22 @@ static json_t *render_target(const struct node *node)
 			 "broker", json_sprintf("%d", node->id), "zone", node_get_zone(node));
 }
 
+static void add_channels(const struct control *control, const struct caller *caller, json_t *targets)
+{
+	for (const struct managed_channel *channel = control->channels.all; channel; channel = channel->next) {
+		const struct caller_request request = { "kafka:DescribeChannel",
+							.resource = channel_get_arn(channel->record) };
+		const struct cluster *cluster = channels_find_cluster(channel);
+
+		if (!channel->process.listener[0] || !caller_may(control, caller, &request))
+			continue;
+		const char *name = cluster ? cluster_local_name(cluster) : DEV_CLUSTER_NAME;
+
+		json_array_append_new(targets, json_pack("{s:[s], s:{s:s}}", "targets", channel->process.listener,
+							 "labels", "cluster", name));
+	}
+}
+
 void discovery_handle(const struct control *control, const struct http_request *request,
 		      struct http_exchange *exchange)
 {
@@ -56,5 +74,8 @@ void discovery_handle(const struct control *control, const struct http_request *
 			if (node->kind == NODE_BROKER && node_json_address(node))
 				json_array_append_new(targets, render_target(node));
 	}
+	const struct caller caller = caller_of_request(request, key);
+
+	add_channels(control, &caller, targets);
 	response_send_json(exchange, 200, targets, NULL);
 }

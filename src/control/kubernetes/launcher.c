@@ -292,7 +292,8 @@ struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kub
 	struct kubernetes_launcher *k = mem_alloc(sizeof *k);
 	const char *namespace = options->namespace ? options->namespace : record_text(access, "namespace");
 
-	k->launcher = (struct launcher){ .calls = &calls, .identity = k->identity, .is_remote = true,
+	k->launcher = (struct launcher){ .calls = &calls, .channel_calls = &kubernetes_channel_calls,
+					 .identity = k->identity, .is_remote = true,
 					 .expands_offline = options->expands_offline,
 					 .key_classes = options->key_classes,
 					 .timeout_factor = TIMEOUT_FACTOR, .freeze_grace_ms = FREEZE_GRACE_MS };

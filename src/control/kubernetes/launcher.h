@@ -35,6 +35,8 @@ struct kubernetes_options {		/* the members must outlive the launcher */
 	json_t *key_classes;		/* struct launcher */
 	json_t *tiered_volume;		/* a volume source for brokers with tiered storage; may be NULL or empty */
 	const char *tiered_account;	/* their service account; may be NULL */
+	const char *channel_secret;	/* with the files that channel-defaults names; may be NULL */
+	const char *channel_account;	/* their service account; may be NULL */
 	const char *public_service;	/* "LoadBalancer" or "NodePort" */
 	const char *public_host;	/* for NodePort */
 	struct balancer_options public_access;

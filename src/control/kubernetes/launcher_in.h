@@ -5,6 +5,7 @@
 #include "control/kubernetes/manifests.h"
 #include "control/kubernetes/objects.h"
 #include "control/kubernetes/stop_plan.h"
+#include "control/launcher/channel_launcher.h"
 
 #define KUBE_UID_BYTES 64
 #define KUBE_RUN_BYTES 128
@@ -120,6 +121,9 @@ int kubernetes_give_up_other_zone_if_due(struct launcher *l, struct node *node, 
 /* expansion.c */
 /* Whether the node's claim asks for the size in the spec, and grows only once its pod is gone. */
 bool kubernetes_volume_awaits_detachment(struct launcher *l, const struct node *node);
+
+/* channels.c */
+extern const struct channel_calls kubernetes_channel_calls;
 
 /* usage.c */
 void kubernetes_measure_volume(struct node *node);

@@ -8,6 +8,7 @@
 #include "auth/encoding.h"
 #include "base/assert.h"
 #include "control/advertised.h"
+#include "control/channels/channels.h"
 #include "control/kubernetes/api.h"
 #include "control/kubernetes/pod_template.h"
 #include "control/kubernetes/templates.h"
@@ -16,6 +17,7 @@
 #include "os/crypto/hash_os.h"
 
 #define ANNOTATION_DIGEST "moldau/manifest"
+#define ANNOTATION_SETTINGS "moldau/settings"
 #define SLUG_CHARS 24			/* with the rest, within the 52 that the name of a StatefulSet may have */
 #define QUORUM_VOLUME_GIB 10
 #define SECRET_BYTES_MAX (1u << 20)
@@ -132,18 +134,29 @@ struct owner {				/* of an object; cluster and node may be NULL */
 	const struct kubernetes_options *options;
 	const struct cluster *cluster;
 	const struct node *node;
+	const struct managed_channel *channel;	/* in place of a node; may be NULL */
 };
+
+static json_t *build_owner_labels(struct owner owner)
+{
+	json_t *labels = build_labels(owner.options, owner.cluster, owner.node);
+
+	if (owner.channel)
+		json_object_update_new(labels, json_pack("{s:s, s:s}", LABEL_ROLE, "channel", LABEL_CHANNEL_ID,
+							 owner.channel->id));
+	return labels;
+}
 
 static struct owner owner_of(const struct kubernetes_options *options, const struct node *node)
 {
-	return (struct owner){ options, node->cluster, node };
+	return (struct owner){ options, node->cluster, .node = node };
 }
 
 /* Takes over annotations (which may be NULL) and contents. */
 static json_t *build_object(enum kube_kind kind, const char *name, struct owner owner, json_t *annotations,
 			    json_t *contents)
 {
-	json_t *labels = build_labels(owner.options, owner.cluster, owner.node);
+	json_t *labels = build_owner_labels(owner);
 	json_t *object = json_pack("{s:s, s:s, s:{s:s, s:o, s:o}, s:o}", "apiVersion", kube_kinds[kind].api_version,
 				   "kind", kube_kinds[kind].name, "metadata", "name", name, "labels", labels,
 				   "annotations", annotations ? annotations : json_object(),
@@ -332,7 +345,49 @@ json_t *manifest_budget(const struct kubernetes_options *options, const struct c
 	size_t len = strlen(manifest_prefix(cluster, name));
 
 	snprintf(name + len, sizeof name - len, "%s", role);
-	return build_object(KUBE_BUDGET, name, (struct owner){ options, cluster, NULL }, NULL,
+	return build_object(KUBE_BUDGET, name, (struct owner){ options, .cluster = cluster }, NULL,
 			    json_pack("{s:i, s:{s:{s:s, s:s}}}", "minAvailable", is_closed ? nodes : nodes - 1,
 				      "selector", "matchLabels", LABEL_CLUSTER_ID, cluster->id, LABEL_ROLE, role));
+}
+
+const char *manifest_channel_name(const struct managed_channel *channel, const char *suffix,
+				  char ret[MANIFEST_NAME_BYTES])
+{
+	size_t len = strlen(manifest_prefix(channels_find_cluster(channel), ret));
+
+	snprintf(ret + len, MANIFEST_NAME_BYTES - len, "channel-%.8s%s", channel->id, suffix);
+	return ret;
+}
+
+json_t *manifest_channel_secret(const struct kubernetes_options *options, const struct managed_channel *channel,
+				json_t *files)
+{
+	const struct owner owner = { options, channels_find_cluster(channel), .channel = channel };
+	char name[MANIFEST_NAME_BYTES];
+	json_t *data = json_object(), *text;
+	const char *file;
+
+	json_object_foreach(files, file, text)
+		add_secret_value(data, file, json_string_value(text));
+	return build_object(KUBE_SECRET, manifest_channel_name(channel, "", name), owner, NULL, data);
+}
+
+/* Not a Deployment, for which the control plane's Role would need more. */
+json_t *manifest_channel_set(const struct kubernetes_options *options, const struct managed_channel *channel,
+			     const char *files_digest)
+{
+	const struct owner owner = { options, channels_find_cluster(channel), .channel = channel };
+	char name[MANIFEST_NAME_BYTES];
+	json_t *template = json_pack("{s:{s:o, s:{s:s, s:s}}, s:o}", "metadata", "labels", build_owner_labels(owner),
+				     "annotations", ANNOTATION_SETTINGS, files_digest, "moldau/channel", channel->name,
+				     "spec", pod_template_channel_spec(options, channel));
+
+	templates_apply_to_channel(options->templates, owner.cluster, template);
+	json_t *spec = json_pack("{s:i, s:s, s:s, s:{s:s}, s:{s:{s:s}}, s:o}", "replicas", 1,
+				 "serviceName", manifest_channel_name(channel, "", name),
+				 "podManagementPolicy", "Parallel", "updateStrategy", "type", "OnDelete",
+				 "selector", "matchLabels", LABEL_CHANNEL_ID, channel->id,
+				 "template", annotate_with_digest(template, ANNOTATION_TEMPLATE));
+
+	return build_object(KUBE_STATEFUL_SET, name, owner, NULL, spec);
 }

@@ -7,6 +7,7 @@
  *   demo-1a2b3c4d-broker-1-public   the Service for public access
  *   demo-1a2b3c4d-broker-1-private  the Service for clients of the same network, outside Kubernetes
  *   demo-1a2b3c4d-broker            the disruption budget of all brokers
+ *   demo-1a2b3c4d-channel-5e6f7a8b  a StatefulSet of one pod and the Secret with its settings, for a channel
  */
 #ifndef CONTROL_KUBERNETES_MANIFESTS_H
 #define CONTROL_KUBERNETES_MANIFESTS_H
@@ -19,6 +20,7 @@
 #define LABEL_INSTALLATION "moldau/installation"
 #define LABEL_CLUSTER_ID "moldau/cluster-id"
 #define LABEL_NODE "moldau/node"
+#define LABEL_CHANNEL_ID "moldau/channel-id"
 #define ANNOTATION_TEMPLATE "moldau/template"	/* of a pod: the digest of its template */
 #define ANNOTATION_HOSTS "moldau/hosts"		/* of a Secret: what its certificates are for */
 #define CONDITION_IN_SYNC "moldau/in-sync"	/* the readiness gate of pods that earlier releases made */
@@ -51,6 +53,16 @@ json_t *manifest_budget(const struct kubernetes_options *options, const struct c
 			bool is_closed);
 /* The Secret INSTALLATION-credentials, from an object of strings. */
 json_t *manifest_credentials(const struct kubernetes_options *options, json_t *values);
+
+/* These three are for a channel of a cluster that exists. files: their contents by their names. */
+struct managed_channel;
+const char *manifest_channel_name(const struct managed_channel *channel, const char *suffix,
+				  char ret[MANIFEST_NAME_BYTES]);
+json_t *manifest_channel_secret(const struct kubernetes_options *options, const struct managed_channel *channel,
+				json_t *files);
+/* A change of files_digest changes the pod's template. */
+json_t *manifest_channel_set(const struct kubernetes_options *options, const struct managed_channel *channel,
+			     const char *files_digest);
 
 /* The size of the node's volume. */
 int64_t manifest_volume_gib(const struct node *node);

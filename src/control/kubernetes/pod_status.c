@@ -39,13 +39,22 @@ bool pod_is_in_run(const json_t *pod, const char *run)
 	return record_get(find_container(pod), "state.running") && strcmp(pod_latest_run(pod), run) == 0;
 }
 
-void pod_describe_exit(const json_t *pod, struct node_process *ret)
+static const json_t *find_last_end(const json_t *pod)
 {
 	const json_t *container = find_container(pod), *end = record_get(container, "state.terminated");
 
-	if (!end)
-		end = record_get(container, "lastState.terminated");
-	int status = (int)record_int(end, "exitCode"), signo = status - SIGNAL_STATUS_BASE;
+	return end ? end : record_get(container, "lastState.terminated");
+}
+
+int pod_last_exit_status(const json_t *pod)
+{
+	return (int)record_int(find_last_end(pod), "exitCode");
+}
+
+void pod_describe_exit(const json_t *pod, struct node_process *ret)
+{
+	const json_t *end = find_last_end(pod);
+	int status = pod_last_exit_status(pod), signo = status - SIGNAL_STATUS_BASE;
 
 	*ret = (struct node_process){ 0 };
 	if (!end || record_get(pod, "metadata.deletionTimestamp")) {

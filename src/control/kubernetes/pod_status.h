@@ -14,6 +14,8 @@ const char *pod_latest_run(const json_t *pod);
 bool pod_is_in_run(const json_t *pod, const char *run);
 /* How the last run that is over has ended. */
 void pod_describe_exit(const json_t *pod, struct node_process *ret);
+/* The exit status of that run; 0 if there is none. */
+int pod_last_exit_status(const json_t *pod);
 /* Why the container does not run; ret has CONTROL_WHY_BYTES. */
 void pod_describe_wait(const json_t *pod, char *ret);
 /* A claim has its conditions in the same form. */

@@ -7,6 +7,8 @@
 
 #include "base/buf.h"
 #include "control/catalog.h"
+#include "control/channels/configuration.h"
+#include "control/channels/request.h"
 #include "control/listeners.h"
 #include "control/store/record.h"
 #include "control/settings.h"
@@ -17,7 +19,11 @@
 #define RUN_PATH "/run/moldau"
 #define TLS_PATH "/etc/moldau/tls"
 #define TIERED_PATH "/etc/moldau/tiered-storage"
+#define CHANNEL_DEFAULTS_PATH "/etc/moldau/channel-defaults"
 #define GRACE_S 60
+#define CHANNEL_GRACE_S 15
+#define CHANNEL_BASE_MIB 96		/* beside its open files: fetched batches, and the decoder */
+#define CHANNEL_HEADROOM_MIB 1024
 #define ARGUMENT_BYTES_MAX (1u << 20)
 
 const char *const pod_certificate_files[CERTIFICATE_N] = { "cluster-ca.pem", "internal.pem", "server.pem" };
@@ -145,19 +151,23 @@ static json_t *build_environment(const struct node *node)
 	return variables;
 }
 
+static json_t *build_container_security(void)
+{
+	return json_pack("{s:b, s:b, s:{s:[s]}}", "allowPrivilegeEscalation", 0, "readOnlyRootFilesystem", 1,
+			 "capabilities", "drop", "ALL");
+}
+
 /* The probes are patient: a node that recovers a large log must not be killed, and healing is faster anyway. */
 static json_t *build_container(const struct kubernetes_options *options, const struct node *node)
 {
-	return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:[o, o, o], s:s,"
-			 " s:{s:b, s:b, s:{s:[s]}}}",
+	return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:[o, o, o], s:s, s:o}",
 			 "name", CONTAINER_NAME, "image", options->image, "args", build_arguments(options, node),
 			 "env", build_environment(node),
 			 "resources", build_resources(options, node), "startupProbe", build_probe(node, 2, 1800),
 			 "readinessProbe", build_readiness_probe(), "livenessProbe", build_probe(node, 10, 6),
 			 "volumeMounts", build_mount("data", POD_VOLUME_PATH), build_mount("run", RUN_PATH),
 			 build_mount("tls", TLS_PATH), "terminationMessagePolicy", "FallbackToLogsOnError",
-			 "securityContext", "allowPrivilegeEscalation", 0, "readOnlyRootFilesystem", 1,
-			 "capabilities", "drop", "ALL");
+			 "securityContext", build_container_security());
 }
 
 static json_t *build_volumes(const struct node *node)
@@ -258,4 +268,72 @@ void pod_template_require_other_zone(const struct kubernetes_options *options, c
 		json_array_append_new(expressions, json_pack("{s:s, s:s, s:o}", "key", label, "operator", "NotIn",
 							     "values", json_deep_copy(zones)));
 	}
+}
+
+/* ---- channels ---- */
+
+static json_t *build_channel_resources(const struct kubernetes_options *options, const struct managed_channel *channel)
+{
+	int64_t bytes = channel_request_get_memory_bytes(channel_get_request(channel->record));
+	long long files_mib = (bytes > 0 ? bytes : CHANNEL_MEMORY_BYTES_DEFAULT) >> 20;
+
+	if (!options->request_resources)
+		return json_object();
+	return json_pack("{s:{s:s, s:o}, s:{s:s, s:o}}",
+			 "requests", "cpu", "100m", "memory", json_sprintf("%lldMi", CHANNEL_BASE_MIB + files_mib),
+			 "limits", "cpu", "2", "memory", json_sprintf("%lldMi", CHANNEL_HEADROOM_MIB + 2 * files_mib));
+}
+
+/* Not /health: a restart does not help a channel whose bucket is down. */
+static json_t *build_channel_probe(int period_s, int failures)
+{
+	return json_pack("{s:{s:s, s:i}, s:i, s:i, s:i}", "httpGet", "path", "/status", "port", PORT_METRICS,
+			 "periodSeconds", period_s, "timeoutSeconds", period_s, "failureThreshold", failures);
+}
+
+static json_t *build_channel_container(const struct kubernetes_options *options, const struct managed_channel *channel)
+{
+	return json_pack("{s:s, s:s, s:[s, s], s:o, s:o, s:o, s:[o], s:s, s:o}",
+			 "name", CONTAINER_NAME, "image", options->image,
+			 "args", "moldau-channel", POD_CHANNEL_PATH "/" CHANNEL_SETTINGS_FILE,
+			 "resources", build_channel_resources(options, channel),
+			 "readinessProbe", build_channel_probe(3, 2), "livenessProbe", build_channel_probe(10, 6),
+			 "volumeMounts", build_mount("settings", POD_CHANNEL_PATH),
+			 "terminationMessagePolicy", "FallbackToLogsOnError",
+			 "securityContext", build_container_security());
+}
+
+static json_t *build_secret_volume(const char *name, const char *secret)
+{
+	return json_pack("{s:s, s:{s:s, s:i}}", "name", name, "secret", "secretName", secret, "defaultMode", 0440);
+}
+
+static void add_channel_defaults(const struct kubernetes_options *options, json_t *spec)
+{
+	if (options->channel_account)
+		json_object_set_new(spec, "serviceAccountName", json_string(options->channel_account));
+	if (!options->channel_secret)
+		return;
+	json_array_append_new(record_get(spec, "volumes"),
+			      build_secret_volume("channel-defaults", options->channel_secret));
+	json_array_append_new(record_get(json_array_get(record_get(spec, "containers"), 0), "volumeMounts"),
+			      build_mount("channel-defaults", CHANNEL_DEFAULTS_PATH));
+}
+
+json_t *pod_template_channel_spec(const struct kubernetes_options *options, const struct managed_channel *channel)
+{
+	char secret[MANIFEST_NAME_BYTES];
+	json_t *spec = json_pack("{s:[o], s:[o], s:i, s:b, s:b, s:o}",
+				 "containers", build_channel_container(options, channel),
+				 "volumes", build_secret_volume("settings", manifest_channel_name(channel, "", secret)),
+				 "terminationGracePeriodSeconds", CHANNEL_GRACE_S, "automountServiceAccountToken", 0,
+				 "enableServiceLinks", 0, "securityContext", build_pod_security(options));
+	json_t *overrides = json_deep_copy(options->pod_spec);
+
+	json_object_update_recursive(spec, overrides);
+	json_decref(overrides);
+	/* A channel that writes to a caller's endpoint gets nothing of the operator's (CHANNEL-8). */
+	if (json_is_true(channel_get_uses_defaults(channel->record)))
+		add_channel_defaults(options, spec);
+	return spec;
 }

@@ -25,4 +25,9 @@ static inline bool pod_is_founded(const struct node *node)
 	return node->kind == NODE_QUORUM && cluster_is_in_state(node->cluster, "ACTIVE");
 }
 
+#define POD_CHANNEL_PATH "/etc/moldau/channel"	/* where the files of a channel's Secret are */
+
+/* A new object: the spec of the pod of a channel, which serves its status at PORT_METRICS. */
+json_t *pod_template_channel_spec(const struct kubernetes_options *options, const struct managed_channel *channel);
+
 #endif

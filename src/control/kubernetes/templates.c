@@ -106,14 +106,13 @@ static void append_unless_empty(json_t *patches, json_t *patch)
 		json_array_append(patches, patch);
 }
 
-/* A new array of what is merged into the node's pod, in that order. */
-static json_t *list_pod_patches(const json_t *templates, const struct node *node)
+/* A new array of what is merged into a pod, in that order. own: the template for its kind. */
+static json_t *list_pod_patches(const json_t *templates, const struct cluster *cluster, const char *own)
 {
-	const char *own = node->kind == NODE_BROKER ? "brokerTemplate" : "quorumTemplate";
 	json_t *patches = json_array();
 
 	for (int i = 0; i < LAYERS; i++) {
-		const json_t *layer = find_layer(templates, node->cluster, i);
+		const json_t *layer = find_layer(templates, cluster, i);
 
 		for (size_t m = 0; m < METADATA_MEMBERS_N; m++) {
 			json_t *values = json_object_get(layer, metadata_members[m].name);
@@ -128,27 +127,47 @@ static json_t *list_pod_patches(const json_t *templates, const struct node *node
 	return patches;
 }
 
-json_t *templates_digest(const json_t *templates, const struct node *node)
+static json_t *list_node_patches(const json_t *templates, const struct node *node)
 {
-	json_t *patches = list_pod_patches(templates, node);
-	bool is_empty = json_array_size(patches) == 0;
+	return list_pod_patches(templates, node->cluster,
+				node->kind == NODE_BROKER ? "brokerTemplate" : "quorumTemplate");
+}
+
+static json_t *digest_patches(const json_t *patches)
+{
 	char digest[MANIFEST_DIGEST_BYTES];
 
 	manifest_digest(patches, digest);
-	json_decref(patches);
-	return is_empty ? NULL : json_string(digest);
+	return json_array_size(patches) == 0 ? NULL : json_string(digest);
 }
 
-void templates_apply_to_pod(const json_t *templates, const struct node *node, json_t *pod_template)
+json_t *templates_digest(const json_t *templates, const struct node *node)
 {
-	json_t *patches = list_pod_patches(templates, node);
+	json_t *patches = list_node_patches(templates, node), *digest = digest_patches(patches);
 
+	json_decref(patches);
+	return digest;
+}
+
+/* Takes over the patches. */
+static void apply_patches(json_t *patches, json_t *pod_template)
+{
 	for (size_t i = 0; i < json_array_size(patches); i++)
 		templates_merge(pod_template, json_array_get(patches, i));
 	if (json_array_size(patches) > 0)
 		json_object_set_new(record_get(pod_template, "metadata.annotations"), ANNOTATION_CUSTOM,
-				    templates_digest(templates, node));
+				    digest_patches(patches));
 	json_decref(patches);
+}
+
+void templates_apply_to_pod(const json_t *templates, const struct node *node, json_t *pod_template)
+{
+	apply_patches(list_node_patches(templates, node), pod_template);
+}
+
+void templates_apply_to_channel(const json_t *templates, const struct cluster *cluster, json_t *pod_template)
+{
+	apply_patches(list_pod_patches(templates, cluster, "channelTemplate"), pod_template);
 }
 
 static void add_metadata_member(json_t *metadata, const struct metadata_member *member, json_t *wanted)
@@ -305,7 +324,8 @@ static const char *check_pod_template(json_t *template)
 
 static const char *check_member(const char *name, json_t *value, bool is_of_cluster)
 {
-	static const char *const pod_templates[] = { "podTemplate", "brokerTemplate", "quorumTemplate", NULL };
+	static const char *const pod_templates[] = { "podTemplate", "brokerTemplate", "quorumTemplate",
+						     "channelTemplate", NULL };
 
 	if (strcmp(name, "labels") == 0 || strcmp(name, "annotations") == 0)
 		return check_metadata_member(value);

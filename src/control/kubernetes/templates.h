@@ -3,8 +3,8 @@
  *
  * `templates` is an object with these members, all optional, and may be NULL:
  *   labels, annotations               of every object and pod
- *   podTemplate                       merged into the template of each node's pod
- *   brokerTemplate, quorumTemplate    merged in after that
+ *   podTemplate                       merged into the template of each pod
+ *   brokerTemplate, quorumTemplate, channelTemplate    merged in after that
  *   clusters                          by a cluster's name: the same members, which are applied last, and storageClass
  */
 #ifndef CONTROL_KUBERNETES_TEMPLATES_H
@@ -24,6 +24,7 @@ bool templates_check(const json_t *templates, char *why);
  */
 void templates_merge(json_t *object, const json_t *patch);
 void templates_apply_to_pod(const json_t *templates, const struct node *node, json_t *pod_template);
+void templates_apply_to_channel(const json_t *templates, const struct cluster *cluster, json_t *pod_template);
 /* A new string, the value of ANNOTATION_CUSTOM, or NULL. */
 json_t *templates_digest(const json_t *templates, const struct node *node);
 

@@ -27,6 +27,7 @@ enum volume_state {
 
 struct launcher {
 	const struct launcher_calls *calls;
+	const struct channel_calls *channel_calls;	/* channel_launcher.h */
 	const char *identity;		/* `launcher` in the record of its clusters; "" for the local one */
 	/* Nodes run on other machines and are restarted there. A new process may register before start() returns OK,
 	 * a node that cannot be reached from here may be well, and volumes cannot shrink. */

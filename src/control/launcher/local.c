@@ -20,6 +20,7 @@
 #define OUTPUT_BYTES 4096		/* of the end of a log, in which the reason of a failure is looked for */
 #define STOP_POLL_MS 10
 #define BROKER_STOP_MS 20000		/* from SIGTERM to SIGKILL */
+#define CHANNEL_STOP_MS 12000
 #define QUORUM_STOP_MS 5000
 
 const char *local_node_path(const struct launcher *l, const struct node *node, const char *subdirectory,
@@ -111,6 +112,14 @@ static uint64_t measure_file(const char *path)
 	return stat(path, &st) == 0 ? (uint64_t)st.st_size : 0;
 }
 
+int local_spawn_daemon(struct local_node *local, const struct spawn_options *options, char *why)
+{
+	local->log_start = measure_file(options->log_file);
+	mem_free(local->last_output);
+	local->last_output = NULL;
+	return spawn_start(&local->process, options) == OK ? OK : local_fail(why, "start", options->argv[0]);
+}
+
 static int spawn_node(struct launcher *l, struct node *node, const char *pid_file, const char *log_file, char *why)
 {
 	const struct local_options *options = &((struct local_launcher *)l)->options;
@@ -118,19 +127,14 @@ static int spawn_node(struct launcher *l, struct node *node, const char *pid_fil
 	json_t *arguments = build_arguments(l, node);
 	const char **argv = (const char **)mem_alloc((json_array_size(arguments) + 2) * sizeof *argv);
 	struct local_cgroups cgroups;
-	int err = OK;
 
-	local->log_start = measure_file(log_file);
-	mem_free(local->last_output);
-	local->last_output = NULL;
 	local_prepare_cgroups(l, node, &cgroups);
 	argv[0] = node->kind == NODE_BROKER ? options->broker_program : options->quorum_program;
 	for (size_t i = 0; i < json_array_size(arguments); i++)
 		argv[i + 1] = json_string_value(json_array_get(arguments, i));
-	if (spawn_start(&local->process,
-			&(struct spawn_options){ .argv = argv, .pid_file = pid_file, .log_file = log_file,
-						 .cgroups = cgroups.files }) != OK)
-		err = local_fail(why, "start", argv[0]);
+	int err = local_spawn_daemon(local, &(struct spawn_options){
+		.argv = argv, .pid_file = pid_file, .log_file = log_file, .cgroups = cgroups.files }, why);
+
 	mem_free((void *)argv);
 	json_decref(arguments);
 	return err;
@@ -183,11 +187,9 @@ static char *read_last_output(const char *path, uint64_t start)
 	return text;
 }
 
-static void poll_node(struct launcher *l, struct node *node, struct node_process *ret)
+void local_poll_daemon(struct local_node *local, const char *log_file, struct node_process *ret)
 {
-	struct local_node *local = node->launcher_data;
 	struct spawn *process = &local->process;
-	char log[LOCAL_PATH_BYTES];
 
 	*ret = (struct node_process){ .running = spawn_poll(process) };
 	ret->pid = process->pid;
@@ -205,8 +207,15 @@ static void poll_node(struct launcher *l, struct node *node, struct node_process
 	if (!ret->failed)
 		return;
 	if (!local->last_output)
-		local->last_output = read_last_output(local_node_path(l, node, "logs", ".log", log), local->log_start);
+		local->last_output = read_last_output(log_file, local->log_start);
 	exit_reason_append(ret, local->last_output);
+}
+
+static void poll_node(struct launcher *l, struct node *node, struct node_process *ret)
+{
+	char log[LOCAL_PATH_BYTES];
+
+	local_poll_daemon(node->launcher_data, local_node_path(l, node, "logs", ".log", log), ret);
 }
 
 static void describe_log(struct launcher *l, const struct node *node, char *ret)
@@ -240,7 +249,8 @@ struct launcher *local_launcher_open(const struct local_options *options)
 	};
 	struct local_launcher *local = mem_alloc(sizeof *local);
 
-	*local = (struct local_launcher){ { &calls, .identity = "", .timeout_factor = 1 }, *options };
+	*local = (struct local_launcher){ { &calls, &local_channel_calls, .identity = "", .timeout_factor = 1 },
+					  *options };
 	local_empty_trash(&local->launcher);
 	return &local->launcher;
 }
@@ -272,6 +282,7 @@ void local_stop_all(const char *directory)
 {
 	if (chdir(directory) != 0)	/* its name could hold characters of a pattern */
 		return;
+	stop_matching("channels/*/channel.pid", CHANNEL_STOP_MS);
 	stop_matching("clusters/*/run/broker-*.pid", BROKER_STOP_MS);
 	stop_matching("clusters/*/run/quorum-*.pid", QUORUM_STOP_MS);
 }

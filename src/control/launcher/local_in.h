@@ -2,6 +2,7 @@
 #ifndef CONTROL_LAUNCHER_LOCAL_IN_H
 #define CONTROL_LAUNCHER_LOCAL_IN_H
 
+#include "control/launcher/channel_launcher.h"
 #include "control/launcher/local.h"
 #include "os/cgroup_os.h"
 #include "os/spawn_os.h"
@@ -28,6 +29,13 @@ const char *local_run_directory(const struct node *node, char ret[LOCAL_PATH_BYT
 /* Writes "cannot <action> <path>: <errno's text>" and returns E_IO. */
 int local_fail(char *why, const char *action, const char *path);
 int local_create_parent_directory(const char *path, char *why) MUST_CHECK;
+
+/* These two are for channels as well. */
+int local_spawn_daemon(struct local_node *local, const struct spawn_options *options, char *why) MUST_CHECK;
+void local_poll_daemon(struct local_node *local, const char *log_file, struct node_process *ret);
+
+/* local_channel.c */
+extern const struct channel_calls local_channel_calls;
 
 /* local_certificates.c */
 /* Before a start: writes the node's certificates unless it has good ones. */

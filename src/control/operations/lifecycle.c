@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "control/backups/kept.h"
+#include "control/channels/channels.h"
 #include "control/operations/last_point.h"
 #include "control/security/credentials.h"
 #include "control/launcher/launcher.h"
@@ -235,6 +236,12 @@ static enum step_result note_claim(struct operation *op)
 
 static enum step_result stop_nodes(struct operation *op)
 {
+	int channels = channels_count(op->cluster->control, op->cluster->arn, NULL);
+
+	if (channels > 0) {		/* channels/driver.c deletes them */
+		step_set_detail(op, "waiting for %d channel%s to stop", channels, channels == 1 ? "" : "s");
+		return STEP_WAIT;
+	}
 	return tiered_storage_needs_claim(op->cluster) ? note_claim(op) : kill_nodes(op);
 }
 

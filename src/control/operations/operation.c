@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
+#include "control/operations/channels.h"
 #include "control/operations/growth.h"
 #include "control/operations/restore.h"
 #include "control/operations/update.h"
@@ -46,6 +47,9 @@ static const struct operation_type *const types[] = {
 	&operation_restore_backup,
 	&operation_grow_volumes,
 	&operation_update_pod_template,
+	&operation_create_channel,
+	&operation_update_channel,
+	&operation_delete_channel,
 };
 
 void operation_save(struct operation *op)
@@ -219,7 +223,7 @@ static enum step_result run_step(struct operation *op, json_t *record)
 		result = operation_is_rolling_back(op) ? op->type->undo(op) : step->run(op);
 	if (timeout_s < STEP_LONG_TIMEOUT_S)
 		timeout_s *= op->cluster->control->launcher->timeout_factor;
-	op->is_held_up |= result == STEP_WAIT && report_obstacle(op);
+	op->is_held_up |= result == STEP_WAIT && !op->type->is_passive && report_obstacle(op);
 	if (result == STEP_WAIT && control_now_ms() - op->progress_ms > timeout_s * UINT64_C(1000))
 		return step_fail(op, "TIMEOUT", "%s made no progress for %u s: %s", step->name, timeout_s,
 				 step_get_detail(record));
@@ -360,7 +364,7 @@ struct operation *operation_find_active(const struct cluster *cluster)
 	struct operation *oldest = NULL;
 
 	for (struct operation *op = cluster->operations; op; op = op->next)
-		if (op->running)
+		if (op->running && !op->type->is_passive)
 			oldest = op;
 	return oldest;
 }

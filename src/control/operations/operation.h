@@ -11,6 +11,7 @@
  *   steps    [{ name, status, detail, startTime, endTime }]; status is PENDING, IN_PROGRESS, COMPLETED or FAILED
  *   error    { code, message }
  *   rollback, rollbackCode   the error for which it is being undone; rollbackIsNew until `prepare` has seen it
+ *   channel  the id of the one that it is about
  *   node, cause { code, message }, storageReused: of a healing
  */
 #ifndef CONTROL_OPERATIONS_OPERATION_H
@@ -59,6 +60,8 @@ struct operation_type {
 	/* Its steps do not wait until their record is durable. Only for steps that are harmless if that record is lost:
 	 * healing must go on while the store's disk is full. */
 	bool urgent;
+	/* It only watches work that is done elsewhere. Nothing waits for it, and it is never the active operation. */
+	bool is_passive;
 	/* May be NULL. Called before each call of a step, which follows if this is done. */
 	enum step_result (*prepare)(struct operation *op);
 	/* May be NULL. Takes the place of the current step once that has failed or the operation is cancelled, and
@@ -96,7 +99,7 @@ void operation_own_node(struct operation *op, struct node *node);
 
 /* The running operation about this node, or NULL. */
 struct operation *operation_find_for_node(const struct node *node);
-/* The oldest running operation of the cluster, or NULL. */
+/* The oldest running operation of the cluster that is not passive, or NULL. */
 struct operation *operation_find_active(const struct cluster *cluster);
 
 /* For steps: what the current one is waiting for or has done, as users see it. */

@@ -5,6 +5,8 @@
 #include "control/backups/kept.h"
 #include "control/balancing/balancer.h"
 #include "control/balancing/history.h"
+#include "control/channels/channels.h"
+#include "control/channels/driver.h"
 #include "control/published.h"
 #include "control/security/certificates.h"
 #include "control/configuration_layer.h"
@@ -93,6 +95,8 @@ static void reconcile_cluster(struct cluster *cluster)
 		if (cluster->monitor)
 			health_update(cluster, operation_find_active(cluster) != NULL);
 		if (cluster->monitor)
+			channels_report_problems(cluster);
+		if (cluster->monitor)
 			balance_load(cluster);
 		maintain_cluster(cluster);
 		return;
@@ -118,6 +122,7 @@ static void run_pass(struct loop_timer *timer)
 	/* First, so that an operation that begins in this pass can ask for the next one at once. */
 	control->loop->calls->timer_set(control->loop, timer, busy ? BUSY_INTERVAL_US : IDLE_INTERVAL_US);
 	replicators_update(control);	/* first: it ends its calls to clusters that are about to be freed */
+	channel_driver_update(control);
 	for (struct cluster *cluster = control->clusters, *next; cluster; cluster = next) {
 		next = cluster->next;
 		reconcile_cluster(cluster);
@@ -162,6 +167,7 @@ int reconciler_start(struct control *control)
 		published_follow_host(cluster);
 		resume_if_stopped(cluster);
 	}
+	channel_driver_start(control);
 	history_sweep(control);		/* an earlier release may have deleted a cluster */
 	reconciler_wake(control);
 	return OK;

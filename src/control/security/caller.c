@@ -1,4 +1,5 @@
 /* caller.c - see caller.h. */
+#include "control/channels/channels.h"
 #include "control/backups/kept.h"
 #include "control/security/caller.h"
 
@@ -99,6 +100,7 @@ static void add_resource_tags(const struct control *control, const char *arn, st
 	const struct cluster *cluster = cluster_find(control, cluster_record_get_arn, arn);
 	const json_t *owner = cluster ? cluster->record : replicator_find(control, replicator_get_arn, arn);
 	const struct cluster *scaled = scaling_find_cluster(control, arn);
+	const struct managed_channel *channel = channels_find(control, channel_get_arn, arn);
 	const char *role = strstr(arn, ":role/");
 
 	if (strncmp(arn, "arn:aws:secretsmanager:", strlen("arn:aws:secretsmanager:")) == 0) {
@@ -108,6 +110,8 @@ static void add_resource_tags(const struct control *control, const char *arn, st
 		const char *id = keys_find_role(control, role + strlen(":role/"));
 
 		owner = id ? keys_find_record(control, id) : NULL;
+	} else if (channel) {
+		owner = channel->record;
 	} else if (scaled) {
 		owner = cluster_get_auto_scaling(scaled);
 	} else if (!owner) {

@@ -7,6 +7,7 @@
 #include "auth/reader_key.h"
 #include "base/mem.h"
 #include "base/strings.h"
+#include "control/channels/channels.h"
 #include "control/listeners.h"
 #include "control/replicators/replicator.h"
 #include "control/store/record.h"
@@ -88,6 +89,19 @@ static void add_readers(const struct cluster *cluster, json_t *wanted)
 	}
 }
 
+static void add_channels(const struct cluster *cluster, json_t *wanted)
+{
+	char path[AUTH_PATH_MAX];
+
+	for (const struct managed_channel *channel = cluster->control->channels.all; channel; channel = channel->next) {
+		if (channels_has_ended(channel) || !channels_belongs_to(channel, cluster->arn))
+			continue;
+		snprintf(path, sizeof path, READER_DIRECTORY READER_CHANNEL_PREFIX "%.40s", channel->id);
+		json_object_set_new(wanted, path,
+				    json_stringn_nocheck((const char *)directory_value, sizeof directory_value));
+	}
+}
+
 /* Null if the user is not the control plane's. Before there were owner nodes, only the salt told. */
 static struct str find_association(const json_t *nodes, const char *user_path)
 {
@@ -106,6 +120,7 @@ static bool must_be_deleted(const json_t *existing, const json_t *wanted, const 
 		return !json_object_get(wanted, path) &&
 		       (has_prefix(path, AUTH_KEY_PREFIX) || has_prefix(path, AUTH_SIGNER_PREFIX) ||
 			has_prefix(path, READER_DIRECTORY READER_USER_PREFIX) ||
+			has_prefix(path, READER_DIRECTORY READER_CHANNEL_PREFIX) ||
 			has_prefix(path, OWNER_PREFIX) || strcmp(path, AUTH_CLUSTER_TAGS_PATH) == 0);
 	struct str association = find_association(existing, path);
 
@@ -133,6 +148,7 @@ struct credential_plan credential_plan_make(const struct cluster *cluster, json_
 	json_object_set(plan.wanted, AUTH_AUDIT_PATH, json_object_get(plan.wanted, users));
 	add_users(cluster, plan.wanted);
 	add_readers(cluster, plan.wanted);
+	add_channels(cluster, plan.wanted);
 	if (listeners_is_open(cluster_get_spec(cluster), LISTENER_IAM))
 		signers_add_nodes(cluster, needs_secrets(cluster, existing), plan.wanted);
 	plan.ops = mem_alloc((json_object_size(existing) + json_object_size(plan.wanted) + 1) * sizeof *plan.ops);

@@ -7,6 +7,7 @@
 #include "proto/control/attached.def"
 #include "proto/control/authority.def"
 #include "proto/control/backup.def"
+#include "proto/control/channel.def"
 #include "proto/control/cluster_parts.def"
 #include "proto/control/configuration.def"
 #include "proto/control/key.def"

@@ -43,6 +43,7 @@ const char *const store_table_names[STORE_TABLES_N] = {
 	"registries",
 	"backups",
 	"loads",
+	"channels",
 };
 
 struct state_store {

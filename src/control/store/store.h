@@ -18,7 +18,7 @@
 #define STORE_FORMAT_3 3		/* `localName` and `spec.withoutEffect` of a cluster; `region` of a secret */
 #define STORE_FORMAT_4 4		/* a cluster has backups */
 #define STORE_FORMAT_5 5		/* `autoScaling` of a cluster, and its operations */
-#define STORE_FORMAT_6 6		/* `balancingRules` of a cluster; `isInOtherZone` of a node; loads */
+#define STORE_FORMAT_6 6		/* `balancingRules` of a cluster; `isInOtherZone` of a node; loads; channels */
 #define STORE_RECORD_BYTES_MAX (1u << 20)	/* as compact JSON; the API's limits must keep each record below it */
 
 enum store_table { STORE_CLUSTERS,
@@ -37,6 +37,7 @@ enum store_table { STORE_CLUSTERS,
 		   STORE_REGISTRIES,
 		   STORE_BACKUPS,
 		   STORE_LOADS,
+		   STORE_CHANNELS,
 		   STORE_TABLES_N };
 
 extern const char *const store_table_names[STORE_TABLES_N];

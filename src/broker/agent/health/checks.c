@@ -183,6 +183,7 @@ void health_check_broker(struct health_watch *watch, struct problem_list *list)
 	check_notice(&c, META_AUTO_SCALING, META_AUTO_SCALING_BLOCKED, PROBLEM_STORAGE_CANNOT_GROW);
 	check_notice(&c, META_LAUNCHER, META_LAUNCHER_VOLUME_BEHIND, PROBLEM_VOLUME_BEHIND);
 	check_notice(&c, META_LAUNCHER, META_LAUNCHER_QUORUM_ZONE, PROBLEM_QUORUM_IN_ONE_ZONE);
+	check_notice(&c, META_LAUNCHER, META_LAUNCHER_CHANNELS, PROBLEM_CHANNEL_FAILING);
 	if (a->env->image_map(a->env, &image) != OK)
 		return;
 	check_connections(&c, image);

@@ -1,0 +1,139 @@
+"""Channels of the control plane with their real process, a mock S3 and a mock catalog."""
+
+import json
+import os
+import signal
+import sys
+import urllib.request
+from pathlib import Path
+
+from cluster import BUILD, wait_for
+from control.channels import Channel, channels_command, create_cluster, iceberg_request, s3_request, write_defaults
+from control.test_control_security import IAM, SCRAM
+from control_plane import ControlPlane, is_running
+from isolated import isolated
+from schema_registry import Registry
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "channel"))
+from lake_mock import KEY_ID, REGION, SECRET, WAREHOUSE, LakeMock  # noqa: E402
+
+ORDER = {"type": "object", "properties": {"id": {"type": "integer"},
+                                          "placed": {"type": "string", "format": "date-time"}}}
+TLS = {"EncryptionInTransit": {"ClientBroker": "TLS", "InCluster": True}}
+
+
+def moldau(plane, *arguments, stdin=None):
+    """With --cluster, the command logs in with the access key."""
+    Path("input").write_text(stdin or "")
+    result = plane.run("sh", "-c", '"$@" <input', "sh", f"{BUILD}/moldau", *arguments)
+    assert result.returncode == 0, result.stderr
+    return result.stdout
+
+
+def produce(plane, numbers, *where):
+    values = [json.dumps({"id": number, "placed": "2026-11-22T08:30:00Z"}) for number in numbers]
+    moldau(plane, "produce", "orders", *where, stdin="".join(value + "\n" for value in values))
+    return values
+
+
+def delivered(lake, prefix):
+    return [line for url, data in lake.objects(prefix).items() if "/_moldau/" not in url
+            for line in data.decode().splitlines()]
+
+
+def count_rows(lake, table):
+    return sum(file["record_count"] for file in lake.data_files(table))
+
+
+def quicken(request):
+    next(v for k, v in request.items() if k.endswith("DestinationConfiguration"))["dataFreshnessInSeconds"] = 1
+    return request
+
+
+def operators_defaults(lake):
+    return write_defaults({name: value for name, value in (lake.storage_settings() | lake.catalog_settings("")).items()
+                           if name not in ("iceberg.table", "iceberg.warehouse")})
+
+
+@isolated
+def test_msks_requests_deliver_new_records_also_while_the_control_plane_is_down():
+    with LakeMock(auth="oauth") as lake, Registry() as registry, ControlPlane(*operators_defaults(lake)) as plane:
+        cluster = create_cluster(plane, "orders")
+        where = "--bootstrap", cluster.bootstrap()
+        registry.add("order", ORDER, "JSON")
+        assert plane.clusters("set-registry", "shop", registry.url).returncode == 0
+        produce(plane, [0], *where)
+        objects = Channel(cluster, quicken(s3_request(cluster, "archive")))
+        table = Channel(cluster, quicken(iceberg_request(cluster, "lake")))
+        objects.wait()
+        table.wait()
+        plane.kill()
+        values = produce(plane, range(1, 4), *where)
+        wait_for("objects", lambda: delivered(lake, "s3://lake/archive/") == values)
+        wait_for("rows", lambda: count_rows(lake, "sales.orders") == 3)
+        assert [field["transform"] for field in lake.table("sales.orders")["partition-specs"][0]["fields"]] == ["hour"]
+
+        plane.start()
+        os.kill(table.status()["pid"], signal.SIGKILL)
+        produce(plane, [4], *where)
+        wait_for("the new process delivers", lambda: table.status().get("rows") == 4)
+        assert count_rows(lake, "sales.orders") == 4
+        with urllib.request.urlopen(f"http://{table.settings()['status.listener']}/metrics") as response:
+            assert 'channel="lake"' in response.read().decode()
+        wait_for("its group", lambda: "moldau-channel-lake" in moldau(plane, "groups", "list", *where))
+        table.delete()
+        assert "moldau-channel-lake" not in moldau(plane, "groups", "list", *where)
+
+
+@isolated
+def test_the_command_works_on_the_broker_of_quickstart_and_corrects_a_wrong_key():
+    with LakeMock() as lake, ControlPlane(dev=True) as plane:
+        wait_for("the broker", lambda: plane.run(f"{BUILD}/moldau", "topics", "create", "orders").returncode == 0)
+        produce(plane, range(3))
+        variables = {"AWS_ENDPOINT_URL_S3": lake.store_url, "MOLDAU_S3_ACCESS_KEY": KEY_ID}
+        command = ("create", "lake", "--topic", "orders", "--iceberg", lake.catalog_url, "--table", "sales.orders",
+                   "--warehouse", WAREHOUSE, "--s3-region", REGION, "--freshness", "1")
+        wrong = channels_command(plane, *command, "--no-wait", MOLDAU_S3_SECRET_KEY="wrong", **variables)
+        assert wrong.returncode == 0, wrong.stderr
+        wait_for("the problem", lambda: "SignatureDoesNotMatch" in channels_command(plane, "list").stdout)
+        right = channels_command(plane, *command, MOLDAU_S3_SECRET_KEY=SECRET, **variables)
+        assert (right.returncode, "values        raw" in right.stdout) == (0, True), right
+        wait_for("rows", lambda: count_rows(lake, "sales.orders") == 3)
+
+        def describe():
+            return json.loads(channels_command(plane, "describe", "lake", "--output", "json").stdout)
+
+        moldau(plane, "topics", "delete", "orders")
+        moldau(plane, "topics", "create", "orders")
+        produce(plane, range(2))
+        wait_for("it is suspended", lambda: describe()["status"] == "SUSPENDED", 60)
+        resumed = channels_command(plane, "resume", "lake", "--from", "earliest")
+        assert resumed.returncode == 0, resumed
+        wait_for("the new topic's rows", lambda: count_rows(lake, "sales.orders") == 5)
+        pid = describe()["moldau"]["status"]["pid"]
+        plane.stop()
+        assert not is_running(pid)
+
+
+@isolated
+def test_a_channel_outlives_new_certificates_and_a_change_of_security():
+    with LakeMock() as lake, ControlPlane(*operators_defaults(lake), "--certificate-lifetime-s", "30") as plane:
+        cluster = create_cluster(plane, "orders", EncryptionInfo=TLS, ClientAuthentication={"Sasl": IAM})
+        channel, values = Channel(cluster, quicken(s3_request(cluster, "archive"))), []
+        channel.wait()
+
+        def check_delivery():
+            values.extend(produce(plane, [len(values)], "--cluster", "shop"))
+            wait_for("the record", lambda: delivered(lake, "s3://lake/archive/") == values, 90)
+
+        check_delivery()
+        trusted = channel.settings()["ssl.truststore.certificates"]
+        moldau(plane, "ca", "rotate", "shop")
+        wait_for("only the new CA is trusted",
+                 lambda: trusted not in channel.settings()["ssl.truststore.certificates"], 180)
+        plane.msk.update_security(ClusterArn=cluster.arn, CurrentVersion=cluster.wait().info()["CurrentVersion"],
+                                  ClientAuthentication={"Sasl": IAM | SCRAM})
+        cluster.wait()
+        moldau(plane, "acls", "add", "--cluster", "shop", "--deny-principal", "User:*", "--operation", "All",
+               "--topic", "orders")
+        check_delivery()

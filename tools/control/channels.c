@@ -1,0 +1,463 @@
+/* channels.c - `moldau channels`: copies topics to S3 or to Iceberg tables, through the control plane. */
+#include <poll.h>
+#include <string.h>
+#include <time.h>
+
+#include "channels.h"
+#include "clusters.h"
+#include "control/registries.h"
+#include "control/store/record.h"
+
+#define POLL_INTERVAL_MS 100
+#define CLUSTER_MARK ":cluster/"
+#define LINE_BYTES 1100
+
+/* ---- the cluster ---- */
+
+/* Its ARN has the control plane's region and account, which only the control plane knows. */
+static int find_dev_cluster(struct channels_command *cmd)
+{
+	json_t *response = NULL;
+	int status = msk_call(&cmd->client, "GET", json_string("/moldau/v1/dev-cluster"), NULL, &response);
+
+	cmd->cluster_arn = json_incref(record_get(response, "clusterArn"));
+	json_decref(response);
+	if (status != CLI_OK || cmd->cluster_arn)
+		return status;
+	cli_error("--cluster is missing", NULL, "\"moldau clusters list\" shows the clusters.");
+	return CLI_USAGE;
+}
+
+static int find_cluster(struct channels_command *cmd)
+{
+	const char *name = cli_value(cmd->cli, "cluster", cli_variable("MOLDAU_CLUSTER"));
+	json_t *cluster = NULL;
+
+	if (!name || strcmp(name, DEV_CLUSTER_NAME) == 0)
+		return find_dev_cluster(cmd);
+	/* A key whose policy is only for channels may not be allowed to describe the cluster. */
+	if (strncmp(name, "arn:", strlen("arn:")) == 0 && strstr(name, CLUSTER_MARK)) {
+		cmd->cluster_arn = record_string(name);
+		return CLI_OK;
+	}
+	int status = clusters_find(&(struct clusters_command){ cmd->cli, cmd->client, name }, &cluster);
+
+	cmd->cluster_arn = json_incref(record_get(cluster, "clusterArn"));
+	json_decref(cluster);
+	return status;
+}
+
+json_t *channels_format_arn(const struct channels_command *cmd, const char *type, const char *name)
+{
+	const char *arn = json_string_value(cmd->cluster_arn), *mark = strstr(arn, CLUSTER_MARK);
+	json_t *text = record_string(name);
+	json_t *result = json_sprintf("%.*s:%s/%s/%s", (int)(mark - arn), arn, type, mark + strlen(CLUSTER_MARK),
+				      json_string_value(text));
+
+	json_decref(text);
+	return result;
+}
+
+/* ---- calls ---- */
+
+static json_t *format_channels_target(const struct channels_command *cmd, const char *suffix)
+{
+	return msk_target("/v1/clusters/", json_string_value(cmd->cluster_arn), suffix);
+}
+
+/* As msk_call(), about the channel that the argument names. */
+static int call_channel(const struct channels_command *cmd, const char *method, const char *suffix, json_t *input,
+			json_t **ret)
+{
+	json_t *prefix = format_channels_target(cmd, "/channels/");
+	json_t *arn = channels_format_arn(cmd, "channel", cmd->name);
+	json_t *target = msk_target(json_string_value(prefix), json_string_value(arn), suffix);
+
+	json_decref(prefix);
+	json_decref(arn);
+	return msk_call(&cmd->client, method, target, input, ret);
+}
+
+/* *ret is a new description, or NULL if the channel does not exist. */
+static int fetch_channel(const struct channels_command *cmd, json_t **ret)
+{
+	return call_channel(cmd, "GET", "", NULL, ret);
+}
+
+static int report_missing(const struct channels_command *cmd)
+{
+	cli_error("there is no such channel", cmd->name, "\"moldau channels list\" shows those of a cluster.");
+	return CLI_FAILED;
+}
+
+/* Takes over the input. */
+static int change_channel(const struct channels_command *cmd, const char *method, const char *suffix, json_t *input)
+{
+	json_t *response = NULL;
+	int status = call_channel(cmd, method, suffix, input, &response);
+
+	if (status == CLI_OK && !response)
+		return report_missing(cmd);
+	json_decref(response);
+	return status;
+}
+
+static bool is_in_state(const json_t *channel, const char *state)
+{
+	return strcmp(record_text(channel, "status"), state) == 0;
+}
+
+/* ---- waiting ---- */
+
+struct progress {
+	char line[LINE_BYTES];		/* that was shown last, at shown */
+	time_t shown;
+};
+
+static void show_progress(struct progress *progress, const json_t *channel)
+{
+	const json_t *problem = record_get(channel, "moldau.problem");
+	bool is_due = time(NULL) - progress->shown >= CLI_STILL_WAITING_S;
+	char line[LINE_BYTES];
+
+	snprintf(line, sizeof line, "%s%s", record_text(channel, "status"), problem ? ": " : "");
+	snprintf(line + strlen(line), sizeof line - strlen(line), "%s", record_text(problem, "message"));
+	if (!is_due && (!problem || strcmp(line, progress->line) == 0))
+		return;
+	printable_line(stderr, "  %s", line);
+	if (record_text(problem, "hint")[0] && strcmp(line, progress->line) != 0)
+		printable_line(stderr, "  %s", record_text(problem, "hint"));
+	memcpy(progress->line, line, sizeof line);
+	progress->shown = time(NULL);
+}
+
+/* *ret is its new description, or NULL if it is gone. */
+static int wait_while_in_state(const struct channels_command *cmd, const char *state, json_t **ret)
+{
+	struct progress progress = { .shown = time(NULL) };
+	time_t deadline = time(NULL) + cmd->client.timeout_s;
+	int status;
+
+	while ((status = fetch_channel(cmd, ret)) == CLI_OK && is_in_state(*ret, state)) {
+		show_progress(&progress, *ret);
+		json_decref(*ret);
+		*ret = NULL;
+		if (time(NULL) > deadline) {
+			cli_error("the channel has not got there in time, and keeps trying",
+				  progress.line[0] ? progress.line : state,
+				  "Follow it with \"moldau channels describe\", or run the command again.");
+			return CLI_FAILED;
+		}
+		poll(NULL, 0, POLL_INTERVAL_MS);
+	}
+	return status;
+}
+
+static void show_channel(const struct channels_command *cmd, json_t *channel)
+{
+	if (cli_json(cmd->cli))
+		cli_print_json(json_incref(channel), JSON_INDENT(2));
+	else
+		channels_print_description(channel);
+}
+
+/* After an update with a wrong key it is ACTIVE again, but its new process does not get past its start. */
+static bool is_delivering(const json_t *channel)
+{
+	if (!is_in_state(channel, "ACTIVE"))
+		return false;
+	return !record_get(channel, "stateInfo") || strcmp(record_text(channel, "moldau.status.state"), "ACTIVE") == 0;
+}
+
+/* Waits for the end of a change, and describes the channel. It has succeeded only if the channel is then active. */
+static int follow_change(const struct channels_command *cmd, const char *state)
+{
+	bool waits = !cli_has(cmd->cli, "no-wait");
+	json_t *channel = NULL;
+	int status = waits ? wait_while_in_state(cmd, state, &channel) : fetch_channel(cmd, &channel);
+
+	if (status != CLI_OK)
+		return status;
+	if (!channel)
+		return report_missing(cmd);
+	show_channel(cmd, channel);
+	if (waits && !is_delivering(channel)) {
+		cli_error("the channel does not deliver", record_text(channel, "stateInfo.message"), NULL);
+		status = CLI_FAILED;
+	}
+	json_decref(channel);
+	return status;
+}
+
+static int await_deletion(const struct channels_command *cmd)
+{
+	json_t *successor = NULL;
+	int status = wait_while_in_state(cmd, "DELETING", &successor);
+
+	json_decref(successor);
+	return status;
+}
+
+/* ---- verbs ---- */
+
+/* One that has never delivered anything can be replaced, so that a corrected command works like the first. */
+static bool is_replaceable(const json_t *channel)
+{
+	if (is_in_state(channel, "FAILED") || is_in_state(channel, "DELETING"))
+		return true;
+	return is_in_state(channel, "CREATING") && record_get(channel, "moldau.problem");
+}
+
+static int remove_predecessor(const struct channels_command *cmd)
+{
+	int status = change_channel(cmd, "DELETE", "", NULL);
+
+	printable_line(stderr, "replacing the channel %s, which does not work", cmd->name);
+	return status == CLI_OK ? await_deletion(cmd) : status;
+}
+
+static int send_creation(const struct channels_command *cmd, json_t *request)
+{
+	json_t *response = NULL;
+	int status = msk_call(&cmd->client, "POST", format_channels_target(cmd, "/channels"), json_incref(request),
+			      &response);
+
+	if (status == CLI_OK && !response) {
+		cli_error("there is no such topic", cli_value(cmd->cli, "topic", ""),
+			  "Create it with \"moldau topics create\", or check --cluster.");
+		return CLI_FAILED;
+	}
+	json_decref(response);
+	return status;
+}
+
+static int ensure_channel(const struct channels_command *cmd, json_t *request, const json_t *existing)
+{
+	if (!existing)
+		return send_creation(cmd, request);
+	if (is_replaceable(existing)) {
+		int status = remove_predecessor(cmd);
+
+		return status == CLI_OK ? send_creation(cmd, request) : status;
+	}
+	if (!channels_matches_request(existing, request)) {
+		cli_error("a channel of this name exists with other settings", cmd->name,
+			  "Choose another name, or use \"moldau channels update\" or \"moldau channels delete\".");
+		return CLI_FAILED;
+	}
+	printable_line(stderr, "the channel %s exists already", cmd->name);
+	return CLI_OK;
+}
+
+static int create_channel(const struct channels_command *cmd)
+{
+	json_t *request = channels_build_create_request(cmd), *existing = NULL;
+	int status = fetch_channel(cmd, &existing);
+	const char *state = is_in_state(existing, "UPDATING") ? "UPDATING" : "CREATING";
+
+	if (status == CLI_OK)
+		status = ensure_channel(cmd, request, existing);
+	json_decref(existing);
+	json_decref(request);
+	return status == CLI_OK ? follow_change(cmd, state) : status;
+}
+
+static int fetch_channels(const struct channels_command *cmd, json_t **ret)
+{
+	json_t *target = format_channels_target(cmd, "/channels?maxResults=100");
+
+	if (cli_has(cmd->cli, "topic")) {
+		json_t *prefix = json_sprintf("%s&topicNameFilter=", json_string_value(target));
+
+		json_decref(target);
+		target = msk_target(json_string_value(prefix), cli_value(cmd->cli, "topic", ""), "");
+		json_decref(prefix);
+	}
+	json_t *page = NULL;
+	int status = msk_call(&cmd->client, "GET", target, NULL, &page);	/* one page has all */
+
+	*ret = json_incref(record_get(page, "channels"));
+	json_decref(page);
+	if (status != CLI_OK || *ret)
+		return status;
+	cli_error("there is no such cluster", json_string_value(cmd->cluster_arn), NULL);
+	return CLI_FAILED;
+}
+
+static int list_channels(const struct channels_command *cmd)
+{
+	json_t *channels = NULL;
+	int status = fetch_channels(cmd, &channels);
+
+	if (status == CLI_OK && cli_json(cmd->cli))
+		cli_print_json(json_incref(channels), JSON_INDENT(2));
+	else if (status == CLI_OK)
+		channels_print_list(channels);
+	json_decref(channels);
+	return status;
+}
+
+static int describe_channel(const struct channels_command *cmd)
+{
+	json_t *channel = NULL;
+	int status = fetch_channel(cmd, &channel);
+
+	if (status != CLI_OK)
+		return status;
+	if (!channel)
+		return report_missing(cmd);
+	show_channel(cmd, channel);
+	json_decref(channel);
+	return CLI_OK;
+}
+
+static int update_channel(const struct channels_command *cmd)
+{
+	json_t *channel = NULL;
+	int status = fetch_channel(cmd, &channel);
+
+	if (status != CLI_OK)
+		return status;
+	if (!channel)
+		return report_missing(cmd);
+	const char *state = is_in_state(channel, "CREATING") ? "CREATING" : "UPDATING";
+
+	status = change_channel(cmd, "PUT", "", channels_build_update_request(cmd, channel));
+	json_decref(channel);
+	return status == CLI_OK ? follow_change(cmd, state) : status;
+}
+
+static int resume_channel(const struct channels_command *cmd)
+{
+	int status = change_channel(cmd, "PUT", "/resume", channels_build_resume_request(cmd));
+
+	return status == CLI_OK ? follow_change(cmd, "UPDATING") : status;
+}
+
+static int delete_channel(const struct channels_command *cmd)
+{
+	bool waits = !cli_has(cmd->cli, "no-wait");
+	int status = change_channel(cmd, "DELETE", "", NULL);
+
+	if (status == CLI_OK && waits)
+		status = await_deletion(cmd);
+	if (status == CLI_OK && cli_json(cmd->cli))
+		cli_print_json(json_pack("{s:o, s:s}", "channelArn", channels_format_arn(cmd, "channel", cmd->name),
+					 "status", waits ? "DELETED" : "DELETING"),
+			       JSON_INDENT(2));
+	else if (status == CLI_OK)
+		printable_line(stdout, "%s channel %s; what it has delivered stays", waits ? "deleted" : "deleting",
+			       cmd->name);
+	return status;
+}
+
+/* options: moldau-channels.1 */
+static const struct cli_option options[] = {
+	{ "cluster", true, "NAME", "a managed cluster (default $MOLDAU_CLUSTER, or the broker of ./quickstart)" },
+	{ "topic", true, "NAME", "create, list: the topic" },
+	{ "iceberg", true, "URL", "create: the REST catalog (default the control plane's)" },
+	{ "table", true, "NAMESPACE.TABLE", "create: the Iceberg table, which is created if it does not exist" },
+	{ "s3", true, "s3://BUCKET/PREFIX", "create: write objects there, instead of a table" },
+	{ "start", true, "WHERE", "create: earliest (default) or latest" },
+	{ "freshness", true, "SECONDS", "create, update: how long a record may wait, 1 to 900 (default 60)" },
+	{ "values", true, "KIND", "create: raw, string, json or schema (default schema if the topic has a subject)" },
+	{ "subject", true, "NAME", "create: all values have the latest schema of this subject" },
+	{ "schema", true, "FILE", "create: all values have the schema in this .avsc, .proto or .json file" },
+	{ "message", true, "NAME", "create: the message of a Protobuf schema (default its first)" },
+	{ "no-evolution", false, NULL, "create: a new schema adds no columns" },
+	{ "partition", true, "UNIT", "create: of a new table: hour, day (default) or none" },
+	{ "partition-column", true, "NAME", "create: a timestamp (default kafka_timestamp)" },
+	{ "format", true, "FORMAT", "create: of objects: records (default) or parquet" },
+	{ "compression", true, "CODEC", "create: none, gzip or zstd for objects; zstd or snappy for a table" },
+	{ "key-template", true, "TEMPLATE", "create: the keys of objects, with the variables of Amazon MSK" },
+	{ "storage-class", true, "CLASS", "create: of objects: STANDARD, INTELLIGENT_TIERING or GLACIER_IR" },
+	{ "dead-letters", true, "s3://BUCKET/PREFIX", "create: their place (default in the destination)" },
+	{ "memory-mib", true, "N", "create: for open files, and so their largest size (default 32)" },
+	{ "tag", true, "KEY=VALUE", "create: may be repeated" },
+	{ "s3-endpoint", true, "URL", "create: the address of S3 (default $AWS_ENDPOINT_URL_S3)" },
+	{ "s3-region", true, "REGION", "create: of the bucket (default that of the profile or the environment)" },
+	{ "s3-path-style", false, NULL, "create: name the bucket in the path, and not in the host name" },
+	{ "s3-profile", true, "NAME", "create, update: the AWS profile with the bucket's key (default $AWS_PROFILE)" },
+	{ "s3-access-key", true, "ID", "create, update: the bucket's key (default $MOLDAU_S3_ACCESS_KEY)" },
+	{ "s3-secret-key", true, "SECRET", "create, update: its secret (default $MOLDAU_S3_SECRET_KEY)" },
+	{ "s3-ca", true, "FILE", "create, update: the CA of S3 (default the system's)" },
+	{ "warehouse", true, "NAME", "create: for a catalog that wants one" },
+	{ "catalog-token", true, "TOKEN", "create, update: a bearer token (default $MOLDAU_CATALOG_TOKEN)" },
+	{ "catalog-credential", true, "ID:SECRET", "create, update: for OAuth (default $MOLDAU_CATALOG_CREDENTIAL)" },
+	{ "catalog-oauth-url", true, "URL", "create, update: the token endpoint (default the catalog's own)" },
+	{ "catalog-scope", true, "SCOPE", "create, update: for OAuth" },
+	{ "catalog-sigv4", true, "SERVICE", "create, update: sign with the bucket's key, for s3tables or glue" },
+	{ "catalog-ca", true, "FILE", "create, update: the CA of the catalog (default the system's)" },
+	{ "no-maintenance", false, NULL, "create: the catalog expires snapshots and removes orphans itself" },
+	{ "from", true, "WHERE", "resume: after a change of the topic: earliest, latest, or a time such as 2h (ago)" },
+	{ "no-wait", false, NULL, "create, update, resume, delete: return once the request is accepted" },
+	{ "endpoint-url", true, "URL", "the control plane (default $AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" },
+	{ "ca-bundle", true, "FILE", "the CA of an https endpoint (default $AWS_CA_BUNDLE, or the system's)" },
+	{ "output", true, "FORMAT", "table (default) or json" },
+	{ "timeout", true, "SECONDS", "how long to wait for the channel (default 120)" },
+	{ "help", false, NULL, "this text" },
+	{ NULL, false, NULL, NULL },
+};
+
+static int open_command(struct channels_command *cmd, const struct cli *c)
+{
+	*cmd = (struct channels_command){ .cli = c, .name = c->n_args > 1 ? c->args[1] : "" };
+	int status = msk_client_init(&cmd->client, c);
+
+	return status == CLI_OK ? find_cluster(cmd) : status;
+}
+
+int channels_list_for(const struct cli *c, json_t **ret)
+{
+	struct channels_command cmd;
+	int status = open_command(&cmd, c);
+
+	if (status == CLI_OK)
+		status = fetch_channels(&cmd, ret);
+	json_decref(cmd.cluster_arn);
+	return status;
+}
+
+int cmd_channels(int argc, char **argv)
+{
+	static const struct cli_verb verbs[] = {
+		{ "create", 1, 1, "NAME" },
+		{ "list", 0, 0, "" },
+		{ "describe", 1, 1, "NAME" },
+		{ "update", 1, 1, "NAME" },
+		{ "resume", 1, 1, "NAME" },
+		{ "delete", 1, 1, "NAME" },
+	};
+	static int (*const run[])(const struct channels_command *cmd) = {
+		create_channel,
+		list_channels,
+		describe_channel,
+		update_channel,
+		resume_channel,
+		delete_channel,
+	};
+	static struct channels_command cmd;	/* stays reachable when a wrong option ends the program */
+	struct cli c;
+
+	if (!cli_parse(&c, "moldau channels",
+		       "moldau channels create|list|describe|update|resume|delete [NAME] [OPTION]...\n\n"
+		       "  moldau channels create orders-lake --cluster shop --topic orders \\\n"
+		       "      --iceberg http://catalog:8181 --table sales.orders\n"
+		       "  moldau channels create archive --cluster shop --topic orders --s3 s3://archive/orders\n"
+		       "  moldau channels list --cluster shop",
+		       options, argc, argv))
+		return CLI_USAGE;
+	int verb = cli_verb(&c, verbs, (int)(sizeof verbs / sizeof verbs[0]));
+
+	if (verb < 0)
+		return CLI_USAGE;
+	(void)cli_json(&c);		/* refuses a wrong --output before anything is changed */
+	cli_require_single(&c, "topic");
+	cli_require_single(&c, "cluster");
+	int status = open_command(&cmd, &c);
+
+	if (status == CLI_OK)
+		status = run[verb](&cmd);
+	json_decref(cmd.cluster_arn);
+	return status;
+}

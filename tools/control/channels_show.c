@@ -1,0 +1,120 @@
+/* channels_show.c - prints channels for people; see channels.h. */
+#include <string.h>
+
+#include "channels.h"
+#include "control/channels/request.h"
+#include "tools/backup/session.h"
+
+#define FIGURE_BYTES 32
+
+/* "-" while the channel's process has not reported. */
+static const char *format_count(const json_t *channel, const char *name, char room[FIGURE_BYTES])
+{
+	const json_t *value = record_get(record_get(channel, "moldau.status"), name);
+
+	if (!json_is_integer(value) || json_integer_value(value) < 0)
+		return "-";
+	snprintf(room, FIGURE_BYTES, "%lld", (long long)json_integer_value(value));
+	return room;
+}
+
+static const char *format_freshness(const json_t *channel, char room[FIGURE_BYTES])
+{
+	const json_t *ms = record_get(channel, "moldau.status.freshness_ms");
+
+	return json_is_integer(ms) ? backup_duration(json_integer_value(ms), room) : "-";
+}
+
+void channels_print_list(const json_t *channels)
+{
+	static const char *const heads[] = { "NAME", "STATE", "TOPIC", "DESTINATION", ">LAG", ">>FRESHNESS", ">ROWS",
+					     ">DEAD-LETTERS", "PROBLEM" };
+	char room[FIGURE_BYTES];
+	bool has_problem = false;
+
+	for (size_t i = 0; i < json_array_size(channels); i++)
+		has_problem |= record_get(json_array_get(channels, i), "moldau.problem") != NULL;
+	struct cli_table *table = cli_table_new(has_problem ? 9 : 8, heads);
+
+	for (size_t i = 0; i < json_array_size(channels); i++) {
+		const json_t *channel = json_array_get(channels, i);
+
+		cli_table_cell(table, "%s", record_text(channel, "channelName"));
+		cli_table_cell(table, "%s", record_text(channel, "status"));
+		cli_table_cell(table, "%s", record_text(channel, "moldau.topic"));
+		cli_table_cell(table, "%s", record_text(channel, "moldau.destination"));
+		cli_table_cell(table, "%s", format_count(channel, "lag", room));
+		cli_table_cell(table, "%s", format_freshness(channel, room));
+		cli_table_cell(table, "%s", format_count(channel, "rows", room));
+		cli_table_cell(table, "%s", format_count(channel, "dead_letters", room));
+		if (has_problem)
+			cli_table_cell(table, "%s", record_text(channel, "moldau.problem.message"));
+	}
+	cli_table_print(table, stdout);
+}
+
+static void print_line(const char *label, const char *text)
+{
+	if (text[0])
+		printable_line(stdout, "%-13s %s", label, text);
+}
+
+static json_t *describe_values(const json_t *channel)
+{
+	const char *values = record_text(channel, "moldau.values"), *topic = record_text(channel, "moldau.topic");
+	const char *converter = channel_topic_get_converter(channel_request_topic(channel));
+	const char *subject = channel_request_find_subject(channel);
+
+	if (!values[0])
+		return json_string("not decided yet, since the schema registry has not responded");
+	if (strcmp(values, "COLUMNS") == 0 && subject)
+		return json_sprintf("columns, by the latest schema of the subject %s", subject);
+	if (strcmp(values, "COLUMNS") == 0 && channel_request_get_schema(channel))
+		return json_string("columns, by the schema that was given");
+	if (strcmp(values, "COLUMNS") == 0)
+		return json_string("columns, by the schemas in the cluster's registry");
+	if (channel_request_json_columns(channel))
+		return json_sprintf("raw, since no schema registry of the cluster had the subject %s-value", topic);
+	if (strcmp(converter, "BYTE_ARRAY") == 0)
+		return json_string("raw");
+	return json_string(strcmp(converter, "JSON") == 0 ? "raw, and must be JSON" : "raw, and must be UTF-8");
+}
+
+static void print_problems(const json_t *channel)
+{
+	const json_t *first = record_get(channel, "moldau.problem");
+	const json_t *all = record_get(channel, "moldau.status.problems");
+
+	print_line("problem", record_text(first, "message"));
+	print_line("", record_text(first, "hint"));
+	for (size_t i = 1; i < json_array_size(all); i++) {
+		print_line("problem", record_text(json_array_get(all, i), "message"));
+		print_line("", record_text(json_array_get(all, i), "hint"));
+	}
+}
+
+void channels_print_description(const json_t *channel)
+{
+	bool is_table = channel_request_get_iceberg(channel) != NULL;
+	json_t *values = describe_values(channel);
+	char room[FIGURE_BYTES];
+
+	print_line("name", record_text(channel, "channelName"));
+	print_line("state", record_text(channel, "status"));
+	print_problems(channel);
+	print_line("topic", record_text(channel, "moldau.topic"));
+	print_line(is_table ? "table" : "objects", record_text(channel, "moldau.destination"));
+	print_line("catalog", channel_request_get_catalog_url(channel));
+	if (is_table)
+		print_line("location", record_text(channel, "moldau.status.destination"));
+	print_line("values", json_string_value(values));
+	print_line("lag", format_count(channel, "lag", room));
+	printable_line(stdout, "%-13s %s (limit %lld s)", "freshness", format_freshness(channel, room),
+		       (long long)channel_destination_get_freshness_s(channel_request_destination(channel)));
+	print_line("rows", format_count(channel, "rows", room));
+	print_line("dead letters", format_count(channel, "dead_letters", room));
+	if (record_int(channel, "moldau.status.missed_offsets") > 0)
+		print_line("missed", format_count(channel, "missed_offsets", room));
+	print_line("arn", record_text(channel, "channelArn"));
+	json_decref(values);
+}
