@@ -55,7 +55,8 @@ store:
 nodes:
   # false: no CPU or memory is requested, and a broker has one worker.
   requestResources: true
-  # For all nodes, for brokers, and for quorum nodes. A change restarts those nodes, one at a time. For example:
+  # For all pods, for brokers, for quorum nodes, and for channels. A change restarts those pods, and nodes one at a
+  # time. For example:
   #   brokerTemplate:
   #     metadata:
   #       labels: {team: streaming}
@@ -67,6 +68,7 @@ nodes:
   podTemplate: {}
   brokerTemplate: {}
   quorumTemplate: {}
+  channelTemplate: {}
   # Merged into the spec of each pod before those. Its lists replace Moldau's, and a change restarts nothing.
   podSpec: {}
   # false: the pod of a machine that does not respond is never removed by force, and its healing waits for you.
@@ -74,7 +76,7 @@ nodes:
   # offline: the storage driver expands only detached volumes, so brokers are stopped for it, one at a time.
   volumeExpansion: online
 
-# For single clusters, by name: labels, annotations, podTemplate, brokerTemplate, quorumTemplate and storageClass.
+# For single clusters, by name: labels, annotations, storageClass, and the four templates of nodes.
 clusters: {}
 
 # The bucket of backups, and of clusters with the storage mode TIERED. Without one, both are refused.
@@ -101,6 +103,14 @@ tieredStorage:
   caSecret: ""
   # Further rsm.config.* settings of moldau-broker.conf(5).
   settings: {}
+
+# For channels whose request names no S3 endpoint or catalog, as MSK's requests do. Without it, those are refused.
+channels:
+  # An existing Secret whose key "channels.conf" is the file channel-defaults of moldau-control(8). Its other keys are
+  # files in /etc/moldau/channel-defaults. After a change of channels.conf, restart the control plane.
+  defaultsSecret: ""
+  # An existing service account for those channels, as EKS Pod Identity or a web identity needs.
+  serviceAccount: ""
 
 # Backups of managed clusters, in the bucket of tieredStorage.
 backup:

@@ -62,7 +62,8 @@ patch itself, so that null stays in it instead of removing a member.
 {{- include "moldau.merge" (dict "object" $pod "patch" (. | default dict) "keepsNull" true) }}
 {{- end }}
 {{- $all := dict "labels" .Values.commonLabels "annotations" .Values.commonAnnotations "podTemplate" $pod
-  "brokerTemplate" .Values.nodes.brokerTemplate "quorumTemplate" .Values.nodes.quorumTemplate "clusters" .Values.clusters }}
+  "brokerTemplate" .Values.nodes.brokerTemplate "quorumTemplate" .Values.nodes.quorumTemplate
+  "channelTemplate" .Values.nodes.channelTemplate "clusters" .Values.clusters }}
 {{- range $name, $value := $all }}
 {{- if not $value }}{{ $_ := unset $all $name }}{{ end }}
 {{- end }}

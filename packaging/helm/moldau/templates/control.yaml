@@ -49,6 +49,14 @@
 {{- $_ := set $settings "kubernetes-tiered-account" (print .Release.Name "-tiered-storage") }}
 {{- end }}
 {{- end }}
+{{- $channels := .Values.channels | default dict }}
+{{- with $channels.defaultsSecret }}
+{{- $_ := set $settings "channel-defaults" "/etc/moldau/channel-defaults/channels.conf" }}
+{{- $_ := set $settings "kubernetes-channel-secret" . }}
+{{- end }}
+{{- with $channels.serviceAccount }}
+{{- $_ := set $settings "kubernetes-channel-account" . }}
+{{- end }}
 # For moldau-control --backup and --restore in the pods of the control plane.
 apiVersion: v1
 kind: ConfigMap
@@ -84,7 +92,7 @@ spec:
   replicas: {{ .Values.control.replicas }}
   selector:
     matchLabels: {{- include "moldau.selector" $control | nindent 6 }}
-  {{- $spec := include "moldau.controlSpec" (merge (dict "tiered" $tiered
+  {{- $spec := include "moldau.controlSpec" (merge (dict "tiered" $tiered "channels" $channels
     "settings" (mergeOverwrite $settings $storeSettings .Values.control.settings)) $control) }}
   {{- $annotations := dict }}
   {{- if $tiered.bucket }}
@@ -125,7 +133,14 @@ containers:
       {{- if .tiered.bucket }}
       - {name: tiered-storage, mountPath: /etc/moldau/tiered-storage}
       {{- end }}
+      {{- if .channels.defaultsSecret }}
+      - {name: channel-defaults, mountPath: /etc/moldau/channel-defaults}
+      {{- end }}
 volumes:
+  {{- with .channels.defaultsSecret }}
+  - name: channel-defaults
+    secret: {secretName: {{ quote . }}, defaultMode: 288}
+  {{- end }}
   {{- if .tiered.bucket }}
   - {{ set (include "moldau.tieredVolume" .tiered | fromJson) "name" "tiered-storage" | toJson }}
   {{- end }}
