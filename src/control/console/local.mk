@@ -18,7 +18,7 @@ CONSOLE_PAGE = $(srcdir)/%D%/page/index.html $(srcdir)/%D%/page/logo.svg $(srcdi
 	$(srcdir)/%D%/page/restores.js \
 	$(srcdir)/%D%/page/api.js $(srcdir)/%D%/page/charts.js $(srcdir)/%D%/page/cluster.js \
 	$(srcdir)/%D%/page/create.js $(srcdir)/%D%/page/fleet.js $(srcdir)/%D%/page/format.js \
-	$(srcdir)/%D%/page/letters.js \
+	$(srcdir)/%D%/page/letters.js $(srcdir)/%D%/page/channels.js \
 	$(srcdir)/%D%/page/findings.js $(srcdir)/%D%/page/forms.js $(srcdir)/%D%/page/groups.js $(srcdir)/%D%/page/kafka.js \
 	$(srcdir)/%D%/page/main.js $(srcdir)/%D%/page/overview.js $(srcdir)/%D%/page/reader.js \
 	$(srcdir)/%D%/page/records.js $(srcdir)/%D%/page/settings.js $(srcdir)/%D%/page/state.js \

@@ -6,6 +6,7 @@ import { attachedView, healthBadge } from './attached.js';
 import { auditView } from './audit.js';
 import { balanceView } from './balance.js';
 import { brokerPage } from './brokers.js';
+import { channelsView } from './channels.js';
 import { latestSample, metricsView } from './charts.js';
 import { trafficFindingsView, trafficView } from './clients.js';
 import { clusterHref, clustersQuery } from './fleet.js';
@@ -23,7 +24,10 @@ import { usersView } from './users.js';
 const activityView = (cluster) =>
   card('Operations and healings', timelineView(cluster, { first: 20, opened: 3, extensible: true }));
 
-/** `data` needs brokers; `managed` needs a cluster of the control plane; `sampled` needs its metrics. */
+/**
+ * `data` needs brokers; `managed` needs a cluster of the control plane; `own` is not for an attached one;
+ * `sampled` needs its metrics.
+ */
 const TABS = [
   { name: '', title: 'Overview', view: (cluster) => (cluster.attached ? attachedView : overviewView)(cluster) },
   { name: 'topics', title: 'Topics', view: (cluster) => topicsView(cluster.clusterName), data: true },
@@ -31,6 +35,7 @@ const TABS = [
   { name: 'traffic', title: 'Traffic', view: (cluster) => trafficView(cluster.clusterName), data: true },
   { name: 'schemas', title: 'Schemas', view: (cluster) => schemasView(cluster.clusterName) },
   { name: 'mirrors', title: 'Mirrors', view: (cluster) => mirrorsView(cluster.clusterName), data: true },
+  { name: 'channels', title: 'Channels', view: channelsView, own: true },
   { name: 'metrics', title: 'Metrics', view: (cluster) => metricsView(cluster.clusterName), data: true, sampled: true },
   {
     name: 'access',
@@ -87,7 +92,8 @@ function render(cluster, [section = '', name, topicTab]) {
   if (section === 'group') return groupPage(cluster.clusterName, crumbs, parameter('id'), isSampled);
   if (section === 'schema') return schemaPage(cluster.clusterName, crumbs);
   if (section === 'brokers' && /^\d+$/.test(name)) return brokerPage(cluster.clusterName, crumbs, name, topicTab);
-  const offered = TABS.filter((tab) => (cluster.clusterArn || !tab.managed) && (isSampled || !tab.sampled));
+  const fitsKind = (tab) => (cluster.clusterArn || !tab.managed) && !(cluster.attached && tab.own);
+  const offered = TABS.filter((tab) => fitsKind(tab) && (isSampled || !tab.sampled));
   const current = offered.find((tab) => tab.name === section);
   if (!current) return notFoundPage('page');
   return [

@@ -29,7 +29,7 @@ const ICONS = {
 
 const TONES = {
   good: ['ACTIVE', 'SERVING', 'STABLE', 'RUNNING', 'AVAILABLE'],
-  bad: ['FAILED', 'STOPPED', 'DEAD'],
+  bad: ['FAILED', 'STOPPED', 'DEAD', 'SUSPENDED'],
   idle: ['EMPTY', 'ATTACHED'],
 };
 

@@ -1,0 +1,23 @@
+"""A cluster's channels in the console, in a real browser."""
+
+from browser import Browser
+from control.channels import Channel, create_cluster, s3_request, script_status, with_stand_in, write_defaults
+from control_plane import ControlPlane
+from isolated import isolated
+
+
+@isolated
+def test_channels_show_their_figures_and_their_problem():
+    defaults = write_defaults({"storage.s3.endpoint.url": "http://127.0.0.1:1"})
+    with with_stand_in(ControlPlane(*defaults)) as plane, Browser(plane) as browser:
+        cluster = create_cluster(plane, "orders")
+        browser.sign_in()
+        browser.open("/clusters/shop/channels")
+        browser.see("No channels")
+        Channel(cluster, s3_request(cluster, "archive"))
+        browser.see("1,234", "tbody tr")
+        assert browser.rows() == [["archive\norders → s3://lake/archive", "Active", "7", "2 s", "1,234", "5"]]
+        script_status("archive", state="SUSPENDED",
+                      problems=[{"code": "topic_replaced", "message": "<b>a new topic</b>", "hint": "Resume it."}])
+        browser.see("Suspended", "tbody tr")
+        assert browser.texts("[data-problem=TOPIC_REPLACED]") == ["<b>a new topic</b>\nResume it."]
