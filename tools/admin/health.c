@@ -259,11 +259,19 @@ static void print_problem(const listed_problem *p, const json_t *findings)
 	printable_line(stdout, "  %.*s (%.*s%s)", p->advice.len, p->advice.p, p->code.len, p->code.p, since);
 }
 
+static const char *name_state(const struct report *r)
+{
+	if (r->partitions.offline > 0)
+		return "offline partitions";
+	/* A user without the permission would otherwise report a fault that the cluster does not have. */
+	if (r->is_quorum_unknown && r->problems.errors == 1)
+		return "not fully checked";
+	return r->problems.errors > 0 ? "degraded" : "healthy";
+}
+
 static void print_report(const struct cli *c, const struct survey *s, const struct report *r)
 {
 	const struct problem_list *list = &r->problems;
-	const char *state = r->partitions.offline > 0 ? "offline partitions" : list->errors > 0 ? "degraded" :
-			    "healthy";
 
 	if (cli_json(c)) {
 		cli_print_json(json_pack("{sb so s{si si} s{so si si} s{si si si} so so so}",
@@ -277,7 +285,7 @@ static void print_report(const struct cli *c, const struct survey *s, const stru
 			"warnings", messages_to_json(list, false), "details", details_to_json(r)), JSON_INDENT(2));
 		return;
 	}
-	printf("cluster     %s\n", state);
+	printf("cluster     %s\n", name_state(r));
 	printf("brokers     %u of %u alive\n", r->brokers_alive, s->brokers_n);
 	if (r->is_quorum_unknown)
 		printf("quorum      unknown\n");

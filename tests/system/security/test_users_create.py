@@ -117,6 +117,7 @@ def test_the_command_names_the_permission_that_an_application_lacks(cluster, tmp
     health = as_application("health")
     assert health.returncode == 1 and "quorum      unknown\n" in health.stdout, health
     assert "the permission Describe on the cluster" in health.stdout
+    assert "cluster     not fully checked\n" in health.stdout
 
 
 def test_a_second_try_keeps_the_password_unless_it_is_told_to_replace_it(cluster):
