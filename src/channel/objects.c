@@ -110,8 +110,7 @@ int objects_try_location(struct channel *ch, const char *location)
 		err = buckets->calls->remove(buckets, urls[i], why);
 	if (err == OK)
 		return OK;
-	(void)snprintf(ch->why, sizeof ch->why, "the channel must put, copy and delete objects in %.200s: %.300s",
-		       location, why);
+	(void)snprintf(ch->why, sizeof ch->why, "the location of dead letters cannot be used: %.550s", why);
 	return status_fail_port(ch, CONCERN_STORE, CHANNEL_STORE_UNAVAILABLE, err);
 }
 

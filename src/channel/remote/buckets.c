@@ -147,8 +147,13 @@ static int fail(const struct call *call, int err, const char *reason, const char
 
 	snprintf(advice, sizeof advice, "%s", hint ? hint : "");
 	storage_rename_settings(advice);
-	return remote_fail(why, err, "cannot %s %.200s: %s%s%s", call->verb, call->url, reason, hint ? ". " : "",
-			   advice);
+	if (!hint)
+		return remote_fail(why, err, "cannot %s %.200s: %s", call->verb, call->url, reason);
+	int len = (int)strlen(reason);
+
+	if (len > 0 && reason[len - 1] == '.')
+		len--;
+	return remote_fail(why, err, "cannot %s %.200s: %.*s. %s", call->verb, call->url, len, reason, advice);
 }
 
 static int judge_refusal(struct remote_buckets *remote, const struct call *call, const struct buf *body, char *why)
