@@ -50,6 +50,17 @@ int objects_stage(struct channel *ch, const char *location, const char *url, str
 	return objects_put(ch, staged, content);
 }
 
+static bool is_staged_in(const char *location, const char *staged, const char *url)
+{
+	struct str from = str_of(staged), to = str_of(url);
+
+	if (!location[0] || !str_skip_prefix(&from, location) || !str_skip_prefix(&to, location))
+		return false;
+	if (strstr(from.p, "/../") || strstr(to.p, "/../"))
+		return false;
+	return str_has_prefix(from, STR("/_moldau/staged/")) && str_has_prefix(to, STR("/"));
+}
+
 static int publish_object(struct channel *ch, const char *staged, const char *url)
 {
 	struct buckets *buckets = ch->ports.buckets;
@@ -57,8 +68,14 @@ static int publish_object(struct channel *ch, const char *staged, const char *ur
 	char letters[OBJECT_URL_BYTES];
 
 	files_locate_letters(ch, letters);
-	if (strncmp(staged, letters, strlen(letters)) != 0)
+	if (is_staged_in(ch->settings->location, staged, url)) {
 		options.storage_class = ch->settings->storage_class;
+	} else if (!is_staged_in(letters, staged, url)) {
+		/* Whoever may write the progress could otherwise move any object with the channel's credentials. */
+		ch->ports.host->log(ch->ports.host, "the progress names an object outside the channel's locations", staged,
+				    "If the dead letters' location has changed and this object exists, it has letters.");
+		return OK;
+	}
 	int err = buckets->calls->copy(buckets, staged, url, &options, ch->why);
 
 	/* A staged object is removed only after its copy, so another process or an earlier attempt has published it. */
