@@ -149,7 +149,24 @@ static bool do_names_collide(const char *a, const char *b)
 	return !*b && *a == '.';
 }
 
-/* The last two are the names of partition fields, which Iceberg keeps apart from those of columns. */
+/* A partition field has such a name, and Iceberg refuses a table in which a column has it too. */
+static bool may_name_partition(const json_t *fields, const char *name)
+{
+	for (size_t i = 0; i < json_array_size(fields); i++) {
+		const json_t *field = json_array_get(fields, i);
+		struct str rest = str_of(name);
+
+		if (!str_skip_prefix(&rest, columns_get_name(field)))
+			continue;
+		enum column_kind kind = columns_parse_type(json_object_get(field, "type")).kind;
+		bool is_timestamp = kind == COLUMN_TIMESTAMP || kind == COLUMN_TIMESTAMPTZ;
+
+		if (is_timestamp && (str_is(rest, "_day") || str_is(rest, "_hour")))
+			return true;
+	}
+	return false;
+}
+
 static bool is_taken(const json_t *columns, const char *name, bool is_top)
 {
 	static const char *const own[] = { "kafka_partition", "kafka_offset", "kafka_timestamp", "kafka_key",
@@ -166,9 +183,11 @@ static bool is_taken(const json_t *columns, const char *name, bool is_top)
 }
 
 /* A new string, or NULL. */
-static json_t *choose_name(const json_t *columns, const char *name, bool is_top)
+static json_t *choose_name(const json_t *columns, const json_t *fields, const char *name, bool is_top)
 {
-	if (!is_taken(columns, name, is_top))
+	bool is_reserved = is_top && (may_name_partition(columns, name) || may_name_partition(fields, name));
+
+	if (!is_reserved && !is_taken(columns, name, is_top))
 		return json_string(name);
 	json_t *second = make_second_name(name);
 
@@ -200,7 +219,7 @@ static int evolve_fields(struct evolution *e, json_t *columns, const json_t *fie
 		if (index < 0 && !e->with_all && json_is_true(json_object_get(field, SCHEMA_ON_DEMAND)))
 			continue;
 		if (index < 0) {
-			json_t *chosen = choose_name(columns, name, depth == 0);
+			json_t *chosen = choose_name(columns, fields, name, depth == 0);
 
 			if (!chosen)
 				return refuse(e, "other columns have both names that this field could get: ", name);

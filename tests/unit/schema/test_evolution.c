@@ -40,6 +40,14 @@ Test(evolution, a_field_keeps_its_column_among_names_that_differ_in_case)
 	cr_expect(bed.evolutions == 2);
 }
 
+Test(evolution, no_column_has_the_name_of_a_partition_field)
+{
+	(void)decode_avro(RECORD(FIELD("t_day", "int") "," FIELD("t_day_day", "int") ","
+				 "{'name':'t','type':{'type':'long','logicalType':'timestamp-millis'}}"), DATA("\0\0\0"));
+	(void)decode_avro(RECORD(FIELD("t_hour", "int")), DATA("\0"));
+	expect_text(bed_print_columns(), "t_day_ae3e:int t_day_day:int t:timestamptz t_hour_3830:int");
+}
+
 Test(evolution, an_empty_record_may_get_fields)
 {
 	expect_text(decode_avro(RECORD("{'name':'e','type':{'type':'record','name':'E','fields':[]}}"), DATA("")),
