@@ -115,6 +115,8 @@ int delivery_commit(struct channel *ch)
 	if (err != OK)
 		return err;
 	status_clear(ch, CONCERN_COMMIT);
+	/* A busy channel loads nothing, so a failed load would otherwise be shown for ever. */
+	status_clear(ch, CONCERN_LOAD);
 	ch->status.bytes_out += ch->files.data_bytes;
 	ch->status.letter_objects += ch->files.letter_objects;
 	progress_copy(&ch->base, &ch->next);
