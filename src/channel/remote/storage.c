@@ -195,16 +195,13 @@ void storage_note_refusal(struct storage *storage, const struct s3_credentials *
 
 /* ---- a bucket ---- */
 
-/* An Iceberg channel has no s3.location. Its s3.expected.owner is that of the table's buckets. */
 static const char *find_owner(const struct storage *storage, const char *bucket)
 {
-	bool has_letters = strcmp(bucket, storage->letters_bucket) == 0;
-
-	if (has_letters && storage->letters_owner[0])
+	if (storage->letters_owner[0] && strcmp(bucket, storage->letters_bucket) == 0)
 		return storage->letters_owner;
-	if (has_letters && storage->bucket[0] && strcmp(bucket, storage->bucket) != 0)
-		return NULL;
-	return storage->owner[0] ? storage->owner : NULL;
+	if (storage->owner[0] && strcmp(bucket, storage->bucket) == 0)
+		return storage->owner;
+	return NULL;
 }
 
 int storage_get_access(struct storage *storage, const char *bucket, struct bucket_access *ret, char *why)
