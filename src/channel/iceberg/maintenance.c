@@ -80,6 +80,11 @@ static bool has_number(const struct own_snapshots *own, int64_t number)
 
 /* ---- expiry ---- */
 
+static const char *get_list_url(const json_t *metadata, int64_t snapshot_id)
+{
+	return json_member_str(metadata_find_snapshot(metadata, snapshot_id), "manifest-list").p;
+}
+
 static bool is_referenced(const json_t *metadata, int64_t id)
 {
 	const char *name;
@@ -103,6 +108,9 @@ static bool has_expired(const struct channel *ch, const struct own_snapshots *ow
 	/* A query may have begun on it just before its successor, however old it was then. */
 	int64_t replaced_ms = own->v[at + 1].time_ms, now_ms = channel_wall_ms(ch);
 
+	/* The successor may have a wrong time, and stay for another engine. */
+	for (size_t later = at + 2; later < own->n && replaced_ms > now_ms; later++)
+		replaced_ms = own->v[later].time_ms;
 	/* After one commit by a clock that was ahead, all later ones have that time, and none would ever expire. */
 	if (replaced_ms > now_ms)
 		replaced_ms = now_ms - (int64_t)(own->n - at - 2) * ch->settings->freshness_ms;
@@ -157,18 +165,45 @@ static int remove_snapshots(struct channel *ch, json_t *ids)
 	return err == OK ? table_adopt(ch, metadata) : err;
 }
 
+/*
+ * An engine's expiry removes the files that are live in the snapshots which it expires. Without the snapshot before its
+ * rewrite, Spark would never remove the files that it has replaced.
+ */
+static bool precedes_rewrite(const json_t *metadata, int64_t id)
+{
+	const json_t *snapshots = json_object_get(metadata, "snapshots");
+
+	for (size_t i = 0; i < json_array_size(snapshots); i++) {
+		const json_t *child = json_array_get(snapshots, i);
+
+		if (metadata_get_number(child, "parent-snapshot-id", NO_SNAPSHOT) == id &&
+		    !str_is(json_member_str(json_object_get(child, "summary"), "operation"), "append"))
+			return true;
+	}
+	return false;
+}
+
 static int expire_snapshots(struct channel *ch)
 {
+	struct table *table = table_of(ch);
 	struct own_snapshots own = list_own_snapshots(ch);
-	json_t *ids = json_array();
+	json_t *ids = json_array(), *kept_lists = json_object();
 	int err = OK;
 
 	for (size_t i = 0; err == OK && i < own.n && json_array_size(ids) < EXPIRED_AT_ONCE; i++) {
 		if (!has_expired(ch, &own, i) || channel_is_stopping(ch))
 			continue;
-		err = remove_losing_data(ch, &own.v[i]);
-		json_array_append_new(ids, json_integer(own.v[i].id));
+		const char *list = get_list_url(table->metadata, own.v[i].id);
+
+		if (!json_object_get(table->kept_lists, list))
+			err = remove_losing_data(ch, &own.v[i]);
+		if (!precedes_rewrite(table->metadata, own.v[i].id))
+			json_array_append_new(ids, json_integer(own.v[i].id));
+		else if (err == OK)
+			json_object_set_new(kept_lists, list, json_true());
 	}
+	json_decref(table->kept_lists);
+	table->kept_lists = kept_lists;
 	if (err == OK && json_array_size(ids) > 0)
 		err = remove_snapshots(ch, ids);
 	json_decref(ids);
@@ -220,7 +255,11 @@ static int find_live_manifests(struct channel *ch, json_t *live)
 		const char *url = json_member_str(snapshot, "manifest-list").p;
 		json_t *manifests;
 
-		if (!url || metadata_find_snapshot(table->metadata, parent))
+		if (!url)
+			continue;
+		if (json_object_get(table->kept_lists, url))
+			json_object_set_new(live, strrchr(url, '/'), json_true());
+		else if (metadata_find_snapshot(table->metadata, parent))
 			continue;
 		if (mutant(READS_ONE_LIST) && i > 0)
 			break;
@@ -260,13 +299,32 @@ static int remove_dead_files(struct channel *ch, enum table_file kind, const str
 	return err;
 }
 
+/* Their lists count as live files instead, so that the other files of their numbers are removed now. */
+static void drop_kept_snapshots(const struct table *table, struct own_snapshots *own)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < own->n; i++)
+		if (!json_object_get(table->kept_lists, get_list_url(table->metadata, own->v[i].id)))
+			own->v[n++] = own->v[i];
+	own->n = n;
+}
+
+/* Other tables share the files of such a table, or other branches of a catalog such as Nessie do. */
+static bool forbids_removal(const json_t *metadata)
+{
+	return str_is_nocase(json_member_str(json_object_get(metadata, "properties"), "gc.enabled"), "false");
+}
+
 int table_maintain(struct channel *ch)
 {
-	if (!ch->settings->maintains_table)
+	if (!ch->settings->maintains_table || forbids_removal(table_of(ch)->metadata))
 		return OK;
 	int err = expire_snapshots(ch);
 	struct own_snapshots own = list_own_snapshots(ch);
 	json_t *live = json_object();
+
+	drop_kept_snapshots(table_of(ch), &own);
 	/* Until a snapshot of the channel has expired, every number has its snapshot, and nothing can be dead. */
 	bool may_have_dead = (int64_t)own.n < ch->last_number;
 

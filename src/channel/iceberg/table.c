@@ -312,6 +312,7 @@ static void free_table(struct destination *destination)
 	json_decref(table->schema);
 	json_decref(table->spec);
 	json_decref(table->listed_manifests);
+	json_decref(table->kept_lists);
 	mem_free(table->files);
 	mem_free(table);
 }

@@ -30,6 +30,7 @@ struct table {
 	unsigned names_used;		/* by those, and by its manifests and lists */
 
 	json_t *listed_manifests;	/* maintenance.c: the channel's manifests in some lists, by the list's URL */
+	json_t *kept_lists;		/* likewise, as keys: those of expired snapshots that another engine needs */
 };
 
 static inline struct table *table_of(const struct channel *ch)
