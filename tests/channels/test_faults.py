@@ -161,6 +161,19 @@ def test_an_outage_is_reported_and_loses_nothing(cluster, channels, name, operat
         assert sum(file["record_count"] for file in mock.data_files("db.t")) == 200
 
 
+def test_a_commit_that_the_catalog_has_confirmed_and_lost_is_made_again(cluster, channels, name):
+    """SeaweedFS 4.18 may confirm two commits against the same snapshot, and keep only one."""
+    cluster.moldau("topics", "create", name)
+    with LakeMock() as mock:
+        channel = channels(cluster.bootstrap, name, mock.storage_settings() | mock.catalog_settings("db.t"))
+        deliver(cluster, channel, 0, 10)
+        before = mock.table("db.t")
+        deliver(cluster, channel, 10, 20)
+        mock.tables["db.t"] = before
+        deliver(cluster, channel, 20, 30)
+        assert sum(file["record_count"] for file in mock.data_files("db.t")) == 30
+
+
 # ---- other engines ----
 
 
@@ -233,8 +246,11 @@ def find_reachable(table):
 
 
 def test_snapshots_expire_manifests_merge_and_no_orphan_is_left(lake, cluster, name, table):
-    rivals = [table(**{"iceberg.snapshot.retention.seconds": 1}) for _ in range(2)]
-    produced = 0
+    rivals = []
+    for _ in range(2):  # one after the other, since the loser of the very first commit leaves an empty list
+        rivals.append(table(**{"iceberg.snapshot.retention.seconds": 1}))
+        rivals[-1].wait_state("ACTIVE")
+    produced, untidy = 0, None
 
     def deliver_more():
         nonlocal produced
@@ -243,21 +259,60 @@ def test_snapshots_expire_manifests_merge_and_no_orphan_is_left(lake, cluster, n
         wait_for("one has committed", lambda: any(r.status().get("rows") == produced for r in rivals), 60)
 
     def is_tidy():
+        nonlocal untidy
         deliver_more()
         current = lake.catalog.load_table(f"db.{name}")
         files = {url for url in lake.urls(current.location() + "/") if url.endswith((".avro", ".parquet"))}
-        with contextlib.suppress(FileNotFoundError):
-            return len(current.snapshots()) < 15 and files == find_reachable(current)
+        with contextlib.suppress(FileNotFoundError):  # a snapshot has expired meanwhile
+            untidy = max(len(current.snapshots()) - 14, 0), files ^ find_reachable(current)
+        return untidy == (0, set())
 
     for _ in range(18):
         deliver_more()
     rivals.pop().kill()
-    wait_for("only reachable files are left", is_tidy, 90)
+    deadline = time.monotonic() + 90
+    while not is_tidy():
+        assert time.monotonic() < deadline, untidy
     rivals[0].stop()
     current = lake.catalog.load_table(f"db.{name}")
     assert len(current.current_snapshot().manifests(current.io)) < 17
     for read in lake.read_with_pyiceberg, lake.read_with_duckdb, lake.read_with_java:
         assert sorted(row["n"] for row in read(f"db.{name}")) == list(range(produced))
+
+
+def test_expiry_leaves_what_another_engine_needs(cluster, channels, name):
+    def snapshot_ids(table):
+        return {snapshot["snapshot-id"] for snapshot in mock.table(table)["snapshots"]}
+
+    def has_expired_the_first():
+        produce(cluster.bootstrap, name, numbered(0, 1))
+        time.sleep(0.5)
+        return first not in snapshot_ids("db.rewritten")
+
+    cluster.moldau("topics", "create", name)
+    with LakeMock() as mock:
+        settings = mock.storage_settings() | {"iceberg.snapshot.retention.seconds": 1}
+        both = [channels(cluster.bootstrap, name, settings | mock.catalog_settings(f"db.{table}") | {"name": table})
+                for table in ("shared", "rewritten")]
+        for channel in both:
+            channel.wait_state("ACTIVE")
+        mock.commit("db.shared", {"action": "set-properties", "updates": {"gc.enabled": "false"}})
+        (first,) = snapshot_ids("db.rewritten")
+        deliver(cluster, both[1], 0, 1)
+        parent = mock.table("db.rewritten")["snapshots"][-1]
+        child = parent | {"snapshot-id": 1, "parent-snapshot-id": parent["snapshot-id"],
+                          "sequence-number": parent["sequence-number"] + 1, "summary": {"operation": "replace"},
+                          "manifest-list": "s3://lake/rewritten.avro"}
+        mock.contents[child["manifest-list"]] = mock.contents[parent["manifest-list"]]
+        mock.commit("db.rewritten", {"action": "add-snapshot", "snapshot": child},
+                    {"action": "set-snapshot-ref", "ref-name": "main", "type": "branch", "snapshot-id": 1})
+        wait_for("snapshots expire", has_expired_the_first, 90)
+        first = max(mock.table("db.rewritten")["snapshots"], key=lambda s: s["sequence-number"])["snapshot-id"]
+        wait_for("later ones expire too", has_expired_the_first, 90)
+        for channel in both:
+            channel.stop()
+        assert parent["snapshot-id"] in snapshot_ids("db.rewritten") and parent["manifest-list"] in mock.contents
+        assert len(snapshot_ids("db.shared")) == mock.table("db.shared")["last-sequence-number"]
 
 
 # ---- the topic and the table change ----
@@ -372,7 +427,8 @@ def test_a_compatible_schema_and_an_outage_of_the_registry_stop_nothing(lake, cl
         channel = table(**{"value.schema.file": None, "schema.registry.url": registry.url})
         produce(cluster.bootstrap, name, [framed(old, b"\2" + b"\2\2a\0")])
         channel.wait_rows(1)
-        new = registry.add(f"{name}-value", record(("lines", lines(("count", "int"), ("sku", "string"))), ("n", "long")))
+        wider = record(("lines", lines(("count", "int"), ("sku", "string"))), ("n", "long"))
+        new = registry.add(f"{name}-value", wider)
         registry.status = 503
         produce(cluster.bootstrap, name, [framed(new, b"\2\x0e\2b\0" + b"\4"), framed(old, b"\6\0")], partition=0)
         assert channel.wait_problem()["code"] == "registry_unavailable"

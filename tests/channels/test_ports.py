@@ -1,5 +1,8 @@
 """SeaweedFS gives the results that src/channel/ports.h promises. tests/system/channel/test_remote.py has the rest."""
 
+import concurrent.futures
+import contextlib
+
 from laketool import LakeTool
 
 TABLE = {"schema": {"type": "struct", "fields": [{"id": 1, "name": "n", "required": False, "type": "long"}]}}
@@ -36,8 +39,23 @@ def test_the_catalog(lake, name):
         assert lake.catalog.load_table(f"{name}.t").location() == location
         assert commit(5).err == "E_CONFLICT"
         assert commit(None).metadata["properties"]["p"] == "1"
+        tool.call("create", request=TABLE)  # it may succeed, but must leave the table as it is
+        assert tool.succeed("load").metadata["properties"]["p"] == "1"
         for prefix, err in ("lake", "OK"), ("other", "E_NOENT"):
             with LakeTool(settings | {"iceberg.prefix": prefix}) as other:
                 assert other.call("load").err == err
         lake.catalog.drop_table(f"{name}.t")
         assert tool.call("load").err == commit(None).err == "E_NOENT"
+
+
+def test_only_one_of_several_puts_under_the_same_condition_succeeds(lake, name):
+    """Two processes for one channel rely on this. Its catalog is less strict: see test_faults.py."""
+    def put(tool, number):
+        return tool.call("put", f"s3://objects/{name}", content=str(number), if_tag=tag)
+
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(4) as pool:
+        tools, tag = [stack.enter_context(LakeTool(lake.storage_settings())) for _ in range(4)], ""
+        for first in range(0, 400, len(tools)):
+            results = list(pool.map(put, tools, range(first, first + len(tools))))
+            assert sorted(result.err for result in results) == ["E_CONFLICT"] * 3 + ["OK"]
+            tag = max(result.tag for result in results)
