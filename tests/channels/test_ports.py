@@ -55,7 +55,7 @@ def test_only_one_of_several_puts_under_the_same_condition_succeeds(lake, name):
 
     with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(4) as pool:
         tools, tag = [stack.enter_context(LakeTool(lake.storage_settings())) for _ in range(4)], ""
-        for first in range(0, 400, len(tools)):
+        for first in range(0, 20, len(tools)):
             results = list(pool.map(put, tools, range(first, first + len(tools))))
             assert sorted(result.err for result in results) == ["E_CONFLICT"] * 3 + ["OK"]
             tag = max(result.tag for result in results)

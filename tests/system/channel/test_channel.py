@@ -79,7 +79,7 @@ def test_bad_records_and_deleted_offsets_become_dead_letters(cluster, lake, chan
     assert {problem["code"] for problem in status["problems"]} == {"offsets_missed", "dead_letters"}
     channel.stop()
     assert find_numbers(lake) == list(range(4, 10))
-    gap, record = read_lines(lake.objects("s3://letters/"))
+    gap, record = sorted(read_lines(lake.objects("s3://letters/")), key=lambda letter: letter["offset"])
     assert (gap["kind"], gap["offset"], gap["last_offset"]) == ("gap", 0, 3)
     assert (record["kind"], record["offset"], record["value"]) == ("record", 10, "ew==")
 
