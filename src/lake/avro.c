@@ -84,11 +84,13 @@ void avro_fail(struct avro_reader *reader, const char *error)
 
 static struct bytes take(struct avro_reader *reader, int64_t len)
 {
-	if (len < 0 || (uint64_t)len > cursor_left(&reader->in))
+	const uint8_t *p = len > 0 ? cursor_take(&reader->in, (size_t)len) : NULL;
+
+	if (p)
+		return (struct bytes){ p, (int32_t)len };
+	if (len != 0)
 		avro_fail(reader, ENDS_EARLY);
-	if (reader->error || len == 0)
-		return (struct bytes){ (const uint8_t *)"", 0 };
-	return (struct bytes){ cursor_take(&reader->in, (size_t)len), (int32_t)len };
+	return (struct bytes){ (const uint8_t *)"", 0 };
 }
 
 int64_t avro_get_long(struct avro_reader *reader)

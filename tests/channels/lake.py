@@ -11,6 +11,7 @@ list of (key, value). NaN equals nothing, so compare rows that may have one by r
 import contextlib
 import decimal
 import glob
+import itertools
 import json
 import os
 import shutil
@@ -52,20 +53,21 @@ def values_of_arrow(array, kind):
     if kind["type"] == "struct":
         names = [field["name"] for field in kind["fields"]]
         columns = [values_of_arrow(array.field(i), field["type"]) for i, field in enumerate(kind["fields"])]
-        values = [dict(zip(names, row)) for row in zip(*columns)]
+        values = [dict(zip(names, row, strict=True)) for row in zip(*columns, strict=True)]
     else:
         if kind["type"] == "list":
             items = values_of_arrow(array.values, kind["element"])
         else:
-            items = list(zip(values_of_arrow(array.keys, kind["key"]), values_of_arrow(array.items, kind["value"])))
+            keys = values_of_arrow(array.keys, kind["key"])
+            items = list(zip(keys, values_of_arrow(array.items, kind["value"]), strict=True))
         offsets = array.offsets.to_pylist()
-        values = [items[first:end] for first, end in zip(offsets, offsets[1:])]
-    return [value if is_valid else None for value, is_valid in zip(values, array.is_valid().to_pylist())]
+        values = [items[first:end] for first, end in itertools.pairwise(offsets)]
+    return [value if is_valid else None for value, is_valid in zip(values, array.is_valid().to_pylist(), strict=True)]
 
 
 def rows_of_arrow(table, fields):
     columns = [values_of_arrow(table.column(i), field["type"]) for i, field in enumerate(fields)]
-    return [dict(zip((field["name"] for field in fields), row)) for row in zip(*columns)]
+    return [dict(zip((field["name"] for field in fields), row, strict=True)) for row in zip(*columns, strict=True)]
 
 
 def value_of_java(value, kind):

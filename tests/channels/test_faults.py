@@ -19,7 +19,7 @@ from cluster import wait_for
 from schema_registry import Registry, framed
 
 DAY_MS = 86400 * 1000
-SEED = int(os.environ.get("SEED", 1))
+SEED = int(os.environ.get("SEED", "1"))
 
 
 @pytest.fixture
@@ -403,7 +403,7 @@ def test_records_that_span_months_are_in_their_partitions(lake, cluster, name, t
     rng, now_ms = random.Random(SEED), int(time.time() * 1000)
     cluster.moldau("topics", "alter", name, "--config", "retention.ms=-1")
     times = [now_ms - rng.randrange(500 * DAY_MS) for _ in range(1000)]
-    produce(cluster.bootstrap, name, [{"value": v, "timestamp": t} for v, t in zip(numbered(0, 1000), times)])
+    produce(cluster.bootstrap, name, [{"value": v, "timestamp": times[n]} for n, v in enumerate(numbered(0, 1000))])
     channel = table(**{"memory.bytes": 1 << 20})
     channel.wait_rows(1000, 180)
     first_ms = (now_ms // DAY_MS - 100) * DAY_MS

@@ -139,7 +139,7 @@ def test_readers_get_the_rows(tmp_path, seed, rows_n):
     (tmp_path / "rows").write_bytes(b"".join(struct.pack("<I", len(row)) + row for row in encoded))
     with LakeTool({}) as tool:
         result = tool.succeed("parquet", columns=fields, codec=seed % 4, rows=str(tmp_path / "rows"), path=path)
-    for field, column in zip(fields, result.columns[: len(flat)]):
+    for field, column in zip(fields, result.columns[: len(flat)], strict=False):
         check_statistics(column, field["type"], [row[field["name"]] for row in rows])
     by_arrow = pyarrow.parquet.read_table(path, page_checksum_verification=True)
     assert [int(field.metadata[b"PARQUET:field_id"]) for field in by_arrow.schema] == [field["id"] for field in fields]

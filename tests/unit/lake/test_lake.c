@@ -321,7 +321,7 @@ static void check_merge(unsigned seed, const struct manifest_layout *layout)
 	cr_assert_eq(tally.rows, entries[0].added_rows + entries[1].added_rows);
 	cr_assert(entries[2].existing_rows == tally.rows && entries[2].existing_files == tally.files);
 	cr_assert_eq(entries[2].min_sequence, min(entries[0].sequence, entries[1].sequence));
-	cr_assert_eq(entries[2].bytes, files[2].len);
+	cr_assert_eq(entries[2].bytes, (int64_t)files[2].len);
 	entries[2].path = mem_strdup("merged", 6);
 	check_list(entries, 3);
 	entries[1].added_files++;
