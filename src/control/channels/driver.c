@@ -146,6 +146,8 @@ static void start_process(struct managed_channel *channel)
 
 	if (err == OK) {
 		observe_process(channel);
+	} else if (err == E_AGAIN && channel->process.last.failed) {
+		snprintf(channel->exit, sizeof channel->exit, "%s; %.180s", channel->process.last.exit, why);
 	} else if (err == E_AGAIN) {
 		snprintf(channel->exit, sizeof channel->exit, "does not run: %.480s", why);
 	} else {

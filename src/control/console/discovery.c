@@ -37,6 +37,7 @@ static json_t *render_target(const struct node *node)
 			 "broker", json_sprintf("%d", node->id), "zone", node_get_zone(node));
 }
 
+/* They have a job of their own, because alerts and dashboards take each target of the configured job for a broker. */
 static void add_channels(const struct control *control, const struct caller *caller, json_t *targets)
 {
 	for (const struct managed_channel *channel = control->channels.all; channel; channel = channel->next) {
@@ -48,8 +49,8 @@ static void add_channels(const struct control *control, const struct caller *cal
 			continue;
 		const char *name = cluster ? cluster_local_name(cluster) : DEV_CLUSTER_NAME;
 
-		json_array_append_new(targets, json_pack("{s:[s], s:{s:s}}", "targets", channel->process.listener,
-							 "labels", "cluster", name));
+		json_array_append_new(targets, json_pack("{s:[s], s:{s:s, s:s}}", "targets", channel->process.listener,
+							 "labels", "cluster", name, "job", "moldau-channel"));
 	}
 }
 

@@ -107,7 +107,10 @@ def test_a_channel_lives_through_updates_and_restarts_and_goes_with_its_cluster(
         second = objects.status()["pid"]
         assert (objects.settings()["freshness.seconds"], is_running(first)) == ("900", False)
 
-        plane.kill()
+        assert plane.run(*plane.command, "--backup", "state.json").returncode == 0
+        plane.stop()
+        shutil.rmtree(f"{plane.dir}/store")
+        assert plane.run(*plane.command, "--restore", "state.json").returncode == 0
         plane.start()
         assert objects.status()["pid"] == second
         assert plane.msk.list_tags_for_resource(ResourceArn=objects.arn)["Tags"] == {"cost": "low"}
@@ -311,7 +314,7 @@ def test_problems_reach_the_state_and_health_and_a_suspended_channel_is_resumed(
         with urllib.request.urlopen(urllib.request.Request(f"{plane.url}/prometheus/targets",
                                                            headers={"Authorization": key})) as response:
             assert json.load(response) == [{"targets": [channel.settings()["status.listener"]],
-                                            "labels": {"cluster": "shop"}}]
+                                            "labels": {"cluster": "shop", "job": "moldau-channel"}}]
 
 
 @isolated
