@@ -291,8 +291,8 @@ class Server(http.server.ThreadingHTTPServer):
     request_queue_size = 128
 
     def __init__(self, lake, side, handler):
-        super().__init__(("127.0.0.1", 0), handler)
-        self.lake, self.side, self.url = lake, side, f"http://127.0.0.1:{self.server_address[1]}"
+        super().__init__((lake.host, 0), handler)
+        self.lake, self.side, self.url = lake, side, f"http://{lake.host}:{self.server_address[1]}"
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     def handle_error(self, request, client_address):
@@ -301,7 +301,8 @@ class Server(http.server.ThreadingHTTPServer):
 
 
 class LakeMock:
-    def __init__(self, auth="none", vends=False, buckets=("lake", "letters")):
+    def __init__(self, auth="none", vends=False, buckets=("lake", "letters"), host="127.0.0.1"):
+        self.host = host
         self.auth, self.vends, self.buckets, self.table_bucket = auth, vends, set(buckets), buckets[0]
         self.lock = threading.RLock()
         self.contents, self.headers = {}, {}  # by the object's URL; the headers are those of its last put or copy

@@ -7,6 +7,8 @@ import sys
 import urllib.request
 from pathlib import Path
 
+from confluent_kafka import Producer
+
 from cluster import BUILD, wait_for
 from control.channels import Channel, channels_command, create_cluster, iceberg_request, s3_request, write_defaults
 from control.test_control_security import IAM, SCRAM
@@ -19,6 +21,7 @@ from lake_mock import KEY_ID, REGION, SECRET, WAREHOUSE, LakeMock  # noqa: E402
 
 ORDER = {"type": "object", "properties": {"id": {"type": "integer"},
                                           "placed": {"type": "string", "format": "date-time"}}}
+GLUE_HEADER = b"\x03\x00" + bytes(range(16))  # of AWS Glue's serializer
 TLS = {"EncryptionInTransit": {"ClientBroker": "TLS", "InCluster": True}}
 
 
@@ -30,8 +33,12 @@ def moldau(plane, *arguments, stdin=None):
     return result.stdout
 
 
+def format_order(number):
+    return json.dumps({"id": number, "placed": "2026-11-22T08:30:00Z"})
+
+
 def produce(plane, numbers, *where):
-    values = [json.dumps({"id": number, "placed": "2026-11-22T08:30:00Z"}) for number in numbers]
+    values = list(map(format_order, numbers))
     moldau(plane, "produce", "orders", *where, stdin="".join(value + "\n" for value in values))
     return values
 
@@ -64,7 +71,9 @@ def test_msks_requests_deliver_new_records_also_while_the_control_plane_is_down(
         assert plane.clusters("set-registry", "shop", registry.url).returncode == 0
         produce(plane, [0], *where)
         objects = Channel(cluster, quicken(s3_request(cluster, "archive")))
-        table = Channel(cluster, quicken(iceberg_request(cluster, "lake")))
+        request = quicken(iceberg_request(cluster, "lake"))
+        request["topicConfigurationList"][0]["recordConverter"]["valueConverter"] = "JSON_SCHEMA_GSR"
+        table = Channel(cluster, request)
         objects.wait()
         table.wait()
         plane.kill()
@@ -75,8 +84,10 @@ def test_msks_requests_deliver_new_records_also_while_the_control_plane_is_down(
 
         plane.start()
         os.kill(table.status()["pid"], signal.SIGKILL)
-        produce(plane, [4], *where)
-        wait_for("the new process delivers", lambda: table.status().get("rows") == 4)
+        producer = Producer({"bootstrap.servers": cluster.bootstrap()})
+        producer.produce("orders", GLUE_HEADER + json.dumps({"id": 4}).encode())
+        assert producer.flush(60) == 0
+        wait_for("the new process delivers", lambda: table.status().get("rows") == 4, 60)
         assert count_rows(lake, "sales.orders") == 4
         with urllib.request.urlopen(f"http://{table.settings()['status.listener']}/metrics") as response:
             assert 'channel="lake"' in response.read().decode()
@@ -113,6 +124,25 @@ def test_the_command_works_on_the_broker_of_quickstart_and_corrects_a_wrong_key(
         pid = describe()["moldau"]["status"]["pid"]
         plane.stop()
         assert not is_running(pid)
+
+
+@isolated
+def test_one_line_and_an_aws_profile_make_a_table_and_the_deletion_commits_what_was_read():
+    with LakeMock() as lake, ControlPlane() as plane:
+        produce(plane, range(3), "--bootstrap", create_cluster(plane, "orders").bootstrap())
+        Path("config").write_text(f"[profile lake]\nendpoint_url={lake.store_url}\nregion={REGION}\n"
+                                  f"aws_access_key_id={KEY_ID}\naws_secret_access_key={SECRET}\n")
+        line = f"create orders-lake --cluster shop --topic orders --iceberg {lake.catalog_url} --table sales.orders"
+        created = channels_command(plane, *line.split(), AWS_PROFILE="lake", AWS_CONFIG_FILE="config")
+        assert created.returncode == 0, created
+
+        def has_read():
+            [listed] = json.loads(moldau(plane, "channels", "list", "--cluster", "shop", "--output", "json"))
+            return listed["moldau"].get("status", {}).get("bytes_processed") == 3 * len(format_order(0))
+
+        wait_for("the records are read", has_read)
+        moldau(plane, "channels", "delete", "orders-lake", "--cluster", "shop")
+        assert count_rows(lake, "sales.orders") == 3
 
 
 @isolated
