@@ -415,6 +415,18 @@ def test_records_that_span_months_are_in_their_partitions(lake, cluster, name, t
         assert sorted(row["n"] for row in rows) == expected
 
 
+def test_a_file_whose_dictionary_fills_up_is_read_and_filtered(lake, cluster, name, table):
+    values = [f"{'é' * 40}{n % 50 if n < 20000 else n}" for n in range(50000)]
+    produce(cluster.bootstrap, name, [value.encode() for value in values], partition=0)
+    table(**{"value.converter": "string", "value.schema.file": None, "freshness.seconds": 3}).wait_rows(len(values))
+    assert sorted((row["kafka_offset"], row["kafka_value"]) for row in lake.read_with_java(f"db.{name}")) == list(
+        enumerate(values))
+    for rows in (lake.read_with_pyiceberg(f"db.{name}", f"kafka_value = '{values[-1]}'"),
+                 lake.read_with_duckdb(f"db.{name}", f"kafka_value = '{values[-1]}'"),
+                 lake.read_with_java(f"db.{name}", {"type": "eq", "term": "kafka_value", "value": values[-1]})):
+        assert [row["kafka_offset"] for row in rows] == [len(values) - 1]
+
+
 def test_a_compatible_schema_and_an_outage_of_the_registry_stop_nothing(lake, cluster, name, table):
     def record(*fields):
         return {"type": "record", "name": "r", "fields": [{"name": name, "type": kind} for name, kind in fields]}
