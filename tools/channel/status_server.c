@@ -12,16 +12,19 @@
 #include "auth/json.h"
 #include "os/clock_os.h"
 #include "os/http/http_server_os.h"
+#include "os/log_os.h"
 #include "os/net/net_os.h"
 
 #define FILE_INTERVAL_US 500000
 #define PAGE_BYTES_MAX (1u << 20)
 #define STALLED_MS 120000		/* every call of a port ends sooner, unless a large upload is very slow */
+#define HUNG_MS 1800000
 
 static struct {
 	pthread_mutex_t lock;
 	json_t *status;
 	int64_t put_ms;			/* monotonic */
+	int64_t silent_ms;		/* since then, by the timer, which stands while the process is paused */
 	const char *file;
 	struct loop_os *loop;
 	struct loop_timer timer;
@@ -48,6 +51,7 @@ void status_server_put(json_t *status)
 	pthread_mutex_lock(&server.lock);
 	json_decref(server.status);
 	server.status = status;
+	server.silent_ms = 0;
 	server.put_ms = clock_read(clock_os()).mono_ms;
 	pthread_mutex_unlock(&server.lock);
 }
@@ -93,11 +97,27 @@ static bool write_file(const json_t *status)
 	return false;
 }
 
+/* This thread would go on reporting for a channel that hangs, so nobody else would ever restart the process. */
+static void end_if_hung(void)
+{
+	pthread_mutex_lock(&server.lock);
+	server.silent_ms += FILE_INTERVAL_US / 1000;
+	bool hangs = server.silent_ms > HUNG_MS;
+
+	pthread_mutex_unlock(&server.lock);
+	if (!hangs)
+		return;
+	log_os("channel", LOG_OS_ERROR, "the channel has not returned from a request for half an hour, and ends", NULL,
+	       "Its next process goes on from the last commit.");
+	_exit(1);
+}
+
 static void on_timer(struct loop_timer *timer)
 {
 	struct loop *loop = loop_os_port(server.loop);
 	json_t *status = server.file ? copy_status() : NULL;
 
+	end_if_hung();
 	if (status)
 		(void)write_file(status);
 	loop->calls->timer_set(loop, timer, status || !server.file ? FILE_INTERVAL_US : FILE_INTERVAL_US / 10);
