@@ -104,7 +104,8 @@ static int resume(struct channel *ch, bool is_unrelated)
 	next->positions_n = min(next->positions_n, partitions);
 	for (size_t i = next->positions_n; err == OK && is_unrelated && i < partitions; i++) {
 		err = letters_add_restart(ch, (int32_t)i, 0, starts[i].offset);
-		vector_append(next->positions, next->positions_n, position_at(starts[i].offset, starts[i].leader_epoch));
+		vector_append(next->positions, next->positions_n,
+			      position_at(starts[i].offset, starts[i].leader_epoch));
 	}
 	mem_free(starts);
 	return err;

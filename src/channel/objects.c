@@ -72,8 +72,8 @@ static int publish_object(struct channel *ch, const char *staged, const char *ur
 		options.storage_class = ch->settings->storage_class;
 	} else if (!is_staged_in(letters, staged, url)) {
 		/* Whoever may write the progress could otherwise move any object with the channel's credentials. */
-		ch->ports.host->log(ch->ports.host, "the progress names an object outside the channel's locations", staged,
-				    "If the dead letters' location has changed and this object exists, it has letters.");
+		ch->ports.host->log(ch->ports.host, "the progress names an object outside the channel's locations",
+				    staged, "If it exists, it may have dead letters from an earlier location.");
 		return OK;
 	}
 	int err = buckets->calls->copy(buckets, staged, url, &options, ch->why);

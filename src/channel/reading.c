@@ -240,7 +240,8 @@ static int move_into_range(struct channel *ch, const struct offset_query *start)
 	if (log_start > position->next && !mutant(HIDES_GAP))
 		err = letters_add_gap(ch, (int32_t)index, position->next, log_start,
 				      "were deleted before the channel had read them");
-	*position = (struct position){ max(position->next, log_start), log_start - 1, NO_CHECKSUM, start->leader_epoch };
+	*position = (struct position){ max(position->next, log_start), log_start - 1, NO_CHECKSUM,
+				       start->leader_epoch };
 	return err;
 }
 

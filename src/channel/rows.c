@@ -233,8 +233,8 @@ static int evolve_columns(struct channel *ch, const struct table_columns *wanted
 }
 
 /* Decodes some of the values from records[*done] on, and adds those records and the tombstones between them. */
-static int add_decoded(struct channel *ch, int32_t partition, const struct batch_record *records, size_t n, size_t *done,
-		       bool *ret_waits)
+static int add_decoded(struct channel *ch, int32_t partition, const struct batch_record *records, size_t n,
+		       size_t *done, bool *ret_waits)
 {
 	struct decoder *decoder = ch->ports.decoder;
 	struct decoding *decodings = ch->rows.decodings;

@@ -59,7 +59,8 @@ static int check_store(struct channel *ch)
 	int err = buckets->calls->put(buckets, url, content, &(struct object_options){ 0 }, NULL, ch->why);
 
 	for (size_t i = 0; err == OK && i < sizeof false_conditions / sizeof *false_conditions; i++) {
-		err = buckets->calls->put(buckets, url, content, &(struct object_options){ .if_tag = false_conditions[i] },
+		err = buckets->calls->put(buckets, url, content,
+					  &(struct object_options){ .if_tag = false_conditions[i] },
 					  NULL, ch->why);
 		if (err == OK)
 			return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_UNUSABLE,

@@ -146,7 +146,8 @@ static void read_iceberg(struct reader *r, struct channel_settings *s)
 	s->partition = (enum time_partition)get_choice(r, "iceberg.partition", "none|hour|day", PARTITION_BY_DAY);
 	s->partition_column = get_text(r, "iceberg.partition.column", ROWS_TIMESTAMP_COLUMN);
 	s->maintains_table = get_choice(r, "iceberg.maintenance", "false|true", true);
-	s->snapshot_retention_ms = 1000 * get_number(r, "iceberg.snapshot.retention.seconds", retention_s, 1, INT32_MAX);
+	s->snapshot_retention_ms =
+		1000 * get_number(r, "iceberg.snapshot.retention.seconds", retention_s, 1, INT32_MAX);
 }
 
 static void read_format(struct reader *r, struct channel_settings *s)

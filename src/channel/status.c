@@ -33,7 +33,7 @@ static const struct {
 	[CHANNEL_GROUP_UNWRITABLE] = { "group_unwritable",
 		"Records are still delivered. The channel needs Read on its group, which must have no members." },
 	[CHANNEL_OFFSETS_MISSED] = { "offsets_missed",
-		"The dead letters name all such offsets. Keep the topic's records for longer than the channel may lag." },
+		"The dead letters name all such offsets. Keep the records for longer than the channel may lag." },
 	[CHANNEL_DEAD_LETTERS] = { "dead_letters", "Each dead letter has its record and the reason." },
 	[CHANNEL_TOPIC_REPLACED] = { "topic_replaced",
 		"Resume the channel: from the earliest offsets if the topic is new, or from the time of its restore." },

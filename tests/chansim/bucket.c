@@ -161,7 +161,8 @@ static int put_object(struct buckets *buckets, const char *url, struct bytes con
 	int err = takes_effect(fate) ? apply_put(url, content, options->if_tag) : E_IO;
 
 	if (fate == FATE_LATE) {
-		struct late_request late = { .kind = LATE_PUT, .url = copy_text(url), .other = copy_text(options->if_tag) };
+		struct late_request late =
+			{ .kind = LATE_PUT, .url = copy_text(url), .other = copy_text(options->if_tag) };
 
 		buf_init(&late.content, INT32_MAX);
 		buf_put(&late.content, content.p, (size_t)content.len);
@@ -180,7 +181,8 @@ static int copy_object(struct buckets *buckets, const char *from, const char *to
 
 	(void)options;
 	if (fate == FATE_LATE)
-		bucket_add_late((struct late_request){ .kind = LATE_COPY, .url = copy_text(to), .other = copy_text(from) });
+		bucket_add_late((struct late_request){ .kind = LATE_COPY, .url = copy_text(to),
+						       .other = copy_text(from) });
 	return request_end(p, fate, takes_effect(fate) ? apply_copy(from, to) : E_IO);
 }
 

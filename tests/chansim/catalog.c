@@ -215,11 +215,13 @@ void engine_compact(void)
 	buf_init(&content, INT32_MAX);
 	check_snapshot(parent, &content, NULL);
 	if (content.len > 0 && one_in(2)) {
-		struct data_file file = { url, (int64_t)content.len, .statistics = { .rows = (int64_t)content.len / 8 } };
+		struct data_file file =
+			{ url, (int64_t)content.len, .statistics = { .rows = (int64_t)content.len / 8 } };
 		struct manifest_file entry = { 0 };
 
 		store_file(url, "other/data", identity.id, &content);
-		manifest_write(&(struct manifest_layout){ metadata_get_schema(world.table), metadata_get_spec(world.table) },
+		manifest_write(&(struct manifest_layout){ metadata_get_schema(world.table),
+							  metadata_get_spec(world.table) },
 			       &file, 1, &content, &entry);
 		store_file(url, "other/manifest", identity.id, &content);
 		entry.path = mem_strdup(url, strlen(url));
@@ -288,8 +290,8 @@ void engine_add_column(void)
 	json_object_set_new(schema, "schema-id",
 			    json_integer((json_int_t)json_array_size(json_object_get(world.table, "schemas"))));
 	json_array_append_new(json_object_get(schema, "fields"),
-			      json_pack("{si so sb ss}", "id", id, "name", json_sprintf("other%d", id), "required", false,
-					"type", "long"));
+			      json_pack("{si so sb ss}", "id", id, "name", json_sprintf("other%d", id),
+					"required", false, "type", "long"));
 	json_t *update = json_pack("{so si}", "schema", schema, "last-column-id", id);
 
 	add_schema(update);

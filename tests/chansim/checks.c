@@ -97,7 +97,8 @@ static void count_letters(const struct object *object, struct ranges *ranges)
 
 		if (str_is(kind, "gap"))
 			vector_append(ranges->v, ranges->n,
-				      (struct range){ partition, offset, metadata_get_number(letter, "last_offset", -1) + 1,
+				      (struct range){ partition, offset,
+						      metadata_get_number(letter, "last_offset", -1) + 1,
 						      true });
 		else if (str_is(kind, "restart"))
 			vector_append(ranges->v, ranges->n,
@@ -143,8 +144,10 @@ static bool is_named(const struct ranges *ranges, const struct record *record)
 
 		if (r->partition != record->partition || record->offset < r->first || record->offset >= r->end)
 			continue;
-		/* With a new id and no record to compare, an operator's time may skip records that were not delivered. */
-		if (r->is_gap ? record->has_expired : world.history == HISTORY_RESTORED || world.history == HISTORY_MOVED)
+		if (r->is_gap && record->has_expired)
+			return true;
+		/* With a new id and no record to compare, an operator's time may skip undelivered records. */
+		if (!r->is_gap && (world.history == HISTORY_RESTORED || world.history == HISTORY_MOVED))
 			return true;
 	}
 	return false;
@@ -158,7 +161,8 @@ static void check_record(size_t id, const struct ranges *ranges, bool is_final)
 
 	/* A rollback takes rows back, and cannot take back letters. */
 	if (r->rows > 1 || (r->letters > 1 && !world.was_rolled_back))
-		fail("ONCE", "offset %lld of partition %d has %d rows and %d letters", offset, partition, r->rows, r->letters);
+		fail("ONCE", "offset %lld of partition %d has %d rows and %d letters", offset, partition, r->rows,
+		     r->letters);
 	if (r->rows + r->letters > 0 && !r->is_committed)
 		fail("COMMITTED", "offset %lld of partition %d is not committed", offset, partition);
 	if (r->is_poison ? r->rows > 0 : r->letters > 0)
@@ -195,7 +199,8 @@ static bool is_orphan(const struct object *object, const json_t *referenced)
 	if (strstr(url, "/metadata/") && strstr(url, world.series))
 		return !json_object_get(referenced, url);
 	/* The winner of a number is known only while its snapshot is, and only until then can a loser be found. */
-	if (strstr(url, "/data/") && !strstr(url, "/_dead_letters/") && !object->is_late && !world.was_expired_by_others)
+	if (strstr(url, "/data/") && !strstr(url, "/_dead_letters/") && !object->is_late &&
+	    !world.was_expired_by_others)
 		return !json_object_get(world.committed_files, url);
 	return false;
 }

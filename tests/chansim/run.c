@@ -1,5 +1,5 @@
 /*
- * run.c - the simulator of channels: run [--from SEED] [--seeds N] [--mutant NAME --want INVARIANTS] [--trace]. See world.h.
+ * run.c - the simulator of channels: its faults, its operator and its seeds. See world.h.
  *
  * A run has faults for some minutes, then only producers, then nothing. The channel must have caught up by the end.
  */
@@ -287,7 +287,9 @@ int main(int argc, char **argv)
 		} else if (i + 1 < argc && strcmp(argv[i], "--want") == 0) {
 			wanted = argv[++i];
 		} else {
-			(void)fputs("usage: run [--from SEED] [--seeds N] [--mutant NAME --want INVARIANTS] [--trace]\n", stderr);
+			(void)fputs("usage: run [--from SEED] [--seeds N] [--mutant NAME --want INVARIANTS] "
+				    "[--trace]\n",
+				    stderr);
 			return 2;
 		}
 	}

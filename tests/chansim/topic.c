@@ -69,8 +69,8 @@ static void end_transaction(struct log *log, struct transaction *transaction, bo
 	}
 	transaction->marker = log->end;
 	transaction->is_aborted = !commits;
-	batch_marker(marker, log->end, get_epoch(log), transaction->producer_id, 0, commits ? BATCH_COMMIT : BATCH_ABORT,
-		     0, START_WALL_MS + world.now_ms);
+	batch_marker(marker, log->end, get_epoch(log), transaction->producer_id, 0,
+		     commits ? BATCH_COMMIT : BATCH_ABORT, 0, START_WALL_MS + world.now_ms);
 	append_batch(log, marker, sizeof marker, 0);
 }
 
@@ -346,7 +346,8 @@ static int find_epoch_end(struct source *source, int32_t partition, int32_t epoc
 	return request_end(p, fate, log ? OK : E_IO);
 }
 
-static void read_log(struct process *p, const struct log *log, int64_t offset, struct fetch_response_partition_data *ret)
+static void read_log(struct process *p, const struct log *log, int64_t offset,
+		     struct fetch_response_partition_data *ret)
 {
 	int64_t stable = find_stable_offset(log);
 	size_t first = 0, end, len = 0;
@@ -364,7 +365,8 @@ static void read_log(struct process *p, const struct log *log, int64_t offset, s
 		.last_stable_offset = stable,
 		.log_start_offset = log->start,
 		.records = { bytes, (int32_t)len },
-		.aborted_transactions = arena_array(&p->arena, log->transactions_n + 1, sizeof *ret->aborted_transactions),
+		.aborted_transactions = arena_array(&p->arena, log->transactions_n + 1,
+						    sizeof *ret->aborted_transactions),
 	};
 	for (size_t i = first; i < end; i++)
 		bytes = (uint8_t *)memcpy(bytes, log->batches[i].bytes, log->batches[i].head.bytes) +

@@ -115,7 +115,8 @@ static void send_fetch(struct broker_fetch *fetch, uint32_t wait_ms)
 	wire_init(&wire_fetch_request, request);
 	request->max_wait_ms = (int32_t)wait_ms;
 	request->min_bytes = MIN_BYTES;
-	request->max_bytes = clamp(ALL_RESPONSES_BYTES / (int)source->fetches_n, RESPONSE_BYTES_LEAST, RESPONSE_BYTES_MOST);
+	request->max_bytes =
+		clamp(ALL_RESPONSES_BYTES / (int)source->fetches_n, RESPONSE_BYTES_LEAST, RESPONSE_BYTES_MOST);
 	request->isolation_level = READ_COMMITTED;
 	request->topics = &fetch->topic;
 	request->topics_n = 1;
@@ -184,8 +185,8 @@ static void hand_out(struct broker_fetch *fetch)
 		return;
 	for (int32_t i = 0; i < fetch->topic.partitions_n; i++) {
 		const struct fetch_request_fetch_partition *asked = &fetch->topic.partitions[i];
-		struct fetched result = { asked->partition, asked->fetch_offset, asked->current_leader_epoch, fetch->err,
-					  .why = fetch->why };
+		struct fetched result = { asked->partition, asked->fetch_offset, asked->current_leader_epoch,
+					  fetch->err, .why = fetch->why };
 
 		if (fetch->response)
 			result.data = find_data(fetch->response, asked->partition, &at);

@@ -221,7 +221,8 @@ static int finish_listing(struct listing *listing, struct offset_query **by_part
 	const struct list_offsets_response *response = listing->call.response;
 
 	for (int32_t i = 0; response && response->topics_n == 1 && i < response->topics[0].partitions_n; i++) {
-		const struct list_offsets_response_list_offsets_partition_response *p = &response->topics[0].partitions[i];
+		const struct list_offsets_response_list_offsets_partition_response *p =
+			&response->topics[0].partitions[i];
 		size_t index = (size_t)p->partition_index;
 
 		if (index >= source->leaders_n || !by_partition[index])

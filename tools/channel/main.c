@@ -113,7 +113,8 @@ static void handle_signals(void)
 	sigset_t none;
 
 	for (size_t i = 0; i < sizeof stopping / sizeof *stopping; i++)
-		(void)sigaction(stopping[i], &(struct sigaction){ .sa_handler = on_stop, .sa_flags = SA_RESTART }, NULL);
+		(void)sigaction(stopping[i], &(struct sigaction){ .sa_handler = on_stop, .sa_flags = SA_RESTART },
+				NULL);
 	(void)sigaction(SIGALRM, &(struct sigaction){ .sa_handler = on_alarm }, NULL);
 	(void)sigaction(SIGUSR1, &(struct sigaction){ .sa_handler = on_rotation, .sa_flags = SA_RESTART }, NULL);
 	(void)signal(SIGPIPE, SIG_IGN);
@@ -236,9 +237,11 @@ static void open_ports(const char *file, const struct properties *properties, co
 
 static bool start_daemon(const struct options *options, const struct properties *properties)
 {
-	const char *output = options->log_output ? options->log_output : get_setting(properties, "log.output", "stderr");
+	const char *output = get_setting(properties, "log.output", "stderr");
 	char why[CHANNEL_WHY_BYTES];
 
+	if (options->log_output)
+		output = options->log_output;
 	log_os_least(get_setting(properties, "log.level", "info"));
 	if (log_os_open(output) != OK) {
 		log_os(ROLE, LOG_OS_ERROR, "the log cannot be opened", output, "Correct log.output.");

@@ -75,8 +75,8 @@ static json_t *copy_status(void)
 		json_array_append_new(json_object_get(status, "problems"),
 				      json_pack("{ss ss ss sI}", "code", "stalled", "message",
 						"the channel has waited for one request for minutes", "hint",
-						"Check the speed of the bucket, the catalog and the registry.", "since_ms",
-						now.wall_ms - age_ms));
+						"Check the speed of the bucket, the catalog and the registry.",
+						"since_ms", now.wall_ms - age_ms));
 	json_object_set_new(status, "pid", json_integer(getpid()));
 	json_object_set_new(status, "updated_ms", json_integer(now.wall_ms));
 	return status;

@@ -274,7 +274,8 @@ static int find_live_manifests(struct channel *ch, json_t *live)
 	return err;
 }
 
-static int remove_dead_files(struct channel *ch, enum table_file kind, const struct own_snapshots *own, const json_t *live)
+static int remove_dead_files(struct channel *ch, enum table_file kind, const struct own_snapshots *own,
+			     const json_t *live)
 {
 	struct buckets *buckets = ch->ports.buckets;
 	char prefix[OBJECT_URL_BYTES], delivery[DELIVERY_BYTES];
@@ -289,7 +290,7 @@ static int remove_dead_files(struct channel *ch, enum table_file kind, const str
 
 		if (!parse_name(url, prefix, &number, delivery) || has_number(own, number))
 			continue;
-		/* A higher number may be that of a delivery under way, or of a commit that this process has not seen. */
+		/* A higher number may belong to a delivery under way, or to a commit not yet seen here. */
 		if (number > ch->last_number && !mutant(REMOVES_NEXT_MANIFESTS))
 			continue;
 		if (!json_object_get(live, strrchr(url, '/')))

@@ -25,7 +25,8 @@ static json_t *find_by_id(const json_t *list, const char *id_name, int64_t id)
 	for (size_t i = json_array_size(list); i-- > 0;) {
 		json_t *element = json_array_get(list, i);
 
-		if (json_is_integer(json_object_get(element, id_name)) && metadata_get_number(element, id_name, 0) == id)
+		if (json_is_integer(json_object_get(element, id_name)) &&
+		    metadata_get_number(element, id_name, 0) == id)
 			return element;
 	}
 	return NULL;
@@ -52,7 +53,8 @@ int64_t metadata_get_current_id(const json_t *table)
 {
 	const json_t *branch = json_object_get(json_object_get(table, "refs"), "main");
 
-	return metadata_get_number(branch, "snapshot-id", metadata_get_number(table, "current-snapshot-id", NO_SNAPSHOT));
+	return metadata_get_number(branch, "snapshot-id",
+				   metadata_get_number(table, "current-snapshot-id", NO_SNAPSHOT));
 }
 
 struct str metadata_get_progress(const json_t *snapshot, const char *key)
@@ -103,8 +105,8 @@ bool metadata_check(const json_t *table, char *why)
 	int64_t sequence = metadata_get_number(table, "last-sequence-number", 0);
 
 	if (format != 2) {
-		(void)snprintf(why, CHANNEL_WHY_BYTES, "the table has format version %lld, and channels write version 2",
-			       (long long)format);
+		(void)snprintf(why, CHANNEL_WHY_BYTES,
+			       "the table has format version %lld, and channels write version 2", (long long)format);
 		return false;
 	}
 	if (json_member_str(table, "table-uuid").len <= 0 || sequence < 0 || sequence > INT64_MAX / 2)

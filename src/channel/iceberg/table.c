@@ -74,7 +74,8 @@ json_t *table_begin_request(const struct channel *ch, bool pins_snapshot)
 	if (pins_snapshot && !mutant(COMMITS_UNCONDITIONALLY))
 		json_array_append_new(requirements,
 				      json_pack("{ss ss so}", "type", "assert-ref-snapshot-id", "ref", "main",
-						"snapshot-id", current == NO_SNAPSHOT ? json_null() : json_integer(current)));
+						"snapshot-id",
+						current == NO_SNAPSHOT ? json_null() : json_integer(current)));
 	return json_pack("{so s[]}", "requirements", requirements, "updates");
 }
 
@@ -157,12 +158,13 @@ static int create_table(struct channel *ch)
 	if (!spec) {
 		json_decref(columns.fields);
 		return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_UNUSABLE,
-				     "the table is to be partitioned by %s, and the records' schema has no timestamp of "
-				     "that name at its top level",
+				     "the table is to be partitioned by %s, and the records' schema has no timestamp "
+				     "of that name at its top level",
 				     ch->settings->partition_column);
 	}
 	json_t *request = json_pack("{s{ss si so} so so}", "schema", "type", "struct", "schema-id", 0, "fields",
-				    columns.fields, "partition-spec", spec, "properties", make_properties(ch->settings));
+				    columns.fields, "partition-spec", spec, "properties",
+				    make_properties(ch->settings));
 
 	err = ch->ports.catalog->calls->create(ch->ports.catalog, request, &metadata, ch->why);
 	json_decref(request);

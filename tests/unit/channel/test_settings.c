@@ -168,7 +168,8 @@ Test(progress, format_1_is_read_and_a_later_one_is_not)
 
 static json_t *make_snapshot(int id, int parent, const char *progress)
 {
-	json_t *snapshot = json_pack("{si si s{ss*}}", "snapshot-id", id, "sequence-number", id, "summary", "k", progress);
+	json_t *snapshot =
+		json_pack("{si si s{ss*}}", "snapshot-id", id, "sequence-number", id, "summary", "k", progress);
 
 	if (parent > 0)
 		json_object_set_new(snapshot, "parent-snapshot-id", json_integer(parent));
