@@ -47,11 +47,11 @@ static int find_cluster(struct channels_command *cmd)
 	return status;
 }
 
-json_t *channels_format_arn(const struct channels_command *cmd, const char *type, const char *name)
+json_t *channels_format_topic_arn(const struct channels_command *cmd, const char *name)
 {
 	const char *arn = json_string_value(cmd->cluster_arn), *mark = strstr(arn, CLUSTER_MARK);
 	json_t *text = record_string(name);
-	json_t *result = json_sprintf("%.*s:%s/%s/%s", (int)(mark - arn), arn, type, mark + strlen(CLUSTER_MARK),
+	json_t *result = json_sprintf("%.*s:topic/%s/%s", (int)(mark - arn), arn, mark + strlen(CLUSTER_MARK),
 				      json_string_value(text));
 
 	json_decref(text);
@@ -65,16 +65,57 @@ static json_t *format_channels_target(const struct channels_command *cmd, const 
 	return msk_target("/v1/clusters/", json_string_value(cmd->cluster_arn), suffix);
 }
 
+/* topic NULL: those of all topics. */
+static int fetch_channels(const struct channels_command *cmd, const char *topic, json_t **ret)
+{
+	json_t *target = format_channels_target(cmd, "/channels?maxResults=100");
+
+	if (topic) {
+		json_t *prefix = json_sprintf("%s&topicNameFilter=", json_string_value(target));
+
+		json_decref(target);
+		target = msk_target(json_string_value(prefix), topic, "");
+		json_decref(prefix);
+	}
+	json_t *page = NULL;
+	int status = msk_call(&cmd->client, "GET", target, NULL, &page);	/* one page has all */
+
+	*ret = json_incref(record_get(page, "channels"));
+	json_decref(page);
+	if (status != CLI_OK || *ret)
+		return status;
+	cli_error("there is no such cluster", json_string_value(cmd->cluster_arn), NULL);
+	return CLI_FAILED;
+}
+
+/* An ARN ends with an id that only the control plane knows. */
+static int find_channel(struct channels_command *cmd)
+{
+	json_t *channels = NULL, *channel;
+	int status = fetch_channels(cmd, NULL, &channels);
+	size_t i;
+
+	json_array_foreach(channels, i, channel) {
+		if (!cmd->channel_arn && strcmp(record_text(channel, "channelName"), cmd->name) == 0)
+			cmd->channel_arn = json_incref(record_get(channel, "channelArn"));
+	}
+	json_decref(channels);
+	return status;
+}
+
 /* As msk_call(), about the channel that the argument names. */
 static int call_channel(const struct channels_command *cmd, const char *method, const char *suffix, json_t *input,
 			json_t **ret)
 {
+	if (!cmd->channel_arn) {
+		json_decref(input);
+		*ret = NULL;
+		return CLI_OK;
+	}
 	json_t *prefix = format_channels_target(cmd, "/channels/");
-	json_t *arn = channels_format_arn(cmd, "channel", cmd->name);
-	json_t *target = msk_target(json_string_value(prefix), json_string_value(arn), suffix);
+	json_t *target = msk_target(json_string_value(prefix), json_string_value(cmd->channel_arn), suffix);
 
 	json_decref(prefix);
-	json_decref(arn);
 	return msk_call(&cmd->client, method, target, input, ret);
 }
 
@@ -191,10 +232,10 @@ static int follow_change(const struct channels_command *cmd, const char *state)
 
 static int await_deletion(const struct channels_command *cmd)
 {
-	json_t *successor = NULL;
-	int status = wait_while_in_state(cmd, "DELETING", &successor);
+	json_t *channel = NULL;
+	int status = wait_while_in_state(cmd, "DELETING", &channel);
 
-	json_decref(successor);
+	json_decref(channel);
 	return status;
 }
 
@@ -216,7 +257,7 @@ static int remove_predecessor(const struct channels_command *cmd)
 	return status == CLI_OK ? await_deletion(cmd) : status;
 }
 
-static int send_creation(const struct channels_command *cmd, json_t *request)
+static int create_and_follow(const struct channels_command *cmd, json_t *request)
 {
 	json_t *response = NULL;
 	int status = msk_call(&cmd->client, "POST", format_channels_target(cmd, "/channels"), json_incref(request),
@@ -227,6 +268,11 @@ static int send_creation(const struct channels_command *cmd, json_t *request)
 			  "Create it with \"moldau topics create\", or check --cluster.");
 		return CLI_FAILED;
 	}
+	struct channels_command created = *cmd;
+
+	created.channel_arn = record_get(response, "channelArn");
+	if (status == CLI_OK)
+		status = follow_change(&created, "CREATING");
 	json_decref(response);
 	return status;
 }
@@ -234,11 +280,11 @@ static int send_creation(const struct channels_command *cmd, json_t *request)
 static int ensure_channel(const struct channels_command *cmd, json_t *request, const json_t *existing)
 {
 	if (!existing)
-		return send_creation(cmd, request);
+		return create_and_follow(cmd, request);
 	if (is_replaceable(existing)) {
 		int status = remove_predecessor(cmd);
 
-		return status == CLI_OK ? send_creation(cmd, request) : status;
+		return status == CLI_OK ? create_and_follow(cmd, request) : status;
 	}
 	if (!channels_matches_request(existing, request)) {
 		cli_error("a channel of this name exists with other settings", cmd->name,
@@ -246,48 +292,25 @@ static int ensure_channel(const struct channels_command *cmd, json_t *request, c
 		return CLI_FAILED;
 	}
 	printable_line(stderr, "the channel %s exists already", cmd->name);
-	return CLI_OK;
+	return follow_change(cmd, is_in_state(existing, "UPDATING") ? "UPDATING" : "CREATING");
 }
 
 static int create_channel(const struct channels_command *cmd)
 {
 	json_t *request = channels_build_create_request(cmd), *existing = NULL;
 	int status = fetch_channel(cmd, &existing);
-	const char *state = is_in_state(existing, "UPDATING") ? "UPDATING" : "CREATING";
 
 	if (status == CLI_OK)
 		status = ensure_channel(cmd, request, existing);
 	json_decref(existing);
 	json_decref(request);
-	return status == CLI_OK ? follow_change(cmd, state) : status;
-}
-
-static int fetch_channels(const struct channels_command *cmd, json_t **ret)
-{
-	json_t *target = format_channels_target(cmd, "/channels?maxResults=100");
-
-	if (cli_has(cmd->cli, "topic")) {
-		json_t *prefix = json_sprintf("%s&topicNameFilter=", json_string_value(target));
-
-		json_decref(target);
-		target = msk_target(json_string_value(prefix), cli_value(cmd->cli, "topic", ""), "");
-		json_decref(prefix);
-	}
-	json_t *page = NULL;
-	int status = msk_call(&cmd->client, "GET", target, NULL, &page);	/* one page has all */
-
-	*ret = json_incref(record_get(page, "channels"));
-	json_decref(page);
-	if (status != CLI_OK || *ret)
-		return status;
-	cli_error("there is no such cluster", json_string_value(cmd->cluster_arn), NULL);
-	return CLI_FAILED;
+	return status;
 }
 
 static int list_channels(const struct channels_command *cmd)
 {
 	json_t *channels = NULL;
-	int status = fetch_channels(cmd, &channels);
+	int status = fetch_channels(cmd, cli_value(cmd->cli, "topic", NULL), &channels);
 
 	if (status == CLI_OK && cli_json(cmd->cli))
 		cli_print_json(json_incref(channels), JSON_INDENT(2));
@@ -342,7 +365,7 @@ static int delete_channel(const struct channels_command *cmd)
 	if (status == CLI_OK && waits)
 		status = await_deletion(cmd);
 	if (status == CLI_OK && cli_json(cmd->cli))
-		cli_print_json(json_pack("{s:o, s:s}", "channelArn", channels_format_arn(cmd, "channel", cmd->name),
+		cli_print_json(json_pack("{s:O, s:s}", "channelArn", cmd->channel_arn,
 					 "status", waits ? "DELETED" : "DELETING"),
 			       JSON_INDENT(2));
 	else if (status == CLI_OK)
@@ -413,7 +436,7 @@ int channels_list_for(const struct cli *c, json_t **ret)
 	int status = open_command(&cmd, c);
 
 	if (status == CLI_OK)
-		status = fetch_channels(&cmd, ret);
+		status = fetch_channels(&cmd, cli_value(c, "topic", NULL), ret);
 	json_decref(cmd.cluster_arn);
 	return status;
 }
@@ -456,8 +479,11 @@ int cmd_channels(int argc, char **argv)
 	cli_require_single(&c, "cluster");
 	int status = open_command(&cmd, &c);
 
+	if (status == CLI_OK && cmd.name[0])
+		status = find_channel(&cmd);
 	if (status == CLI_OK)
 		status = run[verb](&cmd);
+	json_decref(cmd.channel_arn);
 	json_decref(cmd.cluster_arn);
 	return status;
 }

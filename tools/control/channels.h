@@ -9,13 +9,14 @@ struct channels_command {
 	struct msk_client client;
 	const char *name;		/* the argument; "" for list */
 	json_t *cluster_arn;		/* a string */
+	json_t *channel_arn;		/* a string; NULL if no channel has the name */
 };
 
 /* channels.c */
 /* *ret is a new array of the ChannelInfos of the cluster that the command line names. For completion. */
 int channels_list_for(const struct cli *c, json_t **ret);
-/* A new string: the ARN of a topic or a channel of the cluster. */
-json_t *channels_format_arn(const struct channels_command *cmd, const char *type, const char *name);
+/* A new string: the ARN of a topic of the cluster. */
+json_t *channels_format_topic_arn(const struct channels_command *cmd, const char *name);
 
 /* channels_request.c. These return a new request, and exit with CLI_USAGE after a message if an option is wrong. */
 json_t *channels_build_create_request(const struct channels_command *cmd);

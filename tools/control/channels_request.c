@@ -347,7 +347,7 @@ json_t *channels_build_create_request(const struct channels_command *cmd)
 		exit(CLI_USAGE);
 	json_t *request = json_pack("{s:s, s:[{s:o, s:{s:s}}], s:o, s:o, s:o}", "channelName", cmd->name,
 				    "topicConfigurationList", "topicArn",
-				    channels_format_arn(cmd, "topic", cli_value(c, "topic", "")),
+				    channels_format_topic_arn(cmd, cli_value(c, "topic", "")),
 				    "recordConverter", "valueConverter", converter,
 				    is_s3 ? "s3DestinationConfiguration" : "icebergDestinationConfiguration",
 				    destination, "tags", tags, "moldau", extension);

@@ -5,6 +5,7 @@ import os
 import shutil
 import signal
 import urllib.request
+import uuid
 from pathlib import Path
 
 import botocore
@@ -83,7 +84,6 @@ def test_a_channel_lives_through_updates_and_restarts_and_goes_with_its_cluster(
         assert plane.clusters("set-registry", "shop", "http://127.0.0.1:4").returncode == 0
         request = {**s3_request(cluster, "archive"), "tags": {"team": "data"}}
         objects, table = Channel(cluster, request), Channel(cluster, iceberg_request(cluster, "lake"))
-        assert objects.arn == cluster.arn.replace(":cluster/", ":channel/") + "/archive"
         await_operation(plane, objects.created, "CREATE_CHANNEL", "CREATE_COMPLETE")
         assert objects.wait().items() >= {**request, "destinationType": "S3"}.items()
         assert "clusterOperationArn" not in objects.describe()
@@ -123,6 +123,43 @@ def test_a_channel_lives_through_updates_and_restarts_and_goes_with_its_cluster(
         wait_for("the cluster is gone", lambda: not plane.msk.list_clusters()["ClusterInfoList"], 60)
         assert not any(map(is_running, last))
         assert os.listdir(f"{plane.dir}/channels") == []
+
+
+@isolated
+def test_what_terraforms_provider_relies_on():
+    """Its waiters fail at any other state, and a member that it has not sent makes it replace the channel."""
+    with start(*write_defaults(DEFAULTS)) as plane:
+        cluster = create_cluster(plane, "orders")
+        request = s3_request(cluster, "archive")
+        topic = plane.request("GET", f"/v1/clusters/{cluster.quoted_arn}/topics/orders")[1]
+        assert request["topicConfigurationList"][0]["topicArn"] == topic["topicArn"]
+        sent = request["s3DestinationConfiguration"]
+        del sent["dataFreshnessInSeconds"], sent["storage"]["outputPrefix"]
+        del sent["deadLetterQueueS3"]["errorOutputPrefix"]
+
+        def await_state(channel, pending, target):
+            def is_reached():
+                state = channel.describe().get("status")
+                assert state in (pending, target)
+                return state == target
+            wait_for(f"the channel is {target}", is_reached, 90)
+
+        first = Channel(cluster, request)
+        assert first.arn == f"{cluster.arn.replace(':cluster/', ':channel/')}/archive/{uuid.UUID(first.arn[-36:])}"
+        await_state(first, "CREATING", "ACTIVE")
+        found = first.describe()
+        assert found["s3DestinationConfiguration"] == {**sent, "dataFreshnessInSeconds": 600}
+        assert found.keys() - request.keys() == {"channelArn", "creationTime", "destinationType", "moldau", "status",
+                                                 "tags"}
+        assert plane.request("PUT", first.path, {"s3DestinationUpdate": {"dataFreshnessInSeconds": 300}})[0] == 200
+        await_state(first, "UPDATING", "ACTIVE")
+        assert plane.request("DELETE", first.path)[0] == 200
+        await_state(first, "DELETING", None)
+
+        # A state file that still has the first must not describe, or delete, its successor.
+        Channel(cluster, request)
+        assert [plane.request(method, first.path)[0] for method in ("GET", "DELETE")] == [404, 404]
+        assert refusal(plane.msk.list_tags_for_resource, ResourceArn=first.arn)[:2] == (404, "NotFoundException")
 
 
 def changed(body, path, value):
@@ -220,7 +257,7 @@ def check_callers(plane, cluster):
     assert is_refused(post(cluster, iceberg_request(cluster, "lake"), team), 403, "glue:UpdateTable")
     assert is_refused(post(cluster, {**wanted, "moldau": {"storage": STORAGE}}, team), 403, "moldau:SetChannelEndpoint")
     channel = Channel(cluster, {**wanted, "tags": {"team": "a"}}, team)
-    tagged = plane.create_key("tagged", [{**allow("kafka:*Channel", channel.arn),
+    tagged = plane.create_key("tagged", [{**allow("kafka:*Channel", "arn:aws:kafka:*:*:channel/shop/*/team/*"),
                                           "Condition": {"StringEquals": {"aws:ResourceTag/team": "a"}}}])
     assert plane.request("GET", channel.path, key=tagged)[0] == 200
     assert plane.request("GET", channel.path + "x", key=tagged)[0] == 403

@@ -139,11 +139,20 @@ static bool is_destination_taken(const struct control *control, const json_t *re
 	return is_taken;
 }
 
+static bool is_name_taken(const struct control *control, const json_t *record)
+{
+	for (const struct managed_channel *other = control->channels.all; other; other = other->next)
+		if (channels_belongs_to(other, channel_get_cluster_arn(record)) &&
+		    strcmp(other->name, channel_get_name(record)) == 0)
+			return true;
+	return false;
+}
+
 static bool check_limits(struct call *call, const json_t *record)
 {
 	const char *cluster_arn = channel_get_cluster_arn(record);
 
-	if (channels_find(call->control, channel_get_arn, channel_get_arn(record)))
+	if (is_name_taken(call->control, record))
 		return call_fail(call, API_CONFLICT, "channelName", "A channel named %s already exists.",
 				 channel_get_name(record));
 	if (channels_count(call->control, cluster_arn, NULL) >= CHANNELS_OF_CLUSTER_MAX)

@@ -176,6 +176,16 @@ static json_t *copy_request(const json_t *input)
 	return request;
 }
 
+/* As in MSK it ends with the id, so that a policy for MSK matches, and a later channel of this name is another one. */
+static json_t *format_channel_arn(const struct call *call, const char *name, const char *id)
+{
+	json_t *prefix = format_arn(call, "channel", name);
+	json_t *arn = json_sprintf("%s/%s", json_string_value(prefix), id);
+
+	json_decref(prefix);
+	return arn;
+}
+
 static json_t *create_record(const struct call *call, const char *topic)
 {
 	const char *name = record_text(call->input, "channelName");
@@ -184,7 +194,7 @@ static json_t *create_record(const struct call *call, const char *topic)
 
 	record_uuid(id);
 	json_t *record = json_pack("{s:s, s:s, s:o, s:s, s:s, s:o, s:s, s:o, s:o, s:b}", "id", id, "name", name,
-				   "arn", format_arn(call, "channel", name), "clusterArn", call->resource,
+				   "arn", format_channel_arn(call, name, id), "clusterArn", call->resource,
 				   "topic", topic, "creationTime", record_now(), "state", "CREATING",
 				   "tags", tags ? json_copy(tags) : json_object(), "request", copy_request(call->input),
 				   "usesDefaults", channel_defaults_apply_to(call->control, call->input));
