@@ -13,8 +13,9 @@ static const struct {
 	const char *name;
 	int at, len;			/* of a part of the time: where it is in "20261122T103051Z" */
 } variables[VARIABLES] = {
-	[CHANNEL_ID] = { "!{channel-id}" }, [TOPIC] = { "!{topic-name}" }, [PARTITION] = { "!{partition-id}" },
-	[OFFSET] = { "!{kafka-offset}" }, [SEQUENCE] = { "!{sequence-number}" },
+	[CHANNEL_ID] = { .name = "!{channel-id}" }, [TOPIC] = { .name = "!{topic-name}" },
+	[PARTITION] = { .name = "!{partition-id}" }, [OFFSET] = { .name = "!{kafka-offset}" },
+	[SEQUENCE] = { .name = "!{sequence-number}" },
 	[YEAR] = { "!{yyyy}", 0, 4 }, [SHORT_YEAR] = { "!{YY}", 2, 2 }, [MONTH] = { "!{MM}", 4, 2 },
 	[DAY] = { "!{dd}", 6, 2 }, [HOUR] = { "!{HH}", 9, 2 }, [MINUTE] = { "!{mm}", 11, 2 },
 };

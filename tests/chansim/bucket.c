@@ -57,7 +57,9 @@ void bucket_store(const char *url, struct bytes content)
 
 static void format_tag(const struct object *object, char *ret)
 {
-	(void)snprintf(ret, OBJECT_TAG_BYTES, object ? "%llu" : "", object ? (unsigned long long)object->version : 0);
+	ret[0] = 0;
+	if (object)
+		(void)snprintf(ret, OBJECT_TAG_BYTES, "%llu", (unsigned long long)object->version);
 }
 
 static int apply_put(const char *url, struct bytes content, const char *if_tag)

@@ -200,7 +200,7 @@ static void hand_out(struct broker_fetch *fetch)
 			result.err = kafka_source_explain_code(result.data->error_code, fetch->why);
 		result.may_be_cut = has_records;
 		/* The next request begins behind the last partition that got a whole batch. */
-		if (result.err == OK && has_whole_batch(result.data)) {
+		if (result.data && result.err == OK && has_whole_batch(result.data)) {
 			fetch->first = asked->partition + 1;
 			has_records = true;
 		}
