@@ -127,6 +127,5 @@ int letters_add_restart(struct channel *ch, int32_t partition, int64_t old_offse
 	begin_letter(ch, &line, "restart", partition);
 	put_number(&line, "old_offset", old_offset);
 	put_number(&line, "offset", new_offset);
-	return end_letter(ch, &line, "the partition no longer has the records that were delivered last, and an "
-				     "operator has resumed the channel");
+	return end_letter(ch, &line, "an operator has resumed the channel after its topic was replaced or cut back");
 }

@@ -115,20 +115,17 @@ int objects_try_location(struct channel *ch, const char *location)
 {
 	struct buckets *buckets = ch->ports.buckets;
 	const struct object_options options = { 0 };
-	char urls[2][OBJECT_URL_BYTES], why[CHANNEL_WHY_BYTES];
+	char urls[2][OBJECT_URL_BYTES];
 
 	for (int i = 0; i < 2; i++)
 		(void)snprintf(urls[i], sizeof urls[i], "%s/_moldau/probe-%d%s", location, i, get_staged_extension(ch));
-	int err = buckets->calls->put(buckets, urls[0], bytes_of_str(STR("probe")), &options, NULL, why);
+	int err = buckets->calls->put(buckets, urls[0], bytes_of_str(STR("probe")), &options, NULL, ch->why);
 
 	if (err == OK)
-		err = buckets->calls->copy(buckets, urls[0], urls[1], &options, why);
+		err = buckets->calls->copy(buckets, urls[0], urls[1], &options, ch->why);
 	for (int i = 0; err == OK && i < 2; i++)
-		err = buckets->calls->remove(buckets, urls[i], why);
-	if (err == OK)
-		return OK;
-	(void)snprintf(ch->why, sizeof ch->why, "the location of dead letters cannot be used: %.550s", why);
-	return status_fail_port(ch, CONCERN_STORE, CHANNEL_STORE_UNAVAILABLE, err);
+		err = buckets->calls->remove(buckets, urls[i], ch->why);
+	return err == OK ? OK : status_fail_port(ch, CONCERN_STORE, CHANNEL_STORE_UNAVAILABLE, err);
 }
 
 int objects_remove_orphans(struct channel *ch, const char *location)

@@ -154,6 +154,10 @@ static void add_lag(const struct channel *ch, json_t *status)
 	/* Zero would claim that everything is delivered. */
 	bool is_known = ch->base.number > 0 && ch->reading.knows_ends;
 
+	/* The channel's offsets are then those of another history. */
+	if (ch->status.concerns[CONCERN_HISTORY].problem != CHANNEL_NO_PROBLEM)
+		is_known = false;
+
 	json_object_set_new(status, "lag", is_known ? json_integer(lag) : json_null());
 	json_object_set_new(status, "freshness_ms", is_known ? json_integer(freshness_ms) : json_null());
 }

@@ -7,6 +7,7 @@
 #include "clusters.h"
 #include "control/registries.h"
 #include "control/store/record.h"
+#include "tools/profile/profile_file.h"
 
 #define POLL_INTERVAL_MS 100
 #define CLUSTER_MARK ":cluster/"
@@ -28,11 +29,29 @@ static int find_dev_cluster(struct channels_command *cmd)
 	return CLI_USAGE;
 }
 
+/* Other commands then talk to the profile's cluster, so a channel of the default one would wait for their topic. */
+static bool refuse_current_profile(void)
+{
+	json_t *file = profile_file_read();
+	const char *profile = cli_variable("MOLDAU_PROFILE");
+
+	if (!profile)
+		profile = json_string_value(json_object_get(file, "current"));
+	if (profile)
+		cli_error("--cluster is missing, and channels do not use the current profile", profile,
+			  "Name a managed cluster, or " DEV_CLUSTER_NAME " for the broker of ./quickstart. "
+			  "For other clusters, see \"man moldau-channel\".");
+	json_decref(file);
+	return profile != NULL;
+}
+
 static int find_cluster(struct channels_command *cmd)
 {
 	const char *name = cli_value(cmd->cli, "cluster", cli_variable("MOLDAU_CLUSTER"));
 	json_t *cluster = NULL;
 
+	if (!name && refuse_current_profile())
+		return CLI_USAGE;
 	if (!name || strcmp(name, DEV_CLUSTER_NAME) == 0)
 		return find_dev_cluster(cmd);
 	/* A key whose policy is only for channels may not be allowed to describe the cluster. */

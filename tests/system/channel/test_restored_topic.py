@@ -47,6 +47,7 @@ def test_a_restored_topic_gives_each_record_once(tiered, channels):
         channel.thaw()
         status = channel.wait_state("SUSPENDED")
         assert status["problems"][0]["code"] == "topic_replaced" and find_numbers() == list(range(20))
+        assert status["lag"] is None
         channel.stop()
         channel.settings |= {"resume.token": status["resume_token"], "resume.from": restored}
         channel.start()

@@ -104,6 +104,8 @@ def test_the_command_works_on_the_broker_of_quickstart_and_corrects_a_wrong_key(
         variables = {"AWS_ENDPOINT_URL_S3": lake.store_url, "MOLDAU_S3_ACCESS_KEY": KEY_ID}
         command = ("create", "lake", "--topic", "orders", "--iceberg", lake.catalog_url, "--table", "sales.orders",
                    "--warehouse", WAREHOUSE, "--s3-region", REGION, "--freshness", "1")
+        ambiguous = channels_command(plane, "list", MOLDAU_PROFILE="shop")
+        assert ambiguous.returncode == 2 and "current profile" in ambiguous.stderr, ambiguous
         wrong = channels_command(plane, *command, "--no-wait", MOLDAU_S3_SECRET_KEY="wrong", **variables)
         assert wrong.returncode == 0, wrong.stderr
         wait_for("the problem", lambda: "SignatureDoesNotMatch" in channels_command(plane, "list").stdout)
