@@ -159,8 +159,10 @@ bool converter_load(struct converter *converter, struct schema *schema, char *wh
 		stop_process(converter);
 	while (!schema->defect) {
 		bool is_fresh = converter->process.pid == 0;
-		enum outcome outcome = start_process(converter, why) ? send_definition(converter, schema, why) : UNSTARTED;
+		enum outcome outcome = UNSTARTED;
 
+		if (start_process(converter, why))
+			outcome = send_definition(converter, schema, why);
 		if (outcome == DONE)
 			return true;
 		converter->is_at_fault = outcome == UNSTARTED || (outcome == INTERRUPTED && is_fresh);

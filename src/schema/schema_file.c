@@ -48,7 +48,9 @@ static json_t *read_import(struct schema_file *file, const char *name)
 		if (text || file->failure)
 			return text;
 	}
-	if (snprintf(path, sizeof path, "%.*s%s", slash ? (int)(slash + 1 - file->path) : 0, file->path, name) >= PATH_MAX)
+	int directory_len = slash ? (int)(slash + 1 - file->path) : 0;
+
+	if (snprintf(path, sizeof path, "%.*s%s", directory_len, file->path, name) >= PATH_MAX)
 		return NULL;
 	return read_text(file, path, false);
 }

@@ -154,6 +154,10 @@ class Filter:
         return {"type": OPERATORS[self.operator][2], "term": self.name, "value": value}
 
 
+def was_widened(table, name):
+    return len({f.field_type for schema in table.schemas().values() for f in schema.fields if f.name == name}) > 1
+
+
 def check_filters(lake, table, rows, rng, partition_column):
     """Readers skip files by their partition and their statistics, so a wrong one loses rows."""
     columns = {f["name"]: f for f in schema_of(table)["fields"] if isinstance(f["type"], str)}
@@ -162,8 +166,10 @@ def check_filters(lake, table, rows, rng, partition_column):
     filters = [Filter(rng, rows, column) for column in [columns[partition_column]] * 3 + chosen]
     with open_duckdb() as db:
         for one in filters:
-            found = table.scan(one.for_pyiceberg(), ("kafka_partition", "kafka_offset")).to_arrow().to_pylist()
-            one.check("PyIceberg", map(place_of, found))
+            # PyIceberg 0.12 converts the value to the type that the column had in each file, where it may not fit.
+            if not was_widened(table, one.name):
+                found = table.scan(one.for_pyiceberg(), ("kafka_partition", "kafka_offset")).to_arrow().to_pylist()
+                one.check("PyIceberg", map(place_of, found))
             # DuckDB 1.5.5 rounds a time before 1970 up to its day (duckdb-iceberg 1361), and so skips its files.
             if one.name == partition_column and (one.value or 0) < 0 and str(table.spec().fields[0].transform) == "day":
                 continue

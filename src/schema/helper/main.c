@@ -38,7 +38,8 @@ static bool run_batch(struct loaded_schema slots[SCHEMA_SLOTS], struct conversio
 			return format_fail(batch, "the batch is not valid");
 		if (schema_operation_makes_row(header[0]) && before > BATCH_ROW_BYTES_MAX)
 			break;
-		bool is_done = buf_room(out, SCHEMA_RESPONSE_HEADER_BYTES) && format_run(&slots[header[1]], header[0], &c);
+		bool is_done = buf_room(out, SCHEMA_RESPONSE_HEADER_BYTES) &&
+			       format_run(&slots[header[1]], header[0], &c);
 
 		if (!is_done && !out->bad) {
 			out->len = start;

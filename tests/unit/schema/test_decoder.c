@@ -89,7 +89,8 @@ Test(decoder, wrong_settings_are_named)
 	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
 		struct properties list = { 0 };
 
-		cr_assert(properties_parse(&list, "f", cases[i][0], strlen(cases[i][0]), bed.why, sizeof bed.why) == OK);
+		cr_assert(properties_parse(&list, "f", cases[i][0], strlen(cases[i][0]), bed.why,
+					   sizeof bed.why) == OK);
 		cr_expect(!decoder_open(&list, bed.why) && strstr(bed.why, cases[i][1]) == bed.why, "%s", bed.why);
 		properties_release(&list);
 	}
@@ -116,7 +117,9 @@ Test(decoder, a_file_is_for_any_frame)
 	expect_text(bed_decode(DATA("\2a")), "{'value':'a'}");
 	expect_text(bed_decode(bed_frame(77, DATA("\2b"))), "{'value':'b'}");
 	expect_text(bed_decode(DATA(GLUE_FRAME "\2c")), "{'value':'c'}");
-	expect_text(bed_decode(DATA("\3\5" "0123456789abcdef\x78\x9c\x63\x4a\x01\x00\x00\x6a\x00\x67")), "{'value':'d'}");
+	expect_text(bed_decode(DATA("\3\5"
+				    "0123456789abcdef\x78\x9c\x63\x4a\x01\x00\x00\x6a\x00\x67")),
+		    "{'value':'d'}");
 	expect_text(decode_with_header(DATA("\0\0\0\0\7"), DATA("\2e")), "{'value':'e'}");
 	cr_expect(bed.requests == 0);
 }

@@ -36,14 +36,16 @@ Test(evolution, a_field_keeps_its_column_among_names_that_differ_in_case)
 {
 	expect_text(decode_avro(RECORD(FIELD("id", "int")), DATA("\2")), "{'id':1}");
 	expect_text(decode_avro(RECORD(FIELD("ID", "int")), DATA("\2")), "{'ID_60ba':1}");
-	expect_text(decode_avro(RECORD(FIELD("ID", "int") "," FIELD("id", "int")), DATA("\2\4")), "{'id':2,'ID_60ba':1}");
+	expect_text(decode_avro(RECORD(FIELD("ID", "int") "," FIELD("id", "int")), DATA("\2\4")),
+		    "{'id':2,'ID_60ba':1}");
 	cr_expect(bed.evolutions == 2);
 }
 
 Test(evolution, no_column_has_the_name_of_a_partition_field)
 {
 	(void)decode_avro(RECORD(FIELD("t_day", "int") "," FIELD("t_day_day", "int") ","
-				 "{'name':'t','type':{'type':'long','logicalType':'timestamp-millis'}}"), DATA("\0\0\0"));
+				 "{'name':'t','type':{'type':'long','logicalType':'timestamp-millis'}}"),
+			  DATA("\0\0\0"));
 	(void)decode_avro(RECORD(FIELD("t_hour", "int")), DATA("\0"));
 	expect_text(bed_print_columns(), "t_day_ae3e:int t_day_day:int t:timestamptz t_hour_3830:int");
 }
@@ -52,7 +54,8 @@ Test(evolution, an_empty_record_may_get_fields)
 {
 	expect_text(decode_avro(RECORD("{'name':'e','type':{'type':'record','name':'E','fields':[]}}"), DATA("")),
 		    "{'e':{'_empty':true}}");
-	expect_text(decode_avro(RECORD("{'name':'e','type':{'type':'record','name':'E','fields':[" FIELD("a", "int") "]}}"),
+	expect_text(decode_avro(RECORD("{'name':'e','type':{'type':'record','name':'E','fields':["
+				       FIELD("a", "int") "]}}"),
 				DATA("\2")), "{'e':{'a':1}}");
 }
 

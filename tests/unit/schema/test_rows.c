@@ -78,17 +78,18 @@ Test(rows, avro_nested)
 		  BYTES("\4x"), "u:{int:int F:fixed[1]}", "{'u':{'F':'0x78'}}" },
 		{ NULL, BYTES("\2"), NULL, "{}" },
 		{ NULL, BYTES("\6"), NULL, "! u: it does not match the schema: union has no branch 3" },
-		{ "['null'," RECORD(FIELD("a", "'int'") "," FIELD("b", "'int'")) "]", BYTES("\0"), "a:int b:int", "{}" },
-		{ RECORD(FIELD("id", "'int'") "," FIELD("next", "['null','R']")), BYTES("\2\2\4\0"), "id:int next:string",
-		  "{'id':1,'next':'{\\'id\\':2,\\'next\\':null}'}" },
+		{ "['null'," RECORD(FIELD("a", "'int'") "," FIELD("b", "'int'")) "]", BYTES("\0"), "a:int b:int",
+		  "{}" },
+		{ RECORD(FIELD("id", "'int'") "," FIELD("next", "['null','R']")), BYTES("\2\2\4\0"),
+		  "id:int next:string", "{'id':1,'next':'{\\'id\\':2,\\'next\\':null}'}" },
 		{ RECORD(FIELD("e", "{'type':'record','name':'E','fields':[]}")), BYTES(""), "e:{_empty:boolean}",
 		  "{'e':{'_empty':true}}" },
 		{ "{'type':'array','items':'null'}", BYTES("\4\0"), "value:[string]", "{'value':[null,null]}" },
 		{ NULL, BYTES("\xfe\xff\xff\xff\xff\1\0"), NULL, "! the result is larger than 32 MiB" },
 		{ "{'type':'map','values':{'type':'array','items':'int'}}", BYTES("\6\2a\2\2\0\2b\0\2a\2\4\0\0"),
 		  "value:<string,[int]>", "{'value':['b',[],'a',[2]]}" },
-		{ RECORD(FIELD("id", "'int'") "," FIELD("ID", "'int'") "," FIELD("Kafka_Key", "'int'")), BYTES("\2\4\6"),
-		  "id:int ID_60ba:int Kafka_Key_5299:int", "{'id':1,'ID_60ba':2,'Kafka_Key_5299':3}" },
+		{ RECORD(FIELD("id", "'int'") "," FIELD("ID", "'int'") "," FIELD("Kafka_Key", "'int'")),
+		  BYTES("\2\4\6"), "id:int ID_60ba:int Kafka_Key_5299:int", "{'id':1,'ID_60ba':2,'Kafka_Key_5299':3}" },
 		{ RECORD(FIELD("a", "'int'") "," FIELD("a", "'int'")), BYTES("\2\4"), "",
 		  "! its schema does not fit the table: a: two fields of the schema would go to one column" },
 		{ "{'type':'nothing'}", BYTES(""), "", "! the schema cannot be used: the type nothing is not defined" },
@@ -128,7 +129,8 @@ Test(rows, protobuf)
 	};
 
 	bed_register("PROTOBUF", "message M {}");
-	if (strstr(bed_decode(bed_frame(bed.latest, DATA("\0"))), "? the schema cannot be used: Moldau was built without"))
+	if (strstr(bed_decode(bed_frame(bed.latest, DATA("\0"))),
+		   "? the schema cannot be used: Moldau was built without"))
 		return;
 	check_examples("PROTOBUF", examples, sizeof examples / sizeof examples[0]);
 }
@@ -150,14 +152,16 @@ Test(rows, json_primitives)
 		{ "{'type':'number','multipleOf':0.05}", TEXT("-1.1"), "value:decimal(38, 2)", "{'value':-110}" },
 		{ "{'enum':['a',null]}", TEXT("'a'"), "value:string", "{'value':'a'}" },
 		{ "{'type':'string','format':'date'}", TEXT("'1969-12-31'"), "value:date", "{'value':-1}" },
-		{ "{'type':'string','format':'time'}", TEXT("'00:00:01+01:00'"), "value:time", "{'value':82801000000}" },
+		{ "{'type':'string','format':'time'}", TEXT("'00:00:01+01:00'"), "value:time",
+		  "{'value':82801000000}" },
 		{ "{'type':'string','format':'date-time'}", TEXT("'1969-12-31t23:59:59.5z'"), "value:timestamptz",
 		  "{'value':-500000}" },
 		{ NULL, TEXT("'1970-01-01T00:00:00.00000102Z'"), NULL, "{'value':1,'value__nanos':20}" },
 		{ NULL, TEXT("'soon'"), NULL, "! 'soon' is no time of RFC 3339 with at most nanoseconds" },
 		{ "{'type':'string','format':'uuid'}", TEXT("'00000000-0000-0000-0000-0000000000ff'"), "value:uuid",
 		  "{'value':'0x000000000000000000000000000000ff'}" },
-		{ "{'type':'string','contentEncoding':'base64'}", TEXT("'YWI='"), "value:binary", "{'value':'0x6162'}" },
+		{ "{'type':'string','contentEncoding':'base64'}", TEXT("'YWI='"), "value:binary",
+		  "{'value':'0x6162'}" },
 		{ "{}", TEXT("[1.10, 1e400]"), "value:string", "{'value':'[1.10,1e400]'}" },
 	};
 
@@ -168,9 +172,10 @@ Test(rows, json_nested)
 {
 	static const struct example examples[] = {
 		{ "{'type':'object','required':['a'],'properties':{'a':{'type':'boolean'},'b':{'type':'string'},"
-		  "'m':{'additionalProperties':{'type':'integer'},'type':'object'},'any':{'type':['string','integer']}}}",
-		  TEXT("{'other':1,'m':{'k':2},'a':false,'b':null,'any':'x'}"), "a:boolean b:string m:<string,long> any:string",
-		  "{'a':false,'m':['k',2],'any':'\\'x\\''}" },
+		  "'m':{'additionalProperties':{'type':'integer'},'type':'object'},"
+		  "'any':{'type':['string','integer']}}}",
+		  TEXT("{'other':1,'m':{'k':2},'a':false,'b':null,'any':'x'}"),
+		  "a:boolean b:string m:<string,long> any:string", "{'a':false,'m':['k',2],'any':'\\'x\\''}" },
 		{ NULL, TEXT("{'b':'x'}"), NULL, "! the property a is missing" },
 		{ NULL, TEXT("{'a':true,'m':{'k':[]}}"), NULL, "! m: expected a number, but it is an array" },
 		{ "{'properties':{'kids':{'type':'array','items':{'oneOf':[{'type':'null'},{'$ref':'#'}]}}}}",
