@@ -101,8 +101,9 @@ class Tofu:
         self.run("init", f"-plugin-dir={prefix}/plugins")
 
     def run(self, command, *arguments):
-        result = subprocess.run([f"{self.prefix}/bin/tofu", command, "-no-color", *arguments], capture_output=True,
-                                text=True, env={**os.environ, **self.variables}, timeout=1200, check=False)
+        result = subprocess.run([f"{self.prefix}/bin/tofu", *command.split(), "-no-color", *arguments],
+                                capture_output=True, text=True, env={**os.environ, **self.variables}, timeout=1200,
+                                check=False)
         assert result.returncode == 0, result.stdout[-3000:] + result.stderr[-3000:]
         return result.stdout
 
