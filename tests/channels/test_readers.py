@@ -3,6 +3,7 @@
 Schemas, their versions and their values are random. READER_SEEDS="FIRST-LAST" runs other seeds."""
 
 import decimal
+import math
 import operator
 import os
 import random
@@ -167,7 +168,8 @@ def check_filters(lake, table, rows, rng, partition_column):
     with open_duckdb() as db:
         for one in filters:
             # PyIceberg 0.12 converts the value to the type that the column had in each file, where it may not fit.
-            if not was_widened(table, one.name):
+            # It also takes an infinite float to be out of range, and then matches all rows or none.
+            if not was_widened(table, one.name) and not (one.kind == "float" and math.isinf(one.value or 0)):
                 found = table.scan(one.for_pyiceberg(), ("kafka_partition", "kafka_offset")).to_arrow().to_pylist()
                 one.check("PyIceberg", map(place_of, found))
             # DuckDB 1.5.5 rounds a time before 1970 up to its day (duckdb-iceberg 1361), and so skips its files.
