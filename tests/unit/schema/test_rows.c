@@ -85,7 +85,6 @@ Test(rows, avro_nested)
 		{ RECORD(FIELD("e", "{'type':'record','name':'E','fields':[]}")), BYTES(""), "e:{_empty:boolean}",
 		  "{'e':{'_empty':true}}" },
 		{ "{'type':'array','items':'null'}", BYTES("\4\0"), "value:[string]", "{'value':[null,null]}" },
-		{ NULL, BYTES("\xfe\xff\xff\xff\xff\1\0"), NULL, "! the result is larger than 32 MiB" },
 		{ "{'type':'map','values':{'type':'array','items':'int'}}", BYTES("\6\2a\2\2\0\2b\0\2a\2\4\0\0"),
 		  "value:<string,[int]>", "{'value':['b',[],'a',[2]]}" },
 		{ RECORD(FIELD("id", "'int'") "," FIELD("ID", "'int'") "," FIELD("Kafka_Key", "'int'")),
@@ -96,6 +95,17 @@ Test(rows, avro_nested)
 	};
 
 	check_examples("AVRO", examples, sizeof examples / sizeof examples[0]);
+}
+
+/* Which of its two limits the decoder reaches first depends on the machine and the build. */
+Test(rows, billions_of_nulls_in_seven_bytes_are_refused)
+{
+	bed_register("AVRO", "{'type':'array','items':'null'}");
+	bed_set_table("[]", true);
+	const char *result = bed_decode(bed_frame(bed.latest, (struct bytes)BYTES("\xfe\xff\xff\xff\xff\1\0")));
+
+	if (strcmp(result, "! it takes more than 2 seconds") != 0)
+		expect_text(result, "! the result is larger than 32 MiB");
 }
 
 Test(rows, protobuf)
