@@ -101,7 +101,7 @@ static bool has_expired(const struct channel *ch, const struct own_snapshots *ow
 	const struct own_snapshot *snapshot = &own->v[at];
 
 	/* After a rollback the table's property is ahead, and only this snapshot has the true progress. */
-	if (snapshot->number == ch->base.number && !mutant(EXPIRES_ITS_PROGRESS))
+	if (snapshot->number == ch->base.number)
 		return false;
 	if (at + 1 == own->n || is_referenced(table_of(ch)->metadata, snapshot->id))
 		return false;
