@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "base/buf.h"
 #include "base/str.h"
 
 /* NULL unless the text is a JSON object without repeated keys. The caller calls json_decref(). error may be NULL. */
@@ -33,6 +34,18 @@ static inline size_t json_list_size(const json_t *list)
 static inline json_t *json_list_get(json_t *list, size_t i)
 {
 	return json_is_array(list) ? json_array_get(list, i) : list;
+}
+
+static inline int json_put_piece(const char *text, size_t len, void *out)
+{
+	buf_put(out, text, len);
+	return 0;
+}
+
+/* Appends the value as text. The flags are jansson's. */
+static inline void json_put(struct buf *out, const json_t *value, size_t flags)
+{
+	(void)json_dump_callback(value, json_put_piece, out, flags);
 }
 
 #endif

@@ -29,12 +29,6 @@ static const struct {
 
 #define NUMBERS (sizeof numbers / sizeof *numbers)
 
-static int append_text(const char *p, size_t len, void *out)
-{
-	buf_put(out, p, len);
-	return 0;
-}
-
 void progress_write(const struct progress *progress, struct buf *out)
 {
 	json_t *positions = json_array();
@@ -65,7 +59,7 @@ void progress_write(const struct progress *progress, struct buf *out)
 		json_object_set(j, "columns", progress->columns.fields);
 		json_object_set_new(j, "last_column_id", json_integer(progress->columns.last_id));
 	}
-	(void)json_dump_callback(j, append_text, out, JSON_COMPACT);
+	json_put(out, j, JSON_COMPACT);
 	json_decref(j);
 }
 

@@ -28,9 +28,7 @@ static void refuse(struct reader *r, const char *name, const char *reason)
 
 static const char *get_text(const struct reader *r, const char *name, const char *fallback)
 {
-	const struct property *property = properties_find(r->properties, name);
-
-	return property && property->value[0] ? property->value : fallback;
+	return channel_get_setting(r->properties, name, fallback);
 }
 
 static int64_t get_number(struct reader *r, const char *name, int64_t fallback, int64_t least, int64_t most)

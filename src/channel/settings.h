@@ -41,6 +41,15 @@ struct channel_settings {
 	int64_t resume_from;		/* as `start`, or a time */
 };
 
+/* The fallback stands for a setting that is missing or empty. */
+static inline const char *channel_get_setting(const struct properties *properties, const char *name,
+					      const char *fallback)
+{
+	const struct property *property = properties_find(properties, name);
+
+	return property && property->value[0] ? property->value : fallback;
+}
+
 /* False: why (CHANNEL_WHY_BYTES) names the setting, and says what it takes. */
 bool channel_settings_read(const struct properties *properties, struct channel_settings *ret, char *why);
 /* Whether channel_settings_read() reads it. The ports have settings of their own. */

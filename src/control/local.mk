@@ -1,7 +1,7 @@
 noinst_LIBRARIES += src/control/libcontrol.a
 src_control_libcontrol_a_SOURCES = %D%/control.h %D%/catalog.c %D%/catalog.h %D%/cluster.c %D%/cluster.h \
 	%D%/security/keys.c %D%/security/keys.h %D%/monitor.c %D%/monitor.h %D%/options.c %D%/options.h \
-	%D%/store/record.c %D%/store/record.h %D%/settings.c %D%/settings.h \
+	%D%/store/record.c %D%/store/record.h %D%/store/digest.h %D%/settings.c %D%/settings.h \
 	%D%/postponed.c %D%/postponed.h \
 	%D%/port_probe.c %D%/port_probe.h %D%/store/store.c %D%/store/store.h %D%/store/store_server.c %D%/store/store_server.h \
 	%D%/security/certificates.c %D%/security/certificates.h %D%/security/credentials.c %D%/security/credentials.h %D%/listeners.c %D%/listeners.h \

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "auth/json.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/minmax.h"
@@ -68,12 +69,6 @@ struct entry {
 
 /* ---- the header ---- */
 
-static int append_json(const char *p, size_t len, void *out)
-{
-	buf_put(out, p, len);
-	return 0;
-}
-
 /* For mem_free(). */
 static char *format_json(const json_t *value)
 {
@@ -81,7 +76,7 @@ static char *format_json(const json_t *value)
 	size_t len;
 
 	buf_init(&text, INT32_MAX);
-	json_dump_callback(value, append_json, &text, JSON_COMPACT);
+	json_put(&text, value, JSON_COMPACT);
 	buf_u8(&text, 0);
 	return (char *)buf_steal(&text, &len);
 }

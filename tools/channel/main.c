@@ -175,13 +175,6 @@ static struct options read_options(int argc, char **argv)
 	return options;
 }
 
-static const char *get_setting(const struct properties *properties, const char *name, const char *fallback)
-{
-	const struct property *property = properties_find(properties, name);
-
-	return property && property->value[0] ? property->value : fallback;
-}
-
 static bool is_own_setting(const char *name)
 {
 	static const char *const names[] = { "group.id", "status.listener", "status.file", "log.output", "log.level" };
@@ -225,7 +218,7 @@ static void open_ports(const char *file, const struct properties *properties, co
 
 	read_client_settings(file, properties, &client);
 	(void)snprintf(group, sizeof group, GROUP_PREFIX "%s", settings->name);
-	ports->source = kafka_source_new(&client, settings->topic, get_setting(properties, "group.id", group));
+	ports->source = kafka_source_new(&client, settings->topic, channel_get_setting(properties, "group.id", group));
 	ports->buckets = buckets_open(properties, why);
 	if (!ports->buckets)
 		refuse(file, why);
@@ -237,18 +230,18 @@ static void open_ports(const char *file, const struct properties *properties, co
 
 static bool start_daemon(const struct options *options, const struct properties *properties)
 {
-	const char *output = get_setting(properties, "log.output", "stderr");
+	const char *output = channel_get_setting(properties, "log.output", "stderr");
 	char why[CHANNEL_WHY_BYTES];
 
 	if (options->log_output)
 		output = options->log_output;
-	log_os_least(get_setting(properties, "log.level", "info"));
+	log_os_least(channel_get_setting(properties, "log.level", "info"));
 	if (log_os_open(output) != OK) {
 		log_os(ROLE, LOG_OS_ERROR, "the log cannot be opened", output, "Correct log.output.");
 		return false;
 	}
-	if (!status_server_start(get_setting(properties, "status.listener", NULL),
-				 get_setting(properties, "status.file", NULL), why)) {
+	if (!status_server_start(channel_get_setting(properties, "status.listener", NULL),
+				 channel_get_setting(properties, "status.file", NULL), why)) {
 		log_os(ROLE, LOG_OS_ERROR, "the channel cannot start", why, NULL);
 		return false;
 	}

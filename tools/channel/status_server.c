@@ -160,12 +160,6 @@ static void write_metrics(const json_t *status, struct buf *page)
 	put_line(page, "moldau_channel_problems{%s} %zu", labels, json_array_size(json_object_get(status, "problems")));
 }
 
-static int append_text(const char *p, size_t len, void *page)
-{
-	buf_put(page, p, len);
-	return 0;
-}
-
 static void on_request(void *ctx, const struct http_request *request, struct http_exchange *exchange)
 {
 	const char *path = http_exchange_path(exchange);
@@ -183,7 +177,7 @@ static void on_request(void *ctx, const struct http_request *request, struct htt
 		write_metrics(status, &page);
 		http_respond_with_buffer(exchange, 200, "text/plain; version=0.0.4", &page);
 	} else if (asks_health || strcmp(path, "/status") == 0) {
-		(void)json_dump_callback(status, append_text, &page, JSON_INDENT(2));
+		json_put(&page, status, JSON_INDENT(2));
 		buf_u8(&page, '\n');
 		http_respond_with_buffer(exchange, asks_health && !is_healthy ? 503 : 200, "application/json", &page);
 	} else {

@@ -196,12 +196,6 @@ static void set_member(json_t *object, const char *name, struct str value)
 		json_object_set_new(object, lower, json_stringn(value.p, (size_t)value.len));
 }
 
-static int append_json(const char *text, size_t len, void *out)
-{
-	buf_put(out, text, len);
-	return 0;
-}
-
 void iam_sign(const struct crypto *crypto, const struct access_key *key, struct str host, struct str region,
 	      struct str date, struct buf *out)
 {
@@ -228,6 +222,6 @@ void iam_sign(const struct crypto *crypto, const struct access_key *key, struct 
 	set_member(object, "user-agent", STR("moldau"));
 	for (int i = 0; i < P_N; i++)
 		set_member(object, parameter_names[i], p.values[i]);
-	(void)json_dump_callback(object, append_json, out, JSON_COMPACT);
+	json_put(out, object, JSON_COMPACT);
 	json_decref(object);
 }

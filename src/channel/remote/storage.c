@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "base/strings.h"
 #include "channel/remote/exchange.h"
+#include "channel/settings.h"
 #include "os/clock_os.h"
 #include "store/s3_response.h"
 
@@ -18,9 +19,7 @@
 
 const char *remote_setting(const struct properties *settings, const char *name)
 {
-	const struct property *found = properties_find(settings, name);
-
-	return found && found->value[0] ? found->value : NULL;
+	return channel_get_setting(settings, name, NULL);
 }
 
 bool object_name_parse(const char *url, struct object_name *ret)

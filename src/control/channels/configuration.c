@@ -15,7 +15,7 @@
 #include "control/listeners.h"
 #include "control/security/certificates.h"
 #include "control/security/credentials.h"
-#include "os/crypto/hash_os.h"
+#include "control/store/digest.h"
 
 #define FILE_BYTES_MAX (4u << 20)	/* more than a record can fill, with every character escaped */
 #define ENUMERATION_BYTES 32
@@ -317,12 +317,7 @@ json_t *channel_configuration_render(const json_t *configuration, const char *di
 void channel_configuration_digest(const json_t *configuration, char ret[CHANNEL_DIGEST_BYTES])
 {
 	json_t *all = json_pack("[s, O]", PACKAGE_VERSION, configuration);
-	char *text = json_dumps(all, JSON_COMPACT | JSON_SORT_KEYS);
-	uint8_t digest[HASH_BYTES_MAX];
 
-	must(text != NULL);
-	hash_os(HASH_SHA256, text, strlen(text), digest);
-	record_hex(digest, CHANNEL_DIGEST_BYTES / 2, ret);
-	free(text);
+	record_digest(all, CHANNEL_DIGEST_BYTES / 2, ret);
 	json_decref(all);
 }

@@ -13,8 +13,8 @@
 #include "control/kubernetes/pod_template.h"
 #include "control/kubernetes/templates.h"
 #include "control/listeners.h"
+#include "control/store/digest.h"
 #include "control/store/record.h"
-#include "os/crypto/hash_os.h"
 
 #define ANNOTATION_DIGEST "moldau/manifest"
 #define ANNOTATION_SETTINGS "moldau/settings"
@@ -87,13 +87,7 @@ json_t *manifest_hostname(const struct balancer_options *balancer, const struct 
 
 void manifest_digest(const json_t *value, char ret[MANIFEST_DIGEST_BYTES])
 {
-	char *text = json_dumps(value, JSON_COMPACT | JSON_SORT_KEYS);
-	uint8_t digest[HASH_BYTES_MAX];
-
-	must(text != NULL);
-	hash_os(HASH_SHA256, text, strlen(text), digest);
-	record_hex(digest, MANIFEST_DIGEST_BYTES / 2, ret);
-	free(text);
+	record_digest(value, MANIFEST_DIGEST_BYTES / 2, ret);
 }
 
 static json_t *annotate_with_digest(json_t *object, const char *annotation)
