@@ -55,6 +55,15 @@ bool refusals_precede(const struct refusals *r, struct batch_position at)
 	return at.sequence >= 0 && find_stream(r, at.stream, &i) && is_after(at.sequence, r->last[i].sequence);
 }
 
+bool refusals_would_be_first(const struct refusals *r, struct batch_position at)
+{
+	uint32_t i;
+
+	if (at.sequence < 0 || r->n == REFUSALS_MAX)
+		return false;
+	return !find_stream(r, at.stream, &i);
+}
+
 static void insert_stream(struct refusals *r, uint32_t i, struct batch_position at)
 {
 	if (r->n == REFUSALS_MAX)

@@ -30,6 +30,8 @@ struct refusals {			/* zero is empty */
 struct batch_position refusals_position_of(struct bytes topic, int32_t partition, struct bytes records);
 /* Was the batch sent behind one that has to be retried? */
 bool refusals_precede(const struct refusals *r, struct batch_position at);
+/* Would this be the first refusal of the batch's producer in its partition, and is there room to remember it? */
+bool refusals_would_be_first(const struct refusals *r, struct batch_position at);
 void refusals_note_result(struct refusals *r, struct batch_position at, bool retriable);
 void refusals_release(struct refusals *r);
 

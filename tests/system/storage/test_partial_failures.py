@@ -7,6 +7,7 @@ from cluster import wait_for
 from confluent_kafka import Producer
 from storage.test_replica_recovery import call
 from storage.test_replication import metadata, numbered, send, wait_to_read
+from kafka_schema import Connection
 from logins import librdkafka
 from txnwire import batch, first_error
 
@@ -23,6 +24,24 @@ def test_a_second_batch_that_overtakes_the_first_waits_for_it(replicated):
 
     assert [produce(sequence) for sequence in (1, 0, 1)] == [45, 0, 0]  # OUT_OF_ORDER_SEQUENCE_NUMBER
     wait_to_read(cluster, "t", {0: [b"0", b"1"]})
+
+
+def test_librdkafka_may_retry_a_batch_that_has_overtaken_one_to_the_former_leader(replicated):
+    cluster = replicated(brokers=1)
+    cluster.create_topic("t")
+    with Connection(cluster.brokers[1].address) as connection:
+        connection.call("ApiVersions", 3, client_software_name="librdkafka", client_software_version="2.0.2")
+
+        def produce(sequence):
+            data = [{"index": 0, "records": batch(b"%d" % sequence, (7, 0), sequence, attributes=0)}]
+            request = {"transactional_id": None, "acks": -1, "timeout_ms": 30000}
+            topics = [{"name": "t", "partition_data": data}]
+            return first_error(connection.call("Produce", 9, **request, topic_data=topics))
+
+        wait_for("the first batch", lambda: produce(0) == 0)
+        assert [produce(sequence) for sequence in (2, 3, 1, 2, 3)] == [19, 19, 0, 0, 0]  # NOT_ENOUGH_REPLICAS
+        assert [produce(sequence) for sequence in (5, 6, 5, 6)] == [19, 19, 45, 45], "a real gap is reported"
+    wait_to_read(cluster, "t", {0: [b"0", b"1", b"2", b"3"]})
 
 
 def test_an_idempotent_producer_goes_on_in_a_topic_that_was_created_again(replicated):

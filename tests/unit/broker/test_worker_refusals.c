@@ -104,6 +104,8 @@ Test(refusals, their_number_is_limited)
 		refusals_note_result(&r, (struct batch_position){ stream, 3 }, true);
 		cr_assert(refusals_precede(&r, (struct batch_position){ stream, 4 }));
 		cr_assert_leq(r.capacity, REFUSALS_MAX);
+		cr_assert_not(refusals_would_be_first(&r, (struct batch_position){ stream, 3 }));
+		cr_assert_eq(refusals_would_be_first(&r, (struct batch_position){ 0, 3 }), r.n < REFUSALS_MAX);
 	}
 	for (uint32_t i = 1; i < r.n; i++)
 		cr_assert_lt(r.last[i - 1].stream, r.last[i].stream);

@@ -270,9 +270,22 @@ static bool follows_refused(const struct part_op *p)
 	return p->op->q->conn && refusals_precede(&p->op->q->conn->refusals, p->position);
 }
 
+/*
+ * When a request to a former leader fails, librdkafka lets the next batch go to the new leader before it has queued the
+ * failed one again. OUT_OF_ORDER_SEQUENCE_NUMBER would then end a producer older than 2.3
+ * (confluentinc/librdkafka#4438), and make a newer one raise its epoch. It retries on the same connection, so a real
+ * gap gets its error the second time.
+ */
+static bool may_have_overtaken(const struct part_op *p)
+{
+	const struct conn *c = p->op->q->conn;
+
+	return c && stuck_client_uses_librdkafka(c) && refusals_would_be_first(&c->refusals, p->position);
+}
+
 static void note_result(struct part_op *p)
 {
-	if (p->error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER && follows_refused(p)) {
+	if (p->error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER && (follows_refused(p) || may_have_overtaken(p))) {
 		p->error = KAFKA_NOT_ENOUGH_REPLICAS;	/* every client retries this one, without new metadata */
 		p->checked.message = "an earlier batch of this producer has to be retried first";
 	}
