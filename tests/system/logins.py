@@ -56,6 +56,17 @@ def kcat_options(bootstrap):
     return [word for name, value in librdkafka(bootstrap).items() for word in ("-X", f"{name}={value}")]
 
 
+def java_properties(bootstrap):
+    """The text of a properties file for the Java client."""
+    text = f"bootstrap.servers={bootstrap}\n"
+    if login := find(bootstrap):
+        text += ("security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\nssl.truststore.type=PEM\n"
+                 f"ssl.truststore.location={login.ca_file}\n"
+                 "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required "
+                 f'username="{login.user}" password="{login.password}";\n')
+    return text
+
+
 def command_options(bootstrap):
     login = find(bootstrap)
     return ["--bootstrap", bootstrap, *(["--command-config", login.properties_file] if login else [])]

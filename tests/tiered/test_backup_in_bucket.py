@@ -4,6 +4,7 @@ import collections
 import contextlib
 import itertools
 import os
+import pathlib
 import random
 import shutil
 import subprocess
@@ -14,6 +15,7 @@ from confluent_kafka import Producer
 from interop import JAVA, frameworks_classpath
 
 from cluster import run, wait_for
+from logins import java_properties, kcat_options, librdkafka
 from tiered.minio import Minio
 from tiered.s3_mock import BUCKET, s3_settings
 from tiered.test_backup import FAST, as_json, committed, destroy, read
@@ -27,7 +29,7 @@ PATIENCE_S = 240
 
 def write_load(bootstrap, stop, finished):
     """Transactions, of which every third is aborted, and transfers between two accounts of the bank."""
-    producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": "writer", "log_level": 0})
+    producer = Producer({**librdkafka(bootstrap), "transactional.id": "writer", "log_level": 0})
     producer.init_transactions(60)
     for number in itertools.count():
         aborts = number % 3 == 2
@@ -55,8 +57,10 @@ class Bank:
     def running(self, cluster):
         """With an empty state directory."""
         self.cluster, self.log = cluster, f"{cluster.dir}/streams.log"
+        properties = pathlib.Path(cluster.dir, "streams.properties")
+        properties.write_text(java_properties(cluster.bootstrap))
         with open(self.log, "wb") as log:
-            arguments = ["StreamsBank", cluster.bootstrap, f"{cluster.dir}/state", "a"]
+            arguments = ["StreamsBank", cluster.bootstrap, f"{cluster.dir}/state", "a", properties]
             self.process = subprocess.Popen(self.command + arguments, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         try:
             yield
@@ -68,12 +72,13 @@ class Bank:
         assert self.process.poll() is None, f"see {self.log}"
         time.sleep(0.3)
         until_now = ["-e", "-o", f"e@{int(time.time() * 1000)}"]  # -e alone may never catch up with the load
-        lines = run("kcat", "-C", *until_now, "-q", "-b", self.cluster.bootstrap, "-t", "balances", "-f", "%k %s\\n")
+        lines = run("kcat", "-C", *until_now, "-q", *kcat_options(self.cluster.bootstrap), "-t", "balances",
+                    "-f", "%k %s\\n")
         balances = dict(line.split() for line in lines.splitlines())
         return all(balances.get(account) == str(balance) for account, balance in self.wanted.items())
 
     def transfer_and_wait(self):
-        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
+        producer = Producer({**librdkafka(self.cluster.bootstrap), "enable.idempotence": True})
         for _ in range(500):
             source, target, amount = str(self.rng.randrange(50)), str(self.rng.randrange(50)), self.rng.randrange(1, 99)
             producer.produce("transfers", f"{source} {target} {amount}", partition=self.rng.randrange(BANK_PARTITIONS))
@@ -160,7 +165,7 @@ def test_a_cluster_that_was_under_load_comes_back_from_the_bucket():
 
 def write_words(bootstrap, stop):
     """Each word gets 1 from the account `text`, so its balance is its count."""
-    producer, rng = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True}), random.Random(2)
+    producer, rng = Producer({**librdkafka(bootstrap), "enable.idempotence": True}), random.Random(2)
     while not stop.wait(0.01):
         producer.produce("transfers", f"text word{rng.randrange(40)} 1", partition=rng.randrange(BANK_PARTITIONS))
     producer.flush(60)

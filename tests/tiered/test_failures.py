@@ -10,6 +10,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from cluster import children, wait_for
 from kafka_schema import Connection
+from logins import librdkafka
 from tiered.fault_proxy import FAULTS, FaultProxy
 from tiered.minio import Minio
 from tiered.s3_mock import s3_settings, without_claims
@@ -19,7 +20,7 @@ RECORD_BYTES = 10_000
 PER_SEGMENT = SEGMENT_BYTES // RECORD_BYTES
 PADDING = random.Random(0).randbytes(2 * RECORD_BYTES)
 EARLIEST, LATEST, EARLIEST_LOCAL = -2, -1, -4
-KAFKA_STORAGE_ERROR = 56
+REQUEST_TIMED_OUT, KAFKA_STORAGE_ERROR = 7, 56
 PATIENCE_S = 120
 
 
@@ -51,7 +52,7 @@ class Site:
         """Returns the end offset."""
         start = wait_for("an end offset", lambda: self.offset(topic, LATEST, partition) + 1) - 1
         end, errors = start + segments * PER_SEGMENT, []
-        settings = {"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "batch.size": 100_000}
+        settings = {**librdkafka(self.cluster.bootstrap), "enable.idempotence": True, "batch.size": 100_000}
         producer = Producer(settings)
         for offset in range(start, end):
             producer.produce(topic, record(partition, offset), None, partition, lambda e, _: errors.append(e))
@@ -75,7 +76,7 @@ class Site:
 
     def check_records(self, ends, start=0, **settings):
         """A consumer gets each record once and in order, and is never told to reset. ends: {(topic, partition): end}"""
-        common = {"bootstrap.servers": self.cluster.bootstrap, "group.id": "g", "enable.auto.commit": False}
+        common = {**librdkafka(self.cluster.bootstrap), "group.id": "g", "enable.auto.commit": False}
         consumer = Consumer(common | {"auto.offset.reset": "error", "check.crcs": True} | settings)
         consumer.assign([TopicPartition(*key, start) for key in ends])
         following, deadline = dict.fromkeys(ends, start), time.monotonic() + PATIENCE_S
@@ -228,13 +229,16 @@ def test_clients_that_read_at_random_and_leave_stop_nobody(site):
 
     def visit(seed):
         rng = random.Random(seed)
-        with Connection(broker.address) as connection:
+        # The broker lets a search wait for 30 s, so a client must wait longer for the response.
+        with Connection(broker.address, timeout=PATIENCE_S) as connection:
             partitions = [{"fetch_offset": rng.randrange(end), "partition_max_bytes": 1 << 20}]
             topics = [{"topic": "t", "partitions": partitions}]
             response = connection.call("Fetch", 12, max_wait_ms=rng.choice([0, 300]), min_bytes=1, topics=topics)
             assert response["responses"][0]["partitions"][0]["error_code"] in (0, KAFKA_STORAGE_ERROR)
             partitions = [{"timestamp": rng.randrange(began_ms, ended_ms), "current_leader_epoch": -1}]
-            connection.call("ListOffsets", 8, replica_id=-1, topics=[{"name": "t", "partitions": partitions}])
+            topics = [{"name": "t", "partitions": partitions}]
+            response = connection.call("ListOffsets", 8, replica_id=-1, topics=topics)
+            assert response["topics"][0]["partitions"][0]["error_code"] in (0, REQUEST_TIMED_OUT, KAFKA_STORAGE_ERROR)
 
     with concurrent.futures.ThreadPoolExecutor(50) as pool:
         visits = pool.map(visit, range(500))

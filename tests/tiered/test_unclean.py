@@ -9,6 +9,7 @@ import random
 import pytest
 from confluent_kafka import Producer
 
+from logins import librdkafka
 from tiered.tiered_cluster import SEGMENT_BYTES, TieredCluster
 from tiered.tiered_topic import EARLIEST, LAST_TIERED, LATEST, PER_SEGMENT, VALUE_BYTES, TieredTopic
 
@@ -26,7 +27,7 @@ class Log:
         self.tiered = []
 
     def produce(self, tag, count):
-        producer = Producer({"bootstrap.servers": self.topic.leader().address, "log_level": 0, "acks": 1,
+        producer = Producer({**librdkafka(self.topic.leader().address), "log_level": 0, "acks": 1,
                              "batch.num.messages": 3})
         for number in range(count):
             producer.produce(self.topic.name, (b"%d %d " % (tag, number)).ljust(VALUE_BYTES), partition=0)
