@@ -138,22 +138,28 @@ static void filter_classic_member(const struct access *access, json_t *member)
 	arena_release(&arena);
 }
 
-void access_filter_members(const struct access *access, json_t *description)
+void access_filter_findings(const struct access *access, json_t *health)
 {
-	static const char *const paths[] = {
-		"subscribed_topic_names", "assignment.topic_partitions.topic_name",
-		"target_assignment.topic_partitions.topic_name",
-	};
 	static const struct access_rule transactions = {
 		"kafka-cluster:DescribeTransactionalId",
 		"transactional-id",
 		"groups.topics.findings.transactional_ids",
 	};
+
+	access_filter(access, &transactions, health);
+}
+
+void access_filter_members(const struct access *access, json_t *description)
+{
+	static const char *const paths[] = {
+		"subscribed_topic_names",
+		"assignment.topic_partitions.topic_name",
+		"target_assignment.topic_partitions.topic_name",
+	};
 	struct access_rule rule = { "kafka-cluster:DescribeTopic", "topic", NULL };
 	json_t *group, *member;
 	size_t g, m;
 
-	access_filter(access, &transactions, description);
 	json_array_foreach(json_object_get(description, "groups"), g, group) {
 		json_array_foreach(json_object_get(group, "members"), m, member) {
 			for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {

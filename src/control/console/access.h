@@ -31,8 +31,13 @@ bool access_verify_secret(const struct control *control, const char *key, const 
 bool access_allows(const struct access *access, const char *action);
 /* Whether the key may take the action on all that the message names. If not, why (CONTROL_WHY_BYTES) says which. */
 bool access_check(struct access *access, const struct access_rule *rule, json_t *message, char *why);
-/* Removes from the innermost array of the rule's path the elements on which the key may not take the action. */
+/*
+ * Removes from the innermost array of the rule's path the elements on which the key may not take the action. An element
+ * that lacks the rest of the path counts as having the empty name, so the rule must be one for this type of message.
+ */
 void access_filter(const struct access *access, const struct access_rule *rule, json_t *message);
+/* Removes from a response to DescribeGroupHealth the transactional ids that the key may not describe. */
+void access_filter_findings(const struct access *access, json_t *health);
 /* Removes from a description of groups all that names topics which the key may not describe. */
 void access_filter_members(const struct access *access, json_t *description);
 

@@ -110,7 +110,7 @@ static const struct call_type call_types[] = {
 	{ READS("DescribeShareGroupOffsets", DESCRIBE_SHARE_GROUP_OFFSETS, 1),
 	  { GROUP("DescribeGroup", "groups.group_id") }, .shows = TOPIC("DescribeTopic", "groups.topics.topic_name") },
 	{ READS("DescribeGroupHealth", DESCRIBE_GROUP_HEALTH, 0), { GROUP("DescribeGroup", "group_ids") },
-	  .shows = TOPIC("DescribeTopic", "groups.topics.name") },
+	  .shows = TOPIC("DescribeTopic", "groups.topics.name"), .filter = access_filter_findings },
 	{ READS("OffsetFetch", OFFSET_FETCH, 8), { GROUP("DescribeGroup", "groups.group_id") },
 	  .shows = TOPIC("DescribeTopic", "groups.topics.name"), .version_min = 8 },
 	{ READS("OffsetFetchOfOneGroup", OFFSET_FETCH, 7), { GROUP("DescribeGroup", "group_id") },

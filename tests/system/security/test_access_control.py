@@ -263,6 +263,9 @@ def check_the_console_hides_topics_of_groups(plane, cluster, alice):
             "SyncGroup", 2, group_id="classic", generation_id=joined["generation_id"], member_id=member,
             assignments=[{"member_id": member, "assignment": encode("ledger", "orders")}]))
     assert page.body["groups"][0]["members"][0]["member_assignment"] == encode("orders").hex()
+    with describe("ListGroups", "classic", {}):
+        pass
+    assert [group["group_id"] for group in page.body["groups"]] == ["classic"]
     with describe("ConsumerGroupDescribe", "modern", {"group_ids": ["modern"]}) as c:
         assert not error_codes(c.call("ConsumerGroupHeartbeat", 0, group_id="modern", rebalance_timeout_ms=60000,
                                       subscribed_topic_names=["ledger", "orders"], topic_partitions=[]))
