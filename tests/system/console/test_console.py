@@ -18,6 +18,16 @@ import('/console/assets/reader.js').then(async ({ Reader }) => {
   await reader.loadPage();
   arguments[1]([reader.records.length, [...reader.problems]]);
 });"""
+POLL_WHILE_SIGNING_OUT = """
+const realFetch = fetch;
+window.fetch = async (path, options) => {
+  const response = await realFetch(path, options);
+  if (options.method === 'DELETE') {
+    const { msk } = await import('/console/assets/api.js');
+    window.latePoll = await msk('GET', '/api/v2/clusters').catch((error) => error.message);
+  }
+  return response;
+};"""
 
 
 @isolated
@@ -112,5 +122,9 @@ def test_the_life_of_a_cluster():
         browser.submit("Delete", confirmation="shop")
         browser.see("Create your first cluster")
         assert plane.msk.list_clusters()["ClusterInfoList"] == []
+        browser.script(POLL_WHILE_SIGNING_OUT)
         browser.click("Sign out")
         browser.see("Secret access key")
+        assert browser.script("return window.latePoll") == "You are signing out."
+        browser.sign_in()
+        browser.see("Create your first cluster")
