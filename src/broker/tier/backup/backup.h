@@ -36,6 +36,7 @@ struct backup_floor {			/* the lowest sequences of the tier's objects that a poi
 
 struct backup_lock_state {		/* of some objects, under Object Lock */
 	int64_t until_ms;		/* when the first of their locks ends; 0: not known */
+	int64_t period_s;		/* the bucket's default at the check that found until_ms */
 	uint64_t due_us;		/* of the next check */
 	bool has_failed;		/* the last one */
 };

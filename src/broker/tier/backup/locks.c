@@ -83,6 +83,7 @@ static void note_success(const struct lock_job *j, struct backup_lock_state *sta
 
 	state->has_failed = false;
 	state->until_ms = j->locks.objects > 0 ? j->locks.first_end_s * 1000 : 0;
+	state->period_s = j->locks.rule.period_s;
 	/* A check that began under another rule stays due. */
 	if (j->locks.rule.period_s == t->backups->locks.rule.period_s)
 		state->due_us = tier_now_us(t) + check_interval_us(t);
@@ -243,12 +244,24 @@ struct protection {
 	bool is_lapsing;
 };
 
+static bool is_lapsing(const struct tier *t, const struct backup_lock_state *state)
+{
+	int64_t left_ms = state->until_ms - tier_time_ms(t);
+
+	/* One failure is no problem while the locks have time left. */
+	if (left_ms >= period_ms(t) / 2)
+		return false;
+	if (state->has_failed)
+		return true;
+	/* A raised default makes every lock look short until its next check, which is no reason for a warning. */
+	return state->until_ms > 0 && left_ms < state->period_s * 1000 / 2;
+}
+
 static void add_state(const struct tier *t, const struct backup_lock_state *state, struct protection *to)
 {
 	if (state->until_ms < to->until_ms)
 		to->until_ms = state->until_ms;
-	/* One failure is no problem while the locks have time left. */
-	if (state->until_ms < tier_time_ms(t) + period_ms(t) / 2 && (state->has_failed || state->until_ms > 0))
+	if (is_lapsing(t, state))
 		to->is_lapsing = true;
 }
 
