@@ -24,6 +24,7 @@ from control_plane import OFFLINE_AWS, refusal
 from kube import HOST, make_certificate, sh, write_kubeconfig
 from machines import CAPACITY, EXTERNAL_DNS, ZONES
 from managed import Installation, Load
+from manual import Example
 from pod import BROKEN_IMAGE
 from tiered.s3_mock import BUCKET, KEY_ID, REGION, ROLE_ARN, SECRET, S3Mock
 
@@ -40,15 +41,19 @@ def in_container(pod):
 
 
 def run_manual(site, heading, ending=""):
-    """Runs the commands of a section of the manual, but for the installation. Returns what they print."""
+    """Runs the commands of a section of the manual, but for the installation. They must print what it shows.
+    Returns what they print."""
     section = re.split(r"\n#+ ", (TOP / "docs/kubernetes.md").read_text().split(f"# {heading}\n")[1])[0]
     blocks = [block for block in re.findall(r"```sh\n(.*?)```", section, re.DOTALL) if "helm install" not in block]
     script = "".join(blocks).replace("localhost:", "moldau.moldau.svc:").replace(
         "kubectl -n moldau port-forward service/moldau 9080 &", "")
     script = re.sub("kubectl -n moldau exec (-i )?deployment/moldau-control --", in_container(find_leader(site)),
                     script)
-    return subprocess.run(["sh", "-ec", script + ending], stdout=subprocess.PIPE, text=True, timeout=600,
-                          check=True).stdout
+    result = subprocess.run(["sh", "-ec", script + ending], capture_output=True, text=True, timeout=600, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
+    shown = "".join(re.findall(r"```text\n(.*?)```", section, re.DOTALL))
+    Example(TOP / "docs/kubernetes.md", heading, "", script, shown).compare(result.stdout + result.stderr)
+    return result.stdout
 
 
 @pytest.fixture(scope="module")
