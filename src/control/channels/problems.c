@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/strings.h"
+#include "base/utf8.h"
 #include "control/channels/status.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
@@ -10,6 +11,7 @@
 
 #define DOWN_MS 5000			/* a restart that is faster is no problem */
 #define CRASH_LOOP_FAILURES 3
+#define MESSAGE_SHOWN_BYTES 216
 #define REWORD_MS 10000			/* each notice is a change of the cluster's metadata */
 
 static bool describe(struct channel_problem *ret, const char *code, const char *message, const char *hint)
@@ -81,6 +83,24 @@ static bool is_observed(const struct managed_channel *channel)
 	return channel->status || channels_has_ended(channel);
 }
 
+/* Health has room only for the beginning of a long message. `moldau channels describe` shows all of it. */
+static void write_detail(const struct managed_channel *channel, const char *message, char ret[PROBLEM_DETAIL_BYTES])
+{
+	char shown[MESSAGE_SHOWN_BYTES + 1];
+	const char *ellipsis = "";
+
+	shown[utf8_copy_valid(str_of(message), MESSAGE_SHOWN_BYTES, shown)] = '\0';
+	if (strlen(message) > MESSAGE_SHOWN_BYTES) {
+		char *last_space = strrchr(shown, ' ');
+
+		if (last_space)
+			*last_space = '\0';
+		ellipsis = " ...";
+	}
+	snprintf(ret, PROBLEM_DETAIL_BYTES, "%.64s is %.9s: %s%s", channel->name, channel_get_state(channel->record),
+		 shown, ellipsis);
+}
+
 void channels_report_problems(struct cluster *cluster)
 {
 	const struct meta *meta = monitor_metadata(cluster);
@@ -97,8 +117,7 @@ void channels_report_problems(struct cluster *cluster)
 		if (!channels_find_problem(channel, &problem))
 			is_known &= is_observed(channel);
 		else if (n++ == 0)
-			snprintf(detail, sizeof detail, "%.64s is %.9s: %.220s", channel->name,
-				 channel_get_state(channel->record), problem.message);
+			write_detail(channel, problem.message, detail);
 	}
 	bool has_notice = meta_conf_get(meta, "brokers", STR(META_LAUNCHER), META_LAUNCHER_CHANNELS) != NULL;
 
