@@ -148,6 +148,11 @@ static int64_t count_present_offsets(struct kc *k, const char *topic)
 	return offsets;
 }
 
+static const char *plural_ending(int64_t count)
+{
+	return count == 1 ? "" : "s";
+}
+
 static void print_take_back(const struct command *cmd)
 {
 	const char *name = cmd->request.name.p;
@@ -156,7 +161,7 @@ static void print_take_back(const struct command *cmd)
 	char size[64] = "";
 
 	if (offsets >= 0)
-		snprintf(size, sizeof size, ", which has %lld offsets,", (long long)offsets);
+		snprintf(size, sizeof size, ", which has %lld offset%s,", (long long)offsets, plural_ending(offsets));
 	printable_line(cmd->out, "The present %s%s is kept as %.*s.", name, size, (int)cmd->op.kept_name.len,
 		       cmd->op.kept_name.p);
 	fputs("Stop its clients first. They wait during the restore, and a group with members gets no offsets.\n",
@@ -176,8 +181,8 @@ static void print_preview(const struct command *cmd)
 	if (topic->deleted_ms > 0)
 		printable_line(cmd->out, "It is the last point of %s, which was deleted %s ago.", q->topic.p,
 			       backup_duration(backup_wall_ms() - topic->deleted_ms, age));
-	printable_line(cmd->out, "%s gets %lld offsets in %d partition%s, %s.", q->name.p, (long long)topic->offsets,
-		       (int)topic->partitions, topic->partitions == 1 ? "" : "s",
+	printable_line(cmd->out, "%s gets %lld offset%s in %d partition%s, %s.", q->name.p, (long long)topic->offsets,
+		       plural_ending(topic->offsets), (int)topic->partitions, plural_ending(topic->partitions),
 		       has_offsets ? "and the groups get the positions that they had" :
 				     "and no group has a position in it");
 	if (cmd->op.kept_name.len > 0)
@@ -272,9 +277,11 @@ static void print_topic_result(const struct command *cmd, const struct restore_r
 	     d < array_end(report->differences, report->differences_n); d++)
 		if (!was_previewed(cmd, d->message))
 			printable_line(stdout, "* %.*s", (int)d->message.len, d->message.p);
-	printable_line(stdout, "%.*s is restored to %s, with %lld offsets and the positions of %d group%s.",
-		       (int)op->name.len, op->name.p, backup_time(report->time_ms, utc),
-		       (long long)find_selected(report)->offsets, (int)report->groups, report->groups == 1 ? "" : "s");
+	int64_t offsets = find_selected(report)->offsets;
+
+	printable_line(stdout, "%.*s is restored to %s, with %lld offset%s and the positions of %d group%s.",
+		       (int)op->name.len, op->name.p, backup_time(report->time_ms, utc), (long long)offsets,
+		       plural_ending(offsets), (int)report->groups, plural_ending(report->groups));
 	if (op->kept_name.len > 0)
 		printable_line(stdout, "What it had before is in %.*s. Delete that topic when nobody needs it.",
 			       (int)op->kept_name.len, op->kept_name.p);
