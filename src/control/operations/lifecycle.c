@@ -146,14 +146,17 @@ const struct operation_type operation_create = {
 
 /* ---- RESUME_CLUSTER: no node ran when moldau-control started ---- */
 
-/* A node that cannot simply be started is left to healing. */
+/*
+ * A node that cannot simply be started is left to healing. One that runs after all, such as a broker that an older
+ * state did not know, may be frozen: it must not get the long allowance for a start.
+ */
 static enum step_result restart_nodes(struct operation *op)
 {
 	struct launcher *launcher = op->cluster->control->launcher;
 	char why[CONTROL_WHY_BYTES];
 
 	for (struct node *node = op->cluster->nodes; node; node = node->next)
-		if (launcher->calls->volume_state(launcher, node) == VOLUME_FORMATTED &&
+		if (!node->process.running && launcher->calls->volume_state(launcher, node) == VOLUME_FORMATTED &&
 		    monitor_start_node(node, why) != OK)
 			step_set_detail(op, "%s: %s", node->name, why);
 	return STEP_DONE;
