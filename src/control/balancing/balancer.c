@@ -490,6 +490,8 @@ static void check_cluster(struct balancer *b, const struct meta *meta, struct ba
 		set_obstacle(b, MOVER_DISTURBED, hold.operation, "is under way");
 	else if (node || !meta)
 		set_obstacle(b, MOVER_DISTURBED, node ? node->name : "the quorum", "does not serve");
+	else if (hold.broker)
+		set_obstacle(b, MOVER_DISTURBED, hold.broker->name, hold.broker_state);
 	else
 		b->readiness = mover_check_cluster(meta, b->obstacle);
 	check_reports(b);

@@ -21,6 +21,8 @@
 struct balancer_hold {			/* what else goes on in the cluster */
 	const char *operation;		/* the type of a running one, or NULL */
 	bool needs_replicas;		/* it waits for all replicas or moves them, so copies must be cancelled */
+	const struct node *broker;	/* one that is leaving or has just started, or NULL */
+	const char *broker_state;	/* continues a sentence that begins with its name */
 };
 
 /* Call this with the spec that a cluster is created or updated with, if that names the status of rebalancing. */

@@ -5,6 +5,7 @@
 
 #include "control/monitor.h"
 #include "control/operations/plan.h"
+#include "control/operations/readiness.h"
 #include "control/store/records.h"
 
 #define LASTING_MS 60000
@@ -23,6 +24,8 @@ bool cut_off_may_restart(const struct node *node)
 
 	if (!meta || !cut_off_has_lasted(node) || node->volume_terminating ||
 	    control_is_within(node->cluster->control, restarted_ms, RESTART_INTERVAL_MS))
+		return false;
+	if (readiness_find_in_doubt(node->cluster, meta).node)
 		return false;
 	return plan_summarize_replicas(meta, node->id).needed == 0;
 }

@@ -6,6 +6,7 @@
 
 #include "control/monitor.h"
 #include "control/operations/plan.h"
+#include "control/operations/readiness.h"
 #include "control/store/record.h"
 
 #define CODE_SLOW "DISK_SLOW"
@@ -34,8 +35,7 @@ const char *disks_diagnose(const struct node *node, const char **ret_what)
 	enum meta_disk disk = meta ? disk_of(meta, node) : META_DISK_OK;
 
 	/* The broker still works, so this can wait until nothing else is going on. */
-	if (disk < META_DISK_STALLED || operation_find_active(node->cluster) ||
-	    plan_for_node(meta, node) != PLAN_DISK_REPLACE)
+	if (disk < META_DISK_STALLED || operation_find_active(node->cluster) || !disks_may_replace(node))
 		return NULL;
 	*ret_what = disk == META_DISK_FAILING ? "has a failing disk" : "has a very slow disk";
 	return disk == META_DISK_FAILING ? CODE_FAILING : CODE_SLOW;
@@ -45,7 +45,9 @@ bool disks_may_replace(const struct node *node)
 {
 	const struct meta *meta = monitor_metadata(node->cluster);
 
-	return meta && plan_for_node(meta, node) == PLAN_DISK_REPLACE;
+	if (!meta || readiness_find_in_doubt(node->cluster, meta).node)
+		return false;
+	return plan_for_node(meta, node) == PLAN_DISK_REPLACE;
 }
 
 static bool is_disk_code(const char *code)

@@ -81,6 +81,25 @@ int plan_name_offline(const struct meta *meta, int32_t above_id, char ret[PLAN_N
 	return offline;
 }
 
+const char *plan_doubt_metadata(const struct meta *meta, const struct node *node, uint64_t now_ms)
+{
+	const struct meta_broker *broker = node->kind == NODE_BROKER ? meta_broker(meta, node->id) : NULL;
+
+	/* Nothing counts on a broker that is shown as gone, so one that stays down holds nothing up. */
+	if (!broker || !meta_broker_alive(broker))
+		return NULL;
+	if (!node->process.running)
+		return "has just stopped";
+	if (node->stop_requested || broker->stopping)
+		return "is stopping";
+	if (node->process.is_evicted)
+		return "is being evicted";
+	/* The registration and the places in ISRs may be those of its previous process. */
+	if (now_ms < node->trusted_from_ms)
+		return "has just started";
+	return NULL;
+}
+
 static bool is_volume_suspect(const struct volume_facts *facts)
 {
 	/* A node that has never served on this volume would fail on the next one too (HEAL-3). */

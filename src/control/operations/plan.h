@@ -12,6 +12,7 @@
  *   HEAL-6  A volume that is being deleted works until its node is stopped, so HEAL-1 and HEAL-2 hold for it too. A
  *           node that is well is stopped for it only while all others are in sync, and none of its partitions needs it.
  *   HEAL-7  They also hold for a volume that was deleted while its node was stopped. Until then the node stays down.
+ *   HEAL-8  A broker that works is not stopped on the word of metadata that is known to be behind.
  */
 #ifndef CONTROL_OPERATIONS_PLAN_H
 #define CONTROL_OPERATIONS_PLAN_H
@@ -63,6 +64,11 @@ struct replica_summary plan_summarize_replicas(const struct meta *meta, int32_t 
  * above_id > 0, only those that have a replica on a broker with a higher id.
  */
 int plan_name_offline(const struct meta *meta, int32_t above_id, char ret[PLAN_NAMES_BYTES]);
+/*
+ * Why the metadata's picture of this node cannot be relied on, as the rest of a sentence that begins with its name.
+ * NULL: nothing speaks against it.
+ */
+const char *plan_doubt_metadata(const struct meta *meta, const struct node *node, uint64_t now_ms);
 enum volume_plan plan_volume(const struct volume_facts *facts);
 enum disk_plan plan_disk(const struct meta *meta, int32_t broker_id, bool replaced_lately);
 /* The delay before a node is started after its n-th failure in a row. is_needed: clients are waiting for it. */

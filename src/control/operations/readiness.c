@@ -45,3 +45,14 @@ struct unready_node readiness_find_unready(const struct cluster *cluster, const 
 
 	return op ? judge_node(op->node, NULL) : readiness_find_other_unready(cluster, except);
 }
+
+struct unready_node readiness_find_in_doubt(const struct cluster *cluster, const struct meta *meta)
+{
+	for (struct node *node = cluster->nodes; node; node = node->next) {
+		const char *what = plan_doubt_metadata(meta, node, control_now_ms());
+
+		if (what)
+			return (struct unready_node){ .node = node, .what = what };
+	}
+	return (struct unready_node){ 0 };
+}

@@ -20,6 +20,7 @@
 #include "control/operations/heal.h"
 #include "control/operations/operation.h"
 #include "control/operations/plan.h"
+#include "control/operations/readiness.h"
 #include "control/operations/status.h"
 #include "control/operations/update.h"
 #include "control/operations/volumes.h"
@@ -66,9 +67,15 @@ static void balance_load(struct cluster *cluster)
 	const struct operation *active = operation_find_active(cluster), *update = update_find_running(cluster);
 	bool only_grows = update && update->type == &operation_update_broker_storage &&
 			  json_array_size(operation_get_restarts(update)) == 0;
+	const struct meta *meta = monitor_metadata(cluster);
+	struct unready_node in_doubt = { 0 };
 
+	if (meta)
+		in_doubt = readiness_find_in_doubt(cluster, meta);
 	balancer_update(cluster, (struct balancer_hold){ .operation = active ? active->type->name : NULL,
-							 .needs_replicas = update && !only_grows });
+							 .needs_replicas = update && !only_grows,
+							 .broker = in_doubt.node,
+							 .broker_state = in_doubt.what });
 }
 
 static void reconcile_cluster(struct cluster *cluster)

@@ -54,3 +54,29 @@ Test(heal_plan, the_delay_doubles_from_the_fourth_failure_up_to_thirty_seconds)
 	cr_assert_eq(plan_backoff_ms(1000000, false), 30000);
 	cr_assert_eq(plan_backoff_ms(1000000, true), 3000);
 }
+
+Test(heal_plan, a_broker_that_leaves_or_has_just_started_is_in_doubt_while_it_is_shown_as_alive)
+{
+	struct meta_broker broker = { .id = 1, .registered = true, .workers = 1, .state.present = true };
+	struct meta meta = { .brokers = &broker, .brokers_n = 1 };
+
+	for (unsigned bits = 0; bits < 32; bits++) {
+		struct node node = { .kind = NODE_BROKER, .id = 1, .stop_requested = bits & 1,
+				     .process = { .running = !(bits & 2), .is_evicted = bits & 4 },
+				     .trusted_from_ms = bits & 8 ? 1001 : 1000 };
+
+		broker.stopping = bits & 16;
+		broker.registered = true;
+		cr_assert_eq(plan_doubt_metadata(&meta, &node, 1000) != NULL, bits != 0, "HEAL-8: %u", bits);
+		broker.registered = false;
+		cr_assert_null(plan_doubt_metadata(&meta, &node, 1000), "%u", bits);
+	}
+}
+
+Test(heal_plan, a_quorum_node_is_not_taken_for_the_broker_with_its_id)
+{
+	struct meta_broker broker = { .id = 1, .registered = true, .workers = 1, .state.present = true };
+	struct meta meta = { .brokers = &broker, .brokers_n = 1 };
+
+	cr_assert_null(plan_doubt_metadata(&meta, &(struct node){ .kind = NODE_QUORUM, .id = 1 }, 1000));
+}
