@@ -193,7 +193,7 @@ static void on_timer(struct loop_timer *timer)
 		}
 	}
 	arena_reset(&s->arena);
-	x.now_ms = node_time_ms(s->node);
+	x.now_ms = node_epoch_time_ms(s->node);
 	if (!plan_era(s, &x)) {
 		controller_plan(&x, s->cache, now_ms, &s->plan);
 		plan_level(s, &x);

@@ -3,6 +3,7 @@
 
 #include "base/be.h"
 #include "base/clock_estimate.h"
+#include "base/minmax.h"
 #include "quorum/node/node_in.h"
 #include "quorum/node/problems.h"
 
@@ -61,6 +62,18 @@ static const struct peer_clock *find_reading(struct node_clocks *c, uint64_t dis
 	const struct peer_clock *p = find_peer(c, disk);
 
 	return p->disk == disk && mono_ms - p->heard_ms <= READING_LIFETIME_MS ? p : NULL;
+}
+
+/*
+ * The peer responds in order, so a new leader has the clock of each node that voted for it. Otherwise it could lead
+ * before the next round of requests, and give entries the time of its own wrong clock.
+ */
+void node_ask_for_clock_before_vote(struct node *n, uint64_t disk)
+{
+	if (n->clocks.agreed.is_set)
+		return;
+	if (!find_reading(&n->clocks, disk, (int64_t)node_now_ms(n)))
+		node_ask_for_clock(n, disk);
 }
 
 static void hold_vote(struct node *n, struct clock_reading now)
@@ -183,11 +196,23 @@ int64_t node_clock_error_ms(const struct node *n)
 	return n->clocks.agreed.is_set ? clock_offset_ms(clock_read(n->clock)) - n->clocks.agreed.offset_ms : 0;
 }
 
+static int64_t voted_time_ms(const struct node_clocks *c, struct clock_reading now)
+{
+	if (c->agreed.is_set)
+		return clocks_read_ms(c->agreed.offset_ms, now);
+	if (c->vote.heard == 0)
+		return now.wall_ms;
+	/* No time has had a majority yet. A clock that is ahead would make TTL nodes expire, so the earliest counts. */
+	int64_t earliest_offset_ms = c->vote.offset_ms - c->vote.spread_ms;
+
+	return min(now.wall_ms, clocks_read_ms(earliest_offset_ms, now));
+}
+
 int64_t node_time_ms(struct node *n)
 {
 	struct clock_reading now = clock_read(n->clock);
 	struct node_clocks *c = &n->clocks;
-	int64_t ms = c->agreed.is_set ? clocks_read_ms(c->agreed.offset_ms, now) : now.wall_ms;
+	int64_t ms = voted_time_ms(c, now);
 	int64_t last_ms = coord_time_ms(n->coord);
 
 	if (now.mono_ms + c->ahead_offset_ms < last_ms)
@@ -196,6 +221,14 @@ int64_t node_time_ms(struct node *n)
 		return ms;
 	/* Some leader's clock was ahead. Time must not stand still until ours is there, or nothing would expire. */
 	return now.mono_ms + c->ahead_offset_ms;
+}
+
+int64_t node_epoch_time_ms(struct node *n)
+{
+	if (n->clocks.agreed.is_set)
+		return node_time_ms(n);
+	/* A peer's clock that is behind must not keep an epoch below those of a lost history. */
+	return max(node_time_ms(n), clock_read(n->clock).wall_ms);
 }
 
 void node_put_clock_vote(struct node *n, struct buf *b)

@@ -176,6 +176,8 @@ void message_send(struct node *n, const struct raft_msg *m)
 		n->dropped++;
 		return;
 	}
+	if (m->type == RAFT_VOTE)
+		node_ask_for_clock_before_vote(n, m->to);
 	peers_frame(&b, PF_RAFT);
 	uint8_t *p = buf_room(&b, HEAD);
 

@@ -190,9 +190,11 @@ bool node_is_blocked(const struct node *n);
 /* For how long it has known of no leader. */
 uint64_t node_alone_ms(const struct node *n);
 struct coord *node_coord(struct node *n);
-/* The time of day on which a majority of the voters has last agreed; until one has, this host's. */
+/* The time of day on which a majority of the voters has last agreed; until one has, the earliest that is heard. */
 int64_t node_time_ms(struct node *n);
-/* How far this host's clock is ahead of that. */
+/* The time by which the controller lifts leader epochs: the same, but this host's until a majority has agreed. */
+int64_t node_epoch_time_ms(struct node *n);
+/* How far this host's clock is ahead of the majority's time. */
 int64_t node_clock_error_ms(const struct node *n);
 /* Appends the last field of a response to HELLO or BEAT. */
 void node_put_clock_vote(struct node *n, struct buf *b);

@@ -14,6 +14,7 @@ from kazoo.client import KazooClient
 from logins import librdkafka
 from replicated import ReplicatedCluster
 
+from quorum.test_quorum_nodes import TRANSFER
 from storage.test_replication import log_bytes, numbered, read, send, wait_for_equal_logs
 
 HOUR, DAY = 3600, 86400
@@ -228,6 +229,31 @@ def test_znodes_get_the_time_of_the_majority_and_the_right_one_after_all_were_wr
     finally:
         client.stop()
         client.close()
+
+
+@pytest.mark.parametrize("running", [2, 3])
+def test_a_leader_that_starts_with_its_clock_ahead_does_not_move_the_trees_clock(hosts, running):
+    """It leads before a time has a majority. With two of three nodes running, no time ever has one."""
+    addresses = {i: f"127.0.0.1:{free_port()}" for i in (1, 2, 3)}
+    cluster, clocks = hosts(3, quorum_options=lambda node: ["--zookeeper-listen", addresses[node.number]])
+    nodes = list(cluster.quorum.nodes.values())
+    for process in *cluster.brokers.values(), *nodes[1:], nodes[0]:
+        process.stop()
+    clocks[1].set(365 * DAY)
+    for node in nodes[1:]:
+        node.options += ["--election-timeout-ms", "5000"]
+    for node in nodes[:running]:
+        node.start()
+    if cluster.quorum.leader() is not nodes[0]:     # its log was the shorter one
+        wait_for("node 1 leads", lambda: nodes[0].admin(TRANSFER, 1) == (0, None))
+    client = KazooClient(addresses[1])
+    client.start(60)
+    try:
+        assert client.retry(client.create, "/n", sequence=True, include_data=True)[1].created < time.time() + HOUR
+    finally:
+        client.stop()
+        client.close()
+    assert "the tree's clock was ahead" not in nodes[0].text()
 
 
 @pytest.mark.parametrize("has_ids", [True, False])
