@@ -32,7 +32,7 @@ list() {
 	REPEATED_APPLIED        8      600     Q5
 	IMAGE_FORGETS_ORIGINS   20     600     Q4 Q5
 	STRANGER_UNANSWERED     41     600     Q10
-	TRUSTS_CACHE            412    2000    Q10 Q3 Q1
+	TRUSTS_CACHE            421    2000    Q10 Q3 Q1
 	RECOVERED_EARLY         22     300     Q3
 	END
 }
