@@ -3,6 +3,7 @@ import collections
 import contextlib
 import os
 import re
+import statistics
 from pathlib import Path
 
 from cluster import children
@@ -14,14 +15,18 @@ TOLERANCES = {"memory": MIB, "descriptors": 5, "files": 30, "bytes": 16 * MIB}
 SANITIZER_MEMORY_TOLERANCE = 8 * MIB
 
 
-def lows(values):
-    """The least value of each third, which bursts and faults do not raise."""
+def levels(what, values):
+    """One value for each third of the samples, which bursts and faults do not move."""
     n = len(values)
-    return [min(values[i * n // 3:(i + 1) * n // 3]) for i in range(3)]
+    thirds = [values[i * n // 3:(i + 1) * n // 3] for i in range(3)]
+    # A replaced disk starts empty, so the volumes' least values would only show in which thirds a disk was lost.
+    if what in ("files", "bytes"):
+        return [statistics.median_low(third) for third in thirds]
+    return [min(third) for third in thirds]
 
 
-def keeps_growing(values, tolerance):
-    first, second, third = lows(values)
+def keeps_growing(what, values, tolerance):
+    first, second, third = levels(what, values)
     step = max(tolerance, first / 10)
     return second > first + step and third > second + step
 
@@ -59,11 +64,11 @@ class Growth:
         """A line for each process and for the volumes."""
         lines = collections.defaultdict(list)
         for (what, name), values in self.judged().items():
-            shown = [f"{low / MIB:.1f}" if what in ("memory", "bytes") else str(low) for low in lows(values)]
+            shown = [f"{n / MIB:.1f}" if what in ("memory", "bytes") else str(n) for n in levels(what, values)]
             lines[name].append(f"{what} {' '.join(shown)}{' MiB' if what in ('memory', 'bytes') else ''}")
         return [f"{name:32}{'; '.join(parts)}" for name, parts in lines.items()] or ["the run was too short to tell"]
 
     def check(self):
-        growing = {key: lows(values) for key, values in self.judged().items()
-                   if keeps_growing(values, self.tolerances[key[0]])}
+        growing = {key: levels(key[0], values) for key, values in self.judged().items()
+                   if keeps_growing(key[0], values, self.tolerances[key[0]])}
         assert not growing, f"these keep growing: {growing}"

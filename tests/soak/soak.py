@@ -128,7 +128,7 @@ class Soak:
         print("\nlogged by the cluster:")
         for message, count in self.cluster.complaints().most_common():
             print(f"{count:7}  {message}")
-        print("\nleast values in each third of the time without restarts:")
+        print("\nin each third of the time without restarts, the least value of a process and the volumes' median:")
         print("\n".join(self.growth.report() if self.growth else []))
         slowest = max(self.workloads.all, key=lambda w: w.longest_wait)
         print(f"\nlongest wait: {slowest.longest_wait[0]:.1f} s ({slowest.name}, {slowest.longest_wait[1]})")
