@@ -14,7 +14,7 @@ list() {
 	IMAGE_FORGETS_SESSIONS  1      30      Q9 Q4
 	IMAGE_FORGETS_TIME      1      30      Q4
 	VOTE_STALE_LOG          2      30      Q1 Q3
-	VOTE_TWICE              5      100     Q1
+	VOTE_TWICE              12     100     Q1
 	VOTE_UNSYNCED           2      30      Q9
 	TAIL_UNCHECKED          1      30      Q4
 	LOG_UNSYNCED            1      30      Q10 Q3
@@ -23,17 +23,17 @@ list() {
 	LEARNER_COUNTS          5      150     Q10 Q3
 	LOST_STILL_COUNTS       46     900     Q10 Q3
 	IMAGE_UNSYNCED          53     600     Q10 Q9 Q4
-	SEGMENT_GAP             1      300     Q10
-	COMMIT_UNVERIFIED       49     300     Q4 Q2
+	SEGMENT_GAP             29     300     Q10
+	COMMIT_UNVERIFIED       1      300     Q4 Q2
 	FOLDER_UNSYNCED         10     300     Q3 Q4
 	LINK_STALE              1      30      Q15
 	SNAPSHOT_UNSYNCED       123    600     Q10 Q9 Q4
 	VOTE_NOT_AWAITED        4      1200    Q1
 	REPEATED_APPLIED        8      600     Q5
 	IMAGE_FORGETS_ORIGINS   20     600     Q4 Q5
-	STRANGER_UNANSWERED     41     600     Q10
+	STRANGER_UNANSWERED     47     600     Q10
 	TRUSTS_CACHE            421    2000    Q10 Q3 Q1
-	RECOVERED_EARLY         22     300     Q3
+	RECOVERED_EARLY         34     300     Q3
 	END
 }
 zookeeper() {
@@ -62,7 +62,7 @@ liveness() {
 }
 late_clients() {
 	cat <<-END
-	OLD_END_RESENT          2      300     Q7
+	OLD_END_RESENT          19     300     Q7
 	END
 }
 late_clients | MODE=--late-clients "$(dirname "$0")/../sim/each_mutant.sh" "$run" || exit 1

@@ -66,7 +66,7 @@ journaled() {
 	END
 }
 journaled_compacted() {
-	echo 'JOURNAL_IGNORES_COMPACTION 88  2000 L1 W1'
+	echo 'JOURNAL_IGNORES_COMPACTION 15  2000 L1 W1'
 }
 list | "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
 compacted | MODE=--compact "$(dirname "$0")/each_mutant.sh" "$run" || exit 1
