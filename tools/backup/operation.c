@@ -231,7 +231,7 @@ static int confirm_take_back(const struct command *cmd)
 		if (fgets(answer, sizeof answer, stdin) && (answer[0] == 'y' || answer[0] == 'Y'))
 			return CLI_OK;
 	}
-	cli_error("nothing was changed", "the topic exists",
+	cli_error("nothing was changed", "the topic exists, and taking it back was not confirmed",
 		  "--yes takes it back, and --as NEW makes a copy beside it.");
 	return CLI_FAILED;
 }
