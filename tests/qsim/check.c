@@ -1,4 +1,4 @@
-/* check.c - what was promised. See docs/internals/simulator.md, "the quorum", for the invariants Q1 .. Q14. */
+/* check.c - what was promised. See docs/internals/simulator.md, "the quorum", for the invariants Q1 .. Q16. */
 #include "world.h"
 
 #include <stdio.h>
@@ -47,6 +47,18 @@ void check_free(struct world *w)
 
 /* ---- the log: Q1, Q2, Q3 ---- */
 
+/* Without the clocks of its peers, a leader would give entries the time of its own, however wrong that is. */
+static void check_leader_has_heard_clocks(struct machine *m)
+{
+	const struct node_clocks *clocks = &m->node->clocks;
+
+	if (!node_serves(m->node) || clocks->agreed.is_set)
+		return;
+	if (2 * clocks->vote.heard <= clocks->vote.voters)
+		broken(m->w, "Q16", "n%u serves with the clocks of %d of %d voters", m->id, clocks->vote.heard,
+		       clocks->vote.voters);
+}
+
 /* The only voter leads at once; nobody hears of it, and nothing is kept, before its vote is on the platter (R2). */
 static void check_leader(struct machine *m)
 {
@@ -65,6 +77,7 @@ static void check_leader(struct machine *m)
 	}
 	if (w->leader_of[r->term] != r->id)
 		broken(w, "Q1", "two leaders in term %llu, the second n%u", (unsigned long long)r->term, m->id);
+	check_leader_has_heard_clocks(m);
 }
 
 static void check_commit(struct machine *m)

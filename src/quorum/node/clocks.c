@@ -4,6 +4,7 @@
 #include "base/be.h"
 #include "base/clock_estimate.h"
 #include "base/minmax.h"
+#include "base/mutant.h"
 #include "quorum/node/node_in.h"
 #include "quorum/node/problems.h"
 
@@ -64,18 +65,6 @@ static const struct peer_clock *find_reading(struct node_clocks *c, uint64_t dis
 	return p->disk == disk && mono_ms - p->heard_ms <= READING_LIFETIME_MS ? p : NULL;
 }
 
-/*
- * The peer responds in order, so a new leader has the clock of each node that voted for it. Otherwise it could lead
- * before the next round of requests, and give entries the time of its own wrong clock.
- */
-void node_ask_for_clock_before_vote(struct node *n, uint64_t disk)
-{
-	if (n->clocks.agreed.is_set)
-		return;
-	if (!find_reading(&n->clocks, disk, (int64_t)node_now_ms(n)))
-		node_ask_for_clock(n, disk);
-}
-
 static void hold_vote(struct node *n, struct clock_reading now)
 {
 	const struct raft_config *config = raft_config(&n->raft);
@@ -108,6 +97,22 @@ static void hold_vote(struct node *n, struct clock_reading now)
 		    p->agreed.since_ms < c->agreed.since_ms)
 			c->agreed.since_ms = p->agreed.since_ms;
 	}
+}
+
+/*
+ * The peer responds in order, so its clock arrives before its response to the next message. Otherwise a new leader
+ * could serve before the next round of requests, and give entries the time of its own wrong clock.
+ */
+void node_ask_for_missing_clock(struct node *n, uint64_t disk)
+{
+	if (n->clocks.agreed.is_set)
+		return;
+	struct clock_reading now = clock_read(n->clock);
+
+	if (!find_reading(&n->clocks, disk, now.mono_ms))
+		node_ask_for_clock(n, disk);
+	else if (!mutant(EARLY_CLOCK_UNCOUNTED))
+		hold_vote(n, now);	/* a clock that arrived before the quorum had members has not been counted */
 }
 
 static bool is_plausible(int64_t ms)

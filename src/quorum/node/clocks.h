@@ -29,7 +29,7 @@ struct node_clocks {
 };
 
 void node_ask_for_clock(struct node *n, uint64_t disk);
-void node_ask_for_clock_before_vote(struct node *n, uint64_t disk);
+void node_ask_for_missing_clock(struct node *n, uint64_t disk);
 void node_on_clock(struct node *n, uint64_t from, const uint8_t *p, uint32_t len);
 void node_compare_clocks(struct node *n);
 

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "quorum/node/node_in.h"
 
 #define HEAD 62u
@@ -177,7 +178,10 @@ void message_send(struct node *n, const struct raft_msg *m)
 		return;
 	}
 	if (m->type == RAFT_VOTE)
-		node_ask_for_clock_before_vote(n, m->to);
+		node_ask_for_missing_clock(n, m->to);
+	/* A peer drops its response while its own connection is not open yet, and may still send its vote. */
+	if (m->type == RAFT_APPEND && !n->served && !mutant(NO_CLOCK_BEFORE_APPEND))
+		node_ask_for_missing_clock(n, m->to);
 	peers_frame(&b, PF_RAFT);
 	uint8_t *p = buf_room(&b, HEAD);
 
