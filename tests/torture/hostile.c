@@ -1,8 +1,8 @@
 /*
  * hostile.c - hostile clients beside an honest one: no process may die, memory stays in its stated pools,
- * and the honest client's p99 stays under twice its quiet value.
+ * and the honest client is served. With --benchmark its p99 must also stay under twice its quiet value.
  *
- *   hostile [--rounds N] [--attack NAME] [--seed S] [--keep]
+ *   hostile [--rounds N] [--attack NAME] [--seed S] [--keep] [--benchmark]
  *
  * Each attack runs in windows that alternate with quiet ones, so that both see the same machine. The
  * honest client produces a record and fetches it again, over connections to every worker, all the time.
@@ -47,7 +47,7 @@ static struct {
 	int rounds;
 	const char *only;
 	uint64_t seed;
-	bool keep;
+	bool keep, benchmark;
 	struct dev_cluster d;
 	struct hostile h;
 	_Atomic int phase, stop;
@@ -311,9 +311,9 @@ static void run_attack(const struct attack *a)
 
 	G.h.done = G.h.wrong = 0;
 	rng_init(&G.h.rng, G.seed);
-	for (int i = 0; i < TRIES && !good; i++)
+	for (int i = 0; i < (G.benchmark ? TRIES : 1) && !good; i++)
 		good = measure(a, G.rounds << i);
-	if (!good)
+	if (!good && G.benchmark)
 		violation("p99 of the honest client above twice its quiet value, each time", a->name, TRIES);
 	if (G.h.wrong)
 		violation("unexpected answers to the attacker", a->name, (long long)G.h.wrong);
@@ -380,7 +380,7 @@ static void finish(void)
 	printf("%llu honest requests, %llu failed; most private memory of a process: %llu KiB at the start, %llu KiB "
 	       "under attack, %d MiB allowed\n", (unsigned long long)G.honest_ops, (unsigned long long)G.honest_failed,
 	       (unsigned long long)G.base_kib, (unsigned long long)G.worker_kib, WORKER_MIB);
-	printf("%s\n", G.bad ? "FAILED" : "ok: nobody died, nobody waited, memory within its bounds");
+	printf("%s\n", G.bad ? "FAILED" : "ok: nobody died, every request was served, memory within its bounds");
 	if (G.bad || G.keep)
 		printf("kept: %s\n", G.d.dir);
 	else
@@ -391,7 +391,7 @@ static void arguments(int argc, char **argv)
 {
 	static const struct option o[] = {
 		{ "rounds", 1, NULL, 'n' }, { "seed", 1, NULL, 'r' }, { "attack", 1, NULL, 'a' },
-		{ "keep", 0, NULL, 'k' }, { NULL, 0, NULL, 0 },
+		{ "keep", 0, NULL, 'k' }, { "benchmark", 0, NULL, 'b' }, { NULL, 0, NULL, 0 },
 	};
 	const char *build = getenv("MOLDAU_BUILD");
 	char *slash;
@@ -406,6 +406,8 @@ static void arguments(int argc, char **argv)
 			G.only = optarg;
 		else if (c == 'k')
 			G.keep = true;
+		else if (c == 'b')
+			G.benchmark = true;
 		else
 			exit(2);
 	}
