@@ -307,11 +307,12 @@ static bool measure(const struct attack *a, int rounds)
 
 static void run_attack(const struct attack *a)
 {
+	int tries = G.benchmark ? TRIES : 1;
 	bool good = false;
 
 	G.h.done = G.h.wrong = 0;
 	rng_init(&G.h.rng, G.seed);
-	for (int i = 0; i < (G.benchmark ? TRIES : 1) && !good; i++)
+	for (int i = 0; i < tries && !good; i++)
 		good = measure(a, G.rounds << i);
 	if (!good && G.benchmark)
 		violation("p99 of the honest client above twice its quiet value, each time", a->name, TRIES);

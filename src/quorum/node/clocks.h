@@ -29,6 +29,7 @@ struct node_clocks {
 };
 
 void node_ask_for_clock(struct node *n, uint64_t disk);
+/* Until a time has had a majority: asks for the peer's clock, or counts it if it has been heard already. */
 void node_ask_for_missing_clock(struct node *n, uint64_t disk);
 void node_on_clock(struct node *n, uint64_t from, const uint8_t *p, uint32_t len);
 void node_compare_clocks(struct node *n);

@@ -177,9 +177,10 @@ void message_send(struct node *n, const struct raft_msg *m)
 		n->dropped++;
 		return;
 	}
+	/* A leader that has heard no other clock would let its own wrong one expire TTL nodes. */
 	if (m->type == RAFT_VOTE)
 		node_ask_for_missing_clock(n, m->to);
-	/* A peer drops its response while its own connection is not open yet, and may still send its vote. */
+	/* A voter may have dropped its response, because its own connection was not open yet. */
 	if (m->type == RAFT_APPEND && !n->served && !mutant(NO_CLOCK_BEFORE_APPEND))
 		node_ask_for_missing_clock(n, m->to);
 	peers_frame(&b, PF_RAFT);

@@ -47,7 +47,7 @@ def test_a_large_object_is_verified_in_ranges_that_miss_and_repeat_nothing(tiere
     cluster = tiered(settings=FAST)
     cluster.create_topic("t", configs={"backup.enable": "false"})
     produce(cluster, "t", [bytes(100_000 if i < 600 else 20_000) for i in range(1000)])
-    wait_backed_up(cluster)  # a round that began among the writes would store only the first part as one piece
+    wait_backed_up(cluster)  # a round that began among the writes would split the records into two pieces
     assert not cluster.objects(".segment")
     cluster.moldau("configs", "set", "--topic", "t", "backup.enable=true")
     wait_backed_up(cluster)
