@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -22,6 +23,7 @@
 #define SECONDS_MAX 3600
 #define TICK_MS 500
 #define HEARTBEAT_US 500000
+#define LOG_TIMEOUT_US 200000
 #define SILENCE_FACTOR 6
 #define RESUME_AFTER_S 1		/* more than a tick */
 #define PIPE_FD STDIN_FILENO		/* in the watchdog */
@@ -95,24 +97,51 @@ static const char *find_fault(const struct watchdog *w)
 	return NULL;
 }
 
-/* The log comes first, because systemd kills the rest of the service as soon as the daemon is dead. */
-static void kill_daemon(const struct watchdog *w, const char *fault, const char *log_output)
+static void on_log_timeout(int signo)
+{
+	(void)signo;
+}
+
+/* A stalled reader of the log may be the very reason for the freeze, so a signal interrupts a write that blocks. */
+static void log_without_waiting(const char *detail, const char *log_output)
+{
+	const struct itimerval repeated = { .it_value.tv_usec = LOG_TIMEOUT_US, .it_interval.tv_usec = LOG_TIMEOUT_US };
+	sigset_t alarm;
+
+	sigemptyset(&alarm);
+	sigaddset(&alarm, SIGALRM);
+	sigaction(SIGALRM, &(struct sigaction){ .sa_handler = on_log_timeout }, NULL);
+	sigprocmask(SIG_UNBLOCK, &alarm, NULL);
+	setitimer(ITIMER_REAL, &repeated, NULL);
+	(void)log_os_open(log_output);
+	log_os("watchdog", LOG_OS_ERROR, "the server is frozen and is killed", detail,
+	       "The init system starts it again. See " VARIABLE " in its manual page.");
+	setitimer(ITIMER_REAL, &(struct itimerval){ 0 }, NULL);
+}
+
+/*
+ * The log comes first, because systemd kills the rest of the service as soon as the daemon is dead. Returns false if
+ * the daemon has recovered meanwhile.
+ */
+static bool kill_daemon(const struct watchdog *w, const char *fault, const char *log_output)
 {
 	char detail[80];
 
 	(void)snprintf(detail, sizeof detail, "process %d %s", (int)w->daemon, fault);
-	(void)log_os_open(log_output);
-	log_os("watchdog", LOG_OS_ERROR, "the server is frozen and is killed", detail,
-	       "The init system starts it again. See " VARIABLE " in its manual page.");
+	log_without_waiting(detail, log_output);
+	if (take_heartbeats()) {
+		close_inherited_files(log_output);
+		return false;
+	}
 	if (getppid() == w->daemon)		/* else it has ended, and its pid may be another process's */
 		kill(w->daemon, SIGKILL);
+	return true;
 }
 
 static void __attribute__((noreturn)) run_watchdog(struct watchdog *w, const char *log_output)
 {
 	struct sigevent resume = { .sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGCONT };
 	const struct itimerspec delay = { .it_value.tv_sec = RESUME_AFTER_S };
-	const char *fault = NULL;
 	sigset_t signals;
 	timer_t timer;
 
@@ -124,16 +153,20 @@ static void __attribute__((noreturn)) run_watchdog(struct watchdog *w, const cha
 	/* SIGSTOP to the whole service stops this process too. The kernel then resumes it with this timer's SIGCONT. */
 	bool has_timer = timer_create(CLOCK_MONOTONIC, &resume, &timer) == 0;
 
-	while (!fault) {
+	for (;;) {
 		if (has_timer)
 			timer_settime(timer, 0, &delay, NULL);
 		/* Only the closing of the pipe ends a tick early. */
 		(void)poll(&(struct pollfd){ .fd = PIPE_FD }, 1, TICK_MS);
 		count_tick(w);
-		fault = find_fault(w);
+		const char *fault = find_fault(w);
+
+		if (!fault)
+			continue;
+		if (kill_daemon(w, fault, log_output))
+			_exit(0);
+		w->stopped_ticks = w->silent_ticks = 0;
 	}
-	kill_daemon(w, fault, log_output);
-	_exit(0);
 }
 
 /* ---- the daemon's side ---- */

@@ -194,6 +194,30 @@ def test_a_stuck_server_is_killed_but_not_one_that_starts_slowly(tmp_path):
         node.kill()
 
 
+def test_a_server_that_a_stalled_log_has_frozen_is_killed(tmp_path):
+    """The node logs that it has read its certificate again, into a pipe that is full."""
+    subprocess.run([f"{BUILD}/moldau", "quorum", "certs", tmp_path, "node", "q", "127.0.0.1"], check=True)
+    reader, writer = os.pipe()
+    node = subprocess.Popen([f"{BUILD}/moldau-quorum", "--data-dir", tmp_path / "data", "--listen",
+                             f"127.0.0.1:{free_port()}", "--pid-file", tmp_path / "pid", "--tls-ca",
+                             tmp_path / "ca.pem", "--tls-certificate", tmp_path / "q.pem", "--tls-key",
+                             tmp_path / "q.key"], stderr=writer, env=dict(os.environ, MOLDAU_WATCHDOG_SECONDS="1"))
+    filler = os.open(f"/proc/self/fd/{writer}", os.O_WRONLY | os.O_NONBLOCK)
+    try:
+        wait_for("it serves", (tmp_path / "pid").exists, 60)
+        time.sleep(2)       # for its first heartbeat
+        for size in 4096, 1:
+            with pytest.raises(BlockingIOError):
+                while True:
+                    os.write(filler, b"\n" * size)
+        node.send_signal(signal.SIGHUP)
+        assert node.wait(60) == -signal.SIGKILL
+    finally:
+        node.kill()
+        for fd in reader, writer, filler:
+            os.close(fd)
+
+
 def test_sysv_scripts(sysv):
     for which in ("quorum", "broker"):
         assert sysv.do(which, "status")[0] == 3
