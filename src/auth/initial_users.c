@@ -2,13 +2,14 @@
 #include "auth/initial_users.h"
 
 #include "auth/encoding.h"
+#include "auth/sasl/scram.h"
 #include "base/conf.h"
 #include "base/strings.h"
 
 #define SYNTAX "an entry must look like SCRAM-SHA-512=[name=NAME,password=PASSWORD]"
 
 struct fields {				/* null: the entry lacks it */
-	struct str name, password, iterations, salt, salted_password;
+	struct str name, password, iterations, salt, salted_password, stored_key, server_key;
 };
 
 /* Removes and returns the text before the first of these characters, or all of it. */
@@ -35,6 +36,10 @@ static struct str *find_field(struct fields *fields, struct str name)
 		return &fields->salt;
 	if (str_is(name, "saltedpassword"))
 		return &fields->salted_password;
+	if (str_is(name, "storedkey"))
+		return &fields->stored_key;
+	if (str_is(name, "serverkey"))
+		return &fields->server_key;
 	return NULL;
 }
 
@@ -45,7 +50,8 @@ static const char *take_field(struct str *rest, struct fields *fields)
 	if (!str_skip_prefix(rest, "="))
 		return SYNTAX;
 	if (!value)
-		return "the fields of an entry are name, password, iterations, salt and saltedpassword";
+		return "the fields of an entry are name, password, iterations, salt, saltedpassword, storedkey and "
+		       "serverkey";
 	if (value->len >= 0)
 		return "an entry has the same field twice";
 	if (!str_skip_prefix(rest, "\"")) {
@@ -58,13 +64,26 @@ static const char *take_field(struct str *rest, struct fields *fields)
 	return NULL;
 }
 
+static const char *read_keys(const struct fields *fields, struct initial_user *user)
+{
+	int32_t len = digest_bytes(scram_digest(user->mechanism));
+
+	if (user->salt_len == 0 || fields->stored_key.len < 0 || fields->server_key.len < 0)
+		return "storedkey, serverkey and salt go together";
+	if (base64_decode(BASE64_STANDARD, fields->stored_key, user->stored_key, sizeof user->stored_key) != len ||
+	    base64_decode(BASE64_STANDARD, fields->server_key, user->server_key, sizeof user->server_key) != len)
+		return "each key must be base64, of 32 bytes for SCRAM-SHA-256 and of 64 for SCRAM-SHA-512";
+	return NULL;
+}
+
 static const char *read_secret(const struct fields *fields, struct initial_user *user)
 {
 	bool has_password = fields->password.len >= 0;
 	bool has_salted_password = fields->salted_password.len >= 0;
 
-	if (has_password == has_salted_password)
-		return "an entry needs either password or saltedpassword";
+	user->has_keys = fields->stored_key.len >= 0 || fields->server_key.len >= 0;
+	if (has_password + has_salted_password + user->has_keys != 1)
+		return "an entry needs either password or saltedpassword, or storedkey with serverkey";
 	if (fields->salt.len >= 0) {
 		user->salt_len = base64_decode(BASE64_STANDARD, fields->salt, user->salt, sizeof user->salt);
 		if (user->salt_len <= 0)
@@ -75,6 +94,8 @@ static const char *read_secret(const struct fields *fields, struct initial_user 
 		return "a password must not be empty";
 	if (has_password)
 		return NULL;
+	if (user->has_keys)
+		return read_keys(fields, user);
 	if (user->salt_len == 0)
 		return "saltedpassword needs the salt that it was made with";
 	int32_t len = base64_decode(BASE64_STANDARD, fields->salted_password, user->salted_password,
@@ -102,7 +123,7 @@ static const char *read_fields(const struct fields *fields, struct initial_user 
 
 static const char *take_user(struct str *rest, struct initial_user *user)
 {
-	struct fields fields = { STR_NULL, STR_NULL, STR_NULL, STR_NULL, STR_NULL };
+	struct fields fields = { STR_NULL, STR_NULL, STR_NULL, STR_NULL, STR_NULL, STR_NULL, STR_NULL };
 
 	*user = (struct initial_user){ 0 };
 	if (str_skip_prefix(rest, "SCRAM-SHA-256=["))
@@ -150,4 +171,21 @@ const char *initial_users_parse(struct str text, struct initial_users *ret)
 			return "entries must be separated by semicolons";
 	}
 	return NULL;
+}
+
+struct scram_credential initial_user_credential(const struct crypto *crypto, const struct initial_user *user)
+{
+	struct scram_credential credential = { .iterations = user->iterations, .salt = { user->salt, user->salt_len } };
+	enum digest digest = scram_digest(user->mechanism);
+
+	if (user->password.len >= 0)
+		return scram_make_credential(crypto, digest, bytes_of_str(user->password), credential.salt,
+					     user->iterations);
+	if (!user->has_keys) {
+		scram_derive_keys(crypto, digest, user->salted_password, &credential);
+		return credential;
+	}
+	memcpy(credential.stored_key, user->stored_key, sizeof credential.stored_key);
+	memcpy(credential.server_key, user->server_key, sizeof credential.server_key);
+	return credential;
 }

@@ -178,24 +178,29 @@ void admin_alter_users(struct admin *x, const struct alter_user_scram_credential
 	}
 }
 
-static void fill_upsertion(const struct admin *x, struct initial_user *user, upsertion *ret)
+/* With the credentials of all entries of this name. Only the first of those entries creates the user. */
+static void create_initial_user(struct admin *x, struct initial_users *users, uint32_t index)
 {
-	enum digest digest = scram_digest(user->mechanism);
+	struct auth_user user = { .name = users->v[index].name };
+	char path[AUTH_PATH_MAX];
+	struct buf value;
 
-	if (user->salt_len == 0) {
-		user->salt_len = RANDOM_SALT_BYTES;
-		x->crypto->random(user->salt, RANDOM_SALT_BYTES);
+	for (uint32_t i = 0; i < users->n; i++) {
+		struct initial_user *entry = &users->v[i];
+
+		if (!str_eq(entry->name, user.name))
+			continue;
+		if (i < index)
+			return;
+		if (entry->salt_len == 0) {
+			entry->salt_len = RANDOM_SALT_BYTES;
+			x->crypto->random(entry->salt, RANDOM_SALT_BYTES);
+		}
+		user.credentials[entry->mechanism - 1] = initial_user_credential(x->crypto, entry);
 	}
-	*ret = (upsertion){
-		.name = user->name,
-		.mechanism = (int8_t)user->mechanism,
-		.iterations = user->iterations,
-		.salt = { user->salt, user->salt_len },
-		.salted_password = { user->salted_password, digest_bytes(digest) },
-	};
-	if (user->password.len >= 0)
-		x->crypto->pbkdf2(digest, bytes_of_str(user->password), ret->salt, user->iterations,
-				  user->salted_password);
+	buf_init(&value, VALUE_MAX);
+	auth_encode_user(x->crypto, &user, &value, path);
+	admin_put(x, path, &value, NULL);
 }
 
 void admin_create_initial_users(struct admin *x, struct str setting)
@@ -210,13 +215,7 @@ void admin_create_initial_users(struct admin *x, struct str setting)
 
 	if (initial_users_parse(setting, users) != NULL || users->n == 0)
 		return;
-	struct alter_user_scram_credentials_request request = {
-		.upsertions = admin_alloc(x, users->n, sizeof(upsertion)),
-		.upsertions_n = (int32_t)users->n,
-	};
-	struct alter_user_scram_credentials_response response;
-
+	admin_begin_batch(x, AUTH_USERS, users->n);
 	for (uint32_t i = 0; i < users->n; i++)
-		fill_upsertion(x, &users->v[i], &request.upsertions[i]);
-	admin_alter_users(x, &request, &response);
+		create_initial_user(x, users, i);
 }

@@ -29,6 +29,9 @@ Test(initial_users, mistakes_are_named)
 		{ "SCRAM-SHA-512=[name=a,password=b,iterations=100]", "4096" },
 		{ "SCRAM-SHA-512=[name=a,saltedpassword=YQ==]", "needs the salt" },
 		{ "SCRAM-SHA-512=[name=a,salt=YQ==,saltedpassword=YQ==]", "of 64" },
+		{ "SCRAM-SHA-512=[name=a,salt=YQ==,storedkey=YQ==]", "go together" },
+		{ "SCRAM-SHA-512=[name=a,salt=YQ==,storedkey=YQ==,serverkey=YQ==]", "each key" },
+		{ "SCRAM-SHA-512=[name=a,password=b,serverkey=YQ==]", "either" },
 		{ "SCRAM-SHA-512=[name=a,password=b],SCRAM-SHA-512=[name=c,password=d]", "semicolons" },
 		{ "SCRAM-SHA-512=[name=a,password=b];SCRAM-SHA-512=[name=a,password=d]", "two entries" },
 	};
@@ -39,6 +42,22 @@ Test(initial_users, mistakes_are_named)
 
 		cr_expect(why && strstr(why, rows[i][1]), "%s: %s", rows[i][0], why ? why : "accepted");
 	}
+}
+
+/* The keys are those of RFC 7677's example too. */
+Test(initial_users, stored_keys_give_the_same_credential_as_the_salted_password)
+{
+	struct initial_users users;
+
+	cr_assert_null(initial_users_parse(STR(SALTED ";SCRAM-SHA-256=[name=other,salt=W22ZaJ0SNY7soEsUEjb6gQ==,"
+						      "storedkey=WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=,"
+						      "serverkey=wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU=]"),
+					   &users));
+	struct scram_credential salted = initial_user_credential(crypto_os(), &users.v[0]);
+	struct scram_credential stored = initial_user_credential(crypto_os(), &users.v[1]);
+
+	cr_expect_arr_eq(stored.stored_key, salted.stored_key, digest_bytes(DIGEST_SHA256));
+	cr_expect_arr_eq(stored.server_key, salted.server_key, digest_bytes(DIGEST_SHA256));
 }
 
 Test(initial_users, random_passwords_are_read_back)
