@@ -118,34 +118,34 @@ json_t *app_config_settings(const struct app_config *config)
 }
 
 /* Java reads a properties file as ISO 8859-1, and understands JSON's escapes. A quotation mark needs none. */
-static void print_java_property(const char *name, const char *value)
+static void print_java_property(FILE *to, const char *name, const char *value)
 {
 	char *quoted = quote_text(value, JSON_ENSURE_ASCII);
 
-	printf("%s=", name);
+	(void)fprintf(to, "%s=", name);
 	for (const char *p = quoted + 1; *p != '"'; p++) {
 		if (*p == '\\' && *++p != '"')
-			putchar('\\');
-		putchar(*p);
+			(void)fputc('\\', to);
+		(void)fputc(*p, to);
 	}
-	putchar('\n');
+	(void)fputc('\n', to);
 	free(quoted);
 }
 
-void app_config_print(enum app_client client, json_t *settings)
+void app_config_print(FILE *to, enum app_client client, json_t *settings)
 {
 	const char *name;
 	json_t *value;
 
 	if (client == APP_LIBRDKAFKA) {
-		json_dumpf(settings, stdout, JSON_INDENT(2));
-		putchar('\n');
+		json_dumpf(settings, to, JSON_INDENT(2));
+		(void)fputc('\n', to);
 		return;
 	}
 	json_object_foreach(settings, name, value) {
 		if (client == APP_JAVA)
-			print_java_property(name, json_string_value(value));
+			print_java_property(to, name, json_string_value(value));
 		else
-			printf("%s=%s\n", name, json_string_value(value));
+			(void)fprintf(to, "%s=%s\n", name, json_string_value(value));
 	}
 }

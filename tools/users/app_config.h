@@ -10,6 +10,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdio.h>
 
 enum app_client { APP_JAVA,
 		  APP_LIBRDKAFKA,
@@ -29,7 +30,7 @@ bool app_client_find(const char *name, enum app_client *ret);
 const char *app_config_check_value(enum app_client client, const char *value);
 /* A new object of the client's settings. The values must have passed app_config_check_value(). */
 json_t *app_config_settings(const struct app_config *config);
-/* Prints such an object to the standard output, in the client's form. */
-void app_config_print(enum app_client client, json_t *settings);
+/* Prints such an object in the client's form. */
+void app_config_print(FILE *to, enum app_client client, json_t *settings);
 
 #endif

@@ -5,16 +5,18 @@
  *   1. Check everything. An existing user keeps its password unless --reset-password says otherwise, because a running
  *      application would be locked out.
  *   2. Add the ACLs, which may be added twice.
- *   3. Print the configuration.
+ *   3. Print the configuration, or write it to --file.
  *   4. Store the password. It comes after step 3, so that no user has a generated password that nobody has seen.
  *   5. Wait until every live broker has the ACLs and accepts the login.
  */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "app_config.h"
+#include "base/assert.h"
 #include "base/strings.h"
 #include "grants.h"
 #include "login_check.h"
@@ -296,6 +298,40 @@ static void make_output_private(void)
 		(void)fchmod(STDOUT_FILENO, status.st_mode & (S_IRWXU | S_IRWXG));
 }
 
+/* For a new user, a file that is there may have the only copy of another user's password. */
+static int check_file(struct creation *n)
+{
+	const char *path = cli_value(n->c, "file", NULL);
+	struct stat status;
+
+	if (!path || lstat(path, &status) != 0)
+		return CLI_OK;
+	if (!S_ISREG(status.st_mode))
+		return admin_command_usage("--file must name an ordinary file", path);
+	if (n->exists || status.st_size == 0 || cli_has(n->c, "reset-password"))
+		return CLI_OK;
+	cli_error("this file exists, and may have another user's password", path,
+		  "Nothing was changed. Name another file, or delete this one.");
+	return CLI_FAILED;
+}
+
+static int write_file(const struct creation *n, json_t *settings)
+{
+	const char *path = cli_value(n->c, "file", "");
+	char *text = NULL;
+	size_t len = 0;
+	FILE *memory = open_memstream(&text, &len);
+
+	must(memory != NULL);
+	app_config_print(memory, n->config.client, settings);
+	int err = fclose(memory) == 0 ? fs_replace_bytes(path, text, len, 0600) : E_IO;
+
+	if (err != OK)
+		cli_error(path, strerror(errno), "No password was stored. Run the command again.");
+	free(text);
+	return err == OK ? CLI_OK : CLI_FAILED;
+}
+
 static int print_configuration(struct creation *n)
 {
 	char *bootstrap = format_bootstrap(n);
@@ -304,21 +340,23 @@ static int print_configuration(struct creation *n)
 	n->config.user = n->user;
 	n->config.password = n->password;
 	json_t *settings = app_config_settings(&n->config);
+	bool has_file = cli_has(n->c, "file");
+	int status = has_file ? write_file(n, settings) : CLI_OK;
 
 	make_output_private();
-	if (cli_json(n->c))
+	if (status == CLI_OK && cli_json(n->c))
 		cli_print_json(json_pack("{s:s, s:s, s:s, s:b, s:b, s:o, s:s, s:O}", "user", n->user,
 					 "password", n->password, "mechanism", n->config.mechanism,
 					 "created", !n->exists, "password_changed", n->stores_password,
 					 "acls", grants_to_json(&n->grants),
 					 "client", cli_value(n->c, "client", "java"), "configuration", settings),
 			       JSON_INDENT(2));
-	else
-		app_config_print(n->config.client, settings);
+	else if (!has_file)
+		app_config_print(stdout, n->config.client, settings);
 	json_decref(settings);
 	mem_free(bootstrap);
 	if (fflush(stdout) == 0 && !ferror(stdout))
-		return CLI_OK;
+		return status;
 	cli_error("cannot write the configuration", strerror(errno), "No password was stored. Run the command again.");
 	return CLI_FAILED;
 }
@@ -378,7 +416,15 @@ static void report_success(const struct creation *n)
 	if (n->exists)
 		done = n->stores_password ? "replaced the password of" : "kept the password of";
 	printable_line(stderr, "%s the user %s; every live broker accepts its login", done, n->user);
-	if (cli_has(n->c, "consume") && !cli_has(n->c, "group"))
+	/* Deleting a user leaves its ACLs, which a new user of that name would inherit unnoticed. */
+	int inherited = n->exists ? 0 : grants_count_others(n->k, n->user, &n->grants);
+
+	if (inherited > 0)
+		printable_line(stderr,
+			       "Earlier ACLs of this name apply to it too (%d). "
+			       "\"moldau acls list --principal User:%s\" shows them.",
+			       inherited, n->user);
+	if (cli_has(n->c, "consume") && !cli_has(n->c, "group") && !cli_has(n->c, "streams"))
 		printable_line(stderr, "No --group was given. A consumer needs one to join a group or to commit.");
 }
 
@@ -388,6 +434,7 @@ static int run_steps(struct creation *n)
 		read_options,
 		prepare_tls,
 		look_up_user,
+		check_file,
 		list_brokers,
 		choose_mechanism,
 	};

@@ -7,20 +7,29 @@
 #include "base/array.h"
 #include "tools/admin/acls.h"
 
-#define OPERATIONS_MAX 3
+#define OPERATIONS_MAX 5
+#define GRANT_OPTIONS_N (sizeof grant_options / sizeof *grant_options)
 
 typedef struct create_acls_request_acl_creation acl_creation;
 
-/* The operations are those of Kafka's --producer and --consumer. */
+/* The first four have the operations of Kafka's --producer and --consumer. A preset has several rows. */
 static const struct grant_option {
 	const char *name;
 	int8_t resource;
 	int8_t operations[OPERATIONS_MAX];
+	const char *pattern;		/* of a preset: the resource's name, in which % stands for the option's value */
 } grant_options[] = {
-	{ "produce", ACL_TOPIC, { ACL_WRITE, ACL_DESCRIBE, ACL_CREATE } },
-	{ "consume", ACL_TOPIC, { ACL_READ, ACL_DESCRIBE } },
-	{ "group", ACL_GROUP, { ACL_READ } },
-	{ "transactional-id", ACL_TRANSACTIONAL_ID, { ACL_WRITE, ACL_DESCRIBE } },
+	{ "produce", ACL_TOPIC, { ACL_WRITE, ACL_DESCRIBE, ACL_CREATE }, NULL },
+	{ "consume", ACL_TOPIC, { ACL_READ, ACL_DESCRIBE }, NULL },
+	{ "group", ACL_GROUP, { ACL_READ }, NULL },
+	{ "transactional-id", ACL_TRANSACTIONAL_ID, { ACL_WRITE, ACL_DESCRIBE }, NULL },
+	{ "streams", ACL_GROUP, { ACL_READ, ACL_DESCRIBE }, "%" },
+	{ "streams", ACL_TOPIC, { ACL_CREATE, ACL_READ, ACL_WRITE, ACL_DELETE, ACL_DESCRIBE_CONFIGS }, "%-*" },
+	{ "streams", ACL_TRANSACTIONAL_ID, { ACL_WRITE, ACL_DESCRIBE }, "%-*" },
+	{ "connect", ACL_GROUP, { ACL_READ, ACL_DESCRIBE }, "%" },
+	{ "connect", ACL_TOPIC, { ACL_CREATE, ACL_READ, ACL_WRITE, ACL_DESCRIBE_CONFIGS }, "%-*" },
+	{ "connect", ACL_TRANSACTIONAL_ID, { ACL_WRITE, ACL_DESCRIBE }, "%-*" },
+	{ "connect", ACL_TRANSACTIONAL_ID, { ACL_WRITE, ACL_DESCRIBE }, "connect-cluster-%" },
 };
 
 static bool is_same_permission(const acl_creation *a, const acl_creation *b)
@@ -29,12 +38,18 @@ static bool is_same_permission(const acl_creation *a, const acl_creation *b)
 	       str_eq(a->resource_name, b->resource_name) && a->operation == b->operation;
 }
 
-static void add_grant(struct create_acls_request *grants, const acl_creation *acl)
+static bool is_granted(const struct create_acls_request *grants, const acl_creation *acl)
 {
 	for (int32_t i = 0; i < grants->creations_n; i++)
 		if (is_same_permission(&grants->creations[i], acl))
-			return;
-	grants->creations[grants->creations_n++] = *acl;
+			return true;
+	return false;
+}
+
+static void add_grant(struct create_acls_request *grants, const acl_creation *acl)
+{
+	if (!is_granted(grants, acl))
+		grants->creations[grants->creations_n++] = *acl;
 }
 
 static int add_resource(struct create_acls_request *grants, const struct grant_option *option, const char *name,
@@ -63,21 +78,43 @@ static int add_resource(struct create_acls_request *grants, const struct grant_o
 	return CLI_OK;
 }
 
+static int add_option(struct kc *k, struct create_acls_request *grants, const struct grant_option *option,
+		      const char *value, struct str principal)
+{
+	if (!option->pattern)
+		return add_resource(grants, option, value, principal);
+	if (!value[0] || strchr(value, '*'))
+		return admin_command_usage("--streams and --connect take the id of one application", value);
+	size_t cap = strlen(option->pattern) + strlen(value);
+	char *name = admin_command_alloc(k, cap, 1);
+	int before = (int)strcspn(option->pattern, "%");
+
+	(void)snprintf(name, cap, "%.*s%s%s", before, option->pattern, value, option->pattern + before + 1);
+	return add_resource(grants, option, name, principal);
+}
+
+static struct str format_principal(struct kc *k, const char *user)
+{
+	size_t cap = strlen(user) + sizeof "User:";
+	char *principal = admin_command_alloc(k, cap, 1);
+
+	(void)snprintf(principal, cap, "User:%s", user);
+	return str_of(principal);
+}
+
 int grants_read(struct kc *k, const struct cli *c, struct create_acls_request *ret)
 {
-	size_t cap = strlen(c->args[1]) + sizeof "User:";
-	char *principal = admin_command_alloc(k, cap, 1);
+	struct str principal = format_principal(k, c->args[1]);
 	int status = CLI_OK;
 
-	(void)snprintf(principal, cap, "User:%s", c->args[1]);
 	*ret = (struct create_acls_request){
-		admin_command_alloc(k, (size_t)c->n_set * OPERATIONS_MAX, sizeof *ret->creations),
+		admin_command_alloc(k, (size_t)c->n_set * GRANT_OPTIONS_N * OPERATIONS_MAX, sizeof *ret->creations),
 		0,
 	};
-	for (size_t o = 0; o < sizeof grant_options / sizeof *grant_options; o++)
+	for (size_t o = 0; o < GRANT_OPTIONS_N; o++)
 		for (int i = 0; status == CLI_OK && cli_values(c, grant_options[o].name, i); i++)
-			status = add_resource(ret, &grant_options[o], cli_values(c, grant_options[o].name, i),
-					      str_of(principal));
+			status = add_option(k, ret, &grant_options[o], cli_values(c, grant_options[o].name, i),
+					    principal);
 	return status;
 }
 
@@ -95,16 +132,21 @@ int grants_create(struct kc *k, const struct create_acls_request *grants)
 	return status;
 }
 
+static acl_creation read_listed(const struct describe_acls_response *r, int32_t resource, int32_t acl)
+{
+	return (acl_creation){
+		.resource_type = r->resources[resource].resource_type,
+		.resource_name = r->resources[resource].resource_name,
+		.resource_pattern_type = r->resources[resource].pattern_type,
+		.operation = r->resources[resource].acls[acl].operation,
+	};
+}
+
 static bool is_listed(const struct describe_acls_response *r, const acl_creation *wanted)
 {
 	for (int32_t i = 0; i < r->resources_n; i++)
 		for (int32_t j = 0; j < r->resources[i].acls_n; j++) {
-			const acl_creation listed = {
-				.resource_type = r->resources[i].resource_type,
-				.resource_name = r->resources[i].resource_name,
-				.resource_pattern_type = r->resources[i].pattern_type,
-				.operation = r->resources[i].acls[j].operation,
-			};
+			const acl_creation listed = read_listed(r, i, j);
 
 			if (is_same_permission(&listed, wanted))
 				return true;
@@ -133,6 +175,32 @@ bool grants_are_known(struct kc *k, const struct create_acls_request *grants, in
 		if (!is_listed(&r, &grants->creations[i]))
 			return false;
 	return true;
+}
+
+int grants_count_others(struct kc *k, const char *user, const struct create_acls_request *grants)
+{
+	const struct describe_acls_request q = {
+		.resource_type_filter = ACL_ANY,
+		.resource_name_filter = STR_NULL,
+		.pattern_type_filter = ACL_ANY,
+		.principal_filter = format_principal(k, user),
+		.host_filter = STR_NULL,
+		.operation = ACL_ANY,
+		.permission_type = ACL_ANY,
+	};
+	struct describe_acls_response r;
+	int others = 0;
+
+	if (kc_call(k, KC_ANY, KAFKA_DESCRIBE_ACLS, 3, &q, &r) != OK)
+		return 0;
+	for (int32_t i = 0; i < r.resources_n; i++)
+		for (int32_t j = 0; j < r.resources[i].acls_n; j++) {
+			const acl_creation listed = read_listed(&r, i, j);
+
+			if (r.resources[i].acls[j].permission_type != ACL_ALLOW || !is_granted(grants, &listed))
+				others++;
+		}
+	return others;
 }
 
 json_t *grants_to_json(const struct create_acls_request *grants)

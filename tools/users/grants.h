@@ -12,6 +12,8 @@ int grants_read(struct kc *k, const struct cli *c, struct create_acls_request *r
 int grants_create(struct kc *k, const struct create_acls_request *grants);
 /* Whether this broker responds, and lists them all. */
 bool grants_are_known(struct kc *k, const struct create_acls_request *grants, int32_t broker);
+/* How many other ACLs name the user; 0 also if the cluster does not tell. */
+int grants_count_others(struct kc *k, const char *user, const struct create_acls_request *grants);
 /* A new array, with the members of `moldau acls list`. */
 json_t *grants_to_json(const struct create_acls_request *grants);
 

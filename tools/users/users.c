@@ -16,6 +16,9 @@ static const struct cli_option options[] = {
 	{ "consume", true, "TOPIC", "create: may read it; likewise" },
 	{ "group", true, "GROUP", "create: may consume in this group; likewise" },
 	{ "transactional-id", true, "ID", "create: may use this transactional id; likewise" },
+	{ "streams", true, "APPLICATION-ID", "create: may run this Kafka Streams application; repeatable" },
+	{ "connect", true, "GROUP", "create: may run Kafka Connect with this group.id and topics GROUP-*" },
+	{ "file", true, "FILE", "create: write the configuration to this file, not to the standard output" },
 	{ "client", true, "NAME", "create: print the configuration for java (default), librdkafka or kcat" },
 	{ "ca-file", true, "FILE", "create: where to write the CA for kcat (default kcat-ca.pem)" },
 	{ "password-stdin", false, NULL, "create: read the password from the standard input, and generate none" },
@@ -253,7 +256,7 @@ int cmd_users(int argc, char **argv)
 	static const struct admin_command command = {
 		"moldau users",
 		"moldau users create|list|set|delete [USER] [OPTION]...\n\n"
-		"  moldau users create billing --produce invoices --consume orders --group billing > app.properties\n"
+		"  moldau users create billing --produce invoices --consume orders --group billing --file app.conf\n"
 		"  moldau users set alice\n"
 		"  moldau users set billing --mechanism SCRAM-SHA-512 --password-file billing.secret\n"
 		"  moldau users delete alice",

@@ -169,3 +169,29 @@ def test_a_broker_that_freezes_is_listed_but_not_waited_for(cluster):
     finally:
         frozen.thaw()
     assert result.returncode == 0 and cluster.address("SCRAM", frozen) in result.stdout, result.stderr
+
+
+def test_a_repeated_command_cannot_empty_its_file(cluster, tmp_path):
+    file = tmp_path / "app.properties"
+    assert create(cluster, "filed", "--file", file).stdout == ""
+    written = file.read_text()
+    assert can_log_in(cluster, "filed", written.split('"')[3]) and file.stat().st_mode & 0o077 == 0
+    assert "the user exists" in create(cluster, "filed", "--file", file).stderr
+    assert "this file exists" in create(cluster, "unfiled", "--file", file).stderr
+    assert file.read_text() == written and not has_user(cluster, "unfiled")
+
+
+def test_presets_stay_within_the_application_and_inherited_acls_are_named(cluster):
+    first = create(cluster, "presets", "--streams", "app", "--connect", "cdc")
+    assert first.returncode == 0 and "Earlier ACLs" not in first.stderr
+    granted = acls(cluster, "presets")
+    assert {acl[:3] for acl in granted} == {
+        ("Group", "app", "literal"), ("Topic", "app-", "prefixed"), ("TransactionalId", "app-", "prefixed"),
+        ("Group", "cdc", "literal"), ("Topic", "cdc-", "prefixed"), ("TransactionalId", "cdc-", "prefixed"),
+        ("TransactionalId", "connect-cluster-cdc", "literal")}
+    assert [acl[1] for acl in granted if acl[3] == "Delete"] == ["app-"]
+    assert create(cluster, "starred", "--streams", "*").returncode == 2
+    cluster.moldau("users", "delete", "presets")
+    wait_for("the user is gone", lambda: not any(can_log_in(cluster, "presets", first.stdout.split('"')[3], [broker])
+                                                 for broker in cluster.serving()))
+    assert f"apply to it too ({len(granted)})" in create(cluster, "presets", "--consume", "orders").stderr
