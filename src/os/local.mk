@@ -16,6 +16,6 @@ src_os_libos_a_SOURCES += %D%/http/transfer_os.c %D%/http/transfer_os.h
 src_os_libos_a_CPPFLAGS = $(AM_CPPFLAGS) $(EVENT_CFLAGS) $(SSL_CFLAGS) $(CURL_CFLAGS)
 OS_LIBS = src/os/libos.a $(EVENT_OPENSSL_LIBS) $(EVENT_LIBS) $(SSL_LIBS)
 src_os_libos_a_SOURCES += %D%/crypto/crypto_os.c %D%/crypto/crypto_os.h %D%/crypto/keystore_os.c %D%/crypto/keystore_os.h %D%/crypto/jks_os.c %D%/crypto/jks_os.h
-src_os_libos_a_SOURCES += %D%/crypto/expiry_os.c %D%/crypto/expiry_os.h
+src_os_libos_a_SOURCES += %D%/crypto/expiry_os.c %D%/crypto/expiry_os.h %D%/crypto/revocation_os.c %D%/crypto/revocation_os.h
 src_os_libos_a_SOURCES += %D%/crypto/cert_check_os.c %D%/crypto/cert_check_os.h
 src_os_libos_a_SOURCES += %D%/helper_os.c %D%/helper_os.h

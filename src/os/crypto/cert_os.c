@@ -419,3 +419,87 @@ bool cert_os_is_premature(const char *pem)
 	sk_X509_pop_free(chain, X509_free);
 	return is_premature;
 }
+
+/* The successor's certificate with another issuer and serial number. */
+static X509 *cross_sign(const X509 *successor, const struct pair *ca)
+{
+	X509 *link = X509_dup(successor);
+
+	if (link && random_serial(link) && X509_set_issuer_name(link, X509_get_subject_name(ca->cert)) == 1 &&
+	    extension(link, ca->cert, NID_authority_key_identifier, "keyid") &&
+	    X509_sign(link, ca->key, EVP_sha256()) > 0)
+		return link;
+	X509_free(link);
+	return NULL;
+}
+
+char *cert_os_link_authority(const char *successor, const char *authority)
+{
+	struct pair old = { NULL, NULL }, new = { NULL, NULL };
+	STACK_OF(X509) *chain = parse_chain(authority);
+	X509 *link = NULL;
+	char *text = NULL;
+
+	if (parse_pem(authority, true, &old) && parse_pem(successor, true, &new))
+		link = cross_sign(new.cert, &old);
+	const struct pair linked = { link, new.key };
+	char *candidate = link ? format_with_chain(&linked, chain, sk_X509_num(chain)) : NULL;
+	char why[200];
+
+	if (candidate)
+		text = cert_os_import_authority(candidate, why, sizeof why);
+	mem_free(candidate);
+	X509_free(link);
+	sk_X509_pop_free(chain, X509_free);
+	pair_free(&new);
+	pair_free(&old);
+	return text;
+}
+
+bool cert_os_has_key_of(const char *pem, const char *identity)
+{
+	STACK_OF(X509) *chain = parse_chain(pem);
+	struct pair own = { NULL, NULL };
+	bool is_parsed = parse_pem(identity, true, &own);
+	bool is_found = false;
+
+	for (int i = 0; is_parsed && i < sk_X509_num(chain); i++)
+		is_found |= X509_check_private_key(sk_X509_value(chain, i), own.key) == 1;
+	sk_X509_pop_free(chain, X509_free);
+	pair_free(&own);
+	return is_found;
+}
+
+bool cert_os_is_signed_by(const char *pem, const char *trusted)
+{
+	STACK_OF(X509) *authorities = parse_chain(trusted);
+	struct pair own = { NULL, NULL };
+	bool is_parsed = parse_pem(pem, false, &own);
+	bool is_signed = false;
+
+	for (int i = 0; is_parsed && i < sk_X509_num(authorities); i++)
+		is_signed |= X509_verify(own.cert, X509_get0_pubkey(sk_X509_value(authorities, i))) == 1;
+	sk_X509_pop_free(authorities, X509_free);
+	pair_free(&own);
+	return is_signed;
+}
+
+bool cert_os_is_for_host(const char *pem, const char *host)
+{
+	struct pair own = { NULL, NULL };
+	bool is_for_host = parse_pem(pem, false, &own) && (X509_check_ip_asc(own.cert, host, 0) == 1 ||
+							   X509_check_host(own.cert, host, 0, 0, NULL) == 1);
+
+	pair_free(&own);
+	return is_for_host;
+}
+
+void cert_os_get_common_name(const char *pem, char *ret, size_t cap)
+{
+	struct pair own = { NULL, NULL };
+
+	ret[0] = 0;
+	if (parse_pem(pem, false, &own))
+		(void)X509_NAME_get_text_by_NID(X509_get_subject_name(own.cert), NID_commonName, ret, (int)cap);
+	pair_free(&own);
+}

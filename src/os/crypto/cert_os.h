@@ -45,5 +45,18 @@ char *cert_os_import_authority(const char *pem, char *why, size_t cap);
 int64_t cert_os_describe(const char *pem, char *ret_subject, size_t cap);
 /* Whether the first certificate in the text is not valid yet, by this machine's clock. */
 bool cert_os_is_premature(const char *pem);
+/*
+ * Makes the CA `successor` an intermediate of `authority` as well. What the returned identity signs is accepted by
+ * those who trust either of them. NULL: `authority` may not sign for another CA.
+ */
+char *cert_os_link_authority(const char *successor, const char *authority);
+/* Whether one of the certificates in the text is for the key of the identity. */
+bool cert_os_has_key_of(const char *pem, const char *identity);
+/* Whether one of the certificates in `trusted` has signed the first one in the text. Dates do not count. */
+bool cert_os_is_signed_by(const char *pem, const char *trusted);
+/* Whether the first certificate in the text is for this name or address. */
+bool cert_os_is_for_host(const char *pem, const char *host);
+/* Of the first certificate in the text; "" if there is none. */
+void cert_os_get_common_name(const char *pem, char *ret, size_t cap);
 
 #endif

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "os/crypto/jks_os.h"
+#include "os/crypto/revocation_os.h"
 #include "os/crypto/tls_os.h"
 
 #define STORE_BYTES_MAX (4 << 20)
@@ -277,6 +278,8 @@ static bool set_trust(SSL_CTX *ctx, const struct tls_settings *t, bool server, s
 		    (server && SSL_CTX_add_client_CA(ctx, certificate) != 1))
 			ok = fail_in_openssl(f, source);
 	}
+	if (ok && t->truststore && revocation_os_load(ctx, t->truststore) != OK)
+		ok = fail_in_openssl(f, source);
 	/* As in Java, every entry is a trust anchor, whether or not it is a root. */
 	X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
 	release_store(&s);

@@ -14,6 +14,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "os/crypto/revocation_os.h"
 #include "os/log_os.h"
 
 #define RECORD 16384			/* bytes of one TLS record: pieces are gathered up to it */
@@ -109,7 +110,7 @@ static int load(struct tls_os *t, char *why, size_t cap)
 	if (load_key(t, ctx, why, cap) != OK)
 		return E_BAD;
 	if (t->ca) {
-		if (SSL_CTX_load_verify_locations(ctx, t->ca, NULL) != 1)
+		if (SSL_CTX_load_verify_locations(ctx, t->ca, NULL) != 1 || revocation_os_load(ctx, t->ca) != OK)
 			return bad(ctx, "the file of authorities", t->ca, why, cap);
 		X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
 		SSL_CTX_set_client_CA_list(ctx, SSL_load_client_CA_file(t->ca));

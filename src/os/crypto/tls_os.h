@@ -4,7 +4,7 @@
  * A context serves both directions. Who is dialled always has to show a certificate of an authority, for the name or
  * address that was dialled; who calls has to, may or need not, as enum tls_client_auth says. Files are read at the
  * start and by tls_os_reload(), on HUP; connections keep what they began with. Every certificate in the CA file is a
- * trust anchor, also an intermediate one.
+ * trust anchor, also an intermediate one. That file may also revoke certificates (revocation_os.h).
  */
 #ifndef OS_TLS_OS_H
 #define OS_TLS_OS_H
