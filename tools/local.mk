@@ -15,7 +15,10 @@ moldau_SOURCES += %D%/hosts/administrator.c %D%/hosts/administrator.h %D%/hosts/
 	%D%/hosts/host_probe.h %D%/hosts/host_settings.c %D%/hosts/host_settings.h %D%/hosts/hosts.c \
 	%D%/hosts/init.c %D%/hosts/install.c %D%/hosts/inventory.c %D%/hosts/inventory.h \
 	%D%/hosts/local_host.c %D%/hosts/local_host.h %D%/hosts/services.c %D%/hosts/services.h \
-	%D%/hosts/status.c %D%/hosts/verbs.h
+	%D%/hosts/status.c %D%/hosts/verbs.h %D%/hosts/pull.c %D%/hosts/rotate.c
+moldau_SOURCES += %D%/hosts/admission.c %D%/hosts/admission.h %D%/hosts/archive.c %D%/hosts/archive.h %D%/hosts/differences.c %D%/hosts/differences.h
+moldau_SOURCES += %D%/hosts/export.c %D%/hosts/export.h %D%/hosts/history.c %D%/hosts/history.h %D%/hosts/host_files.c %D%/hosts/host_files.h
+moldau_SOURCES += %D%/hosts/quorum_link.c %D%/hosts/quorum_link.h %D%/hosts/remote.c %D%/hosts/remote.h %D%/hosts/survey.c %D%/hosts/survey.h
 moldau_CPPFLAGS = $(AM_CPPFLAGS) -DSBINDIR='"$(sbindir)"'
 moldau_CFLAGS = $(AM_CFLAGS) $(MSGPACK_CFLAGS)
 moldau_LDADD = $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) src/group/libgroup.a $(PART_LIBS) $(CONTROL_LIBS) $(LOG_LIBS) $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(CONF_LIBS) $(BASE_LIBS) \

@@ -3,20 +3,34 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "auth/encoding.h"
-#include "auth/records.h"
+#include "auth/initial_users.h"
+#include "auth/sasl/scram.h"
 #include "base/assert.h"
+#include "base/conf.h"
 #include "base/properties_edit.h"
+#include "base/strings.h"
 #include "host_settings.h"
 #include "os/crypto/crypto_os.h"
+#include "os/crypto/keystore_os.h"
 #include "os/disk/fs_os.h"
 #include "tools/client_config.h"
 #include "tools/profile/profile_file.h"
+#include "tools/users/login_check.h"
 
 #define SECRET_BYTES_MAX 32
 #define PASSWORD_BYTES 16
 #define SALT_BYTES 24
+#define ENTRIES_SETTING "initial.scram.users"
+#define LOGIN_SETTING "sasl.jaas.config"
+#define LOGIN_TRIES 100
+#define LOGIN_PAUSE_US 200000
+
+struct login {				/* name is NULL if there is none */
+	const char *name, *password;
+};
 
 const char *administrator_make_secret(int32_t bytes)
 {
@@ -38,27 +52,180 @@ static const char *encode(const uint8_t *bytes, int32_t len)
 	return hosts_adopt_buffer(&text);
 }
 
+/* ---- the login ---- */
+
+static struct login read_login(const struct directory *d)
+{
+	const char *path = directory_file(d, DIRECTORY_ADMIN);
+	struct login login = { NULL, NULL };
+	struct jaas jaas = { .n = 0 };
+
+	if (!fs_exists(path))
+		return login;
+	struct properties properties = hosts_read_settings(path);
+	const char *text = hosts_setting(&properties, LOGIN_SETTING);
+
+	if (text && !jaas_parse(str_of(text), &jaas)) {
+		struct str name = jaas_value(&jaas, "", STR("username"));
+		struct str password = jaas_value(&jaas, "", STR("password"));
+
+		if (name.len > 0 && password.len > 0)
+			login = (struct login){ hosts_format("%s", name.p), hosts_format("%s", password.p) };
+	}
+	jaas_release(&jaas);
+	return login;
+}
+
+static const char *format_login(struct login login)
+{
+	return hosts_format("org.apache.kafka.common.security.scram.ScramLoginModule required "
+			    "username=\"%s\" password=\"%s\";",
+			    login.name, login.password);
+}
+
+static void write_login(const struct directory *d, struct login login)
+{
+	const char *path = directory_file(d, DIRECTORY_ADMIN);
+	const char *text = hosts_read_if_exists(path);
+
+	if (text)
+		text = hosts_adopt(properties_edit_set(text, LOGIN_SETTING, format_login(login)));
+	if (!text)
+		text = hosts_format(
+			"# The super user of the cluster %s, for the --command-config of Kafka's tools and of moldau.\n"
+			"security.protocol=SASL_SSL\n"
+			"sasl.mechanism=SCRAM-SHA-512\n" LOGIN_SETTING "=%s\n"
+			"ssl.truststore.type=PEM\n",
+			d->inventory->name, format_login(login));
+	hosts_write(path, text);
+}
+
+static struct auth_user make_user(struct login login)
+{
+	struct auth_user user = { .name = str_of(login.name) };
+
+	for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++) {
+		uint8_t *salt = hosts_alloc(SALT_BYTES);
+
+		crypto_os()->random(salt, SALT_BYTES);
+		user.credentials[m - 1] =
+			scram_make_credential(crypto_os(), scram_digest(m), bytes_of_str(str_of(login.password)),
+					      (struct bytes){ salt, SALT_BYTES }, SCRAM_ITERATIONS_MIN);
+	}
+	return user;
+}
+
+const char *administrator_find_name(const char *files)
+{
+	struct properties settings = hosts_read_settings(hosts_path(files, HOSTS_BROKER_CONF));
+	const char *first = NULL;
+
+	for (struct str rest = str_of(hosts_setting(&settings, "super.users")); rest.len > 0;) {
+		struct str principal = conf_trim(str_next_field(&rest, ';'));
+
+		if (!str_skip_prefix(&principal, "User:"))
+			continue;
+		const char *name = hosts_format("%.*s", principal.len, principal.p);
+
+		if (strcmp(name, "admin") == 0)
+			return name;
+		/* The subject of a certificate is no name for a login. */
+		if (!first && inventory_is_name(name))
+			first = name;
+	}
+	return first;
+}
+
+/* ---- the first user ---- */
+
+const char *administrator_format_entry(const struct auth_user *user)
+{
+	bool has_sha512 = user->credentials[SCRAM_SHA_512 - 1].iterations > 0;
+	enum scram_mechanism mechanism = has_sha512 ? SCRAM_SHA_512 : SCRAM_SHA_256;
+	const struct scram_credential *credential = &user->credentials[mechanism - 1];
+	int32_t len = digest_bytes(scram_digest(mechanism));
+
+	return hosts_format("SCRAM-SHA-%d=[name=%.*s,iterations=%d,salt=\"%s\",storedkey=\"%s\",serverkey=\"%s\"]",
+			    has_sha512 ? 512 : 256, user->name.len, user->name.p, credential->iterations,
+			    encode(credential->salt.p, credential->salt.len), encode(credential->stored_key, len),
+			    encode(credential->server_key, len));
+}
+
+const char *administrator_read_entries(const char *files)
+{
+	struct properties settings = hosts_read_settings(hosts_path(files, HOSTS_BROKER_CONF));
+
+	return hosts_setting(&settings, ENTRIES_SETTING);
+}
+
+static bool has_password(const struct initial_user *user, const char *password)
+{
+	if (user->password.len >= 0)
+		return str_is(user->password, password);
+	enum digest digest = scram_digest(user->mechanism);
+	struct scram_credential stored = initial_user_credential(crypto_os(), user);
+	struct scram_credential given = scram_make_credential(crypto_os(), digest, bytes_of_str(str_of(password)),
+							      stored.salt, stored.iterations);
+
+	return memcmp(given.stored_key, stored.stored_key, (size_t)digest_bytes(digest)) == 0;
+}
+
+static bool contradicts(const char *entries, struct login login)
+{
+	struct initial_users users;
+
+	if (!entries || !login.name || initial_users_parse(str_of(entries), &users))
+		return false;
+	for (uint32_t i = 0; i < users.n; i++)
+		if (str_is(users.v[i].name, login.name) && !has_password(&users.v[i], login.password))
+			return true;
+	return false;
+}
+
+bool administrator_is_outdated(const struct directory *d, const char *entries)
+{
+	return contradicts(entries, read_login(d));
+}
+
+static bool has_outdated_host(const struct directory *d, struct login login)
+{
+	for (int i = 0; i < d->inventory->n; i++)
+		if (contradicts(administrator_read_entries(directory_of_host(d, &d->inventory->hosts[i])), login))
+			return true;
+	return false;
+}
+
+void administrator_set_entries(const struct directory *d, const char *entries)
+{
+	struct login login = read_login(d);
+
+	if (!login.name || has_outdated_host(d, login))
+		directory_set_on_brokers(d, ENTRIES_SETTING, entries);
+}
+
+void administrator_follow_password(const struct directory *d)
+{
+	struct login login = read_login(d);
+
+	if (!has_outdated_host(d, login))
+		return;
+	struct auth_user user = make_user(login);
+
+	directory_set_on_brokers(d, ENTRIES_SETTING, administrator_format_entry(&user));
+	hosts_say(d->cli, "A cluster that is set up from these archives has the password of " DIRECTORY_ADMIN " now.");
+}
+
 const char *administrator_create(const struct directory *d)
 {
-	const char *password = administrator_make_secret(PASSWORD_BYTES);
-	uint8_t salt[SALT_BYTES], salted[DIGEST_BYTES_MAX];
+	struct login login = { "admin", administrator_make_secret(PASSWORD_BYTES) };
+	struct auth_user user = make_user(login);
 
-	hosts_write(directory_file(d, DIRECTORY_ADMIN), hosts_format(
-		"# The super user of the cluster %s, for the --command-config of Kafka's tools and of moldau.\n"
-		"security.protocol=SASL_SSL\n"
-		"sasl.mechanism=SCRAM-SHA-512\n"
-		"sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required "
-		"username=\"admin\" password=\"%s\";\n"
-		"ssl.truststore.type=PEM\n", d->inventory->name, password));
-	crypto_os()->random(salt, sizeof salt);
-	crypto_os()->pbkdf2(DIGEST_SHA512, bytes_of_str(str_of(password)), (struct bytes){ salt, sizeof salt },
-			    SCRAM_ITERATIONS_MIN, salted);
-	return hosts_format("# The first user. It is created once; later changes of this line have no effect.\n"
-			    "initial.scram.users=SCRAM-SHA-512=[name=admin,iterations=%d,salt=\"%s\",\\\n"
-			    "    saltedpassword=\"%s\"]\n",
-			    SCRAM_ITERATIONS_MIN, encode(salt, sizeof salt),
-			    encode(salted, digest_bytes(DIGEST_SHA512)));
+	write_login(d, login);
+	return hosts_format("# The first user of a new or rebuilt cluster. This line does not suffice to log in.\n"
+			    ENTRIES_SETTING "=%s\n", administrator_format_entry(&user));
 }
+
+/* ---- the profile ---- */
 
 static json_t *read_profiles(void)
 {
@@ -82,13 +249,6 @@ void administrator_check_profile_is_free(const char *name)
 					name));
 }
 
-static const char *find_clients_ca(const struct directory *d)
-{
-	if (fs_exists(directory_file(d, DIRECTORY_CLIENTS_CA)))
-		return directory_absolute_file(d, DIRECTORY_CLIENTS_CA);
-	return directory_absolute_file(d, HOSTS_CA);
-}
-
 static void set_property(json_t *profile, const char *name, const char *value)
 {
 	if (json_object_set_new(profile, name, json_string(value)) != 0)
@@ -110,6 +270,9 @@ static json_t *create_profile(const struct directory *d)
 static void update_profile(const struct directory *d, bool has_properties)
 {
 	const struct inventory *inventory = d->inventory;
+	struct properties settings =
+		hosts_read_settings(directory_host_file(d, &inventory->hosts[0], HOSTS_BROKER_CONF));
+	const char *quorum_nodes = hosts_setting(&settings, "quorum.bootstrap");
 	json_t *file = read_profiles();
 	json_t *profiles = json_object_get(file, "profiles");
 
@@ -119,14 +282,16 @@ static void update_profile(const struct directory *d, bool has_properties)
 	const char *id = json_string_value(json_object_get(profile, HOSTS_CLUSTER_ID));
 
 	if (!id || strcmp(id, inventory->id) != 0) {
-		hosts_warn("the profile %s is missing or belongs to another cluster, and stays so", inventory->profile);
+		if (profile)
+			hosts_warn("the profile %s belongs to another cluster, and stays so", inventory->profile);
 		json_decref(file);
 		return;
 	}
-	set_property(profile, "bootstrap.servers", host_settings_brokers(inventory));
-	set_property(profile, "ssl.truststore.location", find_clients_ca(d));
-	set_property(profile, QUORUM_NODES, host_settings_quorum_nodes(inventory));
-	set_property(profile, QUORUM_IDENTITY, directory_absolute_file(d, DIRECTORY_OPERATOR));
+	set_property(profile, "bootstrap.servers", directory_list_brokers(d));
+	set_property(profile, "ssl.truststore.location", directory_find_clients_ca(d));
+	if (quorum_nodes)
+		set_property(profile, QUORUM_NODES, quorum_nodes);
+	set_property(profile, QUORUM_IDENTITY, directory_find_identity(d));
 	set_property(profile, QUORUM_CA, directory_absolute_file(d, HOSTS_CA));
 	if (!profile_file_write(file))
 		exit(CLI_FAILED);
@@ -143,9 +308,79 @@ void administrator_update(const struct directory *d)
 		(void)hosts_read_settings(path);
 		const char *text = hosts_read(path);
 
-		text = hosts_adopt(properties_edit_set(text, "ssl.truststore.location", find_clients_ca(d)));
-		text = hosts_adopt(properties_edit_set(text, "bootstrap.servers", host_settings_brokers(d->inventory)));
+		text = hosts_adopt(properties_edit_set(text, "ssl.truststore.location", directory_find_clients_ca(d)));
+		text = hosts_adopt(properties_edit_set(text, "bootstrap.servers", directory_list_brokers(d)));
 		hosts_write(path, text);
 	}
 	update_profile(d, has_properties);
+}
+
+/* ---- a new password ---- */
+
+static void set_profile_login(const struct directory *d, struct login login)
+{
+	json_t *file = read_profiles();
+	json_t *profile = json_object_get(json_object_get(file, "profiles"), d->inventory->profile);
+
+	if (str_is(str_of(json_string_value(json_object_get(profile, HOSTS_CLUSTER_ID))), d->inventory->id)) {
+		set_property(profile, LOGIN_SETTING, format_login(login));
+		if (!profile_file_write(file))
+			exit(CLI_FAILED);
+	}
+	json_decref(file);
+}
+
+struct auth_user administrator_renew(const struct directory *d)
+{
+	struct login login = {
+		administrator_find_name(directory_of_host(d, &d->inventory->hosts[0])),
+		administrator_make_secret(PASSWORD_BYTES),
+	};
+
+	if (!login.name)
+		hosts_fail(CLI_FAILED, "the brokers have no super user", NULL,
+			   "Run \"moldau hosts update\" with --set super.users=User:admin, and install the archives.");
+	struct auth_user user = make_user(login);
+
+	write_login(d, login);
+	set_profile_login(d, login);
+	directory_set_on_brokers(d, ENTRIES_SETTING, administrator_format_entry(&user));
+	return user;
+}
+
+static void await_broker(struct login_check *check, struct endpoint broker)
+{
+	int err = E_PERM;
+
+	for (int tries = 0; err == E_PERM && tries < LOGIN_TRIES; tries++) {
+		err = login_check_password(check, str_of(broker.host), (uint16_t)strtol(broker.port, NULL, 10));
+		if (err == E_PERM)
+			usleep(LOGIN_PAUSE_US);
+	}
+	if (err == E_PERM)
+		hosts_fail(CLI_FAILED, hosts_format("the password is stored, but %s refuses it", endpoint_text(broker)),
+			   check->why, "Check that its listener offers SCRAM-SHA-512, and see its log.");
+	if (err != OK)
+		hosts_warn("the new password could not be tried at %s: %s", endpoint_text(broker), check->why);
+}
+
+void administrator_await_login(const struct directory *d)
+{
+	struct login login = read_login(d);
+	const struct tls_settings trust = {
+		.truststore = directory_find_clients_ca(d), .tls12 = true, .tls13 = true, .verify_host = true
+	};
+	struct login_check check = {
+		.credential = { .crypto = crypto_os(),
+				.mechanism = sasl_mechanism_find(STR("SCRAM-SHA-512")),
+				.user = str_of(login.name),
+				.secret = str_of(login.password) },
+	};
+	struct str brokers = str_of(directory_list_brokers(d)), broker;
+
+	if (keystore_os_load(&trust, false, &check.tls, check.why, sizeof check.why) != OK)
+		hosts_fail(CLI_FAILED, "the password is stored, but cannot be tried", check.why, NULL);
+	for (int32_t at = 0; conf_list_next(brokers, &at, &broker);)
+		await_broker(&check, host_settings_find_endpoint(hosts_format("%.*s", broker.len, broker.p), NULL, ""));
+	tls_os_free(check.tls);
 }

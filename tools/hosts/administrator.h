@@ -2,6 +2,7 @@
 #ifndef TOOLS_HOSTS_ADMINISTRATOR_H
 #define TOOLS_HOSTS_ADMINISTRATOR_H
 
+#include "auth/records.h"
 #include "directory.h"
 
 /* Ends the program if a profile has this name, since it may hold the only copy of another cluster's password. */
@@ -10,6 +11,26 @@ void administrator_check_profile_is_free(const char *name);
 const char *administrator_create(const struct directory *d);
 /* Gives admin.properties and the profile the present addresses and paths. A missing profile is created. */
 void administrator_update(const struct directory *d);
+/* The super user of the broker whose files are in this directory; NULL: it has none. */
+const char *administrator_find_name(const char *files);
+/* Gives admin.properties, the profile and the hosts' settings a new password. Returns the user for the quorum. */
+struct auth_user administrator_renew(const struct directory *d);
+/* Ends the program if a broker keeps refusing the login of admin.properties. */
+void administrator_await_login(const struct directory *d);
+
+/* "Entries" are a value of initial.scram.users, with which a cluster that is set up again gets its first user. */
+
+/* It does not suffice to log in. */
+const char *administrator_format_entry(const struct auth_user *user);
+/* Of the broker whose files are in this directory; NULL: it has none. */
+const char *administrator_read_entries(const char *files);
+/* Whether they give the user of admin.properties another password than that file has. */
+bool administrator_is_outdated(const struct directory *d, const char *entries);
+/* For all hosts, unless theirs agree with admin.properties. */
+void administrator_set_entries(const struct directory *d, const char *entries);
+/* After an edit of admin.properties, gives the hosts' entries that password. */
+void administrator_follow_password(const struct directory *d);
+
 /* So many random bytes, in hexadecimal. At most 32. */
 const char *administrator_make_secret(int32_t bytes);
 

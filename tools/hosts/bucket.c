@@ -7,9 +7,10 @@
 #include "base/conf.h"
 #include "base/properties_edit.h"
 #include "base/strings.h"
+#include "os/disk/fs_os.h"
+#include "store/s3_response.h"
 #include "store/settings.h"
 
-#define BACKUP_KEY "backup.key"
 #define BACKUP_KEY_BYTES 32
 #define CREDENTIALS "s3.credentials"
 #define STORE_CONF "store.conf"
@@ -39,6 +40,54 @@ static bool has_options(const struct cli *c)
 	return false;
 }
 
+/* The lines of a credentials file, from the CSV file of AWS's console. Any other text is returned as it is. */
+static const char *convert_csv(const char *text)
+{
+	/* A spreadsheet may have saved it with other separators. */
+	const char *with_commas = hosts_replace_all(hosts_replace_all(text, ";", ","), "\t", ",");
+	struct str rows = str_of(hosts_replace_all(with_commas, "\r", "\n"));
+	struct str names = conf_trim(str_next_field(&rows, '\n'));
+	const char *lines = "";
+
+	rows = conf_trim(rows);
+	for (struct str values = str_next_field(&rows, '\n'); names.len > 0 && values.len > 0;) {
+		struct str name = conf_trim(str_next_field(&names, ','));
+		struct str value = str_next_field(&values, ',');
+
+		if (name.len >= 2 && name.p[0] == '"')
+			name = (struct str){ name.p + 1, name.len - 2 };
+		if (str_is_nocase(name, "Access key ID"))
+			lines = hosts_format("%saws_access_key_id=%.*s\n", lines, value.len, value.p);
+		if (str_is_nocase(name, "Secret access key"))
+			lines = hosts_format("%saws_secret_access_key=%.*s\n", lines, value.len, value.p);
+	}
+	return lines[0] ? lines : text;
+}
+
+static const char *format_credentials(const struct s3_credentials *credentials)
+{
+	const char *text = hosts_format("aws_access_key_id=%s\naws_secret_access_key=%s\n", credentials->key_id,
+					credentials->secret);
+
+	if (!credentials->session_token[0])
+		return text;
+	return hosts_format("%saws_session_token=%s\n", text, credentials->session_token);
+}
+
+/* Only the keys that the brokers use: the file may have those of other accounts too. */
+static const char *read_credentials_option(const struct cli *c)
+{
+	const char *path = cli_value(c, "bucket-credentials", "");
+	struct s3_credentials credentials;
+	const char *why = s3_parse_credentials_file(str_of(convert_csv(hosts_read(path))), &credentials);
+
+	if (why)
+		hosts_fail(CLI_USAGE, "this file has no credentials", hosts_format("%s: %s", path, why),
+			   "Give the CSV file of AWS's console, or the lines aws_access_key_id=... and "
+			   "aws_secret_access_key=...");
+	return format_credentials(&credentials);
+}
+
 void bucket_check_options(const struct cli *c)
 {
 	struct store_settings settings;
@@ -48,11 +97,7 @@ void bucket_check_options(const struct cli *c)
 		return;
 	if (!cli_has(c, "bucket") || !cli_has(c, "bucket-endpoint") || !cli_has(c, "bucket-credentials"))
 		hosts_fail(CLI_USAGE, "--bucket, --bucket-endpoint and --bucket-credentials go together", NULL, NULL);
-	const char *credentials = hosts_read(cli_value(c, "bucket-credentials", ""));
-
-	if (!strcasestr(credentials, "aws_access_key_id") || !strcasestr(credentials, "aws_secret_access_key"))
-		hosts_fail(CLI_USAGE, "this file has no credentials", cli_value(c, "bucket-credentials", ""),
-			   "It needs the lines aws_access_key_id=... and aws_secret_access_key=...");
+	(void)read_credentials_option(c);
 	struct conf *conf = conf_open();
 	int err = conf_set(conf, STR("remote.log.storage.system.enable"), STR("true"), why);
 
@@ -110,10 +155,10 @@ static void distribute(const struct directory *d, const char *name, const char *
 /* A new key could not decrypt the users of the backups that exist. */
 static const char *find_or_make_key(const struct directory *d)
 {
-	const char *key = hosts_read_if_exists(directory_host_file(d, &d->inventory->hosts[0], BACKUP_KEY));
+	const char *key = hosts_read_if_exists(directory_host_file(d, &d->inventory->hosts[0], BUCKET_BACKUP_KEY));
 
 	if (!key)
-		key = hosts_read_if_exists(directory_file(d, BACKUP_KEY));
+		key = hosts_read_if_exists(directory_file(d, BUCKET_BACKUP_KEY));
 	if (!key)
 		key = hosts_format("%s\n", administrator_make_secret(BACKUP_KEY_BYTES));
 	return key;
@@ -128,7 +173,7 @@ void bucket_apply_options(const struct directory *d)
 	struct properties present = read_first_host(d);
 
 	refuse_other_store(d, &present);
-	distribute(d, CREDENTIALS, hosts_read(cli_value(c, "bucket-credentials", "")));
+	distribute(d, CREDENTIALS, read_credentials_option(c));
 	if (!hosts_setting(&present, BUCKET_SETTING))
 		add_heading(d);
 	directory_set_on_brokers(d, "remote.log.storage.system.enable", "true");
@@ -143,8 +188,8 @@ void bucket_apply_options(const struct directory *d)
 	set_unless_present(d, &present, "backup.interval.ms", "60000");
 	if (hosts_setting(&present, "backup.secrets.key"))
 		return;
-	distribute(d, BACKUP_KEY, find_or_make_key(d));
-	set_unless_present(d, &present, KEY_SETTING, HOSTS_ETC "/" BACKUP_KEY);
+	distribute(d, BUCKET_BACKUP_KEY, find_or_make_key(d));
+	set_unless_present(d, &present, KEY_SETTING, HOSTS_ETC "/" BUCKET_BACKUP_KEY);
 }
 
 static bool is_store_setting(const char *name)
@@ -174,4 +219,69 @@ void bucket_write_store_settings(const struct directory *d)
 		text = hosts_adopt(properties_edit_set(text, settings.v[i].name, value));
 	}
 	hosts_write(directory_file(d, STORE_CONF), text);
+}
+
+void bucket_drop_other_profiles(const struct directory *d)
+{
+	struct s3_credentials credentials;
+
+	for (int i = 0; i < d->inventory->n; i++) {
+		const char *path = directory_host_file(d, &d->inventory->hosts[i], CREDENTIALS);
+		const char *text = hosts_read_if_exists(path);
+
+		if (text && strchr(text, '[') && !s3_parse_credentials_file(str_of(text), &credentials))
+			hosts_write(path, format_credentials(&credentials));
+	}
+}
+
+void bucket_take_secrets(const struct directory *d, const char *files)
+{
+	static const char *const names[] = { CREDENTIALS, BUCKET_BACKUP_KEY };
+
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+		if (fs_exists(hosts_path(files, names[i])))
+			distribute(d, names[i], hosts_read(hosts_path(files, names[i])));
+}
+
+/* ---- new secrets ---- */
+
+static bool uses_file(const struct directory *d, const char *setting, const char *name)
+{
+	struct properties settings = read_first_host(d);
+
+	return str_is(str_of(hosts_setting(&settings, setting)), hosts_path(HOSTS_ETC, name));
+}
+
+void bucket_replace_credentials(const struct directory *d)
+{
+	if (!cli_has(d->cli, "bucket-credentials"))
+		return;
+	if (!uses_file(d, CREDENTIALS_SETTING, CREDENTIALS))
+		hosts_fail(CLI_USAGE, "the brokers have no credentials of --bucket-credentials", NULL, NULL);
+	distribute(d, CREDENTIALS, read_credentials_option(d->cli));
+}
+
+void bucket_replace_backup_key(const struct directory *d)
+{
+	const char *kept = directory_file(d, BUCKET_BACKUP_KEY ".1");
+
+	if (!uses_file(d, KEY_SETTING, BUCKET_BACKUP_KEY))
+		return;
+	for (int number = 2; fs_exists(kept); number++)
+		kept = directory_file(d, hosts_format(BUCKET_BACKUP_KEY ".%d", number));
+	hosts_write(kept, find_or_make_key(d));
+	distribute(d, BUCKET_BACKUP_KEY, hosts_format("%s\n", administrator_make_secret(BACKUP_KEY_BYTES)));
+	hosts_say(d->cli, "The backups get a new key. Keep %s: the users of earlier restore points need it.", kept);
+}
+
+void bucket_report_rotation(const struct directory *d)
+{
+	struct properties settings = read_first_host(d);
+
+	if (cli_has(d->cli, "bucket-credentials"))
+		hosts_say(d->cli, "  Delete the bucket's former access key at its service.");
+	else if (hosts_setting(&settings, BUCKET_SETTING))
+		hosts_say(d->cli, "  Replace the bucket's access key, which is still the old one.");
+	if (hosts_setting(&settings, "backup.secrets.key"))
+		hosts_say(d->cli, "  Replace backup.secrets.key, which is still the old one.");
 }

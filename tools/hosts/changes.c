@@ -67,7 +67,7 @@ static void show_all_installs(const struct directory *d, const char *options)
 		directory_show_install(d, &d->inventory->hosts[i], options);
 }
 
-static struct inventory_host *append_host(const struct directory *d, const char *address)
+static struct inventory_host *append_host(const struct directory *d, const char *address, const char *bound_address)
 {
 	struct inventory *inventory = d->inventory;
 	const char *zone = read_zone(d->cli, find_smallest_zone(inventory));
@@ -80,6 +80,7 @@ static struct inventory_host *append_host(const struct directory *d, const char 
 
 	/* The number of a removed host is not used again, since that host may come back with its old data. */
 	*host = (struct inventory_host){ .node = ++inventory->last_node, .address = address, .zone = zone };
+	host->bound_address = bound_address;
 	directory_copy_host(d, &inventory->hosts[0], host);
 	signer_issue(d, &signer, host);
 	return host;
@@ -88,12 +89,13 @@ static struct inventory_host *append_host(const struct directory *d, const char 
 int hosts_add(const struct cli *c)
 {
 	struct directory d = directory_open(c);
-	const char *address = inventory_check_address(c->args[2]);
+	const char *bound_address;
+	const char *address = inventory_check_host(c->args[2], &bound_address);
 	const struct inventory_host *host = inventory_find_address(d.inventory, address);
 	const char *how = "already ";
 
 	if (!host) {
-		host = append_host(&d, address);
+		host = append_host(&d, address, bound_address);
 		how = "";
 	}
 	if (strcmp(read_zone(c, host->zone), host->zone) != 0)
@@ -132,14 +134,27 @@ static struct inventory_host *find_host_to_replace(const struct directory *d, co
 	return host;
 }
 
+/* Revoking the certificate does not make the machine forget the brokers' key, or the bucket's credentials. */
+static void advise_on_leak(const struct directory *d)
+{
+	hosts_say(d->cli, "If the old machine's disks may be in other hands, also run: moldau hosts rotate %s",
+		  hosts_quote(d->path));
+}
+
 int hosts_replace(const struct cli *c)
 {
 	struct directory d = directory_open(c);
-	const struct inventory *before = inventory_copy(d.inventory);
-	const char *address = c->n_args > 3 ? inventory_check_address(c->args[3]) : NULL;
+	struct inventory *before = inventory_copy(d.inventory);
+	const char *bound_address = NULL;
+	const char *address = c->n_args > 3 ? inventory_check_host(c->args[3], &bound_address) : NULL;
 	struct inventory_host *host = find_host_to_replace(&d, address);
 	struct signer signer = signer_load(&d);
 
+	/* A command that is repeated must not revoke the certificate that the new machine may have by now. */
+	if (find_host(&d, c->args[2]))
+		signer_revoke(&d, host);
+	if (address)
+		host->bound_address = bound_address;
 	if (address && strcmp(address, host->address) != 0) {
 		refuse_running_host(&d, host,
 				    "Stop its daemons, or shut it down, before another host takes its place.");
@@ -148,18 +163,18 @@ int hosts_replace(const struct cli *c)
 	}
 	host->zone = read_zone(c, host->zone);
 	host->is_founder = false;
+	host->adopted_settings = NULL;
 	check_certificates(&d, host->address);
 	directory_follow_inventory(&d, before);
 	signer_issue(&d, &signer, host);
 	directory_publish(&d);
 	hosts_say(c, "Host %d is at %s, and has a new key. Install its archive there:", host->node, host->address);
 	directory_show_install(&d, host, "");
-	if (!address || !host->has_quorum_node)
-		return directory_print_result(&d);
-	hosts_say(c, "Then tell the other brokers where its quorum node is. They do not restart:");
+	hosts_say(c, "The old key works until the other hosts have their archives too. They do not restart:");
 	for (int i = 0; i < d.inventory->n; i++)
 		if (&d.inventory->hosts[i] != host)
 			directory_show_install(&d, &d.inventory->hosts[i], "");
+	advise_on_leak(&d);
 	return directory_print_result(&d);
 }
 
@@ -181,6 +196,7 @@ int hosts_remove(const struct cli *c)
 			   "\"moldau hosts replace\" gives its place to another machine.");
 	refuse_running_host(&d, &host,
 			    hosts_format("Run \"moldau brokers drain %d\", and stop its broker.", host.node));
+	signer_revoke(&d, &host);
 	memmove(found, found + 1, (size_t)(end - found - 1) * sizeof *found);
 	d.inventory->n--;
 	directory_publish(&d);
@@ -188,13 +204,16 @@ int hosts_remove(const struct cli *c)
 	(void)fs_remove_tree(directory_of_host(&d, &host));
 	hosts_say(c, "Host %d is removed from %s. The cluster forgets it with:", host.node, d.path);
 	hosts_say(c, "  moldau brokers unregister %d --profile %s", host.node, d.inventory->profile);
+	hosts_say(c, "Its key works until the other hosts have their archives. They do not restart:");
+	show_all_installs(&d, "");
+	advise_on_leak(&d);
 	return directory_print_result(&d);
 }
 
 int hosts_renew(const struct cli *c)
 {
 	struct directory d = directory_open(c);
-	const struct inventory *before = inventory_copy(d.inventory);
+	struct inventory *before = inventory_copy(d.inventory);
 	struct signer signer = signer_load(&d);
 
 	if (cli_has(c, "certificates"))

@@ -13,19 +13,37 @@
 #include "base/conf.h"
 #include "base/mem.h"
 #include "base/strings.h"
+#include "os/crypto/crypto_os.h"
 #include "os/disk/file_os.h"
 #include "os/disk/fs_os.h"
 
 #define FILE_BYTES_MAX (1 << 20)
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+#define TIMEOUT_DEFAULT_S 600
+
+static void (*on_failure)(void);
 
 /* ---- text ---- */
+
+void hosts_on_failure(void (*undo)(void))
+{
+	on_failure = undo;
+}
+
+void hosts_exit(int status)
+{
+	void (*undo)(void) = on_failure;
+
+	on_failure = NULL;
+	if (undo)
+		undo();
+	exit(status);
+}
 
 void hosts_fail(int status, const char *what, const char *detail, const char *hint)
 {
 	(void)fflush(stdout);
 	cli_error(what, detail, hint);
-	exit(status);
+	hosts_exit(status);
 }
 
 void *hosts_alloc(size_t bytes)
@@ -86,6 +104,20 @@ void hosts_warn(const char *format, ...)
 	va_end(arguments);
 }
 
+void hosts_show_lines(const char *text)
+{
+	for (struct str rest = conf_trim(str_of(text)); rest.len > 0;) {
+		struct str line = str_next_field(&rest, '\n');
+
+		printable_line(stderr, "  %.*s", line.len, line.p);
+	}
+}
+
+int64_t hosts_timeout_s(const struct cli *c)
+{
+	return cli_number(c, "timeout", TIMEOUT_DEFAULT_S, 1, 86400);
+}
+
 const char *hosts_adopt(char *text)
 {
 	if (!text)
@@ -135,7 +167,7 @@ const char *hosts_quote(const char *word)
 {
 	struct buf out;
 
-	if (word[0] && !word[strspn(word, NAME_CHARACTERS "/:")])
+	if (word[0] && !word[strspn(word, HOSTS_NAME_CHARACTERS "/:")])
 		return word;
 	buf_init(&out, SIZE_MAX / 2);
 	buf_u8(&out, '\'');
@@ -157,6 +189,54 @@ const char *hosts_date(int64_t seconds)
 	if (gmtime_r(&time, &utc))
 		(void)strftime(text, sizeof text, "%Y-%m-%d", &utc);
 	return hosts_format("%s", text);
+}
+
+const char *hosts_hash_bytes(struct bytes contents)
+{
+	uint8_t digest[DIGEST_BYTES_MAX];
+	char *text = hosts_alloc(2 * DIGEST_BYTES_MAX + 1);
+
+	crypto_os()->hash(DIGEST_SHA256, contents, digest);
+	hex_encode((struct bytes){ digest, digest_bytes(DIGEST_SHA256) }, text);
+	return text;
+}
+
+const char *hosts_hash(const char *text)
+{
+	return hosts_hash_bytes(bytes_of_str(str_of(text)));
+}
+
+const char *hosts_dump_json(json_t *value)
+{
+	char *dumped = json_dumps(value, JSON_INDENT(2));
+	const char *text = hosts_format("%s\n", dumped);
+
+	free(dumped);
+	json_decref(value);
+	return text;
+}
+
+bool hosts_names_have(const struct hosts_names *names, const char *name)
+{
+	for (int i = 0; i < names->n; i++)
+		if (strcmp(names->v[i], name) == 0)
+			return true;
+	return false;
+}
+
+void hosts_names_add(struct hosts_names *names, const char *name)
+{
+	if (hosts_names_have(names, name))
+		return;
+	if (names->n == names->cap) {
+		names->cap = 2 * names->n + 1;
+		const char **grown = hosts_alloc((size_t)names->cap * sizeof *grown);
+
+		for (int i = 0; i < names->n; i++)
+			grown[i] = names->v[i];
+		names->v = grown;
+	}
+	names->v[names->n++] = name;
 }
 
 /* ---- files ---- */
@@ -238,7 +318,7 @@ static void check_file(const char *directory, const char *name)
 		fail_on_file("read", path);
 	if (!S_ISREG(status.st_mode))
 		hosts_fail(CLI_FAILED, "a host's directory may hold only ordinary files", path, "Move it elsewhere.");
-	if (name[0] == '-' || name[strspn(name, NAME_CHARACTERS)])
+	if (name[0] == '-' || name[strspn(name, HOSTS_NAME_CHARACTERS)])
 		hosts_fail(CLI_FAILED,
 			   "the name of a host's file may have only letters, digits, \".\", \"_\" and \"-\"", path,
 			   "Rename it, or move it elsewhere.");

@@ -24,16 +24,30 @@
 #define HOSTS_MANIFEST "host.json"
 
 #define HOSTS_FILES_MAX 64
+#define HOSTS_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 struct hosts_files {
 	const char *names[HOSTS_FILES_MAX];	/* sorted */
 	int n;
 };
 
+struct hosts_names {			/* starts zeroed; each name is there once, in the order of adding */
+	const char **v;
+	int n, cap;
+};
+
+/* The function, which may be NULL, runs once before a failure ends the program. */
+void hosts_on_failure(void (*undo)(void));
+/* For a failure whose message is printed. */
+_Noreturn void hosts_exit(int status);
 _Noreturn void hosts_fail(int status, const char *what, const char *detail, const char *hint);
 /* One line of the result. With --output json it goes to the standard error, as progress. */
 void hosts_say(const struct cli *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void hosts_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Another program's messages, indented, to the standard error. */
+void hosts_show_lines(const char *text);
+/* That of --timeout. */
+int64_t hosts_timeout_s(const struct cli *c);
 
 void *hosts_alloc(size_t bytes);
 const char *hosts_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -49,6 +63,13 @@ const char *hosts_replace_all(const char *text, const char *old, const char *new
 const char *hosts_quote(const char *word);
 /* "2028-04-02" */
 const char *hosts_date(int64_t seconds);
+/* SHA-256, in hexadecimal. */
+const char *hosts_hash(const char *text);
+const char *hosts_hash_bytes(struct bytes contents);
+/* Takes over the value. */
+const char *hosts_dump_json(json_t *value);
+bool hosts_names_have(const struct hosts_names *names, const char *name);
+void hosts_names_add(struct hosts_names *names, const char *name);
 
 const char *hosts_read(const char *path);
 /* NULL: the file does not exist. */

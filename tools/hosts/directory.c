@@ -9,16 +9,34 @@
 #include <unistd.h>
 
 #include "administrator.h"
-#include "auth/encoding.h"
+#include "archive.h"
 #include "base/conf.h"
 #include "base/properties_edit.h"
 #include "bucket.h"
 #include "host_settings.h"
-#include "os/crypto/crypto_os.h"
 #include "os/disk/fs_os.h"
-#include "os/run_os.h"
+#include "signer.h"
 
-#define ARCHIVE_BYTES_MAX (16 << 20)
+const char *directory_derive_name(const char *path)
+{
+	size_t end = strlen(path);
+
+	while (end > 0 && path[end - 1] == '/')
+		end--;
+	size_t start = end;
+
+	while (start > 0 && path[start - 1] != '/')
+		start--;
+	const char *name = hosts_format("%.*s", (int)(end - start), path + start);
+
+	if (inventory_is_ip_address(name))
+		hosts_fail(CLI_USAGE, "the first argument is the directory to create, not a host", path,
+			   "For example: moldau hosts init shop 10.0.0.1 10.0.0.2 10.0.0.3");
+	if (!inventory_is_name(name))
+		hosts_fail(CLI_USAGE, "the directory's name cannot be the name of a cluster", path,
+			   "It may have up to 48 letters, digits, \".\", \"_\" and \"-\", such as shop.");
+	return name;
+}
 
 struct directory directory_lock(const struct cli *c)
 {
@@ -80,6 +98,51 @@ const char *directory_host_file(const struct directory *d, const struct inventor
 const char *directory_archive(const struct directory *d, const struct inventory_host *host)
 {
 	return hosts_format("%s.tar", directory_of_host(d, host));
+}
+
+const char *directory_find_clients_ca(const struct directory *d)
+{
+	if (fs_exists(directory_file(d, DIRECTORY_CLIENTS_CA)))
+		return directory_absolute_file(d, DIRECTORY_CLIENTS_CA);
+	return directory_absolute_file(d, HOSTS_CA);
+}
+
+/* A directory that was made from the hosts has no key of its own before it has a CA. */
+const char *directory_find_identity(const struct directory *d)
+{
+	const char *own = directory_absolute_file(d, DIRECTORY_OPERATOR);
+
+	for (int i = 0; i < d->inventory->n && !fs_exists(own); i++) {
+		const char *name = hosts_format("host-%d/" HOSTS_IDENTITY, d->inventory->hosts[i].node);
+
+		if (fs_exists(directory_file(d, name)))
+			return directory_absolute_file(d, name);
+	}
+	return own;
+}
+
+/* The listener for applications, or the first one of a broker that was set up by hand. */
+static const char *find_clients_endpoint(const struct directory *d, const struct inventory_host *host)
+{
+	struct properties settings = hosts_read_settings(directory_host_file(d, host, HOSTS_BROKER_CONF));
+	const char *list = host_settings_advertised(&settings);
+	struct endpoint endpoint = host_settings_find_endpoint(list, LISTENER_CLIENTS, host->address);
+
+	if (!endpoint.host)
+		endpoint = host_settings_find_endpoint(list, NULL, host->address);
+	if (!endpoint.host)
+		return inventory_endpoint(host->address, PORT_CLIENTS);
+	endpoint.host = host->address;
+	return endpoint_text(endpoint);
+}
+
+const char *directory_list_brokers(const struct directory *d)
+{
+	const char *list = find_clients_endpoint(d, &d->inventory->hosts[0]);
+
+	for (int i = 1; i < d->inventory->n; i++)
+		list = hosts_format("%s,%s", list, find_clients_endpoint(d, &d->inventory->hosts[i]));
+	return list;
 }
 
 /* ---- settings ---- */
@@ -152,21 +215,23 @@ static void merge(const char *from, const char *to, const char *base, const char
 	hosts_write(to, hosts_adopt(properties_edit_merge(base, wanted, read_for_edit(from), on_conflict, (void *)to)));
 }
 
-void directory_follow_inventory(const struct directory *d, const struct inventory *before)
+void directory_follow_host(const struct directory *d, struct inventory *before, int node)
 {
-	for (int i = 0; i < before->n; i++) {
-		const struct inventory_host *old = &before->hosts[i];
-		const struct inventory_host *new = inventory_find_node(d->inventory, old->node);
-		const char *broker = directory_host_file(d, old, HOSTS_BROKER_CONF);
-		const char *quorum = directory_host_file(d, old, HOSTS_QUORUM_CONF);
+	const struct inventory_host *old = inventory_find_node(before, node);
+	const struct inventory_host *new = inventory_find_node(d->inventory, node);
+	const char *broker = directory_host_file(d, old, HOSTS_BROKER_CONF);
+	const char *quorum = directory_host_file(d, old, HOSTS_QUORUM_CONF);
 
-		if (!new)
-			continue;
-		merge(broker, broker, host_settings_broker(before, old), host_settings_broker(d->inventory, new));
-		if (new->has_quorum_node)
-			merge(quorum, quorum, host_settings_quorum(before, old),
-			      host_settings_quorum(d->inventory, new));
-	}
+	merge(broker, broker, host_settings_broker(before, old), host_settings_broker(d->inventory, new));
+	if (new->has_quorum_node)
+		merge(quorum, quorum, host_settings_quorum(before, old), host_settings_quorum(d->inventory, new));
+}
+
+void directory_follow_inventory(const struct directory *d, struct inventory *before)
+{
+	for (int i = 0; i < before->n; i++)
+		if (inventory_find_node(d->inventory, before->hosts[i].node))
+			directory_follow_host(d, before, before->hosts[i].node);
 }
 
 static bool is_for_one_host(const char *name)
@@ -196,49 +261,33 @@ void directory_copy_host(const struct directory *d, const struct inventory_host 
 					  hosts_read_bytes(directory_host_file(d, from, files.names[i])));
 	merge(directory_host_file(d, from, HOSTS_BROKER_CONF), directory_host_file(d, to, HOSTS_BROKER_CONF),
 	      host_settings_broker(d->inventory, from), host_settings_broker(d->inventory, to));
+	if (to->has_quorum_node && from->has_quorum_node)
+		merge(directory_host_file(d, from, HOSTS_QUORUM_CONF), directory_host_file(d, to, HOSTS_QUORUM_CONF),
+		      host_settings_quorum(d->inventory, from), host_settings_quorum(d->inventory, to));
+	else if (to->has_quorum_node)
+		hosts_write(directory_host_file(d, to, HOSTS_QUORUM_CONF), host_settings_quorum(d->inventory, to));
+}
+
+static void ignore_conflict(void *ctx, const char *name)
+{
+	(void)ctx, (void)name;
+}
+
+void directory_keep_own_settings(const struct directory *d, const struct directory *former, int model, int node)
+{
+	const struct inventory_host *from = inventory_find_node(former->inventory, model);
+	const struct inventory_host *host = inventory_find_node(former->inventory, node);
+	const char *path = directory_host_file(d, host, HOSTS_BROKER_CONF);
+	const char *former_copy = hosts_adopt(properties_edit_merge(
+		host_settings_broker(former->inventory, from), host_settings_broker(former->inventory, host),
+		read_for_edit(directory_host_file(former, from, HOSTS_BROKER_CONF)), ignore_conflict, NULL));
+
+	merge(directory_host_file(former, host, HOSTS_BROKER_CONF), path, former_copy, hosts_read(path));
 }
 
 /* ---- archives ---- */
 
-static void write_archive(const struct directory *d, const struct inventory_host *host)
-{
-	const char *argv[HOSTS_FILES_MAX + 6] = { "tar", "-cf", "-", "-C", directory_of_host(d, host) };
-	struct hosts_files files = hosts_list_files(directory_of_host(d, host));
-	struct buf archive, errors;
-	int n = 5;
-
-	for (int i = 0; i < files.n; i++)
-		if (strcmp(files.names[i], HOSTS_MANIFEST) != 0)
-			argv[n++] = files.names[i];
-	/* tar reports no error for an archive that ends between two files, so `install` goes by the last one. */
-	argv[n] = HOSTS_MANIFEST;
-	buf_init(&archive, ARCHIVE_BYTES_MAX);
-	buf_init(&errors, ARCHIVE_BYTES_MAX);
-	int status = run_os_capture(argv, RUN_INHERIT, &archive, &errors);
-	const char *why = hosts_adopt_buffer(&errors);
-
-	if (status < 0)
-		why = "The program tar could not be run.";
-	if (archive.bad)
-		why = "A host's files may have 16 MiB together at most.";
-	if (status != 0 || archive.bad)
-		hosts_fail(CLI_FAILED, hosts_format("cannot write %s", directory_archive(d, host)), why,
-			   "Correct that, and run \"moldau hosts update\" on the directory.");
-	hosts_write_bytes(directory_archive(d, host), (struct bytes){ archive.p, (int32_t)archive.len });
-	buf_release(&archive);
-}
-
-static const char *hash(struct bytes contents)
-{
-	uint8_t digest[DIGEST_BYTES_MAX];
-	char *text = hosts_alloc(2 * DIGEST_BYTES_MAX + 1);
-
-	crypto_os()->hash(DIGEST_SHA256, contents, digest);
-	hex_encode((struct bytes){ digest, digest_bytes(DIGEST_SHA256) }, text);
-	return text;
-}
-
-/* A host tells an outdated archive by the revision. A command that has changed no file leaves that as it is. */
+/* A host tells an outdated archive by its history. A command that has changed no file leaves that as it is. */
 static void advance_revision(const struct directory *d)
 {
 	struct inventory *inventory = d->inventory;
@@ -251,22 +300,27 @@ static void advance_revision(const struct directory *d)
 			if (strcmp(files.names[k], HOSTS_MANIFEST) == 0)
 				continue;
 			const char *path = directory_host_file(d, &inventory->hosts[i], files.names[k]);
-			const char *contents = hash(hosts_read_bytes(path));
-			const char *chain = hosts_format("%s %s %s", digest, files.names[k], contents);
+			const char *contents = hosts_hash_bytes(hosts_read_bytes(path));
 
-			digest = hash(bytes_of_str(str_of(chain)));
+			digest = hosts_hash(hosts_format("%s %s %s", digest, files.names[k], contents));
 		}
 	}
-	if (inventory->digest && strcmp(inventory->digest, digest) == 0)
+	if (inventory->history.ids.n == 0)
+		inventory->history.origin = inventory->revision;
+	else if (inventory->digest && strcmp(inventory->digest, digest) == 0)
 		return;
+	history_append(&inventory->history, digest);
 	inventory->digest = digest;
 	inventory->revision++;
 }
 
 void directory_publish(const struct directory *d)
 {
-	const char *trusted = hosts_read(directory_file(d, HOSTS_CA));
+	const char *trusted = signer_list_trust(d);
 
+	signer_follow_settings(d);
+	administrator_follow_password(d);
+	bucket_drop_other_profiles(d);
 	for (int i = 0; i < d->inventory->n; i++)
 		hosts_write(directory_host_file(d, &d->inventory->hosts[i], HOSTS_CA), trusted);
 	advance_revision(d);
@@ -275,7 +329,7 @@ void directory_publish(const struct directory *d)
 		const struct inventory_host *host = &d->inventory->hosts[i];
 
 		hosts_write(directory_host_file(d, host, HOSTS_MANIFEST), inventory_encode(d->inventory, host->node));
-		write_archive(d, host);
+		hosts_write_bytes(directory_archive(d, host), archive_pack(directory_of_host(d, host), HOSTS_MANIFEST));
 	}
 	bucket_write_store_settings(d);
 	administrator_update(d);
@@ -302,7 +356,7 @@ int directory_print_result(const struct directory *d)
 						       json_string(directory_archive(d, host))));
 	}
 	cli_print_json(json_pack("{s:s, s:s, s:s, s:o}", "name", d->inventory->name, "profile", d->inventory->profile,
-				 "bootstrap", host_settings_brokers(d->inventory), "hosts", hosts),
+				 "bootstrap", directory_list_brokers(d), "hosts", hosts),
 		       JSON_INDENT(2));
 	return CLI_OK;
 }

@@ -11,6 +11,8 @@
 
 #define DIRECTORY_INVENTORY "cluster.json"
 #define DIRECTORY_CA_KEY "ca.key"		/* with the CA's certificate and its chain */
+#define DIRECTORY_NEXT_CA_KEY "next-ca.key"	/* of a rotation: the future DIRECTORY_CA_KEY */
+#define DIRECTORY_NEXT_CA "next-ca.pem"		/* and the future HOSTS_CA */
 #define DIRECTORY_CLIENTS_CA "clients-ca.pem"	/* whom clients trust, if that is not HOSTS_CA */
 #define DIRECTORY_OPERATOR "operator.pem"	/* the key and certificate with which commands reach the quorum */
 #define DIRECTORY_ADMIN "admin.properties"
@@ -21,6 +23,8 @@ struct directory {
 	struct inventory *inventory;
 };
 
+/* The name of a cluster, from the last component of the path. */
+const char *directory_derive_name(const char *path);
 /* The directory of the verb's first argument, which stays locked until the program ends. The inventory is not read. */
 struct directory directory_lock(const struct cli *c);
 /* The same with its inventory. */
@@ -31,6 +35,11 @@ const char *directory_absolute_file(const struct directory *d, const char *name)
 const char *directory_of_host(const struct directory *d, const struct inventory_host *host);
 const char *directory_host_file(const struct directory *d, const struct inventory_host *host, const char *name);
 const char *directory_archive(const struct directory *d, const struct inventory_host *host);
+/* The absolute paths of what clients must trust, and of a key and certificate that the quorum accepts. */
+const char *directory_find_clients_ca(const struct directory *d);
+const char *directory_find_identity(const struct directory *d);
+/* For bootstrap.servers. */
+const char *directory_list_brokers(const struct directory *d);
 
 /* Sets a broker setting in the files of all hosts. */
 void directory_set_on_brokers(const struct directory *d, const char *name, const char *value);
@@ -38,11 +47,18 @@ void directory_set_on_brokers(const struct directory *d, const char *name, const
 void directory_check_set_options(const struct cli *c);
 void directory_apply_set_options(const struct directory *d);
 /* Brings the hosts' settings from what `before` needs to what the inventory needs, and keeps the operator's edits. */
-void directory_follow_inventory(const struct directory *d, const struct inventory *before);
+void directory_follow_inventory(const struct directory *d, struct inventory *before);
+/* The same for one host, which both inventories have. */
+void directory_follow_host(const struct directory *d, struct inventory *before, int node);
 /* Gives a new host the files of an existing one, with the operator's edits, but without its certificates. */
 void directory_copy_host(const struct directory *d, const struct inventory_host *from, const struct inventory_host *to);
+/* After that copy: brings back the settings in which the host differed from its model in the directory `former`. */
+void directory_keep_own_settings(const struct directory *d, const struct directory *former, int model, int node);
 
-/* Stores the inventory, and writes all archives, the administrator's properties and the profile. */
+/*
+ * Makes the certificates and the first user follow the settings and the password. Then stores the inventory, and
+ * writes all archives, the administrator's properties and the profile.
+ */
 void directory_publish(const struct directory *d);
 /* Prints the command that installs the host's archive. `options` is empty or begins with a space. */
 void directory_show_install(const struct directory *d, const struct inventory_host *host, const char *options);

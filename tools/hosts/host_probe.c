@@ -1,6 +1,10 @@
 /* host_probe.c - see host_probe.h. */
 #include "host_probe.h"
 
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/conf.h"
 #include "base/mem.h"
 #include "base/strings.h"
 #include "os/clock_os.h"
@@ -11,6 +15,17 @@
 #define CONNECT_TIMEOUT_MS 2000
 #define PAGE_TIMEOUT_S 5
 #define PAGE_BYTES_MAX (256 << 20)
+
+/* From another machine, a host behind a NAT is reached at its advertised address. */
+static struct endpoint find_port(const struct inventory_host *host, const char *files, const char *list,
+				 const char *listener)
+{
+	struct endpoint port = host_settings_find_endpoint(list, listener, host->address);
+
+	if (host->bound_address && strcmp(files, HOSTS_ETC) != 0 && str_is(str_of(port.host), host->bound_address))
+		port.host = host->address;
+	return port;
+}
 
 static void probe_port(struct endpoint port, const char *expected_file, const char *identity_file,
 		       struct certificate_finding *finding)
@@ -56,7 +71,7 @@ static void probe_listener(const struct inventory_host *host, const char *files,
 	const char *expected = find_pem_file(files, location);
 
 	if (expected)
-		probe_port(host_settings_find_endpoint(hosts_setting(&settings, "listeners"), listener, host->address),
+		probe_port(find_port(host, files, hosts_setting(&settings, "listeners"), listener),
 			   expected, hosts_path(files, HOSTS_IDENTITY), finding);
 }
 
@@ -72,7 +87,7 @@ struct certificate_finding host_probe_certificates(const struct inventory_host *
 	const char *expected = find_pem_file(files, hosts_setting(&settings, "tls.certificate"));
 
 	if (expected)
-		probe_port(host_settings_find_endpoint(hosts_setting(&settings, "listen"), NULL, host->address),
+		probe_port(find_port(host, files, hosts_setting(&settings, "listen"), NULL),
 			   expected, expected, &finding);
 	return finding;
 }
@@ -91,6 +106,48 @@ bool host_probe_is_listening(const struct inventory_host *host)
 	return is_listening;
 }
 
+int host_probe_count_listening(const char *list)
+{
+	struct listener_checks checks = { .n = 0 };
+	struct str element;
+	int n = 0;
+
+	for (int32_t at = 0; conf_list_next(str_of(list), &at, &element);) {
+		struct endpoint node =
+			host_settings_find_endpoint(hosts_format("%.*s", element.len, element.p), NULL, "");
+
+		if (node.host)
+			listener_checks_add(&checks, 0, STR(""), str_of(node.host), (int)strtol(node.port, NULL, 10));
+	}
+	listener_checks_run(&checks, CONNECT_TIMEOUT_MS);
+	for (uint32_t i = 0; i < checks.n; i++)
+		n += checks.v[i].is_open;
+	mem_free(checks.v);
+	return n;
+}
+
+/* A cluster that was set up by hand may have other ports. */
+static int find_peer_port(const struct inventory_host *self, const struct inventory_host *peer)
+{
+	struct str voter;
+
+	if (!self->has_quorum_node)
+		return PORT_QUORUM_PEERS;
+	struct properties settings = hosts_read_settings(HOSTS_ETC "/" HOSTS_QUORUM_CONF);
+	const char *voters = hosts_setting(&settings, "voters");
+
+	for (int32_t at = 0; voters && conf_list_next(str_of(voters), &at, &voter);) {
+		(void)str_next_field(&voter, '@');
+		if (voter.len <= 0)
+			continue;
+		struct endpoint found = host_settings_find_endpoint(hosts_format("%.*s", voter.len, voter.p), NULL, "");
+
+		if (str_is(str_of(found.host), peer->address))
+			return (int)strtol(found.port, NULL, 10);
+	}
+	return PORT_QUORUM_PEERS;
+}
+
 const char *host_probe_absent_peers(const struct inventory *inventory, const struct inventory_host *self)
 {
 	struct listener_checks checks = { .n = 0 };
@@ -100,7 +157,8 @@ const char *host_probe_absent_peers(const struct inventory *inventory, const str
 		const struct inventory_host *host = &inventory->hosts[i];
 
 		if (host->has_quorum_node && host != self)
-			listener_checks_add(&checks, host->node, STR(""), str_of(host->address), PORT_QUORUM_PEERS);
+			listener_checks_add(&checks, host->node, STR(""), str_of(host->address),
+					    find_peer_port(self, host));
 	}
 	listener_checks_run(&checks, CONNECT_TIMEOUT_MS);
 	for (uint32_t i = 0; i < checks.n; i++)

@@ -20,6 +20,8 @@ struct certificate_finding {
 struct certificate_finding host_probe_certificates(const struct inventory_host *host, const char *files);
 /* Whether its broker or its quorum node accepts a connection at its usual port. */
 bool host_probe_is_listening(const struct inventory_host *host);
+/* How many of "HOST:PORT,..." accept a connection. */
+int host_probe_count_listening(const char *list);
 /* The addresses of the other quorum nodes that accept no connection, with commas between; NULL: all do. */
 const char *host_probe_absent_peers(const struct inventory *inventory, const struct inventory_host *self);
 /* The same for those whose certificates have expired, if they are so many that the quorum cannot work. */

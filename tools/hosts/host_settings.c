@@ -13,16 +13,7 @@ static const char *append(const char *list, const char *element)
 	return hosts_format("%s,%s", list, element);
 }
 
-const char *host_settings_brokers(const struct inventory *inventory)
-{
-	const char *list = "";
-
-	for (int i = 0; i < inventory->n; i++)
-		list = append(list, inventory_endpoint(inventory->hosts[i].address, PORT_CLIENTS));
-	return list;
-}
-
-const char *host_settings_quorum_nodes(const struct inventory *inventory)
+static const char *list_quorum_nodes(const struct inventory *inventory)
 {
 	const char *list = "";
 
@@ -52,9 +43,16 @@ static const char *list_voters(const struct inventory *inventory)
  */
 static const char *listen_on(const struct inventory_host *host, int port)
 {
+	if (host->bound_address)
+		return inventory_endpoint(host->bound_address, port);
 	if (inventory_is_ip_address(host->address))
 		return inventory_endpoint(host->address, port);
 	return inventory_endpoint("", port);
+}
+
+static bool listens_on_its_address(const struct inventory_host *host)
+{
+	return !host->bound_address && inventory_is_ip_address(host->address);
 }
 
 static const char *list_listeners(const char *clients, const char *replication)
@@ -66,7 +64,7 @@ static const char *write_listeners(const struct inventory_host *host)
 {
 	const char *advertised = "";
 
-	if (!inventory_is_ip_address(host->address))
+	if (!listens_on_its_address(host))
 		advertised = hosts_format("advertised.listeners=%s\n",
 					  list_listeners(inventory_endpoint(host->address, PORT_CLIENTS),
 							 inventory_endpoint(host->address, PORT_REPLICATION)));
@@ -116,14 +114,14 @@ const char *host_settings_broker(const struct inventory *inventory, const struct
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
 		"super.users=User:admin\n",
 		inventory->name, host->node, host->zone, write_listeners(host), write_tls(inventory),
-		host_settings_quorum_nodes(inventory), listen_on(host, PORT_BROKER_METRICS));
+		list_quorum_nodes(inventory), listen_on(host, PORT_BROKER_METRICS));
 }
 
 const char *host_settings_quorum(const struct inventory *inventory, const struct inventory_host *host)
 {
 	const char *peers = "";
 
-	if (!inventory_is_ip_address(host->address))
+	if (!listens_on_its_address(host))
 		peers = hosts_format("peer.listen=%s\npeer.address=%s\n", listen_on(host, PORT_QUORUM_PEERS),
 				     inventory_endpoint(host->address, PORT_QUORUM_PEERS));
 	return hosts_format(
@@ -145,6 +143,13 @@ const char *host_settings_quorum(const struct inventory *inventory, const struct
 		"metrics=%s\n",
 		inventory->name, host->node, listen_on(host, PORT_QUORUM), list_voters(inventory), peers,
 		listen_on(host, PORT_QUORUM_METRICS));
+}
+
+const char *host_settings_advertised(const struct properties *settings)
+{
+	const char *list = hosts_setting(settings, "advertised.listeners");
+
+	return list ? list : hosts_setting(settings, "listeners");
 }
 
 static struct endpoint parse_endpoint(struct str text, const char *address)

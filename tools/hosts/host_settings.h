@@ -21,9 +21,8 @@ struct endpoint {			/* host is NULL if there is none */
 /* What follows from the inventory alone. So two such texts differ by just what a change of the inventory requires. */
 const char *host_settings_broker(const struct inventory *inventory, const struct inventory_host *host);
 const char *host_settings_quorum(const struct inventory *inventory, const struct inventory_host *host);
-/* For bootstrap.servers and quorum.bootstrap. */
-const char *host_settings_brokers(const struct inventory *inventory);
-const char *host_settings_quorum_nodes(const struct inventory *inventory);
+/* A broker's advertised listeners; NULL: its settings name none. */
+const char *host_settings_advertised(const struct properties *settings);
 
 /*
  * Where to reach the first "HOST:PORT" or "NAME://HOST:PORT" of a list, which may be NULL. With `listener` it is the

@@ -5,18 +5,20 @@
 static const struct cli_option options[] = {
 	{ "zones", true, "ZONE,...", "init: the hosts' zones, in turn (default zone-1,zone-2,zone-3)" },
 	{ "zone", true, "ZONE", "add, replace: the host's zone (default: that with the fewest hosts, or the old one)" },
-	{ "profile", true, "NAME", "init: the name of the new profile (default: that of the directory)" },
+	{ "profile", true, "NAME", "init, pull: the name of the new profile (default: that of the directory)" },
 	{ "set", true, "NAME=VALUE", "init, update: a setting for all brokers; may be given several times" },
 	{ "bucket", true, "NAME", "init, update: keep backups in this S3 bucket" },
 	{ "bucket-endpoint", true, "URL", "init, update: such as https://s3.eu-central-1.amazonaws.com" },
 	{ "bucket-region", true, "REGION", "init, update: the bucket's region (default us-east-1)" },
-	{ "bucket-credentials", true, "FILE", "init, update: with aws_access_key_id and aws_secret_access_key" },
-	{ "ca", true, "FILE", "init: sign with this CA's key and chain instead of creating a CA" },
-	{ "certificates", true, "DIR", "init, add, replace, renew: show clients your own DIR/ADDRESS.pem" },
-	{ "days", true, "N", "init, add, replace, renew: how long the certificates are valid (default 825)" },
+	{ "bucket-credentials", true, "FILE", "init, update, rotate: an AWS credentials file, or the console's CSV" },
+	{ "ca", true, "FILE", "init, rotate: sign with this CA's key and chain instead of creating a CA" },
+	{ "certificates", true, "DIR", "init, add, replace, renew, rotate: show clients your own DIR/ADDRESS.pem" },
+	{ "days", true, "N", "init, add, replace, renew, rotate: how long certificates last (default 825)" },
 	{ "restart", false, NULL, "install: restart the daemons if a changed setting needs that" },
-	{ "force", false, NULL, "replace, remove, install, restart: go on where a check refuses" },
-	{ "timeout", true, "SECONDS", "install, restart: how long to wait until the host serves (default 600)" },
+	{ "dry-run", false, NULL, "install: check the archive and show what it would change" },
+	{ "ssh", true, "COMMAND", "pull, rotate: how to be root on the host %h (default \"ssh root@%h\")" },
+	{ "force", false, NULL, "replace, remove, pull, install, restart: go on where a check refuses" },
+	{ "timeout", true, "SECONDS", "install, restart, rotate: how long to wait until a host serves (default 600)" },
 	{ "output", true, "FORMAT", "table (default) or json" },
 	{ "help", false, NULL, "this text" },
 	{ NULL, false, NULL, NULL },
@@ -34,6 +36,10 @@ int cmd_hosts(int argc, char **argv)
 		{ "renew", 1, 1, "DIR" },
 		{ "update", 1, 1, "DIR" },
 		{ "restart", 0, 0, "" },
+		{ "pull", 1, 63, "DIR [HOST...]" },
+		{ "reset-admin", 1, 1, "DIR" },
+		{ "rotate", 1, 1, "DIR" },
+		{ "export", 0, 0, "" },
 	};
 	static int (*const run[])(const struct cli *c) = {
 		hosts_init,
@@ -45,16 +51,21 @@ int cmd_hosts(int argc, char **argv)
 		hosts_renew,
 		hosts_update,
 		hosts_restart,
+		hosts_pull,
+		hosts_reset_admin,
+		hosts_rotate,
+		hosts_export,
 	};
 	struct cli c;
 
-	if (!cli_parse(&c, "moldau hosts",
-		       "moldau hosts init|install|status|add|replace|remove|renew|update|restart [ARGUMENT]... "
-		       "[OPTION]...\n\n"
-		       "  moldau hosts init shop 10.0.0.1 10.0.0.2 10.0.0.3    # once, on any machine\n"
-		       "  moldau hosts install host-1.tar                      # on each host, as root\n"
-		       "  moldau health --profile shop",
-		       options, argc, argv))
+	if (!cli_parse(
+		    &c, "moldau hosts",
+		    "moldau hosts init|install|status|add|replace|remove|renew|update|restart|pull|reset-admin|"
+		    "rotate|export [ARGUMENT]... [OPTION]...\n\n"
+		    "  moldau hosts init shop 10.0.0.1 10.0.0.2 10.0.0.3    # once, on any machine\n"
+		    "  moldau hosts install host-1.tar                      # on each host, as root\n"
+		    "  moldau health --profile shop",
+		    options, argc, argv))
 		return CLI_USAGE;
 	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof *verbs);
 

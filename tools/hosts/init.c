@@ -23,28 +23,6 @@ static void remove_unfinished(void)
 		fs_remove_tree(unfinished);
 }
 
-/* Of the last component of the path. */
-static const char *derive_name(const char *path)
-{
-	size_t end = strlen(path);
-
-	while (end > 0 && path[end - 1] == '/')
-		end--;
-	size_t start = end;
-
-	while (start > 0 && path[start - 1] != '/')
-		start--;
-	const char *name = hosts_format("%.*s", (int)(end - start), path + start);
-
-	if (inventory_is_ip_address(name))
-		hosts_fail(CLI_USAGE, "the first argument is the directory to create, not a host", path,
-			   "For example: moldau hosts init shop 10.0.0.1 10.0.0.2 10.0.0.3");
-	if (!inventory_is_name(name))
-		hosts_fail(CLI_USAGE, "the directory's name cannot be the name of a cluster", path,
-			   "It may have up to 48 letters, digits, \".\", \"_\" and \"-\", such as shop.");
-	return name;
-}
-
 static int read_zones(const struct cli *c, const char **ret)
 {
 	struct str list = str_of(cli_value(c, "zones", "zone-1,zone-2,zone-3")), zone;
@@ -94,7 +72,7 @@ static struct inventory *plan_cluster(const struct cli *c)
 	struct inventory *inventory = hosts_alloc(sizeof *inventory);
 	const char *zones[INVENTORY_HOSTS_MAX];
 
-	inventory->name = derive_name(c->args[1]);
+	inventory->name = directory_derive_name(c->args[1]);
 	inventory->profile = cli_value(c, "profile", inventory->name);
 	inventory->id = administrator_make_secret(ID_BYTES);
 	inventory->has_own_certificates = cli_has(c, "certificates");
@@ -102,13 +80,15 @@ static struct inventory *plan_cluster(const struct cli *c)
 		hosts_fail(CLI_USAGE, "--profile has up to 48 letters, digits, \".\", \"_\" and \"-\"",
 			   inventory->profile, NULL);
 	for (int i = 2; i < c->n_args; i++) {
-		const char *address = inventory_check_address(c->args[i]);
+		const char *bound_address;
+		const char *address = inventory_check_host(c->args[i], &bound_address);
 
 		if (inventory_find_address(inventory, address))
 			hosts_fail(CLI_USAGE, "a host is named twice", address, NULL);
 		inventory->hosts[inventory->n++] = (struct inventory_host){
 			.node = ++inventory->last_node,
 			.address = address,
+			.bound_address = bound_address,
 			.is_founder = true,
 		};
 	}
@@ -142,7 +122,8 @@ static bool has_same_hosts(const struct inventory *a, const struct inventory *b)
 		return false;
 	for (int i = 0; i < a->n; i++)
 		if (strcmp(a->hosts[i].address, b->hosts[i].address) != 0 ||
-		    strcmp(a->hosts[i].zone, b->hosts[i].zone) != 0)
+		    strcmp(a->hosts[i].zone, b->hosts[i].zone) != 0 ||
+		    !str_eq(str_of(a->hosts[i].bound_address), str_of(b->hosts[i].bound_address)))
 			return false;
 	return true;
 }
@@ -162,7 +143,7 @@ static struct directory reopen(const struct cli *c, const struct inventory *plan
 				   d.inventory->profile));
 	if (cli_has(c, "ca") && !signer_is_same(&d))
 		hosts_fail(CLI_FAILED, hosts_format("%s has another CA already", d.path), NULL,
-			   "See \"Replacing the CA\" in moldau-hosts(1).");
+			   "\"moldau hosts rotate --ca\" replaces it.");
 	hosts_say(c, "%s exists already. Its keys, certificates and password stay as they are.", d.path);
 	return d;
 }

@@ -2,38 +2,36 @@
  * install.c - `moldau hosts install`: puts a host's archive into effect, the first time and every later time.
  *
  * The archive is unpacked into STAGING and checked there, so a wrong one changes nothing. Then the files are moved into
- * place one by one, and the daemons are started, or told to read them. RECORD has the settings as the last archive had
- * them, which tells the edits that were made on this host from those that a new archive brings.
+ * place one by one, and the daemons are started, or told to read them. A host that served before and does not
+ * afterwards goes back to its former files (host_files.h).
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "admission.h"
+#include "archive.h"
 #include "base/conf.h"
 #include "base/properties_edit.h"
 #include "base/strings.h"
-#include "local_host.h"
-#include "os/crypto/cert_os.h"
+#include "differences.h"
+#include "host_files.h"
 #include "os/disk/fs_os.h"
-#include "os/net/probe_os.h"
-#include "os/run_os.h"
 #include "verbs.h"
 
 #define STAGING HOSTS_ETC "/.staging"
-#define RECORD HOSTS_ETC "/.installed"
-#define DAEMON_USER "moldau"
-#define OUTPUT_BYTES_MAX (1 << 20)
 
 struct installation {
 	struct local_host host;
 	struct hosts_files files;
 	const char *settings[SERVICE_N];	/* the archive's with this host's edits; NULL: it does not run here */
-	gid_t group;
-	bool is_first;
+	bool is_first;				/* no archive was installed here yet */
+	bool is_new;				/* and the host was not set up by hand either */
+	bool has_quorum;			/* it responded before anything changed */
+	json_t *differences;			/* of the settings */
 	const char *changed;			/* the names of the files, with commas between; NULL: none */
 };
 
@@ -62,28 +60,12 @@ static int open_archive(const char *path)
 	return fd;
 }
 
-/* tar gets it as its input, since it would take a name with a colon for a file on another machine. */
 static void unpack(int archive)
 {
-	const char *directory = STAGING;
-	const char *const argv[] = { "tar", "-xf", "-", "--no-same-owner", "-C", directory, NULL };
-	struct buf output;
-
 	if (mkdir(HOSTS_ETC, 0755) == 0)
 		(void)chmod(HOSTS_ETC, 0755);
-	remove_staging();
-	hosts_make_directory(STAGING);
 	(void)atexit(remove_staging);
-	buf_init(&output, OUTPUT_BYTES_MAX);
-	int status = run_os_capture(argv, archive, &output, &output);
-	struct str messages = str_of(hosts_adopt_buffer(&output));
-	struct str first = str_next_field(&messages, '\n');
-
-	if (status < 0)
-		hosts_fail(CLI_FAILED, "the program tar could not be run", NULL, "Install it.");
-	if (status != 0)
-		hosts_fail(CLI_FAILED, "cannot unpack the archive", hosts_format("%.*s", first.len, first.p),
-			   "Copy it to this host again.");
+	archive_unpack(archive, STAGING);
 }
 
 static void require_file(const char *name)
@@ -109,91 +91,6 @@ static void read_archive(const struct cli *c, struct installation *ret)
 		(void)chmod(hosts_path(STAGING, ret->files.names[i]), 0600);
 }
 
-/* ---- whether it is meant for this host ---- */
-
-static void check_address(const struct local_host *host)
-{
-	const char *address = host->self->address;
-	enum probe_locality locality = probe_os_locate(address);
-
-	if (locality == PROBE_UNRESOLVED)
-		hosts_fail(CLI_FAILED, hosts_format("this host cannot resolve the name %s", address), NULL,
-			   "Add it to the DNS, or to /etc/hosts on all hosts and clients.");
-	if (locality == PROBE_ELSEWHERE)
-		hosts_fail(CLI_FAILED,
-			   hosts_format("this archive is for %s, which is not an address of this host", address), NULL,
-			   "Install it there. If a NAT gives this host that name, add --force.");
-}
-
-/* Its data and its identity belong to the host that it is now. */
-static void check_is_same_host(const struct local_host *host)
-{
-	struct local_host present = local_host_read(host->cli, HOSTS_ETC);
-	bool is_same_cluster = strcmp(present.inventory->id, host->inventory->id) == 0;
-
-	if (is_same_cluster && present.self->node == host->self->node)
-		return;
-	const char *archive = "a cluster that another \"moldau hosts init\" has made";
-
-	if (is_same_cluster)
-		archive = hosts_format("host %d", host->self->node);
-	hosts_fail(CLI_FAILED, hosts_format("this is host %d of %s, but the archive is for %s", present.self->node,
-					    present.inventory->name, archive), NULL,
-		   "To give up this host's data, see \"Starting over\" in moldau-hosts(1).");
-}
-
-/* New certificates and listeners would cut such a node off from its cluster. */
-static void check_is_unused(void)
-{
-	for (enum service service = 0; service < SERVICE_N; service++) {
-		bool has_data = local_host_has_data(HOSTS_ETC, service) || local_host_has_data(STAGING, service);
-
-		if (has_data || service_is_running(service))
-			hosts_fail(CLI_FAILED,
-				   hosts_format("%s runs on this host, or has data here", service_name(service)),
-				   "\"moldau hosts\" has not set it up, so it may be a node of another cluster.",
-				   "To give up this host's data, see \"Starting over\" in moldau-hosts(1).");
-	}
-}
-
-/* It would bring back a shorter retention, a retired CA or an expiring certificate, without a word. */
-static void check_is_not_older(const struct local_host *host)
-{
-	int installed = local_host_read(host->cli, HOSTS_ETC).inventory->revision;
-
-	if (host->inventory->revision < installed)
-		hosts_fail(CLI_FAILED, "this archive is older than the one that is installed",
-			   hosts_format("it has the revision %d, and this host has %d", host->inventory->revision,
-					installed),
-			   "Use the newest copy of the cluster's directory. To go back on purpose, add --force.");
-}
-
-/* The daemons would show it at once, and every new connection between the hosts would fail. */
-static void check_certificate_has_begun(void)
-{
-	if (cert_os_is_premature(hosts_read(hosts_path(STAGING, HOSTS_IDENTITY))))
-		hosts_fail(CLI_FAILED, "by this host's clock, the archive's certificate is not valid yet", NULL,
-			   "Correct this host's clock. If that of the machine with the cluster's directory was wrong, "
-			   "correct it and run \"moldau hosts renew\" there.");
-}
-
-static void check_host(const struct installation *in)
-{
-	if (cli_has(in->host.cli, "force"))
-		return;
-	check_certificate_has_begun();
-	if (in->is_first) {
-		check_address(&in->host);
-		check_is_unused();
-		return;
-	}
-	check_is_same_host(&in->host);
-	check_is_not_older(&in->host);
-	/* A host that was only taken for lost must not get the archive of the one that has replaced it. */
-	if (strcmp(local_host_read(in->host.cli, HOSTS_ETC).self->address, in->host.self->address) != 0)
-		check_address(&in->host);
-}
-
 /* ---- settings ---- */
 
 static void on_conflict(void *ctx, const char *name)
@@ -208,7 +105,7 @@ static const char *merge_settings(const struct installation *in, enum service se
 	const char *name = service_settings_file(service);
 	const char *path = hosts_path(HOSTS_ETC, name);
 	const char *wanted = hosts_read(hosts_path(STAGING, name));
-	const char *base = hosts_read_if_exists(hosts_path(RECORD, name));
+	const char *base = hosts_read_if_exists(hosts_path(HOST_FILES_RECORD, name));
 	const char *edited = hosts_read_if_exists(path);
 	const char *conflicts = NULL;
 
@@ -273,67 +170,71 @@ static void check_settings(const struct installation *in, enum service service)
 
 /* ---- moving the files into place ---- */
 
-static bool is_installed(const char *path, struct bytes contents, gid_t group, unsigned mode)
-{
-	struct stat status;
-
-	if (stat(path, &status) != 0 || status.st_size != contents.len)
-		return false;
-	if (status.st_uid != 0 || status.st_gid != group || (status.st_mode & 07777) != mode)
-		return false;
-	return str_eq(str_of_bytes(hosts_read_bytes(path)), str_of_bytes(contents));
-}
-
-/* The daemons can read the file and cannot change it. It has its owner before a running broker sees it. */
-static void install_file(struct installation *in, const char *name, struct bytes contents)
-{
-	const char *path = hosts_path(HOSTS_ETC, name);
-	const char *ready = STAGING "/.ready";
-	bool is_public = strcmp(name, HOSTS_CA) == 0 || strcmp(name, HOSTS_MANIFEST) == 0;
-	unsigned mode = is_public ? 0644 : 0640;
-
-	if (is_installed(path, contents, in->group, mode))
-		return;
-	hosts_write_bytes(ready, contents);
-	if (chown(ready, 0, in->group) != 0 || chmod(ready, mode) != 0 || rename(ready, path) != 0)
-		hosts_fail(CLI_FAILED, hosts_format("cannot write %s", path), strerror(errno), NULL);
-	in->changed = hosts_enumerate(in->changed, name);
-}
-
 static bool is_settings_file(const char *name)
 {
 	return strcmp(name, HOSTS_BROKER_CONF) == 0 || strcmp(name, HOSTS_QUORUM_CONF) == 0;
 }
 
-static void install_settings(struct installation *in, enum service service)
+/* The settings files come last, as they are installed. */
+static void find_changed_files(struct installation *in)
+{
+	for (int i = 0; i < in->files.n; i++) {
+		const char *name = in->files.names[i];
+
+		if (!is_settings_file(name) && !host_files_has(name, hosts_read_bytes(hosts_path(STAGING, name))))
+			in->changed = hosts_enumerate(in->changed, name);
+	}
+	for (enum service service = 0; service < SERVICE_N; service++) {
+		const char *name = service_settings_file(service);
+
+		if (in->settings[service] && !host_files_has(name, bytes_of_str(str_of(in->settings[service]))))
+			in->changed = hosts_enumerate(in->changed, name);
+	}
+}
+
+static void show_differences(const struct installation *in)
+{
+	const char *merged = STAGING "/.merged";
+
+	for (enum service service = 0; service < SERVICE_N; service++) {
+		const char *name = service_settings_file(service);
+
+		if (!in->settings[service])
+			continue;
+		hosts_write(merged, in->settings[service]);
+		differences_show(in->host.cli, name, hosts_path(HOSTS_ETC, name), merged, in->differences);
+	}
+}
+
+static void install_settings(const struct installation *in, enum service service)
 {
 	const char *name = service_settings_file(service);
 	const char *before = hosts_read_if_exists(hosts_path(HOSTS_ETC, name));
 
 	if (before && strcmp(before, in->settings[service]) != 0)
-		hosts_write(hosts_format(RECORD "/%s.before", name), before);
+		hosts_write(hosts_format(HOST_FILES_RECORD "/%s.before", name), before);
 	local_host_remember_settings(service);
-	install_file(in, name, bytes_of_str(str_of(in->settings[service])));
+	host_files_place(name, bytes_of_str(str_of(in->settings[service])));
 	/* Last: were it first, a run after an interruption would take the old settings for edits, and keep them. */
-	hosts_write(hosts_path(RECORD, name), hosts_read(hosts_path(STAGING, name)));
+	hosts_write(hosts_path(HOST_FILES_RECORD, name), hosts_read(hosts_path(STAGING, name)));
 }
 
 /* The files come before the settings that name them, so a daemon that starts in between finds all that it needs. */
-static void install_files(struct installation *in)
+static void install_files(const struct installation *in)
 {
-	hosts_make_directory(RECORD);
+	hosts_make_directory(HOST_FILES_RECORD);
 	for (int i = 0; i < in->files.n; i++)
 		if (!is_settings_file(in->files.names[i]))
-			install_file(in, in->files.names[i], hosts_read_bytes(hosts_path(STAGING, in->files.names[i])));
+			host_files_place(in->files.names[i], hosts_read_bytes(hosts_path(STAGING, in->files.names[i])));
 	for (enum service service = 0; service < SERVICE_N; service++)
 		if (in->settings[service])
 			install_settings(in, service);
 	remove_staging();
-	int directory = open(HOSTS_ETC, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-	if (directory < 0 || fsync(directory) != 0)
-		hosts_fail(CLI_FAILED, "cannot sync " HOSTS_ETC, strerror(errno), NULL);
-	close(directory);
+	host_files_sync();
+	if (in->changed)
+		hosts_say(in->host.cli, "Installed in " HOSTS_ETC ": %s.", in->changed);
+	else
+		hosts_say(in->host.cli, "The files in " HOSTS_ETC " are up to date.");
 }
 
 /* ---- the daemons ---- */
@@ -355,19 +256,15 @@ static bool start_or_reload(const struct installation *in, enum service service)
 }
 
 /* Returns whether it has restarted any. */
-static bool restart_if_pending(const struct local_host *host)
+static bool restart_if_pending(const struct local_host *host, bool is_unproven)
 {
-	bool has_restarted = false;
+	bool is_pending = local_host_pending_settings(SERVICE_QUORUM) || local_host_pending_settings(SERVICE_BROKER);
 
-	for (enum service service = 0; service < SERVICE_N; service++) {
-		if (!local_host_runs(host, service) || !local_host_pending_settings(service))
-			continue;
-		if (!has_restarted)
-			local_host_check_restart_is_safe(host);
-		local_host_restart(host, service);
-		has_restarted = true;
-	}
-	return has_restarted;
+	if (is_pending)
+		local_host_check_restart_is_safe(host);
+	if (is_pending || is_unproven)
+		local_host_restart(host, false, is_unproven);
+	return is_pending;
 }
 
 static bool report_pending(const struct local_host *host)
@@ -386,8 +283,19 @@ static bool report_pending(const struct local_host *host)
 	return is_any_pending;
 }
 
-static void report(const struct local_host *host, const char *absent, bool has_changed)
+static void print_result(const struct installation *in, const char *state, bool has_changed, bool needs_restart)
 {
+	if (cli_json(in->host.cli))
+		cli_print_json(json_pack("{s:s, s:i, s:s, s:b, s:b, s:O}", "name", in->host.inventory->name, "node",
+					 in->host.self->node, "state", state, "changed", has_changed, "needs_restart",
+					 needs_restart, "settings", in->differences),
+			       JSON_INDENT(2));
+	json_decref(in->differences);
+}
+
+static void report(const struct installation *in, const char *absent, bool has_changed)
+{
+	const struct local_host *host = &in->host;
 	const struct cli *c = host->cli;
 	bool needs_restart = report_pending(host);
 
@@ -401,21 +309,56 @@ static void report(const struct local_host *host, const char *absent, bool has_c
 		hosts_say(c, "Host %d of %s serves, and its replicas are in sync.", host->self->node,
 			  host->inventory->name);
 	}
-	if (cli_json(c))
-		cli_print_json(json_pack("{s:s, s:i, s:s, s:b, s:b}", "name", host->inventory->name, "node",
-					 host->self->node, "state", absent ? "waiting" : "serving", "changed",
-					 has_changed, "needs_restart", needs_restart),
-			       JSON_INDENT(2));
+	host_files_commit();
+	print_result(in, absent ? "waiting" : "serving", has_changed, needs_restart);
 }
 
-static gid_t find_daemon_group(void)
+/* An empty machine has no former files, and must not go on with settings that the cluster has left behind. */
+static void stop_daemons(void)
 {
-	const struct passwd *user = getpwnam(DAEMON_USER);
+	for (enum service service = SERVICE_N; service-- > 0;)
+		if (service_is_running(service))
+			service_stop(service);
+}
 
-	if (!user)
-		hosts_fail(CLI_FAILED, "this host has no user " DAEMON_USER, NULL,
-			   "Create it: useradd --system --user-group " DAEMON_USER);
-	return user->pw_gid;
+/* The quorum did not respond before, as in a new cluster. */
+static void check_cluster_late(const struct installation *in)
+{
+	if (in->is_new)
+		hosts_on_failure(stop_daemons);
+	(void)admission_check_cluster(&in->host, HOSTS_ETC);
+	if (in->is_new)
+		hosts_on_failure(NULL);
+}
+
+static bool is_same_revision(const struct installation *in)
+{
+	return !in->is_first &&
+	       inventory_descends_from(local_host_read(in->host.cli, HOSTS_ETC).inventory, in->host.inventory);
+}
+
+static void put_into_effect(const struct installation *in)
+{
+	const struct local_host *host = &in->host;
+	bool is_repeated = is_same_revision(in);
+	bool is_unproven = is_repeated && host_files_are_unproven();
+	bool has_changed = in->changed != NULL;
+
+	if (!in->is_new)
+		host_files_begin(host, &in->files, is_repeated);
+	install_files(in);
+	if (in->has_quorum && !in->is_new && !cli_has(host->cli, "force"))
+		admission_prove_certificates(host);
+	for (enum service service = 0; service < SERVICE_N; service++)
+		if (local_host_runs(host, service))
+			has_changed |= start_or_reload(in, service);
+	if (cli_has(host->cli, "restart"))
+		has_changed |= restart_if_pending(host, is_unproven);
+	const char *absent = local_host_await_serving(host, in->is_new, in->has_quorum);
+
+	if (!absent && !in->has_quorum)
+		check_cluster_late(in);
+	report(in, absent, has_changed);
 }
 
 int hosts_install(const struct cli *c)
@@ -423,31 +366,30 @@ int hosts_install(const struct cli *c)
 	int archive = open_archive(c->args[1]);
 	struct installation in = { .changed = NULL };
 
-	(void)cli_number(c, "timeout", 1, 1, 86400);
+	(void)hosts_timeout_s(c);
 	services_prepare(c);
 	local_host_lock();
-	in.group = find_daemon_group();
-	in.is_first = !fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST);
+	host_files_check_user();
 	unpack(archive);
 	read_archive(c, &in);
-	check_host(&in);
+	in.is_first = !fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST);
+	in.is_new = in.is_first && !admission_adopts_host(&in.host);
+	admission_check_host(&in.host, STAGING);
 	for (enum service service = 0; service < SERVICE_N; service++)
 		if (local_host_runs(&in.host, service)) {
 			in.settings[service] = merge_settings(&in, service);
 			check_settings(&in, service);
 		}
-	install_files(&in);
-	bool has_changed = in.changed != NULL;
-
-	if (has_changed)
-		hosts_say(c, "Installed in " HOSTS_ETC ": %s.", in.changed);
-	else
-		hosts_say(c, "The files in " HOSTS_ETC " are up to date.");
-	for (enum service service = 0; service < SERVICE_N; service++)
-		if (local_host_runs(&in.host, service))
-			has_changed |= start_or_reload(&in, service);
-	if (cli_has(c, "restart"))
-		has_changed |= restart_if_pending(&in.host);
-	report(&in.host, local_host_await_serving(&in.host, in.is_first), has_changed);
+	in.has_quorum = admission_check_cluster(&in.host, in.is_new ? STAGING : HOSTS_ETC);
+	in.differences = json_array();
+	find_changed_files(&in);
+	if (!in.is_new)
+		show_differences(&in);
+	if (cli_has(c, "dry-run")) {
+		hosts_say(c, "Would install in " HOSTS_ETC ": %s.", in.changed ? in.changed : "nothing");
+		print_result(&in, "checked", in.changed != NULL, false);
+	} else {
+		put_into_effect(&in);
+	}
 	return CLI_OK;
 }

@@ -2,7 +2,6 @@
 #include "inventory.h"
 
 #include <arpa/inet.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/strings.h"
@@ -82,6 +81,17 @@ const char *inventory_check_address(const char *text)
 	return address;
 }
 
+const char *inventory_check_host(const char *text, const char **ret_bound)
+{
+	size_t len = strcspn(text, "=");
+	const char *address = inventory_check_address(hosts_format("%.*s", (int)len, text));
+
+	*ret_bound = text[len] ? inventory_check_address(text + len + 1) : NULL;
+	if (*ret_bound && !inventory_is_ip_address(*ret_bound))
+		hosts_fail(CLI_USAGE, "after \"=\" comes the IP address that the host itself has", text, NULL);
+	return address;
+}
+
 const char *inventory_endpoint(const char *address, int port)
 {
 	if (strchr(address, ':'))
@@ -109,20 +119,44 @@ struct inventory_host *inventory_find_address(struct inventory *inventory, const
 
 struct inventory *inventory_copy(const struct inventory *inventory)
 {
-	return memcpy(hosts_alloc(sizeof *inventory), inventory, sizeof *inventory);
+	return inventory_parse(inventory_encode(inventory, 0), "the list of hosts", NULL);
+}
+
+/* ---- revisions ---- */
+
+bool inventory_descends_from(const struct inventory *inventory, const struct inventory *other)
+{
+	const struct hosts_names *ids = &inventory->history.ids, *other_ids = &other->history.ids;
+
+	if (other_ids->n > 0)
+		return hosts_names_have(ids, other_ids->v[other_ids->n - 1]);
+	/* Release 0.6.0 only counted. What was counted here since then says nothing about the other's changes. */
+	if (ids->n > 0)
+		return inventory->history.origin >= other->revision;
+	return inventory->revision >= other->revision;
+}
+
+bool inventory_is_newer(const struct inventory *inventory, const struct inventory *other)
+{
+	if (inventory_descends_from(other, inventory))
+		return false;
+	return inventory_descends_from(inventory, other) || inventory->revision > other->revision;
 }
 
 /* ---- the file ---- */
 
 static bool decode_host(json_t *object, struct inventory *inventory)
 {
-	const char *address, *zone, *former_address = NULL;
+	const char *address, *zone, *former_address = NULL, *bound_address = NULL, *adopted_settings = NULL;
 	int node, has_quorum_node, is_founder;
 
 	if (inventory->n == INVENTORY_HOSTS_MAX)
 		return false;
 	if (json_unpack(object, "{s:i, s:s, s:s, s:b, s:b, s?s}", "node", &node, "address", &address, "zone", &zone,
 			"quorum", &has_quorum_node, "founder", &is_founder, "former_address", &former_address) != 0)
+		return false;
+	if (json_unpack(object, "{s?s, s?s}", "bound_address", &bound_address, "adopted_settings", &adopted_settings) !=
+	    0)
 		return false;
 	address = normalize_address(address);
 	if (!address || !inventory_is_name(zone) || node < 1 || node > inventory->last_node)
@@ -136,6 +170,8 @@ static bool decode_host(json_t *object, struct inventory *inventory)
 		.has_quorum_node = has_quorum_node,
 		.is_founder = is_founder,
 		.former_address = former_address ? normalize_address(former_address) : NULL,
+		.bound_address = bound_address ? normalize_address(bound_address) : NULL,
+		.adopted_settings = adopted_settings ? hosts_format("%s", adopted_settings) : NULL,
 	};
 	return true;
 }
@@ -143,13 +179,19 @@ static bool decode_host(json_t *object, struct inventory *inventory)
 static bool decode(json_t *object, struct inventory *ret)
 {
 	const char *name, *id, *profile, *digest = NULL;
-	int has_own_certificates;
+	int has_own_certificates, rotation = ROTATION_NONE;
 	json_t *hosts;
 
 	if (json_unpack(object, "{s:s, s:s, s:s, s:b, s:i, s:o}", "name", &name, "id", &id, "profile", &profile,
 			"own_certificates", &has_own_certificates, "last_node", &ret->last_node, "hosts", &hosts) != 0)
 		return false;
-	if (json_unpack(object, "{s?i, s?s}", "revision", &ret->revision, "digest", &digest) != 0)
+	if (json_unpack(object, "{s?i, s?s, s?i}", "revision", &ret->revision, "digest", &digest, "rotation",
+			&rotation) != 0)
+		return false;
+	if (rotation < ROTATION_NONE || rotation > ROTATION_KEYS)
+		return false;
+	ret->rotation = (enum rotation)rotation;
+	if (!history_decode(json_object_get(object, "history"), &ret->history))
 		return false;
 	if (ret->revision < 0 || ret->revision == INT32_MAX)
 		return false;
@@ -167,10 +209,10 @@ static bool decode(json_t *object, struct inventory *ret)
 	return ret->n > 0 && ret->last_node < INT32_MAX;
 }
 
-struct inventory *inventory_read(const char *path, int *ret_node)
+struct inventory *inventory_parse(const char *text, const char *source, int *ret_node)
 {
 	struct inventory *inventory = hosts_alloc(sizeof *inventory);
-	json_t *object = json_loads(hosts_read(path), JSON_REJECT_DUPLICATES, NULL);
+	json_t *object = json_loads(text, JSON_REJECT_DUPLICATES, NULL);
 	json_int_t format = json_integer_value(json_object_get(object, "format"));
 	bool is_valid = format == FORMAT && decode(object, inventory);
 
@@ -179,10 +221,17 @@ struct inventory *inventory_read(const char *path, int *ret_node)
 			   inventory_find_node(inventory, *ret_node);
 	json_decref(object);
 	if (format > FORMAT)
-		hosts_fail(CLI_FAILED, "a newer release of Moldau wrote this file", path, "Use that release here too.");
+		hosts_fail(CLI_FAILED, "a newer release of Moldau wrote this file", source,
+			   "Use that release here too.");
 	if (!is_valid)
-		hosts_fail(CLI_FAILED, "this file is damaged", path, "Put back a copy. It is not meant to be edited.");
+		hosts_fail(CLI_FAILED, "this file is damaged", source,
+			   "Put back a copy. It is not meant to be edited.");
 	return inventory;
+}
+
+struct inventory *inventory_read(const char *path, int *ret_node)
+{
+	return inventory_parse(hosts_read(path), path, ret_node);
 }
 
 const char *inventory_encode(const struct inventory *inventory, int node)
@@ -195,10 +244,11 @@ const char *inventory_encode(const struct inventory *inventory, int node)
 	for (int i = 0; i < inventory->n; i++) {
 		const struct inventory_host *host = &inventory->hosts[i];
 
-		json_array_append_new(hosts, json_pack("{s:i, s:s, s:s, s:b, s:b, s:s*}", "node", host->node, "address",
-						       host->address, "zone", host->zone, "quorum",
-						       host->has_quorum_node, "founder", host->is_founder,
-						       "former_address", host->former_address));
+		json_array_append_new(
+			hosts, json_pack("{s:i, s:s, s:s, s:b, s:b, s:s*, s:s*, s:s*}", "node", host->node, "address",
+					 host->address, "zone", host->zone, "quorum", host->has_quorum_node, "founder",
+					 host->is_founder, "former_address", host->former_address, "bound_address",
+					 host->bound_address, "adopted_settings", host->adopted_settings));
 	}
 	json_object_set_new(object, "revision", json_integer(inventory->revision));
 	if (node > 0)
@@ -206,10 +256,9 @@ const char *inventory_encode(const struct inventory *inventory, int node)
 	else if (inventory->digest)
 		json_object_set_new(object, "digest", json_string(inventory->digest));
 	json_object_set_new(object, "hosts", hosts);
-	char *dumped = json_dumps(object, JSON_INDENT(2));
-	const char *text = hosts_format("%s\n", dumped);
-
-	free(dumped);
-	json_decref(object);
-	return text;
+	if (node == 0 && inventory->rotation != ROTATION_NONE)
+		json_object_set_new(object, "rotation", json_integer(inventory->rotation));
+	if (inventory->history.ids.n > 0)
+		json_object_set_new(object, "history", history_encode(&inventory->history));
+	return hosts_dump_json(object);
 }

@@ -5,20 +5,34 @@
  *   { "format": 1, "name": "shop", "id": "...", "profile": "shop", "own_certificates": false, "last_node": 3,
  *     "hosts": [{ "node": 1, "address": "10.0.0.1", "zone": "zone-1", "quorum": true, "founder": true }, ...] }
  *
- * A host that has moved also has "former_address". Both files have "revision", and cluster.json has "digest".
+ * A host that has moved also has "former_address". Both files have "revision" and "history" (history.h), and
+ * cluster.json has "digest" and, while secrets are being replaced, "rotation". A host may have "bound_address" and
+ * "adopted_settings". Release 0.6.0 skips the members that it does not know, so its hosts take these archives.
  */
 #ifndef TOOLS_HOSTS_INVENTORY_H
 #define TOOLS_HOSTS_INVENTORY_H
 
-#include "common.h"
+#include "history.h"
 
 #define INVENTORY_HOSTS_MAX 256
 #define INVENTORY_QUORUM_NODES 3
+
+/* The phases of rotate.c. The numbers are stored. */
+enum rotation {
+	ROTATION_NONE,
+	ROTATION_ANNOUNCE,
+	ROTATION_TRUST,
+	ROTATION_SIGN,
+	ROTATION_RETIRE,
+	ROTATION_KEYS,
+};
 
 struct inventory_host {
 	int node;			/* node.id of its broker and of its quorum node */
 	const char *address, *zone;
 	const char *former_address;	/* before its last move; NULL: it has not moved */
+	const char *bound_address;	/* its own, behind a NAT that gives it `address`; NULL: there is no NAT */
+	const char *adopted_settings;	/* the digest of its settings, if `pull` found it set up by hand; else NULL */
 	bool has_quorum_node;
 	bool is_founder;		/* `init` named it, and it was not replaced since */
 };
@@ -30,15 +44,23 @@ struct inventory {
 	int last_node;			/* the highest that was ever used */
 	int revision;			/* it rises whenever the archives get other contents */
 	const char *digest;		/* of those contents; NULL: unknown */
+	struct history history;
+	enum rotation rotation;
 	int n;
 	struct inventory_host hosts[INVENTORY_HOSTS_MAX];
 };
 
 /* *ret_node, unless that is NULL, gets the member "node", which must name one of the hosts. */
 struct inventory *inventory_read(const char *path, int *ret_node);
+/* The same for a text. `source` is for messages. */
+struct inventory *inventory_parse(const char *text, const char *source, int *ret_node);
 /* node is 0 for cluster.json. */
 const char *inventory_encode(const struct inventory *inventory, int node);
 struct inventory *inventory_copy(const struct inventory *inventory);
+/* Whether it has every change of `other`. That includes being the same revision. */
+bool inventory_descends_from(const struct inventory *inventory, const struct inventory *other);
+/* Of two that have gone different ways, the one with more changes counts as the newer. */
+bool inventory_is_newer(const struct inventory *inventory, const struct inventory *other);
 
 /* NULL: there is none. */
 struct inventory_host *inventory_find_node(struct inventory *inventory, int node);
@@ -46,6 +68,8 @@ struct inventory_host *inventory_find_address(struct inventory *inventory, const
 
 /* The address in its usual spelling. What cannot be the address of a host ends the program. */
 const char *inventory_check_address(const char *text);
+/* The same for "ADDRESS" or "ADDRESS=BOUND-ADDRESS". *ret_bound gets the second part, or NULL. */
+const char *inventory_check_host(const char *text, const char **ret_bound);
 /* For the names of clusters, profiles and zones. */
 bool inventory_is_name(const char *text);
 bool inventory_is_ip_address(const char *address);

@@ -9,7 +9,9 @@
 #include <time.h>
 
 #include "base/conf.h"
+#include "base/properties_edit.h"
 #include "base/strings.h"
+#include "host_files.h"
 #include "host_probe.h"
 #include "os/clock_os.h"
 #include "os/disk/fs_os.h"
@@ -17,9 +19,13 @@
 
 /* It is empty after a boot, as it must be: a process id of the boot before could be that of a new daemon. */
 #define RUN_DIRECTORY "/run/moldau-hosts"
-#define TIMEOUT_DEFAULT_S 600
 #define ACTIVE_BROKERS "kafka_controller_kafkacontroller_activebrokercount"
 #define FENCED_BROKERS "kafka_controller_kafkacontroller_fencedbrokercount"
+#define UNDER_REPLICATED "kafka_server_replicamanager_underreplicatedpartitions"
+#define LEADERS "kafka_server_replicamanager_leadercount"
+#define METRICS_PAGE "/metrics?partitions=false"
+#define MISSING (-1)
+#define REPLICATION_PROOF_MS 15000	/* longer than the cluster takes to notice a broker that cannot be reached */
 #define REPLICAS 3
 #define POLL_MS 200
 #define CHECK_MS 1000			/* between two questions to the init system */
@@ -74,6 +80,18 @@ bool local_host_has_data(const char *directory, enum service service)
 	return local_host_settings_have_data(hosts_path(directory, service_settings_file(service)), service);
 }
 
+const char *local_host_digest_settings(void)
+{
+	const char *digest = "";
+
+	for (enum service service = 0; service < SERVICE_N; service++) {
+		const char *text = hosts_read_if_exists(installed_settings(service));
+
+		digest = hosts_hash(hosts_format("%s %s", digest, text ? text : ""));
+	}
+	return digest;
+}
+
 /* ---- settings that wait for a restart ---- */
 
 /* The process id in the name ends the file's meaning at the daemon's next start, whoever causes that. */
@@ -96,6 +114,9 @@ static bool needs_restart(enum service service, const char *name)
 	/* A quorum node that has data does not look at its voters. */
 	if (service == SERVICE_QUORUM)
 		return strcmp(name, "voters") != 0;
+	/* Nor does a broker look at this one, in a cluster that has had a user. */
+	if (strcmp(name, "initial.scram.users") == 0)
+		return false;
 	const struct conf_def *definition = conf_def(str_of(name));
 
 	return !definition || !conf_is_reloaded(definition);
@@ -124,6 +145,24 @@ const char *local_host_pending_settings(enum service service)
 	return pending;
 }
 
+const char *local_host_undo_pending(enum service service, const char *text)
+{
+	const char *pending = local_host_pending_settings(service);
+	struct str name;
+
+	if (!pending)
+		return text;
+	struct properties running = hosts_read_settings(remembered_settings(service, service_pid(service)));
+
+	for (int32_t at = 0; conf_list_next(str_of(pending), &at, &name);) {
+		const char *key = hosts_format("%.*s", name.len, name.p);
+		const struct property *setting = properties_find(&running, key);
+
+		text = hosts_adopt(properties_edit_set(text, key, setting ? setting->value : NULL));
+	}
+	return text;
+}
+
 /* ---- waiting ---- */
 
 static int64_t now_ms(void)
@@ -135,7 +174,7 @@ static struct wait begin_wait(const struct local_host *host)
 {
 	int64_t now = now_ms();
 
-	return (struct wait){ now, cli_number(host->cli, "timeout", TIMEOUT_DEFAULT_S, 1, 86400) * 1000, now, now };
+	return (struct wait){ now, hosts_timeout_s(host->cli) * 1000, now, now };
 }
 
 static void check_services_run(const struct local_host *host, enum service last)
@@ -145,7 +184,7 @@ static void check_services_run(const struct local_host *host, enum service last)
 			cli_error(hosts_format("%s has ended", service_name(service)), NULL,
 				  "Correct what its log says, and run this command again.");
 			service_show_log(service);
-			exit(CLI_FAILED);
+			hosts_exit(CLI_FAILED);
 		}
 }
 
@@ -164,7 +203,7 @@ static void continue_wait(const struct local_host *host, struct wait *wait, enum
 		cli_error(hosts_format("still waiting after %lld s until %s", waited_s, what),
 			  "The daemons keep running. \"moldau health\" says what they wait for.", NULL);
 		service_show_log(service);
-		exit(CLI_FAILED);
+		hosts_exit(CLI_FAILED);
 	}
 	if (now - wait->told_ms >= PROGRESS_MS) {
 		printable_line(stderr, "waiting until %s (%lld s)", what, waited_s);
@@ -173,9 +212,12 @@ static void continue_wait(const struct local_host *host, struct wait *wait, enum
 	(void)nanosleep(&pause, NULL);
 }
 
+/* Where the running daemon has them, which a setting that waits for a restart does not change. */
 static struct endpoint find_metrics(const struct local_host *host, enum service service)
 {
-	struct properties settings = hosts_read_settings(installed_settings(service));
+	const char *remembered = remembered_settings(service, service_pid(service));
+	struct properties settings =
+		hosts_read_settings(fs_exists(remembered) ? remembered : installed_settings(service));
 	const char *name = service == SERVICE_BROKER ? "metrics.listeners" : "metrics";
 	struct endpoint metrics =
 		host_settings_find_endpoint(hosts_setting(&settings, name), NULL, host->self->address);
@@ -187,13 +229,13 @@ static struct endpoint find_metrics(const struct local_host *host, enum service 
 	return metrics;
 }
 
-/* The value of a series without labels; 0 if the page lacks it. */
+/* The value of a series without labels; MISSING if there is no page, or if it lacks the series. */
 static int64_t find_metric(const char *page, const char *name)
 {
 	const char *prefix = hosts_format("\n%s ", name);
-	const char *line = strstr(page, prefix);
+	const char *line = page ? strstr(page, prefix) : NULL;
 
-	return line ? strtoll(line + strlen(prefix), NULL, 10) : 0;
+	return line ? strtoll(line + strlen(prefix), NULL, 10) : MISSING;
 }
 
 static void await_ready(const struct local_host *host, enum service service)
@@ -208,12 +250,33 @@ static void await_ready(const struct local_host *host, enum service service)
 		continue_wait(host, &wait, service, what);
 }
 
-/* Hosts are installed one after the other, so the first cannot wait for a quorum that needs all three to begin. */
-static const char *await_founding(const struct local_host *host)
+bool local_host_is_ready(const struct local_host *host)
+{
+	for (enum service service = 0; service < SERVICE_N; service++) {
+		if (!local_host_runs(host, service))
+			continue;
+		if (service_pid(service) == 0 || !host_probe_page(find_metrics(host, service), "/ready"))
+			return false;
+	}
+	return true;
+}
+
+void local_host_await_ready(const struct local_host *host)
+{
+	for (enum service service = 0; service < SERVICE_N; service++)
+		if (local_host_runs(host, service))
+			await_ready(host, service);
+}
+
+/*
+ * Hosts are installed one after the other, so the first cannot wait for a quorum that needs all three to begin. A
+ * cluster that is set up again after a disaster begins in the same way, also where all its hosts were replaced.
+ */
+static const char *await_founding(const struct local_host *host, bool has_quorum)
 {
 	struct wait wait = begin_wait(host);
 
-	if (!host->self->is_founder || local_host_has_data(HOSTS_ETC, SERVICE_BROKER))
+	if (has_quorum || local_host_has_data(HOSTS_ETC, SERVICE_BROKER))
 		return NULL;
 	const char *absent = host_probe_absent_peers(host->inventory, host->self);
 
@@ -233,11 +296,12 @@ static void await_brokers(const struct local_host *host)
 {
 	struct endpoint metrics = find_metrics(host, SERVICE_BROKER);
 	struct wait wait = begin_wait(host);
+	int needed = host->inventory->n < REPLICAS ? host->inventory->n : REPLICAS;
 
 	for (;;) {
-		const char *page = host_probe_page(metrics, "/metrics?partitions=false");
+		const char *page = host_probe_page(metrics, METRICS_PAGE);
 
-		if (page && find_metric(page, ACTIVE_BROKERS) + find_metric(page, FENCED_BROKERS) >= REPLICAS)
+		if (find_metric(page, ACTIVE_BROKERS) + find_metric(page, FENCED_BROKERS) >= needed)
 			return;
 		continue_wait(host, &wait, SERVICE_BROKER, "three brokers have joined the cluster");
 	}
@@ -253,18 +317,16 @@ static const char *find_expired_hosts(const struct local_host *host)
 	return expired ? hosts_format("%s, whose certificates have expired", expired) : NULL;
 }
 
-const char *local_host_await_serving(const struct local_host *host, bool is_first_install)
+const char *local_host_await_serving(const struct local_host *host, bool is_first_install, bool has_quorum)
 {
-	const char *absent = await_founding(host);
+	const char *absent = await_founding(host, has_quorum);
 
 	if (!absent)
 		absent = find_expired_hosts(host);
 	if (absent)
 		return absent;
-	for (enum service service = 0; service < SERVICE_N; service++)
-		if (local_host_runs(host, service))
-			await_ready(host, service);
-	if (is_first_install && host->self->is_founder)
+	local_host_await_ready(host);
+	if (is_first_install)
 		await_brokers(host);
 	return NULL;
 }
@@ -285,18 +347,28 @@ void local_host_await_certificates(const struct local_host *host)
 
 /* ---- restarts ---- */
 
+/* A daemon that runs and shows no metrics may well be serving. */
+static bool is_known_not_to_serve(const struct local_host *host, enum service service)
+{
+	struct endpoint metrics = find_metrics(host, service);
+
+	if (host_probe_page(metrics, "/ready"))
+		return false;
+	if (service_pid(service) == 0 || !service_is_running(service))
+		return true;
+	return host_probe_page(metrics, "/metrics") && !host_probe_page(metrics, "/ready");
+}
+
 static const char *find_broker_risk(const struct local_host *host)
 {
-	struct endpoint metrics = find_metrics(host, SERVICE_BROKER);
-
 	/* The cluster does without a broker that is not in sync already, and a restart may be its repair. */
-	if (!host_probe_page(metrics, "/ready"))
+	if (is_known_not_to_serve(host, SERVICE_BROKER))
 		return NULL;
-	const char *page = host_probe_page(metrics, "/metrics");
+	const char *page = host_probe_page(find_metrics(host, SERVICE_BROKER), "/metrics");
 
-	if (!page)
+	if (find_metric(page, UNDER_REPLICATED) == MISSING || find_metric(page, FENCED_BROKERS) == MISSING)
 		return "its broker does not show its metrics";
-	if (find_metric(page, "kafka_server_replicamanager_underreplicatedpartitions") > 0)
+	if (find_metric(page, UNDER_REPLICATED) > 0)
 		return "partitions that it leads lack an in-sync replica on another host";
 	/* Only a partition's leader counts it as under-replicated, and this broker may be its last follower. */
 	if (find_metric(page, FENCED_BROKERS) > 0)
@@ -307,7 +379,7 @@ static const char *find_broker_risk(const struct local_host *host)
 /* The majority may depend on this quorum node, whatever the state of the broker beside it is. */
 static const char *find_quorum_risk(const struct local_host *host)
 {
-	if (!host->self->has_quorum_node || !host_probe_page(find_metrics(host, SERVICE_QUORUM), "/ready"))
+	if (!host->self->has_quorum_node || is_known_not_to_serve(host, SERVICE_QUORUM))
 		return NULL;
 	const char *absent = host_probe_absent_peers(host->inventory, host->self);
 
@@ -328,16 +400,62 @@ void local_host_check_restart_is_safe(const struct local_host *host)
 {
 	const char *risk = cli_has(host->cli, "force") ? NULL : find_restart_risk(host);
 
-	if (risk)
-		hosts_fail(CLI_FAILED, "a restart of this host could stop the cluster now, so nothing was restarted",
-			   risk, "Wait until \"moldau health\" passes, or add --force.");
+	if (!risk)
+		return;
+	/* Nothing speaks against the installed files, so they stay. */
+	host_files_commit();
+	hosts_fail(CLI_FAILED, "a restart of this host could stop the cluster now, so nothing was restarted",
+		   risk, "Wait until \"moldau health\" passes, or add --force.");
 }
 
-void local_host_restart(const struct local_host *host, enum service service)
+static bool may_separate_brokers(const char *pending)
 {
-	hosts_say(host->cli, "Restarting %s.", service_name(service));
-	service_restart(service);
-	await_ready(host, service);
+	if (!pending)
+		return false;
+	return strstr(pending, "listener") || strstr(pending, "ssl.") || strstr(pending, "sasl.") ||
+	       strstr(pending, "security.");
+}
+
+static bool gets_leaderships_back(const struct local_host *host)
+{
+	struct properties settings = hosts_read_settings(installed_settings(SERVICE_BROKER));
+
+	if (str_is_nocase(str_of(hosts_setting(&settings, "auto.leader.rebalance.enable")), "false"))
+		return false;
+	return find_metric(host_probe_page(find_metrics(host, SERVICE_BROKER), "/metrics"), LEADERS) > 0;
+}
+
+/* A broker that the others cannot reach still follows them, and is ready. Only as a leader does it show the fault. */
+static void await_replication(const struct local_host *host, bool must_lead)
+{
+	struct endpoint metrics = find_metrics(host, SERVICE_BROKER);
+	struct wait wait = begin_wait(host);
+
+	for (int64_t since_ms = now_ms(); now_ms() - since_ms < REPLICATION_PROOF_MS;) {
+		const char *page = host_probe_page(metrics, "/metrics");
+		bool lacks_leaderships = must_lead && find_metric(page, LEADERS) <= 0;
+
+		if (lacks_leaderships || find_metric(page, UNDER_REPLICATED) != 0 ||
+		    !host_probe_page(metrics, "/ready"))
+			since_ms = now_ms();
+		continue_wait(host, &wait, SERVICE_BROKER, "the other brokers have replicated from this one for 15 s");
+	}
+}
+
+void local_host_restart(const struct local_host *host, bool restarts_all, bool is_unproven)
+{
+	bool needs_proof = is_unproven || may_separate_brokers(local_host_pending_settings(SERVICE_BROKER));
+	bool must_lead = needs_proof && gets_leaderships_back(host);
+
+	for (enum service service = 0; service < SERVICE_N; service++) {
+		if (!local_host_runs(host, service) || !(restarts_all || local_host_pending_settings(service)))
+			continue;
+		hosts_say(host->cli, "Restarting %s.", service_name(service));
+		service_restart(service);
+		await_ready(host, service);
+	}
+	if (needs_proof && !cli_has(host->cli, "force"))
+		await_replication(host, must_lead);
 }
 
 int hosts_restart(const struct cli *c)
@@ -353,9 +471,10 @@ int hosts_restart(const struct cli *c)
 		if (local_host_runs(&host, service))
 			service_check_settings(service, installed_settings(service), NULL);
 	local_host_check_restart_is_safe(&host);
-	for (enum service service = 0; service < SERVICE_N; service++)
-		if (local_host_runs(&host, service))
-			local_host_restart(&host, service);
+	if (local_host_pending_settings(SERVICE_QUORUM) || local_host_pending_settings(SERVICE_BROKER))
+		host_files_begin(&host, &(struct hosts_files){ .n = 0 }, false);
+	local_host_restart(&host, true, false);
+	host_files_commit();
 	hosts_say(c, "Host %d of %s serves, and its replicas are in sync.", host.self->node, host.inventory->name);
 	if (cli_json(c))
 		cli_print_json(json_pack("{s:s, s:i, s:s}", "name", host.inventory->name, "node", host.self->node,

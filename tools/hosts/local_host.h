@@ -20,20 +20,30 @@ bool local_host_runs(const struct local_host *host, enum service service);
 bool local_host_has_data(const char *directory, enum service service);
 /* The same for the settings in this file. */
 bool local_host_settings_have_data(const char *file, enum service service);
+/* Of the installed settings files. */
+const char *local_host_digest_settings(void);
 
 /* Before a settings file is replaced: remembers with which settings the daemon runs. */
 void local_host_remember_settings(enum service service);
 /* The names of the settings that wait for a restart of the daemon, with commas between; NULL: none does. */
 const char *local_host_pending_settings(enum service service);
+/* The text of a settings file, in which those settings have the values with which the daemon runs. */
+const char *local_host_undo_pending(enum service service, const char *text);
 
+/* Whether its daemons serve now, and its replicas are in sync. */
+bool local_host_is_ready(const struct local_host *host);
 /* Each ends the program if it has not come true within --timeout. */
+void local_host_await_ready(const struct local_host *host);
 void local_host_await_certificates(const struct local_host *host);
 /* Returns NULL once the host serves. If other hosts have to be installed first, it names them at once. */
-const char *local_host_await_serving(const struct local_host *host, bool is_first_install);
+const char *local_host_await_serving(const struct local_host *host, bool is_first_install, bool has_quorum);
 
 /* Ends the program, unless it has --force, if the cluster could not do without this host now. */
 void local_host_check_restart_is_safe(const struct local_host *host);
-/* Waits until it serves again. */
-void local_host_restart(const struct local_host *host, enum service service);
+/*
+ * Restarts all daemons, or only those whose settings wait for it, and waits until the host serves and replicates.
+ * `is_unproven` says that an earlier command may have restarted them without waiting for that.
+ */
+void local_host_restart(const struct local_host *host, bool restarts_all, bool is_unproven);
 
 #endif

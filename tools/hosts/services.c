@@ -41,20 +41,11 @@ static int run(const char *const *argv, const char **ret_output)
 	return status;
 }
 
-static void show_lines(const char *text)
-{
-	for (struct str rest = conf_trim(str_of(text)); rest.len > 0;) {
-		struct str line = str_next_field(&rest, '\n');
-
-		printable_line(stderr, "  %.*s", line.len, line.p);
-	}
-}
-
 static _Noreturn void fail_on(const char *action, const char *name, const char *output)
 {
 	cli_error(hosts_format("cannot %s %s", action, name), NULL, NULL);
-	show_lines(output);
-	exit(CLI_FAILED);
+	hosts_show_lines(output);
+	hosts_exit(CLI_FAILED);
 }
 
 /* As sd_booted(3) tells. */
@@ -109,7 +100,7 @@ void services_prepare(const struct cli *c)
 	/* After su without a dash, PATH lacks the administrator's programs. */
 	(void)setenv("PATH", hosts_format("%s:/usr/sbin:/sbin", path ? path : "/usr/bin:/bin"), 1);
 	(void)setenv("MOLDAU_START_WAITS", "no", 1);
-	if (!read_definition(SERVICE_BROKER))
+	if (!read_definition(SERVICE_BROKER) && !cli_has(c, "dry-run"))
 		install_from_bundle(c);
 	for (enum service service = 0; service < SERVICE_N; service++) {
 		const char *definition = read_definition(service);
@@ -203,6 +194,7 @@ void service_restart(enum service service)
 	pid_t pid = fork();
 
 	if (pid == 0) {
+		hosts_on_failure(NULL);
 		(void)setsid();
 		control(service, "stop");
 		control(service, "start");
@@ -213,7 +205,12 @@ void service_restart(enum service service)
 	if (!WIFEXITED(status))
 		fail_on("restart", service_name(service), "The process that was doing it was killed.");
 	if (WEXITSTATUS(status) != CLI_OK)
-		exit(CLI_FAILED);
+		hosts_exit(CLI_FAILED);
+}
+
+void service_stop(enum service service)
+{
+	control(service, "stop");
 }
 
 void service_reload(enum service service)
@@ -234,7 +231,7 @@ void service_show_log(enum service service)
 		(void)RUN(&output, "tail", "-n", LOG_LINES, file);
 		printable_line(stderr, "The end of %s:", file);
 	}
-	show_lines(output);
+	hosts_show_lines(output);
 }
 
 void service_check_settings(enum service service, const char *file, const char *shown_as)
@@ -259,7 +256,7 @@ void service_check_settings(enum service service, const char *file, const char *
 	if (status != 0)
 		cli_error(hosts_format("%s could not start with these settings, so nothing was changed", name), NULL,
 			  NULL);
-	show_lines(messages);
+	hosts_show_lines(messages);
 	if (status != 0)
-		exit(CLI_FAILED);
+		hosts_exit(CLI_FAILED);
 }

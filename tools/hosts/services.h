@@ -28,6 +28,7 @@ void service_enable(enum service service);
  * broker does that only when a majority of the quorum runs.
  */
 void service_restart(enum service service);
+void service_stop(enum service service);
 /* It reads its certificates again, and the settings that can change while it runs. */
 void service_reload(enum service service);
 /* Prints the last lines of its log to the standard error, and says where the rest is. */

@@ -3,18 +3,24 @@
 
 #include <string.h>
 
+#include "administrator.h"
 #include "base/conf.h"
+#include "base/strings.h"
 #include "host_settings.h"
 #include "io/tls.h"
 #include "os/clock_os.h"
 #include "os/crypto/cert_os.h"
 #include "os/crypto/keystore_os.h"
+#include "os/crypto/revocation_os.h"
 #include "os/crypto/tls_os.h"
 #include "os/disk/fs_os.h"
 
 #define DAY_S INT64_C(86400)
 #define DAYS_DEFAULT 825
 #define DAYS_MAX 3650
+#define LINKED_DAYS_MIN (DAYS_MAX / 2)
+#define LINKED_CHAIN_MAX 6		/* Java refuses a chain of more than 10 certificates */
+#define CA_SUFFIX_BYTES 5
 #define NAMES_MAX (CONF_LISTENERS_MAX + 1)
 /* The quorum's defaults of peer-subjects and client-subjects go by these. */
 #define UNIT_QUORUM_NODE "moldau-quorum"
@@ -29,7 +35,7 @@ static struct signer make_signer(const struct cli *c, const char *authority)
 
 	if (left_s < DAY_S)
 		hosts_fail(CLI_FAILED, "the CA expires within a day, or has expired", subject,
-			   "See \"Replacing the CA\" in moldau-hosts(1).");
+			   "\"moldau hosts rotate\" replaces it.");
 	/* Nobody accepts a certificate after the end of its CA, so a later date would hide when it stops working. */
 	if (lifetime_s > left_s) {
 		hosts_warn("the CA expires on %s, and the new certificates with it", hosts_date(now_s + left_s));
@@ -54,7 +60,7 @@ struct signer signer_create(const struct cli *c, const char *cluster_name)
 	if (cli_has(c, "ca"))
 		return make_signer(c, import_authority(cli_value(c, "ca", "")));
 	/* A list of trusted CAs can hold an old and a new one only if their names differ. */
-	const char *name = hosts_format("%s CA %lld", cluster_name, (long long)clock_os()->wall_ms(clock_os()) / 1000);
+	const char *name = hosts_format("%s CA %s", cluster_name, administrator_make_secret(CA_SUFFIX_BYTES));
 	const char *authority = hosts_adopt(cert_os_create_authority(name));
 
 	if (!authority)
@@ -77,13 +83,26 @@ void signer_store(const struct directory *d, const struct signer *signer)
 		hosts_write(directory_file(d, DIRECTORY_CLIENTS_CA), root);
 }
 
+bool signer_is_available(const struct directory *d)
+{
+	const char *authority = hosts_read_if_exists(directory_file(d, DIRECTORY_CA_KEY));
+
+	return authority && cert_os_has_key_of(hosts_read(directory_file(d, HOSTS_CA)), authority);
+}
+
 struct signer signer_load(const struct directory *d)
 {
 	const char *path = directory_file(d, DIRECTORY_CA_KEY);
 
 	if (!fs_exists(path))
-		hosts_fail(CLI_FAILED, "the CA's key is missing", path, "Put it back there for this command.");
-	return make_signer(d->cli, import_authority(path));
+		hosts_fail(CLI_FAILED, "the CA's key is missing", path,
+			   "Put it back there for this command. If it is lost, run \"moldau hosts rotate\".");
+	struct signer signer = make_signer(d->cli, import_authority(path));
+
+	if (!signer_is_available(d))
+		hosts_fail(CLI_FAILED, "this is the key of a CA that the hosts do not trust", path,
+			   "Put the present one there, or run \"moldau hosts rotate\".");
+	return signer;
 }
 
 static const char *find_own(const struct cli *c, const char *name)
@@ -115,17 +134,20 @@ void signer_check_own_certificate(const struct cli *c, const struct inventory *i
 	tls_os_free(context);
 }
 
-/* Clients may know the old CA for a while, and other hosts may still show its certificates. So it stays trusted. */
-static void copy_own(const struct directory *d, const struct inventory_host *host)
+static void add_trusted(const char *path, const char *new)
 {
-	const char *path = directory_file(d, DIRECTORY_CLIENTS_CA);
 	const char *trusted = hosts_read_if_exists(path);
-	const char *new = hosts_read(find_own(d->cli, "ca"));
 
 	if (!trusted)
 		hosts_write(path, new);
 	else if (!strstr(trusted, new))
 		hosts_write(path, hosts_format("%s\n%s", trusted, new));
+}
+
+/* Clients may know the old CA for a while, and other hosts may still show its certificates. So it stays trusted. */
+static void copy_own(const struct directory *d, const struct inventory_host *host)
+{
+	add_trusted(directory_file(d, DIRECTORY_CLIENTS_CA), hosts_read(find_own(d->cli, "ca")));
 	hosts_write(directory_host_file(d, host, HOSTS_LISTENER_IDENTITY), hosts_read(find_own(d->cli, host->address)));
 }
 
@@ -150,12 +172,10 @@ static bool has_name(const char *const *names, int n, const char *name)
 static int collect_names(const struct directory *d, const struct inventory_host *host, const char **ret)
 {
 	struct properties settings = hosts_read_settings(directory_host_file(d, host, HOSTS_BROKER_CONF));
-	const char *list = hosts_setting(&settings, "advertised.listeners");
+	const char *list = host_settings_advertised(&settings);
 	struct str element;
 	int n = 0;
 
-	if (!list)
-		list = hosts_setting(&settings, "listeners");
 	ret[n++] = host->address;
 	for (int32_t at = 0; list && n < NAMES_MAX && conf_list_next(str_of(list), &at, &element);) {
 		const char *listener = hosts_format("%.*s", element.len, element.p);
@@ -167,10 +187,20 @@ static int collect_names(const struct directory *d, const struct inventory_host 
 	return n;
 }
 
-void signer_issue(const struct directory *d, const struct signer *signer, const struct inventory_host *host)
+/* host-3, and after each revocation host-3.2, host-3.3 and so on. */
+static const char *name_certificate(const struct inventory *inventory, const struct inventory_host *host)
+{
+	const char *name = hosts_format("host-%d", host->node);
+
+	for (int generation = 2; hosts_names_have(&inventory->history.revoked, name); generation++)
+		name = hosts_format("host-%d.%d", host->node, generation);
+	return name;
+}
+
+static void sign_host(const struct directory *d, const struct signer *signer, const struct inventory_host *host)
 {
 	const char *names[NAMES_MAX];
-	struct cert_wish request = { .name = hosts_format("host-%d", host->node),
+	struct cert_wish request = { .name = name_certificate(d->inventory, host),
 				     .unit = UNIT_QUORUM_CLIENT,
 				     .hosts = names };
 
@@ -178,6 +208,11 @@ void signer_issue(const struct directory *d, const struct signer *signer, const 
 		request.unit = UNIT_QUORUM_NODE;
 	request.nhosts = collect_names(d, host, names);
 	sign(signer, &request, directory_host_file(d, host, HOSTS_IDENTITY));
+}
+
+void signer_issue(const struct directory *d, const struct signer *signer, const struct inventory_host *host)
+{
+	sign_host(d, signer, host);
 	if (d->inventory->has_own_certificates)
 		copy_own(d, host);
 }
@@ -193,4 +228,189 @@ bool signer_is_same(const struct directory *d)
 	const char *given = hosts_adopt(cert_os_extract_authority(import_authority(cli_value(d->cli, "ca", ""))));
 
 	return given && strstr(hosts_read(directory_file(d, HOSTS_CA)), given);
+}
+
+/* ---- certificates follow the settings ---- */
+
+static const char *read_common_name(const char *identity)
+{
+	char name[256];
+
+	cert_os_get_common_name(identity, name, sizeof name);
+	return hosts_format("%s", name);
+}
+
+/* The certificate of a host that was set up by hand may be for the quorum alone. */
+static bool is_signed_here(const char *identity, const struct inventory_host *host)
+{
+	struct str name = str_of(read_common_name(identity));
+
+	return str_is(str_next_field(&name, '.'), hosts_format("host-%d", host->node));
+}
+
+static bool is_accepted(const struct directory *d, const char *identity)
+{
+	if (!identity || hosts_names_have(&d->inventory->history.revoked, read_common_name(identity)))
+		return false;
+	return cert_os_is_signed_by(identity, hosts_read(directory_file(d, HOSTS_CA)));
+}
+
+/* The other brokers would refuse this one at such a name, and its partitions would take no more records. */
+static bool lacks_name(const struct directory *d, const struct inventory_host *host, const char *identity)
+{
+	const char *names[NAMES_MAX];
+	int n = collect_names(d, host, names);
+
+	for (int i = 0; i < n; i++)
+		if (!cert_os_is_for_host(identity, names[i]))
+			return true;
+	return false;
+}
+
+static bool needs_certificate(const struct directory *d, const struct inventory_host *host)
+{
+	const char *identity = hosts_read_if_exists(directory_host_file(d, host, HOSTS_IDENTITY));
+
+	if (identity && !is_signed_here(identity, host))
+		return false;
+	return !is_accepted(d, identity) || lacks_name(d, host, identity);
+}
+
+void signer_follow_settings(const struct directory *d)
+{
+	for (int i = 0; i < d->inventory->n; i++) {
+		const struct inventory_host *host = &d->inventory->hosts[i];
+
+		if (!needs_certificate(d, host))
+			continue;
+		/* `pull` and `rotate` must get past this, since they are the way to a new CA. */
+		if (!signer_is_available(d) && strcmp(d->cli->args[0], "update") != 0) {
+			hosts_warn("host %d needs a new certificate, and the CA's key is missing", host->node);
+			continue;
+		}
+		struct signer signer = signer_load(d);
+
+		sign_host(d, &signer, host);
+		hosts_say(d->cli, "Host %d has a new certificate, for the addresses in its settings.", host->node);
+	}
+	if (signer_is_available(d) && !fs_exists(directory_file(d, DIRECTORY_OPERATOR))) {
+		struct signer signer = signer_load(d);
+
+		signer_issue_operator(d, &signer);
+	}
+}
+
+/* ---- revocation ---- */
+
+void signer_revoke(const struct directory *d, const struct inventory_host *host)
+{
+	const char *identity = hosts_read_if_exists(directory_host_file(d, host, HOSTS_IDENTITY));
+
+	/* Other hosts may have certificates of the same name. */
+	if (identity && !is_signed_here(identity, host))
+		hosts_warn("the old certificate of host %d was made by hand, and works until \"moldau hosts rotate\"",
+			   host->node);
+	hosts_names_add(&d->inventory->history.revoked, name_certificate(d->inventory, host));
+}
+
+const char *signer_list_trust(const struct directory *d)
+{
+	const struct hosts_names *revoked = &d->inventory->history.revoked;
+	const char *text = hosts_read(directory_file(d, HOSTS_CA));
+
+	for (int i = 0; i < revoked->n; i++)
+		text = hosts_format(REVOCATION_PREFIX "%s\n%s", revoked->v[i], text);
+	return text;
+}
+
+const char *signer_strip_revocations(const char *trusted)
+{
+	while (strncmp(trusted, REVOCATION_PREFIX, strlen(REVOCATION_PREFIX)) == 0 && strchr(trusted, '\n'))
+		trusted = strchr(trusted, '\n') + 1;
+	return trusted;
+}
+
+/* ---- a new CA ---- */
+
+static bool has_company_root(const struct directory *d)
+{
+	return !d->inventory->has_own_certificates && fs_exists(directory_file(d, DIRECTORY_CLIENTS_CA));
+}
+
+void signer_check_successor(const struct directory *d)
+{
+	if (has_company_root(d) && !cli_has(d->cli, "ca"))
+		hosts_fail(CLI_USAGE, "a CA of yours signs for this cluster", NULL, "Give a new one with --ca.");
+	if (cli_has(d->cli, "ca") && signer_is_same(d))
+		hosts_fail(CLI_USAGE, "the hosts trust the CA of --ca already", NULL, "Give a new one.");
+	(void)signer_create(d->cli, d->inventory->name);
+	for (int i = 0; d->inventory->has_own_certificates && i < d->inventory->n; i++) {
+		const struct inventory_host *host = &d->inventory->hosts[i];
+		const char *present = hosts_read_if_exists(directory_host_file(d, host, HOSTS_LISTENER_IDENTITY));
+		const char *given = find_own(d->cli, host->address);
+
+		if (present && cert_os_has_key_of(present, hosts_read(given)))
+			hosts_fail(CLI_USAGE, "this is the key that the host has already", given, "Give a new one.");
+	}
+}
+
+static int count_certificates(const char *pem)
+{
+	int n = 0;
+
+	for (; (pem = strstr(pem, "-----BEGIN CERTIFICATE")) != NULL; pem++)
+		n++;
+	return n;
+}
+
+/* The successor as the present CA has signed it, or NULL. It then expires with that CA, so an old one does not sign. */
+static const char *link_successor(const struct directory *d, const char *successor)
+{
+	char subject[256];
+
+	if (cli_has(d->cli, "ca") || d->inventory->has_own_certificates || !signer_is_available(d))
+		return NULL;
+	const char *present = import_authority(directory_file(d, DIRECTORY_CA_KEY));
+	int64_t left_s = cert_os_describe(present, subject, sizeof subject) - clock_os()->wall_ms(clock_os()) / 1000;
+
+	if (left_s < LINKED_DAYS_MIN * DAY_S || count_certificates(present) >= LINKED_CHAIN_MAX)
+		return NULL;
+	return hosts_adopt(cert_os_link_authority(successor, present));
+}
+
+bool signer_announce_successor(const struct directory *d)
+{
+	const char *successor = signer_create(d->cli, d->inventory->name).authority;
+	const char *own = hosts_adopt(cert_os_extract_authority(successor));
+	const char *root = hosts_adopt(cert_os_extract_root(successor));
+	const char *linked = link_successor(d, successor);
+	const char *known = hosts_read(directory_find_clients_ca(d));
+
+	if (!own || !root)
+		hosts_fail(CLI_FAILED, "the first certificate of the CA is not that of a CA", NULL, NULL);
+	hosts_write(directory_file(d, DIRECTORY_NEXT_CA_KEY), linked ? linked : successor);
+	hosts_write(directory_file(d, DIRECTORY_NEXT_CA), own);
+	add_trusted(directory_file(d, HOSTS_CA), own);
+	if (d->inventory->has_own_certificates)
+		return true;
+	if (has_company_root(d) || strcmp(own, root) != 0) {
+		add_trusted(directory_file(d, DIRECTORY_CLIENTS_CA), known);
+		add_trusted(directory_file(d, DIRECTORY_CLIENTS_CA), root);
+	}
+	return linked || strstr(known, root);
+}
+
+void signer_switch_to_successor(const struct directory *d)
+{
+	hosts_write(directory_file(d, DIRECTORY_CA_KEY), hosts_read(directory_file(d, DIRECTORY_NEXT_CA_KEY)));
+	struct signer signer = signer_load(d);
+
+	for (int i = 0; i < d->inventory->n; i++)
+		signer_issue(d, &signer, &d->inventory->hosts[i]);
+	signer_issue_operator(d, &signer);
+}
+
+void signer_retire_predecessors(const struct directory *d)
+{
+	hosts_write(directory_file(d, HOSTS_CA), hosts_read(directory_file(d, DIRECTORY_NEXT_CA)));
 }

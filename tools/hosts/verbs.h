@@ -12,9 +12,13 @@ int hosts_remove(const struct cli *c);
 int hosts_renew(const struct cli *c);
 int hosts_update(const struct cli *c);
 int hosts_status(const struct cli *c);
+int hosts_pull(const struct cli *c);
+int hosts_rotate(const struct cli *c);
+int hosts_reset_admin(const struct cli *c);
 
 /* On a host, as root. */
 int hosts_install(const struct cli *c);
 int hosts_restart(const struct cli *c);
+int hosts_export(const struct cli *c);
 
 #endif

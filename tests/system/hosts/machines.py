@@ -12,6 +12,7 @@ import shutil
 import signal
 import subprocess
 import threading
+import time
 from pathlib import Path
 
 import confluent_kafka
@@ -23,6 +24,8 @@ from replicated import FATAL_LOG_TEXT
 TOP = Path(__file__).resolve().parents[3]
 BUNDLE = f"moldau-0-linux-{platform.machine()}.tar.gz"
 PRIVATE_DIRECTORIES = ("etc", "opt", "root", "usr/local/bin", "var/lib", "var/log")
+# For tests that restart many daemons at a time on few cores.
+PATIENT = "--set", "workers=1", "--set", "broker.session.timeout.ms=6000", "--set", "offsets.topic.num.partitions=3"
 SSH = """#!/bin/sh
 while :; do
     case $1 in
@@ -162,10 +165,10 @@ class World:
         machine.boot()
         return machine
 
-    def set_up(self, kind=Machine):
+    def set_up(self, kind=Machine, options=()):
         """Three hosts of the cluster shop."""
         hosts = [self.add(f"10.0.0.{number}", kind=kind) for number in (1, 2, 3)]
-        moldau("hosts", "init", "shop", *(host.name for host in hosts))
+        moldau("hosts", "init", "shop", *(host.name for host in hosts), *options)
         moldau("profile", "use", "shop")
         for number, host in enumerate(hosts, 1):
             host.unpack_bundle()
@@ -183,18 +186,37 @@ class World:
 
 
 def moldau(*arguments, check=True, stdin=None):
-    result = subprocess.run(["moldau", *arguments], input=stdin, capture_output=True, text=True, timeout=200,
+    result = subprocess.run(["moldau", *arguments], input=stdin, capture_output=True, text=True, timeout=400,
                             check=False)
     assert not check or result.returncode == 0, f"{arguments}: {result.stdout}{result.stderr}"
     return result
 
 
-def playbook(hosts, name, *variables, succeeds=True):
+def install_all(hosts, *options, directory="shop"):
+    for number, host in enumerate(hosts, 1):
+        host.install(f"{directory}/host-{number}.tar", *options)
+
+
+def can_write_to_quorum(identity, directory="shop"):
+    return moldau("quorum", "set", f"/written-{time.monotonic_ns()}", "x", "--create", "--tls-certificate", identity,
+                  "--tls-key", identity, "--tls-ca", f"{directory}/ca.pem", "--timeout", "10",
+                  check=False).returncode == 0
+
+
+def can_log_in(properties, directory="shop"):
+    """With the login of that file, and the addresses and the CA of the directory."""
+    login, = (line for line in Path(properties).read_text().splitlines() if line.startswith("sasl.jaas.config"))
+    Path("login.properties").write_text(Path(directory, "admin.properties").read_text() + login + "\n")
+    return moldau("users", "list", "--command-config", "login.properties", check=False).returncode == 0
+
+
+def playbook(hosts, name, *variables, succeeds=True, is_check=False):
     """Runs one of examples/ansible on these hosts of the cluster shop, and returns what it prints."""
     Path("inventory.ini").write_text("[moldau]\n" + "".join(f"{host.name} ansible_user=root\n" for host in hosts))
     environment = {**os.environ, "ANSIBLE_SSH_TRANSFER_METHOD": "piped", "ANSIBLE_PIPELINING": "1", "LC_ALL": "C.UTF-8",
                    "ANSIBLE_SSH_ARGS": "-C", "ANSIBLE_PYTHON_INTERPRETER": "/usr/bin/python3", "HOME": os.getcwd()}
     options = [word for text in (f"moldau_directory={os.getcwd()}/shop", *variables) for word in ("-e", text)]
+    options += ["--check"] if is_check else []
     result = subprocess.run(["ansible-playbook", "-i", "inventory.ini", TOP / "examples/ansible" / name, *options],
                             env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                             stderr=subprocess.STDOUT, text=True, timeout=400, check=False)

@@ -1,6 +1,10 @@
 """The verbs of `moldau hosts` that only write the cluster's directory."""
+import base64
+import hashlib
+import hmac
 import json
 import os
+import re
 import subprocess
 import tarfile
 from pathlib import Path
@@ -200,8 +204,65 @@ def test_the_key_of_the_backups_and_their_bucket_stay():
     assert f"={os.getcwd()}/shop/host-1/backup.key\n" in Path("shop/store.conf").read_text()
 
 
+def first_user_has(password):
+    """Whether host 2 would create the administrator with this password. Its archive must not suffice to log in."""
+    entry = re.search(r'salt="(.*?)",storedkey="(.*?)"', archived(2, "broker.conf"))
+    salt, stored_key = map(base64.b64decode, entry.groups())
+    salted = hashlib.pbkdf2_hmac("sha512", password.encode(), salt, 4096)
+    assert base64.b64encode(salted).decode() not in archived(2, "broker.conf")
+    return hashlib.sha512(hmac.digest(salted, b"Client Key", "sha512")).digest() == stored_key
+
+
+def test_the_first_user_follows_the_password_of_the_directory():
+    hosts("init", "shop", *HOSTS)
+    old = profile()["sasl.jaas.config"].split('"')[3]
+    assert first_user_has(old)
+    Path("shop/admin.properties").write_text(Path("shop/admin.properties").read_text().replace(old, "changed"))
+    hosts("update", "shop")
+    assert first_user_has("changed") and not first_user_has(old)
+
+
+def test_certificates_follow_the_listeners_or_nothing_is_written():
+    hosts("init", "shop", *HOSTS)
+    untouched, archive = archived(2, "host.pem"), Path("shop/host-1.tar").read_bytes()
+    append("shop/host-1/broker.conf", f"listeners=CLIENTS://{HOSTS[0]}:9092,REPLICATION://127.73.0.1:9095\n")
+    Path("shop/ca.key").rename("ca.key")
+    assert "key is missing" in hosts("update", "shop", status=1).stderr
+    assert Path("shop/host-1.tar").read_bytes() == archive
+    Path("ca.key").rename("shop/ca.key")
+    hosts("update", "shop")
+    openssl("verify", "-CAfile", "shop/ca.pem", "-verify_ip", "127.73.0.1", "shop/host-1/host.pem")
+    assert archived(2, "host.pem") == untouched
+
+
+def test_replaced_and_removed_hosts_are_revoked_once():
+    hosts("init", "shop", *HOSTS, "127.72.0.4")
+    for _ in range(2):
+        hosts("replace", "shop", HOSTS[2], "127.72.0.9")
+    hosts("replace", "shop", "3")
+    hosts("remove", "shop", "4")
+    assert sorted(re.findall("Revoked-Name: (.*)", archived(1, "ca.pem"))) == ["host-3", "host-3.2", "host-4"]
+    assert "Revoked" not in Path("shop/ca.pem").read_text()
+
+
+@pytest.mark.parametrize("text", [
+    b"[other]\naws_access_key_id=X\naws_secret_access_key=Y\n"
+    b"[default]\naws_access_key_id = a\naws_secret_access_key = b/+\n",
+    b"\xef\xbb\xbfAccess key ID,Secret access key\r\na,b/+\r\n",
+    b"User name,Password,Access key ID,Secret access key,Console login link\nme,,a,b/+,https://example.com\n",
+    b"Access key ID;Secret access key\na;b/+\n",
+    b'"Access key ID","Secret access key"\r"a","b/+"',
+    "Access key ID,Secret access key\r\na,b/+\r\n".encode("utf-16")])
+def test_an_archive_has_only_the_credentials_that_the_brokers_use(text):
+    Path("credentials").write_bytes(text)
+    hosts("init", "shop", *HOSTS, "--bucket", "kafka", "--bucket-endpoint", "http://127.0.0.1:9",
+          "--bucket-credentials", "credentials")
+    assert archived(1, "s3.credentials") == "aws_access_key_id=a\naws_secret_access_key=b/+\n"
+
+
 @pytest.mark.parametrize(("old", "new", "message"), [
     ('"format": 1', '"format": 2', "newer release"), ('"node": 2', '"node": 1', "damaged"),
+    ('"ids": [', '"ids": [7,', "damaged"),
     ("127.72.0.2", "a\\nb=c", "damaged"), ("{", "", "damaged")])
 def test_a_damaged_inventory_is_refused(old, new, message):
     hosts("init", "shop", *HOSTS)

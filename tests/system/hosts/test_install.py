@@ -74,7 +74,7 @@ def check_edits_on_a_host(host):
     assert "# By hand.\nlog.retention.hours=24\n" in settings.read_text() and host.daemons() == daemons
     wait_for("the dynamic setting", lambda: "2000000" in moldau("configs", "describe", "--broker", "1").stdout)
     assert json.loads(host.install("shop/host-1.tar", "--output", "json").stdout) == {
-        "name": "shop", "node": 1, "state": "serving", "changed": False, "needs_restart": True}
+        "name": "shop", "node": 1, "state": "serving", "changed": False, "needs_restart": True, "settings": []}
     host.install("shop/host-1.tar", "--restart")
     assert [new == old for new, old in zip(host.daemons(), daemons, strict=True)] == [False, True]
     assert "Restarting" not in host.install("shop/host-1.tar", "--restart").stdout
@@ -105,6 +105,14 @@ def check_restart_needs_the_others(hosts):
     hosts[2].run("/etc/init.d/moldau-quorum start")
     hosts[1].run("/etc/init.d/moldau-broker start")
     wait_healthy()
+
+
+def check_missing_metrics_are_no_permission_to_restart(host):
+    settings = host.file("/etc/moldau/broker.conf")
+    text = settings.read_text()
+    settings.write_text(text.replace(":9404", ":9999"))
+    assert "does not show its metrics" in host.run("moldau hosts restart", check=False).stderr
+    settings.write_text(text)
 
 
 def check_interrupted_restart_leaves_nothing_stopped(host):
@@ -155,6 +163,7 @@ def test_mistakes_change_nothing_and_the_next_try_works():
     refused(hosts[0], "shop/host-2.tar", "the archive is for host 2")
     assert "still runs" in moldau("hosts", "replace", "shop", "3", "10.0.0.5", check=False).stderr
     check_restart_needs_the_others(hosts)
+    check_missing_metrics_are_no_permission_to_restart(hosts[0])
     check_interrupted_restart_leaves_nothing_stopped(hosts[0])
     shutil.copy("shop/host-1.tar", "old.tar")
     moldau("hosts", "renew", "shop")

@@ -1,19 +1,13 @@
 """Clusters of `moldau hosts` with names and with own certificates, after a blackout, and through rarer repairs."""
 import glob
-import re
 import shutil
 import subprocess
 from pathlib import Path
 
 from cluster import BUILD, wait_for
-from hosts.machines import BUNDLE, Application, World, moldau, playbook, wait_healthy
+from hosts.machines import BUNDLE, Application, World, install_all, moldau, playbook, wait_healthy
 from isolated import isolated_with_users, sh
 from x509 import make_certificate
-
-
-def install_all(hosts, *options):
-    for number, host in enumerate(hosts, 1):
-        host.install(f"shop/host-{number}.tar", *options)
 
 
 def issue_own_certificates(names):
@@ -42,6 +36,8 @@ def test_the_role_sets_up_named_hosts_with_own_certificates_that_survive_a_black
     moldau("hosts", "init", "shop", *names, "--certificates", "own")
     moldau("profile", "use", "shop")
     bundle = f"moldau_bundle={Path(BUNDLE).resolve()}"
+    playbook(hosts, "site.yml", bundle, is_check=True)
+    assert not hosts[0].file("/opt/moldau").exists()
     playbook(hosts, "site.yml", bundle)
     application = Application()
     assert application.settings["ssl.ca.pem"].strip() == Path("own/ca.pem").read_text().strip()
@@ -50,8 +46,11 @@ def test_the_role_sets_up_named_hosts_with_own_certificates_that_survive_a_black
     assert "--certificates" in moldau("hosts", "renew", "shop", check=False).stderr
     issue_own_certificates(names)
     moldau("hosts", "renew", "shop", "--certificates", "own")
+    assert playbook(hosts, "site.yml", bundle, is_check=True).count("changed=1") == 3
+    assert moldau("hosts", "status", "shop", check=False).stdout.count("outdated") == 3
     install_all(hosts)
     moldau("hosts", "status", "shop")
+    assert "has already" in moldau("hosts", "rotate", "shop", "--certificates", "own", check=False).stderr
 
     for host in hosts:
         host.power_off()
@@ -146,8 +145,7 @@ def test_a_broker_outlives_the_replacement_of_every_quorum_node_and_an_old_host_
     # It still knows the new addresses of the two other quorum nodes.
     sh(f"rm {replaced[2].file('/var/log/moldau')}/*.log")
     replaced[2].boot()
-    wait_for("the old host notices", lambda: re.search(" (warn|error) role=agent", replaced[2].log()), 60)
-    wait_for("its quorum node is turned away", lambda: "this node is not a member" in replaced[2].log(), 60)
+    wait_for("the old host is turned away", lambda: "certificate revoked" in replaced[2].log(), 60)
     wait_healthy(4)
     assert "10.0.0.13:9094" in moldau("quorum", "status").stdout and "10.0.0.13" in moldau("brokers", "list").stdout
     assert "not an address of this host" in replaced[2].install("shop/host-3.tar", check=False).stderr

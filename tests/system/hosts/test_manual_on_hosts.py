@@ -14,12 +14,20 @@ LABEL = "run by tests/system/hosts/test_manual_on_hosts.py"
 PAGES = "hosts.md", "security.md", "maintenance.md", "lost-host.md", "restoring-a-cluster.md"
 
 
+def with_init_scripts(script):
+    """These machines have no systemd, so they get the commands that the pages name for that case."""
+    script = script.replace("systemctl disable --now moldau-broker",
+                            "'systemctl stop moldau-broker && update-rc.d moldau-broker disable'")
+    return re.sub(r"systemctl (start|stop) (moldau-\w+)", r"/etc/init.d/\2 \1", script)
+
+
 class Manual:
     """The examples with that label, by the heading that they stand below."""
 
     def __init__(self):
         self.blocks = {}
         for example in (example for page in PAGES for example in examples(page, LABEL)):
+            example.script = with_init_scripts(example.script)
             self.blocks.setdefault(example.heading, []).append(example)
 
     def run(self, heading):
@@ -117,10 +125,12 @@ def upgrade_by_role(hosts):
     assert "down" not in moldau("upgrade", "status").stdout
 
 
-def lose_last_copy(manual):
+def lose_last_copy(manual, host):
     moldau("topics", "create", "scratch", "--partitions", "3", "--replication-factor", "1")
     for partition in "012":
         moldau("produce", "scratch", "-p", partition, stdin="x\n")
+    manual.run("Replacing a disk")
+    host.run("mv /var/lib/moldau/broker /var/lib/moldau/broker.old")
     manual.run("Replacing a disk")
     wait_for("health names the command", lambda: "accept-loss" in moldau("health", check=False).stdout, 60)
     lost = re.search(r"scratch-\d", moldau("health", check=False).stdout)[0]
@@ -159,6 +169,7 @@ def test_a_cluster_goes_through_its_life_as_the_manual_says():
     manual.run("Users and their permissions")
     manual.run("Restarting a host's daemons")
     manual.run("Changing settings")
+    manual.run("Several administrators")
     for broker in "123":
         assert re.search(r"^num.partitions +6 ", moldau("configs", "describe", "--broker", broker).stdout, re.MULTILINE)
     renew(manual, hosts, application)
@@ -177,9 +188,14 @@ def test_a_cluster_goes_through_its_life_as_the_manual_says():
     assert brokers_with_replicas("ledger") == {1, 2, 3, 4}
     upgrade_by_role([*hosts, fourth])
     application.wait_for_progress()
+    removal, = manual.blocks["Removing a host"]
+    removal.script = removal.script.replace("root@10.0.0.$i", "root@10.0.0.${i/3/5}")  # host 3 was replaced above
     manual.run("Removing a host")
     wait_healthy()
-    lose_last_copy(manual)
+    old_key = Path("shop/backup.key").read_text()
+    moldau("hosts", "rotate", "shop", "--bucket-credentials", "s3.credentials")
+    assert Path("shop/backup.key.1").read_text() == old_key != hosts[0].file("/etc/moldau/backup.key").read_text()
+    lose_last_copy(manual, hosts[1])
     application.stop()
     application.check_records()
 

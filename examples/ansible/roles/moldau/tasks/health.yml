@@ -8,3 +8,4 @@
   retries: "{{ (moldau_wait_seconds | int) // 2 }}"
   delay: 2
   changed_when: false
+  when: not ansible_check_mode

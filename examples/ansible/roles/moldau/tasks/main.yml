@@ -4,6 +4,10 @@
     fail_msg: "{{ moldau_directory }} has no host {{ moldau_address }}. Run \"moldau hosts add\", or set moldau_address."
     quiet: true
 
+- name: Note whether this run only checks
+  ansible.builtin.set_fact:
+    moldau_is_check: "{{ ansible_check_mode }}"
+
 # The link is the last thing that install-services makes, so an interrupted run installs the programs again.
 - name: Look for the programs
   ansible.builtin.stat:
@@ -14,8 +18,11 @@
   ansible.builtin.include_tasks: programs.yml
   when: moldau_bundle != "" and not moldau_programs.stat.exists
 
+# With --check the copy is made and deleted all the same, and the host only checks it.
 - name: Install the host's archive
   become: true
+  check_mode: false
+  when: not moldau_is_check or moldau_bundle == "" or moldau_programs.stat.exists
   block:
     - name: Create a private directory
       ansible.builtin.tempfile:
@@ -33,8 +40,8 @@
 
     - name: Run moldau hosts install
       ansible.builtin.command:
-        argv: ["{{ moldau_command }}", hosts, install, "{{ moldau_temporary.path }}/host.tar",
-               --timeout, "{{ moldau_wait_seconds }}", --output, json]
+        argv: "{{ [moldau_command, 'hosts', 'install', moldau_temporary.path + '/host.tar', '--output', 'json',
+                   '--timeout', moldau_wait_seconds | string] + (['--dry-run'] if moldau_is_check else []) }}"
       environment:
         PATH: "{{ moldau_path }}"
       register: moldau_install
@@ -49,4 +56,4 @@
 
 - name: Restart the host if a setting needs that
   ansible.builtin.include_tasks: restart.yml
-  when: (moldau_install.stdout | from_json).needs_restart
+  when: not moldau_is_check and (moldau_install.stdout | from_json).needs_restart

@@ -11,6 +11,8 @@
     src: "{{ moldau_bundle }}"
     dest: "{{ moldau_home }}"
     extra_opts: [--strip-components=1]
+  # With --check its directory may not exist.
+  when: not ansible_check_mode
 
 - name: Install the bundle's services
   become: true

@@ -1,0 +1,19 @@
+/* admission.h - whether an archive is meant for this host, and undoes nobody's change. A refusal ends the program. */
+#ifndef TOOLS_HOSTS_ADMISSION_H
+#define TOOLS_HOSTS_ADMISSION_H
+
+#include "local_host.h"
+
+/* Whether the archive's directory was made from this host as it was set up by hand, with its present settings. */
+bool admission_adopts_host(const struct local_host *host);
+/* `host` is from the archive, whose files are in `staging`. */
+void admission_check_host(const struct local_host *host, const char *staging);
+/*
+ * Checks the archive against the newest one that the cluster has taken, and records it as that, except with --dry-run.
+ * It connects with the settings in `files`. Returns false if the quorum does not respond.
+ */
+bool admission_check_cluster(const struct local_host *host, const char *files);
+/* Waits until the quorum nodes of the other hosts and this host accept each other's certificates. */
+void admission_prove_certificates(const struct local_host *host);
+
+#endif

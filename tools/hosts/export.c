@@ -1,0 +1,196 @@
+/* export.c - `moldau hosts export`; see export.h. It changes nothing on the host. */
+#include "export.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "administrator.h"
+#include "archive.h"
+#include "base/properties_edit.h"
+#include "base/strings.h"
+#include "local_host.h"
+#include "os/disk/fs_os.h"
+#include "quorum_link.h"
+#include "verbs.h"
+
+#define STAGING HOSTS_ETC "/.export"
+#define QUORUM_TIMEOUT_MS 5000
+
+static void remove_staging(void)
+{
+	(void)fs_remove_tree(STAGING);
+}
+
+static void copy_file(const char *name)
+{
+	const char *path = hosts_path(HOSTS_ETC, name);
+	struct stat status;
+
+	if (stat(path, &status) == 0 && S_ISREG(status.st_mode))
+		hosts_write_bytes(hosts_path(STAGING, name), hosts_read_bytes(path));
+}
+
+/* HOSTS_ETC may also have the files of other programs, so only those go along that a setting names. */
+static void copy_named_files(const char *settings_file)
+{
+	struct properties settings = hosts_read_settings(hosts_path(STAGING, settings_file));
+
+	for (uint32_t i = 0; i < settings.n; i++)
+		for (const char *p = settings.v[i].value; (p = strstr(p, HOSTS_ETC "/")) != NULL;) {
+			p += strlen(HOSTS_ETC "/");
+			const char *name = hosts_format("%.*s", (int)strspn(p, HOSTS_NAME_CHARACTERS), p);
+
+			if (name[0] && name[0] != '.' && !fs_exists(hosts_path(STAGING, name)))
+				copy_file(name);
+		}
+}
+
+/* ---- a host that was set up by hand ---- */
+
+static void set_staged(const char *file, const char *name, const char *value)
+{
+	const char *path = hosts_path(STAGING, file);
+
+	hosts_write(path, hosts_adopt(properties_edit_set(hosts_read(path), name, value)));
+}
+
+/* The settings that name one of the quorum's files then name the file that `renew` and `rotate` replace. */
+static void redirect_settings(const char *file, const struct quorum_access *access)
+{
+	struct properties settings = hosts_read_settings(hosts_path(STAGING, file));
+
+	for (uint32_t i = 0; i < settings.n; i++) {
+		const char *name = settings.v[i].name;
+		struct str value = str_of(hosts_setting(&settings, name));
+
+		if (str_is(value, access->certificate) || str_is(value, access->key))
+			set_staged(file, name, HOSTS_ETC "/" HOSTS_IDENTITY);
+		else if (str_is(value, access->ca))
+			set_staged(file, name, HOSTS_ETC "/" HOSTS_CA);
+	}
+}
+
+static const char *join_identity(const char *key, const char *certificate)
+{
+	if (strcmp(key, certificate) == 0)
+		return hosts_read(key);
+	return hosts_format("%s\n%s", hosts_read(key), hosts_read(certificate));
+}
+
+/* The quorum node's certificate serves the broker too, while a broker's own would not let the node vote. */
+static void convert_certificates(bool has_quorum_node)
+{
+	struct quorum_access access = quorum_access_of_broker(HOSTS_ETC);
+
+	if (!access.certificate || !access.key || !access.ca)
+		return;
+	if (access.key_password)
+		hosts_fail(CLI_FAILED, "the key for the quorum is encrypted", access.key,
+			   "Decrypt it, remove quorum.tls.key.password, and try again.");
+	redirect_settings(HOSTS_BROKER_CONF, &access);
+	if (has_quorum_node) {
+		struct properties settings = hosts_read_settings(STAGING "/" HOSTS_QUORUM_CONF);
+
+		access.certificate = hosts_setting(&settings, "tls.certificate");
+		access.key = hosts_setting(&settings, "tls.key");
+		access.ca = hosts_setting(&settings, "tls.ca");
+		if (!access.certificate || !access.key || !access.ca)
+			hosts_fail(CLI_FAILED, HOSTS_QUORUM_CONF " lacks tls.certificate, tls.key or tls.ca", NULL,
+				   NULL);
+		redirect_settings(HOSTS_QUORUM_CONF, &access);
+	}
+	hosts_write(STAGING "/" HOSTS_IDENTITY, join_identity(access.key, access.certificate));
+	hosts_write(STAGING "/" HOSTS_CA, hosts_read(access.ca));
+}
+
+static void require_setting(const char *file, const char *name, const char *example)
+{
+	struct properties settings = hosts_read_settings(hosts_path(HOSTS_ETC, file));
+
+	if (!hosts_setting(&settings, name))
+		hosts_fail(CLI_FAILED, hosts_format(HOSTS_ETC "/%s does not set %s", file, name),
+			   "\"moldau hosts\" could not tell whether this host serves.",
+			   hosts_format("Set it to %s, and restart that daemon, on one host at a time.", example));
+}
+
+static void convert_host(bool has_quorum_node, json_t *facts)
+{
+	struct properties settings = hosts_read_settings(HOSTS_ETC "/" HOSTS_BROKER_CONF);
+	struct properties meta =
+		hosts_read_settings(hosts_path(hosts_setting(&settings, "log.dirs"), "meta.properties"));
+
+	require_setting(HOSTS_BROKER_CONF, "metrics.listeners", "127.0.0.1:9404");
+	if (has_quorum_node)
+		require_setting(HOSTS_QUORUM_CONF, "metrics", "127.0.0.1:9405");
+	convert_certificates(has_quorum_node);
+	json_object_set_new(facts, "cluster_id", json_string(hosts_setting(&meta, "cluster.id")));
+	json_object_set_new(facts, "settings_digest", json_string(local_host_digest_settings()));
+}
+
+/* ---- all hosts ---- */
+
+static void ask_quorum(json_t *facts)
+{
+	struct quorum_access access = quorum_access_of_broker(HOSTS_ETC);
+	struct quorum_link *link = quorum_link_open(&access, QUORUM_TIMEOUT_MS);
+	const char *name = administrator_find_name(HOSTS_ETC);
+	struct auth_user user;
+
+	if (!link)
+		return;
+	const struct inventory *inventory = quorum_link_read_inventory(link);
+
+	if (inventory)
+		json_object_set_new(facts, "inventory", json_string(inventory_encode(inventory, 0)));
+	if (name && quorum_link_read_user(link, name, &user))
+		json_object_set_new(facts, "administrator", json_string(administrator_format_entry(&user)));
+	quorum_link_close(link);
+}
+
+static void copy_files(const struct cli *c, json_t *facts)
+{
+	bool is_installed = fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST);
+	bool has_quorum_node = local_host_has_data(HOSTS_ETC, SERVICE_QUORUM);
+
+	if (is_installed)
+		has_quorum_node = local_host_read(c, HOSTS_ETC).self->has_quorum_node;
+	copy_file(HOSTS_BROKER_CONF);
+	if (has_quorum_node)
+		copy_file(HOSTS_QUORUM_CONF);
+	if (is_installed) {
+		copy_file(HOSTS_MANIFEST);
+		copy_file(HOSTS_IDENTITY);
+		copy_file(HOSTS_CA);
+	} else {
+		convert_host(has_quorum_node, facts);
+	}
+	copy_named_files(HOSTS_BROKER_CONF);
+	if (has_quorum_node)
+		copy_named_files(HOSTS_QUORUM_CONF);
+}
+
+int hosts_export(const struct cli *c)
+{
+	if (isatty(STDOUT_FILENO))
+		hosts_fail(CLI_USAGE, "the standard output is a terminal, and would show this host's keys", NULL,
+			   "\"moldau hosts pull\" runs this command for you.");
+	if (geteuid() != 0)
+		hosts_fail(CLI_FAILED, "this command reads the host's keys, and needs root", NULL, "Run it with sudo.");
+	local_host_lock();
+	if (!fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST) && !local_host_has_data(HOSTS_ETC, SERVICE_BROKER))
+		hosts_fail(CLI_FAILED, "no broker has run on this host with " HOSTS_ETC "/" HOSTS_BROKER_CONF, NULL,
+			   NULL);
+	json_t *facts = json_pack("{s:i}", "format", EXPORT_FORMAT);
+
+	remove_staging();
+	hosts_make_directory(STAGING);
+	(void)atexit(remove_staging);
+	copy_files(c, facts);
+	ask_quorum(facts);
+	hosts_write(STAGING "/" EXPORT_FILE, hosts_dump_json(facts));
+	struct bytes archive = archive_pack(STAGING, EXPORT_FILE);
+
+	return fwrite(archive.p, 1, (size_t)archive.len, stdout) == (size_t)archive.len ? CLI_OK : CLI_FAILED;
+}

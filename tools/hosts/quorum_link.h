@@ -1,0 +1,40 @@
+/*
+ * quorum_link.h - what `moldau hosts` reads and writes in the cluster's quorum. The calls block.
+ *
+ * The node /hosts has the inventory of the newest archive that any host has taken. Each installation replaces it
+ * conditionally, so two administrators cannot each give their own changes to different hosts, and an empty machine can
+ * tell that its archive is outdated.
+ */
+#ifndef TOOLS_HOSTS_QUORUM_LINK_H
+#define TOOLS_HOSTS_QUORUM_LINK_H
+
+#include "auth/records.h"
+#include "inventory.h"
+
+struct quorum_access {
+	const char *nodes;			/* "HOST:PORT,..." */
+	const char *certificate, *key, *ca;	/* files; NULL: no TLS */
+	const char *key_password;		/* may be NULL */
+};
+
+struct quorum_link;
+
+/* As the broker does whose files are in this directory. */
+struct quorum_access quorum_access_of_broker(const char *files);
+/* NULL: the quorum has no leader, does not accept the certificate, or cannot be reached. */
+struct quorum_link *quorum_link_open(const struct quorum_access *access, int timeout_ms);
+void quorum_link_close(struct quorum_link *link);
+
+/* The following calls end the program if they fail. */
+
+/* NULL: no installation has stored one. */
+struct inventory *quorum_link_read_inventory(struct quorum_link *link);
+/* Fails if another command has stored one since this link has read it. */
+void quorum_link_write_inventory(struct quorum_link *link, const struct inventory *inventory);
+/* Returns false if there is no such user. */
+bool quorum_link_read_user(struct quorum_link *link, const char *name, struct auth_user *ret);
+/* Creates the user or replaces it, which closes its connections. */
+void quorum_link_write_user(struct quorum_link *link, const struct auth_user *user);
+void quorum_link_replace_broker_key(struct quorum_link *link);
+
+#endif

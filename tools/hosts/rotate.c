@@ -1,0 +1,204 @@
+/*
+ * rotate.c - `moldau hosts rotate` and `reset-admin`: replaces the secrets of a cluster while it serves.
+ *
+ *   NONE -> TRUST -> SIGN -> RETIRE -> KEYS -> NONE
+ *             ^
+ *   NONE -> ANNOUNCE        if the clients must get the new CA first; the command ends between the two
+ *
+ * A phase changes the directory, is stored, and then reaches all hosts. The next one begins only after that, so the
+ * hosts always accept each other, and a second run continues with the stored phase. Connections are checked only when
+ * they begin, so restarts end those of a thief: to the quorum before it gets the new broker key, and to the brokers
+ * before the administrator gets the new password.
+ */
+#include <string.h>
+#include <unistd.h>
+
+#include "administrator.h"
+#include "bucket.h"
+#include "os/disk/fs_os.h"
+#include "quorum_link.h"
+#include "remote.h"
+#include "signer.h"
+#include "verbs.h"
+
+#define QUORUM_TIMEOUT_MS 30000
+
+static void run_on_host(const struct directory *d, const struct inventory_host *host, const char *verb,
+			const char *input)
+{
+	const char *arguments = hosts_format("%s --timeout %lld", verb, (long long)hosts_timeout_s(d->cli));
+
+	if (!remote_run(d->cli, host->address, arguments, input, NULL))
+		hosts_fail(CLI_FAILED,
+			   hosts_format("the secrets are not replaced yet, because host %d failed", host->node),
+			   "The old secrets may still work.",
+			   "Repair or replace that host, and run this command again. It continues from here.");
+}
+
+static void install_all(const struct directory *d)
+{
+	directory_publish(d);
+	for (int i = 0; i < d->inventory->n; i++) {
+		const struct inventory_host *host = &d->inventory->hosts[i];
+
+		/* A host that was lost along with the directory has no certificate before the new CA signs. */
+		if (fs_exists(directory_host_file(d, host, HOSTS_IDENTITY)))
+			run_on_host(d, host, "install - --restart", directory_archive(d, host));
+	}
+}
+
+static void restart_all(const struct directory *d)
+{
+	for (int i = 0; i < d->inventory->n; i++)
+		run_on_host(d, &d->inventory->hosts[i], "restart", NULL);
+}
+
+static struct quorum_link *open_quorum(const struct directory *d)
+{
+	struct quorum_access access = quorum_access_of_broker(directory_of_host(d, &d->inventory->hosts[0]));
+
+	if (access.certificate) {
+		access.certificate = access.key = directory_find_identity(d);
+		access.ca = directory_file(d, HOSTS_CA);
+	}
+	struct quorum_link *link = quorum_link_open(&access, QUORUM_TIMEOUT_MS);
+
+	if (!link)
+		hosts_fail(CLI_UNREACHABLE,
+			   "the quorum does not respond, or does not accept this directory's certificate", access.nodes,
+			   "Open its port to this machine. If the CA was replaced, run \"moldau hosts pull\".");
+	return link;
+}
+
+/* The directory gets the password first, so that the cluster never has one that nobody knows. */
+static void reset_administrator(const struct directory *d)
+{
+	struct quorum_link *link = open_quorum(d);
+	const struct inventory *newest = quorum_link_read_inventory(link);
+
+	if (newest && !inventory_descends_from(d->inventory, newest))
+		hosts_fail(CLI_FAILED, "the cluster has changes that this directory lacks", NULL,
+			   hosts_format("Run \"moldau hosts pull %s\" first.", hosts_quote(d->path)));
+	struct auth_user user = administrator_renew(d);
+
+	directory_publish(d);
+	quorum_link_write_inventory(link, d->inventory);
+	quorum_link_write_user(link, &user);
+	quorum_link_close(link);
+	administrator_await_login(d);
+}
+
+int hosts_reset_admin(const struct cli *c)
+{
+	struct directory d = directory_open(c);
+
+	reset_administrator(&d);
+	hosts_say(c, "The administrator has a new password, in %s and in the profile %s.",
+		  directory_file(&d, DIRECTORY_ADMIN), d.inventory->profile);
+	return directory_print_result(&d);
+}
+
+/* ---- the phases ---- */
+
+static void begin(const struct directory *d)
+{
+	signer_check_successor(d);
+	hosts_say(d->cli, "Step 1 of 5: the hosts get the directory's present files.");
+	install_all(d);
+	quorum_link_close(open_quorum(d));
+	d->inventory->rotation = signer_announce_successor(d) ? ROTATION_TRUST : ROTATION_ANNOUNCE;
+}
+
+static _Noreturn void announce(const struct directory *d)
+{
+	hosts_say(d->cli, "Step 2 of 5: the hosts trust a new CA beside the old one.");
+	install_all(d);
+	d->inventory->rotation = ROTATION_TRUST;
+	directory_publish(d);
+	hosts_fail(CLI_FAILED, "the clients need the new CA before the hosts can use it",
+		   hosts_format("%s has both CAs. The old secrets still work.", directory_find_clients_ca(d)),
+		   "Give that file to all clients, and then run this command again.");
+}
+
+static void trust(const struct directory *d)
+{
+	hosts_say(d->cli, "Step 2 of 5: the hosts trust a new CA beside the old one.");
+	install_all(d);
+	signer_switch_to_successor(d);
+	bucket_replace_backup_key(d);
+	d->inventory->rotation = ROTATION_SIGN;
+}
+
+static void sign(const struct directory *d)
+{
+	hosts_say(d->cli, "Step 3 of 5: the hosts get new keys and certificates.");
+	install_all(d);
+	signer_retire_predecessors(d);
+	d->inventory->rotation = ROTATION_RETIRE;
+}
+
+static void retire(const struct directory *d)
+{
+	hosts_say(d->cli, "Step 4 of 5: the hosts refuse the old CA, and restart.");
+	install_all(d);
+	restart_all(d);
+	d->inventory->rotation = ROTATION_KEYS;
+}
+
+static void replace_keys(const struct directory *d)
+{
+	hosts_say(d->cli, "Step 5 of 5: the brokers get a new key and restart, and the administrator a new password.");
+	install_all(d);
+	struct quorum_link *link = open_quorum(d);
+
+	quorum_link_replace_broker_key(link);
+	quorum_link_close(link);
+	restart_all(d);
+	reset_administrator(d);
+	install_all(d);
+	d->inventory->rotation = ROTATION_NONE;
+	directory_publish(d);
+	(void)unlink(directory_file(d, DIRECTORY_NEXT_CA_KEY));
+	(void)unlink(directory_file(d, DIRECTORY_NEXT_CA));
+}
+
+static void report(const struct directory *d)
+{
+	const struct cli *c = d->cli;
+
+	hosts_say(c, "The CA, the hosts' keys, the brokers' key and the administrator's password are replaced.");
+	hosts_say(c, "This is left to do:");
+	hosts_say(c, "  Check \"moldau users list\" and \"moldau acls list\" for entries that are not yours.");
+	if (d->inventory->has_own_certificates)
+		hosts_say(c, "  Have your CA revoke the former certificates of the listeners.");
+	else
+		hosts_say(c, "  Give %s to the clients in place of the old CA.", directory_find_clients_ca(d));
+	bucket_report_rotation(d);
+	hosts_say(c, "  Replace the copies of %s.", d->path);
+}
+
+int hosts_rotate(const struct cli *c)
+{
+	static void (*const phases[])(const struct directory *d) = {
+		[ROTATION_NONE] = begin,
+		[ROTATION_ANNOUNCE] = announce,
+		[ROTATION_TRUST] = trust,
+		[ROTATION_SIGN] = sign,
+		[ROTATION_RETIRE] = retire,
+		[ROTATION_KEYS] = replace_keys,
+	};
+	struct directory d = directory_open(c);
+
+	(void)hosts_timeout_s(c);
+	if (cli_has(c, "certificates") && !d.inventory->has_own_certificates)
+		hosts_fail(CLI_USAGE, "the clients of this cluster see the certificates of its own CA", NULL,
+			   "\"moldau hosts renew --certificates\" changes that for all hosts.");
+	for (int i = 0; i < d.inventory->n; i++)
+		signer_check_own_certificate(c, d.inventory, d.inventory->hosts[i].address);
+	bucket_replace_credentials(&d);
+	do
+		phases[d.inventory->rotation](&d);
+	while (d.inventory->rotation != ROTATION_NONE);
+	report(&d);
+	return directory_print_result(&d);
+}

@@ -1,0 +1,172 @@
+/* survey.c - see survey.h. */
+#include "survey.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "archive.h"
+#include "base/conf.h"
+#include "export.h"
+#include "os/disk/fs_os.h"
+#include "remote.h"
+
+#define ID_LENGTH 24
+
+static void consider_inventory(struct survey *survey, struct inventory *inventory, const char *address)
+{
+	if (survey->newest && strcmp(survey->newest->id, inventory->id) != 0)
+		hosts_fail(CLI_FAILED, hosts_format("%s is a host of another cluster than those before it", address),
+			   NULL, NULL);
+	if (!survey->newest || inventory_is_newer(inventory, survey->newest))
+		survey->newest = inventory;
+}
+
+static const char *copy_member(const json_t *object, const char *name)
+{
+	const char *text = json_string_value(json_object_get(object, name));
+
+	return text ? hosts_format("%s", text) : NULL;
+}
+
+static void read_facts(struct survey *survey, struct surveyed_host *host)
+{
+	const char *path = hosts_path(host->files, EXPORT_FILE);
+	json_t *facts = json_loads(hosts_read(path), 0, NULL);
+	const char *inventory = copy_member(facts, "inventory");
+
+	if (json_integer_value(json_object_get(facts, "format")) != EXPORT_FORMAT)
+		hosts_fail(CLI_FAILED, hosts_format("%s has another release of Moldau", host->address), NULL,
+			   "Use that release here too.");
+	if (inventory)
+		consider_inventory(survey, inventory_parse(inventory, "the quorum's list of hosts", NULL),
+				   host->address);
+	if (!survey->administrator)
+		survey->administrator = copy_member(facts, "administrator");
+	host->cluster_id = copy_member(facts, "cluster_id");
+	host->settings_digest = copy_member(facts, "settings_digest");
+	json_decref(facts);
+	(void)unlink(path);
+}
+
+static int read_node_id(const struct surveyed_host *host)
+{
+	struct properties settings = hosts_read_settings(hosts_path(host->files, HOSTS_BROKER_CONF));
+	const char *text = hosts_setting(&settings, "node.id");
+	int64_t node;
+
+	if (!text || !conf_parse_int(str_of(text), &node) || node < 1 || node >= INT32_MAX - 1)
+		hosts_fail(CLI_FAILED, hosts_format("the broker of %s needs a node.id from 1 on", host->address), NULL,
+			   NULL);
+	return (int)node;
+}
+
+static void unpack(struct bytes archive, const char *directory)
+{
+	const char *path = hosts_format("%s.tar", directory);
+
+	hosts_write_bytes(path, archive);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+	if (fd < 0)
+		hosts_fail(CLI_FAILED, hosts_format("cannot read %s", path), strerror(errno), NULL);
+	archive_unpack(fd, directory);
+	close(fd);
+	/* It refuses links, through which a host could get at files of this machine. */
+	(void)hosts_list_files(directory);
+}
+
+static void ask_host(const struct cli *c, struct survey *survey, const char *address, const char *scratch)
+{
+	struct bytes archive;
+
+	for (int i = 0; i < survey->n; i++)
+		if (strcmp(survey->hosts[i].address, address) == 0)
+			return;
+	if (survey->n == sizeof survey->hosts / sizeof *survey->hosts)
+		hosts_fail(CLI_FAILED, "the hosts name too many other hosts", NULL, NULL);
+	struct surveyed_host *host = &survey->hosts[survey->n++];
+
+	host->address = address;
+	printable_line(stderr, "reading the files of %s", address);
+	if (!remote_run(c, address, "export", NULL, &archive))
+		return;
+	host->files = hosts_format("%s/%d", scratch, survey->n);
+	unpack(archive, host->files);
+	read_facts(survey, host);
+	if (!fs_exists(hosts_path(host->files, HOSTS_MANIFEST))) {
+		host->node = read_node_id(host);
+		return;
+	}
+	host->inventory = inventory_read(hosts_path(host->files, HOSTS_MANIFEST), &host->node);
+	consider_inventory(survey, host->inventory, address);
+}
+
+struct survey *survey_run(const struct cli *c, const struct hosts_names *addresses, const char *scratch)
+{
+	struct survey *survey = hosts_alloc(sizeof *survey);
+	const struct inventory *asked = NULL;
+
+	/* Once an inventory is known, it says better than the caller which machines are still hosts. */
+	for (int i = 0; i < addresses->n && !survey->newest; i++)
+		ask_host(c, survey, addresses->v[i], scratch);
+	while (survey->newest != asked) {
+		asked = survey->newest;
+		for (int i = 0; i < asked->n && asked == survey->newest; i++)
+			ask_host(c, survey, asked->hosts[i].address, scratch);
+	}
+	for (int i = 0; i < survey->n; i++)
+		if (survey->hosts[i].files)
+			return survey;
+	hosts_fail(CLI_FAILED, "no host has sent its files", "The hosts need a release of Moldau after 0.6.0.",
+		   "Name a host that runs. If you do not log in as root, add --ssh 'ssh USER@%h sudo'.");
+}
+
+const struct surveyed_host *survey_find(const struct survey *survey, const struct inventory_host *host)
+{
+	for (int i = 0; i < survey->n; i++) {
+		const struct surveyed_host *found = &survey->hosts[i];
+
+		if (found->files && found->node == host->node && strcmp(found->address, host->address) == 0)
+			return found;
+	}
+	return NULL;
+}
+
+static void describe_host(const struct surveyed_host *found, struct inventory *inventory)
+{
+	if (!found->files || !found->cluster_id)
+		hosts_fail(CLI_FAILED, hosts_format("%s has not sent its files", found->address), NULL,
+			   "All hosts of a cluster that was set up by hand must respond.");
+	struct properties settings = hosts_read_settings(hosts_path(found->files, HOSTS_BROKER_CONF));
+	const char *rack = hosts_setting(&settings, "broker.rack");
+	/* Whoever makes a directory of this cluster gets the same id. */
+	const char *id = hosts_format("%.*s", ID_LENGTH, hosts_hash(found->cluster_id));
+
+	if (inventory->id && strcmp(inventory->id, id) != 0)
+		hosts_fail(CLI_FAILED,
+			   hosts_format("%s is a host of another cluster than those before it", found->address), NULL,
+			   NULL);
+	if (inventory_find_node(inventory, found->node))
+		hosts_fail(CLI_USAGE, "a host is named twice", found->address, NULL);
+	inventory->id = id;
+	if (found->node > inventory->last_node)
+		inventory->last_node = found->node;
+	inventory->hosts[inventory->n++] = (struct inventory_host){
+		.node = found->node,
+		.address = found->address,
+		.zone = rack && inventory_is_name(rack) ? rack : "zone-1",
+		.has_quorum_node = fs_exists(hosts_path(found->files, HOSTS_QUORUM_CONF)),
+	};
+}
+
+struct inventory *survey_describe_hosts(const struct survey *survey, const char *name)
+{
+	struct inventory *inventory = hosts_alloc(sizeof *inventory);
+
+	inventory->name = inventory->profile = name;
+	for (int i = 0; i < survey->n && i < INVENTORY_HOSTS_MAX; i++)
+		describe_host(&survey->hosts[i], inventory);
+	return inventory;
+}
