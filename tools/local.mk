@@ -13,11 +13,11 @@ moldau_SOURCES += %D%/hosts/administrator.c %D%/hosts/administrator.h %D%/hosts/
 	%D%/hosts/signer.c %D%/hosts/signer.h %D%/hosts/changes.c %D%/hosts/common.c \
 	%D%/hosts/common.h %D%/hosts/directory.c %D%/hosts/directory.h %D%/hosts/host_probe.c \
 	%D%/hosts/host_probe.h %D%/hosts/host_settings.c %D%/hosts/host_settings.h %D%/hosts/hosts.c \
-	%D%/hosts/init.c %D%/hosts/install.c %D%/hosts/inventory.c %D%/hosts/inventory.h \
-	%D%/hosts/local_host.c %D%/hosts/local_host.h %D%/hosts/services.c %D%/hosts/services.h \
+	%D%/hosts/init.c %D%/hosts/on_host/install.c %D%/hosts/inventory.c %D%/hosts/inventory.h \
+	%D%/hosts/on_host/local_host.c %D%/hosts/on_host/local_host.h %D%/hosts/on_host/services.c %D%/hosts/on_host/services.h \
 	%D%/hosts/status.c %D%/hosts/verbs.h %D%/hosts/pull.c %D%/hosts/rotate.c
-moldau_SOURCES += %D%/hosts/admission.c %D%/hosts/admission.h %D%/hosts/archive.c %D%/hosts/archive.h %D%/hosts/differences.c %D%/hosts/differences.h
-moldau_SOURCES += %D%/hosts/export.c %D%/hosts/export.h %D%/hosts/history.c %D%/hosts/history.h %D%/hosts/host_files.c %D%/hosts/host_files.h
+moldau_SOURCES += %D%/hosts/on_host/admission.c %D%/hosts/on_host/admission.h %D%/hosts/archive.c %D%/hosts/archive.h %D%/hosts/differences.c %D%/hosts/differences.h
+moldau_SOURCES += %D%/hosts/on_host/export.c %D%/hosts/on_host/export.h %D%/hosts/history.c %D%/hosts/history.h %D%/hosts/on_host/host_files.c %D%/hosts/on_host/host_files.h
 moldau_SOURCES += %D%/hosts/quorum_link.c %D%/hosts/quorum_link.h %D%/hosts/remote.c %D%/hosts/remote.h %D%/hosts/survey.c %D%/hosts/survey.h
 moldau_CPPFLAGS = $(AM_CPPFLAGS) -DSBINDIR='"$(sbindir)"'
 moldau_CFLAGS = $(AM_CFLAGS) $(MSGPACK_CFLAGS)

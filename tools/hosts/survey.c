@@ -8,7 +8,7 @@
 
 #include "archive.h"
 #include "base/conf.h"
-#include "export.h"
+#include "on_host/export.h"
 #include "os/disk/fs_os.h"
 #include "remote.h"
 

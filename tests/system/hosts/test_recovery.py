@@ -57,7 +57,8 @@ def test_a_host_goes_back_from_a_change_with_which_it_does_not_replicate():
     assert settings(hosts[0]) == before
     wait_healthy()
     assert "wait for" in hosts[0].install("shop/host-1.tar").stdout
-    assert "It serves with them again" in hosts[0].run("moldau hosts restart --timeout 30", check=False).stderr
+    result = hosts[0].run("moldau hosts restart --timeout 45", check=False)
+    assert result.returncode == 1 and "It serves with them again" in result.stderr, result
     assert "REPLICATION://10.0.0.1:9095" in settings(hosts[0])
     wait_healthy()
     for number in 2, 3:

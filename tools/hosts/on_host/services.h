@@ -1,8 +1,8 @@
 /* services.h - this host's two daemons, under systemd or under the init scripts. A failure ends the program. */
-#ifndef TOOLS_HOSTS_SERVICES_H
-#define TOOLS_HOSTS_SERVICES_H
+#ifndef TOOLS_HOSTS_ON_HOST_SERVICES_H
+#define TOOLS_HOSTS_ON_HOST_SERVICES_H
 
-#include "common.h"
+#include "tools/hosts/common.h"
 
 enum service { SERVICE_QUORUM,
 	       SERVICE_BROKER,

@@ -5,8 +5,8 @@
  *   host_files_place()    for each new file; then the daemons take them, and the caller waits for the proof
  *   host_files_commit()   forgets the former files
  */
-#ifndef TOOLS_HOSTS_HOST_FILES_H
-#define TOOLS_HOSTS_HOST_FILES_H
+#ifndef TOOLS_HOSTS_ON_HOST_HOST_FILES_H
+#define TOOLS_HOSTS_ON_HOST_HOST_FILES_H
 
 #include "local_host.h"
 

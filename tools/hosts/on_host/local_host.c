@@ -12,10 +12,10 @@
 #include "base/properties_edit.h"
 #include "base/strings.h"
 #include "host_files.h"
-#include "host_probe.h"
+#include "tools/hosts/host_probe.h"
 #include "os/clock_os.h"
 #include "os/disk/fs_os.h"
-#include "verbs.h"
+#include "tools/hosts/verbs.h"
 
 /* It is empty after a boot, as it must be: a process id of the boot before could be that of a new daemon. */
 #define RUN_DIRECTORY "/run/moldau-hosts"
@@ -23,6 +23,8 @@
 #define FENCED_BROKERS "kafka_controller_kafkacontroller_fencedbrokercount"
 #define UNDER_REPLICATED "kafka_server_replicamanager_underreplicatedpartitions"
 #define LEADERS "kafka_server_replicamanager_leadercount"
+#define HOSTED_REPLICAS "kafka_server_replicamanager_partitioncount"
+#define LEADERSHIP_RETURN_MS 15000
 #define METRICS_PAGE "/metrics?partitions=false"
 #define MISSING (-1)
 #define REPLICATION_PROOF_MS 15000	/* longer than the cluster takes to notice a broker that cannot be reached */
@@ -416,13 +418,24 @@ static bool may_separate_brokers(const char *pending)
 	       strstr(pending, "security.");
 }
 
+/* A broker that has only just started has none yet, so this waits a little for them. */
 static bool gets_leaderships_back(const struct local_host *host)
 {
+	struct wait wait = begin_wait(host);
 	struct properties settings = hosts_read_settings(installed_settings(SERVICE_BROKER));
 
 	if (str_is_nocase(str_of(hosts_setting(&settings, "auto.leader.rebalance.enable")), "false"))
 		return false;
-	return find_metric(host_probe_page(find_metrics(host, SERVICE_BROKER), "/metrics"), LEADERS) > 0;
+	wait.limit_ms = INT64_MAX;
+	for (;;) {
+		const char *page = host_probe_page(find_metrics(host, SERVICE_BROKER), "/metrics");
+
+		if (find_metric(page, LEADERS) > 0)
+			return true;
+		if (find_metric(page, HOSTED_REPLICAS) <= 0 || now_ms() - wait.start_ms >= LEADERSHIP_RETURN_MS)
+			return false;
+		continue_wait(host, &wait, SERVICE_BROKER, "the broker leads its partitions");
+	}
 }
 
 /* A broker that the others cannot reach still follows them, and is ready. Only as a leader does it show the fault. */
@@ -433,7 +446,11 @@ static void await_replication(const struct local_host *host, bool must_lead)
 
 	for (int64_t since_ms = now_ms(); now_ms() - since_ms < REPLICATION_PROOF_MS;) {
 		const char *page = host_probe_page(metrics, "/metrics");
-		bool lacks_leaderships = must_lead && find_metric(page, LEADERS) <= 0;
+		bool is_leader = find_metric(page, LEADERS) > 0;
+
+		/* The cluster takes the leaderships from a broker that cannot be reached, which then looks well. */
+		must_lead |= is_leader;
+		bool lacks_leaderships = must_lead && !is_leader;
 
 		if (lacks_leaderships || find_metric(page, UNDER_REPLICATED) != 0 ||
 		    !host_probe_page(metrics, "/ready"))

@@ -9,8 +9,8 @@
  *   "administrator"  its credential as an entry of initial.scram.users; missing likewise
  *   "cluster_id", "settings_digest"   only from a host that was set up by hand
  */
-#ifndef TOOLS_HOSTS_EXPORT_H
-#define TOOLS_HOSTS_EXPORT_H
+#ifndef TOOLS_HOSTS_ON_HOST_EXPORT_H
+#define TOOLS_HOSTS_ON_HOST_EXPORT_H
 
 #define EXPORT_FILE "export.json"
 #define EXPORT_FORMAT 1

@@ -1,6 +1,6 @@
 /* admission.h - whether an archive is meant for this host, and undoes nobody's change. A refusal ends the program. */
-#ifndef TOOLS_HOSTS_ADMISSION_H
-#define TOOLS_HOSTS_ADMISSION_H
+#ifndef TOOLS_HOSTS_ON_HOST_ADMISSION_H
+#define TOOLS_HOSTS_ON_HOST_ADMISSION_H
 
 #include "local_host.h"
 

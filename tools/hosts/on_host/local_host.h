@@ -1,8 +1,8 @@
 /* local_host.h - the host that the command runs on: its state, waiting for it, and restarting it. */
-#ifndef TOOLS_HOSTS_LOCAL_HOST_H
-#define TOOLS_HOSTS_LOCAL_HOST_H
+#ifndef TOOLS_HOSTS_ON_HOST_LOCAL_HOST_H
+#define TOOLS_HOSTS_ON_HOST_LOCAL_HOST_H
 
-#include "inventory.h"
+#include "tools/hosts/inventory.h"
 #include "services.h"
 
 struct local_host {

@@ -6,14 +6,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "administrator.h"
-#include "archive.h"
+#include "tools/hosts/administrator.h"
+#include "tools/hosts/archive.h"
 #include "base/properties_edit.h"
 #include "base/strings.h"
 #include "local_host.h"
 #include "os/disk/fs_os.h"
-#include "quorum_link.h"
-#include "verbs.h"
+#include "tools/hosts/quorum_link.h"
+#include "tools/hosts/verbs.h"
 
 #define STAGING HOSTS_ETC "/.export"
 #define QUORUM_TIMEOUT_MS 5000

@@ -13,14 +13,14 @@
 #include <unistd.h>
 
 #include "admission.h"
-#include "archive.h"
+#include "tools/hosts/archive.h"
 #include "base/conf.h"
 #include "base/properties_edit.h"
 #include "base/strings.h"
-#include "differences.h"
+#include "tools/hosts/differences.h"
 #include "host_files.h"
 #include "os/disk/fs_os.h"
-#include "verbs.h"
+#include "tools/hosts/verbs.h"
 
 #define STAGING HOSTS_ETC "/.staging"
 

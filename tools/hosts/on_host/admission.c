@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "base/conf.h"
-#include "host_probe.h"
+#include "tools/hosts/host_probe.h"
 #include "os/crypto/cert_os.h"
 #include "os/disk/fs_os.h"
 #include "os/net/probe_os.h"
-#include "quorum_link.h"
+#include "tools/hosts/quorum_link.h"
 
 #define QUORUM_TIMEOUT_MS 4000
 #define PROOF_TIMEOUT_MS 30000
