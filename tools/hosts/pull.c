@@ -274,6 +274,9 @@ static void advise(const struct pull *p)
 	if (fs_exists(p->kept))
 		hosts_say(d->cli, "The former files are in %s. Make again what you had changed and not installed.",
 			  p->kept);
+	if (p->before && p->before->rotation != ROTATION_NONE)
+		hosts_say(d->cli, "The old secrets may still work. Run again: moldau hosts rotate %s",
+			  hosts_quote(d->path));
 	if (!fs_exists(directory_file(d, DIRECTORY_ADMIN)))
 		hosts_say(d->cli,
 			  "No host has the password. Copy " DIRECTORY_ADMIN

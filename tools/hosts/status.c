@@ -65,5 +65,9 @@ int hosts_status(const struct cli *c)
 	for (int i = 0; i < n; i++)
 		if (advise(&d, &hosts[i], &findings[i]))
 			status = CLI_FAILED;
-	return status;
+	if (d.inventory->rotation == ROTATION_NONE)
+		return status;
+	hosts_say(c, "The old secrets may still work. To finish replacing them, run: moldau hosts rotate %s",
+		  hosts_quote(d.path));
+	return CLI_FAILED;
 }

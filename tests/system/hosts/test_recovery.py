@@ -117,6 +117,7 @@ def test_root_on_the_hosts_gets_back_the_directory_the_administrator_and_a_ca():
     application.stop()
 
     assert "Give that file to all clients" in moldau("hosts", "rotate", "shop", check=False).stderr
+    assert "may still work" in moldau("hosts", "status", "shop", check=False).stdout
     application.check_records()
     application.settings["ssl.ca.pem"] = Path("shop/ca.pem").read_text()
     moldau("hosts", "rotate", "shop")

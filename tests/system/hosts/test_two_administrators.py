@@ -75,6 +75,15 @@ class Run:
         self.changes += 1
         self.change(directory, "update", directory, "--set", f"log.retention.ms={RETENTION_MS + self.changes}")
 
+    def kill_installation(self, directory):
+        self.changes += 1
+        self.pull(directory)
+        moldau("hosts", "update", directory, "--set", f"log.retention.ms={RETENTION_MS + self.changes}")
+        number = self.random.choice(list(self.hosts))
+        with open(f"{directory}/host-{number}.tar", "rb") as archive:
+            self.hosts[number].run(f"timeout -s KILL {self.random.uniform(0.05, 0.8):.2f} moldau hosts install -",
+                                   check=False, stdin=archive)
+
     def renew(self, directory):
         self.change(directory, "renew", directory)
 
@@ -162,7 +171,8 @@ def test_no_setting_goes_back_no_retired_secret_works_and_no_record_is_lost():
     run = Run(int(os.getenv("HOSTS_SEED", "1")))
     run.save_secrets("shop")
     steps = [run.add, run.replace, run.rotate, run.lose]
-    steps += run.random.choices([run.update, run.update, run.renew], k=int(os.getenv("HOSTS_STEPS", "12")))
+    steps += run.random.choices([run.update, run.update, run.renew, run.kill_installation],
+                                k=int(os.getenv("HOSTS_STEPS", "12")))
     run.random.shuffle(steps)
     for step in steps:
         directory = run.random.choice(["ann", "bob"])
