@@ -14,10 +14,17 @@ def test_channels_show_their_figures_and_their_problem():
         browser.sign_in()
         browser.open("/clusters/shop/channels")
         browser.see("No channels")
-        Channel(cluster, s3_request(cluster, "archive"))
+        channel = Channel(cluster, s3_request(cluster, "archive"))
         browser.see("1,234", "tbody tr")
-        assert browser.rows() == [["archive\norders → s3://lake/archive", "Active", "7", "2 s", "1,234", "5"]]
-        script_status("archive", state="SUSPENDED",
+        assert browser.rows() == [["archive\norders → s3://lake/archive", "Active", "7", "2 s", "1,234", "5", "Delete"]]
+        script_status("archive", state="SUSPENDED", resume_token="t1",
                       problems=[{"code": "topic_replaced", "message": "<b>a new topic</b>", "hint": "Resume it."}])
         browser.see("Suspended", "tbody tr")
         assert browser.texts("[data-problem=TOPIC_REPLACED]") == ["<b>a new topic</b>\nResume it."]
+        browser.click("Resume")
+        browser.submit("Resume channel", **{"from": "The oldest record"})
+        browser.see("Active", "tbody tr")
+        assert channel.settings()["resume.from"].lower() == "earliest"
+        browser.click("Delete")
+        browser.submit("Delete", confirmation="archive")
+        browser.see("No channels")

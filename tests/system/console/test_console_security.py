@@ -31,6 +31,20 @@ def produce_as(plane, cluster, user, password):
 
 
 @isolated
+def test_a_new_cluster_has_the_defaults_of_the_api():
+    with ControlPlane() as plane, Browser(plane) as browser:
+        browser.sign_in()
+        browser.open("/create")
+        browser.fill(name="shop", zones="a", type="express.m7g.large", iam=True)
+        browser.click("Create cluster")
+        cluster, = wait_for("the cluster", lambda: plane.msk.list_clusters()["ClusterInfoList"])
+        assert cluster["ClientAuthentication"]["Unauthenticated"] == {"Enabled": False}
+        scaling = plane.client("application-autoscaling")
+        assert len(scaling.describe_scalable_targets(ServiceNamespace="kafka")["ScalableTargets"]) == 1
+        browser.see("4 of 4 serving")
+
+
+@isolated
 def test_a_user_and_an_acl_from_the_console_apply_to_clients():
     with ControlPlane() as plane, Browser(plane) as browser:
         zones = {"InstanceType": "kafka.m5.large", "ClientSubnets": ["a", "b"]}

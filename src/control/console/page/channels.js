@@ -2,14 +2,47 @@
 
 import { msk, mskList, url } from './api.js';
 import { duration, number } from './format.js';
+import { confirmDeletion, field, openDialog, select } from './forms.js';
 import { query } from './state.js';
-import { card, empty, loaded, stateBadge, table } from './ui.js';
+import { button, card, empty, loaded, stateBadge, table } from './ui.js';
 
 /** @param {Cluster} cluster */
 async function loadChannels(cluster) {
   const arn = cluster.clusterArn ?? (await msk('GET', '/moldau/v1/dev-cluster')).clusterArn;
-  return mskList(url`/v1/clusters/${arn}/channels`, 'channels');
+  const channels = await mskList(url`/v1/clusters/${arn}/channels`, 'channels');
+  return channels.map((channel) => ({ ...channel, path: url`/v1/clusters/${arn}/channels/${channel.channelArn}` }));
 }
+
+const STARTS = [
+  ['', 'As the channel suggests'],
+  ['EARLIEST', 'The oldest record'],
+  ['LATEST', 'The next new record'],
+];
+
+function openResumeDialog({ channelName, path, moldau }) {
+  const values = { from: '' };
+  openDialog({
+    title: 'Resume channel',
+    action: 'Resume channel',
+    body: () => [moldau.problem && problemView(moldau.problem), field('Go on from', select(values, 'from', STARTS))],
+    submit: async () => {
+      await msk('PUT', `${path}/resume`, { from: values.from || undefined });
+      return `The channel ${channelName} is being resumed.`;
+    },
+  });
+}
+
+const confirmChannelDeletion = ({ channelName, path }) =>
+  confirmDeletion('channel', channelName, 'Delivery stops. What the channel has delivered stays.', async () => {
+    await msk('DELETE', path);
+  });
+
+const actionsView = (channel) =>
+  m(
+    '.actions',
+    channel.status === 'SUSPENDED' && button('Resume', () => openResumeDialog(channel)),
+    channel.status !== 'DELETING' && button('Delete', () => confirmChannelDeletion(channel)),
+  );
 
 /** A figure of the channel's status, which is unknown while its process does not report. */
 function figureColumn(title, name, format) {
@@ -39,6 +72,7 @@ const COLUMNS = [
   figureColumn('Freshness', 'freshness_ms', duration),
   figureColumn('Rows', 'rows', number),
   figureColumn('Dead letters', 'dead_letters', number),
+  { title: '', cell: actionsView },
 ];
 
 const noChannels = () =>

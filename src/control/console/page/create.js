@@ -10,6 +10,7 @@ import { describeSecurity, securityFields, securityRequest, securityValues } fro
 import { local, navigate, query } from './state.js';
 import { card, copyable, facts, heading, icon, notice } from './ui.js';
 
+const DEFAULT_STORAGE_GIB = 1000;
 const SIZES = ['large', 'xlarge', '2xlarge', '4xlarge', '8xlarge', '12xlarge', '16xlarge'];
 export const INSTANCE_TYPES = [
   'kafka.t3.small',
@@ -34,6 +35,14 @@ const zonesOf = (values) =>
     .map((zone) => zone.trim())
     .filter(Boolean);
 
+/** Without a size, the storage of Express brokers follows their data. */
+const hasGrowingStorage = (values) => !values.storage && values.type.startsWith('express.');
+
+function describeStorage(values, brokers) {
+  const total = `${number(brokers * Number(values.storage || DEFAULT_STORAGE_GIB))} GiB in total`;
+  return hasGrowingStorage(values) ? `${total}, and grows with the data` : total;
+}
+
 function buildRequest(values) {
   const configuration = configurationsQuery().data?.find(({ arn }) => arn === values.configuration);
   return {
@@ -43,7 +52,7 @@ function buildRequest(values) {
     brokerNodeGroupInfo: {
       instanceType: values.type,
       clientSubnets: zonesOf(values),
-      storageInfo: { ebsStorageInfo: { volumeSize: Number(values.storage) } },
+      storageInfo: values.storage ? { ebsStorageInfo: { volumeSize: Number(values.storage) } } : undefined,
     },
     storageMode: values.tiered ? 'TIERED' : undefined,
     ...securityRequest(values),
@@ -76,7 +85,7 @@ function summaryCard(values, status) {
       ),
       facts([
         ['Brokers', `${perZone * zones.length} × ${values.type}`],
-        ['Storage', `${number(perZone * zones.length * Number(values.storage))} GiB in total`],
+        ['Storage', describeStorage(values, perZone * zones.length)],
         ['Replication', `${count(zones.length, 'replica')}, one in each zone`],
         ['Clients', describeSecurity(values)],
         ['Quorum', '3 nodes, included'],
@@ -95,7 +104,7 @@ export function createPage() {
     zones: 'zone-a, zone-b, zone-c',
     perZone: '1',
     type: 'kafka.m5.large',
-    storage: '100',
+    storage: '',
     configuration: '',
     monitoring: false,
     tiered: false,
@@ -148,7 +157,11 @@ export function createPage() {
             field('Zones', input(values, 'zones', { required: true }), 'One to three names, separated by commas.'),
             field('Brokers in each zone', numberInput(values, 'perZone', { max: 30 })),
             field('Type', select(values, 'type', INSTANCE_TYPES), 'Sets the workers and the memory.'),
-            field('Storage of each broker (GiB)', numberInput(values, 'storage', { max: 16384 })),
+            field(
+              'Storage of each broker (GiB)',
+              numberInput(values, 'storage', { max: 16384, required: false, placeholder: DEFAULT_STORAGE_GIB }),
+              'If this is empty, the storage of Express brokers grows by itself.',
+            ),
           ),
         ),
         card('Security', m('.card-body.stack', securityFields(values))),

@@ -33,7 +33,8 @@ export const select = (values, name, options, attributes = {}) =>
     }),
   );
 
-export const checkbox = (values, name, title, hint) =>
+/** `changed` is called after the value has changed. */
+export const checkbox = (values, name, title, hint, changed) =>
   m(
     'label.check',
     m('input', {
@@ -42,6 +43,7 @@ export const checkbox = (values, name, title, hint) =>
       checked: values[name],
       onchange: () => {
         values[name] = !values[name];
+        changed?.();
       },
     }),
     m('span', title, hint && m('span.hint', hint)),

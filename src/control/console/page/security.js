@@ -49,6 +49,7 @@ export function securityValues(spec) {
     certificates,
     authorities,
     anonymous: given?.unauthenticated?.enabled ?? !(scram || iam || certificates),
+    isAnonymousChosen: given?.unauthenticated?.enabled !== undefined,
   };
 }
 
@@ -84,14 +85,23 @@ function authorityChoices(values) {
   });
 }
 
-export const securityFields = (values) => [
-  field('Encryption between clients and brokers', select(values, 'encryption', Object.entries(ENCRYPTIONS))),
-  m(
-    '.columns',
-    checkbox(values, 'anonymous', 'Unauthenticated', 'Anyone who reaches a broker.'),
-    checkbox(values, 'scram', 'SASL/SCRAM', 'User names and passwords.'),
-    checkbox(values, 'iam', 'IAM', 'Access keys and their policies.'),
-    checkbox(values, 'certificates', 'Client certificates', 'Signed by a CA that you imported.'),
-  ),
-  values.certificates && authorityChoices(values),
-];
+export function securityFields(values) {
+  // As in the API, a way to log in closes the cluster, unless the user has asked to keep it open.
+  const followLogins = () => {
+    if (!values.isAnonymousChosen) values.anonymous = !(values.scram || values.iam || values.certificates);
+  };
+  const noteChoice = () => {
+    values.isAnonymousChosen = true;
+  };
+  return [
+    field('Encryption between clients and brokers', select(values, 'encryption', Object.entries(ENCRYPTIONS))),
+    m(
+      '.columns',
+      checkbox(values, 'anonymous', 'Unauthenticated', 'Anyone who reaches a broker.', noteChoice),
+      checkbox(values, 'scram', 'SASL/SCRAM', 'User names and passwords.', followLogins),
+      checkbox(values, 'iam', 'IAM', 'Access keys and their policies.', followLogins),
+      checkbox(values, 'certificates', 'Client certificates', 'Signed by a CA that you imported.', followLogins),
+    ),
+    values.certificates && authorityChoices(values),
+  ];
+}
