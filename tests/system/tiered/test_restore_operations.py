@@ -166,6 +166,10 @@ def test_a_restore_needs_the_permissions_for_what_it_does(tiered):
     allow("--topic", "orders", "--operation", "Read")
     assert as_bob("--as", "copy").returncode == 0 and read(cluster, "copy") == GOOD
     assert "TOPIC_AUTHORIZATION_FAILED" in as_bob("--yes").stderr and read(cluster, "orders") == ALL
+    cluster.moldau("acls", "remove", "--allow-principal", "User:bob", "--cluster-resource", "--operation", "Create")
+    allow("--topic", "orders", "--topic", "bobs", "--operation", "Create", "--operation", "Delete")
+    assert "TOPIC_AUTHORIZATION_FAILED" in as_bob("--yes", "--keep-as", "another-teams").stderr
+    assert as_bob("--yes", "--keep-as", "bobs").returncode == 0 and read(cluster, "bobs") == ALL
 
 
 def run_examples(cluster, blocks, time, directory):

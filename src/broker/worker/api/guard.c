@@ -201,6 +201,10 @@ static int16_t apply_check(const struct pass *p, struct guard_check c, struct re
 		if (name.len < 0)
 			return KAFKA_NONE;
 		break;
+	case GUARD_IF_NOT_EMPTY:
+		if (name.len <= 0)
+			return KAFKA_NONE;
+		break;
 	case GUARD_IDEMPOTENT_IF_NULL:
 		if (name.len < 0)
 			return decide_idempotence(p->q);

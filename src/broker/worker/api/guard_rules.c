@@ -176,7 +176,9 @@ static const struct guard_rule rules[] = {
 	{ KAFKA_START_RESTORE, .levels = {
 		REQUEST(CLUSTER(ALTER), CLUSTER(ALTER_CONFIGS), NEEDS(READ, TOPIC, "topic"),
 			NEEDS(CREATE, TOPIC, "name", .or_cluster = ACL_CREATE),
-			NEEDS(DELETE, TOPIC, "taken_back", .selector = GUARD_IF_NOT_NULL)) } },
+			NEEDS(DELETE, TOPIC, "taken_back", .selector = GUARD_IF_NOT_NULL),
+			NEEDS(CREATE, TOPIC, "kept_name", .or_cluster = ACL_CREATE,
+			      .selector = GUARD_IF_NOT_EMPTY)) } },
 	{ KAFKA_CANCEL_RESTORE, .levels = {
 		REQUEST(CLUSTER(ALTER), CLUSTER(ALTER_CONFIGS),
 			NEEDS(CREATE, TOPIC, "name", .or_cluster = ACL_CREATE)) } },

@@ -18,7 +18,7 @@
 #include "auth/records.h"
 
 #define GUARD_LEVELS 4
-#define GUARD_CHECKS 5
+#define GUARD_CHECKS 6
 
 /* For checks whose resource type depends on the request. */
 enum guard_selector {
@@ -26,6 +26,7 @@ enum guard_selector {
 	GUARD_BY_CONFIG_TYPE,		/* the entry's resource_type: a topic, a group, or else the cluster */
 	GUARD_BY_KEY_TYPE,		/* FindCoordinator's key_type */
 	GUARD_IF_NOT_NULL,		/* nothing is needed if the name is null */
+	GUARD_IF_NOT_EMPTY,		/* nor if it is empty */
 	GUARD_IDEMPOTENT_IF_NULL,	/* a null name needs IdempotentWrite, or Write on some topic */
 };
 
