@@ -184,6 +184,9 @@ void health_check_broker(struct health_watch *watch, struct problem_list *list)
 	check_notice(&c, META_LAUNCHER, META_LAUNCHER_VOLUME_BEHIND, PROBLEM_VOLUME_BEHIND);
 	check_notice(&c, META_LAUNCHER, META_LAUNCHER_QUORUM_ZONE, PROBLEM_QUORUM_IN_ONE_ZONE);
 	check_notice(&c, META_LAUNCHER, META_LAUNCHER_CHANNELS, PROBLEM_CHANNEL_FAILING);
+	check_notice(&c, META_LAUNCHER, META_LAUNCHER_NODE_WAITS, PROBLEM_NODE_WAITS);
+	check_notice(&c, META_LAUNCHER, META_LAUNCHER_CHANGE_UNDONE, PROBLEM_CHANGE_UNDONE);
+	check_notice(&c, META_LAUNCHER, META_LAUNCHER_STATE_COPY, PROBLEM_STATE_NOT_BACKED_UP);
 	if (a->env->image_map(a->env, &image) != OK)
 		return;
 	check_connections(&c, image);
