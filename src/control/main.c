@@ -114,9 +114,10 @@ static bool ensure_listening(struct daemon *d)
 static void publish_credentials(struct daemon *d, json_t *authority)
 {
 	kubernetes_launcher_publish(d->control.launcher,
-				    json_pack("{s:s, s:s, s:s, s:O}", "AWS_ACCESS_KEY_ID", d->root_key,
+				    json_pack("{s:s, s:s, s:s, s:s, s:O}", "AWS_ACCESS_KEY_ID", d->root_key,
 					      "AWS_SECRET_ACCESS_KEY", keys_find_secret(d->control.store, d->root_key),
-					      "AWS_DEFAULT_REGION", d->options.region, "ca.pem", authority));
+					      "AWS_DEFAULT_REGION", d->options.region, "AWS_REGION", d->options.region,
+					      "ca.pem", authority));
 }
 
 static bool serves_http_to_others(const struct daemon *d)
@@ -598,6 +599,7 @@ static int run_daemon(struct daemon *d, char *why)
 				     .separates_regions = strcmp(d->options.separate_regions, "true") == 0,
 				     .is_strict = strcmp(d->options.strict, "true") == 0,
 				     .certificate_lifetime_s = strtol(d->options.certificate_lifetime_s, NULL, 10) };
+	control->brokers_max = (int)strtol(d->options.max_brokers, NULL, 10);
 	control->balancing_lasting_ms = 1000 * strtoull(d->options.rebalance_after_s, NULL, 10);
 	control->balancing_day_ms = 1000 * strtoull(d->options.rebalance_day_s, NULL, 10);
 	if (d->options.port_range)

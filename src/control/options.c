@@ -43,6 +43,7 @@ static const struct setting {
 	{ "region", AT(region), "us-east-1", "the region in ARNs" },
 	{ "separate-regions", AT(separate_regions), "false", "each region has its own resources; needs no value" },
 	{ "account-id", AT(account_id), "000000000000", "the account in ARNs" },
+	{ "max-brokers", AT(max_brokers), "90", "of all clusters together" },
 	{ "ca-file", AT(ca_file), NULL, "receives the CA that clients of clusters trust (DATA-DIR/ca.pem)" },
 	{ "certificate-lifetime-s", AT(certificate_lifetime_s), "31536000", "of the certificates of nodes" },
 	{ "rebalance-after-s", AT(rebalance_after_s), "60", "how long a skew lasts before leaderships move" },
@@ -392,6 +393,8 @@ static const char *find_problem(const struct options *options)
 	if (!consists_of(options->rebalance_day_s, "0123456789", 1, 6) ||
 	    strtol(options->rebalance_day_s, NULL, 10) < 3)
 		return "rebalance-day-s must be a number from 3 to 999999";
+	if (!consists_of(options->max_brokers, "0123456789", 1, 4) || strtol(options->max_brokers, NULL, 10) < 1)
+		return "max-brokers must be a number from 1 to 9999";
 	if (!consists_of(options->node_log_max_mib, "0123456789", 1, 6))
 		return "node-log-max-mib must be a number from 0 to 999999";
 	if (!!options->backup + !!options->restore + options->stop_clusters > 1)

@@ -14,6 +14,7 @@ struct options {			/* a string is NULL if it is not set and has no default */
 	const char *advertised_host, *port_range, *advertised_ports, *access_key_file;
 	const char *aws_only_options;	/* "refuse" or "store" */
 	const char *ca_file, *certificate_lifetime_s, *rebalance_after_s, *rebalance_day_s;
+	const char *max_brokers;
 	const char *pid_file, *log_output, *node_log_max_mib;
 	const char *backup, *restore;
 	const char *stop_clusters_on_exit;	/* "true" or "false" */

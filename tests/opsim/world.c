@@ -160,7 +160,7 @@ static void start_control(void)
 	control = mem_alloc(sizeof *control);
 	*control = (struct control){ .loop = &loop, .store = model_store_open(), .launcher = model_launcher_open(),
 				     .region = "us-east-1", .account_id = "000000000000",
-				     .balancing_lasting_ms = 3 * SECOND };
+				     .balancing_lasting_ms = 3 * SECOND, .brokers_max = BROKERS_MAX };
 	control->balancing_day_ms = w.has_pattern ? PATTERN_DAY_MS : SHORT_DAY_MS;
 	if (w.published_ports)
 		control->publication = (struct publication){ PUBLISHED_HOST, FIRST_PUBLISHED_PORT,

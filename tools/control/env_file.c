@@ -24,6 +24,8 @@ static void apply_line(char *line)
 	if (!value || strncmp(line, EXPORT "AWS_", strlen(EXPORT "AWS_")) != 0)
 		return;
 	*value++ = 0;
+	if (strcmp(line, EXPORT "AWS_REGION") == 0)	/* it would override the user's own AWS_DEFAULT_REGION */
+		return;
 	value += value[0] == '\'';
 	value[strcspn(value, "'")] = 0;
 	if (!is_set(line + strlen(EXPORT)))

@@ -145,16 +145,22 @@ bool call_authorize(struct call *call, const char *action, const char *resource)
 	return call_authorize_with(call, action, resource, NULL);
 }
 
-bool call_check_not_denied(struct call *call, const char *action, const char *resource)
+bool call_check_not_denied_with(struct call *call, const char *action, const char *resource,
+				const char *resource_policy)
 {
 	struct buf attributes;
 
 	add_request_attributes(call, &attributes);
 	const struct caller_request request = { action, resource, bytes_of_buf(&attributes) };
-	bool denied = caller_decide(call->control, &call->caller, &request, NULL, false) == POLICY_DENIES;
+	bool denied = caller_decide(call->control, &call->caller, &request, resource_policy, false) == POLICY_DENIES;
 
 	buf_release(&attributes);
 	return !denied || deny_action(call, action, resource);
+}
+
+bool call_check_not_denied(struct call *call, const char *action, const char *resource)
+{
+	return call_check_not_denied_with(call, action, resource, NULL);
 }
 
 bool call_check_policy(struct call *call, const char *parameter, const char *policy, enum policy_kind kind)

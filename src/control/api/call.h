@@ -64,6 +64,9 @@ bool call_authorize(struct call *call, const char *action, const char *resource)
 bool call_authorize_with(struct call *call, const char *action, const char *resource, const char *resource_policy);
 /* For what AWS also requires, and earlier releases did not: responds with 403 only if the policy has a Deny. */
 bool call_check_not_denied(struct call *call, const char *action, const char *resource);
+/* The same with the resource's own policy, which may be NULL. */
+bool call_check_not_denied_with(struct call *call, const char *action, const char *resource,
+				const char *resource_policy);
 /* Fails the call unless the policy compiles. parameter: of MSK's API; NULL for Secrets Manager's. */
 bool call_check_policy(struct call *call, const char *parameter, const char *policy, enum policy_kind kind);
 /* Names what the call has created, for the audit log. */

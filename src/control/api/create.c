@@ -20,7 +20,6 @@
 #include "control/tiered_storage.h"
 
 #define NAME_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-#define ACCOUNT_BROKERS_MAX 90		/* MSK's quota */
 #define REGIONS_MAX 16			/* with clusters; brokers get signing keys for each (signers.h) */
 #define VOLUME_GIB_DEFAULT 1000
 
@@ -117,10 +116,10 @@ bool create_check_broker_count(struct call *call, const char *parameter, const j
 				 parameter, zones);
 	for (const struct cluster *cluster = call->control->clusters; cluster; cluster = cluster->next)
 		total += cluster == call->cluster ? 0 : spec_get_number_of_broker_nodes(cluster_get_spec(cluster));
-	if (total > ACCOUNT_BROKERS_MAX)
+	if (total > call->control->brokers_max)
 		return call_fail(call, API_BAD_REQUEST, parameter,
-				 "All clusters together may have %d brokers. Delete a cluster first.",
-				 ACCOUNT_BROKERS_MAX);
+				 "All clusters together may have %d brokers. Delete a cluster first, or raise the "
+				 "setting max-brokers of moldau-control.", call->control->brokers_max);
 	return true;
 }
 

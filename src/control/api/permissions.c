@@ -122,13 +122,30 @@ static bool check_dependencies(struct call *call, const char *action, const char
 	       call_check_not_denied(call, "kafka:TagResource", resource);
 }
 
-bool permissions_check_secret(struct call *call, const char *action, const char *arn)
+/* The root key can always undo a resource policy that locks everybody out. */
+static const char *find_secret_policy(const struct call *call, const char *arn)
 {
-	/* The root key can always undo a resource policy that locks everybody out. */
 	bool is_root = json_is_true(key_get_root(keys_find_record(call->control, call->caller.access_key)));
 	const json_t *secret = is_root ? NULL : secrets_find(call->control, arn);
 
-	return call_authorize_with(call, action, arn, json_string_value(secret_json_resource_policy(secret)));
+	return json_string_value(secret_json_resource_policy(secret));
+}
+
+bool permissions_check_secret(struct call *call, const char *action, const char *arn)
+{
+	return call_authorize_with(call, action, arn, find_secret_policy(call, arn));
+}
+
+bool permissions_check_scram_secrets(struct call *call, const json_t *arns)
+{
+	for (size_t i = 0; i < json_array_size(arns); i++) {
+		const char *arn = json_string_value(json_array_get(arns, i));
+
+		if (!call_check_not_denied_with(call, "secretsmanager:GetSecretValue", arn,
+						find_secret_policy(call, arn)))
+			return false;
+	}
+	return true;
 }
 
 bool permissions_check(struct call *call, const char *operation)

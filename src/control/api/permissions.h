@@ -13,5 +13,7 @@ bool permissions_check_all_topics(struct call *call, const char *action, const c
 
 /* Whether the caller's policy, or the secret's own, allows the action. If not, responds with 403. */
 bool permissions_check_secret(struct call *call, const char *action, const char *arn);
+/* Responds with 403 if the caller is denied one of these secrets, whose users would become logins of its cluster. */
+bool permissions_check_scram_secrets(struct call *call, const json_t *arns);
 
 #endif

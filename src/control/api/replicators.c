@@ -199,6 +199,9 @@ static bool authorize_clusters(struct call *call, const json_t *source, const js
 						   json_string_value(json_array_get(secrets, i)));
 	json_decref(secrets);
 	if (allowed)
+		allowed = call_check_not_denied(call, "iam:PassRole",
+						record_text(call->input, "serviceExecutionRoleArn"));
+	if (allowed)
 		*call = before;		/* the audit log names the operation, not the last check */
 	return allowed;
 }

@@ -1,6 +1,7 @@
 /* scram_secrets.c - BatchAssociateScramSecret, BatchDisassociateScramSecret and ListScramSecrets. */
 #include "control/api/aws/strict.h"
 #include "control/api/credential_routes.h"
+#include "control/api/permissions.h"
 #include "control/region.h"
 #include "control/security/credentials.h"
 #include "control/store/record.h"
@@ -104,6 +105,8 @@ static bool names_secret_without_value(const struct call *call)
  */
 void handle_associate_secrets(struct call *call)
 {
+	if (!permissions_check_scram_secrets(call, record_get(call->input, "secretArnList")))
+		return;
 	if (call->may_postpone && names_secret_without_value(call))
 		call->is_postponed = true;
 	else

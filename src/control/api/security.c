@@ -78,6 +78,8 @@ static bool check_authorities(struct call *call, const json_t *spec)
 	for (size_t i = 0; i < json_array_size(arns); i++) {
 		const char *arn = json_string_value(json_array_get(arns, i));
 
+		if (!call_check_not_denied(call, "acm-pca:GetCertificateAuthorityCertificate", arn))
+			return false;
 		if (!certificates_find_client_authority(call->control, arn) &&
 		    !(spec_json_ignored_authority(spec) && aws_only_is_authority(arn)))
 			return call_fail(call, API_BAD_REQUEST, "certificateAuthorityArnList",

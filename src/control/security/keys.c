@@ -213,7 +213,7 @@ int keys_write_env_file(const struct state_store *store, const char *id, const c
 	char text[1024];
 
 	snprintf(text, sizeof text, "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n"
-		 "export AWS_DEFAULT_REGION=%s\nexport AWS_ENDPOINT_URL=%s%s%s\n",
-		 id, keys_find_secret(store, id), region, quote, endpoint, quote);
+		 "export AWS_DEFAULT_REGION=%s\nexport AWS_REGION=%s\nexport AWS_ENDPOINT_URL=%s%s%s\n",
+		 id, keys_find_secret(store, id), region, region, quote, endpoint, quote);
 	return fs_ensure_file(path, text, 0600);
 }

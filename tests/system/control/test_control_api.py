@@ -53,7 +53,7 @@ def changed(path, value):
 @isolated
 def test_only_a_signed_request_is_served_and_the_state_is_private():
     with ControlPlane() as plane:
-        assert list(plane.env) == ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_DEFAULT_REGION",
+        assert list(plane.env) == ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_DEFAULT_REGION", "AWS_REGION",
                                    "AWS_ENDPOINT_URL"]
         assert stat.S_IMODE(plane.env_file.stat().st_mode) == 0o600
         wrong = plane.client(aws_secret_access_key="wrong")

@@ -61,6 +61,33 @@ def test_a_read_only_key_changes_nothing_and_reads_no_secret():
 
 
 @isolated
+def test_a_deny_holds_for_the_second_resource_of_a_request():
+    with ControlPlane("--max-brokers", "1") as plane:
+        secrets = plane.client("secretsmanager")
+        own, denied, guarded = (secrets.create_secret(
+            Name=f"AmazonMSK_{name}", SecretString=json.dumps({"username": name, "password": "a-long-password"}))["ARN"]
+            for name in ("own", "denied", "guarded"))
+        key = plane.create_key("team", [
+            {"Effect": "Allow", "Action": ["kafka:*", "moldau:*"], "Resource": "*"},
+            {"Effect": "Deny", "Action": ["secretsmanager:*", "acm-pca:*"], "Resource": [denied, "arn:aws:acm-pca:*"]}])
+        secrets.put_resource_policy(SecretId=guarded, ResourcePolicy=json.dumps({"Version": "2012-10-17", "Statement": [
+            {"Effect": "Deny", "Principal": {"AWS": key["arn"]}, "Action": "secretsmanager:*", "Resource": "*"}]}))
+        small = {"NumberOfBrokerNodes": 1, "EncryptionInfo": {"EncryptionInTransit": {"ClientBroker": "TLS"}},
+                 "BrokerNodeGroupInfo": {"InstanceType": "kafka.m5.large", "ClientSubnets": ["a"]}}
+        msk, authority = client_of(plane, key), "arn:aws:acm-pca:us-east-1:000000000000:certificate-authority/a"
+        assert refusal(msk.create_cluster, **create_request("tls", **small, ClientAuthentication={
+            "Tls": {"CertificateAuthorityArnList": [authority]}})) == DENIED
+        cluster = plane.create("team", **small, ClientAuthentication={"Sasl": {"Scram": {"Enabled": True}}})
+        for other in (denied, guarded):
+            assert refusal(msk.batch_associate_scram_secret, ClusterArn=cluster.arn,
+                           SecretArnList=[own, other]) == DENIED
+        assert msk.list_scram_secrets(ClusterArn=cluster.arn)["SecretArnList"] == []
+        msk.batch_associate_scram_secret(ClusterArn=cluster.arn, SecretArnList=[own])
+        assert msk.list_scram_secrets(ClusterArn=cluster.arn)["SecretArnList"] == [own]
+        assert refusal(msk.create_cluster, **create_request("more", **small))[::2] == (400, "numberOfBrokerNodes")
+
+
+@isolated
 def test_policies_name_resources_and_keys_expire():
     with ControlPlane() as plane:
         production = plane.create("production")

@@ -4,6 +4,7 @@
 
 #include "base/conf.h"
 #include "control/api/backup_routes.h"
+#include "control/api/permissions.h"
 #include "control/api/routes.h"
 #include "control/api/security.h"
 #include "control/backups/command.h"
@@ -303,6 +304,8 @@ static struct cluster *begin_restore(struct call *call, const struct uuid *id)
 	}
 	if (!json_is_true(restore_get_clone(call->input)) &&
 	    !check_is_unused(call, id, false, "Make a clone, or delete the cluster first; its backup stays."))
+		return NULL;
+	if (!permissions_check_scram_secrets(call, backup_get_scram_secrets(owner)))
 		return NULL;
 	json_t *spec = build_spec(call, owner), *tags = json_deep_copy(backup_get_tags(owner));
 	struct cluster *cluster = create_begin(call, spec, tags, json_deep_copy(backup_get_serverless(owner)));
