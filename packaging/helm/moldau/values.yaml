@@ -31,7 +31,7 @@ control:
   replicas: 2
   # Further names in the API's certificate. It is made at the first install and then kept.
   hostnames: []
-  # Further options of moldau-control(8), such as {region: eu-west-1}.
+  # Further options of moldau-control(8), such as {region: eu-west-1, replace-machine-after-s: 1800}.
   settings: {}
   # With these requests, the limits default to 2 CPUs and 2Gi.
   resources:
@@ -79,7 +79,8 @@ nodes:
 # For single clusters, by name: labels, annotations, storageClass, and the four templates of nodes.
 clusters: {}
 
-# The bucket of backups, and of clusters with the storage mode TIERED. Without one, both are refused.
+# The bucket of backups, and of clusters with the storage mode TIERED. Without one, both are refused. The control plane
+# also keeps copies of its own state there.
 tieredStorage:
   bucket: ""
   # Such as https://s3.eu-central-1.amazonaws.com. It has no default.
@@ -117,7 +118,7 @@ backup:
   # The interval of new clusters that name none, such as 60000. 0: they have no backups unless they ask for them.
   intervalMs: 0
   # An existing Secret whose key "backup.key" has the output of "openssl rand -hex 32". Keep a copy outside Kubernetes.
-  # Empty: backups have no users.
+  # Empty: backups have no users, and the copies of the control plane's state are encrypted with its root key.
   keySecret: ""
 
 # A load balancer for each broker, for clients in the same network but outside Kubernetes.

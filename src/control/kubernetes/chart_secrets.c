@@ -22,6 +22,7 @@ struct creation {
 	struct loop_timer timer;
 	json_t *secrets;		/* those that are yet to be created */
 	int failures;
+	bool exists;			/* the first of them does, and only lacks the annotations */
 	char *why;
 };
 
@@ -98,8 +99,12 @@ static void on_created(void *ctx, int status, json_t *body, const char *error)
 	const char *name = record_text(json_array_get(c->secrets, 0), "metadata.name");
 	bool exists = strcmp(record_text(body, "reason"), "AlreadyExists") == 0;
 
-	if (status / 100 == 2 || exists) {
-		printf("Secret %s %s\n", name, exists ? "exists already" : "is created");
+	if (exists && record_get(json_array_get(c->secrets, 0), "metadata.annotations")) {
+		c->exists = true;
+		c->loop->calls->timer_set(c->loop, &c->timer, 0);
+	} else if (status / 100 == 2 || exists) {
+		printf("Secret %s %s\n", name, exists || c->exists ? "exists already" : "is created");
+		c->exists = false;
 		json_array_remove(c->secrets, 0);
 		c->loop->calls->timer_set(c->loop, &c->timer, 0);
 	} else if (kube_status_is_transient(status) && ++c->failures < ATTEMPTS_MAX) {
@@ -110,12 +115,28 @@ static void on_created(void *ctx, int status, json_t *body, const char *error)
 	}
 }
 
+/* They keep Helm and Argo CD from deleting it, and an earlier release has made it without them. */
+static void annotate_secret(struct creation *c, const json_t *secret)
+{
+	json_t *suffix = json_sprintf("/%s", record_text(secret, "metadata.name"));
+	json_t *patch = json_pack("{s:{s:O}}", "metadata", "annotations", record_get(secret, "metadata.annotations"));
+
+	kube_api_send(&c->api, &(struct kube_request){ "PATCH", KUBE_SECRET, json_string_value(suffix), patch,
+						       TIMEOUT_S, .on_done = on_created, .ctx = c });
+	json_decref(patch);
+	json_decref(suffix);
+}
+
 static void create_next(struct loop_timer *timer)
 {
 	struct creation *c = timer->user;
 
 	if (json_array_size(c->secrets) == 0) {
 		c->loop->calls->stop(c->loop, 0);
+		return;
+	}
+	if (c->exists) {
+		annotate_secret(c, json_array_get(c->secrets, 0));
 		return;
 	}
 	kube_api_send(&c->api, &(struct kube_request){ "POST", KUBE_SECRET, "", json_array_get(c->secrets, 0),

@@ -11,15 +11,18 @@ Secrets, because certificates that Helm made would differ each time that the cha
 {{- $host := include "moldau.storeHost" (dict "root" $ "index" .) }}
 {{- $_ := set $hosts "store" (concat $hosts.store (list $host (printf "%s.%s" $host $domain))) }}
 {{- end }}
+{{- /* Neither Helm nor Argo CD may delete them: the clients and the store trust their CAs. */}}
+{{- $keep := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false,Delete=false"
+  "argocd.argoproj.io/compare-options" "IgnoreExtraneous" }}
 {{- $missing := dict }}
+{{- $names := list }}
 {{- range $kind, $component := dict "api" "control" "store" "store" }}
 {{- if not (get ($.Values.certificates | default dict) (print $kind "Secret")) }}
 {{- $secretName := printf "%s-%s-tls" $name $kind }}
 {{- $existing := lookup "v1" "Secret" $.Release.Namespace $secretName }}
 {{- if not $existing }}
-{{- /* Helm would otherwise remove it as the Secret of the same name that an earlier release of the chart had. */}}
-{{- $metadata := include "moldau.metadata" (dict "root" $ "component" $component
-  "annotations" (dict "helm.sh/resource-policy" "keep")) | fromYaml }}
+{{- $metadata := include "moldau.metadata" (dict "root" $ "component" $component "annotations" $keep) | fromYaml }}
+{{- $names = append $names $secretName }}
 {{- $_ := set $missing $kind (dict "metadata" (set $metadata "name" $secretName) "hosts" (get $hosts $kind)) }}
 {{- else if dig "metadata" "annotations" "meta.helm.sh/release-name" "" $existing }}
 ---
@@ -28,7 +31,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $secretName }}
-  {{- include "moldau.metadata" (dict "root" $ "component" $component) | nindent 2 }}
+  {{- include "moldau.metadata" (dict "root" $ "component" $component "annotations" $keep) | nindent 2 }}
 data: {{ toJson $existing.data }}
 {{- end }}
 {{- end }}
@@ -57,6 +60,7 @@ metadata:
   {{- include "moldau.metadata" $before | nindent 2 }}
 rules:
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
+  - {apiGroups: [""], resources: [secrets], verbs: [patch], resourceNames: {{ toJson $names }}}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -57,6 +57,10 @@
 {{- with $channels.serviceAccount }}
 {{- $_ := set $settings "kubernetes-channel-account" . }}
 {{- end }}
+{{- /* "helm template" prints no notes. */}}
+{{- range include "moldau.warnings" . | splitList "\n" | compact }}
+# {{ . }}
+{{- end }}
 # For moldau-control --backup and --restore in the pods of the control plane.
 apiVersion: v1
 kind: ConfigMap
@@ -65,7 +69,7 @@ metadata:
   {{- include "moldau.metadata" $control | nindent 2 }}
 data:
   store.conf: |
-    {{- range $name, $value := $storeSettings }}
+    {{- range $name, $value := merge (pick $settings "tiered-storage" "backup-key-file") $storeSettings }}
     {{ $name }}={{ get $.Values.control.settings $name | default $value }}
     {{- end }}
   {{- if $tiered.bucket }}

@@ -14,7 +14,7 @@
 {{- if not (.Values.certificates).apiSecret }}
 {{- with dig "data" "tls.crt" "" (lookup "v1" "Secret" $namespace (print $name "-api-tls")) }}
 {{- $certificate := regexReplaceAll "-----[^-]+-----|\\s" (b64dec .) "" | b64dec }}
-{{- range $.Values.control.hostnames }}
+{{- range $.Values.control.hostnames | default list | toStrings }}
 {{- /* In a certificate, a name follows its length. An address is not there as text. */}}
 {{- if not (or (contains (printf "%c%s" (len .) .) $certificate) (regexMatch "^[0-9.]+$|:" .)) }}
 {{- fail (print "control.hostnames has " . ", which the API's certificate lacks. Delete the Secret " $name
@@ -37,7 +37,7 @@
 {{- range $argument := (first $set.spec.template.spec.containers).args }}
 {{- range $setting, $value := $wanted }}
 {{- $used := trimPrefix $setting $argument }}
-{{- if and (hasPrefix $setting $argument) (ne (trimSuffix "/" $used) (trimSuffix "/" ($value | default ""))) }}
+{{- if and (hasPrefix $setting $argument) (ne (trimSuffix "/" $used) (trimSuffix "/" ($value | default "" | toString))) }}
 {{- fail (print "tieredStorage.bucket and tieredStorage.prefix cannot change while a cluster uses them: "
   $set.metadata.name " has " $argument ". Delete that cluster first.") }}
 {{- end }}
